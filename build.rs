@@ -1,7 +1,10 @@
 //! Finds the commit for `palisade --version`, chooses how the program is linked, and warns of a
 //! missing console. Cargo prints the warning of this package after those of all others.
 
-#![expect(clippy::disallowed_methods, reason = "a build script reads its environment and asks programs")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a build script reads its environment and asks programs"
+)]
 
 use std::env;
 use std::path::Path;
@@ -30,7 +33,10 @@ fn main() {
     let is_for_users =
         env::var(NAME_COMMIT).is_ok_and(|value| value == "1") || Path::new(".cargo-ok").exists();
     let commit = if is_for_users { watched_commit() } else { None };
-    println!("cargo::rustc-env=PALISADE_COMMIT={}", commit.as_deref().unwrap_or("unknown"));
+    println!(
+        "cargo::rustc-env=PALISADE_COMMIT={}",
+        commit.as_deref().unwrap_or("unknown")
+    );
     for option in linker_options() {
         println!("cargo::rustc-link-arg-bins=-Wl,{option}");
     }
@@ -61,7 +67,9 @@ fn linker_options() -> Vec<&'static str> {
 
 /// The Rust of rustup brings `lld`. That of a distribution may use GNU `ld`, which has no `--icf`.
 fn links_with_lld() -> bool {
-    let libraries = env::var("RUSTC").ok().and_then(|rustc| output_of(&rustc, &["--print", "target-libdir"]));
+    let libraries = env::var("RUSTC")
+        .ok()
+        .and_then(|rustc| output_of(&rustc, &["--print", "target-libdir"]));
     libraries.is_some_and(|folder| Path::new(&folder).with_file_name("bin/gcc-ld").exists())
 }
 
@@ -73,21 +81,36 @@ fn glibc_version() -> Option<[u32; 2]> {
 
 /// Also has Cargo run this script again when the answer may have changed.
 fn watched_commit() -> Option<String> {
-    let moves = git(&["rev-parse", "--git-path", "logs/HEAD"]).filter(|path| Path::new(path).exists());
+    let moves =
+        git(&["rev-parse", "--git-path", "logs/HEAD"]).filter(|path| Path::new(path).exists());
     for path in SOURCES.into_iter().chain(moves.as_deref()) {
         println!("cargo::rerun-if-changed={path}");
     }
     let commit = git(&["rev-parse", "--short=12", "HEAD"])?;
-    let changes = git(&["--no-optional-locks", "status", "--porcelain", "--untracked-files=no"])?;
-    Some(if changes.is_empty() { commit } else { format!("{commit}, changed") })
+    let changes = git(&[
+        "--no-optional-locks",
+        "status",
+        "--porcelain",
+        "--untracked-files=no",
+    ])?;
+    Some(if changes.is_empty() {
+        commit
+    } else {
+        format!("{commit}, changed")
+    })
 }
 
 /// `None` for sources without history, even inside another repository.
 fn git(arguments: &[&str]) -> Option<String> {
-    Path::new(".git").exists().then(|| output_of("git", arguments))?
+    Path::new(".git")
+        .exists()
+        .then(|| output_of("git", arguments))?
 }
 
 fn output_of(program: &str, arguments: &[&str]) -> Option<String> {
     let output = Command::new(program).args(arguments).output().ok()?;
-    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+    output
+        .status
+        .success()
+        .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }

@@ -1,7 +1,10 @@
 //! The table of all commands, and the commands that need the code of a host: they run it, or read
 //! its files. The others are in the packages `cli` and `bench`.
 
-#![expect(clippy::print_stderr, reason = "printing is what a command line is for")]
+#![expect(
+    clippy::print_stderr,
+    reason = "printing is what a command line is for"
+)]
 
 mod audit;
 mod backtest;
@@ -14,6 +17,8 @@ mod explain;
 mod help;
 mod log;
 mod manual;
+#[cfg(test)]
+mod manual_examples;
 mod options;
 mod panic_open;
 mod policy;
@@ -25,8 +30,6 @@ mod released;
 mod replay;
 mod serve;
 mod support;
-#[cfg(test)]
-mod manual_examples;
 mod vocabulary;
 #[cfg(test)]
 mod walk;
@@ -37,14 +40,19 @@ use std::process::ExitCode;
 use ::bench::{bench, demo};
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use cli::{
-    Failure, access, address, alerts, attacks, check, cluster, compute, feeds, geo, history, license, lists,
-    mail, notifications, output, customer, partners, projections, role, selftest, settings, setup, status,
-    token, top, user,
+    Failure, access, address, alerts, attacks, check, cluster, compute, customer, feeds, geo,
+    history, license, lists, mail, notifications, output, partners, projections, role, selftest,
+    settings, setup, status, token, top, user,
 };
 use log_format::event::AddressList;
 use palisade::runtime;
 
-const VERSION: &str = concat!(env!("CARGO_PKG_VERSION"), " (commit ", env!("PALISADE_COMMIT"), ")");
+const VERSION: &str = concat!(
+    env!("CARGO_PKG_VERSION"),
+    " (commit ",
+    env!("PALISADE_COMMIT"),
+    ")"
+);
 
 /// Protect VoIP hosting clusters from SIP attacks, and run their virtual servers
 #[derive(Parser)]
@@ -244,7 +252,9 @@ enum Command {
 /// Adapts the `import` command for `allow`. It shares its options with `deny`, but allowing cannot
 /// lock the caller out.
 fn import_to_allow(import: clap::Command) -> clap::Command {
-    import.mut_arg("confirm", |confirm| confirm.help("Also import the lines that need a confirmation"))
+    import.mut_arg("confirm", |confirm| {
+        confirm.help("Also import the lines that need a confirmation")
+    })
 }
 
 /// Runs the command line of this process.
@@ -264,8 +274,12 @@ pub(crate) fn run() -> ExitCode {
 /// Runs a host's worker, if this process is one. A worker is not a user's command, and skips
 /// building the clap tree to save memory.
 fn work() -> Option<Result<(), Failure>> {
-    let mut arguments = std::env::args_os().skip(1).map(|argument| argument.to_string_lossy().into_owned());
-    arguments.next().filter(|command| command == runtime::WORKER)?;
+    let mut arguments = std::env::args_os()
+        .skip(1)
+        .map(|argument| argument.to_string_lossy().into_owned());
+    arguments
+        .next()
+        .filter(|command| command == runtime::WORKER)?;
     Some(runtime::work(&arguments.collect::<Vec<_>>()).map_err(Failure::Failed))
 }
 
@@ -281,16 +295,26 @@ fn program_with(is_wanted: impl Fn(&clap::Command) -> bool) -> clap::Command {
         let path = format!("{above} {}", command.get_name());
         let command = help::name_the_object(command, path.trim());
         let command = help::add_examples(options::add_missing(command, path.trim()), path.trim());
-        vocabulary::add_aliases(command, path.trim()).mut_subcommands(|below| complete(below, &path))
+        vocabulary::add_aliases(command, path.trim())
+            .mut_subcommands(|below| complete(below, &path))
     }
-    let program = Arguments::command()
-        .mut_subcommands(|command| if is_wanted(&command) { complete(command, "") } else { command });
+    let program = Arguments::command().mut_subcommands(|command| {
+        if is_wanted(&command) {
+            complete(command, "")
+        } else {
+            command
+        }
+    });
     help::add_groups(options::add_to_program(program))
 }
 
 /// Builds only as much of the clap tree as this command line needs.
 fn program_for(words: &[OsString]) -> clap::Command {
-    program_with(|noun| words.iter().any(|word| vocabulary::means(&word.to_string_lossy(), noun.get_name())))
+    program_with(|noun| {
+        words
+            .iter()
+            .any(|word| vocabulary::means(&word.to_string_lossy(), noun.get_name()))
+    })
 }
 
 /// Reads the command and its output format. Ends the process for a help text or a wrong usage.
@@ -309,7 +333,9 @@ fn parse() -> Result<Command, Failure> {
     if options::is_confirmed(&matches) {
         cli::requests::confirm_harm();
     }
-    Ok(Arguments::from_arg_matches(&matches).unwrap_or_else(|error| error.exit()).command)
+    Ok(Arguments::from_arg_matches(&matches)
+        .unwrap_or_else(|error| error.exit())
+        .command)
 }
 
 fn dispatch(command: Command) -> Result<(), Failure> {

@@ -1,7 +1,10 @@
 //! Reports a test that lacks what it needs. The test binaries of all packages include this file.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: this reads the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: this reads the environment"
+)]
 
 use std::fmt::Display;
 use std::fs::OpenOptions;
@@ -15,12 +18,19 @@ use std::{env, thread};
 /// `PALISADE_NOT_RUN`, which also gets the line of a test that starts itself again in a namespace.
 pub(crate) fn report(label: &str, why: impl Display) {
     let thread = thread::current();
-    let test = thread.name().filter(|name| *name != "main").unwrap_or(label);
+    let test = thread
+        .name()
+        .filter(|name| *name != "main")
+        .unwrap_or(label);
     // One write, so that the lines of several tests do not mix.
     let line = format!("NOT RUN {test}: {why}\n");
     io::stderr().write_all(line.as_bytes()).unwrap();
     if let Some(path) = env::var_os("PALISADE_NOT_RUN") {
-        let mut file = OpenOptions::new().append(true).create(true).open(path).unwrap();
+        let mut file = OpenOptions::new()
+            .append(true)
+            .create(true)
+            .open(path)
+            .unwrap();
         file.write_all(line.as_bytes()).unwrap();
     }
 }

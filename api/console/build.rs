@@ -4,7 +4,10 @@
 //! With `PALISADE_REQUIRE_CONSOLE=1` (releases, the whole test run) a missing console is an error.
 //! Otherwise the binary carries a page that says how to build it.
 
-#![expect(clippy::disallowed_methods, reason = "a build script reads its environment and runs npm")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a build script reads its environment and runs npm"
+)]
 
 use std::path::Path;
 use std::process::{Command, Stdio};
@@ -27,7 +30,9 @@ fn main() -> Result<(), String> {
     // the binary again.
     println!("cargo:rerun-if-env-changed=PALISADE_REQUIRE_CONSOLE");
     if env::var("PALISADE_REQUIRE_CONSOLE").is_ok_and(|value| value == "1") {
-        return Err("the console is not built: run `npm ci && npm run build` in api/console".to_owned());
+        return Err(
+            "the console is not built: run `npm ci && npm run build` in api/console".to_owned(),
+        );
     }
     Ok(())
 }
@@ -35,9 +40,13 @@ fn main() -> Result<(), String> {
 fn build_console() -> bool {
     let npm = |arguments: &[&str]| {
         // Cargo would read npm's standard output as build instructions.
-        let status = Command::new("npm").args(arguments).stdout(Stdio::null()).status();
+        let status = Command::new("npm")
+            .args(arguments)
+            .stdout(Stdio::null())
+            .status();
         status.is_ok_and(|status| status.success())
     };
     let has_modules = Path::new("node_modules/.package-lock.json").is_file();
-    (has_modules || npm(&["ci", "--include=dev", "--no-audit", "--no-fund"])) && npm(&["run", "build"])
+    (has_modules || npm(&["ci", "--include=dev", "--no-audit", "--no-fund"]))
+        && npm(&["run", "build"])
 }

@@ -11,10 +11,10 @@ use projections::decide::RecordedSystem;
 use tokio::sync::{Semaphore, watch};
 use tokio::time::Instant;
 
-use crate::auth::{Auth, Cookie, LocalToken, AllowedHosts, lock};
+use crate::audit_queue::AuditQueue;
+use crate::auth::{AllowedHosts, Auth, Cookie, LocalToken, lock};
 use crate::console::ConsoleFiles;
 use crate::limits::Limits;
-use crate::audit_queue::AuditQueue;
 use crate::ports::{NoRandomness, Ports};
 use crate::rate_limit::{LimitedAction, RateLimitKey, RateLimiter};
 use crate::request::RequestIds;
@@ -146,7 +146,10 @@ impl App {
 
     /// Counts a connection that found no free slot, and logs a warning once a minute.
     pub(crate) fn count_refused(&self, remote: SocketAddr) {
-        let total = self.refused_connections.fetch_add(1, Ordering::Relaxed).saturating_add(1);
+        let total = self
+            .refused_connections
+            .fetch_add(1, Ordering::Relaxed)
+            .saturating_add(1);
         if lock(&self.rate_limiter).take(RateLimitKey::ConnectionWarnings, self.clock()) {
             tracing::warn!(%remote, total, "too many connections to the console; new ones are refused");
         }

@@ -29,11 +29,15 @@ pub(crate) struct AuditQueue {
 
 impl AuditQueue {
     pub(crate) fn push(&mut self, note: RequestNoted, now: Instant) {
-        if self.waiting.len() < MOST_WAITING && (note.code.is_empty() || self.try_acquire(&note, now)) {
+        if self.waiting.len() < MOST_WAITING
+            && (note.code.is_empty() || self.try_acquire(&note, now))
+        {
             return self.waiting.push_back(note);
         }
-        let (left_out, due) =
-            self.overflow.take().map_or((0, now + MINUTE), |(last, due)| (last.left_out + 1, due));
+        let (left_out, due) = self
+            .overflow
+            .take()
+            .map_or((0, now + MINUTE), |(last, due)| (last.left_out + 1, due));
         self.overflow = Some((RequestNoted { left_out, ..note }, due));
     }
 
@@ -54,17 +58,32 @@ impl AuditQueue {
             self.uses_due = self.uses.is_empty().then_some(now + MINUTE);
             return Some(CommandBody::account(ApiTokensUsed { uses }));
         }
-        let counted = self.overflow.take_if(|(_, due)| *due <= now).map(|(note, _)| note);
-        counted.or_else(|| self.waiting.pop_front()).map(CommandBody::account)
+        let counted = self
+            .overflow
+            .take_if(|(_, due)| *due <= now)
+            .map(|(note, _)| note);
+        counted
+            .or_else(|| self.waiting.pop_front())
+            .map(CommandBody::account)
     }
 
     fn try_acquire(&mut self, note: &RequestNoted, now: Instant) -> bool {
         let user = note.caller.user.as_ref();
         if note.requested.is_none() {
-            return self.rate_limiter.take(user.map_or(RateLimitKey::Anonymous, |_| RateLimitKey::NamedUsers), now);
+            return self.rate_limiter.take(
+                user.map_or(RateLimitKey::Anonymous, |_| RateLimitKey::NamedUsers),
+                now,
+            );
         }
-        let customers = user.map(|user| rate_limited_customers(&user.customers)).unwrap_or_default();
-        self.rate_limiter.take_for(LimitedAction::Refusal, user.map(|user| user.id), customers, now)
+        let customers = user
+            .map(|user| rate_limited_customers(&user.customers))
+            .unwrap_or_default();
+        self.rate_limiter.take_for(
+            LimitedAction::Refusal,
+            user.map(|user| user.id),
+            customers,
+            now,
+        )
     }
 }
 
@@ -85,10 +104,23 @@ mod tests {
             let address = second.to_be_bytes().into();
             let code = Text::new(b"unauthenticated");
             if second < 3_600 {
-                audit_queue.push(RequestNoted { at, address, requested, caller, status: 401, code, left_out }, now);
+                audit_queue.push(
+                    RequestNoted {
+                        at,
+                        address,
+                        requested,
+                        caller,
+                        status: 401,
+                        code,
+                        left_out,
+                    },
+                    now,
+                );
             }
             while let Some(CommandBody::Account(event)) = audit_queue.take(now) {
-                let AccountEvent::RequestNoted(note) = *event else { panic!("{event:?}") };
+                let AccountEvent::RequestNoted(note) = *event else {
+                    panic!("{event:?}")
+                };
                 counts.push(1 + note.left_out);
             }
         }

@@ -17,8 +17,15 @@ const NEW_TOKEN_WAIT: Duration = Duration::from_secs(2);
 /// After this long without a leader, a host may have missed the revocation of a credential.
 const STALE_AFTER: Duration = Duration::from_secs(5);
 /// The routes that show people or servers, although their permission does not say so.
-const PERSONAL_PATHS: [&str; 7] =
-    ["/access", "/me/tokens", "/partitions", "/roles", "/schedules", "/sessions", "/sites"];
+const PERSONAL_PATHS: [&str; 7] = [
+    "/access",
+    "/me/tokens",
+    "/partitions",
+    "/roles",
+    "/schedules",
+    "/sessions",
+    "/sites",
+];
 
 /// What a caller needs for a route.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -58,7 +65,10 @@ pub(crate) struct Principal {
 impl VerifiedCredential {
     /// The rights that the credential grants now; `None` if it is no longer valid.
     pub(crate) fn rights(&self, app: &App) -> Option<Rights> {
-        let is_live = self.session.as_ref().is_none_or(|(key, _)| app.auth.is_live(key, app.clock()));
+        let is_live = self
+            .session
+            .as_ref()
+            .is_none_or(|(key, _)| app.auth.is_live(key, app.clock()));
         let principal = self.clone().admit(app).ok()?;
         is_live.then_some(principal.rights)
     }
@@ -66,21 +76,36 @@ impl VerifiedCredential {
     /// Looks up the credential's user and rights in the read models.
     pub(crate) fn admit(self, app: &App) -> Result<Principal, ApiError> {
         if self.credential.kind == CredentialKind::LocalToken {
-            return Ok(Principal { name: auth::LOCAL.to_owned(), verified_credential: self, rights: Rights::all() });
+            return Ok(Principal {
+                name: auth::LOCAL.to_owned(),
+                verified_credential: self,
+                rights: Rights::all(),
+            });
         }
         let now = app.ports.reads.now();
         let views = app.ports.reads.views();
-        let rights = views.accounts.rights(&views.sessions, &self.credential, now)?;
+        let rights = views
+            .accounts
+            .rights(&views.sessions, &self.credential, now)?;
         let user = rights.user.and_then(|id| views.accounts.user(id));
-        let name = user.map_or(auth::ADMINISTRATOR, |user| &user.profile.email).to_owned();
-        Ok(Principal { name, verified_credential: self, rights })
+        let name = user
+            .map_or(auth::ADMINISTRATOR, |user| &user.profile.email)
+            .to_owned();
+        Ok(Principal {
+            name,
+            verified_credential: self,
+            rights,
+        })
     }
 }
 
 impl Principal {
     /// The caller as commands name it.
     pub(crate) fn caller(&self) -> Caller {
-        Caller { credential: Some(self.verified_credential.credential), ..auth::actor(&self.name).into() }
+        Caller {
+            credential: Some(self.verified_credential.credential),
+            ..auth::actor(&self.name).into()
+        }
     }
 }
 
@@ -101,9 +126,10 @@ pub(crate) async fn authenticate(
     let unknown = || ApiError::new(Code::Unauthenticated, advice(permission));
     let (kind, id, session) = match app.auth.identify(&request.headers).ok_or_else(unknown)? {
         // The local token is only accepted locally, since every backup of a running host holds it.
-        PresentedSecret::LocalToken(_) if !request.connection.is_local || is_proxied(&request.headers) => {
-            let advice =
-                "the local token works only on the host itself, and through no proxy; use an API token";
+        PresentedSecret::LocalToken(_)
+            if !request.connection.is_local || is_proxied(&request.headers) =>
+        {
+            let advice = "the local token works only on the host itself, and through no proxy; use an API token";
             return Err(ApiError::new(Code::Unauthenticated, advice));
         }
         PresentedSecret::LocalToken(id) => (CredentialKind::LocalToken, id, None),
@@ -114,7 +140,10 @@ pub(crate) async fn authenticate(
         PresentedSecret::ApiToken(id, hash) => {
             let is_known = || {
                 let views = app.ports.reads.views();
-                views.accounts.token(id).is_some_and(|token| token.hash.ct_eq(&hash).into())
+                views
+                    .accounts
+                    .token(id)
+                    .is_some_and(|token| token.hash.ct_eq(&hash).into())
             };
             if !is_known() {
                 _ = tokio::time::timeout(NEW_TOKEN_WAIT, app.ports.reads.confirm()).await;
@@ -123,7 +152,11 @@ pub(crate) async fn authenticate(
             (CredentialKind::ApiToken, id.credential(), None)
         }
     };
-    let caller = VerifiedCredential { credential: Credential { kind, id, address }, session }.admit(app)?;
+    let caller = VerifiedCredential {
+        credential: Credential { kind, id, address },
+        session,
+    }
+    .admit(app)?;
     if let Some((key, _)) = &caller.verified_credential.session {
         if is_write {
             auth::check_token(&request.headers, key)?;
@@ -138,8 +171,13 @@ pub(crate) async fn authenticate(
 /// Checks that a caller has a route's permission.
 pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), ApiError> {
     let privilege = match permission {
-        Permission::UseHostShell if caller.verified_credential.credential.kind != CredentialKind::LocalToken => {
-            return Err(ApiError::new(Code::LocalOnly, "run the palisade command on the host itself"));
+        Permission::UseHostShell
+            if caller.verified_credential.credential.kind != CredentialKind::LocalToken =>
+        {
+            return Err(ApiError::new(
+                Code::LocalOnly,
+                "run the palisade command on the host itself",
+            ));
         }
         Permission::Public | Permission::SignedIn | Permission::UseHostShell => return Ok(()),
         Permission::Has(privilege) | Permission::HasInOwn(privilege) => privilege,
@@ -153,7 +191,11 @@ pub(crate) fn permit(permission: Permission, caller: &Principal) -> Result<(), A
         ));
     }
     let is_in_own = matches!(permission, Permission::HasInOwn(_));
-    if is_in_own { caller.rights.require_in_own(privilege) } else { caller.rights.require(privilege) }?;
+    if is_in_own {
+        caller.rights.require_in_own(privilege)
+    } else {
+        caller.rights.require(privilege)
+    }?;
     Ok(())
 }
 
@@ -165,14 +207,17 @@ pub(crate) fn check_freshness(
     path: &str,
     caller: &Principal,
 ) -> Result<(), ApiError> {
-    use Privilege::{AuditExport, AuditRead, LogRead, TokenAdmin, UserRead, ServerRead};
+    use Privilege::{AuditExport, AuditRead, LogRead, ServerRead, TokenAdmin, UserRead};
     let is_personal = matches!(
         permission,
         Permission::Has(UserRead | TokenAdmin | AuditRead | AuditExport | LogRead | ServerRead)
     ) || (matches!(permission, Permission::HasInOwn(_))
         && !caller.rights.reaches(projections::decide::SYSTEM))
         || PERSONAL_PATHS.iter().any(|start| path.starts_with(start));
-    if is_personal && caller.rights.token.is_some() && app.ports.reads.cluster().staleness >= STALE_AFTER {
+    if is_personal
+        && caller.rights.token.is_some()
+        && app.ports.reads.cluster().staleness >= STALE_AFTER
+    {
         return Err(no_leader_error());
     }
     Ok(())
@@ -180,15 +225,19 @@ pub(crate) fn check_freshness(
 
 /// The token of a refused request, if its secret was correct but it has expired or is restricted to
 /// other networks.
-pub(crate) fn refused_token<'a>(accounts: &'a Accounts, headers: &HeaderMap) -> Option<&'a ApiToken> {
+pub(crate) fn refused_token<'a>(
+    accounts: &'a Accounts,
+    headers: &HeaderMap,
+) -> Option<&'a ApiToken> {
     let text = auth::bearer(headers)?;
-    accounts.token(api_token::id_of(text)?).filter(|token| token.hash.ct_eq(&api_token::hash(text)).into())
+    accounts
+        .token(api_token::id_of(text)?)
+        .filter(|token| token.hash.ct_eq(&api_token::hash(text)).into())
 }
 
 /// The error of a host without a leader, which cannot know a user's current rights.
 pub(crate) fn no_leader_error() -> ApiError {
-    let advice =
-        "this host reaches no leader, so it cannot check users; use another host, or a one-time password";
+    let advice = "this host reaches no leader, so it cannot check users; use another host, or a one-time password";
     ApiError::new(Code::NoLeader, advice).retry_soon()
 }
 
@@ -198,12 +247,15 @@ fn is_open(app: &App, permission: Permission, request: &Request) -> bool {
         Permission::Public => true,
         Permission::ReadPublishedFeed => {
             let address = request.address();
-            app.subscribers.iter().any(|network| network.contains(&address))
+            app.subscribers
+                .iter()
+                .any(|network| network.contains(&address))
         }
         Permission::ReadMetrics => app.auth.is_monitoring(&request.headers),
-        Permission::SignedIn | Permission::Has(_) | Permission::HasInOwn(_) | Permission::UseHostShell => {
-            false
-        }
+        Permission::SignedIn
+        | Permission::Has(_)
+        | Permission::HasInOwn(_)
+        | Permission::UseHostShell => false,
     }
 }
 

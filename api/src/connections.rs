@@ -38,7 +38,9 @@ pub struct OwnerSlot<K: Ord> {
 
 impl<K: Ord> Default for OwnerSlots<K> {
     fn default() -> Self {
-        Self { taken: Arc::default() }
+        Self {
+            taken: Arc::default(),
+        }
     }
 }
 
@@ -51,7 +53,10 @@ impl<K: Ord + Clone> OwnerSlots<K> {
             return None;
         }
         taken.insert(owner.clone(), count + 1);
-        Some(OwnerSlot { taken: Arc::clone(&self.taken), owner })
+        Some(OwnerSlot {
+            taken: Arc::clone(&self.taken),
+            owner,
+        })
     }
 
     /// Takes one of `all` slots for the owner in `owners` that has the fewest. An owner gets up to
@@ -59,10 +64,15 @@ impl<K: Ord + Clone> OwnerSlots<K> {
     pub fn take_share(&self, owners: &[K], most: usize, all: usize) -> Option<OwnerSlot<K>> {
         let mut taken = self.taken.lock().unwrap_or_else(PoisonError::into_inner);
         let free = all.saturating_sub(taken.values().sum());
-        let counted = owners.iter().map(|owner| (taken.get(owner).copied().unwrap_or_default(), owner));
+        let counted = owners
+            .iter()
+            .map(|owner| (taken.get(owner).copied().unwrap_or_default(), owner));
         let (count, owner) = counted.min().filter(|(count, _)| *count < most.min(free))?;
         taken.insert(owner.clone(), count + 1);
-        Some(OwnerSlot { taken: Arc::clone(&self.taken), owner: owner.clone() })
+        Some(OwnerSlot {
+            taken: Arc::clone(&self.taken),
+            owner: owner.clone(),
+        })
     }
 }
 
@@ -90,11 +100,18 @@ mod tests {
         let second = slots.take(address, 2);
         assert!(first.is_some() && second.is_some());
         assert!(slots.take(address, 2).is_none());
-        assert!(slots.take(SourcePrefix::of(IpAddr::from([198, 51, 100, 2])), 2).is_some());
+        assert!(
+            slots
+                .take(SourcePrefix::of(IpAddr::from([198, 51, 100, 2])), 2)
+                .is_some()
+        );
         drop(first);
         assert!(slots.take(address, 2).is_some());
         drop(second);
-        assert!(slots.taken.lock().unwrap().is_empty(), "sources without a place are not kept");
+        assert!(
+            slots.taken.lock().unwrap().is_empty(),
+            "sources without a place are not kept"
+        );
     }
 
     #[test]

@@ -8,7 +8,8 @@ use std::io::Read;
 
 use flate2::read::GzDecoder;
 use http::header::{
-    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, HeaderName, HeaderValue, VARY,
+    ACCEPT_ENCODING, CACHE_CONTROL, CONTENT_ENCODING, CONTENT_TYPE, ETAG, HeaderName, HeaderValue,
+    VARY,
 };
 use http::{HeaderMap, StatusCode};
 use sha2::{Digest, Sha256};
@@ -26,8 +27,14 @@ const HEADERS: [(HeaderName, &str); 5] = [
     (http::header::CONTENT_SECURITY_POLICY, POLICY),
     (http::header::X_CONTENT_TYPE_OPTIONS, "nosniff"),
     (http::header::REFERRER_POLICY, "no-referrer"),
-    (HeaderName::from_static("cross-origin-opener-policy"), "same-origin"),
-    (HeaderName::from_static("permissions-policy"), "camera=(), microphone=(), geolocation=()"),
+    (
+        HeaderName::from_static("cross-origin-opener-policy"),
+        "same-origin",
+    ),
+    (
+        HeaderName::from_static("permissions-policy"),
+        "camera=(), microphone=(), geolocation=()",
+    ),
 ];
 /// The `Cache-Control` of files under `/assets/`, whose names contain a hash of their content.
 const CACHE_FOREVER: &str = "public, max-age=31536000, immutable";
@@ -73,11 +80,25 @@ impl Encoding {
 }
 
 /// Answers a GET or HEAD of anything outside `/api`.
-pub(crate) fn answer(files: ConsoleFiles, path: &str, headers: &HeaderMap) -> Result<Response, ApiError> {
+pub(crate) fn answer(
+    files: ConsoleFiles,
+    path: &str,
+    headers: &HeaderMap,
+) -> Result<Response, ApiError> {
     let name = path.trim_start_matches('/');
     let is_asset = path.starts_with("/assets/");
     if let Some((file, encoding)) = find(files, name, headers) {
-        return Ok(respond(file, encoding, name, if is_asset { CACHE_FOREVER } else { CACHE_REVALIDATE }, headers));
+        return Ok(respond(
+            file,
+            encoding,
+            name,
+            if is_asset {
+                CACHE_FOREVER
+            } else {
+                CACHE_REVALIDATE
+            },
+            headers,
+        ));
     }
     if is_asset {
         return Err(ApiError::new(
@@ -86,30 +107,50 @@ pub(crate) fn answer(files: ConsoleFiles, path: &str, headers: &HeaderMap) -> Re
         ));
     }
     match find(files, "index.html", headers) {
-        Some((page, encoding)) => Ok(respond(page, encoding, "index.html", CACHE_REVALIDATE, headers)),
+        Some((page, encoding)) => Ok(respond(
+            page,
+            encoding,
+            "index.html",
+            CACHE_REVALIDATE,
+            headers,
+        )),
         None => Ok(placeholder()),
     }
 }
 
 fn find(files: ConsoleFiles, name: &str, headers: &HeaderMap) -> Option<(ConsoleFile, Encoding)> {
     // A compressed file is an encoding of its original, and has no path of its own.
-    let is_twin = [Encoding::Brotli, Encoding::Gzip].iter().any(|encoding| name.ends_with(encoding.suffix()));
+    let is_twin = [Encoding::Brotli, Encoding::Gzip]
+        .iter()
+        .any(|encoding| name.ends_with(encoding.suffix()));
     if name.is_empty() || is_twin {
         return None;
     }
-    let accepted = headers.get(ACCEPT_ENCODING).and_then(|value| value.to_str().ok()).unwrap_or_default();
-    let acceptable = Encoding::ALL.into_iter().filter(|encoding| accepts(accepted, *encoding));
-    let mut forms =
-        acceptable.filter_map(|encoding| Some((files(&[name, encoding.suffix()].concat())?, encoding)));
-    forms.next().or_else(|| Some((unpack(files, name)?, Encoding::Identity)))
+    let accepted = headers
+        .get(ACCEPT_ENCODING)
+        .and_then(|value| value.to_str().ok())
+        .unwrap_or_default();
+    let acceptable = Encoding::ALL
+        .into_iter()
+        .filter(|encoding| accepts(accepted, *encoding));
+    let mut forms = acceptable
+        .filter_map(|encoding| Some((files(&[name, encoding.suffix()].concat())?, encoding)));
+    forms
+        .next()
+        .or_else(|| Some((unpack(files, name)?, Encoding::Identity)))
 }
 
 /// Decompresses a file. The binary embeds most files only in compressed form.
 fn unpack(files: ConsoleFiles, name: &str) -> Option<ConsoleFile> {
     let packed = files(&[name, Encoding::Gzip.suffix()].concat())?;
     let mut bytes = Vec::new();
-    GzDecoder::new(&*packed.bytes).read_to_end(&mut bytes).ok()?;
-    Some(ConsoleFile { sha256: Sha256::digest(&bytes).into(), bytes: bytes.into() })
+    GzDecoder::new(&*packed.bytes)
+        .read_to_end(&mut bytes)
+        .ok()?;
+    Some(ConsoleFile {
+        sha256: Sha256::digest(&bytes).into(),
+        bytes: bytes.into(),
+    })
 }
 
 /// Whether `Accept-Encoding` allows this encoding; `q=0` means no. Identity always works: there is
@@ -117,15 +158,20 @@ fn unpack(files: ConsoleFiles, name: &str) -> Option<ConsoleFile> {
 fn accepts(header: &str, encoding: Encoding) -> bool {
     let is_named = header.split(',').any(|item| {
         let mut parts = item.split(';').map(str::trim);
-        let is_it = parts.next().is_some_and(|name| name.eq_ignore_ascii_case(encoding.name()));
-        let weight = parts.find_map(|part| part.strip_prefix("q=")).map_or(Ok(1.0), str::parse::<f32>);
+        let is_it = parts
+            .next()
+            .is_some_and(|name| name.eq_ignore_ascii_case(encoding.name()));
+        let weight = parts
+            .find_map(|part| part.strip_prefix("q="))
+            .map_or(Ok(1.0), str::parse::<f32>);
         is_it && weight.is_ok_and(|weight| weight > 0.0)
     });
     is_named || encoding == Encoding::Identity
 }
 
 fn respond(
-    file: ConsoleFile, encoding: Encoding,
+    file: ConsoleFile,
+    encoding: Encoding,
     name: &str,
     cache: &'static str,
     asked: &HeaderMap,
@@ -157,7 +203,10 @@ fn respond(
 fn placeholder() -> Response {
     let mut response = Response::new(PLACEHOLDER.into());
     let headers = response.headers_mut();
-    headers.insert(CONTENT_TYPE, HeaderValue::from_static(media_type("index.html")));
+    headers.insert(
+        CONTENT_TYPE,
+        HeaderValue::from_static(media_type("index.html")),
+    );
     headers.insert(CACHE_CONTROL, HeaderValue::from_static(CACHE_REVALIDATE));
     add_security_headers(headers);
     response
@@ -192,14 +241,26 @@ mod tests {
 
     use super::*;
 
-    #[expect(clippy::disallowed_methods, reason = "tests are shells: this one reads its files")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "tests are shells: this one reads its files"
+    )]
     fn fixture(name: &str) -> Option<ConsoleFile> {
-        let bytes = std::fs::read(format!("{}/src/tests/dist/{name}", env!("CARGO_MANIFEST_DIR"))).ok()?;
-        Some(ConsoleFile { sha256: Sha256::digest(&bytes).into(), bytes: bytes.into() })
+        let bytes = std::fs::read(format!(
+            "{}/src/tests/dist/{name}",
+            env!("CARGO_MANIFEST_DIR")
+        ))
+        .ok()?;
+        Some(ConsoleFile {
+            sha256: Sha256::digest(&bytes).into(),
+            bytes: bytes.into(),
+        })
     }
 
     fn get(path: &str, headers: &[(HeaderName, &'static str)]) -> Response {
-        let headers = headers.iter().map(|(name, value)| (name.clone(), HeaderValue::from_static(value)));
+        let headers = headers
+            .iter()
+            .map(|(name, value)| (name.clone(), HeaderValue::from_static(value)));
         answer(fixture, path, &headers.collect()).unwrap()
     }
 
@@ -216,14 +277,26 @@ mod tests {
         ] {
             let response = get(path, &[(ACCEPT_ENCODING, accepted)]);
             assert_eq!(
-                response.headers().get(CONTENT_ENCODING).map(|value| value.to_str().unwrap()),
+                response
+                    .headers()
+                    .get(CONTENT_ENCODING)
+                    .map(|value| value.to_str().unwrap()),
                 coding,
                 "{accepted}"
             );
             assert_eq!(response.headers()[CACHE_CONTROL], CACHE_FOREVER);
             assert_eq!(response.headers()[VARY], "accept-encoding");
-            assert_eq!(response.headers()[CONTENT_TYPE], "text/javascript; charset=utf-8");
-            tags.insert(response.headers()[ETAG].clone().to_str().unwrap().to_owned());
+            assert_eq!(
+                response.headers()[CONTENT_TYPE],
+                "text/javascript; charset=utf-8"
+            );
+            tags.insert(
+                response.headers()[ETAG]
+                    .clone()
+                    .to_str()
+                    .unwrap()
+                    .to_owned(),
+            );
         }
         assert_eq!(tags.len(), 3, "each coding has its own tag");
     }
@@ -231,9 +304,18 @@ mod tests {
     #[test]
     fn a_file_that_is_held_compressed_is_unpacked_for_a_client_that_takes_no_coding() {
         let name = "assets/app-1a2b3c.js";
-        let only_packed = |name: &str| if name.ends_with(Encoding::Gzip.suffix()) { fixture(name) } else { None };
+        let only_packed = |name: &str| {
+            if name.ends_with(Encoding::Gzip.suffix()) {
+                fixture(name)
+            } else {
+                None
+            }
+        };
         let (found, encoding) = find(only_packed, name, &HeaderMap::new()).unwrap();
-        assert_eq!((found.bytes, encoding), (fixture(name).unwrap().bytes, Encoding::Identity));
+        assert_eq!(
+            (found.bytes, encoding),
+            (fixture(name).unwrap().bytes, Encoding::Identity)
+        );
     }
 
     #[test]
@@ -252,13 +334,26 @@ mod tests {
                 (StatusCode::NOT_MODIFIED, &first.headers()[ETAG])
             );
         }
-        assert_eq!(get("/theme.js", &[(IF_NONE_MATCH, "\"other\"")]).status(), StatusCode::OK);
+        assert_eq!(
+            get("/theme.js", &[(IF_NONE_MATCH, "\"other\"")]).status(),
+            StatusCode::OK
+        );
     }
 
     #[test]
     fn only_assets_can_be_missing() {
-        for path in ["/", "/ip/45.143.9.131", "/no/such.js", "/assets", "/theme.js.br"] {
-            assert_eq!(get(path, &[]).headers()[CONTENT_TYPE], "text/html; charset=utf-8", "{path}");
+        for path in [
+            "/",
+            "/ip/45.143.9.131",
+            "/no/such.js",
+            "/assets",
+            "/theme.js.br",
+        ] {
+            assert_eq!(
+                get(path, &[]).headers()[CONTENT_TYPE],
+                "text/html; charset=utf-8",
+                "{path}"
+            );
         }
         for path in ["/assets/", "/assets/gone.js", "/assets/app-1a2b3c.js.br"] {
             let error = answer(fixture, path, &HeaderMap::new()).unwrap_err();

@@ -17,27 +17,59 @@ use crate::write::IdempotentWrite;
 /// Fails if this host cannot check users' credentials: it has no keys, or its log may be behind.
 pub(crate) async fn check_host(app: &App) -> Result<(), ApiError> {
     check_role(app)?;
-    app.ports.reads.confirm().await.map(drop).ok_or_else(no_leader_error)
+    app.ports
+        .reads
+        .confirm()
+        .await
+        .map(drop)
+        .ok_or_else(no_leader_error)
 }
 
 fn check_role(app: &App) -> Result<(), ApiError> {
     let host = app.ports.reads.cluster().this;
-    if app.ports.reads.views().hosts.get(host).is_some_and(|row| row.role == HostRole::SensorOnly) {
+    if app
+        .ports
+        .reads
+        .views()
+        .hosts
+        .get(host)
+        .is_some_and(|row| row.role == HostRole::SensorOnly)
+    {
         return Err(Rejection::SensorOnly { host }.into());
     }
     Ok(())
 }
 
 /// Hashes and seals a new password.
-pub(crate) async fn seal_password(app: &App, user: UserId, new: String) -> Result<Sealed, ApiError> {
+pub(crate) async fn seal_password(
+    app: &App,
+    user: UserId,
+    new: String,
+) -> Result<Sealed, ApiError> {
     check_role(app)?;
     password::check_length(&new)?;
-    let stored = app.auth.hasher.store(new, auth::generate(&app.ports.random)?).await?;
-    Ok(app.ports.secrets.seal(stored, purpose("password", user)).await?)
+    let stored = app
+        .auth
+        .hasher
+        .store(new, auth::generate(&app.ports.random)?)
+        .await?;
+    Ok(app
+        .ports
+        .secrets
+        .seal(stored, purpose("password", user))
+        .await?)
 }
 
-pub(crate) async fn seal_seed(app: &App, user: UserId, seed: totp::Seed) -> Result<Sealed, ApiError> {
-    Ok(app.ports.secrets.seal(seed.to_vec(), purpose("seed", user)).await?)
+pub(crate) async fn seal_seed(
+    app: &App,
+    user: UserId,
+    seed: totp::Seed,
+) -> Result<Sealed, ApiError> {
+    Ok(app
+        .ports
+        .secrets
+        .seal(seed.to_vec(), purpose("seed", user))
+        .await?)
 }
 
 /// Checks a password, and returns the key that sealed it if it is right. An unknown or suspended
@@ -47,13 +79,19 @@ pub(crate) async fn check_password(
     user: Option<&User>,
     typed: String,
 ) -> Result<Option<SecretId>, ApiError> {
-    let (key, stored) =
-        match user.filter(|user| user.is_active()).and_then(|user| Some((user.id, user.password.clone()?))) {
-            Some((id, sealed)) => {
-                (Some(sealed.key), app.ports.secrets.open(sealed, purpose("password", id)).await?)
-            }
-            None => (None, Vec::new()),
-        };
+    let (key, stored) = match user
+        .filter(|user| user.is_active())
+        .and_then(|user| Some((user.id, user.password.clone()?)))
+    {
+        Some((id, sealed)) => (
+            Some(sealed.key),
+            app.ports
+                .secrets
+                .open(sealed, purpose("password", id))
+                .await?,
+        ),
+        None => (None, Vec::new()),
+    };
     let is_right = app.auth.hasher.matches(typed, &stored).await?;
     Ok(if is_right { key } else { None })
 }
@@ -75,42 +113,76 @@ pub(crate) async fn reauthenticate(
 
 /// Resets the back-off after a correct password or password link.
 pub(crate) fn reset_back_off(app: &App, user: &User, from: IpAddr, account: Option<&str>) {
-    if app.take(LimitedAction::BackOffReset, user.id, rate_limited_customers(&user.profile.customers)) {
+    if app.take(
+        LimitedAction::BackOffReset,
+        user.id,
+        rate_limited_customers(&user.profile.customers),
+    ) {
         app.auth.reset_back_off(from, account);
     }
 }
 
 /// Checks a second factor; the leader then checks that it is unused. A wrong one is counted in the
 /// log before the response is sent, so that the limit applies across all hosts.
-pub(crate) async fn check_factor(app: &App, user: &User, code: Option<String>) -> Result<Factor, ApiError> {
-    let Some(held) = &user.totp else { return Ok(Factor::None) };
+pub(crate) async fn check_factor(
+    app: &App,
+    user: &User,
+    code: Option<String>,
+) -> Result<Factor, ApiError> {
+    let Some(held) = &user.totp else {
+        return Ok(Factor::None);
+    };
     let code = code.ok_or_else(|| {
-        let advice = format!("repeat the request with the authenticator's code for {}", user.profile.email);
+        let advice = format!(
+            "repeat the request with the authenticator's code for {}",
+            user.profile.email
+        );
         ApiError::new(Code::SecondFactorRequired, advice)
     })?;
     let hash = totp::recovery_hash(&code);
     if held.recovery_codes.contains(&hash) {
         return Ok(Factor::RecoveryCode(hash));
     }
-    let seed = app.ports.secrets.open(held.seed.clone(), purpose("seed", user.id)).await?;
+    let seed = app
+        .ports
+        .secrets
+        .open(held.seed.clone(), purpose("seed", user.id))
+        .await?;
     if let Some(step) = totp::step_of(&seed, &code, app.ports.reads.now()) {
         return Ok(Factor::Step(step));
     }
-    report(app, CommandBody::account(TotpFailed { user: user.person() })).await?;
+    report(
+        app,
+        CommandBody::account(TotpFailed {
+            user: user.person(),
+        }),
+    )
+    .await?;
     Err(Refused::WrongCode.into())
 }
 
 /// Submits a command about a credential that this host has checked. The client's `Idempotency-Key`
 /// is ignored, since it would let a used code pass again.
 pub(crate) async fn report(app: &App, command: CommandBody) -> Result<LogIndex, ApiError> {
-    let write = IdempotentWrite::new(&http::HeaderMap::new(), &app.keys, Caller::SYSTEM, Default::default())?;
+    let write = IdempotentWrite::new(
+        &http::HeaderMap::new(),
+        &app.keys,
+        Caller::SYSTEM,
+        Default::default(),
+    )?;
     write.submit(&app.ports, command).await
 }
 
 /// Generates a password link. Returns its record for the log, and its secret.
 pub(crate) fn generate_link(app: &App, life: Duration) -> Result<(PasswordLink, String), ApiError> {
     let secret = auth::random_text(&app.ports.random)?;
-    Ok((PasswordLink { hash: link_hash(&secret), until: app.ports.reads.now().after(life) }, secret))
+    Ok((
+        PasswordLink {
+            hash: link_hash(&secret),
+            until: app.ports.reads.now().after(life),
+        },
+        secret,
+    ))
 }
 
 pub(crate) fn link_hash(secret: &str) -> [u8; 32] {

@@ -11,7 +11,10 @@ pub(crate) fn of(hash: &[u8; 32]) -> String {
 
 /// Whether `If-None-Match` names the tag.
 pub(crate) fn is_known(request: &HeaderMap, tag: &str) -> bool {
-    let headers = request.get_all(IF_NONE_MATCH).iter().filter_map(|value| value.to_str().ok());
+    let headers = request
+        .get_all(IF_NONE_MATCH)
+        .iter()
+        .filter_map(|value| value.to_str().ok());
     let mut known = headers.flat_map(|value| value.split(',')).map(str::trim);
     known.any(|known| known == "*" || known.trim_start_matches("W/") == tag)
 }

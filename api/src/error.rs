@@ -184,14 +184,22 @@ impl ApiError {
     /// A refusal by a rule of the cluster, with the rule's text, and its code unless a value is
     /// wrong.
     pub(crate) fn rejected(refusal: &Refusal) -> Self {
-        let Refusal { code, field, unprobed, .. } = refusal;
+        let Refusal {
+            code,
+            field,
+            unprobed,
+            ..
+        } = refusal;
         let field = field.as_deref().map(in_api_words);
         let mut detail = refusal.text().map_text(in_api_words);
         // The command completes the last clause of the rule's text, so the two are the remedy.
         if code == "allowlisted"
             && let Some((fault, last)) = detail.as_str().rsplit_once("; ")
         {
-            detail = RefusalText::advised(fault, format!("{last}: `palisade allow remove NETWORK` ends it"));
+            detail = RefusalText::advised(
+                fault,
+                format!("{last}: `palisade allow remove NETWORK` ends it"),
+            );
         }
         let mut error = match (code.as_str(), field) {
             ("version_conflict", _) => Self::new(Code::ChangedMeanwhile, detail),
@@ -204,10 +212,13 @@ impl ApiError {
             ("session_ended" | "token_ended", _) => Self::new(Code::Unauthenticated, detail),
             ("disk_low", _) => Self::new(Code::DiskLow, detail),
             ("too_many_attempts", _) => {
-                return Self::new(Code::TooManyAttempts, detail).retry_after(Duration::from_secs(3_600));
+                return Self::new(Code::TooManyAttempts, detail)
+                    .retry_after(Duration::from_secs(3_600));
             }
             (_, Some(field)) => Self::new(Code::InvalidField, detail).in_field(field),
-            (_, None) => Self::new(Code::Refused, detail).with(|problem| problem.code = code.as_str().into()),
+            (_, None) => {
+                Self::new(Code::Refused, detail).with(|problem| problem.code = code.as_str().into())
+            }
         };
         error.0.unprobed = unprobed.as_deref().cloned();
         error.with(|problem| problem.rejection = Some(code.as_str().into()))
@@ -220,7 +231,9 @@ impl ApiError {
 
     /// A value that is not allowed.
     pub(crate) fn invalid_field(field: &str, reason: impl Into<RefusalText>) -> Self {
-        let text = reason.into().map_text(|reason| format!("{field}: {reason}"));
+        let text = reason
+            .into()
+            .map_text(|reason| format!("{field}: {reason}"));
         Self::new(Code::InvalidField, text).in_field(field)
     }
 
@@ -232,8 +245,11 @@ impl ApiError {
 
     /// A parameter that cannot be read.
     pub(crate) fn invalid_parameter(name: &str, reason: impl Into<RefusalText>) -> Self {
-        Self::new(Code::InvalidParameter, reason.into().map_text(|reason| format!("{name}: {reason}")))
-            .with(|problem| problem.parameter = Some(name.to_owned()))
+        Self::new(
+            Code::InvalidParameter,
+            reason.into().map_text(|reason| format!("{name}: {reason}")),
+        )
+        .with(|problem| problem.parameter = Some(name.to_owned()))
     }
 
     /// Sets further members of the problem.
@@ -314,7 +330,15 @@ impl ApiError {
 
     /// The answer on the wire.
     pub(crate) fn into_response(self, request_id: &str) -> Response {
-        let ApiErrorInner { mut problem, text, status, retry_after, allow, must_close, unprobed: _ } = *self.0;
+        let ApiErrorInner {
+            mut problem,
+            text,
+            status,
+            retry_after,
+            allow,
+            must_close,
+            unprobed: _,
+        } = *self.0;
         problem.r#type = format!("urn:palisade:problem:{}", problem.code);
         problem.request_id = request_id.to_owned();
         problem.detail = text.to_string();
@@ -322,7 +346,8 @@ impl ApiError {
         problem.remedy = text.remedy().map(str::to_owned);
         problem.reason = without_name(&problem).map(str::to_owned);
         // Texts and numbers can always be written.
-        let mut response = Response::new(serde_json::to_string(&problem).unwrap_or_default().into());
+        let mut response =
+            Response::new(serde_json::to_string(&problem).unwrap_or_default().into());
         *response.status_mut() = status;
         let headers = response.headers_mut();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static(PROBLEM_JSON));
@@ -333,7 +358,10 @@ impl ApiError {
             headers.insert(ALLOW, methods);
         }
         if status == StatusCode::UNAUTHORIZED {
-            headers.insert(WWW_AUTHENTICATE, HeaderValue::from_static("Bearer realm=\"palisade\""));
+            headers.insert(
+                WWW_AUTHENTICATE,
+                HeaderValue::from_static("Bearer realm=\"palisade\""),
+            );
         }
         if must_close {
             headers.insert(CONNECTION, HeaderValue::from_static("close"));
@@ -366,21 +394,30 @@ impl From<NoRandomness> for ApiError {
             error = &error as &dyn std::error::Error,
             "the operating system gives no random bytes"
         );
-        Self::new(Code::Internal, "this host cannot draw random numbers; see its log")
+        Self::new(
+            Code::Internal,
+            "this host cannot draw random numbers; see its log",
+        )
     }
 }
 
 /// The message after the name of its field or parameter. A field within a member is named alone.
 fn without_name(problem: &Problem) -> Option<&str> {
     let name = problem.field.as_deref().or(problem.parameter.as_deref())?;
-    let (named, reason) = problem.brief.as_deref().unwrap_or(&problem.detail).split_once(": ")?;
+    let (named, reason) = problem
+        .brief
+        .as_deref()
+        .unwrap_or(&problem.detail)
+        .split_once(": ")?;
     (name == named || name.strip_suffix(named)?.ends_with('.')).then_some(reason)
 }
 
 /// The rules' `source` is an `address` in this API, also within the items of a batch.
 fn in_api_words(text: &str) -> String {
     match text.split_once("source") {
-        Some((field_prefix, rest)) if field_prefix.is_empty() || field_prefix.ends_with("].") => format!("{field_prefix}address{rest}"),
+        Some((field_prefix, rest)) if field_prefix.is_empty() || field_prefix.ends_with("].") => {
+            format!("{field_prefix}address{rest}")
+        }
         Some(_) | None => text.to_owned(),
     }
 }
@@ -405,14 +442,22 @@ mod tests {
     fn the_remedy_stays_apart_when_a_field_is_named() {
         let text = RefusalText::advised("'x' is no host", "`palisade cluster status` shows them");
         let error = ApiError::invalid_field("host", text);
-        check(&error, "host: 'x' is no host", "`palisade cluster status` shows them");
+        check(
+            &error,
+            "host: 'x' is no host",
+            "`palisade cluster status` shows them",
+        );
     }
 
     #[test]
     fn an_allowlisted_address_has_the_command_that_ends_the_allowance_as_its_remedy() {
         let network = "192.0.2.0/24".parse().unwrap();
         check(
-            &Rejection::Allowlisted { network, allowed: network }.into(),
+            &Rejection::Allowlisted {
+                network,
+                allowed: network,
+            }
+            .into(),
             "address: 192.0.2.0/24 is on the allowlist through 192.0.2.0/24",
             "shorten that allowance first: `palisade allow remove NETWORK` ends it",
         );
@@ -421,6 +466,10 @@ mod tests {
     #[test]
     fn the_remedy_of_a_secret_error_is_found_in_its_text() {
         let error = SecretError("no host has the key; see `palisade doctor`".to_owned());
-        check(&error.into(), "no host has the key", "see `palisade doctor`");
+        check(
+            &error.into(),
+            "no host has the key",
+            "see `palisade doctor`",
+        );
     }
 }

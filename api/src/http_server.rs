@@ -2,7 +2,10 @@
 //! speaks HTTP/2 without TLS. This one speaks HTTP/1.1 only, and bounds everything that a client
 //! can hold open ([`Limits`]).
 
-#![expect(clippy::disallowed_methods, reason = "this shell starts a task for each connection")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell starts a task for each connection"
+)]
 
 use std::collections::BTreeSet;
 use std::io;
@@ -25,8 +28,8 @@ use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
 use warp::reply::Response;
 
 use crate::app::{App, Config, stopped};
-use crate::auth::{Cookie, AllowedHosts};
-use crate::connections::{SourcePrefix, OwnerSlots};
+use crate::auth::{AllowedHosts, Cookie};
+use crate::connections::{OwnerSlots, SourcePrefix};
 use crate::limits::Limits;
 use crate::ports::{NoRandomness, Ports};
 use crate::request::Connection;
@@ -70,19 +73,26 @@ impl CertificateSetter {
     /// chain.
     pub fn set_for(&self, name: &str, pem: &[u8]) -> Result<(), TransportError> {
         let config = Arc::new(tls::server_config(pem, pem)?);
-        self.by_name.write().unwrap_or_else(PoisonError::into_inner).insert(name.to_owned(), config);
+        self.by_name
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(name.to_owned(), config);
         Ok(())
     }
 
     /// Undoes [`Self::set_for`].
     pub fn remove(&self, name: &str) {
-        self.by_name.write().unwrap_or_else(PoisonError::into_inner).remove(name);
+        self.by_name
+            .write()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(name);
     }
 
     /// Uses this certificate from now on. A server of plain HTTP ignores it.
     pub fn set(&self, certificates_pem: &[u8], key_pem: &[u8]) -> Result<(), TransportError> {
         let next = tls::acceptor_of(certificates_pem, key_pem)?;
-        self.acceptor.send_if_modified(|acceptor| acceptor.as_mut().map(|old| *old = next).is_some());
+        self.acceptor
+            .send_if_modified(|acceptor| acceptor.as_mut().map(|old| *old = next).is_some());
         Ok(())
     }
 }
@@ -109,7 +119,9 @@ impl HttpServer {
         ports: Ports,
         stop: watch::Receiver<bool>,
     ) -> Result<Self, StartError> {
-        listener.set_nonblocking(true).map_err(StartError::Listener)?;
+        listener
+            .set_nonblocking(true)
+            .map_err(StartError::Listener)?;
         let listener = tokio::net::TcpListener::from_std(listener).map_err(StartError::Listener)?;
         let address = listener.local_addr().map_err(StartError::Listener)?;
         let acceptor = tls::acceptor(&config.transport, address).map_err(StartError::Transport)?;
@@ -117,7 +129,8 @@ impl HttpServer {
             Transport::Tls { .. } => Cookie::Secure,
             Transport::PlainOnLoopback => Cookie::Loopback,
         };
-        let app = Arc::new(App::new(config, cookie, ports, stop.clone()).map_err(StartError::Random)?);
+        let app =
+            Arc::new(App::new(config, cookie, ports, stop.clone()).map_err(StartError::Random)?);
         let acceptor = Arc::new(watch::Sender::new(acceptor));
         let accept_loop = AcceptLoop {
             by_name: Arc::clone(&app.certificates),
@@ -127,7 +140,12 @@ impl HttpServer {
         };
         let service = TowerToHyperService::new(warp::service(routes::filter(Arc::clone(&app))));
         let accept_task = tokio::spawn(accept_loop.serve(listener, service, Arc::clone(&app)));
-        Ok(Self { address, app, acceptor, accept_task })
+        Ok(Self {
+            address,
+            app,
+            acceptor,
+            accept_task,
+        })
     }
 
     pub const fn address(&self) -> SocketAddr {
@@ -144,17 +162,25 @@ impl HttpServer {
 
     /// Replaces the accepted `Host` names with `names` and those in the transport's certificate.
     pub fn set_names(&self, names: Vec<String>, transport: &Transport) {
-        *self.app.names.write().unwrap_or_else(PoisonError::into_inner) = AllowedHosts::new(names, transport);
+        *self
+            .app
+            .names
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = AllowedHosts::new(names, transport);
     }
 
     /// The handle for exempting users who are signed in from blocks.
     pub fn session_sources(&self) -> SessionSources {
-        SessionSources { app: Arc::clone(&self.app) }
+        SessionSources {
+            app: Arc::clone(&self.app),
+        }
     }
 
     /// The handle for recording sign-ins in the cluster's log.
     pub fn sign_in_reporter(&self) -> SignInReporter {
-        SignInReporter { app: Arc::clone(&self.app) }
+        SignInReporter {
+            app: Arc::clone(&self.app),
+        }
     }
 
     /// Makes a one-time password for the administrator, valid for 15 minutes. Print it only at this
@@ -165,14 +191,19 @@ impl HttpServer {
 
     pub async fn finished(self) {
         if let Err(error) = self.accept_task.await {
-            tracing::error!(error = &error as &dyn std::error::Error, "the accept loop panicked");
+            tracing::error!(
+                error = &error as &dyn std::error::Error,
+                "the accept loop panicked"
+            );
         }
     }
 }
 
 impl std::fmt::Debug for HttpServer {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("Server").field("address", &self.address).finish_non_exhaustive()
+        f.debug_struct("Server")
+            .field("address", &self.address)
+            .finish_non_exhaustive()
     }
 }
 
@@ -203,7 +234,8 @@ impl AcceptLoop {
         S::Error: std::error::Error + Send + Sync,
     {
         // Local clients have separate slots, so that remote ones cannot block the command line.
-        let [local, remote_permits] = [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
+        let [local, remote_permits] =
+            [(); 2].map(|()| Arc::new(Semaphore::new(self.limits.connections)));
         let slots = OwnerSlots::default();
         let mut spare_slots = SpareSlots::default();
         loop {
@@ -211,14 +243,22 @@ impl AcceptLoop {
                 accepted = accept(&listener) => accepted,
                 () = stopped(&mut self.stop) => break,
             };
-            let Some((socket, remote)) = accepted else { continue };
+            let Some((socket, remote)) = accepted else {
+                continue;
+            };
             let is_local = app.ports.reads.is_own_address(remote.ip().to_canonical());
-            let permit = Arc::clone(if is_local { &local } else { &remote_permits }).try_acquire_owned();
-            let slot =
-                slots.take((is_local, SourcePrefix::of(remote.ip())), self.limits.connections_per_address);
+            let permit =
+                Arc::clone(if is_local { &local } else { &remote_permits }).try_acquire_owned();
+            let slot = slots.take(
+                (is_local, SourcePrefix::of(remote.ip())),
+                self.limits.connections_per_address,
+            );
             let held = permit.ok().zip(slot);
-            let spare_slot =
-                if held.is_none() && is_local { spare_slots.take(self.limits.spare_connections) } else { None };
+            let spare_slot = if held.is_none() && is_local {
+                spare_slots.take(self.limits.spare_connections)
+            } else {
+                None
+            };
             if held.is_none() && spare_slot.is_none() {
                 app.count_refused(remote);
                 continue;
@@ -236,7 +276,9 @@ impl AcceptLoop {
                     stall_exemption: StallExemption::default(),
                 };
                 let served = accept_loop.accept_tls(socket, known, service);
-                let Some(spare_slot) = spare_slot else { return served.await };
+                let Some(spare_slot) = spare_slot else {
+                    return served.await;
+                };
                 tokio::select! {
                     () = served => {}
                     () = spare_slot.evicted() => {}
@@ -248,8 +290,16 @@ impl AcceptLoop {
         }
         drop(listener);
         let all = u32::try_from(self.limits.connections).unwrap_or(u32::MAX);
-        let drained = async { (local.acquire_many(all).await, remote_permits.acquire_many(all).await) };
-        if tokio::time::timeout(self.limits.drain_time, drained).await.is_err() {
+        let drained = async {
+            (
+                local.acquire_many(all).await,
+                remote_permits.acquire_many(all).await,
+            )
+        };
+        if tokio::time::timeout(self.limits.drain_time, drained)
+            .await
+            .is_err()
+        {
             tracing::info!("closing connections that did not end in time");
         }
     }
@@ -266,8 +316,8 @@ impl AcceptLoop {
         if let Err(error) = socket.set_nodelay(true) {
             tracing::debug!(%remote, error = &error as &dyn std::error::Error, "set nodelay");
         }
-        let guarded =
-            StallGuard::new(socket, self.limits.stalled_write_time).unless(known.stall_exemption.clone());
+        let guarded = StallGuard::new(socket, self.limits.stalled_write_time)
+            .unless(known.stall_exemption.clone());
         let acceptor = self.acceptor.borrow().clone();
         match acceptor {
             None => self.serve_http(guarded, known, service).await,
@@ -278,7 +328,9 @@ impl AcceptLoop {
                         .client_hello()
                         .server_name()
                         .and_then(|name| self.by_name.read().ok()?.get(name).cloned());
-                    begun.into_stream(named.unwrap_or_else(|| Arc::clone(acceptor.config()))).await
+                    begun
+                        .into_stream(named.unwrap_or_else(|| Arc::clone(acceptor.config())))
+                        .await
                 };
                 match tokio::time::timeout(self.limits.handshake_time, handshake).await {
                     Ok(Ok(stream)) => self.serve_http(stream, known, service).await,
@@ -307,7 +359,9 @@ impl AcceptLoop {
             .header_read_timeout(self.limits.header_time)
             .max_buf_size(self.limits.header_bytes)
             .max_headers(self.limits.headers);
-        let connection = builder.serve_connection(TokioIo::new(stream), introduced).with_upgrades();
+        let connection = builder
+            .serve_connection(TokioIo::new(stream), introduced)
+            .with_upgrades();
         tokio::pin!(connection);
         let ended = tokio::select! {
             ended = connection.as_mut() => ended,
@@ -330,7 +384,10 @@ async fn accept(listener: &tokio::net::TcpListener) -> Option<(TcpStream, Socket
     match listener.accept().await {
         Ok(accepted) => Some(accepted),
         Err(error) => {
-            tracing::warn!(error = &error as &dyn std::error::Error, "accept a connection");
+            tracing::warn!(
+                error = &error as &dyn std::error::Error,
+                "accept a connection"
+            );
             tokio::time::sleep(ACCEPT_RETRY_DELAY).await;
             None
         }

@@ -40,17 +40,30 @@ pub struct Incident {
 impl Incident {
     /// The incident of an alert that is not in the log, in the same form as for a recorded alert.
     pub fn of_direct(message: &DirectMessage, cluster: &ClusterView) -> Self {
-        let DirectMessage { alert, is_end, at, .. } = message;
-        let host = alert.host.map(|id| HostName { id: id.to_string(), name: alert.subject.name.clone() });
+        let DirectMessage {
+            alert, is_end, at, ..
+        } = message;
+        let host = alert.host.map(|id| HostName {
+            id: id.to_string(),
+            name: alert.subject.name.clone(),
+        });
         let alert = for_reader(alert, host, is_end.then_some(*at), |_| true);
-        Self::about(alert, &format!("{}-{}", message.alert.id, at.nanos()), *at, cluster)
+        Self::about(
+            alert,
+            &format!("{}-{}", message.alert.id, at.nanos()),
+            *at,
+            cluster,
+        )
     }
 
     /// The incident of an alert's beginning, or of its end if it has one.
     fn about(alert: ClusterAlert, id: &str, at: Timestamp, cluster: &ClusterView) -> Self {
         let (kind, text) = match alert.ended_at {
             None => (alert.kind.clone(), alert.text.clone()),
-            Some(_) => ("alert-ended".to_owned(), format!("This is over: {}", alert.text)),
+            Some(_) => (
+                "alert-ended".to_owned(),
+                format!("This is over: {}", alert.text),
+            ),
         };
         Self {
             id: format!("{}-{id}", cluster.cluster),
@@ -66,13 +79,21 @@ impl Incident {
 }
 
 /// The incident of the outbox message that `entry` queued; `None` if its cause was erased.
-pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &ClusterView) -> Option<Incident> {
+pub fn of_message(
+    message: &Message,
+    entry: Option<&Envelope>,
+    cluster: &ClusterView,
+) -> Option<Incident> {
     let shown = entry.map(|entry| Audience::Viewer.copy_of(entry));
     let entry = shown.as_ref();
     if let Topic::Incident { ordinal } = message.topic {
         return of_event(message.index, ordinal.into(), entry?, cluster);
     }
-    if let Topic::Alerts { ordinal, place: position } = message.topic {
+    if let Topic::Alerts {
+        ordinal,
+        place: position,
+    } = message.topic
+    {
         return of_alert(message.index, ordinal, position?, entry?, cluster);
     }
     of_failure(&message.topic, message.queued_at, cluster)
@@ -80,7 +101,14 @@ pub fn of_message(message: &Message, entry: Option<&Envelope>, cluster: &Cluster
 
 /// The incident of a failing firewall, if the topic is one.
 pub fn of_failure(topic: &Topic, at: Timestamp, cluster: &ClusterView) -> Option<Incident> {
-    let Topic::FirewallFailing { host, enforced, reason } = topic else { return None };
+    let Topic::FirewallFailing {
+        host,
+        enforced,
+        reason,
+    } = topic
+    else {
+        return None;
+    };
     let name = name_of(*host, cluster);
     Some(Incident {
         // The enforced index does not advance until the firewall works again, so one failure keeps
@@ -113,12 +141,20 @@ pub fn test(cluster: &ClusterView, now: Timestamp) -> Incident {
 
 /// The incident of the event at this index and ordinal, if it is one.
 pub(crate) fn of_event(
-    index: LogIndex, ordinal: usize,
+    index: LogIndex,
+    ordinal: usize,
     envelope: &Envelope,
     cluster: &ClusterView,
 ) -> Option<Incident> {
-    let found = incident(&envelope.events.get(ordinal)?.event, &|host| name_of(host, cluster));
-    let incidents::Incident { kind, host, address, text } = found?;
+    let found = incident(&envelope.events.get(ordinal)?.event, &|host| {
+        name_of(host, cluster)
+    });
+    let incidents::Incident {
+        kind,
+        host,
+        address,
+        text,
+    } = found?;
     Some(Incident {
         id: format!("{}-{index}-{ordinal}", cluster.cluster),
         kind: kind.name().to_owned(),
@@ -132,9 +168,17 @@ pub(crate) fn of_event(
 }
 
 /// The incident of an alert event. When an alert begins, the incident's type is the alert's kind.
-fn of_alert(index: LogIndex, ordinal: u16, position: u16, envelope: &Envelope, cluster: &ClusterView) -> Option<Incident> {
+fn of_alert(
+    index: LogIndex,
+    ordinal: u16,
+    position: u16,
+    envelope: &Envelope,
+    cluster: &ClusterView,
+) -> Option<Incident> {
     let at = envelope.accepted_at;
-    let Event::Mail(event) = &envelope.events.get(usize::from(ordinal))?.event else { return None };
+    let Event::Mail(event) = &envelope.events.get(usize::from(ordinal))?.event else {
+        return None;
+    };
     let (alerts, ended_at) = if let MailEvent::AlertsRaised(raised) = &**event {
         (&raised.alerts, None)
     } else if let MailEvent::AlertsEnded(ended) = &**event {
@@ -143,15 +187,24 @@ fn of_alert(index: LogIndex, ordinal: u16, position: u16, envelope: &Envelope, c
         return None;
     };
     let found = alerts.get(usize::from(position))?;
-    let host = found.host.map(|host| HostName { id: host.to_string(), name: name_of(host, cluster) });
+    let host = found.host.map(|host| HostName {
+        id: host.to_string(),
+        name: name_of(host, cluster),
+    });
     let alert = for_reader(found, host, ended_at, |_| true);
     let address = (found.subject.kind == SubjectKind::System).then(|| alert.subject.id.clone());
     let is_back = ended_at.is_some() && AlertKind::of(found) == Some(AlertKind::HostInactive);
     let back = is_back.then(|| format!("{} answers again", alert.subject.name));
-    let incident =
-        Incident { address, ..Incident::about(alert, &format!("{index}-{ordinal}-{position}"), at, cluster) };
+    let incident = Incident {
+        address,
+        ..Incident::about(alert, &format!("{index}-{ordinal}-{position}"), at, cluster)
+    };
     Some(match back {
-        Some(text) => Incident { kind: IncidentKind::HostActive.name().to_owned(), text, ..incident },
+        Some(text) => Incident {
+            kind: IncidentKind::HostActive.name().to_owned(),
+            text,
+            ..incident
+        },
         None => incident,
     })
 }

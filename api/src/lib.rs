@@ -13,30 +13,30 @@
 
 mod app;
 pub mod audit;
+mod audit_queue;
 mod auth;
 mod authorize;
 mod connections;
 mod console;
+mod credentials;
 mod dto;
 mod entity_tag;
 mod error;
+mod http_server;
 pub mod incidents;
 mod limits;
 mod list_file;
 mod metrics;
-mod audit_queue;
 pub mod offline;
 #[cfg(test)]
 mod openapi;
 pub mod packages;
 mod pages;
 pub mod ports;
-mod credentials;
 mod rate_limit;
 mod request;
 mod routes;
 mod searches;
-mod http_server;
 mod sign_in_reporter;
 mod sign_ins;
 mod spare_slot;
@@ -55,7 +55,9 @@ pub use connections::{OwnerSlot, OwnerSlots};
 pub use console::{ConsoleFile, ConsoleFiles};
 pub use dto::compute::escape_for_display;
 pub use dto::entry::entry;
+pub use http_server::{
+    CertificateSetter, HttpServer, SessionSources, StartError, is_serving_a_connection,
+};
 pub use limits::Limits;
-pub use http_server::{CertificateSetter, HttpServer, SessionSources, StartError, is_serving_a_connection};
 pub use sign_in_reporter::SignInReporter;
 pub use tls::{Transport, TransportError};

@@ -22,7 +22,10 @@ pub(crate) enum Format {
 /// Whether a note equals that of a file. Exports of earlier versions cut notes with an ellipsis.
 pub(crate) fn is_same_note(held: &str, written: &str) -> bool {
     let held = held.trim();
-    held == written || written.strip_suffix('…').is_some_and(|begin| held.starts_with(begin))
+    held == written
+        || written
+            .strip_suffix('…')
+            .is_some_and(|begin| held.starts_with(begin))
 }
 
 /// The first line of a file.
@@ -45,7 +48,11 @@ pub(crate) fn write_line(format: Format, row: &ListRow<'_>, out: &mut String) {
             }
         }
         (Format::Csv, note) => {
-            out.extend([",", &row.until.map(|until| until.to_string()).unwrap_or_default(), ","]);
+            out.extend([
+                ",",
+                &row.until.map(|until| until.to_string()).unwrap_or_default(),
+                ",",
+            ]);
             push_text(note, out);
         }
     }

@@ -21,13 +21,18 @@ use crate::ports::{ClusterView, DropDelays, HostView, MonitoringCounters};
 
 /// The usual path for monitoring systems.
 pub(crate) const PATH: &str = "/metrics";
-const TEXT_FORMAT: HeaderValue = HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
+const TEXT_FORMAT: HeaderValue =
+    HeaderValue::from_static("text/plain; version=0.0.4; charset=utf-8");
 
 /// Builds the response. The caller's permission has already been checked.
 pub(crate) fn show(app: &App) -> Response {
     let reads = &app.ports.reads;
-    let text = exposition(&reads.cluster(), &reads.monitoring_counters(), &app.version, reads.now())
-        + &access(app)
+    let text = exposition(
+        &reads.cluster(),
+        &reads.monitoring_counters(),
+        &app.version,
+        reads.now(),
+    ) + &access(app)
         + &alerts::exposition(app)
         + &servers::exposition(app)
         + &capacity(app);
@@ -40,9 +45,13 @@ pub(crate) fn show(app: &App) -> Response {
 fn access(app: &App) -> String {
     let mut to = Exposition::default();
     let sign_ins = app.sign_ins();
-    to.family(Kind::Counter, "palisade_sign_ins_total", "Attempts to sign in at this host, by outcome.")
-        .labelled("outcome", "accepted", sign_ins.accepted)
-        .labelled("outcome", "refused", sign_ins.refused);
+    to.family(
+        Kind::Counter,
+        "palisade_sign_ins_total",
+        "Attempts to sign in at this host, by outcome.",
+    )
+    .labelled("outcome", "accepted", sign_ins.accepted)
+    .labelled("outcome", "refused", sign_ins.refused);
     to.family(
         Kind::Counter,
         "palisade_api_connections_refused_total",
@@ -57,21 +66,54 @@ fn capacity(app: &App) -> String {
     let host = app.ports.reads.cluster().this;
     let mut to = Exposition::default();
     let views = app.ports.reads.views();
-    let Some(Capacity { pools, .. }) = views.compute.capacity_of(host) else { return to.text };
-    let is_nearly_full =
-        |room: &PoolRoom| views.compute.is_nearly_full(&PoolRef { host, pool: room.pool.clone() });
-    to.family(Kind::Gauge, "palisade_pool_size_bytes", "The size of a pool of this host.")
-        .each("pool", pools.iter().map(|room| (room.pool.as_str(), room.total_bytes)));
+    let Some(Capacity { pools, .. }) = views.compute.capacity_of(host) else {
+        return to.text;
+    };
+    let is_nearly_full = |room: &PoolRoom| {
+        views.compute.is_nearly_full(&PoolRef {
+            host,
+            pool: room.pool.clone(),
+        })
+    };
+    to.family(
+        Kind::Gauge,
+        "palisade_pool_size_bytes",
+        "The size of a pool of this host.",
+    )
+    .each(
+        "pool",
+        pools
+            .iter()
+            .map(|room| (room.pool.as_str(), room.total_bytes)),
+    );
     to.family(
         Kind::Gauge,
         "palisade_pool_free_bytes",
         "The free space of a pool, to within 5 % of its size.",
     )
-    .each("pool", pools.iter().map(|room| (room.pool.as_str(), room.free_bytes)));
-    to.family(Kind::Gauge, "palisade_pool_nearly_full", "Whether a pool of this host is nearly full.")
-        .each("pool", pools.iter().map(|room| (room.pool.as_str(), u8::from(is_nearly_full(room)))));
-    to.family(Kind::Gauge, "palisade_memory_booked_bytes", "The memory of this host's virtual servers.")
-        .value(views.compute.booked_memory(host));
+    .each(
+        "pool",
+        pools
+            .iter()
+            .map(|room| (room.pool.as_str(), room.free_bytes)),
+    );
+    to.family(
+        Kind::Gauge,
+        "palisade_pool_nearly_full",
+        "Whether a pool of this host is nearly full.",
+    )
+    .each(
+        "pool",
+        pools
+            .iter()
+            .map(|room| (room.pool.as_str(), u8::from(is_nearly_full(room)))),
+    );
+    to.family(
+        Kind::Gauge,
+        "palisade_memory_booked_bytes",
+        "The memory of this host's virtual servers.",
+    )
+    .value(views.compute.booked_memory(host));
     to.text
 }
 
@@ -118,7 +160,11 @@ impl Series<'_> {
     }
 
     fn labelled(&mut self, label: &str, is: &str, value: impl Display) -> &mut Self {
-        self.to.line(format_args!("{}{{{label}=\"{}\"}} {value}", self.name, escaped(is)));
+        self.to.line(format_args!(
+            "{}{{{label}=\"{}\"}} {value}",
+            self.name,
+            escaped(is)
+        ));
         self
     }
 
@@ -131,21 +177,41 @@ impl Series<'_> {
 
 /// Escapes a label's value for use between quotation marks.
 fn escaped(value: &str) -> String {
-    value.replace('\\', "\\\\").replace('"', "\\\"").replace('\n', "\\n")
+    value
+        .replace('\\', "\\\\")
+        .replace('"', "\\\"")
+        .replace('\n', "\\n")
 }
 
-fn exposition(cluster: &ClusterView, monitoring: &MonitoringCounters, version: &str, now: Timestamp) -> String {
+fn exposition(
+    cluster: &ClusterView,
+    monitoring: &MonitoringCounters,
+    version: &str,
+    now: Timestamp,
+) -> String {
     use Kind::Gauge;
     let mut to = Exposition::default();
-    to.family(Gauge, "palisade_build_info", "Always 1, with the version as a label.")
-        .labelled("version", version, 1);
-    to.family(Gauge, "process_start_time_seconds", "When the process started, in seconds since 1970.")
-        .value(monitoring.started.nanos() / 1_000_000_000);
+    to.family(
+        Gauge,
+        "palisade_build_info",
+        "Always 1, with the version as a label.",
+    )
+    .labelled("version", version, 1);
+    to.family(
+        Gauge,
+        "process_start_time_seconds",
+        "When the process started, in seconds since 1970.",
+    )
+    .value(monitoring.started.nanos() / 1_000_000_000);
     if let Some(view) = cluster.hosts.iter().find(|host| host.id == cluster.this) {
         host(&mut to, view);
     }
-    to.family(Gauge, "palisade_alerts", "The number of host problems that cluster status lists.")
-        .value(cluster.dangers().len());
+    to.family(
+        Gauge,
+        "palisade_alerts",
+        "The number of host problems that cluster status lists.",
+    )
+    .value(cluster.dangers().len());
     sensor(&mut to, monitoring);
     firewall(&mut to, monitoring);
     drop_delays(&mut to, &monitoring.drop_delays);
@@ -157,18 +223,36 @@ fn exposition(cluster: &ClusterView, monitoring: &MonitoringCounters, version: &
 fn host(to: &mut Exposition, this_host: &HostView) {
     use Kind::{Counter, Gauge};
     let is_enforcing = this_host.firewall() == Some(FirewallMode::Enforcing);
-    to.family(Gauge, "palisade_firewall_enforcing", "Whether blocks reach the kernel of this host.")
-        .value(u8::from(is_enforcing));
-    let Some(HostStatus { sensor, .. }) = &this_host.status else { return };
+    to.family(
+        Gauge,
+        "palisade_firewall_enforcing",
+        "Whether blocks reach the kernel of this host.",
+    )
+    .value(u8::from(is_enforcing));
+    let Some(HostStatus { sensor, .. }) = &this_host.status else {
+        return;
+    };
     for (name, help, count) in [
-        ("palisade_sensor_packets_total", "Packets that the sensor saw.", sensor.packets),
-        ("palisade_sensor_sip_messages_total", "SIP messages that the sensor saw.", sensor.sip_messages),
+        (
+            "palisade_sensor_packets_total",
+            "Packets that the sensor saw.",
+            sensor.packets,
+        ),
+        (
+            "palisade_sensor_sip_messages_total",
+            "SIP messages that the sensor saw.",
+            sensor.sip_messages,
+        ),
         (
             "palisade_sensor_malformed_total",
             "Messages that looked like SIP and could not be read.",
             sensor.malformed,
         ),
-        ("palisade_sensor_lost_total", "Packets and observations lost to overload.", sensor.dropped),
+        (
+            "palisade_sensor_lost_total",
+            "Packets and observations lost to overload.",
+            sensor.dropped,
+        ),
     ] {
         to.family(Counter, name, help).value(count);
     }
@@ -176,45 +260,97 @@ fn host(to: &mut Exposition, this_host: &HostView) {
 
 fn sensor(to: &mut Exposition, monitoring: &MonitoringCounters) {
     use Kind::{Counter, Gauge};
-    let MonitoringCounters { rules, tables, evicted, panics, .. } = monitoring;
-    to.family(Counter, "palisade_rule_verdicts_total", "Verdicts of this host's sensor, by rule.")
-        .each("rule", rules.iter().map(|rule| (rule.name, rule.verdicts)));
-    let idle = |since: Option<Duration>| since.map_or("+Inf".to_owned(), |since| since.as_secs().to_string());
+    let MonitoringCounters {
+        rules,
+        tables,
+        evicted,
+        panics,
+        ..
+    } = monitoring;
+    to.family(
+        Counter,
+        "palisade_rule_verdicts_total",
+        "Verdicts of this host's sensor, by rule.",
+    )
+    .each("rule", rules.iter().map(|rule| (rule.name, rule.verdicts)));
+    let idle = |since: Option<Duration>| {
+        since.map_or("+Inf".to_owned(), |since| since.as_secs().to_string())
+    };
     to.family(
         Gauge,
         "palisade_rule_idle_seconds",
         "Time since a rule last triggered here; +Inf: not since the start.",
     )
-    .each("rule", rules.iter().map(|rule| (rule.name, idle(rule.idle))));
+    .each(
+        "rule",
+        rules.iter().map(|rule| (rule.name, idle(rule.idle))),
+    );
     to.family(
         Gauge,
         "palisade_sensor_table_entries",
         "Entries in the sensor's tables, by table; bytes where its name says so.",
     )
-    .each("table", tables.iter().map(|table| (table.name.as_str(), table.held)));
-    to.family(Gauge, "palisade_sensor_table_capacity", "Capacity of the sensor's tables.")
-        .each("table", tables.iter().map(|table| (table.name.as_str(), table.capacity)));
-    to.family(Counter, "palisade_sensor_evicted_total", "Entries evicted from full tables of the sensor.")
-        .value(evicted);
-    to.family(Counter, "palisade_sensor_panics_total", "Packets that were skipped since a reader panicked.")
-        .value(panics);
+    .each(
+        "table",
+        tables.iter().map(|table| (table.name.as_str(), table.held)),
+    );
+    to.family(
+        Gauge,
+        "palisade_sensor_table_capacity",
+        "Capacity of the sensor's tables.",
+    )
+    .each(
+        "table",
+        tables
+            .iter()
+            .map(|table| (table.name.as_str(), table.capacity)),
+    );
+    to.family(
+        Counter,
+        "palisade_sensor_evicted_total",
+        "Entries evicted from full tables of the sensor.",
+    )
+    .value(evicted);
+    to.family(
+        Counter,
+        "palisade_sensor_panics_total",
+        "Packets that were skipped since a reader panicked.",
+    )
+    .value(panics);
 }
 
 fn firewall(to: &mut Exposition, monitoring: &MonitoringCounters) {
     use Kind::{Counter, Gauge};
-    let MonitoringCounters { drops, sets, drift, .. } = monitoring;
+    let MonitoringCounters {
+        drops, sets, drift, ..
+    } = monitoring;
     to.family(
         Counter,
         "palisade_firewall_dropped_packets_total",
         "Packets that the firewall dropped, by set.",
     )
     .each("set", drops.iter().map(|drop| (drop.set, drop.packets)));
-    to.family(Counter, "palisade_firewall_dropped_bytes_total", "Bytes that the firewall dropped, by set.")
-        .each("set", drops.iter().map(|drop| (drop.set, drop.bytes)));
-    to.family(Gauge, "palisade_firewall_set_entries", "Entries in the firewall's sets of single addresses.")
-        .each("set", sets.iter().map(|set| (set.name.as_str(), set.held)));
-    to.family(Gauge, "palisade_firewall_set_capacity", "Capacity of the firewall's sets.")
-        .each("set", sets.iter().map(|set| (set.name.as_str(), set.capacity)));
+    to.family(
+        Counter,
+        "palisade_firewall_dropped_bytes_total",
+        "Bytes that the firewall dropped, by set.",
+    )
+    .each("set", drops.iter().map(|drop| (drop.set, drop.bytes)));
+    to.family(
+        Gauge,
+        "palisade_firewall_set_entries",
+        "Entries in the firewall's sets of single addresses.",
+    )
+    .each("set", sets.iter().map(|set| (set.name.as_str(), set.held)));
+    to.family(
+        Gauge,
+        "palisade_firewall_set_capacity",
+        "Capacity of the firewall's sets.",
+    )
+    .each(
+        "set",
+        sets.iter().map(|set| (set.name.as_str(), set.capacity)),
+    );
     to.family(
         Counter,
         "palisade_firewall_drift_total",
@@ -222,7 +358,12 @@ fn firewall(to: &mut Exposition, monitoring: &MonitoringCounters) {
     )
     .each(
         "kind",
-        [("missing", drift.missing), ("surplus", drift.surplus), ("end", drift.wrong_end)].into_iter(),
+        [
+            ("missing", drift.missing),
+            ("surplus", drift.surplus),
+            ("end", drift.wrong_end),
+        ]
+        .into_iter(),
     );
     to.family(
         Counter,
@@ -234,22 +375,32 @@ fn firewall(to: &mut Exposition, monitoring: &MonitoringCounters) {
 
 fn drop_delays(to: &mut Exposition, delays: &DropDelays) {
     const NAME: &str = "palisade_drop_delay_seconds";
-    let help = "Time from the packet that triggered a rule to the block in the kernel, on this host.";
+    let help =
+        "Time from the packet that triggered a rule to the block in the kernel, on this host.";
     to.family(Kind::Histogram, NAME, help);
     let mut upto = 0_u64;
     for (bound, count) in &delays.buckets {
         upto = upto.saturating_add(*count);
-        to.line(format_args!("{NAME}_bucket{{le=\"{}\"}} {upto}", bound.as_secs_f64()));
+        to.line(format_args!(
+            "{NAME}_bucket{{le=\"{}\"}} {upto}",
+            bound.as_secs_f64()
+        ));
     }
     let all = upto.saturating_add(delays.longer);
     to.line(format_args!("{NAME}_bucket{{le=\"+Inf\"}} {all}"));
-    to.line(format_args!("{NAME}_sum {}\n{NAME}_count {all}", delays.sum.as_secs_f64()));
+    to.line(format_args!(
+        "{NAME}_sum {}\n{NAME}_count {all}",
+        delays.sum.as_secs_f64()
+    ));
 }
 
 fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     use Kind::Gauge;
     let this_host = cluster.hosts.iter().find(|host| host.id == cluster.this);
-    let enforced = this_host.and_then(|view| view.status.as_ref()).map(|status| status.enforced).unwrap_or_default();
+    let enforced = this_host
+        .and_then(|view| view.status.as_ref())
+        .map(|status| status.enforced)
+        .unwrap_or_default();
     to.family(
         Gauge,
         "palisade_log_index",
@@ -257,29 +408,65 @@ fn consensus(to: &mut Exposition, cluster: &ClusterView, now: Timestamp) {
     )
     .each(
         "upto",
-        [("committed", cluster.commit), ("applied", cluster.applied), ("enforced", enforced)].into_iter(),
+        [
+            ("committed", cluster.commit),
+            ("applied", cluster.applied),
+            ("enforced", enforced),
+        ]
+        .into_iter(),
     );
-    to.family(Gauge, "palisade_term", "The term of Raft, which grows with each election.")
-        .value(cluster.term);
-    to.family(Gauge, "palisade_leader_known", "Whether this host knows a leader.")
-        .value(u8::from(cluster.leader.is_some()));
+    to.family(
+        Gauge,
+        "palisade_term",
+        "The term of Raft, which grows with each election.",
+    )
+    .value(cluster.term);
+    to.family(
+        Gauge,
+        "palisade_leader_known",
+        "Whether this host knows a leader.",
+    )
+    .value(u8::from(cluster.leader.is_some()));
     to.family(Gauge, "palisade_leader", "Whether this host is the leader.")
         .value(u8::from(cluster.leader == Some(cluster.this)));
-    to.family(Gauge, "palisade_staleness_seconds", "Time since this host last heard a leader.")
-        .value(cluster.staleness.as_secs_f64());
+    to.family(
+        Gauge,
+        "palisade_staleness_seconds",
+        "Time since this host last heard a leader.",
+    )
+    .value(cluster.staleness.as_secs_f64());
     let answers = |host: &HostView| match host.presence {
         Presence::Active => 1,
         Presence::Inactive | Presence::Unknown => 0,
     };
-    to.family(Gauge, "palisade_host_active", "Whether a host answers this one, by host.")
-        .each("host", cluster.hosts.iter().map(|host| (host.name.as_str(), answers(host))));
-    let unheard = |host: &HostView| host.unknown_since.map_or(0, |since| now.since(since).as_secs());
+    to.family(
+        Gauge,
+        "palisade_host_active",
+        "Whether a host answers this one, by host.",
+    )
+    .each(
+        "host",
+        cluster
+            .hosts
+            .iter()
+            .map(|host| (host.name.as_str(), answers(host))),
+    );
+    let unheard = |host: &HostView| {
+        host.unknown_since
+            .map_or(0, |since| now.since(since).as_secs())
+    };
     to.family(
         Gauge,
         "palisade_host_unknown_seconds",
         "How long a host has not answered this one; 0: it answers.",
     )
-    .each("host", cluster.hosts.iter().map(|host| (host.name.as_str(), unheard(host))));
+    .each(
+        "host",
+        cluster
+            .hosts
+            .iter()
+            .map(|host| (host.name.as_str(), unheard(host))),
+    );
 }
 
 #[cfg(test)]
@@ -289,7 +476,11 @@ mod tests {
     #[test]
     fn label_values_are_escaped() {
         let mut to = Exposition::default();
-        to.family(Kind::Gauge, "x", "X.").labelled("host", "a\"} 1\nb\\", 2);
-        assert_eq!(to.text, "# HELP x X.\n# TYPE x gauge\nx{host=\"a\\\"} 1\\nb\\\\\"} 2\n");
+        to.family(Kind::Gauge, "x", "X.")
+            .labelled("host", "a\"} 1\nb\\", 2);
+        assert_eq!(
+            to.text,
+            "# HELP x X.\n# TYPE x gauge\nx{host=\"a\\\"} 1\\nb\\\\\"} 2\n"
+        );
     }
 }

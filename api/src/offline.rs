@@ -17,7 +17,7 @@ use serde_json::{Value, json};
 pub use self::changes::{Change, ChangedItem, Changes, ListChanges, changes};
 use crate::dto::attack::attack;
 use crate::dto::backtest;
-use crate::dto::block::{BlockData, BlockContext, actor_name, address_text, block};
+use crate::dto::block::{BlockContext, BlockData, actor_name, address_text, block};
 use crate::dto::endpoint::endpoint;
 use crate::dto::explanation::{FeedListings, explanation, note};
 use crate::dto::host::excluded;
@@ -54,13 +54,29 @@ pub const VIEWS: [&str; 18] = [
 pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json::Result<Value>> {
     let cluster = ClusterView::from_log(views);
     let threshold = views.settings.current().block_threshold;
-    let around = BlockContext { threshold, view: &cluster };
+    let around = BlockContext {
+        threshold,
+        view: &cluster,
+    };
     Some(match name {
         "summary" => serde_json::to_value(summary(views, &cluster, now)),
-        "blocks" => list(views.denylist.rows(now).map(|row| block(BlockData::of_row(&row), around))),
-        "allowed" => list(views.denylist.allowed(now).map(|(network, row)| allowed(network, row))),
+        "blocks" => list(
+            views
+                .denylist
+                .rows(now)
+                .map(|row| block(BlockData::of_row(&row), around)),
+        ),
+        "allowed" => list(
+            views
+                .denylist
+                .allowed(now)
+                .map(|(network, row)| allowed(network, row)),
+        ),
         "attacks" => {
-            let newest = views.attacks.clone().into_rows(AttackFilter::kept_at(now), AttackOrder::Newest);
+            let newest = views
+                .attacks
+                .clone()
+                .into_rows(AttackFilter::kept_at(now), AttackOrder::Newest);
             list(newest.map(|row| attack(&row, &cluster, &views.endpoints, &views.attack_context)))
         }
         "notes" => list(views.notes.newest_first(now).map(|row| note(row, &cluster))),
@@ -70,40 +86,74 @@ pub fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json
             json!({ "day": day, "host": host, "type": count.attack.name(), "count": count.count })
         })),
         "hosts" => list(views.hosts.rows().map(host)),
-        "settings" => {
-            serde_json::to_value(firewall_settings(views.settings.current(), views.settings.is_chosen(), now))
-        }
+        "settings" => serde_json::to_value(firewall_settings(
+            views.settings.current(),
+            views.settings.is_chosen(),
+            now,
+        )),
         "endpoints" => list(views.endpoints.iter().map(endpoint)),
-        "join-tokens" => list(views.join_tokens.open(now).map(|(token, open)| join_token(token, open))),
+        "join-tokens" => list(
+            views
+                .join_tokens
+                .open(now)
+                .map(|(token, open)| join_token(token, open)),
+        ),
         _ => return hosting::view(name, views, now),
     })
 }
 
 /// Why an address was blocked at `now`, or why not, like `GET /ip/{address}?at=`.
-pub fn explain(views: &ReadModels, address: IpAddr, port: Option<u16>, now: Timestamp) -> Explanation {
+pub fn explain(
+    views: &ReadModels,
+    address: IpAddr,
+    port: Option<u16>,
+    now: Timestamp,
+) -> Explanation {
     let cluster = ClusterView::from_log(views);
-    let around = BlockContext { threshold: views.settings.current().block_threshold, view: &cluster };
+    let around = BlockContext {
+        threshold: views.settings.current().block_threshold,
+        view: &cluster,
+    };
     let feeds = if views.feeds.iter().any(|(_, feed)| feed.live(now).is_some()) {
         FeedListings::Forgotten
     } else {
         FeedListings::By(Vec::new())
     };
-    explanation(&views.explain(address, port, now), None, feeds, views, around)
+    explanation(
+        &views.explain(address, port, now),
+        None,
+        feeds,
+        views,
+        around,
+    )
 }
 
 /// The sources that other settings treat differently, like `POST /settings/firewall/preview`, but
 /// without registrations.
-pub fn backtested(was: &Penalties, would: &Backtest, since: Timestamp, until: Timestamp) -> Backtested {
+pub fn backtested(
+    was: &Penalties,
+    would: &Backtest,
+    since: Timestamp,
+    until: Timestamp,
+) -> Backtested {
     backtest::backtested(was, would, since, until, None)
 }
 
 fn list<T: Serialize>(items: impl Iterator<Item = T>) -> serde_json::Result<Value> {
-    let items = items.map(serde_json::to_value).collect::<Result<Vec<_>, _>>()?;
+    let items = items
+        .map(serde_json::to_value)
+        .collect::<Result<Vec<_>, _>>()?;
     Ok(json!({ "total": items.len(), "items": items }))
 }
 
 fn allowed(network: ipnet::IpNet, row: &AllowedRow) -> Value {
-    let AllowedRow { since, until, by, note, log_index } = row;
+    let AllowedRow {
+        since,
+        until,
+        by,
+        note,
+        log_index,
+    } = row;
     json!({
         "address": address_text(network),
         "since": since.to_string(),
@@ -116,8 +166,19 @@ fn allowed(network: ipnet::IpNet, row: &AllowedRow) -> Value {
 
 /// A host as the log has it, without the state that hosts report.
 fn host(row: &HostRow) -> Value {
-    let HostRow { host, name, addresses, peer, role, token: _, state, since, log_index, tests: _, exclusion } =
-        row;
+    let HostRow {
+        host,
+        name,
+        addresses,
+        peer,
+        role,
+        token: _,
+        state,
+        since,
+        log_index,
+        tests: _,
+        exclusion,
+    } = row;
     let status = match state {
         HostState::Active => "active",
         HostState::Inactive { .. } => "inactive",

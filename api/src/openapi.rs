@@ -3,7 +3,10 @@
 //!
 //! `make openapi` writes the file again. `docs/internals/console.md` explains the parts.
 
-#![expect(clippy::disallowed_methods, reason = "reads the files kept by hand, and writes the golden one")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "reads the files kept by hand, and writes the golden one"
+)]
 
 mod derived;
 mod layout;
@@ -29,7 +32,13 @@ type Object = Map<String, Value>;
 pub(crate) fn document() -> Value {
     let mut shared: Value = read("shared.json");
     let mut components = shared["components"].take();
-    for error in components["responses"].as_object_mut().unwrap().values_mut() { *error = problem(error); }
+    for error in components["responses"]
+        .as_object_mut()
+        .unwrap()
+        .values_mut()
+    {
+        *error = problem(error);
+    }
     components["schemas"] = schemas().into();
     json!({
         "openapi": shared["openapi"],
@@ -41,25 +50,36 @@ pub(crate) fn document() -> Value {
 }
 
 fn paths(components: &Value) -> Value {
-    let mut described: Object =
-        AREAS.iter().flat_map(|area| read::<Object>(&format!("operations/{area}.json"))).collect();
+    let mut described: Object = AREAS
+        .iter()
+        .flat_map(|area| read::<Object>(&format!("operations/{area}.json")))
+        .collect();
     let mut paths = json!({});
     for route in routes() {
         let name = format!("{} {}", route.method, route.path);
-        let entry = described.remove(&name).unwrap_or_else(|| panic!("openapi/operations/ lacks {name}"));
+        let entry = described
+            .remove(&name)
+            .unwrap_or_else(|| panic!("openapi/operations/ lacks {name}"));
         let entry: OperationDocs = serde_json::from_value(entry)
             .unwrap_or_else(|error| panic!("openapi/operations/, {name}: {error}"));
-        paths[route.path][route.method.as_str().to_lowercase()] = entry.operation(route, components);
+        paths[route.path][route.method.as_str().to_lowercase()] =
+            entry.operation(route, components);
     }
     let unrouted = Vec::from_iter(described.keys());
-    assert!(unrouted.is_empty(), "openapi/operations/ has entries without a route: {unrouted:?}");
+    assert!(
+        unrouted.is_empty(),
+        "openapi/operations/ has entries without a route: {unrouted:?}"
+    );
     paths
 }
 
 fn schemas() -> Object {
     let mut schemas = Object::new();
     for (name, schema) in derived::schemas() {
-        assert!(schemas.insert(name.clone(), schema).is_none(), "{name} is a request and an answer");
+        assert!(
+            schemas.insert(name.clone(), schema).is_none(),
+            "{name} is a request and an answer"
+        );
     }
     schemas.sort_keys();
     schemas
@@ -75,9 +95,15 @@ fn the_golden_document_is_that_of_the_code() {
     let path = format!("{ROOT}/golden/openapi.json");
     let document = document();
     let text = layout::text(&document);
-    assert!(serde_json::from_str::<Value>(&text).unwrap() == document, "the layout changes the document");
+    assert!(
+        serde_json::from_str::<Value>(&text).unwrap() == document,
+        "the layout changes the document"
+    );
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         fs::write(&path, &text).unwrap();
     }
-    assert!(fs::read_to_string(&path).unwrap() == text, "api/golden/openapi.json is old: make openapi");
+    assert!(
+        fs::read_to_string(&path).unwrap() == text,
+        "api/golden/openapi.json is old: make openapi"
+    );
 }

@@ -51,17 +51,23 @@ impl RowOrderCache {
         applied: LogIndex,
     ) -> Result<Pages, ApiError> {
         let mut row_orders = lock(&self.0);
-        let position = as_of
-            .and_then(|as_of| row_orders.iter().rposition(|request| request.list == list && request.as_of.contains(&as_of)));
+        let position = as_of.and_then(|as_of| {
+            row_orders
+                .iter()
+                .rposition(|request| request.list == list && request.as_of.contains(&as_of))
+        });
         let order = position.and_then(|position| row_orders.remove(position));
         let held = as_of.zip(order.as_ref().map(|order| Arc::clone(&order.rows)));
         row_orders.extend(order);
         if held.is_none() && as_of.is_some_and(|as_of| as_of != applied) {
-            let advice =
-                "this host does not have the list as of that entry; read its first page again, without as_of";
+            let advice = "this host does not have the list as of that entry; read its first page again, without as_of";
             return Err(ApiError::new(Code::ListChanged, advice));
         }
-        Ok(Pages { row_orders: self.clone(), list, held })
+        Ok(Pages {
+            row_orders: self.clone(),
+            list,
+            held,
+        })
     }
 
     fn remember(&self, list: ListId, as_of: LogIndex, rows: Vec<u64>) {
@@ -71,12 +77,19 @@ impl RowOrderCache {
             .enumerate()
             .filter(|(_, request)| request.list == list)
             .max_by_key(|(_, request)| *request.as_of.end());
-        let same = last.filter(|(_, request)| *request.rows == *rows).map(|(position, _)| position);
+        let same = last
+            .filter(|(_, request)| *request.rows == *rows)
+            .map(|(position, _)| position);
         let order = match same.and_then(|position| row_orders.remove(position)) {
-            Some(same) => {
-                CachedRowOrder { as_of: as_of.min(*same.as_of.start())..=as_of.max(*same.as_of.end()), ..same }
-            }
-            None => CachedRowOrder { list, as_of: as_of..=as_of, rows: rows.into() },
+            Some(same) => CachedRowOrder {
+                as_of: as_of.min(*same.as_of.start())..=as_of.max(*same.as_of.end()),
+                ..same
+            },
+            None => CachedRowOrder {
+                list,
+                as_of: as_of..=as_of,
+                rows: rows.into(),
+            },
         };
         row_orders.push_back(order);
         let mut all: usize = row_orders.iter().map(|request| request.rows.len()).sum();
@@ -91,15 +104,22 @@ impl Pages {
     /// have gone since, and new rows are on no page.
     pub(crate) fn page<T, K: Hash>(
         &self,
-        views: &ReadModels, now: Timestamp,
-        all: Vec<T>, page: Page,
+        views: &ReadModels,
+        now: Timestamp,
+        all: Vec<T>,
+        page: Page,
         key: impl Fn(&T) -> K,
     ) -> List<T> {
         // Rows with the same key are told apart by their order.
         let mut seen = BTreeMap::<u64, u64>::new();
         let hashes = Vec::from_iter(all.iter().map(|row| {
             let hash = BuildHasherDefault::<DefaultHasher>::default().hash_one(key(row));
-            hash.wrapping_add(*seen.entry(hash).and_modify(|earlier| *earlier += 1).or_default())
+            hash.wrapping_add(
+                *seen
+                    .entry(hash)
+                    .and_modify(|earlier| *earlier += 1)
+                    .or_default(),
+            )
         }));
         let Some((as_of, order)) = &self.held else {
             let total = all.len();
@@ -107,11 +127,21 @@ impl Pages {
                 self.row_orders.remember(self.list, views.applied(), hashes);
             }
             let items = all.into_iter().skip(page.skip).take(page.take).collect();
-            return List { total, ..List::whole(items, views.applied(), now) };
+            return List {
+                total,
+                ..List::whole(items, views.applied(), now)
+            };
         };
         let mut rows = BTreeMap::from_iter(hashes.into_iter().zip(all));
-        let items =
-            order.iter().skip(page.skip).take(page.take).filter_map(|hash| rows.remove(hash)).collect();
-        List { total: order.len(), ..List::whole(items, *as_of, now) }
+        let items = order
+            .iter()
+            .skip(page.skip)
+            .take(page.take)
+            .filter_map(|hash| rows.remove(hash))
+            .collect();
+        List {
+            total: order.len(),
+            ..List::whole(items, *as_of, now)
+        }
     }
 }

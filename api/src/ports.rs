@@ -6,11 +6,11 @@
 //! real read models.
 
 mod audit;
+mod background_tasks;
 mod cluster;
 mod commands;
 mod delivery;
 mod engines;
-mod resource_metrics;
 mod health;
 mod license;
 mod machine;
@@ -18,8 +18,8 @@ mod metrics;
 mod past;
 mod processes;
 mod remotes;
+mod resource_metrics;
 mod secrets;
-mod background_tasks;
 
 use std::fmt;
 use std::net::IpAddr;
@@ -37,27 +37,33 @@ use thiserror::Error;
 use tokio::sync::watch;
 
 pub use self::audit::*;
+pub use self::background_tasks::{BackgroundTaskActivity, BackgroundTaskView, RunsOn};
 pub use self::cluster::{
-    ExemptReason, ExemptNetwork, FeedListing, ProjectionView, RebuildEnd, RebuildView, StateHash, local_facts,
+    ExemptNetwork, ExemptReason, FeedListing, ProjectionView, RebuildEnd, RebuildView, StateHash,
+    local_facts,
 };
-pub use self::commands::{Accepted, GeoDatabase, GeoSource, OnSuspiciousDatabase, SubmitError, TestStep};
+pub use self::commands::{
+    Accepted, GeoDatabase, GeoSource, OnSuspiciousDatabase, SubmitError, TestStep,
+};
 pub use self::delivery::{Delivery, DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
 pub use self::engines::{
-    CEPH_KEY, Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD, TEST_ACCOUNT_PASSWORD, UPDATE_COMMAND,
-    UPDATE_OUTPUT,
+    CEPH_KEY, Engines, GUEST_SETUP, GuestSession, ROOT_PASSWORD, TEST_ACCOUNT_PASSWORD,
+    UPDATE_COMMAND, UPDATE_OUTPUT,
 };
-pub use self::resource_metrics::{ResourceMetrics, HistoryStep, LatestMetrics};
 pub use self::health::{
-    CallAnswer, CallQuery, CallQuestion, Health, HostHealth, PhoneQuery, ServerCondition, ServerHealth,
+    CallAnswer, CallQuery, CallQuestion, Health, HostHealth, PhoneQuery, ServerCondition,
+    ServerHealth,
 };
 pub use self::license::LicenseFetchError;
 pub use self::machine::{DeviceView, ListenerProtocol, MachineView, SipListener};
-pub use self::metrics::{DriftCounters, DropDelays, DropCounters, MonitoringCounters, RuleCounters, TableCounters};
-pub use self::past::{IndexOrTime, Backtested, EntriesFound, EntryQuery, Past, PastError, Tail};
-pub use self::processes::{SandboxState, ProcessView};
+pub use self::metrics::{
+    DriftCounters, DropCounters, DropDelays, MonitoringCounters, RuleCounters, TableCounters,
+};
+pub use self::past::{Backtested, EntriesFound, EntryQuery, IndexOrTime, Past, PastError, Tail};
+pub use self::processes::{ProcessView, SandboxState};
 pub use self::remotes::{DraftInvitation, PointAtSite, REPOSITORY_SECRETS, Remotes, SiteInventory};
+pub use self::resource_metrics::{HistoryStep, LatestMetrics, ResourceMetrics};
 pub use self::secrets::{SecretError, Secrets};
-pub use self::background_tasks::{RunsOn, BackgroundTaskActivity, BackgroundTaskView};
 pub use projections::cluster_view::{ClusterView, HostView, Role};
 
 /// Submits commands to the cluster.
@@ -89,8 +95,11 @@ pub trait Submit: Send + Sync + 'static {
 
     /// Starts a test of whether a host's firewall protects its telephone systems, or returns the
     /// state of such a test.
-    fn test_protection(&self, host: HostId, step: TestStep)
-    -> BoxFuture<'_, Result<ProtectionTest, Refusal>>;
+    fn test_protection(
+        &self,
+        host: HostId,
+        step: TestStep,
+    ) -> BoxFuture<'_, Result<ProtectionTest, Refusal>>;
 
     /// Rebuilds this host's projections from the log in the background, unless a rebuild is
     /// running. Returns the rebuild's number since the host's start. No event is logged, since
@@ -112,7 +121,11 @@ pub trait Reads: Send + Sync + 'static {
     fn entries(&self, query: EntryQuery) -> BoxFuture<'_, Result<EntriesFound, PastError>>;
 
     /// Runs both back-tests on the log from `since`, or from a later entry if there are too many.
-    fn backtest(&self, tests: [Backtest; 2], since: IndexOrTime) -> BoxFuture<'_, Result<Backtested, PastError>>;
+    fn backtest(
+        &self,
+        tests: [Backtest; 2],
+        since: IndexOrTime,
+    ) -> BoxFuture<'_, Result<Backtested, PastError>>;
 
     /// Whether an address recently registered at this host's telephone systems, or exchanged calls
     /// with them.

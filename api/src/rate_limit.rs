@@ -85,9 +85,15 @@ impl RateLimiter {
         if self.full_after(&of_user, 1, now).is_none() {
             return false;
         }
-        let payers = customers.iter().map(|name| RateLimitKey::Customer(action, name.clone()));
+        let payers = customers
+            .iter()
+            .map(|name| RateLimitKey::Customer(action, name.clone()));
         if let Some(payer) = payers.min_by_key(|key| self.0.get(key).copied()) {
-            let cost = if self.full_after(&all, 1, now).is_some() { 1 } else { CROWDED_COST };
+            let cost = if self.full_after(&all, 1, now).is_some() {
+                1
+            } else {
+                CROWDED_COST
+            };
             if !self.spend(payer, cost, now) {
                 return false;
             }
@@ -101,7 +107,9 @@ impl RateLimiter {
     }
 
     fn spend(&mut self, key: RateLimitKey, cost: u32, now: Instant) -> bool {
-        let Some(whole_at) = self.full_after(&key, cost, now) else { return false };
+        let Some(whole_at) = self.full_after(&key, cost, now) else {
+            return false;
+        };
         self.0.insert(key, whole_at);
         true
     }
@@ -119,11 +127,18 @@ mod tests {
     use super::*;
 
     /// Counts the changes that a user can make in one burst.
-    fn changes(rate_limiter: &mut RateLimiter, user: u8, customers: &[&str], now: Instant) -> usize {
+    fn changes(
+        rate_limiter: &mut RateLimiter,
+        user: u8,
+        customers: &[&str],
+        now: Instant,
+    ) -> usize {
         let customers: Vec<String> = customers.iter().map(|name| (*name).to_owned()).collect();
         let user = Some(UserId::new([user; 16]));
         let mut count = 0;
-        while count < 2_000 && rate_limiter.take_for(LimitedAction::Record, user, &customers, now) { count += 1; }
+        while count < 2_000 && rate_limiter.take_for(LimitedAction::Record, user, &customers, now) {
+            count += 1;
+        }
         count
     }
 
@@ -132,7 +147,14 @@ mod tests {
         let mut rate_limiter = RateLimiter::default();
         let now = Instant::now();
         let mut taken = |user, at| changes(&mut rate_limiter, user, &[], at);
-        assert_eq!([taken(1, now), taken(2, now), taken(1, now + Duration::from_secs(3))], [1_000, 1_000, 3]);
+        assert_eq!(
+            [
+                taken(1, now),
+                taken(2, now),
+                taken(1, now + Duration::from_secs(3))
+            ],
+            [1_000, 1_000, 3]
+        );
     }
 
     #[test]
@@ -140,9 +162,15 @@ mod tests {
         let mut rate_limiter = RateLimiter::default();
         let now = Instant::now();
         let mut taken = |user, customers: &[&str]| changes(&mut rate_limiter, user, customers, now);
-        assert_eq!((0..20).map(|user| taken(user, &["bank"])).sum::<usize>(), 5_000);
+        assert_eq!(
+            (0..20).map(|user| taken(user, &["bank"])).sum::<usize>(),
+            5_000
+        );
         assert_eq!(taken(20, &["bank", "shop"]), 1_000);
-        assert_eq!((21..40).map(|user| taken(user, &["shop"])).sum::<usize>(), 4_000);
+        assert_eq!(
+            (21..40).map(|user| taken(user, &["shop"])).sum::<usize>(),
+            4_000
+        );
         assert_eq!(taken(40, &["bank", "shop"]), 0);
     }
 
@@ -151,7 +179,9 @@ mod tests {
         let mut rate_limiter = RateLimiter::default();
         let now = Instant::now();
         let mut taken = |user, customers: &[&str]| changes(&mut rate_limiter, user, customers, now);
-        let busy: usize = (0..50).map(|user| taken(user, &[&format!("loud-{}", user / 5)])).sum();
+        let busy: usize = (0..50)
+            .map(|user| taken(user, &[&format!("loud-{}", user / 5)]))
+            .sum();
         assert_eq!(busy, 20_000 + 6 * 166);
         assert_eq!([taken(50, &["quiet"]), taken(51, &[])], [166, 1_000]);
     }

@@ -37,7 +37,9 @@ pub(crate) struct Connection {
 
 /// Whether the headers show that a proxy forwarded the request.
 pub(crate) fn is_proxied(headers: &HeaderMap) -> bool {
-    ["forwarded", "x-forwarded-for", "x-real-ip", "via"].iter().any(|name| headers.contains_key(*name))
+    ["forwarded", "x-forwarded-for", "x-real-ip", "via"]
+        .iter()
+        .any(|name| headers.contains_key(*name))
 }
 
 /// The id of a request in this host's log and in the answer.
@@ -66,11 +68,18 @@ pub(crate) struct RequestIds {
 impl RequestIds {
     /// The first request gets the number 1.
     pub(crate) const fn new(prefix: u32) -> Self {
-        Self { prefix, next: AtomicU64::new(1) }
+        Self {
+            prefix,
+            next: AtomicU64::new(1),
+        }
     }
 
     pub(crate) fn next(&self) -> RequestId {
-        RequestId(format!("{:08x}-{}", self.prefix, self.next.fetch_add(1, Ordering::Relaxed)))
+        RequestId(format!(
+            "{:08x}-{}",
+            self.prefix,
+            self.next.fetch_add(1, Ordering::Relaxed)
+        ))
     }
 }
 
@@ -88,8 +97,14 @@ impl Body {
         S: Stream<Item = Result<B, warp::Error>> + Send + 'static,
         B: Buf,
     {
-        let stream = stream.map(|part| part.map(|mut bytes| bytes.copy_to_bytes(bytes.remaining()))).boxed();
-        Self { stream, largest: limits.body_bytes, within: limits.body_time }
+        let stream = stream
+            .map(|part| part.map(|mut bytes| bytes.copy_to_bytes(bytes.remaining())))
+            .boxed();
+        Self {
+            stream,
+            largest: limits.body_bytes,
+            within: limits.body_time,
+        }
     }
 
     /// Sets the maximum size of the body.
@@ -137,7 +152,10 @@ impl Body {
         .inspect_err(|_| tracing::debug!(largest, "request body refused"))
     }
 
-    async fn pass_on(&mut self, mut take: impl FnMut(&[u8]) -> Result<(), ApiError>) -> Result<(), ApiError> {
+    async fn pass_on(
+        &mut self,
+        mut take: impl FnMut(&[u8]) -> Result<(), ApiError>,
+    ) -> Result<(), ApiError> {
         let mut length = 0_usize;
         while let Some(part) = self.stream.next().await {
             let part = part.map_err(|_| {
@@ -158,12 +176,28 @@ impl Body {
 
     /// Checks a body's headers before it is read, and returns which of `kinds` is its content type.
     /// Bodies are never decompressed.
-    pub(crate) fn declared<'a>(&self, headers: &HeaderMap, kinds: &[&'a str]) -> Result<&'a str, ApiError> {
-        let text = |name| headers.get(name).and_then(|value: &http::HeaderValue| value.to_str().ok());
+    pub(crate) fn declared<'a>(
+        &self,
+        headers: &HeaderMap,
+        kinds: &[&'a str],
+    ) -> Result<&'a str, ApiError> {
+        let text = |name| {
+            headers
+                .get(name)
+                .and_then(|value: &http::HeaderValue| value.to_str().ok())
+        };
         self.check_declared_length(headers)?;
-        let kind = text(CONTENT_TYPE).and_then(|kind| kind.split(';').next()).map(str::trim);
-        let known = kinds.iter().find(|known| kind.is_some_and(|kind| kind.eq_ignore_ascii_case(known)));
-        let accepted = if headers.contains_key(CONTENT_ENCODING) { None } else { known.copied() };
+        let kind = text(CONTENT_TYPE)
+            .and_then(|kind| kind.split(';').next())
+            .map(str::trim);
+        let known = kinds
+            .iter()
+            .find(|known| kind.is_some_and(|kind| kind.eq_ignore_ascii_case(known)));
+        let accepted = if headers.contains_key(CONTENT_ENCODING) {
+            None
+        } else {
+            known.copied()
+        };
         accepted.ok_or_else(|| {
             let kinds = kinds.join(" or ");
             let advice = format!("send the body as content-type {kinds}, without content-encoding");
@@ -172,7 +206,9 @@ impl Body {
     }
 
     fn check_declared_length(&self, headers: &HeaderMap) -> Result<(), ApiError> {
-        let length = headers.get(CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<usize>().ok());
+        let length = headers
+            .get(CONTENT_LENGTH)
+            .and_then(|value| value.to_str().ok()?.parse::<usize>().ok());
         if length.is_some_and(|length| self.largest < length) {
             return Err(too_large(self.largest));
         }
@@ -182,7 +218,9 @@ impl Body {
 
 impl fmt::Debug for Body {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Body").field("largest", &self.largest).finish_non_exhaustive()
+        f.debug_struct("Body")
+            .field("largest", &self.largest)
+            .finish_non_exhaustive()
     }
 }
 
@@ -233,14 +271,20 @@ impl Request {
     /// Reads the query string; unknown and repeated parameters are errors.
     pub(crate) fn query<T: DeserializeOwned>(&self) -> Result<T, ApiError> {
         serde_urlencoded::from_str(&self.query).map_err(|error| {
-            ApiError::new(Code::InvalidParameter, format!("the query cannot be read: {error}"))
+            ApiError::new(
+                Code::InvalidParameter,
+                format!("the query cannot be read: {error}"),
+            )
         })
     }
 
     /// Whether the headers announce a body that is not empty.
     pub(crate) fn has_body(&self) -> bool {
         self.headers.contains_key(TRANSFER_ENCODING)
-            || self.headers.get(CONTENT_LENGTH).is_some_and(|length| length != "0")
+            || self
+                .headers
+                .get(CONTENT_LENGTH)
+                .is_some_and(|length| length != "0")
     }
 
     /// Reads the body: its bytes, and the JSON in them.
@@ -251,12 +295,20 @@ impl Request {
         };
         self.body.declared(&self.headers, kinds)?;
         let bytes = self.body.read().await?;
-        let parsed = serde_json::from_slice(&bytes)
-            .map_err(|error| ApiError::new(Code::InvalidJson, format!("the body cannot be read: {error}")))?;
+        let parsed = serde_json::from_slice(&bytes).map_err(|error| {
+            ApiError::new(
+                Code::InvalidJson,
+                format!("the body cannot be read: {error}"),
+            )
+        })?;
         Ok((bytes, parsed))
     }
 }
 
 fn too_large(largest: usize) -> ApiError {
-    ApiError::new(Code::BodyTooLarge, format!("a body may have {largest} bytes at most")).closing()
+    ApiError::new(
+        Code::BodyTooLarge,
+        format!("a body may have {largest} bytes at most"),
+    )
+    .closing()
 }

@@ -41,7 +41,10 @@ impl<T> SearchCache<T> {
         search: impl Future<Output = Result<Vec<T>, ApiError>>,
     ) -> Result<Arc<Vec<T>>, ApiError> {
         let answer = self.answer(question);
-        answer.get_or_try_init(|| async { search.await.map(Arc::new) }).await.cloned()
+        answer
+            .get_or_try_init(|| async { search.await.map(Arc::new) })
+            .await
+            .cloned()
     }
 
     fn answer(&self, question: String) -> Answer<T> {
@@ -77,6 +80,12 @@ mod tests {
         assert_eq!(ask(0, 3).await, 3);
         let failed = std::future::ready(Err(ApiError::new(Code::Internal, "no thread")));
         assert!(kept.get("x".to_owned(), failed).await.is_err());
-        assert_eq!(*kept.get("x".to_owned(), std::future::ready(Ok(vec![4]))).await.unwrap(), [4]);
+        assert_eq!(
+            *kept
+                .get("x".to_owned(), std::future::ready(Ok(vec![4])))
+                .await
+                .unwrap(),
+            [4]
+        );
     }
 }

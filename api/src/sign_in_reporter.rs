@@ -30,8 +30,14 @@ impl SignInReporter {
             app.auth.close(|id| views.sessions.has_ended(id));
         }
         for _ in 0..MOST_AT_ONCE {
-            let Some(Report { number, by, body }) = self.next(host) else { break };
-            let submitted = app.ports.submit.submit(app.keys.own_command(number), by, body.clone()).await;
+            let Some(Report { number, by, body }) = self.next(host) else {
+                break;
+            };
+            let submitted = app
+                .ports
+                .submit
+                .submit(app.keys.own_command(number), by, body.clone())
+                .await;
             match submitted {
                 Ok(_) => app.sign_ins().done(number),
                 // The log cannot accept the note yet. Requeue it where it delays no sign-in.
@@ -86,13 +92,20 @@ impl SignInReporter {
         let at = app.ports.reads.now();
         let mut sign_ins = app.sign_ins();
         if sign_ins.next(now).is_none() && !sessions.is_empty() {
-            let ended = SessionsEnded { sessions, cause: SessionEnd::Expired, by: Actor::System };
+            let ended = SessionsEnded {
+                sessions,
+                cause: SessionEnd::Expired,
+                by: Actor::System,
+            };
             sign_ins.push(Caller::SYSTEM, CommandBody::EndSessions(ended));
         }
         if sign_ins.next(now).is_none() {
             let sessions = app.auth.sessions().take_used();
             if !sessions.is_empty() {
-                sign_ins.push(Caller::SYSTEM, CommandBody::account(SessionsUsed { sessions, at }));
+                sign_ins.push(
+                    Caller::SYSTEM,
+                    CommandBody::account(SessionsUsed { sessions, at }),
+                );
             }
         }
         if sign_ins.next(now).is_none()

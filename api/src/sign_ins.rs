@@ -48,7 +48,11 @@ impl SignInQueue {
             self.waiting.pop_front();
         }
         self.numbered += 1;
-        self.waiting.push_back(Report { number: self.numbered, by, body });
+        self.waiting.push_back(Report {
+            number: self.numbered,
+            by,
+            body,
+        });
     }
 
     pub(crate) fn accept(&mut self, began: SignedIn) {
@@ -58,10 +62,16 @@ impl SignInQueue {
 
     pub(crate) fn fail(&mut self, host: HostId, address: IpAddr, since: Timestamp) {
         self.refused += 1;
-        let failed =
-            self.failures.get_or_insert(SignInsFailed { host, since, count: 0, addresses: Vec::new() });
+        let failed = self.failures.get_or_insert(SignInsFailed {
+            host,
+            since,
+            count: 0,
+            addresses: Vec::new(),
+        });
         failed.count += 1;
-        if failed.addresses.len() < SignInsFailed::MAX_ADDRESSES && !failed.addresses.contains(&address) {
+        if failed.addresses.len() < SignInsFailed::MAX_ADDRESSES
+            && !failed.addresses.contains(&address)
+        {
             failed.addresses.push(address);
         }
     }
@@ -69,7 +79,8 @@ impl SignInQueue {
     /// The next report. Failures come only when no other waits, so they displace none.
     pub(crate) fn next(&mut self, now: Instant) -> Option<Report> {
         let refilled_at = self.refilled_at.map_or(now, |at| at.max(now)) + FAILURES_EVERY;
-        let is_due = self.waiting.is_empty() && refilled_at <= now + FAILURES_EVERY * PROMPT_FAILURES;
+        let is_due =
+            self.waiting.is_empty() && refilled_at <= now + FAILURES_EVERY * PROMPT_FAILURES;
         if let Some(failed) = self.failures.take_if(|_| is_due) {
             self.refilled_at = Some(refilled_at);
             self.push(Caller::SYSTEM, CommandBody::RecordFailedSignIns(failed));
@@ -94,15 +105,24 @@ mod tests {
         let mut reported = Vec::new();
         for second in 0..=86_400_u32 {
             sign_ins.fail(HostId::new(1), second.to_be_bytes().into(), Timestamp::ZERO);
-            if let Some(Report { number, body: CommandBody::RecordFailedSignIns(failed), .. }) =
-                sign_ins.next(start + Duration::from_secs(second.into()))
+            if let Some(Report {
+                number,
+                body: CommandBody::RecordFailedSignIns(failed),
+                ..
+            }) = sign_ins.next(start + Duration::from_secs(second.into()))
             {
                 sign_ins.done(number);
                 reported.push(failed);
             }
         }
         assert_eq!(reported.len(), 10 + 288);
-        assert_eq!(reported.iter().map(|failed| failed.count).sum::<u64>(), 86_401);
-        assert_eq!(reported.iter().map(|failed| failed.addresses.len()).max(), Some(16));
+        assert_eq!(
+            reported.iter().map(|failed| failed.count).sum::<u64>(),
+            86_401
+        );
+        assert_eq!(
+            reported.iter().map(|failed| failed.addresses.len()).max(),
+            Some(16)
+        );
     }
 }

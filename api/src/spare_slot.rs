@@ -43,9 +43,16 @@ impl SpareSlots {
     pub(crate) fn take(&mut self, most: usize) -> Option<Arc<SpareSlot>> {
         self.0.retain(|spare_slot| spare_slot.strong_count() > 0);
         if most <= self.0.len() {
-            let oldest =
-                self.0.iter().position(|spare_slot| spare_slot.upgrade().is_none_or(|spare_slot| !spare_slot.is_kept()))?;
-            if let Some(spare_slot) = self.0.remove(oldest).and_then(|spare_slot| spare_slot.upgrade()) {
+            let oldest = self.0.iter().position(|spare_slot| {
+                spare_slot
+                    .upgrade()
+                    .is_none_or(|spare_slot| !spare_slot.is_kept())
+            })?;
+            if let Some(spare_slot) = self
+                .0
+                .remove(oldest)
+                .and_then(|spare_slot| spare_slot.upgrade())
+            {
                 spare_slot.evicted.notify_one();
             }
         }

@@ -49,7 +49,11 @@ impl<S> StallGuard<S> {
         Self { exemption, ..self }
     }
 
-    fn guard<T>(&mut self, written: Poll<io::Result<T>>, cx: &mut Context<'_>) -> Poll<io::Result<T>> {
+    fn guard<T>(
+        &mut self,
+        written: Poll<io::Result<T>>,
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<T>> {
         if written.is_ready() {
             self.is_waiting = false;
             return written;
@@ -64,7 +68,10 @@ impl<S> StallGuard<S> {
             self.is_waiting = false;
             return self.guard(Poll::Pending, cx);
         }
-        Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the client reads nothing")))
+        Poll::Ready(Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            "the client reads nothing",
+        )))
     }
 }
 
@@ -79,7 +86,11 @@ impl<S: AsyncRead + Unpin> AsyncRead for StallGuard<S> {
 }
 
 impl<S: AsyncWrite + Unpin> AsyncWrite for StallGuard<S> {
-    fn poll_write(mut self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
         let written = Pin::new(&mut self.inner).poll_write(cx, bytes);
         self.guard(written, cx)
     }
@@ -118,7 +129,8 @@ mod tests {
     async fn a_write_fails_if_the_client_never_reads() {
         let (near, _far) = tokio::io::duplex(8);
         let mut guarded = StallGuard::new(near, Duration::from_secs(15));
-        let written = tokio::time::timeout(Duration::from_secs(16), guarded.write_all(&[0; 64])).await;
+        let written =
+            tokio::time::timeout(Duration::from_secs(16), guarded.write_all(&[0; 64])).await;
         let error = written.expect("the guard fires first").unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::TimedOut);
     }

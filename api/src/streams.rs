@@ -39,33 +39,60 @@ pub(crate) struct Streams {
 
 impl Streams {
     pub(crate) fn new(limits: &Limits) -> Self {
-        let [of_command_line, of_provider] = [(); 2].map(|()| Arc::new(Semaphore::new(limits.streams)));
+        let [of_command_line, of_provider] =
+            [(); 2].map(|()| Arc::new(Semaphore::new(limits.streams)));
         let (by_customer, by_owner) = Default::default();
-        Self { limits: *limits, of_command_line, of_provider, by_customer, by_owner }
+        Self {
+            limits: *limits,
+            of_command_line,
+            of_provider,
+            by_customer,
+            by_owner,
+        }
     }
 
     /// Takes a slot; `None` if the owner, its customers or the host have none left.
     pub(crate) fn open(&self, owner: StreamOwner) -> Option<StreamSlot> {
-        let Limits { streams_per_session, streams_per_customer, customer_streams, .. } = self.limits;
+        let Limits {
+            streams_per_session,
+            streams_per_customer,
+            customer_streams,
+            ..
+        } = self.limits;
         let one_of = |slots: &Arc<Semaphore>| Arc::clone(slots).try_acquire_owned().ok();
         let (id, most, customers) = match owner {
             StreamOwner::CommandLine => {
                 let _of_host = Some(one_of(&self.of_command_line)?);
-                return Some(StreamSlot { _of_host, ..StreamSlot::default() });
+                return Some(StreamSlot {
+                    _of_host,
+                    ..StreamSlot::default()
+                });
             }
             StreamOwner::OneTimeSession(session) => (session, streams_per_session, Vec::new()),
             // Count by user, so that more sessions and tokens give a user no more slots.
-            StreamOwner::User(user, customers) => {
-                (CredentialId::new(user.get()), 2 * streams_per_session, customers)
-            }
+            StreamOwner::User(user, customers) => (
+                CredentialId::new(user.get()),
+                2 * streams_per_session,
+                customers,
+            ),
         };
         let _of_owner = Some(self.by_owner.take(id, most)?);
         if customers.is_empty() {
             let _of_host = Some(one_of(&self.of_provider)?);
-            return Some(StreamSlot { _of_host, _of_customer: None, _of_owner });
+            return Some(StreamSlot {
+                _of_host,
+                _of_customer: None,
+                _of_owner,
+            });
         }
-        let share = self.by_customer.take_share(&customers, streams_per_customer, customer_streams)?;
-        Some(StreamSlot { _of_host: None, _of_customer: Some(share), _of_owner })
+        let share =
+            self.by_customer
+                .take_share(&customers, streams_per_customer, customer_streams)?;
+        Some(StreamSlot {
+            _of_host: None,
+            _of_customer: Some(share),
+            _of_owner,
+        })
     }
 }
 
@@ -87,9 +114,14 @@ mod tests {
             held.len() - before
         };
         assert_eq!(fill(0..10, &["bank"]), 64);
-        assert_eq!(fill(10..11, &["bank", "shop"]), 16, "as many as a user of one customer");
-        let others: Vec<usize> =
-            (2..16).map(|number| fill(10 * number..10 * number + 10, &[&number.to_string()])).collect();
+        assert_eq!(
+            fill(10..11, &["bank", "shop"]),
+            16,
+            "as many as a user of one customer"
+        );
+        let others: Vec<usize> = (2..16)
+            .map(|number| fill(10 * number..10 * number + 10, &[&number.to_string()]))
+            .collect();
         assert_eq!(others, [64, 64, 64, 64, 32, 16, 8, 4, 2, 1, 1, 0, 0, 0]);
         assert_eq!(fill(200..220, &[]), 200);
         assert!(streams.open(StreamOwner::CommandLine).is_some());

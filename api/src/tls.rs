@@ -50,20 +50,35 @@ pub enum TransportError {
 }
 
 /// Builds the TLS acceptor; `None` for plain HTTP.
-pub(crate) fn acceptor(transport: &Transport, on: SocketAddr) -> Result<Option<TlsAcceptor>, TransportError> {
+pub(crate) fn acceptor(
+    transport: &Transport,
+    on: SocketAddr,
+) -> Result<Option<TlsAcceptor>, TransportError> {
     match transport {
         Transport::PlainOnLoopback if on.ip().to_canonical().is_loopback() => Ok(None),
         Transport::PlainOnLoopback => Err(TransportError::PlainBeyondLoopback(on)),
-        Transport::Tls { certificates_pem, key_pem } => acceptor_of(certificates_pem, key_pem).map(Some),
+        Transport::Tls {
+            certificates_pem,
+            key_pem,
+        } => acceptor_of(certificates_pem, key_pem).map(Some),
     }
 }
 
 /// Prepares TLS with this certificate.
-pub(crate) fn acceptor_of(certificates_pem: &[u8], key_pem: &[u8]) -> Result<TlsAcceptor, TransportError> {
-    Ok(TlsAcceptor::from(Arc::new(server_config(certificates_pem, key_pem)?)))
+pub(crate) fn acceptor_of(
+    certificates_pem: &[u8],
+    key_pem: &[u8],
+) -> Result<TlsAcceptor, TransportError> {
+    Ok(TlsAcceptor::from(Arc::new(server_config(
+        certificates_pem,
+        key_pem,
+    )?)))
 }
 
-pub(crate) fn server_config(certificates_pem: &[u8], key_pem: &[u8]) -> Result<ServerConfig, TransportError> {
+pub(crate) fn server_config(
+    certificates_pem: &[u8],
+    key_pem: &[u8],
+) -> Result<ServerConfig, TransportError> {
     let certificates = CertificateDer::pem_slice_iter(certificates_pem)
         .collect::<Result<Vec<_>, _>>()
         .map_err(TransportError::Certificates)?;

@@ -4,12 +4,12 @@
 use api_types::cluster::{Entry, EntrySubject, EntrySubjectKind};
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, TaskKind, Kind, MailEvent, PoolChange,
-    Privilege, Selection, Subject, SubjectKind, Topic, ServerOption,
+    Alert, AlertsEnded, AlertsRaised, ComputeEvent, Event, ImageOffer, Kind, MailEvent, PoolChange,
+    Privilege, Selection, ServerOption, Subject, SubjectKind, TaskKind, Topic,
 };
-use log_format::ids::{TaskId, LogIndex, ServerId};
+use log_format::ids::{LogIndex, ServerId, TaskId};
 use log_format::time::Timestamp;
-use projections::decide::{Task, Message, Rights, SYSTEM, is_account_mail};
+use projections::decide::{Message, Rights, SYSTEM, Task, is_account_mail};
 use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::named_customers;
 
@@ -54,7 +54,12 @@ pub(crate) struct Viewer<'a> {
 
 impl Viewer<'_> {
     pub(crate) fn sees_task(self, task: &Task) -> bool {
-        self.sees_customer(task.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer), task.started_at)
+        self.sees_customer(
+            task.subject
+                .as_ref()
+                .map_or(SYSTEM, |subject| &subject.customer),
+            task.started_at,
+        )
     }
 
     pub(crate) fn sees_message(self, message: &Message) -> bool {
@@ -70,13 +75,15 @@ impl Viewer<'_> {
                 user.map_or(!message.is_for_customer, |user| self.rights.sees(user))
             }
             // These name a server, which may be in any customer.
-            Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } | Topic::Alerts { .. } => {
-                false
-            }
+            Topic::ReplicationFailed { .. }
+            | Topic::ReplicationRecovered { .. }
+            | Topic::Alerts { .. } => false,
             Topic::CustomerAttack { ref customer, .. }
             | Topic::CustomerSummary { ref customer, .. }
             | Topic::StaleDevices { ref customer, .. }
-            | Topic::CustomerAlerts { ref customer } => self.sees_customer(customer, message.queued_at),
+            | Topic::CustomerAlerts { ref customer } => {
+                self.sees_customer(customer, message.queued_at)
+            }
             Topic::Incident { .. } => message.to.is_none(),
             Topic::Attack { .. }
             | Topic::Summary { .. }
@@ -90,7 +97,8 @@ impl Viewer<'_> {
         self,
         index: LogIndex,
         mut envelope: Envelope,
-        filter: &EntryFilter, only_matching: bool,
+        filter: &EntryFilter,
+        only_matching: bool,
     ) -> Option<Entry> {
         let was_empty = envelope.events.is_empty();
         self.hide_events(&mut envelope);
@@ -99,10 +107,14 @@ impl Viewer<'_> {
         .then_some(())?;
         self.rights.audience().hide(&mut envelope);
         let mut shown = crate::entry(index, &envelope, self.views);
-        let mut fits =
-            envelope.events.iter().map(|recorded| !only_matching || filter.fits_event(&recorded.event));
+        let mut fits = envelope
+            .events
+            .iter()
+            .map(|recorded| !only_matching || filter.fits_event(&recorded.event));
         for (event, recorded) in shown.events.iter_mut().zip(&envelope.events) {
-            event.subjects.retain(|subject| self.sees_subject(subject, &recorded.event));
+            event
+                .subjects
+                .retain(|subject| self.sees_subject(subject, &recorded.event));
         }
         shown.events.retain(|_| fits.next() == Some(true));
         Some(shown)
@@ -116,7 +128,8 @@ impl Viewer<'_> {
             true
         } else if subject.kind == EntrySubjectKind::Server {
             let present = ServerId::parse(&subject.id).and_then(|id| self.views.compute.server(id));
-            let named = || named_customers(event).next().is_some() && named_customers(event).all(is_own);
+            let named =
+                || named_customers(event).next().is_some() && named_customers(event).all(is_own);
             present.map_or_else(named, |server| is_own(&server.profile.customer))
         } else {
             subject.kind != EntrySubjectKind::Customer || is_own(&subject.id)
@@ -133,7 +146,10 @@ impl Viewer<'_> {
         {
             alerts.retain(|alert| {
                 alert.subject.kind == SubjectKind::Server
-                    && alert.servers.iter().all(|subject| is_own(&subject.customer))
+                    && alert
+                        .servers
+                        .iter()
+                        .all(|subject| is_own(&subject.customer))
             });
         }
         if let Event::Compute(event) = event {
@@ -144,9 +160,15 @@ impl Viewer<'_> {
             } else {
                 Vec::new()
             };
-            let names_others =
-                |option: &ServerOption| matches!(option, ServerOption::ApartFrom(_) | ServerOption::TogetherWith(_));
-            for spec in specs { spec.options.retain(|option| !names_others(option)); }
+            let names_others = |option: &ServerOption| {
+                matches!(
+                    option,
+                    ServerOption::ApartFrom(_) | ServerOption::TogetherWith(_)
+                )
+            };
+            for spec in specs {
+                spec.options.retain(|option| !names_others(option));
+            }
         }
         let mut named = named_customers(event).peekable();
         FOR_CUSTOMERS.contains(&event.kind())
@@ -159,16 +181,26 @@ impl Viewer<'_> {
     pub(crate) fn hide_events(self, entry: &mut Envelope) {
         let at = entry.accepted_at;
         if !self.rights.reaches(SYSTEM) {
-            return entry.events.retain_mut(|recorded| self.redact_for_customer(&mut recorded.event, at));
+            return entry
+                .events
+                .retain_mut(|recorded| self.redact_for_customer(&mut recorded.event, at));
         }
         let is_foreign = |event: &Event| !self.rights.reaches_all() && self.is_foreign(event, at);
         // The settings of such an entry name the server's addresses.
-        if entry.events.iter().any(|recorded| is_foreign(&recorded.event)) {
-            entry.events.retain(|recorded| !is_foreign(&recorded.event) && !matches!(recorded.event, Event::Settings(_)));
+        if entry
+            .events
+            .iter()
+            .any(|recorded| is_foreign(&recorded.event))
+        {
+            entry.events.retain(|recorded| {
+                !is_foreign(&recorded.event) && !matches!(recorded.event, Event::Settings(_))
+            });
         }
         // Events about people concern every customer.
         if !(self.rights.reaches_all() && self.rights.has(Privilege::AuditRead)) {
-            entry.events.retain(|recorded| !self.is_about_people(&recorded.event));
+            entry
+                .events
+                .retain(|recorded| !self.is_about_people(&recorded.event));
         }
     }
 
@@ -194,13 +226,21 @@ impl Viewer<'_> {
     pub(crate) fn sees_customer(self, name: &str, at: Timestamp) -> bool {
         self.rights.reaches_all()
             || (self.rights.reaches(name) && self.views.accounts.customer_since(name) <= at)
-            || self.views.compute.returned_as(name, at).is_some_and(|present| self.rights.reaches(present))
+            || self
+                .views
+                .compute
+                .returned_as(name, at)
+                .is_some_and(|present| self.rights.reaches(present))
     }
 
     fn is_about_people(self, event: &Event) -> bool {
-        let Event::Mail(event) = event else { return matches!(event, Event::Access(_) | Event::Account(_)) };
+        let Event::Mail(event) = event else {
+            return matches!(event, Event::Access(_) | Event::Account(_));
+        };
         match &**event {
-            MailEvent::Chosen(_) | MailEvent::AlertMailsChosen(_) | MailEvent::LoginOrdered(_) => true,
+            MailEvent::Chosen(_) | MailEvent::AlertMailsChosen(_) | MailEvent::LoginOrdered(_) => {
+                true
+            }
             MailEvent::Queued(queued) => queued.topics.iter().any(|topic| {
                 is_account_mail(topic)
                     || matches!(
@@ -236,9 +276,21 @@ impl Viewer<'_> {
         let customer = |name: &String| self.sees_customer(name, at);
         let subject = |subject: &Subject| customer(&subject.customer);
         let task = |id: TaskId| compute.task(id).is_some_and(|task| self.sees_task(task));
-        let batch = |id| compute.batch(id).is_some_and(|batch| batch.is_shown_to(self.rights));
-        let server = |id: ServerId| compute.server(id).is_some_and(|server| customer(&server.profile.customer));
-        let network = |name: &str| compute.network(name).is_some_and(|found| customer(&found.customer));
+        let batch = |id| {
+            compute
+                .batch(id)
+                .is_some_and(|batch| batch.is_shown_to(self.rights))
+        };
+        let server = |id: ServerId| {
+            compute
+                .server(id)
+                .is_some_and(|server| customer(&server.profile.customer))
+        };
+        let network = |name: &str| {
+            compute
+                .network(name)
+                .is_some_and(|found| customer(&found.customer))
+        };
         let offered = |offer: &ImageOffer| match offer {
             ImageOffer::All => true,
             ImageOffer::Customers(names) => names.iter().all(customer),
@@ -302,16 +354,19 @@ impl Viewer<'_> {
             E::TaskHandedOver(event) => task(event.task),
             E::TaskDeadlineSet(event) => task(event.task),
             E::LeasesWaived(waived) => waived.servers.iter().copied().all(server),
-            E::LeftoversNoted(noted) => {
-                noted.task.map_or_else(|| noted.leftovers.iter().all(|left| server(left.server)), task)
-            }
+            E::LeftoversNoted(noted) => noted.task.map_or_else(
+                || noted.leftovers.iter().all(|left| server(left.server)),
+                task,
+            ),
             E::LeftoverRemoved(removed) => server(removed.leftover.server),
             E::NetworkDefined(defined) => customer(&defined.network.customer),
             E::NetworkRemoved(event) => network(&event.name),
             E::NetworkServicesSet(event) => network(&event.name),
             E::NetworkClassified(event) => network(&event.network),
             E::FaultObserved(_) | E::AddressRouted(_) => false,
-            E::FenceKeySet(_) | E::PathProbed(_) | E::FenceStageSet(_) | E::ServersAsked(_) => false,
+            E::FenceKeySet(_) | E::PathProbed(_) | E::FenceStageSet(_) | E::ServersAsked(_) => {
+                false
+            }
             E::NetworkFenceSet(set) => network(&set.name),
             E::NetworkReachSet(set) => network(&set.name),
             E::ServerRanAlone(ran) => subject(&ran.subject),
@@ -329,7 +384,9 @@ impl Viewer<'_> {
             E::HomeCountrySet(set) => set.customer.as_ref().is_none_or(customer),
             E::CustomerTollFraudSet(set) => customer(&set.customer),
             E::BridgeObserved(event) => network(&event.network),
-            E::NetworkPolicySet(set) => network(&set.name) && set.policy.open_to.iter().all(customer),
+            E::NetworkPolicySet(set) => {
+                network(&set.name) && set.policy.open_to.iter().all(customer)
+            }
             E::CustomerListed(event) => customer(&event.customer),
             E::CustomerDelisted(event) => customer(&event.customer),
             E::CustomerUnblocked(event) => customer(&event.customer),
@@ -352,11 +409,15 @@ impl Viewer<'_> {
                 Selection::Listed(ids) => ids.iter().copied().all(server),
             },
             // Sites and repositories concern all customers.
-            E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => false,
+            E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => {
+                false
+            }
             E::SitePointExpected(_) | E::SitePointReceived(_) | E::SourceServerSet(_) => false,
             E::RecordCarried(_) | E::ChoicesFound(_) => false,
             E::RepositoryDefined(_) | E::StateBackedUp(_) | E::StateRestored(_) => false,
-            E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) | E::RepositoryExamined(_) => false,
+            E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) | E::RepositoryExamined(_) => {
+                false
+            }
             // These name no server, network or customer.
             E::HostCapabilitiesReported(_)
             | E::HostReplaced(_)
@@ -364,7 +425,10 @@ impl Viewer<'_> {
             | E::PoolJudged(_)
             | E::OverbookingSet(_)
             | E::BillingZoneSet(_) => true,
-            E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageUnpacked(_) | E::ImageRemoved(_) => true,
+            E::DatasetDefined(_)
+            | E::DatasetRemoved(_)
+            | E::ImageUnpacked(_)
+            | E::ImageRemoved(_) => true,
             E::ScheduleRemoved(_) | E::SlotsReset(_) | E::RunClaimed(_) | E::LinkJudged(_) => true,
             E::FailoverSet(_) | E::LeasePolicySet(_) | E::DrainSet(_) => true,
             E::DefaultsSet(_) | E::DefaultsFollowed(_) | E::RoundClaimed(_) => true,

@@ -31,7 +31,11 @@ pub(crate) struct IdempotencyKeys {
 impl IdempotencyKeys {
     /// Generates this run's random text.
     pub(crate) fn new(random: &Random) -> Result<Self, NoRandomness> {
-        Ok(Self { run: auth::random_text(random)?, next: AtomicU64::new(1), used: Arc::default() })
+        Ok(Self {
+            run: auth::random_text(random)?,
+            next: AtomicU64::new(1),
+            used: Arc::default(),
+        })
     }
 
     /// The id of a command that the server submits by itself.
@@ -63,7 +67,11 @@ struct Claim {
 impl Claim {
     /// Whether the key is unused; an error if another request has used it.
     fn is_free(&self, used: &UsedKeys) -> Result<bool, ApiError> {
-        match used.newer.get(&self.key).or_else(|| used.older.get(&self.key)) {
+        match used
+            .newer
+            .get(&self.key)
+            .or_else(|| used.older.get(&self.key))
+        {
             Some(request) if *request != self.request => Err(ApiError::new(
                 Code::KeyReused,
                 "this Idempotency-Key was used with another body or query; send a new key with a new request",
@@ -115,19 +123,30 @@ impl IdempotentWrite {
             used: Arc::clone(&keys.used),
         });
         let key = given.unwrap_or_else(|| keys.next());
-        Ok(Self { id: command_id(&[&request, key.as_bytes()]), key, by, claim })
+        Ok(Self {
+            id: command_id(&[&request, key.as_bytes()]),
+            key,
+            by,
+            claim,
+        })
     }
 
     /// Refuses a key that another request has used, before anything is done.
     pub(crate) fn checked(self) -> Result<Self, ApiError> {
-        self.claim.as_ref().map(|claim| claim.is_free(&lock(&claim.used))).transpose()?;
+        self.claim
+            .as_ref()
+            .map(|claim| claim.is_free(&lock(&claim.used)))
+            .transpose()?;
         Ok(self)
     }
 
     /// Skips the check of the key and leaves it unused, for a request that cannot be compared with
     /// an earlier one.
     pub(crate) fn unchecked(self) -> Self {
-        Self { claim: None, ..self }
+        Self {
+            claim: None,
+            ..self
+        }
     }
 
     /// The identity of one part, for a write that needs several commands.
@@ -138,26 +157,41 @@ impl IdempotentWrite {
     /// The identity of one part by its name, for parts whose positions may differ when the request
     /// is repeated.
     pub(crate) fn part_named(&self, name: &[u8]) -> Self {
-        Self { id: command_id(&[&self.id.get(), name]), ..self.clone() }
+        Self {
+            id: command_id(&[&self.id.get(), name]),
+            ..self.clone()
+        }
     }
 
     /// Submits a command and waits until this host has applied its events; returns their entry.
-    pub(crate) async fn submit(&self, ports: &Ports, command: CommandBody) -> Result<LogIndex, ApiError> {
+    pub(crate) async fn submit(
+        &self,
+        ports: &Ports,
+        command: CommandBody,
+    ) -> Result<LogIndex, ApiError> {
         let was_free = self.claim.as_ref().map(Claim::take).transpose()? == Some(true);
         let submitted = ports.submit.submit(self.id, self.by.clone(), command).await;
         // A request without effect may be corrected under the same key.
-        let is_void = submitted.as_ref().is_err_and(|error| !matches!(error, SubmitError::Unknown));
-        if was_free && is_void && let Some(claim) = &self.claim {
+        let is_void = submitted
+            .as_ref()
+            .is_err_and(|error| !matches!(error, SubmitError::Unknown));
+        if was_free
+            && is_void
+            && let Some(claim) = &self.claim
+        {
             lock(&claim.used).newer.remove(&claim.key);
         }
-        submitted.map(|accepted| accepted.index).map_err(|error| self.problem(error, ports))
+        submitted
+            .map(|accepted| accepted.index)
+            .map_err(|error| self.problem(error, ports))
     }
 
     fn problem(&self, error: SubmitError, ports: &Ports) -> ApiError {
         match error {
             SubmitError::Rejected(refusal) => ApiError::rejected(&refusal),
             SubmitError::NoLeader { .. } if ports.reads.cluster().is_removed => {
-                let advice = "this host was removed from the cluster; use another host, and stop this one";
+                let advice =
+                    "this host was removed from the cluster; use another host, and stop this one";
                 ApiError::new(Code::NoLeader, advice).with(|problem| problem.removed = Some(true))
             }
             SubmitError::NoLeader { hint } => {
@@ -182,14 +216,19 @@ impl IdempotentWrite {
 
 fn command_id(parts: &[&[u8]]) -> CommandId {
     let mut id = [0; 16];
-    for (byte, hashed) in id.iter_mut().zip(digest(parts)) { *byte = hashed; }
+    for (byte, hashed) in id.iter_mut().zip(digest(parts)) {
+        *byte = hashed;
+    }
     CommandId::new(id)
 }
 
 /// Reads a key, bare or as a quoted string of a structured field (RFC 8941, 3.3.3).
 fn read_key(value: &HeaderValue) -> Result<String, ApiError> {
     let text = value.to_str().unwrap_or_default();
-    let key = match text.strip_prefix('"').and_then(|text| text.strip_suffix('"')) {
+    let key = match text
+        .strip_prefix('"')
+        .and_then(|text| text.strip_suffix('"'))
+    {
         Some(quoted) => {
             let parts = quoted.split("\\\\").map(|part| part.replace("\\\"", "\""));
             parts.collect::<Vec<_>>().join("\\")
@@ -197,7 +236,9 @@ fn read_key(value: &HeaderValue) -> Result<String, ApiError> {
         None => text.to_owned(),
     };
     let reason = || format!("send 1 to {LONGEST_KEY} visible ASCII characters");
-    Some(key).filter(|key| is_key(key)).ok_or_else(|| ApiError::invalid_parameter(IDEMPOTENCY_KEY, reason()))
+    Some(key)
+        .filter(|key| is_key(key))
+        .ok_or_else(|| ApiError::invalid_parameter(IDEMPOTENCY_KEY, reason()))
 }
 
 fn is_key(key: &str) -> bool {
@@ -224,7 +265,10 @@ mod tests {
             used: used.clone(),
         };
         assert!((0..=2 * REMEMBERED).all(|number| claim(number).take().unwrap()));
-        assert_eq!([0, REMEMBERED].map(|number| claim(number).is_free(&lock(&used)).unwrap()), [true, false]);
+        assert_eq!(
+            [0, REMEMBERED].map(|number| claim(number).is_free(&lock(&used)).unwrap()),
+            [true, false]
+        );
     }
 
     #[test]

@@ -12,18 +12,23 @@ mod user;
 
 pub use self::api_token::{ApiToken, ApiTokenCreated, ApiTokenList, PostApiToken, TokenUse};
 pub use self::audit::{
-    AuditActor, AuditActorKind, AuditChange, AuditRecord, AuditRecordList, AuditResult, AuditRetention,
-    AuditTarget, OldEvents, PutAuditRetention,
+    AuditActor, AuditActorKind, AuditChange, AuditRecord, AuditRecordList, AuditResult,
+    AuditRetention, AuditTarget, OldEvents, PutAuditRetention,
 };
-pub use self::explanation::{AccessCode, AccessCondition, AccessExplained, AccessStep, AccessValues};
+pub use self::explanation::{
+    AccessCode, AccessCondition, AccessExplained, AccessStep, AccessValues,
+};
 pub use self::me::{
-    Me, PasswordChosen, PostPassword, PostTotpRemoval, PutPassword, PutTotp, RecoveryCodes, TotpOffer,
+    Me, PasswordChosen, PostPassword, PostTotpRemoval, PutPassword, PutTotp, RecoveryCodes,
+    TotpOffer,
 };
 pub use self::problem::{Problem, Written};
 pub use self::problem_code::ProblemCode;
 pub use self::role::{PostRole, Privilege, PutRole, Role};
 pub use self::session::{OneTimePassword, OpenSession, PostSession, Session, SessionsEnded};
-pub use self::user::{PasswordLink, PostUser, PutUser, SecondFactor, User, UserStatus, UserWritten};
+pub use self::user::{
+    PasswordLink, PostUser, PutUser, SecondFactor, User, UserStatus, UserWritten,
+};
 
 /// The schema of a request whose members are left out when they are not set, and not sent as null.
 #[cfg(feature = "schemas")]

@@ -8,7 +8,6 @@
 //!
 //! A doc comment is the description in the OpenAPI document: run `make openapi` after a change.
 
-
 #[macro_use]
 mod words;
 
@@ -32,7 +31,11 @@ pub const MAX_CHANGE_ROUNDS: usize = 64;
 
 /// One page of a list.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "{T}List"))]
+#[cfg_attr(
+    feature = "schemas",
+    derive(schemars::JsonSchema),
+    schemars(rename = "{T}List")
+)]
 pub struct List<T> {
     #[serde(default = "Vec::<T>::new")]
     pub items: Vec<T>,
@@ -51,7 +54,12 @@ pub struct List<T> {
 impl<T> List<T> {
     /// A list that fits on one page.
     pub fn whole(items: Vec<T>, as_of: LogIndex, now: Timestamp) -> Self {
-        Self { total: items.len(), items, as_of: as_of.get(), now: now.to_string() }
+        Self {
+            total: items.len(),
+            items,
+            as_of: as_of.get(),
+            now: now.to_string(),
+        }
     }
 }
 
@@ -74,7 +82,17 @@ impl From<Timestamp> for Time {
 impl<T> List<T> {
     /// The same list with other rows.
     pub fn map<R>(self, row: impl FnMut(T) -> R) -> List<R> {
-        let Self { items, total, as_of, now } = self;
-        List { items: items.into_iter().map(row).collect(), total, as_of, now }
+        let Self {
+            items,
+            total,
+            as_of,
+            now,
+        } = self;
+        List {
+            items: items.into_iter().map(row).collect(),
+            total,
+            as_of,
+            now,
+        }
     }
 }

@@ -20,8 +20,12 @@ pub fn id_of(token: &str) -> Option<ApiTokenId> {
 
 /// The ids of the tokens in any bytes.
 pub fn find_tokens(bytes: &[u8]) -> Vec<ApiTokenId> {
-    let likely = bytes.windows(LENGTH).filter(|text| text.starts_with(PREFIX.as_bytes()));
-    likely.filter_map(|text| id_of(str::from_utf8(text).ok()?)).collect()
+    let likely = bytes
+        .windows(LENGTH)
+        .filter(|text| text.starts_with(PREFIX.as_bytes()));
+    likely
+        .filter_map(|text| id_of(str::from_utf8(text).ok()?))
+        .collect()
 }
 
 pub fn checksum(text: &str) -> String {
@@ -30,6 +34,11 @@ pub fn checksum(text: &str) -> String {
 
 /// The last digits of a number.
 pub fn base62(number: u128, digits: u32) -> String {
-    let digit = |place| DIGITS.get((number / 62_u128.pow(place) % 62) as usize).copied().map(char::from);
+    let digit = |place| {
+        DIGITS
+            .get((number / 62_u128.pow(place) % 62) as usize)
+            .copied()
+            .map(char::from)
+    };
     (0..digits).rev().filter_map(digit).collect()
 }

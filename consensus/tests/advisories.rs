@@ -15,7 +15,12 @@ fn deeply_nested_unknown_groups_are_an_error() {
     // Field 100 as the start of a group, then field 3, which the messages know with another wire
     // type.
     for tag in [&[0xa3, 0x06][..], &[0x1b]] {
-        let bytes: Vec<u8> = tag.iter().copied().cycle().take(tag.len() * DEPTH).collect();
+        let bytes: Vec<u8> = tag
+            .iter()
+            .copied()
+            .cycle()
+            .take(tag.len() * DEPTH)
+            .collect();
         assert!(fails::<eraftpb::Message>(&bytes));
         assert!(fails::<eraftpb::ConfChangeV2>(&bytes));
         assert!(fails::<Struct>(&bytes));
@@ -35,10 +40,16 @@ fn deeply_nested_known_messages_are_an_error() {
 
 #[test]
 fn flat_messages_are_still_read() {
-    let message = eraftpb::Message { term: 7, ..eraftpb::Message::default() };
+    let message = eraftpb::Message {
+        term: 7,
+        ..eraftpb::Message::default()
+    };
     let bytes = message.write_to_bytes().unwrap_or_default();
     assert!(!fails::<eraftpb::Message>(&bytes));
-    assert!(!fails_on_stack::<Value>(&field(0x32, &field(0x0a, &[])), SMALL_STACK));
+    assert!(!fails_on_stack::<Value>(
+        &field(0x32, &field(0x0a, &[])),
+        SMALL_STACK
+    ));
 }
 
 fn fails<M: Message>(bytes: &[u8]) -> bool {
@@ -50,7 +61,9 @@ fn fails_on_stack<M: Message>(bytes: &[u8], stack_size: usize) -> bool {
     let thread = std::thread::Builder::new().stack_size(stack_size);
     let parse = move || M::parse_from_bytes(&bytes).is_err();
     // A stack overflow is not returned as an error: it ends the test run.
-    thread.spawn(parse).is_ok_and(|thread| thread.join().is_ok_and(|failed| failed))
+    thread
+        .spawn(parse)
+        .is_ok_and(|thread| thread.join().is_ok_and(|failed| failed))
 }
 
 fn field(tag: u8, contents: &[u8]) -> Vec<u8> {

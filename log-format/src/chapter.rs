@@ -23,25 +23,27 @@ mod erase;
 mod error;
 mod install;
 mod part;
+mod prune;
 mod reader;
 mod sidecar;
 mod split;
 pub(crate) mod stream;
-mod prune;
 mod verify;
 
 use std::path::{Path, PathBuf};
 
 pub use build::{ChapterPlan, build};
-pub use damage::{ChapterDamage, damage, is_noted_erased, rebuild_sidecar, is_erased_in_sidecar, unseal};
+pub use damage::{
+    ChapterDamage, damage, is_erased_in_sidecar, is_noted_erased, rebuild_sidecar, unseal,
+};
 pub use erase::erase;
 pub use error::ChapterError;
 pub use install::{await_files, begin_staging, install, is_awaited, unstage};
 pub use part::Part;
+pub use prune::prune;
 pub use reader::ChapterReader;
 pub use split::{EventPart, Split, SplitError};
 pub use stream::MAX_FRAME;
-pub use prune::prune;
 pub use verify::{VerifiedChapter, verify};
 
 use crate::disk::{self, Access, Disk, DiskError, DiskFile};
@@ -68,16 +70,27 @@ pub fn directory_of(data: &Path, chapter: ChapterNumber) -> PathBuf {
 
 /// The names of a chapter's files: all that a peer may request.
 pub fn file_names() -> impl Iterator<Item = &'static str> {
-    Part::ALL.into_iter().map(Part::file_name).chain([SEAL, FILES])
+    Part::ALL
+        .into_iter()
+        .map(Part::file_name)
+        .chain([SEAL, FILES])
 }
 
 /// The seal of a chapter; `None` if the chapter is not on this host.
-pub fn seal<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<Option<Seal>, ChapterError> {
+pub fn seal<D: Disk>(
+    disk: &D,
+    data: &Path,
+    chapter: ChapterNumber,
+) -> Result<Option<Seal>, ChapterError> {
     let path = directory_of(data, chapter).join(SEAL);
     let bytes = match small_file(disk, &path, MAX_SEAL) {
         Ok(Some(bytes)) => bytes,
         Ok(None) => {
-            return Err(ChapterError::Damaged { chapter, file: SEAL, what: "it is too long".to_owned() });
+            return Err(ChapterError::Damaged {
+                chapter,
+                file: SEAL,
+                what: "it is too long".to_owned(),
+            });
         }
         Err(error) if error.is_missing() => return Ok(None),
         Err(error) => return Err(error.into()),
@@ -86,12 +99,22 @@ pub fn seal<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<Op
         Ok(seal) if seal.chapter == chapter => Ok(Some(seal)),
         Ok(seal) => {
             let what = format!("it is that of chapter {}", seal.chapter);
-            Err(ChapterError::Damaged { chapter, file: SEAL, what })
+            Err(ChapterError::Damaged {
+                chapter,
+                file: SEAL,
+                what,
+            })
         }
-        Err(SealError::Damaged(what)) => {
-            Err(ChapterError::Damaged { chapter, file: SEAL, what: what.to_owned() })
-        }
-        Err(SealError::Format(format)) => Err(ChapterError::Newer { chapter, file: SEAL, format }),
+        Err(SealError::Damaged(what)) => Err(ChapterError::Damaged {
+            chapter,
+            file: SEAL,
+            what: what.to_owned(),
+        }),
+        Err(SealError::Format(format)) => Err(ChapterError::Newer {
+            chapter,
+            file: SEAL,
+            format,
+        }),
     }
 }
 
@@ -110,7 +133,11 @@ pub fn next_seal<D: Disk>(
     data: &Path,
     before: Option<&Seal>,
 ) -> Result<Option<Seal>, ChapterError> {
-    let chapter = ChapterNumber::new(before.map_or(0, |seal| seal.chapter.get()).saturating_add(1));
+    let chapter = ChapterNumber::new(
+        before
+            .map_or(0, |seal| seal.chapter.get())
+            .saturating_add(1),
+    );
     match seal(disk, data, chapter)? {
         Some(seal) if seal.follows(before) => Ok(Some(seal)),
         Some(_) => Err(ChapterError::Chain { chapter }),
@@ -154,7 +181,11 @@ fn is_there<D: Disk>(disk: &D, path: &Path) -> Result<bool, DiskError> {
 }
 
 /// Creates a chapter's directory, durably.
-fn make_directory<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<PathBuf, DiskError> {
+fn make_directory<D: Disk>(
+    disk: &D,
+    data: &Path,
+    chapter: ChapterNumber,
+) -> Result<PathBuf, DiskError> {
     let directory = directory_of(data, chapter);
     disk.create_dir(&directory)?;
     disk.sync_dir(&self::directory(data))?;

@@ -25,62 +25,74 @@ pub const MAX_STATE: usize = 1 << 30;
 pub enum StateError {
     /// The state is too large to be written.
     #[error("state does not fit into {MAX_STATE} bytes: {detail}")]
-    TooLarge {
-        detail: String,
-    },
+    TooLarge { detail: String },
     /// The bytes do not decode.
     #[error("state does not decode: {detail}")]
-    Damaged {
-        detail: String,
-    },
+    Damaged { detail: String },
     /// Bytes are left over.
     #[error("state has {left} bytes too many")]
-    TrailingBytes {
-        left: usize,
-    },
+    TrailingBytes { left: usize },
 }
 
 /// Encodes a projection's state for a checkpoint. Unlike a payload, its format may change: raise
 /// the projection's version then, and hosts begin at a saved state.
 pub fn encode_state<T: Serialize>(state: &T) -> Result<Vec<u8>, StateError> {
-    let bytes = bincode::serde::encode_to_vec(state, state_configuration())
-        .map_err(|error| StateError::TooLarge { detail: error.to_string() })?;
+    let bytes = bincode::serde::encode_to_vec(state, state_configuration()).map_err(|error| {
+        StateError::TooLarge {
+            detail: error.to_string(),
+        }
+    })?;
     // The encoder ignores the limit.
     if bytes.len() > MAX_STATE {
-        return Err(StateError::TooLarge { detail: format!("it has {}", bytes.len()) });
+        return Err(StateError::TooLarge {
+            detail: format!("it has {}", bytes.len()),
+        });
     }
     Ok(bytes)
 }
 
 /// Decodes a projection's state; the whole slice must be used.
 pub fn decode_state<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateError> {
-    let (state, used) = bincode::serde::decode_from_slice(bytes, state_configuration())
-        .map_err(|error| StateError::Damaged { detail: error.to_string() })?;
+    let (state, used) =
+        bincode::serde::decode_from_slice(bytes, state_configuration()).map_err(|error| {
+            StateError::Damaged {
+                detail: error.to_string(),
+            }
+        })?;
     match bytes.len().checked_sub(used) {
         Some(0) => Ok(state),
-        left => Err(StateError::TrailingBytes { left: left.unwrap_or(0) }),
+        left => Err(StateError::TrailingBytes {
+            left: left.unwrap_or(0),
+        }),
     }
 }
 
 /// Encodes a part of a saved state: MessagePack with the names of fields and variants, so that a
 /// later release can read it although its types have changed.
 pub fn encode_named<T: Serialize>(state: &T) -> Result<Vec<u8>, StateError> {
-    let bytes =
-        rmp_serde::to_vec_named(state).map_err(|error| StateError::TooLarge { detail: error.to_string() })?;
+    let bytes = rmp_serde::to_vec_named(state).map_err(|error| StateError::TooLarge {
+        detail: error.to_string(),
+    })?;
     if bytes.len() > MAX_STATE {
-        return Err(StateError::TooLarge { detail: format!("it has {}", bytes.len()) });
+        return Err(StateError::TooLarge {
+            detail: format!("it has {}", bytes.len()),
+        });
     }
     Ok(bytes)
 }
 
 /// Decodes the output of [`encode_named`].
 pub fn decode_named<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, StateError> {
-    rmp_serde::from_slice(bytes).map_err(|error| StateError::Damaged { detail: error.to_string() })
+    rmp_serde::from_slice(bytes).map_err(|error| StateError::Damaged {
+        detail: error.to_string(),
+    })
 }
 
 /// Encodes a command for another host, within the limit of a payload.
 pub fn encode_command<T: Serialize>(command: &T) -> Option<Vec<u8>> {
-    encode_state(command).ok().filter(|bytes| bytes.len() <= MAX_PAYLOAD)
+    encode_state(command)
+        .ok()
+        .filter(|bytes| bytes.len() <= MAX_PAYLOAD)
 }
 
 /// Decodes a command of another host; the whole slice must be used.
@@ -115,22 +127,13 @@ pub enum CodecError {
     },
     /// The bytes do not decode.
     #[error("payload of {} does not decode: {detail}", kind.name())]
-    Payload {
-        kind: Kind,
-        detail: String,
-    },
+    Payload { kind: Kind, detail: String },
     /// Bytes are left over.
     #[error("payload of {} has {left} bytes too many", kind.name())]
-    TrailingBytes {
-        kind: Kind,
-        left: usize,
-    },
+    TrailingBytes { kind: Kind, left: usize },
     /// The event is too large to be written.
     #[error("payload of {} does not fit into {MAX_PAYLOAD} bytes: {detail}", kind.name())]
-    TooLarge {
-        kind: Kind,
-        detail: String,
-    },
+    TooLarge { kind: Kind, detail: String },
 }
 
 const fn configuration() -> bincode::config::Configuration<
@@ -156,10 +159,17 @@ pub fn decode(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecErr
 
 /// Encodes one struct of one schema.
 pub(crate) fn pack<T: Serialize>(kind: Kind, value: &T) -> Result<Vec<u8>, CodecError> {
-    let bytes = bincode::serde::encode_to_vec(value, configuration())
-        .map_err(|error| CodecError::TooLarge { kind, detail: error.to_string() })?;
+    let bytes = bincode::serde::encode_to_vec(value, configuration()).map_err(|error| {
+        CodecError::TooLarge {
+            kind,
+            detail: error.to_string(),
+        }
+    })?;
     if bytes.len() > MAX_PAYLOAD {
-        return Err(CodecError::TooLarge { kind, detail: format!("it has {}", bytes.len()) });
+        return Err(CodecError::TooLarge {
+            kind,
+            detail: format!("it has {}", bytes.len()),
+        });
     }
     Ok(bytes)
 }
@@ -167,13 +177,24 @@ pub(crate) fn pack<T: Serialize>(kind: Kind, value: &T) -> Result<Vec<u8>, Codec
 /// Decodes one struct of one schema; the whole slice must be used.
 pub(crate) fn unpack<T: DeserializeOwned>(kind: Kind, payload: &[u8]) -> Result<T, CodecError> {
     if payload.len() > MAX_PAYLOAD {
-        return Err(CodecError::TooLarge { kind, detail: format!("it has {}", payload.len()) });
+        return Err(CodecError::TooLarge {
+            kind,
+            detail: format!("it has {}", payload.len()),
+        });
     }
-    let (value, used) = bincode::serde::decode_from_slice(payload, configuration())
-        .map_err(|error| CodecError::Payload { kind, detail: error.to_string() })?;
+    let (value, used) =
+        bincode::serde::decode_from_slice(payload, configuration()).map_err(|error| {
+            CodecError::Payload {
+                kind,
+                detail: error.to_string(),
+            }
+        })?;
     match payload.len().checked_sub(used) {
         Some(0) => Ok(value),
-        left => Err(CodecError::TrailingBytes { kind, left: left.unwrap_or(0) }),
+        left => Err(CodecError::TrailingBytes {
+            kind,
+            left: left.unwrap_or(0),
+        }),
     }
 }
 
@@ -191,7 +212,13 @@ mod tests {
         assert_eq!(unpack(KIND, &bytes).as_ref(), Ok(&numbers));
         numbers.push(1);
         bytes.push(1);
-        assert!(matches!(pack(KIND, &numbers), Err(CodecError::TooLarge { .. })));
-        assert!(matches!(unpack::<Vec<u128>>(KIND, &bytes), Err(CodecError::TooLarge { .. })));
+        assert!(matches!(
+            pack(KIND, &numbers),
+            Err(CodecError::TooLarge { .. })
+        ));
+        assert!(matches!(
+            unpack::<Vec<u128>>(KIND, &bytes),
+            Err(CodecError::TooLarge { .. })
+        ));
     }
 }

@@ -157,7 +157,11 @@ pub struct DiskError {
 impl DiskError {
     /// Adds operation and path to the system's error.
     pub fn new(operation: Operation, path: &Path, source: io::Error) -> Self {
-        Self { operation, path: path.to_owned(), source }
+        Self {
+            operation,
+            path: path.to_owned(),
+            source,
+        }
     }
 
     /// Whether the file or directory is missing.
@@ -166,7 +170,10 @@ impl DiskError {
     }
 
     pub fn is_full(&self) -> bool {
-        matches!(self.source.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+        matches!(
+            self.source.kind(),
+            io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+        )
     }
 
     /// Whether another process holds the lock.

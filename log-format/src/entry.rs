@@ -53,7 +53,10 @@ impl ConfState {
     pub const MAX_MEMBERS: usize = 256;
 
     /// Sorts the members and removes duplicates.
-    pub fn new(voters: impl IntoIterator<Item = HostId>, learners: impl IntoIterator<Item = HostId>) -> Self {
+    pub fn new(
+        voters: impl IntoIterator<Item = HostId>,
+        learners: impl IntoIterator<Item = HostId>,
+    ) -> Self {
         let sorted = |mut hosts: Vec<HostId>| {
             hosts.sort_unstable();
             hosts.dedup();
@@ -92,7 +95,10 @@ impl ConfState {
         let mut hosts = |count: u16| (0..count).map(|_| fields.u64().map(HostId::new)).collect();
         let voters: Option<Vec<HostId>> = hosts(voters);
         let learners: Option<Vec<HostId>> = hosts(learners);
-        let conf_state = Self { voters: voters?, learners: learners? };
+        let conf_state = Self {
+            voters: voters?,
+            learners: learners?,
+        };
         (fields.left() == 0 && conf_state.is_canonical()).then_some(conf_state)
     }
 }

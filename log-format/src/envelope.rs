@@ -46,17 +46,28 @@ pub struct Recorded {
 }
 
 impl Recorded {
-    /// The events of an entry as a log of this level stores them. `salt` is called for each erasable
-    /// one.
-    pub fn all(mut events: Vec<Event>, level: Level, observed_at: Timestamp, salt: &mut dyn FnMut() -> Salt) -> Vec<Self> {
+    /// The events of an entry as a log of this level stores them. `salt` is called for each
+    /// erasable one.
+    pub fn all(
+        mut events: Vec<Event>,
+        level: Level,
+        observed_at: Timestamp,
+        salt: &mut dyn FnMut() -> Salt,
+    ) -> Vec<Self> {
         let has_expiry = Feature::Expiry.is_in(level);
         if has_expiry {
             // The copies go to the end, since events refer to each other by position.
-            events.extend(Vec::from_iter(events.iter().filter_map(Event::lasting_copy)));
+            events.extend(Vec::from_iter(
+                events.iter().filter_map(Event::lasting_copy),
+            ));
         }
         let record = |event: Event| {
             let is_erasable = event.kind().class().is_erasable() || (has_expiry && event.expires());
-            Self { observed_at, salt: if is_erasable { salt() } else { Salt::default() }, event }
+            Self {
+                observed_at,
+                salt: if is_erasable { salt() } else { Salt::default() },
+                event,
+            }
         };
         events.into_iter().map(record).collect()
     }
@@ -64,7 +75,11 @@ impl Recorded {
     /// The class in which the event is stored: that of its kind, or the erasable one if it expires.
     pub fn class(&self) -> Class {
         let kind = self.event.kind();
-        if kind.may_expire() && self.salt != Salt::default() { Class::Attack } else { kind.class() }
+        if kind.may_expire() && self.salt != Salt::default() {
+            Class::Attack
+        } else {
+            kind.class()
+        }
     }
 
     /// Whether the sensor's clock was wrong: it saw this after the leader had accepted it.
@@ -113,9 +128,7 @@ pub enum EnvelopeError {
     },
     /// Bytes after the last event.
     #[error("envelope has {left} bytes too many")]
-    TrailingBytes {
-        left: usize,
-    },
+    TrailingBytes { left: usize },
     /// An event's payload is wrong.
     #[error("event {ordinal}")]
     Event {
@@ -132,7 +145,11 @@ impl Envelope {
         if self.events.len() > MAX_EVENTS {
             let size = self.events.len();
             let limit = MAX_EVENTS;
-            return Err(EnvelopeError::Limit { what: "number of events", size, limit });
+            return Err(EnvelopeError::Limit {
+                what: "number of events",
+                size,
+                limit,
+            });
         }
         let count = u16::try_from(self.events.len()).unwrap_or(u16::MAX);
         let mut bytes = Vec::with_capacity(HEADER_LENGTH + 64 * self.events.len());
@@ -145,7 +162,9 @@ impl Envelope {
         bytes.extend(self.accepted_at.nanos().to_le_bytes());
         bytes.extend(count.to_le_bytes()); // Zero is valid: a command that changes nothing can still be remembered.
         for (ordinal, recorded) in (0..count).zip(&self.events) {
-            recorded.append_to(&mut bytes).map_err(|source| EnvelopeError::Event { ordinal, source })?;
+            recorded
+                .append_to(&mut bytes)
+                .map_err(|source| EnvelopeError::Event { ordinal, source })?;
         }
         Ok(bytes)
     }
@@ -172,14 +191,23 @@ impl Envelope {
         if usize::from(count) > MAX_EVENTS {
             let size = usize::from(count);
             let limit = MAX_EVENTS;
-            return Err(EnvelopeError::Limit { what: "number of events", size, limit });
+            return Err(EnvelopeError::Limit {
+                what: "number of events",
+                size,
+                limit,
+            });
         }
         let mut events = Vec::with_capacity(usize::from(count));
         for ordinal in 0..count {
             events.push(Recorded::read(&mut reader, ordinal)?);
         }
         match bytes.len() - reader.at {
-            0 => Ok(Self { command, origin, accepted_at, events }),
+            0 => Ok(Self {
+                command,
+                origin,
+                accepted_at,
+                events,
+            }),
             left => Err(EnvelopeError::TrailingBytes { left }),
         }
     }
@@ -197,15 +225,21 @@ impl Recorded {
         if class.is_erasable() {
             bytes.extend(self.salt.get());
         }
-        bytes.extend(u32::try_from(payload.len()).unwrap_or(u32::MAX).to_le_bytes());
+        bytes.extend(
+            u32::try_from(payload.len())
+                .unwrap_or(u32::MAX)
+                .to_le_bytes(),
+        );
         bytes.extend(payload);
         Ok(())
     }
 
     fn read(reader: &mut Reader<'_>, ordinal: u16) -> Result<Self, EnvelopeError> {
         let code = u16::from_le_bytes(reader.take("event kind")?);
-        let kind = Kind::from_code(code)
-            .ok_or(EnvelopeError::Event { ordinal, source: CodecError::UnknownKind { code } })?;
+        let kind = Kind::from_code(code).ok_or(EnvelopeError::Event {
+            ordinal,
+            source: CodecError::UnknownKind { code },
+        })?;
         let schema = u16::from_le_bytes(reader.take("event schema")?);
         let [class] = reader.take("event class")?;
         let is_erasable = class == Class::Attack.code();
@@ -213,16 +247,28 @@ impl Recorded {
             return Err(EnvelopeError::Class { ordinal, class });
         }
         let observed_at = Timestamp::from_nanos(u64::from_le_bytes(reader.take("observed-at")?));
-        let salt = if is_erasable { Salt::new(reader.take("salt")?) } else { Salt::default() };
+        let salt = if is_erasable {
+            Salt::new(reader.take("salt")?)
+        } else {
+            Salt::default()
+        };
         let length = u32::from_le_bytes(reader.take("payload length")?);
         let length = usize::try_from(length).unwrap_or(usize::MAX);
         if length > MAX_PAYLOAD {
-            return Err(EnvelopeError::Limit { what: "payload", size: length, limit: MAX_PAYLOAD });
+            return Err(EnvelopeError::Limit {
+                what: "payload",
+                size: length,
+                limit: MAX_PAYLOAD,
+            });
         }
         let payload = reader.slice(length, "payload")?;
         let event = codec::decode(kind, schema, payload)
             .map_err(|source| EnvelopeError::Event { ordinal, source })?;
-        Ok(Self { observed_at, salt, event })
+        Ok(Self {
+            observed_at,
+            salt,
+            event,
+        })
     }
 }
 
@@ -234,14 +280,18 @@ struct Reader<'a> {
 impl<'a> Reader<'a> {
     fn slice(&mut self, length: usize, field: &'static str) -> Result<&'a [u8], EnvelopeError> {
         let end = self.at.saturating_add(length);
-        let slice =
-            self.bytes.get(self.at..end).ok_or(EnvelopeError::Short { at: self.bytes.len(), field })?;
+        let slice = self.bytes.get(self.at..end).ok_or(EnvelopeError::Short {
+            at: self.bytes.len(),
+            field,
+        })?;
         self.at = end;
         Ok(slice)
     }
 
     fn take<const N: usize>(&mut self, field: &'static str) -> Result<[u8; N], EnvelopeError> {
         let slice = self.slice(N, field)?;
-        slice.try_into().map_err(|_| EnvelopeError::Short { at: self.at, field })
+        slice
+            .try_into()
+            .map_err(|_| EnvelopeError::Short { at: self.at, field })
     }
 }

@@ -28,8 +28,16 @@ struct Chapters<D: Disk> {
 impl<D: Disk> History<D> {
     /// Reads the history of a host; `wal` reads its write-ahead log.
     pub fn new(disk: Arc<D>, data: &Path, wal: WalReader<D>) -> Self {
-        let chapters = Mutex::new(Chapters { seals: Vec::new(), open: None });
-        Self { disk, data: data.to_owned(), wal, chapters }
+        let chapters = Mutex::new(Chapters {
+            seals: Vec::new(),
+            open: None,
+        });
+        Self {
+            disk,
+            data: data.to_owned(),
+            wal,
+            chapters,
+        }
     }
 
     /// The disk, and the data directory on it.
@@ -62,8 +70,12 @@ impl<D: Disk> History<D> {
         max_bytes: u64,
     ) -> Result<Vec<LogEntry>, ReadError> {
         let mut chapters = self.lock();
-        let chapter = |source| ReadError::Chapter { source: Box::new(source) };
-        chapters.look_for_more(&*self.disk, &self.data).map_err(chapter)?;
+        let chapter = |source| ReadError::Chapter {
+            source: Box::new(source),
+        };
+        chapters
+            .look_for_more(&*self.disk, &self.data)
+            .map_err(chapter)?;
         // Sealed entries are what the cluster agreed on. The write-ahead log agrees only if it
         // still holds the chapter's end: before it restarts after a snapshot, its entries may have
         // been replaced.
@@ -79,7 +91,9 @@ impl<D: Disk> History<D> {
             }
             // After the chapter's end the write-ahead log may have ended, or differ from the next
             // chapter.
-            return self.wal.entries(from, until.min(seal.last.index.next()), max_bytes);
+            return self
+                .wal
+                .entries(from, until.min(seal.last.index.next()), max_bytes);
         }
         let read = chapters.read(&*self.disk, &self.data, &seal, from, until, max_bytes);
         if read.is_err() {
@@ -90,9 +104,9 @@ impl<D: Disk> History<D> {
             Ok(entries) => Ok(self.unerased(&seal, &entries).unwrap_or(entries)),
             // The write-ahead log may get the entries of a chapter whose files have yet to be
             // fetched.
-            Err(_) if self.wal.term(from).is_some() && self.is_awaited(from, &seal) => {
-                self.wal.entries(from, until.min(self.wal.last().index.next()), max_bytes)
-            }
+            Err(_) if self.wal.term(from).is_some() && self.is_awaited(from, &seal) => self
+                .wal
+                .entries(from, until.min(self.wal.last().index.next()), max_bytes),
             Err(error) => Err(chapter(error)),
         }
     }
@@ -101,14 +115,17 @@ impl<D: Disk> History<D> {
     /// another host may lack events that this host has yet to apply.
     fn unerased(&self, seal: &Seal, entries: &[LogEntry]) -> Option<Vec<LogEntry>> {
         let base = self.wal.base().index;
-        let is_held =
-            |entry: &&LogEntry| base < entry.index && self.wal.term(entry.index) == Some(entry.term);
+        let is_held = |entry: &&LogEntry| {
+            base < entry.index && self.wal.term(entry.index) == Some(entry.term)
+        };
         let last = entries.iter().take_while(is_held).last()?;
         let first = entries.first()?;
         if !chapter::is_noted_erased(&*self.disk, &self.data, seal.chapter) {
             return None;
         }
-        self.wal.entries(first.index, last.index.next(), u64::MAX).ok()
+        self.wal
+            .entries(first.index, last.index.next(), u64::MAX)
+            .ok()
     }
 
     fn is_awaited(&self, from: LogIndex, seal: &Seal) -> bool {
@@ -141,7 +158,9 @@ impl<D: Disk> Chapters<D> {
 
     fn holding(&self, index: LogIndex) -> Option<&Seal> {
         let place = self.seals.partition_point(|seal| seal.last.index < index);
-        self.seals.get(place).filter(|seal| seal.first.index <= index)
+        self.seals
+            .get(place)
+            .filter(|seal| seal.first.index <= index)
     }
 
     /// The chapter's entries from `from` on.
@@ -150,7 +169,9 @@ impl<D: Disk> Chapters<D> {
         disk: &D,
         data: &Path,
         seal: &Seal,
-        from: LogIndex, until: LogIndex, max_bytes: u64,
+        from: LogIndex,
+        until: LogIndex,
+        max_bytes: u64,
     ) -> Result<Vec<LogEntry>, ChapterError> {
         let is_before = |(next, reader): &(LogIndex, ChapterReader<D>)| {
             *next <= from && reader.seal().chapter == seal.chapter
@@ -162,7 +183,9 @@ impl<D: Disk> Chapters<D> {
         let mut entries = Vec::new();
         let mut bytes = 0_u64;
         while next < until && (entries.is_empty() || bytes < max_bytes) {
-            let Some(entry) = reader.next().transpose()? else { break };
+            let Some(entry) = reader.next().transpose()? else {
+                break;
+            };
             next = entry.index.next();
             if from <= entry.index {
                 bytes = bytes.saturating_add(entry.data.len() as u64);
@@ -172,14 +195,22 @@ impl<D: Disk> Chapters<D> {
         // An exhausted reader would only keep an erased file from being freed.
         self.open = (next <= seal.last.index).then_some((next, reader));
         if entries.is_empty() && from < until {
-            return Err(ChapterError::Entries { chapter: seal.chapter, expected: from });
+            return Err(ChapterError::Entries {
+                chapter: seal.chapter,
+                expected: from,
+            });
         }
         Ok(entries)
     }
 }
 
 impl<D: Disk> EntrySource for History<D> {
-    fn read(&self, from: LogIndex, until: LogIndex, max_bytes: u64) -> Result<Vec<LogEntry>, ReadError> {
+    fn read(
+        &self,
+        from: LogIndex,
+        until: LogIndex,
+        max_bytes: u64,
+    ) -> Result<Vec<LogEntry>, ReadError> {
         self.entries(from, until, max_bytes)
     }
 }

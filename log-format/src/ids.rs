@@ -119,16 +119,12 @@ bytes16!(
     /// The public id of a session or a token. It is random, never reused, and grants no access.
     CredentialId
 );
-bytes16!(
-    UserId
-);
+bytes16!(UserId);
 bytes16!(
     /// The public id of the key that seals one secret.
     SecretId
 );
-bytes16!(
-    ClusterId
-);
+bytes16!(ClusterId);
 bytes16!(
     /// A command's identity from client to event: the same id never takes effect twice.
     CommandId
@@ -145,9 +141,7 @@ bytes16!(
     /// A server's identity: the id of the task that made it. Names change; this stays.
     ServerId
 );
-bytes16!(
-    TaskId
-);
+bytes16!(TaskId);
 bytes16!(
     /// A snapshot's name, the same on every host that has a copy of it.
     RecoveryPointId

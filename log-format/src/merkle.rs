@@ -20,7 +20,11 @@ pub fn leaf<'a>(pieces: impl IntoIterator<Item = &'a [u8]>) -> Hash {
 }
 
 fn node(left: Hash, right: Hash) -> Hash {
-    Sha256::new_with_prefix([NODE]).chain_update(left).chain_update(right).finalize().into()
+    Sha256::new_with_prefix([NODE])
+        .chain_update(left)
+        .chain_update(right)
+        .finalize()
+        .into()
 }
 
 /// A complete subtree, which replaces its leaves once they are erased.
@@ -38,7 +42,10 @@ impl Subtree {
 
     /// The parent of this subtree and its right sibling.
     pub(crate) fn join(self, right: Self) -> Self {
-        Self { height: self.height.saturating_add(1), root: node(self.root, right.root) }
+        Self {
+            height: self.height.saturating_add(1),
+            root: node(self.root, right.root),
+        }
     }
 }
 
@@ -54,7 +61,10 @@ pub struct Tree {
 impl Tree {
     /// Adds a leaf by its hash.
     pub fn push(&mut self, leaf: Hash) {
-        self.push_subtree(Subtree { height: 0, root: leaf });
+        self.push_subtree(Subtree {
+            height: 0,
+            root: leaf,
+        });
     }
 
     /// Adds the leaves of a subtree. One that does not begin at a multiple of its size gives a root
@@ -77,7 +87,9 @@ impl Tree {
     /// The root of the leaves so far; without leaves, the hash of nothing.
     pub fn root(&self) -> Hash {
         let hashes = self.whole.iter().rev().map(|(_, hash)| *hash);
-        hashes.reduce(|right, left| node(left, right)).unwrap_or_else(|| Sha256::digest([]).into())
+        hashes
+            .reduce(|right, left| node(left, right))
+            .unwrap_or_else(|| Sha256::digest([]).into())
     }
 }
 
@@ -118,7 +130,14 @@ mod tests {
         for bytes in vectors.iter() {
             tree.push(leaf([*bytes]));
         }
-        let hex: String = tree.root().iter().map(|byte| format!("{byte:02x}")).collect();
-        assert_eq!(hex, "aeb6bcfe274b70a14fb067a5e5578264db0fa9b51af5e0ba159158f329e06e77");
+        let hex: String = tree
+            .root()
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect();
+        assert_eq!(
+            hex,
+            "aeb6bcfe274b70a14fb067a5e5578264db0fa9b51af5e0ba159158f329e06e77"
+        );
     }
 }

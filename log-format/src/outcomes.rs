@@ -18,7 +18,11 @@ pub enum Outcome<Failure> {
 
 impl<Failure> Outcome<Failure> {
     pub const fn failure(&self) -> Option<&Failure> {
-        if let Self::Fails(failure) = self { Some(failure) } else { None }
+        if let Self::Fails(failure) = self {
+            Some(failure)
+        } else {
+            None
+        }
     }
 }
 

@@ -13,7 +13,7 @@ use crate::codec::CodecError;
 use crate::envelope::Envelope;
 use crate::event::{ComputeEvent, Event, Kind, RecordCarried};
 
-pub use self::texts::{TextLocation, Rewrite};
+pub use self::texts::{Rewrite, TextLocation};
 
 /// Replaces a text that the reader may not see.
 pub const HIDDEN: &str = "***";
@@ -66,12 +66,16 @@ impl Audience {
         match place.mark() {
             _ if text.is_empty() => None,
             Some(Mark::For(least)) if least <= self => None,
-            Some(Mark::SecretUrl) if Self::Viewer <= self => Some(shortened(&String::from_utf8_lossy(text))),
+            Some(Mark::SecretUrl) if Self::Viewer <= self => {
+                Some(shortened(&String::from_utf8_lossy(text)))
+            }
             Some(Mark::QuotesUrls(least)) if least <= self => {
                 let whole = String::from_utf8_lossy(text);
                 Some(without_secrets(&whole)).filter(|shown| *shown != whole)
             }
-            Some(Mark::For(_) | Mark::SecretUrl | Mark::QuotesUrls(_)) | None => Some(HIDDEN.to_owned()),
+            Some(Mark::For(_) | Mark::SecretUrl | Mark::QuotesUrls(_)) | None => {
+                Some(HIDDEN.to_owned())
+            }
         }
     }
 }
@@ -80,7 +84,10 @@ impl Audience {
 pub fn may_have_secret(event: &Event) -> bool {
     let has_secret = Cell::new(event.kind() == Kind::RecordCarried);
     let encoded = event.encode_rewritten(&|place, _| {
-        if !matches!(place.mark(), Some(Mark::For(Audience::Customer | Audience::Viewer))) {
+        if !matches!(
+            place.mark(),
+            Some(Mark::For(Audience::Customer | Audience::Viewer))
+        ) {
             has_secret.set(true);
         }
         None
@@ -114,7 +121,10 @@ fn rewrite_carried(parts: Vec<&mut RecordCarried>, rewrite: Rewrite<'_>) {
     let bytes = match Envelope::decode(&stored) {
         Ok(whole) => {
             let mut new = whole.clone();
-            rewrite_entry(new.events.iter_mut().map(|recorded| &mut recorded.event), rewrite);
+            rewrite_entry(
+                new.events.iter_mut().map(|recorded| &mut recorded.event),
+                rewrite,
+            );
             if new == whole {
                 return;
             }
@@ -136,7 +146,10 @@ fn rewritten(event: &Event, rewrite: Rewrite<'_>) -> Result<Option<Event>, Codec
         is_changed.set(true);
         Some(new)
     })?;
-    is_changed.get().then(|| event.kind().decode(&payload)).transpose()
+    is_changed
+        .get()
+        .then(|| event.kind().decode(&payload))
+        .transpose()
 }
 
 /// The reason of a failed request without the path of the URL that it quotes.
@@ -163,11 +176,22 @@ pub fn without_secrets(reason: &str) -> String {
 /// What readers see of a web URL: its scheme and host, since services put keys into all other
 /// parts. A URL without other parts stays as it is, and so does a text that is no web URL.
 pub fn shortened(url: &str) -> String {
-    let Some((scheme, rest)) = url.split_once("://") else { return url.to_owned() };
-    let authority = |rest: &str| rest.split(['/', '?', '#']).next().unwrap_or_default().to_owned();
+    let Some((scheme, rest)) = url.split_once("://") else {
+        return url.to_owned();
+    };
+    let authority = |rest: &str| {
+        rest.split(['/', '?', '#'])
+            .next()
+            .unwrap_or_default()
+            .to_owned()
+    };
     // Old logs may hold a password, and that may have any character.
     let first = authority(rest);
-    let port = first.rsplit(']').next().and_then(|host| host.split_once(':')).map_or("", |(_, port)| port);
+    let port = first
+        .rsplit(']')
+        .next()
+        .and_then(|host| host.split_once(':'))
+        .map_or("", |(_, port)| port);
     let has_password = first.contains('@') || !port.bytes().all(|byte| byte.is_ascii_digit());
     let host = match rest.rsplit_once('@') {
         Some(_) if first.contains('@') => first.rsplit('@').next().unwrap_or_default().to_owned(),
@@ -175,7 +199,11 @@ pub fn shortened(url: &str) -> String {
         Some(_) | None => first,
     };
     let is_whole = matches!(rest.strip_prefix(&host), Some("" | "/"));
-    if is_whole { url.to_owned() } else { format!("{scheme}://{host}{LEFT_OUT}") }
+    if is_whole {
+        url.to_owned()
+    } else {
+        format!("{scheme}://{host}{LEFT_OUT}")
+    }
 }
 
 #[cfg(test)]
@@ -185,11 +213,20 @@ mod tests {
     #[test]
     fn only_scheme_and_host_are_left_of_a_url() {
         for (url, shown) in [
-            ("https://chat.example.net/hooks/key", "https://chat.example.net/***"),
-            ("https://me:key@example.net:8443/a@key", "https://example.net:8443/***"),
+            (
+                "https://chat.example.net/hooks/key",
+                "https://chat.example.net/***",
+            ),
+            (
+                "https://me:key@example.net:8443/a@key",
+                "https://example.net:8443/***",
+            ),
             ("https://me:k/ey@example.net", "https://example.net/***"),
             ("https://example.net?key=a@key", "https://example.net/***"),
-            ("http://[2001:db8::1]:8080/#a@key", "http://[2001:db8::1]:8080/***"),
+            (
+                "http://[2001:db8::1]:8080/#a@key",
+                "http://[2001:db8::1]:8080/***",
+            ),
             ("https://example.net/", "https://example.net/"),
             ("site:zagreb", "site:zagreb"),
         ] {
@@ -201,9 +238,18 @@ mod tests {
     #[test]
     fn a_reason_loses_the_path_of_its_url() {
         for (reason, shown) in [
-            ("fetch https://a.net/key: no answer", "fetch https://a.net/***: no answer"),
-            ("the server leads to https://b.net/key, which", "the server leads to https://b.net/***, which"),
-            ("the server leads to /key, which", "the server leads to /***, which"),
+            (
+                "fetch https://a.net/key: no answer",
+                "fetch https://a.net/***: no answer",
+            ),
+            (
+                "the server leads to https://b.net/key, which",
+                "the server leads to https://b.net/***, which",
+            ),
+            (
+                "the server leads to /key, which",
+                "the server leads to /***, which",
+            ),
             ("cannot write to /srv/pool", "cannot write to /srv/pool"),
         ] {
             assert_eq!(without_secrets(reason), shown);
@@ -213,10 +259,23 @@ mod tests {
 
     #[test]
     fn a_text_without_a_mark_is_hidden_from_every_reader() {
-        let new = TextLocation { owner: "PartitionSuspended", variant: "", field: "new" };
-        assert_eq!(Audience::Administrator.shown(new, b"text").as_deref(), Some(HIDDEN));
-        let marked = TextLocation { field: "reason", ..new };
+        let new = TextLocation {
+            owner: "PartitionSuspended",
+            variant: "",
+            field: "new",
+        };
+        assert_eq!(
+            Audience::Administrator.shown(new, b"text").as_deref(),
+            Some(HIDDEN)
+        );
+        let marked = TextLocation {
+            field: "reason",
+            ..new
+        };
         assert_eq!(Audience::Viewer.shown(marked, b"text"), None);
-        assert_eq!(Audience::Customer.shown(marked, b"text").as_deref(), Some(HIDDEN));
+        assert_eq!(
+            Audience::Customer.shown(marked, b"text").as_deref(),
+            Some(HIDDEN)
+        );
     }
 }

@@ -33,14 +33,10 @@ use crate::wal::{BLOCK, BLOCK_BYTES, ContentError, WalIdentity};
 pub enum RecoverError {
     /// There is no log.
     #[error("no log in {}: the host was never initialised here, or the files were removed", directory.display())]
-    Missing {
-        directory: PathBuf,
-    },
+    Missing { directory: PathBuf },
     /// A log exists already.
     #[error("a log is in {} already: it is never overwritten", directory.display())]
-    Exists {
-        directory: PathBuf,
-    },
+    Exists { directory: PathBuf },
     /// Another process uses the log.
     #[error("{} is in use by another process", path.display())]
     InUse {
@@ -69,7 +65,9 @@ pub enum RecoverError {
     #[error("{0}; the last batch was probably acknowledged and nothing was changed: {REMEDY}")]
     Suspect(Box<Damage>),
     /// The file size is impossible.
-    #[error("log files of {file_bytes} bytes: the size must be a multiple of 4096 and at least 8192")]
+    #[error(
+        "log files of {file_bytes} bytes: the size must be a multiple of 4096 and at least 8192"
+    )]
     Options {
         /// The requested size.
         file_bytes: u64,
@@ -271,7 +269,9 @@ impl<F: DiskFile> FileScan<F> {
         }
         let bad = match examined? {
             Ok(header) if header.flags != 0 => {
-                return Ok(Scanned::End(FileEnd::Newer { flags: header.flags }));
+                return Ok(Scanned::End(FileEnd::Newer {
+                    flags: header.flags,
+                }));
             }
             Ok(header) => {
                 let offset = self.offset;
@@ -299,7 +299,9 @@ impl<F: DiskFile> FileScan<F> {
         let used = BATCH_HEADER as u64 + u64::from(header.body_length);
         let start = offset.saturating_add(used);
         let length = header.padded_bytes().saturating_sub(used);
-        let padding = self.window.at(start, usize::try_from(length).unwrap_or(BLOCK))?;
+        let padding = self
+            .window
+            .at(start, usize::try_from(length).unwrap_or(BLOCK))?;
         Ok((!all_zero(padding)).then_some((start, length)))
     }
 
@@ -320,7 +322,11 @@ impl<F: DiskFile> FileScan<F> {
         }
         let body = self.body(self.offset, &header)?;
         let whole = body.len() == header.body_bytes() && crc32c::crc32c(body) == header.body_crc;
-        Ok(if whole { Ok(header) } else { Err(BadBatch::Body(header)) })
+        Ok(if whole {
+            Ok(header)
+        } else {
+            Err(BadBatch::Body(header))
+        })
     }
 
     /// Applies the recovery rule to the first bad batch.
@@ -334,7 +340,9 @@ impl<F: DiskFile> FileScan<F> {
         if let Some(later) = rest.later {
             return Ok(FileEnd::Corrupt(later, header));
         }
-        if !rest.is_due_elsewhere && let Some(offset) = rest.damaged_header {
+        if !rest.is_due_elsewhere
+            && let Some(offset) = rest.damaged_header
+        {
             return Ok(FileEnd::Corrupt(Evidence::LaterHeader { offset }, header));
         }
         Ok(match bad {
@@ -345,8 +353,15 @@ impl<F: DiskFile> FileScan<F> {
             BadBatch::Nothing => FileEnd::Torn(Evidence::BatchHeader),
             BadBatch::Header if has_no_header => FileEnd::Torn(Evidence::BatchHeader),
             BadBatch::Header => FileEnd::Suspect(Evidence::BatchHeader, None),
-            BadBatch::Stray(stray) => FileEnd::Suspect(Evidence::StrayHeader { batch: stray.number }, None),
-            BadBatch::Body(header) if self.lacks_sectors(&header)? => FileEnd::Torn(Evidence::BatchBody),
+            BadBatch::Stray(stray) => FileEnd::Suspect(
+                Evidence::StrayHeader {
+                    batch: stray.number,
+                },
+                None,
+            ),
+            BadBatch::Body(header) if self.lacks_sectors(&header)? => {
+                FileEnd::Torn(Evidence::BatchBody)
+            }
             BadBatch::Body(header) => FileEnd::Suspect(Evidence::BatchBody, Some(header)),
         })
     }
@@ -370,7 +385,9 @@ impl<F: DiskFile> FileScan<F> {
         if batch::zero_sectors(bytes) <= u64::from(header.zero_sectors) {
             return Ok(false);
         }
-        let body = bytes.get(BATCH_HEADER..).and_then(|rest| rest.get(..header.body_bytes()));
+        let body = bytes
+            .get(BATCH_HEADER..)
+            .and_then(|rest| rest.get(..header.body_bytes()));
         let rotted = body.and_then(|body| crc::flipped_bit(body, header.body_crc));
         let sector = rotted.map(|bit| (BATCH_HEADER + bit / 8) / SECTOR * SECTOR);
         let sector = sector.and_then(|start| bytes.get(start..start + SECTOR));
@@ -379,7 +396,12 @@ impl<F: DiskFile> FileScan<F> {
 
     /// Examines everything from the first bad batch on.
     fn scan_rest(&mut self) -> Result<Rest, DiskError> {
-        let mut rest = Rest { is_zero: true, later: None, damaged_header: None, is_due_elsewhere: false };
+        let mut rest = Rest {
+            is_zero: true,
+            later: None,
+            damaged_header: None,
+            is_due_elsewhere: false,
+        };
         let mut offset = self.offset;
         while offset < self.window.length() {
             let block = self.window.at(offset, BLOCK)?;
@@ -392,7 +414,8 @@ impl<F: DiskFile> FileScan<F> {
                     break;
                 }
                 let is_behind = self.offset < offset;
-                rest.is_due_elsewhere |= is_behind && found.is_some_and(|header| header.number == self.due);
+                rest.is_due_elsewhere |=
+                    is_behind && found.is_some_and(|header| header.number == self.due);
                 if is_behind && found.is_none() && BatchHeader::is_begun(block, self.nonce) {
                     rest.damaged_header.get_or_insert(offset);
                 }

@@ -90,14 +90,10 @@ pub enum RepairError {
     },
     /// The entries are not those that the request needs.
     #[error("these are not the entries that the repair of batch {batch} needs")]
-    Entries {
-        batch: BatchNumber,
-    },
+    Entries { batch: BatchNumber },
     /// The data passed in does not restore the original bytes.
     #[error("the entries and members do not restore batch {batch}: ask another host")]
-    NotReproduced {
-        batch: BatchNumber,
-    },
+    NotReproduced { batch: BatchNumber },
     /// There is no damage to cut off.
     #[error("the log is not damaged: nothing was cut")]
     Sound,
@@ -147,7 +143,8 @@ pub fn apply<D: Disk>(
     data: &Path,
     identity: &WalIdentity,
     order: &RepairRequest,
-    entries: &[LogEntry], members: &[ConfState],
+    entries: &[LogEntry],
+    members: &[ConfState],
 ) -> Result<(), RepairError> {
     let _lock = wal::lock(disk, data)?;
     let batch = order.damage.batch;
@@ -169,10 +166,15 @@ pub fn apply<D: Disk>(
 
 fn check_entries(order: &RepairRequest, entries: &[LogEntry]) -> Result<(), RepairError> {
     let batch = order.damage.batch;
-    let is = entries.first().zip(entries.last()).map(|(first, last)| (first.index, last.index));
+    let is = entries
+        .first()
+        .zip(entries.last())
+        .map(|(first, last)| (first.index, last.index));
     let follows = |pair: &[LogEntry]| matches!(pair, [one, next] if one.index.next() == next.index);
     match order.need {
-        RepairInput::Records(need) if need.entries == is && entries.windows(2).all(follows) => Ok(()),
+        RepairInput::Records(need) if need.entries == is && entries.windows(2).all(follows) => {
+            Ok(())
+        }
         RepairInput::Records(_) | RepairInput::Nothing => Err(RepairError::Entries { batch }),
     }
 }
@@ -187,7 +189,12 @@ fn reproduce<'a>(
     let mut bytes = Vec::new();
     let hard_state = header.hard_state;
     for conf_state in std::iter::once(None).chain(members.map(Some)) {
-        let batch = Batch { hard_state, entries, conf_state, durability: Durability::Sync };
+        let batch = Batch {
+            hard_state,
+            entries,
+            conf_state,
+            durability: Durability::Sync,
+        };
         let mut again = batch::encode(&mut bytes, &batch);
         batch::seal(&mut bytes, &mut again, header.nonce, header.number);
         if again == *header {
@@ -197,15 +204,26 @@ fn reproduce<'a>(
     None
 }
 
-fn plan<D: Disk>(disk: &D, data: &Path, identity: &WalIdentity) -> Result<Option<Plan>, RecoverError> {
+fn plan<D: Disk>(
+    disk: &D,
+    data: &Path,
+    identity: &WalIdentity,
+) -> Result<Option<Plan>, RecoverError> {
     let directory = wal::wal_directory(data);
     let walk = match wal::walk(disk, &directory, Access::Read) {
         Ok(walk) => walk,
         Err(RecoverError::Corrupt(damage)) => {
             let fix = headers::file_header(disk, &damage, identity, None)?;
             let fix = fix.ok_or_else(|| RecoverError::Corrupt(damage.clone()))?;
-            let order = RepairRequest { damage: *damage, need: RepairInput::Nothing };
-            return Ok(Some(Plan { order, fix: Fix::Bytes(fix), members: Vec::new() }));
+            let order = RepairRequest {
+                damage: *damage,
+                need: RepairInput::Nothing,
+            };
+            return Ok(Some(Plan {
+                order,
+                fix: Fix::Bytes(fix),
+                members: Vec::new(),
+            }));
         }
         Err(error) => return Err(error),
     };
@@ -229,7 +247,14 @@ fn plan<D: Disk>(disk: &D, data: &Path, identity: &WalIdentity) -> Result<Option
         Fix::Records(header) => RepairInput::Records(need(header)),
     };
     let members = members(disk, &directory, walk.conf_state)?;
-    Ok(Some(Plan { order: RepairRequest { damage: *damage, need }, fix, members }))
+    Ok(Some(Plan {
+        order: RepairRequest {
+            damage: *damage,
+            need,
+        },
+        fix,
+        members,
+    }))
 }
 
 /// Finds a repair, if there is one.
@@ -293,7 +318,11 @@ fn need(header: &BatchHeader) -> NeededRecords {
 }
 
 /// The member lists in file headers, and the newest one before the damage.
-fn members<D: Disk>(disk: &D, directory: &Path, newest: ConfState) -> Result<Vec<ConfState>, DiskError> {
+fn members<D: Disk>(
+    disk: &D,
+    directory: &Path,
+    newest: ConfState,
+) -> Result<Vec<ConfState>, DiskError> {
     let mut members = vec![newest];
     for sequence in names::log_files(disk, directory)? {
         let file = disk.open(&names::log_file(directory, sequence), Access::Read)?;

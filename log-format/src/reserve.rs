@@ -46,7 +46,11 @@ impl SpaceLimits {
     pub const LOW_PERCENT: u64 = 5;
 
     /// No disk is ever low, and there is no reserve.
-    pub const NONE: Self = Self { reserve_bytes: 0, low_bytes: 0, low_percent: 0 };
+    pub const NONE: Self = Self {
+        reserve_bytes: 0,
+        low_bytes: 0,
+        low_percent: 0,
+    };
 
     /// Whether this much free space is low.
     pub fn are_crossed(&self, space: Space) -> bool {
@@ -98,7 +102,11 @@ impl<D: Disk> Reserve<D> {
             return Ok(SpaceState::ReserveSpent);
         }
         let space = self.disk.space(&self.data)?;
-        Ok(if self.limits.are_crossed(space) { SpaceState::Low } else { SpaceState::Ample })
+        Ok(if self.limits.are_crossed(space) {
+            SpaceState::Low
+        } else {
+            SpaceState::Ample
+        })
     }
 
     /// Writes the file if it is missing or too small, and the disk stays above the mark with it.
@@ -112,14 +120,21 @@ impl<D: Disk> Reserve<D> {
             return self.state();
         }
         let Space { free, total } = self.disk.space(&self.data)?;
-        if self.limits.are_crossed(Space { free: free.saturating_sub(bytes), total }) {
+        if self.limits.are_crossed(Space {
+            free: free.saturating_sub(bytes),
+            total,
+        }) {
             return self.state();
         }
         match self.make(&making, bytes) {
             Ok(()) => self.state(),
             Err(error) => {
                 disk::remove_if_there(&*self.disk, &making)?;
-                if error.is_full() { self.state() } else { Err(error) }
+                if error.is_full() {
+                    self.state()
+                } else {
+                    Err(error)
+                }
             }
         }
     }
@@ -132,7 +147,10 @@ impl<D: Disk> Reserve<D> {
     fn wanted_bytes(&self) -> Result<u64, DiskError> {
         let directory = wal_directory(&self.data);
         let newest = names::log_files(&*self.disk, &directory)?.last().copied();
-        let file = newest.map(|newest| self.disk.open(&names::log_file(&directory, newest), Access::Read));
+        let file = newest.map(|newest| {
+            self.disk
+                .open(&names::log_file(&directory, newest), Access::Read)
+        });
         let file_bytes = file.map_or(Ok(0), |file| file?.length())?;
         Ok(self.limits.reserve_bytes.max(file_bytes))
     }
@@ -196,7 +214,11 @@ mod tests {
     use crate::disk::{Fault, MemoryDisk, Operation};
 
     const DATA: &str = "/data";
-    const LIMITS: SpaceLimits = SpaceLimits { reserve_bytes: 10_000, low_bytes: 30_000, low_percent: 5 };
+    const LIMITS: SpaceLimits = SpaceLimits {
+        reserve_bytes: 10_000,
+        low_bytes: 30_000,
+        low_percent: 5,
+    };
 
     #[test]
     fn a_disk_is_low_by_bytes_or_by_its_share() {
@@ -204,8 +226,14 @@ mod tests {
         assert!(low(29_999, 100_000) && !low(30_000, 100_000));
         assert!(low(49_999, 1_000_000) && !low(50_000, 1_000_000));
         let limits = SpaceLimits::default();
-        assert!(!limits.are_crossed(Space { free: 1 << 30, total: 10 << 30 }));
-        assert!(limits.are_crossed(Space { free: 1 << 30, total: 100 << 30 }));
+        assert!(!limits.are_crossed(Space {
+            free: 1 << 30,
+            total: 10 << 30
+        }));
+        assert!(limits.are_crossed(Space {
+            free: 1 << 30,
+            total: 100 << 30
+        }));
     }
 
     #[test]
@@ -217,7 +245,10 @@ mod tests {
         assert_eq!(reserve.keep().unwrap(), SpaceState::Ample);
         assert_eq!(disk.writes(), writes);
         disk.crash(1);
-        assert_eq!(disk.contents(Path::new("/data/reserve")).unwrap().len(), 10_000);
+        assert_eq!(
+            disk.contents(Path::new("/data/reserve")).unwrap().len(),
+            10_000
+        );
         disk.set_capacity(39_999);
         assert_eq!(reserve.state().unwrap(), SpaceState::Low);
         assert!(reserve.spend().unwrap());
@@ -232,7 +263,11 @@ mod tests {
     #[test]
     fn a_reserve_that_does_not_fit_or_was_begun_leaves_nothing_behind() {
         let (disk, reserve) = reserve(100_000);
-        disk.inject(Fault { operation: Operation::Write, after: 0, kind: io::ErrorKind::StorageFull });
+        disk.inject(Fault {
+            operation: Operation::Write,
+            after: 0,
+            kind: io::ErrorKind::StorageFull,
+        });
         assert_eq!(reserve.keep().unwrap(), SpaceState::ReserveSpent);
         assert_eq!(disk.list(Path::new(DATA)).unwrap(), Vec::<String>::new());
         for changes in 0..8 {
@@ -251,9 +286,18 @@ mod tests {
 
     #[test]
     fn a_disk_that_fails_is_an_error() {
-        for operation in [Operation::Open, Operation::FreeSpace, Operation::SyncData, Operation::SyncDir] {
+        for operation in [
+            Operation::Open,
+            Operation::FreeSpace,
+            Operation::SyncData,
+            Operation::SyncDir,
+        ] {
             let (disk, reserve) = reserve(100_000);
-            disk.inject(Fault { operation, after: 0, kind: io::ErrorKind::Other });
+            disk.inject(Fault {
+                operation,
+                after: 0,
+                kind: io::ErrorKind::Other,
+            });
             assert!(reserve.keep().is_err(), "{operation}");
         }
     }
@@ -261,6 +305,9 @@ mod tests {
     fn reserve(capacity: u64) -> (Arc<MemoryDisk>, Reserve<MemoryDisk>) {
         let disk = Arc::new(MemoryDisk::with_capacity(capacity));
         disk.create_dir(Path::new(DATA)).unwrap();
-        (Arc::clone(&disk), Reserve::new(disk, Path::new(DATA), LIMITS))
+        (
+            Arc::clone(&disk),
+            Reserve::new(disk, Path::new(DATA), LIMITS),
+        )
     }
 }

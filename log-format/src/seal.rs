@@ -72,9 +72,10 @@ impl Seal {
     /// belong to another cluster that was forced to continue from there; only the log can prove
     /// that ([`crate::verify`]).
     pub fn follows(&self, before: Option<&Self>) -> bool {
-        let (chapter, last, hash) = before.map_or((0, LogIndex::default(), Hash::default()), |before| {
-            (before.chapter.get(), before.last.index, before.hash())
-        });
+        let (chapter, last, hash) = before
+            .map_or((0, LogIndex::default(), Hash::default()), |before| {
+                (before.chapter.get(), before.last.index, before.hash())
+            });
         self.chapter.get() == chapter.saturating_add(1)
             && self.first.index == last.next()
             && self.previous == hash
@@ -119,11 +120,15 @@ impl Seal {
     /// Reads a seal, which must fill the slice.
     pub fn decode(bytes: &[u8]) -> Result<Self, SealError> {
         let damaged = SealError::Damaged;
-        let (body, checksum) = bytes.split_last_chunk::<4>().ok_or(damaged("it is too short"))?;
+        let (body, checksum) = bytes
+            .split_last_chunk::<4>()
+            .ok_or(damaged("it is too short"))?;
         if u32::from_le_bytes(*checksum) != crc32c::crc32c(body) {
             return Err(damaged("its checksum is wrong"));
         }
-        let (hashed, hash) = body.split_last_chunk::<32>().ok_or(damaged("it is too short"))?;
+        let (hashed, hash) = body
+            .split_last_chunk::<32>()
+            .ok_or(damaged("it is too short"))?;
         let mut fields = Fields::new(hashed);
         if fields.array() != Some(MAGIC) {
             return Err(damaged("it does not begin as one"));
@@ -144,15 +149,23 @@ impl Seal {
     fn read(fields: &mut Fields<'_>) -> Option<Self> {
         let cluster = ClusterId::new(fields.array()?);
         let chapter = ChapterNumber::new(fields.u64()?);
-        let mut position =
-            || Some(LogPosition { index: LogIndex::new(fields.u64()?), term: Term::new(fields.u64()?) });
+        let mut position = || {
+            Some(LogPosition {
+                index: LogIndex::new(fields.u64()?),
+                term: Term::new(fields.u64()?),
+            })
+        };
         let first = position()?;
         let last = position()?;
         let first_accepted = Timestamp::from_nanos(fields.u64()?);
         let last_accepted = Timestamp::from_nanos(fields.u64()?);
         let mut parts = [PartSummary::default(); 4];
         for part in &mut parts {
-            *part = PartSummary { raw: fields.u64()?, leaves: fields.u64()?, root: fields.array()? };
+            *part = PartSummary {
+                raw: fields.u64()?,
+                leaves: fields.u64()?,
+                root: fields.array()?,
+            };
         }
         let previous = fields.array()?;
         let members = usize::from(fields.u16()?);
@@ -179,9 +192,20 @@ impl fmt::Debug for Seal {
 
 impl fmt::Display for Seal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { chapter, first, last, .. } = self;
+        let Self {
+            chapter,
+            first,
+            last,
+            ..
+        } = self;
         let hash = self.hash();
-        write!(f, "chapter {chapter} ({} to {}) sealed as {}", first.index, last.index, hex(&hash))
+        write!(
+            f,
+            "chapter {chapter} ({} to {}) sealed as {}",
+            first.index,
+            last.index,
+            hex(&hash)
+        )
     }
 }
 
@@ -196,7 +220,10 @@ mod tests {
     use crate::ids::HostId;
 
     fn seal() -> Seal {
-        let position = |index| LogPosition { index: LogIndex::new(index), term: Term::new(2) };
+        let position = |index| LogPosition {
+            index: LogIndex::new(index),
+            term: Term::new(2),
+        };
         Seal {
             cluster: ClusterId::new([7; 16]),
             chapter: ChapterNumber::new(1),
@@ -204,7 +231,11 @@ mod tests {
             last: position(9),
             first_accepted: Timestamp::from_nanos(5),
             last_accepted: Timestamp::from_nanos(6),
-            parts: [PartSummary { raw: 3, leaves: 2, root: [9; 32] }; 4],
+            parts: [PartSummary {
+                raw: 3,
+                leaves: 2,
+                root: [9; 32],
+            }; 4],
             previous: Hash::default(),
             members: ConfState::new([1, 2, 3].map(HostId::new), []),
         }
@@ -228,10 +259,17 @@ mod tests {
     #[test]
     fn a_chain_breaks_where_a_seal_is_another() {
         let one = seal();
-        let mut two = Seal { chapter: ChapterNumber::new(2), previous: one.hash(), ..seal() };
+        let mut two = Seal {
+            chapter: ChapterNumber::new(2),
+            previous: one.hash(),
+            ..seal()
+        };
         two.first.index = LogIndex::new(10);
         assert!(one.follows(None) && two.follows(Some(&one)) && !two.follows(None));
-        let other = Seal { last_accepted: Timestamp::from_nanos(7), ..seal() };
+        let other = Seal {
+            last_accepted: Timestamp::from_nanos(7),
+            ..seal()
+        };
         assert!(!two.follows(Some(&other)));
     }
 }

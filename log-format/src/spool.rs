@@ -115,7 +115,10 @@ impl SpoolOptions {
 
 impl Default for SpoolOptions {
     fn default() -> Self {
-        Self { file_bytes: Self::FILE_BYTES, bound_bytes: Self::BOUND_BYTES }
+        Self {
+            file_bytes: Self::FILE_BYTES,
+            bound_bytes: Self::BOUND_BYTES,
+        }
     }
 }
 
@@ -188,10 +191,7 @@ pub enum SpoolError {
     },
     /// A record is too large. Nothing was written.
     #[error("a record of {size} bytes, the limit is {limit}")]
-    TooLarge {
-        size: usize,
-        limit: usize,
-    },
+    TooLarge { size: usize, limit: usize },
     /// The record numbers do not increase. Nothing was written.
     #[error("record {found} after record {last}: numbers must rise")]
     Order {
@@ -289,7 +289,9 @@ impl<D: Disk> Spool<D> {
         }
         let mut files = 0;
         while usize::from(self.place.is_some()) < self.segments.len()
-            && let Some(oldest) = self.segments.pop_front_if(|oldest| is_done_with(oldest, upto))
+            && let Some(oldest) = self
+                .segments
+                .pop_front_if(|oldest| is_done_with(oldest, upto))
         {
             self.give_up(oldest).map_err(|source| self.poison(source))?;
             files += 1;
@@ -298,7 +300,9 @@ impl<D: Disk> Spool<D> {
             files += self.forget_unread().map_err(|source| self.poison(source))?;
         }
         if files > 0 {
-            self.disk.sync_dir(&self.directory).map_err(|source| self.poison(source))?;
+            self.disk
+                .sync_dir(&self.directory)
+                .map_err(|source| self.poison(source))?;
         }
         Ok(files)
     }
@@ -306,7 +310,10 @@ impl<D: Disk> Spool<D> {
     /// The records from a number on, in order, with the gaps between them. Records that are
     /// appended later are not included; files that are deleted meanwhile are still read.
     pub fn pending(&self, from: OriginSequence) -> Pending<D::File> {
-        let files = self.segments.iter().map(|segment| (Arc::clone(&segment.file), segment.header.clone()));
+        let files = self
+            .segments
+            .iter()
+            .map(|segment| (Arc::clone(&segment.file), segment.header.clone()));
         Pending::new(from, self.last, files.collect())
     }
 
@@ -317,13 +324,20 @@ impl<D: Disk> Spool<D> {
 
     /// Bytes of all files, without the spare ones.
     pub fn bytes(&self) -> u64 {
-        self.segments.iter().map(|segment| segment.header.file_bytes).sum()
+        self.segments
+            .iter()
+            .map(|segment| segment.header.file_bytes)
+            .sum()
     }
 
     /// Does a few milliseconds of work on the spare files, for idle moments; creates none on a disk
     /// that is low. An error is not fatal.
     pub fn prepare_spare(&mut self) -> Result<SpareProgress, DiskError> {
-        if self.setup.limits.are_crossed(self.disk.space(&self.directory)?) {
+        if self
+            .setup
+            .limits
+            .are_crossed(self.disk.space(&self.directory)?)
+        {
             return self.spares.shrink();
         }
         self.spares.step()
@@ -344,7 +358,10 @@ impl<D: Disk> Spool<D> {
                 return Err(SpoolError::TooLarge { size, limit });
             }
             if record.sequence <= last {
-                return Err(SpoolError::Order { found: record.sequence, last });
+                return Err(SpoolError::Order {
+                    found: record.sequence,
+                    last,
+                });
             }
             last = record.sequence;
         }
@@ -360,7 +377,10 @@ impl<D: Disk> Spool<D> {
         let numbered: Vec<Numbered> = records
             .iter()
             .zip(ordinals)
-            .map(|(record, ordinal)| Numbered { record: record.clone(), ordinal })
+            .map(|(record, ordinal)| Numbered {
+                record: record.clone(),
+                ordinal,
+            })
             .collect();
         let mut bytes = Vec::new();
         let header = record::encode(&mut bytes, &numbered);
@@ -386,7 +406,8 @@ impl<D: Disk> Spool<D> {
     fn write(
         &mut self,
         offset: u64,
-        bytes: &mut [u8], mut header: BatchHeader,
+        bytes: &mut [u8],
+        mut header: BatchHeader,
         records: &[Numbered],
     ) -> Result<(), DiskError> {
         let Some(segment) = self.segments.back_mut() else {
@@ -400,12 +421,17 @@ impl<D: Disk> Spool<D> {
         }
         self.last = segment.last;
         self.next_batch = BatchNumber::new(self.next_batch.get().saturating_add(1));
-        self.place = Some(AppendPosition { offset: offset.saturating_add(header.padded_bytes()) });
+        self.place = Some(AppendPosition {
+            offset: offset.saturating_add(header.padded_bytes()),
+        });
         Ok(())
     }
 
     fn refuse_when_low(&self) -> Result<(), SpoolError> {
-        let space = self.disk.space(&self.directory).map_err(|source| SpoolError::NoFile { source })?;
+        let space = self
+            .disk
+            .space(&self.directory)
+            .map_err(|source| SpoolError::NoFile { source })?;
         if self.setup.limits.are_crossed(space) {
             return Err(SpoolError::Low { free: space.free });
         }
@@ -413,7 +439,10 @@ impl<D: Disk> Spool<D> {
     }
 
     fn begin_file(&mut self) -> Result<(), SpoolError> {
-        let blank = self.spares.take().map_err(|source| SpoolError::NoFile { source })?;
+        let blank = self
+            .spares
+            .take()
+            .map_err(|source| SpoolError::NoFile { source })?;
         let header = self.next_header(self.setup.options.file_bytes);
         let named = blank
             .file
@@ -495,7 +524,9 @@ fn split<T>(records: &[T], limit: usize, size: impl Fn(&T) -> usize) -> (&[T], &
         bytes = bytes.saturating_add(size(record));
         limit < bytes
     });
-    records.split_at_checked(over.unwrap_or(records.len()).max(1)).unwrap_or((records, &[]))
+    records
+        .split_at_checked(over.unwrap_or(records.len()).max(1))
+        .unwrap_or((records, &[]))
 }
 
 const _: () = assert!(batch::BATCH_HEADER < record::BATCH_OVERHEAD);

@@ -50,7 +50,11 @@ impl Name {
     pub fn parse(text: &str) -> Option<Self> {
         let (number, extension) = text.split_once('.')?;
         let chapter = ChapterNumber::new(u64::from_str_radix(number, 16).ok()?);
-        Some(Self { chapter, is_past: extension == "past" }).filter(|name| name.to_string() == text)
+        Some(Self {
+            chapter,
+            is_past: extension == "past",
+        })
+        .filter(|name| name.to_string() == text)
     }
 
     pub fn path(self, data: &Path) -> PathBuf {
@@ -105,7 +109,8 @@ pub fn directory(data: &Path) -> PathBuf {
 
 /// The hash of a state's first frames, each with its length.
 pub fn hash(frames: &[Vec<u8>; HASHED_FRAMES]) -> Hash {
-    let add = |hash: Sha256, frame: &Vec<u8>| hash.chain_update(length_of(frame)).chain_update(frame);
+    let add =
+        |hash: Sha256, frame: &Vec<u8>| hash.chain_update(length_of(frame)).chain_update(frame);
     frames.iter().fold(Sha256::new(), add).finalize().into()
 }
 
@@ -149,9 +154,15 @@ pub fn write<D: Disk>(
     let mut encoder = Sink::compress(file, HEADER_LENGTH as u64).map_err(failed)?;
     for frame in frames {
         let frame = frame?;
-        encoder.write_all(&length_of(&frame)).and_then(|()| encoder.write_all(&frame)).map_err(failed)?;
+        encoder
+            .write_all(&length_of(&frame))
+            .and_then(|()| encoder.write_all(&frame))
+            .map_err(failed)?;
     }
-    Ok(encoder.finish().and_then(|mut rest| rest.flush()).map_err(failed)?)
+    Ok(encoder
+        .finish()
+        .and_then(|mut rest| rest.flush())
+        .map_err(failed)?)
 }
 
 /// Gives the staged file its name, durably.
@@ -173,9 +184,22 @@ impl Header {
     fn encode(&self) -> Vec<u8> {
         let mut bytes = Vec::with_capacity(HEADER_LENGTH);
         bytes.extend(MAGIC);
-        bytes.extend([FORMAT, self.name.is_past.into()].into_iter().flat_map(u16::to_le_bytes));
-        bytes.extend([self.form, self.level.get()].into_iter().flat_map(u32::to_le_bytes));
-        let numbers = [self.name.chapter.get(), self.last.get(), self.at.nanos(), self.erased.get()];
+        bytes.extend(
+            [FORMAT, self.name.is_past.into()]
+                .into_iter()
+                .flat_map(u16::to_le_bytes),
+        );
+        bytes.extend(
+            [self.form, self.level.get()]
+                .into_iter()
+                .flat_map(u32::to_le_bytes),
+        );
+        let numbers = [
+            self.name.chapter.get(),
+            self.last.get(),
+            self.at.nanos(),
+            self.erased.get(),
+        ];
         bytes.extend(numbers.into_iter().flat_map(u64::to_le_bytes));
         bytes.extend(self.hash);
         bytes.extend(crc32c::crc32c(&bytes).to_le_bytes());
@@ -192,11 +216,25 @@ impl Header {
         let is_past = fields.u16()? != 0;
         let form = fields.u32()?;
         let level = Level::new(fields.u32()?);
-        let name = Name { chapter: ChapterNumber::new(fields.u64()?), is_past };
+        let name = Name {
+            chapter: ChapterNumber::new(fields.u64()?),
+            is_past,
+        };
         let last = LogIndex::new(fields.u64()?);
         let at = Timestamp::from_nanos(fields.u64()?);
         let erased = LogIndex::new(fields.u64()?);
-        Some((format, Self { name, form, level, last, at, erased, hash: fields.array()? }))
+        Some((
+            format,
+            Self {
+                name,
+                form,
+                level,
+                last,
+                at,
+                erased,
+                hash: fields.array()?,
+            },
+        ))
     }
 
     /// Reads the header of a saved state.
@@ -211,9 +249,14 @@ impl Header {
         }
         match Self::decode(&bytes) {
             Some((FORMAT, header)) if header.name == name => Ok(header),
-            Some((FORMAT, header)) => Err(SavedError::Damaged(name, format!("it is {}", header.name))),
+            Some((FORMAT, header)) => {
+                Err(SavedError::Damaged(name, format!("it is {}", header.name)))
+            }
             Some(_) => Err(SavedError::Newer(name)),
-            None => Err(SavedError::Damaged(name, "its header's checksum is wrong".to_owned())),
+            None => Err(SavedError::Damaged(
+                name,
+                "its header's checksum is wrong".to_owned(),
+            )),
         }
     }
 }
@@ -231,13 +274,21 @@ impl<F: DiskFile> Reader<F> {
     }
 
     /// Opens the staged file as this state.
-    pub fn staged<D: Disk<File = F>>(disk: &D, data: &Path, name: Name) -> Result<Self, SavedError> {
-        Self::over(disk.open(&directory(data).join(STAGED), Access::Read)?, name)
+    pub fn staged<D: Disk<File = F>>(
+        disk: &D,
+        data: &Path,
+        name: Name,
+    ) -> Result<Self, SavedError> {
+        Self::over(
+            disk.open(&directory(data).join(STAGED), Access::Read)?,
+            name,
+        )
     }
 
     fn over(file: F, name: Name) -> Result<Self, SavedError> {
         let header = Header::of(&file, name)?;
-        let decoder = Source::unpack(file, HEADER_LENGTH as u64).map_err(|error| damage(name, error))?;
+        let decoder =
+            Source::unpack(file, HEADER_LENGTH as u64).map_err(|error| damage(name, error))?;
         Ok(Self { header, decoder })
     }
 
@@ -245,7 +296,10 @@ impl<F: DiskFile> Reader<F> {
     pub fn hashed(&mut self) -> Result<[Vec<u8>; HASHED_FRAMES], SavedError> {
         let frames = [self.frame()?, self.frame()?];
         if hash(&frames) != self.header.hash {
-            return Err(SavedError::Damaged(self.header.name, "its hash is wrong".to_owned()));
+            return Err(SavedError::Damaged(
+                self.header.name,
+                "its hash is wrong".to_owned(),
+            ));
         }
         Ok(frames)
     }
@@ -255,19 +309,27 @@ impl<F: DiskFile> Reader<F> {
         let name = self.header.name;
         let mut length = [0; 4];
         let mut frame = Vec::new();
-        self.decoder.read_exact(&mut length).map_err(|error| damage(name, error))?;
+        self.decoder
+            .read_exact(&mut length)
+            .map_err(|error| damage(name, error))?;
         let length = u64::from(u32::from_le_bytes(length));
         let mut bounded = (&mut self.decoder).take(length.min(MAX_STATE as u64));
-        bounded.read_to_end(&mut frame).map_err(|error| damage(name, error))?;
+        bounded
+            .read_to_end(&mut frame)
+            .map_err(|error| damage(name, error))?;
         if frame.len() as u64 != length {
-            return Err(SavedError::Damaged(name, "it ends within a frame".to_owned()));
+            return Err(SavedError::Damaged(
+                name,
+                "it ends within a frame".to_owned(),
+            ));
         }
         Ok(frame)
     }
 
     /// Reads the rest, so that the checksum of the whole file is compared.
     pub fn finish(mut self) -> Result<Header, SavedError> {
-        io::copy(&mut self.decoder, &mut io::sink()).map_err(|error| damage(self.header.name, error))?;
+        io::copy(&mut self.decoder, &mut io::sink())
+            .map_err(|error| damage(self.header.name, error))?;
         Ok(self.header)
     }
 

@@ -34,13 +34,19 @@ impl Timestamp {
     /// This instant moved forward; saturates.
     #[must_use]
     pub fn after(self, by: Duration) -> Self {
-        Self(self.0.saturating_add(u64::try_from(by.as_nanos()).unwrap_or(u64::MAX)))
+        Self(
+            self.0
+                .saturating_add(u64::try_from(by.as_nanos()).unwrap_or(u64::MAX)),
+        )
     }
 
     /// This instant moved back; stops at the epoch.
     #[must_use]
     pub fn before(self, by: Duration) -> Self {
-        Self(self.0.saturating_sub(u64::try_from(by.as_nanos()).unwrap_or(u64::MAX)))
+        Self(
+            self.0
+                .saturating_sub(u64::try_from(by.as_nanos()).unwrap_or(u64::MAX)),
+        )
     }
 
     /// Time since `earlier`; zero if that is later.
@@ -75,15 +81,22 @@ impl fmt::Debug for Timestamp {
 pub fn format_seconds(seconds: u64) -> String {
     let units = [(86_400, "d"), (3_600, "h"), (60, "min"), (1, "s")];
     let mut left = seconds;
-    let counts = units.into_iter().skip_while(|(length, _)| seconds < *length && *length != 1).take(2).map(
-        |(length, unit)| {
+    let counts = units
+        .into_iter()
+        .skip_while(|(length, _)| seconds < *length && *length != 1)
+        .take(2)
+        .map(|(length, unit)| {
             let count = left / length;
             left %= length;
             (count, unit)
-        },
-    );
-    let shown = counts.enumerate().filter(|(place, (count, _))| *place == 0 || *count != 0);
-    shown.map(|(_, (count, unit))| format!("{count} {unit}")).collect::<Vec<_>>().join(" ")
+        });
+    let shown = counts
+        .enumerate()
+        .filter(|(place, (count, _))| *place == 0 || *count != 0);
+    shown
+        .map(|(_, (count, unit))| format!("{count} {unit}"))
+        .collect::<Vec<_>>()
+        .join(" ")
 }
 
 #[cfg(test)]
@@ -101,7 +114,10 @@ mod tests {
 
     #[test]
     fn arithmetic_saturates() {
-        assert_eq!(Timestamp::ZERO.before(Duration::from_secs(1)), Timestamp::ZERO);
+        assert_eq!(
+            Timestamp::ZERO.before(Duration::from_secs(1)),
+            Timestamp::ZERO
+        );
         assert_eq!(Timestamp::MAX.after(Duration::from_secs(1)), Timestamp::MAX);
         assert_eq!(Timestamp::ZERO.since(Timestamp::MAX), Duration::ZERO);
     }

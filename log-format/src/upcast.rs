@@ -2,7 +2,9 @@
 //! written, and a test decodes golden files of each.
 
 use crate::codec::{CodecError, ERASED, attack, unpack};
-use crate::event::{Event, Kind, MailServerSet, RecoveryPointKept, ServerAdded, ServerChanged, mail_v1, spec_v1};
+use crate::event::{
+    Event, Kind, MailServerSet, RecoveryPointKept, ServerAdded, ServerChanged, mail_v1, spec_v1,
+};
 
 /// Decodes a payload of any known schema into the newest event.
 pub(crate) fn decode(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecError> {
@@ -29,9 +31,15 @@ pub(crate) fn decode(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, C
 /// Decodes what an older version wrote.
 fn old(kind: Kind, schema: u16, payload: &[u8]) -> Result<Event, CodecError> {
     Ok(match (kind, schema) {
-        (Kind::ServerAdded, 1) => ServerAdded::from(unpack::<spec_v1::ServerAdded1>(kind, payload)?).into(),
-        (Kind::ServerChanged, 1) => ServerChanged::from(unpack::<spec_v1::ServerChanged1>(kind, payload)?).into(),
-        (Kind::RecoveryPointKept, 1) => RecoveryPointKept::from(unpack::<spec_v1::RecoveryPointKept1>(kind, payload)?).into(),
+        (Kind::ServerAdded, 1) => {
+            ServerAdded::from(unpack::<spec_v1::ServerAdded1>(kind, payload)?).into()
+        }
+        (Kind::ServerChanged, 1) => {
+            ServerChanged::from(unpack::<spec_v1::ServerChanged1>(kind, payload)?).into()
+        }
+        (Kind::RecoveryPointKept, 1) => {
+            RecoveryPointKept::from(unpack::<spec_v1::RecoveryPointKept1>(kind, payload)?).into()
+        }
         (Kind::MailServerSet, 1) => {
             MailServerSet::from(unpack::<mail_v1::MailServerSet1>(kind, payload)?).into()
         }

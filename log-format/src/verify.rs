@@ -17,8 +17,8 @@ use crate::merkle::Hash;
 use crate::recover::{Damage, Ending, RecoverError};
 use crate::seal::Seal;
 use crate::wal::{
-    self, ConfState, Entries, EntryKind, HardState, LogEntry, LogPosition, ReadError, Stray, WalIdentity,
-    WalReader,
+    self, ConfState, Entries, EntryKind, HardState, LogEntry, LogPosition, ReadError, Stray,
+    WalIdentity, WalReader,
 };
 
 /// How often a log with problems or a torn end is read. On a live directory a batch may be half
@@ -119,9 +119,7 @@ pub enum Problem {
     },
     /// A chapter differs from the seal in the log.
     #[error("chapter {chapter} here differs from its seal in the log")]
-    Differs {
-        chapter: ChapterNumber,
-    },
+    Differs { chapter: ChapterNumber },
     /// The cluster changes without an order in the log.
     #[error(
         "from chapter {chapter} on the chapters belong to another cluster than before, {cluster}, and the log has no order for that"
@@ -133,17 +131,19 @@ pub enum Problem {
         cluster: ClusterId,
     },
     /// Attack data is missing without an order to erase it.
-    #[error("the attack data of chapter {chapter} is marked as erased, and the log has no order for that")]
-    ErasedUnordered {
-        chapter: ChapterNumber,
-    },
+    #[error(
+        "the attack data of chapter {chapter} is marked as erased, and the log has no order for that"
+    )]
+    ErasedUnordered { chapter: ChapterNumber },
     /// Attack data is present that should have been erased.
-    #[error("the attack data of chapter {chapter} should have been erased; the next start erases it")]
-    NotErased {
-        chapter: ChapterNumber,
-    },
+    #[error(
+        "the attack data of chapter {chapter} should have been erased; the next start erases it"
+    )]
+    NotErased { chapter: ChapterNumber },
     /// A signature is wrong.
-    #[error("host {host} did not sign the seal of chapter {chapter} with the key that it announced")]
+    #[error(
+        "host {host} did not sign the seal of chapter {chapter} with the key that it announced"
+    )]
     Witness {
         chapter: ChapterNumber,
         host: HostId,
@@ -184,7 +184,10 @@ impl Report {
                 envelope
             }
             Err(source) => {
-                self.note(Problem::Undecodable { index: entry.index, source });
+                self.note(Problem::Undecodable {
+                    index: entry.index,
+                    source,
+                });
                 None
             }
         }
@@ -220,14 +223,20 @@ impl ExpectedChapters<'_> {
             }
             Event::Chapter(ChapterEvent::Sealed(sealed)) => {
                 let chapter = sealed.chapter;
-                if self.seals.get(&chapter).is_some_and(|here| *here != sealed.seal) {
+                if self
+                    .seals
+                    .get(&chapter)
+                    .is_some_and(|here| *here != sealed.seal)
+                {
                     report.note(Problem::Differs { chapter });
                 }
             }
             Event::Chapter(ChapterEvent::Witnessed(witnessed)) => {
                 let chapter = witnessed.chapter;
                 let host = witnessed.host;
-                let Some(seal) = self.seals.get(&chapter) else { return };
+                let Some(seal) = self.seals.get(&chapter) else {
+                    return;
+                };
                 let key = self.keys.get(&host);
                 if key.is_some_and(|key| (self.check)(key, seal, &witnessed.signature)) {
                     report.witnessed += 1;
@@ -236,7 +245,9 @@ impl ExpectedChapters<'_> {
                 }
             }
             Event::Chapter(ChapterEvent::Erased(cut)) => self.erased = self.erased.max(cut.chapter),
-            Event::Account(event) => self.erases_old |= matches!(**event, AccountEvent::OldEventsExpire(_)),
+            Event::Account(event) => {
+                self.erases_old |= matches!(**event, AccountEvent::OldEventsExpire(_))
+            }
             Event::Host(_)
             | Event::Chapter(_)
             | Event::Attack(_)
@@ -344,7 +355,10 @@ impl<D: Disk + Clone> LogView<D> {
 
     /// The entries from an index on, without replaced ones.
     pub fn entries(&self, from: LogIndex) -> Entries<&History<D>> {
-        self.history.iter(from.max(LogIndex::new(1)), self.history.wal().last().index.next())
+        self.history.iter(
+            from.max(LogIndex::new(1)),
+            self.history.wal().last().index.next(),
+        )
     }
 
     /// Reads and decodes all entries, and compares chapters with their seals and seals with their
@@ -361,13 +375,21 @@ impl<D: Disk + Clone> LogView<D> {
         }
         let (seals, pruned) = self.sound_chapters(&mut report);
         let mut next = LogIndex::new(1);
-        if seals.last().map_or(LogIndex::default(), |seal| seal.last.index).next() < report.first {
+        if seals
+            .last()
+            .map_or(LogIndex::default(), |seal| seal.last.index)
+            .next()
+            < report.first
+        {
             let from = report.sealed.next();
             next = report.first;
             report.note(Problem::Gap { from, first: next });
         }
         let forced_cluster_starts = self.forced_cluster_starts(&seals);
-        let seals = seals.iter().map(|seal| (seal.chapter, seal.hash())).collect();
+        let seals = seals
+            .iter()
+            .map(|seal| (seal.chapter, seal.hash()))
+            .collect();
         let mut claims = ExpectedChapters {
             seals,
             forced: BTreeSet::new(),
@@ -390,14 +412,23 @@ impl<D: Disk + Clone> LogView<D> {
                         claims.due = claims.erased;
                     }
                 }
-                Err(source) => report.note(Problem::Unreadable { index: next, source }),
+                Err(source) => report.note(Problem::Unreadable {
+                    index: next,
+                    source,
+                }),
             }
         }
         self.compare_erasures(&claims, &mut report);
-        for chapter in pruned.into_iter().filter(|number| !claims.erases_old || claims.erased < *number) {
+        for chapter in pruned
+            .into_iter()
+            .filter(|number| !claims.erases_old || claims.erased < *number)
+        {
             report.note(Problem::ErasedUnordered { chapter });
         }
-        for (chapter, cluster) in forced_cluster_starts.into_iter().filter(|(_, before)| !claims.forced.contains(before)) {
+        for (chapter, cluster) in forced_cluster_starts
+            .into_iter()
+            .filter(|(_, before)| !claims.forced.contains(before))
+        {
             report.note(Problem::Foreign { chapter, cluster });
         }
         report
@@ -406,10 +437,19 @@ impl<D: Disk + Clone> LogView<D> {
     /// Compares the erased chapters with the log. Only the log proves an order to erase; a
     /// chapter's sidecar is this host's own.
     fn compare_erasures(&self, claims: &ExpectedChapters<'_>, report: &mut Report) {
-        for chapter in self.erased.iter().copied().filter(|chapter| claims.erased < *chapter) {
+        for chapter in self
+            .erased
+            .iter()
+            .copied()
+            .filter(|chapter| claims.erased < *chapter)
+        {
             report.note(Problem::ErasedUnordered { chapter });
         }
-        let ordered = claims.seals.keys().copied().take_while(|chapter| *chapter <= claims.due);
+        let ordered = claims
+            .seals
+            .keys()
+            .copied()
+            .take_while(|chapter| *chapter <= claims.due);
         for chapter in ordered {
             if !chapter::is_noted_erased(&*self.disk, &self.data, chapter) {
                 report.note(Problem::NotErased { chapter });
@@ -421,7 +461,12 @@ impl<D: Disk + Clone> LogView<D> {
     fn forced_cluster_starts(&self, seals: &[Seal]) -> Vec<(ChapterNumber, ClusterId)> {
         let this_cluster = self.identity.cluster;
         let clusters = seals.iter().map(|seal| (seal.chapter, seal.cluster));
-        let behind = seals.last().map(|seal| (ChapterNumber::new(seal.chapter.get().saturating_add(1)), this_cluster));
+        let behind = seals.last().map(|seal| {
+            (
+                ChapterNumber::new(seal.chapter.get().saturating_add(1)),
+                this_cluster,
+            )
+        });
         let clusters: Vec<_> = clusters.chain(behind).collect();
         let passes = |pair: &[(ChapterNumber, ClusterId)]| match pair {
             [(_, before), (chapter, after)] if before != after => Some((*chapter, *before)),
@@ -484,8 +529,11 @@ impl<D: Disk + Clone> LogView<D> {
 /// The leading chapters that are marked as erased.
 fn erased_chapters<D: Disk>(disk: &D, data: &Path) -> BTreeSet<ChapterNumber> {
     let chapters = (1..).map(ChapterNumber::new);
-    let sealed = chapters.take_while(|chapter| matches!(chapter::seal(disk, data, *chapter), Ok(Some(_))));
-    sealed.filter(|chapter| chapter::is_noted_erased(disk, data, *chapter)).collect()
+    let sealed =
+        chapters.take_while(|chapter| matches!(chapter::seal(disk, data, *chapter), Ok(Some(_))));
+    sealed
+        .filter(|chapter| chapter::is_noted_erased(disk, data, *chapter))
+        .collect()
 }
 
 /// An error with all its sources, on one line.

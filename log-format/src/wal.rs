@@ -45,8 +45,8 @@ pub use reader::WalReader;
 pub use record::ContentError;
 pub use spares::{SpareMaker, SpareProgress};
 pub use types::{
-    Appended, Batch, Durability, FileStamp, HardState, Recovered, Stamps, Stray, TailEnd, WalIdentity,
-    WalOptions, WalSetup,
+    Appended, Batch, Durability, FileStamp, HardState, Recovered, Stamps, Stray, TailEnd,
+    WalIdentity, WalOptions, WalSetup,
 };
 
 use crate::bytes;
@@ -131,7 +131,12 @@ impl<D: Disk> Wal<D> {
         if !names::log_files(&*disk, &directory)?.is_empty() {
             return Err(RecoverError::Exists { directory });
         }
-        let mut spares = Spares::open(Arc::clone(&disk), &directory, setup.options, WhenFull::SpendReserve)?;
+        let mut spares = Spares::open(
+            Arc::clone(&disk),
+            &directory,
+            setup.options,
+            WhenFull::SpendReserve,
+        )?;
         let blank = spares.take()?;
         let stamp = (setup.stamps)();
         let header = FileHeader {
@@ -167,7 +172,11 @@ impl<D: Disk> Wal<D> {
     }
 
     /// Opens a host's log. A torn tail is zeroed; damage is reported and left as it is.
-    pub fn open(disk: Arc<D>, data: &Path, setup: WalSetup) -> Result<(Self, Recovered), RecoverError> {
+    pub fn open(
+        disk: Arc<D>,
+        data: &Path,
+        setup: WalSetup,
+    ) -> Result<(Self, Recovered), RecoverError> {
         check_options(&setup.options)?;
         let directory = wal_directory(data);
         if names::log_files(&*disk, &directory)?.is_empty() {
@@ -190,7 +199,12 @@ impl<D: Disk> Wal<D> {
         zero_again(&walk.tail)?;
         walk.tail.file.sync_data()?;
         disk.sync_dir(&directory)?;
-        let mut spares = Spares::open(Arc::clone(&disk), &directory, setup.options, WhenFull::SpendReserve)?;
+        let mut spares = Spares::open(
+            Arc::clone(&disk),
+            &directory,
+            setup.options,
+            WhenFull::SpendReserve,
+        )?;
         spares.grow_to(walk.tail.header.file_bytes);
         let recovered = Recovered {
             hard_state: walk.hard_state,
@@ -297,7 +311,10 @@ impl<D: Disk> Wal<D> {
         if limit < size {
             return Err(AppendError::TooLarge { size, limit });
         }
-        if batch.conf_state.is_some_and(|members| !members.is_canonical()) {
+        if batch
+            .conf_state
+            .is_some_and(|members| !members.is_canonical())
+        {
             return Err(AppendError::Members);
         }
         let HardState { term, commit, .. } = batch.hard_state;
@@ -305,19 +322,29 @@ impl<D: Disk> Wal<D> {
             return Err(AppendError::Backwards);
         }
         let index = self.index.read().unwrap_or_else(PoisonError::into_inner);
-        let last = batch.entries.last().map_or(index.last().index, |entry| entry.index);
+        let last = batch
+            .entries
+            .last()
+            .map_or(index.last().index, |entry| entry.index);
         if last < commit {
             return Err(AppendError::CommitBeyond { commit, last });
         }
         let Some(first) = batch.entries.first().map(|entry| entry.index) else {
             return Ok(());
         };
-        let follows = |pair: &[LogEntry]| matches!(pair, [one, next] if one.index.next() == next.index);
+        let follows =
+            |pair: &[LogEntry]| matches!(pair, [one, next] if one.index.next() == next.index);
         if !index.takes(first) || !batch.entries.windows(2).all(follows) {
-            return Err(AppendError::Gap { first, last: index.last().index });
+            return Err(AppendError::Gap {
+                first,
+                last: index.last().index,
+            });
         }
         if first <= self.hard_state.commit {
-            return Err(AppendError::Committed { first, commit: self.hard_state.commit });
+            return Err(AppendError::Committed {
+                first,
+                commit: self.hard_state.commit,
+            });
         }
         Ok(())
     }
@@ -351,8 +378,13 @@ impl<D: Disk> Wal<D> {
             self.conf_state.clone_from(conf_state);
         }
         if !batch.entries.is_empty() {
-            let span =
-                Span { first: header.first, last: header.last, file: self.current.sequence, offset, header };
+            let span = Span {
+                first: header.first,
+                last: header.last,
+                file: self.current.sequence,
+                offset,
+                header,
+            };
             self.index_mut().add(span, &index::runs_of_batch(batch));
         }
         Ok(number)
@@ -383,7 +415,12 @@ impl<D: Disk> Wal<D> {
     }
 
     /// The header of the file after the current one.
-    fn next_header(&mut self, base: LogPosition, conf_state: ConfState, file_bytes: u64) -> FileHeader {
+    fn next_header(
+        &mut self,
+        base: LogPosition,
+        conf_state: ConfState,
+        file_bytes: u64,
+    ) -> FileHeader {
         let stamp = (self.setup.stamps)();
         FileHeader {
             identity: self.setup.identity,
@@ -422,12 +459,20 @@ impl<F> Current<F> {
 /// data directory of an acknowledged log.
 fn make_directories<D: Disk>(disk: &D, data: &Path, directory: &Path) -> Result<(), DiskError> {
     let is_missing = |path: &Path| disk.list(path).is_err_and(|error| error.is_missing());
-    let missing = data.ancestors().skip(1).take_while(|above| is_missing(above)).count();
+    let missing = data
+        .ancestors()
+        .skip(1)
+        .take_while(|above| is_missing(above))
+        .count();
     disk.create_dir(directory)?;
     disk.sync_dir(data)?;
     for made in data.ancestors().take(missing + 1) {
         let Some(above) = made.parent() else { break };
-        let above = if above.as_os_str().is_empty() { Path::new(".") } else { above };
+        let above = if above.as_os_str().is_empty() {
+            Path::new(".")
+        } else {
+            above
+        };
         match disk.sync_dir(above) {
             // A directory that cannot be opened was not created here.
             Err(error) if error.source.kind() == io::ErrorKind::PermissionDenied => {}
@@ -447,12 +492,20 @@ pub(crate) fn check_options(options: &WalOptions) -> Result<(), RecoverError> {
 
 /// The members at the beginning of the oldest log file, and the position after which it continues;
 /// `None` without a sound header.
-pub fn beginning<D: Disk>(disk: &D, data: &Path) -> Result<Option<(LogPosition, ConfState)>, DiskError> {
+pub fn beginning<D: Disk>(
+    disk: &D,
+    data: &Path,
+) -> Result<Option<(LogPosition, ConfState)>, DiskError> {
     let directory = wal_directory(data);
-    let Some(oldest) = names::log_files(disk, &directory)?.first().copied() else { return Ok(None) };
+    let Some(oldest) = names::log_files(disk, &directory)?.first().copied() else {
+        return Ok(None);
+    };
     let mut block = vec![0; BLOCK];
-    disk.open(&names::log_file(&directory, oldest), Access::Read)?.read_at(0, &mut block)?;
-    Ok(FileHeader::read_front(&block).ok().map(|header| (header.base, header.conf_state)))
+    disk.open(&names::log_file(&directory, oldest), Access::Read)?
+        .read_at(0, &mut block)?;
+    Ok(FileHeader::read_front(&block)
+        .ok()
+        .map(|header| (header.base, header.conf_state)))
 }
 
 pub(crate) fn lock<D: Disk>(disk: &D, data: &Path) -> Result<D::Lock, RecoverError> {
@@ -513,14 +566,21 @@ pub(crate) fn write_again<F: DiskFile>(file: &F, from: u64, until: u64) -> Resul
 /// this place.
 fn zero_again<F: DiskFile>(tail: &walk::Tail<F>) -> Result<(), DiskError> {
     #[cfg(bug)]
-    if ["tail_not_written_again", "tail_not_zeroed"].into_iter().any(crate::planted::is_on) {
+    if ["tail_not_written_again", "tail_not_zeroed"]
+        .into_iter()
+        .any(crate::planted::is_on)
+    {
         return Ok(());
     }
-    let end = tail.header.file_bytes.min(tail.offset.saturating_add(MAX_BATCH as u64));
+    let end = tail
+        .header
+        .file_bytes
+        .min(tail.offset.saturating_add(MAX_BATCH as u64));
     let mut at = tail.offset;
     while at < end {
         let piece = end.saturating_sub(at).min(ZEROED_AT_ONCE);
-        tail.file.write_zeros_at(at, usize::try_from(piece).unwrap_or(BLOCK))?;
+        tail.file
+            .write_zeros_at(at, usize::try_from(piece).unwrap_or(BLOCK))?;
         at = at.saturating_add(piece);
     }
     Ok(())
@@ -533,12 +593,14 @@ fn settle<F: DiskFile>(walk: &Walk<F>) -> Result<TailEnd, RecoverError> {
         #[cfg(bug = "tail_not_zeroed")]
         Ending::Torn(_) if crate::planted::is_on("tail_not_zeroed") => Ok(TailEnd::Clean),
         #[cfg(bug = "suspect_truncated")]
-        Ending::Suspect(damage) if crate::planted::is_on("suspect_truncated") => Ok(TailEnd::Torn {
-            file: walk.tail.header.sequence,
-            offset: damage.offset,
-            batch: damage.batch,
-            zeroed_bytes: zero_from(&*walk.tail.file, damage.offset)?,
-        }),
+        Ending::Suspect(damage) if crate::planted::is_on("suspect_truncated") => {
+            Ok(TailEnd::Torn {
+                file: walk.tail.header.sequence,
+                offset: damage.offset,
+                batch: damage.batch,
+                zeroed_bytes: zero_from(&*walk.tail.file, damage.offset)?,
+            })
+        }
         Ending::Torn(damage) => Ok(TailEnd::Torn {
             file: walk.tail.header.sequence,
             offset: damage.offset,

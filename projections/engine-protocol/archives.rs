@@ -67,7 +67,9 @@ impl ArchiveSession {
     pub const fn server(&self) -> ServerId {
         match self {
             Self::Export(_, manifest) => manifest.id,
-            Self::Import(_, epoch_token) | Self::ImportWithin(_, epoch_token, _) | Self::MoveIn(_, epoch_token, _) => epoch_token.server,
+            Self::Import(_, epoch_token)
+            | Self::ImportWithin(_, epoch_token, _)
+            | Self::MoveIn(_, epoch_token, _) => epoch_token.server,
             Self::List(server) | Self::Pass { server, .. } => *server,
         }
     }

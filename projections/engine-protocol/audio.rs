@@ -33,7 +33,11 @@ pub struct Timing {
 
 impl From<(u32, u32, u64)> for Timing {
     fn from((most_jitter, late, variation): (u32, u32, u64)) -> Self {
-        Self { most_jitter, late, variation }
+        Self {
+            most_jitter,
+            late,
+            variation,
+        }
     }
 }
 

@@ -21,14 +21,22 @@ pub fn read_ceph_files(
     user: Option<&str>,
 ) -> Result<(CephPool, Password), CephConfigError> {
     let mut keys = values("ceph_keyring", keyring, "key")?;
-    let wanted = user.map(|name| format!("client.{}", name.strip_prefix("client.").unwrap_or(name)));
-    keys.retain(|(name, _)| wanted.as_ref().map_or(name.starts_with("client."), |wanted| name == wanted));
+    let wanted =
+        user.map(|name| format!("client.{}", name.strip_prefix("client.").unwrap_or(name)));
+    keys.retain(|(name, _)| {
+        wanted
+            .as_ref()
+            .map_or(name.starts_with("client."), |wanted| name == wanted)
+    });
     let (client, key) = match keys.as_slice() {
         [only] => only,
         [] => {
             let name = wanted.as_deref().unwrap_or("a client").escape_debug();
             let advice = "give what `ceph auth get client.palisade` prints";
-            return Err(("ceph_keyring", format!("the keyring has no key of {name}; {advice}")));
+            return Err((
+                "ceph_keyring",
+                format!("the keyring has no key of {name}; {advice}"),
+            ));
         }
         _ => {
             return Err((
@@ -38,47 +46,105 @@ pub fn read_ceph_files(
         }
     };
     let all = values("ceph_config", config, "mon_host")?;
-    let monitor_entry =
-        [client, "client", "global", ""].into_iter().find_map(|name| all.iter().rfind(|entry| entry.0 == name));
+    let monitor_entry = [client, "client", "global", ""]
+        .into_iter()
+        .find_map(|name| all.iter().rfind(|entry| entry.0 == name));
     let advice = "the file has no mon_host; give what `ceph config generate-minimal-conf` prints";
-    let (_, monitors) = monitor_entry.cloned().ok_or_else(|| ("ceph_config", advice.to_owned()))?;
+    let (_, monitors) = monitor_entry
+        .cloned()
+        .ok_or_else(|| ("ceph_config", advice.to_owned()))?;
     let user = client.strip_prefix("client.").unwrap_or(client).to_owned();
-    let pool = CephPool { monitors, pool: pool.to_owned(), user };
+    let pool = CephPool {
+        monitors,
+        pool: pool.to_owned(),
+        user,
+    };
     let key = Password(key.clone());
     check_ceph_pool(&pool, &key).map(|()| (pool, key))
 }
 
 /// Refuses values that could inject options into a file or a command of Ceph.
-pub fn check_ceph_pool(CephPool { monitors, pool, user }: &CephPool, key: &Password) -> Result<(), CephConfigError> {
-    let has_only =
-        |text: &str, more: &str| text.chars().all(|text| text.is_ascii_alphanumeric() || more.contains(text));
+pub fn check_ceph_pool(
+    CephPool {
+        monitors,
+        pool,
+        user,
+    }: &CephPool,
+    key: &Password,
+) -> Result<(), CephConfigError> {
+    let has_only = |text: &str, more: &str| {
+        text.chars()
+            .all(|text| text.is_ascii_alphanumeric() || more.contains(text))
+    };
     for (member, text, more, most, form) in [
-        ("ceph_config", monitors, ".-_:,/[] ", MAX_MONITORS_BYTES, "monitors, such as 192.0.2.1,192.0.2.2"),
-        ("path", pool, ".-_", MAX_NAME_BYTES, "a pool of Ceph, such as pbx"),
-        ("ceph_user", user, ".-_", MAX_NAME_BYTES, "a user of Ceph, such as palisade"),
+        (
+            "ceph_config",
+            monitors,
+            ".-_:,/[] ",
+            MAX_MONITORS_BYTES,
+            "monitors, such as 192.0.2.1,192.0.2.2",
+        ),
+        (
+            "path",
+            pool,
+            ".-_",
+            MAX_NAME_BYTES,
+            "a pool of Ceph, such as pbx",
+        ),
+        (
+            "ceph_user",
+            user,
+            ".-_",
+            MAX_NAME_BYTES,
+            "a user of Ceph, such as palisade",
+        ),
     ] {
         if !has_only(text, more) || !(1..=most).contains(&text.len()) || text.starts_with('-') {
-            return Err((member, format!("{:?} does not name {form}", format!("{text:.80}"))));
+            return Err((
+                member,
+                format!("{:?} does not name {form}", format!("{text:.80}")),
+            ));
         }
     }
     let advice = "the key is damaged; give what `ceph auth get` prints";
     let is_key = has_only(&key.0, "+/=") && KEY_BYTES.contains(&key.0.len());
-    if is_key { Ok(()) } else { Err(("ceph_keyring", advice.to_owned())) }
+    if is_key {
+        Ok(())
+    } else {
+        Err(("ceph_keyring", advice.to_owned()))
+    }
 }
 
 /// Returns the values of an option as pairs of section and value.
-fn values(member: &'static str, text: &str, option: &str) -> Result<Vec<(String, String)>, CephConfigError> {
+fn values(
+    member: &'static str,
+    text: &str,
+    option: &str,
+) -> Result<Vec<(String, String)>, CephConfigError> {
     if text.len() > MAX_FILE_BYTES {
-        return Err((member, "the file has more than 32 KiB; leave out what clients do not need".to_owned()));
+        return Err((
+            member,
+            "the file has more than 32 KiB; leave out what clients do not need".to_owned(),
+        ));
     }
     let text = user_text::decode(text.as_bytes()).text.replace("\\\n", "");
     let mut section = "";
     let mut found = Vec::new();
-    for line in text.lines().filter_map(|line| line.split(['#', ';']).next()).map(str::trim) {
-        if let Some(name) = line.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
+    for line in text
+        .lines()
+        .filter_map(|line| line.split(['#', ';']).next())
+        .map(str::trim)
+    {
+        if let Some(name) = line
+            .strip_prefix('[')
+            .and_then(|rest| rest.strip_suffix(']'))
+        {
             section = name.trim();
         } else if let Some((name, value)) = line.split_once('=')
-            && name.split([' ', '\t', '_', '-']).filter(|word| !word.is_empty()).eq(option.split('_'))
+            && name
+                .split([' ', '\t', '_', '-'])
+                .filter(|word| !word.is_empty())
+                .eq(option.split('_'))
         {
             let words = Vec::from_iter(value.trim().trim_matches(['"', '\'']).split_whitespace());
             found.push((section.to_owned(), words.join(" ")));

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{Mac, ReachRule, OutsideAddress, PortRange};
+use log_format::event::{Mac, OutsideAddress, PortRange, ReachRule};
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 

@@ -8,8 +8,16 @@ use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 /// The ports that count as SIP without any setting. FreePBX uses the second range.
-pub const USUAL_SIP_PORTS: [PortRange; 2] =
-    [PortRange { first: 5_060, last: 5_099 }, PortRange { first: 5_160, last: 5_161 }];
+pub const USUAL_SIP_PORTS: [PortRange; 2] = [
+    PortRange {
+        first: 5_060,
+        last: 5_099,
+    },
+    PortRange {
+        first: 5_160,
+        last: 5_161,
+    },
+];
 
 /// These ports and [`USUAL_SIP_PORTS`], sorted. No two ranges overlap.
 pub fn with_usual_sip_ports(more: impl IntoIterator<Item = PortRange>) -> Vec<PortRange> {

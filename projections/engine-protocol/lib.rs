@@ -11,13 +11,14 @@ mod archives;
 pub mod audio;
 mod ceph_files;
 pub mod fencing;
-mod metrics;
 mod guard;
 mod inbound;
 mod isolation;
 mod lease;
 mod listing;
+mod liveness;
 mod manifest;
+mod metrics;
 mod migration;
 mod neighbours;
 mod repository;
@@ -28,49 +29,53 @@ mod setup;
 mod shared;
 mod test_call;
 mod toll_fraud;
-mod liveness;
 mod wake;
 
 use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Capacity, EngineKind, HostCapabilities, Mac, Nic, PoolChange, PoolSite, Rate, HealthCheckSetting, Stop,
-    StoreKind, TestCall, ServerOption,
+    Capacity, EngineKind, HealthCheckSetting, HostCapabilities, Mac, Nic, PoolChange, PoolSite,
+    Rate, ServerOption, Stop, StoreKind, TestCall,
 };
-use log_format::ids::{Epoch, HostId, ImageId, TaskId, RecoveryPointId, ServerId};
+use log_format::ids::{Epoch, HostId, ImageId, RecoveryPointId, ServerId, TaskId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-pub use self::alone::{AloneRequest, AloneResult, Startable, Exclusivity};
-pub use self::archives::{ArchiveRequest, ArchiveSession, ImportResult, StoredCopy, StoredServer, ServerSource};
+pub use self::alone::{AloneRequest, AloneResult, Exclusivity, Startable};
+pub use self::archives::{
+    ArchiveRequest, ArchiveSession, ImportResult, ServerSource, StoredCopy, StoredServer,
+};
 pub use self::ceph_files::{CephConfigError, check_ceph_pool, read_ceph_files};
-pub use self::metrics::{BusiestProcesses, Counters};
 pub use self::guard::{Guard, GuardedNetwork};
-pub use self::inbound::{Admitted, Inbound, PortVisit, PortVisits, USUAL_SIP_PORTS, with_usual_sip_ports};
+pub use self::inbound::{
+    Admitted, Inbound, PortVisit, PortVisits, USUAL_SIP_PORTS, with_usual_sip_ports,
+};
 pub use self::isolation::{FORGED_MARK, FilterReport, Isolation, Reach};
 pub use self::lease::LeaseGrant;
 pub use self::listing::{Listed, Listing, MACHINE_ID_FILE, Pass};
+pub use self::liveness::{
+    Connection, DamagedFile, ExitCause, Gauges, HealthCheck, HealthCheckResult, HealthProbe,
+    LimitUsage, Liveness, MISSING_DISK, MemoryKills, POOL_LABEL, PauseReason, PoolFault, PoolFlaw,
+    PoolLiveness, RunExit, ServerLiveness, SnapshotTrouble,
+};
 pub use self::manifest::{Manifest, ManifestAddress, ManifestNic};
+pub use self::metrics::{BusiestProcesses, Counters};
 pub use self::migration::{Devices, Hardware, MigrationRequest, MigrationSession};
 pub use self::neighbours::AddressProbe;
 pub use self::repository::{
-    DAMAGE_PREFIX, RepositoryAccess, RepositoryMaintenance, RepositoryFindings, RepositoryRequest,
+    DAMAGE_PREFIX, RepositoryAccess, RepositoryFindings, RepositoryMaintenance, RepositoryRequest,
     RepositorySecrets, RepositorySession, StoredBackup,
 };
 pub use self::routing::{
-    Claim, EncryptedPeer, Encryption, ForwardedServer, HookResult, NAT_PORTS, OutsideAddress, Routing,
-    RoutingReport, TunnelledNetwork, is_hook_name, tunnel_address, tunnel_number,
+    Claim, EncryptedPeer, Encryption, ForwardedServer, HookResult, NAT_PORTS, OutsideAddress,
+    Routing, RoutingReport, TunnelledNetwork, is_hook_name, tunnel_address, tunnel_number,
 };
 pub use self::sentences::{FailureSentence, FallbackSentence, PrerequisiteSentence, Recognised};
 pub use self::setup::{ECHO_NUMBER, GuestSetup, SipAccount, TELEPHONE_TEMPLATES};
 pub use self::shared::{Attachment, OrphanedImage, SharedRequest, image_pool};
 pub use self::test_call::{EchoAccount, TestCallOrder};
 pub use self::toll_fraud::{EndingRequest, HookedCall, TollOrders};
-pub use self::liveness::{
-    HealthProbe, Connection, DamagedFile, RunExit, ExitCause, LimitUsage, Gauges, MISSING_DISK, MemoryKills, POOL_LABEL,
-    PauseReason, PoolFault, PoolFlaw, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, SnapshotTrouble, Liveness,
-};
 pub use self::wake::{DeadConnection, HiddenResets};
 
 /// The version of this protocol. A host of 0.3.0 asks for it before it starts a server.
@@ -213,12 +218,16 @@ impl RunConfig {
     /// The first address of each NIC.
     pub fn nics(&self) -> impl Iterator<Item = &NicConfig> {
         let mut last = None;
-        self.addresses().filter(move |config| last.replace(config.number) != Some(config.number))
+        self.addresses()
+            .filter(move |config| last.replace(config.number) != Some(config.number))
     }
 
     /// The addresses whose gateways are the default routes: the first of IPv4, and of IPv6.
     pub fn default_routes(&self) -> impl Iterator<Item = &NicConfig> {
-        let first = |is_ipv4| self.addresses().find(|config| config.gateway.is_ipv4() == is_ipv4);
+        let first = |is_ipv4| {
+            self.addresses()
+                .find(|config| config.gateway.is_ipv4() == is_ipv4)
+        };
         first(true).into_iter().chain(first(false))
     }
 
@@ -432,8 +441,14 @@ impl EngineRequest {
     pub const fn snapshot_owner(&self) -> Option<ServerId> {
         if let Self::CheckRequirements(TargetRequirements { server, .. })
         | Self::Snapshot(EpochToken { server, .. }, _)
-        | Self::ReplaceVolume { epoch_token: EpochToken { server, .. }, .. }
-        | Self::MakeVolume { contents: Contents::Point { of: server, .. }, .. } = self
+        | Self::ReplaceVolume {
+            epoch_token: EpochToken { server, .. },
+            ..
+        }
+        | Self::MakeVolume {
+            contents: Contents::Point { of: server, .. },
+            ..
+        } = self
         {
             Some(*server)
         } else {
@@ -646,7 +661,10 @@ pub fn format_bytes(bytes: u64) -> String {
     match units.into_iter().find(|(shift, _)| 1 << shift <= bytes) {
         Some((shift, unit)) => {
             let number = format!("{:.2}", bytes as f64 / (1_u64 << shift) as f64);
-            format!("{} {unit}", number.trim_end_matches('0').trim_end_matches('.'))
+            format!(
+                "{} {unit}",
+                number.trim_end_matches('0').trim_end_matches('.')
+            )
         }
         None => format!("{bytes} B"),
     }

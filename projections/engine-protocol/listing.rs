@@ -55,10 +55,21 @@ impl Listed {
 
     /// The record of a file with this path.
     pub fn record(&self, path: &[u8]) -> Vec<u8> {
-        let Self { kind, mode, owner: (user, group), size, modified, touched } = self;
+        let Self {
+            kind,
+            mode,
+            owner: (user, group),
+            size,
+            modified,
+            touched,
+        } = self;
         let [modified, touched] = [*modified, *touched].map(time_as_text);
-        [format!("{kind} {mode:o} {user} {group} {size} {modified} {touched} ./").as_bytes(), path, b"\0"]
-            .concat()
+        [
+            format!("{kind} {mode:o} {user} {group} {size} {modified} {touched} ./").as_bytes(),
+            path,
+            b"\0",
+        ]
+        .concat()
     }
 
     fn parse(record: &[u8]) -> Option<(Vec<u8>, Self)> {
@@ -77,7 +88,8 @@ impl Listed {
             path => path.strip_prefix(b"./")?,
         };
         let is_name = |name: &[u8]| !matches!(name, b"" | b"." | b"..");
-        (path.is_empty() || path.split(|byte| *byte == b'/').all(is_name)).then(|| (path.to_vec(), listed))
+        (path.is_empty() || path.split(|byte| *byte == b'/').all(is_name))
+            .then(|| (path.to_vec(), listed))
     }
 
     /// Compares two entries. A folder's length is ignored, since it depends on the file system.
@@ -101,11 +113,21 @@ impl Listing {
     /// Reads a list, without its root folder, sockets and devices. The error is the start of a
     /// record that cannot be read.
     pub fn parse(bytes: &[u8]) -> Result<Self, String> {
-        let start = |record: &[u8]| String::from_utf8_lossy(record.get(..80).unwrap_or(record)).into_owned();
-        let mut records = bytes.strip_suffix(b"\0").ok_or_else(|| start(bytes))?.split(|byte| *byte == 0);
+        let start = |record: &[u8]| {
+            String::from_utf8_lossy(record.get(..80).unwrap_or(record)).into_owned()
+        };
+        let mut records = bytes
+            .strip_suffix(b"\0")
+            .ok_or_else(|| start(bytes))?
+            .split(|byte| *byte == 0);
         let first = records.next().unwrap_or_default();
-        let began_at = str::from_utf8(first).ok().and_then(|text| parse_time(text.trim()));
-        let mut listing = Self { began_at: began_at.ok_or_else(|| start(first))?, files: BTreeMap::new() };
+        let began_at = str::from_utf8(first)
+            .ok()
+            .and_then(|text| parse_time(text.trim()));
+        let mut listing = Self {
+            began_at: began_at.ok_or_else(|| start(first))?,
+            files: BTreeMap::new(),
+        };
         for record in records {
             let (path, listed) = Listed::parse(record).ok_or_else(|| start(record))?;
             if !path.is_empty() && "fdlp".contains(listed.kind) {
@@ -131,15 +153,22 @@ impl Listing {
                 pass.bytes = pass.bytes.saturating_add(listed.size);
             }
             if !is_current || path == MACHINE_ID_FILE.as_bytes() {
-                let with_folders = std::iter::successors(Some(path.as_slice()), |path| folder_of(path));
+                let with_folders =
+                    std::iter::successors(Some(path.as_slice()), |path| folder_of(path));
                 pass.sent.extend(with_folders.map(<[u8]>::to_vec));
             }
         }
         let is_in_kept_folder = |path: &[u8]| {
-            folder_of(path).is_none_or(|folder| self.files.get(folder).is_some_and(|listed| listed.kind == 'd'))
+            folder_of(path).is_none_or(|folder| {
+                self.files
+                    .get(folder)
+                    .is_some_and(|listed| listed.kind == 'd')
+            })
         };
-        let gone =
-            copy.files.keys().filter(|path| !self.files.contains_key(*path) && is_in_kept_folder(path));
+        let gone = copy
+            .files
+            .keys()
+            .filter(|path| !self.files.contains_key(*path) && is_in_kept_folder(path));
         pass.removed = gone.cloned().collect();
         pass
     }
@@ -186,7 +215,10 @@ mod tests {
         let pass = old.pass_to(&copy);
         let sent = ["a", "a/rewritten", "mode", "new\nline", "was folder"];
         assert_eq!(pass.sent, sent.map(|path| path.as_bytes().to_vec()).into());
-        assert_eq!((pass.removed, pass.files, pass.bytes), (vec![b"a/gone".to_vec()], 4, 15));
+        assert_eq!(
+            (pass.removed, pass.files, pass.bytes),
+            (vec![b"a/gone".to_vec()], 4, 15)
+        );
     }
 
     #[test]

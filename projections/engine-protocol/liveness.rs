@@ -177,7 +177,12 @@ impl PoolLiveness {
     pub fn new(pool: String, fault: Option<PoolFault>, flaws: Option<Vec<PoolFlaw>>) -> Self {
         let is_disk = |flaw: &PoolFlaw| matches!(flaw, PoolFlaw::FailingDisk(_));
         let has_failing_disk = flaws.as_ref().map(|all| all.iter().any(is_disk));
-        Self { pool, fault, has_failing_disk, flaws: flaws.unwrap_or_default() }
+        Self {
+            pool,
+            fault,
+            has_failing_disk,
+            flaws: flaws.unwrap_or_default(),
+        }
     }
 }
 
@@ -286,8 +291,12 @@ impl crate::EngineResponse {
     pub const fn of_health_check(reply: HealthCheckResult) -> Self {
         match reply {
             HealthCheckResult::Answered => Self::Reached,
-            HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway => Self::TestBooted { answers_sip: true },
-            HealthCheckResult::Silent | HealthCheckResult::Unknown => Self::TestBooted { answers_sip: false },
+            HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway => {
+                Self::TestBooted { answers_sip: true }
+            }
+            HealthCheckResult::Silent | HealthCheckResult::Unknown => {
+                Self::TestBooted { answers_sip: false }
+            }
         }
     }
 }

@@ -8,8 +8,8 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    BackupExclusion, EngineKind, Forwards, InboundPorts, Mac, Nic, NicAddress, OutsideAddress, OwnRules,
-    Reachability, TrunkPrefixes, ServerOption, ServerSpec,
+    BackupExclusion, EngineKind, Forwards, InboundPorts, Mac, Nic, NicAddress, OutsideAddress,
+    OwnRules, Reachability, ServerOption, ServerSpec, TrunkPrefixes,
 };
 use log_format::ids::{ClusterId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
@@ -107,8 +107,10 @@ impl Manifest {
 
     /// The server's settings, not yet validated.
     pub fn spec(&self) -> ServerSpec {
-        let address =
-            |manifest_address: &ManifestAddress| NicAddress { network: manifest_address.network.clone(), address: manifest_address.address.addr() };
+        let address = |manifest_address: &ManifestAddress| NicAddress {
+            network: manifest_address.network.clone(),
+            address: manifest_address.address.addr(),
+        };
         let nic = |nic: &ManifestNic| Nic {
             number: nic.number,
             mac: nic.mac,
@@ -127,14 +129,21 @@ impl Manifest {
             rules: self.rules.clone(),
             options: self.options.clone(),
         };
-        let forwards = self.outside.clone().map(|outside| Forwards { outside, host: None });
-        let reachability = Reachability { forwards, names: self.certificate_names.clone() };
+        let forwards = self.outside.clone().map(|outside| Forwards {
+            outside,
+            host: None,
+        });
+        let reachability = Reachability {
+            forwards,
+            names: self.certificate_names.clone(),
+        };
         spec.drop_reachability();
         if !reachability.is_empty() {
             spec.options.push(ServerOption::Reachability(reachability));
         }
         spec.options.extend(self.toll_options.iter().cloned());
-        spec.options.extend(self.ports.clone().map(ServerOption::Ports));
+        spec.options
+            .extend(self.ports.clone().map(ServerOption::Ports));
         let prefixes = ServerOption::TrunkPrefixes(TrunkPrefixes(self.trunk_prefixes.clone()));
         if !prefixes.is_default() {
             spec.options.push(prefixes);
@@ -148,7 +157,9 @@ mod text {
     use serde::de::Error;
     use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-    use super::{BackupExclusion, ClusterId, EngineKind, Mac, RecoveryPointId, Timestamp, ServerId};
+    use super::{
+        BackupExclusion, ClusterId, EngineKind, Mac, RecoveryPointId, ServerId, Timestamp,
+    };
 
     pub(super) trait AsText: Sized {
         const EXAMPLE: &str;
@@ -196,11 +207,16 @@ mod text {
         }
     }
 
-    pub(super) fn serialize<T: AsText, S: Serializer>(value: &T, out: S) -> Result<S::Ok, S::Error> {
+    pub(super) fn serialize<T: AsText, S: Serializer>(
+        value: &T,
+        out: S,
+    ) -> Result<S::Ok, S::Error> {
         value.to_text().serialize(out)
     }
 
-    pub(super) fn deserialize<'de, T: AsText, D: Deserializer<'de>>(input: D) -> Result<T, D::Error> {
+    pub(super) fn deserialize<'de, T: AsText, D: Deserializer<'de>>(
+        input: D,
+    ) -> Result<T, D::Error> {
         let text = Option::<String>::deserialize(input)?;
         T::from_text(text.as_deref()).ok_or_else(|| {
             let shown: String = text.unwrap_or_default().chars().take(64).collect();

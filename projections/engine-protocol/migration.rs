@@ -35,7 +35,9 @@ impl MigrationSession {
     /// The VM that moves.
     pub const fn server(&self) -> ServerId {
         match self {
-            Self::Describe(server) | Self::Send(EpochToken { server, .. }) | Self::Receive(EpochToken { server, .. }, _) => *server,
+            Self::Describe(server)
+            | Self::Send(EpochToken { server, .. })
+            | Self::Receive(EpochToken { server, .. }, _) => *server,
         }
     }
 }

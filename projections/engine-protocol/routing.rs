@@ -9,7 +9,10 @@ use log_format::ids::{HostId, ServerId};
 use serde::{Deserialize, Serialize};
 
 /// The source ports that NAT uses at an address with port forwards. No forward may use them.
-pub const NAT_PORTS: PortRange = PortRange { first: 61_000, last: u16::MAX };
+pub const NAT_PORTS: PortRange = PortRange {
+    first: 61_000,
+    last: u16::MAX,
+};
 /// The maximum length of a hook's name.
 const MAX_HOOK_NAME: usize = 64;
 
@@ -17,7 +20,9 @@ const MAX_HOOK_NAME: usize = 64;
 pub fn is_hook_name(name: &str) -> bool {
     name.len() <= MAX_HOOK_NAME
         && name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+        && name
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
 }
 
 /// A host's number in the tunnel between the hosts, from 1 to 4,094.
@@ -94,7 +99,9 @@ impl Routing {
 
     /// The servers whose outside address this host holds.
     pub fn held(&self) -> impl Iterator<Item = &ForwardedServer> {
-        self.forwarded.iter().filter(|server| server.holder == self.host)
+        self.forwarded
+            .iter()
+            .filter(|server| server.holder == self.host)
     }
 }
 

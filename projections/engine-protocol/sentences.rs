@@ -105,21 +105,35 @@ sentences! {
 /// the text after it.
 fn parts(template: &str) -> (&str, impl Iterator<Item = (&str, &str)>) {
     let mut parts = template.split('{');
-    (parts.next().unwrap_or_default(), parts.filter_map(|part| part.split_once('}')))
+    (
+        parts.next().unwrap_or_default(),
+        parts.filter_map(|part| part.split_once('}')),
+    )
 }
 
 fn fill(template: &str, values: &[&dyn Display]) -> String {
     let (start, rest) = parts(template);
     debug_assert_eq!(template.matches('{').count(), values.len(), "{template}");
-    rest.zip(values).fold(start.to_owned(), |text, ((_, words), value)| format!("{text}{value}{words}"))
+    rest.zip(values)
+        .fold(start.to_owned(), |text, ((_, words), value)| {
+            format!("{text}{value}{words}")
+        })
 }
 
 fn find<'a>(code: &'static str, template: &str, text: &'a str) -> Option<Recognised<'a>> {
     let (start, rest) = parts(template);
-    let mut found = Recognised { code, name: None, error: None };
+    let mut found = Recognised {
+        code,
+        name: None,
+        error: None,
+    };
     let mut text = text.split_once(start)?.1;
     for (hole, words) in rest {
-        let (value, after) = if words.is_empty() { (text, "") } else { text.split_once(words)? };
+        let (value, after) = if words.is_empty() {
+            (text, "")
+        } else {
+            text.split_once(words)?
+        };
         match hole {
             "name" => found.name = Some(value),
             "error" => found.error = Some(value),
@@ -136,12 +150,21 @@ mod tests {
 
     #[test]
     fn each_sentence_is_recognised_with_its_values() {
-        let check = |all: &[(&'static str, &str)], recognise: fn(&str) -> Option<Recognised<'_>>| {
+        let check = |all: &[(&'static str, &str)],
+                     recognise: fn(&str) -> Option<Recognised<'_>>| {
             for (code, template) in all {
                 let holes = Vec::from_iter(parts(template).1.map(|(hole, _)| format!("<{hole}>")));
-                let text = fill(template, &Vec::from_iter(holes.iter().map(|hole| hole as &dyn Display)));
-                let [name, error] = ["<name>", "<error>"].map(|value| text.contains(value).then_some(value));
-                assert_eq!(recognise(&text), Some(Recognised { code, name, error }), "{text}");
+                let text = fill(
+                    template,
+                    &Vec::from_iter(holes.iter().map(|hole| hole as &dyn Display)),
+                );
+                let [name, error] =
+                    ["<name>", "<error>"].map(|value| text.contains(value).then_some(value));
+                assert_eq!(
+                    recognise(&text),
+                    Some(Recognised { code, name, error }),
+                    "{text}"
+                );
             }
             assert_eq!(recognise("a sentence of a newer version"), None);
         };
@@ -152,8 +175,13 @@ mod tests {
 
     #[test]
     fn a_quoted_error_does_not_hide_the_sentence_around_it() {
-        let text = PrerequisiteSentence::PoolClosed.with(&[&"fast", &PrerequisiteSentence::ZfsOff.text()]);
-        let found = Recognised { code: "pool_closed", name: Some("fast"), error: Some("ZFS does not run") };
+        let text =
+            PrerequisiteSentence::PoolClosed.with(&[&"fast", &PrerequisiteSentence::ZfsOff.text()]);
+        let found = Recognised {
+            code: "pool_closed",
+            name: Some("fast"),
+            error: Some("ZFS does not run"),
+        };
         assert_eq!(PrerequisiteSentence::recognise(&text), Some(found));
     }
 }

@@ -48,7 +48,9 @@ pub struct Exec {
 
 impl std::fmt::Debug for Exec {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.debug_struct("Exec").field("user", &self.user).finish_non_exhaustive()
+        out.debug_struct("Exec")
+            .field("user", &self.user)
+            .finish_non_exhaustive()
     }
 }
 
@@ -159,7 +161,10 @@ impl SessionRequest {
             Self::Migration(session) => Some(session.server()),
             Self::Archive(session) => Some(session.server()),
             Self::Repository(_, session) => session.server(),
-            Self::ExportImage(..) | Self::ImportImage(..) | Self::SipReports | Self::Certificate(_) => None,
+            Self::ExportImage(..)
+            | Self::ImportImage(..)
+            | Self::SipReports
+            | Self::Certificate(_) => None,
         }
     }
 }
@@ -184,7 +189,10 @@ impl<'a> SipReport<'a> {
     /// Reads the body of a frame; `None`: the body is too short.
     pub fn parse(body: &'a [u8]) -> Option<Self> {
         let (id, datagram) = body.split_first_chunk()?;
-        Some(Self { server: ServerId::new(*id), datagram })
+        Some(Self {
+            server: ServerId::new(*id),
+            datagram,
+        })
     }
 }
 
@@ -227,7 +235,10 @@ impl Frame {
             Self::Data(bytes) => (0, bytes),
             Self::Errors(bytes) => (1, bytes),
             Self::End => (2, Vec::new()),
-            Self::Resize(size) => (3, [size.columns.to_be_bytes(), size.rows.to_be_bytes()].concat()),
+            Self::Resize(size) => (
+                3,
+                [size.columns.to_be_bytes(), size.rows.to_be_bytes()].concat(),
+            ),
             Self::Exit(code) => (4, vec![code]),
             Self::Failed(Problem { code, detail }) => {
                 (Self::FAILED, format!("{} {detail}", code.name()).into())

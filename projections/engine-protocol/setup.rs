@@ -56,6 +56,8 @@ pub struct GuestSetup {
 
 impl std::fmt::Debug for GuestSetup {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        out.debug_struct("GuestSetup").field("is_clone", &self.is_clone).finish_non_exhaustive()
+        out.debug_struct("GuestSetup")
+            .field("is_clone", &self.is_clone)
+            .finish_non_exhaustive()
     }
 }

@@ -3,8 +3,8 @@
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, TaskKind, Kind, MailEvent,
-    PoolChange, SessionEnd, UserStatus, Value, ServerLocation,
+    AccessEvent, AccountEvent, AddressList, ComputeEvent, DenylistEvent, Event, Kind, MailEvent,
+    PoolChange, ServerLocation, SessionEnd, TaskKind, UserStatus, Value,
 };
 
 use crate::address::shown;
@@ -142,8 +142,13 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::BatchCancelled => ("batch.cancel", &[("batch", "batch")]),
         Kind::AcmeSet => ("certificate.set-acme", &[]),
         Kind::CertificateNamesGiven => ("certificate.give-names", &[("partition", "partition")]),
-        Kind::CertificateChanged => ("certificate.change", &[("dns_name", "certificate"), ("vps", "vps")]),
-        Kind::CertificateIssued | Kind::CertificateFailed | Kind::CertificateInstalled => return None,
+        Kind::CertificateChanged => (
+            "certificate.change",
+            &[("dns_name", "certificate"), ("vps", "vps")],
+        ),
+        Kind::CertificateIssued | Kind::CertificateFailed | Kind::CertificateInstalled => {
+            return None;
+        }
         Kind::CertificateNoted | Kind::KeysExposed => return None,
         Kind::CertificateRevoked => ("certificate.revoke", &[("serial", "certificate")]),
         Kind::BatchAdvanced => return None,
@@ -157,7 +162,10 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::DefaultsFollowed | Kind::RoundClaimed | Kind::MailTested | Kind::MailTestRefused => {
             return None;
         }
-        Kind::OutageEnded | Kind::RepositoryLocated | Kind::PublicAddressesFound | Kind::WebhookTested => {
+        Kind::OutageEnded
+        | Kind::RepositoryLocated
+        | Kind::PublicAddressesFound
+        | Kind::WebhookTested => {
             return None;
         }
         Kind::RoutinesBegun | Kind::RoutinesAdvanced | Kind::SpentPointsRemoved => return None,
@@ -202,8 +210,14 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         Kind::LeasePolicySet | Kind::LeasesWaived | Kind::TaskDeadlineSet => return None,
         Kind::ScheduleRemoved => ("schedule.remove", SCHEDULE),
         Kind::RunClaimed => ("schedule.run", SCHEDULE),
-        Kind::HostCapabilitiesReported | Kind::ServerObserved | Kind::RecoveryPointKept | Kind::LinkJudged => return None,
-        Kind::TaskStepDone | Kind::TaskStepFailed | Kind::TaskHandedOver | Kind::LeftoverRemoved => return None,
+        Kind::HostCapabilitiesReported
+        | Kind::ServerObserved
+        | Kind::RecoveryPointKept
+        | Kind::LinkJudged => return None,
+        Kind::TaskStepDone
+        | Kind::TaskStepFailed
+        | Kind::TaskHandedOver
+        | Kind::LeftoverRemoved => return None,
         Kind::TaskPlanned
         | Kind::BridgeObserved
         | Kind::FaultObserved
@@ -214,7 +228,10 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         | Kind::ServersAsked
         | Kind::NetworkClassified
         | Kind::SlotsReset => return None,
-        Kind::RecoveryPointMeasured | Kind::RecoveryPointTested | Kind::GuestSetupSealed | Kind::ImageUnpacked => {
+        Kind::RecoveryPointMeasured
+        | Kind::RecoveryPointTested
+        | Kind::GuestSetupSealed
+        | Kind::ImageUnpacked => {
             return None;
         }
         Kind::RequestNoted => ("request.run", &[]),
@@ -224,7 +241,9 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
         | Kind::NoteObserved
         | Kind::KnownSourcesSeen
         | Kind::PhonesSpared => return None,
-        Kind::ChapterCut | Kind::ChapterSealed | Kind::SealWitnessed | Kind::AttackRolledUp => return None,
+        Kind::ChapterCut | Kind::ChapterSealed | Kind::SealWitnessed | Kind::AttackRolledUp => {
+            return None;
+        }
         Kind::MessagesQueued
         | Kind::MessageClaimed
         | Kind::MessageSent
@@ -241,9 +260,14 @@ pub(crate) const fn audited(kind: Kind) -> Option<Audited> {
 
 pub(crate) fn events(envelope: &Envelope) -> impl Iterator<Item = &Event> {
     // If a description's texts expire, the entry also has a permanent copy of that event.
-    let is_copied =
-        |recorded: &&Recorded| recorded.event.kind() == Kind::CustomerDescribed && recorded.class().is_erasable();
-    envelope.events.iter().filter(move |recorded| !is_copied(recorded)).map(|recorded| &recorded.event)
+    let is_copied = |recorded: &&Recorded| {
+        recorded.event.kind() == Kind::CustomerDescribed && recorded.class().is_erasable()
+    };
+    envelope
+        .events
+        .iter()
+        .filter(move |recorded| !is_copied(recorded))
+        .map(|recorded| &recorded.event)
 }
 
 /// Whether an event is an audited action. The side effects of a task are bookkeeping.
@@ -274,17 +298,30 @@ pub(crate) fn main_event(envelope: &Envelope) -> Option<&Event> {
 }
 
 pub(crate) fn account(event: &Event) -> Option<&AccountEvent> {
-    if let Event::Account(event) = event { Some(event) } else { None }
+    if let Event::Account(event) = event {
+        Some(event)
+    } else {
+        None
+    }
 }
 
 pub(crate) fn mail(event: &Event) -> Option<&MailEvent> {
-    if let Event::Mail(event) = event { Some(event) } else { None }
+    if let Event::Mail(event) = event {
+        Some(event)
+    } else {
+        None
+    }
 }
 
 /// The customer of the server or the quota that an event is about.
-#[expect(clippy::wildcard_enum_match_arm, reason = "the others belong to the partition system")]
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the others belong to the partition system"
+)]
 pub(crate) fn customer_of_server(event: &Event) -> Option<&String> {
-    let Event::Compute(event) = event else { return None };
+    let Event::Compute(event) = event else {
+        return None;
+    };
     match &**event {
         ComputeEvent::ServerAdded(added) => Some(&added.profile.customer),
         // The record of a move to another customer names both, so it is the provider's.
@@ -327,7 +364,9 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
             TaskKind::ChangePool(PoolChange::Remove) => "pool.remove",
             TaskKind::ChangePool(PoolChange::Scrub) => "pool.scrub",
             TaskKind::ChangePool(PoolChange::Replace { .. }) => "pool.replace-disk",
-            TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Restore { .. } => "vps.add",
+            TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Restore { .. } => {
+                "vps.add"
+            }
             TaskKind::Delete => "vps.delete",
             TaskKind::Copy { .. } => "vps.copy",
             TaskKind::Move { .. } => "vps.move",
@@ -344,7 +383,8 @@ fn compute_action(event: &ComputeEvent) -> Option<&'static str> {
             TaskKind::Tidy(_) => "dataset.tidy",
         });
     }
-    if matches!(event, ComputeEvent::ServerLocationSet(set) if set.location != ServerLocation::AtSite) {
+    if matches!(event, ComputeEvent::ServerLocationSet(set) if set.location != ServerLocation::AtSite)
+    {
         return Some("site.failback");
     }
     if matches!(event, ComputeEvent::DrainSet(set) if !set.is_draining) {
@@ -358,14 +398,20 @@ pub(crate) fn action(event: &Event) -> &'static str {
     let usual = audited(event.kind()).map_or("", |audited| audited.action);
     match (event, account(event)) {
         (Event::Compute(event), _) => compute_action(event).unwrap_or(usual),
-        (Event::Access(AccessEvent::SessionsEnded(ended)), _) if ended.cause == SessionEnd::SignedOut => {
+        (Event::Access(AccessEvent::SessionsEnded(ended)), _)
+            if ended.cause == SessionEnd::SignedOut =>
+        {
             "session.sign-out"
         }
-        (Event::Denylist(DenylistEvent::AddressDelisted(gone)), _) if gone.list == AddressList::Deny => {
+        (Event::Denylist(DenylistEvent::AddressDelisted(gone)), _)
+            if gone.list == AddressList::Deny =>
+        {
             "address.unblock"
         }
         (_, Some(AccountEvent::RoleDefined(defined))) if defined.before.is_some() => "role.change",
-        (_, Some(AccountEvent::UserChanged(changed))) if changed.before.status != changed.after.status => {
+        (_, Some(AccountEvent::UserChanged(changed)))
+            if changed.before.status != changed.after.status =>
+        {
             match changed.after.status {
                 UserStatus::Active => "user.activate",
                 UserStatus::Suspended => "user.suspend",
@@ -391,7 +437,9 @@ pub(crate) fn action(event: &Event) -> &'static str {
 
 /// The address or network that an event blocks or lists.
 pub(crate) fn network(event: &Event) -> Option<IpNet> {
-    let Event::Denylist(event) = event else { return None };
+    let Event::Denylist(event) = event else {
+        return None;
+    };
     Some(match event {
         DenylistEvent::AddressBlocked(event) => network_of(event.source, event.scope),
         DenylistEvent::AddressReleased(event) => event.source.into(),
@@ -404,7 +452,10 @@ pub(crate) fn network(event: &Event) -> Option<IpNet> {
 /// What an event is about, the main target first.
 pub(crate) fn targets(event: &Event) -> Vec<Target> {
     if let Some(network) = network(event) {
-        return vec![Target { kind: "address", name: shown(&network) }];
+        return vec![Target {
+            kind: "address",
+            name: shown(&network),
+        }];
     }
     for (kind, name) in [
         (Kind::SettingsChanged, "firewall"),
@@ -414,14 +465,24 @@ pub(crate) fn targets(event: &Event) -> Vec<Target> {
         (Kind::NotificationsSet, "notifications"),
     ] {
         if event.kind() == kind {
-            return vec![Target { kind: "settings", name: name.to_owned() }];
+            return vec![Target {
+                kind: "settings",
+                name: name.to_owned(),
+            }];
         }
     }
     let fields = event.fields();
     let mut targets = Vec::new();
-    for (name, kind) in audited(event.kind()).into_iter().flat_map(|audited| audited.targets) {
+    for (name, kind) in audited(event.kind())
+        .into_iter()
+        .flat_map(|audited| audited.targets)
+    {
         let values = fields.iter().filter(|field| field.name == *name);
-        targets.extend(values.flat_map(|field| texts(&field.value)).map(|name| Target { kind, name }));
+        targets.extend(
+            values
+                .flat_map(|field| texts(&field.value))
+                .map(|name| Target { kind, name }),
+        );
     }
     targets
 }
@@ -429,7 +490,10 @@ pub(crate) fn targets(event: &Event) -> Vec<Target> {
 /// An action's first target, or the event's kind if it has none; `None` if the event is not
 /// audited.
 pub(crate) fn main_target(event: &Event) -> Option<Target> {
-    let by_kind = || Target { kind: "settings", name: event.kind().name().to_owned() };
+    let by_kind = || Target {
+        kind: "settings",
+        name: event.kind().name().to_owned(),
+    };
     is_audited(event).then(|| targets(event).into_iter().next().unwrap_or_else(by_kind))
 }
 

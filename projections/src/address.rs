@@ -21,8 +21,14 @@ const SPECIAL: [(IpNet, NeverBlocked); 9] = [
     (v4([255, 255, 255, 255], 32), NeverBlocked::Broadcast),
     (v6([0, 0, 0, 0, 0, 0, 0, 0], 128), NeverBlocked::Unspecified),
     (v6([0, 0, 0, 0, 0, 0, 0, 1], 128), NeverBlocked::Loopback),
-    (v6([0xfe80, 0, 0, 0, 0, 0, 0, 0], 10), NeverBlocked::LinkLocal),
-    (v6([0xff00, 0, 0, 0, 0, 0, 0, 0], 8), NeverBlocked::Multicast),
+    (
+        v6([0xfe80, 0, 0, 0, 0, 0, 0, 0], 10),
+        NeverBlocked::LinkLocal,
+    ),
+    (
+        v6([0xff00, 0, 0, 0, 0, 0, 0, 0], 8),
+        NeverBlocked::Multicast,
+    ),
 ];
 
 /// Why an address is never blocked.
@@ -64,7 +70,10 @@ pub fn canonical(address: IpAddr) -> IpAddr {
 /// The canonical form of a network: host bits zero, IPv4-mapped IPv6 as IPv4.
 pub fn canonical_network(network: IpNet) -> IpNet {
     let network = network.trunc();
-    match (network.addr().to_canonical(), network.prefix_len().checked_sub(MAPPED_PREFIX)) {
+    match (
+        network.addr().to_canonical(),
+        network.prefix_len().checked_sub(MAPPED_PREFIX),
+    ) {
         (IpAddr::V4(address), Some(length)) if matches!(network, IpNet::V6(_)) => {
             Ipv4Net::new(address, length).map_or(network, IpNet::V4)
         }
@@ -83,7 +92,10 @@ pub(crate) fn shown(network: &IpNet) -> String {
 
 /// The special meaning of an address, if it has one.
 pub(crate) fn special(address: IpAddr) -> Option<NeverBlocked> {
-    SPECIAL.iter().find(|(network, _)| network.contains(&address)).map(|(_, why)| *why)
+    SPECIAL
+        .iter()
+        .find(|(network, _)| network.contains(&address))
+        .map(|(_, why)| *why)
 }
 
 /// The special meaning of some address of a network, if there is one.
@@ -101,7 +113,10 @@ const fn v4(octets: [u8; 4], length: u8) -> IpNet {
 
 const fn v6(segments: [u16; 8], length: u8) -> IpNet {
     let [a, b, c, d, e, f, g, h] = segments;
-    IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::new(a, b, c, d, e, f, g, h), length))
+    IpNet::V6(Ipv6Net::new_assert(
+        Ipv6Addr::new(a, b, c, d, e, f, g, h),
+        length,
+    ))
 }
 
 #[cfg(test)]

@@ -332,16 +332,24 @@ impl AlertKind {
     /// The part of a telephone system's service that an alert of this kind is about. A host
     /// remembers such failures until the part works again, so a user may dismiss them.
     pub fn part(self) -> Option<Part> {
-        PARTS.iter().find_map(|(kind, part)| (*kind == self).then_some(*part))
+        PARTS
+            .iter()
+            .find_map(|(kind, part)| (*kind == self).then_some(*part))
     }
 
     /// Whether a user can dismiss the alert. Only alerts based on remembered failures allow that.
     pub fn is_dismissible(self) -> bool {
         self.part().is_some()
-            || matches!(self, Self::TollFraud | Self::CephOrphans | Self::TestCallFailed)
             || matches!(
                 self,
-                Self::ForwardsLost | Self::CertificateNameLost | Self::OutOfMemory | Self::UpdateFailed
+                Self::TollFraud | Self::CephOrphans | Self::TestCallFailed
+            )
+            || matches!(
+                self,
+                Self::ForwardsLost
+                    | Self::CertificateNameLost
+                    | Self::OutOfMemory
+                    | Self::UpdateFailed
             )
     }
 
@@ -353,7 +361,10 @@ impl AlertKind {
 
     /// The sort key of an alert: its severity, and then its position in the table of kinds.
     pub fn rank(alert: &Alert) -> (Severity, usize) {
-        (alert.severity, Self::of(alert).map_or(usize::MAX, |kind| kind as usize))
+        (
+            alert.severity,
+            Self::of(alert).map_or(usize::MAX, |kind| kind as usize),
+        )
     }
 }
 
@@ -372,9 +383,16 @@ pub fn fits_an_event(alerts: &[Alert]) -> usize {
             &alert.error,
             &alert.remedy,
         ];
-        let servers =
-            alert.servers.iter().map(|server| OVERHEAD + server.name.len() + server.customer.len());
-        2 * OVERHEAD + texts.iter().map(|text| text.len()).chain(servers).sum::<usize>()
+        let servers = alert
+            .servers
+            .iter()
+            .map(|server| OVERHEAD + server.name.len() + server.customer.len());
+        2 * OVERHEAD
+            + texts
+                .iter()
+                .map(|text| text.len())
+                .chain(servers)
+                .sum::<usize>()
     };
     let mut sum = 0;
     let fits = |alert: &&Alert| {

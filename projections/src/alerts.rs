@@ -45,7 +45,8 @@ pub use self::direct::{DirectAlerts, DirectFindings, DirectMessage, DirectOutbox
 pub use self::fraud::{is_fraud_source, origin_of_fraud};
 pub use self::list::{findings, is_orphan, open, open_about, recorded};
 pub use self::own::{
-    FailingBackgroundTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts, off_network, own_findings,
+    FailingBackgroundTask, OffNetwork, OwnFacts, ServerCondition, ServerFacts, SystemFacts,
+    off_network, own_findings,
 };
 pub use self::phones::{PhoneFacts, Side};
 pub use self::reachability::{forwards_lost_text, names_lost_text};
@@ -72,7 +73,15 @@ pub struct AlertTarget {
 impl AlertTarget {
     /// A target that belongs to no single host.
     pub fn named(kind: SubjectKind, id: &str, name: &str) -> Self {
-        Self { subject: AlertSubject { kind, id: id.to_owned(), name: cut(name) }, host: None, server: None }
+        Self {
+            subject: AlertSubject {
+                kind,
+                id: id.to_owned(),
+                name: cut(name),
+            },
+            host: None,
+            server: None,
+        }
     }
 
     pub fn cluster() -> Self {
@@ -80,16 +89,30 @@ impl AlertTarget {
     }
 
     pub fn host(id: HostId, name: &str) -> Self {
-        Self { host: Some(id), ..Self::named(SubjectKind::Host, &id.to_string(), name) }
+        Self {
+            host: Some(id),
+            ..Self::named(SubjectKind::Host, &id.to_string(), name)
+        }
     }
 
     pub fn pool(host: HostId, name: &str) -> Self {
-        Self { host: Some(host), ..Self::named(SubjectKind::Pool, name, name) }
+        Self {
+            host: Some(host),
+            ..Self::named(SubjectKind::Pool, name, name)
+        }
     }
 
     pub fn server(server: &Server) -> Self {
-        let named = Self::named(SubjectKind::Server, &server.id.to_string(), &server.profile.name);
-        Self { host: Some(server.place.host), server: Some(server.subject()), ..named }
+        let named = Self::named(
+            SubjectKind::Server,
+            &server.id.to_string(),
+            &server.profile.name,
+        );
+        Self {
+            host: Some(server.place.host),
+            server: Some(server.subject()),
+            ..named
+        }
     }
 
     /// The name that people see.
@@ -101,7 +124,11 @@ impl AlertTarget {
     pub fn id(&self, kind: AlertKind) -> String {
         // A server keeps its alerts when it moves, but two hosts may each have a pool of one name.
         let is_pool = self.subject.kind == SubjectKind::Pool;
-        let host = if is_pool { self.host.unwrap_or_default() } else { HostId::default() };
+        let host = if is_pool {
+            self.host.unwrap_or_default()
+        } else {
+            HostId::default()
+        };
         kind.id(self.subject.kind, host, &self.subject.id)
     }
 
@@ -126,33 +153,57 @@ impl AlertTarget {
 
 /// Adds the servers that an alert about a host, a pool or a job concerns.
 pub fn with_servers<'a>(alert: Alert, servers: impl Iterator<Item = &'a Server>) -> Alert {
-    Alert { servers: servers.take(Alert::MAX_SERVERS).map(Server::subject).collect(), ..alert }
+    Alert {
+        servers: servers
+            .take(Alert::MAX_SERVERS)
+            .map(Server::subject)
+            .collect(),
+        ..alert
+    }
 }
 
 /// Adds the error message that has caused an alert.
 pub fn with_error(alert: Alert, error: &str) -> Alert {
-    Alert { error: cut(error), ..alert }
+    Alert {
+        error: cut(error),
+        ..alert
+    }
 }
 
 /// Whether the log has an open alert of one of these kinds about a subject.
 fn is_open(views: &ReadModels, about: &AlertTarget, kinds: &[AlertKind]) -> bool {
-    kinds.iter().any(|kind| views.mail.alerts.get(&about.id(*kind)).is_some())
+    kinds
+        .iter()
+        .any(|kind| views.mail.alerts.get(&about.id(*kind)).is_some())
 }
 
 /// Whether a host and its engine service answer, as far as the log knows.
 fn is_working(shown: Hosting<'_>, host: HostId) -> bool {
     shown.is_active(host)
-        && shown.compute.host(host).is_none_or(|known| known.is_answering)
-        && shown.compute.fault_since(host, &HostFault::Stalled).is_none()
+        && shown
+            .compute
+            .host(host)
+            .is_none_or(|known| known.is_answering)
+        && shown
+            .compute
+            .fault_since(host, &HostFault::Stalled)
+            .is_none()
 }
 
 /// The only host that can see an alert's problem, and that therefore ends the alert. When a server
 /// moves, its new host takes over its alerts.
 fn responsible_host(views: &ReadModels, alert: &Alert) -> Option<HostId> {
     let is_about_server = alert.subject.kind == SubjectKind::Server;
-    let server = if is_about_server { alert.servers.first() } else { None };
+    let server = if is_about_server {
+        alert.servers.first()
+    } else {
+        None
+    };
     match server {
-        Some(server) => alert.reporter.and(views.compute.server(server.id)).map(|server| server.place.host),
+        Some(server) => alert
+            .reporter
+            .and(views.compute.server(server.id))
+            .map(|server| server.place.host),
         None => alert.reporter,
     }
 }
@@ -178,7 +229,10 @@ pub fn sentence(alert: &Alert, sees: impl Fn(&str) -> bool) -> String {
 fn servers_text(servers: &[&Subject]) -> String {
     let mut by_customer: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
     for server in servers {
-        by_customer.entry(&server.customer).or_default().push(&server.name);
+        by_customer
+            .entry(&server.customer)
+            .or_default()
+            .push(&server.name);
     }
     let mut left = MAX_NAMED_SERVERS;
     let mut groups = Vec::from_iter(by_customer.iter_mut().map_while(|(customer, names)| {
@@ -187,13 +241,30 @@ fn servers_text(servers: &[&Subject]) -> String {
         left -= names.len();
         (!names.is_empty()).then(|| format!("{} ({customer})", names.join(", ")))
     }));
-    if servers.len() > MAX_NAMED_SERVERS { groups.push("and more".to_owned()); }
-    let counted = |count: usize, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
-    let at_least = if servers.len() == Alert::MAX_SERVERS { "at least " } else { "" };
-    let customers = by_customer.keys().filter(|customer| **customer != SYSTEM).count();
-    let whose =
-        if customers == 0 { String::new() } else { format!(" of {}", counted(customers, "customer")) };
-    format!("{at_least}{}{whose}: {}", counted(servers.len(), "server"), groups.join(", "))
+    if servers.len() > MAX_NAMED_SERVERS {
+        groups.push("and more".to_owned());
+    }
+    let counted =
+        |count: usize, noun| format!("{count} {noun}{}", if count == 1 { "" } else { "s" });
+    let at_least = if servers.len() == Alert::MAX_SERVERS {
+        "at least "
+    } else {
+        ""
+    };
+    let customers = by_customer
+        .keys()
+        .filter(|customer| **customer != SYSTEM)
+        .count();
+    let whose = if customers == 0 {
+        String::new()
+    } else {
+        format!(" of {}", counted(customers, "customer"))
+    };
+    format!(
+        "{at_least}{}{whose}: {}",
+        counted(servers.len(), "server"),
+        groups.join(", ")
+    )
 }
 
 #[cfg(test)]
@@ -204,16 +275,32 @@ mod tests {
     use super::*;
 
     fn dead_host(servers: impl Iterator<Item = (String, String)>) -> Alert {
-        let subject = |(name, customer)| Subject { id: ServerId::new([1; 16]), name, customer };
-        let alert = AlertTarget::host(HostId::new(1), "h1").alert(AlertKind::HostInactive, "h1 is down", "");
-        Alert { servers: servers.map(subject).collect(), ..with_error(alert, "no route") }
+        let subject = |(name, customer)| Subject {
+            id: ServerId::new([1; 16]),
+            name,
+            customer,
+        };
+        let alert = AlertTarget::host(HostId::new(1), "h1").alert(
+            AlertKind::HostInactive,
+            "h1 is down",
+            "",
+        );
+        Alert {
+            servers: servers.map(subject).collect(),
+            ..with_error(alert, "no route")
+        }
     }
 
     #[test]
     fn a_sentence_names_only_the_servers_and_errors_that_its_reader_may_see() {
         let servers = [("b", "acme"), ("c", "bank"), ("a", "acme")];
-        let alert = dead_host(servers.into_iter().map(|(name, customer)| (name.into(), customer.into())));
-        let whole = "h1 is down: no route; this affects 3 servers of 2 customers: a, b (acme), c (bank)";
+        let alert = dead_host(
+            servers
+                .into_iter()
+                .map(|(name, customer)| (name.into(), customer.into())),
+        );
+        let whole =
+            "h1 is down: no route; this affects 3 servers of 2 customers: a, b (acme), c (bank)";
         assert_eq!(sentence(&alert, |_| true), whole);
         let for_bank = "h1 is down; this affects 1 server of 1 customer: c (bank)";
         assert_eq!(sentence(&alert, |customer| customer == "bank"), for_bank);
@@ -222,14 +309,32 @@ mod tests {
 
     #[test]
     fn the_largest_alert_fits_into_an_event_and_has_a_short_sentence() {
-        let servers = (0..Alert::MAX_SERVERS).map(|number| (format!("{number:031}"), "p".repeat(64)));
+        let servers =
+            (0..Alert::MAX_SERVERS).map(|number| (format!("{number:031}"), "p".repeat(64)));
         let long = cut(&"😀".repeat(10_000));
-        let alert = Alert { error: long.clone(), remedy: long, ..dead_host(servers) };
-        assert!(sentence(&Alert { error: String::new(), ..alert.clone() }, |_| true).len() < 600);
+        let alert = Alert {
+            error: long.clone(),
+            remedy: long,
+            ..dead_host(servers)
+        };
+        assert!(
+            sentence(
+                &Alert {
+                    error: String::new(),
+                    ..alert.clone()
+                },
+                |_| true
+            )
+            .len()
+                < 600
+        );
         let mut alerts = vec![alert; 3];
         alerts.truncate(fits_an_event(&alerts));
         assert_eq!(alerts.len(), 1);
-        let event = Event::from(AlertsRaised { alerts, is_silenced: false });
+        let event = Event::from(AlertsRaised {
+            alerts,
+            is_silenced: false,
+        });
         assert!(log_format::codec::encode(&event).is_ok());
     }
 }

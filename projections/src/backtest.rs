@@ -15,15 +15,17 @@ use std::collections::BTreeMap;
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
-    AttackEvent, AttackObserved, BlockReason, Class, DenyReason, DenylistEvent, Event, Evidence,
-    HostEnrolled, HostEvent, NoteKind, NoteObserved, ReleaseCause, Rule, RuleMode, Sanction, Scope,
-    SettingsEvent, Text,
+    Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
+    AddressReleased, AttackEvent, AttackObserved, BlockReason, Class, DenyReason, DenylistEvent,
+    Event, Evidence, HostEnrolled, HostEvent, NoteKind, NoteObserved, ReleaseCause, Rule, RuleMode,
+    Sanction, Scope, SettingsEvent, Text,
 };
 use log_format::ids::{CommandId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
 
-use crate::decide::{Caller, Command, CommandBody, HostState, Model, Settings, decide_again, expired_events};
+use crate::decide::{
+    Caller, Command, CommandBody, HostState, Model, Settings, decide_again, expired_events,
+};
 use crate::read::{ListSource, ReadModels, network_of};
 
 /// The maximum number of sources with penalties. It equals the number of sources that can have
@@ -106,7 +108,12 @@ impl Backtest {
     /// Starts after the last entry of the model, as if these settings had come into force then.
     pub fn new(mut model: Model, settings: Settings) -> Self {
         model.settings = settings;
-        Self { model, penalties: Penalties::default(), observations: 0, erased: 0 }
+        Self {
+            model,
+            penalties: Penalties::default(),
+            observations: 0,
+            erased: 0,
+        }
     }
 
     /// Applies other settings from now on.
@@ -116,9 +123,19 @@ impl Backtest {
 
     /// Folds one committed entry. Entries come in log order, each once.
     pub fn fold(&mut self, index: LogIndex, envelope: &Envelope) {
-        let Envelope { command, origin, accepted_at: at, events } = envelope;
+        let Envelope {
+            command,
+            origin,
+            accepted_at: at,
+            events,
+        } = envelope;
         let mut folded = Vec::with_capacity(events.len());
-        let mut add = |recorded: &Recorded, event| folded.push(Recorded { event, ..recorded.clone() });
+        let mut add = |recorded: &Recorded, event| {
+            folded.push(Recorded {
+                event,
+                ..recorded.clone()
+            })
+        };
         for recorded in events {
             match self.replay_of(&recorded.event) {
                 Replay::Keep => add(recorded, recorded.event.clone()),
@@ -127,7 +144,13 @@ impl Backtest {
                     let id = *command;
                     let observed_at = recorded.observed_at;
                     let body = CommandBody::Observe(event);
-                    let command = Command { id, origin: *origin, observed_at, by: Caller::SYSTEM, body };
+                    let command = Command {
+                        id,
+                        origin: *origin,
+                        observed_at,
+                        by: Caller::SYSTEM,
+                        body,
+                    };
                     decide_again(&self.model, &command, *at)
                         .into_iter()
                         .for_each(|event| add(recorded, event));
@@ -137,9 +160,16 @@ impl Backtest {
             }
         }
         if let Some(recorded) = events.first() {
-            for event in expired_events(&self.model, *at) { add(recorded, event); }
+            for event in expired_events(&self.model, *at) {
+                add(recorded, event);
+            }
         }
-        let folded = Envelope { command: *command, origin: *origin, accepted_at: *at, events: folded };
+        let folded = Envelope {
+            command: *command,
+            origin: *origin,
+            accepted_at: *at,
+            events: folded,
+        };
         self.penalties.note(&folded);
         self.model.evolve(index, &folded);
     }
@@ -153,16 +183,30 @@ impl Backtest {
             Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => {
                 Replay::Decide(AttackEvent::AuthFailuresCounted(counted.clone()))
             }
-            Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => Replay::Keep,
+            Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {
+                Replay::Keep
+            }
             Event::Attack(AttackEvent::Noted(noted)) => match self.attack_from_note(noted) {
                 Some(observed) => Replay::Decide(AttackEvent::Observed(observed)),
                 None => Replay::Keep,
             },
             Event::Denylist(
-                DenylistEvent::AddressBlocked(AddressBlocked { reason: BlockReason::Attack { .. }, .. })
-                | DenylistEvent::AddressDenied(AddressDenied { reason: DenyReason::Threshold { .. }, .. })
-                | DenylistEvent::AddressReleased(AddressReleased { cause: ReleaseCause::Expired, .. })
-                | DenylistEvent::AddressDelisted(AddressDelisted { cause: ReleaseCause::Expired, .. }),
+                DenylistEvent::AddressBlocked(AddressBlocked {
+                    reason: BlockReason::Attack { .. },
+                    ..
+                })
+                | DenylistEvent::AddressDenied(AddressDenied {
+                    reason: DenyReason::Threshold { .. },
+                    ..
+                })
+                | DenylistEvent::AddressReleased(AddressReleased {
+                    cause: ReleaseCause::Expired,
+                    ..
+                })
+                | DenylistEvent::AddressDelisted(AddressDelisted {
+                    cause: ReleaseCause::Expired,
+                    ..
+                }),
             )
             | Event::Settings(SettingsEvent::Changed(_)) => Replay::Skip,
             Event::Erased(kind) if kind.class() == Class::Attack => Replay::Erased,
@@ -209,7 +253,14 @@ impl Backtest {
             | Rule::Reflection
             | Rule::AccountFraud => true,
         };
-        if counts { observed } else { AttackObserved { sanction: Sanction::Observe, ..observed } }
+        if counts {
+            observed
+        } else {
+            AttackObserved {
+                sanction: Sanction::Observe,
+                ..observed
+            }
+        }
     }
 
     /// Turns a note into an attack if its rule, or its User-Agent, is blocked by these settings.
@@ -217,10 +268,26 @@ impl Backtest {
     fn attack_from_note(&self, noted: &NoteObserved) -> Option<AttackObserved> {
         let settings = self.model.settings();
         let is_enforced = |rule: &Rule| settings.mode_of(*rule) == RuleMode::Enforce;
-        let agent = settings.blocks_agent(&noted.user_agent).then_some(Rule::BlockedUserAgent);
-        let observed = if noted.kind == NoteKind::RuleObserved { noted.rule } else { None };
-        let rule = observed.filter(is_enforced).or_else(|| agent.filter(is_enforced))?;
-        let NoteObserved { source, source_port, victim, victim_port, attack, count, .. } = *noted;
+        let agent = settings
+            .blocks_agent(&noted.user_agent)
+            .then_some(Rule::BlockedUserAgent);
+        let observed = if noted.kind == NoteKind::RuleObserved {
+            noted.rule
+        } else {
+            None
+        };
+        let rule = observed
+            .filter(is_enforced)
+            .or_else(|| agent.filter(is_enforced))?;
+        let NoteObserved {
+            source,
+            source_port,
+            victim,
+            victim_port,
+            attack,
+            count,
+            ..
+        } = *noted;
         Some(AttackObserved {
             source,
             source_port,
@@ -273,42 +340,75 @@ enum Replay {
 pub fn model_of(hosts_and_lists: Vec<Event>) -> Model {
     let (host, incarnation, sequence) = Default::default();
     let command = CommandId::default();
-    let origin = Origin { host, incarnation, sequence };
-    let recorded = |event| Recorded { observed_at: Timestamp::default(), salt: Salt::default(), event };
+    let origin = Origin {
+        host,
+        incarnation,
+        sequence,
+    };
+    let recorded = |event| Recorded {
+        observed_at: Timestamp::default(),
+        salt: Salt::default(),
+        event,
+    };
     let events = hosts_and_lists.into_iter().map(recorded).collect();
     let mut model = Model::default();
     model.evolve(
         LogIndex::default(),
-        &Envelope { command, origin, accepted_at: Timestamp::default(), events },
+        &Envelope {
+            command,
+            origin,
+            accepted_at: Timestamp::default(),
+            events,
+        },
     );
     model
 }
 
 /// The hosts and list entries in force, as events.
 pub fn hosts_and_lists(views: &ReadModels, now: Timestamp) -> Vec<Event> {
-    let hosts = views.hosts.rows().filter(|row| row.state != HostState::Removed).map(|row| {
-        Event::Host(HostEvent::Enrolled(HostEnrolled {
-            host: row.host,
-            name: row.name.clone(),
-            addresses: row.addresses.clone(),
-            peer: row.peer,
-            role: row.role,
-            token: None,
-        }))
-    });
+    let hosts = views
+        .hosts
+        .rows()
+        .filter(|row| row.state != HostState::Removed)
+        .map(|row| {
+            Event::Host(HostEvent::Enrolled(HostEnrolled {
+                host: row.host,
+                name: row.name.clone(),
+                addresses: row.addresses.clone(),
+                peer: row.peer,
+                role: row.role,
+                token: None,
+            }))
+        });
     let allowed = views.denylist.listed(AddressList::Allow, now).map(|row| {
         let network = row.network;
         let until = row.until;
         let by = Actor::System;
         let note = Text::default();
-        DenylistEvent::AddressAllowed(AddressAllowed { network, until, by, note })
+        DenylistEvent::AddressAllowed(AddressAllowed {
+            network,
+            until,
+            by,
+            note,
+        })
     });
     let denied = views.denylist.listed(AddressList::Deny, now);
-    let denied = denied.filter(|row| row.source == ListSource::Manual).map(|row| {
-        let reason = DenyReason::Manual { by: Actor::System, note: Text::default() };
-        DenylistEvent::AddressDenied(AddressDenied { network: row.network, reason, until: row.until })
-    });
-    hosts.chain(allowed.chain(denied).map(Event::Denylist)).collect()
+    let denied = denied
+        .filter(|row| row.source == ListSource::Manual)
+        .map(|row| {
+            let reason = DenyReason::Manual {
+                by: Actor::System,
+                note: Text::default(),
+            };
+            DenylistEvent::AddressDenied(AddressDenied {
+                network: row.network,
+                reason,
+                until: row.until,
+            })
+        });
+    hosts
+        .chain(allowed.chain(denied).map(Event::Denylist))
+        .collect()
 }
 
 impl Penalties {
@@ -316,15 +416,19 @@ impl Penalties {
     pub fn note(&mut self, envelope: &Envelope) {
         for recorded in &envelope.events {
             let (source, sanction, reason) = match &recorded.event {
-                Event::Denylist(DenylistEvent::AddressBlocked(event)) => {
-                    (network_of(event.source, event.scope), event.sanction, &event.reason)
-                }
+                Event::Denylist(DenylistEvent::AddressBlocked(event)) => (
+                    network_of(event.source, event.scope),
+                    event.sanction,
+                    &event.reason,
+                ),
                 Event::Denylist(DenylistEvent::AddressDenied(AddressDenied {
                     network,
                     reason: DenyReason::Threshold { blocks: _, last },
                     until: _,
                 })) => (*network, Sanction::Permanent, last),
-                Event::Denylist(_) | Event::Attack(_) | Event::Settings(_) | Event::Host(_) => continue,
+                Event::Denylist(_) | Event::Attack(_) | Event::Settings(_) | Event::Host(_) => {
+                    continue;
+                }
                 Event::Membership(_)
                 | Event::Chapter(_)
                 | Event::Access(_)
@@ -340,7 +444,13 @@ impl Penalties {
                 let evidence = *evidence;
                 self.add(
                     source,
-                    Penalty { since: envelope.accepted_at, blocks: 1, sanction, rule, evidence },
+                    Penalty {
+                        since: envelope.accepted_at,
+                        blocks: 1,
+                        sanction,
+                        rule,
+                        evidence,
+                    },
                 );
             }
         }
@@ -352,8 +462,16 @@ impl Penalties {
             Some(held) => {
                 let since = held.since;
                 let blocks = held.blocks.saturating_add(1);
-                let hardest = if held.sanction < penalty.sanction { penalty } else { *held };
-                *held = Penalty { since, blocks, ..hardest };
+                let hardest = if held.sanction < penalty.sanction {
+                    penalty
+                } else {
+                    *held
+                };
+                *held = Penalty {
+                    since,
+                    blocks,
+                    ..hardest
+                };
             }
             None if is_full => self.left_out = self.left_out.saturating_add(1),
             None => drop(self.by_source.insert(source, penalty)),
@@ -376,9 +494,12 @@ impl Penalties {
 
     /// The sources with a different result in `others`, in order of change and source.
     pub fn compare(&self, others: &Self) -> Vec<Difference> {
-        let sources = self.by_source.keys().chain(others.by_source.keys().filter(|source| {
-            !self.by_source.contains_key(source) // Those of both come with the first.
-        }));
+        let sources = self
+            .by_source
+            .keys()
+            .chain(others.by_source.keys().filter(|source| {
+                !self.by_source.contains_key(source) // Those of both come with the first.
+            }));
         let differences = sources.filter_map(|source| {
             let was = self.by_source.get(source).copied();
             let would = others.by_source.get(source).copied();
@@ -389,7 +510,12 @@ impl Penalties {
                 (Some(was), Some(would)) if would.sanction < was.sanction => Change::Milder,
                 (Some(_), Some(_)) | (None, None) => return None,
             };
-            Some(Difference { source: *source, change, was, would })
+            Some(Difference {
+                source: *source,
+                change,
+                was,
+                would,
+            })
         });
         let mut differences: Vec<Difference> = differences.collect();
         differences.sort_by_key(|difference| (difference.change, difference.source));

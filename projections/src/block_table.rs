@@ -42,13 +42,16 @@ pub(crate) fn blockable(address: IpAddr, length: u8) -> Option<(IpAddr, u8)> {
 fn base_of(address: IpAddr, length: u8) -> Option<IpAddr> {
     match address {
         IpAddr::V4(_) => None,
-        IpAddr::V6(_) => IpNet::new(address, length).ok().map(|network| network.network()),
+        IpAddr::V6(_) => IpNet::new(address, length)
+            .ok()
+            .map(|network| network.network()),
     }
 }
 
 /// The blockable networks that begin with this address.
 pub(crate) fn networks_from(base: IpAddr) -> impl Iterator<Item = IpNet> {
-    let of_length = move |length| (base_of(base, length)? == base).then(|| IpNet::new(base, length).ok())?;
+    let of_length =
+        move |length| (base_of(base, length)? == base).then(|| IpNet::new(base, length).ok())?;
     PREFIXES.into_iter().filter_map(of_length)
 }
 
@@ -57,8 +60,12 @@ pub fn network_of(address: IpAddr, scope: Scope) -> IpNet {
     let whole = IpNet::from(address);
     match scope {
         Scope::AroundPhones if address.is_ipv6() => network_of(address, Scope::Prefix(SITE_PREFIX)),
-        Scope::Address | Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => whole,
-        Scope::Prefix(length) => IpNet::new(address, length).map_or(whole, |network| network.trunc()),
+        Scope::Address | Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => {
+            whole
+        }
+        Scope::Prefix(length) => {
+            IpNet::new(address, length).map_or(whole, |network| network.trunc())
+        }
     }
 }
 
@@ -76,12 +83,25 @@ pub(crate) struct Block<T> {
 
 impl<T> Block<T> {
     pub(crate) fn of(event: &AddressBlocked, detail: T) -> Self {
-        let AddressBlocked { block: id, scope, sanction, until, .. } = *event;
+        let AddressBlocked {
+            block: id,
+            scope,
+            sanction,
+            until,
+            ..
+        } = *event;
         let system = match event.reason {
             BlockReason::Attack { victim, .. } => scope.is_at_system().then_some(victim),
             BlockReason::Manual { .. } => None,
         };
-        Self { id, scope, system, sanction, until, detail }
+        Self {
+            id,
+            scope,
+            system,
+            sanction,
+            until,
+            detail,
+        }
     }
 
     pub(crate) fn is_live(&self, now: Timestamp) -> bool {
@@ -93,7 +113,11 @@ impl<T> Block<T> {
     }
 
     fn held(&self, address: IpAddr) -> LiveBlock {
-        LiveBlock { network: self.network(address), sanction: self.sanction, until: self.until }
+        LiveBlock {
+            network: self.network(address),
+            sanction: self.sanction,
+            until: self.until,
+        }
     }
 
     /// The network that a block of this address covers.
@@ -173,7 +197,8 @@ impl<T> BlockTable<T> {
     /// each of which uses a free slot or replaces a soft block.
     pub(crate) fn has_room_after(&self, earlier: usize, address: IpAddr) -> bool {
         let places = self.limit.saturating_add(self.soft_ends.len());
-        self.by_address.len().saturating_add(earlier) < places || self.by_address.contains_key(&address)
+        self.by_address.len().saturating_add(earlier) < places
+            || self.by_address.contains_key(&address)
     }
 
     pub(crate) fn blocks(&self, address: IpAddr) -> &[Block<T>] {
@@ -181,11 +206,16 @@ impl<T> BlockTable<T> {
     }
 
     pub(crate) fn iter(&self) -> impl Iterator<Item = (IpAddr, &Block<T>)> {
-        self.by_address.iter().flat_map(|(address, blocks)| blocks.iter().map(move |block| (*address, block)))
+        self.by_address
+            .iter()
+            .flat_map(|(address, blocks)| blocks.iter().map(move |block| (*address, block)))
     }
 
     /// The blocks of each address after this one, in order.
-    pub(crate) fn after(&self, address: Option<IpAddr>) -> impl Iterator<Item = (IpAddr, &[Block<T>])> {
+    pub(crate) fn after(
+        &self,
+        address: Option<IpAddr>,
+    ) -> impl Iterator<Item = (IpAddr, &[Block<T>])> {
         let first = address.map_or(Bound::Unbounded, Bound::Excluded);
         let behind = self.by_address.range((first, Bound::Unbounded));
         behind.map(|(address, blocks)| (*address, blocks.as_slice()))
@@ -193,7 +223,10 @@ impl<T> BlockTable<T> {
 
     /// The details of all blocks.
     pub(crate) fn details_mut(&mut self) -> impl Iterator<Item = &mut T> {
-        self.by_address.values_mut().flatten().map(|block| &mut block.detail)
+        self.by_address
+            .values_mut()
+            .flatten()
+            .map(|block| &mut block.detail)
     }
 
     /// Addresses with blocks.
@@ -211,18 +244,35 @@ impl<T> BlockTable<T> {
 
     /// The strongest live block of the whole address or of a network around it.
     pub(crate) fn held(&self, address: IpAddr, now: Timestamp) -> Option<LiveBlock> {
-        let direct = self.strongest(address, now).map(|block| block.held(address));
-        let around = self.around(address).filter(|(_, block)| block.scope.is_whole() && block.is_live(now));
+        let direct = self
+            .strongest(address, now)
+            .map(|block| block.held(address));
+        let around = self
+            .around(address)
+            .filter(|(_, block)| block.scope.is_whole() && block.is_live(now));
         let around = around.map(|(base, block)| block.held(base));
-        direct.into_iter().chain(around).max_by_key(|held| (held.sanction, held.until))
+        direct
+            .into_iter()
+            .chain(around)
+            .max_by_key(|held| (held.sanction, held.until))
     }
 
     /// The live blocks of an address's ports, including those that apply at only one system.
-    pub(crate) fn blocked_ports(&self, address: IpAddr, asked: Option<u16>, now: Timestamp) -> BlockedPorts {
-        let live = || self.blocks(address).iter().filter(|block| block.is_live(now));
+    pub(crate) fn blocked_ports(
+        &self,
+        address: IpAddr,
+        asked: Option<u16>,
+        now: Timestamp,
+    ) -> BlockedPorts {
+        let live = || {
+            self.blocks(address)
+                .iter()
+                .filter(|block| block.is_live(now))
+        };
         let blocks = || live().filter_map(|block| Some((block.scope.port()?, block)));
-        let of_asked =
-            blocks().filter(|(port, _)| Some(*port) == asked).map(|(_, block)| block.held(address));
+        let of_asked = blocks()
+            .filter(|(port, _)| Some(*port) == asked)
+            .map(|(_, block)| block.held(address));
         BlockedPorts {
             asked: of_asked.max_by_key(|held| (held.sanction, held.until)),
             others: blocks()
@@ -239,16 +289,28 @@ impl<T> BlockTable<T> {
         address: IpAddr,
         now: Timestamp,
     ) -> impl Iterator<Item = (u16, &Block<T>)> {
-        let live = self.blocks(address).iter().filter(move |block| block.is_live(now));
+        let live = self
+            .blocks(address)
+            .iter()
+            .filter(move |block| block.is_live(now));
         live.filter_map(|block| match block.scope {
             Scope::AddressPort(port) => Some((port, block)),
-            Scope::Address | Scope::Prefix(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => None,
+            Scope::Address | Scope::Prefix(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => {
+                None
+            }
         })
     }
 
     /// Live blocks that drop some ports of an address at one system.
-    pub(crate) fn at_systems(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = &Block<T>> {
-        let ports = self.blocks(address).iter().filter(|block| matches!(block.scope, Scope::PortAtSystem(_)));
+    pub(crate) fn at_systems(
+        &self,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &Block<T>> {
+        let ports = self
+            .blocks(address)
+            .iter()
+            .filter(|block| matches!(block.scope, Scope::PortAtSystem(_)));
         let around = self.blocks(PhonesSpared::source_of(address)).iter();
         let around = around.filter(|block| block.scope == Scope::AroundPhones);
         ports.chain(around).filter(move |block| block.is_live(now))
@@ -257,10 +319,14 @@ impl<T> BlockTable<T> {
     /// The blocks of networks that contain the address, each with the network's first address.
     /// Ended blocks are included.
     pub(crate) fn around(&self, address: IpAddr) -> impl Iterator<Item = (IpAddr, &Block<T>)> {
-        let bases = PREFIXES.into_iter().filter_map(move |length| Some((length, base_of(address, length)?)));
+        let bases = PREFIXES
+            .into_iter()
+            .filter_map(move |length| Some((length, base_of(address, length)?)));
         bases.flat_map(|(length, base)| {
-            let blocks =
-                self.blocks(base).iter().filter(move |block| block.network(base).prefix_len() == length);
+            let blocks = self
+                .blocks(base)
+                .iter()
+                .filter(move |block| block.network(base).prefix_len() == length);
             blocks.map(move |block| (base, block))
         })
     }
@@ -269,7 +335,10 @@ impl<T> BlockTable<T> {
     pub(crate) fn networks(&self) -> impl Iterator<Item = IpNet> {
         self.iter().filter_map(|(base, block)| match block.scope {
             Scope::Prefix(length) => IpNet::new(base, length).ok(),
-            Scope::Address | Scope::AddressPort(_) | Scope::PortAtSystem(_) | Scope::AroundPhones => None,
+            Scope::Address
+            | Scope::AddressPort(_)
+            | Scope::PortAtSystem(_)
+            | Scope::AroundPhones => None,
         })
     }
 
@@ -278,21 +347,26 @@ impl<T> BlockTable<T> {
         let first = network.network();
         let last = network.broadcast();
         let shortest = network.prefix_len();
-        self.by_address.range(first..=last).flat_map(move |(base, blocks)| {
-            blocks.iter().filter_map(move |block| match block.scope {
-                Scope::Prefix(length) if shortest <= length => IpNet::new(*base, length).ok(),
-                Scope::Prefix(_) | Scope::Address | Scope::AddressPort(_) => None,
-                Scope::PortAtSystem(_) | Scope::AroundPhones => None,
+        self.by_address
+            .range(first..=last)
+            .flat_map(move |(base, blocks)| {
+                blocks.iter().filter_map(move |block| match block.scope {
+                    Scope::Prefix(length) if shortest <= length => IpNet::new(*base, length).ok(),
+                    Scope::Prefix(_) | Scope::Address | Scope::AddressPort(_) => None,
+                    Scope::PortAtSystem(_) | Scope::AroundPhones => None,
+                })
             })
-        })
     }
 
     /// The addresses whose blocks have all ended. Those with only soft blocks come first, and each
     /// group is sorted by end time.
     pub(crate) fn ended(&self, now: Timestamp) -> impl Iterator<Item = IpAddr> {
-        let ended =
-            move |ends: &BTreeSet<(Timestamp, IpAddr)>| ends.first().is_some_and(|(until, _)| *until <= now);
-        let sets = [&self.soft_ends, &self.firm_ends].into_iter().filter(move |ends| ended(ends));
+        let ended = move |ends: &BTreeSet<(Timestamp, IpAddr)>| {
+            ends.first().is_some_and(|(until, _)| *until <= now)
+        };
+        let sets = [&self.soft_ends, &self.firm_ends]
+            .into_iter()
+            .filter(move |ends| ended(ends));
         sets.flat_map(move |ends| ends.iter().take_while(move |(until, _)| *until <= now))
             .map(|(_, address)| *address)
     }
@@ -308,8 +382,9 @@ impl<T> BlockTable<T> {
 
     /// Number of addresses with live blocks: those with only soft blocks, and the others.
     pub(crate) fn live_counts(&self, now: Timestamp) -> (usize, usize) {
-        let ended =
-            |ends: &BTreeSet<(Timestamp, IpAddr)>| ends.iter().take_while(|(until, _)| *until <= now).count();
+        let ended = |ends: &BTreeSet<(Timestamp, IpAddr)>| {
+            ends.iter().take_while(|(until, _)| *until <= now).count()
+        };
         let live = |ends: &BTreeSet<(Timestamp, IpAddr)>| ends.len().saturating_sub(ended(ends));
         (live(&self.soft_ends), live(&self.firm_ends))
     }
@@ -328,15 +403,24 @@ impl<T> BlockTable<T> {
             }
             Entry::Occupied(mut place) => {
                 let blocks = place.get_mut();
-                if blocks.iter().any(|other| other.is_live(at) && other.covers(&block)) {
+                if blocks
+                    .iter()
+                    .any(|other| other.is_live(at) && other.covers(&block))
+                {
                     return;
                 }
                 let before = End::of(blocks);
                 blocks.retain(|other| other.is_live(at) && !block.covers(other));
                 let is_alike = |other: &Block<T>| other.system.is_some() == block.system.is_some();
-                let most = if block.system.is_some() { MAX_BLOCKS_AT_SYSTEMS } else { MAX_BLOCKS_OF_ADDRESS };
+                let most = if block.system.is_some() {
+                    MAX_BLOCKS_AT_SYSTEMS
+                } else {
+                    MAX_BLOCKS_OF_ADDRESS
+                };
                 if most <= blocks.iter().filter(|other| is_alike(other)).count() {
-                    blocks.sort_by_key(|other| (!is_alike(other), other.until, other.scope, other.id));
+                    blocks.sort_by_key(|other| {
+                        (!is_alike(other), other.until, other.scope, other.id)
+                    });
                     blocks.remove(0);
                     self.evicted = self.evicted.saturating_add(1);
                 }
@@ -356,8 +440,11 @@ impl<T> BlockTable<T> {
     /// The address that a new one displaces from a full table: one with only soft blocks, or else
     /// the one whose blocks end first.
     pub(crate) fn displaced_by(&self, address: IpAddr) -> Option<IpAddr> {
-        let is_full = self.limit <= self.by_address.len() && !self.by_address.contains_key(&address);
-        if !is_full { return None; }
+        let is_full =
+            self.limit <= self.by_address.len() && !self.by_address.contains_key(&address);
+        if !is_full {
+            return None;
+        }
         let first = self.soft_ends.first().or(self.firm_ends.first());
         first.map(|(_, address)| *address)
     }
@@ -370,24 +457,31 @@ impl<T> BlockTable<T> {
 
     /// Ends all blocks of an address.
     pub(crate) fn release(&mut self, address: IpAddr) {
-        let Some(blocks) = self.by_address.remove(&address) else { return };
+        let Some(blocks) = self.by_address.remove(&address) else {
+            return;
+        };
         let end = End::of(&blocks);
         self.ends_mut(end).remove(&(end.until, address));
     }
 
     /// Addresses of a network with blocks.
     pub(crate) fn addresses_within(&self, network: &IpNet) -> impl Iterator<Item = IpAddr> {
-        self.by_address.range(network.network()..=network.broadcast()).map(|(address, _)| *address)
+        self.by_address
+            .range(network.network()..=network.broadcast())
+            .map(|(address, _)| *address)
     }
 
     /// Ends the blocks of exactly this network. Blocks of its first address alone, and of that
     /// address's ports, stay.
     pub(crate) fn release_network(&mut self, network: &IpNet) {
         let base = network.network();
-        let Some(mut blocks) = self.by_address.remove(&base) else { return };
+        let Some(mut blocks) = self.by_address.remove(&base) else {
+            return;
+        };
         let before = End::of(&blocks);
         self.ends_mut(before).remove(&(before.until, base));
-        blocks.retain(|block| !(block.is_of_network(base) && block.network(base) == network.trunc()));
+        blocks
+            .retain(|block| !(block.is_of_network(base) && block.network(base) == network.trunc()));
         if !blocks.is_empty() {
             let after = End::of(&blocks);
             self.ends_mut(after).insert((after.until, base));
@@ -397,7 +491,11 @@ impl<T> BlockTable<T> {
 
     /// The set of end times, soft or firm, to which `end` belongs.
     fn ends_mut(&mut self, end: End) -> &mut BTreeSet<(Timestamp, IpAddr)> {
-        if end.is_firm { &mut self.firm_ends } else { &mut self.soft_ends }
+        if end.is_firm {
+            &mut self.firm_ends
+        } else {
+            &mut self.soft_ends
+        }
     }
 }
 
@@ -410,14 +508,28 @@ struct End {
 
 impl End {
     fn of<T>(blocks: &[Block<T>]) -> Self {
-        let until = blocks.iter().map(|block| block.until).max().unwrap_or_default();
-        Self { until, is_firm: blocks.iter().any(Block::is_firm) }
+        let until = blocks
+            .iter()
+            .map(|block| block.until)
+            .max()
+            .unwrap_or_default();
+        Self {
+            until,
+            is_firm: blocks.iter().any(Block::is_firm),
+        }
     }
 }
 
 impl<T: Canonical> Canonical for Block<T> {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { id, scope, system, sanction, until, detail } = self;
+        let Self {
+            id,
+            scope,
+            system,
+            sanction,
+            until,
+            detail,
+        } = self;
         id.put(out);
         scope.put(out);
         system.put(out);
@@ -429,7 +541,13 @@ impl<T: Canonical> Canonical for Block<T> {
 
 impl<T: Canonical> Canonical for BlockTable<T> {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by_address, soft_ends: _, firm_ends: _, evicted, limit: _ } = self;
+        let Self {
+            by_address,
+            soft_ends: _,
+            firm_ends: _,
+            evicted,
+            limit: _,
+        } = self;
         by_address.put(out);
         evicted.put(out);
     }
@@ -481,7 +599,10 @@ mod tests {
         table.insert(address(1), block(2, Sanction::SoftBlock, 100), at(2));
         table.insert(address(1), block(3, Sanction::Block, 99), at(2));
         assert_eq!(table.blocks(address(1)).len(), 1);
-        assert_eq!(table.strongest(address(1), at(3)).map(|block| block.id), Some(BlockId::new([1; 16])));
+        assert_eq!(
+            table.strongest(address(1), at(3)).map(|block| block.id),
+            Some(BlockId::new([1; 16]))
+        );
     }
 
     #[test]
@@ -490,9 +611,16 @@ mod tests {
         table.insert(address(1), block(1, Sanction::SoftBlock, 100), at(1));
         table.insert(address(1), block(2, Sanction::Block, 50), at(2));
         assert_eq!(table.blocks(address(1)).len(), 2);
-        assert_eq!(table.strongest(address(1), at(10)).map(|block| block.sanction), Some(Sanction::Block));
         assert_eq!(
-            table.strongest(address(1), at(60)).map(|block| block.sanction),
+            table
+                .strongest(address(1), at(10))
+                .map(|block| block.sanction),
+            Some(Sanction::Block)
+        );
+        assert_eq!(
+            table
+                .strongest(address(1), at(60))
+                .map(|block| block.sanction),
             Some(Sanction::SoftBlock)
         );
         assert_eq!(table.ended(at(60)).count(), 0, "the soft block still lives");
@@ -511,7 +639,10 @@ mod tests {
         assert!(table.has_room_for(address(1), Sanction::SoftBlock));
         assert!(table.has_room_for(address(3), Sanction::Block));
         table.insert(address(3), block(3, Sanction::Block, 200), at(2));
-        assert_eq!(table.addresses().collect::<Vec<_>>(), [address(2), address(3)]);
+        assert_eq!(
+            table.addresses().collect::<Vec<_>>(),
+            [address(2), address(3)]
+        );
         assert_eq!(table.evicted(), 1);
         assert!(!table.has_room_for(address(4), Sanction::Block));
     }
@@ -522,7 +653,14 @@ mod tests {
         for port in 0..20_u16 {
             let scope = Scope::AddressPort(port);
             let until = 100 + u64::from(port);
-            table.insert(address(1), Block { scope, ..block(1, Sanction::Block, until) }, at(1));
+            table.insert(
+                address(1),
+                Block {
+                    scope,
+                    ..block(1, Sanction::Block, until)
+                },
+                at(1),
+            );
         }
         assert_eq!(table.blocks(address(1)).len(), MAX_BLOCKS_OF_ADDRESS);
         assert_eq!(table.live_counts(at(2)), (0, 1));
@@ -535,9 +673,20 @@ mod tests {
         for number in 0..300_u32 {
             let scope = Scope::AroundPhones;
             let system = Some(IpAddr::from(number.to_be_bytes()));
-            table.insert(address(1), Block { scope, system, ..block(2, Sanction::Block, 100) }, at(1));
+            table.insert(
+                address(1),
+                Block {
+                    scope,
+                    system,
+                    ..block(2, Sanction::Block, 100)
+                },
+                at(1),
+            );
         }
-        assert_eq!(table.at_systems(address(1), at(2)).count(), MAX_BLOCKS_AT_SYSTEMS);
+        assert_eq!(
+            table.at_systems(address(1), at(2)).count(),
+            MAX_BLOCKS_AT_SYSTEMS
+        );
         assert!(table.strongest(address(1), at(2)).is_some());
     }
 
@@ -548,13 +697,19 @@ mod tests {
         table.insert(network.addr(), block(1, Sanction::SoftBlock, 100), at(1));
         table.insert(
             network.addr(),
-            Block { scope: Scope::Prefix(64), ..block(2, Sanction::Block, 200) },
+            Block {
+                scope: Scope::Prefix(64),
+                ..block(2, Sanction::Block, 200)
+            },
             at(1),
         );
         assert_eq!(table.live_counts(at(2)), (0, 1));
         table.release_network(&network);
         assert_eq!(table.blocks(network.addr()).len(), 1);
-        assert_eq!((table.live_counts(at(2)), table.next_end()), ((1, 0), Some(at(100))));
+        assert_eq!(
+            (table.live_counts(at(2)), table.next_end()),
+            ((1, 0), Some(at(100)))
+        );
         table.release_network(&network);
         assert_eq!(table.blocks(network.addr()).len(), 1);
     }

@@ -94,16 +94,24 @@ impl ClusterView {
     /// Whether the voters that answer would be a majority without some hosts.
     pub fn keeps_majority_without(&self, is_out: impl Fn(HostId) -> bool) -> bool {
         let answers = |view: &&HostView| {
-            !is_out(view.id) && view.presence != Presence::Inactive && self.voters.contains(&view.id)
+            !is_out(view.id)
+                && view.presence != Presence::Inactive
+                && self.voters.contains(&view.id)
         };
         self.voters.len() < 2 * self.hosts.iter().filter(answers).count()
     }
 
     /// The dangers that the hosts which answer have noticed, one for each host and kind.
     pub fn dangers(&self) -> Vec<Danger> {
-        let heard = self.hosts.iter().filter(|host| host.unknown_since.is_none());
-        let mut dangers =
-            Vec::from_iter(heard.flat_map(|host| &host.status).flat_map(|status| status.dangers.clone()));
+        let heard = self
+            .hosts
+            .iter()
+            .filter(|host| host.unknown_since.is_none());
+        let mut dangers = Vec::from_iter(
+            heard
+                .flat_map(|host| &host.status)
+                .flat_map(|status| status.dangers.clone()),
+        );
         dangers.sort_by_cached_key(|danger| (danger.host, danger.kind.name(), danger.detail()));
         dangers.dedup_by_key(|danger| (danger.host, danger.kind));
         dangers

@@ -19,7 +19,9 @@ pub(crate) fn country_name(country: Country) -> String {
 }
 
 fn name_of(code: &str) -> Option<&'static str> {
-    COUNTRIES.lines().find_map(|line| line.strip_prefix(code)?.strip_prefix(' '))
+    COUNTRIES
+        .lines()
+        .find_map(|line| line.strip_prefix(code)?.strip_prefix(' '))
 }
 
 /// The error message for an invalid code.
@@ -36,7 +38,12 @@ mod tests {
         assert_eq!(COUNTRIES.lines().count(), 250);
         assert!(COUNTRIES.lines().is_sorted());
         for code in ["CN", "KP", "XK", "GB", "SS"] {
-            assert_eq!(read_country(code).map(|country| country.to_string()).as_deref(), Some(code));
+            assert_eq!(
+                read_country(code)
+                    .map(|country| country.to_string())
+                    .as_deref(),
+                Some(code)
+            );
         }
         for code in ["XX", "UK", "ZZ", "EU", "cn", "CHN", "", "A1"] {
             assert_eq!(read_country(code), None, "{code}");

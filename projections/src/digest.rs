@@ -9,12 +9,12 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, AttackKind, BlockScope, Country, EnforcementMode, Evidence, GeoProtection, HostRole, PortRange,
-    Rule, RuleMode, Sanction, Scope, SharedFile, TestOutcome, Text,
+    Actor, AttackKind, BlockScope, Country, EnforcementMode, Evidence, GeoProtection, HostRole,
+    PortRange, Rule, RuleMode, Sanction, Scope, SharedFile, TestOutcome, Text,
 };
 use log_format::ids::{
-    BlockId, ChapterNumber, CommandId, CredentialId, HostId, Incarnation, JoinTokenId, Level, LogIndex,
-    OriginSequence, Position,
+    BlockId, ChapterNumber, CommandId, CredentialId, HostId, Incarnation, JoinTokenId, Level,
+    LogIndex, OriginSequence, Position,
 };
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
@@ -34,15 +34,24 @@ pub(crate) struct CanonicalHasher {
 impl CanonicalHasher {
     /// The hash of the bytes that `put` writes.
     pub(crate) fn of(put: impl FnOnce(&mut Self)) -> [u8; 32] {
-        let mut out = Self { hash: Sha256::new(), waiting: [0; GATHERED], filled: 0 };
+        let mut out = Self {
+            hash: Sha256::new(),
+            waiting: [0; GATHERED],
+            filled: 0,
+        };
         put(&mut out);
-        out.hash.update(out.waiting.get(..out.filled).unwrap_or_default());
+        out.hash
+            .update(out.waiting.get(..out.filled).unwrap_or_default());
         out.hash.finalize().into()
     }
 
     #[inline]
     fn update(&mut self, bytes: &[u8]) {
-        match self.waiting.get_mut(self.filled..).and_then(|free| free.get_mut(..bytes.len())) {
+        match self
+            .waiting
+            .get_mut(self.filled..)
+            .and_then(|free| free.get_mut(..bytes.len()))
+        {
             Some(room) => {
                 room.copy_from_slice(bytes);
                 self.filled += bytes.len();
@@ -53,7 +62,8 @@ impl CanonicalHasher {
 
     #[cold]
     fn flush_with(&mut self, bytes: &[u8]) {
-        self.hash.update(self.waiting.get(..self.filled).unwrap_or_default());
+        self.hash
+            .update(self.waiting.get(..self.filled).unwrap_or_default());
         self.hash.update(bytes);
         self.filled = 0;
     }
@@ -86,7 +96,16 @@ macro_rules! wrapped {
         }
     )*};
 }
-wrapped!(BlockId, ChapterNumber, CommandId, HostId, Incarnation, JoinTokenId, LogIndex, OriginSequence);
+wrapped!(
+    BlockId,
+    ChapterNumber,
+    CommandId,
+    HostId,
+    Incarnation,
+    JoinTokenId,
+    LogIndex,
+    OriginSequence
+);
 wrapped!(CredentialId, Level);
 
 impl Canonical for usize {
@@ -260,7 +279,11 @@ impl Canonical for Country {
 
 impl Canonical for GeoProtection {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { is_on, policy, countries } = self;
+        let Self {
+            is_on,
+            policy,
+            countries,
+        } = self;
         is_on.put(out);
         policy.name().put(out);
         countries.put(out);
@@ -340,8 +363,13 @@ mod tests {
     fn the_hash_is_that_of_all_bytes_however_they_are_cut() {
         let bytes: Vec<u8> = (0..=250).cycle().take(5 * GATHERED).collect();
         for length in [1, 7, GATHERED - 1, GATHERED, GATHERED + 1, bytes.len()] {
-            let hash = CanonicalHasher::of(|out| bytes.chunks(length).for_each(|piece| out.update(piece)));
-            assert_eq!(hash, <[u8; 32]>::from(Sha256::digest(&bytes)), "pieces of {length}");
+            let hash =
+                CanonicalHasher::of(|out| bytes.chunks(length).for_each(|piece| out.update(piece)));
+            assert_eq!(
+                hash,
+                <[u8; 32]>::from(Sha256::digest(&bytes)),
+                "pieces of {length}"
+            );
         }
     }
 }

@@ -17,7 +17,10 @@ pub struct Erasure {
 
 impl Erasure {
     /// An erasure of all attack data.
-    pub(crate) const ALL: Self = Self { last: LogIndex::new(u64::MAX), until: Timestamp::MAX };
+    pub(crate) const ALL: Self = Self {
+        last: LogIndex::new(u64::MAX),
+        until: Timestamp::MAX,
+    };
 
     pub const fn last(self) -> LogIndex {
         self.last

@@ -4,8 +4,9 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    AddressDenied, AttackEvent, DenyReason, DenylistEvent, EnforcementMode, Event, HostEvent, HostInactive,
-    HostSwitched, NoteKind, NoteObserved, ProtectionTested, Rule, Sanction, SpoolDropped, TestOutcome,
+    AddressDenied, AttackEvent, DenyReason, DenylistEvent, EnforcementMode, Event, HostEvent,
+    HostInactive, HostSwitched, NoteKind, NoteObserved, ProtectionTested, Rule, Sanction,
+    SpoolDropped, TestOutcome,
 };
 use log_format::ids::HostId;
 
@@ -82,7 +83,12 @@ pub struct Incident {
 pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Incident> {
     let of_host = |kind, host, text: &dyn Fn(&str) -> String| {
         let name = name_of(host);
-        Some(Incident { kind, address: None, text: text(&name), host: Some(name) })
+        Some(Incident {
+            kind,
+            address: None,
+            text: text(&name),
+            host: Some(name),
+        })
     };
     match event {
         Event::Host(HostEvent::Inactive(HostInactive { host, last_heard })) => {
@@ -91,9 +97,16 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             })
         }
         Event::Host(HostEvent::Active(event)) => {
-            of_host(IncidentKind::HostActive, event.host, &|name| format!("{name} answers again"))
+            of_host(IncidentKind::HostActive, event.host, &|name| {
+                format!("{name} answers again")
+            })
         }
-        Event::Host(HostEvent::SpoolDropped(SpoolDropped { host, count, from: _, to: _ })) => {
+        Event::Host(HostEvent::SpoolDropped(SpoolDropped {
+            host,
+            count,
+            from: _,
+            to: _,
+        })) => {
             let text = |name: &str| format!("{name} lost {count} stored observations of attacks");
             of_host(IncidentKind::ObservationsLost, *host, &text)
         }
@@ -104,7 +117,10 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             note,
         })) => {
             let text = |name: &str| {
-                format!("an order at the shell of {name} stopped all blocking: {}", note.visible())
+                format!(
+                    "an order at the shell of {name} stopped all blocking: {}",
+                    note.visible()
+                )
             };
             of_host(IncidentKind::HostOpened, *host, &text)
         }
@@ -125,9 +141,18 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
             until: _,
         })) => {
             let is_address = network.prefix_len() == network.max_prefix_len();
-            let shown = if is_address { network.addr().to_string() } else { network.to_string() };
+            let shown = if is_address {
+                network.addr().to_string()
+            } else {
+                network.to_string()
+            };
             let text = format!("{shown} is blocked permanently after {blocks} blocks");
-            Some(Incident { kind: IncidentKind::BlockedForGood, host: None, address: Some(*network), text })
+            Some(Incident {
+                kind: IncidentKind::BlockedForGood,
+                host: None,
+                address: Some(*network),
+                text,
+            })
         }
         // Changes by administrators need no notice, and attacks come by the thousand.
         Event::Attack(
@@ -154,23 +179,37 @@ pub fn incident(event: &Event, name_of: &dyn Fn(HostId) -> String) -> Option<Inc
 /// means that phones work from its address, and that no block could spare them.
 pub(crate) const fn is_unblocked_guessing(rule: Rule, sanction: Sanction) -> bool {
     matches!(sanction, Sanction::Observe)
-        && matches!(rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing)
+        && matches!(
+            rule,
+            Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing
+        )
 }
 
 /// Whether a note reports toll fraud.
 pub(crate) const fn is_account_fraud(noted: &NoteObserved) -> bool {
-    matches!((noted.kind, noted.rule), (NoteKind::RuleObserved, Some(Rule::AccountFraud)))
+    matches!(
+        (noted.kind, noted.rule),
+        (NoteKind::RuleObserved, Some(Rule::AccountFraud))
+    )
 }
 
 /// Describes the calls of a note about toll fraud. A sensor of version 0.2.0 puts a SIP message
 /// into `line` instead of a description.
 pub(crate) fn fraud_calls(noted: &NoteObserved) -> String {
-    let described = Some(noted.line.visible()).filter(|line| line.starts_with(&format!("{} call", noted.count)));
+    let described = Some(noted.line.visible())
+        .filter(|line| line.starts_with(&format!("{} call", noted.count)));
     described.unwrap_or_else(|| format!("{} calls to countries that are new to it", noted.count))
 }
 
 /// Describes who has made the calls of a note about toll fraud.
-pub(crate) fn fraud_origin(NoteObserved { source, victim, account, .. }: &NoteObserved) -> String {
+pub(crate) fn fraud_origin(
+    NoteObserved {
+        source,
+        victim,
+        account,
+        ..
+    }: &NoteObserved,
+) -> String {
     match (source == victim, account.is_empty()) {
         (true, _) => "the system itself".to_owned(),
         (false, true) => format!("calls from {source} that the system has forwarded"),
@@ -180,13 +219,25 @@ pub(crate) fn fraud_origin(NoteObserved { source, victim, account, .. }: &NoteOb
 
 /// The incident for a sensor's note that an administrator must act on. Most notes need no action.
 fn of_note(noted: &NoteObserved) -> Option<Incident> {
-    let NoteObserved { kind, source, victim, rule, .. } = noted;
+    let NoteObserved {
+        kind,
+        source,
+        victim,
+        rule,
+        ..
+    } = noted;
     let about = |kind, address: &IpAddr, text| {
-        Some(Incident { kind, host: None, address: Some(IpNet::from(*address)), text })
+        Some(Incident {
+            kind,
+            host: None,
+            address: Some(IpNet::from(*address)),
+            text,
+        })
     };
     if *kind == NoteKind::SpoofSuspected {
-        let text =
-            format!("packets with the forged source {source} attack {victim}; {source} is not blocked");
+        let text = format!(
+            "packets with the forged source {source} attack {victim}; {source} is not blocked"
+        );
         return about(IncidentKind::SpoofSuspected, source, text);
     }
     if *kind == NoteKind::TargetUnderAttack {
@@ -198,7 +249,11 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
         );
     }
     if is_account_fraud(noted) {
-        let text = format!("{victim}: {}; begun by {}", fraud_calls(noted), fraud_origin(noted));
+        let text = format!(
+            "{victim}: {}; begun by {}",
+            fraud_calls(noted),
+            fraud_origin(noted)
+        );
         return about(IncidentKind::AccountFraud, source, text);
     }
     None
@@ -206,7 +261,13 @@ fn of_note(noted: &NoteObserved) -> Option<Incident> {
 
 /// The incident for a telephone system that answered a request that its host should have dropped.
 fn unprotected(tested: &ProtectionTested, name_of: &dyn Fn(HostId) -> String) -> Option<Incident> {
-    let ProtectionTested { host, tester: _, system, outcome, detail } = tested;
+    let ProtectionTested {
+        host,
+        tester: _,
+        system,
+        outcome,
+        detail,
+    } = tested;
     let name = name_of(*host);
     (*outcome == TestOutcome::Unprotected).then(|| Incident {
         kind: IncidentKind::Unprotected,

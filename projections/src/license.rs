@@ -69,8 +69,15 @@ struct Claims {
 impl LicenseFile {
     /// Signs terms. Only a key pair whose public key is `terms.authority` gives a valid file.
     pub fn sign(terms: &LicenseTerms, authority: &Ed25519KeyPair) -> Self {
-        let LicenseTerms { key, authority: public, customer, host_limit, issued_at, not_before, expires_at } =
-            terms;
+        let LicenseTerms {
+            key,
+            authority: public,
+            customer,
+            host_limit,
+            issued_at,
+            not_before,
+            expires_at,
+        } = terms;
         let claims = json!({
             "customer": customer,
             "expires_at": expires_at.to_string(),
@@ -92,7 +99,10 @@ impl LicenseFile {
                 None => line.push_str(&format!("\\u{unit:04x}")),
             }
         }
-        Self { signature: BASE64.encode(authority.sign(line.as_bytes())), claims: line }
+        Self {
+            signature: BASE64.encode(authority.sign(line.as_bytes())),
+            claims: line,
+        }
     }
 
     /// Finds the licence in a file, which may have other text around it.
@@ -107,17 +117,26 @@ impl LicenseFile {
         let Some((_, rest)) = text.split_once(&begin) else {
             return match text.is_empty() {
                 true => wrong("it is empty".to_owned()),
-                false => wrong(format!("it begins with {}", quoted(String::from_utf8_lossy(bytes).trim()))),
+                false => wrong(format!(
+                    "it begins with {}",
+                    quoted(String::from_utf8_lossy(bytes).trim())
+                )),
             };
         };
         if rest.contains(&begin) {
             return wrong("it holds several licences".to_owned());
         }
-        let Some((signed, _)) = rest.split_once(&end).filter(|(signed, _)| signed.len() <= MAX_SIGNED) else {
+        let Some((signed, _)) = rest
+            .split_once(&end)
+            .filter(|(signed, _)| signed.len() <= MAX_SIGNED)
+        else {
             return wrong("its end is missing".to_owned());
         };
         let (claims, signature) = signed.split_at(signed.rfind('}').map_or(0, |brace| brace + 1));
-        Ok(Self { claims: claims.to_owned(), signature: signature.to_owned() })
+        Ok(Self {
+            claims: claims.to_owned(),
+            signature: signature.to_owned(),
+        })
     }
 
     /// The terms, if the authority that they name has signed them. The rules decide whether the
@@ -125,14 +144,22 @@ impl LicenseFile {
     pub fn verify(&self) -> Result<LicenseTerms, LicenseRefused> {
         let authority = self.signer().ok_or(LicenseRefused::BadSignature)?;
         let claims = serde_json::from_str(&self.claims).map_err(|error| quoted(&error.to_string()));
-        claims.and_then(|claims| terms(claims, authority)).map_err(LicenseRefused::BadTerms)
+        claims
+            .and_then(|claims| terms(claims, authority))
+            .map_err(LicenseRefused::BadTerms)
     }
 
     fn signer(&self) -> Option<[u8; 32]> {
         let claims: Value = serde_json::from_str(&self.claims).ok()?;
-        let authority: [u8; 32] = BASE64.decode(claims.get("kid")?.as_str()?).ok()?.try_into().ok()?;
+        let authority: [u8; 32] = BASE64
+            .decode(claims.get("kid")?.as_str()?)
+            .ok()?
+            .try_into()
+            .ok()?;
         let signature = BASE64.decode(&self.signature).ok()?;
-        UnparsedPublicKey::new(&ED25519, authority).verify(self.claims.as_bytes(), &signature).ok()?;
+        UnparsedPublicKey::new(&ED25519, authority)
+            .verify(self.claims.as_bytes(), &signature)
+            .ok()?;
         Some(authority)
     }
 }
@@ -159,7 +186,9 @@ pub fn read_key(text: &str) -> Result<String, String> {
 /// Reads the name of a customer.
 pub fn read_customer(text: &str) -> Result<String, String> {
     let name = text.trim();
-    if (1..=MAX_CUSTOMER_BYTES).contains(&name.len()) && Text::new(name.as_bytes()).visible() == name {
+    if (1..=MAX_CUSTOMER_BYTES).contains(&name.len())
+        && Text::new(name.as_bytes()).visible() == name
+    {
         return Ok(name.to_owned());
     }
     Err(format!(
@@ -174,7 +203,16 @@ pub fn fingerprint(authority: &[u8; 32]) -> String {
 }
 
 fn terms(claims: Claims, authority: [u8; 32]) -> Result<LicenseTerms, String> {
-    let Claims { customer, expires_at, host_limit, id, issued_at, _kid, not_before, product } = claims;
+    let Claims {
+        customer,
+        expires_at,
+        host_limit,
+        id,
+        issued_at,
+        _kid,
+        not_before,
+        product,
+    } = claims;
     if product != PRODUCT {
         return Err(format!("it is for the product {}", quoted(&product)));
     }
@@ -182,7 +220,12 @@ fn terms(claims: Claims, authority: [u8; 32]) -> Result<LicenseTerms, String> {
         return Err("it allows no host".to_owned());
     }
     let time = |text: String| {
-        let wrong = || format!("{} is not a time such as 2030-12-31T23:59:59Z", quoted(&text));
+        let wrong = || {
+            format!(
+                "{} is not a time such as 2030-12-31T23:59:59Z",
+                quoted(&text)
+            )
+        };
         Timestamp::parse(&text).ok_or_else(wrong)
     };
     Ok(LicenseTerms {
@@ -203,7 +246,12 @@ fn is_kept(byte: u8) -> bool {
 }
 
 fn kept(bytes: &[u8]) -> String {
-    bytes.iter().copied().filter(|byte| is_kept(*byte)).map(char::from).collect()
+    bytes
+        .iter()
+        .copied()
+        .filter(|byte| is_kept(*byte))
+        .map(char::from)
+        .collect()
 }
 
 fn quoted(text: &str) -> String {

@@ -63,10 +63,16 @@ impl<T: Listed> NetworkList<T> {
     }
 
     /// Networks after this one, in order.
-    pub(crate) fn after(&self, network: Option<IpNet>, now: Timestamp) -> impl Iterator<Item = (IpNet, &T)> {
+    pub(crate) fn after(
+        &self,
+        network: Option<IpNet>,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (IpNet, &T)> {
         let first = network.map_or(Bound::Unbounded, Bound::Excluded);
         let behind = self.entries.range((first, Bound::Unbounded));
-        behind.filter(move |(_, value)| value.lasts(now)).map(|(network, value)| (*network, value))
+        behind
+            .filter(move |(_, value)| value.lasts(now))
+            .map(|(network, value)| (*network, value))
     }
 
     /// The data of all entries. The caller must not change their expiry.
@@ -76,7 +82,10 @@ impl<T: Listed> NetworkList<T> {
 
     /// Networks whose entry has ended, the earliest end first.
     pub(crate) fn ended(&self, now: Timestamp) -> impl Iterator<Item = IpNet> {
-        self.ends.iter().take_while(move |(until, _)| *until <= now).map(|(_, network)| *network)
+        self.ends
+            .iter()
+            .take_while(move |(until, _)| *until <= now)
+            .map(|(_, network)| *network)
     }
 
     /// When the next entry ends.
@@ -87,9 +96,13 @@ impl<T: Listed> NetworkList<T> {
     /// Adds an entry, or replaces it.
     pub(crate) fn insert(&mut self, network: IpNet, value: T) {
         self.remove(&network);
-        self.ends.extend(value.until().map(|until| (until, network)));
+        self.ends
+            .extend(value.until().map(|until| (until, network)));
         self.entries.insert(network, value);
-        *self.lengths_mut(&network).entry(network.prefix_len()).or_default() += 1;
+        *self
+            .lengths_mut(&network)
+            .entry(network.prefix_len())
+            .or_default() += 1;
     }
 
     pub(crate) fn remove(&mut self, network: &IpNet) -> Option<T> {
@@ -107,7 +120,11 @@ impl<T: Listed> NetworkList<T> {
     }
 
     /// The entries that contain `address`, longest prefix first.
-    pub(crate) fn covering(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = (IpNet, &T)> {
+    pub(crate) fn covering(
+        &self,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (IpNet, &T)> {
         let lengths = match address {
             IpAddr::V4(_) => &self.v4_lengths,
             IpAddr::V6(_) => &self.v6_lengths,
@@ -119,7 +136,11 @@ impl<T: Listed> NetworkList<T> {
     }
 
     /// The entries within `network`, itself included.
-    pub(crate) fn within(&self, network: &IpNet, now: Timestamp) -> impl Iterator<Item = (IpNet, &T)> {
+    pub(crate) fn within(
+        &self,
+        network: &IpNet,
+        now: Timestamp,
+    ) -> impl Iterator<Item = (IpNet, &T)> {
         let outer = *network;
         self.entries
             .range(outer..)
@@ -138,7 +159,12 @@ impl<T: Listed> NetworkList<T> {
 
 impl<T: Canonical> Canonical for NetworkList<T> {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { entries, ends: _, v4_lengths: _, v6_lengths: _ } = self;
+        let Self {
+            entries,
+            ends: _,
+            v4_lengths: _,
+            v6_lengths: _,
+        } = self;
         entries.put(out);
     }
 }
@@ -163,16 +189,24 @@ mod tests {
         list.insert(wide, None);
         list.insert(narrow, Some(Timestamp::from_seconds(9)));
         list.insert(narrow, Some(NOW));
-        for (now, found) in [(Timestamp::from_seconds(9), vec![narrow, wide]), (NOW, vec![wide])] {
+        for (now, found) in [
+            (Timestamp::from_seconds(9), vec![narrow, wide]),
+            (NOW, vec![wide]),
+        ] {
             assert_eq!(
-                list.covering(narrow.addr(), now).map(|(network, _)| network).collect::<Vec<_>>(),
+                list.covering(narrow.addr(), now)
+                    .map(|(network, _)| network)
+                    .collect::<Vec<_>>(),
                 found
             );
             assert_eq!(list.iter(now).count(), found.len());
             assert_eq!(list.within(&wide, now).count(), found.len());
             assert_eq!(list.get(&narrow, now).is_some(), found.contains(&narrow));
         }
-        assert_eq!((list.next_end(), list.ended(NOW).collect::<Vec<_>>()), (Some(NOW), vec![narrow]));
+        assert_eq!(
+            (list.next_end(), list.ended(NOW).collect::<Vec<_>>()),
+            (Some(NOW), vec![narrow])
+        );
         list.remove(&narrow);
         assert_eq!((list.next_end(), list.len()), (None, 1));
     }
@@ -184,9 +218,14 @@ mod tests {
             list.insert(text.parse().unwrap(), None);
         }
         let found = |list: &NetworkList<Option<Timestamp>>, text: &str| -> Vec<String> {
-            list.covering(text.parse().unwrap(), NOW).map(|(network, _)| network.to_string()).collect()
+            list.covering(text.parse().unwrap(), NOW)
+                .map(|(network, _)| network.to_string())
+                .collect()
         };
-        assert_eq!(found(&list, "10.1.2.3"), ["10.1.2.3/32", "10.1.0.0/16", "10.0.0.0/8"]);
+        assert_eq!(
+            found(&list, "10.1.2.3"),
+            ["10.1.2.3/32", "10.1.0.0/16", "10.0.0.0/8"]
+        );
         assert_eq!(found(&list, "2001:db8::5"), ["2001:db8::/32"]);
         assert!(found(&list, "192.0.2.1").is_empty());
         list.remove(&"10.1.0.0/16".parse().unwrap());

@@ -120,7 +120,12 @@ impl Progress {
     pub fn of<P: Projection>(projection: &P) -> Self {
         let applied = projection.applied();
         let state_hash = projection.state_hash();
-        Self { name: P::NAME, version: P::VERSION, applied, state_hash }
+        Self {
+            name: P::NAME,
+            version: P::VERSION,
+            applied,
+            state_hash,
+        }
     }
 }
 
@@ -210,7 +215,13 @@ impl Checkpoint {
         let applied = projection.applied();
         let state_hash = projection.state_hash();
         let state = projection.encode()?;
-        Ok(Self { name, version, applied, state_hash, state })
+        Ok(Self {
+            name,
+            version,
+            applied,
+            state_hash,
+            state,
+        })
     }
 
     /// The checkpoint as bytes, followed by a checksum.
@@ -247,7 +258,11 @@ impl Part {
     /// Decodes the output of [`Part::to_bytes`] for the part with this name.
     pub fn from_bytes(name: PartName, bytes: &[u8]) -> Result<Self, CheckpointError> {
         let part = Self::decode(verify_checksum(bytes)?)?;
-        if part.name() == name { Ok(part) } else { Err(CheckpointError::Damaged) }
+        if part.name() == name {
+            Ok(part)
+        } else {
+            Err(CheckpointError::Damaged)
+        }
     }
 }
 
@@ -259,6 +274,12 @@ fn with_checksum(mut bytes: Vec<u8>) -> Vec<u8> {
 
 /// Verifies the checksum at the end, and returns the bytes before it.
 fn verify_checksum(bytes: &[u8]) -> Result<&[u8], CheckpointError> {
-    let (bytes, checksum) = bytes.split_last_chunk::<CHECKSUM_BYTES>().ok_or(CheckpointError::Damaged)?;
-    if Sha256::digest(bytes).as_slice() == checksum { Ok(bytes) } else { Err(CheckpointError::Damaged) }
+    let (bytes, checksum) = bytes
+        .split_last_chunk::<CHECKSUM_BYTES>()
+        .ok_or(CheckpointError::Damaged)?;
+    if Sha256::digest(bytes).as_slice() == checksum {
+        Ok(bytes)
+    } else {
+        Err(CheckpointError::Damaged)
+    }
 }

@@ -16,7 +16,10 @@ pub(crate) struct Ranked<T> {
 
 impl<T> Default for Ranked<T> {
     fn default() -> Self {
-        Self { chunks: Vec::new(), len: 0 }
+        Self {
+            chunks: Vec::new(),
+            len: 0,
+        }
     }
 }
 
@@ -33,7 +36,9 @@ impl<T: Ord + Copy> Ranked<T> {
             self.len += 1;
             return;
         };
-        let Err(place) = chunk.binary_search(&item) else { return };
+        let Err(place) = chunk.binary_search(&item) else {
+            return;
+        };
         chunk.insert(place, item);
         self.len += 1;
         if chunk.len() > MAX_CHUNK {
@@ -44,8 +49,12 @@ impl<T: Ord + Copy> Ranked<T> {
 
     pub(crate) fn remove(&mut self, item: &T) {
         let number = self.chunk_of(item);
-        let Some(chunk) = self.chunks.get_mut(number) else { return };
-        let Ok(place) = chunk.binary_search(item) else { return };
+        let Some(chunk) = self.chunks.get_mut(number) else {
+            return;
+        };
+        let Ok(place) = chunk.binary_search(item) else {
+            return;
+        };
         chunk.remove(place);
         self.len -= 1;
         if chunk.is_empty() {
@@ -62,7 +71,9 @@ impl<T: Ord + Copy> Ranked<T> {
         let len = |number: usize| self.chunks.get(number).map_or(MAX_CHUNK, Vec::len);
         if len(number) + len(number + 1) <= MAX_CHUNK / 2 {
             let next = self.chunks.remove(number + 1);
-            if let Some(chunk) = self.chunks.get_mut(number) { chunk.extend(&next); }
+            if let Some(chunk) = self.chunks.get_mut(number) {
+                chunk.extend(&next);
+            }
         }
     }
 
@@ -81,12 +92,19 @@ impl<T: Ord + Copy> Ranked<T> {
             skip -= chunk.len();
             number += 1;
         }
-        self.chunks.iter().skip(number).flatten().skip(skip).copied()
+        self.chunks
+            .iter()
+            .skip(number)
+            .flatten()
+            .skip(skip)
+            .copied()
     }
 
     /// The chunk that has the item, or into which it belongs.
     fn chunk_of(&self, item: &T) -> usize {
-        let smaller = self.chunks.partition_point(|chunk| chunk.last().is_some_and(|last| last < item));
+        let smaller = self
+            .chunks
+            .partition_point(|chunk| chunk.last().is_some_and(|last| last < item));
         smaller.min(self.chunks.len().saturating_sub(1))
     }
 }
@@ -96,7 +114,10 @@ impl<T: Ord + Copy> FromIterator<T> for Ranked<T> {
         let mut items: Vec<T> = items.into_iter().collect();
         items.sort_unstable();
         items.dedup();
-        Self { chunks: items.chunks(MAX_CHUNK / 2).map(<[T]>::to_vec).collect(), len: items.len() }
+        Self {
+            chunks: items.chunks(MAX_CHUNK / 2).map(<[T]>::to_vec).collect(),
+            len: items.len(),
+        }
     }
 }
 
@@ -115,7 +136,12 @@ mod tests {
 
     fn check(ranked: &Ranked<u32>, expected: &BTreeSet<u32>) {
         assert_eq!(ranked.len(), expected.len());
-        assert!(ranked.chunks.iter().all(|chunk| (1..=MAX_CHUNK).contains(&chunk.len())));
+        assert!(
+            ranked
+                .chunks
+                .iter()
+                .all(|chunk| (1..=MAX_CHUNK).contains(&chunk.len()))
+        );
         assert!(ranked.iter_from(0).eq(expected.iter().copied()));
         for (position, item) in expected.iter().enumerate().step_by(97) {
             assert_eq!(ranked.position(item), Some(position));
@@ -140,7 +166,11 @@ mod tests {
             expected.remove(&scattered(number));
         }
         check(&ranked, &expected);
-        assert!(ranked.chunks.len() <= 1 + 4 * expected.len() / MAX_CHUNK, "{}", ranked.chunks.len());
+        assert!(
+            ranked.chunks.len() <= 1 + 4 * expected.len() / MAX_CHUNK,
+            "{}",
+            ranked.chunks.len()
+        );
         assert_eq!(ranked.position(&20_001), None);
     }
 }

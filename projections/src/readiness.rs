@@ -5,13 +5,17 @@ mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{BackupExclusion, HostFault, RecoveryPoint, SnapshotPurpose, ServerNetwork};
+use log_format::event::{
+    BackupExclusion, HostFault, RecoveryPoint, ServerNetwork, SnapshotPurpose,
+};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 pub use self::memory::{HostMemory, MemoryInUse};
 use crate::cluster_view::ClusterView;
-use crate::decide::{Channel, Compute, FailoverHold, AddressFailover, ManualReason, Survival, Server};
+use crate::decide::{
+    AddressFailover, Channel, Compute, FailoverHold, ManualReason, Server, Survival,
+};
 use crate::read::{Hosting, MajorityReason, hosts_for_servers};
 
 /// With fewer voters, the cluster has no leases and does not survive the loss of a host.
@@ -140,7 +144,11 @@ impl HostForecast<'_> {
         server: &Server,
         outcome: Survival<'_>,
     ) -> Option<GapKind> {
-        let lacks_memory = || self.short_of_memory.contains(&server.id).then_some(GapKind::NoRoom);
+        let lacks_memory = || {
+            self.short_of_memory
+                .contains(&server.id)
+                .then_some(GapKind::NoRoom)
+        };
         gap_of_outcome(shown, cluster, server, outcome).or_else(lacks_memory)
     }
 }
@@ -190,19 +198,34 @@ impl AlertReach {
             accepted_at: mail.proven_at(),
             has_webhook: !views.settings.current().webhook.is_empty(),
             webhook_accepted_at: mail.webhook_proven_at(),
-            waiting: Channel::ALL.iter().map(|channel| mail.outbox.queue(*channel).held_up()).sum(),
+            waiting: Channel::ALL
+                .iter()
+                .map(|channel| mail.outbox.queue(*channel).held_up())
+                .sum(),
         }
     }
 
     /// Why alerts would not reach anyone.
     pub const fn gap(&self) -> Option<GapKind> {
         match self {
-            Self { has_webhook: true, webhook_accepted_at: Some(_), .. } => None,
-            Self { has_mail_server: true, accepted_at: Some(_), addresses, .. } if !addresses.is_empty() => {
-                None
-            }
-            Self { has_webhook: true, .. } => Some(GapKind::WebhookUnproven),
-            Self { has_mail_server: false, .. } => Some(GapKind::NoMailServer),
+            Self {
+                has_webhook: true,
+                webhook_accepted_at: Some(_),
+                ..
+            } => None,
+            Self {
+                has_mail_server: true,
+                accepted_at: Some(_),
+                addresses,
+                ..
+            } if !addresses.is_empty() => None,
+            Self {
+                has_webhook: true, ..
+            } => Some(GapKind::WebhookUnproven),
+            Self {
+                has_mail_server: false,
+                ..
+            } => Some(GapKind::NoMailServer),
             Self { addresses, .. } if addresses.is_empty() => Some(GapKind::NoRecipient),
             Self { .. } => Some(GapKind::MailUnproven),
         }
@@ -235,8 +258,9 @@ impl<'a> Readiness<'a> {
         memory: &MemoryInUse,
         sees: impl Fn(&Server) -> bool,
     ) -> Self {
-        let mut hosts =
-            Vec::from_iter(hosts_for_servers(shown.views).map(|host| forecast(shown, cluster, host)));
+        let mut hosts = Vec::from_iter(
+            hosts_for_servers(shown.views).map(|host| forecast(shown, cluster, host)),
+        );
         for host in &mut hosts {
             host.short_of_memory = memory::short_of_memory(host, memory);
             host.outcomes.retain(|(server, _)| sees(server));
@@ -247,14 +271,24 @@ impl<'a> Readiness<'a> {
                 && shown.compute.taken_over_by(server.id).is_none()
                 && shown.compute.source_server(server.id).is_none()
         };
-        let backups =
-            Vec::from_iter(shown.compute.servers().filter(is_backed_up).map(|server| backed_up(shown, server)));
+        let backups = Vec::from_iter(
+            shown
+                .compute
+                .servers()
+                .filter(is_backed_up)
+                .map(|server| backed_up(shown, server)),
+        );
         let alerts = AlertReach::of(shown);
 
-        let outcomes =
-            hosts.iter().flat_map(|host| host.outcomes.iter().map(move |(server, outcome)| (host, *server, *outcome)));
+        let outcomes = hosts.iter().flat_map(|host| {
+            host.outcomes
+                .iter()
+                .map(move |(server, outcome)| (host, *server, *outcome))
+        });
         let found = outcomes
-            .filter_map(|(host, server, outcome)| Some((host.gap_of(shown, cluster, server, outcome)?, server)))
+            .filter_map(|(host, server, outcome)| {
+                Some((host.gap_of(shown, cluster, server, outcome)?, server))
+            })
             .chain(
                 shown
                     .compute
@@ -264,26 +298,55 @@ impl<'a> Readiness<'a> {
                     .map(|server| (GapKind::Misplaced, server)),
             )
             .chain(gaps_of_forwards(shown, &hosts))
-            .chain(hosts.iter().flat_map(|host| beyond_hook_limits(shown.compute, host)))
-            .chain(backups.iter().filter_map(|backed_up| Some((gap_of_backups(shown, backed_up)?, backed_up.server))))
-            .chain(backups.iter().filter_map(|backed_up| Some((backed_up.restore_test_gap?, backed_up.server))));
+            .chain(
+                hosts
+                    .iter()
+                    .flat_map(|host| beyond_hook_limits(shown.compute, host)),
+            )
+            .chain(backups.iter().filter_map(|backed_up| {
+                Some((gap_of_backups(shown, backed_up)?, backed_up.server))
+            }))
+            .chain(
+                backups
+                    .iter()
+                    .filter_map(|backed_up| Some((backed_up.restore_test_gap?, backed_up.server))),
+            );
         let mut by_kind = BTreeMap::from_iter(alerts.gap().map(|kind| (kind, Vec::new())));
         found.for_each(|(kind, server)| by_kind.entry(kind).or_default().push(server));
         by_kind.values_mut().for_each(|servers| {
             servers.sort_by_key(|server| &server.profile.name);
             servers.dedup_by_key(|server| server.id);
         });
-        let gaps = by_kind.into_iter().map(|(kind, servers)| Gap { kind, servers }).collect();
-        Self { hosts, backups, alerts, gaps }
+        let gaps = by_kind
+            .into_iter()
+            .map(|(kind, servers)| Gap { kind, servers })
+            .collect();
+        Self {
+            hosts,
+            backups,
+            alerts,
+            gaps,
+        }
     }
 }
 
 /// What the death of this host would mean now.
 pub fn forecast<'a>(shown: Hosting<'a>, cluster: &ClusterView, host: HostId) -> HostForecast<'a> {
-    let is_out = |host_id| host_id == host || shown.compute.fault_since(host_id, &HostFault::Stalled).is_some();
+    let is_out = |host_id| {
+        host_id == host
+            || shown
+                .compute
+                .fault_since(host_id, &HostFault::Stalled)
+                .is_some()
+    };
     let keeps_majority = cluster.keeps_majority_without(is_out);
     let outcomes = shown.compute.forecast(host, keeps_majority, shown.now);
-    HostForecast { host, keeps_majority, outcomes, short_of_memory: Vec::new() }
+    HostForecast {
+        host,
+        keeps_majority,
+        outcomes,
+        short_of_memory: Vec::new(),
+    }
 }
 
 /// Why a server with this failover outcome would not come back automatically.
@@ -296,23 +359,28 @@ pub fn gap_of_outcome(
     let compute = shown.compute;
     let is_copied = || {
         compute.plans_of(server).any(|plan| {
-            plan.schedule.destination.is_host() && plan.schedule.is_enabled && compute.copies(plan, server)
+            plan.schedule.destination.is_host()
+                && plan.schedule.is_enabled
+                && compute.copies(plan, server)
         })
     };
     Some(match outcome {
         Survival::FailsOver(_) => return gap_of_address(shown, server),
         Survival::SwitchedOff(_) => return None,
-        Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
+        Survival::NoReplica
+        | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if unreached_standby(compute, server).is_some() =>
         {
             GapKind::StandbyUnreached
         }
-        Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
+        Survival::NoReplica
+        | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if unfit_standby(compute, server).is_some() =>
         {
             GapKind::StandbyUnfit
         }
-        Survival::NoReplica | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
+        Survival::NoReplica
+        | Survival::NeedsPerson(_, ManualReason::Held(FailoverHold::NoTarget))
             if compute.is_shared(&server.place) =>
         {
             GapKind::PoolNotShared
@@ -320,14 +388,17 @@ pub fn gap_of_outcome(
         Survival::NoReplica if is_copied() => GapKind::NoReplica,
         // With this setting a user declares that the server needs no copy of any kind.
         Survival::NoReplica
-            if server.profile.exclusion == BackupExclusion::Always && server.safety.copies.is_none() =>
+            if server.profile.exclusion == BackupExclusion::Always
+                && server.safety.copies.is_none() =>
         {
             return None;
         }
         Survival::NoReplica if !compute.has_host_for_copies(server) => GapKind::NoOtherHost,
         Survival::NoReplica if server.safety.copies.is_some() => GapKind::NoReplica,
         Survival::NoReplica => GapKind::NotReplicated,
-        Survival::NeedsPerson(..) if cluster.voters.len() < VOTERS_FOR_FAILOVER => GapKind::TooFewHosts,
+        Survival::NeedsPerson(..) if cluster.voters.len() < VOTERS_FOR_FAILOVER => {
+            GapKind::TooFewHosts
+        }
         Survival::NeedsPerson(_, ManualReason::NoMajority) => GapKind::NoMajority,
         Survival::NeedsPerson(_, ManualReason::Manual) => GapKind::Manual,
         Survival::NeedsPerson(_, ManualReason::Held(hold)) => match hold {
@@ -345,7 +416,10 @@ pub fn gap_of_outcome(
 }
 
 /// A host with a server's data that does not reach one of its networks, and that network.
-fn unreached_standby<'a>(compute: &'a Compute, server: &Server) -> Option<(HostId, &'a ServerNetwork)> {
+fn unreached_standby<'a>(
+    compute: &'a Compute,
+    server: &Server,
+) -> Option<(HostId, &'a ServerNetwork)> {
     compute.recoveries(server).find_map(|at| {
         let (network, _) = compute.lost_uplink(at.host, &server.profile.nics)?;
         Some((at.host, compute.network(network)?))
@@ -354,7 +428,10 @@ fn unreached_standby<'a>(compute: &'a Compute, server: &Server) -> Option<(HostI
 
 /// A host that has a VM's data, but whose processor could not run the VM.
 fn unfit_standby(compute: &Compute, server: &Server) -> Option<HostId> {
-    compute.recoveries(server).map(|at| at.host).find(|host| compute.lacks_processor_for(*host, &server.profile))
+    compute
+        .recoveries(server)
+        .map(|at| at.host)
+        .find(|host| compute.lacks_processor_for(*host, &server.profile))
 }
 
 /// The running servers that leave the network when their host loses the majority and its standbys,
@@ -365,8 +442,13 @@ pub fn left_to_majority<'a>(
     sees: impl Fn(&Server) -> bool,
 ) -> BTreeMap<MajorityReason, Vec<&'a Server>> {
     let mut by_reason: BTreeMap<_, Vec<_>> = BTreeMap::new();
-    let running = shown.compute.servers().filter(|server| server.is_on && sees(server));
-    for (reason, server) in running.filter_map(|server| Some((shown.majority_reason(server)?, server))) {
+    let running = shown
+        .compute
+        .servers()
+        .filter(|server| server.is_on && sees(server));
+    for (reason, server) in
+        running.filter_map(|server| Some((shown.majority_reason(server)?, server)))
+    {
         by_reason.entry(reason).or_default().push(server);
     }
     by_reason
@@ -374,20 +456,31 @@ pub fn left_to_majority<'a>(
 
 /// Why a server would not be reached after its failover.
 fn gap_of_address(Hosting { compute, .. }: Hosting<'_>, server: &Server) -> Option<GapKind> {
-    if compute.forwards_of(server.id).is_some_and(|forwards| forwards.host.is_some()) {
+    if compute
+        .forwards_of(server.id)
+        .is_some_and(|forwards| forwards.host.is_some())
+    {
         return Some(GapKind::ForwardAtHost);
     }
-    let stays = compute.move_warnings(server).iter().any(|(_, network)| compute.follows(network) == AddressFailover::No);
+    let stays = compute
+        .move_warnings(server)
+        .iter()
+        .any(|(_, network)| compute.follows(network) == AddressFailover::No);
     stays.then_some(GapKind::AddressStays)
 }
 
 /// A shared address stays at a dead host as long as one of its servers does.
-fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(GapKind, &'a Server)> {
+fn gaps_of_forwards<'a>(
+    shown: Hosting<'a>,
+    hosts: &[HostForecast<'a>],
+) -> Vec<(GapKind, &'a Server)> {
     let all = || {
         hosts
             .iter()
             .flat_map(|host| &host.outcomes)
-            .filter_map(|(server, outcome)| Some((*server, outcome, shown.compute.forwards_of(server.id)?)))
+            .filter_map(|(server, outcome)| {
+                Some((*server, outcome, shown.compute.forwards_of(server.id)?))
+            })
     };
     let tied = BTreeMap::from_iter(all().filter_map(|(server, outcome, forwards)| {
         let stays = server.is_on && !matches!(outcome, Survival::FailsOver(_));
@@ -396,64 +489,106 @@ fn gaps_of_forwards<'a>(shown: Hosting<'a>, hosts: &[HostForecast<'a>]) -> Vec<(
     }));
     let found = all().filter_map(|(server, _, forwards)| match forwards.host {
         Some(_) => Some((GapKind::ForwardAtHost, server)),
-        None => (*tied.get(&forwards.outside.address)? != server.id).then_some((GapKind::AddressStays, server)),
+        None => (*tied.get(&forwards.outside.address)? != server.id)
+            .then_some((GapKind::AddressStays, server)),
     });
     found.collect()
 }
 
 /// The servers of a host whose addresses would exceed a hook's hourly limit, and so be switched
 /// only after the first hour.
-fn beyond_hook_limits<'a>(compute: &Compute, host: &HostForecast<'a>) -> Vec<(GapKind, &'a Server)> {
+fn beyond_hook_limits<'a>(
+    compute: &Compute,
+    host: &HostForecast<'a>,
+) -> Vec<(GapKind, &'a Server)> {
     let mut switched = BTreeMap::<String, BTreeSet<_>>::new();
     let mut is_beyond = |address| {
-        compute.network_with(address).and_then(|network| compute.routing_of(network).on_move).is_some_and(
-            |hook| {
+        compute
+            .network_with(address)
+            .and_then(|network| compute.routing_of(network).on_move)
+            .is_some_and(|hook| {
                 let limit = compute.hook_limit(&hook);
                 let all = switched.entry(hook).or_default();
                 let has_room = limit.is_none_or(|limit| all.len() < limit as usize);
                 !(all.contains(&address) || (has_room && all.insert(address)))
-            },
-        )
+            })
     };
-    let coming = host.outcomes.iter().filter(|(_, outcome)| matches!(outcome, Survival::FailsOver(_)));
+    let coming = host
+        .outcomes
+        .iter()
+        .filter(|(_, outcome)| matches!(outcome, Survival::FailsOver(_)));
     let late = coming.map(|(server, _)| *server).filter(|server| {
-        let outside = server.forwards().filter(|forwards| forwards.host.is_none()).map(|forwards| forwards.outside.address);
-        server.profile.addresses().map(|address| address.address).chain(outside).any(&mut is_beyond)
+        let outside = server
+            .forwards()
+            .filter(|forwards| forwards.host.is_none())
+            .map(|forwards| forwards.outside.address);
+        server
+            .profile
+            .addresses()
+            .map(|address| address.address)
+            .chain(outside)
+            .any(&mut is_beyond)
     });
     late.map(|server| (GapKind::HookLimit, server)).collect()
 }
 
 fn has_backup_schedule(shown: Hosting<'_>, server: &Server) -> bool {
-    shown.compute.plans_of(server).any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
+    shown
+        .compute
+        .plans_of(server)
+        .any(|plan| !plan.is_replication() && plan.schedule.is_enabled)
 }
 
 /// Whether a server's backups are fresh. One job that is on time is enough, so that a further job
 /// with a shorter cycle makes them no worse.
 pub fn backup_state(shown: Hosting<'_>, server: &Server) -> BackupState {
-    let Some(newest) = shown.backups(server).next_back() else { return BackupState::None };
+    let Some(newest) = shown.backups(server).next_back() else {
+        return BackupState::None;
+    };
     let age = shown.now.since(newest.taken_at);
-    let mut schedules =
-        shown.compute.plans_of(server).filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
-    let is_fresh = schedules.any(|plan| !shown.compute.copies(plan, server) || age <= plan.goal(server, shown.now));
-    if is_fresh { BackupState::Fresh } else { BackupState::Late }
+    let mut schedules = shown
+        .compute
+        .plans_of(server)
+        .filter(|plan| !plan.is_replication() && plan.schedule.is_enabled);
+    let is_fresh = schedules
+        .any(|plan| !shown.compute.copies(plan, server) || age <= plan.goal(server, shown.now));
+    if is_fresh {
+        BackupState::Fresh
+    } else {
+        BackupState::Late
+    }
 }
 
 fn backed_up<'a>(shown: Hosting<'a>, server: &'a Server) -> BackedUp<'a> {
     let state = backup_state(shown, server);
     let is_outside = |point: &&RecoveryPoint| {
-        let repository = shown.compute.repository_of(point).and_then(|name| shown.compute.repository(name));
+        let repository = shown
+            .compute
+            .repository_of(point)
+            .and_then(|name| shown.compute.repository(name));
         repository.is_some_and(|repository| repository.is_outside_of(server.place.host))
             || matches!(point.purpose, SnapshotPurpose::SentToSite(_))
     };
     let is_kept_up = |point: &RecoveryPoint| {
-        let mut plans = shown.compute.plans_of(server).filter(|plan| plan.schedule.is_enabled);
-        plans.any(|plan| plan.purpose() == point.purpose && !shown.is_late(point, plan.goal(server, shown.now)))
+        let mut plans = shown
+            .compute
+            .plans_of(server)
+            .filter(|plan| plan.schedule.is_enabled);
+        plans.any(|plan| {
+            plan.purpose() == point.purpose && !shown.is_late(point, plan.goal(server, shown.now))
+        })
     };
     BackedUp {
         server,
         state,
         restore_test_gap: gap_of_restore_tests(shown, server),
-        is_outside: shown.compute.points_of(server.id).iter().rev().filter(is_outside).any(is_kept_up),
+        is_outside: shown
+            .compute
+            .points_of(server.id)
+            .iter()
+            .rev()
+            .filter(is_outside)
+            .any(is_kept_up),
     }
 }
 
@@ -467,13 +602,23 @@ fn gap_of_backups(shown: Hosting<'_>, backed_up: &BackedUp<'_>) -> Option<GapKin
     }
 }
 
-fn gap_of_restore_tests(Hosting { compute, now, .. }: Hosting<'_>, server: &Server) -> Option<GapKind> {
-    let is_unchecked = |name: &String| compute.dataset(name).is_some_and(|dataset| !dataset.tests_each_backup);
+fn gap_of_restore_tests(
+    Hosting { compute, now, .. }: Hosting<'_>,
+    server: &Server,
+) -> Option<GapKind> {
+    let is_unchecked = |name: &String| {
+        compute
+            .dataset(name)
+            .is_some_and(|dataset| !dataset.tests_each_backup)
+    };
     if compute.has_failed_restore_test(server) {
         Some(GapKind::RestoreTestFailed)
-    } else if compute.restore_test_cycle().is_none() && server.backup_tests.keys().any(is_unchecked) {
+    } else if compute.restore_test_cycle().is_none() && server.backup_tests.keys().any(is_unchecked)
+    {
         Some(GapKind::NotRestoreTested)
     } else {
-        compute.has_late_restore_test(server, now).then_some(GapKind::RestoreTestLate)
+        compute
+            .has_late_restore_test(server, now)
+            .then_some(GapKind::RestoreTestLate)
     }
 }

@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AttackKind, AttackObserved, Country, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, Text,
+    AttackKind, AttackObserved, Country, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope,
+    Text,
 };
 
 pub(crate) const ATTACKER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 66));
@@ -24,7 +25,11 @@ pub(crate) fn attack_from(
         rule,
         evidence: Evidence::Proven,
         sanction,
-        user_agent: Text::new(if attack == AttackKind::Tftp { b"" } else { b"friendly-scanner" }),
+        user_agent: Text::new(if attack == AttackKind::Tftp {
+            b""
+        } else {
+            b"friendly-scanner"
+        }),
         known_user_agent: true,
         count: 10,
         scope: Scope::Address,

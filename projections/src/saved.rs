@@ -22,7 +22,11 @@ impl ReadModels {
         Forgotten {
             erasure: self.history.erased(),
             covers_old_events: self.accounts.do_old_events_expire(),
-            customers: self.compute.descriptions().map(|customer_described| since(&customer_described.customer)).collect(),
+            customers: self
+                .compute
+                .descriptions()
+                .map(|customer_described| since(&customer_described.customer))
+                .collect(),
             kept: self.compute.removal_times().collect(),
         }
     }
@@ -57,22 +61,35 @@ impl Folded {
 
     /// Decodes the output of [`Folded::hashed_frames`], of this format version or an earlier one.
     /// The state's attack log is still empty; its expected hash is returned too.
-    pub fn from_frames([model, views]: &[Vec<u8>; HASHED_FRAMES]) -> Result<(Self, [u8; 32]), StateError> {
+    pub fn from_frames(
+        [model, views]: &[Vec<u8>; HASHED_FRAMES],
+    ) -> Result<(Self, [u8; 32]), StateError> {
         let (mut views, attacks): (ReadModels, _) = codec::decode_named(views)?;
         views.put_in_order();
-        Ok((Self { model: codec::decode_named(model)?, views }, attacks))
+        Ok((
+            Self {
+                model: codec::decode_named(model)?,
+                views,
+            },
+            attacks,
+        ))
     }
 
     /// Decodes the output of [`Folded::attack_frames`], which must have this hash. Parts in `held`
     /// are shared.
     pub fn read_attacks<E: From<StateError>>(
         &mut self,
-        hash: [u8; 32], held: &[Part],
+        hash: [u8; 32],
+        held: &[Part],
         next: impl FnMut() -> Result<Vec<u8>, E>,
     ) -> Result<(), E> {
         self.views.attacks = crate::read::AttackLog::from_frames(held, next)?;
         let detail = "its attack log has another hash".to_owned();
-        if self.views.attacks_hash() == hash { Ok(()) } else { Err(StateError::Damaged { detail }.into()) }
+        if self.views.attacks_hash() == hash {
+            Ok(())
+        } else {
+            Err(StateError::Damaged { detail }.into())
+        }
     }
 
     /// Turns this state into a past state, by removing the attack log and the data that was erased
@@ -83,14 +100,21 @@ impl Folded {
         if let Some(erasure) = forgotten.erasure {
             self.model.erase(erasure);
         }
-        self.model.compute.forget_contacts(&self.model.accounts, forgotten);
+        self.model
+            .compute
+            .forget_contacts(&self.model.accounts, forgotten);
     }
 
     /// The hash of the data that no erasure changes. It is the same for a past state and for the
     /// complete state.
     pub fn lasting_hash(mut self) -> [u8; 32] {
         let (customers, kept) = Default::default();
-        self.forget(&Forgotten { erasure: Some(Erasure::ALL), covers_old_events: true, customers, kept });
+        self.forget(&Forgotten {
+            erasure: Some(Erasure::ALL),
+            covers_old_events: true,
+            customers,
+            kept,
+        });
         (self.model.known_sources, self.views.known_sources) = Default::default();
         self.views.drop_summary();
         crate::state_hash(&self.model, &self.views)

@@ -27,8 +27,14 @@ pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRan
     let mut around: Vec<(IpNet, T)> = Vec::new();
     let mut next: Option<IpAddr> = None;
     let mut push = |first: Option<IpAddr>, last: Option<IpAddr>, value: T| {
-        let range = first.zip(last).map(|(first, last)| AddressRange { first, last });
-        ranges.extend(range.filter(|range| range.first <= range.last).map(|range| (range, value)));
+        let range = first
+            .zip(last)
+            .map(|(first, last)| AddressRange { first, last });
+        ranges.extend(
+            range
+                .filter(|range| range.first <= range.last)
+                .map(|range| (range, value)),
+        );
     };
     for entry in networks.iter().map(Some).chain([None]) {
         let is_inside = |outer: &IpNet| entry.is_some_and(|(network, _)| outer.contains(network));
@@ -49,8 +55,12 @@ pub(crate) fn flatten<T: Copy>(networks: &BTreeMap<IpNet, T>) -> Vec<(AddressRan
 /// The address at this offset; `None` beyond the ends of its family.
 fn beside(address: IpAddr, places: i8) -> Option<IpAddr> {
     Some(match address {
-        IpAddr::V4(v4) => Ipv4Addr::from_bits(v4.to_bits().checked_add_signed(places.into())?).into(),
-        IpAddr::V6(v6) => Ipv6Addr::from_bits(v6.to_bits().checked_add_signed(places.into())?).into(),
+        IpAddr::V4(v4) => {
+            Ipv4Addr::from_bits(v4.to_bits().checked_add_signed(places.into())?).into()
+        }
+        IpAddr::V6(v6) => {
+            Ipv6Addr::from_bits(v6.to_bits().checked_add_signed(places.into())?).into()
+        }
     })
 }
 

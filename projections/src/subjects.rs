@@ -7,10 +7,10 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::event::{
     AccessEvent, AccountEvent, Alert, AttackEvent, CallerIdentified, ChapterEvent, ComputeEvent,
-    DenylistEvent, Event, MailEvent, MembershipEvent, Person, Profile, Scope, Selection, SettingsEvent,
-    Subject, ServerSpec,
+    DenylistEvent, Event, MailEvent, MembershipEvent, Person, Profile, Scope, Selection,
+    ServerSpec, SettingsEvent, Subject,
 };
-use log_format::ids::{HostId, TaskId, UserId, ServerId};
+use log_format::ids::{HostId, ServerId, TaskId, UserId};
 
 use crate::block_table::network_of;
 
@@ -52,19 +52,21 @@ pub enum WantedSubject {
 impl WantedSubject {
     /// Whether an event is about this subject.
     pub fn is_in(&self, event: &Event) -> bool {
-        subjects(event).into_iter().any(|subject| match (self, subject) {
-            (Self::Server(wanted), EventSubject::Server(id, _)) => *wanted == id,
-            (Self::ServerNamed(wanted), EventSubject::Server(_, Some(name)))
-            | (Self::Customer(wanted), EventSubject::Customer(name))
-            | (Self::UserNamed(wanted), EventSubject::User(_, name)) => wanted == name,
-            (Self::Host(wanted), EventSubject::Host(host)) => *wanted == host,
-            (Self::User(wanted), EventSubject::User(id, _)) => *wanted == id,
-            (Self::Address(wanted), EventSubject::Address(network)) => {
-                wanted.contains(&network) || network.contains(wanted)
-            }
-            (Self::Task(wanted), EventSubject::Task(id)) => *wanted == id,
-            _ => false,
-        })
+        subjects(event)
+            .into_iter()
+            .any(|subject| match (self, subject) {
+                (Self::Server(wanted), EventSubject::Server(id, _)) => *wanted == id,
+                (Self::ServerNamed(wanted), EventSubject::Server(_, Some(name)))
+                | (Self::Customer(wanted), EventSubject::Customer(name))
+                | (Self::UserNamed(wanted), EventSubject::User(_, name)) => wanted == name,
+                (Self::Host(wanted), EventSubject::Host(host)) => *wanted == host,
+                (Self::User(wanted), EventSubject::User(id, _)) => *wanted == id,
+                (Self::Address(wanted), EventSubject::Address(network)) => {
+                    wanted.contains(&network) || network.contains(wanted)
+                }
+                (Self::Task(wanted), EventSubject::Task(id)) => *wanted == id,
+                _ => false,
+            })
     }
 }
 
@@ -75,8 +77,12 @@ pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
         Event::Attack(event) => all.of_attack(event),
         Event::Denylist(event) => all.of_denylist(event),
         Event::Settings(SettingsEvent::KnownSourceRemoved(event)) => all.address(event.source),
-        Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => &mut all,
-        Event::Settings(SettingsEvent::Changed(_) | SettingsEvent::GeoDatabaseChosen(_)) => &mut all,
+        Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => {
+            &mut all
+        }
+        Event::Settings(SettingsEvent::Changed(_) | SettingsEvent::GeoDatabaseChosen(_)) => {
+            &mut all
+        }
         Event::Settings(SettingsEvent::UrlSealed(_)) => &mut all,
         Event::Host(event) => all.host(event.host()),
         Event::Membership(MembershipEvent::ClusterForced(event)) => all.host(event.host),
@@ -84,7 +90,9 @@ pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
         Event::Chapter(ChapterEvent::Witnessed(event)) => all.host(event.host),
         Event::Chapter(ChapterEvent::StateSaved(event)) => all.host(event.host),
         Event::Access(AccessEvent::SignedIn(event)) => all.address(event.address),
-        Event::Access(AccessEvent::SignInsFailed(event)) => all.addresses(event.addresses.iter().copied()),
+        Event::Access(AccessEvent::SignInsFailed(event)) => {
+            all.addresses(event.addresses.iter().copied())
+        }
         Event::Account(event) => all.of_account(event),
         Event::Mail(event) => all.of_mail(event),
         Event::Compute(event) => all.of_compute(event),
@@ -96,7 +104,13 @@ pub fn subjects(event: &Event) -> Vec<EventSubject<'_>> {
 
 /// The customers among the subjects of an event.
 pub fn named_customers(event: &Event) -> impl Iterator<Item = &str> {
-    let name = |subject| if let EventSubject::Customer(name) = subject { Some(name) } else { None };
+    let name = |subject| {
+        if let EventSubject::Customer(name) = subject {
+            Some(name)
+        } else {
+            None
+        }
+    };
     subjects(event).into_iter().filter_map(name)
 }
 
@@ -137,35 +151,47 @@ impl<'a> Subjects<'a> {
     }
 
     fn server(&mut self, server: &'a Subject) -> &mut Self {
-        self.and([EventSubject::Server(server.id, Some(&server.name))]).customer(&server.customer)
+        self.and([EventSubject::Server(server.id, Some(&server.name))])
+            .customer(&server.customer)
     }
 
     fn servers(&mut self, servers: impl IntoIterator<Item = &'a Subject>) -> &mut Self {
-        servers.into_iter().fold(self, |all, server| all.server(server))
+        servers
+            .into_iter()
+            .fold(self, |all, server| all.server(server))
     }
 
     fn spec(&mut self, id: ServerId, spec: &'a ServerSpec) -> &mut Self {
-        self.and([EventSubject::Server(id, Some(&spec.name))]).customer(&spec.customer)
+        self.and([EventSubject::Server(id, Some(&spec.name))])
+            .customer(&spec.customer)
     }
 
     fn person(&mut self, user: &'a Person) -> &mut Self {
-        self.and([EventSubject::User(user.id, &user.email)]).named_customers(&user.customers)
+        self.and([EventSubject::User(user.id, &user.email)])
+            .named_customers(&user.customers)
     }
 
     fn profile(&mut self, id: UserId, profile: &'a Profile) -> &mut Self {
-        self.and([EventSubject::User(id, &profile.email)]).named_customers(&profile.customers)
+        self.and([EventSubject::User(id, &profile.email)])
+            .named_customers(&profile.customers)
     }
 
     /// Adds the caller. A user's action need not concern all customers to which the user has
     /// access.
     fn caller(&mut self, caller: &'a CallerIdentified) -> &mut Self {
-        self.and(caller.user.iter().map(|user| EventSubject::User(user.id, &user.email)))
+        self.and(
+            caller
+                .user
+                .iter()
+                .map(|user| EventSubject::User(user.id, &user.email)),
+        )
     }
 
     fn alerts(&mut self, alerts: &'a [Alert]) -> &mut Self {
-        alerts
-            .iter()
-            .fold(self, |all, alert| all.servers(&alert.servers).and(alert.host.map(EventSubject::Host)))
+        alerts.iter().fold(self, |all, alert| {
+            all.servers(&alert.servers)
+                .and(alert.host.map(EventSubject::Host))
+        })
     }
 
     fn of_attack(&mut self, event: &'a AttackEvent) -> &mut Self {
@@ -175,8 +201,12 @@ impl<'a> Subjects<'a> {
             AttackEvent::AuthFailuresCounted(event) => {
                 self.addresses(event.deltas.iter().map(|delta| delta.source))
             }
-            AttackEvent::KnownSourcesSeen(event) => self.addresses(event.pairs.iter().map(|pair| pair.source)),
-            AttackEvent::PhonesSpared(event) => self.address(network_of(event.source, Scope::AroundPhones)),
+            AttackEvent::KnownSourcesSeen(event) => {
+                self.addresses(event.pairs.iter().map(|pair| pair.source))
+            }
+            AttackEvent::PhonesSpared(event) => {
+                self.address(network_of(event.source, Scope::AroundPhones))
+            }
         }
     }
 
@@ -200,9 +230,9 @@ impl<'a> Subjects<'a> {
             E::RoleDefined(event) => self.customer(&event.role.customer),
             E::RoleRemoved(event) => self.customer(&event.role.customer),
             E::UserCreated(event) => self.profile(event.user, &event.profile),
-            E::UserChanged(event) => {
-                self.profile(event.user, &event.after).profile(event.user, &event.before)
-            }
+            E::UserChanged(event) => self
+                .profile(event.user, &event.after)
+                .profile(event.user, &event.before),
             E::UserRemoved(event) => self.person(&event.user),
             E::PasswordLinkIssued(event) => self.person(&event.user),
             E::PasswordSet(event) => self.person(&event.user),
@@ -214,9 +244,10 @@ impl<'a> Subjects<'a> {
             E::ApiTokensRevoked(event) => self.person(&event.user),
             E::CallerIdentified(event) => self.caller(event),
             E::RequestNoted(event) => self.caller(&event.caller),
-            E::ApiTokensUsed(_) | E::SessionsUsed(_) | E::AuditRetentionSet(_) | E::OldEventsExpire(_) => {
-                self
-            }
+            E::ApiTokensUsed(_)
+            | E::SessionsUsed(_)
+            | E::AuditRetentionSet(_)
+            | E::OldEventsExpire(_) => self,
         }
     }
 
@@ -230,7 +261,12 @@ impl<'a> Subjects<'a> {
             E::AlertsEnded(event) => self.alerts(&event.alerts),
             E::ServerSet(_) | E::NotificationsSet(_) | E::Tested(_) | E::WebhookTested(_) => self,
             E::TestRefused(_) => self,
-            E::Queued(_) | E::Claimed(_) | E::Sent(_) | E::Failed(_) | E::Deferred(_) | E::Retried(_) => self,
+            E::Queued(_)
+            | E::Claimed(_)
+            | E::Sent(_)
+            | E::Failed(_)
+            | E::Deferred(_)
+            | E::Retried(_) => self,
             E::AlertSilenced(_) | E::AlertDismissed(_) => self,
         }
     }
@@ -238,8 +274,12 @@ impl<'a> Subjects<'a> {
     fn of_compute(&mut self, event: &'a ComputeEvent) -> &mut Self {
         use ComputeEvent as E;
         match event {
-            E::ServerAdded(event) => self.spec(event.server, &event.profile).host(event.place.host),
-            E::ServerChanged(event) => self.spec(event.server, &event.after).spec(event.server, &event.before),
+            E::ServerAdded(event) => self
+                .spec(event.server, &event.profile)
+                .host(event.place.host),
+            E::ServerChanged(event) => self
+                .spec(event.server, &event.after)
+                .spec(event.server, &event.before),
             E::ServerRemembered(event) => self.spec(event.server, &event.profile),
             E::RecoveryPointKept(event) => self.spec(event.point.server, &event.point.profile),
             E::ServerMoved(event) => self.server(&event.subject).host(event.to.host),
@@ -248,7 +288,9 @@ impl<'a> Subjects<'a> {
             E::PhonesCounted(event) => self.server(&event.subject).task(event.task),
             E::OutageEnded(event) => {
                 let outage = &event.outage;
-                self.server(&outage.subject).host(outage.host).and(outage.task.map(EventSubject::Task))
+                self.server(&outage.subject)
+                    .host(outage.host)
+                    .and(outage.task.map(EventSubject::Task))
             }
             E::ServerPowerSet(event) => self.server(&event.subject),
             E::ServerObserved(event) => self.server(&event.subject),
@@ -274,7 +316,9 @@ impl<'a> Subjects<'a> {
             E::EncryptionSet(_) => self,
             E::CallBaselineLearned(event) => self.server(&event.subject),
             E::TestCallSet(event) => self.server(&event.subject),
-            E::TestCallMade(event) => self.server(&event.subject).and(event.task.map(EventSubject::Task)),
+            E::TestCallMade(event) => self
+                .server(&event.subject)
+                .and(event.task.map(EventSubject::Task)),
             E::DiallingLearned(event) => self.server(&event.subject),
             E::TollCallsAllowed(event) => self.server(&event.subject),
             E::HomeCountrySet(event) => self.named_customers(&event.customer),
@@ -286,12 +330,15 @@ impl<'a> Subjects<'a> {
             E::CertificateChanged(event) => self.servers(&event.server),
             E::CertificateIssued(event) => self.servers(&event.server),
             E::CertificateFailed(event) => self.servers(&event.server),
-            E::UsageRecorded(event) => {
-                self.host(event.host).servers(event.servers.iter().map(|row| &row.subject))
-            }
+            E::UsageRecorded(event) => self
+                .host(event.host)
+                .servers(event.servers.iter().map(|row| &row.subject)),
             E::TaskStarted(event) => {
                 let to = event.work.target().map(|to| EventSubject::Host(to.host));
-                self.servers(&event.subject).task(event.task).host(event.at.host).and(to)
+                self.servers(&event.subject)
+                    .task(event.task)
+                    .host(event.at.host)
+                    .and(to)
             }
             E::TaskEnded(event) => self.servers(&event.subject).task(event.task),
             E::TaskHandedOver(event) => self.task(event.task).host(event.to.host),
@@ -301,10 +348,12 @@ impl<'a> Subjects<'a> {
             E::TaskDeadlineSet(event) => self.task(event.task),
             E::TaskCharged(event) => self.task(event.task),
             E::GuestSetupSealed(event) => self.task(event.task),
-            E::LeftoversNoted(event) => {
-                self.and(event.task.map(EventSubject::Task)).ids(event.leftovers.iter().map(|left| &left.server))
-            }
-            E::LeftoverRemoved(event) => self.ids([&event.leftover.server]).host(event.leftover.place.host),
+            E::LeftoversNoted(event) => self
+                .and(event.task.map(EventSubject::Task))
+                .ids(event.leftovers.iter().map(|left| &left.server)),
+            E::LeftoverRemoved(event) => self
+                .ids([&event.leftover.server])
+                .host(event.leftover.place.host),
             E::RunClaimed(event) => self.ids(&event.servers),
             E::RoundClaimed(event) => self.ids(&event.servers),
             E::RoutinesBegun(event) => self.ids(&event.servers),
@@ -316,9 +365,11 @@ impl<'a> Subjects<'a> {
             E::SitePointReceived(event) => self.ids([&event.server]),
             E::SourceServerSet(event) => self.ids([&event.server]),
             E::BatchAdvanced(event) => self.ids(event.items.iter().map(|item| &item.server)),
-            E::RoutinesAdvanced(event) => {
-                self.ids(&event.unchanged).ids(&event.changed).ids(&event.copied).ids(&event.dropped)
-            }
+            E::RoutinesAdvanced(event) => self
+                .ids(&event.unchanged)
+                .ids(&event.changed)
+                .ids(&event.copied)
+                .ids(&event.dropped),
             E::ServersAsked(event) => self.ids(&event.servers).host(event.host),
             E::SpentPointsRemoved(event) => self.ids(&event.servers).host(event.host),
             E::ScheduleDefined(event) => match &event.schedule.selection {
@@ -359,18 +410,30 @@ impl<'a> Subjects<'a> {
             | E::NetworkClassified(_)
             | E::NetworkReachSet(_)
             | E::NetworkServicesSet(_) => self,
-            E::NetworkPolicySet(_) | E::NetworkRoutingSet(_) | E::NetworkFenceSet(_) | E::FenceKeySet(_) => {
-                self
-            }
-            E::DatasetDefined(_) | E::DatasetRemoved(_) | E::ImageDefined(_) | E::ImageRemoved(_) => self,
+            E::NetworkPolicySet(_)
+            | E::NetworkRoutingSet(_)
+            | E::NetworkFenceSet(_)
+            | E::FenceKeySet(_) => self,
+            E::DatasetDefined(_)
+            | E::DatasetRemoved(_)
+            | E::ImageDefined(_)
+            | E::ImageRemoved(_) => self,
             E::RecordCarried(_) => self,
             E::ScheduleRemoved(_) | E::SlotsReset(_) | E::LinkJudged(_) | E::FailoverSet(_) => self,
-            E::RepositoryDefined(_) | E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) => self,
-            E::RepositoryExamined(_) | E::StateBackedUp(_) | E::StateRestored(_) | E::RecoveryPointMeasured(_) => {
+            E::RepositoryDefined(_) | E::RepositoryRemovalSet(_) | E::RepositoryCheckBegun(_) => {
                 self
             }
-            E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => self,
-            E::DefaultsSet(_) | E::DefaultsFollowed(_) | E::OverbookingSet(_) | E::BillingZoneSet(_) => self,
+            E::RepositoryExamined(_)
+            | E::StateBackedUp(_)
+            | E::StateRestored(_)
+            | E::RecoveryPointMeasured(_) => self,
+            E::SiteDefined(_) | E::SiteRemoved(_) | E::SiteJudged(_) | E::SiteAllowlistSet(_) => {
+                self
+            }
+            E::DefaultsSet(_)
+            | E::DefaultsFollowed(_)
+            | E::OverbookingSet(_)
+            | E::BillingZoneSet(_) => self,
             E::BatchCancelled(_) | E::UpdateDefined(_) | E::AcmeSet(_) => self,
         }
     }

@@ -35,7 +35,10 @@ pub struct Span {
 impl Span {
     /// The span of this length. A length of zero gives the single instant.
     pub fn of(first: Timestamp, length: Duration) -> Self {
-        Self { first, last: first.after(length.saturating_sub(Duration::from_nanos(1))) }
+        Self {
+            first,
+            last: first.after(length.saturating_sub(Duration::from_nanos(1))),
+        }
     }
 }
 
@@ -46,17 +49,25 @@ pub enum NotATime {
     #[error("not a time such as 2026-01-02, \"2026-01-02 03:04:05 UTC\" or 2026-01-02T03:04:05Z")]
     Form,
     /// The zone's name has no offset at that time, or several, as IST does.
-    #[error("'{0}' does not name one time zone on that day; write UTC, or an offset such as +02:00")]
+    #[error(
+        "'{0}' does not name one time zone on that day; write UTC, or an offset such as +02:00"
+    )]
     Zone(String),
 }
 
 /// Parses a time in any of the supported forms.
 pub fn read(text: &str) -> Result<Span, NotATime> {
-    let text = Some(text.trim()).filter(|text| text.len() <= LONGEST).ok_or(NotATime::Form)?;
-    let dated = DATES.iter().find_map(|form| NaiveDate::parse_and_remainder(text, form).ok());
+    let text = Some(text.trim())
+        .filter(|text| text.len() <= LONGEST)
+        .ok_or(NotATime::Form)?;
+    let dated = DATES
+        .iter()
+        .find_map(|form| NaiveDate::parse_and_remainder(text, form).ok());
     let (date, rest) = dated.ok_or(NotATime::Form)?;
     let rest = rest.trim_start_matches(['T', 't', ' ']);
-    let digits = rest.find(|c: char| !c.is_ascii_digit() && c != ':' && c != '.').unwrap_or(rest.len());
+    let digits = rest
+        .find(|c: char| !c.is_ascii_digit() && c != ':' && c != '.')
+        .unwrap_or(rest.len());
     let (clock, zone) = rest.split_at(digits);
     let (time, length) = time_of_day(clock).ok_or(NotATime::Form)?;
     let local = date.and_time(time);
@@ -65,7 +76,10 @@ pub fn read(text: &str) -> Result<Span, NotATime> {
     // Programs write whole seconds in RFC 3339, and mean the instant.
     let is_exact = length == Duration::from_secs(1) && Timestamp::parse(text).is_some();
     let length = if is_exact { Duration::ZERO } else { length };
-    Ok(Span::of(Timestamp::from_nanos(nanos.ok_or(NotATime::Form)?), length))
+    Ok(Span::of(
+        Timestamp::from_nanos(nanos.ok_or(NotATime::Form)?),
+        length,
+    ))
 }
 
 /// Parses a time of day. Also returns its precision, the duration of one unit of its last digit.
@@ -76,9 +90,17 @@ fn time_of_day(clock: &str) -> Option<(NaiveTime, Duration)> {
     if let Ok(time) = NaiveTime::parse_from_str(clock, "%H:%M") {
         return Some((time, Duration::from_secs(60)));
     }
-    let decimals = u32::try_from(clock.split_once('.').map_or(0, |(_, decimals)| decimals.len())).ok()?;
+    let decimals = u32::try_from(
+        clock
+            .split_once('.')
+            .map_or(0, |(_, decimals)| decimals.len()),
+    )
+    .ok()?;
     let length = Duration::from_nanos(10_u64.pow(9_u32.saturating_sub(decimals)));
-    Some((NaiveTime::parse_from_str(clock, "%H:%M:%S%.f").ok()?, length))
+    Some((
+        NaiveTime::parse_from_str(clock, "%H:%M:%S%.f").ok()?,
+        length,
+    ))
 }
 
 /// Seconds by which a zone is ahead of UTC at a local time.
@@ -90,13 +112,18 @@ fn offset(zone: &str, local: NaiveDateTime) -> Result<i32, NotATime> {
         [b'-', digits @ ..] => seconds_of(digits).map(|seconds| -seconds),
         letters if letters.iter().all(u8::is_ascii_alphabetic) => {
             // When clocks go back an hour occurs twice, under two names.
-            let readings = TZ_VARIANTS.iter().map(|zone| zone.offset_from_local_datetime(&local));
-            let offsets = readings.flat_map(|reading| [reading.earliest(), reading.latest()]).flatten();
+            let readings = TZ_VARIANTS
+                .iter()
+                .map(|zone| zone.offset_from_local_datetime(&local));
+            let offsets = readings
+                .flat_map(|reading| [reading.earliest(), reading.latest()])
+                .flatten();
             let named = offsets.filter(|offset| offset.to_string().eq_ignore_ascii_case(&name));
-            let seconds: BTreeSet<i32> = named.map(|offset| offset.fix().local_minus_utc()).collect();
+            let seconds: BTreeSet<i32> =
+                named.map(|offset| offset.fix().local_minus_utc()).collect();
             match seconds.first() {
-            Some(offset) if seconds.len() == 1 => Ok(*offset),
-            Some(_) | None => Err(NotATime::Zone(zone.to_owned())),
+                Some(offset) if seconds.len() == 1 => Ok(*offset),
+                Some(_) | None => Err(NotATime::Zone(zone.to_owned())),
             }
         }
         _ => Err(NotATime::Form),
@@ -130,12 +157,22 @@ mod tests {
         for at in ["2026-01-02T03:04:05.678901234Z", "2026-10-25T01:30:00.5Z"] {
             let at = Timestamp::parse(at).unwrap();
             let mut printed = vec![at.to_string(), moment(at)];
-            for zone in ["UTC", "Europe/Sarajevo", "Asia/Kathmandu", "America/Sao_Paulo", "Asia/Tokyo"] {
+            for zone in [
+                "UTC",
+                "Europe/Sarajevo",
+                "Asia/Kathmandu",
+                "America/Sao_Paulo",
+                "Asia/Tokyo",
+            ] {
                 printed.push(Calendar::named(zone).unwrap().describe(at));
             }
             for text in printed {
-                let Span { first, last } = read(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
-                assert!(first <= at && at <= last && last.since(first).as_secs() == 0, "{text}");
+                let Span { first, last } =
+                    read(&text).unwrap_or_else(|error| panic!("{text}: {error}"));
+                assert!(
+                    first <= at && at <= last && last.since(first).as_secs() == 0,
+                    "{text}"
+                );
             }
         }
     }
@@ -150,7 +187,10 @@ mod tests {
             ("2026-03-29 14:30:07 +0200", "2026-03-29T12:30:07Z", 1),
             ("2026-03-29T14:30:07-03:30", "2026-03-29T18:00:07Z", 0),
         ] {
-            let expected = Span::of(Timestamp::parse(first).unwrap(), Duration::from_secs(seconds));
+            let expected = Span::of(
+                Timestamp::parse(first).unwrap(),
+                Duration::from_secs(seconds),
+            );
             assert_eq!(read(text), Ok(expected), "{text}");
         }
     }
@@ -170,7 +210,10 @@ mod tests {
             assert_eq!(read(text), Err(NotATime::Form), "{text}");
         }
         for zone in ["IST", "pm"] {
-            assert_eq!(read(&format!("2026-07-02 03:04 {zone}")), Err(NotATime::Zone(zone.to_owned())));
+            assert_eq!(
+                read(&format!("2026-07-02 03:04 {zone}")),
+                Err(NotATime::Zone(zone.to_owned()))
+            );
         }
     }
 }

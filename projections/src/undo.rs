@@ -25,7 +25,10 @@ pub enum Undo {
 
 impl Undo {
     /// How the undo treats a kind of event.
-    #[expect(clippy::match_same_arms, reason = "the same answer has different reasons")]
+    #[expect(
+        clippy::match_same_arms,
+        reason = "the same answer has different reasons"
+    )]
     pub const fn of(kind: Kind) -> Self {
         match kind {
             Kind::CustomerSuspended

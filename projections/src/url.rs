@@ -39,9 +39,14 @@ impl WebUrl {
             return Err(UrlError::HasPassword);
         }
         let host = host.trim_matches(['[', ']']).to_ascii_lowercase();
-        let is_web =
-            matches!(uri.scheme_str(), Some("https" | "http")) && !host.is_empty() && !has_wrong_port;
-        if is_web { Ok(Self { uri, host }) } else { Err(UrlError::Malformed) }
+        let is_web = matches!(uri.scheme_str(), Some("https" | "http"))
+            && !host.is_empty()
+            && !has_wrong_port;
+        if is_web {
+            Ok(Self { uri, host })
+        } else {
+            Err(UrlError::Malformed)
+        }
     }
 }
 
@@ -49,7 +54,11 @@ impl WebUrl {
 pub fn shortened(url: &Text) -> Text {
     let whole = url.visible();
     let short = readers::shortened(&whole);
-    if short == whole { url.clone() } else { Text::new(short.as_bytes()) }
+    if short == whole {
+        url.clone()
+    } else {
+        Text::new(short.as_bytes())
+    }
 }
 
 /// Whether a URL is only what [`shortened`] has left of another.
@@ -61,9 +70,15 @@ pub fn is_shortened(url: &Text) -> bool {
 /// response.
 pub fn without_keys_of(url: &str, text: &str) -> String {
     let rest = url.split_once("://").map_or(url, |(_, rest)| rest);
-    let path = rest.find(['/', '?', '#']).and_then(|start| rest.get(start..)).unwrap_or_default();
+    let path = rest
+        .find(['/', '?', '#'])
+        .and_then(|start| rest.get(start..))
+        .unwrap_or_default();
     let words = path.split(['/', '?', '#', '&', '=']);
-    let keys = [path].into_iter().chain(words).filter(|word| word.len() >= SHORTEST_KEY);
+    let keys = [path]
+        .into_iter()
+        .chain(words)
+        .filter(|word| word.len() >= SHORTEST_KEY);
     keys.fold(text.to_owned(), |text, key| text.replace(key, "***"))
 }
 
@@ -82,7 +97,10 @@ mod tests {
     fn an_answer_that_quotes_a_key_loses_it() {
         let url = "https://lists.example.net/api/0123-4567-89ab/banned?key=T0KENT0KEN";
         let said = "lists.example.net: 0123-4567-89ab and T0KENT0KEN are banned";
-        assert_eq!(without_keys_of(url, said), "lists.example.net: *** and *** are banned");
+        assert_eq!(
+            without_keys_of(url, said),
+            "lists.example.net: *** and *** are banned"
+        );
     }
 
     #[test]

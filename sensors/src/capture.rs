@@ -41,23 +41,20 @@ const LONG_FROM: u32 = SHORT.unsigned_abs() - 32;
 /// takes 10 KB.
 const MAX_RANGES: [usize; 5] = [16, 8, 5, 3, 1];
 /// How long [`LiveCapture::next`] waits for a frame.
-const WAIT: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
+const WAIT: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 50_000_000,
+};
 
 /// An error of a live capture.
 #[derive(Debug, thiserror::Error)]
 pub enum OpenCapture {
     /// There is no such device, or the process lacks CAP_NET_RAW.
     #[error("open capture on {device}")]
-    Open {
-        device: String,
-        source: pcap::Error,
-    },
+    Open { device: String, source: pcap::Error },
     /// libpcap rejects the filter.
     #[error("set capture filter on {device}")]
-    Filter {
-        device: String,
-        source: pcap::Error,
-    },
+    Filter { device: String, source: pcap::Error },
     /// The kernel rejects even the smallest filter, so all frames are captured.
     #[error("the kernel refuses the capture filter on {device}")]
     Unfiltered {
@@ -66,16 +63,10 @@ pub enum OpenCapture {
     },
     /// The system cannot wait for packets.
     #[error("wait for packets on {device}")]
-    Wait {
-        device: String,
-        source: Errno,
-    },
+    Wait { device: String, source: Errno },
     /// The device was removed.
     #[error("read from {device}")]
-    Read {
-        device: String,
-        source: pcap::Error,
-    },
+    Read { device: String, source: pcap::Error },
 }
 
 /// An open capture on a device.
@@ -125,9 +116,13 @@ impl LiveCapture {
     /// With `has_marks`, [`is_marked`] recognises the frames that port filters have marked. Only
     /// Ethernet devices can do that: for others, libpcap rewrites its program.
     pub fn watch(&mut self, ports: &[PortRange], has_marks: bool) -> Result<(), OpenCapture> {
-        let failed = |source| OpenCapture::Filter { device: self.device.clone(), source };
+        let failed = |source| OpenCapture::Filter {
+            device: self.device.clone(),
+            source,
+        };
         let is_ethernet = self.link == LinkType::Ethernet;
-        let mut programs = Vec::from(MAX_RANGES.map(|most| filter(self.link, &merge_port_ranges(ports, most))));
+        let mut programs =
+            Vec::from(MAX_RANGES.map(|most| filter(self.link, &merge_port_ranges(ports, most))));
         programs.dedup();
         self.is_filtered = false;
         let mut source = std::io::ErrorKind::OutOfMemory.into();
@@ -141,15 +136,22 @@ impl LiveCapture {
                     continue;
                 }
             }
-            self.long.filter(&format!("greater {LONG_FROM} and ({program})"), true).map_err(failed)?;
+            self.long
+                .filter(&format!("greater {LONG_FROM} and ({program})"), true)
+                .map_err(failed)?;
             if !(is_ethernet && has_marks) {
                 self.short.filter(&program, true).map_err(failed)?;
             }
             self.is_filtered = true;
             return Ok(());
         }
-        self.long.filter(&format!("greater {LONG_FROM}"), true).map_err(failed)?;
-        Err(OpenCapture::Unfiltered { device: self.device.clone(), source })
+        self.long
+            .filter(&format!("greater {LONG_FROM}"), true)
+            .map_err(failed)?;
+        Err(OpenCapture::Unfiltered {
+            device: self.device.clone(),
+            source,
+        })
     }
 
     /// Whether the kernel has the filter that was last asked for.
@@ -185,7 +187,10 @@ impl LiveCapture {
                 self.is_dry = true;
                 Ok(None)
             }
-            Err(source) => Err(OpenCapture::Read { device: self.device.clone(), source }),
+            Err(source) => Err(OpenCapture::Read {
+                device: self.device.clone(),
+                source,
+            }),
         }
     }
 
@@ -197,20 +202,38 @@ impl LiveCapture {
     /// Waits for a packet, but only for a moment.
     fn wait(&mut self) -> Result<(), OpenCapture> {
         let waited = match self.pace.pause() {
-            Some(pause) => poll(&mut [], Some(&Timespec { tv_sec: 0, tv_nsec: pause.subsec_nanos().into() })),
+            Some(pause) => poll(
+                &mut [],
+                Some(&Timespec {
+                    tv_sec: 0,
+                    tv_nsec: pause.subsec_nanos().into(),
+                }),
+            ),
             None => poll(&mut [PollFd::new(&self.short, PollFlags::IN)], Some(&WAIT)),
         };
         match waited {
             Ok(_) | Err(Errno::INTR) => Ok(()),
-            Err(source) => Err(OpenCapture::Wait { device: self.device.clone(), source }),
+            Err(source) => Err(OpenCapture::Wait {
+                device: self.device.clone(),
+                source,
+            }),
         }
     }
 
     /// Packets so far that were lost or cut, because a buffer was full.
     pub fn lost(&mut self) -> Result<u64, OpenCapture> {
-        let lost = self.short.stats().and_then(|short| Ok([short, self.long.stats()?]));
-        let lost = lost.map_err(|source| OpenCapture::Read { device: self.device.clone(), source })?;
-        Ok(lost.iter().map(|statistics| u64::from(statistics.dropped)).sum())
+        let lost = self
+            .short
+            .stats()
+            .and_then(|short| Ok([short, self.long.stats()?]));
+        let lost = lost.map_err(|source| OpenCapture::Read {
+            device: self.device.clone(),
+            source,
+        })?;
+        Ok(lost
+            .iter()
+            .map(|statistics| u64::from(statistics.dropped))
+            .sum())
     }
 
     /// The size of the kernel's buffers in MiB.
@@ -220,7 +243,11 @@ impl LiveCapture {
 }
 
 /// Opens a capture of `bytes` bytes of each frame, with the first buffer size that is available.
-fn activate(device: &str, bytes: i32, sizes_mib: &[i32]) -> Result<(Capture<Active>, i32), OpenCapture> {
+fn activate(
+    device: &str,
+    bytes: i32,
+    sizes_mib: &[i32],
+) -> Result<(Capture<Active>, i32), OpenCapture> {
     let mut refused = pcap::Error::InvalidString;
     for &mib in sizes_mib {
         let opened = Capture::from_device(device).and_then(|capture| {
@@ -238,7 +265,10 @@ fn activate(device: &str, bytes: i32, sizes_mib: &[i32]) -> Result<(Capture<Acti
             Err(error) => refused = error,
         }
     }
-    Err(OpenCapture::Open { device: device.to_owned(), source: refused })
+    Err(OpenCapture::Open {
+        device: device.to_owned(),
+        source: refused,
+    })
 }
 
 /// `any` has no promiscuous mode. From libpcap 1.10.5 on, a request for it causes a warning, which
@@ -252,12 +282,21 @@ fn merge_port_ranges(ports: &[PortRange], most: usize) -> Vec<PortRange> {
     let mut ranges = ports.to_vec();
     ranges.sort_by_key(|range| range.first);
     loop {
-        let gaps =
-            ranges.iter().zip(ranges.iter().skip(1)).map(|(low, high)| high.first.saturating_sub(low.last));
-        let nearest = gaps.zip(0_usize..).min().filter(|(gap, _)| *gap == 0 || most < ranges.len());
-        let Some((_, index)) = nearest else { return ranges };
+        let gaps = ranges
+            .iter()
+            .zip(ranges.iter().skip(1))
+            .map(|(low, high)| high.first.saturating_sub(low.last));
+        let nearest = gaps
+            .zip(0_usize..)
+            .min()
+            .filter(|(gap, _)| *gap == 0 || most < ranges.len());
+        let Some((_, index)) = nearest else {
+            return ranges;
+        };
         let high = ranges.remove(index + 1);
-        if let Some(low) = ranges.get_mut(index) { low.last = low.last.max(high.last); }
+        if let Some(low) = ranges.get_mut(index) {
+            low.last = low.last.max(high.last);
+        }
     }
 }
 
@@ -277,29 +316,47 @@ const OWN_CHECKS: &str = "net 192.0.0.128/25 or net 2001:2::80/121";
 /// whole tunnels and PPPoE sessions; on Ethernet also inside one or two VLAN tags. `vlan` moves
 /// every later offset of the expression, so the plain case comes first.
 pub fn filter(link: LinkType, ports: &[PortRange]) -> String {
-    let has_tftp = ports.iter().any(|range| (range.first..=range.last).contains(&TFTP));
+    let has_tftp = ports
+        .iter()
+        .any(|range| (range.first..=range.last).contains(&TFTP));
     // A port takes half the instructions of a range.
     let term = |PortRange { first, last }: &PortRange| {
-        if first == last { format!("port {first}") } else { format!("portrange {first}-{last}") }
+        if first == last {
+            format!("port {first}")
+        } else {
+            format!("portrange {first}-{last}")
+        }
     };
     let ports: Vec<String> = ports.iter().map(term).collect();
-    let ports = if ports.is_empty() { "port 5060".to_owned() } else { ports.join(" or ") };
-    let tunnels =
-        TUNNELS.map(|protocol| format!("(ip proto {protocol}) or (ip6 proto {protocol})")).join(" or ");
-    let wanted =
-        format!("((udp or tcp) and ({ports})) or (ip[6:2] & 0x3fff != 0) or (ip6 proto 44) or {tunnels}");
+    let ports = if ports.is_empty() {
+        "port 5060".to_owned()
+    } else {
+        ports.join(" or ")
+    };
+    let tunnels = TUNNELS
+        .map(|protocol| format!("(ip proto {protocol}) or (ip6 proto {protocol})"))
+        .join(" or ");
+    let wanted = format!(
+        "((udp or tcp) and ({ports})) or (ip[6:2] & 0x3fff != 0) or (ip6 proto 44) or {tunnels}"
+    );
     // "Destination unreachable" shows that a telephone system is down, and not just invisible here.
     let wanted = format!("{wanted} or (icmp[0] = 3) or (ip6 proto 58 and ip6[40] = 1)");
     // Acknowledgements (four bytes) and errors between the ports of a TFTP transfer.
     let transfers = "(udp[4:2] = 12 and udp[8:2] = 4) or (udp[8:2] = 5)";
-    let wanted = if has_tftp { format!("{wanted} or {transfers}") } else { wanted };
+    let wanted = if has_tftp {
+        format!("{wanted} or {transfers}")
+    } else {
+        wanted
+    };
     let wanted = format!("{wanted} or {RESPONSES}");
     match link {
         LinkType::Ethernet => {
             let wanted = format!("{wanted} or (ether proto 0x8864)");
             format!("{wanted} or (vlan and ({wanted} or (vlan and ({wanted}))))")
         }
-        LinkType::LinuxCooked | LinkType::LinuxCooked2 => format!("not ({OWN_CHECKS}) and ({wanted})"),
+        LinkType::LinuxCooked | LinkType::LinuxCooked2 => {
+            format!("not ({OWN_CHECKS}) and ({wanted})")
+        }
         LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => wanted,
     }
 }
@@ -310,8 +367,16 @@ mod tests {
 
     use super::*;
 
-    const PORTS: [PortRange; 2] =
-        [PortRange { first: 5060, last: 5061 }, PortRange { first: 6000, last: 6000 }];
+    const PORTS: [PortRange; 2] = [
+        PortRange {
+            first: 5060,
+            last: 5061,
+        },
+        PortRange {
+            first: 6000,
+            last: 6000,
+        },
+    ];
 
     fn compile(link: Linktype, program: &str) -> pcap::BpfProgram {
         Capture::dead(link).unwrap().compile(program, true).unwrap()
@@ -331,8 +396,18 @@ mod tests {
     fn the_filter_accepts_the_ports_in_any_tag_and_fragments() {
         let program = compile(Linktype::ETHERNET, &filter(LinkType::Ethernet, &PORTS));
         for tags in [&[][..], &[0x81, 0, 0, 1], &[0x81, 0, 0, 1, 0x81, 0, 0, 2]] {
-            for (port, is_wanted) in [(5060, true), (5061, true), (6000, true), (5062, false), (53, false)] {
-                assert_eq!(program.filter(&ethernet(tags, port, 0)), is_wanted, "{tags:?} {port}");
+            for (port, is_wanted) in [
+                (5060, true),
+                (5061, true),
+                (6000, true),
+                (5062, false),
+                (53, false),
+            ] {
+                assert_eq!(
+                    program.filter(&ethernet(tags, port, 0)),
+                    is_wanted,
+                    "{tags:?} {port}"
+                );
             }
             assert!(program.filter(&ethernet(tags, 53, 8)));
             let mut other = ethernet(tags, 53, 0);
@@ -344,7 +419,12 @@ mod tests {
             unreachable[12 + tags.len() + 2 + 9] = 1;
             unreachable[12 + tags.len() + 2 + 20] = 3;
             assert!(program.filter(&unreachable), "{tags:?}");
-            let session = [&[2_u8; 12][..], tags, &[0x88, 0x64, 0x11, 0, 0, 1, 0, 2, 0, 0x21]].concat();
+            let session = [
+                &[2_u8; 12][..],
+                tags,
+                &[0x88, 0x64, 0x11, 0, 0, 1, 0, 2, 0, 0x21],
+            ]
+            .concat();
             assert!(program.filter(&session), "{tags:?}");
         }
     }
@@ -357,11 +437,25 @@ mod tests {
             bytes.extend_from_slice(&[0, operation, 0, 1, 0, 0, 0, 0][..usize::from(payload)]);
             bytes
         };
-        let with =
-            compile(Linktype::ETHERNET, &filter(LinkType::Ethernet, &[PortRange { first: 69, last: 69 }]));
+        let with = compile(
+            Linktype::ETHERNET,
+            &filter(
+                LinkType::Ethernet,
+                &[PortRange {
+                    first: 69,
+                    last: 69,
+                }],
+            ),
+        );
         let without = compile(Linktype::ETHERNET, &filter(LinkType::Ethernet, &PORTS));
-        for (operation, payload, is_wanted) in [(4, 4, true), (5, 8, true), (3, 8, false), (4, 8, false)] {
-            assert_eq!(with.filter(&udp(operation, payload)), is_wanted, "{operation} {payload}");
+        for (operation, payload, is_wanted) in
+            [(4, 4, true), (5, 8, true), (3, 8, false), (4, 8, false)]
+        {
+            assert_eq!(
+                with.filter(&udp(operation, payload)),
+                is_wanted,
+                "{operation} {payload}"
+            );
             assert!(!without.filter(&udp(operation, payload)));
         }
     }
@@ -370,10 +464,22 @@ mod tests {
     fn the_nearest_ports_are_joined_first() {
         let ports = [(5060, 5070), (80, 80), (5061, 5061), (5080, 5080), (53, 53)];
         let ports = ports.map(|(first, last)| PortRange { first, last });
-        let shown = |most| Vec::from_iter(merge_port_ranges(&ports, most).iter().map(PortRange::to_string)).join(",");
+        let shown = |most| {
+            Vec::from_iter(
+                merge_port_ranges(&ports, most)
+                    .iter()
+                    .map(PortRange::to_string),
+            )
+            .join(",")
+        };
         assert_eq!(
             [16, 3, 2, 1].map(shown),
-            ["53,80,5060-5070,5080", "53,80,5060-5080", "53-80,5060-5080", "53-5080"]
+            [
+                "53,80,5060-5070,5080",
+                "53,80,5060-5080",
+                "53-80,5060-5080",
+                "53-5080"
+            ]
         );
     }
 

@@ -63,9 +63,7 @@ pub struct Networks {
 pub enum CountriesError {
     /// The file is too large for a country database.
     #[error("it has {size} bytes; a country database has at most {MAX_COUNTRIES_BYTES}")]
-    TooLarge {
-        size: usize,
-    },
+    TooLarge { size: usize },
     /// The file cannot be read.
     #[error("it is damaged or not in MaxMind's format (.mmdb)")]
     Unreadable(#[source] MaxMindDbError),
@@ -88,8 +86,10 @@ impl Countries {
             return Err(CountriesError::TooLarge { size });
         }
         let reader = Reader::from_source(bytes).map_err(CountriesError::Unreadable)?;
-        let known =
-            WELL_KNOWN.iter().filter(|address| look_up(&reader, (**address).into()).is_some()).count();
+        let known = WELL_KNOWN
+            .iter()
+            .filter(|address| look_up(&reader, (**address).into()).is_some())
+            .count();
         if known <= WELL_KNOWN.len() / 2 {
             return Err(CountriesError::NoCountries { known });
         }
@@ -101,21 +101,50 @@ impl Countries {
         let metadata = reader.metadata();
         let nodes = metadata.node_count;
         let record_bits = metadata.record_size;
-        let tree = Tree { bytes, nodes, record_bits, has_v6: metadata.ip_version == 6 };
+        let tree = Tree {
+            bytes,
+            nodes,
+            record_bits,
+            has_v6: metadata.ip_version == 6,
+        };
         // Countries are cached by record: a few hundred serve hundreds of thousands of networks.
         let mut known = BTreeMap::new();
-        let mut country = |record, address| *known.entry(record).or_insert_with(|| look_up(reader, address));
+        let mut country = |record, address| {
+            *known
+                .entry(record)
+                .or_insert_with(|| look_up(reader, address))
+        };
         let [mut v4, mut v6] = [bytes.len() / 4; 2].map(Borders::with_room);
         let mut aliases = Vec::new();
-        tree.each_v4(|Part { record, first, .. }| v4.push(first, country(record, ipv4(first).into())))?;
-        tree.each_v6(|Part { record, first, open }| {
-            let is_alias = record < nodes;
-            if is_alias && open >= u32::BITS && aliases.len() < MAX_ALIASES {
-                aliases.push((first, open));
-            }
-            v6.push(first, if is_alias { None } else { country(record, Ipv6Addr::from_bits(first).into()) });
+        tree.each_v4(|Part { record, first, .. }| {
+            v4.push(first, country(record, ipv4(first).into()))
         })?;
-        Ok(Self { v4, v6, aliases, built_at: Timestamp::from_seconds(metadata.build_epoch) })
+        tree.each_v6(
+            |Part {
+                 record,
+                 first,
+                 open,
+             }| {
+                let is_alias = record < nodes;
+                if is_alias && open >= u32::BITS && aliases.len() < MAX_ALIASES {
+                    aliases.push((first, open));
+                }
+                v6.push(
+                    first,
+                    if is_alias {
+                        None
+                    } else {
+                        country(record, Ipv6Addr::from_bits(first).into())
+                    },
+                );
+            },
+        )?;
+        Ok(Self {
+            v4,
+            v6,
+            aliases,
+            built_at: Timestamp::from_seconds(metadata.build_epoch),
+        })
     }
 
     /// The country of an address; `None` if it is unknown, as for private addresses.
@@ -125,7 +154,8 @@ impl Countries {
             IpAddr::V4(address) => return self.v4.country_of(address.to_bits().into()),
             IpAddr::V6(address) => address.to_bits(),
         };
-        let inner = |(first, open): &(u128, u32)| u32::try_from((bits ^ first) >> (open - u32::BITS)).ok();
+        let inner =
+            |(first, open): &(u128, u32)| u32::try_from((bits ^ first) >> (open - u32::BITS)).ok();
         match self.aliases.iter().find_map(inner) {
             Some(inner) => self.v4.country_of(inner.into()),
             None => self.v6.country_of(bits),
@@ -138,8 +168,14 @@ impl Countries {
         let v6 = self.v6.stretches(u128::MAX, &wanted);
         let ipv6 = Ipv6Addr::from_bits;
         Networks {
-            v4: v4.into_iter().map(|(first, last)| ipv4(first)..=ipv4(last)).collect(),
-            v6: v6.into_iter().map(|(first, last)| ipv6(first)..=ipv6(last)).collect(),
+            v4: v4
+                .into_iter()
+                .map(|(first, last)| ipv4(first)..=ipv4(last))
+                .collect(),
+            v6: v6
+                .into_iter()
+                .map(|(first, last)| ipv6(first)..=ipv6(last))
+                .collect(),
         }
     }
 
@@ -182,8 +218,12 @@ mod tests {
     }
 
     fn map(pairs: &[(&str, Vec<u8>)]) -> Vec<u8> {
-        let pairs_written = pairs.iter().flat_map(|(name, value)| [text(name), value.clone()].concat());
-        std::iter::once(0xe0 | pairs.len() as u8).chain(pairs_written).collect()
+        let pairs_written = pairs
+            .iter()
+            .flat_map(|(name, value)| [text(name), value.clone()].concat());
+        std::iter::once(0xe0 | pairs.len() as u8)
+            .chain(pairs_written)
+            .collect()
     }
 
     /// An IPv4 database with one country for the lower half of all addresses and one for the upper
@@ -204,7 +244,14 @@ mod tests {
             ("build_epoch", vec![0x02, 0x02, 0x10, 0x00]),
             ("description", vec![0xe0]),
         ]);
-        [&tree[..], &[0; 16], &data, b"\xab\xcd\xefMaxMind.com", &metadata].concat()
+        [
+            &tree[..],
+            &[0; 16],
+            &data,
+            b"\xab\xcd\xefMaxMind.com",
+            &metadata,
+        ]
+        .concat()
     }
 
     fn flat(code: &str) -> Vec<u8> {
@@ -218,7 +265,11 @@ mod tests {
     #[test]
     fn both_forms_of_a_record_give_the_country() {
         let countries = Countries::read(&database(&flat("PL"), &nested("BR"))).unwrap();
-        let of = |address: &str| countries.of(address.parse().unwrap()).map(|country| country.to_string());
+        let of = |address: &str| {
+            countries
+                .of(address.parse().unwrap())
+                .map(|country| country.to_string())
+        };
         assert_eq!(of("8.8.8.8").as_deref(), Some("PL"));
         assert_eq!(of("200.1.1.1").as_deref(), Some("BR"));
         assert_eq!(of("::ffff:200.1.1.1").as_deref(), Some("BR"));
@@ -231,7 +282,10 @@ mod tests {
         let refused = |bytes: Vec<u8>| Countries::read(&bytes).err().unwrap().to_string();
         assert!(refused(b"a page that says 404".to_vec()).contains("not in MaxMind's format"));
         let known = refused(database(&flat("pl"), &nested("BR")));
-        assert!(known.starts_with("it has a country for only 4 of 8 well-known addresses"), "{known}");
+        assert!(
+            known.starts_with("it has a country for only 4 of 8 well-known addresses"),
+            "{known}"
+        );
     }
 
     /// Enough networks for a database to be accepted. Some are nested.
@@ -251,7 +305,10 @@ mod tests {
     ];
 
     fn file(networks: &[(&str, &str)]) -> Vec<u8> {
-        let networks: Vec<_> = networks.iter().map(|(net, code)| (net.parse().unwrap(), *code)).collect();
+        let networks: Vec<_> = networks
+            .iter()
+            .map(|(net, code)| (net.parse().unwrap(), *code))
+            .collect();
         sample::database(&networks, Timestamp::from_seconds(77))
     }
 
@@ -264,9 +321,22 @@ mod tests {
         let countries = sample(&NETWORKS);
         let germany = Country::read("DE");
         let Networks { v4, v6 } = countries.networks(|country| Some(country) == germany);
-        let v4: Vec<_> = v4.iter().map(|range| format!("{}-{}", range.start(), range.end())).collect();
-        assert_eq!(v4, ["53.0.0.0-54.255.255.255", "193.0.1.0-193.0.1.76", "193.0.1.78-193.0.1.255"]);
-        let v6: Vec<_> = v6.iter().map(|range| format!("{}-{}", range.start(), range.end())).collect();
+        let v4: Vec<_> = v4
+            .iter()
+            .map(|range| format!("{}-{}", range.start(), range.end()))
+            .collect();
+        assert_eq!(
+            v4,
+            [
+                "53.0.0.0-54.255.255.255",
+                "193.0.1.0-193.0.1.76",
+                "193.0.1.78-193.0.1.255"
+            ]
+        );
+        let v6: Vec<_> = v6
+            .iter()
+            .map(|range| format!("{}-{}", range.start(), range.end()))
+            .collect();
         let last = "ffff:ffff:ffff:ffff:ffff";
         assert_eq!(
             v6,
@@ -285,31 +355,56 @@ mod tests {
         // Where the record after this many bits of an address is.
         let record = |bytes: &[u8], address: u128, bits: u32| {
             let node = |at: usize| u32::from_be_bytes(*bytes[at..].first_chunk().unwrap()) as usize;
-            (1..bits).fold(0, |at, bit| node(at) * 8 + (address >> (127 - bit) & 1) as usize * 4)
+            (1..bits).fold(0, |at, bit| {
+                node(at) * 8 + (address >> (127 - bit) & 1) as usize * 4
+            })
         };
         let v4 = record(&bytes, 0, 96);
         let six_to_four = record(&bytes, 0x2002 << 112, 16);
         bytes.copy_within(v4..v4 + 4, six_to_four);
         let countries = Countries::read(&bytes).unwrap();
         let of = |address: &str| countries.of(address.parse().unwrap());
-        let addresses = ["2002:c100:14d::1", "2002:c100:14e::", "::53.0.0.1", "2003::"];
-        assert_eq!(addresses.map(of), ["PL", "DE", "DE", "DE"].map(Country::read));
-        assert_eq!(countries.networks(|country| Some(country) == Country::read("JP")).v6, []);
+        let addresses = [
+            "2002:c100:14d::1",
+            "2002:c100:14e::",
+            "::53.0.0.1",
+            "2003::",
+        ];
+        assert_eq!(
+            addresses.map(of),
+            ["PL", "DE", "DE", "DE"].map(Country::read)
+        );
+        assert_eq!(
+            countries
+                .networks(|country| Some(country) == Country::read("JP"))
+                .v6,
+            []
+        );
     }
 
     /// A tree with loops has more paths than can be walked.
     #[test]
     fn a_tree_without_end_is_refused() {
         let long = ("3000::1/128", "PL");
-        let networks = NETWORKS.into_iter().chain([long]).map(|(net, code)| (net.parse().unwrap(), code));
+        let networks = NETWORKS
+            .into_iter()
+            .chain([long])
+            .map(|(net, code)| (net.parse().unwrap(), code));
         let mut bytes = sample::database(&networks.collect::<Vec<_>>(), Timestamp::ZERO);
-        let nodes = bytes.windows(16).position(|window| window == [0; 16]).unwrap() / 8;
+        let nodes = bytes
+            .windows(16)
+            .position(|window| window == [0; 16])
+            .unwrap()
+            / 8;
         // On the way to the longest network, both records of each node become the same.
         for node in nodes - 60..nodes - 1 {
             let next = (node as u32 + 1).to_be_bytes();
             bytes[node * 8..][..8].copy_from_slice(&[next, next].concat());
         }
-        assert!(matches!(Countries::read(&bytes), Err(CountriesError::Endless)));
+        assert!(matches!(
+            Countries::read(&bytes),
+            Err(CountriesError::Endless)
+        ));
     }
 
     proptest! {

@@ -23,11 +23,22 @@ impl CustomerPasses {
     pub fn new(customers: impl Iterator<Item = (Vec<Range>, Vec<Range>, Vec<IpAddr>)>) -> Self {
         let mut passes = Self::default();
         for (systems, allowed, unblocked) in customers {
-            let unblocked = unblocked.into_iter().map(|address| ((address, address), false));
-            let mut sources = Vec::from_iter(allowed.into_iter().map(|range| (range, true)).chain(unblocked));
+            let unblocked = unblocked
+                .into_iter()
+                .map(|address| ((address, address), false));
+            let mut sources = Vec::from_iter(
+                allowed
+                    .into_iter()
+                    .map(|range| (range, true))
+                    .chain(unblocked),
+            );
             if !sources.is_empty() {
                 sources.sort_unstable();
-                passes.systems.extend(systems.into_iter().map(|range| (range, passes.sources.len())));
+                passes.systems.extend(
+                    systems
+                        .into_iter()
+                        .map(|range| (range, passes.sources.len())),
+                );
                 passes.sources.push(sources);
             }
         }

@@ -121,12 +121,28 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
     let direction = if flags & 0x80 == 0 {
         // A query has no other records before the additional ones. If it does, they are not read.
         let is_plain = count(q0, q1) == 1 && answers == 0 && count(n0, n1) == 0;
-        let udp_size = if is_plain { find_udp_size(rest, count(d0, d1)) } else { None };
-        Direction::Query { is_recursive: flags & 1 != 0, udp_size }
+        let udp_size = if is_plain {
+            find_udp_size(rest, count(d0, d1))
+        } else {
+            None
+        };
+        Direction::Query {
+            is_recursive: flags & 1 != 0,
+            udp_size,
+        }
     } else {
-        Direction::Response { code: more & 0x0f, is_truncated: flags & 2 != 0, answers }
+        Direction::Response {
+            code: more & 0x0f,
+            is_truncated: flags & 2 != 0,
+            answers,
+        }
     };
-    Ok(Packet { id: count(i0, i1), direction, operation: flags >> 3 & 0x0f, question })
+    Ok(Packet {
+        id: count(i0, i1),
+        direction,
+        operation: flags >> 3 & 0x0f,
+        question,
+    })
 }
 
 fn read_question(bytes: &[u8], total: usize) -> Result<(Question<'_>, &[u8]), ParseError> {
@@ -146,7 +162,14 @@ fn read_question(bytes: &[u8], total: usize) -> Result<(Question<'_>, &[u8]), Pa
     let (name, rest) = bytes.split_at_checked(length).ok_or(short)?;
     let (kind, rest) = take_u16(rest).ok_or(short)?;
     let (class, rest) = take_u16(rest).ok_or(short)?;
-    Ok((Question { name: Name(name), kind, class }, rest))
+    Ok((
+        Question {
+            name: Name(name),
+            kind,
+            class,
+        },
+        rest,
+    ))
 }
 
 /// The class of the OPT record (RFC 6891, 6.1.2).

@@ -13,12 +13,18 @@ fn wire(name: &str) -> Vec<u8> {
 }
 
 fn message(flags: [u8; 2], counts: [u16; 4], rest: &[&[u8]]) -> Vec<u8> {
-    let counts: Vec<u8> = counts.iter().flat_map(|count| count.to_be_bytes()).collect();
+    let counts: Vec<u8> = counts
+        .iter()
+        .flat_map(|count| count.to_be_bytes())
+        .collect();
     [&[0xab, 0xcd][..], &flags, &counts, &rest.concat()].concat()
 }
 
 fn text(name: Name<'_>) -> String {
-    name.labels().map(|label| String::from_utf8_lossy(label).into_owned()).collect::<Vec<_>>().join(".")
+    name.labels()
+        .map(|label| String::from_utf8_lossy(label).into_owned())
+        .collect::<Vec<_>>()
+        .join(".")
 }
 
 #[test]
@@ -29,19 +35,37 @@ fn a_query_says_what_it_wants_and_how_much_it_takes() {
     let bytes = message([1, 0x20], [1, 0, 0, 1], &[&name, &any, &opt]);
     let packet = parse(&bytes).unwrap();
     assert_eq!((packet.id, packet.operation), (0xabcd, 0));
-    assert_eq!(packet.direction, Direction::Query { is_recursive: true, udp_size: Some(4096) });
+    assert_eq!(
+        packet.direction,
+        Direction::Query {
+            is_recursive: true,
+            udp_size: Some(4096)
+        }
+    );
     let question = packet.question.unwrap();
-    assert_eq!((text(question.name).as_str(), question.kind, question.class), ("Example.COM", 255, 1));
+    assert_eq!(
+        (text(question.name).as_str(), question.kind, question.class),
+        ("Example.COM", 255, 1)
+    );
     assert!(question.is_any());
     let plain = message([0, 0], [1, 0, 0, 0], &[&name, &[0, 1, 0, 1]]);
-    assert_eq!(parse(&plain).unwrap().direction, Direction::Query { is_recursive: false, udp_size: None });
+    assert_eq!(
+        parse(&plain).unwrap().direction,
+        Direction::Query {
+            is_recursive: false,
+            udp_size: None
+        }
+    );
     // The OPT record follows another record, whose name is written out or is a pointer.
     for before in [&wire("key")[..], &[0xc0, 12]] {
         let signature = [before, &[0, 250, 0, 255, 0, 0, 0, 0, 0, 2, 7, 7]].concat();
         let bytes = message([1, 0], [1, 0, 0, 2], &[&name, &any, &signature, &opt]);
         assert_eq!(
             parse(&bytes).unwrap().direction,
-            Direction::Query { is_recursive: true, udp_size: Some(4096) }
+            Direction::Query {
+                is_recursive: true,
+                udp_size: Some(4096)
+            }
         );
     }
 }
@@ -49,13 +73,31 @@ fn a_query_says_what_it_wants_and_how_much_it_takes() {
 #[test]
 fn a_response_says_how_it_went() {
     let name = wire("a.example");
-    let bytes = message([0x87, 0x83], [1, 2, 0, 0], &[&name, &[0, 16, 0, 1], &[9; 40]]);
+    let bytes = message(
+        [0x87, 0x83],
+        [1, 2, 0, 0],
+        &[&name, &[0, 16, 0, 1], &[9; 40]],
+    );
     let packet = parse(&bytes).unwrap();
-    assert_eq!(packet.direction, Direction::Response { code: 3, is_truncated: true, answers: 2 });
+    assert_eq!(
+        packet.direction,
+        Direction::Response {
+            code: 3,
+            is_truncated: true,
+            answers: 2
+        }
+    );
     assert_eq!(packet.question.unwrap().kind, 16);
     let refusal = message([0x80, 5], [0, 0, 0, 0], &[]);
     let packet = parse(&refusal).unwrap();
-    assert_eq!(packet.direction, Direction::Response { code: 5, is_truncated: false, answers: 0 });
+    assert_eq!(
+        packet.direction,
+        Direction::Response {
+            code: 5,
+            is_truncated: false,
+            answers: 0
+        }
+    );
     assert_eq!(packet.question, None);
 }
 
@@ -71,7 +113,11 @@ fn invalid_names_are_refused() {
         (&[], ParseError::Short(12)),
         (&[0, 0, 1, 0], ParseError::Short(16)),
     ] {
-        assert_eq!(parse(&message([1, 0], [1, 0, 0, 0], &[name])), Err(error), "{name:?}");
+        assert_eq!(
+            parse(&message([1, 0], [1, 0, 0, 0], &[name])),
+            Err(error),
+            "{name:?}"
+        );
     }
     assert_eq!(parse(&[0; 11]), Err(ParseError::Short(11)));
 }

@@ -6,7 +6,7 @@ use std::hash::BuildHasher;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{Rule, Scope, AuthFailureDelta, AuthFailuresCounted};
+use log_format::event::{AuthFailureDelta, AuthFailuresCounted, Rule, Scope};
 use log_format::time::Timestamp;
 
 use crate::detect::Strength;
@@ -31,7 +31,10 @@ pub struct Duplicates {
 impl Duplicates {
     /// `secret` keys the hashes.
     pub fn new(secret: [u8; 16]) -> Self {
-        Self { key: Key::new(secret), reported: Table::new(CAPACITY, Hashed) }
+        Self {
+            key: Key::new(secret),
+            reported: Table::new(CAPACITY, Hashed),
+        }
     }
 
     /// Whether no other sensor has just reported this finding.
@@ -40,13 +43,27 @@ impl Duplicates {
             Finding::Attack(verdict) => {
                 let seen = &verdict.observed;
                 // A drop at one system needs the address that the packets have at each device.
-                let is_at_system = matches!(seen.scope, Scope::PortAtSystem(_) | Scope::AroundPhones);
+                let is_at_system =
+                    matches!(seen.scope, Scope::PortAtSystem(_) | Scope::AroundPhones);
                 let system = is_at_system.then_some(seen.victim);
-                self.key.hash_one((seen.source, system, seen.rule, seen.scope, seen.evidence, seen.sanction))
+                self.key.hash_one((
+                    seen.source,
+                    system,
+                    seen.rule,
+                    seen.scope,
+                    seen.evidence,
+                    seen.sanction,
+                ))
             }
             Finding::Note(note) => {
                 let seen = &note.observed;
-                self.key.hash_one((seen.source, seen.victim, seen.kind, seen.rule, seen.account.as_bytes()))
+                self.key.hash_one((
+                    seen.source,
+                    seen.victim,
+                    seen.kind,
+                    seen.rule,
+                    seen.account.as_bytes(),
+                ))
             }
         };
         self.is_first(sensor, hash, now)
@@ -54,9 +71,19 @@ impl Duplicates {
 
     /// Sums the rejections that no other sensor has reported, ordered by source. If there are more
     /// sources than one event holds, the proven ones come first. Two weak failures count as one.
-    pub fn sum(&mut self, sensor: usize, rejections: &[Rejection], now: Timestamp) -> Vec<AuthFailureDelta> {
+    pub fn sum(
+        &mut self,
+        sensor: usize,
+        rejections: &[Rejection],
+        now: Timestamp,
+    ) -> Vec<AuthFailureDelta> {
         let mut sums: BTreeMap<IpAddr, (u32, u32)> = BTreeMap::new();
-        for Rejection { source, message, strength } in rejections {
+        for Rejection {
+            source,
+            message,
+            strength,
+        } in rejections
+        {
             if self.is_first(sensor, self.key.hash_one((source, message)), now) {
                 let (proven, halves) = sums.entry(*source).or_default();
                 match strength {
@@ -69,7 +96,12 @@ impl Duplicates {
         let rule = Rule::BadRegistrations;
         let mut deltas: Vec<AuthFailureDelta> = sums
             .into_iter()
-            .map(|(source, (proven, halves))| AuthFailureDelta { source, rule, proven, unproven: halves / 2 })
+            .map(|(source, (proven, halves))| AuthFailureDelta {
+                source,
+                rule,
+                proven,
+                unproven: halves / 2,
+            })
             .filter(|delta| delta.proven + delta.unproven > 0)
             .collect();
         if deltas.len() > AuthFailuresCounted::MAX_DELTAS {
@@ -97,7 +129,11 @@ mod tests {
     use super::*;
 
     fn rejection(source: u32, message: u32, strength: Strength) -> Rejection {
-        Rejection { source: Ipv4Addr::from_bits(source).into(), message, strength }
+        Rejection {
+            source: Ipv4Addr::from_bits(source).into(),
+            message,
+            strength,
+        }
     }
 
     #[test]
@@ -105,23 +141,51 @@ mod tests {
         use Strength::{Proven, Unproven, Weak};
         let mut duplicates = Duplicates::new([1; 16]);
         let mut sum = |sensor, messages: &[(u32, Strength)], second| {
-            let seen: Vec<_> = messages.iter().map(|(message, kind)| rejection(1, *message, *kind)).collect();
+            let seen: Vec<_> = messages
+                .iter()
+                .map(|(message, kind)| rejection(1, *message, *kind))
+                .collect();
             let sums = duplicates.sum(sensor, &seen, Timestamp::from_seconds(second));
             sums.first().map(|delta| (delta.proven, delta.unproven))
         };
         assert_eq!(
-            sum(0, &[(1, Proven), (1, Proven), (2, Unproven), (3, Weak), (4, Weak)], 10),
+            sum(
+                0,
+                &[
+                    (1, Proven),
+                    (1, Proven),
+                    (2, Unproven),
+                    (3, Weak),
+                    (4, Weak)
+                ],
+                10
+            ),
             Some((2, 2))
         );
-        assert_eq!(sum(1, &[(1, Proven), (2, Proven), (5, Proven)], 11), Some((1, 0)));
+        assert_eq!(
+            sum(1, &[(1, Proven), (2, Proven), (5, Proven)], 11),
+            Some((1, 0))
+        );
         assert_eq!(sum(0, &[(5, Proven)], 12), None);
-        assert_eq!(sum(0, &[(5, Proven)], 30), Some((1, 0)), "this is a later message");
+        assert_eq!(
+            sum(0, &[(5, Proven)], 30),
+            Some((1, 0)),
+            "this is a later message"
+        );
     }
 
     #[test]
     fn proven_sources_come_first_when_there_are_too_many() {
-        let strength = |number| if number % 5 == 4 { Strength::Proven } else { Strength::Unproven };
-        let seen: Vec<Rejection> = (0..2_000).map(|number| rejection(number, 1, strength(number))).collect();
+        let strength = |number| {
+            if number % 5 == 4 {
+                Strength::Proven
+            } else {
+                Strength::Unproven
+            }
+        };
+        let seen: Vec<Rejection> = (0..2_000)
+            .map(|number| rejection(number, 1, strength(number)))
+            .collect();
         let sums = Duplicates::new([1; 16]).sum(0, &seen, Timestamp::from_seconds(10));
         assert_eq!(sums.len(), AuthFailuresCounted::MAX_DELTAS);
         assert_eq!(sums.iter().filter(|delta| delta.proven == 1).count(), 400);

@@ -12,23 +12,23 @@
 //! ```
 
 mod answer;
+mod auth_failure;
 mod blocked;
-mod detection;
 pub(crate) mod coverage;
 mod credentials;
 mod delayed_checks;
+mod detection;
 pub(crate) mod effects;
 mod guest_reports;
+mod mitigation;
 mod neighbours;
 mod other_traffic;
+mod prepared;
 mod reports;
 mod request;
 mod servers;
 mod service;
-mod prepared;
 mod silence;
-mod mitigation;
-mod auth_failure;
 mod tables;
 mod waiting;
 
@@ -82,8 +82,8 @@ use delayed_checks::DelayedCheck;
 use effects::Effects;
 use guest_reports::TlsClients;
 use neighbours::Neighbours;
-use servers::Suspicion;
 use prepared::{Origin, PreparedPolicy};
+use servers::Suspicion;
 use silence::Silence;
 use waiting::Waiting;
 
@@ -183,7 +183,15 @@ struct PacketContext {
 impl PacketContext {
     /// The context of a finding that a timer triggers instead of a frame.
     const fn later(now: Timestamp, at: Timestamp, packet: u64) -> Self {
-        Self { now, at, packet, is_tunnelled: false, is_cut: false, leaves_guest: false, nic: None }
+        Self {
+            now,
+            at,
+            packet,
+            is_tunnelled: false,
+            is_cut: false,
+            leaves_guest: false,
+            nic: None,
+        }
     }
 }
 
@@ -260,8 +268,10 @@ impl Engine {
     /// Replaces the policy and keeps all counters.
     pub fn set_policy(&mut self, policy: Policy) {
         self.bad_registrations.set_policy(&policy);
-        self.user_agents.set_blocked(policy.blocked_user_agents.clone());
-        self.streams.set_websocket_ports(policy.websocket_ports.clone());
+        self.user_agents
+            .set_blocked(policy.blocked_user_agents.clone());
+        self.streams
+            .set_websocket_ports(policy.websocket_ports.clone());
         self.servers = ServerLookup::new(&policy.servers, self.key);
         self.service.follow(&policy.followed);
         self.prepared = PreparedPolicy::new(policy);
@@ -280,7 +290,14 @@ impl Engine {
             return;
         }
         let (packet, tunnel) = packet::decode(frame);
-        self.packet(packet, PacketContext { is_tunnelled: tunnel.is_some(), ..seen }, findings);
+        self.packet(
+            packet,
+            PacketContext {
+                is_tunnelled: tunnel.is_some(),
+                ..seen
+            },
+            findings,
+        );
     }
 
     /// Counts a frame, and runs the checks that are due at its time.
@@ -290,19 +307,29 @@ impl Engine {
         self.statistics.packets += 1;
         self.run_due_checks(now, findings);
         let is_cut = frame.bytes.len() < frame.original_length as usize;
-        let leaves_guest = !self.prepared.guests.is_empty() && guests::leaves(frame, &self.prepared.guests);
+        let leaves_guest =
+            !self.prepared.guests.is_empty() && guests::leaves(frame, &self.prepared.guests);
         let nic = self.servers.nic_of(frame);
         if self.service.is_on() {
             self.sender = crate::servers::sender_of(frame).unwrap_or(0);
         }
-        PacketContext { now, at: frame.at, packet: frame.number, is_tunnelled: false, is_cut, leaves_guest, nic }
+        PacketContext {
+            now,
+            at: frame.at,
+            packet: frame.number,
+            is_tunnelled: false,
+            is_cut,
+            leaves_guest,
+            nic,
+        }
     }
 
     /// Whether a server's NIC has sent a packet between these addresses although it may not use the
     /// source address.
     #[inline(always)]
     fn is_forged(&self, ends: AddressPair, seen: PacketContext) -> bool {
-        seen.nic.is_some_and(|nic| self.servers.is_forged(nic, ends))
+        seen.nic
+            .is_some_and(|nic| self.servers.is_forged(nic, ends))
     }
 
     /// Sets whether the kernel carries out blocks. If it does, packets of blocked sources are only
@@ -315,7 +342,8 @@ impl Engine {
     /// `at` now.
     pub fn mark_blocked(&mut self, source: IpAddr, at: Timestamp, until: Timestamp) {
         let now = self.timeline.at(at);
-        self.blocked.block(source.to_canonical(), now, now.after(until.since(at)));
+        self.blocked
+            .block(source.to_canonical(), now, now.after(until.since(at)));
     }
 
     /// Records that the source's block ended or was removed. The source starts again with clean
@@ -359,7 +387,9 @@ impl Engine {
         self.run_due_checks(now, findings);
         self.check_suspicions(now, findings);
         self.confirm_effects(now);
-        self.run_neighbours(now, findings, |engine, findings| engine.run_due_checks(now, findings));
+        self.run_neighbours(now, findings, |engine, findings| {
+            engine.run_due_checks(now, findings)
+        });
     }
 
     /// Appends the findings that are still open when a recording ends. A challenge without time for
@@ -370,17 +400,27 @@ impl Engine {
         while let Some(check) = self.checks.pop_front() {
             self.run_last_check(check, now, findings);
         }
-        self.run_waiting(now.after(Duration::from_secs(COMES_BACK.into())), now, findings);
+        self.run_waiting(
+            now.after(Duration::from_secs(COMES_BACK.into())),
+            now,
+            findings,
+        );
         self.check_suspicions(now.after(GRACE), findings);
         self.run_neighbours(now, findings, Self::end);
     }
 
     /// Whether the kernel drops the packets of this source, so that they are only counted.
     #[inline(always)]
-    fn is_blocked(&mut self, ends: AddressPair, seen: PacketContext, findings: &mut Vec<Finding>) -> bool {
+    fn is_blocked(
+        &mut self,
+        ends: AddressPair,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) -> bool {
         let (source, to) = ends;
-        let passes =
-            || self.prepared.policy.customers.lets_through(source, to) || self.effects.is_reached(to);
+        let passes = || {
+            self.prepared.policy.customers.lets_through(source, to) || self.effects.is_reached(to)
+        };
         match self.blocked.check(source, seen.now, passes) {
             FirstCheck::NotBlocked => false,
             FirstCheck::Expired => {
@@ -388,13 +428,18 @@ impl Engine {
                 false
             }
             FirstCheck::Blocked => {
-                // The sensor skips a source from its verdict on, a moment before the kernel drops it.
+                // The sensor skips a source from its verdict on, a moment before the kernel drops
+                // it.
                 self.effects.count_request(source);
                 true
             }
             FirstCheck::StillSending(verdict) => {
                 self.statistics.attacks += 1;
-                findings.push(Finding::Attack(Verdict { packet: seen.packet, at: seen.at, ..*verdict }));
+                findings.push(Finding::Attack(Verdict {
+                    packet: seen.packet,
+                    at: seen.at,
+                    ..*verdict
+                }));
                 true
             }
         }
@@ -405,7 +450,11 @@ impl Engine {
         if packet.ends().is_some_and(|ends| self.is_forged(ends, seen)) {
             return self.forged_packet(&packet, seen);
         }
-        if !seen.is_tunnelled && packet.ends().is_some_and(|ends| self.is_blocked(ends, seen, findings)) {
+        if !seen.is_tunnelled
+            && packet
+                .ends()
+                .is_some_and(|ends| self.is_blocked(ends, seen, findings))
+        {
             return;
         }
         match packet {
@@ -420,7 +469,14 @@ impl Engine {
                     self.statistics.reassembled += 1;
                     let (packet, tunnel) = packet::decode_whole(&whole);
                     let is_tunnelled = seen.is_tunnelled || tunnel.is_some();
-                    self.packet(packet, PacketContext { is_tunnelled, ..seen }, findings);
+                    self.packet(
+                        packet,
+                        PacketContext {
+                            is_tunnelled,
+                            ..seen
+                        },
+                        findings,
+                    );
                 }
             }
             Packet::Unreachable(path) => self.unreachable(path, seen),
@@ -430,9 +486,18 @@ impl Engine {
     }
 
     #[inline(always)]
-    fn datagram(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
-        let ends =
-            || [(datagram.source, datagram.source_port), (datagram.destination, datagram.destination_port)];
+    fn datagram(
+        &mut self,
+        datagram: &Datagram<'_>,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
+        let ends = || {
+            [
+                (datagram.source, datagram.source_port),
+                (datagram.destination, datagram.destination_port),
+            ]
+        };
         if self.prepared.is_forwarded(Protocol::Udp, ends) {
             return;
         }
@@ -443,7 +508,11 @@ impl Engine {
             self.statistics.datagrams += 1;
             prefetch::packet(datagram.payload);
             let is_response = datagram.payload.starts_with(b"SIP/");
-            self.sources.prefetch(if is_response { datagram.destination } else { datagram.source });
+            self.sources.prefetch(if is_response {
+                datagram.destination
+            } else {
+                datagram.source
+            });
             return self.message(datagram, Origin::Datagram, seen, findings);
         }
         self.cover_datagram(datagram, seen);
@@ -454,11 +523,16 @@ impl Engine {
     }
 
     fn segment(&mut self, segment: &Segment<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
-        let Segment { source, source_port, destination, destination_port, .. } = *segment;
-        if self
-            .prepared
-            .is_forwarded(Protocol::Tcp, || [(source, source_port), (destination, destination_port)])
-        {
+        let Segment {
+            source,
+            source_port,
+            destination,
+            destination_port,
+            ..
+        } = *segment;
+        if self.prepared.is_forwarded(Protocol::Tcp, || {
+            [(source, source_port), (destination, destination_port)]
+        }) {
             return;
         }
         let ports = &self.prepared.watched_tcp;
@@ -467,29 +541,48 @@ impl Engine {
         }
         self.statistics.tcp_segments += 1;
         if segment.is_closing() && ports.has(destination_port) && !seen.is_tunnelled {
-            self.protected.hang_up(segment.path(), source_port, seen.now);
+            self.protected
+                .hang_up(segment.path(), source_port, seen.now);
         }
         // The stream reader returns whole messages only.
-        let seen = PacketContext { is_cut: false, ..seen };
+        let seen = PacketContext {
+            is_cut: false,
+            ..seen
+        };
         self.streams.add(segment);
         let mut has_hello = false;
         while let Some(item) = self.streams.next_item(&segment.direction()) {
             match item {
-                StreamItem::Message { bytes, is_proven, transport: _ } => {
+                StreamItem::Message {
+                    bytes,
+                    is_proven,
+                    transport: _,
+                } => {
                     let payload = &bytes;
-                    let datagram = Datagram { source, source_port, destination, destination_port, payload };
+                    let datagram = Datagram {
+                        source,
+                        source_port,
+                        destination,
+                        destination_port,
+                        payload,
+                    };
                     self.message(&datagram, Origin::Connection { is_proven }, seen, findings);
                 }
                 StreamItem::NotSip { line, is_proven } => {
                     let client = (segment.path(), source_port);
                     self.not_sip(client, &line, is_proven, seen, findings);
                 }
-                StreamItem::TlsClientHello { is_proven } if !self.prepared.tls.has(destination_port) => {
+                StreamItem::TlsClientHello { is_proven }
+                    if !self.prepared.tls.has(destination_port) =>
+                {
                     let client = (segment.path(), source_port);
                     self.not_sip(client, b"(TLS)", is_proven, seen, findings);
                 }
                 StreamItem::TlsClientHello { is_proven } => has_hello = is_proven,
-                StreamItem::UpgradeRefused { status: _, is_proven } => {
+                StreamItem::UpgradeRefused {
+                    status: _,
+                    is_proven,
+                } => {
                     let client = (segment.path_back(), destination_port);
                     self.not_sip(client, b"(refused as WebSocket)", is_proven, seen, findings);
                 }
@@ -522,12 +615,21 @@ impl Engine {
         self.cover_report(report);
         let is_proven = report.transport.is_connection();
         // Reporters split long messages and drop what does not fit.
-        let seen = PacketContext { is_cut: true, ..PacketContext::later(now, at, self.statistics.packets) };
+        let seen = PacketContext {
+            is_cut: true,
+            ..PacketContext::later(now, at, self.statistics.packets)
+        };
         self.message(&datagram, Origin::Report { is_proven }, seen, findings);
     }
 
     #[inline]
-    fn message(&mut self, datagram: &Datagram<'_>, origin: Origin, seen: PacketContext, findings: &mut Vec<Finding>) {
+    fn message(
+        &mut self,
+        datagram: &Datagram<'_>,
+        origin: Origin,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         let is_short = datagram.payload.len() < SHORTEST;
         let count = match sip::shape(datagram.payload) {
             Shape::Keepalive => return self.statistics.keepalives += 1,
@@ -572,7 +674,9 @@ impl Engine {
     /// from it.
     fn sip_message(
         &mut self,
-        message: &Message<'_>, method: &[u8], datagram: &Datagram<'_>,
+        message: &Message<'_>,
+        method: &[u8],
+        datagram: &Datagram<'_>,
         origin: Origin,
         seen: PacketContext,
         findings: &mut Vec<Finding>,
@@ -581,7 +685,13 @@ impl Engine {
         let is_to_sip = ports.has(datagram.destination_port);
         let is_from_sip = ports.has(datagram.source_port);
         let is_proven = origin.is_proven();
-        let captured = |path, source_port| CapturedMessage { message, path, source_port, is_proven, seen };
+        let captured = |path, source_port| CapturedMessage {
+            message,
+            path,
+            source_port,
+            is_proven,
+            seen,
+        };
         match message.start {
             StartLine::Request { .. } => {
                 let captured = captured(datagram.path(), datagram.source_port);
@@ -595,7 +705,10 @@ impl Engine {
             }
             StartLine::Response { status, .. } => {
                 if is_to_sip && matches!(status, 401 | 407) {
-                    self.challenge_of_victim(&captured(datagram.path(), datagram.source_port), findings);
+                    self.challenge_of_victim(
+                        &captured(datagram.path(), datagram.source_port),
+                        findings,
+                    );
                 }
                 if is_from_sip && status >= 200 {
                     let captured = captured(datagram.path_back(), datagram.destination_port);
@@ -611,7 +724,12 @@ impl Engine {
     }
 
     fn note_bye(&mut self, captured: &CapturedMessage<'_, '_>) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         if let Some(branch) = message.branch() {
             self.leaks.sent(path.source, path.victim, branch, seen.now);
         }
@@ -658,7 +776,9 @@ fn streams(policy: &Policy, key: Key) -> Streams {
 /// 4475 and truncated messages are not fatal. A message with more header bytes than any server
 /// reads is fatal.
 fn is_fatal(message: &Message<'_>) -> bool {
-    let StartLine::Request { method, .. } = message.start else { return false };
+    let StartLine::Request { method, .. } = message.start else {
+        return false;
+    };
     let defects = message.defects;
     if defects.has(Defect::TooLong) {
         return true;

@@ -116,7 +116,13 @@ impl Fragments {
 
     /// Fill levels: incomplete packets, and their bytes.
     pub(crate) fn fill(&self) -> [Fill; 2] {
-        [self.under_way.fill(), Fill { held: self.bytes, capacity: MAX_BYTES }]
+        [
+            self.under_way.fill(),
+            Fill {
+                held: self.bytes,
+                capacity: MAX_BYTES,
+            },
+        ]
     }
 
     /// Packets that were dropped incomplete.
@@ -127,7 +133,15 @@ impl Fragments {
     /// Adds a fragment. Returns the packet if it is now complete.
     pub(crate) fn add(&mut self, fragment: &Fragment<'_>, now: Timestamp) -> Option<Whole> {
         self.drop_oldest(|partial, _| now.since(partial.began) >= TIMEOUT);
-        let Fragment { source, destination, protocol, identification, bytes, tunnel, .. } = *fragment;
+        let Fragment {
+            source,
+            destination,
+            protocol,
+            identification,
+            bytes,
+            tunnel,
+            ..
+        } = *fragment;
         let name = (source, destination, protocol, identification, tunnel);
         self.count(name);
         if self.under_way.get(&name).is_none() {
@@ -140,7 +154,13 @@ impl Fragments {
         match added {
             Added::Complete => {
                 let bytes = self.remove(&name)?.bytes;
-                return Some(Whole { source, destination, protocol, bytes, tunnel });
+                return Some(Whole {
+                    source,
+                    destination,
+                    protocol,
+                    bytes,
+                    tunnel,
+                });
             }
             Added::Contradictory => self.lose(&name),
             Added::Incomplete if self.bytes + bytes.len() > MAX_BYTES => {
@@ -170,7 +190,13 @@ impl Fragments {
         {
             self.lose(&oldest);
         }
-        self.under_way.insert(name, Partial { began: now, ..Partial::default() });
+        self.under_way.insert(
+            name,
+            Partial {
+                began: now,
+                ..Partial::default()
+            },
+        );
     }
 
     fn lose(&mut self, name: &Name) {
@@ -203,15 +229,23 @@ impl Fragments {
 
 impl Partial {
     fn add(&mut self, fragment: &Fragment<'_>) -> Added {
-        let spare = if fragment.is_last { 0 } else { fragment.bytes.len() % UNIT };
+        let spare = if fragment.is_last {
+            0
+        } else {
+            fragment.bytes.len() % UNIT
+        };
         // IPv4 cuts such a fragment to whole units, and IPv6 refuses it.
         if spare != 0 && fragment.source.is_ipv6() {
             return Added::Incomplete;
         }
-        let bytes = fragment.bytes.get(..fragment.bytes.len() - spare).unwrap_or_default();
+        let bytes = fragment
+            .bytes
+            .get(..fragment.bytes.len() - spare)
+            .unwrap_or_default();
         let begin = fragment.offset;
         let end = fragment.offset.saturating_add(bytes.len());
-        let contradicts = (fragment.is_last && end < self.length) || (self.has_last && self.length < end);
+        let contradicts =
+            (fragment.is_last && end < self.length) || (self.has_last && self.length < end);
         if contradicts || begin == end || end > MAX_LENGTH {
             return Added::Contradictory;
         }
@@ -234,7 +268,11 @@ impl Partial {
             target.copy_from_slice(bytes);
         }
         self.held += bytes.len();
-        if self.has_last && self.held == self.length { Added::Complete } else { Added::Incomplete }
+        if self.has_last && self.held == self.length {
+            Added::Complete
+        } else {
+            Added::Incomplete
+        }
     }
 }
 

@@ -11,26 +11,43 @@ fn fragments() -> Fragments {
 fn piece(identification: u32, offset: usize, is_last: bool, bytes: &[u8]) -> Fragment<'_> {
     let source = IpAddr::from([192, 0, 2, 1]);
     let destination = IpAddr::from([192, 0, 2, 2]);
-    Fragment { source, destination, protocol: 17, identification, offset, is_last, bytes, tunnel: None }
+    Fragment {
+        source,
+        destination,
+        protocol: 17,
+        identification,
+        offset,
+        is_last,
+        bytes,
+        tunnel: None,
+    }
 }
 
 /// The incomplete packets, as their senders count them.
 fn waiting(fragments: &Fragments) -> usize {
-    fragments.senders.values().map(|sender| sender.packets.len()).sum()
+    fragments
+        .senders
+        .values()
+        .map(|sender| sender.packets.len())
+        .sum()
 }
 
 /// Cuts bytes into fragments of this size.
 fn cut(bytes: &[u8], size: usize) -> Vec<Fragment<'_>> {
     let count = bytes.len().div_ceil(size);
     let chunks = bytes.chunks(size).enumerate();
-    chunks.map(|(number, chunk)| piece(1, number * size, number + 1 == count, chunk)).collect()
+    chunks
+        .map(|(number, chunk)| piece(1, number * size, number + 1 == count, chunk))
+        .collect()
 }
 
 #[test]
 fn a_packet_may_come_in_the_smallest_pieces() {
     let bytes = vec![7; 9_000];
     let mut fragments = fragments();
-    let whole = cut(&bytes, 8).iter().find_map(|piece| fragments.add(piece, NOW));
+    let whole = cut(&bytes, 8)
+        .iter()
+        .find_map(|piece| fragments.add(piece, NOW));
     assert_eq!(whole.map(|whole| whole.bytes).as_ref(), Some(&bytes));
 }
 
@@ -41,7 +58,9 @@ fn pieces_make_the_packet_in_any_order_and_however_often_they_come() {
     for order in [[0, 1, 2, 3], [3, 2, 1, 0], [2, 0, 3, 1]] {
         let mut fragments = fragments();
         let twice = order.iter().flat_map(|place| [place, place]);
-        let wholes: Vec<Whole> = twice.filter_map(|place| fragments.add(&pieces[*place], NOW)).collect();
+        let wholes: Vec<Whole> = twice
+            .filter_map(|place| fragments.add(&pieces[*place], NOW))
+            .collect();
         assert_eq!(wholes.len(), 1, "{order:?}");
         assert_eq!((&wholes[0].bytes, wholes[0].protocol), (&bytes, 17));
         // The last fragment came again, and starts a packet that never completes.
@@ -58,10 +77,25 @@ fn packets_of_the_same_moment_do_not_mix() {
     let mut fragments = fragments();
     assert_eq!(fragments.add(&piece(1, 0, false, &one[..8]), NOW), None);
     assert_eq!(fragments.add(&piece(2, 0, false, &two[..8]), NOW), None);
-    let other = Fragment { destination: IpAddr::from([192, 0, 2, 3]), ..piece(1, 8, true, &two[..8]) };
+    let other = Fragment {
+        destination: IpAddr::from([192, 0, 2, 3]),
+        ..piece(1, 8, true, &two[..8])
+    };
     assert_eq!(fragments.add(&other, NOW), None);
-    assert_eq!(fragments.add(&piece(1, 8, true, &one[8..]), NOW).unwrap().bytes, one);
-    assert_eq!(fragments.add(&piece(2, 8, true, &two[8..]), NOW).unwrap().bytes, two);
+    assert_eq!(
+        fragments
+            .add(&piece(1, 8, true, &one[8..]), NOW)
+            .unwrap()
+            .bytes,
+        one
+    );
+    assert_eq!(
+        fragments
+            .add(&piece(2, 8, true, &two[8..]), NOW)
+            .unwrap()
+            .bytes,
+        two
+    );
     assert_eq!(waiting(&fragments), 1);
 }
 
@@ -73,10 +107,27 @@ fn a_forged_piece_in_a_tunnel_spoils_nothing_outside_it() {
     let tunnel = Tunnel::within(None, ends);
     let mut fragments = fragments();
     assert_eq!(fragments.add(&piece(1, 0, false, &one[..8]), NOW), None);
-    assert_eq!(fragments.add(&Fragment { tunnel, ..piece(1, 0, false, &two[..8]) }, NOW), None);
+    assert_eq!(
+        fragments.add(
+            &Fragment {
+                tunnel,
+                ..piece(1, 0, false, &two[..8])
+            },
+            NOW
+        ),
+        None
+    );
     let plain = fragments.add(&piece(1, 8, true, &one[8..]), NOW).unwrap();
     assert_eq!((&plain.bytes[..], plain.tunnel), (&one[..], None));
-    let tunnelled = fragments.add(&Fragment { tunnel, ..piece(1, 8, true, &two[8..]) }, NOW).unwrap();
+    let tunnelled = fragments
+        .add(
+            &Fragment {
+                tunnel,
+                ..piece(1, 8, true, &two[8..])
+            },
+            NOW,
+        )
+        .unwrap();
     assert_eq!((&tunnelled.bytes[..], tunnelled.tunnel), (&two[..], tunnel));
 }
 
@@ -95,12 +146,20 @@ fn a_contradicted_packet_is_discarded_and_can_start_again() {
         for fragment in [piece(1, 0, false, &b), spoiler, piece(1, 16, true, &a[..5])] {
             assert_eq!(fragments.add(&fragment, NOW), None, "{why}");
         }
-        assert_eq!(fragments.add(&piece(1, 0, false, &a), NOW).unwrap().bytes, [1; 21], "{why}");
+        assert_eq!(
+            fragments.add(&piece(1, 0, false, &a), NOW).unwrap().bytes,
+            [1; 21],
+            "{why}"
+        );
     }
     let mut two_ends = fragments();
     two_ends.add(&piece(1, 16, true, &a[..5]), NOW);
     two_ends.add(&piece(1, 24, true, &a[..5]), NOW);
-    assert_eq!(two_ends.add(&piece(1, 0, false, &a), NOW), None, "two last pieces");
+    assert_eq!(
+        two_ends.add(&piece(1, 0, false, &a), NOW),
+        None,
+        "two last pieces"
+    );
 }
 
 #[test]
@@ -109,10 +168,20 @@ fn of_two_fragments_for_the_same_bytes_the_first_counts() {
     let b = [2_u8; 16];
     let mut fragments = fragments();
     // The four bytes beyond whole units are cut off.
-    for fragment in [piece(1, 0, false, &a), piece(1, 0, false, &b), piece(1, 8, false, &b[..8])] {
+    for fragment in [
+        piece(1, 0, false, &a),
+        piece(1, 0, false, &b),
+        piece(1, 8, false, &b[..8]),
+    ] {
         assert_eq!(fragments.add(&fragment, NOW), None);
     }
-    assert_eq!(fragments.add(&piece(1, 16, true, &a[..5]), NOW).unwrap().bytes, [1; 21]);
+    assert_eq!(
+        fragments
+            .add(&piece(1, 16, true, &a[..5]), NOW)
+            .unwrap()
+            .bytes,
+        [1; 21]
+    );
 }
 
 #[test]
@@ -124,7 +193,10 @@ fn a_sender_hides_no_packet_behind_his_incomplete_ones() {
         for identification in before.chain([1]).chain(after) {
             fragments.add(&piece(identification, 0, false, &[0; 8]), NOW);
         }
-        assert_eq!(fragments.add(&piece(1, 8, true, &[0; 8]), NOW).is_some(), is_whole);
+        assert_eq!(
+            fragments.add(&piece(1, 8, true, &[0; 8]), NOW).is_some(),
+            is_whole
+        );
     }
 }
 
@@ -138,13 +210,27 @@ fn incomplete_packets_are_dropped() {
     for identification in 0..2 * MAX_DISTANCE {
         fragments.add(&from(1, identification), NOW);
     }
-    assert_eq!((fragments.under_way.len(), fragments.lost()), (64, 64), "one source has its share");
+    assert_eq!(
+        (fragments.under_way.len(), fragments.lost()),
+        (64, 64),
+        "one source has its share"
+    );
     for source in 2..5_000 {
         fragments.add(&from(source, 1), NOW);
     }
-    assert_eq!((fragments.under_way.len(), fragments.senders.len()), (MAX_UNDER_WAY, MAX_UNDER_WAY));
+    assert_eq!(
+        (fragments.under_way.len(), fragments.senders.len()),
+        (MAX_UNDER_WAY, MAX_UNDER_WAY)
+    );
     fragments.add(&from(9, 9), NOW.after(TIMEOUT));
-    assert_eq!((fragments.under_way.len(), fragments.senders.len(), fragments.bytes), (1, 1, 8));
+    assert_eq!(
+        (
+            fragments.under_way.len(),
+            fragments.senders.len(),
+            fragments.bytes
+        ),
+        (1, 1, 8)
+    );
 }
 
 #[test]
@@ -153,7 +239,13 @@ fn bytes_are_bounded() {
     let large = vec![0; 60_000];
     for source in 0..1_000_u32 {
         let source = IpAddr::from(source.to_be_bytes());
-        fragments.add(&Fragment { source, ..piece(1, 0, false, &large) }, NOW);
+        fragments.add(
+            &Fragment {
+                source,
+                ..piece(1, 0, false, &large)
+            },
+            NOW,
+        );
         assert!(fragments.bytes <= MAX_BYTES + large.len());
         let held = fragments.under_way.len() * large.len();
         assert_eq!(fragments.bytes, held);

@@ -1,7 +1,10 @@
 //! Entry points of the fuzzer into private modules. Each function accepts any bytes, must return,
 //! and panics if one of its assertions fails.
 
-#![expect(clippy::panic, reason = "a broken promise is what the fuzzer looks for")]
+#![expect(
+    clippy::panic,
+    reason = "a broken promise is what the fuzzer looks for"
+)]
 
 use std::io::Read;
 use std::net::IpAddr;
@@ -31,8 +34,17 @@ pub fn tftp(bytes: &[u8]) {
 
 /// A DNS datagram.
 pub fn dns(bytes: &[u8]) {
-    if let Ok(crate::dns::Packet { question: Some(question), .. }) = crate::dns::parse(bytes) {
-        let length = question.name.labels().map(|label| label.len() + 1).sum::<usize>() + 1;
+    if let Ok(crate::dns::Packet {
+        question: Some(question),
+        ..
+    }) = crate::dns::parse(bytes)
+    {
+        let length = question
+            .name
+            .labels()
+            .map(|label| label.len() + 1)
+            .sum::<usize>()
+            + 1;
         check(length == question.name.wire().len(), "labels make the name");
         std::hint::black_box(question.name.suffix(2));
     }
@@ -40,7 +52,9 @@ pub fn dns(bytes: &[u8]) {
 
 /// A country database.
 pub fn mmdb(bytes: &[u8]) {
-    let Ok(countries) = crate::Countries::read(bytes) else { return };
+    let Ok(countries) = crate::Countries::read(bytes) else {
+        return;
+    };
     for address in [[8, 8, 8, 8], [203, 0, 113, 1], [0; 4], [255; 4]] {
         std::hint::black_box(countries.of(IpAddr::from(address)));
     }
@@ -50,22 +64,43 @@ pub fn mmdb(bytes: &[u8]) {
 
 /// A HEP report.
 pub fn hep(bytes: &[u8]) {
-    let Ok(report) = crate::hep::parse(bytes) else { return };
+    let Ok(report) = crate::hep::parse(bytes) else {
+        return;
+    };
     let again = crate::hep::encode(&report);
     if let Some(again) = again {
-        check(crate::hep::parse(&again) == Ok(report), "a report is read as it was written");
+        check(
+            crate::hep::parse(&again) == Ok(report),
+            "a report is read as it was written",
+        );
     }
 }
 
 /// A frame. Its first byte selects the link type.
 pub fn packet(bytes: &[u8]) {
-    let Some((link, bytes)) = bytes.split_first() else { return };
-    let link = LinkType::from_number([0, 1, 12, 113, 276].get(usize::from(*link % 5)).copied().unwrap_or(1));
+    let Some((link, bytes)) = bytes.split_first() else {
+        return;
+    };
+    let link = LinkType::from_number(
+        [0, 1, 12, 113, 276]
+            .get(usize::from(*link % 5))
+            .copied()
+            .unwrap_or(1),
+    );
     let original_length = u32::try_from(bytes.len()).unwrap_or(u32::MAX);
-    let frame = Frame { at: NOW, link, bytes, original_length, number: 1 };
+    let frame = Frame {
+        at: NOW,
+        link,
+        bytes,
+        original_length,
+        number: 1,
+    };
     let (open, _) = packet::decode(&frame);
     if let Some(usual) = packet::usual(&frame) {
-        check(open == Packet::Udp(usual), "the short way decodes like the general one");
+        check(
+            open == Packet::Udp(usual),
+            "the short way decodes like the general one",
+        );
     }
     let mut fragments = Fragments::new(KEY);
     put_together(&mut fragments, open);
@@ -88,8 +123,14 @@ pub fn records(bytes: &[u8]) {
     let whole = read(bytes, &[]);
     check(whole == read(one, two), "a short read changes nothing");
     if let Some((found, Next::End)) = whole {
-        let length = found.iter().map(|(_, packet)| RECORD_HEADER + packet.len()).sum::<usize>();
-        check(FILE_HEADER + length == bytes.len(), "the records make the file");
+        let length = found
+            .iter()
+            .map(|(_, packet)| RECORD_HEADER + packet.len())
+            .sum::<usize>();
+        check(
+            FILE_HEADER + length == bytes.len(),
+            "the records make the file",
+        );
     }
 }
 
@@ -98,14 +139,19 @@ pub fn reassembly(bytes: &[u8]) {
     let mut fragments = Fragments::new(KEY);
     let mut rest = bytes;
     while let Some(([name, position, flags, length], after)) = rest.split_first_chunk() {
-        let (piece, after) = after.split_at_checked(usize::from(*length)).unwrap_or((after, &[]));
+        let (piece, after) = after
+            .split_at_checked(usize::from(*length))
+            .unwrap_or((after, &[]));
         rest = after;
         let source = IpAddr::from([192, 0, 2, *name]);
         let destination = IpAddr::from([192, 0, 2, 2]);
         let fragment = Fragment {
             source,
             destination,
-            protocol: [4, 17, 41, 47].get(usize::from(*flags >> 1 & 3)).copied().unwrap_or(17),
+            protocol: [4, 17, 41, 47]
+                .get(usize::from(*flags >> 1 & 3))
+                .copied()
+                .unwrap_or(17),
             identification: u32::from(*flags >> 3 & 1),
             offset: usize::from(*position) * 8,
             is_last: flags & 1 != 0,
@@ -130,14 +176,19 @@ pub fn websocket(bytes: &[u8]) {
     };
     let position = usize::from(bytes.first().copied().unwrap_or_default()).min(bytes.len());
     let (one, two) = bytes.split_at_checked(position).unwrap_or((bytes, &[]));
-    check(read([bytes, &[]]) == read([one, two]), "a cut changes nothing");
+    check(
+        read([bytes, &[]]) == read([one, two]),
+        "a cut changes nothing",
+    );
     std::hint::black_box((websocket::request(bytes), websocket::response(bytes)));
 }
 
 /// The client's side of a connection, on a SIP port and on a web port. The first two bytes select
 /// how it is cut and which segments are swapped. Neither may change the result.
 pub fn stream(bytes: &[u8]) {
-    let Some(([size, swaps], bytes)) = bytes.split_first_chunk() else { return };
+    let Some(([size, swaps], bytes)) = bytes.split_first_chunk() else {
+        return;
+    };
     for port in [5_060, 8_088] {
         let whole = items(port, [(0, bytes)]);
         let mut begin = 0;
@@ -146,12 +197,17 @@ pub fn stream(bytes: &[u8]) {
             pieces.push((begin, piece));
             begin += piece.len();
         }
-        for pair in
-            pieces.chunks_exact_mut(2).skip(usize::from(swaps & 7)).step_by(1 + usize::from(swaps >> 3))
+        for pair in pieces
+            .chunks_exact_mut(2)
+            .skip(usize::from(swaps & 7))
+            .step_by(1 + usize::from(swaps >> 3))
         {
             pair.reverse();
         }
-        check(whole == items(port, pieces), "a stream's cuts change nothing");
+        check(
+            whole == items(port, pieces),
+            "a stream's cuts change nothing",
+        );
     }
 }
 
@@ -159,7 +215,10 @@ pub fn stream(bytes: &[u8]) {
 /// The content of a line that is not SIP is left out.
 fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> Vec<StreamItem> {
     let mut streams = Streams::new(KEY);
-    streams.set_websocket_ports(vec![PortRange { first: 8_088, last: 8_088 }]);
+    streams.set_websocket_ports(vec![PortRange {
+        first: 8_088,
+        last: 8_088,
+    }]);
     let client = IpAddr::from([192, 0, 2, 1]);
     let server = IpAddr::from([198, 51, 100, 10]);
     let forth = Segment {
@@ -175,10 +234,26 @@ fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> 
     };
     let source_port = forth.destination_port;
     let destination_port = forth.source_port;
-    let back = Segment { source: server, source_port, destination: client, destination_port, ..forth };
+    let back = Segment {
+        source: server,
+        source_port,
+        destination: client,
+        destination_port,
+        ..forth
+    };
     streams.add(&forth);
-    streams.add(&Segment { sequence: 5_000, acknowledged: 101, flags: 0x12, ..back });
-    streams.add(&Segment { sequence: 101, acknowledged: 5_001, flags: 0x10, ..forth });
+    streams.add(&Segment {
+        sequence: 5_000,
+        acknowledged: 101,
+        flags: 0x12,
+        ..back
+    });
+    streams.add(&Segment {
+        sequence: 101,
+        acknowledged: 5_001,
+        flags: 0x10,
+        ..forth
+    });
     let mut items = Vec::new();
     let mut end = 101_u32;
     let mut feed = |segment: Segment<'_>| {
@@ -193,9 +268,20 @@ fn items<'a>(port: u16, pieces: impl IntoIterator<Item = (usize, &'a [u8])>) -> 
     for (position, payload) in pieces {
         let sequence = 101_u32.wrapping_add(u32::try_from(position).unwrap_or_default());
         end = end.wrapping_add(u32::try_from(payload.len()).unwrap_or_default());
-        feed(Segment { sequence, acknowledged: 5_001, flags: 0x10, payload, ..forth });
+        feed(Segment {
+            sequence,
+            acknowledged: 5_001,
+            flags: 0x10,
+            payload,
+            ..forth
+        });
     }
-    feed(Segment { sequence: end, acknowledged: 5_001, flags: 0x11, ..forth });
+    feed(Segment {
+        sequence: end,
+        acknowledged: 5_001,
+        flags: 0x11,
+        ..forth
+    });
     items
 }
 
@@ -240,7 +326,8 @@ mod tests {
             "\u{1}\u{4}a sip",
             "\r\n",
         ];
-        let text = proptest::sample::select(texts.to_vec()).prop_map(|text| text.as_bytes().to_vec());
+        let text =
+            proptest::sample::select(texts.to_vec()).prop_map(|text| text.as_bytes().to_vec());
         let long = (0_usize..9_000).prop_map(|length| vec![b'x'; length]);
         prop_oneof![4 => text, 2 => proptest::collection::vec(any::<u8>(), 0..60), 1 => long]
     }

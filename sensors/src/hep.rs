@@ -159,14 +159,22 @@ pub fn parse(datagram: &[u8]) -> Result<Report<'_>, ParseError> {
     if !MAGIC.starts_with(datagram.get(..MAGIC.len()).unwrap_or(datagram)) {
         return Err(ParseError::Version);
     }
-    let length = datagram.get(4..HEADER).and_then(|bytes| bytes.try_into().ok()).ok_or(short)?;
+    let length = datagram
+        .get(4..HEADER)
+        .and_then(|bytes| bytes.try_into().ok())
+        .ok_or(short)?;
     let length = usize::from(u16::from_be_bytes(length));
     let mut rest = datagram.get(HEADER..length).ok_or(short)?;
     let mut chunks = Chunks::default();
     while let Some(([v0, v1, k0, k1, l0, l1], after)) = rest.split_first_chunk::<CHUNK_HEADER>() {
         let kind = u16::from_be_bytes([*k0, *k1]);
-        let wrong = ParseError::Chunk { kind, at: length - rest.len() };
-        let value = usize::from(u16::from_be_bytes([*l0, *l1])).checked_sub(CHUNK_HEADER).ok_or(wrong)?;
+        let wrong = ParseError::Chunk {
+            kind,
+            at: length - rest.len(),
+        };
+        let value = usize::from(u16::from_be_bytes([*l0, *l1]))
+            .checked_sub(CHUNK_HEADER)
+            .ok_or(wrong)?;
         let (value, after) = after.split_at_checked(value).ok_or(wrong)?;
         if (*v0, *v1) == (0, 0) {
             chunks.read(kind, value).ok_or(wrong)?;
@@ -188,7 +196,9 @@ impl<'a> Chunks<'a> {
             kind::DESTINATION_V4 => self.destination = Some(v4(value)?),
             kind::SOURCE_V6 => self.source = Some(v6(value)?),
             kind::DESTINATION_V6 => self.destination = Some(v6(value)?),
-            kind::SOURCE_PORT => self.source_port = Some(u16::from_be_bytes(value.try_into().ok()?)),
+            kind::SOURCE_PORT => {
+                self.source_port = Some(u16::from_be_bytes(value.try_into().ok()?))
+            }
             kind::DESTINATION_PORT => {
                 self.destination_port = Some(u16::from_be_bytes(value.try_into().ok()?));
             }
@@ -222,14 +232,16 @@ impl<'a> Chunks<'a> {
             return Err(ParseError::Address);
         }
         let micros = u64::from(self.microseconds.min(999_999));
-        let at = self
-            .seconds
-            .map(|seconds| Timestamp::from_nanos(u64::from(seconds) * 1_000_000_000 + micros * 1_000));
+        let at = self.seconds.map(|seconds| {
+            Timestamp::from_nanos(u64::from(seconds) * 1_000_000_000 + micros * 1_000)
+        });
         Ok(Report {
             source,
             source_port: self.source_port.ok_or(missing(kind::SOURCE_PORT))?,
             destination,
-            destination_port: self.destination_port.ok_or(missing(kind::DESTINATION_PORT))?,
+            destination_port: self
+                .destination_port
+                .ok_or(missing(kind::DESTINATION_PORT))?,
             transport: Transport::from_number(self.transport.ok_or(missing(kind::TRANSPORT))?),
             at,
             agent: self.agent,
@@ -259,8 +271,22 @@ fn v6(value: &[u8]) -> Option<IpAddr> {
 /// Writes a report as its senders do, for tests and traffic generators; `None` if it exceeds 65,535
 /// bytes.
 pub fn encode(report: &Report<'_>) -> Option<Vec<u8>> {
-    let Report { source, source_port, destination, destination_port, .. } = *report;
-    let Report { transport, at, agent, key, correlation, payload, .. } = *report;
+    let Report {
+        source,
+        source_port,
+        destination,
+        destination_port,
+        ..
+    } = *report;
+    let Report {
+        transport,
+        at,
+        agent,
+        key,
+        correlation,
+        payload,
+        ..
+    } = *report;
     let mut bytes = [&MAGIC[..], &[0, 0]].concat();
     let mut chunk = |kind: u16, value: &[u8]| {
         let length = u16::try_from(value.len() + CHUNK_HEADER).ok()?;
@@ -289,7 +315,10 @@ pub fn encode(report: &Report<'_>) -> Option<Vec<u8>> {
         let seconds = at.nanos() / 1_000_000_000;
         let nanos = at.nanos() % 1_000_000_000;
         chunk(kind::SECONDS, &u32::try_from(seconds).ok()?.to_be_bytes())?;
-        chunk(kind::MICROSECONDS, &u32::try_from(nanos / 1_000).ok()?.to_be_bytes())?;
+        chunk(
+            kind::MICROSECONDS,
+            &u32::try_from(nanos / 1_000).ok()?.to_be_bytes(),
+        )?;
     }
     chunk(kind::PROTOCOL, &[SIP])?;
     chunk(kind::AGENT, &agent.to_be_bytes())?;

@@ -21,7 +21,13 @@ fn report() -> Report<'static> {
 
 fn chunk(vendor: u16, kind: u16, value: &[u8]) -> Vec<u8> {
     let length = u16::try_from(value.len() + 6).unwrap();
-    [&vendor.to_be_bytes()[..], &kind.to_be_bytes(), &length.to_be_bytes(), value].concat()
+    [
+        &vendor.to_be_bytes()[..],
+        &kind.to_be_bytes(),
+        &length.to_be_bytes(),
+        value,
+    ]
+    .concat()
 }
 
 fn datagram(chunks: &[Vec<u8>]) -> Vec<u8> {
@@ -53,14 +59,31 @@ fn like_asterisk() -> Vec<Vec<u8>> {
 fn a_report_of_each_sender_is_read() {
     let bytes = datagram(&like_asterisk());
     let asterisk = parse(&bytes).unwrap();
-    assert_eq!((asterisk.transport, asterisk.agent, asterisk.key), (Transport::Tcp, 9, &b"secret"[..]));
-    assert_eq!((asterisk.source_port, asterisk.destination_port), (40_000, 5_061));
-    assert_eq!(asterisk.at, Some(Timestamp::from_nanos(1_700_000_000_000_007_000)));
-    assert_eq!((asterisk.correlation, asterisk.payload), (&b"id"[..], REGISTER));
+    assert_eq!(
+        (asterisk.transport, asterisk.agent, asterisk.key),
+        (Transport::Tcp, 9, &b"secret"[..])
+    );
+    assert_eq!(
+        (asterisk.source_port, asterisk.destination_port),
+        (40_000, 5_061)
+    );
+    assert_eq!(
+        asterisk.at,
+        Some(Timestamp::from_nanos(1_700_000_000_000_007_000))
+    );
+    assert_eq!(
+        (asterisk.correlation, asterisk.payload),
+        (&b"id"[..], REGISTER)
+    );
     // Kamailio uses 22 for all encrypted transports. FreeSWITCH sends neither key nor correlation.
     let kamailio = encode(&report()).unwrap();
     assert_eq!(parse(&kamailio).unwrap(), report());
-    let freeswitch = Report { key: b"", correlation: b"", transport: Transport::Udp, ..report() };
+    let freeswitch = Report {
+        key: b"",
+        correlation: b"",
+        transport: Transport::Udp,
+        ..report()
+    };
     assert_eq!(parse(&encode(&freeswitch).unwrap()).unwrap(), freeswitch);
     let v6 = Report {
         source: "2001:db8::1".parse().unwrap(),
@@ -68,8 +91,14 @@ fn a_report_of_each_sender_is_read() {
         ..report()
     };
     assert_eq!(parse(&encode(&v6).unwrap()).unwrap(), v6);
-    let mixed = Report { destination: "2001:db8::2".parse().unwrap(), ..report() };
-    assert_eq!(parse(&encode(&mixed).unwrap()).unwrap().source, report().source);
+    let mixed = Report {
+        destination: "2001:db8::2".parse().unwrap(),
+        ..report()
+    };
+    assert_eq!(
+        parse(&encode(&mixed).unwrap()).unwrap().source,
+        report().source
+    );
     // Chunks of other vendors, unknown chunks, and bytes after the total length.
     let mut chunks = like_asterisk();
     chunks.extend([chunk(7, 3, b"any"), chunk(0, 0x99, b"any")]);
@@ -80,7 +109,10 @@ fn a_report_of_each_sender_is_read() {
 #[test]
 fn errors_say_what_is_wrong() {
     let without = |kind: u8| {
-        let chunks: Vec<_> = like_asterisk().into_iter().filter(|chunk| chunk[3] != kind).collect();
+        let chunks: Vec<_> = like_asterisk()
+            .into_iter()
+            .filter(|chunk| chunk[3] != kind)
+            .collect();
         datagram(&chunks)
     };
     let with = |place: usize, other: Vec<u8>| {
@@ -97,13 +129,28 @@ fn errors_say_what_is_wrong() {
         (Vec::new(), ParseError::Short(0)),
         (b"HEP3\0".to_vec(), ParseError::Short(5)),
         (b"HEP3\0\x05".to_vec(), ParseError::Short(6)),
-        (good[..good.len() - 1].to_vec(), ParseError::Short(good.len() - 1)),
+        (
+            good[..good.len() - 1].to_vec(),
+            ParseError::Short(good.len() - 1),
+        ),
         (with(0, vec![0; 5]), ParseError::Chunk { kind: 0, at: 6 }),
-        (with(1, vec![0, 0, 0, 2, 0, 5, 6]), ParseError::Chunk { kind: 2, at: 13 }),
-        (with(12, vec![0, 0, 0, 15, 0xff, 0xff]), ParseError::Chunk { kind: 15, at: 113 }),
+        (
+            with(1, vec![0, 0, 0, 2, 0, 5, 6]),
+            ParseError::Chunk { kind: 2, at: 13 },
+        ),
+        (
+            with(12, vec![0, 0, 0, 15, 0xff, 0xff]),
+            ParseError::Chunk { kind: 15, at: 113 },
+        ),
         (with(12, vec![0, 0, 0, 15]), ParseError::Short(117)),
-        (with(1, chunk(0, 2, &[6, 6])), ParseError::Chunk { kind: 2, at: 13 }),
-        (with(8, chunk(0, 3, &[1, 2, 3])), ParseError::Chunk { kind: 3, at: 73 }),
+        (
+            with(1, chunk(0, 2, &[6, 6])),
+            ParseError::Chunk { kind: 2, at: 13 },
+        ),
+        (
+            with(8, chunk(0, 3, &[1, 2, 3])),
+            ParseError::Chunk { kind: 3, at: 73 },
+        ),
         (without(2), ParseError::Missing(2)),
         (without(3), ParseError::Missing(3)),
         (without(4), ParseError::Missing(4)),
@@ -118,14 +165,23 @@ fn errors_say_what_is_wrong() {
         assert_eq!(parse(&bytes), Err(error), "{}", bytes.escape_ascii());
     }
     let long = vec![b'x'; 65_500];
-    assert_eq!(encode(&Report { payload: &long, ..report() }), None);
+    assert_eq!(
+        encode(&Report {
+            payload: &long,
+            ..report()
+        }),
+        None
+    );
 }
 
 #[test]
 fn a_connection_proves_its_sender() {
     for (number, is_connection) in [(17, false), (6, true), (22, true), (132, true), (0, false)] {
         let transport = Transport::from_number(number);
-        assert_eq!((transport.is_connection(), transport.number()), (is_connection, number));
+        assert_eq!(
+            (transport.is_connection(), transport.number()),
+            (is_connection, number)
+        );
     }
 }
 

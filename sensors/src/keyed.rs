@@ -24,13 +24,20 @@ impl Key {
         let [a, b, c, d, e, f, g, h, rest @ ..] = secret;
         let first = u64::from_le_bytes([a, b, c, d, e, f, g, h]);
         let second = u64::from_le_bytes(rest);
-        Self { first, second, factor: fold(second ^ DENSE, DENSE ^ first.rotate_left(32)) | 1 }
+        Self {
+            first,
+            second,
+            factor: fold(second ^ DENSE, DENSE ^ first.rotate_left(32)) | 1,
+        }
     }
 
     /// Starts a hash for a counter or a lookup. `purpose` separates hashes of different things.
     #[inline]
     pub(crate) const fn hash(&self, purpose: Purpose) -> Hash<Folded> {
-        Hash(Folded { state: self.first ^ ((purpose as u64) << 32), factor: self.factor })
+        Hash(Folded {
+            state: self.first ^ ((purpose as u64) << 32),
+            factor: self.factor,
+        })
     }
 
     /// Starts a SipHash, for proof that a source received a packet.
@@ -45,7 +52,10 @@ impl BuildHasher for Key {
 
     #[inline]
     fn build_hasher(&self) -> Folded {
-        Folded { state: self.first, factor: self.factor }
+        Folded {
+            state: self.first,
+            factor: self.factor,
+        }
     }
 }
 
@@ -146,13 +156,22 @@ impl State for Folded {
             for word in words {
                 self = self.word(u64::from_le_bytes(*word));
             }
-            return if rest.is_empty() { self } else { self.word(u64::from_le_bytes(*last)) };
+            return if rest.is_empty() {
+                self
+            } else {
+                self.word(u64::from_le_bytes(*last))
+            };
         }
         if let (Some(first), Some(last)) = (bytes.first_chunk::<4>(), bytes.last_chunk::<4>()) {
-            return self
-                .word(u64::from(u32::from_le_bytes(*first)) << 32 | u64::from(u32::from_le_bytes(*last)));
+            return self.word(
+                u64::from(u32::from_le_bytes(*first)) << 32 | u64::from(u32::from_le_bytes(*last)),
+            );
         }
-        self.word(bytes.iter().fold(0, |word, byte| word << 8 | u64::from(*byte)))
+        self.word(
+            bytes
+                .iter()
+                .fold(0, |word, byte| word << 8 | u64::from(*byte)),
+        )
     }
 
     #[inline]
@@ -249,7 +268,10 @@ impl State for SipHash {
         if rest.is_empty() {
             return self;
         }
-        let last = rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte));
+        let last = rest
+            .iter()
+            .rev()
+            .fold(0, |word, byte| word << 8 | u64::from(*byte));
         self.word(last)
     }
 
@@ -283,7 +305,10 @@ impl<S: State> Hash<S> {
         if !rest.is_empty() {
             let last = match bytes.last_chunk() {
                 Some(last) => u64::from_le_bytes(*last) >> (64 - 8 * rest.len()),
-                None => rest.iter().rev().fold(0, |word, byte| word << 8 | u64::from(*byte)),
+                None => rest
+                    .iter()
+                    .rev()
+                    .fold(0, |word, byte| word << 8 | u64::from(*byte)),
             };
             state = state.word(lower(last));
         }
@@ -347,7 +372,9 @@ mod tests {
         for flipped in 0..64 {
             let mut changed = [0_u64; 64];
             for sample in 0..SAMPLES {
-                let key = Key::new((u128::from(scattered(sample)) << 64 | u128::from(sample)).to_le_bytes());
+                let key = Key::new(
+                    (u128::from(scattered(sample)) << 64 | u128::from(sample)).to_le_bytes(),
+                );
                 let of = |word| key.hash(Purpose::Source).long(word).finish();
                 let difference = of(sample) ^ of(sample ^ 1 << flipped);
                 for (bit, count) in changed.iter_mut().enumerate() {
@@ -366,9 +393,15 @@ mod tests {
         // Consecutive addresses, consecutive users, and long texts with different ends.
         let hashes: [fn(&Key, u32) -> u64; 3] = [
             |key, number| key.hash_one(u64::from(number)),
-            |key, number| key.hash(Purpose::User).bytes(number.to_string().as_bytes()).finish(),
             |key, number| {
-                key.hash(Purpose::Name).bytes(format!("z9hG4bK-524287-{number:08}").as_bytes()).finish()
+                key.hash(Purpose::User)
+                    .bytes(number.to_string().as_bytes())
+                    .finish()
+            },
+            |key, number| {
+                key.hash(Purpose::Name)
+                    .bytes(format!("z9hG4bK-524287-{number:08}").as_bytes())
+                    .finish()
             },
         ];
         for (kind, hash) in hashes.iter().enumerate() {
@@ -379,7 +412,10 @@ mod tests {
                 }
                 let free = taken.iter().filter(|is_taken| !**is_taken).count();
                 // A fraction of 1/e of the slots stays free: 24,109, plus or minus some hundred.
-                assert!((23_500..24_700).contains(&free), "kind {kind}, shift {shift}: {free}");
+                assert!(
+                    (23_500..24_700).contains(&free),
+                    "kind {kind}, shift {shift}: {free}"
+                );
             }
         }
     }

@@ -16,6 +16,7 @@
 
 mod capture;
 mod countries;
+pub mod customers;
 mod detect;
 pub mod dns;
 mod duplicates;
@@ -29,7 +30,6 @@ mod keyed;
 mod observation;
 mod packet;
 mod paged;
-pub mod customers;
 mod pcap_file;
 mod policy;
 mod prefetch;
@@ -61,6 +61,6 @@ pub use observation::{Finding, Note, Verdict};
 pub use pcap_file::{PcapFile, ReadCapture};
 pub use policy::{Limit, Limits, Mode, Modes, Policy, Rate, SystemRules};
 pub use proof::FilterSize;
-pub use servers::{GuestNic, ForwardedPorts, VirtualServer};
+pub use servers::{ForwardedPorts, GuestNic, VirtualServer};
 pub use statistics::Statistics;
 pub use table::Fill;

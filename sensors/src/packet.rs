@@ -65,12 +65,20 @@ pub(crate) struct Datagram<'a> {
 impl Datagram<'_> {
     /// Client and server, if this is a request.
     pub(crate) const fn path(&self) -> Path {
-        Path { source: self.source, victim: self.destination, victim_port: self.destination_port }
+        Path {
+            source: self.source,
+            victim: self.destination,
+            victim_port: self.destination_port,
+        }
     }
 
     /// Client and server, if this is a response.
     pub(crate) const fn path_back(&self) -> Path {
-        Path { source: self.destination, victim: self.source, victim_port: self.source_port }
+        Path {
+            source: self.destination,
+            victim: self.source,
+            victim_port: self.source_port,
+        }
     }
 }
 
@@ -80,7 +88,11 @@ pub(crate) enum Carried<'a> {
     /// A packet that is not a tunnel.
     Packet(Packet<'a>),
     /// The packet of a tunnel.
-    Tunnelled { protocol: u8, addresses: (IpAddr, IpAddr), bytes: &'a [u8] },
+    Tunnelled {
+        protocol: u8,
+        addresses: (IpAddr, IpAddr),
+        bytes: &'a [u8],
+    },
 }
 
 /// Fast path for nearly all frames: a whole UDP datagram over IPv4 without tags or options.
@@ -93,15 +105,45 @@ pub(crate) fn usual<'a>(frame: &Frame<'a>) -> Option<Datagram<'a>> {
         LinkType::LinuxCooked2 => (0, 20),
         LinkType::RawIp | LinkType::Loopback | LinkType::Other(_) => return None,
     };
-    let [8, 0, ..] = frame.bytes.get(ether_type..)? else { return None };
+    let [8, 0, ..] = frame.bytes.get(ether_type..)? else {
+        return None;
+    };
     let bytes = frame.bytes.get(ip..)?;
     // Version and header length, total length, no flag but "don't fragment", no offset, UDP.
-    let [0x45, _, high, low, _, _, 0 | 0x40, 0, _, 17, _, _, s0, s1, s2, s3, d0, d1, d2, d3, ..] = *bytes
+    let [
+        0x45,
+        _,
+        high,
+        low,
+        _,
+        _,
+        0 | 0x40,
+        0,
+        _,
+        17,
+        _,
+        _,
+        s0,
+        s1,
+        s2,
+        s3,
+        d0,
+        d1,
+        d2,
+        d3,
+        ..,
+    ] = *bytes
     else {
         return None;
     };
-    let addresses = (Ipv4Addr::new(s0, s1, s2, s3).into(), Ipv4Addr::new(d0, d1, d2, d3).into());
-    match read_udp(addresses, bytes.get(20..usize::from(u16::from_be_bytes([high, low])))?) {
+    let addresses = (
+        Ipv4Addr::new(s0, s1, s2, s3).into(),
+        Ipv4Addr::new(d0, d1, d2, d3).into(),
+    );
+    match read_udp(
+        addresses,
+        bytes.get(20..usize::from(u16::from_be_bytes([high, low])))?,
+    ) {
         Some(Carried::Packet(Packet::Udp(datagram))) => Some(datagram),
         Some(_) | None => None,
     }
@@ -136,8 +178,15 @@ fn finish(carried: Option<Carried<'_>>) -> Packet<'_> {
 }
 
 /// Decodes nested tunnels up to the maximum depth.
-fn open<'a>(mut carried: Option<Carried<'a>>, mut tunnel: Option<Tunnel>) -> (Packet<'a>, Option<Tunnel>) {
-    while let Some(Carried::Tunnelled { protocol, addresses, bytes }) = carried
+fn open<'a>(
+    mut carried: Option<Carried<'a>>,
+    mut tunnel: Option<Tunnel>,
+) -> (Packet<'a>, Option<Tunnel>) {
+    while let Some(Carried::Tunnelled {
+        protocol,
+        addresses,
+        bytes,
+    }) = carried
         && let Some(within) = Tunnel::within(tunnel, addresses)
     {
         tunnel = Some(within);
@@ -145,7 +194,10 @@ fn open<'a>(mut carried: Option<Carried<'a>>, mut tunnel: Option<Tunnel>) -> (Pa
     }
     let packet = match finish(carried) {
         Packet::Fragment(fragment) => Packet::Fragment(Fragment { tunnel, ..fragment }),
-        Packet::Tcp(segment) => Packet::Tcp(Segment { is_tunnelled: tunnel.is_some(), ..segment }),
+        Packet::Tcp(segment) => Packet::Tcp(Segment {
+            is_tunnelled: tunnel.is_some(),
+            ..segment
+        }),
         other @ (Packet::Udp(_) | Packet::Unreachable(_) | Packet::OtherIp) => other,
         other @ (Packet::NotIp | Packet::Unreadable) => other,
     };
@@ -153,7 +205,13 @@ fn open<'a>(mut carried: Option<Carried<'a>>, mut tunnel: Option<Tunnel>) -> (Pa
 }
 
 fn read_whole(whole: &Whole) -> Option<Carried<'_>> {
-    let Whole { source, destination, protocol, bytes, tunnel: _ } = whole;
+    let Whole {
+        source,
+        destination,
+        protocol,
+        bytes,
+        tunnel: _,
+    } = whole;
     let addresses = (*source, *destination);
     let carried = match source {
         IpAddr::V4(_) => read_transport(*protocol, addresses, bytes),
@@ -207,7 +265,9 @@ pub(crate) fn read_ether_type(mut ether_type: u16, mut bytes: &[u8]) -> Option<C
 /// A PPPoE session (RFC 2516, 4). It is a link and no tunnel: its sender is on the wire.
 fn read_pppoe(bytes: &[u8]) -> Option<Carried<'_>> {
     let ([version, code, _, _, high, low], rest) = bytes.split_first_chunk()?;
-    let rest = rest.get(..usize::from(u16::from_be_bytes([*high, *low]))).unwrap_or(rest);
+    let rest = rest
+        .get(..usize::from(u16::from_be_bytes([*high, *low])))
+        .unwrap_or(rest);
     let (protocol, rest) = take_u16(rest)?;
     match (*version, *code, protocol) {
         (0x11, 0, 0x0021 | 0x0057) => read_ip(rest),
@@ -243,7 +303,19 @@ fn read_ip(bytes: &[u8]) -> Option<Carried<'_>> {
 #[inline]
 pub(crate) fn read_ipv4(bytes: &[u8]) -> Option<Carried<'_>> {
     let header: &[u8; 20] = bytes.first_chunk()?;
-    let [first, _, length_high, length_low, id_high, id_low, flags, offset, _, protocol, ..] = *header;
+    let [
+        first,
+        _,
+        length_high,
+        length_low,
+        id_high,
+        id_low,
+        flags,
+        offset,
+        _,
+        protocol,
+        ..,
+    ] = *header;
     let [.., s0, s1, s2, s3, d0, d1, d2, d3] = *header;
     let header_length = usize::from(first & 0x0f) * 4;
     // With segmentation offload, the length is zero until the NIC sets it.
@@ -264,8 +336,16 @@ pub(crate) fn read_ipv4(bytes: &[u8]) -> Option<Carried<'_>> {
     }
     let identification = u32::from(u16::from_be_bytes([id_high, id_low]));
     let offset = usize::from(offset) * 8;
-    let fragment =
-        Fragment { source, destination, protocol, identification, offset, is_last, bytes, tunnel: None };
+    let fragment = Fragment {
+        source,
+        destination,
+        protocol,
+        identification,
+        offset,
+        is_last,
+        bytes,
+        tunnel: None,
+    };
     Some(Carried::Packet(Packet::Fragment(fragment)))
 }
 
@@ -287,7 +367,11 @@ fn ipv6(octets: &[u8; 16]) -> IpAddr {
     IpAddr::V6(Ipv6Addr::from(*octets)).to_canonical()
 }
 
-fn read_ipv6_payload(mut next: u8, addresses: AddressPair, mut bytes: &[u8]) -> Option<Carried<'_>> {
+fn read_ipv6_payload(
+    mut next: u8,
+    addresses: AddressPair,
+    mut bytes: &[u8],
+) -> Option<Carried<'_>> {
     const FRAGMENT: u8 = 44;
     const AUTHENTICATION: u8 = 51;
     for _ in 0..MAX_EXTENSION_HEADERS {
@@ -335,10 +419,14 @@ fn read_transport(protocol: u8, addresses: AddressPair, bytes: &[u8]) -> Option<
     match protocol {
         UDP => read_udp(addresses, bytes),
         TCP => read_tcp(addresses, bytes),
-        tunnel::IPV4 | tunnel::IPV6 | tunnel::GRE => Some(Carried::Tunnelled { protocol, addresses, bytes }),
-        ICMP | ICMPV6 => {
-            Some(Carried::Packet(read_icmp(protocol, addresses.1, bytes).unwrap_or(Packet::OtherIp)))
-        }
+        tunnel::IPV4 | tunnel::IPV6 | tunnel::GRE => Some(Carried::Tunnelled {
+            protocol,
+            addresses,
+            bytes,
+        }),
+        ICMP | ICMPV6 => Some(Carried::Packet(
+            read_icmp(protocol, addresses.1, bytes).unwrap_or(Packet::OtherIp),
+        )),
         _ => Some(Carried::Packet(Packet::OtherIp)),
     }
 }
@@ -352,19 +440,54 @@ fn read_icmp(protocol: u8, receiver: IpAddr, bytes: &[u8]) -> Option<Packet<'sta
     let (source, victim, carried, ports): (IpAddr, IpAddr, u8, &[u8]) = match (protocol, kind) {
         (1, 3) => {
             let header: &[u8; 20] = quote.first_chunk()?;
-            let [first, _, _, _, _, _, _, _, _, carried, _, _, s0, s1, s2, s3, d0, d1, d2, d3] = *header;
+            let [
+                first,
+                _,
+                _,
+                _,
+                _,
+                _,
+                _,
+                _,
+                _,
+                carried,
+                _,
+                _,
+                s0,
+                s1,
+                s2,
+                s3,
+                d0,
+                d1,
+                d2,
+                d3,
+            ] = *header;
             let ports = quote.get(usize::from(first & 0x0f) * 4..)?;
-            (Ipv4Addr::new(s0, s1, s2, s3).into(), Ipv4Addr::new(d0, d1, d2, d3).into(), carried, ports)
+            (
+                Ipv4Addr::new(s0, s1, s2, s3).into(),
+                Ipv4Addr::new(d0, d1, d2, d3).into(),
+                carried,
+                ports,
+            )
         }
         (58, 1) => {
             let source = Ipv6Addr::from(*quote.get(8..)?.first_chunk::<16>()?);
             let victim = Ipv6Addr::from(*quote.get(24..)?.first_chunk::<16>()?);
-            (source.into(), victim.into(), *quote.get(6)?, quote.get(40..)?)
+            (
+                source.into(),
+                victim.into(),
+                *quote.get(6)?,
+                quote.get(40..)?,
+            )
         }
         _ => return None,
     };
     let [_, _, high, low] = *ports.first_chunk()?;
-    let path = Path { source, victim, victim_port: u16::from_be_bytes([high, low]) };
+    let path = Path {
+        source,
+        victim,
+        victim_port: u16::from_be_bytes([high, low]),
+    };
     (matches!(carried, 6 | 17) && source == receiver).then_some(Packet::Unreachable(path))
 }
 
@@ -379,7 +502,13 @@ fn read_udp(addresses: AddressPair, bytes: &[u8]) -> Option<Carried<'_>> {
         0 => payload,
         length => payload.get(..length.checked_sub(8)?).unwrap_or(payload),
     };
-    let datagram = Datagram { source, source_port, destination, destination_port, payload };
+    let datagram = Datagram {
+        source,
+        source_port,
+        destination,
+        destination_port,
+        payload,
+    };
     Some(Carried::Packet(Packet::Udp(datagram)))
 }
 

@@ -15,7 +15,9 @@ fn udp(payload: &[u8]) -> Vec<u8> {
 
 fn ipv4(protocol: u8, flags: [u8; 2], payload: &[u8]) -> Vec<u8> {
     let length = u16::try_from(payload.len() + 20).unwrap().to_be_bytes();
-    let mut bytes = vec![0x45, 0, length[0], length[1], 0, 1, flags[0], flags[1], 64, protocol, 0, 0];
+    let mut bytes = vec![
+        0x45, 0, length[0], length[1], 0, 1, flags[0], flags[1], 64, protocol, 0, 0,
+    ];
     bytes.extend_from_slice(&[192, 0, 2, 1, 192, 0, 2, 2]);
     bytes.extend_from_slice(payload);
     bytes
@@ -36,7 +38,14 @@ fn tagged(tags: &[u8], ip: &[u8]) -> Vec<u8> {
 
 fn decode_bytes(link: LinkType, bytes: &[u8]) -> Packet<'_> {
     let original_length = u32::try_from(bytes.len()).unwrap();
-    super::decode(&Frame { at: Timestamp::ZERO, link, bytes, original_length, number: 1 }).0
+    super::decode(&Frame {
+        at: Timestamp::ZERO,
+        link,
+        bytes,
+        original_length,
+        number: 1,
+    })
+    .0
 }
 
 fn expected(source: &str, payload: &'static [u8]) -> Packet<'static> {
@@ -58,16 +67,33 @@ fn every_link_type_leads_to_the_datagram() {
     let cooked_2 = [&[8_u8, 0][..], &[0; 18]].concat();
     for (link, header) in [
         (LinkType::Ethernet, [&MACS[..], &[8, 0]].concat()),
-        (LinkType::Ethernet, [&MACS[..], &[0x81, 0, 0xa0, 100, 8, 0]].concat()),
-        (LinkType::Ethernet, [&MACS[..], &[0x88, 0xa8, 0, 1, 0x81, 0, 0, 2, 0x91, 0, 0, 3, 8, 0]].concat()),
-        (LinkType::Ethernet, [&MACS[..], &[0x88, 0x47, 0, 1, 0, 64, 0, 1, 1, 64]].concat()),
+        (
+            LinkType::Ethernet,
+            [&MACS[..], &[0x81, 0, 0xa0, 100, 8, 0]].concat(),
+        ),
+        (
+            LinkType::Ethernet,
+            [
+                &MACS[..],
+                &[0x88, 0xa8, 0, 1, 0x81, 0, 0, 2, 0x91, 0, 0, 3, 8, 0],
+            ]
+            .concat(),
+        ),
+        (
+            LinkType::Ethernet,
+            [&MACS[..], &[0x88, 0x47, 0, 1, 0, 64, 0, 1, 1, 64]].concat(),
+        ),
         (LinkType::LinuxCooked, cooked),
         (LinkType::LinuxCooked2, cooked_2),
         (LinkType::RawIp, Vec::new()),
         (LinkType::Loopback, vec![2, 0, 0, 0]),
     ] {
         let bytes = [&header[..], &ip].concat();
-        assert_eq!(decode_bytes(link, &bytes), expected("192.0.2.1", b"hello"), "{link:?} {header:?}");
+        assert_eq!(
+            decode_bytes(link, &bytes),
+            expected("192.0.2.1", b"hello"),
+            "{link:?} {header:?}"
+        );
     }
     for (number, link) in [
         (1, LinkType::Ethernet),
@@ -90,9 +116,15 @@ fn every_link_type_leads_to_the_datagram() {
 fn padding_is_cut_and_truncation_tolerated() {
     let ip = ipv4(17, [0, 0], &udp(b"hello"));
     let padded = tagged(&[8, 0], &[&ip[..], &[0; 20]].concat());
-    assert_eq!(decode_bytes(LinkType::Ethernet, &padded), expected("192.0.2.1", b"hello"));
+    assert_eq!(
+        decode_bytes(LinkType::Ethernet, &padded),
+        expected("192.0.2.1", b"hello")
+    );
     let snapped = tagged(&[8, 0], &ip[..ip.len() - 3]);
-    assert_eq!(decode_bytes(LinkType::Ethernet, &snapped), expected("192.0.2.1", b"he"));
+    assert_eq!(
+        decode_bytes(LinkType::Ethernet, &snapped),
+        expected("192.0.2.1", b"he")
+    );
 }
 
 #[test]
@@ -103,16 +135,28 @@ fn ipv6_extension_headers_are_skipped() {
     let routed = [&[60_u8, 1][..], &[0; 14], &options].concat();
     let atomic = [&[17_u8, 0, 0, 0, 0, 0, 0, 7][..], &udp].concat();
     let signed = [&[17_u8, 4][..], &[0; 22], &udp].concat();
-    for (next, payload) in [(17, &udp), (60, &options), (43, &routed), (44, &atomic), (51, &signed)] {
+    for (next, payload) in [
+        (17, &udp),
+        (60, &options),
+        (43, &routed),
+        (44, &atomic),
+        (51, &signed),
+    ] {
         let bytes = ipv6_packet(next, source, payload);
-        assert_eq!(decode_bytes(LinkType::RawIp, &bytes), expected("2001:db8::1", b"hi"), "{next}");
+        assert_eq!(
+            decode_bytes(LinkType::RawIp, &bytes),
+            expected("2001:db8::1", b"hi"),
+            "{next}"
+        );
     }
 }
 
 #[test]
 fn a_mapped_address_is_the_ipv4_address() {
     let bytes = ipv6_packet(17, "::ffff:192.0.2.9".parse().unwrap(), &udp(b"hi"));
-    let Packet::Udp(datagram) = decode_bytes(LinkType::RawIp, &bytes) else { panic!("no datagram") };
+    let Packet::Udp(datagram) = decode_bytes(LinkType::RawIp, &bytes) else {
+        panic!("no datagram")
+    };
     assert_eq!(datagram.source, IpAddr::from([192, 0, 2, 9]));
 }
 
@@ -121,7 +165,11 @@ fn other_traffic_is_recognised() {
     let source: Ipv6Addr = "2001:db8::1".parse().unwrap();
     let udp = udp(b"hello");
     let quoting = [&[3_u8, 3, 0, 0, 0, 0, 0, 0][..], &ipv4(17, [0, 0], &udp)].concat();
-    let quoted = Path { source: [192, 0, 2, 1].into(), victim: [192, 0, 2, 2].into(), victim_port: 5060 };
+    let quoted = Path {
+        source: [192, 0, 2, 1].into(),
+        victim: [192, 0, 2, 2].into(),
+        victim_port: 5060,
+    };
     let mut to_sender = ipv4(1, [0, 0], &quoting);
     to_sender[12..20].copy_from_slice(&[192, 0, 2, 2, 192, 0, 2, 1]);
     for (bytes, packet) in [
@@ -137,10 +185,16 @@ fn other_traffic_is_recognised() {
     ] {
         assert_eq!(decode_bytes(LinkType::RawIp, &bytes), packet, "{bytes:?}");
     }
-    assert_eq!(decode_bytes(LinkType::Ethernet, &tagged(&[8, 6], &[0; 28])), Packet::NotIp);
+    assert_eq!(
+        decode_bytes(LinkType::Ethernet, &tagged(&[8, 6], &[0; 28])),
+        Packet::NotIp
+    );
     assert_eq!(decode_bytes(LinkType::Other(105), &[1; 60]), Packet::NotIp);
     let endless = tagged(&[0x81, 0, 0, 1].repeat(20), &[]);
-    assert_eq!(decode_bytes(LinkType::Ethernet, &endless), Packet::Unreadable);
+    assert_eq!(
+        decode_bytes(LinkType::Ethernet, &endless),
+        Packet::Unreadable
+    );
 }
 
 #[test]
@@ -164,23 +218,51 @@ fn fragments_say_whose_they_are_and_where_they_belong() {
     };
     for (bytes, fragment) in [
         (ipv4(17, [0x20, 0], b"start"), four(0, false, b"start")),
-        (ipv4(17, [0x3f, 0xff], b"more"), four(65_528, false, b"more")),
+        (
+            ipv4(17, [0x3f, 0xff], b"more"),
+            four(65_528, false, b"more"),
+        ),
         (ipv4(17, [0, 0x10], b"rest"), four(128, true, b"rest")),
-        (ipv6_packet(44, v6, &[17, 0, 0, 1, 1, 2, 3, 7, 8, 9]), six(0, false)),
-        (ipv6_packet(44, v6, &[17, 0, 1, 1, 1, 2, 3, 7, 8, 9]), six(256, false)),
-        (ipv6_packet(44, v6, &[17, 0, 1, 8, 1, 2, 3, 7, 8, 9]), six(264, true)),
+        (
+            ipv6_packet(44, v6, &[17, 0, 0, 1, 1, 2, 3, 7, 8, 9]),
+            six(0, false),
+        ),
+        (
+            ipv6_packet(44, v6, &[17, 0, 1, 1, 1, 2, 3, 7, 8, 9]),
+            six(256, false),
+        ),
+        (
+            ipv6_packet(44, v6, &[17, 0, 1, 8, 1, 2, 3, 7, 8, 9]),
+            six(264, true),
+        ),
     ] {
-        assert_eq!(decode_bytes(LinkType::RawIp, &bytes), Packet::Fragment(fragment), "{bytes:?}");
+        assert_eq!(
+            decode_bytes(LinkType::RawIp, &bytes),
+            Packet::Fragment(fragment),
+            "{bytes:?}"
+        );
     }
 }
 
 #[test]
 fn a_tcp_segment_is_read_behind_its_options() {
-    let header = [0x9c, 0x40, 0x13, 0xc4, 0, 0, 1, 2, 0, 0, 3, 4, 0x60, 0x18, 1, 1, 0, 0, 0, 0];
+    let header = [
+        0x9c, 0x40, 0x13, 0xc4, 0, 0, 1, 2, 0, 0, 3, 4, 0x60, 0x18, 1, 1, 0, 0, 0, 0,
+    ];
     let options = [1_u8, 1, 1, 0];
     let bytes = ipv4(6, [0, 0], &[&header[..], &options, b"data"].concat());
-    let Packet::Tcp(segment) = decode_bytes(LinkType::RawIp, &bytes) else { panic!("no segment") };
-    let Segment { source_port, destination_port, sequence, acknowledged, flags, payload, .. } = segment;
+    let Packet::Tcp(segment) = decode_bytes(LinkType::RawIp, &bytes) else {
+        panic!("no segment")
+    };
+    let Segment {
+        source_port,
+        destination_port,
+        sequence,
+        acknowledged,
+        flags,
+        payload,
+        ..
+    } = segment;
     assert_eq!(
         (source_port, destination_port, sequence, acknowledged, flags),
         (40_000, 5060, 0x102, 0x304, 0x18)
@@ -194,20 +276,48 @@ fn a_tcp_segment_is_read_behind_its_options() {
 fn reassembled_packets_are_read_like_others() {
     let source = IpAddr::from([192, 0, 2, 1]);
     let destination = IpAddr::from([192, 0, 2, 2]);
-    let whole = Whole { source, destination, protocol: 17, bytes: udp(b"hello"), tunnel: None };
-    assert_eq!(super::decode_whole(&whole).0, expected("192.0.2.1", b"hello"));
+    let whole = Whole {
+        source,
+        destination,
+        protocol: 17,
+        bytes: udp(b"hello"),
+        tunnel: None,
+    };
+    assert_eq!(
+        super::decode_whole(&whole).0,
+        expected("192.0.2.1", b"hello")
+    );
     let options = [&[17_u8, 0, 0, 0, 0, 0, 0, 0][..], &udp(b"hello")].concat();
     let source = "2001:db8::1".parse().unwrap();
     let destination = "::1".parse().unwrap();
-    let whole = Whole { source, destination, protocol: 60, bytes: options, tunnel: None };
-    assert_eq!(super::decode_whole(&whole).0, expected("2001:db8::1", b"hello"));
-    let nested = Whole { protocol: 44, bytes: vec![17, 0, 0, 1, 0, 0, 0, 7, 1, 2], ..whole };
+    let whole = Whole {
+        source,
+        destination,
+        protocol: 60,
+        bytes: options,
+        tunnel: None,
+    };
+    assert_eq!(
+        super::decode_whole(&whole).0,
+        expected("2001:db8::1", b"hello")
+    );
+    let nested = Whole {
+        protocol: 44,
+        bytes: vec![17, 0, 0, 1, 0, 0, 0, 7, 1, 2],
+        ..whole
+    };
     assert_eq!(super::decode_whole(&nested).0, Packet::Unreadable);
 }
 
 fn through(bytes: &[u8]) -> (Packet<'_>, Option<Tunnel>) {
     let original_length = u32::try_from(bytes.len()).unwrap();
-    super::decode(&Frame { at: Timestamp::ZERO, link: LinkType::RawIp, bytes, original_length, number: 1 })
+    super::decode(&Frame {
+        at: Timestamp::ZERO,
+        link: LinkType::RawIp,
+        bytes,
+        original_length,
+        number: 1,
+    })
 }
 
 #[test]
@@ -217,7 +327,11 @@ fn packets_in_tunnels_are_read() {
     let six = ipv6_packet(17, v6, &udp(b"hello"));
     let ethernet = tagged(&[0x81, 0, 0, 7, 8, 0], &four);
     let gre = |flags: u8, kind: [u8; 2], options: &[u8], inner: &[u8]| {
-        ipv4(47, [0, 0], &[&[flags, 0][..], &kind, options, inner].concat())
+        ipv4(
+            47,
+            [0, 0],
+            &[&[flags, 0][..], &kind, options, inner].concat(),
+        )
     };
     for (bytes, is_v6) in [
         (ipv4(4, [0, 0], &four), false),
@@ -227,12 +341,19 @@ fn packets_in_tunnels_are_read() {
         (gre(0, [8, 0], &[], &four), false),
         (gre(0xb0, [0x86, 0xdd], &[0; 12], &six), true),
         (gre(0x20, [0x65, 0x58], &[0; 4], &ethernet), false),
-        (ipv4(4, [0, 0], &ipv4(4, [0, 0], &ipv4(4, [0, 0], &four))), false),
+        (
+            ipv4(4, [0, 0], &ipv4(4, [0, 0], &ipv4(4, [0, 0], &four))),
+            false,
+        ),
     ] {
         let inner = expected(if is_v6 { "2001:db8::1" } else { "192.0.2.1" }, b"hello");
         let (packet, tunnel) = through(&bytes);
         assert_eq!(packet, inner, "{bytes:?}");
-        let outer = if bytes[0] >> 4 == 4 { IpAddr::from([192, 0, 2, 1]) } else { v6.into() };
+        let outer = if bytes[0] >> 4 == 4 {
+            IpAddr::from([192, 0, 2, 1])
+        } else {
+            v6.into()
+        };
         assert_eq!(tunnel.unwrap().source, outer);
     }
     assert_eq!(through(&four), (expected("192.0.2.1", b"hello"), None));
@@ -259,27 +380,55 @@ fn a_tunnel_that_is_too_deep_or_broken_is_not_read() {
 
 #[test]
 fn a_segment_of_a_tunnel_says_so_and_fragments_keep_theirs() {
-    let tcp =
-        ipv4(6, [0, 0], &[&[0x9c, 0x40, 0x13, 0xc4][..], &[0; 8], &[0x50, 0x18, 0, 0, 0, 0, 0, 0]].concat());
-    let Packet::Tcp(plain) = through(&tcp).0 else { panic!("no segment") };
+    let tcp = ipv4(
+        6,
+        [0, 0],
+        &[
+            &[0x9c, 0x40, 0x13, 0xc4][..],
+            &[0; 8],
+            &[0x50, 0x18, 0, 0, 0, 0, 0, 0],
+        ]
+        .concat(),
+    );
+    let Packet::Tcp(plain) = through(&tcp).0 else {
+        panic!("no segment")
+    };
     let tunnelled_bytes = ipv4(4, [0, 0], &tcp);
-    let Packet::Tcp(tunnelled) = through(&tunnelled_bytes).0 else { panic!("no segment") };
+    let Packet::Tcp(tunnelled) = through(&tunnelled_bytes).0 else {
+        panic!("no segment")
+    };
     assert!(!plain.is_tunnelled && tunnelled.is_tunnelled);
     // A fragment in a tunnel, then a fragmented tunnel packet that contains a fragment.
     let piece = ipv4(17, [0x20, 0], b"in pieces");
     let bytes = ipv4(4, [0, 0], &piece);
-    let (Packet::Fragment(fragment), tunnel) = through(&bytes) else { panic!("no fragment") };
+    let (Packet::Fragment(fragment), tunnel) = through(&bytes) else {
+        panic!("no fragment")
+    };
     assert!(tunnel.is_some() && fragment.tunnel == tunnel);
     let source = IpAddr::from([192, 0, 2, 1]);
     let destination = IpAddr::from([192, 0, 2, 2]);
-    let whole = Whole { source, destination, protocol: 4, bytes: piece, tunnel: None };
-    let (Packet::Fragment(fragment), _) = decode_whole(&whole) else { panic!("no fragment") };
+    let whole = Whole {
+        source,
+        destination,
+        protocol: 4,
+        bytes: piece,
+        tunnel: None,
+    };
+    let (Packet::Fragment(fragment), _) = decode_whole(&whole) else {
+        panic!("no fragment")
+    };
     assert_eq!(fragment.tunnel, tunnel);
     // Reassembly does not reset the depth of tunnels.
     let mut tunnel = None;
     for is_open in [true, true, true, false] {
         let bytes = ipv4(17, [0x20, 0], b"again");
-        let whole = Whole { source, destination, protocol: 4, bytes, tunnel };
+        let whole = Whole {
+            source,
+            destination,
+            protocol: 4,
+            bytes,
+            tunnel,
+        };
         let (packet, within) = decode_whole(&whole);
         assert_eq!(matches!(packet, Packet::Fragment(_)), is_open);
         tunnel = within;
@@ -291,13 +440,39 @@ fn a_pppoe_session_is_a_link_like_another() {
     let ip = ipv4(17, [0, 0], &udp(b"hello"));
     let session = |code: u8, protocol: [u8; 2]| {
         let length = u16::try_from(ip.len() + 2).unwrap().to_be_bytes();
-        tagged(&[0x88, 0x64, 0x11, code, 0, 9, length[0], length[1], protocol[0], protocol[1]], &ip)
+        tagged(
+            &[
+                0x88,
+                0x64,
+                0x11,
+                code,
+                0,
+                9,
+                length[0],
+                length[1],
+                protocol[0],
+                protocol[1],
+            ],
+            &ip,
+        )
     };
     let padded = [session(0, [0, 0x21]), vec![0; 9]].concat();
-    assert_eq!(decode_bytes(LinkType::Ethernet, &padded), expected("192.0.2.1", b"hello"));
-    assert_eq!(decode_bytes(LinkType::Ethernet, &session(0, [0xc0, 0x21])), Packet::NotIp);
-    assert_eq!(decode_bytes(LinkType::Ethernet, &session(9, [0, 0x21])), Packet::NotIp);
-    assert_eq!(decode_bytes(LinkType::Ethernet, &padded[..16]), Packet::Unreadable);
+    assert_eq!(
+        decode_bytes(LinkType::Ethernet, &padded),
+        expected("192.0.2.1", b"hello")
+    );
+    assert_eq!(
+        decode_bytes(LinkType::Ethernet, &session(0, [0xc0, 0x21])),
+        Packet::NotIp
+    );
+    assert_eq!(
+        decode_bytes(LinkType::Ethernet, &session(9, [0, 0x21])),
+        Packet::NotIp
+    );
+    assert_eq!(
+        decode_bytes(LinkType::Ethernet, &padded[..16]),
+        Packet::Unreadable
+    );
 }
 
 proptest::proptest! {

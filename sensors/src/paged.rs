@@ -11,7 +11,10 @@ pub(crate) struct Paged<T, const N: usize> {
 
 impl<T: Copy + Default, const N: usize> Paged<T, N> {
     pub(crate) fn new(length: usize) -> Self {
-        Self { pages: (0..length.div_ceil(N)).map(|_| None).collect(), length }
+        Self {
+            pages: (0..length.div_ceil(N)).map(|_| None).collect(),
+            length,
+        }
     }
 
     pub(crate) const fn len(&self) -> usize {
@@ -21,21 +24,26 @@ impl<T: Copy + Default, const N: usize> Paged<T, N> {
     #[inline]
     pub(crate) fn get(&self, at: usize) -> T {
         let page = self.pages.get(at / N).and_then(Option::as_ref);
-        page.and_then(|page| page.get(at % N)).copied().unwrap_or_default()
+        page.and_then(|page| page.get(at % N))
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Starts to load an element that is needed soon.
     #[inline]
     pub(crate) fn prefetch(&self, at: usize) {
         let page = self.pages.get(at / N).and_then(Option::as_ref);
-        if let Some(element) = page.and_then(|page| page.get(at % N)) { crate::prefetch::value(element); }
+        if let Some(element) = page.and_then(|page| page.get(at % N)) {
+            crate::prefetch::value(element);
+        }
     }
 
     /// An element for writing; `None` if the index is out of range.
     #[inline]
     pub(crate) fn get_mut(&mut self, at: usize) -> Option<&mut T> {
         let page = self.pages.get_mut(at / N)?;
-        page.get_or_insert_with(|| Box::new([T::default(); N])).get_mut(at % N)
+        page.get_or_insert_with(|| Box::new([T::default(); N]))
+            .get_mut(at % N)
     }
 
     #[cfg(test)]
@@ -55,7 +63,10 @@ mod tests {
         for at in [0, 511, 999_999] {
             *paged.get_mut(at).unwrap() = 7;
         }
-        assert_eq!([0, 1, 511, 512, 999_999].map(|at| paged.get(at)), [7, 0, 7, 0, 7]);
+        assert_eq!(
+            [0, 1, 511, 512, 999_999].map(|at| paged.get(at)),
+            [7, 0, 7, 0, 7]
+        );
         assert_eq!(paged.pages_taken(), 2);
     }
 }

@@ -14,10 +14,7 @@ use crate::records::{Next, Records};
 pub enum ReadCapture {
     /// The file is missing, unreadable or no capture.
     #[error("open capture file {path}")]
-    Open {
-        path: PathBuf,
-        source: pcap::Error,
-    },
+    Open { path: PathBuf, source: pcap::Error },
     /// A packet is incomplete or damaged.
     #[error("read packet {number} of capture file {path}")]
     Read {
@@ -49,11 +46,23 @@ impl PcapFile {
 
     /// Opens a file and uses `name` in errors, such as the compressed file that a pipe delivers.
     pub fn open_as(path: &Path, name: &Path) -> Result<Self, ReadCapture> {
-        let capture = Capture::from_file_with_precision(path, Precision::Nano)
-            .map_err(|source| ReadCapture::Open { path: name.to_owned(), source })?;
+        let capture =
+            Capture::from_file_with_precision(path, Precision::Nano).map_err(|source| {
+                ReadCapture::Open {
+                    path: name.to_owned(),
+                    source,
+                }
+            })?;
         let link = LinkType::from_number(capture.get_datalink().0);
         let records = records(path, link);
-        Ok(Self { capture, records, passed: 0, path: name.to_owned(), link, count: 0 })
+        Ok(Self {
+            capture,
+            records,
+            passed: 0,
+            path: name.to_owned(),
+            link,
+            count: 0,
+        })
     }
 
     /// The next frame; `None` at the end.
@@ -81,7 +90,8 @@ impl PcapFile {
             None => {}
         }
         // libpcap cannot seek, so it has to read all records before the unusual one.
-        let skipped = (self.passed..self.count).try_for_each(|_| self.capture.next_packet().map(drop));
+        let skipped =
+            (self.passed..self.count).try_for_each(|_| self.capture.next_packet().map(drop));
         self.passed = self.count;
         match skipped.and_then(|()| self.capture.next_packet()) {
             Ok(packet) => {
@@ -90,14 +100,21 @@ impl PcapFile {
                 Some(Ok(frame(&packet, self.link, number)))
             }
             Err(pcap::Error::NoMorePackets) => None,
-            Err(source) => Some(Err(ReadCapture::Read { path: self.path.clone(), number, source })),
+            Err(source) => Some(Err(ReadCapture::Read {
+                path: self.path.clone(),
+                number,
+                source,
+            })),
         }
     }
 }
 
 /// Opens a regular file a second time. libpcap takes `-` for the standard input, and corrects the
 /// headers of some link types that are not decoded here.
-#[expect(clippy::disallowed_methods, reason = "this shell reads the capture file")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads the capture file"
+)]
 fn records(path: &Path, link: LinkType) -> Option<Records<File>> {
     if path == Path::new("-") || matches!(link, LinkType::Other(_)) || !path.is_file() {
         return None;

@@ -1,4 +1,7 @@
-#![expect(clippy::disallowed_methods, reason = "a test is a shell: it writes capture files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a test is a shell: it writes capture files"
+)]
 
 use proptest::prelude::*;
 
@@ -11,7 +14,9 @@ const NANOS: u32 = 0xa1b2_3c4d;
 fn ordinary_records_are_read_without_libpcap() {
     for magic in [MICROS, NANOS] {
         // Several blocks, whose borders cut records.
-        let records: Vec<[u32; 3]> = (0..700).map(|number| [number, number * 1_000, number * 3]).collect();
+        let records: Vec<[u32; 3]> = (0..700)
+            .map(|number| [number, number * 1_000, number * 3])
+            .collect();
         assert_eq!(check("ordinary", &file(magic, 65_535, &records)), (700, 0));
     }
 }
@@ -19,7 +24,13 @@ fn ordinary_records_are_read_without_libpcap() {
 #[test]
 fn libpcap_goes_on_at_an_odd_record() {
     for odd in [[1 << 31, 0, 60], [1, 1_000_000, 60], [1, 0, 200_000]] {
-        assert_eq!(check("odd", &file(MICROS, 262_144, &[[1, 0, 60], odd, [2, 0, 60]])), (3, 3));
+        assert_eq!(
+            check(
+                "odd",
+                &file(MICROS, 262_144, &[[1, 0, 60], odd, [2, 0, 60]])
+            ),
+            (3, 3)
+        );
     }
 }
 
@@ -44,7 +55,10 @@ fn check(name: &str, bytes: &[u8]) -> (u64, u64) {
     let alone = PcapFile::open(&path);
     std::fs::remove_file(&path).unwrap();
     let mut both = both.unwrap();
-    let mut alone = PcapFile { records: None, ..alone.unwrap() };
+    let mut alone = PcapFile {
+        records: None,
+        ..alone.unwrap()
+    };
     loop {
         match (both.next(), alone.next()) {
             (Some(Ok(frame)), Some(Ok(expected))) => assert_eq!(frame, expected),
@@ -60,9 +74,17 @@ fn check(name: &str, bytes: &[u8]) -> (u64, u64) {
 fn file(magic: u32, snap_length: u32, records: &[[u32; 3]]) -> Vec<u8> {
     let mut bytes = magic.to_ne_bytes().to_vec();
     bytes.extend([2_u16, 4].into_iter().flat_map(u16::to_ne_bytes));
-    bytes.extend([0, 0, snap_length, 1].into_iter().flat_map(u32::to_ne_bytes));
+    bytes.extend(
+        [0, 0, snap_length, 1]
+            .into_iter()
+            .flat_map(u32::to_ne_bytes),
+    );
     for [seconds, fraction, length] in records.iter().copied() {
-        bytes.extend([seconds, fraction, length, length + 4].into_iter().flat_map(u32::to_ne_bytes));
+        bytes.extend(
+            [seconds, fraction, length, length + 4]
+                .into_iter()
+                .flat_map(u32::to_ne_bytes),
+        );
         bytes.extend((0..length).map(|place| (place + seconds) as u8));
     }
     bytes

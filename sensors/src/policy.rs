@@ -67,7 +67,10 @@ pub struct Limit {
 }
 
 const fn limit(count: u32, seconds: u64) -> Limit {
-    Limit { count, within: Duration::from_secs(seconds) }
+    Limit {
+        count,
+        within: Duration::from_secs(seconds),
+    }
 }
 
 /// The settings of the sensor. `default()` has the product's.
@@ -213,14 +216,32 @@ impl Default for Limits {
             malformed_tcp: limit(5, 30),
             not_sip: limit(3, 60),
             points: limit(10, 60),
-            requests: Rate { every: Duration::from_millis(200), burst: 100 },
-            protected_requests: Rate { every: Duration::from_millis(20), burst: 1_000 },
-            tftp: Rate { every: Duration::from_secs(6), burst: 10 },
-            tftp_all: Rate { every: Duration::from_secs(6), burst: 60 },
+            requests: Rate {
+                every: Duration::from_millis(200),
+                burst: 100,
+            },
+            protected_requests: Rate {
+                every: Duration::from_millis(20),
+                burst: 1_000,
+            },
+            tftp: Rate {
+                every: Duration::from_secs(6),
+                burst: 10,
+            },
+            tftp_all: Rate {
+                every: Duration::from_secs(6),
+                burst: 60,
+            },
             tftp_phones: limit(5, 600),
             tftp_proven: limit(20, 60),
-            dns: Rate { every: Duration::from_millis(50), burst: 100 },
-            dns_any: Rate { every: Duration::from_secs(1), burst: 10 },
+            dns: Rate {
+                every: Duration::from_millis(50),
+                burst: 100,
+            },
+            dns_any: Rate {
+                every: Duration::from_secs(1),
+                burst: 10,
+            },
             account_sources: limit(5, 86_400),
             account_tries: 5,
             volume: limit(20, 60),
@@ -236,16 +257,27 @@ impl Default for Limits {
 impl Default for Policy {
     fn default() -> Self {
         Self {
-            sip_ports: vec![PortRange { first: 5060, last: 5060 }],
+            sip_ports: vec![PortRange {
+                first: 5060,
+                last: 5060,
+            }],
             sip_tcp_ports: Vec::new(),
             websocket_ports: [80, 5066, 8080, 8088]
-                .map(|port| PortRange { first: port, last: port })
+                .map(|port| PortRange {
+                    first: port,
+                    last: port,
+                })
                 .to_vec(),
-            tls_ports: vec![PortRange { first: 5061, last: 5061 }],
+            tls_ports: vec![PortRange {
+                first: 5061,
+                last: 5061,
+            }],
             modes: Modes::default(),
             bad_registrations_per_minute: 10,
             limits: Limits::default(),
-            blocked_user_agents: [&b"friendly-scanner"[..], b"sipsak", b"Elite"].map(Text::new).to_vec(),
+            blocked_user_agents: [&b"friendly-scanner"[..], b"sipsak", b"Elite"]
+                .map(Text::new)
+                .to_vec(),
             block_seconds: 3_600,
             soft_block_seconds: 300,
             agent_soft_block_seconds: 300,
@@ -272,11 +304,23 @@ impl Policy {
     /// The behaviour of sipPROT: only its classic rules take effect, and a blocked user agent costs
     /// an hour at once. One forged packet is enough for such a block, which the notes point out.
     pub fn sipprot_compat() -> Self {
-        let mut policy = Self { agent_soft_block_seconds: 3_600, ..Self::default() };
+        let mut policy = Self {
+            agent_soft_block_seconds: 3_600,
+            ..Self::default()
+        };
         for rule in Rule::ALL {
-            let is_classic =
-                matches!(rule, Rule::BadRegistrations | Rule::BlockedUserAgent | Rule::Tftp | Rule::Dns);
-            policy.modes.set(rule, if is_classic { Mode::Enforce } else { Mode::Observe });
+            let is_classic = matches!(
+                rule,
+                Rule::BadRegistrations | Rule::BlockedUserAgent | Rule::Tftp | Rule::Dns
+            );
+            policy.modes.set(
+                rule,
+                if is_classic {
+                    Mode::Enforce
+                } else {
+                    Mode::Observe
+                },
+            );
         }
         policy.limits.protected_factor = 1;
         policy.limits.spares_monitoring = false;
@@ -285,11 +329,19 @@ impl Policy {
 
     /// All ports whose packets the rules need.
     pub fn watched_ports(&self) -> Vec<PortRange> {
-        let mut ports =
-            [&self.sip_ports[..], &self.sip_tcp_ports, &self.websocket_ports, &self.tls_ports].concat();
+        let mut ports = [
+            &self.sip_ports[..],
+            &self.sip_tcp_ports,
+            &self.websocket_ports,
+            &self.tls_ports,
+        ]
+        .concat();
         for (rule, port) in [(Rule::Tftp, TFTP), (Rule::Dns, DNS)] {
             if self.is_on(rule) {
-                ports.push(PortRange { first: port, last: port });
+                ports.push(PortRange {
+                    first: port,
+                    last: port,
+                });
             }
         }
         ports
@@ -297,7 +349,11 @@ impl Policy {
 
     /// Whether a rule is on for any system.
     pub fn is_on(&self, rule: Rule) -> bool {
-        self.modes.of(rule) != Mode::Off || self.systems.keys().any(|system| self.is_on_for(rule, *system))
+        self.modes.of(rule) != Mode::Off
+            || self
+                .systems
+                .keys()
+                .any(|system| self.is_on_for(rule, *system))
     }
 
     /// Whether a rule is on for attacks on this system.
@@ -307,8 +363,12 @@ impl Policy {
 
     /// The mode of a rule for attacks on this system.
     pub fn mode_for(&self, rule: Rule, victim: IpAddr) -> Mode {
-        let system_mode =
-            self.systems.get(&victim).and_then(|system| system.modes.iter().find(|(other_rule, _)| *other_rule == rule));
+        let system_mode = self.systems.get(&victim).and_then(|system| {
+            system
+                .modes
+                .iter()
+                .find(|(other_rule, _)| *other_rule == rule)
+        });
         system_mode.map_or(self.modes.of(rule), |(_, mode)| *mode)
     }
 }
@@ -330,7 +390,9 @@ impl Ports {
 
     #[inline]
     pub(crate) fn has(&self, port: u16) -> bool {
-        self.0.get(usize::from(port / 64)).is_some_and(|word| word >> (port % 64) & 1 == 1)
+        self.0
+            .get(usize::from(port / 64))
+            .is_some_and(|word| word >> (port % 64) & 1 == 1)
     }
 }
 
@@ -341,8 +403,14 @@ mod tests {
     #[test]
     fn ports_are_those_of_the_ranges() {
         let ports = Ports::new(&[
-            PortRange { first: 5060, last: 5062 },
-            PortRange { first: 65_535, last: 65_535 },
+            PortRange {
+                first: 5060,
+                last: 5062,
+            },
+            PortRange {
+                first: 65_535,
+                last: 65_535,
+            },
             PortRange { first: 9, last: 3 },
         ]);
         let has: Vec<u16> = (0..=u16::MAX).filter(|port| ports.has(*port)).collect();
@@ -354,8 +422,10 @@ mod tests {
         for rule in Rule::ALL {
             let mut modes = Modes::default();
             modes.set(rule, Mode::Off);
-            let off: Vec<Rule> =
-                Rule::ALL.into_iter().filter(|other| modes.of(*other) == Mode::Off).collect();
+            let off: Vec<Rule> = Rule::ALL
+                .into_iter()
+                .filter(|other| modes.of(*other) == Mode::Off)
+                .collect();
             assert_eq!(off, [rule]);
         }
     }

@@ -17,6 +17,10 @@ pub(crate) fn value<T>(_value: &T) {
 #[inline]
 pub(crate) fn packet(bytes: &[u8]) {
     const LINES: usize = 24;
-    for line in bytes.as_chunks::<LINE>().0.iter().take(LINES) { value(line); }
-    if let Some(last) = bytes.last() { value(last); }
+    for line in bytes.as_chunks::<LINE>().0.iter().take(LINES) {
+        value(line);
+    }
+    if let Some(last) = bytes.last() {
+        value(last);
+    }
 }

@@ -88,7 +88,10 @@ struct LatestNonces {
 
 impl LatestNonces {
     fn new() -> Self {
-        Self { by_nonce: Paged::new(LATEST_SLOTS), by_victim: Paged::new(LATEST_SLOTS) }
+        Self {
+            by_nonce: Paged::new(LATEST_SLOTS),
+            by_victim: Paged::new(LATEST_SLOTS),
+        }
     }
 
     /// Notes a sent nonce. Returns whether another source was sent the same one just before, with
@@ -98,20 +101,27 @@ impl LatestNonces {
     /// nonce useless as proof.
     fn is_shared(&mut self, given: Given, is_ours: bool) -> bool {
         let Given { nonce, by, to } = given;
-        let elsewhere = self.by_nonce.get_mut(index(nonce)).and_then(|index| index.replace(given));
+        let elsewhere = self
+            .by_nonce
+            .get_mut(index(nonce))
+            .and_then(|index| index.replace(given));
         let elsewhere = if is_ours { elsewhere } else { None };
         let elsewhere = elsewhere.filter(|before| self.latest(before.by) == Some(nonce));
-        let here = self.by_victim.get_mut(slot_of(by)).and_then(|index| index.replace(given));
+        let here = self
+            .by_victim
+            .get_mut(slot_of(by))
+            .and_then(|index| index.replace(given));
         let here = here.filter(|before| before.by == by);
-        [here, elsewhere]
-            .into_iter()
-            .flatten()
-            .any(|before| before.nonce == nonce && before.to != to && before.to != by && before.by != to)
+        [here, elsewhere].into_iter().flatten().any(|before| {
+            before.nonce == nonce && before.to != to && before.to != by && before.by != to
+        })
     }
 
     fn latest(&self, victim: Subject) -> Option<u64> {
         let latest = self.by_victim.get(slot_of(victim));
-        latest.filter(|latest| latest.by == victim).map(|latest| latest.nonce)
+        latest
+            .filter(|latest| latest.by == victim)
+            .map(|latest| latest.nonce)
     }
 }
 
@@ -136,7 +146,9 @@ impl FilterSize {
     pub fn for_nonces(nonces: usize) -> Self {
         // Full filters lose nonces, so a tenth stays free.
         let slots = nonces.clamp(SLOTS, 16_000_000) / 9 * 10 + SLOTS;
-        Self { buckets: (slots / SLOTS).next_power_of_two() }
+        Self {
+            buckets: (slots / SLOTS).next_power_of_two(),
+        }
     }
 
     /// Number of nonces that fills a generation: nine slots of ten.
@@ -212,12 +224,23 @@ impl NonceEcho {
     }
 
     /// Notes that a victim sent a nonce to a source.
-    pub(crate) fn sent(&mut self, to: IpAddr, by: IpAddr, is_ours: bool, nonce: &[u8], now: Timestamp) {
+    pub(crate) fn sent(
+        &mut self,
+        to: IpAddr,
+        by: IpAddr,
+        is_ours: bool,
+        nonce: &[u8],
+        now: Timestamp,
+    ) {
         self.rotate(now);
         let nonce = self.nonce_hash(nonce);
         self.note(self.pair_hash(to, by, nonce));
         self.current.sent.set(nonce);
-        let given = Given { nonce, by: Subject::of(by), to: Subject::of(to) };
+        let given = Given {
+            nonce,
+            by: Subject::of(by),
+            to: Subject::of(to),
+        };
         if self.latest.is_shared(given, is_ours) {
             self.note_shared(nonce, now);
         }
@@ -251,8 +274,11 @@ impl NonceEcho {
         if !self.has(pair) {
             return Echo::Nothing;
         }
-        let is_any_shared = self.shared.is_some_and(|shared| now.since(shared) < GENERATION * 2);
-        let may_be_shared = || self.current.shared.may_have(nonce) || self.previous.shared.may_have(nonce);
+        let is_any_shared = self
+            .shared
+            .is_some_and(|shared| now.since(shared) < GENERATION * 2);
+        let may_be_shared =
+            || self.current.shared.may_have(nonce) || self.previous.shared.may_have(nonce);
         if is_any_shared && may_be_shared() && self.has(self.shared_hash(nonce)) {
             Echo::Shared
         } else {
@@ -272,19 +298,32 @@ impl NonceEcho {
         &mut self,
         to: IpAddr,
         by: IpAddr,
-        tag: &[u8], origin: TagOrigin,
+        tag: &[u8],
+        origin: TagOrigin,
         now: Timestamp,
     ) {
         self.rotate(now);
         let hash = self.tag_hash(to, by, tag);
         let is_predictable =
             is_checksum(tag) || (origin == TagOrigin::Refused && self.is_of_others(hash, by, tag));
-        self.note(if is_predictable { TagOrigin::Predictable } else { origin }.mark(hash));
+        self.note(
+            if is_predictable {
+                TagOrigin::Predictable
+            } else {
+                origin
+            }
+            .mark(hash),
+        );
     }
 
     /// Notes the tag of a refusal. Returns whether another source was sent it before this one.
     fn is_of_others(&mut self, hash: u64, by: IpAddr, tag: &[u8]) -> bool {
-        let given = self.key.seal(Purpose::SharedNonce).address(by).bytes(tag).finish();
+        let given = self
+            .key
+            .seal(Purpose::SharedNonce)
+            .address(by)
+            .bytes(tag)
+            .finish();
         let is_of_others = self.has(given) && !self.has(TagOrigin::Refused.mark(hash));
         self.note(given);
         is_of_others
@@ -300,9 +339,15 @@ impl NonceEcho {
         now: Timestamp,
     ) -> Option<TagOrigin> {
         self.rotate(now);
-        let origins = [TagOrigin::Predictable, TagOrigin::Refused, TagOrigin::Answered];
+        let origins = [
+            TagOrigin::Predictable,
+            TagOrigin::Refused,
+            TagOrigin::Answered,
+        ];
         let hash = self.tag_hash(from, to, tag);
-        origins.into_iter().find(|origin| self.has(origin.mark(hash)))
+        origins
+            .into_iter()
+            .find(|origin| self.has(origin.mark(hash)))
     }
 
     /// Remembers a keyed hash of some other fact, for as long as a nonce.
@@ -319,7 +364,10 @@ impl NonceEcho {
     /// Fill level of the current generation.
     pub(crate) fn fill(&self) -> Fill {
         let is_new = self.pending.is_some_and(|hash| !self.current.has(hash));
-        Fill { held: self.held + usize::from(is_new), capacity: self.size.nonces() }
+        Fill {
+            held: self.held + usize::from(is_new),
+            capacity: self.size.nonces(),
+        }
     }
 
     /// Fingerprints lost in a full generation. Their nonces prove nothing.
@@ -332,7 +380,12 @@ impl NonceEcho {
     }
 
     fn pair_hash(&self, source: IpAddr, victim: IpAddr, nonce: u64) -> u64 {
-        self.key.seal(Purpose::Echo).address(source).address(victim).long(nonce).finish()
+        self.key
+            .seal(Purpose::Echo)
+            .address(source)
+            .address(victim)
+            .long(nonce)
+            .finish()
     }
 
     fn shared_hash(&self, nonce: u64) -> u64 {
@@ -344,7 +397,12 @@ impl NonceEcho {
     }
 
     fn tag_hash(&self, source: IpAddr, victim: IpAddr, tag: &[u8]) -> u64 {
-        self.key.seal(Purpose::Tag).address(source).address(victim).bytes(tag).finish()
+        self.key
+            .seal(Purpose::Tag)
+            .address(source)
+            .address(victim)
+            .bytes(tag)
+            .finish()
     }
 
     fn note(&mut self, hash: u64) {
@@ -356,7 +414,9 @@ impl NonceEcho {
     /// Adds the pending hash to the filter.
     #[inline]
     fn settle(&mut self) {
-        let Some(hash) = self.pending.take() else { return };
+        let Some(hash) = self.pending.take() else {
+            return;
+        };
         match self.current.insert(hash) {
             Inserted::Known => {}
             Inserted::New => self.held += 1,
@@ -374,7 +434,11 @@ impl NonceEcho {
         }
         let fresh = Filter::new(self.size);
         let ended = std::mem::replace(&mut self.current, fresh);
-        self.previous = if age < GENERATION * 2 { ended } else { Filter::new(self.size) };
+        self.previous = if age < GENERATION * 2 {
+            ended
+        } else {
+            Filter::new(self.size)
+        };
         self.started = now;
         self.held = 0;
     }
@@ -382,8 +446,12 @@ impl NonceEcho {
 
 /// Whether a tag repeats one of these fields of the request, or a part of it.
 pub(crate) fn tag_follows(tag: &[u8], fields: [&[u8]; 3]) -> bool {
-    let is_in = |part: &[u8], whole: &[u8]| part == whole || (part.len() >= MIN_REPEATED && contains(whole, part));
-    fields.into_iter().any(|field| is_in(tag, field) || is_in(field, tag))
+    let is_in = |part: &[u8], whole: &[u8]| {
+        part == whole || (part.len() >= MIN_REPEATED && contains(whole, part))
+    };
+    fields
+        .into_iter()
+        .any(|field| is_in(tag, field) || is_in(field, tag))
 }
 
 /// Whether a nonce is nearly all taken from one of these fields of the request. A smaller part must
@@ -395,15 +463,21 @@ pub(crate) fn nonce_follows(nonce: &[u8], fields: [&[u8]; 2]) -> bool {
         if nonce.len() <= field.len() {
             nonce.len() >= MIN_REPEATED && contains(field, nonce)
         } else {
-            field.len() >= MIN_REPEATED && nonce.len() < field.len() + UNKNOWN_BYTES && contains(nonce, field)
+            field.len() >= MIN_REPEATED
+                && nonce.len() < field.len() + UNKNOWN_BYTES
+                && contains(nonce, field)
         }
     })
 }
 
 #[inline]
 fn contains(whole: &[u8], part: &[u8]) -> bool {
-    let Some(start) = part.first_chunk::<MIN_REPEATED>() else { return false };
-    whole.windows(part.len()).any(|window| window.starts_with(start) && window == part)
+    let Some(start) = part.first_chunk::<MIN_REPEATED>() else {
+        return false;
+    };
+    whole
+        .windows(part.len())
+        .any(|window| window.starts_with(start) && window == part)
 }
 
 /// Whether the tag is an MD5 of the server's name and address, a separator, and a checksum of the
@@ -461,7 +535,11 @@ impl<const WORDS: usize> Marks<WORDS> {
 
 impl Filter {
     fn new(size: FilterSize) -> Self {
-        Self { buckets: Paged::new(size.buckets), shared: Marks::new(), sent: Marks::new() }
+        Self {
+            buckets: Paged::new(size.buckets),
+            shared: Marks::new(),
+            sent: Marks::new(),
+        }
     }
 
     fn prefetch(&self, hash: u64) {
@@ -472,7 +550,10 @@ impl Filter {
         let (fingerprint, index) = self.split(hash);
         let first = self.bucket(index);
         first.contains(&fingerprint)
-            || (!first.contains(&0) && self.bucket(self.other(index, fingerprint)).contains(&fingerprint))
+            || (!first.contains(&0)
+                && self
+                    .bucket(self.other(index, fingerprint))
+                    .contains(&fingerprint))
     }
 
     /// Adds a fingerprint.
@@ -504,7 +585,10 @@ impl Filter {
     /// The fingerprint and its first bucket, from different bits of the hash.
     fn split(&self, hash: u64) -> (u32, usize) {
         let [a, b, c, d, e, f, g, h] = hash.to_le_bytes();
-        (u32::from_le_bytes([a, b, c, d]).max(1), u32::from_le_bytes([e, f, g, h]) as usize & self.mask())
+        (
+            u32::from_le_bytes([a, b, c, d]).max(1),
+            u32::from_le_bytes([e, f, g, h]) as usize & self.mask(),
+        )
     }
 
     fn other(&self, index: usize, fingerprint: u32) -> usize {
@@ -521,12 +605,18 @@ impl Filter {
     }
 
     fn put(&mut self, index: usize, fingerprint: u32) -> bool {
-        let free = self.buckets.get_mut(index).and_then(|bucket| bucket.iter_mut().find(|slot| **slot == 0));
+        let free = self
+            .buckets
+            .get_mut(index)
+            .and_then(|bucket| bucket.iter_mut().find(|slot| **slot == 0));
         free.map(|slot| *slot = fingerprint).is_some()
     }
 
     fn swap(&mut self, index: usize, slot: usize, fingerprint: u32) -> u32 {
-        let held = self.buckets.get_mut(index).and_then(|bucket| bucket.get_mut(slot));
+        let held = self
+            .buckets
+            .get_mut(index)
+            .and_then(|bucket| bucket.get_mut(slot));
         held.map_or(0, |held| std::mem::replace(held, fingerprint))
     }
 }
@@ -573,8 +663,16 @@ mod tests {
             ("as3f2b91c0", true),
         ] {
             echo.sent_tag(SOURCE, VICTIM, tag.as_bytes(), TagOrigin::Refused, at(0));
-            let origin = if proves { TagOrigin::Refused } else { TagOrigin::Predictable };
-            assert_eq!(echo.tag_echo(SOURCE, VICTIM, tag.as_bytes(), at(1)), Some(origin), "{tag}");
+            let origin = if proves {
+                TagOrigin::Refused
+            } else {
+                TagOrigin::Predictable
+            };
+            assert_eq!(
+                echo.tag_echo(SOURCE, VICTIM, tag.as_bytes(), at(1)),
+                Some(origin),
+                "{tag}"
+            );
         }
     }
 
@@ -585,8 +683,12 @@ mod tests {
         for source in [other, other, SOURCE, SOURCE] {
             echo.sent_tag(source, VICTIM, b"constant", TagOrigin::Refused, at(0));
         }
-        let origins = [other, SOURCE].map(|source| echo.tag_echo(source, VICTIM, b"constant", at(1)));
-        assert_eq!(origins, [Some(TagOrigin::Refused), Some(TagOrigin::Predictable)]);
+        let origins =
+            [other, SOURCE].map(|source| echo.tag_echo(source, VICTIM, b"constant", at(1)));
+        assert_eq!(
+            origins,
+            [Some(TagOrigin::Refused), Some(TagOrigin::Predictable)]
+        );
     }
 
     #[test]
@@ -596,8 +698,9 @@ mod tests {
             assert!(tag_follows(tag.as_bytes(), fields), "{tag}");
         }
         assert!(!tag_follows(b"as3ft1b91", fields));
-        let with_call =
-            |nonce: &str, call: &str| nonce_follows(nonce.as_bytes(), [b"z9hG4bK-77ab01", call.as_bytes()]);
+        let with_call = |nonce: &str, call: &str| {
+            nonce_follows(nonce.as_bytes(), [b"z9hG4bK-77ab01", call.as_bytes()])
+        };
         assert!(with_call("77ab01", "c") && with_call("n-c4ll@host", "c4ll@host"));
         assert!(
             !with_call("1798000000/9e107d9d372bb6826bd81d3542a419d6", "1798000000"),
@@ -609,7 +712,13 @@ mod tests {
     fn an_outsider_cannot_void_a_nonce_by_repeating_it() {
         let mut echo = echo(100);
         echo.sent(SOURCE, VICTIM, true, b"n", at(0));
-        echo.sent(address("192.0.2.3"), address("203.0.113.9"), false, b"n", at(0));
+        echo.sent(
+            address("192.0.2.3"),
+            address("203.0.113.9"),
+            false,
+            b"n",
+            at(0),
+        );
         assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(1)), Echo::Own);
     }
 
@@ -620,11 +729,17 @@ mod tests {
             echo.sent(SOURCE, VICTIM, true, b"first", at(0));
             echo.sent(SOURCE, VICTIM, true, b"n", at(sent));
             assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(known_until)), Echo::Own);
-            assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(forgotten)), Echo::Nothing);
+            assert_eq!(
+                echo.echo(SOURCE, VICTIM, b"n", at(forgotten)),
+                Echo::Nothing
+            );
         }
         let mut long_silence = echo(100);
         long_silence.sent(SOURCE, VICTIM, true, b"n", at(0));
-        assert_eq!(long_silence.echo(SOURCE, VICTIM, b"n", at(100_000)), Echo::Nothing);
+        assert_eq!(
+            long_silence.echo(SOURCE, VICTIM, b"n", at(100_000)),
+            Echo::Nothing
+        );
     }
 
     #[test]
@@ -634,12 +749,16 @@ mod tests {
             echo.sent(SOURCE, VICTIM, true, &number.to_le_bytes(), at(0));
         }
         assert_eq!(echo.lost(), 0);
-        assert!(
-            (0..50_000_u32)
-                .all(|number| echo.echo(SOURCE, VICTIM, &number.to_le_bytes(), at(1)) == Echo::Own)
-        );
+        assert!((0..50_000_u32).all(|number| echo.echo(
+            SOURCE,
+            VICTIM,
+            &number.to_le_bytes(),
+            at(1)
+        ) == Echo::Own));
         let false_proofs = (50_000..1_050_000_u32)
-            .filter(|number| echo.echo(SOURCE, VICTIM, &number.to_le_bytes(), at(1)) != Echo::Nothing)
+            .filter(|number| {
+                echo.echo(SOURCE, VICTIM, &number.to_le_bytes(), at(1)) != Echo::Nothing
+            })
             .count();
         assert_eq!(false_proofs, 0);
     }
@@ -651,11 +770,16 @@ mod tests {
             echo.sent(SOURCE, VICTIM, true, &number.to_le_bytes(), at(0));
         }
         assert_eq!(echo.lost(), 0);
-        assert!(
-            (9_200..10_000_u32)
-                .all(|number| echo.echo(SOURCE, VICTIM, &number.to_le_bytes(), at(1)) == Echo::Own)
+        assert!((9_200..10_000_u32).all(|number| echo.echo(
+            SOURCE,
+            VICTIM,
+            &number.to_le_bytes(),
+            at(1)
+        ) == Echo::Own));
+        assert_eq!(
+            echo.echo(SOURCE, VICTIM, &0_u32.to_le_bytes(), at(1)),
+            Echo::Nothing
         );
-        assert_eq!(echo.echo(SOURCE, VICTIM, &0_u32.to_le_bytes(), at(1)), Echo::Nothing);
     }
 
     fn address(text: &str) -> IpAddr {
@@ -680,7 +804,10 @@ mod tests {
         let mut one_64 = echo(100);
         one_64.sent(address("2001:db8::1"), VICTIM, true, b"n", at(0));
         one_64.sent(address("2001:db8::2"), VICTIM, true, b"n", at(0));
-        assert_eq!(one_64.echo(address("2001:db8::1"), VICTIM, b"n", at(1)), Echo::Own);
+        assert_eq!(
+            one_64.echo(address("2001:db8::1"), VICTIM, b"n", at(1)),
+            Echo::Own
+        );
     }
 
     #[test]
@@ -699,7 +826,10 @@ mod tests {
     fn tags_are_no_nonces() {
         let mut echo = echo(100);
         echo.sent_tag(SOURCE, VICTIM, b"n", TagOrigin::Answered, at(0));
-        assert_eq!(echo.tag_echo(SOURCE, VICTIM, b"n", at(1)), Some(TagOrigin::Answered));
+        assert_eq!(
+            echo.tag_echo(SOURCE, VICTIM, b"n", at(1)),
+            Some(TagOrigin::Answered)
+        );
         assert_eq!(echo.echo(SOURCE, VICTIM, b"n", at(1)), Echo::Nothing);
     }
 

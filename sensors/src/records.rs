@@ -64,7 +64,13 @@ impl<R: Read> Records<R> {
         };
         let longest = (snap_length as usize).min(BLOCK - RECORD_HEADER);
         let is_usual = version.to_ne_bytes() == VERSION.as_flattened();
-        is_usual.then(|| Self { source, block: vec![0; BLOCK].into(), unread: 0..0, unit, longest })
+        is_usual.then(|| Self {
+            source,
+            block: vec![0; BLOCK].into(),
+            unread: 0..0,
+            unit,
+            longest,
+        })
     }
 
     #[inline]
@@ -102,7 +108,11 @@ impl<R: Read> Records<R> {
         let range = self.unread.start + RECORD_HEADER..self.unread.start + length;
         self.unread.start = range.end;
         let at = Timestamp::from_nanos(u64::from(seconds) * SECOND + nanos);
-        Some(Record { at, original_length, range })
+        Some(Record {
+            at,
+            original_length,
+            range,
+        })
     }
 
     /// Reads until `wanted` bytes are unread or the file ends. Returns the number of unread bytes;
@@ -112,7 +122,11 @@ impl<R: Read> Records<R> {
         self.block.copy_within(self.unread.clone(), 0);
         self.unread = 0..self.unread.len();
         while self.unread.end < wanted {
-            match self.source.read(self.block.get_mut(self.unread.end..)?).ok()? {
+            match self
+                .source
+                .read(self.block.get_mut(self.unread.end..)?)
+                .ok()?
+            {
                 0 => break,
                 count => self.unread.end += count,
             }

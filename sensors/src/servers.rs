@@ -67,8 +67,17 @@ impl ServerLookup {
             by_address.extend(server.addresses.iter().map(|address| (*address, index)));
             nics.extend(server.nics.iter().map(|nic| (nic.clone(), index)));
         }
-        by_mac.extend(nics.iter().zip(0..=u16::MAX).map(|((nic, _), id)| (number(nic.mac), NicId(id))));
-        Self { all: all.to_vec(), nics, by_mac, by_address }
+        by_mac.extend(
+            nics.iter()
+                .zip(0..=u16::MAX)
+                .map(|((nic, _), id)| (number(nic.mac), NicId(id))),
+        );
+        Self {
+            all: all.to_vec(),
+            nics,
+            by_mac,
+            by_address,
+        }
     }
 
     /// Whether a server has this address.
@@ -100,18 +109,23 @@ impl ServerLookup {
     #[inline]
     pub(crate) fn is_forged(&self, nic: NicId, ends: AddressPair) -> bool {
         let (source, destination) = ends;
-        let holds =
-            |networks: &[IpNet], address: IpAddr| networks.iter().any(|network| network.contains(&address));
+        let holds = |networks: &[IpNet], address: IpAddr| {
+            networks.iter().any(|network| network.contains(&address))
+        };
         self.nic(nic).is_some_and(|(nic, server)| {
             !server.addresses.contains(&source)
                 && !holds(&server.allowed, source)
-                && nic.only_to.as_ref().is_none_or(|networks| holds(networks, destination))
+                && nic
+                    .only_to
+                    .as_ref()
+                    .is_none_or(|networks| holds(networks, destination))
         })
     }
 
     /// The addresses of the NIC's server, the primary one first.
     pub(crate) fn addresses_of(&self, nic: NicId) -> &[IpAddr] {
-        self.nic(nic).map_or(&[], |(_, server)| server.addresses.as_slice())
+        self.nic(nic)
+            .map_or(&[], |(_, server)| server.addresses.as_slice())
     }
 
     #[inline]

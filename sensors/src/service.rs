@@ -12,10 +12,11 @@ mod activity;
 mod bindings;
 mod calls;
 mod carriers;
+mod completeness;
 mod connections;
-mod intermittent;
 mod ids;
 mod incoming;
+mod intermittent;
 mod judge;
 mod offices;
 mod phones;
@@ -25,7 +26,6 @@ mod refusals;
 mod registrations;
 mod responses;
 mod runs;
-mod completeness;
 mod system;
 mod tracker;
 mod trunks;
@@ -147,7 +147,14 @@ pub struct Summary {
 
 /// Combines the evidence into an outcome. A failure outweighs evidence that something works.
 fn outcome<Failure>(failure: Option<Failure>, works: bool) -> Outcome<Failure> {
-    failure.map_or(if works { Outcome::Works } else { Outcome::Unknown }, Outcome::Fails)
+    failure.map_or(
+        if works {
+            Outcome::Works
+        } else {
+            Outcome::Unknown
+        },
+        Outcome::Fails,
+    )
 }
 
 fn count(number: usize) -> u32 {

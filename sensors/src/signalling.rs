@@ -133,14 +133,35 @@ impl Signal {
                 StartLine::Request { uri, .. } => number_in(uri),
                 StartLine::Response { .. } => String::new(),
             },
-            diverted_to: if hop.is_sent { diversions(message) } else { Vec::new() },
-            reason: if message.method() == Some(b"BYE") { reason(message) } else { None },
+            diverted_to: if hop.is_sent {
+                diversions(message)
+            } else {
+                Vec::new()
+            },
+            reason: if message.method() == Some(b"BYE") {
+                reason(message)
+            } else {
+                None
+            },
             has_to_tag: to.tag().is_some(),
             peer_host: name(Uri::read(if is_peers_request { from.uri } else { to.uri }).host),
-            user_name: message.credentials().and_then(|credentials| credentials.username).map(name),
+            user_name: message
+                .credentials()
+                .and_then(|credentials| credentials.username)
+                .map(name),
             is_stale: message.challenge().is_some_and(|challenge| challenge.stale),
-            user_agent: name(message.user_agents.first().or(message.server()).unwrap_or_default()),
-            media: if may_have_sdp { sdp::read(message.body()) } else { None },
+            user_agent: name(
+                message
+                    .user_agents
+                    .first()
+                    .or(message.server())
+                    .unwrap_or_default(),
+            ),
+            media: if may_have_sdp {
+                sdp::read(message.body())
+            } else {
+                None
+            },
             dialog: Dialog::of(message, hop),
             text: blank::blanked(bytes, may_have_sdp),
         })
@@ -161,7 +182,9 @@ fn diversions(message: &Message<'_>) -> Vec<String> {
         _ => return Vec::new(),
     };
     let all = Vec::from_iter(dialog::values(message, names)).join(",");
-    let uris = all.split(',').map(|entry| entry.split(['<', '>']).nth(1).unwrap_or(entry).trim());
+    let uris = all
+        .split(',')
+        .map(|entry| entry.split(['<', '>']).nth(1).unwrap_or(entry).trim());
     // An attended transfer joins two calls that were counted when they began.
     let new_calls = uris.filter(|uri| !uri.to_ascii_lowercase().contains("replaces="));
     new_calls
@@ -174,7 +197,9 @@ fn diversions(message: &Message<'_>) -> Vec<String> {
 /// The user of a SIP URI, or the number of a `tel:` URI.
 fn number_in(uri: &[u8]) -> String {
     match uri.split_at_checked(4) {
-        Some((scheme, number)) if scheme.eq_ignore_ascii_case(b"tel:") && !number.contains(&b'@') => {
+        Some((scheme, number))
+            if scheme.eq_ignore_ascii_case(b"tel:") && !number.contains(&b'@') =>
+        {
             user(number)
         }
         _ => user(Uri::user_of(uri)),
@@ -183,17 +208,26 @@ fn number_in(uri: &[u8]) -> String {
 
 /// The first cause of RFC 3326.
 fn reason(message: &Message<'_>) -> Option<u16> {
-    let header = message.headers().find(|header| header.name.eq_ignore_ascii_case(b"reason"))?;
+    let header = message
+        .headers()
+        .find(|header| header.name.eq_ignore_ascii_case(b"reason"))?;
     let mut parameters = std::str::from_utf8(header.value).ok()?.split([';', ',']);
     parameters.find_map(|parameter| {
         let (name, value) = parameter.split_once('=')?;
-        name.trim().eq_ignore_ascii_case("cause").then(|| value.trim().parse().ok())?
+        name.trim()
+            .eq_ignore_ascii_case("cause")
+            .then(|| value.trim().parse().ok())?
     })
 }
 
 /// A user part without its parameters, and without the digits that are dialled after a pause.
 fn user(bytes: &[u8]) -> String {
-    name(bytes.split(|byte| b";,".contains(byte)).next().unwrap_or_default())
+    name(
+        bytes
+            .split(|byte| b";,".contains(byte))
+            .next()
+            .unwrap_or_default(),
+    )
 }
 
 fn name(bytes: &[u8]) -> String {

@@ -74,16 +74,29 @@ pub(crate) type Direction = (IpAddr, u16, IpAddr, u16);
 impl Segment<'_> {
     /// Client and server, if the sender is the client.
     pub(crate) const fn path(&self) -> Path {
-        Path { source: self.source, victim: self.destination, victim_port: self.destination_port }
+        Path {
+            source: self.source,
+            victim: self.destination,
+            victim_port: self.destination_port,
+        }
     }
 
     /// Client and server, if the sender is the server.
     pub(crate) const fn path_back(&self) -> Path {
-        Path { source: self.destination, victim: self.source, victim_port: self.source_port }
+        Path {
+            source: self.destination,
+            victim: self.source,
+            victim_port: self.source_port,
+        }
     }
 
     pub(crate) const fn direction(&self) -> Direction {
-        (self.source, self.source_port, self.destination, self.destination_port)
+        (
+            self.source,
+            self.source_port,
+            self.destination,
+            self.destination_port,
+        )
     }
 
     /// Whether the sender closes or resets the connection.
@@ -102,7 +115,11 @@ impl Segment<'_> {
 
     /// Sequence number of the first payload byte.
     const fn begin(&self) -> u32 {
-        if self.has(SYN) { self.sequence.wrapping_add(1) } else { self.sequence }
+        if self.has(SYN) {
+            self.sequence.wrapping_add(1)
+        } else {
+            self.sequence
+        }
     }
 }
 
@@ -255,14 +272,19 @@ impl Streams {
     /// Whether the sender is proven, and has sent data in a TLS session.
     pub(crate) fn has_tls_data(&mut self, direction: &Direction) -> bool {
         let (ends, side) = ends_of(direction);
-        let half = self.connection_mut(&ends).map(|connection| connection.half_mut(side));
-        half.is_some_and(|half| half.is_proven && half.framer.tls().is_some_and(|records| records.has_data()))
+        let half = self
+            .connection_mut(&ends)
+            .map(|connection| connection.half_mut(side));
+        half.is_some_and(|half| {
+            half.is_proven && half.framer.tls().is_some_and(|records| records.has_data())
+        })
     }
 
     /// Whether the sender is the client of a connection, and its address is proven.
     pub(crate) fn is_proven_client(&mut self, direction: &Direction) -> bool {
         let (ends, side) = ends_of(direction);
-        self.connection_mut(&ends).is_some_and(|known| known.client == side && known.half_mut(side).is_proven)
+        self.connection_mut(&ends)
+            .is_some_and(|known| known.client == side && known.half_mut(side).is_proven)
     }
 
     /// The next message of a stream, or the line that is not SIP. Skips everything else.
@@ -270,8 +292,15 @@ impl Streams {
     pub(crate) fn next_message(&mut self, direction: &Direction) -> Option<StreamMessage> {
         loop {
             match self.next_item(direction)? {
-                StreamItem::Message { bytes, is_proven, transport: _ }
-                | StreamItem::NotSip { line: bytes, is_proven } => {
+                StreamItem::Message {
+                    bytes,
+                    is_proven,
+                    transport: _,
+                }
+                | StreamItem::NotSip {
+                    line: bytes,
+                    is_proven,
+                } => {
                     return Some(StreamMessage { bytes, is_proven });
                 }
                 StreamItem::TlsClientHello { .. }
@@ -284,7 +313,11 @@ impl Streams {
     /// A SYN may be forged, so it does not affect an existing connection on the same ports. Only
     /// its answer does.
     fn open(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
-        let Segment { sequence, acknowledged, .. } = *segment;
+        let Segment {
+            sequence,
+            acknowledged,
+            ..
+        } = *segment;
         if segment.has(ACK) {
             let opened = acknowledged.wrapping_sub(1);
             match self.half_open.get_mut(ends) {
@@ -295,25 +328,47 @@ impl Streams {
                 Some(_) => {}
                 None => {
                     let client = side.other();
-                    self.half_open.insert(*ends, HalfOpen { client, opened, answered: Some(sequence) });
+                    self.half_open.insert(
+                        *ends,
+                        HalfOpen {
+                            client,
+                            opened,
+                            answered: Some(sequence),
+                        },
+                    );
                 }
             }
             return;
         }
-        let is_repeated =
-            self.half_open.get(ends).is_some_and(|known| known.client == side && known.opened == sequence);
+        let is_repeated = self
+            .half_open
+            .get(ends)
+            .is_some_and(|known| known.client == side && known.opened == sequence);
         if !is_repeated {
-            self.half_open.insert(*ends, HalfOpen { client: side, opened: sequence, answered: None });
+            self.half_open.insert(
+                *ends,
+                HalfOpen {
+                    client: side,
+                    opened: sequence,
+                    answered: None,
+                },
+            );
         }
     }
 
     /// Notes an acknowledgement. A segment proves its sender's address if it acknowledges a number
     /// that only the other end could have revealed.
     fn note_acknowledged(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
-        let Segment { sequence, acknowledged, .. } = *segment;
+        let Segment {
+            sequence,
+            acknowledged,
+            ..
+        } = *segment;
         if let Some(half_open) = self.half_open.get(ends).copied()
             && half_open.client == side
-            && half_open.answered.is_some_and(|answered| answered.wrapping_add(1) == acknowledged)
+            && half_open
+                .answered
+                .is_some_and(|answered| answered.wrapping_add(1) == acknowledged)
             && sequence.wrapping_sub(half_open.opened) <= MAX_DISTANCE
         {
             self.half_open.remove(ends);
@@ -324,10 +379,14 @@ impl Streams {
             self.settle(ends);
             return;
         }
-        let Some(connection) = self.connection_mut(ends) else { return };
+        let Some(connection) = self.connection_mut(ends) else {
+            return;
+        };
         let (sender, other) = connection.halves_mut(side);
         let has_sent = other.order.has_sent_before(acknowledged);
-        let has_heard = other.opened.is_some_and(|opened| other.order.has_sent_since(opened, acknowledged));
+        let has_heard = other
+            .opened
+            .is_some_and(|opened| other.order.has_sent_since(opened, acknowledged));
         let is_news = has_sent && !other.is_proven || has_heard && !sender.is_proven;
         other.is_proven |= has_sent;
         sender.is_proven |= has_heard;
@@ -353,7 +412,9 @@ impl Streams {
     fn place(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
         let begin = segment.begin();
         self.begin(ends, side, segment);
-        let Some(connection) = self.connection_mut(ends) else { return };
+        let Some(connection) = self.connection_mut(ends) else {
+            return;
+        };
         let before = connection.held();
         let half = connection.half_mut(side);
         if half.is_proven && !half.order.is_near(begin) {
@@ -362,7 +423,8 @@ impl Streams {
         }
         let placed = half.order.place(begin, segment.payload, &mut half.framer);
         if segment.has(FIN) {
-            half.order.ends(begin.wrapping_add(length_of(segment.payload)));
+            half.order
+                .ends(begin.wrapping_add(length_of(segment.payload)));
         }
         self.lost += u64::from(placed == Placed::AfterGap);
         self.count_bytes(ends, before);
@@ -374,14 +436,24 @@ impl Streams {
     fn begin(&mut self, ends: &Ends, side: Side, segment: &Segment<'_>) {
         let half_open = self.half_open.get(ends).copied();
         let fits = half_open.filter(|half_open| {
-            let number = if half_open.client == side { Some(half_open.opened) } else { half_open.answered };
-            number.is_some_and(|number| segment.begin().wrapping_sub(number).wrapping_sub(1) <= MAX_DISTANCE)
+            let number = if half_open.client == side {
+                Some(half_open.opened)
+            } else {
+                half_open.answered
+            };
+            number.is_some_and(|number| {
+                segment.begin().wrapping_sub(number).wrapping_sub(1) <= MAX_DISTANCE
+            })
         });
         match (self.connection_mut(ends), fits) {
             (Some(connection), Some(half_open)) if !connection.is_proven() => {
                 // The capture shows only one direction, or lost the answer: this is another
                 // connection on the same ports.
-                if !connection.half_mut(half_open.client).order.is_near(segment.begin()) {
+                if !connection
+                    .half_mut(half_open.client)
+                    .order
+                    .is_near(segment.begin())
+                {
                     self.remove(ends);
                     self.unsettled_insert(ends, self.opened(ends, half_open));
                 }
@@ -391,7 +463,11 @@ impl Streams {
             (None, None) if segment.payload.is_empty() => {}
             (None, None) => {
                 // The start was not captured. Servers usually have the lower port.
-                let client = if segment.source_port < segment.destination_port { side.other() } else { side };
+                let client = if segment.source_port < segment.destination_port {
+                    side.other()
+                } else {
+                    side
+                };
                 self.unsettled_insert(ends, self.picked_up(ends, client));
             }
         }
@@ -400,33 +476,62 @@ impl Streams {
     fn opened(&self, ends: &Ends, half_open: HalfOpen) -> Connection {
         let mut connection = self.picked_up(ends, half_open.client);
         // The client chooses its own port, so only the server's identifies the service.
-        let server = if half_open.client == Side::Low { ends.1 } else { ends.0 };
+        let server = if half_open.client == Side::Low {
+            ends.1
+        } else {
+            ends.0
+        };
         let service = self.service(&(server, server));
-        let numbers =
-            [(half_open.client, Some(half_open.opened)), (half_open.client.other(), half_open.answered)];
+        let numbers = [
+            (half_open.client, Some(half_open.opened)),
+            (half_open.client.other(), half_open.answered),
+        ];
         for (side, number) in numbers {
             let Some(number) = number else { continue };
             let order = Order::opened(number);
             let framer = Framer::new(service, true);
-            *connection.half_mut(side) = Half { order, framer, opened: Some(number), is_proven: false };
+            *connection.half_mut(side) = Half {
+                order,
+                framer,
+                opened: Some(number),
+                is_proven: false,
+            };
         }
         connection
     }
 
     fn picked_up(&self, ends: &Ends, client: Side) -> Connection {
-        let half = || Half { framer: Framer::new(self.service(ends), false), ..Half::default() };
-        Connection { client, low: half(), high: half(), is_settled: false, is_tls_reported: false }
+        let half = || Half {
+            framer: Framer::new(self.service(ends), false),
+            ..Half::default()
+        };
+        Connection {
+            client,
+            low: half(),
+            high: half(),
+            is_settled: false,
+            is_tls_reported: false,
+        }
     }
 
     fn service(&self, ends: &Ends) -> Service {
-        let is_web =
-            |port: u16| self.websocket_ports.iter().any(|range| (range.first..=range.last).contains(&port));
-        if is_web(ends.0.1) || is_web(ends.1.1) { Service::Web } else { Service::Sip }
+        let is_web = |port: u16| {
+            self.websocket_ports
+                .iter()
+                .any(|range| (range.first..=range.last).contains(&port))
+        };
+        if is_web(ends.0.1) || is_web(ends.1.1) {
+            Service::Web
+        } else {
+            Service::Sip
+        }
     }
 
     /// Only the exact sequence number resets a connection (RFC 5961), since others may be forged.
     fn reset(&mut self, ends: &Ends, side: Side, sequence: u32) {
-        let Some(connection) = self.connection_mut(ends) else { return };
+        let Some(connection) = self.connection_mut(ends) else {
+            return;
+        };
         if connection.half_mut(side).order.is_next(sequence) {
             self.ended = connection.tls_ended(ends);
             self.remove(ends);
@@ -472,13 +577,20 @@ impl Streams {
 
     /// Moves a proven connection to the settled ones, unless its source has used up its share.
     fn settle(&mut self, ends: &Ends) {
-        let Some(connection) = self.unsettled.get(ends) else { return };
+        let Some(connection) = self.unsettled.get(ends) else {
+            return;
+        };
         let source = source_of(end(ends, connection.client).0);
-        let share = self.shares.get(&source).map_or(0, |share| share.connections);
+        let share = self
+            .shares
+            .get(&source)
+            .map_or(0, |share| share.connections);
         if share >= MAX_SETTLED_OF_A_SOURCE {
             return;
         }
-        let Some(mut connection) = self.unsettled.remove(ends) else { return };
+        let Some(mut connection) = self.unsettled.remove(ends) else {
+            return;
+        };
         if self.settled.len() >= MAX_SETTLED {
             let oldest = self.settled.oldest().map(|(oldest, _)| *oldest);
             self.lost += u64::from(oldest.is_some_and(|oldest| self.remove(&oldest)));
@@ -499,7 +611,9 @@ impl Streams {
             self.unsettled_bytes = self.unsettled_bytes.saturating_sub(connection.held());
             return true;
         }
-        let Some(connection) = self.settled.remove(ends) else { return false };
+        let Some(connection) = self.settled.remove(ends) else {
+            return false;
+        };
         let held = connection.held();
         self.settled_bytes = self.settled_bytes.saturating_sub(held);
         let source = source_of(end(ends, connection.client).0);
@@ -520,7 +634,9 @@ impl Streams {
 
     /// Updates the total for a connection that held `before` bytes.
     fn count_bytes(&mut self, ends: &Ends, before: usize) {
-        let Some(connection) = self.connection_mut(ends) else { return };
+        let Some(connection) = self.connection_mut(ends) else {
+            return;
+        };
         let held = connection.held();
         let is_settled = connection.is_settled;
         let source = source_of(end(ends, connection.client).0);
@@ -537,7 +653,9 @@ impl Streams {
     /// Drops the buffer of a connection that exceeds its source's share, and the oldest connections
     /// if there are too many.
     fn make_room(&mut self, ends: &Ends) {
-        let Some(connection) = self.connection_mut(ends) else { return };
+        let Some(connection) = self.connection_mut(ends) else {
+            return;
+        };
         let before = connection.held();
         let source = source_of(end(ends, connection.client).0);
         let is_settled = connection.is_settled;
@@ -556,7 +674,10 @@ impl Streams {
             self.lost += u64::from(self.remove(&oldest));
         }
         while self.unsettled_bytes > MAX_UNSETTLED_BYTES
-            && self.unsettled.oldest().is_some_and(|(oldest, _)| oldest != ends)
+            && self
+                .unsettled
+                .oldest()
+                .is_some_and(|(oldest, _)| oldest != ends)
         {
             self.lost += u64::from(self.remove_oldest_unsettled());
         }

@@ -5,9 +5,11 @@ use proptest::prelude::*;
 use super::*;
 
 const PHONE: (IpAddr, u16) = (IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 1)), 40_000);
-const ASKS: &[u8] = b"GET /ws HTTP/1.1\r\nHost: pbx\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
+const ASKS: &[u8] =
+    b"GET /ws HTTP/1.1\r\nHost: pbx\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\
     Sec-WebSocket-Key: dGhlIHNhbXBsZSBub25jZQ==\r\nSec-WebSocket-Protocol: sip\r\n\r\n";
-const GRANTS: &[u8] = b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
+const GRANTS: &[u8] =
+    b"HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\n\
     Sec-WebSocket-Accept: s3pPLMBiTxaQ9kYGzzhZRbK+xOo=\r\nSec-WebSocket-Protocol: sip\r\n\r\n";
 
 /// A proven connection to this port.
@@ -32,8 +34,16 @@ impl Talk {
 
     fn between(client_port: u16, port: u16) -> Self {
         let mut streams = Streams::new(Key::new([7; 16]));
-        streams.set_websocket_ports(vec![PortRange { first: 8_080, last: 8_089 }]);
-        let mut talk = Self { streams, client_port, port, numbers: [101, 5_001] };
+        streams.set_websocket_ports(vec![PortRange {
+            first: 8_080,
+            last: 8_089,
+        }]);
+        let mut talk = Self {
+            streams,
+            client_port,
+            port,
+            numbers: [101, 5_001],
+        };
         for (from, back, flags) in [(Client, 0, SYN), (Server, 0, SYN | ACK), (Client, 1, ACK)] {
             talk.numbers[from as usize] -= 1 - back;
             let segment = talk.segment(from, flags, b"");
@@ -47,7 +57,11 @@ impl Talk {
     fn segment<'a>(&self, from: Speaker, flags: u8, payload: &'a [u8]) -> Segment<'a> {
         let server = (IpAddr::from([198, 51, 100, 10]), self.port);
         let client = (PHONE.0, self.client_port);
-        let (one, other) = if from == Client { (client, server) } else { (server, client) };
+        let (one, other) = if from == Client {
+            (client, server)
+        } else {
+            (server, client)
+        };
         Segment {
             source: one.0,
             source_port: one.1,
@@ -76,16 +90,31 @@ impl Talk {
 fn frame(payload: &[u8]) -> Vec<u8> {
     let mask = [0x37, 0xfa, 0x21, 0x3d];
     let length = u16::try_from(payload.len()).unwrap().to_be_bytes();
-    let masked = payload.iter().zip(mask.iter().cycle()).map(|(byte, mask)| byte ^ mask);
-    [0x81, 0xfe].into_iter().chain(length).chain(mask).chain(masked).collect()
+    let masked = payload
+        .iter()
+        .zip(mask.iter().cycle())
+        .map(|(byte, mask)| byte ^ mask);
+    [0x81, 0xfe]
+        .into_iter()
+        .chain(length)
+        .chain(mask)
+        .chain(masked)
+        .collect()
 }
 
 fn over(transport: Transport, bytes: &[u8]) -> StreamItem {
-    StreamItem::Message { bytes: bytes.to_vec(), is_proven: true, transport }
+    StreamItem::Message {
+        bytes: bytes.to_vec(),
+        is_proven: true,
+        transport,
+    }
 }
 
 fn not_sip(line: &[u8]) -> StreamItem {
-    StreamItem::NotSip { line: line.to_vec(), is_proven: true }
+    StreamItem::NotSip {
+        line: line.to_vec(),
+        is_proven: true,
+    }
 }
 
 const REGISTER: &[u8] = b"REGISTER sip:pbx SIP/2.0\r\nContent-Length: 0\r\n\r\n";
@@ -97,14 +126,22 @@ fn sip_over_websocket_is_read_in_both_directions_on_any_port() {
         let mut talk = Talk::new(port);
         assert_eq!(talk.say(Client, ASKS), []);
         assert_eq!(talk.say(Server, &[GRANTS, &[0x89, 0]].concat()), []);
-        let twice = [frame(REGISTER), vec![0x8a, 0x80, 1, 2, 3, 4], frame(REGISTER)].concat();
+        let twice = [
+            frame(REGISTER),
+            vec![0x8a, 0x80, 1, 2, 3, 4],
+            frame(REGISTER),
+        ]
+        .concat();
         let (one, two) = twice.split_at(30);
         assert_eq!(talk.say(Client, one), []);
         let register = over(Transport::WebSocket, REGISTER);
         assert_eq!(talk.say(Client, two), [register.clone(), register]);
         let length = u8::try_from(CHALLENGE.len()).unwrap();
         let answer = [&[0x82, length][..], CHALLENGE].concat();
-        assert_eq!(talk.say(Server, &answer), [over(Transport::WebSocket, CHALLENGE)]);
+        assert_eq!(
+            talk.say(Server, &answer),
+            [over(Transport::WebSocket, CHALLENGE)]
+        );
         assert_eq!(talk.streams.settled_bytes, 0);
         // Invalid frames end the reading without an accusation.
         assert_eq!(talk.say(Client, REGISTER), []);
@@ -116,37 +153,60 @@ fn sip_over_websocket_is_read_in_both_directions_on_any_port() {
 fn a_client_cannot_hide_its_messages_by_calling_from_a_port_of_the_web() {
     let mut talk = Talk::between(8_080, 5_060);
     assert_eq!(talk.say(Client, b"EHLO a\r\n"), [not_sip(b"EHLO a")]);
-    assert_eq!(talk.say(Client, &[b"\r\n", REGISTER].concat()), [over(Transport::Tcp, REGISTER)]);
+    assert_eq!(
+        talk.say(Client, &[b"\r\n", REGISTER].concat()),
+        [over(Transport::Tcp, REGISTER)]
+    );
 }
 
 #[test]
 fn messages_whose_lines_end_without_a_carriage_return_are_read() {
     let bare = b"REGISTER sip:pbx SIP/2.0\nContent-Length: 0\n\n";
     let said = Talk::new(5_060).say(Client, &[&bare[..], REGISTER].concat());
-    assert_eq!(said, [over(Transport::Tcp, bare), over(Transport::Tcp, REGISTER)]);
+    assert_eq!(
+        said,
+        [over(Transport::Tcp, bare), over(Transport::Tcp, REGISTER)]
+    );
 }
 
 #[test]
 fn a_refused_upgrade_is_reported_and_may_be_repeated() {
-    for refusal in ["HTTP/1.1 403 Forbidden\r\n", "HTTP/1.1 101 Other\r\nSec-WebSocket-Protocol: chat\r\n"] {
+    for refusal in [
+        "HTTP/1.1 403 Forbidden\r\n",
+        "HTTP/1.1 101 Other\r\nSec-WebSocket-Protocol: chat\r\n",
+    ] {
         let status = refusal[9..12].parse().unwrap();
         let refusal = format!("{refusal}Content-Length: 4\r\n\r\nnope");
         let mut talk = Talk::new(5_060);
         assert_eq!(talk.say(Client, ASKS), []);
-        let refused = StreamItem::UpgradeRefused { status, is_proven: true };
+        let refused = StreamItem::UpgradeRefused {
+            status,
+            is_proven: true,
+        };
         assert_eq!(talk.say(Server, refusal.as_bytes()), [refused]);
         assert_eq!(talk.say(Client, ASKS), []);
-        assert_eq!(talk.say(Server, &[b"HTTP/1.1 100 Continue\r\n\r\n", GRANTS].concat()), []);
-        assert_eq!(talk.say(Client, &frame(REGISTER)), [over(Transport::WebSocket, REGISTER)]);
+        assert_eq!(
+            talk.say(Server, &[b"HTTP/1.1 100 Continue\r\n\r\n", GRANTS].concat()),
+            []
+        );
+        assert_eq!(
+            talk.say(Client, &frame(REGISTER)),
+            [over(Transport::WebSocket, REGISTER)]
+        );
     }
 }
 
 #[test]
 fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
     let long = [b"x".repeat(5_000), b"\r\n".to_vec()].concat();
-    let other = String::from_utf8(ASKS.to_vec()).unwrap().replace("Protocol: sip", "Protocol: chat");
+    let other = String::from_utf8(ASKS.to_vec())
+        .unwrap()
+        .replace("Protocol: sip", "Protocol: chat");
     for (bytes, line) in [
-        (&b"GET /phpinfo.php HTTP/1.1\r\nHost: a\r\n\r\n"[..], &b"GET /phpinfo.php HTTP/1.1"[..]),
+        (
+            &b"GET /phpinfo.php HTTP/1.1\r\nHost: a\r\n\r\n"[..],
+            &b"GET /phpinfo.php HTTP/1.1"[..],
+        ),
         (other.as_bytes(), b"GET /ws HTTP/1.1"),
         (b"SSH-2.0-Go\r\n", b"SSH-2.0-Go"),
         (b"\r\n\r\nEHLO a\r\n", b"EHLO a"),
@@ -154,11 +214,20 @@ fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
         (&long, &long[..128]),
     ] {
         let mut talk = Talk::new(5_060);
-        assert_eq!(talk.say(Client, bytes), [not_sip(line)], "{}", bytes.escape_ascii());
+        assert_eq!(
+            talk.say(Client, bytes),
+            [not_sip(line)],
+            "{}",
+            bytes.escape_ascii()
+        );
         assert_eq!(talk.say(Client, bytes), []);
         assert_eq!(talk.say(Server, b"HTTP/1.1 400 Bad Request\r\n\r\n"), []);
         let next = [b"\r\n", REGISTER].concat();
-        assert_eq!(talk.say(Client, &next), [over(Transport::Tcp, REGISTER)], "and goes on");
+        assert_eq!(
+            talk.say(Client, &next),
+            [over(Transport::Tcp, REGISTER)],
+            "and goes on"
+        );
         assert_eq!(Talk::new(8_080).say(Client, bytes), []);
         assert_eq!(Talk::new(5_060).say(Server, bytes), []);
     }
@@ -167,9 +236,12 @@ fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
     assert_eq!(talk.say(Client, b"HELP"), []);
     assert_eq!(talk.flagged(Client, FIN | ACK, b""), [not_sip(b"HELP")]);
     // Keepalives and malformed messages are not reported.
-    for bytes in
-        [&b"\r\n\r\n"[..], b"INVITE sip:a SIP/7.0\r\n", b"invite sip:a sip/2.0\r\n", b"REGISTER sip:a"]
-    {
+    for bytes in [
+        &b"\r\n\r\n"[..],
+        b"INVITE sip:a SIP/7.0\r\n",
+        b"invite sip:a sip/2.0\r\n",
+        b"REGISTER sip:a",
+    ] {
         assert_eq!(Talk::new(5_060).say(Client, bytes), []);
     }
     assert_eq!(Talk::new(5_060).flagged(Client, FIN | ACK, b"\r\n"), []);
@@ -179,22 +251,39 @@ fn other_protocols_are_reported_once_and_only_for_clients_on_sip_ports() {
 fn a_stream_captured_from_the_middle_accuses_no_source() {
     let mut talk = Talk::new(5_060);
     talk.port = 5_062;
-    for bytes in [&b"n the middle\r\nVia: a\r\n\r\n"[..], b"\x17\x03\x03", b"PUT / HTTP/1.1\r\n\r\n"] {
+    for bytes in [
+        &b"n the middle\r\nVia: a\r\n\r\n"[..],
+        b"\x17\x03\x03",
+        b"PUT / HTTP/1.1\r\n\r\n",
+    ] {
         assert_eq!(talk.say(Client, bytes), []);
     }
     let items = talk.say(Client, REGISTER);
-    assert!(matches!(&items[..], [StreamItem::Message { bytes, is_proven: false, .. }] if bytes == REGISTER));
+    assert!(
+        matches!(&items[..], [StreamItem::Message { bytes, is_proven: false, .. }] if bytes == REGISTER)
+    );
     // Segments that begin with a frame.
     talk.port = 8_081;
     let items = talk.say(Client, &frame(REGISTER));
-    let is_frame =
-        |item: &StreamItem| matches!(item, StreamItem::Message { transport: Transport::WebSocket, .. });
+    let is_frame = |item: &StreamItem| {
+        matches!(
+            item,
+            StreamItem::Message {
+                transport: Transport::WebSocket,
+                ..
+            }
+        )
+    };
     assert!(items.len() == 1 && is_frame(&items[0]), "{items:?}");
 }
 
 fn record(kind: u8, first: u8, length: u16) -> Vec<u8> {
     let [high, low] = length.to_be_bytes();
-    [&[kind, 3, 3, high, low, first][..], &vec![0; usize::from(length) - 1]].concat()
+    [
+        &[kind, 3, 3, high, low, first][..],
+        &vec![0; usize::from(length) - 1],
+    ]
+    .concat()
 }
 
 #[test]
@@ -221,8 +310,17 @@ fn a_tls_session_is_reported_when_it_begins_and_ends() {
     };
     // Used, and closed by both ends.
     let mut talk = opened();
-    assert_eq!(talk.say(Server, &[record(22, 2, 90), record(23, 7, 2_000)].concat()), []);
-    assert_eq!(talk.say(Client, &[record(20, 1, 1), record(23, 9, 53), record(23, 8, 600)].concat()), []);
+    assert_eq!(
+        talk.say(Server, &[record(22, 2, 90), record(23, 7, 2_000)].concat()),
+        []
+    );
+    assert_eq!(
+        talk.say(
+            Client,
+            &[record(20, 1, 1), record(23, 9, 53), record(23, 8, 600)].concat()
+        ),
+        []
+    );
     assert_eq!(talk.streams.settled_bytes, 0);
     assert_eq!(talk.flagged(Client, FIN | ACK, b""), [ended(true, false)]);
     assert_eq!(talk.flagged(Server, FIN | ACK, b""), []);
@@ -231,7 +329,10 @@ fn a_tls_session_is_reported_when_it_begins_and_ends() {
     assert_eq!(opened().flagged(Client, RST, b""), [ended(false, false)]);
     // Aborted by the server.
     let mut talk = opened();
-    assert_eq!(talk.flagged(Server, FIN | ACK, &record(21, 2, 2)), [ended(false, true)]);
+    assert_eq!(
+        talk.flagged(Server, FIN | ACK, &record(21, 2, 2)),
+        [ended(false, true)]
+    );
     assert_eq!(talk.flagged(Client, RST, b""), []);
 }
 

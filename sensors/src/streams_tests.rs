@@ -38,7 +38,10 @@ fn answer(sequence: u32, acknowledged: u32, flags: u8) -> Segment<'static> {
 /// An opened connection, from the phone's SYN to its first acknowledgement. The phone's data begins
 /// at 101, the server's at 5,001.
 fn opening() -> [Segment<'static>; 3] {
-    let last = Segment { acknowledged: 5_001, ..segment(101, ACK, b"") };
+    let last = Segment {
+        acknowledged: 5_001,
+        ..segment(101, ACK, b"")
+    };
     [segment(100, SYN, b""), answer(5_000, 101, SYN | ACK), last]
 }
 
@@ -53,7 +56,11 @@ fn connections(streams: &Streams) -> usize {
 /// Recounts what the totals should be.
 fn counted(streams: &mut Streams) -> (usize, usize) {
     let mut count = |is_settled: bool| {
-        let table = if is_settled { &mut streams.settled } else { &mut streams.unsettled };
+        let table = if is_settled {
+            &mut streams.settled
+        } else {
+            &mut streams.unsettled
+        };
         let mut held = 0;
         for _ in 0..table.len() {
             let (ends, connection) = table.pop_oldest().unwrap();
@@ -90,11 +97,22 @@ fn count(sequence: u32, bytes: &[u8]) -> u32 {
 
 /// Cuts a stream at these offsets.
 fn cut<'a>(first: u32, bytes: &'a [u8], places: &[usize]) -> Vec<Segment<'a>> {
-    let mut ends: Vec<usize> = places.iter().map(|place| place % (bytes.len() + 1)).collect();
+    let mut ends: Vec<usize> = places
+        .iter()
+        .map(|place| place % (bytes.len() + 1))
+        .collect();
     ends.extend([0, bytes.len()]);
     ends.sort_unstable();
     let pieces = ends.windows(2).filter(|pair| pair[0] < pair[1]);
-    pieces.map(|pair| segment(count(first, &bytes[..pair[0]]), ACK, &bytes[pair[0]..pair[1]])).collect()
+    pieces
+        .map(|pair| {
+            segment(
+                count(first, &bytes[..pair[0]]),
+                ACK,
+                &bytes[pair[0]..pair[1]],
+            )
+        })
+        .collect()
 }
 
 #[test]
@@ -107,7 +125,10 @@ fn several_messages_share_a_segment_and_one_takes_many() {
     assert_eq!(read(&mut streams(), &cut(1, &all, &[])), expected);
     let every_byte: Vec<usize> = (0..all.len()).collect();
     // The sequence numbers wrap around.
-    assert_eq!(read(&mut streams(), &cut(u32::MAX - 20, &all, &every_byte)), expected);
+    assert_eq!(
+        read(&mut streams(), &cut(u32::MAX - 20, &all, &every_byte)),
+        expected
+    );
 }
 
 #[test]
@@ -146,7 +167,11 @@ fn a_stream_is_picked_up_where_a_message_begins() {
     for whole in [request, response] {
         let bytes = [&rest[..], b"\r\n", &whole].concat();
         for place in 0..bytes.len() {
-            assert_eq!(read(&mut streams(), &cut(5, &bytes, &[place])), [&whole[..]], "{place}");
+            assert_eq!(
+                read(&mut streams(), &cut(5, &bytes, &[place])),
+                [&whole[..]],
+                "{place}"
+            );
         }
     }
 }
@@ -180,7 +205,10 @@ fn the_header_of_a_message_that_is_too_long_is_read_and_what_follows_it() {
     let endless = vec![b'a'; 200_000];
     let places: Vec<usize> = (0..endless.len()).step_by(1_400).collect();
     let begin = count(1, &bytes);
-    assert_eq!(read(&mut streams, &cut(begin, &endless, &places)), Vec::<Vec<u8>>::new());
+    assert_eq!(
+        read(&mut streams, &cut(begin, &endless, &places)),
+        Vec::<Vec<u8>>::new()
+    );
     assert!(held(&streams) <= 70_000, "{}", held(&streams));
 }
 
@@ -192,25 +220,49 @@ fn acknowledging_a_syn_or_being_acknowledged_proves_the_sender() {
         let mut found = None;
         for segment in segments {
             streams.add(segment);
-            found = streams.next_message(&segment.direction()).map(|message| message.is_proven).or(found);
+            found = streams
+                .next_message(&segment.direction())
+                .map(|message| message.is_proven)
+                .or(found);
         }
         found.expect("a message")
     };
-    let data = Segment { acknowledged: 5_001, ..segment(101, ACK, &register) };
+    let data = Segment {
+        acknowledged: 5_001,
+        ..segment(101, ACK, &register)
+    };
     let opening = [segment(100, SYN, b""), answer(5_000, 101, SYN | ACK)];
     assert!(is_proven(&[opening[0], opening[1], data]));
     // In a tunnel, both sides can be forged.
-    assert!(!is_proven(
-        &[opening[0], opening[1], data].map(|segment| Segment { is_tunnelled: true, ..segment })
-    ));
+    assert!(!is_proven(&[opening[0], opening[1], data].map(|segment| {
+        Segment {
+            is_tunnelled: true,
+            ..segment
+        }
+    })));
     // A sender that did not receive the victim's SYN cannot know its number.
-    assert!(!is_proven(&[opening[0], opening[1], Segment { acknowledged: 77, ..data }]));
+    assert!(!is_proven(&[
+        opening[0],
+        opening[1],
+        Segment {
+            acknowledged: 77,
+            ..data
+        }
+    ]));
     assert!(!is_proven(&[data]));
     // From the middle of a connection, the first message is unproven and the second is proven.
     let second = segment(count(101, &register), ACK, &register);
-    assert!(is_proven(&[data, answer(9, count(101, &register), ACK), second]));
+    assert!(is_proven(&[
+        data,
+        answer(9, count(101, &register), ACK),
+        second
+    ]));
     // A reset also acknowledges forged data.
-    assert!(!is_proven(&[data, answer(0, count(101, &register), RST | ACK), second]));
+    assert!(!is_proven(&[
+        data,
+        answer(0, count(101, &register), RST | ACK),
+        second
+    ]));
 }
 
 #[test]
@@ -220,7 +272,10 @@ fn a_connection_ends_and_another_begins_on_its_ports() {
     let first = [segment(1, SYN, b""), segment(2, ACK | FIN, &register)];
     assert_eq!(read(&mut streams, &first), [&register[..]]);
     assert_eq!((connections(&streams), held(&streams)), (0, 0));
-    let second = [segment(70_000, SYN, b""), segment(70_001, ACK, &register[..10])];
+    let second = [
+        segment(70_000, SYN, b""),
+        segment(70_001, ACK, &register[..10]),
+    ];
     assert_eq!(read(&mut streams, &second), Vec::<Vec<u8>>::new());
     streams.add(&segment(70_000, RST, b""));
     assert_eq!(connections(&streams), 1, "not its number");
@@ -234,12 +289,20 @@ fn memory_is_bounded() {
     let half = &message(1, &"y".repeat(2_000))[..1_400];
     for number in 0..40_000_u32 {
         let source = IpAddr::from(number.to_be_bytes());
-        streams.add(&Segment { source, ..segment(1, ACK, half) });
+        streams.add(&Segment {
+            source,
+            ..segment(1, ACK, half)
+        });
     }
-    assert!(streams.unsettled_bytes <= MAX_UNSETTLED_BYTES && streams.unsettled.len() <= MAX_UNSETTLED);
+    assert!(
+        streams.unsettled_bytes <= MAX_UNSETTLED_BYTES && streams.unsettled.len() <= MAX_UNSETTLED
+    );
     assert!(streams.lost() > 0);
     for number in 0..100_000_u32 {
-        streams.add(&Segment { source: IpAddr::from(number.to_be_bytes()), ..segment(1, SYN, b"") });
+        streams.add(&Segment {
+            source: IpAddr::from(number.to_be_bytes()),
+            ..segment(1, SYN, b"")
+        });
     }
     assert_eq!(streams.half_open.len(), MAX_HALF_OPEN);
 }
@@ -252,24 +315,48 @@ fn a_flood_from_false_addresses_pushes_no_honest_connection_out() {
     for segment in opening() {
         streams.add(&segment);
     }
-    let data = |sequence, payload| Segment { acknowledged: 5_001, ..segment(sequence, ACK, payload) };
-    assert_eq!(read(&mut streams, &[data(101, &first[..20])]), Vec::<Vec<u8>>::new());
+    let data = |sequence, payload| Segment {
+        acknowledged: 5_001,
+        ..segment(sequence, ACK, payload)
+    };
+    assert_eq!(
+        read(&mut streams, &[data(101, &first[..20])]),
+        Vec::<Vec<u8>>::new()
+    );
     for number in 0..100_000_u32 {
         let source = IpAddr::from(number.to_be_bytes());
-        streams.add(&Segment { source, ..segment(number, SYN, b"") });
-        streams.add(&Segment { source, ..segment(number, ACK, &second[..30]) });
+        streams.add(&Segment {
+            source,
+            ..segment(number, SYN, b"")
+        });
+        streams.add(&Segment {
+            source,
+            ..segment(number, ACK, &second[..30])
+        });
     }
-    let rest = [data(count(101, &first[..20]), &first[20..]), data(count(101, &first), &second)];
+    let rest = [
+        data(count(101, &first[..20]), &first[20..]),
+        data(count(101, &first), &second),
+    ];
     assert_eq!(read(&mut streams, &rest), [first, second]);
     // A new connection succeeds during the flood, since the answer arrives within some thousand
     // SYNs.
-    let other = |segment| Segment { source_port: 1, ..segment };
+    let other = |segment| Segment {
+        source_port: 1,
+        ..segment
+    };
     let [syn, answered, last] = opening();
     streams.add(&other(syn));
     for number in 0..20_000_u32 {
-        streams.add(&Segment { source: IpAddr::from(number.to_be_bytes()), ..segment(number, SYN, b"") });
+        streams.add(&Segment {
+            source: IpAddr::from(number.to_be_bytes()),
+            ..segment(number, SYN, b"")
+        });
     }
-    streams.add(&Segment { destination_port: 1, ..answered });
+    streams.add(&Segment {
+        destination_port: 1,
+        ..answered
+    });
     streams.add(&other(last));
     assert_eq!(streams.settled.len(), 2);
 }
@@ -277,9 +364,21 @@ fn a_flood_from_false_addresses_pushes_no_honest_connection_out() {
 /// Opens a connection from this source and port.
 fn open(streams: &mut Streams, source: IpAddr, port: u16) {
     let [syn, answered, last] = opening();
-    streams.add(&Segment { source, source_port: port, ..syn });
-    streams.add(&Segment { destination: source, destination_port: port, ..answered });
-    streams.add(&Segment { source, source_port: port, ..last });
+    streams.add(&Segment {
+        source,
+        source_port: port,
+        ..syn
+    });
+    streams.add(&Segment {
+        destination: source,
+        destination_port: port,
+        ..answered
+    });
+    streams.add(&Segment {
+        source,
+        source_port: port,
+        ..last
+    });
 }
 
 #[test]
@@ -288,15 +387,23 @@ fn each_source_has_a_limited_share() {
     for port in 0..2_000 {
         open(&mut streams, PHONE.0, port);
     }
-    assert_eq!((streams.settled.len(), streams.unsettled.len()), (1_024, 976));
+    assert_eq!(
+        (streams.settled.len(), streams.unsettled.len()),
+        (1_024, 976)
+    );
     open(&mut streams, IpAddr::from([203, 0, 113, 1]), 5);
     assert_eq!(streams.settled.len(), 1_025);
     // Unsettled connections are also read and proven.
     let register = message(1, "");
-    let last = Segment { source_port: 1_999, acknowledged: 5_001, ..segment(101, ACK, &register) };
+    let last = Segment {
+        source_port: 1_999,
+        acknowledged: 5_001,
+        ..segment(101, ACK, &register)
+    };
     streams.add(&last);
     assert!(streams.next_message(&last.direction()).unwrap().is_proven);
-    let v6 = |host: u16| "2001:db8::".parse::<Ipv6Addr>().unwrap() | Ipv6Addr::from(u128::from(host));
+    let v6 =
+        |host: u16| "2001:db8::".parse::<Ipv6Addr>().unwrap() | Ipv6Addr::from(u128::from(host));
     for host in 0..2_000 {
         open(&mut streams, v6(host).into(), 9);
     }
@@ -309,7 +416,11 @@ fn the_bytes_of_a_source_are_bounded() {
     let half = &message(1, &"y".repeat(60_000))[..50_000];
     for port in 0..100 {
         open(&mut streams, PHONE.0, port);
-        let data = Segment { source_port: port, acknowledged: 5_001, ..segment(101, ACK, half) };
+        let data = Segment {
+            source_port: port,
+            acknowledged: 5_001,
+            ..segment(101, ACK, half)
+        };
         assert_eq!(read(&mut streams, &[data]), Vec::<Vec<u8>>::new());
         assert!(streams.settled_bytes <= MAX_BYTES_OF_A_SOURCE);
     }
@@ -320,7 +431,14 @@ fn the_bytes_of_a_source_are_bounded() {
     open(&mut early, PHONE.0, 1);
     for number in 0..40 {
         let data = segment(102 + number * 50_010, ACK, half);
-        read(&mut early, &[Segment { source_port: 1, acknowledged: 5_001, ..data }]);
+        read(
+            &mut early,
+            &[Segment {
+                source_port: 1,
+                acknowledged: 5_001,
+                ..data
+            }],
+        );
         assert!(held(&early) <= 3 * 65_535, "{}", held(&early));
     }
 }
@@ -333,21 +451,37 @@ fn segments_with_wrong_numbers_are_ignored_in_a_proven_connection() {
     for segment in opening() {
         streams.add(&segment);
     }
-    let data = |sequence, payload| Segment { acknowledged: 5_001, ..segment(sequence, ACK, payload) };
+    let data = |sequence, payload| Segment {
+        acknowledged: 5_001,
+        ..segment(sequence, ACK, payload)
+    };
     let cut = honest.len() / 2;
     let segments = [
         data(101, &honest[..cut]),
         data(0x8000_0000, &forged),
-        Segment { flags: SYN, ..data(0x9000_0000, b"") },
-        Segment { flags: SYN, ..data(0x9000_0000, &forged) },
-        Segment { flags: FIN | ACK, ..data(0x9000_0000, b"") },
+        Segment {
+            flags: SYN,
+            ..data(0x9000_0000, b"")
+        },
+        Segment {
+            flags: SYN,
+            ..data(0x9000_0000, &forged)
+        },
+        Segment {
+            flags: FIN | ACK,
+            ..data(0x9000_0000, b"")
+        },
         data(count(101, &honest[..cut]), &honest[cut..]),
     ];
     assert_eq!(read(&mut streams, &segments), [&honest[..]]);
     // The server acknowledges far more than was captured: the capture lost it and continues.
     let far = 101 + (1 << 21);
     let next = message(3, "");
-    let late = [answer(5_001, 150, ACK), answer(5_001, far, ACK), data(far, &next)];
+    let late = [
+        answer(5_001, 150, ACK),
+        answer(5_001, far, ACK),
+        data(far, &next),
+    ];
     assert_eq!(read(&mut streams, &late), [next]);
 }
 
@@ -360,7 +494,10 @@ fn a_new_connection_on_the_same_ports_takes_the_old_ones_place_once_it_is_answer
     }
     let syn = segment(0x9000_0000, SYN, b"");
     let answered = answer(77, 0x9000_0001, SYN | ACK);
-    let data = Segment { acknowledged: 78, ..segment(0x9000_0001, ACK, &register) };
+    let data = Segment {
+        acknowledged: 78,
+        ..segment(0x9000_0001, ACK, &register)
+    };
     assert_eq!(read(&mut streams, &[syn, answered, data]), [register]);
     assert_eq!(connections(&streams), 1);
     assert_eq!(streams.shares[&PHONE.0].connections, 1);
@@ -374,12 +511,17 @@ fn an_early_fin_waits_for_the_missing_bytes() {
     for segment in opening() {
         streams.add(&segment);
     }
-    let data =
-        |sequence, flags, payload| Segment { acknowledged: 5_001, ..segment(sequence, flags, payload) };
+    let data = |sequence, flags, payload| Segment {
+        acknowledged: 5_001,
+        ..segment(sequence, flags, payload)
+    };
     let segments = [data(count(101, one), ACK | FIN, two), data(101, ACK, one)];
     assert_eq!(read(&mut streams, &segments), [&register[..]]);
     assert_eq!(connections(&streams), 1, "the other end may still speak");
-    assert_eq!(read(&mut streams, &[answer(5_001, 200, FIN | ACK)]), Vec::<Vec<u8>>::new());
+    assert_eq!(
+        read(&mut streams, &[answer(5_001, 200, FIN | ACK)]),
+        Vec::<Vec<u8>>::new()
+    );
     assert_eq!((connections(&streams), streams.shares.len()), (0, 0));
 }
 

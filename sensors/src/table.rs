@@ -70,7 +70,10 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     }
 
     pub(crate) fn fill(&self) -> Fill {
-        Fill { held: self.len(), capacity: self.capacity }
+        Fill {
+            held: self.len(),
+            capacity: self.capacity,
+        }
     }
 
     /// The keys, oldest first.
@@ -100,7 +103,9 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     /// would wait for the load.
     #[inline]
     pub(crate) fn prefetch(&mut self, key: &K) {
-        let Some(index) = self.indexes.find(self.hasher.hash_one(key), |_| true) else { return };
+        let Some(index) = self.indexes.find(self.hasher.hash_one(key), |_| true) else {
+            return;
+        };
         self.last = *index;
         if let Some(slot) = self.slot(*index) {
             prefetch::value(&slot.key);
@@ -121,12 +126,15 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         if self.indexes.is_empty() {
             return None;
         }
-        self.indexes.find(self.hasher.hash_one(key), |index| self.holds(*index, key)).copied()
+        self.indexes
+            .find(self.hasher.hash_one(key), |index| self.holds(*index, key))
+            .copied()
     }
 
     #[inline]
     fn holds(&self, index: u32, key: &K) -> bool {
-        self.slot(index).is_some_and(|slot| slot.key == *key && slot.value.is_some())
+        self.slot(index)
+            .is_some_and(|slot| slot.key == *key && slot.value.is_some())
     }
 
     /// Inserts a key as the newest entry and replaces its old value. May evict the oldest entry.
@@ -145,7 +153,13 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         if self.indexes.len() >= self.capacity && self.pop_unused().is_some() {
             self.evicted += 1;
         }
-        let slot = Slot { key, value: Some(value), older: NONE, newer: NONE, is_used: false };
+        let slot = Slot {
+            key,
+            value: Some(value),
+            older: NONE,
+            newer: NONE,
+            is_used: false,
+        };
         let index = match self.free.pop() {
             Some(index) => {
                 if let Some(free) = self.slot_mut(index) {
@@ -161,9 +175,12 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
         self.link_newest(index);
         let hasher = &self.hasher;
         let slots = &self.slots;
-        self.indexes.insert_unique(hasher.hash_one(key), index, |index| {
-            slots.get(*index as usize).map_or(0, |slot| hasher.hash_one(slot.key))
-        });
+        self.indexes
+            .insert_unique(hasher.hash_one(key), index, |index| {
+                slots
+                    .get(*index as usize)
+                    .map_or(0, |slot| hasher.hash_one(slot.key))
+            });
     }
 
     /// Makes an entry the newest.
@@ -213,8 +230,15 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
 
     pub(crate) fn remove(&mut self, key: &K) -> Option<V> {
         let slots = &self.slots;
-        let is_held = |index: &u32| slots.get(*index as usize).is_some_and(|slot| slot.key == *key);
-        let held = self.indexes.find_entry(self.hasher.hash_one(key), is_held).ok()?;
+        let is_held = |index: &u32| {
+            slots
+                .get(*index as usize)
+                .is_some_and(|slot| slot.key == *key)
+        };
+        let held = self
+            .indexes
+            .find_entry(self.hasher.hash_one(key), is_held)
+            .ok()?;
         let (index, _) = held.remove();
         self.unlink(index);
         self.free.push(index);
@@ -248,7 +272,9 @@ impl<K: Copy + Eq + Hash, V, S: BuildHasher> Table<K, V, S> {
     }
 
     fn unlink(&mut self, index: u32) {
-        let Some((older, newer)) = self.slot(index).map(|slot| (slot.older, slot.newer)) else { return };
+        let Some((older, newer)) = self.slot(index).map(|slot| (slot.older, slot.newer)) else {
+            return;
+        };
         match self.slot_mut(older) {
             Some(slot) => slot.newer = newer,
             None => self.oldest = newer,
@@ -329,6 +355,9 @@ mod tests {
         for key in 0..1_000_u32 {
             table.insert(key, key);
         }
-        assert_eq!((table.len(), table.slots.len(), table.evicted()), (4, 4, 996));
+        assert_eq!(
+            (table.len(), table.slots.len(), table.evicted()),
+            (4, 4, 996)
+        );
     }
 }

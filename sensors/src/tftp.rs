@@ -8,7 +8,9 @@ const MAX_REQUEST: usize = 512;
 /// Hexadecimal digits of a MAC address.
 const MAC_DIGITS: usize = 12;
 /// Prefixes of the MAC in file names, the longest first.
-const PREFIXES: [&[u8]; 8] = [b"CTLSEP", b"ITLSEP", b"SEP", b"SIP", b"cfg", b"ATA", b"spa", b"gxp"];
+const PREFIXES: [&[u8]; 8] = [
+    b"CTLSEP", b"ITLSEP", b"SEP", b"SIP", b"cfg", b"ATA", b"spa", b"gxp",
+];
 
 /// A datagram of a transfer.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -83,10 +85,17 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
         2 => read_request(rest, true),
         3 => {
             let (block, data) = take_u16(rest).ok_or(short)?;
-            Ok(Packet::Data { block, length: data.len() })
+            Ok(Packet::Data {
+                block,
+                length: data.len(),
+            })
         }
-        4 => Ok(Packet::Acknowledgement { block: take_u16(rest).ok_or(short)?.0 }),
-        5 => Ok(Packet::Error { code: take_u16(rest).ok_or(short)?.0 }),
+        4 => Ok(Packet::Acknowledgement {
+            block: take_u16(rest).ok_or(short)?.0,
+        }),
+        5 => Ok(Packet::Error {
+            code: take_u16(rest).ok_or(short)?.0,
+        }),
         6 => Ok(Packet::OptionsAccepted),
         other => Err(ParseError::Operation(other)),
     }
@@ -94,11 +103,21 @@ pub fn parse(payload: &[u8]) -> Result<Packet<'_>, ParseError> {
 
 fn read_request(bytes: &[u8], is_write: bool) -> Result<Packet<'_>, ParseError> {
     let bytes = bytes.get(..MAX_REQUEST - 2).unwrap_or(bytes);
-    let end = bytes.iter().position(|byte| *byte == 0).filter(|end| *end > 0).ok_or(ParseError::Name)?;
+    let end = bytes
+        .iter()
+        .position(|byte| *byte == 0)
+        .filter(|end| *end > 0)
+        .ok_or(ParseError::Name)?;
     let name = bytes.get(..end).ok_or(ParseError::Name)?;
     // Servers refuse a request without a mode, but its name still counts.
-    let mode = bytes.get(end + 1..).and_then(|rest| rest.split(|byte| *byte == 0).next());
-    Ok(Packet::Request(Request { is_write, name, mode: mode_of(mode.unwrap_or_default()) }))
+    let mode = bytes
+        .get(end + 1..)
+        .and_then(|rest| rest.split(|byte| *byte == 0).next());
+    Ok(Packet::Request(Request {
+        is_write,
+        name,
+        mode: mode_of(mode.unwrap_or_default()),
+    }))
 }
 
 /// Parses a transfer mode, ignoring case (RFC 1350, 5).
@@ -129,14 +148,16 @@ pub fn mac_of(name: &[u8]) -> Option<[u8; 6]> {
     while let Some(rest) = name.get(begin..)
         && !rest.is_empty()
     {
-        let length = rest.iter().take_while(|byte| byte.is_ascii_alphanumeric()).count();
+        let length = rest
+            .iter()
+            .take_while(|byte| byte.is_ascii_alphanumeric())
+            .count();
         let token = rest.get(..length)?;
         let found = match digits_of(token) {
             Some(digits) if !is_end_of_uuid(name, begin) => mac_from(digits),
             _ => None,
         };
-        let found = found
-            .or_else(|| mac_in_pairs(name, begin));
+        let found = found.or_else(|| mac_in_pairs(name, begin));
         if found.is_some_and(|mac| mac != [0; 6]) {
             return found;
         }
@@ -148,8 +169,13 @@ pub fn mac_of(name: &[u8]) -> Option<[u8; 6]> {
 /// The digits of a MAC, with or without a vendor's prefix.
 fn digits_of(token: &[u8]) -> Option<&[u8]> {
     let before = token.get(..token.len().checked_sub(MAC_DIGITS)?)?;
-    let is_whole = before.is_empty() || PREFIXES.iter().any(|prefix| prefix.eq_ignore_ascii_case(before));
-    token.get(before.len()..).filter(|digits| is_whole && is_hexadecimal(digits))
+    let is_whole = before.is_empty()
+        || PREFIXES
+            .iter()
+            .any(|prefix| prefix.eq_ignore_ascii_case(before));
+    token
+        .get(before.len()..)
+        .filter(|digits| is_whole && is_hexadecimal(digits))
 }
 
 fn is_hexadecimal(digits: &[u8]) -> bool {
@@ -175,7 +201,11 @@ fn mac_from(digits: &[u8]) -> Option<[u8; 6]> {
 
 fn octet_from(pair: &[u8]) -> Option<u8> {
     let [high, low] = *pair.first_chunk()?;
-    let digit = |byte: u8| char::from(byte).to_digit(16).and_then(|digit| u8::try_from(digit).ok());
+    let digit = |byte: u8| {
+        char::from(byte)
+            .to_digit(16)
+            .and_then(|digit| u8::try_from(digit).ok())
+    };
     Some(digit(high)? << 4 | digit(low)?)
 }
 
@@ -186,7 +216,11 @@ fn mac_in_pairs(name: &[u8], begin: usize) -> Option<[u8; 6]> {
         let bytes = name.get(begin..begin + PAIRS)?;
         let separator = *bytes.get(2).filter(|byte| matches!(byte, b':' | b'-'))?;
         let is_after_pair = begin.checked_sub(1).and_then(|at| name.get(at)) == Some(&separator)
-            && begin.checked_sub(3).and_then(|at| name.get(at..)).and_then(octet_from).is_some();
+            && begin
+                .checked_sub(3)
+                .and_then(|at| name.get(at..))
+                .and_then(octet_from)
+                .is_some();
         let after = name.get(begin + PAIRS);
         if after.is_some_and(|byte| byte.is_ascii_alphanumeric() || *byte == separator) {
             return None;
@@ -194,12 +228,16 @@ fn mac_in_pairs(name: &[u8], begin: usize) -> Option<[u8; 6]> {
         let mut mac = [0; 6];
         for (octet, part) in mac.iter_mut().zip(bytes.chunks(3)) {
             let is_parted = part.get(2).is_none_or(|byte| *byte == separator);
-            if !is_parted { return None; }
+            if !is_parted {
+                return None;
+            }
             *octet = octet_from(part)?;
         }
         Some((mac, is_after_pair))
     };
-    if name.get(begin..begin + 3).is_some_and(|first| matches!(first, b"01-" | b"01:"))
+    if name
+        .get(begin..begin + 3)
+        .is_some_and(|first| matches!(first, b"01-" | b"01:"))
         && let Some((mac, _)) = pairs(begin + 3)
     {
         return Some(mac);

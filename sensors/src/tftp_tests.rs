@@ -5,22 +5,44 @@ use super::*;
 const PHONE: [u8; 6] = [0x00, 0x04, 0xf2, 0xaa, 0xbb, 0xcc];
 
 fn request(is_write: bool, name: &[u8], mode: Mode) -> Result<Packet<'_>, ParseError> {
-    Ok(Packet::Request(Request { is_write, name, mode }))
+    Ok(Packet::Request(Request {
+        is_write,
+        name,
+        mode,
+    }))
 }
 
 #[test]
 fn every_operation_is_read() {
     let long = [b"\0\x01", &[b'a'; 600][..], b"\0octet\0"].concat();
     for (payload, expected) in [
-        (&b"\0\x01sip.cfg\0octet\0"[..], request(false, b"sip.cfg", Mode::Octet)),
-        (b"\0\x01sip.cfg\0OCTET\0blksize\x001428\0tsize\x000\0", request(false, b"sip.cfg", Mode::Octet)),
+        (
+            &b"\0\x01sip.cfg\0octet\0"[..],
+            request(false, b"sip.cfg", Mode::Octet),
+        ),
+        (
+            b"\0\x01sip.cfg\0OCTET\0blksize\x001428\0tsize\x000\0",
+            request(false, b"sip.cfg", Mode::Octet),
+        ),
         (b"\0\x02a\0NetAscii\0", request(true, b"a", Mode::NetAscii)),
         (b"\0\x02a\0mail\0", request(true, b"a", Mode::Mail)),
         (b"\0\x01a\0", request(false, b"a", Mode::Other)),
         (b"\0\x01a\0oct", request(false, b"a", Mode::Other)),
-        (b"\0\x03\0\x01data", Ok(Packet::Data { block: 1, length: 4 })),
-        (b"\0\x04\xff\xff", Ok(Packet::Acknowledgement { block: 65_535 })),
-        (b"\0\x05\0\x01File not found\0", Ok(Packet::Error { code: 1 })),
+        (
+            b"\0\x03\0\x01data",
+            Ok(Packet::Data {
+                block: 1,
+                length: 4,
+            }),
+        ),
+        (
+            b"\0\x04\xff\xff",
+            Ok(Packet::Acknowledgement { block: 65_535 }),
+        ),
+        (
+            b"\0\x05\0\x01File not found\0",
+            Ok(Packet::Error { code: 1 }),
+        ),
         (b"\0\x06blksize\x001428\0", Ok(Packet::OptionsAccepted)),
         (b"", Err(ParseError::Short(0))),
         (b"\0\x04\0", Err(ParseError::Short(3))),

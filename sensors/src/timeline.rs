@@ -29,7 +29,9 @@ impl Timeline {
             }
             Some(shown) if at >= shown => {
                 // In nanoseconds, since a `Duration` costs a division for each frame.
-                self.now = Timestamp::from_nanos(self.now.nanos().saturating_add(at.nanos() - shown.nanos()));
+                self.now = Timestamp::from_nanos(
+                    self.now.nanos().saturating_add(at.nanos() - shown.nanos()),
+                );
                 self.shown = Some(at);
             }
             Some(shown) if shown.since(at) > REORDERED => self.shown = Some(at),
@@ -45,12 +47,14 @@ impl Timeline {
 
     /// Converts a time of the engine, at or after the last frame, to the frames' clock.
     pub(crate) fn frame_time(&self, now: Timestamp) -> Timestamp {
-        self.shown.map_or(now, |shown| shown.after(now.since(self.now)))
+        self.shown
+            .map_or(now, |shown| shown.after(now.since(self.now)))
     }
 
     /// The engine's time between frames, when the frames' clock shows `at`.
     pub(crate) fn at(&self, at: Timestamp) -> Timestamp {
-        self.shown.map_or(at, |shown| self.now.after(at.since(shown)))
+        self.shown
+            .map_or(at, |shown| self.now.after(at.since(shown)))
     }
 }
 
@@ -64,9 +68,14 @@ mod tests {
         let seconds = |timeline: &mut Timeline, at: u64| {
             timeline.advance(Timestamp::from_seconds(at)).nanos() / 1_000_000_000
         };
-        for (shown, expected) in
-            [(1000, 1000), (1010, 1010), (1009, 1010), (1011, 1011), (500, 1011), (505, 1016)]
-        {
+        for (shown, expected) in [
+            (1000, 1000),
+            (1010, 1010),
+            (1009, 1010),
+            (1011, 1011),
+            (500, 1011),
+            (505, 1016),
+        ] {
             assert_eq!(seconds(&mut timeline, shown), expected, "at {shown}");
         }
     }

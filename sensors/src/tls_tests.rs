@@ -5,7 +5,11 @@ use super::*;
 fn record(kind: u8, first: u8, length: usize) -> Vec<u8> {
     let [high, low] = u16::try_from(length).unwrap().to_be_bytes();
     let mut bytes = vec![kind, 3, 3, high, low];
-    bytes.extend(std::iter::once(first).chain(std::iter::repeat(0)).take(length));
+    bytes.extend(
+        std::iter::once(first)
+            .chain(std::iter::repeat(0))
+            .take(length),
+    );
     bytes
 }
 
@@ -42,14 +46,43 @@ fn used_sessions_differ_from_those_that_are_only_opened() {
     let data = record(APPLICATION_DATA, 9, 400);
     let close_12 = record(ALERT, 0, 26);
     let close_13 = record(APPLICATION_DATA, 9, 19);
-    let session = |records: &[&Vec<u8>]| records.iter().map(|record| (*record).clone()).collect::<Vec<_>>();
+    let session = |records: &[&Vec<u8>]| {
+        records
+            .iter()
+            .map(|record| (*record).clone())
+            .collect::<Vec<_>>()
+    };
     for (why, records, has_data) in [
-        ("1.2", session(&[&hello, &key, &change, &finished_12, &data]), true),
-        ("1.2, resumed", session(&[&hello, &change, &finished_12, &data]), true),
-        ("1.2, nothing said", session(&[&hello, &key, &change, &finished_12, &close_12]), false),
-        ("1.3", session(&[&hello, &change, &finished_13, &data]), true),
-        ("1.3, nothing said", session(&[&hello, &change, &finished_13, &close_13]), false),
-        ("1.3, asked again, nothing said", session(&[&hello, &change, &hello, &finished_13]), false),
+        (
+            "1.2",
+            session(&[&hello, &key, &change, &finished_12, &data]),
+            true,
+        ),
+        (
+            "1.2, resumed",
+            session(&[&hello, &change, &finished_12, &data]),
+            true,
+        ),
+        (
+            "1.2, nothing said",
+            session(&[&hello, &key, &change, &finished_12, &close_12]),
+            false,
+        ),
+        (
+            "1.3",
+            session(&[&hello, &change, &finished_13, &data]),
+            true,
+        ),
+        (
+            "1.3, nothing said",
+            session(&[&hello, &change, &finished_13, &close_13]),
+            false,
+        ),
+        (
+            "1.3, asked again, nothing said",
+            session(&[&hello, &change, &hello, &finished_13]),
+            false,
+        ),
         ("hello only", session(&[&hello]), false),
     ] {
         assert_eq!(read(&records), (has_data, false), "{why}");
@@ -61,10 +94,17 @@ fn used_sessions_differ_from_those_that_are_only_opened() {
 #[test]
 fn an_invalid_record_ends_the_reading() {
     let data = [record(HANDSHAKE, 2, 50), record(APPLICATION_DATA, 0, 90)];
-    for broken in [vec![9, 3, 3, 0, 1, 0], vec![22, 2, 0, 0, 1, 0], vec![22, 3, 3, 0xff, 0xff, 0]] {
+    for broken in [
+        vec![9, 3, 3, 0, 1, 0],
+        vec![22, 2, 0, 0, 1, 0],
+        vec![22, 3, 3, 0xff, 0xff, 0],
+    ] {
         assert_eq!(read(&[broken, data.concat()]), (false, false));
     }
-    assert_eq!(read(&[record(APPLICATION_DATA, 0, 0), data.concat()]), (true, false));
+    assert_eq!(
+        read(&[record(APPLICATION_DATA, 0, 0), data.concat()]),
+        (true, false)
+    );
 }
 
 proptest! {

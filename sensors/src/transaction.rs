@@ -14,7 +14,7 @@ use log_format::event::AttackKind;
 use log_format::time::Timestamp;
 use sip::Message;
 
-use crate::detect::{Attempt, Masking, AttemptOutcome};
+use crate::detect::{Attempt, AttemptOutcome, Masking};
 use crate::keyed::{Hashed, Key, Purpose};
 use crate::table::{Fill, Table};
 
@@ -100,9 +100,18 @@ struct Transaction {
 
 impl Transaction {
     fn unanswered(&self) -> Option<Unanswered> {
-        let Self { path, attempt, started: since, .. } = *self;
+        let Self {
+            path,
+            attempt,
+            started: since,
+            ..
+        } = *self;
         let is_open = attempt.is_watched && attempt.masking != Masking::Counted && !self.is_counted;
-        (is_open && !self.has_response).then_some(Unanswered { path, attempt, since })
+        (is_open && !self.has_response).then_some(Unanswered {
+            path,
+            attempt,
+            since,
+        })
     }
 }
 
@@ -141,26 +150,41 @@ impl Transactions {
             let is_waiting = other.pending > 0;
             started = other.started.max(now);
             is_registered = other.is_registered;
-            let is_same_account = (before.account, before.users) == (attempt.account, attempt.users);
-            let is_repeated =
-                before.fingerprint == attempt.fingerprint && is_same_account && before.masking == attempt.masking;
+            let is_same_account =
+                (before.account, before.users) == (attempt.account, attempt.users);
+            let is_repeated = before.fingerprint == attempt.fingerprint
+                && is_same_account
+                && before.masking == attempt.masking;
             if is_repeated && (is_waiting || !is_registered) {
                 return None;
             }
-            if (is_waiting || is_registered) && (!is_same_account || before.masking == Masking::SameBranch) {
+            if (is_waiting || is_registered)
+                && (!is_same_account || before.masking == Masking::SameBranch)
+            {
                 attempt = attempt.beside(&before, secret);
             }
             pending = other.pending.saturating_add(1);
         }
         let has_response = false;
         let is_counted = false;
-        *known =
-            Some(Transaction { started, pending, has_response, is_registered, is_counted, path, attempt });
+        *known = Some(Transaction {
+            started,
+            pending,
+            has_response,
+            is_registered,
+            is_counted,
+            path,
+            attempt,
+        });
         Some(key)
     }
 
     fn get(&mut self, key: u64) -> Option<&mut Transaction> {
-        self.requests.table.get_mut(&key).or_else(|| self.calls.table.get_mut(&key))?.as_mut()
+        self.requests
+            .table
+            .get_mut(&key)
+            .or_else(|| self.calls.table.get_mut(&key))?
+            .as_mut()
     }
 
     /// The attempt with this key, if it is watched and has had no response.
@@ -171,7 +195,9 @@ impl Transactions {
     /// Notes that the attempt with this key counts as rejected. `is_replaced`: a later one has
     /// taken over its transaction.
     pub(crate) fn count(&mut self, key: u64, is_replaced: bool) {
-        let Some(transaction) = self.get(key) else { return };
+        let Some(transaction) = self.get(key) else {
+            return;
+        };
         transaction.pending = transaction.pending.saturating_sub(is_replaced.into());
         transaction.is_counted = !is_replaced;
     }
@@ -179,7 +205,9 @@ impl Transactions {
     /// Records a provisional response to a call. Servers send it only after authentication.
     pub(crate) fn tried(&mut self, path: Path, response: Request<'_, '_>) {
         let key = self.transaction(path, AttackKind::Invite, response);
-        if let Some(transaction) = self.get(key) { transaction.attempt.is_watched = false; }
+        if let Some(transaction) = self.get(key) {
+            transaction.attempt.is_watched = false;
+        }
     }
 
     /// Whether some server has lately been slow to answer.
@@ -196,7 +224,8 @@ impl Transactions {
     /// Finds the request of a final response.
     pub(crate) fn answered(
         &mut self,
-        path: Path, kind: AttackKind,
+        path: Path,
+        kind: AttackKind,
         request: Request<'_, '_>,
         status: u16,
         now: Timestamp,
@@ -236,12 +265,20 @@ impl Transactions {
     /// if it is sent again.
     pub(crate) fn settle(&mut self, kind: AttackKind, key: u64, attempt_outcome: AttemptOutcome) {
         let table = &mut self.waiting(kind).table;
-        let Some(Some(transaction)) = table.get_mut(&key) else { return };
+        let Some(Some(transaction)) = table.get_mut(&key) else {
+            return;
+        };
         transaction.has_response = true;
-        if matches!(attempt_outcome, AttemptOutcome::Success | AttemptOutcome::AuthFailure(..)) {
+        if matches!(
+            attempt_outcome,
+            AttemptOutcome::Success | AttemptOutcome::AuthFailure(..)
+        ) {
             transaction.pending = transaction.pending.saturating_sub(1);
         }
-        if attempt_outcome == AttemptOutcome::Success && transaction.pending == 0 && !transaction.is_registered {
+        if attempt_outcome == AttemptOutcome::Success
+            && transaction.pending == 0
+            && !transaction.is_registered
+        {
             table.remove(&key);
         }
     }
@@ -269,15 +306,25 @@ impl Transactions {
     /// The requests of a kind, after removing at most two that have expired. That is enough, since
     /// one is added at a time.
     fn expire(&mut self, kind: AttackKind, now: Timestamp) -> &mut Waiting {
-        let waiting = if matches!(kind, AttackKind::Invite) { &mut self.calls } else { &mut self.requests };
+        let waiting = if matches!(kind, AttackKind::Invite) {
+            &mut self.calls
+        } else {
+            &mut self.requests
+        };
         for _ in 0..2 {
-            let Some((_, Some(oldest))) = waiting.table.oldest() else { break };
+            let Some((_, Some(oldest))) = waiting.table.oldest() else {
+                break;
+            };
             if now.since(oldest.started) < waiting.lasts {
                 break;
             }
             if !oldest.has_response {
                 waiting.expired += u64::from(oldest.pending);
-                if self.expired.len() < MAX_EXPIRED && let Some(unanswered) = oldest.unanswered() { self.expired.push(unanswered); }
+                if self.expired.len() < MAX_EXPIRED
+                    && let Some(unanswered) = oldest.unanswered()
+                {
+                    self.expired.push(unanswered);
+                }
             }
             waiting.table.pop_oldest();
         }
@@ -285,7 +332,11 @@ impl Transactions {
     }
 
     const fn waiting(&mut self, kind: AttackKind) -> &mut Waiting {
-        if matches!(kind, AttackKind::Invite) { &mut self.calls } else { &mut self.requests }
+        if matches!(kind, AttackKind::Invite) {
+            &mut self.calls
+        } else {
+            &mut self.requests
+        }
     }
 
     fn transaction(&self, path: Path, kind: AttackKind, request: Request<'_, '_>) -> u64 {
@@ -311,7 +362,12 @@ impl Transactions {
 
 impl Waiting {
     fn new(capacity: usize, lasts: Duration) -> Self {
-        Self { table: Table::new(capacity, Hashed), lasts, expired: 0, kinds: 0 }
+        Self {
+            table: Table::new(capacity, Hashed),
+            lasts,
+            expired: 0,
+            kinds: 0,
+        }
     }
 }
 

@@ -5,7 +5,9 @@
 
 use std::net::IpAddr;
 
-use crate::packet::{AddressPair, Carried, Packet, after_ether_type, read_ether_type, read_ipv4, read_ipv6, take_u16};
+use crate::packet::{
+    AddressPair, Carried, Packet, after_ether_type, read_ether_type, read_ipv4, read_ipv6, take_u16,
+};
 
 /// IPv4 in IP.
 pub(crate) const IPV4: u8 = 4;
@@ -31,8 +33,15 @@ impl Tunnel {
     pub(crate) fn within(outer: Option<Self>, ends: AddressPair) -> Option<Self> {
         let (source, destination) = ends;
         match outer {
-            None => Some(Self { source, destination, depth: 1 }),
-            Some(outer) => (outer.depth < MAX_DEPTH).then(|| Self { depth: outer.depth + 1, ..outer }),
+            None => Some(Self {
+                source,
+                destination,
+                depth: 1,
+            }),
+            Some(outer) => (outer.depth < MAX_DEPTH).then(|| Self {
+                depth: outer.depth + 1,
+                ..outer
+            }),
         }
     }
 }
@@ -41,8 +50,20 @@ impl Tunnel {
 pub(crate) fn read(protocol: u8, bytes: &[u8]) -> Option<Carried<'_>> {
     let version = bytes.first()? >> 4;
     match protocol {
-        IPV4 => if version == 4 { read_ipv4(bytes) } else { None },
-        IPV6 => if version == 6 { read_ipv6(bytes) } else { None },
+        IPV4 => {
+            if version == 4 {
+                read_ipv4(bytes)
+            } else {
+                None
+            }
+        }
+        IPV6 => {
+            if version == 6 {
+                read_ipv6(bytes)
+            } else {
+                None
+            }
+        }
         GRE => read_gre(bytes),
         _ => Some(Carried::Packet(Packet::OtherIp)),
     }
@@ -66,7 +87,11 @@ fn read_gre(bytes: &[u8]) -> Option<Carried<'_>> {
         // Version 1 carries PPP. GRE routing is obsolete since RFC 2784.
         return Some(Carried::Packet(Packet::OtherIp));
     }
-    let options = [CHECKSUM, KEY, SEQUENCE].iter().filter(|flag| flags & **flag != 0).count() * 4;
+    let options = [CHECKSUM, KEY, SEQUENCE]
+        .iter()
+        .filter(|flag| flags & **flag != 0)
+        .count()
+        * 4;
     let rest = rest.get(options..)?;
     match ether_type {
         TRANSPARENT_ETHERNET => after_ether_type(rest.get(12..)?),

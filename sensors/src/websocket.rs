@@ -46,7 +46,11 @@ impl Response {
 pub(crate) fn request(head: &[u8]) -> Request {
     let is_upgrade = has_token(head, b"upgrade", b"websocket");
     let is_sip = has_token(head, b"sec-websocket-protocol", b"sip");
-    if is_upgrade && is_sip { Request::Sip } else { Request::Other }
+    if is_upgrade && is_sip {
+        Request::Sip
+    } else {
+        Request::Other
+    }
 }
 
 /// Reads the header of a response up to its empty line; `None` if it is not an HTTP response.
@@ -56,18 +60,24 @@ pub(crate) fn response(head: &[u8]) -> Option<Response> {
     if !version.starts_with(b"HTTP/1.") || !digits.iter().all(u8::is_ascii_digit) {
         return None;
     }
-    let status = digits.iter().fold(0, |status, digit| status * 10 + u16::from(digit - b'0'));
-    let is_named = fields(head).any(|(name, _)| name.eq_ignore_ascii_case(b"sec-websocket-protocol"));
+    let status = digits
+        .iter()
+        .fold(0, |status, digit| status * 10 + u16::from(digit - b'0'));
+    let is_named =
+        fields(head).any(|(name, _)| name.eq_ignore_ascii_case(b"sec-websocket-protocol"));
     let is_sip = is_named.then(|| has_token(head, b"sec-websocket-protocol", b"sip"));
     Some(Response { status, is_sip })
 }
 
 fn fields(head: &[u8]) -> impl Iterator<Item = (&[u8], &[u8])> {
-    head.split(|byte| *byte == b'\n').skip(1).take(MAX_FIELDS).filter_map(|line| {
-        let colon = line.iter().position(|byte| *byte == b':')?;
-        let (name, value) = line.split_at_checked(colon)?;
-        Some((name.trim_ascii(), value.get(1..)?.trim_ascii()))
-    })
+    head.split(|byte| *byte == b'\n')
+        .skip(1)
+        .take(MAX_FIELDS)
+        .filter_map(|line| {
+            let colon = line.iter().position(|byte| *byte == b':')?;
+            let (name, value) = line.split_at_checked(colon)?;
+            Some((name.trim_ascii(), value.get(1..)?.trim_ascii()))
+        })
 }
 
 /// Whether a field contains this word. It may be a list.
@@ -190,10 +200,18 @@ impl Deframer {
         let mask = if second & 0x80 == 0 {
             None
         } else {
-            let mask = self.header.get(length_of_header.checked_sub(4)?..length_of_header)?;
+            let mask = self
+                .header
+                .get(length_of_header.checked_sub(4)?..length_of_header)?;
             Some(*mask.first_chunk()?)
         };
-        let frame = Frame { opcode: first & 0x0f, is_final: first & 0x80 != 0, mask, done: 0, length };
+        let frame = Frame {
+            opcode: first & 0x0f,
+            is_final: first & 0x80 != 0,
+            mask,
+            done: 0,
+            length,
+        };
         let is_compressed = first & 0x40 != 0;
         let is_allowed = match frame.opcode {
             0 => self.is_under_way && !is_compressed,
@@ -216,7 +234,9 @@ impl Deframer {
         let (here, rest) = bytes.split_at_checked(left).unwrap_or((bytes, &[]));
         *bytes = rest;
         if !frame.is_control() && !self.is_compressed {
-            let kept = here.len().min(MAX_MESSAGE.saturating_sub(self.message.len()));
+            let kept = here
+                .len()
+                .min(MAX_MESSAGE.saturating_sub(self.message.len()));
             let kept = here.get(..kept).unwrap_or_default();
             match frame.mask {
                 None => self.message.extend_from_slice(kept),
@@ -224,11 +244,15 @@ impl Deframer {
                     // The mask continues where the last part of this frame ended.
                     let phase = usize::try_from(frame.done % 4).unwrap_or_default();
                     let mask = mask.iter().cycle().skip(phase);
-                    self.message.extend(kept.iter().zip(mask).map(|(byte, mask)| byte ^ mask));
+                    self.message
+                        .extend(kept.iter().zip(mask).map(|(byte, mask)| byte ^ mask));
                 }
             }
         }
-        Frame { done: frame.done + here.len() as u64, ..frame }
+        Frame {
+            done: frame.done + here.len() as u64,
+            ..frame
+        }
     }
 
     fn finish(&mut self, frame: Frame) -> Option<Step> {

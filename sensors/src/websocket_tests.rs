@@ -19,9 +19,16 @@ fn frame(first: u8, mask: Option<[u8; 4]>, payload: &[u8]) -> Vec<u8> {
             bytes.extend_from_slice(&(length as u64).to_be_bytes());
         }
     }
-    let Some(mask) = mask else { return [bytes, payload.to_vec()].concat() };
+    let Some(mask) = mask else {
+        return [bytes, payload.to_vec()].concat();
+    };
     bytes.extend_from_slice(&mask);
-    bytes.extend(payload.iter().enumerate().map(|(place, byte)| byte ^ mask[place % 4]));
+    bytes.extend(
+        payload
+            .iter()
+            .enumerate()
+            .map(|(place, byte)| byte ^ mask[place % 4]),
+    );
     bytes
 }
 
@@ -47,9 +54,18 @@ fn message(bytes: &[u8]) -> Step {
 fn the_opening_is_read_on_both_sides() {
     let asks = |fields: &str| format!("GET /ws HTTP/1.1\r\nHost: pbx\r\n{fields}\r\n");
     for (fields, expected) in [
-        ("Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Protocol: sip\r\n", Request::Sip),
-        ("upgrade:WebSocket\r\nSEC-WEBSOCKET-PROTOCOL: chat, SIP\r\n", Request::Sip),
-        ("Upgrade: websocket\r\nSec-WebSocket-Protocol: sipx\r\n", Request::Other),
+        (
+            "Upgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Protocol: sip\r\n",
+            Request::Sip,
+        ),
+        (
+            "upgrade:WebSocket\r\nSEC-WEBSOCKET-PROTOCOL: chat, SIP\r\n",
+            Request::Sip,
+        ),
+        (
+            "Upgrade: websocket\r\nSec-WebSocket-Protocol: sipx\r\n",
+            Request::Other,
+        ),
         ("Upgrade: websocket\r\n", Request::Other),
         ("Sec-WebSocket-Protocol: sip\r\n", Request::Other),
         ("", Request::Other),
@@ -57,8 +73,14 @@ fn the_opening_is_read_on_both_sides() {
         assert_eq!(request(asks(fields).as_bytes()), expected, "{fields}");
     }
     for (head, expected) in [
-        ("HTTP/1.1 101 Switching\r\nSec-WebSocket-Protocol: sip\r\n\r\n", Some((101, Some(true)))),
-        ("HTTP/1.1 101 Switching\r\nSec-WebSocket-Protocol: chat\r\n\r\n", Some((101, Some(false)))),
+        (
+            "HTTP/1.1 101 Switching\r\nSec-WebSocket-Protocol: sip\r\n\r\n",
+            Some((101, Some(true))),
+        ),
+        (
+            "HTTP/1.1 101 Switching\r\nSec-WebSocket-Protocol: chat\r\n\r\n",
+            Some((101, Some(false))),
+        ),
         ("HTTP/1.0 403 Forbidden\r\n\r\n", Some((403, None))),
         ("HTTP/1.1 4", None),
         ("HTTP/1.1 abc\r\n\r\n", None),
@@ -69,7 +91,9 @@ fn the_opening_is_read_on_both_sides() {
     }
     let opens = |status, is_sip, was_asked| Response { status, is_sip }.opens(was_asked);
     assert!(opens(101, Some(true), false) && opens(101, None, true));
-    assert!(!opens(101, None, false) && !opens(101, Some(false), true) && !opens(200, Some(true), true));
+    assert!(
+        !opens(101, None, false) && !opens(101, Some(false), true) && !opens(200, Some(true), true)
+    );
 }
 
 #[test]
@@ -78,11 +102,18 @@ fn messages_come_out_masked_or_not_and_of_any_length() {
     for length in [1, 125, 126, 5_000, 65_535] {
         for mask in [None, Some([1, 2, 3, 4])] {
             let bytes = frame(TEXT, mask, &long[..length]);
-            assert_eq!(steps([&bytes[..]]), [message(&long[..length])], "{length} {mask:?}");
+            assert_eq!(
+                steps([&bytes[..]]),
+                [message(&long[..length])],
+                "{length} {mask:?}"
+            );
         }
     }
     let bytes = [frame(0x82, Some([9; 4]), &long), frame(TEXT, None, b"next")].concat();
-    assert_eq!(steps([&bytes[..]]), [message(&long[..MAX_MESSAGE]), message(b"next")]);
+    assert_eq!(
+        steps([&bytes[..]]),
+        [message(&long[..MAX_MESSAGE]), message(b"next")]
+    );
 }
 
 #[test]
@@ -100,7 +131,11 @@ fn a_message_in_pieces_is_one_and_control_frames_come_between() {
         b"ignored".to_vec(),
     ]
     .concat();
-    let expected = [message(b"REGISTER sip:pbx SIP/2.0"), message(b"second"), Step::Closed];
+    let expected = [
+        message(b"REGISTER sip:pbx SIP/2.0"),
+        message(b"second"),
+        Step::Closed,
+    ];
     assert_eq!(steps([&bytes[..]]), expected);
 }
 
@@ -114,16 +149,31 @@ fn an_invalid_frame_ends_the_reading() {
         ("long control frame", frame(PING, None, &[0; 126])),
         ("control frame in pieces", frame(0x09, None, b"a")),
         ("nothing to continue", frame(0x80, None, b"a")),
-        ("two begun", [frame(0x01, None, b"a"), frame(TEXT, None, b"b")].concat()),
-        ("a length of 64 bits", [&[TEXT, 127][..], &[0xff; 8]].concat()),
+        (
+            "two begun",
+            [frame(0x01, None, b"a"), frame(TEXT, None, b"b")].concat(),
+        ),
+        (
+            "a length of 64 bits",
+            [&[TEXT, 127][..], &[0xff; 8]].concat(),
+        ),
     ] {
-        assert_eq!(steps([&bytes[..], &frame(TEXT, None, b"after")]), [Step::Malformed], "{why}");
+        assert_eq!(
+            steps([&bytes[..], &frame(TEXT, None, b"after")]),
+            [Step::Malformed],
+            "{why}"
+        );
     }
 }
 
 #[test]
 fn compressed_messages_are_skipped() {
-    let bytes = [frame(0x41, None, b"zip"), frame(0x80, None, b"ped"), frame(TEXT, None, b"plain")].concat();
+    let bytes = [
+        frame(0x41, None, b"zip"),
+        frame(0x80, None, b"ped"),
+        frame(TEXT, None, b"plain"),
+    ]
+    .concat();
     assert_eq!(steps([&bytes[..]]), [message(b"plain")]);
 }
 

@@ -17,11 +17,17 @@ pub struct Bug {
 impl Bug {
     /// Every defect of the list, whether this build has it or not.
     pub fn all() -> impl Iterator<Item = Self> {
-        LIST.lines().filter(|line| !line.starts_with('#')).filter_map(|line| {
-            let (name, rest) = line.split_once(' ')?;
-            let (seed, what) = rest.trim_start().split_once(' ')?;
-            Some(Self { name, seed: seed.parse().ok(), what: what.trim() })
-        })
+        LIST.lines()
+            .filter(|line| !line.starts_with('#'))
+            .filter_map(|line| {
+                let (name, rest) = line.split_once(' ')?;
+                let (seed, what) = rest.trim_start().split_once(' ')?;
+                Some(Self {
+                    name,
+                    seed: seed.parse().ok(),
+                    what: what.trim(),
+                })
+            })
     }
 
     /// Whether a scenario must find the defect, instead of a seed.
@@ -31,7 +37,10 @@ impl Bug {
 
     /// The rule of the sequence judge that must find the defect; 0: none.
     pub fn rule(self) -> u8 {
-        let number = self.what.strip_prefix("sequences: rule ").and_then(|rest| rest.get(..1));
+        let number = self
+            .what
+            .strip_prefix("sequences: rule ")
+            .and_then(|rest| rest.get(..1));
         number.and_then(|number| number.parse().ok()).unwrap_or(0)
     }
 

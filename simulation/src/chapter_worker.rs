@@ -10,7 +10,7 @@ use log_format::chapter::ChapterError;
 use log_format::disk::MemoryDisk;
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, ClusterId, HostId};
-use node::seal::fetch::{self, RepairSource, FetchOrder, Fetcher};
+use node::seal::fetch::{self, FetchOrder, Fetcher, RepairSource};
 use node::state::{Housekeeping, HousekeepingContext};
 use node::{CountOrder, EraseOrder, Input, SealOrder};
 
@@ -44,14 +44,25 @@ impl RepairSource for Other {
         self.host
     }
 
-    fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
+    fn file(
+        &mut self,
+        chapter: ChapterNumber,
+        name: &str,
+        offset: u64,
+    ) -> Result<FilePart, BulkError> {
         let part = fetch::file_part(&self.disk, &self.data, chapter, name, offset, PART_BYTES);
-        part.map_err(|reason| BulkError::Refused { host: self.host, reason })
+        part.map_err(|reason| BulkError::Refused {
+            host: self.host,
+            reason,
+        })
     }
 }
 
 /// Progress of the current work.
-#[expect(clippy::large_enum_variant, reason = "it is returned, and never stored")]
+#[expect(
+    clippy::large_enum_variant,
+    reason = "it is returned, and never stored"
+)]
 pub(crate) enum Progress {
     Working,
     /// The work is done, with an input for the node if there is one.
@@ -84,11 +95,17 @@ impl ChapterWorker {
     /// Starts the work on a host's chapters.
     pub(crate) fn open(
         &mut self,
-        disk: MemoryDisk, data: PathBuf,
+        disk: MemoryDisk,
+        data: PathBuf,
         cluster: ClusterId,
         history: History<MemoryDisk>,
     ) {
-        self.context = Some(WorkerContext { disk, data, cluster, history });
+        self.context = Some(WorkerContext {
+            disk,
+            data,
+            cluster,
+            history,
+        });
     }
 
     /// The host's whole log.
@@ -107,12 +124,19 @@ impl ChapterWorker {
 
     /// The host that provides chapters at present.
     pub(crate) fn fetches_from(&self) -> Option<HostId> {
-        if let Some(ChapterOrder::Fetch(order)) = &self.in_flight { Some(order.from) } else { None }
+        if let Some(ChapterOrder::Fetch(order)) = &self.in_flight {
+            Some(order.from)
+        } else {
+            None
+        }
     }
 
     /// Whether the current work checks all chapters and states.
     pub(crate) fn checks_all(&self) -> bool {
-        matches!(self.in_flight, Some(ChapterOrder::Chore(Housekeeping::Mend(None))))
+        matches!(
+            self.in_flight,
+            Some(ChapterOrder::Chore(Housekeeping::Mend(None)))
+        )
     }
 
     /// Whether the current work may ask any other host.
@@ -148,9 +172,13 @@ impl ChapterWorker {
         };
         let progress = match order {
             ChapterOrder::Fetch(order) => match &mut self.other {
-                None => Progress::Done(Some(Input::FetchFailed { index: order.at.index })),
+                None => Progress::Done(Some(Input::FetchFailed {
+                    index: order.at.index,
+                })),
                 Some(other) => match self.fetcher.step(&context.history, order, other) {
-                    Ok(fetched) => fetched.map_or(Progress::Working, |fetched| Progress::Done(Some(fetched))),
+                    Ok(fetched) => {
+                        fetched.map_or(Progress::Working, |fetched| Progress::Done(Some(fetched)))
+                    }
                     Err(_) => {
                         self.refused.insert(other.host);
                         Progress::Working
@@ -158,13 +186,21 @@ impl ChapterWorker {
                 },
             },
             ChapterOrder::Chore(housekeeping) => {
-                let mut tools = HousekeepingContext { history: &context.history, repair_sources, held: &[], pause: &mut || () };
+                let mut tools = HousekeepingContext {
+                    history: &context.history,
+                    repair_sources,
+                    held: &[],
+                    pause: &mut || (),
+                };
                 Progress::Done(housekeeping.work(&mut tools).answer)
             }
             ChapterOrder::Seal(order) => Progress::Done(Some(context.seal(order)?)),
             ChapterOrder::Count(order) => {
                 let counts = node::seal::count(&context.history, *order, &mut || ()).ok();
-                Progress::Done(Some(Input::Counted { chapter: order.chapter, counts }))
+                Progress::Done(Some(Input::Counted {
+                    chapter: order.chapter,
+                    counts,
+                }))
             }
             ChapterOrder::Erase(order) => {
                 order.carry_out(&context.disk, &context.data)?;
@@ -190,8 +226,15 @@ impl ChapterWorker {
 
 impl WorkerContext {
     fn seal(&self, order: &SealOrder) -> Result<Input, ChapterError> {
-        let Self { disk, data, cluster, history } = self;
+        let Self {
+            disk,
+            data,
+            cluster,
+            history,
+        } = self;
         let seal = node::seal::seal(disk, data, *cluster, history, order, &mut || ())?;
-        Ok(Input::Sealed { seal: Box::new(seal) })
+        Ok(Input::Sealed {
+            seal: Box::new(seal),
+        })
     }
 }

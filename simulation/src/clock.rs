@@ -24,7 +24,10 @@ impl Skew {
     /// The offset of a correct clock.
     pub(crate) const NO_OFFSET: Duration = Duration::from_secs(3_600);
     /// A correct clock.
-    pub(crate) const NONE: Self = Self { drift: Self::NO_DRIFT, offset: Self::NO_OFFSET };
+    pub(crate) const NONE: Self = Self {
+        drift: Self::NO_DRIFT,
+        offset: Self::NO_OFFSET,
+    };
 }
 
 #[derive(Debug, Clone)]
@@ -36,7 +39,10 @@ pub(crate) struct HostClock {
 
 impl HostClock {
     pub(crate) fn new(skew: Skew) -> Self {
-        Self { skew, started: Duration::ZERO }
+        Self {
+            skew,
+            started: Duration::ZERO,
+        }
     }
 
     /// Restarts the monotonic clock at zero, because the process started.
@@ -50,8 +56,14 @@ impl HostClock {
     }
 
     pub(crate) fn read(&self, at: Duration) -> Now {
-        let wall = EPOCH.before(Skew::NO_OFFSET).after(self.skew.offset).after(self.drifted(at));
-        Now { wall, monotonic: self.drifted(at.saturating_sub(self.started)) }
+        let wall = EPOCH
+            .before(Skew::NO_OFFSET)
+            .after(self.skew.offset)
+            .after(self.drifted(at));
+        Now {
+            wall,
+            monotonic: self.drifted(at.saturating_sub(self.started)),
+        }
     }
 
     /// The world's time that passes while this clock counts `counted`.

@@ -20,8 +20,8 @@ use log_format::repair::{self, RepairInput};
 use log_format::time::Timestamp;
 use log_format::verify::LogView;
 use log_format::wal::{
-    ConfState, FileStamp, HardState, LogEntry, LogPosition, SpareProgress, Wal, WalIdentity, WalOptions,
-    WalReader, WalSetup,
+    ConfState, FileStamp, HardState, LogEntry, LogPosition, SpareProgress, Wal, WalIdentity,
+    WalOptions, WalReader, WalSetup,
 };
 use node::PeerMessage;
 
@@ -78,7 +78,11 @@ pub(crate) enum End {
 pub(crate) enum WriteFault {
     /// Only this many changes reach the disk, of the next write or of the next one with several
     /// batches.
-    Cut { changes: u64, end: End, is_large: bool },
+    Cut {
+        changes: u64,
+        end: End,
+        is_large: bool,
+    },
     /// The disk returns an error for one call.
     Error { fault: Fault, end: End },
 }
@@ -115,24 +119,47 @@ enum RotKind {
 
 impl Rot {
     pub(crate) fn draw(prng: &mut Prng) -> Self {
-        let kinds = [RotKind::FlipLast, RotKind::FlipAny, RotKind::LoseSector, RotKind::Misdirect];
-        Self { kind: prng.pick(&kinds).copied().unwrap_or(RotKind::FlipAny), place: prng.next() }
+        let kinds = [
+            RotKind::FlipLast,
+            RotKind::FlipAny,
+            RotKind::LoseSector,
+            RotKind::Misdirect,
+        ];
+        Self {
+            kind: prng.pick(&kinds).copied().unwrap_or(RotKind::FlipAny),
+            place: prng.next(),
+        }
     }
 
     /// Damages the newest log file. Returns whether there was data to damage.
     fn inject(self, disk: &MemoryDisk, directory: &Path) -> bool {
         let names = disk.list(directory).unwrap_or_default();
-        let Some(newest) = names.iter().filter(|name| name.ends_with(".wal")).max() else { return false };
+        let Some(newest) = names.iter().filter(|name| name.ends_with(".wal")).max() else {
+            return false;
+        };
         let path = directory.join(newest);
         let bytes = disk.contents(&path).unwrap_or_default();
         let is_written = |(_, block): &(usize, &[u8])| block.iter().any(|byte| *byte != 0);
-        let written: Vec<usize> =
-            bytes.chunks(BLOCK).enumerate().skip(1).filter(is_written).map(|(at, _)| at * BLOCK).collect();
-        let Some(last) = written.last() else { return false };
+        let written: Vec<usize> = bytes
+            .chunks(BLOCK)
+            .enumerate()
+            .skip(1)
+            .filter(is_written)
+            .map(|(at, _)| at * BLOCK)
+            .collect();
+        let Some(last) = written.last() else {
+            return false;
+        };
         // A batch may have several blocks.
-        let begins = |at: &&usize| bytes.get(**at..).is_some_and(|block| block.starts_with(b"WBAT"));
+        let begins = |at: &&usize| {
+            bytes
+                .get(**at..)
+                .is_some_and(|block| block.starts_with(b"WBAT"))
+        };
         let begin = written.iter().rfind(begins).copied().unwrap_or_default();
-        let before = written.get(..written.partition_point(|at| *at < begin)).unwrap_or_default();
+        let before = written
+            .get(..written.partition_point(|at| *at < begin))
+            .unwrap_or_default();
         let mut prng = Prng::new(self.place);
         match self.kind {
             RotKind::FlipLast => flip(disk, &path, &bytes, *last, &mut prng),
@@ -140,9 +167,9 @@ impl Rot {
                 let block = prng.pick(&written).copied().unwrap_or(*last);
                 flip(disk, &path, &bytes, block, &mut prng)
             }
-            RotKind::LoseSector => prng
-                .pick(before)
-                .is_some_and(|block| disk.overwrite(&path, *block as u64, &[0; log_format::disk::SECTOR])),
+            RotKind::LoseSector => prng.pick(before).is_some_and(|block| {
+                disk.overwrite(&path, *block as u64, &[0; log_format::disk::SECTOR])
+            }),
             RotKind::Misdirect => {
                 let block = bytes.get(*last..last + BLOCK).unwrap_or_default();
                 let to = last + BLOCK * (1 + usize::try_from(prng.below(3)).unwrap_or(0));
@@ -162,22 +189,37 @@ fn retire(
     erased: LogIndex,
     retired_below: LogIndex,
 ) -> Result<LogIndex, WriterError> {
-    wal.leave_behind(erased).map_err(|source| WriterError::Retire { below: erased, source })?;
+    wal.leave_behind(erased)
+        .map_err(|source| WriterError::Retire {
+            below: erased,
+            source,
+        })?;
     if retired_below < below {
-        wal.retire(below).map_err(|source| WriterError::Retire { below, source })?;
+        wal.retire(below)
+            .map_err(|source| WriterError::Retire { below, source })?;
     }
     Ok(below.max(retired_below))
 }
 
 /// Changes a bit in a written sector.
 fn flip(disk: &MemoryDisk, path: &Path, bytes: &[u8], block: usize, prng: &mut Prng) -> bool {
-    let sectors = bytes.get(block..).unwrap_or_default().chunks(log_format::disk::SECTOR).take(8).enumerate();
+    let sectors = bytes
+        .get(block..)
+        .unwrap_or_default()
+        .chunks(log_format::disk::SECTOR)
+        .take(8)
+        .enumerate();
     let written: Vec<usize> = sectors
         .filter(|(_, sector)| sector.iter().any(|byte| *byte != 0))
         .map(|(at, _)| block + at * log_format::disk::SECTOR)
         .collect();
-    let Some(sector) = prng.pick(&written) else { return false };
-    disk.flip_bit(path, *sector as u64 * 8 + prng.below(log_format::disk::SECTOR as u64 * 8))
+    let Some(sector) = prng.pick(&written) else {
+        return false;
+    };
+    disk.flip_bit(
+        path,
+        *sector as u64 * 8 + prng.below(log_format::disk::SECTOR as u64 * 8),
+    )
 }
 
 /// When the writer acknowledges a request.
@@ -217,12 +259,20 @@ pub(crate) struct Drive {
 fn is_hit_by(write_fault: WriteFault, gathered: &Gathered, wal: &Wal<MemoryDisk>) -> bool {
     match write_fault {
         WriteFault::Cut { is_large: true, .. } => wal.max_batch() / 2 < gathered.bytes(),
-        WriteFault::Cut { is_large: false, .. } | WriteFault::Error { .. } => true,
+        WriteFault::Cut {
+            is_large: false, ..
+        }
+        | WriteFault::Error { .. } => true,
     }
 }
 
 impl Drive {
-    pub(crate) fn new(identity: WalIdentity, members: ConfState, file_bytes: u64, ack_mode: AckMode) -> Self {
+    pub(crate) fn new(
+        identity: WalIdentity,
+        members: ConfState,
+        file_bytes: u64,
+        ack_mode: AckMode,
+    ) -> Self {
         Self {
             disk: MemoryDisk::new(),
             data: PathBuf::from("/data"),
@@ -244,11 +294,19 @@ impl Drive {
     }
 
     /// Opens the log, or creates it.
-    pub(crate) fn boot(&mut self, mut prng: Prng) -> Result<(Restored, WalReader<MemoryDisk>), BootError> {
-        let stamps = move || FileStamp { nonce: prng.next(), created_at: Timestamp::ZERO };
+    pub(crate) fn boot(
+        &mut self,
+        mut prng: Prng,
+    ) -> Result<(Restored, WalReader<MemoryDisk>), BootError> {
+        let stamps = move || FileStamp {
+            nonce: prng.next(),
+            created_at: Timestamp::ZERO,
+        };
         let setup = WalSetup {
             identity: self.identity,
-            options: WalOptions { file_bytes: self.file_bytes },
+            options: WalOptions {
+                file_bytes: self.file_bytes,
+            },
             stamps: Box::new(stamps),
         };
         let disk = Arc::new(self.disk.clone());
@@ -269,7 +327,10 @@ impl Drive {
         let before = self.held;
         self.note_held();
         if !before.is_kept_by(&self.held) {
-            return Err(BootError::Forgot { before: Box::new(before), now: Box::new(self.held) });
+            return Err(BootError::Forgot {
+                before: Box::new(before),
+                now: Box::new(self.held),
+            });
         }
         Ok((restored, reader))
     }
@@ -290,7 +351,8 @@ impl Drive {
 
     /// Reads the log without opening it. The host itself must find unreadable data.
     fn view<T>(&self, look: impl Fn(&LogView<MemoryDisk>) -> T) -> Result<T, RecoverError> {
-        self.disk.without_defects(|| LogView::open(&self.disk, &self.data).map(|view| look(&view)))
+        self.disk
+            .without_defects(|| LogView::open(&self.disk, &self.data).map(|view| look(&view)))
     }
 
     fn is_new(&self) -> bool {
@@ -343,10 +405,14 @@ impl Drive {
             return Ok(Released::default());
         };
         self.hard_state = gathered.hard_state().unwrap_or(self.hard_state);
-        let write_fault = self.write_fault.filter(|write_fault| is_hit_by(*write_fault, &gathered, wal));
+        let write_fault = self
+            .write_fault
+            .filter(|write_fault| is_hit_by(*write_fault, &gathered, wal));
         match write_fault {
             Some(WriteFault::Cut { changes, .. }) => self.disk.fail_after_changes(changes),
-            Some(WriteFault::Error { fault, .. }) if !self.is_write_fault_under_way => self.disk.inject(fault),
+            Some(WriteFault::Error { fault, .. }) if !self.is_write_fault_under_way => {
+                self.disk.inject(fault)
+            }
             Some(WriteFault::Error { .. }) | None => {}
         }
         self.is_write_fault_under_way |= write_fault.is_some();
@@ -355,8 +421,12 @@ impl Drive {
         let (number, then) = gathered.into_released();
         self.durable = self.durable.max(number);
         self.note_held();
-        let messages = then.into_iter().map(|(to, message)| (to, PeerMessage::Raft(message)));
-        Ok(Released { messages: messages.collect() })
+        let messages = then
+            .into_iter()
+            .map(|(to, message)| (to, PeerMessage::Raft(message)));
+        Ok(Released {
+            messages: messages.collect(),
+        })
     }
 
     pub(crate) fn fail_next_write(&mut self, write_fault: WriteFault) {
@@ -375,7 +445,9 @@ impl Drive {
         let nothing = Gathered::default();
         let wal = self.wal.as_ref()?;
         let gathered = self.in_flight.as_ref().unwrap_or(&nothing);
-        self.write_fault.filter(|write_fault| self.is_write_fault_under_way || is_hit_by(*write_fault, gathered, wal))
+        self.write_fault.filter(|write_fault| {
+            self.is_write_fault_under_way || is_hit_by(*write_fault, gathered, wal)
+        })
     }
 
     /// Damages a closed log. Returns whether there was data to damage.
@@ -409,7 +481,9 @@ impl Drive {
 
     /// Does the housekeeping of an idle writer.
     pub(crate) fn idle(&mut self) -> Result<(), WriterError> {
-        let Some(wal) = &mut self.wal else { return Ok(()) };
+        let Some(wal) = &mut self.wal else {
+            return Ok(());
+        };
         if wal.durable_hard_state() != self.hard_state {
             write_hard_state(wal, self.hard_state)?;
             self.note_held();
@@ -420,7 +494,9 @@ impl Drive {
     /// Prepares spare files. Errors there do not affect the log. Returns whether there is more to
     /// do.
     pub(crate) fn prepare_spares(&mut self) -> Result<SpareProgress, DiskError> {
-        self.wal.as_mut().map_or(Ok(SpareProgress::Ready), Wal::prepare_spare)
+        self.wal
+            .as_mut()
+            .map_or(Ok(SpareProgress::Ready), Wal::prepare_spare)
     }
 
     /// Requests that entries below the first index are removed with the next write, and that
@@ -437,7 +513,10 @@ impl Drive {
 
     fn note_held(&mut self) {
         if let Some(wal) = &self.wal {
-            self.held = Held { hard_state: wal.durable_hard_state(), last: wal.reader().last() };
+            self.held = Held {
+                hard_state: wal.durable_hard_state(),
+                last: wal.reader().last(),
+            };
         }
     }
 
@@ -470,7 +549,8 @@ impl Drive {
     /// disk.
     pub(crate) fn begin_end(&mut self, most: u64, prng: &mut Prng) {
         let changes = prng.below(most);
-        let is_cut = self.is_write_fault_under_way && matches!(self.write_fault, Some(WriteFault::Cut { .. }));
+        let is_cut = self.is_write_fault_under_way
+            && matches!(self.write_fault, Some(WriteFault::Cut { .. }));
         if !is_cut {
             self.disk.fail_after_changes(changes);
         }

@@ -8,9 +8,9 @@ use log_format::event::AuthFailuresCounted;
 use log_format::ids::HostId;
 
 use crate::clock::Skew;
-use crate::disk::{WriteFault, End, Rot};
+use crate::disk::{End, Rot, WriteFault};
 use crate::host::{HOSTS, first_hosts};
-use crate::network::{Order, LinkQuality};
+use crate::network::{LinkQuality, Order};
 use crate::prng::Prng;
 use crate::spoil::Spoil;
 
@@ -138,19 +138,39 @@ impl Class {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(crate) enum Fault {
     /// A process ends and restarts after some time.
-    Crash { host: HostId, end: End, down: Duration },
+    Crash {
+        host: HostId,
+        end: End,
+        down: Duration,
+    },
     /// A process ends between two outputs of its next iteration and restarts after some time.
-    CrashInTurn { host: HostId, after: usize, down: Duration },
+    CrashInTurn {
+        host: HostId,
+        after: usize,
+        down: Duration,
+    },
     /// A process ends during its next write.
-    Doom { host: HostId, doom: WriteFault, down: Duration },
+    Doom {
+        host: HostId,
+        doom: WriteFault,
+        down: Duration,
+    },
     /// A process ends, and its log is damaged while it is down.
-    Rot { host: HostId, rot: Rot, down: Duration },
+    Rot {
+        host: HostId,
+        rot: Rot,
+        down: Duration,
+    },
     /// Some directions between hosts are cut, and all others are open.
     Split { cut: Vec<(HostId, HostId)> },
     /// All directions are open.
     Heal,
     /// Messages from one host to another are held back for some time.
-    Clog { from: HostId, to: HostId, time: Duration },
+    Clog {
+        from: HostId,
+        to: HostId,
+        time: Duration,
+    },
     /// All messages in transit between two hosts are lost.
     Reset { one: HostId, other: HostId },
     /// A process is paused.
@@ -169,7 +189,11 @@ pub(crate) enum Fault {
     /// elect a leader whose entries replace the unwritten ones.
     SilentLeader { time: Duration },
     /// A sector is damaged while the process runs, or while it is down for some time.
-    Spoil { host: HostId, spoil: Spoil, down: Option<Duration> },
+    Spoil {
+        host: HostId,
+        spoil: Spoil,
+        down: Option<Duration>,
+    },
 }
 
 /// The faults of a run and their strength.
@@ -215,11 +239,19 @@ impl Faults {
             duplicate: swarm(Class::Duplicate, 40 * strength, 0),
             slow: swarm(Class::Slow, 50 * strength, 0),
             longest: Duration::from_millis(swarm(Class::LongDelays, 3_000, 300)),
-            order: if is_on(Class::Reorder) { Order::Free } else { Order::Kept },
+            order: if is_on(Class::Reorder) {
+                Order::Free
+            } else {
+                Order::Kept
+            },
         };
         let skews = std::array::from_fn(|_| {
             let drawn = skew(&mut prng);
-            if is_on(Class::Skew) { drawn } else { Skew::NONE }
+            if is_on(Class::Skew) {
+                drawn
+            } else {
+                Skew::NONE
+            }
         });
         Self {
             gap: prng.between(Duration::from_millis(500), Duration::from_secs(8)),
@@ -231,10 +263,18 @@ impl Faults {
             } else {
                 USUAL_UNCOMMITTED
             },
-            max_tail: if is_on(Class::ShortTail) { SHORT_TAIL } else { USUAL_TAIL },
+            max_tail: if is_on(Class::ShortTail) {
+                SHORT_TAIL
+            } else {
+                USUAL_TAIL
+            },
             spool_bytes: swarm(Class::SmallSpool, SMALL_SPOOL, USUAL_SPOOL),
             chapter_entries: swarm(Class::SmallChapters, 24 + prng.below(104), USUAL_CHAPTER),
-            deltas: swarm(Class::LargeReports, AuthFailuresCounted::MAX_DELTAS as u64, 4),
+            deltas: swarm(
+                Class::LargeReports,
+                AuthFailuresCounted::MAX_DELTAS as u64,
+                4,
+            ),
             keep_entries: swarm(Class::ShortLog, prng.below(MOST_KEPT), USUAL_KEPT),
             has_ended: false,
             prng,
@@ -245,7 +285,11 @@ impl Faults {
 
     /// The active classes.
     pub(crate) fn on(&self) -> Vec<Class> {
-        self.drawn.iter().copied().filter(|class| self.is_on(*class)).collect()
+        self.drawn
+            .iter()
+            .copied()
+            .filter(|class| self.is_on(*class))
+            .collect()
     }
 
     fn is_on(&self, class: Class) -> bool {
@@ -266,7 +310,11 @@ impl Faults {
     /// The clocks of a machine that joins later.
     pub(crate) fn later_skew(&mut self) -> Skew {
         let drawn = skew(&mut self.prng);
-        if self.is_on(Class::Skew) && !self.has_ended { drawn } else { Skew::NONE }
+        if self.is_on(Class::Skew) && !self.has_ended {
+            drawn
+        } else {
+            Skew::NONE
+        }
     }
 
     /// Whether old attacks are erased at the end.
@@ -324,8 +372,12 @@ impl Faults {
     /// The next fault; `None` if no class is active. The random choice does not depend on excluded
     /// classes.
     pub(crate) fn next(&mut self, hosts: &[HostId]) -> Option<Fault> {
-        let sudden: Vec<Class> =
-            self.drawn.iter().copied().filter(|class| Class::SUDDEN.contains(class)).collect();
+        let sudden: Vec<Class> = self
+            .drawn
+            .iter()
+            .copied()
+            .filter(|class| Class::SUDDEN.contains(class))
+            .collect();
         let class = *self.prng.pick(&sudden)?;
         let host = *self.prng.pick(hosts)?;
         let other = *self.prng.pick(hosts)?;
@@ -337,7 +389,11 @@ impl Faults {
 
 fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut Prng) -> Fault {
     let down = Duration::from_millis(20) + prng.up_to(MOST_DOWN);
-    let end = if prng.chance_per_mille(500) { End::PowerCut } else { End::Killed };
+    let end = if prng.chance_per_mille(500) {
+        End::PowerCut
+    } else {
+        End::Killed
+    };
     match class {
         Class::CrashInTurn => {
             let after = usize::try_from(prng.below(8)).unwrap_or(0);
@@ -346,27 +402,75 @@ fn fault(class: Class, host: HostId, other: HostId, hosts: &[HostId], prng: &mut
         Class::CrashInWrite => {
             let changes = prng.below(CHANGES_OF_A_WRITE);
             let is_large = prng.chance_per_mille(500);
-            Fault::Doom { host, doom: WriteFault::Cut { changes, end, is_large }, down }
+            Fault::Doom {
+                host,
+                doom: WriteFault::Cut {
+                    changes,
+                    end,
+                    is_large,
+                },
+                down,
+            }
         }
-        Class::DiskError => Fault::Doom { host, doom: WriteFault::Error { fault: disk_fault(prng), end }, down },
-        Class::Rot => Fault::Rot { host, rot: Rot::draw(prng), down },
+        Class::DiskError => Fault::Doom {
+            host,
+            doom: WriteFault::Error {
+                fault: disk_fault(prng),
+                end,
+            },
+            down,
+        },
+        Class::Rot => Fault::Rot {
+            host,
+            rot: Rot::draw(prng),
+            down,
+        },
         Class::Split if prng.chance_per_mille(400) => Fault::Heal,
-        Class::Split => Fault::Split { cut: split(prng, host, other, hosts) },
-        Class::Clog => Fault::Clog { from: host, to: other, time: prng.up_to(MOST_DOWN) },
+        Class::Split => Fault::Split {
+            cut: split(prng, host, other, hosts),
+        },
+        Class::Clog => Fault::Clog {
+            from: host,
+            to: other,
+            time: prng.up_to(MOST_DOWN),
+        },
         Class::Reset => Fault::Reset { one: host, other },
-        Class::Pause => Fault::Pause { host, time: prng.up_to(MOST_PAUSE) },
-        Class::SetClock => Fault::SetClock { host, offset: skew(prng).offset },
-        Class::Transfer => Fault::Transfer { at: other, to: host },
+        Class::Pause => Fault::Pause {
+            host,
+            time: prng.up_to(MOST_PAUSE),
+        },
+        Class::SetClock => Fault::SetClock {
+            host,
+            offset: skew(prng).offset,
+        },
+        Class::Transfer => Fault::Transfer {
+            at: other,
+            to: host,
+        },
         Class::Members if prng.chance_per_mille(500) => Fault::Join,
         Class::Members => Fault::Remove { host },
         Class::Wipe => Fault::Wipe { host },
-        Class::LiveRot => Fault::Spoil { host, spoil: Spoil::rot(prng), down: None },
-        Class::RotWhileDown => Fault::Spoil { host, spoil: Spoil::rot(prng), down: Some(down) },
+        Class::LiveRot => Fault::Spoil {
+            host,
+            spoil: Spoil::rot(prng),
+            down: None,
+        },
+        Class::RotWhileDown => Fault::Spoil {
+            host,
+            spoil: Spoil::rot(prng),
+            down: Some(down),
+        },
         Class::Unreadable => {
             let down = prng.chance_per_mille(500).then_some(down);
-            Fault::Spoil { host, spoil: Spoil::unreadable(prng), down }
+            Fault::Spoil {
+                host,
+                spoil: Spoil::unreadable(prng),
+                down,
+            }
         }
-        Class::SilentLeader => Fault::SilentLeader { time: prng.between(MOST_STALL / 3, MOST_STALL) },
+        Class::SilentLeader => Fault::SilentLeader {
+            time: prng.between(MOST_STALL / 3, MOST_STALL),
+        },
         Class::Crash
         | Class::FiveHosts
         | Class::Drop
@@ -399,22 +503,34 @@ fn disk_fault(prng: &mut Prng) -> DiskFault {
         (Operation::Rename, ErrorKind::Other),
         (Operation::SyncDir, ErrorKind::Other),
     ];
-    let (operation, kind) = prng.pick(&failing).copied().unwrap_or((Operation::SyncData, ErrorKind::Other));
+    let (operation, kind) = prng
+        .pick(&failing)
+        .copied()
+        .unwrap_or((Operation::SyncData, ErrorKind::Other));
     let after = u32::from(prng.chance_per_mille(300));
-    DiskFault { operation, after, kind }
+    DiskFault {
+        operation,
+        after,
+        kind,
+    }
 }
 
 fn skew(prng: &mut Prng) -> Skew {
     let least = Skew::NO_OFFSET - MOST_SKEW;
     let most = Skew::NO_OFFSET + MOST_SKEW;
-    Skew { drift: prng.below(2 * Skew::NO_DRIFT), offset: prng.between(least, most) }
+    Skew {
+        drift: prng.below(2 * Skew::NO_DRIFT),
+        offset: prng.between(least, most),
+    }
 }
 
 /// Isolates one host, one direction, or the incoming messages of one host, or cuts any set of
 /// directions.
 fn split(prng: &mut Prng, host: HostId, other: HostId, hosts: &[HostId]) -> Vec<(HostId, HostId)> {
     let kind = prng.below(4);
-    let directions = hosts.iter().flat_map(|from| hosts.iter().map(|to| (*from, *to)));
+    let directions = hosts
+        .iter()
+        .flat_map(|from| hosts.iter().map(|to| (*from, *to)));
     directions
         .filter(|(from, to)| {
             from != to

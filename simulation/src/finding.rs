@@ -13,21 +13,37 @@ use simulation::{Checker, Planted, run, scenarios, sequences};
 pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -> ExitCode {
     // A planted defect may also cause a panic.
     std::panic::set_hook(Box::new(|_| {}));
-    println!("{:<29} {:>6}  {:<13} what is wrong", "bug", "seed", "checker");
+    println!(
+        "{:<29} {:>6}  {:<13} what is wrong",
+        "bug", "seed", "checker"
+    );
     let all = Vec::from_iter(Bug::all().filter(|bug| only.is_none_or(|only| only == *bug)));
     let waiting = Mutex::new(all.iter().copied());
     let found = AtomicUsize::new(0);
-    let next = || waiting.lock().unwrap_or_else(PoisonError::into_inner).next();
+    let next = || {
+        waiting
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .next()
+    };
     let look = || {
         while let Some(bug) = next() {
             let result = search(bug, seeds);
             found.fetch_add(usize::from(result.is_some()), Ordering::Relaxed);
             let (seed, checker) = result
-                .map_or((None, "NOT FOUND".to_owned()), |(seed, checker)| (seed, format!("{checker:?}")));
-            let advice =
-                if seed.is_some() && seed != bug.seed { " (write this seed into bugs.txt)" } else { "" };
+                .map_or((None, "NOT FOUND".to_owned()), |(seed, checker)| {
+                    (seed, format!("{checker:?}"))
+                });
+            let advice = if seed.is_some() && seed != bug.seed {
+                " (write this seed into bugs.txt)"
+            } else {
+                ""
+            };
             let seed = seed.map_or("-".to_owned(), |seed| seed.to_string());
-            println!("{:<29} {seed:>6}  {checker:<13} {}{advice}", bug.name, bug.what);
+            println!(
+                "{:<29} {seed:>6}  {checker:<13} {}{advice}",
+                bug.name, bug.what
+            );
         }
     };
     thread::scope(|scope| {
@@ -37,13 +53,20 @@ pub(crate) fn find_bugs(only: Option<Bug>, seeds: &Range<u64>, threads: usize) -
     });
     let found = found.into_inner();
     println!("{found} of {} planted bugs found", all.len());
-    if found == all.len() { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if found == all.len() {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 /// The seed that finds a defect, and the check. Scenarios have no seed.
 fn search(bug: Bug, seeds: &Range<u64>) -> Option<(Option<u64>, Checker)> {
     if bug.is_of_tasks() {
-        return Some((None, fails_only_with(bug, || Some(scenarios().err()?.checker))?));
+        return Some((
+            None,
+            fails_only_with(bug, || Some(scenarios().err()?.checker))?,
+        ));
     }
     let mut seeds = bug.seed.into_iter().chain(seeds.clone());
     seeds.find_map(|seed| Some((Some(seed), fails_only_with(bug, || try_seed(bug, seed))?)))
@@ -55,12 +78,18 @@ fn fails_only_with(bug: Bug, failure: impl Fn() -> Option<Checker>) -> Option<Ch
     bugs::switch(Some(bug));
     let checker = failure();
     bugs::switch(None);
-    if checker.is_some() && failure().is_none() { checker } else { None }
+    if checker.is_some() && failure().is_none() {
+        checker
+    } else {
+        None
+    }
 }
 
 fn try_seed(bug: Bug, seed: u64) -> Option<Checker> {
     if bug.what.starts_with("sequences:") {
-        sequences::judge(&sequences::draw(seed)).breaks_rule(bug.rule()).then_some(Checker::Sequences)
+        sequences::judge(&sequences::draw(seed))
+            .breaks_rule(bug.rule())
+            .then_some(Checker::Sequences)
     } else {
         Some(run(seed, Planted::Nothing, None).err()?.violation.checker)
     }

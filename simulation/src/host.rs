@@ -22,13 +22,13 @@ use projections::plan::firewall::{self, FirewallChange, FirewallPlan};
 use projections::projection::Folded;
 use thiserror::Error;
 
+use crate::chapter_worker::ChapterWorker;
 use crate::clock::{HostClock, Skew};
-use crate::disk::{CHANGES_OF_A_FETCH, CHANGES_OF_A_WRITE, Drive, End, Held, AckMode};
-use crate::repair_sources::Others;
+use crate::disk::{AckMode, CHANGES_OF_A_FETCH, CHANGES_OF_A_WRITE, Drive, End, Held};
 use crate::planted::Planted;
 use crate::prng::Prng;
+use crate::repair_sources::Others;
 use crate::spool::SpoolThread;
-use crate::chapter_worker::ChapterWorker;
 
 const CLUSTER: ClusterId = ClusterId::new(*b"simulated hosts!");
 /// The incarnation of every host, since no data directory is ever recreated.
@@ -38,8 +38,13 @@ pub(crate) const TICK: Duration = Duration::from_millis(100);
 /// Maximum number of missed ticks to repeat after a pause.
 const CATCH_UP_TICKS: u32 = 2;
 /// The ids of the hosts. A run has the first three or all five.
-pub(crate) const HOSTS: [HostId; 5] =
-    [HostId::new(1), HostId::new(2), HostId::new(3), HostId::new(4), HostId::new(5)];
+pub(crate) const HOSTS: [HostId; 5] = [
+    HostId::new(1),
+    HostId::new(2),
+    HostId::new(3),
+    HostId::new(4),
+    HostId::new(5),
+];
 
 /// The first `count` hosts.
 pub(crate) fn first_hosts(count: usize) -> &'static [HostId] {
@@ -247,7 +252,14 @@ impl Host {
         let identity = self.drive.identity();
         let (disk, data) = self.drive.place();
         let start = self.process_id.0 + 1;
-        let spooled = self.spool.open(disk, data, identity, self.setup.spool_bytes, start, prng.fork())?;
+        let spooled = self.spool.open(
+            disk,
+            data,
+            identity,
+            self.setup.spool_bytes,
+            start,
+            prng.fork(),
+        )?;
         self.process_id = ProcessId(self.process_id.0 + 1);
         self.erases_since = None;
         self.first_checked = first;
@@ -259,24 +271,21 @@ impl Host {
         };
         let (disk, data) = self.drive.place();
         let history = || History::new(Arc::new(disk.clone()), data, reader.clone());
-        self.chapter_worker.open(disk.clone(), data.to_owned(), CLUSTER, history());
+        self.chapter_worker
+            .open(disk.clone(), data.to_owned(), CLUSTER, history());
         let history = history();
         let fold = |folded: &mut Folded, _| state::fold(&history, folded, commit, &mut |_| {});
         let restored_state = state::restore(&history, commit, Folded::default(), others, fold);
-        let (folded, ()) =
-            restored_state.map_err(|error| BootError::Repair(format!("{:#}", error.root_cause())))?;
+        let (folded, ()) = restored_state
+            .map_err(|error| BootError::Repair(format!("{:#}", error.root_cause())))?;
         let seals = history.seals()?;
         let committed = seals.partition_point(|seal| seal.last.index <= restored.hard_state.commit);
         restored.snapshot = snapshot_of(seals.get(..committed).unwrap_or_default());
         let base = restored.base;
         let core = Core::new(&config, restored, Box::new(history), prng.next())?;
         let key = witness_key(self.id).ok_or(BootError::Key)?;
-        let mut node = Node::new(self.identity(spooled), core, prng.bytes(), self.now(at)).with_chapters(
-            self.setup.chapters,
-            seals,
-            base,
-            key,
-        );
+        let mut node = Node::new(self.identity(spooled), core, prng.bytes(), self.now(at))
+            .with_chapters(self.setup.chapters, seals, base, key);
         let mut outputs = Vec::new();
         node.restore(folded, 0);
         node.start(&mut outputs);
@@ -326,7 +335,14 @@ impl Host {
         self.resumes_at = Duration::ZERO;
         self.stalls_until = Duration::ZERO;
         let is_fetching = self.chapter_worker.fetches_from().is_some();
-        self.drive.begin_end(if is_fetching { CHANGES_OF_A_FETCH } else { CHANGES_OF_A_WRITE }, prng);
+        self.drive.begin_end(
+            if is_fetching {
+                CHANGES_OF_A_FETCH
+            } else {
+                CHANGES_OF_A_WRITE
+            },
+            prng,
+        );
         // Log, spool and chapters may each have got further than the others.
         let first = prng.below(3);
         for iteration in 0..3 {
@@ -383,7 +399,9 @@ impl Host {
 
     /// Whether an iteration must be planned now: there is an input, and none is planned yet.
     pub(crate) fn plan_iteration(&mut self) -> bool {
-        let Some(process) = &mut self.process else { return false };
+        let Some(process) = &mut self.process else {
+            return false;
+        };
         std::mem::replace(&mut process.iteration, IterationState::Due) == IterationState::Idle
     }
 
@@ -393,7 +411,9 @@ impl Host {
         let now = self.clock.read(at);
         let durable = self.drive.durable();
         let mut outputs = Vec::new();
-        let Some(process) = &mut self.process else { return (outputs, None) };
+        let Some(process) = &mut self.process else {
+            return (outputs, None);
+        };
         process.iteration = IterationState::Idle;
         let mut inputs = Vec::new();
         // The writer's progress comes before the answers of peers that depend on it.
@@ -403,7 +423,11 @@ impl Host {
         }
         inputs.append(&mut process.inbox);
         let unreachable = std::mem::take(&mut process.unreachable);
-        inputs.extend(unreachable.into_iter().map(|host| Input::Unreachable { host }));
+        inputs.extend(
+            unreachable
+                .into_iter()
+                .map(|host| Input::Unreachable { host }),
+        );
         inputs.extend((0..std::mem::take(&mut process.ticks)).map(|_| Input::Tick));
         process.node.handle_all(inputs, now, &mut outputs);
         (outputs, process.ending.take())
@@ -427,7 +451,9 @@ impl Host {
     pub(crate) fn enforce(&mut self, change: &FirewallChange) {
         if let Some(process) = &mut self.process {
             process.kernel.apply(change);
-            process.provisional.retain(|source| !change.addresses.contains_key(source));
+            process
+                .provisional
+                .retain(|source| !change.addresses.contains_key(source));
         }
     }
 
@@ -450,15 +476,23 @@ impl Host {
         let heard = |process: &Process| {
             let views = process.node.views();
             let views = views.read().unwrap_or_else(PoisonError::into_inner);
-            self.known.iter().copied().chain(views.hosts.rows().map(|row| row.host)).max()
+            self.known
+                .iter()
+                .copied()
+                .chain(views.hosts.rows().map(|row| row.host))
+                .max()
         };
         let may_be_new = |process: &Process| heard(process).max(Some(self.id)) < Some(peer);
-        self.process.as_ref().is_some_and(|process| process.peers.contains(&peer) || may_be_new(process))
+        self.process
+            .as_ref()
+            .is_some_and(|process| process.peers.contains(&peer) || may_be_new(process))
     }
 
     /// The hosts that the transport knows.
     pub(crate) fn peers(&self) -> impl Iterator<Item = HostId> {
-        self.process.iter().flat_map(|process| process.peers.iter().copied())
+        self.process
+            .iter()
+            .flat_map(|process| process.peers.iter().copied())
     }
 
     /// Erases the host's disk. The host does not return under its old id.
@@ -474,8 +508,16 @@ impl Host {
 
     /// An address that is still blocked provisionally although the log has decided otherwise.
     pub(crate) fn stray(&self) -> Option<IpAddr> {
-        let Process { provisional, unheard, node, .. } = self.process.as_ref()?;
-        provisional.difference(unheard).copied().find(|source| !node.model().drops(*source))
+        let Process {
+            provisional,
+            unheard,
+            node,
+            ..
+        } = self.process.as_ref()?;
+        provisional
+            .difference(unheard)
+            .copied()
+            .find(|source| !node.model().drops(*source))
     }
 
     /// Records that the spool has lost records, so the log may never decide some provisional
@@ -493,10 +535,16 @@ impl Host {
 
 /// An empty disk.
 fn drive(id: HostId, setup: Setup) -> Drive {
-    let identity = WalIdentity { cluster: CLUSTER, host: id, incarnation: INCARNATION };
+    let identity = WalIdentity {
+        cluster: CLUSTER,
+        host: id,
+        incarnation: INCARNATION,
+    };
     let ack_mode = match setup.planted {
         Planted::AckBeforeSync => AckMode::AcksBeforeSync,
-        Planted::Nothing | Planted::NewIdOnRetry | Planted::ReuseObservationNumbers => AckMode::AcksAfterSync,
+        Planted::Nothing | Planted::NewIdOnRetry | Planted::ReuseObservationNumbers => {
+            AckMode::AcksAfterSync
+        }
     };
     let founders = ConfState::new(setup.founders.iter().copied(), []);
     Drive::new(identity, founders, setup.log_file_bytes, ack_mode)

@@ -46,8 +46,14 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
             scope.spawn(work);
         }
     });
-    let Tally { done, failed, steps, findings, exemptions, .. } =
-        tally.into_inner().unwrap_or_else(PoisonError::into_inner);
+    let Tally {
+        done,
+        failed,
+        steps,
+        findings,
+        exemptions,
+        ..
+    } = tally.into_inner().unwrap_or_else(PoisonError::into_inner);
     for (check, seeds) in findings.iter() {
         println!("rule {}, {check:?}: {seeds} seeds", check.rule());
     }
@@ -55,8 +61,15 @@ pub(crate) fn run(arguments: &Arguments) -> ExitCode {
         let (seeds, checks) = exemptions.get(exemption).cloned().unwrap_or_default();
         println!("excused in {seeds:>4} seeds: {text} {checks:?}");
     }
-    println!("{done} seeds with {steps} steps, {failed} failed; commit {}", commit());
-    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    println!(
+        "{done} seeds with {steps} steps, {failed} failed; commit {}",
+        commit()
+    );
+    if failed == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 /// Returns whether the seed passes.
@@ -65,16 +78,36 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
     let steps = draw(seed);
     let verdict = judge(&steps);
     for check in verdict.findings.keys().copied() {
-        if *lock().findings.entry(check).and_modify(|seeds| *seeds += 1).or_insert(1) > MOST_SHOWN {
+        if *lock()
+            .findings
+            .entry(check)
+            .and_modify(|seeds| *seeds += 1)
+            .or_insert(1)
+            > MOST_SHOWN
+        {
             continue;
         }
-        let steps = if arguments.whole { steps.clone() } else { shrink(steps.clone(), check) };
-        let short = if arguments.whole { verdict.clone() } else { judge(&steps) };
+        let steps = if arguments.whole {
+            steps.clone()
+        } else {
+            shrink(steps.clone(), check)
+        };
+        let short = if arguments.whole {
+            verdict.clone()
+        } else {
+            judge(&steps)
+        };
         // The lock is held while printing, so that the output of two seeds does not mix.
         let mut tally = lock();
-        if tally.shown.insert((check, steps.iter().map(|step| step.name()).collect())) {
+        if tally
+            .shown
+            .insert((check, steps.iter().map(|step| step.name()).collect()))
+        {
             let detail = short.findings.get(&check).map_or("", String::as_str);
-            println!("seed {seed} breaks rule {}, {check:?}: {detail}", check.rule());
+            println!(
+                "seed {seed} breaks rule {}, {check:?}: {detail}",
+                check.rule()
+            );
             let lines = short
                 .lines
                 .iter()
@@ -83,8 +116,16 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
                 println!("    {line}");
             }
             let comment = format!("Rule {}, {check:?}: {detail}", check.rule());
-            let stored = Stored { comment, steps, actions: short.actions };
-            store(&stored, format!("{seed}-{check:?}.steps").as_ref(), arguments);
+            let stored = Stored {
+                comment,
+                steps,
+                actions: short.actions,
+            };
+            store(
+                &stored,
+                format!("{seed}-{check:?}.steps").as_ref(),
+                arguments,
+            );
         }
     }
     if arguments.trace && verdict.findings.is_empty() {
@@ -93,7 +134,11 @@ fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
         }
     }
     if arguments.seed.is_some() {
-        let stored = Stored { comment: String::new(), steps: steps.clone(), actions: verdict.actions };
+        let stored = Stored {
+            comment: String::new(),
+            steps: steps.clone(),
+            actions: verdict.actions,
+        };
         store(&stored, format!("{seed}.steps").as_ref(), arguments);
     }
     let mut tally = lock();
@@ -119,23 +164,42 @@ pub(crate) fn replay(arguments: &Arguments) -> ExitCode {
             println!("{}: {why}", path.display());
         }
     }
-    println!("{} stored sequences, {failed} failed; commit {}", arguments.replay.len(), commit());
-    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    println!(
+        "{} stored sequences, {failed} failed; commit {}",
+        arguments.replay.len(),
+        commit()
+    );
+    if failed == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 fn replay_file(path: &Path, arguments: &Arguments) -> Result<(), String> {
-    let stored: Stored = fs::read_to_string(path).map_err(|error| error.to_string())?.parse()?;
+    let stored: Stored = fs::read_to_string(path)
+        .map_err(|error| error.to_string())?
+        .parse()?;
     let verdict = judge(&stored.steps);
     if arguments.trace {
- for line in &verdict.lines {
-        println!("{line}");
+        for line in &verdict.lines {
+            println!("{line}");
+        }
     }
-}
     if let Some((check, detail)) = verdict.findings.first_key_value() {
         return Err(format!("breaks rule {}, {check:?}: {detail}", check.rule()));
     }
-    let Some(deviation) = stored.deviation(&verdict) else { return Ok(()) };
-    store(&Stored { actions: verdict.actions, ..stored }, path.file_name().unwrap_or_default(), arguments);
+    let Some(deviation) = stored.deviation(&verdict) else {
+        return Ok(());
+    };
+    store(
+        &Stored {
+            actions: verdict.actions,
+            ..stored
+        },
+        path.file_name().unwrap_or_default(),
+        arguments,
+    );
     Err(deviation)
 }
 

@@ -31,16 +31,17 @@
 //! real length. A log that keeps almost nothing may fetch them forever without catching up.
 
 pub mod bugs;
+mod chapter_worker;
 mod check;
 mod clock;
 mod disk;
-mod repair_sources;
 mod faults;
 mod host;
 mod network;
 mod planted;
 mod prng;
 mod regressions;
+mod repair_sources;
 mod servers;
 mod spoil;
 mod spool;
@@ -48,15 +49,16 @@ mod spool;
 mod tests;
 mod trace;
 mod workload;
-mod chapter_worker;
 mod world;
 
 pub use check::{Checker, Violation};
 pub use faults::Class;
 pub use planted::Planted;
 pub use regressions::regressions;
-pub use servers::{ExemptionCounts, EngineDefect, Work, matrix, run_servers, scenarios, sequences, shared_matrix};
+pub use servers::{
+    EngineDefect, ExemptionCounts, Work, matrix, run_servers, scenarios, sequences, shared_matrix,
+};
 pub use trace::Echo;
 pub use world::{
-    Failure, Counters, Options, Report, is_panic_caught, run, run_with, run_with_servers, shrink,
+    Counters, Failure, Options, Report, is_panic_caught, run, run_with, run_with_servers, shrink,
 };

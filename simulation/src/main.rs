@@ -35,8 +35,8 @@ use clap::{ArgGroup, Parser};
 use mimalloc::MiMalloc;
 use simulation::bugs::{self, Bug};
 use simulation::{
-    Echo, Failure, Counters, Planted, Report, Work, matrix, regressions, run, run_servers, run_with_servers,
-    scenarios, shared_matrix, shrink,
+    Counters, Echo, Failure, Planted, Report, Work, matrix, regressions, run, run_servers,
+    run_with_servers, scenarios, shared_matrix, shrink,
 };
 
 /// Simulated hosts allocate as much as real ones do.
@@ -171,7 +171,9 @@ fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> 
     let work = || {
         bugs::switch(arguments.bug); // A switch of this thread.
         while !is_over.load(Ordering::Relaxed) {
-            let Some(seed) = seeds.lock().unwrap_or_else(PoisonError::into_inner).next() else { return };
+            let Some(seed) = seeds.lock().unwrap_or_else(PoisonError::into_inner).next() else {
+                return;
+            };
             SEED.set(seed);
             let holds = run_seed(seed, arguments, &tally);
             is_over.fetch_or(!holds && !arguments.keep_going, Ordering::Relaxed);
@@ -186,15 +188,26 @@ fn run_seeds(seeds: impl Iterator<Item = u64> + Send, arguments: &Arguments) -> 
     let seconds = started.elapsed().as_secs_f64();
     let an_hour = 3_600.0 * done as f64 / seconds;
     println!("{sum:?}");
-    println!("{done} seeds, {failed} failed, {seconds:.1} s, {an_hour:.0} seeds/h on {threads} threads");
-    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    println!(
+        "{done} seeds, {failed} failed, {seconds:.1} s, {an_hour:.0} seeds/h on {threads} threads"
+    );
+    if failed == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 /// Returns whether the seed passes.
 fn run_seed(seed: u64, arguments: &Arguments, tally: &Mutex<Tally>) -> bool {
-    let echo: Option<Echo> = arguments.trace.then(|| Box::new(|line: &str| println!("{line}")) as Echo);
-    let result =
-        if arguments.nodes { run_with_servers(seed, echo) } else { run(seed, arguments.planted, echo) };
+    let echo: Option<Echo> = arguments
+        .trace
+        .then(|| Box::new(|line: &str| println!("{line}")) as Echo);
+    let result = if arguments.nodes {
+        run_with_servers(seed, echo)
+    } else {
+        run(seed, arguments.planted, echo)
+    };
     // The lock is held while printing, so that the output of two seeds does not mix.
     let mut tally = tally.lock().unwrap_or_else(PoisonError::into_inner);
     tally.done += 1;
@@ -219,21 +232,38 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
     let mut sum = Work::default();
     match scenarios().and_then(|_| Ok(shared_matrix(1)?.into_iter().chain(matrix(1)?))) {
         Ok(kinds) => {
-            for (kind, Work { done, undone, kills, exempted, .. }) in kinds {
-                println!("{kind:<24} {:>4} cases, {kills:>4} kills, {undone:>4} undone", done + undone);
+            for (
+                kind,
+                Work {
+                    done,
+                    undone,
+                    kills,
+                    exempted,
+                    ..
+                },
+            ) in kinds
+            {
+                println!(
+                    "{kind:<24} {:>4} cases, {kills:>4} kills, {undone:>4} undone",
+                    done + undone
+                );
                 sum.exempted.add(&exempted);
             }
         }
         Err(violation) => {
             failed += 1;
-            println!("a scenario or the matrix fails; commit {}; {violation}", commit());
+            println!(
+                "a scenario or the matrix fails; commit {}; {violation}",
+                commit()
+            );
         }
     }
     for seed in seeds.clone() {
         if failed > 0 && !arguments.keep_going {
             break;
         }
-        let echo = (!arguments.keep_going).then(|| Box::new(|line: &str| println!("{line}")) as Echo);
+        let echo =
+            (!arguments.keep_going).then(|| Box::new(|line: &str| println!("{line}")) as Echo);
         match run_servers(seed, None, echo) {
             Ok(work) => sum.add(&work),
             Err(violation) => {
@@ -243,47 +273,78 @@ fn try_servers(seeds: &Range<u64>, arguments: &Arguments) -> ExitCode {
         }
     }
     println!("{sum:?}; {failed} failed");
-    if failed == 0 { ExitCode::SUCCESS } else { ExitCode::FAILURE }
+    if failed == 0 {
+        ExitCode::SUCCESS
+    } else {
+        ExitCode::FAILURE
+    }
 }
 
 fn print_report(report: &Report) {
-    let Report { seed, trace_hash, counters } = report;
+    let Report {
+        seed,
+        trace_hash,
+        counters,
+    } = report;
     println!("seed {seed} holds; trace {trace_hash:016x}; {counters:?}");
 }
 
 /// Prints the end of the trace, the failure, and the classes of faults that it needs.
 fn print_failure(failure: &Failure, arguments: &Arguments) {
-    let Failure { seed, trace_hash, violation, faults, tail } = failure;
+    let Failure {
+        seed,
+        trace_hash,
+        violation,
+        faults,
+        tail,
+    } = failure;
     if !arguments.trace {
         for line in tail.iter() {
             println!("{line}");
         }
     }
-    println!("seed {seed} fails; commit {}; trace {trace_hash:016x}; {violation}", commit());
+    println!(
+        "seed {seed} fails; commit {}; trace {trace_hash:016x}; {violation}",
+        commit()
+    );
     if !arguments.nodes {
-        println!("faults that it needs: {:?}, of {faults:?}", shrink(failure, arguments.planted));
+        println!(
+            "faults that it needs: {:?}, of {faults:?}",
+            shrink(failure, arguments.planted)
+        );
     }
 }
 
 /// The commit of the working tree.
 fn commit() -> String {
-    let output = Command::new("git").args(["describe", "--always", "--dirty"]).output();
-    let text = output.ok().and_then(|output| String::from_utf8(output.stdout).ok());
+    let output = Command::new("git")
+        .args(["describe", "--always", "--dirty"])
+        .output();
+    let text = output
+        .ok()
+        .and_then(|output| String::from_utf8(output.stdout).ok());
     text.map_or_else(|| "unknown".to_owned(), |text| text.trim().to_owned())
 }
 
 fn parse_range(text: &str) -> Result<Range<u64>, String> {
-    let (from, to) = text.split_once("..").ok_or("write FROM..TO, such as 1..2000")?;
-    let number = |text: &str| text.parse::<u64>().map_err(|error| format!("{text:?}: {error}"));
+    let (from, to) = text
+        .split_once("..")
+        .ok_or("write FROM..TO, such as 1..2000")?;
+    let number = |text: &str| {
+        text.parse::<u64>()
+            .map_err(|error| format!("{text:?}: {error}"))
+    };
     Ok(number(from)?..number(to)?)
 }
 
 fn parse_planted(text: &str) -> Result<Planted, String> {
     let known = || [Planted::Nothing].into_iter().chain(Planted::ALL);
-    known().find(|planted| planted.name() == text).ok_or_else(|| {
-        let names: Vec<&str> = known().map(Planted::name).collect();
-        format!("not one of {}", names.join(", "))
-    })
+    known()
+        .find(|planted| planted.name() == text)
+        .ok_or_else(|| {
+            let names: Vec<&str> = known().map(Planted::name).collect();
+            format!("not one of {}", names.join(", "))
+        })
 }
 
 fn parse_bug(text: &str) -> Result<Bug, String> {

@@ -41,8 +41,13 @@ pub(crate) enum Order {
 
 impl LinkQuality {
     /// A good local network.
-    pub(crate) const FAIR: Self =
-        Self { drop: 0, duplicate: 0, slow: 0, longest: LATENCY, order: Order::Kept };
+    pub(crate) const FAIR: Self = Self {
+        drop: 0,
+        duplicate: 0,
+        slow: 0,
+        longest: LATENCY,
+        order: Order::Kept,
+    };
 }
 
 /// Usual maximum delay.
@@ -118,27 +123,48 @@ impl Network {
     /// back.
     pub(crate) fn connects(&mut self, now: Duration, one: HostId, other: HostId) -> bool {
         let is_open = |direction| {
-            !self.cut.contains(&direction) && self.clogged.get(&direction).is_none_or(|until| *until <= now)
+            !self.cut.contains(&direction)
+                && self
+                    .clogged
+                    .get(&direction)
+                    .is_none_or(|until| *until <= now)
         };
-        is_open((one, other)) && is_open((other, one)) && !self.prng.chance_per_mille(self.link_quality.drop)
+        is_open((one, other))
+            && is_open((other, one))
+            && !self.prng.chance_per_mille(self.link_quality.drop)
     }
 
     pub(crate) fn send(&mut self, now: Duration, from: HostId, to: HostId) -> SendOutcome {
         let is_silent = self.silent.get(&from).is_some_and(|until| now < *until);
         if is_silent || self.cut.contains(&(from, to)) {
             // A dead connection is noticed after some time. Until then, messages are lost silently.
-            return if self.prng.chance_per_mille(500) { SendOutcome::Refused } else { SendOutcome::Arrives(Vec::new()) };
+            return if self.prng.chance_per_mille(500) {
+                SendOutcome::Refused
+            } else {
+                SendOutcome::Arrives(Vec::new())
+            };
         }
         if self.prng.chance_per_mille(self.link_quality.drop) {
             return SendOutcome::Arrives(Vec::new());
         }
-        let copies = if self.prng.chance_per_mille(self.link_quality.duplicate) { 2 } else { 1 };
+        let copies = if self.prng.chance_per_mille(self.link_quality.duplicate) {
+            2
+        } else {
+            1
+        };
         SendOutcome::Arrives((0..copies).map(|_| self.delay(now, (from, to))).collect())
     }
 
     fn delay(&mut self, now: Duration, direction: Direction) -> Duration {
-        let most = if self.prng.chance_per_mille(self.link_quality.slow) { self.link_quality.longest } else { LATENCY };
-        let clogged = self.clogged.get(&direction).map_or(Duration::ZERO, |until| until.saturating_sub(now));
+        let most = if self.prng.chance_per_mille(self.link_quality.slow) {
+            self.link_quality.longest
+        } else {
+            LATENCY
+        };
+        let clogged = self
+            .clogged
+            .get(&direction)
+            .map_or(Duration::ZERO, |until| until.saturating_sub(now));
         let delay = clogged + SHORTEST + self.prng.up_to(most);
         match self.link_quality.order {
             Order::Free => delay,

@@ -15,7 +15,11 @@ pub enum Planted {
 }
 
 impl Planted {
-    pub const ALL: [Self; 3] = [Self::AckBeforeSync, Self::NewIdOnRetry, Self::ReuseObservationNumbers];
+    pub const ALL: [Self; 3] = [
+        Self::AckBeforeSync,
+        Self::NewIdOnRetry,
+        Self::ReuseObservationNumbers,
+    ];
 
     /// The defect's name on the command line.
     pub const fn name(self) -> &'static str {

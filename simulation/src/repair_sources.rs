@@ -25,7 +25,11 @@ pub(crate) struct Others(pub(crate) Vec<Running>);
 
 impl RepairSources for Others {
     fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
-        Box::new(self.0.iter().map(|running| Box::new(running.clone()) as Box<dyn RepairSource>))
+        Box::new(
+            self.0
+                .iter()
+                .map(|running| Box::new(running.clone()) as Box<dyn RepairSource>),
+        )
     }
 }
 
@@ -34,9 +38,17 @@ impl RepairSource for Running {
         self.host
     }
 
-    fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
+    fn file(
+        &mut self,
+        chapter: ChapterNumber,
+        name: &str,
+        offset: u64,
+    ) -> Result<FilePart, BulkError> {
         let Self { host, disk, data } = self;
-        let refused = |reason| BulkError::Refused { host: *host, reason };
+        let refused = |reason| BulkError::Refused {
+            host: *host,
+            reason,
+        };
         file_part(&*disk, data.as_path(), chapter, name, offset, AT_ONCE).map_err(refused)
     }
 }

@@ -26,7 +26,7 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{LeaseAbsence, Output, Problem};
-use log_format::ids::{HostId, TaskId, LogIndex, ServerId};
+use log_format::ids::{HostId, LogIndex, ServerId, TaskId};
 use projections::decide::{Compute, ComputeCommand, Model, Report};
 
 use self::checks::{Checks, Machines};
@@ -92,7 +92,14 @@ pub struct ExemptionCounts {
 
 impl ExemptionCounts {
     /// Adds the counters of another run.
-    pub fn add(&mut self, Self { forced, unwatched, interrupted_rollback }: &Self) {
+    pub fn add(
+        &mut self,
+        Self {
+            forced,
+            unwatched,
+            interrupted_rollback,
+        }: &Self,
+    ) {
         self.forced += forced;
         self.unwatched += unwatched;
         self.interrupted_rollback += interrupted_rollback;
@@ -101,7 +108,19 @@ impl ExemptionCounts {
 
 impl Work {
     /// Adds the counters of another run.
-    pub fn add(&mut self, Self { done, undone, moves, takeovers, lapses, failovers, kills, exempted }: &Self) {
+    pub fn add(
+        &mut self,
+        Self {
+            done,
+            undone,
+            moves,
+            takeovers,
+            lapses,
+            failovers,
+            kills,
+            exempted,
+        }: &Self,
+    ) {
         self.done += done;
         self.undone += undone;
         self.moves += moves;
@@ -179,7 +198,10 @@ impl Site {
     pub(crate) fn new(prng: Prng, hosts: &[HostId], defect: Option<EngineDefect>) -> Self {
         Self {
             prng,
-            engines: hosts.iter().map(|host| (*host, Engine::new(*host, defect))).collect(),
+            engines: hosts
+                .iter()
+                .map(|host| (*host, Engine::new(*host, defect)))
+                .collect(),
             ceph: Ceph::default(),
             phones: phones::Phones::default(),
             shells: hosts.iter().map(|host| (*host, Shell::default())).collect(),
@@ -222,13 +244,31 @@ impl Site {
 
     /// Checks a committed entry, before any host has acted on it.
     pub(crate) fn fold(&mut self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
-        self.checks.fold(index, envelope, Machines { engines: &self.engines, ceph: &self.ceph })
+        self.checks.fold(
+            index,
+            envelope,
+            Machines {
+                engines: &self.engines,
+                ceph: &self.ceph,
+            },
+        )
     }
 
     /// Lets every machine work for one step. Returns what the hosts ask of the cluster.
-    pub(crate) fn step(&mut self, context: &StepContext<'_>) -> Result<Vec<(HostId, Request)>, Violation> {
+    pub(crate) fn step(
+        &mut self,
+        context: &StepContext<'_>,
+    ) -> Result<Vec<(HostId, Request)>, Violation> {
         let requests = self.work_for_a_step(context);
-        self.checks.check(Machines { engines: &self.engines, ceph: &self.ceph }, context.now).map(|()| requests)
+        self.checks
+            .check(
+                Machines {
+                    engines: &self.engines,
+                    ceph: &self.ceph,
+                },
+                context.now,
+            )
+            .map(|()| requests)
     }
 
     fn work_for_a_step(&mut self, context: &StepContext<'_>) -> Vec<(HostId, Request)> {
@@ -236,16 +276,19 @@ impl Site {
             self.inject_faults(context);
         }
         for host in self.engines.keys().copied().collect::<Vec<_>>() {
-            self.engines.entry(host).and_modify(|engine| engine.pass(&mut self.ceph, context.now));
+            self.engines
+                .entry(host)
+                .and_modify(|engine| engine.pass(&mut self.ceph, context.now));
             self.advance_late(host, context);
             if let Some(state) = context.states.get(&host) {
                 self.serve(host, state, context);
             }
         }
         self.pass_frames(context.now);
-        for (_, host, report) in
-            Vec::from_iter(self.late_reports.extract_if(.., |(due, ..)| *due <= context.now))
-        {
+        for (_, host, report) in Vec::from_iter(
+            self.late_reports
+                .extract_if(.., |(due, ..)| *due <= context.now),
+        ) {
             self.report(host, report);
         }
         std::mem::take(&mut self.requests)
@@ -253,24 +296,29 @@ impl Site {
 
     fn inject_faults(&mut self, context: &StepContext<'_>) {
         for (host, state) in &context.states {
-            let is_protected = state.servers().any(|server| server.is_on && state.replicas(server).next().is_some());
+            let is_protected = state
+                .servers()
+                .any(|server| server.is_on && state.replicas(server).next().is_some());
             if self.is_unattended && !is_protected && self.prng.chance_per_mille(200) {
                 let command = users::protect(&mut self.prng, state, *host);
-                self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
+                self.requests
+                    .extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
             if self.is_unattended && self.prng.chance_per_mille(800) {
                 continue;
             }
             if self.prng.chance_per_mille(150) {
                 let hosts: Vec<_> = self.engines.keys().copied().collect();
-                let is_away =
-                    |other| !context.states.contains_key(&other) || context.cut.contains(&(*host, other));
+                let is_away = |other| {
+                    !context.states.contains_key(&other) || context.cut.contains(&(*host, other))
+                };
                 // The rescue is drawn in either case, so that both modes use the same random
                 // numbers.
                 let rescue = users::rescue(&mut self.prng, state, is_away);
                 let rescue = if self.is_unattended { None } else { rescue };
                 let command = rescue.or_else(|| users::command(&mut self.prng, state, &hosts));
-                self.requests.extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
+                self.requests
+                    .extend(command.map(|command| (*host, Request::Submit(Box::new(command)))));
             }
             if self.prng.chance_per_mille(5) {
                 let down = self.prng.up_to(Duration::from_secs(60));
@@ -278,7 +326,11 @@ impl Site {
             }
             if self.prng.chance_per_mille(4) {
                 let long = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
-                let absence = if self.prng.chance_per_mille(300) { LeaseAbsence::ShutDown } else { long };
+                let absence = if self.prng.chance_per_mille(300) {
+                    LeaseAbsence::ShutDown
+                } else {
+                    long
+                };
                 self.stop_in_order(*host, absence, context.now);
             }
             for server in state.servers() {
@@ -291,8 +343,12 @@ impl Site {
                 }
             }
             // The start that follows a crash races with the stop of a move or a takeover.
-            let is_critical = state.open_tasks().any(|task| task.changes_host() && task.at.host == *host);
-            if self.prng.chance_per_mille(if is_critical { 150 } else { 10 })
+            let is_critical = state
+                .open_tasks()
+                .any(|task| task.changes_host() && task.at.host == *host);
+            if self
+                .prng
+                .chance_per_mille(if is_critical { 150 } else { 10 })
                 && let Some(engine) = self.engines.get_mut(host)
             {
                 engine.guests.pop_first();
@@ -303,11 +359,18 @@ impl Site {
     /// Ends the host's process. Its servers run on, and some of its requests are still carried out.
     pub(crate) fn kill_process(&mut self, host: HostId) {
         // A machine that is shutting down starts no further process before its next boot.
-        if self.engines.get(&host).is_some_and(|engine| engine.is_shutting_down) {
+        if self
+            .engines
+            .get(&host)
+            .is_some_and(|engine| engine.is_shutting_down)
+        {
             return self.cut_power(host);
         }
         self.checks.work.kills += 1;
-        let mut before = self.shells.insert(host, Shell::default()).unwrap_or_default();
+        let mut before = self
+            .shells
+            .insert(host, Shell::default())
+            .unwrap_or_default();
         if let Some(engine) = self.engines.get_mut(&host).filter(|engine| engine.is_up()) {
             engine.late_grant = before.grant.take();
         }
@@ -326,7 +389,9 @@ impl Site {
     /// Ends the engine service with all its requests, until that time. Its servers run on.
     fn kill_service(&mut self, host: HostId, until: Duration) {
         self.checks.work.kills += 1;
-        self.engines.entry(host).and_modify(|engine| engine.kill(until));
+        self.engines
+            .entry(host)
+            .and_modify(|engine| engine.kill(until));
     }
 
     /// Cuts the machine's power, until [`Self::boot`].
@@ -342,7 +407,18 @@ impl Site {
 
     /// Why the machines do not match the log yet.
     pub(crate) fn pending_work(&self, now: Duration) -> Option<String> {
-        let late = self.late_reports.first().map(|late| format!("{late:?} is on its way"));
-        late.or_else(|| self.checks.pending_work(Machines { engines: &self.engines, ceph: &self.ceph }, now))
+        let late = self
+            .late_reports
+            .first()
+            .map(|late| format!("{late:?} is on its way"));
+        late.or_else(|| {
+            self.checks.pending_work(
+                Machines {
+                    engines: &self.engines,
+                    ceph: &self.ceph,
+                },
+                now,
+            )
+        })
     }
 }

@@ -47,7 +47,11 @@ type Found = (PathBuf, Vec<u8>);
 impl Spoil {
     /// Draws damage that changes bytes.
     pub(crate) fn rot(prng: &mut Prng) -> Self {
-        let kind = if prng.chance_per_mille(600) { Kind::Flip } else { Kind::Lose };
+        let kind = if prng.chance_per_mille(600) {
+            Kind::Flip
+        } else {
+            Kind::Lose
+        };
         Self::of(kind, prng)
     }
 
@@ -59,14 +63,19 @@ impl Spoil {
     fn of(kind: Kind, prng: &mut Prng) -> Self {
         let folders = [Folder::Log, Folder::Chapters, Folder::States, Folder::Spool];
         let folder = prng.pick(&folders).copied().unwrap_or(Folder::Log);
-        Self { folder, kind, place: prng.next() }
+        Self {
+            folder,
+            kind,
+            place: prng.next(),
+        }
     }
 
     /// Whether the host needs other hosts to repair it.
     pub(crate) fn needs_others(self) -> bool {
         match (self.folder, self.kind) {
             (Folder::Log | Folder::Chapters | Folder::States, Kind::Flip | Kind::Lose) => true,
-            (Folder::Log | Folder::Chapters | Folder::States, Kind::Unreadable) | (Folder::Spool, _) => false,
+            (Folder::Log | Folder::Chapters | Folder::States, Kind::Unreadable)
+            | (Folder::Spool, _) => false,
         }
     }
 
@@ -75,8 +84,14 @@ impl Spoil {
         let mut prng = Prng::new(self.place);
         let files = files(disk, &self.directory(data));
         // Recently written data is most likely to be read again.
-        let recent = if prng.chance_per_mille(500) { files.last() } else { None };
-        let Some((path, bytes)) = recent.or_else(|| prng.pick(&files)) else { return false };
+        let recent = if prng.chance_per_mille(500) {
+            files.last()
+        } else {
+            None
+        };
+        let Some((path, bytes)) = recent.or_else(|| prng.pick(&files)) else {
+            return false;
+        };
         let is_newest = files.last().is_some_and(|(newest, _)| newest == path);
         let end = match (self.kind, self.folder) {
             // Without one of its sectors, the last batch would equal an interrupted write.
@@ -85,7 +100,11 @@ impl Spoil {
         };
         // The first block of a log file can be restored after a changed bit, but not after the loss
         // of a sector.
-        let begin = if (self.kind, self.folder) == (Kind::Lose, Folder::Log) { BLOCK } else { 0 };
+        let begin = if (self.kind, self.folder) == (Kind::Lose, Folder::Log) {
+            BLOCK
+        } else {
+            0
+        };
         let sectors = bytes.chunks(SECTOR).enumerate();
         let written = sectors.filter(|(sector, bytes)| {
             (begin..end).contains(&(sector * SECTOR)) && bytes.iter().any(|byte| *byte != 0)
@@ -93,14 +112,18 @@ impl Spoil {
         let written: Vec<usize> = written.map(|(sector, _)| sector).collect();
         let tail = written.len().saturating_sub(RECENT);
         let recent = recent.and_then(|_| written.get(tail..)).unwrap_or(&written);
-        let Some(sector) = prng.pick(recent) else { return false };
+        let Some(sector) = prng.pick(recent) else {
+            return false;
+        };
         let length = bytes.len().saturating_sub(sector * SECTOR).min(SECTOR) as u64;
         disk.inject_defect(path, *sector, self.defect(length, &mut prng))
     }
 
     fn defect(self, length: u64, prng: &mut Prng) -> Defect {
         match self.kind {
-            Kind::Flip => Defect::Flipped { bit: u16::try_from(prng.below(length * 8)).unwrap_or(0) },
+            Kind::Flip => Defect::Flipped {
+                bit: u16::try_from(prng.below(length * 8)).unwrap_or(0),
+            },
             Kind::Lose => Defect::Lost,
             Kind::Unreadable => {
                 let times = 1 + u32::try_from(prng.below(MOST_ATTEMPTS)).unwrap_or(0);
@@ -123,7 +146,10 @@ impl Spoil {
 fn files(disk: &MemoryDisk, directory: &Path) -> Vec<Found> {
     let mut found: Vec<Found> = Vec::new();
     disk.for_each_image(|path, bytes| {
-        let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or_default();
+        let extension = path
+            .extension()
+            .and_then(|extension| extension.to_str())
+            .unwrap_or_default();
         let is_known =
             path.starts_with(directory) && ["wal", "zst", "state", "past", ""].contains(&extension);
         if is_known && found.last().is_none_or(|(last, _)| last != path) {
@@ -136,5 +162,7 @@ fn files(disk: &MemoryDisk, directory: &Path) -> Vec<Found> {
 /// The start of the last batch in a file.
 fn last_batch(bytes: &[u8]) -> usize {
     let mut blocks = bytes.chunks(BLOCK).enumerate();
-    blocks.rfind(|(_, block)| block.starts_with(b"WBAT")).map_or(0, |(at, _)| at * BLOCK)
+    blocks
+        .rfind(|(_, block)| block.starts_with(b"WBAT"))
+        .map_or(0, |(at, _)| at * BLOCK)
 }

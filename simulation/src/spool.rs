@@ -55,11 +55,23 @@ impl SpoolThread {
         start: u32,
         mut prng: Prng,
     ) -> Result<Option<OriginSequence>, SpoolError> {
-        let stamps = move || FileStamp { nonce: prng.next(), created_at: Timestamp::ZERO };
-        let options = SpoolOptions { file_bytes: FILE_BYTES, bound_bytes };
+        let stamps = move || FileStamp {
+            nonce: prng.next(),
+            created_at: Timestamp::ZERO,
+        };
+        let options = SpoolOptions {
+            file_bytes: FILE_BYTES,
+            bound_bytes,
+        };
         let given_upto = given_before(start);
         let limits = SpaceLimits::NONE;
-        let setup = SpoolSetup { identity, options, given_upto, limits, stamps: Box::new(stamps) };
+        let setup = SpoolSetup {
+            identity,
+            options,
+            given_upto,
+            limits,
+            stamps: Box::new(stamps),
+        };
         let (spool, found) = Spool::open(Arc::new(disk.clone()), data, setup)?;
         self.keeper = Some(SpoolWorker::new(spool));
         Ok(found.last)
@@ -81,7 +93,12 @@ impl SpoolThread {
             is_read |= matches!(order, SpoolOrder::LeaveBehind | SpoolOrder::Read { .. });
             !(is_read && matches!(order, SpoolOrder::Append(_)))
         };
-        let together = self.queue.iter().take(GROUP).take_while(is_together).count();
+        let together = self
+            .queue
+            .iter()
+            .take(GROUP)
+            .take_while(is_together)
+            .count();
         self.in_flight = Some(self.queue.drain(..together).collect());
     }
 
@@ -91,7 +108,12 @@ impl SpoolThread {
         let mut durable = Vec::new();
         let mut refused = Vec::new();
         let (Some(keeper), Some(orders)) = (&mut self.keeper, self.in_flight.take()) else {
-            return Finished { told, durable, refused, result: Ok(()) };
+            return Finished {
+                told,
+                durable,
+                refused,
+                result: Ok(()),
+            };
         };
         let records = orders.iter().filter_map(|order| match order {
             SpoolOrder::Append(record) => Some(record.clone()),
@@ -102,14 +124,23 @@ impl SpoolThread {
         // After an error there is no report. If there was space for only some records, these are
         // written.
         if result.is_ok() {
-            (durable, refused) = records.into_iter().partition(|record| record.sequence <= keeper.last());
+            (durable, refused) = records
+                .into_iter()
+                .partition(|record| record.sequence <= keeper.last());
         }
-        Finished { told, durable, refused, result }
+        Finished {
+            told,
+            durable,
+            refused,
+            result,
+        }
     }
 
     /// Prepares spare files. Errors there do not affect the spool.
     pub(crate) fn prepare_spare(&mut self) {
-        if self.in_flight.is_none() && let Some(keeper) = self.keeper.as_mut() {
+        if self.in_flight.is_none()
+            && let Some(keeper) = self.keeper.as_mut()
+        {
             for _ in 0..SPARE_STEPS {
                 let _ = keeper.prepare_spare();
             }

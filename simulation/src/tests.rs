@@ -2,7 +2,7 @@
 
 use mimalloc::MiMalloc;
 
-use super::{Checker, Failure, Counters, Planted, Report, regressions, run};
+use super::{Checker, Counters, Failure, Planted, Report, regressions, run};
 
 /// The allocator of the product.
 #[global_allocator]
@@ -17,22 +17,40 @@ fn hold(seed: u64) -> Report {
     match run(seed, Planted::Nothing, None) {
         Ok(report) => report,
         Err(failure) => {
-            let Failure { seed, trace_hash: _, violation, faults, tail } = *failure;
-            panic!("{}\nseed {seed} fails with {faults:?}: {violation}", tail.join("\n"));
+            let Failure {
+                seed,
+                trace_hash: _,
+                violation,
+                faults,
+                tail,
+            } = *failure;
+            panic!(
+                "{}\nseed {seed} fails with {faults:?}: {violation}",
+                tail.join("\n")
+            );
         }
     }
 }
 
 #[test]
 fn the_seeds_that_failed_last_hold() {
-    let last = regressions().expect("seeds").into_iter().rev().take(REGRESSIONS_IN_CI);
+    let last = regressions()
+        .expect("seeds")
+        .into_iter()
+        .rev()
+        .take(REGRESSIONS_IN_CI);
     assert_eq!(last.map(hold).count(), REGRESSIONS_IN_CI);
 }
 
 #[test]
 fn clusters_hold_through_faults_and_come_to_rest() {
     let reports: Vec<Report> = (1_000..1_020).map(hold).collect();
-    let sum = |of: fn(&Counters) -> u64| reports.iter().map(|report| of(&report.counters)).sum::<u64>();
+    let sum = |of: fn(&Counters) -> u64| {
+        reports
+            .iter()
+            .map(|report| of(&report.counters))
+            .sum::<u64>()
+    };
     // Without faults, the simulator would find nothing.
     assert!(sum(|counters| counters.crashes) > 12, "{reports:?}");
     assert!(sum(|counters| counters.committed) > 120, "{reports:?}");
@@ -57,25 +75,37 @@ fn the_same_seed_gives_the_same_trace() {
 /// The check that finds a planted defect.
 fn found(planted: Planted) -> Checker {
     let failure = (1..=MAX_SEEDS_TO_FIND).find_map(|seed| run(seed, planted, None).err());
-    failure.unwrap_or_else(|| panic!("{planted:?} was not found in {MAX_SEEDS_TO_FIND} seeds")).violation.checker
+    failure
+        .unwrap_or_else(|| panic!("{planted:?} was not found in {MAX_SEEDS_TO_FIND} seeds"))
+        .violation
+        .checker
 }
 
 #[test]
 fn a_writer_that_reports_before_it_has_written_is_found() {
     // Either the check sees that a host has forgotten something, or the host notices it and halts.
-    assert!(matches!(found(Planted::AckBeforeSync), Checker::Durability | Checker::Log | Checker::Running));
+    assert!(matches!(
+        found(Planted::AckBeforeSync),
+        Checker::Durability | Checker::Log | Checker::Running
+    ));
 }
 
 #[test]
 fn a_retry_under_a_new_command_id_is_found() {
     // The request takes effect twice, or a repeated change of the settings makes the answers
     // inexplicable.
-    assert!(matches!(found(Planted::NewIdOnRetry), Checker::Once | Checker::Linear));
+    assert!(matches!(
+        found(Planted::NewIdOnRetry),
+        Checker::Once | Checker::Linear
+    ));
 }
 
 #[test]
 fn reused_observation_numbers_are_found() {
     // The spool refuses numbers that do not rise. If nothing was spooled, the log already has them.
     let found = found(Planted::ReuseObservationNumbers);
-    assert!(matches!(found, Checker::Running | Checker::Observations | Checker::Liveness));
+    assert!(matches!(
+        found,
+        Checker::Running | Checker::Observations | Checker::Liveness
+    ));
 }

@@ -25,7 +25,11 @@ pub(crate) struct Trace {
 
 impl Trace {
     pub(crate) fn new(echo: Option<Echo>) -> Self {
-        Self { lines: VecDeque::with_capacity(KEPT), hash: FNV_OFFSET, echo }
+        Self {
+            lines: VecDeque::with_capacity(KEPT),
+            hash: FNV_OFFSET,
+            echo,
+        }
     }
 
     pub(crate) fn line(&mut self, at: Duration, what: Arguments<'_>) {
@@ -45,8 +49,11 @@ impl Trace {
 
     /// Writes into the buffer of the oldest line, once enough lines are kept.
     fn format(&mut self, at: Duration, what: Arguments<'_>) -> String {
-        let mut line =
-            if self.lines.len() < KEPT { String::new() } else { self.lines.pop_front().unwrap_or_default() };
+        let mut line = if self.lines.len() < KEPT {
+            String::new()
+        } else {
+            self.lines.pop_front().unwrap_or_default()
+        };
         line.clear();
         // Writing to a string cannot fail.
         let _ = write!(line, "{:>4}.{:09} {what}", at.as_secs(), at.subsec_nanos());

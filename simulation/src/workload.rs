@@ -12,8 +12,8 @@ use std::time::Duration;
 use consensus::core::Ticket;
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, AddressList, AttackEvent, AttackKind, AttackObserved, Evidence, Rule, Sanction, Scope,
-    SettingChange, AuthFailureDelta, AuthFailuresCounted, Text,
+    Actor, AddressList, AttackEvent, AttackKind, AttackObserved, AuthFailureDelta,
+    AuthFailuresCounted, Evidence, Rule, Sanction, Scope, SettingChange, Text,
 };
 use log_format::ids::{CommandId, HostId};
 use log_format::time::Timestamp;
@@ -60,12 +60,17 @@ impl ObservationNumber {
 
     /// The number in a text that begins with [`CANARY`].
     pub(crate) fn of_text(text: &str) -> Option<Self> {
-        u64::from_str_radix(text.strip_prefix(CANARY)?, 16).ok().map(Self)
+        u64::from_str_radix(text.strip_prefix(CANARY)?, 16)
+            .ok()
+            .map(Self)
     }
 
     /// The number in a report of failed authentications.
     pub(crate) fn of_auth_failures(counted: &AuthFailuresCounted) -> Option<Self> {
-        counted.deltas.first().map(|delta| Self(u64::from(delta.unproven)))
+        counted
+            .deltas
+            .first()
+            .map(|delta| Self(u64::from(delta.unproven)))
     }
 }
 
@@ -102,7 +107,12 @@ pub(crate) struct Workload {
 }
 
 impl Workload {
-    pub(crate) fn new(mut prng: Prng, planted: Planted, hosts: &'static [HostId], deltas: u64) -> Self {
+    pub(crate) fn new(
+        mut prng: Prng,
+        planted: Planted,
+        hosts: &'static [HostId],
+        deltas: u64,
+    ) -> Self {
         let submission_gap = prng.between(Duration::from_millis(100), Duration::from_millis(1_500));
         let sense_gap = prng.between(Duration::from_millis(50), Duration::from_millis(1_500));
         Self {
@@ -159,49 +169,102 @@ impl Workload {
                 self.changes += 1;
                 let limit = 5 + u32::try_from(self.prng.below(20)).unwrap_or(0);
                 let changes = vec![SettingChange::BadRegistrationsPerMinute(limit)];
-                CommandBody::ChangeSettings { expected_version, changes }
+                CommandBody::ChangeSettings {
+                    expected_version,
+                    changes,
+                }
             }
-            12 => CommandBody::BlockAddresses { items: self.batch() },
-            0..=4 => CommandBody::BlockAddress { source, seconds: Some(seconds), note: Text::default() },
-            5..=6 => CommandBody::UnblockAddress { source, allow_seconds: None },
-            7 => CommandBody::UnblockAddress { source, allow_seconds: Some(seconds) },
+            12 => CommandBody::BlockAddresses {
+                items: self.batch(),
+            },
+            0..=4 => CommandBody::BlockAddress {
+                source,
+                seconds: Some(seconds),
+                note: Text::default(),
+            },
+            5..=6 => CommandBody::UnblockAddress {
+                source,
+                allow_seconds: None,
+            },
+            7 => CommandBody::UnblockAddress {
+                source,
+                allow_seconds: Some(seconds),
+            },
             place => {
-                let list = if place == 8 { AddressList::Deny } else { AddressList::Allow };
+                let list = if place == 8 {
+                    AddressList::Deny
+                } else {
+                    AddressList::Allow
+                };
                 Self::change_list(list, IpNet::from(source), seconds)
             }
         };
-        Submission { number, id: CommandId::new(self.prng.bytes()), by, body, made }
+        Submission {
+            number,
+            id: CommandId::new(self.prng.bytes()),
+            by,
+            body,
+            made,
+        }
     }
 
     /// A command that usually adds to the list, for a limited time or, on the denylist,
     /// permanently. Sometimes it removes from the list.
     fn change_list(list: AddressList, network: IpNet, seconds: u64) -> CommandBody {
         if seconds.is_multiple_of(4) {
-            return CommandBody::DelistNetworks { list, networks: vec![network] };
+            return CommandBody::DelistNetworks {
+                list,
+                networks: vec![network],
+            };
         }
         let is_for_good = list == AddressList::Deny && seconds % 4 == 1;
-        let expiry = if is_for_good { Expiry::Never } else { Expiry::After(seconds) };
-        CommandBody::ListNetworks { list, items: vec![ListItem { network, expiry, note: Text::default() }] }
+        let expiry = if is_for_good {
+            Expiry::Never
+        } else {
+            Expiry::After(seconds)
+        };
+        CommandBody::ListNetworks {
+            list,
+            items: vec![ListItem {
+                network,
+                expiry,
+                note: Text::default(),
+            }],
+        }
     }
 
     /// A request of the administrator.
     pub(crate) fn administer(&mut self, made: Duration, body: CommandBody) -> Submission {
         let (number, by) = self.number();
-        Submission { number, id: CommandId::new(self.prng.bytes()), by, body, made }
+        Submission {
+            number,
+            id: CommandId::new(self.prng.bytes()),
+            by,
+            body,
+            made,
+        }
     }
 
     fn number(&mut self) -> (WishNumber, Actor) {
         self.submissions += 1;
         let name = format!("wish-{}", self.submissions);
-        (WishNumber(self.submissions), Actor::Administrator(Text::new(name.as_bytes())))
+        (
+            WishNumber(self.submissions),
+            Actor::Administrator(Text::new(name.as_bytes())),
+        )
     }
 
     /// Several different addresses, usually few. Sometimes one of them cannot be blocked.
     fn batch(&mut self) -> Vec<BlockItem> {
-        let most = if self.prng.chance_per_mille(100) { MAX_BATCH as u64 } else { 6 };
+        let most = if self.prng.chance_per_mille(100) {
+            MAX_BATCH as u64
+        } else {
+            6
+        };
         let count = 1 + self.prng.below(most);
         let first = self.prng.below(RANGE);
-        let in_range = |place: u64| IpAddr::from([203, 0, 113, u8::try_from(place).unwrap_or(u8::MAX)]);
+        let in_range =
+            |place: u64| IpAddr::from([203, 0, 113, u8::try_from(place).unwrap_or(u8::MAX)]);
         let mut sources: Vec<IpAddr> = (first..first + count).map(in_range).collect();
         let place = usize::try_from(self.prng.below(count)).unwrap_or(0);
         if self.prng.chance_per_mille(500)
@@ -211,13 +274,22 @@ impl Workload {
         }
         let items = sources.into_iter().map(|source| {
             let seconds = Some(1 + self.prng.below(MOST_BLOCK_SECONDS));
-            BlockItem { source, seconds, note: Text::default() }
+            BlockItem {
+                source,
+                seconds,
+                note: Text::default(),
+            }
         });
         items.collect()
     }
 
     /// Sends a request to a host. The answer has the returned ticket.
-    pub(crate) fn ask(&mut self, host: HostId, process_id: ProcessId, submission: Submission) -> Ticket {
+    pub(crate) fn ask(
+        &mut self,
+        host: HostId,
+        process_id: ProcessId,
+        submission: Submission,
+    ) -> Ticket {
         let ticket = self.fresh_ticket();
         self.asked.insert(ticket, (host, process_id, submission));
         ticket
@@ -230,15 +302,22 @@ impl Workload {
 
     /// The request for an answer.
     pub(crate) fn answered(&mut self, ticket: Ticket) -> Option<Submission> {
-        self.asked.remove(&ticket).map(|(_, _, submission)| submission)
+        self.asked
+            .remove(&ticket)
+            .map(|(_, _, submission)| submission)
     }
 
     /// Notes that the request will be repeated.
     pub(crate) fn put_off(&mut self, submission: Submission) -> Submission {
         self.to_ask_again += 1;
         match self.planted {
-            Planted::NewIdOnRetry => Submission { id: CommandId::new(self.prng.bytes()), ..submission },
-            Planted::Nothing | Planted::AckBeforeSync | Planted::ReuseObservationNumbers => submission,
+            Planted::NewIdOnRetry => Submission {
+                id: CommandId::new(self.prng.bytes()),
+                ..submission
+            },
+            Planted::Nothing | Planted::AckBeforeSync | Planted::ReuseObservationNumbers => {
+                submission
+            }
         }
     }
 
@@ -255,15 +334,31 @@ impl Workload {
             .filter(|(_, (asked, of, _))| (*asked, *of) == (host, process_id))
             .map(|(ticket, _)| *ticket)
             .collect();
-        lost.into_iter().filter_map(|ticket| self.answered(ticket)).collect()
+        lost.into_iter()
+            .filter_map(|ticket| self.answered(ticket))
+            .collect()
     }
 
     /// A new observation of a sensor.
-    pub(crate) fn observe(&mut self, host: HostId, at: Timestamp) -> (ObservationNumber, Observation) {
+    pub(crate) fn observe(
+        &mut self,
+        host: HostId,
+        at: Timestamp,
+    ) -> (ObservationNumber, Observation) {
         self.observations += 1;
         let number = ObservationNumber(self.observations);
-        let fact = if self.prng.chance_per_mille(400) { self.auth_failures(number) } else { self.attack(number, host) };
-        (number, Observation { observed_at: at, fact })
+        let fact = if self.prng.chance_per_mille(400) {
+            self.auth_failures(number)
+        } else {
+            self.attack(number, host)
+        };
+        (
+            number,
+            Observation {
+                observed_at: at,
+                fact,
+            },
+        )
     }
 
     fn attack(&mut self, number: ObservationNumber, host: HostId) -> AttackEvent {
@@ -276,8 +371,16 @@ impl Workload {
             victim_port: 5_060,
             attack: AttackKind::Register,
             rule: Rule::BadRegistrations,
-            evidence: self.prng.pick(&evidence).copied().unwrap_or(Evidence::Proven),
-            sanction: self.prng.pick(&sanctions).copied().unwrap_or(Sanction::Block),
+            evidence: self
+                .prng
+                .pick(&evidence)
+                .copied()
+                .unwrap_or(Evidence::Proven),
+            sanction: self
+                .prng
+                .pick(&sanctions)
+                .copied()
+                .unwrap_or(Sanction::Block),
             user_agent: Text::new(format!("{CANARY}{:08x}", number.0).as_bytes()),
             known_user_agent: false,
             count: 10,
@@ -304,7 +407,11 @@ impl Workload {
             proven: u32::try_from(self.prng.below(8)).unwrap_or(0),
             unproven: u32::try_from(self.prng.below(4)).unwrap_or(0),
         });
-        let most = if self.prng.chance_per_mille(LARGE_REPORTS) { self.deltas } else { SMALL_REPORT };
+        let most = if self.prng.chance_per_mille(LARGE_REPORTS) {
+            self.deltas
+        } else {
+            SMALL_REPORT
+        };
         let markers = 1 + self.prng.below(most.saturating_sub(3));
         let deltas = (0..markers).map(|_| marker).chain(counted).collect();
         AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })
@@ -313,7 +420,10 @@ impl Workload {
     /// Usually an attacker, sometimes an address that is never blocked.
     fn source(&mut self) -> IpAddr {
         match self.prng.below(20) {
-            0 => self.prng.pick(&self.hosts).map_or(IpAddr::from([127, 0, 0, 1]), |host| address_of(*host)),
+            0 => self
+                .prng
+                .pick(&self.hosts)
+                .map_or(IpAddr::from([127, 0, 0, 1]), |host| address_of(*host)),
             1 => IpAddr::from([127, 0, 0, 1]),
             _ => {
                 let last = u8::try_from(self.prng.below(u64::from(ATTACKERS))).unwrap_or(0);

@@ -6,11 +6,11 @@
 
 mod chapters;
 mod damage;
+mod iterations;
 mod members;
 mod phases;
 mod servers;
 mod spools;
-mod iterations;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
@@ -28,7 +28,7 @@ use crate::check::{Checks, Violation};
 use crate::disk::End;
 use crate::faults::{Class, Fault, Faults};
 use crate::host::{Health, Host, ProcessId, Setup, TICK};
-use crate::network::{Network, LinkQuality};
+use crate::network::{LinkQuality, Network};
 use crate::planted::Planted;
 use crate::prng::Prng;
 use crate::servers::{Site, Work};
@@ -36,7 +36,7 @@ use crate::trace::Trace;
 use crate::workload::{Submission, Workload};
 
 pub use self::damage::is_panic_caught;
-use self::members::{Administrator, AdminAction};
+use self::members::{AdminAction, Administrator};
 pub use self::phases::{run, run_with, run_with_servers, shrink};
 use self::servers::SimulatedServers;
 
@@ -178,7 +178,11 @@ enum Event {
     Iteration(HostId, ProcessId),
     /// A host's clock ticks.
     Tick(HostId, ProcessId),
-    Arrives { from: HostId, to: HostId, message: PeerMessage },
+    Arrives {
+        from: HostId,
+        to: HostId,
+        message: PeerMessage,
+    },
     /// A writer starts with its queued requests.
     WriterTakes(HostId, ProcessId),
     /// A write is complete.
@@ -245,7 +249,11 @@ pub(crate) struct World {
 
 impl World {
     fn new(options: &Options, load: Load, trace: Trace) -> Self {
-        let Options { seed, planted, ref without } = *options;
+        let Options {
+            seed,
+            planted,
+            ref without,
+        } = *options;
         let mut prng = Prng::new(seed);
         let has_servers = load == Load::Servers;
         let mut without = without.clone();
@@ -261,8 +269,15 @@ impl World {
         let spool_bytes = faults.spool_bytes;
         let chapters = chapter_settings(&faults);
         let log_file_bytes = faults.log_file_bytes();
-        let setup =
-            Setup { planted, founders, max_uncommitted, max_tail, log_file_bytes, spool_bytes, chapters };
+        let setup = Setup {
+            planted,
+            founders,
+            max_uncommitted,
+            max_tail,
+            log_file_bytes,
+            spool_bytes,
+            chapters,
+        };
         let hosts = founders.iter().zip(faults.skews);
         let hosts = hosts.map(|(id, skew)| (*id, Host::new(*id, setup, skew, founders.to_vec())));
         let site = has_servers.then(|| Site::new(prng.fork(), founders, None));
@@ -282,7 +297,10 @@ impl World {
             is_calm: false,
             reads: BTreeMap::new(),
             workload,
-            servers: site.map(|site| SimulatedServers { site, reads: BTreeMap::new() }),
+            servers: site.map(|site| SimulatedServers {
+                site,
+                reads: BTreeMap::new(),
+            }),
             checks: Checks::new(founders),
             trace,
             counters: Counters::default(),
@@ -296,28 +314,46 @@ impl World {
 
     /// Handles the next event.
     fn step(&mut self) -> Result<(), Violation> {
-        let Some(((at, _), event)) = self.queue.pop_first() else { return Ok(()) };
+        let Some(((at, _), event)) = self.queue.pop_first() else {
+            return Ok(());
+        };
         self.now = self.now.max(at);
         self.counters.events += 1;
         match event {
-            Event::Iteration(host, process_id) if self.runs(host, process_id, Event::Iteration) => return self.iteration(host),
-            Event::Tick(host, process_id) if self.runs(host, process_id, Event::Tick) => self.tick(host),
-            Event::WriterTakes(host, process_id) if self.runs(host, process_id, Event::WriterTakes) => {
+            Event::Iteration(host, process_id) if self.runs(host, process_id, Event::Iteration) => {
+                return self.iteration(host);
+            }
+            Event::Tick(host, process_id) if self.runs(host, process_id, Event::Tick) => {
+                self.tick(host)
+            }
+            Event::WriterTakes(host, process_id)
+                if self.runs(host, process_id, Event::WriterTakes) =>
+            {
                 return self.writer_takes(host);
             }
-            Event::WriterFinishes(host, process_id) if self.runs(host, process_id, Event::WriterFinishes) => {
+            Event::WriterFinishes(host, process_id)
+                if self.runs(host, process_id, Event::WriterFinishes) =>
+            {
                 return self.writer_finishes(host);
             }
-            Event::WriterIdles(host, process_id) if self.runs(host, process_id, Event::WriterIdles) => {
+            Event::WriterIdles(host, process_id)
+                if self.runs(host, process_id, Event::WriterIdles) =>
+            {
                 return self.writer_idles(host);
             }
-            Event::SpoolTakes(host, process_id) if self.runs(host, process_id, Event::SpoolTakes) => {
+            Event::SpoolTakes(host, process_id)
+                if self.runs(host, process_id, Event::SpoolTakes) =>
+            {
                 self.spool_takes(host)
             }
-            Event::SpoolFinishes(host, process_id) if self.runs(host, process_id, Event::SpoolFinishes) => {
+            Event::SpoolFinishes(host, process_id)
+                if self.runs(host, process_id, Event::SpoolFinishes) =>
+            {
                 return self.spool_finishes(host);
             }
-            Event::ChapterWorkerFinishes(host, process_id) if self.runs(host, process_id, Event::ChapterWorkerFinishes) => {
+            Event::ChapterWorkerFinishes(host, process_id)
+                if self.runs(host, process_id, Event::ChapterWorkerFinishes) =>
+            {
                 self.chapter_worker_finishes(host)?
             }
             Event::Iteration(..)
@@ -346,8 +382,19 @@ impl World {
     }
 
     /// Whether the process still runs. Events for a paused one are held back until it continues.
-    fn runs(&mut self, id: HostId, process_id: ProcessId, again: fn(HostId, ProcessId) -> Event) -> bool {
-        let Some(host) = self.hosts.get(&id).filter(|host| host.has_process_id(process_id)) else { return false };
+    fn runs(
+        &mut self,
+        id: HostId,
+        process_id: ProcessId,
+        again: fn(HostId, ProcessId) -> Event,
+    ) -> bool {
+        let Some(host) = self
+            .hosts
+            .get(&id)
+            .filter(|host| host.has_process_id(process_id))
+        else {
+            return false;
+        };
         let stands = self.now < host.resumes_at;
         if stands {
             self.held.entry(id).or_default().push(again(id, process_id));
@@ -356,7 +403,10 @@ impl World {
     }
 
     fn go_on(&mut self, id: HostId) {
-        let stands = self.hosts.get(&id).is_some_and(|host| self.now < host.resumes_at);
+        let stands = self
+            .hosts
+            .get(&id)
+            .is_some_and(|host| self.now < host.resumes_at);
         if !stands {
             for event in self.held.remove(&id).unwrap_or_default() {
                 self.schedule(Duration::ZERO, event);
@@ -365,7 +415,9 @@ impl World {
     }
 
     fn tick(&mut self, id: HostId) {
-        let Some(host) = self.hosts.get_mut(&id) else { return };
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return;
+        };
         host.tick();
         let next = host.clock.true_time(TICK);
         let process_id = host.process_id();
@@ -375,13 +427,17 @@ impl World {
 
     /// Adds an input to a host's inbox.
     fn offer(&mut self, id: HostId, input: Input) {
-        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else { return };
+        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else {
+            return;
+        };
         host.push(input);
         self.plan_iteration(id);
     }
 
     fn plan_iteration(&mut self, id: HostId) {
-        let Some(host) = self.hosts.get_mut(&id) else { return };
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return;
+        };
         if host.plan_iteration() {
             let process_id = host.process_id();
             let after = self.prng.up_to(ITERATION_WITHIN);
@@ -390,7 +446,11 @@ impl World {
     }
 
     fn submit_random_command(&mut self) {
-        let seen = self.prng.pick(&self.members).and_then(|id| self.hosts.get(id)).and_then(Host::node);
+        let seen = self
+            .prng
+            .pick(&self.members)
+            .and_then(|id| self.hosts.get(id))
+            .and_then(Host::node);
         let version = seen.map_or(0, |node| node.model().settings().version);
         let submission = self.workload.submission(self.now, version);
         self.ask(submission);
@@ -401,7 +461,9 @@ impl World {
     fn start_random_read(&mut self) {
         let gap = self.workload.submission_gap();
         self.schedule(gap, Event::Read);
-        let Some(id) = self.workload.choose_host() else { return };
+        let Some(id) = self.workload.choose_host() else {
+            return;
+        };
         if self.hosts.get(&id).is_some_and(Host::is_up) {
             let ticket = self.workload.fresh_ticket();
             self.reads.insert(ticket, (id, self.now));
@@ -411,16 +473,37 @@ impl World {
 
     fn ask(&mut self, submission: Submission) {
         let asked = self.host_for(&submission);
-        let up = asked.and_then(|id| Some((id, self.hosts.get(&id).filter(|host| host.is_up())?.process_id())));
-        let Some((id, process_id)) = up else { return self.ask_again(submission) };
+        let up = asked.and_then(|id| {
+            Some((
+                id,
+                self.hosts
+                    .get(&id)
+                    .filter(|host| host.is_up())?
+                    .process_id(),
+            ))
+        });
+        let Some((id, process_id)) = up else {
+            return self.ask_again(submission);
+        };
         self.checks.asked(&submission);
         let number = submission.number;
         let command = submission.id;
         let by = submission.by.clone();
         let body = submission.body.clone();
-        self.trace.line(self.now, format_args!("host {id}: asked {number:?} {command}"));
+        self.trace.line(
+            self.now,
+            format_args!("host {id}: asked {number:?} {command}"),
+        );
         let ticket = self.workload.ask(id, process_id, submission);
-        self.offer(id, Input::Submit { ticket, id: command, by: by.into(), body });
+        self.offer(
+            id,
+            Input::Submit {
+                ticket,
+                id: command,
+                by: by.into(),
+                body,
+            },
+        );
     }
 
     fn ask_again(&mut self, submission: Submission) {
@@ -437,15 +520,19 @@ impl World {
         let gap = self.workload.sense_gap();
         self.schedule(gap, Event::Sense(id));
         let belongs = self.members.contains(&id);
-        let Some(host) = self.hosts.get(&id).filter(|host| belongs && host.is_up()) else { return };
+        let Some(host) = self.hosts.get(&id).filter(|host| belongs && host.is_up()) else {
+            return;
+        };
         let process_id = host.process_id();
         let wall = host.now(self.now).wall;
         let (number, observation) = self.workload.observe(id, wall);
-        self.trace.line(self.now, format_args!("host {id}: saw {number:?}"));
+        self.trace
+            .line(self.now, format_args!("host {id}: saw {number:?}"));
         self.checks.observed(id, process_id, number);
         if let (Some(source), Some(host)) = (provisional(&observation), self.hosts.get_mut(&id)) {
             host.block_provisionally(source);
-            self.trace.line(self.now, format_args!("host {id}: drops {source} for now"));
+            self.trace
+                .line(self.now, format_args!("host {id}: drops {source} for now"));
         }
         self.offer(id, Input::Observe(observation));
     }
@@ -453,7 +540,9 @@ impl World {
     fn fault(&mut self) -> Result<(), Violation> {
         let gap = self.faults.gap();
         self.schedule(gap, Event::Fault);
-        let Some(fault) = self.faults.next(&self.members) else { return Ok(()) };
+        let Some(fault) = self.faults.next(&self.members) else {
+            return Ok(());
+        };
         self.trace.line(self.now, format_args!("{fault:?}"));
         match fault {
             Fault::Crash { host, end, down } => self.crash(host, end, down),
@@ -462,7 +551,11 @@ impl World {
                     host.end_after(after, down);
                 }
             }
-            Fault::Doom { host, doom: write_fault, down } => {
+            Fault::Doom {
+                host,
+                doom: write_fault,
+                down,
+            } => {
                 if let Some(host) = self.hosts.get_mut(&host) {
                     host.down_after_write = down;
                     host.drive.fail_next_write(write_fault);
@@ -501,16 +594,23 @@ impl World {
 
     /// Ends a process. Its clients notice that.
     fn crash(&mut self, id: HostId, end: End, down: Duration) {
-        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else { return };
+        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else {
+            return;
+        };
         let process_id = host.process_id();
         host.end(end, &mut self.prng);
         if let Some(site) = self.site() {
-            if matches!(end, End::Killed) { site.kill_process(id) } else { site.cut_power(id) }
+            if matches!(end, End::Killed) {
+                site.kill_process(id)
+            } else {
+                site.cut_power(id)
+            }
         }
         self.held.remove(&id);
         self.reads.retain(|_, (host, _)| *host != id);
         self.counters.crashes += 1;
-        self.trace.line(self.now, format_args!("host {id}: ends, {end:?}"));
+        self.trace
+            .line(self.now, format_args!("host {id}: ends, {end:?}"));
         for submission in self.workload.hung_up(id, process_id) {
             self.ask_again(submission);
         }
@@ -526,7 +626,9 @@ impl World {
     fn restart(&mut self, id: HostId) -> Result<(), Violation> {
         let is_down = |host: &&mut Host| !host.is_up() && host.health != Health::Lost;
         let mut others = self.others(id);
-        let Some(host) = self.hosts.get_mut(&id).filter(is_down) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&id).filter(is_down) else {
+            return Ok(());
+        };
         let outputs = match host.boot(self.now, &mut others, &mut self.prng) {
             Ok(outputs) => outputs,
             Err(error) => return self.refuse(id, &error),
@@ -534,7 +636,10 @@ impl World {
         host.note_booted()?;
         let process_id = host.process_id();
         let applied = host.applied();
-        self.trace.line(self.now, format_args!("host {id}: starts, applied {applied}"));
+        self.trace.line(
+            self.now,
+            format_args!("host {id}: starts, applied {applied}"),
+        );
         if let Some(site) = self.site() {
             site.boot(id);
         }
@@ -544,7 +649,8 @@ impl World {
 
     /// Ends all faults.
     fn heal(&mut self) {
-        self.trace.line(self.now, format_args!("everything works from now on"));
+        self.trace
+            .line(self.now, format_args!("everything works from now on"));
         self.faults.end();
         if let Some(site) = self.site() {
             site.calm();
@@ -560,7 +666,11 @@ impl World {
         let is_over = |event: &Event| {
             matches!(
                 event,
-                Event::Fault | Event::Submission | Event::Read | Event::Sense(_) | Event::AdminAction(AdminAction::Join)
+                Event::Fault
+                    | Event::Submission
+                    | Event::Read
+                    | Event::Sense(_)
+                    | Event::AdminAction(AdminAction::Join)
             )
         };
         self.queue.retain(|_, event| !is_over(event));
@@ -579,7 +689,10 @@ impl World {
 fn chapter_settings(faults: &Faults) -> ChapterSettings {
     let usual = ChapterSettings::default();
     ChapterSettings {
-        limits: ChapterLimits { entries: faults.chapter_entries, ..usual.limits },
+        limits: ChapterLimits {
+            entries: faults.chapter_entries,
+            ..usual.limits
+        },
         keep_entries: faults.keep_entries,
         retention: RETENTION,
         retention_every: Duration::from_secs(1),

@@ -16,7 +16,9 @@ const XDP_SOURCE: &str = "xdp/palisade_xdp.c";
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed={XDP_SOURCE}");
     let object = Path::new(&std::env::var("OUT_DIR")?).join("palisade_xdp.o");
-    let Err(reason) = compile_xdp(&object) else { return Ok(()) };
+    let Err(reason) = compile_xdp(&object) else {
+        return Ok(());
+    };
     // The variable is watched only if there is no program. Otherwise each make target that sets it
     // would build the binary again.
     println!("cargo::rerun-if-env-changed=PALISADE_REQUIRE_XDP");
@@ -29,8 +31,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
 
 fn compile_xdp(object: &Path) -> Result<(), String> {
     // Version 3 of the instruction set is the newest that Linux 5.10 knows.
-    let arguments =
-        ["-O2", "-Wall", "-Wextra", "-Werror", "-target", "bpf", "-mcpu=v3", "-c", XDP_SOURCE, "-o"];
+    let arguments = [
+        "-O2", "-Wall", "-Wextra", "-Werror", "-target", "bpf", "-mcpu=v3", "-c", XDP_SOURCE, "-o",
+    ];
     let output = Command::new("clang")
         .args(arguments)
         .arg(object)
@@ -40,5 +43,8 @@ fn compile_xdp(object: &Path) -> Result<(), String> {
         return Ok(());
     }
     let said = String::from_utf8_lossy(&output.stderr);
-    Err(format!("no XDP program: clang fails: {}", said.lines().next().unwrap_or_default()))
+    Err(format!(
+        "no XDP program: clang fails: {}",
+        said.lines().next().unwrap_or_default()
+    ))
 }

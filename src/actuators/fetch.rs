@@ -48,8 +48,11 @@ pub use self::smtp::{OutgoingMail, Undelivered};
 use self::trust::NamedOrSigned;
 
 /// The CA bundles of Debian and Alpine, Red Hat, and SUSE.
-const SYSTEM_AUTHORITIES: [&str; 3] =
-    ["/etc/ssl/certs/ca-certificates.crt", "/etc/pki/tls/certs/ca-bundle.crt", "/etc/ssl/ca-bundle.pem"];
+const SYSTEM_AUTHORITIES: [&str; 3] = [
+    "/etc/ssl/certs/ca-certificates.crt",
+    "/etc/pki/tls/certs/ca-bundle.crt",
+    "/etc/ssl/ca-bundle.pem",
+];
 const MAX_REDIRECTS: u32 = 3;
 /// The time allowed for connecting, including the TLS handshake.
 const CONNECT_TIME: Duration = Duration::from_secs(10);
@@ -57,8 +60,11 @@ const CONNECT_TIME: Duration = Duration::from_secs(10);
 /// again.
 const MAX_PACKED: u32 = 2;
 /// The statuses whose `Retry-After` and body are passed on to the caller.
-const DECLINED: [StatusCode; 3] =
-    [StatusCode::BAD_REQUEST, StatusCode::TOO_MANY_REQUESTS, StatusCode::SERVICE_UNAVAILABLE];
+const DECLINED: [StatusCode; 3] = [
+    StatusCode::BAD_REQUEST,
+    StatusCode::TOO_MANY_REQUESTS,
+    StatusCode::SERVICE_UNAVAILABLE,
+];
 /// The maximum number of bytes that are kept of the body of a [`DECLINED`] response.
 const MAX_DECLINED: usize = 4_096;
 /// This provider of a feed explains its errors only to clients that ask for JSON.
@@ -138,20 +144,18 @@ pub enum Reason {
     #[error("the name does not resolve ({0}); look at it and at this host's resolver")]
     Name(std::io::Error),
     /// The URL leads to an address that is not public.
-    #[error("{address} is {what}; if that is right, add it to outside.allow in this host's configuration")]
-    Inside {
-        address: IpAddr,
-        what: &'static str,
-    },
+    #[error(
+        "{address} is {what}; if that is right, add it to outside.allow in this host's configuration"
+    )]
+    Inside { address: IpAddr, what: &'static str },
     /// The URL has no TLS, so the file could be modified in transit.
-    #[error("it must begin with https://; only from networks in outside.allow files may come in clear")]
+    #[error(
+        "it must begin with https://; only from networks in outside.allow files may come in clear"
+    )]
     InClear,
     /// The CA certificates cannot be read.
     #[error("read authorities from {}: {problem}; install the package ca-certificates, or name a file in outside.ca", path.display())]
-    Authorities {
-        path: PathBuf,
-        problem: String,
-    },
+    Authorities { path: PathBuf, problem: String },
     /// Nothing listens there, or the certificate is for another name.
     #[error("connect to {address}: {source}")]
     Connect {
@@ -196,13 +200,20 @@ impl<S: AsyncRead + AsyncWrite + Unpin + Send> Stream for S {}
 impl Fetcher {
     /// A fetcher for a host whose cluster has these addresses.
     pub fn new(outside: Outside, hosts: impl IntoIterator<Item = IpAddr>) -> Self {
-        Self { outside, hosts: hosts.into_iter().collect(), authorities: None }
+        Self {
+            outside,
+            hosts: hosts.into_iter().collect(),
+            authorities: None,
+        }
     }
 
     /// A copy of this fetcher with more hosts, such as those that joined since the start.
     #[must_use]
     pub fn with_hosts(&self, hosts: impl IntoIterator<Item = IpAddr>) -> Self {
-        Self::new(self.outside.clone(), self.hosts.iter().copied().chain(hosts))
+        Self::new(
+            self.outside.clone(),
+            self.hosts.iter().copied().chain(hosts),
+        )
     }
 
     /// A copy of this fetcher for one server. With `may_be_inside`, every address is allowed, which
@@ -210,16 +221,26 @@ impl Fetcher {
     fn guard_for(&self, may_be_inside: bool) -> Self {
         let mut guard = self.clone();
         if may_be_inside {
-            guard.outside.allow.extend([IpNet::V4(Default::default()), IpNet::V6(Default::default())]);
+            guard
+                .outside
+                .allow
+                .extend([IpNet::V4(Default::default()), IpNet::V6(Default::default())]);
         }
         guard
     }
 
     /// Why a URL will be refused, as far as that is known without resolving a name.
     pub fn objection(&self, url: &str) -> Option<Reason> {
-        let Some(Target { host, .. }) = Target::parse(url) else { return Some(Reason::NoUrl) };
-        let address: IpAddr = if host == "localhost" { [127, 0, 0, 1].into() } else { host.parse().ok()? };
-        self.special_use(address.to_canonical()).map(|what| Reason::Inside { address, what })
+        let Some(Target { host, .. }) = Target::parse(url) else {
+            return Some(Reason::NoUrl);
+        };
+        let address: IpAddr = if host == "localhost" {
+            [127, 0, 0, 1].into()
+        } else {
+            host.parse().ok()?
+        };
+        self.special_use(address.to_canonical())
+            .map(|what| Reason::Inside { address, what })
     }
 
     /// Checks a server to which another program will connect. That program resolves the name again
@@ -243,7 +264,10 @@ impl Fetcher {
             Ok(Err(reason)) => reason,
             Err(_) => Reason::Late(wanted.within),
         };
-        Err(FetchError { url: shown(wanted.url), reason })
+        Err(FetchError {
+            url: shown(wanted.url),
+            reason,
+        })
     }
 
     /// Sends a message and succeeds if the server accepts it. Redirects are refused.
@@ -257,14 +281,26 @@ impl Fetcher {
             let target = Target::parse(url).ok_or(Reason::NoUrl)?;
             let addresses = self.resolve(&target).await?;
             let response = self.send(&target, &addresses, message).await?;
-            match (response.status(), text(response.headers(), &header::RETRY_AFTER)) {
+            match (
+                response.status(),
+                text(response.headers(), &header::RETRY_AFTER),
+            ) {
                 (status, _) if status.is_success() => Ok(()),
                 (status, None) => Err(Reason::Status(status)),
-                (status, retry_after) => Err(Reason::Declined { status, retry_after, body: Vec::new() }),
+                (status, retry_after) => Err(Reason::Declined {
+                    status,
+                    retry_after,
+                    body: Vec::new(),
+                }),
             }
         };
-        let posted = timeout(within, posting).await.unwrap_or(Err(Reason::Late(within)));
-        posted.map_err(|reason| FetchError { url: shown(url), reason })
+        let posted = timeout(within, posting)
+            .await
+            .unwrap_or(Err(Reason::Late(within)));
+        posted.map_err(|reason| FetchError {
+            url: shown(url),
+            reason,
+        })
     }
 
     async fn follow(&self, wanted: Wanted<'_>) -> Result<Fetched, Reason> {
@@ -273,24 +309,41 @@ impl Fetcher {
         for _ in 0..=MAX_REDIRECTS {
             let response = self.ask(&target, &addresses, wanted.known).await?;
             let status = response.status();
-            let location = if status.is_redirection() { response.headers().get(header::LOCATION) } else { None };
+            let location = if status.is_redirection() {
+                response.headers().get(header::LOCATION)
+            } else {
+                None
+            };
             if status == StatusCode::NOT_MODIFIED
-                && wanted.known.is_some_and(|known| *known != Version::default())
+                && wanted
+                    .known
+                    .is_some_and(|known| *known != Version::default())
             {
                 return Ok(Fetched::Unchanged);
             } else if let Some(location) = location {
                 let location = String::from_utf8_lossy(location.as_bytes());
-                target = target.redirect_target(&location).ok_or_else(|| Reason::Redirect(shown(&location)))?;
+                target = target
+                    .redirect_target(&location)
+                    .ok_or_else(|| Reason::Redirect(shown(&location)))?;
             } else if status == StatusCode::OK {
-                let [etag, modified] =
-                    [header::ETAG, header::LAST_MODIFIED].map(|name| text(response.headers(), &name));
+                let [etag, modified] = [header::ETAG, header::LAST_MODIFIED]
+                    .map(|name| text(response.headers(), &name));
                 let packed = read(response, wanted.max_bytes).await?;
                 let bytes = unpack_on_blocking_thread(packed, wanted.max_bytes).await?;
-                return Ok(Fetched::File { bytes, version: Version { etag, modified } });
+                return Ok(Fetched::File {
+                    bytes,
+                    version: Version { etag, modified },
+                });
             } else if DECLINED.contains(&status) {
                 let retry_after = text(response.headers(), &header::RETRY_AFTER);
-                let body = read(response, MAX_DECLINED).await.and_then(|body| unpack(body, MAX_DECLINED));
-                return Err(Reason::Declined { status, retry_after, body: body.unwrap_or_default() });
+                let body = read(response, MAX_DECLINED)
+                    .await
+                    .and_then(|body| unpack(body, MAX_DECLINED));
+                return Err(Reason::Declined {
+                    status,
+                    retry_after,
+                    body: body.unwrap_or_default(),
+                });
             } else {
                 return Err(Reason::Status(status));
             }
@@ -300,7 +353,9 @@ impl Fetcher {
 
     /// Resolves a server's name to the addresses from which files may be fetched.
     async fn resolve(&self, target: &Target) -> Result<Vec<IpAddr>, Reason> {
-        let found = crate::resolver::resolve(&target.host).await.map_err(Reason::Name)?;
+        let found = crate::resolver::resolve(&target.host)
+            .await
+            .map_err(Reason::Name)?;
         let mut inside = None;
         let mut usable = Vec::new();
         for address in found {
@@ -317,7 +372,10 @@ impl Fetcher {
     }
 
     fn is_allowed(&self, address: IpAddr) -> bool {
-        self.outside.allow.iter().any(|network| network.contains(&address))
+        self.outside
+            .allow
+            .iter()
+            .any(|network| network.contains(&address))
     }
 
     /// The purpose of a special-use address; `None` if the address is public.
@@ -325,8 +383,14 @@ impl Fetcher {
         if self.is_allowed(address) {
             return None;
         }
-        let cluster_host = || self.hosts.contains(&address).then_some("a host of this cluster");
-        address::special(address).or_else(cluster_host).or_else(|| address::is_own(address).then_some("this machine"))
+        let cluster_host = || {
+            self.hosts
+                .contains(&address)
+                .then_some("a host of this cluster")
+        };
+        address::special(address)
+            .or_else(cluster_host)
+            .or_else(|| address::is_own(address).then_some("this machine"))
     }
 
     async fn ask(
@@ -349,7 +413,10 @@ impl Fetcher {
         self.send(target, addresses, request).await
     }
 
-    #[expect(clippy::disallowed_methods, reason = "a shell: the connection needs a task of its own")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a shell: the connection needs a task of its own"
+    )]
     async fn send(
         &self,
         target: &Target,
@@ -357,18 +424,31 @@ impl Fetcher {
         mut request: Request<Full<Bytes>>,
     ) -> Result<Response<Incoming>, Reason> {
         let stream = self.connect(target, addresses).await?;
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+        let (mut sender, connection) =
+            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
         tokio::spawn(connection); // It ends with the answer.
-        let path = target.uri.path_and_query().map_or("/", |path| path.as_str());
+        let path = target
+            .uri
+            .path_and_query()
+            .map_or("/", |path| path.as_str());
         *request.uri_mut() = path.parse().map_err(|_| Reason::NoUrl)?;
-        let authority = target.uri.authority().map_or("", |authority| authority.as_str());
+        let authority = target
+            .uri
+            .authority()
+            .map_or("", |authority| authority.as_str());
         let host = HeaderValue::from_str(authority).map_err(|_| Reason::NoUrl)?;
         let agent = HeaderValue::from_static(concat!("palisade/", env!("CARGO_PKG_VERSION")));
-        request.headers_mut().extend([(header::HOST, host), (header::USER_AGENT, agent)]);
+        request
+            .headers_mut()
+            .extend([(header::HOST, host), (header::USER_AGENT, agent)]);
         Ok(sender.send_request(request).await?)
     }
 
-    async fn connect(&self, target: &Target, addresses: &[IpAddr]) -> Result<Box<dyn Stream>, Reason> {
+    async fn connect(
+        &self,
+        target: &Target,
+        addresses: &[IpAddr],
+    ) -> Result<Box<dyn Stream>, Reason> {
         let tls = match target.is_secure() {
             true => Some(TlsConnector::from(Arc::new(self.tls()?))),
             false if addresses.iter().all(|address| self.is_allowed(*address)) => None,
@@ -379,11 +459,17 @@ impl Fetcher {
             let address = SocketAddr::new(*address, target.port());
             let connecting = async {
                 let tcp = TcpStream::connect(address).await?;
-                let Some(tls) = &tls else { return Ok(Box::new(tcp) as Box<dyn Stream>) };
-                let name = ServerName::try_from(target.host.clone()).map_err(std::io::Error::other)?;
+                let Some(tls) = &tls else {
+                    return Ok(Box::new(tcp) as Box<dyn Stream>);
+                };
+                let name =
+                    ServerName::try_from(target.host.clone()).map_err(std::io::Error::other)?;
                 Ok(Box::new(tls.connect(name, tcp).await?) as Box<dyn Stream>)
             };
-            match timeout(CONNECT_TIME, connecting).await.unwrap_or_else(|late| Err(late.into())) {
+            match timeout(CONNECT_TIME, connecting)
+                .await
+                .unwrap_or_else(|late| Err(late.into()))
+            {
                 Ok(stream) => return Ok(stream),
                 Err(source) => failed = Reason::Connect { address, source },
             }
@@ -394,24 +480,42 @@ impl Fetcher {
     /// A TLS configuration with the CA certificates that this machine trusts. They are read each
     /// time, since the system updates them.
     fn tls(&self) -> Result<ClientConfig, Reason> {
-        let path = self.outside.ca.as_deref().unwrap_or_else(|| system_authorities());
-        let refuse = |problem: String| Reason::Authorities { path: path.to_owned(), problem };
+        let path = self
+            .outside
+            .ca
+            .as_deref()
+            .unwrap_or_else(|| system_authorities());
+        let refuse = |problem: String| Reason::Authorities {
+            path: path.to_owned(),
+            problem,
+        };
         let mut roots = RootCertStore::empty();
-        let pem = self.authorities.clone().map_or_else(|| crate::text_file::read_pem(path), Ok);
+        let pem = self
+            .authorities
+            .clone()
+            .map_or_else(|| crate::text_file::read_pem(path), Ok);
         let pem = pem.map_err(|error| refuse(error.to_string()))?;
-        let mut named = Vec::from_iter(CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok));
+        let mut named =
+            Vec::from_iter(CertificateDer::pem_slice_iter(pem.as_bytes()).filter_map(Result::ok));
         roots.add_parsable_certificates(named.iter().cloned());
         named.retain(|_| self.outside.ca.is_some() || self.authorities.is_some());
         if roots.is_empty() {
             return Err(refuse("it holds no certificate".to_owned()));
         }
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let authorities = WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));
-        let authorities = authorities.build().map_err(|error| refuse(error.to_string()))?;
+        let authorities =
+            WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(&provider));
+        let authorities = authorities
+            .build()
+            .map_err(|error| refuse(error.to_string()))?;
         let verifier = Arc::new(NamedOrSigned { named, authorities });
-        let versions = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+        let versions =
+            ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
         let versions = versions.map_err(|error| refuse(error.to_string()))?;
-        Ok(versions.dangerous().with_custom_certificate_verifier(verifier).with_no_client_auth())
+        Ok(versions
+            .dangerous()
+            .with_custom_certificate_verifier(verifier)
+            .with_no_client_auth())
     }
 }
 
@@ -433,7 +537,9 @@ struct Target {
 
 impl Target {
     fn parse(url: &str) -> Option<Self> {
-        WebUrl::parse(url.as_bytes()).ok().map(|WebUrl { uri, host }| Self { uri, host })
+        WebUrl::parse(url.as_bytes())
+            .ok()
+            .map(|WebUrl { uri, host }| Self { uri, host })
     }
 
     fn is_secure(&self) -> bool {
@@ -441,14 +547,21 @@ impl Target {
     }
 
     fn port(&self) -> u16 {
-        self.uri.port_u16().unwrap_or(if self.is_secure() { 443 } else { 80 })
+        self.uri
+            .port_u16()
+            .unwrap_or(if self.is_secure() { 443 } else { 80 })
     }
 
     /// The target of a redirect; `None` unless it stays on the same host and keeps TLS.
     fn redirect_target(&self, location: &str) -> Option<Self> {
         let scheme = self.uri.scheme_str()?;
         let authority = self.uri.authority()?;
-        let folder = || self.uri.path().rsplit_once('/').map_or("", |(folder, _)| folder);
+        let folder = || {
+            self.uri
+                .path()
+                .rsplit_once('/')
+                .map_or("", |(folder, _)| folder)
+        };
         let next = match location {
             whole if whole.contains("://") => Self::parse(whole)?,
             place if place.starts_with("//") => Self::parse(&format!("{scheme}:{place}"))?,
@@ -469,7 +582,10 @@ pub fn is_url(text: &str) -> bool {
 /// password.
 fn shown(url: &str) -> String {
     let url = url.split(['?', '#']).next().unwrap_or_default();
-    let secret = url.find("://").zip(url.rfind('@')).filter(|(scheme, at)| scheme < at);
+    let secret = url
+        .find("://")
+        .zip(url.rfind('@'))
+        .filter(|(scheme, at)| scheme < at);
     let url = secret
         .and_then(|(scheme, at)| Some(format!("{}://{}", url.get(..scheme)?, url.get(at + 1..)?)))
         .unwrap_or_else(|| url.to_owned());
@@ -477,14 +593,19 @@ fn shown(url: &str) -> String {
 }
 
 fn text(headers: &HeaderMap, name: &HeaderName) -> Option<String> {
-    headers.get(name).and_then(|value| value.to_str().ok()).map(str::to_owned)
+    headers
+        .get(name)
+        .and_then(|value| value.to_str().ok())
+        .map(str::to_owned)
 }
 
 async fn read(response: Response<Incoming>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
     let mut body = response.into_body();
     let mut bytes = Vec::new();
     while let Some(frame) = body.frame().await {
-        let Ok(part) = frame?.into_data() else { continue };
+        let Ok(part) = frame?.into_data() else {
+            continue;
+        };
         if max_bytes < bytes.len().saturating_add(part.len()) {
             return Err(Reason::TooLarge(max_bytes));
         }
@@ -501,7 +622,9 @@ async fn unpack_on_blocking_thread(packed: Vec<u8>, max_bytes: usize) -> Result<
 
 /// Decompresses gzip. Other bytes are returned as they are.
 pub fn unpack(mut bytes: Vec<u8>, max_bytes: usize) -> Result<Vec<u8>, Reason> {
-    let most = u64::try_from(max_bytes).unwrap_or(u64::MAX).saturating_add(1);
+    let most = u64::try_from(max_bytes)
+        .unwrap_or(u64::MAX)
+        .saturating_add(1);
     for _ in 0..MAX_PACKED {
         if !bytes.starts_with(&GZIP) {
             break;

@@ -17,6 +17,7 @@
 
 mod contents;
 mod coverage;
+mod customer_script;
 mod flows;
 mod inspect;
 mod kernel;
@@ -27,7 +28,6 @@ mod netlink;
 mod nft;
 mod notices;
 mod parse;
-mod customer_script;
 mod privilege;
 mod ranges;
 mod script;
@@ -43,17 +43,19 @@ use log_format::time::Timestamp;
 
 pub use contents::{Change, CountryNetworks, Desired};
 pub use coverage::Covered;
+pub use customer_script::sets_of as sets_of_countries;
 pub use flows::Flows;
-pub use layout::{DeviceName, Layout, LayoutError, MAX_DEVICES, RateLimited, TableName, Traffic, UseFastPath};
+pub use layout::{
+    DeviceName, Layout, LayoutError, MAX_DEVICES, RateLimited, TableName, Traffic, UseFastPath,
+};
 pub use netlink::NetlinkError;
 pub use nft::NftError;
 pub use notices::Notices;
-pub use customer_script::sets_of as sets_of_countries;
 pub use sets::PROVISIONAL_SIZE;
 pub use transaction::TransactionError;
 
 use super::xdp::FastPathState;
-use coverage::{Coverage, Names, DevicePorts};
+use coverage::{Coverage, DevicePorts, Names};
 use kernel::Kernel;
 pub use links::{Device, devices, tunnelled_bridges};
 pub(super) use links::{Link, links};
@@ -74,8 +76,10 @@ pub type SetName = &'static str;
 /// Decodes the name of one of the table's sets.
 fn set_name<'de, D: Deserializer<'de>>(from: D) -> Result<SetName, D::Error> {
     let name = String::deserialize(from)?;
-    let known =
-        script::definitions().map(|(known, _)| known).chain(script::counters()).find(|known| *known == name);
+    let known = script::definitions()
+        .map(|(known, _)| known)
+        .chain(script::counters())
+        .find(|known| *known == name);
     known.ok_or_else(|| D::Error::custom("no set has this name"))
 }
 
@@ -98,9 +102,7 @@ pub enum Enforcement {
         left_out: Vec<String>,
     },
     /// Nothing is dropped.
-    WatchOnly {
-        reason: WatchReason,
-    },
+    WatchOnly { reason: WatchReason },
 }
 
 /// Why nothing is dropped.
@@ -119,7 +121,11 @@ impl fmt::Display for Enforcement {
                 f.write_str("enforcing on all received packets")
             }
             Self::Enforcing { devices } => write!(f, "enforcing on {}", DevicePorts(devices)),
-            Self::Partial { devices, missing, left_out } => {
+            Self::Partial {
+                devices,
+                missing,
+                left_out,
+            } => {
                 if devices.is_empty() {
                     f.write_str("not enforcing")?;
                 } else {
@@ -131,7 +137,11 @@ impl fmt::Display for Enforcement {
                 }
                 if !left_out.is_empty() {
                     let between = if missing.is_empty() { between } else { "; " };
-                    write!(f, "{between}not on {}: the kernel takes {MAX_DEVICES} devices", Names(left_out))?;
+                    write!(
+                        f,
+                        "{between}not on {}: the kernel takes {MAX_DEVICES} devices",
+                        Names(left_out)
+                    )?;
                 }
                 Ok(())
             }
@@ -151,11 +161,20 @@ impl fmt::Display for WatchReason {
 
 impl Enforcement {
     fn of(coverage: &Coverage) -> Self {
-        let Coverage { covered, missing, left_out, .. } = coverage.clone();
+        let Coverage {
+            covered,
+            missing,
+            left_out,
+            ..
+        } = coverage.clone();
         if missing.is_empty() && left_out.is_empty() {
             Self::Enforcing { devices: covered }
         } else {
-            Self::Partial { devices: covered, missing, left_out }
+            Self::Partial {
+                devices: covered,
+                missing,
+                left_out,
+            }
         }
     }
 }
@@ -185,10 +204,7 @@ pub enum FirewallError {
     Transaction(#[source] TransactionError),
     /// Another program has a table of this name.
     #[error("table {family} {table} is not palisade's: it lacks the comment; rename one of them")]
-    NotOurs {
-        family: &'static str,
-        table: String,
-    },
+    NotOurs { family: &'static str, table: String },
 }
 
 impl FirewallError {
@@ -198,7 +214,10 @@ impl FirewallError {
     }
 
     fn not_ours(table_ref: wire::TableRef<'_>) -> Self {
-        Self::NotOurs { family: table_ref.family.name(), table: table_ref.table.to_owned() }
+        Self::NotOurs {
+            family: table_ref.family.name(),
+            table: table_ref.table.to_owned(),
+        }
     }
 
     /// Whether the kernel refused for lack of permission.
@@ -267,7 +286,13 @@ pub struct Drift {
 impl Drift {
     /// Whether the kernel held exactly what was wanted.
     pub const fn is_none(&self) -> bool {
-        let Self { added, renewed, removed, refused, table } = self;
+        let Self {
+            added,
+            renewed,
+            removed,
+            refused,
+            table,
+        } = self;
         *added == 0
             && *renewed == 0
             && *removed == 0
@@ -321,14 +346,18 @@ impl Firewall {
             return Ok(Self::watching(WatchReason::NoCapability));
         }
         match Kernel::open(layout) {
-            Ok(kernel) => Ok(Self { state: State::Acting(Box::new(kernel)) }),
+            Ok(kernel) => Ok(Self {
+                state: State::Acting(Box::new(kernel)),
+            }),
             Err(error) if error.is_forbidden() => Ok(Self::watching(WatchReason::Forbidden)),
             Err(error) => Err(error),
         }
     }
 
     const fn watching(reason: WatchReason) -> Self {
-        Self { state: State::Watching(reason) }
+        Self {
+            state: State::Watching(reason),
+        }
     }
 
     /// Whether and where the firewall drops packets.
@@ -394,9 +423,13 @@ impl Firewall {
     /// ends or is lifted.
     pub fn converge(&mut self, desired: &Desired, now: Timestamp) -> Result<Drift, FirewallError> {
         match &mut self.state {
-            State::Watching(_) => {
-                Ok(Drift { added: 0, renewed: 0, removed: 0, refused: Vec::new(), table: TableState::Intact })
-            }
+            State::Watching(_) => Ok(Drift {
+                added: 0,
+                renewed: 0,
+                removed: 0,
+                refused: Vec::new(),
+                table: TableState::Intact,
+            }),
             State::Acting(kernel) => kernel.converge(desired, now),
         }
     }
@@ -430,7 +463,10 @@ impl Firewall {
 
     /// Sets the networks of the countries that customers' rules name. They are loaded by
     /// [`Firewall::step_countries`]; a customer's countries apply once all of them are loaded.
-    pub fn set_customer_countries(&mut self, networks: CountryNetworks) -> Result<(), FirewallError> {
+    pub fn set_customer_countries(
+        &mut self,
+        networks: CountryNetworks,
+    ) -> Result<(), FirewallError> {
         match &mut self.state {
             State::Watching(_) => Ok(()),
             State::Acting(kernel) => kernel.set_customer_countries(networks),
@@ -493,10 +529,17 @@ pub struct Preview {
 pub fn preview(layout: &Layout) -> Result<Preview, FirewallError> {
     let links = links().map_err(FirewallError::Devices)?;
     let coverage = Coverage::of(layout, &links);
-    let has_ethernet =
-        |name: &DeviceName| links.iter().any(|link| link.name == name.get() && link.has_ethernet);
+    let has_ethernet = |name: &DeviceName| {
+        links
+            .iter()
+            .any(|link| link.name == name.get() && link.has_ethernet)
+    };
     let (fast_path, without_ethernet) = coverage.fast.iter().cloned().partition(has_ethernet);
-    Ok(Preview { mode: Enforcement::of(&coverage), fast_path, without_ethernet })
+    Ok(Preview {
+        mode: Enforcement::of(&coverage),
+        fast_path,
+        without_ethernet,
+    })
 }
 
 /// Adapts a layout that names no device to this machine. If guests are behind a bridge, filtering
@@ -504,7 +547,11 @@ pub fn preview(layout: &Layout) -> Result<Preview, FirewallError> {
 /// an uplink, or is one of the `watched` devices.
 pub fn suited(layout: Layout, watched: &[String]) -> Result<Layout, FirewallError> {
     let links = links().map_err(FirewallError::Devices)?;
-    Ok(if coverage::has_guests(&links, watched) { layout.everywhere() } else { layout })
+    Ok(if coverage::has_guests(&links, watched) {
+        layout.everywhere()
+    } else {
+        layout
+    })
 }
 
 /// What a firewall of this process could do.
@@ -524,7 +571,9 @@ pub fn doctor() -> Result<Capability, FirewallError> {
     if !privilege::may_administer().map_err(FirewallError::Capabilities)? {
         return Ok(Capability::Watches(WatchReason::NoCapability));
     }
-    Ok(Capability::Enforces { nft: nft::version()? })
+    Ok(Capability::Enforces {
+        nft: nft::version()?,
+    })
 }
 
 #[cfg(test)]
@@ -532,18 +581,36 @@ mod tests {
     use super::*;
 
     fn names(text: &str) -> Vec<DeviceName> {
-        text.split_whitespace().map(|name| DeviceName::try_new(name).unwrap()).collect()
+        text.split_whitespace()
+            .map(|name| DeviceName::try_new(name).unwrap())
+            .collect()
     }
 
     fn covered(text: &str) -> Vec<Covered> {
-        names(text).into_iter().map(|device| Covered { device, ports: Vec::new() }).collect()
+        names(text)
+            .into_iter()
+            .map(|device| Covered {
+                device,
+                ports: Vec::new(),
+            })
+            .collect()
     }
 
     #[test]
     fn the_mode_says_plainly_what_happens() {
         let check = |mode: Enforcement, expected: &str| assert_eq!(mode.to_string(), expected);
-        check(Enforcement::Enforcing { devices: Vec::new() }, "enforcing on all received packets");
-        check(Enforcement::Enforcing { devices: covered("wan0 wan1") }, "enforcing on wan0, wan1");
+        check(
+            Enforcement::Enforcing {
+                devices: Vec::new(),
+            },
+            "enforcing on all received packets",
+        );
+        check(
+            Enforcement::Enforcing {
+                devices: covered("wan0 wan1"),
+            },
+            "enforcing on wan0, wan1",
+        );
         check(
             Enforcement::Partial {
                 devices: covered("wan0"),
@@ -553,11 +620,17 @@ mod tests {
             "enforcing on wan0; no such device: wan1; not on tap9: the kernel takes 256 devices",
         );
         check(
-            Enforcement::Partial { devices: Vec::new(), missing: names("wan1"), left_out: Vec::new() },
+            Enforcement::Partial {
+                devices: Vec::new(),
+                missing: names("wan1"),
+                left_out: Vec::new(),
+            },
             "not enforcing: no such device: wan1",
         );
         check(
-            Enforcement::WatchOnly { reason: WatchReason::NoCapability },
+            Enforcement::WatchOnly {
+                reason: WatchReason::NoCapability,
+            },
             "watch-only, nothing is dropped: this process lacks CAP_NET_ADMIN",
         );
     }

@@ -1,6 +1,9 @@
 //! The country database that this host uses. Replacing it takes effect for all users at once.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads a host's own database")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads a host's own database"
+)]
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -30,7 +33,10 @@ pub struct GeoConfig {
 
 impl Default for GeoConfig {
     fn default() -> Self {
-        Self { database: None, url: DEFAULT_URL.to_owned() }
+        Self {
+            database: None,
+            url: DEFAULT_URL.to_owned(),
+        }
     }
 }
 
@@ -56,7 +62,11 @@ pub struct Geo(watch::Sender<InUse>);
 impl Geo {
     /// The country of an address, if it has one that is known.
     pub fn country_of(&self, address: IpAddr) -> Option<Country> {
-        self.0.borrow().database.as_ref().and_then(|database| database.countries.of(address))
+        self.0
+            .borrow()
+            .database
+            .as_ref()
+            .and_then(|database| database.countries.of(address))
     }
 
     /// The current database and problem.
@@ -71,7 +81,10 @@ impl Geo {
 
     /// Replaces the database.
     pub fn take(&self, database: Database) {
-        self.0.send_replace(InUse { database: Some(Arc::new(database)), problem: String::new() });
+        self.0.send_replace(InUse {
+            database: Some(Arc::new(database)),
+            problem: String::new(),
+        });
     }
 
     /// Sets the problem, or clears it with an empty text. The database stays.
@@ -87,7 +100,10 @@ impl Geo {
 impl Database {
     /// Reads a database from the bytes of its file.
     pub fn read(bytes: &[u8]) -> anyhow::Result<Self> {
-        Ok(Self { countries: Countries::read(bytes)?, file: SharedFile::of(bytes) })
+        Ok(Self {
+            countries: Countries::read(bytes)?,
+            file: SharedFile::of(bytes),
+        })
     }
 
     /// Reads a database from a file of this machine.
@@ -96,11 +112,15 @@ impl Database {
             // The extra byte reveals a file that is too large. An anonymous mapping is used because
             // its pages go back to the system; the allocator would keep them resident for reuse.
             let mut bytes = MmapMut::map_anon(MAX_COUNTRIES_BYTES + 1)?;
-            let length = io::copy(&mut File::open(path)?.take(bytes.len() as u64), &mut bytes.as_mut())?;
+            let length = io::copy(
+                &mut File::open(path)?.take(bytes.len() as u64),
+                &mut bytes.as_mut(),
+            )?;
             io::Result::Ok((bytes, usize::try_from(length).unwrap_or_default()))
         };
         let (bytes, length) = read().with_context(|| format!("read {}", path.display()))?;
-        Self::read(bytes.get(..length).unwrap_or_default()).with_context(|| path.display().to_string())
+        Self::read(bytes.get(..length).unwrap_or_default())
+            .with_context(|| path.display().to_string())
     }
 }
 

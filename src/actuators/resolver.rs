@@ -8,7 +8,10 @@
 //! matter. So the last answer is used while there is no newer one (RFC 8767). The system's resolver
 //! follows `/etc/hosts` and `nsswitch.conf`, but does not report times to live.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads the clock and asks in a task of its own")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads the clock and asks in a task of its own"
+)]
 
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
@@ -43,10 +46,12 @@ pub async fn resolve(name: &str) -> io::Result<Vec<IpAddr>> {
     match cached {
         Cached::Fresh(addresses) => Ok(addresses),
         // The task goes on after the timeout, so that a slow answer reaches the cache.
-        Cached::Stale(addresses) => match timeout(REFRESH_TIMEOUT, tokio::spawn(lookup_and_cache(name))).await {
-            Ok(Ok(Ok(newer))) => Ok(newer),
-            Ok(Ok(Err(_)) | Err(_)) | Err(_) => Ok(addresses),
-        },
+        Cached::Stale(addresses) => {
+            match timeout(REFRESH_TIMEOUT, tokio::spawn(lookup_and_cache(name))).await {
+                Ok(Ok(Ok(newer))) => Ok(newer),
+                Ok(Ok(Err(_)) | Err(_)) | Err(_) => Ok(addresses),
+            }
+        }
         Cached::Nothing => lookup_and_cache(name).await,
     }
 }
@@ -58,7 +63,10 @@ pub fn expire() {
 
 async fn lookup_and_cache(name: String) -> io::Result<Vec<IpAddr>> {
     let found = tokio::net::lookup_host((name.as_str(), 0)).await?;
-    let addresses: Vec<_> = found.map(|found| found.ip().to_canonical()).take(MAX_ADDRESSES).collect();
+    let addresses: Vec<_> = found
+        .map(|found| found.ip().to_canonical())
+        .take(MAX_ADDRESSES)
+        .collect();
     if addresses.is_empty() {
         return Err(ErrorKind::NotFound.into());
     }
@@ -88,8 +96,14 @@ enum Cached {
 
 impl Cache {
     fn get(&self, name: &str, now: Instant) -> Cached {
-        match self.0.get(name).map(|answer| (answer, now.duration_since(answer.at))) {
-            Some((answer, age)) if age < answer.fresh_for => Cached::Fresh(answer.addresses.clone()),
+        match self
+            .0
+            .get(name)
+            .map(|answer| (answer, now.duration_since(answer.at)))
+        {
+            Some((answer, age)) if age < answer.fresh_for => {
+                Cached::Fresh(answer.addresses.clone())
+            }
             Some((answer, age)) if age < KEPT => Cached::Stale(answer.addresses.clone()),
             Some(_) | None => Cached::Nothing,
         }
@@ -97,15 +111,30 @@ impl Cache {
 
     /// Caches an answer. A full cache drops its oldest one.
     fn put(&mut self, name: String, addresses: Vec<IpAddr>, now: Instant) {
-        self.0.insert(name, Answer { addresses, at: now, fresh_for: FRESH });
-        let oldest = self.0.iter().min_by_key(|(_, answer)| answer.at).map(|(name, _)| name.clone());
-        if self.0.len() > MAX_NAMES && let Some(oldest) = oldest {
+        self.0.insert(
+            name,
+            Answer {
+                addresses,
+                at: now,
+                fresh_for: FRESH,
+            },
+        );
+        let oldest = self
+            .0
+            .iter()
+            .min_by_key(|(_, answer)| answer.at)
+            .map(|(name, _)| name.clone());
+        if self.0.len() > MAX_NAMES
+            && let Some(oldest) = oldest
+        {
             self.0.remove(&oldest);
         }
     }
 
     fn expire(&mut self) {
-        for answer in self.0.values_mut() { answer.fresh_for = Duration::ZERO; }
+        for answer in self.0.values_mut() {
+            answer.fresh_for = Duration::ZERO;
+        }
     }
 }
 
@@ -127,7 +156,10 @@ mod tests {
         cache.put(NAME.to_owned(), addresses(), start);
         let after = |seconds| cache.get(NAME, start + Duration::from_secs(seconds));
         assert_eq!(after(59), Cached::Fresh(addresses()));
-        assert_eq!([after(60), after(86_399)], [Cached::Stale(addresses()), Cached::Stale(addresses())]);
+        assert_eq!(
+            [after(60), after(86_399)],
+            [Cached::Stale(addresses()), Cached::Stale(addresses())]
+        );
         assert_eq!(after(86_400), Cached::Nothing);
         cache.expire();
         assert_eq!(cache.get(NAME, start), Cached::Stale(addresses()));
@@ -141,6 +173,9 @@ mod tests {
         for number in 0..MAX_NAMES {
             cache.put(format!("{number}.example.net"), addresses(), start + FRESH);
         }
-        assert_eq!((cache.0.len(), cache.get(NAME, start + FRESH)), (MAX_NAMES, Cached::Nothing));
+        assert_eq!(
+            (cache.0.len(), cache.get(NAME, start + FRESH)),
+            (MAX_NAMES, Cached::Nothing)
+        );
     }
 }

@@ -40,17 +40,25 @@ pub fn raise_priority() {
 pub fn return_free_memory() {
     let allocate = || drop(std::hint::black_box(Box::new(0_u8)));
     // If the thread cannot be spawned, the memory stays allocated until the next call.
-    let _ = std::thread::Builder::new().name("free memory".to_owned()).spawn(allocate);
+    let _ = std::thread::Builder::new()
+        .name("free memory".to_owned())
+        .spawn(allocate);
 }
 
 /// The kernel's release, such as `6.12.9-amd64`.
 pub fn kernel_release() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default().trim().to_owned()
+    std::fs::read_to_string("/proc/sys/kernel/osrelease")
+        .unwrap_or_default()
+        .trim()
+        .to_owned()
 }
 
 /// The machine's hostname.
 pub fn machine_name() -> String {
-    std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default().trim().to_owned()
+    std::fs::read_to_string("/proc/sys/kernel/hostname")
+        .unwrap_or_default()
+        .trim()
+        .to_owned()
 }
 
 /// Whether this machine can listen on the address now, whatever the port.
@@ -61,7 +69,11 @@ pub fn has_address(mut address: SocketAddr) -> bool {
 
 /// The system's time, for commands. A running host has clocks of its own.
 pub fn now() -> Timestamp {
-    Timestamp::ZERO.after(SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default())
+    Timestamp::ZERO.after(
+        SystemTime::now()
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default(),
+    )
 }
 
 /// Random bytes of the system.
@@ -81,7 +93,10 @@ impl StopSignals {
     /// Catches the signals from now on.
     pub fn listen(tokio: &Runtime) -> std::io::Result<Self> {
         let _inside = tokio.enter();
-        Ok(Self { terminate: signal(SignalKind::terminate())?, interrupt: signal(SignalKind::interrupt())? })
+        Ok(Self {
+            terminate: signal(SignalKind::terminate())?,
+            interrupt: signal(SignalKind::interrupt())?,
+        })
     }
 
     /// Waits for the next signal.

@@ -1,6 +1,9 @@
 //! Reads the text files that users give.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads the files that users give")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads the files that users give"
+)]
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, ErrorKind, Read};
@@ -45,7 +48,9 @@ fn pem_text(bytes: &[u8]) -> io::Result<String> {
     {
         return Err(line.into());
     }
-    let text = text.replace('\u{feff}', "").replace("----------BEGIN", "-----\n-----BEGIN");
+    let text = text
+        .replace('\u{feff}', "")
+        .replace("----------BEGIN", "-----\n-----BEGIN");
     Ok(text.lines().flat_map(|line| [line.trim(), "\n"]).collect())
 }
 
@@ -70,7 +75,11 @@ mod tests {
 
     #[test]
     fn joined_files_keep_all_their_blocks() {
-        let joined = format!("{}\u{feff}{BLOCK}  {}", BLOCK.trim(), BLOCK.replace('\n', " \n"));
+        let joined = format!(
+            "{}\u{feff}{BLOCK}  {}",
+            BLOCK.trim(),
+            BLOCK.replace('\n', " \n")
+        );
         assert_eq!(pem_text(joined.as_bytes()).unwrap(), BLOCK.repeat(3));
     }
 
@@ -79,6 +88,11 @@ mod tests {
         let with_name = [&b"friendlyName: B\xfcro\n"[..], BLOCK.as_bytes()].concat();
         assert!(pem_text(&with_name).unwrap().ends_with(BLOCK));
         let unmarked = Vec::from_iter(BLOCK.encode_utf16().flat_map(u16::to_le_bytes));
-        assert!(pem_text(&unmarked).unwrap_err().to_string().contains("UTF-16 without a byte-order mark"));
+        assert!(
+            pem_text(&unmarked)
+                .unwrap_err()
+                .to_string()
+                .contains("UTF-16 without a byte-order mark")
+        );
     }
 }

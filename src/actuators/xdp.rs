@@ -105,9 +105,7 @@ pub enum FastPathState {
     /// The fast path is switched off, or there is no device for it.
     Off,
     /// The program cannot be loaded.
-    Unavailable {
-        reason: String,
-    },
+    Unavailable { reason: String },
     /// The program is in the kernel.
     Loaded {
         /// How the program is attached to each device.
@@ -123,7 +121,10 @@ impl fmt::Display for FastPathState {
         let (devices, without_room) = match self {
             Self::Off => return f.write_str("no fast path"),
             Self::Unavailable { reason } => return write!(f, "no fast path: {reason}"),
-            Self::Loaded { devices, without_room } => (devices, without_room),
+            Self::Loaded {
+                devices,
+                without_room,
+            } => (devices, without_room),
         };
         f.write_str("fast path: ")?;
         for (at, (device, attachment)) in devices.iter().enumerate() {
@@ -178,7 +179,10 @@ impl Failure {
             while let Some(source) = innermost.source() {
                 innermost = source;
             }
-            Self { operation, cause: innermost.to_string() }
+            Self {
+                operation,
+                cause: innermost.to_string(),
+            }
         }
     }
 }
@@ -196,10 +200,13 @@ impl FastPath {
     pub fn state(&self) -> FastPathState {
         match &self.state {
             State::Off => FastPathState::Off,
-            State::Unavailable(failure) => FastPathState::Unavailable { reason: failure.to_string() },
-            State::Loaded(program) => {
-                FastPathState::Loaded { devices: program.devices(), without_room: program.without_room() }
-            }
+            State::Unavailable(failure) => FastPathState::Unavailable {
+                reason: failure.to_string(),
+            },
+            State::Loaded(program) => FastPathState::Loaded {
+                devices: program.devices(),
+                without_room: program.without_room(),
+            },
         }
     }
 

@@ -9,11 +9,11 @@
 )]
 
 mod day;
-mod measurement;
 mod flood;
 mod generator;
 mod linearity;
 mod load;
+mod measurement;
 mod query;
 mod replay;
 mod rows;
@@ -150,8 +150,23 @@ struct TrafficSettings {
 
 impl TrafficSettings {
     fn settings(&self) -> Settings {
-        let Self { messages, per_second, phones, offices, attackers, seed } = *self;
-        Settings { messages, per_second, phones, offices, attackers, seed, ..Settings::default() }
+        let Self {
+            messages,
+            per_second,
+            phones,
+            offices,
+            attackers,
+            seed,
+        } = *self;
+        Settings {
+            messages,
+            per_second,
+            phones,
+            offices,
+            attackers,
+            seed,
+            ..Settings::default()
+        }
     }
 }
 
@@ -182,7 +197,12 @@ pub struct Replay {
 #[command(group = ArgGroup::new("running").args(["config", "server"]))]
 pub struct Log {
     /// Folder on the disk to measure. The test creates a folder in it and removes it afterwards
-    #[arg(long, value_name = "DIR", default_value = ".", conflicts_with = "config")]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = ".",
+        conflicts_with = "config"
+    )]
     dir: PathBuf,
     /// Seconds per measurement
     #[arg(long, value_name = "SECONDS", default_value_t = 2.0, value_parser = seconds)]
@@ -223,7 +243,11 @@ fn log(arguments: &Log) -> Result<(), Failure> {
         None => Ok(writer::run(&arguments.dir, span, ROUNDS)?),
         Some(host) => load::run(
             host.client()?,
-            load::Load { clients: arguments.clients, events: arguments.events, span },
+            load::Load {
+                clients: arguments.clients,
+                events: arguments.events,
+                span,
+            },
         ),
     }
 }
@@ -235,12 +259,20 @@ struct RowsWritten<'a> {
 }
 
 fn query(arguments: &Query) -> anyhow::Result<()> {
-    let Query { rows, seed_only: _, data, write_rows } = arguments;
+    let Query {
+        rows,
+        seed_only: _,
+        data,
+        write_rows,
+    } = arguments;
     match (data, write_rows) {
         (Some(data), _) => seed::run(*rows, data),
         (None, Some(path)) => {
             query::write_rows(*rows, path)?;
-            output::merge(&RowsWritten { rows: *rows, file: &path.to_string_lossy() });
+            output::merge(&RowsWritten {
+                rows: *rows,
+                file: &path.to_string_lossy(),
+            });
             Ok(())
         }
         (None, None) => query::run(*rows),
@@ -265,7 +297,8 @@ fn sensors(arguments: &Sensors) -> anyhow::Result<()> {
 }
 
 fn traffic(arguments: &Traffic) -> anyhow::Result<()> {
-    let create = |path: &Path| File::create(path).with_context(|| format!("make {}", path.display()));
+    let create =
+        |path: &Path| File::create(path).with_context(|| format!("make {}", path.display()));
     let mut out = BufWriter::with_capacity(1 << 20, create(&arguments.out)?);
     let mut truth = BufWriter::new(create(&arguments.truth)?);
     let mut generator = Generator::new(arguments.settings.settings());
@@ -283,10 +316,16 @@ fn traffic(arguments: &Traffic) -> anyhow::Result<()> {
 
 fn events(text: &str) -> Result<u16, String> {
     let wrong = || format!("not a number from 1 to {MAX_BATCH}");
-    text.parse().ok().filter(|events| (1..=MAX_BATCH).contains(&usize::from(*events))).ok_or_else(wrong)
+    text.parse()
+        .ok()
+        .filter(|events| (1..=MAX_BATCH).contains(&usize::from(*events)))
+        .ok_or_else(wrong)
 }
 
 fn seconds(text: &str) -> Result<f64, String> {
     let wrong = || "not a number from 0.1 to 3600".to_owned();
-    text.parse().ok().filter(|seconds| (0.1..=3_600.0).contains(seconds)).ok_or_else(wrong)
+    text.parse()
+        .ok()
+        .filter(|seconds| (0.1..=3_600.0).contains(seconds))
+        .ok_or_else(wrong)
 }

@@ -5,7 +5,10 @@
 //! attacks, and the hosts play them back and drop nothing. The demo changes nothing else on the
 //! machine and cleans up after itself.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it makes folders and waits")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it makes folders and waits"
+)]
 
 /// Prints a line and ignores a closed pipe: the demo must still stop its hosts and remove its
 /// folder.
@@ -34,7 +37,7 @@ use cli::address::seconds;
 use self::customers::CUSTOMERS;
 use self::hosts::Hosts;
 use self::outage::Outage;
-use self::servers::{STAND_IN, EngineServices};
+use self::servers::{EngineServices, STAND_IN};
 use self::topology::Topology;
 use self::traffic::Traffic;
 
@@ -71,8 +74,10 @@ pub struct Arguments {
 
 pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     if !arguments.console.ip().is_loopback() {
-        let reason =
-            format!("--console: {} is not a loopback address such as 127.0.0.1:8443", arguments.console);
+        let reason = format!(
+            "--console: {} is not a loopback address such as 127.0.0.1:8443",
+            arguments.console
+        );
         return Err(Failure::Usage(reason));
     }
     let stop = Stop::new();
@@ -89,9 +94,19 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     countries::give(topology.hosts(), folder)?;
     // Declared before the hosts, so that it is dropped after them. Otherwise a host would start its
     // server again.
-    let servers = if arguments.no_servers { None } else { EngineServices::prepare(&topology, &arguments.template)? };
+    let servers = if arguments.no_servers {
+        None
+    } else {
+        EngineServices::prepare(&topology, &arguments.template)?
+    };
     if let Some(servers) = &servers {
-        servers.fetch_template(&arguments.cache.clone().unwrap_or_else(|| folder.join("cache")), stop)?;
+        servers.fetch_template(
+            &arguments
+                .cache
+                .clone()
+                .unwrap_or_else(|| folder.join("cache")),
+            stop,
+        )?;
     }
     let mut hosts = Hosts::start(&topology, folder)?;
     if !hosts.wait_for_leader(stop)? {
@@ -101,16 +116,27 @@ fn play(arguments: &Arguments, folder: &Path, stop: &Stop) -> anyhow::Result<()>
     let relay = topology.open_console(arguments.console, folder, stop)?;
     println!("console            {}", topology.console_address());
     println!("one-time password  {password}");
-    println!("                   (good for one sign-in; `{}` prints another)", hosts.password_command());
-    let made = servers.as_ref().map(|servers| servers.make(&hosts).map(|()| servers));
+    println!(
+        "                   (good for one sign-in; `{}` prints another)",
+        hosts.password_command()
+    );
+    let made = servers
+        .as_ref()
+        .map(|servers| servers.make(&hosts).map(|()| servers));
     let made = match made {
         Some(Err(error)) if arguments.template == STAND_IN => {
-            println!("left out: calls and the death of a host, which need virtual servers: {error:#}");
+            println!(
+                "left out: calls and the death of a host, which need virtual servers: {error:#}"
+            );
             None
         }
         made => made.transpose()?,
     };
-    let traffic = Traffic::start(&topology, if made.is_some() { &CUSTOMERS } else { &[] }, stop)?;
+    let traffic = Traffic::start(
+        &topology,
+        if made.is_some() { &CUSTOMERS } else { &[] },
+        stop,
+    )?;
     watch(arguments, &mut hosts, made.zip(Some(&traffic)), stop)?;
     stop.end();
     traffic.end();
@@ -158,7 +184,8 @@ struct Folder(PathBuf);
 impl Folder {
     fn make() -> anyhow::Result<Self> {
         let path = std::env::temp_dir().join(format!("palisade-demo-{}", std::process::id()));
-        std::fs::create_dir(&path).with_context(|| format!("create the folder {}", path.display()))?;
+        std::fs::create_dir(&path)
+            .with_context(|| format!("create the folder {}", path.display()))?;
         Ok(Self(path))
     }
 }

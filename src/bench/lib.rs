@@ -1,6 +1,9 @@
 //! `palisade bench` and `palisade demo`: the commands that generate their own load.
 
-#![expect(clippy::print_stderr, reason = "printing is what a command line is for")]
+#![expect(
+    clippy::print_stderr,
+    reason = "printing is what a command line is for"
+)]
 
 #[macro_use]
 extern crate cli;

@@ -63,13 +63,19 @@ impl Accounts {
     /// The account of the phone at `peer` that calls itself `user`; `None` if the peer is not a
     /// phone.
     pub(crate) fn of(&self, peer: SocketAddr, user: &str) -> Option<&str> {
-        let from = |port| self.phones.range((SocketAddr::new(peer.ip(), port), String::new())..);
+        let from = |port| {
+            self.phones
+                .range((SocketAddr::new(peer.ip(), port), String::new())..)
+        };
         let at_port = || from(peer.port()).take_while(|(address, _)| *address == peer);
         let mut at_address = from(0).take_while(|(address, _)| address.ip() == peer.ip());
         // Some phones append a suffix to their account name in their Contact.
-        let named = at_port().filter(|(_, account)| user.starts_with(account)).last();
-        let found =
-            named.or_else(|| at_port().next()).or_else(|| at_address.find(|(_, account)| account == user));
+        let named = at_port()
+            .filter(|(_, account)| user.starts_with(account))
+            .last();
+        let found = named
+            .or_else(|| at_port().next())
+            .or_else(|| at_address.find(|(_, account)| account == user));
         found.map(|(_, account)| account.as_str())
     }
 
@@ -86,7 +92,9 @@ impl Accounts {
                 }
             }
             Some(status) => {
-                let Some(attempts) = self.attempts.get_mut(&key) else { return };
+                let Some(attempts) = self.attempts.get_mut(&key) else {
+                    return;
+                };
                 attempts.unanswered = 0;
                 if matches!(status, 401 | 407) && (!attempts.has_credentials || signal.is_stale) {
                     attempts.challenges = attempts.challenges.saturating_add(1);
@@ -126,52 +134,78 @@ impl Accounts {
     }
 
     fn has_room(&self, signal: &Signal) -> bool {
-        let unknown_sources = || self.attempts.values().filter(|attempts| attempts.is_unknown_source).count();
+        let unknown_sources = || {
+            self.attempts
+                .values()
+                .filter(|attempts| attempts.is_unknown_source)
+                .count()
+        };
         let of_address = self.at(signal.hop.peer.ip());
         self.attempts.len() < MAX_ATTEMPTS
             && of_address < MAX_ATTEMPTS / 4
-            && (!signal.is_unknown_source || (of_address <= MAX_PER_UNKNOWN_SOURCE && unknown_sources() < MAX_OF_UNKNOWN_SOURCES))
+            && (!signal.is_unknown_source
+                || (of_address <= MAX_PER_UNKNOWN_SOURCE
+                    && unknown_sources() < MAX_OF_UNKNOWN_SOURCES))
     }
 
     fn at(&self, address: IpAddr) -> usize {
-        self.attempts.range((address, String::new())..).take_while(|(key, _)| key.0 == address).count()
+        self.attempts
+            .range((address, String::new())..)
+            .take_while(|(key, _)| key.0 == address)
+            .count()
     }
 
     pub(crate) fn forget_old(&mut self, now: Timestamp) {
-        self.attempts
-            .retain(|_, attempts| now.since(attempts.hop.at) < if attempts.is_unknown_source { SHOWN[1] } else { SHOWN[0] });
+        self.attempts.retain(|_, attempts| {
+            now.since(attempts.hop.at)
+                < if attempts.is_unknown_source {
+                    SHOWN[1]
+                } else {
+                    SHOWN[0]
+                }
+        });
     }
 
     /// The accounts that fail, those of unknown sources last. An unknown source that tries many
     /// accounts is left out.
     pub fn failing(&self, now: Timestamp) -> Vec<FailingAccount> {
-        let open = Vec::from_iter(self.attempts.iter().filter(|(_, attempts)| now.since(attempts.since) >= FOLLOW_UP_TIMEOUT));
+        let open = Vec::from_iter(
+            self.attempts
+                .iter()
+                .filter(|(_, attempts)| now.since(attempts.since) >= FOLLOW_UP_TIMEOUT),
+        );
         if open.is_empty() {
             return Vec::new();
         }
         let working = BTreeSet::from_iter(self.phones.iter().map(|(_, account)| account));
         let offices = BTreeSet::from_iter(self.phones.iter().map(|(peer, _)| peer.ip()));
-        let mut failing = Vec::from_iter(open.into_iter().filter_map(|((address, account), attempts)| {
-            let (status, count, cause) = attempts.failure(working.contains(account))?;
-            let unknown_source = attempts.is_unknown_source && !offices.contains(address);
-            (!unknown_source || self.at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(|| FailingAccount {
-                account: account.clone(),
-                address: address.to_string(),
-                port: attempts.hop.peer.port(),
-                user_agent: attempts.user_agent.clone(),
-                status,
-                count,
-                since: attempts.since.into(),
-                last: attempts.hop.at.into(),
-                detail: explanations::of_account(&cause).to_owned(),
-                cause,
-                stranger: unknown_source,
-                blocked: false,
-                server: None,
-                system: attempts.hop.system.ip().to_string(),
-            })
-        }));
-        failing.sort_by(|one, other| (one.stranger, &one.account).cmp(&(other.stranger, &other.account)));
+        let mut failing = Vec::from_iter(open.into_iter().filter_map(
+            |((address, account), attempts)| {
+                let (status, count, cause) = attempts.failure(working.contains(account))?;
+                let unknown_source = attempts.is_unknown_source && !offices.contains(address);
+                (!unknown_source || self.at(*address) <= MAX_PER_UNKNOWN_SOURCE).then(|| {
+                    FailingAccount {
+                        account: account.clone(),
+                        address: address.to_string(),
+                        port: attempts.hop.peer.port(),
+                        user_agent: attempts.user_agent.clone(),
+                        status,
+                        count,
+                        since: attempts.since.into(),
+                        last: attempts.hop.at.into(),
+                        detail: explanations::of_account(&cause).to_owned(),
+                        cause,
+                        stranger: unknown_source,
+                        blocked: false,
+                        server: None,
+                        system: attempts.hop.system.ip().to_string(),
+                    }
+                })
+            },
+        ));
+        failing.sort_by(|one, other| {
+            (one.stranger, &one.account).cmp(&(other.stranger, &other.account))
+        });
         failing
     }
 }

@@ -1,7 +1,9 @@
 //! Finds the cause of bad audio. A system passes on what it gets, so bad audio that leaves it is
 //! the server's fault only if it arrived better.
 
-use api_types::compute::{AudioState as State, Blame, CallFinding, CallFindingCode as Code, ServerStrain};
+use api_types::compute::{
+    AudioState as State, Blame, CallFinding, CallFindingCode as Code, ServerStrain,
+};
 
 use crate::call::Call;
 use crate::leg::Leg;
@@ -53,38 +55,64 @@ fn finding(call: &Call, code: Code, leg: usize, span: Span) -> CallFinding {
     let (from, until) = span;
     let from_second = second(call.began, from);
     let until_second = second(call.began, until);
-    CallFinding { code, leg, from_second, until_second, ..CallFinding::default() }
+    CallFinding {
+        code,
+        leg,
+        from_second,
+        until_second,
+        ..CallFinding::default()
+    }
 }
 
 /// Finds why a listener heard nothing in one direction. Causes are checked in order, since each
 /// explains those that follow it.
 fn silence(call: &Call) -> Option<Verdict> {
     let first = |state, direction: fn(&Leg) -> &Timeline| {
-        call.answered().find_map(|(index, leg)| Some((index, leg, direction(leg).fault(&state)?.span)))
+        call.answered()
+            .find_map(|(index, leg)| Some((index, leg, direction(leg).fault(&state)?.span)))
     };
     let overlaps = |one: Span, other: Span| one.0 < other.1 && other.0 < one.1;
     let others = |index, span| {
         let lasts = move |leg: &Leg| {
-            overlaps(span, (leg.answered.unwrap_or(span.1), leg.ended.map_or(span.1, |ended| ended.0)))
+            overlaps(
+                span,
+                (
+                    leg.answered.unwrap_or(span.1),
+                    leg.ended.map_or(span.1, |ended| ended.0),
+                ),
+            )
         };
-        call.answered().filter(move |(other, leg)| *other != index && lasts(leg))
+        call.answered()
+            .filter(move |(other, leg)| *other != index && lasts(leg))
     };
     if let Some((index, leg, span)) = first(State::Misdirected, |leg| &leg.leg_audio.leaving) {
-        let [sent_to, comes_from] = [0, 1].map(|end| Some(leg.leg_audio.misdirected?.get(end)?.to_string()));
+        let [sent_to, comes_from] =
+            [0, 1].map(|end| Some(leg.leg_audio.misdirected?.get(end)?.to_string()));
         return Some((
             side(call, leg),
-            CallFinding { sent_to, comes_from, ..finding(call, Code::Misdirected, index, span) },
+            CallFinding {
+                sent_to,
+                comes_from,
+                ..finding(call, Code::Misdirected, index, span)
+            },
         ));
     }
     if let Some((index, leg, span)) = first(State::Missing, |leg| &leg.leg_audio.arriving) {
         let is_silent = |other: &Leg| {
-            other.leg_audio.arriving.fault(&State::Missing).is_some_and(|stretch| overlaps(stretch.span, span))
+            other
+                .leg_audio
+                .arriving
+                .fault(&State::Missing)
+                .is_some_and(|stretch| overlaps(stretch.span, span))
         };
         let is_all = others(index, span).any(|(_, other)| is_silent(other))
             || (leg.leg_audio.leaving.packets + leg.leg_audio.arriving.packets == 0
                 && others(index, span).count() == 0);
-        let (blame, code) =
-            if is_all { (Blame::Unknown, Code::NoAudio) } else { (side(call, leg), Code::PeerSilent) };
+        let (blame, code) = if is_all {
+            (Blame::Unknown, Code::NoAudio)
+        } else {
+            (side(call, leg), Code::PeerSilent)
+        };
         return Some((blame, finding(call, code, index, span)));
     }
     if let Some((index, leg, span)) = first(State::Unheard, |leg| &leg.leg_audio.leaving) {
@@ -92,33 +120,54 @@ fn silence(call: &Call) -> Option<Verdict> {
     }
     let (index, _, span) = first(State::Missing, |leg| &leg.leg_audio.leaving)?;
     let has_source = others(index, span).next().is_some();
-    let (blame, code) =
-        if has_source { (Blame::Server, Code::ServerSilent) } else { (Blame::Unknown, Code::NoneLeaves) };
+    let (blame, code) = if has_source {
+        (Blame::Server, Code::ServerSilent)
+    } else {
+        (Blame::Unknown, Code::NoneLeaves)
+    };
     Some((blame, finding(call, code, index, span)))
 }
 
 fn impairment(call: &Call) -> Option<Verdict> {
     let trip = call.round_trip_ms();
-    let directions =
-        call.answered().flat_map(|(index, leg)| leg.leg_audio.directions().map(|direction| (index, leg, direction)));
-    let bad = Vec::from_iter(
-        directions
-            .filter(|(.., (timeline, _))| timeline.packets >= MIN_PACKETS && timeline.grade.is_bad(timeline.worst_degradation(), trip)),
+    let directions = call.answered().flat_map(|(index, leg)| {
+        leg.leg_audio
+            .directions()
+            .map(|direction| (index, leg, direction))
+    });
+    let bad = Vec::from_iter(directions.filter(|(.., (timeline, _))| {
+        timeline.packets >= MIN_PACKETS && timeline.grade.is_bad(timeline.worst_degradation(), trip)
+    }));
+    let harmed = bad.iter().filter(|(.., (timeline, _))| {
+        cost_of_delay(trip) < timeline.grade.cost(timeline.worst_degradation())
+    });
+    let traces = Vec::from_iter(
+        harmed.map(|(index, leg, (_, is_inbound))| trace(call, *index, leg, *is_inbound)),
     );
-    let harmed = bad.iter().filter(|(.., (timeline, _))| cost_of_delay(trip) < timeline.grade.cost(timeline.worst_degradation()));
-    let traces =
-        Vec::from_iter(harmed.map(|(index, leg, (_, is_inbound))| trace(call, *index, leg, *is_inbound)));
     let worst = |origin| {
         let of_origin = traces.iter().filter(|trace| trace.origin == origin);
-        of_origin.max_by(|one, other| one.worst.degradation.percent().total_cmp(&other.worst.degradation.percent()))
+        of_origin.max_by(|one, other| {
+            one.worst
+                .degradation
+                .percent()
+                .total_cmp(&other.worst.degradation.percent())
+        })
     };
     let inside = worst(Origin::InTheSystem).map(|trace| in_the_system(call, trace));
     // Resource pressure is common on a busy host, but these two findings are evidence by
     // themselves.
     let is_proven = |(_, found): &Verdict| {
-        matches!(found.cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers))
+        matches!(
+            found.cause,
+            Some(ServerStrain::Throttling | ServerStrain::FullBuffers)
+        )
     };
-    let on_the_way = |trace: &Trace<'_>| (side(call, trace.leg), finding_with_stats(call, Code::LostOnTheWay, trace));
+    let on_the_way = |trace: &Trace<'_>| {
+        (
+            side(call, trace.leg),
+            finding_with_stats(call, Code::LostOnTheWay, trace),
+        )
+    };
     (inside.clone().filter(is_proven))
         .or_else(|| worst(Origin::BeforeArrival).map(|trace| before_arrival(call, trace, &traces)))
         .or(inside)
@@ -129,22 +178,51 @@ fn impairment(call: &Call) -> Option<Verdict> {
 fn trace<'a>(call: &'a Call, index: usize, leg: &'a Leg, is_inbound: bool) -> Trace<'a> {
     let left = leg.leg_audio.leaving.worst;
     let reported = leg.leg_audio.leaving.worst_reported;
-    let source = left.source.filter(|(_, arrived)| explains(*arrived, left.degradation));
+    let source = left
+        .source
+        .filter(|(_, arrived)| explains(*arrived, left.degradation));
     let (origin, (index, leg), worst) =
         match source.and_then(|(index, _)| Some((index, call.legs.get(index)?))) {
-            _ if is_inbound => (Origin::BeforeArrival, (index, leg), leg.leg_audio.arriving.worst),
-            _ if 2.0 * left.degradation.percent() + ON_THE_WAY_PERCENT <= reported.degradation.percent() => {
+            _ if is_inbound => (
+                Origin::BeforeArrival,
+                (index, leg),
+                leg.leg_audio.arriving.worst,
+            ),
+            _ if 2.0 * left.degradation.percent() + ON_THE_WAY_PERCENT
+                <= reported.degradation.percent() =>
+            {
                 (Origin::OnTheWayOut, (index, leg), reported)
             }
-            Some(source) => (Origin::BeforeArrival, source, source.1.leg_audio.arriving.worst),
+            Some(source) => (
+                Origin::BeforeArrival,
+                source,
+                source.1.leg_audio.arriving.worst,
+            ),
             None => (Origin::InTheSystem, (index, leg), left),
         };
-    Trace { origin, index, leg, worst }
+    Trace {
+        origin,
+        index,
+        leg,
+        worst,
+    }
 }
 
-fn finding_with_stats(call: &Call, code: Code, Trace { origin, index, leg, worst }: &Trace<'_>) -> CallFinding {
-    let timeline =
-        if *origin == Origin::BeforeArrival { &leg.leg_audio.arriving } else { &leg.leg_audio.leaving };
+fn finding_with_stats(
+    call: &Call,
+    code: Code,
+    Trace {
+        origin,
+        index,
+        leg,
+        worst,
+    }: &Trace<'_>,
+) -> CallFinding {
+    let timeline = if *origin == Origin::BeforeArrival {
+        &leg.leg_audio.arriving
+    } else {
+        &leg.leg_audio.leaving
+    };
     CallFinding {
         loss_percent: rounded(worst.degradation.missed_percent(), 1),
         jitter_ms: rounded(worst.degradation.jitter_ms, 1),
@@ -153,33 +231,50 @@ fn finding_with_stats(call: &Call, code: Code, Trace { origin, index, leg, worst
 }
 
 fn before_arrival(call: &Call, worst: &Trace<'_>, all: &[Trace<'_>]) -> Verdict {
-    let has_rival = all.iter().filter(|other| other.origin == Origin::BeforeArrival).any(|other| {
-        other.leg.hop.peer.ip() != worst.leg.hop.peer.ip()
-            && worst.worst.degradation.percent() < 3.0 * other.worst.degradation.percent()
-    });
-    let (blame, code) = if worst.leg.leg_audio.troubled < 2 * worst.leg.leg_audio.troubled_with_others {
-        (Blame::Uplink, Code::ManyArriveBad)
-    } else if has_rival {
-        (Blame::Unknown, Code::BothArriveBad)
-    } else {
-        (side(call, worst.leg), Code::ArrivesBad)
-    };
+    let has_rival = all
+        .iter()
+        .filter(|other| other.origin == Origin::BeforeArrival)
+        .any(|other| {
+            other.leg.hop.peer.ip() != worst.leg.hop.peer.ip()
+                && worst.worst.degradation.percent() < 3.0 * other.worst.degradation.percent()
+        });
+    let (blame, code) =
+        if worst.leg.leg_audio.troubled < 2 * worst.leg.leg_audio.troubled_with_others {
+            (Blame::Uplink, Code::ManyArriveBad)
+        } else if has_rival {
+            (Blame::Unknown, Code::BothArriveBad)
+        } else {
+            (side(call, worst.leg), Code::ArrivesBad)
+        };
     (blame, finding_with_stats(call, code, worst))
 }
 
 fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
-    let is_alone = trace.worst.source.is_none_or(|(index, _)| index == trace.index);
+    let is_alone = trace
+        .worst
+        .source
+        .is_none_or(|(index, _)| index == trace.index);
     let (cause, amount) = cause(call).unzip();
     // The audio's source may be a leg that was not joined, as in a conference, or lie outside a
     // capture.
     let may_have_other_source = (is_alone || call.is_guess()) && call.has_troubled_neighbours;
-    let is_proven = matches!(cause, Some(ServerStrain::Throttling | ServerStrain::FullBuffers));
+    let is_proven = matches!(
+        cause,
+        Some(ServerStrain::Throttling | ServerStrain::FullBuffers)
+    );
     if (may_have_other_source && !is_proven) || (is_alone && call.pressure.is_none()) {
-        return (Blame::Unknown, finding_with_stats(call, Code::LeavesBad, trace));
+        return (
+            Blame::Unknown,
+            finding_with_stats(call, Code::LeavesBad, trace),
+        );
     }
     (
         Blame::Server,
-        CallFinding { cause, amount: amount.unwrap_or(0), ..finding_with_stats(call, Code::LeavesWorse, trace) },
+        CallFinding {
+            cause,
+            amount: amount.unwrap_or(0),
+            ..finding_with_stats(call, Code::LeavesWorse, trace)
+        },
     )
 }
 
@@ -187,14 +282,23 @@ fn in_the_system(call: &Call, trace: &Trace<'_>) -> Verdict {
 fn delayed(call: &Call) -> Option<Verdict> {
     let trip = call.round_trip_ms();
     let of = |leg: &Leg| leg.leg_audio.reports.lasting_trip_ms();
-    let (index, leg) = call.answered().max_by(|(_, one), (_, other)| of(one).total_cmp(&of(other)))?;
+    let (index, leg) = call
+        .answered()
+        .max_by(|(_, one), (_, other)| of(one).total_cmp(&of(other)))?;
     let found = CallFinding {
         code: Code::Delayed,
         leg: index,
         round_trip_ms: Some(trip.round()),
         ..CallFinding::default()
     };
-    Some((if 2.0 * trip <= 3.0 * of(leg) { side(call, leg) } else { Blame::Unknown }, found))
+    Some((
+        if 2.0 * trip <= 3.0 * of(leg) {
+            side(call, leg)
+        } else {
+            Blame::Unknown
+        },
+        found,
+    ))
 }
 
 /// Whether the degradation of arriving audio explains that of leaving audio. A system that
@@ -207,13 +311,29 @@ fn explains(arrived: Degradation, left: Degradation) -> bool {
 fn cause(call: &Call) -> Option<(ServerStrain, u64)> {
     let pressure = call.pressure?;
     let millis = call.active.since(call.began).as_millis() as u64;
-    let time = |micros: u64, percent| Some(micros / 1_000).filter(|candidate| millis * percent < candidate * 100);
+    let time = |micros: u64, percent| {
+        Some(micros / 1_000).filter(|candidate| millis * percent < candidate * 100)
+    };
     let causes = [
-        (ServerStrain::Throttling, time(pressure.throttled, THROTTLED_PERCENT)),
-        (ServerStrain::FullBuffers, Some(pressure.buffer_drops).filter(|drops| *drops > 0)),
-        (ServerStrain::MemoryPressure, time(pressure.memory_pressure, WAITING_PERCENT)),
+        (
+            ServerStrain::Throttling,
+            time(pressure.throttled, THROTTLED_PERCENT),
+        ),
+        (
+            ServerStrain::FullBuffers,
+            Some(pressure.buffer_drops).filter(|drops| *drops > 0),
+        ),
+        (
+            ServerStrain::MemoryPressure,
+            time(pressure.memory_pressure, WAITING_PERCENT),
+        ),
         (ServerStrain::Steal, time(pressure.steal, WAITING_PERCENT)),
-        (ServerStrain::CpuPressure, time(pressure.cpu_pressure, WAITING_PERCENT)),
+        (
+            ServerStrain::CpuPressure,
+            time(pressure.cpu_pressure, WAITING_PERCENT),
+        ),
     ];
-    causes.into_iter().find_map(|(cause, amount)| Some((cause, amount?)))
+    causes
+        .into_iter()
+        .find_map(|(cause, amount)| Some((cause, amount?)))
 }

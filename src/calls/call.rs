@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use api_types::compute::{
-    AudioStream, CallEnder, CallFailure, CallFailureCode, CallFindingCode, CallLeg, CallRecord, CallState,
+    AudioStream, CallEnder, CallFailure, CallFailureCode, CallFindingCode, CallLeg, CallRecord,
+    CallState,
 };
 use engine_protocol::audio::ResourcePressure;
 use log_format::time::Timestamp;
@@ -11,7 +12,7 @@ use sensors::signalling::{Signal, Transport};
 
 use crate::leg::Leg;
 use crate::timeline::MIN_PACKETS;
-use crate::{blame, failure, index, second, explanations};
+use crate::{blame, explanations, failure, index, second};
 
 /// The maximum number of legs of a call. Further phones of a group get calls of their own.
 pub(crate) const MAX_LEGS: usize = 64;
@@ -23,8 +24,11 @@ const SAME_DIGITS: usize = 6;
 const AFTERMATH: Duration = Duration::from_secs(6);
 /// How long a call lasts without a message or audio: before a response, while it rings, and once it
 /// is answered.
-const TIMEOUTS: [Duration; 3] =
-    [Duration::from_secs(33), Duration::from_secs(600), Duration::from_secs(4 * 3_600)];
+const TIMEOUTS: [Duration; 3] = [
+    Duration::from_secs(33),
+    Duration::from_secs(600),
+    Duration::from_secs(4 * 3_600),
+];
 /// The timeout of an answered call whose audio bypasses the system, and so cannot keep the call
 /// alive.
 const BYPASSED_TIMEOUT: Duration = Duration::from_secs(24 * 3_600);
@@ -72,12 +76,24 @@ impl Call {
     /// Scores how likely it is that the system's INVITE to `account` continues this call; `None` if
     /// it does not.
     pub(crate) fn likeness(&self, invite: &Signal, account: &str) -> Option<impl Ord + use<>> {
-        let first = self.legs.first().filter(|first| first.is_inbound && first.ended.is_none())?;
+        let first = self
+            .legs
+            .first()
+            .filter(|first| first.is_inbound && first.ended.is_none())?;
         let is_passed_on = self.legs.iter().skip(1).any(|leg| leg.ended.is_none());
-        let is_bridged = self.legs.iter().skip(1).any(|leg| leg.ended.is_none() && leg.answered.is_some());
+        let is_bridged = self
+            .legs
+            .iter()
+            .skip(1)
+            .any(|leg| leg.ended.is_none() && leg.answered.is_some());
         // The phones of a group are all shown the same caller.
-        let is_alike = self.legs.iter().skip(1).all(|leg| leg.ended.is_some() || leg.caller() == invite.from);
-        let is_fresh = first.answered.is_none() && is_alike && invite.hop.at.since(self.active) < PASSED_ON;
+        let is_alike = self
+            .legs
+            .iter()
+            .skip(1)
+            .all(|leg| leg.ended.is_some() || leg.caller() == invite.from);
+        let is_fresh =
+            first.answered.is_none() && is_alike && invite.hop.at.since(self.active) < PASSED_ON;
         let has_caller = is_same_number(&self.from, &invite.from);
         let has_callee = is_same_number(&self.to, &invite.to) || self.to == account;
         let fits = !is_bridged && (has_caller || is_fresh || (has_callee && !is_passed_on));
@@ -93,10 +109,9 @@ impl Call {
     pub(crate) fn has_overtaken(&self, invite: &Signal) -> bool {
         let is_related = || {
             // A HEP report can arrive before the captured packet, also for a forwarded call.
-            self.legs
-                .iter()
-                .any(|leg| leg.call_id == invite.call_id || leg.hop.transport == Transport::Reported)
-                || is_same_number(&self.from, &invite.from)
+            self.legs.iter().any(|leg| {
+                leg.call_id == invite.call_id || leg.hop.transport == Transport::Reported
+            }) || is_same_number(&self.from, &invite.from)
                 || is_same_number(&self.to, &invite.to)
         };
         invite.is_peers_request()
@@ -131,8 +146,16 @@ impl Call {
         let has_caller_gone = self.legs.first().is_some_and(|first| first.ended.is_some());
         self.legs.iter().all(|leg| match leg.ended {
             // After a challenge, a user may need time to type the password.
-            Some((at, _)) => (if leg.is_challenged() { TIMEOUTS[0] } else { AFTERMATH }) <= now.since(at),
-            None if leg.answered.is_some() && self.is_bypassed => now.since(self.active) >= BYPASSED_TIMEOUT,
+            Some((at, _)) => {
+                (if leg.is_challenged() {
+                    TIMEOUTS[0]
+                } else {
+                    AFTERMATH
+                }) <= now.since(at)
+            }
+            None if leg.answered.is_some() && self.is_bypassed => {
+                now.since(self.active) >= BYPASSED_TIMEOUT
+            }
             None if leg.answered.is_some() => TIMEOUTS[2] <= now.since(self.active),
             None if leg.has_response && !has_caller_gone => TIMEOUTS[1] <= now.since(self.active),
             None => TIMEOUTS[0] <= now.since(self.active),
@@ -141,17 +164,19 @@ impl Call {
 
     /// Whether nothing proves that the legs belong together: neither a Call-ID nor an SSRC.
     pub(crate) fn is_guess(&self) -> bool {
-        let [first, others @ ..] = &self.legs[..] else { return false };
+        let [first, others @ ..] = &self.legs[..] else {
+            return false;
+        };
         let shares_audio = |leg: &Leg| {
             leg.leg_audio.streams.iter().any(|one| {
-                first
-                    .leg_audio
-                    .streams
-                    .iter()
-                    .any(|stream| stream.id.ssrc == one.id.ssrc && stream.is_inbound != one.is_inbound)
+                first.leg_audio.streams.iter().any(|stream| {
+                    stream.id.ssrc == one.id.ssrc && stream.is_inbound != one.is_inbound
+                })
             })
         };
-        others.iter().any(|leg| leg.call_id != first.call_id && !shares_audio(leg))
+        others
+            .iter()
+            .any(|leg| leg.call_id != first.call_id && !shares_audio(leg))
     }
 
     /// Whether it is certain that a leg's peer is a phone, or a carrier. A file with one leg may
@@ -162,12 +187,17 @@ impl Call {
 
     /// The legs on which people have talked, with their positions.
     pub(crate) fn answered(&self) -> impl Iterator<Item = (usize, &Leg)> {
-        self.legs.iter().enumerate().filter(|(_, leg)| leg.answered.is_some())
+        self.legs
+            .iter()
+            .enumerate()
+            .filter(|(_, leg)| leg.answered.is_some())
     }
 
     /// The round trip between the call's ends, as far as RTCP shows it.
     pub(crate) fn round_trip_ms(&self) -> f64 {
-        let trips = self.answered().map(|(_, leg)| leg.leg_audio.reports.lasting_trip_ms());
+        let trips = self
+            .answered()
+            .map(|(_, leg)| leg.leg_audio.reports.lasting_trip_ms());
         let (longest, next) = trips.fold((0.0, 0.0), |(longest, next): (f64, f64), trip| {
             (longest.max(trip), next.max(longest.min(trip)))
         });
@@ -176,23 +206,45 @@ impl Call {
 
     /// The MOS of the worst stretch of any direction.
     fn mos(&self) -> Option<f64> {
-        let directions = self.answered().flat_map(|(_, leg)| leg.leg_audio.directions());
+        let directions = self
+            .answered()
+            .flat_map(|(_, leg)| leg.leg_audio.directions());
         let heard = directions.filter(|(timeline, _)| timeline.packets >= MIN_PACKETS);
-        heard.map(|(timeline, _)| timeline.grade.mos(timeline.worst_degradation(), self.round_trip_ms())).reduce(f64::min)
+        heard
+            .map(|(timeline, _)| {
+                timeline
+                    .grade
+                    .mos(timeline.worst_degradation(), self.round_trip_ms())
+            })
+            .reduce(f64::min)
     }
 
     /// Whether audio was counted for at least half of the time since the answer.
     fn is_mostly_measured(&self, until: Timestamp) -> bool {
-        let answered = self.legs.iter().filter_map(|leg| leg.answered).min().unwrap_or(until);
-        let ended = self.answered().map(|(_, leg)| leg.ended.map_or(until, |(at, _)| at)).max();
+        let answered = self
+            .legs
+            .iter()
+            .filter_map(|leg| leg.answered)
+            .min()
+            .unwrap_or(until);
+        let ended = self
+            .answered()
+            .map(|(_, leg)| leg.ended.map_or(until, |(at, _)| at))
+            .max();
         2 * self.unmeasured <= ended.unwrap_or(until).since(answered)
     }
 
     fn state(&self, first: &Leg, failure: Option<&CallFailure>, is_final: bool) -> CallState {
         // A caller who gives up on a phone that never responds, or on an announcement of a refusal,
         // has not simply hung up.
-        let has_callee = self.legs.iter().skip(1).any(|leg| leg.has_response && !leg.is_refused());
-        let refusal = failure.filter(|call_failure| call_failure.code == CallFailureCode::Refused).and_then(|call_failure| call_failure.status);
+        let has_callee = self
+            .legs
+            .iter()
+            .skip(1)
+            .any(|leg| leg.has_response && !leg.is_refused());
+        let refusal = failure
+            .filter(|call_failure| call_failure.code == CallFailureCode::Refused)
+            .and_then(|call_failure| call_failure.status);
         match (first.answered, first.ended, first.status) {
             (Some(_), Some(_), _) if self.legs.iter().any(Leg::is_dropped) => CallState::Dropped,
             (Some(_), Some(_), _) => CallState::Completed,
@@ -209,7 +261,9 @@ impl Call {
     fn ended_by(&self, first: &Leg) -> Option<CallEnder> {
         let (at, is_by_peer) = first.ended?;
         let is_cause = |leg: &Leg| {
-            leg.ended.is_some_and(|(time, is_peers)| is_peers && time <= at && at.since(time) < AFTERMATH)
+            leg.ended.is_some_and(|(time, is_peers)| {
+                is_peers && time <= at && at.since(time) < AFTERMATH
+            })
         };
         Some(match is_by_peer {
             true if first.is_inbound => CallEnder::Caller,
@@ -221,7 +275,9 @@ impl Call {
     /// Builds the call's record. `now` is the current time for an ongoing call, and `None` for the
     /// final record.
     pub(crate) fn record(&self, now: Option<Timestamp>) -> CallRecord {
-        let Some(first) = self.legs.first() else { return CallRecord::default() };
+        let Some(first) = self.legs.first() else {
+            return CallRecord::default();
+        };
         let until = now.unwrap_or(self.active);
         let ended_by = self.ended_by(first);
         let legs = Vec::from_iter(self.legs.iter().map(|leg| CallLeg {
@@ -233,21 +289,36 @@ impl Call {
         let values = |value: fn(&AudioStream) -> Option<f64>| {
             let streams = || legs.iter().flat_map(|leg| &leg.streams);
             // A few packets before a change of the source say nothing about the call.
-            let enough = streams().map(|stream| stream.packets).max().unwrap_or(0).min(100) / 4;
-            streams().filter(move |stream| enough <= stream.packets).filter_map(value)
+            let enough = streams()
+                .map(|stream| stream.packets)
+                .max()
+                .unwrap_or(0)
+                .min(100)
+                / 4;
+            streams()
+                .filter(move |stream| enough <= stream.packets)
+                .filter_map(value)
         };
         let (blame, finding) = blame::find(self).unzip();
-        let one_way = finding.as_ref().is_some_and(|call_finding| is_one_way(&call_finding.code));
+        let one_way = finding
+            .as_ref()
+            .is_some_and(|call_finding| is_one_way(&call_finding.code));
         let mos = match &finding {
             // A call with one-way or no audio is not a conversation, however good one direction
             // sounds.
-            Some(call_finding) if one_way || call_finding.code == CallFindingCode::NoAudio => Some(1.0),
+            Some(call_finding) if one_way || call_finding.code == CallFindingCode::NoAudio => {
+                Some(1.0)
+            }
             Some(_) => self.mos(),
             // The good beginning of streams that have stopped says nothing about the rest.
             None if self.is_mostly_measured(until) => self.mos(),
             None => None,
         };
-        let carrier = self.legs.iter().filter(|leg| !leg.is_phone).max_by_key(|leg| leg.answered.is_some());
+        let carrier = self
+            .legs
+            .iter()
+            .filter(|leg| !leg.is_phone)
+            .max_by_key(|leg| leg.answered.is_some());
         let is_ringing = state == CallState::Ringing;
         let mut record = CallRecord {
             id: self.id.clone(),
@@ -255,7 +326,9 @@ impl Call {
             from: self.from.clone(),
             to: self.to.clone(),
             status: if is_ringing { None } else { first.status },
-            seconds: first.answered.map_or(0, |at| second(at, first.ended.map_or(until, |(end, _)| end))),
+            seconds: first.answered.map_or(0, |at| {
+                second(at, first.ended.map_or(until, |(end, _)| end))
+            }),
             ended_by: if is_ringing { None } else { ended_by },
             state,
             trunk: carrier.map(trunk),
@@ -291,11 +364,21 @@ const fn is_one_way(code: &CallFindingCode) -> bool {
 /// The name of a leg's trunk. A caller's host is whatever the caller has typed, and so is a
 /// callee's if a proxy has passed it on.
 fn trunk(leg: &Leg) -> String {
-    let is_name = leg.peer_host.ends_with(|last: char| last.is_ascii_alphabetic());
-    if is_name && !leg.is_inbound { leg.peer_host.clone() } else { leg.hop.peer.ip().to_string() }
+    let is_name = leg
+        .peer_host
+        .ends_with(|last: char| last.is_ascii_alphabetic());
+    if is_name && !leg.is_inbound {
+        leg.peer_host.clone()
+    } else {
+        leg.hop.peer.ip().to_string()
+    }
 }
 
 fn is_same_number(one: &str, other: &str) -> bool {
-    let same = one.bytes().rev().zip(other.bytes().rev()).take_while(|(a, b)| a == b && a.is_ascii_digit());
+    let same = one
+        .bytes()
+        .rev()
+        .zip(other.bytes().rev())
+        .take_while(|(a, b)| a == b && a.is_ascii_digit());
     (one == other && !one.is_empty()) || same.count() >= SAME_DIGITS
 }

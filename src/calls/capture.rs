@@ -43,12 +43,20 @@ impl CapturedCalls {
     pub fn take(&mut self, tapped: Tapped<'_>) -> Vec<CallRecord> {
         let (hop, bytes) = tapped;
         let is_due = hop.at.since(self.read_at).max(self.read_at.since(hop.at)) >= READ_EVERY;
-        let mut ended = if is_due { self.read(hop.at) } else { Vec::new() };
+        let mut ended = if is_due {
+            self.read(hop.at)
+        } else {
+            Vec::new()
+        };
         // A pause in the capture gets a reading of its own.
         if hop.at.since(std::mem::replace(&mut self.now, hop.at)) >= READ_EVERY {
             ended.extend(self.read(hop.at));
         }
-        let id = |ssrc| StreamId { source: hop.peer, destination: hop.system, ssrc };
+        let id = |ssrc| StreamId {
+            source: hop.peer,
+            destination: hop.system,
+            ssrc,
+        };
         if let Some(header) = Header::read(bytes) {
             if self.counters.len() < MAX_STREAMS || self.counters.contains_key(&id(header.ssrc)) {
                 let counter = self.counters.entry(id(header.ssrc)).or_default();
@@ -58,7 +66,9 @@ impl CapturedCalls {
                 self.skipped += 1;
             }
         } else if let Some((ssrc, head)) = rtcp::head(bytes, micros(hop.at)) {
-            if self.reports.len() < MAX_STREAMS { self.reports.push((id(ssrc), head)); }
+            if self.reports.len() < MAX_STREAMS {
+                self.reports.push((id(ssrc), head));
+            }
         } else {
             self.take_message(hop, bytes);
         }
@@ -68,21 +78,38 @@ impl CapturedCalls {
     fn take_message(&mut self, hop: Hop, bytes: &[u8]) {
         // Between two systems, both directions must go to the same one.
         let rank = |end: std::net::SocketAddr| {
-            self.systems.get(&end.ip()).map(|(port, _)| (end.ip(), *port == end.port()))
+            self.systems
+                .get(&end.ip())
+                .map(|(port, _)| (end.ip(), *port == end.port()))
         };
         let is_sent = rank(hop.system) < rank(hop.peer);
-        let hop = if is_sent { Hop { system: hop.peer, peer: hop.system, is_sent, ..hop } } else { hop };
-        let Some(signal) = Signal::read(bytes, hop) else { return };
+        let hop = if is_sent {
+            Hop {
+                system: hop.peer,
+                peer: hop.system,
+                is_sent,
+                ..hop
+            }
+        } else {
+            hop
+        };
+        let Some(signal) = Signal::read(bytes, hop) else {
+            return;
+        };
         // Phones may go on without their proxy.
         if !self.systems.contains_key(&hop.system.ip())
-            && let Some((_, ledger)) =
-                self.systems.values_mut().find(|(_, ledger)| ledger.has_call(&signal.call_id))
+            && let Some((_, ledger)) = self
+                .systems
+                .values_mut()
+                .find(|(_, ledger)| ledger.has_call(&signal.call_id))
         {
             return ledger.take(signal);
         }
         if signal.status.is_none() && matches!(signal.method.as_str(), "INVITE" | "REGISTER") {
             if self.systems.len() < MAX_SYSTEMS {
-                self.systems.entry(hop.system.ip()).or_insert_with(|| (hop.system.port(), Ledger::assumed()));
+                self.systems
+                    .entry(hop.system.ip())
+                    .or_insert_with(|| (hop.system.port(), Ledger::assumed()));
             }
             self.skipped += u64::from(!self.systems.contains_key(&hop.system.ip()));
         }
@@ -92,7 +119,11 @@ impl CapturedCalls {
     }
 
     fn read(&mut self, next: Timestamp) -> Vec<CallRecord> {
-        let streams = self.counters.iter().map(|(id, counter)| (*id, counter.counts)).collect();
+        let streams = self
+            .counters
+            .iter()
+            .map(|(id, counter)| (*id, counter.counts))
+            .collect();
         let now = self.now;
         let reports = std::mem::take(&mut self.reports);
         let audio = ServerAudio {
@@ -102,15 +133,21 @@ impl CapturedCalls {
             is_partial: !self.has_audio,
             ..ServerAudio::default()
         };
-        for (address, (_, ledger)) in
-            self.systems.iter_mut().filter(|(_, (_, ledger))| ledger.open_calls(now).len() != 0)
+        for (address, (_, ledger)) in self
+            .systems
+            .iter_mut()
+            .filter(|(_, (_, ledger))| ledger.open_calls(now).len() != 0)
         {
             ledger.record_audio(&audio, &[*address], now);
         }
         mark_bad_uplink(self.systems.values_mut().map(|(_, ledger)| ledger));
-        self.counters.retain(|_, counter| micros(next).abs_diff(counter.counts.last) < IDLE_MICROS);
+        self.counters
+            .retain(|_, counter| micros(next).abs_diff(counter.counts.last) < IDLE_MICROS);
         self.read_at = next;
-        self.systems.values_mut().flat_map(|(_, ledger)| ledger.pending_records(next).ended).collect()
+        self.systems
+            .values_mut()
+            .flat_map(|(_, ledger)| ledger.pending_records(next).ended)
+            .collect()
     }
 
     /// The remaining calls, in their state at the end of the file.

@@ -1,7 +1,10 @@
 //! Copies the summaries of a server's calls from one store to another. Segments are only appended
 //! to, and are named by their first microsecond, so a copy needs only the ends that it lacks.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads and writes files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads and writes files"
+)]
 
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
@@ -51,7 +54,9 @@ pub struct MissingCalls {
 
 impl Files {
     fn summaries(&self) -> impl Iterator<Item = (u64, [u64; 2])> {
-        let summaries = self.segments.range((Kind::Summaries, 0)..=(Kind::Summaries, u64::MAX));
+        let summaries = self
+            .segments
+            .range((Kind::Summaries, 0)..=(Kind::Summaries, u64::MAX));
         summaries.map(|((_, start), segment)| (*start, segment.lengths))
     }
 }
@@ -59,15 +64,23 @@ impl Files {
 impl Store {
     /// A number that changes with the summaries of a folder; 0 if it has none.
     pub fn revision(&self, folder: &Folder) -> u64 {
-        let summaries = self.folders.get(folder).into_iter().flat_map(Files::summaries);
-        summaries.fold(0, |sum, (start, [index, blocks])| sum.wrapping_add(start).wrapping_add(index + blocks))
+        let summaries = self
+            .folders
+            .get(folder)
+            .into_iter()
+            .flat_map(Files::summaries);
+        summaries.fold(0, |sum, (start, [index, blocks])| {
+            sum.wrapping_add(start).wrapping_add(index + blocks)
+        })
     }
 
     /// The summaries that this store has, and from when it wants the rest.
     pub fn held(&self, folder: &Folder, retention: CallRetention, now: Timestamp) -> Held {
         let files = self.folders.get(folder);
         Held {
-            after: Kind::Summaries.horizon(retention, now).max(files.map_or(0, |other_files| other_files.losses.calls_until)),
+            after: Kind::Summaries
+                .horizon(retention, now)
+                .max(files.map_or(0, |other_files| other_files.losses.calls_until)),
             segments: files.into_iter().flat_map(Files::summaries).collect(),
         }
     }
@@ -75,22 +88,43 @@ impl Store {
     /// The parts that another store lacks, newest first, up to `room` bytes. An index is sent after
     /// its blocks, so that it never refers to missing data.
     pub fn parts(&self, folder: &Folder, held: &Held, room: &mut usize) -> io::Result<Vec<Part>> {
-        let Some(files) = self.folders.get(folder) else { return Ok(Vec::new()) };
+        let Some(files) = self.folders.get(folder) else {
+            return Ok(Vec::new());
+        };
         let theirs = BTreeMap::from_iter(held.segments.iter().copied());
         let mut parts = Vec::new();
-        for (start, _) in files.spans(Kind::Summaries).take_while(|(_, end)| held.after < *end) {
-            let lengths = files.segments.get(&(Kind::Summaries, start)).copied().unwrap_or_default().lengths;
-            let segment_files = files.paths(Kind::Summaries, start).into_iter().zip([true, false]).zip(lengths);
-            for (((path, is_index), candidate), offset) in
-                segment_files.zip(theirs.get(&start).copied().unwrap_or_default()).rev()
+        for (start, _) in files
+            .spans(Kind::Summaries)
+            .take_while(|(_, end)| held.after < *end)
+        {
+            let lengths = files
+                .segments
+                .get(&(Kind::Summaries, start))
+                .copied()
+                .unwrap_or_default()
+                .lengths;
+            let segment_files = files
+                .paths(Kind::Summaries, start)
+                .into_iter()
+                .zip([true, false])
+                .zip(lengths);
+            for (((path, is_index), candidate), offset) in segment_files
+                .zip(theirs.get(&start).copied().unwrap_or_default())
+                .rev()
             {
                 if offset < candidate && *room != 0 {
                     let mut file = File::open(path)?;
                     let mut bytes = Vec::new();
                     file.seek(SeekFrom::Start(offset))?;
-                    file.take((candidate - offset).min(*room as u64)).read_to_end(&mut bytes)?;
+                    file.take((candidate - offset).min(*room as u64))
+                        .read_to_end(&mut bytes)?;
                     *room -= bytes.len();
-                    if !bytes.is_empty() { parts.push(Part { place: (start, is_index, offset), bytes }); }
+                    if !bytes.is_empty() {
+                        parts.push(Part {
+                            place: (start, is_index, offset),
+                            bytes,
+                        });
+                    }
                 }
             }
         }
@@ -99,12 +133,20 @@ impl Store {
 
     /// Appends another store's parts. A part that does not continue its file is skipped.
     pub fn take_parts(&mut self, folder: &Folder, parts: &[Part]) -> io::Result<()> {
-        for Part { place: (start, is_index, offset), bytes } in parts {
+        for Part {
+            place: (start, is_index, offset),
+            bytes,
+        } in parts
+        {
             let files = self.files(folder);
             let [index, blocks] = files.paths(Kind::Summaries, *start);
             let segment = files.segments.entry((Kind::Summaries, *start)).or_default();
             let [of_index, of_blocks] = &mut segment.lengths;
-            let (path, length) = if *is_index { (index, of_index) } else { (blocks, of_blocks) };
+            let (path, length) = if *is_index {
+                (index, of_index)
+            } else {
+                (blocks, of_blocks)
+            };
             if length == offset && !segment.is_open {
                 create(&path, OpenOptions::new().write(true))?.write_all_at(bytes, *offset)?;
                 *length += bytes.len() as u64;
@@ -115,17 +157,29 @@ impl Store {
 
     /// Ends the segments of a system that has left, since another host's will follow them.
     pub fn seal(&mut self, folder: &Folder) {
-        let segments = self.folders.get_mut(folder).into_iter().flat_map(|files| files.segments.values_mut());
-        for segment in segments { segment.is_open = false; }
+        let segments = self
+            .folders
+            .get_mut(folder)
+            .into_iter()
+            .flat_map(|files| files.segments.values_mut());
+        for segment in segments {
+            segment.is_open = false;
+        }
     }
 
     /// The periods whose calls former hosts have not handed over.
     pub fn gaps(&self, folder: &Folder) -> &[MissingCalls] {
-        self.folders.get(folder).map_or(&[], |files| &files.losses.gaps)
+        self.folders
+            .get(folder)
+            .map_or(&[], |files| &files.losses.gaps)
     }
 
     /// Changes the gaps, and saves them if they differ.
-    pub fn change_gaps(&mut self, folder: &Folder, change: impl FnOnce(&mut Vec<MissingCalls>)) -> io::Result<()> {
+    pub fn change_gaps(
+        &mut self,
+        folder: &Folder,
+        change: impl FnOnce(&mut Vec<MissingCalls>),
+    ) -> io::Result<()> {
         let mut gaps = self.gaps(folder).to_vec();
         change(&mut gaps);
         gaps.drain(..gaps.len().saturating_sub(MAX_GAPS));
@@ -146,14 +200,29 @@ impl Store {
         now: Timestamp,
     ) -> io::Result<()> {
         let is_due = |gap: &MissingCalls| gap.host == lost && gap.open_since != 0;
-        let Some(gap) = self.gaps(folder).iter().copied().rfind(is_due) else { return Ok(()) };
-        let open = Search::new(self, folder, retention, now).unended(gap.open_since).into_iter();
+        let Some(gap) = self.gaps(folder).iter().copied().rfind(is_due) else {
+            return Ok(());
+        };
+        let open = Search::new(self, folder, retention, now)
+            .unended(gap.open_since)
+            .into_iter();
         let began_there =
             open.filter(|call| crate::index::time_of(&call.id).is_some_and(|at| at <= gap.since));
-        let ended = began_there.map(|call| failure::cut(call, Some(from_micros(gap.since)))).collect();
-        self.add(folder, &PendingRecords { ended, ..PendingRecords::default() }, now)?;
+        let ended = began_there
+            .map(|call| failure::cut(call, Some(from_micros(gap.since))))
+            .collect();
+        self.add(
+            folder,
+            &PendingRecords {
+                ended,
+                ..PendingRecords::default()
+            },
+            now,
+        )?;
         self.change_gaps(folder, |gaps| {
-            for lack in gaps.iter_mut().filter(|lack| is_due(lack)) { lack.open_since = 0; }
+            for lack in gaps.iter_mut().filter(|lack| is_due(lack)) {
+                lack.open_since = 0;
+            }
         })
     }
 }

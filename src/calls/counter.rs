@@ -70,23 +70,40 @@ impl Counter {
             return;
         }
         let before = self.stamp.replace((header.stamp, now));
-        if !is_noise && kind != counts.payload_type && kind.max(counts.payload_type) >= FIRST_DYNAMIC {
-            for timing in counts.timings.iter_mut() { timing.most_jitter = 0; }
+        if !is_noise
+            && kind != counts.payload_type
+            && kind.max(counts.payload_type) >= FIRST_DYNAMIC
+        {
+            for timing in counts.timings.iter_mut() {
+                timing.most_jitter = 0;
+            }
             self.running = Default::default();
         } else if let Some((stamp, at)) = before {
             let is_regular = !(header.has_marker || is_noise || counts.is_in_silence);
             let ticks = i64::from(header.stamp.wrapping_sub(stamp).cast_signed());
-            let timings = counts.timings.iter_mut().zip(&mut self.running).zip(CLOCK_RATES);
-            for ((timing, running), rate) in
-                timings.take(if kind < FIRST_DYNAMIC { 1 } else { CLOCK_RATES.len() })
-            {
-                let change =
-                    now.wrapping_sub(at).cast_signed().saturating_sub(ticks * 1_000_000 / i64::from(rate));
+            let timings = counts
+                .timings
+                .iter_mut()
+                .zip(&mut self.running)
+                .zip(CLOCK_RATES);
+            for ((timing, running), rate) in timings.take(if kind < FIRST_DYNAMIC {
+                1
+            } else {
+                CLOCK_RATES.len()
+            }) {
+                let change = now
+                    .wrapping_sub(at)
+                    .cast_signed()
+                    .saturating_sub(ticks * 1_000_000 / i64::from(rate));
                 count_timing(timing, running, change, is_regular);
             }
         }
         counts.is_in_silence = is_noise;
-        counts.payload_type = if counts.is_in_silence { counts.payload_type } else { kind };
+        counts.payload_type = if counts.is_in_silence {
+            counts.payload_type
+        } else {
+            kind
+        };
     }
 
     fn count_sequence(&mut self, sequence: u16, now: u64) {
@@ -98,7 +115,9 @@ impl Counter {
         if is_first {
             counts.first = now;
         } else if behind < MAX_MISORDER {
-            counts.duplicates = counts.duplicates.saturating_add((self.seen >> behind & 1) as u32);
+            counts.duplicates = counts
+                .duplicates
+                .saturating_add((self.seen >> behind & 1) as u32);
             return self.seen |= 1 << behind;
         }
         let is_too_soon = now.saturating_sub(counts.last) < u64::from(ahead) * SHORTEST_MICROS;

@@ -1,8 +1,8 @@
 //! Why an account or a call has failed, in plain words.
 
 use api_types::compute::{
-    AccountFailure, CallFailure, CallFailureCode, CallFinding, CallFindingCode as Code, CallLeg, CallRecord,
-    CallState, LegOutcome, PeerSide, ServerStrain,
+    AccountFailure, CallFailure, CallFailureCode, CallFinding, CallFindingCode as Code, CallLeg,
+    CallRecord, CallState, LegOutcome, PeerSide, ServerStrain,
 };
 
 const SYSTEM: &str = "the telephone system";
@@ -20,14 +20,25 @@ pub(crate) const fn of_account(cause: &AccountFailure) -> &'static str {
         }
         AccountFailure::TooBrief => "the phone asks for too short a registration",
         AccountFailure::ServerError => "the telephone system has an error, often in its database",
-        AccountFailure::NoResponse => "the telephone system does not respond, or the phone is blocked",
+        AccountFailure::NoResponse => {
+            "the telephone system does not respond, or the phone is blocked"
+        }
         AccountFailure::Refused | AccountFailure::Other(_) => "refused; its messages say more",
     }
 }
 
 pub(crate) fn of_call(call: &CallRecord) -> String {
-    let failure = call.failure.as_ref().and_then(|call_failure| Some(of_failure(call_failure, call.legs.get(call_failure.leg)?, call)));
-    let audio = call.finding.as_ref().and_then(|call_finding| Some(of_audio(call_finding, call.legs.get(call_finding.leg)?)));
+    let failure = call.failure.as_ref().and_then(|call_failure| {
+        Some(of_failure(
+            call_failure,
+            call.legs.get(call_failure.leg)?,
+            call,
+        ))
+    });
+    let audio = call
+        .finding
+        .as_ref()
+        .and_then(|call_finding| Some(of_audio(call_finding, call.legs.get(call_finding.leg)?)));
     let plain = match (&call.state, call.mos) {
         (CallState::Cancelled, _) => "The caller hung up before an answer.",
         (CallState::Unknown, _) => "The end of the call was not seen.",
@@ -35,17 +46,33 @@ pub(crate) fn of_call(call: &CallRecord) -> String {
         _ => "",
     };
     let told = Vec::from_iter(failure.into_iter().chain(audio));
-    if told.is_empty() { plain.to_owned() } else { told.join(" ") }
+    if told.is_empty() {
+        plain.to_owned()
+    } else {
+        told.join(" ")
+    }
 }
 
 fn of_failure(
-    CallFailure { code, by_peer, status, .. }: &CallFailure,
+    CallFailure {
+        code,
+        by_peer,
+        status,
+        ..
+    }: &CallFailure,
     leg: &CallLeg,
     call: &CallRecord,
 ) -> String {
-    let who = if *by_peer { peer(leg) } else { SYSTEM.to_owned() };
+    let who = if *by_peer {
+        peer(leg)
+    } else {
+        SYSTEM.to_owned()
+    };
     let status = status.unwrap_or(0);
-    let has_callee = call.legs.iter().any(|leg| !leg.inbound && leg.outcome == Some(LegOutcome::Answered));
+    let has_callee = call
+        .legs
+        .iter()
+        .any(|leg| !leg.inbound && leg.outcome == Some(LegOutcome::Answered));
     let instead = match call.status {
         _ if has_callee => "; another one answered",
         Some(200..300) => "; the system answered",
@@ -58,12 +85,18 @@ fn of_failure(
     };
     match code {
         CallFailureCode::NoResponse => format!("No response came from {who}{instead}."),
-        CallFailureCode::Refused => format!("Refused by {who} with {status}{}{instead}.", meaning(status)),
+        CallFailureCode::Refused => format!(
+            "Refused by {who} with {status}{}{instead}.",
+            meaning(status)
+        ),
         CallFailureCode::NoAcknowledgement if *by_peer => {
             format!("{dropped}: no ACK came from {who}; look at NAT and SIP ALG.")
         }
         CallFailureCode::NoAcknowledgement => {
-            format!("{dropped}: no ACK reached {}; look at NAT and SIP ALG.", peer(leg))
+            format!(
+                "{dropped}: no ACK reached {}; look at NAT and SIP ALG.",
+                peer(leg)
+            )
         }
         CallFailureCode::NoRefresh => {
             format!(
@@ -71,7 +104,10 @@ fn of_failure(
             )
         }
         CallFailureCode::EndedByFault => {
-            format!("{dropped}: {who} ended it with cause {status}{}.", fault(status))
+            format!(
+                "{dropped}: {who} ended it with cause {status}{}.",
+                fault(status)
+            )
         }
         CallFailureCode::Cut => "Cut by a failover or a move of its server.".to_owned(),
         CallFailureCode::Other(_) => String::new(),
@@ -121,11 +157,18 @@ fn peer(leg: &CallLeg) -> String {
 }
 
 fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
-    let CallFinding { code, loss_percent, jitter_ms, cause, amount, .. } = found;
+    let CallFinding {
+        code,
+        loss_percent,
+        jitter_ms,
+        cause,
+        amount,
+        ..
+    } = found;
     let peer = peer(leg);
     let numbers = format!("{loss_percent} % lost or late and {jitter_ms} ms of jitter");
-    let [from, until] =
-        [found.from_second, found.until_second].map(|until_second| format!("{}:{:02}", until_second / 60, until_second % 60));
+    let [from, until] = [found.from_second, found.until_second]
+        .map(|until_second| format!("{}:{:02}", until_second / 60, until_second % 60));
     let when = format!("from {from} to {until}");
     let side = match (&leg.side, leg.side_is_guess) {
         (PeerSide::Phone, _) => "The phone's network",
@@ -133,11 +176,15 @@ fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
         _ => "The carrier",
     };
     let cause = match cause {
-        Some(ServerStrain::Throttling) => format!("its limit of processors throttled it for {amount} ms"),
+        Some(ServerStrain::Throttling) => {
+            format!("its limit of processors throttled it for {amount} ms")
+        }
         Some(ServerStrain::CpuPressure) => format!("it waited {amount} ms for a processor"),
         Some(ServerStrain::MemoryPressure) => format!("it waited {amount} ms for memory"),
         Some(ServerStrain::Steal) => format!("a hypervisor took {amount} ms from its host"),
-        Some(ServerStrain::FullBuffers) => format!("its full socket buffers dropped {amount} packets"),
+        Some(ServerStrain::FullBuffers) => {
+            format!("its full socket buffers dropped {amount} packets")
+        }
         Some(ServerStrain::Other(_)) | None => "no cause was seen outside it".to_owned(),
     };
     let undecided = "The evidence does not decide";
@@ -147,7 +194,9 @@ fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
             "The uplink: {when}, audio from {peer} arrived with {numbers}, while that of most other peers was bad too."
         ),
         Code::BothArriveBad => {
-            format!("{undecided}: audio arrived bad from both ends; {when}, that of {peer} had {numbers}.")
+            format!(
+                "{undecided}: audio arrived bad from both ends; {when}, that of {peer} had {numbers}."
+            )
         }
         Code::LeavesWorse => {
             format!(
@@ -155,13 +204,21 @@ fn of_audio(found: &CallFinding, leg: &CallLeg) -> String {
             )
         }
         Code::LeavesBad => {
-            format!("{undecided}: {when}, audio for {peer} had {numbers}, and its source was not seen.")
+            format!(
+                "{undecided}: {when}, audio for {peer} had {numbers}, and its source was not seen."
+            )
         }
-        Code::LostOnTheWay => format!("{side}: {when}, audio left well, and {peer} reported {numbers}."),
+        Code::LostOnTheWay => {
+            format!("{side}: {when}, audio left well, and {peer} reported {numbers}.")
+        }
         Code::PeerSilent => {
-            format!("{side}: one-way audio {when}, as none arrived from {peer}; look at NAT and firewalls.")
+            format!(
+                "{side}: one-way audio {when}, as none arrived from {peer}; look at NAT and firewalls."
+            )
         }
-        Code::ServerSilent => format!("The server: one-way audio {when}, as it sent none to {peer}."),
+        Code::ServerSilent => {
+            format!("The server: one-way audio {when}, as it sent none to {peer}.")
+        }
         Code::NoneLeaves => {
             format!("{undecided}: {when}, no audio left for {peer}, and its source was not seen.")
         }

@@ -9,51 +9,79 @@ use log_format::time::Timestamp;
 
 use crate::call::Call;
 use crate::leg::Leg;
-use crate::{second, explanations};
+use crate::{explanations, second};
 
 /// A reachable peer responds within this time.
 const RESPONDS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Finds why a call has failed. `now` is `None` if nothing more will be seen of the call.
-pub(crate) fn find(call: &Call, ender: Option<&CallEnder>, now: Option<Timestamp>) -> Option<CallFailure> {
+pub(crate) fn find(
+    call: &Call,
+    ender: Option<&CallEnder>,
+    now: Option<Timestamp>,
+) -> Option<CallFailure> {
     let first = call.legs.first()?;
     let legs = || call.legs.iter().enumerate();
     // A system passes a fault on to the other legs, so the first one that shows it has the cause.
     let broken = legs().filter_map(|(index, leg)| Some((index, leg, leg.fault.clone()?)));
     let rank = |leg: &Leg, code: &Code, by_peer: bool| {
-        (*code == Code::EndedByFault, !by_peer, leg.ended.map(|(at, _)| at))
+        (
+            *code == Code::EndedByFault,
+            !by_peer,
+            leg.ended.map(|(at, _)| at),
+        )
     };
     if let Some((leg, _, (code, by_peer, status))) =
         broken.min_by_key(|(_, leg, broken)| rank(leg, &broken.0, broken.1))
     {
-        return Some(CallFailure { code, leg, by_peer, status });
+        return Some(CallFailure {
+            code,
+            leg,
+            by_peer,
+            status,
+        });
     }
-    let is_mute =
-        |leg: &Leg| !leg.has_response && now.is_none_or(|now| now.since(leg.hop.at) >= RESPONDS_WITHIN);
+    let is_mute = |leg: &Leg| {
+        !leg.has_response && now.is_none_or(|now| now.since(leg.hop.at) >= RESPONDS_WITHIN)
+    };
     let is_refused = |leg: &Leg| leg.is_refused() && (now.is_none() || !leg.is_challenged());
     let failure = |(index, leg): (usize, &Leg)| {
-        let (code, status) =
-            if is_refused(leg) { (Code::Refused, leg.status) } else { (Code::NoResponse, None) };
-        CallFailure { code, leg: index, by_peer: !leg.is_inbound, status }
+        let (code, status) = if is_refused(leg) {
+            (Code::Refused, leg.status)
+        } else {
+            (Code::NoResponse, None)
+        };
+        CallFailure {
+            code,
+            leg: index,
+            by_peer: !leg.is_inbound,
+            status,
+        }
     };
     let called = || legs().filter(|(_, leg)| !leg.is_inbound);
     // A refusal does not matter while another leg is ringing or answered, or if the system has its
     // own reason.
     let is_cause = called().all(|(_, leg)| is_mute(leg) || is_refused(leg))
         && (!is_refused(first) || ender != Some(&CallEnder::Server));
-    let refused =
-        called().rfind(|(_, leg)| is_cause && is_refused(leg) && !matches!(leg.status, Some(300..400)));
+    let refused = called()
+        .rfind(|(_, leg)| is_cause && is_refused(leg) && !matches!(leg.status, Some(300..400)));
     let of_caller = (is_refused(first) || is_mute(first)).then_some((0, first));
-    refused.or_else(|| called().rfind(|(_, leg)| is_mute(leg))).or(of_caller).map(failure)
+    refused
+        .or_else(|| called().rfind(|(_, leg)| is_mute(leg)))
+        .or(of_caller)
+        .map(failure)
 }
 
 /// Whether a leg was refused, got no response, or was broken.
 pub(crate) fn has_failed(leg: &CallLeg) -> bool {
     match leg.outcome {
         Some(LegOutcome::Unanswered) => !leg.responded,
-        Some(LegOutcome::Refused | LegOutcome::Unacknowledged | LegOutcome::Dropped | LegOutcome::Cut) => {
-            true
-        }
+        Some(
+            LegOutcome::Refused
+            | LegOutcome::Unacknowledged
+            | LegOutcome::Dropped
+            | LegOutcome::Cut,
+        ) => true,
         Some(LegOutcome::Ringing | LegOutcome::Answered | LegOutcome::Other(_)) | None => false,
     }
 }
@@ -61,8 +89,10 @@ pub(crate) fn has_failed(leg: &CallLeg) -> bool {
 /// Whether the caller has not reached the callee, or was cut off.
 pub(crate) fn is_failed(call: &CallRecord) -> bool {
     let has_callee = call.legs.iter().any(|leg| !leg.inbound && !has_failed(leg));
-    matches!(call.state, CallState::Failed | CallState::Busy | CallState::Dropped)
-        || (call.failure.is_some() && !has_callee)
+    matches!(
+        call.state,
+        CallState::Failed | CallState::Busy | CallState::Dropped
+    ) || (call.failure.is_some() && !has_callee)
 }
 
 /// Marks a call as cut off because its server moved to another host. `until` is the last time at
@@ -71,8 +101,15 @@ pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord 
     if call.state != CallState::Unknown {
         return call;
     }
-    let lasted = Timestamp::parse(&call.at.0).zip(until).map_or(0, |(began, until)| second(began, until));
-    let seen = call.legs.iter().flat_map(|leg| &leg.timeline).map(|stretch| stretch.until_second).max();
+    let lasted = Timestamp::parse(&call.at.0)
+        .zip(until)
+        .map_or(0, |(began, until)| second(began, until));
+    let seen = call
+        .legs
+        .iter()
+        .flat_map(|leg| &leg.timeline)
+        .map(|stretch| stretch.until_second)
+        .max();
     let further = lasted.saturating_sub(seen.unwrap_or(call.seconds));
     for leg in call.legs.iter_mut().filter(|leg| !leg.ended) {
         leg.seconds += if leg.status.is_some() { further } else { 0 };
@@ -80,7 +117,10 @@ pub(crate) fn cut(mut call: CallRecord, until: Option<Timestamp>) -> CallRecord 
     }
     call.seconds += if call.status.is_some() { further } else { 0 };
     call.state = CallState::Dropped;
-    call.failure = Some(CallFailure { code: Code::Cut, ..CallFailure::default() });
+    call.failure = Some(CallFailure {
+        code: Code::Cut,
+        ..CallFailure::default()
+    });
     call.detail = explanations::of_call(&call);
     call
 }

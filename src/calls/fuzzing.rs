@@ -12,7 +12,10 @@ pub fn packets(bytes: &[u8]) -> Vec<CallRecord> {
     let mut capture = CapturedCalls::default();
     let mut calls = Vec::new();
     let mut now = 1 << 50;
-    for (&[way, delay], packet) in bytes.split(|byte| *byte == 0xfe).filter_map(<[u8]>::split_first_chunk) {
+    for (&[way, delay], packet) in bytes
+        .split(|byte| *byte == 0xfe)
+        .filter_map(<[u8]>::split_first_chunk)
+    {
         let end = |host: u8| ([10, 0, 0, host & 3], 4_000 + u16::from(way >> 4 & 3)).into();
         now += u64::from(delay).pow(4);
         let hop = Hop {
@@ -26,9 +29,19 @@ pub fn packets(bytes: &[u8]) -> Vec<CallRecord> {
     }
     calls.extend(capture.end());
     for call in &calls {
-        assert!(call.mos.is_none_or(|mos| (1.0..=4.5).contains(&mos)), "{call:?}");
-        assert!(call.loss_percent.is_none_or(|loss| (0.0..=100.0).contains(&loss)), "{call:?}");
-        assert!(!call.detail.contains(char::is_control) && !call.legs.is_empty(), "{call:?}");
+        assert!(
+            call.mos.is_none_or(|mos| (1.0..=4.5).contains(&mos)),
+            "{call:?}"
+        );
+        assert!(
+            call.loss_percent
+                .is_none_or(|loss| (0.0..=100.0).contains(&loss)),
+            "{call:?}"
+        );
+        assert!(
+            !call.detail.contains(char::is_control) && !call.legs.is_empty(),
+            "{call:?}"
+        );
     }
     calls
 }

@@ -4,7 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_types::compute::{
-    AudioState, Blame, CallFilter, CallLeg, CallRecord, CallState, PeerSide, QualityPoint, TracedMessage,
+    AudioState, Blame, CallFilter, CallLeg, CallRecord, CallState, PeerSide, QualityPoint,
+    TracedMessage,
 };
 use log_format::time::Timestamp;
 
@@ -24,12 +25,18 @@ const FULL_NUMBER: usize = 7;
 pub(crate) type Share<'a> = (Option<PeerSide>, &'a str, QualityPoint);
 
 pub(crate) fn call_id(began: Timestamp, sip_call_id: &str) -> String {
-    format!("{}{:05x}", CallRecord::id_prefix(micros(began)), crc32fast::hash(sip_call_id.as_bytes()) >> 12)
+    format!(
+        "{}{:05x}",
+        CallRecord::id_prefix(micros(began)),
+        crc32fast::hash(sip_call_id.as_bytes()) >> 12
+    )
 }
 
 /// When the call with this id has begun, in microseconds.
 pub(crate) fn time_of(id: &str) -> Option<u64> {
-    if id.len() != ID_DIGITS { return None; }
+    if id.len() != ID_DIGITS {
+        return None;
+    }
     Some(u64::from_str_radix(id.get(..TIME_DIGITS)?, 16).ok()? * 1_000)
 }
 
@@ -47,10 +54,16 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
         ..QualityPoint::default()
     };
     let is_peer_blamed = matches!(call.blame, Some(Blame::Phone | Blame::Carrier));
-    let culprit = if is_peer_blamed { call.finding.as_ref() } else { None };
+    let culprit = if is_peer_blamed {
+        call.finding.as_ref()
+    } else {
+        None
+    };
     let mut peers = BTreeMap::<_, (bool, Option<f64>)>::new();
     for (position, leg) in call.legs.iter().enumerate() {
-        let (is_bad, mos) = peers.entry((leg.side.clone(), leg.address.as_str())).or_default();
+        let (is_bad, mos) = peers
+            .entry((leg.side.clone(), leg.address.as_str()))
+            .or_default();
         *is_bad |= culprit.is_some_and(|found| found.leg == position);
         let blamed_mos = if *is_bad { call.mos } else { None };
         *mos = [*mos, call.mos.and(arriving_mos(leg)), blamed_mos]
@@ -58,9 +71,13 @@ pub(crate) fn shares(call: &CallRecord) -> Vec<Share<'_>> {
             .flatten()
             .reduce(f64::min);
     }
-    let peers =
-        peers.into_iter().map(|((side, address), (is_bad, mos))| (Some(side), address, point(is_bad, mos)));
-    [(None, "", point(call.blame.is_some(), call.mos))].into_iter().chain(peers).collect()
+    let peers = peers
+        .into_iter()
+        .map(|((side, address), (is_bad, mos))| (Some(side), address, point(is_bad, mos)));
+    [(None, "", point(call.blame.is_some(), call.mos))]
+        .into_iter()
+        .chain(peers)
+        .collect()
 }
 
 /// The MOS of the audio from a leg's peer; `None` if too little has arrived, or it has stopped.
@@ -69,7 +86,11 @@ fn arriving_mos(leg: &CallLeg) -> Option<f64> {
         let seconds = u64::from(stretch.until_second.saturating_sub(stretch.from_second));
         stretch.inbound && stretch.state == AudioState::Missing && seconds >= STRETCH.as_secs()
     });
-    let arrived = leg.streams.iter().filter(|stream| stream.inbound).max_by_key(|stream| stream.packets)?;
+    let arrived = leg
+        .streams
+        .iter()
+        .filter(|stream| stream.inbound)
+        .max_by_key(|stream| stream.packets)?;
     (!has_stopped && u64::from(arrived.packets) >= MIN_PACKETS).then_some(arrived.mos)
 }
 
@@ -77,17 +98,42 @@ fn arriving_mos(leg: &CallLeg) -> Option<f64> {
 /// too, and counts in no statistic.
 pub(crate) fn keys_of_call(call: &CallRecord, is_last: bool) -> String {
     let mut keys = BTreeSet::from([format!("n{}", call.from), format!("n{}", call.to)]);
-    keys.extend(call.legs.iter().flat_map(|leg| [format!("a{}", leg.account), dialog_key(&leg.call_id)]));
-    let numbers = call.legs.iter().flat_map(|leg| [&leg.from, &leg.to, &leg.dialled]);
-    keys.extend(numbers.filter(|number| !number.is_empty()).map(|number| format!("n{number}")));
+    keys.extend(
+        call.legs
+            .iter()
+            .flat_map(|leg| [format!("a{}", leg.account), dialog_key(&leg.call_id)]),
+    );
+    let numbers = call
+        .legs
+        .iter()
+        .flat_map(|leg| [&leg.from, &leg.to, &leg.dialled]);
+    keys.extend(
+        numbers
+            .filter(|number| !number.is_empty())
+            .map(|number| format!("n{number}")),
+    );
     if is_last {
-        if failure::is_failed(call) { keys.insert("f".to_owned()); }
-        let failed = call.legs.iter().filter(|leg| !leg.inbound && failure::has_failed(leg));
-        keys.extend(failed.flat_map(|leg| [&leg.account, &leg.to]).map(|failed| format!("x{failed}")));
+        if failure::is_failed(call) {
+            keys.insert("f".to_owned());
+        }
+        let failed = call
+            .legs
+            .iter()
+            .filter(|leg| !leg.inbound && failure::has_failed(leg));
+        keys.extend(
+            failed
+                .flat_map(|leg| [&leg.account, &leg.to])
+                .map(|failed| format!("x{failed}")),
+        );
         keys.extend(call.blame.as_ref().map(|_| "b".to_owned()));
         keys.extend(shares(call).into_iter().map(|(side, address, point)| {
             let side = side.map_or('s', |side| if side == PeerSide::Phone { 'p' } else { 't' });
-            format!("q{side}{}{}{:03.0}{address}", point.failed, point.bad, point.mos.unwrap_or(0.0) * 100.0)
+            format!(
+                "q{side}{}{}{:03.0}{address}",
+                point.failed,
+                point.bad,
+                point.mos.unwrap_or(0.0) * 100.0
+            )
         }));
     }
     joined(&call.id, keys)
@@ -99,28 +145,60 @@ pub(crate) fn is_last(keys: &str) -> bool {
 }
 
 pub(crate) fn read_share(key: &str) -> Option<Share<'_>> {
-    let (&[b'q', side, failed, bad], _) = key.as_bytes().split_first_chunk()? else { return None };
-    let mos = key.get(4..7)?.parse::<u16>().ok().filter(|mos| *mos > 0).map(|mos| f64::from(mos) / 100.0);
+    let (&[b'q', side, failed, bad], _) = key.as_bytes().split_first_chunk()? else {
+        return None;
+    };
+    let mos = key
+        .get(4..7)?
+        .parse::<u16>()
+        .ok()
+        .filter(|mos| *mos > 0)
+        .map(|mos| f64::from(mos) / 100.0);
     let failed = (failed == b'1').into();
     let bad = (bad == b'1').into();
     let measured = mos.is_some().into();
-    let side = (side != b's').then_some(if side == b'p' { PeerSide::Phone } else { PeerSide::Carrier });
+    let side = (side != b's').then_some(if side == b'p' {
+        PeerSide::Phone
+    } else {
+        PeerSide::Carrier
+    });
     Some((
         side,
         key.get(7..)?,
-        QualityPoint { calls: 1, failed, bad, measured, mos, ..QualityPoint::default() },
+        QualityPoint {
+            calls: 1,
+            failed,
+            bad,
+            measured,
+            mos,
+            ..QualityPoint::default()
+        },
     ))
 }
 
 /// The index keys of a batch of messages. They begin with the time of the newest message.
 pub(crate) fn keys_of_messages(messages: &[TracedMessage]) -> String {
-    let keys =
-        messages.iter().flat_map(|message| [format!("a{}", message.account), dialog_key(&message.call_id)]);
-    joined(&messages.iter().map(|message| message.micros).max().unwrap_or(0).to_string(), keys.collect())
+    let keys = messages.iter().flat_map(|message| {
+        [
+            format!("a{}", message.account),
+            dialog_key(&message.call_id),
+        ]
+    });
+    joined(
+        &messages
+            .iter()
+            .map(|message| message.micros)
+            .max()
+            .unwrap_or(0)
+            .to_string(),
+        keys.collect(),
+    )
 }
 
 fn joined(first: &str, keys: BTreeSet<String>) -> String {
-    keys.into_iter().fold(format!("{first}\t"), |line, key| line + &key.replace(['\t', '\n'], " ") + "\t")
+    keys.into_iter().fold(format!("{first}\t"), |line, key| {
+        line + &key.replace(['\t', '\n'], " ") + "\t"
+    })
 }
 
 /// A search filter, translated into index keys.
@@ -132,13 +210,27 @@ pub(crate) struct Wanted<'a> {
 
 impl<'a> Wanted<'a> {
     pub(crate) fn new(filter: &'a CallFilter) -> Self {
-        let dialog = filter.call.as_deref().filter(|call| time_of(call).is_none()).map(dialog_key);
-        Self { filter, number: filter.number.as_deref().map(digits), dialog }
+        let dialog = filter
+            .call
+            .as_deref()
+            .filter(|call| time_of(call).is_none())
+            .map(dialog_key);
+        Self {
+            filter,
+            number: filter.number.as_deref().map(digits),
+            dialog,
+        }
     }
 
     /// A substring that the keys of all matching calls contain.
     pub(crate) fn needle(&self) -> String {
-        let CallFilter { call, account, failed, bad, .. } = self.filter;
+        let CallFilter {
+            call,
+            account,
+            failed,
+            bad,
+            ..
+        } = self.filter;
         let flag = if *bad {
             "\tb\t"
         } else if *failed {
@@ -155,13 +247,27 @@ impl<'a> Wanted<'a> {
 
     /// The id of the call with these keys, if it is wanted.
     pub(crate) fn id<'k>(&self, keys: &'k str) -> Option<&'k str> {
-        let CallFilter { call, account, failed, bad, since_micros, before, .. } = self.filter;
+        let CallFilter {
+            call,
+            account,
+            failed,
+            bad,
+            since_micros,
+            before,
+            ..
+        } = self.filter;
         let (id, keys) = keys.split_once('\t')?;
-        let values = |letter: char| keys.split('\t').filter_map(move |key| key.strip_prefix(letter));
+        let values = |letter: char| {
+            keys.split('\t')
+                .filter_map(move |key| key.strip_prefix(letter))
+        };
         // A phone that has not rung is found although another one has answered.
         let is_asked = |candidate: &str| {
             account.as_deref() == Some(candidate)
-                || self.number.as_deref().is_some_and(|number| candidate.contains(number))
+                || self
+                    .number
+                    .as_deref()
+                    .is_some_and(|number| candidate.contains(number))
         };
         let fits = before.as_deref().is_none_or(|before| id < before)
             && *since_micros <= time_of(id)?
@@ -177,12 +283,18 @@ impl<'a> Wanted<'a> {
 
 /// Strips the punctuation and leading zeros from a typed telephone number.
 fn digits(typed: &str) -> String {
-    let digits = typed.replace("(0)", "").replace(['+', ' ', '\u{a0}', '-', '/', '(', ')', '.'], "");
+    let digits = typed
+        .replace("(0)", "")
+        .replace(['+', ' ', '\u{a0}', '-', '/', '(', ')', '.'], "");
     match digits.len() {
-        _ if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) => typed.to_owned(),
+        _ if digits.is_empty() || !digits.bytes().all(|byte| byte.is_ascii_digit()) => {
+            typed.to_owned()
+        }
         ..FULL_NUMBER => digits,
         // The code of a country has up to three digits, and a national call leaves it out.
-        length if typed.starts_with('+') && length > FULL_NUMBER + 3 => digits.chars().skip(3).collect(),
+        length if typed.starts_with('+') && length > FULL_NUMBER + 3 => {
+            digits.chars().skip(3).collect()
+        }
         _ => digits.trim_start_matches('0').to_owned(),
     }
 }

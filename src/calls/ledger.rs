@@ -70,7 +70,10 @@ pub struct Ledger {
 impl Ledger {
     /// The ledger of an address that a capture file seems to show as a telephone system.
     pub(crate) fn assumed() -> Self {
-        Self { is_assumed: true, ..Self::default() }
+        Self {
+            is_assumed: true,
+            ..Self::default()
+        }
     }
 
     /// Processes a SIP message.
@@ -93,20 +96,37 @@ impl Ledger {
         if let Some(account) = self.follow(&signal) {
             return self.pending_records.of_calls.push(traced(signal, account));
         }
-        let user = if signal.is_peers_request() && !is_registration { &signal.from } else { &signal.to };
-        let account = if is_registration { None } else { self.accounts.of(signal.hop.peer, user) };
+        let user = if signal.is_peers_request() && !is_registration {
+            &signal.from
+        } else {
+            &signal.to
+        };
+        let account = if is_registration {
+            None
+        } else {
+            self.accounts.of(signal.hop.peer, user)
+        };
         let account = account.unwrap_or(user).to_owned();
-        self.pending_records.of_accounts.push(traced(signal, account));
+        self.pending_records
+            .of_accounts
+            .push(traced(signal, account));
     }
 
     fn is_repeated(&mut self, Signal { hop, text, .. }: &Signal) -> bool {
         let (order, times) = &mut self.recent;
         let is_full = order.len() >= MAX_RECENT;
-        let old = order.iter().take_while(|(_, at)| hop.at.since(*at) > RECENT_FOR).count();
-        for (sum, _) in order.drain(..old.max(is_full.into())) { times.remove(&sum); }
+        let old = order
+            .iter()
+            .take_while(|(_, at)| hop.at.since(*at) > RECENT_FOR)
+            .count();
+        for (sum, _) in order.drain(..old.max(is_full.into())) {
+            times.remove(&sum);
+        }
         let sum = crc32fast::hash(text.as_bytes()) ^ u32::from(hop.is_sent);
         order.push_back((sum, hop.at));
-        times.insert(sum, hop.at).is_some_and(|at| at.since(hop.at).max(hop.at.since(at)) < SAME_WITHIN)
+        times
+            .insert(sum, hop.at)
+            .is_some_and(|at| at.since(hop.at).max(hop.at.since(at)) < SAME_WITHIN)
     }
 
     /// Adds a message to its leg. Returns the leg's account, if it has one.
@@ -116,21 +136,36 @@ impl Ledger {
         let number = match self.by_call_id.get(&signal.call_id) {
             Some(number) => *number,
             // In a flood of unknown sources, a sensor may have lost the INVITE of a first call.
-            None if opens || (is_invite && signal.hop.is_sent && matches!(signal.status, Some(180..190))) => {
+            None if opens
+                || (is_invite && signal.hop.is_sent && matches!(signal.status, Some(180..190))) =>
+            {
                 self.open(signal)
             }
             None => return None,
         };
         let call = self.calls.get_mut(&number)?;
         let peer = signal.hop.peer;
-        let is_its = |leg: &Leg| leg.may_have(signal) && (!opens || leg.is_inbound || leg.hop.peer == peer);
-        if (opens || call.legs.is_empty()) && !call.legs.iter().any(is_its) && call.legs.len() < MAX_LEGS {
+        let is_its =
+            |leg: &Leg| leg.may_have(signal) && (!opens || leg.is_inbound || leg.hop.peer == peer);
+        if (opens || call.legs.is_empty())
+            && !call.legs.iter().any(is_its)
+            && call.legs.len() < MAX_LEGS
+        {
             call.add(Leg::new(signal, &self.accounts), signal);
             self.open_legs += 1;
         }
-        let nearness =
-            |leg: &&mut Leg| (leg.hop.peer == peer, leg.hop.peer.ip() == peer.ip(), leg.answered.is_some());
-        let leg = call.legs.iter_mut().filter(|leg| is_its(leg)).max_by_key(nearness)?;
+        let nearness = |leg: &&mut Leg| {
+            (
+                leg.hop.peer == peer,
+                leg.hop.peer.ip() == peer.ip(),
+                leg.answered.is_some(),
+            )
+        };
+        let leg = call
+            .legs
+            .iter_mut()
+            .filter(|leg| is_its(leg))
+            .max_by_key(nearness)?;
         leg.follow(signal);
         call.active = call.active.max(signal.hop.at);
         Some(leg.account.clone())
@@ -139,14 +174,21 @@ impl Ledger {
     /// Finds the call for a new Call-ID: the call that this leg passes on, the call that already
     /// passes this leg on, or else a new one.
     fn open(&mut self, first: &Signal) -> u64 {
-        let account = self.accounts.of(first.hop.peer, &first.to).unwrap_or(&first.to);
+        let account = self
+            .accounts
+            .of(first.hop.peer, &first.to)
+            .unwrap_or(&first.to);
         let candidates = self.calls.iter().rev().take(MAX_CANDIDATES);
         let known = if first.is_peers_request() {
             let later = candidates.take_while(|(_, call)| first.hop.at < call.active);
-            later.filter(|(_, call)| call.has_overtaken(first)).map(|(number, _)| *number).min()
+            later
+                .filter(|(_, call)| call.has_overtaken(first))
+                .map(|(number, _)| *number)
+                .min()
         } else {
-            let likely = candidates
-                .filter_map(|(number, call)| Some((call.likeness(first, account)?, Reverse(*number))));
+            let likely = candidates.filter_map(|(number, call)| {
+                Some((call.likeness(first, account)?, Reverse(*number)))
+            });
             likely.max().map(|(_, number)| number.0)
         };
         let number = known.unwrap_or_else(|| {
@@ -162,7 +204,13 @@ impl Ledger {
 
     /// Closes an eighth of the calls, and records them in their present state.
     fn make_room(&mut self) {
-        let rank = |call: &Call| (!call.has_ended(), call.answered().next().is_some(), call.active);
+        let rank = |call: &Call| {
+            (
+                !call.has_ended(),
+                call.answered().next().is_some(),
+                call.active,
+            )
+        };
         let mut ranks = Vec::from_iter(self.calls.values().map(rank));
         if !ranks.is_empty() {
             let last = *ranks.select_nth_unstable(self.calls.len() / 8).1;
@@ -172,7 +220,9 @@ impl Ledger {
 
     fn close(&mut self, is_over: impl Fn(&Call) -> bool) {
         for (_, call) in self.calls.extract_if(.., |_, call| is_over(call)) {
-            for leg in &call.legs { self.by_call_id.remove(&leg.call_id); }
+            for leg in &call.legs {
+                self.by_call_id.remove(&leg.call_id);
+            }
             self.open_legs -= call.legs.len();
             self.pending_records.ended.push(call.record(None));
         }
@@ -189,12 +239,18 @@ impl Ledger {
         let earlier = self.pending_records.ended.len();
         self.interrupt(Timestamp::MAX);
         let open = self.pending_records.ended.split_off(earlier);
-        self.pending_records.ended.extend(open.into_iter().map(|call| failure::cut(call, None)));
+        self.pending_records
+            .ended
+            .extend(open.into_iter().map(|call| failure::cut(call, None)));
     }
 
     /// The start of the oldest call that has a preliminary record but no final one yet.
     pub fn oldest_announced(&self) -> Option<Timestamp> {
-        self.calls.values().filter(|call| call.is_announced).map(|call| call.began).min()
+        self.calls
+            .values()
+            .filter(|call| call.is_announced)
+            .map(|call| call.began)
+            .min()
     }
 
     /// Takes the records that are new since this method was last called.
@@ -228,12 +284,27 @@ impl Ledger {
 pub fn bound_together<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
     let mut ledgers = Vec::from_iter(ledgers);
     while ledgers.iter().map(|ledger| ledger.open_legs).sum() > MAX_LEGS_OF_A_HOST {
-        if let Some(largest) = ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs) { largest.make_room(); }
+        if let Some(largest) = ledgers.iter_mut().max_by_key(|ledger| ledger.open_legs) {
+            largest.make_room();
+        }
     }
 }
 
-fn traced(Signal { hop, call_id, label, text, .. }: Signal, account: String) -> TracedMessage {
-    let (source, destination) = if hop.is_sent { (hop.system, hop.peer) } else { (hop.peer, hop.system) };
+fn traced(
+    Signal {
+        hop,
+        call_id,
+        label,
+        text,
+        ..
+    }: Signal,
+    account: String,
+) -> TracedMessage {
+    let (source, destination) = if hop.is_sent {
+        (hop.system, hop.peer)
+    } else {
+        (hop.peer, hop.system)
+    };
     TracedMessage {
         at: hop.at.into(),
         micros: micros(hop.at),

@@ -62,7 +62,8 @@ pub(crate) struct Leg {
     pub(crate) has_changed: bool,
     /// The last answer to an INVITE: its CSeq, whether it is the peer's, and how often it was sent.
     answer: (u32, bool, u8),
-    /// A request within the call without a response: its CSeq, whether it is the peer's, and its time.
+    /// A request within the call without a response: its CSeq, whether it is the peer's, and its
+    /// time.
     pending: Option<(u32, bool, Timestamp)>,
     pub(crate) fault: Option<Fault>,
     pub(crate) leg_audio: Box<LegAudio>,
@@ -130,13 +131,18 @@ impl Leg {
             self.user_agent.clone_from(&signal.user_agent);
         }
         if let Some(media) = &signal.media {
-            let offers = if is_peers { &mut self.far } else { &mut self.own };
+            let offers = if is_peers {
+                &mut self.far
+            } else {
+                &mut self.own
+            };
             if !offers.addresses.contains(&media.address) {
                 offers.addresses.truncate(MAX_ADDRESSES - 1);
                 offers.addresses.insert(0, media.address);
             }
             let way = |media: &Media| (media.address, media.is_two_way);
-            self.has_changed |= offers.last.replace(media.clone()).as_ref().map(way) != Some(way(media));
+            self.has_changed |=
+                offers.last.replace(media.clone()).as_ref().map(way) != Some(way(media));
         }
         self.follow_dialog(signal);
         let before = (self.answered, self.ended);
@@ -152,7 +158,10 @@ impl Leg {
                     self.ended = None;
                     self.has_response = false;
                 }
-                if is_peers && !self.is_phone && let Some(name) = &signal.user_name {
+                if is_peers
+                    && !self.is_phone
+                    && let Some(name) = &signal.user_name
+                {
                     self.is_phone = true;
                     self.account = name.clone();
                 }
@@ -185,9 +194,15 @@ impl Leg {
         let is_peers = !signal.hop.is_sent;
         let is_open = self.answered.is_none();
         if is_open && let Some(dialog) = signal.dialog.as_deref() {
-            let asserted =
-                if is_peers { std::mem::take(&mut self.dialog.asserted) } else { dialog.asserted.clone() };
-            self.dialog = Dialog { asserted, ..dialog.clone() };
+            let asserted = if is_peers {
+                std::mem::take(&mut self.dialog.asserted)
+            } else {
+                dialog.asserted.clone()
+            };
+            self.dialog = Dialog {
+                asserted,
+                ..dialog.clone()
+            };
         }
         self.is_released = match (signal.method.as_str(), signal.status) {
             ("INVITE", status) if is_open => matches!(status, Some(300..)),
@@ -202,9 +217,13 @@ impl Leg {
         let is_peers = !signal.hop.is_sent;
         let cseq = signal.cseq;
         match (signal.method.as_str(), signal.status) {
-            ("INVITE" | "UPDATE", None) => self.pending = self.pending.or(Some((cseq, is_peers, at))),
+            ("INVITE" | "UPDATE", None) => {
+                self.pending = self.pending.or(Some((cseq, is_peers, at)))
+            }
             ("INVITE" | "UPDATE", Some(status)) => {
-                self.pending.take_if(|(pending, is_peers_own, _)| *pending <= cseq && *is_peers_own != is_peers);
+                self.pending.take_if(|(pending, is_peers_own, _)| {
+                    *pending <= cseq && *is_peers_own != is_peers
+                });
                 if status == 481 {
                     self.fault = Some((CallFailureCode::EndedByFault, is_peers, Some(status)));
                 } else if status == 408 {
@@ -213,7 +232,11 @@ impl Leg {
                 } else if signal.method == "INVITE" && (200..300).contains(&status) {
                     let (last_cseq, was_peers, times) = self.answer;
                     let is_repeated = last_cseq == cseq && was_peers == is_peers;
-                    let times = if is_repeated { times.saturating_add(1) } else { 1 };
+                    let times = if is_repeated {
+                        times.saturating_add(1)
+                    } else {
+                        1
+                    };
                     self.answer = (cseq, is_peers, times);
                     if times >= UNACKNOWLEDGED {
                         self.fault = Some((CallFailureCode::NoAcknowledgement, !is_peers, None));
@@ -224,8 +247,9 @@ impl Leg {
                 let gave_up = |(_, candidate, since): (u32, bool, Timestamp)| {
                     candidate == is_peers && at.since(since) >= NO_RESPONSE
                 };
-                let cause =
-                    signal.reason.filter(|cause| FAULTS.contains(cause) || matches!(cause, 408 | 500..600));
+                let cause = signal
+                    .reason
+                    .filter(|cause| FAULTS.contains(cause) || matches!(cause, 408 | 500..600));
                 let fault = if self.pending.is_some_and(gave_up) {
                     Some((CallFailureCode::NoRefresh, !is_peers, None))
                 } else {
@@ -240,9 +264,11 @@ impl Leg {
     /// Whether a fault has ended the leg. A missing ACK counts only if the side that answered hangs
     /// up.
     pub(crate) fn is_dropped(&self) -> bool {
-        self.fault.as_ref().zip(self.ended).is_some_and(|((code, by_peer, _), (_, is_ended_by_peer))| {
-            *code != CallFailureCode::NoAcknowledgement || *by_peer != is_ended_by_peer
-        })
+        self.fault.as_ref().zip(self.ended).is_some_and(
+            |((code, by_peer, _), (_, is_ended_by_peer))| {
+                *code != CallFailureCode::NoAcknowledgement || *by_peer != is_ended_by_peer
+            },
+        )
     }
 
     /// Whether the called side has refused the leg.
@@ -253,9 +279,11 @@ impl Leg {
     /// Whether it is certain that the peer is a phone, or a carrier. Without an account, only a
     /// whole telephone number distinguishes a carrier from an unknown phone.
     pub(crate) fn is_side_known(&self) -> bool {
-        let is_full = |number: &str| number.bytes().filter(u8::is_ascii_digit).count() >= FULL_NUMBER;
+        let is_full =
+            |number: &str| number.bytes().filter(u8::is_ascii_digit).count() >= FULL_NUMBER;
         let [from, to, _] = &self.numbers;
-        let is_withheld = self.is_inbound && !from.contains(|candidate: char| candidate.is_ascii_digit());
+        let is_withheld =
+            self.is_inbound && !from.contains(|candidate: char| candidate.is_ascii_digit());
         self.is_phone || is_full(&self.account) || (is_withheld && is_full(to))
     }
 
@@ -274,20 +302,29 @@ impl Leg {
     pub(crate) fn is_anchored(&self, addresses: &[IpAddr]) -> bool {
         self.own.last.as_ref().is_some_and(|media| {
             // Behind NAT, a system names an address that it does not have.
-            let mut ends = self
-                .leg_audio
-                .streams
-                .iter()
-                .map(|stream| if stream.is_inbound { stream.id.destination } else { stream.id.source });
-            addresses.contains(&media.address.ip()) || ends.any(|address| address.port() == media.address.port())
+            let mut ends = self.leg_audio.streams.iter().map(|stream| {
+                if stream.is_inbound {
+                    stream.id.destination
+                } else {
+                    stream.id.source
+                }
+            });
+            addresses.contains(&media.address.ip())
+                || ends.any(|address| address.port() == media.address.port())
         })
     }
 
     /// The part of a time span in which the leg expects audio, and the state that missing packets
     /// indicate there.
-    pub(crate) fn expects(&self, span: Span, addresses: &[IpAddr], is_whole: bool) -> (Span, Option<AudioState>) {
+    pub(crate) fn expects(
+        &self,
+        span: Span,
+        addresses: &[IpAddr],
+        is_whole: bool,
+    ) -> (Span, Option<AudioState>) {
         let (from, until) = span;
-        let is_two_way = |offers: &Offers| offers.last.as_ref().is_some_and(|media| media.is_two_way);
+        let is_two_way =
+            |offers: &Offers| offers.last.as_ref().is_some_and(|media| media.is_two_way);
         let silence = self.answered.map(|_| {
             match is_two_way(&self.own) && is_two_way(&self.far) && self.is_anchored(addresses) {
                 true if is_whole => AudioState::Missing,
@@ -296,17 +333,29 @@ impl Leg {
             }
         });
         let had_early_media = self.leg_audio.arriving.packets + self.leg_audio.leaving.packets != 0;
-        let begin = if had_early_media { self.hop.at } else { self.answered.unwrap_or(self.hop.at) };
-        ((from.max(begin), self.ended.map_or(until, |(at, _)| at.min(until))), silence)
+        let begin = if had_early_media {
+            self.hop.at
+        } else {
+            self.answered.unwrap_or(self.hop.at)
+        };
+        (
+            (
+                from.max(begin),
+                self.ended.map_or(until, |(at, _)| at.min(until)),
+            ),
+            silence,
+        )
     }
 
     /// Whether audio from this address is the peer's.
     pub(crate) fn is_peer(&self, address: SocketAddr) -> bool {
-        let sent_to = self
-            .leg_audio
-            .streams
-            .iter()
-            .map(|stream| if stream.is_inbound { stream.id.source } else { stream.id.destination });
+        let sent_to = self.leg_audio.streams.iter().map(|stream| {
+            if stream.is_inbound {
+                stream.id.source
+            } else {
+                stream.id.destination
+            }
+        });
         self.far
             .addresses
             .iter()
@@ -317,12 +366,27 @@ impl Leg {
     }
 
     /// Adds what a reading has counted of a stream.
-    pub(crate) fn count(&mut self, id: StreamId, is_inbound: bool, reading: u64, [before, now]: [&StreamCounts; 2]) {
+    pub(crate) fn count(
+        &mut self,
+        id: StreamId,
+        is_inbound: bool,
+        reading: u64,
+        [before, now]: [&StreamCounts; 2],
+    ) {
         // The receiver chooses the numbers of the payload types.
-        let offers = if is_inbound { [&self.own, &self.far] } else { [&self.far, &self.own] };
-        let mut codecs = offers.into_iter().flat_map(|offers| &offers.last).flat_map(|media| &media.codecs);
+        let offers = if is_inbound {
+            [&self.own, &self.far]
+        } else {
+            [&self.far, &self.own]
+        };
+        let mut codecs = offers
+            .into_iter()
+            .flat_map(|offers| &offers.last)
+            .flat_map(|media| &media.codecs);
         self.leg_audio.count(
-            id, is_inbound, reading,
+            id,
+            is_inbound,
+            reading,
             [before, now],
             codecs.find(|codec| codec.payload_type == now.payload_type),
         );
@@ -333,7 +397,9 @@ impl Leg {
             Some((CallFailureCode::NoAcknowledgement, ..)) => LegOutcome::Unacknowledged,
             Some(_) => LegOutcome::Dropped,
             None if self.answered.is_some() => LegOutcome::Answered,
-            None if !is_final && (self.ended.is_none() || self.is_challenged()) => LegOutcome::Ringing,
+            None if !is_final && (self.ended.is_none() || self.is_challenged()) => {
+                LegOutcome::Ringing
+            }
             None if self.is_refused() => LegOutcome::Refused,
             None => LegOutcome::Unanswered,
         }
@@ -349,7 +415,11 @@ impl Leg {
         CallLeg {
             call_id: self.call_id.clone(),
             inbound: self.is_inbound,
-            side: if self.is_phone { PeerSide::Phone } else { PeerSide::Carrier },
+            side: if self.is_phone {
+                PeerSide::Phone
+            } else {
+                PeerSide::Carrier
+            },
             side_is_guess: !self.is_side_known(),
             from,
             to,
@@ -357,7 +427,9 @@ impl Leg {
             outcome: Some(self.outcome(is_final)),
             responded: self.has_response,
             ended: self.ended.is_some(),
-            seconds: self.answered.map_or(0, |at| second(at, self.ended.map_or(until, |(end, _)| end))),
+            seconds: self
+                .answered
+                .map_or(0, |at| second(at, self.ended.map_or(until, |(end, _)| end))),
             address: self.hop.peer.ip().to_string(),
             port: self.hop.peer.port(),
             account: self.account.clone(),

@@ -7,7 +7,7 @@ use engine_protocol::audio::{ReportHead, StreamCounts, StreamId};
 use log_format::time::Timestamp;
 use sensors::signalling::Codec;
 
-use crate::rating::{Grade, Degradation};
+use crate::rating::{Degradation, Grade};
 use crate::rtcp::Reports;
 use crate::second;
 use crate::stream::Stream;
@@ -46,39 +46,60 @@ impl LegAudio {
     /// Adds what the reading with this number has counted of a stream.
     pub(crate) fn count(
         &mut self,
-        id: StreamId, is_inbound: bool, reading: u64,
+        id: StreamId,
+        is_inbound: bool,
+        reading: u64,
         [before, now]: [&StreamCounts; 2],
         codec: Option<&Codec>,
     ) {
         let is_it = |stream: &Stream| stream.id == id && stream.is_inbound == is_inbound;
-        let in_direction = self.streams.iter().filter(|stream| stream.is_inbound == is_inbound).count();
+        let in_direction = self
+            .streams
+            .iter()
+            .filter(|stream| stream.is_inbound == is_inbound)
+            .count();
         if !self.streams.iter().any(is_it) && in_direction < MAX_STREAMS {
             self.streams.push(Stream::new(id, is_inbound));
         }
         // Streams beyond the bound count towards the last one of their direction.
-        let of_direction = self.streams.iter_mut().filter(|stream| stream.is_inbound == is_inbound);
-        let Some(stream) = of_direction.max_by_key(|stream| is_it(stream)) else { return };
+        let of_direction = self
+            .streams
+            .iter_mut()
+            .filter(|stream| stream.is_inbound == is_inbound);
+        let Some(stream) = of_direction.max_by_key(|stream| is_it(stream)) else {
+            return;
+        };
         let delta = stream.grow(id, reading, [before, now], codec);
         if !Stream::is_audio(now.payload_type, codec) {
             return stream.total = stream.total.plus(delta.tally);
         }
-        let (timeline, peer) =
-            if is_inbound { (&mut self.arriving, id.source) } else { (&mut self.leaving, id.destination) };
+        let (timeline, peer) = if is_inbound {
+            (&mut self.arriving, id.source)
+        } else {
+            (&mut self.leaving, id.destination)
+        };
         let mark = id.ssrc ^ u32::from(peer.port());
         stream.total = stream.total.plus(timeline.count(mark, peer, delta));
         timeline.grade = Grade::of(&stream.codec);
         timeline.is_in_silence = now.is_in_silence;
-        self.sent = if is_inbound { self.sent } else { Some((id.ssrc, stream.clock_rate)) };
+        self.sent = if is_inbound {
+            self.sent
+        } else {
+            Some((id.ssrc, stream.clock_rate))
+        };
     }
 
     /// Processes the peer's RTCP report. A peer that sends reports but no audio is muted.
     pub(crate) fn take_report(&mut self, head: &ReportHead, is_encrypted: bool) {
-        let Some(report) = self.reports.received(head, self.sent) else { return };
+        let Some(report) = self.reports.received(head, self.sent) else {
+            return;
+        };
         self.leaving.report(report);
         let packets = if is_encrypted { None } else { report.packets };
         let claimed = packets.map(|packets| (packets, self.arriving.packets));
-        let is_lost =
-            std::mem::replace(&mut self.claimed, claimed).zip(claimed).is_some_and(|(last, now)| {
+        let is_lost = std::mem::replace(&mut self.claimed, claimed)
+            .zip(claimed)
+            .is_some_and(|(last, now)| {
                 now.1 - last.1 + MIN_PACKETS <= u64::from(now.0.saturating_sub(last.0))
             });
         if self.arriving.packets != 0 && !is_lost && !self.arriving.is_flowing() {
@@ -88,36 +109,68 @@ impl LegAudio {
 
     /// Ends a reading for the inbound audio. `silence` is the state that missing packets indicate.
     pub(crate) fn end_arriving(&mut self, span: Span, silence: Option<State>) {
-        self.arriving.end_reading(ReadingContext { span, silence, is_misdirected: false, source: None }, true);
+        self.arriving.end_reading(
+            ReadingContext {
+                span,
+                silence,
+                is_misdirected: false,
+                source: None,
+            },
+            true,
+        );
         self.troubled += u32::from(self.arrives_troubled());
     }
 
     /// Ends a reading for the leaving audio, once all legs know what has arrived.
     pub(crate) fn end_leaving(
         &mut self,
-        span: Span, silence: Option<State>,
+        span: Span,
+        silence: Option<State>,
         source: Option<(usize, Degradation)>,
         is_phone: bool,
     ) {
-        let ends = if self.leaving.is_flowing() { self.leaving.peer.zip(self.arriving.peer) } else { None };
-        self.symmetric = ends.filter(|(to, from)| to == from).map(|(to, _)| to).or(self.symmetric);
+        let ends = if self.leaving.is_flowing() {
+            self.leaving.peer.zip(self.arriving.peer)
+        } else {
+            None
+        };
+        self.symmetric = ends
+            .filter(|(to, from)| to == from)
+            .map(|(to, _)| to)
+            .or(self.symmetric);
         // A carrier may receive at another address than it sends from.
         let misdirected = ends.filter(|(to, from)| {
             let is_behind_nat = is_private(to.ip()) && !is_private(from.ip());
-            to != from && !self.leaving.is_heard && (is_phone || is_behind_nat || self.symmetric == Some(*to))
+            to != from
+                && !self.leaving.is_heard
+                && (is_phone || is_behind_nat || self.symmetric == Some(*to))
         });
         // Without packets from the peer, nothing says where it is now.
-        let is_still_misdirected =
-            self.leaving.stretches.last().is_some_and(|last| last.state == State::Misdirected);
-        let is_peer_located = self.arriving.has_flowed || (is_still_misdirected && self.arriving.is_in_silence);
+        let is_still_misdirected = self
+            .leaving
+            .stretches
+            .last()
+            .is_some_and(|last| last.state == State::Misdirected);
+        let is_peer_located =
+            self.arriving.has_flowed || (is_still_misdirected && self.arriving.is_in_silence);
         let misdirected = if is_peer_located { misdirected } else { None };
         self.misdirected = misdirected.map(<[_; 2]>::from).or(self.misdirected);
-        self.leaving.end_reading(ReadingContext { span, silence, is_misdirected: misdirected.is_some(), source }, false);
+        self.leaving.end_reading(
+            ReadingContext {
+                span,
+                silence,
+                is_misdirected: misdirected.is_some(),
+                source,
+            },
+            false,
+        );
     }
 
     pub(crate) fn arrives_troubled(&self) -> bool {
-        let is_troubled =
-            |degradation: Degradation| degradation.missed_percent() >= TROUBLE_PERCENT || degradation.jitter_ms >= TROUBLE_JITTER_MS;
+        let is_troubled = |degradation: Degradation| {
+            degradation.missed_percent() >= TROUBLE_PERCENT
+                || degradation.jitter_ms >= TROUBLE_JITTER_MS
+        };
         self.arriving.has_flowed && is_troubled(self.arriving.degradation())
     }
 
@@ -133,21 +186,37 @@ impl LegAudio {
         round_trip_ms: f64,
     ) -> (Vec<AudioStream>, Vec<AudioStretch>) {
         let streams = self.streams.iter().map(|stream| {
-            let timeline = if stream.is_inbound { &self.arriving } else { &self.leaving };
-            stream.shown(timeline.grade.mos(timeline.worst_degradation(), round_trip_ms), round_trip_ms)
+            let timeline = if stream.is_inbound {
+                &self.arriving
+            } else {
+                &self.leaving
+            };
+            stream.shown(
+                timeline
+                    .grade
+                    .mos(timeline.worst_degradation(), round_trip_ms),
+                round_trip_ms,
+            )
         });
-        let stretches = self.directions().into_iter().flat_map(|(timeline, inbound)| {
-            timeline.stretches.iter().map(move |stretch| AudioStretch {
-                inbound,
-                from_second: second(began, stretch.span.0),
-                until_second: second(began, stretch.span.1),
-                state: stretch.state.clone(),
-                peer: stretch.peer.map(|peer| peer.to_string()),
-            })
-        });
+        let stretches = self
+            .directions()
+            .into_iter()
+            .flat_map(|(timeline, inbound)| {
+                timeline.stretches.iter().map(move |stretch| AudioStretch {
+                    inbound,
+                    from_second: second(began, stretch.span.0),
+                    until_second: second(began, stretch.span.1),
+                    state: stretch.state.clone(),
+                    peer: stretch.peer.map(|peer| peer.to_string()),
+                })
+            });
         // Audio begins and ends between two readings, so a silence of one second says nothing.
         let is_told = |stretch: &AudioStretch| {
-            let least = if matches!(stretch.state, State::Missing | State::Misdirected) { 2 } else { 1 };
+            let least = if matches!(stretch.state, State::Missing | State::Misdirected) {
+                2
+            } else {
+                1
+            };
             stretch.from_second + least <= stretch.until_second
         };
         (streams.collect(), stretches.filter(is_told).collect())
@@ -158,8 +227,12 @@ impl LegAudio {
 const fn is_private(address: IpAddr) -> bool {
     match address {
         IpAddr::V4(other_address) => {
-            other_address.is_private() || other_address.is_link_local() || matches!(other_address.octets(), [100, 64..128, ..])
+            other_address.is_private()
+                || other_address.is_link_local()
+                || matches!(other_address.octets(), [100, 64..128, ..])
         }
-        IpAddr::V6(other_address) => other_address.is_unique_local() || other_address.is_unicast_link_local(),
+        IpAddr::V6(other_address) => {
+            other_address.is_unique_local() || other_address.is_unicast_link_local()
+        }
     }
 }

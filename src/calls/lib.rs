@@ -16,17 +16,17 @@ mod call;
 mod capture;
 mod copies;
 mod counter;
+mod explanations;
 mod failure;
 #[doc(hidden)]
 pub mod fuzzing;
-mod leg_audio;
 mod index;
 mod ledger;
 mod leg;
+mod leg_audio;
 mod rating;
 mod rtcp;
 mod search;
-mod explanations;
 mod store;
 mod stream;
 mod test_call;
@@ -39,11 +39,11 @@ mod trend;
 pub use accounts::Accounts;
 pub use capture::CapturedCalls;
 pub use copies::{Held, MissingCalls, Part};
-pub use ledger::{PendingRecords, Ledger, bound_together, mark_bad_uplink};
+pub use ledger::{Ledger, PendingRecords, bound_together, mark_bad_uplink};
 pub use search::Search;
 pub use store::{Folder, Losses, Store};
 pub use test_call::rate_test_call;
-pub use toll_fraud::{TollActions, TollPolicy, TollFraudDetector};
+pub use toll_fraud::{TollActions, TollFraudDetector, TollPolicy};
 pub use trend::{Streak, Trend};
 
 fn rounded(number: f64, decimals: i32) -> f64 {

@@ -17,8 +17,11 @@ const BUFFER_MS: f64 = 80.0;
 /// The rating of a line without any impairment.
 const BEST_RATING: f64 = 93.2;
 /// `Ie` and `Bpl` of ITU-T G.113, appendix I. It has no `Bpl` for GSM, which gets that of G.729.
-const GRADES: [(&str, Grade); 3] =
-    [("G729", Grade(11.0, 19.0)), ("G723", Grade(15.0, 16.1)), ("GSM", Grade(20.0, 19.0))];
+const GRADES: [(&str, Grade); 3] = [
+    ("G729", Grade(11.0, 19.0)),
+    ("G723", Grade(15.0, 16.1)),
+    ("GSM", Grade(20.0, 19.0)),
+];
 
 /// The packet counts over a period, of one stream or of several.
 #[derive(Debug, Clone, Copy, Default)]
@@ -50,7 +53,8 @@ impl Tally {
 
     /// The degradation of these counts, taken as a whole stretch.
     pub(crate) fn degradation(self) -> Degradation {
-        let percent = |packets: u64| (100.0 * packets as f64 / self.expected.max(1) as f64).min(100.0);
+        let percent =
+            |packets: u64| (100.0 * packets as f64 / self.expected.max(1) as f64).min(100.0);
         Degradation {
             lost_percent: percent(self.lost()),
             late_percent: percent(self.late),
@@ -62,8 +66,13 @@ impl Tally {
 
     /// The degradation of these counts when they cover only `time` of a stretch.
     pub(crate) fn degradation_in(self, time: Duration) -> Degradation {
-        let weight = time.div_duration_f64(STRETCH).min(self.expected as f64 / WHOLE_PACKETS);
-        Degradation { weight: weight.min(1.0), ..self.degradation() }
+        let weight = time
+            .div_duration_f64(STRETCH)
+            .min(self.expected as f64 / WHOLE_PACKETS);
+        Degradation {
+            weight: weight.min(1.0),
+            ..self.degradation()
+        }
     }
 }
 
@@ -106,7 +115,11 @@ impl Default for Grade {
 
 impl Grade {
     pub(crate) fn of(codec: &str) -> Self {
-        GRADES.iter().find(|(name, _)| codec.starts_with(name)).map(|found| found.1).unwrap_or_default()
+        GRADES
+            .iter()
+            .find(|(name, _)| codec.starts_with(name))
+            .map(|found| found.1)
+            .unwrap_or_default()
     }
 
     /// How much a degradation lowers the rating.
@@ -118,12 +131,19 @@ impl Grade {
     }
 
     pub(crate) fn mos(self, degradation: Degradation, round_trip_ms: f64) -> f64 {
-        let rating = (BEST_RATING - self.0 - self.cost(degradation) - cost_of_delay(round_trip_ms)).max(0.0);
-        rounded((1.0 + 0.035 * rating + 0.000_007 * rating * (rating - 60.0) * (100.0 - rating)).max(1.0), 2)
+        let rating =
+            (BEST_RATING - self.0 - self.cost(degradation) - cost_of_delay(round_trip_ms)).max(0.0);
+        rounded(
+            (1.0 + 0.035 * rating + 0.000_007 * rating * (rating - 60.0) * (100.0 - rating))
+                .max(1.0),
+            2,
+        )
     }
 
     pub(crate) fn is_bad(self, degradation: Degradation, round_trip_ms: f64) -> bool {
-        (100.0 * (self.mos(Degradation::default(), 0.0) - self.mos(degradation, round_trip_ms))).round() > BAD_BELOW
+        (100.0 * (self.mos(Degradation::default(), 0.0) - self.mos(degradation, round_trip_ms)))
+            .round()
+            > BAD_BELOW
     }
 }
 

@@ -13,10 +13,18 @@ const MAX_ROUND_TRIP_MICROS: u64 = 5_000_000;
 
 /// Reads the head of a captured RTCP report, with its sender's SSRC; `None` for any other packet.
 pub(crate) fn head(packet: &[u8], at: u64) -> Option<(u32, ReportHead)> {
-    let mut words = packet.as_chunks().0.iter().map(|word| u32::from_be_bytes(*word));
-    let head = ReportHead { at, words: std::array::from_fn(|_| words.next().unwrap_or(0)) };
+    let mut words = packet
+        .as_chunks()
+        .0
+        .iter()
+        .map(|word| u32::from_be_bytes(*word));
+    let head = ReportHead {
+        at,
+        words: std::array::from_fn(|_| words.next().unwrap_or(0)),
+    };
     let [first, ssrc, ..] = head.words;
-    (first >> 30 == 2 && matches!(kind(&head), SENDER_REPORT | RECEIVER_REPORT)).then_some((ssrc, head))
+    (first >> 30 == 2 && matches!(kind(&head), SENDER_REPORT | RECEIVER_REPORT))
+        .then_some((ssrc, head))
 }
 
 const fn kind(head: &ReportHead) -> u32 {
@@ -56,14 +64,20 @@ impl Reports {
     pub(crate) fn sent(&mut self, head: &ReportHead) {
         let [_, _, seconds, fraction, ..] = head.words;
         if kind(head) == SENDER_REPORT && self.awaited.back().is_none_or(|(_, at)| *at < head.at) {
-            self.awaited.push_back((seconds << 16 | fraction >> 16, head.at));
-            self.awaited.drain(..self.awaited.len().saturating_sub(MAX_AWAITED));
+            self.awaited
+                .push_back((seconds << 16 | fraction >> 16, head.at));
+            self.awaited
+                .drain(..self.awaited.len().saturating_sub(MAX_AWAITED));
         }
     }
 
     /// Processes a peer's report; `None` unless it is new. `sent` has the SSRC and the clock rate
     /// of the system's current stream. An encrypted report block appears to name another SSRC.
-    pub(crate) fn received(&mut self, head: &ReportHead, sent: Option<(u32, u32)>) -> Option<Report> {
+    pub(crate) fn received(
+        &mut self,
+        head: &ReportHead,
+        sent: Option<(u32, u32)>,
+    ) -> Option<Report> {
         if head.at <= self.last_received {
             return None;
         }
@@ -83,15 +97,27 @@ impl Reports {
             report.receives_audio = Some(has_advanced);
             // Without a new packet, a peer repeats its last numbers or makes some up.
             if has_advanced {
-                let jitter_ms = if rate == 0 { 0.0 } else { f64::from(jitter) * 1_000.0 / f64::from(rate) };
+                let jitter_ms = if rate == 0 {
+                    0.0
+                } else {
+                    f64::from(jitter) * 1_000.0 / f64::from(rate)
+                };
                 report.loss_and_jitter = Some((f64::from(loss >> 24) / 2.56, jitter_ms));
                 self.loss = (self.loss.0 + u64::from(loss >> 24), self.loss.1 + 1);
             }
-            let left = self.awaited.iter().find(|(time, _)| *time == echo && echo != 0);
-            let trip =
-                left.map(|(_, at)| head.at.saturating_sub(at + u64::from(waited) * 1_000_000 / 65_536));
+            let left = self
+                .awaited
+                .iter()
+                .find(|(time, _)| *time == echo && echo != 0);
+            let trip = left.map(|(_, at)| {
+                head.at
+                    .saturating_sub(at + u64::from(waited) * 1_000_000 / 65_536)
+            });
             if let Some(trip) = trip.filter(|trip| *trip < MAX_ROUND_TRIP_MICROS) {
-                let lasting = self.last_trip_micros.replace(trip).map(|last| last.min(trip));
+                let lasting = self
+                    .last_trip_micros
+                    .replace(trip)
+                    .map(|last| last.min(trip));
                 self.lasting_trip_micros = self.lasting_trip_micros.max(lasting);
             }
         }
@@ -104,7 +130,9 @@ impl Reports {
     }
 
     pub(crate) fn round_trip_ms(&self) -> Option<f64> {
-        self.lasting_trip_micros.or(self.last_trip_micros).map(|micros| micros as f64 / 1_000.0)
+        self.lasting_trip_micros
+            .or(self.last_trip_micros)
+            .map(|micros| micros as f64 / 1_000.0)
     }
 
     pub(crate) fn loss_percent(&self) -> Option<f64> {

@@ -55,7 +55,13 @@ impl Search {
     /// The records since this time that are missing although they should still be kept.
     pub fn losses(&self, since: u64) -> Losses {
         let losses = &self.files.losses;
-        let within = |at, kind: Kind| if at < self.horizon(kind).max(since) { 0 } else { at };
+        let within = |at, kind: Kind| {
+            if at < self.horizon(kind).max(since) {
+                0
+            } else {
+                at
+            }
+        };
         Losses {
             calls_until: within(losses.calls_until, Kind::Summaries),
             messages_until: within(losses.messages_until, Kind::OfCalls),
@@ -85,8 +91,11 @@ impl Search {
 
     /// The result of a read, or the default if it fails. A segment may have been dropped meanwhile.
     fn unless_damaged<T: Default>(&self, read: io::Result<T>) -> T {
-        let is_damaged = read.as_ref().is_err_and(|error| error.kind() != io::ErrorKind::NotFound);
-        self.has_met_damage.set(self.has_met_damage.get() || is_damaged);
+        let is_damaged = read
+            .as_ref()
+            .is_err_and(|error| error.kind() != io::ErrorKind::NotFound);
+        self.has_met_damage
+            .set(self.has_met_damage.get() || is_damaged);
         read.unwrap_or_default()
     }
 
@@ -99,7 +108,10 @@ impl Search {
         while let Some((before, after)) = finder.find(rest).map(|found| rest.split_at(found))
             && let Some(end) = memchr(b'\n', after).map(|end| before.len() + end)
         {
-            match rest.get(memrchr(b'\n', before).map_or(0, |last| last + 1)..end).and_then(read_line) {
+            match rest
+                .get(memrchr(b'\n', before).map_or(0, |last| last + 1)..end)
+                .and_then(read_line)
+            {
                 Some((offset, length, keys)) => take((start, offset, length), keys),
                 None => self.has_met_damage.set(true),
             }
@@ -113,7 +125,9 @@ impl Search {
         self.unless_damaged(File::open(path).and_then(|mut file| {
             let mut json = Vec::new();
             file.seek(SeekFrom::Start(offset))?;
-            zstd::Decoder::new(file.take(length))?.take(MAX_BLOCK_BYTES).read_to_end(&mut json)?;
+            zstd::Decoder::new(file.take(length))?
+                .take(MAX_BLOCK_BYTES)
+                .read_to_end(&mut json)?;
             Ok(serde_json::from_slice(&json)?)
         }))
     }
@@ -121,8 +135,14 @@ impl Search {
     /// The newest calls that match a filter, among the stored ones and the `open` ones.
     pub fn calls(&self, filter: &CallFilter, open: Vec<CallRecord>) -> Vec<CallRecord> {
         let began = filter.call.as_deref().and_then(index::time_of).unwrap_or(0);
-        let since_micros = filter.since_micros.max(self.horizon(Kind::Summaries)).max(began);
-        let filter = CallFilter { since_micros, ..filter.clone() };
+        let since_micros = filter
+            .since_micros
+            .max(self.horizon(Kind::Summaries))
+            .max(began);
+        let filter = CallFilter {
+            since_micros,
+            ..filter.clone()
+        };
         let wanted = Wanted::new(&filter);
         let mut found = BTreeMap::<String, Block>::new();
         for (start, end) in self.spans(Kind::Summaries, since_micros) {
@@ -133,28 +153,42 @@ impl Search {
             self.scan(Kind::Summaries, start, &wanted.needle(), |block, keys| {
                 // A call's final record replaces its preliminary one.
                 if let Some(id) = wanted.id(keys) {
-                    found.entry(id.to_owned()).and_modify(|entry| *entry = block.max(*entry)).or_insert(block);
+                    found
+                        .entry(id.to_owned())
+                        .and_modify(|entry| *entry = block.max(*entry))
+                        .or_insert(block);
                 }
                 if filter.limit < found.len() {
                     found.pop_first();
                 }
             });
         }
-        let open = open.into_iter().filter(|call| wanted.id(&index::keys_of_call(call, true)).is_some());
-        let all = BTreeMap::from_iter(self.records(&found).chain(open).map(|call| (call.id.clone(), call)));
+        let open = open
+            .into_iter()
+            .filter(|call| wanted.id(&index::keys_of_call(call, true)).is_some());
+        let all = BTreeMap::from_iter(
+            self.records(&found)
+                .chain(open)
+                .map(|call| (call.id.clone(), call)),
+        );
         all.into_values().rev().take(filter.limit).collect()
     }
 
     /// The calls since this time that have a preliminary record but no final one.
     pub(crate) fn unended(&self, since: u64) -> Vec<CallRecord> {
         let mut found = BTreeMap::<String, Block>::new();
-        for (start, _) in Vec::from_iter(self.spans(Kind::Summaries, since)).into_iter().rev() {
-            self.scan(Kind::Summaries, start, "", |block, keys| match keys.split_once('\t') {
-                Some((id, _)) if index::is_last(keys) => _ = found.remove(id),
-                Some((id, _)) if Some(since - since % 1_000) <= index::time_of(id) => {
-                    _ = found.insert(id.to_owned(), block)
+        for (start, _) in Vec::from_iter(self.spans(Kind::Summaries, since))
+            .into_iter()
+            .rev()
+        {
+            self.scan(Kind::Summaries, start, "", |block, keys| {
+                match keys.split_once('\t') {
+                    Some((id, _)) if index::is_last(keys) => _ = found.remove(id),
+                    Some((id, _)) if Some(since - since % 1_000) <= index::time_of(id) => {
+                        _ = found.insert(id.to_owned(), block)
+                    }
+                    _ => {}
                 }
-                _ => {}
             });
         }
         self.records(&found).collect()
@@ -162,10 +196,12 @@ impl Search {
 
     /// The calls with these ids, each from its block.
     fn records(&self, found: &BTreeMap<String, Block>) -> impl Iterator<Item = CallRecord> {
-        BTreeSet::from_iter(found.values()).into_iter().flat_map(move |block| {
-            let calls = self.unpack(Kind::Summaries, *block).into_iter();
-            calls.filter(move |call: &CallRecord| found.get(&call.id) == Some(block))
-        })
+        BTreeSet::from_iter(found.values())
+            .into_iter()
+            .flat_map(move |block| {
+                let calls = self.unpack(Kind::Summaries, *block).into_iter();
+                calls.filter(move |call: &CallRecord| found.get(&call.id) == Some(block))
+            })
     }
 
     /// The messages of a call after this time, and whether earlier ones were left out.
@@ -175,40 +211,54 @@ impl Search {
         let keys = Vec::from_iter(ids.iter().map(|id| index::dialog_key(id)));
         let after = after.max(began.saturating_sub(1));
         let until = began + u64::from(call.seconds) * 1_000_000 + DAY_MICROS / 4;
-        self.messages(&[Kind::OfCalls], &keys, after, until, |message| ids.contains(&message.call_id))
+        self.messages(&[Kind::OfCalls], &keys, after, until, |message| {
+            ids.contains(&message.call_id)
+        })
     }
 
     /// The messages of an account after this time, and whether earlier ones were left out.
     pub fn messages_of_account(&self, account: &str, after: u64) -> (Vec<TracedMessage>, bool) {
         let kinds = [Kind::OfCalls, Kind::OfAccounts];
-        self.messages(&kinds, &[format!("a{account}")], after, u64::MAX, |message| {
-            message.account == account
-        })
+        self.messages(
+            &kinds,
+            &[format!("a{account}")],
+            after,
+            u64::MAX,
+            |message| message.account == account,
+        )
     }
 
     fn messages(
         &self,
         kinds: &[Kind],
         keys: &[String],
-        after: u64, until: u64,
+        after: u64,
+        until: u64,
         is_wanted: impl Fn(&TracedMessage) -> bool,
     ) -> (Vec<TracedMessage>, bool) {
         let after = after.max(self.horizon(Kind::OfCalls));
         let mut all = Vec::new();
         for &kind in kinds {
-            let blocks =
-                self.spans(kind, after).filter(|(start, _)| *start <= until).flat_map(|(start, _)| {
+            let blocks = self
+                .spans(kind, after)
+                .filter(|(start, _)| *start <= until)
+                .flat_map(|(start, _)| {
                     let mut blocks = BTreeSet::new();
                     for key in keys {
                         self.scan(kind, start, &format!("\t{key}\t"), |block, keys| {
-                            let newest = keys.split('\t').next().and_then(|newest| newest.parse().ok());
-                            if Some(after) < newest { blocks.insert(block); }
+                            let newest = keys
+                                .split('\t')
+                                .next()
+                                .and_then(|newest| newest.parse().ok());
+                            if Some(after) < newest {
+                                blocks.insert(block);
+                            }
                         });
                     }
                     blocks.into_iter().rev()
                 });
-            let messages =
-                blocks.flat_map(|block| self.unpack::<TracedMessage>(kind, block).into_iter().rev());
+            let messages = blocks
+                .flat_map(|block| self.unpack::<TracedMessage>(kind, block).into_iter().rev());
             all.extend(
                 messages
                     .filter(|message| after < message.micros && is_wanted(message))
@@ -235,7 +285,11 @@ impl Search {
         for (start, _) in self.spans(Kind::Summaries, since) {
             self.scan(Kind::Summaries, start, "", |_, keys| {
                 let mut keys = keys.split('\t');
-                let Some(began) = keys.next().and_then(index::time_of).filter(|began| since <= *began) else {
+                let Some(began) = keys
+                    .next()
+                    .and_then(index::time_of)
+                    .filter(|began| since <= *began)
+                else {
                     return;
                 };
                 for (side, address, point) in keys.filter_map(index::read_share) {
@@ -251,12 +305,17 @@ impl Search {
                 }
             });
         }
-        let timed = |(at, point)| QualityPoint { at: from_micros(at).into(), ..point };
-        let series = peers.into_iter().map(|((side, address), points)| QualitySeries {
-            side,
-            address,
-            points: points.into_iter().map(timed).collect(),
-        });
+        let timed = |(at, point)| QualityPoint {
+            at: from_micros(at).into(),
+            ..point
+        };
+        let series = peers
+            .into_iter()
+            .map(|((side, address), points)| QualitySeries {
+                side,
+                address,
+                points: points.into_iter().map(timed).collect(),
+            });
         let mut series = Vec::from_iter(series);
         QualitySeries::keep_worst(&mut series);
         series

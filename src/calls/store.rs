@@ -54,7 +54,11 @@ impl Kind {
 
     /// The time before which records of this kind are not kept.
     pub(crate) fn horizon(self, retention: CallRetention, now: Timestamp) -> u64 {
-        match if self == Self::Summaries { retention.summary_days } else { retention.message_days } {
+        match if self == Self::Summaries {
+            retention.summary_days
+        } else {
+            retention.message_days
+        } {
             0 => u64::MAX,
             days => micros(now).saturating_sub(u64::from(days) * DAY_MICROS),
         }
@@ -73,7 +77,9 @@ pub struct Folder {
 
 impl Folder {
     fn customer(&self) -> &str {
-        self.customer.split_once('~').map_or(&self.customer, |(name, _)| name)
+        self.customer
+            .split_once('~')
+            .map_or(&self.customer, |(name, _)| name)
     }
 }
 
@@ -121,30 +127,53 @@ pub(crate) struct Files {
 
 impl Files {
     fn read(path: PathBuf) -> Self {
-        let losses = fs::read(path.join(LOSSES)).ok().and_then(|json| serde_json::from_slice(&json).ok());
+        let losses = fs::read(path.join(LOSSES))
+            .ok()
+            .and_then(|json| serde_json::from_slice(&json).ok());
         let mut segments = BTreeMap::<_, Segment>::new();
         for (name, entry) in entries(&path) {
-            let Some((start, kind)) = name.trim_end_matches(".index").split_once('.') else { continue };
-            if let Some(key) = Kind::ALL.into_iter().find(|other_kind| other_kind.facts().0 == kind).zip(start.parse().ok())
+            let Some((start, kind)) = name.trim_end_matches(".index").split_once('.') else {
+                continue;
+            };
+            if let Some(key) = Kind::ALL
+                .into_iter()
+                .find(|other_kind| other_kind.facts().0 == kind)
+                .zip(start.parse().ok())
             {
                 let [index, blocks] = &mut segments.entry(key).or_default().lengths;
-                *(if name.ends_with(".index") { index } else { blocks }) =
-                    entry.metadata().map_or(0, |file| file.len());
+                *(if name.ends_with(".index") {
+                    index
+                } else {
+                    blocks
+                }) = entry.metadata().map_or(0, |file| file.len());
             }
         }
-        Self { path, segments, losses: losses.unwrap_or_default() }
+        Self {
+            path,
+            segments,
+            losses: losses.unwrap_or_default(),
+        }
     }
 
     /// The files of a segment: its index, and its blocks.
     pub(crate) fn paths(&self, kind: Kind, start: u64) -> [PathBuf; 2] {
-        [".index", ""].map(|ending| self.path.join(format!("{start}.{}{ending}", kind.facts().0)))
+        [".index", ""].map(|ending| {
+            self.path
+                .join(format!("{start}.{}{ending}", kind.facts().0))
+        })
     }
 
     /// The times between which the segments of a kind were written, the newest first.
     pub(crate) fn spans(&self, kind: Kind) -> impl Iterator<Item = (u64, u64)> {
-        self.segments.range((kind, 0)..=(kind, u64::MAX)).rev().scan(u64::MAX, |next, (&(_, start), _)| {
-            Some((start, std::mem::replace(next, start).min(start.saturating_add(SEGMENT_MICROS))))
-        })
+        self.segments
+            .range((kind, 0)..=(kind, u64::MAX))
+            .rev()
+            .scan(u64::MAX, |next, (&(_, start), _)| {
+                Some((
+                    start,
+                    std::mem::replace(next, start).min(start.saturating_add(SEGMENT_MICROS)),
+                ))
+            })
     }
 
     fn append(
@@ -152,15 +181,21 @@ impl Files {
         kind: Kind,
         records: &[impl Serialize],
         keys: &[String],
-        now: u64, most: u64,
+        now: u64,
+        most: u64,
     ) -> io::Result<()> {
         let mut compressor = zstd::bulk::Compressor::new(1)?;
         compressor.include_checksum(true)?;
         let block = compressor.compress(&serde_json::to_vec(records)?)?;
-        let is_usable =
-            |start, segment: &Segment| segment.is_open && segment.bytes() < most && now < start + SEGMENT_MICROS;
+        let is_usable = |start, segment: &Segment| {
+            segment.is_open && segment.bytes() < most && now < start + SEGMENT_MICROS
+        };
         // Segments that begin in one step are a microsecond apart.
-        let start = match self.segments.range((kind, 0)..=(kind, now + STEP_MICROS)).next_back() {
+        let start = match self
+            .segments
+            .range((kind, 0)..=(kind, now + STEP_MICROS))
+            .next_back()
+        {
             Some(((_, start), segment)) if is_usable(*start, segment) => *start,
             last => last.map_or(now, |((_, start), _)| now.max(start + 1)),
         };
@@ -169,8 +204,14 @@ impl Files {
         segment.is_open = false;
         let mut blocks = create(&blocks, OpenOptions::new().append(true))?;
         let offset = blocks.metadata()?.len();
-        let lines = String::from_iter(keys.iter().map(|keys| format!("{offset} {} {keys}\n", block.len())));
-        segment.lengths = [segment.lengths[0] + lines.len() as u64, offset + block.len() as u64];
+        let lines = String::from_iter(
+            keys.iter()
+                .map(|keys| format!("{offset} {} {keys}\n", block.len())),
+        );
+        segment.lengths = [
+            segment.lengths[0] + lines.len() as u64,
+            offset + block.len() as u64,
+        ];
         blocks.write_all(&block)?;
         create(&index, OpenOptions::new().append(true))?.write_all(lines.as_bytes())?;
         segment.is_open = true;
@@ -178,8 +219,13 @@ impl Files {
     }
 
     fn remove(&mut self, kind: Kind, start: u64) -> io::Result<u64> {
-        self.paths(kind, start).iter().try_for_each(|path| unless_missing(fs::remove_file(path)))?;
-        Ok(self.segments.remove(&(kind, start)).map_or(0, |segment| segment.bytes()))
+        self.paths(kind, start)
+            .iter()
+            .try_for_each(|path| unless_missing(fs::remove_file(path)))?;
+        Ok(self
+            .segments
+            .remove(&(kind, start))
+            .map_or(0, |segment| segment.bytes()))
     }
 
     pub(crate) fn save_losses(&self) -> io::Result<()> {
@@ -204,11 +250,18 @@ impl Store {
         let folders = entries(&root).filter_map(|(name, entry)| {
             let (system, customer) = name.split_once('@')?;
             Some((
-                Folder { customer: customer.to_owned(), system: system.to_owned() },
+                Folder {
+                    customer: customer.to_owned(),
+                    system: system.to_owned(),
+                },
                 Files::read(entry.path()),
             ))
         });
-        Self { folders: folders.collect(), root, limit: CallRetention::USUAL_BYTES }
+        Self {
+            folders: folders.collect(),
+            root,
+            limit: CallRetention::USUAL_BYTES,
+        }
     }
 
     pub fn folders(&self) -> impl Iterator<Item = &Folder> {
@@ -217,28 +270,56 @@ impl Store {
 
     /// The bytes of all segments.
     pub fn bytes(&self) -> u64 {
-        self.folders.values().flat_map(|files| files.segments.values()).map(Segment::bytes).sum()
+        self.folders
+            .values()
+            .flat_map(|files| files.segments.values())
+            .map(Segment::bytes)
+            .sum()
     }
 
     pub(crate) fn files(&mut self, folder: &Folder) -> &mut Files {
-        let path = || self.root.join(format!("{}@{}", folder.system, folder.customer));
-        self.folders.entry(folder.clone()).or_insert_with(|| Files { path: path(), ..Files::default() })
+        let path = || {
+            self.root
+                .join(format!("{}@{}", folder.system, folder.customer))
+        };
+        self.folders.entry(folder.clone()).or_insert_with(|| Files {
+            path: path(),
+            ..Files::default()
+        })
     }
 
     /// Appends the pending records to a folder.
-    pub fn add(&mut self, folder: &Folder, pending_records: &PendingRecords, now: Timestamp) -> io::Result<()> {
+    pub fn add(
+        &mut self,
+        folder: &Folder,
+        pending_records: &PendingRecords,
+        now: Timestamp,
+    ) -> io::Result<()> {
         let now_micros = micros(now);
         let max_bytes = SEGMENT_BYTES.min(self.limit / SEGMENTS_OF_A_STORE);
-        for (calls, is_last) in [(&pending_records.announced, false), (&pending_records.ended, true)] {
+        for (calls, is_last) in [
+            (&pending_records.announced, false),
+            (&pending_records.ended, true),
+        ] {
             for block in calls.chunks(BLOCK_RECORDS) {
-                let keys = Vec::from_iter(block.iter().map(|call| index::keys_of_call(call, is_last)));
-                self.files(folder).append(Kind::Summaries, block, &keys, now_micros, max_bytes)?;
+                let keys =
+                    Vec::from_iter(block.iter().map(|call| index::keys_of_call(call, is_last)));
+                self.files(folder)
+                    .append(Kind::Summaries, block, &keys, now_micros, max_bytes)?;
             }
         }
-        for (messages, kind) in [(&pending_records.of_calls, Kind::OfCalls), (&pending_records.of_accounts, Kind::OfAccounts)]
-        {
+        for (messages, kind) in [
+            (&pending_records.of_calls, Kind::OfCalls),
+            (&pending_records.of_accounts, Kind::OfAccounts),
+        ] {
             for block in messages.chunks(BLOCK_RECORDS) {
-                self.files(folder).append(kind, block, &[index::keys_of_messages(block)], now_micros, max_bytes)?;
+                self.files(folder).append(
+                    kind,
+                    block,
+                    &[index::keys_of_messages(block)],
+                    now_micros,
+                    max_bytes,
+                )?;
             }
         }
         Ok(())
@@ -258,16 +339,25 @@ impl Store {
     }
 
     /// Removes what is too old, and the whole folder if nothing is to be kept.
-    pub fn expire(&mut self, folder: &Folder, retention: CallRetention, now: Timestamp) -> io::Result<()> {
-        let Some(files) = self.folders.get_mut(folder) else { return Ok(()) };
+    pub fn expire(
+        &mut self,
+        folder: &Folder,
+        retention: CallRetention,
+        now: Timestamp,
+    ) -> io::Result<()> {
+        let Some(files) = self.folders.get_mut(folder) else {
+            return Ok(());
+        };
         if retention.summary_days == 0 {
             return unless_missing(fs::remove_dir_all(&files.path))
                 .map(|()| drop(self.folders.remove(folder)));
         }
         for kind in Kind::ALL {
-            for (start, _) in
-                Vec::from_iter(files.spans(kind).filter(|(_, end)| *end < kind.horizon(retention, now)))
-            {
+            for (start, _) in Vec::from_iter(
+                files
+                    .spans(kind)
+                    .filter(|(_, end)| *end < kind.horizon(retention, now)),
+            ) {
                 files.remove(kind, start)?;
             }
         }
@@ -279,9 +369,13 @@ impl Store {
     pub fn shrink(&mut self, now: Timestamp) -> io::Result<()> {
         let mut bytes = self.bytes();
         while self.limit < bytes {
-            let Some((folder, kind)) = self.largest() else { break };
+            let Some((folder, kind)) = self.largest() else {
+                break;
+            };
             let files = self.files(&folder);
-            let Some((start, end)) = files.spans(kind).last() else { break };
+            let Some((start, end)) = files.spans(kind).last() else {
+                break;
+            };
             bytes -= files.remove(kind, start)?;
             *match kind {
                 Kind::Summaries => &mut files.losses.calls_until,
@@ -298,21 +392,30 @@ impl Store {
         let mut parts = Vec::new();
         for (folder, files) in &self.folders {
             for kind in Kind::ALL {
-                let bytes: u64 =
-                    files.segments.range((kind, 0)..=(kind, u64::MAX)).map(|(_, segment)| segment.bytes()).sum();
+                let bytes: u64 = files
+                    .segments
+                    .range((kind, 0)..=(kind, u64::MAX))
+                    .map(|(_, segment)| segment.bytes())
+                    .sum();
                 *customers.entry(folder.customer()).or_default() += bytes;
                 parts.push((folder, kind, bytes * kind.facts().1));
             }
         }
-        let largest =
-            parts.into_iter().max_by_key(|(folder, _, weight)| (customers.get(folder.customer()), *weight));
+        let largest = parts
+            .into_iter()
+            .max_by_key(|(folder, _, weight)| (customers.get(folder.customer()), *weight));
         largest.map(|(folder, kind, _)| (folder.clone(), kind))
     }
 }
 
 fn entries(folder: &Path) -> impl Iterator<Item = (String, fs::DirEntry)> + use<> {
-    let entries = fs::read_dir(folder).into_iter().flatten().flatten().take(MAX_FILES);
-    let without_links = entries.filter(|entry| entry.file_type().is_ok_and(|kind| !kind.is_symlink()));
+    let entries = fs::read_dir(folder)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .take(MAX_FILES);
+    let without_links =
+        entries.filter(|entry| entry.file_type().is_ok_and(|kind| !kind.is_symlink()));
     without_links.filter_map(|entry| Some((entry.file_name().into_string().ok()?, entry)))
 }
 
@@ -323,13 +426,28 @@ pub(crate) fn create(path: &Path, options: &mut OpenOptions) -> io::Result<File>
         opened => return opened,
     }
     for folder in [2, 1].into_iter().filter_map(|up| path.ancestors().nth(up)) {
-        DirBuilder::new().recursive(true).mode(0o700).create(folder)?;
-        leave_to_owner(&OpenOptions::new().read(true).custom_flags(NO_LINK).open(folder)?, folder)?;
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(folder)?;
+        leave_to_owner(
+            &OpenOptions::new()
+                .read(true)
+                .custom_flags(NO_LINK)
+                .open(folder)?,
+            folder,
+        )?;
     }
     let file = options.create(true).open(path)?;
     leave_to_owner(&file, path).map(|()| file)
 }
 
 fn unless_missing(outcome: io::Result<()>) -> io::Result<()> {
-    outcome.or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
+    outcome.or_else(|error| {
+        if error.kind() == ErrorKind::NotFound {
+            Ok(())
+        } else {
+            Err(error)
+        }
+    })
 }

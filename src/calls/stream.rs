@@ -50,7 +50,15 @@ pub(crate) struct Stream {
 impl Stream {
     pub(crate) fn new(id: StreamId, is_inbound: bool) -> Self {
         let (codec, clock_rate, total, most_jitter, last) = Default::default();
-        Self { id, is_inbound, codec, clock_rate, total, most_jitter, last }
+        Self {
+            id,
+            is_inbound,
+            codec,
+            clock_rate,
+            total,
+            most_jitter,
+            last,
+        }
     }
 
     /// Whether a payload type is audio, and not video on the same port. `codec` is what SDP says.
@@ -62,23 +70,37 @@ impl Stream {
     /// many streams, `id` may differ from this stream's.
     pub(crate) fn grow(
         &mut self,
-        id: StreamId, reading: u64,
+        id: StreamId,
+        reading: u64,
         [before, now]: [&StreamCounts; 2],
         codec: Option<&Codec>,
     ) -> StreamDelta {
-        let fixed =
-            STATIC_TYPES.iter().find(|(kind, _)| *kind == now.payload_type).map(|(_, name)| (*name, 8_000));
-        let (name, rate) =
-            fixed.or(codec.map(|codec| (codec.name.as_str(), codec.clock_rate))).unwrap_or_default();
+        let fixed = STATIC_TYPES
+            .iter()
+            .find(|(kind, _)| *kind == now.payload_type)
+            .map(|(_, name)| (*name, 8_000));
+        let (name, rate) = fixed
+            .or(codec.map(|codec| (codec.name.as_str(), codec.clock_rate)))
+            .unwrap_or_default();
         // DTMF repeats its timestamp.
-        let rate_index = CLOCK_RATES.iter().position(|known| *known == rate && name != "telephone-event");
+        let rate_index = CLOCK_RATES
+            .iter()
+            .position(|known| *known == rate && name != "telephone-event");
         let timing = |counts: &StreamCounts| counts.timings.get(rate_index?).copied();
         let [earlier, later] = [before, now].map(|counts| timing(counts).unwrap_or_default());
         // The clock rate may have changed with the codec.
         let is_timed = before.packets == 0 || before.payload_type == now.payload_type;
         let later = if is_timed { later } else { earlier };
-        let last = if id == self.id { self.last.replace((now.last, now.sequence, reading)) } else { None };
-        let skipped = if before.packets == 0 { last.and_then(|last| skipped(last, now)).unwrap_or(0) } else { 0 };
+        let last = if id == self.id {
+            self.last.replace((now.last, now.sequence, reading))
+        } else {
+            None
+        };
+        let skipped = if before.packets == 0 {
+            last.and_then(|last| skipped(last, now)).unwrap_or(0)
+        } else {
+            0
+        };
         let tally = Tally {
             packets: now.packets.saturating_sub(before.packets).into(),
             expected: u64::from(now.expected.saturating_sub(before.expected)) + skipped,
@@ -89,10 +111,16 @@ impl Stream {
         };
         name.clone_into(&mut self.codec);
         self.clock_rate = rate;
-        self.most_jitter = self.most_jitter.max(timing(now).map(|timing| timing.most_jitter));
-        let has_returned =
-            last.is_some_and(|(at, _, candidate)| candidate + 1 < reading && at.saturating_add(PAUSE_MICROS) <= now.last);
-        StreamDelta { tally, has_returned }
+        self.most_jitter = self
+            .most_jitter
+            .max(timing(now).map(|timing| timing.most_jitter));
+        let has_returned = last.is_some_and(|(at, _, candidate)| {
+            candidate + 1 < reading && at.saturating_add(PAUSE_MICROS) <= now.last
+        });
+        StreamDelta {
+            tally,
+            has_returned,
+        }
     }
 
     /// Builds the stream's part of a call record. `worst_mos` is that of its direction.
@@ -112,8 +140,12 @@ impl Stream {
             bursts: count(total.bursts.min(total.lost())),
             late: count(total.late),
             loss_percent: rounded(total.degradation().lost_percent, 2),
-            jitter_ms: self.most_jitter.map(|jitter| rounded(f64::from(jitter) / 16_000.0, 3)),
-            mean_jitter_ms: self.most_jitter.map(|_| rounded(total.degradation().jitter_ms, 3)),
+            jitter_ms: self
+                .most_jitter
+                .map(|jitter| rounded(f64::from(jitter) / 16_000.0, 3)),
+            mean_jitter_ms: self
+                .most_jitter
+                .map(|_| rounded(total.degradation().jitter_ms, 3)),
             mos,
             worst_mos: worst_mos.min(mos),
         }
@@ -123,6 +155,11 @@ impl Stream {
 /// The packets that were lost in a gap so long that the stream is counted from 0 again.
 fn skipped(last: LastPacket, now: &StreamCounts) -> Option<u64> {
     let (at, sequence, _) = last;
-    let skipped = u64::from(now.sequence?.wrapping_sub(now.expected as u16).wrapping_sub(sequence?));
-    (skipped < 1 << 15 && skipped * SHORTEST_PACKET_MICROS <= now.first.saturating_sub(at)).then_some(skipped)
+    let skipped = u64::from(
+        now.sequence?
+            .wrapping_sub(now.expected as u16)
+            .wrapping_sub(sequence?),
+    );
+    (skipped < 1 << 15 && skipped * SHORTEST_PACKET_MICROS <= now.first.saturating_sub(at))
+        .then_some(skipped)
 }

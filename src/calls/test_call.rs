@@ -17,7 +17,10 @@ pub fn rate_test_call(call: TestCall) -> TestCall {
         ..Tally::default()
     };
     let score = Grade::default().mos(tally.degradation(), 0.0);
-    TestCall { mos: (packets > 0).then(|| (score * 100.0).round() as u16), ..call }
+    TestCall {
+        mos: (packets > 0).then(|| (score * 100.0).round() as u16),
+        ..call
+    }
 }
 
 #[cfg(test)]
@@ -27,7 +30,13 @@ mod tests {
     #[test]
     fn loss_and_jitter_lower_the_score_and_no_echo_has_none() {
         let mos = |echoed, jitter_micros| {
-            rate_test_call(TestCall { sent: 100, echoed, jitter_micros, ..TestCall::default() }).mos
+            rate_test_call(TestCall {
+                sent: 100,
+                echoed,
+                jitter_micros,
+                ..TestCall::default()
+            })
+            .mos
         };
         assert_eq!(mos(100, 300), Some(441));
         assert!(mos(90, 300) < Some(360) && mos(100, 40_000) < Some(360));

@@ -4,7 +4,9 @@ mod store;
 
 use std::net::SocketAddr;
 
-use api_types::compute::{AccountFailure, Blame, CallEnder, CallFilter, CallRecord, CallState, LegOutcome};
+use api_types::compute::{
+    AccountFailure, Blame, CallEnder, CallFilter, CallRecord, CallState, LegOutcome,
+};
 use log_format::time::Timestamp;
 use sensors::signalling::{Hop, Signal, Transport};
 
@@ -47,9 +49,16 @@ impl Wire {
     fn leg(&mut self, peer: u8, way: &str, deliveries: [PacketDelivery; 2]) -> &mut Self {
         let port = 4_000 + 2 * u16::from(peer);
         let start = u64::from(peer);
-        let (caller, callee) = if peer == CARRIER { (SYSTEM, peer) } else { (peer, SYSTEM) };
-        let sdp =
-            |host| format!("{PROOF}\r\nv=0\r\nc=IN IP4 10.0.0.{host}\r\nm=audio {port} RTP/AVP 0\r\na={way}");
+        let (caller, callee) = if peer == CARRIER {
+            (SYSTEM, peer)
+        } else {
+            (peer, SYSTEM)
+        };
+        let sdp = |host| {
+            format!(
+                "{PROOF}\r\nv=0\r\nc=IN IP4 10.0.0.{host}\r\nm=audio {port} RTP/AVP 0\r\na={way}"
+            )
+        };
         self.0.push((
             start,
             end(caller, 5060),
@@ -72,9 +81,15 @@ impl Wire {
             let mut sequence = 65_000_u16;
             for number in 0..1_000 {
                 sequence = sequence.wrapping_add(1);
-                let Some((delay, kind)) = delivery(number) else { continue };
+                let Some((delay, kind)) = delivery(number) else {
+                    continue;
+                };
                 // DTMF keeps the timestamp of its beginning.
-                let (stamp, bytes) = if kind == 101 { (number / 10 * 1_600, 4) } else { (number * 160, 160) };
+                let (stamp, bytes) = if kind == 101 {
+                    (number / 10 * 1_600, 4)
+                } else {
+                    (number * 160, 160)
+                };
                 let head = [
                     &[0x80, kind][..],
                     &sequence.to_be_bytes(),
@@ -98,7 +113,13 @@ impl Wire {
         self.0.sort_by_key(|packet| packet.0);
         for (millis, peer, system, bytes) in self.0.drain(..) {
             calls.extend(capture.take((
-                Hop { at: at(millis), system, peer, is_sent: false, transport: Transport::Udp },
+                Hop {
+                    at: at(millis),
+                    system,
+                    peer,
+                    is_sent: false,
+                    transport: Transport::Udp,
+                },
                 &bytes,
             )));
         }
@@ -106,9 +127,17 @@ impl Wire {
     }
 }
 
-fn bridged(way: &str, of_phone: [PacketDelivery; 2], of_carrier: [PacketDelivery; 2]) -> CallRecord {
-    let [call] =
-        Wire::default().leg(PHONE, way, of_phone).leg(CARRIER, way, of_carrier).calls().try_into().unwrap();
+fn bridged(
+    way: &str,
+    of_phone: [PacketDelivery; 2],
+    of_carrier: [PacketDelivery; 2],
+) -> CallRecord {
+    let [call] = Wire::default()
+        .leg(PHONE, way, of_phone)
+        .leg(CARRIER, way, of_carrier)
+        .calls()
+        .try_into()
+        .unwrap();
     call
 }
 
@@ -125,7 +154,12 @@ fn a_clean_call_has_two_legs_and_no_blame() {
     );
     assert!(
         call.joined_by_guess
-            && call.legs.iter().flat_map(|leg| &leg.streams).map(|stream| stream.packets).eq([1_000; 4])
+            && call
+                .legs
+                .iter()
+                .flat_map(|leg| &leg.streams)
+                .map(|stream| stream.packets)
+                .eq([1_000; 4])
     );
 }
 
@@ -133,23 +167,57 @@ fn a_clean_call_has_two_legs_and_no_blame() {
 fn a_stream_that_outlasts_the_bye_is_counted_whole() {
     let mut wire = Wire::default();
     wire.leg(PHONE, "sendrecv", [CLEAN; 2]);
-    wire.0.iter_mut().find(|packet| packet.3.starts_with(b"BYE")).unwrap().0 = 15_500;
-    assert!(wire.calls()[0].legs[0].streams.iter().map(|stream| stream.packets).eq([1_000; 2]));
+    wire.0
+        .iter_mut()
+        .find(|packet| packet.3.starts_with(b"BYE"))
+        .unwrap()
+        .0 = 15_500;
+    assert!(
+        wire.calls()[0].legs[0]
+            .streams
+            .iter()
+            .map(|stream| stream.packets)
+            .eq([1_000; 2])
+    );
 }
 
 #[test]
 fn the_side_at_which_audio_gets_bad_is_blamed() {
     for (of_phone, of_carrier, blame, words) in [
         ([LOSSY, CLEAN], [CLEAN, LOSSY], Blame::Phone, "10 % lost"),
-        ([CLEAN, STALLING], [STALLING, CLEAN], Blame::Carrier, "10.0.0.3"),
-        ([CLEAN, STALLING], [CLEAN, STALLING], Blame::Server, "left worse"),
-        ([LOSSY, LOSSY], [LOSSY, LOSSY], Blame::Unknown, "does not decide"),
+        (
+            [CLEAN, STALLING],
+            [STALLING, CLEAN],
+            Blame::Carrier,
+            "10.0.0.3",
+        ),
+        (
+            [CLEAN, STALLING],
+            [CLEAN, STALLING],
+            Blame::Server,
+            "left worse",
+        ),
+        (
+            [LOSSY, LOSSY],
+            [LOSSY, LOSSY],
+            Blame::Unknown,
+            "does not decide",
+        ),
         ([CLEAN, SILENT], [SILENT, CLEAN], Blame::Carrier, "one-way"),
         ([CLEAN, SILENT], [CLEAN, CLEAN], Blame::Server, "one-way"),
-        ([|number| (number < 100).then_some((0, 0)), CLEAN], [CLEAN; 2], Blame::Phone, "one-way"),
+        (
+            [|number| (number < 100).then_some((0, 0)), CLEAN],
+            [CLEAN; 2],
+            Blame::Phone,
+            "one-way",
+        ),
     ] {
         let call = bridged("sendrecv", of_phone, of_carrier);
-        assert!(call.blame == Some(blame) && call.detail.contains(words), "{words}: {}", call.detail);
+        assert!(
+            call.blame == Some(blame) && call.detail.contains(words),
+            "{words}: {}",
+            call.detail
+        );
     }
 }
 
@@ -157,21 +225,37 @@ fn the_side_at_which_audio_gets_bad_is_blamed() {
 fn a_call_is_as_bad_as_its_worst_ten_seconds_and_says_when() {
     let gap: PacketDelivery = |number| (!(400..550).contains(&number)).then_some((0, 0));
     let call = bridged("sendrecv", [gap, CLEAN], [CLEAN, gap]);
-    assert!(call.mos < Some(2.0) && call.detail.contains("from 0:09 to 0:12"), "{call:?}");
-    let arriving = call.legs[0].timeline.iter().filter(|stretch| stretch.inbound);
-    assert_eq!(Vec::from_iter(arriving.map(|stretch| stretch.state.as_str())), ["good", "bad", "good"]);
+    assert!(
+        call.mos < Some(2.0) && call.detail.contains("from 0:09 to 0:12"),
+        "{call:?}"
+    );
+    let arriving = call.legs[0]
+        .timeline
+        .iter()
+        .filter(|stretch| stretch.inbound);
+    assert_eq!(
+        Vec::from_iter(arriving.map(|stretch| stretch.state.as_str())),
+        ["good", "bad", "good"]
+    );
 }
 
 #[test]
 fn audio_that_goes_to_another_port_than_it_comes_from_is_one_way() {
     let mut wire = Wire::default();
     wire.leg(PHONE, "sendrecv", [CLEAN; 2]);
-    for packet in wire.0
+    for packet in wire
+        .0
         .iter_mut()
-        .filter(|packet| packet.1 == end(PHONE, 4_004)) { packet.1.set_port(61_000); }
+        .filter(|packet| packet.1 == end(PHONE, 4_004))
+    {
+        packet.1.set_port(61_000);
+    }
     let call = wire.calls().remove(0);
     assert!(
-        call.one_way && call.detail.contains("goes to 10.0.0.2:4004, but comes from 10.0.0.2:61000"),
+        call.one_way
+            && call
+                .detail
+                .contains("goes to 10.0.0.2:4004, but comes from 10.0.0.2:61000"),
         "{call:?}"
     );
 }
@@ -182,55 +266,104 @@ fn a_call_whose_answer_gets_no_ack_is_dropped() {
     wire.leg(PHONE, "sendrecv", [CLEAN; 2]);
     let answer = wire.0[1].clone();
     wire.0.extend(
-        [550, 1_550, 3_550, 7_550, 11_550].map(|millis| (millis, answer.1, answer.2, answer.3.clone())),
+        [550, 1_550, 3_550, 7_550, 11_550]
+            .map(|millis| (millis, answer.1, answer.2, answer.3.clone())),
     );
-    let bye = String::from_utf8(message("BYE", "1 BYE", PHONE, "")).unwrap().replace("tag=1", "tag=2");
+    let bye = String::from_utf8(message("BYE", "1 BYE", PHONE, ""))
+        .unwrap()
+        .replace("tag=1", "tag=2");
     wire.0[2] = (20_200, answer.1, answer.2, bye.into());
     let call = wire.calls().remove(0);
-    assert_eq!((call.state, &call.legs[0].outcome), (CallState::Dropped, &Some(LegOutcome::Unacknowledged)));
-    assert!(call.detail.starts_with("Dropped after 20 s: no ACK came from the phone 101"), "{}", call.detail);
+    assert_eq!(
+        (call.state, &call.legs[0].outcome),
+        (CallState::Dropped, &Some(LegOutcome::Unacknowledged))
+    );
+    assert!(
+        call.detail
+            .starts_with("Dropped after 20 s: no ACK came from the phone 101"),
+        "{}",
+        call.detail
+    );
 }
 
 #[test]
 fn a_leg_without_a_response_is_found_behind_an_answer() {
     let mut wire = Wire::default();
-    let invite =
-        String::from_utf8(message("INVITE", "1 INVITE", 9, "")).unwrap().replace("0301234567", "104");
-    wire.0.push((10, end(SYSTEM, 5060), end(9, 5060), invite.into()));
+    let invite = String::from_utf8(message("INVITE", "1 INVITE", 9, ""))
+        .unwrap()
+        .replace("0301234567", "104");
+    wire.0
+        .push((10, end(SYSTEM, 5060), end(9, 5060), invite.into()));
     let call = wire.leg(PHONE, "sendrecv", [CLEAN; 2]).calls().remove(0);
-    assert_eq!(call.detail, "No response came from the peer at 10.0.0.9; the system answered.");
-    let filter = CallFilter { number: Some("104".to_owned()), failed: true, ..CallFilter::default() };
-    assert!(index::Wanted::new(&filter).id(&index::keys_of_call(&call, true)).is_some());
+    assert_eq!(
+        call.detail,
+        "No response came from the peer at 10.0.0.9; the system answered."
+    );
+    let filter = CallFilter {
+        number: Some("104".to_owned()),
+        failed: true,
+        ..CallFilter::default()
+    };
+    assert!(
+        index::Wanted::new(&filter)
+            .id(&index::keys_of_call(&call, true))
+            .is_some()
+    );
 }
 
 #[test]
 fn a_call_that_rings_takes_no_leg_of_another_caller() {
     let mut ledger = Ledger::default();
-    for (peer, is_sent, caller) in [(CARRIER, false, "101"), (PHONE, true, "101"), (9, true, "0405550123")] {
+    for (peer, is_sent, caller) in [
+        (CARRIER, false, "101"),
+        (PHONE, true, "101"),
+        (9, true, "0405550123"),
+    ] {
         let system = end(SYSTEM, 5060);
         let text = String::from_utf8(message("INVITE", "1 INVITE", peer, "")).unwrap();
-        let hop =
-            Hop { at: at(peer.into()), system, peer: end(peer, 5060), is_sent, transport: Transport::Udp };
+        let hop = Hop {
+            at: at(peer.into()),
+            system,
+            peer: end(peer, 5060),
+            is_sent,
+            transport: Transport::Udp,
+        };
         ledger.take(Signal::read(text.replace("101", caller).as_bytes(), hop).unwrap());
     }
-    assert_eq!(Vec::from_iter(ledger.open_calls(at(20)).map(|call| call.legs.len())), [2, 1]);
+    assert_eq!(
+        Vec::from_iter(ledger.open_calls(at(20)).map(|call| call.legs.len())),
+        [2, 1]
+    );
 }
 
 #[test]
 fn a_callers_text_stays_text_in_csv() {
     let mut line = String::new();
-    CallRecord { from: "=1+1".to_owned(), to: "a,\"b".to_owned(), ..CallRecord::default() }
-        .push_csv(&mut line);
-    assert!(line.contains("'=1+1") && line.contains(",\"a,\"\"b\","), "{line}");
+    CallRecord {
+        from: "=1+1".to_owned(),
+        to: "a,\"b".to_owned(),
+        ..CallRecord::default()
+    }
+    .push_csv(&mut line);
+    assert!(
+        line.contains("'=1+1") && line.contains(",\"a,\"\"b\","),
+        "{line}"
+    );
 }
 
 #[test]
 fn hold_mute_and_dtmf_are_no_faults() {
     let dtmf: PacketDelivery = |number| Some((0, if number / 10 % 2 == 1 { 101 } else { 0 }));
-    let mute: PacketDelivery = |number| (number <= 100).then_some((0, if number == 100 { 13 } else { 0 }));
+    let mute: PacketDelivery =
+        |number| (number <= 100).then_some((0, if number == 100 { 13 } else { 0 }));
     for (way, delivery) in [("sendonly", SILENT), ("sendrecv", dtmf), ("sendrecv", mute)] {
         let call = bridged(way, [delivery, CLEAN], [CLEAN, delivery]);
-        assert_eq!((call.blame, call.jitter_ms), (None, Some(0.0)), "{}", call.detail);
+        assert_eq!(
+            (call.blame, call.jitter_ms),
+            (None, Some(0.0)),
+            "{}",
+            call.detail
+        );
     }
 }
 
@@ -238,8 +371,17 @@ fn hold_mute_and_dtmf_are_no_faults() {
 fn the_uplink_is_blamed_only_if_most_peers_arrive_bad() {
     for (clean, blame) in [(1, Blame::Uplink), (3, Blame::Phone)] {
         let mut wire = Wire::default();
-        for peer in 10..13 + clean { wire.leg(peer, "sendrecv", [if peer < 13 { LOSSY } else { CLEAN }, CLEAN]); }
-        assert_eq!(Vec::from_iter(wire.calls().into_iter().filter_map(|call| call.blame)), vec![blame; 3]);
+        for peer in 10..13 + clean {
+            wire.leg(
+                peer,
+                "sendrecv",
+                [if peer < 13 { LOSSY } else { CLEAN }, CLEAN],
+            );
+        }
+        assert_eq!(
+            Vec::from_iter(wire.calls().into_iter().filter_map(|call| call.blame)),
+            vec![blame; 3]
+        );
     }
 }
 
@@ -248,16 +390,38 @@ fn rtcp_tells_of_loss_on_the_way_out_and_of_the_round_trip() {
     let mut wire = Wire::default();
     let near = end(SYSTEM, 4_005);
     let far = end(PHONE, 4_005);
-    wire.0.push((5_000, near, far, [0x80c8_0006_u32, 0x102, 7, 0, 0, 0, 0].map(u32::to_be_bytes).concat()));
+    wire.0.push((
+        5_000,
+        near,
+        far,
+        [0x80c8_0006_u32, 0x102, 7, 0, 0, 0, 0]
+            .map(u32::to_be_bytes)
+            .concat(),
+    ));
     wire.0.push((
         7_080,
         far,
         near,
-        [0x81c9_0007_u32, 0x201, 0x102, 32 << 24, 0, 0, 7 << 16, 2 << 16].map(u32::to_be_bytes).concat(),
+        [
+            0x81c9_0007_u32,
+            0x201,
+            0x102,
+            32 << 24,
+            0,
+            0,
+            7 << 16,
+            2 << 16,
+        ]
+        .map(u32::to_be_bytes)
+        .concat(),
     ));
     let call = wire.leg(PHONE, "sendrecv", [CLEAN; 2]).calls().remove(0);
     assert_eq!(
-        (call.blame, call.legs[0].reported_loss_percent, call.legs[0].round_trip_ms),
+        (
+            call.blame,
+            call.legs[0].reported_loss_percent,
+            call.legs[0].round_trip_ms
+        ),
         (Some(Blame::Phone), Some(12.5), Some(80.0))
     );
 }
@@ -268,11 +432,14 @@ fn reported(blocks: [Option<(u32, u32)>; 4]) -> CallRecord {
     let mut wire = Wire::default();
     for (number, block) in (1..).zip(blocks) {
         let words = match block {
-            Some((lost, highest)) => vec![0x81c9_0007_u32, 0x201, 0x102, lost << 24, highest, 0, 0, 0],
+            Some((lost, highest)) => {
+                vec![0x81c9_0007_u32, 0x201, 0x102, lost << 24, highest, 0, 0, 0]
+            }
             None => vec![0x80c8_0006, 0x201, 7, 0, 0, 0, 0],
         };
         let bytes = words.into_iter().flat_map(u32::to_be_bytes).collect();
-        wire.0.push((number * 4_500, end(PHONE, 4_005), end(SYSTEM, 4_005), bytes));
+        wire.0
+            .push((number * 4_500, end(PHONE, 4_005), end(SYSTEM, 4_005), bytes));
     }
     wire.leg(PHONE, "sendrecv", [CLEAN; 2]).calls().remove(0)
 }
@@ -281,31 +448,64 @@ fn reported(blocks: [Option<(u32, u32)>; 4]) -> CallRecord {
 fn a_missing_report_block_is_no_measurement_while_one_that_stands_still_is() {
     for blocks in [[None; 4], [Some((0, 200)), None, None, Some((0, 900))]] {
         let call = reported(blocks);
-        assert_eq!((call.one_way, call.mos, call.blame), (false, Some(4.41), None), "{blocks:?}");
+        assert_eq!(
+            (call.one_way, call.mos, call.blame),
+            (false, Some(4.41), None),
+            "{blocks:?}"
+        );
     }
     assert_eq!(reported([None; 4]).legs[0].reported_loss_percent, None);
-    let deaf = reported([Some((0, 200)), Some((255, 200)), Some((255, 200)), Some((255, 200))]);
-    assert!(deaf.one_way && deaf.detail.contains("none reached it"), "{}", deaf.detail);
-    assert_eq!(deaf.legs[0].reported_loss_percent, Some(0.0), "figures without a new packet are none");
+    let deaf = reported([
+        Some((0, 200)),
+        Some((255, 200)),
+        Some((255, 200)),
+        Some((255, 200)),
+    ]);
+    assert!(
+        deaf.one_way && deaf.detail.contains("none reached it"),
+        "{}",
+        deaf.detail
+    );
+    assert_eq!(
+        deaf.legs[0].reported_loss_percent,
+        Some(0.0),
+        "figures without a new packet are none"
+    );
 }
 
 #[test]
 fn streams_that_stop_early_give_a_call_no_quality() {
     let four_seconds: PacketDelivery = |number| (number < 200).then_some((0, 0));
     let sixteen_seconds: PacketDelivery = |number| (number < 800).then_some((0, 0));
-    for (delivery, until, mos) in [(four_seconds, 4_100, None), (sixteen_seconds, 16_100, Some(4.41))] {
+    for (delivery, until, mos) in [
+        (four_seconds, 4_100, None),
+        (sixteen_seconds, 16_100, Some(4.41)),
+    ] {
         let mut wire = Wire::default();
         let direct = "\r\nv=0\r\nc=IN IP4 10.0.0.9\r\nm=audio 7000 RTP/AVP 0\r\n";
         let invite = String::from_utf8(message("INVITE", "1 INVITE", PHONE, direct)).unwrap();
-        let invite = invite.replace("tag=1", "tag=2").replace("7@a>", "7@a>;tag=1");
-        wire.0.push((until, end(SYSTEM, 5060), end(PHONE, 5060), invite.into()));
+        let invite = invite
+            .replace("tag=1", "tag=2")
+            .replace("7@a>", "7@a>;tag=1");
+        wire.0
+            .push((until, end(SYSTEM, 5060), end(PHONE, 5060), invite.into()));
         let call = wire.leg(PHONE, "sendrecv", [delivery; 2]).calls().remove(0);
         assert_eq!((call.mos, &call.blame), (mos, &None), "{call:?}");
-        assert!(index::shares(&call).iter().all(|(.., point)| point.mos == mos));
+        assert!(
+            index::shares(&call)
+                .iter()
+                .all(|(.., point)| point.mos == mos)
+        );
     }
     let call = bridged("sendrecv", [four_seconds; 2], [four_seconds; 2]);
-    let of_peers = index::shares(&call).into_iter().filter(|(side, ..)| side.is_some());
-    assert_eq!(Vec::from_iter(of_peers.map(|(.., point)| point.mos)), [None, None], "{call:?}");
+    let of_peers = index::shares(&call)
+        .into_iter()
+        .filter(|(side, ..)| side.is_some());
+    assert_eq!(
+        Vec::from_iter(of_peers.map(|(.., point)| point.mos)),
+        [None, None],
+        "{call:?}"
+    );
 }
 
 #[test]
@@ -321,11 +521,22 @@ fn a_call_begins_with_its_caller_although_his_invite_was_held_back() {
         ] {
             let system = end(SYSTEM, 5060);
             let peer = end(peer, 5060);
-            let hop = Hop { at: at(millis), system, peer, is_sent, transport: Transport::Udp };
+            let hop = Hop {
+                at: at(millis),
+                system,
+                peer,
+                is_sent,
+                transport: Transport::Udp,
+            };
             ledger.take(Signal::read(&message(start, "1 INVITE", id, ""), hop).unwrap());
         }
-        let [call] = Vec::from_iter(ledger.open_calls(at(300))).try_into().unwrap();
-        assert_eq!(Vec::from_iter(call.legs.iter().map(|leg| leg.inbound)), [true, false]);
+        let [call] = Vec::from_iter(ledger.open_calls(at(300)))
+            .try_into()
+            .unwrap();
+        assert_eq!(
+            Vec::from_iter(call.legs.iter().map(|leg| leg.inbound)),
+            [true, false]
+        );
         assert_eq!(call.at, at(0).into());
     }
 }
@@ -335,7 +546,12 @@ fn a_call_begins_with_its_caller_although_his_invite_was_held_back() {
 fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
     let mut ledger = Ledger::default();
     for (cseq, status) in (0..).zip(statuses) {
-        for (start, is_sent) in [(method, false), (method, false), (status, true), (status, true)] {
+        for (start, is_sent) in [
+            (method, false),
+            (method, false),
+            (status, true),
+            (status, true),
+        ] {
             let hop = Hop {
                 at: at(cseq * 1_000),
                 system: end(SYSTEM, 5060),
@@ -343,8 +559,12 @@ fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
                 is_sent,
                 transport: Transport::Udp,
             };
-            let bytes =
-                message(start, &format!("{cseq} {method}"), 1, if cseq % 2 == 1 { PROOF } else { "" });
+            let bytes = message(
+                start,
+                &format!("{cseq} {method}"),
+                1,
+                if cseq % 2 == 1 { PROOF } else { "" },
+            );
             ledger.take(Signal::read(&bytes, hop).unwrap());
         }
     }
@@ -354,24 +574,48 @@ fn ledger_after(method: &str, statuses: &[&str]) -> Ledger {
 #[test]
 fn an_account_fails_until_it_registers() {
     for (statuses, failure) in [
-        (&["401", "401", "401", "403"][..], Some((2, AccountFailure::PasswordOrAccount))),
-        (&["401", "200", "401", "401"], Some((1, AccountFailure::WrongPassword))),
+        (
+            &["401", "401", "401", "403"][..],
+            Some((2, AccountFailure::PasswordOrAccount)),
+        ),
+        (
+            &["401", "200", "401", "401"],
+            Some((1, AccountFailure::WrongPassword)),
+        ),
         (&["404"], Some((1, AccountFailure::UnknownAccount))),
-        (&["100", "100", "100"], Some((3, AccountFailure::NoResponse))),
+        (
+            &["100", "100", "100"],
+            Some((3, AccountFailure::NoResponse)),
+        ),
         (&["401", "403", "401", "200"], None),
         (&["401"], None),
     ] {
-        let failing = ledger_after("REGISTER", statuses).accounts.failing(at(60_000)).pop();
-        assert_eq!(failing.map(|failing| (failing.count, failing.cause)), failure, "{statuses:?}");
+        let failing = ledger_after("REGISTER", statuses)
+            .accounts
+            .failing(at(60_000))
+            .pop();
+        assert_eq!(
+            failing.map(|failing| (failing.count, failing.cause)),
+            failure,
+            "{statuses:?}"
+        );
     }
 }
 
 #[test]
 fn a_challenged_and_refused_call_is_one_call() {
     let pending_records = ledger_after("INVITE", &["401", "404"]).pending_records(at(60_000));
-    let [call] = &pending_records.ended[..] else { panic!("{pending_records:?}") };
-    assert_eq!((call.status, &call.state, pending_records.of_calls.len()), (Some(404), &CallState::Failed, 4));
-    assert_eq!(call.detail, "Refused by the telephone system with 404: no such number, or no route to it.");
+    let [call] = &pending_records.ended[..] else {
+        panic!("{pending_records:?}")
+    };
+    assert_eq!(
+        (call.status, &call.state, pending_records.of_calls.len()),
+        (Some(404), &CallState::Failed, 4)
+    );
+    assert_eq!(
+        call.detail,
+        "Refused by the telephone system with 404: no such number, or no route to it."
+    );
 }
 
 #[test]

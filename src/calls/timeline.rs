@@ -8,7 +8,7 @@ use std::time::Duration;
 use api_types::compute::AudioState as State;
 use log_format::time::Timestamp;
 
-use crate::rating::{Grade, Degradation, STRETCH, Tally};
+use crate::rating::{Degradation, Grade, STRETCH, Tally};
 use crate::rtcp::Report;
 use crate::stream::StreamDelta;
 
@@ -52,7 +52,10 @@ impl Stretch {
 
     /// Whether conversation was possible, even if with poor quality.
     const fn is_usable(&self) -> bool {
-        matches!(self.state, State::Good | State::Bad | State::Quiet | State::Paused)
+        matches!(
+            self.state,
+            State::Good | State::Bad | State::Quiet | State::Paused
+        )
     }
 }
 
@@ -130,7 +133,10 @@ impl Timeline {
         &mut self,
         mark: u32,
         peer: SocketAddr,
-        StreamDelta { tally, has_returned }: StreamDelta,
+        StreamDelta {
+            tally,
+            has_returned,
+        }: StreamDelta,
     ) -> Tally {
         let is_excused = has_returned && (self.unsettled != 0 || self.flowed.0 != mark);
         if self.current.tally.packets < tally.packets {
@@ -139,7 +145,11 @@ impl Timeline {
         self.current.tally = self.current.tally.plus(tally);
         self.current.streams = self.current.streams.wrapping_add(mark);
         self.current.has_returned |= has_returned;
-        let without_loss = Tally { expected: tally.expected - tally.lost(), bursts: 0, ..tally };
+        let without_loss = Tally {
+            expected: tally.expected - tally.lost(),
+            bursts: 0,
+            ..tally
+        };
         if is_excused { without_loss } else { tally }
     }
 
@@ -175,10 +185,20 @@ impl Timeline {
         if self.has_flowed {
             self.flow(&current, &context, is_inbound);
         } else if let Some(state) = context.silence {
-            let state = if self.is_in_silence && state == State::Missing { State::Quiet } else { state };
-            self.push(Stretch { span, state, peer: None });
+            let state = if self.is_in_silence && state == State::Missing {
+                State::Quiet
+            } else {
+                state
+            };
+            self.push(Stretch {
+                span,
+                state,
+                peer: None,
+            });
         }
-        if let Some(report) = current.report { self.take_report(report, span.1); }
+        if let Some(report) = current.report {
+            self.take_report(report, span.1);
+        }
     }
 
     fn flow(&mut self, current: &CurrentReading, context: &ReadingContext, is_inbound: bool) {
@@ -195,20 +215,36 @@ impl Timeline {
         if current.has_returned && is_inbound && (is_rated || tally.lost() == 0) {
             self.excuse_silence();
         }
-        let state = if context.is_misdirected { State::Misdirected } else { State::Good };
-        self.push(Stretch { span: context.span, state, peer: self.peer });
+        let state = if context.is_misdirected {
+            State::Misdirected
+        } else {
+            State::Good
+        };
+        self.push(Stretch {
+            span: context.span,
+            state,
+            peer: self.peer,
+        });
         if !is_rated {
             return;
         }
         let gap = PACKET * u32::try_from(tally.lost()).unwrap_or(u32::MAX);
-        let from = if current.has_returned { from.before(gap).max(last_flow.min(from)) } else { from };
+        let from = if current.has_returned {
+            from.before(gap).max(last_flow.min(from))
+        } else {
+            from
+        };
         remember(&mut self.recent, ((from, until), tally));
         let degradation = self.degradation();
         let is_impaired = |tally: &Tally| tally.degradation().percent() >= IMPAIRED_PERCENT;
         let first = self.recent.iter().find(|(_, tally)| is_impaired(tally));
         let span = (first.map_or(from, |(span, _)| span.0), until);
         if self.grade.cost(self.worst.degradation) < self.grade.cost(degradation) {
-            self.worst = Worst { degradation, span, source: context.source };
+            self.worst = Worst {
+                degradation,
+                span,
+                source: context.source,
+            };
         }
         if is_impaired(&tally) && self.grade.is_bad(degradation, 0.0) {
             self.mark(span, State::Bad);
@@ -217,15 +253,31 @@ impl Timeline {
 
     /// The degradation of the last ten seconds with audio.
     pub(crate) fn degradation(&self) -> Degradation {
-        let time = self.recent.iter().map(|((from, until), _)| until.since(*from)).sum();
-        self.recent.iter().fold(Tally::default(), |sum, (_, tally)| sum.plus(*tally)).degradation_in(time)
+        let time = self
+            .recent
+            .iter()
+            .map(|((from, until), _)| until.since(*from))
+            .sum();
+        self.recent
+            .iter()
+            .fold(Tally::default(), |sum, (_, tally)| sum.plus(*tally))
+            .degradation_in(time)
     }
 
-    fn take_report(&mut self, Report { receives_audio: hears, loss_and_jitter, .. }: Report, now: Timestamp) {
+    fn take_report(
+        &mut self,
+        Report {
+            receives_audio: hears,
+            loss_and_jitter,
+            ..
+        }: Report,
+        now: Timestamp,
+    ) {
         let Some(hears) = hears else { return };
         let last = self.reported.replace((now, self.packets));
         let has_jumped = std::mem::replace(&mut self.has_jumped, self.unsettled != 0);
-        let (from, packets) = last.unwrap_or((self.stretches.first().map_or(now, |first| first.span.0), 0));
+        let (from, packets) =
+            last.unwrap_or((self.stretches.first().map_or(now, |first| first.span.0), 0));
         self.is_heard = hears;
         if hears {
             self.restate(&State::Misdirected, State::Good);
@@ -236,20 +288,45 @@ impl Timeline {
         if !hears && last.is_some() {
             self.mark((from, now), State::Unheard);
         }
-        let Some(loss_and_jitter) = loss_and_jitter else { return };
-        remember(&mut self.reports, ((from, now), loss_and_jitter));
-        let time: Duration = self.reports.iter().map(|((from, until), _)| until.since(*from)).sum();
-        let mean = |value: fn(&(f64, f64)) -> f64| {
-            self.reports.iter().map(|(_, report)| value(report)).sum::<f64>() / self.reports.len() as f64
+        let Some(loss_and_jitter) = loss_and_jitter else {
+            return;
         };
-        let degradation_of =
-            |(lost_percent, jitter_ms), weight| Degradation { lost_percent, jitter_ms, weight, ..Degradation::default() };
-        let degradation = degradation_of((mean(|entry| entry.0), mean(|entry| entry.1)), time.div_duration_f64(STRETCH).min(1.0));
-        let is_impaired = |loss_and_jitter| degradation_of(loss_and_jitter, 1.0).percent() >= IMPAIRED_PERCENT;
-        let first = self.reports.iter().find(|(_, loss_and_jitter)| is_impaired(*loss_and_jitter));
+        remember(&mut self.reports, ((from, now), loss_and_jitter));
+        let time: Duration = self
+            .reports
+            .iter()
+            .map(|((from, until), _)| until.since(*from))
+            .sum();
+        let mean = |value: fn(&(f64, f64)) -> f64| {
+            self.reports
+                .iter()
+                .map(|(_, report)| value(report))
+                .sum::<f64>()
+                / self.reports.len() as f64
+        };
+        let degradation_of = |(lost_percent, jitter_ms), weight| Degradation {
+            lost_percent,
+            jitter_ms,
+            weight,
+            ..Degradation::default()
+        };
+        let degradation = degradation_of(
+            (mean(|entry| entry.0), mean(|entry| entry.1)),
+            time.div_duration_f64(STRETCH).min(1.0),
+        );
+        let is_impaired =
+            |loss_and_jitter| degradation_of(loss_and_jitter, 1.0).percent() >= IMPAIRED_PERCENT;
+        let first = self
+            .reports
+            .iter()
+            .find(|(_, loss_and_jitter)| is_impaired(*loss_and_jitter));
         let span = (first.map_or(from, |(span, _)| span.0), now);
         if self.worst_reported.degradation.percent() < degradation.percent() {
-            self.worst_reported = Worst { degradation, span, source: None };
+            self.worst_reported = Worst {
+                degradation,
+                span,
+                source: None,
+            };
         }
         if is_impaired(loss_and_jitter) && self.grade.is_bad(degradation, 0.0) {
             self.mark(span, State::Bad);
@@ -261,17 +338,33 @@ impl Timeline {
         let (from, until) = marked;
         let mut begins = until;
         let is_open = |stretch: &Stretch| matches!(stretch.state, State::Good | State::Quiet);
-        while let Some(last) = self.stretches.pop_if(|last| from < last.span.1 && is_open(last)) {
+        while let Some(last) = self
+            .stretches
+            .pop_if(|last| from < last.span.1 && is_open(last))
+        {
             begins = last.span.0.max(from);
-            if last.span.0 < from { self.stretches.push(Stretch { span: (last.span.0, from), ..last }); }
+            if last.span.0 < from {
+                self.stretches.push(Stretch {
+                    span: (last.span.0, from),
+                    ..last
+                });
+            }
         }
         if begins < until {
-            self.push(Stretch { span: (begins, until), state, peer: self.peer });
+            self.push(Stretch {
+                span: (begins, until),
+                state,
+                peer: self.peer,
+            });
         }
     }
 
     fn push(&mut self, new: Stretch) {
-        match self.stretches.last_mut().filter(|last| last.state == new.state && last.peer == new.peer) {
+        match self
+            .stretches
+            .last_mut()
+            .filter(|last| last.state == new.state && last.peer == new.peer)
+        {
             Some(last) => last.span.1 = new.span.1,
             None => self.stretches.push(new),
         }
@@ -283,18 +376,26 @@ impl Timeline {
     /// Merges the least important stretch into a neighbour. The last two are kept, since they may
     /// still change.
     fn drop_least(&mut self) {
-        let is_fault =
-            |stretch: &Stretch| stretch.state == State::Bad || (!stretch.is_usable() && stretch.length() >= NEVER_HEARD);
+        let is_fault = |stretch: &Stretch| {
+            stretch.state == State::Bad || (!stretch.is_usable() && stretch.length() >= NEVER_HEARD)
+        };
         let settled = self.stretches.iter().take(MAX_STRETCHES - 1).enumerate();
-        let Some((index, _)) = settled.min_by_key(|(_, stretch)| (is_fault(stretch), stretch.length())) else { return };
+        let Some((index, _)) =
+            settled.min_by_key(|(_, stretch)| (is_fault(stretch), stretch.length()))
+        else {
+            return;
+        };
         let least = self.stretches.remove(index);
-        let before = index.checked_sub(1).and_then(|index| self.stretches.get_mut(index));
+        let before = index
+            .checked_sub(1)
+            .and_then(|index| self.stretches.get_mut(index));
         if let Some(before) = before.filter(|before| before.is_usable() && !is_fault(&least)) {
             before.span.1 = least.span.1;
         }
         self.stretches.dedup_by(|next, stretch| {
             let is_same = stretch.is_usable()
-                && (&stretch.state, stretch.peer, stretch.span.1) == (&next.state, next.peer, next.span.0);
+                && (&stretch.state, stretch.peer, stretch.span.1)
+                    == (&next.state, next.peer, next.span.0);
             stretch.span.1 = if is_same { next.span.1 } else { stretch.span.1 };
             is_same
         });
@@ -302,29 +403,48 @@ impl Timeline {
 
     /// The longest stretch in this state, if it is long enough to be a fault.
     pub(crate) fn fault(&self, state: &State) -> Option<&Stretch> {
-        let longest =
-            self.stretches.iter().filter(|stretch| stretch.state == *state).max_by_key(|stretch| stretch.length())?;
-        let least = if *state == State::Missing && self.packets != 0 { STRETCH } else { NEVER_HEARD };
+        let longest = self
+            .stretches
+            .iter()
+            .filter(|stretch| stretch.state == *state)
+            .max_by_key(|stretch| stretch.length())?;
+        let least = if *state == State::Missing && self.packets != 0 {
+            STRETCH
+        } else {
+            NEVER_HEARD
+        };
         (least <= longest.length()).then_some(longest)
     }
 
     /// The whole bad time around the worst ten seconds.
     pub(crate) fn around(&self, span: Span) -> Span {
         let (from, until) = span;
-        let is_around = |stretch: &&Stretch| stretch.state == State::Bad && stretch.span.0 < until && from < stretch.span.1;
-        self.stretches.iter().find(is_around).map_or(span, |stretch| stretch.span)
+        let is_around = |stretch: &&Stretch| {
+            stretch.state == State::Bad && stretch.span.0 < until && from < stretch.span.1
+        };
+        self.stretches
+            .iter()
+            .find(is_around)
+            .map_or(span, |stretch| stretch.span)
     }
 
     /// The worse of the measured and the reported degradation.
     pub(crate) fn worst_degradation(&self) -> Degradation {
         let [counted, reported] = [self.worst.degradation, self.worst_reported.degradation];
-        if self.grade.cost(counted) < self.grade.cost(reported) { reported } else { counted }
+        if self.grade.cost(counted) < self.grade.cost(reported) {
+            reported
+        } else {
+            counted
+        }
     }
 }
 
 /// Appends an entry, and drops the entries that are older than a stretch.
 fn remember<T>(recent: &mut VecDeque<(Span, T)>, new: Spanned<T>) {
-    let old = recent.iter().take_while(|((_, until), _)| new.0.1.since(*until) >= STRETCH).count();
+    let old = recent
+        .iter()
+        .take_while(|((_, until), _)| new.0.1.since(*until) >= STRETCH)
+        .count();
     recent.drain(..old.max((recent.len() >= MAX_RECENT).into()));
     recent.push_back(new);
 }

@@ -6,11 +6,11 @@
 //! calls than the baseline allows, and a *stop* closes the burst's destinations. The *plan* decides
 //! how dialled numbers are read.
 
+mod baseline;
 mod burst;
 mod dialling;
 mod diversions;
 mod ending;
-mod baseline;
 #[cfg(test)]
 mod month;
 mod notes;
@@ -26,10 +26,10 @@ use log_format::time::Timestamp;
 use numbering::{Closed, Costly, MIN_DIGITS, Reading};
 use sensors::signalling::Hop;
 
+use self::baseline::{BaselineLearner, Charge, DAY, Excess, HOUR, MINUTE};
 use self::dialling::Reader;
 pub(crate) use self::diversions::Diversions;
 use self::ending::Ending;
-use self::baseline::{Charge, DAY, Excess, HOUR, BaselineLearner, MINUTE};
 use self::notes::ReportedFraud;
 use crate::Ledger;
 use crate::leg::Leg;
@@ -72,7 +72,10 @@ pub struct TollPolicy {
 
 impl TollPolicy {
     const fn closed(&self) -> Closed<'_> {
-        Closed { is_home_only: self.is_restricted, stop: self.stop.as_ref() }
+        Closed {
+            is_home_only: self.is_restricted,
+            stop: self.stop.as_ref(),
+        }
     }
 }
 
@@ -161,7 +164,12 @@ pub struct TollFraudDetector {
 
 impl TollFraudDetector {
     /// Follows the open calls of the system.
-    pub fn step(&mut self, ledger: &mut Ledger, policy: &TollPolicy, now: Timestamp) -> TollActions {
+    pub fn step(
+        &mut self,
+        ledger: &mut Ledger,
+        policy: &TollPolicy,
+        now: Timestamp,
+    ) -> TollActions {
         let mut actions = TollActions::default();
         if self.baseline.known.at < policy.baseline.at {
             self.baseline.known.clone_from(&policy.baseline);
@@ -171,7 +179,9 @@ impl TollFraudDetector {
         let diversions = ledger.diversions.drain();
         if policy.is_judged || policy.closed().has_any() {
             self.follow_legs(ledger, policy, &mut actions.orders, now);
-            for (hop, number) in diversions { self.add_diversion(hop, number, now); }
+            for (hop, number) in diversions {
+                self.add_diversion(hop, number, now);
+            }
             self.read_again();
         }
         if policy.closed().has_any() {
@@ -190,29 +200,35 @@ impl TollFraudDetector {
         }
         self.baseline.learn(now);
         actions.stop = actions.stop.or_else(|| self.narrower_stop(policy, now));
-        actions.baseline = (policy.baseline.at < self.baseline.known.at).then(|| self.baseline.known.clone());
-        actions.dialling = (policy.dialling.at < self.reader.known.at).then(|| self.reader.known.clone());
+        actions.baseline =
+            (policy.baseline.at < self.baseline.known.at).then(|| self.baseline.known.clone());
+        actions.dialling =
+            (policy.dialling.at < self.reader.known.at).then(|| self.reader.known.clone());
         actions
     }
 
     /// Forgets the calls that an administrator has seen when lifting a stop or dismissing the
     /// alert. Returns whether any destination is open again.
     fn forget_seen(&mut self, policy: &TollPolicy, now: Timestamp) -> bool {
-        let is_wide = |stop: &Option<TollStop>| stop.as_ref().is_some_and(|stop| stop.spared.is_some());
+        let is_wide =
+            |stop: &Option<TollStop>| stop.as_ref().is_some_and(|stop| stop.spared.is_some());
         let is_lifted = (self.was_restricted && !policy.is_restricted)
             || (self.last_stop.is_some() && policy.stop.is_none());
-        let is_narrowed = is_wide(&self.last_stop) && !is_wide(&policy.stop) && !policy.is_restricted;
+        let is_narrowed =
+            is_wide(&self.last_stop) && !is_wide(&policy.stop) && !policy.is_restricted;
         let is_dismissed = self.dismissed_at != policy.dismissed_at;
         self.was_restricted = policy.is_restricted;
         self.last_stop.clone_from(&policy.stop);
         self.dismissed_at = policy.dismissed_at;
         if is_lifted || is_dismissed || now.since(self.tidied_at) >= MINUTE {
             let seen_until = if is_lifted { now } else { policy.dismissed_at };
-            self.reported.take_if(|reported| reported.at <= seen_until || now.since(reported.at) >= DAY);
-            self.calls.retain(|_, TollCall { charge, .. }| match charge.ended {
-                None => seen_until < charge.began || policy.closed().has(charge.toll),
-                Some(ended) => seen_until < charge.began && now.since(ended) < DAY,
-            });
+            self.reported
+                .take_if(|reported| reported.at <= seen_until || now.since(reported.at) >= DAY);
+            self.calls
+                .retain(|_, TollCall { charge, .. }| match charge.ended {
+                    None => seen_until < charge.began || policy.closed().has(charge.toll),
+                    Some(ended) => seen_until < charge.began && now.since(ended) < DAY,
+                });
             self.open.retain(|number| self.calls.contains_key(number));
             self.reader.forget_old(now);
             self.tidied_at = now;
@@ -230,7 +246,9 @@ impl TollFraudDetector {
         let mut readings = 0;
         let mut with_leg = BTreeSet::new();
         for legs in ledger.legs_of_calls() {
-            let Some((first, others)) = legs.split_first_mut() else { continue };
+            let Some((first, others)) = legs.split_first_mut() else {
+                continue;
+            };
             let is_forwarded = first.is_inbound && !first.is_phone;
             let is_of_interest =
                 |leg: &Leg| is_to_carrier(leg) && (leg.toll.call.is_some() || self.is_unread(leg));
@@ -238,7 +256,11 @@ impl TollFraudDetector {
                 continue;
             }
             let origin = origin_of(first);
-            for leg in others.iter_mut().chain([first]).filter(|leg| is_to_carrier(leg)) {
+            for leg in others
+                .iter_mut()
+                .chain([first])
+                .filter(|leg| is_to_carrier(leg))
+            {
                 if self.is_unread(leg) && readings < MAX_READINGS {
                     readings += 1;
                     self.learn_from(leg, is_forwarded, policy, now);
@@ -265,16 +287,31 @@ impl TollFraudDetector {
         leg.toll.version != self.reader.version || (leg.answered.is_some() && !leg.toll.is_learned)
     }
 
-    fn learn_from(&mut self, leg: &mut Leg, is_forwarded: bool, policy: &TollPolicy, now: Timestamp) {
+    fn learn_from(
+        &mut self,
+        leg: &mut Leg,
+        is_forwarded: bool,
+        policy: &TollPolicy,
+        now: Timestamp,
+    ) {
         if leg.answered.is_none() || std::mem::replace(&mut leg.toll.is_learned, true) {
             return;
         }
         if !is_forwarded {
-            self.reader.learn_home([&leg.dialog.asserted, leg.caller()], leg.dialled(), policy, now);
+            self.reader.learn_home(
+                [&leg.dialog.asserted, leg.caller()],
+                leg.dialled(),
+                policy,
+                now,
+            );
         }
-        self.reader.learn_format(leg.dialled(), leg.hop.peer.ip(), policy, now);
+        self.reader
+            .learn_format(leg.dialled(), leg.hop.peer.ip(), policy, now);
         if policy.is_judged
-            && self.reader.read(leg.dialled(), own_number(leg), leg.hop.peer.ip()) == Reading::Unreadable
+            && self
+                .reader
+                .read(leg.dialled(), own_number(leg), leg.hop.peer.ip())
+                == Reading::Unreadable
         {
             self.reader.add_unreadable(leg.dialled(), now);
         }
@@ -282,9 +319,13 @@ impl TollFraudDetector {
 
     fn read(&mut self, leg: &mut Leg, origin: &Origin) {
         leg.toll.version = self.reader.version;
-        let Reading::Costly(costly) = self.reader.read(leg.dialled(), own_number(leg), leg.hop.peer.ip())
+        let Reading::Costly(costly) =
+            self.reader
+                .read(leg.dialled(), own_number(leg), leg.hop.peer.ip())
         else {
-            if let Some(number) = leg.toll.call.take() { self.remove(number); }
+            if let Some(number) = leg.toll.call.take() {
+                self.remove(number);
+            }
             return;
         };
         if leg.toll.call.is_none() {
@@ -293,10 +334,18 @@ impl TollFraudDetector {
                 number: leg.dialled().to_owned(),
                 rest: costly.rest,
             };
-            let ending =
-                Ending { hop: leg.hop, hooked, dialog: leg.dialog.clone(), tries: 0, due: Timestamp::ZERO };
+            let ending = Ending {
+                hop: leg.hop,
+                hooked,
+                dialog: leg.dialog.clone(),
+                tries: 0,
+                due: Timestamp::ZERO,
+            };
             let call = TollCall::new(leg.hop, leg.dialled().to_owned(), costly, origin.clone());
-            leg.toll.call = self.add(TollCall { ending: Some(ending), ..call });
+            leg.toll.call = self.add(TollCall {
+                ending: Some(ending),
+                ..call
+            });
         }
     }
 
@@ -306,9 +355,17 @@ impl TollFraudDetector {
             Reading::AtHome => {}
             Reading::Unreadable => self.reader.add_unreadable(&number, now),
             Reading::Costly(costly) => {
-                let origin = Origin { address: hop.peer, account: String::new(), user_agent: String::new() };
+                let origin = Origin {
+                    address: hop.peer,
+                    account: String::new(),
+                    user_agent: String::new(),
+                };
                 let call = TollCall::new(hop, number, costly, origin);
-                let charge = Charge { answered: Some(hop.at), ended: Some(hop.at), ..call.charge };
+                let charge = Charge {
+                    answered: Some(hop.at),
+                    ended: Some(hop.at),
+                    ..call.charge
+                };
                 self.add(TollCall { charge, ..call });
             }
         }
@@ -316,11 +373,16 @@ impl TollFraudDetector {
 
     fn add(&mut self, call: TollCall) -> Option<u64> {
         if self.calls.len() >= MAX_CALLS {
-            let oldest = *self.calls.keys().find(|number| !self.open.contains(number))?;
+            let oldest = *self
+                .calls
+                .keys()
+                .find(|number| !self.open.contains(number))?;
             self.remove(oldest);
         }
         self.last_number += 1;
-        if call.charge.ended.is_none() { self.open.insert(self.last_number); }
+        if call.charge.ended.is_none() {
+            self.open.insert(self.last_number);
+        }
         self.calls.insert(self.last_number, call);
         self.has_changed = true;
         Some(self.last_number)
@@ -334,15 +396,24 @@ impl TollFraudDetector {
     /// Closes the calls whose leg is gone. An unanswered call has cost nothing, and is forgotten.
     fn close_ended(&mut self, with_leg: &BTreeSet<u64>, now: Timestamp) {
         for number in Vec::from_iter(self.open.iter().copied()) {
-            let Some(TollCall { charge, ending, .. }) = self.calls.get_mut(&number) else { continue };
+            let Some(TollCall { charge, ending, .. }) = self.calls.get_mut(&number) else {
+                continue;
+            };
             let is_being_ended = ending.as_ref().is_some_and(|ending| ending.tries != 0);
-            let may_go_on = is_being_ended && charge.answered.is_some_and(|at| now.since(at) < LONGEST_CALL);
+            let may_go_on = is_being_ended
+                && charge
+                    .answered
+                    .is_some_and(|at| now.since(at) < LONGEST_CALL);
             if !with_leg.contains(&number) && !may_go_on {
                 charge.ended = Some(now);
             }
             if charge.ended.is_some() {
                 self.has_changed = true;
-                if charge.answered.is_some() { _ = self.open.remove(&number) } else { self.remove(number) }
+                if charge.answered.is_some() {
+                    _ = self.open.remove(&number)
+                } else {
+                    self.remove(number)
+                }
             }
         }
     }
@@ -354,7 +425,8 @@ impl TollFraudDetector {
             return;
         }
         self.calls.retain(|_, call| {
-            let Reading::Costly(costly) = self.reader.read(&call.dialled, "", call.hop.peer.ip()) else {
+            let Reading::Costly(costly) = self.reader.read(&call.dialled, "", call.hop.peer.ip())
+            else {
                 return false;
             };
             call.charge.toll = costly.toll;
@@ -367,14 +439,23 @@ impl TollFraudDetector {
     /// Whether a call is to be ended. A number that ends in an emergency number qualifies only as a
     /// whole foreign number, and only at a carrier that is known to take numbers as they are read.
     fn is_to_end(&self, call: &TollCall, policy: &TollPolicy) -> bool {
-        let is_no_emergency = !call.costly.may_be_emergency || self.reader.has_confirmed(call.hop.peer.ip());
+        let is_no_emergency =
+            !call.costly.may_be_emergency || self.reader.has_confirmed(call.hop.peer.ip());
         call.charge.ended.is_none() && policy.closed().has(call.charge.toll) && is_no_emergency
     }
 
     fn end_closed_calls(&mut self, policy: &TollPolicy, orders: &mut TollOrders, now: Timestamp) {
-        let is_due = |number: &u64| self.calls.get(number).is_some_and(|call| self.is_to_end(call, policy));
+        let is_due = |number: &u64| {
+            self.calls
+                .get(number)
+                .is_some_and(|call| self.is_to_end(call, policy))
+        };
         for number in Vec::from_iter(self.open.iter().copied().filter(is_due)) {
-            if let Some(ending) = self.calls.get_mut(&number).and_then(|call| call.ending.as_mut()) {
+            if let Some(ending) = self
+                .calls
+                .get_mut(&number)
+                .and_then(|call| call.ending.as_mut())
+            {
                 ending.go_on(orders, now);
             }
         }
@@ -385,13 +466,19 @@ impl TollFraudDetector {
     fn spare(&mut self, ledger: &mut Ledger, orders: &mut TollOrders, now: Timestamp) {
         let is_being_ended = |leg: &Leg| {
             let call = leg.toll.call.and_then(|number| self.calls.get(&number));
-            call.and_then(|call| call.ending.as_ref()).is_some_and(|ending| ending.tries != 0)
+            call.and_then(|call| call.ending.as_ref())
+                .is_some_and(|ending| ending.tries != 0)
         };
         let legs = ledger.legs_of_calls().flat_map(|legs| legs.iter());
-        let others =
-            legs.filter(|leg| leg.ended.is_none() && !is_being_ended(leg)).map(|leg| &leg.dialog.contact);
+        let others = legs
+            .filter(|leg| leg.ended.is_none() && !is_being_ended(leg))
+            .map(|leg| &leg.dialog.contact);
         let is_number = |uri: &&String| {
-            uri.bytes().take_while(|byte| *byte != b'@').filter(u8::is_ascii_digit).count() >= MIN_DIGITS
+            uri.bytes()
+                .take_while(|byte| *byte != b'@')
+                .filter(u8::is_ascii_digit)
+                .count()
+                >= MIN_DIGITS
         };
         let uris = BTreeSet::from_iter(others.filter(is_number).take(TollOrders::MAX).cloned());
         if !uris.is_subset(&self.spared.0) || now.since(self.spared.1) >= SPARED_EVERY {
@@ -409,7 +496,8 @@ impl TollFraudDetector {
         }
         let calls = Vec::from_iter(self.calls.values());
         let is_confirmed = self.reader.is_confirmed();
-        actions.is_fraud = self.excess.is_some() && (is_confirmed || self.is_confirmed_from_abroad(&calls, now));
+        actions.is_fraud =
+            self.excess.is_some() && (is_confirmed || self.is_confirmed_from_abroad(&calls, now));
         if !policy.may_stop || !(is_confirmed || policy.is_restricted) {
             return;
         }
@@ -417,10 +505,23 @@ impl TollFraudDetector {
             self.proposed = None;
             return;
         };
-        let wanted = TollStop { is_e164: is_confirmed && self.reader.known.is_e164, ..wanted };
-        let is_asked = |asked: &&TollStop| TollStop { since: wanted.since, ..(*asked).clone() } == wanted;
+        let wanted = TollStop {
+            is_e164: is_confirmed && self.reader.known.is_e164,
+            ..wanted
+        };
+        let is_asked = |asked: &&TollStop| {
+            TollStop {
+                since: wanted.since,
+                ..(*asked).clone()
+            } == wanted
+        };
         let is_later = |asked: &&TollStop| wanted.since.max(policy.dismissed_at) < asked.since;
-        let since = self.proposed.as_ref().filter(is_asked).filter(is_later).map_or(now, |asked| asked.since);
+        let since = self
+            .proposed
+            .as_ref()
+            .filter(is_asked)
+            .filter(is_later)
+            .map_or(now, |asked| asked.since);
         self.proposed = Some(TollStop { since, ..wanted });
         actions.stop.clone_from(&self.proposed);
     }
@@ -428,8 +529,17 @@ impl TollFraudDetector {
     /// Whether the carrier has answered foreign numbers that no prefix would turn into domestic
     /// ones. That is enough for `enforce`, which a person has chosen for a familiar system.
     fn is_confirmed_from_abroad(&self, calls: &[&TollCall], now: Timestamp) -> bool {
-        let is_recent = |call: &&&TollCall| call.charge.ended.is_none_or(|ended| now.since(ended) < HOUR);
-        let answered = || calls.iter().filter(is_recent).filter(|call| call.charge.answered.is_some());
+        let is_recent = |call: &&&TollCall| {
+            call.charge
+                .ended
+                .is_none_or(|ended| now.since(ended) < HOUR)
+        };
+        let answered = || {
+            calls
+                .iter()
+                .filter(is_recent)
+                .filter(|call| call.charge.answered.is_some())
+        };
         let certain = answered().filter(|call| call.costly.is_certain).count();
         self.reader.has_home() && answered().count() < 2 * certain
     }
@@ -438,7 +548,10 @@ impl TollFraudDetector {
     fn narrower_stop(&self, policy: &TollPolicy, now: Timestamp) -> Option<TollStop> {
         let stop = policy.stop.as_ref().filter(|stop| stop.spared.is_some())?;
         let has_expired = self.reported.is_none() && now.since(stop.since) >= DAY;
-        (has_expired || stop.since < policy.dismissed_at).then(|| TollStop { spared: None, ..stop.clone() })
+        (has_expired || stop.since < policy.dismissed_at).then(|| TollStop {
+            spared: None,
+            ..stop.clone()
+        })
     }
 }
 
@@ -451,11 +564,20 @@ impl TollCall {
             answered: None,
             ended: None,
         };
-        Self { hop, dialled, costly, charge, origin, ending: None }
+        Self {
+            hop,
+            dialled,
+            costly,
+            charge,
+            origin,
+            ending: None,
+        }
     }
 
     fn follow(&mut self, leg: &Leg, orders: &mut TollOrders) {
-        let Some(ending) = &mut self.ending else { return };
+        let Some(ending) = &mut self.ending else {
+            return;
+        };
         if ending.dialog != leg.dialog {
             ending.dialog = leg.dialog.clone();
             ending.due = Timestamp::ZERO;
@@ -482,12 +604,29 @@ fn is_to_carrier(leg: &Leg) -> bool {
 
 /// The caller ID that the system presents in a call.
 fn own_number(leg: &Leg) -> &str {
-    if leg.dialog.asserted.is_empty() { leg.caller() } else { &leg.dialog.asserted }
+    if leg.dialog.asserted.is_empty() {
+        leg.caller()
+    } else {
+        &leg.dialog.asserted
+    }
 }
 
 fn origin_of(first: &Leg) -> Origin {
-    let of_phone =
-        |text: &str| if first.is_inbound && first.is_phone { text.to_owned() } else { String::new() };
-    let address = if first.is_inbound { first.hop.peer } else { first.hop.system };
-    Origin { address, account: of_phone(&first.account), user_agent: of_phone(&first.user_agent) }
+    let of_phone = |text: &str| {
+        if first.is_inbound && first.is_phone {
+            text.to_owned()
+        } else {
+            String::new()
+        }
+    };
+    let address = if first.is_inbound {
+        first.hop.peer
+    } else {
+        first.hop.system
+    };
+    Origin {
+        address,
+        account: of_phone(&first.account),
+        user_agent: of_phone(&first.user_agent),
+    }
 }

@@ -35,8 +35,11 @@ impl Streak {
     /// Counts a call whose audio was measured.
     pub fn add(&mut self, is_bad: bool, now: Timestamp) {
         self.bad = (self.bad << 1 | u8::from(is_bad)) & LAST_SIX;
-        (self.good_in_a_row, self.last_bad) =
-            if is_bad { (0, now) } else { (self.good_in_a_row.saturating_add(1), self.last_bad) };
+        (self.good_in_a_row, self.last_bad) = if is_bad {
+            (0, now)
+        } else {
+            (self.good_in_a_row.saturating_add(1), self.last_bad)
+        };
         if self.good_in_a_row >= CALLS {
             self.bad = 0;
             self.outcome = Outcome::Works;
@@ -67,7 +70,11 @@ impl Trend {
     /// Counts a call that has ended.
     pub fn add(&mut self, call: &CallRecord, now: Timestamp) {
         for (side, address, point) in index::shares(call) {
-            let is_to_blame = if side.is_some() { point.bad > 0 } else { call.blame == Some(Blame::Server) };
+            let is_to_blame = if side.is_some() {
+                point.bad > 0
+            } else {
+                call.blame == Some(Blame::Server)
+            };
             let key = (side, address.to_owned());
             if self.0.len() >= MAX_PEERS && !self.0.contains_key(&key) {
                 continue;
@@ -77,7 +84,11 @@ impl Trend {
                 recent.streak.add(is_to_blame, now);
             }
             recent.parts.retain(|(at, _)| now.since(*at) < HOUR);
-            match recent.parts.back_mut().filter(|(at, _)| now.since(*at) < PART) {
+            match recent
+                .parts
+                .back_mut()
+                .filter(|(at, _)| now.since(*at) < PART)
+            {
                 Some((_, sum)) => sum.add(&point),
                 None => recent.parts.push_back((now, point)),
             }
@@ -99,7 +110,10 @@ impl Trend {
                 continue;
             }
             let parts = &mut self.0.entry(key).or_default().parts;
-            let counted = parts.iter().filter(|(at, _)| now.since(*at) < HOUR).map(|(_, part)| part.calls);
+            let counted = parts
+                .iter()
+                .filter(|(at, _)| now.since(*at) < HOUR)
+                .map(|(_, part)| part.calls);
             if counted.sum::<u32>() < calls {
                 let timed = |point: QualityPoint| Some((Timestamp::parse(&point.at.0)?, point));
                 *parts = series.points.into_iter().filter_map(timed).collect();
@@ -109,10 +123,17 @@ impl Trend {
 
     /// The last hour of the system, and of its worst peers, with one point each.
     pub fn last_hour(&mut self, now: Timestamp) -> Vec<QualitySeries> {
-        self.0.retain(|_, recent| recent.parts.back().is_some_and(|(at, _)| now.since(*at) < PEER_LASTS));
+        self.0.retain(|_, recent| {
+            recent
+                .parts
+                .back()
+                .is_some_and(|(at, _)| now.since(*at) < PEER_LASTS)
+        });
         let mut all = Vec::from_iter(self.0.iter().filter_map(|((side, address), recent)| {
             let mut sum = QualityPoint::default();
-            for (_, part) in recent.parts.iter().filter(|(at, _)| now.since(*at) < HOUR) { sum.add(part); }
+            for (_, part) in recent.parts.iter().filter(|(at, _)| now.since(*at) < HOUR) {
+                sum.add(part);
+            }
             sum.mos = sum.mos.map(|mos| crate::rounded(mos, 2));
             (sum.calls > 0).then(|| QualitySeries {
                 side: side.clone(),
@@ -126,7 +147,10 @@ impl Trend {
 
     /// The streaks of all offices, of all trunks, or for `None` that of the server.
     pub fn streaks(&mut self, side: Option<PeerSide>) -> impl Iterator<Item = &mut Streak> {
-        self.0.iter_mut().filter(move |(key, _)| key.0 == side).map(|(_, recent)| &mut recent.streak)
+        self.0
+            .iter_mut()
+            .filter(move |(key, _)| key.0 == side)
+            .map(|(_, recent)| &mut recent.streak)
     }
 
     /// The audio outcomes. One failing peer outweighs those that work.

@@ -5,10 +5,10 @@ use clap::Subcommand;
 use clap::builder::PossibleValuesParser;
 use log_format::event::Privilege;
 
-use super::requests::Received;
 use super::client::escaped;
 use super::print::plain;
-use super::{Failure, Format, Host, requests, output, token};
+use super::requests::Received;
+use super::{Failure, Format, Host, output, requests, token};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -35,9 +35,19 @@ pub enum Command {
 }
 
 pub fn run(command: &Command) -> Result<(), Failure> {
-    let Command::Explain { user, action, target, token_id, format, host } = command;
-    let mut path =
-        format!("/access/explain?user={}&action={action}&target={}", escaped(user), escaped(target));
+    let Command::Explain {
+        user,
+        action,
+        target,
+        token_id,
+        format,
+        host,
+    } = command;
+    let mut path = format!(
+        "/access/explain?user={}&action={action}&target={}",
+        escaped(user),
+        escaped(target)
+    );
     if let Some(id) = token_id {
         path.push_str(&format!("&token={}", token::id_of(id)?));
     }
@@ -46,7 +56,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         output::document(&explained);
         return Ok(());
     }
-    let verdict = if explained.allowed { "allowed" } else { "denied" };
+    let verdict = if explained.allowed {
+        "allowed"
+    } else {
+        "denied"
+    };
     println!("{verdict}: {action} in {target} for {user}");
     for step in &explained.steps {
         let passed = if step.passed { "yes" } else { "no" };

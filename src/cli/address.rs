@@ -4,7 +4,8 @@ use std::net::IpAddr;
 
 use api_types::access::Written;
 use api_types::protection::{
-    self, BatchBlocked, Blocked, Decision, Explanation, PostBatch, PostBlock, PostUnblocked, Unblocked,
+    self, BatchBlocked, Blocked, Decision, Explanation, PostBatch, PostBlock, PostUnblocked,
+    Unblocked,
 };
 use clap::Args;
 use projections::decide::{MAX_BATCH, MAX_BLOCK_SECONDS, MAX_UNBLOCKED};
@@ -13,7 +14,7 @@ use serde::Serialize;
 use super::compute::customer_protection::CustomerScope;
 use super::print::{blocked_part, or_never};
 use super::table::Table;
-use super::{Failure, Format, Host, requests, output};
+use super::{Failure, Format, Host, output, requests};
 
 #[derive(Args)]
 pub struct Block {
@@ -72,7 +73,14 @@ pub fn list(arguments: &List) -> Result<(), Failure> {
     if let Some(customer) = arguments.within.at(&arguments.host) {
         return customer.blocks(arguments.limit, arguments.format);
     }
-    TABLE.print_pages(&arguments.host, "/blocks?", arguments.limit, arguments.format).map(drop)
+    TABLE
+        .print_pages(
+            &arguments.host,
+            "/blocks?",
+            arguments.limit,
+            arguments.format,
+        )
+        .map(drop)
 }
 
 /// A block's table row, with its reason: the rule and user agent, or the user who added the block
@@ -81,18 +89,28 @@ fn row(block: &protection::Block) -> [String; 6] {
     let text = |text: &Option<String>| text.clone().filter(|text| !text.is_empty());
     let why = match text(&block.by) {
         Some(by) => {
-            format!("by {by}{}", text(&block.note).map(|note| format!(": {note}")).unwrap_or_default())
+            format!(
+                "by {by}{}",
+                text(&block.note)
+                    .map(|note| format!(": {note}"))
+                    .unwrap_or_default()
+            )
         }
-        None => {
-            [text(&block.rule), text(&block.user_agent)].into_iter().flatten().collect::<Vec<_>>().join(", ")
-        }
+        None => [text(&block.rule), text(&block.user_agent)]
+            .into_iter()
+            .flatten()
+            .collect::<Vec<_>>()
+            .join(", "),
     };
     [
         blocked_part(&block.address, block.port, block.system.as_deref()),
         block.country.clone().flatten().unwrap_or_default(),
         block.sanction.to_string(),
         block.attack.clone().unwrap_or_default(),
-        block.until.as_ref().map_or("removed".to_owned(), |until| or_never(Some(until))),
+        block
+            .until
+            .as_ref()
+            .map_or("removed".to_owned(), |until| or_never(Some(until))),
         why,
     ]
 }
@@ -100,10 +118,17 @@ fn row(block: &protection::Block) -> [String; 6] {
 pub fn block(arguments: &Block) -> Result<(), Failure> {
     let count = arguments.addresses.len();
     if count > MAX_BATCH {
-        let reason = format!("{count} addresses are too many for one command; give up to {MAX_BATCH}");
+        let reason =
+            format!("{count} addresses are too many for one command; give up to {MAX_BATCH}");
         return Err(Failure::Usage(reason));
     }
-    let Block { addresses, duration, note, confirm, host } = arguments;
+    let Block {
+        addresses,
+        duration,
+        note,
+        confirm,
+        host,
+    } = arguments;
     let item = |address: &IpAddr| PostBlock {
         address: address.to_string(),
         seconds: *duration,
@@ -113,7 +138,9 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
     let items: Vec<PostBlock> = addresses.iter().map(item).collect();
     match items.as_slice() {
         [item] => _ = requests::send::<Blocked>(host, "POST", "/blocks", item)?,
-        _ => _ = requests::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?,
+        _ => {
+            _ = requests::send::<BatchBlocked>(host, "POST", "/blocks/batch", &PostBatch { items })?
+        }
     }
     for address in addresses {
         // The explanation also says how long the block lasts, and whether this host drops packets
@@ -126,19 +153,27 @@ pub fn block(arguments: &Block) -> Result<(), Failure> {
 }
 
 pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
-    let Unblock { addresses, allow_for, within, host } = arguments;
+    let Unblock {
+        addresses,
+        allow_for,
+        within,
+        host,
+    } = arguments;
     if let Some(customer) = within.at(host) {
         return customer.unblock(addresses, *allow_for);
     }
     let count = addresses.len();
     if count > MAX_UNBLOCKED {
-        let reason = format!("{count} addresses are too many for one command; give up to {MAX_UNBLOCKED}");
+        let reason =
+            format!("{count} addresses are too many for one command; give up to {MAX_UNBLOCKED}");
         return Err(Failure::Usage(reason));
     }
     if count > 1 && allow_for.is_none() {
         return unblock_all(addresses, host);
     }
-    let allow = allow_for.map(|seconds| format!("?allow_seconds={seconds}")).unwrap_or_default();
+    let allow = allow_for
+        .map(|seconds| format!("?allow_seconds={seconds}"))
+        .unwrap_or_default();
     for address in addresses {
         requests::send_empty::<Written>(host, "DELETE", &format!("/blocks/{address}{allow}"))?;
         say_released(*address, host);
@@ -148,13 +183,15 @@ pub fn unblock(arguments: &Unblock) -> Result<(), Failure> {
 
 /// Unblocks several addresses in one entry of the log.
 fn unblock_all(addresses: &[IpAddr], host: &Host) -> Result<(), Failure> {
-    let body = PostUnblocked { addresses: addresses.iter().map(IpAddr::to_string).collect() };
+    let body = PostUnblocked {
+        addresses: addresses.iter().map(IpAddr::to_string).collect(),
+    };
     let Unblocked { log_index, missing } = requests::send(host, "POST", "/blocks/remove", &body)?;
     for address in addresses {
         if log_index.is_some() && !missing.contains(&address.to_string()) {
-        say_released(*address, host);
+            say_released(*address, host);
         } else {
-        println!("{address} was not blocked");
+            println!("{address} was not blocked");
         }
     }
     Ok(())
@@ -178,9 +215,18 @@ struct AddressResult<'a> {
 /// cannot be read.
 fn explain(address: IpAddr, host: &Host) -> Option<Explanation> {
     let explained: Option<Explanation> = requests::get(host, &format!("/ip/{address}")).ok();
-    let (decision, sentence) =
-        explained.as_ref().map(|read| (&read.decision, read.sentence.as_str())).unzip();
-    output::push("addresses", &AddressResult { address, decision, sentence });
+    let (decision, sentence) = explained
+        .as_ref()
+        .map(|read| (&read.decision, read.sentence.as_str()))
+        .unzip();
+    output::push(
+        "addresses",
+        &AddressResult {
+            address,
+            decision,
+            sentence,
+        },
+    );
     explained
 }
 
@@ -203,13 +249,16 @@ fn address_to_unblock(text: &str) -> Result<IpAddr, String> {
 /// Parses an address to block.
 fn single_address(text: &str) -> Result<IpAddr, String> {
     match text.contains('/') {
-        true => Err(format!("for a network use `palisade deny {text} --for TIME`")),
+        true => Err(format!(
+            "for a network use `palisade deny {text} --for TIME`"
+        )),
         false => address(text),
     }
 }
 
 pub fn address(text: &str) -> Result<IpAddr, String> {
-    text.parse().map_err(|_| "not an IP address, such as 192.0.2.7 or 2001:db8::7".to_owned())
+    text.parse()
+        .map_err(|_| "not an IP address, such as 192.0.2.7 or 2001:db8::7".to_owned())
 }
 
 /// Reads a length of time: `90s`, `15m`, `1h30m`, or in words, as in `2 days`.
@@ -217,9 +266,16 @@ pub fn seconds(text: &str) -> Result<u64, String> {
     let mut rest = text.trim();
     let mut sum = 0_u64;
     loop {
-        let (digits, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit()).unwrap_or(rest.len()));
+        let (digits, after) = rest.split_at(
+            rest.find(|c: char| !c.is_ascii_digit())
+                .unwrap_or(rest.len()),
+        );
         let after = after.trim_start();
-        let (unit, after) = after.split_at(after.find(|c: char| !c.is_alphabetic()).unwrap_or(after.len()));
+        let (unit, after) = after.split_at(
+            after
+                .find(|c: char| !c.is_alphabetic())
+                .unwrap_or(after.len()),
+        );
         let length = match unit {
             "" if !digits.is_empty() && after.is_empty() => {
                 return Err(format!(
@@ -234,7 +290,11 @@ pub fn seconds(text: &str) -> Result<u64, String> {
             "h" | "hour" | "hours" => 3_600,
             "d" | "day" | "days" => 86_400,
             "w" | "week" | "weeks" => 7 * 86_400,
-            other => return Err(format!("'{other}' is not a unit; use s, m, h or d, as in 15m")),
+            other => {
+                return Err(format!(
+                    "'{other}' is not a unit; use s, m, h or d, as in 15m"
+                ));
+            }
         };
         sum = sum.saturating_add(digits.parse().unwrap_or(u64::MAX).saturating_mul(length));
         rest = after.trim_start();
@@ -256,7 +316,12 @@ mod tests {
 
     #[test]
     fn a_row_says_who_blocked_and_why() {
-        let row = |block| TABLE.lines(&[block])[1].split_whitespace().collect::<Vec<_>>().join(" ");
+        let row = |block| {
+            TABLE.lines(&[block])[1]
+                .split_whitespace()
+                .collect::<Vec<_>>()
+                .join(" ")
+        };
         let block = |address: &str, sanction| protection::Block {
             address: address.into(),
             sanction,
@@ -269,14 +334,20 @@ mod tests {
             country: Some(Some("PL".into())),
             ..block("192.0.2.7", Sanction::Block)
         };
-        assert_eq!(row(by_hand), "192.0.2.7 PL block - 2026-01-02 03:04:05 UTC by local: called twice");
+        assert_eq!(
+            row(by_hand),
+            "192.0.2.7 PL block - 2026-01-02 03:04:05 UTC by local: called twice"
+        );
         let attacker = protection::Block {
             attack: Some("REGISTER".into()),
             rule: Some("sweep".into()),
             user_agent: Some("sipsak".into()),
             ..block("192.0.2.8", Sanction::Permanent)
         };
-        assert_eq!(row(attacker), "192.0.2.8 - permanent REGISTER removed sweep, sipsak");
+        assert_eq!(
+            row(attacker),
+            "192.0.2.8 - permanent REGISTER removed sweep, sipsak"
+        );
         let phone = protection::Block {
             port: Some(5062),
             rule: Some("sweep".into()),
@@ -294,30 +365,63 @@ mod tests {
             ..Default::default()
         };
         let free = explained(Decision::Free, "203.0.113.7 is not blocked.");
-        assert_eq!(released(address, Some(&free)), "203.0.113.7 is not blocked on any host");
-        let foreign = explained(Decision::Denied, "203.0.113.7 is blocked because of its country.");
+        assert_eq!(
+            released(address, Some(&free)),
+            "203.0.113.7 is not blocked on any host"
+        );
+        let foreign = explained(
+            Decision::Denied,
+            "203.0.113.7 is blocked because of its country.",
+        );
         assert_eq!(
             released(address, Some(&foreign)),
             "its blocks are removed, but 203.0.113.7 is blocked because of its country."
         );
-        assert_eq!(released(address, None), "203.0.113.7 is not blocked on any host");
+        assert_eq!(
+            released(address, None),
+            "203.0.113.7 is not blocked on any host"
+        );
     }
 
     #[test]
     fn a_network_is_refused_as_one() {
         assert!(address("192.0.2.7").is_ok() && address("2001:db8::7").is_ok());
-        assert!(single_address("1.2.3.0/24").unwrap_err().contains("`palisade deny 1.2.3.0/24"));
-        assert!(address_to_unblock("1.2.3.0/24").unwrap_err().contains("`palisade deny remove 1.2.3.0/24"));
+        assert!(
+            single_address("1.2.3.0/24")
+                .unwrap_err()
+                .contains("`palisade deny 1.2.3.0/24")
+        );
+        assert!(
+            address_to_unblock("1.2.3.0/24")
+                .unwrap_err()
+                .contains("`palisade deny remove 1.2.3.0/24")
+        );
         assert!(address("1.2.3").unwrap_err().contains("such as 192.0.2.7"));
     }
 
     #[test]
     fn times_are_read_with_their_unit() {
-        assert_eq!(seconds("3"), Err("3 has no unit; write 3s, 3m, 3h or 3d".to_owned()));
-        assert_eq!([seconds("90s"), seconds("1h30m"), seconds("2 days")], [Ok(90), Ok(5_400), Ok(172_800)]);
+        assert_eq!(
+            seconds("3"),
+            Err("3 has no unit; write 3s, 3m, 3h or 3d".to_owned())
+        );
+        assert_eq!(
+            [seconds("90s"), seconds("1h30m"), seconds("2 days")],
+            [Ok(90), Ok(5_400), Ok(172_800)]
+        );
         assert_eq!(seconds("15m"), Ok(900));
         assert_eq!(seconds("7d"), Ok(604_800));
-        for wrong in ["", "m", "0s", "5M", "1.5h", "1h30", "-1h", "99999999999999999999d", "366d"] {
+        for wrong in [
+            "",
+            "m",
+            "0s",
+            "5M",
+            "1.5h",
+            "1h30",
+            "-1h",
+            "99999999999999999999d",
+            "366d",
+        ] {
             assert!(seconds(wrong).is_err(), "{wrong}");
         }
     }

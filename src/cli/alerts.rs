@@ -9,7 +9,7 @@ use super::address::seconds;
 use super::client::{escaped, named};
 use super::print::{or_never, plain};
 use super::table::all_pages;
-use super::{Failure, Format, Host, Received, requests, output};
+use super::{Failure, Format, Host, Received, output, requests};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true)]
@@ -57,17 +57,30 @@ enum Command {
     },
 }
 
-pub fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        command,
+        all,
+        format,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     let path = |id: &str| format!("/alerts/{}/silence", escaped(id));
     match command {
         None => return list(host, *all, *format),
         Some(Command::Silence { id, length, host }) => {
-            let silence = PutSilence { seconds: u32::try_from(*length).unwrap_or(u32::MAX) };
+            let silence = PutSilence {
+                seconds: u32::try_from(*length).unwrap_or(u32::MAX),
+            };
             requests::send::<IgnoredAny>(host, "PUT", &path(id), &silence)?;
             println!("silenced the alert {id}; `palisade alerts unsilence {id}` ends that");
         }
         Some(Command::Dismiss { id, host }) => {
-            requests::send_empty::<IgnoredAny>(host, "POST", &format!("/alerts/{}/dismissal", escaped(id)))?;
+            requests::send_empty::<IgnoredAny>(
+                host,
+                "POST",
+                &format!("/alerts/{}/dismissal", escaped(id)),
+            )?;
             println!("dismissed the alert {id}; it comes back if the failure is seen again");
         }
         Some(Command::Unsilence { id, host }) => {
@@ -79,51 +92,91 @@ pub fn run(Arguments { command, all, format, host }: &Arguments) -> Result<(), F
 }
 
 fn list(host: &Host, all: bool, format: Format) -> Result<(), Failure> {
-    let rows: Vec<Received<ClusterAlert>> = all_pages(host, "/alerts", if all { "&all=true" } else { "" })?;
+    let rows: Vec<Received<ClusterAlert>> =
+        all_pages(host, "/alerts", if all { "&all=true" } else { "" })?;
     match format {
         Format::Json => output::list(&rows),
         Format::Text if rows.is_empty() => println!("no alerts"),
-        Format::Text => println!("{}", Vec::from_iter(rows.iter().map(|row| paragraph(row))).join("\n\n")),
+        Format::Text => println!(
+            "{}",
+            Vec::from_iter(rows.iter().map(|row| paragraph(row))).join("\n\n")
+        ),
     }
     Ok(())
 }
 
 /// Formats an alert as several lines, since its sentences are too long for a table.
 fn paragraph(alert: &ClusterAlert) -> String {
-    let times =
-        [("since", &alert.since), ("ended", &alert.ended_at), ("silenced until", &alert.silenced_until)];
-    let times =
-        times.into_iter().filter_map(|(word, at)| Some(format!("  {word} {}", or_never(Some(at.as_ref()?)))));
+    let times = [
+        ("since", &alert.since),
+        ("ended", &alert.ended_at),
+        ("silenced until", &alert.silenced_until),
+    ];
+    let times = times
+        .into_iter()
+        .filter_map(|(word, at)| Some(format!("  {word} {}", or_never(Some(at.as_ref()?)))));
     let head = plain(&format!("{}  {}  {}", alert.id, alert.severity, alert.kind));
-    let remedy = alert.ended_at.is_none().then(|| format!("\n  {}", plain(&alert.remedy)));
+    let remedy = alert
+        .ended_at
+        .is_none()
+        .then(|| format!("\n  {}", plain(&alert.remedy)));
     let rows = String::from_iter(alert.affected.iter().filter_map(row));
-    let trouble = plain(if rows.is_empty() { &alert.text } else { &alert.headline });
-    format!("{head}{}\n  {trouble}{}{rows}", String::from_iter(times), remedy.unwrap_or_default())
+    let trouble = plain(if rows.is_empty() {
+        &alert.text
+    } else {
+        &alert.headline
+    });
+    format!(
+        "{head}{}\n  {trouble}{}{rows}",
+        String::from_iter(times),
+        remedy.unwrap_or_default()
+    )
 }
 
 /// Describes what happens to a server whose host has stopped serving it.
 fn row(row: &AffectedServer) -> Option<String> {
     let spaced = |word: &str| word.replace('_', " ");
-    let to = row.to.as_ref().map(|host| format!(" to {}", host.name)).unwrap_or_default();
-    let hold = row.hold.as_ref().map(|hold| format!(" ({})", spaced(hold.as_str()))).unwrap_or_default();
+    let to = row
+        .to
+        .as_ref()
+        .map(|host| format!(" to {}", host.name))
+        .unwrap_or_default();
+    let hold = row
+        .hold
+        .as_ref()
+        .map(|hold| format!(" ({})", spaced(hold.as_str())))
+        .unwrap_or_default();
     let age = row
         .point_age_seconds
         .map(|age| format!(", recovery point {} old", format_seconds(age)))
         .unwrap_or_default();
     let name = format!("{} ({})", row.server.name, row.customer);
     let outcome = spaced(row.fate.as_ref()?.as_str());
-    Some(format!("\n    {}", plain(&format!("{name:<32} {outcome}{to}{hold}{age}"))))
+    Some(format!(
+        "\n    {}",
+        plain(&format!("{name:<32} {outcome}{to}{hold}{age}"))
+    ))
 }
 
 /// One line for each alert, with its remedy. Alerts that differ only in their subject share one.
 pub(crate) fn lines(alerts: &[ClusterAlert]) -> Vec<String> {
     let mut groups: Vec<(Vec<&str>, String)> = Vec::new();
     for alert in alerts {
-        let silenced =
-            alert.silenced_until.as_ref().map(|until| format!("; silenced until {}", or_never(Some(until))));
-        let line = format!("{} ({}){}", alert.text, alert.remedy, silenced.unwrap_or_default());
+        let silenced = alert
+            .silenced_until
+            .as_ref()
+            .map(|until| format!("; silenced until {}", or_never(Some(until))));
+        let line = format!(
+            "{} ({}){}",
+            alert.text,
+            alert.remedy,
+            silenced.unwrap_or_default()
+        );
         let name = alert.subject.name.as_str();
-        let Some(trouble) = line.strip_prefix(name).filter(|rest| rest.starts_with(": ")) else {
+        let Some(trouble) = line
+            .strip_prefix(name)
+            .filter(|rest| rest.starts_with(": "))
+        else {
             groups.push((Vec::new(), line));
             continue;
         };
@@ -132,7 +185,10 @@ pub(crate) fn lines(alerts: &[ClusterAlert]) -> Vec<String> {
             None => groups.push((vec![name], trouble.to_owned())),
         }
     }
-    groups.into_iter().map(|(names, trouble)| names.join(", ") + &trouble).collect()
+    groups
+        .into_iter()
+        .map(|(names, trouble)| names.join(", ") + &trouble)
+        .collect()
 }
 
 #[cfg(test)]
@@ -145,14 +201,21 @@ mod tests {
     #[test]
     fn alerts_that_differ_only_in_their_subject_share_a_line() {
         let alert = |name: &str, text: &str| ClusterAlert {
-            subject: AlertSubject { name: name.to_owned(), ..AlertSubject::default() },
+            subject: AlertSubject {
+                name: name.to_owned(),
+                ..AlertSubject::default()
+            },
             text: text.to_owned(),
             remedy: "do".to_owned(),
             ..ClusterAlert::default()
         };
-        let mut rows =
-            [("h1", "h1: no sensor"), ("h3", "h3 is down"), ("h2", "h2: no sensor"), ("h4", "h4: no sensor")]
-                .map(|(name, text)| alert(name, text));
+        let mut rows = [
+            ("h1", "h1: no sensor"),
+            ("h3", "h3 is down"),
+            ("h2", "h2: no sensor"),
+            ("h4", "h4: no sensor"),
+        ]
+        .map(|(name, text)| alert(name, text));
         rows[3].silenced_until = Some(Time("2026-03-01T00:00:00Z".to_owned()));
         let expected = [
             "h1, h2: no sensor (do)",

@@ -5,10 +5,10 @@ use std::time::Duration;
 use api_types::protection::Attack;
 use clap::Args;
 
-use super::requests::Received;
 use super::client::escaped;
 use super::compute::customer_protection::CustomerScope;
 use super::print::{counted, or_dash, or_never, plain};
+use super::requests::Received;
 use super::table::{Table, each_item};
 use super::when::{Period, exact};
 use super::{Failure, Format, Host, output};
@@ -55,16 +55,26 @@ impl Search {
     pub(crate) fn parameters(&self) -> Result<String, Failure> {
         self.period.check()?;
         let mut parameters = format!("{}q={}&", self.within.parameter(), escaped(&self.terms()));
-        parameters.extend(self.period.since.map(|since| format!("since={}&", exact(since))));
+        parameters.extend(
+            self.period
+                .since
+                .map(|since| format!("since={}&", exact(since))),
+        );
         // The API's `until` is exclusive, so add a nanosecond.
-        let after = self.period.until.map(|until| until.after(Duration::from_nanos(1)));
+        let after = self
+            .period
+            .until
+            .map(|until| until.after(Duration::from_nanos(1)));
         parameters.extend(after.map(|until| format!("until={}&", exact(until))));
         Ok(parameters)
     }
 
     /// Describes the search, in words that can follow "12 attacks".
     pub(crate) fn words(&self) -> String {
-        let period = self.period.words().unwrap_or_else(|| "in the attack log".to_owned());
+        let period = self
+            .period
+            .words()
+            .unwrap_or_else(|| "in the attack log".to_owned());
         match self.terms().trim() {
             "" => period,
             terms => format!("with {} {period}", plain(terms)),
@@ -72,25 +82,49 @@ impl Search {
     }
 
     fn terms(&self) -> String {
-        self.query.iter().chain(&self.more).cloned().collect::<Vec<_>>().join(" ")
+        self.query
+            .iter()
+            .chain(&self.more)
+            .cloned()
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 }
 
 const TABLE: Table<Attack, 8> = Table {
-    headings: ["TIME", "SOURCE", "COUNTRY", "TYPE", "RULE", "TARGET", "CUSTOMER", "USER AGENT"],
+    headings: [
+        "TIME",
+        "SOURCE",
+        "COUNTRY",
+        "TYPE",
+        "RULE",
+        "TARGET",
+        "CUSTOMER",
+        "USER AGENT",
+    ],
     row,
     empty: "",
 };
 
-pub fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        search,
+        limit,
+        format,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     let path = format!("/attacks?{}", search.parameters()?);
     if *format == Format::Json {
         return each_item::<Received<Attack>>(host, &path, *limit, output::item).map(drop);
     }
     let mut attacks = Vec::new();
-    let total = each_item(host, &path, limit.or(Some(USUAL_LIMIT)), |attack: &Received<Attack>| {
-        attacks.push(attack.clone())
-    })?;
+    let total = each_item(
+        host,
+        &path,
+        limit.or(Some(USUAL_LIMIT)),
+        |attack: &Received<Attack>| attacks.push(attack.clone()),
+    )?;
     if attacks.is_empty() {
         println!("no attack {}", search.words());
         return Ok(());
@@ -98,7 +132,9 @@ pub fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), 
     TABLE.print(&attacks, Format::Text);
     let found = format!("{} {}", counted(total, "attack", "attacks"), search.words());
     match attacks.len() {
-        shown if (shown as u64) < total => eprintln!("the newest {shown} of {found}; --limit shows more"),
+        shown if (shown as u64) < total => {
+            eprintln!("the newest {shown} of {found}; --limit shows more")
+        }
         _ => eprintln!("{found}"),
     }
     Ok(())
@@ -123,7 +159,16 @@ fn row(attack: &Attack) -> [String; 8] {
     let customer = or_dash(attack.victim_customer.as_ref());
     let kind = attack.attack.clone();
     let rule = attack.rule.clone();
-    [or_never(Some(&attack.at)), source, country, kind, rule, target, customer, agent]
+    [
+        or_never(Some(&attack.at)),
+        source,
+        country,
+        kind,
+        rule,
+        target,
+        customer,
+        agent,
+    ]
 }
 
 /// Parses one search term. The shell strips the quotes from `customer:"City Bank"`, so they are put
@@ -152,8 +197,16 @@ mod tests {
 
     #[test]
     fn a_value_with_blanks_stays_one_value() {
-        assert_eq!(term("-customer:City Bank").unwrap(), "-customer:\"City Bank\"");
-        for whole in ["agent:x type:INVITE", "agent:x -192.0.2.7", "country:PL scanner", "agent:\"a b\" c"] {
+        assert_eq!(
+            term("-customer:City Bank").unwrap(),
+            "-customer:\"City Bank\""
+        );
+        for whole in [
+            "agent:x type:INVITE",
+            "agent:x -192.0.2.7",
+            "country:PL scanner",
+            "agent:\"a b\" c",
+        ] {
             assert_eq!(term(whole).unwrap(), whole);
         }
         term("--sinse").unwrap_err();
@@ -173,6 +226,9 @@ mod tests {
             ..Attack::default()
         };
         let expected = "2026-01-02 03:04:05 UTC|192.0.2.7|-|REGISTER|sweep|10.0.0.1 (Office)|Bank|";
-        assert_eq!(row(&attack).join("|"), format!("{expected}{}…", "é".repeat(AGENT_COLUMNS)));
+        assert_eq!(
+            row(&attack).join("|"),
+            format!("{expected}{}…", "é".repeat(AGENT_COLUMNS))
+        );
     }
 }

@@ -1,6 +1,9 @@
 //! `palisade check`: compares a configuration with this machine. It starts and changes nothing.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it examines the machine")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it examines the machine"
+)]
 
 use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt;
@@ -35,7 +38,10 @@ pub struct Arguments {
 }
 
 pub fn run(arguments: &Arguments) -> Result<(), Failure> {
-    report(&findings(&config::load(&arguments.config)?), arguments.format)
+    report(
+        &findings(&config::load(&arguments.config)?),
+        arguments.format,
+    )
 }
 
 /// Runs all checks. Files are opened as the host's user, since root could read what the service
@@ -43,9 +49,14 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
 pub fn findings(config: &Config) -> Vec<Finding> {
     let as_user = || become_owner(config).map(|()| files(config));
     let files = std::thread::scope(|threads| threads.spawn(as_user).join());
-    let files = files.unwrap_or_else(|_| Err(anyhow::anyhow!("the check of the files ended early")));
+    let files =
+        files.unwrap_or_else(|_| Err(anyhow::anyhow!("the check of the files ended early")));
     let mut findings = files.unwrap_or_else(|error| vec![outcome("files", Err(error))]);
-    findings.extend([outcome("addresses", addresses(config)), devices(config), reports(config)]);
+    findings.extend([
+        outcome("addresses", addresses(config)),
+        devices(config),
+        reports(config),
+    ]);
     if config.geo.url.is_empty() {
         findings.push(off("geo-update", URL_IS_EMPTY));
     }
@@ -60,7 +71,9 @@ pub fn findings(config: &Config) -> Vec<Finding> {
 
 /// The data directory, or before the first start the folder in which the host will make it.
 pub fn nearest_folder(data: &Path) -> &Path {
-    data.ancestors().find(|folder| folder.exists()).unwrap_or(Path::new("."))
+    data.ancestors()
+        .find(|folder| folder.exists())
+        .unwrap_or(Path::new("."))
 }
 
 /// Gives this thread the identity of the owner of the host's keys, if root runs the check.
@@ -69,12 +82,22 @@ fn become_owner(config: &Config) -> anyhow::Result<()> {
     if owner == 0 || !rustix::process::geteuid().is_root() {
         return Ok(());
     }
-    let groups = Command::new("id").args(["-G", &owner.to_string()]).output().context("run id")?.stdout;
+    let groups = Command::new("id")
+        .args(["-G", &owner.to_string()])
+        .output()
+        .context("run id")?
+        .stdout;
     let groups = String::from_utf8_lossy(&groups);
-    let groups: Vec<Gid> = groups.split_whitespace().flat_map(str::parse).map(Gid::from_raw).collect();
+    let groups: Vec<Gid> = groups
+        .split_whitespace()
+        .flat_map(str::parse)
+        .map(Gid::from_raw)
+        .collect();
     // No service runs under a user id without an account, such as the owner of files from an
     // unpacked archive.
-    let Some(group) = groups.first() else { return Ok(()) };
+    let Some(group) = groups.first() else {
+        return Ok(());
+    };
     let changed = thread::set_thread_groups(&groups)
         .and_then(|()| thread::set_thread_gid(*group))
         .and_then(|()| thread::set_thread_uid(Uid::from_raw(owner)));
@@ -82,19 +105,32 @@ fn become_owner(config: &Config) -> anyhow::Result<()> {
 }
 
 fn files(config: &Config) -> Vec<Finding> {
-    let mut findings =
-        vec![outcome("identity", identity(config)), outcome("data", data(config)), countries(config)];
+    let mut findings = vec![
+        outcome("identity", identity(config)),
+        outcome("data", data(config)),
+        countries(config),
+    ];
     if let ConsoleSecurity::Files { certificate, key } = &config.console.security {
         let checked = pair(certificate, key).context("console.certificate and console.key");
-        findings
-            .push(outcome("https", checked.map(|()| "the console's certificate fits its key".to_owned())));
+        findings.push(outcome(
+            "https",
+            checked.map(|()| "the console's certificate fits its key".to_owned()),
+        ));
     }
     if let Some(ca) = &config.outside.ca {
         let checked = certificates(ca).context("outside.ca");
-        findings.push(outcome("outside", checked.map(|_| format!("trusts {}", ca.display()))));
+        findings.push(outcome(
+            "outside",
+            checked.map(|_| format!("trusts {}", ca.display())),
+        ));
     }
     findings.push(config.syslog.as_ref().map_or_else(
-        || off("syslog", "the audit log is not sent: syslog.server is not set"),
+        || {
+            off(
+                "syslog",
+                "the audit log is not sent: syslog.server is not set",
+            )
+        },
         |syslog| outcome("syslog", syslog_files(syslog)),
     ));
     findings
@@ -106,7 +142,11 @@ fn identity(config: &Config) -> anyhow::Result<String> {
         read(&config.file)?;
     }
     pair(&cluster.certificate, &cluster.key).context("cluster.certificate and cluster.key")?;
-    let signer = authority_of(&read(&cluster.certificate)?, &read(&cluster.ca)?, UnixTime::now());
+    let signer = authority_of(
+        &read(&cluster.certificate)?,
+        &read(&cluster.ca)?,
+        UnixTime::now(),
+    );
     ensure!(
         signer.context("cluster.ca")?.is_some(),
         "cluster.certificate has expired or is not signed by cluster.ca; compare the clock, and both files with \
@@ -114,26 +154,38 @@ fn identity(config: &Config) -> anyhow::Result<String> {
     );
     let folder = nearest_folder(cluster.key.parent().unwrap_or(Path::new(".")));
     writable(folder).context("certificates cannot be renewed")?;
-    Ok(format!("{} is host {} of cluster {}", config.name, config.host, cluster.id))
+    Ok(format!(
+        "{} is host {} of cluster {}",
+        config.name, config.host, cluster.id
+    ))
 }
 
 fn data(config: &Config) -> anyhow::Result<String> {
     let folder = nearest_folder(&config.data);
     writable(folder).context("host.data")?;
-    let later = if folder == config.data { "" } else { ", made at the first start" };
+    let later = if folder == config.data {
+        ""
+    } else {
+        ", made at the first start"
+    };
     Ok(format!("{}{later}", config.data.display()))
 }
 
 fn countries(config: &Config) -> Finding {
     let subject = "countries";
-    let open = |path: &Path| Database::open(path).map(|_| format!("{} is a database", path.display()));
-    match (&config.geo.database, geo::installed().filter(|path| path.exists())) {
+    let open =
+        |path: &Path| Database::open(path).map(|_| format!("{} is a database", path.display()));
+    match (
+        &config.geo.database,
+        geo::installed().filter(|path| path.exists()),
+    ) {
         (Some(path), _) => outcome(subject, open(path).context("geo.database")),
         (None, Some(path)) => outcome(subject, open(&path.canonicalize().unwrap_or(path))),
         (None, None) => Finding {
             subject,
             health: Health::Limited,
-            detail: "no database is installed; `palisade geo update` fetches one for the cluster".to_owned(),
+            detail: "no database is installed; `palisade geo update` fetches one for the cluster"
+                .to_owned(),
         },
     }
 }
@@ -143,7 +195,11 @@ fn syslog_files(syslog: &config::SyslogConfig) -> anyhow::Result<String> {
     if let Some((certificate, key)) = &syslog.identity {
         pair(certificate, key).context("syslog.certificate and syslog.key")?;
     }
-    Ok(format!("the audit log goes to {} port {}", syslog.server.to_str(), syslog.port))
+    Ok(format!(
+        "the audit log goes to {} port {}",
+        syslog.server.to_str(),
+        syslog.port
+    ))
 }
 
 fn addresses(config: &Config) -> anyhow::Result<String> {
@@ -152,33 +208,56 @@ fn addresses(config: &Config) -> anyhow::Result<String> {
     for (key, address) in [("cluster.listen", peers), ("console.listen", console)] {
         ensure!(has_address(address), "{}", missing(key, address));
     }
-    ensure!(peers != console, "cluster.listen and console.listen are both {peers}; choose another port");
-    Ok(format!("other hosts connect to {peers}, browsers to {console}"))
+    ensure!(
+        peers != console,
+        "cluster.listen and console.listen are both {peers}; choose another port"
+    );
+    Ok(format!(
+        "other hosts connect to {peers}, browsers to {console}"
+    ))
 }
 
 fn missing(key: &str, address: SocketAddr) -> String {
-    format!("{key}: {} is not an address of this machine; `ip address` lists them", address.ip())
+    format!(
+        "{key}: {} is not an address of this machine; `ip address` lists them",
+        address.ip()
+    )
 }
 
 fn devices(config: &Config) -> Finding {
     let (watched, detail) = match &config.sensor {
-        SensorConfig::Devices(devices) => {
-            (devices.as_slice(), Some(format!("watches {}", devices.join(", "))))
-        }
+        SensorConfig::Devices(devices) => (
+            devices.as_slice(),
+            Some(format!("watches {}", devices.join(", "))),
+        ),
         SensorConfig::Playback(path) if !path.exists() => {
             return outcome(
                 "devices",
-                Err(anyhow::anyhow!("sensor.playback: {} is not there", path.display())),
+                Err(anyhow::anyhow!(
+                    "sensor.playback: {} is not there",
+                    path.display()
+                )),
             );
         }
         SensorConfig::Playback(path) => (&[][..], Some(format!("plays {} back", path.display()))),
         SensorConfig::Off => (&[][..], None),
     };
-    let dropping = if config.firewall.enabled { &config.firewall.devices[..] } else { &[] };
-    let named = watched.iter().filter(|name| *name != "any").map(|name| ("sensor.devices", name));
+    let dropping = if config.firewall.enabled {
+        &config.firewall.devices[..]
+    } else {
+        &[]
+    };
+    let named = watched
+        .iter()
+        .filter(|name| *name != "any")
+        .map(|name| ("sensor.devices", name));
     let checked = || -> anyhow::Result<Option<String>> {
         let present = firewall::devices().context("list the network devices")?;
-        let names: Vec<&str> = present.iter().map(|device| device.name.as_str()).chain(["lo"]).collect();
+        let names: Vec<&str> = present
+            .iter()
+            .map(|device| device.name.as_str())
+            .chain(["lo"])
+            .collect();
         for (key, name) in named.chain(dropping.iter().map(|name| ("firewall.devices", name))) {
             let all = names.join(", ");
             ensure!(
@@ -189,7 +268,11 @@ fn devices(config: &Config) -> Finding {
         Ok(overlap(watched, &present))
     };
     match (checked(), detail) {
-        (Ok(Some(detail)), _) => Finding { subject: "devices", health: Health::Limited, detail },
+        (Ok(Some(detail)), _) => Finding {
+            subject: "devices",
+            health: Health::Limited,
+            detail,
+        },
         (Ok(None), None) => off("devices", "no packets are watched: sensor.devices is empty"),
         (checked, detail) => outcome("devices", checked.map(|_| detail.unwrap_or_default())),
     }
@@ -197,7 +280,9 @@ fn devices(config: &Config) -> Finding {
 
 /// The warning about watched devices whose packets are also captured on another watched device.
 fn overlap(watched: &[String], present: &[firewall::Device]) -> Option<String> {
-    let listed = present.iter().filter(|device| watched.contains(&device.name));
+    let listed = present
+        .iter()
+        .filter(|device| watched.contains(&device.name));
     let (needless, pairs): (Vec<&str>, Vec<String>) = listed
         .filter_map(|device| {
             let name = device.name.as_str();
@@ -215,8 +300,13 @@ fn overlap(watched: &[String], present: &[firewall::Device]) -> Option<String> {
 fn reports(config: &Config) -> Finding {
     let subject = "reports";
     match config.hep.as_ref().map(|hep| hep.listen) {
-        None => off(subject, "telephone systems cannot report: sensor.hep is not set"),
-        Some(address) if has_address(address) => outcome(subject, Ok(format!("received on {address}"))),
+        None => off(
+            subject,
+            "telephone systems cannot report: sensor.hep is not set",
+        ),
+        Some(address) if has_address(address) => {
+            outcome(subject, Ok(format!("received on {address}")))
+        }
         Some(address) => off(subject, &missing("sensor.hep", address)),
     }
 }
@@ -226,12 +316,19 @@ fn pair(certificate: &Path, key: &Path) -> anyhow::Result<()> {
     let key = PrivateKeyDer::from_pem_slice(&read(key)?)
         .with_context(|| format!("{} has no private key in PEM", key.display()))?;
     let pair = CertifiedKey::from_der(chain, key, &rustls::crypto::ring::default_provider());
-    pair.map(drop).context("the key does not fit the certificate")
+    pair.map(drop)
+        .context("the key does not fit the certificate")
 }
 
 fn certificates(path: &Path) -> anyhow::Result<Vec<CertificateDer<'static>>> {
-    let found: Vec<_> = CertificateDer::pem_slice_iter(&read(path)?).map_while(Result::ok).collect();
-    ensure!(!found.is_empty(), "{} has no certificate in PEM", path.display());
+    let found: Vec<_> = CertificateDer::pem_slice_iter(&read(path)?)
+        .map_while(Result::ok)
+        .collect();
+    ensure!(
+        !found.is_empty(),
+        "{} has no certificate in PEM",
+        path.display()
+    );
     Ok(found)
 }
 
@@ -249,13 +346,25 @@ fn writable(folder: &Path) -> anyhow::Result<()> {
 
 fn outcome(subject: &'static str, checked: anyhow::Result<String>) -> Finding {
     match checked {
-        Ok(detail) => Finding { subject, health: Health::Good, detail },
-        Err(error) => Finding { subject, health: Health::Bad, detail: format!("{error:#}") },
+        Ok(detail) => Finding {
+            subject,
+            health: Health::Good,
+            detail,
+        },
+        Err(error) => Finding {
+            subject,
+            health: Health::Bad,
+            detail: format!("{error:#}"),
+        },
     }
 }
 
 fn off(subject: &'static str, reason: &str) -> Finding {
-    Finding { subject, health: Health::Off, detail: reason.to_owned() }
+    Finding {
+        subject,
+        health: Health::Off,
+        detail: reason.to_owned(),
+    }
 }
 
 #[cfg(test)]
@@ -264,16 +373,32 @@ mod tests {
 
     #[test]
     fn a_port_beside_its_bridge_or_any_is_needless() {
-        let names = |text: &str| text.split_whitespace().map(str::to_owned).collect::<Vec<_>>();
-        let present = [("br0", ""), ("eth0", "br0"), ("tap0", "br0"), ("eth1", "")].map(|(name, seen_on)| {
-            firewall::Device { name: name.to_owned(), addresses: Vec::new(), seen_on: names(seen_on) }
-        });
+        let names = |text: &str| {
+            text.split_whitespace()
+                .map(str::to_owned)
+                .collect::<Vec<_>>()
+        };
+        let present =
+            [("br0", ""), ("eth0", "br0"), ("tap0", "br0"), ("eth1", "")].map(|(name, seen_on)| {
+                firewall::Device {
+                    name: name.to_owned(),
+                    addresses: Vec::new(),
+                    seen_on: names(seen_on),
+                }
+            });
         let warning = |watched| overlap(&names(watched), &present);
         for watched in ["", "any", "br0 eth1", "eth0 eth1"] {
             assert_eq!(warning(watched), None, "{watched}");
         }
         let pair = warning("eth0 br0").unwrap();
-        assert!(pair.starts_with("br0 already shows the packets of eth0;"), "{pair}");
-        assert!(warning("any br0 eth1").unwrap().ends_with("remove br0, eth1 from sensor.devices"));
+        assert!(
+            pair.starts_with("br0 already shows the packets of eth0;"),
+            "{pair}"
+        );
+        assert!(
+            warning("any br0 eth1")
+                .unwrap()
+                .ends_with("remove br0, eth1 from sensor.devices")
+        );
     }
 }

@@ -110,8 +110,12 @@ impl Client {
     /// Creates a client for the local host that has this configuration.
     pub fn new(config: &Config) -> Result<Self, ClientError> {
         let path = config.data.join(LOCAL_TOKEN);
-        let token = std::fs::read_to_string(&path).map_err(|source| ClientError::Token { path, source })?;
-        Ok(Self::with_token(Endpoint::local(config)?, token.trim().to_owned()))
+        let token =
+            std::fs::read_to_string(&path).map_err(|source| ClientError::Token { path, source })?;
+        Ok(Self::with_token(
+            Endpoint::local(config)?,
+            token.trim().to_owned(),
+        ))
     }
 
     /// A client that acts with the rights of this token.
@@ -146,7 +150,12 @@ impl Client {
     }
 
     /// Sends one request, with `body` as JSON.
-    pub async fn ask(&self, method: &str, path: &str, body: Option<&Value>) -> Result<Answer, ClientError> {
+    pub async fn ask(
+        &self,
+        method: &str,
+        path: &str,
+        body: Option<&Value>,
+    ) -> Result<Answer, ClientError> {
         let request = self.request(method, path, body)?;
         let length = hyper::body::Body::size_hint(request.body()).lower();
         match send_request(self.open(None).await?, request).await {
@@ -159,7 +168,8 @@ impl Client {
     /// read.
     pub async fn ask_if_unchanged(
         &self,
-        method: &str, path: &str,
+        method: &str,
+        path: &str,
         body: &Value,
         version: u64,
     ) -> Result<Answer, ClientError> {
@@ -171,10 +181,17 @@ impl Client {
     }
 
     /// Uploads a file.
-    pub async fn send_file(&self, path: &str, kind: &str, file: Vec<u8>) -> Result<Answer, ClientError> {
+    pub async fn send_file(
+        &self,
+        path: &str,
+        kind: &str,
+        file: Vec<u8>,
+    ) -> Result<Answer, ClientError> {
         let mut request = self.request("POST", path, None)?;
         let kind = hyper::http::HeaderValue::from_str(kind).map_err(hyper::http::Error::from)?;
-        request.headers_mut().insert(hyper::header::CONTENT_TYPE, kind);
+        request
+            .headers_mut()
+            .insert(hyper::header::CONTENT_TYPE, kind);
         *request.body_mut() = Full::new(Bytes::from(file));
         send_request(self.open(None).await?, request).await
     }
@@ -193,16 +210,24 @@ impl Client {
         let status = response.status();
         let mut problem = Vec::new();
         while let Some(frame) = response.frame().await {
-            let Ok(part) = frame?.into_data() else { continue };
+            let Ok(part) = frame?.into_data() else {
+                continue;
+            };
             if status.is_success() {
-                out.write_all(&part).map_err(|error| ClientError::Body(error.into()))?;
+                out.write_all(&part)
+                    .map_err(|error| ClientError::Body(error.into()))?;
             } else if problem.len() < MAX_ANSWER {
                 problem.extend_from_slice(&part);
             }
         }
         driver.abort();
         let body = serde_json::from_slice(&problem).unwrap_or(Value::Null);
-        Ok(Answer { status: status.as_u16(), body, behind: None, tag: None })
+        Ok(Answer {
+            status: status.as_u16(),
+            body,
+            behind: None,
+            tag: None,
+        })
     }
 
     fn request(
@@ -216,7 +241,10 @@ impl Client {
             .method(method)
             .uri(format!("/api/v1{path}"))
             .header("host", &self.endpoint.authority)
-            .header("user-agent", concat!("palisade/", env!("CARGO_PKG_VERSION")))
+            .header(
+                "user-agent",
+                concat!("palisade/", env!("CARGO_PKG_VERSION")),
+            )
             .header("authorization", format!("Bearer {}", self.token))
             .header("content-type", "application/json")
             .body(Full::new(Bytes::from(bytes)))?)
@@ -246,12 +274,20 @@ impl Pages {
         let stream = TokioIo::new(self.client.open(None).await?);
         let (sender, connection) = hyper::client::conn::http1::handshake(stream).await?;
         tokio::spawn(connection);
-        exchange(self.open.insert(sender), self.client.request("GET", path, None)?).await
+        exchange(
+            self.open.insert(sender),
+            self.client.request("GET", path, None)?,
+        )
+        .await
     }
 }
 
-async fn send_request(stream: Box<dyn Stream>, request: Request<Full<Bytes>>) -> Result<Answer, ClientError> {
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
+async fn send_request(
+    stream: Box<dyn Stream>,
+    request: Request<Full<Bytes>>,
+) -> Result<Answer, ClientError> {
+    let (mut sender, connection) =
+        hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     let driver = tokio::spawn(connection);
     let answer = exchange(&mut sender, request).await;
     driver.abort();
@@ -265,24 +301,49 @@ async fn exchange(
     read_answer(sender.send_request(request).await?).await
 }
 
-async fn read_answer(response: hyper::Response<hyper::body::Incoming>) -> Result<Answer, ClientError> {
+async fn read_answer(
+    response: hyper::Response<hyper::body::Incoming>,
+) -> Result<Answer, ClientError> {
     let status = response.status();
-    let behind = response.headers().get("x-behind").and_then(|value| value.to_str().ok()).map(str::to_owned);
-    let tag = response.headers().get(hyper::header::ETAG).and_then(|value| value.to_str().ok());
+    let behind = response
+        .headers()
+        .get("x-behind")
+        .and_then(|value| value.to_str().ok())
+        .map(str::to_owned);
+    let tag = response
+        .headers()
+        .get(hyper::header::ETAG)
+        .and_then(|value| value.to_str().ok());
     let tag = tag.and_then(|text| text.trim_matches('"').parse().ok());
-    let body = Limited::new(response.into_body(), MAX_ANSWER).collect().await.map_err(ClientError::Body)?;
+    let body = Limited::new(response.into_body(), MAX_ANSWER)
+        .collect()
+        .await
+        .map_err(ClientError::Body)?;
     let body = serde_json::from_slice(&body.to_bytes()).unwrap_or(Value::Null);
-    Ok(Answer { status: StatusCode::as_u16(&status), body, behind, tag })
+    Ok(Answer {
+        status: StatusCode::as_u16(&status),
+        body,
+        behind,
+        tag,
+    })
 }
 
 /// Percent-encodes a text for use as a path segment or a query value.
 pub fn escaped(text: &str) -> String {
-    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'@');
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'-')
+        .remove(b'.')
+        .remove(b'_')
+        .remove(b'@');
     utf8_percent_encode(text, ESCAPED).to_string()
 }
 
 /// Parses an argument that becomes a path segment. It must not be empty, since the path would then
 /// name another route.
 pub fn named(text: &str) -> Result<String, &'static str> {
-    if text.trim().is_empty() { Err("it is empty") } else { Ok(text.trim().to_owned()) }
+    if text.trim().is_empty() {
+        Err("it is empty")
+    } else {
+        Ok(text.trim().to_owned())
+    }
 }

@@ -1,6 +1,9 @@
 //! `palisade cluster`: creates a cluster, shows it, and changes its hosts.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it draws an identity")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it draws an identity"
+)]
 
 mod alone;
 mod authority;
@@ -24,10 +27,12 @@ pub use self::membership::enrol;
 pub(crate) use self::membership::{MAX_INVITED, invite};
 use super::print::{or_dash, or_never};
 use super::table::Table;
-use super::{Failure, Format, Host, Received, requests, output, selftest};
+use super::{Failure, Format, Host, Received, output, requests, selftest};
 
 const HOSTS: Table<cluster::Host, 9> = Table {
-    headings: ["ID", "HOST", "ROLE", "STATUS", "APPLIED", "ENFORCED", "CLOCK", "FIREWALL", "SENSOR"],
+    headings: [
+        "ID", "HOST", "ROLE", "STATUS", "APPLIED", "ENFORCED", "CLOCK", "FIREWALL", "SENSOR",
+    ],
     row,
     empty: "no hosts",
 };
@@ -104,7 +109,8 @@ struct MadeHost {
 
 fn init(arguments: Init) -> Result<(), Failure> {
     let mut id = [0; 16];
-    getrandom::fill(&mut id).map_err(|error| anyhow::anyhow!("choose a random cluster id: {error}"))?;
+    getrandom::fill(&mut id)
+        .map_err(|error| anyhow::anyhow!("choose a random cluster id: {error}"))?;
     let host = |(name, address): (String, SocketAddr)| NewHost {
         name,
         address,
@@ -115,13 +121,22 @@ fn init(arguments: Init) -> Result<(), Failure> {
         firewall: FirewallSwitch::On,
     };
     let hosts = arguments.hosts.into_iter().map(host).collect();
-    let cluster = NewCluster { id: ClusterId::new(id), hosts };
+    let cluster = NewCluster {
+        id: ClusterId::new(id),
+        hosts,
+    };
     let made = provision::provision(&cluster, &arguments.out)?;
     output::set("cluster", &cluster.id.to_string());
     output::set("ca_key", &arguments.out.join("ca.key").to_string_lossy());
     for host in &made {
         let configuration = host.configuration.to_string_lossy().into_owned();
-        output::push("hosts", &MadeHost { id: host.host.to_string(), configuration });
+        output::push(
+            "hosts",
+            &MadeHost {
+                id: host.host.to_string(),
+                configuration,
+            },
+        );
         println!("host {}: {}", host.host, host.configuration.display());
     }
     if arguments.devices.is_empty() {
@@ -138,21 +153,29 @@ fn init(arguments: Init) -> Result<(), Failure> {
 }
 
 fn named_address(text: &str) -> Result<(String, SocketAddr), String> {
-    let (name, address) =
-        text.split_once('=').ok_or("write NAME=ADDRESS:PORT, such as proc1=10.0.0.1:7100")?;
-    let address =
-        address.parse().map_err(|_| format!("'{address}' is not ADDRESS:PORT, such as 10.0.0.1:7100"))?;
+    let (name, address) = text
+        .split_once('=')
+        .ok_or("write NAME=ADDRESS:PORT, such as proc1=10.0.0.1:7100")?;
+    let address = address
+        .parse()
+        .map_err(|_| format!("'{address}' is not ADDRESS:PORT, such as 10.0.0.1:7100"))?;
     Ok((name.to_owned(), address))
 }
 
 fn status(arguments: &Status) -> Result<(), Failure> {
-    let path = if arguments.state_hash { "/cluster?state_hash=true" } else { "/cluster" };
+    let path = if arguments.state_hash {
+        "/cluster?state_hash=true"
+    } else {
+        "/cluster"
+    };
     let cluster: Received<Cluster> = requests::get(&arguments.host, path)?;
     if arguments.format == Format::Json {
         output::document(&cluster);
     } else {
         print_cluster(&cluster);
-        for note in &server_notes(&cluster) { println!("{note}"); }
+        for note in &server_notes(&cluster) {
+            println!("{note}");
+        }
         print_protection(&cluster.hosts);
         print_alerts(&cluster.hosts);
     }
@@ -164,7 +187,11 @@ pub fn verdict(cluster: &Cluster) -> Result<(), Failure> {
     if cluster.removed {
         return Err(Failure::Removed);
     }
-    if cluster.leader.is_none() { Err(Failure::NoLeader) } else { diverged(cluster) }
+    if cluster.leader.is_none() {
+        Err(Failure::NoLeader)
+    } else {
+        diverged(cluster)
+    }
 }
 
 /// Fails if one of the host's projections (state derived from the log) has ever diverged from the
@@ -182,7 +209,10 @@ fn diverged(cluster: &Cluster) -> Result<(), Failure> {
 
 fn print_cluster(cluster: &Cluster) {
     println!("{}", cluster_line(cluster));
-    HOSTS.print(&Vec::from_iter(cluster.hosts.iter().cloned().map(Received::from)), Format::Text);
+    HOSTS.print(
+        &Vec::from_iter(cluster.hosts.iter().cloned().map(Received::from)),
+        Format::Text,
+    );
     for host in &cluster.hosts {
         let cluster::HostFirewall { mode, reason } = &host.firewall;
         if let Some(unknown) = unknown_since(host) {
@@ -200,8 +230,9 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
     let of_host = |host: &cluster::Host| {
         let name = &host.name;
         let until = host.long_lease_until.as_ref();
-        let drained =
-            format!("drained, so it takes no new servers; `palisade host undrain {name}` ends that");
+        let drained = format!(
+            "drained, so it takes no new servers; `palisade host undrain {name}` ends that"
+        );
         let stopped = match parsed(&cluster.now) < until.and_then(parsed) {
             true => {
                 format!(
@@ -209,7 +240,10 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
                     or_never(until)
                 )
             }
-            false => format!("Palisade has stopped in order; its long lease ended at {}", or_never(until)),
+            false => format!(
+                "Palisade has stopped in order; its long lease ended at {}",
+                or_never(until)
+            ),
         };
         let old = "keeps the old waits: a takeover from it also waits for the server's grace period, since it cannot \
                    fence servers (an older host in the cluster, engine service or kernel)";
@@ -219,7 +253,10 @@ pub fn server_notes(cluster: &Cluster) -> Vec<String> {
             (host.unplugs == Some(false), old.to_owned()),
         ];
         Vec::from_iter(
-            notes.into_iter().filter(|(applies, _)| *applies).map(|(_, note)| format!("{name}: {note}")),
+            notes
+                .into_iter()
+                .filter(|(applies, _)| *applies)
+                .map(|(_, note)| format!("{name}: {note}")),
         )
     };
     cluster.hosts.iter().flat_map(of_host).collect()
@@ -242,9 +279,18 @@ fn print_alerts(hosts: &[cluster::Host]) {
 }
 
 fn cluster_line(cluster: &Cluster) -> String {
-    let Cluster { cluster_id, term, commit, state_hash, .. } = cluster;
+    let Cluster {
+        cluster_id,
+        term,
+        commit,
+        state_hash,
+        ..
+    } = cluster;
     let line = format!("cluster {cluster_id}   term {term}   commit {commit}");
-    match state_hash.as_ref().and_then(|state| Some((state.hash.get(..16)?, state.index))) {
+    match state_hash
+        .as_ref()
+        .and_then(|state| Some((state.hash.get(..16)?, state.index)))
+    {
         Some((state, index)) => format!("{line}   state {state} at {index}"),
         None => line,
     }
@@ -272,7 +318,11 @@ pub fn span(time: Duration) -> String {
 
 /// A host's role in consensus, and whether it is a witness.
 pub(crate) fn role(host: &cluster::Host) -> String {
-    format!("{}{}", host.role, if host.witness { " (witness)" } else { "" })
+    format!(
+        "{}{}",
+        host.role,
+        if host.witness { " (witness)" } else { "" }
+    )
 }
 
 /// A host's table row. The last report of a silent host may be outdated, and is left out.
@@ -285,15 +335,27 @@ fn row(host: &cluster::Host) -> [String; 9] {
         host.status.to_string(),
         or_dash(known.and_then(|host| host.applied)),
         or_dash(known.and_then(|host| host.enforced)),
-        or_dash(known.and_then(|host| host.clock_offset_ms).map(|skew| format!("{skew:+} ms"))),
-        known.map_or("unknown", |host| host.firewall.mode.as_str()).to_owned(),
-        or_dash(known.and_then(|host| host.sensor.as_ref()).map(|sensor| &sensor.source)),
+        or_dash(
+            known
+                .and_then(|host| host.clock_offset_ms)
+                .map(|skew| format!("{skew:+} ms")),
+        ),
+        known
+            .map_or("unknown", |host| host.firewall.mode.as_str())
+            .to_owned(),
+        or_dash(
+            known
+                .and_then(|host| host.sensor.as_ref())
+                .map(|sensor| &sensor.source),
+        ),
     ]
 }
 
 #[cfg(test)]
 mod tests {
-    use api_types::cluster::{ConsensusRole, FirewallMode, HostFirewall, Presence, Sensor, StateHash};
+    use api_types::cluster::{
+        ConsensusRole, FirewallMode, HostFirewall, Presence, Sensor, StateHash,
+    };
 
     use super::*;
 
@@ -310,17 +372,31 @@ mod tests {
             status: Presence::Active,
             applied: Some(12),
             clock_offset_ms: Some(-3),
-            firewall: HostFirewall { mode: FirewallMode::Unknown, reason: String::new() },
+            firewall: HostFirewall {
+                mode: FirewallMode::Unknown,
+                reason: String::new(),
+            },
             ..Default::default()
         }
     }
 
     #[test]
     fn the_clusters_line_has_the_state_and_its_index() {
-        let state_hash = Some(StateHash { index: 7, hash: "00112233445566778899aabbccddeeff".to_owned() });
-        let mut cluster =
-            Cluster { cluster_id: "09".to_owned(), term: 2, commit: 8, state_hash, ..Cluster::default() };
-        assert_eq!(cluster_line(&cluster), "cluster 09   term 2   commit 8   state 0011223344556677 at 7");
+        let state_hash = Some(StateHash {
+            index: 7,
+            hash: "00112233445566778899aabbccddeeff".to_owned(),
+        });
+        let mut cluster = Cluster {
+            cluster_id: "09".to_owned(),
+            term: 2,
+            commit: 8,
+            state_hash,
+            ..Cluster::default()
+        };
+        assert_eq!(
+            cluster_line(&cluster),
+            "cluster 09   term 2   commit 8   state 0011223344556677 at 7"
+        );
         cluster.state_hash = None;
         assert_eq!(cluster_line(&cluster), "cluster 09   term 2   commit 8");
     }
@@ -329,14 +405,29 @@ mod tests {
     fn a_drain_a_long_lease_and_old_waits_each_get_a_line() {
         let long_lease_until = Some(at("2026-01-02T11:00:00Z"));
         let hosts = vec![
-            cluster::Host { draining: true, long_lease_until, unplugs: Some(true), ..host(1) },
-            cluster::Host { unplugs: Some(false), ..host(2) },
+            cluster::Host {
+                draining: true,
+                long_lease_until,
+                unplugs: Some(true),
+                ..host(1)
+            },
+            cluster::Host {
+                unplugs: Some(false),
+                ..host(2)
+            },
             host(3),
         ];
-        let mut cluster = Cluster { now: at("2026-01-02T10:00:00Z"), hosts, ..Cluster::default() };
+        let mut cluster = Cluster {
+            now: at("2026-01-02T10:00:00Z"),
+            hosts,
+            ..Cluster::default()
+        };
         let [drained, stopped, old] = server_notes(&cluster).try_into().unwrap();
         assert!(drained.starts_with("h1: drained") && old.starts_with("h2: keeps the old waits"));
-        assert!(stopped.ends_with("run on until 2026-01-02 11:00:00 UTC"), "{stopped}");
+        assert!(
+            stopped.ends_with("run on until 2026-01-02 11:00:00 UTC"),
+            "{stopped}"
+        );
         cluster.now = at("2026-01-02T11:00:01Z");
         assert!(server_notes(&cluster)[1].contains("its long lease ended"));
     }
@@ -344,9 +435,17 @@ mod tests {
     #[test]
     fn a_host_that_diverged_is_a_failure() {
         assert!(diverged(&Cluster::default()).is_ok());
-        let failure =
-            diverged(&Cluster { diverged: vec!["views@1".to_owned()], ..Cluster::default() }).unwrap_err();
-        assert!(failure.to_string().starts_with("DIVERGED: views@1 of this host differed"), "{failure}");
+        let failure = diverged(&Cluster {
+            diverged: vec!["views@1".to_owned()],
+            ..Cluster::default()
+        })
+        .unwrap_err();
+        assert!(
+            failure
+                .to_string()
+                .starts_with("DIVERGED: views@1 of this host differed"),
+            "{failure}"
+        );
     }
 
     #[test]
@@ -356,15 +455,25 @@ mod tests {
             enforced: Some(12),
             last_heard_ms: Some(130_000),
             unknown_since: Some(at("2026-01-02T10:31:04.000000Z")),
-            firewall: HostFirewall { mode: FirewallMode::Enforcing, reason: String::new() },
-            sensor: Some(Sensor { source: "eth0".to_owned(), ..Sensor::default() }),
+            firewall: HostFirewall {
+                mode: FirewallMode::Enforcing,
+                reason: String::new(),
+            },
+            sensor: Some(Sensor {
+                source: "eth0".to_owned(),
+                ..Sensor::default()
+            }),
             ..host(2)
         };
         assert_eq!(row(&host).join(" "), "2 h2 - unknown - - - unknown -");
         let said = "unknown since 2026-01-02 10:31:04 UTC, last heard 2 min ago";
         assert_eq!(unknown_since(&host).as_deref(), Some(said));
         host.last_heard_ms = None;
-        assert!(unknown_since(&host).unwrap().ends_with(", no contact since this host started"));
+        assert!(
+            unknown_since(&host)
+                .unwrap()
+                .ends_with(", no contact since this host started")
+        );
         host.unknown_since = None;
         assert_eq!(unknown_since(&host), None);
         assert_eq!(row(&host)[7..], ["enforcing", "eth0"]);
@@ -372,6 +481,9 @@ mod tests {
 
     #[test]
     fn a_host_without_a_report_has_the_same_columns() {
-        assert_eq!(row(&host(1)).join(" "), "1 h1 leader active 12 - -3 ms unknown -");
+        assert_eq!(
+            row(&host(1)).join(" "),
+            "1 h1 leader active 12 - -3 ms unknown -"
+        );
     }
 }

@@ -13,13 +13,14 @@ pub mod ceph;
 pub mod certificate;
 mod copy;
 pub mod customer_list;
+pub mod customer_protection;
 pub mod customers;
 pub(crate) mod datasets;
 pub mod deleted;
+mod display;
 pub mod drain;
 mod exec;
 mod failover;
-pub mod metrics;
 mod forwards;
 mod health;
 pub mod host_usage;
@@ -28,10 +29,11 @@ pub mod image;
 mod limits;
 mod listing;
 mod logs;
+pub mod metrics;
+mod move_warnings;
+mod multiple_servers;
 pub mod network;
 pub mod outages;
-pub mod customer_protection;
-mod move_warnings;
 mod ports;
 mod power;
 pub mod quotas;
@@ -39,9 +41,8 @@ pub mod readiness;
 pub mod replication;
 mod safety;
 mod schedule;
+pub mod server;
 mod service;
-mod multiple_servers;
-mod display;
 pub mod site;
 mod snapshots;
 pub mod storage;
@@ -50,7 +51,6 @@ pub mod tasks;
 mod test_call;
 mod updates;
 pub mod usage;
-pub mod server;
 mod whole_host;
 
 use std::fmt::Display;
@@ -65,9 +65,9 @@ use projections::read::moment;
 use serde::de::{DeserializeOwned, IgnoredAny};
 use serde::{Deserialize, Serialize};
 
-use super::requests::{Received, get, send, send_empty};
 use super::client::{escaped, named};
 use super::print::plain;
+use super::requests::{Received, get, send, send_empty};
 use super::{Failure, Format, Host};
 
 /// The options that all `list` commands share.
@@ -97,14 +97,20 @@ fn resource_path(folder: &str, name: &str) -> String {
 
 /// The query of a request, with the parameters that have a value.
 fn query_string(parameters: &[(&str, Option<&str>)]) -> String {
-    let given = parameters.iter().filter_map(|(name, value)| Some(format!("{name}={}", escaped((*value)?))));
+    let given = parameters
+        .iter()
+        .filter_map(|(name, value)| Some(format!("{name}={}", escaped((*value)?))));
     given.collect::<Vec<_>>().join("&")
 }
 
 /// Formats parameters to append to a query: empty, or beginning with `&`.
 fn more_parameters(parameters: &[(&str, Option<&str>)]) -> String {
     let query = query_string(parameters);
-    if query.is_empty() { query } else { format!("&{query}") }
+    if query.is_empty() {
+        query
+    } else {
+        format!("&{query}")
+    }
 }
 
 /// What `--sort` and `--reverse` append to a query.
@@ -115,12 +121,21 @@ fn sort_order(key: Option<&str>, is_reversed: bool) -> String {
 
 /// Concatenates the lists for the servers in `--servers`, or fetches the list for all servers.
 /// `get` appends its argument to its query.
-fn of_servers<T>(names: &[String], get: impl Fn(&str) -> Result<Vec<T>, Failure>) -> Result<Vec<T>, Failure> {
+fn of_servers<T>(
+    names: &[String],
+    get: impl Fn(&str) -> Result<Vec<T>, Failure>,
+) -> Result<Vec<T>, Failure> {
     if names.is_empty() {
         return get("");
     }
-    let lists = names.iter().map(|name| get(&more_parameters(&[("vps", Some(name))])));
-    Ok(lists.collect::<Result<Vec<_>, _>>()?.into_iter().flatten().collect())
+    let lists = names
+        .iter()
+        .map(|name| get(&more_parameters(&[("vps", Some(name))])));
+    Ok(lists
+        .collect::<Result<Vec<_>, _>>()?
+        .into_iter()
+        .flatten()
+        .collect())
 }
 
 /// The items of a list that has one page.
@@ -163,35 +178,57 @@ struct Amount<T>(Option<T>);
 
 impl Amount<u64> {
     fn size(typed: &str) -> Result<Self, String> {
-        (typed != "default").then(|| parse_size_or_zero(typed)).transpose().map(Self)
+        (typed != "default")
+            .then(|| parse_size_or_zero(typed))
+            .transpose()
+            .map(Self)
     }
 }
 
 impl<T: FromStr> Amount<T> {
     fn number(typed: &str) -> Result<Self, &'static str> {
-        let number = (typed != "default").then(|| typed.trim().parse()).transpose();
-        number.map(Self).map_err(|_| "not a number, such as 10, or the word default")
+        let number = (typed != "default")
+            .then(|| typed.trim().parse())
+            .transpose();
+        number
+            .map(Self)
+            .map_err(|_| "not a number, such as 10, or the word default")
     }
 }
 
 /// Reads a size, or a 0 without a unit.
 fn parse_size_or_zero(typed: &str) -> Result<u64, String> {
-    if typed.trim() == "0" { Ok(0) } else { parse_size(typed) }
+    if typed.trim() == "0" {
+        Ok(0)
+    } else {
+        parse_size(typed)
+    }
 }
 
 /// Reads a size such as `512M` or `1.5GiB`, in powers of 1024.
 fn parse_size(typed: &str) -> Result<u64, String> {
     let typed = typed.trim();
-    let (number, unit) =
-        typed.split_at(typed.find(|letter: char| letter.is_alphabetic()).unwrap_or(typed.len()));
-    let shift = match unit.to_ascii_uppercase().trim_end_matches('B').trim_end_matches('I') {
+    let (number, unit) = typed.split_at(
+        typed
+            .find(|letter: char| letter.is_alphabetic())
+            .unwrap_or(typed.len()),
+    );
+    let shift = match unit
+        .to_ascii_uppercase()
+        .trim_end_matches('B')
+        .trim_end_matches('I')
+    {
         "K" => 10,
         "M" => 20,
         "G" => 30,
         "T" => 40,
         _ => return Err("not a size with its unit, such as 64M or 8G".to_owned()),
     };
-    let number = number.trim().parse::<f64>().ok().filter(|number| (0.0..1e7).contains(number));
+    let number = number
+        .trim()
+        .parse::<f64>()
+        .ok()
+        .filter(|number| (0.0..1e7).contains(number));
     let number = number.ok_or("not a size, such as 64M or 8G")?;
     Ok((number * (1_u64 << shift) as f64) as u64)
 }
@@ -202,7 +239,11 @@ fn format_optional_bytes(count: Option<u64>) -> String {
 }
 
 fn format_millis(millis: u64) -> String {
-    if millis < 10_000 { format!("{:.1} s", millis as f64 / 1_000.0) } else { format_seconds(millis / 1_000) }
+    if millis < 10_000 {
+        format!("{:.1} s", millis as f64 / 1_000.0)
+    } else {
+        format_seconds(millis / 1_000)
+    }
 }
 
 fn format_time(Time(at): &Time) -> String {
@@ -211,7 +252,8 @@ fn format_time(Time(at): &Time) -> String {
 
 /// Makes an optional string from the API safe to print; `None` gives an empty string.
 fn text_or_empty(text: Option<&impl Display>) -> String {
-    text.map(|text| plain(&text.to_string())).unwrap_or_default()
+    text.map(|text| plain(&text.to_string()))
+        .unwrap_or_default()
 }
 
 /// Turns a word of the API such as `too_late` into `too late`.
@@ -236,8 +278,12 @@ fn format_missing_prerequisite(Lack { what, remedy, .. }: &Lack) -> String {
 
 /// Prints names and values in two columns, and skips rows whose value is empty.
 fn print_name_value_rows(facts: &[(&str, String)]) {
-    let width =
-        facts.iter().filter(|(_, value)| !value.is_empty()).map(|(name, _)| name.len()).max().unwrap_or(0);
+    let width = facts
+        .iter()
+        .filter(|(_, value)| !value.is_empty())
+        .map(|(name, _)| name.len())
+        .max()
+        .unwrap_or(0);
     for (name, value) in facts.iter().filter(|(_, value)| !value.is_empty()) {
         println!("{name:<width$}  {value}");
     }
@@ -249,8 +295,12 @@ mod tests {
 
     #[test]
     fn sizes_need_their_unit() {
-        for (typed, bytes) in [("64M", 64 << 20), ("8g", 8 << 30), ("1.5 GiB", 3 << 29), ("512MB", 512 << 20)]
-        {
+        for (typed, bytes) in [
+            ("64M", 64 << 20),
+            ("8g", 8 << 30),
+            ("1.5 GiB", 3 << 29),
+            ("512MB", 512 << 20),
+        ] {
             assert_eq!(parse_size(typed), Ok(bytes));
         }
         for typed in ["64", "", "G", "-1G", "1e30T", "8X", "NaN"] {

@@ -3,8 +3,8 @@
 use clap::{Args, Subcommand};
 
 use super::client::named;
-use super::compute::customers::{self, Description};
 use super::compute::customer_protection::{Countries, CustomerClient};
+use super::compute::customers::{self, Description};
 use super::compute::quotas::{self, Quotas};
 use super::compute::{customer_list, deleted};
 use super::{Failure, Format, Host};
@@ -95,26 +95,37 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => customers::add(arguments)?,
         Command::List(arguments) => customer_list::run(arguments)?,
-        Command::Show { customer: Named { name, host }, format } => quotas::show(host, name, *format)?,
-        Command::Set { customer: Named { name, host }, description, quotas } => {
-            customers::set(host, name, description, quotas)?
-        }
-        Command::Countries { customer: Named { name, host }, countries } => {
-            CustomerClient { host, name }.countries(countries)?
-        }
-        Command::ForgottenLines { customer: Named { name, host }, format } => {
-            CustomerClient { host, name }.forgotten_lines(*format)?
-        }
-        Command::Suspend { customer: Named { name, host }, reason } => {
-            customers::suspend(host, name, reason.as_deref())?
-        }
+        Command::Show {
+            customer: Named { name, host },
+            format,
+        } => quotas::show(host, name, *format)?,
+        Command::Set {
+            customer: Named { name, host },
+            description,
+            quotas,
+        } => customers::set(host, name, description, quotas)?,
+        Command::Countries {
+            customer: Named { name, host },
+            countries,
+        } => CustomerClient { host, name }.countries(countries)?,
+        Command::ForgottenLines {
+            customer: Named { name, host },
+            format,
+        } => CustomerClient { host, name }.forgotten_lines(*format)?,
+        Command::Suspend {
+            customer: Named { name, host },
+            reason,
+        } => customers::suspend(host, name, reason.as_deref())?,
         Command::Resume(Named { name, host }) => customers::resume(host, name)?,
-        Command::Remove { customer: Named { name, host }, yes, purge } => {
-            customers::remove(host, name, *yes, *purge)?
-        }
-        Command::Undelete { customer: Named { name, host }, new } => {
-            deleted::undelete_customer(host, name, new.as_ref())?
-        }
+        Command::Remove {
+            customer: Named { name, host },
+            yes,
+            purge,
+        } => customers::remove(host, name, *yes, *purge)?,
+        Command::Undelete {
+            customer: Named { name, host },
+            new,
+        } => deleted::undelete_customer(host, name, new.as_ref())?,
     }
     Ok(())
 }

@@ -63,8 +63,16 @@ struct Remove {
 pub(crate) fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
     match command {
         None => show(list),
-        Some(Command::Set(Set { network, name, customer, host })) => {
-            let body = PutEndpoint { name: name.clone(), customer: customer.clone() };
+        Some(Command::Set(Set {
+            network,
+            name,
+            customer,
+            host,
+        })) => {
+            let body = PutEndpoint {
+                name: name.clone(),
+                customer: customer.clone(),
+            };
             requests::send::<Written>(host, "PUT", &path(network), &body)?;
             println!("{network} is named {name}");
             Ok(())
@@ -83,8 +91,14 @@ fn path(network: &IpNet) -> String {
 
 fn show(List { format, host }: &List) -> Result<(), Failure> {
     let empty = "no names; add one with `palisade settings endpoints set ADDRESS NAME`";
-    let table = Table { headings: ["NETWORK", "NAME", "CUSTOMER"], row, empty };
-    table.print_pages(host, "/endpoints?sort=network&", None, *format).map(drop)
+    let table = Table {
+        headings: ["NETWORK", "NAME", "CUSTOMER"],
+        row,
+        empty,
+    };
+    table
+        .print_pages(host, "/endpoints?sort=network&", None, *format)
+        .map(drop)
 }
 
 fn row(endpoint: &Endpoint) -> [String; 3] {
@@ -109,7 +123,13 @@ mod tests {
 
     #[test]
     fn the_slash_of_a_network_is_no_part_of_the_path() {
-        assert_eq!(path(&"10.1.0.0/16".parse().unwrap()), "/endpoints/10.1.0.0%2F16");
-        assert_eq!(path(&"2001:db8::1/128".parse().unwrap()), "/endpoints/2001:db8::1%2F128");
+        assert_eq!(
+            path(&"10.1.0.0/16".parse().unwrap()),
+            "/endpoints/10.1.0.0%2F16"
+        );
+        assert_eq!(
+            path(&"2001:db8::1/128".parse().unwrap()),
+            "/endpoints/2001:db8::1%2F128"
+        );
     }
 }

@@ -70,9 +70,13 @@ impl From<ClientError> for Failure {
 impl From<ProvisionError> for Failure {
     fn from(error: ProvisionError) -> Self {
         match error {
-            ProvisionError::Name { .. } | ProvisionError::Host { .. } => Self::Usage(error.to_string()),
+            ProvisionError::Name { .. } | ProvisionError::Host { .. } => {
+                Self::Usage(error.to_string())
+            }
             ProvisionError::Used { .. } => Self::Refused(error.to_string()),
-            ProvisionError::Certificate { .. } | ProvisionError::Write { .. } => Self::Failed(error.into()),
+            ProvisionError::Certificate { .. } | ProvisionError::Write { .. } => {
+                Self::Failed(error.into())
+            }
         }
     }
 }

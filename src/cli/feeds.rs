@@ -5,8 +5,8 @@ use api_types::protection::{Feed, FeedFailure, FeedFile, PostFeed};
 use clap::{Args, Subcommand};
 
 use super::address::seconds;
-use super::requests::Received;
 use super::print::{self, or_never};
+use super::requests::Received;
 use super::table::Table;
 use super::{Failure, Format, Host, requests};
 
@@ -77,12 +77,23 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::List(arguments) => list(arguments),
         Command::Show(Named { name, host }) => {
-            let feed =
-                TABLE.print_named(requests::get::<api_types::List<_>>(host, "/feeds")?.items, "feeds", name)?;
-            if let Some(line) = &failure(&feed) { println!("{line}"); }
+            let feed = TABLE.print_named(
+                requests::get::<api_types::List<_>>(host, "/feeds")?.items,
+                "feeds",
+                name,
+            )?;
+            if let Some(line) = &failure(&feed) {
+                println!("{line}");
+            }
             Ok(())
         }
-        Command::Add(Add { name, url, lasts, mode, host }) => {
+        Command::Add(Add {
+            name,
+            url,
+            lasts,
+            mode,
+            host,
+        }) => {
             let body = PostFeed {
                 name: name.clone(),
                 url: url.clone(),
@@ -109,7 +120,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 
 /// The API path of a feed. A feed's name has no characters that need escaping.
 fn path(name: &str) -> String {
-    let plain = name.chars().filter(|character| character.is_ascii_alphanumeric() || *character == '-');
+    let plain = name
+        .chars()
+        .filter(|character| character.is_ascii_alphanumeric() || *character == '-');
     format!("/feeds/{}", plain.collect::<String>())
 }
 
@@ -117,7 +130,9 @@ fn list(List { format, host }: &List) -> Result<(), Failure> {
     let feeds = requests::get::<api_types::List<Received<Feed>>>(host, "/feeds")?.items;
     TABLE.print(&feeds, *format);
     if *format == Format::Text {
-        for line in feeds.iter().filter_map(|feed| failure(feed)) { println!("{line}"); }
+        for line in feeds.iter().filter_map(|feed| failure(feed)) {
+            println!("{line}");
+        }
     }
     Ok(())
 }
@@ -125,23 +140,40 @@ fn list(List { format, host }: &List) -> Result<(), Failure> {
 fn row(feed: &Feed) -> [String; 4] {
     let last = match &feed.file {
         None => "not fetched yet".to_owned(),
-        Some(FeedFile { entries, left_out, at, until, holds }) => {
+        Some(FeedFile {
+            entries,
+            left_out,
+            at,
+            until,
+            holds,
+        }) => {
             let verb = if *holds { "valid until" } else { "expired at" };
             let at = or_never(Some(at));
             let until = or_never(Some(until));
             format!("{entries} entries ({left_out} left out) of {at}, {verb} {until}")
         }
     };
-    [feed.name.clone(), feed.mode.to_string(), last, feed.url.clone()]
+    [
+        feed.name.clone(),
+        feed.mode.to_string(),
+        last,
+        feed.url.clone(),
+    ]
 }
 
 /// Why the last fetch of a feed has failed, if it has.
 fn failure(feed: &Feed) -> Option<String> {
     let FeedFailure { since, reason } = feed.failure.as_ref()?;
-    let next = feed.next_fetch.as_ref().map(|next| format!("; next attempt at {}", or_never(Some(next))));
+    let next = feed
+        .next_fetch
+        .as_ref()
+        .map(|next| format!("; next attempt at {}", or_never(Some(next))));
     let since = or_never(Some(since));
     let next = next.unwrap_or_default();
-    Some(print::plain(&format!("{}: since {since}: {reason}{next}", feed.name)))
+    Some(print::plain(&format!(
+        "{}: since {since}: {reason}{next}",
+        feed.name
+    )))
 }
 
 #[cfg(test)]
@@ -157,13 +189,26 @@ mod tests {
         let shown = "2026-01-02 03:04:05 UTC";
         let feed = Feed {
             name: "neighbours".into(),
-            file: Some(FeedFile { entries: 7, left_out: 1, at: at.clone(), until: at.clone(), holds: false }),
-            failure: Some(FeedFailure { since: at.clone(), reason: "the server says 404".into() }),
+            file: Some(FeedFile {
+                entries: 7,
+                left_out: 1,
+                at: at.clone(),
+                until: at.clone(),
+                holds: false,
+            }),
+            failure: Some(FeedFailure {
+                since: at.clone(),
+                reason: "the server says 404".into(),
+            }),
             next_fetch: Some(at),
             ..Feed::default()
         };
-        assert_eq!(row(&feed)[2], format!("7 entries (1 left out) of {shown}, expired at {shown}"));
-        let failed = format!("neighbours: since {shown}: the server says 404; next attempt at {shown}");
+        assert_eq!(
+            row(&feed)[2],
+            format!("7 entries (1 left out) of {shown}, expired at {shown}")
+        );
+        let failed =
+            format!("neighbours: since {shown}: the server says 404; next attempt at {shown}");
         assert_eq!(failure(&feed), Some(failed));
         let fresh = Feed {
             name: "new".into(),
@@ -171,7 +216,10 @@ mod tests {
             url: "https://b.example".into(),
             ..Feed::default()
         };
-        assert_eq!(row(&fresh), ["new", "observe", "not fetched yet", "https://b.example"]);
+        assert_eq!(
+            row(&fresh),
+            ["new", "observe", "not fetched yet", "https://b.example"]
+        );
         assert_eq!(failure(&fresh), None);
     }
 }

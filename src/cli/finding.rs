@@ -32,9 +32,16 @@ pub fn report(findings: &[Finding], format: Format) -> Result<(), Failure> {
     for finding in findings {
         print(finding, format);
     }
-    match findings.iter().filter(|finding| finding.health == Health::Bad).count() {
+    match findings
+        .iter()
+        .filter(|finding| finding.health == Health::Bad)
+        .count()
+    {
         0 => Ok(()),
-        bad => Err(Failure::Failed(anyhow::anyhow!("{bad} of {} checks failed", findings.len()))),
+        bad => Err(Failure::Failed(anyhow::anyhow!(
+            "{bad} of {} checks failed",
+            findings.len()
+        ))),
     }
 }
 
@@ -47,6 +54,10 @@ fn print(finding: &Finding, format: Format) {
     };
     match format {
         Format::Text => println!("{health:<8} {:<10} {}", finding.subject, finding.detail),
-        Format::Json => output::item(&Line { check: finding.subject, health, detail: &finding.detail }),
+        Format::Json => output::item(&Line {
+            check: finding.subject,
+            health,
+            detail: &finding.detail,
+        }),
     }
 }

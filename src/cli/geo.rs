@@ -12,7 +12,7 @@ use clap::{Args, Subcommand};
 use serde::{Deserialize, Serialize};
 
 use super::requests::Received;
-use super::{Failure, Format, Host, requests, block_on, output};
+use super::{Failure, Format, Host, block_on, output, requests};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -73,12 +73,20 @@ fn status(Status { format, host }: &Status) -> Result<(), Failure> {
     let geo: Received<Geo> = requests::get(host, "/geo")?;
     if *format == Format::Json {
         let hosts = requests::get::<List<HostDatabase>>(host, "/hosts")?.items;
-        output::document(&Databases { cluster: geo, hosts });
+        output::document(&Databases {
+            cluster: geo,
+            hosts,
+        });
         return Ok(());
     }
     let hosts: List<cluster::Host> = requests::get(host, "/hosts")?;
     match &geo.database {
-        Some(GeoDatabase { digest, built_at, by, .. }) => {
+        Some(GeoDatabase {
+            digest,
+            built_at,
+            by,
+            ..
+        }) => {
             println!("cluster: {}, chosen by {by}", described(digest, built_at))
         }
         None => println!("cluster: no database chosen, so each host uses its own"),
@@ -91,7 +99,13 @@ fn status(Status { format, host }: &Status) -> Result<(), Failure> {
     Ok(())
 }
 
-fn update(Update { file, confirm, host }: &Update) -> Result<(), Failure> {
+fn update(
+    Update {
+        file,
+        confirm,
+        host,
+    }: &Update,
+) -> Result<(), Failure> {
     let confirm = if *confirm { "?confirm=true" } else { "" };
     let answer: Result<GeoChosen, Failure> = match file {
         None => requests::send_empty(host, "POST", &format!("/geo/fetch{confirm}")),
@@ -99,11 +113,17 @@ fn update(Update { file, confirm, host }: &Update) -> Result<(), Failure> {
             let bytes = std::fs::read(path).with_context(|| format!("read {}", path.display()))?;
             let client = host.client()?;
             let path = format!("/geo/database{confirm}");
-            requests::read_change(block_on(client.send_file(&path, "application/octet-stream", bytes))?)
+            requests::read_change(block_on(client.send_file(
+                &path,
+                "application/octet-stream",
+                bytes,
+            ))?)
         }
     };
     let answer = answer.map_err(|failure| match failure {
-        Failure::Refused(why) if why.contains("confirm it") => Failure::Refused(format!("{why} (--confirm)")),
+        Failure::Refused(why) if why.contains("confirm it") => {
+            Failure::Refused(format!("{why} (--confirm)"))
+        }
         Failure::Failed(_)
         | Failure::Usage(_)
         | Failure::Refused(_)
@@ -111,18 +131,33 @@ fn update(Update { file, confirm, host }: &Update) -> Result<(), Failure> {
         | Failure::Command(_)
         | Failure::Removed => failure,
     })?;
-    let GeoDatabase { digest, built_at, .. } = answer.database;
-    println!("all hosts switch to the database {}", described(&digest, &built_at));
+    let GeoDatabase {
+        digest, built_at, ..
+    } = answer.database;
+    println!(
+        "all hosts switch to the database {}",
+        described(&digest, &built_at)
+    );
     Ok(())
 }
 
 /// The database of a host, and its last problem.
-fn of_host(HostGeo { digest, built_at, problem }: HostGeo) -> String {
+fn of_host(
+    HostGeo {
+        digest,
+        built_at,
+        problem,
+    }: HostGeo,
+) -> String {
     let uses = match digest {
         Some(digest) => described(&digest, &built_at.unwrap_or_default()),
         None => "no database".to_owned(),
     };
-    if problem.is_empty() { uses } else { format!("{uses}; {problem}") }
+    if problem.is_empty() {
+        uses
+    } else {
+        format!("{uses}; {problem}")
+    }
 }
 
 fn described(digest: &str, Time(built_at): &Time) -> String {

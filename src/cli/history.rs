@@ -1,6 +1,9 @@
 //! `palisade history`: everything that the log says of an address, a server, a customer or a host.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it pauses between questions")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it pauses between questions"
+)]
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,7 +17,7 @@ use super::client::{escaped, named};
 use super::lists::network;
 use super::print::{or_never, plain};
 use super::when::{Period, exact};
-use super::{Failure, Format, Host, Received, requests, output};
+use super::{Failure, Format, Host, Received, output, requests};
 
 /// The pause between two polls of `--follow`.
 const FOLLOW_PAUSE: Duration = Duration::from_secs(1);
@@ -50,13 +53,24 @@ struct Page {
     as_of: u64,
 }
 
-pub fn run(Arguments { subject, period, follow, routine, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        subject,
+        period,
+        follow,
+        routine,
+        format,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     period.check()?;
     // Every name contains a letter, so a subject without one was meant as an address.
     let is_address =
         subject.contains(['.', ':', '/']) && !subject.contains(|sign: char| sign.is_alphabetic());
     let address = match network(subject.strip_prefix("address:").unwrap_or(subject)) {
-        Err(wrong) if is_address => return Err(Failure::Usage(format!("'{}' is {wrong}", plain(subject)))),
+        Err(wrong) if is_address => {
+            return Err(Failure::Usage(format!("'{}' is {wrong}", plain(subject))));
+        }
         read => read.ok(),
     };
     let filter = match address {
@@ -90,11 +104,18 @@ pub fn run(Arguments { subject, period, follow, routine, format, host }: &Argume
     if *format == Format::Json {
         return Ok(());
     }
-    let single =
-        address.filter(|network| network.prefix_len() == network.max_prefix_len()).map(|network| network.addr().to_string());
+    let single = address
+        .filter(|network| network.prefix_len() == network.max_prefix_len())
+        .map(|network| network.addr().to_string());
     if is_empty {
-        let name = single.clone().or(address.map(|network| network.to_string())).unwrap_or_else(|| plain(subject));
-        let period = period.words().map(|words| format!(" {words}")).unwrap_or_default();
+        let name = single
+            .clone()
+            .or(address.map(|network| network.to_string()))
+            .unwrap_or_else(|| plain(subject));
+        let period = period
+            .words()
+            .map(|words| format!(" {words}"))
+            .unwrap_or_default();
         println!("the log says nothing of {name}{period}");
     }
     if let Some(address) = single {
@@ -108,29 +129,62 @@ pub fn run(Arguments { subject, period, follow, routine, format, host }: &Argume
 
 /// Prints an entry's events. Below the start of a task, it also prints why the cluster started that
 /// task.
-fn print_entry(host: &Host, entry: &Entry, causes: &mut BTreeMap<u64, String>) -> Result<(), Failure> {
+fn print_entry(
+    host: &Host,
+    entry: &Entry,
+    causes: &mut BTreeMap<u64, String>,
+) -> Result<(), Failure> {
     for (position, event) in entry.events.iter().enumerate() {
-        let sentence = if position == 0 { with_author(&event.sentence, entry) } else { plain(&event.sentence) };
-        println!("{}", columns(&or_never(Some(&entry.at)), &entry.index.to_string(), &sentence));
+        let sentence = if position == 0 {
+            with_author(&event.sentence, entry)
+        } else {
+            plain(&event.sentence)
+        };
+        println!(
+            "{}",
+            columns(
+                &or_never(Some(&entry.at)),
+                &entry.index.to_string(),
+                &sentence
+            )
+        );
     }
     let starts_task = entry.events.iter().any(|event| event.kind == "JobStarted");
-    if !starts_task { return Ok(()); }
-    let Some(cause) = entry.caused_by else { return Ok(()) };
+    if !starts_task {
+        return Ok(());
+    }
+    let Some(cause) = entry.caused_by else {
+        return Ok(());
+    };
     if !causes.contains_key(&cause) {
         let page: Page = requests::get(host, &format!("/log?since={cause}&until={cause}"))?;
-        let sentence =
-            page.items.first().and_then(|entry| Some(with_author(&entry.events.first()?.sentence, entry)));
+        let sentence = page
+            .items
+            .first()
+            .and_then(|entry| Some(with_author(&entry.events.first()?.sentence, entry)));
         if causes.len() >= MAX_CAUSES {
             causes.pop_first();
         }
-        causes.insert(cause, sentence.unwrap_or("It is not shown with your rights.".to_owned()));
+        causes.insert(
+            cause,
+            sentence.unwrap_or("It is not shown with your rights.".to_owned()),
+        );
     }
-    if let Some(why) = causes.get(&cause) { println!("{}", columns("", "", &format!("  Because of entry {cause}: {why}"))); }
+    if let Some(why) = causes.get(&cause) {
+        println!(
+            "{}",
+            columns("", "", &format!("  Because of entry {cause}: {why}"))
+        );
+    }
     Ok(())
 }
 
 fn with_author(sentence: &str, entry: &Entry) -> String {
-    match entry.by.as_ref().filter(|by| !sentence.contains(by.as_str())) {
+    match entry
+        .by
+        .as_ref()
+        .filter(|by| !sentence.contains(by.as_str()))
+    {
         Some(by) => plain(&format!("{sentence} Asked for by {by}.")),
         None => plain(sentence),
     }

@@ -1,6 +1,9 @@
 //! The options that select the host to which a command connects, and the credentials that it uses.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads the environment"
+)]
 
 use std::ffi::OsString;
 use std::io::ErrorKind;
@@ -77,10 +80,18 @@ fn first_that_answers(servers: &str, ca: Option<&Path>) -> Result<Endpoint, Fail
             endpoint => all.push(endpoint),
         }
     }
-    let answers = |endpoint: &Endpoint| TcpStream::connect_timeout(&endpoint.address(), CHOICE_TIME).is_ok();
-    let mut places = (0..all.len()).cycle().skip(CHOSEN.load(Ordering::Relaxed)).take(all.len());
-    let found = places
-        .find(|place| all.len() == 1 || all.get(*place).is_some_and(|result| result.as_ref().is_ok_and(answers)));
+    let answers =
+        |endpoint: &Endpoint| TcpStream::connect_timeout(&endpoint.address(), CHOICE_TIME).is_ok();
+    let mut places = (0..all.len())
+        .cycle()
+        .skip(CHOSEN.load(Ordering::Relaxed))
+        .take(all.len());
+    let found = places.find(|place| {
+        all.len() == 1
+            || all
+                .get(*place)
+                .is_some_and(|result| result.as_ref().is_ok_and(answers))
+    });
     CHOSEN.store(found.unwrap_or(0), Ordering::Relaxed);
     all.swap_remove(found.unwrap_or(0))
 }
@@ -90,9 +101,11 @@ impl Files {
         let usual = Path::new(USUAL_CONFIG);
         match (&self.data, &self.config) {
             (Some(data), _) => Ok(data.clone()),
-            (None, None) if matches!(usual.try_exists(), Ok(false)) => Err(Failure::Usage(format!(
-                "there is no {USUAL_CONFIG}; name a host with --config FILE, or its data directory with --data DIR"
-            ))),
+            (None, None) if matches!(usual.try_exists(), Ok(false)) => {
+                Err(Failure::Usage(format!(
+                    "there is no {USUAL_CONFIG}; name a host with --config FILE, or its data directory with --data DIR"
+                )))
+            }
             (None, config) => Ok(config::load(config.as_deref().unwrap_or(usual))?.data),
         }
     }
@@ -107,8 +120,16 @@ impl Host {
 
     /// Selects the local host with this configuration file, and ignores the environment.
     pub fn local(config: &Path) -> Self {
-        let remote = Remote { server: None, ca: None, token_file: None, read: std::sync::OnceLock::new() };
-        Self { config: Some(config.to_owned()), remote }
+        let remote = Remote {
+            server: None,
+            ca: None,
+            token_file: None,
+            read: std::sync::OnceLock::new(),
+        };
+        Self {
+            config: Some(config.to_owned()),
+            remote,
+        }
     }
 
     /// Whether the host's files may be on another machine.
@@ -136,7 +157,9 @@ impl Host {
         }
         let config = self.load()?;
         let tried = TcpStream::connect_timeout(&Endpoint::local(&config)?.address(), PROBE_TIMEOUT);
-        Ok(tried.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused).then_some(config.data))
+        Ok(tried
+            .is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused)
+            .then_some(config.data))
     }
 
     pub fn client(&self) -> Result<Client, Failure> {
@@ -147,35 +170,59 @@ impl Host {
                 None => Client::new(&config)?,
             });
         };
-        let ca = self.remote.ca.clone().or_else(|| self.variable("PALISADE_CA").map(PathBuf::from));
+        let ca = self
+            .remote
+            .ca
+            .clone()
+            .or_else(|| self.variable("PALISADE_CA").map(PathBuf::from));
         let endpoint = first_that_answers(&server, ca.as_deref())?;
         let advice = "give an API token with --token-file FILE or PALISADE_TOKEN; the console makes one, and so does \
                       `palisade token add NAME` on a host";
-        Ok(Client::with_token(endpoint, self.token()?.ok_or_else(|| Failure::Usage(advice.to_owned()))?))
+        Ok(Client::with_token(
+            endpoint,
+            self.token()?
+                .ok_or_else(|| Failure::Usage(advice.to_owned()))?,
+        ))
     }
 
     fn server(&self) -> Option<String> {
-        let variable = || Some(self.variable("PALISADE_SERVER")?.to_string_lossy().into_owned());
+        let variable = || {
+            Some(
+                self.variable("PALISADE_SERVER")?
+                    .to_string_lossy()
+                    .into_owned(),
+            )
+        };
         self.remote.server.clone().or_else(variable)
     }
 
     fn token(&self) -> Result<Option<String>, Failure> {
-        let Remote { token_file, read, .. } = &self.remote;
+        let Remote {
+            token_file, read, ..
+        } = &self.remote;
         let (from, token) = match (read.get(), token_file, self.variable("PALISADE_TOKEN")) {
             (Some(token), _, _) => return Ok(Some(token.clone())),
-            (None, Some(file), _) if file.to_string_lossy().starts_with("plsd_") && !file.exists() => {
-                let advice =
-                    "--token-file takes the name of a file; put the token in one, or in PALISADE_TOKEN";
+            (None, Some(file), _)
+                if file.to_string_lossy().starts_with("plsd_") && !file.exists() =>
+            {
+                let advice = "--token-file takes the name of a file; put the token in one, or in PALISADE_TOKEN";
                 return Err(Failure::Usage(advice.to_owned()));
             }
-            (None, Some(file), _) => (file.display().to_string(), secret::read("API token", Some(file))?),
-            (None, None, Some(token)) => {
-                ("PALISADE_TOKEN".to_owned(), token.to_string_lossy().trim().to_owned())
-            }
+            (None, Some(file), _) => (
+                file.display().to_string(),
+                secret::read("API token", Some(file))?,
+            ),
+            (None, None, Some(token)) => (
+                "PALISADE_TOKEN".to_owned(),
+                token.to_string_lossy().trim().to_owned(),
+            ),
             (None, None, None) => return Ok(None),
         };
         // The text may be another secret, so the error does not quote it.
-        if !token.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte)) {
+        if !token
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"_-".contains(&byte))
+        {
             return Err(Failure::Usage(format!(
                 "{from} does not hold an API token: one word that begins with plsd_"
             )));

@@ -4,7 +4,10 @@
 //! `failure::Failure`, which decides the exit code. This package knows the API only by `api-types`,
 //! and nothing of a running host's code.
 
-#![expect(clippy::print_stderr, reason = "printing is what a command line is for")]
+#![expect(
+    clippy::print_stderr,
+    reason = "printing is what a command line is for"
+)]
 
 #[macro_use]
 pub mod print;
@@ -12,12 +15,12 @@ pub mod print;
 pub mod access;
 pub mod address;
 pub mod alerts;
-pub mod requests;
 pub mod attacks;
 pub mod check;
 pub mod client;
 pub mod cluster;
 pub mod compute;
+pub mod customer;
 mod endpoints;
 mod failure;
 pub mod feeds;
@@ -30,10 +33,10 @@ pub mod lists;
 pub mod mail;
 pub mod notifications;
 pub mod output;
-pub mod customer;
 pub mod partners;
 pub mod progress;
 pub mod projections;
+pub mod requests;
 pub mod role;
 pub mod secret;
 pub mod selftest;
@@ -46,8 +49,8 @@ pub mod top;
 pub mod user;
 pub mod when;
 
-pub use self::requests::{Received, block_on, checked};
 pub use self::client::{Answer, Client, ClientError};
 pub use self::failure::Failure;
 pub use self::host::Host;
 pub use self::output::Format;
+pub use self::requests::{Received, block_on, checked};

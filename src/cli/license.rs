@@ -10,13 +10,15 @@ use std::path::{Path, PathBuf};
 
 use anyhow::anyhow;
 use api_types::access::{Problem, ProblemCode, Written};
-use api_types::cluster::{FetchLicense, License, LicenseApplied, LicenseState, Licensing, PutLicense};
+use api_types::cluster::{
+    FetchLicense, License, LicenseApplied, LicenseState, Licensing, PutLicense,
+};
 use clap::{Args, Subcommand};
 use projections::license::{LicenseFile, MAX_FILE_BYTES, read_key};
 use serde::Deserialize;
 
 use super::print::{or_never, plain};
-use super::{Failure, Format, Host, Received, requests, block_on, output};
+use super::{Failure, Format, Host, Received, block_on, output, requests};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -73,22 +75,48 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     }
 }
 
-pub fn update(Update { key, file, force, host }: &Update) -> Result<(), Failure> {
+pub fn update(
+    Update {
+        key,
+        file,
+        force,
+        host,
+    }: &Update,
+) -> Result<(), Failure> {
     let key = key.clone();
     let force = *force;
     let (method, path, body) = match file {
-        Some(path) => ("PUT", "/license", requests::request(&PutLicense { file: read(path)?, key, force })?),
-        None => ("POST", "/license/fetch", requests::request(&FetchLicense { key, force })?),
+        Some(path) => (
+            "PUT",
+            "/license",
+            requests::request(&PutLicense {
+                file: read(path)?,
+                key,
+                force,
+            })?,
+        ),
+        None => (
+            "POST",
+            "/license/fetch",
+            requests::request(&FetchLicense { key, force })?,
+        ),
     };
     let answer = block_on(host.client()?.ask(method, path, Some(&body)))?;
-    if let Ok(Problem { code: ProblemCode::LicenseNotFetched, detail, .. }) =
-        Problem::deserialize(&answer.body)
+    if let Ok(Problem {
+        code: ProblemCode::LicenseNotFetched,
+        detail,
+        ..
+    }) = Problem::deserialize(&answer.body)
     {
         return Err(anyhow!("nothing was changed: {}", plain(&detail)).into());
     }
     let answer: LicenseApplied = requests::read_change(answer)?;
-    for line in &applied_lines(&answer) { println!("{line}"); }
-    for warning in &warnings(&answer.licensing) { eprintln!("warning: {warning}"); }
+    for line in &applied_lines(&answer) {
+        println!("{line}");
+    }
+    for warning in &warnings(&answer.licensing) {
+        eprintln!("warning: {warning}");
+    }
     Ok(())
 }
 
@@ -96,24 +124,43 @@ fn read(path: &Path) -> Result<String, Failure> {
     let mut bytes = Vec::new();
     let most = MAX_FILE_BYTES as u64 + 1;
     let (name, read) = match path == Path::new("-") {
-        true => ("standard input".to_owned(), io::stdin().take(most).read_to_end(&mut bytes)),
+        true => (
+            "standard input".to_owned(),
+            io::stdin().take(most).read_to_end(&mut bytes),
+        ),
         false => {
             let read = File::open(path).and_then(|file| file.take(most).read_to_end(&mut bytes));
             (path.display().to_string(), read)
         }
     };
     read.map_err(|error| Failure::Usage(format!("read {name}: {error}")))?;
-    let file = LicenseFile::read(&bytes).map_err(|why| Failure::Usage(format!("{name} is {why}")))?;
+    let file =
+        LicenseFile::read(&bytes).map_err(|why| Failure::Usage(format!("{name} is {why}")))?;
     Ok(file.to_string())
 }
 
 fn applied_lines(answer: &LicenseApplied) -> [String; 3] {
-    let License { key, host_limit, expires_at, .. } = answer.licensing.license.clone().unwrap_or_default();
-    let result = if answer.changed { "is in force" } else { "is up to date" };
+    let License {
+        key,
+        host_limit,
+        expires_at,
+        ..
+    } = answer.licensing.license.clone().unwrap_or_default();
+    let result = if answer.changed {
+        "is in force"
+    } else {
+        "is up to date"
+    };
     [
         format!("* Applying license on {} ...", answer.host),
-        format!("* Reloading license on {} ...", answer.active_hosts.join(", ")),
-        format!("licence {key} {result}: host limit {host_limit}, expires {}", or_never(Some(&expires_at))),
+        format!(
+            "* Reloading license on {} ...",
+            answer.active_hosts.join(", ")
+        ),
+        format!(
+            "licence {key} {result}: host limit {host_limit}, expires {}",
+            or_never(Some(&expires_at))
+        ),
     ]
 }
 
@@ -123,18 +170,28 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
         output::document(&answer);
     } else if let Some(license) = &answer.license {
         let [expires, issued, applied] =
-            [&license.expires_at, &license.issued_at, &license.applied_at].map(Some).map(or_never);
+            [&license.expires_at, &license.issued_at, &license.applied_at]
+                .map(Some)
+                .map(or_never);
         for (name, value) in [
             ("licence", format!("{} ({})", license.key, license.state)),
             ("customer", plain(&license.customer)),
             ("expiry date", expires),
-            ("host limit", format!("{} ({} in use)", license.host_limit, answer.hosts)),
-            ("issued", format!("{issued} by authority {}", license.authority)),
+            (
+                "host limit",
+                format!("{} ({} in use)", license.host_limit, answer.hosts),
+            ),
+            (
+                "issued",
+                format!("{issued} by authority {}", license.authority),
+            ),
             ("applied", format!("{applied} by {}", plain(&license.by))),
         ] {
             println!("{name:<12} {value}");
         }
-        for warning in &warnings(&answer) { eprintln!("warning: {warning}"); }
+        for warning in &warnings(&answer) {
+            eprintln!("warning: {warning}");
+        }
     } else {
         println!("no licence: the cluster needs none, and has no host limit and no expiry date");
     }
@@ -143,22 +200,31 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
 
 /// The warnings about what keeps hosts from joining, now or soon.
 fn warnings(Licensing { license, hosts }: &Licensing) -> Vec<String> {
-    let Some(license) = license else { return Vec::new() };
-    let [end, grace] = [&license.expires_at, &license.grace_until].map(Some).map(or_never);
+    let Some(license) = license else {
+        return Vec::new();
+    };
+    let [end, grace] = [&license.expires_at, &license.grace_until]
+        .map(Some)
+        .map(or_never);
     let expiry = match license.state {
-        LicenseState::Expiring => {
-            Some(format!("the licence expires at {end}, and from {grace} no host can join"))
-        }
-        LicenseState::Grace => {
-            Some(format!("the licence expired at {end}, and from {grace} no host can join"))
-        }
+        LicenseState::Expiring => Some(format!(
+            "the licence expires at {end}, and from {grace} no host can join"
+        )),
+        LicenseState::Grace => Some(format!(
+            "the licence expired at {end}, and from {grace} no host can join"
+        )),
         LicenseState::Expired => Some(format!("the licence expired at {end}, so no host can join")),
         LicenseState::Valid | LicenseState::Other(_) => None,
     };
     let limit = u64::from(license.host_limit);
-    let over = (limit < *hosts as u64)
-        .then(|| format!("the cluster has {hosts} hosts and the host limit is {limit}, so no host can join"));
-    expiry.into_iter().chain(over).map(|warning| format!("{warning}; protection goes on")).collect()
+    let over = (limit < *hosts as u64).then(|| {
+        format!("the cluster has {hosts} hosts and the host limit is {limit}, so no host can join")
+    });
+    expiry
+        .into_iter()
+        .chain(over)
+        .map(|warning| format!("{warning}; protection goes on"))
+        .collect()
 }
 
 #[cfg(test)]
@@ -176,7 +242,10 @@ mod tests {
             grace_until: Time("2030-01-15T23:59:59Z".to_owned()),
             ..License::default()
         };
-        Licensing { license: Some(license), hosts }
+        Licensing {
+            license: Some(license),
+            hosts,
+        }
     }
 
     #[test]
@@ -203,12 +272,27 @@ mod tests {
         assert_eq!(warnings(&answer("valid", 2)), [""; 0]);
         for (state, hosts, said) in [
             ("valid", 3, "has 3 hosts and the host limit is 2"),
-            ("expiring", 2, "expires at 2030-01-01 23:59:59 UTC, and from 2030-01-15"),
-            ("grace", 2, "expired at 2030-01-01 23:59:59 UTC, and from 2030-01-15"),
-            ("expired", 2, "expired at 2030-01-01 23:59:59 UTC, so no host can join"),
+            (
+                "expiring",
+                2,
+                "expires at 2030-01-01 23:59:59 UTC, and from 2030-01-15",
+            ),
+            (
+                "grace",
+                2,
+                "expired at 2030-01-01 23:59:59 UTC, and from 2030-01-15",
+            ),
+            (
+                "expired",
+                2,
+                "expired at 2030-01-01 23:59:59 UTC, so no host can join",
+            ),
         ] {
             let found = warnings(&answer(state, hosts));
-            assert!(matches!(&found[..], [one] if one.contains(said)), "{found:?}");
+            assert!(
+                matches!(&found[..], [one] if one.contains(said)),
+                "{found:?}"
+            );
         }
     }
 }

@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 
 use api_types::access::Written;
 use api_types::protection::{
-    Imported, ListSource, Listed, PostItem, PostListed, PostRemoved, PostRemovedItem, Shadow, ShadowExtent,
+    Imported, ListSource, Listed, PostItem, PostListed, PostRemoved, PostRemovedItem, Shadow,
+    ShadowExtent,
 };
 use clap::{Args, Subcommand, ValueEnum};
 use ipnet::IpNet;
@@ -20,7 +21,7 @@ use super::address::seconds;
 use super::compute::customer_protection::CustomerScope;
 use super::print::{Output, or_never};
 use super::table::Table;
-use super::{Failure, Format, Host, requests, block_on, checked};
+use super::{Failure, Format, Host, block_on, checked, requests};
 
 #[derive(Args)]
 #[command(args_conflicts_with_subcommands = true, subcommand_negates_reqs = true)]
@@ -148,17 +149,38 @@ const LARGEST_FILE: usize = 32 << 20;
 pub fn run(list: AddressList, arguments: &Arguments) -> Result<(), Failure> {
     match &arguments.command {
         None => {
-            let Add { networks, duration, note, within, host, confirm: _ } = &arguments.add;
-            within
-                .at(host)
-                .map_or_else(|| add(list, &arguments.add), |customer| customer.add(list, networks, *duration, note))
+            let Add {
+                networks,
+                duration,
+                note,
+                within,
+                host,
+                confirm: _,
+            } = &arguments.add;
+            within.at(host).map_or_else(
+                || add(list, &arguments.add),
+                |customer| customer.add(list, networks, *duration, note),
+            )
         }
-        Some(Command::Remove(arguments @ Remove { networks, within, host, .. })) => {
-            within.at(host).map_or_else(|| remove(list, arguments), |customer| customer.remove(list, networks))
-        }
-        Some(Command::List(List { format, within, host })) => {
-            within.at(host).map_or_else(|| show(list, host, *format), |customer| customer.show(list, *format))
-        }
+        Some(Command::Remove(
+            arguments @ Remove {
+                networks,
+                within,
+                host,
+                ..
+            },
+        )) => within.at(host).map_or_else(
+            || remove(list, arguments),
+            |customer| customer.remove(list, networks),
+        ),
+        Some(Command::List(List {
+            format,
+            within,
+            host,
+        })) => within.at(host).map_or_else(
+            || show(list, host, *format),
+            |customer| customer.show(list, *format),
+        ),
         Some(Command::Import(arguments)) => import(list, arguments),
         Some(Command::Export(arguments)) => export(list, arguments),
     }
@@ -170,10 +192,23 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
         let reason = format!("{count} networks are too many for one command; use `import FILE`");
         return Err(Failure::Usage(reason));
     }
-    let Add { networks, duration, note, confirm, within: _, host } = arguments;
-    let item =
-        |network: &IpNet| PostItem { network: network.to_string(), seconds: *duration, note: note.clone() };
-    let body = PostListed { items: networks.iter().map(item).collect(), confirm: *confirm };
+    let Add {
+        networks,
+        duration,
+        note,
+        confirm,
+        within: _,
+        host,
+    } = arguments;
+    let item = |network: &IpNet| PostItem {
+        network: network.to_string(),
+        seconds: *duration,
+        note: note.clone(),
+    };
+    let body = PostListed {
+        items: networks.iter().map(item).collect(),
+        confirm: *confirm,
+    };
     requests::send::<Written>(host, "POST", &format!("/lists/{}", list.name()), &body)?;
     if note.chars().count() > Text::MAX_NOTE {
         eprintln!("the note is cut to {} characters", Text::MAX_NOTE);
@@ -189,11 +224,29 @@ fn add(list: AddressList, arguments: &Add) -> Result<(), Failure> {
 }
 
 fn remove(list: AddressList, arguments: &Remove) -> Result<(), Failure> {
-    let Remove { networks, confirm, within: _, host } = arguments;
+    let Remove {
+        networks,
+        confirm,
+        within: _,
+        host,
+    } = arguments;
     for some in networks.chunks(MAX_BATCH) {
-        let items = some.iter().map(|network| PostRemovedItem { network: network.to_string() }).collect();
-        let body = PostRemoved { items, confirm: *confirm };
-        requests::send::<Written>(host, "POST", &format!("/lists/{}/remove", list.name()), &body)?;
+        let items = some
+            .iter()
+            .map(|network| PostRemovedItem {
+                network: network.to_string(),
+            })
+            .collect();
+        let body = PostRemoved {
+            items,
+            confirm: *confirm,
+        };
+        requests::send::<Written>(
+            host,
+            "POST",
+            &format!("/lists/{}/remove", list.name()),
+            &body,
+        )?;
         for network in some {
             println!("{network} is removed from the {}list", list.name());
         }
@@ -206,25 +259,55 @@ fn show(list: AddressList, host: &Host, format: Format) -> Result<(), Failure> {
         AddressList::Allow => "the allowlist is empty",
         AddressList::Deny => "the denylist is empty",
     };
-    let table = Table { headings: ["NETWORK", "EXPIRES", "BY", "NOTE"], row, empty };
+    let table = Table {
+        headings: ["NETWORK", "EXPIRES", "BY", "NOTE"],
+        row,
+        empty,
+    };
     let limit = (format == Format::Text).then_some(MOST_SHOWN);
-    let total = table.print_pages(host, &format!("/lists/{}?sort=network&", list.name()), limit, format)?;
+    let total = table.print_pages(
+        host,
+        &format!("/lists/{}?sort=network&", list.name()),
+        limit,
+        format,
+    )?;
     if let Some(more @ 1..) = limit.and_then(|limit| total.checked_sub(limit)) {
-        println!("and {more} more: `palisade {} export` prints them all", list.name());
+        println!(
+            "and {more} more: `palisade {} export` prints them all",
+            list.name()
+        );
     }
     Ok(())
 }
 
 fn import(list: AddressList, arguments: &Import) -> Result<(), Failure> {
-    let Import { file, dry_run, confirm, set, format: _, host } = arguments;
-    let set = set.as_ref().map(|set| format!("&set={}", crate::client::escaped(set))).unwrap_or_default();
-    let path = format!("/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}", list.name());
+    let Import {
+        file,
+        dry_run,
+        confirm,
+        set,
+        format: _,
+        host,
+    } = arguments;
+    let set = set
+        .as_ref()
+        .map(|set| format!("&set={}", crate::client::escaped(set)))
+        .unwrap_or_default();
+    let path = format!(
+        "/lists/{}/import?dry_run={dry_run}&confirm={confirm}{set}",
+        list.name()
+    );
     let bytes = read(file)?;
     let client = host.client()?;
-    let answer: Imported = requests::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;
+    let answer: Imported =
+        requests::read_change(block_on(client.send_file(&path, "text/plain", bytes))?)?;
     let has_entries = answer.new + answer.changed + answer.unchanged > 0;
     if answer.form.is_none() && !has_entries {
-        let reason = answer.left_out.first().map(|line| line.reason.as_str()).unwrap_or_default();
+        let reason = answer
+            .left_out
+            .first()
+            .map(|line| line.reason.as_str())
+            .unwrap_or_default();
         return Err(anyhow::anyhow!("nothing was imported: {reason}").into());
     }
     for line in report(&answer) {
@@ -245,7 +328,8 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     let unreadable =
         |error: &dyn std::fmt::Display| Failure::Usage(format!("read {}: {error}", file.display()));
     let mut bytes = Vec::new();
-    let mut take = |source: &mut dyn Read| source.take(LARGEST_FILE as u64 + 1).read_to_end(&mut bytes);
+    let mut take =
+        |source: &mut dyn Read| source.take(LARGEST_FILE as u64 + 1).read_to_end(&mut bytes);
     let read = if file == Path::new("-") {
         take(&mut std::io::stdin())
     } else {
@@ -253,7 +337,10 @@ fn read(file: &Path) -> Result<Vec<u8>, Failure> {
     };
     read.map_err(|error| unreadable(&error))?;
     if bytes.len() > LARGEST_FILE {
-        return Err(Failure::Usage(format!("{} is larger than 32 MiB; split it", file.display())));
+        return Err(Failure::Usage(format!(
+            "{} is larger than 32 MiB; split it",
+            file.display()
+        )));
     }
     actuators::fetch::unpack(bytes, LARGEST_FILE).map_err(|error| unreadable(&error))
 }
@@ -273,31 +360,73 @@ fn left_out_counts(answer: &Imported) -> [(usize, &'static str); 7] {
 
 /// The result of an import or of its dry run.
 fn report(answer: &Imported) -> Vec<String> {
-    let Imported { new, changed, unchanged, left_out, .. } = answer;
+    let Imported {
+        new,
+        changed,
+        unchanged,
+        left_out,
+        ..
+    } = answer;
     let would = if answer.dry_run { "would be " } else { "" };
     let counts = left_out_counts(answer);
     let all: usize = counts.iter().map(|(count, _)| count).sum();
     let kinds = counts.iter().filter(|(count, _)| *count > 0);
-    let why = kinds.map(|(count, why)| format!("{count} {why}")).collect::<Vec<_>>().join(", ");
-    let why = if why.is_empty() { why } else { format!(" ({why})") };
-    let form = answer.form.as_ref().map(|form| format!("; read as {form}")).unwrap_or_default();
+    let why = kinds
+        .map(|(count, why)| format!("{count} {why}"))
+        .collect::<Vec<_>>()
+        .join(", ");
+    let why = if why.is_empty() {
+        why
+    } else {
+        format!(" ({why})")
+    };
+    let form = answer
+        .form
+        .as_ref()
+        .map(|form| format!("; read as {form}"))
+        .unwrap_or_default();
     let mut lines = vec![format!(
         "{new} {would}added, {changed} {would}changed, {unchanged} unchanged, {all} left out{why}{form}"
     )];
     for same in left_out.chunk_by(|one, next| one.reason == next.reason) {
-        let more = if same.len() > 1 { format!(" and {} more", same.len() - 1) } else { String::new() };
-        lines.extend(same.first().map(|first| format!("  line {}{more}: {}", first.line, first.reason)));
+        let more = if same.len() > 1 {
+            format!(" and {} more", same.len() - 1)
+        } else {
+            String::new()
+        };
+        lines.extend(
+            same.first()
+                .map(|first| format!("  line {}{more}: {}", first.line, first.reason)),
+        );
     }
     let more = all.saturating_sub(left_out.len());
-    if more > 0 { lines.push(format!("  and {more} more")); }
-    lines.extend(answer.remarks.iter().map(|remark| format!("note: {remark}")));
-    let has_sets = lines.iter().any(|line| line.contains("several sets") || line.contains("choose this set"));
-    if has_sets { lines.push("add --set NAME to take one set".to_owned()); }
-    if answer.doubtful > 0 { lines.push("add --confirm to take the doubtful lines as well".to_owned()); }
-    let server = answer.server.as_ref().map(|server| format!("the virtual server {}", server.name));
+    if more > 0 {
+        lines.push(format!("  and {more} more"));
+    }
+    lines.extend(
+        answer
+            .remarks
+            .iter()
+            .map(|remark| format!("note: {remark}")),
+    );
+    let has_sets = lines
+        .iter()
+        .any(|line| line.contains("several sets") || line.contains("choose this set"));
+    if has_sets {
+        lines.push("add --set NAME to take one set".to_owned());
+    }
+    if answer.doubtful > 0 {
+        lines.push("add --confirm to take the doubtful lines as well".to_owned());
+    }
+    let server = answer
+        .server
+        .as_ref()
+        .map(|server| format!("the virtual server {}", server.name));
     let blocked = server.as_deref().unwrap_or("your own address");
     let warning = format!("this would block {blocked}; add --confirm to do it anyway");
-    if answer.dry_run && answer.would_lock_out { lines.push(warning); }
+    if answer.dry_run && answer.would_lock_out {
+        lines.push(warning);
+    }
     lines
 }
 
@@ -315,21 +444,44 @@ fn export(list: AddressList, arguments: &Export) -> Result<(), Failure> {
 /// An entry's table row. The note's column also names any entry of the other list that overrides
 /// this one.
 fn row(listed: &Listed) -> [String; 4] {
-    let shadow = listed.shadowed_by.as_ref().map(|Shadow { network, extent }| {
-        let partly = if *extent == ShadowExtent::Whole { "" } else { "partly " };
-        format!(" [{partly}overridden by {network} on the other list]")
-    });
-    let by = if listed.source == ListSource::Threshold { "threshold" } else { &listed.by };
-    let expires = listed.expires.as_ref().map_or("when removed".to_owned(), |end| or_never(Some(end)));
+    let shadow = listed
+        .shadowed_by
+        .as_ref()
+        .map(|Shadow { network, extent }| {
+            let partly = if *extent == ShadowExtent::Whole {
+                ""
+            } else {
+                "partly "
+            };
+            format!(" [{partly}overridden by {network} on the other list]")
+        });
+    let by = if listed.source == ListSource::Threshold {
+        "threshold"
+    } else {
+        &listed.by
+    };
+    let expires = listed
+        .expires
+        .as_ref()
+        .map_or("when removed".to_owned(), |end| or_never(Some(end)));
     let note = format!("{}{}", listed.note, shadow.unwrap_or_default());
-    [listed.network.clone(), expires, by.to_owned(), note.trim_start().to_owned()]
+    [
+        listed.network.clone(),
+        expires,
+        by.to_owned(),
+        note.trim_start().to_owned(),
+    ]
 }
 
 /// Parses an address, or a network without host bits.
 pub(crate) fn network(text: &str) -> Result<IpNet, String> {
-    let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
+    let network = text
+        .parse()
+        .or_else(|_| text.parse::<IpAddr>().map(IpNet::from));
     let advice = "not an address or network, such as 192.0.2.7, 192.0.2.0/24 or 2001:db8::/32";
-    network.map(|network| network.trunc()).map_err(|_| advice.to_owned())
+    network
+        .map(|network| network.trunc())
+        .map_err(|_| advice.to_owned())
 }
 
 #[cfg(test)]
@@ -347,11 +499,17 @@ mod tests {
             by: "local".into(),
             note: "noisy".into(),
             source: ListSource::Manual,
-            shadowed_by: Some(Shadow { network: "192.0.2.7".into(), extent: ShadowExtent::Part }),
+            shadowed_by: Some(Shadow {
+                network: "192.0.2.7".into(),
+                extent: ShadowExtent::Part,
+            }),
             ..Listed::default()
         };
         let shadow = "[partly overridden by 192.0.2.7 on the other list]";
-        assert_eq!(row(by_hand), format!("192.0.2.0/24 when removed local noisy {shadow}"));
+        assert_eq!(
+            row(by_hand),
+            format!("192.0.2.0/24 when removed local noisy {shadow}")
+        );
         let threshold = Listed {
             network: "192.0.2.8".into(),
             expires: Some(Time("2026-01-02T03:04:05Z".into())),
@@ -359,7 +517,10 @@ mod tests {
             source: ListSource::Threshold,
             ..Listed::default()
         };
-        assert_eq!(row(threshold), "192.0.2.8 2026-01-02 03:04:05 UTC threshold");
+        assert_eq!(
+            row(threshold),
+            "192.0.2.8 2026-01-02 03:04:05 UTC threshold"
+        );
     }
 
     #[test]
@@ -383,14 +544,24 @@ mod tests {
             lines[0],
             "2 would be added, 0 would be changed, 1 unchanged, 101 left out (101 unreadable or expired); read as CSV"
         );
-        assert_eq!(lines[1..3], ["  line 7: it names no network", "  and 100 more"]);
+        assert_eq!(
+            lines[1..3],
+            ["  line 7: it names no network", "  and 100 more"]
+        );
         assert!(lines[3].contains("--confirm"));
     }
 
     #[test]
     fn networks_lose_their_host_bits() {
         assert_eq!(network("192.0.2.7/24").unwrap().to_string(), "192.0.2.0/24");
-        assert_eq!(network("2001:db8::7").unwrap().to_string(), "2001:db8::7/128");
-        assert!(network("192.0.2").unwrap_err().contains("such as 192.0.2.7"));
+        assert_eq!(
+            network("2001:db8::7").unwrap().to_string(),
+            "2001:db8::7/128"
+        );
+        assert!(
+            network("192.0.2")
+                .unwrap_err()
+                .contains("such as 192.0.2.7")
+        );
     }
 }

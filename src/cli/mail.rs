@@ -16,13 +16,22 @@ use serde::de::IgnoredAny;
 use super::client::{escaped, named};
 use super::print::{or_dash, or_never, plain};
 use super::table::{Table, all_pages};
-use super::{Failure, Format, Host, Received, requests, output, secret};
+use super::{Failure, Format, Host, Received, output, requests, secret};
 
 /// The maximum number of bytes that are read from a file with a secret. The host accepts fewer.
 const LONGEST_SECRET_FILE: u64 = 16_384;
 
 const QUEUE_TABLE: Table<OutboxMessage, 8> = Table {
-    headings: ["ID", "STATE", "KIND", "TO", "QUEUED", "ATTEMPTS", "NEXT ATTEMPT", "LAST ERROR"],
+    headings: [
+        "ID",
+        "STATE",
+        "KIND",
+        "TO",
+        "QUEUED",
+        "ATTEMPTS",
+        "NEXT ATTEMPT",
+        "LAST ERROR",
+    ],
     row: |message| {
         [
             message.id.to_string(),
@@ -117,8 +126,8 @@ pub struct Set {
     /// Account at the mail server
     #[arg(long)]
     user: Option<String>,
-    /// Read the account's password, or Microsoft's client secret, from standard input [default: keep
-    /// the stored one]
+    /// Read the account's password, or Microsoft's client secret, from standard input [default:
+    /// keep the stored one]
     #[arg(long, requires = "user")]
     password_stdin: bool,
     /// Sender's e-mail address
@@ -137,7 +146,12 @@ pub struct Set {
     #[arg(long, value_name = "ID", requires = "oauth")]
     client_id: Option<String>,
     /// File with Microsoft's client secret, or Google's JSON key
-    #[arg(long, value_name = "FILE", requires = "oauth", conflicts_with = "password_stdin")]
+    #[arg(
+        long,
+        value_name = "FILE",
+        requires = "oauth",
+        conflicts_with = "password_stdin"
+    )]
     secret_file: Option<PathBuf>,
     /// Token endpoint, for a national cloud [default: the provider's]
     #[arg(long, value_name = "URL", requires = "oauth")]
@@ -155,7 +169,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             println!("no mail server");
         }
         Command::Test { to, example, host } => {
-            let test = PostMailTest { to: to.clone(), example: example.clone() };
+            let test = PostMailTest {
+                to: to.clone(),
+                example: example.clone(),
+            };
             print_delivery_test(&requests::send(host, "POST", "/mail/test", &test)?)?;
         }
         Command::Queue { all, format, host } => {
@@ -170,8 +187,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             );
         }
         Command::Preview { what, html, host } => {
-            let letter: Received<Letter> =
-                requests::get(host, &format!("{}/{}", preview_base_path(what), escaped(what)))?;
+            let letter: Received<Letter> = requests::get(
+                host,
+                &format!("{}/{}", preview_base_path(what), escaped(what)),
+            )?;
             if output::is_json() {
                 output::indented(&letter);
                 return Ok(());
@@ -180,22 +199,40 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 println!("Subject: {}\n", plain(&letter.subject));
             }
             let body = if *html { &letter.html } else { &letter.text };
-            for line in body.lines() { println!("{}", plain(line)); }
+            for line in body.lines() {
+                println!("{}", plain(line));
+            }
         }
     }
     Ok(())
 }
 
 fn set_mail_server(set: &Set) -> Result<(), Failure> {
-    let Set { port, encryption, user, from, host, oauth, .. } = set;
+    let Set {
+        port,
+        encryption,
+        user,
+        from,
+        host,
+        oauth,
+        ..
+    } = set;
     let provider = oauth.as_deref().map(OauthProvider::from);
     let is_google = provider == Some(OauthProvider::Google);
-    let name = set.name.as_deref().unwrap_or(if is_google { "smtp.gmail.com" } else { "smtp.office365.com" });
+    let name = set.name.as_deref().unwrap_or(if is_google {
+        "smtp.gmail.com"
+    } else {
+        "smtp.office365.com"
+    });
     let password = match &set.secret_file {
         Some(path) => Some(read_secret_file(path)?),
         None => set.password_stdin.then(secret::password).transpose()?,
     };
-    let usual = if *port == Some(465) { Encryption::Tls } else { Encryption::StartTls };
+    let usual = if *port == Some(465) {
+        Encryption::Tls
+    } else {
+        Encryption::StartTls
+    };
     let encryption = encryption.as_deref().map_or(usual, Encryption::from);
     let port = port.unwrap_or(match encryption {
         Encryption::Tls => 465,
@@ -218,7 +255,10 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
         }),
     };
     requests::send::<Written>(host, "PUT", "/mail/server", &body)?;
-    println!("mail server: {}, port {port}, encryption {encryption}", plain(name));
+    println!(
+        "mail server: {}, port {port}, encryption {encryption}",
+        plain(name)
+    );
     eprintln!(
         "Try it with `palisade mail test`; `palisade notifications set --recipients ADDRESS` says where mail goes."
     );
@@ -226,10 +266,13 @@ fn set_mail_server(set: &Set) -> Result<(), Failure> {
 }
 
 fn read_secret_file(path: &Path) -> Result<String, Failure> {
-    let unusable = |why: String| Failure::Usage(format!("read the secret from {}: {why}", path.display()));
+    let unusable =
+        |why: String| Failure::Usage(format!("read the secret from {}: {why}", path.display()));
     let text = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
     if text.len() as u64 > LONGEST_SECRET_FILE {
-        return Err(unusable(format!("it has more than {LONGEST_SECRET_FILE} bytes")));
+        return Err(unusable(format!(
+            "it has more than {LONGEST_SECRET_FILE} bytes"
+        )));
     }
     secret::warn_if_readable_by_others(path);
     Ok(text.trim().to_owned())
@@ -245,14 +288,22 @@ fn show_mail_server(host: &Host) -> Result<(), Failure> {
         println!("no mail server; set one with `palisade mail set --host NAME --from ADDRESS`");
         return Ok(());
     };
-    let [name, encryption, user, from] =
-        [&server.host, server.encryption.as_str(), &server.user, &server.from].map(plain);
+    let [name, encryption, user, from] = [
+        &server.host,
+        server.encryption.as_str(),
+        &server.user,
+        &server.from,
+    ]
+    .map(plain);
     let user = match &server.oauth {
         Some(oauth) => format!("{user}, with OAuth 2 at {}", plain(&oauth.token_url)),
         None if user.is_empty() => "none".to_owned(),
         None => format!("{user}, with a password"),
     };
-    println!("host: {name}\nport: {}\nencryption: {encryption}\nuser: {user}\nfrom: {from}", server.port);
+    println!(
+        "host: {name}\nport: {}\nencryption: {encryption}\nuser: {user}\nfrom: {from}",
+        server.port
+    );
     if !server.ehlo_name.is_empty() {
         println!("name for EHLO: {}", plain(&server.ehlo_name));
     }
@@ -261,8 +312,11 @@ fn show_mail_server(host: &Host) -> Result<(), Failure> {
 
 /// Prints how a test of the mail server or the webhook went.
 pub(crate) fn print_delivery_test(trial: &Trial) -> Result<(), Failure> {
-    for line in &trial.dialogue { println!("{}", plain(line)); }
-    let [to, host, error] = [&trial.to, &trial.host, &or_dash(trial.error.as_ref())].map(|text| plain(text));
+    for line in &trial.dialogue {
+        println!("{}", plain(line));
+    }
+    let [to, host, error] =
+        [&trial.to, &trial.host, &or_dash(trial.error.as_ref())].map(|text| plain(text));
     if !trial.accepted {
         return Err(anyhow!("the test from {host} to {to} failed: {error}").into());
     }
@@ -273,7 +327,8 @@ pub(crate) fn print_delivery_test(trial: &Trial) -> Result<(), Failure> {
 fn preview_base_path(what: &str) -> &'static str {
     if what.parse::<u64>().is_ok() {
         "/outbox"
-    } else if ["today", "yesterday"].contains(&what) || what.starts_with(|first: char| first.is_ascii_digit())
+    } else if ["today", "yesterday"].contains(&what)
+        || what.starts_with(|first: char| first.is_ascii_digit())
     {
         "/mail/summaries"
     } else {

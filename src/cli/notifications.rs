@@ -7,7 +7,7 @@ use serde::de::IgnoredAny;
 use super::client::{escaped, named};
 use super::print::plain;
 use super::table::joined;
-use super::{Failure, Format, Host, Received, requests, output};
+use super::{Failure, Format, Host, Received, output, requests};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -77,9 +77,18 @@ pub struct Choose {
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Set(arguments) => set(arguments),
-        Command::Show { format: Format::Text, host } => show(host),
-        Command::Show { format: Format::Json, host } => {
-            output::document(&requests::get::<Received<Notifications>>(host, "/notifications")?);
+        Command::Show {
+            format: Format::Text,
+            host,
+        } => show(host),
+        Command::Show {
+            format: Format::Json,
+            host,
+        } => {
+            output::document(&requests::get::<Received<Notifications>>(
+                host,
+                "/notifications",
+            )?);
             Ok(())
         }
         Command::Choose(arguments) => choose(arguments),
@@ -87,24 +96,43 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn set(
-    Set { recipients, each_attack, daily, time_zone, enabled, console_url, host }: &Set,
+    Set {
+        recipients,
+        each_attack,
+        daily,
+        time_zone,
+        enabled,
+        console_url,
+        host,
+    }: &Set,
 ) -> Result<(), Failure> {
     let recipients = recipients.as_ref().map(|typed| {
-        let addresses = typed.iter().flat_map(|list| list.split([',', ';'])).map(str::trim);
-        addresses.filter(|address| !["", "none"].contains(address)).map(str::to_owned).collect()
+        let addresses = typed
+            .iter()
+            .flat_map(|list| list.split([',', ';']))
+            .map(str::trim);
+        addresses
+            .filter(|address| !["", "none"].contains(address))
+            .map(str::to_owned)
+            .collect()
     });
     let body = PutNotifications {
         enabled: is_on(*enabled),
         recipients,
         each_attack: is_on(*each_attack),
         daily_summary: daily.as_ref().map(|daily| daily != "off"),
-        daily_at: daily.clone().filter(|daily| daily != "on" && daily != "off"),
+        daily_at: daily
+            .clone()
+            .filter(|daily| daily != "on" && daily != "off"),
         time_zone: time_zone.clone(),
-        console_url: console_url.clone().map(|url| if url == "auto" { String::new() } else { url }),
+        console_url: console_url
+            .clone()
+            .map(|url| if url == "auto" { String::new() } else { url }),
         ..PutNotifications::default()
     };
     if body == PutNotifications::default() {
-        let advice = "say what to change, as in --recipients noc@example.net; --help lists the options";
+        let advice =
+            "say what to change, as in --recipients noc@example.net; --help lists the options";
         return Err(Failure::Usage(advice.to_owned()));
     }
     requests::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
@@ -114,41 +142,79 @@ fn set(
 fn show(host: &Host) -> Result<(), Failure> {
     let set: Received<Notifications> = requests::get(host, "/notifications")?;
     output::merge(&set);
-    let daily = if set.daily_summary { &set.daily_at } else { "off" };
-    let console = if set.console_url.is_empty() { "auto" } else { &set.console_url };
+    let daily = if set.daily_summary {
+        &set.daily_at
+    } else {
+        "off"
+    };
+    let console = if set.console_url.is_empty() {
+        "auto"
+    } else {
+        &set.console_url
+    };
     println!("enabled: {}", switch(set.enabled));
     println!("recipients: {}", plain(&joined(&set.recipients, "none")));
     println!("each attack: {}\ndaily: {daily}", switch(set.each_attack));
-    println!("time zone: {}\nconsole url: {}", plain(&set.time_zone), plain(console));
+    println!(
+        "time zone: {}\nconsole url: {}",
+        plain(&set.time_zone),
+        plain(console)
+    );
     if !set.has_mail_server {
         eprintln!("warning: no mail is sent until `palisade mail set` names a server");
     }
     Ok(())
 }
 
-fn choose(Choose { user, alerts, each_attack, daily, host }: &Choose) -> Result<(), Failure> {
+fn choose(
+    Choose {
+        user,
+        alerts,
+        each_attack,
+        daily,
+        host,
+    }: &Choose,
+) -> Result<(), Failure> {
     if user.is_none() && !host.is_remote() {
-        return Err(Failure::Usage("name the user, as in --user ana@example.net".to_owned()));
+        return Err(Failure::Usage(
+            "name the user, as in --user ana@example.net".to_owned(),
+        ));
     }
-    let owner = user.as_ref().map_or_else(|| "/me".to_owned(), |user| format!("/users/{}", escaped(user)));
+    let owner = user.as_ref().map_or_else(
+        || "/me".to_owned(),
+        |user| format!("/users/{}", escaped(user)),
+    );
     let path = format!("{owner}/notifications");
     if alerts.is_some() || each_attack.is_some() || daily.is_some() {
-        let _: IgnoredAny = requests::edit(host, &path, "PUT", &path, |before: MailChoiceShown| {
-            Ok(MailChoice {
-                alerts: is_on(*alerts),
-                each_attack: is_on(*each_attack).unwrap_or(before.each_attack),
-                daily_summary: is_on(*daily).unwrap_or(before.daily_summary),
-            })
-        })?;
+        let _: IgnoredAny =
+            requests::edit(host, &path, "PUT", &path, |before: MailChoiceShown| {
+                Ok(MailChoice {
+                    alerts: is_on(*alerts),
+                    each_attack: is_on(*each_attack).unwrap_or(before.each_attack),
+                    daily_summary: is_on(*daily).unwrap_or(before.daily_summary),
+                })
+            })?;
     }
     let choice: Received<MailChoiceShown> = requests::get(host, &path)?;
     output::merge(&choice);
     for (name, is_wanted, is_sent) in [
-        ("each attack", choice.each_attack, choice.cluster_sends.each_attack),
-        ("daily", choice.daily_summary, choice.cluster_sends.daily_summary),
+        (
+            "each attack",
+            choice.each_attack,
+            choice.cluster_sends.each_attack,
+        ),
+        (
+            "daily",
+            choice.daily_summary,
+            choice.cluster_sends.daily_summary,
+        ),
         ("alerts", choice.alerts, choice.cluster_sends.alerts),
     ] {
-        let note = if is_wanted && !is_sent { " (but the cluster sends none)" } else { "" };
+        let note = if is_wanted && !is_sent {
+            " (but the cluster sends none)"
+        } else {
+            ""
+        };
         println!("{name}: {}{note}", switch(is_wanted));
     }
     Ok(())

@@ -25,7 +25,13 @@ impl ValueParserFactory for Format {
     type Parser = MapValueParser<PossibleValuesParser, fn(String) -> Self>;
 
     fn value_parser() -> Self::Parser {
-        let read: fn(String) -> Self = |name| if name == "text" { Self::Text } else { Self::Json };
+        let read: fn(String) -> Self = |name| {
+            if name == "text" {
+                Self::Text
+            } else {
+                Self::Json
+            }
+        };
         PossibleValuesParser::new(["text", "json", "jsonl"]).map(read)
     }
 }
@@ -61,7 +67,10 @@ struct State {
 
 /// The JSON layout; unset for text and for other formats, such as CSV.
 static LAYOUT: OnceLock<Layout> = OnceLock::new();
-static STATE: Mutex<State> = Mutex::new(State { printed: Printed::Nothing, result: None });
+static STATE: Mutex<State> = Mutex::new(State {
+    printed: Printed::Nothing,
+    result: None,
+});
 
 fn state() -> MutexGuard<'static, State> {
     STATE.lock().unwrap_or_else(PoisonError::into_inner)
@@ -94,7 +103,9 @@ pub fn end(has_succeeded: bool) {
     };
     // A closed pipe must not hide the exit code.
     match (printed, result) {
-        (Printed::Nothing, Some(result)) if is_array() => print::try_line(format_args!("{result:#}")),
+        (Printed::Nothing, Some(result)) if is_array() => {
+            print::try_line(format_args!("{result:#}"))
+        }
         (Printed::Nothing, Some(result)) => print::try_line(format_args!("{result}")),
         _ if !is_array() => {}
         (Printed::Nothing, None) if has_succeeded => print::try_line(format_args!("[]")),
@@ -123,7 +134,9 @@ pub fn indented(value: &impl Serialize) {
 /// Prints a whole list, which may be empty.
 pub fn list(items: &[impl Serialize]) {
     state().printed = Printed::EmptyList;
-    for value in items { item(value); }
+    for value in items {
+        item(value);
+    }
 }
 
 /// Prints the next item of a list.
@@ -172,7 +185,11 @@ fn as_array(lines: &[u8], printed: &mut Printed) -> Vec<u8> {
         });
         let whole = part.strip_suffix(b"\n");
         bytes.extend_from_slice(whole.unwrap_or(part));
-        *printed = if whole.is_some() { Printed::Items } else { Printed::PartOfItem };
+        *printed = if whole.is_some() {
+            Printed::Items
+        } else {
+            Printed::PartOfItem
+        };
     }
     bytes
 }
@@ -194,7 +211,9 @@ pub fn merge(object: &impl Serialize) {
 }
 
 pub fn set(name: &str, value: &impl Serialize) {
-    update(|result| { result.insert(name.to_owned(), json!(value)); });
+    update(|result| {
+        result.insert(name.to_owned(), json!(value));
+    });
 }
 
 /// Adds an object to an array of the result. It replaces an earlier one with the same `id`.
@@ -202,7 +221,10 @@ pub fn push(name: &str, object: &impl Serialize) {
     update(|result| {
         let new = json!(object);
         if let Value::Array(all) = result.entry(name).or_insert_with(|| json!([])) {
-            match all.iter_mut().find(|old| new.get("id").is_some_and(|id| old.get("id") == Some(id))) {
+            match all
+                .iter_mut()
+                .find(|old| new.get("id").is_some_and(|id| old.get("id") == Some(id)))
+            {
                 Some(old) => *old = new,
                 None => all.push(new),
             }
@@ -221,13 +243,17 @@ pub fn aside<T>(work: impl FnOnce() -> T) -> T {
 /// Prints the result before the command's end, for a secret that an interruption must not lose.
 pub fn print_result_now() {
     let result = state().result.take();
-    if let Some(result) = result { indented(&Value::Object(result)); }
+    if let Some(result) = result {
+        indented(&Value::Object(result));
+    }
 }
 
 /// Prints the result so far as the next item of a list, and begins another.
 pub fn print_result_as_item() {
     let result = state().result.take();
-    if let Some(result) = &result { try_item(result); }
+    if let Some(result) = &result {
+        try_item(result);
+    }
 }
 
 #[cfg(test)]
@@ -239,7 +265,11 @@ mod tests {
         let lines = b"{\"a\":1}\n{\"b\":\"x\\ny\"}\n3\n";
         for size in 1..=lines.len() {
             let mut printed = Printed::Nothing;
-            let mut all = Vec::from_iter(lines.chunks(size).flat_map(|part| as_array(part, &mut printed)));
+            let mut all = Vec::from_iter(
+                lines
+                    .chunks(size)
+                    .flat_map(|part| as_array(part, &mut printed)),
+            );
             all.extend(b"\n]");
             assert_eq!(
                 serde_json::from_slice::<Value>(&all).unwrap(),

@@ -55,23 +55,50 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::List(arguments) => list(arguments),
         Command::Remove(Remove { address, host }) => {
             requests::send_empty::<Written>(host, "DELETE", &format!("/partners/{address}"))?;
-            println!("{address} is an unknown source now, and cannot become a business partner for 30 days");
+            println!(
+                "{address} is an unknown source now, and cannot become a business partner for 30 days"
+            );
             Ok(())
         }
     }
 }
 
-fn list(List { address, format, host }: &List) -> Result<(), Failure> {
-    let filter = address.map(|address| format!("&q={address}")).unwrap_or_default();
+fn list(
+    List {
+        address,
+        format,
+        host,
+    }: &List,
+) -> Result<(), Failure> {
+    let filter = address
+        .map(|address| format!("&q={address}"))
+        .unwrap_or_default();
     TABLE.print(&all_pages(host, "/partners", &filter)?, *format);
     Ok(())
 }
 
 fn row(known_source: &Standing) -> [String; 5] {
-    let Standing { source, system, system_name, since, until, why, .. } = known_source;
+    let Standing {
+        source,
+        system,
+        system_name,
+        since,
+        until,
+        why,
+        ..
+    } = known_source;
     let system = system.as_deref().unwrap_or("all");
-    let name = system_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
-    [source.clone(), format!("{system}{name}"), or_never(Some(since)), or_never(Some(until)), why.clone()]
+    let name = system_name
+        .as_ref()
+        .map(|name| format!(" ({name})"))
+        .unwrap_or_default();
+    [
+        source.clone(),
+        format!("{system}{name}"),
+        or_never(Some(since)),
+        or_never(Some(until)),
+        why.clone(),
+    ]
 }
 
 #[cfg(test)]
@@ -82,10 +109,17 @@ mod tests {
     #[test]
     fn a_row_names_its_system_and_a_removal_is_about_all() {
         let row = |system, system_name| {
-            let [_, system, ..] = row(&Standing { system, system_name, ..Standing::default() });
+            let [_, system, ..] = row(&Standing {
+                system,
+                system_name,
+                ..Standing::default()
+            });
             system
         };
-        assert_eq!(row(Some("10.0.0.1".into()), Some("Office".into())), "10.0.0.1 (Office)");
+        assert_eq!(
+            row(Some("10.0.0.1".into()), Some("Office".into())),
+            "10.0.0.1 (Office)"
+        );
         assert_eq!(row(None, None), "all");
     }
 }

@@ -1,7 +1,10 @@
 //! Standard output of the commands. If the pipe is closed, for example by `head`, the command exits
 //! with success.
 
-#![expect(clippy::disallowed_methods, reason = "a command ends when its reader does")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a command ends when its reader does"
+)]
 
 use std::fmt;
 use std::io::{self, ErrorKind, Write};
@@ -22,7 +25,11 @@ macro_rules! println {
 
 /// Prints a line of text. It goes to standard error if standard output is reserved for JSON.
 pub fn sentence(text: fmt::Arguments<'_>) {
-    if output::is_json() { _ = writeln!(io::stderr(), "{text}") } else { line(text) }
+    if output::is_json() {
+        _ = writeln!(io::stderr(), "{text}")
+    } else {
+        line(text)
+    }
 }
 
 /// Prints a line with a secret, unless the format is JSON: the JSON has the secret already, and
@@ -79,7 +86,8 @@ pub fn or_dash(value: Option<impl ToString>) -> String {
 
 /// A time of the API for a column; "never" if there is none.
 pub fn or_never(time: Option<&Time>) -> String {
-    time.and_then(|Time(at)| Timestamp::parse(at)).map_or_else(|| "never".to_owned(), moment)
+    time.and_then(|Time(at)| Timestamp::parse(at))
+        .map_or_else(|| "never".to_owned(), moment)
 }
 
 /// A number with its noun, such as `1 attack` or `2 attacks`.
@@ -89,11 +97,16 @@ pub fn counted(count: u64, one: &str, many: &str) -> String {
 
 /// Escapes the characters in untrusted text that could control a terminal or deceive a reader.
 pub fn plain(text: &str) -> String {
-    if text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b" .,:-/".contains(&byte)) {
+    if text
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b" .,:-/".contains(&byte))
+    {
         return text.to_owned();
     }
     // One character at a time, because a `Text` is limited in length.
-    text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
+    text.split_inclusive(|_| true)
+        .map(|character| Text::new(character.as_bytes()).visible())
+        .collect()
 }
 
 /// Describes the scope of a block: the address, and the port and telephone system if it is limited

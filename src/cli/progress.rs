@@ -1,7 +1,10 @@
 //! The progress of long work, on standard error: a bar with rate and time left on a terminal, and
 //! a plain line now and then elsewhere.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell, and measures by its own clock")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell, and measures by its own clock"
+)]
 
 use std::io::{self, IsTerminal, Write};
 use std::time::{Duration, Instant};
@@ -45,14 +48,25 @@ pub struct Progress {
 impl Progress {
     pub fn new(unit: Unit) -> Self {
         let has_terminal = !ProgressDrawTarget::stderr().is_hidden();
-        Self { unit, has_terminal, bar: None, shown_at: Instant::now() }
+        Self {
+            unit,
+            has_terminal,
+            bar: None,
+            shown_at: Instant::now(),
+        }
     }
 
     /// Shows the progress, unless it was shown a moment ago. `what` must be safe to print.
     pub fn show(&mut self, what: &str, extent: Extent) {
         self.bar.take_if(|bar| extent.done < bar.position());
         let bar = self.bar.get_or_insert_with(|| hidden_bar(extent.done));
-        if self.shown_at.elapsed() < if self.has_terminal { BAR_EVERY } else { LINE_EVERY } {
+        if self.shown_at.elapsed()
+            < if self.has_terminal {
+                BAR_EVERY
+            } else {
+                LINE_EVERY
+            }
+        {
             return;
         }
         self.shown_at = Instant::now();
@@ -65,7 +79,8 @@ impl Progress {
             let _ = writeln!(io::stderr(), "{what}: {numbers}");
             return;
         }
-        if let Ok(style) = ProgressStyle::with_template(extent.total().map_or(WITHOUT_TOTAL, |_| WITH_TOTAL))
+        if let Ok(style) =
+            ProgressStyle::with_template(extent.total().map_or(WITHOUT_TOTAL, |_| WITH_TOTAL))
         {
             bar.set_style(style.progress_chars("#-"));
         }
@@ -103,11 +118,17 @@ impl Extent {
             Unit::Bytes => (format_bytes, ""),
             Unit::Entries => (|count| count.to_string(), " entries"),
         };
-        let of = self.total().map(|total| format!(" of {}", amount(total))).unwrap_or_default();
+        let of = self
+            .total()
+            .map(|total| format!(" of {}", amount(total)))
+            .unwrap_or_default();
         let mut words = format!("{}{of}{noun}", amount(self.done));
         if per_second > 0 {
             words.push_str(&format!(", {}/s", amount(per_second)));
-            words.extend(self.total().map(|_| format!(", {} left", format_seconds(left.as_secs()))));
+            words.extend(
+                self.total()
+                    .map(|_| format!(", {} left", format_seconds(left.as_secs()))),
+            );
         }
         words
     }
@@ -116,7 +137,8 @@ impl Extent {
 /// The columns that a line may fill without wrapping.
 fn columns() -> usize {
     let size = rustix::termios::tcgetwinsize(io::stderr()).ok();
-    size.and_then(|size| usize::from(size.ws_col).checked_sub(1)).unwrap_or(USUAL_COLUMNS)
+    size.and_then(|size| usize::from(size.ws_col).checked_sub(1))
+        .unwrap_or(USUAL_COLUMNS)
 }
 
 /// Replaces the last line of a terminal.
@@ -140,7 +162,12 @@ pub struct ProgressWriter<W> {
 
 impl<W> ProgressWriter<W> {
     pub fn new(inner: W, what: &'static str, total: Option<u64>) -> Self {
-        Self { inner, what, extent: Extent { done: 0, total }, progress: Progress::new(Unit::Bytes) }
+        Self {
+            inner,
+            what,
+            extent: Extent { done: 0, total },
+            progress: Progress::new(Unit::Bytes),
+        }
     }
 
     pub fn bytes(&self) -> u64 {
@@ -167,11 +194,16 @@ mod tests {
 
     #[test]
     fn a_bar_has_the_rate_and_the_time_left() {
-        let quarter = Extent { done: 1 << 30, total: Some(4 << 30) };
+        let quarter = Extent {
+            done: 1 << 30,
+            total: Some(4 << 30),
+        };
         let numbers = quarter.describe(Unit::Bytes, 32 << 20, Duration::from_secs(96));
         assert_eq!(numbers, "1 GiB of 4 GiB, 32 MiB/s, 1 min 36 s left");
         assert!(
-            [WITH_TOTAL, WITHOUT_TOTAL].into_iter().all(|line| ProgressStyle::with_template(line).is_ok())
+            [WITH_TOTAL, WITHOUT_TOTAL]
+                .into_iter()
+                .all(|line| ProgressStyle::with_template(line).is_ok())
         );
     }
 
@@ -183,7 +215,13 @@ mod tests {
                 "10 entries, 5/s"
             );
         }
-        let stalled = Extent { done: 10, total: Some(20) };
-        assert_eq!(stalled.describe(Unit::Entries, 0, Duration::ZERO), "10 of 20 entries");
+        let stalled = Extent {
+            done: 10,
+            total: Some(20),
+        };
+        assert_eq!(
+            stalled.describe(Unit::Entries, 0, Duration::ZERO),
+            "10 of 20 entries"
+        );
     }
 }

@@ -15,8 +15,18 @@ use super::{Failure, Format, Host, Received, requests};
 /// How often the progress of a rebuild is read.
 const POLL_EVERY: Duration = Duration::from_millis(200);
 
-const TABLE: Table<Projection, 6> =
-    Table { headings: ["PROJECTION", "APPLIED", "LAG", "CHECKPOINT", "STATE", "REBUILD"], row, empty: "" };
+const TABLE: Table<Projection, 6> = Table {
+    headings: [
+        "PROJECTION",
+        "APPLIED",
+        "LAG",
+        "CHECKPOINT",
+        "STATE",
+        "REBUILD",
+    ],
+    row,
+    empty: "",
+};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -53,12 +63,19 @@ fn rebuild(which: &ProjectionArguments) -> Result<(), Failure> {
     let mut progress = Progress::new(Unit::Entries);
     loop {
         let items = items(&which.host)?;
-        if items.iter().all(|item| number <= item.last_rebuild.as_ref().map_or(0, |last| last.number)) {
+        if items
+            .iter()
+            .all(|item| number <= item.last_rebuild.as_ref().map_or(0, |last| last.number))
+        {
             drop(progress);
             TABLE.print(&items, which.format);
             return verdict(&items);
         }
-        if let Some(done) = items.iter().filter_map(|item| Some(item.rebuild.as_ref()?.folded)).min() {
+        if let Some(done) = items
+            .iter()
+            .filter_map(|item| Some(item.rebuild.as_ref()?.folded))
+            .min()
+        {
             let total = items.iter().map(|item| item.applied).max();
             progress.show("rebuilding", Extent { done, total });
         }
@@ -68,7 +85,9 @@ fn rebuild(which: &ProjectionArguments) -> Result<(), Failure> {
 
 /// Fails unless every old projection was equal to its rebuilt one.
 fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
-    let ended = items.iter().filter_map(|item| Some((item, item.last_rebuild.as_ref()?)));
+    let ended = items
+        .iter()
+        .filter_map(|item| Some((item, item.last_rebuild.as_ref()?)));
     let with = |outcome: RebuildOutcome| {
         let with = ended.clone().filter(|(_, last)| last.outcome == outcome);
         with.map(|(item, _)| label(item)).collect::<Vec<_>>()
@@ -76,8 +95,14 @@ fn verdict(items: &[Received<Projection>]) -> Result<(), Failure> {
     let failed = with(RebuildOutcome::Failed);
     let differed = with(RebuildOutcome::Differed);
     if !failed.is_empty() {
-        let detail = ended.map(|(_, last)| last.detail.as_str()).max().unwrap_or_default();
-        return Err(Failure::Failed(anyhow!("could not rebuild {}: {detail}", failed.join(", "))));
+        let detail = ended
+            .map(|(_, last)| last.detail.as_str())
+            .max()
+            .unwrap_or_default();
+        return Err(Failure::Failed(anyhow!(
+            "could not rebuild {}: {detail}",
+            failed.join(", ")
+        )));
     }
     if !differed.is_empty() {
         return Err(Failure::Failed(anyhow!(
@@ -124,8 +149,12 @@ mod tests {
     use super::*;
 
     fn item(outcome: &str) -> Received<Projection> {
-        let last =
-            RebuildEnded { number: 1, outcome: outcome.into(), index: Some(40), detail: String::new() };
+        let last = RebuildEnded {
+            number: 1,
+            outcome: outcome.into(),
+            index: Some(40),
+            detail: String::new(),
+        };
         Received::from(Projection {
             name: "views".to_owned(),
             version: 1,
@@ -138,7 +167,10 @@ mod tests {
 
     #[test]
     fn a_projections_line_has_its_progress_and_its_last_rebuild() {
-        assert_eq!(row(&item("equal")), ["views@1", "41", "0", "-", "0011223344556677", "equal at 40"]);
+        assert_eq!(
+            row(&item("equal")),
+            ["views@1", "41", "0", "-", "0011223344556677", "equal at 40"]
+        );
     }
 
     #[test]
@@ -146,7 +178,17 @@ mod tests {
         assert!(verdict(&[item("equal")]).is_ok());
         let diverged = verdict(&[item("equal"), item("differed")]).unwrap_err();
         assert_eq!(diverged.exit_code(), 1);
-        assert!(diverged.to_string().starts_with("DIVERGED: views@1 differed"), "{diverged}");
-        assert!(verdict(&[item("failed")]).unwrap_err().to_string().contains("could not rebuild views@1"));
+        assert!(
+            diverged
+                .to_string()
+                .starts_with("DIVERGED: views@1 differed"),
+            "{diverged}"
+        );
+        assert!(
+            verdict(&[item("failed")])
+                .unwrap_err()
+                .to_string()
+                .contains("could not rebuild views@1")
+        );
     }
 }

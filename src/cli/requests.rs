@@ -34,7 +34,10 @@ impl<T> Deref for Received<T> {
 /// Wraps a value that the command has built itself, for example from a host's files.
 impl<T: Serialize> From<T> for Received<T> {
     fn from(typed: T) -> Self {
-        Self { json: serde_json::to_value(&typed).unwrap_or_default(), typed }
+        Self {
+            json: serde_json::to_value(&typed).unwrap_or_default(),
+            typed,
+        }
     }
 }
 
@@ -47,7 +50,10 @@ impl<T> Serialize for Received<T> {
 impl<'de, T: DeserializeOwned> Deserialize<'de> for Received<T> {
     fn deserialize<D: Deserializer<'de>>(json: D) -> Result<Self, D::Error> {
         let json = Value::deserialize(json)?;
-        Ok(Self { typed: T::deserialize(&json).map_err(D::Error::custom)?, json })
+        Ok(Self {
+            typed: T::deserialize(&json).map_err(D::Error::custom)?,
+            json,
+        })
     }
 }
 
@@ -63,7 +69,10 @@ pub fn confirm_harm() {
 
 /// Sends a change. If the host refuses it as harmful and `--confirm` was given, it is sent again
 /// with the confirmation. That way only routes that know the parameter get it.
-fn confirming(path: &str, requests: impl Fn(&str) -> Result<Answer, Failure>) -> Result<Answer, Failure> {
+fn confirming(
+    path: &str,
+    requests: impl Fn(&str) -> Result<Answer, Failure>,
+) -> Result<Answer, Failure> {
     let answer = requests(path)?;
     if !IS_CONFIRMED.load(Ordering::Relaxed) || answer.body.get("harm").is_none() {
         return Ok(answer);
@@ -81,12 +90,20 @@ pub fn send<T: DeserializeOwned>(
     body: &impl Serialize,
 ) -> Result<T, Failure> {
     let body = request(body)?;
-    read_change(confirming(path, |path| block_on(host.client()?.ask(method, path, Some(&body))))?)
+    read_change(confirming(path, |path| {
+        block_on(host.client()?.ask(method, path, Some(&body)))
+    })?)
 }
 
 /// Sends a change without a body.
-pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) -> Result<T, Failure> {
-    read_change(confirming(path, |path| block_on(host.client()?.ask(method, path, None)))?)
+pub fn send_empty<T: DeserializeOwned>(
+    host: &Host,
+    method: &str,
+    path: &str,
+) -> Result<T, Failure> {
+    read_change(confirming(path, |path| {
+        block_on(host.client()?.ask(method, path, None))
+    })?)
 }
 
 /// Reads `read_path`, and sends a change whose body depends on what was read. `edit` is called
@@ -95,7 +112,8 @@ pub fn send_empty<T: DeserializeOwned>(host: &Host, method: &str, path: &str) ->
 pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>(
     host: &Host,
     read_path: &str,
-    method: &str, path: &str,
+    method: &str,
+    path: &str,
     edit: impl Fn(Shown) -> Result<Body, Failure>,
 ) -> Result<Written, Failure> {
     let mut round = 1;
@@ -105,7 +123,10 @@ pub fn edit<Shown: DeserializeOwned, Body: Serialize, Written: DeserializeOwned>
         let body = request(&edit(read(shown)?)?)?;
         let version = tag.context("the host's answer has no ETag")?;
         let answer = confirming(path, |path| {
-            block_on(host.client()?.ask_if_unchanged(method, path, &body, version))
+            block_on(
+                host.client()?
+                    .ask_if_unchanged(method, path, &body, version),
+            )
         })?;
         if answer.status != 412 || round == api_types::MAX_CHANGE_ROUNDS {
             return read_change(answer);
@@ -150,7 +171,9 @@ pub fn block_on<T, E>(work: impl Future<Output = Result<T, E>>) -> Result<T, Fai
 where
     Failure: From<E>,
 {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
     Ok(runtime.map_err(anyhow::Error::from)?.block_on(work)?)
 }
 
@@ -163,7 +186,12 @@ pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
         return Ok(answer.body);
     }
     // An error from another HTTP server, such as a proxy, has no code.
-    let Problem { code, detail, removed, .. } = Problem::deserialize(&answer.body).unwrap_or_default();
+    let Problem {
+        code,
+        detail,
+        removed,
+        ..
+    } = Problem::deserialize(&answer.body).unwrap_or_default();
     match (answer.status, code) {
         (_, ProblemCode::NoLeader) if removed == Some(true) => Err(Failure::Removed),
         (_, ProblemCode::NoLeader) => Err(Failure::NoLeader),
@@ -177,10 +205,12 @@ pub fn checked(answer: Answer) -> Result<serde_json::Value, Failure> {
         (_, ProblemCode::WouldHarm) => Err(Failure::Refused(format!("{detail} (--confirm)"))),
         (400 | 422, _) => Err(Failure::Usage(detail)),
         (403 | 404 | 409 | 412, _) => Err(Failure::Refused(detail)),
-        (_, ProblemCode::SiteUnreachable) => Err(Failure::Failed(anyhow::anyhow!(print::plain(&detail)))),
-        (status, code) => {
-            Err(Failure::Failed(anyhow::anyhow!("the host answered {status} {code}: {detail}")))
+        (_, ProblemCode::SiteUnreachable) => {
+            Err(Failure::Failed(anyhow::anyhow!(print::plain(&detail))))
         }
+        (status, code) => Err(Failure::Failed(anyhow::anyhow!(
+            "the host answered {status} {code}: {detail}"
+        ))),
     }
 }
 

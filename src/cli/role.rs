@@ -5,13 +5,20 @@ use api_types::access::{PostRole, Privilege, Role, Written};
 use clap::{Args, Subcommand};
 
 use super::access::privileges;
-use super::requests::Received;
 use super::client::{escaped, named};
+use super::requests::Received;
 use super::table::{Table, joined};
-use super::{Failure, Format, Host, requests, output};
+use super::{Failure, Format, Host, output, requests};
 
 const TABLE: Table<Role, 6> = Table {
-    headings: ["ROLE", "KIND", "CUSTOMER", "USERS", "SECOND FACTOR", "PRIVILEGES"],
+    headings: [
+        "ROLE",
+        "KIND",
+        "CUSTOMER",
+        "USERS",
+        "SECOND FACTOR",
+        "PRIVILEGES",
+    ],
     row,
     empty: "no roles",
 };
@@ -49,7 +56,12 @@ pub enum Command {
         #[arg(long = "privilege", value_name = "PRIVILEGE", required = true, num_args = 1.., value_delimiter = ',', value_parser = privileges())]
         privileges: Vec<String>,
         /// Customer that owns the role. A role of system can be given for every customer
-        #[arg(id = "partition", long = "customer", value_name = "NAME", default_value = "system")]
+        #[arg(
+            id = "partition",
+            long = "customer",
+            value_name = "NAME",
+            default_value = "system"
+        )]
         customer: String,
         /// Its users must sign in with a second factor
         #[arg(long)]
@@ -70,8 +82,13 @@ pub struct Named {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::List { format, host } => TABLE.print(&requests::get::<List<_>>(host, "/roles")?.items, *format),
-        Command::Show { role: Named { name, host }, format } => {
+        Command::List { format, host } => {
+            TABLE.print(&requests::get::<List<_>>(host, "/roles")?.items, *format)
+        }
+        Command::Show {
+            role: Named { name, host },
+            format,
+        } => {
             let role: Received<Role> = requests::get(host, &format!("/roles/{}", escaped(name)))?;
             match format {
                 Format::Json => output::document(&role),
@@ -82,7 +99,12 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 }
             }
         }
-        Command::Add { role: Named { name, host }, privileges, customer, require_second_factor } => {
+        Command::Add {
+            role: Named { name, host },
+            privileges,
+            customer,
+            require_second_factor,
+        } => {
             let body = PostRole {
                 name: name.clone(),
                 customer: Some(customer.clone()),
@@ -106,7 +128,15 @@ fn row(role: &Role) -> [String; 6] {
         if role.built_in { "built-in" } else { "custom" }.to_owned(),
         role.customer.clone(),
         role.users.to_string(),
-        if role.needs_second_factor { "required" } else { "optional" }.to_owned(),
-        joined(&Vec::from_iter(role.privileges.iter().map(|Privilege(name)| name)), "none"),
+        if role.needs_second_factor {
+            "required"
+        } else {
+            "optional"
+        }
+        .to_owned(),
+        joined(
+            &Vec::from_iter(role.privileges.iter().map(|Privilege(name)| name)),
+            "none",
+        ),
     ]
 }

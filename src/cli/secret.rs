@@ -1,7 +1,10 @@
 //! Reads a secret from a file, a terminal or standard input. An argument is unsuitable, since it
 //! shows in `ps` and stays in the shell's history.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads files"
+)]
 
 use std::fs::File;
 use std::io::{self, BufRead, IsTerminal, Read};
@@ -20,9 +23,10 @@ const LONGEST: u64 = 4_096;
 pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
     let (from, read) = match file.filter(|path| *path != Path::new("-")) {
         Some(path) => (path.display().to_string(), from_file(path)),
-        None if io::stdin().is_terminal() => {
-            ("the terminal".to_owned(), from_terminal(name, || first_line(io::stdin().lock())))
-        }
+        None if io::stdin().is_terminal() => (
+            "the terminal".to_owned(),
+            from_terminal(name, || first_line(io::stdin().lock())),
+        ),
         None => ("standard input".to_owned(), piped().and_then(first_line)),
     };
     read.map_err(|error| Failure::Usage(format!("read the {name} from {from}: {error}")))
@@ -31,7 +35,9 @@ pub fn read(name: &str, file: Option<&Path>) -> Result<String, Failure> {
 /// Reads a password from standard input. Leading and trailing spaces are kept, as in the console.
 pub fn password() -> Result<String, Failure> {
     let read = if io::stdin().is_terminal() {
-        from_terminal("password", || next_line(&mut io::stdin().lock().take(LONGEST)))
+        from_terminal("password", || {
+            next_line(&mut io::stdin().lock().take(LONGEST))
+        })
     } else {
         piped().and_then(|input| next_line(&mut input.take(LONGEST)))
     };
@@ -55,7 +61,10 @@ fn from_file(path: &Path) -> io::Result<String> {
 }
 
 pub fn warn_if_readable_by_others(path: &Path) {
-    if path.metadata().is_ok_and(|found| found.permissions().mode() & 0o044 != 0) {
+    if path
+        .metadata()
+        .is_ok_and(|found| found.permissions().mode() & 0o044 != 0)
+    {
         eprintln!("warning: other users can read {}", path.display());
     }
 }
@@ -88,8 +97,13 @@ fn first_line(input: impl BufRead) -> io::Result<String> {
 fn next_line(input: &mut impl BufRead) -> io::Result<String> {
     let mut bytes = Vec::new();
     input.read_until(b'\n', &mut bytes)?;
-    let text = decode(&bytes).whole().map_err(|line| io::Error::other(line.advice))?;
-    text.lines().next().map(str::to_owned).ok_or_else(|| io::Error::other("it is empty"))
+    let text = decode(&bytes)
+        .whole()
+        .map_err(|line| io::Error::other(line.advice))?;
+    text.lines()
+        .next()
+        .map(str::to_owned)
+        .ok_or_else(|| io::Error::other("it is empty"))
 }
 
 #[cfg(test)]
@@ -104,6 +118,10 @@ mod tests {
         }
         assert_eq!(read(b"\xff\xfeJ\x001\0\r\0\n\0").unwrap(), "J1");
         assert_eq!(read(b" \n").unwrap_err(), "it is empty");
-        assert!(read(b"J\x001\0\n\0").unwrap_err().ends_with("save the file as UTF-8"));
+        assert!(
+            read(b"J\x001\0\n\0")
+                .unwrap_err()
+                .ends_with("save the file as UTF-8")
+        );
     }
 }

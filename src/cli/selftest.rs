@@ -31,12 +31,22 @@ pub struct Arguments {
     host: Host,
 }
 
-pub fn run(Arguments { tested, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        tested,
+        format,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     let client = host.client()?;
     let test = block_on(test(&client, tested.as_deref()))?;
     match format {
         Format::Json => output::document(&test),
-        Format::Text => { for system in &test.systems { println!("{}", line(system)); } }
+        Format::Text => {
+            for system in &test.systems {
+                println!("{}", line(system));
+            }
+        }
     }
     verdict(&test)
 }
@@ -45,11 +55,17 @@ pub fn run(Arguments { tested, format, host }: &Arguments) -> Result<(), Failure
 async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>, Failure> {
     let host = match host {
         None => None,
-        Some(wanted) => Some(id_of(wanted, &requests::read(client.ask("GET", "/cluster", None).await?)?)?),
+        Some(wanted) => Some(id_of(
+            wanted,
+            &requests::read(client.ask("GET", "/cluster", None).await?)?,
+        )?),
     };
     let body = requests::request(&PostSelfTest { host: host.clone() })?;
     checked(client.ask("POST", "/selftest", Some(&body)).await?)?;
-    let path = host.map_or_else(|| "/selftest".to_owned(), |host| format!("/selftest?host={host}"));
+    let path = host.map_or_else(
+        || "/selftest".to_owned(),
+        |host| format!("/selftest?host={host}"),
+    );
     let mut every = tokio::time::interval(POLL_EVERY);
     for _ in 0..MAX_POLLS {
         every.tick().await;
@@ -66,7 +82,9 @@ async fn test(client: &Client, host: Option<&str>) -> Result<Received<SelfTest>,
 /// The id of the host with this id or name.
 fn id_of(wanted: &str, cluster: &Cluster) -> Result<String, Failure> {
     let hosts = cluster.hosts.iter();
-    let found = hosts.clone().find(|host| host.name == wanted || host.id == wanted);
+    let found = hosts
+        .clone()
+        .find(|host| host.name == wanted || host.id == wanted);
     found.map(|host| host.id.clone()).ok_or_else(|| {
         let names: Vec<&str> = hosts.map(|host| host.name.as_str()).collect();
         Failure::Usage(format!(
@@ -82,7 +100,10 @@ fn verdict(test: &SelfTest) -> Result<(), Failure> {
     if !test.failure.is_empty() {
         return failed(format!("the test was interrupted: {}", test.failure));
     }
-    let outcomes = test.systems.iter().filter_map(|system| system.outcome.as_ref());
+    let outcomes = test
+        .systems
+        .iter()
+        .filter_map(|system| system.outcome.as_ref());
     let (passed, others): (Vec<&TestOutcome>, Vec<_>) =
         outcomes.partition(|outcome| **outcome == TestOutcome::Passed);
     match (passed.len(), others.len()) {
@@ -99,7 +120,13 @@ fn verdict(test: &SelfTest) -> Result<(), Failure> {
 }
 
 /// A system and the result of its test.
-fn line(TestedSystem { system, outcome, detail }: &TestedSystem) -> String {
+fn line(
+    TestedSystem {
+        system,
+        outcome,
+        detail,
+    }: &TestedSystem,
+) -> String {
     format!("{system:<24} {}", result(outcome.as_ref(), detail))
 }
 
@@ -112,25 +139,40 @@ fn result(outcome: Option<&TestOutcome>, detail: &str) -> String {
         Some(TestOutcome::Other(other)) => other,
         None => "not tested",
     };
-    if detail.is_empty() { result.to_owned() } else { format!("{result}: {detail}") }
+    if detail.is_empty() {
+        result.to_owned()
+    } else {
+        format!("{result}: {detail}")
+    }
 }
 
 /// Test results of the telephone systems behind a host, failed ones first.
 pub fn protection(systems: &[Protection]) -> Vec<String> {
-    let (passed, others): (Vec<&Protection>, Vec<_>) =
-        systems.iter().partition(|system| system.outcome == TestOutcome::Passed);
-    let passed_at =
-        |system: &Protection| system.passed_at.as_ref().and_then(|Time(at)| Timestamp::parse(at)).map(moment);
+    let (passed, others): (Vec<&Protection>, Vec<_>) = systems
+        .iter()
+        .partition(|system| system.outcome == TestOutcome::Passed);
+    let passed_at = |system: &Protection| {
+        system
+            .passed_at
+            .as_ref()
+            .and_then(|Time(at)| Timestamp::parse(at))
+            .map(moment)
+    };
     let mut lines: Vec<String> = others
         .iter()
         .map(|system| {
             let result = result(Some(&system.outcome), &system.detail);
-            let last = passed_at(system).map_or("never passed".to_owned(), |at| format!("last passed {at}"));
+            let last = passed_at(system)
+                .map_or("never passed".to_owned(), |at| format!("last passed {at}"));
             format!("{} {result} ({last})", system.system)
         })
         .collect();
     let shown = passed.iter().take(MAX_PASSED_SHOWN).map(|system| {
-        format!("{} is protected, tested {}", system.system, passed_at(system).unwrap_or_default())
+        format!(
+            "{} is protected, tested {}",
+            system.system,
+            passed_at(system).unwrap_or_default()
+        )
     });
     lines.extend(shown);
     if let Some(more @ 1..) = passed.len().checked_sub(MAX_PASSED_SHOWN) {
@@ -144,10 +186,14 @@ mod tests {
     use super::*;
 
     fn ended(outcomes: &[Option<TestOutcome>]) -> SelfTest {
-        let systems = outcomes
-            .iter()
-            .map(|outcome| TestedSystem { outcome: outcome.clone(), ..TestedSystem::default() });
-        SelfTest { systems: systems.collect(), ..SelfTest::default() }
+        let systems = outcomes.iter().map(|outcome| TestedSystem {
+            outcome: outcome.clone(),
+            ..TestedSystem::default()
+        });
+        SelfTest {
+            systems: systems.collect(),
+            ..SelfTest::default()
+        }
     }
 
     #[test]
@@ -163,13 +209,19 @@ mod tests {
             (&[], "sensor.protects"),
         ] {
             let failure = verdict(&ended(outcomes)).unwrap_err();
-            assert!(failure.exit_code() == 1 && failure.to_string().contains(expected), "{failure}");
+            assert!(
+                failure.exit_code() == 1 && failure.to_string().contains(expected),
+                "{failure}"
+            );
         }
         assert!(
-            verdict(&SelfTest { failure: "gone".into(), ..SelfTest::default() })
-                .unwrap_err()
-                .to_string()
-                .contains("gone")
+            verdict(&SelfTest {
+                failure: "gone".into(),
+                ..SelfTest::default()
+            })
+            .unwrap_err()
+            .to_string()
+            .contains("gone")
         );
     }
 
@@ -180,11 +232,17 @@ mod tests {
             name: name.into(),
             ..Default::default()
         };
-        let cluster = Cluster { hosts: vec![host("1", "zagreb"), host("2", "split")], ..Cluster::default() };
+        let cluster = Cluster {
+            hosts: vec![host("1", "zagreb"), host("2", "split")],
+            ..Cluster::default()
+        };
         assert_eq!(id_of("split", &cluster).unwrap(), "2");
         assert_eq!(id_of("1", &cluster).unwrap(), "1");
         let failure = id_of("rijeka", &cluster).unwrap_err();
-        assert!(failure.exit_code() == 2 && failure.to_string().contains("zagreb, split"), "{failure}");
+        assert!(
+            failure.exit_code() == 2 && failure.to_string().contains("zagreb, split"),
+            "{failure}"
+        );
     }
 
     #[test]
@@ -199,14 +257,21 @@ mod tests {
                 ..Protection::default()
             }
         };
-        let mut systems: Vec<Protection> =
-            (1..=7).map(|number| test(&format!("192.0.2.{number}:5060"), TestOutcome::Passed, "")).collect();
-        systems.push(test("192.0.2.9:5060", TestOutcome::Unprotected, "this host only watches"));
+        let mut systems: Vec<Protection> = (1..=7)
+            .map(|number| test(&format!("192.0.2.{number}:5060"), TestOutcome::Passed, ""))
+            .collect();
+        systems.push(test(
+            "192.0.2.9:5060",
+            TestOutcome::Unprotected,
+            "this host only watches",
+        ));
         let lines = protection(&systems);
-        let first =
-            "192.0.2.9:5060 NOT protected: this host only watches (last passed 2026-01-02 03:04:05 UTC)";
+        let first = "192.0.2.9:5060 NOT protected: this host only watches (last passed 2026-01-02 03:04:05 UTC)";
         assert_eq!((lines.len(), lines[0].as_str()), (7, first));
-        assert_eq!(lines[1], "192.0.2.1:5060 is protected, tested 2026-01-02 03:04:05 UTC");
+        assert_eq!(
+            lines[1],
+            "192.0.2.1:5060 is protected, tested 2026-01-02 03:04:05 UTC"
+        );
         assert_eq!(lines[6], "2 more telephone systems are protected");
         assert!(protection(&[]).is_empty());
     }

@@ -4,7 +4,8 @@ mod set;
 
 use api_types::cluster::PutNotifications;
 use api_types::protection::{
-    FirewallSettings, FirewallSettingsPatch, GeoPatch, GeoProtection, Ports, PutPreset, SettingsChanged,
+    FirewallSettings, FirewallSettingsPatch, GeoPatch, GeoProtection, Ports, PutPreset,
+    SettingsChanged,
 };
 use clap::{Args, Subcommand};
 use log_format::event::{Rule, RuleMode};
@@ -13,7 +14,7 @@ use serde::de::IgnoredAny;
 use serde::{Deserialize, Serialize};
 
 use super::requests::Received;
-use super::{Failure, Format, Host, requests, endpoints, output};
+use super::{Failure, Format, Host, endpoints, output, requests};
 
 const PATH: &str = "/settings/firewall";
 
@@ -150,13 +151,17 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Set(arguments) => set::run(arguments),
         Command::Preset(ToPreset { preset, host }) => to_preset(host, *preset),
         Command::Rule(OfRule { rule, mode, host }) => to_rule_mode(host, *rule, *mode),
-        Command::Mode(ToMode { mode, host }) => {
-            change(host, |patch| patch.mode = Some(mode.as_str().into()), &format!("mode: {mode}"))
-        }
+        Command::Mode(ToMode { mode, host }) => change(
+            host,
+            |patch| patch.mode = Some(mode.as_str().into()),
+            &format!("mode: {mode}"),
+        ),
         Command::Webhook(arguments) => webhook(arguments),
-        Command::FeedQuorum(ToQuorum { count, host }) => {
-            change(host, |patch| patch.feed_quorum = Some((*count).into()), &format!("feed_quorum: {count}"))
-        }
+        Command::FeedQuorum(ToQuorum { count, host }) => change(
+            host,
+            |patch| patch.feed_quorum = Some((*count).into()),
+            &format!("feed_quorum: {count}"),
+        ),
         Command::Scope(ToScope { scope, host }) => change(
             host,
             |patch| patch.block_scope = Some(scope.as_str().into()),
@@ -183,24 +188,42 @@ fn confirm(host: &Host) -> Result<(), Failure> {
 fn to_rule_mode(host: &Host, rule: Rule, mode: RuleMode) -> Result<(), Failure> {
     let rule = rule.name();
     let mode = mode.name();
-    change(host, |patch| patch.rules = [(rule.into(), mode.into())].into(), &format!("{rule}: {mode}"))
+    change(
+        host,
+        |patch| patch.rules = [(rule.into(), mode.into())].into(),
+        &format!("{rule}: {mode}"),
+    )
 }
 
 fn to_preset(host: &Host, preset: Preset) -> Result<(), Failure> {
-    let draft = |_: IgnoredAny| Ok(PutPreset { preset: preset.name().into() });
-    let answer: SettingsChanged = requests::edit(host, PATH, "PUT", "/settings/firewall/preset", draft)?;
+    let draft = |_: IgnoredAny| {
+        Ok(PutPreset {
+            preset: preset.name().into(),
+        })
+    };
+    let answer: SettingsChanged =
+        requests::edit(host, PATH, "PUT", "/settings/firewall/preset", draft)?;
     println!("preset: {} (version {})", preset.name(), answer.version);
     Ok(())
 }
 
-fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failure> {
+fn webhook(
+    ToWebhook {
+        url,
+        form,
+        test,
+        host,
+    }: &ToWebhook,
+) -> Result<(), Failure> {
     // Set the URL first, since it is the only part that can be refused.
     if let Some(url) = url {
         to_webhook(host, url)?;
     }
     if let Some(form) = form {
-        let body =
-            PutNotifications { webhook_form: Some(form.as_str().into()), ..PutNotifications::default() };
+        let body = PutNotifications {
+            webhook_form: Some(form.as_str().into()),
+            ..PutNotifications::default()
+        };
         requests::send::<IgnoredAny>(host, "PUT", "/notifications", &body)?;
         println!("webhook form: {form}");
     }
@@ -213,13 +236,19 @@ fn webhook(ToWebhook { url, form, test, host }: &ToWebhook) -> Result<(), Failur
 
 fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
     let wanted = if url == "off" { "" } else { url };
-    let shown = projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
-    change(host, |patch| patch.webhook = Some(wanted.to_owned()), &format!("webhook: {shown}"))?;
+    let shown =
+        projections::url::shortened(&log_format::event::Text::new(url.as_bytes())).visible();
+    change(
+        host,
+        |patch| patch.webhook = Some(wanted.to_owned()),
+        &format!("webhook: {shown}"),
+    )?;
     // Only a host's own configuration says where it may connect, so only a local host can be
     // checked here. The host also raises an alert.
     if !host.is_remote()
         && !wanted.is_empty()
-        && let Some(reason) = actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted)
+        && let Some(reason) =
+            actuators::fetch::Fetcher::new(host.load()?.outside, []).objection(wanted)
     {
         eprintln!("warning: the webhook will get no incidents: {reason}");
     }
@@ -228,7 +257,11 @@ fn to_webhook(host: &Host, url: &str) -> Result<(), Failure> {
 
 /// Changes one setting, and prints the result. The host leaves the other settings as they are, even
 /// after a concurrent change.
-fn change(host: &Host, edit: impl FnOnce(&mut FirewallSettingsPatch), result: &str) -> Result<(), Failure> {
+fn change(
+    host: &Host,
+    edit: impl FnOnce(&mut FirewallSettingsPatch),
+    result: &str,
+) -> Result<(), Failure> {
     let mut patch = FirewallSettingsPatch::default();
     edit(&mut patch);
     let answer: SettingsChanged = requests::send(host, "PATCH", PATH, &patch)?;
@@ -236,8 +269,24 @@ fn change(host: &Host, edit: impl FnOnce(&mut FirewallSettingsPatch), result: &s
     Ok(())
 }
 
-fn geo(ToGeo { policy, countries, confirm, host }: &ToGeo) -> Result<(), Failure> {
-    to_countries(host, if *confirm { "/settings/firewall?confirm=true" } else { PATH }, policy, countries)
+fn geo(
+    ToGeo {
+        policy,
+        countries,
+        confirm,
+        host,
+    }: &ToGeo,
+) -> Result<(), Failure> {
+    to_countries(
+        host,
+        if *confirm {
+            "/settings/firewall?confirm=true"
+        } else {
+            PATH
+        },
+        policy,
+        countries,
+    )
 }
 
 /// The result of a change of countries: that member of the settings, as the host has sent it.
@@ -246,7 +295,12 @@ struct Countries {
     geo: Received<GeoProtection>,
 }
 
-fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> Result<(), Failure> {
+fn to_countries(
+    host: &Host,
+    path: &str,
+    policy: &str,
+    countries: &[String],
+) -> Result<(), Failure> {
     let patch = FirewallSettingsPatch {
         geo: Some(geo_patch(policy, countries)?),
         ..FirewallSettingsPatch::default()
@@ -262,10 +316,13 @@ fn to_countries(host: &Host, path: &str, policy: &str, countries: &[String]) -> 
 /// use.
 fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
     match (policy, countries) {
-        ("off", []) => Ok(GeoPatch { enabled: Some(false), ..GeoPatch::default() }),
-        ("off", _) => {
-            Err(Failure::Usage("off takes no countries; write `palisade settings geo off`".to_owned()))
-        }
+        ("off", []) => Ok(GeoPatch {
+            enabled: Some(false),
+            ..GeoPatch::default()
+        }),
+        ("off", _) => Err(Failure::Usage(
+            "off takes no countries; write `palisade settings geo off`".to_owned(),
+        )),
         (policy, []) => Err(Failure::Usage(format!(
             "{policy} needs countries, as in `palisade settings geo {policy} PL DE`"
         ))),
@@ -274,16 +331,26 @@ fn geo_patch(policy: &str, countries: &[String]) -> Result<GeoPatch, Failure> {
                 Some(code) => Ok(code.to_string()),
                 None => Err(Failure::Usage(projections::not_a_country(country))),
             };
-            let countries = countries.iter().map(code).collect::<Result<Vec<String>, Failure>>()?;
-            Ok(GeoPatch { enabled: Some(true), policy: Some(policy.into()), countries: Some(countries) })
+            let countries = countries
+                .iter()
+                .map(code)
+                .collect::<Result<Vec<String>, Failure>>()?;
+            Ok(GeoPatch {
+                enabled: Some(true),
+                policy: Some(policy.into()),
+                countries: Some(countries),
+            })
         }
     }
 }
 
 /// The countries that get through, as text.
 pub(crate) fn countries_of(geo: &GeoProtection) -> String {
-    let countries =
-        if geo.enabled { format!("{} {}", geo.policy, listed(&geo.countries)) } else { "off".to_owned() };
+    let countries = if geo.enabled {
+        format!("{} {}", geo.policy, listed(&geo.countries))
+    } else {
+        "off".to_owned()
+    };
     match geo.confirm_seconds {
         None => countries,
         Some(seconds) => format!(
@@ -297,7 +364,11 @@ fn show(Show { format, host }: &Show) -> Result<(), Failure> {
     let settings: Received<FirewallSettings> = requests::get(host, PATH)?;
     match format {
         Format::Json => output::document(&settings),
-        Format::Text => { for line in &text(&settings) { println!("{line}"); } }
+        Format::Text => {
+            for line in &text(&settings) {
+                println!("{line}");
+            }
+        }
     }
     Ok(())
 }
@@ -332,20 +403,39 @@ fn text(settings: &FirewallSettings) -> Vec<String> {
         format!("feed_quorum: {feed_quorum}"),
         format!("webhook: {}", listed([webhook])),
     ];
-    lines.extend(rules.iter().map(|(rule, mode)| format!("rule {rule}: {mode}")));
-    lines.extend([format!("preset: {}", listed(preset)), format!("version: {version}")]);
+    lines.extend(
+        rules
+            .iter()
+            .map(|(rule, mode)| format!("rule {rule}: {mode}")),
+    );
+    lines.extend([
+        format!("preset: {}", listed(preset)),
+        format!("version: {version}"),
+    ]);
     lines
 }
 
 /// Values with commas between them, or `none`.
 fn listed(values: impl IntoIterator<Item: ToString>) -> String {
-    let text = values.into_iter().map(|value| value.to_string()).collect::<Vec<_>>().join(", ");
-    if text.is_empty() { "none".to_owned() } else { text }
+    let text = values
+        .into_iter()
+        .map(|value| value.to_string())
+        .collect::<Vec<_>>()
+        .join(", ");
+    if text.is_empty() {
+        "none".to_owned()
+    } else {
+        text
+    }
 }
 
 /// Formats a port range, such as `5060` or `5070-5079`.
 fn port_range(Ports { first, last }: &Ports) -> String {
-    if first == last { first.to_string() } else { format!("{first}-{last}") }
+    if first == last {
+        first.to_string()
+    } else {
+        format!("{first}-{last}")
+    }
 }
 
 fn read(host: &Host) -> Result<FirewallSettings, Failure> {
@@ -373,13 +463,27 @@ mod tests {
 
     fn geo(policy: &str, countries: &[&str]) -> GeoProtection {
         let countries = countries.iter().map(ToString::to_string).collect();
-        GeoProtection { enabled: true, policy: policy.into(), countries, ..GeoProtection::default() }
+        GeoProtection {
+            enabled: true,
+            policy: policy.into(),
+            countries,
+            ..GeoProtection::default()
+        }
     }
 
     #[test]
     fn each_setting_and_each_rule_has_a_line() {
         let settings = FirewallSettings {
-            sip_ports: vec![Ports { first: 5060, last: 5060 }, Ports { first: 5070, last: 5079 }],
+            sip_ports: vec![
+                Ports {
+                    first: 5060,
+                    last: 5060,
+                },
+                Ports {
+                    first: 5070,
+                    last: 5079,
+                },
+            ],
             bad_registrations_per_minute: 10,
             block_seconds: vec![3600, 14400],
             block_threshold: 3,
@@ -413,15 +517,24 @@ mod tests {
 
     #[test]
     fn a_trial_says_how_long_it_takes_and_how_to_end_it() {
-        let said = countries_of(&GeoProtection { confirm_seconds: Some(117), ..geo("allow", &["PL"]) });
-        assert!(said.starts_with("allow PL (on trial for 117 s more: "), "{said}");
+        let said = countries_of(&GeoProtection {
+            confirm_seconds: Some(117),
+            ..geo("allow", &["PL"])
+        });
+        assert!(
+            said.starts_with("allow PL (on trial for 117 s more: "),
+            "{said}"
+        );
         assert!(said.contains("`palisade settings confirm`"), "{said}");
     }
 
     #[test]
     fn names_that_are_not_there_say_which_are() {
         assert_eq!(preset("sipprot-compat"), Ok(Preset::SipprotCompat));
-        assert_eq!(preset("x"), Err("choose standard or sipprot-compat".to_owned()));
+        assert_eq!(
+            preset("x"),
+            Err("choose standard or sipprot-compat".to_owned())
+        );
         assert_eq!(rule("toll-fraud"), Ok(Rule::TollFraud));
         assert!(rule("R1").unwrap_err().contains("bad-registrations"));
         assert_eq!(

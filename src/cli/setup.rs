@@ -11,13 +11,13 @@
 mod answers;
 mod arguments;
 mod bridge;
-mod prompter;
 mod disks;
 mod first_host;
 mod home;
 mod identity;
 mod machine;
 mod pool;
+mod prompter;
 
 use std::fs;
 use std::path::Path;
@@ -31,11 +31,11 @@ use serde_json::{Map, Value};
 
 pub(crate) use self::answers::Invitation;
 pub use self::arguments::Arguments;
-use self::prompter::Prompter;
 use self::identity::Identity;
+use self::prompter::Prompter;
 use super::finding::{Health, report};
 use super::host::USUAL_CONFIG;
-use super::{Failure, Format, Host, requests, check, cluster, output, print};
+use super::{Failure, Format, Host, check, cluster, output, print, requests};
 
 /// The marker of an unfinished setup. It exists from when a new host's first file is written until
 /// setup has printed its last line.
@@ -60,7 +60,8 @@ impl Outcome {
     }
 
     fn set(&mut self, member: &str, value: impl ToString) {
-        self.members.insert(member.to_owned(), value.to_string().into());
+        self.members
+            .insert(member.to_owned(), value.to_string().into());
     }
 
     /// Shows a secret once: as text below its heading, or in the JSON.
@@ -90,8 +91,7 @@ pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     }
     let given = &arguments.given;
     if given.witness && (given.needs_service() || arguments::wanted(&given.devices).is_some()) {
-        let advice =
-            "a witness runs nothing; leave out --devices, and the options for servers and for the first host";
+        let advice = "a witness runs nothing; leave out --devices, and the options for servers and for the first host";
         return Err(Failure::Usage(advice.to_owned()));
     }
     let prompter = Prompter::of(given);
@@ -124,7 +124,9 @@ fn why_no_service(arguments: &Arguments) -> Option<&'static str> {
         Some("the service does not use this --config or --state")
     } else if !rustix::process::geteuid().is_root() {
         Some("you are not root")
-    } else if !Path::new("/run/systemd/system").exists() || !machine::succeeds("systemctl", &["cat", UNIT]) {
+    } else if !Path::new("/run/systemd/system").exists()
+        || !machine::succeeds("systemctl", &["cat", UNIT])
+    {
         Some("this machine lacks systemd or the package's service")
     } else {
         None
@@ -147,7 +149,11 @@ fn only_files(
     Ok(())
 }
 
-fn witness(arguments: &Arguments, installation: &Installation, outcome: &mut Outcome) -> Result<(), Failure> {
+fn witness(
+    arguments: &Arguments,
+    installation: &Installation,
+    outcome: &mut Outcome,
+) -> Result<(), Failure> {
     let _alone = machine::lock()?;
     let is_new = !is_set_up(arguments, installation, outcome)?;
     if is_new {
@@ -160,15 +166,24 @@ fn witness(arguments: &Arguments, installation: &Installation, outcome: &mut Out
     start(&config, &host, outcome)?;
     if !is_new && !is_witness(&host)? {
         let advice = "to make it one, remove it from its cluster and purge the package";
-        return Err(Failure::Refused(format!("the host {} is no witness; {advice}", config.name)));
+        return Err(Failure::Refused(format!(
+            "the host {} is no witness; {advice}",
+            config.name
+        )));
     }
-    println!("{} is the witness: it votes, and runs nothing.", config.name);
+    println!(
+        "{} is the witness: it votes, and runs nothing.",
+        config.name
+    );
     outcome.set("console", host.client()?.console_url());
     Ok(())
 }
 
 fn is_witness(host: &Host) -> Result<bool, Failure> {
-    Ok(requests::get::<Cluster>(host, "/cluster")?.hosts.iter().any(|row| row.this && row.witness))
+    Ok(requests::get::<Cluster>(host, "/cluster")?
+        .hosts
+        .iter()
+        .any(|row| row.this && row.witness))
 }
 
 fn whole_host(
@@ -194,30 +209,54 @@ fn whole_host(
     };
     // For a new host, ask for the disks before anything changes. An existing host may have a pool,
     // which only the running host knows.
-    let disks = new.as_ref().map(|_| pool::choose(given, prompter)).transpose()?;
+    let disks = new
+        .as_ref()
+        .map(|_| pool::choose(given, prompter))
+        .transpose()?;
     first_host::check(given, bridge.as_ref())?;
-    bridge.iter().try_for_each(|bridge| bridge.make(prompter, outcome))?;
+    bridge
+        .iter()
+        .try_for_each(|bridge| bridge.make(prompter, outcome))?;
     if let Some((identity, staging)) = new {
-        machine::write(Path::new(UNFINISHED), "`palisade setup` finishes this host.\n")?;
+        machine::write(
+            Path::new(UNFINISHED),
+            "`palisade setup` finishes this host.\n",
+        )?;
         identity.write(&staging)?;
         adopt(installation, &staging, outcome)?;
     }
     let config = load(installation, outcome)?;
-    if let Some(bridge) = &bridge { bridge.warn_if_unwatched(&config); }
+    if let Some(bridge) = &bridge {
+        bridge.warn_if_unwatched(&config);
+    }
     let host = Host::local(installation.configuration());
     start(&config, &host, outcome)?;
     if !is_witness(&host)? {
         pool::make(disks, given, &host, outcome)?;
     } else if arguments::wanted(&given.erase_disks).is_some() {
-        return Err(Failure::Refused("this host is a witness, which has no pool".to_owned()));
+        return Err(Failure::Refused(
+            "this host is a witness, which has no pool".to_owned(),
+        ));
     }
     let is_first = config.host == HostId::new(1);
     let prompter = if is_first { prompter } else { Prompter::Silent };
     if is_first && Path::new(UNFINISHED).exists() {
         first_host::take_time_zone(&host, outcome)?;
     }
-    home::take(given, prompter, is_first && Path::new(UNFINISHED).exists(), &host, outcome)?;
-    first_host::Steps { given, prompter, host: &host, outcome }.run(bridge.as_ref())?;
+    home::take(
+        given,
+        prompter,
+        is_first && Path::new(UNFINISHED).exists(),
+        &host,
+        outcome,
+    )?;
+    first_host::Steps {
+        given,
+        prompter,
+        host: &host,
+        outcome,
+    }
+    .run(bridge.as_ref())?;
     let console = host.client()?.console_url().to_owned();
     println!("The console of {}: {console}", config.name);
     outcome.set("console", console);
@@ -225,7 +264,9 @@ fn whole_host(
         if is_first {
             first_host::print_first_sign_in(&host, outcome)?;
         }
-        let invited = given.invite.unwrap_or(if is_first { USUAL_INVITED } else { 0 });
+        let invited = given
+            .invite
+            .unwrap_or(if is_first { USUAL_INVITED } else { 0 });
         if invited > 0 {
             outcome.set("join", cluster::invite(&host, invited)?);
         }
@@ -246,12 +287,19 @@ fn is_set_up(
     }
     let exists = installation.configuration().exists();
     if exists {
-        identity::compare(&arguments.given, &config::load(installation.configuration())?)?;
+        identity::compare(
+            &arguments.given,
+            &config::load(installation.configuration())?,
+        )?;
     }
     Ok(exists)
 }
 
-fn adopt(installation: &Installation, staging: &Path, outcome: &mut Outcome) -> Result<(), Failure> {
+fn adopt(
+    installation: &Installation,
+    staging: &Path,
+    outcome: &mut Outcome,
+) -> Result<(), Failure> {
     installation.adopt(staging)?;
     outcome.changed(format!("wrote {}", installation.configuration().display()));
     Ok(())
@@ -265,7 +313,10 @@ fn load(installation: &Installation, outcome: &mut Outcome) -> Result<Config, Fa
 }
 
 fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
-    if !["is-enabled", "is-active"].iter().all(|is| machine::succeeds("systemctl", &[is, UNIT])) {
+    if !["is-enabled", "is-active"]
+        .iter()
+        .all(|is| machine::succeeds("systemctl", &[is, UNIT]))
+    {
         let mut findings = check::findings(config);
         if !findings.iter().any(|finding| finding.health == Health::Bad) {
             findings.retain(|finding| finding.health == Health::Limited);
@@ -276,12 +327,15 @@ fn start(config: &Config, host: &Host, outcome: &mut Outcome) -> Result<(), Fail
     }
     let has_caught_up = || {
         let answer = requests::block_on(host.client()?.ask("GET", "/cluster", None))?;
-        let is_current = answer.behind.is_none() && requests::read::<Cluster>(answer)?.leader.is_some();
+        let is_current =
+            answer.behind.is_none() && requests::read::<Cluster>(answer)?.leader.is_some();
         is_current.then_some(()).ok_or(Failure::NoLeader)
     };
     machine::retry(machine::READY_TIMEOUT, has_caught_up).inspect_err(|_| {
         let port = config.cluster.listen.port();
-        eprintln!("The other hosts must reach this one on port {port}. Then run `palisade setup` again.");
+        eprintln!(
+            "The other hosts must reach this one on port {port}. Then run `palisade setup` again."
+        );
     })
 }
 
@@ -290,7 +344,9 @@ pub(crate) fn install(installation: &Installation, folder: &Path) -> Result<(), 
     let file = installation.configuration();
     if let Some(data) = installation.adopt(folder)? {
         let data = data.display();
-        println!("The data stays in {data}: add ReadWritePaths={data} with `systemctl edit palisade`.");
+        println!(
+            "The data stays in {data}: add ReadWritePaths={data} with `systemctl edit palisade`."
+        );
     }
     let config = config::load(file)?;
     output::set("host", &config.host.to_string());
@@ -305,6 +361,9 @@ fn print_how_to_start(file: &Path) {
     if file == Path::new(USUAL_CONFIG) {
         println!("Start it with `systemctl enable --now palisade`.");
     } else {
-        println!("Start it with `palisade serve --config {}`.", file.display());
+        println!(
+            "Start it with `palisade serve --config {}`.",
+            file.display()
+        );
     }
 }

@@ -3,9 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use anyhow::Context;
-use api_types::cluster::{BlockedNow, Cluster, ClusterAlert, FirewallMode, Host as ClusterHost, Summary};
+use api_types::cluster::{
+    BlockedNow, Cluster, ClusterAlert, FirewallMode, Host as ClusterHost, Summary,
+};
 use api_types::compute::{
-    HostStorage, Overview, OverviewAnswer, Schedule, ScheduleKind, Service, ServiceState, Server,
+    HostStorage, Overview, OverviewAnswer, Schedule, ScheduleKind, Server, Service, ServiceState,
 };
 use api_types::protection::{EnforcementMode, Feed, FirewallSettings, RuleMode};
 use api_types::{List, Time};
@@ -18,7 +20,9 @@ use serde_json::Value;
 use super::print::{counted, or_dash, or_never, plain};
 use super::settings::countries_of;
 use super::table::{Table, pages};
-use super::{Answer, Client, Failure, Format, Host, Received, alerts, requests, block_on, cluster, output};
+use super::{
+    Answer, Client, Failure, Format, Host, Received, alerts, block_on, cluster, output, requests,
+};
 
 /// The maximum number of problems on the screen; `jsonl` lists all.
 const MAX_SHOWN: usize = 20;
@@ -74,17 +78,26 @@ struct RawResponses {
 
 impl RawResponses {
     fn of<T>(answer: &Received<T>) -> anyhow::Result<Self> {
-        serde_json::to_value(answer).and_then(serde_json::from_value).context("read the host's answer")
+        serde_json::to_value(answer)
+            .and_then(serde_json::from_value)
+            .context("read the host's answer")
     }
 }
 
-const HOSTS: Table<ClusterHost, 5> =
-    Table { headings: ["HOST", "ROLE", "FIREWALL", "SENSOR", "SIP MESSAGES"], row, empty: "" };
+const HOSTS: Table<ClusterHost, 5> = Table {
+    headings: ["HOST", "ROLE", "FIREWALL", "SENSOR", "SIP MESSAGES"],
+    row,
+    empty: "",
+};
 
 pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
     let facts = StatusResponses::ask(host)?;
     match format {
-        Format::Text => { for line in &facts.lines() { println!("{line}"); } }
+        Format::Text => {
+            for line in &facts.lines() {
+                println!("{line}");
+            }
+        }
         Format::Json => output::document(&facts.json()?),
     }
     cluster::verdict(&facts.cluster)
@@ -93,7 +106,10 @@ pub fn run(Arguments { format, host }: &Arguments) -> Result<(), Failure> {
 /// Fetches a path without warning that the host is behind, since the first answer has already done
 /// so.
 fn get<T: DeserializeOwned>(client: &Client, path: &str) -> Result<T, Failure> {
-    requests::read(Answer { behind: None, ..block_on(client.ask("GET", path, None))? })
+    requests::read(Answer {
+        behind: None,
+        ..block_on(client.ask("GET", path, None))?
+    })
 }
 
 fn items<T: DeserializeOwned>(client: &Client, path: &str) -> Result<Vec<T>, Failure> {
@@ -142,13 +158,23 @@ impl StatusResponses {
     /// pass.
     fn is_bypassed(&self, host: &ClusterHost) -> bool {
         let is_proof = |alert: &ClusterAlert| {
-            alert.kind == "unprotected" && alert.host.as_ref().is_some_and(|name| name.name == host.name)
+            alert.kind == "unprotected"
+                && alert
+                    .host
+                    .as_ref()
+                    .is_some_and(|name| name.name == host.name)
         };
-        is_heard(host) && host.firewall.mode == FirewallMode::Enforcing && self.alerts.iter().any(is_proof)
+        is_heard(host)
+            && host.firewall.mode == FirewallMode::Enforcing
+            && self.alerts.iter().any(is_proof)
     }
 
     fn json(&self) -> Result<Status<'_>, Failure> {
-        let RawResponses { attacks, blocked_now, .. } = RawResponses::of(&self.summary)?;
+        let RawResponses {
+            attacks,
+            blocked_now,
+            ..
+        } = RawResponses::of(&self.summary)?;
         Ok(Status {
             now: &self.cluster.now,
             leader: &self.cluster.leader,
@@ -166,7 +192,12 @@ impl StatusResponses {
     fn lines(&self) -> Vec<String> {
         let hour = self.summary.attacks.last_hour;
         let day = self.summary.attacks.last_24_hours;
-        let BlockedNow { dynamic, soft, denied, .. } = self.summary.blocked_now;
+        let BlockedNow {
+            dynamic,
+            soft,
+            denied,
+            ..
+        } = self.summary.blocked_now;
         let mut lines = vec![self.headline(), String::new()];
         lines.extend(HOSTS.lines(self.hosts()));
         lines.extend(cluster::server_notes(&self.cluster));
@@ -183,8 +214,20 @@ impl StatusResponses {
         ]);
         lines.extend(self.answers());
         let needs = alerts::lines(&self.alerts);
-        lines.push(if needs.is_empty() { "Nothing needs attention." } else { "Needs attention:" }.to_owned());
-        lines.extend(needs.iter().take(MAX_SHOWN).map(|need| format!("- {}", plain(need))));
+        lines.push(
+            if needs.is_empty() {
+                "Nothing needs attention."
+            } else {
+                "Needs attention:"
+            }
+            .to_owned(),
+        );
+        lines.extend(
+            needs
+                .iter()
+                .take(MAX_SHOWN)
+                .map(|need| format!("- {}", plain(need))),
+        );
         if let more @ 1.. = needs.len().saturating_sub(MAX_SHOWN) {
             lines.push(format!("- {more} more: `palisade alerts` has all"));
         }
@@ -197,16 +240,21 @@ impl StatusResponses {
         let judged = |overview: &&Overview| {
             ![OverviewAnswer::Nothing, OverviewAnswer::default()].contains(&overview.answers.phones)
         };
-        let Some(Overview { answers, .. }) = self.overview.as_ref().filter(judged) else { return Vec::new() };
+        let Some(Overview { answers, .. }) = self.overview.as_ref().filter(judged) else {
+            return Vec::new();
+        };
         let all = [
             ("Do the phones work?", &answers.phones),
             ("Would we survive each host?", &answers.hosts),
             ("Are the backups good?", &answers.backups),
             ("Do alerts reach somebody?", &answers.alerts),
         ];
-        let asked = all.into_iter().filter(|(_, answer)| **answer != OverviewAnswer::Nothing);
-        let lines = asked
-            .map(|(question, answer)| format!("{question:29}{}", plain(&answer.as_str().replace('_', " "))));
+        let asked = all
+            .into_iter()
+            .filter(|(_, answer)| **answer != OverviewAnswer::Nothing);
+        let lines = asked.map(|(question, answer)| {
+            format!("{question:29}{}", plain(&answer.as_str().replace('_', " ")))
+        });
         lines.chain([String::new()]).collect()
     }
 
@@ -221,9 +269,17 @@ impl StatusResponses {
         if dropping + silent + bypassed == 0 {
             return "Nothing is dropped: no host enforces the blocks.".to_owned();
         }
-        let mut parts = vec![format!("Blocked addresses are dropped on {dropping} of {hosts}")];
-        if bypassed > 0 { parts.push(format!("on {bypassed} a telephone system still answers them")); }
-        if silent > 0 { parts.push(format!("of {silent} it is unknown")); }
+        let mut parts = vec![format!(
+            "Blocked addresses are dropped on {dropping} of {hosts}"
+        )];
+        if bypassed > 0 {
+            parts.push(format!(
+                "on {bypassed} a telephone system still answers them"
+            ));
+        }
+        if silent > 0 {
+            parts.push(format!("of {silent} it is unknown"));
+        }
         parts.join("; ") + "."
     }
 
@@ -235,50 +291,86 @@ impl StatusResponses {
             Some(servers) => servers,
         };
         let mut states: BTreeMap<String, usize> = BTreeMap::new();
-        for server in servers.iter() { *states.entry(server.state.as_str().replace('_', " ")).or_default() += 1; }
-        let states = Vec::from_iter(states.iter().map(|(state, count)| format!("{count} {}", plain(state))));
+        for server in servers.iter() {
+            *states
+                .entry(server.state.as_str().replace('_', " "))
+                .or_default() += 1;
+        }
+        let states = Vec::from_iter(
+            states
+                .iter()
+                .map(|(state, count)| format!("{count} {}", plain(state))),
+        );
         let services = servers.iter().map(|server| &server.service);
-        let serving = services.clone().filter(|service| service.state != ServiceState::Unknown);
+        let serving = services
+            .clone()
+            .filter(|service| service.state != ServiceState::Unknown);
         let sum = |value: fn(&Service) -> Option<u32>, one, many| {
             let counts = Vec::from_iter(services.clone().filter_map(value).map(u64::from));
-            let at_least =
-                if serving.clone().any(|service| value(service).is_none()) { "at least " } else { "" };
-            (!counts.is_empty()).then(|| format!("; {at_least}{}", counted(counts.iter().sum(), one, many)))
+            let at_least = if serving.clone().any(|service| value(service).is_none()) {
+                "at least "
+            } else {
+                ""
+            };
+            (!counts.is_empty())
+                .then(|| format!("; {at_least}{}", counted(counts.iter().sum(), one, many)))
         };
-        let numbers =
-            [sum(|service| service.phones, "phone", "phones"), sum(|service| service.calls, "call", "calls")];
+        let numbers = [
+            sum(|service| service.phones, "phone", "phones"),
+            sum(|service| service.calls, "call", "calls"),
+        ];
         states.join(", ") + &String::from_iter(numbers.into_iter().flatten())
     }
 
     /// How many servers the active backup jobs cover, and how the newest run went.
     fn backups(&self) -> String {
-        let Some(jobs) = &self.jobs else { return NOT_ALLOWED.to_owned() };
+        let Some(jobs) = &self.jobs else {
+            return NOT_ALLOWED.to_owned();
+        };
         let jobs = Vec::from_iter(jobs.iter().filter(|job| job.kind == ScheduleKind::Backup));
         if jobs.is_empty() {
             return "no job".to_owned();
         }
         let active = jobs.iter().filter(|job| job.enabled);
-        let covered = BTreeSet::from_iter(active.flat_map(|job| &job.servers).map(|server| &server.id));
+        let covered =
+            BTreeSet::from_iter(active.flat_map(|job| &job.servers).map(|server| &server.id));
         let runs = jobs.iter().filter_map(|job| job.last_run.as_ref());
-        let last = runs.max_by_key(|run| &run.started_at.0).map_or("no run yet".to_owned(), |run| {
-            let state = plain(run.state.as_str()).replace('_', " ");
-            format!("last run {}: {state}", or_never(Some(&run.started_at)))
-        });
-        let all = counted(self.servers.as_ref().map_or(0, Vec::len) as u64, "server", "servers");
+        let last =
+            runs.max_by_key(|run| &run.started_at.0)
+                .map_or("no run yet".to_owned(), |run| {
+                    let state = plain(run.state.as_str()).replace('_', " ");
+                    format!("last run {}: {state}", or_never(Some(&run.started_at)))
+                });
+        let all = counted(
+            self.servers.as_ref().map_or(0, Vec::len) as u64,
+            "server",
+            "servers",
+        );
         format!("{} of {all} in an active job; {last}", covered.len())
     }
 
     /// The free space for servers and backups, and the host that has the smallest share left.
     fn space(&self) -> String {
-        let Some(storage) = &self.storage else { return NOT_ALLOWED.to_owned() };
-        let pools = storage.iter().flat_map(|host| host.pools.iter().map(move |pool| (host, pool)));
+        let Some(storage) = &self.storage else {
+            return NOT_ALLOWED.to_owned();
+        };
+        let pools = storage
+            .iter()
+            .flat_map(|host| host.pools.iter().map(move |pool| (host, pool)));
         let sizes = Vec::from_iter(pools.clone().filter_map(|(host, pool)| {
             let total = pool.total_bytes.filter(|total| *total > 0)?;
             Some((pool.free_bytes?, total, &host.host.name))
         }));
-        let shares = sizes.iter().map(|(free, total, host)| (free.saturating_mul(100) / total, host));
+        let shares = sizes
+            .iter()
+            .map(|(free, total, host)| (free.saturating_mul(100) / total, host));
         let Some((least, host)) = shares.min() else {
-            return if pools.count() == 0 { "no storage for servers" } else { "unknown" }.to_owned();
+            return if pools.count() == 0 {
+                "no storage for servers"
+            } else {
+                "unknown"
+            }
+            .to_owned();
         };
         let free = sizes.iter().map(|size| size.0).sum();
         let total = sizes.iter().map(|size| size.1).sum();
@@ -296,10 +388,16 @@ impl StatusResponses {
             .iter()
             .filter(|feed| feed.mode == RuleMode::Enforce)
             .filter_map(|feed| feed.file.as_ref());
-        let entries: Vec<u64> = files.filter(|file| file.holds).map(|file| u64::from(file.entries)).collect();
+        let entries: Vec<u64> = files
+            .filter(|file| file.holds)
+            .map(|file| u64::from(file.entries))
+            .collect();
         match entries.len() {
             0 => "none in force".to_owned(),
-            feeds => format!("{feeds} in force, with {}", counted(entries.iter().sum(), "entry", "entries")),
+            feeds => format!(
+                "{feeds} in force, with {}",
+                counted(entries.iter().sum(), "entry", "entries")
+            ),
         }
     }
 }
@@ -312,10 +410,26 @@ fn is_heard(host: &ClusterHost) -> bool {
 fn row(host: &ClusterHost) -> [String; 5] {
     let name = format!("{}{}", host.name, if host.this { " (this)" } else { "" });
     if !is_heard(host) {
-        return [name, String::new(), "unknown".to_owned(), String::new(), String::new()];
+        return [
+            name,
+            String::new(),
+            "unknown".to_owned(),
+            String::new(),
+            String::new(),
+        ];
     }
-    let (source, messages) = host.sensor.as_ref().map(|sensor| (&sensor.source, sensor.sip_messages)).unzip();
-    [name, crate::cluster::role(host), host.firewall.mode.to_string(), or_dash(source), or_dash(messages)]
+    let (source, messages) = host
+        .sensor
+        .as_ref()
+        .map(|sensor| (&sensor.source, sensor.sip_messages))
+        .unzip();
+    [
+        name,
+        crate::cluster::role(host),
+        host.firewall.mode.to_string(),
+        or_dash(source),
+        or_dash(messages),
+    ]
 }
 
 #[cfg(test)]
@@ -328,8 +442,10 @@ mod tests {
     fn facts(hosts: usize) -> StatusResponses {
         let host = |number| json!({ "name": format!("host{number}"), "firewall": { "mode": "enforcing" }, "newer": true });
         StatusResponses {
-            cluster: from_value(json!({ "leader": "1", "hosts": Vec::from_iter((1..=hosts).map(host)) }))
-                .unwrap(),
+            cluster: from_value(
+                json!({ "leader": "1", "hosts": Vec::from_iter((1..=hosts).map(host)) }),
+            )
+            .unwrap(),
             summary: Summary::default().into(),
             settings: FirewallSettings::default().into(),
             feeds: Vec::new(),
@@ -348,17 +464,34 @@ mod tests {
             status["hosts"],
             json!([{ "name": "host1", "firewall": { "mode": "enforcing" }, "newer": true }])
         );
-        assert_eq!((&status["hosts_dropping"], &status["attacks"]["total"]), (&json!(1), &json!(0)));
-        assert!(status["blocked_now"].is_object() && status["geo"].is_object(), "{status}");
+        assert_eq!(
+            (&status["hosts_dropping"], &status["attacks"]["total"]),
+            (&json!(1), &json!(0))
+        );
+        assert!(
+            status["blocked_now"].is_object() && status["geo"].is_object(),
+            "{status}"
+        );
     }
 
     #[test]
     fn servers_backups_and_space_have_a_line_while_nothing_is_flagged() {
-        let lines = |facts: &StatusResponses| facts.lines().into_iter().skip(5).take(3).collect::<Vec<_>>();
+        let lines = |facts: &StatusResponses| {
+            facts
+                .lines()
+                .into_iter()
+                .skip(5)
+                .take(3)
+                .collect::<Vec<_>>()
+        };
         let mut facts = facts(1);
         assert_eq!(
             lines(&facts),
-            ["Servers    none", "Backups    no job", "Space      no storage for servers"]
+            [
+                "Servers    none",
+                "Backups    no job",
+                "Space      no storage for servers"
+            ]
         );
         facts.servers = Some(vec![from_value(json!({ "state": "running" })).unwrap(); 2]);
         let run = json!({ "state": "completed", "started_at": "2026-01-02T02:30:00Z" });
@@ -381,9 +514,13 @@ mod tests {
     #[test]
     fn a_host_whose_blocks_have_no_effect_does_not_count_as_dropping() {
         let mut facts = facts(1);
-        let alert = |kind| from_value(json!({ "kind": kind, "host": { "name": "host1" } })).unwrap();
+        let alert =
+            |kind| from_value(json!({ "kind": kind, "host": { "name": "host1" } })).unwrap();
         facts.alerts.push(alert("untested"));
-        assert_eq!(facts.headline(), "Blocked addresses are dropped on 1 of 1 host.");
+        assert_eq!(
+            facts.headline(),
+            "Blocked addresses are dropped on 1 of 1 host."
+        );
         facts.alerts.push(alert("unprotected"));
         assert_eq!(
             facts.headline(),
@@ -394,11 +531,17 @@ mod tests {
     #[test]
     fn only_hosts_that_are_heard_count_as_dropping() {
         let mut facts = facts(3);
-        assert_eq!(facts.headline(), "Blocked addresses are dropped on 3 of 3 hosts.");
+        assert_eq!(
+            facts.headline(),
+            "Blocked addresses are dropped on 3 of 3 hosts."
+        );
         assert_eq!(facts.lines().last().unwrap(), "Nothing needs attention.");
         facts.cluster.typed.hosts[1].unknown_since = Some(Time("2026-01-02T10:31:04Z".to_owned()));
         facts.cluster.typed.hosts[2].firewall.mode = FirewallMode::Failing;
-        assert_eq!(facts.headline(), "Blocked addresses are dropped on 1 of 3 hosts; of 1 it is unknown.");
+        assert_eq!(
+            facts.headline(),
+            "Blocked addresses are dropped on 1 of 3 hosts; of 1 it is unknown."
+        );
         assert_eq!(row(&facts.hosts()[1]), ["host2", "", "unknown", "", ""]);
     }
 }

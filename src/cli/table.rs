@@ -4,9 +4,9 @@ use api_types::List;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
-use crate::requests::{self, Received};
 use crate::client::Pages;
 use crate::print::plain;
+use crate::requests::{self, Received};
 use crate::{Answer, Failure, Format, Host, output};
 
 /// The longest page of the API.
@@ -17,7 +17,11 @@ const MAX_PAGES: usize = 5_000;
 const ROWS_AT_ONCE: usize = 1_000;
 
 /// The items of all pages. `filter` is empty or begins with `&`.
-pub fn all_pages<T: DeserializeOwned>(host: &Host, path: &str, filter: &str) -> Result<Vec<T>, Failure> {
+pub fn all_pages<T: DeserializeOwned>(
+    host: &Host,
+    path: &str,
+    filter: &str,
+) -> Result<Vec<T>, Failure> {
     pages(|page| requests::get(host, &format!("{path}?{page}{filter}")))
 }
 
@@ -52,12 +56,16 @@ pub fn each_item<T: DeserializeOwned>(
     limit: Option<u64>,
     mut take: impl FnMut(&T),
 ) -> Result<u64, Failure> {
-    let mut left = limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX);
+    let mut left = limit
+        .and_then(|limit| usize::try_from(limit).ok())
+        .unwrap_or(usize::MAX);
     // Later pages show the list as of the first one, so that no row is shown twice.
     let per = left.min(PER_PAGE);
     let mut page = 1_usize;
     let mut as_of = String::new();
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
     let runtime = runtime.map_err(anyhow::Error::from)?;
     let mut pages = Pages::new(host.client()?);
     loop {
@@ -65,7 +73,9 @@ pub fn each_item<T: DeserializeOwned>(
         // One warning that the host is behind is enough.
         let behind = if page == 1 { answer.behind } else { None };
         let list: List<T> = requests::read(Answer { behind, ..answer })?;
-        for item in list.items.iter().take(left) { take(item); }
+        for item in list.items.iter().take(left) {
+            take(item);
+        }
         left = left.saturating_sub(per);
         if left == 0 || list.total <= page.saturating_mul(per) {
             return Ok(list.total as u64);
@@ -78,7 +88,11 @@ pub fn each_item<T: DeserializeOwned>(
 /// The texts with commas between them, or `empty`.
 pub fn joined(texts: &[impl ToString], empty: &str) -> String {
     let texts: Vec<String> = texts.iter().map(ToString::to_string).collect();
-    if texts.is_empty() { empty.to_owned() } else { texts.join(",") }
+    if texts.is_empty() {
+        empty.to_owned()
+    } else {
+        texts.join(",")
+    }
 }
 
 /// How a list looks as text.
@@ -102,8 +116,17 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
         if output::is_json() {
             return output::indented(item);
         }
-        let width = self.headings.map(str::len).into_iter().max().unwrap_or_default();
-        for (heading, cell) in self.headings.iter().zip((self.row)(item)).filter(|(_, cell)| !cell.is_empty())
+        let width = self
+            .headings
+            .map(str::len)
+            .into_iter()
+            .max()
+            .unwrap_or_default();
+        for (heading, cell) in self
+            .headings
+            .iter()
+            .zip((self.row)(item))
+            .filter(|(_, cell)| !cell.is_empty())
         {
             println!("{:<width$}  {}", heading.to_lowercase(), plain(&cell));
         }
@@ -111,11 +134,22 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
 
     /// Prints and returns the item with this name in its first column. `noun` names the command
     /// that manages such items.
-    pub fn print_named(&self, items: Vec<Received<T>>, noun: &str, name: &str) -> Result<T, Failure> {
-        let is_meant =
-            |item: &Received<T>| (self.row)(item).first().is_some_and(|candidate| candidate.eq_ignore_ascii_case(name));
+    pub fn print_named(
+        &self,
+        items: Vec<Received<T>>,
+        noun: &str,
+        name: &str,
+    ) -> Result<T, Failure> {
+        let is_meant = |item: &Received<T>| {
+            (self.row)(item)
+                .first()
+                .is_some_and(|candidate| candidate.eq_ignore_ascii_case(name))
+        };
         let item = items.into_iter().find(is_meant).ok_or_else(|| {
-            Failure::Refused(format!("there is no '{}'; `palisade {noun} list` shows the names", plain(name)))
+            Failure::Refused(format!(
+                "there is no '{}'; `palisade {noun} list` shows the names",
+                plain(name)
+            ))
         })?;
         self.print_one(&item);
         Ok(item.typed)
@@ -145,7 +179,12 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
     }
 
     /// Prints the lists at these paths as one, page by page. Each path ends with `?` or `&`.
-    pub fn print_lists(&self, host: &Host, paths: &[String], format: Format) -> Result<(), Failure> {
+    pub fn print_lists(
+        &self,
+        host: &Host,
+        paths: &[String],
+        format: Format,
+    ) -> Result<(), Failure> {
         let mut printer = self.printer();
         let mut print = |item: &Received<T>| match format {
             Format::Json => output::item(item),
@@ -163,14 +202,20 @@ impl<T: DeserializeOwned, const N: usize> Table<T, N> {
 
     /// Prints rows as they come.
     pub fn printer(&self) -> Printer<N> {
-        Printer { held: vec![self.headings.map(str::to_owned)], widths: [0; N], empty: Some(self.empty) }
+        Printer {
+            held: vec![self.headings.map(str::to_owned)],
+            widths: [0; N],
+            empty: Some(self.empty),
+        }
     }
 
     fn print_rows(&self, rows: Vec<[String; N]>) {
         if rows.is_empty() {
             return println!("{}", self.empty);
         }
-        for line in &self.aligned(rows) { println!("{line}"); }
+        for line in &self.aligned(rows) {
+            println!("{line}");
+        }
     }
 
     pub fn lines<'a>(&self, items: impl IntoIterator<Item = &'a T>) -> Vec<String>
@@ -220,17 +265,26 @@ impl<const N: usize> Printer<N> {
 }
 
 fn shown(cell: String) -> String {
-    if cell.is_empty() { "-".to_owned() } else { plain(&cell) }
+    if cell.is_empty() {
+        "-".to_owned()
+    } else {
+        plain(&cell)
+    }
 }
 
 /// The lines of these rows, after `widths` has grown to hold them.
 fn lined_up<const N: usize>(rows: &[[String; N]], widths: &mut [usize; N]) -> Vec<String> {
     for row in rows {
-        for (width, cell) in widths.iter_mut().zip(row) { *width = cell.chars().count().max(*width); }
+        for (width, cell) in widths.iter_mut().zip(row) {
+            *width = cell.chars().count().max(*width);
+        }
     }
     let line = |row: &[String; N]| {
-        let cells: String =
-            row.iter().zip(*widths).map(|(cell, width)| format!("{cell:<width$}  ")).collect();
+        let cells: String = row
+            .iter()
+            .zip(*widths)
+            .map(|(cell, width)| format!("{cell:<width$}  "))
+            .collect();
         cells.trim_end().to_owned()
     };
     rows.iter().map(line).collect()
@@ -243,8 +297,16 @@ mod tests {
     #[test]
     fn columns_line_up_and_cannot_steer_the_terminal() {
         let row = |item: &[String; 2]| item.clone();
-        let table = Table { headings: ["NAME", "ROLE"], row, empty: "" };
-        let lines = table.lines(&[["Zoë", ""], ["\u{1b}[2J", "viewer"]].map(|row| row.map(str::to_owned)));
-        assert_eq!(lines, ["NAME       ROLE", "Zoë        -", "\\u001b[2J  viewer"]);
+        let table = Table {
+            headings: ["NAME", "ROLE"],
+            row,
+            empty: "",
+        };
+        let lines =
+            table.lines(&[["Zoë", ""], ["\u{1b}[2J", "viewer"]].map(|row| row.map(str::to_owned)));
+        assert_eq!(
+            lines,
+            ["NAME       ROLE", "Zoë        -", "\\u001b[2J  viewer"]
+        );
     }
 }

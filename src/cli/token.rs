@@ -16,7 +16,15 @@ const OWN: &str = "/me/tokens";
 const EVERY: &str = "/tokens";
 
 const TABLE: Table<ApiToken, 7> = Table {
-    headings: ["ID", "NAME", "USER", "RIGHTS", "CREATED", "EXPIRES", "LAST USED"],
+    headings: [
+        "ID",
+        "NAME",
+        "USER",
+        "RIGHTS",
+        "CREATED",
+        "EXPIRES",
+        "LAST USED",
+    ],
     row,
     empty: "no active tokens; create one with `palisade token add NAME`",
 };
@@ -75,7 +83,12 @@ pub struct Create {
     #[arg(long)]
     read_only: bool,
     /// The token works only for this customer. Repeat for more
-    #[arg(id = "partitions", long = "customer", value_name = "NAME", value_delimiter = ',')]
+    #[arg(
+        id = "partitions",
+        long = "customer",
+        value_name = "NAME",
+        value_delimiter = ','
+    )]
     customers: Vec<String>,
     /// The token works only from this address or network, such as 10.0.0.0/24. Repeat for more
     #[arg(long = "from", value_name = "NETWORK", value_delimiter = ',')]
@@ -90,7 +103,12 @@ pub struct Create {
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => create(arguments)?,
-        Command::List { user, all, format, host } => {
+        Command::List {
+            user,
+            all,
+            format,
+            host,
+        } => {
             let path = if *all || (user.is_none() && caller(host)?.is_none()) {
                 EVERY.to_owned()
             } else {
@@ -98,13 +116,24 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             };
             TABLE.print(&all_pages(host, &path, "")?, *format);
         }
-        Command::Remove { id: Some(id), host, .. } => {
+        Command::Remove {
+            id: Some(id), host, ..
+        } => {
             let id = id_of(id)?;
-            let tokens = if requests::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) { EVERY } else { OWN };
+            let tokens = if requests::get::<Me>(host, "/me")?.has(Privilege::TokenAdmin) {
+                EVERY
+            } else {
+                OWN
+            };
             requests::send_empty::<Written>(host, "DELETE", &format!("{tokens}/{id}"))?;
             println!("revoked token {id}");
         }
-        Command::Remove { id: None, all: _, user, host } => {
+        Command::Remove {
+            id: None,
+            all: _,
+            user,
+            host,
+        } => {
             let Owner { email, tokens } = Owner::find(host, user.as_deref())?;
             requests::send_empty::<Written>(host, "DELETE", &tokens)?;
             println!("revoked all tokens of {}", plain(&email));
@@ -115,7 +144,15 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn create(arguments: &Create) -> Result<(), Failure> {
-    let Create { name, user, read_only, customers, networks, seconds, host } = arguments;
+    let Create {
+        name,
+        user,
+        read_only,
+        customers,
+        networks,
+        seconds,
+        host,
+    } = arguments;
     let body = PostApiToken {
         name: name.clone(),
         read_only: *read_only,
@@ -123,17 +160,27 @@ fn create(arguments: &Create) -> Result<(), Failure> {
         networks: networks.clone(),
         seconds: *seconds,
     };
-    let ApiTokenCreated { token, shown, .. } =
-        requests::send(host, "POST", &Owner::find(host, user.as_deref())?.tokens, &body)?;
+    let ApiTokenCreated { token, shown, .. } = requests::send(
+        host,
+        "POST",
+        &Owner::find(host, user.as_deref())?.tokens,
+        &body,
+    )?;
     let [id, _, user, rights, _, expires, _] = row(&shown).map(|cell| plain(&cell));
-    eprintln!("created token {id} of {user} (rights: {rights}; expires: {expires}); it is shown only now");
+    eprintln!(
+        "created token {id} of {user} (rights: {rights}; expires: {expires}); it is shown only now"
+    );
     print::secret(format_args!("{token}"));
     Ok(())
 }
 
 /// Reads an id, alone or in a whole token. An error never quotes more than the public part.
 pub(crate) fn id_of(text: &str) -> Result<ApiTokenId, Failure> {
-    let id = text.trim_start_matches("plsd_").split('_').next().unwrap_or_default();
+    let id = text
+        .trim_start_matches("plsd_")
+        .split('_')
+        .next()
+        .unwrap_or_default();
     ApiTokenId::parse(id).ok_or_else(|| {
         Failure::Usage(format!(
             "'{:.12}' is not the id of a token; use the 8 letters and digits that `palisade token list` shows",
@@ -157,14 +204,20 @@ impl Owner {
             None => only_administrator(host)?,
         };
         let is_own = caller.as_ref() == Some(&email);
-        let tokens = if is_own { OWN.to_owned() } else { format!("/users/{}/tokens", escaped(&email)) };
+        let tokens = if is_own {
+            OWN.to_owned()
+        } else {
+            format!("/users/{}/tokens", escaped(&email))
+        };
         Ok(Self { email, tokens })
     }
 }
 
 /// The caller's e-mail address; `None` for a host's local administrator, who has no user account.
 fn caller(host: &Host) -> Result<Option<String>, Failure> {
-    Ok(requests::get::<Me>(host, "/me")?.user.map(|user| user.email))
+    Ok(requests::get::<Me>(host, "/me")?
+        .user
+        .map(|user| user.email))
 }
 
 fn only_administrator(host: &Host) -> Result<String, Failure> {
@@ -183,19 +236,39 @@ fn only_administrator(host: &Host) -> Result<String, Failure> {
             plain(&first.email)
         ),
     };
-    Err(Failure::Usage(format!("tokens belong to a user, and {advice}")))
+    Err(Failure::Usage(format!(
+        "tokens belong to a user, and {advice}"
+    )))
 }
 
 fn row(token: &ApiToken) -> [String; 7] {
-    let mut rights = if token.read_only { "read-only" } else { "the user's" }.to_owned();
+    let mut rights = if token.read_only {
+        "read-only"
+    } else {
+        "the user's"
+    }
+    .to_owned();
     for (word, limits) in [("in", &token.customers), ("from", &token.networks)] {
         if !limits.is_empty() {
             rights.push_str(&format!(" {word} {}", joined(limits, "")));
         }
     }
     let mut used = or_never(token.last_used.as_ref().map(|used| &used.at));
-    used.extend(token.last_used.as_ref().map(|used| format!(" from {}", used.address)));
+    used.extend(
+        token
+            .last_used
+            .as_ref()
+            .map(|used| format!(" from {}", used.address)),
+    );
     let created = or_never(Some(&token.created_at));
     let expires = or_never(token.expires_at.as_ref());
-    [token.id.clone(), token.name.clone(), token.user.clone(), rights, created, expires, used]
+    [
+        token.id.clone(),
+        token.name.clone(),
+        token.user.clone(),
+        rights,
+        created,
+        expires,
+        used,
+    ]
 }

@@ -5,9 +5,9 @@ use clap::{Args, ValueEnum};
 use serde::Serialize;
 use serde::de::{DeserializeOwned, IgnoredAny};
 
-use super::requests::Received;
 use super::attacks::Search;
 use super::print::{counted, or_dash, or_never};
+use super::requests::Received;
 use super::table::{Table, each_item, joined};
 use super::{Failure, Format, Host, output};
 
@@ -56,7 +56,11 @@ impl By {
     }
 
     fn path(self) -> String {
-        let below = if matches!(self, Self::Sources) { "attacks" } else { "stats" };
+        let below = if matches!(self, Self::Sources) {
+            "attacks"
+        } else {
+            "stats"
+        };
         format!("/{below}/{}", self.name())
     }
 }
@@ -66,7 +70,13 @@ const SOURCES: Table<AttackSource, 5> = Table {
     row: |row| {
         let country = or_dash(row.country.as_ref());
         let last = or_never(Some(&row.last_at));
-        [attacks(row.attacks), row.source.clone(), country, last, joined(&row.types, "")]
+        [
+            attacks(row.attacks),
+            row.source.clone(),
+            country,
+            last,
+            joined(&row.types, ""),
+        ]
     },
     empty: "",
 };
@@ -84,12 +94,25 @@ const ENDPOINTS: Table<EndpointCount, 4> = Table {
 };
 const CUSTOMERS: Table<CustomerCount, 2> = Table {
     headings: ["ATTACKS", "CUSTOMER"],
-    row: |row| [attacks(row.attacks), row.customer.as_deref().unwrap_or("(no customer)").to_owned()],
+    row: |row| {
+        [
+            attacks(row.attacks),
+            row.customer
+                .as_deref()
+                .unwrap_or("(no customer)")
+                .to_owned(),
+        ]
+    },
     empty: "",
 };
 const COUNTRIES: Table<CountryCount, 2> = Table {
     headings: ["ATTACKS", "COUNTRY"],
-    row: |row| [attacks(row.attacks), row.country.as_deref().unwrap_or("(unknown)").to_owned()],
+    row: |row| {
+        [
+            attacks(row.attacks),
+            row.country.as_deref().unwrap_or("(unknown)").to_owned(),
+        ]
+    },
     empty: "",
 };
 
@@ -97,27 +120,51 @@ fn attacks(count: usize) -> String {
     format!("{count:>7}")
 }
 
-pub fn run(Arguments { by, search, limit, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        by,
+        search,
+        limit,
+        format,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     let parameters = search.parameters()?;
     if *format == Format::Text {
-        let total = each_item::<IgnoredAny>(host, &format!("/attacks?{parameters}"), Some(1), |_| {})?;
+        let total =
+            each_item::<IgnoredAny>(host, &format!("/attacks?{parameters}"), Some(1), |_| {})?;
         if total == 0 {
             println!("no attack {}", search.words());
             return Ok(());
         }
         println!("{} {}", counted(total, "attack", "attacks"), search.words());
     }
-    let limit = limit.unwrap_or(if by.is_some() { USUAL_LIMIT } else { OVERVIEW_LIMIT });
-    for by in by.as_ref().map_or(By::value_variants(), std::slice::from_ref) {
+    let limit = limit.unwrap_or(if by.is_some() {
+        USUAL_LIMIT
+    } else {
+        OVERVIEW_LIMIT
+    });
+    for by in by
+        .as_ref()
+        .map_or(By::value_variants(), std::slice::from_ref)
+    {
         let path = format!("{}?{parameters}", by.path());
-        let ranking = Ranking { by: *by, host, path, limit, format: *format };
+        let ranking = Ranking {
+            by: *by,
+            host,
+            path,
+            limit,
+            format: *format,
+        };
         match by {
             By::Sources => drop(ranking.print(&SOURCES)?),
             By::Endpoints => drop(ranking.print(&ENDPOINTS)?),
             By::Countries => drop(ranking.print(&COUNTRIES)?),
             By::Customers => {
                 let rows = ranking.print(&CUSTOMERS)?;
-                if *format == Format::Text && matches!(rows.as_slice(), [only] if only.customer.is_none()) {
+                if *format == Format::Text
+                    && matches!(rows.as_slice(), [only] if only.customer.is_none())
+                {
                     println!(
                         "name customers with `palisade settings endpoints set ADDRESS NAME --customer CUSTOMER`"
                     );
@@ -152,13 +199,25 @@ impl Ranking<'_> {
         table: &Table<T, N>,
     ) -> Result<Vec<Received<T>>, Failure> {
         let mut rows = Vec::new();
-        let total =
-            each_item(self.host, &self.path, Some(self.limit), |row: &Received<T>| rows.push(row.clone()))?;
+        let total = each_item(
+            self.host,
+            &self.path,
+            Some(self.limit),
+            |row: &Received<T>| rows.push(row.clone()),
+        )?;
         if self.format == Format::Json {
-            for row in rows.iter() { output::item(&Ranked { row, top: self.by.name() }); }
+            for row in rows.iter() {
+                output::item(&Ranked {
+                    row,
+                    top: self.by.name(),
+                });
+            }
             return Ok(rows);
         }
-        println!("\n{}", table.lines(rows.iter().map(|row| &row.typed)).join("\n"));
+        println!(
+            "\n{}",
+            table.lines(rows.iter().map(|row| &row.typed)).join("\n")
+        );
         if let more @ 1.. = total.saturating_sub(rows.len() as u64) {
             println!("{:7}  and {more} more", "");
         }
@@ -172,8 +231,13 @@ mod tests {
 
     #[test]
     fn json_has_the_row_as_it_was_sent_and_then_its_table() {
-        let row: Received<CountryCount> = serde_json::from_str(r#"{"attacks":2,"newer":true}"#).unwrap();
-        let printed = serde_json::to_string(&Ranked { row: &row, top: By::Countries.name() }).unwrap();
+        let row: Received<CountryCount> =
+            serde_json::from_str(r#"{"attacks":2,"newer":true}"#).unwrap();
+        let printed = serde_json::to_string(&Ranked {
+            row: &row,
+            top: By::Countries.name(),
+        })
+        .unwrap();
         assert_eq!(printed, r#"{"attacks":2,"newer":true,"top":"countries"}"#);
     }
 }

@@ -11,9 +11,9 @@ use log_format::ids::CredentialId;
 use log_format::time::Timestamp;
 use projections::read::moment;
 
-use super::requests::Received;
 use super::print;
-use super::{Failure, Format, Host, requests, output};
+use super::requests::Received;
+use super::{Failure, Format, Host, output, requests};
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -48,18 +48,28 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Account(command) => accounts::run(command)?,
         Command::OneTimePassword(host) => {
-            let OneTimePassword { password } = requests::send_empty(host, "POST", "/one-time-passwords")?;
+            let OneTimePassword { password } =
+                requests::send_empty(host, "POST", "/one-time-passwords")?;
             print::secret(format_args!("{password}"));
         }
         Command::Sessions { format, host } => {
             print(&requests::get(host, "/sessions")?, *format);
-            if let Some(cluster) = &cluster(host) { warn_of_gaps(cluster); }
+            if let Some(cluster) = &cluster(host) {
+                warn_of_gaps(cluster);
+            }
         }
-        Command::SignOut { session, all: _, host } => {
-            let path = session.map_or_else(|| "/sessions".to_owned(), |id| format!("/sessions/{id}"));
+        Command::SignOut {
+            session,
+            all: _,
+            host,
+        } => {
+            let path =
+                session.map_or_else(|| "/sessions".to_owned(), |id| format!("/sessions/{id}"));
             let SessionsEnded { ended } = requests::send_empty(host, "DELETE", &path)?;
             println!("sessions ended: {ended}");
-            if let Some(cluster) = &cluster(host) { warn_of_gaps(cluster); }
+            if let Some(cluster) = &cluster(host) {
+                warn_of_gaps(cluster);
+            }
         }
     }
     Ok(())
@@ -74,8 +84,15 @@ fn cluster(host: &Host) -> Option<Cluster> {
 
 /// Warns if the log may lack sessions of other hosts.
 fn warn_of_gaps(cluster: &Cluster) {
-    for other in cluster.hosts.iter().filter(|other| other.status != Presence::Active) {
-        eprintln!("warning: {} does not answer, so sessions may still be open there", other.name);
+    for other in cluster
+        .hosts
+        .iter()
+        .filter(|other| other.status != Presence::Active)
+    {
+        eprintln!(
+            "warning: {} does not answer, so sessions may still be open there",
+            other.name
+        );
     }
 }
 
@@ -84,15 +101,26 @@ fn print(list: &List<Received<OpenSession>>, format: Format) {
         println!("no session is open");
     }
     for item in &list.items {
-        let OpenSession { id, name, host, address, since, .. } = &item.typed;
+        let OpenSession {
+            id,
+            name,
+            host,
+            address,
+            since,
+            ..
+        } = &item.typed;
         let since = Timestamp::parse(&since.0).map(moment).unwrap_or_default();
         match format {
             Format::Json => output::item(item),
-            Format::Text => println!("{id}  {name} at {}, from {address}, since {since}", host.name),
+            Format::Text => println!(
+                "{id}  {name} at {}, from {address}, since {since}",
+                host.name
+            ),
         }
     }
 }
 
 fn session_id(text: &str) -> Result<CredentialId, &'static str> {
-    CredentialId::parse(text).ok_or("use the 32 hexadecimal digits that `palisade user sessions` shows")
+    CredentialId::parse(text)
+        .ok_or("use the 32 hexadecimal digits that `palisade user sessions` shows")
 }

@@ -80,9 +80,15 @@ fn read(text: &str, now: Timestamp) -> Result<Span, String> {
         "yesterday" => return Ok(Span::of(midnight.before(DAY), DAY)),
         _ => {}
     }
-    match (times::read(text), seconds(text.strip_suffix("ago").unwrap_or(text))) {
+    match (
+        times::read(text),
+        seconds(text.strip_suffix("ago").unwrap_or(text)),
+    ) {
         (Ok(span), _) => Ok(span),
-        (Err(_), Ok(ago)) => Ok(Span::of(now.before(Duration::from_secs(ago)), Duration::ZERO)),
+        (Err(_), Ok(ago)) => Ok(Span::of(
+            now.before(Duration::from_secs(ago)),
+            Duration::ZERO,
+        )),
         (Err(NotATime::Form), Err(_)) => Err(format!("not a time such as {FORMS}")),
         (Err(zone @ NotATime::Zone(_)), Err(_)) => Err(zone.to_string()),
     }
@@ -90,7 +96,8 @@ fn read(text: &str, now: Timestamp) -> Result<Span, String> {
 
 /// Formats a time for the API with all its digits; the usual format stops at microseconds.
 pub fn exact(time: Timestamp) -> String {
-    time.to_string().replace('Z', &format!("{:03}Z", time.nanos() % 1_000))
+    time.to_string()
+        .replace('Z', &format!("{:03}Z", time.nanos() % 1_000))
 }
 
 #[cfg(test)]
@@ -105,17 +112,29 @@ mod tests {
             ("today", "03-01T00:00:00", "02-28T23:59:59.999999999"),
             ("2026-02-27", "02-27T00:00:00", "02-27T23:59:59.999999999"),
             ("2026-03-01", "03-01T00:00:00", "03-01T10:20:30"),
-            ("2026-03-01 10:20:29 UTC", "03-01T10:20:29", "03-01T10:20:29.999999999"),
+            (
+                "2026-03-01 10:20:29 UTC",
+                "03-01T10:20:29",
+                "03-01T10:20:29.999999999",
+            ),
             ("now", "03-01T10:20:30", "03-01T10:20:30"),
             ("2h", "03-01T08:20:30", "03-01T08:20:30"),
             ("2 days ago", "02-27T10:20:30", "02-27T10:20:30"),
         ] {
-            let expected = [first, last].map(|time| Timestamp::parse(&format!("2026-{time}Z")).unwrap());
-            assert_eq!([read(text, now).unwrap().first, end_at(text, now).unwrap()], expected, "{text}");
+            let expected =
+                [first, last].map(|time| Timestamp::parse(&format!("2026-{time}Z")).unwrap());
+            assert_eq!(
+                [read(text, now).unwrap().first, end_at(text, now).unwrap()],
+                expected,
+                "{text}"
+            );
             assert_eq!(Timestamp::parse(&exact(expected[1])), Some(expected[1]));
         }
         for wrong in ["", "3", "ago", "01/02/2026", "tomorrow"] {
-            assert!(read(wrong, now).unwrap_err().contains("such as yesterday"), "{wrong}");
+            assert!(
+                read(wrong, now).unwrap_err().contains("such as yesterday"),
+                "{wrong}"
+            );
         }
     }
 }

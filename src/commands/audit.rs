@@ -8,7 +8,7 @@ mod verify;
 use api_types::access::{AuditRetention, OldEvents, PutAuditRetention, Written};
 use clap::{Args, Subcommand};
 use cli::requests::Received;
-use cli::{Failure, Host, requests, output};
+use cli::{Failure, Host, output, requests};
 
 #[derive(Subcommand)]
 pub(super) enum Command {
@@ -72,13 +72,20 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 
 fn retention(Retention { days, host }: &Retention) -> Result<(), Failure> {
     if let Some(Days(days)) = days {
-        requests::send::<Written>(host, "PUT", "/audit/retention", &PutAuditRetention { days: *days })?;
+        requests::send::<Written>(
+            host,
+            "PUT",
+            "/audit/retention",
+            &PutAuditRetention { days: *days },
+        )?;
     }
     let retention: Received<AuditRetention> = requests::get(host, "/audit/retention")?;
     output::merge(&retention);
     match retention.days {
         Some(days) => {
-            println!("audit records are listed and exported for {days} days; their events stay on disk")
+            println!(
+                "audit records are listed and exported for {days} days; their events stay on disk"
+            )
         }
         None => println!("audit records are kept for ever"),
     }
@@ -92,8 +99,12 @@ fn expire_old(ExpireOld { for_good, host }: &ExpireOld) -> Result<(), Failure> {
     let old: Received<OldEvents> = requests::get(host, "/audit/old-events")?;
     output::merge(&old);
     match old.expire {
-        true => println!("the routine and the automatic blocks of earlier versions expire with the attacks"),
-        false => println!("all that earlier versions wrote stays; `--for-good` lets their routine expire"),
+        true => println!(
+            "the routine and the automatic blocks of earlier versions expire with the attacks"
+        ),
+        false => println!(
+            "all that earlier versions wrote stays; `--for-good` lets their routine expire"
+        ),
     }
     Ok(())
 }
@@ -103,5 +114,6 @@ fn days(text: &str) -> Result<Days, &'static str> {
         return Ok(Days(None));
     }
     let days = text.strip_suffix('d').unwrap_or(text).parse();
-    days.map(|days| Days(Some(days))).map_err(|_| "not a number of days such as 365d, or for-ever")
+    days.map(|days| Days(Some(days)))
+        .map_err(|_| "not a number of days such as 365d, or for-ever")
 }

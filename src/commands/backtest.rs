@@ -14,9 +14,9 @@ use api_types::protection::{
     BacktestChange, Backtested, BacktestedSource, FirewallSettings, Penalty, PutFirewallSettings,
 };
 use clap::Args;
-use cli::requests::Received;
 use cli::progress::{Extent, Progress, Unit};
-use cli::{Failure, Format, Host, requests, output};
+use cli::requests::Received;
+use cli::{Failure, Format, Host, output, requests};
 use log_format::disk::StdDisk;
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Rule, RuleMode, SettingsEvent, Text};
@@ -60,7 +60,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     };
     match arguments.format {
         Format::Json => output::document(&compared),
-        Format::Text => { for line in &lines(&compared) { println!("{line}"); } }
+        Format::Text => {
+            for line in &lines(&compared) {
+                println!("{line}");
+            }
+        }
     }
     Ok(())
 }
@@ -69,17 +73,29 @@ fn live(arguments: &Arguments, other: &PolicyOverrides) -> Result<Received<Backt
     let host = &arguments.host;
     let shown: FirewallSettings = requests::get(host, "/settings/firewall")?;
     let wanted = request(&other.over(&judging(&shown), Timestamp::default())?, &shown);
-    let since = arguments.since.map(|since| format!("?since={since}")).unwrap_or_default();
-    requests::send(host, "POST", &format!("/settings/firewall/preview{since}"), &wanted)
+    let since = arguments
+        .since
+        .map(|since| format!("?since={since}"))
+        .unwrap_or_default();
+    requests::send(
+        host,
+        "POST",
+        &format!("/settings/firewall/preview{since}"),
+        &wanted,
+    )
 }
 
 /// The host's settings that decide who is blocked; the others have their defaults.
 fn judging(shown: &FirewallSettings) -> Settings {
     let rules = shown.rules.iter();
-    let modes =
-        rules.filter_map(|(rule, mode)| Some((Rule::from_name(rule)?, RuleMode::from_name(mode.as_str())?)));
+    let modes = rules.filter_map(|(rule, mode)| {
+        Some((Rule::from_name(rule)?, RuleMode::from_name(mode.as_str())?))
+    });
     let modes = modes.filter(|(rule, mode)| *mode != RuleMode::standard(*rule));
-    let agents = shown.blocked_user_agents.iter().map(|agent| Text::new(agent.as_bytes()));
+    let agents = shown
+        .blocked_user_agents
+        .iter()
+        .map(|agent| Text::new(agent.as_bytes()));
     Settings {
         bad_registrations_per_minute: shown.bad_registrations_per_minute,
         block_seconds: shown.block_seconds.clone(),
@@ -96,14 +112,25 @@ fn request(tried: &Settings, shown: &FirewallSettings) -> PutFirewallSettings {
         bad_registrations_per_minute: tried.bad_registrations_per_minute.into(),
         block_seconds: tried.block_seconds.clone(),
         block_threshold: tried.block_threshold.into(),
-        blocked_user_agents: tried.blocked_user_agents.iter().map(Text::visible).collect(),
-        rules: Rule::ALL.map(|rule| (rule.name().into(), tried.mode_of(rule).name().into())).into(),
+        blocked_user_agents: tried
+            .blocked_user_agents
+            .iter()
+            .map(Text::visible)
+            .collect(),
+        rules: Rule::ALL
+            .map(|rule| (rule.name().into(), tried.mode_of(rule).name().into()))
+            .into(),
         ..PutFirewallSettings::keeping(shown)
     }
 }
 
-fn offline(arguments: &Arguments, data: &Path, other: &PolicyOverrides) -> Result<Received<Backtested>, Failure> {
-    let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
+fn offline(
+    arguments: &Arguments,
+    data: &Path,
+    other: &PolicyOverrides,
+) -> Result<Received<Backtested>, Failure> {
+    let log = LogView::open(&StdDisk, data)
+        .with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.since, "--since")?;
     let judged = judge(&log, arguments.since, other)?;
     Ok(api::offline::backtested(&judged.was, &judged.would, judged.since, judged.until).into())
@@ -116,7 +143,11 @@ struct BacktestResult {
     until: Timestamp,
 }
 
-fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &PolicyOverrides) -> Result<BacktestResult, Failure> {
+fn judge(
+    log: &LogView<StdDisk>,
+    since: Option<Until>,
+    other: &PolicyOverrides,
+) -> Result<BacktestResult, Failure> {
     let commit = log.hard_state().commit;
     let mut judged = None::<BacktestResult>;
     let saved = node::state::newest(log.history(), &[], |saved| {
@@ -127,7 +158,13 @@ fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &PolicyOverrides) 
     let mut progress = Progress::new(Unit::Entries);
     for entry in log.entries(before.applied().next()) {
         let entry = entry.context("read an entry")?;
-        progress.show("reading the log", Extent { done: entry.index.get(), total: Some(commit.get()) });
+        progress.show(
+            "reading the log",
+            Extent {
+                done: entry.index.get(),
+                total: Some(commit.get()),
+            },
+        );
         if commit < entry.index {
             break; // Uncommitted entries may still be replaced.
         }
@@ -137,7 +174,12 @@ fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &PolicyOverrides) 
         let at = envelope.accepted_at;
         if judged.is_none() && since.is_none_or(|since| since.is_reached(index, at)) {
             let would = Backtest::new(std::mem::take(&mut before), other.over(&settings, at)?);
-            judged = Some(BacktestResult { was: Penalties::default(), would, since: at, until: at });
+            judged = Some(BacktestResult {
+                was: Penalties::default(),
+                would,
+                since: at,
+                until: at,
+            });
         }
         let is_changed = fold_settings(&mut settings, &envelope);
         match &mut judged {
@@ -153,7 +195,9 @@ fn judge(log: &LogView<StdDisk>, since: Option<Until>, other: &PolicyOverrides) 
         }
     }
     judged.ok_or_else(|| {
-        Failure::Usage("--since: the log has no entries after that time; use an earlier one".to_owned())
+        Failure::Usage(
+            "--since: the log has no entries after that time; use an earlier one".to_owned(),
+        )
     })
 }
 
@@ -169,27 +213,65 @@ fn fold_settings(settings: &mut Settings, envelope: &Envelope) -> bool {
 
 /// The result as sentences, and one line for each source.
 fn lines(found: &Backtested) -> Vec<String> {
-    let Backtested { since: Time(since), until: Time(until), observations, erased, counts, .. } = found;
+    let Backtested {
+        since: Time(since),
+        until: Time(until),
+        observations,
+        erased,
+        counts,
+        ..
+    } = found;
     let mut lines = vec![
         format!("{observations} observations from {since} to {until}"),
-        format!("blocked sources: {}, with this policy: {}", found.blocked_now, found.blocked_then),
+        format!(
+            "blocked sources: {}, with this policy: {}",
+            found.blocked_now, found.blocked_then
+        ),
     ];
     if *erased != 0 {
-        lines.push(format!("{erased} older observations are erased and left out"));
+        lines.push(format!(
+            "{erased} older observations are erased and left out"
+        ));
     }
     if let Some(registered) = found.registered {
-        lines.push(format!("of the sources below, {registered} registered here recently"));
+        lines.push(format!(
+            "of the sources below, {registered} registered here recently"
+        ));
     }
     for (change, count, outcome) in [
-        (BacktestChange::Blocked, counts.blocked, "would have been blocked and were not"),
-        (BacktestChange::Spared, counts.spared, "were blocked and would not have been"),
-        (BacktestChange::Harder, counts.harder, "would have been blocked more strictly"),
-        (BacktestChange::Milder, counts.milder, "would have been blocked less strictly"),
+        (
+            BacktestChange::Blocked,
+            counts.blocked,
+            "would have been blocked and were not",
+        ),
+        (
+            BacktestChange::Spared,
+            counts.spared,
+            "were blocked and would not have been",
+        ),
+        (
+            BacktestChange::Harder,
+            counts.harder,
+            "would have been blocked more strictly",
+        ),
+        (
+            BacktestChange::Milder,
+            counts.milder,
+            "would have been blocked less strictly",
+        ),
     ] {
-        let named: Vec<String> =
-            found.items.iter().filter(|item| item.change == change).map(source).collect();
+        let named: Vec<String> = found
+            .items
+            .iter()
+            .filter(|item| item.change == change)
+            .map(source)
+            .collect();
         if !named.is_empty() {
-            let more = if named.len() < count { ", some of them" } else { "" };
+            let more = if named.len() < count {
+                ", some of them"
+            } else {
+                ""
+            };
             lines.push(format!("{count} {outcome}{more}:"));
             lines.extend(named);
         }
@@ -198,11 +280,20 @@ fn lines(found: &Backtested) -> Vec<String> {
 }
 
 fn source(item: &BacktestedSource) -> String {
-    let penalty = |Penalty { since: Time(since), sanction, rule, evidence, blocks: _ }: &Penalty| {
-        format!("{sanction} at {since} ({rule}, {evidence})")
-    };
+    let penalty =
+        |Penalty {
+             since: Time(since),
+             sanction,
+             rule,
+             evidence,
+             blocks: _,
+         }: &Penalty| { format!("{sanction} at {since} ({rule}, {evidence})") };
     let penalties: Vec<String> = item.was.iter().chain(&item.would).map(penalty).collect();
-    let registered = if item.registered == Some(true) { "  registered here recently" } else { "" };
+    let registered = if item.registered == Some(true) {
+        "  registered here recently"
+    } else {
+        ""
+    };
     format!("  {}  {}{registered}", item.source, penalties.join(" -> "))
 }
 
@@ -221,8 +312,7 @@ mod tests {
 
     #[test]
     fn sources_are_listed_under_their_change() {
-        let would =
-            json!({ "since": "T", "blocks": 1, "sanction": "block", "rule": "sweep", "evidence": "proven" });
+        let would = json!({ "since": "T", "blocks": 1, "sanction": "block", "rule": "sweep", "evidence": "proven" });
         let found = json!({
             "since": "A", "until": "B", "observations": 9, "erased": 0, "blocked_now": 1, "blocked_then": 2, "registered": 1,
             "counts": { "blocked": 2, "spared": 0, "harder": 0, "milder": 0 },

@@ -46,17 +46,30 @@ pub(super) struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let read = |path: &Option<PathBuf>| path.as_deref().map_or_else(|| Ok(Policy::default()), policy::read);
+    let read = |path: &Option<PathBuf>| {
+        path.as_deref()
+            .map_or_else(|| Ok(Policy::default()), policy::read)
+    };
     let first = read(&arguments.policy)?;
-    let countries = arguments.countries.as_deref().map(read_countries).transpose()?;
-    let second = arguments.against.is_some().then(|| read(&arguments.against)).transpose()?;
+    let countries = arguments
+        .countries
+        .as_deref()
+        .map(read_countries)
+        .transpose()?;
+    let second = arguments
+        .against
+        .is_some()
+        .then(|| read(&arguments.against))
+        .transpose()?;
     let format = arguments.format;
     let mut ended = Ok(());
     for path in &arguments.files {
         let played = match &second {
             None if arguments.calls => calls::list(path, format),
-            None => play(path, first.clone(), |finding| print(finding, countries.as_ref(), format))
-                .and_then(|played| summarize(path, format, played)),
+            None => play(path, first.clone(), |finding| {
+                print(finding, countries.as_ref(), format)
+            })
+            .and_then(|played| summarize(path, format, played)),
             Some(second) => compare(path, &first, second, format),
         };
         // Continue with the next file after a damaged one. The last failure is returned, and the
@@ -104,7 +117,11 @@ impl SkippedPackets {
 
     /// Prints how many packets were skipped, if any, and how to record better.
     fn print(self, path: &Path, packets: u64) {
-        let Self { cut, of_unknown_link, link } = self;
+        let Self {
+            cut,
+            of_unknown_link,
+            link,
+        } = self;
         let path = path.display();
         if cut > 0 {
             println!(
@@ -121,7 +138,11 @@ impl SkippedPackets {
     }
 }
 
-fn play(path: &Path, policy: Policy, mut report: impl FnMut(&Finding)) -> Result<CaptureResult, Failure> {
+fn play(
+    path: &Path,
+    policy: Policy,
+    mut report: impl FnMut(&Finding),
+) -> Result<CaptureResult, Failure> {
     let started = Instant::now();
     let unreadable = |error| Failure::Usage(format!("{error:#}; give a pcap or pcapng file"));
     let mut file = Recording::open(path).map_err(unreadable)?;
@@ -151,12 +172,20 @@ fn play(path: &Path, policy: Policy, mut report: impl FnMut(&Finding)) -> Result
     engine.end(&mut findings);
     report_all(&mut findings);
     let elapsed = started.elapsed().as_secs_f64();
-    Ok(CaptureResult { attacks, statistics: engine.statistics(), skipped_packets, elapsed, damage })
+    Ok(CaptureResult {
+        attacks,
+        statistics: engine.statistics(),
+        skipped_packets,
+        elapsed,
+        damage,
+    })
 }
 
 fn read_countries(path: &Path) -> Result<Countries, Failure> {
     let refuse = |error: anyhow::Error| Failure::Usage(format!("--countries: {error:#}"));
-    Database::open(path).map(|database| database.countries).map_err(refuse)
+    Database::open(path)
+        .map(|database| database.countries)
+        .map_err(refuse)
 }
 
 fn print(finding: &Finding, countries: Option<&Countries>, format: Format) {
@@ -164,7 +193,8 @@ fn print(finding: &Finding, countries: Option<&Countries>, format: Format) {
         Finding::Attack(verdict) => verdict.observed.source,
         Finding::Note(note) => note.observed.source,
     };
-    let country = countries.map(|countries| countries.of(source).map(|country| country.to_string()));
+    let country =
+        countries.map(|countries| countries.of(source).map(|country| country.to_string()));
     match format {
         Format::Json => {
             let line = match finding {
@@ -216,7 +246,12 @@ fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Resu
             print_difference(*source, old, new, format);
         }
     }
-    let CaptureResult { skipped_packets, statistics, damage, .. } = played;
+    let CaptureResult {
+        skipped_packets,
+        statistics,
+        damage,
+        ..
+    } = played;
     match format {
         Format::Json => output::item(&json::Line::Compared {
             file: path,
@@ -225,7 +260,10 @@ fn compare(path: &Path, first: &Policy, second: &Policy, format: Format) -> Resu
             of_unknown_link: skipped_packets.of_unknown_link,
         }),
         Format::Text => {
-            println!("{}: sources treated differently: {differences}", path.display());
+            println!(
+                "{}: sources treated differently: {differences}",
+                path.display()
+            );
             skipped_packets.print(path, statistics.packets);
         }
     }
@@ -275,11 +313,19 @@ fn note_text(note: &Note) -> String {
 fn verdict_text(verdict: &Verdict) -> String {
     let observed = &verdict.observed;
     let agent = observed.user_agent.visible();
-    let mark = if observed.known_user_agent { " (known)" } else { "" };
+    let mark = if observed.known_user_agent {
+        " (known)"
+    } else {
+        ""
+    };
     let reach = match observed.scope {
         Scope::PortAtSystem(port) => format!("port {port} at {} only  ", observed.victim),
         Scope::AroundPhones => {
-            format!("at {} only, phones spared: {}  ", observed.victim, verdict.spared.len())
+            format!(
+                "at {} only, phones spared: {}  ",
+                observed.victim,
+                verdict.spared.len()
+            )
         }
         Scope::Address | Scope::AddressPort(_) | Scope::Prefix(_) => String::new(),
     };
@@ -298,9 +344,23 @@ fn verdict_text(verdict: &Verdict) -> String {
 
 /// Prints the last line of a file; fails if the file could not be read to its end.
 fn summarize(path: &Path, format: Format, played: CaptureResult) -> Result<(), Failure> {
-    let CaptureResult { attacks, statistics, skipped_packets, elapsed, damage } = played;
-    let Statistics { packets, sip_messages, malformed, fragments, reassembled, sources, notes, .. } =
-        statistics;
+    let CaptureResult {
+        attacks,
+        statistics,
+        skipped_packets,
+        elapsed,
+        damage,
+    } = played;
+    let Statistics {
+        packets,
+        sip_messages,
+        malformed,
+        fragments,
+        reassembled,
+        sources,
+        notes,
+        ..
+    } = statistics;
     match format {
         Format::Json => output::item(&json::Line::Summary {
             file: path,

@@ -55,14 +55,26 @@ pub(super) fn script(Script { shell }: &Script) -> Result<(), Failure> {
         Shell::Zsh => include_str!("completion/palisade.zsh"),
         Shell::Fish => include_str!("completion/palisade.fish"),
     };
-    Ok(Output.write_all(script.as_bytes()).context("print the script")?)
+    Ok(Output
+        .write_all(script.as_bytes())
+        .context("print the script")?)
 }
 
-pub(super) fn propose(CompleteArguments { words }: &CompleteArguments, program: &Command) -> Result<(), Failure> {
+pub(super) fn propose(
+    CompleteArguments { words }: &CompleteArguments,
+    program: &Command,
+) -> Result<(), Failure> {
     let mut words = rejoined(words);
-    let last = words.pop().unwrap_or_default().to_string_lossy().into_owned();
+    let last = words
+        .pop()
+        .unwrap_or_default()
+        .to_string_lossy()
+        .into_owned();
     // In `--host=pr` and `pbx1,pb`, only the end is completed.
-    let option = last.split_once('=').map(|(option, _)| option).filter(|option| option.starts_with("--"));
+    let option = last
+        .split_once('=')
+        .map(|(option, _)| option)
+        .filter(|option| option.starts_with("--"));
     words.extend(option.map(OsString::from));
     let (kept, begun) = last.split_at(last.rfind(['=', ',']).map_or(0, |place| place + 1));
     let proposals = match wanted(program, &words, begun) {
@@ -70,7 +82,9 @@ pub(super) fn propose(CompleteArguments { words }: &CompleteArguments, program: 
         Candidates::Names(kind) => names::fetch(kind, &words),
         Candidates::File => return Err(Failure::Command(WANTS_FILE)),
     };
-    for word in proposals.iter().filter(|word| word.starts_with(begun)) { println!("{kept}{word}"); }
+    for word in proposals.iter().filter(|word| word.starts_with(begun)) {
+        println!("{kept}{word}");
+    }
     Ok(())
 }
 
@@ -80,11 +94,17 @@ fn rejoined(typed: &[OsString]) -> Vec<OsString> {
     let mut words = Vec::<OsString>::new();
     let mut is_open = false;
     for (place, word) in typed.iter().enumerate() {
-        let follows_option = words.last().is_some_and(|last| last.as_encoded_bytes().starts_with(b"--"));
+        let follows_option = words
+            .last()
+            .is_some_and(|last| last.as_encoded_bytes().starts_with(b"--"));
         let is_joint = word == ":" || word == "=" && !follows_option;
         match words.last_mut() {
             Some(last) if is_joint || is_open => last.push(word),
-            _ if word == "=" => { if place + 1 == typed.len() { words.push(OsString::new()); } }
+            _ if word == "=" => {
+                if place + 1 == typed.len() {
+                    words.push(OsString::new());
+                }
+            }
             _ => words.push(word.clone()),
         }
         is_open = is_joint;
@@ -95,7 +115,12 @@ fn rejoined(typed: &[OsString]) -> Vec<OsString> {
 fn wanted(program: &Command, before: &[OsString], begun: &str) -> Candidates {
     let line = Line::read(program, before);
     let wants_verb = line.rest.is_empty() && line.takes_verb();
-    let Line { command, names, rest, .. } = line;
+    let Line {
+        command,
+        names,
+        rest,
+        ..
+    } = line;
     let mut open_option = None;
     let mut filled = 0;
     for word in rest.iter().map(|word| word.to_string_lossy()) {
@@ -109,14 +134,27 @@ fn wanted(program: &Command, before: &[OsString], begun: &str) -> Candidates {
         }
     }
     let implied = vocabulary::implied(&names.join(" "));
-    let repeated = || command.get_positionals().last().filter(|last| is_repeated(last));
+    let repeated = || {
+        command
+            .get_positionals()
+            .last()
+            .filter(|last| is_repeated(last))
+    };
     match open_option.or_else(|| command.get_positionals().nth(filled).or_else(repeated)) {
-        _ if open_option.is_none() && begun.starts_with('-') => Candidates::Words(option_words(command)),
+        _ if open_option.is_none() && begun.starts_with('-') => {
+            Candidates::Words(option_words(command))
+        }
         _ if wants_verb => {
-            let listed = command.get_subcommands().filter(|below| !below.is_hide_set());
-            let implied_verbs = implied.iter().map(|verb| described(verb, command.get_about()));
+            let listed = command
+                .get_subcommands()
+                .filter(|below| !below.is_hide_set());
+            let implied_verbs = implied
+                .iter()
+                .map(|verb| described(verb, command.get_about()));
             Candidates::Words(
-                implied_verbs.chain(listed.map(|below| described(below.get_name(), below.get_about()))).collect(),
+                implied_verbs
+                    .chain(listed.map(|below| described(below.get_name(), below.get_about())))
+                    .collect(),
             )
         }
         Some(argument) => values(argument, &names.join(" ")),
@@ -129,9 +167,15 @@ fn is_repeated(argument: &Arg) -> bool {
 }
 
 fn option_words(command: &Command) -> Vec<String> {
-    let shown = command.get_arguments().filter(|option| !option.is_hide_set());
-    let words =
-        shown.filter_map(|option| Some(described(&format!("--{}", option.get_long()?), option.get_help())));
+    let shown = command
+        .get_arguments()
+        .filter(|option| !option.is_hide_set());
+    let words = shown.filter_map(|option| {
+        Some(described(
+            &format!("--{}", option.get_long()?),
+            option.get_help(),
+        ))
+    });
     words.chain(["--help\tPrint help".to_owned()]).collect()
 }
 
@@ -141,9 +185,16 @@ fn described(word: &str, about: Option<&clap::builder::StyledStr>) -> String {
 }
 
 fn values(argument: &Arg, path: &str) -> Candidates {
-    let value = argument.get_value_names().and_then(<[_]>::first).map_or("", |name| name.as_str());
-    let listed =
-        Vec::from_iter(argument.get_possible_values().iter().map(|value| value.get_name().to_owned()));
+    let value = argument
+        .get_value_names()
+        .and_then(<[_]>::first)
+        .map_or("", |name| name.as_str());
+    let listed = Vec::from_iter(
+        argument
+            .get_possible_values()
+            .iter()
+            .map(|value| value.get_name().to_owned()),
+    );
     match names::kind(path, argument.get_id().as_str(), value) {
         Some(kind) if listed.is_empty() => Candidates::Names(kind),
         None if FILES.iter().any(|part| value.contains(part)) => Candidates::File,
@@ -164,7 +215,10 @@ mod tests {
             ("server stop pbx1", Kind::Servers),
             ("server list --host", Kind::Hosts),
             ("customer set", Kind::Customers),
-            ("--config a.toml server --yes stop --grace 5 --when-idle", Kind::Servers),
+            (
+                "--config a.toml server --yes stop --grace 5 --when-idle",
+                Kind::Servers,
+            ),
             ("tasks --servers", Kind::Servers),
             ("server move pbx1 --to", Kind::Hosts),
             ("server add pbx1 --on", Kind::Hosts),
@@ -175,15 +229,36 @@ mod tests {
             ("tasks wait", Kind::Tasks),
             ("blocks --customer", Kind::Customers),
         ] {
-            assert_eq!(wanted(&program, &words(line), ""), Candidates::Names(kind), "{line}");
+            assert_eq!(
+                wanted(&program, &words(line), ""),
+                Candidates::Names(kind),
+                "{line}"
+            );
         }
-        for line in
-            ["server add", "server clone pbx1", "replication add", "mail set --host", "server exec a --"]
-        {
-            assert_eq!(wanted(&program, &words(line), ""), Candidates::Words(Vec::new()), "{line}");
+        for line in [
+            "server add",
+            "server clone pbx1",
+            "replication add",
+            "mail set --host",
+            "server exec a --",
+        ] {
+            assert_eq!(
+                wanted(&program, &words(line), ""),
+                Candidates::Words(Vec::new()),
+                "{line}"
+            );
         }
-        for line in ["--config", "server --config", "capture a.pcap", "deny import"] {
-            assert_eq!(wanted(&program, &words(line), ""), Candidates::File, "{line}");
+        for line in [
+            "--config",
+            "server --config",
+            "capture a.pcap",
+            "deny import",
+        ] {
+            assert_eq!(
+                wanted(&program, &words(line), ""),
+                Candidates::File,
+                "{line}"
+            );
         }
     }
 
@@ -197,15 +272,23 @@ mod tests {
             ("block", "-", "--for\t"),
             ("blocks --format", "", "jsonl"),
         ] {
-            let Candidates::Words(found) = wanted(&program, &words(line), begun) else { panic!("{line}") };
-            assert!(found.iter().any(|found| found.starts_with(word)), "{line}: {found:?}");
+            let Candidates::Words(found) = wanted(&program, &words(line), begun) else {
+                panic!("{line}")
+            };
+            assert!(
+                found.iter().any(|found| found.starts_with(word)),
+                "{line}: {found:?}"
+            );
         }
     }
 
     #[test]
     fn words_that_bash_has_split_are_rejoined() {
         let split = words("--server = https : //a : 8443 --env A = b --to =");
-        assert_eq!(rejoined(&split), words("--server https://a:8443 --env A=b --to "));
+        assert_eq!(
+            rejoined(&split),
+            words("--server https://a:8443 --env A=b --to ")
+        );
     }
 
     fn words(line: &str) -> Vec<OsString> {

@@ -37,24 +37,36 @@ struct Compared {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let data = &arguments.files.data()?;
-    let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    let log = LogView::open(&StdDisk, data)
+        .with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, Some(arguments.from), "--from")?;
     check_reached(&log, arguments.until, "--until")?;
     let before = replay(&log, Some(arguments.from))?;
     let after = replay(&log, arguments.until)?;
     if after.index < before.index {
-        return Err(Failure::Usage("--until is before --from; swap them".to_owned()));
+        return Err(Failure::Usage(
+            "--until is before --from; swap them".to_owned(),
+        ));
     }
     let then = (&before.folded.views, before.now);
     let now = (&after.folded.views, after.now);
     let changes = api::offline::changes(then, now).context("compare the two times")?;
     match arguments.format {
         Format::Json => {
-            output::document(&Compared { from: before.position(), until: after.position(), changes });
+            output::document(&Compared {
+                from: before.position(),
+                until: after.position(),
+                changes,
+            });
         }
         Format::Text => {
-            println!("from entry {} ({}) to entry {} ({})", before.index, before.now, after.index, after.now);
-            for line in &lines(&changes) { println!("{line}"); }
+            println!(
+                "from entry {} ({}) to entry {} ({})",
+                before.index, before.now, after.index, after.now
+            );
+            for line in &lines(&changes) {
+                println!("{line}");
+            }
         }
     }
     Ok(())
@@ -63,15 +75,35 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 /// A line for each item: `+` was added, `-` removed, `~` changed.
 fn lines(Changes { lists, settings }: &Changes) -> Vec<String> {
     let mut lines = Vec::new();
-    for (name, ListChanges { added, removed, changed }) in lists {
+    for (
+        name,
+        ListChanges {
+            added,
+            removed,
+            changed,
+        },
+    ) in lists
+    {
         for (sign, items) in [("+", added), ("-", removed)] {
-            lines.extend(items.iter().map(|item| format!("{sign} {name}  {}", members(item).join("  "))));
+            lines.extend(
+                items
+                    .iter()
+                    .map(|item| format!("{sign} {name}  {}", members(item).join("  "))),
+            );
         }
         lines.extend(changed.iter().map(|ChangedItem { names, changes }| {
-            format!("~ {name}  {}  {}", members(names).join("  "), values(changes).join("  "))
+            format!(
+                "~ {name}  {}  {}",
+                members(names).join("  "),
+                values(changes).join("  ")
+            )
         }));
     }
-    lines.extend(values(settings).iter().map(|change| format!("~ settings  {change}")));
+    lines.extend(
+        values(settings)
+            .iter()
+            .map(|change| format!("~ settings  {change}")),
+    );
     lines
 }
 
@@ -79,7 +111,9 @@ fn lines(Changes { lists, settings }: &Changes) -> Vec<String> {
 fn values(changes: &[(String, Change)]) -> Vec<String> {
     changes
         .iter()
-        .map(|(name, Change { before, after })| format!("{name} {} -> {}", plain(before), plain(after)))
+        .map(|(name, Change { before, after })| {
+            format!("{name} {} -> {}", plain(before), plain(after))
+        })
         .collect()
 }
 
@@ -91,14 +125,32 @@ mod tests {
 
     #[test]
     fn each_change_is_a_line_or_a_member() {
-        let until = ("until".to_owned(), Change { before: json!("A"), after: json!("B") });
+        let until = (
+            "until".to_owned(),
+            Change {
+                before: json!("A"),
+                after: json!("B"),
+            },
+        );
         let blocks = ListChanges {
             added: vec![json!({ "address": "192.0.2.1", "port": null })],
             removed: vec![json!({ "address": "192.0.2.2" })],
-            changed: vec![ChangedItem { names: json!({ "address": "192.0.2.3" }), changes: vec![until] }],
+            changed: vec![ChangedItem {
+                names: json!({ "address": "192.0.2.3" }),
+                changes: vec![until],
+            }],
         };
-        let threshold = ("block_threshold".to_owned(), Change { before: json!(3), after: json!(5) });
-        let changes = Changes { lists: vec![("blocks", blocks)], settings: vec![threshold] };
+        let threshold = (
+            "block_threshold".to_owned(),
+            Change {
+                before: json!(3),
+                after: json!(5),
+            },
+        );
+        let changes = Changes {
+            lists: vec![("blocks", blocks)],
+            settings: vec![threshold],
+        };
         let as_json = json!({
             "blocks": {
                 "added": [{ "address": "192.0.2.1", "port": null }],

@@ -1,6 +1,9 @@
 //! `palisade doctor`: checks this machine, and gives the remedy for each problem.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it examines the machine")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it examines the machine"
+)]
 
 mod limits;
 mod privileges;
@@ -15,13 +18,15 @@ use actuators::system;
 use actuators::xdp::{FastPath, FastPathState};
 use anyhow::Context;
 use api_types::List;
-use api_types::cluster::{Cluster, ClusterAlert, Host, MailSettings, Outbox, OutboxQueue, BackgroundTaskStatus};
+use api_types::cluster::{
+    BackgroundTaskStatus, Cluster, ClusterAlert, Host, MailSettings, Outbox, OutboxQueue,
+};
 use api_types::protection::{FirewallSettings, TestOutcome};
 use clap::Args;
 use cli::cluster::span;
 use cli::finding::{Finding, Health, report};
 use cli::print::counted;
-use cli::{Answer, Client, Failure, Format, requests, block_on, check, selftest};
+use cli::{Answer, Client, Failure, Format, block_on, check, requests, selftest};
 use config::secret_files::SecretFiles;
 use config::{Config, FirewallConfig};
 use log_format::time::Timestamp;
@@ -37,8 +42,15 @@ const SLOW_SYNC_MS: u128 = 50;
 /// Number of measured syncs.
 const SYNCS: usize = 20;
 /// The findings about protecting telephone systems, which a witness does not do.
-const NOT_FOR_A_WITNESS: [&str; 7] =
-    ["firewall", "fast-path", "capture", "protection", "countries", "devices", "reports"];
+const NOT_FOR_A_WITNESS: [&str; 7] = [
+    "firewall",
+    "fast-path",
+    "capture",
+    "protection",
+    "countries",
+    "devices",
+    "reports",
+];
 /// The message of a build without the console.
 pub(super) const NO_CONSOLE: &str = "this program was built without the console; install the package, or Node 20 or \
     newer and then run `make build` or `cargo install --force`";
@@ -55,15 +67,22 @@ pub(super) struct Arguments {
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let config = arguments.config.as_deref().map(config::load).transpose()?;
-    let data = config
+    let data = config.as_ref().map_or_else(std::env::temp_dir, |config| {
+        check::nearest_folder(&config.data).to_owned()
+    });
+    let covered = config
         .as_ref()
-        .map_or_else(std::env::temp_dir, |config| check::nearest_folder(&config.data).to_owned());
-    let covered = config.as_ref().filter(|config| config.firewall.enabled).map(covered).transpose()?;
+        .filter(|config| config.firewall.enabled)
+        .map(covered)
+        .transpose()?;
     let hosts = config.as_ref().and_then(hosts).unwrap_or_default();
     let this = hosts.iter().find(|host| host.this);
     let mut findings = vec![
         firewall_finding(covered.as_ref()),
-        fast_path_finding(config.as_ref().map(|config| &config.firewall), covered.as_ref()),
+        fast_path_finding(
+            config.as_ref().map(|config| &config.firewall),
+            covered.as_ref(),
+        ),
         capture_finding(),
         kernel_finding(),
         clock_finding(this),
@@ -72,8 +91,13 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         console_finding(),
     ];
     findings.extend(privileges::findings(config.as_ref()));
-    if config.as_ref().is_some_and(|config| config.engines.exists()) {
-        findings.push(limits::finding(|name| fs::read_to_string(Path::new("/proc/sys").join(name)).ok()));
+    if config
+        .as_ref()
+        .is_some_and(|config| config.engines.exists())
+    {
+        findings.push(limits::finding(|name| {
+            fs::read_to_string(Path::new("/proc/sys").join(name)).ok()
+        }));
     }
     findings.extend(this.map(protection_of));
     findings.extend(config.as_ref().map(secrets_finding));
@@ -85,18 +109,31 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     findings.extend(config.iter().flat_map(cli::compute::ceph::findings));
     findings.extend(config.as_ref().and_then(webhook_finding));
     findings.extend(config.as_ref().and_then(mail_finding));
-    let listen = config.as_ref().and_then(|config| Some(config.hep.as_ref()?.listen));
+    let listen = config
+        .as_ref()
+        .and_then(|config| Some(config.hep.as_ref()?.listen));
     // `check` only knows that reports can be received.
-    findings.extend(config.iter().flat_map(check::findings).map(|finding| match (&finding, listen) {
-        (Finding { subject: "reports", health: Health::Good, .. }, Some(listen)) => {
-            reports_finding(listen, this, system::now())
+    findings.extend(config.iter().flat_map(check::findings).map(|finding| {
+        match (&finding, listen) {
+            (
+                Finding {
+                    subject: "reports",
+                    health: Health::Good,
+                    ..
+                },
+                Some(listen),
+            ) => reports_finding(listen, this, system::now()),
+            _ => finding,
         }
-        _ => finding,
     }));
     if this.is_some_and(|host| host.witness) {
         findings.retain(|finding| !NOT_FOR_A_WITNESS.contains(&finding.subject));
         let detail = "this host votes, and needs no pool, sensor or firewall".to_owned();
-        findings.push(Finding { subject: "witness", health: Health::Good, detail });
+        findings.push(Finding {
+            subject: "witness",
+            health: Health::Good,
+            detail,
+        });
     }
     report(&findings, arguments.format)
 }
@@ -109,7 +146,9 @@ fn covered(config: &Config) -> anyhow::Result<Preview> {
 
 /// The cluster's hosts as this one sees them; `None` if it does not run.
 fn hosts(config: &Config) -> Option<Vec<Host>> {
-    requests::read::<Cluster>(get(config, "/cluster")?).ok().map(|cluster| cluster.hosts)
+    requests::read::<Cluster>(get(config, "/cluster")?)
+        .ok()
+        .map(|cluster| cluster.hosts)
 }
 
 fn get(config: &Config, path: &str) -> Option<Answer> {
@@ -119,15 +158,22 @@ fn get(config: &Config, path: &str) -> Option<Answer> {
 /// Fetches an answer from the running host, without warning that the host is behind, since `hosts`
 /// has already done so.
 fn read<T: DeserializeOwned>(config: &Config, path: &str) -> Option<T> {
-    requests::read(Answer { behind: None, ..get(config, path)? }).ok()
+    requests::read(Answer {
+        behind: None,
+        ..get(config, path)?
+    })
+    .ok()
 }
 
 /// The open alerts about hosts that answer, but cannot serve or fence their servers.
 fn faults_of_hosts(config: &Config) -> Vec<Finding> {
-    let open = read::<List<ClusterAlert>>(config, "/alerts").map(|list| list.items).unwrap_or_default();
+    let open = read::<List<ClusterAlert>>(config, "/alerts")
+        .map(|list| list.items)
+        .unwrap_or_default();
     let finding = |alert: &ClusterAlert| {
-        let subject =
-            ["uplink-down", "host-stalled", "fence-unheard"].into_iter().find(|kind| *kind == alert.kind)?;
+        let subject = ["uplink-down", "host-stalled", "fence-unheard"]
+            .into_iter()
+            .find(|kind| *kind == alert.kind)?;
         Some(Finding {
             subject,
             health: Health::Limited,
@@ -141,77 +187,145 @@ fn faults_of_hosts(config: &Config) -> Vec<Finding> {
 fn alert(host: &Host, subject: &'static str) -> Option<Finding> {
     let alert = host.alerts.iter().find(|alert| alert.kind == subject)?;
     let detail = format!("{}: {}", host.name, alert.detail);
-    Some(Finding { subject, health: Health::Limited, detail })
+    Some(Finding {
+        subject,
+        health: Health::Limited,
+        detail,
+    })
 }
 
 /// Whether reports of telephone systems reach the running host.
 fn reports_finding(listen: SocketAddr, this: Option<&Host>, now: Timestamp) -> Finding {
     let subject = "reports";
-    let limited = |detail| Finding { subject, health: Health::Limited, detail };
+    let limited = |detail| Finding {
+        subject,
+        health: Health::Limited,
+        detail,
+    };
     let Some((host, reports)) = this.and_then(|host| Some((host, host.reports.as_ref()?))) else {
-        return limited(format!("no report has come on {listen} that is known: start or restart the host"));
+        return limited(format!(
+            "no report has come on {listen} that is known: start or restart the host"
+        ));
     };
     let listen = &reports.listen;
-    match reports.last_at.as_ref().and_then(|at| Timestamp::parse(&at.0)) {
+    match reports
+        .last_at
+        .as_ref()
+        .and_then(|at| Timestamp::parse(&at.0))
+    {
         Some(last) if alert(host, "no-reports").is_none() => {
             let count = counted(reports.received, "report", "reports");
-            let detail = format!("{count} received on {listen}, the last {} ago", span(now.since(last)));
-            Finding { subject, health: Health::Good, detail }
+            let detail = format!(
+                "{count} received on {listen}, the last {} ago",
+                span(now.since(last))
+            );
+            Finding {
+                subject,
+                health: Health::Good,
+                detail,
+            }
         }
         last => limited(no_report(listen, last)),
     }
 }
 
 fn console_finding() -> Finding {
-    let (health, detail) =
-        if console::is_built() { (Health::Good, "built in") } else { (Health::Limited, NO_CONSOLE) };
-    Finding { subject: "console", health, detail: detail.to_owned() }
+    let (health, detail) = if console::is_built() {
+        (Health::Good, "built in")
+    } else {
+        (Health::Limited, NO_CONSOLE)
+    };
+    Finding {
+        subject: "console",
+        health,
+        detail: detail.to_owned(),
+    }
 }
 
 /// A finding if the running host's cluster has no webhook.
 fn webhook_finding(config: &Config) -> Option<Finding> {
-    let is_off = read::<FirewallSettings>(config, "/settings/firewall")?.webhook.is_empty();
+    let is_off = read::<FirewallSettings>(config, "/settings/firewall")?
+        .webhook
+        .is_empty();
     let detail = "incidents are not posted: the setting webhook has no URL".to_owned();
-    is_off.then_some(Finding { subject: "webhook", health: Health::Off, detail })
+    is_off.then_some(Finding {
+        subject: "webhook",
+        health: Health::Off,
+        detail,
+    })
 }
 
 /// Whether the running host's cluster has a mail server that takes its mail.
 fn mail_finding(config: &Config) -> Option<Finding> {
     let OutboxQueue { failed, error, .. } = read::<Outbox>(config, "/outbox?per=1")?.mail;
     let (health, detail) = match error {
-        _ if read::<MailSettings>(config, "/mail/server")?.server.is_none() => {
-            (Health::Off, "no mail is sent until `palisade mail set` names a server".to_owned())
+        _ if read::<MailSettings>(config, "/mail/server")?
+            .server
+            .is_none() =>
+        {
+            (
+                Health::Off,
+                "no mail is sent until `palisade mail set` names a server".to_owned(),
+            )
         }
-        Some(error) => (Health::Limited, format!("mails wait (`palisade mail queue`): {error}")),
+        Some(error) => (
+            Health::Limited,
+            format!("mails wait (`palisade mail queue`): {error}"),
+        ),
         None if failed > 0 => (
             Health::Limited,
-            format!("{} failed (`palisade mail queue`)", counted(failed as u64, "mail has", "mails have")),
+            format!(
+                "{} failed (`palisade mail queue`)",
+                counted(failed as u64, "mail has", "mails have")
+            ),
         ),
         None => (Health::Good, "a mail server is set".to_owned()),
     };
-    Some(Finding { subject: "mail", health, detail })
+    Some(Finding {
+        subject: "mail",
+        health,
+        detail,
+    })
 }
 
 fn secrets_finding(config: &Config) -> Finding {
     let (health, detail) = match SecretFiles::of(config).exposed() {
         Some(detail) => (Health::Limited, detail),
-        None => (Health::Good, "only their owner can read keys, tokens and data".to_owned()),
+        None => (
+            Health::Good,
+            "only their owner can read keys, tokens and data".to_owned(),
+        ),
     };
-    Finding { subject: "secrets", health, detail }
+    Finding {
+        subject: "secrets",
+        health,
+        detail,
+    }
 }
 
 /// Why the running host lacks keys of secrets, or cannot delete them.
 fn keys_finding(config: &Config) -> Option<Finding> {
     let background_tasks: List<BackgroundTaskStatus> = read(config, "/tasks")?;
-    let task = background_tasks.items.into_iter().find(|task| task.name == "secret_keys")?;
-    Some(Finding { subject: "keys", health: Health::Bad, detail: task.problem? })
+    let task = background_tasks
+        .items
+        .into_iter()
+        .find(|task| task.name == "secret_keys")?;
+    Some(Finding {
+        subject: "keys",
+        health: Health::Bad,
+        detail: task.problem?,
+    })
 }
 
 fn protection_of(host: &Host) -> Finding {
     let outcomes = Vec::from_iter(host.protection.iter().map(|test| &test.outcome));
     let health = if outcomes.contains(&&TestOutcome::Unprotected) {
         Health::Bad
-    } else if outcomes.is_empty() || outcomes.iter().any(|outcome| **outcome != TestOutcome::Passed) {
+    } else if outcomes.is_empty()
+        || outcomes
+            .iter()
+            .any(|outcome| **outcome != TestOutcome::Passed)
+    {
         Health::Limited
     } else {
         Health::Good
@@ -220,7 +334,11 @@ fn protection_of(host: &Host) -> Finding {
         true => "no telephone system has been tested yet; run `palisade selftest`".to_owned(),
         false => selftest::protection(&host.protection).join("; "),
     };
-    Finding { subject: "protection", health, detail }
+    Finding {
+        subject: "protection",
+        health,
+        detail,
+    }
 }
 
 fn firewall_finding(covered: Option<&Preview>) -> Finding {
@@ -229,23 +347,39 @@ fn firewall_finding(covered: Option<&Preview>) -> Finding {
         Ok(Capability::Enforces { nft }) => {
             let detail = format!("attackers can be dropped ({nft})");
             let Some(Preview { mode, .. }) = covered else {
-                return Finding { subject, health: Health::Good, detail };
+                return Finding {
+                    subject,
+                    health: Health::Good,
+                    detail,
+                };
             };
             let health = match mode {
                 Enforcement::Enforcing { .. } => Health::Good,
                 Enforcement::Partial { .. } | Enforcement::WatchOnly { .. } => Health::Limited,
             };
-            Finding { subject, health, detail: format!("{detail}; {mode}") }
+            Finding {
+                subject,
+                health,
+                detail: format!("{detail}; {mode}"),
+            }
         }
         Ok(Capability::Watches(reason)) => {
-            let detail =
-                format!("watch-only: {reason}; run as root or grant CAP_NET_ADMIN to drop attackers");
-            Finding { subject, health: Health::Limited, detail }
+            let detail = format!(
+                "watch-only: {reason}; run as root or grant CAP_NET_ADMIN to drop attackers"
+            );
+            Finding {
+                subject,
+                health: Health::Limited,
+                detail,
+            }
         }
         Err(error) => Finding {
             subject,
             health: Health::Bad,
-            detail: format!("{:#}; install the package nftables", anyhow::Error::from(error)),
+            detail: format!(
+                "{:#}; install the package nftables",
+                anyhow::Error::from(error)
+            ),
         },
     }
 }
@@ -255,35 +389,70 @@ fn firewall_finding(covered: Option<&Preview>) -> Finding {
 fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview>) -> Finding {
     let subject = "fast-path";
     if let Some(reason) = firewall.and_then(why_nftables_alone) {
-        return Finding { subject, health: Health::Limited, detail: reason.to_owned() };
+        return Finding {
+            subject,
+            health: Health::Limited,
+            detail: reason.to_owned(),
+        };
     }
-    let names = |devices: &[DeviceName]| devices.iter().map(DeviceName::get).collect::<Vec<_>>().join(", ");
+    let names = |devices: &[DeviceName]| {
+        devices
+            .iter()
+            .map(DeviceName::get)
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
     match (FastPath::open().state(), covered) {
-        (FastPathState::Loaded { .. }, Some(Preview { without_ethernet, fast_path, .. }))
-            if !without_ethernet.is_empty() =>
-        {
+        (
+            FastPathState::Loaded { .. },
+            Some(Preview {
+                without_ethernet,
+                fast_path,
+                ..
+            }),
+        ) if !without_ethernet.is_empty() => {
             let alone = names(without_ethernet);
-            let detail = format!("only nftables drops on {alone}: frames there have no Ethernet header");
+            let detail =
+                format!("only nftables drops on {alone}: frames there have no Ethernet header");
             let on = if fast_path.is_empty() {
                 String::new()
             } else {
                 format!("; XDP drops on {}", names(fast_path))
             };
-            Finding { subject, health: Health::Limited, detail: detail + &on }
+            Finding {
+                subject,
+                health: Health::Limited,
+                detail: detail + &on,
+            }
         }
         (FastPathState::Loaded { .. }, Some(Preview { fast_path, .. })) if fast_path.is_empty() => {
             let detail = "XDP drops nowhere: this machine has none of firewall.devices".to_owned();
-            Finding { subject, health: Health::Limited, detail }
+            Finding {
+                subject,
+                health: Health::Limited,
+                detail,
+            }
         }
         (FastPathState::Loaded { .. }, covered) => {
-            let on =
-                covered.map_or_else(|| "firewall.devices".to_owned(), |covered| names(&covered.fast_path));
+            let on = covered.map_or_else(
+                || "firewall.devices".to_owned(),
+                |covered| names(&covered.fast_path),
+            );
             let detail = format!("XDP drops before nftables and the sensors, on {on}");
-            Finding { subject, health: Health::Good, detail }
+            Finding {
+                subject,
+                health: Health::Good,
+                detail,
+            }
         }
         (state @ (FastPathState::Off | FastPathState::Unavailable { .. }), _) => {
-            let advice = "only nftables drops; XDP needs root, or CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN";
-            Finding { subject, health: Health::Limited, detail: format!("{state}; {advice}") }
+            let advice =
+                "only nftables drops; XDP needs root, or CAP_BPF, CAP_PERFMON and CAP_NET_ADMIN";
+            Finding {
+                subject,
+                health: Health::Limited,
+                detail: format!("{state}; {advice}"),
+            }
         }
     }
 }
@@ -291,10 +460,13 @@ fn fast_path_finding(firewall: Option<&FirewallConfig>, covered: Option<&Preview
 /// Why a configuration does not use the fast path; `None` if it does.
 fn why_nftables_alone(firewall: &FirewallConfig) -> Option<&'static str> {
     match firewall {
-        FirewallConfig { enabled: false, .. } => Some("nothing is dropped: firewall.enabled is false"),
-        FirewallConfig { fast_path: UseFastPath::Off, .. } => {
-            Some("only nftables drops: firewall.fast_path is \"off\"")
+        FirewallConfig { enabled: false, .. } => {
+            Some("nothing is dropped: firewall.enabled is false")
         }
+        FirewallConfig {
+            fast_path: UseFastPath::Off,
+            ..
+        } => Some("only nftables drops: firewall.fast_path is \"off\""),
         FirewallConfig { devices, .. } if devices.is_empty() => {
             Some("only nftables drops: XDP needs devices in firewall.devices")
         }
@@ -306,12 +478,26 @@ fn capture_finding() -> Finding {
     let subject = "capture";
     match sensors::LiveCapture::open("any", &sensors::Policy::default().sip_ports) {
         Ok(capture) => {
-            let detail = format!("packets can be captured, with a buffer of {} MiB", capture.buffer_mib());
-            Finding { subject, health: Health::Good, detail }
+            let detail = format!(
+                "packets can be captured, with a buffer of {} MiB",
+                capture.buffer_mib()
+            );
+            Finding {
+                subject,
+                health: Health::Good,
+                detail,
+            }
         }
         Err(error) => {
-            let detail = format!("{:#}; run as root or grant CAP_NET_RAW", anyhow::Error::from(error));
-            Finding { subject, health: Health::Limited, detail }
+            let detail = format!(
+                "{:#}; run as root or grant CAP_NET_RAW",
+                anyhow::Error::from(error)
+            );
+            Finding {
+                subject,
+                health: Health::Limited,
+                detail,
+            }
         }
     }
 }
@@ -319,28 +505,49 @@ fn capture_finding() -> Finding {
 fn kernel_finding() -> Finding {
     let subject = "kernel";
     let release = system::kernel_release();
-    let mut numbers =
-        release.split(|c: char| !c.is_ascii_digit()).map(|part| part.parse::<u32>().unwrap_or(0));
+    let mut numbers = release
+        .split(|c: char| !c.is_ascii_digit())
+        .map(|part| part.parse::<u32>().unwrap_or(0));
     let version = (numbers.next().unwrap_or(0), numbers.next().unwrap_or(0));
     if version < (5, 10) {
-        let detail =
-            format!("{release} is older than 5.10, the oldest supported kernel; upgrade the distribution");
-        return Finding { subject, health: Health::Bad, detail };
+        let detail = format!(
+            "{release} is older than 5.10, the oldest supported kernel; upgrade the distribution"
+        );
+        return Finding {
+            subject,
+            health: Health::Bad,
+            detail,
+        };
     }
-    Finding { subject, health: Health::Good, detail: release }
+    Finding {
+        subject,
+        health: Health::Good,
+        detail: release,
+    }
 }
 
 fn clock_finding(this: Option<&Host>) -> Finding {
     let subject = "clock";
-    let seconds = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
+    let seconds = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or_default()
+        .as_secs();
     if seconds < EARLIEST_CLOCK {
         let detail = "the time is before 2026; set it, and keep it right with NTP".to_owned();
-        return Finding { subject, health: Health::Bad, detail };
+        return Finding {
+            subject,
+            health: Health::Bad,
+            detail,
+        };
     }
     if let Some(behind_the_log) = this.and_then(|host| alert(host, subject)) {
         return behind_the_log;
     }
-    Finding { subject, health: Health::Good, detail: Timestamp::from_seconds(seconds).to_string() }
+    Finding {
+        subject,
+        health: Health::Good,
+        detail: Timestamp::from_seconds(seconds).to_string(),
+    }
 }
 
 fn space_finding(data: &Path) -> Finding {
@@ -361,9 +568,11 @@ fn space_finding(data: &Path) -> Finding {
             health: Health::Good,
             detail: format!("{} GiB free at {}", free >> 30, data.display()),
         },
-        Err(error) => {
-            Finding { subject, health: Health::Bad, detail: format!("{:#}", anyhow::Error::from(error)) }
-        }
+        Err(error) => Finding {
+            subject,
+            health: Health::Bad,
+            detail: format!("{:#}", anyhow::Error::from(error)),
+        },
     }
 }
 
@@ -373,12 +582,25 @@ fn sync_finding(data: &Path) -> Finding {
         Ok(times) => {
             let slowest = times.last().copied().unwrap_or_default();
             let median = times.get(times.len() / 2).copied().unwrap_or_default();
-            let detail =
-                format!("a 4 KiB write and sync takes {median} µs, at worst {slowest} µs of {SYNCS}");
-            let health = if median > SLOW_SYNC_MS * 1_000 { Health::Limited } else { Health::Good };
-            Finding { subject, health, detail }
+            let detail = format!(
+                "a 4 KiB write and sync takes {median} µs, at worst {slowest} µs of {SYNCS}"
+            );
+            let health = if median > SLOW_SYNC_MS * 1_000 {
+                Health::Limited
+            } else {
+                Health::Good
+            };
+            Finding {
+                subject,
+                health,
+                detail,
+            }
         }
-        Err(error) => Finding { subject, health: Health::Bad, detail: format!("{error:#}") },
+        Err(error) => Finding {
+            subject,
+            health: Health::Bad,
+            detail: format!("{error:#}"),
+        },
     }
 }
 
@@ -425,12 +647,34 @@ mod tests {
         let check = |config: FirewallConfig, expected: Option<&str>| {
             let why = why_nftables_alone(&config);
             assert_eq!(why.is_some(), expected.is_some(), "{why:?}");
-            assert!(why.unwrap_or_default().contains(expected.unwrap_or_default()), "{why:?}");
+            assert!(
+                why.unwrap_or_default()
+                    .contains(expected.unwrap_or_default()),
+                "{why:?}"
+            );
         };
         check(config.clone(), None);
-        check(FirewallConfig { fast_path: UseFastPath::Off, ..config.clone() }, Some("firewall.fast_path"));
-        check(FirewallConfig { devices: Vec::new(), ..config.clone() }, Some("firewall.devices"));
-        check(FirewallConfig { enabled: false, ..config }, Some("firewall.enabled"));
+        check(
+            FirewallConfig {
+                fast_path: UseFastPath::Off,
+                ..config.clone()
+            },
+            Some("firewall.fast_path"),
+        );
+        check(
+            FirewallConfig {
+                devices: Vec::new(),
+                ..config.clone()
+            },
+            Some("firewall.devices"),
+        );
+        check(
+            FirewallConfig {
+                enabled: false,
+                ..config
+            },
+            Some("firewall.enabled"),
+        );
     }
 
     #[test]
@@ -442,24 +686,49 @@ mod tests {
         };
         let host = |last: Option<&str>, kind: &str| {
             let last_at = last.map(|at| Time(at.to_owned()));
-            let reports = Some(Reports { listen: "127.0.0.1:9060".to_owned(), received: 7, last_at });
-            let alerts = vec![Alert { kind: kind.to_owned(), detail: String::new() }];
-            Some(Host { reports, alerts, ..Host::default() })
+            let reports = Some(Reports {
+                listen: "127.0.0.1:9060".to_owned(),
+                received: 7,
+                last_at,
+            });
+            let alerts = vec![Alert {
+                kind: kind.to_owned(),
+                detail: String::new(),
+            }];
+            Some(Host {
+                reports,
+                alerts,
+                ..Host::default()
+            })
         };
         let last = Some("2026-01-02T10:00:00Z");
         let good = "7 reports received on 127.0.0.1:9060, the last 2 min ago".to_owned();
         assert_eq!(line(host(last, "clock")), (Health::Good, good));
-        for host in [None, Some(Host::default()), host(None, "clock"), host(last, "no-reports")] {
+        for host in [
+            None,
+            Some(Host::default()),
+            host(None, "clock"),
+            host(last, "no-reports"),
+        ] {
             let (health, detail) = line(host);
-            assert!(health == Health::Limited && detail.starts_with("no report has come on 127"), "{detail}");
+            assert!(
+                health == Health::Limited && detail.starts_with("no report has come on 127"),
+                "{detail}"
+            );
         }
     }
 
     #[test]
     fn only_passed_tests_prove_protection() {
         let finding = |outcomes: &[&str]| {
-            let test = |outcome: &&str| Protection { outcome: (*outcome).into(), ..Protection::default() };
-            protection_of(&Host { protection: outcomes.iter().map(test).collect(), ..Host::default() })
+            let test = |outcome: &&str| Protection {
+                outcome: (*outcome).into(),
+                ..Protection::default()
+            };
+            protection_of(&Host {
+                protection: outcomes.iter().map(test).collect(),
+                ..Host::default()
+            })
         };
         assert_eq!(finding(&["passed", "passed"]).health, Health::Good);
         assert_eq!(finding(&["passed", "unanswered"]).health, Health::Limited);

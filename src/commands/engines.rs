@@ -44,8 +44,15 @@ pub(super) struct Arguments {
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let log = tracing_subscriber::fmt().with_writer(std::io::stderr);
     log.with_ansi(false).log_internal_errors(false).init();
-    let lifetime = if arguments.until_idle { Lifetime::UntilIdle } else { Lifetime::Endless };
-    let ended = match (&arguments.user, arguments.deadline_of.as_ref().zip(arguments.port.as_ref())) {
+    let lifetime = if arguments.until_idle {
+        Lifetime::UntilIdle
+    } else {
+        Lifetime::Endless
+    };
+    let ended = match (
+        &arguments.user,
+        arguments.deadline_of.as_ref().zip(arguments.port.as_ref()),
+    ) {
         (_, Some((server, port))) => engines::set_port_deadline(&arguments.directory, server, port),
         (Some(user), None) => {
             User::find(user).and_then(|user| engines::serve(&arguments.directory, user, lifetime))
@@ -69,6 +76,7 @@ pub(super) fn registrar() -> Result<(), Failure> {
         accounts: numbered_accounts(FIRST_ACCOUNT, ACCOUNTS),
         ..RegistrarOptions::default()
     };
-    let server = RegistrarServer::bind_everywhere(SIP_PORT, options).context("start the registrar")?;
+    let server =
+        RegistrarServer::bind_everywhere(SIP_PORT, options).context("start the registrar")?;
     Ok(server.run(&stop, |_| {}).context("run the registrar")?)
 }

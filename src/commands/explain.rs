@@ -9,9 +9,9 @@ use api_types::cluster::HostName;
 use api_types::protection::{Allowance, Attack, Block, Explanation, ListingFeed, Note, Standing};
 use clap::Args;
 use cli::address::address;
-use cli::requests::Received;
 use cli::compute::customer_protection::CustomerScope;
-use cli::{Failure, Format, Host, requests, output};
+use cli::requests::Received;
+use cli::{Failure, Format, Host, output, requests};
 use log_format::disk::StdDisk;
 use log_format::verify::LogView;
 
@@ -55,38 +55,92 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn from_host(
-    Arguments { address, port, at, host, .. }: &Arguments,
+    Arguments {
+        address,
+        port,
+        at,
+        host,
+        ..
+    }: &Arguments,
 ) -> Result<Received<Explanation>, Failure> {
-    let query = [port.map(|port| format!("port={port}")), at.map(|at| format!("at={at}"))];
+    let query = [
+        port.map(|port| format!("port={port}")),
+        at.map(|at| format!("at={at}")),
+    ];
     let query: Vec<String> = query.into_iter().flatten().collect();
-    requests::get(host, format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'))
+    requests::get(
+        host,
+        format!("/ip/{address}?{}", query.join("&")).trim_end_matches('?'),
+    )
 }
 
 fn explain_past(arguments: &Arguments, at: Until) -> Result<Received<Explanation>, Failure> {
     let data = arguments.host.load()?.data;
-    let log =
-        LogView::open(&StdDisk, &data).with_context(|| format!("read the log in {}", data.display()))?;
+    let log = LogView::open(&StdDisk, &data)
+        .with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, Some(at), "--at")?;
     let replayed = replay(&log, Some(at))?;
-    Ok(api::offline::explain(&replayed.folded.views, arguments.address, arguments.port, replayed.now).into())
+    Ok(api::offline::explain(
+        &replayed.folded.views,
+        arguments.address,
+        arguments.port,
+        replayed.now,
+    )
+    .into())
 }
 
 /// The answer in a sentence, then the evidence. The API has escaped invisible characters of
 /// packets.
 fn text(explained: &Explanation) -> Vec<String> {
     let mut lines = vec![explained.sentence.clone()];
-    lines.extend(explained.customers.iter().map(|customer| customer.sentence.clone()));
+    lines.extend(
+        explained
+            .customers
+            .iter()
+            .map(|customer| customer.sentence.clone()),
+    );
     lines.push(String::new());
     lines.push(format!("Decided by: {}", explained.step));
-    lines.extend(explained.passed.iter().map(|passed| format!("  not {}: {}", passed.step, passed.reason)));
-    if let Some(Allowance { network, by, note: text, .. }) = &explained.allowed {
+    lines.extend(
+        explained
+            .passed
+            .iter()
+            .map(|passed| format!("  not {}: {}", passed.step, passed.reason)),
+    );
+    if let Some(Allowance {
+        network,
+        by,
+        note: text,
+        ..
+    }) = &explained.allowed
+    {
         lines.push(format!("Allowed: {network} by {by}{}", note(text)));
     }
-    lines.extend(section("Known source", &explained.standing, 0, known_source));
-    lines.extend(section("Feeds that list it", explained.feeds.as_deref().unwrap_or_default(), 0, feed));
+    lines.extend(section(
+        "Known source",
+        &explained.standing,
+        0,
+        known_source,
+    ));
+    lines.extend(section(
+        "Feeds that list it",
+        explained.feeds.as_deref().unwrap_or_default(),
+        0,
+        feed,
+    ));
     lines.extend(section("Blocks", &explained.blocks, 0, block));
-    lines.extend(section("Attacks", &explained.attacks, explained.attacks_total, attack));
-    lines.extend(section("Notes", &explained.notes, explained.notes_total, noted));
+    lines.extend(section(
+        "Attacks",
+        &explained.attacks,
+        explained.attacks_total,
+        attack,
+    ));
+    lines.extend(section(
+        "Notes",
+        &explained.notes,
+        explained.notes_total,
+        noted,
+    ));
     lines
 }
 
@@ -97,22 +151,50 @@ fn section<T>(title: &str, items: &[T], total: usize, line: fn(&T) -> String) ->
         count if count < total => format!("{title} (the newest {count} of {total}):"),
         _ => format!("{title}:"),
     };
-    std::iter::once(title).chain(items.iter().map(|item| format!("  {}", line(item)))).collect()
+    std::iter::once(title)
+        .chain(items.iter().map(|item| format!("  {}", line(item))))
+        .collect()
 }
 
-fn known_source(Standing { system, system_name, until: Time(until), why, .. }: &Standing) -> String {
+fn known_source(
+    Standing {
+        system,
+        system_name,
+        until: Time(until),
+        why,
+        ..
+    }: &Standing,
+) -> String {
     let system = system.as_deref().unwrap_or("all systems");
-    let name = system_name.as_ref().map(|name| format!(" ({name})")).unwrap_or_default();
+    let name = system_name
+        .as_ref()
+        .map(|name| format!(" ({name})"))
+        .unwrap_or_default();
     format!("at {system}{name} until {until}  {why}")
 }
 
-fn feed(ListingFeed { feed, network, mode }: &ListingFeed) -> String {
+fn feed(
+    ListingFeed {
+        feed,
+        network,
+        mode,
+    }: &ListingFeed,
+) -> String {
     format!("{feed} ({network}, {mode})")
 }
 
 fn block(block: &Block) -> String {
-    let Block { address, sanction, since: Time(since), count, .. } = block;
-    let port = block.port.map(|port| format!(" port {port}")).unwrap_or_default();
+    let Block {
+        address,
+        sanction,
+        since: Time(since),
+        count,
+        ..
+    } = block;
+    let port = block
+        .port
+        .map(|port| format!(" port {port}"))
+        .unwrap_or_default();
     let until = match &block.until {
         Some(Time(until)) => format!("until {until}"),
         None => "until a person removes it".to_owned(),
@@ -120,7 +202,11 @@ fn block(block: &Block) -> String {
     let why = match &block.rule {
         Some(rule) => {
             let evidence = block.evidence.clone().unwrap_or_default();
-            let victim = block.victim.as_ref().map(|victim| format!(", victim {victim}")).unwrap_or_default();
+            let victim = block
+                .victim
+                .as_ref()
+                .map(|victim| format!(", victim {victim}"))
+                .unwrap_or_default();
             let block_count = match block.strikes {
                 0 => String::new(),
                 block_count => format!(", block {block_count} within 30 days"),
@@ -128,7 +214,8 @@ fn block(block: &Block) -> String {
             format!("{rule}, {evidence}, count {count}{victim}{block_count}")
         }
         None => {
-            let [by, text] = [&block.by, &block.note].map(|text| text.as_deref().unwrap_or_default());
+            let [by, text] =
+                [&block.by, &block.note].map(|text| text.as_deref().unwrap_or_default());
             format!("by {by}{}", note(text))
         }
     };
@@ -136,7 +223,17 @@ fn block(block: &Block) -> String {
 }
 
 fn attack(seen: &Attack) -> String {
-    let Attack { at: Time(at), attack, rule, evidence, count, source_port, victim, victim_port, .. } = seen;
+    let Attack {
+        at: Time(at),
+        attack,
+        rule,
+        evidence,
+        count,
+        source_port,
+        victim,
+        victim_port,
+        ..
+    } = seen;
     format!(
         "{at}  {attack} {rule} {evidence} x{count} from port {source_port} on {victim}:{victim_port}, seen by {}{}",
         host(&seen.host),
@@ -145,8 +242,19 @@ fn attack(seen: &Attack) -> String {
 }
 
 fn noted(noted: &Note) -> String {
-    let Note { at: Time(at), kind, count, victim, victim_port, .. } = noted;
-    let rule = noted.rule.as_ref().map(|rule| format!(" {rule}")).unwrap_or_default();
+    let Note {
+        at: Time(at),
+        kind,
+        count,
+        victim,
+        victim_port,
+        ..
+    } = noted;
+    let rule = noted
+        .rule
+        .as_ref()
+        .map(|rule| format!(" {rule}"))
+        .unwrap_or_default();
     format!(
         "{at}  {kind}{rule} x{count} on {victim}:{victim_port}, seen by {}{}",
         host(&noted.host),
@@ -156,17 +264,31 @@ fn noted(noted: &Note) -> String {
 
 /// Account, user agent and first line of the packet, each on its own line.
 fn packet(account: &str, user_agent: &str, line: &str) -> String {
-    let fields = [("account", account), ("user agent", user_agent), ("first line", line)];
+    let fields = [
+        ("account", account),
+        ("user agent", user_agent),
+        ("first line", line),
+    ];
     let known = fields.into_iter().filter(|(_, text)| !text.is_empty());
-    known.map(|(name, text)| format!("\n    {name}: {text}")).collect()
+    known
+        .map(|(name, text)| format!("\n    {name}: {text}"))
+        .collect()
 }
 
 fn host(HostName { id, name }: &HostName) -> String {
-    if name.is_empty() { format!("host {id}") } else { name.clone() }
+    if name.is_empty() {
+        format!("host {id}")
+    } else {
+        name.clone()
+    }
 }
 
 fn note(note: &str) -> String {
-    if note.is_empty() { String::new() } else { format!(": {note}") }
+    if note.is_empty() {
+        String::new()
+    } else {
+        format!(": {note}")
+    }
 }
 
 #[cfg(test)]
@@ -223,8 +345,11 @@ mod tests {
 
     #[test]
     fn an_unknown_address_has_only_a_decision() {
-        let explained =
-            Explanation { sentence: "Nothing.".into(), step: "accept".into(), ..Explanation::default() };
+        let explained = Explanation {
+            sentence: "Nothing.".into(),
+            step: "accept".into(),
+            ..Explanation::default()
+        };
         assert_eq!(text(&explained), ["Nothing.", "", "Decided by: accept"]);
     }
 }

@@ -4,10 +4,23 @@ use clap::Command;
 
 /// The commands in the order of use.
 pub(super) const GROUPS: [(&str, &[&str]); 10] = [
-    ("Getting started", &["demo", "setup", "check", "serve", "doctor"]),
+    (
+        "Getting started",
+        &["demo", "setup", "check", "serve", "doctor"],
+    ),
     (
         "Every day",
-        &["status", "readiness", "alerts", "outages", "calls", "attacks", "top", "history", "explain"],
+        &[
+            "status",
+            "readiness",
+            "alerts",
+            "outages",
+            "calls",
+            "attacks",
+            "top",
+            "history",
+            "explain",
+        ],
     ),
     (
         "Blocking",
@@ -27,13 +40,42 @@ pub(super) const GROUPS: [(&str, &[&str]); 10] = [
     ),
     (
         "Virtual servers",
-        &["server", "tasks", "template", "image", "network", "certificate", "storage", "capacity"],
+        &[
+            "server",
+            "tasks",
+            "template",
+            "image",
+            "network",
+            "certificate",
+            "storage",
+            "capacity",
+        ],
     ),
-    ("Replication and backups", &["replication", "backup", "site"]),
-    ("Customers and users", &["customer", "usage", "user", "role", "token", "access"]),
+    (
+        "Replication and backups",
+        &["replication", "backup", "site"],
+    ),
+    (
+        "Customers and users",
+        &["customer", "usage", "user", "role", "token", "access"],
+    ),
     ("Mail", &["mail", "notifications"]),
-    ("Hosts and licence", &["host", "cluster", "license", "update-license", "recover", "support", "engines"]),
-    ("The log and the past", &["audit", "log", "replay", "diff", "backtest", "projections"]),
+    (
+        "Hosts and licence",
+        &[
+            "host",
+            "cluster",
+            "license",
+            "update-license",
+            "recover",
+            "support",
+            "engines",
+        ],
+    ),
+    (
+        "The log and the past",
+        &["audit", "log", "replay", "diff", "backtest", "projections"],
+    ),
     ("Tools", &["capture", "bench", "completions", "manual"]),
 ];
 
@@ -65,8 +107,14 @@ pub(super) fn add_groups(program: Command) -> Command {
     let mut list = String::new();
     for (heading, names) in GROUPS {
         list.push_str(&format!("{heading}:\n"));
-        for command in names.iter().filter_map(|name| program.find_subcommand(name)) {
-            let about = command.get_about().map(ToString::to_string).unwrap_or_default();
+        for command in names
+            .iter()
+            .filter_map(|name| program.find_subcommand(name))
+        {
+            let about = command
+                .get_about()
+                .map(ToString::to_string)
+                .unwrap_or_default();
             list.push_str(&format!("  {:<width$}  {about}\n", command.get_name()));
         }
         list.push('\n');
@@ -87,12 +135,17 @@ pub(super) fn add_groups(program: Command) -> Command {
 /// Rewrites the help of the argument NAME, which commands share with those for servers, so that it
 /// names each command's own object.
 pub(super) fn name_the_object(command: Command, path: &str) -> Command {
-    let Some((_, noun)) = NAMED_OBJECTS.iter().find(|(above, _)| path.starts_with(above)) else {
+    let Some((_, noun)) = NAMED_OBJECTS
+        .iter()
+        .find(|(above, _)| path.starts_with(above))
+    else {
         return command;
     };
     command.mut_args(|argument| {
         match argument.get_id() == "name"
-            && argument.get_help().is_some_and(|help| help.to_string() == SERVER_NAME)
+            && argument
+                .get_help()
+                .is_some_and(|help| help.to_string() == SERVER_NAME)
         {
             true => argument.help(format!("The name of the {noun}")),
             false => argument,
@@ -111,15 +164,29 @@ pub(super) fn add_examples(command: Command, path: &str) -> Command {
 pub(super) fn examples(command: &Command, path: &str) -> Vec<&'static str> {
     let below = EXAMPLES.lines().filter_map(|line| {
         let rest = line.strip_prefix("palisade ")?.strip_prefix(path)?;
-        let next = if rest.is_empty() { rest } else { rest.strip_prefix(' ')?.split(' ').next()? };
+        let next = if rest.is_empty() {
+            rest
+        } else {
+            rest.strip_prefix(' ')?.split(' ').next()?
+        };
         Some((line, command.find_subcommand(next).is_none()))
     });
     if command.is_subcommand_required_set() {
         return below.map(|(line, _)| line).take(MAX_BORROWED).collect();
     }
-    below.filter_map(|(line, is_own)| is_own.then_some(line)).collect()
+    below
+        .filter_map(|(line, is_own)| is_own.then_some(line))
+        .collect()
 }
 
 fn section(examples: &[&str]) -> String {
-    format!("{}:\n  {}", if examples.len() == 1 { "Example" } else { "Examples" }, examples.join("\n  "))
+    format!(
+        "{}:\n  {}",
+        if examples.len() == 1 {
+            "Example"
+        } else {
+            "Examples"
+        },
+        examples.join("\n  ")
+    )
 }

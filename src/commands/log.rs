@@ -65,7 +65,8 @@ pub(super) struct Dump {
 }
 
 fn subject(text: &str) -> Result<WantedSubject, &'static str> {
-    WantedSubject::parse(text).ok_or("not an address, or a kind and a name such as server:pbx1 or host:2")
+    WantedSubject::parse(text)
+        .ok_or("not an address, or a kind and a name such as server:pbx1 or host:2")
 }
 
 #[derive(Args)]
@@ -118,11 +119,16 @@ pub(super) fn since(text: &str) -> Result<Until, String> {
     parse_position(text, when::beginning)
 }
 
-fn parse_position(text: &str, time: fn(&str) -> Result<Timestamp, String>) -> Result<Until, String> {
+fn parse_position(
+    text: &str,
+    time: fn(&str) -> Result<Timestamp, String>,
+) -> Result<Until, String> {
     if let Ok(index) = text.parse() {
         return Ok(Until::Index(LogIndex::new(index)));
     }
-    time(text).map(Until::Time).map_err(|wrong| wrong.replace("not a time", "not a log index or a time"))
+    time(text)
+        .map(Until::Time)
+        .map_err(|wrong| wrong.replace("not a time", "not a log index or a time"))
 }
 
 impl fmt::Display for Until {
@@ -156,9 +162,11 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Dump(arguments) => dump(arguments),
         Command::Verify(arguments) => verify(arguments),
         Command::Stats(arguments) => stats(arguments),
-        Command::Export(arguments) => {
-            export(&arguments.files.data()?, arguments.class.class(), &arguments.range)
-        }
+        Command::Export(arguments) => export(
+            &arguments.files.data()?,
+            arguments.class.class(),
+            &arguments.range,
+        ),
     }
 }
 
@@ -171,13 +179,19 @@ fn report(arguments: &LogArguments) -> Result<Report, Failure> {
 fn verify(arguments: &LogArguments) -> Result<(), Failure> {
     let report = report(arguments)?;
     let data = arguments.files.data()?;
-    let log =
-        LogView::open(&StdDisk, &data).with_context(|| format!("read the log in {}", data.display()))?;
-    let saved =
-        node::state::verify(log.history(), log.hard_state().commit).context("check the saved states")?;
+    let log = LogView::open(&StdDisk, &data)
+        .with_context(|| format!("read the log in {}", data.display()))?;
+    let saved = node::state::verify(log.history(), log.hard_state().commit)
+        .context("check the saved states")?;
     let saved_states = saved.states;
     let folded_states = saved.folded;
-    let problems = Vec::from_iter(report.problems.iter().map(ToString::to_string).chain(saved.problems));
+    let problems = Vec::from_iter(
+        report
+            .problems
+            .iter()
+            .map(ToString::to_string)
+            .chain(saved.problems),
+    );
     let sound = problems.is_empty();
     match arguments.format {
         Format::Json => output::document(&Verdict {
@@ -192,9 +206,18 @@ fn verify(arguments: &LogArguments) -> Result<(), Failure> {
                 println!("{problem}");
             }
             let verdict = if sound { "sound" } else { "NOT sound" };
-            println!("{verdict}: {} entries, {} events, {}", report.entries, report.events, report.identity);
+            println!(
+                "{verdict}: {} entries, {} events, {}",
+                report.entries, report.events, report.identity
+            );
             if let Some(seal) = report.seal {
-                let Report { chapters, sealed, witnessed, erased, .. } = &report;
+                let Report {
+                    chapters,
+                    sealed,
+                    witnessed,
+                    erased,
+                    ..
+                } = &report;
                 println!(
                     "{chapters} chapters up to entry {sealed}, {witnessed} signatures, {erased} events erased; newest seal {}",
                     hex(&seal)
@@ -207,7 +230,11 @@ fn verify(arguments: &LogArguments) -> Result<(), Failure> {
             }
         }
     }
-    if sound { Ok(()) } else { Err(Failure::Failed(anyhow::anyhow!("the log is not sound"))) }
+    if sound {
+        Ok(())
+    } else {
+        Err(Failure::Failed(anyhow::anyhow!("the log is not sound")))
+    }
 }
 
 fn stats(arguments: &LogArguments) -> Result<(), Failure> {
@@ -222,17 +249,33 @@ fn stats(arguments: &LogArguments) -> Result<(), Failure> {
             );
             println!("events    {}", report.events);
             println!("erased    {}", report.erased);
-            println!("chapters  {} (up to entry {})", report.chapters, report.sealed);
+            println!(
+                "chapters  {} (up to entry {})",
+                report.chapters, report.sealed
+            );
             println!("commit    {}", report.hard_state.commit);
             println!("term      {}", report.hard_state.term);
-            println!("files     {}, batches {}, {} bytes", report.files, report.batches, report.bytes);
+            println!(
+                "files     {}, batches {}, {} bytes",
+                report.files, report.batches, report.bytes
+            );
             println!(
                 "voters    {:?}",
-                report.conf_state.voters.iter().map(|host| host.get()).collect::<Vec<_>>()
+                report
+                    .conf_state
+                    .voters
+                    .iter()
+                    .map(|host| host.get())
+                    .collect::<Vec<_>>()
             );
             println!(
                 "learners  {:?}",
-                report.conf_state.learners.iter().map(|host| host.get()).collect::<Vec<_>>()
+                report
+                    .conf_state
+                    .learners
+                    .iter()
+                    .map(|host| host.get())
+                    .collect::<Vec<_>>()
             );
         }
     }
@@ -298,28 +341,45 @@ fn numbers(report: &Report) -> Numbers {
 
 fn dump(arguments: &Dump) -> Result<(), Failure> {
     let data = &arguments.which.files.data()?;
-    let view =
-        LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
-    let filter = EntryFilter { of: arguments.of.clone(), ..EntryFilter::default() };
+    let view = LogView::open(&StdDisk, data)
+        .with_context(|| format!("read the log in {}", data.display()))?;
+    let filter = EntryFilter {
+        of: arguments.of.clone(),
+        ..EntryFilter::default()
+    };
     let views = ReadModels::default();
     for entry in view.entries(LogIndex::new(arguments.from.max(1))) {
         let entry = entry.context("read an entry")?;
-        let mut envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
-        if arguments.until.is_some_and(|until| until.is_before(&entry, envelope.as_ref())) {
+        let mut envelope =
+            verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+        if arguments
+            .until
+            .is_some_and(|until| until.is_before(&entry, envelope.as_ref()))
+        {
             break;
         }
-        if filter.of.is_some() && !envelope.as_ref().is_some_and(|envelope| filter.fits(envelope)) {
+        if filter.of.is_some()
+            && !envelope
+                .as_ref()
+                .is_some_and(|envelope| filter.fits(envelope))
+        {
             continue;
         }
         if let Some(envelope) = &mut envelope {
             Audience::Administrator.hide(envelope);
         }
         let lines = || match &envelope {
-            Some(envelope) if !envelope.events.is_empty() => render::event_lines(entry.index, envelope),
+            Some(envelope) if !envelope.events.is_empty() => {
+                render::event_lines(entry.index, envelope)
+            }
             Some(_) | None => render::entry_lines(&entry),
         };
         match arguments.which.format {
-            Format::Text => { for line in &lines() { println!("{line}"); } }
+            Format::Text => {
+                for line in &lines() {
+                    println!("{line}");
+                }
+            }
             Format::Json => output::item(&dumped(&entry, envelope.as_ref(), &views)),
         }
     }
@@ -327,24 +387,33 @@ fn dump(arguments: &Dump) -> Result<(), Failure> {
 }
 
 fn export(data: &Path, class: Class, range: &Range) -> Result<(), Failure> {
-    let view =
-        LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    let view = LogView::open(&StdDisk, data)
+        .with_context(|| format!("read the log in {}", data.display()))?;
     let seals = view.history().seals().map_err(anyhow::Error::from)?;
     let until = match range.until {
-        None => seals.last().map_or(LogIndex::default(), |seal| seal.last.index),
+        None => seals
+            .last()
+            .map_or(LogIndex::default(), |seal| seal.last.index),
         Some(Until::Index(index)) => index,
         Some(Until::Time(time)) => {
             let begun = seals.iter().rfind(|seal| seal.first_accepted <= time);
             begun.map_or(LogIndex::default(), |seal| seal.last.index)
         }
     };
-    let wanted = ExportOptions { class, from: LogIndex::new(range.from.max(1)), until };
+    let wanted = ExportOptions {
+        class,
+        from: LogIndex::new(range.from.max(1)),
+        until,
+    };
     let mut out = std::io::BufWriter::new(output::Lines);
     let exported = audit::export(&StdDisk, data, wanted, &mut out)?;
     if exported.chapters == 0 {
         eprintln!("the log has no sealed chapter yet, so the export is empty");
     } else if exported.sealed < view.history().wal().last().index {
-        eprintln!("entries after {} are not sealed yet and are missing from the export", exported.sealed);
+        eprintln!(
+            "entries after {} are not sealed yet and are missing from the export",
+            exported.sealed
+        );
     }
     Ok(())
 }
@@ -389,12 +458,22 @@ struct DumpedEvent {
 
 fn dumped(entry: &LogEntry, envelope: Option<&Envelope>, views: &ReadModels) -> DumpedEntry {
     let command = envelope.map(|envelope| {
-        let Entry { at, command, host, by, events, .. } = api::entry(entry.index, envelope, views);
-        let events = events.into_iter().zip(&envelope.events).map(|(event, recorded)| DumpedEvent {
-            event,
-            skewed: recorded.is_skewed(envelope.accepted_at),
-            text: render::event_text(&recorded.event),
-        });
+        let Entry {
+            at,
+            command,
+            host,
+            by,
+            events,
+            ..
+        } = api::entry(entry.index, envelope, views);
+        let events = events
+            .into_iter()
+            .zip(&envelope.events)
+            .map(|(event, recorded)| DumpedEvent {
+                event,
+                skewed: recorded.is_skewed(envelope.accepted_at),
+                text: render::event_text(&recorded.event),
+            });
         DumpedCommand {
             origin_sequence: envelope.origin.sequence.get(),
             at,
@@ -404,7 +483,11 @@ fn dumped(entry: &LogEntry, envelope: Option<&Envelope>, views: &ReadModels) -> 
             events: events.collect(),
         }
     });
-    DumpedEntry { index: entry.index.get(), term: entry.term.get(), command }
+    DumpedEntry {
+        index: entry.index.get(),
+        term: entry.term.get(),
+        command,
+    }
 }
 
 #[cfg(test)]
@@ -416,6 +499,10 @@ mod tests {
         assert_eq!(until("17"), Ok(Until::Index(LogIndex::new(17))));
         let time = Timestamp::parse("2026-01-02T03:04:05Z").unwrap();
         assert_eq!(until("2026-01-02T03:04:05Z"), Ok(Until::Time(time)));
-        assert!(until("soon").unwrap_err().contains("not a log index or a time"));
+        assert!(
+            until("soon")
+                .unwrap_err()
+                .contains("not a log index or a time")
+        );
     }
 }

@@ -1,6 +1,9 @@
 //! `palisade manual`: the help texts as pages for `man`.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it writes files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it writes files"
+)]
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -26,7 +29,10 @@ pub(super) fn manual(Manual { out }: &Manual, program: Command) -> Result<(), Fa
 }
 
 fn write_pages(command: &Command, out: &Path) -> io::Result<()> {
-    for below in command.get_subcommands().filter(|below| !below.is_hide_set()) {
+    for below in command
+        .get_subcommands()
+        .filter(|below| !below.is_hide_set())
+    {
         write_pages(below, out)?;
     }
     let page = clap_mangen::Man::new(command.clone());

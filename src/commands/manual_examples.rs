@@ -30,7 +30,10 @@ fn the_program_accepts_every_command_of_the_manual() {
             problems.push(format!("{}: {problem}", path.display()));
         }
     }
-    assert!(command_count > 100, "only {command_count} commands were found");
+    assert!(
+        command_count > 100,
+        "only {command_count} commands were found"
+    );
     assert!(problems.is_empty(), "{}", problems.join("\n"));
 }
 
@@ -85,7 +88,11 @@ fn pages() -> Vec<PathBuf> {
     let root = Path::new(ROOT);
     let mut paths = vec![root.join("README.md"), root.join("SECURITY.md")];
     for folder in ["docs", "docs/reference"] {
-        paths.extend(fs::read_dir(root.join(folder)).unwrap().map(|entry| entry.unwrap().path()));
+        paths.extend(
+            fs::read_dir(root.join(folder))
+                .unwrap()
+                .map(|entry| entry.unwrap().path()),
+        );
     }
     paths.retain(|path| path.extension().is_some_and(|extension| extension == "md"));
     paths.retain(|path| !path.ends_with("cli.md"));
@@ -113,10 +120,17 @@ fn check_command(program: &mut Command, arguments: &[String]) -> Result<(), Stri
     check_names(program, arguments)?;
     let words = Vec::from_iter(arguments.iter().map(OsString::from));
     let ordered = Line::read(program, &words).ordered();
-    let parsed = program.try_get_matches_from_mut([OsString::from("palisade")].into_iter().chain(ordered));
+    let parsed =
+        program.try_get_matches_from_mut([OsString::from("palisade")].into_iter().chain(ordered));
     let Err(error) = parsed else { return Ok(()) };
-    let is_help = matches!(error.kind(), ErrorKind::DisplayHelp | ErrorKind::DisplayVersion);
-    let is_about_value = matches!(error.kind(), ErrorKind::InvalidValue | ErrorKind::ValueValidation);
+    let is_help = matches!(
+        error.kind(),
+        ErrorKind::DisplayHelp | ErrorKind::DisplayVersion
+    );
+    let is_about_value = matches!(
+        error.kind(),
+        ErrorKind::InvalidValue | ErrorKind::ValueValidation
+    );
     let has_variable = arguments.iter().any(|argument| argument.contains('$'));
     if is_help || (is_about_value && has_variable) {
         return Ok(());
@@ -127,7 +141,9 @@ fn check_command(program: &mut Command, arguments: &[String]) -> Result<(), Stri
 /// Inline code may leave out the program's name, arguments, or the whole command before an option.
 fn check_inline_code(program: &Command, code: &str) -> Result<(), String> {
     let words = page::shell_words(code);
-    let Some((first, rest)) = words.split_first() else { return Ok(()) };
+    let Some((first, rest)) = words.split_first() else {
+        return Ok(());
+    };
     if first == "palisade" {
         return check_names(program, rest);
     }
@@ -139,7 +155,9 @@ fn check_inline_code(program: &Command, code: &str) -> Result<(), String> {
     }
     let commands = walk::commands(program);
     for name in option_names(&words) {
-        let is_known = commands.iter().any(|(_, command)| options::find(command, name).is_some());
+        let is_known = commands
+            .iter()
+            .any(|(_, command)| options::find(command, name).is_some());
         if !is_known && options::find(program, name).is_none() {
             return Err(format!("no command has --{name}"));
         }
@@ -156,7 +174,11 @@ fn check_names(program: &Command, arguments: &[String]) -> Result<(), String> {
     }
     if line.command.is_subcommand_required_set() {
         // A placeholder such as COMMAND, or an option, may stand in place of a verb.
-        let next = line.rest.first().map(|word| word.to_string_lossy()).unwrap_or_default();
+        let next = line
+            .rest
+            .first()
+            .map(|word| word.to_string_lossy())
+            .unwrap_or_default();
         if next.starts_with(char::is_lowercase) {
             return Err(format!("'{next}' is not a command"));
         }
@@ -174,5 +196,7 @@ fn check_names(program: &Command, arguments: &[String]) -> Result<(), String> {
 fn option_names(arguments: &[String]) -> Vec<&str> {
     let before_dashes = arguments.iter().take_while(|argument| *argument != "--");
     let options = before_dashes.filter_map(|argument| argument.strip_prefix("--"));
-    options.map(|option| option.split_once('=').map_or(option, |(name, _)| name)).collect()
+    options
+        .map(|option| option.split_once('=').map_or(option, |(name, _)| name))
+        .collect()
 }

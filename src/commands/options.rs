@@ -10,7 +10,10 @@ use super::vocabulary;
 /// The commands without `--format`, and why they have no result.
 pub(super) const WITHOUT_RESULT: [(&str, &str); 10] = [
     ("demo", "runs until it is stopped"),
-    ("serve", "runs until it is stopped; its log has --log-format"),
+    (
+        "serve",
+        "runs until it is stopped; its log has --log-format",
+    ),
     ("engines", "runs until it is stopped"),
     ("registrar", "runs until it is stopped"),
     ("server exec", "passes a program's output through"),
@@ -39,7 +42,9 @@ const YES: &str = "--yes";
 /// Describes the options in the program's own help.
 pub(super) fn add_to_program(program: Command) -> Command {
     program.args([
-        config().help("Configuration file of a host on this machine [default: /etc/palisade/palisade.toml]"),
+        config().help(
+            "Configuration file of a host on this machine [default: /etc/palisade/palisade.toml]",
+        ),
         format().help("Output format; with json and jsonl, notes go to standard error"),
         yes().help("Do not ask for confirmation. This overrides no safety check"),
     ])
@@ -65,12 +70,21 @@ pub(super) fn add_missing(command: Command, path: &str) -> Command {
 
 /// The option with this long name or alias.
 pub(super) fn find<'a>(command: &'a Command, long: &str) -> Option<&'a Arg> {
-    let is_alias = |option: &Arg| option.get_all_aliases().is_some_and(|aliases| aliases.contains(&long));
-    command.get_arguments().find(|option| option.get_long() == Some(long) || is_alias(option))
+    let is_alias = |option: &Arg| {
+        option
+            .get_all_aliases()
+            .is_some_and(|aliases| aliases.contains(&long))
+    };
+    command
+        .get_arguments()
+        .find(|option| option.get_long() == Some(long) || is_alias(option))
 }
 
 fn config() -> Arg {
-    Arg::new("config").long("config").value_name("FILE").value_parser(value_parser!(OsString))
+    Arg::new("config")
+        .long("config")
+        .value_name("FILE")
+        .value_parser(value_parser!(OsString))
 }
 
 fn yes() -> Arg {
@@ -78,13 +92,20 @@ fn yes() -> Arg {
 }
 
 fn confirm() -> Arg {
-    let option = Arg::new("confirm").long("confirm").action(ArgAction::SetTrue);
+    let option = Arg::new("confirm")
+        .long("confirm")
+        .action(ArgAction::SetTrue);
     option.help("Go ahead although the host warns of a harmful side effect")
 }
 
 fn format() -> Arg {
-    let option = Arg::new("format").long("format").value_name("FORMAT").help("Output format");
-    option.value_parser(value_parser!(Format)).default_value("text")
+    let option = Arg::new("format")
+        .long("format")
+        .value_name("FORMAT")
+        .help("Output format");
+    option
+        .value_parser(value_parser!(Format))
+        .default_value("text")
 }
 
 /// A command line, split into the command's names, its options and the rest.
@@ -109,16 +130,24 @@ impl<'a> Line<'a> {
             rest: words,
             has_implied_verb: false,
         };
-        while line.takes_verb() && let Some((word, after)) = line.rest.split_first() {
+        while line.takes_verb()
+            && let Some((word, after)) = line.rest.split_first()
+        {
             let text = word.to_string_lossy();
             if let Some(below) = line.command.find_subcommand(word) {
                 line.names.push(below.get_name());
                 line.command = below;
                 line.rest = after;
-            } else if text == YES || text.split_once('=').is_some_and(|(name, _)| MOVABLE.contains(&name)) {
+            } else if text == YES
+                || text
+                    .split_once('=')
+                    .is_some_and(|(name, _)| MOVABLE.contains(&name))
+            {
                 line.options.push(word.clone());
                 line.rest = after;
-            } else if MOVABLE.contains(&&*text) && let Some((value, after)) = after.split_first() {
+            } else if MOVABLE.contains(&&*text)
+                && let Some((value, after)) = after.split_first()
+            {
                 line.options.extend([word.clone(), value.clone()]);
                 line.rest = after;
             } else {
@@ -136,8 +165,8 @@ impl<'a> Line<'a> {
 
     /// Whether a verb may follow the names that have been read.
     pub(super) fn takes_verb(&self) -> bool {
-        let has_verbs =
-            self.command.has_subcommands() || !vocabulary::implied(&self.names.join(" ")).is_empty();
+        let has_verbs = self.command.has_subcommands()
+            || !vocabulary::implied(&self.names.join(" ")).is_empty();
         has_verbs && !self.has_implied_verb
     }
 
@@ -145,7 +174,9 @@ impl<'a> Line<'a> {
     pub(super) fn wrong_verb(&self) -> Option<String> {
         let noun = self.names.join(" ");
         let word = self.rest.first()?.to_str()?;
-        if self.has_implied_verb { return None; }
+        if self.has_implied_verb {
+            return None;
+        }
         let advice = vocabulary::advice(&noun, word)?;
         Some(format!("there is no '{noun} {word}': {advice}"))
     }
@@ -158,7 +189,12 @@ impl<'a> Line<'a> {
         // option.
         let is_whole = !self.command.is_subcommand_required_set();
         let options = if is_whole { self.options } else { Vec::new() };
-        self.names.into_iter().map(OsString::from).chain(options).chain(self.rest.iter().cloned()).collect()
+        self.names
+            .into_iter()
+            .map(OsString::from)
+            .chain(options)
+            .chain(self.rest.iter().cloned())
+            .collect()
     }
 }
 
@@ -167,7 +203,11 @@ pub(super) fn chosen_format(matches: &ArgMatches) -> &str {
     match matches.subcommand() {
         Some((_, below)) => chosen_format(below),
         None => {
-            let value = matches.try_get_raw("format").ok().flatten().and_then(|mut values| values.next());
+            let value = matches
+                .try_get_raw("format")
+                .ok()
+                .flatten()
+                .and_then(|mut values| values.next());
             value.and_then(|value| value.to_str()).unwrap_or_default()
         }
     }

@@ -1,6 +1,9 @@
 //! `palisade panic-open`: stops all drops on this host, even if neither host nor cluster answer.
 
-#![expect(clippy::disallowed_methods, reason = "a shell: reads the user's name and writes the order")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a shell: reads the user's name and writes the order"
+)]
 
 use std::path::PathBuf;
 
@@ -38,19 +41,31 @@ struct PanicOpenResult {
 
 pub(super) fn run(Arguments { end, note, config }: &Arguments) -> Result<(), Failure> {
     let config = config::load(config)?;
-    let user = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
-    let mode = if *end { EnforcementMode::Block } else { EnforcementMode::Watch };
+    let user = ["SUDO_USER", "USER", "LOGNAME"]
+        .into_iter()
+        .find_map(|name| std::env::var(name).ok());
+    let mode = if *end {
+        EnforcementMode::Block
+    } else {
+        EnforcementMode::Watch
+    };
     let by = Text::new(user.as_deref().unwrap_or("console").as_bytes());
     let data = DataDirectory::open(&config.data);
     // Keep the records of earlier calls, which have yet to reach the log. If they cannot be read,
     // this call works without them.
     let before = data.text(panic_open::FILE).unwrap_or_default();
-    let before = Some(before).filter(|text| !text.is_empty()).map(|text| Switch::read(&text));
+    let before = Some(before)
+        .filter(|text| !text.is_empty())
+        .map(|text| Switch::read(&text));
     let now = system::now();
     let switched = Switch::new(mode, by, Text::new(note.as_bytes()), now).after(before);
-    data.replace(panic_open::FILE, &switched.write()).context("write the order for the host")?;
+    data.replace(panic_open::FILE, &switched.write())
+        .context("write the order for the host")?;
     // With the firewall disabled, a table in the kernel is another host's.
-    output::merge(&PanicOpenResult { open: !end, firewall_enabled: config.firewall.enabled });
+    output::merge(&PanicOpenResult {
+        open: !end,
+        firewall_enabled: config.firewall.enabled,
+    });
     if !config.firewall.enabled {
         println!("this host drops nothing in any case: firewall.enabled is false");
         return Ok(());

@@ -119,7 +119,11 @@ impl PolicyOverrides {
         let text = text_of(path)?;
         let policy = parse(&text).map_err(|reason| refuse(path, reason))?;
         let file = toml::from_str(&text).map_err(|error| refuse(path, error))?;
-        Ok(Self { file, policy, path: path.to_owned() })
+        Ok(Self {
+            file,
+            policy,
+            path: path.to_owned(),
+        })
     }
 
     /// The settings with the changes of the file.
@@ -129,8 +133,17 @@ impl PolicyOverrides {
             Some(Preset::Standard) => decide::Preset::Standard.changes(settings),
             Some(Preset::SipprotCompat) => decide::Preset::SipprotCompat.changes(settings),
         };
-        let PolicyFile { bad_registrations_per_minute, blocked_user_agents, block_seconds, .. } = &self.file;
-        let named = self.file.rules.keys().filter_map(|name| Rule::from_name(name));
+        let PolicyFile {
+            bad_registrations_per_minute,
+            blocked_user_agents,
+            block_seconds,
+            ..
+        } = &self.file;
+        let named = self
+            .file
+            .rules
+            .keys()
+            .filter_map(|name| Rule::from_name(name));
         let rules = named.map(|rule| {
             let mode = match self.policy.modes.of(rule) {
                 Mode::Off => RuleMode::Off,
@@ -141,12 +154,16 @@ impl PolicyOverrides {
         });
         let changes = [
             bad_registrations_per_minute.map(SettingChange::BadRegistrationsPerMinute),
-            blocked_user_agents.as_ref().map(|agents| SettingChange::BlockedUserAgents(texts(agents))),
+            blocked_user_agents
+                .as_ref()
+                .map(|agents| SettingChange::BlockedUserAgents(texts(agents))),
             block_seconds.map(|seconds| SettingChange::BlockSeconds(vec![seconds])),
             self.file.block_threshold.map(SettingChange::BlockThreshold),
         ];
         let changes = changes.into_iter().flatten().chain(rules).collect();
-        let after = settings.after(preset, at).and_then(|settings| settings.after(changes, at));
+        let after = settings
+            .after(preset, at)
+            .and_then(|settings| settings.after(changes, at));
         after.map_err(|no| refuse(&self.path, no))
     }
 
@@ -166,7 +183,11 @@ impl PolicyOverrides {
             ("protected", !file.protected.is_empty()),
             ("limits", file.limits != LimitsFile::default()),
         ];
-        given.into_iter().filter(|(_, is_given)| *is_given).map(|(key, _)| key).collect()
+        given
+            .into_iter()
+            .filter(|(_, is_given)| *is_given)
+            .map(|(key, _)| key)
+            .collect()
     }
 }
 
@@ -191,8 +212,16 @@ pub(super) fn parse(text: &str) -> Result<Policy, String> {
         Some(Preset::Standard) | None => Policy::default(),
     };
     set_ports("sip_ports", file.sip_ports, &mut policy.sip_ports)?;
-    set_ports("sip_tcp_ports", file.sip_tcp_ports, &mut policy.sip_tcp_ports)?;
-    set_ports("websocket_ports", file.websocket_ports, &mut policy.websocket_ports)?;
+    set_ports(
+        "sip_tcp_ports",
+        file.sip_tcp_ports,
+        &mut policy.sip_tcp_ports,
+    )?;
+    set_ports(
+        "websocket_ports",
+        file.websocket_ports,
+        &mut policy.websocket_ports,
+    )?;
     set_ports("tls_ports", file.tls_ports, &mut policy.tls_ports)?;
     if let Some(limit) = file.bad_registrations_per_minute {
         positive("bad_registrations_per_minute", limit)?;
@@ -214,17 +243,29 @@ pub(super) fn parse(text: &str) -> Result<Policy, String> {
 }
 
 fn texts(words: &[String]) -> Vec<Text> {
-    words.iter().map(|word| Text::new(word.as_bytes())).collect()
+    words
+        .iter()
+        .map(|word| Text::new(word.as_bytes()))
+        .collect()
 }
 
 fn positive(key: &str, number: u32) -> Result<(), String> {
-    if number == 0 { Err(format!("{key}: 0 would match every source; use 1 or more")) } else { Ok(()) }
+    if number == 0 {
+        Err(format!("{key}: 0 would match every source; use 1 or more"))
+    } else {
+        Ok(())
+    }
 }
 
-fn set_ports(key: &str, ports: Option<Vec<PortText>>, place: &mut Vec<PortRange>) -> Result<(), String> {
+fn set_ports(
+    key: &str,
+    ports: Option<Vec<PortText>>,
+    place: &mut Vec<PortRange>,
+) -> Result<(), String> {
     let Some(ports) = ports else { return Ok(()) };
     let read = |port: &PortText| {
-        port.range().ok_or_else(|| format!("{key}: a value is not a port; write 5060 or \"5060-5089\""))
+        port.range()
+            .ok_or_else(|| format!("{key}: a value is not a port; write 5060 or \"5060-5089\""))
     };
     *place = ports.iter().map(read).collect::<Result<_, _>>()?;
     Ok(())
@@ -234,7 +275,10 @@ fn set_modes(rules: &toml::Table, policy: &mut Policy) -> Result<(), String> {
     for (name, mode) in rules {
         let rule = Rule::from_name(name).ok_or_else(|| {
             let known: Vec<&str> = Rule::ALL.iter().map(|rule| rule.name()).collect();
-            format!("rules.{name}: there is no such rule; use one of {}", known.join(", "))
+            format!(
+                "rules.{name}: there is no such rule; use one of {}",
+                known.join(", ")
+            )
         })?;
         let mode = match mode.as_str() {
             Some("off") => Mode::Off,
@@ -261,36 +305,64 @@ fn set_limits(file: &LimitsFile, policy: &mut Policy) -> Result<(), String> {
         ("victims_slow", file.victims_slow, &mut limits.victims_slow),
         ("prefixes", file.prefixes, &mut limits.prefixes),
         ("malformed", file.malformed, &mut limits.malformed),
-        ("malformed_tcp", file.malformed_tcp, &mut limits.malformed_tcp),
+        (
+            "malformed_tcp",
+            file.malformed_tcp,
+            &mut limits.malformed_tcp,
+        ),
         ("not_sip", file.not_sip, &mut limits.not_sip),
         ("points", file.points, &mut limits.points),
         ("tftp_phones", file.tftp_phones, &mut limits.tftp_phones),
         ("tftp_proven", file.tftp_proven, &mut limits.tftp_proven),
-        ("account_sources", file.account_sources, &mut limits.account_sources),
+        (
+            "account_sources",
+            file.account_sources,
+            &mut limits.account_sources,
+        ),
         ("volume", file.volume, &mut limits.volume),
         ("tls_sessions", file.tls_sessions, &mut limits.tls_sessions),
-        ("strangers", file.unknown_sources, &mut limits.unknown_sources),
+        (
+            "strangers",
+            file.unknown_sources,
+            &mut limits.unknown_sources,
+        ),
         ("flood", file.flood, &mut limits.flood),
     ] {
-        let Some(LimitFile { count, seconds }) = wanted else { continue };
+        let Some(LimitFile { count, seconds }) = wanted else {
+            continue;
+        };
         positive(&format!("limits.{key}.count"), count)?;
         if seconds == 0 {
-            return Err(format!("limits.{key}.seconds: 0 is not a time; use 1 or more"));
+            return Err(format!(
+                "limits.{key}.seconds: 0 is not a time; use 1 or more"
+            ));
         }
-        *place = Limit { count, within: Duration::from_secs(seconds) };
+        *place = Limit {
+            count,
+            within: Duration::from_secs(seconds),
+        };
     }
     for (key, wanted, place) in [
         ("requests", file.requests, &mut limits.requests),
-        ("protected_requests", file.protected_requests, &mut limits.protected_requests),
+        (
+            "protected_requests",
+            file.protected_requests,
+            &mut limits.protected_requests,
+        ),
         ("tftp", file.tftp, &mut limits.tftp),
         ("tftp_all", file.tftp_all, &mut limits.tftp_all),
         ("dns", file.dns, &mut limits.dns),
         ("dns_any", file.dns_any, &mut limits.dns_any),
     ] {
-        let Some(RateFile { per_minute, burst }) = wanted else { continue };
+        let Some(RateFile { per_minute, burst }) = wanted else {
+            continue;
+        };
         positive(&format!("limits.{key}.per_minute"), per_minute)?;
         positive(&format!("limits.{key}.burst"), burst)?;
-        *place = Rate { every: Duration::from_secs(60) / per_minute, burst };
+        *place = Rate {
+            every: Duration::from_secs(60) / per_minute,
+            burst,
+        };
     }
     limits.account_tries = file.account_tries.unwrap_or(limits.account_tries);
     limits.protected_factor = file.protected_factor.unwrap_or(limits.protected_factor);
@@ -305,7 +377,10 @@ mod tests {
     fn an_empty_file_is_the_default_and_the_preset_is_the_classic_one() {
         assert_eq!(parse("").ok(), Some(Policy::default()));
         assert_eq!(parse("preset = \"standard\"").ok(), Some(Policy::default()));
-        assert_eq!(parse("preset = \"sipprot-compat\"").ok(), Some(Policy::sipprot_compat()));
+        assert_eq!(
+            parse("preset = \"sipprot-compat\"").ok(),
+            Some(Policy::sipprot_compat())
+        );
     }
 
     #[test]
@@ -322,26 +397,56 @@ mod tests {
             tftp = { per_minute = 20, burst = 5 }
         "#;
         let policy = parse(text).unwrap();
-        assert_eq!(policy.sip_ports[1], PortRange { first: 5080, last: 5089 });
+        assert_eq!(
+            policy.sip_ports[1],
+            PortRange {
+                first: 5080,
+                last: 5089
+            }
+        );
         assert_eq!(policy.modes.of(Rule::Enumeration), Mode::Observe);
         assert_eq!(policy.modes.of(Rule::Dns), Mode::Off);
-        assert_eq!(policy.limits.users, Limit { count: 5, within: Duration::from_secs(10) });
-        assert_eq!(policy.limits.tftp, Rate { every: Duration::from_secs(3), burst: 5 });
+        assert_eq!(
+            policy.limits.users,
+            Limit {
+                count: 5,
+                within: Duration::from_secs(10)
+            }
+        );
+        assert_eq!(
+            policy.limits.tftp,
+            Rate {
+                every: Duration::from_secs(3),
+                burst: 5
+            }
+        );
         assert_eq!(policy.allowed.len(), 1);
     }
 
     #[test]
     fn an_error_names_the_key_and_a_right_value() {
         for (text, said) in [
-            ("bad_registrations_per_minute = 0", "bad_registrations_per_minute: 0 would match every source"),
+            (
+                "bad_registrations_per_minute = 0",
+                "bad_registrations_per_minute: 0 would match every source",
+            ),
             ("sip_ports = [\"5089-5080\"]", "write 5060 or \"5060-5089\""),
             (
                 "[rules]\nnonsense = \"off\"",
                 "rules.nonsense: there is no such rule; use one of bad-registrations",
             ),
-            ("[rules]\ndns = \"maybe\"", "write \"off\", \"observe\" or \"enforce\""),
-            ("[limits]\nusers = { count = 0, seconds = 1 }", "limits.users.count: 0"),
-            ("[limits]\nusers = { count = 1, seconds = 0 }", "limits.users.seconds: 0"),
+            (
+                "[rules]\ndns = \"maybe\"",
+                "write \"off\", \"observe\" or \"enforce\"",
+            ),
+            (
+                "[limits]\nusers = { count = 0, seconds = 1 }",
+                "limits.users.count: 0",
+            ),
+            (
+                "[limits]\nusers = { count = 1, seconds = 0 }",
+                "limits.users.seconds: 0",
+            ),
             ("sip_port = [5060]", "unknown field `sip_port`"),
         ] {
             let error = parse(text).unwrap_err();

@@ -48,27 +48,35 @@ fn failure(error: RecoverError) -> Failure {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    if let Some((state, configuration)) = arguments.from_state.as_ref().zip(arguments.config.as_ref()) {
+    if let Some((state, configuration)) =
+        arguments.from_state.as_ref().zip(arguments.config.as_ref())
+    {
         print_restored(
-            &recover::from_state(&config::load(configuration)?, &read_state(state)?).map_err(failure)?,
+            &recover::from_state(&config::load(configuration)?, &read_state(state)?)
+                .map_err(failure)?,
         );
         return Ok(());
     }
     let data = match (&arguments.data, &arguments.config) {
         // Check this before any part of the log is cut off.
         (_, None) if arguments.force_new_cluster => {
-            let advice =
-                "--force-new-cluster needs the host's configuration: use --config FILE instead of --data";
+            let advice = "--force-new-cluster needs the host's configuration: use --config FILE instead of --data";
             return Err(Failure::Usage(advice.to_owned()));
         }
         (Some(data), _) => data.clone(),
         (None, Some(file)) => config::load(file)?.data,
         (None, None) => {
-            return Err(Failure::Usage("give the host with --data DIR or --config FILE".to_owned()));
+            return Err(Failure::Usage(
+                "give the host with --data DIR or --config FILE".to_owned(),
+            ));
         }
     };
     if arguments.accept_tail_loss {
-        let others = if arguments.force_new_cluster { Others::GivenUp } else { Others::Count };
+        let others = if arguments.force_new_cluster {
+            Others::GivenUp
+        } else {
+            Others::Count
+        };
         match recover::accept_tail_loss(&data, others) {
             Ok(accepted) => print_cut(&accepted),
             // An earlier attempt may have cut off the damaged end already.
@@ -78,8 +86,13 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
             Err(error) => return Err(failure(error)),
         }
     }
-    if arguments.force_new_cluster && let Some(configuration) = &arguments.config {
-        print_forced(&recover::force_new_cluster(configuration).map_err(failure)?, configuration);
+    if arguments.force_new_cluster
+        && let Some(configuration) = &arguments.config
+    {
+        print_forced(
+            &recover::force_new_cluster(configuration).map_err(failure)?,
+            configuration,
+        );
     }
     Ok(())
 }
@@ -91,7 +104,9 @@ fn read_state(path: &Path) -> Result<Vec<u8>, Failure> {
     } else {
         File::open(path)
     };
-    let bytes = opened.and_then(read_within_limit).with_context(|| format!("read {}", path.display()))?;
+    let bytes = opened
+        .and_then(read_within_limit)
+        .with_context(|| format!("read {}", path.display()))?;
     bytes.ok_or_else(|| {
         Failure::Refused(format!(
             "{} is no state: it is larger than {} GiB, the limit for one",
@@ -130,8 +145,17 @@ struct UnpairedJob<'a> {
 }
 
 fn print_restored(restored: &Restored) {
-    let Restored { previous, saved_at, users, jobs_off, left_out } = restored;
-    let jobs_left_out = left_out.iter().map(|(job, site)| UnpairedJob { job, site }).collect();
+    let Restored {
+        previous,
+        saved_at,
+        users,
+        jobs_off,
+        left_out,
+    } = restored;
+    let jobs_left_out = left_out
+        .iter()
+        .map(|(job, site)| UnpairedJob { job, site })
+        .collect();
     output::merge(&RestoredResult {
         previous_cluster: previous.to_string(),
         saved_at: saved_at.to_string(),
@@ -171,20 +195,38 @@ struct LostEntries<'a> {
 }
 
 fn print_cut(accepted: &Accepted) {
-    let Accepted { identity, loss, kept, written } = accepted;
+    let Accepted {
+        identity,
+        loss,
+        kept,
+        written,
+    } = accepted;
     let lost = loss.as_ref().map(|loss| LostEntries {
         damage: loss.damage.to_string(),
         upto: loss.lost_upto.get(),
         bytes: loss.bytes,
-        copies: loss.copies.iter().map(|copy| copy.to_string_lossy()).collect(),
+        copies: loss
+            .copies
+            .iter()
+            .map(|copy| copy.to_string_lossy())
+            .collect(),
     });
-    output::merge(&CutResult { kept: kept.get(), log_index: written.get(), lost });
+    output::merge(&CutResult {
+        kept: kept.get(),
+        log_index: written.get(),
+        lost,
+    });
     println!("{identity}");
     match loss {
         Some(loss) => {
             println!("damaged: {}", loss.damage);
             if *kept < loss.lost_upto {
-                println!("lost: entries {} to {}, {} bytes", kept.next(), loss.lost_upto, loss.bytes);
+                println!(
+                    "lost: entries {} to {}, {} bytes",
+                    kept.next(),
+                    loss.lost_upto,
+                    loss.bytes
+                );
             } else {
                 println!(
                     "lost: everything after entry {kept}, {} bytes; the number of entries cannot be read",
@@ -216,7 +258,16 @@ struct ForcedResult<'a> {
 }
 
 fn print_forced(forced: &Forced, configuration: &Path) {
-    let Forced { previous, cluster, host, kept, committed, written, removed, .. } = forced;
+    let Forced {
+        previous,
+        cluster,
+        host,
+        kept,
+        committed,
+        written,
+        removed,
+        ..
+    } = forced;
     output::merge(&ForcedResult {
         previous_cluster: previous.to_string(),
         cluster: cluster.to_string(),
@@ -235,7 +286,10 @@ fn print_forced(forced: &Forced, configuration: &Path) {
         "kept: entries up to {kept}, of which {committed} were known to be acknowledged; entry {written} records the \
          recovery"
     );
-    println!("lost: entries from {} on that only other hosts had", kept.next());
+    println!(
+        "lost: entries from {} on that only other hosts had",
+        kept.next()
+    );
     if let Some(upto) = forced.attacks_lost_upto {
         println!(
             "lost: the attacks up to entry {upto}, because the newest saved states are damaged or missing"
@@ -246,14 +300,24 @@ fn print_forced(forced: &Forced, configuration: &Path) {
             "removed: host {gone}; never start it with its old data, let it join again into an empty folder"
         );
     }
-    println!("configuration: {} (before: {})", configuration.display(), forced.old_configuration.display());
+    println!(
+        "configuration: {} (before: {})",
+        configuration.display(),
+        forced.old_configuration.display()
+    );
     println!("data: {}", forced.data.display());
     println!(
         "old data: {}; remove it once the host runs, because nothing erases the attack data and the secrets in it",
         forced.old_data.display()
     );
-    println!("new authority: keep a copy of {} offline", forced.ca_key.display());
-    println!("Run `palisade serve --config {}`, then let hosts join.", configuration.display());
+    println!(
+        "new authority: keep a copy of {} offline",
+        forced.ca_key.display()
+    );
+    println!(
+        "Run `palisade serve --config {}`, then let hosts join.",
+        configuration.display()
+    );
 }
 
 #[cfg(test)]
@@ -263,7 +327,8 @@ mod tests {
     #[test]
     #[expect(clippy::disallowed_methods, reason = "works on a real file")]
     fn a_file_above_the_limit_is_refused_by_its_size() {
-        let path = std::env::temp_dir().join(format!("palisade-large-state-{}", std::process::id()));
+        let path =
+            std::env::temp_dir().join(format!("palisade-large-state-{}", std::process::id()));
         File::create(&path).unwrap().set_len(3 << 30).unwrap();
         let read = read_state(&path);
         std::fs::remove_file(path).unwrap();

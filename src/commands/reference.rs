@@ -3,7 +3,10 @@
 //! A page begins with a written introduction. The rest comes from the place where each thing is
 //! declared. The package `api` generates `api.md` and `metrics.md` in the same way.
 
-#![expect(clippy::disallowed_methods, reason = "reads and writes the pages, and reads the source")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "reads and writes the pages, and reads the source"
+)]
 
 mod alerts;
 mod commands;
@@ -21,7 +24,8 @@ const MARK: &str = "make reference -->\n";
 
 /// Reads a file of the project.
 fn read(path: &str) -> String {
-    fs::read_to_string(format!("{ROOT}/{path}")).unwrap_or_else(|error| panic!("read {path}: {error}"))
+    fs::read_to_string(format!("{ROOT}/{path}"))
+        .unwrap_or_else(|error| panic!("read {path}: {error}"))
 }
 
 fn page(name: &str) -> String {
@@ -36,10 +40,17 @@ fn check_page(name: &str, generated: &str) {
         let page = format!("{introduction}{MARK}{generated}");
         return fs::write(format!("{ROOT}/docs/reference/{name}"), page).unwrap();
     }
-    assert!(written == generated, "docs/reference/{name} is old: make reference");
+    assert!(
+        written == generated,
+        "docs/reference/{name} is old: make reference"
+    );
 }
 
 /// The head of a table, after an empty line.
 fn table_head(columns: &[&str]) -> String {
-    format!("\n| {} |\n{}|\n", columns.join(" | "), "|---".repeat(columns.len()))
+    format!(
+        "\n| {} |\n{}|\n",
+        columns.join(" | "),
+        "|---".repeat(columns.len())
+    )
 }

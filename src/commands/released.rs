@@ -4,7 +4,10 @@
 //! arguments and fixed values, as far as the help shows their names. With
 //! `RELEASED_COMMANDS=1` the test writes these lines again.
 
-#![expect(clippy::disallowed_methods, reason = "reads and writes the golden file")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "reads and writes the golden file"
+)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -22,9 +25,14 @@ type Inventory = BTreeMap<String, BTreeSet<String>>;
 fn no_command_flag_or_value_of_the_release_is_lost() {
     let mut released = fs::read_to_string(FILE).unwrap();
     if std::env::var_os("RELEASED_COMMANDS").is_some() {
-        let of_api = released.lines().filter(|line| !is_command(line)).map(|line| format!("{line}\n"));
+        let of_api = released
+            .lines()
+            .filter(|line| !is_command(line))
+            .map(|line| format!("{line}\n"));
         let line = |(name, words)| format!("{name}\t{}\n", Vec::from_iter(words).join(" "));
-        released = of_api.chain(inventory(&program(), "").into_iter().map(line)).collect();
+        released = of_api
+            .chain(inventory(&program(), "").into_iter().map(line))
+            .collect();
         fs::write(FILE, &released).unwrap();
     }
     assert!(released.lines().any(is_command));
@@ -35,7 +43,10 @@ fn no_command_flag_or_value_of_the_release_is_lost() {
 fn each_kind_of_loss_is_found() {
     let released = "palisade block\t--for --gone --format=xml <1> <9>\npalisade gone\t\n";
     let block = ["--gone", "--format=xml", "<9>"].map(|word| format!("palisade block: {word}"));
-    assert_eq!(lost(released, &program()), [&block[..], &["palisade gone".to_owned()]].concat());
+    assert_eq!(
+        lost(released, &program()),
+        [&block[..], &["palisade gone".to_owned()]].concat()
+    );
 }
 
 fn is_command(line: &str) -> bool {
@@ -45,13 +56,17 @@ fn is_command(line: &str) -> bool {
 fn lost(released: &str, program: &Command) -> Vec<String> {
     let kept = inventory(program, "");
     let mut lost = Vec::new();
-    for (name, words) in
-        released.lines().filter(|line| is_command(line)).filter_map(|line| line.split_once('\t'))
+    for (name, words) in released
+        .lines()
+        .filter(|line| is_command(line))
+        .filter_map(|line| line.split_once('\t'))
     {
         match kept.get(name) {
             None => lost.push(name.to_owned()),
             Some(items) => {
-                let missing = words.split_whitespace().filter(|word| !items.contains(*word));
+                let missing = words
+                    .split_whitespace()
+                    .filter(|word| !items.contains(*word));
                 lost.extend(missing.map(|word| format!("{name}: {word}")));
             }
         }
@@ -63,22 +78,34 @@ fn lost(released: &str, program: &Command) -> Vec<String> {
 fn inventory(command: &Command, above: &str) -> Inventory {
     let path = format!("{above}{}", command.get_name());
     let places = command.get_positionals().zip(1..);
-    let arguments = places.flat_map(|(argument, place)| with_values(argument, format!("<{place}>")));
+    let arguments =
+        places.flat_map(|(argument, place)| with_values(argument, format!("<{place}>")));
     let flags = command.get_arguments().flat_map(|flag| {
         let long = flag.get_long_and_visible_aliases().into_iter().flatten();
-        let names =
-            long.map(|long| format!("--{long}")).chain(flag.get_short().map(|short| format!("-{short}")));
+        let names = long
+            .map(|long| format!("--{long}"))
+            .chain(flag.get_short().map(|short| format!("-{short}")));
         names.flat_map(|name| with_values(flag, name))
     });
     let mut all = Inventory::from([(path.clone(), arguments.chain(flags).collect())]);
-    all.extend(command.get_subcommands().flat_map(|below| inventory(below, &format!("{path} "))));
+    all.extend(
+        command
+            .get_subcommands()
+            .flat_map(|below| inventory(below, &format!("{path} "))),
+    );
     all
 }
 
 /// `name`, and `name=value` for each value that it is limited to.
 fn with_values(argument: &Arg, name: String) -> Vec<String> {
-    let values =
-        if argument.get_action().takes_values() { argument.get_possible_values() } else { Vec::new() };
+    let values = if argument.get_action().takes_values() {
+        argument.get_possible_values()
+    } else {
+        Vec::new()
+    };
     let words = values.iter().flat_map(|value| value.get_name_and_aliases());
-    words.map(|value| format!("{name}={value}")).chain([name.clone()]).collect()
+    words
+        .map(|value| format!("{name}={value}"))
+        .chain([name.clone()])
+        .collect()
 }

@@ -53,25 +53,35 @@ pub(super) struct Position {
 
 impl Replayed {
     pub(super) fn position(&self) -> Position {
-        Position { index: self.index.get(), now: self.now.to_string() }
+        Position {
+            index: self.index.get(),
+            now: self.now.to_string(),
+        }
     }
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     let data = &arguments.files.data()?;
-    let log = LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    let log = LogView::open(&StdDisk, data)
+        .with_context(|| format!("read the log in {}", data.display()))?;
     check_reached(&log, arguments.until, "--until")?;
     let replayed = replay(&log, arguments.until)?;
     let printed = match &arguments.view {
         None => Value::Null,
         Some(name) => {
             let shown = api::offline::view(name, &replayed.folded.views, replayed.now);
-            shown.ok_or_else(|| anyhow!("there is no view '{name}'"))?.context("write the view")?
+            shown
+                .ok_or_else(|| anyhow!("there is no view '{name}'"))?
+                .context("write the view")?
         }
     };
     match (arguments.view.is_some(), arguments.format) {
         (true, Format::Json) => output::document(&printed),
-        (true, Format::Text) => { for line in &lines(&printed) { println!("{line}"); } }
+        (true, Format::Text) => {
+            for line in &lines(&printed) {
+                println!("{line}");
+            }
+        }
         (false, Format::Json) => output::document(&hashes(&replayed)),
         (false, Format::Text) => print_progress(&replayed),
     }
@@ -97,18 +107,31 @@ pub(super) fn check_reached(
 pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Replayed, Failure> {
     let history = log.history();
     let commit = log.hard_state().commit;
-    let last = if let Some(Until::Index(wanted)) = until { wanted.min(commit) } else { commit };
-    let is_before =
-        |saved: &Header| saved.last <= last && !matches!(until, Some(Until::Time(time)) if time < saved.at);
-    let (header, mut folded) =
-        state::newest(history, &[], is_before).map(|(other_header, state)| (Some(other_header), state)).unwrap_or_default();
+    let last = if let Some(Until::Index(wanted)) = until {
+        wanted.min(commit)
+    } else {
+        commit
+    };
+    let is_before = |saved: &Header| {
+        saved.last <= last && !matches!(until, Some(Until::Time(time)) if time < saved.at)
+    };
+    let (header, mut folded) = state::newest(history, &[], is_before)
+        .map(|(other_header, state)| (Some(other_header), state))
+        .unwrap_or_default();
     let mut index = header.map(|header| header.last).unwrap_or_default();
     let mut progress = Progress::new(Unit::Entries);
     // Uncommitted entries may still be replaced.
     for entry in history.iter(index.next(), last.next()) {
         let entry = entry.context("read an entry")?;
-        progress.show("reading the log", Extent { done: entry.index.get(), total: Some(last.get()) });
-        let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+        progress.show(
+            "reading the log",
+            Extent {
+                done: entry.index.get(),
+                total: Some(last.get()),
+            },
+        );
+        let envelope =
+            verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
         if until.is_some_and(|until| until.is_before(&entry, envelope.as_ref())) {
             break;
         }
@@ -122,8 +145,9 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
     }
     // A state of the past has no attack log, and may have more than the log has now.
     let is_later = |saved: &Header| !saved.name.is_past && (index..=commit).contains(&saved.last);
-    if let Some((_, later)) =
-        header.filter(|header| header.name.is_past).and_then(|_| state::newest(history, &[], is_later))
+    if let Some((_, later)) = header
+        .filter(|header| header.name.is_past)
+        .and_then(|_| state::newest(history, &[], is_later))
     {
         folded.views.forget(&later.views.forgotten());
         folded.views.share_attacks(&later.views.attacks);
@@ -136,14 +160,28 @@ pub(super) fn replay(log: &LogView<StdDisk>, until: Option<Until>) -> Result<Rep
 }
 
 /// The error for a requested time whose events have expired from the entry `first` on.
-fn expired(log: &LogView<StdDisk>, until: Option<Until>, first: LogIndex, last: LogIndex) -> Failure {
+fn expired(
+    log: &LogView<StdDisk>,
+    until: Option<Until>,
+    first: LogIndex,
+    last: LogIndex,
+) -> Failure {
     let Some(until) = until else {
-        return anyhow!("events of entry {first} have expired, and no saved state behind it is sound").into();
+        return anyhow!(
+            "events of entry {first} have expired, and no saved state behind it is sound"
+        )
+        .into();
     };
     let seals = log.history().seals().unwrap_or_default();
-    let reached = seals.iter().find(|seal| until.is_reached(seal.last.index, seal.last_accepted));
+    let reached = seals
+        .iter()
+        .find(|seal| until.is_reached(seal.last.index, seal.last_accepted));
     let wanted = reached.map_or(last, |seal| seal.first.index.clamp(first, last));
-    let wanted = if let Until::Index(index) = until { index } else { wanted };
+    let wanted = if let Until::Index(index) = until {
+        index
+    } else {
+        wanted
+    };
     Failure::Usage(format!(
         "{until}: events of that time have expired, so its state is not known exactly; the nearest that is known is \
          entry {}",
@@ -175,7 +213,11 @@ fn hashes(replayed: &Replayed) -> Hashes {
         applied: progress.applied.get(),
         state_hash: hex(&progress.state_hash),
     });
-    Hashes { position: replayed.position(), state_hash: state(replayed), projections: projections.into() }
+    Hashes {
+        position: replayed.position(),
+        state_hash: state(replayed),
+        projections: projections.into(),
+    }
 }
 
 fn print_progress(replayed: &Replayed) {
@@ -188,11 +230,17 @@ fn print_progress(replayed: &Replayed) {
             hex(&progress.state_hash)
         );
     }
-    println!("whole state: {} (compare with `palisade cluster status --state-hash`)", state(replayed));
+    println!(
+        "whole state: {} (compare with `palisade cluster status --state-hash`)",
+        state(replayed)
+    );
 }
 
 fn state(replayed: &Replayed) -> String {
-    hex(&projections::state_hash(&replayed.folded.model, &replayed.folded.views))
+    hex(&projections::state_hash(
+        &replayed.folded.model,
+        &replayed.folded.views,
+    ))
 }
 
 /// A view that is a list. Its items are printed with whatever members they have.
@@ -211,12 +259,17 @@ fn lines(printed: &Value) -> Vec<String> {
 
 pub(super) fn members(item: &Value) -> Vec<String> {
     let members = item.as_object().into_iter().flatten();
-    let shown = members.filter(|(_, value)| !value.is_null() && !value.as_str().is_some_and(str::is_empty));
-    shown.map(|(name, value)| format!("{name} {}", plain(value))).collect()
+    let shown =
+        members.filter(|(_, value)| !value.is_null() && !value.as_str().is_some_and(str::is_empty));
+    shown
+        .map(|(name, value)| format!("{name} {}", plain(value)))
+        .collect()
 }
 
 pub(super) fn plain(value: &Value) -> String {
-    value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+    value
+        .as_str()
+        .map_or_else(|| value.to_string(), str::to_owned)
 }
 
 #[cfg(test)]
@@ -229,6 +282,9 @@ mod tests {
     fn a_list_is_printed_one_item_a_line_and_an_object_one_member_a_line() {
         let list = json!({ "total": 1, "items": [{ "address": "192.0.2.1", "note": "", "until": null, "strikes": 2 }] });
         assert_eq!(lines(&list), ["address 192.0.2.1  strikes 2"]);
-        assert_eq!(lines(&json!({ "version": 3, "mode": "block" })), ["version 3", "mode block"]);
+        assert_eq!(
+            lines(&json!({ "version": 3, "mode": "block" })),
+            ["version 3", "mode block"]
+        );
     }
 }

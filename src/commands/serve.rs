@@ -63,7 +63,10 @@ fn serve(arguments: &Arguments) -> Result<(), Failure> {
         // Print this only to a terminal: a service's output stays in the journal, where others can
         // read it.
         if std::io::stdout().is_terminal() {
-            try_line(format_args!("one-time password: {}", server.issue_one_time_password()?));
+            try_line(format_args!(
+                "one-time password: {}",
+                server.issue_one_time_password()?
+            ));
         } else {
             try_line(format_args!(
                 "to sign in, run `palisade user one-time-password --config {}`",
@@ -72,9 +75,16 @@ fn serve(arguments: &Arguments) -> Result<(), Failure> {
         }
         Ok(())
     };
-    let files = |path: &str| console::file(path).map(|(bytes, sha256)| api::ConsoleFile { bytes, sha256 });
-    let ended = runtime::run(&config, arguments.log_file.as_deref(), files, announce, || output.reopen())
-        .context("run the host");
+    let files =
+        |path: &str| console::file(path).map(|(bytes, sha256)| api::ConsoleFile { bytes, sha256 });
+    let ended = runtime::run(
+        &config,
+        arguments.log_file.as_deref(),
+        files,
+        announce,
+        || output.reopen(),
+    )
+    .context("run the host");
     if let (Err(error), Output::File { .. }) = (&ended, &output) {
         tracing::error!("{error:#}");
     }
@@ -83,14 +93,21 @@ fn serve(arguments: &Arguments) -> Result<(), Failure> {
 
 fn start_log(arguments: &Arguments, output: Output) -> Result<(), Failure> {
     let filter = tracing_subscriber::EnvFilter::try_new(&arguments.log).map_err(|error| {
-        Failure::Usage(format!("--log '{}': {error}; write a level such as info", arguments.log))
+        Failure::Usage(format!(
+            "--log '{}': {error}; write a level such as info",
+            arguments.log
+        ))
     })?;
-    let log = tracing_subscriber::fmt().with_env_filter(filter).with_writer(output.clone());
+    let log = tracing_subscriber::fmt()
+        .with_env_filter(filter)
+        .with_writer(output.clone());
     // A failed write is reported on standard error, which panics if that is what failed.
     let log = log.log_internal_errors(matches!(output, Output::File { .. }));
     match arguments.log_format {
         // The journal has the time already.
-        LogFormat::Text if matches!(output, Output::Journal) => log.with_ansi(false).without_time().init(),
+        LogFormat::Text if matches!(output, Output::Journal) => {
+            log.with_ansi(false).without_time().init()
+        }
         LogFormat::Text => log.with_ansi(output.is_terminal()).init(),
         LogFormat::Jsonl => log.json().init(),
     }

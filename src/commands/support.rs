@@ -121,7 +121,9 @@ fn open(arguments: &Open) -> Result<(), Failure> {
     let (key, fingerprint) = read_key(&arguments.key)?;
     let account = arguments.user.clone();
     if output("id", &[&account]).is_err() {
-        return Err(Failure::Usage(format!("'{account}' is not an account of this machine, such as root")));
+        return Err(Failure::Usage(format!(
+            "'{account}' is not an account of this machine, such as root"
+        )));
     }
     check_machine()?;
     let data = config::load(&arguments.config)?.data;
@@ -132,18 +134,31 @@ fn open(arguments: &Open) -> Result<(), Failure> {
         )));
     }
     // Test the IPv4 port first, since OpenSSH would start even if it could listen only on IPv6.
-    drop(TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT)).with_context(|| format!("listen on port {PORT}"))?);
+    drop(
+        TcpListener::bind((Ipv4Addr::UNSPECIFIED, PORT))
+            .with_context(|| format!("listen on port {PORT}"))?,
+    );
     let data = std::path::absolute(data).context("find host.data")?;
-    let opening = Opening { fingerprint, account, until: now().after(arguments.length), data };
+    let opening = Opening {
+        fingerprint,
+        account,
+        until: now().after(arguments.length),
+        data,
+    };
     // Write the audit record first, so that there is no access without a record.
-    let started = opening.write(&key).and_then(|()| opening.note(Step::Open, administrator(), None));
+    let started = opening
+        .write(&key)
+        .and_then(|()| opening.note(Step::Open, administrator(), None));
     if let Err(error) = started.and_then(|()| start(arguments.length)) {
         drop(output("systemctl", &["stop", UNIT]));
         drop(fs::remove_dir_all(FOLDER));
         return Err(error.into());
     }
     opening.print();
-    if let Ok(host_key) = output("ssh-keygen", &["-l", "-f", "/etc/ssh/ssh_host_ed25519_key.pub"]) {
+    if let Ok(host_key) = output(
+        "ssh-keygen",
+        &["-l", "-f", "/etc/ssh/ssh_host_ed25519_key.pub"],
+    ) {
         output::set("host_key", &host_key.trim());
         println!("host key: {}", host_key.trim());
     }
@@ -153,14 +168,18 @@ fn open(arguments: &Open) -> Result<(), Failure> {
 /// The key's line and its fingerprint.
 fn read_key(path: &Path) -> Result<(String, String), Failure> {
     let wrong = |reason: &str| Failure::Usage(format!("--key '{}' {reason}", path.display()));
-    let text = config::text_file::read(path).map_err(|error| wrong(&format!("cannot be read: {error}")))?;
+    let text = config::text_file::read(path)
+        .map_err(|error| wrong(&format!("cannot be read: {error}")))?;
     if text.len() as u64 > LONGEST_KEY {
         return Err(wrong("is too long for a public key"));
     }
     let key = files::public_key(&text).map_err(wrong)?;
     // The file may be a pipe, or change meanwhile: OpenSSH gets the line that was read.
     let listed = output("sh", &["-c", "printf %s \"$0\" | ssh-keygen -l -f -", &key]);
-    match listed.as_deref().map(|listed| listed.split_whitespace().nth(1)) {
+    match listed
+        .as_deref()
+        .map(|listed| listed.split_whitespace().nth(1))
+    {
         Ok(Some(fingerprint)) => Ok((key, fingerprint.to_owned())),
         Ok(None) | Err(_) => {
             check_machine()?;
@@ -170,15 +189,28 @@ fn read_key(path: &Path) -> Result<(String, String), Failure> {
 }
 
 fn check_machine() -> anyhow::Result<()> {
-    ensure!(Path::new(SSHD).exists(), "remote support needs {SSHD}; install the package openssh-server");
-    ensure!(Path::new("/run/systemd/system").exists(), "remote support needs a machine that runs systemd");
-    ensure!(rustix::process::geteuid().is_root(), "remote support needs root; use sudo");
+    ensure!(
+        Path::new(SSHD).exists(),
+        "remote support needs {SSHD}; install the package openssh-server"
+    );
+    ensure!(
+        Path::new("/run/systemd/system").exists(),
+        "remote support needs a machine that runs systemd"
+    );
+    ensure!(
+        rustix::process::geteuid().is_root(),
+        "remote support needs root; use sudo"
+    );
     Ok(())
 }
 
 fn start(length: Duration) -> anyhow::Result<()> {
     // OpenSSH's own unit makes this folder, and may be switched off.
-    DirBuilder::new().recursive(true).mode(0o755).create("/run/sshd").context("make /run/sshd")?;
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o755)
+        .create("/run/sshd")
+        .context("make /run/sshd")?;
     let arguments = [
         format!("--unit={UNIT}"),
         "--description=Palisade remote support".to_owned(),
@@ -190,15 +222,21 @@ fn start(length: Duration) -> anyhow::Result<()> {
         format!("--property=ExecStopPost={FOLDER}/palisade support note close"),
     ];
     let config = format!("{FOLDER}/sshd_config");
-    let arguments: Vec<&str> =
-        arguments.iter().map(String::as_str).chain([SSHD, "-D", "-e", "-f", &config]).collect();
+    let arguments: Vec<&str> = arguments
+        .iter()
+        .map(String::as_str)
+        .chain([SSHD, "-D", "-e", "-f", &config])
+        .collect();
     output("systemd-run", &arguments)?;
     for _ in 0..START_POLLS {
         // OpenSSH writes this file once it listens.
         if file("sshd.pid").exists() {
             return Ok(());
         }
-        ensure!(is_open(), "OpenSSH has ended; `journalctl -u {UNIT}` says why");
+        ensure!(
+            is_open(),
+            "OpenSSH has ended; `journalctl -u {UNIT}` says why"
+        );
         std::thread::park_timeout(START_POLL_INTERVAL);
     }
     bail!("OpenSSH does not listen; see `journalctl -u {UNIT}`")
@@ -217,7 +255,9 @@ fn report(step: Reported) -> anyhow::Result<()> {
     let opening = Opening::read()?;
     match step {
         Reported::SignIn => {
-            let from = std::env::var("PAM_RHOST").ok().and_then(|from| from.split('%').next()?.parse().ok());
+            let from = std::env::var("PAM_RHOST")
+                .ok()
+                .and_then(|from| from.split('%').next()?.parse().ok());
             opening.note(Step::SignIn, "remote support".to_owned(), from)
         }
         Reported::Close => {
@@ -242,25 +282,47 @@ impl Opening {
         for (name, text) in [
             ("opening", serde_json::to_string(self)?),
             ("authorized_keys", key.to_owned()),
-            ("sshd_config", files::sshd_config(FOLDER, PORT, &self.account)),
+            (
+                "sshd_config",
+                files::sshd_config(FOLDER, PORT, &self.account),
+            ),
             ("pam", files::pam(FOLDER)),
         ] {
             fs::write(file(name), text).with_context(|| format!("write {FOLDER}/{name}"))?;
             fs::set_permissions(file(name), fs::Permissions::from_mode(0o644))?;
         }
         // Link the program under a path that needs no quoting, wherever it is installed.
-        Ok(std::os::unix::fs::symlink(std::env::current_exe()?, file("palisade"))?)
+        Ok(std::os::unix::fs::symlink(
+            std::env::current_exe()?,
+            file("palisade"),
+        )?)
     }
 
     fn note(&self, step: Step, by: String, from: Option<IpAddr>) -> anyhow::Result<()> {
-        let detail = format!("key={} user={} until={}", self.fingerprint, self.account, self.until);
+        let detail = format!(
+            "key={} user={} until={}",
+            self.fingerprint, self.account, self.until
+        );
         let from = from.unwrap_or(Ipv4Addr::LOCALHOST.into());
-        let note = Note { id: CommandId::new(system::random()?), at: now(), step, by, from, detail };
-        note.leave(&self.data).context("leave a note for the audit log")
+        let note = Note {
+            id: CommandId::new(system::random()?),
+            at: now(),
+            step,
+            by,
+            from,
+            detail,
+        };
+        note.leave(&self.data)
+            .context("leave a note for the audit log")
     }
 
     fn print(&self) {
-        let Self { fingerprint, account, until, data: _ } = self;
+        let Self {
+            fingerprint,
+            account,
+            until,
+            data: _,
+        } = self;
         output::merge(&Opened {
             open: true,
             port: PORT,
@@ -272,7 +334,12 @@ impl Opening {
     }
 
     fn sentence(&self) -> String {
-        let Self { fingerprint, account, until, data: _ } = self;
+        let Self {
+            fingerprint,
+            account,
+            until,
+            data: _,
+        } = self;
         format!(
             "remote support is open on port {PORT} until {}: key {fingerprint} signs in as {account}",
             moment(*until)
@@ -291,12 +358,17 @@ fn length(text: &str) -> Result<Duration, String> {
 
 /// Whether support is open. That includes the time in which the unit starts or stops.
 fn is_open() -> bool {
-    let state = output("systemctl", &["show", "--property=ActiveState", "--value", UNIT]);
+    let state = output(
+        "systemctl",
+        &["show", "--property=ActiveState", "--value", UNIT],
+    );
     state.is_ok_and(|state| matches!(state.trim(), "activating" | "active" | "deactivating"))
 }
 
 fn administrator() -> String {
-    let user = ["SUDO_USER", "USER", "LOGNAME"].into_iter().find_map(|name| std::env::var(name).ok());
+    let user = ["SUDO_USER", "USER", "LOGNAME"]
+        .into_iter()
+        .find_map(|name| std::env::var(name).ok());
     user.unwrap_or_else(|| "root".to_owned())
 }
 
@@ -305,8 +377,14 @@ fn file(name: &str) -> PathBuf {
 }
 
 fn output(program: &str, arguments: &[&str]) -> anyhow::Result<String> {
-    let output =
-        process::Command::new(program).args(arguments).output().with_context(|| format!("run {program}"))?;
-    ensure!(output.status.success(), "{program}: {}", String::from_utf8_lossy(&output.stderr).trim());
+    let output = process::Command::new(program)
+        .args(arguments)
+        .output()
+        .with_context(|| format!("run {program}"))?;
+    ensure!(
+        output.status.success(),
+        "{program}: {}",
+        String::from_utf8_lossy(&output.stderr).trim()
+    );
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }

@@ -52,23 +52,38 @@ const ADVICE: &str = include_str!("verbs.txt");
 
 /// Adds the hidden aliases of a noun or a verb.
 pub(super) fn add_aliases(command: Command, path: &str) -> Command {
-    let nouns = OTHER_NOUNS.iter().filter(|(noun, _)| *noun == path).flat_map(|(_, others)| *others);
-    let verb = VERBS.iter().find(|(verb, _)| *verb == command.get_name()).and_then(|(_, other)| *other);
+    let nouns = OTHER_NOUNS
+        .iter()
+        .filter(|(noun, _)| *noun == path)
+        .flat_map(|(_, others)| *others);
+    let verb = VERBS
+        .iter()
+        .find(|(verb, _)| *verb == command.get_name())
+        .and_then(|(_, other)| *other);
     command.aliases(nouns.copied().chain(verb))
 }
 
 /// Whether `word` is `noun` or one of its aliases.
 pub(super) fn means(word: &str, noun: &str) -> bool {
-    word == noun || OTHER_NOUNS.iter().any(|(candidate, others)| *candidate == noun && others.contains(&word))
+    word == noun
+        || OTHER_NOUNS
+            .iter()
+            .any(|(candidate, others)| *candidate == noun && others.contains(&word))
 }
 
 fn verb_of(word: &str) -> Option<&'static str> {
-    VERBS.iter().find(|(verb, other)| *verb == word || *other == Some(word)).map(|(verb, _)| *verb)
+    VERBS
+        .iter()
+        .find(|(verb, other)| *verb == word || *other == Some(word))
+        .map(|(verb, _)| *verb)
 }
 
 /// The verbs that may be left out behind a noun, such as `list` behind `alerts`.
 pub(super) fn implied(noun: &str) -> &'static [&'static str] {
-    IMPLIED.iter().find(|(candidate, _)| *candidate == noun).map_or(&[], |(_, verbs)| verbs)
+    IMPLIED
+        .iter()
+        .find(|(candidate, _)| *candidate == noun)
+        .map_or(&[], |(_, verbs)| verbs)
 }
 
 pub(super) fn is_implied(noun: &str, word: &str) -> bool {
@@ -81,8 +96,9 @@ pub(super) fn advice(noun: &str, word: &str) -> Option<&'static str> {
     ADVICE.lines().find_map(|line| {
         let (nouns, rest) = line.split_once(": ")?;
         let (verbs, advice) = rest.split_once(": ")?;
-        (nouns.split(", ").any(|other_noun| other_noun == noun) && verbs.split(' ').any(|other_verb| other_verb == verb))
-            .then_some(advice)
+        (nouns.split(", ").any(|other_noun| other_noun == noun)
+            && verbs.split(' ').any(|other_verb| other_verb == verb))
+        .then_some(advice)
     })
 }
 
@@ -102,14 +118,23 @@ mod tests {
     fn every_noun_takes_every_verb_or_names_the_right_command() {
         let program = program();
         let mut nouns = walk::commands(&program);
-        nouns.retain(|(path, command)| path != "bench" && (command.has_subcommands() || !implied(path).is_empty()));
+        nouns.retain(|(path, command)| {
+            path != "bench" && (command.has_subcommands() || !implied(path).is_empty())
+        });
         assert!(nouns.len() > 30);
         for (noun, _) in nouns {
-            for verb in VERBS.into_iter().flat_map(|(verb, other)| other.into_iter().chain([verb])) {
+            for verb in VERBS
+                .into_iter()
+                .flat_map(|(verb, other)| other.into_iter().chain([verb]))
+            {
                 let typed = words(&format!("--yes {noun} {verb}"));
                 let line = Line::read(&program, &typed);
                 let works = line.rest.is_empty() && !line.command.is_subcommand_required_set();
-                assert_ne!(works, advice(&noun, verb).is_some(), "src/commands/verbs.txt: {noun} {verb}");
+                assert_ne!(
+                    works,
+                    advice(&noun, verb).is_some(),
+                    "src/commands/verbs.txt: {noun} {verb}"
+                );
                 assert_ne!(works, line.wrong_verb().is_some(), "{noun} {verb}");
             }
         }
@@ -136,11 +161,17 @@ mod tests {
     fn other_spellings_reach_the_same_command_with_the_same_values() {
         let parsed = |line: &str| walk::parse(&mut program_for(&words(line)), &words(line));
         for (other, usual) in [
-            ("servers create a --customer b --format json", "server add a --customer b --format json"),
+            (
+                "servers create a --customer b --format json",
+                "server add a --customer b --format json",
+            ),
             ("server delete a", "server remove a"),
             ("users edit a --all-customers", "user set a --all-customers"),
             ("task --yes list --servers a", "tasks --yes --servers a"),
-            ("--format json attacks list list", "attacks --format json -- list"),
+            (
+                "--format json attacks list list",
+                "attacks --format json -- list",
+            ),
             ("allow add 192.0.2.1", "allow 192.0.2.1"),
         ] {
             assert_eq!(parsed(other), parsed(usual), "{other}");
@@ -150,13 +181,21 @@ mod tests {
     #[test]
     fn no_help_has_an_old_noun() {
         for (path, command) in walk::commands(&program()) {
-            let help = command.clone().render_long_help().to_string().to_lowercase();
+            let help = command
+                .clone()
+                .render_long_help()
+                .to_string()
+                .to_lowercase();
             // Privileges, roles and mails keep their names, such as vps.edit and partition-admin.
-            let mut words = help.split(|letter: char| !letter.is_alphabetic() && !".-".contains(letter));
+            let mut words =
+                help.split(|letter: char| !letter.is_alphabetic() && !".-".contains(letter));
             let nouns = ["vps", "partition", "strike", "stranger", "standing"];
             let old = words.find(|word| {
                 let word = word.trim_matches(['.', '-']);
-                nouns.contains(&word) || word.strip_suffix('s').is_some_and(|one| nouns.contains(&one))
+                nouns.contains(&word)
+                    || word
+                        .strip_suffix('s')
+                        .is_some_and(|one| nouns.contains(&one))
             });
             assert_eq!(old, None, "{path}");
         }

@@ -15,16 +15,26 @@ fn every_command_has_an_example_that_reaches_it() {
     for (path, command) in commands(&program.clone()) {
         let examples = help::examples(command, &path);
         let text = command.clone().render_help().to_string();
-        assert!(!examples.is_empty(), "src/commands/examples.txt has no line for `palisade {path}`");
+        assert!(
+            !examples.is_empty(),
+            "src/commands/examples.txt has no line for `palisade {path}`"
+        );
         for example in examples {
-            assert!(text.contains(example), "the help of {path} lacks `{example}`, or wraps it");
+            assert!(
+                text.contains(example),
+                "the help of {path} lacks `{example}`, or wraps it"
+            );
             if !command.is_subcommand_required_set() {
                 assert_eq!(parse(&mut program, &words(example)).0, path);
                 shown.insert(example);
             }
         }
     }
-    assert_eq!(shown, help::EXAMPLES.lines().collect(), "an example belongs to no command");
+    assert_eq!(
+        shown,
+        help::EXAMPLES.lines().collect(),
+        "an example belongs to no command"
+    );
 }
 
 #[test]
@@ -37,12 +47,19 @@ fn every_command_takes_json_and_jsonl_in_front_of_its_name_and_behind_it() {
         for format in ["json", "jsonl"] {
             for line in placed(&example, &path, &["--format", format]) {
                 let (reached, matches) = parse(&mut program, &line);
-                assert_eq!((reached.as_str(), chosen_format(&matches)), (path.as_str(), format));
+                assert_eq!(
+                    (reached.as_str(), chosen_format(&matches)),
+                    (path.as_str(), format)
+                );
             }
         }
     }
     for (path, _) in WITHOUT_RESULT {
-        assert!(path.split(' ').try_fold(&program, |above, name| above.find_subcommand(name)).is_some());
+        assert!(
+            path.split(' ')
+                .try_fold(&program, |above, name| above.find_subcommand(name))
+                .is_some()
+        );
     }
 }
 
@@ -52,12 +69,24 @@ fn every_command_takes_yes_and_config_in_front_of_its_name_and_behind_it() {
     for (path, example) in first_examples(&program) {
         for line in placed(&example, &path, &["--config", "other.toml", "--yes"]) {
             let (reached, matches) = parse(&mut program, &line);
-            let innermost = path.split(' ').fold(&matches, |above, name| above.subcommand_matches(name).unwrap());
+            let innermost = path.split(' ').fold(&matches, |above, name| {
+                above.subcommand_matches(name).unwrap()
+            });
             assert_eq!(
-                (reached, innermost.get_raw("config").unwrap().next().unwrap()),
+                (
+                    reached,
+                    innermost.get_raw("config").unwrap().next().unwrap()
+                ),
                 (path.clone(), "other.toml".as_ref())
             );
-            assert!(innermost.get_flag(if path == "host remove" { "confirm" } else { "yes" }), "{line:?}");
+            assert!(
+                innermost.get_flag(if path == "host remove" {
+                    "confirm"
+                } else {
+                    "yes"
+                }),
+                "{line:?}"
+            );
         }
     }
 }
@@ -65,7 +94,12 @@ fn every_command_takes_yes_and_config_in_front_of_its_name_and_behind_it() {
 #[test]
 fn yes_does_not_confirm_a_change_that_would_lock_out() {
     let (_, matches) = parse(&mut program(), &words("palisade --yes block 192.0.2.7"));
-    assert!(!matches.subcommand_matches("block").unwrap().get_flag("confirm"));
+    assert!(
+        !matches
+            .subcommand_matches("block")
+            .unwrap()
+            .get_flag("confirm")
+    );
 }
 
 #[test]
@@ -96,7 +130,11 @@ fn other_formats_and_the_words_of_a_guests_program_stay_as_they_are() {
         ("palisade audit export", "jsonl"),
         ("palisade server exec pbx1 -- ls --format json --config", ""),
     ] {
-        assert_eq!(chosen_format(&parse(&mut program, &words(line)).1), format, "{line}");
+        assert_eq!(
+            chosen_format(&parse(&mut program, &words(line)).1),
+            format,
+            "{line}"
+        );
     }
 }
 
@@ -104,8 +142,12 @@ fn other_formats_and_the_words_of_a_guests_program_stay_as_they_are() {
 fn the_programs_help_has_every_command_in_one_group() {
     let mut program = program();
     let mut grouped = help::GROUPS.map(|(_, names)| names).concat();
-    let mut all =
-        Vec::from_iter(program.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name));
+    let mut all = Vec::from_iter(
+        program
+            .get_subcommands()
+            .filter(|command| !command.is_hide_set())
+            .map(Command::get_name),
+    );
     grouped.sort_unstable();
     all.sort_unstable();
     assert_eq!(grouped, all);
@@ -120,10 +162,17 @@ fn the_programs_help_has_every_command_in_one_group() {
 /// All commands that a help lists, with their paths.
 pub(super) fn commands(above: &Command) -> Vec<(String, &Command)> {
     let mut all = Vec::new();
-    for command in above.get_subcommands().filter(|command| !command.is_hide_set()) {
+    for command in above
+        .get_subcommands()
+        .filter(|command| !command.is_hide_set())
+    {
         let name = command.get_name();
         all.push((name.to_owned(), command));
-        all.extend(commands(command).into_iter().map(|(path, below)| (format!("{name} {path}"), below)));
+        all.extend(
+            commands(command)
+                .into_iter()
+                .map(|(path, below)| (format!("{name} {path}"), below)),
+        );
     }
     all
 }
@@ -131,7 +180,9 @@ pub(super) fn commands(above: &Command) -> Vec<(String, &Command)> {
 /// An example of each command that does something itself, without `--config`, `--format` and
 /// `--yes`.
 fn first_examples(program: &Command) -> Vec<(String, Vec<OsString>)> {
-    let acting = commands(program).into_iter().filter(|(_, command)| !command.is_subcommand_required_set());
+    let acting = commands(program)
+        .into_iter()
+        .filter(|(_, command)| !command.is_subcommand_required_set());
     let first = |(path, command): (String, &Command)| {
         let mut example = words(help::examples(command, &path)[0]);
         for (option, length) in [("--config", 2), ("--format", 2), ("--yes", 1)] {
@@ -152,14 +203,24 @@ fn placed(example: &[OsString], path: &str, options: &[&str]) -> Vec<Vec<OsStrin
     if path == "recover" && options[0] != "--config" {
         options.extend(words("palisade --config a.toml"));
     }
-    let end = example.iter().position(|word| word == "--").unwrap_or(example.len());
+    let end = example
+        .iter()
+        .position(|word| word == "--")
+        .unwrap_or(example.len());
     let places = (0..=path.split(' ').count()).chain([end]);
-    places.map(|place| [&example[..place], &options, &example[place..]].concat()).collect()
+    places
+        .map(|place| [&example[..place], &options, &example[place..]].concat())
+        .collect()
 }
 
 /// The arguments that a shell passes to the program, up to a pipe or a redirection.
 fn words(example: &str) -> Vec<OsString> {
-    let parts = example.split(['|', '<', '>']).next().unwrap().split('"').enumerate();
+    let parts = example
+        .split(['|', '<', '>'])
+        .next()
+        .unwrap()
+        .split('"')
+        .enumerate();
     let words = parts.flat_map(|(place, part)| match place % 2 {
         0 => part.split_whitespace().collect(),
         _ => vec![part],
@@ -170,7 +231,8 @@ fn words(example: &str) -> Vec<OsString> {
 /// Parses as the program does; returns the path of the command that is reached.
 pub(super) fn parse(program: &mut Command, words: &[OsString]) -> (String, ArgMatches) {
     let ordered = Line::read(program, words).ordered();
-    let parsed = program.try_get_matches_from_mut([OsString::from("palisade")].into_iter().chain(ordered));
+    let parsed =
+        program.try_get_matches_from_mut([OsString::from("palisade")].into_iter().chain(ordered));
     let matches = parsed.unwrap_or_else(|error| panic!("{words:?}: {error}"));
     assert!(Arguments::from_arg_matches(&matches).is_ok(), "{words:?}");
     let names = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand());

@@ -13,7 +13,9 @@ use crate::{Config, ConsoleSecurity, text_file};
 pub fn files(config: &Config) -> Option<(&Path, &Path)> {
     match &config.console.security {
         ConsoleSecurity::PlainOnLoopback => None,
-        ConsoleSecurity::Files { certificate, key } if !is_outdated(config) => Some((certificate, key)),
+        ConsoleSecurity::Files { certificate, key } if !is_outdated(config) => {
+            Some((certificate, key))
+        }
         ConsoleSecurity::Files { .. } | ConsoleSecurity::HostCertificate => {
             Some((&config.cluster.certificate, &config.cluster.key))
         }
@@ -32,11 +34,15 @@ pub fn has_host_key(config: &Config) -> bool {
 /// Whether `console.certificate` belongs to a host key that a renewal has since replaced. The host
 /// caused this mismatch itself, so the mismatch must not keep it from starting.
 pub fn is_outdated(config: &Config) -> bool {
-    let ConsoleSecurity::Files { certificate, .. } = &config.console.security else { return false };
+    let ConsoleSecurity::Files { certificate, .. } = &config.console.security else {
+        return false;
+    };
     let key_in = |path: &Path| {
         let pem = text_file::read_pem(path).ok()?;
         key_hash(&CertificateDer::from_pem_slice(pem.as_bytes()).ok()?).ok()
     };
     has_host_key(config)
-        && key_in(certificate).zip(key_in(&config.cluster.certificate)).is_some_and(|(old, new)| old != new)
+        && key_in(certificate)
+            .zip(key_in(&config.cluster.certificate))
+            .is_some_and(|(old, new)| old != new)
 }

@@ -223,7 +223,14 @@ impl Default for FirewallSection {
     fn default() -> Self {
         let [table, fast_path, on_stop] =
             ["palisade", "auto", "keep"].map(|text| Spanned::new(0..0, text.to_owned()));
-        Self { devices: Vec::new(), table, enabled: true, fast_path, on_stop, never_block: Vec::new() }
+        Self {
+            devices: Vec::new(),
+            table,
+            enabled: true,
+            fast_path,
+            on_stop,
+            never_block: Vec::new(),
+        }
     }
 }
 

@@ -9,7 +9,10 @@
 //! Everything is linked or copied first, and the configuration is written last, in one rename.
 //! Until then the host can start from its folder as before.
 
-#![expect(clippy::disallowed_methods, reason = "offline work on a host's own files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "offline work on a host's own files"
+)]
 
 use std::collections::BTreeSet;
 use std::ffi::OsStr;
@@ -72,9 +75,13 @@ struct Move {
 impl Installation {
     /// An installation with this configuration file, and with keys and data in the folder `state`.
     pub fn new(configuration: &Path, state: &Path) -> anyhow::Result<Self> {
-        let absolute =
-            |path: &Path| std::path::absolute(path).with_context(|| format!("find '{}'", path.display()));
-        Ok(Self { configuration: absolute(configuration)?, state: absolute(state)? })
+        let absolute = |path: &Path| {
+            std::path::absolute(path).with_context(|| format!("find '{}'", path.display()))
+        };
+        Ok(Self {
+            configuration: absolute(configuration)?,
+            state: absolute(state)?,
+        })
     }
 
     pub fn configuration(&self) -> &Path {
@@ -114,23 +121,35 @@ impl Installation {
             }
         }
         // A folder that holds anything else stays, and the move is then refused.
-        for folder in [self.keys(), self.data()] { drop(fs::remove_dir(folder)); }
+        for folder in [self.keys(), self.data()] {
+            drop(fs::remove_dir(folder));
+        }
         Ok(Some(staging))
     }
 
     /// Moves the stopped host in `folder` into this installation. Returns the host's data directory
     /// if it is not moved, because the administrator put it outside `folder`.
     pub fn adopt(&self, folder: &Path) -> Result<Option<PathBuf>, InstallError> {
-        let folder = folder.canonicalize().with_context(|| format!("open {}", folder.display()))?;
+        let folder = folder
+            .canonicalize()
+            .with_context(|| format!("open {}", folder.display()))?;
         let file = folder.join(CONFIGURATION);
-        let text = crate::text_file::read_toml(&file).with_context(|| format!("read {}", file.display()))?;
+        let text = crate::text_file::read_toml(&file)
+            .with_context(|| format!("read {}", file.display()))?;
         let config = crate::parse(&file, &text)?;
-        let is_in_place = self.configuration.canonicalize().is_ok_and(|path| path == file);
+        let is_in_place = self
+            .configuration
+            .canonicalize()
+            .is_ok_and(|path| path == file);
         if is_in_place && config.cluster.key.starts_with(self.keys()) {
             return Err(InstallError::Installed(self.keys()));
         }
         let stays = config.data.exists() && !is_inside(&config.data, &folder);
-        let data = if stays { config.data.canonicalize().context("find host.data")? } else { self.data() };
+        let data = if stays {
+            config.data.canonicalize().context("find host.data")?
+        } else {
+            self.data()
+        };
         require_unused([&self.keys()])?;
         require_unused(
             [(&self.configuration, !is_in_place), (&data, !stays)]
@@ -139,28 +158,51 @@ impl Installation {
         )?;
         let _lock = lock(&config.data)?;
         let mut moves = self.keys_of(&config)?;
-        if !stays && config.data.exists() { moves.push(Move { from: config.data.clone(), to: data.clone() }); }
+        if !stays && config.data.exists() {
+            moves.push(Move {
+                from: config.data.clone(),
+                to: data.clone(),
+            });
+        }
         let named = named_files(&text, &folder)
             .into_iter()
             .filter(|name| !moves.iter().any(|key| key.from == folder.join(name)));
-        let named: Vec<Move> =
-            named.map(|name| Move { from: folder.join(&name), to: self.folder().join(name) }).collect();
-        let (kept, named) = if is_in_place { (named, Vec::new()) } else { (Vec::new(), named) };
+        let named: Vec<Move> = named
+            .map(|name| Move {
+                from: folder.join(&name),
+                to: self.folder().join(name),
+            })
+            .collect();
+        let (kept, named) = if is_in_place {
+            (named, Vec::new())
+        } else {
+            (Vec::new(), named)
+        };
         require_unused(named.iter().map(|file| &file.to))?;
         moves.extend(named);
         let text = rewrite::with_paths(&text, &data, &self.keys()).map_err(anyhow::Error::from)?;
-        let owned = kept.into_iter().map(|file| file.to).chain(stays.then(|| data.clone())).collect();
+        let owned = kept
+            .into_iter()
+            .map(|file| file.to)
+            .chain(stays.then(|| data.clone()))
+            .collect();
         self.make_folders()?;
         if let Err(error) = self.install(&moves, owned, &text) {
             // This removes only copies, since these names were unused before.
-            for moved in &moves { drop(remove(&moved.to)); }
+            for moved in &moves {
+                drop(remove(&moved.to));
+            }
             drop(remove(&self.keys()));
             return Err(error.into());
         }
-        let originals = moves.into_iter().map(|moved| moved.from).chain((!is_in_place).then_some(file));
+        let originals = moves
+            .into_iter()
+            .map(|moved| moved.from)
+            .chain((!is_in_place).then_some(file));
         for original in originals {
-            remove(&original)
-                .with_context(|| format!("the host is installed; now delete {}", original.display()))?;
+            remove(&original).with_context(|| {
+                format!("the host is installed; now delete {}", original.display())
+            })?;
         }
         drop(fs::remove_dir(&folder)); // It stays if it holds more.
         Ok(stays.then_some(data))
@@ -171,7 +213,11 @@ impl Installation {
     fn keys_of(&self, config: &Config) -> anyhow::Result<Vec<Move>> {
         let cluster = &config.cluster;
         for needed in [&cluster.ca, &cluster.certificate, &cluster.key] {
-            ensure!(needed.is_file(), "{} is missing; copy the host's whole folder", needed.display());
+            ensure!(
+                needed.is_file(),
+                "{} is missing; copy the host's whole folder",
+                needed.display()
+            );
         }
         let [ca, certificate, key, ca_key] = rewrite::KEY_FILES;
         let files = [
@@ -184,15 +230,25 @@ impl Installation {
         let mut moves = Vec::new();
         for (path, new_name) in files {
             let name = path.file_name().and_then(OsStr::to_str).unwrap_or_default();
-            for entry in path.parent().and_then(|folder| fs::read_dir(folder).ok()).into_iter().flatten() {
+            for entry in path
+                .parent()
+                .and_then(|folder| fs::read_dir(folder).ok())
+                .into_iter()
+                .flatten()
+            {
                 let entry = entry?;
                 let found = entry.file_name();
                 let suffix = found.to_str().and_then(|found| found.strip_prefix(name));
                 let is_part = |suffix: &&str| {
                     suffix.is_empty() || (suffix.starts_with('.') && suffix.ends_with(".new"))
                 };
-                let to = suffix.filter(is_part).map(|suffix| self.keys().join(format!("{new_name}{suffix}")));
-                moves.extend(to.map(|to| Move { from: entry.path(), to }));
+                let to = suffix
+                    .filter(is_part)
+                    .map(|suffix| self.keys().join(format!("{new_name}{suffix}")));
+                moves.extend(to.map(|to| Move {
+                    from: entry.path(),
+                    to,
+                }));
             }
         }
         Ok(moves)
@@ -212,7 +268,12 @@ impl Installation {
         let new = self.configuration.with_extension("new");
         drop(fs::remove_file(&new));
         provision::write_new(&new, text)?;
-        owned.extend(moves.iter().map(|moved| moved.to.clone()).chain([self.keys(), new.clone()]));
+        owned.extend(
+            moves
+                .iter()
+                .map(|moved| moved.to.clone())
+                .chain([self.keys(), new.clone()]),
+        );
         for path in owned {
             chown_tree(&path, &owner, MAX_DEPTH)
                 .with_context(|| format!("change the owner of {}", path.display()))?;
@@ -231,8 +292,10 @@ impl Installation {
     fn make_folders(&self) -> anyhow::Result<()> {
         for folder in [self.folder(), &self.state] {
             let made = DirBuilder::new().recursive(true).mode(0o750).create(folder);
-            let usable = made.and_then(|()| Ok(rustix::fs::access(folder, rustix::fs::Access::WRITE_OK)?));
-            usable.with_context(|| format!("write into {} (run this as root)", folder.display()))?;
+            let usable =
+                made.and_then(|()| Ok(rustix::fs::access(folder, rustix::fs::Access::WRITE_OK)?));
+            usable
+                .with_context(|| format!("write into {} (run this as root)", folder.display()))?;
         }
         Ok(())
     }
@@ -241,8 +304,11 @@ impl Installation {
     /// init` made it. A folder that is not named `palisade` may hold other files and stays closed;
     /// `palisade check` reports that.
     fn open_folder_to(&self, owner: &Metadata) {
-        let is_closed = |metadata: &Metadata| metadata.uid() != owner.uid() && metadata.mode() & 0o001 == 0;
-        if self.folder().ends_with("palisade") && self.folder().metadata().as_ref().is_ok_and(is_closed) {
+        let is_closed =
+            |metadata: &Metadata| metadata.uid() != owner.uid() && metadata.mode() & 0o001 == 0;
+        if self.folder().ends_with("palisade")
+            && self.folder().metadata().as_ref().is_ok_and(is_closed)
+        {
             drop(lchown(self.folder(), None, Some(owner.gid())));
             let _ = rustix::fs::chmod(self.folder(), rustix::fs::Mode::from_raw_mode(0o750));
         }
@@ -266,21 +332,28 @@ impl Installation {
 }
 
 fn require_unused<'a>(paths: impl IntoIterator<Item = &'a PathBuf>) -> Result<(), InstallError> {
-    let used = paths.into_iter().find(|path| path.symlink_metadata().is_ok());
+    let used = paths
+        .into_iter()
+        .find(|path| path.symlink_metadata().is_ok());
     used.map_or(Ok(()), |path| Err(InstallError::Used(path.clone())))
 }
 
 /// Whether `data` is really inside the folder: neither a link out of it nor a separate file system.
 fn is_inside(data: &Path, folder: &Path) -> bool {
     let device = |path: &Path| path.metadata().map(|found| found.dev()).ok();
-    let is_below =
-        data.canonicalize().is_ok_and(|real| real == data && real != folder && real.starts_with(folder));
+    let is_below = data
+        .canonicalize()
+        .is_ok_and(|real| real == data && real != folder && real.starts_with(folder));
     is_below && device(data) == device(folder)
 }
 
 /// Takes the lock that a running host holds.
 fn lock(data: &Path) -> Result<Option<impl Sized>, InstallError> {
-    match data.exists().then(|| StdDisk.lock(&data.join("LOCK"))).transpose() {
+    match data
+        .exists()
+        .then(|| StdDisk.lock(&data.join("LOCK")))
+        .transpose()
+    {
         Err(error) if error.is_locked() => Err(InstallError::Running(data.to_owned())),
         locked => Ok(locked.map_err(anyhow::Error::from)?),
     }
@@ -289,11 +362,18 @@ fn lock(data: &Path) -> Result<Option<impl Sized>, InstallError> {
 /// The files in the folder that a key of the configuration names by a relative path.
 fn named_files(text: &str, folder: &Path) -> BTreeSet<PathBuf> {
     let sections = toml::from_str::<toml::Table>(text).unwrap_or_default();
-    let values = sections.values().filter_map(toml::Value::as_table).flat_map(toml::Table::values);
+    let values = sections
+        .values()
+        .filter_map(toml::Value::as_table)
+        .flat_map(toml::Table::values);
     let is_below = |path: &PathBuf| {
-        path.components().all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
+        path.components()
+            .all(|part| matches!(part, Component::Normal(_) | Component::CurDir))
     };
-    let paths = values.filter_map(toml::Value::as_str).map(PathBuf::from).filter(is_below);
+    let paths = values
+        .filter_map(toml::Value::as_str)
+        .map(PathBuf::from)
+        .filter(is_below);
     paths.filter(|path| folder.join(path).is_file()).collect()
 }
 
@@ -331,9 +411,15 @@ fn chown_tree(path: &Path, owner: &Metadata, depth: usize) -> anyhow::Result<()>
 }
 
 fn deeper(depth: usize) -> anyhow::Result<usize> {
-    depth.checked_sub(1).ok_or_else(|| anyhow!("it has more than {MAX_DEPTH} levels of folders"))
+    depth
+        .checked_sub(1)
+        .ok_or_else(|| anyhow!("it has more than {MAX_DEPTH} levels of folders"))
 }
 
 fn remove(path: &Path) -> std::io::Result<()> {
-    if path.symlink_metadata()?.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }
+    if path.symlink_metadata()?.is_dir() {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
+    }
 }

@@ -91,12 +91,16 @@ impl Config {
     pub fn console_url(&self) -> String {
         let listen = self.console.listen;
         let address = match self.cluster.hosts.get(&self.host) {
-            Some(host) if listen.ip().is_unspecified() => SocketAddr::new(host.address.ip(), listen.port()),
+            Some(host) if listen.ip().is_unspecified() => {
+                SocketAddr::new(host.address.ip(), listen.port())
+            }
             _ => listen,
         };
         match (&self.console.security, self.console.names.first()) {
             (ConsoleSecurity::PlainOnLoopback, _) => format!("http://{address}"),
-            (ConsoleSecurity::Files { .. }, Some(name)) => format!("https://{name}:{}", listen.port()),
+            (ConsoleSecurity::Files { .. }, Some(name)) => {
+                format!("https://{name}:{}", listen.port())
+            }
             // The host's own certificate does not have the configured names.
             (ConsoleSecurity::Files { .. } | ConsoleSecurity::HostCertificate, _) => {
                 format!("https://{address}")
@@ -136,7 +140,10 @@ pub struct SelfTestConfig {
 impl SelfTestConfig {
     /// All configured systems and networks. Traffic from them never counts as an attack.
     pub fn protected(&self) -> Vec<IpNet> {
-        let systems = self.systems.iter().map(|(address, _)| IpNet::from(*address));
+        let systems = self
+            .systems
+            .iter()
+            .map(|(address, _)| IpNet::from(*address));
         self.networks.iter().copied().chain(systems).collect()
     }
 }
@@ -208,7 +215,11 @@ impl FurtherAddresses {
     /// The default for a host at this address. A cluster on loopback addresses is meant to stay
     /// inside its machine, so it uses no further addresses.
     const fn usual_at(address: IpAddr) -> Self {
-        if address.is_loopback() { Self::Off } else { Self::Private }
+        if address.is_loopback() {
+            Self::Off
+        } else {
+            Self::Private
+        }
     }
 
     /// Whether the host may listen at this address.
@@ -235,7 +246,10 @@ pub struct HostConfig {
 impl HostConfig {
     /// The address at which peers reach the host, and its other configured addresses.
     pub fn addresses(&self) -> impl Iterator<Item = IpAddr> + '_ {
-        self.own_addresses.iter().copied().chain([self.address.ip()])
+        self.own_addresses
+            .iter()
+            .copied()
+            .chain([self.address.ip()])
     }
 }
 
@@ -384,7 +398,9 @@ pub enum ConfigError {
 /// digit. Security: this one rule validates names where they enter the program.
 pub fn is_name(name: &str) -> bool {
     let usable = |byte: u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || byte == b'-';
-    (1..=MAX_NAME_LENGTH).contains(&name.len()) && !name.starts_with('-') && name.bytes().all(usable)
+    (1..=MAX_NAME_LENGTH).contains(&name.len())
+        && !name.starts_with('-')
+        && name.bytes().all(usable)
 }
 
 /// Whether this is a Linux interface name: 1 to 15 bytes without slash, white space or quotes.

@@ -16,7 +16,9 @@ pub fn network(text: &str) -> Result<IpNet, String> {
     let address = || text.parse::<IpAddr>().map(IpNet::from);
     let network = text.parse().or_else(|_| address());
     let network = network.map_err(|_| {
-        format!("{text:?} is no network; write it like 192.0.2.0/24, or a name like trunk.example.net")
+        format!(
+            "{text:?} is no network; write it like 192.0.2.0/24, or a name like trunk.example.net"
+        )
     })?;
     let network = projections::canonical_network(network);
     let shortest = match network {
@@ -24,7 +26,9 @@ pub fn network(text: &str) -> Result<IpNet, String> {
         IpNet::V6(_) => SHORTEST_V6_PREFIX,
     };
     if network.prefix_len() < shortest {
-        return Err(format!("{network} is wider than a /{shortest}; name what must be reached"));
+        return Err(format!(
+            "{network} is wider than a /{shortest}; name what must be reached"
+        ));
     }
     Ok(network)
 }
@@ -34,7 +38,9 @@ pub fn network(text: &str) -> Result<IpNet, String> {
 pub fn is_name(text: &str) -> bool {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
-            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+            && label
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
             && !label.starts_with('-')
             && !label.ends_with('-')
     };
@@ -62,7 +68,12 @@ mod tests {
 
     #[test]
     fn slips_in_addresses_are_no_names() {
-        for name in ["trunk.example.net", "a-1.b", "xn--bcher-kva.example", "1.2.3.4x"] {
+        for name in [
+            "trunk.example.net",
+            "a-1.b",
+            "xn--bcher-kva.example",
+            "1.2.3.4x",
+        ] {
             assert!(is_name(name), "{name}");
         }
         let long = format!("{}.net", "a".repeat(64));

@@ -79,9 +79,7 @@ pub enum ProvisionError {
     #[error(
         "host name '{name}' is used twice or is not 1 to 31 lower-case letters, digits and hyphens, such as proc1"
     )]
-    Name {
-        name: String,
-    },
+    Name { name: String },
     /// A host cannot work with these values.
     #[error("host {name}: {reason}")]
     Host {
@@ -95,9 +93,7 @@ pub enum ProvisionError {
          data are never used again",
         path.display()
     )]
-    Used {
-        path: PathBuf,
-    },
+    Used { path: PathBuf },
     /// A certificate could not be made.
     #[error("make the certificate of {subject}")]
     Certificate {
@@ -146,10 +142,21 @@ pub fn provision(cluster: &NewCluster, out: &Path) -> Result<Vec<Provisioned>, P
             write_new(&folder.join("ca.key"), &authority.key_pem)?;
             let configuration = folder.join(CONFIGURATION);
             let members: Vec<_> = (1..).map(HostId::new).zip(&cluster.hosts).collect();
-            let members = members.iter().map(|(id, host)| (*id, host.name.clone(), host.address)).collect();
-            let joined = Joined { cluster: cluster.id, host: id, members, first_members: None };
+            let members = members
+                .iter()
+                .map(|(id, host)| (*id, host.name.clone(), host.address))
+                .collect();
+            let joined = Joined {
+                cluster: cluster.id,
+                host: id,
+                members,
+                first_members: None,
+            };
             write_new(&configuration, &configuration_text(&joined, host))?;
-            Ok(Provisioned { host: id, configuration })
+            Ok(Provisioned {
+                host: id,
+                configuration,
+            })
         })
         .collect()
 }
@@ -212,7 +219,10 @@ pub fn provision_joined(
     make_folder(folder)?;
     make_folder(&folder.join("data"))?;
     write_new(&folder.join("ca.pem"), &text(&credentials.ca_pem))?;
-    write_new(&folder.join("host.pem"), &text(&credentials.certificate_pem))?;
+    write_new(
+        &folder.join("host.pem"),
+        &text(&credentials.certificate_pem),
+    )?;
     write_new(&folder.join("host.key"), &credentials.key_pem)?;
     let configuration = folder.join(CONFIGURATION);
     write_new(&configuration, &configuration_text(joined, host))?;
@@ -223,11 +233,21 @@ pub fn provision_joined(
 pub fn check_hosts(hosts: &[NewHost]) -> Result<(), ProvisionError> {
     let mut taken = BTreeSet::new();
     for (index, host) in hosts.iter().enumerate() {
-        let is_taken = hosts.iter().take(index).any(|other| other.name == host.name);
+        let is_taken = hosts
+            .iter()
+            .take(index)
+            .any(|other| other.name == host.name);
         if is_taken || !is_name(&host.name) {
-            return Err(ProvisionError::Name { name: host.name.clone() });
+            return Err(ProvisionError::Name {
+                name: host.name.clone(),
+            });
         }
-        let refuse = |reason: String| Err(ProvisionError::Host { name: host.name.clone(), reason });
+        let refuse = |reason: String| {
+            Err(ProvisionError::Host {
+                name: host.name.clone(),
+                reason,
+            })
+        };
         for address in [host.address, host.console] {
             if !is_reachable(address) {
                 return refuse(format!(
@@ -245,7 +265,9 @@ pub fn check_hosts(hosts: &[NewHost]) -> Result<(), ProvisionError> {
             ));
         }
         if let Some(device) = host.devices.iter().find(|device| !is_device(device)) {
-            return refuse(format!("'{device}' is not a network device; `ip link` lists them"));
+            return refuse(format!(
+                "'{device}' is not a network device; `ip link` lists them"
+            ));
         }
     }
     Ok(())
@@ -275,7 +297,10 @@ pub struct Successor {
 
 /// SHA-256 of a CA's public key (its SubjectPublicKeyInfo, DER).
 pub fn key_hash(key_pem: &str) -> Result<[u8; 32], ProvisionError> {
-    let failed = |source| ProvisionError::Certificate { subject: "an authority".to_owned(), source };
+    let failed = |source| ProvisionError::Certificate {
+        subject: "an authority".to_owned(),
+        source,
+    };
     let key = KeyPair::from_pem(key_pem).map_err(failed)?;
     Ok(Sha256::digest(key.subject_public_key_info()).into())
 }
@@ -311,7 +336,9 @@ fn authority_name(cluster: ClusterId) -> String {
 /// The parameters of a CA certificate, except its validity period.
 fn authority_params(cluster: ClusterId) -> CertificateParams {
     let mut params = CertificateParams::default();
-    params.distinguished_name.push(DnType::CommonName, authority_name(cluster));
+    params
+        .distinguished_name
+        .push(DnType::CommonName, authority_name(cluster));
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params
@@ -324,14 +351,28 @@ impl Authority {
         certificate_pem: String,
         key_pem: String,
     ) -> Result<Self, ProvisionError> {
-        let failed = |source| ProvisionError::Certificate { subject: authority_name(cluster), source };
+        let failed = |source| ProvisionError::Certificate {
+            subject: authority_name(cluster),
+            source,
+        };
         let key = KeyPair::from_pem(&key_pem).map_err(failed)?;
-        Ok(Self { issuer: Issuer::new(authority_params(cluster), key), certificate_pem, key_pem })
+        Ok(Self {
+            issuer: Issuer::new(authority_params(cluster), key),
+            certificate_pem,
+            key_pem,
+        })
     }
 
     /// Creates the CA that replaces this one, valid for [`VALID_YEARS`] from now.
-    pub fn make_successor(&self, cluster: ClusterId, now: Timestamp) -> Result<Successor, ProvisionError> {
-        let failed = |source| ProvisionError::Certificate { subject: authority_name(cluster), source };
+    pub fn make_successor(
+        &self,
+        cluster: ClusterId,
+        now: Timestamp,
+    ) -> Result<Successor, ProvisionError> {
+        let failed = |source| ProvisionError::Certificate {
+            subject: authority_name(cluster),
+            source,
+        };
         let key = KeyPair::generate().map_err(failed)?;
         let mut params = authority_params(cluster);
         params.use_authority_key_identifier_extension = true;
@@ -340,7 +381,10 @@ impl Authority {
         params.not_before = epoch + since_1970.saturating_sub(CLOCK_TOLERANCE);
         params.not_after = epoch + since_1970 + VALID_YEARS * YEAR;
         let certificate = params.signed_by(&key, &self.issuer).map_err(failed)?;
-        Ok(Successor { certificate: certificate.der().to_vec(), key_pem: key.serialize_pem() })
+        Ok(Successor {
+            certificate: certificate.der().to_vec(),
+            key_pem: key.serialize_pem(),
+        })
     }
 
     /// Issues a host certificate that is valid for [`VALID_DAYS`]. `earliest` and `latest` are the
@@ -352,31 +396,47 @@ impl Authority {
         earliest: Timestamp,
         latest: Timestamp,
     ) -> Result<String, ProvisionError> {
-        let failed = |source| ProvisionError::Certificate { subject: subject.name.clone(), source };
+        let failed = |source| ProvisionError::Certificate {
+            subject: subject.name.clone(),
+            source,
+        };
         let mut params = host_params(subject).map_err(failed)?;
         let since_1970 = |time: Timestamp| Duration::from_nanos(time.nanos());
         let epoch = rcgen::date_time_ymd(1970, 1, 1);
         params.not_before = epoch + since_1970(earliest).saturating_sub(CLOCK_TOLERANCE);
         params.not_after = epoch + since_1970(latest) + VALID_DAYS * DAY;
-        Ok(params.signed_by(&PublicKey(public_key), &self.issuer).map_err(failed)?.pem())
+        Ok(params
+            .signed_by(&PublicKey(public_key), &self.issuer)
+            .map_err(failed)?
+            .pem())
     }
 
     /// Creates the certificate and key of a cluster's first CA. The tests of renewals begin with
     /// it.
     pub fn first(cluster: ClusterId) -> Result<(String, String), ProvisionError> {
-        let made = Self::new(&NewCluster { id: cluster, hosts: Vec::new() })?;
+        let made = Self::new(&NewCluster {
+            id: cluster,
+            hosts: Vec::new(),
+        })?;
         Ok((made.certificate_pem, made.key_pem))
     }
 
     fn new(cluster: &NewCluster) -> Result<Self, ProvisionError> {
         let subject = authority_name(cluster.id);
-        let failed = |source| ProvisionError::Certificate { subject: subject.clone(), source };
+        let failed = |source| ProvisionError::Certificate {
+            subject: subject.clone(),
+            source,
+        };
         let key = KeyPair::generate().map_err(failed)?;
         let mut params = authority_params(cluster.id);
         backdate(&mut params, FIRST_AGE + VALID_YEARS * YEAR);
         let certificate_pem = params.self_signed(&key).map_err(failed)?.pem();
         let key_pem = key.serialize_pem();
-        Ok(Self { issuer: Issuer::new(params, key), certificate_pem, key_pem })
+        Ok(Self {
+            issuer: Issuer::new(params, key),
+            certificate_pem,
+            key_pem,
+        })
     }
 
     fn certify(
@@ -385,7 +445,10 @@ impl Authority {
         id: HostId,
         host: &NewHost,
     ) -> Result<(String, String), ProvisionError> {
-        let failed = |source| ProvisionError::Certificate { subject: host.name.clone(), source };
+        let failed = |source| ProvisionError::Certificate {
+            subject: host.name.clone(),
+            source,
+        };
         let key = KeyPair::generate().map_err(failed)?;
         let subject = Subject {
             cluster: cluster.id,
@@ -409,39 +472,69 @@ fn backdate(params: &mut CertificateParams, lasts: Duration) {
 }
 
 fn host_params(subject: &Subject) -> Result<CertificateParams, rcgen::Error> {
-    let Subject { cluster, host, name, addresses } = subject;
+    let Subject {
+        cluster,
+        host,
+        name,
+        addresses,
+    } = subject;
     let mut params = CertificateParams::new(vec![name.clone(), "localhost".to_owned()])?;
     let uri = host_uri(*cluster, *host).as_str().try_into()?;
     params.subject_alt_names.push(SanType::URI(uri));
-    let mut addresses: Vec<_> = addresses.iter().copied().chain([IpAddr::from([127, 0, 0, 1])]).collect();
+    let mut addresses: Vec<_> = addresses
+        .iter()
+        .copied()
+        .chain([IpAddr::from([127, 0, 0, 1])])
+        .collect();
     addresses.sort_unstable();
     addresses.dedup();
-    params.subject_alt_names.extend(addresses.into_iter().map(SanType::IpAddress));
-    params.distinguished_name.push(DnType::CommonName, name.clone());
+    params
+        .subject_alt_names
+        .extend(addresses.into_iter().map(SanType::IpAddress));
+    params
+        .distinguished_name
+        .push(DnType::CommonName, name.clone());
     params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     // Strict clients, such as Python 3.13, refuse a certificate without this extension (RFC 5280,
     // 4.2.1.1).
     params.use_authority_key_identifier_extension = true;
-    params.extended_key_usages =
-        vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+    params.extended_key_usages = vec![
+        ExtendedKeyUsagePurpose::ServerAuth,
+        ExtendedKeyUsagePurpose::ClientAuth,
+    ];
     Ok(params)
 }
 
 fn configuration_text(joined: &Joined, host: &NewHost) -> String {
-    let Joined { cluster, host: id, members, first_members } = joined;
+    let Joined {
+        cluster,
+        host: id,
+        members,
+        first_members,
+    } = joined;
     let hosts: String = members
         .iter()
         .map(|(id, name, address)| {
             format!("  {{ id = {id}, name = \"{name}\", address = \"{address}\" }},\n")
         })
         .collect();
-    let ids = |hosts: &[HostId]| hosts.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
+    let ids = |hosts: &[HostId]| {
+        hosts
+            .iter()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(", ")
+    };
     let first = first_members.as_ref().map_or_else(String::new, |first| {
         let voters = ids(&first.voters);
         let learners = ids(&first.learners);
         format!("first_voters = [{voters}]\nfirst_learners = [{learners}]\n")
     });
-    let plain = if host.plain_console { "plain = true\n" } else { "" };
+    let plain = if host.plain_console {
+        "plain = true\n"
+    } else {
+        ""
+    };
     let devices = format!("devices = {:?}\n", host.devices);
     let firewall = match host.firewall {
         FirewallSwitch::On => devices.clone(),
@@ -468,17 +561,27 @@ fn make_folder(path: &Path) -> Result<(), ProvisionError> {
         .mode(0o700)
         .recursive(true)
         .create(path)
-        .map_err(|source| ProvisionError::Write { path: path.to_owned(), source })
+        .map_err(|source| ProvisionError::Write {
+            path: path.to_owned(),
+            source,
+        })
 }
 
 /// Writes a file that only its owner may read; refuses to overwrite one.
 pub fn write_new(path: &Path, text: &str) -> Result<(), ProvisionError> {
     let write = || {
-        let mut file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path)?;
+        let mut file = OpenOptions::new()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(path)?;
         file.write_all(text.as_bytes())?;
         file.sync_all()
     };
-    write().map_err(|source| ProvisionError::Write { path: path.to_owned(), source })
+    write().map_err(|source| ProvisionError::Write {
+        path: path.to_owned(),
+        source,
+    })
 }
 
 #[cfg(test)]
@@ -500,10 +603,16 @@ mod tests {
     #[test]
     fn written_files_can_be_read_and_are_never_overwritten() {
         let out = std::env::temp_dir().join(format!("palisade-provision-{}", std::process::id()));
-        let cluster = NewCluster { id: ClusterId::new([7; 16]), hosts: vec![host(1), host(2)] };
+        let cluster = NewCluster {
+            id: ClusterId::new([7; 16]),
+            hosts: vec![host(1), host(2)],
+        };
         let made = provision(&cluster, &out).unwrap();
         let config = crate::load(&made[1].configuration).unwrap();
-        assert_eq!((config.host, config.name.as_str()), (HostId::new(2), "host2"));
+        assert_eq!(
+            (config.host, config.name.as_str()),
+            (HostId::new(2), "host2")
+        );
         assert_eq!(config.cluster.hosts.len(), 2);
         let again = provision(&cluster, &out).unwrap_err();
         fs::remove_dir_all(&out).unwrap();
@@ -513,22 +622,39 @@ mod tests {
     #[test]
     fn a_host_uses_its_private_addresses_unless_it_is_told_not_to_or_is_on_loopback() {
         let further = |address: [u8; 4], line: &str| {
-            let new = NewHost { address: SocketAddr::from((address, 7_100)), ..host(1) };
+            let new = NewHost {
+                address: SocketAddr::from((address, 7_100)),
+                ..host(1)
+            };
             let id = HostId::new(1);
             let members = vec![(id, new.name.clone(), new.address)];
-            let joined = Joined { cluster: ClusterId::new([7; 16]), host: id, members, first_members: None };
-            let text =
-                configuration_text(&joined, &new).replace("[cluster]\n", &format!("[cluster]\n{line}\n"));
-            crate::parse(Path::new(CONFIGURATION), &text).unwrap().cluster.further_addresses
+            let joined = Joined {
+                cluster: ClusterId::new([7; 16]),
+                host: id,
+                members,
+                first_members: None,
+            };
+            let text = configuration_text(&joined, &new)
+                .replace("[cluster]\n", &format!("[cluster]\n{line}\n"));
+            crate::parse(Path::new(CONFIGURATION), &text)
+                .unwrap()
+                .cluster
+                .further_addresses
         };
         assert_eq!(further([10, 0, 0, 1], ""), crate::FurtherAddresses::Private);
-        assert_eq!(further([10, 0, 0, 1], "further_addresses = 'off'"), crate::FurtherAddresses::Off);
+        assert_eq!(
+            further([10, 0, 0, 1], "further_addresses = 'off'"),
+            crate::FurtherAddresses::Off
+        );
         assert_eq!(further([127, 0, 0, 1], ""), crate::FurtherAddresses::Off);
     }
 
     #[test]
     fn a_name_given_twice_is_refused() {
-        let cluster = NewCluster { id: ClusterId::new([7; 16]), hosts: vec![host(1), host(1)] };
+        let cluster = NewCluster {
+            id: ClusterId::new([7; 16]),
+            hosts: vec![host(1), host(1)],
+        };
         let error = provision(&cluster, Path::new("/nonexistent")).unwrap_err();
         assert!(error.to_string().contains("'host1'"), "{error}");
     }
@@ -538,12 +664,48 @@ mod tests {
         let at = |text: &str| text.parse::<SocketAddr>().unwrap();
         let one = host(1);
         for (wrong, expected) in [
-            (NewHost { address: at("10.0.0.1:0"), ..host(2) }, "host2: 10.0.0.1:0 cannot be reached"),
-            (NewHost { address: at("0.0.0.0:7100"), ..host(2) }, "0.0.0.0:7100 cannot be reached"),
-            (NewHost { console: at("[::]:8443"), ..host(2) }, "[::]:8443 cannot be reached"),
-            (NewHost { address: one.address, ..host(2) }, "127.0.0.1:7101 for the other hosts"),
-            (NewHost { console: host(2).address, ..host(2) }, "127.0.0.1:7102 for the console is used twice"),
-            (NewHost { devices: vec![String::new()], ..host(2) }, "'' is not a network device"),
+            (
+                NewHost {
+                    address: at("10.0.0.1:0"),
+                    ..host(2)
+                },
+                "host2: 10.0.0.1:0 cannot be reached",
+            ),
+            (
+                NewHost {
+                    address: at("0.0.0.0:7100"),
+                    ..host(2)
+                },
+                "0.0.0.0:7100 cannot be reached",
+            ),
+            (
+                NewHost {
+                    console: at("[::]:8443"),
+                    ..host(2)
+                },
+                "[::]:8443 cannot be reached",
+            ),
+            (
+                NewHost {
+                    address: one.address,
+                    ..host(2)
+                },
+                "127.0.0.1:7101 for the other hosts",
+            ),
+            (
+                NewHost {
+                    console: host(2).address,
+                    ..host(2)
+                },
+                "127.0.0.1:7102 for the console is used twice",
+            ),
+            (
+                NewHost {
+                    devices: vec![String::new()],
+                    ..host(2)
+                },
+                "'' is not a network device",
+            ),
         ] {
             let error = check_hosts(&[one.clone(), wrong]).unwrap_err().to_string();
             assert!(error.contains(expected), "{error}");

@@ -36,13 +36,28 @@ struct ClusterSection {
 /// directory. `None` if the section `vps` is written in a form to which no key can be added.
 pub fn with_engines(text: &str, folder: &Path) -> Option<String> {
     let line = format!("engines = {}\n", quoted(folder.to_str()?));
-    let is_header =
-        |candidate: &str| candidate.split('#').next().is_some_and(|candidate| candidate.replace([' ', '\t'], "").trim() == "[vps]");
+    let is_header = |candidate: &str| {
+        candidate
+            .split('#')
+            .next()
+            .is_some_and(|candidate| candidate.replace([' ', '\t'], "").trim() == "[vps]")
+    };
     let lines = text.split_inclusive('\n');
-    let in_section =
-        lines.map(|candidate| if is_header(candidate) { format!("{}\n{line}", candidate.trim_end()) } else { candidate.to_owned() });
-    let forms = [in_section.collect(), format!("{text}\n[vps]\n{line}"), format!("vps.{line}{text}")];
-    forms.into_iter().find(|form: &String| form != text && toml::from_str::<toml::Table>(form).is_ok())
+    let in_section = lines.map(|candidate| {
+        if is_header(candidate) {
+            format!("{}\n{line}", candidate.trim_end())
+        } else {
+            candidate.to_owned()
+        }
+    });
+    let forms = [
+        in_section.collect(),
+        format!("{text}\n[vps]\n{line}"),
+        format!("vps.{line}{text}"),
+    ];
+    forms
+        .into_iter()
+        .find(|form: &String| form != text && toml::from_str::<toml::Table>(form).is_ok())
 }
 
 /// Why a configuration cannot be rewritten.
@@ -53,17 +68,27 @@ pub enum RewriteError {
     Syntax(#[from] toml::de::Error),
     /// A path has no final component that could be renamed.
     #[error("{key} = {path:?} names no file or folder that could get another name: write it out")]
-    Path {
-        key: &'static str,
-        path: String,
-    },
+    Path { key: &'static str, path: String },
 }
 
 /// Rewrites the configuration for another cluster. `mark` is appended to the names of the data
 /// directory, of both certificates and of both keys.
-pub fn for_another_cluster(text: &str, cluster: ClusterId, mark: &str) -> Result<String, RewriteError> {
-    let File { host, cluster: section } = toml::from_str(text)?;
-    let ClusterSection { id, ca, certificate, key, ca_key } = section;
+pub fn for_another_cluster(
+    text: &str,
+    cluster: ClusterId,
+    mark: &str,
+) -> Result<String, RewriteError> {
+    let File {
+        host,
+        cluster: section,
+    } = toml::from_str(text)?;
+    let ClusterSection {
+        id,
+        ca,
+        certificate,
+        key,
+        ca_key,
+    } = section;
     let mut changes = vec![(id.span(), quoted(&cluster.to_string()))];
     for (name, path) in [
         ("host.data", Some(&host.data)),
@@ -77,7 +102,10 @@ pub fn for_another_cluster(text: &str, cluster: ClusterId, mark: &str) -> Result
     }
     if ca_key.is_none() {
         let end = key.span().end;
-        changes.push((end..end, format!("\nca_key = {}", quoted(&format!("ca-{mark}.key")))));
+        changes.push((
+            end..end,
+            format!("\nca_key = {}", quoted(&format!("ca-{mark}.key"))),
+        ));
     }
     Ok(replaced(text, changes))
 }
@@ -87,7 +115,10 @@ pub fn for_another_cluster(text: &str, cluster: ClusterId, mark: &str) -> Result
 pub fn with_paths(text: &str, data: &Path, keys: &Path) -> Result<String, RewriteError> {
     let File { host, cluster } = toml::from_str(text)?;
     let path = |path: &Path| {
-        let wrong = || RewriteError::Path { key: "host.data", path: path.display().to_string() };
+        let wrong = || RewriteError::Path {
+            key: "host.data",
+            path: path.display().to_string(),
+        };
         path.to_str().map(quoted).ok_or_else(wrong)
     };
     let [ca, certificate, key, ca_key] = KEY_FILES.map(|name| path(&keys.join(name)));
@@ -121,12 +152,25 @@ fn quoted(text: &str) -> String {
 
 /// `ca.pem` becomes `ca-<mark>.pem`, `data` becomes `data-<mark>`.
 fn marked(key: &'static str, path: &str, mark: &str) -> Result<String, RewriteError> {
-    let wrong = || RewriteError::Path { key, path: path.to_owned() };
+    let wrong = || RewriteError::Path {
+        key,
+        path: path.to_owned(),
+    };
     let before = Path::new(path);
-    let stem = before.file_stem().and_then(|stem| stem.to_str()).ok_or_else(wrong)?;
+    let stem = before
+        .file_stem()
+        .and_then(|stem| stem.to_str())
+        .ok_or_else(wrong)?;
     let extension = before.extension().and_then(|extension| extension.to_str());
-    let name = extension.map_or_else(|| format!("{stem}-{mark}"), |extension| format!("{stem}-{mark}.{extension}"));
-    before.with_file_name(name).to_str().map(str::to_owned).ok_or_else(wrong)
+    let name = extension.map_or_else(
+        || format!("{stem}-{mark}"),
+        |extension| format!("{stem}-{mark}.{extension}"),
+    );
+    before
+        .with_file_name(name)
+        .to_str()
+        .map(str::to_owned)
+        .ok_or_else(wrong)
 }
 
 #[cfg(test)]
@@ -144,14 +188,20 @@ mod tests {
                         ca_key = \"ca-abababab.key\" # secret\nhosts = []\n";
         assert_eq!(text, expected);
         let again = for_another_cluster(&text, ClusterId::new([0xcd; 16]), "cdcdcdcd").unwrap();
-        assert!(again.contains("ca_key = \"ca-abababab-cdcdcdcd.key\" # secret"), "{again}");
+        assert!(
+            again.contains("ca_key = \"ca-abababab-cdcdcdcd.key\" # secret"),
+            "{again}"
+        );
     }
 
     #[test]
     fn a_path_without_a_name_is_refused_by_its_key() {
         let text = TEXT.replace("\"data\"", "\"..\"");
         let error = for_another_cluster(&text, ClusterId::new([1; 16]), "01").unwrap_err();
-        assert!(error.to_string().starts_with("host.data = \"..\""), "{error}");
+        assert!(
+            error.to_string().starts_with("host.data = \"..\""),
+            "{error}"
+        );
     }
 
     #[test]
@@ -159,9 +209,18 @@ mod tests {
         for rest in ["", "[vps] # servers\r\nlease_seconds = 9\n", "[ vps ]"] {
             let text = with_engines(&format!("{TEXT}\n{rest}"), Path::new("/srv/a \"b\"")).unwrap();
             let table: toml::Table = toml::from_str(&text).unwrap();
-            assert_eq!(table["vps"]["engines"].as_str(), Some("/srv/a \"b\""), "{text}");
+            assert_eq!(
+                table["vps"]["engines"].as_str(),
+                Some("/srv/a \"b\""),
+                "{text}"
+            );
         }
-        assert!(with_engines(&format!("vps.lease_seconds = 9\n{TEXT}"), Path::new("/srv")).is_some());
-        assert_eq!(with_engines(&format!("vps = {{}}\n{TEXT}"), Path::new("/srv")), None);
+        assert!(
+            with_engines(&format!("vps.lease_seconds = 9\n{TEXT}"), Path::new("/srv")).is_some()
+        );
+        assert_eq!(
+            with_engines(&format!("vps = {{}}\n{TEXT}"), Path::new("/srv")),
+            None
+        );
     }
 }

@@ -34,8 +34,11 @@ pub struct SecretFiles(Vec<(PathBuf, u32)>);
 impl SecretFiles {
     /// The secret files that a configuration names or implies.
     pub fn of(config: &Config) -> Self {
-        let mut secret =
-            vec![config.cluster.key.clone(), config.cluster.ca_key.clone(), wrapping_key(config)];
+        let mut secret = vec![
+            config.cluster.key.clone(),
+            config.cluster.ca_key.clone(),
+            wrapping_key(config),
+        ];
         if let ConsoleSecurity::Files { key, .. } = &config.console.security {
             secret.push(key.clone());
         }
@@ -43,19 +46,33 @@ impl SecretFiles {
         let has_keys = config.webhook_key.is_some()
             || !config.feed_keys.is_empty()
             || config.hep.as_ref().is_some_and(|hep| hep.key.is_some());
-        let trusted =
-            [(config.file.clone(), if has_keys { ANY } else { WRITE }), (config.cluster.ca.clone(), WRITE)];
-        Self(secret.into_iter().map(|path| (path, ANY)).chain(trusted).collect())
+        let trusted = [
+            (config.file.clone(), if has_keys { ANY } else { WRITE }),
+            (config.cluster.ca.clone(), WRITE),
+        ];
+        Self(
+            secret
+                .into_iter()
+                .map(|path| (path, ANY))
+                .chain(trusted)
+                .collect(),
+        )
     }
 
     /// Returns a message that names the exposed files and the remedy; `None` if there are none.
     pub fn exposed(&self) -> Option<String> {
         let exposed = self.0.iter().filter(|(path, forbidden)| {
-            path.metadata().is_ok_and(|found| found.permissions().mode() & forbidden != 0)
+            path.metadata()
+                .is_ok_and(|found| found.permissions().mode() & forbidden != 0)
         });
-        let names: Vec<String> = exposed.map(|(path, _)| path.display().to_string()).collect();
+        let names: Vec<String> = exposed
+            .map(|(path, _)| path.display().to_string())
+            .collect();
         (!names.is_empty()).then(|| {
-            format!("other users can read or change secret files; run `chmod go= {}`", names.join(" "))
+            format!(
+                "other users can read or change secret files; run `chmod go= {}`",
+                names.join(" ")
+            )
         })
     }
 }

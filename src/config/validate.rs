@@ -22,13 +22,13 @@ use toml::Spanned;
 use toml::de::DeTable;
 
 use super::file::{
-    ConsoleSection, File, FirewallSection, GeoSection, LogSection, PeerSection, PortText, SensorSection,
-    SyslogSection,
+    ConsoleSection, File, FirewallSection, GeoSection, LogSection, PeerSection, PortText,
+    SensorSection, SyslogSection,
 };
 use super::{
-    ClusterConfig, Config, ConfigError, ConsoleConfig, ConsoleSecurity, FirewallConfig, FurtherAddresses,
-    HepConfig, HostConfig, MAX_NAME_LENGTH, OnStop, SelfTestConfig, SensorConfig, SharedKey, NetworkHints,
-    SyslogConfig, is_device, is_name,
+    ClusterConfig, Config, ConfigError, ConsoleConfig, ConsoleSecurity, FirewallConfig,
+    FurtherAddresses, HepConfig, HostConfig, MAX_NAME_LENGTH, NetworkHints, OnStop, SelfTestConfig,
+    SensorConfig, SharedKey, SyslogConfig, is_device, is_name,
 };
 use crate::never_block;
 
@@ -69,7 +69,13 @@ pub fn engines_folder(path: &Path) -> Result<PathBuf, ConfigError> {
             let value = whole.get_ref().get(section)?.get_ref().get(key)?.get_ref();
             Some(context.resolve(Path::new(value.as_str()?)))
         };
-        let beside = || Some(engines::Client::beside(&folder("host", "data")?).directory().to_owned());
+        let beside = || {
+            Some(
+                engines::Client::beside(&folder("host", "data")?)
+                    .directory()
+                    .to_owned(),
+            )
+        };
         folder("vps", "engines").or_else(beside).ok_or(error)
     })
 }
@@ -80,15 +86,25 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
     let context = Context { path, text };
     let file: File = toml::from_str(text).map_err(|error| {
         let at = error.span().unwrap_or_default();
-        let key = DeTable::parse(text).ok().and_then(|whole| key_at(whole.get_ref(), &at));
+        let key = DeTable::parse(text)
+            .ok()
+            .and_then(|whole| key_at(whole.get_ref(), &at));
         let key = key.map(|key| format!("{key}: ")).unwrap_or_default();
         let path = path.to_owned();
         let reason = format!("{key}{}", error.message());
-        ConfigError::Syntax { path, line: line_of(text, at), reason }
+        ConfigError::Syntax {
+            path,
+            line: line_of(text, at),
+            reason,
+        }
     })?;
     let host = HostId::new(*file.host.id.get_ref());
     let cluster = context.cluster(host, &file)?;
-    let name = cluster.hosts.get(&host).map(|config| config.name.clone()).unwrap_or_default();
+    let name = cluster
+        .hosts
+        .get(&host)
+        .map(|config| config.name.clone())
+        .unwrap_or_default();
     Ok(Config {
         file: path.to_owned(),
         host,
@@ -102,13 +118,22 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         firewall: context.firewall(&file.firewall)?,
         geo: context.geo(&file.geo)?,
         engines: file.server.engines.as_ref().map_or_else(
-            || engines::Client::beside(&context.resolve(&file.host.data)).directory().to_owned(),
+            || {
+                engines::Client::beside(&context.resolve(&file.host.data))
+                    .directory()
+                    .to_owned()
+            },
             |folder| context.resolve(folder),
         ),
         lease_seconds: context.lease(file.server.lease_seconds.as_ref())?,
         long_lease_seconds: context.long_lease(file.server.long_lease_seconds.as_ref())?,
         alert_delay: Duration::from_secs(file.alerts.patience_seconds.unwrap_or(300).into()),
-        license_url: file.license.url.as_ref().map(|url| context.license_url(url)).transpose()?,
+        license_url: file
+            .license
+            .url
+            .as_ref()
+            .map(|url| context.license_url(url))
+            .transpose()?,
         outside: Outside {
             allow: context.networks("outside.allow", &file.outside.allow)?,
             ca: file.outside.ca.as_ref().map(|path| context.resolve(path)),
@@ -122,7 +147,11 @@ pub fn parse(path: &Path, text: &str) -> Result<Config, ConfigError> {
         feed_keys: context.feed_keys(&file.outside.feed_keys)?,
         log: context.log(&file.log)?,
         selftest: context.selftest(&file.sensor)?,
-        syslog: file.syslog.as_ref().map(|section| context.syslog(section)).transpose()?,
+        syslog: file
+            .syslog
+            .as_ref()
+            .map(|section| context.syslog(section))
+            .transpose()?,
     })
 }
 
@@ -134,7 +163,12 @@ struct Context<'a> {
 impl Context<'_> {
     fn refuse(&self, key: &'static str, span: Range<usize>, reason: String) -> ConfigError {
         let line = line_of(self.text, span);
-        ConfigError::Value { path: self.path.to_owned(), line, key, reason }
+        ConfigError::Value {
+            path: self.path.to_owned(),
+            line,
+            key,
+            reason,
+        }
     }
 
     fn resolve(&self, path: &Path) -> PathBuf {
@@ -142,10 +176,16 @@ impl Context<'_> {
     }
 
     fn log(&self, section: &LogSection) -> Result<ChapterSettings, ConfigError> {
-        let ChapterSettings { limits, keep_entries, keep_bytes, retention, retention_every } =
-            ChapterSettings::default();
+        let ChapterSettings {
+            limits,
+            keep_entries,
+            keep_bytes,
+            retention,
+            retention_every,
+        } = ChapterSettings::default();
         let seconds = |key, value, default: Duration| {
-            self.positive(key, value, default.as_secs()).map(Duration::from_secs)
+            self.positive(key, value, default.as_secs())
+                .map(Duration::from_secs)
         };
         Ok(ChapterSettings {
             limits: ChapterLimits {
@@ -154,7 +194,11 @@ impl Context<'_> {
             },
             keep_entries: self.positive("log.keep_entries", &section.keep_entries, keep_entries)?,
             keep_bytes: self.positive("log.keep_bytes", &section.keep_bytes, keep_bytes)?,
-            retention: seconds("log.retention_seconds", &section.retention_seconds, retention)?,
+            retention: seconds(
+                "log.retention_seconds",
+                &section.retention_seconds,
+                retention,
+            )?,
             retention_every: seconds(
                 "log.retention_every_seconds",
                 &section.retention_every_seconds,
@@ -170,36 +214,59 @@ impl Context<'_> {
             let (server, port) = text.rsplit_once(':')?;
             name(server).zip(port.parse().ok().filter(|port| *port != 0))
         };
-        let (server, port) = name(text).zip(Some(SYSLOG_PORT)).or_else(with_port).ok_or_else(|| {
-            let reason = format!("{text:?} is not a server; write it like \"logs.example.net:6514\"");
-            self.refuse("syslog.server", section.server.span(), reason)
-        })?;
+        let (server, port) = name(text)
+            .zip(Some(SYSLOG_PORT))
+            .or_else(with_port)
+            .ok_or_else(|| {
+                let reason =
+                    format!("{text:?} is not a server; write it like \"logs.example.net:6514\"");
+                self.refuse("syslog.server", section.server.span(), reason)
+            })?;
         let identity = match (&section.certificate, &section.key) {
-            (Some(certificate), Some(key)) => {
-                Some((self.resolve(certificate.get_ref()), self.resolve(key.get_ref())))
-            }
+            (Some(certificate), Some(key)) => Some((
+                self.resolve(certificate.get_ref()),
+                self.resolve(key.get_ref()),
+            )),
             (None, None) => None,
             (Some(one), None) | (None, Some(one)) => {
                 let reason = "give both certificate and key, or neither".to_owned();
                 return Err(self.refuse("syslog.certificate", one.span(), reason));
             }
         };
-        let format = section.format.as_ref().map_or(Ok(AuditFormat::Jsonl), |name| {
-            AuditFormat::from_name(name.get_ref()).ok_or_else(|| {
-                let reason = format!("{:?} is not a format; use jsonl, csv, cef or ocsf", name.get_ref());
-                self.refuse("syslog.format", name.span(), reason)
-            })
-        })?;
+        let format = section
+            .format
+            .as_ref()
+            .map_or(Ok(AuditFormat::Jsonl), |name| {
+                AuditFormat::from_name(name.get_ref()).ok_or_else(|| {
+                    let reason = format!(
+                        "{:?} is not a format; use jsonl, csv, cef or ocsf",
+                        name.get_ref()
+                    );
+                    self.refuse("syslog.format", name.span(), reason)
+                })
+            })?;
         let ca = self.resolve(&section.ca);
         let has_automatic = section.automatic.unwrap_or(true);
-        Ok(SyslogConfig { server, port, ca, identity, format, has_automatic })
+        Ok(SyslogConfig {
+            server,
+            port,
+            ca,
+            identity,
+            format,
+            has_automatic,
+        })
     }
 
-    fn chapter_entries(&self, value: &Option<Spanned<u64>>, default: u64) -> Result<u64, ConfigError> {
+    fn chapter_entries(
+        &self,
+        value: &Option<Spanned<u64>>,
+        default: u64,
+    ) -> Result<u64, ConfigError> {
         match value {
             Some(value) if *value.get_ref() < MIN_CHAPTER_ENTRIES => {
-                let reason =
-                    format!("is less than {MIN_CHAPTER_ENTRIES}, and each chapter takes entries itself");
+                let reason = format!(
+                    "is less than {MIN_CHAPTER_ENTRIES}, and each chapter takes entries itself"
+                );
                 Err(self.refuse("log.chapter_entries", value.span(), reason))
             }
             value => Ok(value.as_ref().map_or(default, |value| *value.get_ref())),
@@ -225,7 +292,8 @@ impl Context<'_> {
     fn cluster(&self, host: HostId, file: &File) -> Result<ClusterConfig, ConfigError> {
         let section = &file.cluster;
         let id = ClusterId::parse(section.id.get_ref()).ok_or_else(|| {
-            let reason = "is not 32 hexadecimal digits; take it from another host's configuration".to_owned();
+            let reason = "is not 32 hexadecimal digits; take it from another host's configuration"
+                .to_owned();
             self.refuse("cluster.id", section.id.span(), reason)
         })?;
         let hosts = self.hosts(&section.hosts)?;
@@ -257,7 +325,10 @@ impl Context<'_> {
     ) -> Result<BTreeMap<HostId, HostConfig>, ConfigError> {
         let peers = section.get_ref();
         if peers.is_empty() || peers.len() > MAX_MEMBERS {
-            let reason = format!("names {} hosts; a cluster has 1 to {MAX_MEMBERS}", peers.len());
+            let reason = format!(
+                "names {} hosts; a cluster has 1 to {MAX_MEMBERS}",
+                peers.len()
+            );
             return Err(self.refuse("cluster.hosts", section.span(), reason));
         }
         let mut hosts = BTreeMap::new();
@@ -276,9 +347,14 @@ impl Context<'_> {
                 return Err(self.refuse("cluster.hosts.name", peer.name.span(), reason));
             }
             let own_addresses = peer.own_addresses.clone();
-            let host = HostConfig { name: name.clone(), address: peer.address, own_addresses };
+            let host = HostConfig {
+                name: name.clone(),
+                address: peer.address,
+                own_addresses,
+            };
             if hosts.insert(HostId::new(id), host).is_some() {
-                let reason = format!("{id} is given twice; every host has its own number, for ever");
+                let reason =
+                    format!("{id} is given twice; every host has its own number, for ever");
                 return Err(self.refuse("cluster.hosts.id", peer.id.span(), reason));
             }
         }
@@ -287,32 +363,52 @@ impl Context<'_> {
 
     fn console(&self, section: &ConsoleSection) -> Result<ConsoleConfig, ConfigError> {
         let listen = *section.listen.get_ref();
-        let refuse = |reason: &str| self.refuse("console.listen", section.listen.span(), reason.to_owned());
+        let refuse =
+            |reason: &str| self.refuse("console.listen", section.listen.span(), reason.to_owned());
         let security = match (&section.certificate, &section.key, section.plain) {
             (None, None, false) => ConsoleSecurity::HostCertificate,
-            (Some(certificate), Some(key), false) => {
-                ConsoleSecurity::Files { certificate: self.resolve(certificate), key: self.resolve(key) }
-            }
+            (Some(certificate), Some(key), false) => ConsoleSecurity::Files {
+                certificate: self.resolve(certificate),
+                key: self.resolve(key),
+            },
             (None, None, true) if listen.ip().is_loopback() => ConsoleSecurity::PlainOnLoopback,
             (None, None, true) => {
-                return Err(refuse("only a loopback address may go without TLS; remove console.plain"));
+                return Err(refuse(
+                    "only a loopback address may go without TLS; remove console.plain",
+                ));
             }
             (Some(_), Some(_), true) => {
-                return Err(refuse("has both a certificate and console.plain; remove one"));
+                return Err(refuse(
+                    "has both a certificate and console.plain; remove one",
+                ));
             }
             (Some(_), None, _) | (None, Some(_), _) => {
                 return Err(refuse("needs console.certificate and console.key together"));
             }
         };
         let subscribers = self.networks("console.subscribers", &section.subscribers)?;
-        if let Some(wrong) =
-            section.names.iter().find(|name| ServerName::try_from(name.get_ref().as_str()).is_err())
+        if let Some(wrong) = section
+            .names
+            .iter()
+            .find(|name| ServerName::try_from(name.get_ref().as_str()).is_err())
         {
-            let reason = format!("{:?} is not a name such as \"console.example.net\"", wrong.get_ref());
+            let reason = format!(
+                "{:?} is not a name such as \"console.example.net\"",
+                wrong.get_ref()
+            );
             return Err(self.refuse("console.names", wrong.span(), reason));
         }
-        let names = section.names.iter().map(|name| name.get_ref().clone()).collect();
-        Ok(ConsoleConfig { listen, security, subscribers, names })
+        let names = section
+            .names
+            .iter()
+            .map(|name| name.get_ref().clone())
+            .collect();
+        Ok(ConsoleConfig {
+            listen,
+            security,
+            subscribers,
+            names,
+        })
     }
 
     fn sensor(&self, section: &SensorSection) -> Result<SensorConfig, ConfigError> {
@@ -342,19 +438,34 @@ impl Context<'_> {
         };
         let address = *listen.get_ref();
         if address.port() == 0 {
-            return refuse("sensor.hep", listen.span(), "has port 0; give the port that reports are sent to");
+            return refuse(
+                "sensor.hep",
+                listen.span(),
+                "has port 0; give the port that reports are sent to",
+            );
         }
         let Some(key) = &section.hep_key else {
             if !address.ip().is_loopback() {
-                let reason = "is no loopback address, so anybody could report anything; add sensor.hep_key";
+                let reason =
+                    "is no loopback address, so anybody could report anything; add sensor.hep_key";
                 return refuse("sensor.hep", listen.span(), reason);
             }
-            return Ok(Some(HepConfig { listen: address, key: None }));
+            return Ok(Some(HepConfig {
+                listen: address,
+                key: None,
+            }));
         };
-        Ok(Some(HepConfig { listen: address, key: Some(self.shared_key("sensor.hep_key", key)?) }))
+        Ok(Some(HepConfig {
+            listen: address,
+            key: Some(self.shared_key("sensor.hep_key", key)?),
+        }))
     }
 
-    fn shared_key(&self, name: &'static str, key: &Spanned<String>) -> Result<SharedKey, ConfigError> {
+    fn shared_key(
+        &self,
+        name: &'static str,
+        key: &Spanned<String>,
+    ) -> Result<SharedKey, ConfigError> {
         let text = key.get_ref();
         if KEY_LENGTHS.contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Ok(SharedKey(text.clone()));
@@ -376,11 +487,15 @@ impl Context<'_> {
             let name = projections::feeds::provider::server(&format!("https://{server}/"))
                 .filter(|name| name.eq_ignore_ascii_case(server.trim_matches(['[', ']'])))
                 .filter(|name| name.contains(['.', ':']) || name == "localhost");
-            let text = key.get_ref().as_str().filter(|text| !text.is_empty() && text.bytes().all(is_plain));
+            let text = key
+                .get_ref()
+                .as_str()
+                .filter(|text| !text.is_empty() && text.bytes().all(is_plain));
             let form = "needs a server's name in quotes and a key of letters, digits and -._~, such as \
                 { \"apiban.org\" = \"0a1b2c3d\" }";
             let refuse = || self.refuse("outside.feed_keys", key.span(), form.to_owned());
-            name.zip(text.map(|text| SharedKey(text.to_owned()))).ok_or_else(refuse)
+            name.zip(text.map(|text| SharedKey(text.to_owned())))
+                .ok_or_else(refuse)
         };
         keys.iter().map(read).collect()
     }
@@ -398,9 +513,14 @@ impl Context<'_> {
         }
         Ok(NetworkHints {
             decoys: self.networks("sensor.decoys", &section.decoys)?,
-            canary_users: section.canary_users.iter().map(|user| user.get_ref().clone()).collect(),
+            canary_users: section
+                .canary_users
+                .iter()
+                .map(|user| user.get_ref().clone())
+                .collect(),
             tcp_ports: self.ports("sensor.tcp_ports", section.tcp_ports.as_deref())?,
-            websocket_ports: self.ports("sensor.websocket_ports", section.websocket_ports.as_deref())?,
+            websocket_ports: self
+                .ports("sensor.websocket_ports", section.websocket_ports.as_deref())?,
             tls_ports: self.ports("sensor.tls_ports", section.tls_ports.as_deref())?,
         })
     }
@@ -412,18 +532,31 @@ impl Context<'_> {
     ) -> Result<Option<Vec<PortRange>>, ConfigError> {
         let read = |port: &Spanned<PortText>| {
             port.get_ref().range().ok_or_else(|| {
-                self.refuse(key, port.span(), "is no port; write 5060 or \"5060-5089\"".to_owned())
+                self.refuse(
+                    key,
+                    port.span(),
+                    "is no port; write 5060 or \"5060-5089\"".to_owned(),
+                )
             })
         };
-        ports.map(|ports| ports.iter().map(read).collect()).transpose()
+        ports
+            .map(|ports| ports.iter().map(read).collect())
+            .transpose()
     }
 
     fn selftest(&self, section: &SensorSection) -> Result<SelfTestConfig, ConfigError> {
         const KEY: &str = "sensor.protects";
         if let Some(extra) = section.protects.get(never_block::MAX_NAMED) {
-            return Err(self.refuse(KEY, extra.span(), "is one too many; join networks".to_owned()));
+            return Err(self.refuse(
+                KEY,
+                extra.span(),
+                "is one too many; join networks".to_owned(),
+            ));
         }
-        let mut config = SelfTestConfig { is_daily: section.selftest != Some(false), ..Default::default() };
+        let mut config = SelfTestConfig {
+            is_daily: section.selftest != Some(false),
+            ..Default::default()
+        };
         for named in &section.protects {
             let text = named.get_ref();
             if let Ok(system) = text.parse::<SocketAddr>() {
@@ -445,7 +578,9 @@ impl Context<'_> {
     fn firewall(&self, section: &FirewallSection) -> Result<FirewallConfig, ConfigError> {
         let table = section.table.get_ref();
         if !is_name(table) {
-            let reason = format!("{table:?} is not 1 to {MAX_NAME_LENGTH} small letters, digits and hyphens");
+            let reason = format!(
+                "{table:?} is not 1 to {MAX_NAME_LENGTH} small letters, digits and hyphens"
+            );
             return Err(self.refuse("firewall.table", section.table.span(), reason));
         }
         let fast_path = match section.fast_path.get_ref().as_str() {
@@ -469,32 +604,51 @@ impl Context<'_> {
                 return Err(self.refuse("firewall.on_stop", section.on_stop.span(), reason));
             }
         };
-        Ok(FirewallConfig { devices, table, enabled, fast_path, on_stop, never_block, never_block_names })
+        Ok(FirewallConfig {
+            devices,
+            table,
+            enabled,
+            fast_path,
+            on_stop,
+            never_block,
+            never_block_names,
+        })
     }
 
     fn geo(&self, section: &GeoSection) -> Result<GeoConfig, ConfigError> {
         let standard = GeoConfig::default();
         let url = match &section.url {
             None => standard.url,
-            Some(url) if url.get_ref().is_empty() || fetch::is_url(url.get_ref()) => url.get_ref().clone(),
+            Some(url) if url.get_ref().is_empty() || fetch::is_url(url.get_ref()) => {
+                url.get_ref().clone()
+            }
             Some(url) => {
-                let reason = "is no URL like https://example.net/countries-{month}.mmdb.gz".to_owned();
+                let reason =
+                    "is no URL like https://example.net/countries-{month}.mmdb.gz".to_owned();
                 return Err(self.refuse("geo.url", url.span(), reason));
             }
         };
-        Ok(GeoConfig { database: section.database.as_ref().map(|path| self.resolve(path)), url })
+        Ok(GeoConfig {
+            database: section.database.as_ref().map(|path| self.resolve(path)),
+            url,
+        })
     }
 
     /// Validates the lease, which must outlast an election and a restart of the host.
     fn lease(&self, seconds: Option<&Spanned<u32>>) -> Result<u32, ConfigError> {
-        let Some(seconds) = seconds else { return Ok(15) };
+        let Some(seconds) = seconds else {
+            return Ok(15);
+        };
         if matches!(seconds.get_ref(), 0 | 10..=3_600) {
             return Ok(*seconds.get_ref());
         }
         Err(self.refuse(
             "vps.lease_seconds",
             seconds.span(),
-            format!("{seconds} is neither 0 nor between 10 and 3600", seconds = seconds.get_ref()),
+            format!(
+                "{seconds} is neither 0 nor between 10 and 3600",
+                seconds = seconds.get_ref()
+            ),
         ))
     }
 
@@ -513,15 +667,28 @@ impl Context<'_> {
             return Ok(url.get_ref().clone());
         }
         // The URL may hold a password, so the error names only its line.
-        Err(self.refuse("license.url", url.span(), "is no URL like https://example.net/licenses".to_owned()))
+        Err(self.refuse(
+            "license.url",
+            url.span(),
+            "is no URL like https://example.net/licenses".to_owned(),
+        ))
     }
 
-    fn networks(&self, key: &'static str, texts: &[Spanned<String>]) -> Result<BTreeSet<IpNet>, ConfigError> {
+    fn networks(
+        &self,
+        key: &'static str,
+        texts: &[Spanned<String>],
+    ) -> Result<BTreeSet<IpNet>, ConfigError> {
         if let Some(extra) = texts.get(never_block::MAX_NAMED) {
-            return Err(self.refuse(key, extra.span(), "is one too many; join networks".to_owned()));
+            return Err(self.refuse(
+                key,
+                extra.span(),
+                "is one too many; join networks".to_owned(),
+            ));
         }
         let read = |text: &Spanned<String>| {
-            never_block::network(text.get_ref()).map_err(|reason| self.refuse(key, text.span(), reason))
+            never_block::network(text.get_ref())
+                .map_err(|reason| self.refuse(key, text.span(), reason))
         };
         texts.iter().map(read).collect()
     }
@@ -531,20 +698,35 @@ impl Context<'_> {
         key: &'static str,
         texts: &[Spanned<String>],
     ) -> Result<(BTreeSet<IpNet>, BTreeSet<String>), ConfigError> {
-        let (names, networks): (Vec<_>, Vec<_>) =
-            texts.iter().cloned().partition(|text| never_block::is_name(text.get_ref()));
+        let (names, networks): (Vec<_>, Vec<_>) = texts
+            .iter()
+            .cloned()
+            .partition(|text| never_block::is_name(text.get_ref()));
         if let Some(extra) = names.get(never_block::MAX_NAMES) {
-            let reason = format!("is one name too many; {} are asked for", never_block::MAX_NAMES);
+            let reason = format!(
+                "is one name too many; {} are asked for",
+                never_block::MAX_NAMES
+            );
             return Err(self.refuse(key, extra.span(), reason));
         }
-        let names = names.into_iter().map(|name| name.into_inner().to_ascii_lowercase()).collect();
+        let names = names
+            .into_iter()
+            .map(|name| name.into_inner().to_ascii_lowercase())
+            .collect();
         Ok((self.networks(key, &networks)?, names))
     }
 
-    fn devices(&self, key: &'static str, names: &[Spanned<String>]) -> Result<Vec<String>, ConfigError> {
+    fn devices(
+        &self,
+        key: &'static str,
+        names: &[Spanned<String>],
+    ) -> Result<Vec<String>, ConfigError> {
         for name in names {
             if !is_device(name.get_ref()) {
-                let reason = format!("{:?} is no device name; `ip link` lists them", name.get_ref());
+                let reason = format!(
+                    "{:?} is no device name; `ip link` lists them",
+                    name.get_ref()
+                );
                 return Err(self.refuse(key, name.span(), reason));
             }
         }
@@ -559,7 +741,10 @@ fn key_at(table: &DeTable<'_>, at: &Range<usize>) -> Option<String> {
         let segment = name.get_ref();
         let inner = value.get_ref();
         let items = inner.as_array().into_iter().flat_map(|items| items.iter());
-        let mut tables = items.map(|item| item.get_ref()).chain([inner]).filter_map(|value| value.as_table());
+        let mut tables = items
+            .map(|item| item.get_ref())
+            .chain([inner])
+            .filter_map(|value| value.as_table());
         match tables.find_map(|table| key_at(table, at)) {
             Some(key) => Some(format!("{segment}.{key}")),
             None => (holds(name.span()) || holds(value.span())).then(|| segment.to_string()),
@@ -568,5 +753,9 @@ fn key_at(table: &DeTable<'_>, at: &Range<usize>) -> Option<String> {
 }
 
 fn line_of(text: &str, span: Range<usize>) -> usize {
-    1 + text.bytes().take(span.start).filter(|byte| *byte == b'\n').count()
+    1 + text
+        .bytes()
+        .take(span.start)
+        .filter(|byte| *byte == b'\n')
+        .count()
 }

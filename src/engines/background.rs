@@ -48,8 +48,12 @@ pub(crate) fn run<T: Send>(
             lower_thread(rustix::thread::gettid());
             work()
         };
-        let worker = thread::Builder::new().spawn_scoped(scope, lowered).failed_to("start a thread")?;
-        worker.join().map_err(|_| failed("a thread for work in the background has failed"))?
+        let worker = thread::Builder::new()
+            .spawn_scoped(scope, lowered)
+            .failed_to("start a thread")?;
+        worker
+            .join()
+            .map_err(|_| failed("a thread for work in the background has failed"))?
     })
 }
 

@@ -3,7 +3,10 @@
 //! Without clang the binary has no such programs: it counts no audio, and stops a server whose
 //! lease has run out. `PALISADE_REQUIRE_XDP=1` makes that an error, as for the firewall's program.
 
-#![expect(clippy::disallowed_methods, reason = "a build script reads the environment, and runs clang")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a build script reads the environment, and runs clang"
+)]
 
 use std::env;
 use std::error::Error;
@@ -16,17 +19,27 @@ fn main() -> Result<(), Box<dyn Error>> {
         "palisade_lease.o",
         "a server is stopped at the end of its lease",
     )?;
-    compile("network/audio/palisade_audio.c", "palisade_audio.o", "the quality of calls is unknown")
+    compile(
+        "network/audio/palisade_audio.c",
+        "palisade_audio.o",
+        "the quality of calls is unknown",
+    )
 }
 
 fn compile(source: &str, object: &str, otherwise: &str) -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={source}");
     let object = Path::new(&env::var("OUT_DIR")?).join(object);
     let mut clang = Command::new("clang");
-    clang.args(["-O2", "-Wall", "-Wextra", "-Werror", "-target", "bpf", "-mcpu=v3", "-c", source, "-o"]);
+    clang.args([
+        "-O2", "-Wall", "-Wextra", "-Werror", "-target", "bpf", "-mcpu=v3", "-c", source, "-o",
+    ]);
     let cause = match clang.arg(&object).output() {
         Ok(output) if output.status.success() => return Ok(()),
-        Ok(output) => String::from_utf8_lossy(&output.stderr).lines().next().unwrap_or_default().to_owned(),
+        Ok(output) => String::from_utf8_lossy(&output.stderr)
+            .lines()
+            .next()
+            .unwrap_or_default()
+            .to_owned(),
         Err(error) => format!("{error}; install the package clang"),
     };
     println!("cargo::rerun-if-env-changed=PALISADE_REQUIRE_XDP");

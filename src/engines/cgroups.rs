@@ -5,11 +5,14 @@ use std::path::{Path, PathBuf};
 
 pub(crate) const MOUNT: &str = "/sys/fs/cgroup";
 /// A shell script that joins the cgroups listed in `$0`, one folder a line, and runs a program.
-pub(crate) const JOIN_SCRIPT: &str =
-    "set -f; IFS='\n'; for own in $0; do echo 0 >\"$own/cgroup.procs\"; done 2>/dev/null; exec \"$@\"";
+pub(crate) const JOIN_SCRIPT: &str = "set -f; IFS='\n'; for own in $0; do echo 0 >\"$own/cgroup.procs\"; done 2>/dev/null; exec \"$@\"";
 /// The controllers, by their names in versions 1 and 2.
-const CONTROLLERS: [(&str, &str); 4] =
-    [("cpu", "+cpu"), ("blkio", "+io"), ("memory", "+memory"), ("pids", "+pids")];
+const CONTROLLERS: [(&str, &str); 4] = [
+    ("cpu", "+cpu"),
+    ("blkio", "+io"),
+    ("memory", "+memory"),
+    ("pids", "+pids"),
+];
 /// The highest CPU weight in cgroup v2, which equals that of a hundred servers.
 const HIGHEST_WEIGHT: &str = "10000";
 
@@ -25,10 +28,17 @@ impl Cgroup {
             return Self(vec![mount.join(name)]);
         }
         let membership = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        let own_cgroups =
-            CONTROLLERS.into_iter().filter_map(|(controller, _)| find_controller(&membership, controller));
+        let own_cgroups = CONTROLLERS
+            .into_iter()
+            .filter_map(|(controller, _)| find_controller(&membership, controller));
         Self(
-            own_cgroups.map(|(hierarchy, path)| mount.join(hierarchy).join(path.trim_start_matches('/')).join(name))
+            own_cgroups
+                .map(|(hierarchy, path)| {
+                    mount
+                        .join(hierarchy)
+                        .join(path.trim_start_matches('/'))
+                        .join(name)
+                })
                 .collect(),
         )
     }
@@ -37,9 +47,10 @@ impl Cgroup {
     /// sees none.
     pub(crate) fn provide(name: &str) -> Self {
         if is_unified() {
-        for (_, controller) in CONTROLLERS {
-        let _not_in_this_kernel = fs::write(Path::new(MOUNT).join("cgroup.subtree_control"), controller);
-        }
+            for (_, controller) in CONTROLLERS {
+                let _not_in_this_kernel =
+                    fs::write(Path::new(MOUNT).join("cgroup.subtree_control"), controller);
+            }
         }
         let Self(mut folders) = Self::named(name);
         folders.retain(|folder| fs::create_dir(folder).is_ok() || folder.exists());
@@ -55,7 +66,10 @@ impl Cgroup {
 
     /// The path of the control file `name`, if one of the cgroup's folders has it.
     pub(crate) fn file(&self, name: &str) -> Option<PathBuf> {
-        self.0.iter().map(|folder| folder.join(name)).find(|file| file.exists())
+        self.0
+            .iter()
+            .map(|folder| folder.join(name))
+            .find(|file| file.exists())
     }
 
     /// The command prefix that runs a program in the cgroup.
@@ -88,8 +102,13 @@ fn is_unified() -> bool {
 
 /// Finds a cgroup v1 controller's hierarchy and path in the text of `/proc/PID/cgroup`. The
 /// controller `""` selects cgroup v2.
-pub(crate) fn find_controller<'a>(membership: &'a str, controller: &str) -> Option<(&'a str, &'a str)> {
-    let mut lines = membership.lines().filter_map(|line| line.split_once(':')?.1.split_once(':'));
+pub(crate) fn find_controller<'a>(
+    membership: &'a str,
+    controller: &str,
+) -> Option<(&'a str, &'a str)> {
+    let mut lines = membership
+        .lines()
+        .filter_map(|line| line.split_once(':')?.1.split_once(':'));
     lines.find(|(hierarchy, _)| hierarchy.split(',').any(|name| name == controller))
 }
 

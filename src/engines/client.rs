@@ -9,14 +9,17 @@ use log_format::event::{Problem, ProblemCode};
 use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 
-use crate::wire::{self, COPY_TIMEOUT, MAX_LINE, MAX_REPLY, Reply, Request, SOCKET_BYTES, ShortPath};
+use crate::wire::{
+    self, COPY_TIMEOUT, MAX_LINE, MAX_REPLY, Reply, Request, SOCKET_BYTES, ShortPath,
+};
 
 /// The state directory of a host that was installed from the Debian package.
 const PACKAGE_STATE_DIR: &str = "/var/lib/palisade";
 
 /// The start of the error text with which a service of any version refuses an unknown request.
 pub const UNKNOWN_REQUEST: &str = "the engine service cannot read the order";
-const RESTART: &str = "run `sudo systemctl restart palisade-engines` on this host, which stops no server";
+const RESTART: &str =
+    "run `sudo systemctl restart palisade-engines` on this host, which stops no server";
 
 /// Sends requests to the engine service of this host.
 #[derive(Debug, Clone)]
@@ -31,7 +34,11 @@ impl Client {
     /// to that directory, not inside it, so that the host's user cannot replace it.
     pub fn beside(data: &Path) -> Self {
         // With the package, the parent of the data directory belongs to the host's user too.
-        let owned = if data.starts_with(PACKAGE_STATE_DIR) { Path::new(PACKAGE_STATE_DIR) } else { data };
+        let owned = if data.starts_with(PACKAGE_STATE_DIR) {
+            Path::new(PACKAGE_STATE_DIR)
+        } else {
+            data
+        };
         let mut directory = owned.components().as_path().as_os_str().to_owned();
         directory.push("-engines");
         Self::at(directory.into())
@@ -39,19 +46,29 @@ impl Client {
 
     /// A client for the engine service that runs in `directory`.
     pub fn at(directory: PathBuf) -> Self {
-        Self { directory, copy_timeout: COPY_TIMEOUT, priority: Priority::Usual }
+        Self {
+            directory,
+            copy_timeout: COPY_TIMEOUT,
+            priority: Priority::Usual,
+        }
     }
 
     /// Sets the time after which a transfer that makes no progress fails.
     #[must_use]
     pub fn with_copy_timeout(self, copy_timeout: Duration) -> Self {
-        Self { copy_timeout, ..self }
+        Self {
+            copy_timeout,
+            ..self
+        }
     }
 
     /// A client whose requests and transfers have this priority.
     #[must_use]
     pub fn with_priority(&self, priority: Priority) -> Self {
-        Self { priority, ..self.clone() }
+        Self {
+            priority,
+            ..self.clone()
+        }
     }
 
     /// The engine service's folder, which holds its socket.
@@ -75,7 +92,9 @@ impl Client {
             Priority::Usual => Request::Execute(engine_request),
             Priority::Background => Request::BackgroundExecute(engine_request),
         };
-        self.send_request(request, report).await.map_err(advise_restart)
+        self.send_request(request, report)
+            .await
+            .map_err(advise_restart)
     }
 
     async fn send_request(
@@ -83,15 +102,20 @@ impl Client {
         request: Request,
         report: impl FnMut(Progress),
     ) -> Result<EngineResponse, Problem> {
-        self.exchange(&request, report).await.unwrap_or_else(|error| {
-            let detail = format!("the engine service does not answer: {error}");
-            Err(Problem::new(ProblemCode::EnginesUnreachable, detail))
-        })
+        self.exchange(&request, report)
+            .await
+            .unwrap_or_else(|error| {
+                let detail = format!("the engine service does not answer: {error}");
+                Err(Problem::new(ProblemCode::EnginesUnreachable, detail))
+            })
     }
 
     /// Sends a request after which the connection carries frames. The inner error is the service's
     /// refusal.
-    pub(crate) async fn open_stream(&self, request: &Request) -> io::Result<Result<UnixStream, Problem>> {
+    pub(crate) async fn open_stream(
+        &self,
+        request: &Request,
+    ) -> io::Result<Result<UnixStream, Problem>> {
         let mut stream = self.connect().await?;
         rustix::net::sockopt::set_socket_send_buffer_size(&stream, SOCKET_BYTES)?;
         let mut line = serde_json::to_vec(request)?;
@@ -124,7 +148,12 @@ impl Client {
         stream.write_all(&line).await?;
         loop {
             line.clear();
-            if (&mut stream).take(MAX_REPLY).read_until(b'\n', &mut line).await? == 0 {
+            if (&mut stream)
+                .take(MAX_REPLY)
+                .read_until(b'\n', &mut line)
+                .await?
+                == 0
+            {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
             match serde_json::from_slice(&line)? {
@@ -140,5 +169,8 @@ pub(crate) fn advise_restart(problem: Problem) -> Problem {
     if !problem.detail.starts_with(UNKNOWN_REQUEST) {
         return problem;
     }
-    Problem::new(problem.code, format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART}"))
+    Problem::new(
+        problem.code,
+        format!("{UNKNOWN_REQUEST}, so it may be older than this host; {RESTART}"),
+    )
 }

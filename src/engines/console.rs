@@ -35,12 +35,21 @@ pub(crate) struct ConsoleReader {
 /// Adds the line that marks a start to the log in a server's folder. The container must not run.
 pub(crate) fn mark_start(folder: &Path) {
     let path = folder.join(FILE);
-    let seconds = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default().as_secs();
-    let time = Timestamp::from_seconds(seconds).to_string().replace(".000000", "");
+    let seconds = SystemTime::UNIX_EPOCH
+        .elapsed()
+        .unwrap_or_default()
+        .as_secs();
+    let time = Timestamp::from_seconds(seconds)
+        .to_string()
+        .replace(".000000", "");
     let line = format!("{START_MARK}{time} ---\r\n");
     let append = || {
         rotate(folder, line.len() + 2)?;
-        let mut file = File::options().read(true).append(true).create(true).open(&path)?;
+        let mut file = File::options()
+            .read(true)
+            .append(true)
+            .create(true)
+            .open(&path)?;
         let mut last_byte = [b'\n'];
         file.read_at(&mut last_byte, file.metadata()?.len().saturating_sub(1))?;
         let line_end = if last_byte == [b'\n'] { "" } else { "\r\n" };
@@ -55,13 +64,22 @@ pub(crate) fn mark_start(folder: &Path) {
 /// Appends the output of a virtual machine or a snapshot hook to the log.
 pub(crate) fn append(folder: &Path, bytes: &[u8]) -> io::Result<()> {
     rotate(folder, bytes.len())?;
-    File::options().append(true).create(true).open(folder.join(FILE))?.write_all(bytes)
+    File::options()
+        .append(true)
+        .create(true)
+        .open(folder.join(FILE))?
+        .write_all(bytes)
 }
 
 /// Rotates the log if `bytes` more would not fit. LXC stops writing to a file that is too large.
 fn rotate(folder: &Path, bytes: usize) -> io::Result<()> {
-    let is_full = fs::metadata(folder.join(FILE)).is_ok_and(|found| found.len() + bytes as u64 >= FILE_BYTES);
-    if is_full { fs::rename(folder.join(FILE), folder.join(OLDER_FILE)) } else { Ok(()) }
+    let is_full =
+        fs::metadata(folder.join(FILE)).is_ok_and(|found| found.len() + bytes as u64 >= FILE_BYTES);
+    if is_full {
+        fs::rename(folder.join(FILE), folder.join(OLDER_FILE))
+    } else {
+        Ok(())
+    }
 }
 
 /// The end of what the container has printed since its last start.
@@ -71,13 +89,22 @@ pub(crate) fn last_output(folder: &Path) -> String {
 
 /// The last lines that the container has printed since its last start.
 pub(crate) fn last_lines(folder: &Path) -> Vec<String> {
-    last_lines_of(&since_last_start(records::last_bytes(&folder.join(FILE), TAIL_BYTES)))
+    last_lines_of(&since_last_start(records::last_bytes(
+        &folder.join(FILE),
+        TAIL_BYTES,
+    )))
 }
 
 /// The last five lines that are not blank, each cut to a length that fits a message.
 pub(crate) fn last_lines_of(output: &str) -> Vec<String> {
-    let lines = output.lines().map(str::trim_end).filter(|line| !line.is_empty()).rev().take(MAX_LAST_LINES);
-    let mut lines = Vec::from_iter(lines.map(|line| line.chars().take(MAX_LINE_CHARACTERS).collect()));
+    let lines = output
+        .lines()
+        .map(str::trim_end)
+        .filter(|line| !line.is_empty())
+        .rev()
+        .take(MAX_LAST_LINES);
+    let mut lines =
+        Vec::from_iter(lines.map(|line| line.chars().take(MAX_LINE_CHARACTERS).collect()));
     lines.reverse();
     lines
 }
@@ -101,22 +128,30 @@ fn emergency_in(output: &str) -> Option<bool> {
         if (is_reached && is_about_it) || line.contains("You are in emergency mode") {
             return Some(true);
         }
-        let is_over =
-            (is_about_it && line.contains("Stopped target")) || (is_reached && line.contains("Basic System"));
-        (is_over || line.starts_with(START_MARK) || line.starts_with("Welcome to ")).then_some(false)
+        let is_over = (is_about_it && line.contains("Stopped target"))
+            || (is_reached && line.contains("Basic System"));
+        (is_over || line.starts_with(START_MARK) || line.starts_with("Welcome to "))
+            .then_some(false)
     })
 }
 
 fn since_last_start(tail: String) -> String {
     match tail.rsplit_once(START_MARK) {
-        Some((_, run)) => run.split_once('\n').map_or("", |(_, output)| output).trim().to_owned(),
+        Some((_, run)) => run
+            .split_once('\n')
+            .map_or("", |(_, output)| output)
+            .trim()
+            .to_owned(),
         None => tail,
     }
 }
 
 impl ConsoleReader {
     pub(crate) fn new(folder: &Path) -> Self {
-        Self { folder: folder.to_owned(), file: None }
+        Self {
+            folder: folder.to_owned(),
+            file: None,
+        }
     }
 
     /// Copies what was added to the log since the last call.
@@ -128,7 +163,7 @@ impl ConsoleReader {
         let is_unchanged = last_inode.is_some() && newer.as_ref().and_then(inode) == last_inode;
         self.copy_rest(out)?;
         if is_unchanged {
-        return Ok(());
+            return Ok(());
         }
         for file in [older, newer].into_iter().flatten() {
             if inode(&file) != self.file.as_ref().and_then(inode) {
@@ -140,7 +175,9 @@ impl ConsoleReader {
     }
 
     fn copy_rest(&mut self, out: &mut impl Write) -> io::Result<()> {
-        let Some(file) = &mut self.file else { return Ok(()) };
+        let Some(file) = &mut self.file else {
+            return Ok(());
+        };
         if file.metadata()?.len() < file.stream_position()? {
             file.rewind()?;
         }
@@ -159,10 +196,22 @@ mod tests {
     #[test]
     fn emergency_mode_lasts_until_the_boot_goes_on_or_begins_again() {
         let boot = "Welcome to Debian\r\n[  OK  ] Reached target \x1b[0;1;39memergency.target\x1b[0m - Emergency Mode.\r\n";
-        let after =
-            |line: &str| emergency_in(&format!("{boot}{line}\r\n[  OK  ] Finished ldconfig.service\r\n"));
-        assert_eq!([after(""), after("[  OK  ] Reached target Sockets.")], [Some(true); 2]);
-        assert_eq!([after(START_MARK), after("[  OK  ] Reached target Basic System.")], [Some(false); 2]);
+        let after = |line: &str| {
+            emergency_in(&format!(
+                "{boot}{line}\r\n[  OK  ] Finished ldconfig.service\r\n"
+            ))
+        };
+        assert_eq!(
+            [after(""), after("[  OK  ] Reached target Sockets.")],
+            [Some(true); 2]
+        );
+        assert_eq!(
+            [
+                after(START_MARK),
+                after("[  OK  ] Reached target Basic System.")
+            ],
+            [Some(false); 2]
+        );
         assert_eq!(emergency_in("an emergency call"), None);
     }
 
@@ -173,9 +222,19 @@ mod tests {
         let path = folder.join(FILE);
         let mut reader = ConsoleReader::new(&folder);
         let append = |text: &str| {
-            File::options().append(true).create(true).open(&path).unwrap().write_all(text.as_bytes()).unwrap()
+            File::options()
+                .append(true)
+                .create(true)
+                .open(&path)
+                .unwrap()
+                .write_all(text.as_bytes())
+                .unwrap()
         };
-        let rotate = |text: &str| fs::rename(&path, folder.join(OLDER_FILE)).map(|()| append(text)).unwrap();
+        let rotate = |text: &str| {
+            fs::rename(&path, folder.join(OLDER_FILE))
+                .map(|()| append(text))
+                .unwrap()
+        };
         let mut new_text = || {
             let mut bytes = Vec::new();
             reader.copy_new(&mut bytes).unwrap();

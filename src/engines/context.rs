@@ -19,7 +19,10 @@ pub struct CallContext {
 impl CallContext {
     /// A context that passes progress to `report`, which must not block.
     pub fn new(report: impl Fn(Progress) + Send + Sync + 'static) -> Self {
-        Self { is_cancelled: Arc::default(), report: Some(Arc::new(report)) }
+        Self {
+            is_cancelled: Arc::default(),
+            report: Some(Arc::new(report)),
+        }
     }
 
     /// Makes the call fail soon, and kills the program that it waits for.
@@ -37,7 +40,11 @@ impl CallContext {
 
     pub fn report(&self, done_bytes: u64, total_bytes: Option<u64>) {
         if let Some(report) = &self.report {
-            report(Progress { done_bytes, total_bytes, ..Progress::default() });
+            report(Progress {
+                done_bytes,
+                total_bytes,
+                ..Progress::default()
+            });
         }
     }
 }

@@ -76,7 +76,11 @@ pub(crate) struct MainProcess {
 
 impl MainProcess {
     /// Returns `None` if the process has ended.
-    pub(crate) fn of(engine: EngineKind, process: &Process, freezer_files: Vec<PathBuf>) -> Option<Self> {
+    pub(crate) fn of(
+        engine: EngineKind,
+        process: &Process,
+        freezer_files: Vec<PathBuf>,
+    ) -> Option<Self> {
         Some(Self {
             engine,
             identity: (process.id(), process.started()?),
@@ -103,7 +107,12 @@ pub(crate) trait ServerEngine: Send + Sync {
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem>;
 
     /// Writes all files that a server needs into `draft`, the folder of its unfinished volume.
-    fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem>;
+    fn fill(
+        &self,
+        draft: &Path,
+        source: &VolumeSource<'_>,
+        context: &CallContext,
+    ) -> Result<(), Problem>;
 
     /// Fails unless a server could start from a snapshot with the files in this folder.
     fn check_snapshot(&self, folder: &Path) -> Result<(), Problem>;
@@ -210,6 +219,10 @@ pub(crate) trait Guest: Send + Sync {
         let is_graceful = !grace.is_zero() && wait();
         self.kill()?;
         let grace_seconds = grace.as_secs().try_into().unwrap_or(u32::MAX);
-        Ok(Stop { is_graceful, grace_seconds, took_millis: millis(start.elapsed()) })
+        Ok(Stop {
+            is_graceful,
+            grace_seconds,
+            took_millis: millis(start.elapsed()),
+        })
     }
 }

@@ -83,7 +83,9 @@ impl ProgramFile {
     }
 
     pub(crate) fn own() -> Result<Self, Problem> {
-        fs::metadata("/proc/self/exe").map(|file| Self::of(&file)).failed_to("find this program")
+        fs::metadata("/proc/self/exe")
+            .map(|file| Self::of(&file))
+            .failed_to("find this program")
     }
 }
 
@@ -95,7 +97,9 @@ fn write_line(mut stream: &UnixStream, value: &impl Serialize) -> io::Result<()>
 fn read_line<T: DeserializeOwned>(stream: &UnixStream) -> io::Result<T> {
     stream.set_read_timeout(Some(LINE_TIMEOUT))?;
     let mut line = Vec::new();
-    BufReader::new(stream).take(2 * MAX_LINE).read_until(b'\n', &mut line)?;
+    BufReader::new(stream)
+        .take(2 * MAX_LINE)
+        .read_until(b'\n', &mut line)?;
     Ok(serde_json::from_slice(&line)?)
 }
 
@@ -128,21 +132,26 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
     );
     crate::cgroups::precede_servers("palisade.fence-agent");
     let socket = directory.join(SOCKET);
-    let listener = records::remove(&socket).and_then(|()| UnixListener::bind(ShortPath::to(&socket)?));
+    let listener =
+        records::remove(&socket).and_then(|()| UnixListener::bind(ShortPath::to(&socket)?));
     let listener = listener.failed_to("open the fence agent's socket")?;
     let frames = Arc::new(epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("wait for frames")?);
     let state = Arc::new(Mutex::new(State::new(Arc::clone(&frames), since_boot())));
     let shared = Arc::clone(&state);
     let maintenance_state = Arc::clone(&state);
-    let maintenance = thread::Builder::new().spawn(move || maintain_probe_ports(&maintenance_state, &probes)).failed_to("start a thread")?;
+    let maintenance = thread::Builder::new()
+        .spawn(move || maintain_probe_ports(&maintenance_state, &probes))
+        .failed_to("start a thread")?;
     let waker = maintenance.thread().clone();
     let serve_instructions = move || {
         for stream in listener.incoming().flatten() {
-            let _asked_again =
-                answer(&stream, &shared, program).map(|has_changes| has_changes.then(|| waker.unpark()));
+            let _asked_again = answer(&stream, &shared, program)
+                .map(|has_changes| has_changes.then(|| waker.unpark()));
         }
     };
-    thread::Builder::new().spawn(serve_instructions).failed_to("start a thread")?;
+    thread::Builder::new()
+        .spawn(serve_instructions)
+        .failed_to("start a thread")?;
     let mut events: Vec<epoll::Event> = Vec::with_capacity(MAX_EVENTS);
     while !maintenance.is_finished() {
         let next = held(&state).step(events.iter().map(|event| event.data.u64()), since_boot());
@@ -157,7 +166,11 @@ pub fn run_fence_agent(directory: &Path) -> Result<(), Problem> {
 fn answer(stream: &UnixStream, state: &Mutex<State>, program: ProgramFile) -> io::Result<bool> {
     let Instruction { orders, classifier } = read_line(stream)?;
     let is_new = held(state).classifier_ids() != classifier.as_ref();
-    let found = if is_new { classifier.as_ref().and_then(Classifier::find) } else { None };
+    let found = if is_new {
+        classifier.as_ref().and_then(Classifier::find)
+    } else {
+        None
+    };
     let (has_changes, findings) = held(state).order(orders, found, since_boot());
     write_line(stream, &Answer { findings, program }).map(|()| has_changes)
 }
@@ -171,14 +184,17 @@ fn maintain_probe_ports(state: &Mutex<State>, probes: &Probes) {
         if let Ok(interfaces) = Interfaces::read() {
             let (surplus, missing) = held(state).follow(&interfaces, since_boot());
             for port in surplus {
-            probe::remove(port);
+                probe::remove(port);
             }
             for (network, mac) in missing {
                 match Port::open(probes, &interfaces, &network, mac) {
                     Ok(port) => held(state).add_port(port),
                     Err(problem) if last_problem.as_ref() == Some(&network.name) => drop(problem),
                     Err(problem) => {
-                        tracing::warn!(network = network.name, "cannot make a probe port: {problem}");
+                        tracing::warn!(
+                            network = network.name,
+                            "cannot make a probe port: {problem}"
+                        );
                         last_problem = Some(network.name);
                     }
                 }

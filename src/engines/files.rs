@@ -16,23 +16,37 @@ use rustix::event::{PollFd, PollFlags, Timespec};
 use crate::context::CallContext;
 
 /// How soon a waiting call notices that it was cancelled.
-const CANCEL_CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 50_000_000 };
+const CANCEL_CHECK_INTERVAL: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 50_000_000,
+};
 
 /// Turns an IO error into a problem. An error that only wraps a problem is unwrapped.
 pub(crate) fn failed(operation: impl Display) -> impl FnOnce(io::Error) -> Problem {
     move |error| match error.downcast::<Problem>() {
         Ok(problem) => problem,
-        Err(error) if matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded) => {
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::StorageFull | ErrorKind::QuotaExceeded
+            ) =>
+        {
             Problem::new(ProblemCode::NoSpace, format!("cannot {operation}: {error}"))
         }
-        Err(error) => Problem::new(ProblemCode::EngineFailed, format!("cannot {operation}: {error}")),
+        Err(error) => Problem::new(
+            ProblemCode::EngineFailed,
+            format!("cannot {operation}: {error}"),
+        ),
     }
 }
 
 /// Polls a descriptor for up to 50 ms, and returns whether it is ready.
 pub(crate) fn poll_briefly(descriptor: impl AsFd, wanted: PollFlags) -> bool {
-    rustix::event::poll(&mut [PollFd::new(&descriptor, wanted)], Some(&CANCEL_CHECK_INTERVAL))
-        .is_ok_and(|ready| ready > 0)
+    rustix::event::poll(
+        &mut [PollFd::new(&descriptor, wanted)],
+        Some(&CANCEL_CHECK_INTERVAL),
+    )
+    .is_ok_and(|ready| ready > 0)
 }
 
 /// Retries a call on a non-blocking descriptor until it no longer would block, or is cancelled.
@@ -45,7 +59,9 @@ pub(crate) fn retry_while_blocked<T>(
     loop {
         context.check().map_err(io::Error::other)?;
         match call() {
-            Err(error) if error.kind() == ErrorKind::WouldBlock => drop(poll_briefly(&descriptor, wanted)),
+            Err(error) if error.kind() == ErrorKind::WouldBlock => {
+                drop(poll_briefly(&descriptor, wanted))
+            }
             result => return result,
         }
     }
@@ -63,7 +79,11 @@ pub(crate) fn remove(path: &Path) -> Result<(), Problem> {
     if is_folder {
         refuse_mounts(path)?;
     }
-    match if is_folder { fs::remove_dir_all(path) } else { fs::remove_file(path) } {
+    match if is_folder {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
+    } {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         result => result.map_err(failed(format_args!("remove {}", path.display()))),
     }
@@ -72,7 +92,14 @@ pub(crate) fn remove(path: &Path) -> Result<(), Problem> {
 /// Removes a folder if it exists and is empty.
 pub(crate) fn remove_empty(folder: &Path) -> Result<(), Problem> {
     match fs::remove_dir(folder) {
-        Err(error) if matches!(error.kind(), ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty) => Ok(()),
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorKind::NotFound | ErrorKind::DirectoryNotEmpty
+            ) =>
+        {
+            Ok(())
+        }
         result => result.map_err(failed(format_args!("remove {}", folder.display()))),
     }
 }
@@ -81,8 +108,10 @@ pub(crate) fn remove_empty(folder: &Path) -> Result<(), Problem> {
 pub(crate) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
     mount_in(folder)?.map_or(Ok(()), |mount| {
         let mount_point = mount.mount_point.display();
-        let detail =
-            format!("cannot remove {}: something is mounted on {mount_point}; unmount it", folder.display());
+        let detail = format!(
+            "cannot remove {}: something is mounted on {mount_point}; unmount it",
+            folder.display()
+        );
         Err(Problem::new(ProblemCode::EngineFailed, detail))
     })
 }
@@ -90,19 +119,24 @@ pub(crate) fn refuse_mounts(folder: &Path) -> Result<(), Problem> {
 /// The first mount at or below a folder.
 pub(crate) fn mount_in(folder: &Path) -> Result<Option<Mount>, Problem> {
     let mounts = proc::mounts().map_err(failed("read the table of mounts"))?;
-    Ok(mounts.into_iter().find(|mount| mount.mount_point.starts_with(folder)))
+    Ok(mounts
+        .into_iter()
+        .find(|mount| mount.mount_point.starts_with(folder)))
 }
 
 /// Renames a file or folder, and syncs the new parent folder to disk.
 pub(crate) fn rename(from: &Path, to: &Path) -> Result<(), Problem> {
-    let renamed = fs::rename(from, to).and_then(|()| File::open(to.parent().unwrap_or(to))?.sync_all());
+    let renamed =
+        fs::rename(from, to).and_then(|()| File::open(to.parent().unwrap_or(to))?.sync_all());
     renamed.map_err(failed(format_args!("rename {}", from.display())))
 }
 
 /// Replaces a file atomically: a crash leaves either the old or the new contents.
 pub(crate) fn replace(path: &Path, contents: &[u8]) -> Result<(), Problem> {
     let draft = Draft::at(&path.with_extension("new"), path, whole_file::USUAL);
-    draft.and_then(|draft| draft.commit(contents)).map_err(failed(format_args!("write {}", path.display())))
+    draft
+        .and_then(|draft| draft.commit(contents))
+        .map_err(failed(format_args!("write {}", path.display())))
 }
 
 /// The contents of a file; empty if it does not exist.
@@ -116,7 +150,9 @@ pub(crate) fn read_or_empty(path: &Path) -> Result<Vec<u8>, Problem> {
 /// The names in a folder, sorted.
 pub(crate) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
     let listed: io::Result<Vec<String>> = fs::read_dir(folder).and_then(|entries| {
-        entries.map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned())).collect()
+        entries
+            .map(|entry| Ok(entry?.file_name().to_string_lossy().into_owned()))
+            .collect()
     });
     let mut names = listed.map_err(failed(format_args!("list {}", folder.display())))?;
     names.sort();
@@ -126,7 +162,8 @@ pub(crate) fn names(folder: &Path) -> Result<Vec<String>, Problem> {
 /// Whether a file system is mounted on this folder.
 pub(crate) fn is_mounted(folder: &Path) -> bool {
     let device = |path: &Path| fs::metadata(path).map(|found| found.dev()).ok();
-    device(folder).is_some_and(|folder_device| Some(folder_device) != folder.parent().and_then(device))
+    device(folder)
+        .is_some_and(|folder_device| Some(folder_device) != folder.parent().and_then(device))
 }
 
 /// The disk space that is allocated to a file, in bytes.
@@ -135,8 +172,11 @@ pub(crate) fn allocated(path: &Path) -> u64 {
 }
 
 pub(crate) fn modified_at(path: &Path) -> Result<Timestamp, Problem> {
-    let found = fs::symlink_metadata(path).map_err(failed(format_args!("read {}", path.display())))?;
-    Ok(from_unix_seconds(found.mtime().try_into().unwrap_or_default()))
+    let found =
+        fs::symlink_metadata(path).map_err(failed(format_args!("read {}", path.display())))?;
+    Ok(from_unix_seconds(
+        found.mtime().try_into().unwrap_or_default(),
+    ))
 }
 
 pub(crate) const fn from_unix_seconds(seconds: u64) -> Timestamp {

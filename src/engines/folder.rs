@@ -36,28 +36,46 @@ pub(crate) fn prepare(directory: &Path, user: User) -> Result<PathBuf, Problem> 
     }
     let make = format!("make {}", directory.display());
     let absolute = std::path::absolute(directory).failed_to(&make)?;
-    absolute.ancestors().skip(1).try_for_each(|above| check_ancestor(above, user))?;
-    DirBuilder::new().recursive(true).mode(0o711).create(&absolute).failed_to(&make)?;
+    absolute
+        .ancestors()
+        .skip(1)
+        .try_for_each(|above| check_ancestor(above, user))?;
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o711)
+        .create(&absolute)
+        .failed_to(&make)?;
     let real = fs::canonicalize(&absolute).failed_to(&make)?;
-    real.ancestors().skip(1).try_for_each(|above| check_ancestor(above, user))?;
+    real.ancestors()
+        .skip(1)
+        .try_for_each(|above| check_ancestor(above, user))?;
     for path in [&absolute, &real] {
         let found = fs::symlink_metadata(path).failed_to(&make)?;
         if found.uid() != 0 || (found.is_dir() && found.mode() & 0o002 != 0) {
             let path = quoted(path.display());
-            return Err(invalid(format!("the engine service's folder {path} must belong to root alone")));
+            return Err(invalid(format!(
+                "the engine service's folder {path} must belong to root alone"
+            )));
         }
     }
     fs::set_permissions(&real, Permissions::from_mode(0o711)).failed_to(&make)?;
     for name in [SERVERS, EPOCHS, CACHE, HOOKS] {
-        DirBuilder::new().recursive(true).mode(0o700).create(real.join(name)).failed_to(&make)?;
+        DirBuilder::new()
+            .recursive(true)
+            .mode(0o700)
+            .create(real.join(name))
+            .failed_to(&make)?;
     }
     Ok(real)
 }
 
 fn check_ancestor(above: &Path, user: User) -> Result<(), Problem> {
-    let Ok(found) = fs::symlink_metadata(above) else { return Ok(()) };
+    let Ok(found) = fs::symlink_metadata(above) else {
+        return Ok(());
+    };
     let is_sticky = found.mode() & 0o1000 != 0;
-    let is_writable = found.mode() & 0o002 != 0 || (found.mode() & 0o020 != 0 && found.gid() == user.gid);
+    let is_writable =
+        found.mode() & 0o002 != 0 || (found.mode() & 0o020 != 0 && found.gid() == user.gid);
     if user.uid != 0 && (found.uid() == user.uid || (found.is_dir() && is_writable && !is_sticky)) {
         return Err(invalid(format!(
             "the host's user can change {}, so the engine service's folder cannot be below it; \
@@ -82,13 +100,28 @@ pub(crate) fn take_lock(path: &Path, timeout: Duration) -> Result<File, Problem>
     let is_ours = wait_for(OLD_SERVICE_EXIT_TIMEOUT, || {
         // An `fcntl` lock is used, since it reveals the holder's PID and children do not inherit
         // it.
-        if let Ok(Some(Flock { pid: Some(holder), .. })) = fcntl_getlk(&lock, &FlockType::WriteLock.into()) {
-            let _ended =
-                kill_process(holder, if start.elapsed() < timeout { Signal::TERM } else { Signal::KILL });
+        if let Ok(Some(Flock {
+            pid: Some(holder), ..
+        })) = fcntl_getlk(&lock, &FlockType::WriteLock.into())
+        {
+            let _ended = kill_process(
+                holder,
+                if start.elapsed() < timeout {
+                    Signal::TERM
+                } else {
+                    Signal::KILL
+                },
+            );
         }
         fcntl_lock(&lock, FlockOperation::NonBlockingLockExclusive).is_ok()
     });
-    if is_ours { Ok(lock) } else { Err(failed("the engine service that runs in this folder does not end")) }
+    if is_ours {
+        Ok(lock)
+    } else {
+        Err(failed(
+            "the engine service that runs in this folder does not end",
+        ))
+    }
 }
 
 /// Creates the service's socket, to which only root and `user` can connect.

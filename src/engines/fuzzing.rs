@@ -19,7 +19,10 @@ pub fn agent(bytes: &[u8]) {
     while let Ok(answer) = agent::read_answer(&mut stream) {
         match answer {
             Ok(response) => {
-                let exit = CommandExit::read(&response).ok().flatten().unwrap_or_default();
+                let exit = CommandExit::read(&response)
+                    .ok()
+                    .flatten()
+                    .unwrap_or_default();
                 let part = agent::decoded(&response, "buf-b64").unwrap_or_default();
                 assert!(exit.output.len() + exit.errors.len() + part.len() <= bytes.len());
             }
@@ -35,7 +38,12 @@ pub fn agent(bytes: &[u8]) {
 /// If a path could lead out of the volume.
 pub fn export(bytes: &[u8]) {
     for path in archive::paths_in(bytes).unwrap_or_default() {
-        assert!(path.components().all(|part| matches!(part, Component::Normal(_))), "{}", path.display());
+        assert!(
+            path.components()
+                .all(|part| matches!(part, Component::Normal(_))),
+            "{}",
+            path.display()
+        );
     }
 }
 

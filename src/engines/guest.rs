@@ -2,9 +2,9 @@
 //! written once; its name, name servers and time zone at each start. The rules are in
 //! docs/internals/engines.md.
 
+mod adaptation;
 mod config_files;
 mod first_boot;
-mod adaptation;
 mod host_keys;
 mod hosts;
 mod identity;
@@ -20,14 +20,16 @@ use std::path::Path;
 use engine_protocol::{Contents, RunConfig};
 use log_format::event::Problem;
 
+pub(crate) use self::adaptation::{
+    PROXMOX_SETTINGS, adapt_machine, adapted_files, list_adapted_files,
+};
 use self::config_files::{ConfigFiles, Entry};
-pub(crate) use self::adaptation::{PROXMOX_SETTINGS, adapted_files, adapt_machine, list_adapted_files};
 use self::managed::ManagedFiles;
 pub(crate) use self::managed::RECORD_FILE;
 pub(crate) use self::network::NETWORKD_FILE;
 pub(crate) use self::own_keys::withhold_keys;
-use crate::nic_names::{self, NicNames, FormerNic};
 use crate::engine::VolumeSource;
+use crate::nic_names::{self, FormerNic, NicNames};
 use crate::problem::IoContext;
 use crate::records;
 use crate::volume::launch::{self, Launch};
@@ -44,7 +46,11 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
             .failed_to("write root's authorized_keys")?;
     }
     if !is_new && !source.setup.is_clone {
-        return if source.setup.has_new_owner { withhold_keys(draft) } else { Ok(()) };
+        return if source.setup.has_new_owner {
+            withhold_keys(draft)
+        } else {
+            Ok(())
+        };
     }
     let mut managed = ManagedFiles::open(draft)?;
     own_keys::withhold_tls_keys(&managed.files)?;
@@ -55,8 +61,14 @@ pub(crate) fn set_up(draft: &Path, source: &VolumeSource<'_>) -> Result<(), Prob
         if matches!(source.contents, Contents::Image(_) | Contents::Added(_)) {
             set_up_from_image(draft, &managed.files)?;
         }
-        managed.allow_replacing(&[name_servers::FILE, time_zone::RULES_FILE, time_zone::NAME_FILE]);
-        if let Some(Err(problem)) = time_zone::of_host().map(|zone| time_zone::update(&mut managed, &zone)) {
+        managed.allow_replacing(&[
+            name_servers::FILE,
+            time_zone::RULES_FILE,
+            time_zone::NAME_FILE,
+        ]);
+        if let Some(Err(problem)) =
+            time_zone::of_host().map(|zone| time_zone::update(&mut managed, &zone))
+        {
             tracing::warn!("a new server does not get its host's time zone: {problem}");
         }
     }
@@ -71,7 +83,11 @@ fn set_up_from_image(draft: &Path, files: &ConfigFiles) -> Result<(), Problem> {
     let before = Launch::read(draft)?;
     let mut launch = before.clone();
     first_boot::prepare(files, &mut launch).failed_to("prepare the first-boot script")?;
-    if launch.command == before.command { Ok(()) } else { records::write(&draft.join(launch::FILE), &launch) }
+    if launch.command == before.command {
+        Ok(())
+    } else {
+        records::write(&draft.join(launch::FILE), &launch)
+    }
 }
 
 /// The NICs of the machine from which this container was imported.
@@ -89,7 +105,14 @@ pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &NicNames) {
         }
     };
     warn(ManagedFiles::open(volume).and_then(|mut managed| {
-        warn(managed.provide(HOST_NAME_FILE, &Entry::text(format!("{}\n", definition.name))).map(drop));
+        warn(
+            managed
+                .provide(
+                    HOST_NAME_FILE,
+                    &Entry::text(format!("{}\n", definition.name)),
+                )
+                .map(drop),
+        );
         warn(hosts::update(&mut managed, definition));
         warn(name_servers::update(&mut managed, &definition.name_servers));
         warn(network::update_forwards(&managed.files, definition).failed_to("write the forwards"));
@@ -97,7 +120,11 @@ pub(crate) fn update(volume: &Path, definition: &RunConfig, names: &NicNames) {
             network::update_ifupdown_hook(&managed.files, definition, names)
                 .failed_to("write a hook for ifupdown"),
         );
-        warn(real_time::set_aside(&managed.files).map(drop).failed_to("set real-time scheduling aside"));
+        warn(
+            real_time::set_aside(&managed.files)
+                .map(drop)
+                .failed_to("set real-time scheduling aside"),
+        );
         if let Some(zone) = time_zone::of_options(&definition.options) {
             warn(time_zone::update(&mut managed, zone));
         }
@@ -112,7 +139,9 @@ fn add_variables(draft: &Path, variables: &[String]) -> Result<(), Problem> {
     }
     let mut launch = Launch::read(draft)?;
     for variable in variables {
-        launch.environment.retain(|old| old.split('=').next() != variable.split('=').next());
+        launch
+            .environment
+            .retain(|old| old.split('=').next() != variable.split('=').next());
         launch.environment.push(variable.clone());
     }
     launch.check()?;

@@ -17,8 +17,8 @@ mod layout;
 pub(crate) mod passes;
 mod programs;
 mod registry;
-mod space_guard;
 mod source;
+mod space_guard;
 mod tar;
 
 use std::fmt::Display;
@@ -30,8 +30,8 @@ use std::path::Path;
 use engine_protocol::Contents;
 use log_format::event::{Problem, ProblemCode};
 
-pub(crate) use self::space_guard::SpaceGuard;
 use self::source::Source;
+pub(crate) use self::space_guard::SpaceGuard;
 use crate::context::CallContext;
 use crate::engine::VolumeSource;
 use crate::problem::{IoContext, invalid};
@@ -55,9 +55,16 @@ enum Origin<'a> {
 
 impl<'a> Base<'a> {
     /// The image at a path or in a registry, which is read with the rights of `reader`.
-    pub(crate) fn of_image(name: &'a str, reader: User, context: &CallContext) -> Result<Self, Problem> {
+    pub(crate) fn of_image(
+        name: &'a str,
+        reader: User,
+        context: &CallContext,
+    ) -> Result<Self, Problem> {
         let source = Source::find(name, reader)?;
-        Ok(Self { fingerprint: source.fingerprint(context)?, origin: Origin::Image(source) })
+        Ok(Self {
+            fingerprint: source.fingerprint(context)?,
+            origin: Origin::Image(source),
+        })
     }
 
     /// The base of a new volume; `None` if its contents are a snapshot or a small template.
@@ -68,10 +75,15 @@ impl<'a> Base<'a> {
         match source.contents {
             Contents::Image(name) => Self::of_image(name, source.reader, context).map(Some),
             Contents::Template(name) => {
-                let Some(archive) = catalogue::archive(name, source.cache, context)? else { return Ok(None) };
+                let Some(archive) = catalogue::archive(name, source.cache, context)? else {
+                    return Ok(None);
+                };
                 let fingerprint =
                     blake3::hash(format!("template {name} {}", archive.fingerprint()?).as_bytes());
-                Ok(Some(Self { origin: Origin::Template(archive), fingerprint }))
+                Ok(Some(Self {
+                    origin: Origin::Template(archive),
+                    fingerprint,
+                }))
             }
             Contents::Point { .. } | Contents::Added(_) => Ok(None),
         }
@@ -102,7 +114,9 @@ pub(crate) fn check(source: &VolumeSource<'_>) -> Result<(), Problem> {
     if let Contents::Template(name) = source.contents {
         catalogue::check_setup(name, source.setup)?;
     } else if !source.setup.accounts.is_empty() {
-        return Err(invalid("only a template that is a telephone system takes accounts, such as asterisk"));
+        return Err(invalid(
+            "only a template that is a telephone system takes accounts, such as asterisk",
+        ));
     }
     if is_image(source.contents) && source.password.is_none() && source.setup.ssh_keys.is_empty() {
         return Err(invalid(
@@ -114,19 +128,29 @@ pub(crate) fn check(source: &VolumeSource<'_>) -> Result<(), Problem> {
 
 /// Adds a new server's own files to its draft, which is a copy of a snapshot or, for a small
 /// template, empty.
-pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn fill(
+    draft: &Path,
+    source: &VolumeSource<'_>,
+    context: &CallContext,
+) -> Result<(), Problem> {
     close_volume(draft)?;
     let rootfs = draft.join(ROOTFS);
     if let Contents::Template(name) = source.contents {
         if !layer::is_folder(&rootfs) {
             let root = Root::create(&rootfs)?;
-            finish_volume(draft, &root, &catalogue::build(name, &root, source.cache, context)?)?;
+            finish_volume(
+                draft,
+                &root,
+                &catalogue::build(name, &root, source.cache, context)?,
+            )?;
         }
         catalogue::personalise(name, &Root::open(&rootfs)?, source.setup)?;
     }
     Launch::read(draft)?;
     match (source.password, is_image(source.contents)) {
-        (Some(password), true) => password::replace_public(&Root::open(&rootfs)?, password, context)?,
+        (Some(password), true) => {
+            password::replace_public(&Root::open(&rootfs)?, password, context)?
+        }
         (Some(password), false) => password::set(&Root::open(&rootfs)?, password, context)?,
         (None, true) => password::disable(&Root::open(&rootfs)?)?,
         (None, false) => {}
@@ -136,18 +160,27 @@ pub(crate) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
 
 /// Copies the files of a server's volume into an image's empty draft. The volume must not be in
 /// use.
-pub(crate) fn copy_server(volume: &Path, draft: &Path, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn copy_server(
+    volume: &Path,
+    draft: &Path,
+    context: &CallContext,
+) -> Result<(), Problem> {
     close_volume(draft)?;
     let launch = Launch::read(volume)?;
     let root = Root::create(&draft.join(ROOTFS))?;
     let top = folder::open(&volume.join(ROOTFS)).failed_to("open the server's root folder")?;
-    formats::copy_files(&root, context, |archive| folder::pack_root(&top, Path::new("."), archive, context))?;
+    formats::copy_files(&root, context, |archive| {
+        folder::pack_root(&top, Path::new("."), archive, context)
+    })?;
     finish_volume(draft, &root, &formats::launch_as_image(launch, &root)?)
 }
 
 /// The bytes of all files of the container in this volume.
 pub(crate) fn measure(volume: &Path, context: &CallContext) -> Result<u64, Problem> {
-    folder::measure(&folder::open(&volume.join(ROOTFS)).failed_to("open the image")?, context)
+    folder::measure(
+        &folder::open(&volume.join(ROOTFS)).failed_to("open the image")?,
+        context,
+    )
 }
 
 const fn is_image(contents: &Contents) -> bool {
@@ -162,8 +195,12 @@ fn close_volume(draft: &Path) -> Result<(), Problem> {
 
 fn finish_volume(draft: &Path, root: &Root, launch: &Launch) -> Result<(), Problem> {
     launch.check()?;
-    for folder in ["dev", "proc", "sys"].into_iter().chain(launch.directory.as_deref()) {
-        root.folder(Path::new(folder)).failed_to(format_args!("make the folder {folder} in the image"))?;
+    for folder in ["dev", "proc", "sys"]
+        .into_iter()
+        .chain(launch.directory.as_deref())
+    {
+        root.folder(Path::new(folder))
+            .failed_to(format_args!("make the folder {folder} in the image"))?;
     }
     records::write(&draft.join(launch::FILE), launch)
 }
@@ -175,8 +212,14 @@ fn image_problem(action: impl Display, error: io::Error) -> Problem {
         return crate::files::failed(action)(error);
     }
     if error.kind() == io::ErrorKind::UnexpectedEof {
-        return invalid(format!("cannot {action}: the archive is cut short; copy or download it again"));
+        return invalid(format!(
+            "cannot {action}: the archive is cut short; copy or download it again"
+        ));
     }
     let problem = crate::files::failed(action)(error);
-    if problem.code == ProblemCode::NoSpace { problem } else { invalid(problem) }
+    if problem.code == ProblemCode::NoSpace {
+        problem
+    } else {
+        invalid(problem)
+    }
 }

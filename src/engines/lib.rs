@@ -6,10 +6,12 @@
 //! them. [`serve`] runs it, [`Client`] talks to it, and docs/internals/engines.md gives an
 //! overview.
 
-#![expect(clippy::disallowed_methods, reason = "this is a shell: it starts programs and uses files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this is a shell: it starts programs and uses files"
+)]
 
 mod background;
-mod nic_names;
 mod cgroups;
 mod client;
 mod console;
@@ -24,6 +26,8 @@ mod images;
 mod limits;
 mod lxc;
 mod network;
+mod nic_names;
+mod pressure;
 mod problem;
 mod process;
 mod program;
@@ -34,7 +38,6 @@ mod service;
 pub mod session;
 mod spawn;
 pub mod stores;
-mod pressure;
 pub mod streams;
 pub mod supervisor;
 mod user;

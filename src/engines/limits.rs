@@ -31,7 +31,11 @@ pub(crate) struct Limits {
 impl Limits {
     /// The limits that a definition asks for, with the defaults, and without devices.
     pub(crate) fn of(definition: &RunConfig) -> Self {
-        let RunConfig { options, memory_bytes, .. } = definition;
+        let RunConfig {
+            options,
+            memory_bytes,
+            ..
+        } = definition;
         let megabytes = ServerOption::io_mbps(options).filter(|megabytes| **megabytes > 0);
         Self {
             memory_bytes: *memory_bytes,
@@ -40,7 +44,9 @@ impl Limits {
                 0 => DEFAULT_PROCESSES,
                 count => count.min(MAX_PROCESSES),
             },
-            disk_bytes: ServerOption::disk_bytes(options).copied().filter(|bytes| *bytes > 0),
+            disk_bytes: ServerOption::disk_bytes(options)
+                .copied()
+                .filter(|bytes| *bytes > 0),
             io_rate: megabytes.map(|megabytes| u64::from(*megabytes) * BYTES_IN_MEGABYTE),
             devices: Vec::new(),
         }
@@ -52,6 +58,9 @@ impl Limits {
     }
 
     pub(crate) fn write(&self, server_dir: &ServerDir) -> Result<(), Problem> {
-        records::provide(&server_dir.folder.join(FILE), &serde_json::to_vec(self).failed_to("describe the limits")?)
+        records::provide(
+            &server_dir.folder.join(FILE),
+            &serde_json::to_vec(self).failed_to("describe the limits")?,
+        )
     }
 }

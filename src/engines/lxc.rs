@@ -39,12 +39,14 @@ use log_format::ids::RecoveryPointId;
 use self::cgroup::Cgroups;
 pub(crate) use self::cgroup::is_frozen;
 use self::groups::FirstProcess;
-use crate::nic_names::NicNames;
 use crate::context::CallContext;
-use crate::engine::{Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, State, VolumeSource, ServerEngine};
+use crate::engine::{
+    Guest, KILL_TIMEOUT, Load, MainProcess, ServerDir, ServerEngine, State, VolumeSource,
+};
 use crate::network::netlink::{self, Link};
 use crate::network::sip::private_link;
 use crate::network::{self, announcements, filter, ports};
+use crate::nic_names::NicNames;
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::{Process, wait_for};
 use crate::program::{self, first_missing_program};
@@ -65,14 +67,23 @@ struct Container {
 
 impl ServerEngine for Lxc {
     fn missing_prerequisite(&self) -> Option<MissingPrerequisite> {
-        first_missing_program(&[("lxc-start", "lxc"), ("ip", "iproute2"), ("unshare", "util-linux")])
+        first_missing_program(&[
+            ("lxc-start", "lxc"),
+            ("ip", "iproute2"),
+            ("unshare", "util-linux"),
+        ])
     }
 
     fn admit(&self, _: &RunConfig) -> Result<(), Problem> {
         Ok(())
     }
 
-    fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+    fn fill(
+        &self,
+        draft: &Path,
+        source: &VolumeSource<'_>,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         images::fill(draft, source, context)
     }
 
@@ -94,24 +105,42 @@ impl ServerEngine for Lxc {
         seccomp::write(server_dir, volume)?;
         let first = FirstProcess::of(&launch)?;
         let port_lines = filter::lxc_lines(&server_dir.name, definition);
-        let config =
-            config::render(&server_dir.name, definition, &names, &first.launch, &config::Machine::probe())
-                + &config::text_of(
-                    &[first.config_lines, lxcfs::config_lines(), limits::config_lines(server_dir), port_lines]
-                        .concat(),
-                );
-        let json = serde_json::to_string(&launch).failed_to("describe the container's first process")?;
+        let config = config::render(
+            &server_dir.name,
+            definition,
+            &names,
+            &first.launch,
+            &config::Machine::probe(),
+        ) + &config::text_of(
+            &[
+                first.config_lines,
+                lxcfs::config_lines(),
+                limits::config_lines(server_dir),
+                port_lines,
+            ]
+            .concat(),
+        );
+        let json =
+            serde_json::to_string(&launch).failed_to("describe the container's first process")?;
         for (file, text) in [
             (launch::FILE, json),
             ("config", config),
-            (mounts::FILE, mounts::render(&server_dir.name, &mounts::Machine::probe())),
+            (
+                mounts::FILE,
+                mounts::render(&server_dir.name, &mounts::Machine::probe()),
+            ),
         ] {
             records::provide(&server_dir.folder.join(file), text.as_bytes())?;
         }
-        records::remove(&server_dir.folder.join(live::FILE)).failed_to("remove a file of the last run")?;
+        records::remove(&server_dir.folder.join(live::FILE))
+            .failed_to("remove a file of the last run")?;
         console::mark_start(&server_dir.folder);
         let mut command = program::command("unshare");
-        if definition.nic.as_ref().is_some_and(|nic| nic.bridge.is_none()) {
+        if definition
+            .nic
+            .as_ref()
+            .is_some_and(|nic| nic.bridge.is_none())
+        {
             // Without a bridge, the host's end of the veth pair goes into an empty network
             // namespace.
             command.arg("--net");
@@ -125,12 +154,18 @@ impl ServerEngine for Lxc {
             include_str!("lxc/start.sh"),
             "start",
         ]);
-        command.arg(&server_dir.name).arg(&server_dir.folder).arg(&rootfs).args(&first.arguments);
+        command
+            .arg(&server_dir.name)
+            .arg(&server_dir.folder)
+            .arg(&rootfs)
+            .args(&first.arguments);
         let started = program::run(&mut command, &CallContext::default());
-        Container::find(server_dir).filter(|container| container.init().is_some()).map_or_else(
-            || Err(why_not_running(server_dir, started.err())),
-            |container| Ok(Box::new(container) as Box<dyn Guest>),
-        )
+        Container::find(server_dir)
+            .filter(|container| container.init().is_some())
+            .map_or_else(
+                || Err(why_not_running(server_dir, started.err())),
+                |container| Ok(Box::new(container) as Box<dyn Guest>),
+            )
     }
 
     fn find(&self, server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
@@ -154,17 +189,28 @@ impl ServerEngine for Lxc {
         let listener = audio::AudioDetector::default();
         let has_call = || {
             may_go_on
-                && container.as_ref().and_then(Container::init).is_some_and(|init| listener.has_traffic(&init))
+                && container
+                    .as_ref()
+                    .and_then(Container::init)
+                    .is_some_and(|init| listener.has_traffic(&init))
         };
         if has_call() {
             return store.snapshot(server_dir.server, point, None, context);
         }
         // Flush before the freeze: writing cached data takes most of a snapshot's time.
         if let Some(volume) = volume {
-            File::open(volume).and_then(|open| Ok(rustix::fs::syncfs(open)?)).failed_to("flush the pool")?;
+            File::open(volume)
+                .and_then(|open| Ok(rustix::fs::syncfs(open)?))
+                .failed_to("flush the pool")?;
         }
         // Check again, since a phone call may have begun during the flush.
-        let pause: Pause<'_> = &|instant| if has_call() { instant() } else { cgroups.while_frozen(instant) };
+        let pause: Pause<'_> = &|instant| {
+            if has_call() {
+                instant()
+            } else {
+                cgroups.while_frozen(instant)
+            }
+        };
         store.snapshot_paused(server_dir.server, point, pause, context)
     }
 
@@ -196,8 +242,17 @@ fn check_volume(volume: &Path) -> Result<Launch, Problem> {
 /// stays that of the last start, as it does in the container's kernel.
 pub(crate) fn update_files(server_dir: &ServerDir, volume: &Path, definition: &RunConfig) {
     let config = fs::read_to_string(server_dir.folder.join("config")).unwrap_or_default();
-    let name = config::host_name_in(&config).unwrap_or(&definition.name).to_owned();
-    crate::guest::update(volume, &RunConfig { name, ..definition.clone() }, &NicNames::read(&server_dir.folder));
+    let name = config::host_name_in(&config)
+        .unwrap_or(&definition.name)
+        .to_owned();
+    crate::guest::update(
+        volume,
+        &RunConfig {
+            name,
+            ..definition.clone()
+        },
+        &NicNames::read(&server_dir.folder),
+    );
 }
 
 /// Limits a running container's LXC monitor to 2% of a CPU, or lifts that limit. With the limit the
@@ -214,21 +269,30 @@ fn why_not_running(server_dir: &ServerDir, problem: Option<Problem>) -> Problem 
     match (log::first_error(&server_dir.folder), problem) {
         (Some(cause), _) => failed(format!("LXC cannot start the container: {cause}")),
         (None, Some(problem)) => problem,
-        (None, None) => {
-            failed(format!("the container ended at once: {}", console::last_output(&server_dir.folder)))
-        }
+        (None, None) => failed(format!(
+            "the container ended at once: {}",
+            console::last_output(&server_dir.folder)
+        )),
     }
 }
 
 impl Container {
     fn find(server_dir: &ServerDir) -> Option<Self> {
-        let monitor = Process::of_file(&server_dir.folder.join("pid"), &server_dir.name, |user| user == 0)?;
-        Some(Self { server_dir: server_dir.clone(), monitor })
+        let monitor = Process::of_file(&server_dir.folder.join("pid"), &server_dir.name, |user| {
+            user == 0
+        })?;
+        Some(Self {
+            server_dir: server_dir.clone(),
+            monitor,
+        })
     }
 
     /// The container's first process. A container that reboots gets a new one.
     fn init(&self) -> Option<Process> {
-        self.monitor.children().into_iter().find(|child| child.ids().last() == Some(&1))
+        self.monitor
+            .children()
+            .into_iter()
+            .find(|child| child.ids().last() == Some(&1))
     }
 
     fn nic_names(&self) -> NicNames {
@@ -239,14 +303,22 @@ impl Container {
         Cgroups::of(&self.monitor, &self.init()?)
     }
 
-    fn in_network<T: Send>(&self, work: impl FnOnce() -> Result<T, Problem> + Send) -> Result<T, Problem> {
-        self.init().ok_or_else(|| failed("the container has ended"))?.in_network(work)
+    fn in_network<T: Send>(
+        &self,
+        work: impl FnOnce() -> Result<T, Problem> + Send,
+    ) -> Result<T, Problem> {
+        self.init()
+            .ok_or_else(|| failed("the container has ended"))?
+            .in_network(work)
     }
 
     fn stop_signal(&self, init: &Process) -> i32 {
         let launch = Launch::read(&self.server_dir.folder).ok();
-        let by_name = || launch::usual_stop_signal(&init.stat().map(|stat| stat.name).unwrap_or_default());
-        launch.and_then(|launch| launch.stop_signal).unwrap_or_else(by_name)
+        let by_name =
+            || launch::usual_stop_signal(&init.stat().map(|stat| stat.name).unwrap_or_default());
+        launch
+            .and_then(|launch| launch.stop_signal)
+            .unwrap_or_else(by_name)
     }
 }
 
@@ -254,7 +326,9 @@ impl Container {
 /// process handles or blocks it.
 fn is_ready_for_signal(init: &Process, signal: i32) -> bool {
     let has = |set| {
-        let bits = init.status(set).and_then(|bits| u64::from_str_radix(&bits, 16).ok());
+        let bits = init
+            .status(set)
+            .and_then(|bits| u64::from_str_radix(&bits, 16).ok());
         bits.is_some_and(|bits| bits >> (signal - 1) & 1 == 1)
     };
     has("SigCgt") || has("SigBlk") || init.age().is_none_or(|age| age >= READY_TIMEOUT)
@@ -266,17 +340,32 @@ impl Guest for Container {
             .in_network(|| network::nics(&self.nic_names()))
             .ok()
             .and_then(|nics| nics.into_iter().next());
-        State { mac: primary.map(|(_, mac)| mac), pause: None, is_outdated: self.is_outdated() }
+        State {
+            mac: primary.map(|(_, mac)| mac),
+            pause: None,
+            is_outdated: self.is_outdated(),
+        }
     }
 
     fn main_process(&self) -> Option<MainProcess> {
-        let init = self.init().filter(|init| init.stat().is_some_and(|stat| stat.has_called_exec))?;
-        MainProcess::of(EngineKind::Lxc, &init, Cgroups::of(&self.monitor, &init)?.freezer_files())
+        let init = self
+            .init()
+            .filter(|init| init.stat().is_some_and(|stat| stat.has_called_exec))?;
+        MainProcess::of(
+            EngineKind::Lxc,
+            &init,
+            Cgroups::of(&self.monitor, &init)?.freezer_files(),
+        )
     }
 
     fn ports<'a>(&self, links: &'a [Link]) -> Result<Vec<&'a Link>, Problem> {
-        let init = self.init().ok_or_else(|| failed("the container has ended"))?;
-        ports::of_namespace(links, &init.network().failed_to("find the container's network")?)
+        let init = self
+            .init()
+            .ok_or_else(|| failed("the container has ended"))?;
+        ports::of_namespace(
+            links,
+            &init.network().failed_to("find the container's network")?,
+        )
     }
 
     fn has_live_changes(&self, definition: &RunConfig) -> bool {
@@ -304,7 +393,9 @@ impl Guest for Container {
         self.in_network(|| {
             let primary = network::nics(&self.nic_names())?.into_iter().next();
             announcements::announce_macs(&[(
-                primary.ok_or_else(|| failed("the server has no interface"))?.0,
+                primary
+                    .ok_or_else(|| failed("the server has no interface"))?
+                    .0,
                 mac,
             )])
         })
@@ -313,7 +404,9 @@ impl Guest for Container {
     fn shut_down(&self, grace: Duration) -> bool {
         let start = Instant::now();
         let Some(init) = self.init() else { return true };
-        wait_for(grace, || is_ready_for_signal(&init, self.stop_signal(&init)));
+        wait_for(grace, || {
+            is_ready_for_signal(&init, self.stop_signal(&init))
+        });
         init.signal(self.stop_signal(&init));
         wait_for(grace.saturating_sub(start.elapsed()), || init.has_ended())
     }
@@ -330,7 +423,9 @@ impl Guest for Container {
         if has_ended {
             Ok(())
         } else {
-            Err(failed("the container was killed, but its processes have not ended"))
+            Err(failed(
+                "the container was killed, but its processes have not ended",
+            ))
         }
     }
 
@@ -343,11 +438,16 @@ impl Guest for Container {
             let links = netlink::links().failed_to("list the server's ports")?;
             let port = self.ports(&links)?.into_iter().next();
             private_link::open_isolated(
-                &port.ok_or_else(|| failed("the server has no interface"))?.name,
+                &port
+                    .ok_or_else(|| failed("the server has no interface"))?
+                    .name,
                 nic,
             )
         })?;
-        self.monitor.network().map(OwnedFd::from).failed_to("find the container's network")
+        self.monitor
+            .network()
+            .map(OwnedFd::from)
+            .failed_to("find the container's network")
     }
 
     fn restore_network(&self) -> Result<(), Problem> {
@@ -365,7 +465,10 @@ impl Guest for Container {
     fn pressure(&self) -> Option<engine_protocol::audio::ResourcePressure> {
         let cgroups = self.cgroups()?;
         let init = self.init()?;
-        Some(crate::pressure::of_container(|controller| cgroups.folder(controller), &init.path("net/snmp")))
+        Some(crate::pressure::of_container(
+            |controller| cgroups.folder(controller),
+            &init.path("net/snmp"),
+        ))
     }
 
     fn lower_priority(&self) {
@@ -373,7 +476,9 @@ impl Guest for Container {
     }
 
     fn load(&self) -> Load {
-        self.cgroups().map(|cgroups| cgroups.load()).unwrap_or_default()
+        self.cgroups()
+            .map(|cgroups| cgroups.load())
+            .unwrap_or_default()
     }
 
     fn recover(&self) {

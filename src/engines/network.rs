@@ -14,12 +14,12 @@ pub(crate) mod deadline;
 pub(crate) mod dhcp;
 pub(crate) mod filter;
 pub(crate) mod guard;
+pub(crate) mod host_interface;
 pub(crate) mod macs;
 pub(crate) mod name_servers;
 pub(crate) mod nat;
 pub(crate) mod neighbours;
 mod nftables;
-pub(crate) mod host_interface;
 pub(crate) mod ports;
 pub(crate) mod probe;
 pub(crate) mod resets;
@@ -37,8 +37,8 @@ use ipnet::IpNet;
 use log_format::event::{Mac, Problem, ServerSpec};
 pub(crate) use plumbing::netlink;
 
-use crate::nic_names::NicNames;
 use crate::context::CallContext;
+use crate::nic_names::NicNames;
 use crate::problem::IoContext;
 use crate::program;
 
@@ -46,7 +46,10 @@ const LINK_LOCAL_PREFIX_LEN: u8 = 64;
 
 /// Runs `ip` with these space-separated arguments, which must come from validated values.
 pub(crate) fn ip(words: &str) -> Result<String, Problem> {
-    program::run(program::command("ip").args(words.split(' ')), &CallContext::default())
+    program::run(
+        program::command("ip").args(words.split(' ')),
+        &CallContext::default(),
+    )
 }
 
 /// The address that a host assigns to itself as a NIC's gateway.
@@ -66,7 +69,11 @@ pub(crate) fn add_gateway_address(interface: &str, nic: &NicConfig) -> Result<()
         IpAddr::V4(address) if address.is_link_local() => " scope link",
         IpAddr::V4(_) => "",
     };
-    ip(&format!("address add {} dev {interface}{more}", gateway_address(nic))).map(drop)
+    ip(&format!(
+        "address add {} dev {interface}{more}",
+        gateway_address(nic)
+    ))
+    .map(drop)
 }
 
 /// Runs these `ip` or `bridge` commands as a batch, and continues after a command that fails.
@@ -75,9 +82,12 @@ fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
         return Ok(());
     }
     let mut command = program::command(name);
-    program::write_to(name, command.args(["-force", "-batch", "-"]), &CallContext::default(), |input| {
-        writeln!(input, "{}", lines.join("\n"))
-    })
+    program::write_to(
+        name,
+        command.args(["-force", "-batch", "-"]),
+        &CallContext::default(),
+        |input| writeln!(input, "{}", lines.join("\n")),
+    )
 }
 
 /// The names and MAC addresses of a container's NICs, the primary one first. They are read over
@@ -85,8 +95,16 @@ fn batch(name: &str, lines: &[String]) -> Result<(), Problem> {
 pub(crate) fn nics(names: &NicNames) -> Result<Vec<(String, Mac)>, Problem> {
     let links = netlink::links().failed_to("read the card's MAC address")?;
     let nic = |link: &netlink::Link| Some((names.number_of(&link.name)?, link.mac?));
-    let mut nics: Vec<_> = links.iter().filter(|link| link.kind == "veth").filter_map(nic).collect();
+    let mut nics: Vec<_> = links
+        .iter()
+        .filter(|link| link.kind == "veth")
+        .filter_map(nic)
+        .collect();
     nics.sort_by_key(|(number, _)| *number);
     let named = |(number, mac)| (names.name_of(number), mac);
-    Ok(nics.into_iter().take(ServerSpec::MAX_NICS).map(named).collect())
+    Ok(nics
+        .into_iter()
+        .take(ServerSpec::MAX_NICS)
+        .map(named)
+        .collect())
 }

@@ -62,13 +62,21 @@ impl FormerNic {
         let mut nics = Vec::<Self>::new();
         for line in text.lines() {
             let mut words = line.split_whitespace();
-            let Some(name) = words.next().filter(|name| is_usable(name)) else { continue };
+            let Some(name) = words.next().filter(|name| is_usable(name)) else {
+                continue;
+            };
             // Any other interface with a custom name may be a tunnel, so it does not count as a
             // NIC.
             let is_nic = nics.is_empty() || PHYSICAL.iter().any(|start| name.starts_with(start));
-            if is_nic && nics.len() < ServerSpec::MAX_NICS && nics.iter().all(|nic| nic.name != name) {
+            if is_nic
+                && nics.len() < ServerSpec::MAX_NICS
+                && nics.iter().all(|nic| nic.name != name)
+            {
                 let addresses = words.filter_map(|word| word.parse().ok()).collect();
-                nics.push(Self { name: name.to_owned(), addresses });
+                nics.push(Self {
+                    name: name.to_owned(),
+                    addresses,
+                });
             }
         }
         nics
@@ -79,7 +87,9 @@ impl FormerNic {
 fn is_usable(name: &str) -> bool {
     name.len() <= MAX_NAME_BYTES
         && name.starts_with(|first: char| first.is_ascii_alphabetic())
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
         && !RESERVED.contains(&name)
         && !VIRTUAL.iter().any(|start| name.starts_with(start))
 }
@@ -92,14 +102,21 @@ impl NicNames {
     /// Gives each NIC the name of the former NIC that had its address. A primary NIC with a new
     /// address gets the name of the former primary NIC.
     pub(crate) fn choose(former: &[FormerNic], definition: &RunConfig) -> Self {
-        let addresses = Vec::from_iter(definition.addresses().map(|nic| (nic.number, nic.address.addr())));
+        let addresses = Vec::from_iter(
+            definition
+                .addresses()
+                .map(|nic| (nic.number, nic.address.addr())),
+        );
         Self::choose_for(former, &addresses)
     }
 
     fn choose_for(former: &[FormerNic], addresses: &[(u8, IpAddr)]) -> Self {
         let mut names = Self::default();
         let by_address = addresses.iter().filter_map(|(number, address)| {
-            Some((*number, former.iter().find(|nic| nic.addresses.contains(address))?))
+            Some((
+                *number,
+                former.iter().find(|nic| nic.addresses.contains(address))?,
+            ))
         });
         let primary = addresses.first().map_or(0, |(number, _)| *number);
         for (number, nic) in by_address.chain(former.first().map(|nic| (primary, nic))) {
@@ -112,7 +129,10 @@ impl NicNames {
 
     /// Reads the NIC names of the container that runs in `folder`.
     pub(crate) fn read(folder: &Path) -> Self {
-        records::read(&folder.join(RECORD_FILE)).ok().flatten().unwrap_or_default()
+        records::read(&folder.join(RECORD_FILE))
+            .ok()
+            .flatten()
+            .unwrap_or_default()
     }
 
     pub(crate) fn write(&self, folder: &Path) -> Result<(), Problem> {
@@ -120,7 +140,10 @@ impl NicNames {
         if self.0.is_empty() {
             return records::remove(&path).failed_to("remove a file of the last run");
         }
-        records::provide(&path, &serde_json::to_vec(self).failed_to("describe the container's interfaces")?)
+        records::provide(
+            &path,
+            &serde_json::to_vec(self).failed_to("describe the container's interfaces")?,
+        )
     }
 
     pub(crate) fn name_of(&self, number: u8) -> String {
@@ -134,10 +157,15 @@ impl NicNames {
     }
 
     pub(crate) fn number_of(&self, name: &str) -> Option<u8> {
-        let former = self.0.iter().find_map(|(number, former)| (former == name).then_some(*number));
+        let former = self
+            .0
+            .iter()
+            .find_map(|(number, former)| (former == name).then_some(*number));
         former.or_else(|| {
             let number: u16 = name.strip_prefix(Nic::PREFIX)?.parse().ok()?;
-            u8::try_from(number % SPARE_OFFSET).ok().filter(|number| self.name_of(*number) == name)
+            u8::try_from(number % SPARE_OFFSET)
+                .ok()
+                .filter(|number| self.name_of(*number) == name)
         })
     }
 
@@ -151,30 +179,59 @@ mod tests {
     use super::*;
 
     fn names(file: &str, addresses: &[(u8, &str)]) -> [String; 2] {
-        let addresses =
-            Vec::from_iter(addresses.iter().map(|(number, text)| (*number, text.parse().unwrap())));
+        let addresses = Vec::from_iter(
+            addresses
+                .iter()
+                .map(|(number, text)| (*number, text.parse().unwrap())),
+        );
         let names = NicNames::choose_for(&FormerNic::parse_all(file), &addresses);
-        assert_eq!([0, 1].map(|number| names.number_of(&names.name_of(number))), [Some(0), Some(1)]);
+        assert_eq!(
+            [0, 1].map(|number| names.number_of(&names.name_of(number))),
+            [Some(0), Some(1)]
+        );
         [0, 1].map(|number| names.name_of(number))
     }
 
     #[test]
     fn a_nic_has_the_name_that_its_address_had() {
         let file = "# comment\nens18 10.0.0.5 fd00::5\r\nens19 10.1.0.5\n";
-        assert_eq!(names(file, &[(0, "10.0.0.5"), (1, "10.1.0.5")]), ["ens18", "ens19"]);
+        assert_eq!(
+            names(file, &[(0, "10.0.0.5"), (1, "10.1.0.5")]),
+            ["ens18", "ens19"]
+        );
         assert_eq!(names(file, &[(0, "10.1.0.5")]), ["ens19", "eth1"]);
-        assert_eq!(names(file, &[(0, "10.9.0.1"), (1, "10.9.1.1")]), ["ens18", "eth1"]);
-        assert_eq!(names(file, &[(0, "10.9.0.1"), (1, "fd00::5")]), ["eth0", "ens18"]);
+        assert_eq!(
+            names(file, &[(0, "10.9.0.1"), (1, "10.9.1.1")]),
+            ["ens18", "eth1"]
+        );
+        assert_eq!(
+            names(file, &[(0, "10.9.0.1"), (1, "fd00::5")]),
+            ["eth0", "ens18"]
+        );
         assert_eq!(names("eth1", &[(0, "10.9.0.1")]), ["eth1", "eth101"]);
     }
 
     #[test]
     fn a_name_that_could_fail_the_start_or_inject_a_setting_is_ignored() {
-        for name in
-            ["lo", "all", "sit0", "wg0", "-x", "a/b", "a;b", "a%d", "a:1", "sixteen-bytes-xx", "é", "\"a\""]
-        {
+        for name in [
+            "lo",
+            "all",
+            "sit0",
+            "wg0",
+            "-x",
+            "a/b",
+            "a;b",
+            "a%d",
+            "a:1",
+            "sixteen-bytes-xx",
+            "é",
+            "\"a\"",
+        ] {
             assert_eq!(names(name, &[(0, "10.0.0.5")]), ["eth0", "eth1"], "{name}");
         }
-        assert_eq!(names("wan\noffice 10.0.0.5", &[(0, "10.0.0.5")]), ["wan", "eth1"]);
+        assert_eq!(
+            names("wan\noffice 10.0.0.5", &[(0, "10.0.0.5")]),
+            ["wan", "eth1"]
+        );
     }
 }

@@ -10,11 +10,16 @@ use crate::process::TICK_MILLIS;
 
 /// Reads a container's counters. `folder` returns its cgroup for a controller, and `snmp` is the
 /// path of its `net/snmp`.
-pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path) -> ResourcePressure {
+pub(crate) fn of_container(
+    folder: impl Fn(&str) -> Option<PathBuf>,
+    snmp: &Path,
+) -> ResourcePressure {
     let read = |controller, file, name| number_after(&folder(controller)?.join(file), name);
     let v1 = read("cpu", "cpu.stat", "throttled_time ").map(|nanos| nanos / 1_000);
     ResourcePressure {
-        throttled: v1.or_else(|| read("", "cpu.stat", "throttled_usec ")).unwrap_or(0),
+        throttled: v1
+            .or_else(|| read("", "cpu.stat", "throttled_usec "))
+            .unwrap_or(0),
         cpu_pressure: read("", "cpu.pressure", "total=").unwrap_or(0),
         memory_pressure: read("", "memory.pressure", "total=").unwrap_or(0),
         steal: steal().unwrap_or(0),
@@ -27,7 +32,11 @@ pub(crate) fn of_container(folder: impl Fn(&str) -> Option<PathBuf>, snmp: &Path
 pub(crate) fn of_machine(cgroup: &Cgroup) -> ResourcePressure {
     let pressure = |name| {
         let cgroup_file = cgroup.file(&format!("{name}.pressure"));
-        number_after(&cgroup_file.unwrap_or_else(|| Path::new("/proc/pressure").join(name)), "total=").unwrap_or(0)
+        number_after(
+            &cgroup_file.unwrap_or_else(|| Path::new("/proc/pressure").join(name)),
+            "total=",
+        )
+        .unwrap_or(0)
     };
     ResourcePressure {
         cpu_pressure: pressure("cpu"),
@@ -38,7 +47,14 @@ pub(crate) fn of_machine(cgroup: &Cgroup) -> ResourcePressure {
 }
 
 fn number_after(file: &Path, name: &str) -> Option<u64> {
-    fs::read_to_string(file).ok()?.split_once(name)?.1.split_whitespace().next()?.parse().ok()
+    fs::read_to_string(file)
+        .ok()?
+        .split_once(name)?
+        .1
+        .split_whitespace()
+        .next()?
+        .parse()
+        .ok()
 }
 
 /// The steal time, as the mean of all processors.
@@ -48,8 +64,14 @@ fn steal() -> Option<u64> {
 }
 
 fn buffer_drops(snmp: &str) -> Option<u64> {
-    let mut lines = snmp.lines().filter(|line| line.starts_with("Udp: ")).map(str::split_whitespace);
-    let counters = lines.next()?.zip(lines.next()?).filter(|(name, _)| name.ends_with("bufErrors"));
+    let mut lines = snmp
+        .lines()
+        .filter(|line| line.starts_with("Udp: "))
+        .map(str::split_whitespace);
+    let counters = lines
+        .next()?
+        .zip(lines.next()?)
+        .filter(|(name, _)| name.ends_with("bufErrors"));
     counters.map(|(_, count)| count.parse::<u64>().ok()).sum()
 }
 

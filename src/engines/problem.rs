@@ -16,7 +16,9 @@ pub(crate) fn invalid(detail: impl Display) -> Problem {
 /// The error for data that does not fit on a disk of this size.
 pub(crate) fn too_large_for(disk_bytes: u64) -> Problem {
     let size = format_bytes(disk_bytes);
-    invalid(format!("the server needs more than its disk of {size}; give it a larger one with --disk SIZE"))
+    invalid(format!(
+        "the server needs more than its disk of {size}; give it a larger one with --disk SIZE"
+    ))
 }
 
 pub(crate) fn missing(detail: impl Display) -> Problem {
@@ -29,7 +31,14 @@ pub(crate) fn failed(detail: impl Display) -> Problem {
 
 /// Quotes a value for an error message, and truncates it if it is long.
 pub(crate) fn quoted(value: impl Display) -> String {
-    format!("'{}'", value.to_string().chars().take(MAX_QUOTED).collect::<String>())
+    format!(
+        "'{}'",
+        value
+            .to_string()
+            .chars()
+            .take(MAX_QUOTED)
+            .collect::<String>()
+    )
 }
 
 /// Turns an IO error into a [`Problem`] that names the failed action: "cannot ACTION: ERROR".
@@ -41,8 +50,15 @@ impl<T, E: Into<io::Error>> IoContext<T> for Result<T, E> {
     fn failed_to(self, what: impl Display) -> Result<T, Problem> {
         self.map_err(|error| {
             let error = error.into();
-            let is_full = matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded);
-            let code = if is_full { ProblemCode::NoSpace } else { ProblemCode::EngineFailed };
+            let is_full = matches!(
+                error.kind(),
+                io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+            );
+            let code = if is_full {
+                ProblemCode::NoSpace
+            } else {
+                ProblemCode::EngineFailed
+            };
             Problem::new(code, format_args!("cannot {what}: {error}"))
         })
     }

@@ -47,14 +47,26 @@ pub(crate) struct Stat {
 
 impl Process {
     pub(crate) fn open(id: u32) -> Option<Self> {
-        Some(Self { id, folder: File::open(format!("/proc/{id}")).ok()? })
+        Some(Self {
+            id,
+            folder: File::open(format!("/proc/{id}")).ok()?,
+        })
     }
 
     /// The running process that a PID file names, if `is_owner` accepts its user and it has `name`
     /// in its command line. These checks are needed since the file may predate the last boot.
-    pub(crate) fn of_file(path: &Path, name: &str, is_owner: impl FnOnce(u32) -> bool) -> Option<Self> {
+    pub(crate) fn of_file(
+        path: &Path,
+        name: &str,
+        is_owner: impl FnOnce(u32) -> bool,
+    ) -> Option<Self> {
         let process = Self::open(fs::read_to_string(path).ok()?.trim().parse().ok()?)?;
-        let owner = process.status("Uid")?.split_whitespace().next()?.parse().ok()?;
+        let owner = process
+            .status("Uid")?
+            .split_whitespace()
+            .next()?
+            .parse()
+            .ok()?;
         (is_owner(owner) && process.read("cmdline")?.contains(name)).then_some(process)
     }
 
@@ -73,16 +85,28 @@ impl Process {
     /// The value of the line `key` in `/proc/PID/status`.
     pub(crate) fn status(&self, key: &str) -> Option<String> {
         let status = self.read("status")?;
-        status.lines().find_map(|line| Some(line.strip_prefix(key)?.strip_prefix(':')?.trim().to_owned()))
+        status
+            .lines()
+            .find_map(|line| Some(line.strip_prefix(key)?.strip_prefix(':')?.trim().to_owned()))
     }
 
     /// The process's PID in each PID namespace, from the service's namespace down to its own.
     pub(crate) fn ids(&self) -> Vec<u32> {
-        self.status("NSpid").unwrap_or_default().split_whitespace().filter_map(|id| id.parse().ok()).collect()
+        self.status("NSpid")
+            .unwrap_or_default()
+            .split_whitespace()
+            .filter_map(|id| id.parse().ok())
+            .collect()
     }
 
     pub(crate) fn resident_bytes(&self) -> Option<u64> {
-        Some(self.status("VmRSS")?.strip_suffix(" kB")?.parse::<u64>().ok()? << 10)
+        Some(
+            self.status("VmRSS")?
+                .strip_suffix(" kB")?
+                .parse::<u64>()
+                .ok()?
+                << 10,
+        )
     }
 
     pub(crate) fn stat(&self) -> Option<Stat> {
@@ -91,12 +115,18 @@ impl Process {
 
     pub(crate) fn has_ended(&self) -> bool {
         // The main thread is already a zombie while other threads still close their files.
-        self.stat().is_none_or(|stat| stat.is_dead && self.status("Threads").is_none_or(|count| count == "1"))
+        self.stat().is_none_or(|stat| {
+            stat.is_dead && self.status("Threads").is_none_or(|count| count == "1")
+        })
     }
 
     /// A descriptor that becomes readable when the process ends; `None` if it has ended.
     pub(crate) fn pidfd(&self) -> Option<OwnedFd> {
-        let pidfd = pidfd_open(Pid::from_raw(self.id.try_into().ok()?)?, PidfdFlags::empty()).ok()?;
+        let pidfd = pidfd_open(
+            Pid::from_raw(self.id.try_into().ok()?)?,
+            PidfdFlags::empty(),
+        )
+        .ok()?;
         // Check after opening the pidfd: if the process had ended, the PID may have belonged to a
         // later one.
         (!self.has_ended()).then_some(pidfd)
@@ -104,7 +134,9 @@ impl Process {
 
     /// When the process started, by the boot clock.
     pub(crate) fn started(&self) -> Option<Duration> {
-        Some(Duration::from_millis(self.stat()?.started_ticks * TICK_MILLIS))
+        Some(Duration::from_millis(
+            self.stat()?.started_ticks * TICK_MILLIS,
+        ))
     }
 
     pub(crate) fn age(&self) -> Option<Duration> {
@@ -115,15 +147,19 @@ impl Process {
         let open = |id: &str| Self::open(id.parse().ok()?);
         let is_child = |child: &Self| child.stat().is_some_and(|stat| stat.parent == self.id);
         if let Some(listed) = self.read(&format!("task/{}/children", self.id)) {
-            return listed.split_whitespace().filter_map(open).filter(is_child).collect();
+            return listed
+                .split_whitespace()
+                .filter_map(open)
+                .filter(is_child)
+                .collect();
         }
         // Not every kernel has the `children` file, so fall back to scanning all processes.
         let mut children = Vec::new();
         for entry in fs::read_dir("/proc").into_iter().flatten().flatten() {
-        if self.has_ended() {
-        break;
-        }
-        children.extend(entry.file_name().to_str().and_then(open).filter(is_child));
+            if self.has_ended() {
+                break;
+            }
+            children.extend(entry.file_name().to_str().and_then(open).filter(is_child));
         }
         children
     }
@@ -134,7 +170,7 @@ impl Process {
         let mut is_active = self.has_active_thread();
         for _ in 0..MAX_DESCENDANTS {
             if is_active {
-            break;
+                break;
             }
             let Some(process) = waiting.pop() else { break };
             is_active = process.has_active_thread();
@@ -144,7 +180,10 @@ impl Process {
     }
 
     fn has_active_thread(&self) -> bool {
-        let threads = fs::read_dir(self.path("task")).into_iter().flatten().flatten();
+        let threads = fs::read_dir(self.path("task"))
+            .into_iter()
+            .flatten()
+            .flatten();
         let mut stats = threads.filter_map(|thread| Stat::read(&thread.path().join("stat")));
         stats.any(|stat| stat.is_active)
     }
@@ -156,7 +195,10 @@ impl Process {
         } else if !self.has_ended() {
             // rustix has no safe way to send a real-time signal, which systemd needs to halt.
             let script = format!("kill -{number} {}", self.id);
-            let _ended = program::run(program::command("sh").args(["-c", &script]), &CallContext::default());
+            let _ended = program::run(
+                program::command("sh").args(["-c", &script]),
+                &CallContext::default(),
+            );
         }
     }
 
@@ -176,10 +218,18 @@ impl Process {
         work: impl FnOnce() -> Result<T, Problem> + Send,
     ) -> Result<T, Problem> {
         let enter = || -> io::Result<()> {
-            Ok(move_into_link_name_space(self.network()?.as_fd(), Some(LinkNameSpaceType::Network))?)
+            Ok(move_into_link_name_space(
+                self.network()?.as_fd(),
+                Some(LinkNameSpaceType::Network),
+            )?)
         };
-        let inside = || enter().failed_to("enter the server's network").and_then(|()| work());
-        thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
+        let inside = || {
+            enter()
+                .failed_to("enter the server's network")
+                .and_then(|()| work())
+        };
+        thread::scope(|scope| scope.spawn(inside).join())
+            .unwrap_or_else(|_| Err(failed("a thread failed")))
     }
 }
 

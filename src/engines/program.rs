@@ -45,7 +45,11 @@ pub(crate) fn search_path() -> OsString {
 /// The service's variables that name a proxy, in upper and in lower case.
 pub(crate) fn proxy_variables() -> impl Iterator<Item = (OsString, OsString)> {
     let names = ["HTTPS_PROXY", "HTTP_PROXY", "NO_PROXY"];
-    std::env::vars_os().filter(move |(name, _)| names.iter().any(|proxy_name| name.eq_ignore_ascii_case(proxy_name)))
+    std::env::vars_os().filter(move |(name, _)| {
+        names
+            .iter()
+            .any(|proxy_name| name.eq_ignore_ascii_case(proxy_name))
+    })
 }
 
 /// Whether a program is installed.
@@ -55,7 +59,9 @@ pub(crate) fn is_installed(name: &str) -> bool {
 
 /// The path of an installed program, searched in `PATH` and the system folders.
 pub(crate) fn find(name: &str) -> Option<PathBuf> {
-    std::env::split_paths(&search_path()).map(|folder| folder.join(name)).find(|path| path.is_file())
+    std::env::split_paths(&search_path())
+        .map(|folder| folder.join(name))
+        .find(|path| path.is_file())
 }
 
 /// The first of these programs that is not installed, each given with its Debian package.
@@ -71,7 +77,8 @@ pub(crate) fn first_missing_program(programs: &[(&str, &str)]) -> Option<Missing
 /// killer. With that protection, a guest that runs out of memory would get other processes killed.
 pub(crate) fn without_oom_protection() -> &'static [&'static str] {
     static IS_PROTECTED: LazyLock<bool> = LazyLock::new(|| {
-        std::fs::read_to_string("/proc/self/oom_score_adj").is_ok_and(|score| score.starts_with('-'))
+        std::fs::read_to_string("/proc/self/oom_score_adj")
+            .is_ok_and(|score| score.starts_with('-'))
     });
     if *IS_PROTECTED { &USUAL_OOM_SCORE } else { &[] }
 }
@@ -108,9 +115,15 @@ pub(crate) fn run_watched(
     output(command, context, watch).map(|output| text_of(&output))
 }
 
-fn output(command: &mut Command, context: &CallContext, watch: impl FnMut()) -> Result<File, Problem> {
+fn output(
+    command: &mut Command,
+    context: &CallContext,
+    watch: impl FnMut(),
+) -> Result<File, Problem> {
     let (output, theirs) = memory_file().map_err(failed("make room for a program's output"))?;
-    RunningProgram::start(command.stdout(theirs))?.finish(context, watch).map(|()| output)
+    RunningProgram::start(command.stdout(theirs))?
+        .finish(context, watch)
+        .map(|()| output)
 }
 
 /// Runs a program and copies its standard output to `out`.
@@ -161,9 +174,16 @@ pub(crate) fn write_to(
 ) -> Result<(), Problem> {
     let mut running = RunningProgram::start(command.stdin(Stdio::piped()).stdout(Stdio::null()))?;
     running.name = name.to_owned();
-    let written = write(&mut Pipe::new(running.child.stdin.take().map(OwnedFd::from), context)?);
+    let written = write(&mut Pipe::new(
+        running.child.stdin.take().map(OwnedFd::from),
+        context,
+    )?);
     // If the program stopped reading, its own error explains more than the broken pipe.
-    if written.as_ref().err().is_none_or(|error| error.kind() == ErrorKind::BrokenPipe) {
+    if written
+        .as_ref()
+        .err()
+        .is_none_or(|error| error.kind() == ErrorKind::BrokenPipe)
+    {
         running.finish(context, || {})?;
     }
     written.map_err(failed(format_args!("write to `{}`", running.name)))
@@ -177,25 +197,33 @@ pub(crate) struct Pipe<'a> {
 
 impl<'a> Pipe<'a> {
     fn new(end: Option<OwnedFd>, context: &'a CallContext) -> Result<Self, Problem> {
-        let end = end.ok_or_else(|| Problem::new(ProblemCode::EngineFailed, "a program has no pipe"))?;
+        let end =
+            end.ok_or_else(|| Problem::new(ProblemCode::EngineFailed, "a program has no pipe"))?;
         // An error is ignored: a pipe of the default size also works, only slower.
         let _ = rustix::pipe::fcntl_setpipe_size(&end, PIPE_BYTES);
         rustix::fs::fcntl_setfl(&end, OFlags::NONBLOCK)
             .map_err(io::Error::from)
             .map_err(failed("set up a pipe"))?;
-        Ok(Self { end: end.into(), context })
+        Ok(Self {
+            end: end.into(),
+            context,
+        })
     }
 }
 
 impl Read for Pipe<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
-        retry_while_blocked(&self.end, PollFlags::IN, self.context, || (&self.end).read(buffer))
+        retry_while_blocked(&self.end, PollFlags::IN, self.context, || {
+            (&self.end).read(buffer)
+        })
     }
 }
 
 impl Write for Pipe<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        retry_while_blocked(&self.end, PollFlags::OUT, self.context, || (&self.end).write(bytes))
+        retry_while_blocked(&self.end, PollFlags::OUT, self.context, || {
+            (&self.end).write(bytes)
+        })
     }
 
     fn flush(&mut self) -> io::Result<()> {
@@ -215,13 +243,25 @@ impl RunningProgram {
         let all = Vec::from_iter(command.get_args());
         // The script that joins a cgroup has one argument before the program.
         let joins = all.iter().rposition(|word| *word == cgroups::JOIN_SCRIPT);
-        let before = joins.map_or(SETPRIV_ARGUMENTS.len() + without_oom_protection().len(), |at| at + 2);
-        let words: Vec<_> = all.iter().skip(before).take(2).map(|word| word.to_string_lossy()).collect();
+        let before = joins.map_or(
+            SETPRIV_ARGUMENTS.len() + without_oom_protection().len(),
+            |at| at + 2,
+        );
+        let words: Vec<_> = all
+            .iter()
+            .skip(before)
+            .take(2)
+            .map(|word| word.to_string_lossy())
+            .collect();
         let name = words.join(" ");
-        let started =
-            memory_file().and_then(|(errors, theirs)| Ok((command.stderr(theirs).spawn()?, errors)));
+        let started = memory_file()
+            .and_then(|(errors, theirs)| Ok((command.stderr(theirs).spawn()?, errors)));
         let (child, errors) = started.map_err(failed(format_args!("start `{name}`")))?;
-        Ok(Self { child, name, errors })
+        Ok(Self {
+            child,
+            name,
+            errors,
+        })
     }
 
     fn finish(&mut self, context: &CallContext, mut watch: impl FnMut()) -> Result<(), Problem> {
@@ -237,10 +277,18 @@ impl RunningProgram {
             return Ok(());
         }
         let errors = text_of(&self.errors);
-        let is_full =
-            ["No space left", "out of space", "quota exceeded"].iter().any(|words| errors.contains(words));
-        let code = if is_full { ProblemCode::NoSpace } else { ProblemCode::EngineFailed };
-        Err(Problem::new(code, format!("`{}` failed ({status}): {errors}", self.name)))
+        let is_full = ["No space left", "out of space", "quota exceeded"]
+            .iter()
+            .any(|words| errors.contains(words));
+        let code = if is_full {
+            ProblemCode::NoSpace
+        } else {
+            ProblemCode::EngineFailed
+        };
+        Err(Problem::new(
+            code,
+            format!("`{}` failed ({status}): {errors}", self.name),
+        ))
     }
 }
 
@@ -265,7 +313,9 @@ fn text_of(file: &File) -> String {
 fn bytes_of(mut file: &File) -> Vec<u8> {
     let mut bytes = Vec::new();
     // Reading a file in memory cannot fail.
-    let _ = file.rewind().and_then(|()| file.take(MAX_OUTPUT).read_to_end(&mut bytes));
+    let _ = file
+        .rewind()
+        .and_then(|()| file.take(MAX_OUTPUT).read_to_end(&mut bytes));
     bytes
 }
 
@@ -277,10 +327,16 @@ mod tests {
     fn a_program_inherits_neither_the_score_for_the_oom_killer_nor_the_way_to_systemd() {
         // Lowering an OOM score needs a capability, so the test raises it instead.
         let mut cat = command("choom");
-        cat.args(["-n", "1000", "--"]).args(USUAL_OOM_SCORE).args(["cat", "/proc/self/oom_score_adj"]);
+        cat.args(["-n", "1000", "--"])
+            .args(USUAL_OOM_SCORE)
+            .args(["cat", "/proc/self/oom_score_adj"]);
         assert_eq!(run(&mut cat, &CallContext::default()).unwrap(), "0\n");
         for name in supervisor::VARIABLES {
-            assert!(cat.get_envs().any(|variable| variable == (OsStr::new(name), None)), "{name}");
+            assert!(
+                cat.get_envs()
+                    .any(|variable| variable == (OsStr::new(name), None)),
+                "{name}"
+            );
         }
     }
 }

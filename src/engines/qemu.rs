@@ -43,7 +43,9 @@ use std::time::{Duration, Instant};
 use engine_protocol::audio::ResourcePressure;
 use engine_protocol::{Hardware, NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{EngineKind, Mac, MissingPrerequisite, Nic, Problem, ServerOption, ServerSpec};
+use log_format::event::{
+    EngineKind, Mac, MissingPrerequisite, Nic, Problem, ServerOption, ServerSpec,
+};
 use log_format::ids::RecoveryPointId;
 use rustix::process::Pid;
 use serde_json::{Value, json};
@@ -54,7 +56,7 @@ use self::processor::Accelerator;
 use self::qmp::Qmp;
 use crate::context::CallContext;
 use crate::engine::{
-    Guest, ServerDir, KILL_TIMEOUT, Load, MainProcess, Pause, State, VolumeSource, ServerEngine,
+    Guest, KILL_TIMEOUT, Load, MainProcess, Pause, ServerDir, ServerEngine, State, VolumeSource,
 };
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
@@ -87,7 +89,11 @@ struct Machine {
 
 impl ServerEngine for Qemu {
     fn missing_prerequisite(&self) -> Option<MissingPrerequisite> {
-        first_missing_program(&[(PROGRAM, "qemu-system-x86"), ("qemu-img", "qemu-utils"), ("ip", "iproute2")])
+        first_missing_program(&[
+            (PROGRAM, "qemu-system-x86"),
+            ("qemu-img", "qemu-utils"),
+            ("ip", "iproute2"),
+        ])
     }
 
     fn admit(&self, definition: &RunConfig) -> Result<(), Problem> {
@@ -96,10 +102,19 @@ impl ServerEngine for Qemu {
             .map_or(Ok(()), |model| hardware::admit_model(*model, accelerator))?;
         uefi::admit(definition)?;
         // An installer has no other way to learn its address.
-        if iso::is_inserted(definition) { dhcp::check(definition) } else { Ok(()) }
+        if iso::is_inserted(definition) {
+            dhcp::check(definition)
+        } else {
+            Ok(())
+        }
     }
 
-    fn fill(&self, draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+    fn fill(
+        &self,
+        draft: &Path,
+        source: &VolumeSource<'_>,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         image::fill(draft, source, context)
     }
 
@@ -127,11 +142,15 @@ impl ServerEngine for Qemu {
         point: RecoveryPointId,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        let volume = store.volume(server_dir.server)?.ok_or_else(|| missing("the machine has no volume"))?;
+        let volume = store
+            .volume(server_dir.server)?
+            .ok_or_else(|| missing("the machine has no volume"))?;
         // Close leftover files first: they take up space, and the store checks its free space.
         Machine::find(server_dir).inspect(|machine| machine.recover());
         identity::note(server_dir, &volume)?;
-        let mut copy_disk = |request: &DiskCopyRequest<'_>| copy::disk(server_dir, &volume.join(DISK), request, context);
+        let mut copy_disk = |request: &DiskCopyRequest<'_>| {
+            copy::disk(server_dir, &volume.join(DISK), request, context)
+        };
         store.snapshot(server_dir.server, point, Some(&mut copy_disk), context)
     }
 
@@ -139,7 +158,7 @@ impl ServerEngine for Qemu {
         if std::fs::remove_file(server_dir.folder.join("tap")).is_ok() {
             let links = netlink::links().unwrap_or_default();
             for port in ports_among(server_dir, &links) {
-            let _best_effort = ports::remove(port);
+                let _best_effort = ports::remove(port);
             }
         }
         jail::cgroup(server_dir).remove();
@@ -160,7 +179,10 @@ pub(crate) fn launch(
     let _no_reader = reader::end(server_dir)?;
     let accelerator = Accelerator::of(definition)?;
     let (build, memory) = match arriving {
-        Some(hardware) => (Build::for_arrival(hardware, accelerator)?, definition.memory_bytes),
+        Some(hardware) => (
+            Build::for_arrival(hardware, accelerator)?,
+            definition.memory_bytes,
+        ),
         None => (
             Build::for_start(server_dir, definition, volume, accelerator)?,
             memory_bytes(definition, accelerator)?,
@@ -170,10 +192,19 @@ pub(crate) fn launch(
     // This also removes the cgroup, whose weights a restore test may have lowered.
     Qemu.clean_up(server_dir);
     let mut command = jailed_command(server_dir, definition)?;
-    command.args(["-accel", accelerator.name(), "-cpu", &build.cpu_argument(accelerator)]);
+    command.args([
+        "-accel",
+        accelerator.name(),
+        "-cpu",
+        &build.cpu_argument(accelerator),
+    ]);
     add_devices(&mut command, server_dir, definition, volume, &build)?;
     if has_kernel {
-        command.arg("-kernel").arg(volume.join(KERNEL)).arg("-initrd").arg(volume.join(INITRD));
+        command
+            .arg("-kernel")
+            .arg(volume.join(KERNEL))
+            .arg("-initrd")
+            .arg(volume.join(INITRD));
         command.args(["-append", &kernel_command_line(definition)]);
     }
     let identity = Identity::of(server_dir, volume)?;
@@ -193,37 +224,64 @@ pub(crate) fn launch(
     // slots.
     command
         .args(uefi::arguments(volume, definition)?)
-        .args(cloud_init::arguments(server_dir, volume, definition, &identity)?);
-    command.args(iso::arguments(volume, definition)?).args(screen::arguments()).args(agent::arguments());
+        .args(cloud_init::arguments(
+            server_dir, volume, definition, &identity,
+        )?);
+    command
+        .args(iso::arguments(volume, definition)?)
+        .args(screen::arguments())
+        .args(agent::arguments());
     if build.devices.has_tablet {
-    command.args(screen::TABLET);
+        command.args(screen::TABLET);
     }
     agent::forget(server_dir);
     hardware::record(server_dir, definition, &build)?;
     crate::console::mark_start(&server_dir.folder);
     let bridges = || {
-        definition.nics().filter_map(|nic| Some((nic.number, nic.bridge.as_deref()?))).zip(taps(server_dir))
+        definition
+            .nics()
+            .filter_map(|nic| Some((nic.number, nic.bridge.as_deref()?)))
+            .zip(taps(server_dir))
     };
     // Attach the taps before QEMU starts, so that a killed service leaves no machine
     // unattached.
-    let made = bridges().try_for_each(|((number, bridge), tap)| make_port(server_dir, number, &tap, bridge));
+    let made = bridges()
+        .try_for_each(|((number, bridge), tap)| make_port(server_dir, number, &tap, bridge));
     made.and_then(|()| run(&mut command, server_dir, volume, arriving.is_some()))
         .inspect_err(|_| Qemu.clean_up(server_dir))?;
     // Attach the taps again, since udev may have changed their MAC addresses meanwhile.
     let _shown_as_impaired = bridges().try_for_each(|((_, bridge), tap)| {
         with_port(&tap, |links, port| ports::join(links, port, bridge, "up"))
     });
-    Qemu.find(server_dir).ok_or_else(|| failed("QEMU ended at once"))
+    Qemu.find(server_dir)
+        .ok_or_else(|| failed("QEMU ended at once"))
 }
 
 /// Runs QEMU. On Ceph the guest starts only once another host would be able to fence it.
-fn run(command: &mut Command, server_dir: &ServerDir, volume: &Path, is_arriving: bool) -> Result<(), Problem> {
+fn run(
+    command: &mut Command,
+    server_dir: &ServerDir,
+    volume: &Path,
+    is_arriving: bool,
+) -> Result<(), Problem> {
     let start = |command| program::run(command, &CallContext::default()).map(drop);
-    let Some(disk) = CephDisk::of(volume)? else { return start(command) };
-    let opened = disk.open(image::disk_bytes(&volume.join(DISK))?, || start(command.arg("-S")));
-    let Some(machine) = Machine::find(server_dir) else { return opened };
-    let go_on = || Qmp::connect(&server_dir.folder, jobs::TIMEOUT)?.ask("cont", json!({})).map(drop);
-    opened.and_then(|()| if is_arriving { Ok(()) } else { go_on() }).inspect_err(|_| drop(machine.kill()))
+    let Some(disk) = CephDisk::of(volume)? else {
+        return start(command);
+    };
+    let opened = disk.open(image::disk_bytes(&volume.join(DISK))?, || {
+        start(command.arg("-S"))
+    });
+    let Some(machine) = Machine::find(server_dir) else {
+        return opened;
+    };
+    let go_on = || {
+        Qmp::connect(&server_dir.folder, jobs::TIMEOUT)?
+            .ask("cont", json!({}))
+            .map(drop)
+    };
+    opened
+        .and_then(|()| if is_arriving { Ok(()) } else { go_on() })
+        .inspect_err(|_| drop(machine.kill()))
 }
 
 /// The names of the tap interfaces for all NICs that a machine can have.
@@ -232,16 +290,23 @@ fn taps(server_dir: &ServerDir) -> impl Iterator<Item = String> {
 }
 
 fn ports_among<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
-    taps(server_dir).filter_map(|tap| ports::named(links, &tap)).collect()
+    taps(server_dir)
+        .filter_map(|tap| ports::named(links, &tap))
+        .collect()
 }
 
 fn make_port(server_dir: &ServerDir, number: u8, tap: &str, bridge: &str) -> Result<(), Problem> {
     std::fs::write(server_dir.folder.join("tap"), "").failed_to("note the machine's card")?;
     network::ip(&format!("tuntap add dev {tap} mode tap"))?;
-    with_port(tap, |links, port| PortFiles(&server_dir.folder).attach(number, links, port, bridge))
+    with_port(tap, |links, port| {
+        PortFiles(&server_dir.folder).attach(number, links, port, bridge)
+    })
 }
 
-fn with_port(tap: &str, work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>) -> Result<(), Problem> {
+fn with_port(
+    tap: &str,
+    work: impl FnOnce(&[Link], &Link) -> Result<(), Problem>,
+) -> Result<(), Problem> {
     let links = netlink::links().failed_to("look for the machine's port")?;
     let port = ports::named(&links, tap).ok_or_else(|| failed("the machine's port has gone"))?;
     work(&links, port)
@@ -253,10 +318,17 @@ fn jailed_command(server_dir: &ServerDir, definition: &RunConfig) -> Result<Comm
     let [shell, join @ ..] = jail::provide_cgroup(server_dir).prefix();
     let mut command = program::command(shell);
     command.args(join).current_dir(&server_dir.folder);
-    if definition.nic.as_ref().is_some_and(|nic| nic.bridge.is_none()) {
+    if definition
+        .nic
+        .as_ref()
+        .is_some_and(|nic| nic.bridge.is_none())
+    {
         command.args(["unshare", "--net"]);
     }
-    command.arg(PROGRAM).args(basic_arguments(server_dir)).args(jail::arguments(server_dir, &help()?)?);
+    command
+        .arg(PROGRAM)
+        .args(basic_arguments(server_dir))
+        .args(jail::arguments(server_dir, &help()?)?);
     Ok(command)
 }
 
@@ -267,7 +339,11 @@ fn add_devices(
     volume: &Path,
     build: &Build,
 ) -> Result<(), Problem> {
-    command.args([events::SOCKET, migration::SOCKET].map(qmp_arguments).concat());
+    command.args(
+        [events::SOCKET, migration::SOCKET]
+            .map(qmp_arguments)
+            .concat(),
+    );
     // The console goes to a ring buffer, since a guest could fill the host's disk through a file.
     command.args([
         "-chardev",
@@ -275,7 +351,11 @@ fn add_devices(
         "-serial",
         "chardev:console",
     ]);
-    let request = if iso::is_inserted(definition) { ",bootindex=1" } else { "" };
+    let request = if iso::is_inserted(definition) {
+        ",bootindex=1"
+    } else {
+        ""
+    };
     command.args(disk_arguments(&volume.join(DISK))?);
     command.args([
         "-device",
@@ -302,23 +382,43 @@ fn add_devices(
 
 /// The arguments that every QEMU needs so that [`Machine::find`] can find it.
 fn basic_arguments(server_dir: &ServerDir) -> Vec<OsString> {
-    let plain =
-        ["-name", &server_dir.name, "-nodefaults", "-no-user-config", "-display", "none", "-sandbox", "on"];
+    let plain = [
+        "-name",
+        &server_dir.name,
+        "-nodefaults",
+        "-no-user-config",
+        "-display",
+        "none",
+        "-sandbox",
+        "on",
+    ];
     let mut arguments = Vec::from_iter(plain.map(OsString::from));
-    arguments.extend(["-daemonize".into(), "-pidfile".into(), server_dir.folder.join(PID_FILE).into()]);
+    arguments.extend([
+        "-daemonize".into(),
+        "-pidfile".into(),
+        server_dir.folder.join(PID_FILE).into(),
+    ]);
     arguments.extend(qmp_arguments(qmp::SOCKET).map(OsString::from));
     arguments
 }
 
 fn qmp_arguments(socket: &str) -> [String; 2] {
-    ["-qmp".to_owned(), format!("unix:{socket},server=on,wait=off")]
+    [
+        "-qmp".to_owned(),
+        format!("unix:{socket},server=on,wait=off"),
+    ]
 }
 
 fn disk_arguments(disk: &Path) -> Result<[String; 2], Problem> {
     if let Some(shared) = CephDisk::of(disk.parent().unwrap_or(disk))? {
-        return Ok(["-blockdev".to_owned(), shared.block_options(copy::DISK_NODE).to_string()]);
+        return Ok([
+            "-blockdev".to_owned(),
+            shared.block_options(copy::DISK_NODE).to_string(),
+        ]);
     }
-    let path = disk.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
+    let path = disk
+        .to_str()
+        .ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
     let mut options = qcow2_options(copy::DISK_NODE, path);
     if let Some(members) = options.as_object_mut() {
         members.insert("discard".to_owned(), json!("unmap"));
@@ -333,19 +433,32 @@ fn qcow2_options(node: &str, path: &str) -> Value {
 
 /// The arguments that attach a raw file as the block node `node`.
 fn raw_file_arguments(node: &str, path: &Path, is_read_only: bool) -> Result<[String; 2], Problem> {
-    let path = path.to_str().ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
-    let options = json!({"driver": "file", "node-name": node, "filename": path, "read-only": is_read_only});
+    let path = path
+        .to_str()
+        .ok_or_else(|| invalid("the pool's path is not UTF-8"))?;
+    let options =
+        json!({"driver": "file", "node-name": node, "filename": path, "read-only": is_read_only});
     Ok(["-blockdev".to_owned(), options.to_string()])
 }
 
 fn help() -> Result<String, Problem> {
-    program::run(program::command(PROGRAM).arg("-help"), &CallContext::default())
+    program::run(
+        program::command(PROGRAM).arg("-help"),
+        &CallContext::default(),
+    )
 }
 
 /// The memory size of a new machine. Before version 9, QEMU loses writes of an emulated CPU during
 /// a migration if the size is a multiple of 256 KiB.
 fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64, Problem> {
-    let major = |help: String| help.split_once("version ")?.1.split('.').next()?.parse::<u32>().ok();
+    let major = |help: String| {
+        help.split_once("version ")?
+            .1
+            .split('.')
+            .next()?
+            .parse::<u32>()
+            .ok()
+    };
     let loses_writes = accelerator.is_emulated() && major(help()?) < Some(9);
     Ok((definition.memory_bytes >> 20 << 20) + if loses_writes { 8 << 10 } else { 0 })
 }
@@ -355,17 +468,39 @@ fn memory_bytes(definition: &RunConfig, accelerator: Accelerator) -> Result<u64,
 fn kernel_command_line(definition: &RunConfig) -> String {
     let name = &definition.name;
     let nic = Nic::name_of(0);
-    let address = definition.nic.as_ref().map(|NicConfig { address, gateway, .. }| match address {
-        IpNet::V4(network) => format!(" ip={}::{gateway}:{}:{name}:{nic}:off", network.addr(), network.netmask()),
-        IpNet::V6(network) => format!(" ip=[{}]::[{gateway}]:{}:{name}:{nic}:off", network.addr(), network.prefix_len()),
-    });
-    format!("console=ttyS0 quiet root=/dev/vda net.ifnames=0{}", address.unwrap_or_default())
+    let address = definition.nic.as_ref().map(
+        |NicConfig {
+             address, gateway, ..
+         }| match address {
+            IpNet::V4(network) => format!(
+                " ip={}::{gateway}:{}:{name}:{nic}:off",
+                network.addr(),
+                network.netmask()
+            ),
+            IpNet::V6(network) => format!(
+                " ip=[{}]::[{gateway}]:{}:{name}:{nic}:off",
+                network.addr(),
+                network.prefix_len()
+            ),
+        },
+    );
+    format!(
+        "console=ttyS0 quiet root=/dev/vda net.ifnames=0{}",
+        address.unwrap_or_default()
+    )
 }
 
 impl Machine {
     fn find(server_dir: &ServerDir) -> Option<Self> {
-        let process = Process::of_file(&server_dir.folder.join(PID_FILE), &server_dir.name, jail::is_owner)?;
-        Some(Self { server_dir: server_dir.clone(), process })
+        let process = Process::of_file(
+            &server_dir.folder.join(PID_FILE),
+            &server_dir.name,
+            jail::is_owner,
+        )?;
+        Some(Self {
+            server_dir: server_dir.clone(),
+            process,
+        })
     }
 
     fn connect(&self) -> Result<Qmp, Problem> {
@@ -412,8 +547,14 @@ impl Guest for Machine {
             let mut qmp = self.connect().ok()?;
             let pause = pause_of(&status(&mut qmp).ok()?);
             let filters = qmp.ask("query-rx-filter", json!({})).unwrap_or_default();
-            let mac = filters.pointer("/0/main-mac").and_then(|mac| mac.as_str()?.parse().ok());
-            Some(State { mac, pause, is_outdated: false })
+            let mac = filters
+                .pointer("/0/main-mac")
+                .and_then(|mac| mac.as_str()?.parse().ok());
+            Some(State {
+                mac,
+                pause,
+                is_outdated: false,
+            })
         };
         read().unwrap_or_default()
     }
@@ -448,9 +589,9 @@ impl Guest for Machine {
             "running" => Ok(()),
             "io-error" | "paused" | "postmigrate" => qmp.ask("cont", json!({})).map(drop),
             "suspended" => qmp.ask("system_wakeup", json!({})).map(drop),
-            other => {
-                Err(failed(format!("QEMU has halted the machine ({other}); stop it and start it again")))
-            }
+            other => Err(failed(format!(
+                "QEMU has halted the machine ({other}); stop it and start it again"
+            ))),
         }
     }
 
@@ -462,11 +603,17 @@ impl Guest for Machine {
     fn announce(&self) -> Result<(), Problem> {
         // QEMU sends RARP and asks the guest's driver for gratuitous ARP. It requires the timing
         // parameters, although a single round does not use them.
-        self.ask("announce-self", json!({"initial": 50, "step": 100, "max": 550, "rounds": 1})).map(drop)
+        self.ask(
+            "announce-self",
+            json!({"initial": 50, "step": 100, "max": 550, "rounds": 1}),
+        )
+        .map(drop)
     }
 
     fn set_mac(&self, _: Mac) -> Result<(), Problem> {
-        Err(invalid("a virtual machine gets a new MAC address at its next start"))
+        Err(invalid(
+            "a virtual machine gets a new MAC address at its next start",
+        ))
     }
 
     fn shut_down(&self, grace: Duration) -> bool {
@@ -478,7 +625,10 @@ impl Guest for Machine {
         let _killed_in_the_end = self.resume();
         while start.elapsed() < grace && !self.has_ended() {
             let _ended_or_busy = self.ask("system_powerdown", json!({}));
-            wait_for(POWER_BUTTON_INTERVAL.min(grace.saturating_sub(start.elapsed())), || self.has_ended());
+            wait_for(
+                POWER_BUTTON_INTERVAL.min(grace.saturating_sub(start.elapsed())),
+                || self.has_ended(),
+            );
         }
         self.has_ended()
     }
@@ -487,7 +637,11 @@ impl Guest for Machine {
         self.terminate(QUIT_TIMEOUT);
         self.process.kill();
         let has_ended = wait_for(KILL_TIMEOUT, || self.has_ended());
-        if has_ended { Ok(()) } else { Err(failed("QEMU was killed, but has not ended")) }
+        if has_ended {
+            Ok(())
+        } else {
+            Err(failed("QEMU was killed, but has not ended"))
+        }
     }
 
     fn has_ended(&self) -> bool {
@@ -496,8 +650,12 @@ impl Guest for Machine {
 
     fn open_isolated_network(&self, nic: &NicConfig) -> Result<OwnedFd, Problem> {
         let tap = ports::tap_name(&self.server_dir.name, 0);
-        self.process.in_network(|| private_link::open_isolated(&tap, nic))?;
-        self.process.network().map(OwnedFd::from).failed_to("find the machine's network")
+        self.process
+            .in_network(|| private_link::open_isolated(&tap, nic))?;
+        self.process
+            .network()
+            .map(OwnedFd::from)
+            .failed_to("find the machine's network")
     }
 
     fn restore_network(&self) -> Result<(), Problem> {
@@ -505,7 +663,9 @@ impl Guest for Machine {
     }
 
     fn processor_time(&self) -> Option<Duration> {
-        Some(Duration::from_millis(self.process.stat()?.cpu_ticks * TICK_MILLIS))
+        Some(Duration::from_millis(
+            self.process.stat()?.cpu_ticks * TICK_MILLIS,
+        ))
     }
 
     fn memory_bytes(&self) -> Option<u64> {
@@ -519,23 +679,35 @@ impl Guest for Machine {
     fn lower_priority(&self) {
         background::lower_weights(&jail::cgroup(&self.server_dir));
         // Also raise the threads' nice value, which applies if the machine has no cgroup.
-        let threads = std::fs::read_dir(self.process.path("task")).into_iter().flatten().flatten();
-        let ids = threads.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
+        let threads = std::fs::read_dir(self.process.path("task"))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let ids =
+            threads.filter_map(|entry| Pid::from_raw(entry.file_name().to_str()?.parse().ok()?));
         for id in ids {
             background::lower_thread(id);
         }
     }
 
     fn load(&self) -> Load {
-        Load { memory_bytes: self.process.resident_bytes(), processes: Vec::new() }
+        Load {
+            memory_bytes: self.process.resident_bytes(),
+            processes: Vec::new(),
+        }
     }
 
     fn recover(&self) {
         // Ceph may not know this client, so its host has to start the machine again.
-        if self.connect().and_then(|mut qmp| status(&mut qmp)).is_ok_and(|now| now == "prelaunch") {
+        if self
+            .connect()
+            .and_then(|mut qmp| status(&mut qmp))
+            .is_ok_and(|now| now == "prelaunch")
+        {
             return drop(self.kill());
         }
-        let _left_for_the_next_snapshot = self.connect().and_then(|mut qmp| qmp.close_passed_files());
+        let _left_for_the_next_snapshot =
+            self.connect().and_then(|mut qmp| qmp.close_passed_files());
         serial::recover(self);
         if let Err(problem) = migration::recover(self).and(agent::thaw(self)) {
             tracing::warn!("vps" = %self.server_dir.server, "cannot finish what an earlier service began: {problem}");

@@ -24,11 +24,14 @@ type Commit = fn(Draft, &[u8]) -> io::Result<()>;
 
 /// Reads a JSON file; `None` if the file does not exist.
 pub(crate) fn read<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, Problem> {
-    let parsed =
-        open_regular_file(path).and_then(contents).and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
+    let parsed = open_regular_file(path)
+        .and_then(contents)
+        .and_then(|bytes| Ok(serde_json::from_slice(&bytes)?));
     match parsed {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-        other => other.map(Some).failed_to(format_args!("read {}", path.display())),
+        other => other
+            .map(Some)
+            .failed_to(format_args!("read {}", path.display())),
     }
 }
 
@@ -51,20 +54,34 @@ pub(crate) fn replace_without_sync(path: &Path, value: &impl Serialize) -> Resul
 /// Writes a file without a sync, unless it already has these bytes: replacing a file can block on a
 /// busy disk.
 pub(crate) fn provide(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
-    if has_contents(path, bytes) { Ok(()) } else { replace_bytes(path, bytes, Draft::commit_without_sync) }
+    if has_contents(path, bytes) {
+        Ok(())
+    } else {
+        replace_bytes(path, bytes, Draft::commit_without_sync)
+    }
 }
 
 /// Writes and syncs a file, unless it already has these bytes.
 pub(crate) fn provide_synced(path: &Path, bytes: &[u8]) -> Result<(), Problem> {
-    if has_contents(path, bytes) { Ok(()) } else { write_bytes(path, bytes) }
+    if has_contents(path, bytes) {
+        Ok(())
+    } else {
+        write_bytes(path, bytes)
+    }
 }
 
 fn has_contents(path: &Path, bytes: &[u8]) -> bool {
-    open_regular_file(path).and_then(contents).is_ok_and(|found| found == bytes)
+    open_regular_file(path)
+        .and_then(contents)
+        .is_ok_and(|found| found == bytes)
 }
 
 fn replace(path: &Path, value: &impl Serialize, commit: Commit) -> Result<(), Problem> {
-    replace_bytes(path, &serde_json::to_vec(value).failed_to(format_args!("write {}", path.display()))?, commit)
+    replace_bytes(
+        path,
+        &serde_json::to_vec(value).failed_to(format_args!("write {}", path.display()))?,
+        commit,
+    )
 }
 
 fn replace_bytes(path: &Path, bytes: &[u8], commit: Commit) -> Result<(), Problem> {
@@ -89,7 +106,10 @@ pub(crate) fn open_regular_file(path: &Path) -> io::Result<File> {
 /// Reopens an `O_PATH` descriptor for reading, if it refers to a regular file.
 pub(crate) fn reopen_regular_file(found: &OwnedFd) -> io::Result<File> {
     if FileType::from_raw_mode(rustix::fs::fstat(found)?.st_mode) != FileType::RegularFile {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not a regular file"));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "it is not a regular file",
+        ));
     }
     File::open(path_of(found))
 }
@@ -103,7 +123,10 @@ pub(crate) fn path_of(file: &impl AsFd) -> PathBuf {
 pub(crate) fn contents(file: impl Read) -> io::Result<Vec<u8>> {
     let mut bytes = Vec::new();
     if file.take(MAX_BYTES + 1).read_to_end(&mut bytes)? as u64 > MAX_BYTES {
-        return Err(io::Error::new(io::ErrorKind::InvalidData, "it is larger than 4 MiB"));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidData,
+            "it is larger than 4 MiB",
+        ));
     }
     Ok(bytes)
 }
@@ -115,9 +138,13 @@ pub(crate) fn tail(path: &Path) -> String {
 
 /// The last `count` bytes of a file as text; empty if the file cannot be read.
 pub(crate) fn last_bytes(path: &Path, count: usize) -> String {
-    let Ok(mut file) = File::open(path) else { return String::new() };
+    let Ok(mut file) = File::open(path) else {
+        return String::new();
+    };
     let _shorter_than_that = file.seek(SeekFrom::End(-(count as i64)));
-    String::from_utf8_lossy(&contents(file).unwrap_or_default()).trim().to_owned()
+    String::from_utf8_lossy(&contents(file).unwrap_or_default())
+        .trim()
+        .to_owned()
 }
 
 /// Removes a file or a whole folder, if it exists. It follows no link.

@@ -27,7 +27,7 @@ use log_format::ids::RecoveryPointId;
 
 use self::call::Call;
 use self::failure::Failure;
-use self::location::{Location, Backend};
+use self::location::{Backend, Location};
 use self::locks::Locks;
 pub(crate) use self::snapshots::Backup;
 use self::snapshots::Listing;
@@ -42,7 +42,15 @@ const HOME_FOLDER: &str = "restic";
 const CACHE_FOLDER: &str = "cache";
 const ROOT_FOLDER: &str = "root";
 /// The entries that `restic init` creates in a folder, and those of a new file system.
-const REPOSITORY_ENTRIES: [&str; 7] = ["config", "data", "index", "keys", "locks", "snapshots", "lost+found"];
+const REPOSITORY_ENTRIES: [&str; 7] = [
+    "config",
+    "data",
+    "index",
+    "keys",
+    "locks",
+    "snapshots",
+    "lost+found",
+];
 
 /// A repository with a validated address. It lives for one request.
 pub(crate) struct Repository<'a> {
@@ -64,12 +72,17 @@ impl<'a> Repository<'a> {
         context: &'a CallContext,
     ) -> Result<Self, Problem> {
         let location = Location::parse(access)?;
-        let lacks =
-            |program, package| missing(format!("{program} is not installed; run `apt install {package}`"));
+        let lacks = |program, package| {
+            missing(format!(
+                "{program} is not installed; run `apt install {package}`"
+            ))
+        };
         let program = program::find("restic").ok_or_else(|| lacks("restic", "restic"))?;
         match &location.backend {
             Backend::Folder(folder) => check_folder(folder, service, pools)?,
-            Backend::Ssh(_) if !program::is_installed("ssh") => return Err(lacks("ssh", "openssh-client")),
+            Backend::Ssh(_) if !program::is_installed("ssh") => {
+                return Err(lacks("ssh", "openssh-client"));
+            }
             Backend::Ssh(host) | Backend::Web(host) => check_host(host)?,
         }
         let home = service.join(HOME_FOLDER);
@@ -80,29 +93,51 @@ impl<'a> Repository<'a> {
                 .create(home.join(name))
                 .failed_to("make restic's cache")?;
         }
-        Ok(Self { locks: Locks::of(&location.shown, &home)?, location, program, home, context })
+        Ok(Self {
+            locks: Locks::of(&location.shown, &home)?,
+            location,
+            program,
+            home,
+            context,
+        })
     }
 
     /// The backup with this id.
     pub(crate) fn find(&self, point: RecoveryPointId) -> Result<Backup, Problem> {
-        self.list(&snapshots::point_tag(point))?.backups.into_iter().next().ok_or_else(|| {
-            missing(format!("the repository {} has no backup {point}", quoted(&self.location.shown)))
-        })
+        self.list(&snapshots::point_tag(point))?
+            .backups
+            .into_iter()
+            .next()
+            .ok_or_else(|| {
+                missing(format!(
+                    "the repository {} has no backup {point}",
+                    quoted(&self.location.shown)
+                ))
+            })
     }
 
     /// restic's help for a command, which shows what this version can do.
     fn help(&self, command: &str) -> Result<String, Problem> {
-        program::run(program::command(&self.program).args(command.split(' ')).arg("--help"), self.context)
+        program::run(
+            program::command(&self.program)
+                .args(command.split(' '))
+                .arg("--help"),
+            self.context,
+        )
     }
 
     fn list(&self, tag: &str) -> Result<Listing, Failure> {
         let mut listing = None;
-        self.run(&Call::reading(&["snapshots", "--json", "--tag", tag]), &mut |line| {
-            if let Ok(found) = serde_json::from_slice::<Option<Vec<_>>>(line) {
-                listing = Some(Listing::of(&found.unwrap_or_default()));
-            }
-        })?;
-        Ok(listing.ok_or_else(|| failed("restic has printed no list of snapshots that can be read"))?)
+        self.run(
+            &Call::reading(&["snapshots", "--json", "--tag", tag]),
+            &mut |line| {
+                if let Ok(found) = serde_json::from_slice::<Option<Vec<_>>>(line) {
+                    listing = Some(Listing::of(&found.unwrap_or_default()));
+                }
+            },
+        )?;
+        Ok(listing
+            .ok_or_else(|| failed("restic has printed no list of snapshots that can be read"))?)
     }
 }
 
@@ -110,25 +145,46 @@ impl<'a> Repository<'a> {
 fn check_folder(folder: &Path, service: &Path, pools: Option<Vec<String>>) -> Result<(), Problem> {
     let shown = quoted(folder.display());
     let may_create = pools.is_some();
-    let taken = [pools.unwrap_or_default(), vec![service.display().to_string()]].concat();
+    let taken = [
+        pools.unwrap_or_default(),
+        vec![service.display().to_string()],
+    ]
+    .concat();
     let refuse = |why: &str| {
-        invalid(format!("{shown} {why}; name an empty folder that only root can change, such as /srv/restic"))
+        invalid(format!(
+            "{shown} {why}; name an empty folder that only root can change, such as /srv/restic"
+        ))
     };
     let flaw = |folder: &Path| folder_flaw(&folder.to_string_lossy(), &taken);
     if fs::symlink_metadata(folder).is_err() {
-        let Some(parent) = folder.parent().filter(|parent| may_create && parent.is_dir()) else {
+        let Some(parent) = folder
+            .parent()
+            .filter(|parent| may_create && parent.is_dir())
+        else {
             return Err(missing(format!(
                 "this host has no folder {shown}; a repository in a folder must be mounted at the same \
                  path on every host that uses it"
             )));
         };
-        flaw(parent).map_or(Ok(()), |why| Err(refuse(&format!("is in a folder that {why}"))))?;
-        DirBuilder::new().mode(0o700).create(folder).failed_to(format_args!("make {shown}"))?;
+        flaw(parent).map_or(Ok(()), |why| {
+            Err(refuse(&format!("is in a folder that {why}")))
+        })?;
+        DirBuilder::new()
+            .mode(0o700)
+            .create(folder)
+            .failed_to(format_args!("make {shown}"))?;
     }
     flaw(folder).map_or(Ok(()), |why| Err(refuse(why)))?;
     let is_repository = folder.join("config").is_file() && folder.join("keys").is_dir();
-    let mut entries = fs::read_dir(folder).failed_to(format_args!("read {shown}"))?.flatten();
-    if is_repository || entries.all(|entry| REPOSITORY_ENTRIES.iter().any(|name| entry.file_name() == *name))
+    let mut entries = fs::read_dir(folder)
+        .failed_to(format_args!("read {shown}"))?
+        .flatten();
+    if is_repository
+        || entries.all(|entry| {
+            REPOSITORY_ENTRIES
+                .iter()
+                .any(|name| entry.file_name() == *name)
+        })
     {
         return Ok(());
     }
@@ -138,7 +194,11 @@ fn check_folder(folder: &Path, service: &Path, pools: Option<Vec<String>>) -> Re
 /// Refuses a host that resolves to a forbidden address. restic reports a name that does not
 /// resolve.
 fn check_host(host: &str) -> Result<(), Problem> {
-    let mut addresses = (host, 0).to_socket_addrs().into_iter().flatten().map(|found| found.ip());
+    let mut addresses = (host, 0)
+        .to_socket_addrs()
+        .into_iter()
+        .flatten()
+        .map(|found| found.ip());
     addresses.find(|address| location::is_forbidden(*address)).map_or(Ok(()), |address| {
         Err(invalid(format!(
             "{} has the address {address}, which is link-local or reserved; name the backup server's own",

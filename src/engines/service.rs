@@ -23,26 +23,27 @@ mod checks;
 mod connection;
 mod counters;
 mod deadlines;
-mod exec;
 mod epochs;
+mod exec;
 mod fencing;
 mod files;
 mod filters;
-mod preflight;
 mod floods;
 mod gauges;
 mod health;
+mod health_checks;
 mod hooks;
 mod image_cache;
 mod images;
 mod leases;
 mod leftovers;
 mod limits;
+mod liveness;
 mod locks;
 mod migration;
 mod output;
 pub(crate) mod prefetch;
-mod health_checks;
+mod preflight;
 mod renewals;
 mod repository;
 mod requests;
@@ -63,7 +64,6 @@ mod test_call;
 mod toll_fraud;
 mod undoing;
 mod usage;
-mod liveness;
 mod volumes;
 mod wake;
 mod watchdog;
@@ -89,9 +89,10 @@ pub use self::deadlines::set_port_deadline;
 use self::epochs::Epochs;
 use self::filters::Filters;
 use self::floods::Floods;
-use self::leases::Leases;
-use self::locks::ServerLocks;
 use self::health_checks::{PrivateLinks, RunningChecks};
+use self::leases::Leases;
+use self::liveness::PoolChecks;
+use self::locks::ServerLocks;
 use self::renewals::Renewals;
 use self::routing::Router;
 use self::runs::Runs;
@@ -99,7 +100,6 @@ use self::session_limits::OpenSessions;
 use self::shares::Shares;
 use self::shutdown::Shutdown;
 use self::usage::Meters;
-use self::liveness::PoolChecks;
 use crate::engine::{Guest, ServerDir, ServerEngine};
 use crate::folder;
 use crate::lxc::Lxc;
@@ -125,7 +125,8 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(3_600);
 const NAT_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// The grace period for stopping a server at the host's shutdown, unless its lease sets one.
 const DEFAULT_GRACE_PERIOD: Duration = Duration::from_secs(60);
-const ENGINES: [(EngineKind, &dyn ServerEngine); 2] = [(EngineKind::Lxc, &Lxc), (EngineKind::Qemu, &Qemu)];
+const ENGINES: [(EngineKind, &dyn ServerEngine); 2] =
+    [(EngineKind::Lxc, &Lxc), (EngineKind::Qemu, &Qemu)];
 
 /// When the service ends.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -245,7 +246,10 @@ pub fn serve(directory: &Path, user: User, lifetime: Lifetime) -> Result<(), Pro
         sessions: OpenSessions::default(),
         imports: Imports::default(),
         manifests: shared::WaitingManifests::default(),
-        activity: Mutex::new(Activity { connections: 0, last: Instant::now() }),
+        activity: Mutex::new(Activity {
+            connections: 0,
+            last: Instant::now(),
+        }),
     });
     service.wipe_temporary_drafts();
     service.remove_archive_leftovers();
@@ -295,8 +299,10 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     let leases = Leases::open(&directory).ok();
     server_dirs.recover();
     let stop = |server_dir: &ServerDir| {
-        let grace =
-            leases.as_ref().and_then(|leases| leases.grace(server_dir.server)).unwrap_or(DEFAULT_GRACE_PERIOD);
+        let grace = leases
+            .as_ref()
+            .and_then(|leases| leases.grace(server_dir.server))
+            .unwrap_or(DEFAULT_GRACE_PERIOD);
         runs::remove_record(server_dir);
         let stopped = guest(server_dir).map(|guest| guest.stop(grace)).transpose();
         clean_up(server_dir);
@@ -304,20 +310,36 @@ pub fn stop_servers(directory: &Path) -> Result<(), Problem> {
     };
     let all = server_dirs.all();
     let stopped: Result<(), Problem> = thread::scope(|scope| {
-        let stops: Vec<_> = all.iter().map(|server_dir| scope.spawn(|| stop(server_dir))).collect();
-        stops.into_iter().filter_map(|stop| stop.join().ok()).collect()
+        let stops: Vec<_> = all
+            .iter()
+            .map(|server_dir| scope.spawn(|| stop(server_dir)))
+            .collect();
+        stops
+            .into_iter()
+            .filter_map(|stop| stop.join().ok())
+            .collect()
     });
-    let stopped = stopped.and(Pools::disconnect_images(&directory)).and(crate::fence_agent::end(&directory));
+    let stopped = stopped
+        .and(Pools::disconnect_images(&directory))
+        .and(crate::fence_agent::end(&directory));
     // Remove NAT last, since a telephone system unregisters from its carrier while it stops.
-    let nat_removed = Nat::new(&directory, &server_dirs.tag).remove().and(Router::open(&server_dirs).remove());
+    let nat_removed = Nat::new(&directory, &server_dirs.tag)
+        .remove()
+        .and(Router::open(&server_dirs).remove());
     // A server that could not be stopped keeps its filter.
     let stopped = stopped.and_then(|()| GuardTables::open(&directory, &server_dirs.tag).remove());
-    stopped.and_then(|()| Filters::new(&server_dirs).remove()).and(nat_removed).and(server_dirs.serve_dhcp())
+    stopped
+        .and_then(|()| Filters::new(&server_dirs).remove())
+        .and(nat_removed)
+        .and(server_dirs.serve_dhcp())
 }
 
 impl Service {
     fn accept(self: &Arc<Self>, listener: &UnixListener) {
-        let second = Timespec { tv_sec: 1, tv_nsec: 0 };
+        let second = Timespec {
+            tv_sec: 1,
+            tv_nsec: 0,
+        };
         if poll(&mut [PollFd::new(listener, PollFlags::IN)], Some(&second)) != Ok(1) {
             return;
         }
@@ -335,7 +357,10 @@ impl Service {
         let started = spawn_background(self, move |service| {
             connection::serve(service, stream);
             let mut activity = held(&service.activity);
-            *activity = Activity { connections: activity.connections - 1, last: Instant::now() };
+            *activity = Activity {
+                connections: activity.connections - 1,
+                last: Instant::now(),
+            };
         });
         activity.connections += usize::from(started.is_ok());
     }
@@ -346,13 +371,20 @@ impl Service {
             activity.connections <= self.sessions.sip_report_count()
                 && activity.last.elapsed() >= IDLE_TIMEOUT
         };
-        is_quiet && !self.leases.all().into_iter().any(|server| guest(&self.server_dirs.of(server)).is_some())
+        is_quiet
+            && !self
+                .leases
+                .all()
+                .into_iter()
+                .any(|server| guest(&self.server_dirs.of(server)).is_some())
     }
 
     fn watch_networks(self: &Arc<Self>) {
         loop {
             if let Err(problem) = self.guard.repair() {
-                tracing::warn!("cannot restore the rules that keep guests from the hosts: {problem}");
+                tracing::warn!(
+                    "cannot restore the rules that keep guests from the hosts: {problem}"
+                );
             }
             if let Err(problem) = self.nat.repair() {
                 tracing::warn!("cannot restore the rules for NAT: {problem}");
@@ -375,7 +407,10 @@ impl Service {
 
 impl ServerDirs {
     fn new(directory: &Path) -> Self {
-        let hash = ring::digest::digest(&ring::digest::SHA256, directory.as_os_str().as_encoded_bytes());
+        let hash = ring::digest::digest(
+            &ring::digest::SHA256,
+            directory.as_os_str().as_encoded_bytes(),
+        );
         Self {
             directory: directory.to_owned(),
             tag: HEXLOWER.encode(hash.as_ref()).chars().take(12).collect(),
@@ -383,20 +418,36 @@ impl ServerDirs {
     }
 
     fn of(&self, server: ServerId) -> ServerDir {
-        let folder = self.directory.join(folder::SERVERS).join(server.to_string());
-        ServerDir { server, folder, name: format!("palisade-{}-{server}", self.tag) }
+        let folder = self
+            .directory
+            .join(folder::SERVERS)
+            .join(server.to_string());
+        ServerDir {
+            server,
+            folder,
+            name: format!("palisade-{}-{server}", self.tag),
+        }
     }
 
     fn all(&self) -> Vec<ServerDir> {
-        let entries = fs::read_dir(self.directory.join(folder::SERVERS)).into_iter().flatten().flatten();
-        let ids: BTreeSet<_> =
-            entries.filter_map(|entry| ServerId::parse(entry.file_name().to_str()?)).collect();
+        let entries = fs::read_dir(self.directory.join(folder::SERVERS))
+            .into_iter()
+            .flatten()
+            .flatten();
+        let ids: BTreeSet<_> = entries
+            .filter_map(|entry| ServerId::parse(entry.file_name().to_str()?))
+            .collect();
         ids.into_iter().map(|server| self.of(server)).collect()
     }
 
     /// Serves DHCP to the machines that run now.
     fn serve_dhcp(&self) -> Result<(), Problem> {
-        dhcp::follow(&self.directory, || self.all().iter().filter_map(qemu::hardware::started_with).collect())
+        dhcp::follow(&self.directory, || {
+            self.all()
+                .iter()
+                .filter_map(qemu::hardware::started_with)
+                .collect()
+        })
     }
 
     /// Updates DHCP after a server has started or stopped. A failure is not fatal, since most
@@ -413,7 +464,9 @@ impl ServerDirs {
     fn recover(&self) {
         for server_dir in self.all() {
             qemu::reader::recover(&server_dir);
-            let Some(guest) = guest(&server_dir) else { continue };
+            let Some(guest) = guest(&server_dir) else {
+                continue;
+            };
             guest.recover();
             health::recover(&server_dir);
             if test_boot::is_test_boot(&server_dir)
@@ -433,7 +486,9 @@ fn engine(kind: EngineKind) -> &'static dyn ServerEngine {
 }
 
 fn guest(server_dir: &ServerDir) -> Option<Box<dyn Guest>> {
-    ENGINES.iter().find_map(|(_, engine)| engine.find(server_dir))
+    ENGINES
+        .iter()
+        .find_map(|(_, engine)| engine.find(server_dir))
 }
 
 fn clean_up(server_dir: &ServerDir) {
@@ -447,5 +502,8 @@ fn spawn_background(
     work: impl FnOnce(&Arc<Service>) + Send + 'static,
 ) -> Result<(), Problem> {
     let service = Arc::clone(service);
-    thread::Builder::new().spawn(move || work(&service)).map(drop).failed_to("start a thread")
+    thread::Builder::new()
+        .spawn(move || work(&service))
+        .map(drop)
+        .failed_to("start a thread")
 }

@@ -13,10 +13,13 @@ use crate::wire::Request;
 impl Client {
     /// Returns a connection on which the service has accepted this session.
     pub async fn open_session(&self, request: SessionRequest) -> Result<UnixStream, Problem> {
-        let opened = self.open_stream(&Request::Session(request)).await.unwrap_or_else(|error| {
-            let detail = format!("the engine service does not answer: {error}");
-            Err(Problem::new(ProblemCode::EnginesUnreachable, detail))
-        });
+        let opened = self
+            .open_stream(&Request::Session(request))
+            .await
+            .unwrap_or_else(|error| {
+                let detail = format!("the engine service does not answer: {error}");
+                Err(Problem::new(ProblemCode::EnginesUnreachable, detail))
+            });
         opened.map_err(advise_restart)
     }
 }

@@ -43,12 +43,29 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
     if fs::metadata(&log).is_ok_and(|found| found.len() > MAX_LOG_BYTES) {
         records::remove(&log).failed_to("remove the service's log")?;
     }
-    let output =
-        File::options().append(true).create(true).mode(0o600).open(&log).failed_to("open the service's log")?;
+    let output = File::options()
+        .append(true)
+        .create(true)
+        .mode(0o600)
+        .open(&log)
+        .failed_to("open the service's log")?;
     let mut command = Command::new("setsid");
-    command.arg(std::path::absolute(program).failed_to("find the program")?).current_dir("/");
-    command.args(["engines", "--until-idle", "--user", &uid.to_string(), "--directory"]).arg(&directory);
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(output);
+    command
+        .arg(std::path::absolute(program).failed_to("find the program")?)
+        .current_dir("/");
+    command
+        .args([
+            "engines",
+            "--until-idle",
+            "--user",
+            &uid.to_string(),
+            "--directory",
+        ])
+        .arg(&directory);
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(output);
     let mut child = command.spawn().failed_to("start the engine service")?;
     let mut has_failed = false;
     let answers = wait_for(START_TIMEOUT, || {
@@ -60,7 +77,11 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
     if answers && !has_failed {
         return Ok(child);
     }
-    let last_line = records::tail(&log).lines().last().unwrap_or_default().to_owned();
+    let last_line = records::tail(&log)
+        .lines()
+        .last()
+        .unwrap_or_default()
+        .to_owned();
     Err(Problem::new(
         ProblemCode::EnginesUnreachable,
         format!("the engine service did not start: {last_line}"),
@@ -71,9 +92,17 @@ pub fn spawn_child(program: &Path, client: &Client, uid: u32) -> Result<Child, P
 fn service_pid(directory: &Path) -> io::Result<u32> {
     let mut stream = UnixStream::connect(ShortPath::to(&wire::socket(directory))?)?;
     stream.set_read_timeout(Some(Duration::from_secs(10)))?;
-    writeln!(stream, "{}", serde_json::to_string(&Request::Execute(EngineRequest::Observe))?)?;
+    writeln!(
+        stream,
+        "{}",
+        serde_json::to_string(&Request::Execute(EngineRequest::Observe))?
+    )?;
     if BufReader::new(&stream).fill_buf()?.is_empty() {
         return Err(io::ErrorKind::UnexpectedEof.into());
     }
-    Ok(rustix::net::sockopt::socket_peercred(&stream)?.pid.as_raw_nonzero().get().unsigned_abs())
+    Ok(rustix::net::sockopt::socket_peercred(&stream)?
+        .pid
+        .as_raw_nonzero()
+        .get()
+        .unsigned_abs())
 }

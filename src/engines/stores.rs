@@ -156,7 +156,9 @@ pub trait VolumeStore: Send + Sync {
 
     /// The disks, as `major:minor`, on which a cgroup can limit the I/O of the pool's containers.
     fn devices(&self) -> Result<Vec<String>, Problem> {
-        Err(invalid("only a pool of btrfs does its I/O in the name of a container"))
+        Err(invalid(
+            "only a pool of btrfs does its I/O in the name of a container",
+        ))
     }
 
     /// The quotas of those of these servers that have a volume; none if the store has no quotas.
@@ -188,7 +190,12 @@ pub trait VolumeStore: Send + Sync {
 
     /// Begins a draft volume from the snapshot of an unpacked image, whose data the draft shares.
     /// Otherwise it works like [`Self::draft`].
-    fn draft_from_image(&self, server: ServerId, image: PointKey, context: &CallContext) -> Result<PathBuf, Problem> {
+    fn draft_from_image(
+        &self,
+        server: ServerId,
+        image: PointKey,
+        context: &CallContext,
+    ) -> Result<PathBuf, Problem> {
         self.draft(server, Some(image), context)
     }
 
@@ -227,18 +234,29 @@ pub trait VolumeStore: Send + Sync {
 
     /// Whether a volume still has the data of one of its snapshots; `false` if the store cannot
     /// tell. Writes since the first call of the same `round` may be missed.
-    fn is_unchanged(&self, _server: ServerId, _point: RecoveryPointId, _round: Timestamp) -> Result<bool, Problem> {
+    fn is_unchanged(
+        &self,
+        _server: ServerId,
+        _point: RecoveryPointId,
+        _round: Timestamp,
+    ) -> Result<bool, Problem> {
         Ok(false)
     }
 
     /// Calls `read` with a snapshot's files, without copying them. Other calls for the same server
     /// may wait meanwhile, so `read` must be quick.
-    fn read_snapshot(&self, server: ServerId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem>;
+    fn read_snapshot(
+        &self,
+        server: ServerId,
+        point: RecoveryPointId,
+        read: ReadFolder<'_>,
+    ) -> Result<(), Problem>;
 
     /// Removes a snapshot and any partly received copy. The same snapshot is refused afterwards.
     fn drop_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
         self.inbox().close(server, point)?;
-        self.remove_snapshot(server, point).inspect(|()| manifests::remove(&self.home(), server, Some(point)))
+        self.remove_snapshot(server, point)
+            .inspect(|()| manifests::remove(&self.home(), server, Some(point)))
     }
 
     /// The disk space that the volume uses. Counting may take long on a busy disk.
@@ -251,7 +269,13 @@ pub trait VolumeStore: Send + Sync {
     fn bases(&self, server: ServerId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
         let all = self.snapshots(server)?;
         let older = all.iter().take_while(|other| other.point != point).count();
-        Ok(all.iter().take(older).rev().chain(all.iter().skip(older + 1)).copied().collect())
+        Ok(all
+            .iter()
+            .take(older)
+            .rev()
+            .chain(all.iter().skip(older + 1))
+            .copied()
+            .collect())
     }
 
     /// Estimates the size of a stream, in bytes.
@@ -269,7 +293,12 @@ pub trait VolumeStore: Send + Sync {
     }
 
     /// Writes the stream of the snapshot that `header` names to `out`.
-    fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem>;
+    fn send(
+        &self,
+        header: &StreamHeader,
+        out: &mut dyn Write,
+        context: &CallContext,
+    ) -> Result<(), Problem>;
 
     /// Reads a stream, which may be hostile, and keeps its snapshot only if it is approved. The
     /// caller holds the snapshot's lock in the inbox.

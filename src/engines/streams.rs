@@ -5,13 +5,13 @@
 //! the log wants the snapshot. docs/internals/transfers.md has the protocol.
 
 mod base;
+mod fallback;
 mod frame;
+mod link_test;
 mod local;
 mod meter;
-mod link_test;
 mod rate;
 mod receiver;
-mod fallback;
 mod sender;
 mod service;
 mod source;
@@ -57,6 +57,9 @@ pub async fn copy(
 }
 
 fn timed_out(after: Duration) -> Problem {
-    let detail = format!("replication copy timeout: no acknowledged progress for {} s", after.as_secs());
+    let detail = format!(
+        "replication copy timeout: no acknowledged progress for {} s",
+        after.as_secs()
+    );
     Problem::new(ProblemCode::CopyTimeout, detail)
 }

@@ -40,7 +40,9 @@ impl WatchdogFeeder {
         let [limit, pid] = ["WATCHDOG_USEC", "WATCHDOG_PID"].map(|name| std::env::var(name).ok());
         if let Some(pause) = pause(limit.as_deref(), pid.as_deref(), std::process::id()) {
             let state = Arc::downgrade(&watchdog_feeder.0);
-            thread::Builder::new().name("pulse".to_owned()).spawn(move || feed(&state, pause))?;
+            thread::Builder::new()
+                .name("pulse".to_owned())
+                .spawn(move || feed(&state, pause))?;
         }
         Ok(watchdog_feeder)
     }
@@ -67,18 +69,27 @@ fn feed(state: &Weak<AtomicU8>, pause: Duration) {
 }
 
 fn take_progress(state: &AtomicU8) -> bool {
-    state.compare_exchange(PROGRESSED, STALLED, Ordering::Relaxed, Ordering::Relaxed) != Err(STALLED)
+    state.compare_exchange(PROGRESSED, STALLED, Ordering::Relaxed, Ordering::Relaxed)
+        != Err(STALLED)
 }
 
 /// The time between two pings; `None` if this process is not the watched one.
 fn pause(limit: Option<&str>, watched: Option<&str>, own_pid: u32) -> Option<Duration> {
-    let limit = limit?.parse().ok().filter(|micros| *micros > 0).map(Duration::from_micros)?;
-    watched.is_none_or(|watched| watched.parse() == Ok(own_pid)).then(|| limit / PINGS_PER_LIMIT)
+    let limit = limit?
+        .parse()
+        .ok()
+        .filter(|micros| *micros > 0)
+        .map(Duration::from_micros)?;
+    watched
+        .is_none_or(|watched| watched.parse() == Ok(own_pid))
+        .then(|| limit / PINGS_PER_LIMIT)
 }
 
 /// Sends lines of `NAME=VALUE` to systemd.
 pub fn notify(state: &str) {
-    let Some(name) = std::env::var_os("NOTIFY_SOCKET") else { return };
+    let Some(name) = std::env::var_os("NOTIFY_SOCKET") else {
+        return;
+    };
     let send = || -> io::Result<usize> {
         let address = match name.as_bytes().strip_prefix(b"@") {
             Some(name) => SocketAddr::from_abstract_name(name)?,
@@ -111,9 +122,15 @@ mod tests {
     #[test]
     fn only_the_watched_process_gives_signs() {
         for watched in [None, Some("7")] {
-            assert_eq!(pause(Some("20000000"), watched, 7), Some(Duration::from_secs(5)));
+            assert_eq!(
+                pause(Some("20000000"), watched, 7),
+                Some(Duration::from_secs(5))
+            );
         }
         assert_eq!(pause(Some("20000000"), Some("8"), 7), None);
-        assert_eq!([None, Some("0"), Some("soon")].map(|limit| pause(limit, None, 7)), [None; 3]);
+        assert_eq!(
+            [None, Some("0"), Some("soon")].map(|limit| pause(limit, None, 7)),
+            [None; 3]
+        );
     }
 }

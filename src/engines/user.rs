@@ -31,14 +31,27 @@ impl User {
     /// Finds a user by name or number.
     pub fn find(name: &str) -> Result<Self, Problem> {
         let number = |flag| {
-            let said = program::run(program::command("id").args([flag, "--", name]), &CallContext::default());
+            let said = program::run(
+                program::command("id").args([flag, "--", name]),
+                &CallContext::default(),
+            );
             said.ok().and_then(|text| text.trim().parse().ok())
         };
-        let uid = name.parse().ok().or_else(|| number("-u")).filter(|uid| *uid != u32::MAX);
+        let uid = name
+            .parse()
+            .ok()
+            .or_else(|| number("-u"))
+            .filter(|uid| *uid != u32::MAX);
         let uid = uid.ok_or_else(|| {
-            invalid(format!("{} is not a user of this machine; name one, such as palisade", quoted(name)))
+            invalid(format!(
+                "{} is not a user of this machine; name one, such as palisade",
+                quoted(name)
+            ))
         })?;
-        Ok(Self { uid, gid: number("-g").unwrap_or(NO_GROUP) })
+        Ok(Self {
+            uid,
+            gid: number("-g").unwrap_or(NO_GROUP),
+        })
     }
 
     /// Runs `work` with the rights of this user.
@@ -55,7 +68,9 @@ impl User {
         };
         thread::scope(|scope| {
             let thread = thread::Builder::new().spawn_scoped(scope, as_user)?;
-            thread.join().unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
+            thread
+                .join()
+                .unwrap_or_else(|_| Err(io::ErrorKind::Other.into()))
         })
     }
 
@@ -63,10 +78,20 @@ impl User {
     /// ends.
     pub(crate) fn command(self, name: &str) -> Command {
         let mut command = program::command("setpriv");
-        command.args([format!("--reuid={}", self.uid), format!("--regid={}", self.gid)]);
+        command.args([
+            format!("--reuid={}", self.uid),
+            format!("--regid={}", self.gid),
+        ]);
         // Changing the user clears the parent-death signal, so set it again.
         command
-            .args(["--clear-groups", "--no-new-privs", "--pdeathsig", "KILL", "--", name])
+            .args([
+                "--clear-groups",
+                "--no-new-privs",
+                "--pdeathsig",
+                "KILL",
+                "--",
+                name,
+            ])
             .current_dir("/");
         command
     }
@@ -89,7 +114,8 @@ impl User {
 
     /// Opens a file of an image with the rights of this user, and explains a failure.
     pub(crate) fn open_image(self, path: &Path) -> Result<File, Problem> {
-        self.open(path).map_err(|error| self.unreadable_image(path, &error))
+        self.open(path)
+            .map_err(|error| self.unreadable_image(path, &error))
     }
 
     /// Explains why this user could not open a file of an image.
@@ -97,7 +123,9 @@ impl User {
         let path = quoted(path.display());
         let uid = self.uid;
         if error.kind() == io::ErrorKind::PermissionDenied {
-            invalid(format!("the host's user ({uid}) may not read {path}; put the image where it may"))
+            invalid(format!(
+                "the host's user ({uid}) may not read {path}; put the image where it may"
+            ))
         } else {
             invalid(format!("cannot read {path} of the image: {error}"))
         }

@@ -34,9 +34,15 @@ pub(crate) struct ShortPath {
 
 impl ShortPath {
     pub(crate) fn to(socket: &Path) -> io::Result<Self> {
-        let (folder, name) = socket.parent().zip(socket.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
+        let (folder, name) = socket
+            .parent()
+            .zip(socket.file_name())
+            .ok_or(io::ErrorKind::InvalidInput)?;
         let folder = rustix::fs::open(folder, OFlags::PATH | OFlags::CLOEXEC, Mode::empty())?;
-        Ok(Self { path: crate::records::path_of(&folder).join(name), _folder: folder })
+        Ok(Self {
+            path: crate::records::path_of(&folder).join(name),
+            _folder: folder,
+        })
     }
 }
 

@@ -6,7 +6,10 @@
 //! in sled, ends the release build, so a mark beside the directory shows the next start that
 //! opening it failed.
 
-#![expect(clippy::disallowed_methods, reason = "this shell owns the directory of checkpoints")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell owns the directory of checkpoints"
+)]
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -96,7 +99,10 @@ impl Checkpoints {
     /// Opens the directory and restores the checkpoints. Never fails: unreadable checkpoints are
     /// removed, and the log is replayed instead.
     pub fn open(data: &Path) -> (Self, Folded) {
-        let mut checkpoints = Self { data: data.to_owned(), database: None };
+        let mut checkpoints = Self {
+            data: data.to_owned(),
+            database: None,
+        };
         checkpoints.remove_leftover(MAKING);
         checkpoints.remove_leftover(DISCARDED);
         if checkpoints.path(MARK).exists() {
@@ -125,9 +131,13 @@ impl Checkpoints {
     /// directory remains.
     pub fn save(&mut self, folded: &Folded) -> Result<(), CheckpointsError> {
         let making = self.path(MAKING);
-        let moved = |source| CheckpointsError::Replace { path: making.clone(), source };
+        let moved = |source| CheckpointsError::Replace {
+            path: making.clone(),
+            source,
+        };
         remove_directory(&making).map_err(moved)?;
-        let database = open_database(&making).ok_or_else(|| CheckpointsError::Closed(making.clone()))?;
+        let database =
+            open_database(&making).ok_or_else(|| CheckpointsError::Closed(making.clone()))?;
         let new = Parts::of::<ReadModels>(&making);
         let old = Parts::of::<ReadModels>(&self.path(DIRECTORY));
         new.link(&old, &folded.views.parts());
@@ -157,11 +167,16 @@ impl Checkpoints {
     /// Reads the projections' states from disk, or returns empty ones. Parts in `held` are already
     /// in memory, and are shared instead of read.
     pub fn read(&self, held: &[Part]) -> Folded {
-        Folded { model: self.restore(held), views: self.restore(held) }
+        Folded {
+            model: self.restore(held),
+            views: self.restore(held),
+        }
     }
 
     fn restore<P: Projection>(&self, held: &[Part]) -> P {
-        let Some(database) = &self.database else { return P::default() };
+        let Some(database) = &self.database else {
+            return P::default();
+        };
         let parts = Parts::of::<P>(&self.path(DIRECTORY));
         match panics::contain(|| get::<P>(database, &parts, held)) {
             Ok(Ok(Some(state))) => {
@@ -197,7 +212,11 @@ impl Checkpoints {
     fn remove_leftover(&self, name: &str) {
         let path = self.path(name);
         if path.exists()
-            && let Err(error) = if path.is_dir() { fs::remove_dir_all(&path) } else { fs::remove_file(&path) }
+            && let Err(error) = if path.is_dir() {
+                fs::remove_dir_all(&path)
+            } else {
+                fs::remove_file(&path)
+            }
         {
             tracing::warn!(path = %path.display(), %error, "old checkpoints cannot be removed; delete them");
         }
@@ -224,7 +243,10 @@ fn tree_of(name: &str, version: u32) -> String {
 fn open_database(path: &Path) -> Option<sled::Db> {
     // Turn sled's periodic flushes off. Each would empty the disk's cache, and all writers on that
     // disk would wait.
-    let config = sled::Config::new().path(path).cache_capacity(CACHE_BYTES).flush_every_ms(None);
+    let config = sled::Config::new()
+        .path(path)
+        .cache_capacity(CACHE_BYTES)
+        .flush_every_ms(None);
     let open = || {
         let mut opened = config.open();
         for _ in 0..LOCK_TRIES {
@@ -287,7 +309,12 @@ fn get<P: Projection>(
         return Ok(None);
     }
     let held: BTreeMap<PartName, &Part> = held.iter().map(|part| (part.name(), part)).collect();
-    let mut find = |name| held.get(&name).copied().cloned().or_else(|| parts.get(name));
+    let mut find = |name| {
+        held.get(&name)
+            .copied()
+            .cloned()
+            .or_else(|| parts.get(name))
+    };
     Ok(Some(Checkpoint::from_bytes(&bytes)?.open(&mut find)?))
 }
 

@@ -25,21 +25,35 @@ pub(crate) type ExemptNetworks = BTreeMap<IpNet, ExemptReason>;
 
 /// The configured networks, and this machine's current gateways and resolvers.
 pub(crate) fn exempt_networks(named: &BTreeSet<IpNet>) -> ExemptNetworks {
-    let files = ["/proc/net/route", "/proc/net/ipv6_route", "/etc/resolv.conf"].map(read);
+    let files = [
+        "/proc/net/route",
+        "/proc/net/ipv6_route",
+        "/etc/resolv.conf",
+    ]
+    .map(read);
     let [routes4, routes6, resolver] = &files;
     let found = gateways4(routes4)
         .chain(gateways6(routes6))
         .chain(resolvers(resolver))
         .take(MAX_FOUND)
-        .map(|address| (IpNet::from(projections::canonical(address)), ExemptReason::System));
-    let named = named.iter().map(|network| (*network, ExemptReason::Configuration));
+        .map(|address| {
+            (
+                IpNet::from(projections::canonical(address)),
+                ExemptReason::System,
+            )
+        });
+    let named = named
+        .iter()
+        .map(|network| (*network, ExemptReason::Configuration));
     found.chain(named).collect()
 }
 
 /// Reads a file lossily: invalid UTF-8 in the name of an interface or in a comment must not hide
 /// the other lines.
 fn read(path: &str) -> String {
-    config::text_file::decode(&std::fs::read(path).unwrap_or_default()).text.into_owned()
+    config::text_file::decode(&std::fs::read(path).unwrap_or_default())
+        .text
+        .into_owned()
 }
 
 /// The exempt networks without their reasons.
@@ -49,11 +63,19 @@ pub(crate) fn networks(exempt: &ExemptNetworks) -> BTreeSet<IpNet> {
 
 /// Finds the smallest exempt network that contains an address. An exemption for a session is
 /// temporary, so any other reason takes precedence.
-pub(crate) fn exemption_of(exempt: &ExemptNetworks, address: IpAddr) -> Option<(IpNet, &ExemptReason)> {
-    let holding = exempt.iter().filter(|(network, _)| network.contains(&address));
-    let order =
-        |(network, by): &(&IpNet, &ExemptReason)| (**by != ExemptReason::SignIn, network.prefix_len());
-    holding.max_by_key(order).map(|(network, by)| (*network, by))
+pub(crate) fn exemption_of(
+    exempt: &ExemptNetworks,
+    address: IpAddr,
+) -> Option<(IpNet, &ExemptReason)> {
+    let holding = exempt
+        .iter()
+        .filter(|(network, _)| network.contains(&address));
+    let order = |(network, by): &(&IpNet, &ExemptReason)| {
+        (**by != ExemptReason::SignIn, network.prefix_len())
+    };
+    holding
+        .max_by_key(order)
+        .map(|(network, by)| (*network, by))
 }
 
 /// The default gateways in `/proc/net/route`, which has hexadecimal numbers in native byte order.
@@ -62,7 +84,9 @@ fn gateways4(table: &str) -> impl Iterator<Item = IpAddr> {
         let mut fields = line.split_whitespace().skip(1);
         let destination = fields.next()?;
         let gateway = fields.next()?;
-        let gateway = u32::from_str_radix(gateway, 16).ok().filter(|gateway| *gateway != 0)?;
+        let gateway = u32::from_str_radix(gateway, 16)
+            .ok()
+            .filter(|gateway| *gateway != 0)?;
         (destination == "00000000").then(|| IpAddr::V4(Ipv4Addr::from(gateway.to_ne_bytes())))
     })
 }
@@ -79,9 +103,14 @@ pub(crate) fn connected() -> BTreeSet<IpNet> {
 fn connected4(table: &str) -> impl Iterator<Item = IpNet> {
     table.lines().skip(1).filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().take(8).collect();
-        let [_, destination, "00000000", _, _, _, _, mask] = fields.as_slice() else { return None };
-        let address =
-            |hex: &str| u32::from_str_radix(hex, 16).ok().map(|bits| Ipv4Addr::from(bits.to_ne_bytes()));
+        let [_, destination, "00000000", _, _, _, _, mask] = fields.as_slice() else {
+            return None;
+        };
+        let address = |hex: &str| {
+            u32::from_str_radix(hex, 16)
+                .ok()
+                .map(|bits| Ipv4Addr::from(bits.to_ne_bytes()))
+        };
         let length = u8::try_from(address(mask)?.to_bits().leading_ones()).ok()?;
         let network = ipnet::Ipv4Net::new(address(destination)?, length).ok()?;
         (length >= SHORTEST_V4_PREFIX).then_some(IpNet::V4(network))
@@ -93,9 +122,13 @@ fn connected4(table: &str) -> impl Iterator<Item = IpNet> {
 fn gateways6(table: &str) -> impl Iterator<Item = IpAddr> {
     table.lines().filter_map(|line| {
         let fields: Vec<&str> = line.split_whitespace().take(5).collect();
-        let [destination, length, _, _, gateway] = fields.as_slice() else { return None };
+        let [destination, length, _, _, gateway] = fields.as_slice() else {
+            return None;
+        };
         let is_default = *length == "00" && destination.bytes().all(|digit| digit == b'0');
-        let gateway = u128::from_str_radix(gateway, 16).ok().filter(|gateway| *gateway != 0)?;
+        let gateway = u128::from_str_radix(gateway, 16)
+            .ok()
+            .filter(|gateway| *gateway != 0)?;
         is_default.then(|| IpAddr::V6(Ipv6Addr::from_bits(gateway)))
     })
 }
@@ -103,7 +136,11 @@ fn gateways6(table: &str) -> impl Iterator<Item = IpAddr> {
 /// The name servers in `/etc/resolv.conf` (resolv.conf(5)). A zone after `%` is ignored.
 fn resolvers(file: &str) -> impl Iterator<Item = IpAddr> {
     file.lines().filter_map(|line| {
-        let address = line.trim().strip_prefix("nameserver")?.split_whitespace().next()?;
+        let address = line
+            .trim()
+            .strip_prefix("nameserver")?
+            .split_whitespace()
+            .next()?;
         address.split('%').next()?.parse().ok()
     })
 }
@@ -135,7 +172,12 @@ mod tests {
     fn connected_networks_are_those_without_a_gateway() {
         let hex = |address: [u8; 4]| format!("{:08X}", u32::from_ne_bytes(address));
         let line = |to, gateway, mask| {
-            format!("vmbr0\t{}\t{}\t0001\t0\t0\t0\t{}\t0\t0\t0\n", hex(to), hex(gateway), hex(mask))
+            format!(
+                "vmbr0\t{}\t{}\t0001\t0\t0\t0\t{}\t0\t0\t0\n",
+                hex(to),
+                hex(gateway),
+                hex(mask)
+            )
         };
         let table = [
             "Iface\tDestination\n".to_owned(),
@@ -144,7 +186,9 @@ mod tests {
             line([0; 4], [0; 4], [0; 4]),
             "broken\n".to_owned(),
         ];
-        let networks: Vec<String> = connected4(&table.concat()).map(|network| network.to_string()).collect();
+        let networks: Vec<String> = connected4(&table.concat())
+            .map(|network| network.to_string())
+            .collect();
         assert_eq!(networks, ["203.0.113.0/24"]);
     }
 
@@ -158,15 +202,23 @@ mod tests {
     fn what_is_named_is_always_there_and_the_smallest_network_says_why() {
         let network = |text: &str| text.parse::<IpNet>().unwrap();
         let mut exempt = exempt_networks(&BTreeSet::from([network("10.0.0.0/8")]));
-        exempt.insert(network("10.9.8.7/32"), ExemptReason::Name("trunk.example.net".to_owned()));
-        let why = |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
-        assert_eq!(why([10, 9, 8, 7]), Some(ExemptReason::Name("trunk.example.net".to_owned())));
+        exempt.insert(
+            network("10.9.8.7/32"),
+            ExemptReason::Name("trunk.example.net".to_owned()),
+        );
+        let why =
+            |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
+        assert_eq!(
+            why([10, 9, 8, 7]),
+            Some(ExemptReason::Name("trunk.example.net".to_owned()))
+        );
         assert_eq!(why([10, 9, 8, 8]), Some(ExemptReason::Configuration));
         assert_eq!(why([203, 0, 113, 1]), None);
         for signed_in in [[10, 9, 8, 9], [203, 0, 113, 1]] {
             exempt.insert(IpNet::from(IpAddr::from(signed_in)), ExemptReason::SignIn);
         }
-        let why = |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
+        let why =
+            |address: [u8; 4]| exemption_of(&exempt, address.into()).map(|(_, by)| by.clone());
         assert_eq!(why([10, 9, 8, 9]), Some(ExemptReason::Configuration));
         assert_eq!(why([203, 0, 113, 1]), Some(ExemptReason::SignIn));
         assert!(networks(&exempt).contains(&network("10.0.0.0/8")));

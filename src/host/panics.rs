@@ -25,7 +25,8 @@ pub fn abort_on_panic() {
             return MESSAGE.set(message(panic));
         }
         print(panic);
-        if std::thread::current().name() != Some(BLOCKING_THREAD) && !api::is_serving_a_connection() {
+        if std::thread::current().name() != Some(BLOCKING_THREAD) && !api::is_serving_a_connection()
+        {
             std::process::abort();
         }
     }));
@@ -40,7 +41,15 @@ pub(crate) fn contain<T>(work: impl FnOnce() -> T) -> Result<T, String> {
 }
 
 fn message(panic: &PanicHookInfo<'_>) -> String {
-    let location = panic.location().map(ToString::to_string).unwrap_or_default();
-    let text: String = panic.payload_as_str().unwrap_or_default().chars().take(MAX_MESSAGE).collect();
+    let location = panic
+        .location()
+        .map(ToString::to_string)
+        .unwrap_or_default();
+    let text: String = panic
+        .payload_as_str()
+        .unwrap_or_default()
+        .chars()
+        .take(MAX_MESSAGE)
+        .collect();
     format!("{location}: {text}")
 }

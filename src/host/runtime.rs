@@ -19,12 +19,12 @@
 mod api_backend;
 mod api_server;
 mod audit_log;
+pub(crate) mod background_tasks;
 mod clocks;
 mod cluster_view;
 mod compute;
 pub mod confinement;
 mod driver;
-mod resource_metrics;
 mod firewall;
 mod handle;
 mod hangups;
@@ -38,8 +38,10 @@ mod machine;
 mod metrics;
 pub mod notify;
 mod peers;
+mod priority_spawner;
 mod recent_registrations;
 mod reload;
+mod resource_metrics;
 mod restore;
 mod runner;
 pub(crate) mod secrets;
@@ -49,9 +51,7 @@ mod start;
 mod state;
 pub mod storage;
 mod supervisor;
-pub(crate) mod background_tasks;
 mod twin;
-mod priority_spawner;
 mod workers;
 
 use std::io::{self, ErrorKind};
@@ -69,11 +69,11 @@ use tokio::runtime::Runtime;
 
 pub use self::firewall::layout::{layout as firewall_layout, suited_to_bridges};
 use self::hangups::{Hangup, Hangups};
+use self::priority_spawner::PrioritySpawner;
 use self::reload::Reloader;
 pub use self::sensing::coverage::no_report;
 use self::start::Host;
 use self::storage::data_dir::DataDirectory;
-use self::priority_spawner::PrioritySpawner;
 use self::workers::role::WorkerRole;
 pub use self::workers::worker::COMMAND as WORKER;
 use self::workers::{Workers, launcher};
@@ -107,13 +107,15 @@ pub fn run(
     sensing::sensor::check(config)?;
     let workers = Workers::launch(config).context("start the launcher of workers")?;
     let rights = confinement::host::rights(config, log_file);
-    let (priority_spawner, process) = PrioritySpawner::across(|| confinement::confine("host".to_owned(), &rights))?;
+    let (priority_spawner, process) =
+        PrioritySpawner::across(|| confinement::confine("host".to_owned(), &rights))?;
     workers.note(process);
     let tokio = start_tokio()?;
     // SIGHUP would end the process, so it is caught before the start, which may take long.
     let hangups = Hangups::listen(&tokio)?;
     let reloader = Reloader::new(config);
-    let watchdog_feeder = WatchdogFeeder::start().context("start the thread that feeds the watchdog")?;
+    let watchdog_feeder =
+        WatchdogFeeder::start().context("start the thread that feeds the watchdog")?;
     supervisor::status("reading the log");
     let company = company.map(|company| tokio.spawn(company));
     let mut host = Host::start(config, &tokio, &workers, priority_spawner, files)?;
@@ -126,10 +128,12 @@ pub fn run(
     announce(&console, &host.http_server)?;
     supervisor::ready(&console);
     tracing::info!(host = %config.host, name = config.name, "serves");
-    let ended = tokio.block_on(host.wait_for_end(hangups, &workers, &watchdog_feeder, |host| {
-        reopen_log();
-        reloader.reload(host);
-    }));
+    let ended = tokio.block_on(
+        host.wait_for_end(hangups, &workers, &watchdog_feeder, |host| {
+            reopen_log();
+            reloader.reload(host);
+        }),
+    );
     watchdog_feeder.disarm();
     let stopped = host.stop(tokio);
     workers.end();
@@ -140,16 +144,26 @@ pub fn run(
 /// blocking work and get the name for that.
 fn start_tokio() -> io::Result<Runtime> {
     let started = AtomicUsize::new(0);
-    let name =
-        move || if started.fetch_add(1, Ordering::Relaxed) < ASYNC_THREADS { "tasks" } else { panics::BLOCKING_THREAD };
+    let name = move || {
+        if started.fetch_add(1, Ordering::Relaxed) < ASYNC_THREADS {
+            "tasks"
+        } else {
+            panics::BLOCKING_THREAD
+        }
+    };
     let mut builder = tokio::runtime::Builder::new_multi_thread();
-    builder.worker_threads(ASYNC_THREADS).thread_name_fn(move || name().to_owned()).enable_all().build()
+    builder
+        .worker_threads(ASYNC_THREADS)
+        .thread_name_fn(move || name().to_owned())
+        .enable_all()
+        .build()
 }
 
 /// Runs a worker of a host: `palisade worker ROLE`, or `palisade worker launcher ROLE...`.
 pub fn work(arguments: &[String]) -> anyhow::Result<()> {
-    let is_closed =
-        |error: &io::Error| [ErrorKind::BrokenPipe, ErrorKind::UnexpectedEof].contains(&error.kind());
+    let is_closed = |error: &io::Error| {
+        [ErrorKind::BrokenPipe, ErrorKind::UnexpectedEof].contains(&error.kind())
+    };
     match run_worker(arguments) {
         // The host has closed the channel because it no longer needs this worker.
         Err(error) if error.downcast_ref().is_some_and(is_closed) => Ok(()),
@@ -158,8 +172,9 @@ pub fn work(arguments: &[String]) -> anyhow::Result<()> {
 }
 
 fn run_worker(arguments: &[String]) -> anyhow::Result<()> {
-    let role =
-        |argument: &String| WorkerRole::from_argument(argument).context("only `palisade serve` starts workers");
+    let role = |argument: &String| {
+        WorkerRole::from_argument(argument).context("only `palisade serve` starts workers")
+    };
     match arguments {
         [name, roles @ ..] if name == launcher::NAME => {
             launcher::run(&roles.iter().map(role).collect::<Result<Vec<_>, _>>()?)
@@ -216,10 +231,20 @@ impl Host {
 
     /// If this host is the leader, returns another host that could take over.
     fn successor(&self) -> Option<HostId> {
-        let overview = self.handle.overview().clone().filter(|overview| overview.leader == Some(overview.host))?;
+        let overview = self
+            .handle
+            .overview()
+            .clone()
+            .filter(|overview| overview.leader == Some(overview.host))?;
         let views = self.handle.views();
-        let is_successor = |host: &&HostOverview| host.host != overview.host && host.role == Some(Role::Follower);
-        overview.hosts.iter().filter(is_successor).map(|host| host.host).find(|host| !views.hosts.is_witness(*host))
+        let is_successor =
+            |host: &&HostOverview| host.host != overview.host && host.role == Some(Role::Follower);
+        overview
+            .hosts
+            .iter()
+            .filter(is_successor)
+            .map(|host| host.host)
+            .find(|host| !views.hosts.is_witness(*host))
     }
 
     /// Hands leadership to a host that answers, so that a planned stop costs the others no

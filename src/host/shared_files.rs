@@ -78,7 +78,11 @@ pub enum SharedFileError {
 
 impl SharedFiles {
     pub fn open(data: &Path) -> Self {
-        Self { folder: data.join(FOLDER), limits: SpaceLimits::default(), writing: Mutex::default() }
+        Self {
+            folder: data.join(FOLDER),
+            limits: SpaceLimits::default(),
+            writing: Mutex::default(),
+        }
     }
 
     /// Stores a file durably. A file that exists already is only marked as new.
@@ -91,10 +95,14 @@ impl SharedFiles {
         if self.get(file.digest).is_ok() {
             let kept = File::options().append(true).open(self.path(file.digest));
             let touched = kept.and_then(|kept| kept.set_modified(std::time::SystemTime::now()));
-            return touched.map(|()| file).map_err(self.failed("renew", file.digest));
+            return touched
+                .map(|()| file)
+                .map_err(self.failed("renew", file.digest));
         }
         self.check_space(file.size)?;
-        self.write(file.digest, bytes).map(|()| file).map_err(self.failed("write", file.digest))
+        self.write(file.digest, bytes)
+            .map(|()| file)
+            .map_err(self.failed("write", file.digest))
     }
 
     /// Reads a file and verifies it against the hash in its name. A damaged file is removed.
@@ -119,7 +127,12 @@ impl SharedFiles {
     }
 
     /// Reads a part of a file for another host, which checks the whole file.
-    pub fn part(&self, digest: FileDigest, offset: u64, most: usize) -> Result<Vec<u8>, SharedFileError> {
+    pub fn part(
+        &self,
+        digest: FileDigest,
+        offset: u64,
+        most: usize,
+    ) -> Result<Vec<u8>, SharedFileError> {
         let path = self.path(digest);
         let read = || {
             let file = File::open(&path)?;
@@ -141,19 +154,29 @@ impl SharedFiles {
         let names: BTreeSet<String> = named.iter().map(FileDigest::to_string).collect();
         let _one = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let is_over = |entry: &DirEntry| {
-            let age = entry.metadata().and_then(|found| found.modified()).map(|at| at.elapsed());
-            let is_named = entry.file_name().to_str().is_some_and(|name| names.contains(name));
+            let age = entry
+                .metadata()
+                .and_then(|found| found.modified())
+                .map(|at| at.elapsed());
+            let is_named = entry
+                .file_name()
+                .to_str()
+                .is_some_and(|name| names.contains(name));
             // A file with a modification time in the future is kept, since the clock was set back.
             !is_named && age.is_ok_and(|age| age.is_ok_and(|age| age > UNREFERENCED_FOR))
         };
         let over = self.entries().filter(is_over);
-        over.filter(|entry| fs::remove_file(entry.path()).is_ok()).count()
+        over.filter(|entry| fs::remove_file(entry.path()).is_ok())
+            .count()
     }
 
     fn check_space(&self, more: u64) -> Result<(), SharedFileError> {
-        let sizes = self.entries().filter_map(|entry| Some(entry.metadata().ok()?.len()));
-        let (files, bytes) =
-            sizes.fold((0, 0_u64), |(files, all), size| (files + 1, all.saturating_add(size)));
+        let sizes = self
+            .entries()
+            .filter_map(|entry| Some(entry.metadata().ok()?.len()));
+        let (files, bytes) = sizes.fold((0, 0_u64), |(files, all), size| {
+            (files + 1, all.saturating_add(size))
+        });
         if files >= MAX_FILES || bytes.saturating_add(more) > MAX_BYTES {
             return Err(SharedFileError::Full { files, bytes });
         }
@@ -173,16 +196,27 @@ impl SharedFiles {
     }
 
     fn entries(&self) -> impl Iterator<Item = DirEntry> {
-        fs::read_dir(&self.folder).into_iter().flatten().filter_map(Result::ok)
+        fs::read_dir(&self.folder)
+            .into_iter()
+            .flatten()
+            .filter_map(Result::ok)
     }
 
     pub(crate) fn path(&self, digest: FileDigest) -> PathBuf {
         self.folder.join(hex(&digest.get()))
     }
 
-    fn failed(&self, operation: &'static str, digest: FileDigest) -> impl FnOnce(io::Error) -> SharedFileError {
+    fn failed(
+        &self,
+        operation: &'static str,
+        digest: FileDigest,
+    ) -> impl FnOnce(io::Error) -> SharedFileError {
         let path = self.path(digest);
-        move |source| SharedFileError::Io { operation, path, source }
+        move |source| SharedFileError::Io {
+            operation,
+            path,
+            source,
+        }
     }
 }
 
@@ -191,10 +225,14 @@ mod tests {
     use super::*;
 
     fn scratch(name: &str) -> (PathBuf, SharedFiles) {
-        let path = std::env::temp_dir().join(format!("palisade-shared-{}-{name}", std::process::id()));
+        let path =
+            std::env::temp_dir().join(format!("palisade-shared-{}-{name}", std::process::id()));
         let _ = fs::remove_dir_all(&path); // Of an earlier run.
         fs::create_dir_all(&path).unwrap();
-        let files = SharedFiles { limits: SpaceLimits::NONE, ..SharedFiles::open(&path) };
+        let files = SharedFiles {
+            limits: SpaceLimits::NONE,
+            ..SharedFiles::open(&path)
+        };
         (path, files)
     }
 
@@ -204,12 +242,22 @@ mod tests {
         let file = files.put(b"a list").unwrap();
         assert_eq!(files.put(b"a list").unwrap(), file);
         assert_eq!(file, SharedFile::of(b"a list"));
-        assert_eq!(SharedFiles::open(&path).get(file.digest).unwrap(), b"a list");
+        assert_eq!(
+            SharedFiles::open(&path).get(file.digest).unwrap(),
+            b"a list"
+        );
         assert_eq!(files.part(file.digest, 2, 3).unwrap(), b"lis");
         assert_eq!(files.part(file.digest, 6, 3).unwrap(), b"");
-        assert_eq!(files.part(file.digest, 99, 3).unwrap(), b"", "beyond its end");
+        assert_eq!(
+            files.part(file.digest, 99, 3).unwrap(),
+            b"",
+            "beyond its end"
+        );
         let other = SharedFile::of(b"another");
-        assert!(matches!(files.part(other.digest, 0, 3), Err(SharedFileError::Missing(_))));
+        assert!(matches!(
+            files.part(other.digest, 0, 3),
+            Err(SharedFileError::Missing(_))
+        ));
         fs::remove_dir_all(path).unwrap();
     }
 
@@ -219,8 +267,13 @@ mod tests {
         let file = files.put(b"a list").unwrap();
         fs::write(files.path(file.digest), "A list").unwrap();
         assert!(files.has(&file));
-        assert!(matches!(files.get(file.digest), Err(SharedFileError::Damaged(_))));
-        assert!(!files.has(&file) && matches!(files.get(file.digest), Err(SharedFileError::Missing(_))));
+        assert!(matches!(
+            files.get(file.digest),
+            Err(SharedFileError::Damaged(_))
+        ));
+        assert!(
+            !files.has(&file) && matches!(files.get(file.digest), Err(SharedFileError::Missing(_)))
+        );
         fs::remove_dir_all(path).unwrap();
     }
 
@@ -230,11 +283,21 @@ mod tests {
         let put = |text: &str, age: u64| {
             let file = files.put(text.as_bytes()).unwrap();
             let at = std::time::SystemTime::now() - Duration::from_secs(age);
-            File::options().append(true).open(files.path(file.digest)).unwrap().set_modified(at).unwrap();
+            File::options()
+                .append(true)
+                .open(files.path(file.digest))
+                .unwrap()
+                .set_modified(at)
+                .unwrap();
             file
         };
-        let [named, old, fresh, again] = [("named", 9_000), ("old", 9_000), ("fresh", 0), ("again", 9_000)]
-            .map(|(text, age)| put(text, age));
+        let [named, old, fresh, again] = [
+            ("named", 9_000),
+            ("old", 9_000),
+            ("fresh", 0),
+            ("again", 9_000),
+        ]
+        .map(|(text, age)| put(text, age));
         files.put(b"again").unwrap();
         assert_eq!(files.keep_only(&BTreeSet::from([named.digest])), 1);
         assert!(files.has(&named) && !files.has(&old) && files.has(&fresh) && files.has(&again));
@@ -244,17 +307,38 @@ mod tests {
     #[test]
     fn number_size_and_disk_space_are_limited() {
         let (path, files) = scratch("bounds");
-        assert!(matches!(files.put(&vec![0; MAX_FILE_BYTES + 1]), Err(SharedFileError::TooLarge(_))));
+        assert!(matches!(
+            files.put(&vec![0; MAX_FILE_BYTES + 1]),
+            Err(SharedFileError::TooLarge(_))
+        ));
         for number in 0..MAX_FILES {
             fs::create_dir_all(&files.folder).unwrap();
             fs::write(files.folder.join(number.to_string()), "").unwrap();
         }
         let refused = files.put(b"one more").unwrap_err();
-        assert!(matches!(refused, SharedFileError::Full { files: MAX_FILES, .. }), "{refused}");
-        let low = SpaceLimits { low_bytes: u64::MAX, ..SpaceLimits::NONE };
+        assert!(
+            matches!(
+                refused,
+                SharedFileError::Full {
+                    files: MAX_FILES,
+                    ..
+                }
+            ),
+            "{refused}"
+        );
+        let low = SpaceLimits {
+            low_bytes: u64::MAX,
+            ..SpaceLimits::NONE
+        };
         let (path_low, files) = scratch("low");
-        let files = SharedFiles { limits: low, ..files };
-        assert!(matches!(files.put(b"one"), Err(SharedFileError::DiskLow(_))));
+        let files = SharedFiles {
+            limits: low,
+            ..files
+        };
+        assert!(matches!(
+            files.put(b"one"),
+            Err(SharedFileError::DiskLow(_))
+        ));
         fs::remove_dir_all(path).unwrap();
         fs::remove_dir_all(path_low).unwrap();
     }

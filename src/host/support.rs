@@ -3,7 +3,10 @@
 //! Support is often needed while the host or its cluster is down. So `palisade support` leaves each
 //! note as a file in the data directory, and the host submits it when it can.
 
-#![expect(clippy::disallowed_methods, reason = "this shell keeps files of the data directory")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell keeps files of the data directory"
+)]
 
 use std::fs;
 use std::io::ErrorKind;
@@ -13,7 +16,8 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, ensure};
 use log_format::disk::{Disk, StdDisk};
 use log_format::event::{
-    Actor, CallerIdentified, ChangeRequested, Credential, CredentialKind, HttpRequest, RequestNoted, Text,
+    Actor, CallerIdentified, ChangeRequested, Credential, CredentialKind, HttpRequest,
+    RequestNoted, Text,
 };
 use log_format::ids::{CommandId, CredentialId};
 use log_format::time::Timestamp;
@@ -89,13 +93,22 @@ impl Note {
         };
         // The note counts as made with the local token, since both prove access to the data
         // directory.
-        let credential =
-            Credential { kind: CredentialKind::LocalToken, id: CredentialId::default(), address: self.from };
+        let credential = Credential {
+            kind: CredentialKind::LocalToken,
+            id: CredentialId::default(),
+            address: self.from,
+        };
         RequestNoted {
             at: self.at,
             address: self.from,
-            requested: Some(ChangeRequested { by: Actor::Administrator(text(&self.by)), credential }),
-            caller: CallerIdentified { request: Some(Box::new(request)), ..CallerIdentified::default() },
+            requested: Some(ChangeRequested {
+                by: Actor::Administrator(text(&self.by)),
+                credential,
+            }),
+            caller: CallerIdentified {
+                request: Some(Box::new(request)),
+                ..CallerIdentified::default()
+            },
             status: 200,
             code: Text::default(),
             left_out: 0,
@@ -111,7 +124,10 @@ pub(crate) fn waiting(data: &Path) -> anyhow::Result<Vec<PathBuf>> {
         entries => entries.with_context(|| format!("list {}", folder.display()))?,
     };
     let files = entries.flatten().map(|entry| entry.path());
-    let notes = files.filter(|file| file.extension().is_some_and(|extension| extension == "json"));
+    let notes = files.filter(|file| {
+        file.extension()
+            .is_some_and(|extension| extension == "json")
+    });
     let mut notes: Vec<PathBuf> = notes.take(2 * MAX_WAITING).collect();
     notes.sort_unstable();
     Ok(notes)

@@ -77,7 +77,10 @@ impl Node {
         self.behind.take_if(|behind| *behind <= self.applied);
         if !changes.is_empty() {
             // One output for all entries: the firewall's thread is woken once.
-            outputs.push(Output::Firewall { changes, upto: self.applied });
+            outputs.push(Output::Firewall {
+                changes,
+                upto: self.applied,
+            });
         }
         if from < self.applied {
             self.note_applied(outputs);
@@ -87,7 +90,9 @@ impl Node {
     /// Runs the steps that wait for folded entries: reports the applied index and the members, and
     /// answers commands and reads.
     pub(super) fn note_applied(&mut self, outputs: &mut Vec<Output>) {
-        outputs.push(Output::Applied { index: self.applied });
+        outputs.push(Output::Applied {
+            index: self.applied,
+        });
         self.report_members(outputs);
         self.settle(outputs);
         self.finish_reads(outputs);
@@ -130,8 +135,7 @@ impl Node {
     }
 
     fn apply_envelope(&mut self, index: LogIndex, envelope: &Envelope) -> FirewallChange {
-        let span =
-            tracing::debug_span!("apply", host = %self.identity.host, %index, command_id = %envelope.command);
+        let span = tracing::debug_span!("apply", host = %self.identity.host, %index, command_id = %envelope.command);
         let _entered = span.enter();
         // Restored states may be at different entries, so each folds only what it lacks.
         let (model_from, views_from) = self.restored;
@@ -139,10 +143,14 @@ impl Node {
             self.model.evolve(index, envelope);
         }
         if views_from < index {
-            self.views.write().unwrap_or_else(PoisonError::into_inner).evolve(index, envelope);
+            self.views
+                .write()
+                .unwrap_or_else(PoisonError::into_inner)
+                .evolve(index, envelope);
         }
         for recorded in &envelope.events {
-            self.tracker.note_event(&recorded.event, index, self.identity.host);
+            self.tracker
+                .note_event(&recorded.event, index, self.identity.host);
             log_fact(&recorded.event);
         }
         firewall::changes_of(envelope, &self.model, self.identity.host)
@@ -152,7 +160,11 @@ impl Node {
     /// that was proposed there in another term has been overwritten.
     fn answer_waiting(&mut self, index: LogIndex, term: Term, outputs: &mut Vec<Output>) {
         for (expected, requester) in self.waiting.remove(&index).unwrap_or_default() {
-            let outcome = if expected == term { Outcome::Committed { index } } else { Outcome::Unknown };
+            let outcome = if expected == term {
+                Outcome::Committed { index }
+            } else {
+                Outcome::Unknown
+            };
             self.answer(requester, outcome, outputs);
         }
     }

@@ -8,8 +8,16 @@
 fn main() -> Result<(), Box<dyn std::error::Error>> {
     println!("cargo::rerun-if-changed=proto/host.proto");
     let out = std::env::var("OUT_DIR")?;
-    let customize = protobuf_codegen_pure::Customize { gen_mod_rs: Some(true), ..Default::default() };
+    let customize = protobuf_codegen_pure::Customize {
+        gen_mod_rs: Some(true),
+        ..Default::default()
+    };
     let mut generator = protobuf_codegen_pure::Codegen::new();
-    generator.out_dir(&out).input("proto/host.proto").include("proto").customize(customize).run()?;
+    generator
+        .out_dir(&out)
+        .input("proto/host.proto")
+        .include("proto")
+        .customize(customize)
+        .run()?;
     Ok(())
 }

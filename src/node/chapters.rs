@@ -27,8 +27,8 @@ use consensus::core::{Input as CoreInput, SnapshotPoint};
 use log_format::chapter::{self, ChapterError};
 use log_format::disk::Disk;
 use log_format::event::{
-    Actor, AttackCount, ChapterEvent, ChapterSealed, Event, HostEvent, HostKeyAnnounced, HostSwitched,
-    SealWitnessed,
+    Actor, AttackCount, ChapterEvent, ChapterSealed, Event, HostEvent, HostKeyAnnounced,
+    HostSwitched, SealWitnessed,
 };
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::merkle::Hash;
@@ -175,7 +175,9 @@ impl ChapterTracker {
     }
 
     fn last(&self) -> LogIndex {
-        self.seals.last().map_or(LogIndex::default(), |seal| seal.last.index)
+        self.seals
+            .last()
+            .map_or(LogIndex::default(), |seal| seal.last.index)
     }
 
     fn get(&self, chapter: ChapterNumber) -> Option<&Seal> {
@@ -185,7 +187,11 @@ impl ChapterTracker {
 
     fn counts_of(&self, chapter: ChapterNumber) -> Option<&Vec<AttackCount>> {
         let (counted, counts) = self.counting.as_ref()?;
-        if *counted == chapter { counts.as_ref() } else { None }
+        if *counted == chapter {
+            counts.as_ref()
+        } else {
+            None
+        }
     }
 
     /// Sets the size of the entries that were already folded after the last cut.
@@ -213,7 +219,9 @@ impl ChapterTracker {
             Event::Host(HostEvent::KeyAnnounced(said)) if said.host == this_host => {
                 self.submit_after = Duration::ZERO
             }
-            Event::Host(HostEvent::Switched(said)) if said.host == this_host => self.submit_after = Duration::ZERO,
+            Event::Host(HostEvent::Switched(said)) if said.host == this_host => {
+                self.submit_after = Duration::ZERO
+            }
             Event::Chapter(_)
             | Event::Attack(_)
             | Event::Denylist(_)
@@ -234,15 +242,24 @@ impl ChapterTracker {
     /// with erased data.
     fn new_base(&self, erased: LogIndex, applied: LogIndex) -> LogPosition {
         let compared = self.compared();
-        let newest = compared.last().map_or(LogIndex::default(), |seal| seal.last.index);
+        let newest = compared
+            .last()
+            .map_or(LogIndex::default(), |seal| seal.last.index);
         let mut kept_entries = applied.get().saturating_sub(newest.get());
         let mut kept_bytes = self.open_bytes;
-        let later =
-            |base: LogPosition, seal: &Seal| if base.index < seal.last.index { seal.last } else { base };
-        let mut base = self.urgent(compared).map_or(self.base, |seal| later(self.base, seal));
+        let later = |base: LogPosition, seal: &Seal| {
+            if base.index < seal.last.index {
+                seal.last
+            } else {
+                base
+            }
+        };
+        let mut base = self
+            .urgent(compared)
+            .map_or(self.base, |seal| later(self.base, seal));
         for seal in compared.iter().rev() {
-            let is_enough =
-                self.settings.keep_entries <= kept_entries || self.settings.keep_bytes <= kept_bytes;
+            let is_enough = self.settings.keep_entries <= kept_entries
+                || self.settings.keep_bytes <= kept_bytes;
             if is_enough || seal.last.index <= erased {
                 base = later(base, seal);
                 break;
@@ -268,12 +285,18 @@ impl ChapterTracker {
 pub fn snapshot_of(seals: &[Seal]) -> Option<SnapshotPoint> {
     let newest = seals.last()?;
     let manifest: Vec<u8> = seals.iter().flat_map(Seal::hash).collect();
-    Some(SnapshotPoint { at: newest.last, conf_state: newest.members.clone(), manifest: manifest.into() })
+    Some(SnapshotPoint {
+        at: newest.last,
+        conf_state: newest.members.clone(),
+        manifest: manifest.into(),
+    })
 }
 
 /// Parses a snapshot's manifest into the hashes of its seals.
 pub(super) fn read_manifest(manifest: &[u8]) -> Option<Vec<Hash>> {
-    let (hashes, []) = manifest.as_chunks::<32>() else { return None };
+    let (hashes, []) = manifest.as_chunks::<32>() else {
+        return None;
+    };
     Some(hashes.to_vec())
 }
 
@@ -288,7 +311,13 @@ impl Node {
         base: LogPosition,
         key: WitnessKey,
     ) -> Self {
-        self.tracker = ChapterTracker { settings, seals, base, key: Some(key), ..ChapterTracker::default() };
+        self.tracker = ChapterTracker {
+            settings,
+            seals,
+            base,
+            key: Some(key),
+            ..ChapterTracker::default()
+        };
         self
     }
 
@@ -304,17 +333,28 @@ impl Node {
     /// hashes of their seals.
     pub(super) fn fetch(
         &mut self,
-        from: HostId, at: LogPosition,
+        from: HostId,
+        at: LogPosition,
         manifest: &[u8],
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
-        let seals = if self.tracker.key.is_some() { read_manifest(manifest) } else { None };
+        let seals = if self.tracker.key.is_some() {
+            read_manifest(manifest)
+        } else {
+            None
+        };
         match seals {
             Some(seals) => {
                 let applied = self.applied;
                 let last = self.core.status().last;
-                outputs.push(Output::Fetch(FetchOrder { from, at, seals, applied, last }));
+                outputs.push(Output::Fetch(FetchOrder {
+                    from,
+                    at,
+                    seals,
+                    applied,
+                    last,
+                }));
             }
             None => {
                 tracing::error!(%from, %at, "a snapshot names no chapters that this host could fetch");
@@ -324,7 +364,13 @@ impl Node {
     }
 
     /// Records that the chapters of a snapshot have arrived.
-    pub(super) fn fetched(&mut self, index: LogIndex, seals: Vec<Seal>, now: Now, outputs: &mut Vec<Output>) {
+    pub(super) fn fetched(
+        &mut self,
+        index: LogIndex,
+        seals: Vec<Seal>,
+        now: Now,
+        outputs: &mut Vec<Output>,
+    ) {
         if self.tracker.seals.len() < seals.len() {
             // The fetched chapters may hold expired data, so the erasure is repeated.
             self.tracker.ordered = None;
@@ -364,16 +410,27 @@ impl Node {
         let previous = self.tracker.seals.last();
         let chapter = ChapterNumber::new(self.tracker.seals.len() as u64 + 1);
         let first = self.tracker.last().next();
-        if self.tracker.ordered.is_some() { return; }
-        let Some(cut) = self.model.chapters().get(chapter) else { return };
-        outputs.push(Output::Seal(SealOrder { chapter, first, last: cut.last, previous: previous.cloned() }));
+        if self.tracker.ordered.is_some() {
+            return;
+        }
+        let Some(cut) = self.model.chapters().get(chapter) else {
+            return;
+        };
+        outputs.push(Output::Seal(SealOrder {
+            chapter,
+            first,
+            last: cut.last,
+            previous: previous.cloned(),
+        }));
         self.tracker.ordered = Some(chapter);
     }
 
     fn compare_seals(&mut self) -> Result<(), HaltReason> {
         while let Some(here) = self.tracker.seals.get(self.tracker.compared) {
             let chapter = here.chapter;
-            let (Some(log), here) = (self.sealed_as(chapter), here.hash()) else { return Ok(()) };
+            let (Some(log), here) = (self.sealed_as(chapter), here.hash()) else {
+                return Ok(());
+            };
             if log != here {
                 return Err(HaltReason::Diverged { chapter, here, log });
             }
@@ -388,17 +445,27 @@ impl Node {
         let chapters = self.model.chapters();
         match chapters.get(chapter) {
             Some(held) => held.seal,
-            None if Some(chapter) <= chapters.last_sealed() => self.tracker.get(chapter).map(Seal::hash),
+            None if Some(chapter) <= chapters.last_sealed() => {
+                self.tracker.get(chapter).map(Seal::hash)
+            }
             None => None,
         }
     }
 
     fn order_erasure(&mut self, outputs: &mut Vec<Output>) {
-        let Some((upto, _)) = self.model.chapters().erased_upto() else { return };
-        let upto = upto.min(ChapterNumber::new(self.tracker.compared as u64)).min(self.erasable_upto());
-        let order = EraseOrder { upto, covers_old_events: self.model.accounts().do_old_events_expire() };
+        let Some((upto, _)) = self.model.chapters().erased_upto() else {
+            return;
+        };
+        let upto = upto
+            .min(ChapterNumber::new(self.tracker.compared as u64))
+            .min(self.erasable_upto());
+        let order = EraseOrder {
+            upto,
+            covers_old_events: self.model.accounts().do_old_events_expire(),
+        };
         if upto.get() != 0
-            && (std::mem::take(&mut self.tracker.must_erase_again) || self.tracker.erased < Some(order))
+            && (std::mem::take(&mut self.tracker.must_erase_again)
+                || self.tracker.erased < Some(order))
         {
             if self.tracker.erased.is_none() {
                 // If the retention cut was made before this start, it is unknown which data is
@@ -412,17 +479,26 @@ impl Node {
 
     /// Shortens the log: reports its new beginning to consensus, and then to the writer.
     fn shorten(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        let erased = self.model.chapters().erased_upto().map_or(LogIndex::default(), |(_, last)| last);
+        let erased = self
+            .model
+            .chapters()
+            .erased_upto()
+            .map_or(LogIndex::default(), |(_, last)| last);
         let base = self.tracker.new_base(erased, self.applied);
         if self.tracker.told == self.tracker.compared && base == self.tracker.base {
             return;
         }
         let compared = self.tracker.compared();
-        let Some(snapshot) = snapshot_of(compared) else { return };
+        let Some(snapshot) = snapshot_of(compared) else {
+            return;
+        };
         self.tracker.told = self.tracker.compared;
         self.tracker.base = base;
         self.drive(CoreInput::Retired { base, snapshot }, now, outputs);
-        outputs.push(Output::Retire { below: base.index.next(), erased });
+        outputs.push(Output::Retire {
+            below: base.index.next(),
+            erased,
+        });
     }
 
     /// The commands that the leader should issue now to cut, seal, roll up or erase chapters.
@@ -434,18 +510,31 @@ impl Node {
         let committed = self.model.chapters();
         let chapters = speculation.chapters();
         let is_cut = committed.last_cut() != chapters.last_cut();
-        let stats = LogStats { bytes: if is_cut { 0 } else { tracker.open_bytes } };
+        let stats = LogStats {
+            bytes: if is_cut { 0 } else { tracker.open_bytes },
+        };
         let mut bodies = Vec::new();
-        bodies.extend(chapters::due(speculation, now.wall, &tracker.settings.limits, &stats));
+        bodies.extend(chapters::due(
+            speculation,
+            now.wall,
+            &tracker.settings.limits,
+            &stats,
+        ));
         if let Some((chapter, _)) = chapters.unsealed()
             && let Some(seal) = tracker.get(chapter)
         {
-            bodies.push(CommandBody::SealChapter(ChapterSealed { chapter, seal: seal.hash() }));
+            bodies.push(CommandBody::SealChapter(ChapterSealed {
+                chapter,
+                seal: seal.hash(),
+            }));
         }
         bodies.extend(match self.retention(speculation, now.wall) {
             Some(Retention::RollUp(chapter)) => {
                 let counts = tracker.counts_of(chapter);
-                counts.map(|counts| CommandBody::RollUpAttacks { chapter, counts: counts.clone() })
+                counts.map(|counts| CommandBody::RollUpAttacks {
+                    chapter,
+                    counts: counts.clone(),
+                })
             }
             Some(Retention::Cut(chapter)) => Some(CommandBody::CutRetention { chapter }),
             None => None,
@@ -455,18 +544,27 @@ impl Node {
 
     /// The next step of erasing expired data: first the roll-up of its counts, then the erasure.
     fn retention(&self, speculation: &Model, now: Timestamp) -> Option<Retention> {
-        let ChapterSettings { retention, retention_every, .. } = self.tracker.settings;
-        let every = u64::try_from(retention_every.as_nanos()).unwrap_or(u64::MAX).max(1);
+        let ChapterSettings {
+            retention,
+            retention_every,
+            ..
+        } = self.tracker.settings;
+        let every = u64::try_from(retention_every.as_nanos())
+            .unwrap_or(u64::MAX)
+            .max(1);
         let looked_at = Timestamp::from_nanos(now.nanos() - now.nanos() % every);
         let chapters = speculation.chapters();
         let erased = chapters.erased_upto().map(|(chapter, _)| chapter);
         let retention = retention.max(chapters::KEPT_AT_LEAST);
         let is_due = |at: Timestamp| at.after(retention) <= looked_at;
-        let due = chapters.iter().skip_while(|(chapter, _)| Some(*chapter) <= erased);
+        let due = chapters
+            .iter()
+            .skip_while(|(chapter, _)| Some(*chapter) <= erased);
         // The state depends on expiring events, so hosts must agree on a saved state after them.
         let is_saved = |chapter| Some(chapter) <= speculation.agreed_state();
-        let due = due
-            .take_while(|(chapter, held)| held.seal.is_some() && is_due(held.cut_at) && is_saved(*chapter));
+        let due = due.take_while(|(chapter, held)| {
+            held.seal.is_some() && is_due(held.cut_at) && is_saved(*chapter)
+        });
         let mut last = None;
         for (chapter, held) in due {
             if !held.is_rolled_up {
@@ -481,14 +579,23 @@ impl Node {
     /// is under way.
     pub(super) fn due_count(&self, speculation: &Model, now: Now) -> Option<CountOrder> {
         let tracker = &self.tracker;
-        let Some(Retention::RollUp(chapter)) = self.retention(speculation, now.wall) else { return None };
-        let is_known = tracker.counting.as_ref().is_some_and(|(counted, _)| *counted == chapter);
+        let Some(Retention::RollUp(chapter)) = self.retention(speculation, now.wall) else {
+            return None;
+        };
+        let is_known = tracker
+            .counting
+            .as_ref()
+            .is_some_and(|(counted, _)| *counted == chapter);
         if tracker.key.is_none() || is_known || now.monotonic < tracker.count_after {
             return None;
         }
         // If this leader has not sealed the chapter yet, it waits until it has.
         let seal = tracker.get(chapter)?;
-        Some(CountOrder { chapter, first: seal.first.index, last: seal.last.index })
+        Some(CountOrder {
+            chapter,
+            first: seal.first.index,
+            last: seal.last.index,
+        })
     }
 
     /// Requests the count of a chapter's attacks.
@@ -499,9 +606,18 @@ impl Node {
 
     /// Stores the counts of a chapter's attacks; `counts` is `None` if the chapter could not be
     /// read.
-    pub(super) fn counted(&mut self, chapter: ChapterNumber, counts: Option<Vec<AttackCount>>, now: Now) {
+    pub(super) fn counted(
+        &mut self,
+        chapter: ChapterNumber,
+        counts: Option<Vec<AttackCount>>,
+        now: Now,
+    ) {
         let tracker = &mut self.tracker;
-        if tracker.counting.as_ref().is_none_or(|(counted, _)| *counted != chapter) {
+        if tracker
+            .counting
+            .as_ref()
+            .is_none_or(|(counted, _)| *counted != chapter)
+        {
             return;
         }
         if counts.is_none() {
@@ -525,20 +641,41 @@ impl Node {
         } else if self.model.host_key(host) == Some(key.public()) {
             let compared = self.tracker.compared();
             let chapters = self.model.chapters();
-            let is_open =
-                |seal: &&Seal| chapters.get(seal.chapter).is_some_and(|held| !held.witnesses.contains(&host));
+            let is_open = |seal: &&Seal| {
+                chapters
+                    .get(seal.chapter)
+                    .is_some_and(|held| !held.witnesses.contains(&host))
+            };
             let witness = |seal: &Seal| {
                 let chapter = seal.chapter;
                 let signature = key.sign(&seal.hash());
-                CommandBody::WitnessSeal(SealWitnessed { chapter, host, signature })
+                CommandBody::WitnessSeal(SealWitnessed {
+                    chapter,
+                    host,
+                    signature,
+                })
             };
-            let seal = || compared.iter().rev().take(MAX_LOOK_BACK).rfind(is_open).map(witness);
-            let Some(body) = self.state_to_announce().map(CommandBody::AnnounceState).or_else(seal) else {
+            let seal = || {
+                compared
+                    .iter()
+                    .rev()
+                    .take(MAX_LOOK_BACK)
+                    .rfind(is_open)
+                    .map(witness)
+            };
+            let Some(body) = self
+                .state_to_announce()
+                .map(CommandBody::AnnounceState)
+                .or_else(seal)
+            else {
                 return;
             };
             body
         } else {
-            CommandBody::AnnounceKey(HostKeyAnnounced { host, key: key.public() })
+            CommandBody::AnnounceKey(HostKeyAnnounced {
+                host,
+                key: key.public(),
+            })
         };
         self.tracker.submit_after = now.monotonic + SUBMIT_AGAIN;
         let id = self.randomness.command_id();
@@ -554,17 +691,40 @@ impl Node {
         // A switch without a time, or from a clock that went back, is new if the log has another
         // mode for this host.
         let differs = || Some(newest).filter(|newest| newest.mode != self.model.host_switch(host));
-        let Switch { mode, by, note, at, earlier: _ } =
-            newest.next_after(self.model.host_switched_at(host)).or_else(differs)?.clone();
-        Some((HostSwitched { host, mode, by: Actor::Administrator(by), note }, at))
+        let Switch {
+            mode,
+            by,
+            note,
+            at,
+            earlier: _,
+        } = newest
+            .next_after(self.model.host_switched_at(host))
+            .or_else(differs)?
+            .clone();
+        Some((
+            HostSwitched {
+                host,
+                mode,
+                by: Actor::Administrator(by),
+                note,
+            },
+            at,
+        ))
     }
 
     /// Whether a command has a wrong signature of a seal. It must not enter the log, where it would
     /// count against the host for ever.
     pub(super) fn is_false_witness(model: &Model, body: &CommandBody) -> bool {
-        let CommandBody::WitnessSeal(said) = body else { return false };
-        let seal = model.chapters().get(said.chapter).and_then(|held| held.seal);
-        let (Some(key), Some(seal)) = (model.host_key(said.host), seal) else { return false };
+        let CommandBody::WitnessSeal(said) = body else {
+            return false;
+        };
+        let seal = model
+            .chapters()
+            .get(said.chapter)
+            .and_then(|held| held.seal);
+        let (Some(key), Some(seal)) = (model.host_key(said.host), seal) else {
+            return false;
+        };
         !witness::is_signed(&key, &seal, &said.signature)
     }
 }
@@ -588,25 +748,41 @@ mod tests {
                 retention_cut: LogIndex::new(15),
                 ..ChapterTracker::default()
             };
-            assert_eq!(tracker.new_base(erased, LogIndex::new(95)).index.get(), base, "{compared} compared");
+            assert_eq!(
+                tracker.new_base(erased, LogIndex::new(95)).index.get(),
+                base,
+                "{compared} compared"
+            );
         }
     }
 
     #[test]
     fn without_an_erasure_the_log_keeps_what_it_is_to_keep() {
-        let settings = ChapterSettings { keep_entries: 40, ..ChapterSettings::default() };
+        let settings = ChapterSettings {
+            keep_entries: 40,
+            ..ChapterSettings::default()
+        };
         let tracker = ChapterTracker {
             settings,
             seals: (1..=9).map(seal).collect(),
             compared: 9,
             ..ChapterTracker::default()
         };
-        assert_eq!(tracker.new_base(LogIndex::default(), LogIndex::new(95)).index.get(), 50);
+        assert_eq!(
+            tracker
+                .new_base(LogIndex::default(), LogIndex::new(95))
+                .index
+                .get(),
+            50
+        );
     }
 
     /// Chapters of ten entries each.
     fn seal(chapter: u64) -> Seal {
-        let at = |index| LogPosition { term: Term::new(1), index: LogIndex::new(index) };
+        let at = |index| LogPosition {
+            term: Term::new(1),
+            index: LogIndex::new(index),
+        };
         Seal {
             cluster: ClusterId::new([7; 16]),
             chapter: ChapterNumber::new(chapter),

@@ -20,7 +20,8 @@ use crate::seal::fetch::FetchOrder;
 use crate::seal::repair::Mended;
 use crate::state::Housekeeping;
 use crate::{
-    ClusterOverview, CountOrder, EraseOrder, Handover, Members, Observation, SealOrder, Spooled, Trust,
+    ClusterOverview, CountOrder, EraseOrder, Handover, Members, Observation, SealOrder, Spooled,
+    Trust,
 };
 
 #[derive(Debug)]
@@ -131,18 +132,13 @@ pub enum Input {
 #[derive(Debug)]
 pub enum Output {
     /// Send a message to a peer. It may be lost.
-    Send {
-        to: HostId,
-        message: PeerMessage,
-    },
+    Send { to: HostId, message: PeerMessage },
     /// Pass this request to the log's writer.
     Persist(PersistRequest),
     /// Append this record to the spool; answered by [`Spooled::Durable`].
     Spool(SpoolRecord),
     /// The log has this host's observations up to this number, so the spool may remove them.
-    SpoolTaken {
-        upto: OriginSequence,
-    },
+    SpoolTaken { upto: OriginSequence },
     /// Read the spool; answered by [`Spooled::Read`].
     ReadSpool {
         /// The number of the first record to read.
@@ -151,10 +147,7 @@ pub enum Output {
         most: usize,
     },
     /// Return the outcome of a command to the caller.
-    Reply {
-        ticket: Ticket,
-        outcome: Outcome,
-    },
+    Reply { ticket: Ticket, outcome: Outcome },
     /// Every host has the same log up to here, and it is folded into this host's views.
     Applied {
         /// The last entry folded.
@@ -168,9 +161,7 @@ pub enum Output {
         upto: LogIndex,
     },
     /// Lift this host's provisional block of a source, because the log did not confirm it.
-    LiftProvisional {
-        source: std::net::IpAddr,
-    },
+    LiftProvisional { source: std::net::IpAddr },
     /// The whole desired contents of the kernel's firewall.
     Plan {
         plan: FirewallPlan,
@@ -201,9 +192,7 @@ pub enum Output {
         index: LogIndex,
     },
     /// No quorum confirmed the read in time.
-    ReadRefused {
-        ticket: Ticket,
-    },
+    ReadRefused { ticket: Ticket },
     /// The members of the cluster have changed. Connect only to these hosts.
     Members(Members),
     /// The CAs in the log have changed. Trust these from now on.
@@ -271,9 +260,7 @@ pub enum HaltReason {
     },
     /// The state depends on an event that has expired.
     #[error("events of entry {index} have expired, so the log cannot be folded past it")]
-    Expired {
-        index: LogIndex,
-    },
+    Expired { index: LogIndex },
     /// The log cannot be read.
     #[error("read committed entries from {from}")]
     Unreadable {

@@ -53,11 +53,17 @@ impl Node {
             return self.halt(reason, outputs);
         }
         std::mem::swap(&mut self.model, &mut green.model);
-        std::mem::swap(&mut *self.views.write().unwrap_or_else(PoisonError::into_inner), &mut green.views);
+        std::mem::swap(
+            &mut *self.views.write().unwrap_or_else(PoisonError::into_inner),
+            &mut green.views,
+        );
         self.restored = (applied, applied);
         // A leader must decide against the model that it serves from now on.
         self.is_speculation_stale |= self.speculation.is_some();
-        outputs.push(Output::Handover(Handover::Taken { index: applied, old: green }));
+        outputs.push(Output::Handover(Handover::Taken {
+            index: applied,
+            old: green,
+        }));
     }
 
     fn fold_rest(&mut self, green: &mut Folded) -> Result<(), HaltReason> {

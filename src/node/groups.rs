@@ -31,7 +31,9 @@ impl Node {
     /// earlier for new commands.
     pub fn gathers_until(&self, now: Now) -> Option<Duration> {
         let until = self.proposed_at + GATHER_FOR;
-        let mut uncommitted = self.in_flight.range(self.unfolded.unwrap_or(self.applied).next()..);
+        let mut uncommitted = self
+            .in_flight
+            .range(self.unfolded.unwrap_or(self.applied).next()..);
         (now.monotonic < until && uncommitted.nth(BUSY_FROM - 1).is_some()).then_some(until)
     }
 }

@@ -11,13 +11,18 @@ use super::submit::refuse;
 use super::{Node, Outcome};
 
 impl Node {
-    /// The command that raises the cluster's level, if it is below [`OLDEST_LEVEL`] or below that of
-    /// all members.
+    /// The command that raises the cluster's level, if it is below [`OLDEST_LEVEL`] or below that
+    /// of all members.
     pub(super) fn level_to_raise(&self, model: &Model) -> Option<CommandBody> {
-        let reported =
-            counted_members(model).map(|member| self.peers.level_of(member.host).unwrap_or_default()).min();
+        let reported = counted_members(model)
+            .map(|member| self.peers.level_of(member.host).unwrap_or_default())
+            .min();
         // A configured host that is not enrolled yet may be older than the members.
-        let reported = if self.identity.unenrolled(model).is_empty() { reported } else { None };
+        let reported = if self.identity.unenrolled(model).is_empty() {
+            reported
+        } else {
+            None
+        };
         let level = reported.unwrap_or_default().max(OLDEST_LEVEL);
         (model.level() < level).then_some(CommandBody::RaiseLevel(LevelRaised { level }))
     }
@@ -26,7 +31,8 @@ impl Node {
     /// observation also waits for any raise that is due, since its block would otherwise never
     /// expire.
     pub(super) fn awaits_due_level(&self, model: &Model, body: &CommandBody) -> bool {
-        let is_observation = model.level() < LEVEL && body.priority() == CommandPriority::Observation;
+        let is_observation =
+            model.level() < LEVEL && body.priority() == CommandPriority::Observation;
         (model.level() < OLDEST_LEVEL && !matches!(body, CommandBody::RaiseLevel(_)))
             || (is_observation && self.level_to_raise(model).is_some())
     }
@@ -40,14 +46,19 @@ impl Node {
     /// Whether a host has reported a version that is too old to share a cluster with this one. Such
     /// a host is still pinged, so that `cluster status` can name it.
     pub(super) fn is_too_old(&self, host: HostId) -> bool {
-        self.peers.level_of(host).is_some_and(|level| level < OLDEST_LEVEL)
+        self.peers
+            .level_of(host)
+            .is_some_and(|level| level < OLDEST_LEVEL)
     }
 
     /// The answer to a command whose events need a higher level than the cluster has; `None` if
     /// they can be written.
     pub(super) fn too_new(&self, model: &Model, events: &[Event]) -> Option<Outcome> {
-        let needed =
-            events.iter().filter(|event| event.kind() != Kind::LevelRaised).map(Event::level).max()?;
+        let needed = events
+            .iter()
+            .filter(|event| event.kind() != Kind::LevelRaised)
+            .map(Event::level)
+            .max()?;
         self.lacks_level(model, needed)
     }
 
@@ -57,9 +68,13 @@ impl Node {
             return None;
         }
         let is_older = |member: &Member| {
-            self.peers.level_of(member.host).map_or(!member.is_active, |level| level < needed)
+            self.peers
+                .level_of(member.host)
+                .map_or(!member.is_active, |level| level < needed)
         };
-        let older: Option<HostId> = counted_members(model).find(is_older).map(|member| member.host);
+        let older: Option<HostId> = counted_members(model)
+            .find(is_older)
+            .map(|member| member.host);
         // If no host is older, the next pings raise the level, so the caller only has to retry.
         Some(older.map_or(Outcome::Busy, |host| {
             let advice = "upgrade it and start it, or remove it";
@@ -73,5 +88,7 @@ impl Node {
 
 /// The members whose level counts: all but those that never ran and do not answer.
 fn counted_members(model: &Model) -> impl Iterator<Item = Member> {
-    model.members().filter(|member| member.is_active || member.incarnation.is_some())
+    model
+        .members()
+        .filter(|member| member.is_active || member.incarnation.is_some())
 }

@@ -57,7 +57,9 @@ use std::time::Duration;
 use consensus::core::{Core, CoreError, Effect, Input as CoreInput, Proposal, Ticket};
 pub use consensus::rt::transport::{PeerMessage, TwinSign};
 use log_format::envelope::Envelope;
-use log_format::ids::{ClusterId, CommandId, HostId, Incarnation, LogIndex, OriginSequence, Salt, Term};
+use log_format::ids::{
+    ClusterId, CommandId, HostId, Incarnation, LogIndex, OriginSequence, Salt, Term,
+};
 use log_format::time::Timestamp;
 use projections::decide::Model;
 use projections::plan::lapses::Lapses;
@@ -127,10 +129,14 @@ pub(crate) struct Randomness {
 impl Randomness {
     fn draw(&mut self) -> [u8; 16] {
         self.drawn += 1;
-        let digest =
-            Sha256::new().chain_update(self.secret).chain_update(self.drawn.to_le_bytes()).finalize();
+        let digest = Sha256::new()
+            .chain_update(self.secret)
+            .chain_update(self.drawn.to_le_bytes())
+            .finalize();
         let mut bytes = [0; 16];
-        for (to, from) in bytes.iter_mut().zip(digest) { *to = from; }
+        for (to, from) in bytes.iter_mut().zip(digest) {
+            *to = from;
+        }
         bytes
     }
 
@@ -270,7 +276,10 @@ impl Node {
         self.restored = (model.applied(), views.applied());
         self.applied = model.applied().min(views.applied());
         self.model = model;
-        *self.views.write().unwrap_or_else(std::sync::PoisonError::into_inner) = views;
+        *self
+            .views
+            .write()
+            .unwrap_or_else(std::sync::PoisonError::into_inner) = views;
         self.tracker.begin_with(open_bytes);
     }
 
@@ -279,8 +288,11 @@ impl Node {
         let commit = self.core.status().commit;
         self.apply_upto(commit, outputs);
         self.report_members(outputs); // States that were taken up may leave nothing to fold.
-        let Identity { host, incarnation, .. } = self.identity;
-        self.outbox.resume(self.model.acknowledged(host, incarnation));
+        let Identity {
+            host, incarnation, ..
+        } = self.identity;
+        self.outbox
+            .resume(self.model.acknowledged(host, incarnation));
         #[cfg(bug = "apply_twice_after_restart")]
         if log_format::planted::is_on("apply_twice_after_restart") {
             self.applied = LogIndex::new(self.applied.get().saturating_sub(1));
@@ -315,8 +327,10 @@ impl Node {
             if self.is_halted {
                 return;
             }
-            is_due |=
-                matches!(input, Input::Submit { .. } | Input::Observe(_) | Input::Spooled(_) | Input::Tick);
+            is_due |= matches!(
+                input,
+                Input::Submit { .. } | Input::Observe(_) | Input::Spooled(_) | Input::Tick
+            );
             self.handle(input, now, outputs);
         }
         if is_due {
@@ -344,7 +358,13 @@ impl Node {
     }
 
     fn handle(&mut self, input: Input, now: Now, outputs: &mut Vec<Output>) {
-        let is_raft = matches!(input, Input::Peer { message: PeerMessage::Raft(_), .. });
+        let is_raft = matches!(
+            input,
+            Input::Peer {
+                message: PeerMessage::Raft(_),
+                ..
+            }
+        );
         if !is_raft && !matches!(input, Input::Submit { .. } | Input::Persisted { .. }) {
             self.fold_unfolded(outputs);
             if self.is_halted {
@@ -354,24 +374,40 @@ impl Node {
         match input {
             Input::Tick => self.tick(now, outputs),
             Input::Peer { from, message } => self.handle_peer_message(from, message, now, outputs),
-            Input::Unreachable { host } => self.drive(CoreInput::Unreachable { host }, now, outputs),
+            Input::Unreachable { host } => {
+                self.drive(CoreInput::Unreachable { host }, now, outputs)
+            }
             // A sensor-only host has no say in which hosts belong to the cluster.
             Input::Removed { by } | Input::IncarnationMismatch { by } | Input::Twin { by, .. }
                 if self.model.is_sensor_only(by) => {}
             Input::Twin { by, sign } => self.halt(HaltReason::Twin { by, sign }, outputs),
             Input::Removed { by } => self.membership.removed_by(by),
-            Input::IncarnationMismatch { by } => self.halt(HaltReason::IncarnationMismatch { by }, outputs),
-            Input::Submit { ticket, id, by, body } => self.outbox.submit(ticket, id, by, body, now),
+            Input::IncarnationMismatch { by } => {
+                self.halt(HaltReason::IncarnationMismatch { by }, outputs)
+            }
+            Input::Submit {
+                ticket,
+                id,
+                by,
+                body,
+            } => self.outbox.submit(ticket, id, by, body, now),
             Input::Observe(observation) if self.is_too_new(&observation.fact) => {}
             Input::Observe(observation) => {
-                self.outbox.observe(observation, &mut self.randomness, outputs);
+                self.outbox
+                    .observe(observation, &mut self.randomness, outputs);
             }
             Input::Spooled(told) => self.outbox.spooled(told, now, &mut self.randomness),
-            Input::Persisted { number } => self.replicate(CoreInput::Persisted { number }, now, outputs),
+            Input::Persisted { number } => {
+                self.replicate(CoreInput::Persisted { number }, now, outputs)
+            }
             Input::Status { status, panic_open } => self.peers.report_own(*status, panic_open),
             Input::Plan => {
-                let plan = projections::plan::firewall::desired(&self.model, self.identity.host, now.wall);
-                outputs.push(Output::Plan { plan, upto: self.applied });
+                let plan =
+                    projections::plan::firewall::desired(&self.model, self.identity.host, now.wall);
+                outputs.push(Output::Plan {
+                    plan,
+                    upto: self.applied,
+                });
             }
             Input::StateHash { ticket } => self.state_hash(ticket, outputs),
             Input::Progress { ticket } => self.progress(ticket, outputs),
@@ -379,13 +415,19 @@ impl Node {
             Input::Read { ticket } => self.ask_to_read(ticket, now, outputs),
             Input::Sealed { seal } => self.sealed(*seal),
             Input::Counted { chapter, counts } => self.counted(chapter, counts, now),
-            Input::Fetched { index, seals, state } => {
+            Input::Fetched {
+                index,
+                seals,
+                state,
+            } => {
                 self.note_fetched(state);
                 self.fetched(index, seals, now, outputs);
             }
             Input::Saved(header) => self.saved(header, now),
             Input::Mended(mended) => self.mended(mended, now),
-            Input::FetchFailed { index } => self.drive(CoreInput::FetchFailed { index }, now, outputs),
+            Input::FetchFailed { index } => {
+                self.drive(CoreInput::FetchFailed { index }, now, outputs)
+            }
             Input::Transfer { to } => self.drive(CoreInput::Transfer { to }, now, outputs),
         }
     }
@@ -394,8 +436,11 @@ impl Node {
         self.drive(CoreInput::Tick, now, outputs);
         self.ping(now, outputs);
         self.lapses.follow(self.model.compute(), now.monotonic);
-        self.stalls
-            .follow(self.peers.progress(self.applied, self.core.status().commit, now), now.monotonic);
+        self.stalls.follow(
+            self.peers
+                .progress(self.applied, self.core.status().commit, now),
+            now.monotonic,
+        );
         self.issue_own_commands(now, outputs);
         self.reconcile_members(now, outputs);
         self.log_removal();
@@ -429,10 +474,16 @@ impl Node {
             }
             PeerMessage::Ping { sent_at, status } => {
                 self.peers.heard(from, &status, now);
-                let message = PeerMessage::Pong { echo_sent_at: sent_at, received_at: now.wall };
+                let message = PeerMessage::Pong {
+                    echo_sent_at: sent_at,
+                    received_at: now.wall,
+                };
                 outputs.push(Output::Send { to: from, message });
             }
-            PeerMessage::Pong { echo_sent_at, received_at } => {
+            PeerMessage::Pong {
+                echo_sent_at,
+                received_at,
+            } => {
                 self.peers.answered(from, echo_sent_at, received_at, now);
             }
             PeerMessage::Forward { ticket, payload } => {
@@ -458,11 +509,16 @@ impl Node {
         let mut effects = Vec::new();
         self.core.handle(input, &mut effects);
         let is_plain = |effect: &Effect| {
-            matches!(effect, Effect::Send { .. } | Effect::Persist(_) | Effect::Committed { .. })
+            matches!(
+                effect,
+                Effect::Send { .. } | Effect::Persist(_) | Effect::Committed { .. }
+            )
         };
         if effects.iter().all(is_plain) {
             effects.retain(|effect| {
-                let Effect::Committed { upto } = effect else { return true };
+                let Effect::Committed { upto } = effect else {
+                    return true;
+                };
                 self.unfolded = Some(*upto);
                 false
             });
@@ -476,7 +532,10 @@ impl Node {
         for effect in effects {
             match effect {
                 Effect::Send { to, message } => {
-                    outputs.push(Output::Send { to, message: PeerMessage::Raft(message) });
+                    outputs.push(Output::Send {
+                        to,
+                        message: PeerMessage::Raft(message),
+                    });
                 }
                 Effect::Persist(request) => outputs.push(Output::Persist(request)),
                 Effect::Committed { upto } => self.committed(upto, outputs),
@@ -490,7 +549,9 @@ impl Node {
                 Effect::ReadReady { ticket, index } => self.read_confirmed(ticket, index, outputs),
                 Effect::ReadDropped { ticket } => self.read_dropped(ticket),
                 Effect::MembersChanged { .. } => self.report_members(outputs),
-                Effect::Fetch { from, at, manifest } => self.fetch(from, at, &manifest, now, outputs),
+                Effect::Fetch { from, at, manifest } => {
+                    self.fetch(from, at, &manifest, now, outputs)
+                }
                 Effect::SnapshotInstalled { at, .. } => {
                     self.begin_after(at);
                     self.take_fetched(at.index, now, outputs);
@@ -503,11 +564,18 @@ impl Node {
     fn state_hash(&mut self, ticket: Ticket, outputs: &mut Vec<Output>) {
         let known = self.hashed.filter(|(index, _)| *index == self.applied);
         let (index, hash) = known.unwrap_or_else(|| {
-            let views = self.views.read().unwrap_or_else(std::sync::PoisonError::into_inner);
+            let views = self
+                .views
+                .read()
+                .unwrap_or_else(std::sync::PoisonError::into_inner);
             (self.applied, projections::state_hash(&self.model, &views))
         });
         self.hashed = Some((index, hash));
-        outputs.push(Output::StateHash { ticket, index, hash });
+        outputs.push(Output::StateHash {
+            ticket,
+            index,
+            hash,
+        });
     }
 
     fn halt(&mut self, reason: HaltReason, outputs: &mut Vec<Output>) {

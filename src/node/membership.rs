@@ -9,7 +9,9 @@ use std::net::SocketAddr;
 use std::sync::PoisonError;
 
 use consensus::core::Input as CoreInput;
-use consensus::core::membership::{CatchUp, Change, Desired, Eligibility, PlannerInput, Step, next_step};
+use consensus::core::membership::{
+    CatchUp, Change, Desired, Eligibility, PlannerInput, Step, next_step,
+};
 use log_format::event::HostRole;
 use log_format::ids::{HostId, Incarnation};
 use projections::decide::{CommandBody, HostState, Member};
@@ -80,18 +82,22 @@ impl Node {
     pub fn members(&self) -> Members {
         let status = self.core.status();
         let taking_part = status.voters.into_iter().chain(status.learners);
-        let leaving = taking_part.filter(|host| self.model.host_state(*host) == Some(HostState::Removed));
+        let leaving =
+            taking_part.filter(|host| self.model.host_state(*host) == Some(HostState::Removed));
         let told = |host: &HostId| self.membership.told.get(host).copied().unwrap_or_default();
         let configured = self.identity.hosts.iter().map(|known| known.host);
         let unknown = configured.filter(|host| self.model.host_state(*host).is_none());
         unknown
             .map(|host| (host, Contact::default()))
             .chain(leaving.map(|host| (host, told(&host))))
-            .chain(
-                self.model
-                    .members()
-                    .map(|Member { host, peer, incarnation, .. }| (host, Contact { peer, incarnation })),
-            )
+            .chain(self.model.members().map(
+                |Member {
+                     host,
+                     peer,
+                     incarnation,
+                     ..
+                 }| (host, Contact { peer, incarnation }),
+            ))
             .collect()
     }
 
@@ -133,7 +139,11 @@ impl Node {
     /// The CAs that the log names, as far as this host has folded it.
     pub fn trust(&self) -> Trust {
         Trust {
-            added: self.model.authorities().map(|authority| authority.certificate.to_vec()).collect(),
+            added: self
+                .model
+                .authorities()
+                .map(|authority| authority.certificate.to_vec())
+                .collect(),
             retired: self.model.retired_authorities().collect(),
         }
     }
@@ -142,10 +152,17 @@ impl Node {
     /// CA they use. Those reports are not in the log, so the leader checks them and the rules do
     /// not.
     pub(super) fn authority_in_use(&self, body: &CommandBody) -> Option<Outcome> {
-        let CommandBody::RetireAuthority { key_hash } = body else { return None };
+        let CommandBody::RetireAuthority { key_hash } = body else {
+            return None;
+        };
         let shown = self.authorities_in_use();
-        let is_free =
-            |host: &HostId| shown.get(host).copied().flatten().is_some_and(|shown| shown != *key_hash);
+        let is_free = |host: &HostId| {
+            shown
+                .get(host)
+                .copied()
+                .flatten()
+                .is_some_and(|shown| shown != *key_hash)
+        };
         let views = self.views.read().unwrap_or_else(PoisonError::into_inner);
         let named = |host: HostId| match views.hosts.get(host) {
             Some(row) => format!("{host} ({})", row.name.visible()),
@@ -171,10 +188,15 @@ impl Node {
             return self.membership.catch_up.clear();
         }
         let status = self.core.status();
-        self.membership.catch_up.tick(&status.learners, &status.progress, status.commit);
+        self.membership
+            .catch_up
+            .tick(&status.learners, &status.progress, status.commit);
         let members = log_format::wal::ConfState::new(status.voters, status.learners);
         let successors = self.successors(&status.answering, now);
-        if let Some(to) = self.successor_with_room(&successors).or_else(|| self.successor_of_witness(&successors)) {
+        if let Some(to) = self
+            .successor_with_room(&successors)
+            .or_else(|| self.successor_of_witness(&successors))
+        {
             return self.leave_to(to, now, outputs);
         }
         let input = PlannerInput {
@@ -212,7 +234,10 @@ impl Node {
     /// and observations of all hosts, so another host should lead.
     fn successor_with_room(&self, successors: &[HostId]) -> Option<HostId> {
         let is_low = self.peers.disk() == DiskState::Low;
-        successors.iter().copied().find(|host| is_low && self.peers.disk_of(*host) == Some(DiskState::Ample))
+        successors
+            .iter()
+            .copied()
+            .find(|host| is_low && self.peers.disk_of(*host) == Some(DiskState::Ample))
     }
 
     /// The host to which this leader should hand over because it is a witness. A witness cannot
@@ -223,7 +248,11 @@ impl Node {
             self.model.host_state(*host) != Some(HostState::Removed)
                 && self.peers.disk_of(*host) != Some(DiskState::Low)
         };
-        if self.model.is_witness(self.identity.host) { successors.iter().copied().find(is_fit) } else { None }
+        if self.model.is_witness(self.identity.host) {
+            successors.iter().copied().find(is_fit)
+        } else {
+            None
+        }
     }
 
     /// The voters that could lead within moments, the best first. The host that was tried last
@@ -245,12 +274,20 @@ impl Node {
         };
         unknown
             .map(|host| (host, Eligibility::VoterCapable))
-            .chain(self.model.members().map(|member| (member.host, eligibility(member.role))))
+            .chain(
+                self.model
+                    .members()
+                    .map(|member| (member.host, eligibility(member.role))),
+            )
             .collect()
     }
 
     fn active_hosts(&self) -> BTreeSet<HostId> {
-        let active = self.model.members().filter(|member| member.is_active).map(|member| member.host);
+        let active = self
+            .model
+            .members()
+            .filter(|member| member.is_active)
+            .map(|member| member.host);
         active.chain([self.identity.host]).collect()
     }
 }

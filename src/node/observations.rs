@@ -17,7 +17,7 @@ use std::collections::{BTreeSet, VecDeque};
 use std::net::IpAddr;
 
 use consensus::core::Ticket;
-use log_format::event::{AttackEvent, Sanction, SpoolDropped, AuthFailuresCounted};
+use log_format::event::{AttackEvent, AuthFailuresCounted, Sanction, SpoolDropped};
 use log_format::ids::{CommandId, HostId, LogIndex, Origin, OriginSequence};
 use log_format::spool::{Priority, SpoolItem, SpoolRecord};
 use log_format::time::Timestamp;
@@ -96,13 +96,25 @@ impl Observations {
     pub(super) fn new(identity: &Identity, spooled: Option<OriginSequence>) -> Self {
         let start = identity.start;
         #[cfg(bug = "reuse_sequence")]
-        let start = if log_format::planted::is_on("reuse_sequence") { 1 } else { start };
+        let start = if log_format::planted::is_on("reuse_sequence") {
+            1
+        } else {
+            start
+        };
         let sequence = given_before(start);
         let none = OriginSequence::new(0);
         Self {
-            origin: Origin { host: identity.host, incarnation: identity.incarnation, sequence },
+            origin: Origin {
+                host: identity.host,
+                incarnation: identity.incarnation,
+                sequence,
+            },
             window: VecDeque::new(),
-            behind: if spooled.is_some() { Behind::Unread } else { Behind::Nothing },
+            behind: if spooled.is_some() {
+                Behind::Unread
+            } else {
+                Behind::Nothing
+            },
             last: none,
             durable: spooled.unwrap_or(none),
             taken: none,
@@ -155,18 +167,29 @@ impl Observations {
             // in the log.
             AttackEvent::Observed(_) | AttackEvent::PhonesSpared(_) => Priority::Action,
             // The host took no action on these, so a full spool may drop them.
-            AttackEvent::Noted(_) | AttackEvent::AuthFailuresCounted(_) | AttackEvent::KnownSourcesSeen(_) => {
-                Priority::Observation
-            }
+            AttackEvent::Noted(_)
+            | AttackEvent::AuthFailuresCounted(_)
+            | AttackEvent::KnownSourcesSeen(_) => Priority::Observation,
         };
         let id = randomness.command_id();
         let observed_at = observation.observed_at;
         let body = CommandBody::Observe(observation.fact);
-        let command = Command { id, origin: self.origin, observed_at, by: Caller::SYSTEM, body };
+        let command = Command {
+            id,
+            origin: self.origin,
+            observed_at,
+            by: Caller::SYSTEM,
+            body,
+        };
         let bytes = wire::encode_command(&command);
         let sequence = self.origin.sequence;
         self.unconfirmed += 1;
-        outputs.push(Output::Spool(SpoolRecord { sequence, observed_at, priority, bytes }));
+        outputs.push(Output::Spool(SpoolRecord {
+            sequence,
+            observed_at,
+            priority,
+            bytes,
+        }));
         if self.behind == Behind::Nothing && self.window.len() < MAX_IN_MEMORY {
             self.last = sequence;
             self.window.push_back((ticket, Waiting::new(command)));
@@ -179,7 +202,8 @@ impl Observations {
     pub(super) fn spooled(
         &mut self,
         told: Spooled,
-        now: Now, randomness: &mut Randomness,
+        now: Now,
+        randomness: &mut Randomness,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
         match told {
@@ -192,13 +216,18 @@ impl Observations {
                     self.take_back(item, now.wall, randomness.command_id(), fresh_ticket);
                 }
                 if is_end {
-                    // `durable` was in the spool before it was read, so the next number cannot be there.
+                    // `durable` was in the spool before it was read, so the next number cannot be
+                    // there.
                     let next = after(self.durable);
                     self.fill_gap_before(next, now.wall, randomness.command_id(), fresh_ticket);
                 }
                 // Observations that were numbered since the read come after its items.
                 let is_all = is_end && self.unconfirmed == 0;
-                self.behind = if is_all { Behind::Nothing } else { Behind::Unread };
+                self.behind = if is_all {
+                    Behind::Nothing
+                } else {
+                    Behind::Unread
+                };
             }
         }
     }
@@ -206,7 +235,8 @@ impl Observations {
     fn take_back(
         &mut self,
         item: SpoolItem,
-        at: Timestamp, id: CommandId,
+        at: Timestamp,
+        id: CommandId,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
         match item {
@@ -235,7 +265,8 @@ impl Observations {
     fn fill_gap_before(
         &mut self,
         next: OriginSequence,
-        at: Timestamp, id: CommandId,
+        at: Timestamp,
+        id: CommandId,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
         if after(self.last) < next && !Self::is_first_of_a_start(next) {
@@ -251,8 +282,11 @@ impl Observations {
 
     fn push_loss(
         &mut self,
-        from: OriginSequence, to: OriginSequence, count: u64,
-        observed_at: Timestamp, id: CommandId,
+        from: OriginSequence,
+        to: OriginSequence,
+        count: u64,
+        observed_at: Timestamp,
+        id: CommandId,
         fresh_ticket: &mut dyn FnMut() -> Ticket,
     ) {
         // No start uses the number zero. A loss under that number would belong to the following
@@ -260,9 +294,16 @@ impl Observations {
         // would then skip the loss.
         let zero = given_before(u32::try_from(start_of(to)).unwrap_or(u32::MAX));
         #[cfg(bug = "loss_in_later_start")]
-        let zero =
-            if log_format::planted::is_on("loss_in_later_start") { OriginSequence::new(0) } else { zero };
-        let to = if to == zero { OriginSequence::new(to.get().saturating_sub(1)) } else { to };
+        let zero = if log_format::planted::is_on("loss_in_later_start") {
+            OriginSequence::new(0)
+        } else {
+            zero
+        };
+        let to = if to == zero {
+            OriginSequence::new(to.get().saturating_sub(1))
+        } else {
+            to
+        };
         if to < from {
             return;
         }
@@ -270,11 +311,28 @@ impl Observations {
         // numbers, and would then wait for them for ever.
         let numbers = to.get().saturating_sub(from.get()).saturating_add(1);
         let count = if numbers < count { 0 } else { count };
-        let origin = Origin { sequence: to, ..self.origin };
-        let dropped = SpoolDropped { host: origin.host, from, to, count };
+        let origin = Origin {
+            sequence: to,
+            ..self.origin
+        };
+        let dropped = SpoolDropped {
+            host: origin.host,
+            from,
+            to,
+            count,
+        };
         let by = Caller::SYSTEM;
         let body = CommandBody::DropSpool(dropped);
-        self.push(Command { id, origin, observed_at, by, body }, fresh_ticket());
+        self.push(
+            Command {
+                id,
+                origin,
+                observed_at,
+                by,
+                body,
+            },
+            fresh_ticket(),
+        );
     }
 
     fn push(&mut self, command: Command, ticket: Ticket) {
@@ -291,7 +349,10 @@ impl Observations {
         }
         if self.behind == Behind::Unread && self.window.len() + READ_AT_ONCE <= MAX_IN_MEMORY {
             self.behind = Behind::Reading;
-            outputs.push(Output::ReadSpool { from: after(self.last), most: READ_AT_ONCE });
+            outputs.push(Output::ReadSpool {
+                from: after(self.last),
+                most: READ_AT_ONCE,
+            });
         }
     }
 
@@ -300,7 +361,10 @@ impl Observations {
     /// back until the log has all those of earlier starts.
     pub(super) fn take_unsent(&mut self, sent: Sent, unsent: &mut Vec<(Ticket, Command)>) {
         let durable = self.durable;
-        let start = self.window.front().map(|(_, waiting)| start_of(waiting.command.origin.sequence));
+        let start = self
+            .window
+            .front()
+            .map(|(_, waiting)| start_of(waiting.command.origin.sequence));
         #[cfg(bug = "later_start_overtakes")]
         let start = match log_format::planted::is_on("later_start_overtakes") {
             true => None,
@@ -321,7 +385,11 @@ impl Observations {
     /// Marks observations for resending if they went to another leader or were sent too long ago.
     /// All later ones are marked too, to keep the order.
     pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
-        if let Some(first) = self.window.iter().position(|(_, waiting)| waiting.is_stale(leader, now)) {
+        if let Some(first) = self
+            .window
+            .iter()
+            .position(|(_, waiting)| waiting.is_stale(leader, now))
+        {
             self.recall_from(first);
         }
     }
@@ -329,7 +397,10 @@ impl Observations {
     /// Marks an observation that the leader did not accept for resending. Later ones get answers of
     /// their own, so one that arrived out of order does not repeat the whole window.
     pub(super) fn not_taken(&mut self, ticket: Ticket) {
-        if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket)
+        if let Some((_, waiting)) = self
+            .window
+            .iter_mut()
+            .find(|(other_ticket, _)| *other_ticket == ticket)
             && waiting.committed.is_none()
         {
             waiting.sent = Sent::No;
@@ -346,7 +417,11 @@ impl Observations {
 
     /// Records the entry at which an observation was committed.
     pub(super) fn committed(&mut self, ticket: Ticket, index: LogIndex) {
-        if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket) {
+        if let Some((_, waiting)) = self
+            .window
+            .iter_mut()
+            .find(|(other_ticket, _)| *other_ticket == ticket)
+        {
             waiting.committed = Some(index);
         }
     }
@@ -355,10 +430,16 @@ impl Observations {
     /// written, for example because of its size. An empty observation replaces it, since later ones
     /// would wait for ever for a missing number.
     pub(super) fn rejected(&mut self, ticket: Ticket) {
-        if let Some((_, waiting)) = self.window.iter_mut().find(|(other_ticket, _)| *other_ticket == ticket) {
+        if let Some((_, waiting)) = self
+            .window
+            .iter_mut()
+            .find(|(other_ticket, _)| *other_ticket == ticket)
+        {
             self.dropped += 1;
             waiting.command.body =
-                CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: Vec::new() }));
+                CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
+                    deltas: Vec::new(),
+                }));
             waiting.sent = Sent::No;
         }
     }
@@ -377,7 +458,9 @@ impl Observations {
             !is_settled
         });
         if !judged.is_empty() {
-            let dropped = |(_, waiting): &(Ticket, Waiting)| provisionally_blocked_source(&waiting.command.body);
+            let dropped = |(_, waiting): &(Ticket, Waiting)| {
+                provisionally_blocked_source(&waiting.command.body)
+            };
             let open: BTreeSet<IpAddr> = self.window.iter().filter_map(dropped).collect();
             judged.retain(|source| !open.contains(source));
         }
@@ -402,7 +485,9 @@ impl Observations {
 /// The source that the sensor blocked provisionally for this observation; `None` if it blocked
 /// none, so that there is no block to lift.
 fn provisionally_blocked_source(body: &CommandBody) -> Option<IpAddr> {
-    let CommandBody::Observe(AttackEvent::Observed(attack)) = body else { return None };
+    let CommandBody::Observe(AttackEvent::Observed(attack)) = body else {
+        return None;
+    };
     (Sanction::SoftBlock <= attack.sanction).then_some(attack.source)
 }
 

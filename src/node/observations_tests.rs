@@ -1,8 +1,11 @@
-#![expect(clippy::wildcard_enum_match_arm, reason = "tests look for one variant among many")]
+#![expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "tests look for one variant among many"
+)]
 
 use std::time::Duration;
 
-use log_format::event::{Rule, AuthFailureDelta};
+use log_format::event::{AuthFailureDelta, Rule};
 use log_format::ids::{ClusterId, Incarnation};
 
 use super::*;
@@ -28,7 +31,15 @@ impl World {
             hosts: Vec::new(),
         };
         let observations = Observations::new(&identity, identity.spooled);
-        Self { observations, randomness: Randomness { secret: [0; 32], drawn: 0 }, spool, tickets: 0 }
+        Self {
+            observations,
+            randomness: Randomness {
+                secret: [0; 32],
+                drawn: 0,
+            },
+            spool,
+            tickets: 0,
+        }
     }
 
     fn observe_attack(&mut self, sanction: Sanction) {
@@ -38,7 +49,12 @@ impl World {
         }
         self.tickets += 1;
         let mut outputs = Vec::new();
-        self.observations.observe(observation, Ticket::new(self.tickets), &mut self.randomness, &mut outputs);
+        self.observations.observe(
+            observation,
+            Ticket::new(self.tickets),
+            &mut self.randomness,
+            &mut outputs,
+        );
         self.keep(outputs);
     }
 
@@ -50,28 +66,40 @@ impl World {
                 proven: 0,
                 unproven,
             };
-            let fact = AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: vec![delta] });
+            let fact = AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
+                deltas: vec![delta],
+            });
             self.tickets += 1;
             let mut outputs = Vec::new();
-            let observation = Observation { observed_at: Timestamp::ZERO, fact };
-            self.observations.observe(observation, Ticket::new(self.tickets), &mut self.randomness, &mut outputs);
+            let observation = Observation {
+                observed_at: Timestamp::ZERO,
+                fact,
+            };
+            self.observations.observe(
+                observation,
+                Ticket::new(self.tickets),
+                &mut self.randomness,
+                &mut outputs,
+            );
             self.keep(outputs);
         }
     }
 
     fn keep(&mut self, outputs: Vec<Output>) {
-        self.spool.extend(outputs.into_iter().filter_map(|output| match output {
-            Output::Spool(record) => Some(record),
-            _ => None,
-        }));
+        self.spool
+            .extend(outputs.into_iter().filter_map(|output| match output {
+                Output::Spool(record) => Some(record),
+                _ => None,
+            }));
     }
 
     fn tell(&mut self, told: Spooled) {
         let tickets = &mut self.tickets;
-        self.observations.spooled(told, now(), &mut self.randomness, &mut || {
-            *tickets += 1;
-            Ticket::new(*tickets)
-        });
+        self.observations
+            .spooled(told, now(), &mut self.randomness, &mut || {
+                *tickets += 1;
+                Ticket::new(*tickets)
+            });
     }
 
     fn durable(&mut self, count: u64) {
@@ -83,7 +111,9 @@ impl World {
     fn read(&mut self, skip: &[u64]) -> bool {
         let mut outputs = Vec::new();
         self.observations.refill(&mut outputs);
-        let Some(Output::ReadSpool { from, most }) = outputs.pop() else { return false };
+        let Some(Output::ReadSpool { from, most }) = outputs.pop() else {
+            return false;
+        };
         let behind: Vec<SpoolItem> = self
             .spool
             .iter()
@@ -92,23 +122,38 @@ impl World {
             .map(SpoolItem::Record)
             .collect();
         let is_end = behind.len() <= most;
-        self.tell(Spooled::Read { items: behind.into_iter().take(most).collect(), is_end });
+        self.tell(Spooled::Read {
+            items: behind.into_iter().take(most).collect(),
+            is_end,
+        });
         true
     }
 
     fn sent(&mut self) -> Vec<(Ticket, Command)> {
         let mut unsent = Vec::new();
-        self.observations.take_unsent(Sent::To { host: HOST, at: Duration::ZERO }, &mut unsent);
+        self.observations.take_unsent(
+            Sent::To {
+                host: HOST,
+                at: Duration::ZERO,
+            },
+            &mut unsent,
+        );
         unsent
     }
 
     fn numbers(&mut self) -> Vec<u64> {
-        self.sent().iter().map(|(_, command)| low(command.origin.sequence)).collect()
+        self.sent()
+            .iter()
+            .map(|(_, command)| low(command.origin.sequence))
+            .collect()
     }
 }
 
 fn now() -> Now {
-    Now { wall: Timestamp::ZERO, monotonic: Duration::ZERO }
+    Now {
+        wall: Timestamp::ZERO,
+        monotonic: Duration::ZERO,
+    }
 }
 
 /// The part of a number that counts within one start of the process.
@@ -137,7 +182,10 @@ fn nothing_is_sent_before_it_is_durable() {
     let mut world = World::start(1, Vec::new());
     world.observe(3);
     assert_eq!(world.numbers(), [0; 0]);
-    world.tell(Spooled::Durable { upto: world.spool[1].sequence, count: 2 });
+    world.tell(Spooled::Durable {
+        upto: world.spool[1].sequence,
+        count: 2,
+    });
     assert_eq!(world.numbers(), [1, 2]);
     world.durable(1);
     assert_eq!(world.numbers(), [3]);
@@ -151,11 +199,17 @@ fn what_an_earlier_start_left_goes_first_and_only_what_the_log_has_not() {
     world.observations.resume(world.spool[1].sequence);
     world.observe(2);
     world.durable(2);
-    assert_eq!(world.numbers(), [0; 0], "the new ones wait for the old ones");
+    assert_eq!(
+        world.numbers(),
+        [0; 0],
+        "the new ones wait for the old ones"
+    );
     assert!(world.read(&[]));
     let first = |start: u64| start << SEQUENCE_BITS;
     let sequences = |sent: &[(Ticket, Command)]| -> Vec<u64> {
-        sent.iter().map(|(_, command)| command.origin.sequence.get()).collect()
+        sent.iter()
+            .map(|(_, command)| command.origin.sequence.get())
+            .collect()
     };
     let old = world.sent();
     assert_eq!(sequences(&old), [first(1) + 3, first(1) + 4, first(1) + 5]);
@@ -210,8 +264,15 @@ fn a_gap_in_the_spool_is_said_in_its_place() {
         })
         .collect();
     assert_eq!(lost, [(4, 6, 3), (9, 9, 1)]);
-    let numbers: Vec<u64> = sent.iter().map(|(_, command)| low(command.origin.sequence)).collect();
-    assert_eq!(numbers, [1, 2, 3, 6, 7, 8, 9], "a loss stands under its last number");
+    let numbers: Vec<u64> = sent
+        .iter()
+        .map(|(_, command)| low(command.origin.sequence))
+        .collect();
+    assert_eq!(
+        numbers,
+        [1, 2, 3, 6, 7, 8, 9],
+        "a loss stands under its last number"
+    );
 }
 
 #[test]
@@ -224,11 +285,20 @@ fn a_loss_at_the_end_of_a_start_is_said_before_the_next_start_begins() {
     world.observations.resume(world.spool[2].sequence);
     let from = after(world.spool[2].sequence);
     let to = given_before(2);
-    let gap = SpoolItem::Dropped(log_format::spool::SpoolDropped { from, to, count: None });
+    let gap = SpoolItem::Dropped(log_format::spool::SpoolDropped {
+        from,
+        to,
+        count: None,
+    });
     let first = SpoolItem::Record(world.spool[3].clone());
-    world.tell(Spooled::Read { items: vec![gap, first], is_end: true });
+    world.tell(Spooled::Read {
+        items: vec![gap, first],
+        is_end: true,
+    });
     let sent = world.sent();
-    let [(ticket, lost)] = sent.as_slice() else { panic!("{sent:?}") };
+    let [(ticket, lost)] = sent.as_slice() else {
+        panic!("{sent:?}")
+    };
     assert!(matches!(lost.body, CommandBody::DropSpool(_)) && start_of(lost.origin.sequence) == 1);
     world.observations.committed(*ticket, LogIndex::new(1));
     world.observations.settle(LogIndex::new(1), &mut Vec::new());
@@ -243,7 +313,9 @@ fn the_spool_may_forget_what_is_folded_and_nothing_else() {
     let tickets: Vec<Ticket> = world.sent().into_iter().map(|(ticket, _)| ticket).collect();
     let taken = |world: &mut World, applied: u64| {
         let mut outputs = Vec::new();
-        world.observations.settle(LogIndex::new(applied), &mut outputs);
+        world
+            .observations
+            .settle(LogIndex::new(applied), &mut outputs);
         outputs.iter().find_map(|output| match output {
             Output::SpoolTaken { upto } => Some(low(*upto)),
             _ => None,
@@ -253,7 +325,11 @@ fn the_spool_may_forget_what_is_folded_and_nothing_else() {
     world.observations.committed(tickets[1], LogIndex::new(8));
     assert_eq!(taken(&mut world, 6), None);
     assert_eq!(taken(&mut world, 7), Some(1));
-    assert_eq!(taken(&mut world, 9), Some(2), "the third is not in the log yet");
+    assert_eq!(
+        taken(&mut world, 9),
+        Some(2),
+        "the third is not in the log yet"
+    );
 }
 
 #[test]
@@ -270,7 +346,10 @@ fn after_a_start_a_quiet_host_tells_the_spool_what_the_log_has() {
         _ => None,
     });
     assert_eq!(taken, Some(last));
-    world.tell(Spooled::Read { items: Vec::new(), is_end: true });
+    world.tell(Spooled::Read {
+        items: Vec::new(),
+        is_end: true,
+    });
     outputs.clear();
     world.observations.refill(&mut outputs);
     assert!(outputs.is_empty(), "it is said once");
@@ -288,7 +367,9 @@ fn a_refused_observation_leaves_no_gap_before_the_next() {
     assert_eq!(again[0].1.origin.sequence, sent[0].1.origin.sequence);
     assert_eq!(
         again[0].1.body,
-        CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: Vec::new() }))
+        CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
+            deltas: Vec::new()
+        }))
     );
     assert_eq!(world.observations.dropped(), 1, "and it is counted");
 }
@@ -297,7 +378,10 @@ fn a_refused_observation_leaves_no_gap_before_the_next() {
 fn a_slow_disk_costs_observations_not_memory() {
     let mut world = World::start(1, Vec::new());
     world.observe(u32::try_from(MAX_NOT_DURABLE).expect("small") + 5);
-    assert_eq!((world.observations.dropped(), world.spool.len() as u64), (5, MAX_NOT_DURABLE));
+    assert_eq!(
+        (world.observations.dropped(), world.spool.len() as u64),
+        (5, MAX_NOT_DURABLE)
+    );
     world.durable(MAX_NOT_DURABLE);
     world.observe(1);
     assert_eq!(

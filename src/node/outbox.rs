@@ -45,7 +45,10 @@ pub struct Observation {
 pub(super) enum Sent {
     No,
     /// The command was sent to this leader, at this monotonic time.
-    To { host: HostId, at: Duration },
+    To {
+        host: HostId,
+        at: Duration,
+    },
 }
 
 #[derive(Debug)]
@@ -59,7 +62,11 @@ pub(super) struct Waiting {
 
 impl Waiting {
     pub(super) fn new(command: Command) -> Self {
-        Self { command, sent: Sent::No, committed: None }
+        Self {
+            command,
+            sent: Sent::No,
+            committed: None,
+        }
     }
 
     /// Whether the command was sent to another leader, or too long ago.
@@ -67,7 +74,8 @@ impl Waiting {
         match self.sent {
             Sent::No => false,
             Sent::To { host, at } => {
-                self.committed.is_none() && (Some(host) != leader || at + RESEND_AFTER <= now.monotonic)
+                self.committed.is_none()
+                    && (Some(host) != leader || at + RESEND_AFTER <= now.monotonic)
             }
         }
     }
@@ -91,7 +99,12 @@ struct Person {
 
 impl Person {
     fn new(caller: Option<Ticket>, waiting: Waiting, now: Now) -> Self {
-        Self { caller, deadline: now.monotonic + DEADLINE, was_sent: false, waiting }
+        Self {
+            caller,
+            deadline: now.monotonic + DEADLINE,
+            was_sent: false,
+            waiting,
+        }
     }
 }
 
@@ -107,7 +120,11 @@ impl Outbox {
     pub(super) fn new(identity: &Identity) -> Self {
         let first = u64::from(identity.start) << SEQUENCE_BITS;
         #[cfg(bug = "tickets_begin_anew")]
-        let first = if log_format::planted::is_on("tickets_begin_anew") { 0 } else { first };
+        let first = if log_format::planted::is_on("tickets_begin_anew") {
+            0
+        } else {
+            first
+        };
         Self {
             people: BTreeMap::new(),
             observations: Observations::new(identity, identity.spooled),
@@ -132,25 +149,45 @@ impl Outbox {
         &mut self,
         caller: Ticket,
         id: CommandId,
-        by: Caller, body: CommandBody,
+        by: Caller,
+        body: CommandBody,
         now: Now,
     ) {
         if self.people.len() >= MAX_PEOPLE {
             self.refused.push(caller);
             return;
         }
-        let origin = Origin { sequence: OriginSequence::new(0), ..self.observations.origin() };
-        let command = Command { id, origin, observed_at: now.wall, by, body };
+        let origin = Origin {
+            sequence: OriginSequence::new(0),
+            ..self.observations.origin()
+        };
+        let command = Command {
+            id,
+            origin,
+            observed_at: now.wall,
+            by,
+            body,
+        };
         let waiting = Waiting::new(command);
         let ticket = self.fresh_ticket();
-        self.people.insert(ticket, Person::new(Some(caller), waiting, now));
+        self.people
+            .insert(ticket, Person::new(Some(caller), waiting, now));
     }
 
     /// Queues a command of the host itself. The host submits it again later if it does not enter
     /// the log.
     pub(super) fn submit_own(&mut self, id: CommandId, body: CommandBody, now: Now) {
-        let origin = Origin { sequence: OriginSequence::new(0), ..self.observations.origin() };
-        let waiting = Waiting::new(Command { id, origin, observed_at: now.wall, by: Caller::SYSTEM, body });
+        let origin = Origin {
+            sequence: OriginSequence::new(0),
+            ..self.observations.origin()
+        };
+        let waiting = Waiting::new(Command {
+            id,
+            origin,
+            observed_at: now.wall,
+            by: Caller::SYSTEM,
+            body,
+        });
         let ticket = self.fresh_ticket();
         self.people.insert(ticket, Person::new(None, waiting, now));
     }
@@ -162,7 +199,8 @@ impl Outbox {
         outputs: &mut Vec<Output>,
     ) {
         let ticket = self.fresh_ticket();
-        self.observations.observe(observation, ticket, randomness, outputs);
+        self.observations
+            .observe(observation, ticket, randomness, outputs);
     }
 
     /// Handles an answer of the spool.
@@ -182,7 +220,10 @@ impl Outbox {
     /// Takes the commands that can be sent to this leader now, users' first, and marks them as
     /// sent.
     pub(super) fn take_unsent(&mut self, leader: HostId, now: Now) -> Vec<(Ticket, Command)> {
-        let sent = Sent::To { host: leader, at: now.monotonic };
+        let sent = Sent::To {
+            host: leader,
+            at: now.monotonic,
+        };
         let mut unsent = Vec::new();
         for (ticket, person) in &mut self.people {
             let waiting = &mut person.waiting;
@@ -199,11 +240,20 @@ impl Outbox {
     /// Marks commands for resending if they went to another leader or were sent too long ago. All
     /// later ones are marked too, to keep the order.
     pub(super) fn recall(&mut self, leader: Option<HostId>, now: Now) {
-        for person in self.people.values_mut().filter(|person| person.waiting.is_stale(leader, now)) {
+        for person in self
+            .people
+            .values_mut()
+            .filter(|person| person.waiting.is_stale(leader, now))
+        {
             person.waiting.sent = Sent::No;
             #[cfg(bug = "dup_on_retry")]
             if log_format::planted::is_on("dup_on_retry") {
-                let id = person.waiting.command.id.get().map(|byte| byte.wrapping_add(1));
+                let id = person
+                    .waiting
+                    .command
+                    .id
+                    .get()
+                    .map(|byte| byte.wrapping_add(1));
                 person.waiting.command.id = CommandId::new(id);
             }
         }
@@ -231,7 +281,11 @@ impl Outbox {
     /// Handles a command that the leader has refused.
     pub(super) fn rejected(&mut self, ticket: Ticket, outcome: Outcome, outputs: &mut Vec<Output>) {
         if let Some(person) = self.people.remove(&ticket) {
-            outputs.extend(person.caller.map(|ticket| Output::Reply { ticket, outcome }));
+            outputs.extend(
+                person
+                    .caller
+                    .map(|ticket| Output::Reply { ticket, outcome }),
+            );
         } else {
             self.observations.rejected(ticket);
         }
@@ -244,7 +298,11 @@ impl Outbox {
             let settled = person.waiting.is_settled(applied);
             if let (true, Some(index)) = (settled, person.waiting.committed) {
                 let outcome = Outcome::Committed { index };
-                outputs.extend(person.caller.map(|ticket| Output::Reply { ticket, outcome }));
+                outputs.extend(
+                    person
+                        .caller
+                        .map(|ticket| Output::Reply { ticket, outcome }),
+                );
             }
             !settled
         });
@@ -257,12 +315,23 @@ impl Outbox {
         self.people.retain(|_, person| {
             let is_late = person.deadline <= now.monotonic;
             if is_late {
-                let outcome = if person.was_sent { Outcome::Unknown } else { Outcome::Busy };
-                outputs.extend(person.caller.map(|ticket| Output::Reply { ticket, outcome }));
+                let outcome = if person.was_sent {
+                    Outcome::Unknown
+                } else {
+                    Outcome::Busy
+                };
+                outputs.extend(
+                    person
+                        .caller
+                        .map(|ticket| Output::Reply { ticket, outcome }),
+                );
             }
             !is_late
         });
-        outputs.extend(self.refused.drain(..).map(|ticket| Output::Reply { ticket, outcome: Outcome::Busy }));
+        outputs.extend(self.refused.drain(..).map(|ticket| Output::Reply {
+            ticket,
+            outcome: Outcome::Busy,
+        }));
     }
 
     /// Whether nothing waits to be sent.

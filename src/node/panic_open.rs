@@ -38,14 +38,22 @@ pub struct Switch {
 impl Switch {
     /// Creates a setting without history.
     pub fn new(mode: EnforcementMode, by: Text, note: Text, now: Timestamp) -> Self {
-        Self { mode, by, note, at: Some(now), earlier: Vec::new() }
+        Self {
+            mode,
+            by,
+            note,
+            at: Some(now),
+            earlier: Vec::new(),
+        }
     }
 
     /// Returns this setting with `before` as its history. Ending a panic-open that is not in force
     /// changes nothing.
     #[must_use]
     pub fn after(self, before: Option<Self>) -> Self {
-        let Some(mut before) = before else { return self };
+        let Some(mut before) = before else {
+            return self;
+        };
         if (before.mode, self.mode) == (EnforcementMode::Block, EnforcementMode::Block) {
             return before;
         }
@@ -55,19 +63,29 @@ impl Switch {
         let mut earlier = std::mem::take(&mut before.earlier);
         earlier.insert(0, before);
         earlier.truncate(MOST_EARLIER);
-        Self { at: self.at.max(next), earlier, ..self }
+        Self {
+            at: self.at.max(next),
+            earlier,
+            ..self
+        }
     }
 
     /// Since when the switch has been in watch mode; `None` if it is not, or the time is unknown.
     pub fn open_since(&self) -> Option<Timestamp> {
         let orders = std::iter::once(self).chain(&self.earlier);
-        orders.take_while(|order| order.mode == EnforcementMode::Watch).last()?.at
+        orders
+            .take_while(|order| order.mode == EnforcementMode::Watch)
+            .last()?
+            .at
     }
 
     /// The oldest setting that is newer than what the log has.
     pub fn next_after(&self, logged: Timestamp) -> Option<&Self> {
         let is_new = |order: &&Self| order.at.is_some_and(|at| logged < at);
-        std::iter::once(self).chain(&self.earlier).take_while(is_new).last()
+        std::iter::once(self)
+            .chain(&self.earlier)
+            .take_while(is_new)
+            .last()
     }
 
     /// Parses the file. Any mode other than `watch` leaves the firewall on.
@@ -82,21 +100,43 @@ impl Switch {
     }
 
     fn read_one<'a>(lines: &mut impl Iterator<Item = &'a str>) -> Self {
-        let mode =
-            if lines.next() == Some("watch") { EnforcementMode::Watch } else { EnforcementMode::Block };
+        let mode = if lines.next() == Some("watch") {
+            EnforcementMode::Watch
+        } else {
+            EnforcementMode::Block
+        };
         let mut text = || Text::new(lines.next().unwrap_or_default().as_bytes());
         let by = text();
         let note = text();
-        Self { mode, by, note, at: lines.next().and_then(Timestamp::parse), earlier: Vec::new() }
+        Self {
+            mode,
+            by,
+            note,
+            at: lines.next().and_then(Timestamp::parse),
+            earlier: Vec::new(),
+        }
     }
 
     /// Formats the setting and its history as the text of the file.
     pub fn write(&self) -> String {
         let orders = std::iter::once(self).chain(&self.earlier);
-        let orders = orders.map(|Self { mode, by, note, at, earlier: _ }| {
-            let at = at.map(|at| at.to_string()).unwrap_or_default();
-            format!("{}\n{}\n{}\n{at}\n", mode.name(), by.visible(), note.visible())
-        });
+        let orders = orders.map(
+            |Self {
+                 mode,
+                 by,
+                 note,
+                 at,
+                 earlier: _,
+             }| {
+                let at = at.map(|at| at.to_string()).unwrap_or_default();
+                format!(
+                    "{}\n{}\n{}\n{at}\n",
+                    mode.name(),
+                    by.visible(),
+                    note.visible()
+                )
+            },
+        );
         orders.collect()
     }
 }
@@ -107,7 +147,12 @@ mod tests {
 
     fn order(mode: EnforcementMode, note: &str, second: u64) -> Switch {
         let text = |text: &str| Text::new(text.as_bytes());
-        Switch::new(mode, text("root"), text(note), Timestamp::from_seconds(second))
+        Switch::new(
+            mode,
+            text("root"),
+            text(note),
+            Timestamp::from_seconds(second),
+        )
     }
 
     #[test]
@@ -117,8 +162,15 @@ mod tests {
         for switch in [opened, ended] {
             assert_eq!(Switch::read(&switch.write()), switch);
         }
-        let hostile = Switch { by: Text::new(b"a\nb"), ..order(EnforcementMode::Block, "", 1) };
-        assert_eq!(Switch::read(&hostile.write()).note, Text::default(), "a name has one line");
+        let hostile = Switch {
+            by: Text::new(b"a\nb"),
+            ..order(EnforcementMode::Block, "", 1)
+        };
+        assert_eq!(
+            Switch::read(&hostile.write()).note,
+            Text::default(),
+            "a name has one line"
+        );
         assert_eq!(Switch::read("").mode, EnforcementMode::Block);
         let of_before = Switch::read("watch\nroot\nold\n");
         assert_eq!(
@@ -132,7 +184,14 @@ mod tests {
         let watch = EnforcementMode::Watch;
         let block = EnforcementMode::Block;
         let mut switch = None;
-        for (second, mode) in [(10, watch), (12, block), (13, watch), (13, watch), (5, block), (99, block)] {
+        for (second, mode) in [
+            (10, watch),
+            (12, block),
+            (13, watch),
+            (13, watch),
+            (5, block),
+            (99, block),
+        ] {
             switch = Some(order(mode, &second.to_string(), second).after(switch));
         }
         let switch = switch.unwrap();
@@ -143,7 +202,13 @@ mod tests {
             logged = next.at.unwrap();
         }
         // Ending twice counts once, and a clock that went back loses no setting.
-        let expected = [(watch, "10"), (block, "12"), (watch, "13"), (watch, "13"), (block, "5")];
+        let expected = [
+            (watch, "10"),
+            (block, "12"),
+            (watch, "13"),
+            (watch, "13"),
+            (block, "5"),
+        ];
         assert_eq!(told, expected.map(|(mode, note)| (mode, note.to_owned())));
     }
 
@@ -164,7 +229,11 @@ mod tests {
     fn earlier_orders_are_bounded() {
         let mut switch = None;
         for second in 0..500 {
-            let mode = if second % 2 == 0 { EnforcementMode::Watch } else { EnforcementMode::Block };
+            let mode = if second % 2 == 0 {
+                EnforcementMode::Watch
+            } else {
+                EnforcementMode::Block
+            };
             switch = Some(order(mode, "", second).after(switch));
         }
         let switch = switch.unwrap();

@@ -104,9 +104,20 @@ pub(super) struct Peers {
 
 impl Peers {
     pub(super) fn new(identity: &Identity, now: Now) -> Self {
-        let others = identity.hosts.iter().filter(|known| known.host != identity.host);
+        let others = identity
+            .hosts
+            .iter()
+            .filter(|known| known.host != identity.host);
         let peers = others
-            .map(|known| (known.host, Peer { known_since: now.monotonic, ..Peer::default() }))
+            .map(|known| {
+                (
+                    known.host,
+                    Peer {
+                        known_since: now.monotonic,
+                        ..Peer::default()
+                    },
+                )
+            })
             .collect();
         Self {
             this_host: identity.host,
@@ -123,7 +134,10 @@ impl Peers {
         self.peers.retain(|host, _| members.contains_key(host));
         for host in members.keys().filter(|host| **host != self.this_host) {
             // The next ping is within a second of now.
-            self.peers.entry(*host).or_insert(Peer { known_since: self.next_ping, ..Peer::default() });
+            self.peers.entry(*host).or_insert(Peer {
+                known_since: self.next_ping,
+                ..Peer::default()
+            });
         }
     }
 
@@ -136,7 +150,11 @@ impl Peers {
 
     /// The level of events that a host can read; `None` until it has reported its version.
     pub(super) fn level_of(&self, host: HostId) -> Option<Level> {
-        let status = if host == self.this_host { &self.own_status } else { &self.peers.get(&host)?.said.status };
+        let status = if host == self.this_host {
+            &self.own_status
+        } else {
+            &self.peers.get(&host)?.said.status
+        };
         (!status.version.is_empty()).then_some(status.level)
     }
 
@@ -153,7 +171,9 @@ impl Peers {
     /// Whether another host lacks old chapters of the log; `None` if it does not answer.
     pub(super) fn lacks_chapters(&self, host: HostId, now: Now) -> Option<bool> {
         let peer = self.peers.get(&host)?;
-        if self.silence_of(host, now).is_some() { return None; }
+        if self.silence_of(host, now).is_some() {
+            return None;
+        }
         Some(peer.said.lacks_chapters)
     }
 
@@ -170,7 +190,9 @@ impl Peers {
     /// Handles a ping. A status that does not decode comes from a newer host, and still counts as a
     /// sign of life.
     pub(super) fn heard(&mut self, from: HostId, said: &[u8], now: Now) {
-        let Some(peer) = self.peers.get_mut(&from) else { return };
+        let Some(peer) = self.peers.get_mut(&from) else {
+            return;
+        };
         peer.last_heard = Some(now.monotonic);
         if now.monotonic.saturating_sub(peer.counted_from) > BACK_WITHIN {
             peer.counted_from = now.monotonic;
@@ -183,8 +205,16 @@ impl Peers {
     }
 
     /// Handles a pong. The offset of the peer's clock is estimated with half the round-trip time.
-    pub(super) fn answered(&mut self, from: HostId, sent_at: Timestamp, received_at: Timestamp, now: Now) {
-        let Some(peer) = self.peers.get_mut(&from) else { return };
+    pub(super) fn answered(
+        &mut self,
+        from: HostId,
+        sent_at: Timestamp,
+        received_at: Timestamp,
+        now: Now,
+    ) {
+        let Some(peer) = self.peers.get_mut(&from) else {
+            return;
+        };
         let middle = i128::from(sent_at.nanos()).midpoint(i128::from(now.wall.nanos()));
         let offset = (i128::from(received_at.nanos()) - middle) / 1_000_000;
         peer.clock_offset_ms = i64::try_from(offset).unwrap_or(i64::MAX);
@@ -193,14 +223,26 @@ impl Peers {
     /// The progress of the hosts that answer, including this one.
     pub(super) fn progress(
         &self,
-        applied: LogIndex, commit: LogIndex,
+        applied: LogIndex,
+        commit: LogIndex,
         now: Now,
     ) -> impl Iterator<Item = (HostId, Progress)> {
-        let heard = self.peers.iter().filter(move |(host, _)| self.silence_of(**host, now).is_none());
+        let heard = self
+            .peers
+            .iter()
+            .filter(move |(host, _)| self.silence_of(**host, now).is_none());
         let said = heard.map(|(host, peer)| (*host, peer.said.applied, &peer.said.status));
-        said.chain([(self.this_host, applied, &self.own_status)]).map(move |(host, applied, status)| {
-            (host, Progress { applied, is_behind: applied < commit, misses_renewals: status.misses_renewals })
-        })
+        said.chain([(self.this_host, applied, &self.own_status)])
+            .map(move |(host, applied, status)| {
+                (
+                    host,
+                    Progress {
+                        applied,
+                        is_behind: applied < commit,
+                        misses_renewals: status.misses_renewals,
+                    },
+                )
+            })
     }
 
     /// The commands that mark hosts as active or inactive where the log says otherwise.
@@ -208,11 +250,19 @@ impl Peers {
         let mut due = Vec::new();
         #[cfg(bug = "host_stays_inactive")]
         let now = match log_format::planted::is_on("host_stays_inactive") {
-            true => Now { monotonic: now.monotonic + BACK_WITHIN, ..now },
+            true => Now {
+                monotonic: now.monotonic + BACK_WITHIN,
+                ..now
+            },
             false => now,
         };
-        if matches!(model.host_state(self.this_host), Some(HostState::Inactive { .. })) {
-            due.push(CommandBody::MarkHostActive { host: self.this_host });
+        if matches!(
+            model.host_state(self.this_host),
+            Some(HostState::Inactive { .. })
+        ) {
+            due.push(CommandBody::MarkHostActive {
+                host: self.this_host,
+            });
         }
         for (&host, peer) in &self.peers {
             let is_active = match model.host_state(host) {
@@ -220,10 +270,15 @@ impl Peers {
                 Some(HostState::Inactive { .. }) => false,
                 Some(HostState::Removed) | None => continue,
             };
-            let quiet = now.monotonic.saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
+            let quiet = now
+                .monotonic
+                .saturating_sub(peer.last_heard.unwrap_or(peer.known_since));
             let has_vanished = quiet >= VANISHED_AFTER && model.compute().has_vanished(host);
             if is_active && (quiet >= INACTIVE_AFTER || has_vanished) {
-                due.push(CommandBody::MarkHostInactive { host, last_heard: now.wall.before(quiet) });
+                due.push(CommandBody::MarkHostInactive {
+                    host,
+                    last_heard: now.wall.before(quiet),
+                });
             }
             if !is_active && !has_vanished && quiet < BACK_WITHIN && peer.pings >= BACK_PINGS {
                 due.push(CommandBody::MarkHostActive { host });
@@ -236,7 +291,10 @@ impl Peers {
 impl Identity {
     /// Commands that enrol the configured hosts which the log does not know.
     pub(super) fn unenrolled(&self, model: &Model) -> Vec<CommandBody> {
-        let unknown = self.hosts.iter().filter(|known| model.host_state(known.host).is_none());
+        let unknown = self
+            .hosts
+            .iter()
+            .filter(|known| model.host_state(known.host).is_none());
         unknown
             .map(|known| CommandBody::EnrolHost {
                 host: known.host,
@@ -259,9 +317,20 @@ impl Node {
         let commit = self.core.status().commit;
         let lacks_chapters = self.lacks_chapters();
         let status = self.peers.own_status.clone();
-        let status = Bytes::from(wire::Ping { applied, commit, lacks_chapters, status }.encode());
+        let status = Bytes::from(
+            wire::Ping {
+                applied,
+                commit,
+                lacks_chapters,
+                status,
+            }
+            .encode(),
+        );
         for &to in self.peers.peers.keys() {
-            let message = PeerMessage::Ping { sent_at: now.wall, status: status.clone() };
+            let message = PeerMessage::Ping {
+                sent_at: now.wall,
+                status: status.clone(),
+            };
             outputs.push(Output::Send { to, message });
         }
     }
@@ -269,7 +338,11 @@ impl Node {
     /// The key hash of the CA that signed each host's certificate, as the host last reported it.
     pub(super) fn authorities_in_use(&self) -> BTreeMap<HostId, Option<[u8; 32]>> {
         let of_this_host = (self.identity.host, self.peers.own_status.authority);
-        let others = self.peers.peers.iter().map(|(host, peer)| (*host, peer.said.status.authority));
+        let others = self
+            .peers
+            .peers
+            .iter()
+            .map(|(host, peer)| (*host, peer.said.status.authority));
         others.chain([of_this_host]).collect()
     }
 
@@ -287,7 +360,11 @@ impl Node {
             clock_offset_ms: 0,
             status: self.peers.own_status.clone(),
         };
-        let others = self.peers.peers.iter().map(|(&host, peer)| self.overview_of(host, peer, now));
+        let others = self
+            .peers
+            .peers
+            .iter()
+            .map(|(&host, peer)| self.overview_of(host, peer, now));
         let mut hosts: Vec<HostOverview> = others.chain([this_host]).collect();
         hosts.sort_by_key(|overview| overview.host);
         ClusterOverview {
@@ -313,9 +390,14 @@ impl Node {
 
     fn overview_of(&self, host: HostId, peer: &Peer, now: Now) -> HostOverview {
         let status = self.core.status();
-        let last_heard = peer.last_heard.map(|heard| now.monotonic.saturating_sub(heard));
+        let last_heard = peer
+            .last_heard
+            .map(|heard| now.monotonic.saturating_sub(heard));
         let quiet = last_heard.unwrap_or_else(|| now.monotonic.saturating_sub(peer.known_since));
-        let is_marked = matches!(self.model.host_state(host), Some(HostState::Inactive { .. }));
+        let is_marked = matches!(
+            self.model.host_state(host),
+            Some(HostState::Inactive { .. })
+        );
         let presence = if quiet < QUIET_AFTER && last_heard.is_some() {
             Presence::Active
         } else if status.leader.is_some() && (is_marked || quiet >= INACTIVE_AFTER) {

@@ -84,13 +84,23 @@ impl Reads {
         if let Reader::Refusal { requester, .. } = reader {
             self.refused.insert(requester, ticket);
         }
-        self.waiting.insert(ticket, Read { reader, stage: Stage::Asked, deadline });
+        self.waiting.insert(
+            ticket,
+            Read {
+                reader,
+                stage: Stage::Asked,
+                deadline,
+            },
+        );
         Ok(())
     }
 
     /// Takes the tickets of the reads that consensus must now be asked to confirm.
     fn take_asked(&mut self) -> Vec<Ticket> {
-        let asked = self.waiting.iter_mut().filter(|(_, read)| read.stage == Stage::Asked);
+        let asked = self
+            .waiting
+            .iter_mut()
+            .filter(|(_, read)| read.stage == Stage::Asked);
         asked
             .map(|(ticket, read)| {
                 read.stage = Stage::Confirming;
@@ -121,7 +131,10 @@ impl Reads {
     }
 
     fn take(&mut self, is_meant: impl Fn(&Read) -> bool) -> Vec<Reader> {
-        let taken = self.waiting.extract_if(.., |_, read| is_meant(read)).map(|(_, read)| read.reader);
+        let taken = self
+            .waiting
+            .extract_if(.., |_, read| is_meant(read))
+            .map(|(_, read)| read.reader);
         let taken: Vec<Reader> = taken.collect();
         for reader in &taken {
             if let Reader::Refusal { requester, .. } = reader {
@@ -154,10 +167,17 @@ impl Node {
     pub(super) fn ask_to_read(&mut self, ticket: Ticket, now: Now, outputs: &mut Vec<Output>) {
         #[cfg(bug = "read_index_ignored")]
         if log_format::planted::is_on("read_index_ignored") {
-            return outputs.push(Output::ReadReady { ticket, index: self.applied });
+            return outputs.push(Output::ReadReady {
+                ticket,
+                index: self.applied,
+            });
         }
         let read_ticket = self.fresh_ticket();
-        if self.reads.ask(read_ticket, Reader::Caller(ticket), now).is_err() {
+        if self
+            .reads
+            .ask(read_ticket, Reader::Caller(ticket), now)
+            .is_err()
+        {
             outputs.push(Output::ReadRefused { ticket });
         }
     }
@@ -166,13 +186,26 @@ impl Node {
     /// answer in time asks again.
     pub(super) fn ask_to_refuse(
         &mut self,
-        requester: Requester, outcome: Outcome,
+        requester: Requester,
+        outcome: Outcome,
         rests_on: LogIndex,
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
         let read_ticket = self.fresh_ticket();
-        if self.reads.ask(read_ticket, Reader::Refusal { requester, outcome, rests_on }, now).is_err() {
+        if self
+            .reads
+            .ask(
+                read_ticket,
+                Reader::Refusal {
+                    requester,
+                    outcome,
+                    rests_on,
+                },
+                now,
+            )
+            .is_err()
+        {
             self.answer(requester, Outcome::Busy, outputs);
         }
     }
@@ -188,7 +221,9 @@ impl Node {
         for reader in readers {
             match reader {
                 Reader::Caller(ticket) => outputs.push(Output::ReadRefused { ticket }),
-                Reader::Refusal { requester, .. } => self.answer(requester, Outcome::Unknown, outputs),
+                Reader::Refusal { requester, .. } => {
+                    self.answer(requester, Outcome::Unknown, outputs)
+                }
             }
         }
     }
@@ -200,12 +235,20 @@ impl Node {
             return;
         }
         let mut effects = Vec::new();
-        self.core.handle_all(asked.into_iter().map(|ticket| CoreInput::Read { ticket }), &mut effects);
+        self.core.handle_all(
+            asked.into_iter().map(|ticket| CoreInput::Read { ticket }),
+            &mut effects,
+        );
         self.carry_out(effects, now, outputs);
     }
 
     /// Records the index that consensus has confirmed for a reader.
-    pub(super) fn read_confirmed(&mut self, ticket: Ticket, index: LogIndex, outputs: &mut Vec<Output>) {
+    pub(super) fn read_confirmed(
+        &mut self,
+        ticket: Ticket,
+        index: LogIndex,
+        outputs: &mut Vec<Output>,
+    ) {
         self.reads.note(ticket, Stage::Folding(index));
         self.finish_reads(outputs);
     }
@@ -222,7 +265,9 @@ impl Node {
         for reader in self.reads.take_folded(index) {
             match reader {
                 Reader::Caller(ticket) => outputs.push(Output::ReadReady { ticket, index }),
-                Reader::Refusal { requester, outcome, .. } => self.answer(requester, outcome, outputs),
+                Reader::Refusal {
+                    requester, outcome, ..
+                } => self.answer(requester, outcome, outputs),
             }
         }
     }
@@ -244,7 +289,10 @@ mod tests {
     use super::*;
 
     fn at(seconds: u64) -> Now {
-        Now { wall: Timestamp::ZERO, monotonic: Duration::from_secs(seconds) }
+        Now {
+            wall: Timestamp::ZERO,
+            monotonic: Duration::from_secs(seconds),
+        }
     }
 
     /// A reader whose own ticket differs from that of the read.
@@ -273,14 +321,20 @@ mod tests {
         assert_eq!(reads.take_late(at(1)), []);
         assert_eq!(reads.take_late(at(2)), [reader(ticket)]);
         reads.note(ticket, Stage::Folding(LogIndex::new(0)));
-        assert_eq!(reads.take_folded(LogIndex::new(9)), [], "what comes too late is nobody's");
+        assert_eq!(
+            reads.take_folded(LogIndex::new(9)),
+            [],
+            "what comes too late is nobody's"
+        );
     }
 
     #[test]
     fn too_many_readers_are_refused_at_once() {
         let mut reads = Reads::default();
         let tickets = (0..=MAX_READS as u64).map(Ticket::new);
-        let taken = tickets.filter(|ticket| reads.ask(*ticket, reader(*ticket), at(0)).is_ok()).count();
+        let taken = tickets
+            .filter(|ticket| reads.ask(*ticket, reader(*ticket), at(0)).is_ok())
+            .count();
         assert_eq!(taken, MAX_READS);
     }
 
@@ -290,9 +344,17 @@ mod tests {
         let ticket = Ticket::new(1);
         let requester = Requester::Nobody;
         let outcome = Outcome::Busy;
-        let refusal = Reader::Refusal { requester, outcome, rests_on: LogIndex::new(7) };
+        let refusal = Reader::Refusal {
+            requester,
+            outcome,
+            rests_on: LogIndex::new(7),
+        };
         assert_eq!(reads.ask(ticket, refusal.clone(), at(0)), Ok(()));
-        assert_eq!(reads.take_folded(LogIndex::new(9)), [], "nobody has confirmed it");
+        assert_eq!(
+            reads.take_folded(LogIndex::new(9)),
+            [],
+            "nobody has confirmed it"
+        );
         reads.note(ticket, Stage::Folding(LogIndex::new(5)));
         assert_eq!(reads.take_folded(LogIndex::new(6)), []);
         assert_eq!(reads.take_folded(LogIndex::new(7)), [refusal]);
@@ -303,7 +365,11 @@ mod tests {
         let mut reads = Reads::default();
         let ticket = Ticket::new(1);
         let requester = Requester::Own(Ticket::new(9));
-        let refusal = Reader::Refusal { requester, outcome: Outcome::Busy, rests_on: LogIndex::new(7) };
+        let refusal = Reader::Refusal {
+            requester,
+            outcome: Outcome::Busy,
+            rests_on: LogIndex::new(7),
+        };
         assert_eq!(reads.ask(ticket, refusal, at(0)), Ok(()));
         reads.withdraw(requester);
         reads.note(ticket, Stage::Folding(LogIndex::new(5)));

@@ -92,12 +92,18 @@ impl Node {
     /// Refuses to remove a host while the others still fetch old chapters from it. A host that does
     /// not answer provides none, and may be removed.
     pub(super) fn holds_only_chapters(&self, body: &CommandBody, now: Now) -> Option<Outcome> {
-        let CommandBody::RemoveHost { host } = *body else { return None };
+        let CommandBody::RemoveHost { host } = *body else {
+            return None;
+        };
         let lacks = |member: HostId| match member == self.identity.host {
             true => Some(self.lacks_chapters()),
             false => self.peers.lacks_chapters(member, now),
         };
-        let others = self.model.members().map(|member| member.host).filter(|member| *member != host);
+        let others = self
+            .model
+            .members()
+            .map(|member| member.host)
+            .filter(|member| *member != host);
         let heard = Vec::from_iter(others.filter_map(lacks));
         let detail = "no other host that answers has all old chapters of the log yet; wait until one has fetched \
                       them from this host, which its background task `log_upkeep` shows";
@@ -108,7 +114,11 @@ impl Node {
     /// The last chapter that this host may erase: it must still be able to start afterwards.
     pub(super) fn erasable_upto(&self) -> ChapterNumber {
         match Feature::Expiry.is_in(self.model.level()) {
-            true => self.saving.newest.map(|header| header.name.chapter).unwrap_or_default(),
+            true => self
+                .saving
+                .newest
+                .map(|header| header.name.chapter)
+                .unwrap_or_default(),
             false => ChapterNumber::new(u64::MAX),
         }
     }
@@ -118,8 +128,12 @@ impl Node {
         if !self.keeps_chapters() {
             return;
         }
-        self.saving.fetched.take_if(|state| state.applied() <= self.applied);
-        if self.saving.save.is_due(now) && let Some(order) = self.state_to_save(now) {
+        self.saving
+            .fetched
+            .take_if(|state| state.applied() <= self.applied);
+        if self.saving.save.is_due(now)
+            && let Some(order) = self.state_to_save(now)
+        {
             self.saving.save = NextRun::Ordered;
             outputs.push(Output::Housekeeping(Housekeeping::Save(order)));
         }
@@ -130,13 +144,29 @@ impl Node {
             let to_check = if has_more { None } else { lacking };
             outputs.push(Output::Housekeeping(Housekeeping::Mend(to_check)));
         }
-        let erased = self.model.chapters().erased_upto().map(|(_, last)| last).unwrap_or_default();
+        let erased = self
+            .model
+            .chapters()
+            .erased_upto()
+            .map(|(_, last)| last)
+            .unwrap_or_default();
         let covers_old = self.model.accounts().do_old_events_expire();
-        let due = self.saving.newest.map(|newest| (newest.name.chapter, erased, covers_old));
-        if self.saving.tidied != due && let Some((newest, ..)) = due {
+        let due = self
+            .saving
+            .newest
+            .map(|newest| (newest.name.chapter, erased, covers_old));
+        if self.saving.tidied != due
+            && let Some((newest, ..)) = due
+        {
             self.saving.tidied = due;
-            let views = self.views.read().unwrap_or_else(std::sync::PoisonError::into_inner);
-            outputs.push(Output::Housekeeping(Housekeeping::Tidy(newest, Box::new(views.forgotten()))));
+            let views = self
+                .views
+                .read()
+                .unwrap_or_else(std::sync::PoisonError::into_inner);
+            outputs.push(Output::Housekeeping(Housekeeping::Tidy(
+                newest,
+                Box::new(views.forgotten()),
+            )));
         }
         let disputed = self.model.chapters().states.disputed(self.identity.host);
         if std::mem::replace(&mut self.saving.disputed, disputed) != disputed {
@@ -153,32 +183,70 @@ impl Node {
         let durable = seals.last()?.last.index;
         let chapters = self.model.chapters();
         let every = self.tracker.settings().retention_every.min(SAVE_EVERY);
-        let cut_at = |number: u64| chapters.get(ChapterNumber::new(number)).map(|held| held.cut_at);
+        let cut_at = |number: u64| {
+            chapters
+                .get(ChapterNumber::new(number))
+                .map(|held| held.cut_at)
+        };
         let period = |at: Timestamp| u128::from(at.nanos()) / every.as_nanos().max(1);
         let is_due = |seal: &&Seal| {
             let number = seal.chapter.get();
-            let is_quiet =
-                cut_at(number + 1).is_none() && cut_at(number).is_some_and(|at| at.after(every) <= now.wall);
+            let is_quiet = cut_at(number + 1).is_none()
+                && cut_at(number).is_some_and(|at| at.after(every) <= now.wall);
             is_quiet || cut_at(number).map(period) != cut_at(number - 1).map(period)
         };
         let saved = self.saving.newest.map(|header| header.name.chapter);
-        if let Some(seal) = seals.iter().rev().take_while(|seal| saved < Some(seal.chapter)).find(is_due) {
-            return Some(SaveOrder { chapter: seal.chapter, last: seal.last.index, durable, agreed: None });
+        if let Some(seal) = seals
+            .iter()
+            .rev()
+            .take_while(|seal| saved < Some(seal.chapter))
+            .find(is_due)
+        {
+            return Some(SaveOrder {
+                chapter: seal.chapter,
+                last: seal.last.index,
+                durable,
+                agreed: None,
+            });
         }
-        let Header { name, form, last, hash, .. } = self.saving.newest?;
-        let agreed = chapters.states.agreed(name.chapter, form, 2).filter(|agreed| *agreed != hash)?;
-        Some(SaveOrder { chapter: name.chapter, last, durable, agreed: Some(agreed) })
+        let Header {
+            name,
+            form,
+            last,
+            hash,
+            ..
+        } = self.saving.newest?;
+        let agreed = chapters
+            .states
+            .agreed(name.chapter, form, 2)
+            .filter(|agreed| *agreed != hash)?;
+        Some(SaveOrder {
+            chapter: name.chapter,
+            last,
+            durable,
+            agreed: Some(agreed),
+        })
     }
 
     /// Handles the result of saving a state; `None` if it failed.
     pub(super) fn saved(&mut self, header: Option<Header>, now: Now) {
-        self.saving.save =
-            NextRun::From(if header.is_some() { now.monotonic } else { now.monotonic + TRY_AGAIN });
+        self.saving.save = NextRun::From(if header.is_some() {
+            now.monotonic
+        } else {
+            now.monotonic + TRY_AGAIN
+        });
         self.saving.newest = header.or(self.saving.newest);
     }
 
     /// Handles the result of checking the old chapters and the states.
-    pub(super) fn mended(&mut self, Mended { lacking, has_changed }: Mended, now: Now) {
+    pub(super) fn mended(
+        &mut self,
+        Mended {
+            lacking,
+            has_changed,
+        }: Mended,
+        now: Now,
+    ) {
         self.saving.lacking = lacking;
         self.saving.mend = NextRun::From(now.monotonic + TRY_AGAIN);
         if has_changed {
@@ -191,8 +259,19 @@ impl Node {
 
     /// The hash of this host's newest state, if the log lacks it.
     pub(super) fn state_to_announce(&self) -> Option<StateSaved> {
-        let Header { name, form, level, hash, .. } = self.saving.newest?;
-        let saved = StateSaved { chapter: name.chapter, host: self.identity.host, form, hash };
+        let Header {
+            name,
+            form,
+            level,
+            hash,
+            ..
+        } = self.saving.newest?;
+        let saved = StateSaved {
+            chapter: name.chapter,
+            host: self.identity.host,
+            form,
+            hash,
+        };
         let is_asked = Feature::Expiry.is_in(level) && !self.model.is_sensor_only(saved.host);
         (is_asked && self.model.chapters().states.is_unrecorded(&saved)).then_some(saved)
     }
@@ -206,11 +285,19 @@ impl Node {
     /// Continues from the state that came with the snapshot up to this entry, if there is one.
     pub(super) fn take_fetched(&mut self, upto: LogIndex, now: Now, outputs: &mut Vec<Output>) {
         let is_ahead = |state: &Folded| self.applied < state.applied() && state.applied() <= upto;
-        let Some(state) = self.saving.fetched.take().filter(|state| is_ahead(state)) else { return };
+        let Some(state) = self.saving.fetched.take().filter(|state| is_ahead(state)) else {
+            return;
+        };
         self.restore(*state, 0);
-        let plan =
-            firewall::desired(&self.model, self.identity.host, now.wall.min(self.model.last_accepted_at()));
-        outputs.push(Output::Plan { plan, upto: self.applied });
+        let plan = firewall::desired(
+            &self.model,
+            self.identity.host,
+            now.wall.min(self.model.last_accepted_at()),
+        );
+        outputs.push(Output::Plan {
+            plan,
+            upto: self.applied,
+        });
         self.note_applied(outputs);
     }
 }

@@ -32,14 +32,23 @@ use crate::{CountOrder, SealOrder};
 /// An existing chapter is accepted as it is, if it has the bounds in `order` and follows the seal
 /// in `order`. It may have come with a snapshot that was fetched while the request was queued. The
 /// log then begins after the chapter, and the chapter's members can no longer be computed.
-pub fn seal<D: Disk>(disk: &D, data: &Path, cluster: ClusterId, history: &History<D>, order: &SealOrder, pause: &mut dyn FnMut()) -> Result<Seal, ChapterError> {
+pub fn seal<D: Disk>(
+    disk: &D,
+    data: &Path,
+    cluster: ClusterId,
+    history: &History<D>,
+    order: &SealOrder,
+    pause: &mut dyn FnMut(),
+) -> Result<Seal, ChapterError> {
     let previous = order.previous.as_ref().map_or(Hash::default(), Seal::hash);
     let is_ordered = |seal: &Seal| {
         (seal.cluster, seal.previous) == (cluster, previous)
             && (seal.first.index, seal.last.index) == (order.first, order.last)
     };
     if let Some(seal) = chapter::seal(disk, data, order.chapter)?.filter(is_ordered) {
-        if order.first <= history.wal().base().index || !chapter::is_awaited(disk, data, order.chapter)? {
+        if order.first <= history.wal().base().index
+            || !chapter::is_awaited(disk, data, order.chapter)?
+        {
             return Ok(seal);
         }
         // Only the chapter's seal was fetched, but the log has its entries, so it is built here.
@@ -54,7 +63,10 @@ pub fn seal<D: Disk>(disk: &D, data: &Path, cluster: ClusterId, history: &Histor
     };
     let mut index = order.first;
     for entry in entries() {
-        let entry = entry.map_err(|source| ChapterError::Source { index, source: Box::new(source) })?;
+        let entry = entry.map_err(|source| ChapterError::Source {
+            index,
+            source: Box::new(source),
+        })?;
         index = entry.index.next();
         members = members_after(members, &entry);
         pause();
@@ -82,20 +94,33 @@ pub fn count<D: Disk>(
     let mut index = order.first;
     for entry in history.iter(order.first, order.last.next()) {
         pause();
-        let entry = entry.map_err(|source| ChapterError::Source { index, source: Box::new(source) })?;
+        let entry = entry.map_err(|source| ChapterError::Source {
+            index,
+            source: Box::new(source),
+        })?;
         let decoded = verify::decode(&entry);
-        let decoded = decoded.map_err(|source| ChapterError::Source { index, source: Box::new(source) })?;
+        let decoded = decoded.map_err(|source| ChapterError::Source {
+            index,
+            source: Box::new(source),
+        })?;
         index = entry.index.next();
         let Some(envelope) = decoded else { continue };
         let at = envelope.accepted_at.nanos();
         let day = Timestamp::from_nanos(at - at % DAY);
         for recorded in &envelope.events {
             if let Event::Attack(AttackEvent::Observed(attack)) = &recorded.event {
-                *counts.entry((day, envelope.origin.host, attack.attack)).or_default() += 1;
+                *counts
+                    .entry((day, envelope.origin.host, attack.attack))
+                    .or_default() += 1;
             }
         }
     }
-    let count = |((day, host, attack), count)| AttackCount { day, host, attack, count };
+    let count = |((day, host, attack), count)| AttackCount {
+        day,
+        host,
+        attack,
+        count,
+    };
     Ok(counts.into_iter().take(MAX_ROLLED_UP).map(count).collect())
 }
 
@@ -108,7 +133,9 @@ fn founders<D: Disk>(disk: &D, data: &Path) -> Result<ConfState, ChapterError> {
         true => begins.or_else(|| Some(Default::default())),
         false => begins,
     };
-    begins.map(|(_, founders)| founders).ok_or(ChapterError::Founders)
+    begins
+        .map(|(_, founders)| founders)
+        .ok_or(ChapterError::Founders)
 }
 
 #[cfg(test)]
@@ -118,7 +145,8 @@ mod tests {
     use log_format::disk::MemoryDisk;
     use log_format::ids::{ChapterNumber, Incarnation, LogIndex, Term};
     use log_format::wal::{
-        Batch, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions, WalSetup,
+        Batch, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
+        WalSetup,
     };
 
     use super::*;
@@ -132,9 +160,18 @@ mod tests {
         let data = Path::new("/data");
         disk.create_dir(data).unwrap();
         let setup = WalSetup {
-            identity: WalIdentity { cluster: CLUSTER, host: HOST, incarnation: Incarnation::new(1) },
-            options: WalOptions { file_bytes: 1 << 16 },
-            stamps: Box::new(|| FileStamp { nonce: 5, created_at: Timestamp::ZERO }),
+            identity: WalIdentity {
+                cluster: CLUSTER,
+                host: HOST,
+                incarnation: Incarnation::new(1),
+            },
+            options: WalOptions {
+                file_bytes: 1 << 16,
+            },
+            stamps: Box::new(|| FileStamp {
+                nonce: 5,
+                created_at: Timestamp::ZERO,
+            }),
         };
         let members = |hosts: &[u64]| ConfState::new(hosts.iter().copied().map(HostId::new), []);
         // Since the snapshot, the log begins with more members than the chapter had.
@@ -146,21 +183,46 @@ mod tests {
             kind: EntryKind::Normal,
             data: Vec::new(),
         });
-        let hard_state = HardState { term, vote: None, commit: LogIndex::new(2) };
-        let batch = Batch { hard_state, entries: &entries, conf_state: None, durability: Durability::Sync };
+        let hard_state = HardState {
+            term,
+            vote: None,
+            commit: LogIndex::new(2),
+        };
+        let batch = Batch {
+            hard_state,
+            entries: &entries,
+            conf_state: None,
+            durability: Durability::Sync,
+        };
         wal.append(&batch).unwrap();
         let history = History::new(Arc::clone(&disk), data, wal.reader());
         let chapter = ChapterNumber::new(1);
         let first = LogIndex::new(1);
         let last = LogIndex::new(2);
         let previous = Hash::default();
-        let plan = ChapterPlan { cluster: CLUSTER, chapter, first, last, previous, members: members(&[1]) };
-        let fetched = chapter::build(&*disk, data, &plan, history.iter(first, last.next())).unwrap();
+        let plan = ChapterPlan {
+            cluster: CLUSTER,
+            chapter,
+            first,
+            last,
+            previous,
+            members: members(&[1]),
+        };
+        let fetched =
+            chapter::build(&*disk, data, &plan, history.iter(first, last.next())).unwrap();
 
-        let order = SealOrder { chapter, first, last, previous: None };
+        let order = SealOrder {
+            chapter,
+            first,
+            last,
+            previous: None,
+        };
         let sealed = |order: &SealOrder| seal(&*disk, data, CLUSTER, &history, order, &mut || {});
         assert_eq!(sealed(&order).unwrap(), fetched);
-        let other = SealOrder { last: first, ..order };
+        let other = SealOrder {
+            last: first,
+            ..order
+        };
         assert!(matches!(sealed(&other), Err(ChapterError::Other { .. })));
     }
 }

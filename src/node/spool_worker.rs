@@ -37,7 +37,11 @@ pub struct SpoolWorker<D: Disk> {
 
 impl<D: Disk> SpoolWorker<D> {
     pub fn new(spool: Spool<D>) -> Self {
-        Self { spool, taken: OriginSequence::default(), is_full: false }
+        Self {
+            spool,
+            taken: OriginSequence::default(),
+            is_full: false,
+        }
     }
 
     /// The number of the last observation in the spool.
@@ -86,8 +90,14 @@ impl<D: Disk> SpoolWorker<D> {
         self.spool.acknowledge(self.taken).map(drop)
     }
 
-    fn append(&mut self, records: &[SpoolRecord], tell: &mut dyn FnMut(Spooled)) -> Result<(), SpoolError> {
-        let Some(last) = records.last() else { return Ok(()) };
+    fn append(
+        &mut self,
+        records: &[SpoolRecord],
+        tell: &mut dyn FnMut(Spooled),
+    ) -> Result<(), SpoolError> {
+        let Some(last) = records.last() else {
+            return Ok(());
+        };
         self.forget()?;
         match self.spool.append(records) {
             Ok(dropped) => {
@@ -111,7 +121,10 @@ impl<D: Disk> SpoolWorker<D> {
             }
             Err(error) => return Err(error),
         }
-        tell(Spooled::Durable { upto: last.sequence, count: records.len() as u64 });
+        tell(Spooled::Durable {
+            upto: last.sequence,
+            count: records.len() as u64,
+        });
         Ok(())
     }
 

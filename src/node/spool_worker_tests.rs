@@ -22,22 +22,44 @@ fn a_read_that_fails_is_no_end_of_the_spool() {
     let records = [record(1), record(2)];
     let mut told = Vec::new();
     for record in records.clone() {
-        tracker.carry_out([SpoolOrder::Append(record)], &mut |answer| told.push(answer)).unwrap();
+        tracker
+            .carry_out([SpoolOrder::Append(record)], &mut |answer| {
+                told.push(answer)
+            })
+            .unwrap();
     }
     for after in 0..2 {
         told.clear();
-        disk.inject(Fault { operation: Operation::Length, after, kind: io::ErrorKind::Other });
-        let read = SpoolOrder::Read { from: OriginSequence::new(1), most: 10 };
+        disk.inject(Fault {
+            operation: Operation::Length,
+            after,
+            kind: io::ErrorKind::Other,
+        });
+        let read = SpoolOrder::Read {
+            from: OriginSequence::new(1),
+            most: 10,
+        };
         let done = tracker.carry_out([read], &mut |answer| told.push(answer));
         assert!(matches!(done, Err(SpoolError::Read { .. })), "{done:?}");
         assert_eq!(told, []);
     }
     // The process has ended; the next one reads everything.
     drop(tracker);
-    let read = SpoolOrder::Read { from: OriginSequence::new(1), most: 10 };
-    open(&disk).carry_out([read], &mut |answer| told.push(answer)).unwrap();
+    let read = SpoolOrder::Read {
+        from: OriginSequence::new(1),
+        most: 10,
+    };
+    open(&disk)
+        .carry_out([read], &mut |answer| told.push(answer))
+        .unwrap();
     let items = records.map(SpoolItem::Record).to_vec();
-    assert_eq!(told, [Spooled::Read { items, is_end: true }]);
+    assert_eq!(
+        told,
+        [Spooled::Read {
+            items,
+            is_end: true
+        }]
+    );
 }
 
 #[test]
@@ -45,11 +67,24 @@ fn other_orders_between_records_cost_no_sync_of_their_own() {
     let disk = Arc::new(MemoryDisk::new());
     disk.create_dir(Path::new(DATA)).unwrap();
     let taken = || SpoolOrder::Taken(OriginSequence::default());
-    let small = |sequence| SpoolOrder::Append(SpoolRecord { bytes: vec![1; 9], ..record(sequence) });
+    let small = |sequence| {
+        SpoolOrder::Append(SpoolRecord {
+            bytes: vec![1; 9],
+            ..record(sequence)
+        })
+    };
     let mut told = Vec::new();
     let orders = [small(1), taken(), small(2), taken(), small(3)];
-    open(&disk).carry_out(orders, &mut |answer| told.push(answer)).unwrap();
-    assert_eq!(told, [Spooled::Durable { upto: OriginSequence::new(3), count: 3 }]);
+    open(&disk)
+        .carry_out(orders, &mut |answer| told.push(answer))
+        .unwrap();
+    assert_eq!(
+        told,
+        [Spooled::Durable {
+            upto: OriginSequence::new(3),
+            count: 3
+        }]
+    );
 }
 
 fn open(disk: &Arc<MemoryDisk>) -> SpoolWorker<MemoryDisk> {
@@ -59,12 +94,22 @@ fn open(disk: &Arc<MemoryDisk>) -> SpoolWorker<MemoryDisk> {
             host: HostId::new(1),
             incarnation: Incarnation::new(1),
         },
-        options: SpoolOptions { file_bytes: 8_192, bound_bytes: 1 << 20 },
+        options: SpoolOptions {
+            file_bytes: 8_192,
+            bound_bytes: 1 << 20,
+        },
         given_upto: OriginSequence::new(0),
         limits: SpaceLimits::NONE,
-        stamps: Box::new(|| FileStamp { nonce: 1, created_at: Timestamp::ZERO }),
+        stamps: Box::new(|| FileStamp {
+            nonce: 1,
+            created_at: Timestamp::ZERO,
+        }),
     };
-    SpoolWorker::new(Spool::open(Arc::clone(disk), Path::new(DATA), setup).unwrap().0)
+    SpoolWorker::new(
+        Spool::open(Arc::clone(disk), Path::new(DATA), setup)
+            .unwrap()
+            .0,
+    )
 }
 
 fn record(sequence: u64) -> SpoolRecord {

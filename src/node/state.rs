@@ -82,15 +82,25 @@ impl Housekeeping {
             Self::Save(order) => {
                 let saved = save(context, order)
                     .with_context(|| format!("save the state of chapter {}", order.chapter));
-                HousekeepingResult { answer: Some(Input::Saved(saved.as_ref().ok().copied())), result: saved.map(drop) }
+                HousekeepingResult {
+                    answer: Some(Input::Saved(saved.as_ref().ok().copied())),
+                    result: saved.map(drop),
+                }
             }
             Self::Tidy(newest, forgotten) => {
                 let tidied = tidy(context.history, *newest, forgotten, Rewrite::All);
-                HousekeepingResult { answer: None, result: tidied.context("erase from older saved states") }
+                HousekeepingResult {
+                    answer: None,
+                    result: tidied.context("erase from older saved states"),
+                }
             }
             Self::Mend(only) => {
-                let (mended, result) = repair::mend(context.history, only.as_deref(), context.repair_sources);
-                HousekeepingResult { answer: Some(Input::Mended(mended)), result }
+                let (mended, result) =
+                    repair::mend(context.history, only.as_deref(), context.repair_sources);
+                HousekeepingResult {
+                    answer: Some(Input::Mended(mended)),
+                    result,
+                }
             }
         }
     }
@@ -100,8 +110,8 @@ impl Housekeeping {
 /// event on which the state depends.
 pub fn foldable(entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
     let index = entry.index;
-    let decoded =
-        log_format::verify::decode(entry).map_err(|source| HaltReason::Undecodable { index, source })?;
+    let decoded = log_format::verify::decode(entry)
+        .map_err(|source| HaltReason::Undecodable { index, source })?;
     if decoded.as_ref().is_some_and(has_expired) {
         return Err(HaltReason::Expired { index });
     }
@@ -110,12 +120,19 @@ pub fn foldable(entry: &LogEntry) -> Result<Option<Envelope>, HaltReason> {
 
 /// Whether an entry lacks an event on which the state depends.
 pub fn has_expired(envelope: &Envelope) -> bool {
-    envelope.events.iter().any(|recorded| recorded.event.is_lost())
+    envelope
+        .events
+        .iter()
+        .any(|recorded| recorded.event.is_lost())
 }
 
 /// The entry at which a fold has failed because events have expired there.
 pub fn expired_at(error: &anyhow::Error) -> Option<LogIndex> {
-    if let Some(HaltReason::Expired { index }) = error.downcast_ref() { Some(*index) } else { None }
+    if let Some(HaltReason::Expired { index }) = error.downcast_ref() {
+        Some(*index)
+    } else {
+        None
+    }
 }
 
 /// Folds the entries up to this one. `see` gets each entry before it is folded.
@@ -154,7 +171,10 @@ pub(crate) fn load<F: DiskFile>(
 pub fn headers<D: Disk>(place: DataPlace<'_, D>) -> Vec<Header> {
     let (disk, data) = place;
     let names = state::list(disk, data).unwrap_or_default();
-    names.into_iter().filter_map(|name| Header::read(disk, data, name).ok()).collect()
+    names
+        .into_iter()
+        .filter_map(|name| Header::read(disk, data, name).ok())
+        .collect()
 }
 
 /// Loads the newest state that `fits` accepts. A state that cannot be read is skipped with a
@@ -170,7 +190,9 @@ pub fn newest<D: Disk>(
     fitting.into_iter().rev().find_map(|header| {
         let loaded = Reader::open(disk, data, header.name).and_then(|reader| load(reader, held));
         let loaded = loaded.map_err(|error| format!("{:#}", anyhow::Error::new(error)));
-        loaded.inspect_err(|error| tracing::warn!(error, "a saved state cannot be used")).ok()
+        loaded
+            .inspect_err(|error| tracing::warn!(error, "a saved state cannot be used"))
+            .ok()
     })
 }
 
@@ -181,17 +203,27 @@ pub fn ahead_of<D: Disk>(
     upto: LogIndex,
     held: &[Part],
 ) -> Option<Folded> {
-    let fits =
-        |header: &Header| !header.name.is_past && folded.applied() < header.last && header.last <= upto;
+    let fits = |header: &Header| {
+        !header.name.is_past && folded.applied() < header.last && header.last <= upto
+    };
     newest(history, held, fits).map(|(_, state)| state)
 }
 
 /// The entry nearest to `wanted` whose state is known. The fold up to `wanted` has failed at
 /// `expired`.
-pub fn nearest_known<D: Disk>(history: &History<D>, wanted: LogIndex, expired: LogIndex) -> LogIndex {
-    let later = headers(history.place()).into_iter().map(|header| header.last).find(|last| wanted < *last);
+pub fn nearest_known<D: Disk>(
+    history: &History<D>,
+    wanted: LogIndex,
+    expired: LogIndex,
+) -> LogIndex {
+    let later = headers(history.place())
+        .into_iter()
+        .map(|header| header.last)
+        .find(|last| wanted < *last);
     let earlier = LogIndex::new(expired.get().saturating_sub(1));
-    later.filter(|later| later.get() - wanted.get() <= wanted.get() - earlier.get()).unwrap_or(earlier)
+    later
+        .filter(|later| later.get() - wanted.get() <= wanted.get() - earlier.get())
+        .unwrap_or(earlier)
 }
 
 /// Writes the state at the end of a chapter. The file gets its final name only once it has been
@@ -202,65 +234,148 @@ pub fn write<D: Disk>(
     name: Name,
     last: LogIndex,
 ) -> anyhow::Result<Header> {
-    let erased = folded.views.history.erased().map(|erasure| erasure.last()).unwrap_or_default();
+    let erased = folded
+        .views
+        .history
+        .erased()
+        .map(|erasure| erasure.last())
+        .unwrap_or_default();
     write_as(history, folded, name, last, erased)
 }
 
 fn write_as<D: Disk>(
     history: &History<D>,
     folded: &Folded,
-    name: Name, last: LogIndex, erased: LogIndex,
+    name: Name,
+    last: LogIndex,
+    erased: LogIndex,
 ) -> anyhow::Result<Header> {
     let (disk, data) = history.place();
     let frames = folded.hashed_frames()?;
     let level = folded.model.level();
     let at = folded.model.last_accepted_at();
     let hash = state::hash(&frames);
-    let header = Header { name, form: FORM, level, last, at, erased, hash };
-    let attacks = if name.is_past { None } else { Some(folded.attack_frames()) };
-    let hash_of = |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
-    let written = state::write(disk, data, &header, frames.into_iter().map(Ok).chain(attacks.into_iter().flatten()));
+    let header = Header {
+        name,
+        form: FORM,
+        level,
+        last,
+        at,
+        erased,
+        hash,
+    };
+    let attacks = if name.is_past {
+        None
+    } else {
+        Some(folded.attack_frames())
+    };
+    let hash_of =
+        |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
+    let written = state::write(
+        disk,
+        data,
+        &header,
+        frames
+            .into_iter()
+            .map(Ok)
+            .chain(attacks.into_iter().flatten()),
+    );
     let installed = written.map_err(anyhow::Error::new).and_then(|()| {
         if !name.is_past {
-            let (_, read) = load(Reader::staged(disk, data, name)?, &folded.views.attacks.parts())?;
-            ensure!(hash_of(&read) == hash_of(folded), "the state is read back as another one");
+            let (_, read) = load(
+                Reader::staged(disk, data, name)?,
+                &folded.views.attacks.parts(),
+            )?;
+            ensure!(
+                hash_of(&read) == hash_of(folded),
+                "the state is read back as another one"
+            );
         }
         Ok(state::install(disk, data, name)?)
     });
     // A failed attempt is removed, since on a full disk the log needs the space.
-    installed.inspect_err(|_| drop(state::unstage(disk, data))).map(|()| header)
+    installed
+        .inspect_err(|_| drop(state::unstage(disk, data)))
+        .map(|()| header)
 }
 
-fn save<D: Disk>(context: &mut HousekeepingContext<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
-    let SaveOrder { chapter, last: _, durable, agreed } = *order;
+fn save<D: Disk>(
+    context: &mut HousekeepingContext<'_, D>,
+    order: &SaveOrder,
+) -> anyhow::Result<Header> {
+    let SaveOrder {
+        chapter,
+        last: _,
+        durable,
+        agreed,
+    } = *order;
     if let Some(hash) = agreed {
-        let name = Name { chapter, is_past: false };
+        let name = Name {
+            chapter,
+            is_past: false,
+        };
         let fetched = context.repair_sources.each().find_map(|mut repair_source| {
-            fetch::state(context.history, &mut *repair_source, name, &|header| header.hash == hash).ok()
+            fetch::state(context.history, &mut *repair_source, name, &|header| {
+                header.hash == hash
+            })
+            .ok()
         });
-        return fetched.map(|(header, _)| header).context("no other host gave the state on which they agree");
+        return fetched
+            .map(|(header, _)| header)
+            .context("no other host gave the state on which they agree");
     }
     save_own(context, order).or_else(|error| {
         // The state is fetched, since the entries before it may have expired, or be in chapters
         // that this host does not have yet.
-        let is_given = fetch::state_of_a_voter(context.history, context.repair_sources, durable).is_some();
-        if is_given { save_own(context, order) } else { Err(error) }
+        let is_given =
+            fetch::state_of_a_voter(context.history, context.repair_sources, durable).is_some();
+        if is_given {
+            save_own(context, order)
+        } else {
+            Err(error)
+        }
     })
 }
 
-fn save_own<D: Disk>(context: &mut HousekeepingContext<'_, D>, order: &SaveOrder) -> anyhow::Result<Header> {
+fn save_own<D: Disk>(
+    context: &mut HousekeepingContext<'_, D>,
+    order: &SaveOrder,
+) -> anyhow::Result<Header> {
     let history = context.history;
-    let SaveOrder { chapter, last, durable, agreed: _ } = *order;
+    let SaveOrder {
+        chapter,
+        last,
+        durable,
+        agreed: _,
+    } = *order;
     let (disk, data) = history.place();
-    let is_sound = |header: &Header| Reader::open(disk, data, header.name).and_then(Reader::check).is_ok();
+    let is_sound = |header: &Header| {
+        Reader::open(disk, data, header.name)
+            .and_then(Reader::check)
+            .is_ok()
+    };
     let will_do = |header: &Header| !header.name.is_past && (last..=durable).contains(&header.last);
-    if let Some(header) = headers(history.place()).into_iter().rev().filter(will_do).find(is_sound) {
+    if let Some(header) = headers(history.place())
+        .into_iter()
+        .rev()
+        .filter(will_do)
+        .find(is_sound)
+    {
         return Ok(header);
     }
     let mut folded = ahead_of(history, &Folded::default(), last, context.held).unwrap_or_default();
     let upto = last;
     #[cfg(bug = "state_lacks_entry")]
-    let upto = LogIndex::new(upto.get() - u64::from(log_format::planted::is_on("state_lacks_entry")));
+    let upto =
+        LogIndex::new(upto.get() - u64::from(log_format::planted::is_on("state_lacks_entry")));
     fold(history, &mut folded, upto, &mut |_| (context.pause)())?;
-    write(history, &folded, Name { chapter, is_past: false }, last)
+    write(
+        history,
+        &folded,
+        Name {
+            chapter,
+            is_past: false,
+        },
+        last,
+    )
 }

@@ -12,8 +12,8 @@ use log_format::ids::{HostId, LogIndex, Origin, OriginSequence, Term};
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
 use projections::decide::{
-    self, Caller, Command, CommandBody, CommandPriority, ComputeCommand, Decision, HOUSEKEEPING, Model,
-    Report, Times,
+    self, Caller, Command, CommandBody, CommandPriority, ComputeCommand, Decision, HOUSEKEEPING,
+    Model, Report, Times,
 };
 use projections::host_status::DiskState;
 use projections::plan::lapses::Leader;
@@ -76,8 +76,14 @@ impl Node {
                 self.decide(&command, Requester::Own(ticket), now, outputs);
             } else {
                 let payload = Bytes::from(wire::encode_command(&command));
-                let message = PeerMessage::Forward { ticket: ticket.get(), payload };
-                outputs.push(Output::Send { to: leader, message });
+                let message = PeerMessage::Forward {
+                    ticket: ticket.get(),
+                    payload,
+                };
+                outputs.push(Output::Send {
+                    to: leader,
+                    message,
+                });
             }
         }
     }
@@ -85,7 +91,8 @@ impl Node {
     /// Handles a command that a peer has forwarded because it believes that this host leads.
     pub(super) fn take_forwarded(
         &mut self,
-        host: HostId, ticket: Ticket,
+        host: HostId,
+        ticket: Ticket,
         command: &[u8],
         now: Now,
         outputs: &mut Vec<Output>,
@@ -95,9 +102,14 @@ impl Node {
             return self.answer(requester, refuse("older_host", TOO_OLD.to_owned()), outputs);
         }
         match wire::decode_command(command) {
-            Ok(command) if command.origin.host == host => self.decide(&command, requester, now, outputs),
+            Ok(command) if command.origin.host == host => {
+                self.decide(&command, requester, now, outputs)
+            }
             Ok(command) => {
-                let detail = format!("host {host} forwards a command of host {}", command.origin.host);
+                let detail = format!(
+                    "host {host} forwards a command of host {}",
+                    command.origin.host
+                );
                 self.answer(requester, refuse("forged_origin", detail), outputs);
             }
             Err(error) => {
@@ -114,10 +126,13 @@ impl Node {
         now: Now,
         outputs: &mut Vec<Output>,
     ) {
-        let span = tracing::debug_span!("decide", host = %self.identity.host, command_id = %command.id);
+        let span =
+            tracing::debug_span!("decide", host = %self.identity.host, command_id = %command.id);
         let _entered = span.enter();
-        let awaits_level =
-            self.speculation.as_ref().is_some_and(|speculation| self.awaits_due_level(&speculation.model, &command.body));
+        let awaits_level = self
+            .speculation
+            .as_ref()
+            .is_some_and(|speculation| self.awaits_due_level(&speculation.model, &command.body));
         let Some(speculation) = &mut self.speculation else {
             return self.answer(requester, Outcome::Unknown, outputs);
         };
@@ -136,7 +151,14 @@ impl Node {
         }
         // This is the last entry that the decision is based on.
         let rests_on = speculation.model.applied();
-        let decision = match decide::decide_at(&speculation.model, command, Times { log: now.wall, clock }) {
+        let decision = match decide::decide_at(
+            &speculation.model,
+            command,
+            Times {
+                log: now.wall,
+                clock,
+            },
+        ) {
             // Only new events go through `gate`: a command that is already in the log needs no disk
             // space.
             Ok(Decision::Events(events)) if !events.is_empty() => self.gate(command, events, now),
@@ -150,7 +172,9 @@ impl Node {
                 self.answer_once_committed(rests_on, requester, outputs);
             }
             Ok(Decision::Events(events)) => self.append(command, events, requester, now, outputs),
-            Ok(Decision::AlreadyApplied { index }) => self.answer_once_committed(index, requester, outputs),
+            Ok(Decision::AlreadyApplied { index }) => {
+                self.answer_once_committed(index, requester, outputs)
+            }
             Err(Outcome::Busy) => self.answer(requester, Outcome::Busy, outputs),
             Err(refused) => self.ask_to_refuse(requester, refused, rests_on, now, outputs),
         }
@@ -170,10 +194,16 @@ impl Node {
             }
         }
         let body = &command.body;
-        if let Some(refused) = self.authority_in_use(body).or_else(|| self.holds_only_chapters(body, now)) {
+        if let Some(refused) = self
+            .authority_in_use(body)
+            .or_else(|| self.holds_only_chapters(body, now))
+        {
             return Err(refused);
         }
-        let model = self.speculation.as_ref().map(|speculation| &speculation.model);
+        let model = self
+            .speculation
+            .as_ref()
+            .map(|speculation| &speculation.model);
         if let Some(refused) = model.and_then(|model| self.too_new(model, &events)) {
             return Err(refused);
         }
@@ -186,14 +216,26 @@ impl Node {
 
     /// Answers a requester once the log is committed up to `index`, which holds the command's
     /// effect.
-    fn answer_once_committed(&mut self, index: LogIndex, requester: Requester, outputs: &mut Vec<Output>) {
-        if self.decided.first().is_some_and(|(_, decided)| decided.expected <= index) {
+    fn answer_once_committed(
+        &mut self,
+        index: LogIndex,
+        requester: Requester,
+        outputs: &mut Vec<Output>,
+    ) {
+        if self
+            .decided
+            .first()
+            .is_some_and(|(_, decided)| decided.expected <= index)
+        {
             return self.following.push((index, requester));
         }
         match &self.speculation {
             Some(speculation) if self.applied < index => {
                 let term = speculation.term;
-                self.waiting.entry(index).or_default().push((term, requester));
+                self.waiting
+                    .entry(index)
+                    .or_default()
+                    .push((term, requester));
             }
             Some(_) | None => self.answer(requester, Outcome::Committed { index }, outputs),
         }
@@ -203,27 +245,46 @@ impl Node {
         &mut self,
         command: &Command,
         events: Vec<Event>,
-        requester: Requester, now: Now,
+        requester: Requester,
+        now: Now,
         outputs: &mut Vec<Output>,
     ) {
         let ticket = self.fresh_ticket();
         #[cfg(bug = "ack_before_commit")]
-        let requester = match self.speculation.as_ref().map(|speculation| speculation.next) {
+        let requester = match self
+            .speculation
+            .as_ref()
+            .map(|speculation| speculation.next)
+        {
             Some(index) if log_format::planted::is_on("ack_before_commit") => {
                 self.answer(requester, Outcome::Committed { index }, outputs);
                 Requester::Nobody
             }
             Some(_) | None => requester,
         };
-        let Some(speculation) = &mut self.speculation else { return };
+        let Some(speculation) = &mut self.speculation else {
+            return;
+        };
         let randomness = &mut self.randomness;
-        let envelope = command.envelope(events, &speculation.model, now.wall, &mut || randomness.salt());
+        let envelope = command.envelope(events, &speculation.model, now.wall, &mut || {
+            randomness.salt()
+        });
         match envelope.encode() {
             Ok(bytes) => {
                 let expected = speculation.next;
                 speculation.fold(&envelope);
-                let proposal = Proposal { ticket, data: Bytes::from(bytes) };
-                self.decided.push((proposal, Decided { envelope, expected, requester }));
+                let proposal = Proposal {
+                    ticket,
+                    data: Bytes::from(bytes),
+                };
+                self.decided.push((
+                    proposal,
+                    Decided {
+                        envelope,
+                        expected,
+                        requester,
+                    },
+                ));
             }
             Err(error) => {
                 self.answer(requester, refuse("too_large", error.to_string()), outputs);
@@ -265,8 +326,18 @@ impl Node {
 
     /// Records that consensus has put a proposal into this leader's log.
     pub(super) fn note_proposed(&mut self, ticket: Ticket, at: LogPosition) {
-        let Some(Decided { envelope, expected, requester }) = self.proposed.remove(&ticket) else { return };
-        self.waiting.entry(at.index).or_default().push((at.term, requester));
+        let Some(Decided {
+            envelope,
+            expected,
+            requester,
+        }) = self.proposed.remove(&ticket)
+        else {
+            return;
+        };
+        self.waiting
+            .entry(at.index)
+            .or_default()
+            .push((at.term, requester));
         self.in_flight.insert(at.index, envelope);
         self.is_speculation_stale |= at.index != expected;
     }
@@ -281,8 +352,15 @@ impl Node {
     }
 
     /// Handles a proposal that consensus has refused.
-    pub(super) fn note_refused(&mut self, ticket: Ticket, reason: Refusal, outputs: &mut Vec<Output>) {
-        let Some(Decided { requester, .. }) = self.proposed.remove(&ticket) else { return };
+    pub(super) fn note_refused(
+        &mut self,
+        ticket: Ticket,
+        reason: Refusal,
+        outputs: &mut Vec<Output>,
+    ) {
+        let Some(Decided { requester, .. }) = self.proposed.remove(&ticket) else {
+            return;
+        };
         self.is_speculation_stale = true;
         let outcome = match reason {
             Refusal::NotLeader { .. } | Refusal::Transferring { .. } => Outcome::Unknown,
@@ -299,9 +377,19 @@ impl Node {
     /// Starts this host's leadership, once its log holds everything that was ever acknowledged.
     pub(super) fn begin_leading(&mut self, term: Term, now: Now, outputs: &mut Vec<Output>) {
         tracing::info!(%term, "leads the cluster");
-        let began = (self.model.last_accepted_at().max(self.model.log_time(now.wall)), now.monotonic);
+        let began = (
+            self.model
+                .last_accepted_at()
+                .max(self.model.log_time(now.wall)),
+            now.monotonic,
+        );
         let next = self.core.status().last.next();
-        self.speculation = Some(Speculation { term, began, model: self.model.clone(), next });
+        self.speculation = Some(Speculation {
+            term,
+            began,
+            model: self.model.clone(),
+            next,
+        });
         self.issue_own_commands(now, outputs);
         self.dispatch(now, outputs);
     }
@@ -313,19 +401,37 @@ impl Node {
         #[cfg(bug = "keep_speculation_after_loss")]
         let kept = self.speculation.take();
         #[cfg(bug = "keep_speculation_after_loss")]
-        let kept = if log_format::planted::is_on("keep_speculation_after_loss") { kept } else { None };
+        let kept = if log_format::planted::is_on("keep_speculation_after_loss") {
+            kept
+        } else {
+            None
+        };
         self.speculation = None;
         #[cfg(bug = "keep_speculation_after_loss")]
         {
             self.speculation = kept;
         }
         self.in_flight.clear();
-        let undecided = mem::take(&mut self.decided).into_iter().map(|(_, decided)| decided.requester);
-        let proposed = mem::take(&mut self.proposed).into_values().map(|decided| decided.requester);
-        let waiting = mem::take(&mut self.waiting).into_values().flatten().map(|(_, requester)| requester);
-        let following = mem::take(&mut self.following).into_iter().map(|(_, requester)| requester);
+        let undecided = mem::take(&mut self.decided)
+            .into_iter()
+            .map(|(_, decided)| decided.requester);
+        let proposed = mem::take(&mut self.proposed)
+            .into_values()
+            .map(|decided| decided.requester);
+        let waiting = mem::take(&mut self.waiting)
+            .into_values()
+            .flatten()
+            .map(|(_, requester)| requester);
+        let following = mem::take(&mut self.following)
+            .into_iter()
+            .map(|(_, requester)| requester);
         self.end_transfer(&Outcome::Unknown, outputs);
-        for requester in undecided.chain(proposed).chain(waiting).chain(following).collect::<Vec<_>>() {
+        for requester in undecided
+            .chain(proposed)
+            .chain(waiting)
+            .chain(following)
+            .collect::<Vec<_>>()
+        {
             self.answer(requester, Outcome::Unknown, outputs);
         }
         self.forget_refusals(outputs);
@@ -334,9 +440,16 @@ impl Node {
     /// Rebuilds the speculative model from the committed one and the entries that are not folded
     /// yet.
     fn respeculate(&mut self) {
-        let Some(Speculation { term, began, .. }) = self.speculation else { return };
+        let Some(Speculation { term, began, .. }) = self.speculation else {
+            return;
+        };
         let next = self.core.status().last.next();
-        let mut rebuilt = Speculation { term, began, model: self.model.clone(), next };
+        let mut rebuilt = Speculation {
+            term,
+            began,
+            model: self.model.clone(),
+            next,
+        };
         for (&index, envelope) in &self.in_flight {
             rebuilt.model.evolve(index, envelope);
         }
@@ -344,12 +457,20 @@ impl Node {
     }
 
     /// Returns the outcome of a command to its requester.
-    pub(super) fn answer(&mut self, requester: Requester, outcome: Outcome, outputs: &mut Vec<Output>) {
+    pub(super) fn answer(
+        &mut self,
+        requester: Requester,
+        outcome: Outcome,
+        outputs: &mut Vec<Output>,
+    ) {
         match requester {
             Requester::Own(ticket) => self.take_outcome(ticket, outcome, outputs),
             Requester::Peer { host, ticket } => {
                 let outcome = Bytes::from(wire::encode_outcome(&outcome));
-                let message = PeerMessage::Forwarded { ticket: ticket.get(), outcome };
+                let message = PeerMessage::Forwarded {
+                    ticket: ticket.get(),
+                    outcome,
+                };
                 outputs.push(Output::Send { to: host, message });
             }
             Requester::Nobody => {}
@@ -357,7 +478,12 @@ impl Node {
     }
 
     /// Passes an outcome to this host's outbox.
-    pub(super) fn take_outcome(&mut self, ticket: Ticket, outcome: Outcome, outputs: &mut Vec<Output>) {
+    pub(super) fn take_outcome(
+        &mut self,
+        ticket: Ticket,
+        outcome: Outcome,
+        outputs: &mut Vec<Output>,
+    ) {
         match outcome {
             Outcome::Committed { index } => {
                 self.outbox.committed(ticket, index);
@@ -371,7 +497,9 @@ impl Node {
     /// Issues the leader's own commands, which raise the level, enrol configured hosts, record
     /// which hosts answer, and end expired blocks.
     pub(super) fn issue_own_commands(&mut self, now: Now, outputs: &mut Vec<Output>) {
-        let Some(speculation) = &self.speculation else { return };
+        let Some(speculation) = &self.speculation else {
+            return;
+        };
         let clocks = now;
         let now = speculation.time(now);
         let mut bodies = Vec::from_iter(self.level_to_raise(&speculation.model));
@@ -381,20 +509,42 @@ impl Node {
         // The log's time is used, since a leader whose clock went back would otherwise keep listing
         // blocks that have ended.
         let at = speculation.model.next_accepted_at(now.wall);
-        if speculation.model.next_expiry().is_some_and(|expiry| expiry <= at) {
+        if speculation
+            .model
+            .next_expiry()
+            .is_some_and(|expiry| expiry <= at)
+        {
             bodies.push(CommandBody::ExpireBlocks);
         }
-        let leader =
-            Leader { host: self.identity.host, since: speculation.began.1, now: now.monotonic, log_now: at };
-        let stalled = self.stalls.due(self.model.compute(), leader.since, leader.now);
-        let first = speculation.model.lacks_safe_defaults().then_some(Report::FirstDefaults);
-        let lapsed = self.lapses.due(self.model.compute(), leader).into_iter().chain(stalled).chain(first);
+        let leader = Leader {
+            host: self.identity.host,
+            since: speculation.began.1,
+            now: now.monotonic,
+            log_now: at,
+        };
+        let stalled = self
+            .stalls
+            .due(self.model.compute(), leader.since, leader.now);
+        let first = speculation
+            .model
+            .lacks_safe_defaults()
+            .then_some(Report::FirstDefaults);
+        let lapsed = self
+            .lapses
+            .due(self.model.compute(), leader)
+            .into_iter()
+            .chain(stalled)
+            .chain(first);
         bodies.extend(lapsed.map(|report| CommandBody::compute(ComputeCommand::Report(report))));
         let settings = speculation.model.settings();
-        bodies.extend(settings.geo_to_restore(at).map(|geo| CommandBody::ChangeSettings {
-            expected_version: settings.version,
-            changes: vec![geo],
-        }));
+        bodies.extend(
+            settings
+                .geo_to_restore(at)
+                .map(|geo| CommandBody::ChangeSettings {
+                    expected_version: settings.version,
+                    changes: vec![geo],
+                }),
+        );
         bodies.extend(self.chapter_commands(&speculation.model, now));
         let due_count = self.due_count(&speculation.model, now);
         #[cfg(bug = "expired_block_kept")]
@@ -402,10 +552,19 @@ impl Node {
             bodies.retain(|body| *body != CommandBody::ExpireBlocks);
         }
         let sequence = OriginSequence::new(0);
-        let origin = Origin { host: self.identity.host, incarnation: self.identity.incarnation, sequence };
+        let origin = Origin {
+            host: self.identity.host,
+            incarnation: self.identity.incarnation,
+            sequence,
+        };
         for body in bodies {
-            let command =
-                Command { id: HOUSEKEEPING, origin, observed_at: now.wall, by: Caller::SYSTEM, body };
+            let command = Command {
+                id: HOUSEKEEPING,
+                origin,
+                observed_at: now.wall,
+                by: Caller::SYSTEM,
+                body,
+            };
             self.decide(&command, Requester::Nobody, clocks, outputs);
         }
         if let Some(order) = due_count {
@@ -431,14 +590,22 @@ impl Speculation {
     fn time(&self, now: Now) -> Now {
         let (accepted_at, at) = self.began;
         let led = now.monotonic.saturating_sub(at);
-        Now { wall: now.wall.max(Times::slowed(accepted_at, led)), ..now }
+        Now {
+            wall: now.wall.max(Times::slowed(accepted_at, led)),
+            ..now
+        }
     }
 
     /// The command that records how far the log's time is ahead of the clock, unless the log says
     /// so already.
     fn clock_to_record(&self, now: Now) -> Option<CommandBody> {
-        let unexplained = Times { log: self.time(now).wall, clock: self.model.log_time(now.wall) };
-        unexplained.is_log_ahead().then_some(CommandBody::RecordClock(LogRanAhead { clock: now.wall }))
+        let unexplained = Times {
+            log: self.time(now).wall,
+            clock: self.model.log_time(now.wall),
+        };
+        unexplained
+            .is_log_ahead()
+            .then_some(CommandBody::RecordClock(LogRanAhead { clock: now.wall }))
     }
 
     fn fold(&mut self, envelope: &Envelope) {
@@ -458,7 +625,10 @@ impl Speculation {
         if let CommandBody::DropSpool(dropped) = body {
             first = first.min(dropped.from); // It stands for all the numbers that it names.
         }
-        let known = self.model.acknowledged(origin.host, origin.incarnation).get();
+        let known = self
+            .model
+            .acknowledged(origin.host, origin.incarnation)
+            .get();
         known + 1 < first.get() && !Observations::is_first_of_a_start(first)
     }
 }

@@ -9,15 +9,15 @@ use consensus::core::{CoreConfig, Restored, Role};
 use log_format::disk::MemoryDisk;
 use log_format::envelope::Recorded;
 use log_format::event::{
-    Actor, AttackEvent, AttackKind, AttackObserved, ChapterCut, ChapterEvent, ChapterSealed, Event, Evidence,
-    Rule, Sanction, Scope, StateSaved, Text,
+    Actor, AttackEvent, AttackKind, AttackObserved, ChapterCut, ChapterEvent, ChapterSealed, Event,
+    Evidence, Rule, Sanction, Scope, StateSaved, Text,
 };
 use log_format::ids::{ChapterNumber, Origin, OriginSequence};
 use log_format::merkle::Hash;
 use log_format::seal::{Seal, hex};
 use log_format::wal::{
-    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, LogPosition, Wal, WalIdentity,
-    WalOptions, WalSetup,
+    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, LogPosition, Wal,
+    WalIdentity, WalOptions, WalSetup,
 };
 use projections::decide::{Caller, CommandBody, Verdict};
 use projections::host_status::{DiskState, HostStatus};
@@ -43,10 +43,21 @@ const TICK: Duration = Duration::from_millis(100);
 fn a_submitted_command_is_committed_and_in_the_views() {
     let mut cluster = Cluster::led([ONE]);
     let outcome = cluster.submit(ONE, id(1), block("192.0.2.1"));
-    let Outcome::Committed { index } = outcome else { panic!("{outcome:?}") };
+    let Outcome::Committed { index } = outcome else {
+        panic!("{outcome:?}")
+    };
     let node = cluster.node(ONE);
-    assert_eq!((node.applied(), node.views().read().expect("no reader panicked").applied()), (index, index));
-    assert!(matches!(cluster.verdict(ONE, "192.0.2.1"), Verdict::Blocked { .. }));
+    assert_eq!(
+        (
+            node.applied(),
+            node.views().read().expect("no reader panicked").applied()
+        ),
+        (index, index)
+    );
+    assert!(matches!(
+        cluster.verdict(ONE, "192.0.2.1"),
+        Verdict::Blocked { .. }
+    ));
 }
 
 #[test]
@@ -66,17 +77,26 @@ fn commands_that_come_while_the_log_writes_are_written_together() {
         let mut outputs = Vec::new();
         node.handle_all([input], now, &mut outputs);
         let requests = outputs.into_iter().filter_map(|output| {
-            let Output::Persist(request) = output else { return None };
+            let Output::Persist(request) = output else {
+                return None;
+            };
             (!request.entries.is_empty()).then_some((request.number, request.entries.len()))
         });
         requests.collect::<Vec<_>>()
     };
     let submit = |number: u8| {
         let body = block(&format!("192.0.2.{number}"));
-        Input::Submit { ticket: Ticket::new(number.into()), id: id(number), by: ana(), body }
+        Input::Submit {
+            ticket: Ticket::new(number.into()),
+            id: id(number),
+            by: ana(),
+            body,
+        }
     };
     let first = written_after(submit(1));
-    let [(number, 1)] = first[..] else { panic!("{first:?}") };
+    let [(number, 1)] = first[..] else {
+        panic!("{first:?}")
+    };
     assert_eq!(written_after(submit(2)), []);
     assert_eq!(written_after(submit(3)), []);
     let together = written_after(Input::Persisted { number });
@@ -88,13 +108,23 @@ fn a_rejection_reaches_the_caller_with_its_code_and_field() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     for host in [ONE, TWO, THREE] {
         let outcome = cluster.submit(host, id(1), block("127.0.0.1"));
-        let Outcome::Rejected(refusal) = outcome else { panic!("{outcome:?}") };
-        assert_eq!((refusal.code.as_str(), refusal.field.as_deref()), ("never_blocked", None));
+        let Outcome::Rejected(refusal) = outcome else {
+            panic!("{outcome:?}")
+        };
+        assert_eq!(
+            (refusal.code.as_str(), refusal.field.as_deref()),
+            ("never_blocked", None)
+        );
         assert!(refusal.detail.contains("127.0.0.1"), "{refusal:?}");
         for seconds in [0, u64::MAX] {
             let outcome = cluster.submit(host, id(2), block_for("192.0.2.1", seconds));
-            let Outcome::Rejected(refusal) = outcome else { panic!("{seconds} at {host}: {outcome:?}") };
-            assert_eq!((refusal.code.as_str(), refusal.field.as_deref()), ("out_of_range", Some("seconds")));
+            let Outcome::Rejected(refusal) = outcome else {
+                panic!("{seconds} at {host}: {outcome:?}")
+            };
+            assert_eq!(
+                (refusal.code.as_str(), refusal.field.as_deref()),
+                ("out_of_range", Some("seconds"))
+            );
         }
     }
 }
@@ -104,11 +134,22 @@ fn a_rejection_keeps_its_remedy_on_the_way_to_a_follower() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     for host in [ONE, TWO, THREE] {
         let network = "192.0.2.0/24".parse().expect("a network");
-        let unnamed = log_format::event::EndpointUnnamed { network, by: Actor::Administrator(Text::new(b"ana")) };
+        let unnamed = log_format::event::EndpointUnnamed {
+            network,
+            by: Actor::Administrator(Text::new(b"ana")),
+        };
         let outcome = cluster.submit(host, id(1), CommandBody::UnnameEndpoint(unnamed));
-        let Outcome::Rejected(refusal) = outcome else { panic!("{outcome:?}") };
-        assert_eq!(refusal.remedy.as_deref(), Some("`palisade settings endpoints` lists all names"));
-        assert_eq!(refusal.text().brief(), Some("network: 192.0.2.0/24 has no name"));
+        let Outcome::Rejected(refusal) = outcome else {
+            panic!("{outcome:?}")
+        };
+        assert_eq!(
+            refusal.remedy.as_deref(),
+            Some("`palisade settings endpoints` lists all names")
+        );
+        assert_eq!(
+            refusal.text().brief(),
+            Some("network: 192.0.2.0/24 has no name")
+        );
     }
 }
 
@@ -116,7 +157,10 @@ fn a_rejection_keeps_its_remedy_on_the_way_to_a_follower() {
 fn a_confirmed_read_shows_what_was_acknowledged_elsewhere() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     let leader = cluster.leader();
-    let followers: Vec<HostId> = [ONE, TWO, THREE].into_iter().filter(|host| *host != leader).collect();
+    let followers: Vec<HostId> = [ONE, TWO, THREE]
+        .into_iter()
+        .filter(|host| *host != leader)
+        .collect();
     let behind = followers[0];
     cluster.cut.insert(behind);
     let Outcome::Committed { index } = cluster.submit(leader, id(1), block("192.0.2.1")) else {
@@ -126,7 +170,10 @@ fn a_confirmed_read_shows_what_was_acknowledged_elsewhere() {
     cluster.cut.clear();
     let shown = cluster.read(behind).expect("a majority is there");
     assert!(index <= shown);
-    assert!(matches!(cluster.verdict(behind, "192.0.2.1"), Verdict::Blocked { .. }));
+    assert!(matches!(
+        cluster.verdict(behind, "192.0.2.1"),
+        Verdict::Blocked { .. }
+    ));
 }
 
 #[test]
@@ -146,10 +193,16 @@ fn a_leader_without_a_majority_refuses_nothing() {
     let old = cluster.leader();
     cluster.cut.insert(old);
     // The old leader cannot know whether another host leads by now and would decide differently.
-    assert_eq!(cluster.submit(old, id(1), block("127.0.0.1")), Outcome::Unknown);
+    assert_eq!(
+        cluster.submit(old, id(1), block("127.0.0.1")),
+        Outcome::Unknown
+    );
     cluster.cut.clear();
     cluster.pass(Duration::from_secs(10));
-    assert!(matches!(cluster.submit(old, id(1), block("127.0.0.1")), Outcome::Rejected(_)));
+    assert!(matches!(
+        cluster.submit(old, id(1), block("127.0.0.1")),
+        Outcome::Rejected(_)
+    ));
 }
 
 #[test]
@@ -168,7 +221,9 @@ fn a_leader_with_a_full_disk_takes_only_what_is_necessary() {
     };
     let leader = cluster.leader();
     // The others have reported their disks before the leader looks for one with more space.
-    for host in [ONE, TWO, THREE].into_iter().filter(|host| *host != leader) { cluster.give(host, disk(DiskState::Low)); }
+    for host in [ONE, TWO, THREE].into_iter().filter(|host| *host != leader) {
+        cluster.give(host, disk(DiskState::Low));
+    }
     cluster.pass(Duration::from_secs(2));
     cluster.give(leader, disk(DiskState::Low));
     let Outcome::Rejected(refusal) = cluster.submit(TWO, id(2), block("192.0.2.2")) else {
@@ -177,28 +232,46 @@ fn a_leader_with_a_full_disk_takes_only_what_is_necessary() {
     assert_eq!(refusal.code, "disk_low");
     cluster.give(TWO, Input::Observe(attack("192.0.2.3")));
     cluster.pass(Duration::from_secs(1));
-    assert!(matches!(cluster.verdict(ONE, "192.0.2.3"), Verdict::Free), "it waits in the spool");
+    assert!(
+        matches!(cluster.verdict(ONE, "192.0.2.3"), Verdict::Free),
+        "it waits in the spool"
+    );
     assert_eq!(cluster.leader(), leader, "nobody has more room");
     let source = "192.0.2.1".parse().expect("an address");
-    let unblock = CommandBody::UnblockAddress { source, allow_seconds: None };
-    assert!(matches!(cluster.submit(THREE, id(3), unblock), Outcome::Committed { .. }));
+    let unblock = CommandBody::UnblockAddress {
+        source,
+        allow_seconds: None,
+    };
+    assert!(matches!(
+        cluster.submit(THREE, id(3), unblock),
+        Outcome::Committed { .. }
+    ));
     cluster.give(leader, disk(DiskState::Ample));
     cluster.pass(Duration::from_secs(1));
-    assert!(matches!(cluster.verdict(ONE, "192.0.2.3"), Verdict::Blocked { .. }));
+    assert!(matches!(
+        cluster.verdict(ONE, "192.0.2.3"),
+        Verdict::Blocked { .. }
+    ));
 }
 
 #[test]
 fn a_leader_whose_disk_is_nearly_full_lets_one_lead_that_has_room() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     let leader = cluster.leader();
-    let (low, other) =
-        if leader == ONE { (TWO, THREE) } else { (ONE, [TWO, THREE][usize::from(leader == TWO)]) };
+    let (low, other) = if leader == ONE {
+        (TWO, THREE)
+    } else {
+        (ONE, [TWO, THREE][usize::from(leader == TWO)])
+    };
     for host in [leader, low] {
         cluster.give(host, disk(DiskState::Low));
     }
     cluster.pass(Duration::from_secs(5));
     assert_eq!(cluster.leader(), other);
-    assert!(matches!(cluster.submit(leader, id(1), block("192.0.2.1")), Outcome::Committed { .. }));
+    assert!(matches!(
+        cluster.submit(leader, id(1), block("192.0.2.1")),
+        Outcome::Committed { .. }
+    ));
 }
 
 #[test]
@@ -213,7 +286,10 @@ fn an_observation_waits_for_a_leader_and_is_delivered_after_the_election() {
         let first_of_this_start = (1 << 40) + 1;
         let acknowledged = cluster.node(TWO).model().acknowledged(host, INCARNATION);
         assert_eq!(acknowledged.get(), first_of_this_start);
-        assert!(matches!(cluster.verdict(host, "192.0.2.9"), Verdict::Blocked { .. }));
+        assert!(matches!(
+            cluster.verdict(host, "192.0.2.9"),
+            Verdict::Blocked { .. }
+        ));
     }
 }
 
@@ -226,12 +302,17 @@ fn a_host_whose_seal_is_another_one_halts_and_names_both() {
         node.start(&mut outputs);
         node.handle_all([Input::Tick], at(TICK), &mut outputs);
         let halted = outputs.iter().find_map(|output| {
-            let Output::Halt(reason) = output else { return None };
+            let Output::Halt(reason) = output else {
+                return None;
+            };
             Some(reason.to_string())
         });
         assert_eq!(halted.is_some(), is_halted, "{halted:?}");
         if let Some(text) = halted {
-            assert!(text.contains("chapter 1") && text.contains(&hex(&here.hash())), "{text}");
+            assert!(
+                text.contains("chapter 1") && text.contains(&hex(&here.hash())),
+                "{text}"
+            );
             assert!(text.contains(&hex(&seal)), "{text}");
         }
     }
@@ -239,7 +320,10 @@ fn a_host_whose_seal_is_another_one_halts_and_names_both() {
 
 /// A chapter that holds the log's first entry, sealed in 1970.
 fn seal_of_one_entry() -> Seal {
-    let one = LogPosition { index: LogIndex::new(1), term: Term::new(1) };
+    let one = LogPosition {
+        index: LogIndex::new(1),
+        term: Term::new(1),
+    };
     Seal {
         cluster: ClusterId::new([1; 16]),
         chapter: ChapterNumber::new(1),
@@ -258,21 +342,46 @@ fn seal_of_one_entry() -> Seal {
 fn host_with_a_chapter(here: Seal, named: Hash) -> Host {
     let mut host = Host::new(ONE, &[ONE], |wal| {
         let chapter = here.chapter;
-        let cut = ChapterEvent::Cut(ChapterCut { chapter, last: here.last.index });
-        let sealed = ChapterEvent::Sealed(ChapterSealed { chapter, seal: named });
-        let saved = ChapterEvent::StateSaved(StateSaved { chapter, host: ONE, form: 1, hash: [1; 32] });
-        let data = [Vec::new(), bookkeeping(2, cut), bookkeeping(3, sealed), bookkeeping(4, saved)];
+        let cut = ChapterEvent::Cut(ChapterCut {
+            chapter,
+            last: here.last.index,
+        });
+        let sealed = ChapterEvent::Sealed(ChapterSealed {
+            chapter,
+            seal: named,
+        });
+        let saved = ChapterEvent::StateSaved(StateSaved {
+            chapter,
+            host: ONE,
+            form: 1,
+            hash: [1; 32],
+        });
+        let data = [
+            Vec::new(),
+            bookkeeping(2, cut),
+            bookkeeping(3, sealed),
+            bookkeeping(4, saved),
+        ];
         let entries = data.into_iter().zip(1..).map(|(data, index)| LogEntry {
             index: LogIndex::new(index),
             term: Term::new(1),
             kind: EntryKind::Normal,
             data,
         });
-        let hard_state = HardState { term: Term::new(1), vote: Some(ONE), commit: LogIndex::new(4) };
+        let hard_state = HardState {
+            term: Term::new(1),
+            vote: Some(ONE),
+            commit: LogIndex::new(4),
+        };
         append(wal, hard_state, &entries.collect::<Vec<_>>());
     });
     let key = WitnessKey::from_seed(&[1; 32]).expect("a key");
-    host.node = host.node.with_chapters(ChapterSettings::default(), vec![here], LogPosition::default(), key);
+    host.node = host.node.with_chapters(
+        ChapterSettings::default(),
+        vec![here],
+        LogPosition::default(),
+        key,
+    );
     host
 }
 
@@ -282,10 +391,23 @@ fn bookkeeping(index: u8, event: ChapterEvent) -> Vec<u8> {
 }
 
 fn envelope(index: u8, event: Event) -> Vec<u8> {
-    let origin = Origin { host: ONE, incarnation: INCARNATION, sequence: OriginSequence::new(0) };
-    let recorded = Recorded { observed_at: Timestamp::ZERO, salt: Salt::default(), event };
+    let origin = Origin {
+        host: ONE,
+        incarnation: INCARNATION,
+        sequence: OriginSequence::new(0),
+    };
+    let recorded = Recorded {
+        observed_at: Timestamp::ZERO,
+        salt: Salt::default(),
+        event,
+    };
     let accepted_at = Timestamp::from_nanos(index.into());
-    let envelope = Envelope { command: id(index), origin, accepted_at, events: vec![recorded] };
+    let envelope = Envelope {
+        command: id(index),
+        origin,
+        accepted_at,
+        events: vec![recorded],
+    };
     envelope.encode().expect("an envelope")
 }
 
@@ -298,7 +420,11 @@ fn a_committed_entry_that_does_not_decode_halts_the_host() {
             kind: EntryKind::Normal,
             data: b"no envelope".to_vec(),
         };
-        let hard_state = HardState { term: Term::new(1), vote: Some(ONE), commit: entry.index };
+        let hard_state = HardState {
+            term: Term::new(1),
+            vote: Some(ONE),
+            commit: entry.index,
+        };
         append(wal, hard_state, &[entry]);
     });
     let mut outputs = Vec::new();
@@ -307,7 +433,8 @@ fn a_committed_entry_that_does_not_decode_halts_the_host() {
     assert!(outputs.iter().any(halted), "{outputs:?}");
     // The halted node ignores all further inputs.
     outputs.clear();
-    host.node.handle_all([Input::Plan], at(Duration::ZERO), &mut outputs);
+    host.node
+        .handle_all([Input::Plan], at(Duration::ZERO), &mut outputs);
     assert!(outputs.is_empty(), "{outputs:?}");
 }
 
@@ -317,7 +444,10 @@ fn a_lost_leadership_is_answered_as_unknown_and_a_retry_takes_effect_once() {
     let leader = cluster.leader();
     cluster.cut.insert(leader);
     // The leader accepts the command, and cannot commit it.
-    assert_eq!(cluster.submit(leader, id(7), block("192.0.2.7")), Outcome::Unknown);
+    assert_eq!(
+        cluster.submit(leader, id(7), block("192.0.2.7")),
+        Outcome::Unknown
+    );
     assert_ne!(cluster.node(leader).consensus().role, Role::Leader);
     cluster.cut.clear();
     cluster.pass(Duration::from_secs(5));
@@ -336,18 +466,27 @@ fn what_no_leader_ever_got_is_answered_as_without_effect() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     cluster.cut.extend([ONE, TWO, THREE]);
     cluster.pass(Duration::from_secs(5));
-    assert_eq!(cluster.submit(ONE, id(7), block("192.0.2.7")), Outcome::Busy);
+    assert_eq!(
+        cluster.submit(ONE, id(7), block("192.0.2.7")),
+        Outcome::Busy
+    );
 }
 
 #[test]
 fn blocks_end_also_where_the_log_is_ahead_of_its_leaders_clock() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     let first = cluster.leader();
-    assert!(matches!(cluster.submit(first, id(1), block_for("192.0.2.1", 60)), Outcome::Committed { .. }));
+    assert!(matches!(
+        cluster.submit(first, id(1), block_for("192.0.2.1", 60)),
+        Outcome::Committed { .. }
+    ));
     cluster.behind = Duration::from_secs(3_600);
     cluster.cut.insert(first);
     cluster.pass(Duration::from_secs(60));
-    let next = [ONE, TWO, THREE].into_iter().find(|host| *host != first).expect("two are left");
+    let next = [ONE, TWO, THREE]
+        .into_iter()
+        .find(|host| *host != first)
+        .expect("two are left");
     assert!(cluster.node(next).model().next_expiry().is_some());
     cluster.pass(Duration::from_secs(80));
     assert_eq!(cluster.node(next).model().next_expiry(), None);
@@ -356,14 +495,28 @@ fn blocks_end_also_where_the_log_is_ahead_of_its_leaders_clock() {
 #[test]
 fn an_answer_to_an_earlier_start_answers_nothing_of_this_one() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
-    let follower = [ONE, TWO, THREE].into_iter().find(|host| *host != cluster.leader()).expect("two follow");
+    let follower = [ONE, TWO, THREE]
+        .into_iter()
+        .find(|host| *host != cluster.leader())
+        .expect("two follow");
     let leader = cluster.leader();
     cluster.cut.insert(follower);
     let ticket = cluster.ask(follower, id(3), block("192.0.2.3"));
     for earlier in 1..100 {
-        let outcome = Bytes::from(wire::encode_outcome(&Outcome::Committed { index: LogIndex::new(1) }));
-        let message = PeerMessage::Forwarded { ticket: earlier, outcome };
-        cluster.give(follower, Input::Peer { from: leader, message });
+        let outcome = Bytes::from(wire::encode_outcome(&Outcome::Committed {
+            index: LogIndex::new(1),
+        }));
+        let message = PeerMessage::Forwarded {
+            ticket: earlier,
+            outcome,
+        };
+        cluster.give(
+            follower,
+            Input::Peer {
+                from: leader,
+                message,
+            },
+        );
     }
     assert_eq!(cluster.host(follower).replies.get(&ticket), None);
 }
@@ -372,9 +525,17 @@ fn an_answer_to_an_earlier_start_answers_nothing_of_this_one() {
 fn a_silent_host_is_inactive_after_fifteen_seconds_and_active_again_after_three_pings() {
     let mut cluster = Cluster::led([ONE, TWO, THREE]);
     let leader = cluster.leader();
-    let silent = [ONE, TWO, THREE].into_iter().find(|host| *host != leader).expect("two follow");
-    let is_active =
-        |cluster: &mut Cluster| cluster.node(leader).model().host_is_active(silent).expect("it is enrolled");
+    let silent = [ONE, TWO, THREE]
+        .into_iter()
+        .find(|host| *host != leader)
+        .expect("two follow");
+    let is_active = |cluster: &mut Cluster| {
+        cluster
+            .node(leader)
+            .model()
+            .host_is_active(silent)
+            .expect("it is enrolled")
+    };
     cluster.pass(Duration::from_secs(2));
     cluster.cut.insert(silent);
     cluster.pass(Duration::from_secs(13));
@@ -437,23 +598,38 @@ impl Cluster {
     }
 
     fn verdict(&self, host: HostId, address: &str) -> Verdict {
-        self.node(host).model().verdict(address.parse().expect("an address"), at(self.now).wall)
+        self.node(host)
+            .model()
+            .verdict(address.parse().expect("an address"), at(self.now).wall)
     }
 
     /// The envelopes of all entries that a host has applied.
     fn envelopes(&self, host: HostId) -> Vec<Envelope> {
         let last = self.node(host).applied().next();
-        let entries = self.host(host).wal.reader().entries(LogIndex::new(1), last, u64::MAX);
+        let entries = self
+            .host(host)
+            .wal
+            .reader()
+            .entries(LogIndex::new(1), last, u64::MAX);
         let entries = entries.expect("the log is readable");
-        entries.iter().filter_map(|entry| Envelope::decode(&entry.data).ok()).collect()
+        entries
+            .iter()
+            .filter_map(|entry| Envelope::decode(&entry.data).ok())
+            .collect()
     }
 
     fn count_in_log(&self, host: HostId, id: CommandId) -> usize {
-        self.envelopes(host).iter().filter(|envelope| envelope.command == id).count()
+        self.envelopes(host)
+            .iter()
+            .filter(|envelope| envelope.command == id)
+            .count()
     }
 
     fn events(&self, host: HostId) -> Vec<Event> {
-        let recorded = self.envelopes(host).into_iter().flat_map(|envelope| envelope.events);
+        let recorded = self
+            .envelopes(host)
+            .into_iter()
+            .flat_map(|envelope| envelope.events);
         recorded.map(|recorded| recorded.event).collect()
     }
 
@@ -470,7 +646,15 @@ impl Cluster {
     fn ask(&mut self, host: HostId, id: CommandId, body: CommandBody) -> Ticket {
         self.tickets += 1;
         let ticket = Ticket::new(self.tickets);
-        self.give(host, Input::Submit { ticket, id, by: ana(), body });
+        self.give(
+            host,
+            Input::Submit {
+                ticket,
+                id,
+                by: ana(),
+                body,
+            },
+        );
         ticket
     }
 
@@ -507,13 +691,17 @@ impl Cluster {
             let mut outputs = Vec::new();
             let host = self.hosts.get_mut(&id).expect("the host exists");
             let now = at(self.now);
-            let now = Now { wall: now.wall.before(self.behind), ..now };
+            let now = Now {
+                wall: now.wall.before(self.behind),
+                ..now
+            };
             host.node.handle_all([input], now, &mut outputs);
             for output in outputs {
                 let sent = host.carry_out(output, &mut waiting, id);
                 let lost = |to: &HostId| self.cut.contains(to) || self.cut.contains(&id);
                 let arrived = sent.into_iter().filter(|(to, _)| !lost(to));
-                waiting.extend(arrived.map(|(to, message)| (to, Input::Peer { from: id, message })));
+                waiting
+                    .extend(arrived.map(|(to, message)| (to, Input::Peer { from: id, message })));
             }
         }
     }
@@ -523,20 +711,34 @@ impl Host {
     fn new(id: HostId, all: &[HostId], write: impl FnOnce(&mut Wal<MemoryDisk>)) -> Self {
         let cluster = ClusterId::new([1; 16]);
         let setup = || WalSetup {
-            identity: WalIdentity { cluster, host: id, incarnation: INCARNATION },
-            options: WalOptions { file_bytes: 1 << 20 },
-            stamps: Box::new(|| FileStamp { nonce: 7, created_at: Timestamp::ZERO }),
+            identity: WalIdentity {
+                cluster,
+                host: id,
+                incarnation: INCARNATION,
+            },
+            options: WalOptions {
+                file_bytes: 1 << 20,
+            },
+            stamps: Box::new(|| FileStamp {
+                nonce: 7,
+                created_at: Timestamp::ZERO,
+            }),
         };
         let disk = Arc::new(MemoryDisk::new());
         let path = Path::new("/data");
         let members = ConfState::new(all.iter().copied(), []);
-        let mut wal = Wal::create(Arc::clone(&disk), path, setup(), members).expect("the log begins");
+        let mut wal =
+            Wal::create(Arc::clone(&disk), path, setup(), members).expect("the log begins");
         write(&mut wal);
         drop(wal);
         let (wal, recovered) = Wal::open(disk, path, setup()).expect("the log opens");
         let hard_state = recovered.hard_state;
-        let core =
-            Core::new(&CoreConfig::new(id), Restored::from(recovered), Box::new(wal.reader()), id.get());
+        let core = Core::new(
+            &CoreConfig::new(id),
+            Restored::from(recovered),
+            Box::new(wal.reader()),
+            id.get(),
+        );
         let identity = Identity {
             cluster,
             host: id,
@@ -546,8 +748,19 @@ impl Host {
             hosts: all.iter().map(|host| known(*host)).collect(),
         };
         let secret = [u8::try_from(id.get()).expect("a small id"); 32];
-        let node = Node::new(identity, core.expect("consensus starts"), secret, at(Duration::ZERO));
-        Self { node, wal, hard_state, replies: BTreeMap::new(), reads: BTreeMap::new() }
+        let node = Node::new(
+            identity,
+            core.expect("consensus starts"),
+            secret,
+            at(Duration::ZERO),
+        );
+        Self {
+            node,
+            wal,
+            hard_state,
+            replies: BTreeMap::new(),
+            reads: BTreeMap::new(),
+        }
     }
 
     /// Carries out outputs as the runtime does, and returns the sent messages.
@@ -560,7 +773,10 @@ impl Host {
         match output {
             Output::Send { to, message } => vec![(to, message)],
             Output::Spool(record) => {
-                let told = Spooled::Durable { upto: record.sequence, count: 1 };
+                let told = Spooled::Durable {
+                    upto: record.sequence,
+                    count: 1,
+                };
                 waiting.push_back((id, Input::Spooled(told)));
                 Vec::new()
             }
@@ -569,15 +785,28 @@ impl Host {
             Output::Persist(request) => {
                 self.hard_state = request.hard_state.unwrap_or(self.hard_state);
                 append(&mut self.wal, self.hard_state, &request.entries);
-                waiting.push_back((id, Input::Persisted { number: request.number }));
-                request.then.into_iter().map(|(to, message)| (to, PeerMessage::Raft(message))).collect()
+                waiting.push_back((
+                    id,
+                    Input::Persisted {
+                        number: request.number,
+                    },
+                ));
+                request
+                    .then
+                    .into_iter()
+                    .map(|(to, message)| (to, PeerMessage::Raft(message)))
+                    .collect()
             }
             Output::Reply { ticket, outcome } => {
                 assert_eq!(self.replies.insert(ticket, outcome), None, "answered twice");
                 Vec::new()
             }
             Output::ReadReady { ticket, index } => {
-                assert_eq!(self.reads.insert(ticket, Some(index)), None, "answered twice");
+                assert_eq!(
+                    self.reads.insert(ticket, Some(index)),
+                    None,
+                    "answered twice"
+                );
                 Vec::new()
             }
             Output::ReadRefused { ticket } => {
@@ -607,7 +836,12 @@ impl Host {
 }
 
 fn append(wal: &mut Wal<MemoryDisk>, hard_state: HardState, entries: &[LogEntry]) {
-    let batch = Batch { hard_state, entries, conf_state: None, durability: Durability::Sync };
+    let batch = Batch {
+        hard_state,
+        entries,
+        conf_state: None,
+        durability: Durability::Sync,
+    };
     wal.append(&batch).expect("the disk in memory writes");
 }
 
@@ -621,7 +855,10 @@ fn known(host: HostId) -> KnownHost {
 }
 
 fn at(monotonic: Duration) -> Now {
-    Now { wall: Timestamp::from_seconds(1_767_225_600).after(monotonic), monotonic }
+    Now {
+        wall: Timestamp::from_seconds(1_767_225_600).after(monotonic),
+        monotonic,
+    }
 }
 
 fn id(number: u8) -> CommandId {
@@ -630,8 +867,15 @@ fn id(number: u8) -> CommandId {
 
 /// The input by which a host reports how full its disk is.
 fn disk(disk: DiskState) -> Input {
-    let status = HostStatus { disk, ..HostStatus::default() }.into();
-    Input::Status { status, panic_open: None }
+    let status = HostStatus {
+        disk,
+        ..HostStatus::default()
+    }
+    .into();
+    Input::Status {
+        status,
+        panic_open: None,
+    }
 }
 
 fn ana() -> Caller {
@@ -644,7 +888,11 @@ fn block(address: &str) -> CommandBody {
 
 fn block_for(address: &str, seconds: u64) -> CommandBody {
     let source = address.parse().expect("an address");
-    CommandBody::BlockAddress { source, seconds: Some(seconds), note: Text::default() }
+    CommandBody::BlockAddress {
+        source,
+        seconds: Some(seconds),
+        note: Text::default(),
+    }
 }
 
 /// An observation of ten wrong passwords from a source that cannot have been spoofed.
@@ -666,5 +914,8 @@ pub(super) fn attack(source: &str) -> Observation {
         line: Text::default(),
         country: None,
     });
-    Observation { observed_at: at(Duration::ZERO).wall, fact }
+    Observation {
+        observed_at: at(Duration::ZERO).wall,
+        fact,
+    }
 }

@@ -42,13 +42,17 @@ impl Node {
             return self.answer(requester, Outcome::Committed { index }, outputs);
         }
         if self.model.is_witness(to) {
-            let detail =
-                format!("host {to} is a witness, which would hand the leadership on; choose another");
+            let detail = format!(
+                "host {to} is a witness, which would hand the leadership on; choose another"
+            );
             return self.answer(requester, refuse("not_a_voter", detail), outputs);
         }
         if let Some(under_way) = &mut self.transfer {
             if under_way.to != to {
-                let detail = format!("leadership goes to host {} just now; try again", under_way.to);
+                let detail = format!(
+                    "leadership goes to host {} just now; try again",
+                    under_way.to
+                );
                 return self.answer(requester, refuse("transfer_under_way", detail), outputs);
             }
             if !under_way.waiting.contains(&requester) && under_way.waiting.len() < MAX_WAITING {
@@ -59,7 +63,11 @@ impl Node {
         if let Err(refused) = self.can_take_over(to, now) {
             return self.answer(requester, refused, outputs);
         }
-        self.transfer = Some(Transfer { to, ticks: 0, waiting: vec![requester] });
+        self.transfer = Some(Transfer {
+            to,
+            ticks: 0,
+            waiting: vec![requester],
+        });
         self.drive(CoreInput::Transfer { to }, now, outputs);
     }
 
@@ -69,7 +77,11 @@ impl Node {
         if self.transfer.is_some() {
             return false;
         }
-        self.transfer = Some(Transfer { to, ticks: 0, waiting: Vec::new() });
+        self.transfer = Some(Transfer {
+            to,
+            ticks: 0,
+            waiting: Vec::new(),
+        });
         self.drive(CoreInput::Transfer { to }, now, outputs);
         true
     }
@@ -87,14 +99,16 @@ impl Node {
         }
         if let Some(silence) = self.peers.silence_of(to, now) {
             let seconds = silence.as_secs();
-            let detail = format!("host {to} has not answered for {seconds} s; choose a follower that does");
+            let detail =
+                format!("host {to} has not answered for {seconds} s; choose a follower that does");
             return Err(refuse("host_silent", detail));
         }
         let progress = status.progress.iter().find(|(host, _)| *host == to);
         let matched = progress.map_or(0, |(_, matched)| matched.get());
         let lacks = status.last.get().saturating_sub(matched);
         if lacks > CATCH_UP_ENTRIES {
-            let detail = format!("host {to} lacks {lacks} entries; try again when it has caught up");
+            let detail =
+                format!("host {to} lacks {lacks} entries; try again when it has caught up");
             return Err(refuse("host_lags", detail));
         }
         Ok(())
@@ -102,7 +116,9 @@ impl Node {
 
     /// Counts one tick of the transfer.
     pub(super) fn tick_transfer(&mut self, outputs: &mut Vec<Output>) {
-        let Some(under_way) = &mut self.transfer else { return };
+        let Some(under_way) = &mut self.transfer else {
+            return;
+        };
         under_way.ticks += 1;
         if under_way.ticks >= TICKS {
             let to = under_way.to;
@@ -116,7 +132,12 @@ impl Node {
 
     /// Ends the transfer, and answers all requesters that wait for it.
     pub(super) fn end_transfer(&mut self, outcome: &Outcome, outputs: &mut Vec<Output>) {
-        for requester in self.transfer.take().into_iter().flat_map(|transfer| transfer.waiting) {
+        for requester in self
+            .transfer
+            .take()
+            .into_iter()
+            .flat_map(|transfer| transfer.waiting)
+        {
             self.answer(requester, outcome.clone(), outputs);
         }
     }

@@ -17,7 +17,9 @@ use log_format::event::{
     AccessEvent, AccountEvent, Actor, CallerIdentified, ChangeRequested, Event, HttpRequest, Kind,
     SettingsChanged, SettingsEvent, Text,
 };
-use log_format::ids::{ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence};
+use log_format::ids::{
+    ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence,
+};
 use log_format::time::Timestamp;
 use projections::decide::{BlockItem, Caller, Command, CommandBody, Refusal, Unprobed};
 use protobuf::{Message, SingularPtrField};
@@ -66,7 +68,13 @@ pub enum WireError {
 /// Encodes a command for the leader. The leader's own housekeeping commands are never sent. They
 /// would get an empty body, which the receiver refuses.
 pub fn encode_command(command: &Command) -> Vec<u8> {
-    let Command { id, origin, observed_at, by, body } = command;
+    let Command {
+        id,
+        origin,
+        observed_at,
+        by,
+        body,
+    } = command;
     let mut message = proto::Command::new();
     message.set_id(id.get().to_vec());
     message.set_host(origin.host.get());
@@ -112,19 +120,28 @@ fn fill_event(message: &mut proto::Command, event: &Event) {
 )]
 fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
     match body {
-        CommandBody::BlockAddress { source, seconds, note } => {
+        CommandBody::BlockAddress {
+            source,
+            seconds,
+            note,
+        } => {
             let mut block = block_message(*source, *seconds, note);
             block.set_by(actor_bytes(by));
             message.set_block(block);
         }
         CommandBody::BlockAddresses { items } => {
-            let blocks = items.iter().map(|item| block_message(item.source, item.seconds, &item.note));
+            let blocks = items
+                .iter()
+                .map(|item| block_message(item.source, item.seconds, &item.note));
             let mut all = proto::BlockAddresses::new();
             all.set_items(blocks.collect());
             all.set_by(actor_bytes(by));
             message.set_block_all(all);
         }
-        CommandBody::UnblockAddress { source, allow_seconds } => {
+        CommandBody::UnblockAddress {
+            source,
+            allow_seconds,
+        } => {
             let mut unblock = proto::UnblockAddress::new();
             unblock.set_source(address_bytes(*source));
             if let Some(allow_seconds) = allow_seconds {
@@ -133,7 +150,9 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
             unblock.set_by(actor_bytes(by));
             message.set_unblock(unblock);
         }
-        CommandBody::Compute(asked) => message.set_compute(codec::encode_command(asked).unwrap_or_default()),
+        CommandBody::Compute(asked) => {
+            message.set_compute(codec::encode_command(asked).unwrap_or_default())
+        }
         CommandBody::Together(parts) => message.set_together(together::message(parts, by)),
         CommandBody::UnblockAddresses { networks } => {
             message.set_unblock_all(lists::unblock_all_message(networks));
@@ -144,22 +163,47 @@ fn fill_body(message: &mut proto::Command, body: &CommandBody, by: &Actor) {
         CommandBody::DelistNetworks { list, networks } => {
             message.set_delist(lists::delist_message(*list, networks, by));
         }
-        CommandBody::ChangeSettings { expected_version, changes } => {
-            let changed = SettingsChanged { by: by.clone(), changes: changes.clone() };
+        CommandBody::ChangeSettings {
+            expected_version,
+            changes,
+        } => {
+            let changed = SettingsChanged {
+                by: by.clone(),
+                changes: changes.clone(),
+            };
             message.set_expected_version(*expected_version);
             fill_event(message, &Event::Settings(SettingsEvent::Changed(changed)));
         }
-        CommandBody::IssueJoinToken { token, verifier, role, seconds } => {
+        CommandBody::IssueJoinToken {
+            token,
+            verifier,
+            role,
+            seconds,
+        } => {
             let issue = membership::issue_token_message(*token, verifier, *role, *seconds, by);
             message.set_issue_token(issue);
         }
         CommandBody::RevokeJoinToken { token } => {
             message.set_revoke_token(membership::revoke_token_message(*token, by));
         }
-        CommandBody::JoinHost { token, name, addresses, peer, is_witness } => {
-            message.set_join(membership::join_message(*token, name, addresses, *peer, *is_witness));
+        CommandBody::JoinHost {
+            token,
+            name,
+            addresses,
+            peer,
+            is_witness,
+        } => {
+            message.set_join(membership::join_message(
+                *token,
+                name,
+                addresses,
+                *peer,
+                *is_witness,
+            ));
         }
-        CommandBody::RemoveHost { host } => message.set_remove(membership::remove_message(*host, by)),
+        CommandBody::RemoveHost { host } => {
+            message.set_remove(membership::remove_message(*host, by))
+        }
         CommandBody::TransferLeadership { to } => {
             let mut transfer = proto::TransferLeadership::new();
             transfer.set_to(to.get());
@@ -207,7 +251,10 @@ fn fact_of(event: &Event) -> Option<proto::Fact> {
 /// Decodes a peer's command.
 pub fn decode_command(bytes: &[u8]) -> Result<Command, WireError> {
     let mut message = proto::Command::parse_from_bytes(bytes)?;
-    let id = message.get_id().try_into().map_err(|_| WireError::Field("id"))?;
+    let id = message
+        .get_id()
+        .try_into()
+        .map_err(|_| WireError::Field("id"))?;
     let origin = Origin {
         host: HostId::new(message.get_host()),
         incarnation: Incarnation::new(message.get_incarnation()),
@@ -219,14 +266,29 @@ pub fn decode_command(bytes: &[u8]) -> Result<Command, WireError> {
     let body = message.body.take().ok_or(WireError::Field("body"))?;
     let (body, by) = decode_body(body, expected_version)?;
     let by = said_by.map_or(Ok(by), |actor| read_actor(&actor))?;
-    let by = message.requested.take().map_or(Ok(by.into()), |fact| read_requested(&fact))?;
-    let request = message.identified.take().map_or(Ok(None), |fact| read_request(&fact))?;
+    let by = message
+        .requested
+        .take()
+        .map_or(Ok(by.into()), |fact| read_requested(&fact))?;
+    let request = message
+        .identified
+        .take()
+        .map_or(Ok(None), |fact| read_request(&fact))?;
     let by = Caller {
         request,
-        read_at: message.get_read_at().checked_sub(1).map(log_format::ids::LogIndex::new),
+        read_at: message
+            .get_read_at()
+            .checked_sub(1)
+            .map(log_format::ids::LogIndex::new),
         ..by
     };
-    Ok(Command { id: CommandId::new(id), origin, observed_at, by, body })
+    Ok(Command {
+        id: CommandId::new(id),
+        origin,
+        observed_at,
+        by,
+        body,
+    })
 }
 
 /// Decodes a command's body, and the actor if the body's own message names one.
@@ -240,24 +302,57 @@ fn decode_body(
         Body::own_fact(fact) | Body::fact(fact) => (asking_for(&fact)?, Actor::System),
         Body::settings(fact) => {
             let event = decode_fact(&fact)?;
-            if let Event::Settings(SettingsEvent::Changed(SettingsChanged { by, changes })) = event {
-                (CommandBody::ChangeSettings { expected_version, changes }, by)
+            if let Event::Settings(SettingsEvent::Changed(SettingsChanged { by, changes })) = event
+            {
+                (
+                    CommandBody::ChangeSettings {
+                        expected_version,
+                        changes,
+                    },
+                    by,
+                )
             } else {
-                (CommandBody::asking_for(event).ok_or(WireError::Field("event"))?, Actor::System)
+                (
+                    CommandBody::asking_for(event).ok_or(WireError::Field("event"))?,
+                    Actor::System,
+                )
             }
         }
         Body::block(block) => {
-            let BlockItem { source, seconds, note } = block_item(&block)?;
-            (CommandBody::BlockAddress { source, seconds, note }, actor(block.get_by()))
+            let BlockItem {
+                source,
+                seconds,
+                note,
+            } = block_item(&block)?;
+            (
+                CommandBody::BlockAddress {
+                    source,
+                    seconds,
+                    note,
+                },
+                actor(block.get_by()),
+            )
         }
         Body::block_all(all) => {
-            let items = all.get_items().iter().map(block_item).collect::<Result<_, _>>()?;
+            let items = all
+                .get_items()
+                .iter()
+                .map(block_item)
+                .collect::<Result<_, _>>()?;
             (CommandBody::BlockAddresses { items }, actor(all.get_by()))
         }
         Body::unblock(unblock) => {
             let source = address(unblock.get_source())?;
-            let allow_seconds = unblock.has_allow_seconds().then(|| unblock.get_allow_seconds());
-            (CommandBody::UnblockAddress { source, allow_seconds }, actor(unblock.get_by()))
+            let allow_seconds = unblock
+                .has_allow_seconds()
+                .then(|| unblock.get_allow_seconds());
+            (
+                CommandBody::UnblockAddress {
+                    source,
+                    allow_seconds,
+                },
+                actor(unblock.get_by()),
+            )
         }
         Body::unblock_all(all) => (lists::unblock_all(&all)?, Actor::System),
         Body::compute(asked) => (
@@ -270,20 +365,35 @@ fn decode_body(
         Body::issue_token(issue) => (membership::issue_token(&issue)?, actor(issue.get_by())),
         Body::revoke_token(revoke) => (membership::revoke_token(&revoke)?, actor(revoke.get_by())),
         Body::join(join) => (membership::join(&join)?, Actor::System),
-        Body::remove(remove) => {
-            (CommandBody::RemoveHost { host: HostId::new(remove.get_host()) }, actor(remove.get_by()))
-        }
-        Body::transfer(transfer) => {
-            (CommandBody::TransferLeadership { to: HostId::new(transfer.get_to()) }, Actor::System)
-        }
+        Body::remove(remove) => (
+            CommandBody::RemoveHost {
+                host: HostId::new(remove.get_host()),
+            },
+            actor(remove.get_by()),
+        ),
+        Body::transfer(transfer) => (
+            CommandBody::TransferLeadership {
+                to: HostId::new(transfer.get_to()),
+            },
+            Actor::System,
+        ),
         Body::retain(retain) => {
             let chapter = ChapterNumber::new(retain.get_chapter());
-            (CommandBody::CutRetention { chapter }, actor(retain.get_by()))
+            (
+                CommandBody::CutRetention { chapter },
+                actor(retain.get_by()),
+            )
         }
-        Body::add_authority(add) => {
-            (CommandBody::AddAuthority { certificate: add.get_certificate().to_vec() }, actor(add.get_by()))
-        }
-        Body::retire_authority(retire) => (membership::retire_authority(&retire)?, actor(retire.get_by())),
+        Body::add_authority(add) => (
+            CommandBody::AddAuthority {
+                certificate: add.get_certificate().to_vec(),
+            },
+            actor(add.get_by()),
+        ),
+        Body::retire_authority(retire) => (
+            membership::retire_authority(&retire)?,
+            actor(retire.get_by()),
+        ),
     })
 }
 
@@ -306,7 +416,13 @@ pub fn encode_outcome(outcome: &Outcome) -> Vec<u8> {
             message.set_kind(proto::Outcome_Kind::COMMITTED);
             message.set_index(index.get());
         }
-        Outcome::Rejected(Refusal { code, field, detail, remedy, unprobed }) => {
+        Outcome::Rejected(Refusal {
+            code,
+            field,
+            detail,
+            remedy,
+            unprobed,
+        }) => {
             message.set_kind(proto::Outcome_Kind::REJECTED);
             message.set_code(code.clone());
             message.set_field(field.clone().unwrap_or_default());
@@ -326,9 +442,13 @@ pub fn encode_outcome(outcome: &Outcome) -> Vec<u8> {
 
 /// Decodes an outcome; one that does not decode is unknown, so the command is sent again.
 pub fn decode_outcome(bytes: &[u8]) -> Outcome {
-    let Ok(mut message) = proto::Outcome::parse_from_bytes(bytes) else { return Outcome::Unknown };
+    let Ok(mut message) = proto::Outcome::parse_from_bytes(bytes) else {
+        return Outcome::Unknown;
+    };
     match message.get_kind() {
-        proto::Outcome_Kind::COMMITTED => Outcome::Committed { index: LogIndex::new(message.get_index()) },
+        proto::Outcome_Kind::COMMITTED => Outcome::Committed {
+            index: LogIndex::new(message.get_index()),
+        },
         proto::Outcome_Kind::REJECTED => {
             let code = message.take_code();
             let field = message.take_field();
@@ -337,8 +457,20 @@ pub fn decode_outcome(bytes: &[u8]) -> Outcome {
             let host = HostId::new(message.get_unprobed_host());
             let network = message.take_unprobed_network();
             let address = address(message.get_unprobed_address()).ok();
-            let unprobed = address.map(|address| Box::new(Unprobed { host, address, network }));
-            Outcome::Rejected(Refusal { code, field: (!field.is_empty()).then_some(field), detail, remedy, unprobed })
+            let unprobed = address.map(|address| {
+                Box::new(Unprobed {
+                    host,
+                    address,
+                    network,
+                })
+            });
+            Outcome::Rejected(Refusal {
+                code,
+                field: (!field.is_empty()).then_some(field),
+                detail,
+                remedy,
+                unprobed,
+            })
         }
         proto::Outcome_Kind::BUSY => Outcome::Busy,
         proto::Outcome_Kind::UNKNOWN => Outcome::Unknown,
@@ -386,25 +518,44 @@ fn actor_message(by: &Actor) -> SingularPtrField<proto::Actor> {
 /// refused, so that it is not mistaken for another.
 fn read_actor(message: &proto::Actor) -> Result<Actor, WireError> {
     match &message.who {
-        Some(proto::Actor_oneof_who::administrator(name)) => Ok(Actor::Administrator(Text::new(name))),
+        Some(proto::Actor_oneof_who::administrator(name)) => {
+            Ok(Actor::Administrator(Text::new(name)))
+        }
         None => Err(WireError::Field("by")),
     }
 }
 
-fn requested_message(Caller { actor, credential, .. }: &Caller) -> Option<proto::Fact> {
-    fact_of(&ChangeRequested { credential: (*credential)?, by: actor.clone() }.into())
+fn requested_message(
+    Caller {
+        actor, credential, ..
+    }: &Caller,
+) -> Option<proto::Fact> {
+    fact_of(
+        &ChangeRequested {
+            credential: (*credential)?,
+            by: actor.clone(),
+        }
+        .into(),
+    )
 }
 
 fn read_requested(fact: &proto::Fact) -> Result<Caller, WireError> {
     let Event::Access(AccessEvent::ChangeRequested(requested)) = decode_fact(fact)? else {
         return Err(WireError::Field("requested"));
     };
-    Ok(Caller { credential: Some(requested.credential), ..requested.by.into() })
+    Ok(Caller {
+        credential: Some(requested.credential),
+        ..requested.by.into()
+    })
 }
 
 fn request_message(caller: &Caller) -> Option<proto::Fact> {
     fact_of(
-        &CallerIdentified { request: Some(caller.request.clone()?), ..CallerIdentified::default() }.into(),
+        &CallerIdentified {
+            request: Some(caller.request.clone()?),
+            ..CallerIdentified::default()
+        }
+        .into(),
     )
 }
 
@@ -437,15 +588,19 @@ pub fn actor_bytes(by: &Actor) -> Vec<u8> {
 
 /// Decodes the result of [`actor_bytes`].
 pub fn actor(bytes: &[u8]) -> Actor {
-    if bytes.is_empty() { Actor::System } else { Actor::Administrator(Text::new(bytes)) }
+    if bytes.is_empty() {
+        Actor::System
+    } else {
+        Actor::Administrator(Text::new(bytes))
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use log_format::event::{
-        AddressList, AttackEvent, AttackKind, Credential, CredentialKind, EndpointNamed, EndpointUnnamed,
-        FileDigest, GeoDatabaseChosen, HostKeyAnnounced, HostModeSet, HostRole, HostSwitched, NoteKind,
-        NoteObserved, Rule, SealWitnessed, SharedFile, SpoolDropped,
+        AddressList, AttackEvent, AttackKind, Credential, CredentialKind, EndpointNamed,
+        EndpointUnnamed, FileDigest, GeoDatabaseChosen, HostKeyAnnounced, HostModeSet, HostRole,
+        HostSwitched, NoteKind, NoteObserved, Rule, SealWitnessed, SharedFile, SpoolDropped,
     };
     use log_format::ids::{CredentialId, JoinTokenId};
     use projections::decide::{Expiry, ListItem};
@@ -462,17 +617,38 @@ mod tests {
         let actor = Actor::Administrator(Text::new(b"ana"));
         let kind = CredentialKind::Session;
         let address = IpAddr::from([192, 0, 2, 9]);
-        let credential = Some(Credential { kind, id: CredentialId::new([6; 16]), address });
+        let credential = Some(Credential {
+            kind,
+            id: CredentialId::new([6; 16]),
+            address,
+        });
         let [method, route, path, user_agent] =
             ["PUT", "/a/{b}", "/a/1", "curl"].map(|text| Text::new(text.as_bytes()));
-        let request = Some(Box::new(HttpRequest { id: Text::new(b"1"), method, route, path, user_agent }));
+        let request = Some(Box::new(HttpRequest {
+            id: Text::new(b"1"),
+            method,
+            route,
+            path,
+            user_agent,
+        }));
         for by in [
             Caller::SYSTEM,
             actor.clone().into(),
-            Caller { actor, credential, request, read_at: Some(log_format::ids::LogIndex::new(0)) },
+            Caller {
+                actor,
+                credential,
+                request,
+                read_at: Some(log_format::ids::LogIndex::new(0)),
+            },
         ] {
             let body = body.clone();
-            let command = Command { id, origin, observed_at: Timestamp::from_seconds(8), by, body };
+            let command = Command {
+                id,
+                origin,
+                observed_at: Timestamp::from_seconds(8),
+                by,
+                body,
+            };
             let decoded = decode_command(&encode_command(&command)).expect("it decodes");
             assert_eq!(decoded, command);
         }
@@ -484,7 +660,12 @@ mod tests {
         let by = Actor::System;
         let name = Text::new(b"Office");
         let customer = Text::default();
-        check(CommandBody::NameEndpoint(EndpointNamed { network, name, customer, by: by.clone() }));
+        check(CommandBody::NameEndpoint(EndpointNamed {
+            network,
+            name,
+            customer,
+            by: by.clone(),
+        }));
         check(CommandBody::UnnameEndpoint(EndpointUnnamed { network, by }));
     }
 
@@ -492,26 +673,74 @@ mod tests {
     fn commands_arrive_as_they_were_sent() {
         let source = IpAddr::from([192, 0, 2, 1]);
         let network = "2001:db8::/32".parse().expect("a network");
-        check(CommandBody::BlockAddress { source, seconds: Some(60), note: Text::new(b"n") });
-        check(CommandBody::UnblockAddress { source, allow_seconds: None });
+        check(CommandBody::BlockAddress {
+            source,
+            seconds: Some(60),
+            note: Text::new(b"n"),
+        });
+        check(CommandBody::UnblockAddress {
+            source,
+            allow_seconds: None,
+        });
         // A missing duration must not become zero, which the leader refuses.
-        check(CommandBody::BlockAddress { source, seconds: Some(0), note: Text::default() });
-        let item = |seconds| BlockItem { source, seconds, note: Text::new(b"n") };
-        check(CommandBody::BlockAddresses { items: vec![item(None), item(Some(0))] });
-        check(CommandBody::UnblockAddress { source, allow_seconds: Some(0) });
-        let item = |expiry| ListItem { network, expiry, note: Text::new(b"n") };
-        let expiry = [Expiry::Never, Expiry::After(0), Expiry::At(Timestamp::from_seconds(9))];
+        check(CommandBody::BlockAddress {
+            source,
+            seconds: Some(0),
+            note: Text::default(),
+        });
+        let item = |seconds| BlockItem {
+            source,
+            seconds,
+            note: Text::new(b"n"),
+        };
+        check(CommandBody::BlockAddresses {
+            items: vec![item(None), item(Some(0))],
+        });
+        check(CommandBody::UnblockAddress {
+            source,
+            allow_seconds: Some(0),
+        });
+        let item = |expiry| ListItem {
+            network,
+            expiry,
+            note: Text::new(b"n"),
+        };
+        let expiry = [
+            Expiry::Never,
+            Expiry::After(0),
+            Expiry::At(Timestamp::from_seconds(9)),
+        ];
         for list in AddressList::ALL {
-            check(CommandBody::ListNetworks { list, items: expiry.map(item).to_vec() });
-            check(CommandBody::DelistNetworks { list, networks: vec![network] });
+            check(CommandBody::ListNetworks {
+                list,
+                items: expiry.map(item).to_vec(),
+            });
+            check(CommandBody::DelistNetworks {
+                list,
+                networks: vec![network],
+            });
         }
-        check(CommandBody::UnblockAddresses { networks: vec![network, source.into()] });
-        let file = SharedFile { digest: FileDigest::new([4; 32]), size: 8 };
+        check(CommandBody::UnblockAddresses {
+            networks: vec![network, source.into()],
+        });
+        let file = SharedFile {
+            digest: FileDigest::new([4; 32]),
+            size: 8,
+        };
         let built_at = Timestamp::from_seconds(9);
-        check(CommandBody::ChooseGeoDatabase(GeoDatabaseChosen { file, built_at, by: Actor::System }));
-        check(CommandBody::ChangeSettings { expected_version: 4, changes: Vec::new() });
+        check(CommandBody::ChooseGeoDatabase(GeoDatabaseChosen {
+            file,
+            built_at,
+            by: Actor::System,
+        }));
+        check(CommandBody::ChangeSettings {
+            expected_version: 4,
+            changes: Vec::new(),
+        });
         let auth_failures = log_format::event::AuthFailuresCounted { deltas: Vec::new() };
-        check(CommandBody::Observe(AttackEvent::AuthFailuresCounted(auth_failures)));
+        check(CommandBody::Observe(AttackEvent::AuthFailuresCounted(
+            auth_failures,
+        )));
         check(CommandBody::Observe(AttackEvent::Noted(NoteObserved {
             kind: NoteKind::RuleObserved,
             source,
@@ -536,30 +765,73 @@ mod tests {
         let chapter = ChapterNumber::new(5);
         let voter = HostRole::VoterCapable;
         let sensor = HostRole::SensorOnly;
-        check(CommandBody::IssueJoinToken { token, verifier, role: voter, seconds: None });
-        check(CommandBody::IssueJoinToken { token, verifier, role: sensor, seconds: Some(0) });
+        check(CommandBody::IssueJoinToken {
+            token,
+            verifier,
+            role: voter,
+            seconds: None,
+        });
+        check(CommandBody::IssueJoinToken {
+            token,
+            verifier,
+            role: sensor,
+            seconds: Some(0),
+        });
         check(CommandBody::RevokeJoinToken { token });
         for (peer, is_witness) in [("192.0.2.9:7401", false), ("[2001:db8::9]:7401", true)] {
-            let addresses = vec![IpAddr::from([192, 0, 2, 9]), "2001:db8::9".parse().expect("an address")];
+            let addresses = vec![
+                IpAddr::from([192, 0, 2, 9]),
+                "2001:db8::9".parse().expect("an address"),
+            ];
             let name = Text::new(b"delta");
             let peer = peer.parse().expect("an address and port");
-            check(CommandBody::JoinHost { token, name, addresses, peer, is_witness });
+            check(CommandBody::JoinHost {
+                token,
+                name,
+                addresses,
+                peer,
+                is_witness,
+            });
         }
         check(CommandBody::RemoveHost { host });
         check(CommandBody::CutRetention { chapter });
         check(CommandBody::TransferLeadership { to: HostId::new(4) });
-        check(CommandBody::AddAuthority { certificate: vec![1, 2, 3] });
+        check(CommandBody::AddAuthority {
+            certificate: vec![1, 2, 3],
+        });
         check(CommandBody::RetireAuthority { key_hash });
         let mode = log_format::event::EnforcementMode::Watch;
         let note = Text::new(b"n");
-        check(CommandBody::SwitchHost(HostSwitched { host, mode, by: Actor::System, note }));
+        check(CommandBody::SwitchHost(HostSwitched {
+            host,
+            mode,
+            by: Actor::System,
+            note,
+        }));
         let note = Text::new(b"n");
-        check(CommandBody::SetHostMode(HostModeSet { host, mode, by: Actor::System, note }));
-        check(CommandBody::AnnounceKey(HostKeyAnnounced { host, key: [4; 32] }));
+        check(CommandBody::SetHostMode(HostModeSet {
+            host,
+            mode,
+            by: Actor::System,
+            note,
+        }));
+        check(CommandBody::AnnounceKey(HostKeyAnnounced {
+            host,
+            key: [4; 32],
+        }));
         let from = OriginSequence::new(4);
         let to = OriginSequence::new(9);
-        check(CommandBody::DropSpool(SpoolDropped { host, from, to, count: 6 }));
-        check(CommandBody::WitnessSeal(SealWitnessed { chapter, host, signature: vec![6; 64] }));
+        check(CommandBody::DropSpool(SpoolDropped {
+            host,
+            from,
+            to,
+            count: 6,
+        }));
+        check(CommandBody::WitnessSeal(SealWitnessed {
+            chapter,
+            host,
+            signature: vec![6; 64],
+        }));
     }
 
     #[test]
@@ -572,8 +844,17 @@ mod tests {
         let body = CommandBody::ExpireBlocks;
         let id = CommandId::default();
         let by = Caller::SYSTEM;
-        let command = Command { id, origin, observed_at: Timestamp::ZERO, by, body };
-        assert!(matches!(decode_command(&encode_command(&command)), Err(WireError::Field("body"))));
+        let command = Command {
+            id,
+            origin,
+            observed_at: Timestamp::ZERO,
+            by,
+            body,
+        };
+        assert!(matches!(
+            decode_command(&encode_command(&command)),
+            Err(WireError::Field("body"))
+        ));
     }
 
     #[test]
@@ -588,23 +869,38 @@ mod tests {
         assert_eq!(command.by, Actor::Administrator(Text::new(b"ana")).into());
         // A kind of actor that only a later version knows.
         message.by = SingularPtrField::some(proto::Actor::new());
-        assert!(matches!(decode_command(&bytes_of(&message)), Err(WireError::Field("by"))));
+        assert!(matches!(
+            decode_command(&bytes_of(&message)),
+            Err(WireError::Field("by"))
+        ));
     }
 
     #[test]
     fn outcomes_arrive_as_they_were_sent() {
         let code = "not_listed".to_owned();
         let detail = "it is free".to_owned();
-        let unprobed =
-            Unprobed { host: HostId::new(2), address: [192, 0, 2, 1].into(), network: "lan".to_owned() };
-        let asking =
-            Outcome::Rejected(Refusal { unprobed: Some(Box::new(unprobed)), ..Refusal::new("code", "text") });
-        let rejected =
-            Outcome::Rejected(Refusal { field: Some("source".to_owned()), ..Refusal::new(code, detail) });
+        let unprobed = Unprobed {
+            host: HostId::new(2),
+            address: [192, 0, 2, 1].into(),
+            network: "lan".to_owned(),
+        };
+        let asking = Outcome::Rejected(Refusal {
+            unprobed: Some(Box::new(unprobed)),
+            ..Refusal::new("code", "text")
+        });
+        let rejected = Outcome::Rejected(Refusal {
+            field: Some("source".to_owned()),
+            ..Refusal::new(code, detail)
+        });
         for outcome in [
-            Outcome::Committed { index: LogIndex::new(7) },
+            Outcome::Committed {
+                index: LogIndex::new(7),
+            },
             rejected,
-            Outcome::Rejected(Refusal { remedy: Some("add --force".to_owned()), ..Refusal::new("code", "text") }),
+            Outcome::Rejected(Refusal {
+                remedy: Some("add --force".to_owned()),
+                ..Refusal::new("code", "text")
+            }),
             asking,
             Outcome::Busy,
             Outcome::Unknown,

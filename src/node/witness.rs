@@ -5,7 +5,9 @@ use ring::signature::{ED25519, Ed25519KeyPair, KeyPair, UnparsedPublicKey};
 
 /// Whether `signature` is this key's signature of the seal's hash.
 pub fn is_signed(key: &[u8; 32], seal: &Hash, signature: &[u8]) -> bool {
-    UnparsedPublicKey::new(&ED25519, key).verify(seal, signature).is_ok()
+    UnparsedPublicKey::new(&ED25519, key)
+        .verify(seal, signature)
+        .is_ok()
 }
 
 /// The key with which this host signs seals.
@@ -20,7 +22,9 @@ impl WitnessKey {
     /// The public key, with which other hosts check signatures.
     pub fn public(&self) -> [u8; 32] {
         let mut key = [0; 32];
-        for (to, from) in key.iter_mut().zip(self.0.public_key().as_ref()) { *to = *from; }
+        for (to, from) in key.iter_mut().zip(self.0.public_key().as_ref()) {
+            *to = *from;
+        }
         key
     }
 

@@ -96,8 +96,18 @@ impl Plan {
     /// Creates a plan. Countries without a known numbering plan are ignored.
     pub fn new(home: Option<Country>, always: &[Country], format: TrunkFormat) -> Self {
         let home = home.and_then(Region::of);
-        let free = always.iter().copied().filter_map(Region::of).chain(home).collect();
-        Self { home, free, format, emergency: region::emergency_numbers(home) }
+        let free = always
+            .iter()
+            .copied()
+            .filter_map(Region::of)
+            .chain(home)
+            .collect();
+        Self {
+            home,
+            free,
+            format,
+            emergency: region::emergency_numbers(home),
+        }
     }
 
     /// The emergency numbers. A dialled number that ends in one of them may be an emergency call.
@@ -110,14 +120,19 @@ impl Plan {
 /// `dialled`. This needs a plus: either before `own_number`, or before a dialled number with the
 /// same calling code.
 pub fn home_of(own_number: &str, dialled: &str) -> Option<Country> {
-    let assigned = |digits: &str| Number::with_code(digits, Spelling::E164).filter(Number::is_assigned);
+    let assigned =
+        |digits: &str| Number::with_code(digits, Spelling::E164).filter(Number::is_assigned);
     let own_number = plain(own_number);
     if let Some(digits) = own_number.strip_prefix('+') {
         return assigned(digits)?.region.country;
     }
     let country = assigned(&own_number)?.region.country;
     let called = plain(dialled).strip_prefix('+').and_then(assigned)?;
-    if called.region.country == country { country } else { None }
+    if called.region.country == country {
+        country
+    } else {
+        None
+    }
 }
 
 /// Whether `country` can be the home country of a system with this caller id.
@@ -136,7 +151,10 @@ pub fn has_plan(country: Country) -> bool {
 pub fn is_cheap(toll: Toll) -> bool {
     static COUNTRIES: LazyLock<BTreeSet<Country>> =
         LazyLock::new(|| CHEAP.split(' ').filter_map(Country::read).collect());
-    !toll.is_premium && toll.country.is_some_and(|country| COUNTRIES.contains(&country))
+    !toll.is_premium
+        && toll
+            .country
+            .is_some_and(|country| COUNTRIES.contains(&country))
 }
 
 /// The destinations that a server may not call.
@@ -152,7 +170,9 @@ impl Closed<'_> {
     /// Whether calls to this destination are blocked.
     pub fn has(self, toll: Toll) -> bool {
         let is_new = |spared: &Vec<Toll>| !is_cheap(toll) && spared.binary_search(&toll).is_err();
-        let stops = |stop: &TollStop| stop.burst.contains(&toll) || stop.spared.as_ref().is_some_and(is_new);
+        let stops = |stop: &TollStop| {
+            stop.burst.contains(&toll) || stop.spared.as_ref().is_some_and(is_new)
+        };
         self.is_home_only || self.stop.is_some_and(stops)
     }
 

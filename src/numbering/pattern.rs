@@ -20,7 +20,11 @@ impl Pattern {
         let sources = Vec::from_iter(sources);
         let syntax = syntax::Config::new().unicode(false).ignore_whitespace(true);
         let whole = format!("(?:{})$", sources.join("|"));
-        let automaton = if sources.is_empty() { None } else { DFA::builder().syntax(syntax).build(&whole).ok() };
+        let automaton = if sources.is_empty() {
+            None
+        } else {
+            DFA::builder().syntax(syntax).build(&whole).ok()
+        };
         Self(automaton.map(|automaton| {
             let cache = Mutex::new(automaton.create_cache());
             (automaton, cache)
@@ -29,7 +33,9 @@ impl Pattern {
 
     pub(crate) fn matches(&self, digits: &str) -> bool {
         self.after(digits, |automaton, cache, state| {
-            automaton.next_eoi_state(cache, state).is_ok_and(|end| end.is_match())
+            automaton
+                .next_eoi_state(cache, state)
+                .is_ok_and(|end| end.is_match())
         })
     }
 
@@ -40,11 +46,19 @@ impl Pattern {
     /// Runs the automaton over these digits, and passes its state to `judge`. Returns false if no
     /// match begins with them.
     fn after(&self, digits: &str, judge: impl Fn(&DFA, &mut Cache, LazyStateID) -> bool) -> bool {
-        let Some((automaton, cache)) = &self.0 else { return false };
+        let Some((automaton, cache)) = &self.0 else {
+            return false;
+        };
         let cache = &mut *cache.lock().unwrap_or_else(PoisonError::into_inner);
-        let first = automaton.start_state(cache, &start::Config::new().anchored(Anchored::Yes)).ok();
-        let step =
-            |state, digit| automaton.next_state(cache, state, digit).ok().filter(|next| !next.is_dead());
+        let first = automaton
+            .start_state(cache, &start::Config::new().anchored(Anchored::Yes))
+            .ok();
+        let step = |state, digit| {
+            automaton
+                .next_state(cache, state, digit)
+                .ok()
+                .filter(|next| !next.is_dead())
+        };
         let last = first.and_then(|first| digits.bytes().try_fold(first, step));
         last.is_some_and(|state| judge(automaton, cache, state))
     }

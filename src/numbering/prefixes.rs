@@ -35,22 +35,42 @@ impl Plan {
     /// The prefixes for the filter; empty without a home. A number that matches none of them
     /// passes.
     pub fn prefixes(&self, closed: Closed<'_>) -> Vec<Prefix> {
-        let Some(home) = self.home else { return Vec::new() };
+        let Some(home) = self.home else {
+            return Vec::new();
+        };
         let plain = self.without_lead(home, closed);
-        let known = Vec::from_iter(self.format.prefixes.iter().flat_map(|prefix| as_in_uri(prefix)));
-        let of_burst = closed.stop.into_iter().flat_map(|stop| &stop.leads).flat_map(|lead| as_in_uri(lead));
-        let mut all =
-            Vec::from_iter(known.iter().map(|text| Prefix { text: text.clone(), digits: 0, is_toll: false }));
+        let known = Vec::from_iter(
+            self.format
+                .prefixes
+                .iter()
+                .flat_map(|prefix| as_in_uri(prefix)),
+        );
+        let of_burst = closed
+            .stop
+            .into_iter()
+            .flat_map(|stop| &stop.leads)
+            .flat_map(|lead| as_in_uri(lead));
+        let mut all = Vec::from_iter(known.iter().map(|text| Prefix {
+            text: text.clone(),
+            digits: 0,
+            is_toll: false,
+        }));
         for lead in known.iter().cloned().chain([String::new()]).chain(of_burst) {
             if all.len() > MAX_PREFIXES {
                 break;
             }
-            let is_of_other =
-                |text: &str| known.iter().any(|other| lead.len() < other.len() && text.starts_with(other));
-            let behind =
-                plain.iter().map(|prefix| Prefix { text: format!("{lead}{}", prefix.text), ..*prefix });
+            let is_of_other = |text: &str| {
+                known
+                    .iter()
+                    .any(|other| lead.len() < other.len() && text.starts_with(other))
+            };
+            let behind = plain.iter().map(|prefix| Prefix {
+                text: format!("{lead}{}", prefix.text),
+                ..*prefix
+            });
             all.extend(behind.filter(|prefix| {
-                !prefix.is_toll || !(is_of_other(&prefix.text) || self.may_begin_domestic(home, &prefix.text))
+                !prefix.is_toll
+                    || !(is_of_other(&prefix.text) || self.may_begin_domestic(home, &prefix.text))
             }));
         }
         all.sort_by_key(|prefix| (Reverse(prefix.text.len()), prefix.is_toll));
@@ -63,7 +83,11 @@ impl Plan {
         let mut all = Vec::new();
         for (start, is_toll) in self.verdicts(home, closed) {
             let mut add = |text: String, digits: usize| {
-                all.push(Prefix { text, digits: if is_toll { digits } else { 0 }, is_toll });
+                all.push(Prefix {
+                    text,
+                    digits: if is_toll { digits } else { 0 },
+                    is_toll,
+                });
             };
             for exit in &exits {
                 let text = format!("{exit}{start}");
@@ -72,11 +96,25 @@ impl Plan {
                     add(text, digits.saturating_sub(start.len()));
                 }
             }
-            if !is_toll { continue; }
-            let Some(national) = start.strip_prefix(&code) else { continue };
-            let digits = if home.code() == NANP { NANP_DIGITS } else { MIN_DIGITS.max(home.usual_length()) };
+            if !is_toll {
+                continue;
+            }
+            let Some(national) = start.strip_prefix(&code) else {
+                continue;
+            };
+            let digits = if home.code() == NANP {
+                NANP_DIGITS
+            } else {
+                MIN_DIGITS.max(home.usual_length())
+            };
             let digits = digits.saturating_sub(national.len());
-            add(format!("{}{national}", home.data.national_prefix().unwrap_or_default()), digits);
+            add(
+                format!(
+                    "{}{national}",
+                    home.data.national_prefix().unwrap_or_default()
+                ),
+                digits,
+            );
             if home.code() == NANP {
                 add(national.to_owned(), digits);
             }
@@ -88,17 +126,23 @@ impl Plan {
     fn verdicts(&self, home: &Region, closed: Closed<'_>) -> Verdicts {
         let is_closed = |code: u16, national: &str| {
             Region::of_number(code, national).is_some_and(|region| {
-                let spared =
-                    if closed.is_home_only { None } else { closed.stop.and_then(|stop| stop.spared.as_ref()) };
-                let is_premium_usual = spared.is_some_and(|spared| spared.contains(&region.toll(true)));
+                let spared = if closed.is_home_only {
+                    None
+                } else {
+                    closed.stop.and_then(|stop| stop.spared.as_ref())
+                };
+                let is_premium_usual =
+                    spared.is_some_and(|spared| spared.contains(&region.toll(true)));
                 let is_domestic = code == home.code() && self.may_begin_national(national);
-                closed.has(region.toll(false)) && !(self.is_free(region) || is_premium_usual || is_domestic)
+                closed.has(region.toll(false))
+                    && !(self.is_free(region) || is_premium_usual || is_domestic)
             })
         };
         let mut all = Verdicts::new();
         for first in '1'..='9' {
             let codes = Region::codes().filter(|code| code.to_string().starts_with(first));
-            let starts = codes.flat_map(|code| areas(code).into_iter().map(move |area| (code, area)));
+            let starts =
+                codes.flat_map(|code| areas(code).into_iter().map(move |area| (code, area)));
             let each = Verdicts::from_iter(
                 starts.map(|(code, area)| (format!("{code}{area}"), is_closed(code, &area))),
             );
@@ -111,8 +155,8 @@ impl Plan {
         all.entry(home.code().to_string()).or_insert(false);
         if closed.has(home.toll(true)) {
             let starts = (100..1_000).map(|start: u16| start.to_string());
-            let premium =
-                starts.filter(|start| home.premium().can_begin(start) && !self.may_begin_national(start));
+            let premium = starts
+                .filter(|start| home.premium().can_begin(start) && !self.may_begin_national(start));
             all.extend(premium.map(|start| (format!("{}{start}", home.code()), true)));
         }
         all
@@ -124,29 +168,44 @@ impl Plan {
         let mut all = vec![COMMON_EXIT.to_owned()];
         let mut starts = vec![String::new()];
         for _ in 0..MAX_EXIT {
-            let longer =
-                starts.iter().flat_map(|start| ('0'..='9').map(move |digit| format!("{start}{digit}")));
-            starts = longer.filter(|start| home.exits().can_begin(start)).collect();
+            let longer = starts
+                .iter()
+                .flat_map(|start| ('0'..='9').map(move |digit| format!("{start}{digit}")));
+            starts = longer
+                .filter(|start| home.exits().can_begin(start))
+                .collect();
             all.extend(
-                starts.iter().filter(|exit| home.exits().matches(exit) && *exit != COMMON_EXIT).cloned(),
+                starts
+                    .iter()
+                    .filter(|exit| home.exits().matches(exit) && *exit != COMMON_EXIT)
+                    .cloned(),
             );
         }
         all.truncate(MAX_EXITS);
         all.extend(PLUSES.map(str::to_owned));
-        if self.format.is_e164 { all.push(String::new()); }
+        if self.format.is_e164 {
+            all.push(String::new());
+        }
         all
     }
 
     fn may_begin_national(&self, digits: &str) -> bool {
-        self.home_regions().any(|region| region.ordinary().can_begin(digits))
+        self.home_regions()
+            .any(|region| region.ordinary().can_begin(digits))
     }
 
     /// Whether a valid domestic number may begin with this text, without an exit code.
     fn may_begin_domestic(&self, home: &Region, text: &str) -> bool {
         let code = home.code().to_string();
         let bare = self.takes_bare_numbers().then_some("");
-        let mut starts = bare.into_iter().chain(home.data.national_prefix()).chain([code.as_str()]);
-        starts.any(|start| text.strip_prefix(start).is_some_and(|national| self.may_begin_national(national)))
+        let mut starts = bare
+            .into_iter()
+            .chain(home.data.national_prefix())
+            .chain([code.as_str()]);
+        starts.any(|start| {
+            text.strip_prefix(start)
+                .is_some_and(|national| self.may_begin_national(national))
+        })
     }
 }
 
@@ -163,8 +222,10 @@ fn areas(code: u16) -> Vec<String> {
 /// Whether a text that begins with this exit code may also be a call to the home country through
 /// another exit code.
 fn has_other_exit(home: &Region, exit: &str, text: &str) -> bool {
-    let begins_longer =
-        !exit.is_empty() && text.get(..=exit.len()).is_some_and(|start| home.exits().can_begin(start));
+    let begins_longer = !exit.is_empty()
+        && text
+            .get(..=exit.len())
+            .is_some_and(|start| home.exits().can_begin(start));
     let calls_home = |length: usize| {
         text.split_at_checked(length).is_some_and(|(other, rest)| {
             (other == COMMON_EXIT || home.exits().matches(other))
@@ -172,12 +233,19 @@ fn has_other_exit(home: &Region, exit: &str, text: &str) -> bool {
         })
     };
     let is_exit = exit.is_empty() && home.exits().can_begin(text);
-    begins_longer || is_exit || (1..=MAX_EXIT).filter(|length| *length != exit.len()).any(calls_home)
+    begins_longer
+        || is_exit
+        || (1..=MAX_EXIT)
+            .filter(|length| *length != exit.len())
+            .any(calls_home)
 }
 
 /// Returns a prefix both as it is dialled and percent-encoded as in a URI.
 fn as_in_uri(prefix: &str) -> Vec<String> {
-    let mut both = vec![prefix.to_owned(), prefix.replace('#', "%23").replace('+', "%2B")];
+    let mut both = vec![
+        prefix.to_owned(),
+        prefix.replace('#', "%23").replace('+', "%2B"),
+    ];
     both.dedup();
     both
 }

@@ -34,18 +34,28 @@ impl Plan {
         if rest.bytes().filter(u8::is_ascii_digit).count() < MIN_DIGITS {
             return (Reading::AtHome, None);
         }
-        let later = Vec::from_iter((1..=TrunkPrefixes::MAX_LENGTH).filter(|at| start < *at).flat_map(behind));
+        let later = Vec::from_iter(
+            (1..=TrunkPrefixes::MAX_LENGTH)
+                .filter(|at| start < *at)
+                .flat_map(behind),
+        );
         let first = Vec::from_iter(known.into_iter().filter(|(at, _)| *at == start));
         let foreign = self.likeliest(&text, &first, &later);
         let may_be_prefixed = |found: &&Placed| self.may_be_prefixed(&text, found, foreign);
         let guesses = Vec::from_iter(later.iter().filter(may_be_prefixed));
-        let guess = guesses.iter().find(|guess| foreign.is_none_or(|foreign| self.outweighs(guess, foreign)));
+        let guess = guesses
+            .iter()
+            .find(|guess| foreign.is_none_or(|foreign| self.outweighs(guess, foreign)));
         let foreign = if guess.is_none() { foreign } else { None };
         match foreign {
             Some(found) => (self.judge(&text, found, guesses.is_empty()), None),
             None => {
                 let is_local = self.home.is_some() && is_local(rest, &first);
-                let reading = if is_local { Reading::AtHome } else { Reading::Unreadable };
+                let reading = if is_local {
+                    Reading::AtHome
+                } else {
+                    Reading::Unreadable
+                };
                 (reading, guess.and_then(|guess| written(&text, guess)))
             }
         }
@@ -54,7 +64,11 @@ impl Plan {
     /// The offsets at which the number may begin: after each known prefix, the longest first, and
     /// at the start.
     fn starts_in(&self, text: &str) -> Vec<usize> {
-        let fitting = self.format.prefixes.iter().filter(|prefix| text.starts_with(prefix.as_str()));
+        let fitting = self
+            .format
+            .prefixes
+            .iter()
+            .filter(|prefix| text.starts_with(prefix.as_str()));
         let mut starts = Vec::from_iter(fitting.map(String::len).chain([0]));
         starts.sort_by_key(|start| std::cmp::Reverse(*start));
         starts.dedup();
@@ -76,13 +90,20 @@ impl Plan {
     /// The likeliest reading of a text that is not a domestic number. `first` are the candidates at
     /// its start, and `later` those after a service code, an outside-line prefix or a carrier
     /// selection code.
-    fn likeliest<'a>(&self, text: &str, first: &'a [Placed], later: &'a [Placed]) -> Option<&'a Placed> {
+    fn likeliest<'a>(
+        &self,
+        text: &str,
+        first: &'a [Placed],
+        later: &'a [Placed],
+    ) -> Option<&'a Placed> {
         let has_sign_before = |at: usize| text.get(..at).is_some_and(|lead| !is_digits(lead));
         // The end of any string of digits can be read as some number, so a later candidate needs a
         // sign of where it begins.
         let is_marked = |(at, number): &&Placed| {
             let follows_code = has_sign_before(*at) && number.spelling != Spelling::E164;
-            let follows_sign = text.get(..*at).is_some_and(|lead| lead.ends_with(['*', '#']));
+            let follows_sign = text
+                .get(..*at)
+                .is_some_and(|lead| lead.ends_with(['*', '#']));
             let is_abroad = number.exit_length().is_some() && number.national.len() >= MIN_DIGITS;
             !self.is_domestic(number)
                 && (is_abroad || follows_sign || (follows_code && self.is_whole(number)))
@@ -90,7 +111,12 @@ impl Plan {
         let is_assigned = |(_, number): &&Placed| number.is_assigned();
         let is_plausible = |(_, number): &&Placed| self.is_plausible(number);
         (first.iter().find(is_assigned))
-            .or_else(|| first.iter().filter(is_plausible).find(|(_, number)| number.has_possible_length()))
+            .or_else(|| {
+                first
+                    .iter()
+                    .filter(is_plausible)
+                    .find(|(_, number)| number.has_possible_length())
+            })
             .or_else(|| later.iter().filter(is_marked).find(is_assigned))
             .or_else(|| first.iter().find(is_plausible))
             .or_else(|| {
@@ -105,7 +131,9 @@ impl Plan {
         match number.spelling {
             Spelling::International(_) => digits >= UNASSIGNED_DIGITS,
             Spelling::E164 => self.format.is_e164 && number.has_possible_length(),
-            Spelling::National | Spelling::Bare => !self.is_free(number.region) && self.is_whole(number),
+            Spelling::National | Spelling::Bare => {
+                !self.is_free(number.region) && self.is_whole(number)
+            }
         }
     }
 
@@ -121,16 +149,19 @@ impl Plan {
     /// Whether this may be a domestic number behind a prefix that is not known yet.
     fn may_be_prefixed(&self, text: &str, placed: &Placed, foreign: Option<&Placed>) -> bool {
         let (at, number) = placed;
-        let is_foreign_after_all =
-            foreign.is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit(*at, foreign));
+        let is_foreign_after_all = foreign
+            .is_some_and(|foreign| foreign.1.has_possible_length() && is_in_exit(*at, foreign));
         // Carriers ignore digits after a complete number, so a fraudster may append a domestic
         // number to a foreign one.
         let follows_whole_number = || {
-            let mut heads =
-                (E164_DIGITS..=*at).flat_map(|end| self.numbers_in(text.get(..end).unwrap_or_default()));
+            let mut heads = (E164_DIGITS..=*at)
+                .flat_map(|end| self.numbers_in(text.get(..end).unwrap_or_default()));
             heads.any(|head| head.exit_length().is_some() && head.is_assigned())
         };
-        !is_foreign_after_all && self.is_domestic(number) && self.is_whole(number) && !follows_whole_number()
+        !is_foreign_after_all
+            && self.is_domestic(number)
+            && self.is_whole(number)
+            && !follows_whole_number()
     }
 
     /// Whether the guess of a domestic number behind an unknown prefix is likelier than the foreign
@@ -141,7 +172,11 @@ impl Plan {
         let is_confirmed = self.format.is_confirmed;
         if foreign.is_assigned() {
             let has_code = matches!(guess.spelling, Spelling::International(_) | Spelling::E164);
-            return if *at == 0 { foreign.exit_length().is_none() && !is_confirmed } else { has_code };
+            return if *at == 0 {
+                foreign.exit_length().is_none() && !is_confirmed
+            } else {
+                has_code
+            };
         }
         let is_weak = is_in_exit(*guess_at, placed)
             || (guess.spelling == Spelling::Bare && foreign.has_possible_length());
@@ -154,12 +189,24 @@ impl Plan {
         if self.is_free(number.region) && !is_premium {
             return Reading::AtHome;
         }
-        let emergency = self.emergency.iter().find(|emergency| text.ends_with(**emergency));
+        let emergency = self
+            .emergency
+            .iter()
+            .find(|emergency| text.ends_with(**emergency));
         let is_added_to_whole = |emergency: &&str| {
-            let national = number.national.strip_suffix(emergency).unwrap_or_default().to_owned();
-            Number { national, ..number.clone() }.is_assigned()
+            let national = number
+                .national
+                .strip_suffix(emergency)
+                .unwrap_or_default()
+                .to_owned();
+            Number {
+                national,
+                ..number.clone()
+            }
+            .is_assigned()
         };
-        if emergency.is_some_and(|emergency| !number.is_assigned() && !is_added_to_whole(emergency)) {
+        if emergency.is_some_and(|emergency| !number.is_assigned() && !is_added_to_whole(emergency))
+        {
             return Reading::Unreadable;
         }
         let is_split = SPLIT_CODES.contains(&number.region.code());
@@ -167,8 +214,13 @@ impl Plan {
         let lead = text.get(..*at).unwrap_or_default().to_owned();
         Reading::Costly(Costly {
             toll: number.region.toll(is_premium),
-            rest: number.national.len().saturating_sub(if needs_digits { DECIDING_DIGITS } else { 0 }),
-            lead: Some(lead).filter(|lead| !lead.is_empty() && !self.format.prefixes.contains(lead)),
+            rest: number.national.len().saturating_sub(if needs_digits {
+                DECIDING_DIGITS
+            } else {
+                0
+            }),
+            lead: Some(lead)
+                .filter(|lead| !lead.is_empty() && !self.format.prefixes.contains(lead)),
             is_certain: has_no_other_reading && number.has_possible_length(),
             is_doubtful: !has_no_other_reading && !number.is_assigned(),
             may_be_emergency: emergency.is_some(),
@@ -177,8 +229,12 @@ impl Plan {
 
     /// The home, and the regions that share its calling code and its rates.
     pub(crate) fn home_regions(&self) -> impl Iterator<Item = &'static Region> {
-        let sharing = self.home.into_iter().flat_map(|home| Region::with_code(home.code()));
-        let others = sharing.filter(|region| self.home.is_some_and(|home| has_rates_of(home, region)));
+        let sharing = self
+            .home
+            .into_iter()
+            .flat_map(|home| Region::with_code(home.code()));
+        let others =
+            sharing.filter(|region| self.home.is_some_and(|home| has_rates_of(home, region)));
         // The home comes first, so that the patterns of the others are seldom needed.
         self.home.into_iter().chain(others)
     }
@@ -219,5 +275,8 @@ fn written(text: &str, placed: &Placed) -> Option<Written> {
     let (at, number) = placed;
     let prefix = text.get(..*at)?.to_owned();
     let is_sound = TrunkPrefixes::are_sound(std::slice::from_ref(&prefix));
-    is_sound.then_some(Written { prefix, is_e164: number.spelling == Spelling::E164 })
+    is_sound.then_some(Written {
+        prefix,
+        is_e164: number.spelling == Spelling::E164,
+    })
 }

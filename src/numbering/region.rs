@@ -23,7 +23,16 @@ const WIDESPREAD: usize = 10;
 
 /// The regions of each calling code, its main one first.
 static REGIONS: LazyLock<BTreeMap<u16, Vec<Region>>> = LazyLock::new(|| {
-    let regions_of = |code| Some((code, DATABASE.by_code(&code)?.into_iter().map(Region::new).collect()));
+    let regions_of = |code| {
+        Some((
+            code,
+            DATABASE
+                .by_code(&code)?
+                .into_iter()
+                .map(Region::new)
+                .collect(),
+        ))
+    };
     (1..1_000).filter_map(regions_of).collect()
 });
 
@@ -53,7 +62,9 @@ impl Region {
 
     pub(crate) fn of(country: Country) -> Option<&'static Self> {
         let code = DATABASE.by_id(country.to_string().as_str())?.country_code();
-        Self::with_code(code).iter().find(|region| region.country == Some(country))
+        Self::with_code(code)
+            .iter()
+            .find(|region| region.country == Some(country))
     }
 
     pub(crate) fn codes() -> impl Iterator<Item = u16> {
@@ -67,7 +78,9 @@ impl Region {
     /// The region whose rates a number has. Canada's numbers count as those of the United States.
     pub(crate) fn of_number(code: u16, national: &str) -> Option<&'static Self> {
         let all = Self::with_code(code);
-        let claiming = all.iter().find(|region| SPLIT_CODES.contains(&code) && region.has_area_of(national));
+        let claiming = all
+            .iter()
+            .find(|region| SPLIT_CODES.contains(&code) && region.has_area_of(national));
         claiming.or(all.first())
     }
 
@@ -76,33 +89,54 @@ impl Region {
     }
 
     pub(crate) fn toll(&self, is_premium: bool) -> Toll {
-        Toll { code: self.code(), country: self.country, is_premium }
+        Toll {
+            code: self.code(),
+            country: self.country,
+            is_premium,
+        }
     }
 
     /// All kinds of numbers but those with a premium rate.
     pub(crate) fn ordinary_kinds(&self) -> impl Iterator<Item = &'static Descriptor> {
         let kinds = self.data.descriptors();
-        let of_people =
-            [kinds.fixed_line(), kinds.mobile(), kinds.voip(), kinds.personal_number(), kinds.pager()];
-        let of_services = [kinds.toll_free(), kinds.shared_cost(), kinds.uan(), kinds.voicemail()];
+        let of_people = [
+            kinds.fixed_line(),
+            kinds.mobile(),
+            kinds.voip(),
+            kinds.personal_number(),
+            kinds.pager(),
+        ];
+        let of_services = [
+            kinds.toll_free(),
+            kinds.shared_cost(),
+            kinds.uan(),
+            kinds.voicemail(),
+        ];
         of_people.into_iter().chain(of_services).flatten()
     }
 
     pub(crate) fn ordinary(&self) -> &Pattern {
-        self.ordinary.get_or_init(|| Pattern::any_of(self.ordinary_kinds().map(source)))
+        self.ordinary
+            .get_or_init(|| Pattern::any_of(self.ordinary_kinds().map(source)))
     }
 
     pub(crate) fn premium(&self) -> &Pattern {
-        self.premium.get_or_init(|| Pattern::any_of(self.data.descriptors().premium_rate().map(source)))
+        self.premium
+            .get_or_init(|| Pattern::any_of(self.data.descriptors().premium_rate().map(source)))
     }
 
     pub(crate) fn exits(&self) -> &Pattern {
-        self.exits.get_or_init(|| Pattern::any_of(self.data.international_prefix().map(|exit| exit.as_str())))
+        self.exits.get_or_init(|| {
+            Pattern::any_of(self.data.international_prefix().map(|exit| exit.as_str()))
+        })
     }
 
     fn has_area_of(&self, national: &str) -> bool {
         let areas = self.areas.get_or_init(|| {
-            let source = self.data.leading_digits().map(|areas| format!(r"(?:{})\d*", areas.as_str()));
+            let source = self
+                .data
+                .leading_digits()
+                .map(|areas| format!(r"(?:{})\d*", areas.as_str()));
             Pattern::any_of(source.as_deref())
         });
         areas.matches(national)
@@ -110,14 +144,21 @@ impl Region {
 
     /// Whether any of the region's numbers has this many digits.
     pub(crate) fn has_length(&self, digits: usize) -> bool {
-        let kinds = self.ordinary_kinds().chain(self.data.descriptors().premium_rate());
-        kinds.flat_map(Descriptor::possible_length).any(|length| usize::from(*length) == digits)
+        let kinds = self
+            .ordinary_kinds()
+            .chain(self.data.descriptors().premium_rate());
+        kinds
+            .flat_map(Descriptor::possible_length)
+            .any(|length| usize::from(*length) == digits)
     }
 
     /// The region's example numbers: one for a fixed line and one for a mobile.
     fn examples(&self) -> impl Iterator<Item = &'static str> {
         let kinds = self.data.descriptors();
-        [kinds.fixed_line(), kinds.mobile()].into_iter().flatten().filter_map(Descriptor::example)
+        [kinds.fixed_line(), kinds.mobile()]
+            .into_iter()
+            .flatten()
+            .filter_map(Descriptor::example)
     }
 
     /// The usual minimum length. Some plans have valid numbers of almost any length, but few of
@@ -131,13 +172,20 @@ impl Region {
         let is_bare = |example: &str| {
             let fits = |format: &&Format| {
                 let areas = format.leading_digits().last();
-                let has_area =
-                    areas.is_none_or(|areas| areas.find(example).is_some_and(|found| found.start() == 0));
-                has_area && format.pattern().find(example).is_some_and(|found| found.as_str() == example)
+                let has_area = areas.is_none_or(|areas| {
+                    areas.find(example).is_some_and(|found| found.start() == 0)
+                });
+                has_area
+                    && format
+                        .pattern()
+                        .find(example)
+                        .is_some_and(|found| found.as_str() == example)
             };
             self.data.formats().iter().find(fits).is_none_or(|format| {
                 format.is_national_prefix_optional()
-                    || format.national_prefix().is_none_or(|rule| !rule.contains("$NP"))
+                    || format
+                        .national_prefix()
+                        .is_none_or(|rule| !rule.contains("$NP"))
             })
         };
         *self
@@ -152,7 +200,9 @@ fn source(kind: &'static Descriptor) -> &'static str {
 
 /// The emergency numbers of one region.
 pub(crate) fn emergency_numbers_of(id: &str) -> impl Iterator<Item = &'static str> {
-    let line = EMERGENCY_NUMBERS.lines().find(|line| line.split(' ').next() == Some(id));
+    let line = EMERGENCY_NUMBERS
+        .lines()
+        .find(|line| line.split(' ').next() == Some(id));
     line.into_iter().flat_map(|line| line.split(' ').skip(1))
 }
 
@@ -160,12 +210,18 @@ pub(crate) fn emergency_numbers_of(id: &str) -> impl Iterator<Item = &'static st
 /// country is set wrongly.
 pub(crate) fn emergency_numbers(home: Option<&Region>) -> BTreeSet<&'static str> {
     static EVERYWHERE: LazyLock<Vec<&str>> = LazyLock::new(|| {
-        let lines = EMERGENCY_NUMBERS.lines().filter(|line| !line.starts_with('#'));
+        let lines = EMERGENCY_NUMBERS
+            .lines()
+            .filter(|line| !line.starts_with('#'));
         let mut regions = BTreeMap::<&str, usize>::new();
-        for number in lines.flat_map(|line| line.split(' ').skip(1)) { *regions.entry(number).or_default() += 1; }
+        for number in lines.flat_map(|line| line.split(' ').skip(1)) {
+            *regions.entry(number).or_default() += 1;
+        }
         regions.retain(|number, count| number.len() == 3 && *count >= WIDESPREAD);
         regions.into_keys().collect()
     });
-    let of_home = home.into_iter().flat_map(|home| emergency_numbers_of(home.data.id()));
+    let of_home = home
+        .into_iter()
+        .flat_map(|home| emergency_numbers_of(home.data.id()));
     EVERYWHERE.iter().copied().chain(of_home).collect()
 }

@@ -43,7 +43,11 @@ impl Number {
     }
 
     fn new(code: u16, national: &str, spelling: Spelling) -> Option<Self> {
-        Some(Self { region: Region::of_number(code, national)?, national: national.to_owned(), spelling })
+        Some(Self {
+            region: Region::of_number(code, national)?,
+            national: national.to_owned(),
+            spelling,
+        })
     }
 
     fn sharing_regions(&self) -> impl Iterator<Item = &'static Region> {
@@ -58,7 +62,9 @@ impl Number {
     }
 
     pub(crate) fn is_assigned(&self) -> bool {
-        self.sharing_regions().any(|region| region.ordinary().matches(&self.national)) || self.is_premium()
+        self.sharing_regions()
+            .any(|region| region.ordinary().matches(&self.national))
+            || self.is_premium()
     }
 
     pub(crate) fn has_possible_length(&self) -> bool {
@@ -66,7 +72,11 @@ impl Number {
     }
 
     pub(crate) fn exit_length(&self) -> Option<usize> {
-        if let Spelling::International(length) = self.spelling { Some(length) } else { None }
+        if let Spelling::International(length) = self.spelling {
+            Some(length)
+        } else {
+            None
+        }
     }
 }
 
@@ -83,12 +93,28 @@ impl Plan {
         let Some(home) = self.home else { return all };
         let at_home = |national: &str, spelling| Number::new(home.code(), national, spelling);
         let national = without_national_prefix(home, text);
-        all.extend(national.iter().filter_map(|digits| at_home(digits, Spelling::National)));
+        all.extend(
+            national
+                .iter()
+                .filter_map(|digits| at_home(digits, Spelling::National)),
+        );
         let is_own_code = text.starts_with(&home.code().to_string());
         let may_be_e164 = is_own_code || text.len() >= E164_DIGITS;
-        let e164 = if may_be_e164 { Number::with_code(text, Spelling::E164) } else { None };
-        let bare = if self.takes_bare_numbers() { at_home(text, Spelling::Bare) } else { None };
-        let both = if home.is_bare_usual() { [bare, e164] } else { [e164, bare] };
+        let e164 = if may_be_e164 {
+            Number::with_code(text, Spelling::E164)
+        } else {
+            None
+        };
+        let bare = if self.takes_bare_numbers() {
+            at_home(text, Spelling::Bare)
+        } else {
+            None
+        };
+        let both = if home.is_bare_usual() {
+            [bare, e164]
+        } else {
+            [e164, bare]
+        };
         all.extend(both.into_iter().flatten());
         all
     }
@@ -114,18 +140,29 @@ impl Plan {
 /// The possible national numbers after removing a national prefix or a carrier selection code;
 /// empty if the digits begin with neither.
 fn without_national_prefix(home: &Region, digits: &str) -> Vec<String> {
-    let plain = home.data.national_prefix().and_then(|prefix| digits.strip_prefix(prefix));
+    let plain = home
+        .data
+        .national_prefix()
+        .and_then(|prefix| digits.strip_prefix(prefix));
     // The library's patterns are slow, and in North America they only complete local numbers.
-    let pattern = if home.code() == NANP { None } else { home.data.national_prefix_for_parsing() };
-    let parsed = pattern.and_then(|pattern| pattern.captures(digits)).and_then(|groups| {
-        let whole = groups.get(0).filter(|whole| whole.start() == 0 && !whole.as_str().is_empty())?;
-        let has_last_group = groups.iter().last().flatten().is_some();
-        let mut national = String::new();
-        if has_last_group && let Some(rule) = home.data.national_prefix_transform_rule() {
-            groups.expand(rule, &mut national);
-        }
-        Some(national + digits.get(whole.end()..)?)
-    });
+    let pattern = if home.code() == NANP {
+        None
+    } else {
+        home.data.national_prefix_for_parsing()
+    };
+    let parsed = pattern
+        .and_then(|pattern| pattern.captures(digits))
+        .and_then(|groups| {
+            let whole = groups
+                .get(0)
+                .filter(|whole| whole.start() == 0 && !whole.as_str().is_empty())?;
+            let has_last_group = groups.iter().last().flatten().is_some();
+            let mut national = String::new();
+            if has_last_group && let Some(rule) = home.data.national_prefix_transform_rule() {
+                groups.expand(rule, &mut national);
+            }
+            Some(national + digits.get(whole.end()..)?)
+        });
     plain.map(str::to_owned).into_iter().chain(parsed).collect()
 }
 
@@ -139,7 +176,9 @@ pub(crate) fn plain(dialled: &str) -> String {
     const ESCAPES: [(&str, &str); 4] = [("%2B", "+"), ("%23", "#"), ("%2A", "*"), ("%20", "")];
     let mut text = dialled.to_ascii_uppercase();
     if text.contains('%') {
-        text = ESCAPES.iter().fold(text, |text, (escape, sign)| text.replace(escape, sign));
+        text = ESCAPES
+            .iter()
+            .fold(text, |text, (escape, sign)| text.replace(escape, sign));
     }
     text.retain(|sign| !"-.() ".contains(sign));
     text.trim_end_matches('#').to_owned()

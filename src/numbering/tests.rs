@@ -5,15 +5,29 @@ use phonenumber::Mode;
 use super::pattern::Pattern;
 use super::*;
 
-const HOME_ONLY: Closed<'_> = Closed { is_home_only: true, stop: None };
+const HOME_ONLY: Closed<'_> = Closed {
+    is_home_only: true,
+    stop: None,
+};
 
 fn plan(home: &str, always: &[&str]) -> Plan {
     let always = Vec::from_iter(always.iter().filter_map(|code| Country::read(code)));
-    Plan::new(Country::read(home), &always, TrunkFormat { is_confirmed: true, ..TrunkFormat::default() })
+    Plan::new(
+        Country::read(home),
+        &always,
+        TrunkFormat {
+            is_confirmed: true,
+            ..TrunkFormat::default()
+        },
+    )
 }
 
 fn behind(home: &str, prefix: &str, is_e164: bool) -> Plan {
-    let format = TrunkFormat { prefixes: vec![prefix.to_owned()], is_e164, is_confirmed: true };
+    let format = TrunkFormat {
+        prefixes: vec![prefix.to_owned()],
+        is_e164,
+        is_confirmed: true,
+    };
     Plan::new(Country::read(home), &[], format)
 }
 
@@ -31,17 +45,25 @@ fn read(plan: &Plan, dialled: &str) -> String {
 fn is_refused(plan: &Plan, prefixes: &[Prefix], dialled: &str) -> bool {
     let fits = |prefix: &&Prefix| {
         let rest = dialled.strip_prefix(&prefix.text);
-        rest.and_then(|rest| rest.get(..prefix.digits)).is_some_and(spelling::is_digits)
+        rest.and_then(|rest| rest.get(..prefix.digits))
+            .is_some_and(spelling::is_digits)
     };
-    let is_toll = prefixes.iter().find(fits).is_some_and(|prefix| prefix.is_toll);
-    is_toll && !plan.emergency_numbers().any(|emergency| dialled.ends_with(emergency))
+    let is_toll = prefixes
+        .iter()
+        .find(fits)
+        .is_some_and(|prefix| prefix.is_toll);
+    is_toll
+        && !plan
+            .emergency_numbers()
+            .any(|emergency| dialled.ends_with(emergency))
 }
 
 fn expect_agreement(plan: &Plan, closed: Closed<'_>, numbers: &[(&str, &str)]) {
     let prefixes = plan.prefixes(closed);
     for (dialled, toll) in numbers {
         assert_eq!(read(plan, dialled), *toll, "{dialled}");
-        let is_closed = matches!(plan.read(dialled), Reading::Costly(costly) if closed.has(costly.toll));
+        let is_closed =
+            matches!(plan.read(dialled), Reading::Costly(costly) if closed.has(costly.toll));
         assert_eq!(is_refused(plan, &prefixes, dialled), is_closed, "{dialled}");
     }
 }
@@ -74,11 +96,23 @@ fn the_reading_and_the_prefixes_agree() {
         ("8002345678", ""),
     ];
     expect_agreement(&plan("US", &[]), HOME_ONLY, &american);
-    let british = [("0037120123456", "+371 LV"), ("09012345678", "+44 GB premium"), ("07400123456", "")];
+    let british = [
+        ("0037120123456", "+371 LV"),
+        ("09012345678", "+44 GB premium"),
+        ("07400123456", ""),
+    ];
     expect_agreement(&plan("GB", &[]), HOME_ONLY, &british);
-    let australian = [("001125290123401", "+252 SO"), ("001161212345678", ""), ("0212345678", "")];
+    let australian = [
+        ("001125290123401", "+252 SO"),
+        ("001161212345678", ""),
+        ("0212345678", ""),
+    ];
     expect_agreement(&plan("AU", &[]), HOME_ONLY, &australian);
-    let prefixed = [("00234549405550101", ""), ("002345252612345678", "+252 SO"), ("002345112", "")];
+    let prefixed = [
+        ("00234549405550101", ""),
+        ("002345252612345678", "+252 SO"),
+        ("002345112", ""),
+    ];
     expect_agreement(&behind("DE", "002345", true), HOME_ONLY, &prefixed);
     let escaped = [("77%230025290123401", "+252 SO"), ("77#0305550199", "")];
     expect_agreement(&behind("DE", "77#", false), HOME_ONLY, &escaped);
@@ -86,7 +120,11 @@ fn the_reading_and_the_prefixes_agree() {
 
 #[test]
 fn a_burst_closes_new_destinations_and_later_only_its_own() {
-    let toll = |code, country| Toll { code, country: Country::read(country), is_premium: false };
+    let toll = |code, country| Toll {
+        code,
+        country: Country::read(country),
+        is_premium: false,
+    };
     let leads = vec!["*67".to_owned()];
     let wide = TollStop {
         burst: vec![toll(252, "SO")],
@@ -94,7 +132,10 @@ fn a_burst_closes_new_destinations_and_later_only_its_own() {
         leads,
         ..TollStop::default()
     };
-    let narrow = TollStop { spared: None, ..wide.clone() };
+    let narrow = TollStop {
+        spared: None,
+        ..wide.clone()
+    };
     let numbers = [
         ("00252612345678", "+252 SO"),
         ("*6700252612345678", "+252 SO"),
@@ -107,10 +148,18 @@ fn a_burst_closes_new_destinations_and_later_only_its_own() {
         ("0305550199", ""),
     ];
     for (stop, is_cuba_closed) in [(&wide, true), (&narrow, false)] {
-        let closed = Closed { is_home_only: false, stop: Some(stop) };
+        let closed = Closed {
+            is_home_only: false,
+            stop: Some(stop),
+        };
         expect_agreement(&plan("DE", &[]), closed, &numbers);
-        let verdicts =
-            [toll(252, "SO"), toll(53, "CU"), toll(90, "TR"), toll(33, "FR")].map(|toll| closed.has(toll));
+        let verdicts = [
+            toll(252, "SO"),
+            toll(53, "CU"),
+            toll(90, "TR"),
+            toll(33, "FR"),
+        ]
+        .map(|toll| closed.has(toll));
         assert_eq!(verdicts, [true, is_cuba_closed, false, false]);
     }
 }
@@ -151,14 +200,23 @@ fn a_domestic_number_behind_an_unknown_prefix_is_unreadable_and_names_that_prefi
     ] {
         let (reading, written) = plan(home, &[]).examine(&format!("{prefix}{number}"));
         let found = written.map(|written| written.prefix);
-        assert_eq!((reading, found.as_deref()), (Reading::Unreadable, Some(prefix)), "{prefix} {number}");
+        assert_eq!(
+            (reading, found.as_deref()),
+            (Reading::Unreadable, Some(prefix)),
+            "{prefix} {number}"
+        );
     }
 }
 
 #[test]
 fn without_a_home_only_a_clear_foreign_number_is_read() {
-    let readings = ["0025290123401", "011252901234501", "01174960101", "6645550101"]
-        .map(|dialled| read(&plan("", &[]), dialled));
+    let readings = [
+        "0025290123401",
+        "011252901234501",
+        "01174960101",
+        "6645550101",
+    ]
+    .map(|dialled| read(&plan("", &[]), dialled));
     assert_eq!(readings, ["+252 SO", "+252 SO", "?", "?"]);
 }
 
@@ -173,7 +231,11 @@ fn only_a_plus_tells_the_home() {
         ("0305550100", "+49405550101", ""),
         ("101", "+49405550101", ""),
     ] {
-        assert_eq!(home_of(own_number, dialled), Country::read(home), "{own_number}");
+        assert_eq!(
+            home_of(own_number, dialled),
+            Country::read(home),
+            "{own_number}"
+        );
     }
     assert!(may_be_at_home("2125550100", Country::read("TR").unwrap()));
     assert!(!may_be_at_home("0305550100", Country::read("SO").unwrap()));
@@ -184,7 +246,10 @@ struct Prng(u64);
 
 impl Prng {
     fn below(&mut self, most: usize) -> usize {
-        self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.0 = self
+            .0
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         (self.0 >> 33) as usize % most
     }
 
@@ -206,7 +271,9 @@ impl Prng {
 }
 
 fn countries() -> impl Iterator<Item = &'static Region> {
-    Region::codes().flat_map(Region::with_code).filter(|region| region.country.is_some())
+    Region::codes()
+        .flat_map(Region::with_code)
+        .filter(|region| region.country.is_some())
 }
 
 fn some_exit(region: &Region, prng: &mut Prng) -> String {
@@ -236,8 +303,14 @@ fn no_valid_domestic_number_of_any_region_is_costly_or_refused() {
                 ];
                 for dialled in starts.map(|start| start + &national) {
                     count += 1;
-                    if plan.read(&dialled) != Reading::AtHome || is_refused(&plan, &prefixes, &dialled) {
-                        wrong.push(format!("{} {dialled} {}", region.data.id(), read(&plan, &dialled)));
+                    if plan.read(&dialled) != Reading::AtHome
+                        || is_refused(&plan, &prefixes, &dialled)
+                    {
+                        wrong.push(format!(
+                            "{} {dialled} {}",
+                            region.data.id(),
+                            read(&plan, &dialled)
+                        ));
                     }
                 }
             }
@@ -252,10 +325,22 @@ fn no_valid_domestic_number_of_any_region_is_costly_or_refused() {
 fn a_mobile_number_as_the_library_prints_it_for_its_country_is_at_home() {
     let mut count = 0;
     for region in countries().filter(|region| region.data.national_prefix_for_parsing().is_some()) {
-        let example = region.data.descriptors().mobile().and_then(|kind| kind.example()).unwrap_or_default();
-        let Ok(number) = phonenumber::parse(None, format!("+{}{example}", region.code())) else { continue };
+        let example = region
+            .data
+            .descriptors()
+            .mobile()
+            .and_then(|kind| kind.example())
+            .unwrap_or_default();
+        let Ok(number) = phonenumber::parse(None, format!("+{}{example}", region.code())) else {
+            continue;
+        };
         let printed = number.format().mode(Mode::National).to_string();
-        assert_eq!(read(&plan(region.data.id(), &[]), &printed), "", "{printed} in {}", region.data.id());
+        assert_eq!(
+            read(&plan(region.data.id(), &[]), &printed),
+            "",
+            "{printed} in {}",
+            region.data.id()
+        );
         count += 1;
     }
     assert!(count > 20);
@@ -271,13 +356,19 @@ fn no_emergency_number_of_any_region_is_stopped_behind_any_prefix() {
         let plan = plan(region.data.id(), &[]);
         let prefixes = plan.prefixes(HOME_ONLY);
         for emergency in region::emergency_numbers_of(region.data.id()).chain(["112", "911"]) {
-            let starts =
-                ["", "+", "00", "*67", "9", &some_exit(region, &mut prng), &format!("+{}", region.code())];
+            let starts = [
+                "",
+                "+",
+                "00",
+                "*67",
+                "9",
+                &some_exit(region, &mut prng),
+                &format!("+{}", region.code()),
+            ];
             for start in starts {
                 let length = prng.below(13);
                 let dialled = format!("{start}{}{emergency}", prng.digits(length));
-                let is_ended =
-                    matches!(plan.read(&dialled), Reading::Costly(costly) if !costly.may_be_emergency);
+                let is_ended = matches!(plan.read(&dialled), Reading::Costly(costly) if !costly.may_be_emergency);
                 assert!(
                     !is_ended && !is_refused(&plan, &prefixes, &dialled),
                     "{dialled} in {}",

@@ -18,8 +18,8 @@ use rustix::net::{self, AddressFamily, Protocol, RecvFlags, SendFlags, SocketFla
 
 pub use self::read::{Attributes, Body, Malformed, Message, Messages, attribute, read_string};
 pub use self::route::{
-    Link, Prefix, addresses, addresses_beyond_links, destinations, has_address, links, namespace_number,
-    neighbours, neighbours_on, routes, unanswered_neighbours,
+    Link, Prefix, addresses, addresses_beyond_links, destinations, has_address, links,
+    namespace_number, neighbours, neighbours_on, routes, unanswered_neighbours,
 };
 pub use self::write::{Begun, Writer, new_attribute, text_attribute};
 
@@ -49,7 +49,13 @@ const MAX_DUMP_ATTEMPTS: usize = 16;
 
 /// Sends a request on a socket of its own, and parses each message of the answer with `read`. The
 /// protocol `None` means `NETLINK_ROUTE`, for interfaces, addresses and routes.
-pub fn query<T>(protocol: Option<Protocol>, kind: u16, flags: u16, body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+pub fn query<T>(
+    protocol: Option<Protocol>,
+    kind: u16,
+    flags: u16,
+    body: &[u8],
+    read: impl Fn(&[u8]) -> Option<T>,
+) -> io::Result<Vec<T>> {
     let mut request = Writer::default();
     let begun = request.begin(kind, flags | NLM_F_REQUEST, 0);
     request.extend(body);
@@ -61,7 +67,9 @@ pub fn query<T>(protocol: Option<Protocol>, kind: u16, flags: u16, body: &[u8], 
             return Ok(found);
         }
     }
-    Err(io::Error::other("the kernel's list changes too fast to be read"))
+    Err(io::Error::other(
+        "the kernel's list changes too fast to be read",
+    ))
 }
 
 #[derive(PartialEq, Eq)]
@@ -77,7 +85,12 @@ fn query_once(
     is_list: bool,
     take: &mut dyn FnMut(&[u8]),
 ) -> io::Result<Answer> {
-    let socket = net::socket_with(AddressFamily::NETLINK, SocketType::RAW, SocketFlags::CLOEXEC, protocol)?;
+    let socket = net::socket_with(
+        AddressFamily::NETLINK,
+        SocketType::RAW,
+        SocketFlags::CLOEXEC,
+        protocol,
+    )?;
     net::send(&socket, request, SendFlags::empty())?;
     let mut datagram = Vec::with_capacity(DATAGRAM_BYTES);
     for _ in 0..MAX_DATAGRAMS {

@@ -3,7 +3,10 @@
 //! Guests and users choose names that appear there, with any bytes. So each line of a list is
 //! parsed alone, and one that cannot be parsed is left out.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads the kernel's tables")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads the kernel's tables"
+)]
 
 use std::ffi::OsString;
 use std::fs::{self, File};
@@ -60,11 +63,15 @@ fn mounts_in(table: &[u8]) -> Vec<Mount> {
             mount_point: OsString::from_vec(unescaped(info.mount_point.to_str()?)).into(),
             kind: info.fs_type,
             device: info.majmin,
-            is_read_only: info.mount_options.contains_key("ro") || info.super_options.contains_key("ro"),
+            is_read_only: info.mount_options.contains_key("ro")
+                || info.super_options.contains_key("ro"),
             options: info.super_options.into_keys().collect(),
         })
     };
-    table.split(|byte| *byte == b'\n').filter_map(mount).collect()
+    table
+        .split(|byte| *byte == b'\n')
+        .filter_map(mount)
+        .collect()
 }
 
 /// Escapes bytes beyond ASCII in octal, as the kernel escapes a space, because the parser accepts
@@ -104,7 +111,10 @@ pub struct Memory {
 /// Reads `/proc/meminfo`.
 pub fn memory() -> io::Result<Memory> {
     let info = Meminfo::from_read(File::open("/proc/meminfo")?).map_err(io::Error::other)?;
-    Ok(Memory { total_bytes: info.mem_total, available_bytes: info.mem_available })
+    Ok(Memory {
+        total_bytes: info.mem_total,
+        available_bytes: info.mem_available,
+    })
 }
 
 /// The clock ticks of all processors since the boot.
@@ -125,7 +135,9 @@ pub fn processor_ticks() -> Option<ProcessorTicks> {
 }
 
 fn ticks_in(table: impl Read) -> Option<ProcessorTicks> {
-    let KernelStats { total, cpu_time, .. } = KernelStats::from_read(table, &SYSTEM).ok()?;
+    let KernelStats {
+        total, cpu_time, ..
+    } = KernelStats::from_read(table, &SYSTEM).ok()?;
     let stolen = total.steal.unwrap_or(0);
     let interrupts = total.irq.unwrap_or(0) + total.softirq.unwrap_or(0);
     Some(ProcessorTicks {
@@ -163,17 +175,35 @@ pub struct Socket {
 
 /// The sockets of IPv4, then those of IPv6 if the kernel has it.
 pub fn sockets(protocol: Protocol) -> impl Iterator<Item = Socket> {
-    let tables = ["", "6"].map(|family| File::open(format!("/proc/net/{}{family}", protocol.name())));
-    let lines = |table| BufReader::new(table).lines().map_while(Result::ok).skip(1).take(MAX_SOCKETS);
-    tables.into_iter().flatten().flat_map(lines).filter_map(move |line| socket_in(&line, protocol))
+    let tables =
+        ["", "6"].map(|family| File::open(format!("/proc/net/{}{family}", protocol.name())));
+    let lines = |table| {
+        BufReader::new(table)
+            .lines()
+            .map_while(Result::ok)
+            .skip(1)
+            .take(MAX_SOCKETS)
+    };
+    tables
+        .into_iter()
+        .flatten()
+        .flat_map(lines)
+        .filter_map(move |line| socket_in(&line, protocol))
 }
 
 /// Parses one line of a table of sockets. The UDP table has the same columns and states as the TCP
 /// table.
 fn socket_in(line: &str, protocol: Protocol) -> Option<Socket> {
     let with_heading = format!("\n{line}");
-    let entry = TcpNetEntries::from_read(with_heading.as_bytes(), &SYSTEM).ok()?.0.pop()?;
-    let listening = if protocol == Protocol::Udp { TcpState::Close } else { TcpState::Listen };
+    let entry = TcpNetEntries::from_read(with_heading.as_bytes(), &SYSTEM)
+        .ok()?
+        .0
+        .pop()?;
+    let listening = if protocol == Protocol::Udp {
+        TcpState::Close
+    } else {
+        TcpState::Listen
+    };
     let canonical = |end: SocketAddr| SocketAddr::new(end.ip().to_canonical(), end.port());
     Some(Socket {
         local: canonical(entry.local_address),
@@ -199,20 +229,44 @@ mod tests {
               31 1 0:5 / /srv/a\\040b\\011c\\012d\\134040\xc3\xa9 ro - nfs4 nas:/my\\040share rw\n\
               32 1 0:6 / /mnt rw - tmpfs  ro\n",
         );
-        let places = Vec::from_iter(mounts.iter().map(|mount| mount.mount_point.as_os_str().as_bytes()));
-        assert_eq!(places, [&b"/srv/B\xfcro"[..], b"/srv/a b\tc\nd\\040\xc3\xa9", b"/mnt"]);
-        assert_eq!(Vec::from_iter(mounts.iter().map(|mount| mount.is_read_only)), [false, true, true]);
+        let places = Vec::from_iter(
+            mounts
+                .iter()
+                .map(|mount| mount.mount_point.as_os_str().as_bytes()),
+        );
+        assert_eq!(
+            places,
+            [
+                &b"/srv/B\xfcro"[..],
+                b"/srv/a b\tc\nd\\040\xc3\xa9",
+                b"/mnt"
+            ]
+        );
+        assert_eq!(
+            Vec::from_iter(mounts.iter().map(|mount| mount.is_read_only)),
+            [false, true, true]
+        );
         assert_eq!(mounts[0].device, "8:1");
-        assert!(mounts[0].options.iter().any(|option| option == "emergency_ro"));
-        assert_eq!([&mounts[1].source, &mounts[1].kind], ["nas:/my share", "nfs4"]);
+        assert!(
+            mounts[0]
+                .options
+                .iter()
+                .any(|option| option == "emergency_ro")
+        );
+        assert_eq!(
+            [&mounts[1].source, &mounts[1].kind],
+            ["nas:/my share", "nfs4"]
+        );
     }
 
     #[test]
     fn waiting_for_a_disk_is_no_work_and_guests_count_once() {
-        let table =
-            "cpu  30 0 15 160 25 1 2 4 20 0\ncpu0 1 1 1 1\ncpu1 1 1 1 1\nctxt 1\nbtime 1\nprocesses 1\n";
+        let table = "cpu  30 0 15 160 25 1 2 4 20 0\ncpu0 1 1 1 1\ncpu1 1 1 1 1\nctxt 1\nbtime 1\nprocesses 1\n";
         let ticks = ticks_in(table.as_bytes()).unwrap();
-        assert_eq!((ticks.processors, ticks.busy, ticks.idle, ticks.stolen), (2, 52, 185, 4));
+        assert_eq!(
+            (ticks.processors, ticks.busy, ticks.idle, ticks.stolen),
+            (2, 52, 185, 4)
+        );
         assert!(ticks_in(&b"cpu  1 x"[..]).is_none());
     }
 
@@ -220,7 +274,9 @@ mod tests {
     fn the_tables_of_this_kernel_are_read() {
         assert!(mounts().unwrap().iter().any(|mount| mount.kind == "proc"));
         let memory = memory().unwrap();
-        assert!(memory.available_bytes.unwrap() <= memory.total_bytes && memory.total_bytes > 1 << 20);
+        assert!(
+            memory.available_bytes.unwrap() <= memory.total_bytes && memory.total_bytes > 1 << 20
+        );
         assert!(processor_ticks().unwrap().processors > 0);
         load_average().unwrap();
     }
@@ -230,7 +286,10 @@ mod tests {
         fs::write("/proc/thread-self/comm", b"a) \xff\n(b").unwrap();
         let stat = stat(Path::new("/proc/thread-self/stat")).unwrap();
         assert_eq!(stat.comm, "a) \u{fffd}\n(b");
-        assert_eq!(stat.ppid.cast_unsigned(), std::os::unix::process::parent_id());
+        assert_eq!(
+            stat.ppid.cast_unsigned(),
+            std::os::unix::process::parent_id()
+        );
     }
 
     #[test]
@@ -241,7 +300,9 @@ mod tests {
         let state = |protocol, end: io::Result<SocketAddr>| {
             let end = end.unwrap();
             let is_meant = |socket: &Socket| socket.local == end && socket.inode != 0;
-            let socket = (0..100).find_map(|_| sockets(protocol).find(is_meant)).unwrap();
+            let socket = (0..100)
+                .find_map(|_| sockets(protocol).find(is_meant))
+                .unwrap();
             [socket.is_listening, socket.is_established]
         };
         assert_eq!(state(Protocol::Udp, udp.local_addr()), [true, false]);

@@ -48,7 +48,10 @@ impl Draft {
             .rand_bytes(0)
             .permissions(Permissions::from_mode(mode))
             .tempfile_in(folder_of(path))?;
-        Ok(Self { file, destination: destination.to_owned() })
+        Ok(Self {
+            file,
+            destination: destination.to_owned(),
+        })
     }
 
     /// The empty file, to set its owner or its exact mode.
@@ -74,7 +77,9 @@ impl Draft {
 }
 
 fn folder_of(path: &Path) -> &Path {
-    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    path.parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."))
 }
 
 #[cfg(test)]
@@ -82,7 +87,9 @@ mod tests {
     use super::*;
 
     fn names(folder: &Path) -> Vec<String> {
-        let entries = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().file_name());
+        let entries = fs::read_dir(folder)
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name());
         let mut names = Vec::from_iter(entries.map(|name| name.into_string().unwrap()));
         names.sort();
         names
@@ -97,7 +104,10 @@ mod tests {
         std::os::unix::fs::symlink(&other, folder.path().join("key.pem.new")).unwrap();
         replace(&path, b"new", PRIVATE).unwrap();
         assert_eq!(fs::read_to_string(&path).unwrap(), "new");
-        assert_eq!(path.metadata().unwrap().permissions().mode() & 0o777, PRIVATE);
+        assert_eq!(
+            path.metadata().unwrap().permissions().mode() & 0o777,
+            PRIVATE
+        );
         assert_eq!(fs::read_to_string(&other).unwrap(), "kept");
         assert_eq!(names(folder.path()), ["key.pem", "other"]);
     }
@@ -107,7 +117,10 @@ mod tests {
         let folder = tempfile::tempdir().unwrap();
         let path = folder.path().join("taken");
         fs::create_dir(&path).unwrap();
-        assert_eq!(replace(&path, b"new", USUAL).unwrap_err().kind(), ErrorKind::IsADirectory);
+        assert_eq!(
+            replace(&path, b"new", USUAL).unwrap_err().kind(),
+            ErrorKind::IsADirectory
+        );
         assert_eq!(names(folder.path()), ["taken"]);
     }
 }

@@ -1,6 +1,9 @@
 //! The traffic programs' clock, and their sockets.
 
-#![expect(clippy::disallowed_methods, reason = "this is the shell that reads the clock and draws randomness")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this is the shell that reads the clock and draws randomness"
+)]
 
 use std::io;
 use std::net::{SocketAddr, UdpSocket};
@@ -22,7 +25,9 @@ const RECEIVE_BUFFER_BYTES: usize = 4 << 20;
 
 /// Wall-clock time, to compare what several processes of one machine saw.
 pub(super) fn now() -> Timestamp {
-    let since_epoch = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or(Duration::ZERO);
+    let since_epoch = SystemTime::now()
+        .duration_since(UNIX_EPOCH)
+        .unwrap_or(Duration::ZERO);
     Timestamp::ZERO.after(since_epoch)
 }
 
@@ -35,7 +40,11 @@ pub(super) fn prng() -> io::Result<Prng> {
 
 /// A bound UDP socket that wakes its reader every [`STOP_CHECK_INTERVAL`].
 pub(super) fn udp(listen: SocketAddr) -> io::Result<UdpSocket> {
-    let socket = Socket::new(Domain::for_address(listen), Type::DGRAM, Some(Protocol::UDP))?;
+    let socket = Socket::new(
+        Domain::for_address(listen),
+        Type::DGRAM,
+        Some(Protocol::UDP),
+    )?;
     if listen.is_ipv6() {
         socket.set_only_v6(true)?;
     }
@@ -65,6 +74,13 @@ pub(super) fn passes(error: &io::Error) -> bool {
     use io::ErrorKind::{
         ConnectionRefused, HostUnreachable, Interrupted, NetworkUnreachable, TimedOut, WouldBlock,
     };
-    [ConnectionRefused, HostUnreachable, Interrupted, NetworkUnreachable, TimedOut, WouldBlock]
-        .contains(&error.kind())
+    [
+        ConnectionRefused,
+        HostUnreachable,
+        Interrupted,
+        NetworkUnreachable,
+        TimedOut,
+        WouldBlock,
+    ]
+    .contains(&error.kind())
 }

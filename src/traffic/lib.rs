@@ -16,9 +16,9 @@
 
 pub mod attackers;
 mod clock;
-pub mod prng;
 pub mod namespaces;
 pub mod phones;
+pub mod prng;
 pub mod probe;
 pub mod registrar;
 pub mod relay;

@@ -88,8 +88,14 @@ pub enum DemoNamespace {
 
 impl DemoNamespace {
     /// All namespaces, in the order of creation.
-    pub const ALL: [Self; 6] =
-        [Self::Wire, Self::Host1, Self::Host2, Self::Host3, Self::Attacker, Self::Office];
+    pub const ALL: [Self; 6] = [
+        Self::Wire,
+        Self::Host1,
+        Self::Host2,
+        Self::Host3,
+        Self::Attacker,
+        Self::Office,
+    ];
     /// The three hosts.
     pub const HOSTS: [Self; 3] = [Self::Host1, Self::Host2, Self::Host3];
 
@@ -178,7 +184,9 @@ impl Namespaces {
     /// A command that will run `program` inside. Its process id is the program's own.
     pub fn run_in(&self, namespace: DemoNamespace, program: impl AsRef<OsStr>) -> Command {
         let mut command = Command::new(&self.ip);
-        command.args(["netns", "exec", &self.name(namespace)]).arg(program);
+        command
+            .args(["netns", "exec", &self.name(namespace)])
+            .arg(program);
         command
     }
 
@@ -214,7 +222,10 @@ impl Namespaces {
     /// # Errors
     /// When `ip` refuses.
     pub fn add_bridge(&self, namespace: DemoNamespace) -> Result<(), NamespaceError> {
-        let addresses = [namespace.ipv4().map(IpAddr::V4), namespace.ipv6().map(IpAddr::V6)];
+        let addresses = [
+            namespace.ipv4().map(IpAddr::V4),
+            namespace.ipv6().map(IpAddr::V6),
+        ];
         let addresses: String = addresses.into_iter().flatten().map(address_line).collect();
         // Without an address of its own, a bridge changes it whenever a port comes or goes.
         let bridge = format!(
@@ -231,9 +242,21 @@ impl Namespaces {
     ///
     /// When `tc` refuses.
     pub fn shape(&self, namespace: DemoNamespace, mbps: u32) -> Result<(), NamespaceError> {
-        let tc = ["/usr/sbin/tc", "/sbin/tc"].into_iter().find(|path| Path::new(path).exists());
-        let line = format!("qdisc replace dev to-{namespace} root tbf rate {mbps}mbit burst 32k latency 50ms\n");
-        run(Command::new(tc.unwrap_or("tc")).args(["-n", &self.name(DemoNamespace::Wire), "-batch", "-"]), &line)
+        let tc = ["/usr/sbin/tc", "/sbin/tc"]
+            .into_iter()
+            .find(|path| Path::new(path).exists());
+        let line = format!(
+            "qdisc replace dev to-{namespace} root tbf rate {mbps}mbit burst 32k latency 50ms\n"
+        );
+        run(
+            Command::new(tc.unwrap_or("tc")).args([
+                "-n",
+                &self.name(DemoNamespace::Wire),
+                "-batch",
+                "-",
+            ]),
+            &line,
+        )
     }
 
     /// Disconnects a namespace from the wire.
@@ -242,7 +265,10 @@ impl Namespaces {
     ///
     /// When `ip` refuses.
     pub fn unplug(&self, namespace: DemoNamespace) -> Result<(), NamespaceError> {
-        self.batch_in(DemoNamespace::Wire, &format!("link set to-{namespace} down\n"))
+        self.batch_in(
+            DemoNamespace::Wire,
+            &format!("link set to-{namespace} down\n"),
+        )
     }
 
     /// Connects a namespace to the wire again.
@@ -251,7 +277,10 @@ impl Namespaces {
     ///
     /// When `ip` refuses.
     pub fn plug(&self, namespace: DemoNamespace) -> Result<(), NamespaceError> {
-        self.batch_in(DemoNamespace::Wire, &format!("link set to-{namespace} up\n"))
+        self.batch_in(
+            DemoNamespace::Wire,
+            &format!("link set to-{namespace} up\n"),
+        )
     }
 
     /// Removes what was created. Programs that still run inside keep their namespace alive, without
@@ -262,7 +291,10 @@ impl Namespaces {
     pub fn remove(&mut self) -> Result<(), NamespaceError> {
         let mut result = Ok(());
         while let Some(namespace) = self.created.pop() {
-            let removed = run(Command::new(&self.ip).args(["netns", "del", &self.name(namespace)]), "");
+            let removed = run(
+                Command::new(&self.ip).args(["netns", "del", &self.name(namespace)]),
+                "",
+            );
             result = result.and(removed);
         }
         result
@@ -274,7 +306,10 @@ impl Namespaces {
         let mut wire = "link add br0 type bridge forward_delay 0 mcast_snooping 0\n\
                         link set lo up\nlink set br0 addrgenmode none\nlink set br0 up\n"
             .to_owned();
-        for namespace in DemoNamespace::ALL.into_iter().filter(|namespace| namespace.number().is_some()) {
+        for namespace in DemoNamespace::ALL
+            .into_iter()
+            .filter(|namespace| namespace.number().is_some())
+        {
             let netns = self.name(namespace);
             wire.push_str(&format!(
                 "link add to-{namespace} type veth peer name eth0 netns {netns}\n\
@@ -283,7 +318,10 @@ impl Namespaces {
         }
         self.batch_in(DemoNamespace::Wire, &wire)?;
         for namespace in DemoNamespace::ALL {
-            let addresses = [namespace.ipv4().map(IpAddr::V4), namespace.ipv6().map(IpAddr::V6)];
+            let addresses = [
+                namespace.ipv4().map(IpAddr::V4),
+                namespace.ipv6().map(IpAddr::V6),
+            ];
             let lines: String = addresses.into_iter().flatten().map(address_line).collect();
             if !lines.is_empty() {
                 let up = "link set lo up\nlink set eth0 addrgenmode none\nlink set eth0 up\n";
@@ -294,7 +332,10 @@ impl Namespaces {
     }
 
     fn batch_in(&self, namespace: DemoNamespace, lines: &str) -> Result<(), NamespaceError> {
-        run(Command::new(&self.ip).args(["-n", &self.name(namespace), "-batch", "-"]), lines)
+        run(
+            Command::new(&self.ip).args(["-n", &self.name(namespace), "-batch", "-"]),
+            lines,
+        )
     }
 }
 
@@ -313,8 +354,12 @@ impl NamespaceHandle {
     /// # Errors
     /// When the thread may not enter.
     pub fn enter(&self) -> Result<(), NamespaceError> {
-        move_into_link_name_space(self.namespace.as_fd(), Some(LinkNameSpaceType::Network))
-            .map_err(|error| NamespaceError::Enter { name: self.name.clone(), source: error.into() })
+        move_into_link_name_space(self.namespace.as_fd(), Some(LinkNameSpaceType::Network)).map_err(
+            |error| NamespaceError::Enter {
+                name: self.name.clone(),
+                source: error.into(),
+            },
+        )
     }
 }
 
@@ -338,20 +383,32 @@ impl Leftovers {
     /// # Errors
     /// When the list of names or the process table cannot be read.
     pub fn find() -> Result<Self, NamespaceError> {
-        Ok(Self { names: left_behind(names()?, |pid| Path::new("/proc").join(pid.to_string()).exists()) })
+        Ok(Self {
+            names: left_behind(names()?, |pid| {
+                Path::new("/proc").join(pid.to_string()).exists()
+            }),
+        })
     }
 }
 
 impl fmt::Display for Leftovers {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        writeln!(f, "a demo that was killed left {} namespaces behind; remove them with:", self.names.len())?;
-        self.names.iter().try_for_each(|name| writeln!(f, "  ip netns del {name}"))
+        writeln!(
+            f,
+            "a demo that was killed left {} namespaces behind; remove them with:",
+            self.names.len()
+        )?;
+        self.names
+            .iter()
+            .try_for_each(|name| writeln!(f, "  ip netns del {name}"))
     }
 }
 
 fn left_behind(names: Vec<String>, alive: impl Fn(u32) -> bool) -> Vec<String> {
-    let mut dead: Vec<String> =
-        names.into_iter().filter(|name| creator_pid(name).is_some_and(|pid| !alive(pid))).collect();
+    let mut dead: Vec<String> = names
+        .into_iter()
+        .filter(|name| creator_pid(name).is_some_and(|pid| !alive(pid)))
+        .collect();
     dead.sort();
     dead
 }
@@ -359,7 +416,9 @@ fn left_behind(names: Vec<String>, alive: impl Fn(u32) -> bool) -> Vec<String> {
 /// The process id in the name of a demo's namespace.
 fn creator_pid(name: &str) -> Option<u32> {
     let (made_by, namespace) = name.strip_prefix(PREFIX)?.split_once('-')?;
-    DemoNamespace::ALL.iter().find(|known| known.name() == namespace)?;
+    DemoNamespace::ALL
+        .iter()
+        .find(|known| known.name() == namespace)?;
     made_by.split('.').next()?.parse().ok()
 }
 
@@ -382,7 +441,11 @@ fn names() -> Result<Vec<String>, NamespaceError> {
 }
 
 fn find_ip() -> Result<PathBuf, NamespaceError> {
-    IP_PATHS.iter().map(PathBuf::from).find(|path| path.exists()).ok_or(NamespaceError::NoIp)
+    IP_PATHS
+        .iter()
+        .map(PathBuf::from)
+        .find(|path| path.exists())
+        .ok_or(NamespaceError::NoIp)
 }
 
 fn address_line(address: IpAddr) -> String {
@@ -396,15 +459,28 @@ fn address_line(address: IpAddr) -> String {
 /// Runs a command to completion, with `input` as its standard input.
 fn run(command: &mut Command, input: &str) -> Result<(), NamespaceError> {
     let text = format!("{command:?}").replace('"', "");
-    let ran = |source| NamespaceError::Run { command: text.clone(), source };
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().map_err(ran)?;
+    let ran = |source| NamespaceError::Run {
+        command: text.clone(),
+        source,
+    };
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .map_err(ran)?;
     // A program that refuses the first line does not read the rest, and its error output says why.
-    let written = child.stdin.take().map_or(Ok(()), |mut pipe| pipe.write_all(input.as_bytes()));
+    let written = child
+        .stdin
+        .take()
+        .map_or(Ok(()), |mut pipe| pipe.write_all(input.as_bytes()));
     let output = child.wait_with_output().map_err(ran)?;
     if !output.status.success() {
         let said = String::from_utf8_lossy(&output.stderr).trim().to_owned();
-        return Err(NamespaceError::Refused { command: text, said });
+        return Err(NamespaceError::Refused {
+            command: text,
+            said,
+        });
     }
     written.map_err(ran)
 }
@@ -415,35 +491,64 @@ mod tests {
 
     #[test]
     fn names_carry_the_process_and_the_place() {
-        assert_eq!(stem(42, 0) + DemoNamespace::Host1.name(), "palisade-demo-42-host1");
+        assert_eq!(
+            stem(42, 0) + DemoNamespace::Host1.name(),
+            "palisade-demo-42-host1"
+        );
         assert_eq!(creator_pid("palisade-demo-42-host1"), Some(42));
         assert_eq!(creator_pid(&(stem(42, 3) + "wire")), Some(42));
-        for stranger in ["palisade-demo-42-kitchen", "palisade-demo-x-host1", "docker", "palisade-demo-42"] {
+        for stranger in [
+            "palisade-demo-42-kitchen",
+            "palisade-demo-x-host1",
+            "docker",
+            "palisade-demo-42",
+        ] {
             assert_eq!(creator_pid(stranger), None, "{stranger}");
         }
     }
 
     #[test]
     fn only_namespaces_of_dead_demos_are_left_behind() {
-        let names = ["palisade-demo-7-wire", "palisade-demo-8-wire", "other", "palisade-demo-7-host1"];
+        let names = [
+            "palisade-demo-7-wire",
+            "palisade-demo-8-wire",
+            "other",
+            "palisade-demo-7-host1",
+        ];
         let dead = left_behind(names.map(str::to_owned).to_vec(), |pid| pid == 8);
         assert_eq!(dead, ["palisade-demo-7-host1", "palisade-demo-7-wire"]);
         let text = Leftovers { names: dead }.to_string();
-        assert!(text.contains("ip netns del palisade-demo-7-host1"), "{text}");
+        assert!(
+            text.contains("ip netns del palisade-demo-7-host1"),
+            "{text}"
+        );
     }
 
     #[test]
     fn both_addresses_show_the_same_digits() {
-        assert_eq!(DemoNamespace::Attacker.ipv4().unwrap().to_string(), "10.77.0.66");
-        assert_eq!(DemoNamespace::Attacker.ipv6().unwrap().to_string(), "fd77::66");
+        assert_eq!(
+            DemoNamespace::Attacker.ipv4().unwrap().to_string(),
+            "10.77.0.66"
+        );
+        assert_eq!(
+            DemoNamespace::Attacker.ipv6().unwrap().to_string(),
+            "fd77::66"
+        );
         assert_eq!(DemoNamespace::Wire.ipv4(), None);
     }
 
     #[test]
     fn a_refusal_repeats_the_words_of_the_program() {
-        let refused =
-            run(Command::new(find_ip().unwrap()).args(["netns", "del", "palisade-demo-0-none"]), "");
-        let Err(NamespaceError::Refused { command, said }) = refused else { panic!("{refused:?}") };
-        assert!(command.contains("netns del") && !said.is_empty(), "{command}: {said}");
+        let refused = run(
+            Command::new(find_ip().unwrap()).args(["netns", "del", "palisade-demo-0-none"]),
+            "",
+        );
+        let Err(NamespaceError::Refused { command, said }) = refused else {
+            panic!("{refused:?}")
+        };
+        assert!(
+            command.contains("netns del") && !said.is_empty(),
+            "{command}: {said}"
+        );
     }
 }

@@ -26,8 +26,13 @@ pub(super) fn tone(payload_type: u8, number: u16, source: u32) -> Vec<u8> {
     packet.extend(number.to_be_bytes());
     packet.extend((u32::from(number) * u32::from(SAMPLES)).to_be_bytes());
     packet.extend(source.to_be_bytes());
-    packet
-        .extend((0..SAMPLES).map(|at| if (at / HALF_WAVE).is_multiple_of(2) { level } else { level | SIGN }));
+    packet.extend((0..SAMPLES).map(|at| {
+        if (at / HALF_WAVE).is_multiple_of(2) {
+            level
+        } else {
+            level | SIGN
+        }
+    }));
     packet
 }
 
@@ -40,7 +45,8 @@ pub(super) struct Packet<'a> {
 impl<'a> Packet<'a> {
     /// Parses a packet; `None` for anything but RTP with G.711.
     pub(super) fn read(datagram: &'a [u8]) -> Option<Self> {
-        let ([flags, kind, _, _, a, b, c, d, ..], rest) = datagram.split_first_chunk::<HEADER_BYTES>()?;
+        let ([flags, kind, _, _, a, b, c, d, ..], rest) =
+            datagram.split_first_chunk::<HEADER_BYTES>()?;
         if flags >> 6 != 2 || ![PCMU, PCMA].contains(&(kind & 0x7f)) {
             return None;
         }
@@ -50,15 +56,23 @@ impl<'a> Packet<'a> {
             let ([_, _, high, low], extension) = samples.split_first_chunk::<4>()?;
             samples = extension.get(4 * usize::from(u16::from_be_bytes([*high, *low]))..)?;
         }
-        Some(Self { timestamp: u32::from_be_bytes([*a, *b, *c, *d]), samples })
+        Some(Self {
+            timestamp: u32::from_be_bytes([*a, *b, *c, *d]),
+            samples,
+        })
     }
 
     /// Whether the packet carries the tone. Only the samples' signs count, so the tone is
     /// recognised after a change of law, volume or packet size.
     pub(super) fn has_tone(&self) -> bool {
         let runs = Vec::from_iter(self.samples.chunk_by(|one, next| one & SIGN == next & SIGN));
-        let [_, whole @ .., _] = runs.as_slice() else { return false };
-        whole.len() >= MIN_HALF_WAVES && whole.iter().all(|run| run.len().abs_diff(HALF_WAVE.into()) <= 1)
+        let [_, whole @ .., _] = runs.as_slice() else {
+            return false;
+        };
+        whole.len() >= MIN_HALF_WAVES
+            && whole
+                .iter()
+                .all(|run| run.len().abs_diff(HALF_WAVE.into()) <= 1)
     }
 }
 
@@ -72,7 +86,10 @@ mod tests {
         let whole = tone(PCMA, 7, 1);
         let with = |samples: &[u8]| [&whole[..HEADER_BYTES], samples].concat();
         assert_eq!(has_tone(&whole), Some(true));
-        assert_eq!(has_tone(&with(&whole[HEADER_BYTES + 3..HEADER_BYTES + 83])), Some(true));
+        assert_eq!(
+            has_tone(&with(&whole[HEADER_BYTES + 3..HEADER_BYTES + 83])),
+            Some(true)
+        );
         assert_eq!(has_tone(&with(&[0xff; 160])), Some(false));
         assert_eq!(has_tone(&with(&[0x10, 0x90].repeat(80))), Some(false));
         assert_eq!(has_tone(&with(&[])), Some(false));

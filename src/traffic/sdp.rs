@@ -16,7 +16,11 @@ pub(super) struct Stream {
 
 /// An offer or an answer that asks for audio at this address.
 pub(super) fn describe(audio: SocketAddr) -> String {
-    let here = format!("IN IP{} {}", if audio.is_ipv4() { 4 } else { 6 }, audio.ip());
+    let here = format!(
+        "IN IP{} {}",
+        if audio.is_ipv4() { 4 } else { 6 },
+        audio.ip()
+    );
     format!(
         "v=0\r\no=- 1 1 {here}\r\ns=-\r\nc={here}\r\nt=0 0\r\nm=audio {} RTP/AVP 0\r\na=rtpmap:0 PCMU/8000\r\n",
         audio.port()
@@ -30,16 +34,21 @@ pub(super) fn offer_g711(audio: SocketAddr) -> String {
 
 /// The stream that an answer accepts; `None` without one, or if no phone reaches its address.
 pub(super) fn g711_stream(answer: &str) -> Option<Stream> {
-    let addresses =
-        answer.lines().filter_map(|line| line.strip_prefix("c=")?.rsplit(' ').next()?.parse().ok());
+    let addresses = answer
+        .lines()
+        .filter_map(|line| line.strip_prefix("c=")?.rsplit(' ').next()?.parse().ok());
     let is_unreachable = |address: IpAddr| address.is_unspecified() || address.is_loopback();
     if addresses.map(is_unreachable).min() == Some(true) {
         return None;
     }
-    let mut media = answer.lines().find_map(|line| line.strip_prefix("m=audio "))?.split(' ');
+    let mut media = answer
+        .lines()
+        .find_map(|line| line.strip_prefix("m=audio "))?
+        .split(' ');
     let port = media.next()?.parse().ok().filter(|port| *port != 0)?;
-    let payload_type =
-        media.filter_map(|format| format.parse().ok()).find(|media| [PCMU, PCMA].contains(media))?;
+    let payload_type = media
+        .filter_map(|format| format.parse().ok())
+        .find(|media| [PCMU, PCMA].contains(media))?;
     Some(Stream { port, payload_type })
 }
 
@@ -47,8 +56,15 @@ pub(super) fn g711_stream(answer: &str) -> Option<Stream> {
 /// that no message can direct audio at a third party.
 pub(super) fn audio_port(message: &Message<'_>) -> Option<u16> {
     let body = text(Some(message.body()));
-    let media = body.lines().find_map(|line| line.strip_prefix("m=audio "))?;
-    media.split(' ').next()?.parse().ok().filter(|port| *port != 0)
+    let media = body
+        .lines()
+        .find_map(|line| line.strip_prefix("m=audio "))?;
+    media
+        .split(' ')
+        .next()?
+        .parse()
+        .ok()
+        .filter(|port| *port != 0)
 }
 
 #[cfg(test)]
@@ -57,11 +73,15 @@ mod tests {
 
     #[test]
     fn an_answer_needs_g711_at_a_place_that_a_phone_reaches() {
-        let stream =
-            |address: &str, media: &str| g711_stream(&format!("c=IN IP4 {address}\r\nm=audio {media}\r\n"));
+        let stream = |address: &str, media: &str| {
+            g711_stream(&format!("c=IN IP4 {address}\r\nm=audio {media}\r\n"))
+        };
         assert_eq!(
             stream("192.0.2.1", "10002 RTP/AVP 9 8 0"),
-            Some(Stream { port: 10_002, payload_type: PCMA })
+            Some(Stream {
+                port: 10_002,
+                payload_type: PCMA
+            })
         );
         assert_eq!(stream("192.0.2.1", "0 RTP/AVP 0"), None);
         assert_eq!(stream("192.0.2.1", "10002 RTP/AVP 9"), None);

@@ -113,9 +113,18 @@ impl Tap {
     /// # Errors
     /// When a writer thread does not start.
     pub fn open(map: AddressMap, paths: &[PathBuf]) -> Result<Self, TapError> {
-        let outputs = paths.iter().map(|path| Output::open(path)).collect::<Result<_, _>>()?;
-        let shared = Shared { map, outputs: Mutex::new(outputs), dropped: AtomicU64::new(0) };
-        Ok(Self { shared: Arc::new(shared) })
+        let outputs = paths
+            .iter()
+            .map(|path| Output::open(path))
+            .collect::<Result<_, _>>()?;
+        let shared = Shared {
+            map,
+            outputs: Mutex::new(outputs),
+            dropped: AtomicU64::new(0),
+        };
+        Ok(Self {
+            shared: Arc::new(shared),
+        })
     }
 
     /// Records one datagram.
@@ -123,17 +132,26 @@ impl Tap {
     /// # Errors
     /// When no IP packet could carry it; the caller counts that.
     pub fn record(&self, at: Timestamp, ends: Ends, payload: &[u8]) -> Result<(), TapError> {
-        let ends = (self.shared.map.recorded(ends.0), self.shared.map.recorded(ends.1));
+        let ends = (
+            self.shared.map.recorded(ends.0),
+            self.shared.map.recorded(ends.1),
+        );
         let record: Arc<[u8]> = record(at, &packet(ends, payload)?).into();
-        let mut outputs = self.shared.outputs.lock().unwrap_or_else(PoisonError::into_inner);
-        outputs.retain(|output| match output.records.try_send(Arc::clone(&record)) {
-            Ok(()) => true,
-            Err(TrySendError::Full(_)) => {
-                self.shared.dropped.fetch_add(1, Ordering::Relaxed);
-                true
-            }
-            Err(TrySendError::Disconnected(_)) => false,
-        });
+        let mut outputs = self
+            .shared
+            .outputs
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        outputs.retain(
+            |output| match output.records.try_send(Arc::clone(&record)) {
+                Ok(()) => true,
+                Err(TrySendError::Full(_)) => {
+                    self.shared.dropped.fetch_add(1, Ordering::Relaxed);
+                    true
+                }
+                Err(TrySendError::Disconnected(_)) => false,
+            },
+        );
         Ok(())
     }
 
@@ -145,8 +163,13 @@ impl Tap {
     /// Flushes the queued records and closes the outputs. An output without a reader is abandoned
     /// after two seconds.
     pub fn finish(&self) {
-        let outputs =
-            std::mem::take(&mut *self.shared.outputs.lock().unwrap_or_else(PoisonError::into_inner));
+        let outputs = std::mem::take(
+            &mut *self
+                .shared
+                .outputs
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner),
+        );
         for Output { records, finished } in outputs {
             drop(records);
             // An error means that the writer has ended already: nothing is left to wait for.
@@ -174,7 +197,11 @@ impl Output {
 }
 
 fn write_all(path: &Path, queue: &Receiver<Arc<[u8]>>) -> io::Result<()> {
-    let mut file = OpenOptions::new().write(true).create(true).truncate(true).open(path)?;
+    let mut file = OpenOptions::new()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .open(path)?;
     file.write_all(&file_header())?;
     for record in queue {
         // One write per packet: a reader of a FIFO sees it at once, and whole.
@@ -221,7 +248,9 @@ fn packet(ends: Ends, payload: &[u8]) -> Result<Vec<u8>, TapError> {
     };
     let builder = builder.udp(source.port(), target.port());
     let mut packet = Vec::with_capacity(builder.size(payload.len()));
-    builder.write(&mut packet, payload).map_err(|_too_long| TapError::TooLong(payload.len()))?;
+    builder
+        .write(&mut packet, payload)
+        .map_err(|_too_long| TapError::TooLong(payload.len()))?;
     Ok(packet)
 }
 
@@ -238,9 +267,15 @@ mod tests {
     #[test]
     fn an_endpoint_is_mapped_before_its_address_and_strangers_stay() {
         let map = AddressMap::default()
-            .address("127.0.0.10".parse().unwrap(), "198.51.100.10".parse().unwrap())
+            .address(
+                "127.0.0.10".parse().unwrap(),
+                "198.51.100.10".parse().unwrap(),
+            )
             .endpoint(end("127.0.0.10:41000"), end("198.51.100.10:5060"));
-        assert_eq!(map.recorded(end("127.0.0.10:41000")), end("198.51.100.10:5060"));
+        assert_eq!(
+            map.recorded(end("127.0.0.10:41000")),
+            end("198.51.100.10:5060")
+        );
         assert_eq!(map.recorded(end("127.0.0.10:5")), end("198.51.100.10:5"));
         assert_eq!(map.recorded(end("127.0.0.9:5")), end("127.0.0.9:5"));
     }
@@ -253,7 +288,9 @@ mod tests {
         ] {
             let bytes = packet(ends, b"OPTIONS").unwrap();
             let sliced = SlicedPacket::from_ip(&bytes).unwrap();
-            let Some(TransportSlice::Udp(udp)) = sliced.transport else { panic!("no UDP") };
+            let Some(TransportSlice::Udp(udp)) = sliced.transport else {
+                panic!("no UDP")
+            };
             assert_eq!(
                 (udp.source_port(), udp.destination_port(), udp.payload()),
                 (5071, 5060, &b"OPTIONS"[..])
@@ -265,9 +302,9 @@ mod tests {
                     assert_eq!(ip.header_checksum, ip.calc_header_checksum());
                     header.calc_checksum_ipv4(&ip, udp.payload()).unwrap()
                 }
-                NetSlice::Ipv6(ip) => {
-                    header.calc_checksum_ipv6(&ip.header().to_header(), udp.payload()).unwrap()
-                }
+                NetSlice::Ipv6(ip) => header
+                    .calc_checksum_ipv6(&ip.header().to_header(), udp.payload())
+                    .unwrap(),
                 NetSlice::Arp(_) => panic!("not an IP packet"),
             };
             assert_eq!(header.checksum, expected);
@@ -285,8 +322,11 @@ mod tests {
     #[test]
     fn a_record_states_time_and_length() {
         let bytes = record(Timestamp::from_nanos(7_000_005_999), &[9; 3]);
-        let fields: Vec<u32> =
-            bytes.chunks(4).take(4).map(|word| u32::from_ne_bytes(word.try_into().unwrap())).collect();
+        let fields: Vec<u32> = bytes
+            .chunks(4)
+            .take(4)
+            .map(|word| u32::from_ne_bytes(word.try_into().unwrap()))
+            .collect();
         assert_eq!(fields, [7, 5, 3, 3]);
         assert_eq!(bytes[16..], [9; 3]);
     }

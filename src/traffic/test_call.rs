@@ -6,7 +6,10 @@
 //! The server is not trusted. Every packet goes to its address, whatever it names in SIP or SDP.
 //! Every loop ends by the clock, and no text of the server is in the result.
 
-#![expect(clippy::disallowed_methods, reason = "a call is a shell: it waits by its own clock")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a call is a shell: it waits by its own clock"
+)]
 
 mod echo;
 #[cfg(test)]
@@ -70,10 +73,18 @@ pub fn call(caller: &Caller<'_>) -> io::Result<TestCall> {
 }
 
 fn failed(fault: TestCallFault, status: Option<u16>) -> TestCall {
-    TestCall { fault: Some(fault), status, ..TestCall::default() }
+    TestCall {
+        fault: Some(fault),
+        status,
+        ..TestCall::default()
+    }
 }
 
-fn call_echo(phone: &mut UserAgent<'_>, audio: &UdpSocket, echo_by: Instant) -> io::Result<TestCall> {
+fn call_echo(
+    phone: &mut UserAgent<'_>,
+    audio: &UdpSocket,
+    echo_by: Instant,
+) -> io::Result<TestCall> {
     let dialled = Instant::now();
     let mut dialog = phone.dialog_with_echo();
     let Some(answer) = phone.invite(&mut dialog, ANSWER_LIMIT)? else {
@@ -88,7 +99,10 @@ fn call_echo(phone: &mut UserAgent<'_>, audio: &UdpSocket, echo_by: Instant) -> 
         None => Ok(failed(TestCallFault::UnusableSdp, None)),
     };
     phone.hang_up(&mut dialog, PARTING_LIMIT)?;
-    Ok(TestCall { setup_millis, ..heard? })
+    Ok(TestCall {
+        setup_millis,
+        ..heard?
+    })
 }
 
 fn talk(
@@ -109,17 +123,25 @@ fn talk(
         let now = Instant::now();
         let is_silent = !echo.has_audio() && began + SILENCE_LIMIT <= now;
         let has_no_echo = !echo.has_begun() && echo_by <= now;
-        if is_silent || has_no_echo || (echo.is_all_sent() && next_packet + LAST_ECHO_LIMIT <= now) {
+        if is_silent || has_no_echo || (echo.is_all_sent() && next_packet + LAST_ECHO_LIMIT <= now)
+        {
             break;
         }
         if !echo.is_all_sent() && next_packet <= now {
             number = number.wrapping_add(1);
-            send(audio, &rtp::tone(stream.payload_type, number, source), server)?;
+            send(
+                audio,
+                &rtp::tone(stream.payload_type, number, source),
+                server,
+            )?;
             echo.note_sent();
             next_packet += rtp::PACKET_TIME;
         }
-        let wait =
-            if echo.is_all_sent() { rtp::PACKET_TIME } else { next_packet.saturating_duration_since(now) };
+        let wait = if echo.is_all_sent() {
+            rtp::PACKET_TIME
+        } else {
+            next_packet.saturating_duration_since(now)
+        };
         let datagram = receive(audio, &mut buffer, server.ip(), wait)?;
         if let Some(packet) = datagram.and_then(rtp::Packet::read) {
             echo.note_received(&packet, began.elapsed());
@@ -127,15 +149,25 @@ fn talk(
         phone.serve(dialog)?;
     }
     let heard = echo.result();
-    let fault = if dialog.has_ended && !echo.is_whole() { Some(TestCallFault::HungUp) } else { heard.fault };
-    Ok(TestCall { fault, audio_port: Some(stream.port), ..heard })
+    let fault = if dialog.has_ended && !echo.is_whole() {
+        Some(TestCallFault::HungUp)
+    } else {
+        heard.fault
+    };
+    Ok(TestCall {
+        fault,
+        audio_port: Some(stream.port),
+        ..heard
+    })
 }
 
 fn send(socket: &UdpSocket, datagram: &[u8], to: SocketAddr) -> io::Result<()> {
     match socket.send_to(datagram, to) {
         Ok(_) => Ok(()),
         // The server can make a request too long for a datagram, by the headers that it repeats.
-        Err(error) if error.raw_os_error() == Some(rustix::io::Errno::MSGSIZE.raw_os_error()) => Ok(()),
+        Err(error) if error.raw_os_error() == Some(rustix::io::Errno::MSGSIZE.raw_os_error()) => {
+            Ok(())
+        }
         Err(error) if clock::passes(&error) => Ok(()),
         Err(error) => Err(error),
     }

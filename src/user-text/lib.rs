@@ -27,8 +27,7 @@ pub struct BadLine {
 }
 
 const BAD_BYTES: &str = "it is not UTF-8, perhaps Windows-1252 (ANSI); save the file as UTF-8";
-const ZERO_BYTES: &str =
-    "it has zero bytes, as in UTF-32 or in UTF-16 without a byte-order mark; save the file as UTF-8";
+const ZERO_BYTES: &str = "it has zero bytes, as in UTF-32 or in UTF-16 without a byte-order mark; save the file as UTF-8";
 
 /// Decodes a whole file.
 pub fn decode(bytes: &[u8]) -> Decoded<'_> {
@@ -39,18 +38,36 @@ pub fn decode(bytes: &[u8]) -> Decoded<'_> {
     // A NUL is valid UTF-8 but counts as an error, since no editor shows it and a parser would only
     // quote it.
     let zero = text.find('\0').map(|place| (place, ZERO_BYTES));
-    let replaced = if has_bad_bytes { text.find(char::REPLACEMENT_CHARACTER) } else { None };
-    let bad_line = zero.or(replaced.map(|place| (place, BAD_BYTES))).map(|(place, advice)| {
-        let line_ends = text.bytes().take(place).filter(|byte| *byte == b'\n').count();
-        BadLine { number: line_ends + 1, advice }
-    });
+    let replaced = if has_bad_bytes {
+        text.find(char::REPLACEMENT_CHARACTER)
+    } else {
+        None
+    };
+    let bad_line = zero
+        .or(replaced.map(|place| (place, BAD_BYTES)))
+        .map(|(place, advice)| {
+            let line_ends = text
+                .bytes()
+                .take(place)
+                .filter(|byte| *byte == b'\n')
+                .count();
+            BadLine {
+                number: line_ends + 1,
+                advice,
+            }
+        });
     Decoded { text, bad_line }
 }
 
 /// Converts UTF-16 to UTF-8 as it arrives, for input that is too long for memory or stays open. The
 /// caller splits the result into lines and passes each to [`decode`].
 pub fn stream(input: impl Read) -> impl BufRead {
-    BufReader::new(DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(input))
+    BufReader::new(
+        DecodeReaderBytesBuilder::new()
+            .utf8_passthru(true)
+            .strip_bom(true)
+            .build(input),
+    )
 }
 
 impl<'a> Decoded<'a> {
@@ -93,7 +110,11 @@ mod tests {
             let big = utf16(&marked, u16::to_be_bytes);
             for bytes in [plain.as_bytes(), marked.as_bytes(), &little, &big] {
                 assert_eq!(decode(bytes).whole().unwrap(), TEXT, "{bytes:?}");
-                assert_eq!(io::read_to_string(stream(bytes)).unwrap(), plain, "{bytes:?}");
+                assert_eq!(
+                    io::read_to_string(stream(bytes)).unwrap(),
+                    plain,
+                    "{bytes:?}"
+                );
             }
         }
     }
@@ -108,14 +129,20 @@ mod tests {
             (&unmarked, 1, ZERO_BYTES),
             (b"\xff\xfe\0\0a\0\0\0", 1, ZERO_BYTES),
         ] {
-            assert_eq!(decode(bytes).whole(), Err(BadLine { number, advice }), "{bytes:?}");
+            assert_eq!(
+                decode(bytes).whole(),
+                Err(BadLine { number, advice }),
+                "{bytes:?}"
+            );
         }
     }
 
     #[test]
     fn a_stream_leaves_bad_bytes_for_decode_to_find() {
         let mut line = Vec::new();
-        stream(&b"\xef\xbb\xbfZo\xeb"[..]).read_to_end(&mut line).unwrap();
+        stream(&b"\xef\xbb\xbfZo\xeb"[..])
+            .read_to_end(&mut line)
+            .unwrap();
         assert_eq!(line, b"Zo\xeb");
     }
 }

@@ -31,12 +31,17 @@ fn a_host_with_many_attacks_answers_the_same_with_and_without_its_checkpoint() {
     cluster.wait_until_whole();
     let first = answers(&cluster, "");
     assert_eq!(first[0]["total"], ATTACKS);
-    wait_until("the attacks are in the checkpoint", || checkpointed(&cluster) >= ATTACKS);
+    wait_until("the attacks are in the checkpoint", || {
+        checkpointed(&cluster) >= ATTACKS
+    });
 
     assert!(cluster.term(0).success());
     cluster.restart(0);
     cluster.wait_until_whole();
-    assert!(cluster.log(0).contains("saved=700"), "the host starts from the checkpoint");
+    assert!(
+        cluster.log(0).contains("saved=700"),
+        "the host starts from the checkpoint"
+    );
     check(&answers(&cluster, ""), &first, "from the checkpoint");
 
     assert!(cluster.term(0).success());
@@ -45,13 +50,21 @@ fn a_host_with_many_attacks_answers_the_same_with_and_without_its_checkpoint() {
     cluster.wait_until_whole();
     check(&answers(&cluster, ""), &first, "from the log");
     let state = cluster.wait_for_one_state();
-    check(&answers(&cluster, &format!("at={}", state.applied)), &first, "about the past");
+    check(
+        &answers(&cluster, &format!("at={}", state.applied)),
+        &first,
+        "about the past",
+    );
 }
 
 /// The last entry in the checkpoint of the host's read models.
 fn checkpointed(cluster: &Cluster) -> u64 {
     let projections = cluster.api(0).call("GET", "/projections").unwrap().body;
-    let views = projections["items"].as_array().unwrap().iter().find(|item| item["name"] == "views");
+    let views = projections["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|item| item["name"] == "views");
     views.unwrap()["checkpoint"].as_u64().unwrap_or_default()
 }
 
@@ -73,14 +86,21 @@ fn answers(cluster: &Cluster, more: &str) -> Vec<Value> {
         let mut last = None;
         // A query about the past is answered once the log has been read that far.
         wait_until("the host has read its past", || {
-            let answer = cluster.api(0).call("GET", &format!("{path}{join}{more}")).unwrap();
+            let answer = cluster
+                .api(0)
+                .call("GET", &format!("{path}{join}{more}"))
+                .unwrap();
             let is_ready = answer.body["code"] != "still_folding";
             last = Some(answer);
             is_ready
         });
         let mut answer = last.unwrap();
         assert_eq!(answer.status, 200, "{path}: {:?}", answer.body);
-        answer.body.as_object_mut().unwrap().retain(|name, _| name != "now" && name != "as_of");
+        answer
+            .body
+            .as_object_mut()
+            .unwrap()
+            .retain(|name, _| name != "now" && name != "as_of");
         answer.body
     };
     REQUESTS.iter().map(answer).collect()

@@ -3,7 +3,10 @@
 //! Only a share of the browser's tests runs, unless `PALISADE_ALL_BROWSER_TESTS=1` is set.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and write their logs")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and write their logs"
+)]
 
 use std::fs::File;
 use std::io::{self, BufRead, BufReader, Write};
@@ -20,7 +23,9 @@ use traffic::stop::Stop;
 use crate::cluster::Cluster;
 use crate::demo::Demo;
 use crate::servers::{ELSEWHERE, Lab};
-use crate::support::{KilledOnDrop, may_make_namespaces, not_run, output_of, print_last_lines, thread_in};
+use crate::support::{
+    KilledOnDrop, may_make_namespaces, not_run, output_of, print_last_lines, thread_in,
+};
 use crate::wire_cluster::binary;
 
 const TESTS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/console");
@@ -67,13 +72,23 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
         return;
     }
     let cluster = Cluster::make(3);
-    let hosts: Vec<Host> = (0..cluster.len()).map(|host| Host::start(cluster.serve(host))).collect();
+    let hosts: Vec<Host> = (0..cluster.len())
+        .map(|host| Host::start(cluster.serve(host)))
+        .collect();
     cluster.wait_until_whole();
     let described: Vec<Value> = hosts.iter().map(Host::describe).collect();
     run_browser_tests(
         Command::new("npx")
-            .args(["playwright", "test", "--config", "playwright.cluster.config.ts"])
-            .env("PALISADE_CONSOLE", described[0]["console"].as_str().unwrap())
+            .args([
+                "playwright",
+                "test",
+                "--config",
+                "playwright.cluster.config.ts",
+            ])
+            .env(
+                "PALISADE_CONSOLE",
+                described[0]["console"].as_str().unwrap(),
+            )
             .env("PALISADE_CLUSTER", Value::from(described).to_string()),
     );
 }
@@ -81,13 +96,22 @@ fn the_consoles_of_a_cluster_agree_and_outlive_the_leader() {
 #[test]
 fn the_console_clones_replicates_and_restores_a_server() {
     if !has_browser(OF_SERVERS) {
- return;
-}
-    let Some(lab) = Lab::start(OF_SERVERS) else { return };
-    lab.without_default_copies("The story adds jobs of its own, and ends by switching the defaults on.");
+        return;
+    }
+    let Some(lab) = Lab::start(OF_SERVERS) else {
+        return;
+    };
+    lab.without_default_copies(
+        "The story adds jobs of its own, and ends by switching the defaults on.",
+    );
     // A container's port would get a link-local address, at which Chromium aborts its requests.
     let no_ipv6 = "echo 1 >/proc/sys/net/ipv6/conf/default/disable_ipv6";
-    output_of(lab.cluster.network.run_in(Host1, "/bin/sh").args(["-c", no_ipv6]));
+    output_of(
+        lab.cluster
+            .network
+            .run_in(Host1, "/bin/sh")
+            .args(["-c", no_ipv6]),
+    );
     lab.run("server add pbx1");
     // A customer's browser comes from this address, which is none of the host's own.
     output_of(
@@ -99,15 +123,25 @@ fn the_console_clones_replicates_and_restores_a_server() {
     let stop = Stop::new();
     let options = office_of_three();
     let inside = stop.clone();
-    let phones = thread_in(&lab.cluster.network, Office, move || office::run(&options, &inside, drop));
+    let phones = thread_in(&lab.cluster.network, Office, move || {
+        office::run(&options, &inside, drop)
+    });
     let configuration = lab.cluster.data(Host1).with_file_name("palisade.toml");
-    let command =
-        format!("{} user one-time-password --config {}", binary().display(), configuration.display());
+    let command = format!(
+        "{} user one-time-password --config {}",
+        binary().display(),
+        configuration.display()
+    );
     run_browser_tests(
         lab.cluster
             .network
             .run_in(Host1, "npx")
-            .args(["playwright", "test", "--config", "playwright.servers.config.ts"])
+            .args([
+                "playwright",
+                "test",
+                "--config",
+                "playwright.servers.config.ts",
+            ])
             .env("PALISADE_TEMPLATE", lab.template())
             .env("PALISADE_CONSOLE", "http://127.0.0.1:8443")
             .env("PALISADE_ONE_TIME_PASSWORDS", command),
@@ -120,45 +154,72 @@ fn the_console_clones_replicates_and_restores_a_server() {
 #[ignore = "walks through two consoles: make test-sites"]
 fn the_consoles_of_two_clusters_pair_take_over_and_fail_back() {
     if !has_browser(OF_SITES) {
- return;
-}
-    let Some(mut lab) = Lab::start(OF_SITES) else { return };
+        return;
+    }
+    let Some(mut lab) = Lab::start(OF_SITES) else {
+        return;
+    };
     // The browser runs at a host without containers, whose ports would disturb it.
     lab.run("server add pbx1 --host host1 --template registrar --grace 1");
     lab.add_other_cluster(false);
     lab.run_at(ELSEWHERE, "storage init --loop 1G");
     let password = |place| {
         let configuration = lab.cluster.data(place).with_file_name("palisade.toml");
-        format!("{} user one-time-password --config {}", binary().display(), configuration.display())
+        format!(
+            "{} user one-time-password --config {}",
+            binary().display(),
+            configuration.display()
+        )
     };
     forward_console(&lab, ELSEWHERE, Host3, 8_444);
     run_browser_tests(
         lab.cluster
             .network
             .run_in(Host3, "npx")
-            .args(["playwright", "test", "--config", "playwright.sites.config.ts"])
+            .args([
+                "playwright",
+                "test",
+                "--config",
+                "playwright.sites.config.ts",
+            ])
             .env("PALISADE_CONSOLE", "http://127.0.0.1:8443")
             .env("PALISADE_ONE_TIME_PASSWORDS", password(Host3))
             .env("PALISADE_SITE", "http://127.0.0.1:8444")
             .env(
                 "PALISADE_SITE_PASSWORD",
-                format!("ip netns exec {} {}", lab.cluster.network.name(ELSEWHERE), password(ELSEWHERE)),
+                format!(
+                    "ip netns exec {} {}",
+                    lab.cluster.network.name(ELSEWHERE),
+                    password(ELSEWHERE)
+                ),
             )
-            .env("PALISADE_REPOSITORY", lab.cluster.data(Host1).with_file_name("repository")),
+            .env(
+                "PALISADE_REPOSITORY",
+                lab.cluster.data(Host1).with_file_name("repository"),
+            ),
     );
 }
 
 /// Offers the console of one host on a port of another one's loopback, as `ssh -L` would.
 fn forward_console(lab: &Lab, of: DemoNamespace, to: DemoNamespace, port: u16) {
     let network = &lab.cluster.network;
-    let listener =
-        thread_in(network, to, move || TcpListener::bind(("127.0.0.1", port))).join().unwrap().unwrap();
+    let listener = thread_in(network, to, move || TcpListener::bind(("127.0.0.1", port)))
+        .join()
+        .unwrap()
+        .unwrap();
     thread_in(network, of, move || {
         for near in listener.incoming().flatten() {
-            let Ok(far) = TcpStream::connect("127.0.0.1:8443") else { return };
-            for (mut from, mut to) in [(near.try_clone().unwrap(), far.try_clone().unwrap()), (far, near)] {
+            let Ok(far) = TcpStream::connect("127.0.0.1:8443") else {
+                return;
+            };
+            for (mut from, mut to) in [
+                (near.try_clone().unwrap(), far.try_clone().unwrap()),
+                (far, near),
+            ] {
                 std::thread::spawn(move || {
-                    io::copy(&mut from, &mut to).map(drop).and(to.shutdown(Shutdown::Write))
+                    io::copy(&mut from, &mut to)
+                        .map(drop)
+                        .and(to.shutdown(Shutdown::Write))
                 });
             }
         }
@@ -182,16 +243,26 @@ fn office_of_three() -> OfficeOptions {
 
 /// Runs Playwright. If it fails, the panic names the failed tests and their errors.
 fn run_browser_tests(playwright: &mut Command) {
-    playwright.current_dir(TESTS).stdin(Stdio::null()).stdout(Stdio::piped());
+    playwright
+        .current_dir(TESTS)
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped());
     let mut tests = playwright.spawn().unwrap();
     let mut failures = Vec::new();
-    for line in BufReader::new(tests.stdout.take().unwrap()).lines().map_while(Result::ok) {
+    for line in BufReader::new(tests.stdout.take().unwrap())
+        .lines()
+        .map_while(Result::ok)
+    {
         // Unlike `println!`, this is not captured, and `make test` adds the last line to its total.
         writeln!(io::stdout(), "{line}").unwrap();
         failures.extend(line.strip_prefix("failed: ").map(str::to_owned));
     }
     let status = tests.wait().unwrap();
-    assert!(status.success(), "browser tests failed ({status}):\n{}", failures.join("\n"));
+    assert!(
+        status.success(),
+        "browser tests failed ({status}):\n{}",
+        failures.join("\n")
+    );
 }
 
 /// A host that the browser tests may kill by its process id.
@@ -208,16 +279,33 @@ impl Host {
         let program = serve.get_program().to_str().unwrap().to_owned();
         let configuration = PathBuf::from(serve.get_args().last().unwrap());
         let log = configuration.with_extension("log");
-        serve.stdout(Stdio::null()).stderr(File::create(&log).unwrap());
-        Self { program, configuration, log, process: KilledOnDrop(serve.spawn().unwrap()) }
+        serve
+            .stdout(Stdio::null())
+            .stderr(File::create(&log).unwrap());
+        Self {
+            program,
+            configuration,
+            log,
+            process: KilledOnDrop(serve.spawn().unwrap()),
+        }
     }
 
     /// The description of the host that `tests/console/cluster/hosts.ts` reads.
     fn describe(&self) -> Value {
-        let Self { program, configuration, log: _, process } = self;
+        let Self {
+            program,
+            configuration,
+            log: _,
+            process,
+        } = self;
         let console = config::load(configuration).unwrap().console.listen;
         // The folder is named after the host.
-        let name = configuration.parent().unwrap().file_name().unwrap().to_str();
+        let name = configuration
+            .parent()
+            .unwrap()
+            .file_name()
+            .unwrap()
+            .to_str();
         json!({
             "name": name,
             "console": format!("http://{console}"),
@@ -238,10 +326,22 @@ impl Drop for Host {
 /// Whether the browser and the tests' modules are installed.
 fn has_browser(test: &str) -> bool {
     let modules = Path::new(TESTS).join("node_modules");
-    let browser = if Path::new(CHROMIUM).exists() { CHROMIUM } else { HEADLESS_SHELL };
-    let missing = [modules.as_path(), Path::new(browser)].into_iter().find(|path| !path.exists());
+    let browser = if Path::new(CHROMIUM).exists() {
+        CHROMIUM
+    } else {
+        HEADLESS_SHELL
+    };
+    let missing = [modules.as_path(), Path::new(browser)]
+        .into_iter()
+        .find(|path| !path.exists());
     let Some(missing) = missing else { return true };
-    not_run(test, format!("{} is missing: run scripts/setup.sh test", missing.display()));
+    not_run(
+        test,
+        format!(
+            "{} is missing: run scripts/setup.sh test",
+            missing.display()
+        ),
+    );
     false
 }
 

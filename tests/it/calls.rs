@@ -10,6 +10,9 @@ use crate::support::may_make_namespaces;
 #[test]
 fn calls_are_listed_with_their_loss_and_traced_without_secrets() {
     if may_make_namespaces("calls_are_listed_with_their_loss_and_traced_without_secrets") {
-        run(&[&format!("../calls/run.py --dir {} share", env::temp_dir().display())]);
+        run(&[&format!(
+            "../calls/run.py --dir {} share",
+            env::temp_dir().display()
+        )]);
     }
 }

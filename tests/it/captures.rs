@@ -4,7 +4,10 @@
 //! The captures are in the folder that `PALISADE_CAPTURES` names.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -50,7 +53,9 @@ const ATTACK: [&str; 15] = [
 ];
 
 /// Fields of each note's line.
-const NOTE: [&str; 8] = ["type", "kind", "source", "victim", "account", "packet", "at", "line"];
+const NOTE: [&str; 8] = [
+    "type", "kind", "source", "victim", "account", "packet", "at", "line",
+];
 
 #[test]
 fn all_captures_are_played_and_the_verdicts_match_their_labels() {
@@ -59,26 +64,45 @@ fn all_captures_are_played_and_the_verdicts_match_their_labels() {
         return not_run(TEST, "PALISADE_CAPTURES is not set");
     };
     let root = Path::new(WORKSPACE).join(root);
-    assert!(root.is_dir(), "PALISADE_CAPTURES: {} is not a folder", root.display());
+    assert!(
+        root.is_dir(),
+        "PALISADE_CAPTURES: {} is not a folder",
+        root.display()
+    );
     let mut recordings = Vec::new();
     find_recordings(&root, &mut recordings);
-    let attacks: BTreeMap<PathBuf, Vec<Value>> =
-        recordings.into_iter().map(|path| (path.clone(), play(&path))).collect();
-    assert!(!attacks.is_empty(), "{} holds no recordings", root.display());
+    let attacks: BTreeMap<PathBuf, Vec<Value>> = recordings
+        .into_iter()
+        .map(|path| (path.clone(), play(&path)))
+        .collect();
+    assert!(
+        !attacks.is_empty(),
+        "{} holds no recordings",
+        root.display()
+    );
     let truth = fs::read_to_string(root.join("live/TRUTH.tsv")).unwrap();
-    let wrong: Vec<String> =
-        truth.lines().skip(1).filter_map(|row| disagreement(row, &root.join("live"), &attacks)).collect();
+    let wrong: Vec<String> = truth
+        .lines()
+        .skip(1)
+        .filter_map(|row| disagreement(row, &root.join("live"), &attacks))
+        .collect();
     assert_eq!(wrong, Vec::<String>::new());
 }
 
 #[test]
 fn files_that_are_not_captures_are_refused_by_name() {
-    for (path, reason) in [("Cargo.toml", "unknown file format"), ("no-such.pcap", "No such file")] {
+    for (path, reason) in [
+        ("Cargo.toml", "unknown file format"),
+        ("no-such.pcap", "No such file"),
+    ] {
         let path = Path::new(WORKSPACE).join(path);
         let output = capture(&path);
         let said = String::from_utf8_lossy(&output.stderr).into_owned();
         assert_eq!(output.status.code(), Some(2), "{said}");
-        assert!(said.contains(&path.display().to_string()) && said.contains(reason), "{said}");
+        assert!(
+            said.contains(&path.display().to_string()) && said.contains(reason),
+            "{said}"
+        );
         assert!(output.stdout.is_empty(), "{output:?}");
     }
 }
@@ -113,7 +137,12 @@ fn truncated_packets_and_unsupported_link_types_are_counted() {
     let mut of_wifi = whole.clone();
     of_wifi[20..24].copy_from_slice(&105_u32.to_le_bytes());
     for (name, bytes, of_unknown_link, says) in [
-        ("cut.pcap", cut(&whole, 60), false, "packets were cut when they were recorded"),
+        (
+            "cut.pcap",
+            cut(&whole, 60),
+            false,
+            "packets were cut when they were recorded",
+        ),
         ("wifi.pcap", of_wifi, true, "link type 105 is not supported"),
     ] {
         let path = folder.path().join(name);
@@ -123,9 +152,17 @@ fn truncated_packets_and_unsupported_link_types_are_counted() {
         let packets = summary["packets"].as_u64().unwrap();
         let count = |field: &str| summary[field].as_u64().unwrap();
         assert!(output.status.success() && packets > 20, "{summary}");
-        assert_eq!(count("of_unknown_link"), if of_unknown_link { packets } else { 0 }, "{summary}");
+        assert_eq!(
+            count("of_unknown_link"),
+            if of_unknown_link { packets } else { 0 },
+            "{summary}"
+        );
         assert_eq!(count("cut") > 0, !of_unknown_link, "{summary}");
-        let output = Command::new(binary()).arg("capture").arg(&path).output().unwrap();
+        let output = Command::new(binary())
+            .arg("capture")
+            .arg(&path)
+            .output()
+            .unwrap();
         let text = String::from_utf8(output.stdout).unwrap();
         assert!(text.contains(says), "{text}");
     }
@@ -138,21 +175,32 @@ fn a_damaged_capture_does_not_stop_the_others_and_gzip_is_read() {
     let whole = guesser();
     fs::write(path("killed.pcap"), &whole[..whole.len() / 8]).unwrap();
     fs::write(path("whole.pcap"), &whole).unwrap();
-    let packed = Command::new("gzip").arg("--keep").arg(path("whole.pcap")).output().unwrap();
+    let packed = Command::new("gzip")
+        .arg("--keep")
+        .arg(path("whole.pcap"))
+        .output()
+        .unwrap();
     assert!(packed.status.success(), "{packed:?}");
     let packed = fs::read(path("whole.pcap.gz")).unwrap();
     fs::write(path("half.pcap.gz"), &packed[..packed.len() / 2]).unwrap();
     let files = ["killed.pcap", "half.pcap.gz", "whole.pcap.gz", "whole.pcap"];
-    let output =
-        Command::new(binary()).args(["capture", "--format", "jsonl"]).args(files.map(path)).output().unwrap();
+    let output = Command::new(binary())
+        .args(["capture", "--format", "jsonl"])
+        .args(files.map(path))
+        .output()
+        .unwrap();
     assert_eq!(output.status.code(), Some(1), "{output:?}");
     let errors = String::from_utf8(output.stderr).unwrap();
     assert!(
-        errors.contains("killed.pcap: ") && errors.contains("truncated") && errors.contains("half.pcap.gz"),
+        errors.contains("killed.pcap: ")
+            && errors.contains("truncated")
+            && errors.contains("half.pcap.gz"),
         "{errors}"
     );
     let lines = String::from_utf8(output.stdout).unwrap();
-    let lines = lines.lines().map(|line| serde_json::from_str::<Value>(line).unwrap());
+    let lines = lines
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap());
     let summaries: Vec<Value> = lines.filter(|line| line["type"] == "summary").collect();
     assert_eq!(summaries.len(), files.len(), "{summaries:?}");
     let attacks = |at: usize| summaries[at]["attacks"].as_u64().unwrap();
@@ -160,7 +208,11 @@ fn a_damaged_capture_does_not_stop_the_others_and_gzip_is_read() {
 }
 
 fn capture(path: &Path) -> Output {
-    Command::new(binary()).args(["capture", "--format", "jsonl"]).arg(path).output().unwrap()
+    Command::new(binary())
+        .args(["capture", "--format", "jsonl"])
+        .arg(path)
+        .output()
+        .unwrap()
 }
 
 fn find_recordings(folder: &Path, found: &mut Vec<PathBuf>) {
@@ -168,7 +220,10 @@ fn find_recordings(folder: &Path, found: &mut Vec<PathBuf>) {
         let path = entry.unwrap().path();
         if path.is_dir() {
             find_recordings(&path, found);
-        } else if path.extension().is_some_and(|ending| ending == "pcap" || ending == "pcapng") {
+        } else if path
+            .extension()
+            .is_some_and(|ending| ending == "pcap" || ending == "pcapng")
+        {
             found.push(path);
         }
     }
@@ -182,15 +237,25 @@ fn play(path: &Path) -> Vec<Value> {
     let parse = |line| serde_json::from_str(line).unwrap_or_else(|error| panic!("{line}: {error}"));
     let mut attacks: Vec<Value> = lines.lines().map(parse).collect();
     let summary = attacks.pop().unwrap();
-    let notes: Vec<Value> = attacks.extract_if(.., |line| line["type"] == "note").collect();
+    let notes: Vec<Value> = attacks
+        .extract_if(.., |line| line["type"] == "note")
+        .collect();
     assert_eq!(summary["notes"], notes.len(), "{summary}");
-    assert!(notes.iter().all(|note| NOTE.iter().all(|field| note.get(field).is_some())), "{notes:?}");
+    assert!(
+        notes
+            .iter()
+            .all(|note| NOTE.iter().all(|field| note.get(field).is_some())),
+        "{notes:?}"
+    );
     assert_eq!(
         (&summary["type"], &summary["attacks"]),
         (&"summary".into(), &attacks.len().into()),
         "{summary}"
     );
-    assert!(SUMMARY.iter().all(|field| summary.get(field).is_some()), "{summary}");
+    assert!(
+        SUMMARY.iter().all(|field| summary.get(field).is_some()),
+        "{summary}"
+    );
     for attack in &attacks {
         assert!(
             attack["type"] == "attack" && ATTACK.iter().all(|field| attack.get(field).is_some()),
@@ -202,19 +267,29 @@ fn play(path: &Path) -> Vec<Value> {
 
 /// What is wrong with the verdicts on the source of one row: a benign source is blocked, or an
 /// attack by REGISTER, by OPTIONS or with a known tool's name is missed.
-fn disagreement(row: &str, folder: &Path, attacks: &BTreeMap<PathBuf, Vec<Value>>) -> Option<String> {
+fn disagreement(
+    row: &str,
+    folder: &Path,
+    attacks: &BTreeMap<PathBuf, Vec<Value>>,
+) -> Option<String> {
     let columns: Vec<&str> = row.split('\t').collect();
     let [file, source, _victim, verdict, kind, agent, _first, notes] = columns.as_slice() else {
         panic!("a row has {} columns: {row}", columns.len());
     };
-    let attacks = attacks.get(&folder.join(file)).unwrap_or_else(|| panic!("{file} was not played"));
+    let attacks = attacks
+        .get(&folder.join(file))
+        .unwrap_or_else(|| panic!("{file} was not played"));
     let mut of_source = attacks.iter().filter(|attack| attack["source"] == *source);
     if *verdict == "benign" {
         let blocked = of_source.find(|attack| attack["sanction"] != "observe");
         return blocked.map(|attack| format!("{file} {source} is honest: {attack}"));
     }
-    let is_known = ["friendly-scanner", "sipsak", "Elite"].iter().any(|name| agent.starts_with(name));
-    let is_due = notes.starts_with("must_detect=yes") && (["REGISTER", "OPTIONS"].contains(kind) || is_known);
-    let is_seen = of_source.any(|attack| attack["attack"] == *kind && attack["sanction"] != "observe");
+    let is_known = ["friendly-scanner", "sipsak", "Elite"]
+        .iter()
+        .any(|name| agent.starts_with(name));
+    let is_due = notes.starts_with("must_detect=yes")
+        && (["REGISTER", "OPTIONS"].contains(kind) || is_known);
+    let is_seen =
+        of_source.any(|attack| attack["attack"] == *kind && attack["sanction"] != "observe");
     (is_due && !is_seen).then(|| format!("{file} {source}: {kind} is missed"))
 }

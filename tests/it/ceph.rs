@@ -10,6 +10,9 @@ use crate::support::may_make_namespaces;
 #[test]
 fn a_failover_on_ceph_fences_the_dead_host_and_loses_no_write() {
     if may_make_namespaces("a_failover_on_ceph_fences_the_dead_host_and_loses_no_write") {
-        run(&[&format!("../ceph/run.py --dir {} share", env::temp_dir().display())]);
+        run(&[&format!(
+            "../ceph/run.py --dir {} share",
+            env::temp_dir().display()
+        )]);
     }
 }

@@ -67,7 +67,8 @@ fn pauses_partitions_and_losses_lose_no_acknowledged_event() {
     if !may_make_namespaces("chaos") {
         return;
     }
-    let rounds: usize = std::env::var("PALISADE_CHAOS_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
+    let rounds: usize =
+        std::env::var("PALISADE_CHAOS_ROUNDS").map_or(1, |rounds| rounds.parse().unwrap());
     let mut cluster = WireCluster::start();
     let load = Load::start(&cluster);
     for fault in (0..rounds).flat_map(|_| FAULTS) {
@@ -77,15 +78,23 @@ fn pauses_partitions_and_losses_lose_no_acknowledged_event() {
     let applied = wait_for_one_state(&cluster);
     assert!(acknowledged.iter().all(|write| write.index <= applied));
     let upto = usize::try_from(applied).unwrap();
-    let dumps: Vec<Vec<Value>> =
-        DemoNamespace::HOSTS.into_iter().map(|place| end_and_dump(&mut cluster, place, upto)).collect();
-    assert!(dumps.iter().all(|dump| *dump == dumps[0]), "the hosts' logs differ");
+    let dumps: Vec<Vec<Value>> = DemoNamespace::HOSTS
+        .into_iter()
+        .map(|place| end_and_dump(&mut cluster, place, upto))
+        .collect();
+    assert!(
+        dumps.iter().all(|dump| *dump == dumps[0]),
+        "the hosts' logs differ"
+    );
     check_the_log_has(&dumps[0], &acknowledged);
     println!(
         "chaos: {} faults, {} events acknowledged after {} requests, all kept",
         rounds * FAULTS.len(),
         acknowledged.len(),
-        acknowledged.iter().map(|write| write.requests).sum::<usize>(),
+        acknowledged
+            .iter()
+            .map(|write| write.requests)
+            .sum::<usize>(),
     );
 }
 
@@ -95,7 +104,10 @@ fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
     let leader = leader(cluster);
     let place = |target| match target {
         Target::Leader => leader,
-        Target::Follower => *DemoNamespace::HOSTS.iter().find(|place| **place != leader).unwrap(),
+        Target::Follower => *DemoNamespace::HOSTS
+            .iter()
+            .find(|place| **place != leader)
+            .unwrap(),
     };
     match fault {
         Fault::Pause(target) => cluster.signal(place(target), "STOP"),
@@ -116,7 +128,9 @@ fn inject(cluster: &WireCluster, load: &Load, fault: Fault) {
             }
         }
     }
-    wait_until(&format!("all hosts are connected after {fault:?}"), || cluster.is_whole());
+    wait_until(&format!("all hosts are connected after {fault:?}"), || {
+        cluster.is_whole()
+    });
     load.wait_for_every_host(fault);
 }
 
@@ -134,23 +148,40 @@ fn hosts_talk_over_another_network_while_the_configured_one_is_down() {
         DemoNamespace::HOSTS.into_iter().all(has_learnt)
     });
     for place in DemoNamespace::HOSTS {
-        drop_packets(&cluster, place, &[Hook::Input], "meta nfproto ipv4 tcp dport 7100");
+        drop_packets(
+            &cluster,
+            place,
+            &[Hook::Input],
+            "meta nfproto ipv4 tcp dport 7100",
+        );
     }
-    let count = |cluster: &WireCluster, words| cluster.log(DemoNamespace::Host3).matches(words).count();
+    let count =
+        |cluster: &WireCluster, words| cluster.log(DemoNamespace::Host3).matches(words).count();
     let detour = "reaching a host at a further address";
     let back = "the configured address works again";
-    wait_until("the hosts go on", || count(&cluster, detour) >= 2 && cluster.is_whole());
+    wait_until("the hosts go on", || {
+        count(&cluster, detour) >= 2 && cluster.is_whole()
+    });
     cluster.kill(DemoNamespace::Host3);
     // A restart empties the host's log output.
     cluster.restart(DemoNamespace::Host3);
-    wait_until("a restart remembers the way", || count(&cluster, detour) >= 2 && cluster.is_whole());
+    wait_until("a restart remembers the way", || {
+        count(&cluster, detour) >= 2 && cluster.is_whole()
+    });
     for place in DemoNamespace::HOSTS {
         heal(&cluster, place);
     }
-    wait_until("the hosts return", || count(&cluster, back) >= 2 && cluster.is_whole());
+    wait_until("the hosts return", || {
+        count(&cluster, back) >= 2 && cluster.is_whole()
+    });
 }
 
-pub(crate) fn drop_packets(cluster: &WireCluster, place: DemoNamespace, hooks: &[Hook], which: &str) {
+pub(crate) fn drop_packets(
+    cluster: &WireCluster,
+    place: DemoNamespace,
+    hooks: &[Hook],
+    which: &str,
+) {
     for hook in hooks {
         let (hook, device) = match hook {
             Hook::Input => ("input", "iifname"),
@@ -165,13 +196,20 @@ pub(crate) fn drop_packets(cluster: &WireCluster, place: DemoNamespace, hooks: &
 }
 
 fn heal(cluster: &WireCluster, place: DemoNamespace) {
-    output_of(cluster.network.run_in(place, "/usr/sbin/nft").args(["delete", "table", "inet", "chaos"]));
+    output_of(
+        cluster
+            .network
+            .run_in(place, "/usr/sbin/nft")
+            .args(["delete", "table", "inet", "chaos"]),
+    );
 }
 
 fn leader(cluster: &WireCluster) -> DemoNamespace {
     let mut leader = None;
     wait_until("a host names the leader", || {
-        leader = cluster.status(DemoNamespace::Host1)["leader"].as_str().and_then(|id| id.parse::<usize>().ok());
+        leader = cluster.status(DemoNamespace::Host1)["leader"]
+            .as_str()
+            .and_then(|id| id.parse::<usize>().ok());
         leader.is_some()
     });
     DemoNamespace::HOSTS[leader.unwrap() - 1]
@@ -183,10 +221,16 @@ fn wait_for_one_state(cluster: &WireCluster) -> u64 {
     wait_until("all hosts have the same state", || {
         let state = |place| cluster.get(place, "/cluster?state_hash=true")["state_hash"].take();
         states = DemoNamespace::HOSTS.into_iter().map(state).collect();
-        states.iter().all(|state| *state == states[0] && state.is_object())
+        states
+            .iter()
+            .all(|state| *state == states[0] && state.is_object())
     });
     let words = ["cluster", "status", "--state-hash", "--format", "jsonl"];
-    let printed = cluster.palisade(DemoNamespace::Host1, &words).output().unwrap().stdout;
+    let printed = cluster
+        .palisade(DemoNamespace::Host1, &words)
+        .output()
+        .unwrap()
+        .stdout;
     assert!(serde_json::from_slice::<Value>(&printed).unwrap()["state_hash"]["hash"].is_string());
     states[0]["index"].as_u64().unwrap()
 }
@@ -195,10 +239,20 @@ fn end_and_dump(cluster: &mut WireCluster, place: DemoNamespace, entries: usize)
     cluster.signal(place, "TERM");
     wait_until("the host exits after SIGTERM", || cluster.has_exited(place));
     let data = cluster.data(place);
-    output_of(Command::new(binary()).args(["log", "verify", "--data"]).arg(&data));
-    let dump =
-        output_of(Command::new(binary()).args(["log", "dump", "--format", "jsonl", "--data"]).arg(&data));
-    dump.lines().take(entries).map(|line| serde_json::from_str(line).unwrap()).collect()
+    output_of(
+        Command::new(binary())
+            .args(["log", "verify", "--data"])
+            .arg(&data),
+    );
+    let dump = output_of(
+        Command::new(binary())
+            .args(["log", "dump", "--format", "jsonl", "--data"])
+            .arg(&data),
+    );
+    dump.lines()
+        .take(entries)
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
 }
 
 /// One client for each host, writing continuously.
@@ -214,33 +268,56 @@ impl Load {
         let stop = Arc::new(AtomicBool::new(false));
         let acknowledged = Arc::default();
         let counts: [Arc<AtomicUsize>; 3] = Default::default();
-        let writers = DemoNamespace::HOSTS.into_iter().zip(20..).zip(&counts).map(|((place, net), count)| {
-            let client = cluster.api(place);
-            let stop = Arc::clone(&stop);
-            let count = Arc::clone(count);
-            let acknowledged = Arc::clone(&acknowledged);
-            thread_in(&cluster.network, place, move || write_on(net, &client, &stop, &count, &acknowledged))
-        });
-        Self { writers: writers.collect(), stop, counts, acknowledged }
+        let writers =
+            DemoNamespace::HOSTS
+                .into_iter()
+                .zip(20..)
+                .zip(&counts)
+                .map(|((place, net), count)| {
+                    let client = cluster.api(place);
+                    let stop = Arc::clone(&stop);
+                    let count = Arc::clone(count);
+                    let acknowledged = Arc::clone(&acknowledged);
+                    thread_in(&cluster.network, place, move || {
+                        write_on(net, &client, &stop, &count, &acknowledged)
+                    })
+                });
+        Self {
+            writers: writers.collect(),
+            stop,
+            counts,
+            acknowledged,
+        }
     }
 
     fn counts(&self) -> [usize; 3] {
-        self.counts.each_ref().map(|count| count.load(Ordering::SeqCst))
+        self.counts
+            .each_ref()
+            .map(|count| count.load(Ordering::SeqCst))
     }
 
     fn wait_for_more(&self, more: usize, fault: Fault) {
         let wanted = self.counts().iter().sum::<usize>() + more;
         wait_until(&format!("writes are acknowledged during {fault:?}"), || {
-            assert!(!self.writers.iter().any(JoinHandle::is_finished), "a writer has given up");
+            assert!(
+                !self.writers.iter().any(JoinHandle::is_finished),
+                "a writer has given up"
+            );
             wanted <= self.counts().iter().sum()
         });
     }
 
     fn wait_for_every_host(&self, fault: Fault) {
         let before = self.counts();
-        wait_until(&format!("every host accepts writes after {fault:?}"), || {
-            self.counts().iter().zip(before).all(|(now, before)| before < *now)
-        });
+        wait_until(
+            &format!("every host accepts writes after {fault:?}"),
+            || {
+                self.counts()
+                    .iter()
+                    .zip(before)
+                    .all(|(now, before)| before < *now)
+            },
+        );
     }
 
     fn end(self) -> Vec<Write> {
@@ -248,7 +325,10 @@ impl Load {
         for writer in self.writers {
             writer.join().unwrap();
         }
-        Arc::into_inner(self.acknowledged).unwrap().into_inner().unwrap()
+        Arc::into_inner(self.acknowledged)
+            .unwrap()
+            .into_inner()
+            .unwrap()
     }
 }
 
@@ -264,7 +344,10 @@ fn write_on(
             return;
         }
         let [high, low] = number.to_be_bytes();
-        let done = write(&Ipv4Addr::new(20, net, high, low).to_string(), std::iter::repeat(client));
+        let done = write(
+            &Ipv4Addr::new(20, net, high, low).to_string(),
+            std::iter::repeat(client),
+        );
         acknowledged.lock().unwrap().push(done);
         count.fetch_add(1, Ordering::SeqCst);
     }

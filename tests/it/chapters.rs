@@ -2,7 +2,10 @@
 //! file.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -18,8 +21,10 @@ use crate::support::{Scratch, wait_until};
 use crate::wire_cluster::binary;
 
 /// A capture whose attacker sends the user agent [`USER_AGENT`].
-const CAPTURE: &str =
-    concat!(env!("CARGO_MANIFEST_DIR"), "/../sensors/corpus/brute-403-just-above/capture.pcap");
+const CAPTURE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../sensors/corpus/brute-403-just-above/capture.pcap"
+);
 const USER_AGENT: &[u8] = b"Cisco UCM 12.0.1";
 /// A unique text of the same length as [`USER_AGENT`].
 const CANARY: &[u8] = b"Canary-7f3a91c2!";
@@ -27,8 +32,7 @@ const CANARY: &[u8] = b"Canary-7f3a91c2!";
 /// that on an idle machine.
 const ERASED_WITHIN: Duration = Duration::from_secs(900);
 /// Short chapters, a short log, and the shortest retention of attack data.
-const ERASING: &str =
-    "\n[log]\nchapter_entries = 64\nkeep_entries = 1\nretention_seconds = 1\nretention_every_seconds = 1\n";
+const ERASING: &str = "\n[log]\nchapter_entries = 64\nkeep_entries = 1\nretention_seconds = 1\nretention_every_seconds = 1\n";
 
 /// The note of each block that fills chapters.
 const NOTE: &str = "to fill chapters";
@@ -43,9 +47,15 @@ fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
     let mut cluster = start(&folder);
     // The attack may have come before the hosts had raised the log's level.
     wait_until("old events expire", || {
-        let request = Request { method: "DELETE", path: "/audit/old-events", key: "old", body: &json!({}) };
+        let request = Request {
+            method: "DELETE",
+            path: "/audit/old-events",
+            key: "old",
+            body: &json!({}),
+        };
         let _ = cluster.api(1).send(&request); // The log shows whether it took effect.
-        String::from_utf8_lossy(&cluster.log_command(1, &["dump"]).stdout).contains("OldEventsExpire")
+        String::from_utf8_lossy(&cluster.log_command(1, &["dump"]).stdout)
+            .contains("OldEventsExpire")
     });
     fill_until_erased(&cluster, &[0, 1, 2]);
     wait_until("every host has witnessed a chapter", || {
@@ -57,7 +67,12 @@ fn an_erased_attack_is_in_no_file_and_the_log_still_verifies() {
     assert!(cluster.term(2).success());
     let dumped = cluster.log_command(2, &["dump"]);
     let dumped = String::from_utf8_lossy(&dumped.stdout);
-    assert_eq!(dumped.lines().find(|line| line.contains("bad-registrations")), None);
+    assert_eq!(
+        dumped
+            .lines()
+            .find(|line| line.contains("bad-registrations")),
+        None
+    );
     for folder in ["states", "projections.sled"] {
         fs::remove_dir_all(cluster.data(2).join(folder)).unwrap();
     }
@@ -105,7 +120,11 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
     cluster.wait_until_whole();
     cluster.wait_for_one_state();
     let log = cluster.log(2);
-    assert_eq!(log.matches("the chapter was damaged and is whole again").count(), 2);
+    assert_eq!(
+        log.matches("the chapter was damaged and is whole again")
+            .count(),
+        2
+    );
     assert!(log.contains("repaired the log"));
     // Without the other hosts, the host reports the damage and changes nothing.
     check_all(&mut cluster);
@@ -118,8 +137,16 @@ fn damaged_chapters_and_entries_are_restored_from_other_hosts() {
         ended.is_some()
     });
     assert_eq!(ended.unwrap().code(), Some(1));
-    assert!(cluster.log(2).contains("control.zst of chapter 1 is damaged: its checksum"));
-    assert!(cluster.log(2).contains("start again when the others can be reached"));
+    assert!(
+        cluster
+            .log(2)
+            .contains("control.zst of chapter 1 is damaged: its checksum")
+    );
+    assert!(
+        cluster
+            .log(2)
+            .contains("start again when the others can be reached")
+    );
     assert_eq!(fs::read(&control).unwrap(), damaged);
     for host in 0..2 {
         cluster.restart(host);
@@ -137,8 +164,9 @@ fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
     let checkpoints = cluster.data(2).join("projections.sled");
     let states = cluster.data(2).join("states");
     wait_until("the host has saved a state", || {
-        fs::read_dir(&states)
-            .is_ok_and(|mut files| files.any(|file| file.unwrap().path().extension().unwrap() == "state"))
+        fs::read_dir(&states).is_ok_and(|mut files| {
+            files.any(|file| file.unwrap().path().extension().unwrap() == "state")
+        })
     });
     for damage in [Damage::Gone, Damage::Rotten] {
         assert!(cluster.term(2).success());
@@ -158,7 +186,9 @@ fn a_host_without_usable_checkpoints_rebuilds_the_same_state() {
         assert!(!cluster.log(2).contains("fold the log's tail"));
     }
     assert!(cluster.log(2).contains("a saved state cannot be used"));
-    wait_until("the state is whole again", || cluster.log_command(2, &["verify"]).status.success());
+    wait_until("the state is whole again", || {
+        cluster.log_command(2, &["verify"]).status.success()
+    });
     check_all(&mut cluster);
 }
 
@@ -190,7 +220,9 @@ fn with_a_returned_host() -> Cluster {
     }
     cluster.restart(2);
     cluster.wait_until_whole();
-    wait_until("the host has fetched the missing chapters", || cluster.log(2).contains("chapters fetched"));
+    wait_until("the host has fetched the missing chapters", || {
+        cluster.log(2).contains("chapters fetched")
+    });
     wait_until("every host has the fifth chapter", || {
         (0..3).all(|host| chapter(&cluster, host, 5).join("seal").exists())
     });
@@ -224,28 +256,39 @@ fn flip_byte(path: &Path, at: usize) {
 
 /// Changes a byte of an entry in the middle of a host's log.
 fn flip_an_entry(data: &Path) {
-    let files = fs::read_dir(data.join("wal")).unwrap().map(|entry| entry.unwrap().path());
-    let mut files: Vec<PathBuf> =
-        files.filter(|path| path.extension().is_some_and(|ending| ending == "wal")).collect();
+    let files = fs::read_dir(data.join("wal"))
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    let mut files: Vec<PathBuf> = files
+        .filter(|path| path.extension().is_some_and(|ending| ending == "wal"))
+        .collect();
     files.sort();
     let file = files.last().unwrap();
     let bytes = fs::read(file).unwrap();
     let end = bytes.iter().rposition(|byte| *byte != 0).unwrap();
     let note = NOTE.as_bytes();
-    let places: Vec<usize> = (0..end).filter(|at| bytes[*at..].starts_with(note)).collect();
+    let places: Vec<usize> = (0..end)
+        .filter(|at| bytes[*at..].starts_with(note))
+        .collect();
     flip_byte(file, places[places.len() / 2]);
 }
 
 /// Three hosts; an attacker with the unique text in its requests attacks the first.
 fn start(folder: &Scratch) -> Cluster {
     let capture = folder.path().join("canary.pcap");
-    fs::write(&capture, replaced(&fs::read(CAPTURE).unwrap(), USER_AGENT, CANARY)).unwrap();
+    fs::write(
+        &capture,
+        replaced(&fs::read(CAPTURE).unwrap(), USER_AGENT, CANARY),
+    )
+    .unwrap();
     let mut cluster = Cluster::make(3);
     for host in 0..3 {
         cluster.configure(host, |text| text + ERASING);
         if host == 0 {
             let sensor = format!("[sensor]\nplayback = {capture:?}\n");
-            cluster.configure(host, |text| text.replacen("[sensor]\ndevices = []\n", &sensor, 1));
+            cluster.configure(host, |text| {
+                text.replacen("[sensor]\ndevices = []\n", &sensor, 1)
+            });
         }
         cluster.restart(host);
     }
@@ -266,8 +309,10 @@ fn fill_until_erased(cluster: &Cluster, hosts: &[usize]) {
         if cut.is_none() && cluster.log(0).contains("attack data erased") {
             cut = Some(Instant::now());
         }
-        let left: Vec<PathBuf> =
-            hosts.iter().flat_map(|host| files_containing(cluster.data(*host), CANARY)).collect();
+        let left: Vec<PathBuf> = hosts
+            .iter()
+            .flat_map(|host| files_containing(cluster.data(*host), CANARY))
+            .collect();
         if left != before {
             let since = cut.map(|cut| cut.elapsed().as_secs());
             println!(
@@ -283,7 +328,10 @@ fn fill_until_erased(cluster: &Cluster, hosts: &[usize]) {
             return;
         }
         before = left;
-        assert!(started.elapsed() < ERASED_WITHIN, "the unique text is still in a file");
+        assert!(
+            started.elapsed() < ERASED_WITHIN,
+            "the unique text is still in a file"
+        );
         for _ in 0..4 {
             block(cluster);
         }
@@ -295,8 +343,14 @@ fn check_the_log(cluster: &Cluster, host: usize) -> Value {
     let verified = cluster.log_command(host, &["verify", "--format", "jsonl"]);
     assert!(verified.status.success(), "host {host}: {verified:?}");
     let report = json_of(&verified);
-    assert!(report["first_index"].as_u64().unwrap() > 1, "the log starts after the first entry: {report}");
-    assert_eq!(files_containing(cluster.data(host), CANARY), Vec::<PathBuf>::new());
+    assert!(
+        report["first_index"].as_u64().unwrap() > 1,
+        "the log starts after the first entry: {report}"
+    );
+    assert_eq!(
+        files_containing(cluster.data(host), CANARY),
+        Vec::<PathBuf>::new()
+    );
     report
 }
 
@@ -308,13 +362,24 @@ fn check_the_audit(folder: &Scratch, data: &Path) {
     let verified = palisade(&["audit", "verify"], &file);
     assert!(verified.status.success(), "{verified:?}");
     let text = String::from_utf8(exported.stdout).unwrap();
-    assert!(text.contains("\"RetentionCut\""), "the audit contains the erasure");
-    fs::write(&file, text.replacen("\"RetentionCut\"", "\"HostRemoved\"", 1)).unwrap();
+    assert!(
+        text.contains("\"RetentionCut\""),
+        "the audit contains the erasure"
+    );
+    fs::write(
+        &file,
+        text.replacen("\"RetentionCut\"", "\"HostRemoved\"", 1),
+    )
+    .unwrap();
     assert!(!palisade(&["audit", "verify"], &file).status.success());
 }
 
 fn palisade(words: &[&str], path: &Path) -> Output {
-    Command::new(binary()).args(words).arg(path).output().unwrap()
+    Command::new(binary())
+        .args(words)
+        .arg(path)
+        .output()
+        .unwrap()
 }
 
 fn json_of(output: &Output) -> Value {
@@ -327,7 +392,12 @@ fn block(cluster: &Cluster) {
     let number = WRITTEN.fetch_add(1, Ordering::Relaxed);
     let address = format!("198.18.{}.{}", number / 256, number % 256);
     let body = json!({ "address": address, "seconds": 3_600, "note": NOTE });
-    let request = Request { method: "POST", path: "/blocks", key: &address, body: &body };
+    let request = Request {
+        method: "POST",
+        path: "/blocks",
+        key: &address,
+        body: &body,
+    };
     // Without a leader nothing is written; the next call uses the next address.
     let _ = cluster.api(1).send(&request);
 }
@@ -336,19 +406,27 @@ fn block(cluster: &Cluster) {
 /// code.
 fn files_containing(directory: &Path, wanted: &[u8]) -> Vec<PathBuf> {
     let wanted = std::str::from_utf8(wanted).unwrap();
-    let found = Command::new("/usr/bin/grep").args(["-rlaF", wanted]).arg(directory).output().unwrap();
+    let found = Command::new("/usr/bin/grep")
+        .args(["-rlaF", wanted])
+        .arg(directory)
+        .output()
+        .unwrap();
     // The exit code 2 means that a file was deleted during the search.
     assert!(matches!(found.status.code(), Some(0..=2)), "{found:?}");
-    let mut files: Vec<PathBuf> =
-        String::from_utf8(found.stdout).unwrap().lines().map(PathBuf::from).collect();
+    let mut files: Vec<PathBuf> = String::from_utf8(found.stdout)
+        .unwrap()
+        .lines()
+        .map(PathBuf::from)
+        .collect();
     files.sort();
     files
 }
 
 fn replaced(bytes: &[u8], from: &[u8], to: &[u8]) -> Vec<u8> {
     let mut bytes = bytes.to_vec();
-    let places: Vec<usize> =
-        (0..bytes.len() - from.len()).filter(|at| bytes[*at..].starts_with(from)).collect();
+    let places: Vec<usize> = (0..bytes.len() - from.len())
+        .filter(|at| bytes[*at..].starts_with(from))
+        .collect();
     assert!(!places.is_empty(), "the capture does not contain the text");
     for at in places {
         bytes[at..at + to.len()].copy_from_slice(to);

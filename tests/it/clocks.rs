@@ -2,7 +2,10 @@
 //! duration, and the log's times keep rising. libfaketime changes the clock of one host at a time.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and write files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and write files"
+)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -33,7 +36,9 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
     for host in 0..cluster.len() {
         set(&clock(host), "+0");
         let mut serve = cluster.serve(host);
-        serve.env("LD_PRELOAD", FAKETIME).env("FAKETIME_TIMESTAMP_FILE", clock(host));
+        serve
+            .env("LD_PRELOAD", FAKETIME)
+            .env("FAKETIME_TIMESTAMP_FILE", clock(host));
         serve
             .env("FAKETIME_NO_CACHE", "1")
             .env("FAKETIME_DONT_FAKE_MONOTONIC", "1")
@@ -60,13 +65,20 @@ fn clock_steps_neither_shorten_nor_extend_blocks() {
                     let blocked = blocked(&cluster, host);
                     !blocked.contains(&before) && !blocked.contains(&after)
                 });
-                assert_eq!(blocked(&cluster, host), ["20.1.0.1"], "after {step} at host {host}");
+                assert_eq!(
+                    blocked(&cluster, host),
+                    ["20.1.0.1"],
+                    "after {step} at host {host}"
+                );
             }
         }
     }
     cluster.wait_until_whole();
     check_times_rise(&mut cluster);
-    println!("clocks: {number} steps, {} blocks, none ended early, none stuck", 2 * number + 1);
+    println!(
+        "clocks: {number} steps, {} blocks, none ended early, none stuck",
+        2 * number + 1
+    );
 }
 
 #[test]
@@ -76,21 +88,34 @@ fn a_log_that_is_a_day_ahead_is_named_at_every_start() {
     }
     let mut cluster = Cluster::make(1);
     let mut serve = cluster.serve(0);
-    serve.env("LD_PRELOAD", FAKETIME).env("FAKETIME", "+1d").env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+    serve
+        .env("LD_PRELOAD", FAKETIME)
+        .env("FAKETIME", "+1d")
+        .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
     cluster.restart_as(0, serve);
     cluster.wait_until_whole();
     block(&cluster, "20.1.0.1", 3_600);
-    wait_until("the wrong clock signs a certificate", || cluster.log(0).contains("certificate renewed"));
+    wait_until("the wrong clock signs a certificate", || {
+        cluster.log(0).contains("certificate renewed")
+    });
     let warning = "ahead of the system's clock";
     for start in 1..=2 {
         assert!(cluster.term(0).success());
         cluster.restart(0);
-        wait_until("the host says so", || cluster.log(0).matches(warning).count() == start);
+        wait_until("the host says so", || {
+            cluster.log(0).matches(warning).count() == start
+        });
     }
-    wait_until("the status says so", || cluster.says(0, &["cluster", "status"]).contains(warning));
+    wait_until("the status says so", || {
+        cluster.says(0, &["cluster", "status"]).contains(warning)
+    });
     assert!(cluster.says(0, &["doctor"]).contains("limited  clock"));
-    wait_until("the log says so", || cluster.dump(0).contains("LogRanAhead"));
-    wait_until("that certificate is replaced", || cluster.log(0).matches("certificate renewed").count() == 2);
+    wait_until("the log says so", || {
+        cluster.dump(0).contains("LogRanAhead")
+    });
+    wait_until("that certificate is replaced", || {
+        cluster.log(0).matches("certificate renewed").count() == 2
+    });
     let joined = cluster.join(&issue_token(&cluster, 0), 0, "host2");
     assert!(joined.status.success(), "{joined:?}");
 }
@@ -111,12 +136,20 @@ fn hosts_whose_certificates_have_all_expired_renew_them() {
     let renew_at = |cluster: &mut Cluster, clock: &str, renewals: usize| {
         for host in 0..2 {
             let mut serve = cluster.serve(host);
-            serve.env("LD_PRELOAD", FAKETIME).env("FAKETIME", clock).env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
+            serve
+                .env("LD_PRELOAD", FAKETIME)
+                .env("FAKETIME", clock)
+                .env("FAKETIME_DONT_FAKE_MONOTONIC", "1");
             cluster.restart_as(host, serve);
         }
-        wait_until(&format!("a leader has signed for both hosts at {clock}"), || {
-            (0..2).all(|host| cluster.log(host).matches("certificate renewed").count() == renewals)
-        });
+        wait_until(
+            &format!("a leader has signed for both hosts at {clock}"),
+            || {
+                (0..2).all(|host| {
+                    cluster.log(host).matches("certificate renewed").count() == renewals
+                })
+            },
+        );
         for host in 0..2 {
             cluster.kill9(host);
         }
@@ -141,7 +174,12 @@ fn set(clock: &PathBuf, offset: &str) {
 
 fn block(cluster: &Cluster, address: &str, seconds: u64) {
     let body = json!({ "address": address, "seconds": seconds });
-    let request = Request { method: "POST", path: "/blocks", key: address, body: &body };
+    let request = Request {
+        method: "POST",
+        path: "/blocks",
+        key: address,
+        body: &body,
+    };
     wait_until("a block is acknowledged", || {
         let answer = cluster.api(0).send(&request).unwrap();
         assert!(matches!(answer.status, 201 | 503), "{}", answer.body);
@@ -152,15 +190,19 @@ fn block(cluster: &Cluster, address: &str, seconds: u64) {
 fn blocked(cluster: &Cluster, host: usize) -> Vec<String> {
     let list = cluster.api(host).call("GET", "/blocks").unwrap().body;
     let items = list["items"].as_array().cloned().unwrap_or_default();
-    items.iter().map(|block| block["address"].as_str().unwrap().to_owned()).collect()
+    items
+        .iter()
+        .map(|block| block["address"].as_str().unwrap().to_owned())
+        .collect()
 }
 
 /// Checks that each entry's time is later than that of the entry before it.
 fn check_times_rise(cluster: &mut Cluster) {
     cluster.kill9(0);
     let log = LogView::open(&StdDisk, cluster.data(0)).unwrap();
-    let envelopes =
-        log.entries(LogIndex::new(1)).filter_map(|entry| verify::decode(&entry.unwrap()).unwrap());
+    let envelopes = log
+        .entries(LogIndex::new(1))
+        .filter_map(|entry| verify::decode(&entry.unwrap()).unwrap());
     let times: Vec<Timestamp> = envelopes.map(|envelope| envelope.accepted_at).collect();
     assert!(times.len() > 2 * STEPS.len(), "{times:?}");
     assert!(times.is_sorted_by(|one, next| one < next), "{times:?}");

@@ -5,7 +5,10 @@
 //! program is the one that `cargo build` left beside this test (see [`binary`]).
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 mod api_client;
 mod authority;
@@ -79,7 +82,10 @@ impl Cluster {
     /// Creates hosts without starting them.
     pub(crate) fn make(hosts: usize) -> Self {
         let folder = Scratch::new("cluster");
-        let new = NewCluster { id: ClusterId::new([5; 16]), hosts: (1..=hosts).map(new_host).collect() };
+        let new = NewCluster {
+            id: ClusterId::new([5; 16]),
+            hosts: (1..=hosts).map(new_host).collect(),
+        };
         let made = provision::provision(&new, &folder.path().join("hosts")).unwrap();
         let hosts = made.into_iter().map(|made| Host {
             config: config::load(&made.configuration).unwrap(),
@@ -87,26 +93,44 @@ impl Cluster {
             configuration: made.configuration,
             process: None,
         });
-        Self { hosts: hosts.collect(), _folder: folder }
+        Self {
+            hosts: hosts.collect(),
+            _folder: folder,
+        }
     }
 
     /// Creates one host whose log contains attacks of the last three months, without starting it.
     pub(crate) fn seeded(attacks: u64) -> Self {
         let folder = Scratch::new("seeded");
         let mut seed = Command::new(binary());
-        seed.args(["bench", "query", "--seed-only", "--rows", &attacks.to_string(), "--data"]);
+        seed.args([
+            "bench",
+            "query",
+            "--seed-only",
+            "--rows",
+            &attacks.to_string(),
+            "--data",
+        ]);
         let made = seed.arg(folder.path().join("hosts")).output().unwrap();
         let said = String::from_utf8(made.stdout).unwrap();
         let configuration = PathBuf::from(said.trim().rsplit(' ').next().unwrap());
         let config = config::load(&configuration).unwrap();
         let log = folder.path().join("host1.log");
-        let mut cluster =
-            Self { hosts: vec![Host { configuration, config, log, process: None }], _folder: folder };
+        let mut cluster = Self {
+            hosts: vec![Host {
+                configuration,
+                config,
+                log,
+                process: None,
+            }],
+            _folder: folder,
+        };
         // The seeded configuration uses the default ports, which a real host may occupy.
         let peers = "127.0.0.1:7090";
         let console = "127.0.0.1:7091";
         cluster.configure(0, |text| {
-            text.replace(peers, &free_address().to_string()).replace(console, &free_address().to_string())
+            text.replace(peers, &free_address().to_string())
+                .replace(console, &free_address().to_string())
         });
         cluster
     }
@@ -118,22 +142,34 @@ impl Cluster {
 
     /// Waits until all hosts name the same leader and see each other as active.
     pub(crate) fn wait_until_whole(&self) {
-        wait_until("every host knows the leader and all hosts are active", || {
-            let leaders: Vec<_> = (0..self.len()).map(|host| self.leader_of_whole(host)).collect();
-            leaders.iter().all(|leader| leader.is_some() && *leader == leaders[0])
-        });
+        wait_until(
+            "every host knows the leader and all hosts are active",
+            || {
+                let leaders: Vec<_> = (0..self.len())
+                    .map(|host| self.leader_of_whole(host))
+                    .collect();
+                leaders
+                    .iter()
+                    .all(|leader| leader.is_some() && *leader == leaders[0])
+            },
+        );
     }
 
     /// Waits until a new host has replaced its first key and certificate, as it does soon after its
     /// start. Until then, a test that changes or copies those files races with the host.
     pub(crate) fn wait_for_own_key(&self, host: usize) {
-        wait_until("the host has renewed its certificate", || self.log(host).contains("certificate renewed"));
+        wait_until("the host has renewed its certificate", || {
+            self.log(host).contains("certificate renewed")
+        });
     }
 
     fn leader_of_whole(&self, host: usize) -> Option<String> {
         let status = self.status(host)?;
         let hosts = status["hosts"].as_array()?;
-        let active = hosts.iter().filter(|host| host["status"] == "active").count();
+        let active = hosts
+            .iter()
+            .filter(|host| host["status"] == "active")
+            .count();
         (active == self.len()).then(|| status["leader"].as_str().map(str::to_owned))?
     }
 
@@ -149,8 +185,13 @@ impl Cluster {
     pub(crate) fn wait_for_leader(&self, host: usize) -> usize {
         let mut leader = None;
         wait_until("a majority confirms a leader", || {
-            let read = self.api(host).call("GET", "/blocks?per=1&consistency=linearizable");
-            leader = read.ok().filter(|read| read.status == 200).and_then(|_| self.leader(host));
+            let read = self
+                .api(host)
+                .call("GET", "/blocks?per=1&consistency=linearizable");
+            leader = read
+                .ok()
+                .filter(|read| read.status == 200)
+                .and_then(|_| self.leader(host));
             leader.is_some()
         });
         leader.unwrap()
@@ -165,7 +206,10 @@ impl Cluster {
     pub(crate) fn state(&self, host: usize) -> Option<State> {
         let status = self.status(host)?;
         let hash = status["state_hash"]["hash"].as_str()?.to_owned();
-        Some(State { applied: status["state_hash"]["index"].as_u64()?, hash })
+        Some(State {
+            applied: status["state_hash"]["index"].as_u64()?,
+            hash,
+        })
     }
 
     /// Waits until all hosts have applied the same entries, and returns their common state.
@@ -178,10 +222,15 @@ impl Cluster {
         let mut states = Vec::new();
         wait_until("the hosts have applied the same entry", || {
             states = hosts.iter().map(|host| self.state(*host)).collect();
-            states.iter().all(|state| state.is_some() && applied(state) == applied(&states[0]))
+            states
+                .iter()
+                .all(|state| state.is_some() && applied(state) == applied(&states[0]))
         });
         let states: Vec<State> = states.into_iter().flatten().collect();
-        assert!(states.iter().all(|state| *state == states[0]), "equal logs, different states: {states:?}");
+        assert!(
+            states.iter().all(|state| *state == states[0]),
+            "equal logs, different states: {states:?}"
+        );
         states[0].clone()
     }
 
@@ -195,7 +244,10 @@ impl Cluster {
     pub(crate) fn peak_memory(&self, host: usize) -> u64 {
         let process = self.hosts[host].process.as_ref().unwrap().id();
         let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap();
-        let peak = status.lines().find_map(|line| line.strip_prefix("VmHWM:")).unwrap();
+        let peak = status
+            .lines()
+            .find_map(|line| line.strip_prefix("VmHWM:"))
+            .unwrap();
         peak.trim().trim_end_matches(" kB").parse::<u64>().unwrap() * 1_024
     }
 
@@ -203,12 +255,20 @@ impl Cluster {
     pub(crate) fn ticks_of(&self, host: usize, thread: &str) -> (u64, u64) {
         let process = self.hosts[host].process.as_ref().unwrap().id();
         let tasks = fs::read_dir(format!("/proc/{process}/task")).unwrap();
-        let stats =
-            tasks.map(|task| fs::read_to_string(task.unwrap().path().join("stat")).unwrap_or_default());
-        let stat = stats.into_iter().find(|stat| stat.contains(&format!("({thread})"))).unwrap();
+        let stats = tasks
+            .map(|task| fs::read_to_string(task.unwrap().path().join("stat")).unwrap_or_default());
+        let stat = stats
+            .into_iter()
+            .find(|stat| stat.contains(&format!("({thread})")))
+            .unwrap();
         // Fields after the name, from the state on: user and system time, and the start in ticks
         // since boot (proc(5)).
-        let fields: Vec<&str> = stat.rsplit(')').next().unwrap().split_whitespace().collect();
+        let fields: Vec<&str> = stat
+            .rsplit(')')
+            .next()
+            .unwrap()
+            .split_whitespace()
+            .collect();
         let field = |number: usize| fields[number].parse::<u64>().unwrap();
         let up = fs::read_to_string("/proc/uptime").unwrap();
         let up: f64 = up.split(' ').next().unwrap().parse().unwrap();
@@ -227,7 +287,11 @@ impl Cluster {
 
     /// Changes the configuration file of a stopped host.
     pub(crate) fn configure(&mut self, host: usize, change: impl FnOnce(String) -> String) {
-        let Host { configuration, config, .. } = &mut self.hosts[host];
+        let Host {
+            configuration,
+            config,
+            ..
+        } = &mut self.hosts[host];
         let text = fs::read_to_string(&*configuration).unwrap();
         fs::write(&*configuration, change(text)).unwrap();
         *config = config::load(configuration).unwrap();
@@ -243,14 +307,21 @@ impl Cluster {
     pub(crate) fn restart_as(&mut self, host: usize, mut serve: Command) {
         let Host { log, process, .. } = &mut self.hosts[host];
         assert!(process.is_none(), "host {host} runs already");
-        let log = OpenOptions::new().create(true).append(true).open(log).unwrap();
+        let log = OpenOptions::new()
+            .create(true)
+            .append(true)
+            .open(log)
+            .unwrap();
         *process = Some(serve.stdout(Stdio::null()).stderr(log).spawn().unwrap());
     }
 
     /// The command that runs a host.
     pub(crate) fn serve(&self, host: usize) -> Command {
         let mut serve = Command::new(binary());
-        serve.args(["serve", "--config"]).arg(&self.hosts[host].configuration).stdin(Stdio::null());
+        serve
+            .args(["serve", "--config"])
+            .arg(&self.hosts[host].configuration)
+            .stdin(Stdio::null());
         serve
     }
 
@@ -267,7 +338,11 @@ impl Cluster {
     /// Kills a host with SIGKILL, as a power cut would.
     pub(crate) fn kill9(&mut self, host: usize) {
         let mut process = self.hosts[host].process.take().unwrap();
-        assert_eq!(process.try_wait().unwrap(), None, "host {host} has exited by itself");
+        assert_eq!(
+            process.try_wait().unwrap(),
+            None,
+            "host {host} has exited by itself"
+        );
         process.kill().unwrap();
         process.wait().unwrap();
     }
@@ -275,7 +350,10 @@ impl Cluster {
     /// Sends SIGTERM to a host and waits until it exits.
     pub(crate) fn term(&mut self, host: usize) -> ExitStatus {
         let mut process = self.hosts[host].process.take().unwrap();
-        let asked = Command::new("/usr/bin/kill").arg(process.id().to_string()).status().unwrap();
+        let asked = Command::new("/usr/bin/kill")
+            .arg(process.id().to_string())
+            .status()
+            .unwrap();
         assert!(asked.success());
         let mut ended = None;
         wait_until("the host exits after SIGTERM", || {
@@ -287,7 +365,13 @@ impl Cluster {
 
     /// Runs `palisade log` on this host's data directory.
     pub(crate) fn log_command(&self, host: usize, words: &[&str]) -> Output {
-        Command::new(binary()).arg("log").args(words).arg("--data").arg(self.data(host)).output().unwrap()
+        Command::new(binary())
+            .arg("log")
+            .args(words)
+            .arg("--data")
+            .arg(self.data(host))
+            .output()
+            .unwrap()
     }
 
     /// A command's standard output and standard error, whether it succeeds or not.
@@ -304,21 +388,35 @@ impl Cluster {
     /// Runs a `palisade` command with this host's configuration.
     pub(crate) fn palisade(&self, host: usize, words: &[&str]) -> Output {
         let configuration = &self.hosts[host].configuration;
-        Command::new(binary()).args(words).arg("--config").arg(configuration).output().unwrap()
+        Command::new(binary())
+            .args(words)
+            .arg("--config")
+            .arg(configuration)
+            .output()
+            .unwrap()
     }
 
     /// What one host reports about another; `null` if it does not know the other.
     pub(crate) fn status_of(&self, asked: usize, host: usize) -> Value {
-        let hosts = self.status(asked).map_or(Value::Null, |status| status["hosts"].clone());
+        let hosts = self
+            .status(asked)
+            .map_or(Value::Null, |status| status["hosts"].clone());
         let id = (host + 1).to_string();
         let rows = hosts.as_array();
-        rows.and_then(|rows| rows.iter().find(|row| row["id"] == *id)).cloned().unwrap_or_default()
+        rows.and_then(|rows| rows.iter().find(|row| row["id"] == *id))
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Blocks 203.0.113.`number` for an hour through a host; returns the response's status.
     pub(crate) fn block(&self, host: usize, number: u8) -> u16 {
         let body = block_body(number);
-        let request = Request { method: "POST", path: "/blocks", key: "", body: &body };
+        let request = Request {
+            method: "POST",
+            path: "/blocks",
+            key: "",
+            body: &body,
+        };
         self.api(host).send(&request).unwrap().status
     }
 
@@ -370,7 +468,9 @@ pub(crate) fn free_address() -> SocketAddr {
     static UNUSED: Mutex<Range<u16>> = Mutex::new(0..0);
     let mut unused = UNUSED.lock().unwrap();
     loop {
-        let mut addresses = unused.by_ref().map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
+        let mut addresses = unused
+            .by_ref()
+            .map(|port| SocketAddr::from((Ipv4Addr::LOCALHOST, port)));
         match addresses.find(|address| TcpListener::bind(address).is_ok()) {
             Some(address) => return address,
             None => *unused = reserve_ports(),
@@ -385,9 +485,13 @@ fn reserve_ports() -> Range<u16> {
     const PORTS: Range<u16> = 20_000..30_000;
     const AT_ONCE: u16 = 50;
     let reserve = |first: &u16| {
-        let name = unix::SocketAddr::from_abstract_name(format!("palisade-test-ports-{first}")).unwrap();
+        let name =
+            unix::SocketAddr::from_abstract_name(format!("palisade-test-ports-{first}")).unwrap();
         UnixDatagram::bind_addr(&name).map(std::mem::forget).is_ok()
     };
-    let first = PORTS.step_by(AT_ONCE.into()).find(reserve).expect("other tests have left some ports");
+    let first = PORTS
+        .step_by(AT_ONCE.into())
+        .find(reserve)
+        .expect("other tests have left some ports");
     first..first + AT_ONCE
 }

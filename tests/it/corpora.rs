@@ -1,7 +1,10 @@
 //! Replays the corpora of `make fuzz-guests` with the ordinary compiler.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they read their inputs")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they read their inputs"
+)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -19,18 +22,39 @@ fn without_count(run: fn(&[u8]), bytes: &[u8]) -> Option<usize> {
 }
 
 const TARGETS: [Target; 7] = [
-    ("agent", |bytes| without_count(engines::fuzzing::agent, bytes)),
-    ("calls", |bytes| Some(calls::fuzzing::packets(bytes).iter().filter_map(|call| call.mos).count())),
+    ("agent", |bytes| {
+        without_count(engines::fuzzing::agent, bytes)
+    }),
+    ("calls", |bytes| {
+        Some(
+            calls::fuzzing::packets(bytes)
+                .iter()
+                .filter_map(|call| call.mos)
+                .count(),
+        )
+    }),
     ("download", |bytes| without_count(download::run, bytes)),
-    ("export", |bytes| without_count(engines::fuzzing::export, bytes)),
-    ("manifest", |bytes| Some(projections::plan::fuzzing::manifest(bytes))),
+    ("export", |bytes| {
+        without_count(engines::fuzzing::export, bytes)
+    }),
+    ("manifest", |bytes| {
+        Some(projections::plan::fuzzing::manifest(bytes))
+    }),
     ("ova", |bytes| without_count(engines::fuzzing::ova, bytes)),
-    ("site", |bytes| Some(projections::plan::fuzzing::site(bytes))),
+    ("site", |bytes| {
+        Some(projections::plan::fuzzing::site(bytes))
+    }),
 ];
 
 fn files(folder: &str) -> Vec<PathBuf> {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz").join(folder);
-    let mut files = Vec::from_iter(fs::read_dir(folder).unwrap().map(|file| file.unwrap().path()));
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("fuzz")
+        .join(folder);
+    let mut files = Vec::from_iter(
+        fs::read_dir(folder)
+            .unwrap()
+            .map(|file| file.unwrap().path()),
+    );
     files.sort();
     files
 }
@@ -43,8 +67,11 @@ fn what_guests_and_customers_send_is_read_whole_and_cut() {
         TARGETS.map(|(name, _)| name)
     );
     for (name, run) in TARGETS {
-        let inputs =
-            Vec::from_iter(files(&format!("corpus/{name}")).iter().map(|file| fs::read(file).unwrap()));
+        let inputs = Vec::from_iter(
+            files(&format!("corpus/{name}"))
+                .iter()
+                .map(|file| fs::read(file).unwrap()),
+        );
         assert!(inputs.len() >= 3, "{name} has {} inputs", inputs.len());
         let taken = inputs.iter().map(|bytes| run(bytes)).max().flatten();
         assert_ne!(taken, Some(0), "no input of {name} gets through the rules");

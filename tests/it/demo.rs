@@ -28,14 +28,21 @@ fn the_kernels_of_three_hosts_drop_only_the_attackers() {
     for attacker in ["10.77.0.66", "10.77.0.67"] {
         demo.wait_for_blocked(attacker, 3);
     }
-    demo.wait_for("every kernel has dropped packets", |demo| (1..=3).all(|host| demo.dropped(host) > 0));
+    demo.wait_for("every kernel has dropped packets", |demo| {
+        (1..=3).all(|host| demo.dropped(host) > 0)
+    });
     demo.signal("-INT");
     let ended = demo.wait_for_exit();
     assert!(ended.success(), "{ended}");
     let lines = demo.end();
-    let starts: Vec<usize> =
-        (0..lines.len()).filter(|at| lines[*at].ends_with(": nft list ruleset")).collect();
-    assert_eq!(starts.len(), 3, "the demo prints the kernel rules of each host");
+    let starts: Vec<usize> = (0..lines.len())
+        .filter(|at| lines[*at].ends_with(": nft list ruleset"))
+        .collect();
+    assert_eq!(
+        starts.len(),
+        3,
+        "the demo prints the kernel rules of each host"
+    );
     for (number, start) in starts.iter().enumerate() {
         let end = starts.get(number + 1).copied().unwrap_or(lines.len());
         check_kernel(&lines[*start..end]);
@@ -45,18 +52,30 @@ fn the_kernels_of_three_hosts_drop_only_the_attackers() {
 /// Checks what the demo prints about one host's kernel.
 fn check_kernel(lines: &[String]) {
     let of_set = |name: &str| -> Vec<&str> {
-        lines.iter().filter_map(|line| line.trim().strip_prefix(name)?.strip_prefix(": ")).collect()
+        lines
+            .iter()
+            .filter_map(|line| line.trim().strip_prefix(name)?.strip_prefix(": "))
+            .collect()
     };
     let blocked = of_set("blocked4").join(" ");
     for attacker in ["10.77.0.66", "10.77.0.67"] {
-        assert!(blocked.split([' ', ',']).any(|word| word == attacker), "{attacker}: {lines:#?}");
+        assert!(
+            blocked.split([' ', ',']).any(|word| word == attacker),
+            "{attacker}: {lines:#?}"
+        );
     }
-    let by_nftables = lines.iter().filter_map(|line| line.split_once(": dropped packets "));
-    let packets: u64 =
-        by_nftables.map(|(_, rest)| rest.split(' ').next().unwrap().parse::<u64>().unwrap()).sum();
+    let by_nftables = lines
+        .iter()
+        .filter_map(|line| line.split_once(": dropped packets "));
+    let packets: u64 = by_nftables
+        .map(|(_, rest)| rest.split(' ').next().unwrap().parse::<u64>().unwrap())
+        .sum();
     let early: u64 = lines.iter().map(|line| dropped_early(line)).sum();
     assert!(packets + early > 0, "{lines:#?}");
-    assert!(!lines.iter().any(|line| line.contains("10.77.0.50")), "the office is blocked: {lines:#?}");
+    assert!(
+        !lines.iter().any(|line| line.contains("10.77.0.50")),
+        "the office is blocked: {lines:#?}"
+    );
 }
 
 #[test]
@@ -67,15 +86,24 @@ fn without_privileges_the_demo_only_watches() {
     demo.wait_for_line("one-time password");
     // The registrars record traffic of 127.77.0.* with these addresses.
     for attacker in ["198.51.100.66", "198.51.100.67"] {
-        demo.wait_for("an attacker is blocked", |demo| demo.blocks(1).contains(attacker));
+        demo.wait_for("an attacker is blocked", |demo| {
+            demo.blocks(1).contains(attacker)
+        });
     }
     for host in 1..=3 {
-        demo.wait_for("every host lists the attacker", |demo| demo.blocks(host).contains("198.51.100.66"));
-        assert!(!demo.blocks(host).contains("198.51.100.50"), "the office is blocked");
+        demo.wait_for("every host lists the attacker", |demo| {
+            demo.blocks(host).contains("198.51.100.66")
+        });
+        assert!(
+            !demo.blocks(host).contains("198.51.100.50"),
+            "the office is blocked"
+        );
     }
     let blocks = demo.blocks(1);
     assert!(
-        blocks.lines().any(|line| line.starts_with("198.51.100.66") && line.contains(" NL ")),
+        blocks
+            .lines()
+            .any(|line| line.starts_with("198.51.100.66") && line.contains(" NL ")),
         "{blocks}"
     );
 
@@ -88,7 +116,9 @@ fn without_privileges_the_demo_only_watches() {
         .args((1..=64).map(|last| format!("203.0.113.{last}")))
         .arg("--config")
         .arg(configuration);
-    demo.wait_for("the others accept a change", |_| deny.output().unwrap().status.success());
+    demo.wait_for("the others accept a change", |_| {
+        deny.output().unwrap().status.success()
+    });
     assert!(demo.wait_for_line("203.0.113.").ends_with(", and more"));
     demo.signal("-INT");
     let ended = demo.wait_for_exit();
@@ -113,9 +143,11 @@ fn a_demo_cleans_up_whenever_it_receives_a_signal() {
         &[&["--unprivileged"]]
     };
     for words in privileges {
-        for (signal, line) in
-            [("-TERM", "three hosts"), ("-INT", "one-time password"), ("-TERM", "blocked: ")]
-        {
+        for (signal, line) in [
+            ("-TERM", "three hosts"),
+            ("-INT", "one-time password"),
+            ("-TERM", "blocked: "),
+        ] {
             let mut demo = Demo::start(words);
             demo.wait_for_line(line);
             demo.signal(signal);
@@ -128,28 +160,46 @@ fn a_demo_cleans_up_whenever_it_receives_a_signal() {
 
 #[test]
 fn after_a_death_in_the_demo_the_phones_ring_again_and_the_attackers_stay_out() {
-    if !may_make_namespaces("after_a_death_in_the_demo_the_phones_ring_again_and_the_attackers_stay_out") {
+    if !may_make_namespaces(
+        "after_a_death_in_the_demo_the_phones_ring_again_and_the_attackers_stay_out",
+    ) {
         return;
     }
     let mut demo = Demo::start(&["--outage-after", "1h"]);
-    wait_for(3, "the first copy", || demo.lines().iter().any(|line| line.contains("would fail over")));
+    wait_for(3, "the first copy", || {
+        demo.lines()
+            .iter()
+            .any(|line| line.contains("would fail over"))
+    });
     demo.wait_for_line("city-bank-pbx is running on host3, all 20 phones are registered");
     demo.wait_for_blocked("10.77.0.66", 3);
     // The demo does not kill a host while the cluster is not ready for that.
     demo.wait_for("Enter kills a host", |demo| {
         writeln!(demo.process.stdin.as_ref().unwrap()).unwrap();
-        demo.lines().iter().any(|line| line.contains("host3 is dead"))
+        demo.lines()
+            .iter()
+            .any(|line| line.contains("host3 is dead"))
     });
     demo.wait_for_line("at Park Hotel sounds bad");
-    wait_for(2, "a ring", || demo.lines().iter().any(|line| line.contains("City Bank ring again")));
+    wait_for(2, "a ring", || {
+        demo.lines()
+            .iter()
+            .any(|line| line.contains("City Bank ring again"))
+    });
     let new_host = |demo: &Demo| {
         let printed = demo.lines().concat();
-        (1..=2).find(|host| printed.contains(&format!("city-bank-pbx is running on host{host}, all 20")))
+        (1..=2).find(|host| {
+            printed.contains(&format!("city-bank-pbx is running on host{host}, all 20"))
+        })
     };
-    demo.wait_for("all phones are at another host", |demo| new_host(demo).is_some());
+    demo.wait_for("all phones are at another host", |demo| {
+        new_host(demo).is_some()
+    });
     let host = new_host(&demo).unwrap();
     let before = demo.dropped(host);
-    wait_until("the new host drops the attackers", || before < demo.dropped(host));
+    wait_until("the new host drops the attackers", || {
+        before < demo.dropped(host)
+    });
     demo.signal("-TERM");
     assert!(demo.wait_for_exit().success());
     let is_office = |line: &String| line.contains("blocked: ") && line.contains("10.77.0.5");
@@ -169,13 +219,24 @@ impl Demo {
     pub(crate) fn start(words: &[&str]) -> Self {
         let console = free_address();
         let mut command = Command::new(binary());
-        command.arg("demo").args(words).args(["--console", &console.to_string()]);
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+        command
+            .arg("demo")
+            .args(words)
+            .args(["--console", &console.to_string()]);
+        command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped());
         let mut process = command.spawn().unwrap();
         let printed = Arc::default();
         keep_lines(process.stdout.take().unwrap(), &printed);
         keep_lines(process.stderr.take().unwrap(), &printed);
-        Self { process, console, printed, is_running: true }
+        Self {
+            process,
+            console,
+            printed,
+            is_running: true,
+        }
     }
 
     /// The URL of the console.
@@ -209,41 +270,67 @@ impl Demo {
         wait_until(what, || {
             let is_reached = reached(self);
             let ended = self.process.try_wait().unwrap();
-            assert!(is_reached || ended.is_none(), "the demo ended before {what}: {ended:?}");
+            assert!(
+                is_reached || ended.is_none(),
+                "the demo ended before {what}: {ended:?}"
+            );
             is_reached
         });
     }
 
     /// The output of `palisade blocks` on a host.
     fn blocks(&self, host: u8) -> String {
-        let configuration = self.folder().join(format!("cluster/host{host}/palisade.toml"));
-        output_of(Command::new(binary()).args(["blocks", "--config"]).arg(configuration))
+        let configuration = self
+            .folder()
+            .join(format!("cluster/host{host}/palisade.toml"));
+        output_of(
+            Command::new(binary())
+                .args(["blocks", "--config"])
+                .arg(configuration),
+        )
     }
 
     /// Packets that the kernel of a host has dropped.
     fn dropped(&self, host: u8) -> u64 {
         let data = self.folder().join(format!("cluster/host{host}/data"));
         let api = ApiClient::new(
-            config::load(&data.with_file_name("palisade.toml")).unwrap().console.listen,
+            config::load(&data.with_file_name("palisade.toml"))
+                .unwrap()
+                .console
+                .listen,
             &data,
         );
-        let network =
-            File::open(format!("/run/netns/palisade-demo-{}-host{host}", self.process.id())).unwrap();
+        let network = File::open(format!(
+            "/run/netns/palisade-demo-{}-host{host}",
+            self.process.id()
+        ))
+        .unwrap();
         let look = move || {
             rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
-            (api.get("/cluster").unwrap(), output_of(Command::new("/usr/sbin/nft").args(["list", "ruleset"])))
+            (
+                api.get("/cluster").unwrap(),
+                output_of(Command::new("/usr/sbin/nft").args(["list", "ruleset"])),
+            )
         };
         let (status, rules) = thread::spawn(look).join().unwrap();
-        let said = status["hosts"][usize::from(host - 1)]["firewall"]["reason"].as_str().unwrap();
+        let said = status["hosts"][usize::from(host - 1)]["firewall"]["reason"]
+            .as_str()
+            .unwrap();
         dropped_early(said) + dropped_by_rules(&rules)
     }
 
     fn kill_host(&self, host: u8) {
         let parent = self.process.id().to_string();
-        let children =
-            output_of(Command::new("/usr/bin/ps").args(["-ww", "-o", "pid,args", "--ppid", &parent]));
-        let is_it = |line: &&str| line.contains(" serve ") && line.contains(&format!("/host{host}/"));
-        let pid = children.lines().find(is_it).and_then(|line| line.split_whitespace().next()).unwrap();
+        let children = output_of(
+            Command::new("/usr/bin/ps").args(["-ww", "-o", "pid,args", "--ppid", &parent]),
+        );
+        let is_it =
+            |line: &&str| line.contains(" serve ") && line.contains(&format!("/host{host}/"));
+        let pid = children
+            .lines()
+            .find(is_it)
+            .and_then(|line| line.split_whitespace().next())
+            .unwrap();
         output_of(Command::new("/usr/bin/kill").args(["-KILL", pid]));
     }
 
@@ -266,13 +353,23 @@ impl Demo {
         assert!(!self.is_running);
         let prefix = format!("palisade-demo-{}", self.process.id());
         // The id of another process may begin with the same digits.
-        let names_it = |text: &str| text.split(&prefix).skip(1).any(|rest| !rest.starts_with(char::is_numeric));
-        assert!(!self.folder().exists(), "{} is still there", self.folder().display());
+        let names_it = |text: &str| {
+            text.split(&prefix)
+                .skip(1)
+                .any(|rest| !rest.starts_with(char::is_numeric))
+        };
+        assert!(
+            !self.folder().exists(),
+            "{} is still there",
+            self.folder().display()
+        );
         let namespaces = output_of(Command::new("/usr/sbin/ip").args(["netns", "list"]));
         assert!(!names_it(&namespaces), "{namespaces}");
         let processes = output_of(Command::new("/usr/bin/ps").args(["-eo", "args"]));
         assert!(!names_it(&processes), "{processes}");
-        wait_until("both outputs are read to their end", || Arc::strong_count(&self.printed) == 1);
+        wait_until("both outputs are read to their end", || {
+            Arc::strong_count(&self.printed) == 1
+        });
         self.lines()
     }
 

@@ -38,11 +38,23 @@ fn the_sensors_report_the_attackers_and_not_the_office() {
     attacks.dedup_by_key(|attack| (attack.source, attack.rule));
     let reported: Vec<_> = attacks
         .iter()
-        .map(|attack| (attack.source.to_string(), attack.rule, attack.evidence, attack.sanction))
+        .map(|attack| {
+            (
+                attack.source.to_string(),
+                attack.rule,
+                attack.evidence,
+                attack.sanction,
+            )
+        })
         .collect();
     let bad = (Rule::BadRegistrations, Evidence::Proven, Sanction::Block);
-    let agent = (Rule::BlockedUserAgent, Evidence::Unproven, Sanction::SoftBlock);
-    let verdict = |source: &str, (rule, evidence, sanction)| (source.to_owned(), rule, evidence, sanction);
+    let agent = (
+        Rule::BlockedUserAgent,
+        Evidence::Unproven,
+        Sanction::SoftBlock,
+    );
+    let verdict =
+        |source: &str, (rule, evidence, sanction)| (source.to_owned(), rule, evidence, sanction);
     let expected = [
         verdict("203.0.113.66", bad),
         verdict("203.0.113.67", bad),
@@ -50,7 +62,11 @@ fn the_sensors_report_the_attackers_and_not_the_office() {
         verdict("203.0.113.68", agent),
     ];
     assert_eq!(reported, expected);
-    assert!(attacks.iter().all(|attack| attack.victim.to_string() == "198.51.100.10"));
+    assert!(
+        attacks
+            .iter()
+            .all(|attack| attack.victim.to_string() == "198.51.100.10")
+    );
     assert_eq!(attacks[0].count, 10);
 }
 
@@ -61,8 +77,11 @@ fn record_a_day(file: &Path) {
     for (real, recorded) in RECORDED {
         map = map.address(real.parse().unwrap(), recorded.parse().unwrap());
     }
-    let tap =
-        Tap::open(map.endpoint(address, "198.51.100.10:5060".parse().unwrap()), &[file.to_owned()]).unwrap();
+    let tap = Tap::open(
+        map.endpoint(address, "198.51.100.10:5060".parse().unwrap()),
+        &[file.to_owned()],
+    )
+    .unwrap();
     let registrar = Registrar::start_at(address, with_accounts(100), Some(tap.clone()));
 
     let office = Office::open(OfficeOptions {
@@ -70,24 +89,46 @@ fn record_a_day(file: &Path) {
         interval: Duration::from_millis(300),
         ..office_at(address, 100)
     });
-    wait_until("every phone has registered twice", || office.stats().sum.successes >= 200);
+    wait_until("every phone has registered twice", || {
+        office.stats().sum.successes >= 200
+    });
     // On a busy machine the phones fill the registrar's socket, which would drop the attacks.
     assert_eq!(office.close().sum.refusals, 0);
     let mut words: Vec<String> = (0..12).map(|number| format!("secret{number}")).collect();
     words.push(password_of("1001"));
-    // A busy machine answers some requests after the attackers stopped waiting; the tap has them all.
-    for (source, manner) in [("127.0.0.66:0", Tool::Fpbx), ("127.0.0.67:0", Tool::Svcrack)] {
+    // A busy machine answers some requests after the attackers stopped waiting; the tap has them
+    // all.
+    for (source, manner) in [
+        ("127.0.0.66:0", Tool::Fpbx),
+        ("127.0.0.67:0", Tool::Svcrack),
+    ] {
         let options = guessing(address, manner, words.clone());
-        guess::run(&GuessOptions { attack: from(source), ..options }, &Stop::new()).unwrap();
+        guess::run(
+            &GuessOptions {
+                attack: from(source),
+                ..options
+            },
+            &Stop::new(),
+        )
+        .unwrap();
     }
-    let scanned = ScanOptions { attack: from("127.0.0.68:0"), targets: vec![address], rounds: 2 };
-    wait_until("the registrar has read it all", || scan::run(&scanned, &Stop::new()).unwrap().answered > 0);
+    let scanned = ScanOptions {
+        attack: from("127.0.0.68:0"),
+        targets: vec![address],
+        rounds: 2,
+    };
+    wait_until("the registrar has read it all", || {
+        scan::run(&scanned, &Stop::new()).unwrap().answered > 0
+    });
     registrar.end();
     assert_eq!(tap.dropped(), 0);
 }
 
 fn from(source: &str) -> AttackOptions {
-    AttackOptions { source: source.parse::<SocketAddr>().unwrap(), ..attack() }
+    AttackOptions {
+        source: source.parse::<SocketAddr>().unwrap(),
+        ..attack()
+    }
 }
 
 /// The attacks that the engine detects in a capture.
@@ -99,7 +140,14 @@ fn sense(file: &Path) -> Vec<AttackObserved> {
         engine.frame(&frame.unwrap(), &mut findings);
     }
     let statistics = engine.statistics();
-    assert_eq!((statistics.malformed, statistics.unreadable, statistics.not_sip), (0, 0, 0));
+    assert_eq!(
+        (
+            statistics.malformed,
+            statistics.unreadable,
+            statistics.not_sip
+        ),
+        (0, 0, 0)
+    );
     findings
         .into_iter()
         .filter_map(|finding| match finding {

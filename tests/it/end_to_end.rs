@@ -2,7 +2,10 @@
 //! kernel drops them.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs"
+)]
 
 use std::fs::OpenOptions;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
@@ -30,18 +33,30 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
     if !may_make_namespaces(TEST) || !Kamailio::is_installed(TEST) {
         return;
     }
-    let Some(tools) = Sipvicious::find(TEST) else { return };
+    let Some(tools) = Sipvicious::find(TEST) else {
+        return;
+    };
     let cluster = WireCluster::start();
-    let _registrars = DemoNamespace::HOSTS.map(|place| Kamailio::start(&cluster.network, place, Policy::Challenge));
+    let _registrars = DemoNamespace::HOSTS
+        .map(|place| Kamailio::start(&cluster.network, place, Policy::Challenge));
     let attacker = IpAddr::from(DemoNamespace::Attacker.ipv4().unwrap());
     let victim = IpAddr::from(DemoNamespace::Host1.ipv4().unwrap());
 
     let words: Vec<String> = (0..2_000).map(|number| format!("word{number}")).collect();
     let cracked = tools.svcrack(&cluster.network, victim, "1002", &words);
-    assert!(!cracked.text.contains("Kx7-"), "the password is not found: {}", cracked.text);
+    assert!(
+        !cracked.text.contains("Kx7-"),
+        "the password is not found: {}",
+        cracked.text
+    );
     for place in DemoNamespace::HOSTS {
-        wait_until("the kernel of every host holds the attacker", || cluster.kernel_holds(place, attacker));
-        let block = cluster.blocks(place).into_iter().find(|block| block["address"] == attacker.to_string());
+        wait_until("the kernel of every host holds the attacker", || {
+            cluster.kernel_holds(place, attacker)
+        });
+        let block = cluster
+            .blocks(place)
+            .into_iter()
+            .find(|block| block["address"] == attacker.to_string());
         let block = block.unwrap_or_else(|| panic!("{place} does not list {attacker}"));
         assert_eq!(
             (&block["type"], &block["known_user_agent"]),
@@ -49,7 +64,9 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
             "{block}"
         );
     }
-    wait_until("the kernel has dropped the rest of the word list", || cluster.dropped(DemoNamespace::Host1) > 0);
+    wait_until("the kernel has dropped the rest of the word list", || {
+        cluster.dropped(DemoNamespace::Host1) > 0
+    });
     let before = DemoNamespace::HOSTS.map(|place| cluster.dropped(place));
 
     // The other tools and the other hosts: packets are dropped before a registrar receives them.
@@ -58,8 +75,13 @@ fn sipvicious_is_dropped_by_the_kernels_of_all_hosts() {
     let enumerated = tools.svwar(&cluster.network, victim, "1000-1012", Force::GoOn);
     assert!(!enumerated.text.contains("1002"), "{}", enumerated.text);
     for (place, before) in DemoNamespace::HOSTS.into_iter().zip(before) {
-        wait_until("the counter of every host rises", || before < cluster.dropped(place));
-        println!("{place}: {} packets of SIPVicious dropped", cluster.dropped(place));
+        wait_until("the counter of every host rises", || {
+            before < cluster.dropped(place)
+        });
+        println!(
+            "{place}: {} packets of SIPVicious dropped",
+            cluster.dropped(place)
+        );
     }
 }
 
@@ -76,8 +98,11 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
     let cluster = WireCluster::start();
     let attacker = IpAddr::from(DemoNamespace::Attacker.ipv4().unwrap());
     let target = SocketAddr::new(DemoNamespace::Host1.ipv4().unwrap().into(), 5060);
-    let start = move || crate::traffic::Registrar::start_at(target, crate::traffic::with_accounts(1), None);
-    let _registrar = thread_in(&cluster.network, DemoNamespace::Host1, start).join().unwrap();
+    let start =
+        move || crate::traffic::Registrar::start_at(target, crate::traffic::with_accounts(1), None);
+    let _registrar = thread_in(&cluster.network, DemoNamespace::Host1, start)
+        .join()
+        .unwrap();
     let wave = || {
         let before = verdicts_on_guesses(&cluster);
         let words = (0..WAVE).map(|number| format!("secret{number}")).collect();
@@ -89,11 +114,16 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
             },
             ..guessing(target, Tool::Fpbx, words)
         };
-        let guesses =
-            thread_in(&cluster.network, DemoNamespace::Attacker, move || guess::run(&options, &Stop::new()).unwrap());
+        let guesses = thread_in(&cluster.network, DemoNamespace::Attacker, move || {
+            guess::run(&options, &Stop::new()).unwrap()
+        });
         let rejected = guesses.join().unwrap().rejected;
-        wait_until("the sensor has a new verdict", || before < verdicts_on_guesses(&cluster));
-        wait_until("the guesser is blocked", || !cluster.blocks(DemoNamespace::Host1).is_empty());
+        wait_until("the sensor has a new verdict", || {
+            before < verdicts_on_guesses(&cluster)
+        });
+        wait_until("the guesser is blocked", || {
+            !cluster.blocks(DemoNamespace::Host1).is_empty()
+        });
         rejected
     };
     let first = wave();
@@ -101,11 +131,17 @@ fn an_unblocked_guesser_gets_no_more_tries_than_a_new_one() {
     for _ in 0..2 {
         output_of(&mut cluster.palisade(DemoNamespace::Host2, &["unblock", &attacker.to_string()]));
         wait_until("the guesser is unblocked", || {
-            DemoNamespace::HOSTS.into_iter().all(|place| !cluster.kernel_holds(place, attacker))
+            DemoNamespace::HOSTS
+                .into_iter()
+                .all(|place| !cluster.kernel_holds(place, attacker))
         });
         let again = wave();
         println!("{first} guesses at first, {again} after the unblock");
-        assert_eq!(cluster.blocks(DemoNamespace::Host1)[0]["user_agent"], agent, "the new block names the tool, too");
+        assert_eq!(
+            cluster.blocks(DemoNamespace::Host1)[0]["user_agent"],
+            agent,
+            "the new block names the tool, too"
+        );
     }
 }
 
@@ -125,27 +161,41 @@ fn after_a_reboot_blocks_are_restored_before_the_sensor_starts() {
     let address = |number: u16| Ipv4Addr::from_bits(0x1400_0000 + u32::from(number)).to_string();
     let block = move || {
         for first in (0..BLOCKS).step_by(usize::from(BATCH)) {
-            let items =
-                (first..first + BATCH).map(|number| json!({ "address": address(number), "seconds": 3_600 }));
+            let items = (first..first + BATCH)
+                .map(|number| json!({ "address": address(number), "seconds": 3_600 }));
             let body = json!({ "items": items.collect::<Vec<_>>() });
-            let request =
-                Request { method: "POST", path: "/blocks/batch", key: &first.to_string(), body: &body };
+            let request = Request {
+                method: "POST",
+                path: "/blocks/batch",
+                key: &first.to_string(),
+                body: &body,
+            };
             let answer = client.send(&request).unwrap();
             assert_eq!(answer.status, 201, "{}", answer.body);
         }
     };
-    thread_in(&cluster.network, DemoNamespace::Host1, block).join().unwrap();
+    thread_in(&cluster.network, DemoNamespace::Host1, block)
+        .join()
+        .unwrap();
     let held = |cluster: &WireCluster| cluster.rules(DemoNamespace::Host1).matches("20.0.").count();
-    wait_until("the kernel holds all of them", || held(&cluster) == usize::from(BLOCKS));
+    wait_until("the kernel holds all of them", || {
+        held(&cluster) == usize::from(BLOCKS)
+    });
 
     // The sensor reads from a pipe. Opening its other end blocks until the sensor has started.
     let folder = Scratch::new("reboot");
     let pipe = folder.path().join("packets");
     output_of(Command::new("/usr/bin/mkfifo").arg(&pipe));
     let playback = format!("[sensor]\nplayback = {:?}", pipe.display().to_string());
-    cluster.reboot(DemoNamespace::Host1, |text| text.replace("[sensor]\ndevices = [\"eth0\"]", &playback));
+    cluster.reboot(DemoNamespace::Host1, |text| {
+        text.replace("[sensor]\ndevices = [\"eth0\"]", &playback)
+    });
     let _opened = OpenOptions::new().write(true).open(&pipe).unwrap();
-    assert_eq!(held(&cluster), usize::from(BLOCKS), "the sensor has started before the blocks were restored");
+    assert_eq!(
+        held(&cluster),
+        usize::from(BLOCKS),
+        "the sensor has started before the blocks were restored"
+    );
 }
 
 #[test]
@@ -159,10 +209,14 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
     let registrar_at = SocketAddr::new(DemoNamespace::Host1.ipv4().unwrap().into(), 5060);
     // Each phone is asked once a second. With more answers than that, a registrar on a busy machine
     // loses registrations, and the phones are never all registered at once.
-    let accounts =
-        RegistrarOptions { qualify: Some(Duration::from_secs(1)), ..crate::traffic::with_accounts(100) };
+    let accounts = RegistrarOptions {
+        qualify: Some(Duration::from_secs(1)),
+        ..crate::traffic::with_accounts(100)
+    };
     let start = move || crate::traffic::Registrar::start_at(registrar_at, accounts, None);
-    let registrar = thread_in(&cluster.network, DemoNamespace::Host1, start).join().unwrap();
+    let registrar = thread_in(&cluster.network, DemoNamespace::Host1, start)
+        .join()
+        .unwrap();
     let options = OfficeOptions {
         address: office,
         first_port: 0,
@@ -175,7 +229,11 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
         keep_alive: Some(Duration::from_millis(500)),
         spread: Duration::from_millis(500),
     };
-    let phones = thread_in(&cluster.network, DemoNamespace::Office, move || Office::open(options)).join().unwrap();
+    let phones = thread_in(&cluster.network, DemoNamespace::Office, move || {
+        Office::open(options)
+    })
+    .join()
+    .unwrap();
     wait_until("every phone has registered ten times", || {
         let stats = phones.stats();
         stats.registered == 100 && stats.sum.successes >= 1_000
@@ -188,7 +246,9 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
     // a while.
     let is_at_home = || {
         let rules = cluster.rules(DemoNamespace::Host1);
-        rules.split("set ").any(|set| set.starts_with("home4") && set.contains(&office.to_string()))
+        rules
+            .split("set ")
+            .any(|set| set.starts_with("home4") && set.contains(&office.to_string()))
     };
     wait_until("the office is exempt from country blocks", is_at_home);
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["panic-open"]));
@@ -196,5 +256,8 @@ fn an_office_of_a_hundred_phones_is_never_blocked() {
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["panic-open", "--end"]));
     wait_until("the office is exempt again", is_at_home);
     let (served, _) = registrar.end();
-    println!("office: {} registrations, {} challenges, no block", served.registered, served.challenged);
+    println!(
+        "office: {} registrations, {} challenges, no block",
+        served.registered, served.challenged
+    );
 }

@@ -2,7 +2,10 @@
 //! provider asks for a pause.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "a test's server listens and has a thread")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a test's server listens and has a thread"
+)]
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::TcpListener;
@@ -19,12 +22,20 @@ const MODIFIED: &str = "thu, 04 mar 2027 05:06:07 gmt";
 fn a_provider_gets_its_key_and_its_pause() {
     let (port, asked) = provider();
     let mut cluster = Cluster::make(1);
-    let outside =
-        format!("\n[outside]\nallow = [\"127.0.0.1\"]\nfeed_keys = {{ \"127.0.0.1\" = \"{KEY}\" }}\n");
+    let outside = format!(
+        "\n[outside]\nallow = [\"127.0.0.1\"]\nfeed_keys = {{ \"127.0.0.1\" = \"{KEY}\" }}\n"
+    );
     cluster.configure(0, |text| text + &outside);
     cluster.restart(0);
     cluster.wait_until_whole();
-    let times = |part: &str| asked.lock().unwrap().iter().filter(|request| request.contains(part)).count();
+    let times = |part: &str| {
+        asked
+            .lock()
+            .unwrap()
+            .iter()
+            .filter(|request| request.contains(part))
+            .count()
+    };
     let add = |cluster: &Cluster, name: &str, url: String| {
         cluster.says(0, &["feeds", "add", name, &url, "--lasts", "60s"])
     };
@@ -32,22 +43,46 @@ fn a_provider_gets_its_key_and_its_pause() {
         wait_until(part, || cluster.says(0, &["feeds", "list"]).contains(part))
     };
 
-    add(&cluster, "pages", format!("http://127.0.0.1:{port}/api/{{key}}/banned"));
-    add(&cluster, "elsewhere", format!("http://localhost:{port}/other/{{key}}"));
+    add(
+        &cluster,
+        "pages",
+        format!("http://127.0.0.1:{port}/api/{{key}}/banned"),
+    );
+    add(
+        &cluster,
+        "elsewhere",
+        format!("http://localhost:{port}/other/{{key}}"),
+    );
     add(&cluster, "busy", format!("http://127.0.0.1:{port}/busy"));
-    add(&cluster, "tagged", format!("http://127.0.0.1:{port}/tagged"));
+    add(
+        &cluster,
+        "tagged",
+        format!("http://127.0.0.1:{port}/tagged"),
+    );
     shows(&cluster, "12 entries (0 left out)");
     shows(&cluster, "has no key for localhost");
     shows(&cluster, "429 Too Many Requests; it asks to wait until");
-    assert_eq!(cluster.palisade(0, &["feeds", "refresh", "busy"]).status.code(), Some(3));
-    wait_until("the version is sent", || times(&format!("\"one\"\nif-modified-since: {MODIFIED}")) > 0);
+    assert_eq!(
+        cluster
+            .palisade(0, &["feeds", "refresh", "busy"])
+            .status
+            .code(),
+        Some(3)
+    );
+    wait_until("the version is sent", || {
+        times(&format!("\"one\"\nif-modified-since: {MODIFIED}")) > 0
+    });
 
     // The wait is in the log, and a changed subscription does not end it.
     cluster.term(0);
     assert!(!cluster.dump(0).contains(KEY) && !cluster.log(0).contains(KEY));
     cluster.restart(0);
     cluster.wait_until_whole();
-    add(&cluster, "later", format!("http://127.0.0.1:{port}/missing"));
+    add(
+        &cluster,
+        "later",
+        format!("http://127.0.0.1:{port}/missing"),
+    );
     shows(&cluster, "the server says 404");
     add(&cluster, "busy", format!("http://127.0.0.1:{port}/busy"));
     shows(&cluster, "the server was not asked; it asks to wait until");
@@ -62,12 +97,18 @@ fn provider() -> (u16, Arc<Mutex<Vec<String>>>) {
     let requests = Arc::clone(&asked);
     thread::spawn(move || {
         for mut stream in listener.incoming().flatten() {
-            let lines =
-                BufReader::new(&stream).lines().map_while(Result::ok).take_while(|line| !line.is_empty());
+            let lines = BufReader::new(&stream)
+                .lines()
+                .map_while(Result::ok)
+                .take_while(|line| !line.is_empty());
             let request = lines.collect::<Vec<_>>().join("\n").to_lowercase();
             let (head, body) = answer(&request);
             requests.lock().unwrap().push(request);
-            let _sent = write!(stream, "HTTP/1.1 {head}\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+            let _sent = write!(
+                stream,
+                "HTTP/1.1 {head}\r\ncontent-length: {}\r\n\r\n{body}",
+                body.len()
+            );
         }
     });
     (port, asked)
@@ -79,15 +120,25 @@ fn answer(request: &str) -> (String, String) {
         .strip_prefix(&format!("/api/{KEY}/banned"))
         .map(|id| id.trim_matches('/').parse().unwrap_or(0_u8));
     match (path, page) {
-        (_, Some(12)) => ("400 Bad Request".into(), r#"{"ipaddress":["no new bans"],"ID":"none"}"#.into()),
-        (_, Some(id)) => {
-            ("200 OK".into(), format!(r#"{{"ipaddress":["203.0.113.{id}"],"ID":"{}"}}"#, id + 1))
+        (_, Some(12)) => (
+            "400 Bad Request".into(),
+            r#"{"ipaddress":["no new bans"],"ID":"none"}"#.into(),
+        ),
+        (_, Some(id)) => (
+            "200 OK".into(),
+            format!(r#"{{"ipaddress":["203.0.113.{id}"],"ID":"{}"}}"#, id + 1),
+        ),
+        ("/busy", _) => (
+            "429 Too Many Requests\r\nretry-after: 7200".into(),
+            String::new(),
+        ),
+        ("/tagged", _) if request.contains("if-none-match") => {
+            ("304 Not Modified".into(), String::new())
         }
-        ("/busy", _) => ("429 Too Many Requests\r\nretry-after: 7200".into(), String::new()),
-        ("/tagged", _) if request.contains("if-none-match") => ("304 Not Modified".into(), String::new()),
-        ("/tagged", _) => {
-            (format!("200 OK\r\netag: \"one\"\r\nlast-modified: {MODIFIED}"), "198.51.100.7\n".into())
-        }
+        ("/tagged", _) => (
+            format!("200 OK\r\netag: \"one\"\r\nlast-modified: {MODIFIED}"),
+            "198.51.100.7\n".into(),
+        ),
         _ => ("404 Not Found".into(), String::new()),
     }
 }

@@ -1,14 +1,17 @@
 //! Blocklist feeds: from an external server to the kernel of every host.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start threads")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start threads"
+)]
 
 use std::io::{Read, Write};
 use std::net::{IpAddr, TcpListener, UdpSocket};
 use std::sync::{Arc, Mutex};
 use std::thread;
 
-use traffic::namespaces::{Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Namespaces};
 
 use crate::support::{may_make_namespaces, output_of, thread_in, wait_until};
 use crate::wire_cluster::WireCluster;
@@ -26,14 +29,24 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
     let cluster = WireCluster::start_with(|text| text + outside);
     let run = |words: &[&str]| output_of(&mut cluster.palisade(DemoNamespace::Host2, words));
     let addresses = [ATTACKER, CUSTOMER].map(|address| address.parse::<IpAddr>().unwrap());
-    cluster.network.add_addresses(DemoNamespace::Attacker, addresses).unwrap();
+    cluster
+        .network
+        .add_addresses(DemoNamespace::Attacker, addresses)
+        .unwrap();
     let file = Arc::new(Mutex::new(Some(format!(
         "# friends\n{ATTACKER} ; scans\n{CUSTOMER}\n0.0.0.0/0\n::/0\n10.0.0.0/8\n10.77.0.11\n10.77.0.12\n127.0.0.1\n"
     ))));
     publish(&cluster.network, Arc::clone(&file));
 
     run(&["allow", CUSTOMER]);
-    run(&["feeds", "add", "friends", "http://10.77.0.50:8080/list.txt", "--lasts", "60s"]);
+    run(&[
+        "feeds",
+        "add",
+        "friends",
+        "http://10.77.0.50:8080/list.txt",
+        "--lasts",
+        "60s",
+    ]);
     wait_until("every host drops the attacker", || {
         DemoNamespace::HOSTS.iter().all(|place| {
             send(&cluster.network, CUSTOMER, *place);
@@ -47,8 +60,14 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
             send(&cluster.network, CUSTOMER, place);
         }
         send(&cluster.network, ATTACKER, place);
-        wait_until("the attacker's packet is counted", || before < dropped(&cluster, place));
-        assert_eq!(dropped(&cluster, place), before + 1, "{place} drops the customer");
+        wait_until("the attacker's packet is counted", || {
+            before < dropped(&cluster, place)
+        });
+        assert_eq!(
+            dropped(&cluster, place),
+            before + 1,
+            "{place} drops the customer"
+        );
     }
     wait_until("the hosts are still connected", || cluster.is_whole());
     let listed = run(&["feeds", "list"]);
@@ -62,10 +81,14 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
 
     // The server no longer has the file. Its entries stay blocked for their minute, and no longer.
     *file.lock().unwrap() = None;
-    wait_until("the failure is shown", || run(&["feeds", "list"]).contains("the server says 404"));
+    wait_until("the failure is shown", || {
+        run(&["feeds", "list"]).contains("the server says 404")
+    });
     assert!(run(&["feeds", "list"]).contains("valid until"));
     wait_until("every kernel has removed the entries", || {
-        DemoNamespace::HOSTS.iter().all(|place| !cluster.kernel_holds(*place, ATTACKER.parse().unwrap()))
+        DemoNamespace::HOSTS
+            .iter()
+            .all(|place| !cluster.kernel_holds(*place, ATTACKER.parse().unwrap()))
     });
     assert!(run(&["feeds", "list"]).contains("expired at"));
 }
@@ -73,7 +96,9 @@ fn a_poisoned_feed_spares_protected_networks_and_an_old_feed_expires() {
 /// Serves the file from the office; responds with 404 while there is none.
 fn publish(network: &Namespaces, file: Arc<Mutex<Option<String>>>) {
     let listen = || TcpListener::bind("10.77.0.50:8080").unwrap();
-    let listener = thread_in(network, DemoNamespace::Office, listen).join().unwrap();
+    let listener = thread_in(network, DemoNamespace::Office, listen)
+        .join()
+        .unwrap();
     thread::spawn(move || {
         for stream in listener.incoming() {
             let mut stream = stream.unwrap();
@@ -83,7 +108,9 @@ fn publish(network: &Namespaces, file: Arc<Mutex<Option<String>>>) {
                 None => ("404 Not Found", String::new()),
             };
             let length = body.len();
-            let head = format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
+            let head = format!(
+                "HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n"
+            );
             let _sent = stream.write_all((head + &body).as_bytes());
         }
     });
@@ -94,7 +121,10 @@ fn send(network: &Namespaces, source: &str, place: DemoNamespace) {
     let source = source.to_owned();
     let target = place.ipv4().unwrap();
     let sending = thread_in(network, DemoNamespace::Attacker, move || {
-        UdpSocket::bind((source.as_str(), 0)).unwrap().send_to(b"\r\n\r\n", (target, 5060)).unwrap();
+        UdpSocket::bind((source.as_str(), 0))
+            .unwrap()
+            .send_to(b"\r\n\r\n", (target, 5060))
+            .unwrap();
     });
     sending.join().unwrap();
 }

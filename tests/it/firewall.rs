@@ -6,13 +6,13 @@
     reason = "tests are shells: they start programs and read the environment"
 )]
 
+mod customers;
 mod exempt;
 mod fast_path;
 mod feeds;
 mod flows;
 mod frames;
 mod guests;
-mod customers;
 mod scopes;
 mod short_lived;
 mod world;
@@ -24,8 +24,8 @@ use std::sync::LazyLock;
 use std::time::{Duration, Instant};
 
 use actuators::firewall::{
-    Change, Desired, Enforcement, Firewall, FirewallError, Layout, Notices, Refusal, TableName, TableState,
-    WatchReason,
+    Change, Desired, Enforcement, Firewall, FirewallError, Layout, Notices, Refusal, TableName,
+    TableState, WatchReason,
 };
 use ipnet::IpNet;
 use log_format::event::PortRange;
@@ -49,15 +49,24 @@ fn ip(text: &str) -> IpAddr {
 }
 
 fn block(address: &str) -> Change {
-    Change::Block { address: ip(address), lasts: HOUR }
+    Change::Block {
+        address: ip(address),
+        lasts: HOUR,
+    }
 }
 
 fn soft_block(address: &str) -> Change {
-    Change::SoftBlock { address: ip(address), lasts: HOUR }
+    Change::SoftBlock {
+        address: ip(address),
+        lasts: HOUR,
+    }
 }
 
 fn provisional(address: &str) -> Change {
-    Change::Provisional { address: ip(address), lasts: Duration::from_secs(60) }
+    Change::Provisional {
+        address: ip(address),
+        lasts: Duration::from_secs(60),
+    }
 }
 
 fn deny(net: &str) -> Change {
@@ -69,7 +78,9 @@ fn allow(net: &str) -> Change {
 }
 
 fn unblock(address: &str) -> Change {
-    Change::Unblock { address: ip(address) }
+    Change::Unblock {
+        address: ip(address),
+    }
 }
 
 fn until(addresses: &[&str], end: Timestamp) -> BTreeMap<IpAddr, Timestamp> {
@@ -101,7 +112,9 @@ fn check_blocks(layout: Layout, world: &mut World) {
             world.is_dropped(&mut firewall, source, port, &format!("blocked{family}"));
         }
         world.passes(other, 5060);
-        firewall.apply(&[unblock(source), provisional(source)], NOW).unwrap();
+        firewall
+            .apply(&[unblock(source), provisional(source)], NOW)
+            .unwrap();
         world.is_dropped(&mut firewall, source, 5090, &format!("provisional{family}"));
         firewall.apply(&[unblock(source)], NOW).unwrap();
         world.passes(source, 5060);
@@ -133,7 +146,9 @@ fn a_soft_block_closes_only_the_sip_ports() {
         world.connect_peer(TEST);
         let mut firewall = open();
         assert!(world.refuses_connection(5060));
-        firewall.apply(&[soft_block("10.77.0.2"), soft_block("fd77::2")], NOW).unwrap();
+        firewall
+            .apply(&[soft_block("10.77.0.2"), soft_block("fd77::2")], NOW)
+            .unwrap();
         for port in [5060, 5061] {
             world.is_dropped(&mut firewall, "10.77.0.2", port, "soft4");
             world.is_dropped(&mut firewall, "fd77::2", port, "soft6");
@@ -157,13 +172,30 @@ fn the_more_specific_list_entry_overrides_every_block() {
         world.connect_peer(TEST);
         let mut firewall = open();
         firewall
-            .apply(&[block("10.77.0.2"), deny("10.77.0.0/16"), deny("fd77::/64"), allow("fd77::2/127")], NOW)
+            .apply(
+                &[
+                    block("10.77.0.2"),
+                    deny("10.77.0.0/16"),
+                    deny("fd77::/64"),
+                    allow("fd77::2/127"),
+                ],
+                NOW,
+            )
             .unwrap();
         world.is_dropped(&mut firewall, "10.77.1.2", 5060, "denied_nets4");
         world.is_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
         world.is_dropped(&mut firewall, "fd77::4", 5060, "denied_nets6");
         world.passes("fd77::3", 5060);
-        firewall.apply(&[allow("10.77.0.0/24"), deny("10.77.0.3/32"), deny("fd77::3/128")], NOW).unwrap();
+        firewall
+            .apply(
+                &[
+                    allow("10.77.0.0/24"),
+                    deny("10.77.0.3/32"),
+                    deny("fd77::3/128"),
+                ],
+                NOW,
+            )
+            .unwrap();
         world.passes("10.77.0.2", 5060);
         world.passes("fd77::2", 5060);
         world.is_dropped(&mut firewall, "10.77.0.3", 5060, "denied4");
@@ -171,7 +203,9 @@ fn the_more_specific_list_entry_overrides_every_block() {
         world.is_dropped(&mut firewall, "10.77.1.2", 5060, "denied_nets4");
         let back = Change::Disallow("10.77.0.0/24".parse().unwrap());
         let forgiven = Change::Undeny("10.77.0.0/16".parse().unwrap());
-        firewall.apply(&[back, forgiven, unblock("10.77.0.3")], NOW).unwrap();
+        firewall
+            .apply(&[back, forgiven, unblock("10.77.0.3")], NOW)
+            .unwrap();
         world.passes("10.77.1.2", 5060);
         world.passes("10.77.0.3", 5060);
         world.is_dropped(&mut firewall, "10.77.0.2", 5060, "blocked4");
@@ -195,7 +229,12 @@ fn exempt_addresses_stay_out_of_the_block_sets() {
         let changes = ["127.0.0.1", "::1", "fe80::7", "10.77.0.3", "10.77.0.4"].map(block);
         let applied = firewall.apply(&changes, NOW).unwrap();
         assert_eq!(applied.added, 0);
-        assert!(applied.refused.iter().all(|refused| refused.cause == Refusal::Allowed));
+        assert!(
+            applied
+                .refused
+                .iter()
+                .all(|refused| refused.cause == Refusal::Allowed)
+        );
         assert_eq!(applied.refused.len(), changes.len());
         assert!(firewall.converge(&desired, NOW).unwrap().is_none());
     });
@@ -206,16 +245,29 @@ fn a_soft_block_closes_up_to_64_port_ranges() {
     const TEST: &str = "firewall::a_soft_block_closes_up_to_64_port_ranges";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let range = |at: u16| PortRange { first: 20_000 + 10 * at, last: 20_005 + 10 * at };
+        let range = |at: u16| PortRange {
+            first: 20_000 + 10 * at,
+            last: 20_005 + 10 * at,
+        };
         let ranges: Vec<PortRange> = (0..64).map(range).collect();
-        let mut firewall = Firewall::open(on_ports(&on_devices(&[WIRE]), &ranges).unwrap()).unwrap();
+        let mut firewall =
+            Firewall::open(on_ports(&on_devices(&[WIRE]), &ranges).unwrap()).unwrap();
         firewall.converge(&Desired::default(), NOW).unwrap();
         firewall.apply(&[soft_block("10.77.0.2")], NOW).unwrap();
         world.is_dropped(&mut firewall, "10.77.0.2", 20_635, "soft4");
         world.passes("10.77.0.2", 20_636);
         let soft_blocked = until(&["10.77.0.2"], NOW.after(HOUR));
         assert!(
-            firewall.converge(&Desired { soft_blocked, ..Desired::default() }, NOW).unwrap().is_none(),
+            firewall
+                .converge(
+                    &Desired {
+                        soft_blocked,
+                        ..Desired::default()
+                    },
+                    NOW
+                )
+                .unwrap()
+                .is_none(),
             "the kernel's table is recognised as intact"
         );
     });
@@ -227,12 +279,22 @@ fn a_block_expires_in_the_kernel() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        let short = |address| Change::Block { address, lasts: Duration::from_millis(400) };
-        firewall.apply(&[short(ip("10.77.0.2")), short(ip("fd77::2"))], NOW).unwrap();
-        wait_until("both blocks end", || elements("blocked4").is_empty() && elements("blocked6").is_empty());
+        let short = |address| Change::Block {
+            address,
+            lasts: Duration::from_millis(400),
+        };
+        firewall
+            .apply(&[short(ip("10.77.0.2")), short(ip("fd77::2"))], NOW)
+            .unwrap();
+        wait_until("both blocks end", || {
+            elements("blocked4").is_empty() && elements("blocked6").is_empty()
+        });
         world.passes("10.77.0.2", 5060);
         world.passes("fd77::2", 5060);
-        let over = Change::Block { address: ip("10.77.0.3"), lasts: Duration::ZERO };
+        let over = Change::Block {
+            address: ip("10.77.0.3"),
+            lasts: Duration::ZERO,
+        };
         assert_eq!(firewall.apply(&[over], NOW).unwrap().added, 0);
     });
 }
@@ -242,13 +304,18 @@ fn a_second_block_replaces_the_expiry() {
     const TEST: &str = "firewall::a_second_block_replaces_the_expiry";
     isolated(TEST, |_| {
         let mut firewall = open();
-        let lasting = |lasts| Change::Block { address: ip("10.77.0.2"), lasts };
+        let lasting = |lasts| Change::Block {
+            address: ip("10.77.0.2"),
+            lasts,
+        };
         firewall.apply(&[lasting(HOUR)], NOW).unwrap();
         let applied = firewall.apply(&[lasting(HOUR * 4)], NOW).unwrap();
         assert_eq!((applied.added, applied.renewed), (0, 1));
         let listed = nft(&["list", "set", "netdev", "palisade", "blocked4"]);
         assert!(listed.contains("timeout 4h"), "{listed}");
-        firewall.apply(&[lasting(Duration::from_secs(90))], NOW).unwrap();
+        firewall
+            .apply(&[lasting(Duration::from_secs(90))], NOW)
+            .unwrap();
         let listed = nft(&["list", "set", "netdev", "palisade", "blocked4"]);
         assert!(listed.contains("timeout 1m30s"), "{listed}");
     });
@@ -259,14 +326,26 @@ fn unblocking_removes_an_address_from_every_set() {
     const TEST: &str = "firewall::unblocking_removes_an_address_from_every_set";
     isolated(TEST, |_| {
         let mut firewall = open();
-        let all =
-            [block("10.77.0.2"), soft_block("10.77.0.2"), provisional("10.77.0.2"), deny("10.77.0.2/32")];
+        let all = [
+            block("10.77.0.2"),
+            soft_block("10.77.0.2"),
+            provisional("10.77.0.2"),
+            deny("10.77.0.2/32"),
+        ];
         assert_eq!(firewall.apply(&all, NOW).unwrap().added, 4);
-        assert_eq!(firewall.apply(&[unblock("::ffff:10.77.0.2")], NOW).unwrap().removed, 4);
+        assert_eq!(
+            firewall
+                .apply(&[unblock("::ffff:10.77.0.2")], NOW)
+                .unwrap()
+                .removed,
+            4
+        );
         for set in ["blocked4", "soft4", "provisional4", "denied4"] {
             assert!(elements(set).is_empty(), "{set}");
         }
-        let again = firewall.apply(&[unblock("10.77.0.2"), unblock("fd77::9")], NOW).unwrap();
+        let again = firewall
+            .apply(&[unblock("10.77.0.2"), unblock("fd77::9")], NOW)
+            .unwrap();
         assert_eq!(again.removed, 0);
     });
 }
@@ -276,8 +355,13 @@ fn a_confirmed_block_replaces_the_provisional_one() {
     const TEST: &str = "firewall::a_confirmed_block_replaces_the_provisional_one";
     isolated(TEST, |_| {
         let mut firewall = open();
-        firewall.apply(&[provisional("10.77.0.2"), provisional("10.77.0.3")], NOW).unwrap();
-        let desired = Desired { soft_blocked: until(&["10.77.0.2"], NOW.after(HOUR)), ..Desired::default() };
+        firewall
+            .apply(&[provisional("10.77.0.2"), provisional("10.77.0.3")], NOW)
+            .unwrap();
+        let desired = Desired {
+            soft_blocked: until(&["10.77.0.2"], NOW.after(HOUR)),
+            ..Desired::default()
+        };
         firewall.apply(&[soft_block("10.77.0.2")], NOW).unwrap();
         assert_eq!(
             (elements("soft4"), elements("provisional4")),
@@ -302,7 +386,9 @@ fn everything() -> Desired {
         at_systems: BTreeMap::new(),
         provisional: until(&["10.77.0.4"], NOW.after(Duration::from_secs(60))),
         blocked_nets: BTreeSet::from(["2001:db8:0:1::/64".parse().unwrap()]),
-        denied: ["198.51.100.0/24", "2001:db8::/32", "192.0.2.9/32"].map(|net| net.parse().unwrap()).into(),
+        denied: ["198.51.100.0/24", "2001:db8::/32", "192.0.2.9/32"]
+            .map(|net| net.parse().unwrap())
+            .into(),
         allowed: BTreeSet::from(["192.0.2.0/25".parse().unwrap()]),
         never_block: BTreeSet::from(["10.77.0.1/32".parse().unwrap()]),
         flooded: until(&["10.77.0.1"], NOW.after(HOUR)),
@@ -318,7 +404,10 @@ fn converging_repairs_foreign_changes_to_the_sets() {
         let mut firewall = open();
         let desired = everything();
         let drift = firewall.converge(&desired, now()).unwrap();
-        assert!(drift.added > 0 && drift.removed == 0 && drift.table == TableState::Intact, "{drift:?}");
+        assert!(
+            drift.added > 0 && drift.removed == 0 && drift.table == TableState::Intact,
+            "{drift:?}"
+        );
         assert!(firewall.converge(&desired, now()).unwrap().is_none());
         for disturbance in [
             "flush set netdev palisade blocked4",
@@ -336,7 +425,10 @@ fn converging_repairs_foreign_changes_to_the_sets() {
         ] {
             nft(&disturbance.split_whitespace().collect::<Vec<_>>());
             let drift = firewall.converge(&desired, now()).unwrap();
-            assert!(!drift.is_none() && drift.table == TableState::Intact, "{disturbance}: {drift:?}");
+            assert!(
+                !drift.is_none() && drift.table == TableState::Intact,
+                "{disturbance}: {drift:?}"
+            );
             let again = firewall.converge(&desired, now()).unwrap();
             assert!(again.is_none(), "{disturbance}: {again:?}");
         }
@@ -356,12 +448,21 @@ fn converging_corrects_a_wrong_expiry() {
         desired.blocked.insert(ip("10.77.0.2"), NOW.after(HOUR * 4));
         let drift = firewall.converge(&desired, NOW).unwrap();
         assert_eq!((drift.added, drift.renewed, drift.removed), (0, 1, 0));
-        assert!(firewall.converge(&desired, NOW.after(HOUR)).unwrap().is_none());
+        assert!(
+            firewall
+                .converge(&desired, NOW.after(HOUR))
+                .unwrap()
+                .is_none()
+        );
         // The process restarts an hour later, so the timeouts left in the kernel end an hour too
         // late.
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         let drift = firewall.converge(&desired, NOW.after(HOUR)).unwrap();
-        assert_eq!((drift.added, drift.renewed, drift.removed), (0, 1, 3), "{drift:?}");
+        assert_eq!(
+            (drift.added, drift.renewed, drift.removed),
+            (0, 1, 3),
+            "{drift:?}"
+        );
         assert_eq!(elements("blocked4"), ["10.77.0.2"]);
         assert!(elements("blocked6").is_empty() && elements("soft4").is_empty());
         assert_eq!(elements("provisional4"), ["10.77.0.4"]);
@@ -445,9 +546,22 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
         firewall.converge(&everything(), now()).unwrap();
         world.is_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
         let layout = on_devices(&[WIRE]);
-        let ports = PortRange { first: 5080, last: 5090 };
-        assert_eq!(firewall.relayout(on_ports(&layout, &[ports]).unwrap()).unwrap(), TableState::Rebuilt);
-        assert_eq!(firewall.relayout(on_ports(&layout, &[ports]).unwrap()).unwrap(), TableState::Intact);
+        let ports = PortRange {
+            first: 5080,
+            last: 5090,
+        };
+        assert_eq!(
+            firewall
+                .relayout(on_ports(&layout, &[ports]).unwrap())
+                .unwrap(),
+            TableState::Rebuilt
+        );
+        assert_eq!(
+            firewall
+                .relayout(on_ports(&layout, &[ports]).unwrap())
+                .unwrap(),
+            TableState::Intact
+        );
         assert!(on_ports(&layout, &[]).is_err());
         world.passes("10.77.0.3", 5060);
         world.is_dropped(&mut firewall, "10.77.0.3", 5085, "soft4");
@@ -458,7 +572,10 @@ fn changed_ports_or_devices_keep_elements_and_counters() {
         assert!(firewall.converge(&everything(), now()).unwrap().is_none());
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&["lo", WIRE])).unwrap();
-        assert_eq!(firewall.mode().to_string(), format!("enforcing on lo, {WIRE}"));
+        assert_eq!(
+            firewall.mode().to_string(),
+            format!("enforcing on lo, {WIRE}")
+        );
         world.is_dropped(&mut firewall, "10.77.0.3", 5060, "soft4");
     });
 }
@@ -509,33 +626,64 @@ fn ten_thousand_blocks_are_added_and_renewed() {
     const TEST: &str = "firewall::ten_thousand_blocks_are_added_and_renewed";
     isolated(TEST, |_| {
         let mut firewall = open();
-        let blocks: Vec<Change> =
-            (0..10_000).map(|number| Change::Block { address: numbered(number), lasts: HOUR }).collect();
+        let blocks: Vec<Change> = (0..10_000)
+            .map(|number| Change::Block {
+                address: numbered(number),
+                lasts: HOUR,
+            })
+            .collect();
         let applied = firewall.apply(&blocks, NOW).unwrap();
-        assert_eq!((applied.added, applied.renewed, applied.refused.len()), (10_000, 0, 0));
+        assert_eq!(
+            (applied.added, applied.renewed, applied.refused.len()),
+            (10_000, 0, 0)
+        );
         let again = firewall.apply(&blocks, NOW).unwrap();
-        assert_eq!((again.added, again.renewed, again.refused.len()), (0, 10_000, 0));
+        assert_eq!(
+            (again.added, again.renewed, again.refused.len()),
+            (0, 10_000, 0)
+        );
         let desired = Desired {
-            blocked: (0..10_000).map(|number| (numbered(number), NOW.after(HOUR))).collect(),
+            blocked: (0..10_000)
+                .map(|number| (numbered(number), NOW.after(HOUR)))
+                .collect(),
             ..Desired::default()
         };
         assert!(firewall.converge(&desired, NOW).unwrap().is_none());
-        assert_eq!(firewall.converge(&Desired::default(), NOW).unwrap().removed, 10_000);
+        assert_eq!(
+            firewall.converge(&Desired::default(), NOW).unwrap().removed,
+            10_000
+        );
         assert!(elements("blocked4").is_empty());
     });
 }
 
 #[test]
 fn many_networks_reach_a_table_with_the_longest_name() {
-    isolated("firewall::many_networks_reach_a_table_with_the_longest_name", |_| {
-        let table = actuators::firewall::TableName::try_new(&"t".repeat(31)).unwrap();
-        let mut firewall =
-            open_with(Layout::try_new(&[WIRE], table, &[PortRange { first: 5060, last: 5060 }]).unwrap());
-        let networks: Vec<Change> =
-            (0..1_600).map(|number| deny(&format!("2001:db8:{:x}::/48", 2 * number))).collect();
-        assert!(firewall.apply(&networks, NOW).unwrap().refused.is_empty());
-        assert_eq!(nft(&["list", "ruleset"]).matches("2001:db8:").count(), 1_600);
-    });
+    isolated(
+        "firewall::many_networks_reach_a_table_with_the_longest_name",
+        |_| {
+            let table = actuators::firewall::TableName::try_new(&"t".repeat(31)).unwrap();
+            let mut firewall = open_with(
+                Layout::try_new(
+                    &[WIRE],
+                    table,
+                    &[PortRange {
+                        first: 5060,
+                        last: 5060,
+                    }],
+                )
+                .unwrap(),
+            );
+            let networks: Vec<Change> = (0..1_600)
+                .map(|number| deny(&format!("2001:db8:{:x}::/48", 2 * number)))
+                .collect();
+            assert!(firewall.apply(&networks, NOW).unwrap().refused.is_empty());
+            assert_eq!(
+                nft(&["list", "ruleset"]).matches("2001:db8:").count(),
+                1_600
+            );
+        },
+    );
 }
 
 #[test]
@@ -544,26 +692,55 @@ fn a_full_set_keeps_its_elements_and_refuses_new_ones() {
     isolated(TEST, |_| {
         let mut firewall = open();
         let lasts = Duration::from_secs(600);
-        let many: Vec<Change> =
-            (0..16_390).map(|number| Change::Provisional { address: numbered(number), lasts }).collect();
+        let many: Vec<Change> = (0..16_390)
+            .map(|number| Change::Provisional {
+                address: numbered(number),
+                lasts,
+            })
+            .collect();
         let applied = firewall.apply(&many, NOW).unwrap();
         assert_eq!((applied.added, applied.refused.len()), (16_384, 6));
         let causes = applied.refused.iter().map(|refused| refused.cause);
-        assert!(causes.into_iter().all(|cause| cause == Refusal::Full("provisional4")));
+        assert!(
+            causes
+                .into_iter()
+                .all(|cause| cause == Refusal::Full("provisional4"))
+        );
         let proven = firewall.apply(&[block("10.77.0.2")], NOW).unwrap();
         assert_eq!(proven.added, 1);
-        let freed = Change::Unblock { address: numbered(7) };
+        let freed = Change::Unblock {
+            address: numbered(7),
+        };
         assert_eq!(firewall.apply(&[freed], NOW).unwrap().removed, 1);
-        assert_eq!(firewall.apply(&[provisional("10.77.0.3")], NOW).unwrap().added, 1);
-        let too_many: BTreeMap<IpAddr, Timestamp> =
-            (0..16_390).map(|number| (numbered(number), NOW.after(lasts))).collect();
-        let desired = Desired { provisional: too_many, ..Desired::default() };
+        assert_eq!(
+            firewall
+                .apply(&[provisional("10.77.0.3")], NOW)
+                .unwrap()
+                .added,
+            1
+        );
+        let too_many: BTreeMap<IpAddr, Timestamp> = (0..16_390)
+            .map(|number| (numbered(number), NOW.after(lasts)))
+            .collect();
+        let desired = Desired {
+            provisional: too_many,
+            ..Desired::default()
+        };
         assert_eq!(firewall.converge(&desired, NOW).unwrap().refused.len(), 7);
         assert_eq!(firewall.converge(&desired, NOW).unwrap().refused.len(), 7);
         // A new process does not know the set's content and cannot probe for it: the set is full.
         let mut unknowing = Firewall::open(on_devices(&["lo"])).unwrap();
-        unknowing.apply(&[freed, unblock("10.77.0.9")], NOW).unwrap();
-        assert_eq!(unknowing.apply(&[provisional("10.77.0.4")], NOW).unwrap().refused.len(), 1);
+        unknowing
+            .apply(&[freed, unblock("10.77.0.9")], NOW)
+            .unwrap();
+        assert_eq!(
+            unknowing
+                .apply(&[provisional("10.77.0.4")], NOW)
+                .unwrap()
+                .refused
+                .len(),
+            1
+        );
     });
 }
 
@@ -573,7 +750,10 @@ fn foreign_tables_are_left_alone() {
     isolated(TEST, |_| {
         nft(&["add", "table", "netdev", "palisade"]);
         let refused = Firewall::open(on_devices(&["lo"])).unwrap_err();
-        assert!(matches!(refused, FirewallError::NotOurs { .. }), "{refused}");
+        assert!(
+            matches!(refused, FirewallError::NotOurs { .. }),
+            "{refused}"
+        );
         nft(&["delete", "table", "netdev", "palisade"]);
 
         output_of(Command::new("nft").arg(
@@ -583,7 +763,9 @@ fn foreign_tables_are_left_alone() {
         ));
         let before = nft(&["list", "ruleset"]);
         let mut firewall = Firewall::open(on_devices(&["lo"])).unwrap();
-        firewall.apply(&[block("10.77.0.2"), deny("10.0.0.0/8")], NOW).unwrap();
+        firewall
+            .apply(&[block("10.77.0.2"), deny("10.0.0.0/8")], NOW)
+            .unwrap();
         firewall.converge(&Desired::default(), NOW).unwrap();
         assert!(nft(&["list", "ruleset"]).starts_with(&before));
         firewall.remove().unwrap();
@@ -594,7 +776,12 @@ fn foreign_tables_are_left_alone() {
 #[test]
 fn without_cap_net_admin_the_firewall_only_watches() {
     const TEST: &str = "firewall::without_cap_net_admin_the_firewall_only_watches";
-    let without = ["setpriv", "--bounding-set=-net_admin", "--inh-caps=-net_admin", "--"];
+    let without = [
+        "setpriv",
+        "--bounding-set=-net_admin",
+        "--inh-caps=-net_admin",
+        "--",
+    ];
     isolated_with(TEST, &without, |_| {
         let mut firewall = Firewall::open(on_devices(&["lo"])).unwrap();
         let reason = WatchReason::NoCapability;
@@ -609,11 +796,15 @@ fn without_cap_net_admin_the_firewall_only_watches() {
 #[test]
 fn cap_net_admin_of_another_user_namespace_is_not_enough() {
     const TEST: &str = "firewall::cap_net_admin_of_another_user_namespace_is_not_enough";
-    isolated_with(TEST, &["unshare", "--user", "--map-root-user", "--"], |_| {
-        let firewall = Firewall::open(on_devices(&["lo"])).unwrap();
-        let reason = WatchReason::Forbidden;
-        assert_eq!(firewall.mode(), Enforcement::WatchOnly { reason });
-    });
+    isolated_with(
+        TEST,
+        &["unshare", "--user", "--map-root-user", "--"],
+        |_| {
+            let firewall = Firewall::open(on_devices(&["lo"])).unwrap();
+            let reason = WatchReason::Forbidden;
+            assert_eq!(firewall.mode(), Enforcement::WatchOnly { reason });
+        },
+    );
 }
 
 #[test]
@@ -621,7 +812,10 @@ fn a_device_that_appears_later_is_protected_by_the_next_convergence() {
     const TEST: &str = "firewall::a_device_that_appears_later_is_protected_by_the_next_convergence";
     isolated(TEST, |world| {
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
-        assert_eq!(firewall.mode().to_string(), format!("not enforcing: no such device: {WIRE}"));
+        assert_eq!(
+            firewall.mode().to_string(),
+            format!("not enforcing: no such device: {WIRE}")
+        );
         let desired = everything();
         firewall.converge(&desired, now()).unwrap();
         assert!(firewall.converge(&desired, now()).unwrap().is_none());

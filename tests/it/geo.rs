@@ -1,7 +1,10 @@
 //! GeoIP databases: uploaded or downloaded by one host, used by all.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they write files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they write files"
+)]
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener};
@@ -20,22 +23,46 @@ use crate::support::{Scratch, wait_until};
 const DAY: u64 = 24 * 3_600;
 /// An attacker in the capture, and the first byte of its address.
 const ATTACKER: (&str, u8) = ("10.20.0.68", 10);
-const CAPTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../sensors/corpus/brute-401-ipv4/capture.pcap");
+const CAPTURE: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../sensors/corpus/brute-401-ipv4/capture.pcap"
+);
 
 /// A database with a country for each /8. For those below `upto`, the country is shifted by
 /// `moved`.
 fn database(folder: &Path, day: u64, upto: u8, moved: u8) -> PathBuf {
-    let code =
-        |number: u8| format!("{}{}", char::from(b'A' + number % 26), char::from(b'A' + number / 26 % 26));
-    let countries: Vec<String> =
-        (0..224).map(|first| code(if first < upto { first.wrapping_add(moved) } else { first })).collect();
+    let code = |number: u8| {
+        format!(
+            "{}{}",
+            char::from(b'A' + number % 26),
+            char::from(b'A' + number / 26 % 26)
+        )
+    };
+    let countries: Vec<String> = (0..224)
+        .map(|first| {
+            code(if first < upto {
+                first.wrapping_add(moved)
+            } else {
+                first
+            })
+        })
+        .collect();
     let networks: Vec<(IpNet, &str)> = (0..224_u8)
         .zip(&countries)
-        .map(|(first, country)| (format!("{first}.0.0.0/8").parse().unwrap(), country.as_str()))
+        .map(|(first, country)| {
+            (
+                format!("{first}.0.0.0/8").parse().unwrap(),
+                country.as_str(),
+            )
+        })
         .collect();
     let built_at = Timestamp::from_seconds(1_767_225_600 + day * DAY);
     let path = folder.join(format!("{day}-{upto}.mmdb"));
-    std::fs::write(&path, sensors::fuzzing::sample_countries(&networks, built_at)).unwrap();
+    std::fs::write(
+        &path,
+        sensors::fuzzing::sample_countries(&networks, built_at),
+    )
+    .unwrap();
     path
 }
 
@@ -44,7 +71,10 @@ fn in_use(cluster: &Cluster, asked: usize) -> Vec<(String, String)> {
     let status = cluster.status(asked).unwrap_or_default();
     let hosts = status["hosts"].as_array().cloned().unwrap_or_default();
     let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    hosts.iter().map(|host| (text(&host["geo"]["digest"]), text(&host["geo"]["problem"]))).collect()
+    hosts
+        .iter()
+        .map(|host| (text(&host["geo"]["digest"]), text(&host["geo"]["problem"])))
+        .collect()
 }
 
 fn all_use(cluster: &Cluster, asked: usize, digest: &str) -> bool {
@@ -53,11 +83,16 @@ fn all_use(cluster: &Cluster, asked: usize, digest: &str) -> bool {
 
 fn update(cluster: &Cluster, host: usize, words: &[&str]) -> (Option<i32>, String) {
     let done = cluster.palisade(host, &[&["geo", "update"], words].concat());
-    (done.status.code(), String::from_utf8([done.stdout, done.stderr].concat()).unwrap())
+    (
+        done.status.code(),
+        String::from_utf8([done.stdout, done.stderr].concat()).unwrap(),
+    )
 }
 
 pub(crate) fn digest_of(path: &Path) -> String {
-    SharedFile::of(&std::fs::read(path).unwrap()).digest.to_string()
+    SharedFile::of(&std::fs::read(path).unwrap())
+        .digest
+        .to_string()
 }
 
 #[test]
@@ -72,12 +107,19 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
         cluster.restart(host);
     }
     cluster.wait_until_whole();
-    wait_until("every host uses its installed database", || all_use(&cluster, 0, &digest_of(&old)));
+    wait_until("every host uses its installed database", || {
+        all_use(&cluster, 0, &digest_of(&old))
+    });
 
     let (code, said) = update(&cluster, 0, &["--file", new.to_str().unwrap()]);
-    assert!(code == Some(0) && said.contains("all hosts switch to the database"), "{said}");
+    assert!(
+        code == Some(0) && said.contains("all hosts switch to the database"),
+        "{said}"
+    );
     let chosen = digest_of(&new);
-    wait_until("every host uses the new database", || all_use(&cluster, 1, &chosen));
+    wait_until("every host uses the new database", || {
+        all_use(&cluster, 1, &chosen)
+    });
 
     let page = folder.path().join("page.mmdb");
     std::fs::write(&page, "<html>404</html>").unwrap();
@@ -85,13 +127,20 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
     let cut = folder.path().join("cut.mmdb");
     std::fs::write(&cut, &largest[..largest.len() / 2]).unwrap();
     for (file, expected, reason) in [
-        (&poisoned, 3, "% of a sample of addresses would change their country"),
+        (
+            &poisoned,
+            3,
+            "% of a sample of addresses would change their country",
+        ),
         (&older, 2, "it was built at 2026-01-21"),
         (&page, 2, "not in MaxMind's format"),
         (&cut, 2, "not in MaxMind's format"),
     ] {
         let (code, said) = update(&cluster, 2, &["--file", file.to_str().unwrap()]);
-        assert!(code == Some(expected) && said.contains(reason), "{code:?}: {said}");
+        assert!(
+            code == Some(expected) && said.contains(reason),
+            "{code:?}: {said}"
+        );
     }
     assert!(all_use(&cluster, 1, &chosen), "{:?}", in_use(&cluster, 1));
 
@@ -100,14 +149,25 @@ fn a_geoip_database_reaches_all_hosts_and_implausible_ones_are_refused() {
     std::fs::remove_dir_all(cluster.data(1).join("files")).unwrap();
     cluster.restart(1);
     cluster.wait_until_whole();
-    wait_until("every host uses the database again", || all_use(&cluster, 0, &chosen));
+    wait_until("every host uses the database again", || {
+        all_use(&cluster, 0, &chosen)
+    });
 
     // A refused database can be confirmed.
-    let (code, said) = update(&cluster, 2, &["--confirm", "--file", poisoned.to_str().unwrap()]);
+    let (code, said) = update(
+        &cluster,
+        2,
+        &["--confirm", "--file", poisoned.to_str().unwrap()],
+    );
     assert_eq!(code, Some(0), "{said}");
-    wait_until("every host uses the confirmed database", || all_use(&cluster, 0, &digest_of(&poisoned)));
+    wait_until("every host uses the confirmed database", || {
+        all_use(&cluster, 0, &digest_of(&poisoned))
+    });
     let status = String::from_utf8(cluster.palisade(0, &["geo", "show"]).stdout).unwrap();
-    assert!(status.contains("of 2026-02-20") && status.contains("IP Geolocation by DB-IP"), "{status}");
+    assert!(
+        status.contains("of 2026-02-20") && status.contains("IP Geolocation by DB-IP"),
+        "{status}"
+    );
 }
 
 /// Serves one file, except for the first request, which gets 404. Returns the requests through the
@@ -119,13 +179,21 @@ fn publish(file: Vec<u8>) -> (SocketAddr, Receiver<String>) {
     std::thread::spawn(move || {
         for (count, stream) in listener.incoming().enumerate() {
             let mut stream = stream.unwrap();
-            let mut lines = BufReader::new(stream.try_clone().unwrap()).lines().map(Result::unwrap);
+            let mut lines = BufReader::new(stream.try_clone().unwrap())
+                .lines()
+                .map(Result::unwrap);
             let request = lines.next().unwrap();
             lines.take_while(|line| !line.is_empty()).for_each(drop);
             sender.send(request).unwrap();
-            let (status, body): (_, &[u8]) =
-                if count == 0 { ("404 Not Found", b"") } else { ("200 OK", &file) };
-            let head = format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n", body.len());
+            let (status, body): (_, &[u8]) = if count == 0 {
+                ("404 Not Found", b"")
+            } else {
+                ("200 OK", &file)
+            };
+            let head = format!(
+                "HTTP/1.1 {status}\r\ncontent-length: {}\r\n\r\n",
+                body.len()
+            );
             stream.write_all(&[head.as_bytes(), body].concat()).unwrap();
         }
     });
@@ -147,14 +215,19 @@ fn the_newest_published_geoip_database_is_downloaded() {
     cluster.restart(0);
     cluster.wait_until_whole();
     let (code, said) = update(&cluster, 0, &[]);
-    assert!(code == Some(3) && said.contains("add it to outside.allow"), "{said}");
+    assert!(
+        code == Some(3) && said.contains("add it to outside.allow"),
+        "{said}"
+    );
     cluster.term(0);
     cluster.configure(0, |text| text + "\n[outside]\nallow = [\"127.0.0.1\"]\n");
     cluster.restart(0);
     cluster.wait_until_whole();
     let (code, said) = update(&cluster, 0, &[]);
     assert_eq!(code, Some(0), "{said}");
-    wait_until("the host uses the downloaded database", || all_use(&cluster, 0, &digest_of(&published)));
+    wait_until("the host uses the downloaded database", || {
+        all_use(&cluster, 0, &digest_of(&published))
+    });
     let asked: Vec<String> = asked.try_iter().collect();
     assert!(
         asked.len() == 2 && asked[1] < asked[0],
@@ -168,18 +241,35 @@ fn an_attack_shows_its_country() {
     let installed = database(folder.path(), 10, 0, 0);
     let mut cluster = Cluster::make(1);
     cluster.configure(0, |text| {
-        let text =
-            text.replacen("[sensor]\ndevices = []\n", &format!("[sensor]\nplayback = {CAPTURE:?}\n"), 1);
-        format!("{text}\n[geo]\ndatabase = {:?}\n", installed.to_str().unwrap())
+        let text = text.replacen(
+            "[sensor]\ndevices = []\n",
+            &format!("[sensor]\nplayback = {CAPTURE:?}\n"),
+            1,
+        );
+        format!(
+            "{text}\n[geo]\ndatabase = {:?}\n",
+            installed.to_str().unwrap()
+        )
     });
     cluster.restart(0);
     let mut attacks = Value::Null;
     wait_until("the attack is in the log", || {
         let answer = cluster.api(0).call("GET", "/attacks");
-        attacks = answer.map(|answer| answer.body["items"].clone()).unwrap_or_default();
-        attacks.as_array().is_some_and(|attacks| !attacks.is_empty())
+        attacks = answer
+            .map(|answer| answer.body["items"].clone())
+            .unwrap_or_default();
+        attacks
+            .as_array()
+            .is_some_and(|attacks| !attacks.is_empty())
     });
     let (address, first) = ATTACKER;
-    let country = format!("{}{}", char::from(b'A' + first % 26), char::from(b'A' + first / 26));
-    assert_eq!((&attacks[0]["source"], &attacks[0]["country"]), (&address.into(), &country.into()));
+    let country = format!(
+        "{}{}",
+        char::from(b'A' + first % 26),
+        char::from(b'A' + first / 26)
+    );
+    assert_eq!(
+        (&attacks[0]["source"], &attacks[0]["country"]),
+        (&address.into(), &country.into())
+    );
 }

@@ -1,7 +1,10 @@
 //! Past states of a running host, and their rebuild without checkpoints.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs;
 use std::path::Path;
@@ -34,18 +37,33 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     for number in 0..100 {
         block(&cluster, number);
     }
-    wait_until("a chapter is sealed", || cluster.log(0).contains("chapter sealed"));
+    wait_until("a chapter is sealed", || {
+        cluster.log(0).contains("chapter sealed")
+    });
     let then = cluster.state(0).unwrap().applied;
     let before = shown(&cluster, None);
 
     for number in 100..199 {
         block(&cluster, number);
     }
-    assert_eq!(cluster.api(0).call("DELETE", "/blocks/203.0.113.7?allow_seconds=3600").unwrap().status, 200);
-    wait_until("another chapter is sealed", || cluster.sealed_chapters(0) >= 2);
+    assert_eq!(
+        cluster
+            .api(0)
+            .call("DELETE", "/blocks/203.0.113.7?allow_seconds=3600")
+            .unwrap()
+            .status,
+        200
+    );
+    wait_until("another chapter is sealed", || {
+        cluster.sealed_chapters(0) >= 2
+    });
     let now = shown(&cluster, None);
     assert_ne!(now, before);
-    assert_eq!(shown(&cluster, Some(then)), before, "the past state is as it was shown");
+    assert_eq!(
+        shown(&cluster, Some(then)),
+        before,
+        "the past state is as it was shown"
+    );
     explore(&cluster);
 
     let state = cluster.wait_for_one_state();
@@ -54,27 +72,54 @@ fn past_states_are_shown_as_they_were_and_survive_a_rebuild() {
     cluster.restart(0);
     cluster.wait_until_whole();
     assert_eq!(shown(&cluster, None), now, "the rebuilt state is equal");
-    assert_eq!(shown(&cluster, Some(then)), before, "and so is the past state");
+    assert_eq!(
+        shown(&cluster, Some(then)),
+        before,
+        "and so is the past state"
+    );
     assert!(cluster.term(0).success());
 
     let data = cluster.data(0);
     let until = state.applied.to_string();
     let folded = json_of(data, &["replay", "--until", &until]);
     assert_eq!(folded["state_hash"], state.hash.as_str());
-    let diff = json_of(data, &["diff", "--from", &then.to_string(), "--until", &until]);
+    let diff = json_of(
+        data,
+        &["diff", "--from", &then.to_string(), "--until", &until],
+    );
     let blocks = &diff["changes"]["blocks"];
-    assert_eq!((blocks["added"].as_array().unwrap().len(), &blocks["changed"]), (99, &json!([])), "{blocks}");
+    assert_eq!(
+        (
+            blocks["added"].as_array().unwrap().len(),
+            &blocks["changed"]
+        ),
+        (99, &json!([])),
+        "{blocks}"
+    );
     assert_eq!(blocks["removed"][0]["address"], "203.0.113.7");
-    assert_eq!(diff["changes"]["allowed"]["added"][0]["address"], "203.0.113.7");
+    assert_eq!(
+        diff["changes"]["allowed"]["added"][0]["address"],
+        "203.0.113.7"
+    );
 }
 
 /// Checks that a search finds each entry once, in both orders, across chapters and log.
 fn explore(cluster: &Cluster) {
     let mut seen = [Vec::new(), Vec::new()];
-    for (seen, (sort, place)) in seen.iter_mut().zip([("-index", "until"), ("index", "since")]) {
-        let mut next = Some(if sort == "index" { 1 } else { cluster.state(0).unwrap().applied });
+    for (seen, (sort, place)) in seen
+        .iter_mut()
+        .zip([("-index", "until"), ("index", "since")])
+    {
+        let mut next = Some(if sort == "index" {
+            1
+        } else {
+            cluster.state(0).unwrap().applied
+        });
         while let Some(from) = next {
-            let page = ask(cluster, &format!("/log?kind=AddressBlocked&per=30&sort={sort}&{place}={from}"));
+            let page = ask(
+                cluster,
+                &format!("/log?kind=AddressBlocked&per=30&sort={sort}&{place}={from}"),
+            );
             let items = page["items"].as_array().unwrap();
             seen.extend(items.iter().map(|entry| entry["index"].as_u64().unwrap()));
             next = page["next"].as_u64();
@@ -91,7 +136,10 @@ fn explore(cluster: &Cluster) {
         .iter()
         .map(|event| event["sentence"].as_str().unwrap())
         .collect();
-    assert!(sentences[0].ends_with("unblocked 203.0.113.7."), "{sentences:?}");
+    assert!(
+        sentences[0].ends_with("unblocked 203.0.113.7."),
+        "{sentences:?}"
+    );
 }
 
 /// The answers without fields that depend on the time of the request or are not in the log.
@@ -104,7 +152,11 @@ fn shown(cluster: &Cluster, at: Option<u64>) -> Vec<Value> {
             answer.as_object_mut().unwrap().remove(name);
         }
         for list in ["items", "blocks"] {
-            let items = answer.get_mut(list).and_then(Value::as_array_mut).into_iter().flatten();
+            let items = answer
+                .get_mut(list)
+                .and_then(Value::as_array_mut)
+                .into_iter()
+                .flatten();
             for item in items {
                 drop(item.as_object_mut().unwrap().remove("enforced_on"));
             }
@@ -119,7 +171,11 @@ fn ask(cluster: &Cluster, path: &str) -> Value {
     let mut body = Value::Null;
     wait_until("the host answers", || {
         let answer = cluster.api(0).call("GET", path).unwrap();
-        assert!(answer.status == 200 || answer.body["code"] == "still_folding", "{path}: {:?}", answer.body);
+        assert!(
+            answer.status == 200 || answer.body["code"] == "still_folding",
+            "{path}: {:?}",
+            answer.body
+        );
         body = answer.body;
         answer.status == 200
     });
@@ -128,7 +184,12 @@ fn ask(cluster: &Cluster, path: &str) -> Value {
 
 fn json_of(data: &Path, words: &[&str]) -> Value {
     let mut command = Command::new(binary());
-    let output = command.args(words).args(["--format", "json", "--data"]).arg(data).output().unwrap();
+    let output = command
+        .args(words)
+        .args(["--format", "json", "--data"])
+        .arg(data)
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
     serde_json::from_slice(&output.stdout).unwrap()
 }

@@ -1,7 +1,10 @@
 //! Exempt hostnames: resolved by a real name server, and remembered when that is gone.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs"
+)]
 
 use std::fs;
 use std::path::Path;
@@ -24,32 +27,56 @@ fn an_exempt_hostname_keeps_its_addresses_without_a_name_server() {
     if !may_make_namespaces(TEST) {
         return;
     }
-    if !["/usr/sbin/dnsmasq", "/usr/bin/dnsmasq"].iter().any(|path| Path::new(path).exists()) {
+    if !["/usr/sbin/dnsmasq", "/usr/bin/dnsmasq"]
+        .iter()
+        .any(|path| Path::new(path).exists())
+    {
         return not_run(TEST, "it needs dnsmasq: apt-get install dnsmasq-base");
     }
     let scratch = Scratch::new("names");
-    fs::write(scratch.path().join("resolv.conf"), format!("nameserver {SERVER}\n")).unwrap();
+    fs::write(
+        scratch.path().join("resolv.conf"),
+        format!("nameserver {SERVER}\n"),
+    )
+    .unwrap();
     let arguments = [
         "--port=53".to_owned(),
         format!("--listen-address={SERVER}"),
         format!("--host-record={NAME},{}", ADDRESSES.join(",")),
     ];
-    let server = start_dnsmasq(Command::new("dnsmasq"), scratch.path(), &arguments, "started");
+    let server = start_dnsmasq(
+        Command::new("dnsmasq"),
+        scratch.path(),
+        &arguments,
+        "started",
+    );
     let mut cluster = Cluster::make(1);
-    cluster.configure(0, |text| text.replace("[firewall]", &format!("[firewall]\nnever_block = [{NAME:?}]")));
+    cluster.configure(0, |text| {
+        text.replace(
+            "[firewall]",
+            &format!("[firewall]\nnever_block = [{NAME:?}]"),
+        )
+    });
     let serve = with_resolver(scratch.path(), &cluster.serve(0));
     cluster.restart_as(0, serve);
     wait_until("the host leads", || cluster.leader(0) == Some(0));
     for address in ADDRESSES {
-        wait_until("the hostname is resolved", || exemption_of(&cluster, address).contains(NAME));
+        wait_until("the hostname is resolved", || {
+            exemption_of(&cluster, address).contains(NAME)
+        });
     }
     let blocked = cluster.palisade(0, &["block", ADDRESSES[0], "--for", "1h"]);
     assert!(blocked.status.success(), "{blocked:?}");
     let said = explained(&cluster, ADDRESSES[0]);
     let sentence = said["sentence"].as_str().unwrap();
-    assert!(sentence.starts_with("198.51.100.77 is blocked until"), "{sentence}");
     assert!(
-        sentence.ends_with(&format!("because it is an address of {NAME} (firewall.never_block).")),
+        sentence.starts_with("198.51.100.77 is blocked until"),
+        "{sentence}"
+    );
+    assert!(
+        sentence.ends_with(&format!(
+            "because it is an address of {NAME} (firewall.never_block)."
+        )),
         "{sentence}"
     );
     assert_eq!(exemption_of(&cluster, "198.51.100.78"), "");
@@ -61,7 +88,9 @@ fn an_exempt_hostname_keeps_its_addresses_without_a_name_server() {
     cluster.restart_as(0, serve);
     wait_until("the host leads again", || cluster.leader(0) == Some(0));
     wait_until("the name server does not respond", || {
-        cluster.log(0).contains("cannot resolve a name in firewall.never_block")
+        cluster
+            .log(0)
+            .contains("cannot resolve a name in firewall.never_block")
     });
     for address in ADDRESSES {
         assert!(exemption_of(&cluster, address).contains(NAME), "{address}");
@@ -72,7 +101,13 @@ fn an_exempt_hostname_keeps_its_addresses_without_a_name_server() {
 /// server.
 pub(crate) fn with_resolver(folder: &Path, serve: &Command) -> Command {
     let mut command = Command::new("unshare");
-    command.args(["--mount", "--", "sh", "-c", "mount --bind \"$0\" /etc/resolv.conf && exec \"$@\""]);
+    command.args([
+        "--mount",
+        "--",
+        "sh",
+        "-c",
+        "mount --bind \"$0\" /etc/resolv.conf && exec \"$@\"",
+    ]);
     command
         .arg(folder.join("resolv.conf"))
         .arg(serve.get_program())
@@ -88,5 +123,8 @@ fn explained(cluster: &Cluster, address: &str) -> Value {
 
 /// Why the host never drops an address; empty if the address is not exempt.
 fn exemption_of(cluster: &Cluster, address: &str) -> String {
-    explained(cluster, address)["never_dropped_here"]["reason"].as_str().unwrap_or_default().to_owned()
+    explained(cluster, address)["never_dropped_here"]["reason"]
+        .as_str()
+        .unwrap_or_default()
+        .to_owned()
 }

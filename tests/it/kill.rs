@@ -54,7 +54,10 @@ fn killing_each_host_in_turn_under_load_loses_no_acknowledged_event() {
     }
     load.wait_for_more(5);
     let acknowledged = load.end();
-    let requests = acknowledged.iter().map(|write| write.requests).sum::<usize>();
+    let requests = acknowledged
+        .iter()
+        .map(|write| write.requests)
+        .sum::<usize>();
     check_all_writes_are_kept(&mut cluster, &acknowledged);
     println!(
         "kills: {} of single hosts, {leaders_killed} of them leaders, and one of all three; {} events acknowledged after {requests} requests, all kept; {} s",
@@ -85,10 +88,15 @@ fn rounds() -> usize {
 /// Restarts a killed host and waits until it has applied what the others had committed by then.
 fn restart_and_catch_up(cluster: &mut Cluster, host: usize) {
     let others = (0..cluster.len()).filter(|other| *other != host);
-    let committed = others.filter_map(|other| cluster.status(other)?["commit"].as_u64()).max().unwrap();
+    let committed = others
+        .filter_map(|other| cluster.status(other)?["commit"].as_u64())
+        .max()
+        .unwrap();
     cluster.restart(host);
     wait_until("a restarted host answers and has caught up", || {
-        cluster.status(host).is_some_and(|status| Some(committed) <= status["applied"].as_u64())
+        cluster
+            .status(host)
+            .is_some_and(|status| Some(committed) <= status["applied"].as_u64())
     });
 }
 
@@ -106,7 +114,12 @@ impl Write {
     /// The write that a response with status 201 acknowledges.
     pub(crate) fn new(address: &str, response: &Value, requests: usize) -> Self {
         let block = response["block_id"].as_str().unwrap().to_owned();
-        Self { address: address.to_owned(), index: response["log_index"].as_u64().unwrap(), block, requests }
+        Self {
+            address: address.to_owned(),
+            index: response["log_index"].as_u64().unwrap(),
+            block,
+            requests,
+        }
     }
 }
 
@@ -128,7 +141,11 @@ impl Load {
             let acknowledged = Arc::clone(&acknowledged);
             thread::spawn(move || write_on(writer, &clients, &stop, &acknowledged))
         });
-        Self { writers: writers.collect(), stop, acknowledged }
+        Self {
+            writers: writers.collect(),
+            stop,
+            acknowledged,
+        }
     }
 
     fn count(&self) -> usize {
@@ -139,7 +156,10 @@ impl Load {
     fn wait_for_more(&self, more: usize) {
         let wanted = self.count() + more;
         wait_until("writes are acknowledged", || {
-            assert!(!self.writers.iter().any(JoinHandle::is_finished), "a writer has given up");
+            assert!(
+                !self.writers.iter().any(JoinHandle::is_finished),
+                "a writer has given up"
+            );
             wanted <= self.count()
         });
     }
@@ -150,11 +170,19 @@ impl Load {
         for writer in self.writers {
             writer.join().unwrap();
         }
-        Arc::into_inner(self.acknowledged).unwrap().into_inner().unwrap()
+        Arc::into_inner(self.acknowledged)
+            .unwrap()
+            .into_inner()
+            .unwrap()
     }
 }
 
-fn write_on(writer: u8, clients: &[ApiClient], stop: &AtomicBool, acknowledged: &Mutex<Vec<Write>>) {
+fn write_on(
+    writer: u8,
+    clients: &[ApiClient],
+    stop: &AtomicBool,
+    acknowledged: &Mutex<Vec<Write>>,
+) {
     for number in 0..u16::MAX {
         if stop.load(Ordering::SeqCst) {
             return;
@@ -170,7 +198,12 @@ fn write_on(writer: u8, clients: &[ApiClient], stop: &AtomicBool, acknowledged: 
 /// Sends a block with the same key to one host after another until a host acknowledges it.
 pub(crate) fn write<'a>(address: &str, clients: impl Iterator<Item = &'a ApiClient>) -> Write {
     let body = json!({ "address": address, "seconds": 86_400, "note": "under load" });
-    let request = Request { method: "POST", path: "/blocks", key: address, body: &body };
+    let request = Request {
+        method: "POST",
+        path: "/blocks",
+        key: address,
+        body: &body,
+    };
     for (requests, client) in (1..).zip(clients) {
         match client.send(&request) {
             Ok(answer) if answer.status == 201 => {
@@ -189,13 +222,27 @@ pub(crate) fn write<'a>(address: &str, clients: impl Iterator<Item = &'a ApiClie
 fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
     cluster.wait_until_whole();
     let state = cluster.wait_for_one_state();
-    assert!(acknowledged.iter().all(|write| write.index <= state.applied));
-    let promised: BTreeSet<&str> = acknowledged.iter().map(|write| write.address.as_str()).collect();
+    assert!(
+        acknowledged
+            .iter()
+            .all(|write| write.index <= state.applied)
+    );
+    let promised: BTreeSet<&str> = acknowledged
+        .iter()
+        .map(|write| write.address.as_str())
+        .collect();
     assert_eq!(promised.len(), acknowledged.len());
     for host in 0..cluster.len() {
         let listed = blocks(&cluster.api(host));
-        assert!(promised.iter().all(|address| listed.contains(*address)), "host {host} forgot a block");
-        assert_eq!(listed.len(), promised.len(), "host {host} lists blocks that were not acknowledged");
+        assert!(
+            promised.iter().all(|address| listed.contains(*address)),
+            "host {host} forgot a block"
+        );
+        assert_eq!(
+            listed.len(),
+            promised.len(),
+            "host {host} lists blocks that were not acknowledged"
+        );
     }
     // While hosts stop one by one, another may become leader and append an empty entry. So logs are
     // compared only up to this index.
@@ -203,7 +250,10 @@ fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
     let dumps = (0..cluster.len()).map(|host| stop_and_dump(cluster, host, upto));
     let dumps: Vec<Vec<Value>> = dumps.collect();
     assert_eq!(dumps[0].len(), upto);
-    assert!(dumps.iter().all(|dump| *dump == dumps[0]), "the hosts' logs differ");
+    assert!(
+        dumps.iter().all(|dump| *dump == dumps[0]),
+        "the hosts' logs differ"
+    );
     check_the_log_has(&dumps[0], acknowledged);
 }
 
@@ -211,14 +261,20 @@ fn check_all_writes_are_kept(cluster: &mut Cluster, acknowledged: &[Write]) {
 fn stop_and_dump(cluster: &mut Cluster, host: usize, entries: usize) -> Vec<Value> {
     assert!(cluster.term(host).success(), "host {host}");
     let log = cluster.log(host);
-    let alarm = log.lines().find(|line| line.contains(" ERROR ") || line.contains("panicked"));
+    let alarm = log
+        .lines()
+        .find(|line| line.contains(" ERROR ") || line.contains("panicked"));
     assert_eq!(alarm, None, "host {host}");
     let verified = cluster.log_command(host, &["verify"]);
     assert!(verified.status.success(), "host {host}: {verified:?}");
     let dumped = cluster.log_command(host, &["dump", "--format", "jsonl"]);
     assert!(dumped.status.success(), "host {host}: {dumped:?}");
     let lines = String::from_utf8(dumped.stdout).unwrap();
-    lines.lines().take(entries).map(|line| serde_json::from_str(line).unwrap()).collect()
+    lines
+        .lines()
+        .take(entries)
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
 }
 
 /// The command id of the leader's own recurring commands.
@@ -232,11 +288,19 @@ pub(crate) fn check_the_log_has(dump: &[Value], acknowledged: &[Write]) {
         let index = entry["index"].as_u64().unwrap();
         assert_eq!(index, expected, "the log has a gap");
         if let Some(command) = entry["command"].as_str().filter(|id| *id != HOUSEKEEPING) {
-            assert_eq!(commands.insert(command.to_owned(), index), None, "{command} took effect twice");
+            assert_eq!(
+                commands.insert(command.to_owned(), index),
+                None,
+                "{command} took effect twice"
+            );
         }
     }
     let blocks = check_writes(dump, acknowledged, "the log");
-    assert_eq!(blocks, acknowledged.len(), "the log has blocks that were not acknowledged");
+    assert_eq!(
+        blocks,
+        acknowledged.len(),
+        "the log has blocks that were not acknowledged"
+    );
 }
 
 /// Checks that each acknowledged write is in the log once, at its index; returns how many addresses
@@ -244,16 +308,35 @@ pub(crate) fn check_the_log_has(dump: &[Value], acknowledged: &[Write]) {
 pub(crate) fn check_writes(dump: &[Value], acknowledged: &[Write], context: &str) -> usize {
     let mut blocked: BTreeMap<&str, Vec<(u64, &str)>> = BTreeMap::new();
     for entry in dump {
-        let events = entry["events"].as_array().map(Vec::as_slice).unwrap_or_default();
-        for event in events.iter().filter(|event| event["kind"] == "AddressBlocked") {
+        let events = entry["events"]
+            .as_array()
+            .map(Vec::as_slice)
+            .unwrap_or_default();
+        for event in events
+            .iter()
+            .filter(|event| event["kind"] == "AddressBlocked")
+        {
             let text = event["text"].as_str().unwrap();
             let found = (entry["index"].as_u64().unwrap(), field(text, "block"));
-            blocked.entry(field(text, "source")).or_default().push(found);
+            blocked
+                .entry(field(text, "source"))
+                .or_default()
+                .push(found);
         }
     }
-    for Write { address, index, block, requests: _ } in acknowledged {
+    for Write {
+        address,
+        index,
+        block,
+        requests: _,
+    } in acknowledged
+    {
         let found = blocked.get(address.as_str());
-        assert_eq!(found, Some(&vec![(*index, block.as_str())]), "{context}: {address}");
+        assert_eq!(
+            found,
+            Some(&vec![(*index, block.as_str())]),
+            "{context}: {address}"
+        );
     }
     blocked.len()
 }
@@ -261,17 +344,27 @@ pub(crate) fn check_writes(dump: &[Value], acknowledged: &[Write], context: &str
 /// The value of `name=value` in an event's text.
 fn field<'a>(text: &'a str, name: &str) -> &'a str {
     let fields = text.split(' ').filter_map(|word| word.split_once('='));
-    fields.filter(|(found, _)| *found == name).map(|(_, value)| value).next().unwrap()
+    fields
+        .filter(|(found, _)| *found == name)
+        .map(|(_, value)| value)
+        .next()
+        .unwrap()
 }
 
 /// All addresses that a host lists as blocked.
 fn blocks(client: &ApiClient) -> BTreeSet<String> {
     let mut listed = BTreeSet::new();
     for page in 1.. {
-        let answer = client.call("GET", &format!("/blocks?page={page}&per={PAGE}")).unwrap();
+        let answer = client
+            .call("GET", &format!("/blocks?page={page}&per={PAGE}"))
+            .unwrap();
         assert_eq!(answer.status, 200, "{:?}", answer.body);
         let items = answer.body["items"].as_array().unwrap();
-        listed.extend(items.iter().map(|block| block["address"].as_str().unwrap().to_owned()));
+        listed.extend(
+            items
+                .iter()
+                .map(|block| block["address"].as_str().unwrap().to_owned()),
+        );
         if items.len() < PAGE {
             break;
         }

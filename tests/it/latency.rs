@@ -9,7 +9,10 @@
 //! and 50 more with 20 % packet loss between the hosts; CI makes a few.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they read the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they read the environment"
+)]
 
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
@@ -43,32 +46,55 @@ fn an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection() {
     if !may_make_namespaces("an_attacker_is_dropped_on_all_hosts_after_the_tenth_rejection") {
         return;
     }
-    let asked = std::env::var("PALISADE_LATENCY_RUNS").ok().and_then(|runs| runs.parse().ok());
+    let asked = std::env::var("PALISADE_LATENCY_RUNS")
+        .ok()
+        .and_then(|runs| runs.parse().ok());
     let runs: u8 = asked.unwrap_or(FEW).min(MOST);
     let cluster = WireCluster::start();
     // With this rule the fourth neighbour would be blocked before its tenth rejection.
-    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "rule", "distributed-guessing", "off"]));
-    let lost: u8 =
-        std::env::var("PALISADE_LATENCY_LOSS").ok().and_then(|lost| lost.parse().ok()).unwrap_or(0);
+    output_of(&mut cluster.palisade(
+        DemoNamespace::Host1,
+        &["settings", "rule", "distributed-guessing", "off"],
+    ));
+    let lost: u8 = std::env::var("PALISADE_LATENCY_LOSS")
+        .ok()
+        .and_then(|lost| lost.parse().ok())
+        .unwrap_or(0);
     if lost > 0 {
- for place in DemoNamespace::HOSTS {
-        let which = format!("ip saddr 10.77.0.11-10.77.0.13 numgen random mod 100 < {lost}");
-        drop_packets(&cluster, place, &[Hook::Input], &which);
+        for place in DemoNamespace::HOSTS {
+            let which = format!("ip saddr 10.77.0.11-10.77.0.13 numgen random mod 100 < {lost}");
+            drop_packets(&cluster, place, &[Hook::Input], &which);
+        }
     }
-}
     let mut delays: [Vec<Duration>; 3] = Default::default();
     for run in 0..runs {
         let attacker = IpAddr::from([10, 77, 0, 100 + run]);
-        cluster.network.add_addresses(DemoNamespace::Attacker, [attacker]).unwrap();
-        for (delay, all) in measure(&cluster, u32::from(run), attacker).into_iter().zip(&mut delays) {
+        cluster
+            .network
+            .add_addresses(DemoNamespace::Attacker, [attacker])
+            .unwrap();
+        for (delay, all) in measure(&cluster, u32::from(run), attacker)
+            .into_iter()
+            .zip(&mut delays)
+        {
             all.push(delay);
         }
     }
     for (place, delays) in DemoNamespace::HOSTS.into_iter().zip(delays) {
         assert_eq!(delays.len(), usize::from(runs));
-        let host = if place == DemoNamespace::Host1 { "detecting" } else { "notified" };
-        let millis: Vec<f64> = delays.iter().map(|delay| delay.as_secs_f64() * 1e3).collect();
-        println!("{}", json!({ "host": host, "lost_percent": lost, "ms": millis }));
+        let host = if place == DemoNamespace::Host1 {
+            "detecting"
+        } else {
+            "notified"
+        };
+        let millis: Vec<f64> = delays
+            .iter()
+            .map(|delay| delay.as_secs_f64() * 1e3)
+            .collect();
+        println!(
+            "{}",
+            json!({ "host": host, "lost_percent": lost, "ms": millis })
+        );
     }
 }
 
@@ -80,7 +106,9 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
     let sinks = start_sinks(network, &stop);
     let listen = address(DemoNamespace::Host1);
     let start = move || Registrar::start_at(listen, with_accounts(u32::from(MOST)), None);
-    let mut registrar = thread_in(network, DemoNamespace::Host1, start).join().unwrap();
+    let mut registrar = thread_in(network, DemoNamespace::Host1, start)
+        .join()
+        .unwrap();
     let prober_stop = Stop::new();
     let options = ProberOptions {
         run: RunId(run),
@@ -98,13 +126,17 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
     // busy machine the silence may also be that of a late registrar.
     wait_until("ten guesses are rejected", || {
         let guessing = guesses(listen, attacker, run);
-        thread_in(network, DemoNamespace::Attacker, move || guess::run(&guessing, &Stop::new()).unwrap())
-            .join()
-            .unwrap();
+        thread_in(network, DemoNamespace::Attacker, move || {
+            guess::run(&guessing, &Stop::new()).unwrap()
+        })
+        .join()
+        .unwrap();
         registrar.stats().rejected >= 10
     });
     for place in DemoNamespace::HOSTS {
-        wait_until("every kernel holds the attacker", || cluster.kernel_holds(place, attacker));
+        wait_until("every kernel holds the attacker", || {
+            cluster.kernel_holds(place, attacker)
+        });
     }
     prober_stop.end();
     let sent = prober.join().unwrap();
@@ -115,7 +147,8 @@ pub(crate) fn measure(cluster: &WireCluster, run: u32, attacker: IpAddr) -> [Dur
     let tip = tenth_rejection(registrar).unwrap();
     let delay = |host: usize, arrived: &Arrived| {
         let drop = first_drop_after(&sent[host], arrived, tip);
-        drop.unwrap_or_else(|| panic!("host{} never dropped {attacker}", host + 1)).delay
+        drop.unwrap_or_else(|| panic!("host{} never dropped {attacker}", host + 1))
+            .delay
     };
     [delay(0, &first), delay(1, &second), delay(2, &third)]
 }
@@ -132,7 +165,10 @@ fn guesses(target: SocketAddr, attacker: IpAddr, run: u32) -> GuessOptions {
         },
         target,
         account: (1_001 + run).to_string(),
-        wordlist: Wordlist::Numbers { first: 1_000, digits: 4 },
+        wordlist: Wordlist::Numbers {
+            first: 1_000,
+            digits: 4,
+        },
         // A tool without a known user agent: the number of rejections must trigger the rule, not
         // the name.
         tool: Tool::Fpbx,
@@ -140,8 +176,12 @@ fn guesses(target: SocketAddr, attacker: IpAddr, run: u32) -> GuessOptions {
 }
 
 fn tenth_rejection(registrar: Registrar) -> Option<Timestamp> {
-    registrar.end().1.into_iter().find_map(|incident| match incident {
-        Incident::Rejected { count: 10, at, .. } => Some(at),
-        Incident::Rejected { .. } | Incident::Registered { .. } => None,
-    })
+    registrar
+        .end()
+        .1
+        .into_iter()
+        .find_map(|incident| match incident {
+            Incident::Rejected { count: 10, at, .. } => Some(at),
+            Incident::Rejected { .. } | Incident::Registered { .. } => None,
+        })
 }

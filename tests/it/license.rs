@@ -2,7 +2,10 @@
 //! throughout.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs;
 use std::io::{BufRead, BufReader, Write};
@@ -23,13 +26,25 @@ const SILENT: &str = "silent";
 #[test]
 fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
     let mut fixture = LicenseFixture::start();
-    assert!(fixture.run(&["license", "show"]).1.starts_with("no licence"));
+    assert!(
+        fixture
+            .run(&["license", "show"])
+            .1
+            .starts_with("no licence")
+    );
     fixture.update(&[], 3, "the cluster has no licence and needs none");
     fixture.update(&[KEY], 1, "the licence server has no licence D14D7D0E");
 
     let first = fixture.issue("ours", KEY, "3", "2200-01-01");
-    let said = fixture.update(&["d14d7d0e"], 0, "is in force: host limit 3, expires 2200-01-01 23:59:59 UTC");
-    assert!(said.starts_with("* Applying license on host1 ...\n* Reloading license on host"), "{said}");
+    let said = fixture.update(
+        &["d14d7d0e"],
+        0,
+        "is in force: host limit 3, expires 2200-01-01 23:59:59 UTC",
+    );
+    assert!(
+        said.starts_with("* Applying license on host1 ...\n* Reloading license on host"),
+        "{said}"
+    );
     let renewed = fixture.issue("ours", KEY, "4", "2201-01-01");
     fixture.update(&[], 0, "host limit 4, expires 2201-01-01");
     fixture.update(&[], 0, "licence D14D7D0E is up to date");
@@ -43,28 +58,68 @@ fn each_outcome_of_an_update_has_its_line_and_exit_code_and_blocking_goes_on() {
     fixture.publish(&first);
     fixture.update(&[], 3, "the licence is older than the one in force");
     fs::write(fixture.served().join(SILENT), "").unwrap();
-    fixture.update(&[], 1, "nothing was changed: the licence server does not answer");
-    assert!(fixture.run(&["license", "show"]).1.contains("host limit   4 (2 in use)"));
+    fixture.update(
+        &[],
+        1,
+        "nothing was changed: the licence server does not answer",
+    );
+    assert!(
+        fixture
+            .run(&["license", "show"])
+            .1
+            .contains("host limit   4 (2 in use)")
+    );
 
     // The licence comes from a file instead of a server, in the form in which Windows saves it.
     let saved = fixture.folder.path().join("saved.txt");
-    fs::write(&saved, format!("\u{feff}{}\r\n\r\n", first.replace('\n', "\r\n"))).unwrap();
-    fixture.update(&["--force", "--file", saved.to_str().unwrap()], 0, "host limit 3");
+    fs::write(
+        &saved,
+        format!("\u{feff}{}\r\n\r\n", first.replace('\n', "\r\n")),
+    )
+    .unwrap();
+    fixture.update(
+        &["--force", "--file", saved.to_str().unwrap()],
+        0,
+        "host limit 3",
+    );
 
     fs::remove_file(fixture.served().join(SILENT)).unwrap();
     fixture.issue("ours", OTHER, "1", "2200-01-01");
-    fixture.update(&[OTHER], 0, "warning: the cluster has 2 hosts and the host limit is 1");
+    fixture.update(
+        &[OTHER],
+        0,
+        "warning: the cluster has 2 hosts and the host limit is 1",
+    );
     let (code, said) = fixture.join();
-    assert!(code == 3 && said.contains("host limit of 1 is reached"), "{code}: {said}");
+    assert!(
+        code == 3 && said.contains("host limit of 1 is reached"),
+        "{code}: {said}"
+    );
     fixture.cluster.wait_for_leader(1);
-    assert!(fixture.cluster.says(1, &["license", "show"]).contains(OTHER));
+    assert!(
+        fixture
+            .cluster
+            .says(1, &["license", "show"])
+            .contains(OTHER)
+    );
     fixture.cluster.wait_for_one_state();
 
     fixture.run(&["license", "remove"]);
     fixture.cluster.wait_for_leader(0);
-    assert!(fixture.run(&["license", "show"]).1.starts_with("no licence"));
+    assert!(
+        fixture
+            .run(&["license", "show"])
+            .1
+            .starts_with("no licence")
+    );
     let dump = fixture.cluster.dump(0);
-    assert_eq!((dump.matches("LicenseApplied").count(), dump.matches("LicenseRemoved").count()), (4, 1));
+    assert_eq!(
+        (
+            dump.matches("LicenseApplied").count(),
+            dump.matches("LicenseRemoved").count()
+        ),
+        (4, 1)
+    );
 }
 
 #[test]
@@ -72,11 +127,16 @@ fn a_server_on_this_machine_needs_an_entry_in_outside_allow() {
     let folder = Scratch::new("license");
     let server = serve(folder.path().to_owned());
     let mut cluster = Cluster::make(1);
-    cluster.configure(0, |text| format!("{text}\n[license]\nurl = \"http://{server}\"\n"));
+    cluster.configure(0, |text| {
+        format!("{text}\n[license]\nurl = \"http://{server}\"\n")
+    });
     cluster.restart(0);
     cluster.wait_until_whole();
     let (code, said) = outcome(cluster.palisade(0, &["update-license", KEY]));
-    assert!(code == 1 && said.contains("127.0.0.1 is this machine"), "{code}: {said}");
+    assert!(
+        code == 1 && said.contains("127.0.0.1 is this machine"),
+        "{code}: {said}"
+    );
 }
 
 /// Two hosts, a licence server, and the folder of its issuer.
@@ -91,13 +151,19 @@ impl LicenseFixture {
         let mut cluster = Cluster::make(2);
         let folder = Scratch::new("license");
         let server = serve(folder.path().join("licenses"));
-        let more = format!("\n[license]\nurl = \"http://{server}/\"\n[outside]\nallow = [\"127.0.0.1\"]\n");
+        let more = format!(
+            "\n[license]\nurl = \"http://{server}/\"\n[outside]\nallow = [\"127.0.0.1\"]\n"
+        );
         cluster.configure(0, |text| text + &more);
         for host in 0..2 {
             cluster.restart(host);
         }
         cluster.wait_until_whole();
-        Self { cluster, folder, blocked: 0 }
+        Self {
+            cluster,
+            folder,
+            blocked: 0,
+        }
     }
 
     fn served(&self) -> PathBuf {
@@ -107,7 +173,14 @@ impl LicenseFixture {
     /// Issues a licence into the server's folder, and returns its text.
     fn issue(&self, authority: &str, key: &str, hosts: &str, expires: &str) -> String {
         let mut issue = Command::new(binary());
-        issue.args(["license", "issue", "--customer", "Žitná Telecom", "--authority", authority]);
+        issue.args([
+            "license",
+            "issue",
+            "--customer",
+            "Žitná Telecom",
+            "--authority",
+            authority,
+        ]);
         issue.args(["--key", key, "--hosts", hosts, "--expires", expires]);
         output_of(issue.current_dir(self.folder.path()));
         fs::read_to_string(self.served().join(format!("{key}.license"))).unwrap()
@@ -123,14 +196,29 @@ impl LicenseFixture {
         let (code, said) = self.run(&[&["update-license"], words].concat());
         // An attempt whose answer was lost in an election may have applied it.
         let repeated = line.replace("is in force", "is up to date");
-        assert!(code == expected && (said.contains(line) || said.contains(&repeated)), "{code}: {said}");
+        assert!(
+            code == expected && (said.contains(line) || said.contains(&repeated)),
+            "{code}: {said}"
+        );
         self.blocked += 1;
         let body = block_body(self.blocked);
         let key = self.blocked.to_string();
-        let request = Request { method: "POST", path: "/blocks", key: &key, body: &body };
-        wait_until("the block is accepted", || self.cluster.api(0).send(&request).unwrap().status == 201);
+        let request = Request {
+            method: "POST",
+            path: "/blocks",
+            key: &key,
+            body: &body,
+        };
+        wait_until("the block is accepted", || {
+            self.cluster.api(0).send(&request).unwrap().status == 201
+        });
         wait_until("the other host has all blocks", || {
-            self.cluster.api(1).call("GET", "/blocks?per=1").unwrap().body["total"] == self.blocked
+            self.cluster
+                .api(1)
+                .call("GET", "/blocks?per=1")
+                .unwrap()
+                .body["total"]
+                == self.blocked
         });
         said
     }
@@ -142,7 +230,10 @@ impl LicenseFixture {
     fn join(&mut self) -> (i32, String) {
         let (code, issued) = self.run(&["cluster", "token", "add"]);
         assert_eq!(code, 0, "{issued}");
-        settled(|| self.cluster.join(issued.lines().next().unwrap(), 0, "host3"))
+        settled(|| {
+            self.cluster
+                .join(issued.lines().next().unwrap(), 0, "host3")
+        })
     }
 }
 
@@ -151,14 +242,28 @@ fn settled(mut run: impl FnMut() -> Output) -> (i32, String) {
     let mut last = (0, String::new());
     wait_until("the cluster answers", || {
         last = outcome(run());
-        let passing = ["503 ", "no confirmation came", "has not shown a version", "try again"];
+        let passing = [
+            "503 ",
+            "no confirmation came",
+            "has not shown a version",
+            "try again",
+        ];
         last.0 == 0 || (last.0 != 4 && !passing.iter().any(|text| last.1.contains(text)))
     });
     last
 }
 
-fn outcome(Output { status, stdout, stderr }: Output) -> (i32, String) {
-    (status.code().unwrap(), String::from_utf8([stdout, stderr].concat()).unwrap())
+fn outcome(
+    Output {
+        status,
+        stdout,
+        stderr,
+    }: Output,
+) -> (i32, String) {
+    (
+        status.code().unwrap(),
+        String::from_utf8([stdout, stderr].concat()).unwrap(),
+    )
 }
 
 /// A web server for the files of a folder.
@@ -181,7 +286,9 @@ fn answer(folder: &Path, head: &[String]) -> Option<String> {
     let name = head.first()?.split(' ').nth(1)?.trim_start_matches('/');
     let (status, body) = fs::read_to_string(folder.join(name))
         .map_or(("404 Not Found", String::new()), |body| ("200 OK", body));
-    let answer =
-        format!("HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}", body.len());
+    let answer = format!(
+        "HTTP/1.1 {status}\r\ncontent-length: {}\r\nconnection: close\r\n\r\n{body}",
+        body.len()
+    );
     (!folder.join(SILENT).exists()).then_some(answer)
 }

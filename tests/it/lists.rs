@@ -1,7 +1,10 @@
 //! Allowlist and denylist: from the command line of one host to the kernels of all.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they write files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they write files"
+)]
 
 use std::net::Ipv4Addr;
 
@@ -19,22 +22,30 @@ fn a_denied_network_is_in_every_kernel_until_it_expires_or_is_removed() {
     }
     let cluster = WireCluster::start();
     let run = |words: &[&str]| output_of(&mut cluster.palisade(DemoNamespace::Host1, words));
-    let holds = |network: &str| DemoNamespace::HOSTS.map(|place| cluster.rules(place).contains(network));
+    let holds =
+        |network: &str| DemoNamespace::HOSTS.map(|place| cluster.rules(place).contains(network));
 
     let lasting = "198.51.100.0/24";
     let short = "203.0.113.0/24";
     let said = run(&["deny", lasting, "2001:db8:bad::/48", "--note", "noisy"]);
     assert!(said.contains("is dropped on every host"), "{said}");
     run(&["deny", short, "--for", "1h"]);
-    wait_until("every kernel holds both", || holds(lasting) == [true; 3] && holds(short) == [true; 3]);
+    wait_until("every kernel holds both", || {
+        holds(lasting) == [true; 3] && holds(short) == [true; 3]
+    });
     run(&["deny", short, "--for", "1s"]);
     wait_until("the short entry expires", || holds(short) == [false; 3]);
     assert_eq!(holds(lasting), [true; 3]);
     let listed = run(&["deny", "list"]);
-    assert!(listed.contains("noisy") && !listed.contains(short), "{listed}");
+    assert!(
+        listed.contains("noisy") && !listed.contains(short),
+        "{listed}"
+    );
 
     run(&["allow", "198.51.100.7"]);
-    wait_until("every kernel has the allowed address", || holds("198.51.100.7") == [true; 3]);
+    wait_until("every kernel has the allowed address", || {
+        holds("198.51.100.7") == [true; 3]
+    });
     run(&["allow", "remove", "198.51.100.7"]);
     run(&["deny", "remove", lasting]);
     wait_until("every kernel has removed both", || {
@@ -59,15 +70,27 @@ fn importing_an_invalid_list_is_refused_with_bounded_memory() {
     };
     let before = cluster.peak_memory(0);
     let (code, said) = import(&vec![b'1'; 31 << 20]);
-    assert!(code == 1 && said.contains("the file has no IP address"), "{said}");
+    assert!(
+        code == 1 && said.contains("the file has no IP address"),
+        "{said}"
+    );
     let (code, said) = import("0.0.0.0/0\n::/0\n".repeat(500_001).as_bytes());
-    assert!(code != 0 && said.contains("more than 1000000 lines"), "{said}");
+    assert!(
+        code != 0 && said.contains("more than 1000000 lines"),
+        "{said}"
+    );
     let million = (0..1_000_000_u32).map(|number| Ipv4Addr::from_bits(0x1400_0000 + number));
     let million: String = million.map(|address| format!("{address}\n")).collect();
     let (code, said) = import(million.as_bytes());
-    assert!(code != 0 && said.contains("more than 262144 networks"), "{said}");
+    assert!(
+        code != 0 && said.contains("more than 262144 networks"),
+        "{said}"
+    );
     let (code, said) = import(b"0.0.0.0/0\n10.0.0.0/7\n::/0\n");
-    assert!(code == 1 && said.contains("0 added") && said.contains("3 left out"), "{said}");
+    assert!(
+        code == 1 && said.contains("0 added") && said.contains("3 left out"),
+        "{said}"
+    );
     let growth = cluster.peak_memory(0).saturating_sub(before);
     assert!(growth < MOST_GROWTH, "{growth} bytes more");
     let listed = String::from_utf8(cluster.palisade(0, &["deny", "list"]).stdout).unwrap();
@@ -83,7 +106,9 @@ fn a_long_list_reaches_every_kernel_and_is_exported_unchanged() {
     let cluster = WireCluster::start();
     let folder = Scratch::new("imports");
     let every_other = (0..20_000_u32).map(|number| Ipv4Addr::from_bits(0x1400_0000 + number * 2));
-    let text: String = every_other.map(|address| format!("{address} # from a friend\n")).collect();
+    let text: String = every_other
+        .map(|address| format!("{address} # from a friend\n"))
+        .collect();
     let file = folder.path().join("list.txt");
     std::fs::write(&file, &text).unwrap();
     let import = |more: &[&str]| {
@@ -99,5 +124,9 @@ fn a_long_list_reaches_every_kernel_and_is_exported_unchanged() {
     });
     assert!(output_of(&mut cluster.palisade(DemoNamespace::Host1, &["deny", "export"])) == text);
     let listed = output_of(&mut cluster.palisade(DemoNamespace::Host1, &["deny", "list"]));
-    assert!(listed.ends_with("and 19000 more: `palisade deny export` prints them all\n"), "{}", listed.len());
+    assert!(
+        listed.ends_with("and 19000 more: `palisade deny export` prints them all\n"),
+        "{}",
+        listed.len()
+    );
 }

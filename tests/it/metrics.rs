@@ -1,7 +1,10 @@
 //! Metrics of a host that drops an attacker, checked by Prometheus' own parser.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpStream};
@@ -26,19 +29,34 @@ fn prometheus_accepts_the_metrics_of_an_attack() {
     }
     let cluster = WireCluster::start();
     let attacker = IpAddr::from([10, 77, 0, 100]);
-    cluster.network.add_addresses(DemoNamespace::Attacker, [attacker]).unwrap();
+    cluster
+        .network
+        .add_addresses(DemoNamespace::Attacker, [attacker])
+        .unwrap();
     latency::measure(&cluster, 0, attacker);
 
     let mut text = String::new();
-    wait_until("the host has counted packets, drops and its verdict", || {
-        text = of_first_host(&cluster);
-        // Sensor and firewall publish their figures at different times.
-        ["palisade_firewall_dropped_packets_total", "palisade_sensor_packets_total", VERDICTS]
+    wait_until(
+        "the host has counted packets, drops and its verdict",
+        || {
+            text = of_first_host(&cluster);
+            // Sensor and firewall publish their figures at different times.
+            [
+                "palisade_firewall_dropped_packets_total",
+                "palisade_sensor_packets_total",
+                VERDICTS,
+            ]
             .iter()
             .all(|family| sum(&text, family) > 0.0)
-    });
+        },
+    );
     assert_eq!(value(&text, VERDICTS), 1.0, "{text}");
-    assert!(value(&text, "palisade_rule_idle_seconds{rule=\"bad-registrations\"}") < 3_600.0);
+    assert!(
+        value(
+            &text,
+            "palisade_rule_idle_seconds{rule=\"bad-registrations\"}"
+        ) < 3_600.0
+    );
     assert!(value(&text, "palisade_rule_idle_seconds{rule=\"decoy\"}").is_infinite());
     assert_eq!(value(&text, "palisade_drop_delay_seconds_count"), 1.0);
     assert!(value(&text, "palisade_log_index{upto=\"enforced\"}") > 0.0);
@@ -49,17 +67,27 @@ fn prometheus_accepts_the_metrics_of_an_attack() {
 #[test]
 fn each_rule_for_prometheus_fires_for_its_cause() {
     const CASES: &str = include_str!("../prometheus/rules-test.yml");
-    for name in RULES.lines().filter_map(|line| line.trim().strip_prefix("- alert: ")) {
+    for name in RULES
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("- alert: "))
+    {
         assert!(CASES.contains(name), "{name} has no test");
     }
     let cases = concat!(env!("CARGO_MANIFEST_DIR"), "/prometheus/rules-test.yml");
-    let Ok(output) = Command::new("promtool").args(["test", "rules", cases]).output() else {
+    let Ok(output) = Command::new("promtool")
+        .args(["test", "rules", cases])
+        .output()
+    else {
         return not_run(
             "each_rule_for_prometheus_fires_for_its_cause",
             "the package prometheus is not installed",
         );
     };
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&[output.stdout, output.stderr].concat()));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&[output.stdout, output.stderr].concat())
+    );
 }
 
 /// How often the sensor of the first host has found a password guesser.
@@ -79,7 +107,10 @@ pub(crate) fn checked(cluster: &WireCluster) -> String {
     check(&text);
     let words = RULES.split(|letter: char| !letter.is_ascii_lowercase() && letter != '_');
     for name in words.filter(|word| word.starts_with("palisade_")) {
-        assert!(text.contains(&format!("# TYPE {} ", name.trim_end_matches("_bucket"))), "no metric {name}");
+        assert!(
+            text.contains(&format!("# TYPE {} ", name.trim_end_matches("_bucket"))),
+            "no metric {name}"
+        );
     }
     text
 }
@@ -87,7 +118,11 @@ pub(crate) fn checked(cluster: &WireCluster) -> String {
 /// All metrics of the first host.
 pub(crate) fn of_first_host(cluster: &WireCluster) -> String {
     let data = cluster.data(DemoNamespace::Host1);
-    thread_in(&cluster.network, DemoNamespace::Host1, move || scrape(&data)).join().unwrap()
+    thread_in(&cluster.network, DemoNamespace::Host1, move || {
+        scrape(&data)
+    })
+    .join()
+    .unwrap()
 }
 
 /// Reads the metrics with the host's token for monitoring.
@@ -108,7 +143,9 @@ fn scrape(data: &Path) -> String {
 /// The series of a family and their values.
 fn values<'a>(text: &'a str, family: &'a str) -> impl Iterator<Item = (&'a str, f64)> {
     let series = text.lines().filter(move |line| line.starts_with(family));
-    series.map(|line| line.rsplit_once(' ').unwrap()).map(|(series, value)| (series, value.parse().unwrap()))
+    series
+        .map(|line| line.rsplit_once(' ').unwrap())
+        .map(|(series, value)| (series, value.parse().unwrap()))
 }
 
 fn sum(text: &str, family: &str) -> f64 {
@@ -117,7 +154,9 @@ fn sum(text: &str, family: &str) -> f64 {
 
 fn value(text: &str, series: &str) -> f64 {
     let found = values(text, series).find(|(name, _)| *name == series);
-    found.unwrap_or_else(|| panic!("{series} is not in\n{text}")).1
+    found
+        .unwrap_or_else(|| panic!("{series} is not in\n{text}"))
+        .1
 }
 
 /// Checks the text with `promtool`, which also checks the names of metrics.
@@ -128,9 +167,20 @@ fn check(text: &str) {
         .stdout(Stdio::piped())
         .stderr(Stdio::piped())
         .spawn();
-    let Ok(mut promtool) = promtool else { return not_run(TEST, "the package prometheus is not installed") };
-    promtool.stdin.take().unwrap().write_all(text.as_bytes()).unwrap();
+    let Ok(mut promtool) = promtool else {
+        return not_run(TEST, "the package prometheus is not installed");
+    };
+    promtool
+        .stdin
+        .take()
+        .unwrap()
+        .write_all(text.as_bytes())
+        .unwrap();
     let output = promtool.wait_with_output().unwrap();
     let said = [output.stdout, output.stderr].concat();
-    assert!(output.status.success() && said.is_empty(), "{}\n{text}", String::from_utf8_lossy(&said));
+    assert!(
+        output.status.success() && said.is_empty(),
+        "{}\n{text}",
+        String::from_utf8_lossy(&said)
+    );
 }

@@ -2,7 +2,10 @@
 //! error or differ from the OpenAPI document.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs;
 use std::path::PathBuf;
@@ -15,10 +18,16 @@ use crate::cluster::{Cluster, Request};
 use crate::support::{Scratch, not_run};
 
 /// Schemathesis, in the virtual environment into which `make test` installs it.
-const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/schemathesis/bin/schemathesis");
+const PROGRAM: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../target/tools/schemathesis/bin/schemathesis"
+);
 const DOCUMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../api/golden/openapi.json");
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/schemathesis.toml");
-const OF_STRANGER: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/schemathesis-stranger.toml");
+const OF_STRANGER: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/tools/schemathesis-stranger.toml"
+);
 /// Time limit for all routes together.
 const SECONDS: u32 = 30;
 /// The checks of each response.
@@ -26,20 +35,31 @@ const CHECKS: &str = "not_a_server_error,status_code_conformance,content_type_co
 
 #[test]
 fn responses_match_the_openapi_document() {
-    run("openapi::responses_match_the_openapi_document", CONFIGURATION, |cluster, command| {
-        let token = fs::read_to_string(cluster.data(0).join(LOCAL_TOKEN)).unwrap();
-        command.args(["--header", &format!("Authorization: Bearer {}", token.trim())]);
-        // The event stream does not end.
-        command.args(["--phases", "coverage,fuzzing", "--exclude-path", "/events"]);
-        command.args(["--max-time", &SECONDS.to_string()]);
-    });
+    run(
+        "openapi::responses_match_the_openapi_document",
+        CONFIGURATION,
+        |cluster, command| {
+            let token = fs::read_to_string(cluster.data(0).join(LOCAL_TOKEN)).unwrap();
+            command.args([
+                "--header",
+                &format!("Authorization: Bearer {}", token.trim()),
+            ]);
+            // The event stream does not end.
+            command.args(["--phases", "coverage,fuzzing", "--exclude-path", "/events"]);
+            command.args(["--max-time", &SECONDS.to_string()]);
+        },
+    );
 }
 
 #[test]
 fn a_stranger_gets_nothing_but_refusals() {
-    run("openapi::a_stranger_gets_nothing_but_refusals", OF_STRANGER, |_, command| {
-        command.args(["--phases", "fuzzing", "--max-examples", "2"]);
-    });
+    run(
+        "openapi::a_stranger_gets_nothing_but_refusals",
+        OF_STRANGER,
+        |_, command| {
+            command.args(["--phases", "fuzzing", "--max-examples", "2"]);
+        },
+    );
 }
 
 fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Command)) {
@@ -53,7 +73,14 @@ fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Comm
     let folder = Scratch::new("schemathesis");
     let client = cluster.api(0);
     let mut command = Command::new(program);
-    command.args(["--config-file", configuration, "run", DOCUMENT, "--url", &client.url()]);
+    command.args([
+        "--config-file",
+        configuration,
+        "run",
+        DOCUMENT,
+        "--url",
+        &client.url(),
+    ]);
     command.args(["--checks", CHECKS, "--seed", "1"]);
     // A fast machine tries so many random paths that too many are filtered out for containing a
     // slash.
@@ -61,21 +88,44 @@ fn run(test: &str, configuration: &str, add_options: impl Fn(&Cluster, &mut Comm
     add_options(&cluster, &mut command);
     let output = command.current_dir(folder.path()).output().unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(output.status.success(), "{said}{}", String::from_utf8_lossy(&output.stderr));
-    let summary = said.lines().filter(|line| line.contains(" generated") || line.contains("Tested:"));
-    println!("Schemathesis: {}", summary.map(str::trim).collect::<Vec<_>>().join(", "));
+    assert!(
+        output.status.success(),
+        "{said}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
+    let summary = said
+        .lines()
+        .filter(|line| line.contains(" generated") || line.contains("Tested:"));
+    println!(
+        "Schemathesis: {}",
+        summary.map(str::trim).collect::<Vec<_>>().join(", ")
+    );
 }
 
 /// Adds an entry to each list.
 fn fill(cluster: &Cluster) {
     for (path, body) in [
         ("/blocks", json!({ "address": "203.0.113.1" })),
-        ("/lists/deny", json!({ "items": [{ "network": "198.51.100.0/24" }] })),
-        ("/lists/allow", json!({ "items": [{ "network": "192.0.2.0/24", "seconds": 3600 }] })),
-        ("/users", json!({ "email": "ben@example.net", "role": "viewer" })),
+        (
+            "/lists/deny",
+            json!({ "items": [{ "network": "198.51.100.0/24" }] }),
+        ),
+        (
+            "/lists/allow",
+            json!({ "items": [{ "network": "192.0.2.0/24", "seconds": 3600 }] }),
+        ),
+        (
+            "/users",
+            json!({ "email": "ben@example.net", "role": "viewer" }),
+        ),
         ("/users/ben@example.net/tokens", json!({ "name": "script" })),
     ] {
-        let request = Request { method: "POST", path, key: "", body: &body };
+        let request = Request {
+            method: "POST",
+            path,
+            key: "",
+            body: &body,
+        };
         assert_eq!(cluster.api(0).send(&request).unwrap().status, 201, "{path}");
     }
 }

@@ -1,7 +1,10 @@
 //! Installing the tests' packages must not start services.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -23,23 +26,39 @@ fn installing_packages_starts_no_services_and_keeps_the_policy() {
     let path = |name: &str| folder.path().join(name);
     // These replace the real programs: nothing is installed, and apt-get asks the policy as
     // Debian's packages do.
-    program(&path("dpkg-query"), &format!("rm {} && echo ok installed", path("installed").display()));
+    program(
+        &path("dpkg-query"),
+        &format!("rm {} && echo ok installed", path("installed").display()),
+    );
     program(&path("sudo"), "exec \"$@\"");
     let apt = format!(
         "[ \"$1\" = install ] || exit 0\n{0}/policy example start; echo \"$? $*\" >>{0}/asked\ntouch {0}/installed",
         folder.path().display()
     );
     program(&path("apt-get"), &apt);
-    let programs = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
+    let programs = format!(
+        "{}:{}",
+        folder.path().display(),
+        std::env::var("PATH").unwrap()
+    );
     let install = || {
         let mut command = Command::new(SCRIPT);
-        command.arg("example").env("PATH", &programs).env("POLICY_RC_D", path("policy"));
+        command
+            .arg("example")
+            .env("PATH", &programs)
+            .env("POLICY_RC_D", path("policy"));
         output_of(&mut command);
         fs::read_to_string(path("asked")).unwrap()
     };
     let asked = install();
-    assert!(asked.starts_with("101 install ") && asked.ends_with(" example\n"), "{asked}");
-    assert!(!path("policy").exists(), "the policy is removed after the installation");
+    assert!(
+        asked.starts_with("101 install ") && asked.ends_with(" example\n"),
+        "{asked}"
+    );
+    assert!(
+        !path("policy").exists(),
+        "the policy is removed after the installation"
+    );
     program(&path("policy"), "exit 104");
     let asked = install();
     assert!(asked.lines().last().unwrap().starts_with("104 "), "{asked}");
@@ -50,16 +69,28 @@ fn installing_packages_starts_no_services_and_keeps_the_policy() {
 fn a_package_that_apt_removes_for_another_is_installed_again() {
     let folder = Scratch::new("packages");
     let path = |name: &str| folder.path().join(name);
-    program(&path("dpkg-query"), "test -e \"has-$3\" && echo ok installed");
+    program(
+        &path("dpkg-query"),
+        "test -e \"has-$3\" && echo ok installed",
+    );
     program(&path("sudo"), "exec \"$@\"");
-    let apt =
-        "[ \"$1\" = install ] || exit 0\nshift 4\n[ \"$*\" != emulator ] || rm has-tools\ntouch \"has-$*\"";
+    let apt = "[ \"$1\" = install ] || exit 0\nshift 4\n[ \"$*\" != emulator ] || rm has-tools\ntouch \"has-$*\"";
     program(&path("apt-get"), apt);
     fs::write(path("has-tools"), "").unwrap();
-    let programs = format!("{}:{}", folder.path().display(), std::env::var("PATH").unwrap());
+    let programs = format!(
+        "{}:{}",
+        folder.path().display(),
+        std::env::var("PATH").unwrap()
+    );
     let mut command = Command::new(SCRIPT);
-    command.args(["emulator", "tools"]).env("PATH", programs).env("POLICY_RC_D", path("policy"));
+    command
+        .args(["emulator", "tools"])
+        .env("PATH", programs)
+        .env("POLICY_RC_D", path("policy"));
     let said = output_of(command.current_dir(folder.path()));
-    assert!(said.contains("with apt: emulator\n") && said.contains("with apt: tools"), "{said}");
+    assert!(
+        said.contains("with apt: emulator\n") && said.contains("with apt: tools"),
+        "{said}"
+    );
     assert!(path("has-emulator").exists() && path("has-tools").exists());
 }

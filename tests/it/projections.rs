@@ -2,7 +2,10 @@
 //! checkpoint differs from the log.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs;
 use std::net::IpAddr;
@@ -35,7 +38,9 @@ fn projections_rebuilt_live_and_offline_are_equal() {
         for number in blocks {
             block(&cluster, number);
         }
-        wait_until("a chapter is sealed", || number <= cluster.sealed_chapters(0));
+        wait_until("a chapter is sealed", || {
+            number <= cluster.sealed_chapters(0)
+        });
     }
 
     let before = items(&cluster);
@@ -51,7 +56,10 @@ fn projections_rebuilt_live_and_offline_are_equal() {
         );
     }
     let listed = cluster.palisade(0, &["projections", "list"]);
-    assert!(String::from_utf8_lossy(&listed.stdout).contains("equal at"), "{listed:?}");
+    assert!(
+        String::from_utf8_lossy(&listed.stdout).contains("equal at"),
+        "{listed:?}"
+    );
 
     let shown = cluster.api(0).call("GET", "/blocks?per=200").unwrap().body;
     let state = cluster.wait_for_one_state();
@@ -63,19 +71,36 @@ fn projections_rebuilt_live_and_offline_are_equal() {
     assert!(cluster.term(0).success());
     let until = state.applied.to_string();
     let folded = replay(cluster.data(0), &["--until", &until, "--format", "json"]);
-    assert_eq!(json_of(&folded)["state_hash"], state.hash.as_str(), "{folded:?}");
-    let blocks =
-        json_of(&replay(cluster.data(0), &["--until", &until, "--view", "blocks", "--format", "json"]));
+    assert_eq!(
+        json_of(&folded)["state_hash"],
+        state.hash.as_str(),
+        "{folded:?}"
+    );
+    let blocks = json_of(&replay(
+        cluster.data(0),
+        &["--until", &until, "--view", "blocks", "--format", "json"],
+    ));
     assert_eq!(blocks["total"], shown["total"]);
     assert_eq!(blocks["total"], BLOCKS);
     let text = replay(cluster.data(0), &["--view", "blocks"]);
-    assert_eq!(String::from_utf8_lossy(&text.stdout).lines().count(), usize::from(BLOCKS) + 1);
+    assert_eq!(
+        String::from_utf8_lossy(&text.stdout).lines().count(),
+        usize::from(BLOCKS) + 1
+    );
 
     // Invalid arguments are refused before the rebuild.
     let ahead = replay(cluster.data(0), &["--until", "999999"]);
     assert_eq!(ahead.status.code(), Some(2), "{ahead:?}");
-    assert!(String::from_utf8_lossy(&ahead.stderr).contains("committed up to entry"), "{ahead:?}");
-    assert_eq!(replay(cluster.data(0), &["--view", "weather"]).status.code(), Some(2));
+    assert!(
+        String::from_utf8_lossy(&ahead.stderr).contains("committed up to entry"),
+        "{ahead:?}"
+    );
+    assert_eq!(
+        replay(cluster.data(0), &["--view", "weather"])
+            .status
+            .code(),
+        Some(2)
+    );
 }
 
 #[test]
@@ -103,7 +128,11 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
     forge(&data, "203.0.113.4".parse().unwrap());
     cluster.restart(0);
     cluster.wait_until_whole();
-    assert_eq!(total(&cluster), 8, "the host starts from the forged checkpoint");
+    assert_eq!(
+        total(&cluster),
+        8,
+        "the host starts from the forged checkpoint"
+    );
     assert!(cluster.palisade(0, &["cluster", "status"]).status.success());
     let rebuilt = cluster.palisade(0, &["projections", "rebuild"]);
     let said = String::from_utf8_lossy(&rebuilt.stderr).into_owned();
@@ -120,10 +149,19 @@ fn deleted_checkpoints_are_rebuilt_and_a_diverged_one_is_reported() {
     assert_eq!(total(&cluster), 9, "the rebuilt state is served");
     let before = items(&cluster);
     assert_eq!(before[1]["last_rebuild"]["outcome"], "differed");
-    assert_eq!(before[1]["checkpoint"], Value::Null, "the wrong checkpoint is deleted");
+    assert_eq!(
+        before[1]["checkpoint"],
+        Value::Null,
+        "the wrong checkpoint is deleted"
+    );
 
     // Repaired: the next rebuild is equal, also after a restart.
-    assert!(cluster.palisade(0, &["projections", "rebuild"]).status.success());
+    assert!(
+        cluster
+            .palisade(0, &["projections", "rebuild"])
+            .status
+            .success()
+    );
     assert!(cluster.term(0).success());
     cluster.restart(0);
     cluster.wait_until_whole();
@@ -138,7 +176,10 @@ fn forge(data: &Path, source: IpAddr) {
     let log = log_format::verify::LogView::open(&log_format::disk::StdDisk, data).unwrap();
     let commit = log.hard_state().commit;
     let mut folded = at;
-    for entry in log.entries(log_format::ids::LogIndex::new(1)).map(Result::unwrap) {
+    for entry in log
+        .entries(log_format::ids::LogIndex::new(1))
+        .map(Result::unwrap)
+    {
         if entry.index <= commit
             && let Some(envelope) = log_format::verify::decode(&entry).unwrap()
         {
@@ -153,9 +194,17 @@ fn forge(data: &Path, source: IpAddr) {
     let sequence = OriginSequence::default();
     let envelope = Envelope {
         command: CommandId::new([0xee; 16]),
-        origin: Origin { host: HostId::new(1), incarnation: Incarnation::new(1), sequence },
+        origin: Origin {
+            host: HostId::new(1),
+            incarnation: Incarnation::new(1),
+            sequence,
+        },
         accepted_at: folded.model.last_accepted_at(),
-        events: vec![Recorded { observed_at: folded.model.last_accepted_at(), salt: Salt::default(), event }],
+        events: vec![Recorded {
+            observed_at: folded.model.last_accepted_at(),
+            salt: Salt::default(),
+            event,
+        }],
     };
     let index = folded.applied();
     folded.model.evolve(index, &envelope);
@@ -166,7 +215,13 @@ fn forge(data: &Path, source: IpAddr) {
 }
 
 fn replay(data: &Path, words: &[&str]) -> Output {
-    Command::new(binary()).arg("replay").arg("--data").arg(data).args(words).output().unwrap()
+    Command::new(binary())
+        .arg("replay")
+        .arg("--data")
+        .arg(data)
+        .args(words)
+        .output()
+        .unwrap()
 }
 
 fn json_of(output: &Output) -> Value {
@@ -175,7 +230,10 @@ fn json_of(output: &Output) -> Value {
 }
 
 fn lines(output: &Output) -> Vec<Value> {
-    String::from_utf8_lossy(&output.stdout).lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    String::from_utf8_lossy(&output.stdout)
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
 }
 
 fn items(cluster: &Cluster) -> Vec<Value> {
@@ -183,14 +241,19 @@ fn items(cluster: &Cluster) -> Vec<Value> {
     assert!(listed.status.success(), "{listed:?}");
     let items = lines(&listed);
     assert_eq!(
-        items.iter().map(|item| item["name"].as_str().unwrap()).collect::<Vec<_>>(),
+        items
+            .iter()
+            .map(|item| item["name"].as_str().unwrap())
+            .collect::<Vec<_>>(),
         ["decisions", "views"]
     );
     items
 }
 
 fn total(cluster: &Cluster) -> u64 {
-    cluster.api(0).call("GET", "/blocks").unwrap().body["total"].as_u64().unwrap()
+    cluster.api(0).call("GET", "/blocks").unwrap().body["total"]
+        .as_u64()
+        .unwrap()
 }
 
 fn block(cluster: &Cluster, number: u8) {

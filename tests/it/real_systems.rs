@@ -2,7 +2,10 @@
 //! These are small subsets of the searches; `make test-hosting` runs thousands of cases.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs"
+)]
 
 use std::process::{Child, Command, Stdio};
 
@@ -15,14 +18,31 @@ const PROGRAMS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/protection");
 pub(crate) fn run(lines: &[&str]) {
     let start = |line: &&str| {
         let mut python = Command::new("python3");
-        python.current_dir(PROGRAMS).arg("-B").args(line.split(' ')).arg("--palisade").arg(binary());
-        python.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+        python
+            .current_dir(PROGRAMS)
+            .arg("-B")
+            .args(line.split(' '))
+            .arg("--palisade")
+            .arg(binary());
+        python
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap()
     };
     let started: Vec<Child> = lines.iter().map(start).collect();
-    let ended: Vec<_> = started.into_iter().map(|child| child.wait_with_output().unwrap()).collect();
+    let ended: Vec<_> = started
+        .into_iter()
+        .map(|child| child.wait_with_output().unwrap())
+        .collect();
     for (line, ended) in lines.iter().zip(ended) {
         let said = [ended.stdout, ended.stderr].concat();
-        assert!(ended.status.success(), "{line}:\n{}", String::from_utf8_lossy(&said));
+        assert!(
+            ended.status.success(),
+            "{line}:\n{}",
+            String::from_utf8_lossy(&said)
+        );
     }
 }
 
@@ -37,7 +57,8 @@ fn the_page_on_asterisk_works_and_honest_crowds_are_spared() {
 fn no_form_of_guessing_exceeds_its_budget_and_no_forgery_blocks_a_phone() {
     if may_make_namespaces("no_form_of_guessing_exceeds_its_budget_and_no_forgery_blocks_a_phone") {
         for server in ["asterisk", "kamailio"] {
-            let search = |kind| format!("search.py --server {server} --kind {kind} --seed 1 --cases 16");
+            let search =
+                |kind| format!("search.py --server {server} --kind {kind} --seed 1 --cases 16");
             run(&[&search("guesses"), &search("forgeries")]);
         }
     }
@@ -46,8 +67,9 @@ fn no_form_of_guessing_exceeds_its_budget_and_no_forgery_blocks_a_phone() {
 #[test]
 fn no_working_phone_of_an_honest_office_is_cut_off() {
     if may_make_namespaces("no_working_phone_of_an_honest_office_is_cut_off") {
-        let search =
-            |server| format!("search.py --server {server} --kind offices --brief --seed 1 --cases 16");
+        let search = |server| {
+            format!("search.py --server {server} --kind offices --brief --seed 1 --cases 16")
+        };
         run(&[&search("asterisk"), &search("kamailio")]);
     }
 }

@@ -2,7 +2,10 @@
 //! of its log.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -38,14 +41,20 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
     let mut cluster = with_sealed_chapters(3);
     cluster.wait_for_one_state();
     let known = blocks(&cluster);
-    let old_id = cluster.status(0).unwrap()["cluster_id"].as_str().unwrap().to_owned();
+    let old_id = cluster.status(0).unwrap()["cluster_id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     for host in 1..3 {
         cluster.kill9(host);
     }
 
     let running = recover(&cluster, &["--force-new-cluster"]);
     assert_eq!(running.status.code(), Some(3), "{running:?}");
-    assert!(text(&running.stderr).contains("stop the host first"), "{running:?}");
+    assert!(
+        text(&running.stderr).contains("stop the host first"),
+        "{running:?}"
+    );
     cluster.kill9(0);
     let unordered = recover(&cluster, &[]);
     assert_eq!(unordered.status.code(), Some(2), "{unordered:?}");
@@ -55,7 +64,12 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
     // A new cluster needs a configuration. Without one, the log must not be truncated either.
     let data = cluster.data(0);
     let orders = ["--accept-tail-loss", "--force-new-cluster"];
-    let half = Command::new(binary()).args(["recover", "--data"]).arg(data).args(orders).output().unwrap();
+    let half = Command::new(binary())
+        .args(["recover", "--data"])
+        .arg(data)
+        .args(orders)
+        .output()
+        .unwrap();
     assert_eq!(half.status.code(), Some(2), "{half:?}");
     assert!(text(&half.stderr).contains("use --config FILE"), "{half:?}");
     // Both options together, as after an attempt that only truncated the log.
@@ -63,14 +77,22 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
     assert!(forced.status.success(), "{forced:?}");
     let said = text(&forced.stdout);
     assert!(said.contains("nothing was cut off"), "{said}");
-    assert!(said.contains(&format!("cluster {old_id} continues as cluster")), "{said}");
-    assert!(said.contains("removed: host 2;") && said.contains("removed: host 3;"), "{said}");
+    assert!(
+        said.contains(&format!("cluster {old_id} continues as cluster")),
+        "{said}"
+    );
+    assert!(
+        said.contains("removed: host 2;") && said.contains("removed: host 3;"),
+        "{said}"
+    );
 
     // The rewritten configuration names another data directory.
     cluster.configure(0, |text| text);
     let log = cluster.log(0).len();
     cluster.restart(0);
-    wait_until("the host leads its own cluster", || cluster.leader(0) == Some(0));
+    wait_until("the host leads its own cluster", || {
+        cluster.leader(0) == Some(0)
+    });
     assert_eq!(blocks(&cluster), known);
     let chapters = cluster.sealed_chapters(0);
     wait_until("the new cluster seals a chapter", || {
@@ -86,14 +108,27 @@ fn a_host_continues_alone_as_a_new_cluster_without_the_others() {
         cluster.restart(host);
     }
     wait_until("the others agree on a leader of their own", || {
-        cluster.leader(1).is_some_and(|leader| leader != 0 && cluster.leader(2) == Some(leader))
+        cluster
+            .leader(1)
+            .is_some_and(|leader| leader != 0 && cluster.leader(2) == Some(leader))
     });
     wait_until("the others see the recovered host as inactive", || {
         let status = cluster.status(1).unwrap_or_default();
-        status["hosts"].as_array().is_some_and(|hosts| hosts.iter().any(|host| host["status"] == "inactive"))
+        status["hosts"]
+            .as_array()
+            .is_some_and(|hosts| hosts.iter().any(|host| host["status"] == "inactive"))
     });
-    assert_eq!(cluster.status(0).unwrap()["hosts"].as_array().unwrap().len(), 1);
-    assert!(!cluster.log(0)[log..].contains("peer connected"), "no other host connects");
+    assert_eq!(
+        cluster.status(0).unwrap()["hosts"]
+            .as_array()
+            .unwrap()
+            .len(),
+        1
+    );
+    assert!(
+        !cluster.log(0)[log..].contains("peer connected"),
+        "no other host connects"
+    );
     assert_eq!(cluster.leader(0), Some(0));
     check_the_past(&mut cluster, &old_id);
 }
@@ -108,18 +143,24 @@ fn hosts_join_a_forced_cluster_and_have_its_whole_log() {
     assert!(forced.status.success(), "{forced:?}");
     cluster.configure(0, |text| text);
     cluster.restart(0);
-    wait_until("the host leads its own cluster", || cluster.leader(0) == Some(0));
+    wait_until("the host leads its own cluster", || {
+        cluster.leader(0) == Some(0)
+    });
 
     for (host, id) in [(2, "3"), (3, "4")] {
         let token = issue_token(&cluster, 0);
         let joined = cluster.join(&token, 0, &format!("host{id}"));
         assert!(joined.status.success(), "{joined:?}");
         // The test queries its API without TLS.
-        cluster.configure(host, |text| text.replacen("\n[sensor]", "plain = true\n\n[sensor]", 1));
+        cluster.configure(host, |text| {
+            text.replacen("\n[sensor]", "plain = true\n\n[sensor]", 1)
+        });
         cluster.restart(host);
     }
     wait_until("both have a vote", || {
-        [2, 3].iter().all(|host| cluster.status_of(0, *host)["role"] == "follower")
+        [2, 3]
+            .iter()
+            .all(|host| cluster.status_of(0, *host)["role"] == "follower")
     });
     let chapters = cluster.sealed_chapters(0);
     wait_until("the new cluster seals a chapter", || {
@@ -129,7 +170,10 @@ fn hosts_join_a_forced_cluster_and_have_its_whole_log() {
     cluster.wait_for_one_state_of(&[0, 2, 3]);
     for host in [2, 3] {
         let log = cluster.log(host);
-        assert!(log.contains("chapters fetched") && !log.contains("ERROR"), "{log}");
+        assert!(
+            log.contains("chapters fetched") && !log.contains("ERROR"),
+            "{log}"
+        );
         assert_eq!(cluster.ended(host), None);
     }
 }
@@ -158,7 +202,10 @@ fn a_single_host_continues_without_the_damaged_end_of_its_log() {
     block(&cluster, 0);
     assert!(cluster.term(0).success());
     let dumped = cluster.log_command(0, &["dump"]);
-    assert!(text(&dumped.stdout).contains("TailLossAccepted"), "the log records the loss");
+    assert!(
+        text(&dumped.stdout).contains("TailLossAccepted"),
+        "the log records the loss"
+    );
     let verified = cluster.log_command(0, &["verify"]);
     assert!(verified.status.success(), "{verified:?}");
 }
@@ -173,14 +220,24 @@ fn check_the_past(cluster: &mut Cluster, old_id: &str) {
     assert_eq!(dump.matches("ClusterForced").count(), 1);
     assert_eq!(dump.matches("HostRemoved").count(), 2);
     let data = cluster.data(0);
-    let exported = Command::new(binary()).args(["audit", "export", "--data"]).arg(data).output().unwrap();
+    let exported = Command::new(binary())
+        .args(["audit", "export", "--data"])
+        .arg(data)
+        .output()
+        .unwrap();
     assert!(exported.status.success(), "{exported:?}");
     let file = data.join("audit.jsonl");
     fs::write(&file, &exported.stdout).unwrap();
-    let verified = Command::new(binary()).args(["audit", "verify"]).arg(&file).output().unwrap();
+    let verified = Command::new(binary())
+        .args(["audit", "verify"])
+        .arg(&file)
+        .output()
+        .unwrap();
     assert!(verified.status.success(), "{verified:?}");
     assert!(
-        text(&verified.stdout).contains(&format!("continues cluster {old_id} after a forced recovery")),
+        text(&verified.stdout).contains(&format!(
+            "continues cluster {old_id} after a forced recovery"
+        )),
         "{verified:?}"
     );
 }
@@ -200,9 +257,17 @@ fn block(cluster: &Cluster, host: usize) {
     let number = WRITTEN.fetch_add(1, Ordering::Relaxed);
     let address = format!("198.19.{}.{}", number / 256, number % 256);
     let body: Value = json!({ "address": address, "seconds": 86_400, "note": "before and after" });
-    let request = Request { method: "POST", path: "/blocks", key: &address, body: &body };
+    let request = Request {
+        method: "POST",
+        path: "/blocks",
+        key: &address,
+        body: &body,
+    };
     wait_until("a block is written", || {
-        cluster.api(host).send(&request).is_ok_and(|answer| answer.status == 201)
+        cluster
+            .api(host)
+            .send(&request)
+            .is_ok_and(|answer| answer.status == 201)
     });
 }
 
@@ -217,8 +282,9 @@ fn flip_the_last_block(data: &Path) {
     let file: PathBuf = data.join("wal/0000000000000001.wal");
     let mut bytes = fs::read(&file).unwrap();
     let note = b"before and after";
-    let places: Vec<usize> =
-        (0..bytes.len() - note.len()).filter(|at| bytes[*at..].starts_with(note)).collect();
+    let places: Vec<usize> = (0..bytes.len() - note.len())
+        .filter(|at| bytes[*at..].starts_with(note))
+        .collect();
     bytes[places[places.len() - 4]] ^= 0x10;
     fs::write(&file, bytes).unwrap();
 }

@@ -2,7 +2,10 @@
 //! the host itself; and the faults that it must detect.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and threads")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and threads"
+)]
 
 use std::io::Write;
 use std::net::{IpAddr, Ipv4Addr, TcpListener, TcpStream, UdpSocket};
@@ -12,7 +15,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread::JoinHandle;
 use std::time::Duration;
 
-use traffic::namespaces::{Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Namespaces};
 
 use crate::cluster::Cluster;
 use crate::support::{KilledOnDrop, may_make_namespaces, output_of, thread_in, wait_until};
@@ -31,11 +34,19 @@ struct Systems {
 impl Systems {
     fn start(network: &Namespaces) -> Self {
         let stop = Arc::new(AtomicBool::new(false));
-        let threads = [DemoNamespace::Host1, DemoNamespace::Office, DemoNamespace::Attacker].map(|place| {
+        let threads = [
+            DemoNamespace::Host1,
+            DemoNamespace::Office,
+            DemoNamespace::Attacker,
+        ]
+        .map(|place| {
             let stop = Arc::clone(&stop);
             thread_in(network, place, move || answer(&stop))
         });
-        Self { stop, threads: threads.into() }
+        Self {
+            stop,
+            threads: threads.into(),
+        }
     }
 }
 
@@ -51,12 +62,18 @@ impl Drop for Systems {
 /// Responds to each request with the request's own headers, as RFC 3261 requires.
 fn answer(stop: &AtomicBool) {
     let socket = UdpSocket::bind((Ipv4Addr::UNSPECIFIED, 5060)).unwrap();
-    socket.set_read_timeout(Some(Duration::from_millis(50))).unwrap();
+    socket
+        .set_read_timeout(Some(Duration::from_millis(50)))
+        .unwrap();
     let mut bytes = [0; 4_096];
     while !stop.load(Ordering::Relaxed) {
-        let Ok((length, from)) = socket.recv_from(&mut bytes) else { continue };
+        let Ok((length, from)) = socket.recv_from(&mut bytes) else {
+            continue;
+        };
         let text = String::from_utf8_lossy(&bytes[..length]);
-        let Some((_, headers)) = text.split_once("\r\n") else { continue };
+        let Some((_, headers)) = text.split_once("\r\n") else {
+            continue;
+        };
         let _sent = socket.send_to(format!("SIP/2.0 200 OK\r\n{headers}").as_bytes(), from);
     }
 }
@@ -66,30 +83,56 @@ fn answer(stop: &AtomicBool) {
 fn connect_guests(network: &Namespaces) {
     let ip = |place: DemoNamespace, words: &str| {
         let namespace = network.name(place);
-        output_of(Command::new("ip").args(["-n", &namespace]).args(words.split(' ')));
+        output_of(
+            Command::new("ip")
+                .args(["-n", &namespace])
+                .args(words.split(' ')),
+        );
     };
-    for (place, device) in [(DemoNamespace::Office, "guest0"), (DemoNamespace::Attacker, "routed0")] {
+    for (place, device) in [
+        (DemoNamespace::Office, "guest0"),
+        (DemoNamespace::Attacker, "routed0"),
+    ] {
         let namespace = network.name(place);
         ip(place, "link set eth0 down");
-        ip(DemoNamespace::Host1, &format!("link add {device} type veth peer name eth1 netns {namespace}"));
+        ip(
+            DemoNamespace::Host1,
+            &format!("link add {device} type veth peer name eth1 netns {namespace}"),
+        );
         ip(DemoNamespace::Host1, &format!("link set {device} up"));
         ip(place, "link set eth1 up");
     }
-    ip(DemoNamespace::Host1, "link add br1 type bridge forward_delay 0");
+    ip(
+        DemoNamespace::Host1,
+        "link add br1 type bridge forward_delay 0",
+    );
     ip(DemoNamespace::Host1, "link set br1 up");
     ip(DemoNamespace::Host1, "address flush dev eth0");
     ip(DemoNamespace::Host1, "link set eth0 master br1");
     ip(DemoNamespace::Host1, "link set guest0 master br1");
     ip(DemoNamespace::Host1, "address add 10.77.0.11/24 dev br1");
     ip(DemoNamespace::Office, "address add 10.77.0.20/24 dev eth1");
-    ip(DemoNamespace::Host1, "address add 192.168.77.1/24 dev routed0");
-    ip(DemoNamespace::Attacker, "address add 192.168.77.2/24 dev eth1");
-    ip(DemoNamespace::Attacker, "route add default via 192.168.77.1");
+    ip(
+        DemoNamespace::Host1,
+        "address add 192.168.77.1/24 dev routed0",
+    );
+    ip(
+        DemoNamespace::Attacker,
+        "address add 192.168.77.2/24 dev eth1",
+    );
+    ip(
+        DemoNamespace::Attacker,
+        "route add default via 192.168.77.1",
+    );
     for tester in [DemoNamespace::Host2, DemoNamespace::Host3] {
         ip(tester, "route add 192.168.77.0/24 via 10.77.0.11");
     }
     let forward = "echo 1 > /proc/sys/net/ipv4/ip_forward";
-    output_of(network.run_in(DemoNamespace::Host1, "/bin/sh").args(["-c", forward]));
+    output_of(
+        network
+            .run_in(DemoNamespace::Host1, "/bin/sh")
+            .args(["-c", forward]),
+    );
 }
 
 fn start() -> (WireCluster, Systems) {
@@ -101,17 +144,32 @@ fn start() -> (WireCluster, Systems) {
 }
 
 /// The exit code and the output.
-fn ended(Output { status, stdout, stderr }: Output) -> (Option<i32>, String) {
-    (status.code(), String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned())
+fn ended(
+    Output {
+        status,
+        stdout,
+        stderr,
+    }: Output,
+) -> (Option<i32>, String) {
+    (
+        status.code(),
+        String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned(),
+    )
 }
 
 fn selftest(cluster: &WireCluster, place: DemoNamespace, words: &[&str]) -> (Option<i32>, String) {
-    ended(cluster.palisade(place, &[&["selftest"], words].concat()).output().unwrap())
+    ended(
+        cluster
+            .palisade(place, &[&["selftest"], words].concat())
+            .output()
+            .unwrap(),
+    )
 }
 
 /// Whether the line of a system contains this text.
 fn says(text: &str, system: &str, what: &str) -> bool {
-    text.lines().any(|line| line.starts_with(system) && line.contains(what))
+    text.lines()
+        .any(|line| line.starts_with(system) && line.contains(what))
 }
 
 #[test]
@@ -121,51 +179,115 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     }
     let (mut cluster, _systems) = start();
     let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
-    assert!(code == Some(0) && SYSTEMS.iter().all(|system| says(&said, system, "passed")), "{code:?} {said}");
-    let (code, said) = selftest(&cluster, DemoNamespace::Host2, &["host1", "--format", "json"]);
-    assert!(code == Some(0) && said.matches("\"outcome\":\"passed\"").count() == 3, "{code:?} {said}");
+    assert!(
+        code == Some(0) && SYSTEMS.iter().all(|system| says(&said, system, "passed")),
+        "{code:?} {said}"
+    );
+    let (code, said) = selftest(
+        &cluster,
+        DemoNamespace::Host2,
+        &["host1", "--format", "json"],
+    );
+    assert!(
+        code == Some(0) && said.matches("\"outcome\":\"passed\"").count() == 3,
+        "{code:?} {said}"
+    );
     wait_until("another host shows the result", || {
-        let status = ended(cluster.palisade(DemoNamespace::Host3, &["cluster", "status"]).output().unwrap()).1;
-        SYSTEMS.iter().all(|system| says(&status, "host1: ", &format!("{system} is protected, tested 20")))
+        let status = ended(
+            cluster
+                .palisade(DemoNamespace::Host3, &["cluster", "status"])
+                .output()
+                .unwrap(),
+        )
+        .1;
+        SYSTEMS.iter().all(|system| {
+            says(
+                &status,
+                "host1: ",
+                &format!("{system} is protected, tested 20"),
+            )
+        })
     });
 
     check_unprotected_traffic(&cluster);
     deny_new_address(&cluster, "10.77.0.121");
     assert!(!is_answered(&cluster, "10.77.0.121"));
 
-    output_of(&mut cluster.palisade(DemoNamespace::Host2, &["host", "exclude", "host1", "--note", "repairs"]));
-    let watches = || cluster.status(DemoNamespace::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
+    output_of(&mut cluster.palisade(
+        DemoNamespace::Host2,
+        &["host", "exclude", "host1", "--note", "repairs"],
+    ));
+    let watches =
+        || cluster.status(DemoNamespace::Host1)["hosts"][0]["firewall"]["mode"] == "watch-only";
     wait_until("the host is excluded", watches);
     let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
-    let is_explained = |system| says(&said, system, "excluded this host from protection (repairs)");
-    assert!(code == Some(1) && SYSTEMS.into_iter().all(is_explained), "{said}");
+    let is_explained = |system| {
+        says(
+            &said,
+            system,
+            "excluded this host from protection (repairs)",
+        )
+    };
+    assert!(
+        code == Some(1) && SYSTEMS.into_iter().all(is_explained),
+        "{said}"
+    );
     output_of(&mut cluster.palisade(DemoNamespace::Host2, &["host", "include", "host1"]));
     wait_until("the host blocks again", || cluster.is_whole());
 
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "mode", "watch"]));
     wait_until("the host only watches", watches);
     let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
-    assert!(code == Some(1) && SYSTEMS.iter().all(|system| says(&said, system, "NOT protected")), "{said}");
+    assert!(
+        code == Some(1)
+            && SYSTEMS
+                .iter()
+                .all(|system| says(&said, system, "NOT protected")),
+        "{said}"
+    );
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "mode", "block"]));
     wait_until("the hosts block again", || cluster.is_whole());
 
-    let status =
-        |cluster: &WireCluster| ended(cluster.palisade(DemoNamespace::Host3, &["status"]).output().unwrap()).1;
-    assert!(!status(&cluster).contains("no effect"), "a block that works proves no failure");
+    let status = |cluster: &WireCluster| {
+        ended(
+            cluster
+                .palisade(DemoNamespace::Host3, &["status"])
+                .output()
+                .unwrap(),
+        )
+        .1
+    };
+    assert!(
+        !status(&cluster).contains("no effect"),
+        "a block that works proves no failure"
+    );
 
     // Another program keeps emptying the table.
     let flush = "while :; do nft flush table netdev palisade; done";
-    let shell =
-        cluster.network.run_in(DemoNamespace::Host1, "/bin/sh").args(["-c", flush]).stderr(Stdio::null()).spawn();
+    let shell = cluster
+        .network
+        .run_in(DemoNamespace::Host1, "/bin/sh")
+        .args(["-c", flush])
+        .stderr(Stdio::null())
+        .spawn();
     let _flushing = KilledOnDrop(shell.unwrap());
     let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
-    assert!(code == Some(1) && SYSTEMS.iter().all(|system| says(&said, system, "NOT protected")), "{said}");
+    assert!(
+        code == Some(1)
+            && SYSTEMS
+                .iter()
+                .all(|system| says(&said, system, "NOT protected")),
+        "{said}"
+    );
     drop(_flushing);
 
     // The firewall covers only the guest's port of the bridge, but attackers arrive through another
     // port.
     cluster.reboot(DemoNamespace::Host1, |text| {
-        text.replace("[firewall]\ndevices = [\"eth0\"]", "[firewall]\ndevices = [\"guest0\"]")
+        text.replace(
+            "[firewall]\ndevices = [\"eth0\"]",
+            "[firewall]\ndevices = [\"guest0\"]",
+        )
     });
     wait_until("the host is connected again", || cluster.is_whole());
     let (code, said) = selftest(&cluster, DemoNamespace::Host1, &[]);
@@ -176,19 +298,29 @@ fn the_self_test_covers_bridged_routed_and_local_systems() {
     wait_until("another host says that the block has no effect", || {
         assert!(is_answered(&cluster, "10.77.0.122"));
         let status = status(&cluster);
-        says(&status, "- host1", "blocks have no effect at 10.77.0.20:5060")
-            && status.contains("dropped on 2 of 3 hosts; on 1 a telephone system still answers them")
+        says(
+            &status,
+            "- host1",
+            "blocks have no effect at 10.77.0.20:5060",
+        ) && status.contains("dropped on 2 of 3 hosts; on 1 a telephone system still answers them")
     });
 }
 
 /// Adds an address to the wire, and puts it on the denylist.
 fn deny_new_address(cluster: &WireCluster, source: &str) {
     let mut ip = Command::new("ip");
-    ip.args(["-n", &cluster.network.name(DemoNamespace::Wire), "address", "add"]);
+    ip.args([
+        "-n",
+        &cluster.network.name(DemoNamespace::Wire),
+        "address",
+        "add",
+    ]);
     output_of(ip.args([&format!("{source}/24"), "dev", "br0"]));
     output_of(&mut cluster.palisade(DemoNamespace::Host1, &["deny", source]));
     wait_until("the kernel holds the address", || {
-        let mut nft = cluster.network.run_in(DemoNamespace::Host1, "/usr/sbin/nft");
+        let mut nft = cluster
+            .network
+            .run_in(DemoNamespace::Host1, "/usr/sbin/nft");
         output_of(nft.args(["list", "set", "netdev", "palisade", "denied4"])).contains(source)
     });
 }
@@ -198,7 +330,9 @@ fn is_answered(cluster: &WireCluster, source: &'static str) -> bool {
     let ask = move || {
         let socket = UdpSocket::bind((source, 0)).unwrap();
         let local_address = socket.local_addr().unwrap();
-        socket.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
+        socket
+            .set_read_timeout(Some(Duration::from_secs(2)))
+            .unwrap();
         (0..20).all(|number| {
             let request = format!(
                 "OPTIONS sip:pbx SIP/2.0\r\nVia: SIP/2.0/UDP {local_address};branch=z9hG4bK{number}\r\n\
@@ -208,33 +342,51 @@ fn is_answered(cluster: &WireCluster, source: &'static str) -> bool {
             socket.recv(&mut [0; 1_024]).is_ok()
         })
     };
-    thread_in(&cluster.network, DemoNamespace::Wire, ask).join().unwrap()
+    thread_in(&cluster.network, DemoNamespace::Wire, ask)
+        .join()
+        .unwrap()
 }
 
 /// The guest answers on another port, and has a phone that uses TLS. Another host names both.
 fn check_unprotected_traffic(cluster: &WireCluster) {
     // The machine of host 2 is the phone. Its first address is the cluster's own.
     let phone = IpAddr::from([10, 77, 0, 120]);
-    cluster.network.add_addresses(DemoNamespace::Host2, [phone]).unwrap();
+    cluster
+        .network
+        .add_addresses(DemoNamespace::Host2, [phone])
+        .unwrap();
     let serve = move || {
         let socket = UdpSocket::bind("10.77.0.20:5160").unwrap();
-        socket.send_to(b"SIP/2.0 200 OK\r\n\r\n", (phone, 40_000)).unwrap();
+        socket
+            .send_to(b"SIP/2.0 200 OK\r\n\r\n", (phone, 40_000))
+            .unwrap();
         TcpListener::bind("10.77.0.20:5061").unwrap()
     };
-    let _listener = thread_in(&cluster.network, DemoNamespace::Office, serve).join().unwrap();
+    let _listener = thread_in(&cluster.network, DemoNamespace::Office, serve)
+        .join()
+        .unwrap();
     let call = move || {
         let mut socket = TcpStream::connect("10.77.0.20:5061").unwrap();
         // The sensor reads only the headers of records: a ClientHello, its Finished, and data.
         let record = |kind| [&[kind, 3, 3, 0, 80, 1][..], &[7; 79]].concat();
-        socket.write_all(&[22, 23, 23].map(record).concat()).unwrap();
+        socket
+            .write_all(&[22, 23, 23].map(record).concat())
+            .unwrap();
     };
     let route = |verb| {
         let mut ip = Command::new("ip");
-        ip.args(["-n", &cluster.network.name(DemoNamespace::Host2), "route", verb]);
+        ip.args([
+            "-n",
+            &cluster.network.name(DemoNamespace::Host2),
+            "route",
+            verb,
+        ]);
         output_of(ip.args("10.77.0.20 dev eth0 src 10.77.0.120".split(' ')))
     };
     route("add");
-    thread_in(&cluster.network, DemoNamespace::Host2, call).join().unwrap();
+    thread_in(&cluster.network, DemoNamespace::Host2, call)
+        .join()
+        .unwrap();
     route("delete");
 
     let said = |place, command| ended(cluster.palisade(place, &[command]).output().unwrap()).1;
@@ -246,10 +398,21 @@ fn check_unprotected_traffic(cluster: &WireCluster) {
         says(&status, "- host1", tls) && says(&status, "- host1", port)
     });
     let doctor = said(DemoNamespace::Host1, "doctor");
-    assert!(says(&doctor, "limited  tls", tls) && says(&doctor, "limited  ports", port), "{doctor}");
-    assert!(doctor.contains("`palisade settings set sip_ports 5060,5160`"), "{doctor}");
-    output_of(&mut cluster.palisade(DemoNamespace::Host1, &["settings", "set", "sip_ports", "5060,5160"]));
-    wait_until("the port is watched", || !said(DemoNamespace::Host1, "status").contains(port));
+    assert!(
+        says(&doctor, "limited  tls", tls) && says(&doctor, "limited  ports", port),
+        "{doctor}"
+    );
+    assert!(
+        doctor.contains("`palisade settings set sip_ports 5060,5160`"),
+        "{doctor}"
+    );
+    output_of(&mut cluster.palisade(
+        DemoNamespace::Host1,
+        &["settings", "set", "sip_ports", "5060,5160"],
+    ));
+    wait_until("the port is watched", || {
+        !said(DemoNamespace::Host1, "status").contains(port)
+    });
 }
 
 #[test]
@@ -259,30 +422,48 @@ fn a_killed_self_test_leaves_no_drop_rule() {
     }
     let (cluster, _systems) = start();
     let dropped = || {
-        let mut nft = cluster.network.run_in(DemoNamespace::Host1, "/usr/sbin/nft");
+        let mut nft = cluster
+            .network
+            .run_in(DemoNamespace::Host1, "/usr/sbin/nft");
         output_of(nft.args(["list", "set", "netdev", "palisade", "probe4"])).contains("elements")
     };
     let begin = || {
         let mut command = cluster.palisade(DemoNamespace::Host1, &["selftest"]);
-        let command = KilledOnDrop(command.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap());
+        let command = KilledOnDrop(
+            command
+                .stdout(Stdio::null())
+                .stderr(Stdio::null())
+                .spawn()
+                .unwrap(),
+        );
         wait_until("the kernel drops the tester's packets", dropped);
         command
     };
     let command = begin();
     let (code, said) = selftest(&cluster, DemoNamespace::Host2, &["host1"]);
-    assert!(code == Some(3) && said.contains("is being tested already"), "{code:?} {said}");
+    assert!(
+        code == Some(3) && said.contains("is being tested already"),
+        "{code:?} {said}"
+    );
     drop(command);
     wait_until("the host ends the test without the command", || !dropped());
-    wait_until("the host can be tested again", || selftest(&cluster, DemoNamespace::Host1, &[]).0 == Some(0));
+    wait_until("the host can be tested again", || {
+        selftest(&cluster, DemoNamespace::Host1, &[]).0 == Some(0)
+    });
 
     let _command = begin();
     cluster.signal(DemoNamespace::Host1, "KILL");
-    wait_until("the kernel ends the drop rule without the host", || !dropped());
+    wait_until("the kernel ends the drop rule without the host", || {
+        !dropped()
+    });
 }
 
 #[test]
 fn a_single_host_asks_for_a_second_one_to_test_it() {
     let cluster = Cluster::start(1);
     let (code, said) = ended(cluster.palisade(0, &["selftest"]));
-    assert!(code == Some(3) && said.contains("palisade cluster token"), "{code:?} {said}");
+    assert!(
+        code == Some(3) && said.contains("palisade cluster token"),
+        "{code:?} {said}"
+    );
 }

@@ -2,7 +2,10 @@
 //! network namespaces, and phones on the wire. `src/engines/tests` has the engines alone.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 mod alerts;
 mod archives;
@@ -10,7 +13,6 @@ mod copies;
 mod customers;
 mod defaults;
 mod failover;
-mod metrics;
 mod identity;
 #[path = "../../src/engines/tests/conformance/init.rs"]
 mod init;
@@ -20,6 +22,7 @@ mod lab;
 mod life;
 mod limits;
 mod machines;
+mod metrics;
 mod moving_in;
 mod restic;
 mod safety;

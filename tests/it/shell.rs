@@ -1,7 +1,10 @@
 //! The command line as scripts and shells use it: JSON, options in front, and completion.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and write files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and write files"
+)]
 
 use std::fs;
 use std::net::TcpListener;
@@ -16,7 +19,10 @@ use crate::wire_cluster::binary;
 /// Commands in an order that works, each with a path in its JSON that must have a value. An empty
 /// path means that the output is an empty list.
 const CHANGES: &[(&str, &str)] = &[
-    ("block 198.51.100.7 198.51.100.8 198.51.100.9 --for 1h", "/block_ids/2"),
+    (
+        "block 198.51.100.7 198.51.100.8 198.51.100.9 --for 1h",
+        "/block_ids/2",
+    ),
     ("unblock 198.51.100.8 198.51.100.9", "/addresses/1/decision"),
     ("allow 192.0.2.0/24 192.0.2.77", "/log_index"),
     ("allow remove 192.0.2.77", "/log_index"),
@@ -38,7 +44,10 @@ const CHANGES: &[(&str, &str)] = &[
     ("settings endpoints remove 10.1.0.20", "/log_index"),
     ("customer add bank", "/name"),
     ("customer set bank --servers 4", "/log_index"),
-    ("customer set bank --display-name Bank --contact it@example.net --note late", "/log_index"),
+    (
+        "customer set bank --display-name Bank --contact it@example.net --note late",
+        "/log_index",
+    ),
     ("customer add shop --display-name Grocer", "/name"),
     ("customer countries bank", "/policy"),
     ("customer suspend bank", "/state"),
@@ -58,24 +67,45 @@ const CHANGES: &[(&str, &str)] = &[
     ("token list", "/0/id"),
     ("token remove --all", "/log_index"),
     ("notifications set --daily 07:00", "/daily_at"),
-    ("notifications choose --user ana@example.net --daily off", "/daily_summary"),
+    (
+        "notifications choose --user ana@example.net --daily off",
+        "/daily_summary",
+    ),
     ("mail remove", "/log_index"),
     ("audit retention 400d", "/days"),
     ("capacity set --memory-percent 120", "/log_index"),
-    ("network add LAN 10.77.0.0/24 --bridge br0", "/network/gateway"),
+    (
+        "network add LAN 10.77.0.0/24 --bridge br0",
+        "/network/gateway",
+    ),
     ("network set LAN --dns 10.77.0.2", "/log_index"),
     ("network decoys LAN on", "/log_index"),
-    ("license issue --customer Bank --hosts 4 --expires 2200-01-01 --key 1A2B3C4D", "/file"),
-    ("update-license --file licenses/1A2B3C4D.license", "/license/key"),
+    (
+        "license issue --customer Bank --hosts 4 --expires 2200-01-01 --key 1A2B3C4D",
+        "/file",
+    ),
+    (
+        "update-license --file licenses/1A2B3C4D.license",
+        "/license/key",
+    ),
     ("license remove", "/log_index"),
     ("cluster token add", "/token"),
     ("host exclude host1", "/log_index"),
     ("host include host1", "/log_index"),
     ("cluster authority retire", "/retired"),
-    ("cluster init --host one=192.0.2.1:7100 --out new", "/hosts/0/configuration"),
+    (
+        "cluster init --host one=192.0.2.1:7100 --out new",
+        "/hosts/0/configuration",
+    ),
     ("projections rebuild", "/0/last_rebuild/outcome"),
-    ("bench traffic --out traffic.pcap --truth truth.jsonl --messages 200", "/capture"),
-    ("bench query --seed-only --rows 10 --data seeded", "/configuration"),
+    (
+        "bench traffic --out traffic.pcap --truth truth.jsonl --messages 200",
+        "/capture",
+    ),
+    (
+        "bench query --seed-only --rows 10 --data seeded",
+        "/configuration",
+    ),
     ("bench replay --events 100", "/0/per_second"),
     ("manual --out man", "/folder"),
 ];
@@ -114,10 +144,16 @@ const QUESTIONS: &[(&str, &str)] = &[
     ("customer list", "/1/name"),
     ("customer show bank", "/quota/servers"),
     ("customer show bank", "/note"),
-    ("customer list --search it@example --sort trouble --reverse", "/0/contact"),
+    (
+        "customer list --search it@example --sort trouble --reverse",
+        "/0/contact",
+    ),
     ("customer list --search grocer", "/0/health/state"),
     ("customer list --state suspended", ""),
-    ("server list --host host1 --only no-copy --sort customer --reverse", ""),
+    (
+        "server list --host host1 --only no-copy --sort customer --reverse",
+        "",
+    ),
     ("host list", "/0/if_it_dies/fail_over"),
     ("host show host1", "/host/id"),
     ("blocks list", "/0/address"),
@@ -129,7 +165,10 @@ const QUESTIONS: &[(&str, &str)] = &[
     ("role list", "/0/name"),
     ("role show viewer", "/privileges/0"),
     ("token scan denied.txt", ""),
-    ("access explain --user ana@example.net --action host.read", "/allowed"),
+    (
+        "access explain --user ana@example.net --action host.read",
+        "/allowed",
+    ),
     ("mail preview test", "/subject"),
     ("notifications show", "/enabled"),
     ("cluster status", "/leader"),
@@ -157,11 +196,18 @@ struct Shell {
 
 impl Shell {
     fn start() -> Self {
-        Self { cluster: Cluster::start(1), folder: Scratch::new("shell") }
+        Self {
+            cluster: Cluster::start(1),
+            folder: Scratch::new("shell"),
+        }
     }
 
     fn configuration(&self) -> String {
-        self.cluster.data(0).with_file_name("palisade.toml").display().to_string()
+        self.cluster
+            .data(0)
+            .with_file_name("palisade.toml")
+            .display()
+            .to_string()
     }
 
     fn write(&self, name: &str, text: impl AsRef<[u8]>) {
@@ -171,7 +217,15 @@ impl Shell {
     /// Runs a command with the common options in front of it.
     fn attempt(&self, line: &str, format: &str) -> Output {
         let mut command = Command::new(binary());
-        command.args(["--config", &self.configuration(), "--yes", "--format", format]).args(line.split(' '));
+        command
+            .args([
+                "--config",
+                &self.configuration(),
+                "--yes",
+                "--format",
+                format,
+            ])
+            .args(line.split(' '));
         command.current_dir(self.folder.path()).output().unwrap()
     }
 
@@ -180,20 +234,35 @@ impl Shell {
         let output = self.attempt(line, format);
         assert!(output.status.success(), "{line}: {output:?}");
         let text = String::from_utf8(output.stdout).unwrap();
-        let parts = if format == "json" { vec![text.as_str()] } else { text.lines().collect() };
-        let parse =
-            |part| serde_json::from_str(part).unwrap_or_else(|error| panic!("{line}: {error}: {text}"));
+        let parts = if format == "json" {
+            vec![text.as_str()]
+        } else {
+            text.lines().collect()
+        };
+        let parse = |part| {
+            serde_json::from_str(part).unwrap_or_else(|error| panic!("{line}: {error}: {text}"))
+        };
         parts.into_iter().map(parse).collect()
     }
 
     fn check(&self, line: &str, place: &str, format: &str) -> Value {
         let mut values = self.values(line, format);
-        let is_list = place.chars().nth(1).is_none_or(|first| first.is_ascii_digit());
-        let whole = if is_list && format == "jsonl" { Value::Array(values) } else { values.remove(0) };
+        let is_list = place
+            .chars()
+            .nth(1)
+            .is_none_or(|first| first.is_ascii_digit());
+        let whole = if is_list && format == "jsonl" {
+            Value::Array(values)
+        } else {
+            values.remove(0)
+        };
         let is_right = whole
             .pointer(place)
             .is_some_and(|found| !found.is_null() && (!place.is_empty() || *found == json!([])));
-        assert!(is_right, "{line} --format {format} has no '{place}': {whole}");
+        assert!(
+            is_right,
+            "{line} --format {format} has no '{place}': {whole}"
+        );
         whole
     }
 }
@@ -205,8 +274,16 @@ fn commands_print_their_results_as_json() {
     shell.write("denied.txt", "45.143.9.1\n");
     shell.write("policy.toml", "block_threshold = 2\n");
     let unused = free_address();
-    shell.check(&format!("feeds add one http://{unused}/list --mode off"), "/log_index", "json");
-    let mail = format!("mail set --host {} --port {} --from a@example.net", unused.ip(), unused.port());
+    shell.check(
+        &format!("feeds add one http://{unused}/list --mode off"),
+        "/log_index",
+        "json",
+    );
+    let mail = format!(
+        "mail set --host {} --port {} --from a@example.net",
+        unused.ip(),
+        unused.port()
+    );
     for ((line, place), format) in CHANGES.iter().zip(["json", "jsonl"].into_iter().cycle()) {
         if *line == "mail remove" {
             shell.check(&mail, "/log_index", format);
@@ -219,18 +296,31 @@ fn commands_print_their_results_as_json() {
         shell.check(line, place, "json");
         shell.check(line, place, "jsonl");
     }
-    for line in ["alerts", "usage", "template list", "mail queue", "log export --class audit"] {
+    for line in [
+        "alerts",
+        "usage",
+        "template list",
+        "mail queue",
+        "log export --class audit",
+    ] {
         shell.values(line, "json");
         shell.values(line, "jsonl");
     }
-    for line in ["feeds remove one", "network remove LAN", "customer remove bank"] {
+    for line in [
+        "feeds remove one",
+        "network remove LAN",
+        "customer remove bank",
+    ] {
         shell.check(line, "/log_index", "json");
     }
     shell.check("cluster authority rotate", "/authority", "json");
     shell.check("panic-open", "/open", "json");
 
     let page = fs::read_to_string(shell.folder.path().join("man/palisade-server-list.1")).unwrap();
-    assert!(page.contains(".SH EXAMPLES\n.nf\n  palisade server list"), "{page}");
+    assert!(
+        page.contains(".SH EXAMPLES\n.nf\n  palisade server list"),
+        "{page}"
+    );
     secrets_stay_out_of_standard_error(&shell);
     for (line, code, said) in [
         ("server show nothing", 3, "nothing"),
@@ -239,8 +329,15 @@ fn commands_print_their_results_as_json() {
         ("host add host2", 2, "`palisade cluster token add`"),
     ] {
         let refused = shell.attempt(line, "json");
-        assert_eq!((refused.status.code(), refused.stdout.len()), (Some(code), 0), "{line}");
-        assert!(String::from_utf8_lossy(&refused.stderr).contains(said), "{refused:?}");
+        assert_eq!(
+            (refused.status.code(), refused.stdout.len()),
+            (Some(code), 0),
+            "{line}"
+        );
+        assert!(
+            String::from_utf8_lossy(&refused.stderr).contains(said),
+            "{refused:?}"
+        );
     }
 }
 
@@ -253,32 +350,48 @@ fn secrets_stay_out_of_standard_error(shell: &Shell) {
     ] {
         let output = shell.attempt(line, "json");
         let result: Value = serde_json::from_slice(&output.stdout).unwrap();
-        assert!(!String::from_utf8_lossy(&output.stderr).contains(result[key].as_str().unwrap()), "{line}");
+        assert!(
+            !String::from_utf8_lossy(&output.stderr).contains(result[key].as_str().unwrap()),
+            "{line}"
+        );
     }
 }
 
 #[test]
 fn bash_completes_the_names_of_a_host_and_is_silent_without_an_answer() {
     let mut shell = Shell::start();
-    shell.write("script", output_of(Command::new(binary()).args(["completions", "bash"])));
+    shell.write(
+        "script",
+        output_of(Command::new(binary()).args(["completions", "bash"])),
+    );
     let complete = |shell: &Shell, words: &str| {
         let script = format!(
             ". ./script; COMP_WORDS=(palisade {words}); COMP_CWORD=$((${{#COMP_WORDS[@]}} - 1)); \
              _palisade \"$0\"; echo \"${{COMPREPLY[@]}}\""
         );
         let mut bash = Command::new("/bin/bash");
-        bash.args(["-c", &script]).arg(binary()).env("PALISADE_TOKEN", "plsd_none");
+        bash.args(["-c", &script])
+            .arg(binary())
+            .env("PALISADE_TOKEN", "plsd_none");
         let output = bash.current_dir(shell.folder.path()).output().unwrap();
         assert!(output.stderr.is_empty(), "{output:?}");
         String::from_utf8(output.stdout).unwrap().trim().to_owned()
     };
     let drain = format!("--config {} host drain ho", shell.configuration());
     assert_eq!(complete(&shell, "server sn"), "snapshot");
-    wait_until("the host's name is proposed", || complete(&shell, &drain) == "host1");
+    wait_until("the host's name is proposed", || {
+        complete(&shell, &drain) == "host1"
+    });
 
     let mute = TcpListener::bind("127.0.0.1:0").unwrap();
     assert_eq!(
-        complete(&shell, &format!("server show --server http://{} ''", mute.local_addr().unwrap())),
+        complete(
+            &shell,
+            &format!(
+                "server show --server http://{} ''",
+                mute.local_addr().unwrap()
+            )
+        ),
         ""
     );
     assert!(shell.cluster.term(0).success());

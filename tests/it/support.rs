@@ -1,7 +1,10 @@
 //! Helpers for several integration tests.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fmt;
 use std::fs;
@@ -12,7 +15,7 @@ use std::sync::mpsc;
 use std::thread::{self, JoinHandle};
 use std::time::{Duration, Instant};
 
-use traffic::namespaces::{Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Namespaces};
 
 /// Longest wait for a condition that must be reached. It only ends a test that hangs: on a busy
 /// machine, one full copy of a server with the debug program in it takes over a minute.
@@ -49,7 +52,11 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
     }
     if deadline / 4 < waited {
         // Unlike `eprintln!`, this is shown even if the test passes.
-        writeln!(io::stderr(), "slow wait: {waited:.0?} of {deadline:?}: {what}").unwrap();
+        writeln!(
+            io::stderr(),
+            "slow wait: {waited:.0?} of {deadline:?}: {what}"
+        )
+        .unwrap();
     }
 }
 
@@ -57,7 +64,13 @@ pub(crate) fn wait_for(deadlines: u32, what: &str, mut reached: impl FnMut() -> 
 fn time_of_programs() -> Duration {
     let stat = fs::read_to_string("/proc/self/stat").unwrap();
     // The fields `cutime` and `cstime` of proc(5).
-    let ticks = stat.rsplit(')').next().unwrap().split_whitespace().skip(13).take(2);
+    let ticks = stat
+        .rsplit(')')
+        .next()
+        .unwrap()
+        .split_whitespace()
+        .skip(13)
+        .take(2);
     TICK * ticks.map(|ticks| ticks.parse::<u32>().unwrap()).sum()
 }
 
@@ -66,7 +79,10 @@ fn time_of_programs() -> Duration {
 pub(crate) fn may_make_namespaces(test: &str) -> bool {
     const NET_ADMIN_AND_SYS_ADMIN: u64 = (1 << 12) | (1 << 21);
     let status = fs::read_to_string("/proc/self/status").unwrap();
-    let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:")).unwrap();
+    let effective = status
+        .lines()
+        .find_map(|line| line.strip_prefix("CapEff:"))
+        .unwrap();
     let capabilities = u64::from_str_radix(effective.trim(), 16).unwrap();
     let may = capabilities & NET_ADMIN_AND_SYS_ADMIN == NET_ADMIN_AND_SYS_ADMIN;
     if !may {
@@ -101,10 +117,22 @@ pub(crate) fn start_dnsmasq(
         "--no-hosts",
         "--pid-file=",
     ]);
-    command.args(["--user=root", "--group=root", "--log-facility=-", "--bind-interfaces"]).args(arguments);
-    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(fs::File::create(&log).unwrap());
+    command
+        .args([
+            "--user=root",
+            "--group=root",
+            "--log-facility=-",
+            "--bind-interfaces",
+        ])
+        .args(arguments);
+    command
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .stderr(fs::File::create(&log).unwrap());
     let server = KilledOnDrop(command.spawn().unwrap());
-    wait_until("dnsmasq is ready", || fs::read_to_string(&log).unwrap().contains(ready));
+    wait_until("dnsmasq is ready", || {
+        fs::read_to_string(&log).unwrap().contains(ready)
+    });
     server
 }
 
@@ -113,7 +141,11 @@ pub(crate) fn print_last_lines(log: &Path) {
     const LINES: usize = 25;
     let text = fs::read_to_string(log).unwrap_or_default();
     let lines: Vec<&str> = text.lines().collect();
-    println!("--- {}\n{}", log.display(), lines[lines.len().saturating_sub(LINES)..].join("\n"));
+    println!(
+        "--- {}\n{}",
+        log.display(),
+        lines[lines.len().saturating_sub(LINES)..].join("\n")
+    );
 }
 
 /// Reports that a test was not run, and why.
@@ -123,9 +155,18 @@ pub(crate) fn not_run(test: &str, why: impl fmt::Display) {
 
 /// Runs a program and returns its standard output; fails the test if the program fails.
 pub(crate) fn output_of(command: &mut Command) -> String {
-    let Output { status, stdout, stderr } =
-        command.output().unwrap_or_else(|error| panic!("{command:?}: {error}"));
-    assert!(status.success(), "{command:?}: {status}: {}", String::from_utf8_lossy(&stderr));
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = command
+        .output()
+        .unwrap_or_else(|error| panic!("{command:?}: {error}"));
+    assert!(
+        status.success(),
+        "{command:?}: {status}: {}",
+        String::from_utf8_lossy(&stderr)
+    );
     String::from_utf8(stdout).unwrap()
 }
 
@@ -149,8 +190,11 @@ pub(crate) struct Scratch(PathBuf);
 impl Scratch {
     /// Creates a directory whose name begins with `name`.
     pub(crate) fn new(name: &str) -> Self {
-        let made =
-            output_of(Command::new("/usr/bin/mktemp").args(["-d", "-t", &format!("palisade-{name}-XXXXXX")]));
+        let made = output_of(Command::new("/usr/bin/mktemp").args([
+            "-d",
+            "-t",
+            &format!("palisade-{name}-XXXXXX"),
+        ]));
         Self(PathBuf::from(made.trim_end()))
     }
 

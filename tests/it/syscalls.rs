@@ -69,15 +69,25 @@ struct Counts {
 
 #[test]
 fn no_failing_write_or_sync_loses_an_acknowledged_event() {
-    if Command::new("strace").arg("--version").stdout(Stdio::null()).status().is_err() {
+    if Command::new("strace")
+        .arg("--version")
+        .stdout(Stdio::null())
+        .status()
+        .is_err()
+    {
         return not_run("syscalls", "strace is not installed");
     }
     let points = chosen(all_points());
     let writers = PARALLEL.min(points.len().div_ceil(FEW));
     let points = Mutex::new(points.into_iter());
     let counts: Vec<Counts> = thread::scope(|scope| {
-        let writers: Vec<_> = (0..writers).map(|_| scope.spawn(|| try_points(&points))).collect();
-        writers.into_iter().map(|writer| writer.join().unwrap()).collect()
+        let writers: Vec<_> = (0..writers)
+            .map(|_| scope.spawn(|| try_points(&points)))
+            .collect();
+        writers
+            .into_iter()
+            .map(|writer| writer.join().unwrap())
+            .collect()
     });
     let sum = |count: fn(&Counts) -> usize| counts.iter().map(count).sum::<usize>();
     println!(
@@ -99,19 +109,33 @@ fn all_points() -> Vec<FaultPoint> {
         .chain(fresh("pwrite64"))
         .chain(fresh("fdatasync"));
     calls
-        .flat_map(|(call, when, log)| FAULTS.map(|fault| FaultPoint { call, fault, when, log }))
-        .filter(|point| point.fault != "error=ENOSPC" || point.call != "fdatasync" || point.when % 3 == 0)
+        .flat_map(|(call, when, log)| {
+            FAULTS.map(|fault| FaultPoint {
+                call,
+                fault,
+                when,
+                log,
+            })
+        })
+        .filter(|point| {
+            point.fault != "error=ENOSPC" || point.call != "fdatasync" || point.when % 3 == 0
+        })
         .collect()
 }
 
 fn chosen(points: Vec<FaultPoint>) -> Vec<FaultPoint> {
-    let wanted = std::env::var("PALISADE_FAULT_POINTS").map_or(FEW, |wanted| wanted.parse().unwrap());
+    let wanted =
+        std::env::var("PALISADE_FAULT_POINTS").map_or(FEW, |wanted| wanted.parse().unwrap());
     let step = (points.len() / wanted.clamp(1, points.len())).max(1);
     points.into_iter().step_by(step).collect()
 }
 
 fn try_points(points: &Mutex<impl Iterator<Item = FaultPoint>>) -> Counts {
-    let mut writer = WritingHost { cluster: Cluster::make(1), acknowledged: Vec::new(), written: 0 };
+    let mut writer = WritingHost {
+        cluster: Cluster::make(1),
+        acknowledged: Vec::new(),
+        written: 0,
+    };
     let mut counts = Counts::default();
     loop {
         let point = points.lock().unwrap().next();
@@ -120,7 +144,11 @@ fn try_points(points: &Mutex<impl Iterator<Item = FaultPoint>>) -> Counts {
         counts.ended += usize::from(match point.log {
             Log::Kept => writer.try_point(point),
             Log::Fresh => {
-                let mut fresh = WritingHost { cluster: Cluster::make(1), acknowledged: Vec::new(), written: 0 };
+                let mut fresh = WritingHost {
+                    cluster: Cluster::make(1),
+                    acknowledged: Vec::new(),
+                    written: 0,
+                };
                 let ended = fresh.try_point(point);
                 counts.acknowledged += fresh.acknowledged.len();
                 ended
@@ -167,16 +195,31 @@ impl WritingHost {
     fn spares(&self) -> usize {
         let names = std::fs::read_dir(self.cluster.data(0).join("wal")).unwrap();
         let names = names.map(|entry| entry.unwrap().file_name().into_string().unwrap());
-        names.filter(|name| name.starts_with("spare-") && name.ends_with(".zero")).count()
+        names
+            .filter(|name| name.starts_with("spare-") && name.ends_with(".zero"))
+            .count()
     }
 
-    fn under_strace(&self, FaultPoint { call, fault, when, log: _ }: FaultPoint) -> Command {
+    fn under_strace(
+        &self,
+        FaultPoint {
+            call,
+            fault,
+            when,
+            log: _,
+        }: FaultPoint,
+    ) -> Command {
         let serve = self.cluster.serve(0);
         let mut strace = Command::new("strace");
         // With -D, the host is this process's child, and strace is detached.
         strace.args(["-D", "-f", "--seccomp-bpf", "-qqq", "-o", "/dev/null"]);
-        strace.arg(format!("--trace={call}")).arg(format!("--inject={call}:{fault}:when={when}"));
-        strace.arg(serve.get_program()).args(serve.get_args()).stdin(Stdio::null());
+        strace
+            .arg(format!("--trace={call}"))
+            .arg(format!("--inject={call}:{fault}:when={when}"));
+        strace
+            .arg(serve.get_program())
+            .args(serve.get_args())
+            .stdin(Stdio::null());
         strace
     }
 
@@ -200,7 +243,12 @@ impl WritingHost {
         self.cluster.restart(0);
         wait_until("the host accepts a write after the fault", || {
             let ended = self.cluster.ended(0);
-            assert_eq!(ended, None, "{point:?}: the host refuses to start:\n{}", self.cluster.log(0));
+            assert_eq!(
+                ended,
+                None,
+                "{point:?}: the host refuses to start:\n{}",
+                self.cluster.log(0)
+            );
             self.write()
         });
         self.cluster.kill9(0);
@@ -210,14 +258,27 @@ impl WritingHost {
         let [_, high, middle, low] = (self.written + 1).to_be_bytes();
         let address = Ipv4Addr::new(20, high, middle, low).to_string();
         let body = json!({ "address": address, "seconds": 86_400 });
-        let request = Request { method: "POST", path: "/blocks", key: &address, body: &body };
-        let Ok(answer) = self.cluster.api(0).send(&request) else { return false };
+        let request = Request {
+            method: "POST",
+            path: "/blocks",
+            key: &address,
+            body: &body,
+        };
+        let Ok(answer) = self.cluster.api(0).send(&request) else {
+            return false;
+        };
         if answer.status != 201 {
-            assert!(matches!(answer.status, 401 | 503), "{address}: {} {}", answer.status, answer.body);
+            assert!(
+                matches!(answer.status, 401 | 503),
+                "{address}: {} {}",
+                answer.status,
+                answer.body
+            );
             return false;
         }
         self.written += 1;
-        self.acknowledged.push(Write::new(&address, &answer.body, 1));
+        self.acknowledged
+            .push(Write::new(&address, &answer.body, 1));
         true
     }
 
@@ -228,7 +289,10 @@ impl WritingHost {
         let dumped = self.cluster.log_command(0, &["dump", "--format", "jsonl"]);
         assert!(dumped.status.success(), "{point:?}: {dumped:?}");
         let dump = String::from_utf8(dumped.stdout).unwrap();
-        let dump: Vec<Value> = dump.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+        let dump: Vec<Value> = dump
+            .lines()
+            .map(|line| serde_json::from_str(line).unwrap())
+            .collect();
         check_writes(&dump, &self.acknowledged, &format!("{point:?}"));
     }
 }

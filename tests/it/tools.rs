@@ -6,7 +6,10 @@
 //! [`Sipvicious::find`]).
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 mod catalogue;
 mod guests;
@@ -21,7 +24,7 @@ use std::time::{Duration, Instant};
 
 use traffic::attackers::AttackOptions;
 use traffic::attackers::scan::{self, ScanOptions};
-use traffic::namespaces::{Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Namespaces};
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 
@@ -32,7 +35,10 @@ const KAMAILIO: &str = "/usr/sbin/kamailio";
 /// Kamailio's configuration: accounts 1001 to 1010 with the passwords of [`password_of`].
 const CONFIGURATION: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/kamailio.cfg");
 /// The virtual environment into which `make test` installs SIPVicious.
-const VIRTUAL_ENVIRONMENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/sipvicious/bin");
+const VIRTUAL_ENVIRONMENT: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../target/tools/sipvicious/bin"
+);
 
 /// Kamailio's responses to wrong passwords and unknown users.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -69,14 +75,34 @@ impl Kamailio {
     pub(crate) fn start(network: &Namespaces, place: DemoNamespace, policy: Policy) -> Self {
         let run = Scratch::new("kamailio");
         let log = File::create(run.path().join("log")).unwrap();
-        let addresses = [IpAddr::from(place.ipv4().unwrap()), IpAddr::from(place.ipv6().unwrap())]
-            .map(|address| SocketAddr::new(address, 5060));
+        let addresses = [
+            IpAddr::from(place.ipv4().unwrap()),
+            IpAddr::from(place.ipv6().unwrap()),
+        ]
+        .map(|address| SocketAddr::new(address, 5060));
         let mut command = network.run_in(place, KAMAILIO);
-        command.args(["-f", CONFIGURATION, "-DD", "-E", "-m", "32", "-M", "4", "-w"]).arg(run.path());
+        command
+            .args([
+                "-f",
+                CONFIGURATION,
+                "-DD",
+                "-E",
+                "-m",
+                "32",
+                "-M",
+                "4",
+                "-w",
+            ])
+            .arg(run.path());
         // The control sockets go into the scratch directory, too.
         command.arg("-Y").arg(run.path());
         for address in addresses {
-            command.args(["-l", &format!("udp:{address}"), "-l", &format!("tcp:{address}")]);
+            command.args([
+                "-l",
+                &format!("udp:{address}"),
+                "-l",
+                &format!("tcp:{address}"),
+            ]);
         }
         match policy {
             Policy::Challenge => {}
@@ -84,12 +110,21 @@ impl Kamailio {
             Policy::NotFound => drop(command.args(["-A", "WITH_404"])),
             Policy::Forbid => drop(command.args(["-A", "WITH_403"])),
         }
-        let child =
-            command.stdin(Stdio::null()).stdout(log.try_clone().unwrap()).stderr(log).spawn().unwrap();
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(log.try_clone().unwrap())
+            .stderr(log)
+            .spawn()
+            .unwrap();
         let mut kamailio = Self { child, run };
         for address in addresses {
             wait_until("kamailio responds", || {
-                assert_eq!(kamailio.child.try_wait().unwrap(), None, "kamailio exited: {}", kamailio.log());
+                assert_eq!(
+                    kamailio.child.try_wait().unwrap(),
+                    None,
+                    "kamailio exited: {}",
+                    kamailio.log()
+                );
                 answers(network, place, address)
             });
         }
@@ -106,7 +141,9 @@ impl Drop for Kamailio {
     fn drop(&mut self) {
         // The child processes exit with the first one after SIGTERM. SIGKILL would leave them
         // running.
-        let _asked = Command::new("/usr/bin/kill").arg(self.child.id().to_string()).status();
+        let _asked = Command::new("/usr/bin/kill")
+            .arg(self.child.id().to_string())
+            .status();
         let _ended = self.child.wait();
     }
 }
@@ -119,8 +156,14 @@ fn answers(network: &Namespaces, place: DemoNamespace, server: SocketAddr) -> bo
         requests: 1,
         give_up: Duration::from_millis(300),
     };
-    let options = ScanOptions { attack, targets: vec![server], rounds: 1 };
-    let asked = thread_in(network, place, move || scan::run(&options, &Stop::new()).unwrap());
+    let options = ScanOptions {
+        attack,
+        targets: vec![server],
+        rounds: 1,
+    };
+    let asked = thread_in(network, place, move || {
+        scan::run(&options, &Stop::new()).unwrap()
+    });
     asked.join().unwrap().answered == 1
 }
 
@@ -147,12 +190,20 @@ impl Sipvicious {
     /// run.
     pub(crate) fn find(test: &str) -> Option<Self> {
         let named = std::env::var_os("PALISADE_SIPVICIOUS").map(PathBuf::from);
-        let mut folders = named.into_iter().chain([PathBuf::from(VIRTUAL_ENVIRONMENT)]);
+        let mut folders = named
+            .into_iter()
+            .chain([PathBuf::from(VIRTUAL_ENVIRONMENT)]);
         let folder = folders.find(|folder| folder.join("sipvicious_svcrack").exists());
         if folder.is_none() {
-            not_run(test, format!("SIPVicious is not installed at {VIRTUAL_ENVIRONMENT}"));
+            not_run(
+                test,
+                format!("SIPVicious is not installed at {VIRTUAL_ENVIRONMENT}"),
+            );
         }
-        folder.map(|folder| Self { folder, home: Scratch::new("sipvicious") })
+        folder.map(|folder| Self {
+            folder,
+            home: Scratch::new("sipvicious"),
+        })
     }
 
     /// `svmap TARGETS`: an address or a range such as `10.77.0.11-13`. Takes three seconds, mostly
@@ -163,7 +214,13 @@ impl Sipvicious {
 
     /// `svwar -m REGISTER -e FIRST-LAST TARGET`: 134 requests per second. With `force`, it
     /// continues against servers that challenge every request.
-    pub(crate) fn svwar(&self, network: &Namespaces, target: IpAddr, extensions: &str, force: Force) -> Run {
+    pub(crate) fn svwar(
+        &self,
+        network: &Namespaces,
+        target: IpAddr,
+        extensions: &str,
+        force: Force,
+    ) -> Run {
         let mut options = vec!["-m", "REGISTER", "-e", extensions];
         match force {
             Force::StopIfHopeless => {}
@@ -184,7 +241,12 @@ impl Sipvicious {
         let list = self.home.path().join("words");
         fs::write(&list, words.join("\n") + "\n").unwrap();
         let list = list.to_str().unwrap();
-        self.run(network, "svcrack", &target.to_string(), &["-u", account, "-d", list])
+        self.run(
+            network,
+            "svcrack",
+            &target.to_string(),
+            &["-u", account, "-d", list],
+        )
     }
 
     /// The command of a tool in the attacker's namespace. `svcrack -u 1002 -r 100000-999999` runs
@@ -196,22 +258,34 @@ impl Sipvicious {
         target: &str,
         options: &[&str],
     ) -> Command {
-        let mut command = network.run_in(DemoNamespace::Attacker, self.folder.join(format!("sipvicious_{tool}")));
+        let mut command = network.run_in(
+            DemoNamespace::Attacker,
+            self.folder.join(format!("sipvicious_{tool}")),
+        );
         command.args(options);
         if target.contains("::") {
             command.arg("-6");
         }
         // SIPVicious keeps its sessions in HOME.
-        command.arg(target).env("HOME", self.home.path()).stdin(Stdio::null());
+        command
+            .arg(target)
+            .env("HOME", self.home.path())
+            .stdin(Stdio::null());
         command
     }
 
     fn run(&self, network: &Namespaces, tool: &str, target: &str, options: &[&str]) -> Run {
         let start = Instant::now();
-        let Output { stdout, stderr, .. } = self.command(network, tool, target, options).output().unwrap();
+        let Output { stdout, stderr, .. } = self
+            .command(network, tool, target, options)
+            .output()
+            .unwrap();
         // The exit code depends on the findings and does not show whether the tool ran.
         let text = String::from_utf8_lossy(&[stdout, stderr].concat()).into_owned();
-        Run { text, took: start.elapsed() }
+        Run {
+            text,
+            took: start.elapsed(),
+        }
     }
 }
 
@@ -240,7 +314,12 @@ fn sipvicious_finds_accounts_and_passwords_of_kamailio() {
     words.push(password_of("1002"));
 
     let silent = Kamailio::start(&network, DemoNamespace::Host1, Policy::Challenge);
-    assert!(tools.svmap(&network, "10.77.0.11-13").text.contains("10.77.0.11:5060"));
+    assert!(
+        tools
+            .svmap(&network, "10.77.0.11-13")
+            .text
+            .contains("10.77.0.11:5060")
+    );
     let hopeless = tools.svwar(&network, host, "1000-1012", Force::StopIfHopeless);
     assert!(hopeless.text.contains("Set --force"), "{}", hopeless.text);
     let forced = tools.svwar(&network, host, "1000-1012", Force::GoOn);
@@ -248,22 +327,41 @@ fn sipvicious_finds_accounts_and_passwords_of_kamailio() {
     for address in [host, IpAddr::from(DemoNamespace::Host1.ipv6().unwrap())] {
         let cracked = tools.svcrack(&network, address, "1002", &words);
         assert!(cracked.text.contains(right.trim_end()), "{}", cracked.text);
-        println!("svcrack at {address}: {} guesses in {:?}", words.len(), cracked.took);
+        println!(
+            "svcrack at {address}: {} guesses in {:?}",
+            words.len(),
+            cracked.took
+        );
     }
     drop(silent);
 
     let telling = Kamailio::start(&network, DemoNamespace::Host1, Policy::NotFound);
     let found = tools.svwar(&network, host, "995-1012", Force::StopIfHopeless);
-    assert!(found.text.contains("1010") && !found.text.contains("1011"), "{}", found.text);
+    assert!(
+        found.text.contains("1010") && !found.text.contains("1011"),
+        "{}",
+        found.text
+    );
     drop(telling);
 
     let forbidding = Kamailio::start(&network, DemoNamespace::Host1, Policy::Forbid);
     assert!(!forbidding.log().contains("ERROR"), "{}", forbidding.log());
     let cracked = tools.svcrack(&network, host, "1002", &words);
     assert!(cracked.text.contains(right.trim_end()), "{}", cracked.text);
-    let inside = output_of(network.run_in(DemoNamespace::Host1, "/usr/bin/ss").args(["-H", "-l", "-n", "-u", "-p"]));
+    let inside = output_of(
+        network
+            .run_in(DemoNamespace::Host1, "/usr/bin/ss")
+            .args(["-H", "-l", "-n", "-u", "-p"]),
+    );
     assert!(inside.contains("kamailio"), "{inside}");
     drop(forbidding);
-    let after = output_of(network.run_in(DemoNamespace::Host1, "/usr/bin/ss").args(["-H", "-l", "-n", "-u", "-p"]));
-    assert!(!after.contains("kamailio"), "child processes are left: {after}");
+    let after = output_of(
+        network
+            .run_in(DemoNamespace::Host1, "/usr/bin/ss")
+            .args(["-H", "-l", "-n", "-u", "-p"]),
+    );
+    assert!(
+        !after.contains("kamailio"),
+        "child processes are left: {after}"
+    );
 }

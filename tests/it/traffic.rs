@@ -18,15 +18,16 @@ use std::time::Duration;
 use traffic::attackers::enumerate::{self, EnumerateOptions, Persistence};
 use traffic::attackers::guess::{self, GuessOptions, Tool, Wordlist};
 use traffic::attackers::scan::{self, ScanOptions};
-use traffic::attackers::{AttackStats, AttackOptions, Ended};
+use traffic::attackers::{AttackOptions, AttackStats, Ended};
 use traffic::phones::Calls;
-use traffic::phones::office::{self, OfficeStats, OfficeOptions};
+use traffic::phones::office::{self, OfficeOptions, OfficeStats};
 use traffic::probe::prober::{self, ProberOptions};
 use traffic::probe::report::{Arrived, first_drop_after};
 use traffic::probe::{ProbeNumber, RunId};
-use traffic::registrar::server::{Report, RegistrarServer};
+use traffic::registrar::server::{RegistrarServer, Report};
 use traffic::registrar::{
-    Incident, RegistrarStats, RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts, password_of,
+    Incident, RegistrarOptions, RegistrarStats, UnknownUser, WrongPassword, numbered_accounts,
+    password_of,
 };
 use traffic::relay;
 use traffic::stop::Stop;
@@ -41,16 +42,22 @@ const RECORDED_REGISTRAR: &str = "198.51.100.10:5060";
 fn a_hundred_phones_register_renew_and_respond() {
     let registrar = Registrar::start(with_accounts(100), None);
     let office = Office::open(office_at(registrar.address, 100));
-    wait_until("every phone has renewed twice and answered an OPTIONS", || {
-        let stats = office.stats();
-        stats.registered == 100
-            && stats.sum.successes >= 300
-            && stats.sum.options >= 100
-            && stats.sum.keep_alives >= 100
-    });
+    wait_until(
+        "every phone has renewed twice and answered an OPTIONS",
+        || {
+            let stats = office.stats();
+            stats.registered == 100
+                && stats.sum.successes >= 300
+                && stats.sum.options >= 100
+                && stats.sum.keep_alives >= 100
+        },
+    );
     assert_eq!(registrar.server.bound(), 100);
     let stats = office.close();
-    assert_eq!((stats.registered, stats.sum.refusals, stats.sum.silences), (100, 0, 0));
+    assert_eq!(
+        (stats.registered, stats.sum.refusals, stats.sum.silences),
+        (100, 0, 0)
+    );
     // Each phone was challenged once and then reused the nonce.
     assert_eq!((stats.sum.challenges, stats.sum.stale), (100, 0));
     assert_eq!(registrar.end().0.rejected, 0);
@@ -59,26 +66,40 @@ fn a_hundred_phones_register_renew_and_respond() {
 #[test]
 fn phones_ring_and_hear_each_other_and_ended_calls_make_room_for_more() {
     let registrar = Registrar::start(with_accounts(3), None);
-    let calls = Calls { talk: Duration::from_millis(60), pause: Duration::ZERO, loss_percent: 0 };
+    let calls = Calls {
+        talk: Duration::from_millis(60),
+        pause: Duration::ZERO,
+        loss_percent: 0,
+    };
     let office = Office::calling(office_at(registrar.address, 3), Some(calls));
-    wait_until("more calls than the registrar carries at once have rung, and audio has passed", || {
-        let stats = office.stats();
-        stats.rings > 16 && stats.heard > 0
-    });
+    wait_until(
+        "more calls than the registrar carries at once have rung, and audio has passed",
+        || {
+            let stats = office.stats();
+            stats.rings > 16 && stats.heard > 0
+        },
+    );
     assert_eq!(office.close().sum.refusals, 0);
     assert_eq!(registrar.end().0.rejected, 0);
 }
 
 #[test]
 fn phones_with_expired_nonces_register_again() {
-    let options = RegistrarOptions { nonce_lifetime: Duration::from_millis(1), ..with_accounts(5) };
+    let options = RegistrarOptions {
+        nonce_lifetime: Duration::from_millis(1),
+        ..with_accounts(5)
+    };
     let registrar = Registrar::start(options, None);
     let office = Office::open(office_at(registrar.address, 5));
     wait_until("nonces have expired", || office.stats().sum.stale >= 20);
     assert_eq!(office.close().sum.refusals, 0);
     let (stats, incidents) = registrar.end();
     assert!(stats.stale >= 20);
-    assert!(incidents.iter().all(|incident| matches!(incident, Incident::Registered { .. })));
+    assert!(
+        incidents
+            .iter()
+            .all(|incident| matches!(incident, Incident::Registered { .. }))
+    );
 }
 
 #[test]
@@ -88,7 +109,13 @@ fn wrong_passwords_are_rejected_and_the_right_one_is_found() {
         (Tool::SvcrackOneNonce, WrongPassword::Challenge, 401),
         (Tool::Fpbx, WrongPassword::Forbid, 403),
     ] {
-        let registrar = Registrar::start(RegistrarOptions { wrong_password, ..with_accounts(1) }, None);
+        let registrar = Registrar::start(
+            RegistrarOptions {
+                wrong_password,
+                ..with_accounts(1)
+            },
+            None,
+        );
         let mut words: Vec<String> = (0..20).map(|number| format!("secret{number}")).collect();
         words.push(password_of("1001"));
         let stats = guess_at(registrar.address, manner, words);
@@ -104,7 +131,11 @@ fn wrong_passwords_are_rejected_and_the_right_one_is_found() {
                 Incident::Registered { .. } => None,
             })
             .collect();
-        assert_eq!(counts, (1..=20).map(|count| (count, status)).collect::<Vec<_>>(), "{manner:?}");
+        assert_eq!(
+            counts,
+            (1..=20).map(|count| (count, status)).collect::<Vec<_>>(),
+            "{manner:?}"
+        );
     }
 }
 
@@ -113,34 +144,61 @@ fn a_guesser_without_a_pace_waits_only_for_responses() {
     let registrar = Registrar::start(with_accounts(1), None);
     let mut words: Vec<String> = (0..500).map(|number| format!("secret{number}")).collect();
     words.push(password_of("1001"));
-    let attack = AttackOptions { pace: Duration::ZERO, ..attack() };
-    let options = GuessOptions { attack, ..guessing(registrar.address, Tool::Svcrack, words) };
+    let attack = AttackOptions {
+        pace: Duration::ZERO,
+        ..attack()
+    };
+    let options = GuessOptions {
+        attack,
+        ..guessing(registrar.address, Tool::Svcrack, words)
+    };
     let stats = guess::run(&options, &Stop::new()).unwrap();
-    assert_eq!((stats.ended, stats.rejected, stats.unanswered), (Ended::Found, 500, 0));
+    assert_eq!(
+        (stats.ended, stats.rejected, stats.unanswered),
+        (Ended::Found, 500, 0)
+    );
 }
 
 #[test]
 fn an_attacker_gives_up_without_responses() {
     let silent = std::net::UdpSocket::bind("127.0.0.1:0").unwrap();
-    let attack = AttackOptions { give_up: Duration::from_millis(200), ..attack() };
+    let attack = AttackOptions {
+        give_up: Duration::from_millis(200),
+        ..attack()
+    };
     let options = GuessOptions {
         attack,
         target: silent.local_addr().unwrap(),
         account: "1001".to_owned(),
-        wordlist: Wordlist::Numbers { first: 0, digits: 4 },
+        wordlist: Wordlist::Numbers {
+            first: 0,
+            digits: 4,
+        },
         tool: Tool::Svcrack,
     };
     let stats = guess::run(&options, &Stop::new()).unwrap();
     assert_eq!((stats.ended, stats.answered), (Ended::Silence, 0));
-    assert!(stats.sent > 1 && stats.unanswered == stats.sent, "{stats:?}");
+    assert!(
+        stats.sent > 1 && stats.unanswered == stats.sent,
+        "{stats:?}"
+    );
 }
 
 #[test]
 fn enumeration_succeeds_only_if_unknown_users_get_another_response() {
     let enumerate = |unknown_user| {
-        let registrar = Registrar::start(RegistrarOptions { unknown_user, ..with_accounts(3) }, None);
+        let registrar = Registrar::start(
+            RegistrarOptions {
+                unknown_user,
+                ..with_accounts(3)
+            },
+            None,
+        );
         let options = EnumerateOptions {
-            attack: AttackOptions { requests: 30, ..attack() },
+            attack: AttackOptions {
+                requests: 30,
+                ..attack()
+            },
             target: registrar.address,
             first: 990,
             persistence: Persistence::Stop,
@@ -148,7 +206,10 @@ fn enumeration_succeeds_only_if_unknown_users_get_another_response() {
         enumerate::run(&options, &Stop::new()).unwrap()
     };
     let telling = enumerate(UnknownUser::NotFound);
-    assert_eq!((telling.ended, telling.sent, telling.answered), (Ended::Done, 30, 30));
+    assert_eq!(
+        (telling.ended, telling.sent, telling.answered),
+        (Ended::Done, 30, 30)
+    );
     assert_eq!(telling.found, ["1001", "1002", "1003"]);
     let silent = enumerate(UnknownUser::AsWrongPassword);
     assert_eq!((silent.ended, silent.sent), (Ended::Hopeless, 1));
@@ -184,11 +245,19 @@ fn the_tap_records_both_directions_under_documentation_addresses() {
         .address(address.ip(), "203.0.113.66".parse().unwrap());
     let tap = Tap::open(map, &files).unwrap();
     let registrar = Registrar::start_at(address, with_accounts(1), Some(tap.clone()));
-    let stats = guess_at(registrar.address, Tool::Svcrack, vec!["a".to_owned(), "b".to_owned()]);
+    let stats = guess_at(
+        registrar.address,
+        Tool::Svcrack,
+        vec!["a".to_owned(), "b".to_owned()],
+    );
     registrar.end();
 
     let bytes = fs::read(&files[0]).unwrap();
-    assert_eq!(bytes, reader.join().unwrap(), "the file and the FIFO have equal content");
+    assert_eq!(
+        bytes,
+        reader.join().unwrap(),
+        "the file and the FIFO have equal content"
+    );
     assert_eq!(tap.dropped(), 0);
     let packets = records(&bytes);
     assert_eq!(packets.len() as u64, stats.sent + stats.answered);
@@ -219,7 +288,9 @@ fn probes_arrive_at_the_registrar_and_are_reported_on_request() {
     let whole = vec![(ProbeNumber(0), ProbeNumber(499))];
     wait_until("all numbers are reported", || {
         registrar.stop.ask_for_report();
-        registrar.arrived().is_some_and(|arrived| arrived.stretches == whole)
+        registrar
+            .arrived()
+            .is_some_and(|arrived| arrived.stretches == whole)
     });
     let arrived = registrar.arrived().unwrap();
     assert_eq!(first_drop_after(&sent[0], &arrived, sent[0].at[0]), None);
@@ -270,13 +341,20 @@ fn the_relay_forwards_both_directions_until_stopped() {
     browser.shutdown(std::net::Shutdown::Write).unwrap();
     let mut answer = Vec::new();
     browser.read_to_end(&mut answer).unwrap();
-    assert_eq!((serve.join().unwrap().as_str(), answer == body), ("GET /", true));
+    assert_eq!(
+        (serve.join().unwrap().as_str(), answer == body),
+        ("GET /", true)
+    );
 
     let mut idle = TcpStream::connect(entrance).unwrap();
     stop.end();
     inner.join().unwrap();
     outer.join().unwrap();
-    assert_eq!(idle.read(&mut [0]).unwrap_or(0), 0, "an open connection is closed");
+    assert_eq!(
+        idle.read(&mut [0]).unwrap_or(0),
+        0,
+        "an open connection is closed"
+    );
     assert!(!path.exists());
 }
 
@@ -295,7 +373,11 @@ impl Registrar {
     }
 
     /// Binds in the calling thread, so that the registrar is in that thread's namespace.
-    pub(crate) fn start_at(listen: SocketAddr, options: RegistrarOptions, tap: Option<Tap>) -> Self {
+    pub(crate) fn start_at(
+        listen: SocketAddr,
+        options: RegistrarOptions,
+        tap: Option<Tap>,
+    ) -> Self {
         let server = Arc::new(RegistrarServer::bind(&[listen], options, tap).unwrap());
         let stop = Stop::new();
         let reports = Arc::new(Mutex::new(Vec::new()));
@@ -303,10 +385,20 @@ impl Registrar {
             let server = Arc::clone(&server);
             let stop = stop.clone();
             let reports = Arc::clone(&reports);
-            move || server.run(&stop, |line| reports.lock().unwrap().push(line)).unwrap()
+            move || {
+                server
+                    .run(&stop, |line| reports.lock().unwrap().push(line))
+                    .unwrap()
+            }
         });
         let address = server.addresses().next().unwrap();
-        Self { address, stop, server, reports, thread: Some(thread) }
+        Self {
+            address,
+            stop,
+            server,
+            reports,
+            thread: Some(thread),
+        }
     }
 
     pub(crate) fn arrived(&self) -> Option<Arrived> {
@@ -365,9 +457,17 @@ impl Office {
         let thread = thread::spawn({
             let stop = stop.clone();
             let latest = Arc::clone(&latest);
-            move || office.run(&stop, |stats| *latest.lock().unwrap() = stats).unwrap()
+            move || {
+                office
+                    .run(&stop, |stats| *latest.lock().unwrap() = stats)
+                    .unwrap()
+            }
         });
-        Self { stop, latest, thread }
+        Self {
+            stop,
+            latest,
+            thread,
+        }
     }
 
     pub(crate) fn stats(&self) -> OfficeStats {
@@ -413,7 +513,13 @@ pub(crate) fn attack() -> AttackOptions {
 }
 
 pub(crate) fn guessing(target: SocketAddr, manner: Tool, words: Vec<String>) -> GuessOptions {
-    GuessOptions { attack: attack(), target, account: "1001".to_owned(), wordlist: Wordlist::List(words), tool: manner }
+    GuessOptions {
+        attack: attack(),
+        target,
+        account: "1001".to_owned(),
+        wordlist: Wordlist::List(words),
+        tool: manner,
+    }
 }
 
 fn guess_at(target: SocketAddr, manner: Tool, words: Vec<String>) -> AttackStats {
@@ -421,7 +527,10 @@ fn guess_at(target: SocketAddr, manner: Tool, words: Vec<String>) -> AttackStats
 }
 
 pub(crate) fn free_address() -> SocketAddr {
-    std::net::UdpSocket::bind("127.0.0.1:0").unwrap().local_addr().unwrap()
+    std::net::UdpSocket::bind("127.0.0.1:0")
+        .unwrap()
+        .local_addr()
+        .unwrap()
 }
 
 /// The packets of a capture in this machine's byte order. Checks the capture's header.

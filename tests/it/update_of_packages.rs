@@ -2,7 +2,10 @@
 //! folder.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs::{self, File};
 use std::io::{BufRead, BufReader};
@@ -37,13 +40,20 @@ struct System(Scratch);
 impl System {
     fn shell(&self, line: &str) -> String {
         let script = format!("umask 022; PATH=$PATH:/usr/sbin:/sbin{SYSTEM}{line}");
-        output_of(Command::new("sh").args(["-ec", &script]).current_dir(self.0.path()))
+        output_of(
+            Command::new("sh")
+                .args(["-ec", &script])
+                .current_dir(self.0.path()),
+        )
     }
 
     fn upgrade(&self, timeout_seconds: u32) -> Command {
         let words = command(timeout_seconds);
         let mut upgrade = Command::new(&words[0]);
-        upgrade.args(&words[1..]).env("APT_CONFIG", self.0.path().join("apt.conf")).stdin(Stdio::null());
+        upgrade
+            .args(&words[1..])
+            .env("APT_CONFIG", self.0.path().join("apt.conf"))
+            .stdin(Stdio::null());
         upgrade
     }
 
@@ -51,7 +61,10 @@ impl System {
     fn assert_fails(&self, timeout_seconds: u32, code: u8, words: &str) {
         let ended = self.upgrade(timeout_seconds).output().unwrap();
         let errors = String::from_utf8_lossy(&ended.stderr);
-        assert!(ended.status.code() == Some(code.into()) && errors.contains(words), "{ended:?}");
+        assert!(
+            ended.status.code() == Some(code.into()) && errors.contains(words),
+            "{ended:?}"
+        );
     }
 
     fn lock(&self, path: &str) -> File {
@@ -64,8 +77,14 @@ impl System {
 #[test]
 fn apt_keeps_edited_settings_waits_for_its_locks_and_says_whether_a_failure_has_changed_anything() {
     let system = System(Scratch::new("apt"));
-    system.shell("offer 2; echo \"deb [trusted=yes] copy:$PWD/absent ./\" >root/etc/apt/sources.list");
-    system.assert_fails(600, UNCHANGED_EXIT_CODE, "The lists of packages were not renewed");
+    system.shell(
+        "offer 2; echo \"deb [trusted=yes] copy:$PWD/absent ./\" >root/etc/apt/sources.list",
+    );
+    system.assert_fails(
+        600,
+        UNCHANGED_EXIT_CODE,
+        "The lists of packages were not renewed",
+    );
     system.shell("sed -i s/absent/mirror/ root/etc/apt/sources.list; mv mirror/2.deb away");
     system.assert_fails(600, UNCHANGED_EXIT_CODE, "The packages were not downloaded");
     system.shell("mv away mirror/2.deb");
@@ -73,7 +92,9 @@ fn apt_keeps_edited_settings_waits_for_its_locks_and_says_whether_a_failure_has_
     let lock = system.lock("dpkg/lock-frontend");
     system.assert_fails(3, UNCHANGED_EXIT_CODE, "were not");
     let mut waiting = system.upgrade(600).stdout(Stdio::piped()).spawn().unwrap();
-    let mut lines = BufReader::new(waiting.stdout.take().unwrap()).lines().map(Result::unwrap);
+    let mut lines = BufReader::new(waiting.stdout.take().unwrap())
+        .lines()
+        .map(Result::unwrap);
     assert!(lines.any(|line| line.starts_with("Waiting for another program")));
     drop(lock);
     assert!(lines.any(|line| line.starts_with("Setting up trial-pbx (2)")));

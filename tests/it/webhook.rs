@@ -2,7 +2,10 @@
 //! new leader.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "a test's server listens and has a thread")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a test's server listens and has a thread"
+)]
 
 use std::io::{BufRead, BufReader, Write};
 use std::net::{SocketAddr, TcpListener};
@@ -43,9 +46,14 @@ impl WebhookServer {
                 let mut stream = BufReader::new(stream.unwrap());
                 let posted = read(&mut stream);
                 let mut messages = messages.lock().unwrap();
-                let status = if messages.is_empty() { "429 Busy\r\nretry-after: 1" } else { "204 Taken" };
+                let status = if messages.is_empty() {
+                    "429 Busy\r\nretry-after: 1"
+                } else {
+                    "204 Taken"
+                };
                 messages.push(posted);
-                let answer = format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
+                let answer =
+                    format!("HTTP/1.1 {status}\r\ncontent-length: 0\r\nconnection: close\r\n\r\n");
                 stream.get_mut().write_all(answer.as_bytes()).unwrap();
             }
         });
@@ -72,7 +80,13 @@ impl WebhookServer {
             let body: Value = serde_json::from_str(&posted.body).unwrap();
             body["type"] == kind && body["host"] == host && body["id"] == posted.key
         };
-        self.received.lock().unwrap().iter().filter(|posted| is_it(posted)).cloned().collect()
+        self.received
+            .lock()
+            .unwrap()
+            .iter()
+            .filter(|posted| is_it(posted))
+            .cloned()
+            .collect()
     }
 }
 
@@ -111,31 +125,57 @@ fn incidents_are_sent_signed_and_repeated_until_accepted() {
     }
     cluster.wait_until_whole();
     let refused = cluster.palisade(0, &["settings", "webhook", "example.net"]);
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("is not a URL"), "{refused:?}");
-    assert!(cluster.palisade(0, &["settings", "webhook", &server.url()]).status.success());
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("is not a URL"),
+        "{refused:?}"
+    );
+    assert!(
+        cluster
+            .palisade(0, &["settings", "webhook", &server.url()])
+            .status
+            .success()
+    );
 
     let leader = cluster.leader(0).unwrap();
     let follower = (leader + 1) % 3;
     let name = |host: usize| format!("host{}", host + 1);
     cluster.kill9(follower);
-    wait_until("the incident is sent twice, because the server refused the first message", || {
-        server.messages("host-inactive", &name(follower)).len() > 1
-    });
+    wait_until(
+        "the incident is sent twice, because the server refused the first message",
+        || server.messages("host-inactive", &name(follower)).len() > 1,
+    );
     let sent = server.messages("host-inactive", &name(follower));
-    assert_eq!((&sent[0].key, &sent[0].body), (&sent[1].key, &sent[1].body), "the repeated message is equal");
-    assert_eq!(sent[1].signature, signature(KEY.as_bytes(), sent[1].body.as_bytes()));
-    assert!(cluster.dump(leader).contains("MessageDeferred"), "the server's pause is in the log");
+    assert_eq!(
+        (&sent[0].key, &sent[0].body),
+        (&sent[1].key, &sent[1].body),
+        "the repeated message is equal"
+    );
+    assert_eq!(
+        sent[1].signature,
+        signature(KEY.as_bytes(), sent[1].body.as_bytes())
+    );
+    assert!(
+        cluster.dump(leader).contains("MessageDeferred"),
+        "the server's pause is in the log"
+    );
     cluster.restart(follower);
-    wait_until("the host's return is sent", || !server.messages("host-active", &name(follower)).is_empty());
+    wait_until("the host's return is sent", || {
+        !server.messages("host-active", &name(follower)).is_empty()
+    });
 
     let before = server.received.lock().unwrap().len();
     cluster.kill9(leader);
     wait_until("the new leader reports the old one", || {
         !server.messages("host-inactive", &name(leader)).is_empty()
     });
-    let again =
-        server.received.lock().unwrap()[before..].iter().filter(|posted| posted.key == sent[0].key).count();
-    assert_eq!(again, 0, "the new leader does not repeat delivered incidents");
+    let again = server.received.lock().unwrap()[before..]
+        .iter()
+        .filter(|posted| posted.key == sent[0].key)
+        .count();
+    assert_eq!(
+        again, 0,
+        "the new leader does not repeat delivered incidents"
+    );
     let written = cluster.dump(follower) + &cluster.log(follower);
     assert!(written.contains("UrlSealed") && !written.contains("room=7"));
 }

@@ -1,7 +1,10 @@
 //! Three real hosts in the demo's network namespaces, with real devices and kernel firewalls.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::fs::{self, File};
 use std::net::{IpAddr, SocketAddr};
@@ -11,17 +14,32 @@ use std::process::{Child, Command, Stdio};
 use config::provision::{self, FirewallSwitch, NewCluster, NewHost, Provisioned};
 use log_format::ids::ClusterId;
 use serde_json::Value;
-use traffic::namespaces::{Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Namespaces};
 
 use crate::cluster::ApiClient;
 use crate::support::{Scratch, output_of, print_last_lines, thread_in, wait_until};
 
 /// The program under test: the one built beside this test, or the one that `PALISADE_BINARY` names.
 pub(crate) fn binary() -> PathBuf {
-    let beside = || Some(std::env::current_exe().ok()?.parent()?.parent()?.join("palisade"));
-    let path = std::env::var_os("PALISADE_BINARY").map(PathBuf::from).or_else(beside).unwrap();
+    let beside = || {
+        Some(
+            std::env::current_exe()
+                .ok()?
+                .parent()?
+                .parent()?
+                .join("palisade"),
+        )
+    };
+    let path = std::env::var_os("PALISADE_BINARY")
+        .map(PathBuf::from)
+        .or_else(beside)
+        .unwrap();
     let path = fs::canonicalize(&path).unwrap_or(path);
-    assert!(path.exists(), "{} is missing: run `cargo build` first", path.display());
+    assert!(
+        path.exists(),
+        "{} is missing: run `cargo build` first",
+        path.display()
+    );
     path
 }
 
@@ -54,33 +72,74 @@ impl WireCluster {
     pub(crate) fn start_on(network: Namespaces, change: impl Fn(String) -> String) -> Self {
         let folder = Scratch::new("wire-cluster");
         let hosts = DemoNamespace::HOSTS.map(new_host).to_vec();
-        let cluster = NewCluster { id: ClusterId::new([9; 16]), hosts };
+        let cluster = NewCluster {
+            id: ClusterId::new([9; 16]),
+            hosts,
+        };
         let made = provision::provision(&cluster, &folder.path().join("cluster")).unwrap();
-        let hosts = DemoNamespace::HOSTS.into_iter().zip(made).map(|(place, provisioned)| {
-            let configuration = fs::read_to_string(&provisioned.configuration).unwrap();
-            fs::write(&provisioned.configuration, change(configuration)).unwrap();
-            let process = serve(&network, &folder, place, &provisioned.configuration);
-            Host { place, provisioned, process }
-        });
-        let cluster = Self { hosts: hosts.collect(), network, folder };
+        let hosts = DemoNamespace::HOSTS
+            .into_iter()
+            .zip(made)
+            .map(|(place, provisioned)| {
+                let configuration = fs::read_to_string(&provisioned.configuration).unwrap();
+                fs::write(&provisioned.configuration, change(configuration)).unwrap();
+                let process = serve(&network, &folder, place, &provisioned.configuration);
+                Host {
+                    place,
+                    provisioned,
+                    process,
+                }
+            });
+        let cluster = Self {
+            hosts: hosts.collect(),
+            network,
+            folder,
+        };
         for place in DemoNamespace::HOSTS {
-            wait_until("the sensor captures", || cluster.log(place).contains("capture started"));
+            wait_until("the sensor captures", || {
+                cluster.log(place).contains("capture started")
+            });
         }
-        wait_until("the hosts have a leader and enforce blocks", || cluster.is_whole());
+        wait_until("the hosts have a leader and enforce blocks", || {
+            cluster.is_whole()
+        });
         cluster
     }
 
     /// Starts another cluster of one host in a namespace that has no host, and waits until it
     /// leads.
     pub(crate) fn add_other_cluster(&mut self, place: DemoNamespace, name: &str, sections: &str) {
-        let hosts = vec![NewHost { name: name.to_owned(), ..new_host(place) }];
-        let cluster = NewCluster { id: ClusterId::new([8; 16]), hosts };
-        let provisioned = provision::provision(&cluster, &self.folder.path().join(name)).unwrap().remove(0);
+        let hosts = vec![NewHost {
+            name: name.to_owned(),
+            ..new_host(place)
+        }];
+        let cluster = NewCluster {
+            id: ClusterId::new([8; 16]),
+            hosts,
+        };
+        let provisioned = provision::provision(&cluster, &self.folder.path().join(name))
+            .unwrap()
+            .remove(0);
         let configuration = fs::read_to_string(&provisioned.configuration).unwrap();
-        fs::write(&provisioned.configuration, format!("{configuration}\n{sections}")).unwrap();
-        let process = serve(&self.network, &self.folder, place, &provisioned.configuration);
-        self.hosts.push(Host { place, provisioned, process });
-        wait_until("the other cluster has a leader", || !self.status(place)["leader"].is_null());
+        fs::write(
+            &provisioned.configuration,
+            format!("{configuration}\n{sections}"),
+        )
+        .unwrap();
+        let process = serve(
+            &self.network,
+            &self.folder,
+            place,
+            &provisioned.configuration,
+        );
+        self.hosts.push(Host {
+            place,
+            provisioned,
+            process,
+        });
+        wait_until("the other cluster has a leader", || {
+            !self.status(place)["leader"].is_null()
+        });
     }
 
     /// The namespaces that have a host, of any cluster.
@@ -99,12 +158,18 @@ impl WireCluster {
     pub(crate) fn get(&self, place: DemoNamespace, path: &str) -> Value {
         let api = self.api(place);
         let path = path.to_owned();
-        thread_in(&self.network, place, move || api.get(&path)).join().unwrap().unwrap_or_default()
+        thread_in(&self.network, place, move || api.get(&path))
+            .join()
+            .unwrap()
+            .unwrap_or_default()
     }
 
     /// The first 200 items of a list of the API. Waits until the host answers.
     pub(crate) fn items(&self, place: DemoNamespace, path: &str) -> Vec<Value> {
-        let path = format!("{path}{}per=200", if path.contains('?') { '&' } else { '?' });
+        let path = format!(
+            "{path}{}per=200",
+            if path.contains('?') { '&' } else { '?' }
+        );
         serde_json::from_value(self.answer(place, &path)["items"].take()).unwrap()
     }
 
@@ -120,7 +185,8 @@ impl WireCluster {
 
     pub(crate) fn is_whole(&self) -> bool {
         let status = self.status(DemoNamespace::Host1);
-        let enforces = |host: &Value| host["status"] == "active" && host["firewall"]["mode"] == "enforcing";
+        let enforces =
+            |host: &Value| host["status"] == "active" && host["firewall"]["mode"] == "enforcing";
         let hosts = status["hosts"].as_array().cloned().unwrap_or_default();
         !status["leader"].is_null() && hosts.len() == 3 && hosts.iter().all(enforces)
     }
@@ -129,7 +195,11 @@ impl WireCluster {
     pub(crate) fn palisade(&self, place: DemoNamespace, words: &[&str]) -> Command {
         let host = self.host(place);
         let mut command = self.network.run_in(place, binary());
-        command.args(words).arg("--config").arg(&host.provisioned.configuration).stdin(Stdio::null());
+        command
+            .args(words)
+            .arg("--config")
+            .arg(&host.provisioned.configuration)
+            .stdin(Stdio::null());
         command
     }
 
@@ -140,7 +210,10 @@ impl WireCluster {
 
     /// A host's data directory.
     pub(crate) fn data(&self, place: DemoNamespace) -> PathBuf {
-        self.host(place).provisioned.configuration.with_file_name("data")
+        self.host(place)
+            .provisioned
+            .configuration
+            .with_file_name("data")
     }
 
     /// What a host has logged since its last start.
@@ -162,41 +235,83 @@ impl WireCluster {
     /// Kills a host, empties its kernel's tables, as a reboot does, and starts it with a changed
     /// configuration.
     pub(crate) fn reboot(&mut self, place: DemoNamespace, change: impl FnOnce(String) -> String) {
-        let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
+        let host = self
+            .hosts
+            .iter_mut()
+            .find(|host| host.place == place)
+            .unwrap();
         host.process.kill().unwrap();
         host.process.wait().unwrap();
-        output_of(self.network.run_in(place, "/usr/sbin/nft").args(["flush", "ruleset"]));
-        let rules = output_of(self.network.run_in(place, "/usr/sbin/nft").args(["list", "ruleset"]));
+        output_of(
+            self.network
+                .run_in(place, "/usr/sbin/nft")
+                .args(["flush", "ruleset"]),
+        );
+        let rules = output_of(
+            self.network
+                .run_in(place, "/usr/sbin/nft")
+                .args(["list", "ruleset"]),
+        );
         assert_eq!(rules, "", "the reboot has emptied the kernel's tables");
         let configuration = &host.provisioned.configuration;
-        fs::write(configuration, change(fs::read_to_string(configuration).unwrap())).unwrap();
+        fs::write(
+            configuration,
+            change(fs::read_to_string(configuration).unwrap()),
+        )
+        .unwrap();
         host.process = serve(&self.network, &self.folder, place, configuration);
     }
 
     /// Kills a host, unless it has ended.
     pub(crate) fn kill(&mut self, place: DemoNamespace) {
-        let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
+        let host = self
+            .hosts
+            .iter_mut()
+            .find(|host| host.place == place)
+            .unwrap();
         let _ended = host.process.kill();
         let _waited = host.process.wait();
     }
 
     /// Starts a host that was killed.
     pub(crate) fn restart(&mut self, place: DemoNamespace) {
-        let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
-        host.process = serve(&self.network, &self.folder, place, &host.provisioned.configuration);
+        let host = self
+            .hosts
+            .iter_mut()
+            .find(|host| host.place == place)
+            .unwrap();
+        host.process = serve(
+            &self.network,
+            &self.folder,
+            place,
+            &host.provisioned.configuration,
+        );
     }
 
     /// Starts a host again with these variables in its environment.
     pub(crate) fn restart_with(&mut self, place: DemoNamespace, variables: &[(&str, &str)]) {
         self.kill(place);
-        let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
-        let mut command = serve_command(&self.network, &self.folder, place, &host.provisioned.configuration);
+        let host = self
+            .hosts
+            .iter_mut()
+            .find(|host| host.place == place)
+            .unwrap();
+        let mut command = serve_command(
+            &self.network,
+            &self.folder,
+            place,
+            &host.provisioned.configuration,
+        );
         host.process = command.envs(variables.iter().copied()).spawn().unwrap();
     }
 
     /// Whether a host's process has exited.
     pub(crate) fn has_exited(&mut self, place: DemoNamespace) -> bool {
-        let host = self.hosts.iter_mut().find(|host| host.place == place).unwrap();
+        let host = self
+            .hosts
+            .iter_mut()
+            .find(|host| host.place == place)
+            .unwrap();
         host.process.try_wait().unwrap().is_some()
     }
 
@@ -213,17 +328,26 @@ impl WireCluster {
     pub(crate) fn kernel_holds(&self, place: DemoNamespace, address: IpAddr) -> bool {
         let rules = self.rules(place);
         // The `home` sets exempt addresses from country blocks; they do not drop.
-        let rules = rules.split("set ").filter(|set| !set.starts_with("home")).collect::<String>();
+        let rules = rules
+            .split("set ")
+            .filter(|set| !set.starts_with("home"))
+            .collect::<String>();
         let wanted = address.to_string();
-        rules.split(|c: char| !c.is_ascii_hexdigit() && c != '.' && c != ':').any(|word| word == wanted)
+        rules
+            .split(|c: char| !c.is_ascii_hexdigit() && c != '.' && c != ':')
+            .any(|word| word == wanted)
     }
 
     /// Packets that this host's XDP program and its nftables rules have dropped.
     pub(crate) fn dropped(&self, place: DemoNamespace) -> u64 {
         let status = self.status(place);
         let hosts = status["hosts"].as_array().unwrap();
-        let host = hosts.iter().find(|host| host["name"] == place.to_string()).unwrap();
-        dropped_early(host["firewall"]["reason"].as_str().unwrap()) + dropped_by_rules(&self.rules(place))
+        let host = hosts
+            .iter()
+            .find(|host| host["name"] == place.to_string())
+            .unwrap();
+        dropped_early(host["firewall"]["reason"].as_str().unwrap())
+            + dropped_by_rules(&self.rules(place))
     }
 
     /// The nftables rules of a host's kernel.
@@ -248,21 +372,40 @@ impl Drop for WireCluster {
 
 /// The sum of the drop counters in a rule set.
 pub(crate) fn dropped_by_rules(rules: &str) -> u64 {
-    let counters = rules.lines().map(str::trim).filter_map(|line| line.strip_prefix("packets "));
-    counters.filter_map(|rest| rest.split(' ').next()?.parse::<u64>().ok()).sum()
+    let counters = rules
+        .lines()
+        .map(str::trim)
+        .filter_map(|line| line.strip_prefix("packets "));
+    counters
+        .filter_map(|rest| rest.split(' ').next()?.parse::<u64>().ok())
+        .sum()
 }
 
 /// The packets that the XDP program has dropped, according to a host's status text.
 pub(crate) fn dropped_early(said: &str) -> u64 {
-    let Some((before, _)) = said.split_once(" packets dropped") else { return 0 };
+    let Some((before, _)) = said.split_once(" packets dropped") else {
+        return 0;
+    };
     before.rsplit(' ').next().unwrap().parse().unwrap()
 }
 
-fn serve(network: &Namespaces, folder: &Scratch, place: DemoNamespace, configuration: &Path) -> Child {
-    serve_command(network, folder, place, configuration).spawn().unwrap()
+fn serve(
+    network: &Namespaces,
+    folder: &Scratch,
+    place: DemoNamespace,
+    configuration: &Path,
+) -> Child {
+    serve_command(network, folder, place, configuration)
+        .spawn()
+        .unwrap()
 }
 
-fn serve_command(network: &Namespaces, folder: &Scratch, place: DemoNamespace, configuration: &Path) -> Command {
+fn serve_command(
+    network: &Namespaces,
+    folder: &Scratch,
+    place: DemoNamespace,
+    configuration: &Path,
+) -> Command {
     let log = File::create(folder.path().join(format!("{place}.log"))).unwrap();
     let mut serve = network.run_in(place, binary());
     serve.args(["serve", "--config"]).arg(configuration);

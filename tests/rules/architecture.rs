@@ -1,7 +1,10 @@
 //! Packages use each other as ARCHITECTURE.md allows, and some dependencies in one place only.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: this one runs cargo and reads the project")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: this one runs cargo and reads the project"
+)]
 
 mod imports;
 
@@ -27,14 +30,29 @@ const ALLOWED: &[(&str, &str)] = &[
     ("engine-protocol", "log-format user-text"),
     ("api-types", "log-format"),
     ("projections", "engine-protocol log-format user-text"),
-    ("api", "api-types projections engine-protocol log-format numbering"),
+    (
+        "api",
+        "api-types projections engine-protocol log-format numbering",
+    ),
     ("traffic", "sip log-format"),
     ("numbering", "log-format"),
-    ("calls", "api-types engine-protocol log-format numbering sensors"),
-    ("actuators", "log-format sensors projections plumbing user-text"),
-    ("engines", "log-format engine-protocol btrfs-calls numbering plumbing traffic user-text"),
+    (
+        "calls",
+        "api-types engine-protocol log-format numbering sensors",
+    ),
+    (
+        "actuators",
+        "log-format sensors projections plumbing user-text",
+    ),
+    (
+        "engines",
+        "log-format engine-protocol btrfs-calls numbering plumbing traffic user-text",
+    ),
     ("node", "log-format consensus projections"),
-    ("config", "actuators api-types consensus engines log-format node projections"),
+    (
+        "config",
+        "actuators api-types consensus engines log-format node projections",
+    ),
     (
         "cli",
         "actuators api-types config consensus engine-protocol engines log-format node numbering plumbing projections",
@@ -51,7 +69,10 @@ const ALLOWED: &[(&str, &str)] = &[
         "palisade",
         "actuators api api-types bench calls cli config console engines host log-format node projections sensors traffic",
     ),
-    ("simulation", "node log-format consensus projections engine-protocol"),
+    (
+        "simulation",
+        "node log-format consensus projections engine-protocol",
+    ),
     (
         "cluster-tests",
         "actuators api api-types bench calls cli config console engines host log-format projections sensors sip traffic",
@@ -79,9 +100,16 @@ fn workspace_root() -> &'static Path {
 
 fn cargo(words: &str) -> String {
     let mut cargo = Command::new(env!("CARGO"));
-    cargo.args(words.split(' ')).args(["--locked", "--offline"]).current_dir(workspace_root());
+    cargo
+        .args(words.split(' '))
+        .args(["--locked", "--offline"])
+        .current_dir(workspace_root());
     let output = cargo.output().expect("run cargo");
-    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).expect("cargo prints UTF-8")
 }
 
@@ -105,7 +133,9 @@ fn violations(graph: &Graph) -> Vec<String> {
     let mut found = Vec::new();
     for (from, dependencies) in graph {
         let Some((_, allowed)) = ALLOWED.iter().find(|(name, _)| name == from) else {
-            found.push(format!("{from} is a crate that ARCHITECTURE.md does not know"));
+            found.push(format!(
+                "{from} is a crate that ARCHITECTURE.md does not know"
+            ));
             continue;
         };
         for to in dependencies {
@@ -131,8 +161,14 @@ fn crates_depend_only_on_what_architecture_md_allows() {
 #[test]
 fn a_forbidden_edge_is_found() {
     let mut broken = graph();
-    broken.get_mut("projections").expect("projections").insert("consensus".to_owned());
-    broken.get_mut("sensors").expect("sensors").insert("warp".to_owned());
+    broken
+        .get_mut("projections")
+        .expect("projections")
+        .insert("consensus".to_owned());
+    broken
+        .get_mut("sensors")
+        .expect("sensors")
+        .insert("warp".to_owned());
     broken.insert("shortcuts".to_owned(), BTreeSet::new());
     assert_eq!(
         violations(&broken),
@@ -147,8 +183,9 @@ fn a_forbidden_edge_is_found() {
 #[test]
 fn deny_toml_names_the_same_single_users() {
     let text = std::fs::read_to_string(workspace_root().join("deny.toml")).expect("read deny.toml");
-    for (wrapped, only) in
-        WRAPPED.iter().filter(|(wrapped, _)| graph().values().any(|uses| uses.contains(*wrapped)))
+    for (wrapped, only) in WRAPPED
+        .iter()
+        .filter(|(wrapped, _)| graph().values().any(|uses| uses.contains(*wrapped)))
     {
         let users = Vec::from_iter(only.split(' '));
         let line = format!("{{ crate = \"{wrapped}\", wrappers = {users:?} }}");
@@ -189,40 +226,64 @@ fn a_circle_of_folders_is_found_also_through_the_root() {
 #[test]
 fn the_integration_tests_give_each_dependency_all_its_features() {
     let with_features = |selection: &str| {
-        let tree = cargo(&format!("tree {selection} --prefix none --format {{p}}:{{f}}"));
-        let foreign = tree.lines().filter(|line| !line.is_empty() && !line.contains(" (/"));
+        let tree = cargo(&format!(
+            "tree {selection} --prefix none --format {{p}}:{{f}}"
+        ));
+        let foreign = tree
+            .lines()
+            .filter(|line| !line.is_empty() && !line.contains(" (/"));
         BTreeSet::from_iter(foreign.map(|line| line.trim_end_matches(" (*)").to_owned()))
     };
     let all = with_features("--workspace");
     let of_tests = with_features("--package cluster-tests");
     let lacking = Vec::from_iter(all.difference(&of_tests));
-    assert!(lacking.is_empty(), "add to tests/Cargo.toml, or `make quick` compiles twice: {lacking:?}");
+    assert!(
+        lacking.is_empty(),
+        "add to tests/Cargo.toml, or `make quick` compiles twice: {lacking:?}"
+    );
 }
 
 #[test]
 fn circles_of_imports_are_found() {
     let circles = |texts: &[(&[&str], &str)]| {
         let mut modules = Modules::default();
-        texts.iter().for_each(|(place, text)| modules.add(place, text));
+        texts
+            .iter()
+            .for_each(|(place, text)| modules.add(place, text));
         modules.circles()
     };
     let top = &["a"][..];
     let one = &["a", "one"][..];
     let two = &["a", "two"][..];
     let root = (top, "mod one;\nmod two;\nuse self::one::{self, One};");
-    assert_eq!(circles(&[root, (one, "use super::two::{x::Y, Two};"), (two, "use std::fmt;")]), [""; 0]);
-    for back in
-        ["use super::one::One;", "use crate::a::{one::One as Other};", "fn f() { crate::a::one::f() }"]
-    {
+    assert_eq!(
+        circles(&[
+            root,
+            (one, "use super::two::{x::Y, Two};"),
+            (two, "use std::fmt;")
+        ]),
+        [""; 0]
+    );
+    for back in [
+        "use super::one::One;",
+        "use crate::a::{one::One as Other};",
+        "fn f() { crate::a::one::f() }",
+    ] {
         let found = circles(&[root, (one, "use super::two::{x::Y, Two};"), (two, back)]);
         assert_eq!(found, ["a::one -> a::two -> a::one"], "{back}");
     }
     let parent = circles(&[root, (one, "fn f() { super::helper() }"), (two, "")]);
-    assert_eq!(parent, ["a -> a::one -> a"], "what is not in a child is in the parent");
+    assert_eq!(
+        parent,
+        ["a -> a::one -> a"],
+        "what is not in a child is in the parent"
+    );
     // An inline module is part of its file, and neither comments nor texts import anything.
-    let text =
-        "// use super::one::One;\nconst TEXT: &str = r#\"super::one::f\"#;\nmod tests { use super::*; }";
-    assert_eq!(circles(&[root, (one, "use super::two::Two;"), (two, text)]), [""; 0]);
+    let text = "// use super::one::One;\nconst TEXT: &str = r#\"super::one::f\"#;\nmod tests { use super::*; }";
+    assert_eq!(
+        circles(&[root, (one, "use super::two::Two;"), (two, text)]),
+        [""; 0]
+    );
     // No circle of files, but one of folders.
     let deep_one = &["a", "one", "x"][..];
     let deep_two = &["a", "two", "x"][..];

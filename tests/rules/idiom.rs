@@ -9,8 +9,13 @@ use syn::{Expr, FnArg, Pat, Type};
 use super::syntax::rust_files;
 
 /// Words that the API and stored formats still use, each with the word for it in the code.
-const RETIRED_WORDS: &[(&str, &str)] =
-    &[("vps", "server"), ("partition", "customer"), ("partitions", "customers"), ("card", "nic"), ("cards", "nics")];
+const RETIRED_WORDS: &[(&str, &str)] = &[
+    ("vps", "server"),
+    ("partition", "customer"),
+    ("partitions", "customers"),
+    ("card", "nic"),
+    ("cards", "nics"),
+];
 
 /// Identifiers about the partitions of a disk, a network or a slice.
 const REAL_PARTITIONS: &[&str] = &[
@@ -51,14 +56,25 @@ fn no_statement_is_packed() {
             problems.push(format!("{}: {finding}", file.path));
         }
     }
-    assert!(problems.is_empty(), "{} places:\n{}", problems.len(), problems.join("\n"));
+    assert!(
+        problems.is_empty(),
+        "{} places:\n{}",
+        problems.len(),
+        problems.join("\n")
+    );
 }
 
 #[test]
 fn retired_words_are_found_in_identifiers_only() {
     let count = |source: &str| retired_words(source.parse().unwrap()).len();
-    assert_eq!(count("fn f(id: VpsId) { assert!(is_of_partition(MAX_CARDS)); }"), 3);
-    assert_eq!(count(r#"#[serde(rename = "vps")] fn discard() { all.iter().partition(is_odd); }"#), 0);
+    assert_eq!(
+        count("fn f(id: VpsId) { assert!(is_of_partition(MAX_CARDS)); }"),
+        3
+    );
+    assert_eq!(
+        count(r#"#[serde(rename = "vps")] fn discard() { all.iter().partition(is_odd); }"#),
+        0
+    );
 }
 
 #[test]
@@ -161,7 +177,10 @@ impl Visit<'_> for PackedForms {
     fn visit_local(&mut self, binding: &syn::Local) {
         if let Some(value) = &binding.init
             && value.diverge.is_none()
-            && matches!((&binding.pat, &*value.expr), (Pat::Tuple(_), Expr::Tuple(_)))
+            && matches!(
+                (&binding.pat, &*value.expr),
+                (Pat::Tuple(_), Expr::Tuple(_))
+            )
         {
             self.report("give each binding its own `let`");
         }
@@ -180,7 +199,9 @@ impl Visit<'_> for PackedForms {
 }
 
 fn is_tuple_parameter(parameter: &FnArg) -> bool {
-    let FnArg::Typed(parameter) = parameter else { return false };
+    let FnArg::Typed(parameter) = parameter else {
+        return false;
+    };
     matches!(*parameter.pat, Pat::Tuple(_)) || is_tuple_type(&parameter.ty)
 }
 

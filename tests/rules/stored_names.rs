@@ -6,7 +6,10 @@
 //! type they describe, since a type's own name is not stored.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: this one reads the project")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: this one reads the project"
+)]
 
 use std::collections::BTreeSet;
 use std::{env, fs};
@@ -21,13 +24,23 @@ use super::tidy::workspace_root;
 
 /// Commands are sent as bincode, which has no names. `projections/golden/commands` has their bytes.
 const COMMANDS: &str = "projections/src/decide/compute/command";
-const LOG_MACROS: &[&str] = &["error", "warn", "info", "debug", "trace", "debug_span", "info_span"];
+const LOG_MACROS: &[&str] = &[
+    "error",
+    "warn",
+    "info",
+    "debug",
+    "trace",
+    "debug_span",
+    "info_span",
+];
 
 #[test]
 fn no_stored_name_changes() {
     let mut names = StoredNames::default();
     for file in rust_files() {
-        let has_names = ["Serialize", "Deserialize", "tracing"].iter().any(|word| file.text.contains(word));
+        let has_names = ["Serialize", "Deserialize", "tracing"]
+            .iter()
+            .any(|word| file.text.contains(word));
         if has_names && !file.is_test() && !file.path.starts_with(COMMANDS) {
             names.visit_file(&file.parse());
         }
@@ -53,13 +66,25 @@ fn no_stored_name_changes() {
 fn a_rename_shows_unless_the_name_is_kept() {
     let released = lines_of("#[derive(Serialize)] struct Old { old: u8 }");
     assert_eq!(released, ["{ old }"]);
-    assert_ne!(lines_of("#[derive(Serialize)] struct New { new: u8 }"), released);
-    assert_eq!(lines_of(r#"#[derive(Serialize)] struct New { #[serde(rename = "old")] new: u8 }"#), released);
+    assert_ne!(
+        lines_of("#[derive(Serialize)] struct New { new: u8 }"),
+        released
+    );
+    assert_eq!(
+        lines_of(r#"#[derive(Serialize)] struct New { #[serde(rename = "old")] new: u8 }"#),
+        released
+    );
 
     let released = lines_of(r#"fn f() { tracing::warn!(%old, "text {}", other); }"#);
     assert_eq!(released, ["log field old"]);
-    assert_ne!(lines_of(r#"fn f() { tracing::warn!(%new, "text"); }"#), released);
-    assert_eq!(lines_of(r#"fn f() { tracing::warn!(old = %new, "text"); }"#), released);
+    assert_ne!(
+        lines_of(r#"fn f() { tracing::warn!(%new, "text"); }"#),
+        released
+    );
+    assert_eq!(
+        lines_of(r#"fn f() { tracing::warn!(old = %new, "text"); }"#),
+        released
+    );
 }
 
 #[derive(Default)]
@@ -101,7 +126,8 @@ impl Visit<'_> for StoredNames {
         let name = &call.path.segments.last().unwrap().ident;
         if LOG_MACROS.iter().any(|level| name == level) {
             let fields = log_fields(call.tokens.clone());
-            self.lines.extend(fields.iter().map(|field| format!("log field {field}")));
+            self.lines
+                .extend(fields.iter().map(|field| format!("log field {field}")));
         }
     }
 }
@@ -112,7 +138,9 @@ fn arguments_of(attributes: &[Attribute], name: &str) -> Vec<Meta> {
         .iter()
         .filter(|attribute| attribute.path().is_ident(name))
         .flat_map(|attribute| {
-            attribute.parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated).unwrap()
+            attribute
+                .parse_args_with(Punctuated::<Meta, Token![,]>::parse_terminated)
+                .unwrap()
         })
         .collect()
 }
@@ -139,15 +167,20 @@ fn serde_value(attributes: &[Attribute], key: &str) -> Option<String> {
 }
 
 fn field_names(fields: &Fields) -> Option<String> {
-    let Fields::Named(fields) = fields else { return None };
+    let Fields::Named(fields) = fields else {
+        return None;
+    };
     let mut names = Vec::new();
     for field in &fields.named {
         let options = arguments_of(&field.attrs, "serde");
-        let has_no_name =
-            options.iter().any(|option| option.path().is_ident("skip") || option.path().is_ident("flatten"));
+        let has_no_name = options
+            .iter()
+            .any(|option| option.path().is_ident("skip") || option.path().is_ident("flatten"));
         if !has_no_name {
             let identifier = field.ident.as_ref().unwrap();
-            names.push(serde_value(&field.attrs, "rename").unwrap_or_else(|| identifier.to_string()));
+            names.push(
+                serde_value(&field.attrs, "rename").unwrap_or_else(|| identifier.to_string()),
+            );
         }
     }
     Some(format!("{{ {} }}", names.join(", ")))
@@ -174,16 +207,18 @@ fn in_case(variant: &Ident, case: Option<&str>) -> String {
 
 /// The names in `name = value`, `"name" = value` and `%name`, up to the message.
 fn log_fields(arguments: TokenStream) -> Vec<String> {
-    let is_sign =
-        |token: &TokenTree, sign| matches!(token, TokenTree::Punct(punct) if punct.as_char() == sign);
+    let is_sign = |token: &TokenTree, sign| matches!(token, TokenTree::Punct(punct) if punct.as_char() == sign);
     let tokens: Vec<TokenTree> = arguments.into_iter().collect();
     let mut names = Vec::new();
     for argument in tokens.split(|token| is_sign(token, ',')) {
         if let [TokenTree::Literal(_)] = argument {
             break;
         }
-        let name: String =
-            argument.iter().take_while(|token| !is_sign(token, '=')).map(ToString::to_string).collect();
+        let name: String = argument
+            .iter()
+            .take_while(|token| !is_sign(token, '='))
+            .map(ToString::to_string)
+            .collect();
         names.push(name.trim_matches(['%', '?', '"']).to_owned());
     }
     names

@@ -1,7 +1,10 @@
 //! Reads the project's Rust files for the rules that need more than their lines.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: this one reads the project")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: this one reads the project"
+)]
 
 use std::fs;
 
@@ -20,7 +23,9 @@ impl RustFile {
     }
 
     pub(super) fn is_test(&self) -> bool {
-        self.path.split('/').any(|part| part == "tests" || part == "tests.rs")
+        self.path
+            .split('/')
+            .any(|part| part == "tests" || part == "tests.rs")
     }
 }
 

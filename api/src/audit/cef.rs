@@ -14,7 +14,15 @@ const MAX_STRING: usize = 4_000;
 
 /// Formats a record. The header contains no outside text, so it needs no escaping.
 pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
-    let Record { seq, at, action, actor, request, result, .. } = record;
+    let Record {
+        seq,
+        at,
+        action,
+        actor,
+        request,
+        result,
+        ..
+    } = record;
     let severity = match result {
         Outcome::Success => 3,
         Outcome::Error => 5,
@@ -35,29 +43,77 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> String {
         ("outcome", None, Some(result.name())),
         ("reason", None, record.error_code.as_deref()),
         ("dvchost", None, Some(&record.host_name)),
-        ("suser", None, Some(actor.email.as_ref().unwrap_or(&actor.name))),
+        (
+            "suser",
+            None,
+            Some(actor.email.as_ref().unwrap_or(&actor.name)),
+        ),
         ("suid", None, actor.user_id.as_deref()),
         (source, source_label, record.source.as_deref()),
-        ("requestMethod", None, request.as_ref().map(|request| request.method.as_str())),
-        ("request", None, request.as_ref().map(|request| request.path.as_str())),
-        ("requestClientApplication", None, request.as_ref().map(|request| request.user_agent.as_str())),
-        ("cn1", Some("sealed"), Some(if *seq <= sealed { "1" } else { "0" })),
-        ("cn2", Some("httpStatus"), record.http_status.map(|status| status.to_string()).as_deref()),
+        (
+            "requestMethod",
+            None,
+            request.as_ref().map(|request| request.method.as_str()),
+        ),
+        (
+            "request",
+            None,
+            request.as_ref().map(|request| request.path.as_str()),
+        ),
+        (
+            "requestClientApplication",
+            None,
+            request.as_ref().map(|request| request.user_agent.as_str()),
+        ),
+        (
+            "cn1",
+            Some("sealed"),
+            Some(if *seq <= sealed { "1" } else { "0" }),
+        ),
+        (
+            "cn2",
+            Some("httpStatus"),
+            record
+                .http_status
+                .map(|status| status.to_string())
+                .as_deref(),
+        ),
         ("cs1", Some("actorKind"), Some(actor.kind.name())),
         ("cs2", Some("actorName"), Some(&actor.name)),
         ("cs3", Some("tokenName"), actor.token_name.as_deref()),
         ("cs4", Some("partitions"), Some(&record.customers.join(" "))),
         ("cs5", Some("targets"), Some(&target_names(record))),
         ("cs6", Some("changes"), Some(&changes_text(record))),
-        ("msg", None, Some(&record.sentence.chars().take(MAX_MESSAGE).collect::<String>())),
+        (
+            "msg",
+            None,
+            Some(
+                &record
+                    .sentence
+                    .chars()
+                    .take(MAX_MESSAGE)
+                    .collect::<String>(),
+            ),
+        ),
     ] {
-        let Some(value) = value.filter(|value| !value.is_empty()) else { continue };
+        let Some(value) = value.filter(|value| !value.is_empty()) else {
+            continue;
+        };
         line.extend(label.map(|label| format!(" {key}Label={label}")));
-        line.extend([" ", key, "=", &escaped(&String::from_iter(value.chars().take(MAX_STRING)))]);
+        line.extend([
+            " ",
+            key,
+            "=",
+            &escaped(&String::from_iter(value.chars().take(MAX_STRING))),
+        ]);
     }
     line
 }
 
 fn escaped(value: &str) -> String {
-    value.replace('\\', "\\\\").replace('=', "\\=").replace('\n', "\\n").replace('\r', "\\r")
+    value
+        .replace('\\', "\\\\")
+        .replace('=', "\\=")
+        .replace('\n', "\\n")
+        .replace('\r', "\\r")
 }

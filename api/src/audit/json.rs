@@ -1,6 +1,8 @@
 //! The schema `AuditRecord` of the API.
 
-use api_types::access::{AuditActor, AuditActorKind, AuditChange, AuditRecord, AuditResult, AuditTarget};
+use api_types::access::{
+    AuditActor, AuditActorKind, AuditChange, AuditRecord, AuditResult, AuditTarget,
+};
 use api_types::cluster::HostName;
 use log_format::ids::LogIndex;
 use projections::audit::{Change, Outcome, Record, Target, Who, WhoKind};
@@ -12,7 +14,10 @@ pub(crate) fn shown(record: &Record, sealed: LogIndex) -> AuditRecord {
     AuditRecord {
         seq: record.seq.get(),
         at: record.at.into(),
-        host: HostName { id: record.host.to_string(), name: record.host_name.clone() },
+        host: HostName {
+            id: record.host.to_string(),
+            name: record.host_name.clone(),
+        },
         action: record.action.to_owned(),
         sentence: record.sentence.clone(),
         actor: actor(record.actor.clone()),
@@ -40,7 +45,16 @@ pub fn json(record: &Record, sealed: LogIndex) -> Value {
     json!(shown(record, sealed))
 }
 
-fn actor(Who { kind, user_id, name, email, token_id, token_name }: Who) -> AuditActor {
+fn actor(
+    Who {
+        kind,
+        user_id,
+        name,
+        email,
+        token_id,
+        token_name,
+    }: Who,
+) -> AuditActor {
     let kind = match kind {
         WhoKind::User => AuditActorKind::User,
         WhoKind::Token => AuditActorKind::Token,
@@ -50,19 +64,41 @@ fn actor(Who { kind, user_id, name, email, token_id, token_name }: Who) -> Audit
         WhoKind::System => AuditActorKind::System,
         WhoKind::Unauthenticated => AuditActorKind::Unauthenticated,
     };
-    AuditActor { kind, user_id, name, email, token_id, token_name }
+    AuditActor {
+        kind,
+        user_id,
+        name,
+        email,
+        token_id,
+        token_name,
+    }
 }
 
 pub(super) fn targets(record: &Record) -> Vec<AuditTarget> {
-    let target =
-        |Target { kind, name }: &Target| AuditTarget { r#type: (*kind).to_owned(), name: name.clone() };
+    let target = |Target { kind, name }: &Target| AuditTarget {
+        r#type: (*kind).to_owned(),
+        name: name.clone(),
+    };
     record.targets.iter().map(target).collect()
 }
 
 pub(super) fn changes(record: &Record) -> Vec<AuditChange> {
-    let change = |Change { of, field, before, after }| {
-        let field = if let Some(of) = of { format!("{field} of {of}") } else { field };
-        AuditChange { field, before, after }
+    let change = |Change {
+                      of,
+                      field,
+                      before,
+                      after,
+                  }| {
+        let field = if let Some(of) = of {
+            format!("{field} of {of}")
+        } else {
+            field
+        };
+        AuditChange {
+            field,
+            before,
+            after,
+        }
     };
     record.changes.iter().cloned().map(change).collect()
 }
@@ -74,5 +110,10 @@ pub(super) fn changes_text(record: &Record) -> String {
 
 /// The targets' names, for formats without lists.
 pub(super) fn target_names(record: &Record) -> String {
-    record.targets.iter().map(|target| target.name.as_str()).collect::<Vec<_>>().join(" ")
+    record
+        .targets
+        .iter()
+        .map(|target| target.name.as_str())
+        .collect::<Vec<_>>()
+        .join(" ")
 }

@@ -15,12 +15,18 @@ const API_ACTIVITY: u32 = 6003;
 const OTHER: u32 = 99;
 
 pub(super) fn event(record: &Record, sealed: LogIndex) -> Value {
-    let Record { actor, request, result, .. } = record;
+    let Record {
+        actor,
+        request,
+        result,
+        ..
+    } = record;
     let (class, activity) = class_and_activity(record);
     // A pseudonym is no e-mail address.
     let email = actor.email.as_ref().filter(|email| email.contains('@'));
     let name = actor.email.as_ref().unwrap_or(&actor.name);
-    let author = json!({ "uid": actor.user_id, "name": name, "full_name": actor.name, "email_addr": email });
+    let author =
+        json!({ "uid": actor.user_id, "name": name, "full_name": actor.name, "email_addr": email });
     let user = match class {
         ACCOUNT_CHANGE => json!({ "name": record.targets.first().map(|target| &target.name) }),
         AUTHENTICATION => author.clone(),
@@ -32,8 +38,7 @@ pub(super) fn event(record: &Record, sealed: LogIndex) -> Value {
         Some(pseudonym) => json!({ "name": pseudonym }),
         None => host.clone(),
     };
-    let product =
-        json!({ "name": "Palisade", "vendor_name": "Palisade", "version": env!("CARGO_PKG_VERSION") });
+    let product = json!({ "name": "Palisade", "vendor_name": "Palisade", "version": env!("CARGO_PKG_VERSION") });
     let http = request.as_ref().map(|request| {
         let url = json!({ "path": request.path });
         json!({ "uid": request.id, "http_method": request.method, "url": url, "user_agent": request.user_agent })
@@ -87,7 +92,13 @@ const CREATING: [&str; 10] = [
 ];
 
 fn class_and_activity(record: &Record) -> (u32, u32) {
-    match (record.action, record.request.as_ref().map(|request| request.method.as_str())) {
+    match (
+        record.action,
+        record
+            .request
+            .as_ref()
+            .map(|request| request.method.as_str()),
+    ) {
         ("session.sign-in", _) => (AUTHENTICATION, 1),
         ("session.sign-out", _) => (AUTHENTICATION, 2),
         ("user.add", _) => (ACCOUNT_CHANGE, 1),
@@ -101,7 +112,9 @@ fn class_and_activity(record: &Record) -> (u32, u32) {
         ("user.change", _) => (ACCOUNT_CHANGE, OTHER),
         ("address.unblock" | "address.delist", _) | (_, Some("DELETE")) => (API_ACTIVITY, 4),
         ("address.block" | "address.deny" | "address.allow", _) => (API_ACTIVITY, 1),
-        (action, Some("POST")) if CREATING.iter().any(|verb| action.ends_with(verb)) => (API_ACTIVITY, 1),
+        (action, Some("POST")) if CREATING.iter().any(|verb| action.ends_with(verb)) => {
+            (API_ACTIVITY, 1)
+        }
         ("calls.read", _) | (_, Some("GET")) => (API_ACTIVITY, 2),
         (action, Some("POST")) if action.starts_with("request.") => (API_ACTIVITY, OTHER),
         (_, Some("POST" | "PUT" | "PATCH")) => (API_ACTIVITY, 3),
@@ -111,7 +124,11 @@ fn class_and_activity(record: &Record) -> (u32, u32) {
 
 /// The schema knows no null: an attribute without a value is left out.
 fn without_nulls(value: Value) -> Value {
-    let Value::Object(object) = value else { return value };
+    let Value::Object(object) = value else {
+        return value;
+    };
     let given = object.into_iter().filter(|(_, value)| !value.is_null());
-    given.map(|(name, value)| (name, without_nulls(value))).collect()
+    given
+        .map(|(name, value)| (name, without_nulls(value)))
+        .collect()
 }

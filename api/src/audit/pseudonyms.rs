@@ -10,7 +10,15 @@ use super::json::target_names;
 /// three in a million.
 const LENGTH: usize = 8;
 /// The kinds of targets whose names are not replaced.
-const PLAIN_TARGETS: &[&str] = &["settings", "host", "chapter", "feed", "role", "authority", "geo-database"];
+const PLAIN_TARGETS: &[&str] = &[
+    "settings",
+    "host",
+    "chapter",
+    "feed",
+    "role",
+    "authority",
+    "geo-database",
+];
 /// The fields whose values are not replaced. The modes of rules are not replaced either.
 const PLAIN_FIELDS: &str = "at attack bad_registrations_per_minute block_scope block_seconds block_threshold \
     blocked blocked_user_agents blocks by_link cause count countries days entries evidence expires factor \
@@ -30,13 +38,28 @@ impl Pseudonyms {
     /// Replaces people, addresses, customers and free text.
     pub fn apply(&self, record: Record) -> Record {
         let hide = |text: String| self.of(&text);
-        let Who { kind, user_id, name, email, token_id, token_name } = record.actor;
-        let name = if kind == WhoKind::System { name } else { self.of(email.as_ref().unwrap_or(&name)) };
+        let Who {
+            kind,
+            user_id,
+            name,
+            email,
+            token_id,
+            token_name,
+        } = record.actor;
+        let name = if kind == WhoKind::System {
+            name
+        } else {
+            self.of(email.as_ref().unwrap_or(&name))
+        };
         let [user_id, email, token_id, token_name] =
             [user_id, email, token_id, token_name].map(|text| text.map(hide));
         let target = |Target { kind, name }| Target {
             kind,
-            name: if PLAIN_TARGETS.contains(&kind) { name } else { hide(name) },
+            name: if PLAIN_TARGETS.contains(&kind) {
+                name
+            } else {
+                hide(name)
+            },
         };
         let request = |request: Request| Request {
             path: request.route.clone(),
@@ -44,29 +67,61 @@ impl Pseudonyms {
             ..request
         };
         let mut record = Record {
-            actor: Who { kind, user_id, name, email, token_id, token_name },
+            actor: Who {
+                kind,
+                user_id,
+                name,
+                email,
+                token_id,
+                token_name,
+            },
             source: record.source.map(hide),
             request: record.request.map(request),
             customers: record.customers.into_iter().map(hide).collect(),
             targets: record.targets.into_iter().map(target).collect(),
-            changes: record.changes.into_iter().map(|change| self.change(change)).collect(),
+            changes: record
+                .changes
+                .into_iter()
+                .map(|change| self.change(change))
+                .collect(),
             ..record
         };
-        record.sentence = format!("{}: {} {}", record.actor.name, record.action, target_names(&record));
+        record.sentence = format!(
+            "{}: {} {}",
+            record.actor.name,
+            record.action,
+            target_names(&record)
+        );
         record
     }
 
-    fn change(&self, Change { of, field, before, after }: Change) -> Change {
-        let is_plain = field.starts_with("rules.") || PLAIN_FIELDS.split(' ').any(|plain| plain == field);
+    fn change(
+        &self,
+        Change {
+            of,
+            field,
+            before,
+            after,
+        }: Change,
+    ) -> Change {
+        let is_plain =
+            field.starts_with("rules.") || PLAIN_FIELDS.split(' ').any(|plain| plain == field);
         let hide = |text: String| if is_plain { text } else { self.of(&text) };
-        Change { of: of.map(|of| self.of(&of)), field, before: before.map(hide), after: after.map(hide) }
+        Change {
+            of: of.map(|of| self.of(&of)),
+            field,
+            before: before.map(hide),
+            after: after.map(hide),
+        }
     }
 
     fn of(&self, text: &str) -> String {
         if text.is_empty() {
             return String::new();
         }
-        let hash = Sha256::new_with_prefix(self.0).chain_update(text).finalize();
+        let hash = Sha256::new_with_prefix(self.0)
+            .chain_update(text)
+            .finalize();
         format!("p-{}", hex(hash.get(..LENGTH).unwrap_or_default()))
     }
 }

@@ -22,20 +22,36 @@ const MAX_SENTENCE: usize = 200;
 /// targets and changes among them.
 pub fn frames(record: &Record, sealed: LogIndex, format: Format, sender: &str) -> String {
     let text = with_bom_or_as_ascii(super::line(format, record, sealed), format);
-    let most = if format == Format::Cef { MAX_CEF_TEXT } else { MAX_TEXT };
+    let most = if format == Format::Cef {
+        MAX_CEF_TEXT
+    } else {
+        MAX_TEXT
+    };
     if most < text.len() && record.targets.len() + record.changes.len() > 1 {
-        let mut first =
-            Record { sentence: record.sentence.chars().take(MAX_SENTENCE).collect(), ..record.clone() };
+        let mut first = Record {
+            sentence: record.sentence.chars().take(MAX_SENTENCE).collect(),
+            ..record.clone()
+        };
         let targets = first.targets.split_off(first.targets.len().div_ceil(2));
         let changes = first.changes.split_off(first.changes.len() / 2);
-        let second = Record { targets, changes, ..first.clone() };
-        return [first, second].map(|half| frames(&half, sealed, format, sender)).concat();
+        let second = Record {
+            targets,
+            changes,
+            ..first.clone()
+        };
+        return [first, second]
+            .map(|half| frames(&half, sealed, format, sender))
+            .concat();
     }
     let severity = match record.result {
         Outcome::Success => 5,
         Outcome::Denied | Outcome::Error => 4,
     };
-    let sender: String = sender.chars().filter(char::is_ascii_graphic).take(MAX_HOSTNAME).collect();
+    let sender: String = sender
+        .chars()
+        .filter(char::is_ascii_graphic)
+        .take(MAX_HOSTNAME)
+        .collect();
     let sender = if sender.is_empty() { "-" } else { &sender };
     let priority = FACILITY * 8 + severity;
     let Record { at, action, .. } = record;

@@ -10,8 +10,18 @@ pub(super) const HEADING: &str = "seq,at,sealed,result,http_status,error_code,ho
     email,token_id,token_name,source,request_id,method,path,user_agent,partitions,targets,changes,sentence\n";
 
 pub(super) fn row(record: &Record, sealed: LogIndex) -> String {
-    let Record { seq, at, actor, request, result, .. } = record;
-    let status = record.http_status.map(|status| status.to_string()).unwrap_or_default();
+    let Record {
+        seq,
+        at,
+        actor,
+        request,
+        result,
+        ..
+    } = record;
+    let status = record
+        .http_status
+        .map(|status| status.to_string())
+        .unwrap_or_default();
     let mut row = format!("{seq},{at},{},{},{status}", *seq <= sealed, result.name());
     for text in [
         record.error_code.as_deref(),

@@ -60,7 +60,8 @@ impl BackOff {
     /// known, so that parallel attempts cannot bypass the limit.
     pub(super) fn admit(&mut self, from: IpAddr, now: Instant) -> Result<(), Duration> {
         let source_prefix = SourcePrefix::of(from);
-        self.by_address.retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
+        self.by_address
+            .retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
         let known = self.by_address.get(&source_prefix).copied();
         if let Some(attempts) = known {
             let due = attempts.last + attempts.wait();
@@ -68,23 +69,35 @@ impl BackOff {
                 return Err(due - now);
             }
         }
-        let allowance = if from.is_loopback() { &mut self.loopback } else { &mut self.beyond_loopback };
+        let allowance = if from.is_loopback() {
+            &mut self.loopback
+        } else {
+            &mut self.beyond_loopback
+        };
         allowance.take(now)?;
         self.make_room();
         let count = known.map_or(0, |attempts| attempts.count).saturating_add(1);
-        self.by_address.insert(source_prefix, Attempts { count, last: now });
+        self.by_address
+            .insert(source_prefix, Attempts { count, last: now });
         Ok(())
     }
 
     /// Counts an attempt at an account whose address was admitted, or returns how long to wait.
     pub(super) fn admit_account(&mut self, account: &str, now: Instant) -> Result<(), Duration> {
-        self.by_account.retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
-        let attempts = self.by_account.entry(key_of(account)).or_insert(Attempts { count: 0, last: now });
+        self.by_account
+            .retain(|_, attempts| now.saturating_duration_since(attempts.last) < FORGET_AFTER);
+        let attempts = self.by_account.entry(key_of(account)).or_insert(Attempts {
+            count: 0,
+            last: now,
+        });
         let due = attempts.last + attempts.wait().min(LONGEST_WAIT_OF_ACCOUNT);
         if now < due {
             return Err(due - now);
         }
-        *attempts = Attempts { count: attempts.count.saturating_add(1), last: now };
+        *attempts = Attempts {
+            count: attempts.count.saturating_add(1),
+            last: now,
+        };
         Ok(())
     }
 
@@ -96,8 +109,11 @@ impl BackOff {
 
     fn make_room(&mut self) {
         if self.by_address.len() >= MOST_ADDRESSES {
-            let oldest =
-                self.by_address.iter().min_by_key(|(_, attempts)| attempts.last).map(|(key, _)| *key);
+            let oldest = self
+                .by_address
+                .iter()
+                .min_by_key(|(_, attempts)| attempts.last)
+                .map(|(key, _)| *key);
             oldest.map(|key| self.by_address.remove(&key));
         }
     }
@@ -140,7 +156,13 @@ mod tests {
     fn an_account_waits_however_it_is_typed() {
         let mut back_off = BackOff::default();
         let now = Instant::now();
-        let tries = ["ana@a.net", "ANA@a.net", " ana@a.net", "ana@A.net", "ben@a.net"];
+        let tries = [
+            "ana@a.net",
+            "ANA@a.net",
+            " ana@a.net",
+            "ana@A.net",
+            "ben@a.net",
+        ];
         assert_eq!(
             tries.map(|typed| back_off.admit_account(typed, now).is_ok()),
             [true, true, true, false, true]
@@ -156,13 +178,20 @@ mod tests {
         for _ in 0..FREE_ATTEMPTS {
             assert_eq!(back_off.admit(address(1), start), Ok(()));
         }
-        assert_eq!(back_off.admit(address(1), start), Err(Duration::from_secs(1)));
+        assert_eq!(
+            back_off.admit(address(1), start),
+            Err(Duration::from_secs(1))
+        );
         let mut now = start;
         for wait in [1, 2, 4, 8, 16, 32, 60, 60] {
             now += Duration::from_secs(wait);
             assert_eq!(back_off.admit(address(1), now), Ok(()), "after {wait} s");
         }
-        assert_eq!(back_off.admit(address(2), now), Ok(()), "another address does not wait");
+        assert_eq!(
+            back_off.admit(address(2), now),
+            Ok(()),
+            "another address does not wait"
+        );
         assert_eq!(back_off.admit(address(1), now + FORGET_AFTER), Ok(()));
     }
 
@@ -186,7 +215,11 @@ mod tests {
             let address = IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, host]);
             assert_eq!(back_off.admit(address, start), Ok(()));
         }
-        assert!(back_off.admit(IpAddr::from([0x2001, 0xdb8, 0, 0, 9, 9, 9, 9]), start).is_err());
+        assert!(
+            back_off
+                .admit(IpAddr::from([0x2001, 0xdb8, 0, 0, 9, 9, 9, 9]), start)
+                .is_err()
+        );
     }
 
     #[test]
@@ -195,7 +228,10 @@ mod tests {
         let mut now = Instant::now();
         for number in 0..u32::try_from(MOST_ADDRESSES).unwrap() + 100 {
             now += REFILL;
-            assert_eq!(back_off.admit(IpAddr::from(number.to_be_bytes()), now), Ok(()));
+            assert_eq!(
+                back_off.admit(IpAddr::from(number.to_be_bytes()), now),
+                Ok(())
+            );
         }
         assert_eq!(back_off.by_address.len(), MOST_ADDRESSES);
     }

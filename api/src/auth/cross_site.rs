@@ -18,7 +18,9 @@ pub(crate) fn check_origin(headers: &HeaderMap, cookie: Cookie) -> Result<(), Ap
     if let Some(site) = text(headers, &SEC_FETCH_SITE)
         && !matches!(site, "same-origin" | "none")
     {
-        return Err(cross_site("the browser reports that another site sent this request"));
+        return Err(cross_site(
+            "the browser reports that another site sent this request",
+        ));
     }
     if headers.contains_key(ORIGIN) && !has_own_origin(headers, cookie) {
         return Err(cross_site("the Origin header names another server"));
@@ -32,13 +34,21 @@ pub(crate) fn check_token(headers: &HeaderMap, session: &SessionKey) -> Result<(
     if bool::from(token.as_bytes().ct_eq(session.csrf_token.as_bytes())) {
         return Ok(());
     }
-    Err(cross_site("send the session's csrf_token in the header x-csrf-token"))
+    Err(cross_site(
+        "send the session's csrf_token in the header x-csrf-token",
+    ))
 }
 
 fn has_own_origin(headers: &HeaderMap, cookie: Cookie) -> bool {
     let origin = text(headers, &ORIGIN).unwrap_or_default();
     // A plain HTTP server may run behind a proxy that terminates TLS.
-    let in_clear = || if cookie == Cookie::Loopback { origin.strip_prefix("http://") } else { None };
+    let in_clear = || {
+        if cookie == Cookie::Loopback {
+            origin.strip_prefix("http://")
+        } else {
+            None
+        }
+    };
     let authority = origin.strip_prefix("https://").or_else(in_clear);
     match (authority, text(headers, &HOST)) {
         (Some(authority), Some(host)) => authority.eq_ignore_ascii_case(host),
@@ -50,7 +60,11 @@ pub(super) fn text<'a>(headers: &'a HeaderMap, name: &HeaderName) -> Option<&'a 
     let mut values = headers.get_all(name).iter();
     let first = values.next()?;
     // With two values a proxy and this server could each use a different one.
-    if values.next().is_some() { Some("") } else { Some(first.to_str().unwrap_or_default()) }
+    if values.next().is_some() {
+        Some("")
+    } else {
+        Some(first.to_str().unwrap_or_default())
+    }
 }
 
 fn cross_site(why: &str) -> ApiError {
@@ -64,12 +78,15 @@ mod tests {
     #[test]
     fn a_page_without_tls_is_another_site_than_a_console_with_tls() {
         let passes = |origin: &str, cookie| {
-            let headers =
-                [(ORIGIN, origin), (HOST, "pbx:8443")].map(|(name, value)| (name, value.parse().unwrap()));
+            let headers = [(ORIGIN, origin), (HOST, "pbx:8443")]
+                .map(|(name, value)| (name, value.parse().unwrap()));
             check_origin(&HeaderMap::from_iter(headers), cookie).is_ok()
         };
         assert!(passes("https://pbx:8443", Cookie::Secure));
         assert!(!passes("http://pbx:8443", Cookie::Secure));
-        assert!(passes("http://pbx:8443", Cookie::Loopback) && passes("https://pbx:8443", Cookie::Loopback));
+        assert!(
+            passes("http://pbx:8443", Cookie::Loopback)
+                && passes("https://pbx:8443", Cookie::Loopback)
+        );
     }
 }

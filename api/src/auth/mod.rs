@@ -111,12 +111,17 @@ impl Auth {
     pub(crate) fn identify(&self, headers: &HeaderMap) -> Option<PresentedSecret> {
         if headers.contains_key(AUTHORIZATION) {
             let text = bearer(headers)?;
-            let api_token =
-                api_token::id_of(text).map(|id| PresentedSecret::ApiToken(id, api_token::hash(text)));
-            return api_token
-                .or_else(|| self.token.is(text).then_some(PresentedSecret::LocalToken(self.token_id)));
+            let api_token = api_token::id_of(text)
+                .map(|id| PresentedSecret::ApiToken(id, api_token::hash(text)));
+            return api_token.or_else(|| {
+                self.token
+                    .is(text)
+                    .then_some(PresentedSecret::LocalToken(self.token_id))
+            });
         }
-        Some(PresentedSecret::Session(SessionKey::of(self.cookie.find(headers)?)))
+        Some(PresentedSecret::Session(SessionKey::of(
+            self.cookie.find(headers)?,
+        )))
     }
 
     /// The sessions that this host has seen. Lock order: the read models first, then this mutex.
@@ -155,8 +160,14 @@ impl Auth {
     }
 
     /// Opens a session with a one-time password. A wrong password takes as long as the right one.
-    pub(crate) async fn sign_in(&self, password: String, arrival: SignInOrigin) -> Result<OpenedSession, ApiError> {
-        lock(&self.one_time_back_off).admit(arrival.address, Instant::now()).map_err(too_many)?;
+    pub(crate) async fn sign_in(
+        &self,
+        password: String,
+        arrival: SignInOrigin,
+    ) -> Result<OpenedSession, ApiError> {
+        lock(&self.one_time_back_off)
+            .admit(arrival.address, Instant::now())
+            .map_err(too_many)?;
         if !self.passwords.spend(password, Instant::now()).await? {
             return Err(ApiError::new(
                 Code::WrongPassword,
@@ -174,7 +185,9 @@ impl Auth {
         let mut back_off = lock(&self.back_off);
         let now = Instant::now();
         back_off.admit(from, now).map_err(too_many)?;
-        account.map_or(Ok(()), |account| back_off.admit_account(account, now)).map_err(too_many)
+        account
+            .map_or(Ok(()), |account| back_off.admit_account(account, now))
+            .map_err(too_many)
     }
 
     /// Resets the back-off after a correct password.
@@ -194,10 +207,23 @@ impl Auth {
         let now = Instant::now();
         let secret = random_text(&self.random)?;
         let key = SessionKey::of(&secret);
-        let session =
-            LoginSession::new(kind, SignedIn { session: key.id, host, address, at, by: actor(name) }, now);
+        let session = LoginSession::new(
+            kind,
+            SignedIn {
+                session: key.id,
+                host,
+                address,
+                at,
+                by: actor(name),
+            },
+            now,
+        );
         lock(&self.sessions).open(session.clone(), customers, now);
-        Ok(OpenedSession { cookie: self.cookie.set(&secret), key, session })
+        Ok(OpenedSession {
+            cookie: self.cookie.set(&secret),
+            key,
+            session,
+        })
     }
 
     /// Ends the chosen sessions.
@@ -245,14 +271,25 @@ impl Cookie {
     }
 
     fn find(self, headers: &HeaderMap) -> Option<&str> {
-        let texts = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok());
-        let mut pairs = texts.flat_map(|text| text.split(';')).filter_map(|pair| pair.trim().split_once('='));
-        pairs.find(|(name, _)| *name == self.name()).map(|(_, value)| value)
+        let texts = headers
+            .get_all(COOKIE)
+            .iter()
+            .filter_map(|value| value.to_str().ok());
+        let mut pairs = texts
+            .flat_map(|text| text.split(';'))
+            .filter_map(|pair| pair.trim().split_once('='));
+        pairs
+            .find(|(name, _)| *name == self.name())
+            .map(|(_, value)| value)
     }
 
     fn set(self, id: &str) -> String {
         let seconds = LONGEST.as_secs();
-        format!("{}={id}; {}; Max-Age={seconds}", self.name(), self.attributes())
+        format!(
+            "{}={id}; {}; Max-Age={seconds}",
+            self.name(),
+            self.attributes()
+        )
     }
 
     /// The header that makes a browser forget the cookie.
@@ -267,12 +304,20 @@ pub(crate) fn actor(name: &str) -> Actor {
 
 /// The token of an `Authorization` header.
 pub(crate) fn bearer(headers: &HeaderMap) -> Option<&str> {
-    headers.get(AUTHORIZATION)?.to_str().ok()?.strip_prefix("Bearer ")
+    headers
+        .get(AUTHORIZATION)?
+        .to_str()
+        .ok()?
+        .strip_prefix("Bearer ")
 }
 
 fn too_many(wait: Duration) -> ApiError {
     let seconds = wait.as_secs().max(1);
-    ApiError::new(Code::TooManyAttempts, format!("wait {seconds} s and try again")).retry_after(wait)
+    ApiError::new(
+        Code::TooManyAttempts,
+        format!("wait {seconds} s and try again"),
+    )
+    .retry_after(wait)
 }
 
 /// Ignores poisoning: no critical section here leaves its state half changed.

@@ -25,35 +25,59 @@ impl AllowedHosts {
     pub(crate) fn new(mut names: Vec<String>, transport: &Transport) -> Self {
         names.push("localhost".to_owned());
         let certificate = match transport {
-            Transport::Tls { certificates_pem, .. } => CertificateDer::from_pem_slice(certificates_pem).ok(),
+            Transport::Tls {
+                certificates_pem, ..
+            } => CertificateDer::from_pem_slice(certificates_pem).ok(),
             Transport::PlainOnLoopback => None,
         };
         Self { names, certificate }
     }
 
     /// Refuses a request unless it has one `Host` header with a name of this server, on any port.
-    pub(crate) fn check(&self, headers: &HeaderMap, certified: &CertificatesByName) -> Result<(), ApiError> {
+    pub(crate) fn check(
+        &self,
+        headers: &HeaderMap,
+        certified: &CertificatesByName,
+    ) -> Result<(), ApiError> {
         let authority = text(headers, &HOST).and_then(|host| host.parse::<Authority>().ok());
         let authority = authority.ok_or_else(|| {
-            ApiError::new(Code::UnknownHost, "send one Host header, such as Host: 192.0.2.1:8443")
+            ApiError::new(
+                Code::UnknownHost,
+                "send one Host header, such as Host: 192.0.2.1:8443",
+            )
         })?;
-        let name = authority.host().trim_matches(['[', ']']).trim_end_matches('.');
-        if self.allows(name) || certified.read().is_ok_and(|all| all.contains_key(&name.to_ascii_lowercase())) {
+        let name = authority
+            .host()
+            .trim_matches(['[', ']'])
+            .trim_end_matches('.');
+        if self.allows(name)
+            || certified
+                .read()
+                .is_ok_and(|all| all.contains_key(&name.to_ascii_lowercase()))
+        {
             return Ok(());
         }
         let name = Text::new(name.as_bytes()).visible();
         let advice = "use its IP address, or add the name to console.names in its configuration";
-        Err(ApiError::new(Code::UnknownHost, format!("'{name}' is not a name of this host; {advice}")))
+        Err(ApiError::new(
+            Code::UnknownHost,
+            format!("'{name}' is not a name of this host; {advice}"),
+        ))
     }
 
     fn allows(&self, name: &str) -> bool {
-        let Ok(parsed) = ServerName::try_from(name) else { return false };
+        let Ok(parsed) = ServerName::try_from(name) else {
+            return false;
+        };
         let is_certified = |certificate| {
             ParsedCertificate::try_from(certificate)
                 .is_ok_and(|certificate| verify_server_name(&certificate, &parsed).is_ok())
         };
         matches!(parsed, ServerName::IpAddress(_))
-            || self.names.iter().any(|known| known.eq_ignore_ascii_case(name))
+            || self
+                .names
+                .iter()
+                .any(|known| known.eq_ignore_ascii_case(name))
             || self.certificate.as_ref().is_some_and(is_certified)
     }
 }

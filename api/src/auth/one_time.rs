@@ -42,7 +42,11 @@ impl OneTimePasswords {
     pub(super) fn new(random: &Random) -> Result<Self, NoRandomness> {
         let mut salt = Salt::default();
         random(&mut salt)?;
-        Ok(Self { pending: Mutex::default(), salt, hasher: Hasher::default() })
+        Ok(Self {
+            pending: Mutex::default(),
+            salt,
+            hasher: Hasher::default(),
+        })
     }
 
     /// Makes a password. Only its hash is kept.
@@ -53,7 +57,10 @@ impl OneTimePasswords {
         if pending.len() >= MOST_PENDING {
             pending.pop_front();
         }
-        pending.extend(hash.map(|hash| PendingPassword { hash, expires: now + VALID_FOR }));
+        pending.extend(hash.map(|hash| PendingPassword {
+            hash,
+            expires: now + VALID_FOR,
+        }));
         Ok(password)
     }
 
@@ -61,12 +68,16 @@ impl OneTimePasswords {
     /// only one succeeds.
     pub(super) async fn spend(&self, password: String, now: Instant) -> Result<bool, ApiError> {
         let computed = self.hasher.hash(normalised(&password), self.salt).await?;
-        Ok(self.take(&computed).is_some_and(|taken| now < taken.expires))
+        Ok(self
+            .take(&computed)
+            .is_some_and(|taken| now < taken.expires))
     }
 
     fn take(&self, hash: &Hash) -> Option<PendingPassword> {
         let mut pending = lock(&self.pending);
-        let position = pending.iter().position(|pending| bool::from(pending.hash.ct_eq(hash)))?;
+        let position = pending
+            .iter()
+            .position(|pending| bool::from(pending.hash.ct_eq(hash)))?;
         pending.remove(position)
     }
 }
@@ -75,14 +86,27 @@ impl OneTimePasswords {
 pub(crate) fn generate_password(random: &Random) -> Result<String, NoRandomness> {
     let mut generate = [0; CHARACTERS];
     random(&mut generate)?;
-    let characters =
-        generate.map(|byte| char::from(ALPHABET.get(usize::from(byte % 32)).copied().unwrap_or(b'0')));
-    let groups: Vec<String> = characters.chunks(GROUP).map(|group| group.iter().collect()).collect();
+    let characters = generate.map(|byte| {
+        char::from(
+            ALPHABET
+                .get(usize::from(byte % 32))
+                .copied()
+                .unwrap_or(b'0'),
+        )
+    });
+    let groups: Vec<String> = characters
+        .chunks(GROUP)
+        .map(|group| group.iter().collect())
+        .collect();
     Ok(groups.join("-"))
 }
 
 /// Undoes what people change when they copy a password: hyphens, white space, capitals.
 pub(super) fn normalised(password: &str) -> String {
-    let kept = password.chars().filter(|character| *character != '-' && !character.is_whitespace());
-    kept.take(LONGEST_INPUT).collect::<String>().to_ascii_lowercase()
+    let kept = password
+        .chars()
+        .filter(|character| *character != '-' && !character.is_whitespace());
+    kept.take(LONGEST_INPUT)
+        .collect::<String>()
+        .to_ascii_lowercase()
 }

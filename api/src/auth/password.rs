@@ -30,7 +30,9 @@ pub(crate) struct Hasher {
 
 impl Default for Hasher {
     fn default() -> Self {
-        Self { permits: Arc::new(Semaphore::new(HASHES_AT_ONCE)) }
+        Self {
+            permits: Arc::new(Semaphore::new(HASHES_AT_ONCE)),
+        }
     }
 }
 
@@ -44,7 +46,11 @@ impl Hasher {
     /// Whether this is the stored password, in any Unicode form. With nothing stored it takes as
     /// long as with a wrong one.
     pub(crate) async fn matches(&self, password: String, stored: &[u8]) -> Result<bool, ApiError> {
-        let salt = stored.get(1..).and_then(<[u8]>::first_chunk).copied().unwrap_or_default();
+        let salt = stored
+            .get(1..)
+            .and_then(<[u8]>::first_chunk)
+            .copied()
+            .unwrap_or_default();
         for form in unicode_forms(&password) {
             if self.stored_form(form, salt).await?.ct_eq(stored).into() {
                 return Ok(true);
@@ -54,14 +60,22 @@ impl Hasher {
     }
 
     async fn stored_form(&self, password: String, salt: Salt) -> Result<Vec<u8>, ApiError> {
-        Ok([[SCHEME].as_slice(), &salt, &self.hash(password, salt).await?].concat())
+        Ok([
+            [SCHEME].as_slice(),
+            &salt,
+            &self.hash(password, salt).await?,
+        ]
+        .concat())
     }
 
     pub(super) async fn hash(&self, password: String, salt: Salt) -> Result<Hash, ApiError> {
-        let turn = tokio::time::timeout(LONGEST_QUEUE, Arc::clone(&self.permits).acquire_owned()).await;
+        let turn =
+            tokio::time::timeout(LONGEST_QUEUE, Arc::clone(&self.permits).acquire_owned()).await;
         let Ok(Ok(turn)) = turn else {
-            return Err(ApiError::new(Code::Busy, "too many attempts are waiting; try again")
-                .retry_after(LONGEST_QUEUE));
+            return Err(
+                ApiError::new(Code::Busy, "too many attempts are waiting; try again")
+                    .retry_after(LONGEST_QUEUE),
+            );
         };
         // The thread keeps the permit, even if the client disconnects.
         let hashed = tokio::task::spawn_blocking(move || (hash(&password, &salt), turn)).await;
@@ -105,7 +119,10 @@ mod tests {
         let hasher = Hasher::default();
         let forms = ["J\u{f6}rg", "Jo\u{308}rg"].map(str::to_owned);
         for typed_then in &forms {
-            let stored = hasher.stored_form(typed_then.clone(), [7; 16]).await.unwrap();
+            let stored = hasher
+                .stored_form(typed_then.clone(), [7; 16])
+                .await
+                .unwrap();
             for typed_now in &forms {
                 assert!(hasher.matches(typed_now.clone(), &stored).await.unwrap());
             }
@@ -118,7 +135,9 @@ mod tests {
         let costs = Params::new(19 * 1_024, 2, 1, None).unwrap();
         let mut expected = Hash::default();
         let first = Argon2::new(Algorithm::Argon2id, Version::V0x13, costs);
-        first.hash_password_into(b"word", &[7; 16], &mut expected).unwrap();
+        first
+            .hash_password_into(b"word", &[7; 16], &mut expected)
+            .unwrap();
         assert_eq!(hash("word", &[7; 16]), Some(expected));
     }
 }

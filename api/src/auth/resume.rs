@@ -28,16 +28,25 @@ pub(crate) async fn find(app: &App, id: CredentialId) -> Option<LoginSession> {
     let this = app.ports.reads.cluster().this;
     let opener = {
         let views = app.ports.reads.views();
-        if views.sessions.has_ended(id) { return None; }
+        if views.sessions.has_ended(id) {
+            return None;
+        }
         views.sessions.get(id).map(|(began, _)| began.host)
     };
     // A host without a leader may have missed the end of another host's session.
     if opener != Some(this) {
         let confirm = async {
-            let _permit = if opener.is_none() { app.auth.unknown_cookies.acquire().await.ok() } else { None };
+            let _permit = if opener.is_none() {
+                app.auth.unknown_cookies.acquire().await.ok()
+            } else {
+                None
+            };
             app.ports.reads.confirm().await
         };
-        tokio::time::timeout(NEW_SESSION_WAIT, confirm).await.ok().flatten()?;
+        tokio::time::timeout(NEW_SESSION_WAIT, confirm)
+            .await
+            .ok()
+            .flatten()?;
     }
     resume(app, [id], this);
     touch()
@@ -49,15 +58,19 @@ pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, thi
     let now = app.clock();
     for id in ids {
         let views = app.ports.reads.views();
-        let Some((began, used_at)) =
-            views.sessions.get(id).filter(|(began, _)| is_valid_at(&views, began.host, this))
+        let Some((began, used_at)) = views
+            .sessions
+            .get(id)
+            .filter(|(began, _)| is_valid_at(&views, began.host, this))
         else {
             continue;
         };
         let user = views.sessions.user_of(id);
         let kind = user.map_or(CredentialKind::Session, |_| CredentialKind::UserSession);
         let user = user.and_then(|user| views.accounts.user(user));
-        let customers = user.map(|user| rate_limited_customers(&user.profile.customers)).unwrap_or_default();
+        let customers = user
+            .map(|user| rate_limited_customers(&user.profile.customers))
+            .unwrap_or_default();
         let logged = LoginSession::of_log(kind, began.clone(), used_at, clock, now);
         app.auth.sessions().resume(logged, customers, this, now);
     }
@@ -67,6 +80,11 @@ pub(crate) fn resume(app: &App, ids: impl IntoIterator<Item = CredentialId>, thi
 /// by a third party, so its sessions are valid nowhere else. It accepts no other sessions either,
 /// since it could not end them.
 fn is_valid_at(views: &ReadModels, opener: HostId, this: HostId) -> bool {
-    let is_trusted = |host| views.hosts.get(host).is_some_and(|row| row.role != HostRole::SensorOnly);
+    let is_trusted = |host| {
+        views
+            .hosts
+            .get(host)
+            .is_some_and(|row| row.role != HostRole::SensorOnly)
+    };
     opener == this || is_trusted(opener) && is_trusted(this)
 }

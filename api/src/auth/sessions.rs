@@ -51,15 +51,21 @@ impl SessionKey {
     /// Derives the key from a cookie's secret. Sessions are looked up by hash, so timing reveals
     /// nothing about the secret.
     pub(crate) fn of(secret: &str) -> Self {
-        let [hash, csrf] = [&b"session"[..], b"csrf"].map(|purpose| digest(&[purpose, secret.as_bytes()]));
+        let [hash, csrf] =
+            [&b"session"[..], b"csrf"].map(|purpose| digest(&[purpose, secret.as_bytes()]));
         let id = CredentialId::new(hash.first_chunk().copied().unwrap_or_default());
-        Self { id, csrf_token: URL_SAFE_NO_PAD.encode(csrf) }
+        Self {
+            id,
+            csrf_token: URL_SAFE_NO_PAD.encode(csrf),
+        }
     }
 }
 
 impl fmt::Debug for SessionKey {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SessionKey").field("id", &self.id).finish_non_exhaustive()
+        f.debug_struct("SessionKey")
+            .field("id", &self.id)
+            .finish_non_exhaustive()
     }
 }
 
@@ -87,7 +93,15 @@ impl LoginSession {
         let expires_at = now + LONGEST;
         let idle_deadline = now + LONGEST_IDLE;
         let reported = record.at;
-        Self { kind, record, expires_at, idle_deadline, reported, source: None, customer: None }
+        Self {
+            kind,
+            record,
+            expires_at,
+            idle_deadline,
+            reported,
+            source: None,
+            customer: None,
+        }
     }
 
     /// Rebuilds a session from the log. `clock` is the wall-clock time at `now`.
@@ -100,7 +114,15 @@ impl LoginSession {
     ) -> Self {
         let expires_at = now + LONGEST.saturating_sub(clock.since(record.at));
         let idle_deadline = now + LONGEST_IDLE.saturating_sub(clock.since(used_at));
-        Self { kind, record, expires_at, idle_deadline, reported: used_at, source: None, customer: None }
+        Self {
+            kind,
+            record,
+            expires_at,
+            idle_deadline,
+            reported: used_at,
+            source: None,
+            customer: None,
+        }
     }
 
     /// The time from `now` until the session expires even if it is in use.
@@ -129,7 +151,10 @@ impl Sessions {
     pub(crate) fn open(&mut self, mut session: LoginSession, customers: &[String], now: Instant) {
         self.by_id.retain(|_, session| session.is_live(now));
         let counts = self.counts(session.record.host);
-        session.customer = customers.iter().min_by_key(|name| counts.get(&Some(name.as_str()))).cloned();
+        session.customer = customers
+            .iter()
+            .min_by_key(|name| counts.get(&Some(name.as_str())))
+            .cloned();
         if let Some(displaced) = self.displaced_by(&session) {
             self.close(|id| id == displaced);
         }
@@ -137,7 +162,13 @@ impl Sessions {
     }
 
     /// Loads an open session from the log, unless it has ended here.
-    pub(crate) fn resume(&mut self, logged: LoginSession, customers: &[String], this: HostId, now: Instant) {
+    pub(crate) fn resume(
+        &mut self,
+        logged: LoginSession,
+        customers: &[String],
+        this: HostId,
+        now: Instant,
+    ) {
         let id = logged.record.session;
         if let Some(known) = self.by_id.get_mut(&id) {
             if known.reported < logged.reported {
@@ -152,10 +183,17 @@ impl Sessions {
         if logged.record.host == this {
             self.open(logged, customers, now);
         } else {
-            let others = self.by_id.values().filter(|session| session.record.host != this);
-            let unused =
-                others.clone().min_by_key(|session| session.idle_deadline).map(|session| session.record.session);
-            if let Some(unused) = unused && others.count() >= MOST_OF_OTHER_HOSTS {
+            let others = self
+                .by_id
+                .values()
+                .filter(|session| session.record.host != this);
+            let unused = others
+                .clone()
+                .min_by_key(|session| session.idle_deadline)
+                .map(|session| session.record.session);
+            if let Some(unused) = unused
+                && others.count() >= MOST_OF_OTHER_HOSTS
+            {
                 self.by_id.remove(&unused);
             }
             self.by_id.insert(id, logged);
@@ -163,7 +201,9 @@ impl Sessions {
     }
 
     fn opened_by(&self, host: HostId) -> impl Iterator<Item = &LoginSession> + Clone {
-        self.by_id.values().filter(move |session| session.record.host == host)
+        self.by_id
+            .values()
+            .filter(move |session| session.record.host == host)
     }
 
     /// Counts a host's sessions by customer; the key `None` is the provider.
@@ -179,28 +219,46 @@ impl Sessions {
     /// or else of the customer with the most. Provider and customers never displace each other.
     fn displaced_by(&self, new: &LoginSession) -> Option<CredentialId> {
         let of_host = self.opened_by(new.record.host);
-        let of_user = of_host
-            .clone()
-            .filter(|other| other.kind == CredentialKind::UserSession && other.record.by == new.record.by);
+        let of_user = of_host.clone().filter(|other| {
+            other.kind == CredentialKind::UserSession && other.record.by == new.record.by
+        });
         if of_user.clone().count() >= MOST_OF_USER {
-            return of_user.min_by_key(|other| other.idle_deadline).map(|other| other.record.session);
+            return of_user
+                .min_by_key(|other| other.idle_deadline)
+                .map(|other| other.record.session);
         }
         let is_customer = new.customer.is_some();
         let rivals = of_host.filter(|other| other.customer.is_some() == is_customer);
-        let most = if is_customer { MOST_OF_CUSTOMERS } else { MOST_OF_PROVIDER };
+        let most = if is_customer {
+            MOST_OF_CUSTOMERS
+        } else {
+            MOST_OF_PROVIDER
+        };
         if rivals.clone().count() < most {
             return None;
         }
         let mut counts = self.counts(new.record.host);
         *counts.entry(new.customer.as_deref()).or_default() += 1;
-        let displaced = rivals
-            .max_by_key(|other| (counts.get(&other.customer.as_deref()).copied(), Reverse(other.idle_deadline)));
+        let displaced = rivals.max_by_key(|other| {
+            (
+                counts.get(&other.customer.as_deref()).copied(),
+                Reverse(other.idle_deadline),
+            )
+        });
         displaced.map(|other| other.record.session)
     }
 
     /// Finds a live session and records a use of it. `clock` is the wall-clock time at `now`.
-    pub(crate) fn touch(&mut self, id: CredentialId, clock: Timestamp, now: Instant) -> Option<LoginSession> {
-        let session = self.by_id.get_mut(&id).filter(|session| session.is_live(now))?;
+    pub(crate) fn touch(
+        &mut self,
+        id: CredentialId,
+        clock: Timestamp,
+        now: Instant,
+    ) -> Option<LoginSession> {
+        let session = self
+            .by_id
+            .get_mut(&id)
+            .filter(|session| session.is_live(now))?;
         session.idle_deadline = now + LONGEST_IDLE;
         if clock.since(session.reported) >= REPORT_USE_AFTER && self.used.len() < MAX_SESSIONS {
             session.reported = clock;
@@ -215,7 +273,9 @@ impl Sessions {
     }
 
     pub(crate) fn is_live(&self, id: CredentialId, now: Instant) -> bool {
-        self.by_id.get(&id).is_some_and(|session| session.is_live(now))
+        self.by_id
+            .get(&id)
+            .is_some_and(|session| session.is_live(now))
     }
 
     /// Notes the address from which a session was used.
@@ -239,8 +299,10 @@ impl Sessions {
 
     /// Ends the chosen sessions.
     pub(crate) fn close(&mut self, is_chosen: impl Fn(CredentialId) -> bool) {
-        self.closed.extend(self.by_id.keys().copied().filter(|id| is_chosen(*id)));
-        self.closed.drain(..self.closed.len().saturating_sub(MOST_CLOSED));
+        self.closed
+            .extend(self.by_id.keys().copied().filter(|id| is_chosen(*id)));
+        self.closed
+            .drain(..self.closed.len().saturating_sub(MOST_CLOSED));
         self.by_id.retain(|id, _| !is_chosen(*id));
     }
 }

@@ -14,16 +14,28 @@ async fn a_one_time_password_works_for_one_of_many_attempts() {
     let passwords = OneTimePasswords::new(&random).unwrap();
     for _ in 0..3 {
         let password = passwords.issue(&random, Instant::now()).unwrap();
-        let spent = join_all((0..8).map(|_| passwords.spend(password.clone(), Instant::now()))).await;
+        let spent =
+            join_all((0..8).map(|_| passwords.spend(password.clone(), Instant::now()))).await;
         // On a slow machine the last attempts fail because the host is busy.
-        assert_eq!(spent.iter().filter(|spent| matches!(spent, Ok(true))).count(), 1);
+        assert_eq!(
+            spent
+                .iter()
+                .filter(|spent| matches!(spent, Ok(true)))
+                .count(),
+            1
+        );
     }
 }
 
 #[tokio::test]
 async fn no_password_works_unless_one_is_pending() {
     let passwords = OneTimePasswords::new(&random()).unwrap();
-    assert!(!passwords.spend(String::new(), Instant::now()).await.unwrap());
+    assert!(
+        !passwords
+            .spend(String::new(), Instant::now())
+            .await
+            .unwrap()
+    );
 }
 
 #[tokio::test]
@@ -61,9 +73,21 @@ async fn a_password_ends_after_fifteen_minutes_or_eight_newer_ones() {
     let random = random();
     let start = Instant::now();
     let passwords = OneTimePasswords::new(&random).unwrap();
-    let issued: Vec<_> = (0..=MOST_PENDING).map(|_| passwords.issue(&random, start).unwrap()).collect();
+    let issued: Vec<_> = (0..=MOST_PENDING)
+        .map(|_| passwords.issue(&random, start).unwrap())
+        .collect();
     let last_second = start + VALID_FOR - Duration::from_secs(1);
     assert!(!passwords.spend(issued[0].clone(), start).await.unwrap());
-    assert!(passwords.spend(issued[1].clone(), last_second).await.unwrap());
-    assert!(!passwords.spend(issued[2].clone(), start + Duration::from_secs(900)).await.unwrap());
+    assert!(
+        passwords
+            .spend(issued[1].clone(), last_second)
+            .await
+            .unwrap()
+    );
+    assert!(
+        !passwords
+            .spend(issued[2].clone(), start + Duration::from_secs(900))
+            .await
+            .unwrap()
+    );
 }

@@ -12,7 +12,11 @@ use super::one_time::{generate_password, normalised};
 use crate::ports::{NoRandomness, Random};
 
 const RECOVERY_CODES: usize = 10;
-const IN_LABEL: &AsciiSet = &NON_ALPHANUMERIC.remove(b'@').remove(b'.').remove(b'-').remove(b'_');
+const IN_LABEL: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'@')
+    .remove(b'.')
+    .remove(b'-')
+    .remove(b'_');
 
 /// 160 bits, as RFC 4226 recommends.
 pub(crate) type Seed = [u8; 20];
@@ -40,21 +44,27 @@ pub(crate) fn uri(seed: &Seed, email: &str) -> String {
 pub(crate) fn step_of(seed: &[u8], typed: &str, now: Timestamp) -> Option<u64> {
     let typed = normalised(typed);
     let step = totp_step(now);
-    let is_it =
-        |step: &u64| code(seed, *step).is_some_and(|code| code.as_bytes().ct_eq(typed.as_bytes()).into());
+    let is_it = |step: &u64| {
+        code(seed, *step).is_some_and(|code| code.as_bytes().ct_eq(typed.as_bytes()).into())
+    };
     (step.saturating_sub(1)..=step + 1).rfind(is_it)
 }
 
 /// The six-digit code of a time step.
 pub(crate) fn code(seed: &[u8], step: u64) -> Option<String> {
-    let tag = hmac::sign(&hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, seed), &step.to_be_bytes());
+    let tag = hmac::sign(
+        &hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, seed),
+        &step.to_be_bytes(),
+    );
     let start = usize::from(tag.as_ref().last()? & 0x0f);
     let number = u32::from_be_bytes(*tag.as_ref().get(start..)?.first_chunk()?) & 0x7fff_ffff;
     Some(format!("{:06}", number % 1_000_000))
 }
 
 pub(crate) fn generate_recovery_codes(random: &Random) -> Result<Vec<String>, NoRandomness> {
-    (0..RECOVERY_CODES).map(|_| generate_password(random)).collect()
+    (0..RECOVERY_CODES)
+        .map(|_| generate_password(random))
+        .collect()
 }
 
 /// Hashes a recovery code. It has 125 random bits, so it needs no slow hash.
@@ -68,11 +78,18 @@ mod tests {
 
     #[test]
     fn the_codes_of_rfc_6238_are_accepted_one_step_early_and_late() {
-        for (seconds, code) in
-            [(1_111_111_109, "081 804"), (1_234_567_890, "005924"), (2_000_000_000, "279037")]
-        {
-            let at =
-                |off| step_of(b"12345678901234567890", code, Timestamp::from_seconds(seconds - 60 + off));
+        for (seconds, code) in [
+            (1_111_111_109, "081 804"),
+            (1_234_567_890, "005924"),
+            (2_000_000_000, "279037"),
+        ] {
+            let at = |off| {
+                step_of(
+                    b"12345678901234567890",
+                    code,
+                    Timestamp::from_seconds(seconds - 60 + off),
+                )
+            };
             let step = Some(seconds / 30);
             assert_eq!([0, 30, 60, 90, 120].map(at), [None, step, step, step, None]);
         }

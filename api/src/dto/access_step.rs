@@ -3,17 +3,30 @@
 use api_types::access::{AccessCode, AccessCondition, AccessExplained, AccessStep, AccessValues};
 use projections::decide::{AccessFinding, AccessQuestion};
 
-pub(crate) fn explained(question: AccessQuestion<'_>, findings: &[AccessFinding]) -> AccessExplained {
-    let steps: Vec<_> = findings.iter().map(|finding| step(question, *finding)).collect();
-    AccessExplained { allowed: steps.iter().all(|step| step.passed), steps }
+pub(crate) fn explained(
+    question: AccessQuestion<'_>,
+    findings: &[AccessFinding],
+) -> AccessExplained {
+    let steps: Vec<_> = findings
+        .iter()
+        .map(|finding| step(question, *finding))
+        .collect();
+    AccessExplained {
+        allowed: steps.iter().all(|step| step.passed),
+        steps,
+    }
 }
 
 fn step(question: AccessQuestion<'_>, finding: AccessFinding) -> AccessStep {
     let (step, code) = match finding {
         AccessFinding::UserActive => (AccessCondition::Status, AccessCode::UserActive),
         AccessFinding::UserSuspended => (AccessCondition::Status, AccessCode::UserSuspended),
-        AccessFinding::CustomerSuspended => (AccessCondition::Status, AccessCode::CustomerSuspended),
-        AccessFinding::SecondFactorMissing => (AccessCondition::Status, AccessCode::SecondFactorMissing),
+        AccessFinding::CustomerSuspended => {
+            (AccessCondition::Status, AccessCode::CustomerSuspended)
+        }
+        AccessFinding::SecondFactorMissing => {
+            (AccessCondition::Status, AccessCode::SecondFactorMissing)
+        }
         AccessFinding::OnlyInSystem => (AccessCondition::Customer, AccessCode::OnlyInSystem),
         AccessFinding::InCustomer => (AccessCondition::Customer, AccessCode::InCustomer),
         AccessFinding::NotInCustomer => (AccessCondition::Customer, AccessCode::NotInCustomer),
@@ -39,5 +52,11 @@ fn step(question: AccessQuestion<'_>, finding: AccessFinding) -> AccessStep {
             None
         },
     };
-    AccessStep { step, passed: finding.passes(), sentence: finding.sentence(question), code, values }
+    AccessStep {
+        step,
+        passed: finding.passes(),
+        sentence: finding.sentence(question),
+        code,
+        values,
+    }
 }

@@ -19,7 +19,11 @@ pub(crate) fn for_reader(
     sees: impl Fn(&str) -> bool,
 ) -> ClusterAlert {
     let event::AlertSubject { kind, id, name } = &alert.subject;
-    let subject_server = if *kind == SubjectKind::Server { alert.servers.first() } else { None };
+    let subject_server = if *kind == SubjectKind::Server {
+        alert.servers.first()
+    } else {
+        None
+    };
     let servers = alert.servers.iter().filter(|server| sees(&server.customer));
     ClusterAlert {
         headline: escape_for_display(&headline(alert, &[])),
@@ -35,10 +39,14 @@ pub(crate) fn for_reader(
         },
         customer: subject_server.map(|server| server.customer.clone()),
         host,
-        servers: servers.map(|server| ServerName::new(server.id, &server.name)).collect(),
+        servers: servers
+            .map(|server| ServerName::new(server.id, &server.name))
+            .collect(),
         since: (alert.since != Timestamp::ZERO).then(|| alert.since.into()),
         ended_at: ended_at.map(Time::from),
-        text: escape_for_display(&log_format::readers::without_secrets(&sentence(alert, &sees))),
+        text: escape_for_display(&log_format::readers::without_secrets(&sentence(
+            alert, &sees,
+        ))),
         remedy: escape_for_display(&alert.remedy),
         silenced_until: None,
     }
@@ -72,8 +80,12 @@ impl ComputeView<'_> {
         ended_at: Option<Timestamp>,
         rights: &Rights,
     ) -> bool {
-        let is_concerned =
-            || alert.servers.iter().any(|subject| self.sees_servers_of(&subject.customer, ended_at, rights));
+        let is_concerned = || {
+            alert
+                .servers
+                .iter()
+                .any(|subject| self.sees_servers_of(&subject.customer, ended_at, rights))
+        };
         match providers_privilege(alert) {
             Some(privilege) => {
                 rights.has(privilege) || (alert.severity == Severity::Critical && is_concerned())
@@ -92,26 +104,43 @@ impl ComputeView<'_> {
         is_asked: impl Fn(ServerId) -> bool,
     ) -> ClusterAlert {
         let sees = |customer: &str| self.sees_servers_of(customer, ended_at, rights);
-        let until = if ended_at.is_none() { self.views.mail.alerts.silenced_until(&alert.id, self.now) } else { None };
+        let until = if ended_at.is_none() {
+            self.views.mail.alerts.silenced_until(&alert.id, self.now)
+        } else {
+            None
+        };
         let mut listed = alert.clone();
-        listed.servers.retain(|subject| is_asked(subject.id) && sees(&subject.customer));
+        listed
+            .servers
+            .retain(|subject| is_asked(subject.id) && sees(&subject.customer));
         let rows = affected(self.hosting, &listed, ended_at.is_none());
         let is_recorded = ended_at.is_none() && self.views.mail.alerts.get(&alert.id).is_some();
         // Pass the unfiltered alert, since its text has details only for a reader who sees all its
         // servers.
-        let mut shown = for_reader(alert, alert.host.map(|host| self.host(host)), ended_at, sees);
+        let mut shown = for_reader(
+            alert,
+            alert.host.map(|host| self.host(host)),
+            ended_at,
+            sees,
+        );
         if providers_privilege(alert).is_some_and(|privilege| !rights.has(privilege)) {
             "your provider has to fix this".clone_into(&mut shown.remedy);
         }
         if ended_at.is_none() && rights.has(Privilege::CallsRead) {
             shown.text.extend(
-                projections::alerts::origin_of_fraud(self.hosting, alert).as_deref().map(escape_for_display),
+                projections::alerts::origin_of_fraud(self.hosting, alert)
+                    .as_deref()
+                    .map(escape_for_display),
             );
         }
         ClusterAlert {
             silenced_until: until.map(Time::from),
             headline: escape_for_display(&headline(alert, &rows)),
-            servers: listed.servers.iter().map(|subject| ServerName::new(subject.id, &subject.name)).collect(),
+            servers: listed
+                .servers
+                .iter()
+                .map(|subject| ServerName::new(subject.id, &subject.name))
+                .collect(),
             affected: rows.iter().map(|row| self.affected_server(row)).collect(),
             dismissible: is_recorded && AlertKind::of(alert).is_some_and(AlertKind::is_dismissible),
             ..shown
@@ -124,7 +153,10 @@ impl ComputeView<'_> {
             customer: row.server.customer.clone(),
             customer_display_name: self.display_name(&row.server.customer),
             fate: row.outcome.map(|outcome| outcome.name().into()),
-            to: row.outcome.and_then(FailoverOutcome::target).map(|host| self.host(host)),
+            to: row
+                .outcome
+                .and_then(FailoverOutcome::target)
+                .map(|host| self.host(host)),
             point_age_seconds: row.point_age.map(|age| age.as_secs()),
             hold: row.hold.map(|hold| hold.name().into()),
         }

@@ -14,25 +14,43 @@ use crate::error::ApiError;
 /// The longest lifetime of a token that expires: a hundred years.
 const MOST_SECONDS: u64 = 36_525 * 86_400;
 
-pub(crate) fn restrictions(posted: &PostApiToken, now: Timestamp) -> Result<TokenRestrictions, ApiError> {
-    if let Some(seconds) = posted.seconds.filter(|seconds| !(1..=MOST_SECONDS).contains(seconds)) {
-        let advice = format!("{seconds} is not between 1 and {MOST_SECONDS}; leave it out for no end");
+pub(crate) fn restrictions(
+    posted: &PostApiToken,
+    now: Timestamp,
+) -> Result<TokenRestrictions, ApiError> {
+    if let Some(seconds) = posted
+        .seconds
+        .filter(|seconds| !(1..=MOST_SECONDS).contains(seconds))
+    {
+        let advice =
+            format!("{seconds} is not between 1 and {MOST_SECONDS}; leave it out for no end");
         return Err(ApiError::invalid_field("seconds", advice));
     }
     Ok(TokenRestrictions {
         is_read_only: posted.read_only,
-        customers: posted.customers.iter().map(|name| short_name(name)).collect(),
+        customers: posted
+            .customers
+            .iter()
+            .map(|name| short_name(name))
+            .collect(),
         networks: posted
             .networks
             .iter()
             .map(|text| parse_network("networks", text))
             .collect::<Result<_, _>>()?,
-        until: posted.seconds.map(|seconds| now.after(Duration::from_secs(seconds))),
+        until: posted
+            .seconds
+            .map(|seconds| now.after(Duration::from_secs(seconds))),
     })
 }
 
 pub(crate) fn token(token: &ApiToken, owner: &User) -> access::ApiToken {
-    let TokenRestrictions { is_read_only, customers, networks, until } = &token.restrictions;
+    let TokenRestrictions {
+        is_read_only,
+        customers,
+        networks,
+        until,
+    } = &token.restrictions;
     access::ApiToken {
         id: token.id.to_string(),
         name: token.name.clone(),

@@ -5,7 +5,7 @@ pub(crate) use api_types::cluster::HostName;
 use api_types::protection::{Attack, AttackSource};
 use log_format::ids::HostId;
 use projections::decide::Endpoints;
-use projections::read::{AttackRow, AttackContext, SourceRow};
+use projections::read::{AttackContext, AttackRow, SourceRow};
 
 use super::endpoint::EndpointLabel;
 use super::shown;
@@ -40,8 +40,14 @@ pub(crate) fn attack(
         line,
         country,
     } = row;
-    let EndpointLabel { name: victim_name, customer: victim_customer } = EndpointLabel::new(endpoints.of(*victim));
-    let EndpointLabel { name: source_name, customer: source_customer } = EndpointLabel::new(endpoints.of(*source));
+    let EndpointLabel {
+        name: victim_name,
+        customer: victim_customer,
+    } = EndpointLabel::new(endpoints.of(*victim));
+    let EndpointLabel {
+        name: source_name,
+        customer: source_customer,
+    } = EndpointLabel::new(endpoints.of(*source));
     let versions = then.versions(*host, id.index);
     Attack {
         id: format!("{}-{}", id.index, id.ordinal),
@@ -112,8 +118,12 @@ pub(crate) fn write_csv(attack: &Attack, out: &mut String) {
         source_customer: _,
     } = attack;
     let country = country.as_deref().unwrap_or_default();
-    out.push_str(&format!("{at},{accepted_at},{source},{source_port},{country},{victim},{victim_port},"));
-    out.push_str(&format!("{attack},{rule},{evidence},{sanction},{scope},{count},"));
+    out.push_str(&format!(
+        "{at},{accepted_at},{source},{source_port},{country},{victim},{victim_port},"
+    ));
+    out.push_str(&format!(
+        "{attack},{rule},{evidence},{sanction},{scope},{count},"
+    ));
     csv::push_text(user_agent, out);
     out.push_str(&format!(",{known_user_agent},"));
     csv::push_text(account, out);
@@ -129,7 +139,14 @@ pub(crate) fn write_csv(attack: &Attack, out: &mut String) {
 }
 
 pub(crate) fn attack_source(row: &SourceRow) -> AttackSource {
-    let SourceRow { source, country, attacks, first, last, kinds } = row;
+    let SourceRow {
+        source,
+        country,
+        attacks,
+        first,
+        last,
+        kinds,
+    } = row;
     AttackSource {
         source: source.to_string(),
         country: country.map(|country| country.to_string()),
@@ -143,5 +160,8 @@ pub(crate) fn attack_source(row: &SourceRow) -> AttackSource {
 /// A host's id and name. A removed host has no name.
 pub(crate) fn host_name(id: HostId, view: &ClusterView) -> HostName {
     let known = view.hosts.iter().find(|host| host.id == id);
-    HostName { id: id.to_string(), name: known.map(|host| host.name.clone()).unwrap_or_default() }
+    HostName {
+        id: id.to_string(),
+        name: known.map(|host| host.name.clone()).unwrap_or_default(),
+    }
 }

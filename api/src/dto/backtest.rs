@@ -16,7 +16,10 @@ const MOST_NAMED: usize = 200;
 
 /// Compares two sets of penalties. `is_registered` tells whether a source registered recently.
 pub(crate) fn backtested(
-    was: &Penalties, would: &Backtest, since: Timestamp, until: Timestamp,
+    was: &Penalties,
+    would: &Backtest,
+    since: Timestamp,
+    until: Timestamp,
     is_registered: Option<&dyn Fn(IpAddr) -> bool>,
 ) -> Backtested {
     let differences = was.compare(would.penalties()).into_iter();
@@ -24,7 +27,12 @@ pub(crate) fn backtested(
     let mut sources: Vec<(Option<bool>, Difference)> = sources.collect();
     // The sort is stable, so the order by change and source is kept.
     sources.sort_by_key(|(registered, _)| *registered != Some(true));
-    let of = |change| sources.iter().filter(|(_, found)| found.change == change).count();
+    let of = |change| {
+        sources
+            .iter()
+            .filter(|(_, found)| found.change == change)
+            .count()
+    };
     Backtested {
         since: since.into(),
         until: until.into(),
@@ -39,15 +47,24 @@ pub(crate) fn backtested(
             milder: of(Change::Milder),
             spared: of(Change::Spared),
         },
-        registered: is_registered
-            .map(|_| sources.iter().filter(|(registered, _)| *registered == Some(true)).count()),
+        registered: is_registered.map(|_| {
+            sources
+                .iter()
+                .filter(|(registered, _)| *registered == Some(true))
+                .count()
+        }),
         items: sources.iter().take(MOST_NAMED).map(source).collect(),
     }
 }
 
 fn source(difference: &SourceDifference) -> BacktestedSource {
     let (registered, found) = difference;
-    let Difference { source, change, was, would } = found;
+    let Difference {
+        source,
+        change,
+        was,
+        would,
+    } = found;
     let was = was.map(penalty);
     let would = would.map(penalty);
     BacktestedSource {
@@ -59,7 +76,15 @@ fn source(difference: &SourceDifference) -> BacktestedSource {
     }
 }
 
-fn penalty(Penalty { since, blocks, sanction, rule, evidence }: Penalty) -> protection::Penalty {
+fn penalty(
+    Penalty {
+        since,
+        blocks,
+        sanction,
+        rule,
+        evidence,
+    }: Penalty,
+) -> protection::Penalty {
     protection::Penalty {
         since: since.into(),
         blocks,

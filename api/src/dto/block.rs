@@ -7,8 +7,8 @@ use api_types::protection::Block;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Actor, AddressBlocked, AddressDenied, AttackKind, BlockReason, Country, DenyReason, Evidence, Rule,
-    Sanction, Scope, Text,
+    Actor, AddressBlocked, AddressDenied, AttackKind, BlockReason, Country, DenyReason, Evidence,
+    Rule, Sanction, Scope, Text,
 };
 use log_format::ids::{BlockId, LogIndex};
 use log_format::time::Timestamp;
@@ -66,8 +66,18 @@ pub(crate) struct Entry<'a> {
 
 impl<'a> BlockData<'a> {
     pub(crate) fn of_row(row: &DenylistRow<'a>) -> Self {
-        let DenylistRow { block, address: _, scope, sanction, since, until, block_count, reason, by, log_index } =
-            *row;
+        let DenylistRow {
+            block,
+            address: _,
+            scope,
+            sanction,
+            since,
+            until,
+            block_count,
+            reason,
+            by,
+            log_index,
+        } = *row;
         let origin = match reason {
             Reason::Attack(AttackReason {
                 rule,
@@ -88,11 +98,29 @@ impl<'a> BlockData<'a> {
             },
             Reason::Manual { note } => BlockOrigin::Manual { by, note },
         };
-        Self { network: row.network(), block, since, until, sanction, scope, origin, block_count, index: log_index }
+        Self {
+            network: row.network(),
+            block,
+            since,
+            until,
+            sanction,
+            scope,
+            origin,
+            block_count,
+            index: log_index,
+        }
     }
 
     pub(crate) fn of_blocked(event: &'a AddressBlocked, entry: Entry<'a>) -> Self {
-        let AddressBlocked { block, source, scope, sanction, reason, until, block_count } = event;
+        let AddressBlocked {
+            block,
+            source,
+            scope,
+            sanction,
+            reason,
+            until,
+            block_count,
+        } = event;
         let network = network_of(*source, *scope);
         Self {
             network,
@@ -108,11 +136,16 @@ impl<'a> BlockData<'a> {
     }
 
     pub(crate) fn of_denied(event: &'a AddressDenied, entry: Entry<'a>) -> Self {
-        let AddressDenied { network, reason, until } = event;
+        let AddressDenied {
+            network,
+            reason,
+            until,
+        } = event;
         let (origin, block_count) = match reason {
-            DenyReason::Threshold { blocks, last } => {
-                (BlockOrigin::of(last, attacker_user_agent(entry.envelope, network)), *blocks)
-            }
+            DenyReason::Threshold { blocks, last } => (
+                BlockOrigin::of(last, attacker_user_agent(entry.envelope, network)),
+                *blocks,
+            ),
             DenyReason::Manual { by, note } => (BlockOrigin::Manual { by, note }, 0),
         };
         let is_address = network.prefix_len() == network.max_prefix_len();
@@ -122,7 +155,11 @@ impl<'a> BlockData<'a> {
             since: entry.envelope.accepted_at,
             until: *until,
             sanction: Sanction::Permanent,
-            scope: if is_address { Scope::Address } else { Scope::Prefix(network.prefix_len()) },
+            scope: if is_address {
+                Scope::Address
+            } else {
+                Scope::Prefix(network.prefix_len())
+            },
             origin,
             block_count,
             index: entry.index,
@@ -133,7 +170,14 @@ impl<'a> BlockData<'a> {
 impl<'a> BlockOrigin<'a> {
     fn of(reason: &'a BlockReason, user_agent: Option<&'a Text>) -> Self {
         match reason {
-            BlockReason::Attack { rule, attack, evidence, count, victim, known_user_agent } => {
+            BlockReason::Attack {
+                rule,
+                attack,
+                evidence,
+                count,
+                victim,
+                known_user_agent,
+            } => {
                 Self::Attack {
                     rule: *rule,
                     attack: *attack,
@@ -151,7 +195,17 @@ impl<'a> BlockOrigin<'a> {
 }
 
 pub(crate) fn block(facts: BlockData<'_>, around: BlockContext<'_>) -> Block {
-    let BlockData { network, block, since, until, sanction, scope, origin, block_count, index } = facts;
+    let BlockData {
+        network,
+        block,
+        since,
+        until,
+        sanction,
+        scope,
+        origin,
+        block_count,
+        index,
+    } = facts;
     let mut shown = Block {
         address: address_text(network),
         block_id: block.to_string(),
@@ -167,19 +221,39 @@ pub(crate) fn block(facts: BlockData<'_>, around: BlockContext<'_>) -> Block {
         ..Block::default()
     };
     explain(&mut shown, origin);
-    shown.system = if scope.is_at_system() { shown.victim.clone() } else { None };
+    shown.system = if scope.is_at_system() {
+        shown.victim.clone()
+    } else {
+        None
+    };
     shown
 }
 
 /// Adds the country of the address, or of the network's first address.
 pub(crate) fn locate(block: &mut Block, country_of: impl FnOnce(IpAddr) -> Option<Country>) {
-    let first = block.address.split('/').next().and_then(|first| first.parse().ok());
-    block.country = Some(first.and_then(country_of).map(|country| country.to_string()));
+    let first = block
+        .address
+        .split('/')
+        .next()
+        .and_then(|first| first.parse().ok());
+    block.country = Some(
+        first
+            .and_then(country_of)
+            .map(|country| country.to_string()),
+    );
 }
 
 fn explain(block: &mut Block, origin: BlockOrigin<'_>) {
     match origin {
-        BlockOrigin::Attack { rule, attack, evidence, count, victim, user_agent, known_user_agent } => {
+        BlockOrigin::Attack {
+            rule,
+            attack,
+            evidence,
+            count,
+            victim,
+            user_agent,
+            known_user_agent,
+        } => {
             block.attack = Some(attack.name().into());
             block.rule = Some(rule.name().into());
             block.evidence = Some(evidence.name().into());
@@ -214,9 +288,15 @@ pub(crate) fn address_text(network: IpNet) -> String {
 
 /// The hosts whose kernel enforces the log up to `index`. A host that does not answer is left out.
 pub(crate) fn enforced_on(view: &ClusterView, index: LogIndex) -> Option<Vec<String>> {
-    let heard = view.hosts.iter().filter(|host| host.unknown_since.is_none());
+    let heard = view
+        .hosts
+        .iter()
+        .filter(|host| host.unknown_since.is_none());
     let enforcing = heard.filter(|host| host.firewall() == Some(FirewallMode::Enforcing));
-    let enforcing =
-        enforcing.filter(|host| host.status.as_ref().is_some_and(|status| index <= status.enforced));
+    let enforcing = enforcing.filter(|host| {
+        host.status
+            .as_ref()
+            .is_some_and(|status| index <= status.enforced)
+    });
     (!view.is_from_log).then(|| enforcing.map(|host| host.id.to_string()).collect())
 }

@@ -19,6 +19,7 @@ mod ports;
 mod quota;
 mod readiness;
 mod schedule;
+mod server;
 mod service;
 mod site;
 mod storage;
@@ -29,7 +30,6 @@ mod tests;
 mod ties;
 mod toll_fraud;
 mod usage;
-mod server;
 
 pub(crate) use api_types::cluster::HostName;
 pub(crate) use api_types::compute::*;
@@ -37,7 +37,7 @@ pub use projections::read::escape_for_display;
 pub(crate) use projections::read::{has_left, hosts_for_servers, site_of};
 
 pub(crate) use self::customer::{
-    forgotten_line, customer_address, customer_block, customer_countries, customer_list_entry,
+    customer_address, customer_block, customer_countries, customer_list_entry, forgotten_line,
 };
 
 pub(crate) use self::health::{ServerRow, health_of_rows};
@@ -45,8 +45,8 @@ pub(crate) use self::network::lost_reachability;
 pub(crate) use self::ports::{protocol_of_visit, server_ports};
 pub(crate) use self::readiness::sees;
 pub(crate) use self::site::takeover_change;
-pub(crate) use self::task::{transfer_rate, server_created};
-pub(crate) use self::test_call::{test_call, server_test_calls};
+pub(crate) use self::task::{server_created, transfer_rate};
+pub(crate) use self::test_call::{server_test_calls, test_call};
 pub(crate) use self::usage::with_rows;
 
 use std::ops::Deref;
@@ -59,7 +59,6 @@ use log_format::ids::{HostId, TaskId};
 use log_format::time::Timestamp;
 use projections::decide::RefusalText;
 use projections::read::{Hosting, ReadModels};
-
 
 use crate::ports::HostHealth;
 
@@ -97,17 +96,31 @@ impl<'a> ComputeView<'a> {
     }
 
     pub(crate) fn host(self, host: HostId) -> HostName {
-        HostName { id: host.to_string(), name: self.host_name(host) }
+        HostName {
+            id: host.to_string(),
+            name: self.host_name(host),
+        }
     }
 }
 
 fn server_problem(problem: &event::Problem) -> ServerProblem {
     let detail = escape_for_display(&problem.detail);
     let cause = FailureSentence::recognise(&detail).map(cause);
-    let brief = RefusalText::from_plain_text(detail.clone()).brief().map(str::to_owned);
-    ServerProblem { code: problem.code.name().into(), detail, brief, cause }
+    let brief = RefusalText::from_plain_text(detail.clone())
+        .brief()
+        .map(str::to_owned);
+    ServerProblem {
+        code: problem.code.name().into(),
+        detail,
+        brief,
+        cause,
+    }
 }
 
 fn cause<C: From<&'static str>>(Recognised { code, name, error }: Recognised<'_>) -> Cause<C> {
-    Cause { code: code.into(), name: name.map(str::to_owned), error: error.map(str::to_owned) }
+    Cause {
+        code: code.into(),
+        name: name.map(str::to_owned),
+        error: error.map(str::to_owned),
+    }
 }

@@ -15,7 +15,14 @@ type EndpointEntry<'a> = (IpNet, &'a decide::Endpoint);
 
 pub(crate) fn endpoint(entry: EndpointEntry<'_>) -> Endpoint {
     let (network, endpoint) = entry;
-    let decide::Endpoint { name, customer_label: customer, by, since, log_index, .. } = endpoint;
+    let decide::Endpoint {
+        name,
+        customer_label: customer,
+        by,
+        since,
+        log_index,
+        ..
+    } = endpoint;
     Endpoint {
         network: address_text(network),
         name: shown(name),
@@ -45,5 +52,8 @@ impl EndpointLabel {
 }
 
 pub(crate) fn own_server(address: IpAddr, server: &decide::Server) -> OwnServer {
-    OwnServer { name: shown(&Text::new(server.profile.name.as_bytes())), address: address.to_string() }
+    OwnServer {
+        name: shown(&Text::new(server.profile.name.as_bytes())),
+        address: address.to_string(),
+    }
 }

@@ -19,20 +19,33 @@ const MOST_FIELDS: usize = 256;
 
 /// Converts a log entry, using the hosts' current names.
 pub fn entry(index: LogIndex, envelope: &Envelope, views: &ReadModels) -> Entry {
-    let Envelope { command, origin, accepted_at, events } = envelope;
+    let Envelope {
+        command,
+        origin,
+        accepted_at,
+        events,
+    } = envelope;
     let name = views.hosts.get(origin.host).map(|row| shown(&row.name));
     let author = |recorded: &Recorded| {
-        let Event::Access(AccessEvent::ChangeRequested(requested)) = &recorded.event else { return None };
+        let Event::Access(AccessEvent::ChangeRequested(requested)) = &recorded.event else {
+            return None;
+        };
         Some(actor_name(&requested.by))
     };
     Entry {
         index: index.get(),
         at: (*accepted_at).into(),
         command: command.to_string(),
-        host: HostName { id: origin.host.to_string(), name: name.unwrap_or_default() },
+        host: HostName {
+            id: origin.host.to_string(),
+            name: name.unwrap_or_default(),
+        },
         by: events.iter().find_map(author),
         caused_by: views.causes.of(index).map(LogIndex::get),
-        events: events.iter().map(|recorded| event(recorded, views)).collect(),
+        events: events
+            .iter()
+            .map(|recorded| event(recorded, views))
+            .collect(),
     }
 }
 
@@ -40,17 +53,36 @@ fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
     use EntrySubjectKind as K;
     let (kind, id, name) = match subject {
         EventSubject::Server(id, name) => {
-            let present = || views.compute.server(id).map(|server| server.profile.name.as_str());
-            (K::Server, id.to_string(), name.or_else(present).map(escape_for_display))
+            let present = || {
+                views
+                    .compute
+                    .server(id)
+                    .map(|server| server.profile.name.as_str())
+            };
+            (
+                K::Server,
+                id.to_string(),
+                name.or_else(present).map(escape_for_display),
+            )
         }
-        EventSubject::Customer(name) => {
-            (K::Customer, escape_for_display(name), Some(escape_for_display(name)))
-        }
-        EventSubject::Host(id) => (K::Host, id.to_string(), views.hosts.get(id).map(|row| shown(&row.name))),
+        EventSubject::Customer(name) => (
+            K::Customer,
+            escape_for_display(name),
+            Some(escape_for_display(name)),
+        ),
+        EventSubject::Host(id) => (
+            K::Host,
+            id.to_string(),
+            views.hosts.get(id).map(|row| shown(&row.name)),
+        ),
         EventSubject::User(id, email) => (K::User, id.to_string(), Some(escape_for_display(email))),
         EventSubject::Address(network) => {
             let is_single = network.prefix_len() == network.max_prefix_len();
-            let name = if is_single { network.addr().to_string() } else { network.to_string() };
+            let name = if is_single {
+                network.addr().to_string()
+            } else {
+                network.to_string()
+            };
             (K::Address, name.clone(), Some(name))
         }
         EventSubject::Task(id) => (K::Task, id.to_string(), None),
@@ -58,9 +90,18 @@ fn subject(subject: EventSubject<'_>, views: &ReadModels) -> EntrySubject {
     EntrySubject { kind, id, name }
 }
 
-fn event(Recorded { observed_at, salt: _, event }: &Recorded, views: &ReadModels) -> EntryEvent {
+fn event(
+    Recorded {
+        observed_at,
+        salt: _,
+        event,
+    }: &Recorded,
+    views: &ReadModels,
+) -> EntryEvent {
     let mut seen = BTreeSet::new();
-    let about = subjects(event).into_iter().filter(|subject| seen.insert(*subject));
+    let about = subjects(event)
+        .into_iter()
+        .filter(|subject| seen.insert(*subject));
     let fields = event.fields().into_iter();
     EntryEvent {
         kind: event.kind().name().to_owned(),
@@ -71,10 +112,16 @@ fn event(Recorded { observed_at, salt: _, event }: &Recorded, views: &ReadModels
         },
         observed_at: (*observed_at).into(),
         sentence: views.hosts.describe(event),
-        subjects: about.take(MOST_FIELDS).map(|event_subject| subject(event_subject, views)).collect(),
+        subjects: about
+            .take(MOST_FIELDS)
+            .map(|event_subject| subject(event_subject, views))
+            .collect(),
         fields: fields
             .take(MOST_FIELDS)
-            .map(|Field { name, value }| EntryField { name: name.to_owned(), value: field_value(value) })
+            .map(|Field { name, value }| EntryField {
+                name: name.to_owned(),
+                value: field_value(value),
+            })
             .collect(),
     }
 }

@@ -12,10 +12,10 @@ use projections::decide::precedence::{Passed, Step};
 use projections::read::{self, AllowedRow, MAX_SHOWN, NoteRow, PanicOpened, ReadModels};
 
 use super::attack::{attack, host_name};
-use super::block::{BlockData, BlockContext, actor_name, address_text, block};
+use super::block::{BlockContext, BlockData, actor_name, address_text, block};
 use super::endpoint::{EndpointLabel, own_server};
-use super::shown;
 use super::known_sources::known_sources;
+use super::shown;
 use crate::ports::{ClusterView, ExemptNetwork, FeedListing};
 
 /// Which feeds list an address.
@@ -40,13 +40,20 @@ fn passed_step(step: Step, why: &Passed) -> PassedStep {
         Passed::OpenCountry => (PassedCode::OpenCountry, None),
         Passed::LocalFacts | Passed::Spared => (PassedCode::KnownSource, None),
     };
-    PassedStep { step: step.name().into(), reason: why.to_string(), reason_code, ports }
+    PassedStep {
+        step: step.name().into(),
+        reason: why.to_string(),
+        reason_code,
+        ports,
+    }
 }
 
 /// Converts an explanation for the API. `spared` (the exempt network that holds the address) and
 /// `named` (the feeds that list it) come from this host, not from the log.
 pub(crate) fn explanation(
-    explanation: &read::Explanation<'_>, spared: Option<ExemptNetwork>, named: FeedListings,
+    explanation: &read::Explanation<'_>,
+    spared: Option<ExemptNetwork>,
+    named: FeedListings,
     views: &ReadModels,
     around: BlockContext<'_>,
 ) -> Explanation {
@@ -69,14 +76,24 @@ pub(crate) fn explanation(
         passed: explanation.ruling.passed.iter().map(passed).collect(),
         until,
         mode: explanation.mode.name().into(),
-        opened: explanation.here.opened.as_ref().map(|PanicOpened { since, by, note }| OpenedHere {
-            since: since.map(Time::from),
-            by: shown(by),
-            note: note.as_note(),
-        }),
+        opened: explanation
+            .here
+            .opened
+            .as_ref()
+            .map(|PanicOpened { since, by, note }| OpenedHere {
+                since: since.map(Time::from),
+                by: shown(by),
+                note: note.as_note(),
+            }),
         country: explanation.here.country.map(|country| country.to_string()),
-        blocks: explanation.blocks.iter().map(|row| block(BlockData::of_row(row), around)).collect(),
-        allowed: explanation.allowed.map(|(network, row)| allowance(network, row)),
+        blocks: explanation
+            .blocks
+            .iter()
+            .map(|row| block(BlockData::of_row(row), around))
+            .collect(),
+        allowed: explanation
+            .allowed
+            .map(|(network, row)| allowance(network, row)),
         never_dropped_here: spared.map(|ExemptNetwork { network, by }| SparedNetwork {
             network: address_text(network),
             reason: by.to_string(),
@@ -88,12 +105,24 @@ pub(crate) fn explanation(
         attacks: attacks.collect(),
         attacks_total: explanation.attacks_total,
         hosts: explanation.hosts.iter().map(name).collect(),
-        victims: explanation.victims.iter().map(ToString::to_string).collect(),
-        notes: explanation.notes.iter().map(|row| note(row, around.view)).collect(),
+        victims: explanation
+            .victims
+            .iter()
+            .map(ToString::to_string)
+            .collect(),
+        notes: explanation
+            .notes
+            .iter()
+            .map(|row| note(row, around.view))
+            .collect(),
         notes_total: explanation.notes_total,
-        server: explanation.server.map(|server| own_server(explanation.address, server)),
+        server: explanation
+            .server
+            .map(|server| own_server(explanation.address, server)),
         system_name: EndpointLabel::new(explanation.system).name,
-        standing: known_source_rows.map(|row| known_sources(row, &views.endpoints)).collect(),
+        standing: known_source_rows
+            .map(|row| known_sources(row, &views.endpoints))
+            .collect(),
         standing_total: explanation.known_sources.len(),
         customers: Vec::new(),
         behind: None,
@@ -101,7 +130,13 @@ pub(crate) fn explanation(
 }
 
 pub(crate) fn note(row: &NoteRow, view: &ClusterView) -> Note {
-    let NoteRow { id, at, observed_at, host, noted } = row;
+    let NoteRow {
+        id,
+        at,
+        observed_at,
+        host,
+        noted,
+    } = row;
     let NoteObserved {
         kind,
         source,
@@ -136,10 +171,16 @@ pub(crate) fn note(row: &NoteRow, view: &ClusterView) -> Note {
 }
 
 /// The explanation for the whole cluster, then what is special about this host.
-fn sentence(explanation: &read::Explanation<'_>, spared: Option<&ExemptNetwork>, named: &FeedListings) -> String {
+fn sentence(
+    explanation: &read::Explanation<'_>,
+    spared: Option<&ExemptNetwork>,
+    named: &FeedListings,
+) -> String {
     let holds = explanation.sentence();
     match (spared, named) {
-        (Some(ExemptNetwork { by, .. }), _) => format!("{holds} This host never blocks it because {by}."),
+        (Some(ExemptNetwork { by, .. }), _) => {
+            format!("{holds} This host never blocks it because {by}.")
+        }
         (None, FeedListings::Forgotten) => {
             format!("{holds} The log does not have which feeds listed it at that time.")
         }
@@ -159,12 +200,28 @@ fn decision(verdict: Verdict) -> (Decision, Option<Time>) {
     }
 }
 
-fn feed_listings(FeedListing { feed, network, mode }: FeedListing) -> ListingFeed {
-    ListingFeed { feed: shown(&feed), network: address_text(network), mode: mode.name().into() }
+fn feed_listings(
+    FeedListing {
+        feed,
+        network,
+        mode,
+    }: FeedListing,
+) -> ListingFeed {
+    ListingFeed {
+        feed: shown(&feed),
+        network: address_text(network),
+        mode: mode.name().into(),
+    }
 }
 
 fn allowance(network: ipnet::IpNet, row: &AllowedRow) -> Allowance {
-    let AllowedRow { since, until, by, note, log_index } = row;
+    let AllowedRow {
+        since,
+        until,
+        by,
+        note,
+        log_index,
+    } = row;
     Allowance {
         network: address_text(network),
         since: (*since).into(),

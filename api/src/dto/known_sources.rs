@@ -1,17 +1,29 @@
 //! The known sources of telephone systems.
 
 use api_types::protection::Standing;
-use projections::decide::{Endpoints, KnownSourceState, KnownSourceRemoval};
+use projections::decide::{Endpoints, KnownSourceRemoval, KnownSourceState};
 use projections::read::KnownSourceRow;
 
 use super::block::actor_name;
 use super::endpoint::EndpointLabel;
 
 pub(crate) fn known_sources(row: &KnownSourceRow<'_>, endpoints: &Endpoints) -> Standing {
-    let common = Standing { source: row.source().to_string(), why: row.why(), ..Standing::default() };
+    let common = Standing {
+        source: row.source().to_string(),
+        why: row.why(),
+        ..Standing::default()
+    };
     match row {
         KnownSourceRow::Pair(pair) => {
-            let KnownSourceState { system, accounts, shared_port, is_trunk, is_partner, seen_at, .. } = *pair;
+            let KnownSourceState {
+                system,
+                accounts,
+                shared_port,
+                is_trunk,
+                is_partner,
+                seen_at,
+                ..
+            } = *pair;
             let EndpointLabel { name, customer } = EndpointLabel::new(endpoints.of(system));
             Standing {
                 system: Some(system.to_string()),
@@ -26,7 +38,12 @@ pub(crate) fn known_sources(row: &KnownSourceRow<'_>, endpoints: &Endpoints) -> 
                 ..common
             }
         }
-        KnownSourceRow::Removal(KnownSourceRemoval { source: _, at, until, by }) => Standing {
+        KnownSourceRow::Removal(KnownSourceRemoval {
+            source: _,
+            at,
+            until,
+            by,
+        }) => Standing {
             removed_by: Some(actor_name(by)),
             since: (*at).into(),
             until: (*until).into(),

@@ -12,12 +12,26 @@ use super::shown;
 pub(crate) fn licensing(views: &ReadModels, now: Timestamp) -> Licensing {
     // As in the leader's rules, a clock that was set back is ignored.
     let now = now.max(views.last_accepted_at());
-    let hosts = views.hosts.rows().filter(|row| row.state != HostState::Removed).count();
-    Licensing { license: views.license.current().map(|license| in_force(license, now)), hosts }
+    let hosts = views
+        .hosts
+        .rows()
+        .filter(|row| row.state != HostState::Removed)
+        .count();
+    Licensing {
+        license: views
+            .license
+            .current()
+            .map(|license| in_force(license, now)),
+        hosts,
+    }
 }
 
 fn in_force(license: &decide::License, now: Timestamp) -> License {
-    let decide::License { terms, applied_at, by } = license;
+    let decide::License {
+        terms,
+        applied_at,
+        by,
+    } = license;
     License {
         key: terms.key.clone(),
         customer: terms.customer.clone(),
@@ -34,6 +48,9 @@ fn in_force(license: &decide::License, now: Timestamp) -> License {
 
 /// The names of the hosts that are reachable.
 pub(crate) fn active_hosts(views: &ReadModels) -> Vec<String> {
-    let active = views.hosts.rows().filter(|row| row.state == HostState::Active);
+    let active = views
+        .hosts
+        .rows()
+        .filter(|row| row.state == HostState::Active);
     active.map(|row| shown(&row.name)).collect()
 }

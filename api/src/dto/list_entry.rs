@@ -14,7 +14,15 @@ use super::block::{actor_name, address_text};
 use crate::error::ApiError;
 
 pub(crate) fn listed(row: &ListRow<'_>, shadow: Option<Shadow>) -> Listed {
-    let ListRow { network, since, until, source, by, note, log_index } = row;
+    let ListRow {
+        network,
+        since,
+        until,
+        source,
+        by,
+        note,
+        log_index,
+    } = row;
     Listed {
         network: address_text(*network),
         addresses: 1 << (network.max_prefix_len() - network.prefix_len()),
@@ -33,7 +41,11 @@ pub(crate) fn listed(row: &ListRow<'_>, shadow: Option<Shadow>) -> Listed {
 
 /// Parses a posted entry. Errors put `field_prefix` before the names of its fields.
 pub(crate) fn posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListItem, ApiError> {
-    let PostItem { network, seconds, note } = posted;
+    let PostItem {
+        network,
+        seconds,
+        note,
+    } = posted;
     Ok(ListItem {
         network: parse_network(&format!("{field_prefix}network"), network)?,
         expiry: seconds.map_or(Expiry::Never, Expiry::After),
@@ -42,20 +54,33 @@ pub(crate) fn posted_item(posted: &PostItem, field_prefix: &str) -> Result<ListI
 }
 
 pub(crate) fn put_item(put: &PutListed, network: IpNet) -> Result<ListItem, ApiError> {
-    let PutListed { expires, note, confirm: _ } = put;
+    let PutListed {
+        expires,
+        note,
+        confirm: _,
+    } = put;
     let until = expires.as_ref().map(|Time(text)| {
         let advice = format!("'{text}' is not a time such as 2026-01-02T03:04:05Z");
         Timestamp::parse(text).ok_or_else(|| ApiError::invalid_field("expires", advice))
     });
     let expiry = until.transpose()?.map_or(Expiry::Never, Expiry::At);
-    Ok(ListItem { network, expiry, note: Text::note(note) })
+    Ok(ListItem {
+        network,
+        expiry,
+        note: Text::note(note),
+    })
 }
 
 /// The maximum number of skipped lines that are listed: enough to see what is wrong with a file.
 const MOST_NAMED: usize = 100;
 
 /// Counts a line that is left out, and lists it if it is one of the first.
-pub(crate) fn leave_out(answer: &mut Imported, line: usize, kind: LeftOutKind, reason: impl Into<String>) {
+pub(crate) fn leave_out(
+    answer: &mut Imported,
+    line: usize,
+    kind: LeftOutKind,
+    reason: impl Into<String>,
+) {
     let count = match kind {
         LeftOutKind::Invalid | LeftOutKind::Other(_) => &mut answer.invalid,
         LeftOutKind::Repeated => &mut answer.repeated,
@@ -67,7 +92,11 @@ pub(crate) fn leave_out(answer: &mut Imported, line: usize, kind: LeftOutKind, r
     };
     *count += 1;
     if answer.left_out.len() < MOST_NAMED {
-        answer.left_out.push(LeftOut { line, kind, reason: reason.into() });
+        answer.left_out.push(LeftOut {
+            line,
+            kind,
+            reason: reason.into(),
+        });
     }
 }
 
@@ -80,7 +109,8 @@ pub(crate) fn is_same_end(held: Option<Timestamp>, given: Option<Timestamp>) -> 
 /// An address or a network, in its canonical form.
 pub(crate) fn parse_network(field: &str, text: &str) -> Result<IpNet, ApiError> {
     read_network(text).ok_or_else(|| {
-        let advice = format!("'{text}' is not an IP address or network; use one such as 192.0.2.0/24");
+        let advice =
+            format!("'{text}' is not an IP address or network; use one such as 192.0.2.0/24");
         ApiError::invalid_field(field, advice)
     })
 }
@@ -88,6 +118,9 @@ pub(crate) fn parse_network(field: &str, text: &str) -> Result<IpNet, ApiError> 
 /// Parses an address or a network; `None` if the text is neither.
 pub(crate) fn read_network(text: &str) -> Option<IpNet> {
     let text = text.trim();
-    let network = text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok()?;
+    let network = text
+        .parse()
+        .or_else(|_| text.parse::<IpAddr>().map(IpNet::from))
+        .ok()?;
     Some(projections::canonical_network(network))
 }

@@ -12,12 +12,12 @@ use log_format::event::{
 };
 use log_format::ids::{LogIndex, Position};
 use projections::decide::Endpoints;
-use projections::read::AttackRow;
 use projections::read::AttackContext;
+use projections::read::AttackRow;
 use serde::Serialize;
 
 use super::attack::attack;
-use super::block::{Entry, BlockData, BlockContext, actor_name, address_text, block, locate};
+use super::block::{BlockContext, BlockData, Entry, actor_name, address_text, block, locate};
 
 #[derive(Debug, Serialize)]
 #[serde(untagged)]
@@ -36,8 +36,11 @@ impl Message {
     pub(crate) fn locate(&mut self, country_of: impl FnOnce(IpAddr) -> Option<Country>) {
         match self {
             Self::Block(block) | Self::Denied(block) => locate(block, country_of),
-            Self::Attack(_) | Self::Release(_) | Self::Allowed(_) | Self::Delisted(_) | Self::Settings(_) => {
-            }
+            Self::Attack(_)
+            | Self::Release(_)
+            | Self::Allowed(_)
+            | Self::Delisted(_)
+            | Self::Settings(_) => {}
         }
     }
 }
@@ -46,43 +49,53 @@ impl Message {
 pub(crate) fn messages<'a>(
     index: LogIndex,
     envelope: &'a Envelope,
-    around: BlockContext<'a>, endpoints: &'a Endpoints,
+    around: BlockContext<'a>,
+    endpoints: &'a Endpoints,
     then: &'a AttackContext,
 ) -> impl Iterator<Item = (Position, Message)> + 'a {
-    (0..).zip(&envelope.events).filter_map(move |(ordinal, recorded)| {
-        let entry = Entry { index, envelope };
-        let position = Position { index, ordinal };
-        let host = envelope.origin.host;
-        let message = match &recorded.event {
-            Event::Attack(AttackEvent::Observed(event)) => {
-                let row = AttackRow::new(position, envelope.accepted_at, recorded.observed_at, host, event);
-                Some(Message::Attack(attack(&row, around.view, endpoints, then)))
-            }
-            // Failed authentications are too many to stream, and the `hosts` messages show hosts.
-            Event::Attack(
-                AttackEvent::AuthFailuresCounted(_)
-                | AttackEvent::Noted(_)
-                | AttackEvent::KnownSourcesSeen(_)
-                | AttackEvent::PhonesSpared(_),
-            )
-            | Event::Host(_) => None,
-            Event::Membership(_)
-            | Event::Chapter(_)
-            | Event::Access(_)
-            | Event::Account(_)
-            | Event::Mail(_)
-            | Event::Feed(_)
-            | Event::License(_)
-            | Event::Compute(_)
-            | Event::Erased(_) => None,
-            Event::Denylist(event) => Some(listed(event, entry, around)),
-            Event::Settings(event) => Some(Message::Settings(SettingsChanged {
-                by: actor_name(event.by()),
-                log_index: index.get(),
-            })),
-        };
-        message.map(|message| (position, message))
-    })
+    (0..)
+        .zip(&envelope.events)
+        .filter_map(move |(ordinal, recorded)| {
+            let entry = Entry { index, envelope };
+            let position = Position { index, ordinal };
+            let host = envelope.origin.host;
+            let message = match &recorded.event {
+                Event::Attack(AttackEvent::Observed(event)) => {
+                    let row = AttackRow::new(
+                        position,
+                        envelope.accepted_at,
+                        recorded.observed_at,
+                        host,
+                        event,
+                    );
+                    Some(Message::Attack(attack(&row, around.view, endpoints, then)))
+                }
+                // Failed authentications are too many to stream, and the `hosts` messages show
+                // hosts.
+                Event::Attack(
+                    AttackEvent::AuthFailuresCounted(_)
+                    | AttackEvent::Noted(_)
+                    | AttackEvent::KnownSourcesSeen(_)
+                    | AttackEvent::PhonesSpared(_),
+                )
+                | Event::Host(_) => None,
+                Event::Membership(_)
+                | Event::Chapter(_)
+                | Event::Access(_)
+                | Event::Account(_)
+                | Event::Mail(_)
+                | Event::Feed(_)
+                | Event::License(_)
+                | Event::Compute(_)
+                | Event::Erased(_) => None,
+                Event::Denylist(event) => Some(listed(event, entry, around)),
+                Event::Settings(event) => Some(Message::Settings(SettingsChanged {
+                    by: actor_name(event.by()),
+                    log_index: index.get(),
+                })),
+            };
+            message.map(|message| (position, message))
+        })
 }
 
 fn listed(event: &DenylistEvent, entry: Entry<'_>, around: BlockContext<'_>) -> Message {
@@ -91,7 +104,9 @@ fn listed(event: &DenylistEvent, entry: Entry<'_>, around: BlockContext<'_>) -> 
             Message::Block(block(BlockData::of_blocked(event, entry), around))
         }
         DenylistEvent::AddressReleased(event) => Message::Release(release(event, entry.index)),
-        DenylistEvent::AddressDenied(event) => Message::Denied(block(BlockData::of_denied(event, entry), around)),
+        DenylistEvent::AddressDenied(event) => {
+            Message::Denied(block(BlockData::of_denied(event, entry), around))
+        }
         DenylistEvent::AddressAllowed(event) => Message::Allowed(allow(event, entry.index)),
         DenylistEvent::AddressDelisted(event) => Message::Delisted(delist(event, entry.index)),
     }
@@ -99,10 +114,22 @@ fn listed(event: &DenylistEvent, entry: Entry<'_>, around: BlockContext<'_>) -> 
 
 fn release(AddressReleased { source, cause }: &AddressReleased, index: LogIndex) -> Released {
     let (cause, by) = cause_and_actor(cause);
-    Released { address: source.to_string(), cause, by, log_index: index.get() }
+    Released {
+        address: source.to_string(),
+        cause,
+        by,
+        log_index: index.get(),
+    }
 }
 
-fn delist(AddressDelisted { list, network, cause }: &AddressDelisted, index: LogIndex) -> Delisted {
+fn delist(
+    AddressDelisted {
+        list,
+        network,
+        cause,
+    }: &AddressDelisted,
+    index: LogIndex,
+) -> Delisted {
     let (cause, by) = cause_and_actor(cause);
     Delisted {
         list: list.name().to_owned(),
@@ -120,7 +147,15 @@ fn cause_and_actor(cause: &ReleaseCause) -> (EndCause, Option<String>) {
     }
 }
 
-fn allow(AddressAllowed { network, until, by, note }: &AddressAllowed, index: LogIndex) -> Allowed {
+fn allow(
+    AddressAllowed {
+        network,
+        until,
+        by,
+        note,
+    }: &AddressAllowed,
+    index: LogIndex,
+) -> Allowed {
     Allowed {
         network: address_text(*network),
         until: until.map(Time::from),

@@ -5,6 +5,15 @@ use log_format::ids::JoinTokenId;
 use projections::decide;
 
 pub(crate) fn join_token(token: JoinTokenId, open: decide::JoinToken) -> JoinToken {
-    let decide::JoinToken { verifier: _, role, expires, .. } = open;
-    JoinToken { id: token.to_string(), role: role.name().into(), expires: expires.into() }
+    let decide::JoinToken {
+        verifier: _,
+        role,
+        expires,
+        ..
+    } = open;
+    JoinToken {
+        id: token.to_string(),
+        role: role.name().into(),
+        expires: expires.into(),
+    }
 }

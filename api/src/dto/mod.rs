@@ -16,6 +16,7 @@ pub(crate) mod explanation;
 pub(crate) mod feeds;
 pub(crate) mod geo;
 pub(crate) mod host;
+pub(crate) mod known_sources;
 pub(crate) mod license;
 pub(crate) mod list_entry;
 pub(crate) mod live;
@@ -24,7 +25,6 @@ pub(crate) mod page;
 pub(crate) mod selftest;
 pub(crate) mod session;
 pub(crate) mod settings;
-pub(crate) mod known_sources;
 pub(crate) mod summary;
 pub(crate) mod user;
 
@@ -51,7 +51,10 @@ mod tests {
 
     #[test]
     fn long_text_ends_in_an_ellipsis_at_a_character() {
-        assert_eq!(truncate(&"ž".repeat(LONGEST_SHOWN)).chars().count(), LONGEST_SHOWN);
+        assert_eq!(
+            truncate(&"ž".repeat(LONGEST_SHOWN)).chars().count(),
+            LONGEST_SHOWN
+        );
         let truncate = truncate(&"ž".repeat(LONGEST_SHOWN + 1));
         assert_eq!(truncate.chars().count(), LONGEST_SHOWN + 1);
         assert!(truncate.ends_with("ž…"));

@@ -12,7 +12,10 @@ const USUAL_PER_PAGE: usize = 50;
 /// The maximum number of rows on a page, which keeps an answer below a quarter of a megabyte.
 pub(crate) const MOST_PER_PAGE: usize = 200;
 /// Selects every row. For lists whose length is bounded anyway.
-pub(crate) const ALL: Page = Page { skip: 0, take: usize::MAX };
+pub(crate) const ALL: Page = Page {
+    skip: 0,
+    take: usize::MAX,
+};
 
 /// Parses the paging parameters. Pages count from 1.
 pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
@@ -20,7 +23,11 @@ pub(crate) fn parse(page: Option<usize>, per: Option<usize>) -> Result<Page, Api
 }
 
 /// Like [`parse`], for a list whose pages may have up to `most` rows.
-pub(crate) fn parse_up_to(most: usize, page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
+pub(crate) fn parse_up_to(
+    most: usize,
+    page: Option<usize>,
+    per: Option<usize>,
+) -> Result<Page, ApiError> {
     let page = page.unwrap_or(1);
     let per = per.unwrap_or(USUAL_PER_PAGE);
     if page == 0 {
@@ -30,12 +37,19 @@ pub(crate) fn parse_up_to(most: usize, page: Option<usize>, per: Option<usize>) 
         let reason = format!("{per} is not between 1 and {most}");
         return Err(ApiError::invalid_parameter("per", reason));
     }
-    Ok(Page { skip: (page - 1).saturating_mul(per), take: per })
+    Ok(Page {
+        skip: (page - 1).saturating_mul(per),
+        take: per,
+    })
 }
 
 /// Like [`parse`], but selects all rows unless the caller asks for a page.
 pub(crate) fn parse_or_all(page: Option<usize>, per: Option<usize>) -> Result<Page, ApiError> {
-    if page.or(per).is_some() { parse(page, per) } else { Ok(ALL) }
+    if page.or(per).is_some() {
+        parse(page, per)
+    } else {
+        Ok(ALL)
+    }
 }
 
 /// Reads a parameter that is one of these words; empty means that it is not given.
@@ -47,7 +61,11 @@ pub(crate) fn parse_word<'a>(
     match typed.filter(|typed| !typed.is_empty()) {
         Some(typed) if !words.contains(&typed) => Err(ApiError::invalid_parameter(
             parameter,
-            format!("{} is not known; use one of {}", quoted(typed), words.join(", ")),
+            format!(
+                "{} is not known; use one of {}",
+                quoted(typed),
+                words.join(", ")
+            ),
         )),
         word => Ok(word),
     }
@@ -94,16 +112,24 @@ pub(crate) fn parse_sort<T: Copy>(
     let chosen = choices.iter().find(|(choice, _)| *choice == name);
     chosen.map(|(_, sort)| (*sort, order)).ok_or_else(|| {
         let names: Vec<&str> = choices.iter().map(|(choice, _)| *choice).collect();
-        let advice = format!("use {}, with - in front for the largest first", names.join(" or "));
+        let advice = format!(
+            "use {}, with - in front for the largest first",
+            names.join(" or ")
+        );
         ApiError::invalid_parameter("sort", advice)
     })
 }
 
 /// Reads a type of attack; empty means any.
 pub(crate) fn parse_attack_kind(name: Option<&str>) -> Result<Option<AttackKind>, ApiError> {
-    let Some(name) = name.filter(|name| !name.is_empty()) else { return Ok(None) };
+    let Some(name) = name.filter(|name| !name.is_empty()) else {
+        return Ok(None);
+    };
     AttackKind::from_name(name).map(Some).ok_or_else(|| {
         let names = AttackKind::ALL.map(AttackKind::name).join(", ");
-        ApiError::invalid_parameter("type", format!("'{name}' is not a type of attack; use one of {names}"))
+        ApiError::invalid_parameter(
+            "type",
+            format!("'{name}' is not a type of attack; use one of {names}"),
+        )
     })
 }

@@ -6,7 +6,13 @@ use log_format::ids::HostId;
 use projections::host_status::{ProtectionTest, TestedSystem};
 
 pub(crate) fn self_test(host: HostId, test: ProtectionTest) -> SelfTest {
-    let ProtectionTest { is_running, started, tester, failure, systems } = test;
+    let ProtectionTest {
+        is_running,
+        started,
+        tester,
+        failure,
+        systems,
+    } = test;
     SelfTest {
         host: host.to_string(),
         running: is_running,
@@ -17,7 +23,13 @@ pub(crate) fn self_test(host: HostId, test: ProtectionTest) -> SelfTest {
     }
 }
 
-fn tested(TestedSystem { system, outcome, detail }: TestedSystem) -> protection::TestedSystem {
+fn tested(
+    TestedSystem {
+        system,
+        outcome,
+        detail,
+    }: TestedSystem,
+) -> protection::TestedSystem {
     protection::TestedSystem {
         system: system.to_string(),
         outcome: outcome.map(|outcome| outcome.name().into()),

@@ -9,13 +9,29 @@ use projections::read::HostsView;
 use super::block::actor_name;
 use super::shown;
 
-pub(crate) fn open_session(began: &SignedIn, callers_session: Option<CredentialId>, hosts: &HostsView) -> OpenSession {
-    let SignedIn { session, host, address, at, by } = began;
-    let name = hosts.get(*host).map(|row| shown(&row.name)).unwrap_or_default();
+pub(crate) fn open_session(
+    began: &SignedIn,
+    callers_session: Option<CredentialId>,
+    hosts: &HostsView,
+) -> OpenSession {
+    let SignedIn {
+        session,
+        host,
+        address,
+        at,
+        by,
+    } = began;
+    let name = hosts
+        .get(*host)
+        .map(|row| shown(&row.name))
+        .unwrap_or_default();
     OpenSession {
         id: session.to_string(),
         name: actor_name(by),
-        host: HostName { id: host.to_string(), name },
+        host: HostName {
+            id: host.to_string(),
+            name,
+        },
         address: address.to_string(),
         since: (*at).into(),
         this: Some(*session) == callers_session,

@@ -6,8 +6,8 @@ use api_types::protection::{
     self, FirewallSettings, Ports, PutFirewallSettings, PutGeo, PutPorts, PutPreset,
 };
 use log_format::event::{
-    BlockScope, Country, EnforcementMode, GeoPolicy, GeoProtection, PortRange, Rule, RuleMode, SettingChange,
-    Text,
+    BlockScope, Country, EnforcementMode, GeoPolicy, GeoProtection, PortRange, Rule, RuleMode,
+    SettingChange, Text,
 };
 use log_format::time::Timestamp;
 use projections::decide::{Preset, Settings};
@@ -40,7 +40,11 @@ pub(crate) struct RequestedSettings {
 }
 
 /// The settings as JSON, at this time.
-pub(crate) fn firewall_settings(settings: &Settings, is_chosen: bool, now: Timestamp) -> FirewallSettings {
+pub(crate) fn firewall_settings(
+    settings: &Settings,
+    is_chosen: bool,
+    now: Timestamp,
+) -> FirewallSettings {
     let Settings {
         version,
         sip_ports,
@@ -51,7 +55,11 @@ pub(crate) fn firewall_settings(settings: &Settings, is_chosen: bool, now: Times
         mode,
         rule_modes: _,
         block_scope,
-        geo: GeoProtection { is_on, policy, countries },
+        geo: GeoProtection {
+            is_on,
+            policy,
+            countries,
+        },
         geo_trial,
         feed_quorum,
         geo_database: _, // `GET /geo` shows it.
@@ -61,7 +69,10 @@ pub(crate) fn firewall_settings(settings: &Settings, is_chosen: bool, now: Times
     FirewallSettings {
         sip_ports: sip_ports
             .iter()
-            .map(|PortRange { first, last }| Ports { first: *first, last: *last })
+            .map(|PortRange { first, last }| Ports {
+                first: *first,
+                last: *last,
+            })
             .collect(),
         bad_registrations_per_minute: *bad_registrations_per_minute,
         block_seconds: block_seconds.clone(),
@@ -74,7 +85,9 @@ pub(crate) fn firewall_settings(settings: &Settings, is_chosen: bool, now: Times
             policy: policy.name().into(),
             countries: countries.iter().map(Country::to_string).collect(),
             confirm_until: geo_trial.as_ref().map(|trial| trial.until.into()),
-            confirm_seconds: geo_trial.as_ref().map(|trial| trial.until.since(now).as_secs()),
+            confirm_seconds: geo_trial
+                .as_ref()
+                .map(|trial| trial.until.since(now).as_secs()),
         },
         feed_quorum: *feed_quorum,
         webhook: shortened(webhook).visible(),
@@ -100,17 +113,27 @@ pub(crate) fn patched(
         match (whole.get_mut(&name), value) {
             (Some(held), value) if *held == value => {}
             (Some(_), _) if name == "preset" => {
-                return Err(ApiError::invalid_field(&name, "choose one with PUT /settings/firewall/preset"));
+                return Err(ApiError::invalid_field(
+                    &name,
+                    "choose one with PUT /settings/firewall/preset",
+                ));
             }
             (Some(_), Value::Null) => {
-                return Err(ApiError::invalid_field(&name, "null is not a value; send one, or leave it out"));
+                return Err(ApiError::invalid_field(
+                    &name,
+                    "null is not a value; send one, or leave it out",
+                ));
             }
             (Some(Value::Object(held)), Value::Object(members)) => held.extend(members),
             (_, value) => drop(whole.insert(name, value)),
         }
     }
-    serde_json::from_value(whole.into())
-        .map_err(|error| ApiError::new(Code::InvalidJson, format!("the body cannot be read: {error}")))
+    serde_json::from_value(whole.into()).map_err(|error| {
+        ApiError::new(
+            Code::InvalidJson,
+            format!("the body cannot be read: {error}"),
+        )
+    })
 }
 
 impl TryFrom<PutFirewallSettings> for RequestedSettings {
@@ -134,7 +157,10 @@ impl TryFrom<PutFirewallSettings> for RequestedSettings {
             version: _,
         } = put;
         Ok(Self {
-            sip_ports: sip_ports.into_iter().map(port_range).collect::<Result<_, _>>()?,
+            sip_ports: sip_ports
+                .into_iter()
+                .map(port_range)
+                .collect::<Result<_, _>>()?,
             bad_registrations_per_minute: narrow(
                 "bad_registrations_per_minute",
                 bad_registrations_per_minute,
@@ -146,9 +172,13 @@ impl TryFrom<PutFirewallSettings> for RequestedSettings {
                 .map(|agent| text("blocked_user_agents", agent))
                 .collect::<Result<_, _>>()?,
             mode: parse_mode(mode.as_str())?,
-            block_scope: block_scope.map(|scope| parse_scope(scope.as_str())).transpose()?,
+            block_scope: block_scope
+                .map(|scope| parse_scope(scope.as_str()))
+                .transpose()?,
             geo: geo.map(parse_geo).transpose()?,
-            feed_quorum: feed_quorum.map(|quorum| narrow("feed_quorum", quorum)).transpose()?,
+            feed_quorum: feed_quorum
+                .map(|quorum| narrow("feed_quorum", quorum))
+                .transpose()?,
             webhook: webhook.as_deref().map(parse_webhook).transpose()?,
             rules: rules
                 .iter()
@@ -191,16 +221,28 @@ impl RequestedSettings {
             (sip_ports != settings.sip_ports).then_some(SettingChange::SipPorts(sip_ports)),
             (registrations != settings.bad_registrations_per_minute)
                 .then_some(SettingChange::BadRegistrationsPerMinute(registrations)),
-            (block_seconds != settings.block_seconds).then_some(SettingChange::BlockSeconds(block_seconds)),
-            (threshold != settings.block_threshold).then_some(SettingChange::BlockThreshold(threshold)),
-            (agents != settings.blocked_user_agents).then_some(SettingChange::BlockedUserAgents(agents)),
+            (block_seconds != settings.block_seconds)
+                .then_some(SettingChange::BlockSeconds(block_seconds)),
+            (threshold != settings.block_threshold)
+                .then_some(SettingChange::BlockThreshold(threshold)),
+            (agents != settings.blocked_user_agents)
+                .then_some(SettingChange::BlockedUserAgents(agents)),
             (mode != settings.mode).then_some(SettingChange::Mode(mode)),
-            block_scope.filter(|scope| *scope != settings.block_scope).map(SettingChange::BlockScope),
-            geo.filter(|geo| *geo != settings.geo).map(SettingChange::Geo),
-            feed_quorum.filter(|quorum| *quorum != settings.feed_quorum).map(SettingChange::FeedQuorum),
-            webhook.filter(|url| *url != settings.webhook).map(SettingChange::Webhook),
+            block_scope
+                .filter(|scope| *scope != settings.block_scope)
+                .map(SettingChange::BlockScope),
+            geo.filter(|geo| *geo != settings.geo)
+                .map(SettingChange::Geo),
+            feed_quorum
+                .filter(|quorum| *quorum != settings.feed_quorum)
+                .map(SettingChange::FeedQuorum),
+            webhook
+                .filter(|url| *url != settings.webhook)
+                .map(SettingChange::Webhook),
         ];
-        let rules = rules.into_iter().filter(|(rule, mode)| settings.mode_of(*rule) != *mode);
+        let rules = rules
+            .into_iter()
+            .filter(|(rule, mode)| settings.mode_of(*rule) != *mode);
         let rules = rules.map(|(rule, mode)| SettingChange::RuleMode { rule, mode });
         differing.into_iter().flatten().chain(rules).collect()
     }
@@ -210,7 +252,10 @@ pub(crate) fn parse_mode(text: &str) -> Result<EnforcementMode, ApiError> {
     match text {
         "block" => Ok(EnforcementMode::Block),
         "watch" => Ok(EnforcementMode::Watch),
-        _ => Err(ApiError::invalid_field("mode", format!("'{text}' is not a mode; use block or watch"))),
+        _ => Err(ApiError::invalid_field(
+            "mode",
+            format!("'{text}' is not a mode; use block or watch"),
+        )),
     }
 }
 
@@ -221,16 +266,33 @@ fn parse_scope(text: &str) -> Result<BlockScope, ApiError> {
     })
 }
 
-fn parse_geo(PutGeo { enabled, policy, countries, .. }: PutGeo) -> Result<GeoProtection, ApiError> {
+fn parse_geo(
+    PutGeo {
+        enabled,
+        policy,
+        countries,
+        ..
+    }: PutGeo,
+) -> Result<GeoProtection, ApiError> {
     let policy = GeoPolicy::from_name(policy.as_str()).ok_or_else(|| {
-        ApiError::invalid_field("geo.policy", format!("'{policy}' is not a policy; use allow or deny"))
+        ApiError::invalid_field(
+            "geo.policy",
+            format!("'{policy}' is not a policy; use allow or deny"),
+        )
     })?;
     let country = |code: &String| {
         let unknown = || ApiError::invalid_field("geo.countries", projections::not_a_country(code));
         Country::read(code).ok_or_else(unknown)
     };
-    let countries = countries.iter().map(country).collect::<Result<BTreeSet<Country>, _>>()?;
-    Ok(GeoProtection { is_on: enabled, policy, countries: countries.into_iter().collect() })
+    let countries = countries
+        .iter()
+        .map(country)
+        .collect::<Result<BTreeSet<Country>, _>>()?;
+    Ok(GeoProtection {
+        is_on: enabled,
+        policy,
+        countries: countries.into_iter().collect(),
+    })
 }
 
 fn parse_webhook(url: &str) -> Result<Text, ApiError> {
@@ -246,31 +308,48 @@ fn parse_webhook(url: &str) -> Result<Text, ApiError> {
 
 fn rule_mode(rule: &str, mode: &str) -> Result<(Rule, RuleMode), ApiError> {
     let refuse = |reason: String| ApiError::invalid_field("rules", reason);
-    let known = Rule::from_name(rule)
-        .ok_or_else(|| refuse(format!("there is no rule '{rule}'; GET /settings/firewall lists them")))?;
-    let mode = RuleMode::from_name(mode)
-        .ok_or_else(|| refuse(format!("'{mode}' is not a mode of {rule}; use off, observe or enforce")))?;
+    let known = Rule::from_name(rule).ok_or_else(|| {
+        refuse(format!(
+            "there is no rule '{rule}'; GET /settings/firewall lists them"
+        ))
+    })?;
+    let mode = RuleMode::from_name(mode).ok_or_else(|| {
+        refuse(format!(
+            "'{mode}' is not a mode of {rule}; use off, observe or enforce"
+        ))
+    })?;
     Ok((known, mode))
 }
 
 fn port_range(PutPorts { first, last }: PutPorts) -> Result<PortRange, ApiError> {
     let port = |number| {
         u16::try_from(number).map_err(|_| {
-            ApiError::invalid_field("sip_ports", format!("{number} is not a port; use 65535 or less"))
+            ApiError::invalid_field(
+                "sip_ports",
+                format!("{number} is not a port; use 65535 or less"),
+            )
         })
     };
-    Ok(PortRange { first: port(first)?, last: port(last)? })
+    Ok(PortRange {
+        first: port(first)?,
+        last: port(last)?,
+    })
 }
 
 fn narrow(field: &str, value: u64) -> Result<u32, ApiError> {
-    u32::try_from(value)
-        .map_err(|_| ApiError::invalid_field(field, format!("{value} is too large; use a smaller number")))
+    u32::try_from(value).map_err(|_| {
+        ApiError::invalid_field(field, format!("{value} is too large; use a smaller number"))
+    })
 }
 
 /// Accepts only a text that reads back unchanged: not too long, and without invisible characters.
 pub(crate) fn text(field: &str, given: &str) -> Result<Text, ApiError> {
     if given.len() > Text::MAX_LENGTH {
-        let reason = format!("{} bytes are more than {}; shorten it", given.len(), Text::MAX_LENGTH);
+        let reason = format!(
+            "{} bytes are more than {}; shorten it",
+            given.len(),
+            Text::MAX_LENGTH
+        );
         return Err(ApiError::invalid_field(field, reason));
     }
     let text = Text::new(given.as_bytes());
@@ -286,14 +365,23 @@ mod tests {
     use super::*;
 
     fn put() -> PutFirewallSettings {
-        let shown =
-            serde_json::to_value(firewall_settings(&Settings::default(), false, Timestamp::ZERO)).unwrap();
+        let shown = serde_json::to_value(firewall_settings(
+            &Settings::default(),
+            false,
+            Timestamp::ZERO,
+        ))
+        .unwrap();
         serde_json::from_value(shown).unwrap()
     }
 
     fn geo(policy: &str, country: &str) -> PutGeo {
         let countries = vec![country.to_owned()];
-        PutGeo { enabled: true, policy: policy.into(), countries, ..PutGeo::default() }
+        PutGeo {
+            enabled: true,
+            policy: policy.into(),
+            countries,
+            ..PutGeo::default()
+        }
     }
 
     fn refused(change: impl FnOnce(&mut PutFirewallSettings)) -> String {
@@ -307,14 +395,29 @@ mod tests {
     #[test]
     fn settings_given_back_as_they_were_read_change_nothing() {
         let settings = Settings::default();
-        assert_eq!(RequestedSettings::try_from(put()).unwrap().changes(&settings), vec![]);
+        assert_eq!(
+            RequestedSettings::try_from(put())
+                .unwrap()
+                .changes(&settings),
+            vec![]
+        );
     }
 
     #[test]
     fn a_request_that_keeps_the_settings_changes_nothing() {
-        let settings = Settings { feed_quorum: 3, block_threshold: 7, ..Settings::default() };
-        let kept = PutFirewallSettings::keeping(&firewall_settings(&settings, false, Timestamp::ZERO));
-        assert_eq!(RequestedSettings::try_from(kept).unwrap().changes(&settings), vec![]);
+        let settings = Settings {
+            feed_quorum: 3,
+            block_threshold: 7,
+            ..Settings::default()
+        };
+        let kept =
+            PutFirewallSettings::keeping(&firewall_settings(&settings, false, Timestamp::ZERO));
+        assert_eq!(
+            RequestedSettings::try_from(kept)
+                .unwrap()
+                .changes(&settings),
+            vec![]
+        );
     }
 
     #[test]
@@ -322,12 +425,22 @@ mod tests {
         let settings = Settings::default();
         let patch = protection::FirewallSettingsPatch {
             feed_quorum: Some(3),
-            geo: Some(protection::GeoPatch { enabled: Some(false), ..Default::default() }),
+            geo: Some(protection::GeoPatch {
+                enabled: Some(false),
+                ..Default::default()
+            }),
             ..Default::default()
         };
         let members = serde_json::from_value(serde_json::to_value(patch).unwrap()).unwrap();
-        let put = patched(&firewall_settings(&settings, false, Timestamp::ZERO), members).unwrap();
-        assert_eq!(RequestedSettings::try_from(put).unwrap().changes(&settings), [SettingChange::FeedQuorum(3)]);
+        let put = patched(
+            &firewall_settings(&settings, false, Timestamp::ZERO),
+            members,
+        )
+        .unwrap();
+        assert_eq!(
+            RequestedSettings::try_from(put).unwrap().changes(&settings),
+            [SettingChange::FeedQuorum(3)]
+        );
     }
 
     #[test]
@@ -335,25 +448,44 @@ mod tests {
         let mut put = put();
         put.bad_registrations_per_minute = 5;
         put.mode = "watch".into();
-        let changes = RequestedSettings::try_from(put).unwrap().changes(&Settings::default());
-        let expected =
-            vec![SettingChange::BadRegistrationsPerMinute(5), SettingChange::Mode(EnforcementMode::Watch)];
+        let changes = RequestedSettings::try_from(put)
+            .unwrap()
+            .changes(&Settings::default());
+        let expected = vec![
+            SettingChange::BadRegistrationsPerMinute(5),
+            SettingChange::Mode(EnforcementMode::Watch),
+        ];
         assert_eq!(changes, expected);
     }
 
     #[test]
     fn only_the_modes_of_rules_that_are_named_and_different_change() {
         let mut put = put();
-        put.rules =
-            BTreeMap::from([("sweep".to_owned(), "observe".into()), ("decoy".to_owned(), "enforce".into())]);
-        let changes = RequestedSettings::try_from(put).unwrap().changes(&Settings::default());
-        assert_eq!(changes, [SettingChange::RuleMode { rule: Rule::Sweep, mode: RuleMode::Observe }]);
+        put.rules = BTreeMap::from([
+            ("sweep".to_owned(), "observe".into()),
+            ("decoy".to_owned(), "enforce".into()),
+        ]);
+        let changes = RequestedSettings::try_from(put)
+            .unwrap()
+            .changes(&Settings::default());
+        assert_eq!(
+            changes,
+            [SettingChange::RuleMode {
+                rule: Rule::Sweep,
+                mode: RuleMode::Observe
+            }]
+        );
     }
 
     #[test]
     fn each_refusal_names_the_field_the_reason_and_what_to_do() {
         let details = [
-            refused(|put| put.sip_ports = vec![PutPorts { first: 70_000, last: 70_000 }]),
+            refused(|put| {
+                put.sip_ports = vec![PutPorts {
+                    first: 70_000,
+                    last: 70_000,
+                }]
+            }),
             refused(|put| put.bad_registrations_per_minute = u64::MAX),
             refused(|put| put.block_threshold = u64::MAX),
             refused(|put| put.blocked_user_agents = vec!["a\u{202e}b".to_owned()]),

@@ -8,9 +8,22 @@ use projections::decide::{Accounts, OF_OWN_SYSTEMS, Rights, User, plain_email, p
 use crate::error::ApiError;
 
 /// Converts a user, and leaves out the names of customers that the caller cannot reach.
-pub(crate) fn user(user: &User, rights: &Rights, accounts: &Accounts, now: Timestamp) -> access::User {
-    let Profile { email, status, role, mut customers, first_name, last_name, phone, fax } =
-        user.profile.clone();
+pub(crate) fn user(
+    user: &User,
+    rights: &Rights,
+    accounts: &Accounts,
+    now: Timestamp,
+) -> access::User {
+    let Profile {
+        email,
+        status,
+        role,
+        mut customers,
+        first_name,
+        last_name,
+        phone,
+        fax,
+    } = user.profile.clone();
     customers.retain(|name| rights.reaches(name) || rights.user == Some(user.id));
     access::User {
         id: user.id.to_string(),
@@ -41,20 +54,33 @@ pub(crate) fn user(user: &User, rights: &Rights, accounts: &Accounts, now: Times
 /// A profile with the form's fields replaced.
 pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError> {
     let text = |new: &Option<String>, old| new.as_ref().map_or(old, |new| new.trim().to_owned());
-    let status = form.status.as_ref().map_or(old.status.name(), access::UserStatus::as_str);
+    let status = form
+        .status
+        .as_ref()
+        .map_or(old.status.name(), access::UserStatus::as_str);
     // The same address in another Unicode form is no change.
-    let email = form.email.as_deref().map(plain_email).filter(|new| *new != plain_email(&old.email));
+    let email = form
+        .email
+        .as_deref()
+        .map(plain_email)
+        .filter(|new| *new != plain_email(&old.email));
     Ok(Profile {
         email: email.unwrap_or(old.email),
         status: UserStatus::from_name(&status.to_ascii_lowercase()).ok_or_else(|| {
             ApiError::invalid_field(
                 "status",
-                format!("'{}' is neither active nor suspended", status.escape_debug()),
+                format!(
+                    "'{}' is neither active nor suspended",
+                    status.escape_debug()
+                ),
             )
         })?,
         role: form.role.as_deref().map_or(old.role, plain_name),
         customers: form.customers.as_ref().map_or(old.customers, |names| {
-            names.iter().map(|name| projections::decide::short_name(name)).collect()
+            names
+                .iter()
+                .map(|name| projections::decide::short_name(name))
+                .collect()
         }),
         first_name: text(&form.first_name, old.first_name),
         last_name: text(&form.last_name, old.last_name),
@@ -65,12 +91,22 @@ pub(crate) fn profile(form: &PostUser, old: Profile) -> Result<Profile, ApiError
 
 pub(crate) fn me(name: &str, rights: &Rights, accounts: &Accounts, now: Timestamp) -> Me {
     let account = rights.user.and_then(|id| accounts.user(id));
-    let in_own = OF_OWN_SYSTEMS.into_iter().filter(|one| rights.require_in_own(*one).is_ok());
+    let in_own = OF_OWN_SYSTEMS
+        .into_iter()
+        .filter(|one| rights.require_in_own(*one).is_ok());
     Me {
         name: name.to_owned(),
         user: account.map(|account| user(account, rights, accounts, now)),
-        privileges: Privilege::ALL.into_iter().filter(|one| rights.has(*one)).map(Into::into).collect(),
-        customers: accounts.customers().filter(|name| rights.reaches(name)).map(str::to_owned).collect(),
+        privileges: Privilege::ALL
+            .into_iter()
+            .filter(|one| rights.has(*one))
+            .map(Into::into)
+            .collect(),
+        customers: accounts
+            .customers()
+            .filter(|name| rights.reaches(name))
+            .map(str::to_owned)
+            .collect(),
         customer_privileges: in_own.map(Into::into).collect(),
         all_customers: rights.reaches_all(),
         must_set_up_second_factor: rights.lacks_second_factor,

@@ -13,13 +13,25 @@ pub(super) fn exposition(app: &App) -> String {
     let background_tasks = reads.background_tasks();
     let now = reads.now();
     let views = reads.views();
-    to.family(Kind::Gauge, "palisade_alert", "Always 1 for each open alert of the cluster.");
-    for alert in alerts::open(&views, &cluster, &BackgroundTaskView::failing(&background_tasks), now) {
-        let [id, kind, subject] = [&alert.id, &alert.kind, &alert.subject.name].map(|label| escaped(label));
+    to.family(
+        Kind::Gauge,
+        "palisade_alert",
+        "Always 1 for each open alert of the cluster.",
+    );
+    for alert in alerts::open(
+        &views,
+        &cluster,
+        &BackgroundTaskView::failing(&background_tasks),
+        now,
+    ) {
+        let [id, kind, subject] =
+            [&alert.id, &alert.kind, &alert.subject.name].map(|label| escaped(label));
         let severity = alert.severity.name();
         let silenced = views.mail.alerts.silenced_until(&alert.id, now).is_some();
         let what = format!(r#"id="{id}",kind="{kind}",severity="{severity}""#);
-        to.line(format_args!(r#"palisade_alert{{{what},subject="{subject}",silenced="{silenced}"}} 1"#));
+        to.line(format_args!(
+            r#"palisade_alert{{{what},subject="{subject}",silenced="{silenced}"}} 1"#
+        ));
     }
     to.text
 }

@@ -29,8 +29,14 @@ const LISTS: [(&str, &[&str]); 11] = [
 /// Members that tell a reader which item has changed, if its id does not.
 const NAMES: [&str; 3] = ["name", "email", "kind"];
 /// Members that change by themselves as time passes, or that repeat another list.
-const VOLATILE_MEMBERS: [&str; 6] =
-    ["age_seconds", "duration_ms", "usual_duration_ms", "next_run_at", "next_24_hours", "last_run"];
+const VOLATILE_MEMBERS: [&str; 6] = [
+    "age_seconds",
+    "duration_ms",
+    "usual_duration_ms",
+    "next_run_at",
+    "next_24_hours",
+    "last_run",
+];
 
 /// The differences between two times. Items have the same JSON members as in their view.
 #[derive(Debug, Serialize)]
@@ -70,7 +76,10 @@ pub struct Change {
     pub after: Value,
 }
 
-fn as_object<S: Serializer>(pairs: &[(impl Serialize, impl Serialize)], out: S) -> Result<S::Ok, S::Error> {
+fn as_object<S: Serializer>(
+    pairs: &[(impl Serialize, impl Serialize)],
+    out: S,
+) -> Result<S::Ok, S::Error> {
     out.collect_map(pairs.iter().map(|(name, value)| (name, value)))
 }
 
@@ -81,7 +90,10 @@ pub fn changes(before: ModelsAt<'_>, after: ModelsAt<'_>) -> serde_json::Result<
     for (name, key) in LISTS {
         lists.push((name, compare(at(name, before)?, at(name, after)?, key)));
     }
-    Ok(Changes { lists, settings: members(&at("settings", before)?, &at("settings", after)?) })
+    Ok(Changes {
+        lists,
+        settings: members(&at("settings", before)?, &at("settings", after)?),
+    })
 }
 
 fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
@@ -92,34 +104,57 @@ fn compare(before: Value, after: Value, key: &[&str]) -> ListChanges {
         match before.remove(&name) {
             None => added.push(item),
             Some(held) => {
-                let changes = members(&without_volatile_members(held), &without_volatile_members(item.clone()));
+                let changes = members(
+                    &without_volatile_members(held),
+                    &without_volatile_members(item.clone()),
+                );
                 let names = NAMES.iter().filter(|name| item.get(name).is_some());
-                let named =
-                    key.iter().chain(names).map(|member| ((*member).to_owned(), member_of(&item, member)));
+                let named = key
+                    .iter()
+                    .chain(names)
+                    .map(|member| ((*member).to_owned(), member_of(&item, member)));
                 if !changes.is_empty() {
-                    changed.push(ChangedItem { names: Map::from_iter(named).into(), changes });
+                    changed.push(ChangedItem {
+                        names: Map::from_iter(named).into(),
+                        changes,
+                    });
                 }
             }
         }
     }
-    ListChanges { added, removed: before.into_values().collect(), changed }
+    ListChanges {
+        added,
+        removed: before.into_values().collect(),
+        changed,
+    }
 }
 
 /// An item without its [`VOLATILE_MEMBERS`], at any depth.
 fn without_volatile_members(mut item: Value) -> Value {
     if let Some(members) = item.as_object_mut() {
         members.retain(|name, _| !VOLATILE_MEMBERS.contains(&name.as_str()));
-        for member in members.values_mut() { *member = without_volatile_members(member.take()); }
+        for member in members.values_mut() {
+            *member = without_volatile_members(member.take());
+        }
     }
-    for member in item.as_array_mut().into_iter().flatten() { *member = without_volatile_members(member.take()); }
+    for member in item.as_array_mut().into_iter().flatten() {
+        *member = without_volatile_members(member.take());
+    }
     item
 }
 
 fn by_key(mut list: Value, key: &[&str]) -> BTreeMap<String, Value> {
     let items = list.get_mut("items").map(Value::take);
-    let items = if let Some(Value::Array(items)) = items { items } else { Vec::new() };
-    let name =
-        |item: &Value| key.iter().map(|member| member_of(item, member).to_string()).collect::<String>();
+    let items = if let Some(Value::Array(items)) = items {
+        items
+    } else {
+        Vec::new()
+    };
+    let name = |item: &Value| {
+        key.iter()
+            .map(|member| member_of(item, member).to_string())
+            .collect::<String>()
+    };
     items.into_iter().map(|item| (name(&item), item)).collect()
 }
 
@@ -132,7 +167,17 @@ fn members(before: &Value, after: &Value) -> Vec<(String, Change)> {
     let after = after.as_object().into_iter().flatten();
     let pairs = after.map(|(name, now)| (name, member_of(before, name), now));
     let differing = pairs.filter(|(_, was, now)| was != *now);
-    differing.map(|(name, was, now)| (name.clone(), Change { before: was, after: now.clone() })).collect()
+    differing
+        .map(|(name, was, now)| {
+            (
+                name.clone(),
+                Change {
+                    before: was,
+                    after: now.clone(),
+                },
+            )
+        })
+        .collect()
 }
 
 #[cfg(test)]
@@ -143,14 +188,16 @@ mod tests {
 
     #[test]
     fn the_passing_of_time_is_no_change() {
-        let list = |age: u64| json!({ "items": [{ "id": "1", "copies": [{ "age_seconds": age }] }] });
+        let list =
+            |age: u64| json!({ "items": [{ "id": "1", "copies": [{ "age_seconds": age }] }] });
         assert!(compare(list(1), list(2), &["id"]).changed.is_empty());
     }
 
     #[test]
     fn items_are_matched_by_their_key() {
         let list = |items: Value| json!({ "items": items });
-        let before = list(json!([{ "id": "1", "name": "a" }, { "id": "2", "name": "b" }, { "id": "3" }]));
+        let before =
+            list(json!([{ "id": "1", "name": "a" }, { "id": "2", "name": "b" }, { "id": "3" }]));
         let after = list(json!([{ "id": "2", "name": "c" }, { "id": "3" }, { "id": "4" }]));
         assert_eq!(
             json!(compare(before, after, &["id"])),

@@ -20,8 +20,15 @@ struct RunOfJob<'a> {
 }
 
 /// See [`super::view`].
-pub(super) fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<serde_json::Result<Value>> {
-    let shown = ComputeView { is_past: true, ..ComputeView::new(views, now) };
+pub(super) fn view(
+    name: &str,
+    views: &ReadModels,
+    now: Timestamp,
+) -> Option<serde_json::Result<Value>> {
+    let shown = ComputeView {
+        is_past: true,
+        ..ComputeView::new(views, now)
+    };
     let rights = Rights::all();
     let compute = &views.compute;
     let accounts = &views.accounts;
@@ -30,18 +37,27 @@ pub(super) fn view(name: &str, views: &ReadModels, now: Timestamp) -> Option<ser
         "tasks" => list(compute.tasks().map(|task| shown.task(task))),
         "jobs" => list(compute.plans().map(|plan| shown.schedule(plan, &rights))),
         "runs" => list(compute.plans().flat_map(|plan| {
-            plan.runs.iter().rev().map(move |run| RunOfJob { job: &plan.schedule.name, run: shown.run(run) })
+            plan.runs.iter().rev().map(move |run| RunOfJob {
+                job: &plan.schedule.name,
+                run: shown.run(run),
+            })
         })),
         "points" => list(compute.points().map(|point| shown.point(point))),
-        "alerts" => {
-            list(alerts::recorded(views).iter().map(|alert| shown.alert(alert, None, &rights, |_| true)))
-        }
-        "users" => list(accounts.users().map(|one| user::user(one, &rights, accounts, now))),
-        "tokens" => {
-            list(accounts.users().flat_map(|user| {
-                accounts.tokens_of(user, now).map(move |token| api_token::token(token, user))
-            }))
-        }
+        "alerts" => list(
+            alerts::recorded(views)
+                .iter()
+                .map(|alert| shown.alert(alert, None, &rights, |_| true)),
+        ),
+        "users" => list(
+            accounts
+                .users()
+                .map(|one| user::user(one, &rights, accounts, now)),
+        ),
+        "tokens" => list(accounts.users().flat_map(|user| {
+            accounts
+                .tokens_of(user, now)
+                .map(move |token| api_token::token(token, user))
+        })),
         _ => return None,
     })
 }

@@ -20,9 +20,21 @@ type AddSchema = fn(&mut SchemaGenerator) -> Schema;
 pub(super) fn schemas() -> impl Iterator<Item = (String, Value)> {
     let mut settings = SchemaSettings::draft2020_12().with_transform(RecursiveTransform(restyle));
     settings.definitions_path = "/components/schemas".into();
-    let answers = [access::ANSWERS, cluster::ANSWERS, compute::ANSWERS, protection::ANSWERS].concat();
+    let answers = [
+        access::ANSWERS,
+        cluster::ANSWERS,
+        compute::ANSWERS,
+        protection::ANSWERS,
+    ]
+    .concat();
     let answers = definitions(settings.clone().for_serialize(), &answers);
-    let requests = [access::REQUESTS, cluster::REQUESTS, compute::REQUESTS, protection::REQUESTS].concat();
+    let requests = [
+        access::REQUESTS,
+        cluster::REQUESTS,
+        compute::REQUESTS,
+        protection::REQUESTS,
+    ]
+    .concat();
     let mut requests = definitions(settings.for_deserialize(), &requests);
     // Keep only one schema for a type that is the same in requests and responses.
     requests.retain(|name, schema| answers.get(name) != Some(schema));
@@ -38,23 +50,35 @@ fn definitions(settings: SchemaSettings, types: &[AddSchema]) -> Object {
 }
 
 fn restyle(schema: &mut Schema) {
-    let Some(schema) = schema.as_object_mut() else { return };
+    let Some(schema) = schema.as_object_mut() else {
+        return;
+    };
     let types = schema.get("type").cloned().unwrap_or_default();
-    let is = |name: &str| types == name || types.as_array().is_some_and(|all| all.contains(&json!(name)));
+    let is = |name: &str| {
+        types == name
+            || types
+                .as_array()
+                .is_some_and(|all| all.contains(&json!(name)))
+    };
     // Defaults only help a client to read an older host's answer, and openapi-typescript would make
     // each member with a default required in a request.
     schema.shift_remove("default");
     // The width of a Rust integer is not part of the API's contract.
     if is("integer") {
-        let format = schema.insert("format".to_owned(), json!("int64")).unwrap_or_default();
-        let widest = [("uint8", 255), ("uint16", 65_535)].into_iter().find(|(name, _)| format == *name);
+        let format = schema
+            .insert("format".to_owned(), json!("int64"))
+            .unwrap_or_default();
+        let widest = [("uint8", 255), ("uint16", 65_535)]
+            .into_iter()
+            .find(|(name, _)| format == *name);
         if widest.is_some_and(|(_, most)| schema.get("maximum") == Some(&json!(most))) {
             schema.shift_remove("maximum");
         }
     } else if is("number") {
         schema.shift_remove("format");
     }
-    if is("null") && let Some(Value::Array(values)) = schema.get_mut("enum")
+    if is("null")
+        && let Some(Value::Array(values)) = schema.get_mut("enum")
         && !values.contains(&Value::Null)
     {
         values.push(Value::Null);

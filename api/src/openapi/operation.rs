@@ -69,42 +69,72 @@ impl OperationDocs {
     }
 
     fn parameters(&self, route: &Route, components: &Value) -> Vec<Value> {
-        let is_own =
-            |name: &str| self.parameters.iter().any(|parameter| parameter["in"] == "path" && parameter["name"] == name);
-        let in_path = route.path.split('/').filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
+        let is_own = |name: &str| {
+            self.parameters
+                .iter()
+                .any(|parameter| parameter["in"] == "path" && parameter["name"] == name)
+        };
+        let in_path = route
+            .path
+            .split('/')
+            .filter_map(|part| part.strip_prefix('{')?.strip_suffix('}'));
         let in_path = in_path.filter(|name| !is_own(name)).map(|name| {
             let mut shared = components["parameters"].as_object().unwrap().iter();
             let found = shared.find(|(_, shared)| shared["in"] == "path" && shared["name"] == name);
-            let (key, _) = found.unwrap_or_else(|| panic!("no parameter describes {name} in {}", route.path));
+            let (key, _) =
+                found.unwrap_or_else(|| panic!("no parameter describes {name} in {}", route.path));
             reference("parameters", key)
         });
-        let documented = self.parameters.iter().map(|parameter| match parameter.as_str() {
-            Some(name) => reference("parameters", name),
-            None => parameter.clone(),
-        });
+        let documented = self
+            .parameters
+            .iter()
+            .map(|parameter| match parameter.as_str() {
+                Some(name) => reference("parameters", name),
+                None => parameter.clone(),
+            });
         let mut implied = match self.reads {
             None => vec![],
             Some(Reads::Present) => vec!["MinIndex", "Consistency"],
             Some(Reads::Past) => vec!["MinIndex", "Consistency", "At"],
         };
         let optional = [
-        ("CsrfToken", !route.method.is_safe() && takes_a_session(route)),
-        ("IdempotencyKey", route.audit == Audit::Event),
-        ("OnlyPartition", route.is_by_customer),
-        ("Wait", route.can_wait),
-        ("AsOf", route.is_paged),
-        ("ConfirmHarm", route.names_harm),
-        ("IfUnchanged", route.takes_if_match()),
+            (
+                "CsrfToken",
+                !route.method.is_safe() && takes_a_session(route),
+            ),
+            ("IdempotencyKey", route.audit == Audit::Event),
+            ("OnlyPartition", route.is_by_customer),
+            ("Wait", route.can_wait),
+            ("AsOf", route.is_paged),
+            ("ConfirmHarm", route.names_harm),
+            ("IfUnchanged", route.takes_if_match()),
         ];
-        for (name, applies) in optional { if applies { implied.push(name); } }
-        implied.retain(|name| !self.without_parameters.iter().any(|ignored| ignored == name));
-        in_path.chain(documented).chain(implied.into_iter().map(|name| reference("parameters", name))).collect()
+        for (name, applies) in optional {
+            if applies {
+                implied.push(name);
+            }
+        }
+        implied.retain(|name| {
+            !self
+                .without_parameters
+                .iter()
+                .any(|ignored| ignored == name)
+        });
+        in_path
+            .chain(documented)
+            .chain(
+                implied
+                    .into_iter()
+                    .map(|name| reference("parameters", name)),
+            )
+            .collect()
     }
 
     fn responses(&self, route: &Route) -> BTreeMap<&str, Value> {
         let implied = self.implied_errors(route).into_iter();
-        let mut all: BTreeMap<_, _> =
-            implied.map(|(status, name)| (status, reference("responses", name))).collect();
+        let mut all: BTreeMap<_, _> = implied
+            .map(|(status, name)| (status, reference("responses", name)))
+            .collect();
         for (status, error) in &self.errors {
             match error.as_str() {
                 Some(name) => all.insert(status, reference("responses", name)),
@@ -155,13 +185,21 @@ impl OperationDocs {
             ("503", unavailable),
         ];
         if !route.method.is_safe() {
-            errors.extend([("409", "Refused"), ("422", "InvalidField"), ("429", "TooManyAttempts")]);
+            errors.extend([
+                ("409", "Refused"),
+                ("422", "InvalidField"),
+                ("429", "TooManyAttempts"),
+            ]);
         }
         if route.audit == Audit::Event {
             errors.push(("507", "DiskLow"));
         }
-        if route.takes_if_match() { errors.push(("412", "ChangedMeanwhile")); }
-        if route.is_paged { errors.push(("409", "ListChanged")); }
+        if route.takes_if_match() {
+            errors.push(("412", "ChangedMeanwhile"));
+        }
+        if route.is_paged {
+            errors.push(("409", "ListChanged"));
+        }
         if self.request_body.is_some() {
             errors.extend([
                 ("408", "IncompleteBody"),
@@ -196,7 +234,10 @@ fn security(permission: Permission) -> Value {
 }
 
 fn takes_a_session(route: &Route) -> bool {
-    !matches!(route.permission, Permission::Public | Permission::UseHostShell)
+    !matches!(
+        route.permission,
+        Permission::Public | Permission::UseHostShell
+    )
 }
 
 fn json_of(schema: &str) -> Value {

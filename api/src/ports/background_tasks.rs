@@ -38,7 +38,15 @@ impl BackgroundTaskView {
     /// A task that has not run yet.
     pub fn new(name: &'static str, runs_on: RunsOn) -> Self {
         let activity = BackgroundTaskActivity::Waits;
-        Self { name, runs_on, activity, runs: 0, last_run: None, problem: None, progress: None }
+        Self {
+            name,
+            runs_on,
+            activity,
+            runs: 0,
+            last_run: None,
+            problem: None,
+            progress: None,
+        }
     }
 
     /// Records that a run has ended.
@@ -52,8 +60,15 @@ impl BackgroundTaskView {
 
 impl BackgroundTaskView {
     /// The failing tasks among these, in the form that the alerts need.
-    pub fn failing<'a>(background_tasks: impl IntoIterator<Item = &'a Self>) -> Vec<FailingBackgroundTask> {
-        let failing = |task: &Self| Some(FailingBackgroundTask { name: task.name, problem: task.problem.clone()? });
+    pub fn failing<'a>(
+        background_tasks: impl IntoIterator<Item = &'a Self>,
+    ) -> Vec<FailingBackgroundTask> {
+        let failing = |task: &Self| {
+            Some(FailingBackgroundTask {
+                name: task.name,
+                problem: task.problem.clone()?,
+            })
+        };
         background_tasks.into_iter().filter_map(failing).collect()
     }
 }

@@ -96,16 +96,22 @@ pub enum RebuildEnd {
         index: LogIndex,
     },
     /// The rebuild failed, and the old state is kept.
-    Failed {
-        detail: String,
-    },
+    Failed { detail: String },
 }
 
 /// What a host knows of an address from its own row in the log, and from the feeds that name it.
 pub fn local_facts(views: &ReadModels, this: HostId, named: &[FeedListing]) -> LocalFacts {
     let enforced = Vec::from_iter(named.iter().filter(|named| named.mode == RuleMode::Enforce));
     let quorum = usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX);
-    let feeds = if quorum <= enforced.len() { enforced.first().map(|named| named.network) } else { None };
+    let feeds = if quorum <= enforced.len() {
+        enforced.first().map(|named| named.network)
+    } else {
+        None
+    };
     let exclusion = views.hosts.get(this).and_then(|row| row.exclusion.clone());
-    LocalFacts { feeds, exclusion, ..LocalFacts::default() }
+    LocalFacts {
+        feeds,
+        exclusion,
+        ..LocalFacts::default()
+    }
 }

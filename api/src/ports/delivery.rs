@@ -19,7 +19,12 @@ pub trait Delivery: Send + Sync + 'static {
     fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>>;
 
     /// Sends a mail from this host at once.
-    fn try_mail(&self, server: MailServer, to: String, letter: RenderedMail) -> BoxFuture<'_, DeliveryTest>;
+    fn try_mail(
+        &self,
+        server: MailServer,
+        to: String,
+        letter: RenderedMail,
+    ) -> BoxFuture<'_, DeliveryTest>;
 
     /// Posts a test message from this host at once.
     fn try_webhook(&self) -> BoxFuture<'_, DeliveryTest>;

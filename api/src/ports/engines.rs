@@ -7,7 +7,7 @@ use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{PortVisits, Progress, Space, Usage};
 use futures_util::future::BoxFuture;
 use log_format::event::{Mac, Problem, Rate, TestCall};
-use log_format::ids::{HostId, TaskId, ServerId};
+use log_format::ids::{HostId, ServerId, TaskId};
 use tokio::sync::mpsc;
 
 /// The purpose for which root's password of a new server is sealed.
@@ -48,7 +48,8 @@ pub trait Engines: super::Remotes {
 
     /// Makes a server's host place a test call to the server's echo extension, which takes up to
     /// half a minute. An error means that no call was made.
-    fn test_call(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Result<TestCall, Problem>>;
+    fn test_call(&self, host: HostId, server: ServerId)
+    -> BoxFuture<'_, Result<TestCall, Problem>>;
 
     /// Has a host record its engine service's current capabilities, for example after an
     /// installation.

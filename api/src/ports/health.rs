@@ -13,7 +13,8 @@ use projections::decide::RecordedSystem;
 use serde::{Deserialize, Serialize};
 
 use crate::dto::compute::{
-    CallFilter, CallGap, CallRecord, PhoneList, QualitySeries, Service, TracedMessage, ServerEndings,
+    CallFilter, CallGap, CallRecord, PhoneList, QualitySeries, ServerEndings, Service,
+    TracedMessage,
 };
 
 /// The result of one host's latest poll. Hosts of other versions read it as JSON.

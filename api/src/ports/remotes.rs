@@ -1,6 +1,6 @@
 //! Other clusters, repositories, and pools that the cluster does not know.
 
-use engine_protocol::{StoredServer, RepositoryAccess};
+use engine_protocol::{RepositoryAccess, StoredServer};
 use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, PoolRef, Problem, Rate, Sealed};
 use log_format::ids::{ClusterId, HostId, PairingId, RecoveryPointId, ServerId};
@@ -67,7 +67,11 @@ pub trait Remotes: Send + Sync + 'static {
 
     /// Redeems an invitation at its site. If a site is paired again, `id` is the pairing that the
     /// invitation must be for.
-    fn pair(&self, invitation: String, id: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>>;
+    fn pair(
+        &self,
+        invitation: String,
+        id: Option<PairingId>,
+    ) -> BoxFuture<'_, Result<Pairing, Problem>>;
 
     /// Asks the site with this name for the recovery points that it keeps.
     fn inventory(&self, site: String) -> BoxFuture<'_, Result<SiteInventory, Problem>>;
@@ -90,7 +94,10 @@ pub trait Remotes: Send + Sync + 'static {
     fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>>;
 
     /// Checks the address of a dataset's repository, and opens its secrets.
-    fn repository_access(&self, dataset: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>>;
+    fn repository_access(
+        &self,
+        dataset: String,
+    ) -> BoxFuture<'_, Result<RepositoryAccess, Problem>>;
 
     /// The servers that have data in a pool, whether the log knows them or not.
     fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>>;

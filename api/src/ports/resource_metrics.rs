@@ -47,10 +47,19 @@ pub trait ResourceMetrics: Send + Sync + 'static {
     fn latest(&self) -> Arc<LatestMetrics>;
 
     /// The history that a host keeps of a server, the oldest first; `None` if it does not answer.
-    fn history(&self, host: HostId, server: ServerId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
+    fn history(
+        &self,
+        host: HostId,
+        server: ServerId,
+        step: HistoryStep,
+    ) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
 
     /// The history of a host itself, the oldest first; `None` if it does not answer.
-    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
+    fn host_history(
+        &self,
+        host: HostId,
+        step: HistoryStep,
+    ) -> BoxFuture<'_, Option<Vec<ServerFigures>>>;
 
     /// A host's recent load without its processes, so that it need not take a new sample; `None` if
     /// it does not answer.

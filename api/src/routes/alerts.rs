@@ -25,11 +25,18 @@ use crate::error::ApiError;
 use crate::ports::BackgroundTaskView;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/alerts", |call| Box::pin(list(call))).paged().needs(SignedIn).by_customer(),
-    Route::put("/alerts/{alert}/silence", |call| Box::pin(silence(call))).may(Privilege::HostOperate),
-    Route::delete("/alerts/{alert}/silence", |call| Box::pin(set_silence(call, 0)))
+    Route::get("/alerts", |call| Box::pin(list(call)))
+        .paged()
+        .needs(SignedIn)
+        .by_customer(),
+    Route::put("/alerts/{alert}/silence", |call| Box::pin(silence(call)))
         .may(Privilege::HostOperate),
-    Route::post("/alerts/{alert}/dismissal", |call| Box::pin(dismiss(call))).may(Privilege::HostOperate),
+    Route::delete("/alerts/{alert}/silence", |call| {
+        Box::pin(set_silence(call, 0))
+    })
+    .may(Privilege::HostOperate),
+    Route::post("/alerts/{alert}/dismissal", |call| Box::pin(dismiss(call)))
+        .may(Privilege::HostOperate),
 ];
 
 /// The shortest prefix of an id that names an alert.
@@ -52,14 +59,31 @@ struct Query {
 
 /// Refuses a parameter that names no kind of alert.
 pub(super) fn check_kind(parameter: &str, kind: &str) -> Result<(), ApiError> {
-    let advice = || format!("{} is no kind of alert; use one such as server-silent", quoted(kind));
-    AlertKind::from_name(kind).map(drop).ok_or_else(|| ApiError::invalid_parameter(parameter, advice()))
+    let advice = || {
+        format!(
+            "{} is no kind of alert; use one such as server-silent",
+            quoted(kind)
+        )
+    };
+    AlertKind::from_name(kind)
+        .map(drop)
+        .ok_or_else(|| ApiError::invalid_parameter(parameter, advice()))
 }
 
 /// The host of each server that the caller has named and may see; `None` if none was named.
-fn named_servers(views: &ReadModels, rights: &Rights, typed: &str) -> Option<BTreeMap<ServerId, HostId>> {
-    let servers = typed.split(',').filter_map(|name| views.compute.server(find_server(views, rights, name).ok()?));
-    (!typed.is_empty()).then(|| servers.map(|server| (server.id, server.place.host)).collect())
+fn named_servers(
+    views: &ReadModels,
+    rights: &Rights,
+    typed: &str,
+) -> Option<BTreeMap<ServerId, HostId>> {
+    let servers = typed
+        .split(',')
+        .filter_map(|name| views.compute.server(find_server(views, rights, name).ok()?));
+    (!typed.is_empty()).then(|| {
+        servers
+            .map(|server| (server.id, server.place.host))
+            .collect()
+    })
 }
 
 /// Whether an alert is about this host or one of its pools.
@@ -69,7 +93,15 @@ fn is_about(alert: &Alert, host: HostId) -> bool {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { all, ended, kind, host, server, page, per } = call.query()?;
+    let Query {
+        all,
+        ended,
+        kind,
+        host,
+        server,
+        page,
+        per,
+    } = call.query()?;
     let page = page::parse_up_to(MAX_ALERTS_PER_PAGE, page, per)?;
     let rights = call.rights()?;
     if server.split(',').nth(page::MOST_PER_PAGE).is_some() {
@@ -78,9 +110,13 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             format!("name at most {} servers", page::MOST_PER_PAGE),
         ));
     }
-    (!kind.is_empty()).then(|| check_kind("kind", &kind)).transpose()?;
-    let host =
-        (!host.is_empty()).then(|| find_host(&call.app, "host", &host)).transpose().map_err(as_parameter)?;
+    (!kind.is_empty())
+        .then(|| check_kind("kind", &kind))
+        .transpose()?;
+    let host = (!host.is_empty())
+        .then(|| find_host(&call.app, "host", &host))
+        .transpose()
+        .map_err(as_parameter)?;
     let cluster = context.cluster();
     let background_tasks = call.app.ports.reads.background_tasks();
     let now = context.now();
@@ -88,7 +124,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let shown = ComputeView::new(views, now);
         let servers = named_servers(views, rights, &server);
         let ids = Vec::from_iter(servers.iter().flat_map(BTreeMap::keys).copied());
-        let is_narrow = servers.is_some() || host.is_some() || kind == AlertKind::HostInactive.name();
+        let is_narrow =
+            servers.is_some() || host.is_some() || kind == AlertKind::HostInactive.name();
         let open = match context.past() {
             _ if ended => Vec::new(),
             Some(past) => alerts::recorded(past),
@@ -100,7 +137,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 now,
             ),
         };
-        let is_named = |id| servers.as_ref().is_none_or(|servers| servers.contains_key(&id));
+        let is_named = |id| {
+            servers
+                .as_ref()
+                .is_none_or(|servers| servers.contains_key(&id))
+        };
         let is_asked = |&(alert, end): &(&Alert, _)| {
             (kind.is_empty() || alert.kind == kind)
                 && host.is_none_or(|host| is_about(alert, host))
@@ -112,11 +153,25 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
                 && shown.sees_alert(alert, end, rights)
         };
         let mut over = Vec::new();
-        if all || ended { over.extend(views.mail.alerts.ended().rev().map(|(alert, at)| (alert, Some(*at)))); }
-        let found = Vec::from_iter(open.iter().map(|alert| (alert, None)).chain(over).filter(is_asked));
-        let list = call
-            .pages
-            .page(views, now, found, page, |(alert, end)| (alert.id.clone(), end.map(|end| end.nanos())));
+        if all || ended {
+            over.extend(
+                views
+                    .mail
+                    .alerts
+                    .ended()
+                    .rev()
+                    .map(|(alert, at)| (alert, Some(*at))),
+            );
+        }
+        let found = Vec::from_iter(
+            open.iter()
+                .map(|alert| (alert, None))
+                .chain(over)
+                .filter(is_asked),
+        );
+        let list = call.pages.page(views, now, found, page, |(alert, end)| {
+            (alert.id.clone(), end.map(|end| end.nanos()))
+        });
         list.map(|(alert, end)| shown.alert(alert, end, rights, is_named))
     }))
 }
@@ -131,13 +186,22 @@ async fn set_silence(call: Call, seconds: u32) -> Result<Response, ApiError> {
     let (alert, kind) = named_alert(&call)?;
     respond::written(
         StatusCode::OK,
-        call.submit(CommandBody::mail(AlertSilenced { alert, kind, seconds })).await?,
+        call.submit(CommandBody::mail(AlertSilenced {
+            alert,
+            kind,
+            seconds,
+        }))
+        .await?,
     )
 }
 
 async fn dismiss(call: Call) -> Result<Response, ApiError> {
     let (alert, kind) = named_alert(&call)?;
-    respond::written(StatusCode::OK, call.submit(CommandBody::mail(AlertDismissed { alert, kind })).await?)
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::mail(AlertDismissed { alert, kind }))
+            .await?,
+    )
 }
 
 /// The id and the kind of the open or ended alert that the path names.
@@ -151,9 +215,17 @@ fn named_alert(call: &Call) -> Result<(String, String), ApiError> {
     let mut found = {
         let views = reads.views();
         let shown = ComputeView::new(&views, now);
-        let open = alerts::open(&views, &cluster, &BackgroundTaskView::failing(&background_tasks), now);
-        let all = open.iter().chain(views.mail.alerts.ended().map(|(alert, _)| alert));
-        let named = all.filter(|alert| typed.len() >= MIN_ID_PREFIX_LENGTH && alert.id.starts_with(typed));
+        let open = alerts::open(
+            &views,
+            &cluster,
+            &BackgroundTaskView::failing(&background_tasks),
+            now,
+        );
+        let all = open
+            .iter()
+            .chain(views.mail.alerts.ended().map(|(alert, _)| alert));
+        let named =
+            all.filter(|alert| typed.len() >= MIN_ID_PREFIX_LENGTH && alert.id.starts_with(typed));
         let seen = named.filter(|alert| shown.sees_alert(alert, None, rights));
         Vec::from_iter(seen.map(|alert| (alert.id.clone(), alert.kind.clone())))
     };

@@ -21,16 +21,36 @@ use crate::dto::page;
 use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/me/tokens", |call| Box::pin(list(call, Some(Call::own_user)))).paged().needs(SignedIn),
+    Route::get("/me/tokens", |call| {
+        Box::pin(list(call, Some(Call::own_user)))
+    })
+    .paged()
+    .needs(SignedIn),
     Route::post("/me/tokens", |call| Box::pin(create(call, Call::own_user))).needs(SignedIn),
-    Route::delete("/me/tokens", |call| Box::pin(revoke_all(call, Call::own_user))).needs(SignedIn),
-    Route::delete("/me/tokens/{token}", |call| Box::pin(revoke(call, Some(Call::own_user)))).needs(SignedIn),
-    Route::get("/users/{user}/tokens", |call| Box::pin(list(call, Some(Call::path_user))))
+    Route::delete("/me/tokens", |call| {
+        Box::pin(revoke_all(call, Call::own_user))
+    })
+    .needs(SignedIn),
+    Route::delete("/me/tokens/{token}", |call| {
+        Box::pin(revoke(call, Some(Call::own_user)))
+    })
+    .needs(SignedIn),
+    Route::get("/users/{user}/tokens", |call| {
+        Box::pin(list(call, Some(Call::path_user)))
+    })
+    .paged()
+    .may(TokenAdmin),
+    Route::post("/users/{user}/tokens", |call| {
+        Box::pin(create(call, Call::path_user))
+    })
+    .may(TokenAdmin),
+    Route::delete("/users/{user}/tokens", |call| {
+        Box::pin(revoke_all(call, Call::path_user))
+    })
+    .may(TokenAdmin),
+    Route::get("/tokens", |call| Box::pin(list(call, None)))
         .paged()
         .may(TokenAdmin),
-    Route::post("/users/{user}/tokens", |call| Box::pin(create(call, Call::path_user))).may(TokenAdmin),
-    Route::delete("/users/{user}/tokens", |call| Box::pin(revoke_all(call, Call::path_user))).may(TokenAdmin),
-    Route::get("/tokens", |call| Box::pin(list(call, None))).paged().may(TokenAdmin),
     Route::delete("/tokens/{token}", |call| Box::pin(revoke(call, None))).may(TokenAdmin),
 ];
 
@@ -61,7 +81,12 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
     let list = context.view(|views| {
         let owners = views.accounts.users().filter(is_chosen);
         let mut found: Vec<_> = owners
-            .flat_map(|user| views.accounts.tokens_of(user, now).map(move |token| (token, user)))
+            .flat_map(|user| {
+                views
+                    .accounts
+                    .tokens_of(user, now)
+                    .map(move |token| (token, user))
+            })
             .collect();
         found.retain(|(token, user)| {
             user.profile.email.contains(&part) || token.name.to_lowercase().contains(&part)
@@ -70,10 +95,15 @@ async fn list(mut call: Call, owner: Option<Owner>) -> Result<Response, ApiError
             rights.token == Some(token.id) || rights.covers(&user.profile.customers)
         });
         found.sort_by_key(|(token, _)| Reverse(token.created_at));
-        let list = call.pages.page(views, now, found, page, |(token, _)| token.id.to_string());
+        let list = call
+            .pages
+            .page(views, now, found, page, |(token, _)| token.id.to_string());
         list.map(|(token, user)| dto::api_token::token(token, user))
     });
-    context.json(&ApiTokenList { list, limit: MAX_API_TOKENS })
+    context.json(&ApiTokenList {
+        list,
+        limit: MAX_API_TOKENS,
+    })
 }
 
 async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
@@ -86,8 +116,17 @@ async fn create(mut call: Call, owner: Owner) -> Result<Response, ApiError> {
     let hash = api_token::hash(&token);
     let restrictions = dto::api_token::restrictions(&posted, ports.reads.now())?;
     let name = posted.name.trim().to_owned();
-    let created = ApiTokenCreated { user: owner.person(), token: id, name, hash, restrictions };
-    let index = write.submit(ports, CommandBody::account(created)).await.map_err(with_limit)?;
+    let created = ApiTokenCreated {
+        user: owner.person(),
+        token: id,
+        name,
+        hash,
+        restrictions,
+    };
+    let index = write
+        .submit(ports, CommandBody::account(created))
+        .await
+        .map_err(with_limit)?;
     let views = ports.reads.views();
     let stored = views.accounts.token(id).filter(|stored| stored.hash == hash).ok_or_else(|| {
         let advice = format!(
@@ -121,11 +160,23 @@ fn with_limit(error: ApiError) -> ApiError {
 async fn revoke(call: Call, owner: Option<Owner>) -> Result<Response, ApiError> {
     let owner = owner.map(|find| find(&call)).transpose()?;
     let (token, user) = call.find_token(call.path_value("token"), owner.as_ref())?;
-    let revoked = ApiTokensRevoked { user: user.person(), tokens: vec![token.id] };
-    respond::written(StatusCode::OK, call.submit(CommandBody::account(revoked)).await?)
+    let revoked = ApiTokensRevoked {
+        user: user.person(),
+        tokens: vec![token.id],
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(revoked)).await?,
+    )
 }
 
 async fn revoke_all(call: Call, owner: Owner) -> Result<Response, ApiError> {
-    let revoked = ApiTokensRevoked { user: owner(&call)?.person(), tokens: Vec::new() };
-    respond::written(StatusCode::OK, call.submit(CommandBody::account(revoked)).await?)
+    let revoked = ApiTokensRevoked {
+        user: owner(&call)?.person(),
+        tokens: Vec::new(),
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(revoked)).await?,
+    )
 }

@@ -3,7 +3,7 @@
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
 use projections::decide::Endpoints;
-use projections::read::{AttackFilter, AttackLog, AttackContext, KnownNames};
+use projections::read::{AttackContext, AttackFilter, AttackLog, KnownNames};
 use serde::Deserialize;
 
 use super::call::Call;
@@ -43,8 +43,11 @@ impl AttackQuery {
         if call.rights()?.reaches(projections::decide::SYSTEM) {
             return ReadContext::of(call).await;
         }
-        ReadContext::of_present(call, "a customer's attacks are shown as they are now; use since and until")
-            .await
+        ReadContext::of_present(
+            call,
+            "a customer's attacks are shown as they are now; use since and until",
+        )
+        .await
     }
 
     /// Removes the filter's parameters from the query, and waits for the log entry that they name.
@@ -55,7 +58,10 @@ impl AttackQuery {
         let rest = rest.join("&");
         call.request.query = rest;
         let asked: Parameters = serde_urlencoded::from_str(&ours).map_err(|error| {
-            ApiError::new(Code::InvalidParameter, format!("the query cannot be read: {error}"))
+            ApiError::new(
+                Code::InvalidParameter,
+                format!("the query cannot be read: {error}"),
+            )
         })?;
         context.catch_up(asked.as_of.map(LogIndex::new)).await?;
         let cluster = context.cluster();
@@ -73,9 +79,19 @@ impl AttackQuery {
             };
             (views.attacks.clone(), seen, views.applied())
         });
-        let filter = systems.into_iter().fold(filter(&asked, &cluster, &endpoints, now)?, AttackFilter::on);
+        let filter = systems
+            .into_iter()
+            .fold(filter(&asked, &cluster, &endpoints, now)?, AttackFilter::on);
         let as_of = asked.as_of.map_or(applied, LogIndex::new);
-        Ok(Self { attacks, filter: filter.as_of(as_of), cluster, endpoints, then, as_of, now })
+        Ok(Self {
+            attacks,
+            filter: filter.as_of(as_of),
+            cluster,
+            endpoints,
+            then,
+            as_of,
+            now,
+        })
     }
 
     /// Searches on a separate thread, since millions of attacks take milliseconds and must not
@@ -92,7 +108,12 @@ impl AttackQuery {
 
     /// A page of the answer.
     pub(super) fn list<T>(&self, items: impl Iterator<Item = T>, total: usize) -> List<T> {
-        List { items: items.collect(), total, as_of: self.as_of.get(), now: self.now.to_string() }
+        List {
+            items: items.collect(),
+            total,
+            as_of: self.as_of.get(),
+            now: self.now.to_string(),
+        }
     }
 }
 
@@ -102,22 +123,40 @@ fn filter(
     endpoints: &Endpoints,
     now: Timestamp,
 ) -> Result<AttackFilter, ApiError> {
-    let Parameters { q, attack, since, until, as_of: _ } = asked;
+    let Parameters {
+        q,
+        attack,
+        since,
+        until,
+        as_of: _,
+    } = asked;
     let since = time("since", since.as_deref())?;
     let until = time("until", until.as_deref())?;
     let mut filter = AttackFilter::kept_at(now).within(since, until);
     if let Some(kind) = page::parse_attack_kind(attack.as_deref())? {
         filter = filter.of_kind(kind);
     }
-    let hosts = cluster.hosts.iter().map(|host| (host.id, host.name.clone())).collect();
-    let names = KnownNames { hosts, endpoints: endpoints.clone() };
+    let hosts = cluster
+        .hosts
+        .iter()
+        .map(|host| (host.id, host.name.clone()))
+        .collect();
+    let names = KnownNames {
+        hosts,
+        endpoints: endpoints.clone(),
+    };
     let matching = filter.matching(q.as_deref().unwrap_or_default(), &names);
     matching.map_err(|error| ApiError::invalid_parameter("q", error.to_string()))
 }
 
 fn time(name: &'static str, text: Option<&str>) -> Result<Option<Timestamp>, ApiError> {
-    let Some(text) = text.filter(|text| !text.is_empty()) else { return Ok(None) };
+    let Some(text) = text.filter(|text| !text.is_empty()) else {
+        return Ok(None);
+    };
     past::instant(text).map(Some).ok_or_else(|| {
-        ApiError::invalid_parameter(name, format!("'{text}' is not a time such as 2026-01-02T03:04:05Z"))
+        ApiError::invalid_parameter(
+            name,
+            format!("'{text}' is not a time such as 2026-01-02T03:04:05Z"),
+        )
     })
 }

@@ -18,7 +18,9 @@ use crate::error::ApiError;
 const ROWS_AT_ONCE: usize = 512;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/attacks", |call| Box::pin(list(call))).may_in_own(Privilege::SipRead).by_customer(),
+    Route::get("/attacks", |call| Box::pin(list(call)))
+        .may_in_own(Privilege::SipRead)
+        .by_customer(),
     Route::get("/attacks/sources", |call| Box::pin(sources(call)))
         .may_in_own(Privilege::SipRead)
         .by_customer(),
@@ -45,7 +47,8 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (rows, total) = search.await?;
     context.json(
         &attacks.list(
-            rows.iter().map(|row| attack(row, &attacks.cluster, &attacks.endpoints, &attacks.then)),
+            rows.iter()
+                .map(|row| attack(row, &attacks.cluster, &attacks.endpoints, &attacks.then)),
             total,
         ),
     )
@@ -63,7 +66,9 @@ async fn sources(mut call: Call) -> Result<Response, ApiError> {
     let attacks = AttackQuery::take(&context, &mut call).await?;
     let SourcesQuery { page, per } = call.query()?;
     let page = page::parse(page, per)?;
-    let Found { items, total } = attacks.ask(move |log, filter| log.by_source(filter, page)).await?;
+    let Found { items, total } = attacks
+        .ask(move |log, filter| log.by_source(filter, page))
+        .await?;
     context.json(&attacks.list(items.iter().map(attack_source), total))
 }
 
@@ -83,8 +88,14 @@ enum Format {
 /// Exports the attacks as of the start of the request, however long the client takes to read them.
 async fn export(mut call: Call) -> Result<Response, ApiError> {
     let context = AttackQuery::context(&mut call).await?;
-    let AttackQuery { attacks, filter, cluster, endpoints, then, .. } =
-        AttackQuery::take(&context, &mut call).await?;
+    let AttackQuery {
+        attacks,
+        filter,
+        cluster,
+        endpoints,
+        then,
+        ..
+    } = AttackQuery::take(&context, &mut call).await?;
     let ExportQuery { format, sort } = call.query()?;
     let (format, media_type) = match format.as_deref() {
         None | Some("csv") => (Format::Csv, "text/csv; charset=utf-8"),
@@ -102,7 +113,11 @@ fn chunks(format: Format, attacks: impl Iterator<Item = Attack>) -> impl Iterato
     std::iter::from_fn(move || {
         let mut text = String::new();
         if !is_begun {
-            text.push_str(if format == Format::Csv { CSV_HEADING } else { "[" });
+            text.push_str(if format == Format::Csv {
+                CSV_HEADING
+            } else {
+                "["
+            });
             is_begun = true;
         } else if attacks.peek().is_none() {
             return None;
@@ -127,6 +142,9 @@ fn order(text: Option<&str>) -> Result<AttackOrder, ApiError> {
     match text {
         None | Some("" | "-at") => Ok(AttackOrder::Newest),
         Some("at") => Ok(AttackOrder::Oldest),
-        Some(_) => Err(ApiError::invalid_parameter("sort", "choose at, or -at for the newest first")),
+        Some(_) => Err(ApiError::invalid_parameter(
+            "sort",
+            "choose at, or -at for the newest first",
+        )),
     }
 }

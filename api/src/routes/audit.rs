@@ -28,7 +28,10 @@ pub(super) const ROUTES: &[Route] = &[
     Route::get("/audit/retention", |call| Box::pin(retention(call))).may(Privilege::AuditRead),
     Route::put("/audit/retention", |call| Box::pin(set_retention(call))).may(Privilege::AuditEdit),
     Route::get("/audit/old-events", |call| Box::pin(old_events(call))).may(Privilege::AuditRead),
-    Route::delete("/audit/old-events", |call| Box::pin(expire_old_events(call))).may(Privilege::AuditEdit),
+    Route::delete("/audit/old-events", |call| {
+        Box::pin(expire_old_events(call))
+    })
+    .may(Privilege::AuditEdit),
 ];
 
 #[derive(Deserialize)]
@@ -40,11 +43,23 @@ struct ListQuery {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let (context, query) = search::take(&mut call).await?;
     let ListQuery { per } = call.query()?;
-    let query = Query { order: SortOrder::Descending, most: page::parse(None, per)?.take, ..query };
+    let query = Query {
+        order: SortOrder::Descending,
+        most: page::parse(None, per)?.take,
+        ..query
+    };
     let found = call.app.ports.audit.records(query).await;
-    let Found { records, next, sealed_upto, as_of } = found.map_err(past::problem)?;
+    let Found {
+        records,
+        next,
+        sealed_upto,
+        as_of,
+    } = found.map_err(past::problem)?;
     context.json(&AuditRecordList {
-        items: records.iter().map(|record| crate::audit::shown(record, sealed_upto)).collect(),
+        items: records
+            .iter()
+            .map(|record| crate::audit::shown(record, sealed_upto))
+            .collect(),
         next: next.map(LogIndex::get),
         sealed_upto: sealed_upto.get(),
         as_of: as_of.get(),
@@ -53,22 +68,35 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn retention(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
-    context.json(&AuditRetention { days: context.view(|views| views.accounts.audit_days()) })
+    let context =
+        ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
+    context.json(&AuditRetention {
+        days: context.view(|views| views.accounts.audit_days()),
+    })
 }
 
 async fn old_events(mut call: Call) -> Result<Response, ApiError> {
-    let context = ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
-    context.json(&OldEvents { expire: context.view(|views| views.accounts.do_old_events_expire()) })
+    let context =
+        ReadContext::of_present(&mut call, "GET /audit lists the changes of this time").await?;
+    context.json(&OldEvents {
+        expire: context.view(|views| views.accounts.do_old_events_expire()),
+    })
 }
 
 async fn expire_old_events(call: Call) -> Result<Response, ApiError> {
-    let index = call.submit(CommandBody::account(OldEventsExpire { by: Actor::System })).await?;
+    let index = call
+        .submit(CommandBody::account(OldEventsExpire { by: Actor::System }))
+        .await?;
     respond::written(StatusCode::OK, index)
 }
 
 async fn set_retention(mut call: Call) -> Result<Response, ApiError> {
     let PutAuditRetention { days } = call.json().await?;
-    let index = call.submit(CommandBody::account(AuditRetentionSet { days, before: None })).await?;
+    let index = call
+        .submit(CommandBody::account(AuditRetentionSet {
+            days,
+            before: None,
+        }))
+        .await?;
     respond::written(StatusCode::OK, index)
 }

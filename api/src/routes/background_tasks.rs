@@ -1,7 +1,7 @@
 //! The background tasks of this host.
 
 use api_types::Time;
-use api_types::cluster::{RunsOn, BackgroundTaskStatus, BackgroundTaskActivity};
+use api_types::cluster::{BackgroundTaskActivity, BackgroundTaskStatus, RunsOn};
 use log_format::event::Privilege;
 use warp::reply::Response;
 
@@ -16,14 +16,29 @@ pub(super) const ROUTES: &[Route] =
     &[Route::get("/tasks", |call| Box::pin(list(call))).may(Privilege::HostRead)];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let instead = "this endpoint shows the present; the host's log has the problems of earlier runs";
+    let instead =
+        "this endpoint shows the present; the host's log has the problems of earlier runs";
     let context = ReadContext::of_present(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
-    let items: Vec<BackgroundTaskStatus> = reads.background_tasks().into_iter().map(background_task).collect();
+    let items: Vec<BackgroundTaskStatus> = reads
+        .background_tasks()
+        .into_iter()
+        .map(background_task)
+        .collect();
     context.json(&List::whole(items, reads.cluster().applied, context.now()))
 }
 
-fn background_task(BackgroundTaskView { name, runs_on, activity, runs, last_run, problem, progress }: BackgroundTaskView) -> BackgroundTaskStatus {
+fn background_task(
+    BackgroundTaskView {
+        name,
+        runs_on,
+        activity,
+        runs,
+        last_run,
+        problem,
+        progress,
+    }: BackgroundTaskView,
+) -> BackgroundTaskStatus {
     BackgroundTaskStatus {
         name: name.to_owned(),
         runs_on: match runs_on {

@@ -10,8 +10,8 @@ use ipnet::IpNet;
 use log_format::event::{AttackKind, Country, Privilege, Sanction};
 use log_format::ids::LogIndex;
 use projections::read::{
-    BlockKey, BlockSearch, DenylistQuery, DenylistSort, Found, Page, ReadModels, SortOrder, TextFilter,
-    page_of,
+    BlockKey, BlockSearch, DenylistQuery, DenylistSort, Found, Page, ReadModels, SortOrder,
+    TextFilter, page_of,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -19,13 +19,15 @@ use warp::reply::Response;
 use super::call::Call;
 use super::read_context::ReadContext;
 use super::route::Route;
-use crate::dto::block::{BlockData, BlockContext, block, locate};
+use crate::dto::block::{BlockContext, BlockData, block, locate};
 use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/blocks", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::get("/blocks/countries", |call| Box::pin(countries(call))).paged().may(Privilege::SipRead),
+    Route::get("/blocks/countries", |call| Box::pin(countries(call)))
+        .paged()
+        .may(Privilege::SipRead),
 ];
 
 const SORTS: [(&str, DenylistSort); 4] = [
@@ -88,9 +90,24 @@ impl BlockFilter {
     }
 
     fn query(&self, as_of: LogIndex, page: Page) -> DenylistQuery<'_> {
-        let Self { text, attack, country: _, sanction, sort, order } = self;
+        let Self {
+            text,
+            attack,
+            country: _,
+            sanction,
+            sort,
+            order,
+        } = self;
         let text = text.as_ref();
-        DenylistQuery { text, attack: *attack, sanction: *sanction, as_of, sort: *sort, order: *order, page }
+        DenylistQuery {
+            text,
+            attack: *attack,
+            sanction: *sanction,
+            as_of,
+            sort: *sort,
+            order: *order,
+            page,
+        }
     }
 
     /// Searches all rows in chunks. The lock on the read models is released between chunks, so that
@@ -101,24 +118,37 @@ impl BlockFilter {
         let mut search = BlockSearch::default();
         while context.view(|views| views.denylist.search(&query, &mut search, now)) {}
         if self.country.is_some() {
-            search.hits.retain(|key| context.country_of(key.address) == self.country);
+            search
+                .hits
+                .retain(|key| context.country_of(key.address) == self.country);
         }
         search
     }
 }
 
 fn parse_country(code: Option<&str>) -> Result<Option<Country>, ApiError> {
-    let Some(code) = code.filter(|code| !code.is_empty()) else { return Ok(None) };
+    let Some(code) = code.filter(|code| !code.is_empty()) else {
+        return Ok(None);
+    };
     let unknown = || ApiError::invalid_parameter("country", projections::not_a_country(code));
     Country::read(code).map(Some).ok_or_else(unknown)
 }
 
 fn parse_sanction(name: Option<&str>) -> Result<Option<Sanction>, ApiError> {
-    let Some(name) = name.filter(|name| !name.is_empty()) else { return Ok(None) };
-    SANCTIONS.into_iter().find(|sanction| sanction.name() == name).map(Some).ok_or_else(|| {
-        let names = SANCTIONS.map(Sanction::name).join(", ");
-        ApiError::invalid_parameter("sanction", format!("'{name}' is not a sanction; use one of {names}"))
-    })
+    let Some(name) = name.filter(|name| !name.is_empty()) else {
+        return Ok(None);
+    };
+    SANCTIONS
+        .into_iter()
+        .find(|sanction| sanction.name() == name)
+        .map(Some)
+        .ok_or_else(|| {
+            let names = SANCTIONS.map(Sanction::name).join(", ");
+            ApiError::invalid_parameter(
+                "sanction",
+                format!("'{name}' is not a sanction; use one of {names}"),
+            )
+        })
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
@@ -129,30 +159,54 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.catch_up(asked.as_of.map(LogIndex::new)).await?;
     let cluster = context.cluster();
     let now = context.now();
-    let as_of = asked.as_of.map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
+    let as_of = asked
+        .as_of
+        .map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
     let show = |views: &ReadModels, found: &Found<BlockKey>| {
-        let around = BlockContext { threshold: views.settings.current().block_threshold, view: &cluster };
+        let around = BlockContext {
+            threshold: views.settings.current().block_threshold,
+            view: &cluster,
+        };
         let rows = views.denylist.rows_of_keys(found).items;
-        rows.iter().map(|row| block(BlockData::of_row(row), around)).collect::<Vec<Block>>()
+        rows.iter()
+            .map(|row| block(BlockData::of_row(row), around))
+            .collect::<Vec<Block>>()
     };
     let newest = context.view(|views| {
         let query = wanted.query(as_of, page);
-        let found = wanted.country.is_none().then(|| views.denylist.find_newest(&query, now))??;
+        let found = wanted
+            .country
+            .is_none()
+            .then(|| views.denylist.find_newest(&query, now))??;
         Some((show(views, &found), found.total))
     });
     let (mut items, total) = match newest {
         Some(newest) => newest,
         None => {
             let question = format!("{as_of} {wanted:?}");
-            let search = move |context: &ReadContext| wanted.search(context, as_of).hits.sorted(wanted.order);
-            let found = context.search(|app| &app.searches.blocks, question, search).await?;
+            let search = move |context: &ReadContext| {
+                wanted.search(context, as_of).hits.sorted(wanted.order)
+            };
+            let found = context
+                .search(|app| &app.searches.blocks, question, search)
+                .await?;
             let found = page_of(&found, page);
             (context.view(|views| show(views, &found)), found.total)
         }
     };
-    for block in items.iter_mut() { locate(block, |address| context.country_of(address)); }
-    let list = List { items, total, as_of: as_of.get(), now: now.to_string() };
-    context.json(&BlockList { list, behind: context.behind() })
+    for block in items.iter_mut() {
+        locate(block, |address| context.country_of(address));
+    }
+    let list = List {
+        items,
+        total,
+        as_of: as_of.get(),
+        now: now.to_string(),
+    };
+    context.json(&BlockList {
+        list,
+        behind: context.behind(),
+    })
 }
 
 #[derive(Deserialize)]
@@ -169,10 +223,15 @@ async fn countries(mut call: Call) -> Result<Response, ApiError> {
     let as_of = context.view(ReadModels::applied);
     let count = move |context: &ReadContext| count(context, as_of);
     let question = as_of.to_string();
-    let counts = context.search_for(COUNTED_FOR, |app| &app.searches.countries, question, count).await?;
+    let counts = context
+        .search_for(COUNTED_FOR, |app| &app.searches.countries, question, count)
+        .await?;
     let now = context.now();
     let rows = counts.to_vec();
-    context.json(&context.view(|views| call.pages.page(views, now, rows, page, |country| country.country.clone())))
+    context.json(&context.view(|views| {
+        call.pages
+            .page(views, now, rows, page, |country| country.country.clone())
+    }))
 }
 
 /// Counts each blocked address and network once.
@@ -183,13 +242,17 @@ fn count(context: &ReadContext, as_of: LogIndex) -> Vec<BlockedCountry> {
     networks.dedup();
     let mut counts: BTreeMap<Option<Country>, usize> = BTreeMap::new();
     for network in networks {
-        *counts.entry(context.country_of(network.addr())).or_default() += 1;
+        *counts
+            .entry(context.country_of(network.addr()))
+            .or_default() += 1;
     }
     let mut counts: Vec<(Option<Country>, usize)> = counts.into_iter().collect();
     counts.sort_by_key(|(_, addresses)| Reverse(*addresses));
-    let shown = counts.into_iter().map(|(country, addresses)| BlockedCountry {
-        country: country.map(|country| country.to_string()),
-        addresses,
-    });
+    let shown = counts
+        .into_iter()
+        .map(|(country, addresses)| BlockedCountry {
+            country: country.map(|country| country.to_string()),
+            addresses,
+        });
     shown.collect()
 }

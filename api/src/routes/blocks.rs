@@ -22,11 +22,15 @@ use super::{consistency, harm, lock_out, past, respond};
 use crate::app::App;
 use crate::dto::list_entry::parse_network;
 use crate::error::ApiError;
-use crate::ports::{IndexOrTime, EntryQuery, Reads, Tail};
+use crate::ports::{EntryQuery, IndexOrTime, Reads, Tail};
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::post("/blocks", |call| Box::pin(block(call))).may(Privilege::SipBlock).names_harm(),
-    Route::post("/blocks/batch", |call| Box::pin(block_all(call))).may(Privilege::SipBlock).names_harm(),
+    Route::post("/blocks", |call| Box::pin(block(call)))
+        .may(Privilege::SipBlock)
+        .names_harm(),
+    Route::post("/blocks/batch", |call| Box::pin(block_all(call)))
+        .may(Privilege::SipBlock)
+        .names_harm(),
     Route::post("/blocks/remove", |call| Box::pin(unblock_all(call))).may(Privilege::SipBlock),
     Route::delete("/blocks/{address}", |call| Box::pin(unblock(call))).may(Privilege::SipBlock),
 ];
@@ -36,39 +40,79 @@ async fn block(mut call: Call) -> Result<Response, ApiError> {
     posted.confirm |= call.is_confirmed;
     let caller_address = own_address(&call.app, call.request.address());
     let harm = harm_of(&call.app, std::slice::from_ref(&posted));
-    let item = block_item("", posted, caller_address, |source| server_at(&call.app, source));
-    let BlockItem { source, seconds, note } = harm::check_with_lock_out(harm, call.is_confirmed, item)?;
+    let item = block_item("", posted, caller_address, |source| {
+        server_at(&call.app, source)
+    });
+    let BlockItem {
+        source,
+        seconds,
+        note,
+    } = harm::check_with_lock_out(harm, call.is_confirmed, item)?;
     let write = call.write()?;
-    let command = CommandBody::BlockAddress { source, seconds, note };
+    let command = CommandBody::BlockAddress {
+        source,
+        seconds,
+        note,
+    };
     let index = write.submit(&call.app.ports, command).await?;
     let block_id = block_id(write.id, 0).to_string();
-    respond::json(StatusCode::CREATED, &Blocked { block_id, log_index: index.get() })
+    respond::json(
+        StatusCode::CREATED,
+        &Blocked {
+            block_id,
+            log_index: index.get(),
+        },
+    )
 }
 
 async fn block_all(mut call: Call) -> Result<Response, ApiError> {
     let PostBatch { mut items } = call.json().await?;
-    for posted in &mut items { posted.confirm |= call.is_confirmed; }
+    for posted in &mut items {
+        posted.confirm |= call.is_confirmed;
+    }
     let harm = harm_of(&call.app, &items);
     let caller_address = own_address(&call.app, call.request.address());
     let indexes = 0..u16::try_from(items.len()).unwrap_or(u16::MAX);
     let posted = indexes.clone().zip(items);
     let items = posted.map(|(index, posted)| {
-        block_item(&format!("items[{index}]."), posted, caller_address, |source| server_at(&call.app, source))
+        block_item(
+            &format!("items[{index}]."),
+            posted,
+            caller_address,
+            |source| server_at(&call.app, source),
+        )
     });
     let items = items.collect::<Result<Vec<BlockItem>, ApiError>>();
     let items = harm::check_with_lock_out(harm, call.is_confirmed, items)?;
     let write = call.write()?;
     let command = CommandBody::BlockAddresses { items };
     let index = write.submit(&call.app.ports, command).await?;
-    let block_ids = indexes.map(|position| block_id(write.id, position).to_string()).collect();
-    respond::json(StatusCode::CREATED, &BatchBlocked { block_ids, log_index: index.get() })
+    let block_ids = indexes
+        .map(|position| block_id(write.id, position).to_string())
+        .collect();
+    respond::json(
+        StatusCode::CREATED,
+        &BatchBlocked {
+            block_ids,
+            log_index: index.get(),
+        },
+    )
 }
 
 /// Describes how the unconfirmed blocks would affect working phones.
 fn harm_of(app: &App, posted: &[PostBlock]) -> Option<String> {
-    let entry_of = |posted: &PostBlock| parse_address("address", &posted.address).ok().map(IpNet::from);
+    let entry_of = |posted: &PostBlock| {
+        parse_address("address", &posted.address)
+            .ok()
+            .map(IpNet::from)
+    };
     let entries = Vec::from_iter(posted.iter().filter_map(entry_of));
-    let confirmed = Vec::from_iter(posted.iter().filter(|posted| posted.confirm).filter_map(entry_of));
+    let confirmed = Vec::from_iter(
+        posted
+            .iter()
+            .filter(|posted| posted.confirm)
+            .filter_map(entry_of),
+    );
     let now = app.ports.reads.now();
     harm::of_dropping(&app.ports.reads.views(), &entries, &confirmed, now)
 }
@@ -83,7 +127,12 @@ fn own_address(app: &App, remote: IpAddr) -> Option<IpAddr> {
 /// The server that a block of this address would cut off.
 fn server_at(app: &App, source: IpAddr) -> Option<OwnServer> {
     let now = app.ports.reads.now();
-    lock_out::dropped_server(&app.ports.reads.views(), AddressList::Deny, &[source.into()], now)
+    lock_out::dropped_server(
+        &app.ports.reads.views(),
+        AddressList::Deny,
+        &[source.into()],
+        now,
+    )
 }
 
 /// Parses one block. `field_prefix` precedes the field names in errors. The caller's address and a
@@ -94,18 +143,32 @@ fn block_item(
     caller_address: Option<IpAddr>,
     server_at: impl Fn(IpAddr) -> Option<OwnServer>,
 ) -> Result<BlockItem, ApiError> {
-    let PostBlock { address, seconds, note, confirm } = posted;
+    let PostBlock {
+        address,
+        seconds,
+        note,
+        confirm,
+    } = posted;
     let source = parse_address(&format!("{field_prefix}address"), &address)?;
     if note.contains(['\u{202d}', '\u{202e}']) {
         let reason = "it has a character that reverses text; type it again without that";
-        return Err(ApiError::invalid_field(&format!("{field_prefix}note"), reason));
+        return Err(ApiError::invalid_field(
+            &format!("{field_prefix}note"),
+            reason,
+        ));
     }
     let note = log_format::event::Text::note(&note);
     if !confirm {
-        let caller_address = caller_address.filter(|address| *address == source).map(|address| (address, format!("you are connected from {address}")));
+        let caller_address = caller_address
+            .filter(|address| *address == source)
+            .map(|address| (address, format!("you are connected from {address}")));
         lock_out::check(caller_address, server_at(source), "block it anyway")?;
     }
-    Ok(BlockItem { source, seconds, note })
+    Ok(BlockItem {
+        source,
+        seconds,
+        note,
+    })
 }
 
 #[derive(Deserialize)]
@@ -117,43 +180,78 @@ struct UnblockQuery {
 async fn unblock(call: Call) -> Result<Response, ApiError> {
     let UnblockQuery { allow_seconds } = call.query()?;
     let source = parse_address("address", call.path_value("address"))?;
-    let command = CommandBody::UnblockAddress { source, allow_seconds };
+    let command = CommandBody::UnblockAddress {
+        source,
+        allow_seconds,
+    };
     respond::written(StatusCode::OK, call.submit(command).await?)
 }
 
 async fn unblock_all(mut call: Call) -> Result<Response, ApiError> {
     let PostUnblocked { addresses } = call.json().await?;
-    let read = |(index, text): (usize, &String)| parse_network(&format!("addresses[{index}]"), text);
-    let networks = addresses.iter().enumerate().map(read).collect::<Result<Vec<IpNet>, ApiError>>()?;
+    let read =
+        |(index, text): (usize, &String)| parse_network(&format!("addresses[{index}]"), text);
+    let networks = addresses
+        .iter()
+        .enumerate()
+        .map(read)
+        .collect::<Result<Vec<IpNet>, ApiError>>()?;
     let write = call.write()?;
-    let command = CommandBody::UnblockAddresses { networks: networks.clone() };
+    let command = CommandBody::UnblockAddresses {
+        networks: networks.clone(),
+    };
     let (index, released) = match write.submit(&call.app.ports, command).await {
         Ok(index) => {
             // The answer to a write can come a moment before its entry can be read.
             consistency::catch_up(&call.app, index).await?;
-            (Some(index), released_by(&*call.app.ports.reads, index).await?)
+            (
+                Some(index),
+                released_by(&*call.app.ports.reads, index).await?,
+            )
         }
         Err(error) if error.code() == "not_listed" => (None, BTreeSet::new()),
         Err(error) => return Err(error),
     };
-    let missing = addresses.into_iter().zip(networks).filter(|(_, network)| !released.contains(network));
+    let missing = addresses
+        .into_iter()
+        .zip(networks)
+        .filter(|(_, network)| !released.contains(network));
     let missing = missing.map(|(text, _)| text).collect();
-    respond::json(StatusCode::OK, &Unblocked { log_index: index.map(LogIndex::get), missing })
+    respond::json(
+        StatusCode::OK,
+        &Unblocked {
+            log_index: index.map(LogIndex::get),
+            missing,
+        },
+    )
 }
 
 /// The addresses and networks that an entry releases.
 async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNet>, ApiError> {
     let before = LogIndex::new(index.get().saturating_sub(1));
     let entry = match reads.events_after(before, 1) {
-        Tail::Entries { entries, upto: _ } => entries.into_iter().next().map(|(_, envelope)| envelope),
+        Tail::Entries { entries, upto: _ } => {
+            entries.into_iter().next().map(|(_, envelope)| envelope)
+        }
         // The request was repeated long after the entry.
         Tail::TooOld => {
             let since = Some(IndexOrTime::Index(index));
             let order = SortOrder::Ascending;
             let filter = EntryFilter::default();
-            let query = EntryQuery { since, until: since, at: None, order, most: 1, filter };
+            let query = EntryQuery {
+                since,
+                until: since,
+                at: None,
+                order,
+                most: 1,
+                filter,
+            };
             let found = reads.entries(query).await.map_err(past::problem)?;
-            found.entries.into_iter().next().map(|(_, envelope)| Arc::new(envelope))
+            found
+                .entries
+                .into_iter()
+                .next()
+                .map(|(_, envelope)| Arc::new(envelope))
         }
     };
     let events = entry.iter().flat_map(|envelope| &envelope.events);
@@ -177,7 +275,8 @@ async fn released_by(reads: &dyn Reads, index: LogIndex) -> Result<BTreeSet<IpNe
 pub(super) fn parse_address(field: &str, text: &str) -> Result<IpAddr, ApiError> {
     let parsed = text.trim().parse::<IpAddr>();
     parsed.map(|address| address.to_canonical()).map_err(|_| {
-        let advice = format!("'{text}' is not an IP address; use one such as 192.0.2.1 or 2001:db8::1");
+        let advice =
+            format!("'{text}' is not an IP address; use one such as 192.0.2.1 or 2001:db8::1");
         ApiError::invalid_field(field, advice)
     })
 }
@@ -192,9 +291,22 @@ mod tests {
         let item = |address: &str, confirm| {
             let address = address.to_owned();
             let note = String::new();
-            block_item("", PostBlock { address, seconds: None, note, confirm }, Some(caller_address), |_| None)
+            block_item(
+                "",
+                PostBlock {
+                    address,
+                    seconds: None,
+                    note,
+                    confirm,
+                },
+                Some(caller_address),
+                |_| None,
+            )
         };
-        assert_eq!(item("::ffff:192.0.2.7", false).unwrap_err().code(), "would_lock_out");
+        assert_eq!(
+            item("::ffff:192.0.2.7", false).unwrap_err().code(),
+            "would_lock_out"
+        );
         assert_eq!(item("192.0.2.7", true).unwrap().source, caller_address);
         assert!(item("192.0.2.8", false).is_ok());
     }

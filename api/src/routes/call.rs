@@ -73,7 +73,13 @@ impl Call {
         let request = self.request.again(body, &self.app.limits);
         let app = Arc::clone(&self.app);
         let audit_request = Arc::clone(&self.audit_request);
-        let call = Self::new(app, request, self.caller.clone(), self.path_values.clone(), audit_request);
+        let call = Self::new(
+            app,
+            request,
+            self.caller.clone(),
+            self.path_values.clone(),
+            audit_request,
+        );
         Self {
             read_at: Some(self.app.ports.reads.views().applied()),
             is_confirmed: self.is_confirmed,
@@ -83,7 +89,9 @@ impl Call {
 
     /// The authenticated caller; an error on a route that needs no credentials.
     pub(super) fn caller(&self) -> Result<&Principal, ApiError> {
-        self.caller.as_ref().ok_or_else(|| ApiError::new(Code::Unauthenticated, "sign in at /api/v1/session"))
+        self.caller
+            .as_ref()
+            .ok_or_else(|| ApiError::new(Code::Unauthenticated, "sign in at /api/v1/session"))
     }
 
     pub(super) fn rights(&self) -> Result<&Rights, ApiError> {
@@ -99,7 +107,12 @@ impl Call {
     /// the leader does not check.
     pub(super) async fn confirm_caller(&mut self) -> Result<(), ApiError> {
         if self.rights()?.user.is_some() {
-            self.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
+            self.app
+                .ports
+                .reads
+                .confirm()
+                .await
+                .ok_or_else(no_leader_error)?;
             self.caller = Some(self.verified_credential()?.admit(&self.app)?);
         }
         Ok(())
@@ -115,8 +128,11 @@ impl Call {
             None => StreamOwner::OneTimeSession(credential.id),
         };
         self.app.streams.open(owner).ok_or_else(|| {
-            ApiError::new(Code::TooManyStreams, "close another tab, or wait until a stream ends")
-                .retry_after(self.app.limits.heartbeat)
+            ApiError::new(
+                Code::TooManyStreams,
+                "close another tab, or wait until a stream ends",
+            )
+            .retry_after(self.app.limits.heartbeat)
         })
     }
 
@@ -124,8 +140,18 @@ impl Call {
     /// addresses is trusted with the size of the log, and is exempt.
     pub(super) fn charge_audit_record(&self) -> Result<(), ApiError> {
         let rights = self.rights()?;
-        let rate_limited = if rights.has(Privilege::SipBlock) { None } else { rights.user };
-        if rate_limited.is_none_or(|user| self.app.take(LimitedAction::Record, user, &rights.rate_limited_customers())) {
+        let rate_limited = if rights.has(Privilege::SipBlock) {
+            None
+        } else {
+            rights.user
+        };
+        if rate_limited.is_none_or(|user| {
+            self.app.take(
+                LimitedAction::Record,
+                user,
+                &rights.rate_limited_customers(),
+            )
+        }) {
             return Ok(());
         }
         let advice = "too many changes and exports of this user or customer; send one a second";
@@ -140,13 +166,22 @@ impl Call {
     /// The caller with the credential, for the leader's check and the log.
     pub(super) fn audit_caller(&self) -> Result<Caller, ApiError> {
         let request = Some(Box::new(HttpRequest::clone(&self.audit_request)));
-        Ok(Caller { request, read_at: self.read_at, ..self.caller()?.caller() })
+        Ok(Caller {
+            request,
+            read_at: self.read_at,
+            ..self.caller()?.caller()
+        })
     }
 
     /// Reads `If-Match`, and waits until this host has applied what the caller has read, so that
     /// the change is based on the current state.
     pub(super) async fn take_if_match(&mut self) -> Result<(), ApiError> {
-        let Some(tag) = self.request.header("if-match").map(str::trim).filter(|tag| *tag != "*") else {
+        let Some(tag) = self
+            .request
+            .header("if-match")
+            .map(str::trim)
+            .filter(|tag| *tag != "*")
+        else {
             return Ok(());
         };
         let index = tag
@@ -154,7 +189,8 @@ impl Call {
             .strip_prefix('"')
             .and_then(|rest| rest.strip_suffix('"')?.parse().ok());
         let advice = "send one ETag as it was read, in quotes, such as \"4711\"";
-        let index = LogIndex::new(index.ok_or_else(|| ApiError::invalid_parameter("if-match", advice))?);
+        let index =
+            LogIndex::new(index.ok_or_else(|| ApiError::invalid_parameter("if-match", advice))?);
         let app = Arc::clone(&self.app);
         let applied = || *app.ports.reads.subscribe().borrow();
         if applied() < index && app.ports.reads.confirm().await.is_some() && applied() < index {
@@ -170,18 +206,32 @@ impl Call {
 
     fn open_pages(&mut self) -> Result<(), ApiError> {
         let advice = "send the as_of of the first page";
-        let as_of = self.take_parameter("as_of").map(|typed| typed.parse().map(LogIndex::new)).transpose();
+        let as_of = self
+            .take_parameter("as_of")
+            .map(|typed| typed.parse().map(LogIndex::new))
+            .transpose();
         let as_of = as_of.map_err(|_| ApiError::invalid_parameter("as_of", advice))?;
         let is_of_page = |pair: &&str| {
-            matches!(pair.split('=').next(), Some("" | "page" | "per" | "min_index" | "consistency"))
+            matches!(
+                pair.split('=').next(),
+                Some("" | "page" | "per" | "min_index" | "consistency")
+            )
         };
-        let mut parts =
-            Vec::from_iter(self.request.query.split('&').filter(|pair| !is_of_page(pair)).map(str::as_bytes));
+        let mut parts = Vec::from_iter(
+            self.request
+                .query
+                .split('&')
+                .filter(|pair| !is_of_page(pair))
+                .map(str::as_bytes),
+        );
         parts.sort_unstable();
         let reader = self.caller()?.verified_credential.credential.id.to_string();
         parts.extend([self.request.path.as_bytes(), reader.as_bytes()]);
         let applied = *self.app.ports.reads.subscribe().borrow();
-        self.pages = self.app.row_orders.open(auth::digest(&parts), as_of, applied)?;
+        self.pages = self
+            .app
+            .row_orders
+            .open(auth::digest(&parts), as_of, applied)?;
         Ok(())
     }
 
@@ -190,20 +240,30 @@ impl Call {
         if route.is_paged {
             self.open_pages()?;
         }
-        if route.can_wait && let Some(typed) = self.take_parameter("wait") {
+        if route.can_wait
+            && let Some(typed) = self.take_parameter("wait")
+        {
             self.wait = Some((super::waiting::parse(&typed)?, self.stream_slot()?));
         }
-        if route.names_harm && let Some(typed) = self.take_parameter("confirm") {
-            self.is_confirmed =
-                typed.parse().map_err(|_| ApiError::invalid_parameter("confirm", "use true or false"))?;
+        if route.names_harm
+            && let Some(typed) = self.take_parameter("confirm")
+        {
+            self.is_confirmed = typed
+                .parse()
+                .map_err(|_| ApiError::invalid_parameter("confirm", "use true or false"))?;
         }
-        if route.is_by_customer && let Some(typed) = self.take_parameter("partition") {
+        if route.is_by_customer
+            && let Some(typed) = self.take_parameter("partition")
+        {
             let name = projections::decide::short_name(&typed);
             let exists = self.app.ports.reads.views().accounts.has_customer(&name);
             let rights = self.rights()?;
             let rights = if exists { rights.within(&name) } else { None };
             let rights = rights.ok_or(projections::decide::Refused::NotFound("customer", name))?;
-            self.caller = self.caller.take().map(|caller| Principal { rights, ..caller });
+            self.caller = self
+                .caller
+                .take()
+                .map(|caller| Principal { rights, ..caller });
         }
         Ok(())
     }
@@ -211,7 +271,8 @@ impl Call {
     /// Removes a parameter from the query, and returns its last value.
     pub(super) fn take_parameter(&mut self, name: &str) -> Option<String> {
         let has_name = |pair: &&str| pair.split('=').next() == Some(name);
-        let (matching, rest): (Vec<&str>, Vec<&str>) = self.request.query.split('&').partition(has_name);
+        let (matching, rest): (Vec<&str>, Vec<&str>) =
+            self.request.query.split('&').partition(has_name);
         let values: Vec<(String, String)> = serde_urlencoded::from_str(matching.last()?).ok()?;
         self.request.query = rest.join("&");
         values.into_iter().next().map(|(_, value)| value)
@@ -219,12 +280,17 @@ impl Call {
 
     /// How long the response may wait for the requested work.
     pub(super) fn wait(&self) -> Duration {
-        self.wait.as_ref().map_or(Duration::ZERO, |(within, _)| *within)
+        self.wait
+            .as_ref()
+            .map_or(Duration::ZERO, |(within, _)| *within)
     }
 
     /// The value of `{name}` in the route's path.
     pub(super) fn path_value(&self, name: &str) -> &str {
-        self.path_values.iter().find(|(held, _)| *held == name).map_or("", |(_, value)| value)
+        self.path_values
+            .iter()
+            .find(|(held, _)| *held == name)
+            .map_or("", |(_, value)| value)
     }
 
     /// Reads the query string; unknown and repeated parameters are errors.
@@ -240,8 +306,14 @@ impl Call {
     }
 
     /// Reads the body as JSON, or returns the default if there is no body.
-    pub(super) async fn optional_json<T: DeserializeOwned + Default>(&mut self) -> Result<T, ApiError> {
-        if self.request.has_body() { self.json().await } else { Ok(T::default()) }
+    pub(super) async fn optional_json<T: DeserializeOwned + Default>(
+        &mut self,
+    ) -> Result<T, ApiError> {
+        if self.request.has_body() {
+            self.json().await
+        } else {
+            Ok(T::default())
+        }
     }
 
     /// Reads a body that holds a password. The body is kept out of the command's id, since the log
@@ -267,12 +339,28 @@ impl Call {
 
     /// The identity of this request as a write. Call it after the body was read.
     pub(super) fn write(&self) -> Result<IdempotentWrite, ApiError> {
-        let Request { method, path, query, headers, .. } = &self.request;
+        let Request {
+            method,
+            path,
+            query,
+            headers,
+            ..
+        } = &self.request;
         let caller = &self.caller()?.name;
         let method = method.as_str();
-        let request = [caller.as_bytes(), method.as_bytes(), path.as_bytes(), query.as_bytes(), &self.body];
+        let request = [
+            caller.as_bytes(),
+            method.as_bytes(),
+            path.as_bytes(),
+            query.as_bytes(),
+            &self.body,
+        ];
         let write = IdempotentWrite::new(headers, &self.app.keys, self.audit_caller()?, request)?;
-        if self.is_body_secret { Ok(write.unchecked()) } else { write.checked() }
+        if self.is_body_secret {
+            Ok(write.unchecked())
+        } else {
+            write.checked()
+        }
     }
 
     /// Submits the one command that this request asks for; returns the entry with its events.

@@ -11,23 +11,22 @@ pub(super) mod backups;
 pub(super) mod batches;
 pub(super) mod calls;
 pub(super) mod certificates;
+pub(super) mod customer_protection;
 pub(super) mod customers;
 pub(super) mod deleted;
 mod each_server;
-mod server_access;
 pub(super) mod exec;
-pub(super) mod metrics;
 pub(super) mod files;
 pub(super) mod forwards;
 pub(super) mod host_servers;
 mod idle;
 pub(super) mod images;
+pub(super) mod metrics;
 pub(super) mod networks;
 pub(super) mod new_customer;
 mod options;
 pub(super) mod outages;
 pub(super) mod overview;
-pub(super) mod customer_protection;
 pub(super) mod phones;
 pub(super) mod ports;
 mod probes;
@@ -37,6 +36,8 @@ pub(super) mod repositories;
 pub(super) mod root_password;
 pub(super) mod schedules;
 pub(super) mod screen;
+pub(super) mod server;
+mod server_access;
 pub(super) mod server_list;
 mod setup;
 pub(super) mod sites;
@@ -47,7 +48,6 @@ pub(super) mod tasks;
 pub(super) mod test_call;
 pub(super) mod usage;
 mod user_data;
-pub(super) mod server;
 mod websocket;
 
 use std::collections::BTreeSet;
@@ -57,9 +57,9 @@ use api_types::compute::StartedTask;
 use engine_protocol::Progress;
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::ids::{HostId, TaskId, LogIndex, RecoveryPointId, ServerId};
+use log_format::ids::{HostId, LogIndex, RecoveryPointId, ServerId, TaskId};
 use projections::decide::RefusalText;
-use projections::decide::{CommandBody, ComputeCommand, HostState, Task, Refused, Rights, quoted};
+use projections::decide::{CommandBody, ComputeCommand, HostState, Refused, Rights, Task, quoted};
 use projections::read::{Page, ReadModels};
 
 use serde::Deserialize;
@@ -91,18 +91,27 @@ fn requested_page(call: &Call) -> Result<Page, ApiError> {
 }
 
 fn paginate<T, K: std::hash::Hash>(
-    pages: &crate::pages::Pages, shown: ComputeView<'_>,
-    rows: Vec<T>, page: Page,
+    pages: &crate::pages::Pages,
+    shown: ComputeView<'_>,
+    rows: Vec<T>,
+    page: Page,
     key: impl Fn(&T) -> K,
 ) -> List<T> {
     pages.page(shown.views, shown.now, rows, page, key)
 }
 
 /// Finds a server by id or name, among the customers that the caller may access.
-pub(super) fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
-    let server = ServerId::parse(typed).map_or_else(|| views.compute.named(typed), |id| views.compute.server(id));
+pub(super) fn find_server(
+    views: &ReadModels,
+    rights: &Rights,
+    typed: &str,
+) -> Result<ServerId, ApiError> {
+    let server = ServerId::parse(typed)
+        .map_or_else(|| views.compute.named(typed), |id| views.compute.server(id));
     let server = server.filter(|server| rights.reaches(&server.profile.customer));
-    Ok(server.ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?.id)
+    Ok(server
+        .ok_or_else(|| Refused::NotFound("virtual server", typed.to_owned()))?
+        .id)
 }
 
 /// Finds the only id in `all` that starts with `typed`. An ambiguous prefix counts as not found.
@@ -111,37 +120,69 @@ fn find_by_prefix<T: Ord + ToString>(
     all: impl Iterator<Item = T>,
     typed: &str,
 ) -> Result<T, ApiError> {
-    let mut found: BTreeSet<T> =
-        all.filter(|id| typed.len() >= MIN_ID_PREFIX_LENGTH && id.to_string().starts_with(typed)).collect();
-    let only = if found.len() == 1 { found.pop_first() } else { None };
+    let mut found: BTreeSet<T> = all
+        .filter(|id| typed.len() >= MIN_ID_PREFIX_LENGTH && id.to_string().starts_with(typed))
+        .collect();
+    let only = if found.len() == 1 {
+        found.pop_first()
+    } else {
+        None
+    };
     Ok(only.ok_or_else(|| Refused::NotFound(what, typed.to_owned()))?)
 }
 
-fn find_point(views: &ReadModels, rights: &Rights, typed: &str) -> Result<RecoveryPointId, ApiError> {
-    let visible = views.compute.points().filter(|point| rights.reaches(&point.profile.customer));
+fn find_point(
+    views: &ReadModels,
+    rights: &Rights,
+    typed: &str,
+) -> Result<RecoveryPointId, ApiError> {
+    let visible = views
+        .compute
+        .points()
+        .filter(|point| rights.reaches(&point.profile.customer));
     find_by_prefix("recovery point", visible.map(|point| point.id), typed)
 }
 
 /// Finds a snapshot, a recovery point or a backup of one server: by its label, or else by the
 /// first digits of its id.
-fn find_point_of(views: &ReadModels, server: ServerId, typed: &str) -> Result<RecoveryPointId, ApiError> {
-    let by_id =
-        || find_by_prefix("snapshot", views.compute.points_of(server).iter().map(|point| point.id), typed);
-    views.compute.labelled(server, typed).map_or_else(by_id, |point| Ok(point.id))
+fn find_point_of(
+    views: &ReadModels,
+    server: ServerId,
+    typed: &str,
+) -> Result<RecoveryPointId, ApiError> {
+    let by_id = || {
+        find_by_prefix(
+            "snapshot",
+            views.compute.points_of(server).iter().map(|point| point.id),
+            typed,
+        )
+    };
+    views
+        .compute
+        .labelled(server, typed)
+        .map_or_else(by_id, |point| Ok(point.id))
 }
 
 /// Finds a host of the cluster by name or id.
 pub(super) fn find_host(app: &App, field: &str, typed: &str) -> Result<HostId, ApiError> {
     let views = app.ports.reads.views();
-    let members = || views.hosts.rows().filter(|row| row.state != HostState::Removed);
+    let members = || {
+        views
+            .hosts
+            .rows()
+            .filter(|row| row.state != HostState::Removed)
+    };
     let found = members().find(|row| row.name.as_bytes() == typed.as_bytes());
     let found = found.or_else(|| members().find(|row| row.host.to_string() == typed));
-    let advice =
-        || RefusalText::advised(
+    let advice = || {
+        RefusalText::advised(
             format!("{} is no host of the cluster", quoted(typed)),
             "`palisade cluster status` shows them",
-        );
-    found.map(|row| row.host).ok_or_else(|| ApiError::invalid_field(field, advice()))
+        )
+    };
+    found
+        .map(|row| row.host)
+        .ok_or_else(|| ApiError::invalid_field(field, advice()))
 }
 
 /// Whether a request leaves the choice of a host to the cluster. A real host may be named `auto`.
@@ -151,20 +192,28 @@ fn is_auto(app: &App, typed: &str) -> bool {
 
 /// Finds the named host, or returns the host that handles the request if no name is given.
 fn named_or_local_host(app: &App, typed: Option<&str>) -> Result<HostId, ApiError> {
-    typed.map_or_else(|| Ok(app.ports.reads.cluster().this), |typed| find_host(app, "host", typed))
+    typed.map_or_else(
+        || Ok(app.ports.reads.cluster().this),
+        |typed| find_host(app, "host", typed),
+    )
 }
 
 /// Whether the rules accept a text as the name of a server, a network or a site.
 fn is_name(text: &str) -> bool {
     let is_allowed = |byte: u8| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-');
-    (1..=LONGEST_NAME).contains(&text.len()) && !text.starts_with('-') && text.bytes().all(is_allowed)
+    (1..=LONGEST_NAME).contains(&text.len())
+        && !text.starts_with('-')
+        && text.bytes().all(is_allowed)
 }
 
 /// Refuses a caller who cannot access every customer. Call it before contacting anything outside
 /// the log.
 fn require_all_customers(rights: &Rights) -> Result<(), Refused> {
     let advice = "that concerns all customers; ask an administrator of all";
-    rights.reaches_all().then_some(()).ok_or_else(|| Refused::Forbidden(advice.to_owned()))
+    rights
+        .reaches_all()
+        .then_some(())
+        .ok_or_else(|| Refused::Forbidden(advice.to_owned()))
 }
 
 /// Parses a request field such as an IP address. `form` describes a valid value in the error.
@@ -182,10 +231,20 @@ fn parse_choice<T: Copy>(
     all: &[T],
     name: fn(T) -> &'static str,
 ) -> Result<T, ApiError> {
-    all.iter().copied().find(|known| name(*known) == typed).ok_or_else(|| {
-        let known = all.iter().map(|known| name(*known)).collect::<Vec<_>>().join(", ");
-        ApiError::invalid_field(field, format!("{} is not known; use one of {known}", quoted(typed)))
-    })
+    all.iter()
+        .copied()
+        .find(|known| name(*known) == typed)
+        .ok_or_else(|| {
+            let known = all
+                .iter()
+                .map(|known| name(*known))
+                .collect::<Vec<_>>()
+                .join(", ");
+            ApiError::invalid_field(
+                field,
+                format!("{} is not known; use one of {known}", quoted(typed)),
+            )
+        })
 }
 
 impl Call {
@@ -199,11 +258,19 @@ impl Call {
     /// Finds the server named in the URL path, after catching up with the cluster's log.
     async fn server(&mut self) -> Result<ServerId, ApiError> {
         self.catch_up_with_log().await;
-        find_server(&self.app.ports.reads.views(), self.rights()?, self.path_value("vps"))
+        find_server(
+            &self.app.ports.reads.views(),
+            self.rights()?,
+            self.path_value("vps"),
+        )
     }
 
     /// Submits a command that starts no task, and responds with its log index.
-    async fn submit_compute(self, status: StatusCode, command: ComputeCommand) -> Result<Response, ApiError> {
+    async fn submit_compute(
+        self,
+        status: StatusCode,
+        command: ComputeCommand,
+    ) -> Result<Response, ApiError> {
         respond::written(status, self.submit(CommandBody::compute(command)).await?)
     }
 
@@ -233,11 +300,20 @@ impl Call {
     }
 
     /// Submits a command that starts or stops a server, and waits as long as the caller has asked.
-    async fn submit_power(self, server: ServerId, command: ComputeCommand) -> Result<Response, ApiError> {
+    async fn submit_power(
+        self,
+        server: ServerId,
+        command: ComputeCommand,
+    ) -> Result<Response, ApiError> {
         let app = std::sync::Arc::clone(&self.app);
         let within = self.wait();
         let index = self.submit(CommandBody::compute(command)).await?;
-        let is_done = |views: &ReadModels| views.compute.server(server).is_none_or(|server| is_settled(views, server));
+        let is_done = |views: &ReadModels| {
+            views
+                .compute
+                .server(server)
+                .is_none_or(|server| is_settled(views, server))
+        };
         super::waiting::until(&app, within, is_done).await;
         respond::written(StatusCode::OK, index)
     }
@@ -252,18 +328,28 @@ fn is_settled(views: &ReadModels, server: &projections::decide::Server) -> bool 
 /// The answer to a request that has started a task, with that task as its `Location`.
 fn accepted(started: &StartedTask, body: &impl serde::Serialize) -> Result<Response, ApiError> {
     let mut response = respond::json(StatusCode::ACCEPTED, body)?;
-    let location = started.task.as_ref().and_then(|task| format!("/api/v1/vps-tasks/{task}").parse().ok());
-    response.headers_mut().extend(location.map(|location| (http::header::LOCATION, location)));
+    let location = started
+        .task
+        .as_ref()
+        .and_then(|task| format!("/api/v1/vps-tasks/{task}").parse().ok());
+    response
+        .headers_mut()
+        .extend(location.map(|location| (http::header::LOCATION, location)));
     Ok(response)
 }
 
 /// Waits until a task has ended and its server is in its desired state, and returns the task's
 /// state.
 async fn await_task(app: &App, started: StartedTask, within: std::time::Duration) -> StartedTask {
-    let Some(id) = started.task.as_deref().and_then(TaskId::parse) else { return started };
+    let Some(id) = started.task.as_deref().and_then(TaskId::parse) else {
+        return started;
+    };
     super::waiting::until(app, within, |views| is_task_done(views, id)).await;
     let views = app.ports.reads.views();
-    let task = views.compute.task(id).map(|task| ComputeView::new(&views, views.last_accepted_at()).task(task));
+    let task = views
+        .compute
+        .task(id)
+        .map(|task| ComputeView::new(&views, views.last_accepted_at()).task(task));
     StartedTask {
         state: task.as_ref().map(|task| task.state.clone()),
         problem: task.and_then(|task| task.problem),
@@ -274,7 +360,9 @@ async fn await_task(app: &App, started: StartedTask, within: std::time::Duration
 fn is_task_done(views: &ReadModels, id: TaskId) -> bool {
     views.compute.task(id).is_none_or(|task| match &task.end {
         Some((_, log_format::event::TaskOutcome::Completed)) if task.work.target().is_none() => {
-            task.server().and_then(|server| views.compute.server(server)).is_none_or(|server| is_settled(views, server))
+            task.server()
+                .and_then(|server| views.compute.server(server))
+                .is_none_or(|server| is_settled(views, server))
         }
         end => end.is_some(),
     })
@@ -297,12 +385,21 @@ fn task_started_by(app: &App, write: &IdempotentWrite, index: LogIndex) -> Start
     let task = started.map(|task| task.id.to_string());
     let server = started.and_then(Task::server).map(|id| id.to_string());
     let is_new = |task: &&Task| {
-        matches!(task.work, log_format::event::TaskKind::Restore { .. } | log_format::event::TaskKind::Import)
+        matches!(
+            task.work,
+            log_format::event::TaskKind::Restore { .. } | log_format::event::TaskKind::Import
+        )
     };
-    let lost = started
-        .filter(is_new)
-        .and_then(|task| crate::dto::compute::lost_reachability(views.compute.server(task.server()?)?));
-    StartedTask { log_index: index.get(), task, server, lost, ..StartedTask::default() }
+    let lost = started.filter(is_new).and_then(|task| {
+        crate::dto::compute::lost_reachability(views.compute.server(task.server()?)?)
+    });
+    StartedTask {
+        log_index: index.get(),
+        task,
+        server,
+        lost,
+        ..StartedTask::default()
+    }
 }
 
 /// Asks hosts to report again on bridges that the log lists as missing, since one may have been set
@@ -318,11 +415,19 @@ async fn request_bridge_reports(app: &App, mut hosts: Vec<HostId>) {
         let views = app.ports.reads.views();
         hosts.retain(|host| ComputeView::new(&views, views.last_accepted_at()).is_active(*host));
     }
-    join_all(hosts.into_iter().map(|host| app.ports.engines.report_bridges(host))).await;
+    join_all(
+        hosts
+            .into_iter()
+            .map(|host| app.ports.engines.report_bridges(host)),
+    )
+    .await;
 }
 
 /// Fetches from the hosts the progress of the running tasks that `is_shown` selects.
-async fn fetch_task_progress(app: &App, is_shown: impl Fn(&Task) -> bool) -> Vec<(TaskId, Progress)> {
+async fn fetch_task_progress(
+    app: &App,
+    is_shown: impl Fn(&Task) -> bool,
+) -> Vec<(TaskId, Progress)> {
     let hosts: BTreeSet<HostId> = {
         let views = app.ports.reads.views();
         let shown = ComputeView::new(&views, views.last_accepted_at());
@@ -334,5 +439,11 @@ async fn fetch_task_progress(app: &App, is_shown: impl Fn(&Task) -> bool) -> Vec
             .filter(|host| shown.is_active(*host))
             .collect()
     };
-    join_all(hosts.into_iter().map(|host| app.ports.engines.progress(host))).await.concat()
+    join_all(
+        hosts
+            .into_iter()
+            .map(|host| app.ports.engines.progress(host)),
+    )
+    .await
+    .concat()
 }

@@ -28,7 +28,7 @@ use super::past;
 use crate::app::App;
 use crate::dto::page::Behind;
 use crate::error::{ApiError, Code};
-use crate::ports::{IndexOrTime, ClusterView};
+use crate::ports::{ClusterView, IndexOrTime};
 use crate::request::Request;
 
 pub(super) const LOG_INDEX: HeaderName = HeaderName::from_static("x-log-index");
@@ -52,12 +52,14 @@ struct Freshness {
 
 /// Removes the consistency parameters from the query, and waits until this host is as up to date as
 /// they demand. Returns the position in the past, if the request names one.
-pub(super) async fn wait(app: &App, request: &mut Request) -> Result<Option<IndexOrTime>, ApiError> {
+pub(super) async fn wait(
+    app: &App,
+    request: &mut Request,
+) -> Result<Option<IndexOrTime>, ApiError> {
     let (asked, rest) = take(&request.query)?;
     request.query = rest;
     if asked.is_linearizable && app.ports.reads.confirm().await.is_none() {
-        let advice =
-            "no majority of hosts confirmed this read in time; try again, or read without consistency";
+        let advice = "no majority of hosts confirmed this read in time; try again, or read without consistency";
         return Err(ApiError::new(Code::NotConfirmed, advice).retry_soon());
     }
     if let Some(index) = asked.min_index {
@@ -74,17 +76,26 @@ fn take(query: &str) -> Result<(Freshness, String), ApiError> {
         match pair.split_once('=') {
             Some(("min_index", value)) => {
                 let index = value.parse().map_err(|_| {
-                    ApiError::invalid_parameter("min_index", "send the log_index that a write answered")
+                    ApiError::invalid_parameter(
+                        "min_index",
+                        "send the log_index that a write answered",
+                    )
                 })?;
                 asked.min_index = asked.min_index.max(Some(LogIndex::new(index)));
             }
             Some(("at", value)) => {
-                asked.at = Some(past::parse_at("at", &percent_decode_str(value).decode_utf8_lossy())?)
+                asked.at = Some(past::parse_at(
+                    "at",
+                    &percent_decode_str(value).decode_utf8_lossy(),
+                )?)
             }
             Some(("consistency", "linearizable")) => asked.is_linearizable = true,
             Some(("consistency", "local")) => {}
             Some(("consistency", _)) => {
-                return Err(ApiError::invalid_parameter("consistency", "send local or linearizable"));
+                return Err(ApiError::invalid_parameter(
+                    "consistency",
+                    "send local or linearizable",
+                ));
             }
             Some(_) | None => rest.push(pair),
         }
@@ -99,8 +110,9 @@ pub(super) async fn catch_up(app: &App, index: LogIndex) -> Result<(), ApiError>
     match tokio::time::timeout(app.limits.catch_up_time, reached).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(_)) | Err(_) => {
-            let detail =
-                format!("this host has not applied index {index} yet; try again, or ask another host");
+            let detail = format!(
+                "this host has not applied index {index} yet; try again, or ask another host"
+            );
             Err(ApiError::new(Code::NotCaughtUp, detail).retry_soon())
         }
     }
@@ -111,7 +123,8 @@ pub(super) async fn settle(app: &App) {
     if app.has_caught_up.load(Ordering::Relaxed) {
         return;
     }
-    if let Ok(Some(_)) = tokio::time::timeout(CATCH_UP_AFTER_START, app.ports.reads.confirm()).await {
+    if let Ok(Some(_)) = tokio::time::timeout(CATCH_UP_AFTER_START, app.ports.reads.confirm()).await
+    {
         app.has_caught_up.store(true, Ordering::Relaxed);
     }
 }
@@ -139,16 +152,25 @@ fn behind(app: &App, view: &ClusterView) -> Option<Behind> {
     let leader = view.hosts.iter().find(|host| Some(host.id) == view.leader);
     // Right after its start a leader has not reported on itself yet.
     let commit_as_leader = (view.leader == Some(view.this)).then_some(view.commit);
-    let committed = leader.and_then(|leader| leader.commit).max(commit_as_leader).map(|commit| commit.max(view.commit));
+    let committed = leader
+        .and_then(|leader| leader.commit)
+        .max(commit_as_leader)
+        .map(|commit| commit.max(view.commit));
     let entries = committed.map(|commit| commit.get().saturating_sub(view.applied.get()));
     let staleness_ms = milliseconds(view.staleness);
     if view.staleness >= QUIET_LEADER {
         // Once a leader is back, this host may have as much to catch up as after a start.
         app.has_caught_up.store(false, Ordering::Relaxed);
-        return Some(Behind { entries: None, staleness_ms });
+        return Some(Behind {
+            entries: None,
+            staleness_ms,
+        });
     }
     let is_behind = entries != Some(0) && !app.has_caught_up.load(Ordering::Relaxed);
-    is_behind.then_some(Behind { entries, staleness_ms })
+    is_behind.then_some(Behind {
+        entries,
+        staleness_ms,
+    })
 }
 
 fn milliseconds(time: Duration) -> u64 {
@@ -163,15 +185,26 @@ mod tests {
 
     #[test]
     fn shared_parameters_are_split_from_an_endpoints_own() {
-        let (asked, rest) = take("q=a%26b&min_index=7&consistency=linearizable&at=3&page=2").unwrap();
+        let (asked, rest) =
+            take("q=a%26b&min_index=7&consistency=linearizable&at=3&page=2").unwrap();
         let at = Some(IndexOrTime::Index(LogIndex::new(3)));
-        assert_eq!(asked, Freshness { min_index: Some(LogIndex::new(7)), is_linearizable: true, at });
+        assert_eq!(
+            asked,
+            Freshness {
+                min_index: Some(LogIndex::new(7)),
+                is_linearizable: true,
+                at
+            }
+        );
         assert_eq!(rest, "q=a%26b&page=2");
         assert_eq!(take("").unwrap(), (Freshness::default(), String::new()));
         assert!(take("min_index=x").is_err());
         assert!(take("consistency=strong").is_err());
         let time = Timestamp::from_seconds(1_767_322_800);
-        assert_eq!(take("at=2026-01-02T03%3A00:00Z").unwrap().0.at, Some(IndexOrTime::Time(time)));
+        assert_eq!(
+            take("at=2026-01-02T03%3A00:00Z").unwrap().0.at,
+            Some(IndexOrTime::Time(time))
+        );
         assert!(take("at=yesterday").is_err());
     }
 }

@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use api_types::compute::{Health, HealthState, Customer, CustomerCounts, CustomerList};
+use api_types::compute::{Customer, CustomerCounts, CustomerList, Health, HealthState};
 use log_format::event::Privilege;
 use projections::decide::Rights;
 use projections::read::SortOrder;
@@ -20,8 +20,9 @@ use crate::dto::page::{self, NameSearch, sort_rows};
 use crate::error::ApiError;
 use crate::ports::ClusterView;
 
-pub(super) const ROUTES: &[Route] =
-    &[Route::get("/partitions", |call| Box::pin(list(call))).paged().needs(Permission::SignedIn)];
+pub(super) const ROUTES: &[Route] = &[Route::get("/partitions", |call| Box::pin(list(call)))
+    .paged()
+    .needs(Permission::SignedIn)];
 
 type Filter = fn(&Health) -> bool;
 type Sort = fn(&mut [Customer], SortOrder);
@@ -40,13 +41,52 @@ const SORTS: [(&str, (bool, Sort)); 8] = [
             }
         }),
     ),
-    ("state", (false, |rows, order| sort_rows(rows, order, |row| row.state.clone()))),
-    ("servers", (false, |rows, order| sort_rows(rows, order, |row| row.servers))),
-    ("users", (false, |rows, order| sort_rows(rows, order, |row| row.users))),
-    ("trouble", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(rank)))),
-    ("phones", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|health| health.phones)))),
-    ("calls", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|health| health.calls)))),
-    ("alerts", (true, |rows, order| sort_rows(rows, order, |row| row.health.as_ref().map(|health| health.alerts)))),
+    (
+        "state",
+        (false, |rows, order| {
+            sort_rows(rows, order, |row| row.state.clone())
+        }),
+    ),
+    (
+        "servers",
+        (false, |rows, order| {
+            sort_rows(rows, order, |row| row.servers)
+        }),
+    ),
+    (
+        "users",
+        (false, |rows, order| sort_rows(rows, order, |row| row.users)),
+    ),
+    (
+        "trouble",
+        (true, |rows, order| {
+            sort_rows(rows, order, |row| row.health.as_ref().map(rank))
+        }),
+    ),
+    (
+        "phones",
+        (true, |rows, order| {
+            sort_rows(rows, order, |row| {
+                row.health.as_ref().map(|health| health.phones)
+            })
+        }),
+    ),
+    (
+        "calls",
+        (true, |rows, order| {
+            sort_rows(rows, order, |row| {
+                row.health.as_ref().map(|health| health.calls)
+            })
+        }),
+    ),
+    (
+        "alerts",
+        (true, |rows, order| {
+            sort_rows(rows, order, |row| {
+                row.health.as_ref().map(|health| health.alerts)
+            })
+        }),
+    ),
 ];
 
 fn has_trouble(health: &Health) -> bool {
@@ -76,17 +116,32 @@ struct Query {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { q, state, only, sort, health, page, per } = call.query()?;
+    let Query {
+        q,
+        state,
+        only,
+        sort,
+        health,
+        page,
+        per,
+    } = call.query()?;
     let rights = call.rights()?;
     let page = page::parse_or_all(page, per)?;
     let search = NameSearch::new(&q);
     let is_sorted = sort.is_some();
     let ((sorts_by_health, sort), order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     let only = page::parse_word("only", only.as_deref(), &FILTERS.map(|(name, _)| name))?;
-    let state = page::parse_word("state", state.as_deref(), &["active", "suspended", "removing"])?;
-    let has_health = (health || sorts_by_health || only.is_some()) && rights.has(Privilege::ServerRead);
-    let seen =
-        FetchedHealth::of(&call.app, &context, |server| has_health && rights.reaches(&server.profile.customer)).await;
+    let state = page::parse_word(
+        "state",
+        state.as_deref(),
+        &["active", "suspended", "removing"],
+    )?;
+    let has_health =
+        (health || sorts_by_health || only.is_some()) && rights.has(Privilege::ServerRead);
+    let seen = FetchedHealth::of(&call.app, &context, |server| {
+        has_health && rights.reaches(&server.profile.customer)
+    })
+    .await;
     let cluster = context.cluster();
     context.json(&seen.view(&context, |shown| {
         let mut rows = customers(shown, rights);
@@ -103,7 +158,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
             rows.sort_by_cached_key(|row| shown.sorting_name(&row.name));
             sort(&mut rows, order);
         }
-        let list = call.pages.page(shown.views, shown.now, rows, page, |row| row.name.clone());
+        let list = call
+            .pages
+            .page(shown.views, shown.now, rows, page, |row| row.name.clone());
         CustomerList {
             items: list.items,
             total: list.total,
@@ -116,7 +173,9 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn customers(shown: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
     let mut servers = BTreeMap::<&str, usize>::new();
-    for server in shown.compute.servers() { *servers.entry(&server.profile.customer).or_default() += 1; }
+    for server in shown.compute.servers() {
+        *servers.entry(&server.profile.customer).or_default() += 1;
+    }
     let row = |name: &str| Customer {
         name: name.to_owned(),
         display_name: shown.display_name(name),
@@ -126,14 +185,30 @@ fn customers(shown: ComputeView<'_>, rights: &Rights) -> Vec<Customer> {
         servers: servers.get(name).copied().unwrap_or(0),
         state: shown.customer_state(name),
     };
-    shown.views.accounts.customers().filter(|name| rights.reaches(name)).map(row).collect()
+    shown
+        .views
+        .accounts
+        .customers()
+        .filter(|name| rights.reaches(name))
+        .map(row)
+        .collect()
 }
 
-fn add_health(shown: ComputeView<'_>, cluster: &ClusterView, rows: &mut [Customer]) -> CustomerCounts {
-    let mut owned: BTreeMap<String, Vec<ServerRow<'_>>> =
-        rows.iter().map(|row| (row.name.clone(), Vec::new())).collect();
-    let servers =
-        shown.rows(shown.compute.servers().filter(|server| owned.contains_key(&server.profile.customer)));
+fn add_health(
+    shown: ComputeView<'_>,
+    cluster: &ClusterView,
+    rows: &mut [Customer],
+) -> CustomerCounts {
+    let mut owned: BTreeMap<String, Vec<ServerRow<'_>>> = rows
+        .iter()
+        .map(|row| (row.name.clone(), Vec::new()))
+        .collect();
+    let servers = shown.rows(
+        shown
+            .compute
+            .servers()
+            .filter(|server| owned.contains_key(&server.profile.customer)),
+    );
     let failing_over = shown.failing_over(&servers, cluster);
     for server in servers {
         if let Some(items) = owned.get_mut(&server.server.profile.customer) {
@@ -141,9 +216,18 @@ fn add_health(shown: ComputeView<'_>, cluster: &ClusterView, rows: &mut [Custome
         }
     }
     for row in rows.iter_mut() {
-        row.health = owned.get(&row.name).map(|owned| health_of_rows(owned, &failing_over));
+        row.health = owned
+            .get(&row.name)
+            .map(|owned| health_of_rows(owned, &failing_over));
     }
-    let [trouble, not_safe] =
-        FILTERS.map(|(_, keeps)| rows.iter().filter(|row| row.health.as_ref().is_some_and(keeps)).count());
-    CustomerCounts { all: rows.len(), trouble, not_safe }
+    let [trouble, not_safe] = FILTERS.map(|(_, keeps)| {
+        rows.iter()
+            .filter(|row| row.health.as_ref().is_some_and(keeps))
+            .count()
+    });
+    CustomerCounts {
+        all: rows.len(),
+        trouble,
+        not_safe,
+    }
 }

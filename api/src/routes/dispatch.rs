@@ -5,7 +5,9 @@ use std::sync::Arc;
 
 use http::StatusCode;
 use http::header::{AUTHORIZATION, ETAG};
-use log_format::event::{CallerIdentified, ChangeRequested, HttpRequest, RequestNoted, Text, TokenUse};
+use log_format::event::{
+    CallerIdentified, ChangeRequested, HttpRequest, RequestNoted, Text, TokenUse,
+};
 use projections::decide::User;
 use warp::reply::Response;
 
@@ -15,21 +17,28 @@ use super::route::{Audit, Route, Unsuccessful};
 use super::{merging, session, table};
 use crate::app::App;
 use crate::auth::{self, api_token};
-use crate::authorize::{Permission, Principal, authenticate, check_freshness, permit, refused_token};
+use crate::authorize::{
+    Permission, Principal, authenticate, check_freshness, permit, refused_token,
+};
 use crate::error::{ApiError, Code};
 use crate::request::Request;
 
 /// The maximum stored length, in bytes, of the name of the client that uses a token.
 const LONGEST_CLIENT: usize = 32;
 
-#[expect(clippy::disallowed_methods, reason = "a request must get its note even if its client leaves")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a request must get its note even if its client leaves"
+)]
 pub(super) async fn dispatch(app: Arc<App>, request: Request) -> Result<Response, ApiError> {
     let (route, path_values) = table::find(&request.method, &request.path)?;
     let answer = answer(app, route, path_values, request);
     if !has_only_a_note(route) {
         return answer.await;
     }
-    tokio::spawn(answer).await.map_err(|_| ApiError::new(Code::Internal, "the request was not completed"))?
+    tokio::spawn(answer)
+        .await
+        .map_err(|_| ApiError::new(Code::Internal, "the request was not completed"))?
 }
 
 /// Whether a route needs a privilege but writes no log entry that names its caller, so that an
@@ -54,7 +63,17 @@ async fn answer(
     let request_id = request.id.clone();
     let admitted = match caller {
         Ok(caller) => {
-            admit(route, Call::new(Arc::clone(&app), request, caller, path_values, Arc::clone(&audit_request))).await
+            admit(
+                route,
+                Call::new(
+                    Arc::clone(&app),
+                    request,
+                    caller,
+                    path_values,
+                    Arc::clone(&audit_request),
+                ),
+            )
+            .await
         }
         Err(error) => Err(error),
     };
@@ -66,7 +85,13 @@ async fn answer(
         Err(error) => Err(error),
     };
     let (status, code) = match &answer {
-        Ok(answer) => (answer.status(), answer.extensions().get::<Unsuccessful>().map_or("", |unsuccessful| unsuccessful.0)),
+        Ok(answer) => (
+            answer.status(),
+            answer
+                .extensions()
+                .get::<Unsuccessful>()
+                .map_or("", |unsuccessful| unsuccessful.0),
+        ),
         Err(error) => (error.status(), error.code()),
     };
     trace(route, request_id.as_str(), name.as_deref(), &note, code);
@@ -80,7 +105,11 @@ async fn answer(
     };
     if is_noted {
         note.caller.request = Some(Box::new(Arc::unwrap_or_clone(audit_request)));
-        let note = RequestNoted { status: status.as_u16(), code: Text::new(code.as_bytes()), ..note };
+        let note = RequestNoted {
+            status: status.as_u16(),
+            code: Text::new(code.as_bytes()),
+            ..note
+        };
         app.audit_queue().push(note, app.clock());
     }
     answer
@@ -88,7 +117,10 @@ async fn answer(
 
 /// Adds an `ETag` to an answer from the read models: a log index that the answer includes.
 fn tagged(mut response: Response) -> Response {
-    let index = response.headers().get(LOG_INDEX).and_then(|index| index.to_str().ok());
+    let index = response
+        .headers()
+        .get(LOG_INDEX)
+        .and_then(|index| index.to_str().ok());
     if let Some(tag) = index.and_then(|index| format!("\"{index}\"").parse().ok()) {
         response.headers_mut().entry(ETAG).or_insert(tag);
     }
@@ -125,36 +157,70 @@ async fn admit(route: &Route, mut call: Call) -> Result<Call, ApiError> {
 
 fn describe(route: &Route, request: &Request) -> HttpRequest {
     let agent = request.header("user-agent").unwrap_or_default();
-    let [id, method, route] =
-        [request.id.as_str(), route.method.as_str(), route.path].map(|text| Text::new(text.as_bytes()));
+    let [id, method, route] = [request.id.as_str(), route.method.as_str(), route.path]
+        .map(|text| Text::new(text.as_bytes()));
     // The path and the user agent come from the client, which may have put a token there.
     let [path, user_agent] =
         [&request.path, agent].map(|text| Text::new(api_token::before_token(text).as_bytes()));
-    HttpRequest { id, method, route, path, user_agent }
+    HttpRequest {
+        id,
+        method,
+        route,
+        path,
+        user_agent,
+    }
 }
 
 /// Starts a request's audit note, still without the request and its outcome. Also records the use
 /// of a token.
-fn begin_note(app: &App, caller: Option<&Principal>, request: &Request, audit_request: &HttpRequest) -> RequestNoted {
+fn begin_note(
+    app: &App,
+    caller: Option<&Principal>,
+    request: &Request,
+    audit_request: &HttpRequest,
+) -> RequestNoted {
     let at = app.ports.reads.now();
     let address = request.address();
     let token = caller.and_then(|caller| caller.rights.token);
     if let Some(token) = token {
-        let word = audit_request.user_agent.as_bytes().iter().copied().take_while(|byte| !b"/ ".contains(byte));
+        let word = audit_request
+            .user_agent
+            .as_bytes()
+            .iter()
+            .copied()
+            .take_while(|byte| !b"/ ".contains(byte));
         let client = Text::new(&word.take(LONGEST_CLIENT).collect::<Vec<u8>>());
-        app.audit_queue().note_use(TokenUse { token, at, address, client });
+        app.audit_queue().note_use(TokenUse {
+            token,
+            at,
+            address,
+            client,
+        });
     }
     let mut identified = CallerIdentified::default();
     if caller.is_none_or(|caller| caller.rights.user.is_some()) {
         let accounts = &app.ports.reads.views().accounts;
-        let token = token.map_or_else(|| refused_token(accounts, &request.headers), |id| accounts.token(id));
+        let token = token.map_or_else(
+            || refused_token(accounts, &request.headers),
+            |id| accounts.token(id),
+        );
         let user = caller.map_or(token.map(|token| token.user), |caller| caller.rights.user);
         identified.user = user.and_then(|id| accounts.user(id)).map(User::person);
         identified.token_name = token.map(|token| token.name.clone());
     }
-    let requested = caller
-        .map(|caller| ChangeRequested { by: auth::actor(&caller.name), credential: caller.verified_credential.credential });
-    RequestNoted { at, address, requested, caller: identified, status: 0, code: Text::default(), left_out: 0 }
+    let requested = caller.map(|caller| ChangeRequested {
+        by: auth::actor(&caller.name),
+        credential: caller.verified_credential.credential,
+    });
+    RequestNoted {
+        at,
+        address,
+        requested,
+        caller: identified,
+        status: 0,
+        code: Text::default(),
+        left_out: 0,
+    }
 }
 
 /// Writes a line into this host's own log.
@@ -164,8 +230,8 @@ fn trace(row: &Route, request_id: &str, caller: Option<&str>, note: &RequestNote
     let from = note.address;
     // An anonymous client can repeat other refusals without limit, and would fill the disk with
     // them.
-    let is_bounded =
-        caller.is_some() || ["", Code::WrongPassword.text(), Code::WrongFactor.text()].contains(&code);
+    let is_bounded = caller.is_some()
+        || ["", Code::WrongPassword.text(), Code::WrongFactor.text()].contains(&code);
     let caller = caller.unwrap_or("anonymous");
     let outcome = if code.is_empty() { "accepted" } else { code };
     match row.audit {

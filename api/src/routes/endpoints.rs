@@ -27,7 +27,8 @@ use crate::error::ApiError;
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/endpoints", |call| Box::pin(list(call))).may(Privilege::SipRead),
     Route::put("/endpoints/{network}", |call| Box::pin(name(call))).may(Privilege::SettingsEdit),
-    Route::delete("/endpoints/{network}", |call| Box::pin(unname(call))).may(Privilege::SettingsEdit),
+    Route::delete("/endpoints/{network}", |call| Box::pin(unname(call)))
+        .may(Privilege::SettingsEdit),
 ];
 
 const SORTS: [(&str, EndpointSort); 4] = [
@@ -51,7 +52,14 @@ struct Query {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
-    let Query { q, external, sort, page, per, as_of } = call.query()?;
+    let Query {
+        q,
+        external,
+        sort,
+        page,
+        per,
+        as_of,
+    } = call.query()?;
     let page = page::parse(page, per)?;
     let text = q.as_deref().and_then(TextFilter::new);
     let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
@@ -63,16 +71,28 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         let as_of = as_of.map_or_else(|| views.applied(), LogIndex::new);
         let mut found = views
             .endpoints
-            .find(&EndpointQuery { text: text.as_ref(), sort, order, as_of, page: page::ALL })
+            .find(&EndpointQuery {
+                text: text.as_ref(),
+                sort,
+                order,
+                as_of,
+                page: page::ALL,
+            })
             .items;
         if external {
-            let hosted =
-                BTreeSet::from_iter(views.compute.servers_with_address().map(|(address, _)| IpNet::from(address)));
+            let hosted = BTreeSet::from_iter(
+                views
+                    .compute
+                    .servers_with_address()
+                    .map(|(address, _)| IpNet::from(address)),
+            );
             found.retain(|(network, _)| !hosted.contains(network));
         }
         let row = |(network, named): (IpNet, _)| {
             let mut row = endpoint((network, named));
-            let seen = health.iter().filter_map(|(_, report)| report.systems.get(&network));
+            let seen = health
+                .iter()
+                .filter_map(|(_, report)| report.systems.get(&network));
             let best = seen.max_by_key(|service| {
                 (
                     service.state == ServiceState::Failing,
@@ -86,7 +106,12 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         };
         List {
             total: found.len(),
-            items: found.into_iter().skip(page.skip).take(page.take).map(row).collect(),
+            items: found
+                .into_iter()
+                .skip(page.skip)
+                .take(page.take)
+                .map(row)
+                .collect(),
             as_of: as_of.get(),
             now: now.to_string(),
         }
@@ -99,12 +124,26 @@ async fn name(mut call: Call) -> Result<Response, ApiError> {
     let PutEndpoint { name, customer } = call.json().await?;
     let name = text("name", name.trim())?;
     let customer = text("customer", customer.trim())?;
-    let named = EndpointNamed { network, name, customer, by: call.actor()? };
-    respond::written(StatusCode::OK, call.submit(CommandBody::NameEndpoint(named)).await?)
+    let named = EndpointNamed {
+        network,
+        name,
+        customer,
+        by: call.actor()?,
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::NameEndpoint(named)).await?,
+    )
 }
 
 async fn unname(call: Call) -> Result<Response, ApiError> {
     let network = parse_network("network", call.path_value("network"))?;
-    let unnamed = EndpointUnnamed { network, by: call.actor()? };
-    respond::written(StatusCode::OK, call.submit(CommandBody::UnnameEndpoint(unnamed)).await?)
+    let unnamed = EndpointUnnamed {
+        network,
+        by: call.actor()?,
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::UnnameEndpoint(unnamed)).await?,
+    )
 }

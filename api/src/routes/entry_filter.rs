@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use ipnet::IpNet;
 use log_format::event::Kind;
-use log_format::ids::{CommandId, HostId, TaskId, ServerId};
+use log_format::ids::{CommandId, HostId, ServerId, TaskId};
 use projections::decide::{Refused, Rights, SYSTEM, quoted, short_name};
 use projections::read::{EntryFilter, ReadModels};
 use projections::subjects::WantedSubject;
@@ -19,19 +19,24 @@ const KINDS: [&str; 6] = ["address", "server", "customer", "host", "user", "task
 /// Removes the filter's parameters from a request, and parses them.
 pub(super) fn take(call: &mut Call) -> Result<EntryFilter, ApiError> {
     let [kind, source, host, command, of, routine] =
-        ["kind", "source", "host", "command", "of", "routine"].map(|name| call.take_parameter(name));
+        ["kind", "source", "host", "command", "of", "routine"]
+            .map(|name| call.take_parameter(name));
     let rights = call.rights()?;
     let is_customer = !rights.reaches(SYSTEM);
     // Where a search stops would reveal to a customer what the log has about others.
     if is_customer && source.iter().chain(&host).chain(&command).next().is_some() {
-        return Err(ApiError::new(Code::Forbidden, "a customer chooses entries by kind, or by of"));
+        return Err(ApiError::new(
+            Code::Forbidden,
+            "a customer chooses entries by kind, or by of",
+        ));
     }
     let of_customer = || match rights.rate_limited_customers().as_slice() {
         [only] => Some(WantedSubject::Customer(only.clone())),
         _ => None,
     };
     let routine = routine.map(|typed| typed.parse::<bool>()).transpose();
-    let routine = routine.map_err(|_| ApiError::invalid_parameter("routine", "send true or false"))?;
+    let routine =
+        routine.map_err(|_| ApiError::invalid_parameter("routine", "send true or false"))?;
     Ok(EntryFilter {
         kinds: kind.as_deref().map(kinds).transpose()?.unwrap_or_default(),
         source: source.as_deref().map(parse_source).transpose()?,
@@ -52,16 +57,27 @@ pub(crate) fn find_subject(
     typed: &str,
 ) -> Result<WantedSubject, ApiError> {
     let typed = typed.trim();
-    if let Some((kind, name)) = typed.split_once(':').filter(|(kind, _)| KINDS.contains(kind)) {
+    if let Some((kind, name)) = typed
+        .split_once(':')
+        .filter(|(kind, _)| KINDS.contains(kind))
+    {
         // Only the provider may search for a subject that no longer exists.
-        let found = present(views, rights, kind, name)
-            .or_else(|| if rights.reaches_all() { WantedSubject::parse(typed) } else { None });
+        let found = present(views, rights, kind, name).or_else(|| {
+            if rights.reaches_all() {
+                WantedSubject::parse(typed)
+            } else {
+                None
+            }
+        });
         return found.ok_or_else(|| Refused::NotFound("subject", typed.to_owned()).into());
     }
     let mut found = Vec::from_iter(
-        KINDS.into_iter().filter_map(|kind| Some((kind, present(views, rights, kind, typed)?))),
+        KINDS
+            .into_iter()
+            .filter_map(|kind| Some((kind, present(views, rights, kind, typed)?))),
     );
-    let kinds = Vec::from_iter(found.iter().map(|(kind, _)| format!("{kind}:{typed}"))).join(" or ");
+    let kinds =
+        Vec::from_iter(found.iter().map(|(kind, _)| format!("{kind}:{typed}"))).join(" or ");
     match (found.pop(), found.is_empty()) {
         (Some((_, only)), true) => Ok(only),
         (Some(_), false) => Err(ApiError::invalid_parameter(
@@ -83,8 +99,11 @@ fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Optio
     let compute = &views.compute;
     match kind {
         "server" => {
-            let server = ServerId::parse(name).map_or_else(|| compute.named(name), |id| compute.server(id));
-            server.filter(|server| rights.reaches(&server.profile.customer)).map(|server| WantedSubject::Server(server.id))
+            let server =
+                ServerId::parse(name).map_or_else(|| compute.named(name), |id| compute.server(id));
+            server
+                .filter(|server| rights.reaches(&server.profile.customer))
+                .map(|server| WantedSubject::Server(server.id))
         }
         "customer" => Some(short_name(name))
             .filter(|name| views.accounts.has_customer(name) && rights.reaches(name))
@@ -92,10 +111,9 @@ fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Optio
         _ if !rights.reaches(SYSTEM) => None,
         "address" => read_network(name).map(WantedSubject::Address),
         "host" => {
-            let named = views
-                .hosts
-                .rows()
-                .filter(|row| row.name.as_bytes() == name.as_bytes() || row.host.to_string() == name);
+            let named = views.hosts.rows().filter(|row| {
+                row.name.as_bytes() == name.as_bytes() || row.host.to_string() == name
+            });
             named.last().map(|row| WantedSubject::Host(row.host))
         }
         "user" => views
@@ -103,7 +121,9 @@ fn present(views: &ReadModels, rights: &Rights, kind: &str, name: &str) -> Optio
             .user_by_email(name)
             .filter(|user| rights.sees(user))
             .map(|user| WantedSubject::User(user.id)),
-        _ => TaskId::parse(name).and_then(|id| compute.task(id)).map(|task| WantedSubject::Task(task.id)),
+        _ => TaskId::parse(name)
+            .and_then(|id| compute.task(id))
+            .map(|task| WantedSubject::Task(task.id)),
     }
 }
 
@@ -111,15 +131,19 @@ fn kinds(text: &str) -> Result<BTreeSet<Kind>, ApiError> {
     let known = |name: &str| Kind::ALL.into_iter().find(|kind| kind.name() == name);
     let unknown = |name: &str| {
         let names = Kind::ALL.map(Kind::name).join(", ");
-        let advice = format!("'{name}' is not a kind of event; use some of {names}, separated by commas");
+        let advice =
+            format!("'{name}' is not a kind of event; use some of {names}, separated by commas");
         ApiError::invalid_parameter("kind", advice)
     };
-    text.split(',').map(|name| known(name).ok_or_else(|| unknown(name))).collect()
+    text.split(',')
+        .map(|name| known(name).ok_or_else(|| unknown(name)))
+        .collect()
 }
 
 fn parse_source(text: &str) -> Result<IpNet, ApiError> {
     read_network(text).ok_or_else(|| {
-        let advice = format!("'{text}' is not an IP address or network; use one such as 2001:db8::/32");
+        let advice =
+            format!("'{text}' is not an IP address or network; use one such as 2001:db8::/32");
         ApiError::invalid_parameter("source", advice)
     })
 }
@@ -133,10 +157,17 @@ fn parse_host(text: &str) -> Result<HostId, ApiError> {
 
 fn parse_command(text: &str) -> Result<CommandId, ApiError> {
     let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-    let number = if is_hex { u128::from_str_radix(text, 16).ok() } else { None };
-    number.map(|number| CommandId::new(number.to_be_bytes())).ok_or_else(|| {
-        let advice =
-            format!("'{text}' is not the id of a command; use the 32 hexadecimal digits of an entry");
-        ApiError::invalid_parameter("command", advice)
-    })
+    let number = if is_hex {
+        u128::from_str_radix(text, 16).ok()
+    } else {
+        None
+    };
+    number
+        .map(|number| CommandId::new(number.to_be_bytes()))
+        .ok_or_else(|| {
+            let advice = format!(
+                "'{text}' is not the id of a command; use the 32 hexadecimal digits of an entry"
+            );
+            ApiError::invalid_parameter("command", advice)
+        })
 }

@@ -6,7 +6,10 @@
 //! The `id:` of an entry's last message is the entry's number; earlier ones also name the event,
 //! such as `17.0`. A client that resumes within an entry thus gets every message once.
 
-#![expect(clippy::disallowed_methods, reason = "this shell starts one task for each stream")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell starts one task for each stream"
+)]
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;
@@ -36,7 +39,7 @@ use crate::dto::host;
 use crate::dto::live::{self, Message};
 use crate::dto::page::List;
 use crate::error::ApiError;
-use crate::ports::{IndexOrTime, ClusterView, EntryQuery, Tail};
+use crate::ports::{ClusterView, EntryQuery, IndexOrTime, Tail};
 use crate::visibility::Viewer;
 
 /// Entries read from the log at once: few, so that a stream holds the host's locks only briefly.
@@ -142,13 +145,18 @@ async fn open(mut call: Call) -> Result<Response, ApiError> {
         // ordinary end.
         let Err(Ended) = stream.run(resume).await;
     });
-    let messages =
-        stream::poll_fn(move |context| messages.poll_recv(context).map(|next| next.map(Ok::<_, Infallible>)));
+    let messages = stream::poll_fn(move |context| {
+        messages
+            .poll_recv(context)
+            .map(|next| next.map(Ok::<_, Infallible>))
+    });
     Ok(sse::reply(messages).into_response())
 }
 
 fn parse_topics(text: Option<&str>) -> Result<BTreeSet<Topic>, ApiError> {
-    let Some(text) = text else { return Ok(Topic::ALL.into()) };
+    let Some(text) = text else {
+        return Ok(Topic::ALL.into());
+    };
     let known = |name: &str| Topic::ALL.into_iter().find(|topic| topic.name() == name);
     let unknown = || {
         let names: Vec<&str> = Topic::ALL.into_iter().map(Topic::name).collect();
@@ -157,7 +165,9 @@ fn parse_topics(text: Option<&str>) -> Result<BTreeSet<Topic>, ApiError> {
             format!("name some of {}, separated by commas", names.join(", ")),
         )
     };
-    text.split(',').map(|name| known(name).ok_or_else(unknown)).collect()
+    text.split(',')
+        .map(|name| known(name).ok_or_else(unknown))
+        .collect()
 }
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -189,8 +199,8 @@ impl EventStream {
         let mut stop = self.app.stop.clone();
         let mut seen = None;
         loop {
-            let shows_hosts =
-                self.check_rights()?.has(Privilege::HostRead) && self.topics.contains(&Topic::Hosts);
+            let shows_hosts = self.check_rights()?.has(Privilege::HostRead)
+                && self.topics.contains(&Topic::Hosts);
             after = self.catch_up(after).await?;
             tokio::select! {
                 changed = self.applied.changed() => changed.map_err(|_| Ended)?,
@@ -206,9 +216,15 @@ impl EventStream {
     async fn begin(&mut self, resume: Option<String>) -> Result<LogIndex, Ended> {
         let applied = *self.applied.borrow_and_update();
         let now = self.app.ports.reads.now().into();
-        let hello = Hello { build: self.app.build.to_owned(), as_of: applied.get(), now };
+        let hello = Hello {
+            build: self.app.build.to_owned(),
+            as_of: applied.get(),
+            now,
+        };
         self.send(message("hello", &hello)).await?;
-        let Some(text) = resume else { return Ok(applied) };
+        let Some(text) = resume else {
+            return Ok(applied);
+        };
         // An index that this cluster has not reached comes from another cluster.
         let last = self.app.ports.reads.cluster().commit.max(applied);
         match parse_event_id(&text).filter(|(index, _)| *index <= last) {
@@ -238,10 +254,14 @@ impl EventStream {
                             views.attack_context.clone(),
                         )
                     };
-                    let around = BlockContext { threshold, view: &view };
+                    let around = BlockContext {
+                        threshold,
+                        view: &view,
+                    };
                     for (index, envelope) in entries {
                         let whole = self.whole(&rights, index, &envelope);
-                        self.send_entry(index, &envelope, whole, around, &endpoints, &then).await?;
+                        self.send_entry(index, &envelope, whole, around, &endpoints, &then)
+                            .await?;
                     }
                     if upto <= after {
                         return Ok(after);
@@ -255,15 +275,23 @@ impl EventStream {
     /// Tells the client to reload its lists.
     async fn resync(&self) -> Result<LogIndex, Ended> {
         let applied = *self.applied.borrow();
-        let message = message("resync", &Resync { as_of: applied.get() });
+        let message = message(
+            "resync",
+            &Resync {
+                as_of: applied.get(),
+            },
+        );
         self.send(message.id(applied.to_string())).await?;
         Ok(applied)
     }
 
     async fn send_entry(
         &self,
-        index: LogIndex, envelope: &Envelope, whole: Option<sse::Event>,
-        around: BlockContext<'_>, endpoints: &Endpoints,
+        index: LogIndex,
+        envelope: &Envelope,
+        whole: Option<sse::Event>,
+        around: BlockContext<'_>,
+        endpoints: &Endpoints,
         then: &AttackContext,
     ) -> Result<(), Ended> {
         let is_new = |position: &Position| self.seen.is_none_or(|seen| seen < *position);
@@ -273,8 +301,13 @@ impl EventStream {
         while let Some((position, mut data)) = wanted.next() {
             data.locate(|address| self.app.ports.reads.country_of(address));
             let is_last = wanted.peek().is_none() && whole.is_none();
-            let id = if is_last { index.to_string() } else { format!("{index}.{}", position.ordinal) };
-            self.send(message(Topic::of(&data).name(), &data).id(id)).await?;
+            let id = if is_last {
+                index.to_string()
+            } else {
+                format!("{index}.{}", position.ordinal)
+            };
+            self.send(message(Topic::of(&data).name(), &data).id(id))
+                .await?;
         }
         match whole {
             Some(whole) => self.send(whole).await,
@@ -288,13 +321,14 @@ impl EventStream {
 
     /// The message of the topic `entry`, if the client wants it and may see something of it.
     fn whole(&self, rights: &Rights, index: LogIndex, envelope: &Envelope) -> Option<sse::Event> {
-        let is_wanted = self.topics.contains(&Topic::Entry) && rights.require_in_own(Privilege::LogRead).is_ok();
+        let is_wanted = self.topics.contains(&Topic::Entry)
+            && rights.require_in_own(Privilege::LogRead).is_ok();
         let envelope = (is_wanted && self.filter.fits(envelope)).then(|| envelope.clone())?;
-        let entry = Viewer { rights, views: &self.app.ports.reads.views() }.entry(
-            index,
-            envelope,
-            &self.filter, false,
-        )?;
+        let entry = Viewer {
+            rights,
+            views: &self.app.ports.reads.views(),
+        }
+        .entry(index, envelope, &self.filter, false)?;
         Some(message(Topic::Entry.name(), &entry).id(index.to_string()))
     }
 
@@ -303,17 +337,33 @@ impl EventStream {
         let since = Some(IndexOrTime::Index(after.next()));
         let order = SortOrder::Ascending;
         let filter = self.filter.clone();
-        let query = EntryQuery { since, until: None, at: None, order, most: STORED_AT_ONCE, filter };
-        let found = self.app.ports.reads.entries(query).await.map_err(|_| Ended)?;
+        let query = EntryQuery {
+            since,
+            until: None,
+            at: None,
+            order,
+            most: STORED_AT_ONCE,
+            filter,
+        };
+        let found = self
+            .app
+            .ports
+            .reads
+            .entries(query)
+            .await
+            .map_err(|_| Ended)?;
         let rights = self.check_rights()?;
         for (index, envelope) in found.entries {
             if let Some(whole) = self.whole(&rights, index, &envelope) {
                 self.send(whole).await?;
             }
         }
-        let upto = found.next.map_or(found.as_of, |next| LogIndex::new(next.get().saturating_sub(1)));
+        let upto = found.next.map_or(found.as_of, |next| {
+            LogIndex::new(next.get().saturating_sub(1))
+        });
         // A search that finds nothing sends nothing, and would not notice that the client has left.
-        self.send(sse::Event::default().comment("").id(upto.to_string())).await?;
+        self.send(sse::Event::default().comment("").id(upto.to_string()))
+            .await?;
         Ok(upto)
     }
 
@@ -336,13 +386,21 @@ impl EventStream {
             true => rights.require_in_own(Privilege::LogRead).is_ok(),
             false => rights.has(Privilege::SipRead),
         };
-        self.verified_credential.rights(&self.app).filter(may_read).ok_or(Ended)
+        self.verified_credential
+            .rights(&self.app)
+            .filter(may_read)
+            .ok_or(Ended)
     }
 
     /// Sends a message, waiting for space in the channel. A client that reads too slowly is
     /// disconnected; it can resume by id.
     async fn send(&self, message: sse::Event) -> Result<(), Ended> {
-        match timeout(self.app.limits.stalled_write_time, self.messages.send(message)).await {
+        match timeout(
+            self.app.limits.stalled_write_time,
+            self.messages.send(message),
+        )
+        .await
+        {
             Ok(sent) => sent.map_err(|_| Ended),
             Err(_) => {
                 self.disconnect.notify_one();
@@ -363,7 +421,11 @@ fn parse_event_id(id: &str) -> Option<(LogIndex, Option<u16>)> {
 
 fn message<T: Serialize>(name: &str, data: &T) -> sse::Event {
     let data = serde_json::to_string(data).unwrap_or_else(|error| {
-        tracing::error!(error = &error as &dyn std::error::Error, name, "write a message as json");
+        tracing::error!(
+            error = &error as &dyn std::error::Error,
+            name,
+            "write a message as json"
+        );
         "null".to_owned()
     });
     sse::Event::default().event(name).data(data)

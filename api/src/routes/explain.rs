@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use api_types::protection::Explanation;
 use log_format::event::Privilege;
-use projections::read::LocalFacts;
 use projections::read::CustomerView;
+use projections::read::LocalFacts;
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -49,17 +49,31 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let explained = context.view(|views| {
         let settings = views.settings.current();
-        let deciding = views.customers_deciding(address, now).filter(|name| rights.reaches(name));
+        let deciding = views
+            .customers_deciding(address, now)
+            .filter(|name| rights.reaches(name));
         let ruled = deciding.take(MAX_CUSTOMERS_SHOWN).map(|name| {
             let view = CustomerView::new(views, name, now);
             let ruling = view.ruling(address, &here);
-            customer_address(name, &ruling, here.country, view.offices().contains(&ruling.address))
+            customer_address(
+                name,
+                &ruling,
+                here.country,
+                view.offices().contains(&ruling.address),
+            )
         });
         let customers = ruled.collect();
-        let around = BlockContext { threshold: settings.block_threshold, view: &cluster };
+        let around = BlockContext {
+            threshold: settings.block_threshold,
+            view: &cluster,
+        };
         let found = views.explain_with(address, port, here, now);
         let explained = explanation(&found, spared, FeedListings::By(named), views, around);
-        Explanation { customers, behind: context.behind(), ..explained }
+        Explanation {
+            customers,
+            behind: context.behind(),
+            ..explained
+        }
     });
     context.json(&explained)
 }
@@ -72,5 +86,10 @@ pub(super) fn local_facts(app: &App, address: IpAddr) -> LocalFacts {
     let country = reads.country_of(address);
     let opened = reads.panic_opened();
     let is_known_source = reads.has_registered(address);
-    LocalFacts { country, is_known_source, opened, ..crate::ports::local_facts(&reads.views(), this, &named) }
+    LocalFacts {
+        country,
+        is_known_source,
+        opened,
+        ..crate::ports::local_facts(&reads.views(), this, &named)
+    }
 }

@@ -21,7 +21,9 @@ use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/feeds", |call| Box::pin(list(call))).may(Privilege::SipRead),
-    Route::post("/feeds", |call| Box::pin(follow(call))).may(Privilege::SettingsEdit).merges(),
+    Route::post("/feeds", |call| Box::pin(follow(call)))
+        .may(Privilege::SettingsEdit)
+        .merges(),
     Route::post("/feeds/{feed}/refresh", |call| Box::pin(refresh(call)))
         .may(Privilege::SettingsEdit)
         .merges(),
@@ -42,12 +44,25 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 /// Subscribes to a feed, or changes the given members of an existing subscription.
 async fn follow(mut call: Call) -> Result<Response, ApiError> {
-    let PostFeed { name, url, lasts_seconds, mode } = call.json().await?;
+    let PostFeed {
+        name,
+        url,
+        lasts_seconds,
+        mode,
+    } = call.json().await?;
     let feed = text("name", &name)?;
     let mut url = text("url", &url)?;
     let held = call.app.ports.reads.views().feeds.get(&feed).cloned();
     if let Some(held) = &held {
-        if !sealed_urls::is_same(&call.app, Some(&feed), &url, &held.url, held.sealed_url.as_ref()).await {
+        if !sealed_urls::is_same(
+            &call.app,
+            Some(&feed),
+            &url,
+            &held.url,
+            held.sealed_url.as_ref(),
+        )
+        .await
+        {
             let advice = format!(
                 "the feed '{}' has another URL; choose another name, or remove that feed first",
                 feed.visible()
@@ -68,8 +83,16 @@ async fn follow(mut call: Call) -> Result<Response, ApiError> {
     };
     let lasts_before = held.map_or(USUAL_FEED_SECONDS, |held| held.lasts.as_secs());
     let lasts_seconds = lasts_seconds.unwrap_or(lasts_before);
-    let subscribed = FeedSubscribed { feed, url, lasts_seconds, mode, by: call.actor()? };
-    let parts = [CommandBody::Feed(FeedEvent::Subscribed(subscribed))].into_iter().chain(sealing);
+    let subscribed = FeedSubscribed {
+        feed,
+        url,
+        lasts_seconds,
+        mode,
+        by: call.actor()?,
+    };
+    let parts = [CommandBody::Feed(FeedEvent::Subscribed(subscribed))]
+        .into_iter()
+        .chain(sealing);
     let command = CommandBody::together(parts);
     let index = call.submit(command).await?;
     respond::written(StatusCode::CREATED, index)
@@ -81,25 +104,46 @@ async fn refresh(call: Call) -> Result<Response, ApiError> {
     let by = call.actor()?;
     let held = call.app.ports.reads.views().feeds.get(&feed).cloned();
     let held = held.ok_or_else(|| {
-        let advice = format!("this cluster follows no feed '{}'; GET /feeds lists them", feed.visible());
+        let advice = format!(
+            "this cluster follows no feed '{}'; GET /feeds lists them",
+            feed.visible()
+        );
         ApiError::new(Code::NotFound, advice)
     })?;
-    if let Some(until) = held.waits_until().filter(|until| call.app.ports.reads.now() < *until) {
-        let advice =
-            format!("the server of '{}' asks to wait until {until}; it is asked then", feed.visible());
+    if let Some(until) = held
+        .waits_until()
+        .filter(|until| call.app.ports.reads.now() < *until)
+    {
+        let advice = format!(
+            "the server of '{}' asks to wait until {until}; it is asked then",
+            feed.visible()
+        );
         return Err(ApiError::new(Code::Refused, advice));
     }
     let url = held.url;
     let lasts_seconds = held.lasts.as_secs();
     let mode = held.mode;
-    let subscribed = FeedSubscribed { feed, url, lasts_seconds, mode, by };
-    let index = call.submit(CommandBody::Feed(FeedEvent::Subscribed(subscribed))).await?;
+    let subscribed = FeedSubscribed {
+        feed,
+        url,
+        lasts_seconds,
+        mode,
+        by,
+    };
+    let index = call
+        .submit(CommandBody::Feed(FeedEvent::Subscribed(subscribed)))
+        .await?;
     respond::written(StatusCode::OK, index)
 }
 
 async fn unsubscribe(call: Call) -> Result<Response, ApiError> {
-    let unsubscribed = FeedUnsubscribed { feed: text("feed", call.path_value("feed"))?, by: call.actor()? };
-    let index = call.submit(CommandBody::Feed(FeedEvent::Unsubscribed(unsubscribed))).await?;
+    let unsubscribed = FeedUnsubscribed {
+        feed: text("feed", call.path_value("feed"))?,
+        by: call.actor()?,
+    };
+    let index = call
+        .submit(CommandBody::Feed(FeedEvent::Unsubscribed(unsubscribed)))
+        .await?;
     respond::written(StatusCode::OK, index)
 }
 

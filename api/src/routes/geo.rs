@@ -34,8 +34,18 @@ struct UpdateQuery {
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
-    let database = context.view(|views| views.settings.current().geo_database.as_ref().map(geo::database));
-    context.json(&Geo { database, attribution: geo::attribution() })
+    let database = context.view(|views| {
+        views
+            .settings
+            .current()
+            .geo_database
+            .as_ref()
+            .map(geo::database)
+    });
+    context.json(&Geo {
+        database,
+        attribution: geo::attribution(),
+    })
 }
 
 /// Imports the database in the request's body.
@@ -74,16 +84,39 @@ fn acquire_import_permit(app: &App) -> Result<impl Drop, ApiError> {
 
 fn on_suspicious_database(call: &Call) -> Result<OnSuspiciousDatabase, ApiError> {
     let UpdateQuery { confirm } = call.query()?;
-    Ok(if confirm { OnSuspiciousDatabase::Accept } else { OnSuspiciousDatabase::Refuse })
+    Ok(if confirm {
+        OnSuspiciousDatabase::Accept
+    } else {
+        OnSuspiciousDatabase::Refuse
+    })
 }
 
-async fn choose(call: Call, source: GeoSource, on_suspicious_database: OnSuspiciousDatabase) -> Result<Response, ApiError> {
+async fn choose(
+    call: Call,
+    source: GeoSource,
+    on_suspicious_database: OnSuspiciousDatabase,
+) -> Result<Response, ApiError> {
     let write = call.write()?;
     let by = call.actor()?;
     let ports = &call.app.ports;
-    let prepared = ports.submit.prepare_geo_database(source, on_suspicious_database).await;
+    let prepared = ports
+        .submit
+        .prepare_geo_database(source, on_suspicious_database)
+        .await;
     let prepared = prepared.map_err(|refusal| ApiError::rejected(&refusal))?;
-    let chosen = GeoDatabaseChosen { file: prepared.file, built_at: prepared.built_at, by };
-    let index = write.submit(ports, CommandBody::ChooseGeoDatabase(chosen.clone())).await?;
-    respond::json(StatusCode::OK, &GeoChosen { database: geo::database(&chosen), log_index: index.get() })
+    let chosen = GeoDatabaseChosen {
+        file: prepared.file,
+        built_at: prepared.built_at,
+        by,
+    };
+    let index = write
+        .submit(ports, CommandBody::ChooseGeoDatabase(chosen.clone()))
+        .await?;
+    respond::json(
+        StatusCode::OK,
+        &GeoChosen {
+            database: geo::database(&chosen),
+            log_index: index.get(),
+        },
+    )
 }

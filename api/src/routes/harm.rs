@@ -8,7 +8,7 @@ use std::net::IpAddr;
 use engine_protocol::PortVisits;
 use ipnet::IpNet;
 use log_format::event::{
-    AddressList, CallRetention, Dataset, InboundPorts, PortRange, HealthCheckSetting, KnownSource,
+    AddressList, CallRetention, Dataset, HealthCheckSetting, InboundPorts, KnownSource, PortRange,
 };
 use log_format::time::Timestamp;
 use projections::decide::precedence::names_one_address;
@@ -39,7 +39,9 @@ pub(super) fn check_with_lock_out<T>(
     let Some(harm) = harm else { return checked };
     let mut harm = format!("that would {harm}");
     if let Err(error) = checked {
-        let Some(lock_out) = error.harm() else { return Err(error) };
+        let Some(lock_out) = error.harm() else {
+            return Err(error);
+        };
         harm = format!("{harm}, and {lock_out}");
     }
     let advice = format!("{harm}; repeat with confirm to do it");
@@ -54,7 +56,10 @@ pub(super) fn of_dropping(
     now: Timestamp,
 ) -> Option<String> {
     of_dropping_at(entries, |address| {
-        let is_denied = views.denylist.place(AddressList::Deny, address.into(), now).is_some();
+        let is_denied = views
+            .denylist
+            .place(AddressList::Deny, address.into(), now)
+            .is_some();
         if is_denied || confirmed.contains(&IpNet::from(address)) {
             Vec::new()
         } else {
@@ -71,17 +76,32 @@ pub(super) fn of_dropping_at(
     known_sources_of: impl Fn(IpAddr) -> Vec<KnownSourceState>,
 ) -> Option<String> {
     let mut named = Vec::new();
-    for address in entries.iter().copied().filter(names_one_address).map(|entry| entry.addr()) {
+    for address in entries
+        .iter()
+        .copied()
+        .filter(names_one_address)
+        .map(|entry| entry.addr())
+    {
         let pairs = known_sources_of(address);
         let accounts = accounts_of(&pairs);
-        if pairs.iter().any(|pair| pair.is_trunk || (pair.is_partner && pair.accounts == 0)) {
-            let phones = if accounts == 0 { String::new() } else { format!(" and {}", phones(&pairs)) };
+        if pairs
+            .iter()
+            .any(|pair| pair.is_trunk || (pair.is_partner && pair.accounts == 0))
+        {
+            let phones = if accounts == 0 {
+                String::new()
+            } else {
+                format!(" and {}", phones(&pairs))
+            };
             named.push(format!("a trunk{phones} at {address}"));
         } else if accounts > 1 || (accounts == 1 && entries.len() > 1) {
             named.push(format!("{} at {address}", phones(&pairs)));
         }
     }
-    Some(format!("cut off {}, emergency calls included", listed(&named)?))
+    Some(format!(
+        "cut off {}, emergency calls included",
+        listed(&named)?
+    ))
 }
 
 /// What a customer's suspension would do to the phones of its servers.
@@ -92,40 +112,72 @@ pub(super) fn of_suspension(views: &ReadModels, customer: &str, now: Timestamp) 
         .filter(|(_, server)| server.is_on && server.profile.customer == customer)
         .collect();
     let mut by_server: BTreeMap<&str, Vec<KnownSourceState>> = BTreeMap::new();
-    for pair in views.known_sources.pairs(now).filter(|pair| pair.accounts > 0) {
+    for pair in views
+        .known_sources
+        .pairs(now)
+        .filter(|pair| pair.accounts > 0)
+    {
         if let Some(server) = servers.get(&pair.system) {
-            by_server.entry(server.profile.name.as_str()).or_default().push(pair);
+            by_server
+                .entry(server.profile.name.as_str())
+                .or_default()
+                .push(pair);
         }
     }
-    let named = Vec::from_iter(by_server.iter().map(|(name, pairs)| format!("{} of {name}", phones(pairs))));
-    Some(format!("cut off {}, emergency calls included", listed(&named)?))
+    let named = Vec::from_iter(
+        by_server
+            .iter()
+            .map(|(name, pairs)| format!("{} of {name}", phones(pairs))),
+    );
+    Some(format!(
+        "cut off {}, emergency calls included",
+        listed(&named)?
+    ))
 }
 
 /// The harm of changing the SIP ports, for the systems that use the current ones.
-pub(super) fn of_sip_ports(views: &ReadModels, wanted: &[PortRange], now: Timestamp) -> Option<String> {
+pub(super) fn of_sip_ports(
+    views: &ReadModels,
+    wanted: &[PortRange],
+    now: Timestamp,
+) -> Option<String> {
     let current = &views.settings.current().sip_ports;
     let has = |ranges: &[PortRange], port: u16| {
-        ranges.iter().any(|range| (range.first..=range.last).contains(&port))
+        ranges
+            .iter()
+            .any(|range| (range.first..=range.last).contains(&port))
     };
     let mut named = Vec::new();
     for server in views.compute.servers() {
         let port = match views.compute.required_check(server) {
             Some(HealthCheckSetting::Sip(port)) => Some(port),
-            Some(HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_)) | None => {
-                views.compute.sip_port(server.id)
-            }
+            Some(
+                HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_),
+            )
+            | None => views.compute.sip_port(server.id),
         };
         if let Some(port) = port.filter(|port| has(current, *port) && !has(wanted, *port)) {
             named.push(format!("{} on port {port}", server.profile.name));
         }
     }
     // The log has no port of other systems, but their phones were seen on one of the present ports.
-    let overlaps = |old: &PortRange| wanted.iter().any(|new| new.first <= old.last && old.first <= new.last);
+    let overlaps = |old: &PortRange| {
+        wanted
+            .iter()
+            .any(|new| new.first <= old.last && old.first <= new.last)
+    };
     if named.is_empty() && !wanted.is_empty() && !current.iter().any(overlaps) {
         let systems = BTreeSet::from_iter(views.known_sources.pairs(now).map(|pair| pair.system));
-        named.extend(systems.iter().map(|system| format!("the system at {system}")));
+        named.extend(
+            systems
+                .iter()
+                .map(|system| format!("the system at {system}")),
+        );
     }
-    Some(format!("leave {} without protection, and without records of calls", listed(&named)?))
+    Some(format!(
+        "leave {} without protection, and without records of calls",
+        listed(&named)?
+    ))
 }
 
 /// What these rules would do to the clients that a server has answered at its ports.
@@ -138,8 +190,12 @@ pub(super) fn of_closed_ports(
 ) -> Option<String> {
     let present = server.profile.ports();
     let Some(seen) = seen else {
-        let may_have_users = views.compute.state_of(server) == ServerPhase::Running && !server.profile.nics.is_empty();
-        let unknown = format!("close ports of {} whose users are unknown at the moment", server.profile.name);
+        let may_have_users = views.compute.state_of(server) == ServerPhase::Running
+            && !server.profile.nics.is_empty();
+        let unknown = format!(
+            "close ports of {} whose users are unknown at the moment",
+            server.profile.name
+        );
         return (may_have_users && wanted.is_narrower_than(present)).then_some(unknown);
     };
     // The filter knows the phones only once a rule names them.
@@ -153,16 +209,28 @@ pub(super) fn of_closed_ports(
     let mut users: BTreeMap<_, Vec<String>> = BTreeMap::new();
     for visit in answered {
         let protocol = protocol_of_visit(visit);
-        let admits =
-            |rules: &InboundPorts| rules.admits(protocol, visit.port, visit.from, is_phone(visit.from));
+        let admits = |rules: &InboundPorts| {
+            rules.admits(protocol, visit.port, visit.from, is_phone(visit.from))
+        };
         if admits(present) && !admits(wanted) {
-            users.entry((visit.port, protocol)).or_default().push(visit.from.to_string());
+            users
+                .entry((visit.port, protocol))
+                .or_default()
+                .push(visit.from.to_string());
         }
     }
     let named = users.iter().filter_map(|((port, protocol), addresses)| {
-        Some(format!("{port}/{} (used by {})", protocol.name(), listed(addresses)?))
+        Some(format!(
+            "{port}/{} (used by {})",
+            protocol.name(),
+            listed(addresses)?
+        ))
     });
-    Some(format!("shut out users of {} at {}", server.profile.name, listed(&Vec::from_iter(named))?))
+    Some(format!(
+        "shut out users of {} at {}",
+        server.profile.name,
+        listed(&Vec::from_iter(named))?
+    ))
 }
 
 /// What these settings of a dataset would do to its backups.
@@ -177,8 +245,10 @@ pub(super) fn of_retention(views: &ReadModels, wanted: &Dataset, now: Timestamp)
 /// The harm of changing the retention of call records. It names the limits, since only the hosts'
 /// stores know which records exist.
 pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) -> Option<String> {
-    let CallRetention { message_days, summary_days } =
-        views.compute.call_retention(wanted.customer.as_deref());
+    let CallRetention {
+        message_days,
+        summary_days,
+    } = views.compute.call_retention(wanted.customer.as_deref());
     let older = |what: &str, days: u16| match days {
         0 => format!("all {what}"),
         1 => format!("the {what} that are older than 1 day"),
@@ -193,7 +263,9 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
     if let Some(days) = limits.min().filter(|days| *days < message_days) {
         lost.push(older("SIP messages", days));
     }
-    let is_smaller = wanted.size_bytes.is_some_and(|bytes| bytes < views.compute.call_store_bytes());
+    let is_smaller = wanted
+        .size_bytes
+        .is_some_and(|bytes| bytes < views.compute.call_store_bytes());
     if is_smaller && wanted.customer.is_none() && summary_days > 0 {
         lost.push("the oldest calls that exceed the new size".to_owned());
     }
@@ -203,10 +275,17 @@ pub(super) fn of_call_retention(views: &ReadModels, wanted: &RetentionChange) ->
 
 /// The harm of a failback to those of these servers that were moved manually from their former
 /// host.
-pub(super) fn of_failback<'a>(views: &ReadModels, servers: impl Iterator<Item = &'a Server>) -> Option<String> {
+pub(super) fn of_failback<'a>(
+    views: &ReadModels,
+    servers: impl Iterator<Item = &'a Server>,
+) -> Option<String> {
     let placed = servers.filter(|server| views.compute.was_moved_on_purpose(server));
-    let names = listed(&Vec::from_iter(placed.map(|server| server.profile.name.clone())))?;
-    Some(format!("also move {names} back, although no recent takeover or drain has moved them away"))
+    let names = listed(&Vec::from_iter(
+        placed.map(|server| server.profile.name.clone()),
+    ))?;
+    Some(format!(
+        "also move {names} back, although no recent takeover or drain has moved them away"
+    ))
 }
 
 fn accounts_of(pairs: &[KnownSourceState]) -> usize {
@@ -214,7 +293,9 @@ fn accounts_of(pairs: &[KnownSourceState]) -> usize {
 }
 
 fn phones(pairs: &[KnownSourceState]) -> String {
-    let is_capped = pairs.iter().any(|pair| pair.accounts >= KnownSource::MAX_ACCOUNTS);
+    let is_capped = pairs
+        .iter()
+        .any(|pair| pair.accounts >= KnownSource::MAX_ACCOUNTS);
     match accounts_of(pairs) {
         1 => "1 working phone".to_owned(),
         count if is_capped => format!("{count} or more working phones"),

@@ -28,7 +28,12 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let mut view = context.cluster();
     if let Some(views) = context.past() {
-        let is_member = |host| views.hosts.get(host).is_some_and(|row| row.state != HostState::Removed);
+        let is_member = |host| {
+            views
+                .hosts
+                .get(host)
+                .is_some_and(|row| row.state != HostState::Removed)
+        };
         view.hosts.retain(|host| is_member(host.id));
     }
     let applied = view.applied;
@@ -44,7 +49,12 @@ async fn set_mode(mut call: Call) -> Result<Response, ApiError> {
     let mode = parse_mode(mode.as_str())?;
     let note = text("note", &note)?;
     let by = call.actor()?;
-    let order = HostModeSet { host, mode, by, note };
+    let order = HostModeSet {
+        host,
+        mode,
+        by,
+        note,
+    };
     let index = call.submit(CommandBody::SetHostMode(order)).await?;
     respond::written(StatusCode::OK, index)
 }
@@ -58,13 +68,18 @@ struct ClusterQuery {
 }
 
 async fn cluster(mut call: Call) -> Result<Response, ApiError> {
-    let instead = "no log has what hosts reported at that time; GET /hosts?at= lists the hosts of the past";
+    let instead =
+        "no log has what hosts reported at that time; GET /hosts?at= lists the hosts of the past";
     let context = ReadContext::of_present(&mut call, instead).await?;
     let ClusterQuery { state_hash } = call.query()?;
     let reads = &call.app.ports.reads;
     let state_hash = match state_hash {
         Some(true) => Some(reads.state_hash().await.ok_or_else(|| {
-            ApiError::new(Code::Busy, "this host did not hash its state in time; try again").retry_soon()
+            ApiError::new(
+                Code::Busy,
+                "this host did not hash its state in time; try again",
+            )
+            .retry_soon()
         })?),
         Some(false) | None => None,
     };

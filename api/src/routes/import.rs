@@ -58,7 +58,13 @@ struct ImportQuery {
 
 async fn import(mut call: Call) -> Result<Response, ApiError> {
     let list = parse_list(&call)?;
-    let ImportQuery { dry_run, confirm, doubtful, set, plain } = call.query()?;
+    let ImportQuery {
+        dry_run,
+        confirm,
+        doubtful,
+        set,
+        plain,
+    } = call.query()?;
     let app = Arc::clone(&call.app);
     let remote = call.request.address();
     let Ok(_alone) = app.importing.try_acquire() else {
@@ -66,19 +72,36 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         return Err(ApiError::new(Code::Busy, advice).retry_soon());
     };
     let takes_doubtful = doubtful.unwrap_or(confirm);
-    let options = Options { list, set, is_plain: plain, takes_doubtful, now: app.ports.reads.now() };
+    let options = Options {
+        list,
+        set,
+        is_plain: plain,
+        takes_doubtful,
+        now: app.ports.reads.now(),
+    };
     let (file, hash) = read(&app, &mut call.request, options).await?;
-    let ImportPlan { mut answer, blocks_caller } = compare(&app, &file, remote).await?;
+    let ImportPlan {
+        mut answer,
+        blocks_caller,
+    } = compare(&app, &file, remote).await?;
     if dry_run {
         answer.dry_run = true;
         return respond::json(StatusCode::OK, &answer);
     }
     if answer.would_lock_out && !confirm {
         let is_more = doubtful.is_none() && answer.doubtful > 0;
-        let more = if is_more { ", with the doubtful lines that a dry run shows" } else { "" };
+        let more = if is_more {
+            ", with the doubtful lines that a dry run shows"
+        } else {
+            ""
+        };
         let harm = format!("the file denies {remote}, from which you are connected");
         let caller_lock_out = blocks_caller.then_some((remote, harm));
-        lock_out::check(caller_lock_out, answer.server.clone(), &format!("import it anyway{more}"))?;
+        lock_out::check(
+            caller_lock_out,
+            answer.server.clone(),
+            &format!("import it anyway{more}"),
+        )?;
     }
     call.set_body_hash(hash);
     let write = call.write()?;
@@ -88,16 +111,27 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
 
 /// Writes the entries in batches. Only a lost leader or a concurrent change can stop a later batch;
 /// the error then says how many entries were written.
-async fn write_in_batches(app: &App, write: &IdempotentWrite, file: &File) -> Result<Option<u64>, ApiError> {
+async fn write_in_batches(
+    app: &App,
+    write: &IdempotentWrite,
+    file: &File,
+) -> Result<Option<u64>, ApiError> {
     let mut last_index = None;
     let mut written = 0;
     for (position, batch) in file.entries.chunks(MAX_LISTED).enumerate() {
         let items = changed_items(app, file.list, batch);
         let count = items.len();
         if count > 0 {
-            let command = CommandBody::ListNetworks { list: file.list, items };
+            let command = CommandBody::ListNetworks {
+                list: file.list,
+                items,
+            };
             let submitted = write.part(position).submit(&app.ports, command).await;
-            last_index = Some(submitted.map_err(|error| with_progress(error, written))?.get());
+            last_index = Some(
+                submitted
+                    .map_err(|error| with_progress(error, written))?
+                    .get(),
+            );
             written += count;
         }
     }
@@ -113,7 +147,11 @@ fn with_progress(error: ApiError, written: usize) -> ApiError {
 }
 
 /// Reads a file, and hashes it for the identity of the write.
-async fn read(app: &App, request: &mut Request, options: Options) -> Result<(File, [u8; 32]), ApiError> {
+async fn read(
+    app: &App,
+    request: &mut Request,
+    options: Options,
+) -> Result<(File, [u8; 32]), ApiError> {
     let Request { headers, body, .. } = request;
     body.expect_file(&app.limits);
     body.declared(headers, &["text/plain", "text/csv", "application/json"])?;
@@ -125,7 +163,9 @@ async fn read(app: &App, request: &mut Request, options: Options) -> Result<(Fil
     .await?;
     let reading = move || Ok((File::read(&bytes, &options)?, Sha256::digest(&bytes).into()));
     let stopped = |_| ApiError::new(Code::Busy, "this host is stopping; ask another one");
-    tokio::task::spawn_blocking(reading).await.map_err(stopped)?
+    tokio::task::spawn_blocking(reading)
+        .await
+        .map_err(stopped)?
 }
 
 /// What an import does with an entry.
@@ -146,10 +186,20 @@ struct ImportPlan {
 /// Counts what an import would do with every entry.
 async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, ApiError> {
     let list = file.list;
-    let mut compared = ImportPlan { answer: file.answer.clone(), blocks_caller: false };
+    let mut compared = ImportPlan {
+        answer: file.answer.clone(),
+        blocks_caller: false,
+    };
     for batch in file.entries.chunks(MAX_LISTED) {
         let now = app.ports.reads.now();
-        count(&mut compared, batch, &app.ports.reads.views(), list, remote, now);
+        count(
+            &mut compared,
+            batch,
+            &app.ports.reads.views(),
+            list,
+            remote,
+            now,
+        );
         tokio::task::yield_now().await;
     }
     let now = app.ports.reads.now();
@@ -167,10 +217,15 @@ async fn compare(app: &App, file: &File, remote: IpAddr) -> Result<ImportPlan, A
 }
 
 fn count(
-    ImportPlan { answer, blocks_caller }: &mut ImportPlan,
+    ImportPlan {
+        answer,
+        blocks_caller,
+    }: &mut ImportPlan,
     batch: &[(usize, FileEntry)],
-    views: &ReadModels, list: AddressList,
-    remote: IpAddr, now: Timestamp,
+    views: &ReadModels,
+    list: AddressList,
+    remote: IpAddr,
+    now: Timestamp,
 ) {
     let mut networks = Vec::new();
     for (line, entry) in batch {
@@ -191,8 +246,10 @@ fn count(
     }
     if list == AddressList::Deny {
         *blocks_caller |= views.would_drop(remote, list, &networks, now);
-        answer.server =
-            answer.server.take().or_else(|| lock_out::dropped_server(views, list, &networks, now));
+        answer.server = answer
+            .server
+            .take()
+            .or_else(|| lock_out::dropped_server(views, list, &networks, now));
         answer.would_lock_out = *blocks_caller || answer.server.is_some();
     }
 }
@@ -201,7 +258,9 @@ fn count(
 fn changed_items(app: &App, list: AddressList, batch: &[(usize, FileEntry)]) -> Vec<ListItem> {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
-    let effects = batch.iter().map(|(_, entry)| effect(entry, &views, list, now));
+    let effects = batch
+        .iter()
+        .map(|(_, entry)| effect(entry, &views, list, now));
     let items = effects.filter_map(|effect| match effect {
         Effect::New(item) | Effect::Changed(item) => Some(item),
         Effect::Unchanged | Effect::LeftOut(..) => None,
@@ -228,7 +287,8 @@ fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timesta
             return Effect::LeftOut(LeftOutKind::Invalid, reason);
         }
         if until.since(now).as_secs() > MAX_BLOCK_SECONDS {
-            let reason = format!("it expires at {until}, more than a year from now; use an earlier time");
+            let reason =
+                format!("it expires at {until}, more than a year from now; use an earlier time");
             return Effect::LeftOut(LeftOutKind::Invalid, reason);
         }
     }
@@ -238,19 +298,38 @@ fn effect(entry: &FileEntry, views: &ReadModels, list: AddressList, now: Timesta
             return Effect::LeftOut(LeftOutKind::NeverBlock, reason);
         }
         if names_one_address(&network) && views.known_sources.has(network.addr(), now) {
-            let reason =
-                format!("phones or a trunk work from {}; to cut them off, deny it by itself", network.addr());
+            let reason = format!(
+                "phones or a trunk work from {}; to cut them off, deny it by itself",
+                network.addr()
+            );
             return Effect::LeftOut(LeftOutKind::NeverBlock, reason);
         }
-        if views.denylist.place(AddressList::Allow, network, now).is_some() {
-            let reason = format!("{network} is on the allowlist, which wins; remove it there first");
+        if views
+            .denylist
+            .place(AddressList::Allow, network, now)
+            .is_some()
+        {
+            let reason =
+                format!("{network} is on the allowlist, which wins; remove it there first");
             return Effect::LeftOut(LeftOutKind::Allowlisted, reason);
         }
     }
-    let note = if is_same_note { held_note.cloned() } else { entry.note.clone() };
+    let note = if is_same_note {
+        held_note.cloned()
+    } else {
+        entry.note.clone()
+    };
     let expiry = until.map_or(Expiry::Never, Expiry::At);
-    let item = ListItem { network, expiry, note: note.unwrap_or_default() };
-    if held.is_some() { Effect::Changed(item) } else { Effect::New(item) }
+    let item = ListItem {
+        network,
+        expiry,
+        note: note.unwrap_or_default(),
+    };
+    if held.is_some() {
+        Effect::Changed(item)
+    } else {
+        Effect::New(item)
+    }
 }
 
 #[derive(Deserialize)]
@@ -284,10 +363,18 @@ fn chunks(
             return None;
         }
         let now = context.now();
-        let mut text = if last.is_none() { list_file::heading(format).to_owned() } else { String::new() };
+        let mut text = if last.is_none() {
+            list_file::heading(format).to_owned()
+        } else {
+            String::new()
+        };
         let mut count = 0;
         context.view(|views| {
-            for row in views.denylist.listed_after(list, last, now).take(ROWS_AT_ONCE) {
+            for row in views
+                .denylist
+                .listed_after(list, last, now)
+                .take(ROWS_AT_ONCE)
+            {
                 list_file::write_line(format, &row, &mut text);
                 last = Some(row.network);
                 count += 1;

@@ -59,23 +59,50 @@ async fn fetch(mut call: Call) -> Result<Response, ApiError> {
         LicenseFetchError::Failed(why) => ApiError::new(Code::LicenseNotFetched, why),
     })?;
     let file = LicenseFile::read(&bytes).map_err(|why| {
-        ApiError::new(Code::LicenseNotFetched, format!("the licence server's answer is {why}"))
+        ApiError::new(
+            Code::LicenseNotFetched,
+            format!("the licence server's answer is {why}"),
+        )
     })?;
-    apply(call, file, InstallOptions { key: Some(key), force }).await
+    apply(
+        call,
+        file,
+        InstallOptions {
+            key: Some(key),
+            force,
+        },
+    )
+    .await
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
-    let removed = LicenseRemoved { key: String::new(), by: call.actor()? };
+    let removed = LicenseRemoved {
+        key: String::new(),
+        by: call.actor()?,
+    };
     respond::written(StatusCode::OK, call.submit(command(removed)).await?)
 }
 
-async fn apply(call: Call, file: LicenseFile, InstallOptions { key, force }: InstallOptions) -> Result<Response, ApiError> {
+async fn apply(
+    call: Call,
+    file: LicenseFile,
+    InstallOptions { key, force }: InstallOptions,
+) -> Result<Response, ApiError> {
     let terms = file.verify().map_err(Rejection::from)?;
     if let Some(wanted) = key.filter(|key| *key != terms.key) {
-        return Err(Rejection::from(LicenseRefused::OtherKey { wanted, found: terms.key }).into());
+        return Err(Rejection::from(LicenseRefused::OtherKey {
+            wanted,
+            found: terms.key,
+        })
+        .into());
     }
     let before = call.app.ports.reads.views().license.current().cloned();
-    let wanted = event::LicenseApplied { terms, file: file.to_string(), forced: force, by: call.actor()? };
+    let wanted = event::LicenseApplied {
+        terms,
+        file: file.to_string(),
+        forced: force,
+        by: call.actor()?,
+    };
     let index = call.submit(command(wanted)).await?;
     let reads = &call.app.ports.reads;
     let now = reads.now();
@@ -84,7 +111,10 @@ async fn apply(call: Call, file: LicenseFile, InstallOptions { key, force }: Ins
     let applied = LicenseApplied {
         licensing: licensing(&views, now),
         changed: before.as_ref() != views.license.current(),
-        host: views.hosts.get(this).map_or_else(|| format!("host {this}"), |row| shown(&row.name)),
+        host: views
+            .hosts
+            .get(this)
+            .map_or_else(|| format!("host {this}"), |row| shown(&row.name)),
         active_hosts: active_hosts(&views),
         log_index: index.get(),
     };
@@ -94,8 +124,18 @@ async fn apply(call: Call, file: LicenseFile, InstallOptions { key, force }: Ins
 /// The current licence's key. A host that is behind must not refresh a licence that was replaced.
 async fn current_key(app: &App) -> Result<String, ApiError> {
     let advice = "this host reaches no leader; try again when a majority of hosts is up";
-    app.ports.reads.confirm().await.ok_or_else(|| ApiError::new(Code::NoLeader, advice).retry_soon())?;
-    let key = app.ports.reads.views().license.current().map(|license| license.terms.key.clone());
+    app.ports
+        .reads
+        .confirm()
+        .await
+        .ok_or_else(|| ApiError::new(Code::NoLeader, advice).retry_soon())?;
+    let key = app
+        .ports
+        .reads
+        .views()
+        .license
+        .current()
+        .map(|license| license.terms.key.clone());
     Ok(key.ok_or(Rejection::from(LicenseRefused::NoLicense))?)
 }
 

@@ -26,16 +26,25 @@ use crate::error::{ApiError, Code};
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/lists/{list}", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::post("/lists/{list}", |call| Box::pin(add(call))).may(Privilege::SipLists).names_harm(),
+    Route::post("/lists/{list}", |call| Box::pin(add(call)))
+        .may(Privilege::SipLists)
+        .names_harm(),
     Route::put("/lists/{list}/{network}", |call| Box::pin(change(call)))
         .may(Privilege::SipLists)
         .names_harm(),
-    Route::delete("/lists/{list}/{network}", |call| Box::pin(remove(call))).may(Privilege::SipLists),
-    Route::post("/lists/{list}/remove", |call| Box::pin(remove_several(call))).may(Privilege::SipLists),
+    Route::delete("/lists/{list}/{network}", |call| Box::pin(remove(call)))
+        .may(Privilege::SipLists),
+    Route::post("/lists/{list}/remove", |call| {
+        Box::pin(remove_several(call))
+    })
+    .may(Privilege::SipLists),
 ];
 
-const SORTS: [(&str, ListSort); 3] =
-    [("since", ListSort::Since), ("expires", ListSort::Expires), ("network", ListSort::Network)];
+const SORTS: [(&str, ListSort); 3] = [
+    ("since", ListSort::Since),
+    ("expires", ListSort::Expires),
+    ("network", ListSort::Network),
+];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -50,7 +59,13 @@ struct Query {
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = Arc::new(ReadContext::of(&mut call).await?);
     let list = parse_list(&call)?;
-    let Query { q, sort, page, per, as_of } = call.query()?;
+    let Query {
+        q,
+        sort,
+        page,
+        per,
+        as_of,
+    } = call.query()?;
     let page = page::parse(page, per)?;
     let text = q.as_deref().and_then(TextFilter::new);
     let (sort, order) = page::parse_sort(sort.as_deref(), "-since", &SORTS)?;
@@ -59,36 +74,70 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let as_of = as_of.map_or_else(|| context.view(ReadModels::applied), LogIndex::new);
     let show = |views: &ReadModels, found: &Found<IpNet>| {
         let rows = views.denylist.rows_of_networks(list, found, now).items;
-        let items = rows.iter().map(|row| listed(row, views.denylist.shadow(list, row, now)));
+        let items = rows
+            .iter()
+            .map(|row| listed(row, views.denylist.shadow(list, row, now)));
         (items.collect(), found.total)
     };
     let newest = context.view(|views| {
-        let query = ListQuery { text: text.as_ref(), sort, order, as_of, page };
-        views.denylist.find_newest_listed(list, &query, now).map(|found| show(views, &found))
+        let query = ListQuery {
+            text: text.as_ref(),
+            sort,
+            order,
+            as_of,
+            page,
+        };
+        views
+            .denylist
+            .find_newest_listed(list, &query, now)
+            .map(|found| show(views, &found))
     });
     let (items, total) = match newest {
         Some(newest) => newest,
         None => {
             let question = format!("{list:?} {as_of} {text:?} {sort:?} {order:?}");
             let search = move |context: &ReadContext| {
-                let query = ListQuery { text: text.as_ref(), sort, order, as_of, page };
+                let query = ListQuery {
+                    text: text.as_ref(),
+                    sort,
+                    order,
+                    as_of,
+                    page,
+                };
                 let mut search = ListSearch::default();
-                while context.view(|views| views.denylist.search_listed(list, &query, &mut search, now)) {}
+                while context
+                    .view(|views| views.denylist.search_listed(list, &query, &mut search, now))
+                {
+                }
                 search.hits.sorted(order)
             };
-            let found = page_of(&context.search(|app| &app.searches.lists, question, search).await?, page);
+            let found = page_of(
+                &context
+                    .search(|app| &app.searches.lists, question, search)
+                    .await?,
+                page,
+            );
             context.view(|views| show(views, &found))
         }
     };
-    context.json(&AddressListPage { list: List { items, total, as_of: as_of.get(), now: now.to_string() } })
+    context.json(&AddressListPage {
+        list: List {
+            items,
+            total,
+            as_of: as_of.get(),
+            now: now.to_string(),
+        },
+    })
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let list = parse_list(&call)?;
     let PostListed { items, confirm } = call.json().await?;
     check_length(items.len(), "import them as a file")?;
-    let items =
-        items.iter().enumerate().map(|(position, posted)| posted_item(posted, &format!("items[{position}].")));
+    let items = items
+        .iter()
+        .enumerate()
+        .map(|(position, posted)| posted_item(posted, &format!("items[{position}].")));
     let mut items = items.collect::<Result<Vec<ListItem>, ApiError>>()?;
     keep_notes(&call.app.clone(), list, &mut items).await;
     if !confirm && list == AddressList::Deny {
@@ -124,7 +173,10 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let now = reads.now();
     let held = {
         let views = reads.views();
-        let row = views.denylist.place(list, network, now).filter(|row| is_same(row, &item));
+        let row = views
+            .denylist
+            .place(list, network, now)
+            .filter(|row| is_same(row, &item));
         row.map(|row| row.log_index)
     };
     if let Some(index) = held {
@@ -133,7 +185,10 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     if !put.confirm && list == AddressList::Deny {
         check_denial(&call, &[network])?;
     }
-    let command = CommandBody::ListNetworks { list, items: vec![item] };
+    let command = CommandBody::ListNetworks {
+        list,
+        items: vec![item],
+    };
     respond::written(StatusCode::OK, call.submit(command).await?)
 }
 
@@ -144,7 +199,9 @@ fn is_same(row: &ListRow<'_>, item: &ListItem) -> bool {
         Expiry::At(until) => Some(until),
         Expiry::After(_) => return false,
     };
-    row.source == ListSource::Manual && is_same_end(row.until, until) && row.note == Some(&item.note)
+    row.source == ListSource::Manual
+        && is_same_end(row.until, until)
+        && row.note == Some(&item.note)
 }
 
 #[derive(Deserialize)]
@@ -161,7 +218,10 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
     if !confirm && list == AddressList::Allow {
         check_lock_out(&call.app, call.request.address(), list, &[network])?;
     }
-    let command = CommandBody::DelistNetworks { list, networks: vec![network] };
+    let command = CommandBody::DelistNetworks {
+        list,
+        networks: vec![network],
+    };
     respond::written(StatusCode::OK, call.submit(command).await?)
 }
 
@@ -172,7 +232,11 @@ async fn remove_several(mut call: Call) -> Result<Response, ApiError> {
     let read = |(position, item): (usize, &PostRemovedItem)| {
         parse_network(&format!("items[{position}].network"), &item.network)
     };
-    let networks = items.iter().enumerate().map(read).collect::<Result<Vec<IpNet>, ApiError>>()?;
+    let networks = items
+        .iter()
+        .enumerate()
+        .map(read)
+        .collect::<Result<Vec<IpNet>, ApiError>>()?;
     if !confirm && list == AddressList::Allow {
         check_lock_out(&call.app, call.request.address(), list, &networks)?;
     }
@@ -195,30 +259,50 @@ fn check_denial(call: &Call, networks: &[IpNet]) -> Result<(), ApiError> {
     }
     let now = call.app.ports.reads.now();
     let harm = harm::of_dropping(&call.app.ports.reads.views(), networks, &[], now);
-    let checked = check_lock_out(&call.app, call.request.address(), AddressList::Deny, networks);
+    let checked = check_lock_out(
+        &call.app,
+        call.request.address(),
+        AddressList::Deny,
+        networks,
+    );
     harm::check_with_lock_out(harm, call.is_confirmed, checked)
 }
 
 /// Refuses a change that would block the caller's own address or a server: these networks
 /// denied, or no longer allowed.
-fn check_lock_out(app: &App, remote: IpAddr, list: AddressList, networks: &[IpNet]) -> Result<(), ApiError> {
+fn check_lock_out(
+    app: &App,
+    remote: IpAddr,
+    list: AddressList,
+    networks: &[IpNet],
+) -> Result<(), ApiError> {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
     let is_locked_out = views.would_drop(remote, list, networks, now);
-    let cause = networks.iter().find(|network| is_locked_out && network.contains(&remote));
+    let cause = networks
+        .iter()
+        .find(|network| is_locked_out && network.contains(&remote));
     let change = match list {
         AddressList::Allow => "removing",
         AddressList::Deny => "denying",
     };
-    let harm = |network| format!("{change} {network} would block {remote}, from which you are connected");
+    let harm =
+        |network| format!("{change} {network} would block {remote}, from which you are connected");
     let caller_lock_out = cause.map(|network| (remote, harm(network)));
-    lock_out::check(caller_lock_out, lock_out::dropped_server(&views, list, networks, now), "do it")
+    lock_out::check(
+        caller_lock_out,
+        lock_out::dropped_server(&views, list, networks, now),
+        "do it",
+    )
 }
 
 /// The list in the path.
 pub(super) fn parse_list(call: &Call) -> Result<AddressList, ApiError> {
     let name = call.path_value("list");
     AddressList::from_name(name).ok_or_else(|| {
-        ApiError::new(Code::NotFound, format!("there is no list '{name}'; choose allow or deny"))
+        ApiError::new(
+            Code::NotFound,
+            format!("there is no list '{name}'; choose allow or deny"),
+        )
     })
 }

@@ -16,12 +16,16 @@ use crate::error::{ApiError, Code};
 /// A server that would be dropped with these networks denied, or no longer allowed.
 pub(super) fn dropped_server(
     views: &ReadModels,
-    list: AddressList, networks: &[IpNet],
+    list: AddressList,
+    networks: &[IpNet],
     now: Timestamp,
 ) -> Option<OwnServer> {
     let servers: BTreeMap<_, _> = views.compute.servers_with_address().collect();
-    let mut held = networks.iter().flat_map(|network| servers.range(network.network()..=network.broadcast()));
-    let (address, server) = held.find(|(address, _)| views.would_drop(**address, list, networks, now))?;
+    let mut held = networks
+        .iter()
+        .flat_map(|network| servers.range(network.network()..=network.broadcast()));
+    let (address, server) =
+        held.find(|(address, _)| views.would_drop(**address, list, networks, now))?;
     Some(own_server(*address, server))
 }
 
@@ -45,12 +49,14 @@ pub(super) fn check(
         (None, None) => Ok(()),
         (Some((address, harm)), None) => Err(refusal(address.to_string(), harm)),
         // One confirmation covers both, so the refusal names both.
-        (Some((address, harm)), Some(server)) => {
-            Err(refusal(address.to_string(), format!("{harm}, and it would {}", cut_off(&server))))
-        }
-        (None, Some(server)) => {
-            Err(refusal(server.address.clone(), format!("that would {}", cut_off(&server)))
-                .with(|problem| problem.server = Some(server.name)))
-        }
+        (Some((address, harm)), Some(server)) => Err(refusal(
+            address.to_string(),
+            format!("{harm}, and it would {}", cut_off(&server)),
+        )),
+        (None, Some(server)) => Err(refusal(
+            server.address.clone(),
+            format!("that would {}", cut_off(&server)),
+        )
+        .with(|problem| problem.server = Some(server.name))),
     }
 }

@@ -35,26 +35,54 @@ struct Query {
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let at = consistency::wait(&call.app, &mut call.request).await?;
     let filter = entry_filter::take(&mut call)?;
-    let Query { since, until, sort, per, only_matching } = call.query()?;
+    let Query {
+        since,
+        until,
+        sort,
+        per,
+        only_matching,
+    } = call.query()?;
     let page = page::parse(None, per)?;
     let ((), order) = page::parse_sort(sort.as_deref(), "-index", &[("index", ())])?;
-    let position = |name, text: Option<String>| text.map(|text| past::parse_at(name, &text)).transpose();
+    let position =
+        |name, text: Option<String>| text.map(|text| past::parse_at(name, &text)).transpose();
     let since = position("since", since)?;
     let until = position("until", until)?;
     let reads = &call.app.ports.reads;
     let now = reads.now().into();
-    let query = EntryQuery { since, until, at, order, most: page.take, filter: filter.clone() };
-    let EntriesFound { entries, next, as_of } = reads.entries(query).await.map_err(past::problem)?;
+    let query = EntryQuery {
+        since,
+        until,
+        at,
+        order,
+        most: page.take,
+        filter: filter.clone(),
+    };
+    let EntriesFound {
+        entries,
+        next,
+        as_of,
+    } = reads.entries(query).await.map_err(past::problem)?;
     let items = {
         let views = reads.views();
-        let viewer = Viewer { rights: call.rights()?, views: &views };
+        let viewer = Viewer {
+            rights: call.rights()?,
+            views: &views,
+        };
         entries
             .into_iter()
             .filter_map(|(index, envelope)| viewer.entry(index, envelope, &filter, only_matching))
             .collect()
     };
-    let entries = EntryList { items, next: next.map(LogIndex::get), as_of: as_of.get(), now };
+    let entries = EntryList {
+        items,
+        next: next.map(LogIndex::get),
+        as_of: as_of.get(),
+        now,
+    };
     let mut response = respond::json(StatusCode::OK, &entries)?;
-    response.headers_mut().insert(LOG_INDEX, HeaderValue::from(as_of.get()));
+    response
+        .headers_mut()
+        .insert(LOG_INDEX, HeaderValue::from(as_of.get()));
     Ok(response)
 }

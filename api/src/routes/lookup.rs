@@ -17,7 +17,8 @@ impl Call {
     /// Finds a user by id or e-mail address in these accounts, which may be those of the past.
     pub(super) fn user_in(&self, accounts: &Accounts, name: &str) -> Result<User, ApiError> {
         let rights = self.rights()?;
-        let user = UserId::parse(name).map_or_else(|| accounts.user_by_email(name), |id| accounts.user(id));
+        let user = UserId::parse(name)
+            .map_or_else(|| accounts.user_by_email(name), |id| accounts.user(id));
         Ok(user
             .filter(|user| rights.sees(user))
             .cloned()
@@ -31,16 +32,27 @@ impl Call {
     /// The user who is calling.
     pub(super) fn own_user(&self) -> Result<User, ApiError> {
         let advice = "a host's own administrator has no account; sign in as a user, or name one under /users";
-        self.find_user(&self.rights()?.user.ok_or_else(|| ApiError::new(Code::NotFound, advice))?.to_string())
+        self.find_user(
+            &self
+                .rights()?
+                .user
+                .ok_or_else(|| ApiError::new(Code::NotFound, advice))?
+                .to_string(),
+        )
     }
 
     /// A token with its user, who must be `owner` if that is given.
-    pub(super) fn find_token(&self, id: &str, owner: Option<&User>) -> Result<(ApiToken, User), ApiError> {
+    pub(super) fn find_token(
+        &self,
+        id: &str,
+        owner: Option<&User>,
+    ) -> Result<(ApiToken, User), ApiError> {
         let rights = self.rights()?;
         let accounts = &self.app.ports.reads.views().accounts;
         let token = ApiTokenId::parse(id).and_then(|id| accounts.token(id));
         let user = token.and_then(|token| accounts.user(token.user));
-        let user = user.filter(|user| rights.sees(user) && owner.is_none_or(|owner| owner.id == user.id));
+        let user =
+            user.filter(|user| rights.sees(user) && owner.is_none_or(|owner| owner.id == user.id));
         Ok(token
             .cloned()
             .zip(user.cloned())
@@ -51,13 +63,19 @@ impl Call {
         let rights = self.rights()?;
         let name = plain_name(self.path_value("role"));
         let role = self.app.ports.reads.views().accounts.role(&name).cloned();
-        Ok(role.filter(|role| rights.sees_role(role)).ok_or(Refused::NotFound("role", name))?)
+        Ok(role
+            .filter(|role| rights.sees_role(role))
+            .ok_or(Refused::NotFound("role", name))?)
     }
 
     /// Refuses a path that names a user, role or token which the caller does not see.
     pub(super) fn check_path(&self) -> Result<(), ApiError> {
         // A read of the past may name removed users and roles, so its handler does the lookup.
-        let is_past = self.request.query.split('&').any(|pair| pair.starts_with("at="));
+        let is_past = self
+            .request
+            .query
+            .split('&')
+            .any(|pair| pair.starts_with("at="));
         if is_past && self.request.method.is_safe() && self.rights()?.reaches_all() {
             return Ok(());
         }
@@ -76,6 +94,9 @@ impl Call {
     pub(super) fn precheck(&self, wanted: impl Into<AccountEvent>) -> Result<(), ApiError> {
         let now = self.app.ports.reads.now();
         let views = self.app.ports.reads.views();
-        Ok(views.accounts.decide(&views.sessions, &self.audit_caller()?, wanted.into(), now).map(drop)?)
+        Ok(views
+            .accounts
+            .decide(&views.sessions, &self.audit_caller()?, wanted.into(), now)
+            .map(drop)?)
     }
 }

@@ -5,8 +5,8 @@ use api_types::cluster::{
 };
 use http::StatusCode;
 use log_format::event::{
-    Encryption, Feature, LoginMailOrdered, MailOauth, MailServer, MailServerSet, MailTestRefused, MailTested,
-    OauthProvider, Privilege,
+    Encryption, Feature, LoginMailOrdered, MailOauth, MailServer, MailServerSet, MailTestRefused,
+    MailTested, OauthProvider, Privilege,
 };
 use projections::decide::{Calendar, CommandBody, Day, Refused, check_address};
 use projections::mail_secret::GoogleSecret;
@@ -17,9 +17,9 @@ use super::call::Call;
 use super::respond;
 use super::route::{Audit, Route, Unsuccessful};
 use super::users::present;
+use crate::credentials;
 use crate::error::{ApiError, Code};
 use crate::ports::{DeliveryTest, MAIL_PASSWORD, MAILED_LINK};
-use crate::credentials;
 
 /// The longest secret of an account in bytes. Google's file with a key of 4,096 bits has 4,000.
 const LONGEST_PASSWORD: usize = 8_192;
@@ -29,14 +29,26 @@ const GOOGLE_TOKENS: &str = "https://oauth2.googleapis.com/token";
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/mail/server", |call| Box::pin(show_mail_server(call))).may(Privilege::SipRead),
-    Route::put("/mail/server", |call| Box::pin(set_mail_server(call))).may(Privilege::MailEdit).merges(),
-    Route::delete("/mail/server", |call| Box::pin(remove_mail_server(call))).may(Privilege::MailEdit),
+    Route::put("/mail/server", |call| Box::pin(set_mail_server(call)))
+        .may(Privilege::MailEdit)
+        .merges(),
+    Route::delete("/mail/server", |call| Box::pin(remove_mail_server(call)))
+        .may(Privilege::MailEdit),
     Route::post("/mail/test", |call| Box::pin(send_test_mail(call)))
         .may(Privilege::SettingsEdit)
         .audited(Audit::HostLog),
-    Route::get("/mail/examples/{example}", |call| Box::pin(preview_example(call))).may(Privilege::SipRead),
-    Route::get("/mail/summaries/{day}", |call| Box::pin(preview_summary(call))).may(Privilege::SipRead),
-    Route::post("/users/{user}/login-mail", |call| Box::pin(send_login_mail(call))).may(Privilege::UserEdit),
+    Route::get("/mail/examples/{example}", |call| {
+        Box::pin(preview_example(call))
+    })
+    .may(Privilege::SipRead),
+    Route::get("/mail/summaries/{day}", |call| {
+        Box::pin(preview_summary(call))
+    })
+    .may(Privilege::SipRead),
+    Route::post("/users/{user}/login-mail", |call| {
+        Box::pin(send_login_mail(call))
+    })
+    .may(Privilege::UserEdit),
     Route::post("/webhook/test", |call| Box::pin(test_webhook(call)))
         .may(Privilege::SettingsEdit)
         .audited(Audit::HostLog),
@@ -45,25 +57,62 @@ pub(super) const ROUTES: &[Route] = &[
 async fn show_mail_server(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let server = context.view(|views| views.mail.server.clone());
-    context.json(&MailSettings { server: server.map(without_password) })
+    context.json(&MailSettings {
+        server: server.map(without_password),
+    })
 }
 
 fn without_password(server: MailServer) -> cluster::MailServer {
-    let MailServer { host, port, encryption, user, password, from, may_be_inside: _, ehlo_name, oauth } =
-        server;
+    let MailServer {
+        host,
+        port,
+        encryption,
+        user,
+        password,
+        from,
+        may_be_inside: _,
+        ehlo_name,
+        oauth,
+    } = server;
     let oauth = oauth.map(|oauth| {
-        let MailOauth { provider, token_url, client_id } = *oauth;
-        let tenant =
-            token_url.strip_prefix(MICROSOFT_TOKENS.0).and_then(|rest| rest.strip_suffix(MICROSOFT_TOKENS.1));
+        let MailOauth {
+            provider,
+            token_url,
+            client_id,
+        } = *oauth;
+        let tenant = token_url
+            .strip_prefix(MICROSOFT_TOKENS.0)
+            .and_then(|rest| rest.strip_suffix(MICROSOFT_TOKENS.1));
         let tenant = tenant.unwrap_or_default().to_owned();
-        cluster::MailOauth { provider: provider.name().into(), tenant, client_id, token_url }
+        cluster::MailOauth {
+            provider: provider.name().into(),
+            tenant,
+            client_id,
+            token_url,
+        }
     });
     let encryption = encryption.name().into();
     let has_password = password.is_some();
-    cluster::MailServer { host, port, encryption, user, has_password, from, ehlo_name, oauth }
+    cluster::MailServer {
+        host,
+        port,
+        encryption,
+        user,
+        has_password,
+        from,
+        ehlo_name,
+        oauth,
+    }
 }
 
-fn read_oauth(PutOauth { provider, tenant, client_id, token_url }: PutOauth) -> Result<MailOauth, ApiError> {
+fn read_oauth(
+    PutOauth {
+        provider,
+        tenant,
+        client_id,
+        token_url,
+    }: PutOauth,
+) -> Result<MailOauth, ApiError> {
     let refuse = |field, typed: &str, form| {
         ApiError::invalid_field(field, format!("'{}' is not {form}", typed.escape_debug()))
     };
@@ -72,7 +121,9 @@ fn read_oauth(PutOauth { provider, tenant, client_id, token_url }: PutOauth) -> 
     let [tenant, client_id, token_url] =
         [tenant, client_id, token_url].map(|text| text.unwrap_or_default().trim().to_owned());
     let is_tenant = !tenant.is_empty()
-        && tenant.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+        && tenant
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
     let token_url = match provider {
         _ if !token_url.is_empty() => token_url,
         OauthProvider::Google => GOOGLE_TOKENS.to_owned(),
@@ -87,39 +138,74 @@ fn read_oauth(PutOauth { provider, tenant, client_id, token_url }: PutOauth) -> 
             ));
         }
     };
-    Ok(MailOauth { provider, token_url, client_id })
+    Ok(MailOauth {
+        provider,
+        token_url,
+        client_id,
+    })
 }
 
 async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
-    let PutMailServer { host, port, encryption, user, password, from, ehlo_name, oauth } =
-        call.secret_json().await?;
+    let PutMailServer {
+        host,
+        port,
+        encryption,
+        user,
+        password,
+        from,
+        ehlo_name,
+        oauth,
+    } = call.secret_json().await?;
     let oauth = oauth.map(read_oauth).transpose()?.map(Box::new);
     if let Some(secret) = &password
-        && oauth.as_ref().is_some_and(|oauth| oauth.provider == OauthProvider::Google)
+        && oauth
+            .as_ref()
+            .is_some_and(|oauth| oauth.provider == OauthProvider::Google)
     {
         GoogleSecret::read(secret).map_err(|advice| ApiError::invalid_field("password", advice))?;
     }
     let encryption = Encryption::from_name(encryption.as_str()).ok_or_else(|| {
         ApiError::invalid_field(
             "encryption",
-            format!("'{}' is not tls, starttls or none", encryption.as_str().escape_debug()),
+            format!(
+                "'{}' is not tls, starttls or none",
+                encryption.as_str().escape_debug()
+            ),
         )
     })?;
     let password = match password {
         Some(typed) if !(1..=LONGEST_PASSWORD).contains(&typed.len()) || typed.contains('\0') => {
-            let advice =
-                format!("give 1 to {LONGEST_PASSWORD} bytes, or leave it out to keep the stored one");
+            let advice = format!(
+                "give 1 to {LONGEST_PASSWORD} bytes, or leave it out to keep the stored one"
+            );
             return Err(ApiError::invalid_field("password", advice));
         }
-        Some(typed) => Some(call.app.ports.secrets.seal(typed.into_bytes(), MAIL_PASSWORD.to_owned()).await?),
+        Some(typed) => Some(
+            call.app
+                .ports
+                .secrets
+                .seal(typed.into_bytes(), MAIL_PASSWORD.to_owned())
+                .await?,
+        ),
         None => {
-            let stored = stored_mail_server(&call).await.ok().and_then(|old| old.password);
+            let stored = stored_mail_server(&call)
+                .await
+                .ok()
+                .and_then(|old| old.password);
             if user.is_empty() { None } else { stored }
         }
     };
-    let host = host.trim().trim_matches(['[', ']']).trim_end_matches('.').to_ascii_lowercase();
+    let host = host
+        .trim()
+        .trim_matches(['[', ']'])
+        .trim_end_matches('.')
+        .to_ascii_lowercase();
     let [user, from] = [user, from].map(|text| text.trim().to_owned());
-    let ehlo_name = ehlo_name.unwrap_or_default().trim().trim_end_matches('.').to_ascii_lowercase();
+    let ehlo_name = ehlo_name
+        .unwrap_or_default()
+        .trim()
+        .trim_end_matches('.')
+        .to_ascii_lowercase();
     let after = Some(MailServer {
         host,
         port,
@@ -133,21 +219,38 @@ async fn set_mail_server(mut call: Call) -> Result<Response, ApiError> {
     });
     respond::written(
         StatusCode::OK,
-        call.submit(CommandBody::mail(MailServerSet { after, before: None })).await?,
+        call.submit(CommandBody::mail(MailServerSet {
+            after,
+            before: None,
+        }))
+        .await?,
     )
 }
 
 async fn remove_mail_server(call: Call) -> Result<Response, ApiError> {
-    let removed = MailServerSet { after: None, before: None };
-    respond::written(StatusCode::OK, call.submit(CommandBody::mail(removed)).await?)
+    let removed = MailServerSet {
+        after: None,
+        before: None,
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::mail(removed)).await?,
+    )
 }
 
 /// The mail server's settings, read after catching up with changes made through other hosts.
-fn stored_mail_server(call: &Call) -> impl Future<Output = Result<MailServer, Refused>> + Send + use<> {
+fn stored_mail_server(
+    call: &Call,
+) -> impl Future<Output = Result<MailServer, Refused>> + Send + use<> {
     let reads = call.app.ports.reads.clone();
     async move {
         reads.confirm().await;
-        reads.views().mail.server.clone().ok_or(Refused::NoMailServer)
+        reads
+            .views()
+            .mail
+            .server
+            .clone()
+            .ok_or(Refused::NoMailServer)
     }
 }
 
@@ -160,14 +263,29 @@ async fn send_test_mail(mut call: Call) -> Result<Response, ApiError> {
     let listed = {
         let views = call.app.ports.reads.views();
         let others = views.mail.alert_addresses(&views.accounts, &views.compute);
-        views.mail.notifications.recipients.first().or(others.first()).cloned()
+        views
+            .mail
+            .notifications
+            .recipients
+            .first()
+            .or(others.first())
+            .cloned()
     };
     let callers_email = call.own_user().ok().map(|user| user.profile.email);
-    let to = to.or(callers_email).or(listed).unwrap_or_else(|| server.from.clone()).trim().to_owned();
+    let to = to
+        .or(callers_email)
+        .or(listed)
+        .unwrap_or_else(|| server.from.clone())
+        .trim()
+        .to_owned();
     check_address("to", &to)?;
     let name = server.host.clone();
     let app = call.app.clone();
-    let trial = app.ports.delivery.try_mail(server, to.clone(), letter).await;
+    let trial = app
+        .ports
+        .delivery
+        .try_mail(server, to.clone(), letter)
+        .await;
     if trial.error.is_none() {
         // The mail was sent, whether or not the log records that.
         drop(credentials::report(&app, CommandBody::mail(MailTested { server: name })).await);
@@ -181,7 +299,9 @@ async fn test_webhook(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
     let app = call.app.clone();
     let trial = app.ports.delivery.try_webhook().await;
-    let tested = log_format::event::WebhookTested { is_accepted: trial.error.is_none() };
+    let tested = log_format::event::WebhookTested {
+        is_accepted: trial.error.is_none(),
+    };
     drop(credentials::report(&app, CommandBody::mail(tested)).await);
     delivery_test_response("the webhook", &call.app.host_name, trial)
 }
@@ -191,11 +311,18 @@ fn delivery_test_response(
     host: &str,
     DeliveryTest { dialogue, error }: DeliveryTest,
 ) -> Result<Response, ApiError> {
-    let answer =
-        Trial { accepted: error.is_none(), to: to.to_owned(), host: host.to_owned(), error, dialogue };
+    let answer = Trial {
+        accepted: error.is_none(),
+        to: to.to_owned(),
+        host: host.to_owned(),
+        error,
+        dialogue,
+    };
     let mut response = respond::json(StatusCode::OK, &answer)?;
     if !answer.accepted {
-        response.extensions_mut().insert(Unsuccessful("not_delivered"));
+        response
+            .extensions_mut()
+            .insert(Unsuccessful("not_delivered"));
     }
     Ok(response)
 }
@@ -205,7 +332,11 @@ fn render_example_mail(call: &Call, example: &str) -> Result<RenderedMail, Strin
     let console = call.app.ports.delivery.own_console();
     let letter = Writer::new(&call.app.ports.reads.views(), &console).example(example, now);
     letter.ok_or_else(|| {
-        format!("'{}' is no example; use one of {}", example.escape_debug(), EXAMPLES.join(", "))
+        format!(
+            "'{}' is no example; use one of {}",
+            example.escape_debug(),
+            EXAMPLES.join(", ")
+        )
     })
 }
 
@@ -223,21 +354,28 @@ async fn preview_summary(call: Call) -> Result<Response, ApiError> {
         "today" => calendar.day_of(now),
         "yesterday" => calendar.day_of(now).before(1),
         date => Day::parse(date).ok_or_else(|| {
-            let advice =
-                format!("'{}' is not today, yesterday or a date such as 2026-03-29", date.escape_debug());
+            let advice = format!(
+                "'{}' is not today, yesterday or a date such as 2026-03-29",
+                date.escape_debug()
+            );
             ApiError::invalid_parameter("day", advice)
         })?,
     };
     let log = ports.reads.views().attacks.clone();
     let found = tokio::task::spawn_blocking(move || DayOfAttacks::count(log, calendar, day)).await;
-    let found = found.map_err(|_| ApiError::new(Code::Internal, "the attacks could not be counted"))?;
+    let found =
+        found.map_err(|_| ApiError::new(Code::Internal, "the attacks could not be counted"))?;
     let console = ports.delivery.own_console();
     mail_preview_response(&Writer::new(&ports.reads.views(), &console).summary(day, &found, now))
 }
 
 /// Responds with a mail's subject, text and HTML as JSON.
 pub(super) fn mail_preview_response(letter: &RenderedMail) -> Result<Response, ApiError> {
-    let answer = Letter { subject: letter.subject.clone(), text: letter.text(), html: letter.html() };
+    let answer = Letter {
+        subject: letter.subject.clone(),
+        text: letter.text(),
+        html: letter.html(),
+    };
     respond::json(StatusCode::OK, &answer)
 }
 
@@ -245,13 +383,31 @@ async fn send_login_mail(mut call: Call) -> Result<Response, ApiError> {
     let PostLoginMail { link } = call.secret_json().await?;
     let user = call.path_user()?;
     stored_mail_server(&call).await?;
-    let mut ordered = LoginMailOrdered { user: user.person(), link: None };
+    let mut ordered = LoginMailOrdered {
+        user: user.person(),
+        link: None,
+    };
     if let Some(path) = link {
         let secret = path.rsplit('#').next().unwrap_or_default();
-        if user.link.is_none_or(|link| link.hash != credentials::link_hash(secret)) {
-            return Err(ApiError::invalid_field("link", "it is not this user's newest link; make a new one"));
+        if user
+            .link
+            .is_none_or(|link| link.hash != credentials::link_hash(secret))
+        {
+            return Err(ApiError::invalid_field(
+                "link",
+                "it is not this user's newest link; make a new one",
+            ));
         }
-        ordered.link = Some(call.app.ports.secrets.seal(secret.into(), MAILED_LINK.to_owned()).await?);
+        ordered.link = Some(
+            call.app
+                .ports
+                .secrets
+                .seal(secret.into(), MAILED_LINK.to_owned())
+                .await?,
+        );
     }
-    respond::written(StatusCode::OK, call.submit(CommandBody::mail(ordered)).await?)
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::mail(ordered)).await?,
+    )
 }

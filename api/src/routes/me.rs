@@ -14,17 +14,21 @@ use super::route::{Audit, Route};
 use super::users::present;
 use crate::auth::{self, totp};
 use crate::authorize::Permission::{Public, SignedIn};
+use crate::credentials;
 use crate::dto::user::me;
 use crate::error::ApiError;
-use crate::credentials;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/me", |call| Box::pin(show(call))).needs(SignedIn),
     Route::put("/me/password", |call| Box::pin(change_password(call))).needs(SignedIn),
-    Route::post("/me/totp", |call| Box::pin(offer_seed(call))).needs(SignedIn).audited(Audit::Nothing),
+    Route::post("/me/totp", |call| Box::pin(offer_seed(call)))
+        .needs(SignedIn)
+        .audited(Audit::Nothing),
     Route::put("/me/totp", |call| Box::pin(enrol(call))).needs(SignedIn),
     Route::post("/me/totp/remove", |call| Box::pin(remove_factor(call))).needs(SignedIn),
-    Route::post("/password", |call| Box::pin(use_link(call))).needs(Public).audited(Audit::HostLog),
+    Route::post("/password", |call| Box::pin(use_link(call)))
+        .needs(Public)
+        .audited(Audit::HostLog),
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
@@ -46,39 +50,76 @@ async fn change_password(mut call: Call) -> Result<Response, ApiError> {
     let PutPassword { current, password } = call.secret_json().await?;
     credentials::reauthenticate(&call.app, &user, from, "current", current).await?;
     let password = credentials::seal_password(&call.app, user.id, password).await?;
-    let set = PasswordSet { user: user.person(), password, link: None, factor: Factor::None };
-    respond::written(StatusCode::OK, call.submit(CommandBody::account(set)).await?)
+    let set = PasswordSet {
+        user: user.person(),
+        password,
+        link: None,
+        factor: Factor::None,
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(set)).await?,
+    )
 }
 
 async fn use_link(mut call: Call) -> Result<Response, ApiError> {
-    let PostPassword { link, password, code } = call.secret_json().await?;
+    let PostPassword {
+        link,
+        password,
+        code,
+    } = call.secret_json().await?;
     let from = call.request.address();
     let app = &call.app;
     let hash = credentials::link_hash(&link);
     app.auth.admit(from, None)?;
     credentials::check_host(app).await?;
     let now = app.ports.reads.now();
-    let user = app.ports.reads.views().accounts.user_by_link(&hash, now).cloned().ok_or(Refused::LinkVoid)?;
+    let user = app
+        .ports
+        .reads
+        .views()
+        .accounts
+        .user_by_link(&hash, now)
+        .cloned()
+        .ok_or(Refused::LinkVoid)?;
     credentials::reset_back_off(app, &user, from, None);
     auth::password::check_length(&password)?;
     let factor = credentials::check_factor(app, &user, code).await?;
     let password = credentials::seal_password(app, user.id, password).await?;
-    let set = PasswordSet { user: user.person(), password, link: Some(hash), factor };
+    let set = PasswordSet {
+        user: user.person(),
+        password,
+        link: Some(hash),
+        factor,
+    };
     let index = credentials::report(app, CommandBody::account(set)).await?;
-    respond::json(StatusCode::OK, &PasswordChosen { email: user.profile.email, log_index: index.get() })
+    respond::json(
+        StatusCode::OK,
+        &PasswordChosen {
+            email: user.profile.email,
+            log_index: index.get(),
+        },
+    )
 }
 
 async fn offer_seed(call: Call) -> Result<Response, ApiError> {
     let user = person(&call)?;
     let seed = auth::generate(&call.app.ports.random)?;
-    let offer = TotpOffer { secret: totp::seed_text(&seed), uri: totp::uri(&seed, &user.profile.email) };
+    let offer = TotpOffer {
+        secret: totp::seed_text(&seed),
+        uri: totp::uri(&seed, &user.profile.email),
+    };
     respond::json(StatusCode::OK, &offer)
 }
 
 async fn enrol(mut call: Call) -> Result<Response, ApiError> {
     let user = person(&call)?;
     let from = call.request.address();
-    let PutTotp { password, secret, code } = call.secret_json().await?;
+    let PutTotp {
+        password,
+        secret,
+        code,
+    } = call.secret_json().await?;
     if user.totp.is_some() {
         return Err(Refused::Exists("second factor of", user.profile.email).into());
     }
@@ -94,9 +135,20 @@ async fn enrol(mut call: Call) -> Result<Response, ApiError> {
     let codes = totp::generate_recovery_codes(&call.app.ports.random)?;
     let recovery_codes = codes.iter().map(|code| totp::recovery_hash(code)).collect();
     let seed = credentials::seal_seed(&call.app, user.id, seed).await?;
-    let enrolled = TotpEnrolled { user: user.person(), seed, step, recovery_codes };
+    let enrolled = TotpEnrolled {
+        user: user.person(),
+        seed,
+        step,
+        recovery_codes,
+    };
     let index = call.submit(CommandBody::account(enrolled)).await?;
-    respond::json(StatusCode::OK, &RecoveryCodes { recovery_codes: codes, log_index: index.get() })
+    respond::json(
+        StatusCode::OK,
+        &RecoveryCodes {
+            recovery_codes: codes,
+            log_index: index.get(),
+        },
+    )
 }
 
 async fn remove_factor(mut call: Call) -> Result<Response, ApiError> {
@@ -106,6 +158,9 @@ async fn remove_factor(mut call: Call) -> Result<Response, ApiError> {
     credentials::reauthenticate(&call.app, &user, from, "password", password).await?;
     respond::written(
         StatusCode::OK,
-        call.submit(CommandBody::account(TotpRemoved { user: user.person() })).await?,
+        call.submit(CommandBody::account(TotpRemoved {
+            user: user.person(),
+        }))
+        .await?,
     )
 }

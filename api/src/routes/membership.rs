@@ -20,10 +20,12 @@ use crate::ports::SubmitError;
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/join-tokens", |call| Box::pin(list(call))).may(Privilege::HostMembers),
     Route::post("/join-tokens", |call| Box::pin(issue(call))).may(Privilege::HostMembers),
-    Route::delete("/join-tokens/{token}", |call| Box::pin(revoke(call))).may(Privilege::HostMembers),
+    Route::delete("/join-tokens/{token}", |call| Box::pin(revoke(call)))
+        .may(Privilege::HostMembers),
     Route::delete("/hosts/{host}", |call| Box::pin(remove(call))).may(Privilege::HostMembers),
     Route::post("/authorities", |call| Box::pin(rotate(call))).may(Privilege::HostMembers),
-    Route::delete("/authorities/{authority}", |call| Box::pin(retire(call))).may(Privilege::HostMembers),
+    Route::delete("/authorities/{authority}", |call| Box::pin(retire(call)))
+        .may(Privilege::HostMembers),
     Route::post("/cluster/transfer", |call| Box::pin(transfer(call)))
         .may(Privilege::HostOperate)
         .audited(Audit::HostLog),
@@ -33,8 +35,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let items: Vec<_> =
-            views.join_tokens.open(now).map(|(token, open)| join_token(token, open)).collect();
+        let items: Vec<_> = views
+            .join_tokens
+            .open(now)
+            .map(|(token, open)| join_token(token, open))
+            .collect();
         List::whole(items, views.applied(), now)
     }))
 }
@@ -47,11 +52,21 @@ async fn issue(mut call: Call) -> Result<Response, ApiError> {
         HostRole::VoterCapable => event::HostRole::VoterCapable,
         HostRole::SensorOnly => event::HostRole::SensorOnly,
         HostRole::Other(_) => {
-            return Err(ApiError::invalid_field("role", "choose voter-capable or sensor-only"));
+            return Err(ApiError::invalid_field(
+                "role",
+                "choose voter-capable or sensor-only",
+            ));
         }
     };
     let seconds = Some(wanted.seconds);
-    let index = call.submit(CommandBody::IssueJoinToken { token, verifier, role, seconds }).await?;
+    let index = call
+        .submit(CommandBody::IssueJoinToken {
+            token,
+            verifier,
+            role,
+            seconds,
+        })
+        .await?;
     respond::written(StatusCode::CREATED, index)
 }
 
@@ -69,7 +84,12 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
 
 /// Has the leader create the cluster's next certificate authority.
 async fn rotate(call: Call) -> Result<Response, ApiError> {
-    let made = call.app.ports.submit.rotate_authority(call.audit_caller()?).await;
+    let made = call
+        .app
+        .ports
+        .submit
+        .rotate_authority(call.audit_caller()?)
+        .await;
     let made = made.map_err(|error| match error {
         SubmitError::Rejected(refusal) => ApiError::rejected(&refusal),
         SubmitError::NoLeader { .. } => {
@@ -81,18 +101,29 @@ async fn rotate(call: Call) -> Result<Response, ApiError> {
             ApiError::new(Code::Busy, advice).retry_soon()
         }
     })?;
-    respond::json(StatusCode::CREATED, &Rotated { authority: hex(&made) })
+    respond::json(
+        StatusCode::CREATED,
+        &Rotated {
+            authority: hex(&made),
+        },
+    )
 }
 
 async fn retire(call: Call) -> Result<Response, ApiError> {
     let authority = call.path_value("authority");
     let trusted = call.app.ports.reads.cluster().authorities;
-    let key_hash = trusted.into_iter().find(|trusted| hex(trusted) == authority).ok_or_else(|| {
-        let advice =
-            format!("no trusted authority has the key '{authority}'; GET /api/v1/cluster lists them");
-        ApiError::invalid_field("authority", advice)
-    })?;
-    let index = call.submit(CommandBody::RetireAuthority { key_hash }).await?;
+    let key_hash = trusted
+        .into_iter()
+        .find(|trusted| hex(trusted) == authority)
+        .ok_or_else(|| {
+            let advice = format!(
+                "no trusted authority has the key '{authority}'; GET /api/v1/cluster lists them"
+            );
+            ApiError::invalid_field("authority", advice)
+        })?;
+    let index = call
+        .submit(CommandBody::RetireAuthority { key_hash })
+        .await?;
     respond::written(StatusCode::OK, index)
 }
 
@@ -101,24 +132,39 @@ async fn transfer(mut call: Call) -> Result<Response, ApiError> {
     let PostTransfer { to } = call.json().await?;
     let to = parse_host("to", &to)?;
     call.submit(CommandBody::TransferLeadership { to }).await?;
-    respond::json(StatusCode::OK, &Transferred { leader: to.to_string() })
+    respond::json(
+        StatusCode::OK,
+        &Transferred {
+            leader: to.to_string(),
+        },
+    )
 }
 
 fn parse_token(field: &str, text: &str) -> Result<JoinTokenId, ApiError> {
     JoinTokenId::parse(text).ok_or_else(|| {
-        let advice = format!("'{text}' is not the id of a join token; use its 32 hexadecimal digits");
+        let advice =
+            format!("'{text}' is not the id of a join token; use its 32 hexadecimal digits");
         ApiError::invalid_field(field, advice)
     })
 }
 
 fn parse_verifier(text: &str) -> Result<[u8; 32], ApiError> {
-    let halves =
-        text.split_at_checked(32).map(|(one, two)| (JoinTokenId::parse(one), JoinTokenId::parse(two)));
+    let halves = text
+        .split_at_checked(32)
+        .map(|(one, two)| (JoinTokenId::parse(one), JoinTokenId::parse(two)));
     let Some((Some(one), Some(two))) = halves else {
-        return Err(ApiError::invalid_field("verifier", "send 64 hexadecimal digits"));
+        return Err(ApiError::invalid_field(
+            "verifier",
+            "send 64 hexadecimal digits",
+        ));
     };
     let mut verifier = [0; 32];
-    for (to, from) in verifier.iter_mut().zip(one.get().into_iter().chain(two.get())) { *to = from; }
+    for (to, from) in verifier
+        .iter_mut()
+        .zip(one.get().into_iter().chain(two.get()))
+    {
+        *to = from;
+    }
     Ok(verifier)
 }
 

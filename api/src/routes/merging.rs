@@ -14,7 +14,12 @@ use crate::error::{ApiError, Code};
 /// Runs the handler of a route that merges.
 pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, ApiError> {
     // A caller who sends `If-Match` wants a concurrent change reported, not merged.
-    if call.request.headers.get(IF_MATCH).is_some_and(|tag| tag != "*") {
+    if call
+        .request
+        .headers
+        .get(IF_MATCH)
+        .is_some_and(|tag| tag != "*")
+    {
         return (route.handler)(call).await;
     }
     let body = call.request.whole_body().await?;
@@ -24,7 +29,9 @@ pub(super) async fn answer(route: &Route, mut call: Call) -> Result<Response, Ap
         call.app.ports.reads.confirm().await;
         let attempt = call.on_present_state(body.clone());
         match (route.handler)(attempt).await {
-            Err(error) if is_edit_conflict(&error) && round < api_types::MAX_CHANGE_ROUNDS => round += 1,
+            Err(error) if is_edit_conflict(&error) && round < api_types::MAX_CHANGE_ROUNDS => {
+                round += 1
+            }
             answer => return answer,
         }
     }

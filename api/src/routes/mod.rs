@@ -9,11 +9,13 @@ mod api_tokens;
 mod attack_query;
 mod attacks;
 mod audit;
+mod background_tasks;
 mod block_list;
 mod blocks;
 mod call;
 mod compute;
 mod consistency;
+mod customers;
 mod dispatch;
 mod endpoints;
 mod entry_filter;
@@ -36,7 +38,6 @@ mod merging;
 mod notifications;
 mod openapi;
 mod outbox;
-mod customers;
 mod partners;
 mod past;
 mod preview;
@@ -55,7 +56,6 @@ mod setup;
 mod stats;
 mod summary;
 mod table;
-mod background_tasks;
 mod users;
 mod waiting;
 
@@ -160,7 +160,9 @@ const RESOURCES: [&[Route]; 75] = [
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// Everything that the server answers, as one warp filter.
-pub(crate) fn filter(app: Arc<App>) -> impl Filter<Extract = (Response,), Error = warp::Rejection> + Clone {
+pub(crate) fn filter(
+    app: Arc<App>,
+) -> impl Filter<Extract = (Response,), Error = warp::Rejection> + Clone {
     let limits = app.limits;
     let query = warp::query::raw().or(warp::any().map(String::new)).unify();
     warp::any()
@@ -173,10 +175,29 @@ pub(crate) fn filter(app: Arc<App>) -> impl Filter<Extract = (Response,), Error 
         .and(warp::ext::optional::<hyper::upgrade::OnUpgrade>())
         .and(warp::body::stream().map(move |stream| Body::new(stream, &limits)))
         .then(
-            |app: Arc<App>, connection, method, path: warp::path::FullPath, query, headers, upgrade, body| {
+            |app: Arc<App>,
+             connection,
+             method,
+             path: warp::path::FullPath,
+             query,
+             headers,
+             upgrade,
+             body| {
                 let id = app.ids.next();
                 let path = path.as_str().to_owned();
-                answer(app, Request { id, method, path, query, headers, connection, body, upgrade })
+                answer(
+                    app,
+                    Request {
+                        id,
+                        method,
+                        path,
+                        query,
+                        headers,
+                        connection,
+                        body,
+                        upgrade,
+                    },
+                )
             },
         )
         .boxed()
@@ -189,14 +210,19 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
     // Monitoring may use any `Host` name, since a web page has no way to get its token.
     let is_monitoring = is_metrics && app.auth.is_monitoring(&request.headers);
     let names = || app.names.read().unwrap_or_else(PoisonError::into_inner);
-    let named = if is_monitoring { Ok(()) } else { names().check(&request.headers, &app.certificates) };
+    let named = if is_monitoring {
+        Ok(())
+    } else {
+        names().check(&request.headers, &app.certificates)
+    };
     let result = match check_spare_slot(&app, &request).and(named) {
         Err(error) => Err(error),
         Ok(()) if is_api => dispatch(app, request).await,
-        Ok(()) if !matches!(request.method, Method::GET | Method::HEAD) => {
-            Err(ApiError::new(Code::MethodNotAllowed, "files can only be read")
-                .allowing("GET, HEAD".to_owned()))
-        }
+        Ok(()) if !matches!(request.method, Method::GET | Method::HEAD) => Err(ApiError::new(
+            Code::MethodNotAllowed,
+            "files can only be read",
+        )
+        .allowing("GET, HEAD".to_owned())),
         Ok(()) if is_metrics => show_metrics(&app, request).await,
         Ok(()) => console::answer(app.console, &request.path, &request.headers),
     };
@@ -213,7 +239,9 @@ async fn answer(app: Arc<App>, request: Request) -> Response {
 
 /// A spare connection slot serves only the command line and the monitoring of this machine.
 fn check_spare_slot(app: &App, request: &Request) -> Result<(), ApiError> {
-    let Some(spare_slot) = &request.connection.spare_slot else { return Ok(()) };
+    let Some(spare_slot) = &request.connection.spare_slot else {
+        return Ok(());
+    };
     if app.auth.is_command_line(&request.headers) || app.auth.is_monitoring(&request.headers) {
         spare_slot.keep();
         return Ok(());
@@ -230,8 +258,14 @@ fn problem(error: ApiError, id: &RequestId) -> Response {
 /// Adds the headers that keep an API answer from being cached or rendered as a page.
 fn add_api_headers(headers: &mut HeaderMap) {
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    headers.insert(http::header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
-    headers.insert(http::header::REFERRER_POLICY, HeaderValue::from_static("no-referrer"));
+    headers.insert(
+        http::header::X_CONTENT_TYPE_OPTIONS,
+        HeaderValue::from_static("nosniff"),
+    );
+    headers.insert(
+        http::header::REFERRER_POLICY,
+        HeaderValue::from_static("no-referrer"),
+    );
     let policy = HeaderValue::from_static("default-src 'none'; frame-ancestors 'none'");
     headers.insert(CONTENT_SECURITY_POLICY, policy);
 }

@@ -3,7 +3,8 @@
 use api_types::cluster::{self, ClusterSends, MailChoiceShown, PutNotifications};
 use http::StatusCode;
 use log_format::event::{
-    AlertMailsChosen, MailChoice, MailChosen, Notifications, NotificationsSet, Privilege, WebhookForm,
+    AlertMailsChosen, MailChoice, MailChosen, Notifications, NotificationsSet, Privilege,
+    WebhookForm,
 };
 use projections::decide::{CommandBody, User, may_get_alerts, plain_email};
 use warp::reply::Response;
@@ -18,19 +19,35 @@ use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/notifications", |call| Box::pin(show(call))).may(Privilege::SipRead),
-    Route::put("/notifications", |call| Box::pin(change(call))).may(Privilege::SettingsEdit).merges(),
-    Route::get("/me/notifications", |call| Box::pin(show_choice(call, Call::own_user))).needs(SignedIn),
-    Route::put("/me/notifications", |call| Box::pin(choose(call, Call::own_user))).needs(SignedIn),
-    Route::get("/users/{user}/notifications", |call| Box::pin(show_choice(call, Call::path_user)))
-        .may(Privilege::UserRead),
-    Route::put("/users/{user}/notifications", |call| Box::pin(choose(call, Call::path_user)))
-        .may(Privilege::UserEdit),
+    Route::put("/notifications", |call| Box::pin(change(call)))
+        .may(Privilege::SettingsEdit)
+        .merges(),
+    Route::get("/me/notifications", |call| {
+        Box::pin(show_choice(call, Call::own_user))
+    })
+    .needs(SignedIn),
+    Route::put("/me/notifications", |call| {
+        Box::pin(choose(call, Call::own_user))
+    })
+    .needs(SignedIn),
+    Route::get("/users/{user}/notifications", |call| {
+        Box::pin(show_choice(call, Call::path_user))
+    })
+    .may(Privilege::UserRead),
+    Route::put("/users/{user}/notifications", |call| {
+        Box::pin(choose(call, Call::path_user))
+    })
+    .may(Privilege::UserEdit),
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let (set, has_server) =
-        context.view(|views| (views.mail.notifications.clone(), views.mail.server.is_some()));
+    let (set, has_server) = context.view(|views| {
+        (
+            views.mail.notifications.clone(),
+            views.mail.server.is_some(),
+        )
+    });
     context.json(&cluster::Notifications {
         daily_at: set.daily_at(),
         enabled: set.is_enabled,
@@ -47,37 +64,56 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 async fn change(mut call: Call) -> Result<Response, ApiError> {
     let form: PutNotifications = call.json().await?;
     // Catch up first, so that the unchanged fields are not taken from a stale state.
-    call.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
+    call.app
+        .ports
+        .reads
+        .confirm()
+        .await
+        .ok_or_else(no_leader_error)?;
     let before = call.app.ports.reads.views().mail.notifications.clone();
     let old = before.clone();
     let text = |new: Option<String>, old| new.map_or(old, |new| new.trim().to_owned());
     let after = Notifications {
         is_enabled: form.enabled.unwrap_or(old.is_enabled),
-        recipients: form
-            .recipients
-            .map_or(old.recipients, |new| new.iter().map(|one| plain_email(one)).collect()),
+        recipients: form.recipients.map_or(old.recipients, |new| {
+            new.iter().map(|one| plain_email(one)).collect()
+        }),
         each_attack: form.each_attack.unwrap_or(old.each_attack),
         daily_summary: form.daily_summary.unwrap_or(old.daily_summary),
-        daily_minute: form.daily_at.as_deref().map_or(Ok(old.daily_minute), minute_of)?,
+        daily_minute: form
+            .daily_at
+            .as_deref()
+            .map_or(Ok(old.daily_minute), minute_of)?,
         time_zone: text(form.time_zone, old.time_zone),
         console_url: text(form.console_url, old.console_url),
-        webhook_form: form.webhook_form.map_or(Ok(old.webhook_form), |new| form_of(new.as_str()))?,
+        webhook_form: form
+            .webhook_form
+            .map_or(Ok(old.webhook_form), |new| form_of(new.as_str()))?,
     };
     respond::written(
         StatusCode::OK,
-        call.submit(CommandBody::mail(NotificationsSet { after, before })).await?,
+        call.submit(CommandBody::mail(NotificationsSet { after, before }))
+            .await?,
     )
 }
 
 fn minute_of(typed: &str) -> Result<u16, ApiError> {
     let below = |digits: &str, end: u16| digits.parse::<u16>().ok().filter(|number| *number < end);
-    let parts = typed.trim().split_once(':').filter(|(_, minute)| minute.len() == 2);
-    parts.and_then(|(hour, minute)| Some(below(hour, 24)? * 60 + below(minute, 60)?)).ok_or_else(|| {
-        ApiError::invalid_field(
-            "daily_at",
-            format!("'{}' is not a time of day such as 07:00", typed.escape_debug()),
-        )
-    })
+    let parts = typed
+        .trim()
+        .split_once(':')
+        .filter(|(_, minute)| minute.len() == 2);
+    parts
+        .and_then(|(hour, minute)| Some(below(hour, 24)? * 60 + below(minute, 60)?))
+        .ok_or_else(|| {
+            ApiError::invalid_field(
+                "daily_at",
+                format!(
+                    "'{}' is not a time of day such as 07:00",
+                    typed.escape_debug()
+                ),
+            )
+        })
 }
 
 fn form_of(typed: &str) -> Result<WebhookForm, ApiError> {
@@ -104,7 +140,11 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
             each_attack: choice.each_attack,
             daily_summary: choice.daily_summary,
             has_mail_server: views.mail.server.is_some(),
-            may_choose: views.accounts.rights_of(&user, None).require_in_own(Privilege::SipRead).is_ok(),
+            may_choose: views
+                .accounts
+                .rights_of(&user, None)
+                .require_in_own(Privilege::SipRead)
+                .is_ok(),
             alerts: may_choose_alerts && views.mail.wants_alerts(&user, &views.compute),
             may_choose_alerts,
             cluster_sends: ClusterSends {
@@ -118,10 +158,24 @@ async fn show_choice(mut call: Call, subject: Subject) -> Result<Response, ApiEr
 
 async fn choose(mut call: Call, subject: Subject) -> Result<Response, ApiError> {
     let user = subject(&call)?.person();
-    let cluster::MailChoice { each_attack, daily_summary, alerts } = call.json().await?;
-    let alerts =
-        alerts.map(|is_wanted| CommandBody::mail(AlertMailsChosen { user: user.clone(), is_wanted }));
-    let attacks = CommandBody::mail(MailChosen { user, choice: MailChoice { each_attack, daily_summary } });
+    let cluster::MailChoice {
+        each_attack,
+        daily_summary,
+        alerts,
+    } = call.json().await?;
+    let alerts = alerts.map(|is_wanted| {
+        CommandBody::mail(AlertMailsChosen {
+            user: user.clone(),
+            is_wanted,
+        })
+    });
+    let attacks = CommandBody::mail(MailChosen {
+        user,
+        choice: MailChoice {
+            each_attack,
+            daily_summary,
+        },
+    });
     let command = CommandBody::together(alerts.into_iter().chain([attacks]));
     respond::written(StatusCode::OK, call.submit(command).await?)
 }

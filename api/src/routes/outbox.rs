@@ -20,7 +20,9 @@ use crate::error::{ApiError, Code};
 use crate::visibility::Viewer;
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/outbox", |call| Box::pin(list(call))).paged().may(Privilege::LogRead),
+    Route::get("/outbox", |call| Box::pin(list(call)))
+        .paged()
+        .may(Privilege::LogRead),
     Route::post("/outbox/retry", |call| Box::pin(retry(call))).may(Privilege::SettingsEdit),
     Route::get("/outbox/{message}", |call| Box::pin(letter(call))).may(Privilege::LogRead),
 ];
@@ -36,7 +38,9 @@ enum State {
 fn messages(queue: &Queue) -> impl Iterator<Item = (State, &Message)> {
     let waiting = queue.waiting().map(|message| (State::Waiting, message));
     let failed = queue.failed().map(|message| (State::Failed, message));
-    waiting.chain(failed).chain(queue.sent().map(|message| (State::Sent, message)))
+    waiting
+        .chain(failed)
+        .chain(queue.sent().map(|message| (State::Sent, message)))
 }
 
 #[derive(Deserialize)]
@@ -54,23 +58,44 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     context.json(&context.view(|views| {
         let queue = |channel| views.mail.outbox.queue(channel);
-        let of = |channel| messages(queue(channel)).map(move |(state, message)| (channel, state, message));
+        let of = |channel| {
+            messages(queue(channel)).map(move |(state, message)| (channel, state, message))
+        };
         let mut all: Vec<_> = Channel::ALL.into_iter().flat_map(of).collect();
         all.retain(|(.., message)| Viewer { rights, views }.sees_message(message));
         all.sort_by_key(|(_, state, message)| (*state, Reverse(message.number)));
-        let list = call.pages.page(views, now, all, page, |(.., message)| message.number);
-        let api_types::List { items, total, as_of, .. } =
-            list.map(|(channel, state, message)| row(views, channel, state, message));
+        let list = call
+            .pages
+            .page(views, now, all, page, |(.., message)| message.number);
+        let api_types::List {
+            items,
+            total,
+            as_of,
+            ..
+        } = list.map(|(channel, state, message)| row(views, channel, state, message));
         let [mail, webhook] = Channel::ALL.map(queue).map(|queue| {
             let error = queue.error().map(Text::visible);
-            OutboxQueue { waiting: queue.waiting().len(), failed: queue.failed().len(), error }
+            OutboxQueue {
+                waiting: queue.waiting().len(),
+                failed: queue.failed().len(),
+                error,
+            }
         });
-        Outbox { items, total, mail, webhook, as_of, now: now.into() }
+        Outbox {
+            items,
+            total,
+            mail,
+            webhook,
+            as_of,
+            now: now.into(),
+        }
     }))
 }
 
 fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) -> OutboxMessage {
-    let next = message.due.max(views.mail.outbox.queue(channel).paused_until());
+    let next = message
+        .due
+        .max(views.mail.outbox.queue(channel).paused_until());
     let (state, next, ended) = match state {
         State::Waiting if message.claim.is_some() => (MessageState::Sending, None, None),
         State::Waiting => (MessageState::Waiting, Some(next), None),
@@ -85,7 +110,10 @@ fn row(views: &ReadModels, channel: Channel, state: State, message: &Message) ->
         state,
         queued_at: message.queued_at.into(),
         attempts: message.attempts,
-        host: message.claim.and_then(|claim| views.hosts.get(claim.host)).map(|host| host.name.visible()),
+        host: message
+            .claim
+            .and_then(|claim| views.hosts.get(claim.host))
+            .map(|host| host.name.visible()),
         next_attempt_at: next.map(Time::from),
         ended_at: ended.map(Time::from),
         error: message.error.as_ref().map(Text::visible),
@@ -98,23 +126,38 @@ async fn letter(call: Call) -> Result<Response, ApiError> {
     let typed = call.path_value("message").to_owned();
     let found = {
         let views = ports.reads.views();
-        let viewer = Viewer { rights: call.rights()?, views: &views };
-        let mut mails = messages(views.mail.outbox.queue(Channel::Mail)).map(|(_, message)| message);
+        let viewer = Viewer {
+            rights: call.rights()?,
+            views: &views,
+        };
+        let mut mails =
+            messages(views.mail.outbox.queue(Channel::Mail)).map(|(_, message)| message);
         mails
-            .find(|message| typed.parse() == Ok(message.number.get()) && viewer.sees_message(message))
+            .find(|message| {
+                typed.parse() == Ok(message.number.get()) && viewer.sees_message(message)
+            })
             .cloned()
     };
-    let unknown =
-        || RefusalText::advised(
+    let unknown = || {
+        RefusalText::advised(
             format!("the outbox has no mail '{}'", typed.escape_debug()),
             "`palisade mail queue` lists them",
-        );
+        )
+    };
     let message = found.ok_or_else(|| ApiError::new(Code::NotFound, unknown()))?;
     mail::mail_preview_response(
-        &ports.delivery.letter(message).await.map_err(|why| ApiError::new(Code::NotFound, RefusalText::from_plain_text(why)))?,
+        &ports
+            .delivery
+            .letter(message)
+            .await
+            .map_err(|why| ApiError::new(Code::NotFound, RefusalText::from_plain_text(why)))?,
     )
 }
 
 async fn retry(call: Call) -> Result<Response, ApiError> {
-    respond::written(StatusCode::OK, call.submit(CommandBody::mail(MessagesRetried { count: 0 })).await?)
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::mail(MessagesRetried { count: 0 }))
+            .await?,
+    )
 }

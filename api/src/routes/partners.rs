@@ -1,7 +1,7 @@
 //! Routes that list and remove the known sources of telephone systems.
 
 use http::StatusCode;
-use log_format::event::{Privilege, KnownSourceRemoved};
+use log_format::event::{KnownSourceRemoved, Privilege};
 use log_format::ids::LogIndex;
 use projections::decide::CommandBody;
 use projections::read::{KnownSourceKind, KnownSourceQuery, TextFilter};
@@ -13,8 +13,8 @@ use super::call::Call;
 use super::read_context::ReadContext;
 use super::respond;
 use super::route::Route;
-use crate::dto::page::{self, List};
 use crate::dto::known_sources::known_sources;
+use crate::dto::page::{self, List};
 use crate::error::ApiError;
 
 pub(super) const ROUTES: &[Route] = &[
@@ -34,17 +34,38 @@ struct Query {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
-    let Query { q, kind, page, per, as_of } = call.query()?;
+    let Query {
+        q,
+        kind,
+        page,
+        per,
+        as_of,
+    } = call.query()?;
     let page = page::parse(page, per)?;
     let text = q.as_deref().and_then(TextFilter::new);
-    let kind = kind.as_deref().filter(|name| !name.is_empty()).map(parse_kind).transpose()?;
+    let kind = kind
+        .as_deref()
+        .filter(|name| !name.is_empty())
+        .map(parse_kind)
+        .transpose()?;
     // A report replaces its row, so leaving out newer rows would hide pairs that were there before.
     context.catch_up(as_of.map(LogIndex::new)).await?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let found = views.find_known_sources(KnownSourceQuery { text: text.as_ref(), kind, page }, now);
+        let found = views.find_known_sources(
+            KnownSourceQuery {
+                text: text.as_ref(),
+                kind,
+                page,
+            },
+            now,
+        );
         List {
-            items: found.items.iter().map(|row| known_sources(row, &views.endpoints)).collect(),
+            items: found
+                .items
+                .iter()
+                .map(|row| known_sources(row, &views.endpoints))
+                .collect(),
             total: found.total,
             as_of: views.applied().get(),
             now: now.to_string(),
@@ -59,8 +80,9 @@ fn parse_kind(name: &str) -> Result<KnownSourceKind, ApiError> {
         "partner" => Ok(KnownSourceKind::Partner),
         "removed" => Ok(KnownSourceKind::Removed),
         _ => {
-            let advice =
-                format!("'{name}' is not a kind of known source; use accounts, trunk, partner or removed");
+            let advice = format!(
+                "'{name}' is not a kind of known source; use accounts, trunk, partner or removed"
+            );
             Err(ApiError::invalid_parameter("kind", advice))
         }
     }
@@ -68,6 +90,12 @@ fn parse_kind(name: &str) -> Result<KnownSourceKind, ApiError> {
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
     let source = parse_address("address", call.path_value("address"))?;
-    let removed = KnownSourceRemoved { source, by: call.actor()? };
-    respond::written(StatusCode::OK, call.submit(CommandBody::RemoveKnownSource(removed)).await?)
+    let removed = KnownSourceRemoved {
+        source,
+        by: call.actor()?,
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::RemoveKnownSource(removed)).await?,
+    )
 }

@@ -16,14 +16,17 @@ use super::{past, respond};
 use crate::dto::backtest::backtested;
 use crate::dto::settings::RequestedSettings;
 use crate::error::ApiError;
-use crate::ports::{IndexOrTime, Backtested as Judged};
+use crate::ports::{Backtested as Judged, IndexOrTime};
 
 /// How far a preview looks back by default.
 const USUAL: Duration = Duration::from_secs(86_400);
 
-pub(super) const ROUTES: &[Route] = &[Route::post("/settings/firewall/preview", |call| Box::pin(show(call)))
-    .may(Privilege::SettingsEdit)
-    .audited(Audit::Nothing)];
+pub(super) const ROUTES: &[Route] =
+    &[
+        Route::post("/settings/firewall/preview", |call| Box::pin(show(call)))
+            .may(Privilege::SettingsEdit)
+            .audited(Audit::Nothing),
+    ];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -36,20 +39,34 @@ struct Query {
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let Query { since } = call.query()?;
     let now = call.app.ports.reads.now();
-    let since = since.map(|since| past::parse_at("since", &since)).transpose()?;
+    let since = since
+        .map(|since| past::parse_at("since", &since))
+        .transpose()?;
     let since = since.unwrap_or(IndexOrTime::Time(now.before(USUAL)));
     let wanted = RequestedSettings::try_from(call.json::<PutFirewallSettings>().await?)?;
     let reads = &call.app.ports.reads;
     let (current, known_source) = {
         let views = reads.views();
-        (views.settings.current().clone(), hosts_and_lists(&views, now))
+        (
+            views.settings.current().clone(),
+            hosts_and_lists(&views, now),
+        )
     };
     let changes = wanted.changes(&current);
     check_countries_exist(&changes, &current)?;
-    let other = current.after(changes, now).map_err(|no| ApiError::rejected(&(&no).into()))?;
+    let other = current
+        .after(changes, now)
+        .map_err(|no| ApiError::rejected(&(&no).into()))?;
     let model = model_of(known_source);
-    let tests = [Backtest::new(model.clone(), current), Backtest::new(model, other)];
-    let Judged { tests, since, until } = reads.backtest(tests, since).await.map_err(past::problem)?;
+    let tests = [
+        Backtest::new(model.clone(), current),
+        Backtest::new(model, other),
+    ];
+    let Judged {
+        tests,
+        since,
+        until,
+    } = reads.backtest(tests, since).await.map_err(past::problem)?;
     let [was, would] = &tests;
     let is_registered = |address| reads.has_registered(address);
     let judged = backtested(was.penalties(), would, since, until, Some(&is_registered));

@@ -22,11 +22,25 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&List::whole(items, reads.cluster().applied, context.now()))
 }
 
-fn process(ProcessView { name, id, capabilities, seccomp, landlock }: ProcessView) -> Process {
+fn process(
+    ProcessView {
+        name,
+        id,
+        capabilities,
+        seccomp,
+        landlock,
+    }: ProcessView,
+) -> Process {
     let [seccomp, landlock] = [seccomp, landlock].map(|guard| match guard {
         ports::SandboxState::InForce => Guard::InForce,
         ports::SandboxState::Unavailable => Guard::Unavailable,
         ports::SandboxState::Unused => Guard::Unused,
     });
-    Process { name, id, capabilities, seccomp, landlock }
+    Process {
+        name,
+        id,
+        capabilities,
+        seccomp,
+        landlock,
+    }
 }

@@ -30,7 +30,11 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_present(&mut call, instead).await?;
     let reads = &call.app.ports.reads;
     let views = reads.projections().await.ok_or_else(|| {
-        ApiError::new(Code::Busy, "this host did not hash its state in time; try again").retry_soon()
+        ApiError::new(
+            Code::Busy,
+            "this host did not hash its state in time; try again",
+        )
+        .retry_soon()
     })?;
     let items: Vec<Projection> = views.into_iter().map(projection).collect();
     context.json(&List::whole(items, reads.cluster().applied, context.now()))
@@ -42,7 +46,14 @@ async fn rebuild(call: Call) -> Result<Response, ApiError> {
 }
 
 fn projection(view: ProjectionView) -> Projection {
-    let ProjectionView { progress, lag, checkpoint, rebuild, last_rebuild, diverged_at } = view;
+    let ProjectionView {
+        progress,
+        lag,
+        checkpoint,
+        rebuild,
+        last_rebuild,
+        diverged_at,
+    } = view;
     Projection {
         name: progress.name.to_owned(),
         version: progress.version,
@@ -50,7 +61,10 @@ fn projection(view: ProjectionView) -> Projection {
         lag,
         state_hash: hex(&progress.state_hash),
         checkpoint: checkpoint.map(|index| index.get()),
-        rebuild: rebuild.map(|RebuildView { number, folded }| Rebuild { number, folded: folded.get() }),
+        rebuild: rebuild.map(|RebuildView { number, folded }| Rebuild {
+            number,
+            folded: folded.get(),
+        }),
         last_rebuild: last_rebuild.map(|(number, end)| ended(number, end)),
         diverged_at: diverged_at.map(|index| index.get()),
     }
@@ -59,8 +73,15 @@ fn projection(view: ProjectionView) -> Projection {
 fn ended(number: u64, end: RebuildEnd) -> RebuildEnded {
     let (outcome, index, detail) = match end {
         RebuildEnd::Equal { index } => (RebuildOutcome::Equal, Some(index.get()), String::new()),
-        RebuildEnd::Differed { index } => (RebuildOutcome::Differed, Some(index.get()), String::new()),
+        RebuildEnd::Differed { index } => {
+            (RebuildOutcome::Differed, Some(index.get()), String::new())
+        }
         RebuildEnd::Failed { detail } => (RebuildOutcome::Failed, None, detail),
     };
-    RebuildEnded { number, outcome, index, detail }
+    RebuildEnded {
+        number,
+        outcome,
+        index,
+        detail,
+    }
 }

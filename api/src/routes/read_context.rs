@@ -27,7 +27,7 @@ use crate::app::App;
 use crate::dto::compute::ComputeView;
 use crate::dto::page::Behind;
 use crate::error::{ApiError, Code};
-use crate::ports::{IndexOrTime, ClusterView, Past};
+use crate::ports::{ClusterView, IndexOrTime, Past};
 use crate::searches::SearchCache;
 
 /// The read models that a read shows, as fresh or as old as the caller wants them.
@@ -63,7 +63,10 @@ impl ReadContext {
 
     /// Like [`Self::of`], for reads that cannot show the past. `instead` tells the caller where to
     /// find it.
-    pub(super) async fn of_present(call: &mut Call, instead: impl Into<RefusalText>) -> Result<Self, ApiError> {
+    pub(super) async fn of_present(
+        call: &mut Call,
+        instead: impl Into<RefusalText>,
+    ) -> Result<Self, ApiError> {
         match consistency::wait(&call.app, &mut call.request).await? {
             Some(_) => Err(ApiError::invalid_parameter("at", instead)),
             None => Ok(Self::of_now(&call.app)),
@@ -76,25 +79,42 @@ impl ReadContext {
         match call.rights()?.reaches_all() {
             true => Self::of(call).await,
             false => {
-                Self::of_present(call, "the past of this is shown only for all customers together").await
+                Self::of_present(
+                    call,
+                    "the past of this is shown only for all customers together",
+                )
+                .await
             }
         }
     }
 
     async fn of_past(app: &Arc<App>, at: IndexOrTime) -> Result<Self, ApiError> {
         let past = app.ports.reads.past(at).await.map_err(past::problem)?;
-        let freshness_headers = HeaderMap::from_iter([(LOG_INDEX, HeaderValue::from(past.index.get()))]);
-        Ok(Self { app: Arc::clone(app), past: Some(past), behind: None, freshness_headers })
+        let freshness_headers =
+            HeaderMap::from_iter([(LOG_INDEX, HeaderValue::from(past.index.get()))]);
+        Ok(Self {
+            app: Arc::clone(app),
+            past: Some(past),
+            behind: None,
+            freshness_headers,
+        })
     }
 
     fn of_now(app: &Arc<App>) -> Self {
         let (behind, freshness_headers) = consistency::progress(app);
-        Self { app: Arc::clone(app), past: None, behind, freshness_headers }
+        Self {
+            app: Arc::clone(app),
+            past: None,
+            behind,
+            freshness_headers,
+        }
     }
 
     /// The time that counts as "now" in the response.
     pub(super) fn now(&self) -> Timestamp {
-        self.past.as_ref().map_or_else(|| self.app.ports.reads.now(), |past| past.now)
+        self.past
+            .as_ref()
+            .map_or_else(|| self.app.ports.reads.now(), |past| past.now)
     }
 
     pub(super) fn cluster(&self) -> ClusterView {
@@ -121,12 +141,19 @@ impl ReadContext {
 
     /// Fetches live data from hosts. A read of the past gets the default instead.
     pub(super) async fn live<T: Default>(&self, fetch: impl Future<Output = T>) -> T {
-        if self.past.is_some() { T::default() } else { fetch.await }
+        if self.past.is_some() {
+            T::default()
+        } else {
+            fetch.await
+        }
     }
 
     /// The builder of answers about servers.
     pub(super) fn compute<'a>(&self, views: &'a ReadModels, now: Timestamp) -> ComputeView<'a> {
-        ComputeView { is_past: self.past.is_some(), ..ComputeView::new(views, now) }
+        ComputeView {
+            is_past: self.past.is_some(),
+            ..ComputeView::new(views, now)
+        }
     }
 
     /// Runs `read` on the read models under their lock, so `read` must only copy what it needs.
@@ -168,7 +195,9 @@ impl ReadContext {
             let found = tokio::task::spawn_blocking(move || search(&context)).await;
             found.map_err(|_| ApiError::new(Code::Internal, "the list could not be searched"))
         };
-        kept(&self.app).get(format!("{past:?} {period} {question}"), found).await
+        kept(&self.app)
+            .get(format!("{past:?} {period} {question}"), found)
+            .await
     }
 
     /// Waits until this host has applied an index that the caller saw elsewhere. A read of the past
@@ -186,7 +215,9 @@ impl ReadContext {
 
     /// Adds the headers that say how fresh the answer is.
     pub(super) fn stamp(&self, mut response: Response) -> Response {
-        response.headers_mut().extend(self.freshness_headers.clone());
+        response
+            .headers_mut()
+            .extend(self.freshness_headers.clone());
         response
     }
 }

@@ -15,7 +15,10 @@ use crate::error::{ApiError, Code};
 
 pub(super) fn json<T: Serialize>(status: StatusCode, value: &T) -> Result<Response, ApiError> {
     let text = serde_json::to_string(value).map_err(|error| {
-        tracing::error!(error = &error as &dyn std::error::Error, "write an answer as json");
+        tracing::error!(
+            error = &error as &dyn std::error::Error,
+            "write an answer as json"
+        );
         ApiError::new(Code::Internal, "the answer could not be written")
     })?;
     let mut response = text_of("application/json", text);
@@ -25,7 +28,12 @@ pub(super) fn json<T: Serialize>(status: StatusCode, value: &T) -> Result<Respon
 
 /// The response to a write, with the index of the log entry that has its events.
 pub(super) fn written(status: StatusCode, index: LogIndex) -> Result<Response, ApiError> {
-    json(status, &Written { log_index: index.get() })
+    json(
+        status,
+        &Written {
+            log_index: index.get(),
+        },
+    )
 }
 
 /// A text of this media type.
@@ -44,6 +52,8 @@ pub(super) fn file(
 }
 
 fn with_type(media_type: &'static str, mut response: Response) -> Response {
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static(media_type));
     response
 }

@@ -6,7 +6,8 @@ use api_types::access::{self, PostRole, PutRole};
 use http::StatusCode;
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 use projections::decide::{
-    AccessQuestion, Accounts, CommandBody, GLOBAL_ROLES, Refused, Rights, SYSTEM, is_built_in, plain_name,
+    AccessQuestion, Accounts, CommandBody, GLOBAL_ROLES, Refused, Rights, SYSTEM, is_built_in,
+    plain_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -25,7 +26,9 @@ pub(super) const ROUTES: &[Route] = &[
     Route::get("/roles", |call| Box::pin(list(call))).needs(SignedIn),
     Route::post("/roles", |call| Box::pin(add(call))).may(Privilege::RoleEdit),
     Route::get("/roles/{role}", |call| Box::pin(show(call))).needs(SignedIn),
-    Route::put("/roles/{role}", |call| Box::pin(change(call))).may(Privilege::RoleEdit).merges(),
+    Route::put("/roles/{role}", |call| Box::pin(change(call)))
+        .may(Privilege::RoleEdit)
+        .merges(),
     Route::delete("/roles/{role}", |call| Box::pin(remove(call))).may(Privilege::RoleEdit),
     Route::get("/access/explain", |call| Box::pin(explain(call))).needs(SignedIn),
 ];
@@ -36,7 +39,12 @@ fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
     for user in accounts.users().filter(|user| rights.sees(user)) {
         *holders.entry(&user.profile.role).or_default() += 1;
     }
-    let shown = |Role { name, customer, privileges, needs_second_factor }| access::Role {
+    let shown = |Role {
+                     name,
+                     customer,
+                     privileges,
+                     needs_second_factor,
+                 }| access::Role {
         built_in: is_built_in(&name),
         global: GLOBAL_ROLES.contains(&name.as_str()),
         users: holders.get(&name).copied().unwrap_or_default(),
@@ -45,54 +53,94 @@ fn visible(accounts: &Accounts, rights: &Rights) -> Vec<access::Role> {
         privileges: privileges.into_iter().map(access::Privilege).collect(),
         needs_second_factor,
     };
-    accounts.roles().filter(|role| rights.sees_role(role)).cloned().map(shown).collect()
+    accounts
+        .roles()
+        .filter(|role| rights.sees_role(role))
+        .cloned()
+        .map(shown)
+        .collect()
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let rights = call.rights()?;
     let now = context.now();
-    context.json(&context.view(|views| List::whole(visible(&views.accounts, rights), views.applied(), now)))
+    context.json(
+        &context.view(|views| List::whole(visible(&views.accounts, rights), views.applied(), now)),
+    )
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let rights = call.rights()?;
     let name = plain_name(call.path_value("role"));
-    let found =
-        context.view(|views| visible(&views.accounts, rights)).into_iter().find(|role| role.name == name);
+    let found = context
+        .view(|views| visible(&views.accounts, rights))
+        .into_iter()
+        .find(|role| role.name == name);
     context.json(&found.ok_or(Refused::NotFound("role", name))?)
 }
 
 fn names(privileges: Vec<access::Privilege>) -> Vec<String> {
-    privileges.into_iter().map(|privilege| privilege.0).collect()
+    privileges
+        .into_iter()
+        .map(|privilege| privilege.0)
+        .collect()
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let PostRole { name, customer, privileges, needs_second_factor } = call.json().await?;
+    let PostRole {
+        name,
+        customer,
+        privileges,
+        needs_second_factor,
+    } = call.json().await?;
     let name = plain_name(&name);
     let customer = plain_name(customer.as_deref().unwrap_or(SYSTEM));
     let defined = RoleDefined {
-        role: Role { name, customer, privileges: names(privileges), needs_second_factor },
+        role: Role {
+            name,
+            customer,
+            privileges: names(privileges),
+            needs_second_factor,
+        },
         before: None,
     };
-    respond::written(StatusCode::CREATED, call.submit(CommandBody::account(defined)).await?)
+    respond::written(
+        StatusCode::CREATED,
+        call.submit(CommandBody::account(defined)).await?,
+    )
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let PutRole { privileges, needs_second_factor } = call.json().await?;
+    let PutRole {
+        privileges,
+        needs_second_factor,
+    } = call.json().await?;
     let before = call.path_role()?;
     let needs_second_factor = needs_second_factor.unwrap_or(before.needs_second_factor);
     let defined = RoleDefined {
-        role: Role { privileges: names(privileges), needs_second_factor, ..before.clone() },
+        role: Role {
+            privileges: names(privileges),
+            needs_second_factor,
+            ..before.clone()
+        },
         before: Some(before),
     };
-    respond::written(StatusCode::OK, call.submit(CommandBody::account(defined)).await?)
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(defined)).await?,
+    )
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
-    let removed = RoleRemoved { role: call.path_role()? };
-    respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
+    let removed = RoleRemoved {
+        role: call.path_role()?,
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(removed)).await?,
+    )
 }
 
 #[derive(Deserialize)]
@@ -106,7 +154,12 @@ struct ExplainQuery {
 
 async fn explain(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let ExplainQuery { user, action, target, token } = call.query()?;
+    let ExplainQuery {
+        user,
+        action,
+        target,
+        token,
+    } = call.query()?;
     let user = call.find_user(&user)?;
     let rights = call.rights()?;
     let now = context.now();
@@ -117,17 +170,29 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
         let known = Privilege::ALL.map(Privilege::name).join(", ");
         ApiError::invalid_parameter(
             "action",
-            format!("'{}' is not a privilege; use one of {known}", action.escape_debug()),
+            format!(
+                "'{}' is not a privilege; use one of {known}",
+                action.escape_debug()
+            ),
         )
     })?;
     let customer = plain_name(target.as_deref().unwrap_or(SYSTEM));
     if customer != SYSTEM
-        && !(rights.reaches(&customer) && context.view(|views| views.accounts.has_customer(&customer)))
+        && !(rights.reaches(&customer)
+            && context.view(|views| views.accounts.has_customer(&customer)))
     {
         return Err(Refused::NotFound("customer", customer).into());
     }
-    let token = token.map(|id| call.find_token(&id, Some(&user))).transpose()?.map(|(token, _)| token);
-    let question = AccessQuestion { user: &user, token: token.as_ref(), privilege, customer: &customer };
+    let token = token
+        .map(|id| call.find_token(&id, Some(&user)))
+        .transpose()?
+        .map(|(token, _)| token);
+    let question = AccessQuestion {
+        user: &user,
+        token: token.as_ref(),
+        privilege,
+        customer: &customer,
+    };
     let findings = context.view(|views| views.accounts.explain(question, now));
     context.json(&explained(question, &findings))
 }

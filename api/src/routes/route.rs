@@ -107,8 +107,8 @@ impl Route {
         self
     }
 
-    /// Whether `If-Match` names the entry at which the caller has read. The firewall's settings have
-    /// versions of their own.
+    /// Whether `If-Match` names the entry at which the caller has read. The firewall's settings
+    /// have versions of their own.
     pub(crate) fn takes_if_match(&self) -> bool {
         self.audit == Audit::Event && !self.path.starts_with("/settings/firewall")
     }

@@ -13,13 +13,18 @@ pub(super) async fn is_same(
     app: &App,
     feed: Option<&Text>,
     typed: &Text,
-    held: &Text, sealed: Option<&Sealed>,
+    held: &Text,
+    sealed: Option<&Sealed>,
 ) -> bool {
     if typed == held || *typed == shortened(held) {
         return true;
     }
     let Some(sealed) = sealed else { return false };
-    let whole = app.ports.secrets.open(sealed.clone(), UrlSealed::purpose(feed)).await;
+    let whole = app
+        .ports
+        .secrets
+        .open(sealed.clone(), UrlSealed::purpose(feed))
+        .await;
     whole.is_ok_and(|whole| whole == typed.as_bytes())
 }
 
@@ -32,15 +37,27 @@ pub(super) async fn seal(
 ) -> Result<Option<CommandBody>, ApiError> {
     if is_shortened(url) {
         let field = if feed.is_some() { "url" } else { "webhook" };
-        return Err(ApiError::invalid_field(field, "this is the shortened form; give the whole URL"));
+        return Err(ApiError::invalid_field(
+            field,
+            "this is the shortened form; give the whole URL",
+        ));
     }
     let short = shortened(url);
     if short == *url || WebUrl::parse(url.as_bytes()).is_err() {
         return Ok(None);
     }
-    let sealed = app.ports.secrets.seal(url.as_bytes().to_vec(), UrlSealed::purpose(feed)).await?;
+    let sealed = app
+        .ports
+        .secrets
+        .seal(url.as_bytes().to_vec(), UrlSealed::purpose(feed))
+        .await?;
     url.clone_from(&short);
     // The leader fills in the author.
-    let event = UrlSealed { feed: feed.cloned(), shortened: short, url: sealed, by: Actor::System };
+    let event = UrlSealed {
+        feed: feed.cloned(),
+        shortened: short,
+        url: sealed,
+        by: Actor::System,
+    };
     Ok(Some(CommandBody::SealUrl(event)))
 }

@@ -33,18 +33,25 @@ struct Query {
 /// Starts a test and answers at once.
 async fn start(mut call: Call) -> Result<Response, ApiError> {
     let PostSelfTest { host } = call.json().await?;
-    respond::json(StatusCode::ACCEPTED, &test(&call.app, host, TestStep::Start).await?)
+    respond::json(
+        StatusCode::ACCEPTED,
+        &test(&call.app, host, TestStep::Start).await?,
+    )
 }
 
 /// The running test, or the last one.
 async fn show(call: Call) -> Result<Response, ApiError> {
     let Query { host } = call.query()?;
-    respond::json(StatusCode::OK, &test(&call.app, host, TestStep::Show).await?)
+    respond::json(
+        StatusCode::OK,
+        &test(&call.app, host, TestStep::Show).await?,
+    )
 }
 
 async fn test(app: &App, host: Option<String>, step: TestStep) -> Result<SelfTest, ApiError> {
     let host: Option<HostId> = host.map(|host| parse_host("host", &host)).transpose()?;
     let host = host.unwrap_or_else(|| app.ports.reads.cluster().this);
     let test = app.ports.submit.test_protection(host, step).await;
-    test.map(|test| self_test(host, test)).map_err(|refusal| ApiError::rejected(&refusal))
+    test.map(|test| self_test(host, test))
+        .map_err(|refusal| ApiError::rejected(&refusal))
 }

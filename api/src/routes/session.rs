@@ -16,42 +16,68 @@ use super::respond;
 use super::route::{Audit, Route};
 use super::sessions::end_here;
 use crate::app::App;
-use crate::auth::{SignInOrigin, LoginSession, OpenedSession};
+use crate::auth::{LoginSession, OpenedSession, SignInOrigin};
 use crate::authorize::{Permission, Principal, VerifiedCredential};
+use crate::credentials;
 use crate::dto::user::me;
 use crate::error::{ApiError, Code};
-use crate::credentials;
 
 /// Requests to this path are audited by events of their own.
 pub(super) const PATH: &str = "/session";
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::post(PATH, |call| Box::pin(sign_in(call))).needs(Permission::Public).audited(Audit::HostLog),
+    Route::post(PATH, |call| Box::pin(sign_in(call)))
+        .needs(Permission::Public)
+        .audited(Audit::HostLog),
     Route::get(PATH, |call| Box::pin(show(call))).needs(Permission::SignedIn),
-    Route::delete(PATH, |call| Box::pin(sign_out(call))).needs(Permission::SignedIn).audited(Audit::HostLog),
+    Route::delete(PATH, |call| Box::pin(sign_out(call)))
+        .needs(Permission::SignedIn)
+        .audited(Audit::HostLog),
     Route::post("/one-time-passwords", |call| Box::pin(issue_password(call)))
         .needs(Permission::UseHostShell)
         .audited(Audit::HostLog),
 ];
 
 async fn sign_in(mut call: Call) -> Result<Response, ApiError> {
-    let PostSession { email, password, code } = call.secret_json().await?;
+    let PostSession {
+        email,
+        password,
+        code,
+    } = call.secret_json().await?;
     let app = Arc::clone(&call.app);
     let address = call.request.address();
-    let arrival = SignInOrigin { address, host: app.ports.reads.cluster().this, at: app.ports.reads.now() };
+    let arrival = SignInOrigin {
+        address,
+        host: app.ports.reads.cluster().this,
+        at: app.ports.reads.now(),
+    };
     let opened = match &email {
         Some(email) => as_user(&app, email, password, code, arrival).await,
         None => app.auth.sign_in(password, arrival).await,
     };
-    let OpenedSession { cookie, key, session } =
-        opened.inspect_err(|error| note_failure(&call, email.as_deref(), arrival, error))?;
+    let OpenedSession {
+        cookie,
+        key,
+        session,
+    } = opened.inspect_err(|error| note_failure(&call, email.as_deref(), arrival, error))?;
     match email {
         Some(_) => app.sign_ins().accepted += 1,
         None => app.sign_ins().accept(session.record.clone()),
     }
-    let credential = Credential { kind: session.kind, id: session.record.session, address };
-    let caller = VerifiedCredential { credential, session: Some((key, session)) }.admit(&app)?;
-    with_cookie(respond::json(StatusCode::OK, &describe(&app, &caller))?, &cookie)
+    let credential = Credential {
+        kind: session.kind,
+        id: session.record.session,
+        address,
+    };
+    let caller = VerifiedCredential {
+        credential,
+        session: Some((key, session)),
+    }
+    .admit(&app)?;
+    with_cookie(
+        respond::json(StatusCode::OK, &describe(&app, &caller))?,
+        &cookie,
+    )
 }
 
 /// Signs a user in. Password and code come in one request, so there is no second step to skip.
@@ -62,10 +88,23 @@ async fn as_user(
     code: Option<String>,
     arrival: SignInOrigin,
 ) -> Result<OpenedSession, ApiError> {
-    let find = || app.ports.reads.views().accounts.user_by_email(email).cloned();
+    let find = || {
+        app.ports
+            .reads
+            .views()
+            .accounts
+            .user_by_email(email)
+            .cloned()
+    };
     // Guesses from elsewhere must not keep a user from signing in at the usual address.
-    let is_usual = find().and_then(|user| user.signed_in).is_some_and(|(_, from)| from == arrival.address);
-    let account = format!("{} {}", if is_usual { "usual" } else { "other" }, email.trim());
+    let is_usual = find()
+        .and_then(|user| user.signed_in)
+        .is_some_and(|(_, from)| from == arrival.address);
+    let account = format!(
+        "{} {}",
+        if is_usual { "usual" } else { "other" },
+        email.trim()
+    );
     app.auth.admit(arrival.address, Some(&account))?;
     credentials::check_host(app).await?;
     let user = find();
@@ -76,8 +115,18 @@ async fn as_user(
     let factor = credentials::check_factor(app, &user, code).await?;
     let customers = rate_limited_customers(&user.profile.customers);
     // Open the session first: one that the log has and this host lacks is reported as expired.
-    let opened = app.auth.open(CredentialKind::UserSession, &user.profile.email, customers, arrival)?;
-    let signed = UserSignedIn { user: user.person(), began: opened.session.record.clone(), password, factor };
+    let opened = app.auth.open(
+        CredentialKind::UserSession,
+        &user.profile.email,
+        customers,
+        arrival,
+    )?;
+    let signed = UserSignedIn {
+        user: user.person(),
+        began: opened.session.record.clone(),
+        password,
+        factor,
+    };
     let reported = credentials::report(app, CommandBody::account(signed)).await;
     reported.inspect_err(|_| app.auth.close(|id| id == opened.session.record.session))?;
     Ok(opened)
@@ -92,15 +141,32 @@ fn note_failure(call: &Call, email: Option<&str>, arrival: SignInOrigin, error: 
         return;
     }
     app.sign_ins().fail(host, address, at);
-    let user =
-        email.and_then(|email| app.ports.reads.views().accounts.user_by_email(email).map(User::person));
+    let user = email.and_then(|email| {
+        app.ports
+            .reads
+            .views()
+            .accounts
+            .user_by_email(email)
+            .map(User::person)
+    });
     if user.is_some() && error.status() == StatusCode::UNAUTHORIZED {
-        let caller =
-            CallerIdentified { user, token_name: None, request: Some(Box::new((*call.audit_request).clone())) };
+        let caller = CallerIdentified {
+            user,
+            token_name: None,
+            request: Some(Box::new((*call.audit_request).clone())),
+        };
         let status = error.status().as_u16();
         let code = Text::new(error.code().as_bytes());
         app.audit_queue().push(
-            RequestNoted { at, address, requested: None, caller, status, code, left_out: 0 },
+            RequestNoted {
+                at,
+                address,
+                requested: None,
+                caller,
+                status,
+                code,
+                left_out: 0,
+            },
             app.clock(),
         );
     }
@@ -113,7 +179,9 @@ async fn show(call: Call) -> Result<Response, ApiError> {
 async fn sign_out(call: Call) -> Result<Response, ApiError> {
     let mut response = Response::new(Vec::new().into());
     *response.status_mut() = StatusCode::NO_CONTENT;
-    let Some((_, session)) = &call.caller()?.verified_credential.session else { return Ok(response) };
+    let Some((_, session)) = &call.caller()?.verified_credential.session else {
+        return Ok(response);
+    };
     end_here(&call, &[session.record.session], SessionEnd::SignedOut)?;
     with_cookie(response, &call.app.auth.cookie().clear())
 }
@@ -121,22 +189,36 @@ async fn sign_out(call: Call) -> Result<Response, ApiError> {
 async fn issue_password(call: Call) -> Result<Response, ApiError> {
     let app = Arc::clone(&call.app);
     let issued = tokio::task::spawn_blocking(move || app.auth.issue_password()).await;
-    let password = issued.map_err(|_| ApiError::new(Code::Internal, "the password could not be made"))??;
+    let password =
+        issued.map_err(|_| ApiError::new(Code::Internal, "the password could not be made"))??;
     respond::json(StatusCode::CREATED, &OneTimePassword { password })
 }
 
 /// Describes the caller's session, also for a caller with a token, who has none.
 fn describe(app: &App, caller: &Principal) -> Session {
     let now = app.ports.reads.now();
-    let session = caller.verified_credential.session.as_ref().map(|(_, session)| session);
+    let session = caller
+        .verified_credential
+        .session
+        .as_ref()
+        .map(|(_, session)| session);
     let expires = |session: &LoginSession| now.after(session.remaining(app.clock())).into();
     Session {
         name: caller.name.clone(),
-        csrf_token: caller.verified_credential.session.as_ref().map(|(key, _)| key.csrf_token.clone()),
+        csrf_token: caller
+            .verified_credential
+            .session
+            .as_ref()
+            .map(|(key, _)| key.csrf_token.clone()),
         expires_at: session.map(expires),
         host: app.host_name.clone(),
         version: app.version.clone(),
-        me: me(&caller.name, &caller.rights, &app.ports.reads.views().accounts, now),
+        me: me(
+            &caller.name,
+            &caller.rights,
+            &app.ports.reads.views().accounts,
+            now,
+        ),
     }
 }
 

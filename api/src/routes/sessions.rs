@@ -6,7 +6,7 @@ use api_types::access;
 use http::StatusCode;
 use log_format::event::{SessionEnd, SessionsEnded, SignedIn};
 use log_format::ids::CredentialId;
-use projections::decide::{CommandBody, RefusalText, MAX_SESSIONS};
+use projections::decide::{CommandBody, MAX_SESSIONS, RefusalText};
 use warp::reply::Response;
 
 use super::call::Call;
@@ -25,7 +25,8 @@ const MAX_ENDED_AT_ONCE: usize = 3 * MAX_SESSIONS;
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/sessions", |call| Box::pin(list(call))).needs(Permission::SignedIn),
     Route::delete("/sessions", |call| Box::pin(end_others(call))).needs(Permission::SignedIn),
-    Route::delete("/sessions/{session}", |call| Box::pin(end_one(call))).needs(Permission::SignedIn),
+    Route::delete("/sessions/{session}", |call| Box::pin(end_one(call)))
+        .needs(Permission::SignedIn),
 ];
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
@@ -36,10 +37,18 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let mut open = open(&call)?;
     // A host that is down cannot report that its sessions are over.
     let cluster = context.cluster();
-    let is_silent = |id| cluster.hosts.iter().any(|host| host.id == id && host.unknown_since.is_some());
+    let is_silent = |id| {
+        cluster
+            .hosts
+            .iter()
+            .any(|host| host.id == id && host.unknown_since.is_some())
+    };
     open.retain(|began| !is_silent(began.host) || now < began.at.after(LONGEST));
     context.json(&context.view(|views| {
-        let items = open.iter().map(|began| open_session(began, current, &views.hosts)).collect();
+        let items = open
+            .iter()
+            .map(|began| open_session(began, current, &views.hosts))
+            .collect();
         List::whole(items, views.applied(), now)
     }))
 }
@@ -55,7 +64,9 @@ async fn end_others(mut call: Call) -> Result<Response, ApiError> {
 async fn end_one(mut call: Call) -> Result<Response, ApiError> {
     call.confirm_caller().await?;
     let text = call.path_value("session");
-    let found = open(&call)?.into_iter().find(|began| Some(began.session) == CredentialId::parse(text));
+    let found = open(&call)?
+        .into_iter()
+        .find(|began| Some(began.session) == CredentialId::parse(text));
     let found = found.ok_or_else(|| {
         let fault = format!("'{}' is not the id of an open session", text.escape_debug());
         let remedy = "`palisade user sessions` and GET /api/v1/sessions list them";
@@ -68,26 +79,53 @@ async fn end_one(mut call: Call) -> Result<Response, ApiError> {
 /// them, all end through the log first, so that a refusal ends none.
 async fn end(call: Call, chosen: &[SignedIn]) -> Result<Response, ApiError> {
     let this = call.app.ports.reads.cluster().this;
-    let here = Vec::from_iter(chosen.iter().filter(|began| began.host == this).map(|began| began.session));
+    let here = Vec::from_iter(
+        chosen
+            .iter()
+            .filter(|began| began.host == this)
+            .map(|began| began.session),
+    );
     if here.len() < chosen.len() {
         let write = call.write()?;
         for (position, part) in chosen.chunks(MAX_ENDED_AT_ONCE).enumerate() {
             let sessions = part.iter().map(|began| began.session).collect();
-            let ended = SessionsEnded { sessions, cause: SessionEnd::Revoked, by: call.actor()? };
-            write.part(position).submit(&call.app.ports, CommandBody::EndSessions(ended)).await?;
+            let ended = SessionsEnded {
+                sessions,
+                cause: SessionEnd::Revoked,
+                by: call.actor()?,
+            };
+            write
+                .part(position)
+                .submit(&call.app.ports, CommandBody::EndSessions(ended))
+                .await?;
         }
     }
     // The newest sessions may not be in the log yet.
     end_here(&call, &here, SessionEnd::Revoked)?;
-    respond::json(StatusCode::OK, &access::SessionsEnded { ended: chosen.len() })
+    respond::json(
+        StatusCode::OK,
+        &access::SessionsEnded {
+            ended: chosen.len(),
+        },
+    )
 }
 
 /// Ends sessions at this host, and notes that for the log.
-pub(super) fn end_here(call: &Call, sessions: &[CredentialId], cause: SessionEnd) -> Result<(), ApiError> {
+pub(super) fn end_here(
+    call: &Call,
+    sessions: &[CredentialId],
+    cause: SessionEnd,
+) -> Result<(), ApiError> {
     if !sessions.is_empty() {
-        let ended = SessionsEnded { sessions: sessions.to_vec(), cause, by: call.actor()? };
+        let ended = SessionsEnded {
+            sessions: sessions.to_vec(),
+            cause,
+            by: call.actor()?,
+        };
         // Queue the note first: a session that is gone without one is reported as expired.
-        call.app.sign_ins().push(call.audit_caller()?, CommandBody::EndSessions(ended));
+        call.app
+            .sign_ins()
+            .push(call.audit_caller()?, CommandBody::EndSessions(ended));
         call.app.auth.close(|id| sessions.contains(&id));
     }
     Ok(())
@@ -102,12 +140,23 @@ fn open(call: &Call) -> Result<Vec<SignedIn>, ApiError> {
     let mut open = app.auth.sessions().live(this, app.clock());
     let views = app.ports.reads.views();
     open.retain(|began| !views.sessions.has_ended(began.session));
-    open.extend(views.sessions.open().filter(|began| began.host != this).cloned());
-    open.retain(|began| rights.rules_session_of(&views.accounts, views.sessions.user_of(began.session)));
+    open.extend(
+        views
+            .sessions
+            .open()
+            .filter(|began| began.host != this)
+            .cloned(),
+    );
+    open.retain(|began| {
+        rights.rules_session_of(&views.accounts, views.sessions.user_of(began.session))
+    });
     open.sort_by_key(|began| Reverse(began.at));
     Ok(open)
 }
 
 fn current_session(call: &Call) -> Result<Option<CredentialId>, ApiError> {
-    Ok(call.audit_caller()?.credential.map(|credential| credential.id))
+    Ok(call
+        .audit_caller()?
+        .credential
+        .map(|credential| credential.id))
 }

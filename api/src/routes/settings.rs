@@ -8,7 +8,7 @@ use api_types::protection::{PutFirewallSettings, SettingsChanged};
 use http::header::{ETAG, HeaderValue, IF_MATCH};
 use http::{HeaderMap, StatusCode};
 use log_format::event::{GeoProtection, PortRange, Privilege, SettingChange, Text};
-use projections::decide::{CommandBody, RefusalText, Settings, NO_TRIAL_NEEDED};
+use projections::decide::{CommandBody, NO_TRIAL_NEEDED, RefusalText, Settings};
 use projections::{not_a_country, read_country};
 use serde::Deserialize;
 use serde_json::{Map, Value};
@@ -19,24 +19,31 @@ use super::read_context::ReadContext;
 use super::route::Route;
 use super::{harm, respond, sealed_urls};
 use crate::app::App;
-use crate::dto::settings::{RequestedSettings, check_version, firewall_settings, parse_preset, patched};
+use crate::dto::settings::{
+    RequestedSettings, check_version, firewall_settings, parse_preset, patched,
+};
 use crate::error::{ApiError, Code};
 use crate::write::IdempotentWrite;
 
 pub(super) const ROUTES: &[Route] = &[
     Route::get("/settings/firewall", |call| Box::pin(show(call))).may(Privilege::SipRead),
     Route::put("/settings/firewall", |call| Box::pin(change(call))).may(Privilege::SettingsEdit),
-    Route::patch("/settings/firewall", |call| Box::pin(patch(call))).may(Privilege::SettingsEdit).merges(),
-    Route::put("/settings/firewall/preset", |call| Box::pin(change_to_preset(call)))
+    Route::patch("/settings/firewall", |call| Box::pin(patch(call)))
+        .may(Privilege::SettingsEdit)
+        .merges(),
+    Route::put("/settings/firewall/preset", |call| {
+        Box::pin(change_to_preset(call))
+    })
+    .may(Privilege::SettingsEdit),
+    Route::post("/settings/firewall/confirm", |call| Box::pin(confirm(call)))
         .may(Privilege::SettingsEdit),
-    Route::post("/settings/firewall/confirm", |call| Box::pin(confirm(call))).may(Privilege::SettingsEdit),
 ];
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of(&mut call).await?;
     let now = context.now();
-    let settings =
-        context.view(|views| firewall_settings(views.settings.current(), views.settings.is_chosen(), now));
+    let settings = context
+        .view(|views| firewall_settings(views.settings.current(), views.settings.is_chosen(), now));
     tagged(context.json(&settings)?, settings.version)
 }
 
@@ -56,7 +63,10 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let wanted = RequestedSettings::try_from(put)?;
     let app = Arc::clone(&call.app);
     let write = call.write()?;
-    submit(&app, &write, expected, |current| changes(&app, remote, confirm, wanted, current)).await
+    submit(&app, &write, expected, |current| {
+        changes(&app, remote, confirm, wanted, current)
+    })
+    .await
 }
 
 /// Changes the settings that the body names. `If-Match` is optional, since no others are
@@ -74,27 +84,41 @@ async fn patch(mut call: Call) -> Result<Response, ApiError> {
     };
     let is_chosen = app.ports.reads.views().settings.is_chosen();
     submit(&app, &write, expected, |current| {
-        let put = patched(&firewall_settings(current, is_chosen, app.ports.reads.now()), patch)?;
+        let put = patched(
+            &firewall_settings(current, is_chosen, app.ports.reads.now()),
+            patch,
+        )?;
         check_version(&put, expected)?;
-        changes(&app, remote, confirm, RequestedSettings::try_from(put)?, current)
+        changes(
+            &app,
+            remote,
+            confirm,
+            RequestedSettings::try_from(put)?,
+            current,
+        )
     })
     .await
 }
 
 fn changes(
     app: &App,
-    remote: IpAddr, confirm: bool,
+    remote: IpAddr,
+    confirm: bool,
     wanted: RequestedSettings,
     current: &Settings,
 ) -> Result<Vec<SettingChange>, ApiError> {
     let mut changes = wanted.changes(current);
     check_countries_exist(&changes, current)?;
-    let needs_trial = geo_of(&changes).map(|geo| locks_out(app, remote, confirm, geo)).transpose();
+    let needs_trial = geo_of(&changes)
+        .map(|geo| locks_out(app, remote, confirm, geo))
+        .transpose();
     let now = app.ports.reads.now();
-    let harm =
-        sip_ports_of(&changes).and_then(|ports| harm::of_sip_ports(&app.ports.reads.views(), ports, now));
+    let harm = sip_ports_of(&changes)
+        .and_then(|ports| harm::of_sip_ports(&app.ports.reads.views(), ports, now));
     if harm::check_with_lock_out(harm, confirm, needs_trial)? == Some(false) {
-        for change in changes.iter_mut() { without_trial(change); }
+        for change in changes.iter_mut() {
+            without_trial(change);
+        }
     }
     Ok(changes)
 }
@@ -104,7 +128,13 @@ async fn change_to_preset(mut call: Call) -> Result<Response, ApiError> {
     let preset = parse_preset(&call.json().await?)?;
     let app = Arc::clone(&call.app);
     let write = call.write()?;
-    submit(&app, &write, expected, |current| Ok(preset.changes(current))).await
+    submit(
+        &app,
+        &write,
+        expected,
+        |current| Ok(preset.changes(current)),
+    )
+    .await
 }
 
 /// Makes a trial of country blocking permanent, or confirms the default settings.
@@ -114,7 +144,10 @@ async fn confirm(call: Call) -> Result<Response, ApiError> {
     let version = app.ports.reads.views().settings.current().version;
     let is_chosen = app.ports.reads.views().settings.is_chosen();
     submit(&app, &write, version, |current| {
-        let on_trial = current.geo_trial.as_ref().map(|_| SettingChange::Geo(current.geo.clone()));
+        let on_trial = current
+            .geo_trial
+            .as_ref()
+            .map(|_| SettingChange::Geo(current.geo.clone()));
         // The console offers its first-run setup until a user has changed a setting.
         let defaults = (!is_chosen).then_some(SettingChange::Mode(current.mode));
         Ok(on_trial.or(defaults).into_iter().collect())
@@ -125,27 +158,47 @@ async fn confirm(call: Call) -> Result<Response, ApiError> {
 /// Makes a choice of countries permanent at once. Used when it locks out no known address.
 fn without_trial(change: &mut SettingChange) {
     if let SettingChange::Geo(geo) = change {
-        *change = SettingChange::GeoTrial { geo: geo.clone(), until: NO_TRIAL_NEEDED };
+        *change = SettingChange::GeoTrial {
+            geo: geo.clone(),
+            until: NO_TRIAL_NEEDED,
+        };
     }
 }
 
 fn sip_ports_of(changes: &[SettingChange]) -> Option<&[PortRange]> {
     changes.iter().find_map(|change| {
-        if let SettingChange::SipPorts(ports) = change { Some(ports.as_slice()) } else { None }
+        if let SettingChange::SipPorts(ports) = change {
+            Some(ports.as_slice())
+        } else {
+            None
+        }
     })
 }
 
 fn geo_of(changes: &[SettingChange]) -> Option<&GeoProtection> {
-    changes.iter().find_map(|change| if let SettingChange::Geo(geo) = change { Some(geo) } else { None })
+    changes.iter().find_map(|change| {
+        if let SettingChange::Geo(geo) = change {
+            Some(geo)
+        } else {
+            None
+        }
+    })
 }
 
 /// Refuses country codes that do not exist, unless the settings already contain them.
-pub(super) fn check_countries_exist(changes: &[SettingChange], current: &Settings) -> Result<(), ApiError> {
+pub(super) fn check_countries_exist(
+    changes: &[SettingChange],
+    current: &Settings,
+) -> Result<(), ApiError> {
     let countries = geo_of(changes).into_iter().flat_map(|geo| &geo.countries);
-    let mut codes =
-        countries.filter(|country| !current.geo.countries.contains(country)).map(ToString::to_string);
+    let mut codes = countries
+        .filter(|country| !current.geo.countries.contains(country))
+        .map(ToString::to_string);
     match codes.find(|code| read_country(code).is_none()) {
-        Some(code) => Err(ApiError::invalid_field("geo.countries", not_a_country(&code))),
+        Some(code) => Err(ApiError::invalid_field(
+            "geo.countries",
+            not_a_country(&code),
+        )),
         None => Ok(()),
     }
 }
@@ -153,7 +206,12 @@ pub(super) fn check_countries_exist(changes: &[SettingChange], current: &Setting
 /// Whether these countries would lock out the caller, other signed-in users, or phones and
 /// carriers. That is an error unless the caller has confirmed it. It is also an error if this host
 /// has no country database.
-fn locks_out(app: &App, remote: IpAddr, confirm: bool, geo: &GeoProtection) -> Result<bool, ApiError> {
+fn locks_out(
+    app: &App,
+    remote: IpAddr,
+    confirm: bool,
+    geo: &GeoProtection,
+) -> Result<bool, ApiError> {
     if !geo.is_on {
         return Ok(false);
     }
@@ -168,15 +226,25 @@ fn locks_out(app: &App, remote: IpAddr, confirm: bool, geo: &GeoProtection) -> R
         );
         return Err(ApiError::new(Code::Refused, advice));
     }
-    let blocked = |address: IpAddr| reads.country_of(address).filter(|country| geo.drops(*country));
+    let blocked = |address: IpAddr| {
+        reads
+            .country_of(address)
+            .filter(|country| geo.drops(*country))
+    };
     let country = blocked(remote);
     let sources = app.auth.sources(app.clock());
-    let sessions =
-        sources.into_iter().filter(|source| *source != remote && blocked(*source).is_some()).count();
+    let sessions = sources
+        .into_iter()
+        .filter(|source| *source != remote && blocked(*source).is_some())
+        .count();
     // Every host learns the sources of all hosts, so the highest count is the most complete.
     let statuses = cluster.hosts.into_iter().filter_map(|host| host.status);
     let counts = statuses.map(|status| {
-        let dropped = status.geo.registered.into_iter().filter(|(country, _)| geo.drops(*country));
+        let dropped = status
+            .geo
+            .registered
+            .into_iter()
+            .filter(|(country, _)| geo.drops(*country));
         dropped.fold(0_u32, |sum, (_, count)| sum.saturating_add(count))
     });
     let registered = counts.max().unwrap_or_default();
@@ -188,12 +256,17 @@ fn locks_out(app: &App, remote: IpAddr, confirm: bool, geo: &GeoProtection) -> R
     }
     let caller = country.map(|country| format!("your own address {remote} ({country})"));
     let others = (sessions != 0).then(|| format!("{sessions} other addresses with open sessions"));
-    let phones = (registered != 0).then(|| format!("{registered} phones and carriers seen within a day"));
-    let affected = [caller, others, phones].into_iter().flatten().collect::<Vec<_>>().join(", ");
+    let phones =
+        (registered != 0).then(|| format!("{registered} phones and carriers seen within a day"));
+    let affected = [caller, others, phones]
+        .into_iter()
+        .flatten()
+        .collect::<Vec<_>>()
+        .join(", ");
     let harm = format!("these countries would lock out {affected}");
     let advice = format!("{harm}; repeat with confirm to try them for two minutes");
-    let refusal =
-        ApiError::new(Code::WouldLockOut, advice).with(|problem| problem.address = Some(remote.to_string()));
+    let refusal = ApiError::new(Code::WouldLockOut, advice)
+        .with(|problem| problem.address = Some(remote.to_string()));
     Err(refusal
         .with(|problem| problem.harm = Some(harm))
         .with(|problem| problem.sessions = Some(sessions))
@@ -214,17 +287,36 @@ async fn submit(
     // If the version differs, this may repeat a change that has taken effect. The leader recognises
     // that by the idempotency key, and refuses anything else.
     let is_new = expected == current.version;
-    let mut changes = if is_new { changes(&current)? } else { Vec::new() };
+    let mut changes = if is_new {
+        changes(&current)?
+    } else {
+        Vec::new()
+    };
     let sealing = seal_webhook(app, &current, &mut changes).await?;
     if is_new && changes.is_empty() {
-        let unchanged = SettingsChanged { version: expected, log_index: applied.get() };
+        let unchanged = SettingsChanged {
+            version: expected,
+            log_index: applied.get(),
+        };
         return tagged(respond::json(StatusCode::OK, &unchanged)?, expected);
     }
-    let change = CommandBody::ChangeSettings { expected_version: expected, changes };
+    let change = CommandBody::ChangeSettings {
+        expected_version: expected,
+        changes,
+    };
     let command = CommandBody::together([change].into_iter().chain(sealing));
     let index = write.submit(&app.ports, command).await?;
     let version = expected.saturating_add(1);
-    tagged(respond::json(StatusCode::OK, &SettingsChanged { version, log_index: index.get() })?, version)
+    tagged(
+        respond::json(
+            StatusCode::OK,
+            &SettingsChanged {
+                version,
+                log_index: index.get(),
+            },
+        )?,
+        version,
+    )
 }
 
 /// Seals the URL of a new webhook. The current URL does not count as a change.
@@ -233,8 +325,18 @@ async fn seal_webhook(
     current: &Settings,
     changes: &mut Vec<SettingChange>,
 ) -> Result<Option<CommandBody>, ApiError> {
-    let Some(url) = changes.iter_mut().find_map(webhook_of) else { return Ok(None) };
-    if !sealed_urls::is_same(app, None, url, &current.webhook, current.sealed_webhook.as_ref()).await {
+    let Some(url) = changes.iter_mut().find_map(webhook_of) else {
+        return Ok(None);
+    };
+    if !sealed_urls::is_same(
+        app,
+        None,
+        url,
+        &current.webhook,
+        current.sealed_webhook.as_ref(),
+    )
+    .await
+    {
         return sealed_urls::seal(app, None, url).await;
     }
     changes.retain(|change| !matches!(change, SettingChange::Webhook(_)));
@@ -242,7 +344,11 @@ async fn seal_webhook(
 }
 
 const fn webhook_of(change: &mut SettingChange) -> Option<&mut Text> {
-    if let SettingChange::Webhook(url) = change { Some(url) } else { None }
+    if let SettingChange::Webhook(url) = change {
+        Some(url)
+    } else {
+        None
+    }
 }
 
 /// Checks that this host has the version that the caller saw, since the changes are computed from
@@ -260,15 +366,23 @@ fn expected_version(headers: &HeaderMap) -> Result<u64, ApiError> {
         let advice = "send the ETag of the settings that you read as If-Match";
         return Err(ApiError::new(Code::VersionRequired, advice));
     };
-    let tag = value.to_str().ok().and_then(|text| text.strip_prefix('"')?.strip_suffix('"'));
-    tag.and_then(|version| version.parse().ok())
-        .ok_or_else(|| ApiError::invalid_parameter("if-match", "send one ETag as it was read, in quotes"))
+    let tag = value
+        .to_str()
+        .ok()
+        .and_then(|text| text.strip_prefix('"')?.strip_suffix('"'));
+    tag.and_then(|version| version.parse().ok()).ok_or_else(|| {
+        ApiError::invalid_parameter("if-match", "send one ETag as it was read, in quotes")
+    })
 }
 
 fn tagged(mut response: Response, version: u64) -> Result<Response, ApiError> {
     let tag = HeaderValue::from_str(&format!("\"{version}\""));
-    let tag =
-        tag.map_err(|_| ApiError::new(Code::Internal, "cannot encode the settings version as an ETag"))?;
+    let tag = tag.map_err(|_| {
+        ApiError::new(
+            Code::Internal,
+            "cannot encode the settings version as an ETag",
+        )
+    })?;
     response.headers_mut().insert(ETAG, tag);
     Ok(response)
 }

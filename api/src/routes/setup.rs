@@ -26,36 +26,74 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let MachineView { devices, listeners } = call.app.ports.reads.machine().await;
     let remote = call.request.address();
     let held = context.view(|views| views.held(remote, None, context.now()));
-    let spared = call.app.ports.reads.exemption_of(remote).map(|spared| spared.by);
+    let spared = call
+        .app
+        .ports
+        .reads
+        .exemption_of(remote)
+        .map(|spared| spared.by);
     context.json(&Setup {
-        caller: caller(remote, &held, &call.request.headers, &devices).map(|address| address.to_string()),
+        caller: caller(remote, &held, &call.request.headers, &devices)
+            .map(|address| address.to_string()),
         caller_spared: is_spared(&held, spared.as_ref()),
         devices: devices.into_iter().map(device).collect(),
         listeners: listeners.into_iter().map(listener).collect(),
     })
 }
 
-fn device(DeviceView { name, addresses, is_watched, seen_on }: DeviceView) -> Device {
+fn device(
+    DeviceView {
+        name,
+        addresses,
+        is_watched,
+        seen_on,
+    }: DeviceView,
+) -> Device {
     let addresses = addresses.iter().map(ToString::to_string).collect();
-    Device { name, addresses, watched: is_watched, seen_on }
+    Device {
+        name,
+        addresses,
+        watched: is_watched,
+        seen_on,
+    }
 }
 
-fn listener(SipListener { port, protocol, program }: SipListener) -> Listener {
+fn listener(
+    SipListener {
+        port,
+        protocol,
+        program,
+    }: SipListener,
+) -> Listener {
     let program = program.map(|name| shown(&Text::new(name.as_bytes())));
-    Listener { port, protocol: protocol.name().into(), program }
+    Listener {
+        port,
+        protocol: protocol.name().into(),
+        program,
+    }
 }
 
 /// The address that a block would lock out; `None` for one of this machine, one that the rules
 /// never block, and a proxy's.
-fn caller(remote: IpAddr, held: &AddressRules, headers: &HeaderMap, devices: &[DeviceView]) -> Option<IpAddr> {
-    let is_local = devices.iter().any(|device| device.addresses.contains(&remote));
+fn caller(
+    remote: IpAddr,
+    held: &AddressRules,
+    headers: &HeaderMap,
+    devices: &[DeviceView],
+) -> Option<IpAddr> {
+    let is_local = devices
+        .iter()
+        .any(|device| device.addresses.contains(&remote));
     (held.never.is_none() && !is_proxied(headers) && !is_local).then_some(remote)
 }
 
 /// Whether an address is exempt from blocks for good. A signed-in caller's exemption ends with the
 /// session.
 fn is_spared(held: &AddressRules, spared: Option<&ExemptReason>) -> bool {
-    let is_listed = matches!(precedence::verdict(held), Verdict::NeverBlocked(_) | Verdict::Allowed { .. });
+    let is_listed = matches!(
+        precedence::verdict(held),
+        Verdict::NeverBlocked(_) | Verdict::Allowed { .. }
+    );
     is_listed || spared.is_some_and(|by| *by != ExemptReason::SignIn)
 }
 
@@ -75,19 +113,35 @@ mod tests {
             is_watched: true,
             seen_on: Vec::new(),
         };
-        assert_eq!(caller(remote, &AddressRules::default(), &headers, &[]), Some(remote));
-        assert_eq!(caller(remote, &AddressRules::default(), &headers, &[device]), None);
+        assert_eq!(
+            caller(remote, &AddressRules::default(), &headers, &[]),
+            Some(remote)
+        );
+        assert_eq!(
+            caller(remote, &AddressRules::default(), &headers, &[device]),
+            None
+        );
         headers.insert("x-forwarded-for", HeaderValue::from_static("192.0.2.1"));
-        assert_eq!(caller(remote, &AddressRules::default(), &headers, &[]), None);
+        assert_eq!(
+            caller(remote, &AddressRules::default(), &headers, &[]),
+            None
+        );
     }
 
     #[test]
     fn a_session_alone_does_not_keep_an_address_open() {
-        let allowed = AddressRules { allowed: Some(("203.0.113.0/24".parse().unwrap(), None)), ..AddressRules::default() };
+        let allowed = AddressRules {
+            allowed: Some(("203.0.113.0/24".parse().unwrap(), None)),
+            ..AddressRules::default()
+        };
         assert!(is_spared(&allowed, Some(&ExemptReason::SignIn)));
-        assert!(is_spared(&AddressRules::default(), Some(&ExemptReason::Configuration)));
+        assert!(is_spared(
+            &AddressRules::default(),
+            Some(&ExemptReason::Configuration)
+        ));
         assert!(
-            !is_spared(&AddressRules::default(), Some(&ExemptReason::SignIn)) && !is_spared(&AddressRules::default(), None)
+            !is_spared(&AddressRules::default(), Some(&ExemptReason::SignIn))
+                && !is_spared(&AddressRules::default(), None)
         );
     }
 }

@@ -29,7 +29,9 @@ pub(super) const ROUTES: &[Route] = &[
     Route::get("/stats/countries", |call| Box::pin(countries(call)))
         .may_in_own(Privilege::SipRead)
         .by_customer(),
-    Route::get("/stats/rate", |call| Box::pin(rate(call))).may_in_own(Privilege::SipRead).by_customer(),
+    Route::get("/stats/rate", |call| Box::pin(rate(call)))
+        .may_in_own(Privilege::SipRead)
+        .by_customer(),
 ];
 
 #[derive(Deserialize)]
@@ -43,20 +45,32 @@ async fn endpoints(call: Call) -> Result<Response, ApiError> {
     count(call, Dimension::Endpoint, |(shared, attacks), endpoints| {
         let endpoint = shared.endpoint()?;
         let EndpointLabel { name, customer } = EndpointLabel::new(endpoints.of(endpoint));
-        Some(EndpointCount { endpoint: endpoint.to_string(), attacks, name, customer })
+        Some(EndpointCount {
+            endpoint: endpoint.to_string(),
+            attacks,
+            name,
+            customer,
+        })
     })
     .await
 }
 
 async fn countries(call: Call) -> Result<Response, ApiError> {
-    count(call, Dimension::Country, |(shared, attacks), _| match shared {
-        Shared::Country(country) => {
-            Some(CountryCount { country: country.map(|country| country.to_string()), attacks })
-        }
-        Shared::Endpoint(_) | Shared::Kind(_) | Shared::Host(_) | Shared::Rule(_) | Shared::UserAgent(_) => {
-            None
-        }
-    })
+    count(
+        call,
+        Dimension::Country,
+        |(shared, attacks), _| match shared {
+            Shared::Country(country) => Some(CountryCount {
+                country: country.map(|country| country.to_string()),
+                attacks,
+            }),
+            Shared::Endpoint(_)
+            | Shared::Kind(_)
+            | Shared::Host(_)
+            | Shared::Rule(_)
+            | Shared::UserAgent(_) => None,
+        },
+    )
     .await
 }
 
@@ -69,10 +83,15 @@ async fn count<T: Serialize>(
     let attacks = AttackQuery::take(&context, &mut call).await?;
     let Query { page, per } = call.query()?;
     let page = page::parse(page, per)?;
-    let counts = attacks.ask(move |log, filter| log.count_by(filter, by, usize::MAX)).await?;
+    let counts = attacks
+        .ask(move |log, filter| log.count_by(filter, by, usize::MAX))
+        .await?;
     let total = counts.len();
     let shown = counts.into_iter().skip(page.skip).take(page.take);
-    context.json(&attacks.list(shown.filter_map(|count| show(count, &attacks.endpoints)), total))
+    context.json(&attacks.list(
+        shown.filter_map(|count| show(count, &attacks.endpoints)),
+        total,
+    ))
 }
 
 async fn customers(mut call: Call) -> Result<Response, ApiError> {
@@ -82,8 +101,11 @@ async fn customers(mut call: Call) -> Result<Response, ApiError> {
     let page = page::parse(page, per)?;
     let endpoints = attacks.endpoints.clone();
     let counts = attacks.ask(move |log, filter| {
-        let counts = log.count_by(filter, Dimension::Endpoint, usize::MAX).into_iter();
-        endpoints.by_customer(counts.filter_map(|(shared, count)| Some((shared.endpoint()?, count))))
+        let counts = log
+            .count_by(filter, Dimension::Endpoint, usize::MAX)
+            .into_iter();
+        endpoints
+            .by_customer(counts.filter_map(|(shared, count)| Some((shared.endpoint()?, count))))
     });
     let counts = counts.await?;
     let total = counts.len();
@@ -91,7 +113,10 @@ async fn customers(mut call: Call) -> Result<Response, ApiError> {
         customer: customer.as_ref().map(shown),
         attacks,
     };
-    context.json(&attacks.list(counts.into_iter().skip(page.skip).take(page.take).map(show), total))
+    context.json(&attacks.list(
+        counts.into_iter().skip(page.skip).take(page.take).map(show),
+        total,
+    ))
 }
 
 #[derive(Deserialize)]
@@ -108,8 +133,13 @@ async fn rate(mut call: Call) -> Result<Response, ApiError> {
     if seconds == 0 {
         return Err(ApiError::invalid_parameter("seconds", "use 1 or more"));
     }
-    let buckets = attacks.ask(move |log, filter| log.rate(filter, Duration::from_secs(seconds))).await?;
+    let buckets = attacks
+        .ask(move |log, filter| log.rate(filter, Duration::from_secs(seconds)))
+        .await?;
     let total = buckets.len();
-    let show = |Bucket { since, attacks }| RateBucket { since: since.into(), attacks };
+    let show = |Bucket { since, attacks }| RateBucket {
+        since: since.into(),
+        attacks,
+    };
     context.json(&attacks.list(buckets.into_iter().map(show), total))
 }

@@ -21,7 +21,11 @@ pub(crate) fn routes() -> impl Iterator<Item = &'static Route> {
 /// The route for a request, and the values in its path. `HEAD` takes the route of `GET`, and the
 /// server leaves out the body.
 pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathValues), ApiError> {
-    let method = if method == Method::HEAD { &Method::GET } else { method };
+    let method = if method == Method::HEAD {
+        &Method::GET
+    } else {
+        method
+    };
     let path = path.strip_prefix(PREFIX).unwrap_or_default();
     let alike = routes().filter(|route| begins_alike(route.path, path));
     let mut allowed = Vec::new();
@@ -32,18 +36,24 @@ pub(super) fn find(method: &Method, path: &str) -> Result<(&'static Route, PathV
         allowed.push(route.method.as_str());
     }
     if allowed.is_empty() {
-        let advice = "no route has this path; /api/v1/openapi.json lists all routes once you have signed in";
+        let advice =
+            "no route has this path; /api/v1/openapi.json lists all routes once you have signed in";
         return Err(ApiError::new(Code::NotFound, advice));
     }
     let allowed = allowed.join(", ").replace("GET", "GET, HEAD");
-    Err(ApiError::new(Code::MethodNotAllowed, format!("this path takes {allowed}")).allowing(allowed))
+    Err(
+        ApiError::new(Code::MethodNotAllowed, format!("this path takes {allowed}"))
+            .allowing(allowed),
+    )
 }
 
 /// Whether the path agrees with the pattern up to its first brace. This rules out most routes
 /// within two bytes, at a fraction of the cost of splitting both.
 fn begins_alike(pattern: &str, path: &str) -> bool {
     let literal = pattern.bytes().take_while(|byte| *byte != b'{');
-    literal.zip(path.bytes()).all(|(wanted, given)| wanted == given)
+    literal
+        .zip(path.bytes())
+        .all(|(wanted, given)| wanted == given)
 }
 
 /// The values of the pattern's braces; `None` if the path does not match.
@@ -57,9 +67,15 @@ fn path_values(pattern: &'static str, path: &str) -> Option<PathValues> {
             (Some(segment), Some(text)) => (segment, text),
             (Some(_), None) | (None, Some(_)) => return None,
         };
-        match segment.strip_prefix('{').and_then(|rest| rest.strip_suffix('}')) {
+        match segment
+            .strip_prefix('{')
+            .and_then(|rest| rest.strip_suffix('}'))
+        {
             Some(name) if !text.is_empty() => {
-                values.push((name, percent_decode_str(text).decode_utf8().ok()?.into_owned()));
+                values.push((
+                    name,
+                    percent_decode_str(text).decode_utf8().ok()?.into_owned(),
+                ));
             }
             None if segment == text => {}
             Some(_) | None => return None,
@@ -82,10 +98,26 @@ mod tests {
     #[test]
     fn path_values_are_decoded_and_named() {
         let values = path_values("/lists/{list}/{network}", "/lists/deny/192.0.2.0%2F24").unwrap();
-        assert_eq!(values, [("list", "deny".to_owned()), ("network", "192.0.2.0/24".to_owned())]);
+        assert_eq!(
+            values,
+            [
+                ("list", "deny".to_owned()),
+                ("network", "192.0.2.0/24".to_owned())
+            ]
+        );
         assert_eq!(path_values("/summary", "/summary"), Some(vec![]));
-        for other in ["/lists/deny", "/lists/deny/", "/lists/deny/1/2", "/feeds/deny/1", "/lists/deny/%ff"] {
-            assert_eq!(path_values("/lists/{list}/{network}", other), None, "{other}");
+        for other in [
+            "/lists/deny",
+            "/lists/deny/",
+            "/lists/deny/1/2",
+            "/feeds/deny/1",
+            "/lists/deny/%ff",
+        ] {
+            assert_eq!(
+                path_values("/lists/{list}/{network}", other),
+                None,
+                "{other}"
+            );
         }
     }
 }

@@ -18,10 +18,10 @@ use super::respond;
 use super::route::Route;
 use crate::auth::digest;
 use crate::authorize::no_leader_error;
+use crate::credentials;
 use crate::dto;
 use crate::dto::page;
 use crate::error::{ApiError, Code};
-use crate::credentials;
 
 /// How long the invitation link of a user without a password is valid.
 pub(super) const INVITATION: Duration = Duration::from_secs(24 * 3_600);
@@ -29,18 +29,30 @@ pub(super) const INVITATION: Duration = Duration::from_secs(24 * 3_600);
 const RESET: Duration = Duration::from_secs(15 * 60);
 
 pub(super) const ROUTES: &[Route] = &[
-    Route::get("/users", |call| Box::pin(list(call))).paged().may(Privilege::UserRead),
+    Route::get("/users", |call| Box::pin(list(call)))
+        .paged()
+        .may(Privilege::UserRead),
     Route::post("/users", |call| Box::pin(add(call))).may(Privilege::UserEdit),
     Route::get("/users/{user}", |call| Box::pin(show(call))).may(Privilege::UserRead),
-    Route::put("/users/{user}", |call| Box::pin(change(call))).may(Privilege::UserEdit).merges(),
+    Route::put("/users/{user}", |call| Box::pin(change(call)))
+        .may(Privilege::UserEdit)
+        .merges(),
     Route::delete("/users/{user}", |call| Box::pin(remove(call))).may(Privilege::UserEdit),
-    Route::post("/users/{user}/password-link", |call| Box::pin(issue_link(call))).may(Privilege::UserEdit),
-    Route::delete("/users/{user}/totp", |call| Box::pin(reset_factor(call))).may(Privilege::UserEdit),
+    Route::post("/users/{user}/password-link", |call| {
+        Box::pin(issue_link(call))
+    })
+    .may(Privilege::UserEdit),
+    Route::delete("/users/{user}/totp", |call| Box::pin(reset_factor(call)))
+        .may(Privilege::UserEdit),
 ];
 
 /// Begins a read that cannot show the past.
 pub(super) async fn present(call: &mut Call) -> Result<ReadContext, ApiError> {
-    ReadContext::of_present(call, "this endpoint shows the present; GET /audit lists the changes").await
+    ReadContext::of_present(
+        call,
+        "this endpoint shows the present; GET /audit lists the changes",
+    )
+    .await
 }
 
 #[derive(Deserialize)]
@@ -57,7 +69,13 @@ struct Query {
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { q, customer, role, page, per } = call.query()?;
+    let Query {
+        q,
+        customer,
+        role,
+        page,
+        per,
+    } = call.query()?;
     let rights = call.rights()?;
     let now = context.now();
     let page = page::parse(page, per)?;
@@ -93,20 +111,39 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     call.set_body_hash(digest(&[format!("{profile:?}").as_bytes()]));
     let write = call.write()?;
     let user = UserId::new(write.id.get());
-    let mut created = UserCreated { user, profile, password: None, link: None };
+    let mut created = UserCreated {
+        user,
+        profile,
+        password: None,
+        link: None,
+    };
     // Check first, since a sealed password leaves a key on every voter. A repeated request finds
     // its user.
     if call.precheck(created.clone()).is_err() {
-        call.app.ports.reads.confirm().await.ok_or_else(no_leader_error)?;
-        call.find_user(&user.to_string()).map(drop).or_else(|_| call.precheck(created.clone()))?;
+        call.app
+            .ports
+            .reads
+            .confirm()
+            .await
+            .ok_or_else(no_leader_error)?;
+        call.find_user(&user.to_string())
+            .map(drop)
+            .or_else(|_| call.precheck(created.clone()))?;
     }
     let mut secret = None;
     match form.password {
         Some(_) if call.find_user(&user.to_string()).is_ok() => {}
-        Some(password) => created.password = Some(credentials::seal_password(&call.app, user, password).await?),
-        None => (created.link, secret) = Some(credentials::generate_link(&call.app, INVITATION)?).unzip(),
+        Some(password) => {
+            created.password = Some(credentials::seal_password(&call.app, user, password).await?)
+        }
+        None => {
+            (created.link, secret) =
+                Some(credentials::generate_link(&call.app, INVITATION)?).unzip()
+        }
     }
-    let index = write.submit(&call.app.ports, CommandBody::account(created)).await?;
+    let index = write
+        .submit(&call.app.ports, CommandBody::account(created))
+        .await?;
     respond::json(StatusCode::CREATED, &written(&call, user, secret, index)?)
 }
 
@@ -118,7 +155,9 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
             "only its user sets it; POST /users/{user}/password-link makes a link for that",
         ));
     }
-    let User { id: user, profile, .. } = call.path_user()?;
+    let User {
+        id: user, profile, ..
+    } = call.path_user()?;
     let changed = UserChanged {
         user,
         after: Box::new(dto::user::profile(&form.into(), profile.clone())?),
@@ -129,16 +168,35 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
-    let removed = UserRemoved { user: call.path_user()?.person() };
-    respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
+    let removed = UserRemoved {
+        user: call.path_user()?.person(),
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(removed)).await?,
+    )
 }
 
 async fn issue_link(call: Call) -> Result<Response, ApiError> {
     let user = call.path_user()?;
-    let (link, secret) =
-        credentials::generate_link(&call.app, if user.password.is_some() { RESET } else { INVITATION })?;
-    let index = call.submit(CommandBody::account(PasswordLinkIssued { user: user.person(), link })).await?;
-    respond::json(StatusCode::CREATED, &written(&call, user.id, Some(secret), index)?)
+    let (link, secret) = credentials::generate_link(
+        &call.app,
+        if user.password.is_some() {
+            RESET
+        } else {
+            INVITATION
+        },
+    )?;
+    let index = call
+        .submit(CommandBody::account(PasswordLinkIssued {
+            user: user.person(),
+            link,
+        }))
+        .await?;
+    respond::json(
+        StatusCode::CREATED,
+        &written(&call, user.id, Some(secret), index)?,
+    )
 }
 
 async fn reset_factor(call: Call) -> Result<Response, ApiError> {
@@ -149,7 +207,11 @@ async fn reset_factor(call: Call) -> Result<Response, ApiError> {
             "turn your own second factor off under Account, with your password",
         ));
     }
-    respond::written(StatusCode::OK, call.submit(CommandBody::account(TotpRemoved { user })).await?)
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(TotpRemoved { user }))
+            .await?,
+    )
 }
 
 /// The response to a write: the user, and the link for `secret`. The secret is in the URL's
@@ -162,11 +224,15 @@ fn written(
 ) -> Result<UserWritten, ApiError> {
     let now = call.app.ports.reads.now();
     let views = call.app.ports.reads.views();
-    let user = views.accounts.user(id).ok_or_else(|| Refused::NotFound("user", id.to_string()))?;
+    let user = views
+        .accounts
+        .user(id)
+        .ok_or_else(|| Refused::NotFound("user", id.to_string()))?;
     let link = secret.map(|secret| match &user.link {
-        Some(link) if link.hash == credentials::link_hash(&secret) => {
-            Ok(PasswordLink { path: format!("/set-password#{secret}"), expires_at: link.until.into() })
-        }
+        Some(link) if link.hash == credentials::link_hash(&secret) => Ok(PasswordLink {
+            path: format!("/set-password#{secret}"),
+            expires_at: link.until.into(),
+        }),
         Some(_) | None => Err(ApiError::new(
             Code::SecretNotRecoverable,
             "an earlier request did this, and got the link; make a new link",

@@ -11,17 +11,26 @@ use crate::error::ApiError;
 const LONGEST_SECONDS: u64 = 900;
 
 pub(super) fn parse(typed: &str) -> Result<Duration, ApiError> {
-    let seconds = typed.parse().ok().filter(|seconds| *seconds <= LONGEST_SECONDS);
+    let seconds = typed
+        .parse()
+        .ok()
+        .filter(|seconds| *seconds <= LONGEST_SECONDS);
     let advice = || {
-        format!("{} is not a number of seconds up to {LONGEST_SECONDS}", projections::decide::quoted(typed))
+        format!(
+            "{} is not a number of seconds up to {LONGEST_SECONDS}",
+            projections::decide::quoted(typed)
+        )
     };
-    seconds.map(Duration::from_secs).ok_or_else(|| ApiError::invalid_parameter("wait", advice()))
+    seconds
+        .map(Duration::from_secs)
+        .ok_or_else(|| ApiError::invalid_parameter("wait", advice()))
 }
 
 /// Waits until `is_done` returns true, for at most `within`.
 pub(super) async fn until(app: &App, within: Duration, is_done: impl Fn(&ReadModels) -> bool) {
     let mut applied = app.ports.reads.subscribe();
-    let waiting = async { while !is_done(&app.ports.reads.views()) && applied.changed().await.is_ok() {} };
+    let waiting =
+        async { while !is_done(&app.ports.reads.views()) && applied.changed().await.is_ok() {} };
     if !within.is_zero() {
         let _is_in_the_answer = tokio::time::timeout(within, waiting).await;
     }

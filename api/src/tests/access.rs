@@ -13,7 +13,9 @@ fn path_of(route: &Route) -> String {
 
 async fn call(client: &Client, route: &Route) -> Answer {
     let client = client.clone().with("content-type", "application/json");
-    client.send(route.method.clone(), &path_of(route), "{}").await
+    client
+        .send(route.method.clone(), &path_of(route), "{}")
+        .await
 }
 
 #[tokio::test]
@@ -23,10 +25,20 @@ async fn every_other_route_needs_credentials() {
     let anonymous = host.client();
     let strangers = [
         anonymous.clone(),
-        anonymous.clone().with("authorization", "Bearer AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"),
-        anonymous.clone().with("authorization", &format!("Basic {}", host.local_token)),
-        anonymous.clone().with("cookie", "palisade-session=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA"),
-        anonymous.clone().with("cookie", &format!("__Host-session={}", host.local_token)),
+        anonymous.clone().with(
+            "authorization",
+            "Bearer AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
+        ),
+        anonymous
+            .clone()
+            .with("authorization", &format!("Basic {}", host.local_token)),
+        anonymous.clone().with(
+            "cookie",
+            "palisade-session=AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
+        ),
+        anonymous
+            .clone()
+            .with("cookie", &format!("__Host-session={}", host.local_token)),
     ];
     for route in routes().filter(|route| route.permission != Permission::Public) {
         for stranger in &strangers {
@@ -40,8 +52,10 @@ async fn every_other_route_needs_credentials() {
 
 #[tokio::test]
 async fn only_signing_in_needs_no_credentials() {
-    let open: Vec<_> =
-        routes().filter(|route| route.permission == Permission::Public).map(|route| route.path).collect();
+    let open: Vec<_> = routes()
+        .filter(|route| route.permission == Permission::Public)
+        .map(|route| route.path)
+        .collect();
     assert_eq!(open, ["/session", "/password"]);
 }
 
@@ -49,18 +63,31 @@ async fn only_signing_in_needs_no_credentials() {
 async fn unknown_cookies_ask_the_leader_only_a_few_at_a_time() {
     let host = Host::start();
     host.world.stall_reads();
-    let client = host.client().with("cookie", &format!("palisade-session={}", "A".repeat(43)));
-    let answers = futures_util::future::join_all((0..20).map(|_| client.get("/api/v1/blocks"))).await;
-    assert!(answers.iter().all(|answer| answer.status == StatusCode::UNAUTHORIZED));
+    let client = host
+        .client()
+        .with("cookie", &format!("palisade-session={}", "A".repeat(43)));
+    let answers =
+        futures_util::future::join_all((0..20).map(|_| client.get("/api/v1/blocks"))).await;
+    assert!(
+        answers
+            .iter()
+            .all(|answer| answer.status == StatusCode::UNAUTHORIZED)
+    );
     let peak = host.world.stall_reads();
-    assert!((1..=crate::auth::resume::MAX_UNKNOWN_COOKIES).contains(&peak), "{peak}");
+    assert!(
+        (1..=crate::auth::resume::MAX_UNKNOWN_COOKIES).contains(&peak),
+        "{peak}"
+    );
 }
 
 #[tokio::test]
 async fn a_wrong_bearer_token_fails_despite_a_valid_cookie() {
     let host = Host::start();
     let client = host.signed_in().await.with("authorization", "Bearer wrong");
-    assert_eq!(client.get("/api/v1/summary").await.status, StatusCode::UNAUTHORIZED);
+    assert_eq!(
+        client.get("/api/v1/summary").await.status,
+        StatusCode::UNAUTHORIZED
+    );
 }
 
 #[tokio::test]
@@ -69,7 +96,10 @@ async fn writes_by_cookie_require_the_csrf_token() {
     let signed_in = host.signed_in().await;
     let before = host.world.applied();
     let without = signed_in.clone().without("x-csrf-token");
-    let wrong = without.clone().with("x-csrf-token", "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA");
+    let wrong = without.clone().with(
+        "x-csrf-token",
+        "AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
+    );
     let guarded = routes().filter(|route| route.permission != Permission::Public);
     for route in guarded.filter(|route| !route.method.is_safe()) {
         for client in [&without, &wrong] {
@@ -82,7 +112,11 @@ async fn writes_by_cookie_require_the_csrf_token() {
         }
     }
     assert_eq!(host.world.applied(), before, "nothing was written");
-    assert_eq!(without.get("/api/v1/summary").await.status, StatusCode::OK, "reading needs no token");
+    assert_eq!(
+        without.get("/api/v1/summary").await.status,
+        StatusCode::OK,
+        "reading needs no token"
+    );
 }
 
 #[tokio::test]
@@ -98,16 +132,34 @@ async fn writes_from_other_sites_are_refused() {
         ("sec-fetch-site", "cross-site"),
         ("sec-fetch-site", "same-site"),
     ] {
-        let answer = signed_in.clone().with(name, value).post("/api/v1/blocks", &body).await;
+        let answer = signed_in
+            .clone()
+            .with(name, value)
+            .post("/api/v1/blocks", &body)
+            .await;
         assert_eq!(answer.code(), "cross_site", "{name}: {value}");
-        let answer =
-            host.client().with(name, value).post("/api/v1/session", &json!({ "password": "x" })).await;
+        let answer = host
+            .client()
+            .with(name, value)
+            .post("/api/v1/session", &json!({ "password": "x" }))
+            .await;
         assert_eq!(answer.code(), "cross_site", "signing in, {name}: {value}");
     }
-    let twice = signed_in.clone().with("origin", &origin).with("origin", "https://evil.example");
-    assert_eq!(twice.post("/api/v1/blocks", &body).await.code(), "cross_site");
-    let console = signed_in.with("origin", &origin).with("sec-fetch-site", "same-origin");
-    assert_eq!(console.post("/api/v1/blocks", &body).await.status, StatusCode::CREATED);
+    let twice = signed_in
+        .clone()
+        .with("origin", &origin)
+        .with("origin", "https://evil.example");
+    assert_eq!(
+        twice.post("/api/v1/blocks", &body).await.code(),
+        "cross_site"
+    );
+    let console = signed_in
+        .with("origin", &origin)
+        .with("sec-fetch-site", "same-origin");
+    assert_eq!(
+        console.post("/api/v1/blocks", &body).await.status,
+        StatusCode::CREATED
+    );
 }
 
 #[tokio::test]
@@ -115,18 +167,34 @@ async fn only_the_local_command_line_makes_one_time_passwords() {
     let host = Host::start();
     let path = "/api/v1/one-time-passwords";
     let answer = host.signed_in().await.send(Method::POST, path, "").await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::FORBIDDEN, "local_only"));
+    assert_eq!(
+        (answer.status, answer.code().as_str()),
+        (StatusCode::FORBIDDEN, "local_only")
+    );
     let older = host.http_server.issue_one_time_password().unwrap();
     let answer = host.local().send(Method::POST, path, "").await;
     assert_eq!(answer.status, StatusCode::CREATED);
     let newer = answer.json()["password"].as_str().unwrap().to_owned();
     let sign_in = |password: String| {
         let client = host.client();
-        async move { client.post("/api/v1/session", &json!({ "password": password })).await.status }
+        async move {
+            client
+                .post("/api/v1/session", &json!({ "password": password }))
+                .await
+                .status
+        }
     };
-    assert_eq!(sign_in(older).await, StatusCode::OK, "a colleague's password does not replace it");
+    assert_eq!(
+        sign_in(older).await,
+        StatusCode::OK,
+        "a colleague's password does not replace it"
+    );
     assert_eq!(sign_in(newer.clone()).await, StatusCode::OK);
-    assert_eq!(sign_in(newer).await, StatusCode::UNAUTHORIZED, "it is spent");
+    assert_eq!(
+        sign_in(newer).await,
+        StatusCode::UNAUTHORIZED,
+        "it is spent"
+    );
 }
 
 #[tokio::test]
@@ -136,7 +204,10 @@ async fn a_password_opens_one_session_despite_parallel_attempts() {
     let client = host.client();
     let attempt = || client.post("/api/v1/session", &password);
     let (one, two, three) = tokio::join!(attempt(), attempt(), attempt());
-    let opened = [one, two, three].iter().filter(|answer| answer.status == StatusCode::OK).count();
+    let opened = [one, two, three]
+        .iter()
+        .filter(|answer| answer.status == StatusCode::OK)
+        .count();
     assert_eq!(opened, 1);
 }
 
@@ -148,8 +219,13 @@ async fn a_wrong_password_gets_the_same_answer_as_without_a_pending_one() {
     host.http_server.issue_one_time_password().unwrap();
     let with = host.client().post("/api/v1/session", &attempt).await;
     assert_eq!(with.code(), "wrong_password");
-    let shown =
-        |answer: &Answer| (answer.status, answer.json()["detail"].clone(), answer.json()["title"].clone());
+    let shown = |answer: &Answer| {
+        (
+            answer.status,
+            answer.json()["detail"].clone(),
+            answer.json()["title"].clone(),
+        )
+    };
     assert_eq!(shown(&with), shown(&without));
 }
 
@@ -159,16 +235,31 @@ async fn guessing_is_slowed_down() {
     let password = host.http_server.issue_one_time_password().unwrap();
     let mut wrong = 0;
     // Each guess makes the next wait longer; a slow machine may hash through the first waits.
-    while host.client().post("/api/v1/session", &json!({ "password": "guess" })).await.code()
+    while host
+        .client()
+        .post("/api/v1/session", &json!({ "password": "guess" }))
+        .await
+        .code()
         == "wrong_password"
     {
         wrong += 1;
         assert!(wrong < 10, "{wrong} guesses in a row");
     }
     assert!(wrong >= 3, "a person's slips cost nothing");
-    let answer = host.client().post("/api/v1/session", &json!({ "password": password })).await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::TOO_MANY_REQUESTS, "too_many_attempts"));
-    assert!(answer.header("retry-after").parse::<u64>().is_ok_and(|seconds| seconds > 0));
+    let answer = host
+        .client()
+        .post("/api/v1/session", &json!({ "password": password }))
+        .await;
+    assert_eq!(
+        (answer.status, answer.code().as_str()),
+        (StatusCode::TOO_MANY_REQUESTS, "too_many_attempts")
+    );
+    assert!(
+        answer
+            .header("retry-after")
+            .parse::<u64>()
+            .is_ok_and(|seconds| seconds > 0)
+    );
 }
 
 #[tokio::test]
@@ -176,7 +267,10 @@ async fn spaces_and_capitals_in_a_password_are_ignored() {
     let host = Host::start();
     let password = host.http_server.issue_one_time_password().unwrap();
     let typed = format!("  {} ", password.replace('-', " ").to_uppercase());
-    let answer = host.client().post("/api/v1/session", &json!({ "password": typed })).await;
+    let answer = host
+        .client()
+        .post("/api/v1/session", &json!({ "password": typed }))
+        .await;
     assert_eq!(answer.status, StatusCode::OK);
 }
 
@@ -188,33 +282,62 @@ async fn a_session_can_be_shown_and_ended() {
     assert_eq!(session["name"], "administrator");
     assert_eq!(session["host"], "pbx-a");
     assert_eq!(session["version"], "0.1.0");
-    assert_eq!(session["expires_at"].as_str().map(|at| &at[..13]), Some("2026-01-01T11"));
+    assert_eq!(
+        session["expires_at"].as_str().map(|at| &at[..13]),
+        Some("2026-01-01T11")
+    );
     let ended = client.delete("/api/v1/session").await;
     assert_eq!(ended.status, StatusCode::NO_CONTENT);
     assert!(ended.header("set-cookie").contains("Max-Age=0"));
-    assert_eq!(client.get("/api/v1/session").await.code(), "unauthenticated");
+    assert_eq!(
+        client.get("/api/v1/session").await.code(),
+        "unauthenticated"
+    );
     let local = host.local().get("/api/v1/session").await.json();
-    assert_eq!((&local["name"], &local["csrf_token"]), (&json!("local"), &json!(null)));
+    assert_eq!(
+        (&local["name"], &local["csrf_token"]),
+        (&json!("local"), &json!(null))
+    );
 }
 
 #[tokio::test]
 async fn the_cookie_has_strict_attributes() {
     let host = Host::start();
     let password = host.http_server.issue_one_time_password().unwrap();
-    let answer = host.client().post("/api/v1/session", &json!({ "password": password })).await;
+    let answer = host
+        .client()
+        .post("/api/v1/session", &json!({ "password": password }))
+        .await;
     let cookie = answer.header("set-cookie");
     assert!(cookie.starts_with("palisade-session="), "{cookie}");
-    assert!(cookie.ends_with("; Path=/; HttpOnly; SameSite=Strict; Max-Age=43200"), "{cookie}");
+    assert!(
+        cookie.ends_with("; Path=/; HttpOnly; SameSite=Strict; Max-Age=43200"),
+        "{cookie}"
+    );
     assert_eq!(answer.header("cache-control"), "no-store");
 }
 
 #[tokio::test]
 async fn only_configured_host_names_are_answered() {
     let names = vec!["pbx.example".to_owned()];
-    let host = Host::start_with(crate::Transport::PlainOnLoopback, crate::Limits::default(), names);
-    for name in ["PBX.example:8443", "pbx.example.", "localhost:9", "192.0.2.1", "[2001:db8::1]:8443"] {
+    let host = Host::start_with(
+        crate::Transport::PlainOnLoopback,
+        crate::Limits::default(),
+        names,
+    );
+    for name in [
+        "PBX.example:8443",
+        "pbx.example.",
+        "localhost:9",
+        "192.0.2.1",
+        "[2001:db8::1]:8443",
+    ] {
         assert_eq!(
-            host.local().with("host", name).get("/api/v1/summary").await.status,
+            host.local()
+                .with("host", name)
+                .get("/api/v1/summary")
+                .await
+                .status,
             StatusCode::OK,
             "{name}"
         );
@@ -227,7 +350,10 @@ async fn only_configured_host_names_are_answered() {
                 (StatusCode::MISDIRECTED_REQUEST, "unknown_host")
             );
         }
-        let twice = host.client().with("host", "localhost").with("host", "localhost");
+        let twice = host
+            .client()
+            .with("host", "localhost")
+            .with("host", "localhost");
         assert_eq!(twice.get("/").await.code(), "unknown_host");
     }
 }
@@ -235,18 +361,37 @@ async fn only_configured_host_names_are_answered() {
 #[tokio::test]
 async fn the_local_token_opens_nothing_from_another_machine() {
     let host = Host::start();
-    for thief in [host.local().elsewhere(2), host.local().with("x-forwarded-for", "192.0.2.1")] {
+    for thief in [
+        host.local().elsewhere(2),
+        host.local().with("x-forwarded-for", "192.0.2.1"),
+    ] {
         for route in routes().filter(|route| route.permission != Permission::Public) {
-            assert_eq!(call(&thief, route).await.code(), "unauthenticated", "{route:?}");
+            assert_eq!(
+                call(&thief, route).await.code(),
+                "unauthenticated",
+                "{route:?}"
+            );
         }
     }
-    assert_eq!(host.signed_in().await.elsewhere(2).get("/api/v1/summary").await.status, StatusCode::OK);
+    assert_eq!(
+        host.signed_in()
+            .await
+            .elsewhere(2)
+            .get("/api/v1/summary")
+            .await
+            .status,
+        StatusCode::OK
+    );
 }
 
 #[tokio::test]
 async fn strangers_who_take_every_place_do_not_hold_up_the_command_line() {
     let header_time = std::time::Duration::from_secs(3_600);
-    let limits = crate::Limits { connections: 4, header_time, ..crate::Limits::default() };
+    let limits = crate::Limits {
+        connections: 4,
+        header_time,
+        ..crate::Limits::default()
+    };
     let host = Host::start_with(crate::Transport::PlainOnLoopback, limits, vec![]);
     let mut silent = Vec::new();
     for machine in 2..8 {
@@ -265,12 +410,16 @@ async fn a_sign_in_without_a_leader_reaches_the_log_later() {
     let host = Host::start();
     let reporter = host.http_server.sign_in_reporter();
     let this = log_format::ids::HostId::new(1);
-    host.world.fail(crate::ports::SubmitError::NoLeader { hint: None });
+    host.world
+        .fail(crate::ports::SubmitError::NoLeader { hint: None });
     let one = host.signed_in().await;
     let other = host.signed_in().await;
     assert_eq!(one.delete("/api/v1/sessions").await.json()["ended"], 1);
     assert_eq!(other.get("/api/v1/session").await.code(), "unauthenticated");
-    assert_eq!(one.get("/api/v1/sessions").await.json()["items"][0]["this"], true);
+    assert_eq!(
+        one.get("/api/v1/sessions").await.json()["items"][0]["this"],
+        true
+    );
     reporter.run_once(this).await.unwrap_err();
     host.world.recover();
     reporter.run_once(this).await.unwrap();
@@ -287,11 +436,21 @@ async fn a_sign_in_without_a_leader_reaches_the_log_later() {
 async fn session_sources_are_known_until_sign_out() {
     let host = Host::start();
     let sources = host.http_server.session_sources();
-    assert!(host.local().get("/api/v1/summary").await.status.is_success());
+    assert!(
+        host.local()
+            .get("/api/v1/summary")
+            .await
+            .status
+            .is_success()
+    );
     assert!(sources.now().is_empty(), "the command line is no session");
     let client = host.signed_in().await;
     client.get("/api/v1/summary").await;
-    assert!(sources.now().contains(&std::net::IpAddr::from([127, 0, 0, 1])));
+    assert!(
+        sources
+            .now()
+            .contains(&std::net::IpAddr::from([127, 0, 0, 1]))
+    );
     client.delete("/api/v1/session").await;
     assert!(sources.now().is_empty());
 }

@@ -98,7 +98,8 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
     use Outcome::{Free, ProviderOnly, Refused, Stream};
     let resource = route.path.split('/').nth(1).unwrap();
     let none = json!({});
-    let enters = format!("{:?}", route.permission).contains(&format!("{:?}", Privilege::ServerEnter));
+    let enters =
+        format!("{:?}", route.permission).contains(&format!("{:?}", Privilege::ServerEnter));
     if OTHER_RESOURCES.contains(&resource) || (route.method == Method::GET && !enters) {
         return None;
     }
@@ -167,8 +168,14 @@ fn expected(route: &Route) -> Option<(Outcome, Value)> {
 async fn at_quota() -> Host {
     let host = host().await;
     let local = host.local();
-    local.patch("/api/v1/networks/LAN", &json!({ "offered_to": ["all"] })).await.ok();
-    local.post("/api/v1/vps/bank1/snapshots", &json!({ "label": "one" })).await.ok();
+    local
+        .patch("/api/v1/networks/LAN", &json!({ "offered_to": ["all"] }))
+        .await
+        .ok();
+    local
+        .post("/api/v1/vps/bank1/snapshots", &json!({ "label": "one" }))
+        .await
+        .ok();
     work(&host);
     let mut quota = local.get("/api/v1/partitions/bank").await.ok()["used"].take();
     quota["users"] = json!(9);
@@ -178,8 +185,14 @@ async fn at_quota() -> Host {
 
 fn taken(host: &Host) -> [u64; 5] {
     let views = host.world.views();
-    [Resource::Servers, Resource::Memory, Resource::Cpus, Resource::Disk, Resource::Addresses]
-        .map(|resource| views.compute.amount_used(&views.accounts, "bank", resource))
+    [
+        Resource::Servers,
+        Resource::Memory,
+        Resource::Cpus,
+        Resource::Disk,
+        Resource::Addresses,
+    ]
+    .map(|resource| views.compute.amount_used(&views.accounts, "bank", resource))
 }
 
 #[tokio::test]
@@ -187,12 +200,21 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
     let mut all = Vec::from_iter(routes().filter_map(|route| Some((route, expected(route)?))));
     // Requests that free resources come last, and the server's deletion after them.
     all.sort_by_key(|(route, (outcome, _))| {
-        (*outcome == Outcome::Free, route.method == Method::DELETE, route.path == "/vps/{vps}")
+        (
+            *outcome == Outcome::Free,
+            route.method == Method::DELETE,
+            route.path == "/vps/{vps}",
+        )
     });
     let host = at_quota().await;
-    let customer =
-        host.user("bo@bank.net", "partition-admin", &["bank"]).await.with("content-type", "application/json");
-    let point = customer.get("/api/v1/backups").await.ok()["items"][0]["id"].as_str().unwrap().to_owned();
+    let customer = host
+        .user("bo@bank.net", "partition-admin", &["bank"])
+        .await
+        .with("content-type", "application/json");
+    let point = customer.get("/api/v1/backups").await.ok()["items"][0]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     let quota = taken(&host);
     let export = archive("manifest.json", &manifest_of(&host, "bank1"));
     for (route, (outcome, form)) in all {
@@ -205,20 +227,41 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
         ];
         let path = values
             .iter()
-            .fold([PREFIX, route.path].concat(), |path, (name, value)| path.replace(name, value));
+            .fold([PREFIX, route.path].concat(), |path, (name, value)| {
+                path.replace(name, value)
+            });
         let tasks = host.world.views().compute.tasks().count();
         let answer = match route.path {
-            "/vps-imports" => customer.send(Method::POST, &format!("{path}?name=more"), &export).await,
-            _ => customer.send(route.method.clone(), &path, form.to_string()).await,
+            "/vps-imports" => {
+                customer
+                    .send(Method::POST, &format!("{path}?name=more"), &export)
+                    .await
+            }
+            _ => {
+                customer
+                    .send(route.method.clone(), &path, form.to_string())
+                    .await
+            }
         };
         let what = format!("{} {path}: {} {}", route.method, answer.status, answer.body);
         match outcome {
             Outcome::Refused => assert_eq!(answer.code(), "quota_exceeded", "{what}"),
-            Outcome::ProviderOnly => assert!([403, 404].contains(&answer.status.as_u16()), "{what}"),
+            Outcome::ProviderOnly => {
+                assert!([403, 404].contains(&answer.status.as_u16()), "{what}")
+            }
             Outcome::Free | Outcome::Stream => assert!(!answer.status.is_server_error(), "{what}"),
         }
-        assert!(outcome == Outcome::Free || host.world.views().compute.tasks().count() == tasks, "{what}");
-        assert!(taken(&host).iter().zip(quota).all(|(now, most)| *now <= most), "{what}");
+        assert!(
+            outcome == Outcome::Free || host.world.views().compute.tasks().count() == tasks,
+            "{what}"
+        );
+        assert!(
+            taken(&host)
+                .iter()
+                .zip(quota)
+                .all(|(now, most)| *now <= most),
+            "{what}"
+        );
         work(&host);
     }
     assert_eq!(taken(&host), [0; 5], "the walk has reached the deletion");
@@ -227,23 +270,59 @@ async fn no_route_gives_a_customer_at_his_quota_more() {
 #[tokio::test]
 async fn the_line_of_a_check_needs_the_right_to_enter() {
     let host = host().await;
-    host.local().patch("/api/v1/vps/bank1", &json!({ "check": "command:ping -pWord" })).await.ok();
-    for (role, shown) in [("partition-admin", "command:ping -pWord"), ("viewer", "command:(hidden)")] {
-        let user = host.user(&format!("{role}@bank.net"), role, &["bank"]).await;
+    host.local()
+        .patch(
+            "/api/v1/vps/bank1",
+            &json!({ "check": "command:ping -pWord" }),
+        )
+        .await
+        .ok();
+    for (role, shown) in [
+        ("partition-admin", "command:ping -pWord"),
+        ("viewer", "command:(hidden)"),
+    ] {
+        let user = host
+            .user(&format!("{role}@bank.net"), role, &["bank"])
+            .await;
         let one = user.get("/api/v1/vps/bank1").await.ok();
         let all = user.get("/api/v1/vps").await.ok();
         assert_eq!([&one["check"], &all["items"][0]["check"]], [shown; 2]);
     }
-    assert!(!host.local().get("/api/v1/audit").await.body.contains("pWord"));
+    assert!(
+        !host
+            .local()
+            .get("/api/v1/audit")
+            .await
+            .body
+            .contains("pWord")
+    );
 }
 
 #[tokio::test]
 async fn neither_customer_nor_provider_can_shrink_a_disk_below_its_data() {
     let host = host().await;
     let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
-    let refused = customer.patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1 << 30 })).await;
-    assert!(refused.body.contains("less than the server's data, 37.25 GiB"), "{}", refused.body);
-    let refused = host.local().patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1 << 30 })).await;
-    assert!(refused.body.contains("less than the server's data"), "{}", refused.body);
-    customer.patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1_u64 << 36 })).await.ok();
+    let refused = customer
+        .patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1 << 30 }))
+        .await;
+    assert!(
+        refused
+            .body
+            .contains("less than the server's data, 37.25 GiB"),
+        "{}",
+        refused.body
+    );
+    let refused = host
+        .local()
+        .patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1 << 30 }))
+        .await;
+    assert!(
+        refused.body.contains("less than the server's data"),
+        "{}",
+        refused.body
+    );
+    customer
+        .patch("/api/v1/vps/bank1", &json!({ "disk_bytes": 1_u64 << 36 }))
+        .await
+        .ok();
 }

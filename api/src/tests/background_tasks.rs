@@ -16,6 +16,12 @@ async fn background_tasks_show_their_last_run() {
         "runs": 0, "last_run": null, "problem": null, "progress": null,
     });
     assert_eq!(*downloads, expected);
-    assert_eq!((&webhook["activity"], &webhook["runs"]), (&json!("waiting"), &json!(1)));
-    assert!(webhook["last_run"].is_string() && webhook["problem"].is_string(), "{webhook}");
+    assert_eq!(
+        (&webhook["activity"], &webhook["runs"]),
+        (&json!("waiting"), &json!(1))
+    );
+    assert!(
+        webhook["last_run"].is_string() && webhook["problem"].is_string(),
+        "{webhook}"
+    );
 }

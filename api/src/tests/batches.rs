@@ -30,7 +30,14 @@ impl FailoverFixture {
 
     fn observe(&self, name: &str, condition: Condition) {
         let server = self.host.world.views().compute.named(name).unwrap().clone();
-        self.report(server.place.host, Report::Condition { server: server.id, generation: server.generation, condition });
+        self.report(
+            server.place.host,
+            Report::Condition {
+                server: server.id,
+                generation: server.generation,
+                condition,
+            },
+        );
     }
 
     async fn order(&self, form: Value) -> Value {
@@ -40,11 +47,17 @@ impl FailoverFixture {
     /// The batch's state, and then each row with the code of its failure.
     async fn progress(&self, batch: &Value) -> String {
         self.lead();
-        let batch = self.get(&format!("vps-batches/{}", batch["id"].as_str().unwrap())).await;
+        let batch = self
+            .get(&format!("vps-batches/{}", batch["id"].as_str().unwrap()))
+            .await;
         check_answer("Batch", &batch);
         let line = |row: &Value| {
-            let words =
-                [&row["vps"]["name"], &row["state"], &row["refusal"]["code"], &row["problem"]["code"]];
+            let words = [
+                &row["vps"]["name"],
+                &row["state"],
+                &row["refusal"]["code"],
+                &row["problem"]["code"],
+            ];
             Vec::from_iter(words.into_iter().filter_map(Value::as_str)).join(" ")
         };
         let rows = Vec::from_iter(batch["rows"].as_array().unwrap().iter().map(line));
@@ -55,18 +68,34 @@ impl FailoverFixture {
 #[tokio::test]
 async fn a_stop_or_a_start_is_done_only_when_the_host_says_so() {
     let site = FailoverFixture::start().await;
-    let stop = site.order(json!({ "action": "stop", "vps": ["slow", "bare", "busy", "slow"] })).await;
+    let stop = site
+        .order(json!({ "action": "stop", "vps": ["slow", "bare", "busy", "slow"] }))
+        .await;
     assert_eq!([&stop["total"], &stop["waiting"]], [3, 3]);
-    assert_eq!(site.progress(&stop).await, "running: slow running, bare running, busy running");
+    assert_eq!(
+        site.progress(&stop).await,
+        "running: slow running, bare running, busy running"
+    );
     site.observe("slow", Condition::Stopped(None));
     site.observe("bare", Condition::Stopped(None));
     site.post("vps/busy/start", json!({})).await;
-    assert_eq!(site.progress(&stop).await, "cancelled: busy cancelled, slow done, bare done");
+    assert_eq!(
+        site.progress(&stop).await,
+        "cancelled: busy cancelled, slow done, bare done"
+    );
 
-    let start = site.order(json!({ "action": "start", "vps": ["bank2", "slow", "bare"] })).await;
+    let start = site
+        .order(json!({ "action": "start", "vps": ["bank2", "slow", "bare"] }))
+        .await;
     site.lead();
-    site.observe("slow", Condition::Failed(Problem::new(ProblemCode::EngineFailed, "no init")));
-    assert_eq!(site.progress(&start).await, "running: slow failed engine_failed, bare running, bank2 done");
+    site.observe(
+        "slow",
+        Condition::Failed(Problem::new(ProblemCode::EngineFailed, "no init")),
+    );
+    assert_eq!(
+        site.progress(&start).await,
+        "running: slow failed engine_failed, bare running, bank2 done"
+    );
     site.lose_host(1);
     assert_eq!(
         site.progress(&start).await,
@@ -78,13 +107,16 @@ async fn a_stop_or_a_start_is_done_only_when_the_host_says_so() {
 async fn a_later_order_overrules_a_turn_that_waits() {
     let site = FailoverFixture::start().await;
     site.observe("off", Condition::Stopped(None));
-    let start =
-        site.order(json!({ "action": "start", "vps": ["off", "bare", "slow", "busy", "bank2"] })).await;
+    let start = site
+        .order(json!({ "action": "start", "vps": ["off", "bare", "slow", "busy", "bank2"] }))
+        .await;
     for name in ["off", "bare"] {
         site.post(&format!("vps/{name}/stop"), json!({})).await;
     }
-    site.post("vps/busy/stop", json!({ "when_idle": true })).await;
-    site.order(json!({ "action": "stop", "vps": ["slow"] })).await;
+    site.post("vps/busy/stop", json!({ "when_idle": true }))
+        .await;
+    site.order(json!({ "action": "stop", "vps": ["slow"] }))
+        .await;
     assert_eq!(
         site.progress(&start).await,
         "cancelled: off cancelled, bare cancelled, slow cancelled, busy cancelled, bank2 done"
@@ -104,36 +136,73 @@ async fn four_servers_move_at_once_and_a_cancelled_batch_leaves_the_rest() {
         site.progress(&batch).await,
         "running: busy running, slow running, bare running, off running, bank2 waiting"
     );
-    site.post(&format!("vps-batches/{}/cancel", batch["id"].as_str().unwrap()), json!({})).await;
+    site.post(
+        &format!("vps-batches/{}/cancel", batch["id"].as_str().unwrap()),
+        json!({}),
+    )
+    .await;
     site.finish();
     assert_eq!(
         site.progress(&batch).await,
         "cancelled: bank2 cancelled, busy done, slow done, bare done, off done"
     );
-    let host_of = |name| site.host.world.views().compute.named(name).unwrap().place.host;
+    let host_of = |name| {
+        site.host
+            .world
+            .views()
+            .compute
+            .named(name)
+            .unwrap()
+            .place
+            .host
+    };
     assert_eq!(["busy", "off", "bank2"].map(host_of), [A, A, B]);
     let again = site
         .order(json!({ "action": "move", "to": "pbx-a", "when_idle": false, "vps": ["busy", "bank2"] }))
         .await;
     site.finish();
-    assert_eq!(site.progress(&again).await, "completed: busy done, bank2 done");
+    assert_eq!(
+        site.progress(&again).await,
+        "completed: busy done, bank2 done"
+    );
     assert_eq!(["busy", "bank2"].map(host_of), [A, A]);
 }
 
 #[tokio::test]
 async fn a_move_that_waits_for_a_call_holds_up_no_other() {
     let site = FailoverFixture::start().await;
-    site.order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] })).await;
+    site.order(json!({ "action": "move", "vps": ["busy", "slow", "bare", "off", "bank2"] }))
+        .await;
     site.finish();
-    assert_eq!(site.host.world.views().compute.open_tasks().filter(|task| task.awaits_idle()).count(), 5);
+    assert_eq!(
+        site.host
+            .world
+            .views()
+            .compute
+            .open_tasks()
+            .filter(|task| task.awaits_idle())
+            .count(),
+        5
+    );
 }
 
 #[tokio::test]
 async fn copies_share_a_run_and_each_server_has_its_own_result() {
     let site = FailoverFixture::start().await;
-    let runs = || site.host.world.views().compute.plan("fast").unwrap().runs.len();
+    let runs = || {
+        site.host
+            .world
+            .views()
+            .compute
+            .plan("fast")
+            .unwrap()
+            .runs
+            .len()
+    };
     let before = runs();
-    let batch = site.order(json!({ "action": "replicate", "vps": ["busy", "bank2", "slow", "bare"] })).await;
+    let batch = site
+        .order(json!({ "action": "replicate", "vps": ["busy", "bank2", "slow", "bare"] }))
+        .await;
     assert_eq!(
         site.progress(&batch).await,
         "running: bare failed no_job, busy running, bank2 running, slow running"
@@ -146,18 +215,31 @@ async fn copies_share_a_run_and_each_server_has_its_own_result() {
     );
     assert_eq!(runs(), before + 1);
 
-    site.post("datasets", json!({ "name": "vault", "pool": "second" })).await;
-    site.post("schedules", json!({ "name": "nightly", "dataset": "vault", "every_minutes": 1_440 })).await;
-    let backup = site.order(json!({ "action": "backup", "vps": ["busy", "bare"] })).await;
+    site.post("datasets", json!({ "name": "vault", "pool": "second" }))
+        .await;
+    site.post(
+        "schedules",
+        json!({ "name": "nightly", "dataset": "vault", "every_minutes": 1_440 }),
+    )
+    .await;
+    let backup = site
+        .order(json!({ "action": "backup", "vps": ["busy", "bare"] }))
+        .await;
     site.finish();
-    assert_eq!(site.progress(&backup).await, "completed: busy done, bare done");
+    assert_eq!(
+        site.progress(&backup).await,
+        "completed: busy done, bare done"
+    );
     assert_eq!(site.get("vps").await["counts"]["no_backup"], 3);
 }
 
 #[tokio::test]
 async fn a_customer_orders_and_sees_only_what_is_his() {
     let site = FailoverFixture::start().await;
-    let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    let customer = site
+        .host
+        .user("bo@bank.net", "partition-admin", &["bank"])
+        .await;
     let viewer = site.host.user("vi@bank.net", "viewer", &[]).await;
     for (client, action, name, status) in [
         (&customer, "stop", "busy", 404),
@@ -168,7 +250,10 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
         (&viewer, "replicate", "bank2", 403),
     ] {
         assert_eq!(
-            client.post(PATH, &json!({ "action": action, "vps": ["bank2", name] })).await.status,
+            client
+                .post(PATH, &json!({ "action": action, "vps": ["bank2", name] }))
+                .await
+                .status,
             status,
             "{action} {name}"
         );
@@ -179,14 +264,32 @@ async fn a_customer_orders_and_sees_only_what_is_his() {
     assert_eq!(repeating.post(PATH, &stop).await.ok()["id"], batch["id"]);
     site.lead();
     let record = &customer.get("/api/v1/audit").await.ok()["items"][0];
-    assert_eq!([&record["action"], &record["actor"]["name"]], [&json!("vps.stop"), &batch["by"]]);
+    assert_eq!(
+        [&record["action"], &record["actor"]["name"]],
+        [&json!("vps.stop"), &batch["by"]]
+    );
 
-    let other = format!("{PATH}/{}", site.order(stop.clone()).await["id"].as_str().unwrap());
+    let other = format!(
+        "{PATH}/{}",
+        site.order(stop.clone()).await["id"].as_str().unwrap()
+    );
     assert_eq!(customer.post(PATH, &stop).await.code(), "list_full");
-    assert_eq!([&customer.get(PATH).await.ok()["total"], &viewer.get(PATH).await.ok()["total"]], [1, 2]);
+    assert_eq!(
+        [
+            &customer.get(PATH).await.ok()["total"],
+            &viewer.get(PATH).await.ok()["total"]
+        ],
+        [1, 2]
+    );
     assert_eq!(customer.get(&other).await.status, StatusCode::NOT_FOUND);
     for (client, status) in [(&customer, 404), (&viewer, 403)] {
-        assert_eq!(client.post(&format!("{other}/cancel"), &json!({})).await.status, status);
+        assert_eq!(
+            client
+                .post(&format!("{other}/cancel"), &json!({}))
+                .await
+                .status,
+            status
+        );
     }
 }
 
@@ -196,7 +299,10 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
     let viewer = site.host.user("vi@bank.net", "viewer", &[]).await;
     let operator = site.host.user("op@bank.net", "operator", &[]).await;
     let form = json!({ "action": "update", "vps": ["bank2"], "command": ["upgrade", "--password=hunter22"] });
-    assert_eq!(operator.post(PATH, &form).await.status, StatusCode::FORBIDDEN);
+    assert_eq!(
+        operator.post(PATH, &form).await.status,
+        StatusCode::FORBIDDEN
+    );
     for (field, value, words) in [
         ("command", json!([]), "needs a command"),
         ("command", json!(["x".repeat(20_000)]), "16 KiB"),
@@ -206,45 +312,88 @@ async fn an_update_keeps_its_arguments_out_of_the_log_and_its_output_from_viewer
     ] {
         let mut wrong = form.clone();
         wrong[field] = value;
-        let refusal = site.host.local().post(PATH, &wrong).await.json().to_string();
+        let refusal = site
+            .host
+            .local()
+            .post(PATH, &wrong)
+            .await
+            .json()
+            .to_string();
         assert!(refusal.contains(words), "{refusal}");
     }
     let batch = site.order(form).await;
     assert_eq!(site.progress(&batch).await, "running: bank2 running");
     let path = format!("{PATH}/{}", batch["id"].as_str().unwrap());
     let shown = viewer.get(&path).await.ok();
-    assert_eq!([&shown["program"], &shown["rows"][0]["update"]["step"]], ["upgrade", "await_idle"]);
+    assert_eq!(
+        [&shown["program"], &shown["rows"][0]["update"]["step"]],
+        ["upgrade", "await_idle"]
+    );
     let output = format!("{path}/outputs/bank2");
-    assert_eq!([viewer.get(&output).await.status, site.host.local().get(&output).await.status], [403, 404]);
+    assert_eq!(
+        [
+            viewer.get(&output).await.status,
+            site.host.local().get(&output).await.status
+        ],
+        [403, 404]
+    );
     for list in ["log", "audit"] {
-        assert!(!site.get(list).await.to_string().contains("hunter22"), "{list}");
+        assert!(
+            !site.get(list).await.to_string().contains("hunter22"),
+            "{list}"
+        );
     }
 }
 
 #[tokio::test]
 async fn an_update_of_the_packages_needs_no_command_and_is_named_in_the_audit_log() {
     let site = FailoverFixture::start().await;
-    let batch = site.order(json!({ "action": "update", "vps": ["bank2"], "packages": true })).await;
+    let batch = site
+        .order(json!({ "action": "update", "vps": ["bank2"], "packages": true }))
+        .await;
     assert_eq!(batch["program"], "apt-get upgrade");
     assert_eq!(site.progress(&batch).await, "running: bank2 running");
-    assert!(site.get("audit").await.to_string().contains("apt-get upgrade"));
+    assert!(
+        site.get("audit")
+            .await
+            .to_string()
+            .contains("apt-get upgrade")
+    );
 }
 
 #[tokio::test]
 async fn a_turn_has_the_rights_of_its_own_time() {
     let site = FailoverFixture::start().await;
-    let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    let customer = site
+        .host
+        .user("bo@bank.net", "partition-admin", &["bank"])
+        .await;
     let stop = json!({ "action": "stop", "vps": ["bank2"] });
-    let by_token = site.host.token(&customer, json!({})).await.post(PATH, &stop).await.ok();
+    let by_token = site
+        .host
+        .token(&customer, json!({}))
+        .await
+        .post(PATH, &stop)
+        .await
+        .ok();
     customer.delete("/api/v1/me/tokens").await.ok();
     assert_eq!(site.progress(&by_token).await, "cancelled: bank2 cancelled");
     let late = customer.post(PATH, &stop).await.ok();
-    site.host.local().patch("/api/v1/vps/bank2", &json!({ "partition": "shop" })).await.ok();
+    site.host
+        .local()
+        .patch("/api/v1/vps/bank2", &json!({ "partition": "shop" }))
+        .await
+        .ok();
     assert_eq!(site.progress(&late).await, "failed: bank2 failed not_found");
     assert_eq!(site.get("vps/bank2").await["wanted"], "running");
     site.post("partitions/shop/suspend", json!({})).await;
-    let start = site.order(json!({ "action": "start", "vps": ["bank2"] })).await;
-    assert_eq!(site.progress(&start).await, "failed: bank2 failed partition_suspended");
+    let start = site
+        .order(json!({ "action": "start", "vps": ["bank2"] }))
+        .await;
+    assert_eq!(
+        site.progress(&start).await,
+        "failed: bank2 failed partition_suspended"
+    );
 }
 
 #[tokio::test]
@@ -252,24 +401,54 @@ async fn wrong_orders_are_refused_and_the_largest_fits_a_request_and_an_event() 
     let site = FailoverFixture::start().await;
     let id = site.get("vps/busy").await["id"].take();
     for (form, words) in [
-        (json!({ "action": "explode", "vps": ["busy"] }), "'explode' is not known; use one of start"),
+        (
+            json!({ "action": "explode", "vps": ["busy"] }),
+            "'explode' is not known; use one of start",
+        ),
         (json!({ "action": "stop", "vps": [] }), "name 1 to 3000"),
-        (json!({ "action": "stop", "vps": vec![&id; MAX_BATCH_SERVERS + 1] }), "it has 3001 servers"),
-        (json!({ "action": "stop", "vps": ["busy", "nobody"] }), "'nobody'"),
-        (json!({ "action": "stop", "vps": ["busy"], "to": "pbx-a" }), "only for a move"),
-        (json!({ "action": "backup", "vps": ["busy"], "when_idle": true }), "cuts no call"),
+        (
+            json!({ "action": "stop", "vps": vec![&id; MAX_BATCH_SERVERS + 1] }),
+            "it has 3001 servers",
+        ),
+        (
+            json!({ "action": "stop", "vps": ["busy", "nobody"] }),
+            "'nobody'",
+        ),
+        (
+            json!({ "action": "stop", "vps": ["busy"], "to": "pbx-a" }),
+            "only for a move",
+        ),
+        (
+            json!({ "action": "backup", "vps": ["busy"], "when_idle": true }),
+            "cuts no call",
+        ),
     ] {
         let said = site.refusal("vps-batches", form).await;
         assert!(said.contains(words), "{said}");
     }
-    site.order(json!({ "action": "start", "vps": vec![&id; MAX_BATCH_SERVERS] })).await;
-    let order = site.host.world.views().compute.batches().next().unwrap().order.clone();
+    site.order(json!({ "action": "start", "vps": vec![&id; MAX_BATCH_SERVERS] }))
+        .await;
+    let order = site
+        .host
+        .world
+        .views()
+        .compute
+        .batches()
+        .next()
+        .unwrap()
+        .order
+        .clone();
     log_format::codec::encode(
-        &BatchOrdered { servers: order.servers.repeat(MAX_BATCH_SERVERS), ..order }.into(),
+        &BatchOrdered {
+            servers: order.servers.repeat(MAX_BATCH_SERVERS),
+            ..order
+        }
+        .into(),
     )
     .unwrap();
     for _ in 0..70 {
-        site.order(json!({ "action": "start", "vps": ["busy"] })).await;
+        site.order(json!({ "action": "start", "vps": ["busy"] }))
+            .await;
         site.lead();
     }
     assert_eq!(site.get("vps-batches").await["total"], 64);

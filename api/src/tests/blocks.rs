@@ -22,13 +22,25 @@ fn host_with_blocks() -> Host {
     }
     let network = "198.51.100.0/24".parse().unwrap();
     let expiry = Expiry::Never;
-    let items = vec![ListItem { network, expiry, note: Default::default() }];
-    host.world.submit_command(CommandBody::ListNetworks { list: AddressList::Deny, items });
+    let items = vec![ListItem {
+        network,
+        expiry,
+        note: Default::default(),
+    }];
+    host.world.submit_command(CommandBody::ListNetworks {
+        list: AddressList::Deny,
+        items,
+    });
     host
 }
 
 fn shown(list: &Value, field: &str) -> Vec<Value> {
-    list["items"].as_array().unwrap().iter().map(|item| item[field].clone()).collect()
+    list["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|item| item[field].clone())
+        .collect()
 }
 
 #[tokio::test]
@@ -36,25 +48,40 @@ async fn blocks_have_a_country_and_are_found_by_it_and_by_sanction() {
     let host = host_with_blocks();
     let client = host.local();
     let all = client.get("/api/v1/blocks").await.json();
-    assert_eq!(shown(&all, "country"), [json!(null), json!("CN"), json!("PL"), json!("PL")]);
+    assert_eq!(
+        shown(&all, "country"),
+        [json!(null), json!("CN"), json!("PL"), json!("PL")]
+    );
     for (query, expected) in [
         ("country=PL", vec!["192.0.2.2", "192.0.2.1"]),
         ("country=PL&sort=address", vec!["192.0.2.1", "192.0.2.2"]),
         ("country=PL&sanction=soft-block", vec!["192.0.2.2"]),
         ("sanction=block", vec!["203.0.113.9", "192.0.2.1"]),
         ("sanction=permanent", vec!["198.51.100.0/24"]),
-        ("sanction=&country=&type=REGISTER&per=1&page=2", vec!["192.0.2.2"]),
+        (
+            "sanction=&country=&type=REGISTER&per=1&page=2",
+            vec!["192.0.2.2"],
+        ),
         ("country=DE", vec![]),
     ] {
         let list = client.get(&format!("/api/v1/blocks?{query}")).await.json();
         assert_eq!(shown(&list, "address"), expected, "{query}");
     }
-    for (query, parameter) in [("country=Poland", "country"), ("sanction=shape", "sanction")] {
+    for (query, parameter) in [
+        ("country=Poland", "country"),
+        ("sanction=shape", "sanction"),
+    ] {
         let answer = client.get(&format!("/api/v1/blocks?{query}")).await;
-        assert_eq!((answer.status, answer.code().as_str()), (StatusCode::BAD_REQUEST, "invalid_parameter"));
+        assert_eq!(
+            (answer.status, answer.code().as_str()),
+            (StatusCode::BAD_REQUEST, "invalid_parameter")
+        );
         let problem = answer.json();
         assert_eq!(problem["parameter"], parameter);
-        assert_eq!(problem["detail"], format!("{parameter}: {}", problem["reason"].as_str().unwrap()));
+        assert_eq!(
+            problem["detail"],
+            format!("{parameter}: {}", problem["reason"].as_str().unwrap())
+        );
     }
 }
 
@@ -62,10 +89,14 @@ async fn blocks_have_a_country_and_are_found_by_it_and_by_sanction() {
 async fn a_page_looks_up_the_countries_that_it_shows() {
     let host = Host::start();
     for number in 1..=60 {
-        host.world.attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
+        host.world
+            .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
     let list = host.local().get("/api/v1/blocks?per=5&page=3").await.json();
-    assert_eq!((&list["total"], list["items"].as_array().unwrap().len()), (&json!(60), 5));
+    assert_eq!(
+        (&list["total"], list["items"].as_array().unwrap().len()),
+        (&json!(60), 5)
+    );
     assert_eq!(host.world.located(), 5);
 }
 
@@ -81,11 +112,24 @@ async fn blocked_addresses_are_counted_by_country() {
     ]);
     assert_eq!((&counts["items"], &counts["total"]), (&expected, &json!(3)));
     let located = host.world.located();
-    let second = client.get("/api/v1/blocks/countries?per=1&page=3").await.json();
-    assert_eq!(second["items"], json!([{ "country": "CN", "addresses": 1 }]));
-    assert_eq!(host.world.located(), located, "counted once for each entry of the log");
+    let second = client
+        .get("/api/v1/blocks/countries?per=1&page=3")
+        .await
+        .json();
+    assert_eq!(
+        second["items"],
+        json!([{ "country": "CN", "addresses": 1 }])
+    );
+    assert_eq!(
+        host.world.located(),
+        located,
+        "counted once for each entry of the log"
+    );
     client.delete("/api/v1/blocks/203.0.113.9").await;
-    assert_eq!(client.get("/api/v1/blocks/countries").await.json()["total"], 2);
+    assert_eq!(
+        client.get("/api/v1/blocks/countries").await.json()["total"],
+        2
+    );
 }
 
 #[tokio::test]
@@ -95,10 +139,23 @@ async fn several_addresses_are_unblocked_in_one_entry() {
     let request_body = json!({ "addresses": ["192.0.2.1", "192.0.2.77", "::ffff:203.0.113.9", "198.51.100.0/24"] });
     let answer = client.post("/api/v1/blocks/remove", &request_body).await;
     let expected = json!({ "log_index": host.world.applied().get(), "missing": ["192.0.2.77"] });
-    assert_eq!((answer.status, answer.json()), (StatusCode::OK, expected.clone()));
-    assert_eq!(shown(&client.get("/api/v1/blocks").await.json(), "address"), ["192.0.2.2"]);
+    assert_eq!(
+        (answer.status, answer.json()),
+        (StatusCode::OK, expected.clone())
+    );
+    assert_eq!(
+        shown(&client.get("/api/v1/blocks").await.json(), "address"),
+        ["192.0.2.2"]
+    );
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
-    assert_eq!(client.post("/api/v1/blocks/remove", &request_body).await.json(), expected, "a repeated request");
+    assert_eq!(
+        client
+            .post("/api/v1/blocks/remove", &request_body)
+            .await
+            .json(),
+        expected,
+        "a repeated request"
+    );
 
     let client = host.local();
     let gone = json!({ "addresses": ["192.0.2.77"] });
@@ -110,7 +167,12 @@ async fn several_addresses_are_unblocked_in_one_entry() {
         (vec![], "addresses"),
         (vec!["192.0.2.1"; 201], "addresses"),
     ] {
-        let answer = client.post("/api/v1/blocks/remove", &json!({ "addresses": addresses })).await;
-        assert_eq!((answer.code().as_str(), &answer.json()["field"]), ("invalid_field", &json!(field)));
+        let answer = client
+            .post("/api/v1/blocks/remove", &json!({ "addresses": addresses }))
+            .await;
+        assert_eq!(
+            (answer.code().as_str(), &answer.json()["field"]),
+            ("invalid_field", &json!(field))
+        );
     }
 }

@@ -13,25 +13,66 @@ async fn a_customer_gets_only_given_names_and_only_ten_orders_a_week() {
     let provider = host.local();
     let customer = host.user("bo@bank.net", "partition-admin", &["bank"]).await;
     provider
-        .put("/api/v1/acme", &json!({ "directory": "https://ca.example.com", "email": "a@example.com" }))
+        .put(
+            "/api/v1/acme",
+            &json!({ "directory": "https://ca.example.com", "email": "a@example.com" }),
+        )
         .await
         .ok();
-    provider.post(ALL, &json!({ "name": "console.example.com" })).await.ok();
-    provider.put(GIVEN, &json!({ "names": ["*.Bank.example.com"] })).await.ok();
-    for name in ["bank.example.com", "citybank.example.com", "a.bank.example.com.example.net"] {
-        assert_eq!(customer.post(ALL, &json!({ "name": name, "vps": "bank1" })).await.status, 403, "{name}");
+    provider
+        .post(ALL, &json!({ "name": "console.example.com" }))
+        .await
+        .ok();
+    provider
+        .put(GIVEN, &json!({ "names": ["*.Bank.example.com"] }))
+        .await
+        .ok();
+    for name in [
+        "bank.example.com",
+        "citybank.example.com",
+        "a.bank.example.com.example.net",
+    ] {
+        assert_eq!(
+            customer
+                .post(ALL, &json!({ "name": name, "vps": "bank1" }))
+                .await
+                .status,
+            403,
+            "{name}"
+        );
     }
-    assert_eq!(customer.post(ALL, &json!({ "name": "a.bank.example.com" })).await.status, 404);
-    assert_eq!(customer.get(&format!("{ALL}/console.example.com")).await.status, 404);
+    assert_eq!(
+        customer
+            .post(ALL, &json!({ "name": "a.bank.example.com" }))
+            .await
+            .status,
+        404
+    );
+    assert_eq!(
+        customer
+            .get(&format!("{ALL}/console.example.com"))
+            .await
+            .status,
+        404
+    );
     for number in 1..=11 {
         let answer = customer
-            .post(ALL, &json!({ "name": format!("{number}.bank.example.com"), "vps": "bank1" }))
+            .post(
+                ALL,
+                &json!({ "name": format!("{number}.bank.example.com"), "vps": "bank1" }),
+            )
             .await;
         assert_eq!(answer.status.is_success(), number <= 10);
     }
 
-    provider.post(ALL, &json!({ "name": "pbx.example.com", "vps": "bank1" })).await.ok();
-    provider.put(GIVEN, &json!({ "names": ["2.bank.example.com"] })).await.ok();
+    provider
+        .post(ALL, &json!({ "name": "pbx.example.com", "vps": "bank1" }))
+        .await
+        .ok();
+    provider
+        .put(GIVEN, &json!({ "names": ["2.bank.example.com"] }))
+        .await
+        .ok();
     let seen = customer.get(ALL).await.ok();
     assert_eq!(
         (&seen["total"], &seen["items"][0]["names"]),

@@ -10,7 +10,7 @@ use futures_util::future::BoxFuture;
 use http::StatusCode;
 use log_format::event::Problem;
 use log_format::event::*;
-use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
 use projections::decide::{CommandBody, ComputeCommand, Report};
 use serde_json::json;
 use tokio::sync::mpsc;
@@ -19,14 +19,22 @@ use super::host::Host;
 use crate::dto::compute::{ServerWithUsage, transfer_rate};
 use crate::ports::{Engines, GuestSession, Reads};
 
-const SLOW: Rate = Rate { bytes: 16_000_000, millis: 6_720, busy_millis: 6_700, limiter: Limiter::Link };
+const SLOW: Rate = Rate {
+    bytes: 16_000_000,
+    millis: 6_720,
+    busy_millis: 6_700,
+    limiter: Limiter::Link,
+};
 
 /// Hosts whose metrics never change.
 pub(super) struct FixedMetrics;
 
 impl Engines for FixedMetrics {
     /// A guest that sends back its input. Its files and its output are the word `data`.
-    #[expect(clippy::disallowed_methods, reason = "the guest runs beside its caller")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the guest runs beside its caller"
+    )]
     fn open_session(
         &self,
         _: HostId,
@@ -65,14 +73,28 @@ impl Engines for FixedMetrics {
     }
 
     fn space(&self, _: HostId) -> BoxFuture<'_, Vec<Space>> {
-        async { vec![Space { pool: "btrfs".to_owned(), total_bytes: 8 << 30, free_bytes: 7 << 30 }] }.boxed()
+        async {
+            vec![Space {
+                pool: "btrfs".to_owned(),
+                total_bytes: 8 << 30,
+                free_bytes: 7 << 30,
+            }]
+        }
+        .boxed()
     }
 
     fn usage(&self, _: HostId, _: ServerId) -> BoxFuture<'_, Option<Usage>> {
-        let process =
-            Process { id: 1, name: "\u{1b}[2Jinit".to_owned(), cpu_permille: 15, memory_bytes: 1 << 20 };
-        let usage =
-            Usage { referenced_bytes: Some(40_000_000_000), processes: vec![process], ..Usage::default() };
+        let process = Process {
+            id: 1,
+            name: "\u{1b}[2Jinit".to_owned(),
+            cpu_permille: 15,
+            memory_bytes: 1 << 20,
+        };
+        let usage = Usage {
+            referenced_bytes: Some(40_000_000_000),
+            processes: vec![process],
+            ..Usage::default()
+        };
         async { Some(usage) }.boxed()
     }
 
@@ -89,12 +111,31 @@ impl Engines for FixedMetrics {
             visit(443, [203, 0, 113, 9], false, 120),
             visit(3_306, [203, 0, 113, 66], true, 5),
         ];
-        async { Some(PortVisits { visits, watched_seconds: 3_600, ..PortVisits::default() }) }.boxed()
+        async {
+            Some(PortVisits {
+                visits,
+                watched_seconds: 3_600,
+                ..PortVisits::default()
+            })
+        }
+        .boxed()
     }
 
     fn test_call(&self, _: HostId, _: ServerId) -> BoxFuture<'_, Result<TestCall, Problem>> {
-        let audio = TestCall { sent: 100, received: 98, echoed: 98, mos: Some(421), ..TestCall::default() };
-        async move { Ok(TestCall { setup_millis: Some(12), ..audio }) }.boxed()
+        let audio = TestCall {
+            sent: 100,
+            received: 98,
+            echoed: 98,
+            mos: Some(421),
+            ..TestCall::default()
+        };
+        async move {
+            Ok(TestCall {
+                setup_millis: Some(12),
+                ..audio
+            })
+        }
+        .boxed()
     }
 
     fn refresh(&self, _: HostId) -> BoxFuture<'_, ()> {
@@ -114,33 +155,67 @@ impl Engines for FixedMetrics {
         mut addresses: Vec<IpAddr>,
     ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>> {
         addresses.retain(|address| *address <= IpAddr::from([10, 9, 0, 30]));
-        let found = Vec::from_iter(addresses.into_iter().map(|address| (address, Mac([2, 9, 9, 9, 9, 9]))));
+        let found = Vec::from_iter(
+            addresses
+                .into_iter()
+                .map(|address| (address, Mac([2, 9, 9, 9, 9, 9]))),
+        );
         async move { (network == "BUSY").then_some(found) }.boxed()
     }
 
     fn measure(&self, _: HostId, _: HostId) -> BoxFuture<'_, Result<Rate, String>> {
-        async { Ok(Rate { bytes: 25_000_000, millis: 8_000, busy_millis: 8_000, ..SLOW }) }.boxed()
+        async {
+            Ok(Rate {
+                bytes: 25_000_000,
+                millis: 8_000,
+                busy_millis: 8_000,
+                ..SLOW
+            })
+        }
+        .boxed()
     }
 }
 
 pub(super) fn report(host: &Host, report: Report) {
-    host.world.submit_command(CommandBody::compute(ComputeCommand::Report(report)));
+    host.world
+        .submit_command(CommandBody::compute(ComputeCommand::Report(report)));
 }
 
 /// Does every step that is due.
 pub(super) fn work(host: &Host) {
     loop {
         report(host, Report::Due);
-        let due = host.world.views().compute.open_tasks().find_map(|task| Some((task.id, task.step()?)));
+        let due = host
+            .world
+            .views()
+            .compute
+            .open_tasks()
+            .find_map(|task| Some((task.id, task.step()?)));
         let Some((task, step)) = due else { return };
-        report(host, Report::Step { task, step, failures: 0, result: Ok(output_of(step)) });
+        report(
+            host,
+            Report::Step {
+                task,
+                step,
+                failures: 0,
+                result: Ok(output_of(step)),
+            },
+        );
     }
 }
 
 pub(super) fn output_of(step: Step) -> Output {
-    if matches!(step, Step::Send | Step::SecondSend | Step::LastSend | Step::SendToSite) {
+    if matches!(
+        step,
+        Step::Send | Step::SecondSend | Step::LastSend | Step::SendToSite
+    ) {
         let base = (step != Step::Send).then_some(RecoveryPointId::new([1; 16]));
-        Output::Sent(Transfer { base, fallback: None, resumed_from: 0, rate: SLOW })
+        Output::Sent(Transfer {
+            base,
+            fallback: None,
+            resumed_from: 0,
+            rate: SLOW,
+        })
     } else if step == Step::Unpack {
         Output::Unpacked(1 << 20)
     } else {
@@ -162,7 +237,12 @@ pub(super) fn capabilities() -> HostCapabilities {
         stores: vec![(StoreKind::Btrfs, None)],
         virtualization: Virtualization::CpuFlagMissing,
         templates: [name, "asterisk".to_owned()]
-            .map(|name| Template { name, engine: EngineKind::Lxc, about: about.clone(), missing_prerequisite: None })
+            .map(|name| Template {
+                name,
+                engine: EngineKind::Lxc,
+                about: about.clone(),
+                missing_prerequisite: None,
+            })
             .into(),
         pools: ["btrfs", "second"].map(pool).into(),
     }
@@ -170,17 +250,32 @@ pub(super) fn capabilities() -> HostCapabilities {
 
 /// `pbx1` in `system` and `bank1` in `bank`, each with a backup.
 pub(super) async fn set_up(host: &Host) {
-    report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
+    report(
+        host,
+        Report::Capabilities {
+            capabilities: Some(capabilities()),
+            lease_seconds: 20,
+        },
+    );
     for (path, form) in [
         ("networks", json!({ "name": "LAN", "range": "10.1.0.0/16" })),
         ("vps", json!({ "name": "pbx1", "mac": "02:00:00:00:00:07" })),
         ("vps", json!({ "name": "bank1", "partition": "bank" })),
         ("datasets", json!({ "name": "vault", "pool": "second" })),
-        ("schedules", json!({ "name": "nightly", "dataset": "vault", "every_minutes": 240, "at": "03:15" })),
-        ("schedules", json!({ "name": "other", "dataset": "vault", "every_minutes": 1_440, "at": "03:15" })),
+        (
+            "schedules",
+            json!({ "name": "nightly", "dataset": "vault", "every_minutes": 240, "at": "03:15" }),
+        ),
+        (
+            "schedules",
+            json!({ "name": "other", "dataset": "vault", "every_minutes": 1_440, "at": "03:15" }),
+        ),
         ("schedules/nightly/runs", json!({})),
     ] {
-        host.local().post(&format!("/api/v1/{path}"), &form).await.ok();
+        host.local()
+            .post(&format!("/api/v1/{path}"), &form)
+            .await
+            .ok();
         work(host);
     }
 }
@@ -193,22 +288,63 @@ async fn limits_quotas_and_what_a_filter_drops_are_set_and_shown() {
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let limits = json!({ "disk_bytes": 1_u64 << 36, "swap_bytes": 0, "allowed_addresses": ["10.1.9.0/24", "10.1.0.77"] });
     provider.patch("/api/v1/vps/bank1", &limits).await.ok();
-    let wrong = provider.patch("/api/v1/vps/bank1", &json!({ "allowed_addresses": ["floating"] })).await;
-    assert!(wrong.json()["detail"].as_str().unwrap().contains("such as 192.0.2.50"));
-    let id = ServerId::parse(provider.get("/api/v1/vps/bank1").await.ok()["id"].as_str().unwrap()).unwrap();
-    report(&host, Report::Filtered(vec![(id, vec![Filtered::Address([10, 1, 0, 78].into())])]));
+    let wrong = provider
+        .patch(
+            "/api/v1/vps/bank1",
+            &json!({ "allowed_addresses": ["floating"] }),
+        )
+        .await;
+    assert!(
+        wrong.json()["detail"]
+            .as_str()
+            .unwrap()
+            .contains("such as 192.0.2.50")
+    );
+    let id = ServerId::parse(
+        provider.get("/api/v1/vps/bank1").await.ok()["id"]
+            .as_str()
+            .unwrap(),
+    )
+    .unwrap();
+    report(
+        &host,
+        Report::Filtered(vec![(id, vec![Filtered::Address([10, 1, 0, 78].into())])]),
+    );
     let shown = tenant.get("/api/v1/vps/bank1").await.ok();
     assert_eq!([&shown["processes"], &shown["swap_bytes"]], [4_096, 0]);
-    assert_eq!(shown["allowed_addresses"], json!(["10.1.0.77", "10.1.9.0/24"]));
-    assert_eq!(shown["filtered"][0]["remedy"], "palisade server set bank1 --allow-address 10.1.0.78");
+    assert_eq!(
+        shown["allowed_addresses"],
+        json!(["10.1.0.77", "10.1.9.0/24"])
+    );
+    assert_eq!(
+        shown["filtered"][0]["remedy"],
+        "palisade server set bank1 --allow-address 10.1.0.78"
+    );
 
-    provider.patch("/api/v1/partitions/bank", &json!({ "servers": 1, "cpus": 1.5 })).await.ok();
-    provider.patch("/api/v1/partitions/bank", &json!({ "cpus": null })).await.ok();
+    provider
+        .patch(
+            "/api/v1/partitions/bank",
+            &json!({ "servers": 1, "cpus": 1.5 }),
+        )
+        .await
+        .ok();
+    provider
+        .patch("/api/v1/partitions/bank", &json!({ "cpus": null }))
+        .await
+        .ok();
     let shown = tenant.get("/api/v1/partitions/bank").await.ok();
-    assert_eq!([&shown["quota"]["servers"], &shown["used"]["disk_bytes"]], [1, 1_u64 << 36]);
+    assert_eq!(
+        [&shown["quota"]["servers"], &shown["used"]["disk_bytes"]],
+        [1, 1_u64 << 36]
+    );
     assert_eq!(shown["set"], json!(["servers"]));
-    let refused = tenant.post("/api/v1/vps/bank1/clone", &json!({ "name": "bank2" })).await;
-    assert_eq!((refused.status, refused.code().as_str()), (StatusCode::CONFLICT, "quota_exceeded"));
+    let refused = tenant
+        .post("/api/v1/vps/bank1/clone", &json!({ "name": "bank2" }))
+        .await;
+    assert_eq!(
+        (refused.status, refused.code().as_str()),
+        (StatusCode::CONFLICT, "quota_exceeded")
+    );
 }
 
 #[tokio::test]
@@ -216,20 +352,50 @@ async fn a_tenant_sees_and_changes_only_the_servers_of_its_customer() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
-    for (list, name) in [("vps", "/name"), ("vps-tasks", "/vps/name"), ("backups", "/vps/name")] {
-        let rows = tenant.get(&format!("/api/v1/{list}")).await.ok()["items"].as_array().unwrap().clone();
-        assert!(!rows.is_empty() && rows.iter().all(|row| row.pointer(name).unwrap() == "bank1"), "{list}");
+    for (list, name) in [
+        ("vps", "/name"),
+        ("vps-tasks", "/vps/name"),
+        ("backups", "/vps/name"),
+    ] {
+        let rows = tenant.get(&format!("/api/v1/{list}")).await.ok()["items"]
+            .as_array()
+            .unwrap()
+            .clone();
+        assert!(
+            !rows.is_empty() && rows.iter().all(|row| row.pointer(name).unwrap() == "bank1"),
+            "{list}"
+        );
     }
     let backup = host.local().get("/api/v1/backups?vps=pbx1").await.ok()["items"][0]["id"].clone();
-    for path in ["vps/pbx1/stop".to_owned(), format!("points/{}/restore", backup.as_str().unwrap())] {
-        assert_eq!(tenant.post(&format!("/api/v1/{path}"), &json!({})).await.status, StatusCode::NOT_FOUND);
+    for path in [
+        "vps/pbx1/stop".to_owned(),
+        format!("points/{}/restore", backup.as_str().unwrap()),
+    ] {
+        assert_eq!(
+            tenant
+                .post(&format!("/api/v1/{path}"), &json!({}))
+                .await
+                .status,
+            StatusCode::NOT_FOUND
+        );
     }
-    let taken = tenant.put("/api/v1/vps/bank1/mac", &json!({ "mac": "02:00:00:00:00:07" })).await;
+    let taken = tenant
+        .put(
+            "/api/v1/vps/bank1/mac",
+            &json!({ "mac": "02:00:00:00:00:07" }),
+        )
+        .await;
     assert!(taken.code() == "forbidden" && !taken.json().to_string().contains("pbx1"));
     let image = json!({ "name": "bank2", "image": "/root", "root_password": "a long password" });
-    assert_eq!(tenant.post("/api/v1/vps", &image).await.status, StatusCode::NOT_FOUND);
     assert_eq!(
-        tenant.post("/api/v1/vps/bank1/clone", &json!({ "name": "bank2" })).await.status,
+        tenant.post("/api/v1/vps", &image).await.status,
+        StatusCode::NOT_FOUND
+    );
+    assert_eq!(
+        tenant
+            .post("/api/v1/vps/bank1/clone", &json!({ "name": "bank2" }))
+            .await
+            .status,
         StatusCode::ACCEPTED
     );
 }
@@ -238,22 +404,46 @@ async fn a_tenant_sees_and_changes_only_the_servers_of_its_customer() {
 async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_first() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    host.world.submit_command(CommandBody::RaiseLevel(log_format::event::LevelRaised {
-        level: log_format::event::LEVEL,
-    }));
+    host.world
+        .submit_command(CommandBody::RaiseLevel(log_format::event::LevelRaised {
+            level: log_format::event::LEVEL,
+        }));
     let local = host.local();
     let path = "/api/v1/vps/pbx1";
-    local.post("/api/v1/networks", &json!({ "name": "WAN", "range": "2001:db8::/64" })).await.ok();
-    local.patch(path, &json!({ "cpus": 1.5 })).await.ok();
     local
-        .post(&format!("{path}/addresses"), &json!({ "network": "wan", "mac": "02:00:00:00:00:08" }))
+        .post(
+            "/api/v1/networks",
+            &json!({ "name": "WAN", "range": "2001:db8::/64" }),
+        )
         .await
         .ok();
-    local.post(&format!("{path}/addresses"), &json!({})).await.ok();
-    local.put(&format!("{path}/addresses/2001:db8::2"), &json!({ "address": "2001:db8::9" })).await.ok();
+    local.patch(path, &json!({ "cpus": 1.5 })).await.ok();
+    local
+        .post(
+            &format!("{path}/addresses"),
+            &json!({ "network": "wan", "mac": "02:00:00:00:00:08" }),
+        )
+        .await
+        .ok();
+    local
+        .post(&format!("{path}/addresses"), &json!({}))
+        .await
+        .ok();
+    local
+        .put(
+            &format!("{path}/addresses/2001:db8::2"),
+            &json!({ "address": "2001:db8::9" }),
+        )
+        .await
+        .ok();
     let server = local.get(path).await.ok();
     assert_eq!(
-        json!([server["cpus"], server["network"], server["address"], server["mac"]]),
+        json!([
+            server["cpus"],
+            server["network"],
+            server["address"],
+            server["mac"]
+        ]),
         json!([1.5, "LAN", "10.1.0.2", "02:00:00:00:00:07"])
     );
     let addresses = json!([{ "network": "WAN", "address": "2001:db8::9" }]);
@@ -261,19 +451,37 @@ async fn a_server_shows_its_limit_and_all_nics_and_the_old_members_mean_the_firs
         server["nics"][1],
         json!({ "name": "eth1", "mac": "02:00:00:00:00:08", "bridge": "pal-wan", "addresses": addresses })
     );
-    local.post("/api/v1/schedules/nightly/runs", &json!({})).await.ok();
+    local
+        .post("/api/v1/schedules/nightly/runs", &json!({}))
+        .await
+        .ok();
     work(&host);
     let tasks = local.get("/api/v1/vps-tasks?vps=pbx1").await.ok();
-    assert_eq!(tasks["items"][0]["addresses"], json!(["10.1.0.2", "10.1.0.4", "2001:db8::9"]));
+    assert_eq!(
+        tasks["items"][0]["addresses"],
+        json!(["10.1.0.2", "10.1.0.4", "2001:db8::9"])
+    );
 
     for wrong in [-1.0, 0.001, 1e300] {
         let refused = local.patch(path, &json!({ "cpus": wrong })).await;
-        assert!(refused.json().to_string().contains("such as 2 or 1.5"), "{wrong}");
+        assert!(
+            refused.json().to_string().contains("such as 2 or 1.5"),
+            "{wrong}"
+        );
     }
     local.patch(path, &json!({ "cpus": 0 })).await.ok();
-    local.delete(&format!("{path}/addresses/2001%3Adb8%3A%3A9")).await.ok();
+    local
+        .delete(&format!("{path}/addresses/2001%3Adb8%3A%3A9"))
+        .await
+        .ok();
     let server = local.get(path).await.ok();
-    assert_eq!((server["cpus"].as_f64(), server["nics"].as_array().unwrap().len()), (None, 1));
+    assert_eq!(
+        (
+            server["cpus"].as_f64(),
+            server["nics"].as_array().unwrap().len()
+        ),
+        (None, 1)
+    );
 }
 
 #[tokio::test]
@@ -284,10 +492,16 @@ async fn a_run_under_25_mbps_has_the_warning_and_its_cause() {
     let rate = &job["last_run"]["rate"];
     assert_eq!(
         [&rate["warning"], &rate["cause"]],
-        ["Replication transfer rate low.", "The link carries 19.1 Mbps."]
+        [
+            "Replication transfer rate low.",
+            "The link carries 19.1 Mbps."
+        ]
     );
     let slots = job["next_24_hours"].as_array().unwrap();
-    let overlapping: Vec<_> = slots.iter().filter(|slot| slot["overlaps"] == json!(["other"])).collect();
+    let overlapping: Vec<_> = slots
+        .iter()
+        .filter(|slot| slot["overlaps"] == json!(["other"]))
+        .collect();
     assert!(slots.len() == 6 && overlapping.len() == 1, "{job}");
     assert!(overlapping[0]["at"].as_str().unwrap().contains("T03:15"));
 }
@@ -314,36 +528,80 @@ async fn the_provider_sees_the_past_of_servers_runs_and_users_and_a_customer_doe
     let mut answers = Vec::new();
     for path in paths {
         answers.push(local.get(&format!("/api/v1/{path}?at={then}")).await.ok());
-        let refusal = if path.starts_with("schedules") { "not_found" } else { "invalid_parameter" };
-        assert_eq!(tenant.get(&format!("/api/v1/{path}?at={then}")).await.code(), refusal, "{path}");
+        let refusal = if path.starts_with("schedules") {
+            "not_found"
+        } else {
+            "invalid_parameter"
+        };
+        assert_eq!(
+            tenant
+                .get(&format!("/api/v1/{path}?at={then}"))
+                .await
+                .code(),
+            refusal,
+            "{path}"
+        );
     }
-    assert_eq!(answers[2]["items"][0]["rate"]["warning"], "Replication transfer rate low.");
+    assert_eq!(
+        answers[2]["items"][0]["rate"]["warning"],
+        "Replication transfer rate low."
+    );
 
-    local.patch("/api/v1/vps/pbx1", &json!({ "name": "renamed" })).await.ok();
+    local
+        .patch("/api/v1/vps/pbx1", &json!({ "name": "renamed" }))
+        .await
+        .ok();
     local.delete("/api/v1/schedules/nightly").await.ok();
     local.delete("/api/v1/users/bo@a.net").await.ok();
     for (path, answer) in paths.into_iter().zip(answers) {
-        assert_eq!(local.get(&format!("/api/v1/{path}?at={then}")).await.ok(), answer, "{path}");
+        assert_eq!(
+            local.get(&format!("/api/v1/{path}?at={then}")).await.ok(),
+            answer,
+            "{path}"
+        );
     }
     let now = crate::ports::Reads::views(&*host.world).clone();
-    let changes =
-        crate::offline::changes((&views, views.last_accepted_at()), (&now, now.last_accepted_at())).unwrap();
+    let changes = crate::offline::changes(
+        (&views, views.last_accepted_at()),
+        (&now, now.last_accepted_at()),
+    )
+    .unwrap();
     let changes = json!(changes);
-    let renamed =
-        changes["servers"]["changed"].as_array().unwrap().iter().find(|server| server["name"] == "renamed");
-    assert_eq!(renamed.unwrap()["changes"]["name"], json!({ "before": "pbx1", "after": "renamed" }));
+    let renamed = changes["servers"]["changed"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .find(|server| server["name"] == "renamed");
+    assert_eq!(
+        renamed.unwrap()["changes"]["name"],
+        json!({ "before": "pbx1", "after": "renamed" })
+    );
     for list in ["jobs", "runs", "users", "tokens"] {
-        assert_eq!(changes[list]["removed"].as_array().unwrap().len(), 1, "{list}");
+        assert_eq!(
+            changes[list]["removed"].as_array().unwrap().len(),
+            1,
+            "{list}"
+        );
     }
 }
 
 #[test]
 fn a_small_run_that_ends_at_once_has_no_warning() {
-    let warning =
-        |bytes, millis, limiter| transfer_rate(Rate { bytes, millis, busy_millis: 0, limiter }).warning;
+    let warning = |bytes, millis, limiter| {
+        transfer_rate(Rate {
+            bytes,
+            millis,
+            busy_millis: 0,
+            limiter,
+        })
+        .warning
+    };
     assert_eq!(warning(164_270, 90, Limiter::TooLittleData), None);
     assert_eq!(warning(164_270, 130, Limiter::Limit), None);
-    assert_eq!(warning(164_270, 421_000, Limiter::Target).unwrap(), "Replication transfer rate low.");
+    assert_eq!(
+        warning(164_270, 421_000, Limiter::Target).unwrap(),
+        "Replication transfer rate low."
+    );
 }
 
 #[tokio::test]
@@ -352,10 +610,20 @@ async fn the_start_time_is_that_of_the_first_run() {
     set_up(&host).await;
     let late = json!({ "name": "late", "dataset": "vault", "every_minutes": 240, "at": "23:15" });
     host.local().post("/api/v1/schedules", &late).await.ok();
-    host.local().patch("/api/v1/schedules/nightly", &json!({ "at": "22:00" })).await.ok();
+    host.local()
+        .patch("/api/v1/schedules/nightly", &json!({ "at": "22:00" }))
+        .await
+        .ok();
     for (name, first) in [("late", "T23:15"), ("nightly", "T22:00")] {
-        let job = host.local().get(&format!("/api/v1/schedules/{name}")).await.ok();
-        assert!(job["next_run_at"].as_str().unwrap().contains(first), "{job}");
+        let job = host
+            .local()
+            .get(&format!("/api/v1/schedules/{name}"))
+            .await
+            .ok();
+        assert!(
+            job["next_run_at"].as_str().unwrap().contains(first),
+            "{job}"
+        );
         assert_eq!(job["next_24_hours"][0]["at"], job["next_run_at"]);
     }
 }
@@ -366,17 +634,30 @@ async fn a_name_finds_the_backups_of_the_living_server_of_that_name() {
     set_up(&host).await;
     let successor = host.local().get("/api/v1/vps/bank1").await.ok()["id"].clone();
     for (old, new) in [("pbx1", "old"), ("bank1", "pbx1")] {
-        host.local().patch(&format!("/api/v1/vps/{old}"), &json!({ "name": new })).await.ok();
+        host.local()
+            .patch(&format!("/api/v1/vps/{old}"), &json!({ "name": new }))
+            .await
+            .ok();
     }
     let found = host.local().get("/api/v1/backups?vps=pbx1").await.ok();
-    assert!(found["total"] == 1 && found["items"][0]["vps"]["id"] == successor, "{found}");
+    assert!(
+        found["total"] == 1 && found["items"][0]["vps"]["id"] == successor,
+        "{found}"
+    );
 }
 
 #[tokio::test]
 async fn the_first_copy_is_foretold_from_the_link_and_the_data() {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    let link = host.local().post("/api/v1/links/measure", &json!({ "to": "2", "vps": ["pbx1"] })).await.ok();
+    let link = host
+        .local()
+        .post(
+            "/api/v1/links/measure",
+            &json!({ "to": "2", "vps": ["pbx1"] }),
+        )
+        .await
+        .ok();
     assert_eq!(link["first_copy_seconds"], 12_800, "40 GB at 25 Mbps");
 }
 
@@ -393,14 +674,19 @@ async fn a_client_reads_the_answer_of_an_older_or_a_newer_host() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     let mut answer = host.local().get("/api/v1/vps/pbx1").await.ok();
-    let read = |answer: &serde_json::Value| serde_json::from_value::<ServerWithUsage>(answer.clone()).unwrap();
+    let read = |answer: &serde_json::Value| {
+        serde_json::from_value::<ServerWithUsage>(answer.clone()).unwrap()
+    };
     let mut expected = read(&answer);
     assert_eq!(json!(expected), answer);
 
     answer["colour"] = json!("red");
     answer["host"]["rack"] = json!(7);
     answer["state"] = json!("frozen");
-    answer.as_object_mut().unwrap().retain(|name, _| name != "backup_jobs" && name != "load");
+    answer
+        .as_object_mut()
+        .unwrap()
+        .retain(|name, _| name != "backup_jobs" && name != "load");
     expected.server.state = "frozen".into();
     expected.server.backup_jobs = Vec::new();
     expected.load = None;

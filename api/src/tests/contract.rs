@@ -27,10 +27,13 @@ pub(super) fn operations(document: &Value) -> Vec<(String, String, &Value)> {
 #[test]
 fn document_and_route_table_have_the_same_routes() {
     let document = document();
-    let documented: BTreeSet<_> =
-        operations(&document).into_iter().map(|(method, path, _)| (method, path)).collect();
-    let routed: BTreeSet<_> =
-        routes().map(|route| (route.method.to_string(), route.path.to_owned())).collect();
+    let documented: BTreeSet<_> = operations(&document)
+        .into_iter()
+        .map(|(method, path, _)| (method, path))
+        .collect();
+    let routed: BTreeSet<_> = routes()
+        .map(|route| (route.method.to_string(), route.path.to_owned()))
+        .collect();
     assert_eq!(documented, routed);
     assert_eq!(routed.len(), routes().count(), "every route has one row");
     assert_eq!(document["servers"][0]["url"], crate::routes::PREFIX);
@@ -48,8 +51,9 @@ fn every_operation_documents_its_refusals() {
 #[test]
 fn every_code_is_documented_and_every_reference_resolves() {
     let document = document();
-    let codes =
-        document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"].as_array().unwrap();
+    let codes = document["components"]["schemas"]["Problem"]["properties"]["code"]["enum"]
+        .as_array()
+        .unwrap();
     for code in Code::ALL {
         assert!(codes.contains(&json!(code.text())), "{}", code.text());
     }
@@ -59,13 +63,19 @@ fn every_code_is_documented_and_every_reference_resolves() {
         include_str!("../../../projections/src/decide/access/refused.rs"),
         include_str!("../../../projections/src/license/refused.rs"),
     ];
-    let rejections = rejections.iter().flat_map(|source| source.split("=> \"").skip(1));
+    let rejections = rejections
+        .iter()
+        .flat_map(|source| source.split("=> \"").skip(1));
     for code in rejections.map(|rest| rest.split('"').next().unwrap()) {
         assert!(codes.contains(&json!(code)), "{code}");
     }
     // All other codes are those of rules, which `rejection` repeats.
     let rejected = &document["components"]["schemas"]["Problem"]["properties"]["rejection"]["enum"];
-    let is_own = |code: &Value| Code::ALL.iter().any(|other_code| *code == other_code.text());
+    let is_own = |code: &Value| {
+        Code::ALL
+            .iter()
+            .any(|other_code| *code == other_code.text())
+    };
     for code in codes.iter().filter(|code| !is_own(code)) {
         assert!(rejected.as_array().unwrap().contains(code), "{code}");
     }
@@ -135,7 +145,10 @@ const READS: [(&str, &str); 86] = [
     ("/tokens", "ApiTokenList"),
     ("/roles", "RoleList"),
     ("/partitions", "PartitionList"),
-    ("/access/explain?user=ana@a.net&action=sip.read", "AccessExplained"),
+    (
+        "/access/explain?user=ana@a.net&action=sip.read",
+        "AccessExplained",
+    ),
     ("/audit", "AuditRecordList"),
     ("/audit/retention", "AuditRetention"),
     ("/audit/old-events", "OldEvents"),
@@ -178,28 +191,58 @@ async fn answers_have_exactly_the_documented_members() {
     let host = Host::with_customers().await;
     super::mail::set_up(&host.local()).await;
     super::compute::set_up(&host).await;
-    host.token(&host.user("ana@a.net", "viewer", &[]).await, json!({ "seconds": 60 })).await;
+    host.token(
+        &host.user("ana@a.net", "viewer", &[]).await,
+        json!({ "seconds": 60 }),
+    )
+    .await;
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let client = host.signed_in().await;
     for list in ["deny", "allow"] {
         let listed = json!({ "items": [{ "network": "192.0.2.128/25", "seconds": 60 }] });
-        let written = client.post(&format!("/api/v1/lists/{list}"), &listed).await.json();
-        check(&document(), &document()["components"]["schemas"]["Written"], &written, "POST /lists");
+        let written = client
+            .post(&format!("/api/v1/lists/{list}"), &listed)
+            .await
+            .json();
+        check(
+            &document(),
+            &document()["components"]["schemas"]["Written"],
+            &written,
+            "POST /lists",
+        );
     }
     super::feeds::follow(&host).await;
     super::endpoints::name(&client).await;
     super::partners::report(&host);
     client.delete("/api/v1/partners/192.0.2.33").await.ok();
     let document = document();
-    let applied = client.post("/api/v1/license/fetch", &json!({ "key": "D14D7D0E" })).await.ok();
-    check(&document, &document["components"]["schemas"]["LicenseApplied"], &applied, "POST /license/fetch");
+    let applied = client
+        .post("/api/v1/license/fetch", &json!({ "key": "D14D7D0E" }))
+        .await
+        .ok();
+    check(
+        &document,
+        &document["components"]["schemas"]["LicenseApplied"],
+        &applied,
+        "POST /license/fetch",
+    );
     for (path, schema) in READS {
         let answer = client.get(&format!("/api/v1{path}")).await.json();
-        check(&document, &document["components"]["schemas"][schema], &answer, path);
+        check(
+            &document,
+            &document["components"]["schemas"][schema],
+            &answer,
+            path,
+        );
     }
     let file = client.clone().with("content-type", "text/plain");
-    let imported =
-        file.send(http::Method::POST, "/api/v1/lists/deny/import?dry_run=true", "1.2.3\n192.0.2.7").await;
+    let imported = file
+        .send(
+            http::Method::POST,
+            "/api/v1/lists/deny/import?dry_run=true",
+            "1.2.3\n192.0.2.7",
+        )
+        .await;
     check(
         &document,
         &document["components"]["schemas"]["Imported"],
@@ -207,11 +250,27 @@ async fn answers_have_exactly_the_documented_members() {
         "POST /lists/deny/import",
     );
     let problem = client.get("/api/v1/nothing").await.json();
-    check(&document, &document["components"]["schemas"]["Problem"], &problem, "a problem");
-    let written = client.post("/api/v1/blocks", &json!({ "address": "192.0.2.9" })).await.json();
-    check(&document, &document["components"]["schemas"]["Blocked"], &written, "POST /blocks");
+    check(
+        &document,
+        &document["components"]["schemas"]["Problem"],
+        &problem,
+        "a problem",
+    );
+    let written = client
+        .post("/api/v1/blocks", &json!({ "address": "192.0.2.9" }))
+        .await
+        .json();
+    check(
+        &document,
+        &document["components"]["schemas"]["Blocked"],
+        &written,
+        "POST /blocks",
+    );
     let settings = client.get("/api/v1/settings/firewall").await.json();
-    let judged = client.post("/api/v1/settings/firewall/preview", &settings).await.json();
+    let judged = client
+        .post("/api/v1/settings/firewall/preview", &settings)
+        .await
+        .json();
     check(
         &document,
         &document["components"]["schemas"]["Backtested"],
@@ -220,53 +279,99 @@ async fn answers_have_exactly_the_documented_members() {
     );
     let batch = json!({ "items": [{ "address": "192.0.2.10" }, { "address": "192.0.2.11" }] });
     let written = client.post("/api/v1/blocks/batch", &batch).await.json();
-    check(&document, &document["components"]["schemas"]["BatchBlocked"], &written, "POST /blocks/batch");
+    check(
+        &document,
+        &document["components"]["schemas"]["BatchBlocked"],
+        &written,
+        "POST /blocks/batch",
+    );
     let most = &document["components"]["schemas"]["PostBatch"]["properties"]["items"]["maxItems"];
     assert_eq!(*most, json!(projections::decide::MAX_BATCH));
     let several = json!({ "addresses": ["192.0.2.10", "192.0.2.77"] });
     let written = client.post("/api/v1/blocks/remove", &several).await.json();
-    check(&document, &document["components"]["schemas"]["Unblocked"], &written, "POST /blocks/remove");
-    let most = &document["components"]["schemas"]["PostUnblocked"]["properties"]["addresses"]["maxItems"];
+    check(
+        &document,
+        &document["components"]["schemas"]["Unblocked"],
+        &written,
+        "POST /blocks/remove",
+    );
+    let most =
+        &document["components"]["schemas"]["PostUnblocked"]["properties"]["addresses"]["maxItems"];
     assert_eq!(*most, json!(projections::decide::MAX_UNBLOCKED));
 }
 
 /// Validates an answer against the schema of this name.
 pub(super) fn check_answer(schema: &str, answer: &Value) {
     let document = document();
-    check(&document, &document["components"]["schemas"][schema], answer, schema);
+    check(
+        &document,
+        &document["components"]["schemas"][schema],
+        answer,
+        schema,
+    );
 }
 
 /// Validates a value against the parts of JSON Schema that the document uses.
 fn check(document: &Value, schema: &Value, value: &Value, at: &str) {
     if let Some(reference) = schema["$ref"].as_str() {
-        return check(document, document.pointer(&reference[1..]).unwrap(), value, at);
+        return check(
+            document,
+            document.pointer(&reference[1..]).unwrap(),
+            value,
+            at,
+        );
     }
     if let Some(choices) = schema["oneOf"].as_array() {
-        let chosen = choices.iter().find(|choice| (choice["type"] == "null") == value.is_null());
+        let chosen = choices
+            .iter()
+            .find(|choice| (choice["type"] == "null") == value.is_null());
         return check(document, chosen.unwrap(), value, at);
     }
-    assert!(types(schema).any(|name| is_a(value, name)), "{at}: {value} is not {}", schema["type"]);
+    assert!(
+        types(schema).any(|name| is_a(value, name)),
+        "{at}: {value} is not {}",
+        schema["type"]
+    );
     if let Some(allowed) = schema["enum"].as_array() {
-        assert!(allowed.contains(value), "{at}: {value} is none of {allowed:?}");
+        assert!(
+            allowed.contains(value),
+            "{at}: {value} is none of {allowed:?}"
+        );
     }
     if let (Some(items), Some(values)) = (schema.get("items"), value.as_array()) {
-        for value in values.iter() { check(document, items, value, &format!("{at}[]")); }
+        for value in values.iter() {
+            check(document, items, value, &format!("{at}[]"));
+        }
     }
-    let (Some(properties), Some(members)) = (schema["properties"].as_object(), value.as_object()) else {
+    let (Some(properties), Some(members)) = (schema["properties"].as_object(), value.as_object())
+    else {
         return;
     };
     for (name, value) in members {
-        let known = properties.get(name).unwrap_or_else(|| panic!("{at}: {name} is not documented"));
+        let known = properties
+            .get(name)
+            .unwrap_or_else(|| panic!("{at}: {name} is not documented"));
         check(document, known, value, &format!("{at}.{name}"));
     }
-    for name in schema["required"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+    for name in schema["required"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter_map(Value::as_str)
+    {
         assert!(members.contains_key(name), "{at}: {name} is missing");
     }
 }
 
 fn types(schema: &Value) -> impl Iterator<Item = &str> {
     let one = schema["type"].as_str().into_iter();
-    one.chain(schema["type"].as_array().into_iter().flatten().filter_map(Value::as_str))
+    one.chain(
+        schema["type"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter_map(Value::as_str),
+    )
 }
 
 fn is_a(value: &Value, name: &str) -> bool {

@@ -14,7 +14,9 @@ const RACK: &str = "/api/v1/endpoints/10.1.35.0%2F24";
 /// Names the attacked system of [`super::world::World::attack`], and the network around it.
 pub(super) async fn name(client: &Client) {
     for (path, name, customer) in [(OFFICE, " Office ", "City Bank"), (RACK, "=Rack 35", "")] {
-        let named = client.put(path, &json!({ "name": name, "customer": customer })).await;
+        let named = client
+            .put(path, &json!({ "name": name, "customer": customer }))
+            .await;
         assert_eq!(named.status, StatusCode::OK, "{}", named.body);
     }
 }
@@ -52,20 +54,36 @@ async fn systems_can_be_named_found_renamed_and_unnamed() {
         (&format!("?as_of={}", index - 1), 1, "10.1.35.18"),
         (&format!("?at={}", index - 1), 1, "10.1.35.18"),
     ] {
-        let list = client.get(&format!("/api/v1/endpoints{query}")).await.json();
-        assert_eq!((&list["total"], &list["items"][0]["network"]), (&json!(total), &json!(first)), "{query}");
+        let list = client
+            .get(&format!("/api/v1/endpoints{query}"))
+            .await
+            .json();
+        assert_eq!(
+            (&list["total"], &list["items"][0]["network"]),
+            (&json!(total), &json!(first)),
+            "{query}"
+        );
     }
     client.put(OFFICE, &json!({ "name": "Head office" })).await;
     let office = items(&client, "endpoints?q=office").await.remove(0);
-    assert_eq!((&office["name"], &office["customer"]), (&json!("Head office"), &json!("")));
+    assert_eq!(
+        (&office["name"], &office["customer"]),
+        (&json!("Head office"), &json!(""))
+    );
     assert_eq!(client.delete(OFFICE).await.status, StatusCode::OK);
     assert_eq!(items(&client, "endpoints").await.len(), 1);
     let gone = client.delete(OFFICE).await;
-    assert_eq!((gone.status, gone.code().as_str()), (StatusCode::CONFLICT, "not_named"));
+    assert_eq!(
+        (gone.status, gone.code().as_str()),
+        (StatusCode::CONFLICT, "not_named")
+    );
     let problem = gone.json();
     let remedy = "`palisade settings endpoints` lists all names";
     assert_eq!(problem["remedy"], remedy);
-    assert_eq!(problem["detail"], format!("{}; {remedy}", problem["brief"].as_str().unwrap()));
+    assert_eq!(
+        problem["detail"],
+        format!("{}; {remedy}", problem["brief"].as_str().unwrap())
+    );
 }
 
 #[tokio::test]
@@ -78,11 +96,24 @@ async fn invalid_names_are_refused_with_their_field() {
         (OFFICE, json!({ "name": long }), "name"),
         (OFFICE, json!({ "name": "a\u{202e}b" }), "name"),
         (OFFICE, json!({ "name": "a", "customer": long }), "customer"),
-        ("/api/v1/endpoints/office", json!({ "name": "a" }), "network"),
-        ("/api/v1/endpoints/0.0.0.0%2F0", json!({ "name": "a" }), "network"),
+        (
+            "/api/v1/endpoints/office",
+            json!({ "name": "a" }),
+            "network",
+        ),
+        (
+            "/api/v1/endpoints/0.0.0.0%2F0",
+            json!({ "name": "a" }),
+            "network",
+        ),
     ] {
         let refused = client.put(path, &body).await;
-        assert_eq!(refused.status, StatusCode::UNPROCESSABLE_ENTITY, "{}", refused.body);
+        assert_eq!(
+            refused.status,
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "{}",
+            refused.body
+        );
         assert_eq!(refused.json()["field"], field, "{}", refused.body);
     }
     assert!(items(&client, "endpoints").await.is_empty());
@@ -93,25 +124,45 @@ async fn an_attack_has_the_name_of_its_victim_wherever_it_is_shown() {
     let host = Host::start();
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let client = host.signed_in().await;
-    let named = |attack: &Value| (attack["victim_name"].clone(), attack["victim_customer"].clone());
+    let named = |attack: &Value| {
+        (
+            attack["victim_name"].clone(),
+            attack["victim_customer"].clone(),
+        )
+    };
     let unnamed = items(&client, "attacks").await;
     assert_eq!(named(&unnamed[0]), (Value::Null, Value::Null));
     name(&client).await;
 
     let office = (json!("Office"), json!("City Bank"));
     assert_eq!(named(&items(&client, "attacks").await[0]), office);
-    assert_eq!(named(&client.get("/api/v1/summary").await.json()["latest_attacks"][0]), office);
-    assert_eq!(named(&client.get("/api/v1/ip/192.0.2.1").await.json()["attacks"][0]), office);
-    let exported = client.get("/api/v1/attacks/export?format=json").await.json();
+    assert_eq!(
+        named(&client.get("/api/v1/summary").await.json()["latest_attacks"][0]),
+        office
+    );
+    assert_eq!(
+        named(&client.get("/api/v1/ip/192.0.2.1").await.json()["attacks"][0]),
+        office
+    );
+    let exported = client
+        .get("/api/v1/attacks/export?format=json")
+        .await
+        .json();
     assert_eq!(named(&exported[0]), office);
     let csv = client.get("/api/v1/attacks/export").await.body;
     let lines: Vec<&str> = csv.lines().collect();
-    assert!(lines[0].ends_with(",log_index,victim_name,victim_customer"), "{csv}");
+    assert!(
+        lines[0].ends_with(",log_index,victim_name,victim_customer"),
+        "{csv}"
+    );
     assert!(lines[1].ends_with(",\"Office\",\"City Bank\""), "{csv}");
 
     // Without the office's own name, the network around it names it.
     client.delete(OFFICE).await;
-    assert_eq!(named(&items(&client, "attacks").await[0]), (json!("=Rack 35"), Value::Null));
+    assert_eq!(
+        named(&items(&client, "attacks").await[0]),
+        (json!("=Rack 35"), Value::Null)
+    );
     let csv = client.get("/api/v1/attacks/export").await.body;
     assert!(csv.ends_with(",\"'=Rack 35\",\"\"\n"), "{csv}");
 }
@@ -130,7 +181,9 @@ async fn attacks_are_counted_and_searched_by_name_and_customer() {
     name(&client).await;
     assert_eq!(
         items(&client, "stats/endpoints").await,
-        [json!({ "endpoint": "10.1.35.18", "attacks": 2, "name": "Office", "customer": "City Bank" })]
+        [
+            json!({ "endpoint": "10.1.35.18", "attacks": 2, "name": "Office", "customer": "City Bank" })
+        ]
     );
     assert_eq!(
         items(&client, "stats/customers?q=192.0.2.1").await,
@@ -143,6 +196,10 @@ async fn attacks_are_counted_and_searched_by_name_and_customer() {
         ("endpoint:rack", 0),
         ("customer:none", 0),
     ] {
-        assert_eq!(items(&client, &format!("attacks?q={search}")).await.len(), count, "{search}");
+        assert_eq!(
+            items(&client, &format!("attacks?q={search}")).await.len(),
+            count,
+            "{search}"
+        );
     }
 }

@@ -12,25 +12,49 @@ use crate::ports::Reads;
 fn probe(fixture: &FailoverFixture, host: HostId, filter: Option<BridgeFilter>) {
     let gateway = Some(Mac([2, 0, 0, 0, 0, 9]));
     let peers = vec![(if host == A { B } else { A }, true)];
-    let path = GuestPath { gateway, filter, peers, ..GuestPath::default() };
-    fixture.report(host, Report::Fencing(FencingReport::Paths(vec![("LAN".to_owned(), path)])));
+    let path = GuestPath {
+        gateway,
+        filter,
+        peers,
+        ..GuestPath::default()
+    };
+    fixture.report(
+        host,
+        Report::Fencing(FencingReport::Paths(vec![("LAN".to_owned(), path)])),
+    );
 }
 
 async fn on_one_switch() -> FailoverFixture {
     let fixture = FailoverFixture::start().await;
-    let lan = fixture.host.world.views().compute.network("LAN").unwrap().clone();
+    let lan = fixture
+        .host
+        .world
+        .views()
+        .compute
+        .network("LAN")
+        .unwrap()
+        .clone();
     for host in [A, B] {
-        fixture.report(host, Report::Bridges(vec![(lan.clone(), BridgeState::Other)]));
+        fixture.report(
+            host,
+            Report::Bridges(vec![(lan.clone(), BridgeState::Other)]),
+        );
     }
     fixture
 }
 
 fn arm(fixture: &FailoverFixture) {
-    for host in [A, B] { probe(fixture, host, None); }
+    for host in [A, B] {
+        probe(fixture, host, None);
+    }
     fixture.report(A, Report::Due);
     let stages = {
         let compute = &fixture.host.world.views().compute;
-        Vec::from_iter(compute.servers().filter_map(|server| Some((server.id, compute.fence_of(server.id)?.since))))
+        Vec::from_iter(
+            compute
+                .servers()
+                .filter_map(|server| Some((server.id, compute.fence_of(server.id)?.since))),
+        )
     };
     fixture.report(B, Report::Fencing(FencingReport::Staged(stages)));
 }
@@ -50,26 +74,46 @@ async fn fence_of(fixture: &FailoverFixture, name: &str) -> Value {
 async fn a_network_and_its_servers_show_their_fence_and_a_person_changes_it() {
     let fixture = on_one_switch().await;
     assert_eq!(lan(&fixture).await["paths"][0]["reached"], Value::Null);
-    assert_eq!(fence_of(&fixture, "busy").await, json!(["majority", "untested"]));
+    assert_eq!(
+        fence_of(&fixture, "busy").await,
+        json!(["majority", "untested"])
+    );
     assert_eq!(fence_of(&fixture, "bare").await, json!([null, null]));
     arm(&fixture);
     let network = lan(&fixture).await;
-    assert_eq!(json!([network["fence"], network["paths"][0]["reached"]]), json!(["gateway", true]));
+    assert_eq!(
+        json!([network["fence"], network["paths"][0]["reached"]]),
+        json!(["gateway", true])
+    );
     assert_eq!(fence_of(&fixture, "busy").await, json!(["gateway", null]));
-    assert_eq!(fixture.get("readiness").await["left_to_majority"], json!([]));
+    assert_eq!(
+        fixture.get("readiness").await["left_to_majority"],
+        json!([])
+    );
 
     let client = fixture.host.local();
-    let refused = client.patch("/api/v1/networks/LAN", &json!({ "fence": "router" })).await;
+    let refused = client
+        .patch("/api/v1/networks/LAN", &json!({ "fence": "router" }))
+        .await;
     assert!(refused.status.is_client_error() && refused.body.contains("gateway or majority"));
-    client.patch("/api/v1/networks/LAN", &json!({ "fence": "majority" })).await.ok();
+    client
+        .patch("/api/v1/networks/LAN", &json!({ "fence": "majority" }))
+        .await
+        .ok();
     fixture.report(A, Report::Due);
-    assert_eq!(fence_of(&fixture, "busy").await, json!(["majority", "chosen"]));
+    assert_eq!(
+        fence_of(&fixture, "busy").await,
+        json!(["majority", "chosen"])
+    );
     let left = &fixture.get("readiness").await["left_to_majority"][0];
     assert_eq!(left["command"], "palisade network set LAN --fence gateway");
 
     probe(&fixture, A, Some(BridgeFilter::Docker));
     let path = &lan(&fixture).await["paths"][0];
-    assert_eq!(json!([path["reached"], path["cause"]]), json!([false, "docker"]));
+    assert_eq!(
+        json!([path["reached"], path["cause"]]),
+        json!([false, "docker"])
+    );
 }
 
 #[tokio::test]
@@ -81,13 +125,28 @@ async fn a_server_of_a_silent_host_is_shown_as_its_standby_finds_it() {
     for (answer, state, words) in [
         (None, "unknown", Some("nobody knows yet")),
         (Some(true), "running", None),
-        (Some(false), "unknown", Some("it is silent on the phones' network")),
+        (
+            Some(false),
+            "unknown",
+            Some("it is silent on the phones' network"),
+        ),
     ] {
-        fixture.report(A, Report::Fencing(FencingReport::Asked(vec![(id, B, answer)])));
+        fixture.report(
+            A,
+            Report::Fencing(FencingReport::Asked(vec![(id, B, answer)])),
+        );
         let server = fixture.get("vps/busy").await;
-        assert_eq!(json!([server["state"], server["answers_standbys"]]), json!([state, answer]));
+        assert_eq!(
+            json!([server["state"], server["answers_standbys"]]),
+            json!([state, answer])
+        );
         let detail = server["failover"]["detail"].as_str();
-        assert_eq!(detail.zip(words).map(|(detail, words)| detail.starts_with(words)), words.map(|_| true));
+        assert_eq!(
+            detail
+                .zip(words)
+                .map(|(detail, words)| detail.starts_with(words)),
+            words.map(|_| true)
+        );
         assert_eq!(detail.is_some(), words.is_some());
     }
 }

@@ -19,7 +19,11 @@ async fn every_console_path_gets_the_page() {
     ] {
         let answer = host.client().get(path).await;
         assert_eq!(answer.status, StatusCode::OK, "{path}");
-        assert_eq!(answer.header("content-type"), "text/html; charset=utf-8", "{path}");
+        assert_eq!(
+            answer.header("content-type"),
+            "text/html; charset=utf-8",
+            "{path}"
+        );
         assert_eq!(answer.header("cache-control"), "no-cache", "{path}");
         assert!(answer.body.starts_with("<!doctype html>"), "{path}");
     }
@@ -39,7 +43,10 @@ async fn the_page_has_strict_headers() {
         ("x-content-type-options", "nosniff"),
         ("referrer-policy", "no-referrer"),
         ("cross-origin-opener-policy", "same-origin"),
-        ("permissions-policy", "camera=(), microphone=(), geolocation=()"),
+        (
+            "permissions-policy",
+            "camera=(), microphone=(), geolocation=()",
+        ),
     ];
     for (name, value) in expected {
         assert_eq!(answer.header(name), value, "{name}");
@@ -50,7 +57,10 @@ async fn the_page_has_strict_headers() {
 async fn a_missing_asset_is_not_found() {
     let host = Host::start();
     let answer = host.client().get("/assets/gone-1a2b3c.js").await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::NOT_FOUND, "not_found"));
+    assert_eq!(
+        (answer.status, answer.code().as_str()),
+        (StatusCode::NOT_FOUND, "not_found")
+    );
     assert_eq!(answer.header("cache-control"), "no-store");
 }
 

@@ -9,13 +9,23 @@ use super::host::Host;
 async fn an_uploaded_database_is_selected_and_attributed() {
     let host = Host::start();
     let client = host.signed_in().await;
-    assert_eq!(client.get("/api/v1/geo").await.json()["database"], Value::Null);
-    let file = client.clone().with("content-type", "application/octet-stream");
-    let chosen = file.send(Method::POST, "/api/v1/geo/database", "a database").await;
+    assert_eq!(
+        client.get("/api/v1/geo").await.json()["database"],
+        Value::Null
+    );
+    let file = client
+        .clone()
+        .with("content-type", "application/octet-stream");
+    let chosen = file
+        .send(Method::POST, "/api/v1/geo/database", "a database")
+        .await;
     assert_eq!(chosen.status, StatusCode::OK);
     let shown = client.get("/api/v1/geo").await.json();
     assert_eq!(shown["database"], chosen.json()["database"]);
-    assert_eq!((&shown["database"]["size"], &shown["database"]["by"]), (&json!(10), &json!("administrator")));
+    assert_eq!(
+        (&shown["database"]["size"], &shown["database"]["by"]),
+        (&json!(10), &json!("administrator"))
+    );
     assert_eq!(shown["attribution"]["text"], "IP Geolocation by DB-IP");
     assert_eq!(
         client.get("/api/v1/settings/firewall").await.json()["version"],
@@ -29,8 +39,16 @@ async fn a_suspicious_database_needs_confirmation() {
     let host = Host::start();
     let client = host.signed_in().await;
     let held = client.send(Method::POST, "/api/v1/geo/fetch", "").await;
-    assert_eq!((held.status, &held.json()["code"]), (StatusCode::CONFLICT, &json!("countries_change")));
-    assert_eq!(client.get("/api/v1/geo").await.json()["database"], Value::Null);
-    let taken = client.send(Method::POST, "/api/v1/geo/fetch?confirm=true", "").await;
+    assert_eq!(
+        (held.status, &held.json()["code"]),
+        (StatusCode::CONFLICT, &json!("countries_change"))
+    );
+    assert_eq!(
+        client.get("/api/v1/geo").await.json()["database"],
+        Value::Null
+    );
+    let taken = client
+        .send(Method::POST, "/api/v1/geo/fetch?confirm=true", "")
+        .await;
     assert_eq!(taken.status, StatusCode::OK);
 }

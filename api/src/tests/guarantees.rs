@@ -11,10 +11,17 @@ use crate::routes::{PREFIX, routes};
 /// The names of an operation's parameters, in lower case.
 fn parameters(document: &Value, operation: &Value) -> Vec<String> {
     let name = |candidate: &Value| {
-        let parameter = candidate["$ref"].as_str().map_or(candidate, |path| document.pointer(&path[1..]).unwrap());
+        let parameter = candidate["$ref"]
+            .as_str()
+            .map_or(candidate, |path| document.pointer(&path[1..]).unwrap());
         parameter["name"].as_str().unwrap().to_lowercase()
     };
-    operation["parameters"].as_array().into_iter().flatten().map(name).collect()
+    operation["parameters"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(name)
+        .collect()
 }
 
 #[tokio::test]
@@ -23,29 +30,46 @@ async fn every_list_takes_as_of_and_every_write_a_tag_and_a_key() {
     let document = document();
     set_up(&host).await;
     host.user("bo@a.net", "viewer", &["bank"]).await;
-    let client =
-        host.signed_in().await.with("content-type", "application/json").with("if-match", "\"99999\"");
+    let client = host
+        .signed_in()
+        .await
+        .with("content-type", "application/json")
+        .with("if-match", "\"99999\"");
     let mut wrong = Vec::new();
     for (method, path, operation) in operations(&document) {
         let has = |name: &str| parameters(&document, operation).contains(&name.to_owned());
-        let route = routes().find(|route| route.method.as_str() == method && route.path == path).unwrap();
-        let asked = [PREFIX, &path].concat().replace("{vps}", "pbx1").replace("{partition}", "bank");
-        let asked =
-            asked.replace("{list}", "deny").replace("{schedule}", "nightly").replace("{user}", "bo@a.net");
+        let route = routes()
+            .find(|route| route.method.as_str() == method && route.path == path)
+            .unwrap();
+        let asked = [PREFIX, &path]
+            .concat()
+            .replace("{vps}", "pbx1")
+            .replace("{partition}", "bank");
+        let asked = asked
+            .replace("{list}", "deny")
+            .replace("{schedule}", "nightly")
+            .replace("{user}", "bo@a.net");
         // Phones are live data of the hosts, and are not derived from the log.
         if has("page") && !path.ends_with("/phones") {
             assert!(has("as_of"), "{path}");
-            let answer = host.local().get(&format!("{asked}?as_of={}", host.world.applied())).await;
+            let answer = host
+                .local()
+                .get(&format!("{asked}?as_of={}", host.world.applied()))
+                .await;
             let lacks_object = asked.contains('{') || path.starts_with("/me/");
             let is_taken = answer.status == 200 || (answer.status == 404 && lacks_object);
-            if !is_taken { wrong.push(format!("{path}: {}", answer.body)); }
+            if !is_taken {
+                wrong.push(format!("{path}: {}", answer.body));
+            }
         }
         if has("idempotency-key") && route.takes_if_match() {
             assert!(has("if-match"), "{method} {path}");
             let answer = client.send(route.method.clone(), &asked, "{}").await;
             // Rights and the object's existence are checked first.
             let is_early = answer.status == 403 || (answer.status == 404 && asked.contains('{'));
-            if answer.status != 412 && !is_early { wrong.push(format!("{method} {path}: {}", answer.body)); }
+            if answer.status != 412 && !is_early {
+                wrong.push(format!("{method} {path}: {}", answer.body));
+            }
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -59,30 +83,106 @@ fn edits() -> Vec<(Method, &'static str, [Value; 2])> {
     let lists = |member: &str, values: [&str; 2]| two(member, values.map(|text| json!([text])));
     let mails = [true, false].map(|is_on| json!({ "each_attack": is_on, "daily_summary": !is_on }));
     vec![
-        (Method::PATCH, "vps/pbx1", lists("allowed_addresses", ["10.1.0.77", "10.1.0.78"])),
-        (Method::PUT, "vps/pbx1/mac", texts("mac", ["02:00:00:00:00:08", "02:00:00:00:00:09"])),
+        (
+            Method::PATCH,
+            "vps/pbx1",
+            lists("allowed_addresses", ["10.1.0.77", "10.1.0.78"]),
+        ),
+        (
+            Method::PUT,
+            "vps/pbx1/mac",
+            texts("mac", ["02:00:00:00:00:08", "02:00:00:00:00:09"]),
+        ),
         (Method::PATCH, "partitions/bank", numbers("servers", 3)),
-        (Method::PATCH, "partitions/shop", texts("note", ["one", "two"])),
-        (Method::PUT, "partitions/bank/certificate-names", lists("names", ["a.bank.net", "b.bank.net"])),
-        (Method::PUT, "users/bo@a.net", texts("first_name", ["Bo", "Bob"])),
+        (
+            Method::PATCH,
+            "partitions/shop",
+            texts("note", ["one", "two"]),
+        ),
+        (
+            Method::PUT,
+            "partitions/bank/certificate-names",
+            lists("names", ["a.bank.net", "b.bank.net"]),
+        ),
+        (
+            Method::PUT,
+            "users/bo@a.net",
+            texts("first_name", ["Bo", "Bob"]),
+        ),
         (Method::PUT, "users/bo@a.net/notifications", mails),
-        (Method::PUT, "roles/desk", lists("privileges", ["vps.read", "sip.read"])),
-        (Method::PUT, "usage/time-zone", texts("time_zone", ["Europe/Berlin", "Asia/Tokyo"])),
+        (
+            Method::PUT,
+            "roles/desk",
+            lists("privileges", ["vps.read", "sip.read"]),
+        ),
+        (
+            Method::PUT,
+            "usage/time-zone",
+            texts("time_zone", ["Europe/Berlin", "Asia/Tokyo"]),
+        ),
         (Method::PUT, "audit/retention", numbers("days", 400)),
-        (Method::PUT, "lists/allow/192.0.2.7", texts("note", ["one", "two"])),
-        (Method::PUT, "endpoints/192.0.2.8", texts("name", ["one", "two"])),
-        (Method::PATCH, "calls/settings?confirm=true", numbers("message_days", 2)),
-        (Method::PATCH, "partitions/bank/calls?confirm=true", numbers("message_days", 1)),
-        (Method::PUT, "partitions/bank/tolls", texts("mode", ["enforce", "observe"])),
-        (Method::PUT, "partitions/bank/home", texts("country", ["DE", "AT"])),
+        (
+            Method::PUT,
+            "lists/allow/192.0.2.7",
+            texts("note", ["one", "two"]),
+        ),
+        (
+            Method::PUT,
+            "endpoints/192.0.2.8",
+            texts("name", ["one", "two"]),
+        ),
+        (
+            Method::PATCH,
+            "calls/settings?confirm=true",
+            numbers("message_days", 2),
+        ),
+        (
+            Method::PATCH,
+            "partitions/bank/calls?confirm=true",
+            numbers("message_days", 1),
+        ),
+        (
+            Method::PUT,
+            "partitions/bank/tolls",
+            texts("mode", ["enforce", "observe"]),
+        ),
+        (
+            Method::PUT,
+            "partitions/bank/home",
+            texts("country", ["DE", "AT"]),
+        ),
         (Method::PUT, "calls/home", texts("country", ["DE", "AT"])),
-        (Method::PUT, "readiness/defaults", texts("failover", ["manual", "automatic"])),
+        (
+            Method::PUT,
+            "readiness/defaults",
+            texts("failover", ["manual", "automatic"]),
+        ),
         (Method::PUT, "capacity", numbers("memory_percent", 120)),
-        (Method::PATCH, "tunnels", texts("encrypt", ["always", "never"])),
-        (Method::PATCH, "networks/LAN", lists("dns", ["10.1.0.53", "10.1.0.54"])),
-        (Method::PATCH, "schedules/nightly", texts("at", ["04:00", "05:00"])),
-        (Method::PUT, "hosts/1/mode", texts("mode", ["watch", "block"])),
-        (Method::PUT, "notifications", texts("daily_at", ["04:00", "05:00"])),
+        (
+            Method::PATCH,
+            "tunnels",
+            texts("encrypt", ["always", "never"]),
+        ),
+        (
+            Method::PATCH,
+            "networks/LAN",
+            lists("dns", ["10.1.0.53", "10.1.0.54"]),
+        ),
+        (
+            Method::PATCH,
+            "schedules/nightly",
+            texts("at", ["04:00", "05:00"]),
+        ),
+        (
+            Method::PUT,
+            "hosts/1/mode",
+            texts("mode", ["watch", "block"]),
+        ),
+        (
+            Method::PUT,
+            "notifications",
+            texts("daily_at", ["04:00", "05:00"]),
+        ),
     ]
 }
 
@@ -92,14 +192,26 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
     set_up(&host).await;
     host.user("bo@a.net", "viewer", &["bank"]).await;
     let local = host.local().with("content-type", "application/json");
-    local.post("/api/v1/roles", &json!({ "name": "desk", "privileges": ["log.read"] })).await.ok();
+    local
+        .post(
+            "/api/v1/roles",
+            &json!({ "name": "desk", "privileges": ["log.read"] }),
+        )
+        .await
+        .ok();
     let mut wrong = Vec::new();
     for (method, path, [first, second]) in edits() {
-        let read = async || local.clone().with("if-match", local.get("/api/v1/vps").await.header("etag"));
+        let read = async || {
+            local
+                .clone()
+                .with("if-match", local.get("/api/v1/vps").await.header("etag"))
+        };
         let path = format!("{PREFIX}/{path}");
         let editor = read().await;
         // An unrelated change in between causes no conflict.
-        local.post("/api/v1/blocks", &json!({ "address": "192.0.2.9" })).await;
+        local
+            .post("/api/v1/blocks", &json!({ "address": "192.0.2.9" }))
+            .await;
         let answers = [
             editor.send(method.clone(), &path, first.to_string()).await,
             editor.send(method.clone(), &path, second.to_string()).await,
@@ -107,7 +219,10 @@ async fn of_two_edits_of_the_same_reading_the_second_is_refused() {
         ];
         let [first, second, third] = answers.each_ref().map(|answer| answer.status);
         if !first.is_success() || second != StatusCode::PRECONDITION_FAILED || !third.is_success() {
-            wrong.push((path, answers.map(|answer| format!("{} {:.200}", answer.status, answer.body))));
+            wrong.push((
+                path,
+                answers.map(|answer| format!("{} {:.200}", answer.status, answer.body)),
+            ));
         }
     }
     assert!(wrong.is_empty(), "{wrong:#?}");
@@ -122,7 +237,19 @@ async fn a_server_that_is_removed_between_two_pages_hides_no_other() {
     let name = first["items"][0]["name"].as_str().unwrap();
     local.delete(&format!("/api/v1/vps/{name}")).await.ok();
     work(&host);
-    let second = local.get(&format!("/api/v1/vps?per=1&page=2&as_of={}", first["as_of"])).await.ok();
-    assert_eq!([name, second["items"][0]["name"].as_str().unwrap()], ["bank1", "pbx1"]);
-    assert_eq!(local.get("/api/v1/vps?per=1&page=2&as_of=1").await.code(), "list_changed");
+    let second = local
+        .get(&format!(
+            "/api/v1/vps?per=1&page=2&as_of={}",
+            first["as_of"]
+        ))
+        .await
+        .ok();
+    assert_eq!(
+        [name, second["items"][0]["name"].as_str().unwrap()],
+        ["bank1", "pbx1"]
+    );
+    assert_eq!(
+        local.get("/api/v1/vps?per=1&page=2&as_of=1").await.code(),
+        "list_changed"
+    );
 }

@@ -10,16 +10,32 @@ use super::host::Host;
 
 /// Lets accounts work from 192.0.2.`source` at a server.
 async fn work_from(site: &FailoverFixture, source: u8, server: &str, accounts: u8) {
-    let system = site.get(&format!("vps/{server}")).await["address"].as_str().unwrap().parse().unwrap();
+    let system = site.get(&format!("vps/{server}")).await["address"]
+        .as_str()
+        .unwrap()
+        .parse()
+        .unwrap();
     let source = [192, 0, 2, source].into();
-    let pair = KnownSource { source, system, accounts, shared_port: None, is_trunk: false };
-    site.host.world.observe(CommandBody::Observe(KnownSourcesSeen { pairs: vec![pair] }.into()));
+    let pair = KnownSource {
+        source,
+        system,
+        accounts,
+        shared_port: None,
+        is_trunk: false,
+    };
+    site.host.world.observe(CommandBody::Observe(
+        KnownSourcesSeen { pairs: vec![pair] }.into(),
+    ));
 }
 
 /// The harm that the host describes when it refuses a request.
 async fn harm(host: &Host, path: &str, form: Value) -> String {
     let refused = host.local().post(&format!("/api/v1/{path}"), &form).await;
-    assert_eq!((refused.status, refused.code().as_str()), (StatusCode::CONFLICT, "would_harm"), "{path}");
+    assert_eq!(
+        (refused.status, refused.code().as_str()),
+        (StatusCode::CONFLICT, "would_harm"),
+        "{path}"
+    );
     refused.json()["harm"].as_str().unwrap().to_owned()
 }
 
@@ -28,20 +44,61 @@ async fn an_office_or_a_trunk_is_cut_off_only_with_a_confirmation() {
     let host = Host::start();
     super::partners::report(&host);
     let office = harm(&host, "blocks", json!({ "address": "192.0.2.31" })).await;
-    assert_eq!(office, "that would cut off 9 or more working phones at 192.0.2.31, emergency calls included");
+    assert_eq!(
+        office,
+        "that would cut off 9 or more working phones at 192.0.2.31, emergency calls included"
+    );
     let batch = json!({ "items": [{ "address": "192.0.2.66" }, { "address": "192.0.2.32" }] });
-    assert!(harm(&host, "blocks/batch", batch).await.contains("a trunk at 192.0.2.32"));
+    assert!(
+        harm(&host, "blocks/batch", batch)
+            .await
+            .contains("a trunk at 192.0.2.32")
+    );
     let entries = json!({ "items": [{ "network": "192.0.2.33" }] });
-    assert!(harm(&host, "lists/deny", entries.clone()).await.contains("a trunk at 192.0.2.33"));
+    assert!(
+        harm(&host, "lists/deny", entries.clone())
+            .await
+            .contains("a trunk at 192.0.2.33")
+    );
     let local = host.local();
-    assert_eq!(local.put("/api/v1/lists/deny/192.0.2.31", &json!({})).await.code(), "would_harm");
+    assert_eq!(
+        local
+            .put("/api/v1/lists/deny/192.0.2.31", &json!({}))
+            .await
+            .code(),
+        "would_harm"
+    );
     assert_eq!(local.get("/api/v1/blocks").await.ok()["total"], 0);
 
-    local.post("/api/v1/blocks", &json!({ "address": "192.0.2.66" })).await.ok();
-    local.post("/api/v1/blocks", &json!({ "address": "192.0.2.31", "confirm": true })).await.ok();
-    local.post("/api/v1/blocks?confirm=true", &json!({ "address": "192.0.2.32" })).await.ok();
-    local.post("/api/v1/lists/deny?confirm=true", &entries).await.ok();
-    local.post("/api/v1/lists/deny", &json!({ "items": [{ "network": "192.0.2.0/25" }] })).await.ok();
+    local
+        .post("/api/v1/blocks", &json!({ "address": "192.0.2.66" }))
+        .await
+        .ok();
+    local
+        .post(
+            "/api/v1/blocks",
+            &json!({ "address": "192.0.2.31", "confirm": true }),
+        )
+        .await
+        .ok();
+    local
+        .post(
+            "/api/v1/blocks?confirm=true",
+            &json!({ "address": "192.0.2.32" }),
+        )
+        .await
+        .ok();
+    local
+        .post("/api/v1/lists/deny?confirm=true", &entries)
+        .await
+        .ok();
+    local
+        .post(
+            "/api/v1/lists/deny",
+            &json!({ "items": [{ "network": "192.0.2.0/25" }] }),
+        )
+        .await
+        .ok();
 }
 
 #[tokio::test]
@@ -49,10 +106,19 @@ async fn one_account_is_blocked_at_once_by_its_address_but_not_among_others() {
     let site = FailoverFixture::start().await;
     work_from(&site, 31, "bank2", 1).await;
     let pasted = json!({ "items": [{ "network": "192.0.2.31" }, { "network": "192.0.2.66" }] });
-    assert!(harm(&site.host, "lists/deny", pasted).await.contains("1 working phone at 192.0.2.31"));
+    assert!(
+        harm(&site.host, "lists/deny", pasted)
+            .await
+            .contains("1 working phone at 192.0.2.31")
+    );
     let items = json!([{ "address": "192.0.2.31" }, { "address": "192.0.2.66", "confirm": true }]);
-    assert!(harm(&site.host, "blocks/batch", json!({ "items": items })).await.contains("1 working phone"));
-    site.post("blocks", json!({ "address": "192.0.2.31" })).await;
+    assert!(
+        harm(&site.host, "blocks/batch", json!({ "items": items }))
+            .await
+            .contains("1 working phone")
+    );
+    site.post("blocks", json!({ "address": "192.0.2.31" }))
+        .await;
 }
 
 #[tokio::test]
@@ -60,11 +126,23 @@ async fn calls_are_kept_for_less_time_only_with_a_confirmation() {
     let host = Host::start();
     let local = host.local();
     let path = "/api/v1/calls/settings";
-    local.patch(path, &json!({ "message_days": 10, "summary_days": 40 })).await.ok();
+    local
+        .patch(path, &json!({ "message_days": 10, "summary_days": 40 }))
+        .await
+        .ok();
     for (form, lost) in [
-        (json!({ "message_days": 0 }), "erase all SIP messages, for every customer"),
-        (json!({ "summary_days": 20 }), "erase the call records that are older than 20 days, for"),
-        (json!({ "summary_days": 5 }), "and the SIP messages that are older than 5 days"),
+        (
+            json!({ "message_days": 0 }),
+            "erase all SIP messages, for every customer",
+        ),
+        (
+            json!({ "summary_days": 20 }),
+            "erase the call records that are older than 20 days, for",
+        ),
+        (
+            json!({ "summary_days": 5 }),
+            "and the SIP messages that are older than 5 days",
+        ),
         (json!({ "size_bytes": 1 << 20 }), "the oldest calls"),
     ] {
         let refused = local.patch(path, &form).await;
@@ -72,7 +150,13 @@ async fn calls_are_kept_for_less_time_only_with_a_confirmation() {
         assert!(refused.body.contains(lost), "{}", refused.body);
     }
     assert_eq!(local.get(path).await.ok()["message_days"], 10);
-    let kept = local.patch(&format!("{path}?confirm=true"), &json!({ "summary_days": 5 })).await.ok();
+    let kept = local
+        .patch(
+            &format!("{path}?confirm=true"),
+            &json!({ "summary_days": 5 }),
+        )
+        .await
+        .ok();
     assert_eq!(kept["message_days"], 5);
 }
 
@@ -83,13 +167,22 @@ async fn a_customer_hears_of_his_own_offices_only_and_his_networks_spare_them() 
     work_from(&site, 32, "busy", 2).await;
     let path = "partitions/bank/lists/deny";
     let denial = |network: &str| json!({ "networks": [network] });
-    let outcome =
-        async |address: &str| site.get(&format!("partitions/bank/ip/{address}")).await["outcome"].clone();
+    let outcome = async |address: &str| {
+        site.get(&format!("partitions/bank/ip/{address}")).await["outcome"].clone()
+    };
     site.post(path, denial("192.0.2.0/25")).await;
-    assert_eq!([outcome("192.0.2.31").await, outcome("192.0.2.32").await], ["open", "denied"]);
+    assert_eq!(
+        [outcome("192.0.2.31").await, outcome("192.0.2.32").await],
+        ["open", "denied"]
+    );
     site.post(path, denial("192.0.2.32")).await;
-    assert!(harm(&site.host, path, denial("192.0.2.31")).await.contains("2 working phones"));
-    site.post(&format!("{path}?confirm=true"), denial("192.0.2.31")).await;
+    assert!(
+        harm(&site.host, path, denial("192.0.2.31"))
+            .await
+            .contains("2 working phones")
+    );
+    site.post(&format!("{path}?confirm=true"), denial("192.0.2.31"))
+        .await;
     assert_eq!(outcome("192.0.2.31").await, "denied");
 }
 
@@ -99,8 +192,15 @@ async fn a_suspension_names_the_phones_that_lose_emergency_calls() {
     work_from(&site, 31, "bank2", 3).await;
     site.post("partitions/shop/suspend", json!({})).await;
     let said = harm(&site.host, "partitions/bank/suspend", json!({})).await;
-    assert_eq!(said, "that would cut off 3 working phones of bank2, emergency calls included");
-    assert_eq!(site.post("partitions/bank/suspend?confirm=true", json!({})).await["state"], "suspended");
+    assert_eq!(
+        said,
+        "that would cut off 3 working phones of bank2, emergency calls included"
+    );
+    assert_eq!(
+        site.post("partitions/bank/suspend?confirm=true", json!({}))
+            .await["state"],
+        "suspended"
+    );
 }
 
 #[tokio::test]
@@ -114,27 +214,46 @@ async fn sip_ports_that_leave_out_those_in_use_require_a_confirmation() {
     local.patch(path, &ports(5060, 5060)).await.ok();
     let refused = local.patch(path, &ports(5080, 5080)).await;
     assert_eq!(refused.code(), "would_harm");
-    assert!(refused.body.contains("the system at 10.1.35.18"), "{}", refused.body);
-    local.patch(&format!("{path}?confirm=true"), &ports(5080, 5080)).await.ok();
+    assert!(
+        refused.body.contains("the system at 10.1.35.18"),
+        "{}",
+        refused.body
+    );
+    local
+        .patch(&format!("{path}?confirm=true"), &ports(5080, 5080))
+        .await
+        .ok();
 }
 
 #[tokio::test]
 async fn a_failback_of_a_host_names_the_servers_that_were_moved_on_purpose() {
     let site = FailoverFixture::start().await;
-    site.post("vps/bare/move", json!({ "to": "pbx-a", "when_idle": false })).await;
+    site.post(
+        "vps/bare/move",
+        json!({ "to": "pbx-a", "when_idle": false }),
+    )
+    .await;
     site.work();
-    assert!(harm(&site.host, "hosts/pbx-b/failback", json!({})).await.contains("also move bare back"));
-    let started = site.post("hosts/pbx-b/failback?confirm=true", json!({})).await;
+    assert!(
+        harm(&site.host, "hosts/pbx-b/failback", json!({}))
+            .await
+            .contains("also move bare back")
+    );
+    let started = site
+        .post("hosts/pbx-b/failback?confirm=true", json!({}))
+        .await;
     assert_eq!(started["tasks"][0]["vps"]["name"], "bare");
 }
 
 #[tokio::test]
 async fn a_lower_retention_counts_the_backups_that_it_erases() {
     let site = FailoverFixture::start().await;
-    let dataset = json!({ "name": "cloud", "restic": "/srv/restic", "keep_last": 3, "with_state": false });
+    let dataset =
+        json!({ "name": "cloud", "restic": "/srv/restic", "keep_last": 3, "with_state": false });
     site.post("datasets", dataset).await;
     site.work();
-    let job = json!({ "name": "nightly", "dataset": "cloud", "every_minutes": 1_440, "vps": ["bare"] });
+    let job =
+        json!({ "name": "nightly", "dataset": "cloud", "every_minutes": 1_440, "vps": ["bare"] });
     site.post("schedules", job).await;
     site.work();
     for _ in 0..5 {
@@ -147,5 +266,8 @@ async fn a_lower_retention_counts_the_backups_that_it_erases() {
     site.work();
     let refused = local.patch(path, &json!({ "keep_last": 1 })).await;
     assert_eq!(refused.json()["harm"], "that would erase 2 backups of bare");
-    local.patch(&format!("{path}?confirm=true"), &json!({ "keep_last": 1 })).await.ok();
+    local
+        .patch(&format!("{path}?confirm=true"), &json!({ "keep_last": 1 }))
+        .await
+        .ok();
 }

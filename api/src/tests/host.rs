@@ -14,7 +14,7 @@ use tokio::sync::watch;
 
 use super::world::{METRICS_TOKEN, World, random};
 use crate::ports::{Ports, Reads, Submit};
-use crate::{Config, Limits, LocalToken, HttpServer, Transport};
+use crate::{Config, HttpServer, Limits, LocalToken, Transport};
 
 /// A running HTTP server on a simulated host.
 pub(super) struct Host {
@@ -75,27 +75,49 @@ impl Host {
         let (stop, stopped) = watch::channel(false);
         let listener = TcpListener::bind("127.0.0.1:0").unwrap();
         let http_server = HttpServer::start(listener, config, ports, stopped).unwrap();
-        Self { world, http_server, local_token, stop }
+        Self {
+            world,
+            http_server,
+            local_token,
+            stop,
+        }
     }
 
     pub(super) fn client(&self) -> Client {
-        Client { address: self.http_server.address(), source: Ipv4Addr::LOCALHOST, headers: vec![] }
+        Client {
+            address: self.http_server.address(),
+            source: Ipv4Addr::LOCALHOST,
+            headers: vec![],
+        }
     }
 
     /// A client with this host's local token.
     pub(super) fn local(&self) -> Client {
-        self.client().with("authorization", &format!("Bearer {}", self.local_token))
+        self.client()
+            .with("authorization", &format!("Bearer {}", self.local_token))
     }
 
     /// A client that has signed in, with cookie and token.
     pub(super) async fn signed_in(&self) -> Client {
         let password = self.http_server.issue_one_time_password().unwrap();
-        let answer =
-            self.client().post("/api/v1/session", &serde_json::json!({ "password": password })).await;
+        let answer = self
+            .client()
+            .post(
+                "/api/v1/session",
+                &serde_json::json!({ "password": password }),
+            )
+            .await;
         assert_eq!(answer.status, StatusCode::OK, "{}", answer.body);
-        let cookie = answer.header("set-cookie").split(';').next().unwrap().to_owned();
+        let cookie = answer
+            .header("set-cookie")
+            .split(';')
+            .next()
+            .unwrap()
+            .to_owned();
         let token = answer.json()["csrf_token"].as_str().unwrap().to_owned();
-        self.client().with("cookie", &cookie).with("x-csrf-token", &token)
+        self.client()
+            .with("cookie", &cookie)
+            .with("x-csrf-token", &token)
     }
 }
 
@@ -121,7 +143,9 @@ impl Answer {
 
     /// A header's text; empty if it is absent.
     pub(super) fn header(&self, name: &str) -> &str {
-        self.headers.get(name).map_or("", |value| value.to_str().unwrap())
+        self.headers
+            .get(name)
+            .map_or("", |value| value.to_str().unwrap())
     }
 
     /// The problem's code; checks the shape that every problem has.
@@ -146,7 +170,10 @@ impl Client {
 
     /// The same client on another machine, numbered from 2.
     pub(super) fn elsewhere(self, machine: u8) -> Self {
-        Self { source: Ipv4Addr::new(127, 0, 0, machine), ..self }
+        Self {
+            source: Ipv4Addr::new(127, 0, 0, machine),
+            ..self
+        }
     }
 
     pub(super) async fn connect(&self) -> TcpStream {
@@ -180,7 +207,10 @@ impl Client {
     }
 
     pub(super) async fn put(&self, path: &str, body: &Value) -> Answer {
-        self.clone().with("content-type", "application/json").send(Method::PUT, path, &body.to_string()).await
+        self.clone()
+            .with("content-type", "application/json")
+            .send(Method::PUT, path, &body.to_string())
+            .await
     }
 
     pub(super) async fn patch(&self, path: &str, body: &Value) -> Answer {
@@ -195,11 +225,18 @@ impl Client {
         let status = response.status();
         let headers = response.headers().clone();
         let bytes = response.into_body().collect().await.unwrap().to_bytes();
-        Answer { status, headers, body: String::from_utf8(bytes.to_vec()).unwrap() }
+        Answer {
+            status,
+            headers,
+            body: String::from_utf8(bytes.to_vec()).unwrap(),
+        }
     }
 
     /// Sends a request and leaves the answer's body to the caller.
-    #[expect(clippy::disallowed_methods, reason = "a connection needs a task that drives it")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a connection needs a task that drives it"
+    )]
     pub(super) async fn open(
         &self,
         method: Method,
@@ -207,8 +244,9 @@ impl Client {
         body: impl AsRef<[u8]>,
     ) -> http::Response<Incoming> {
         let stream = self.connect().await;
-        let (mut sender, connection) =
-            hyper::client::conn::http1::handshake(TokioIo::new(stream)).await.unwrap();
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream))
+            .await
+            .unwrap();
         tokio::spawn(connection.with_upgrades());
         let mut request = Request::builder().method(method).uri(path);
         if !self.headers.iter().any(|(name, _)| name == "host") {
@@ -218,6 +256,9 @@ impl Client {
             request = request.header(name, value);
         }
         let body = Full::new(Bytes::copy_from_slice(body.as_ref()));
-        sender.send_request(request.body(body).unwrap()).await.unwrap()
+        sender
+            .send_request(request.body(body).unwrap())
+            .await
+            .unwrap()
     }
 }

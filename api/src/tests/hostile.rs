@@ -12,7 +12,9 @@ use crate::{Limits, Transport};
 
 /// Sends bytes and reads until the server closes.
 async fn exchange(host: &Host, bytes: &[u8]) -> String {
-    let mut stream = TcpStream::connect(host.http_server.address()).await.unwrap();
+    let mut stream = TcpStream::connect(host.http_server.address())
+        .await
+        .unwrap();
     stream.write_all(bytes).await.unwrap();
     read_to_end(&mut stream).await
 }
@@ -41,18 +43,35 @@ fn impatient() -> Host {
 async fn silent_and_slow_connections_are_closed() {
     let host = impatient();
     assert_eq!(exchange(&host, b"").await, "", "silent");
-    assert_eq!(exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\nX-A: ").await, "", "inside a header");
-    let mut stream = TcpStream::connect(host.http_server.address()).await.unwrap();
-    stream.write_all(b"GET /theme.txt HTTP/1.1\r\nHost: localhost\r\n\r\n").await.unwrap();
+    assert_eq!(
+        exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\nX-A: ").await,
+        "",
+        "inside a header"
+    );
+    let mut stream = TcpStream::connect(host.http_server.address())
+        .await
+        .unwrap();
+    stream
+        .write_all(b"GET /theme.txt HTTP/1.1\r\nHost: localhost\r\n\r\n")
+        .await
+        .unwrap();
     let answer = read_to_end(&mut stream).await;
-    assert!(answer.starts_with("HTTP/1.1 200 "), "answered once, then closed for idling: {answer}");
+    assert!(
+        answer.starts_with("HTTP/1.1 200 "),
+        "answered once, then closed for idling: {answer}"
+    );
 }
 
 #[tokio::test]
 async fn a_body_that_never_arrives_times_out() {
     let host = impatient();
-    let head = "POST /api/v1/session HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
-    let answer = exchange(&host, format!("{head}Content-Length: 20\r\n\r\n{{").as_bytes()).await;
+    let head =
+        "POST /api/v1/session HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
+    let answer = exchange(
+        &host,
+        format!("{head}Content-Length: 20\r\n\r\n{{").as_bytes(),
+    )
+    .await;
     assert!(answer.starts_with("HTTP/1.1 408 "), "{answer}");
     assert!(answer.contains("incomplete_body"), "{answer}");
 }
@@ -63,8 +82,11 @@ async fn too_many_and_too_large_headers_are_refused() {
     let many = "X-A: b\r\n".repeat(65);
     let large = format!("X-A: {}\r\n", "b".repeat(20_000));
     for headers in [many, large] {
-        let answer =
-            exchange(&host, format!("GET / HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n").as_bytes()).await;
+        let answer = exchange(
+            &host,
+            format!("GET / HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n").as_bytes(),
+        )
+        .await;
         assert!(answer.starts_with("HTTP/1.1 431 "), "{answer}");
     }
 }
@@ -74,10 +96,17 @@ async fn large_bodies_are_refused_by_their_length_and_by_their_bytes() {
     let host = Host::start();
     let large = json!({ "password": "x".repeat(70_000) });
     let answer = host.client().post("/api/v1/session", &large).await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::PAYLOAD_TOO_LARGE, "body_too_large"));
-    let head = "POST /api/v1/session HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
+    assert_eq!(
+        (answer.status, answer.code().as_str()),
+        (StatusCode::PAYLOAD_TOO_LARGE, "body_too_large")
+    );
+    let head =
+        "POST /api/v1/session HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\n";
     let chunk = format!("8000\r\n{}\r\n", "x".repeat(0x8000));
-    let chunked = format!("{head}Transfer-Encoding: chunked\r\n\r\n{}", chunk.repeat(3));
+    let chunked = format!(
+        "{head}Transfer-Encoding: chunked\r\n\r\n{}",
+        chunk.repeat(3)
+    );
     let answer = exchange(&host, chunked.as_bytes()).await;
     assert!(answer.starts_with("HTTP/1.1 413 "), "{answer}");
 }
@@ -86,7 +115,11 @@ async fn large_bodies_are_refused_by_their_length_and_by_their_bytes() {
 async fn a_body_without_credentials_is_not_read() {
     let host = Host::start();
     let head = "POST /api/v1/blocks HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nConnection: close\r\n";
-    let answer = exchange(&host, format!("{head}Content-Length: 1000000\r\n\r\n").as_bytes()).await;
+    let answer = exchange(
+        &host,
+        format!("{head}Content-Length: 1000000\r\n\r\n").as_bytes(),
+    )
+    .await;
     assert!(answer.starts_with("HTTP/1.1 401 "), "{answer}");
 }
 
@@ -96,16 +129,29 @@ async fn compressed_and_other_bodies_are_refused() {
     let path = "/api/v1/session";
     let plain = host.client().send(Method::POST, path, "{}").await;
     assert_eq!(plain.code(), "unsupported_media_type");
-    let form = host.client().with("content-type", "text/plain; x=application/json");
-    assert_eq!(form.send(Method::POST, path, "{}").await.code(), "unsupported_media_type");
-    let packed = host.client().with("content-encoding", "gzip").post(path, &json!({ "password": "x" })).await;
+    let form = host
+        .client()
+        .with("content-type", "text/plain; x=application/json");
+    assert_eq!(
+        form.send(Method::POST, path, "{}").await.code(),
+        "unsupported_media_type"
+    );
+    let packed = host
+        .client()
+        .with("content-encoding", "gzip")
+        .post(path, &json!({ "password": "x" }))
+        .await;
     assert_eq!(packed.code(), "unsupported_media_type");
 }
 
 #[tokio::test]
 async fn http_2_is_refused() {
     let host = Host::start();
-    let answer = exchange(&host, b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0").await;
+    let answer = exchange(
+        &host,
+        b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0",
+    )
+    .await;
     assert!(!answer.contains("HTTP/2"), "{answer}");
     let upgrade = "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade, HTTP2-Settings, close\r\nUpgrade: h2c\r\n\
                    HTTP2-Settings: AAMAAABkAAQCAAAAAAIAAAAA\r\n\r\n";
@@ -127,7 +173,11 @@ async fn unknown_paths_and_methods_are_told_apart() {
         "/api/v1/blocks/a/b",
     ] {
         let answer = client.get(path).await;
-        assert_eq!((answer.status, answer.code().as_str()), (StatusCode::NOT_FOUND, "not_found"), "{path}");
+        assert_eq!(
+            (answer.status, answer.code().as_str()),
+            (StatusCode::NOT_FOUND, "not_found"),
+            "{path}"
+        );
     }
     for (method, path, allow) in [
         (Method::PUT, "/api/v1/session", "POST, GET, HEAD, DELETE"),
@@ -147,9 +197,16 @@ async fn unknown_paths_and_methods_are_told_apart() {
 async fn unreadable_queries_and_bodies_are_explained() {
     let host = Host::start();
     let client = host.local();
-    for query in
-        ["page=0", "per=0", "per=201", "page=x", "at=7", "page=1&page=2", "type=SUBSCRIBE", "sort=age"]
-    {
+    for query in [
+        "page=0",
+        "per=0",
+        "per=201",
+        "page=x",
+        "at=7",
+        "page=1&page=2",
+        "type=SUBSCRIBE",
+        "sort=age",
+    ] {
         let answer = client.get(&format!("/api/v1/blocks?{query}")).await;
         assert_eq!(
             (answer.status, answer.code().as_str()),
@@ -157,20 +214,38 @@ async fn unreadable_queries_and_bodies_are_explained() {
             "{query}"
         );
     }
-    assert_eq!(client.get("/api/v1/events?topics=attack,weather").await.code(), "invalid_parameter");
-    for body in
-        [json!([]), json!({}), json!({ "address": 7 }), json!({ "address": "192.0.2.1", "force": true })]
-    {
-        assert_eq!(client.post("/api/v1/blocks", &body).await.code(), "invalid_json", "{body}");
+    assert_eq!(
+        client
+            .get("/api/v1/events?topics=attack,weather")
+            .await
+            .code(),
+        "invalid_parameter"
+    );
+    for body in [
+        json!([]),
+        json!({}),
+        json!({ "address": 7 }),
+        json!({ "address": "192.0.2.1", "force": true }),
+    ] {
+        assert_eq!(
+            client.post("/api/v1/blocks", &body).await.code(),
+            "invalid_json",
+            "{body}"
+        );
     }
-    let answer = client.post("/api/v1/blocks", &json!({ "address": "192.0.2.0/24" })).await;
+    let answer = client
+        .post("/api/v1/blocks", &json!({ "address": "192.0.2.0/24" }))
+        .await;
     assert_eq!(
         (answer.status, answer.json()["field"].as_str()),
         (StatusCode::UNPROCESSABLE_ENTITY, Some("address"))
     );
     let keyed = client.with("idempotency-key", "two words");
     assert_eq!(
-        keyed.post("/api/v1/blocks", &json!({ "address": "192.0.2.1" })).await.code(),
+        keyed
+            .post("/api/v1/blocks", &json!({ "address": "192.0.2.1" }))
+            .await
+            .code(),
         "invalid_parameter"
     );
 }
@@ -178,20 +253,39 @@ async fn unreadable_queries_and_bodies_are_explained() {
 #[tokio::test]
 async fn head_answers_as_get_does_without_a_body() {
     let host = Host::start();
-    for path in ["/api/v1/settings/firewall", "/api/v1/events", "/api/v1/attacks/export"] {
+    for path in [
+        "/api/v1/settings/firewall",
+        "/api/v1/events",
+        "/api/v1/attacks/export",
+    ] {
         let head = host.local().send(Method::HEAD, path, "").await;
         let get = host.local().open(Method::GET, path, "").await;
-        assert_eq!((head.status, head.body.as_str()), (StatusCode::OK, ""), "{path}");
-        assert_eq!(head.headers["content-type"], get.headers()["content-type"], "{path}");
-        assert_eq!(host.client().send(Method::HEAD, path, "").await.status, StatusCode::UNAUTHORIZED);
+        assert_eq!(
+            (head.status, head.body.as_str()),
+            (StatusCode::OK, ""),
+            "{path}"
+        );
+        assert_eq!(
+            head.headers["content-type"],
+            get.headers()["content-type"],
+            "{path}"
+        );
+        assert_eq!(
+            host.client().send(Method::HEAD, path, "").await.status,
+            StatusCode::UNAUTHORIZED
+        );
     }
 }
 
 /// A host with two connection slots for each address, whose silent clients may stay.
 fn host_with_few_slots() -> Host {
     let header_time = std::time::Duration::from_secs(3_600);
-    let limits =
-        Limits { connections_per_address: 2, spare_connections: 2, header_time, ..Limits::default() };
+    let limits = Limits {
+        connections_per_address: 2,
+        spare_connections: 2,
+        header_time,
+        ..Limits::default()
+    };
     Host::start_with(Transport::PlainOnLoopback, limits, vec![])
 }
 
@@ -200,8 +294,18 @@ async fn one_address_cannot_take_every_connection() {
     let host = host_with_few_slots();
     let stranger = host.client().elsewhere(2);
     let _held = [stranger.connect().await, stranger.connect().await];
-    assert!(stranger.connect().await.read_u8().await.is_err(), "closed at once");
-    assert_eq!(host.client().elsewhere(3).get("/api/v1/summary").await.status, StatusCode::UNAUTHORIZED);
+    assert!(
+        stranger.connect().await.read_u8().await.is_err(),
+        "closed at once"
+    );
+    assert_eq!(
+        host.client()
+            .elsewhere(3)
+            .get("/api/v1/summary")
+            .await
+            .status,
+        StatusCode::UNAUTHORIZED
+    );
 }
 
 #[tokio::test]
@@ -211,11 +315,20 @@ async fn a_proxy_on_this_machine_does_not_lock_out_the_command_line() {
     for _ in 0..5 {
         held.push(host.client().connect().await);
     }
-    assert!(held[2].read_u8().await.is_err(), "the oldest silent one makes room");
+    assert!(
+        held[2].read_u8().await.is_err(),
+        "the oldest silent one makes room"
+    );
     let metrics = host.local().get("/metrics").await.body;
-    assert!(metrics.contains("\npalisade_api_connections_refused_total 2\n"), "{metrics}");
+    assert!(
+        metrics.contains("\npalisade_api_connections_refused_total 2\n"),
+        "{metrics}"
+    );
     let other = host.client().get("/api/v1/summary").await;
-    assert_eq!((other.code().as_str(), other.header("connection")), ("busy", "close"));
+    assert_eq!(
+        (other.code().as_str(), other.header("connection")),
+        ("busy", "close")
+    );
 }
 
 #[tokio::test]
@@ -223,18 +336,27 @@ async fn the_server_stops_with_open_streams() {
     let host = Host::start();
     let stream = host.local().open(Method::GET, "/api/v1/events", "").await;
     host.stop.send(true).unwrap();
-    let (ended, ()) =
-        tokio::join!(http_body_util::BodyExt::collect(stream.into_body()), host.http_server.finished());
+    let (ended, ()) = tokio::join!(
+        http_body_util::BodyExt::collect(stream.into_body()),
+        host.http_server.finished()
+    );
     assert!(ended.is_ok(), "the stream was ended, not cut");
 }
 
 #[tokio::test]
 async fn plain_http_works_on_loopback_only() {
     let on = "192.0.2.1:8443".parse().unwrap();
-    let refused = crate::tls::acceptor(&Transport::PlainOnLoopback, on).err().unwrap();
-    assert_eq!(refused.to_string(), "plain http is for loopback addresses only, not for 192.0.2.1:8443");
+    let refused = crate::tls::acceptor(&Transport::PlainOnLoopback, on)
+        .err()
+        .unwrap();
+    assert_eq!(
+        refused.to_string(),
+        "plain http is for loopback addresses only, not for 192.0.2.1:8443"
+    );
     assert!(
-        crate::tls::acceptor(&Transport::PlainOnLoopback, "[::1]:8443".parse().unwrap()).unwrap().is_none()
+        crate::tls::acceptor(&Transport::PlainOnLoopback, "[::1]:8443".parse().unwrap())
+            .unwrap()
+            .is_none()
     );
 }
 
@@ -257,8 +379,9 @@ mod tls {
         let mut roots = RootCertStore::empty();
         roots.add(made.cert.der().clone()).unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
-        let config =
-            ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions().unwrap();
+        let config = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .unwrap();
         let mut config = config.with_root_certificates(roots).with_no_client_auth();
         config.alpn_protocols = vec![b"h2".to_vec(), b"http/1.1".to_vec()];
         (host, TlsConnector::from(Arc::new(config)))
@@ -267,12 +390,21 @@ mod tls {
     #[tokio::test]
     async fn a_session_over_tls_has_the_guarded_cookie() {
         let (host, connector) = secure(Limits::default());
-        let password = json!({ "password": host.http_server.issue_one_time_password().unwrap() }).to_string();
-        let stream = TcpStream::connect(host.http_server.address()).await.unwrap();
+        let password =
+            json!({ "password": host.http_server.issue_one_time_password().unwrap() }).to_string();
+        let stream = TcpStream::connect(host.http_server.address())
+            .await
+            .unwrap();
         let name = ServerName::try_from("pbx.example").unwrap();
         let mut stream = connector.connect(name, stream).await.unwrap();
-        assert_eq!(stream.get_ref().1.protocol_version(), Some(rustls::ProtocolVersion::TLSv1_3));
-        assert_eq!(stream.get_ref().1.alpn_protocol(), Some(b"http/1.1".as_slice()));
+        assert_eq!(
+            stream.get_ref().1.protocol_version(),
+            Some(rustls::ProtocolVersion::TLSv1_3)
+        );
+        assert_eq!(
+            stream.get_ref().1.alpn_protocol(),
+            Some(b"http/1.1".as_slice())
+        );
         let request = format!(
             "POST /api/v1/session HTTP/1.1\r\nHost: pbx.example\r\nConnection: close\r\nContent-Type: application/json\r\n\
              Content-Length: {}\r\n\r\n{password}",
@@ -282,14 +414,23 @@ mod tls {
         let mut answer = String::new();
         drop(stream.read_to_string(&mut answer).await);
         assert!(answer.starts_with("HTTP/1.1 200 "), "{answer}");
-        let cookie = answer.lines().find_map(|line| line.strip_prefix("set-cookie: ")).unwrap();
+        let cookie = answer
+            .lines()
+            .find_map(|line| line.strip_prefix("set-cookie: "))
+            .unwrap();
         assert!(cookie.starts_with("__Host-session="), "{cookie}");
-        assert!(cookie.contains("; Path=/; HttpOnly; Secure; SameSite=Strict;"), "{cookie}");
+        assert!(
+            cookie.contains("; Path=/; HttpOnly; Secure; SameSite=Strict;"),
+            "{cookie}"
+        );
     }
 
     #[tokio::test]
     async fn who_does_not_speak_tls_is_closed() {
-        let (host, _) = secure(Limits { handshake_time: Duration::from_millis(100), ..Limits::default() });
+        let (host, _) = secure(Limits {
+            handshake_time: Duration::from_millis(100),
+            ..Limits::default()
+        });
         let answer = exchange(&host, b"GET / HTTP/1.1\r\nHost: localhost\r\n\r\n").await;
         assert!(!answer.contains("HTTP"), "{answer}");
         assert_eq!(exchange(&host, b"").await, "", "a silent one too");
@@ -297,8 +438,13 @@ mod tls {
 
     #[test]
     fn broken_pem_is_named() {
-        let broken = Transport::Tls { certificates_pem: b"x".to_vec(), key_pem: b"y".to_vec() };
-        let error = crate::tls::acceptor(&broken, "127.0.0.1:0".parse().unwrap()).err().unwrap();
+        let broken = Transport::Tls {
+            certificates_pem: b"x".to_vec(),
+            key_pem: b"y".to_vec(),
+        };
+        let error = crate::tls::acceptor(&broken, "127.0.0.1:0".parse().unwrap())
+            .err()
+            .unwrap();
         assert_eq!(error.to_string(), "read private key");
     }
 }

@@ -25,29 +25,53 @@ async fn a_licence_is_applied_audited_and_removed() {
     let body = json!({ "file": file("D14D7D0E", START) });
     let applied = client.put(PATH, &body).await.ok();
     let shown = client.get(PATH).await.ok();
-    assert_eq!((&applied["license"], &applied["changed"]), (&shown["license"], &json!(true)));
-    assert_eq!((&shown["license"]["host_limit"], &shown["license"]["by"]), (&json!(4), &json!("ana@a.net")));
+    assert_eq!(
+        (&applied["license"], &applied["changed"]),
+        (&shown["license"], &json!(true))
+    );
+    assert_eq!(
+        (&shown["license"]["host_limit"], &shown["license"]["by"]),
+        (&json!(4), &json!("ana@a.net"))
+    );
     assert_eq!(client.put(PATH, &body).await.ok()["changed"], false);
     client.delete(PATH).await.ok();
     assert_eq!(client.delete(PATH).await.code(), "no_license");
     host.world.advance(DAY);
-    let then = client.get(&format!("{PATH}?at={}", applied["log_index"])).await.ok();
+    let then = client
+        .get(&format!("{PATH}?at={}", applied["log_index"]))
+        .await
+        .ok();
     assert_eq!(then["license"], shown["license"]);
     let records = client.get("/api/v1/audit").await.ok();
     let sentence = |action: &str| {
-        let found = records["items"].as_array().unwrap().iter().find(|record| record["action"] == action);
+        let found = records["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .find(|record| record["action"] == action);
         found.unwrap()["sentence"].as_str().unwrap().to_owned()
     };
     let told = r#"User "ana@a.net" applied licence "D14D7D0E" of "Example" for 4 hosts until "#;
     assert!(sentence("license.apply").starts_with(told), "{records}");
-    assert_eq!(sentence("license.remove"), r#"User "ana@a.net" removed licence "D14D7D0E"."#);
+    assert_eq!(
+        sentence("license.remove"),
+        r#"User "ana@a.net" removed licence "D14D7D0E"."#
+    );
 }
 
 #[tokio::test]
 async fn the_state_follows_the_clock() {
     let host = Host::start();
-    host.local().put(PATH, &json!({ "file": file("D14D7D0E", START) })).await.ok();
-    for (days, state) in [(0, "valid"), (11, "expiring"), (30, "grace"), (14, "expired")] {
+    host.local()
+        .put(PATH, &json!({ "file": file("D14D7D0E", START) }))
+        .await
+        .ok();
+    for (days, state) in [
+        (0, "valid"),
+        (11, "expiring"),
+        (30, "grace"),
+        (14, "expired"),
+    ] {
         host.world.advance(DAY * days);
         assert_eq!(host.local().get(PATH).await.ok()["license"]["state"], state);
     }
@@ -65,12 +89,23 @@ async fn each_refusal_has_its_code_and_writes_nothing() {
     for (body, status, code) in [
         (json!({ "file": "hello" }), 422, "invalid_field"),
         (json!({ "file": good, "key": "../x" }), 422, "invalid_field"),
-        (json!({ "file": good, "key": "0000aaaa" }), 409, "license_other_key"),
-        (json!({ "file": good.replace(":4,", ":40,") }), 409, "license_signature"),
+        (
+            json!({ "file": good, "key": "0000aaaa" }),
+            409,
+            "license_other_key",
+        ),
+        (
+            json!({ "file": good.replace(":4,", ":40,") }),
+            409,
+            "license_signature",
+        ),
         (json!({ "file": older }), 409, "license_older"),
     ] {
         let answer = client.put(PATH, &body).await;
-        assert_eq!((answer.status.as_u16(), answer.code().as_str()), (status, code));
+        assert_eq!(
+            (answer.status.as_u16(), answer.code().as_str()),
+            (status, code)
+        );
     }
     for (key, status, code) in [
         ("00000001", StatusCode::CONFLICT, "no_license_server"),
@@ -82,7 +117,13 @@ async fn each_refusal_has_its_code_and_writes_nothing() {
         assert_eq!((answer.status, answer.code().as_str()), (status, code));
     }
     assert_eq!(host.world.applied(), before);
-    assert_eq!(client.put(PATH, &json!({ "file": older, "force": true })).await.ok()["changed"], true);
+    assert_eq!(
+        client
+            .put(PATH, &json!({ "file": older, "force": true }))
+            .await
+            .ok()["changed"],
+        true
+    );
     let refreshed = client.post(FETCH, &json!({})).await.ok();
     assert_eq!(refreshed["license"]["issued_at"], START.to_string());
 }
@@ -91,7 +132,9 @@ async fn each_refusal_has_its_code_and_writes_nothing() {
 pub(super) fn served(key: &str) -> Result<Vec<u8>, LicenseFetchError> {
     match key {
         "00000001" => Err(LicenseFetchError::NoServer),
-        "00000002" => Err(LicenseFetchError::Failed("the licence server does not answer".to_owned())),
+        "00000002" => Err(LicenseFetchError::Failed(
+            "the licence server does not answer".to_owned(),
+        )),
         "00000003" => Ok(b"<html>".to_vec()),
         _ => Ok(file("D14D7D0E", START).into_bytes()),
     }

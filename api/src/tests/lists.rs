@@ -6,7 +6,9 @@ use serde_json::{Value, json};
 use super::host::{Client, Host};
 
 async fn add(client: &Client, list: &str, items: Value) -> super::host::Answer {
-    client.post(&format!("/api/v1/lists/{list}"), &json!({ "items": items })).await
+    client
+        .post(&format!("/api/v1/lists/{list}"), &json!({ "items": items }))
+        .await
 }
 
 async fn rows(client: &Client, path: &str) -> Vec<Value> {
@@ -16,7 +18,9 @@ async fn rows(client: &Client, path: &str) -> Vec<Value> {
 }
 
 fn networks(rows: &[Value]) -> Vec<&str> {
-    rows.iter().map(|row| row["network"].as_str().unwrap()).collect()
+    rows.iter()
+        .map(|row| row["network"].as_str().unwrap())
+        .collect()
 }
 
 #[tokio::test]
@@ -31,32 +35,66 @@ async fn entries_can_be_added_changed_and_removed() {
     let added = add(&client, "deny", items).await;
     assert_eq!(added.status, StatusCode::CREATED);
     let listed = rows(&client, "deny?sort=network").await;
-    assert_eq!(networks(&listed), ["198.51.100.7", "203.0.113.0/24", "2001:db8:bad::/48"]);
+    assert_eq!(
+        networks(&listed),
+        ["198.51.100.7", "203.0.113.0/24", "2001:db8:bad::/48"]
+    );
     let noisy = &listed[1];
     assert_eq!(
         (&noisy["addresses"], &noisy["note"], &noisy["by"]),
         (&json!(256), &json!("noisy"), &json!("administrator"))
     );
-    assert_eq!((&noisy["source"], &noisy["log_index"]), (&json!("manual"), &added.json()["log_index"]));
+    assert_eq!(
+        (&noisy["source"], &noisy["log_index"]),
+        (&json!("manual"), &added.json()["log_index"])
+    );
     assert_eq!(listed[2]["addresses"].as_f64(), Some(2_f64.powi(80)));
-    assert_eq!(networks(&rows(&client, "deny?q=nois").await), ["203.0.113.0/24"]);
-    assert_eq!(networks(&rows(&client, "deny?sort=expires&per=1").await), ["203.0.113.0/24"]);
+    assert_eq!(
+        networks(&rows(&client, "deny?q=nois").await),
+        ["203.0.113.0/24"]
+    );
+    assert_eq!(
+        networks(&rows(&client, "deny?sort=expires&per=1").await),
+        ["203.0.113.0/24"]
+    );
     assert!(rows(&client, "allow").await.is_empty());
 
     let path = "/api/v1/lists/deny/203.0.113.0%2F24";
     let wanted = json!({ "note": "quiet", "expires": null });
     let changed = client.put(path, &wanted).await;
     let again = client.put(path, &wanted).await;
-    assert_eq!((changed.status, again.json()), (StatusCode::OK, changed.json()), "nothing is written twice");
+    assert_eq!(
+        (changed.status, again.json()),
+        (StatusCode::OK, changed.json()),
+        "nothing is written twice"
+    );
     let quiet = &rows(&client, "deny?q=quiet").await[0];
-    assert_eq!((&quiet["expires"], &quiet["since"]), (&json!(null), &noisy["since"]));
+    assert_eq!(
+        (&quiet["expires"], &quiet["since"]),
+        (&json!(null), &noisy["since"])
+    );
 
     assert_eq!(client.delete(path).await.status, StatusCode::OK);
-    assert_eq!(client.delete("/api/v1/lists/deny/198.51.100.7").await.status, StatusCode::OK);
-    assert_eq!(networks(&rows(&client, "deny").await), ["2001:db8:bad::/48"]);
+    assert_eq!(
+        client
+            .delete("/api/v1/lists/deny/198.51.100.7")
+            .await
+            .status,
+        StatusCode::OK
+    );
+    assert_eq!(
+        networks(&rows(&client, "deny").await),
+        ["2001:db8:bad::/48"]
+    );
     let gone = client.delete(path).await;
-    assert_eq!((gone.status, gone.code().as_str()), (StatusCode::CONFLICT, "not_on_list"));
-    assert_eq!(client.get("/api/v1/lists/grey").await.status, StatusCode::NOT_FOUND);
+    assert_eq!(
+        (gone.status, gone.code().as_str()),
+        (StatusCode::CONFLICT, "not_on_list")
+    );
+    assert_eq!(
+        client.get("/api/v1/lists/grey").await.status,
+        StatusCode::NOT_FOUND
+    );
 }
 
 #[tokio::test]
@@ -69,39 +107,77 @@ async fn several_entries_are_removed_together_or_not_at_all() {
     };
     let path = "/api/v1/lists/deny/remove";
     assert_eq!(
-        add(&client, "deny", items(&["192.0.2.7", "203.0.113.0/24", "2001:db8::/32"])).await.status,
+        add(
+            &client,
+            "deny",
+            items(&["192.0.2.7", "203.0.113.0/24", "2001:db8::/32"])
+        )
+        .await
+        .status,
         StatusCode::CREATED
     );
-    let refused = client.post(path, &json!({ "items": items(&["192.0.2.7", "192.0.2.8"]) })).await;
-    assert_eq!((refused.status, refused.code().as_str()), (StatusCode::CONFLICT, "not_on_list"));
+    let refused = client
+        .post(
+            path,
+            &json!({ "items": items(&["192.0.2.7", "192.0.2.8"]) }),
+        )
+        .await;
+    assert_eq!(
+        (refused.status, refused.code().as_str()),
+        (StatusCode::CONFLICT, "not_on_list")
+    );
     assert!(refused.body.contains("items[1]"), "{}", refused.body);
     assert_eq!(rows(&client, "deny").await.len(), 3);
 
     let before = host.world.applied();
-    let gone = client.post(path, &json!({ "items": items(&["192.0.2.7", "2001:db8::/32"]) })).await;
-    assert_eq!((gone.status, &gone.json()["log_index"]), (StatusCode::OK, &json!(before.next().get())));
+    let gone = client
+        .post(
+            path,
+            &json!({ "items": items(&["192.0.2.7", "2001:db8::/32"]) }),
+        )
+        .await;
+    assert_eq!(
+        (gone.status, &gone.json()["log_index"]),
+        (StatusCode::OK, &json!(before.next().get()))
+    );
     assert_eq!(networks(&rows(&client, "deny").await), ["203.0.113.0/24"]);
-    let many = client.post(path, &json!({ "items": items(&["192.0.2.7"; 65]) })).await;
-    assert_eq!((many.status, many.code().as_str()), (StatusCode::UNPROCESSABLE_ENTITY, "invalid_field"));
+    let many = client
+        .post(path, &json!({ "items": items(&["192.0.2.7"; 65]) }))
+        .await;
+    assert_eq!(
+        (many.status, many.code().as_str()),
+        (StatusCode::UNPROCESSABLE_ENTITY, "invalid_field")
+    );
 }
 
 #[tokio::test]
 async fn an_entry_shows_which_entry_of_the_other_list_overrides_it() {
     let host = Host::start();
     let client = host.local();
-    add(&client, "deny", json!([{ "network": "203.0.113.0/24" }, { "network": "192.0.2.0/25" }])).await;
+    add(
+        &client,
+        "deny",
+        json!([{ "network": "203.0.113.0/24" }, { "network": "192.0.2.0/25" }]),
+    )
+    .await;
     add(
         &client,
         "allow",
         json!([{ "network": "203.0.113.7" }, { "network": "192.0.2.0/24" }, { "network": "192.0.2.0/25" }]),
     )
     .await;
-    let shadows =
-        |rows: Vec<Value>| rows.into_iter().map(|mut row| row["shadowed_by"].take()).collect::<Vec<_>>();
+    let shadows = |rows: Vec<Value>| {
+        rows.into_iter()
+            .map(|mut row| row["shadowed_by"].take())
+            .collect::<Vec<_>>()
+    };
     let shadow = |network, extent| json!({ "network": network, "extent": extent });
     assert_eq!(
         shadows(rows(&client, "deny?sort=network").await),
-        [shadow("192.0.2.0/25", "whole"), shadow("203.0.113.7", "part")]
+        [
+            shadow("192.0.2.0/25", "whole"),
+            shadow("203.0.113.7", "part")
+        ]
     );
     assert_eq!(
         shadows(rows(&client, "allow?sort=network").await),
@@ -114,13 +190,25 @@ async fn denying_your_own_address_needs_confirmation() {
     let host = Host::start();
     let client = host.local();
     for (network, status, code) in [
-        ("10.0.0.0/7", StatusCode::UNPROCESSABLE_ENTITY, "invalid_field"),
-        ("0.0.0.0/0", StatusCode::UNPROCESSABLE_ENTITY, "invalid_field"),
+        (
+            "10.0.0.0/7",
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "invalid_field",
+        ),
+        (
+            "0.0.0.0/0",
+            StatusCode::UNPROCESSABLE_ENTITY,
+            "invalid_field",
+        ),
         ("127.0.0.1", StatusCode::CONFLICT, "never_blocked"),
         ("192.0.2", StatusCode::UNPROCESSABLE_ENTITY, "invalid_field"),
     ] {
-        let refused =
-            add(&client, "deny", json!([{ "network": "198.51.100.0/24" }, { "network": network }])).await;
+        let refused = add(
+            &client,
+            "deny",
+            json!([{ "network": "198.51.100.0/24" }, { "network": network }]),
+        )
+        .await;
         assert_eq!(
             (refused.status, refused.code().as_str()),
             (status, code),
@@ -129,6 +217,11 @@ async fn denying_your_own_address_needs_confirmation() {
         );
     }
     assert!(rows(&client, "deny").await.is_empty(), "all or none");
-    let many: Vec<Value> = (0..65).map(|last| json!({ "network": format!("192.0.2.{last}") })).collect();
-    assert_eq!(add(&client, "deny", json!(many)).await.json()["field"], "items");
+    let many: Vec<Value> = (0..65)
+        .map(|last| json!({ "network": format!("192.0.2.{last}") }))
+        .collect();
+    assert_eq!(
+        add(&client, "deny", json!(many)).await.json()["field"],
+        "items"
+    );
 }

@@ -29,18 +29,24 @@ struct Message {
 
 impl Reader {
     async fn open(client: &Client, query: &str) -> Self {
-        let response = client.open(Method::GET, &format!("/api/v1/events{query}"), "").await;
+        let response = client
+            .open(Method::GET, &format!("/api/v1/events{query}"), "")
+            .await;
         assert_eq!(response.status(), StatusCode::OK);
         assert_eq!(response.headers()["content-type"], "text/event-stream");
         assert_eq!(response.headers()["cache-control"], "no-store");
-        Self { body: response.into_body(), text: String::new() }
+        Self {
+            body: response.into_body(),
+            text: String::new(),
+        }
     }
 
     /// The next message, or nothing when the stream has ended.
     async fn next(&mut self) -> Option<Message> {
         while !self.text.contains("\n\n") {
             let frame = self.body.frame().await?.ok()?;
-            self.text.push_str(std::str::from_utf8(frame.data_ref()?).unwrap());
+            self.text
+                .push_str(std::str::from_utf8(frame.data_ref()?).unwrap());
         }
         let (message, rest) = self.text.split_once("\n\n").unwrap();
         let mut parsed = Message::default();
@@ -79,29 +85,48 @@ async fn events_arrive_as_they_are_applied() {
         json!({ "build": "b1", "as_of": before.get(), "now": "2026-01-01T00:00:00.000000Z" })
     );
 
-    let index = host.world.attack("45.143.9.131", b"friendly-scanner", Evidence::Proven);
+    let index = host
+        .world
+        .attack("45.143.9.131", b"friendly-scanner", Evidence::Proven);
     let attack = reader.expect("attack").await;
-    assert_eq!(attack.id, Some(format!("{index}.0")), "the entry has another message");
+    assert_eq!(
+        attack.id,
+        Some(format!("{index}.0")),
+        "the entry has another message"
+    );
     let block = reader.expect("block").await;
     assert_eq!(block.id, Some(index.to_string()));
-    assert_eq!(attack.data, client.get("/api/v1/attacks").await.json()["items"][0]);
-    assert_eq!(block.data, client.get("/api/v1/blocks").await.json()["items"][0]);
+    assert_eq!(
+        attack.data,
+        client.get("/api/v1/attacks").await.json()["items"][0]
+    );
+    assert_eq!(
+        block.data,
+        client.get("/api/v1/blocks").await.json()["items"][0]
+    );
 
-    client.delete("/api/v1/blocks/45.143.9.131?allow_seconds=600").await;
+    client
+        .delete("/api/v1/blocks/45.143.9.131?allow_seconds=600")
+        .await;
     let release = reader.expect("release").await;
     let index = host.world.applied().get();
-    let expected =
-        json!({ "address": "45.143.9.131", "cause": "manual", "by": "administrator", "log_index": index });
+    let expected = json!({ "address": "45.143.9.131", "cause": "manual", "by": "administrator", "log_index": index });
     assert_eq!(release.data, expected);
     let allowed = reader.expect("allowed").await;
-    assert_eq!((&allowed.data["network"], allowed.id), (&json!("45.143.9.131"), Some(index.to_string())));
+    assert_eq!(
+        (&allowed.data["network"], allowed.id),
+        (&json!("45.143.9.131"), Some(index.to_string()))
+    );
 
     let settings = client.clone().with("if-match", "\"0\"");
     let mut wanted = client.get("/api/v1/settings/firewall").await.json();
     wanted["mode"] = json!("watch");
     settings.put("/api/v1/settings/firewall", &wanted).await;
     let changed = reader.expect("settings").await;
-    assert_eq!(changed.data, json!({ "by": "administrator", "log_index": host.world.applied().get() }));
+    assert_eq!(
+        changed.data,
+        json!({ "by": "administrator", "log_index": host.world.applied().get() })
+    );
 }
 
 #[tokio::test]
@@ -116,7 +141,10 @@ async fn an_attack_has_the_present_name_of_its_victim() {
     }
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let attack = reader.expect("attack").await.data;
-    assert_eq!((&attack["victim_name"], &attack["victim_customer"]), (&json!("Office"), &json!("City Bank")));
+    assert_eq!(
+        (&attack["victim_name"], &attack["victim_customer"]),
+        (&json!("Office"), &json!("City Bank"))
+    );
 }
 
 #[tokio::test]
@@ -128,9 +156,16 @@ async fn a_stream_resumes_after_the_last_id() {
     let mut reader = Reader::open(&client, "?topics=block").await;
     reader.expect("hello").await;
     let block = reader.expect("block").await;
-    assert_eq!((block.id, &block.data["address"]), (Some(second.to_string()), &json!("192.0.2.2")));
+    assert_eq!(
+        (block.id, &block.data["address"]),
+        (Some(second.to_string()), &json!("192.0.2.2"))
+    );
     let third = host.world.attack("192.0.2.3", b"sipsak", Evidence::Proven);
-    assert_eq!(reader.expect("block").await.id, Some(third.to_string()), "nothing comes twice");
+    assert_eq!(
+        reader.expect("block").await.id,
+        Some(third.to_string()),
+        "nothing comes twice"
+    );
 }
 
 #[tokio::test]
@@ -138,12 +173,20 @@ async fn a_client_that_resumes_gets_every_message_once() {
     let host = Host::start();
     let start = host.world.applied().to_string();
     for number in 1..=3 {
-        host.world.attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
+        host.world
+            .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    host.local().delete("/api/v1/blocks/192.0.2.2?allow_seconds=60").await;
+    host.local()
+        .delete("/api/v1/blocks/192.0.2.2?allow_seconds=60")
+        .await;
     let whole = read_from(&host, &start, 8).await;
     let names: Vec<&str> = whole.iter().map(|message| message.name.as_str()).collect();
-    assert_eq!(names, ["attack", "block", "attack", "block", "attack", "block", "release", "allowed"]);
+    assert_eq!(
+        names,
+        [
+            "attack", "block", "attack", "block", "attack", "block", "release", "allowed"
+        ]
+    );
     for (taken, last) in whole.iter().enumerate() {
         let id = last.id.as_ref().unwrap();
         let rest = read_from(&host, id, whole.len() - taken - 1).await;
@@ -171,13 +214,17 @@ async fn a_long_gap_is_filled_in_order() {
     let host = Host::start();
     let start = host.world.applied();
     for number in 0..200 {
-        host.world.attack(&format!("198.51.100.{number}"), b"sipsak", Evidence::Proven);
+        host.world
+            .attack(&format!("198.51.100.{number}"), b"sipsak", Evidence::Proven);
     }
     let client = host.local().with("last-event-id", &start.to_string());
     let mut reader = Reader::open(&client, "?topics=attack").await;
     reader.expect("hello").await;
     for number in 0..200 {
-        assert_eq!(reader.expect("attack").await.data["source"], format!("198.51.100.{number}"));
+        assert_eq!(
+            reader.expect("attack").await.data["source"],
+            format!("198.51.100.{number}")
+        );
     }
 }
 
@@ -202,19 +249,34 @@ async fn an_unknown_id_leads_to_a_resync() {
 
 #[tokio::test]
 async fn silent_streams_get_comments_that_advance_the_id() {
-    let limits = Limits { heartbeat: Duration::from_millis(10), ..Limits::default() };
+    let limits = Limits {
+        heartbeat: Duration::from_millis(10),
+        ..Limits::default()
+    };
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
     let mut reader = Reader::open(&host.local(), "?topics=settings").await;
     reader.expect("hello").await;
     let applied = host.world.applied().get();
-    assert_eq!(reader.next().await.unwrap(), Message { id: Some(applied.to_string()), ..Message::default() });
-    let index = host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven).get();
+    assert_eq!(
+        reader.next().await.unwrap(),
+        Message {
+            id: Some(applied.to_string()),
+            ..Message::default()
+        }
+    );
+    let index = host
+        .world
+        .attack("192.0.2.1", b"sipsak", Evidence::Proven)
+        .get();
     while reader.next().await.unwrap().id != Some(index.to_string()) {}
 }
 
 #[tokio::test]
 async fn the_state_of_hosts_arrives_at_once_and_on_changes() {
-    let limits = Limits { hosts_interval: Duration::from_millis(10), ..Limits::default() };
+    let limits = Limits {
+        hosts_interval: Duration::from_millis(10),
+        ..Limits::default()
+    };
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
     let mut reader = Reader::open(&host.local(), "?topics=hosts").await;
     reader.expect("hello").await;
@@ -222,12 +284,18 @@ async fn the_state_of_hosts_arrives_at_once_and_on_changes() {
     assert_eq!(hosts.id, None);
     assert_eq!(hosts.data, host.local().get("/api/v1/hosts").await.json());
     host.world.enforce(1, host.world.applied());
-    assert_eq!(reader.expect("hosts").await.data["items"][0]["enforced"], host.world.applied().get());
+    assert_eq!(
+        reader.expect("hosts").await.data["items"][0]["enforced"],
+        host.world.applied().get()
+    );
 }
 
 #[tokio::test]
 async fn signing_out_closes_the_sessions_streams() {
-    let limits = Limits { heartbeat: Duration::from_millis(10), ..Limits::default() };
+    let limits = Limits {
+        heartbeat: Duration::from_millis(10),
+        ..Limits::default()
+    };
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
     let client = host.signed_in().await;
     let mut reader = Reader::open(&client, FACTS).await;
@@ -237,16 +305,27 @@ async fn signing_out_closes_the_sessions_streams() {
 
 #[tokio::test]
 async fn streams_are_limited_for_each_session_and_host() {
-    let limits = Limits { streams: 3, streams_per_session: 2, ..Limits::default() };
+    let limits = Limits {
+        streams: 3,
+        streams_per_session: 2,
+        ..Limits::default()
+    };
     let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]);
     let one = host.signed_in().await;
     let other = host.signed_in().await;
     let _first = Reader::open(&one, FACTS).await;
     let second = Reader::open(&one, FACTS).await;
     let answer = one.get("/api/v1/events").await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::TOO_MANY_REQUESTS, "too_many_streams"));
+    assert_eq!(
+        (answer.status, answer.code().as_str()),
+        (StatusCode::TOO_MANY_REQUESTS, "too_many_streams")
+    );
     let _third = Reader::open(&other, FACTS).await;
-    assert_eq!(other.get("/api/v1/events").await.code(), "too_many_streams", "the host has three");
+    assert_eq!(
+        other.get("/api/v1/events").await.code(),
+        "too_many_streams",
+        "the host has three"
+    );
     let _of_command_line = Reader::open(&host.local(), FACTS).await;
     drop(second);
     // A slot is free as soon as the server has noticed that its reader is gone.
@@ -268,7 +347,8 @@ async fn a_client_that_reads_nothing_is_disconnected() {
     // Far more than the sockets' buffers hold: the kernel gives a sender 4 MiB at most.
     for number in 0..12_000_u32 {
         let [_, a, b, c] = number.to_be_bytes();
-        host.world.attack(&format!("10.{a}.{b}.{c}"), &[b'A'; 200], Evidence::Unproven);
+        host.world
+            .attack(&format!("10.{a}.{b}.{c}"), &[b'A'; 200], Evidence::Unproven);
     }
     let socket = TcpSocket::new_v4().unwrap();
     socket.set_recv_buffer_size(4_096).unwrap();
@@ -278,9 +358,16 @@ async fn a_client_that_reads_nothing_is_disconnected() {
         host.local_token
     );
     stream.write_all(request.as_bytes()).await.unwrap();
-    assert_eq!(stream.read_u8().await.unwrap(), b'H', "the stream has begun");
+    assert_eq!(
+        stream.read_u8().await.unwrap(),
+        b'H',
+        "the stream has begun"
+    );
     host.world.until_no_reader().await;
     let mut taken = Vec::new();
     drop(stream.read_to_end(&mut taken).await);
-    assert!(!taken.ends_with(b"0\r\n\r\n"), "the connection was cut, the stream did not end");
+    assert!(
+        !taken.ends_with(b"0\r\n\r\n"),
+        "the connection was cut, the stream did not end"
+    );
 }

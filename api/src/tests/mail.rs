@@ -35,12 +35,17 @@ impl Delivery for FakeDelivery {
 }
 
 fn offline() -> DeliveryTest {
-    DeliveryTest { dialogue: Vec::new(), error: Some("offline".to_owned()) }
+    DeliveryTest {
+        dialogue: Vec::new(),
+        error: Some("offline".to_owned()),
+    }
 }
 
 async fn put(client: &Client, path: &str, body: &Value) -> Answer {
     let client = client.clone().with("content-type", "application/json");
-    client.send(Method::PUT, &format!("/api/v1{path}"), &body.to_string()).await
+    client
+        .send(Method::PUT, &format!("/api/v1{path}"), &body.to_string())
+        .await
 }
 
 fn server() -> Value {
@@ -54,8 +59,20 @@ fn with(mut body: Value, key: &str, value: Value) -> Value {
 
 /// Sets a server and a recipient.
 pub(super) async fn set_up(client: &Client) {
-    put(client, "/mail/server", &with(server(), "password", json!("canary-4711"))).await.ok();
-    put(client, "/notifications", &json!({ "recipients": ["NOC@example.net"] })).await.ok();
+    put(
+        client,
+        "/mail/server",
+        &with(server(), "password", json!("canary-4711")),
+    )
+    .await
+    .ok();
+    put(
+        client,
+        "/notifications",
+        &json!({ "recipients": ["NOC@example.net"] }),
+    )
+    .await
+    .ok();
 }
 
 #[tokio::test]
@@ -63,24 +80,48 @@ async fn the_password_can_be_set_and_neither_read_nor_sent_elsewhere() {
     let host = Host::with_customers().await;
     set_up(&host.local()).await;
     for path in ["/mail/server", "/log", "/audit"] {
-        let body = host.local().get(&format!("/api/v1{path}")).await.ok().to_string();
-        assert!(body.contains("mail.example.net") && !body.contains("canary"), "{path}: {body}");
+        let body = host
+            .local()
+            .get(&format!("/api/v1{path}"))
+            .await
+            .ok()
+            .to_string();
+        assert!(
+            body.contains("mail.example.net") && !body.contains("canary"),
+            "{path}: {body}"
+        );
     }
-    put(&host.local(), "/mail/server", &with(server(), "from", json!("other@example.net"))).await.ok();
-    assert_eq!(host.local().get("/api/v1/mail/server").await.ok()["server"]["has_password"], true);
-    for (key, value) in
-        [("host", json!("thief.example")), ("port", json!(2465)), ("encryption", json!("none"))]
-    {
+    put(
+        &host.local(),
+        "/mail/server",
+        &with(server(), "from", json!("other@example.net")),
+    )
+    .await
+    .ok();
+    assert_eq!(
+        host.local().get("/api/v1/mail/server").await.ok()["server"]["has_password"],
+        true
+    );
+    for (key, value) in [
+        ("host", json!("thief.example")),
+        ("port", json!(2465)),
+        ("encryption", json!("none")),
+    ] {
         let refused = put(&host.local(), "/mail/server", &with(server(), key, value)).await;
         assert_eq!(
             (refused.status, &refused.json()["field"]),
             (StatusCode::UNPROCESSABLE_ENTITY, &json!("password"))
         );
     }
-    let records = host.local().get("/api/v1/audit?q=mail.set-server").await.ok();
+    let records = host
+        .local()
+        .get("/api/v1/audit?q=mail.set-server")
+        .await
+        .ok();
     let fields = |record: &Value| record.to_string();
     assert!(
-        fields(&records["items"][1]).contains("***") && !fields(&records["items"][0]).contains("***"),
+        fields(&records["items"][1]).contains("***")
+            && !fields(&records["items"][0]).contains("***"),
         "{records}"
     );
 }
@@ -90,17 +131,41 @@ async fn wrong_values_are_quoted_with_a_right_form() {
     let host = Host::with_customers().await;
     let server = with(server(), "password", json!("secret"));
     for (path, body, words) in [
-        ("/mail/server", with(server.clone(), "host", json!("smtp://a.net")), "'smtp://a.net' is not a name"),
-        ("/mail/server", with(server.clone(), "from", json!("a@b\r\nBcc: c@d")), "is not an e-mail address"),
+        (
+            "/mail/server",
+            with(server.clone(), "host", json!("smtp://a.net")),
+            "'smtp://a.net' is not a name",
+        ),
+        (
+            "/mail/server",
+            with(server.clone(), "from", json!("a@b\r\nBcc: c@d")),
+            "is not an e-mail address",
+        ),
         (
             "/mail/server",
             with(server.clone(), "encryption", json!("ssl")),
             "'ssl' is not tls, starttls or none",
         ),
-        ("/mail/server", with(server, "user", json!("")), "give user and password, or neither"),
-        ("/notifications", json!({ "recipients": ["noc"] }), "'noc' is not an e-mail address"),
-        ("/notifications", json!({ "daily_at": "24:00" }), "'24:00' is not a time of day such as 07:00"),
-        ("/notifications", json!({ "time_zone": "Sarajevo" }), "use a name such as Europe/Sarajevo"),
+        (
+            "/mail/server",
+            with(server, "user", json!("")),
+            "give user and password, or neither",
+        ),
+        (
+            "/notifications",
+            json!({ "recipients": ["noc"] }),
+            "'noc' is not an e-mail address",
+        ),
+        (
+            "/notifications",
+            json!({ "daily_at": "24:00" }),
+            "'24:00' is not a time of day such as 07:00",
+        ),
+        (
+            "/notifications",
+            json!({ "time_zone": "Sarajevo" }),
+            "use a name such as Europe/Sarajevo",
+        ),
         (
             "/notifications",
             json!({ "console_url": "javascript:alert(1)" }),
@@ -108,7 +173,11 @@ async fn wrong_values_are_quoted_with_a_right_form() {
         ),
     ] {
         let refused = put(&host.local(), path, &body).await;
-        assert!(refused.status == 422 && refused.body.contains(words), "{body}: {}", refused.body);
+        assert!(
+            refused.status == 422 && refused.body.contains(words),
+            "{body}: {}",
+            refused.body
+        );
     }
 }
 
@@ -121,9 +190,18 @@ async fn only_the_privilege_for_mail_moves_the_links() {
     let mut shown = tuner.get("/api/v1/notifications").await.ok();
     shown["daily_at"] = json!("6:30");
     put(&tuner, "/notifications", &shown).await.ok();
-    assert_eq!(tuner.get("/api/v1/notifications").await.ok()["daily_at"], "06:30");
     assert_eq!(
-        put(&tuner, "/notifications", &json!({ "console_url": "https://thief.example" })).await.status,
+        tuner.get("/api/v1/notifications").await.ok()["daily_at"],
+        "06:30"
+    );
+    assert_eq!(
+        put(
+            &tuner,
+            "/notifications",
+            &json!({ "console_url": "https://thief.example" })
+        )
+        .await
+        .status,
         403
     );
 }
@@ -132,42 +210,105 @@ async fn only_the_privilege_for_mail_moves_the_links() {
 async fn an_attack_goes_to_recipients_and_to_users_who_want_it_and_may_know() {
     let host = Host::with_customers().await;
     let request_body = |each_attack| json!({ "each_attack": each_attack, "daily_summary": false });
-    put(&host.user("ana@a.net", "viewer", &[]).await, "/me/notifications", &request_body(true)).await.ok();
-    put(&host.user("ben@a.net", "viewer", &[]).await, "/me/notifications", &request_body(false)).await.ok();
+    put(
+        &host.user("ana@a.net", "viewer", &[]).await,
+        "/me/notifications",
+        &request_body(true),
+    )
+    .await
+    .ok();
+    put(
+        &host.user("ben@a.net", "viewer", &[]).await,
+        "/me/notifications",
+        &request_body(false),
+    )
+    .await
+    .ok();
     let tenant = host.user("cy@a.net", "partition-admin", &["bank"]).await;
-    put(&tenant, "/me/notifications", &request_body(true)).await.ok();
+    put(&tenant, "/me/notifications", &request_body(true))
+        .await
+        .ok();
     set_up(&host.local()).await;
-    put(&host.local(), "/notifications", &json!({ "recipients": ["noc@a.net", "ben@a.net"] })).await.ok();
+    put(
+        &host.local(),
+        "/notifications",
+        &json!({ "recipients": ["noc@a.net", "ben@a.net"] }),
+    )
+    .await
+    .ok();
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let outbox = host.local().get("/api/v1/outbox").await.ok();
-    let to: Vec<&Value> = outbox["items"].as_array().unwrap().iter().map(|message| &message["to"]).collect();
-    assert_eq!((json!(to), &outbox["mail"]["waiting"]), (json!(["noc@a.net", "ana@a.net"]), &json!(2)));
+    let to: Vec<&Value> = outbox["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|message| &message["to"])
+        .collect();
+    assert_eq!(
+        (json!(to), &outbox["mail"]["waiting"]),
+        (json!(["noc@a.net", "ana@a.net"]), &json!(2))
+    );
     let summary = host.local().get("/api/v1/mail/summaries/today").await.ok();
-    assert!(summary["text"].as_str().unwrap().contains("192.0.2.1 "), "{summary}");
+    assert!(
+        summary["text"].as_str().unwrap().contains("192.0.2.1 "),
+        "{summary}"
+    );
 }
 
 #[tokio::test]
 async fn log_in_details_require_a_server_and_the_users_own_link() {
     let host = Host::with_customers().await;
-    let added =
-        host.local().post("/api/v1/users", &json!({ "email": "ana@a.net", "role": "viewer" })).await.ok();
+    let added = host
+        .local()
+        .post(
+            "/api/v1/users",
+            &json!({ "email": "ana@a.net", "role": "viewer" }),
+        )
+        .await
+        .ok();
     let path = "/api/v1/users/ana@a.net/login-mail";
     let link = json!({ "link": added["link"]["path"] });
-    assert_eq!(host.local().post(path, &link).await.json()["code"], "no_mail_server");
+    assert_eq!(
+        host.local().post(path, &link).await.json()["code"],
+        "no_mail_server"
+    );
     set_up(&host.local()).await;
-    assert_eq!(host.local().post(path, &json!({ "link": "/set-password#other" })).await.status, 422);
+    assert_eq!(
+        host.local()
+            .post(path, &json!({ "link": "/set-password#other" }))
+            .await
+            .status,
+        422
+    );
     host.local().post(path, &link).await.ok();
-    assert_eq!(host.local().get("/api/v1/outbox").await.ok()["items"][0]["kind"], "login-details");
+    assert_eq!(
+        host.local().get("/api/v1/outbox").await.ok()["items"][0]["kind"],
+        "login-details"
+    );
 }
 
 #[tokio::test]
 async fn every_example_can_be_looked_at_without_a_server() {
     let host = Host::start();
     for name in EXAMPLES {
-        let letter = host.local().get(&format!("/api/v1/mail/examples/{name}")).await.ok();
-        assert!(letter["html"].as_str().unwrap().contains("href=\"https://192.0.2.1:8443/"), "{name}");
+        let letter = host
+            .local()
+            .get(&format!("/api/v1/mail/examples/{name}"))
+            .await
+            .ok();
+        assert!(
+            letter["html"]
+                .as_str()
+                .unwrap()
+                .contains("href=\"https://192.0.2.1:8443/"),
+            "{name}"
+        );
     }
     assert!(
-        host.local().get("/api/v1/mail/examples/spam").await.body.contains("use one of test, sip-attack")
+        host.local()
+            .get("/api/v1/mail/examples/spam")
+            .await
+            .body
+            .contains("use one of test, sip-attack")
     );
 }

@@ -55,18 +55,24 @@ fn expected(route: &Route) -> (&'static str, bool) {
         "storage" if route.path.contains("/holdings") => ("A", true),
         "sites" if route.path.ends_with("/drill") => ("AP", false),
         "sites" | "site-invitations" => (by_method(VIEW, "A"), true),
-        "vps" | "vps-tasks" | "templates" | "backups" | "points" | "networks" | "images" if is_read => {
+        "vps" | "vps-tasks" | "templates" | "backups" | "points" | "networks" | "images"
+            if is_read =>
+        {
             (VIEW, false)
         }
         "vps" | "vps-tasks" | "points" => match route.path.rsplit('/').next().unwrap() {
             "start" | "stop" | "restart" | "cancel" => (OPERATE, false),
-            "move" | "failback" | "takeover" | "drill" | "replicate" | "backup" | "{point}" => ("A", true),
+            "move" | "failback" | "takeover" | "drill" | "replicate" | "backup" | "{point}" => {
+                ("A", true)
+            }
             _ => ("AP", false),
         },
         "networks" | "storage" | "capacity" | "schedules" | "links" | "datasets" | "images" => {
             (by_method(VIEW, "A"), true)
         }
-        "license" | "readiness" | "balance" | "overview" | "host-usage" => (by_method(VIEW, "A"), true),
+        "license" | "readiness" | "balance" | "overview" | "host-usage" => {
+            (by_method(VIEW, "A"), true)
+        }
         "tunnels" => (by_method(VIEW, "A"), true),
         "setup" | "join-tokens" | "authorities" => ("A", true),
         "blocks" | "lists" | "partners" | "cluster" | "projections" | "selftest" => {
@@ -81,8 +87,13 @@ fn expected(route: &Route) -> (&'static str, bool) {
 }
 
 fn is_of_protection(route: &Route) -> bool {
-    let part = route.path.strip_prefix("/partitions/{partition}/").and_then(|rest| rest.split('/').next());
-    part.is_some_and(|part| ["blocks", "forgotten-lines", "ip", "lists", "countries"].contains(&part))
+    let part = route
+        .path
+        .strip_prefix("/partitions/{partition}/")
+        .and_then(|rest| rest.split('/').next());
+    part.is_some_and(|part| {
+        ["blocks", "forgotten-lines", "ip", "lists", "countries"].contains(&part)
+    })
 }
 
 fn enters_a_server(route: &Route) -> bool {
@@ -101,16 +112,28 @@ fn enters_a_server(route: &Route) -> bool {
 
 /// The route's path with objects that exist in `system`, as far as rights depend on them.
 async fn path_of(host: &Host, route: &Route) -> String {
-    let mut path = [PREFIX, route.path].concat().replace("{role}", "viewer").replace("{partition}", "system");
+    let mut path = [PREFIX, route.path]
+        .concat()
+        .replace("{role}", "viewer")
+        .replace("{partition}", "system");
     if path.contains("{user}") || path.contains("/tokens/{token}") {
         let email = format!("{}@a.net", host.world.applied());
         let form = json!({ "email": email, "role": "viewer", "partitions": ["system"] });
         host.local().post("/api/v1/users", &form).await.ok();
-        let token =
-            host.local().post(&format!("/api/v1/users/{email}/tokens"), &json!({ "name": "a" })).await.ok();
-        path = path.replace("{user}", &email).replace("{token}", token["id"].as_str().unwrap());
+        let token = host
+            .local()
+            .post(
+                &format!("/api/v1/users/{email}/tokens"),
+                &json!({ "name": "a" }),
+            )
+            .await
+            .ok();
+        path = path
+            .replace("{user}", &email)
+            .replace("{token}", token["id"].as_str().unwrap());
     }
-    path.replace("{address}", "192.0.2.1").replace("{list}", "deny")
+    path.replace("{address}", "192.0.2.1")
+        .replace("{list}", "deny")
 }
 
 #[derive(Debug, Clone, Copy, PartialEq)]
@@ -129,17 +152,21 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
         || (path.contains("password") && !enters_a_server(route))
         || (route.method == Method::POST && path.ends_with("/tokens"));
     // A read-only token keeps what an auditor reads, and calls.
-    let needs_writing = route.method != Method::GET || !(roles.contains('U') || path.starts_with("/calls"));
+    let needs_writing =
+        route.method != Method::GET || !(roles.contains('U') || path.starts_with("/calls"));
     let is_barred =
         (via != Via::Session && makes_credentials) || (via == Via::ReadOnlyToken && needs_writing);
     // An administrator is in every customer; only a token can be narrowed to one.
     let is_outside = customer != "system" && (role != 'A' || via != Via::Session);
-    let revokes_wider_tokens =
-        role == 'A' && via != Via::Session && route.method == Method::DELETE && path == "/me/tokens";
+    let revokes_wider_tokens = role == 'A'
+        && via != Via::Session
+        && route.method == Method::DELETE
+        && path == "/me/tokens";
     // These reach the servers of all customers, and each token here has only one.
     let is_about_all = path.contains("/holdings")
         || path.starts_with("/removed-partitions/")
-        || (route.method == Method::PUT && ["/acme", "/partitions/{partition}/tolls"].contains(&path))
+        || (route.method == Method::PUT
+            && ["/acme", "/partitions/{partition}/tolls"].contains(&path))
         || path == "/usage/time-zone"
         || (route.method == Method::PUT && path == "/readiness/defaults")
         || (route.method == Method::PATCH && path == "/datasets/{dataset}")
@@ -150,14 +177,29 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
     let is_foreign_token = path == "/me/tokens/{token}";
     if is_outside && (is_in_system || is_foreign_token) {
         Some(404)
-    } else if !is_public && (is_barred || is_too_narrow || revokes_wider_tokens || !roles.contains(role)) {
+    } else if !is_public
+        && (is_barred || is_too_narrow || revokes_wider_tokens || !roles.contains(role))
+    {
         Some(403)
     } else {
         // These paths name nothing of the caller.
-        let of_servers =
-            ["{vps}", "{task}", "/vps-batches/", "{point}", "{schedule}", "{dataset}", "/holdings"];
-        let of_hosts = ["load", "history", "servers", "drain", "undrain", "takeover", "failback"];
-        let removed = ["/networks/{name}", "/images/{image}", "/alerts/{alert}/silence"];
+        let of_servers = [
+            "{vps}",
+            "{task}",
+            "/vps-batches/",
+            "{point}",
+            "{schedule}",
+            "{dataset}",
+            "/holdings",
+        ];
+        let of_hosts = [
+            "load", "history", "servers", "drain", "undrain", "takeover", "failback",
+        ];
+        let removed = [
+            "/networks/{name}",
+            "/images/{image}",
+            "/alerts/{alert}/silence",
+        ];
         (is_foreign_token
             || (is_outside
                 && [
@@ -175,8 +217,15 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
             || (path.contains("{site}") && route.method != Method::PUT)
             || (route.method == Method::DELETE && removed.contains(&path))
             || (route.method == Method::PATCH && path == "/networks/{name}")
-            || path.strip_prefix("/hosts/{host}/").is_some_and(|part| of_hosts.contains(&part))
-            || ["/sessions/{session}", "/feeds/{feed}/refresh", "/outbox/{message}"].contains(&path)
+            || path
+                .strip_prefix("/hosts/{host}/")
+                .is_some_and(|part| of_hosts.contains(&part))
+            || [
+                "/sessions/{session}",
+                "/feeds/{feed}/refresh",
+                "/outbox/{message}",
+            ]
+            .contains(&path)
             || path == "/alerts/{alert}/dismissal")
             .then_some(404)
     }
@@ -185,13 +234,21 @@ fn refusal(route: &Route, role: char, customer: &str, via: Via) -> Option<u16> {
 async fn walk(host: &Host, client: Client, role: char, customer: &str, via: Via) {
     let client = client.with("content-type", "application/json");
     // Last comes the request that ends the caller's own credential.
-    let own_credential = if via == Via::Session { "/session" } else { "/me/tokens" };
+    let own_credential = if via == Via::Session {
+        "/session"
+    } else {
+        "/me/tokens"
+    };
     let mut routes: Vec<&Route> = routes().collect();
     routes.sort_by_key(|route| route.method == Method::DELETE && route.path == own_credential);
     for route in routes {
         let path = path_of(host, route).await;
         let before = host.world.applied();
-        let status = client.open(route.method.clone(), &path, "{}").await.status().as_u16();
+        let status = client
+            .open(route.method.clone(), &path, "{}")
+            .await
+            .status()
+            .as_u16();
         let refused = Some(status).filter(|status| matches!(status, 401 | 403 | 404 | 500..));
         assert_eq!(
             refused,
@@ -199,7 +256,10 @@ async fn walk(host: &Host, client: Client, role: char, customer: &str, via: Via)
             "{role} in {customer}, {via:?}: {} {path}",
             route.method
         );
-        assert!(refused.is_none() || host.world.applied() == before, "{path} wrote");
+        assert!(
+            refused.is_none() || host.world.applied() == before,
+            "{path} wrote"
+        );
     }
 }
 
@@ -208,9 +268,17 @@ async fn every_route_admits_exactly_its_roles_within_their_customers() {
     for (role, name) in ROLES {
         for customer in ["system", "bank"] {
             let host = Host::with_customers().await;
-            host.local().post("/api/v1/roles", &json!({ "name": "nothing", "privileges": [] })).await.ok();
+            host.local()
+                .post(
+                    "/api/v1/roles",
+                    &json!({ "name": "nothing", "privileges": [] }),
+                )
+                .await
+                .ok();
             for via in [Via::Session, Via::Token, Via::ReadOnlyToken] {
-                let mut client = host.user(&format!("{via:?}@a.net"), name, &[customer]).await;
+                let mut client = host
+                    .user(&format!("{via:?}@a.net"), name, &[customer])
+                    .await;
                 if via != Via::Session {
                     let restrictions =
                         json!({ "partitions": [customer], "read_only": via == Via::ReadOnlyToken });
@@ -233,11 +301,17 @@ async fn the_explanation_agrees_with_the_rights() {
             for action in log_format::event::Privilege::ALL.map(|privilege| privilege.name()) {
                 let mut is_allowed = false;
                 for target in ["system", customer] {
-                    let path = format!("/api/v1/access/explain?user={email}&action={action}&target={target}");
+                    let path = format!(
+                        "/api/v1/access/explain?user={email}&action={action}&target={target}"
+                    );
                     is_allowed |= client.get(&path).await.ok()["allowed"] == true;
                 }
                 let has = |list: &str| me[list].as_array().unwrap().contains(&json!(action));
-                assert_eq!(is_allowed, has("privileges") || has("partition_privileges"), "{email} {action}");
+                assert_eq!(
+                    is_allowed,
+                    has("privileges") || has("partition_privileges"),
+                    "{email} {action}"
+                );
             }
         }
     }

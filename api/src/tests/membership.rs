@@ -25,7 +25,11 @@ async fn a_token_can_be_issued_listed_and_revoked() {
     let path = format!("/api/v1/join-tokens/{}", "a".repeat(32));
     assert_eq!(client.delete(&path).await.status, StatusCode::OK);
     assert_eq!(client.get("/api/v1/join-tokens").await.json()["total"], 0);
-    assert_eq!(client.delete(&path).await.status, StatusCode::OK, "it is void already");
+    assert_eq!(
+        client.delete(&path).await.status,
+        StatusCode::OK,
+        "it is void already"
+    );
 }
 
 #[tokio::test]
@@ -34,15 +38,25 @@ async fn invalid_fields_are_named() {
     let client = host.signed_in().await;
     let mut wrong = token('a', 900);
     wrong["verifier"] = json!("0f");
-    for (body, field) in [(token('x', 900), "id"), (token('a', 901), "seconds"), (wrong, "verifier")] {
+    for (body, field) in [
+        (token('x', 900), "id"),
+        (token('a', 901), "seconds"),
+        (wrong, "verifier"),
+    ] {
         let refused = client.post("/api/v1/join-tokens", &body).await;
         assert_eq!(
             (refused.status, &refused.json()["field"]),
             (StatusCode::UNPROCESSABLE_ENTITY, &json!(field))
         );
     }
-    assert_eq!(client.delete("/api/v1/hosts/x").await.json()["field"], "host");
-    assert_eq!(client.delete("/api/v1/hosts/9").await.json()["code"], "unknown_host");
+    assert_eq!(
+        client.delete("/api/v1/hosts/x").await.json()["field"],
+        "host"
+    );
+    assert_eq!(
+        client.delete("/api/v1/hosts/9").await.json()["code"],
+        "unknown_host"
+    );
 }
 
 #[tokio::test]
@@ -50,35 +64,68 @@ async fn any_host_can_be_excluded_from_protection_and_included_again() {
     let host = Host::start();
     host.world.attack("203.0.113.7", b"x", Evidence::Proven);
     let client = host.signed_in().await;
-    let excluded =
-        async |id: usize| client.get("/api/v1/hosts").await.json()["items"][id - 1]["excluded"].clone();
+    let excluded = async |id: usize| {
+        client.get("/api/v1/hosts").await.json()["items"][id - 1]["excluded"].clone()
+    };
     for id in [2, 1] {
         let path = format!("/api/v1/hosts/{id}/mode");
-        let done = client.put(&path, &json!({ "mode": "watch", "note": "repairs" })).await;
-        assert_eq!((done.status, &done.json()["log_index"]), (StatusCode::OK, &json!(host.world.applied())));
+        let done = client
+            .put(&path, &json!({ "mode": "watch", "note": "repairs" }))
+            .await;
+        assert_eq!(
+            (done.status, &done.json()["log_index"]),
+            (StatusCode::OK, &json!(host.world.applied()))
+        );
         let since = START.to_string();
-        assert_eq!(excluded(id).await, json!({ "since": since, "by": "administrator", "note": "repairs" }));
+        assert_eq!(
+            excluded(id).await,
+            json!({ "since": since, "by": "administrator", "note": "repairs" })
+        );
     }
     let explained = client.get("/api/v1/ip/203.0.113.7").await.json();
     let begin = "This host drops nothing since 2026-01-01 00:00:00 UTC: administrator \"administrator\" excluded it \
                  from protection (\"repairs\"). 203.0.113.7 would be blocked";
-    assert!(explained["sentence"].as_str().unwrap().starts_with(begin), "{explained}");
-    assert_eq!(client.put("/api/v1/hosts/1/mode", &json!({ "mode": "block" })).await.status, StatusCode::OK);
-    assert_eq!((excluded(1).await, excluded(2).await.is_null()), (json!(null), false));
+    assert!(
+        explained["sentence"].as_str().unwrap().starts_with(begin),
+        "{explained}"
+    );
+    assert_eq!(
+        client
+            .put("/api/v1/hosts/1/mode", &json!({ "mode": "block" }))
+            .await
+            .status,
+        StatusCode::OK
+    );
+    assert_eq!(
+        (excluded(1).await, excluded(2).await.is_null()),
+        (json!(null), false)
+    );
 }
 
 #[tokio::test]
 async fn a_mode_that_cannot_be_set_is_refused() {
     let host = Host::start();
     let client = host.signed_in().await;
-    let wrong = client.put("/api/v1/hosts/1/mode", &json!({ "mode": "off" })).await.json();
+    let wrong = client
+        .put("/api/v1/hosts/1/mode", &json!({ "mode": "off" }))
+        .await
+        .json();
     assert_eq!(
         (&wrong["field"], &wrong["detail"]),
-        (&json!("mode"), &json!("mode: 'off' is not a mode; use block or watch"))
+        (
+            &json!("mode"),
+            &json!("mode: 'off' is not a mode; use block or watch")
+        )
     );
     let watch = json!({ "mode": "watch", "note": "" });
-    assert_eq!(client.put("/api/v1/hosts/x/mode", &watch).await.json()["field"], "host");
-    assert_eq!(client.put("/api/v1/hosts/9/mode", &watch).await.json()["code"], "unknown_host");
+    assert_eq!(
+        client.put("/api/v1/hosts/x/mode", &watch).await.json()["field"],
+        "host"
+    );
+    assert_eq!(
+        client.put("/api/v1/hosts/9/mode", &watch).await.json()["code"],
+        "unknown_host"
+    );
 }
 
 #[tokio::test]
@@ -86,14 +133,27 @@ async fn authorities_can_be_made_listed_and_retired() {
     let host = Host::start();
     let client = host.signed_in().await;
     let made = client.post("/api/v1/authorities", &json!({})).await;
-    assert_eq!((made.status, &made.json()["authority"]), (StatusCode::CREATED, &json!("02".repeat(32))));
+    assert_eq!(
+        (made.status, &made.json()["authority"]),
+        (StatusCode::CREATED, &json!("02".repeat(32)))
+    );
     let shown = client.get("/api/v1/cluster").await.json();
-    assert_eq!(shown["authorities"], json!(["01".repeat(32), "02".repeat(32)]));
+    assert_eq!(
+        shown["authorities"],
+        json!(["01".repeat(32), "02".repeat(32)])
+    );
     assert_eq!(shown["hosts"][0]["authority"], "01".repeat(32));
-    let unknown = client.delete(&format!("/api/v1/authorities/{}", "03".repeat(32))).await;
+    let unknown = client
+        .delete(&format!("/api/v1/authorities/{}", "03".repeat(32)))
+        .await;
     assert_eq!(unknown.json()["field"], "authority");
-    let last = client.delete(&format!("/api/v1/authorities/{}", "01".repeat(32))).await;
-    assert_eq!((last.status, &last.json()["code"]), (StatusCode::CONFLICT, &json!("last_authority")));
+    let last = client
+        .delete(&format!("/api/v1/authorities/{}", "01".repeat(32)))
+        .await;
+    assert_eq!(
+        (last.status, &last.json()["code"]),
+        (StatusCode::CONFLICT, &json!("last_authority"))
+    );
 }
 
 #[tokio::test]
@@ -103,8 +163,17 @@ async fn leadership_can_be_transferred_to_another_host() {
     let transfer = |to: &str| json!({ "to": to });
     let path = "/api/v1/cluster/transfer";
     let done = client.post(path, &transfer("2")).await;
-    assert_eq!((done.status, &done.json()["leader"]), (StatusCode::OK, &json!("2")));
+    assert_eq!(
+        (done.status, &done.json()["leader"]),
+        (StatusCode::OK, &json!("2"))
+    );
     let unknown = client.post(path, &transfer("4")).await;
-    assert_eq!((unknown.status, &unknown.json()["code"]), (StatusCode::CONFLICT, &json!("unknown_host")));
-    assert_eq!(client.post(path, &transfer("x")).await.json()["field"], "to");
+    assert_eq!(
+        (unknown.status, &unknown.json()["code"]),
+        (StatusCode::CONFLICT, &json!("unknown_host"))
+    );
+    assert_eq!(
+        client.post(path, &transfer("x")).await.json()["field"],
+        "to"
+    );
 }

@@ -8,17 +8,35 @@ use super::world::METRICS_TOKEN;
 #[tokio::test]
 async fn the_metrics_token_only_reads_metrics() {
     let host = Host::start();
-    let monitoring = host.client().with("authorization", &format!("Bearer {METRICS_TOKEN}"));
+    let monitoring = host
+        .client()
+        .with("authorization", &format!("Bearer {METRICS_TOKEN}"));
     let answer = monitoring.get("/metrics").await;
     assert_eq!(answer.status, StatusCode::OK);
-    assert_eq!(answer.headers["content-type"], "text/plain; version=0.0.4; charset=utf-8");
+    assert_eq!(
+        answer.headers["content-type"],
+        "text/plain; version=0.0.4; charset=utf-8"
+    );
     assert_eq!(answer.headers["cache-control"], "no-store");
-    assert_eq!(monitoring.get("/api/v1/summary").await.status, StatusCode::UNAUTHORIZED);
-    assert_eq!(monitoring.send(Method::POST, "/metrics", "").await.status, StatusCode::METHOD_NOT_ALLOWED);
+    assert_eq!(
+        monitoring.get("/api/v1/summary").await.status,
+        StatusCode::UNAUTHORIZED
+    );
+    assert_eq!(
+        monitoring.send(Method::POST, "/metrics", "").await.status,
+        StatusCode::METHOD_NOT_ALLOWED
+    );
     for other in [host.local(), host.signed_in().await] {
-        assert_eq!(other.get("/metrics").await.status, StatusCode::OK, "who may read everything");
+        assert_eq!(
+            other.get("/metrics").await.status,
+            StatusCode::OK,
+            "who may read everything"
+        );
     }
-    for stranger in [host.client(), host.client().with("authorization", "Bearer wrong")] {
+    for stranger in [
+        host.client(),
+        host.client().with("authorization", "Bearer wrong"),
+    ] {
         assert_eq!(stranger.get("/metrics").await.code(), "unauthenticated");
     }
 }
@@ -41,6 +59,9 @@ async fn metrics_have_the_hosts_counters() {
         "palisade_leader 1",
         "palisade_host_active{host=\"pbx-b\"} 1",
     ] {
-        assert!(text.lines().any(|written| written == line), "{line} is not in\n{text}");
+        assert!(
+            text.lines().any(|written| written == line),
+            "{line} is not in\n{text}"
+        );
     }
 }

@@ -2,8 +2,8 @@
 
 use http::{Method, StatusCode};
 use log_format::event::{
-    AttackKind, AttackObserved, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, KnownSource,
-    KnownSourcesSeen, Text,
+    AttackKind, AttackObserved, Evidence, KnownSource, KnownSourcesSeen, NoteKind, NoteObserved,
+    Rule, Sanction, Scope, Text,
 };
 use projections::decide::CommandBody;
 use serde_json::{Value, json};
@@ -22,7 +22,8 @@ pub(super) fn report(host: &Host) {
         is_trunk: accounts == 0,
     };
     let pairs = vec![pair(32, 18, 0), pair(31, 18, 8), pair(31, 19, 1)];
-    host.world.observe(CommandBody::Observe(KnownSourcesSeen { pairs }.into()));
+    host.world
+        .observe(CommandBody::Observe(KnownSourcesSeen { pairs }.into()));
     let noted = NoteObserved {
         kind: NoteKind::BusinessPartner,
         source: [192, 0, 2, 33].into(),
@@ -47,7 +48,10 @@ async fn known_source_is_listed_with_its_reason_searched_and_paged() {
     report(&host);
     let proxy = &get(&client, "partners").await["items"][0];
     assert_eq!(proxy["system_name"], "Office");
-    assert_eq!(proxy["why"], "8 or more accounts work from it, several from port 5060");
+    assert_eq!(
+        proxy["why"],
+        "8 or more accounts work from it, several from port 5060"
+    );
     for (query, total, first) in [
         ("per=1&page=3", 4, "192.0.2.32"),
         ("q=192.0.2.31", 2, "192.0.2.31"),
@@ -57,17 +61,34 @@ async fn known_source_is_listed_with_its_reason_searched_and_paged() {
         ("kind=partner", 1, "192.0.2.33"),
     ] {
         let list = get(&client, &format!("partners?{query}")).await;
-        assert_eq!((&list["total"], &list["items"][0]["source"]), (&json!(total), &json!(first)), "{query}");
+        assert_eq!(
+            (&list["total"], &list["items"][0]["source"]),
+            (&json!(total), &json!(first)),
+            "{query}"
+        );
     }
-    assert_eq!(client.get("/api/v1/partners?kind=friend").await.code(), "invalid_parameter");
-    says(&client, "192.0.2.31", "It is a known source at 2 telephone systems.").await;
+    assert_eq!(
+        client.get("/api/v1/partners?kind=friend").await.code(),
+        "invalid_parameter"
+    );
+    says(
+        &client,
+        "192.0.2.31",
+        "It is a known source at 2 telephone systems.",
+    )
+    .await;
     says(
         &client,
         "192.0.2.32",
         "It is a known source at 10.1.35.18 (a trunk whose calls the system answers).",
     )
     .await;
-    says(&client, "10.1.35.18", "It belongs to the telephone system \"Office\".").await;
+    says(
+        &client,
+        "10.1.35.18",
+        "It belongs to the telephone system \"Office\".",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -75,16 +96,33 @@ async fn a_removed_partner_stays_removed_and_the_audit_log_has_it() {
     let host = Host::with_customers().await;
     let client = host.signed_in().await;
     report(&host);
-    client.delete("/api/v1/partners/::ffff:192.0.2.33").await.ok();
+    client
+        .delete("/api/v1/partners/::ffff:192.0.2.33")
+        .await
+        .ok();
     report(&host);
     let list = get(&client, "partners?q=192.0.2.33").await;
-    assert_eq!((&list["total"], &list["items"][0]["removed_by"]), (&json!(1), &json!("administrator")));
-    says(&client, "192.0.2.33", "it cannot become a business partner until 2026-01-31").await;
+    assert_eq!(
+        (&list["total"], &list["items"][0]["removed_by"]),
+        (&json!(1), &json!("administrator"))
+    );
+    says(
+        &client,
+        "192.0.2.33",
+        "it cannot become a business partner until 2026-01-31",
+    )
+    .await;
     let record = &get(&client, "audit?q=192.0.2.33").await["items"][0];
     assert_eq!(record["action"], "partner.remove");
     let again = client.delete("/api/v1/partners/192.0.2.33").await;
-    assert_eq!((again.status, again.code().as_str()), (StatusCode::CONFLICT, "no_standing"));
-    assert_eq!(client.delete("/api/v1/partners/192.0.2").await.code(), "invalid_field");
+    assert_eq!(
+        (again.status, again.code().as_str()),
+        (StatusCode::CONFLICT, "no_standing")
+    );
+    assert_eq!(
+        client.delete("/api/v1/partners/192.0.2").await.code(),
+        "invalid_field"
+    );
 }
 
 #[tokio::test]
@@ -109,9 +147,17 @@ async fn guessing_among_working_phones_is_explained() {
         country: None,
     };
     host.world.observe(CommandBody::Observe(attack.into()));
-    says(&client, "192.0.2.31", "Nothing was blocked: the packets may be forged").await;
+    says(
+        &client,
+        "192.0.2.31",
+        "Nothing was blocked: the packets may be forged",
+    )
+    .await;
     let log = get(&client, "log?source=192.0.2.31").await.to_string();
-    assert!(log.contains("for accounts") && log.contains("has working phones"), "{log}");
+    assert!(
+        log.contains("for accounts") && log.contains("has working phones"),
+        "{log}"
+    );
 }
 
 #[tokio::test]
@@ -119,16 +165,37 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
     let host = Host::with_customers().await;
     super::compute::set_up(&host).await;
     let client = host.signed_in().await;
-    let address =
-        host.world.views().compute.named("pbx1").unwrap().profile.nics[0].addresses[0].address.to_string();
-    says(&client, &address, "It is the address of this cluster's virtual server \"pbx1\".").await;
+    let address = host
+        .world
+        .views()
+        .compute
+        .named("pbx1")
+        .unwrap()
+        .profile
+        .nics[0]
+        .addresses[0]
+        .address
+        .to_string();
+    says(
+        &client,
+        &address,
+        "It is the address of this cluster's virtual server \"pbx1\".",
+    )
+    .await;
     let around = json!({ "items": [{ "network": "10.1.0.0/23" }] });
     let block = json!({ "address": address });
     let file = client.clone().with("content-type", "text/plain");
     for refused in [
         client.post("/api/v1/blocks", &block).await,
-        client.post("/api/v1/blocks/batch", &json!({ "items": [{ "address": "192.0.2.9" }, block] })).await,
-        client.put(&format!("/api/v1/lists/deny/{address}"), &json!({})).await,
+        client
+            .post(
+                "/api/v1/blocks/batch",
+                &json!({ "items": [{ "address": "192.0.2.9" }, block] }),
+            )
+            .await,
+        client
+            .put(&format!("/api/v1/lists/deny/{address}"), &json!({}))
+            .await,
         client.post("/api/v1/lists/deny", &around).await,
         file.send(
             Method::POST,
@@ -137,17 +204,32 @@ async fn a_virtual_server_is_named_and_blocked_only_with_confirm() {
         )
         .await,
     ] {
-        assert_eq!((refused.code().as_str(), &refused.json()["server"]), ("would_lock_out", &json!("pbx1")));
+        assert_eq!(
+            (refused.code().as_str(), &refused.json()["server"]),
+            ("would_lock_out", &json!("pbx1"))
+        );
     }
-    client.put("/api/v1/lists/deny/10.1.200.0%2F24", &json!({})).await.ok();
-    client.post("/api/v1/blocks", &json!({ "address": address, "confirm": true })).await.ok();
+    client
+        .put("/api/v1/lists/deny/10.1.200.0%2F24", &json!({}))
+        .await
+        .ok();
+    client
+        .post(
+            "/api/v1/blocks",
+            &json!({ "address": address, "confirm": true }),
+        )
+        .await
+        .ok();
 
     // An allowance keeps the server in service, so its removal is the change that needs confirm.
     let allowance = "/api/v1/lists/allow/10.1.0.0%2F24";
     client.put(allowance, &json!({})).await.ok();
     client.post("/api/v1/lists/deny", &around).await.ok();
     assert_eq!(client.delete(allowance).await.code(), "would_lock_out");
-    client.delete(&format!("{allowance}?confirm=true")).await.ok();
+    client
+        .delete(&format!("{allowance}?confirm=true"))
+        .await
+        .ok();
 }
 
 async fn get(client: &Client, path: &str) -> Value {
@@ -156,7 +238,11 @@ async fn get(client: &Client, path: &str) -> Value {
 
 async fn says(client: &Client, address: &str, part: &str) {
     let explained = get(client, &format!("ip/{address}")).await;
-    assert!(explained["sentence"].as_str().unwrap().contains(part), "{}", explained["sentence"]);
+    assert!(
+        explained["sentence"].as_str().unwrap().contains(part),
+        "{}",
+        explained["sentence"]
+    );
 }
 
 #[tokio::test]
@@ -166,13 +252,22 @@ async fn an_import_leaves_known_sources_out_even_if_it_is_confirmed() {
     let client = host.signed_in().await;
     let file = client.clone().with("content-type", "text/plain");
     let path = "/api/v1/lists/deny/import?dry_run=false&confirm=true";
-    let imported =
-        file.send(Method::POST, path, "192.0.2.31\n192.0.2.32\n192.0.2.66\n192.0.2.0/25").await.ok();
+    let imported = file
+        .send(
+            Method::POST,
+            path,
+            "192.0.2.31\n192.0.2.32\n192.0.2.66\n192.0.2.0/25",
+        )
+        .await
+        .ok();
     assert_eq!([&imported["new"], &imported["never_block"]], [2, 2]);
     let now = host.world.now();
     let drops = |last: u8| {
         let held = host.world.views().held([192, 0, 2, last].into(), None, now);
         projections::decide::precedence::verdict(&held).drops()
     };
-    assert_eq!([31, 32, 33, 34, 66].map(drops), [false, false, false, true, true]);
+    assert_eq!(
+        [31, 32, 33, 34, 66].map(drops),
+        [false, false, false, true, true]
+    );
 }

@@ -37,7 +37,11 @@ const SHOWN: [&str; 19] = [
 /// An answer without the state that hosts report, which is not in the log.
 async fn shown(client: &Client, path: &str, at: &str) -> Value {
     let join = if path.contains('?') { '&' } else { '?' };
-    let at = if at.is_empty() { String::new() } else { format!("{join}at={at}") };
+    let at = if at.is_empty() {
+        String::new()
+    } else {
+        format!("{join}at={at}")
+    };
     let answer = client.get(&format!("/api/v1/{path}{at}")).await;
     assert_eq!(answer.status, StatusCode::OK, "{path}{at}: {}", answer.body);
     let mut answer = answer.json();
@@ -58,9 +62,15 @@ fn forget(value: &mut Value) {
                 _ => is_host && !OF_HOST.contains(&name),
             };
             members.retain(|name, _| !is_soft(name));
-            for value in members.values_mut() { forget(value); }
+            for value in members.values_mut() {
+                forget(value);
+            }
         }
-        Value::Array(items) => { for value in items.iter_mut() { forget(value); } }
+        Value::Array(items) => {
+            for value in items.iter_mut() {
+                forget(value);
+            }
+        }
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
     }
 }
@@ -70,9 +80,15 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
     let host = Host::start();
     let client = host.local();
     for number in 1..=3 {
-        host.world.attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
+        host.world
+            .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    client.post("/api/v1/lists/allow", &json!({ "items": [{ "network": "203.0.113.0/24" }] })).await;
+    client
+        .post(
+            "/api/v1/lists/allow",
+            &json!({ "items": [{ "network": "203.0.113.0/24" }] }),
+        )
+        .await;
     host.world.advance(Duration::from_secs(60));
     let index = host.world.applied().to_string();
     let mut then = Vec::new();
@@ -83,27 +99,64 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
 
     host.world.advance(Duration::from_secs(1));
     for number in 4..=9 {
-        host.world.attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
+        host.world
+            .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
-    client.post("/api/v1/lists/deny", &json!({ "items": [{ "network": "198.18.0.0/16" }] })).await;
-    let tag = client.get("/api/v1/settings/firewall").await.header("etag").to_owned();
-    let put = client.clone().with("if-match", &tag).with("content-type", "application/json");
+    client
+        .post(
+            "/api/v1/lists/deny",
+            &json!({ "items": [{ "network": "198.18.0.0/16" }] }),
+        )
+        .await;
+    let tag = client
+        .get("/api/v1/settings/firewall")
+        .await
+        .header("etag")
+        .to_owned();
+    let put = client
+        .clone()
+        .with("if-match", &tag)
+        .with("content-type", "application/json");
     let changed = put
-        .send(http::Method::PUT, "/api/v1/settings/firewall/preset", r#"{"preset":"sipprot-compat"}"#)
+        .send(
+            http::Method::PUT,
+            "/api/v1/settings/firewall/preset",
+            r#"{"preset":"sipprot-compat"}"#,
+        )
         .await;
     assert_eq!(changed.status, StatusCode::OK, "{}", changed.body);
-    client.post("/api/v1/join-tokens", &super::membership::token('a', 900)).await;
+    client
+        .post("/api/v1/join-tokens", &super::membership::token('a', 900))
+        .await;
     super::feeds::follow(&host).await;
     super::endpoints::name(&client).await;
-    let file = SharedFile { digest: FileDigest::new([7; 32]), size: 700 };
-    let chosen = GeoDatabaseChosen { file, built_at: START, by: administrator() };
-    host.world.submit_command(CommandBody::ChooseGeoDatabase(chosen));
-    host.world.submit_command(CommandBody::RemoveHost { host: HostId::new(2) });
+    let file = SharedFile {
+        digest: FileDigest::new([7; 32]),
+        size: 700,
+    };
+    let chosen = GeoDatabaseChosen {
+        file,
+        built_at: START,
+        by: administrator(),
+    };
+    host.world
+        .submit_command(CommandBody::ChooseGeoDatabase(chosen));
+    host.world.submit_command(CommandBody::RemoveHost {
+        host: HostId::new(2),
+    });
     host.world.advance(Duration::from_secs(600));
 
     for (path, then) in SHOWN.into_iter().zip(&then) {
-        assert_eq!(shown(&client, path, &time).await, *then, "{path} at that time");
-        assert_ne!(shown(&client, path, "").await, *then, "{path} is another now, or the test shows nothing");
+        assert_eq!(
+            shown(&client, path, &time).await,
+            *then,
+            "{path} at that time"
+        );
+        assert_ne!(
+            shown(&client, path, "").await,
+            *then,
+            "{path} is another now, or the test shows nothing"
+        );
         let mut by_index = shown(&client, path, &index).await;
         // The time of an entry is when it was accepted, a little earlier.
         if let Some(now) = by_index.get_mut("now") {
@@ -113,14 +166,40 @@ async fn reads_of_the_past_equal_the_answers_of_that_time() {
             assert_eq!(by_index, *then, "{path} at that entry");
         }
     }
-    let file = client.get(&format!("/api/v1/lists/deny/export?format=text&at={index}")).await;
-    assert_eq!((file.status, file.body.contains("198.18")), (StatusCode::OK, false), "{}", file.body);
-    assert!(client.get("/api/v1/lists/deny/export?format=text").await.body.contains("198.18"));
-    let exported = client.get(&format!("/api/v1/attacks/export?at={index}")).await;
-    assert_eq!(exported.body.lines().count(), 4, "a heading and three attacks");
+    let file = client
+        .get(&format!("/api/v1/lists/deny/export?format=text&at={index}"))
+        .await;
+    assert_eq!(
+        (file.status, file.body.contains("198.18")),
+        (StatusCode::OK, false),
+        "{}",
+        file.body
+    );
+    assert!(
+        client
+            .get("/api/v1/lists/deny/export?format=text")
+            .await
+            .body
+            .contains("198.18")
+    );
+    let exported = client
+        .get(&format!("/api/v1/attacks/export?at={index}"))
+        .await;
+    assert_eq!(
+        exported.body.lines().count(),
+        4,
+        "a heading and three attacks"
+    );
     let answer = client.get(&format!("/api/v1/blocks?at={index}")).await;
-    assert_eq!((answer.header("x-log-index"), answer.header("x-leader")), (index.as_str(), ""));
-    assert_eq!(answer.json()["items"][0]["enforced_on"], Value::Null, "no log says it");
+    assert_eq!(
+        (answer.header("x-log-index"), answer.header("x-leader")),
+        (index.as_str(), "")
+    );
+    assert_eq!(
+        answer.json()["items"][0]["enforced_on"],
+        Value::Null,
+        "no log says it"
+    );
 }
 
 #[tokio::test]
@@ -129,10 +208,16 @@ async fn invalid_times_are_refused_with_the_valid_range() {
     let client = host.local();
     for (query, says) in [
         ("blocks?at=99", "this host has applied entry 2"),
-        ("blocks?at=2100-01-01T00:00:00Z", "this host has applied entry 2"),
+        (
+            "blocks?at=2100-01-01T00:00:00Z",
+            "this host has applied entry 2",
+        ),
         ("blocks?at=0", "first command is entry 1"),
         ("blocks?at=1999-01-01T00:00:00Z", "first command is entry 1"),
-        ("blocks?at=yesterday", "'yesterday' is neither the number of an entry nor a time"),
+        (
+            "blocks?at=yesterday",
+            "'yesterday' is neither the number of an entry nor a time",
+        ),
         ("cluster?at=1", "GET /hosts?at="),
         ("projections?at=1", "palisade replay"),
     ] {

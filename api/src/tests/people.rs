@@ -24,7 +24,12 @@ impl Secrets for FakeSecrets {
         let mut held = self.0.lock().unwrap();
         let key = SecretId::new([u8::try_from(held.len()).unwrap(); 16]);
         held.push((secret, purpose));
-        Box::pin(async move { Ok(Sealed { key, bytes: Vec::new() }) })
+        Box::pin(async move {
+            Ok(Sealed {
+                key,
+                bytes: Vec::new(),
+            })
+        })
     }
 
     fn open(&self, sealed: Sealed, purpose: String) -> SecretFuture<Vec<u8>> {
@@ -50,45 +55,67 @@ impl Host {
     }
 
     pub(super) async fn add_customers(self) -> Self {
-        self.world.submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+        self.world
+            .submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
         for name in ["bank", "shop"] {
-            self.local().post("/api/v1/partitions", &json!({ "name": name })).await.ok();
+            self.local()
+                .post("/api/v1/partitions", &json!({ "name": name }))
+                .await
+                .ok();
         }
         self
     }
 
     /// Adds a user and signs in.
     pub(super) async fn user(&self, email: &str, role: &str, customers: &[&str]) -> Client {
-        let form = json!({ "email": email, "role": role, "partitions": customers, "password": PASSWORD });
+        let form =
+            json!({ "email": email, "role": role, "partitions": customers, "password": PASSWORD });
         self.local().post("/api/v1/users", &form).await.ok();
         self.session_of(&self.sign_in(email, PASSWORD, None).await)
     }
 
     pub(super) async fn sign_in(&self, email: &str, password: &str, code: Option<&str>) -> Answer {
         self.client()
-            .post("/api/v1/session", &json!({ "email": email, "password": password, "code": code }))
+            .post(
+                "/api/v1/session",
+                &json!({ "email": email, "password": password, "code": code }),
+            )
             .await
     }
 
     pub(super) fn session_of(&self, answer: &Answer) -> Client {
-        let client = self.client().with("x-csrf-token", answer.ok()["csrf_token"].as_str().unwrap());
-        client.with("cookie", answer.header("set-cookie").split(';').next().unwrap())
+        let client = self
+            .client()
+            .with("x-csrf-token", answer.ok()["csrf_token"].as_str().unwrap());
+        client.with(
+            "cookie",
+            answer.header("set-cookie").split(';').next().unwrap(),
+        )
     }
 
     /// A client with a token that the command line made for a user, who need not sign in.
     pub(super) async fn token_of(&self, email: &str) -> Client {
         let created = self
             .local()
-            .post(&format!("/api/v1/users/{email}/tokens"), &json!({ "name": "script" }))
+            .post(
+                &format!("/api/v1/users/{email}/tokens"),
+                &json!({ "name": "script" }),
+            )
             .await
             .ok();
-        self.client().with("authorization", &format!("Bearer {}", created["token"].as_str().unwrap()))
+        self.client().with(
+            "authorization",
+            &format!("Bearer {}", created["token"].as_str().unwrap()),
+        )
     }
 
     /// A client with a new token of this user.
     pub(super) async fn token(&self, owner: &Client, mut restrictions: Value) -> Client {
         restrictions["name"] = json!("script");
         let created = owner.post("/api/v1/me/tokens", &restrictions).await.ok();
-        self.client().with("authorization", &format!("Bearer {}", created["token"].as_str().unwrap()))
+        self.client().with(
+            "authorization",
+            &format!("Bearer {}", created["token"].as_str().unwrap()),
+        )
     }
 }

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use http::StatusCode;
-use log_format::event::{AttackEvent, Evidence, Rule, AuthFailureDelta, AuthFailuresCounted};
+use log_format::event::{AttackEvent, AuthFailureDelta, AuthFailuresCounted, Evidence, Rule};
 use projections::decide::CommandBody;
 use serde_json::json;
 
@@ -14,10 +14,18 @@ use super::world::REGISTERED;
 async fn a_preview_lists_affected_customers_first() {
     let host = Host::start();
     let auth_failures = |source| {
-        let delta = AuthFailureDelta { source, rule: Rule::BadRegistrations, proven: 6, unproven: 0 };
-        host.world.observe(CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
-            deltas: vec![delta],
-        })));
+        let delta = AuthFailureDelta {
+            source,
+            rule: Rule::BadRegistrations,
+            proven: 6,
+            unproven: 0,
+        };
+        host.world
+            .observe(CommandBody::Observe(AttackEvent::AuthFailuresCounted(
+                AuthFailuresCounted {
+                    deltas: vec![delta],
+                },
+            )));
     };
     auth_failures([192, 0, 2, 6].into());
     auth_failures(REGISTERED);
@@ -25,22 +33,44 @@ async fn a_preview_lists_affected_customers_first() {
     host.world.advance(Duration::from_secs(60));
     let client = host.signed_in().await;
     let mut wanted = client.get("/api/v1/settings/firewall").await.json();
-    let same = client.post("/api/v1/settings/firewall/preview", &wanted).await;
+    let same = client
+        .post("/api/v1/settings/firewall/preview", &wanted)
+        .await;
     assert_eq!(same.status, StatusCode::OK, "{}", same.body);
-    assert_eq!((&same.json()["items"], &same.json()["blocked_now"]), (&json!([]), &json!(1)));
+    assert_eq!(
+        (&same.json()["items"], &same.json()["blocked_now"]),
+        (&json!([]), &json!(1))
+    );
 
     wanted["bad_registrations_per_minute"] = json!(5);
     let before = host.world.applied();
-    let found = client.post("/api/v1/settings/firewall/preview", &wanted).await.json();
+    let found = client
+        .post("/api/v1/settings/firewall/preview", &wanted)
+        .await
+        .json();
     assert_eq!(host.world.applied(), before, "nothing is changed");
-    assert_eq!(found["counts"], json!({ "blocked": 2, "spared": 0, "harder": 0, "milder": 0 }));
-    assert_eq!((&found["registered"], &found["blocked_then"]), (&json!(1), &json!(3)));
+    assert_eq!(
+        found["counts"],
+        json!({ "blocked": 2, "spared": 0, "harder": 0, "milder": 0 })
+    );
+    assert_eq!(
+        (&found["registered"], &found["blocked_then"]),
+        (&json!(1), &json!(3))
+    );
     let first = &found["items"][0];
-    assert_eq!((&first["source"], &first["registered"]), (&json!(REGISTERED.to_string()), &json!(true)));
-    assert_eq!((&first["was"], &first["would"]["sanction"]), (&json!(null), &json!("block")));
+    assert_eq!(
+        (&first["source"], &first["registered"]),
+        (&json!(REGISTERED.to_string()), &json!(true))
+    );
+    assert_eq!(
+        (&first["was"], &first["would"]["sanction"]),
+        (&json!(null), &json!("block"))
+    );
 
     wanted["bad_registrations_per_minute"] = json!(0);
-    let refused = client.post("/api/v1/settings/firewall/preview", &wanted).await;
+    let refused = client
+        .post("/api/v1/settings/firewall/preview", &wanted)
+        .await;
     assert_eq!(
         (refused.status, refused.code().as_str()),
         (StatusCode::UNPROCESSABLE_ENTITY, "invalid_field")
@@ -48,6 +78,12 @@ async fn a_preview_lists_affected_customers_first() {
 
     wanted["bad_registrations_per_minute"] = json!(5);
     wanted["geo"] = json!({ "enabled": true, "policy": "deny", "countries": ["XX"] });
-    let unknown = client.post("/api/v1/settings/firewall/preview", &wanted).await;
-    assert_eq!(unknown.code(), "invalid_field", "a change with this country is refused as well");
+    let unknown = client
+        .post("/api/v1/settings/firewall/preview", &wanted)
+        .await;
+    assert_eq!(
+        unknown.code(),
+        "invalid_field",
+        "a change with this country is refused as well"
+    );
 }

@@ -4,13 +4,19 @@ use log_format::event::BridgeState;
 use projections::decide::Report;
 use serde_json::json;
 
-use super::compute::{report, capabilities, work};
+use super::compute::{capabilities, report, work};
 use super::host::Host;
 use crate::ports::Reads;
 
 async fn on_a_switch(name: &str) -> Host {
     let host = Host::with_customers().await;
-    report(&host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
+    report(
+        &host,
+        Report::Capabilities {
+            capabilities: Some(capabilities()),
+            lease_seconds: 20,
+        },
+    );
     let form = json!({ "name": name, "range": "10.9.0.0/24", "bridge": "br0" });
     host.local().post("/api/v1/networks", &form).await.ok();
     let network = host.world.views().compute.network(name).unwrap().clone();
@@ -19,27 +25,49 @@ async fn on_a_switch(name: &str) -> Host {
 }
 
 fn has_address(host: &Host, server: &str, last: u8) -> bool {
-    host.world.views().compute.named(server).unwrap().profile.has_address([10, 9, 0, last].into())
+    host.world
+        .views()
+        .compute
+        .named(server)
+        .unwrap()
+        .profile
+        .has_address([10, 9, 0, last].into())
 }
 
 #[tokio::test]
 async fn addresses_that_answer_are_skipped_or_refused() {
     let host = on_a_switch("BUSY").await;
-    host.local().post("/api/v1/vps", &json!({ "name": "pbx1" })).await.ok();
+    host.local()
+        .post("/api/v1/vps", &json!({ "name": "pbx1" }))
+        .await
+        .ok();
     work(&host);
     assert!(has_address(&host, "pbx1", 31));
 
-    let customer = json!({ "name": "acme", "server": { "template": "busybox", "network": "BUSY" } });
-    host.local().post("/api/v1/partitions", &customer).await.ok();
+    let customer =
+        json!({ "name": "acme", "server": { "template": "busybox", "network": "BUSY" } });
+    host.local()
+        .post("/api/v1/partitions", &customer)
+        .await
+        .ok();
     assert!(has_address(&host, "acme-pbx", 32));
 
-    let refused = host.local().post("/api/v1/vps/pbx1/addresses", &json!({ "address": "10.9.0.20" })).await;
+    let refused = host
+        .local()
+        .post(
+            "/api/v1/vps/pbx1/addresses",
+            &json!({ "address": "10.9.0.20" }),
+        )
+        .await;
     assert_eq!(refused.code().as_str(), "address_in_use");
 }
 
 #[tokio::test]
 async fn a_host_that_cannot_probe_holds_no_server_up() {
     let host = on_a_switch("DEAF").await;
-    host.local().post("/api/v1/vps", &json!({ "name": "pbx1" })).await.ok();
+    host.local()
+        .post("/api/v1/vps", &json!({ "name": "pbx1" }))
+        .await
+        .ok();
     assert!(has_address(&host, "pbx1", 2));
 }

@@ -8,10 +8,19 @@ use crate::{Limits, Transport};
 
 #[tokio::test]
 async fn more_users_give_a_customer_no_more_streams() {
-    let limits = Limits { streams: 1, streams_per_customer: 2, ..Limits::default() };
-    let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![]).add_customers().await;
+    let limits = Limits {
+        streams: 1,
+        streams_per_customer: 2,
+        ..Limits::default()
+    };
+    let host = Host::start_with(Transport::PlainOnLoopback, limits, vec![])
+        .add_customers()
+        .await;
     let mut clients = Vec::new();
-    for (number, customer) in ["bank", "bank", "bank", "shop", "system"].into_iter().enumerate() {
+    for (number, customer) in ["bank", "bank", "bank", "shop", "system"]
+        .into_iter()
+        .enumerate()
+    {
         let email = format!("{number}@a.net");
         let form = json!({ "email": email, "role": "auditor", "partitions": [customer] });
         host.local().post("/api/v1/users", &form).await.ok();
@@ -20,7 +29,11 @@ async fn more_users_give_a_customer_no_more_streams() {
     clients.push(host.local());
     let mut held = Vec::new();
     for client in clients {
-        held.push(client.open(Method::GET, "/api/v1/audit/export?follow=true", "").await);
+        held.push(
+            client
+                .open(Method::GET, "/api/v1/audit/export?follow=true", "")
+                .await,
+        );
     }
     assert_eq!(
         Vec::from_iter(held.iter().map(|answer| answer.status().as_u16())),
@@ -36,7 +49,9 @@ async fn a_customer_mails_a_stranger_five_times_and_the_provider_is_not_held_up(
     super::mail::set_up(&host.local()).await;
     let mails_until_refused = async |email: &str| {
         for count in 0..100 {
-            let answer = ana.post(&format!("/api/v1/users/{email}/login-mail"), &json!({})).await;
+            let answer = ana
+                .post(&format!("/api/v1/users/{email}/login-mail"), &json!({}))
+                .await;
             if answer.status != 200 {
                 assert_eq!(answer.code(), "too_many_attempts");
                 return count;
@@ -45,7 +60,19 @@ async fn a_customer_mails_a_stranger_five_times_and_the_provider_is_not_held_up(
         100
     };
     assert_eq!(mails_until_refused("ben@a.net").await, 30);
-    ana.put("/api/v1/users/ben@a.net", &json!({ "email": "stranger@b.net" })).await.ok();
-    assert_eq!(mails_until_refused("stranger@b.net").await, 4, "the change of address was the first");
-    host.local().post("/api/v1/users/stranger@b.net/login-mail", &json!({})).await.ok();
+    ana.put(
+        "/api/v1/users/ben@a.net",
+        &json!({ "email": "stranger@b.net" }),
+    )
+    .await
+    .ok();
+    assert_eq!(
+        mails_until_refused("stranger@b.net").await,
+        4,
+        "the change of address was the first"
+    );
+    host.local()
+        .post("/api/v1/users/stranger@b.net/login-mail", &json!({}))
+        .await
+        .ok();
 }

@@ -42,12 +42,26 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
         ("partition-admin", Some("bank"), Audience::Customer),
         ("partition-operator", Some("bank"), Audience::Customer),
     ] {
-        readers.push((role, host.user(&format!("{role}@a.net"), role, customer.as_slice()).await, audience));
+        readers.push((
+            role,
+            host.user(&format!("{role}@a.net"), role, customer.as_slice())
+                .await,
+            audience,
+        ));
     }
-    host.local().post("/api/v1/users/viewer@a.net/login-mail", &json!({})).await.ok();
+    host.local()
+        .post("/api/v1/users/viewer@a.net/login-mail", &json!({}))
+        .await
+        .ok();
     let before = host.world.applied();
     let planted = Planted::in_log_of(&host);
-    let last = host.world.store(QuotasSet { customer: "bank".to_owned(), quotas: Vec::new() }.into());
+    let last = host.world.store(
+        QuotasSet {
+            customer: "bank".to_owned(),
+            quotas: Vec::new(),
+        }
+        .into(),
+    );
 
     for (role, client, audience) in readers {
         let mut ways = vec![
@@ -58,20 +72,38 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
         if ["administrator", "auditor", "partition-admin"].contains(&role) {
             ways.push(("audit", get(&client, "audit?per=200").await));
             for format in ["jsonl", "csv", "cef", "ocsf"] {
-                ways.push((format, get(&client, &format!("audit/export?format={format}")).await));
+                ways.push((
+                    format,
+                    get(&client, &format!("audit/export?format={format}")).await,
+                ));
             }
             let for_customer = get(&client, "audit/export?customer=bank").await;
-            planted.check(Audience::Customer, "the records of one customer", &for_customer);
+            planted.check(
+                Audience::Customer,
+                "the records of one customer",
+                &for_customer,
+            );
         }
         for (way, text) in &ways {
             planted.check(audience, &format!("{way} of {role}"), text);
             if ["jsonl", "log"].contains(way) && role != "viewer" && role != "operator" {
-                assert_eq!(text.contains(REASON), audience != Audience::Customer, "{way} of {role}");
+                assert_eq!(
+                    text.contains(REASON),
+                    audience != Audience::Customer,
+                    "{way} of {role}"
+                );
             }
         }
     }
-    let found = host.world.records(Query::onwards(before, Filter::default())).await.unwrap();
-    let frames = found.records.iter().map(|record| syslog::frames(record, last, Format::Jsonl, "a"));
+    let found = host
+        .world
+        .records(Query::onwards(before, Filter::default()))
+        .await
+        .unwrap();
+    let frames = found
+        .records
+        .iter()
+        .map(|record| syslog::frames(record, last, Format::Jsonl, "a"));
     planted.check(Audience::Viewer, "syslog", &String::from_iter(frames));
     for audience in [Audience::Customer, Audience::Viewer] {
         planted.check(audience, "mails", &messages(&host, before, audience));
@@ -79,19 +111,31 @@ async fn every_way_out_has_only_the_texts_that_are_marked_for_its_reader() {
 
     // As a control, an output that hides nothing must show the markers.
     let views = host.world.views().clone();
-    let whole = stored(&host, before).into_iter().map(|(index, entry)| crate::entry(index, &entry, &views));
+    let whole = stored(&host, before)
+        .into_iter()
+        .map(|(index, entry)| crate::entry(index, &entry, &views));
     let whole = json!(Vec::from_iter(whole)).to_string();
     assert!(planted.leaked(Audience::Customer, &whole).contains(REASON));
     let leaked = planted.leaked(Audience::Administrator, &whole);
-    assert!(leaked.contains("SettingChange.Webhook") && leaked.contains("FeedSubscribed.url"), "{leaked:?}");
+    assert!(
+        leaked.contains("SettingChange.Webhook") && leaked.contains("FeedSubscribed.url"),
+        "{leaked:?}"
+    );
 }
 
 #[test]
 fn every_text_of_an_event_has_a_mark() {
-    let places = samples().into_iter().flat_map(|event| plant(event, false).1);
-    let unmarked = places.filter(|place| place.mark().is_none()).map(|place| place.to_string());
+    let places = samples()
+        .into_iter()
+        .flat_map(|event| plant(event, false).1);
+    let unmarked = places
+        .filter(|place| place.mark().is_none())
+        .map(|place| place.to_string());
     let unmarked = BTreeSet::from_iter(unmarked);
-    assert!(unmarked.is_empty(), "say in log-format/src/readers/marks.rs who may read {unmarked:?}");
+    assert!(
+        unmarked.is_empty(),
+        "say in log-format/src/readers/marks.rs who may read {unmarked:?}"
+    );
 }
 
 impl Planted {
@@ -111,18 +155,25 @@ impl Planted {
     }
 
     fn found_in<'a>(&'a self, text: &'a str) -> impl Iterator<Item = TextLocation> + 'a {
-        text.split(EDGE).filter_map(|name| self.0.get(name).copied())
+        text.split(EDGE)
+            .filter_map(|name| self.0.get(name).copied())
     }
 
     /// The locations whose markers are in the text although the audience may not read them.
     fn leaked(&self, audience: Audience, text: &str) -> BTreeSet<String> {
         let may_read = |place: &TextLocation| matches!(place.mark(), Some(Mark::For(least)) if least <= audience);
-        self.found_in(text).filter(|place| !may_read(place)).map(|place| place.to_string()).collect()
+        self.found_in(text)
+            .filter(|place| !may_read(place))
+            .map(|place| place.to_string())
+            .collect()
     }
 
     #[track_caller]
     fn check(&self, audience: Audience, way: &str, text: &str) {
-        assert!(self.found_in(text).next().is_some(), "{way} has no marker at all");
+        assert!(
+            self.found_in(text).next().is_some(),
+            "{way} has no marker at all"
+        );
         assert_eq!(self.leaked(audience, text), BTreeSet::new(), "{way}");
     }
 }
@@ -130,17 +181,32 @@ impl Planted {
 /// The golden files of events, of all schemas.
 #[expect(clippy::disallowed_methods, reason = "reads golden files")]
 fn samples() -> Vec<Event> {
-    let files = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../log-format/golden")).unwrap();
+    let files =
+        std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/../log-format/golden")).unwrap();
     let mut samples = Vec::new();
     for path in BTreeSet::from_iter(files.map(|file| file.unwrap().path())) {
-        let Some(name) = path.file_name().unwrap().to_str().unwrap().strip_suffix(".bin") else { continue };
+        let Some(name) = path
+            .file_name()
+            .unwrap()
+            .to_str()
+            .unwrap()
+            .strip_suffix(".bin")
+        else {
+            continue;
+        };
         let mut parts = name.split('-');
         let name = parts.next().unwrap();
-        let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == name) else { continue };
+        let Some(kind) = Kind::ALL.into_iter().find(|kind| kind.name() == name) else {
+            continue;
+        };
         let schema = parts.next().unwrap().parse().unwrap();
-        samples.push(log_format::codec::decode(kind, schema, &std::fs::read(&path).unwrap()).unwrap());
+        samples
+            .push(log_format::codec::decode(kind, schema, &std::fs::read(&path).unwrap()).unwrap());
     }
-    assert_eq!(BTreeSet::from_iter(samples.iter().map(Event::kind)).len(), Kind::ALL.len());
+    assert_eq!(
+        BTreeSet::from_iter(samples.iter().map(Event::kind)).len(),
+        Kind::ALL.len()
+    );
     samples
 }
 
@@ -154,7 +220,10 @@ fn plant(mut event: Event, keeps_customer: bool) -> (Event, BTreeSet<TextLocatio
         }
         Some(format!("fetch https://a.example/{EDGE}{place}{EDGE}"))
     });
-    assert!(!matches!(event, Event::Erased(_)), "{event:?} takes no markers");
+    assert!(
+        !matches!(event, Event::Erased(_)),
+        "{event:?} takes no markers"
+    );
     (event, places.into_inner())
 }
 
@@ -168,7 +237,11 @@ async fn log(client: &Client, filter: &str) -> String {
     let mut pages = String::new();
     let mut next = Some(1);
     while let Some(since) = next {
-        let page = get(client, &format!("log?sort=index&per=200&since={since}{filter}")).await;
+        let page = get(
+            client,
+            &format!("log?sort=index&per=200&since={since}{filter}"),
+        )
+        .await;
         next = serde_json::from_str::<serde_json::Value>(&page).unwrap()["next"].as_u64();
         pages.push_str(&page);
     }
@@ -178,10 +251,15 @@ async fn log(client: &Client, filter: &str) -> String {
 async fn stream(client: &Client, audience: Audience, after: LogIndex, last: LogIndex) -> String {
     let topics = match audience {
         Audience::Customer => "entry",
-        Audience::Viewer | Audience::Administrator => "entry,attack,block,release,denied,allowed,settings",
+        Audience::Viewer | Audience::Administrator => {
+            "entry,attack,block,release,denied,allowed,settings"
+        }
     };
     let client = client.clone().with("last-event-id", &after.to_string());
-    let mut body = client.open(Method::GET, &format!("/api/v1/events?topics={topics}"), "").await.into_body();
+    let mut body = client
+        .open(Method::GET, &format!("/api/v1/events?topics={topics}"), "")
+        .await
+        .into_body();
     let end = format!("id:{last}\n");
     let mut text = String::new();
     loop {
@@ -195,7 +273,9 @@ async fn stream(client: &Client, audience: Audience, after: LogIndex, last: LogI
 }
 
 fn stored(host: &Host, after: LogIndex) -> Vec<(LogIndex, Arc<Envelope>)> {
-    let Tail::Entries { entries, .. } = host.world.events_after(after, usize::MAX) else { panic!() };
+    let Tail::Entries { entries, .. } = host.world.events_after(after, usize::MAX) else {
+        panic!()
+    };
     entries
 }
 
@@ -204,27 +284,50 @@ fn messages(host: &Host, after: LogIndex, audience: Audience) -> String {
     let cluster = host.world.cluster();
     let entries = stored(host, after);
     let views = host.world.views();
-    let mut message = views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().clone();
+    let mut message = views
+        .mail
+        .outbox
+        .queue(Channel::Mail)
+        .waiting()
+        .next()
+        .unwrap()
+        .clone();
     message.is_for_customer = audience == Audience::Customer;
     let mut all = String::new();
     for (_, entry) in entries {
-        let context = RenderContext { entry: Some((*entry).clone()), ..RenderContext::default() };
+        let context = RenderContext {
+            entry: Some((*entry).clone()),
+            ..RenderContext::default()
+        };
         for topic in [
             Topic::Incident { ordinal: 0 },
             Topic::Security { ordinal: 0 },
-            Topic::Alerts { ordinal: 0, place: Some(0) },
-            Topic::CustomerAlerts { customer: "bank".to_owned() },
+            Topic::Alerts {
+                ordinal: 0,
+                place: Some(0),
+            },
+            Topic::CustomerAlerts {
+                customer: "bank".to_owned(),
+            },
         ] {
             message.topic = topic;
             all += &format!("{:?}", Writer::new(&views, "").render(&message, &context));
             if audience == Audience::Viewer {
-                all += &format!("{:?}", incidents::of_message(&message, Some(&*entry), &cluster));
+                all += &format!(
+                    "{:?}",
+                    incidents::of_message(&message, Some(&*entry), &cluster)
+                );
             }
         }
         if audience == Audience::Viewer {
             for ordinal in 0..entry.events.len() {
-                message.topic = Topic::Incident { ordinal: ordinal.try_into().unwrap() };
-                all += &format!("{:?}", incidents::of_message(&message, Some(&*entry), &cluster));
+                message.topic = Topic::Incident {
+                    ordinal: ordinal.try_into().unwrap(),
+                };
+                all += &format!(
+                    "{:?}",
+                    incidents::of_message(&message, Some(&*entry), &cluster)
+                );
             }
         }
     }

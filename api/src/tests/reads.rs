@@ -15,11 +15,16 @@ use crate::ports::{ClusterView, Reads as _};
 #[tokio::test]
 async fn a_blocked_address_shows_reason_end_and_hosts() {
     let host = Host::start();
-    let index = host.world.attack("45.143.9.131", b"friendly-scanner", Evidence::Proven);
+    let index = host
+        .world
+        .attack("45.143.9.131", b"friendly-scanner", Evidence::Proven);
     host.world.enforce(1, index);
     host.world.enforce(2, index);
     let list = host.local().get("/api/v1/blocks").await.json();
-    assert_eq!((&list["total"], &list["as_of"]), (&json!(1), &json!(index.get())));
+    assert_eq!(
+        (&list["total"], &list["as_of"]),
+        (&json!(1), &json!(index.get()))
+    );
     assert_eq!(list["now"], "2026-01-01T00:00:00.000000Z");
     let mut block = list["items"][0].clone();
     let id = block["block_id"].take();
@@ -44,10 +49,12 @@ async fn a_blocked_address_shows_reason_end_and_hosts() {
 async fn blocks_are_found_sorted_and_paged() {
     let host = Host::start();
     for number in 1..=5 {
-        host.world.attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
+        host.world
+            .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
         host.world.advance(Duration::from_secs(1));
     }
-    host.world.attack("203.0.113.9", b"Friendly-Scanner 1.0", Evidence::Proven);
+    host.world
+        .attack("203.0.113.9", b"Friendly-Scanner 1.0", Evidence::Proven);
     let client = host.local();
     for (query, total, first) in [
         ("", 6, "203.0.113.9"),
@@ -59,15 +66,23 @@ async fn blocks_are_found_sorted_and_paged() {
         ("?type=REGISTER&sort=address", 6, "192.0.2.1"),
     ] {
         let list = client.get(&format!("/api/v1/blocks{query}")).await.json();
-        assert_eq!((&list["total"], &list["items"][0]["address"]), (&json!(total), &json!(first)), "{query}");
+        assert_eq!(
+            (&list["total"], &list["items"][0]["address"]),
+            (&json!(total), &json!(first)),
+            "{query}"
+        );
     }
-    assert_eq!(client.get("/api/v1/blocks?type=OPTIONS").await.json()["total"], 0);
+    assert_eq!(
+        client.get("/api/v1/blocks?type=OPTIONS").await.json()["total"],
+        0
+    );
 }
 
 #[tokio::test]
 async fn an_expired_block_disappears_before_its_release_event() {
     let host = Host::start();
-    host.world.attack("45.143.9.131", b"sipsak", Evidence::Proven);
+    host.world
+        .attack("45.143.9.131", b"sipsak", Evidence::Proven);
     host.world.advance(Duration::from_secs(7_200));
     assert_eq!(host.local().get("/api/v1/blocks").await.json()["total"], 0);
 }
@@ -77,10 +92,13 @@ async fn pages_do_not_shift_when_blocks_are_added() {
     let host = Host::start();
     let mut seen = host.world.applied();
     for number in 1..=4 {
-        seen = host.world.attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
+        seen = host
+            .world
+            .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
     for number in 5..=9 {
-        host.world.attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
+        host.world
+            .attack(&format!("192.0.2.{number}"), b"sipsak", Evidence::Proven);
     }
     let client = host.local();
     for (list, field) in [("attacks", "source"), ("blocks", "address")] {
@@ -91,12 +109,22 @@ async fn pages_do_not_shift_when_blocks_are_added() {
         };
         let first = page("page=1").await;
         let second = page("page=2").await;
-        assert_eq!((&first["total"], &first["as_of"]), (&json!(4), &json!(seen.get())), "{list}");
+        assert_eq!(
+            (&first["total"], &first["as_of"]),
+            (&json!(4), &json!(seen.get())),
+            "{list}"
+        );
         let shown = |list: &serde_json::Value| -> Vec<String> {
             let items = list["items"].as_array().unwrap().iter();
-            items.map(|item| item[field].as_str().unwrap().to_owned()).collect()
+            items
+                .map(|item| item[field].as_str().unwrap().to_owned())
+                .collect()
         };
-        assert_eq!(shown(&first), ["192.0.2.4", "192.0.2.3", "192.0.2.2"], "{list}");
+        assert_eq!(
+            shown(&first),
+            ["192.0.2.4", "192.0.2.3", "192.0.2.2"],
+            "{list}"
+        );
         assert_eq!(shown(&second), ["192.0.2.1"], "{list}");
         assert_eq!(page("q=sipsak").await["total"], 4, "{list}");
     }
@@ -105,7 +133,9 @@ async fn pages_do_not_shift_when_blocks_are_added() {
 #[tokio::test]
 async fn an_attack_shows_its_evidence_and_host() {
     let host = Host::start();
-    let index = host.world.attack("45.143.9.131", b"friendly-scanner", Evidence::Unproven);
+    let index = host
+        .world
+        .attack("45.143.9.131", b"friendly-scanner", Evidence::Unproven);
     let list = host.local().get("/api/v1/attacks").await.json();
     let mut attack = list["items"][0].clone();
     attack["accepted_at"].take();
@@ -126,26 +156,42 @@ async fn an_attack_shows_its_evidence_and_host() {
 async fn attacks_can_be_searched_by_text_field_and_time() {
     let host = Host::start();
     for number in 1..=4 {
-        host.world.attack(&format!("192.0.2.{number}"), b"sipsak 0.9", Evidence::Proven);
+        host.world.attack(
+            &format!("192.0.2.{number}"),
+            b"sipsak 0.9",
+            Evidence::Proven,
+        );
         host.world.advance(Duration::from_secs(60));
     }
-    host.world.attack("203.0.113.9", b"Elite", Evidence::Unproven);
+    host.world
+        .attack("203.0.113.9", b"Elite", Evidence::Unproven);
     let client = host.local();
     for (query, total, first) in [
         ("sort=at", 5, json!("192.0.2.1")),
         ("sort=at&page=2&per=2", 5, json!("192.0.2.3")),
         ("q=0.9+sipsak+-192.0.2.4", 3, json!("192.0.2.3")),
-        ("q=type:REGISTER+from:203.0.113.0/24", 1, json!("203.0.113.9")),
+        (
+            "q=type:REGISTER+from:203.0.113.0/24",
+            1,
+            json!("203.0.113.9"),
+        ),
         ("q=host:pbx-b", 0, json!(null)),
         ("q=pbx-a&until=2026-01-01T00:02:00Z", 2, json!("192.0.2.2")),
         ("since=2026-01-01T00:03:00Z", 2, json!("203.0.113.9")),
     ] {
         let list = client.get(&format!("/api/v1/attacks?{query}")).await.json();
-        assert_eq!((&list["total"], &list["items"][0]["source"]), (&json!(total), &first), "{query}");
+        assert_eq!(
+            (&list["total"], &list["items"][0]["source"]),
+            (&json!(total), &first),
+            "{query}"
+        );
     }
     for (query, expected) in [
         ("q=type:PING", "type:PING: choose one of REGISTER, OPTIONS"),
-        ("since=yesterday", "'yesterday' is not a time such as 2026-01-02T03:04:05Z"),
+        (
+            "since=yesterday",
+            "'yesterday' is not a time such as 2026-01-02T03:04:05Z",
+        ),
         ("sort=size", "choose at, or -at"),
     ] {
         let answer = client.get(&format!("/api/v1/attacks?{query}")).await;
@@ -170,17 +216,31 @@ async fn attacks_are_counted_by_source_endpoint_country_and_time() {
     );
     assert_eq!(first["types"], json!(["REGISTER"]));
     assert!(first["first_at"].as_str() < first["last_at"].as_str());
-    let endpoints = client.get("/api/v1/stats/endpoints?q=192.0.2.1").await.json();
+    let endpoints = client
+        .get("/api/v1/stats/endpoints?q=192.0.2.1")
+        .await
+        .json();
     assert_eq!(
         endpoints["items"],
         json!([{ "endpoint": "10.1.35.18", "attacks": 2, "name": null, "customer": null }])
     );
     let countries = client.get("/api/v1/stats/countries").await.json();
-    assert_eq!((&countries["total"], &countries["items"][0]["attacks"]), (&json!(1), &json!(3)));
+    assert_eq!(
+        (&countries["total"], &countries["items"][0]["attacks"]),
+        (&json!(1), &json!(3))
+    );
     let rate = client.get("/api/v1/stats/rate?seconds=7200").await.json();
-    let rate = rate["items"].as_array().unwrap().iter().map(|bucket| bucket["attacks"].as_u64().unwrap());
+    let rate = rate["items"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|bucket| bucket["attacks"].as_u64().unwrap());
     assert_eq!(rate.collect::<Vec<_>>(), [2, 1]);
-    for wrong in ["/attacks/sources?sort=at", "/stats/rate?seconds=0", "/stats/countries?q=a&q=b"] {
+    for wrong in [
+        "/attacks/sources?sort=at",
+        "/stats/rate?seconds=0",
+        "/stats/countries?q=a&q=b",
+    ] {
         let answer = client.get(&format!("/api/v1{wrong}")).await;
         assert_eq!(answer.status, StatusCode::BAD_REQUEST, "{wrong}");
     }
@@ -190,23 +250,48 @@ async fn attacks_are_counted_by_source_endpoint_country_and_time() {
 async fn an_export_equals_the_search_and_has_no_formulas() {
     let host = Host::start();
     for number in 0..1_200 {
-        let agent: &[u8] = if number % 3 == 0 { b"=cmd|'/c calc'!A1" } else { b"Elite, \"PBX\"" };
-        host.world.attack(&format!("192.0.{}.{}", number / 250, number % 250), agent, Evidence::Proven);
+        let agent: &[u8] = if number % 3 == 0 {
+            b"=cmd|'/c calc'!A1"
+        } else {
+            b"Elite, \"PBX\""
+        };
+        host.world.attack(
+            &format!("192.0.{}.{}", number / 250, number % 250),
+            agent,
+            Evidence::Proven,
+        );
     }
     let client = host.local();
-    let csv = client.get("/api/v1/attacks/export?q=calc&sort=at").await.body;
+    let csv = client
+        .get("/api/v1/attacks/export?q=calc&sort=at")
+        .await
+        .body;
     let lines: Vec<&str> = csv.lines().collect();
     assert_eq!(lines.len(), 401);
     assert!(lines[0].starts_with("at,accepted_at,source,") && lines[1].contains(",192.0.0.0,"));
-    assert!(lines[1..].iter().all(|line| line.contains(",\"'=cmd|'/c calc'!A1\",")));
+    assert!(
+        lines[1..]
+            .iter()
+            .all(|line| line.contains(",\"'=cmd|'/c calc'!A1\","))
+    );
     let quoted = client.get("/api/v1/attacks/export?q=elite").await.body;
     assert!(quoted.contains(",\"Elite, \"\"PBX\"\"\","));
     for (search, expected) in [("", 1_200), ("q=elite", 800), ("q=nobody", 0)] {
-        let exported = client.get(&format!("/api/v1/attacks/export?format=json&{search}")).await.json();
+        let exported = client
+            .get(&format!("/api/v1/attacks/export?format=json&{search}"))
+            .await
+            .json();
         assert_eq!(exported.as_array().unwrap().len(), expected, "{search}");
-        let listed = client.get(&format!("/api/v1/attacks?per=200&{search}")).await.json();
+        let listed = client
+            .get(&format!("/api/v1/attacks?per=200&{search}"))
+            .await
+            .json();
         let listed = listed["items"].as_array().unwrap();
-        assert_eq!(exported.as_array().unwrap()[..listed.len()], listed[..], "{search}");
+        assert_eq!(
+            exported.as_array().unwrap()[..listed.len()],
+            listed[..],
+            "{search}"
+        );
     }
 }
 
@@ -214,17 +299,28 @@ async fn an_export_equals_the_search_and_has_no_formulas() {
 async fn hostile_text_is_escaped_and_cut() {
     let host = Host::start();
     let hostile = b"<script>alert(1)</script>\"\r\nX: y\0\x1b[2J\xe2\x80\xae\xff";
-    host.world.attack("192.0.2.1", &[hostile.as_slice(), &[b'A'; 250]].concat(), Evidence::Proven);
+    host.world.attack(
+        "192.0.2.1",
+        &[hostile.as_slice(), &[b'A'; 250]].concat(),
+        Evidence::Proven,
+    );
     for (path, field) in [("attacks", "user_agent"), ("blocks", "user_agent")] {
         let answer = host.local().get(&format!("/api/v1/{path}")).await;
         assert_eq!(answer.header("content-type"), "application/json");
         assert_eq!(answer.header("x-content-type-options"), "nosniff");
-        let shown = answer.json()["items"][0][field].as_str().unwrap().to_owned();
-        let visible = "<script>alert(1)</script>\"\\u000d\\u000aX: y\\u0000\\u001b[2J\\u202e\u{fffd}AAA";
+        let shown = answer.json()["items"][0][field]
+            .as_str()
+            .unwrap()
+            .to_owned();
+        let visible =
+            "<script>alert(1)</script>\"\\u000d\\u000aX: y\\u0000\\u001b[2J\\u202e\u{fffd}AAA";
         assert!(shown.starts_with(visible), "{shown}");
         assert_eq!(shown.chars().count(), 201);
         assert!(shown.ends_with('…'));
-        assert!(answer.body.bytes().all(|byte| byte >= b' '), "no control character travels");
+        assert!(
+            answer.body.bytes().all(|byte| byte >= b' '),
+            "no control character travels"
+        );
     }
 }
 
@@ -232,13 +328,23 @@ async fn hostile_text_is_escaped_and_cut() {
 async fn the_summary_counts() {
     let host = Host::start();
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
-    host.world.attack("192.0.2.2", b"sipsak", Evidence::Unproven);
+    host.world
+        .attack("192.0.2.2", b"sipsak", Evidence::Unproven);
     let summary = host.local().get("/api/v1/summary").await.json();
     assert_eq!(summary["mode"], "block");
-    assert_eq!(summary["attacks"], json!({ "last_hour": 2, "last_24_hours": 2, "total": 2 }));
-    assert_eq!(summary["blocked_now"], json!({ "dynamic": 1, "soft": 1, "denied": 0, "provisional": 4 }));
+    assert_eq!(
+        summary["attacks"],
+        json!({ "last_hour": 2, "last_24_hours": 2, "total": 2 })
+    );
+    assert_eq!(
+        summary["blocked_now"],
+        json!({ "dynamic": 1, "soft": 1, "denied": 0, "provisional": 4 })
+    );
     let pulse = summary["attacks_per_minute"].as_array().unwrap();
-    assert_eq!((pulse.len(), &pulse[59], &pulse[0]), (60, &json!(2), &json!(0)));
+    assert_eq!(
+        (pulse.len(), &pulse[59], &pulse[0]),
+        (60, &json!(2), &json!(0))
+    );
     assert_eq!(summary["by_type"]["REGISTER"], 2);
     assert_eq!(summary["by_type"].as_object().unwrap().len(), 6);
     assert_eq!(summary["latest_blocks"][0]["address"], "192.0.2.2");
@@ -277,9 +383,15 @@ async fn hosts_and_cluster_show_reported_state() {
     }
     let cluster = client.get("/api/v1/cluster?state_hash=true").await.json();
     assert_eq!(cluster["cluster_id"], "ab".repeat(16));
-    assert_eq!((&cluster["leader"], &cluster["term"]), (&json!("1"), &json!(3)));
+    assert_eq!(
+        (&cluster["leader"], &cluster["term"]),
+        (&json!("1"), &json!(3))
+    );
     assert_eq!(cluster["state_hash"]["index"], 2);
-    assert_eq!(cluster["state_hash"]["hash"].as_str().map(str::len), Some(64));
+    assert_eq!(
+        cluster["state_hash"]["hash"].as_str().map(str::len),
+        Some(64)
+    );
     assert_eq!(cluster["hosts"], hosts["items"]);
 }
 
@@ -302,15 +414,24 @@ async fn a_read_waits_for_min_index() {
         tokio::task::yield_now().await;
         host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven)
     });
-    assert_eq!((answer.status, &answer.json()["total"]), (StatusCode::OK, &json!(1)));
+    assert_eq!(
+        (answer.status, &answer.json()["total"]),
+        (StatusCode::OK, &json!(1))
+    );
 }
 
 #[tokio::test]
 async fn a_read_for_min_index_times_out() {
-    let limits = crate::Limits { catch_up_time: Duration::from_millis(20), ..crate::Limits::default() };
+    let limits = crate::Limits {
+        catch_up_time: Duration::from_millis(20),
+        ..crate::Limits::default()
+    };
     let host = Host::start_with(crate::Transport::PlainOnLoopback, limits, vec![]);
     let answer = host.local().get("/api/v1/attacks?min_index=99").await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::SERVICE_UNAVAILABLE, "not_caught_up"));
+    assert_eq!(
+        (answer.status, answer.code().as_str()),
+        (StatusCode::SERVICE_UNAVAILABLE, "not_caught_up")
+    );
     assert_eq!(answer.header("retry-after"), "1");
 }
 
@@ -319,8 +440,18 @@ async fn every_read_has_freshness_headers() {
     let host = Host::start();
     host.world.attack("192.0.2.1", b"sipsak", Evidence::Proven);
     let applied = host.world.applied().get().to_string();
-    for path in ["summary", "blocks", "attacks", "hosts", "cluster", "settings/firewall"] {
-        let answer = host.local().get(&format!("/api/v1/{path}?consistency=linearizable")).await;
+    for path in [
+        "summary",
+        "blocks",
+        "attacks",
+        "hosts",
+        "cluster",
+        "settings/firewall",
+    ] {
+        let answer = host
+            .local()
+            .get(&format!("/api/v1/{path}?consistency=linearizable"))
+            .await;
         assert_eq!(answer.status, StatusCode::OK, "{path}");
         let stamps = ["x-log-index", "x-staleness-ms", "x-leader"].map(|name| answer.header(name));
         assert_eq!(stamps, [applied.as_str(), "40", "1"], "{path}");
@@ -330,10 +461,29 @@ async fn every_read_has_freshness_headers() {
 #[tokio::test]
 async fn a_linearizable_read_is_refused_without_a_quorum() {
     let host = Host::start();
-    host.world.fail(crate::ports::SubmitError::NoLeader { hint: None });
-    let answer = host.local().get("/api/v1/blocks?consistency=linearizable").await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::SERVICE_UNAVAILABLE, "not_confirmed"));
-    assert_eq!(host.local().get("/api/v1/blocks?consistency=local").await.status, StatusCode::OK);
-    let answer = host.local().get("/api/v1/blocks?consistency=eventual").await;
-    assert_eq!((answer.status, answer.code().as_str()), (StatusCode::BAD_REQUEST, "invalid_parameter"));
+    host.world
+        .fail(crate::ports::SubmitError::NoLeader { hint: None });
+    let answer = host
+        .local()
+        .get("/api/v1/blocks?consistency=linearizable")
+        .await;
+    assert_eq!(
+        (answer.status, answer.code().as_str()),
+        (StatusCode::SERVICE_UNAVAILABLE, "not_confirmed")
+    );
+    assert_eq!(
+        host.local()
+            .get("/api/v1/blocks?consistency=local")
+            .await
+            .status,
+        StatusCode::OK
+    );
+    let answer = host
+        .local()
+        .get("/api/v1/blocks?consistency=eventual")
+        .await;
+    assert_eq!(
+        (answer.status, answer.code().as_str()),
+        (StatusCode::BAD_REQUEST, "invalid_parameter")
+    );
 }

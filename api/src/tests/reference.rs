@@ -2,7 +2,10 @@
 //!
 //! `make reference` writes them.
 
-#![expect(clippy::disallowed_methods, reason = "a page is updated on request, from the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a page is updated on request, from the environment"
+)]
 
 use log_format::event::Capacity;
 use projections::decide::Report;
@@ -29,9 +32,19 @@ async fn the_page_lists_every_metric() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     // A host has the metrics of pools only after it has reported its capacity.
-    report(&host, Report::Capacity(Capacity { memory_bytes: 1 << 34, processors: 4, ..Capacity::default() }));
+    report(
+        &host,
+        Report::Capacity(Capacity {
+            memory_bytes: 1 << 34,
+            processors: 4,
+            ..Capacity::default()
+        }),
+    );
     let exposition = host.local().get("/metrics").await.body;
-    assert!(exposition.contains("# HELP palisade_pool_size_bytes "), "{exposition}");
+    assert!(
+        exposition.contains("# HELP palisade_pool_size_bytes "),
+        "{exposition}"
+    );
     check_page("metrics.md", &metrics(&exposition));
 }
 
@@ -43,19 +56,29 @@ fn check_page(name: &str, generated: &str) {
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
         return std::fs::write(path, format!("{introduction}{MARK}{generated}")).unwrap();
     }
-    assert!(written == generated, "docs/reference/{name} is old: make reference");
+    assert!(
+        written == generated,
+        "docs/reference/{name} is old: make reference"
+    );
 }
 
 /// A table of the `HELP` and `TYPE` lines, which come in pairs.
 fn metrics(exposition: &str) -> String {
-    let helps = exposition.lines().filter_map(|line| line.strip_prefix("# HELP ")?.split_once(' '));
-    let types = exposition.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
+    let helps = exposition
+        .lines()
+        .filter_map(|line| line.strip_prefix("# HELP ")?.split_once(' '));
+    let types = exposition
+        .lines()
+        .filter_map(|line| line.strip_prefix("# TYPE ")?.split_once(' '));
     let mut rows = Vec::new();
     for ((name, help), (_, kind)) in helps.zip(types) {
         rows.push(format!("| `{name}` | {kind} | {help} |\n"));
     }
     rows.sort();
-    format!("\n| metric | type | meaning |\n|---|---|---|\n{}", rows.concat())
+    format!(
+        "\n| metric | type | meaning |\n|---|---|---|\n{}",
+        rows.concat()
+    )
 }
 
 fn routes(document: &Value) -> String {
@@ -69,9 +92,14 @@ fn routes(document: &Value) -> String {
             None => Some(parameter),
         });
         let in_query = parameters.filter(|parameter| parameter["in"] == "query");
-        let names: Vec<String> =
-            in_query.map(|parameter| format!("`{}`", text(&parameter["name"]))).collect();
-        format!("| `{method} {path}` | {} | {} |\n", text(&operation["summary"]), names.join(", "))
+        let names: Vec<String> = in_query
+            .map(|parameter| format!("`{}`", text(&parameter["name"])))
+            .collect();
+        format!(
+            "| `{method} {path}` | {} | {} |\n",
+            text(&operation["summary"]),
+            names.join(", ")
+        )
     };
     let rows: String = operations.iter().map(row).collect();
     format!("\n| route | what it does | parameters |\n|---|---|---|\n{rows}")

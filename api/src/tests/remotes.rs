@@ -1,7 +1,7 @@
 //! What lies outside the cluster: exports, adopted pools and repositories. `tests/it/servers` has
 //! real ones; here the test answers for them.
 
-use engine_protocol::{StoredCopy, StoredServer, Manifest, RepositoryAccess};
+use engine_protocol::{Manifest, RepositoryAccess, StoredCopy, StoredServer};
 use futures_util::FutureExt;
 use futures_util::future::{BoxFuture, ready};
 use http::{Method, StatusCode};
@@ -34,7 +34,10 @@ fn silence() -> Problem {
 }
 
 fn key() -> Sealed {
-    Sealed { key: SecretId::new([9; 16]), bytes: Vec::new() }
+    Sealed {
+        key: SecretId::new([9; 16]),
+        bytes: Vec::new(),
+    }
 }
 
 /// Only a site that is called `offsite` answers.
@@ -50,15 +53,29 @@ impl Remotes for FixedMetrics {
         _: Option<String>,
     ) -> BoxFuture<'_, Result<DraftInvitation, Problem>> {
         let id = id.unwrap_or(PairingId::new([1; 16]));
-        answer(Ok(DraftInvitation { text: "S1.secret".to_owned(), id, key: key(), secret_hash: SECRET_HASH }))
+        answer(Ok(DraftInvitation {
+            text: "S1.secret".to_owned(),
+            id,
+            key: key(),
+            secret_hash: SECRET_HASH,
+        }))
     }
 
-    fn pair(&self, invitation: String, _: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>> {
+    fn pair(
+        &self,
+        invitation: String,
+        _: Option<PairingId>,
+    ) -> BoxFuture<'_, Result<Pairing, Problem>> {
         let id = PairingId::new([2; 16]);
         let address = "192.0.2.9:7700".to_owned();
         answer(
             (invitation == INVITATION)
-                .then(|| Pairing { id, key: key(), pin: [3; 32], address })
+                .then(|| Pairing {
+                    id,
+                    key: key(),
+                    pin: [3; 32],
+                    address,
+                })
                 .ok_or_else(silence),
         )
     }
@@ -67,11 +84,21 @@ impl Remotes for FixedMetrics {
         let id = RecoveryPointId::new([4; 16]);
         let name = "\u{1b}[2Jpbx".to_owned();
         let at = Timestamp::ZERO;
-        let points =
-            vec![PointAtSite { server: HELD, name, id, taken_at: at, held_until: at, has_passed: None }];
+        let points = vec![PointAtSite {
+            server: HELD,
+            name,
+            id,
+            taken_at: at,
+            held_until: at,
+            has_passed: None,
+        }];
         answer(
             (site == "offsite")
-                .then_some(SiteInventory { quota_bytes: Some(9), used_bytes: 7, points })
+                .then_some(SiteInventory {
+                    quota_bytes: Some(9),
+                    used_bytes: 7,
+                    points,
+                })
                 .ok_or_else(silence),
         )
     }
@@ -81,7 +108,12 @@ impl Remotes for FixedMetrics {
     }
 
     fn measure_site(&self, site: String) -> BoxFuture<'_, Result<Rate, Problem>> {
-        let rate = Rate { bytes: 20_000_000, millis: 8_000, busy_millis: 8_000, limiter: Limiter::Link };
+        let rate = Rate {
+            bytes: 20_000_000,
+            millis: 8_000,
+            busy_millis: 8_000,
+            limiter: Limiter::Link,
+        };
         answer((site == "offsite").then_some(rate).ok_or_else(silence))
     }
 
@@ -90,7 +122,12 @@ impl Remotes for FixedMetrics {
         _: log_format::event::AcmeSettings,
         _: Option<(String, String)>,
     ) -> BoxFuture<'_, Result<Sealed, String>> {
-        Box::pin(async { Ok(Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() }) })
+        Box::pin(async {
+            Ok(Sealed {
+                key: SecretId::new([1; 16]),
+                bytes: Vec::new(),
+            })
+        })
     }
 
     fn check_repository(&self, _: String) -> BoxFuture<'_, Result<(), Problem>> {
@@ -102,10 +139,20 @@ impl Remotes for FixedMetrics {
     }
 
     fn stored_servers(&self, place: PoolRef) -> BoxFuture<'_, Result<Vec<StoredServer>, Problem>> {
-        let copy = |point| StoredCopy { point, made_at: Timestamp::ZERO, manifest: None };
+        let copy = |point| StoredCopy {
+            point,
+            made_at: Timestamp::ZERO,
+            manifest: None,
+        };
         let copies = [Some(RecoveryPointId::new([6; 16])), None].map(copy).into();
         let host_name = Some("Old.example.com\n".to_owned());
-        let held = StoredServer { server: HELD, engine: EngineKind::Lxc, epoch: Epoch::new(3), copies, host_name };
+        let held = StoredServer {
+            server: HELD,
+            engine: EngineKind::Lxc,
+            epoch: Epoch::new(3),
+            copies,
+            host_name,
+        };
         answer(Ok(Vec::from_iter((place.pool == "second").then_some(held))))
     }
 }
@@ -114,7 +161,8 @@ impl Remotes for FixedMetrics {
 pub(super) async fn host() -> Host {
     let host = Host::with_customers().await;
     set_up(&host).await;
-    host.world.submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
+    host.world
+        .submit_command(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
     host
 }
 
@@ -127,13 +175,20 @@ pub(super) fn alerts_of_kind(host: &Host, kind: &str) -> usize {
     let cluster = Reads::cluster(&*host.world);
     let now = host.world.now();
     let findings = projections::alerts::findings(&host.world.views(), &cluster, now);
-    findings.found.iter().filter(|alert| alert.kind == kind).count()
+    findings
+        .found
+        .iter()
+        .filter(|alert| alert.kind == kind)
+        .count()
 }
 
 pub(super) fn manifest_of(host: &Host, name: &str) -> Value {
     let compute = &host.world.views().compute;
-    let manifest: Manifest =
-        Manifests { compute, cluster: FixedMetrics.cluster() }.of_server(compute.named(name).unwrap());
+    let manifest: Manifest = Manifests {
+        compute,
+        cluster: FixedMetrics.cluster(),
+    }
+    .of_server(compute.named(name).unwrap());
     json!(manifest)
 }
 
@@ -142,12 +197,15 @@ pub(super) fn archive(first_entry: &str, content: &Value) -> Vec<u8> {
     let mut header = tar::Header::new_gnu();
     let bytes = content.to_string();
     header.set_size(bytes.len() as u64);
-    tar.append_data(&mut header, first_entry, bytes.as_bytes()).unwrap();
+    tar.append_data(&mut header, first_entry, bytes.as_bytes())
+        .unwrap();
     zstd::encode_all(tar.into_inner().unwrap().as_slice(), 1).unwrap()
 }
 
 async fn import(client: &Client, query: &str, file: &[u8]) -> Answer {
-    client.send(Method::POST, &format!("/api/v1/vps-imports?{query}"), file).await
+    client
+        .send(Method::POST, &format!("/api/v1/vps-imports?{query}"), file)
+        .await
 }
 
 #[tokio::test]
@@ -156,7 +214,11 @@ async fn only_a_caller_who_may_enter_a_server_exports_it_or_its_backups() {
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let viewer = host.user("cy@a.net", "viewer", &[]).await;
     for (name, status) in [("bank1", StatusCode::OK), ("pbx1", StatusCode::NOT_FOUND)] {
-        let backups = host.local().get(&format!("/api/v1/backups?vps={name}")).await.ok();
+        let backups = host
+            .local()
+            .get(&format!("/api/v1/backups?vps={name}"))
+            .await
+            .ok();
         let id = backups["items"][0]["id"].as_str().unwrap();
         for path in [
             format!("vps/{name}/export"),
@@ -165,7 +227,10 @@ async fn only_a_caller_who_may_enter_a_server_exports_it_or_its_backups() {
         ] {
             let path = format!("/api/v1/{path}");
             assert_eq!(
-                [tenant.get(&path).await.status, viewer.get(&path).await.status],
+                [
+                    tenant.get(&path).await.status,
+                    viewer.get(&path).await.status
+                ],
                 [status, StatusCode::FORBIDDEN],
                 "{path}"
             );
@@ -188,15 +253,31 @@ async fn a_file_that_is_no_export_is_refused_with_the_reason_and_changes_nothing
         (b"just some text".to_vec(), "it holds no tar archive"),
         (whole[..whole.len() / 2].to_vec(), "it ends too early"),
         (b"\x89LZO\0".to_vec(), "`lzop -d`"),
-        (archive(Manifest::FILE, &json!({ "format": 1 })), "manifest.json cannot be read"),
-        (archive(Manifest::FILE, &json!({ "format": 99 })), "upgrade Palisade first"),
-        (archive(Manifest::FILE, &json!("x".repeat(Manifest::MAX_BYTES))), "has more than"),
+        (
+            archive(Manifest::FILE, &json!({ "format": 1 })),
+            "manifest.json cannot be read",
+        ),
+        (
+            archive(Manifest::FILE, &json!({ "format": 99 })),
+            "upgrade Palisade first",
+        ),
+        (
+            archive(Manifest::FILE, &json!("x".repeat(Manifest::MAX_BYTES))),
+            "has more than",
+        ),
     ] {
         let refused = import(&host.local(), "name=new", &file).await;
         assert_eq!(refusal(&refused), "422 invalid_field");
-        assert!(refused.json()["detail"].as_str().unwrap().contains(reason), "{}", refused.body);
+        assert!(
+            refused.json()["detail"].as_str().unwrap().contains(reason),
+            "{}",
+            refused.body
+        );
     }
-    assert_eq!(refusal(&import(&host.local(), "", &whole).await), "409 already_exists");
+    assert_eq!(
+        refusal(&import(&host.local(), "", &whole).await),
+        "409 already_exists"
+    );
     assert_eq!(
         refusal(&import(&host.local(), "name=new&isolated=true&network=LAN", &whole).await),
         "422 invalid_field"
@@ -213,7 +294,11 @@ async fn only_a_server_that_has_moved_in_takes_a_second_pass() {
     assert!(import(&local, "", &root).await.body.contains("--as pbx1"));
     for method in [Method::GET, Method::PUT] {
         let refused = local.send(method, "/api/v1/vps/pbx1/import", &root).await;
-        assert!(refused.body.contains("has not moved in"), "{}", refused.body);
+        assert!(
+            refused.body.contains("has not moved in"),
+            "{}",
+            refused.body
+        );
     }
     assert_eq!(host.world.applied(), before);
 }
@@ -233,10 +318,19 @@ async fn a_dry_run_refuses_what_the_import_of_a_machine_would_and_makes_no_serve
     ] {
         let tried = import(client, &format!("{query}&dry_run=true"), &[]).await;
         assert!(tried.status.is_client_error(), "{query}");
-        assert_eq!(tried.json()["detail"], import(client, query, &root).await.json()["detail"]);
+        assert_eq!(
+            tried.json()["detail"],
+            import(client, query, &root).await.json()["detail"]
+        );
     }
-    assert_eq!(import(&tenant, "name=new&dry_run=true", &[]).await.status, StatusCode::OK);
-    assert_eq!(tenant.get("/api/v1/vps/new").await.status, StatusCode::NOT_FOUND);
+    assert_eq!(
+        import(&tenant, "name=new&dry_run=true", &[]).await.status,
+        StatusCode::OK
+    );
+    assert_eq!(
+        tenant.get("/api/v1/vps/new").await.status,
+        StatusCode::NOT_FOUND
+    );
     assert_eq!(
         import(&tenant, "name=new&dry_run=true", &[]).await.status,
         StatusCode::OK,
@@ -249,12 +343,27 @@ async fn an_import_belongs_to_its_caller_and_takes_no_address_that_is_in_use() {
     let host = host().await;
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let file = archive(Manifest::FILE, &manifest_of(&host, "pbx1"));
-    assert!(import(&tenant, "name=new&partition=system", &file).await.status.is_client_error());
-    check_answer("VpsTaskStarted", &import(&tenant, "name=bank2&isolated=true", &file).await.ok());
-    import(&host.local(), "name=pbx2&start=false", &file).await.ok();
+    assert!(
+        import(&tenant, "name=new&partition=system", &file)
+            .await
+            .status
+            .is_client_error()
+    );
+    check_answer(
+        "VpsTaskStarted",
+        &import(&tenant, "name=bank2&isolated=true", &file)
+            .await
+            .ok(),
+    );
+    import(&host.local(), "name=pbx2&start=false", &file)
+        .await
+        .ok();
     work(&host);
     let server = tenant.get("/api/v1/vps/bank2").await.ok();
-    assert_eq!(json!([server["partition"], server["address"], server["wanted"]]), json!(["bank", null, "running"]));
+    assert_eq!(
+        json!([server["partition"], server["address"], server["wanted"]]),
+        json!(["bank", null, "running"])
+    );
     let copy = host.local().get("/api/v1/vps/pbx2").await.ok();
     assert_eq!([&copy["address"], &copy["wanted"]], ["10.1.0.4", "stopped"]);
     assert_ne!(copy["mac"], "02:00:00:00:00:07");
@@ -265,26 +374,47 @@ async fn a_pool_without_manifests_is_adopted_with_what_its_caller_says_and_only_
     let host = host().await;
     let local = host.local();
     let list = "/api/v1/storage/pools/second/holdings";
-    let known = local.post("/api/v1/storage/adoptions", &json!({ "path": "/srv/pool/" })).await.ok();
-    assert_eq!(json!([known["pool"], known["task"]]), json!(["btrfs", null]));
-    let new = local.post("/api/v1/storage/adoptions", &json!({ "path": "/mnt/old" })).await.ok();
+    let known = local
+        .post(
+            "/api/v1/storage/adoptions",
+            &json!({ "path": "/srv/pool/" }),
+        )
+        .await
+        .ok();
+    assert_eq!(
+        json!([known["pool"], known["task"]]),
+        json!(["btrfs", null])
+    );
+    let new = local
+        .post("/api/v1/storage/adoptions", &json!({ "path": "/mnt/old" }))
+        .await
+        .ok();
     check_answer("PoolAdoption", &new);
     assert!(new["pool"] == "adopted" && new["task"].is_string(), "{new}");
 
     let held = local.get(list).await.ok();
     check_answer("HoldingList", &held);
-    assert_eq!(json!([held["items"][0]["name"], held["items"][0]["described"]]), json!(["old", false]));
+    assert_eq!(
+        json!([held["items"][0]["name"], held["items"][0]["described"]]),
+        json!(["old", false])
+    );
     let path = format!("{list}/{HELD}");
     let form = json!({ "name": "pbx9", "network": "LAN", "memory_bytes": 1 << 30 });
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     assert_eq!(
-        [tenant.get(list).await.status, tenant.post(&path, &form).await.status],
+        [
+            tenant.get(list).await.status,
+            tenant.post(&path, &form).await.status
+        ],
         [StatusCode::NOT_FOUND; 2]
     );
     for expected in [json!([true, 1, "from-second"]), json!([false, 0, null])] {
         let adopted = local.post(&path, &form).await.ok();
         check_answer("HoldingAdopted", &adopted);
-        assert_eq!(json!([adopted["server"], adopted["backups"], adopted["dataset"]]), expected);
+        assert_eq!(
+            json!([adopted["server"], adopted["backups"], adopted["dataset"]]),
+            expected
+        );
     }
     let server = local.get("/api/v1/vps/pbx9").await.ok();
     assert_eq!(
@@ -299,34 +429,69 @@ async fn the_secrets_of_a_repository_are_in_no_later_answer_and_tenants_do_not_s
     let local = host.local();
     let tenant = host.user("bo@a.net", "partition-admin", &["bank"]).await;
     let form = json!({ "name": "cloud", "restic": "s3:https://s3.example.com/b", "variables": { "KEY": "k3y-of-s3" } });
-    assert_eq!(tenant.post("/api/v1/datasets", &form).await.status, StatusCode::NOT_FOUND);
+    assert_eq!(
+        tenant.post("/api/v1/datasets", &form).await.status,
+        StatusCode::NOT_FOUND
+    );
     let added = local.post("/api/v1/datasets", &form).await.ok();
     check_answer("DatasetWritten", &added);
     work(&host);
     let changed = local
-        .patch("/api/v1/datasets/cloud", &json!({ "keep_daily": 3, "password": "an0ther-one" }))
+        .patch(
+            "/api/v1/datasets/cloud",
+            &json!({ "keep_daily": 3, "password": "an0ther-one" }),
+        )
         .await
         .ok();
-    assert!(changed["password"].is_null() && changed["task"].is_string(), "{changed}");
+    assert!(
+        changed["password"].is_null() && changed["task"].is_string(),
+        "{changed}"
+    );
     for path in ["datasets", "audit", "log", "vps-tasks"] {
         let shown = local.get(&format!("/api/v1/{path}")).await.ok().to_string();
-        let secrets = ["k3y-of-s3", "an0ther-one", added["password"].as_str().unwrap()];
-        assert!(shown.contains("cloud") && !secrets.iter().any(|secret| shown.contains(secret)), "{path}");
+        let secrets = [
+            "k3y-of-s3",
+            "an0ther-one",
+            added["password"].as_str().unwrap(),
+        ];
+        assert!(
+            shown.contains("cloud") && !secrets.iter().any(|secret| shown.contains(secret)),
+            "{path}"
+        );
     }
     let all = local.get("/api/v1/datasets").await.ok();
     check_answer("DatasetList", &all);
     let cloud = &all["items"][0];
     assert_eq!(
-        json!([cloud["keep_recent"], cloud["keep_last"], cloud["keep_daily"], cloud["keep_weekly"]]),
+        json!([
+            cloud["keep_recent"],
+            cloud["keep_last"],
+            cloud["keep_daily"],
+            cloud["keep_weekly"]
+        ]),
         json!([true, 0, 3, 8])
     );
-    assert_eq!(json!([cloud["repository"]["open"], cloud["repository"]["with_state"]]), json!([true, true]));
+    assert_eq!(
+        json!([
+            cloud["repository"]["open"],
+            cloud["repository"]["with_state"]
+        ]),
+        json!([true, true])
+    );
     assert!(!tenant.get("/api/v1/datasets").await.body.contains("cloud"));
 
     assert_eq!(alerts_of_kind(&host, "repository-failing"), 0);
     let task = host.world.views().compute.open_tasks().next().unwrap().id;
     let result = Err(Problem::new(ProblemCode::Invalid, "wrong password"));
-    report(&host, Report::Step { task, step: Step::Tidy, failures: 0, result });
+    report(
+        &host,
+        Report::Step {
+            task,
+            step: Step::Tidy,
+            failures: 0,
+            result,
+        },
+    );
     assert_eq!(alerts_of_kind(&host, "repository-failing"), 1);
 }
 
@@ -338,15 +503,29 @@ async fn a_chosen_retention_stays_as_it_is_and_the_state_can_be_left_out() {
         json!({ "name": "a", "keep_last": 65_535 }),
         json!({ "name": "a", "keep_last": 65, "keep_recent": true }),
     ] {
-        assert!(local.post("/api/v1/datasets", &form).await.status.is_client_error(), "{form}");
+        assert!(
+            local
+                .post("/api/v1/datasets", &form)
+                .await
+                .status
+                .is_client_error(),
+            "{form}"
+        );
     }
-    let form = json!({ "name": "cloud", "restic": "/srv/restic", "keep_daily": 3, "with_state": false });
+    let form =
+        json!({ "name": "cloud", "restic": "/srv/restic", "keep_daily": 3, "with_state": false });
     local.post("/api/v1/datasets", &form).await.ok();
     for (change, expected) in [
         (json!({ "check": true }), json!([false, 0, 3, 0, false])),
-        (json!({ "keep_recent": true }), json!([true, 0, 3, 0, false])),
+        (
+            json!({ "keep_recent": true }),
+            json!([true, 0, 3, 0, false]),
+        ),
         (json!({ "keep_last": 5 }), json!([false, 5, 3, 0, false])),
-        (json!({ "keep_recent": true, "keep_last": 7 }), json!([true, 7, 3, 0, false])),
+        (
+            json!({ "keep_recent": true, "keep_last": 7 }),
+            json!([true, 7, 3, 0, false]),
+        ),
         (json!({ "keep_weekly": 2 }), json!([true, 7, 3, 2, false])),
     ] {
         work(&host);
@@ -381,7 +560,10 @@ async fn wrong_settings_of_a_repository_are_refused_without_quoting_a_secret() {
             refused.body
         );
     }
-    let of_pool = host.local().patch("/api/v1/datasets/vault", &json!({ "password": "s3cret" })).await;
+    let of_pool = host
+        .local()
+        .patch("/api/v1/datasets/vault", &json!({ "password": "s3cret" }))
+        .await;
     assert_eq!(refusal(&of_pool), "409 no_repository");
 }
 
@@ -390,7 +572,9 @@ async fn a_dataset_in_a_pool_gets_another_retention_and_keeps_its_pool() {
     let host = host().await;
     let local = host.local();
     let path = "/api/v1/datasets/vault";
-    let moved = local.patch(path, &json!({ "keep_weekly": 9, "pool": "other" })).await;
+    let moved = local
+        .patch(path, &json!({ "keep_weekly": 9, "pool": "other" }))
+        .await;
     assert_eq!(refusal(&moved), "409 target_fixed");
     local.patch(path, &json!({ "keep_monthly": 11 })).await.ok();
     let vault = &local.get("/api/v1/datasets").await.ok()["items"][0];

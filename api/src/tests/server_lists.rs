@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AttackKind, Evidence, NoteKind, NoteObserved, Rule, KnownSource, KnownSourcesSeen, StoreKind, Text,
+    AttackKind, Evidence, KnownSource, KnownSourcesSeen, NoteKind, NoteObserved, Rule, StoreKind,
+    Text,
 };
 use projections::decide::{CommandBody, Report};
 use serde_json::{Value, json};
@@ -12,8 +13,14 @@ use super::compute::capabilities;
 use super::failover::{A, B, FailoverFixture};
 
 fn column(list: &Value, member: &str) -> String {
-    Vec::from_iter(list["items"].as_array().unwrap().iter().map(|row| row[member].as_str().unwrap()))
-        .join(" ")
+    Vec::from_iter(
+        list["items"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|row| row[member].as_str().unwrap()),
+    )
+    .join(" ")
 }
 
 #[track_caller]
@@ -25,18 +32,27 @@ fn assert_has(found: &Value, wanted: &Value) {
 
 impl FailoverFixture {
     async fn describe_bank(&self, form: Value) {
-        self.host.local().patch("/api/v1/partitions/bank", &form).await.ok();
+        self.host
+            .local()
+            .patch("/api/v1/partitions/bank", &form)
+            .await
+            .ok();
     }
 
     async fn address_of(&self, name: &str) -> IpAddr {
-        self.get(&format!("vps/{name}")).await["address"].as_str().unwrap().parse().unwrap()
+        self.get(&format!("vps/{name}")).await["address"]
+            .as_str()
+            .unwrap()
+            .parse()
+            .unwrap()
     }
 }
 
 #[tokio::test]
 async fn servers_are_searched_filtered_sorted_and_counted() {
     let site = FailoverFixture::start().await;
-    site.describe_bank(json!({ "display_name": "Zürich Savings" })).await;
+    site.describe_bank(json!({ "display_name": "Zürich Savings" }))
+        .await;
     // The fake health report says that this server keeps crashing.
     site.post(
         "vps",
@@ -75,17 +91,36 @@ async fn servers_are_searched_filtered_sorted_and_counted() {
         &page,
         &json!({ "total": 3, "counts": { "all": 6, "trouble": 1, "down": 1, "no_copy": 3, "no_backup": 6, "stopped": 1 } }),
     );
-    assert_has(&page["items"][0], &json!({ "name": "off", "troubles": ["no_copy", "no_backup"] }));
-    for query in ["only=sick", "state=sick", "host=sick", "alert=sick", "sort=sick"] {
+    assert_has(
+        &page["items"][0],
+        &json!({ "name": "off", "troubles": ["no_copy", "no_backup"] }),
+    );
+    for query in [
+        "only=sick",
+        "state=sick",
+        "host=sick",
+        "alert=sick",
+        "sort=sick",
+    ] {
         assert_eq!(
-            site.host.local().get(&format!("/api/v1/vps?{query}")).await.code(),
+            site.host
+                .local()
+                .get(&format!("/api/v1/vps?{query}"))
+                .await
+                .code(),
             "invalid_parameter",
             "{query}"
         );
     }
     let customer = site.host.user("bo@bank.net", "viewer", &["bank"]).await;
-    assert_eq!(customer.get("/api/v1/vps?q=b").await.ok()["counts"]["all"], 2);
-    assert_eq!(column(&customer.get("/api/v1/vps-names").await.ok(), "name"), "bank1 bank2");
+    assert_eq!(
+        customer.get("/api/v1/vps?q=b").await.ok()["counts"]["all"],
+        2
+    );
+    assert_eq!(
+        column(&customer.get("/api/v1/vps-names").await.ok(), "name"),
+        "bank1 bank2"
+    );
 }
 
 #[tokio::test]
@@ -94,7 +129,13 @@ async fn a_pool_that_another_host_shares_is_a_copy() {
     let mut shared = capabilities();
     shared.pools[0].kind = StoreKind::Rbd;
     for (host, without) in [(B, "bare off"), (A, "")] {
-        site.report(host, Report::Capabilities { capabilities: Some(shared.clone()), lease_seconds: 20 });
+        site.report(
+            host,
+            Report::Capabilities {
+                capabilities: Some(shared.clone()),
+                lease_seconds: 20,
+            },
+        );
         assert_eq!(column(&site.get("vps?only=no_copy").await, "name"), without);
     }
     assert!(site.get("vps/bare").await["safety"]["taken_over"].is_string());
@@ -105,13 +146,22 @@ async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
     let mut site = FailoverFixture::start().await;
     let overview = site.get("overview").await;
     let hosts = site.get("host-usage").await;
-    assert_has(&overview, &json!({ "survives": false, "customers": 2, "customers_down": 0 }));
+    assert_has(
+        &overview,
+        &json!({ "survives": false, "customers": 2, "customers_down": 0 }),
+    );
     assert_has(
         &overview["health"],
         &json!({ "state": "ok", "running": 4, "answering": 0, "stopped": 1, "calls": 2, "unknown": 4, "no_copy": 2, "safe": false }),
     );
-    assert_has(&overview["backups"], &json!({ "ok": false, "no_backup": 5 }));
-    assert_has(&overview["hosts"][1], &json!({ "name": "pbx-b", "no_copy": 2 }));
+    assert_has(
+        &overview["backups"],
+        &json!({ "ok": false, "no_backup": 5 }),
+    );
+    assert_has(
+        &overview["hosts"][1],
+        &json!({ "name": "pbx-b", "no_copy": 2 }),
+    );
     assert_has(
         &hosts["items"][1],
         &json!({ "health": overview["health"], "if_it_dies": overview["hosts"][1], "cpu_percent": 12.5 }),
@@ -121,85 +171,191 @@ async fn overview_hosts_and_customers_agree_before_and_after_a_host_dies() {
     site.lose_host(1);
     site.look(1);
     assert_eq!(site.get("overview").await["customers_down"], 1);
-    assert_has(&site.get("host-usage").await["items"][1], &json!({ "active": false, "cpu_percent": null }));
+    assert_has(
+        &site.get("host-usage").await["items"][1],
+        &json!({ "active": false, "cpu_percent": null }),
+    );
     let customers = site.get("partitions?sort=trouble").await;
     assert_eq!(column(&customers, "name"), "system bank shop");
-    assert_eq!(customers["counts"], json!({ "all": 3, "trouble": 2, "unsafe": 2 }));
-    assert_has(&customers["items"][1]["health"], &json!({ "state": "down", "down": 1, "alerts": 1 }));
-    assert_eq!(site.get("partitions/bank").await["health"], customers["items"][1]["health"]);
-    assert_eq!(column(&site.get("partitions?only=trouble&sort=-servers&per=1&page=2").await, "name"), "bank");
+    assert_eq!(
+        customers["counts"],
+        json!({ "all": 3, "trouble": 2, "unsafe": 2 })
+    );
+    assert_has(
+        &customers["items"][1]["health"],
+        &json!({ "state": "down", "down": 1, "alerts": 1 }),
+    );
+    assert_eq!(
+        site.get("partitions/bank").await["health"],
+        customers["items"][1]["health"]
+    );
+    assert_eq!(
+        column(
+            &site
+                .get("partitions?only=trouble&sort=-servers&per=1&page=2")
+                .await,
+            "name"
+        ),
+        "bank"
+    );
     let narrow = site.host.user("op@a.net", "operator", &["system"]).await;
-    assert_has(&narrow.get("/api/v1/overview").await.ok(), &json!({ "customers": 0, "customers_down": 0 }));
-    assert_eq!(narrow.get("/api/v1/host-usage").await.ok()["items"][1]["health"]["servers"], 4);
+    assert_has(
+        &narrow.get("/api/v1/overview").await.ok(),
+        &json!({ "customers": 0, "customers_down": 0 }),
+    );
+    assert_eq!(
+        narrow.get("/api/v1/host-usage").await.ok()["items"][1]["health"]["servers"],
+        4
+    );
 }
 
 #[tokio::test]
 async fn a_customer_has_texts_and_never_sees_the_note() {
     let site = FailoverFixture::start().await;
-    let customer = site.host.user("bo@bank.net", "partition-admin", &["bank"]).await;
+    let customer = site
+        .host
+        .user("bo@bank.net", "partition-admin", &["bank"])
+        .await;
     site.describe_bank(
         json!({ "display_name": " First Bank ", "contact": "Ana", "note": "Pays late.\r\nCall first." }),
     )
     .await;
-    site.describe_bank(json!({ "contact": "", "servers": 9 })).await;
+    site.describe_bank(json!({ "contact": "", "servers": 9 }))
+        .await;
     assert_has(
         &site.get("partitions/bank").await,
         &json!({ "display_name": "First Bank", "contact": null, "note": "Pays late.\nCall first.", "set": ["servers"] }),
     );
-    assert!(site.get("audit").await.to_string().contains("partition.describe"));
-    for path in ["partitions", "partitions/bank", "vps", "audit", "audit/export"] {
+    assert!(
+        site.get("audit")
+            .await
+            .to_string()
+            .contains("partition.describe")
+    );
+    for path in [
+        "partitions",
+        "partitions/bank",
+        "vps",
+        "audit",
+        "audit/export",
+    ] {
         let seen = customer.get(&format!("/api/v1/{path}")).await.body;
-        assert_eq!(seen.contains("First Bank"), !path.starts_with("audit"), "{path}");
-        assert!(!seen.contains("Pays late") && !seen.contains("partition.describe"), "{path}");
+        assert_eq!(
+            seen.contains("First Bank"),
+            !path.starts_with("audit"),
+            "{path}"
+        );
+        assert!(
+            !seen.contains("Pays late") && !seen.contains("partition.describe"),
+            "{path}"
+        );
     }
-    assert_eq!(customer.get("/api/v1/partitions?q=pays").await.ok()["total"], 0);
-    assert_eq!(customer.patch("/api/v1/partitions/bank", &json!({ "note": "" })).await.status, 404);
+    assert_eq!(
+        customer.get("/api/v1/partitions?q=pays").await.ok()["total"],
+        0
+    );
+    assert_eq!(
+        customer
+            .patch("/api/v1/partitions/bank", &json!({ "note": "" }))
+            .await
+            .status,
+        404
+    );
     for (field, text) in [
         ("display_name", "a\nb".to_owned()),
         ("contact", "x".repeat(201)),
         ("note", "x".repeat(300) + "\u{202e}"),
     ] {
-        let said = site.refusal("partitions", json!({ "name": "City Bank", field: text })).await;
+        let said = site
+            .refusal("partitions", json!({ "name": "City Bank", field: text }))
+            .await;
         assert!(said.starts_with(field), "{said}");
     }
-    site.post("partitions", json!({ "name": "City Bank", "contact": "eve@city.example" })).await;
+    site.post(
+        "partitions",
+        json!({ "name": "City Bank", "contact": "eve@city.example" }),
+    )
+    .await;
     for query in ["City+Bank", "EVE@"] {
-        assert_eq!(column(&site.get(&format!("partitions?q={query}")).await, "name"), "city-bank");
+        assert_eq!(
+            column(&site.get(&format!("partitions?q={query}")).await, "name"),
+            "city-bank"
+        );
     }
-    site.host.local().delete("/api/v1/partitions/city-bank").await.ok();
-    site.post("partitions", json!({ "name": "city-bank" })).await;
-    assert_eq!(site.get("partitions/city-bank").await["contact"], Value::Null);
+    site.host
+        .local()
+        .delete("/api/v1/partitions/city-bank")
+        .await
+        .ok();
+    site.post("partitions", json!({ "name": "city-bank" }))
+        .await;
+    assert_eq!(
+        site.get("partitions/city-bank").await["contact"],
+        Value::Null
+    );
 }
 
 #[tokio::test]
 async fn jobs_tasks_systems_and_blocks_are_filtered_by_the_host() {
     let site = FailoverFixture::start().await;
-    site.host.local().put("/api/v1/endpoints/192.0.2.9", &json!({ "name": "outside" })).await.ok();
+    site.host
+        .local()
+        .put("/api/v1/endpoints/192.0.2.9", &json!({ "name": "outside" }))
+        .await
+        .ok();
     let system = site.address_of("bank2").await;
     let world = &site.host.world;
     for source in ["192.0.2.31", "192.0.2.66"] {
         world.attack_at(system, source, b"phone", Evidence::Proven);
     }
-    let office =
-        KnownSource { source: [192, 0, 2, 31].into(), system, accounts: 1, shared_port: None, is_trunk: false };
-    world.observe(CommandBody::Observe(KnownSourcesSeen { pairs: vec![office] }.into()));
+    let office = KnownSource {
+        source: [192, 0, 2, 31].into(),
+        system,
+        accounts: 1,
+        shared_port: None,
+        is_trunk: false,
+    };
+    world.observe(CommandBody::Observe(
+        KnownSourcesSeen {
+            pairs: vec![office],
+        }
+        .into(),
+    ));
     for (path, member, found) in [
         ("schedules?q=bank", "name", "fast"),
         ("schedules?kind=backup", "name", ""),
         ("schedules?kind=replication&per=1", "name", "daily"),
-        ("vps-tasks?q=BANK&state=completed", "kind", "replicate create"),
+        (
+            "vps-tasks?q=BANK&state=completed",
+            "kind",
+            "replicate create",
+        ),
         ("vps-tasks?state=running", "kind", ""),
         ("endpoints?external=true", "name", "outside"),
         ("endpoints?per=2&page=2", "name", "busy off"),
-        ("partitions/bank/blocks?offices=true", "address", "192.0.2.31"),
-        ("partitions/bank/blocks?offices=false", "address", "192.0.2.66"),
+        (
+            "partitions/bank/blocks?offices=true",
+            "address",
+            "192.0.2.31",
+        ),
+        (
+            "partitions/bank/blocks?offices=false",
+            "address",
+            "192.0.2.66",
+        ),
     ] {
         assert_eq!(column(&site.get(path).await, member), found, "{path}");
     }
-    for (path, has_phones) in
-        [("bank/ip/192.0.2.31", true), ("bank/ip/192.0.2.66", false), ("shop/ip/192.0.2.31", false)]
-    {
-        assert_eq!(site.get(&format!("partitions/{path}")).await["has_phones"], has_phones, "{path}");
+    for (path, has_phones) in [
+        ("bank/ip/192.0.2.31", true),
+        ("bank/ip/192.0.2.66", false),
+        ("shop/ip/192.0.2.31", false),
+    ] {
+        assert_eq!(
+            site.get(&format!("partitions/{path}")).await["has_phones"],
+            has_phones,
+            "{path}"
+        );
     }
 }
 
@@ -221,14 +377,37 @@ async fn toll_fraud_is_an_alert_without_a_second_mail_until_it_is_dismissed() {
         line: Text::default(),
     };
     let mails = site.look(0);
-    site.host.world.observe(CommandBody::Observe(noted.clone().into()));
+    site.host
+        .world
+        .observe(CommandBody::Observe(noted.clone().into()));
     assert_eq!(site.look(1), mails + 1);
     let alert = site.alert("toll-fraud").await;
-    assert_has(&alert, &json!({ "partition": "bank", "severity": "critical", "dismissible": true }));
-    assert!(alert["text"].as_str().unwrap().ends_with("begun by the account stolen@pbx at 192.0.2.33"));
-    assert!(!site.get("log?kind=AlertsRaised").await.to_string().contains("stolen@pbx"));
-    assert_eq!(column(&site.get("vps?alert=toll-fraud&only=trouble").await, "name"), "bank2");
-    site.post(&format!("alerts/{}/dismissal", alert["id"].as_str().unwrap()), json!({})).await;
+    assert_has(
+        &alert,
+        &json!({ "partition": "bank", "severity": "critical", "dismissible": true }),
+    );
+    assert!(
+        alert["text"]
+            .as_str()
+            .unwrap()
+            .ends_with("begun by the account stolen@pbx at 192.0.2.33")
+    );
+    assert!(
+        !site
+            .get("log?kind=AlertsRaised")
+            .await
+            .to_string()
+            .contains("stolen@pbx")
+    );
+    assert_eq!(
+        column(&site.get("vps?alert=toll-fraud&only=trouble").await, "name"),
+        "bank2"
+    );
+    site.post(
+        &format!("alerts/{}/dismissal", alert["id"].as_str().unwrap()),
+        json!({}),
+    )
+    .await;
     site.look(7_200);
     assert_eq!(site.get("vps?alert=toll-fraud").await["total"], 0);
     site.host.world.observe(CommandBody::Observe(noted.into()));

@@ -13,7 +13,13 @@ async fn devices_and_sip_ports_of_the_machine_are_shown() {
         { "name": "wg0", "addresses": [], "watched": false, "seen_on": [] },
     ]);
     let listeners = json!([{ "port": 5_060, "protocol": "udp", "program": "asterisk" }]);
-    assert_eq!((&setup["devices"], &setup["listeners"]), (&devices, &listeners));
+    assert_eq!(
+        (&setup["devices"], &setup["listeners"]),
+        (&devices, &listeners)
+    );
     // The test is connected over loopback, which is never blocked.
-    assert_eq!((&setup["caller"], &setup["caller_spared"]), (&json!(null), &json!(true)));
+    assert_eq!(
+        (&setup["caller"], &setup["caller_spared"]),
+        (&json!(null), &json!(true))
+    );
 }

@@ -21,10 +21,19 @@ fn next_code(host: &Host, seed: &totp::Seed) -> String {
 /// Sets up a second factor; returns the seed and the recovery codes.
 async fn enrol(host: &Host, client: &Client) -> (totp::Seed, Value) {
     let offer = client.post("/api/v1/me/totp", &json!({})).await.ok();
-    assert!(offer["uri"].as_str().unwrap().starts_with("otpauth://totp/Palisade:ana@a.net?"));
+    assert!(
+        offer["uri"]
+            .as_str()
+            .unwrap()
+            .starts_with("otpauth://totp/Palisade:ana@a.net?")
+    );
     let seed = totp::read_seed(offer["secret"].as_str().unwrap()).unwrap();
-    let form = json!({ "password": PASSWORD, "secret": offer["secret"], "code": next_code(host, &seed) });
-    (seed, client.put("/api/v1/me/totp", &form).await.ok()["recovery_codes"].take())
+    let form =
+        json!({ "password": PASSWORD, "secret": offer["secret"], "code": next_code(host, &seed) });
+    (
+        seed,
+        client.put("/api/v1/me/totp", &form).await.ok()["recovery_codes"].take(),
+    )
 }
 
 fn through(written: &Value, password: &str) -> Value {
@@ -44,25 +53,53 @@ async fn unknown_invited_and_suspended_users_get_the_answer_of_a_wrong_password(
     let mut answers = Vec::new();
     for number in 1..=4 {
         let form = json!({ "email": format!("{number}@a.net"), "password": PASSWORD });
-        let mut answer = host.client().elsewhere(number).post("/api/v1/session", &form).await.json();
+        let mut answer = host
+            .client()
+            .elsewhere(number)
+            .post("/api/v1/session", &form)
+            .await
+            .json();
         answer["request_id"].take();
         answers.push(answer);
     }
     answers.dedup();
-    assert_eq!((answers.len(), &answers[0]["code"]), (1, &json!("wrong_password")));
+    assert_eq!(
+        (answers.len(), &answers[0]["code"]),
+        (1, &json!("wrong_password"))
+    );
 }
 
 #[tokio::test]
 async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() {
     let host = Host::with_customers().await;
-    let invited = host.local().post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" })).await.ok();
+    let invited = host
+        .local()
+        .post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" }))
+        .await
+        .ok();
     let anybody = host.client();
     let form = through(&invited, PASSWORD);
-    assert_eq!(anybody.post("/api/v1/password", &form).await.ok()["email"], ANA);
-    assert_eq!(anybody.post("/api/v1/password", &form).await.code(), "link_void");
-    let reset = host.local().post("/api/v1/users/ana@a.net/password-link", &json!({})).await.ok();
+    assert_eq!(
+        anybody.post("/api/v1/password", &form).await.ok()["email"],
+        ANA
+    );
+    assert_eq!(
+        anybody.post("/api/v1/password", &form).await.code(),
+        "link_void"
+    );
+    let reset = host
+        .local()
+        .post("/api/v1/users/ana@a.net/password-link", &json!({}))
+        .await
+        .ok();
     host.world.advance(Duration::from_secs(15 * 60));
-    assert_eq!(anybody.post("/api/v1/password", &through(&reset, PASSWORD)).await.code(), "link_void");
+    assert_eq!(
+        anybody
+            .post("/api/v1/password", &through(&reset, PASSWORD))
+            .await
+            .code(),
+        "link_void"
+    );
     let one = host.session_of(&host.sign_in(ANA, PASSWORD, None).await);
     let other = host.session_of(&host.sign_in(ANA, PASSWORD, None).await);
     for (current, status) in [("a guess", 422), (PASSWORD, 200)] {
@@ -71,7 +108,10 @@ async fn a_link_works_once_and_in_time_and_a_new_password_ends_other_sessions() 
     }
     one.get("/api/v1/me").await.ok();
     assert_eq!(other.get("/api/v1/me").await.code(), "unauthenticated");
-    assert_eq!(host.sign_in(ANA, PASSWORD, None).await.code(), "wrong_password");
+    assert_eq!(
+        host.sign_in(ANA, PASSWORD, None).await.code(),
+        "wrong_password"
+    );
 }
 
 #[tokio::test]
@@ -79,16 +119,26 @@ async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does(
     let host = Host::with_customers().await;
     let (seed, recovery) = enrol(&host, &host.user(ANA, "viewer", &[]).await).await;
     let asked = host.sign_in(ANA, PASSWORD, None).await;
-    assert_eq!((asked.code().as_str(), asked.header("set-cookie")), ("second_factor_required", ""));
+    assert_eq!(
+        (asked.code().as_str(), asked.header("set-cookie")),
+        ("second_factor_required", "")
+    );
     let form = json!({ "email": ANA, "password": PASSWORD, "code": next_code(&host, &seed) });
     for status in [200, 401] {
         assert_eq!(
-            host.client().with("idempotency-key", "1").post("/api/v1/session", &form).await.status,
+            host.client()
+                .with("idempotency-key", "1")
+                .post("/api/v1/session", &form)
+                .await
+                .status,
             status
         );
     }
     for _ in 0..8 {
-        assert_eq!(host.sign_in(ANA, PASSWORD, Some("000000")).await.code(), "wrong_code");
+        assert_eq!(
+            host.sign_in(ANA, PASSWORD, Some("000000")).await.code(),
+            "wrong_code"
+        );
     }
     let code = next_code(&host, &seed);
     let right = Some(code.as_str());
@@ -96,23 +146,42 @@ async fn a_code_works_once_and_after_eight_wrong_ones_only_a_recovery_code_does(
     for (code, status) in [(right, 401), (spare, 200), (spare, 401), (right, 200)] {
         assert_eq!(host.sign_in(ANA, PASSWORD, code).await.status, status);
     }
-    let reset = host.local().post("/api/v1/users/ana@a.net/password-link", &json!({})).await.ok();
+    let reset = host
+        .local()
+        .post("/api/v1/users/ana@a.net/password-link", &json!({}))
+        .await
+        .ok();
     assert_eq!(
-        host.client().post("/api/v1/password", &through(&reset, PASSWORD)).await.code(),
+        host.client()
+            .post("/api/v1/password", &through(&reset, PASSWORD))
+            .await
+            .code(),
         "second_factor_required"
     );
-    host.local().delete("/api/v1/users/ana@a.net/totp").await.ok();
+    host.local()
+        .delete("/api/v1/users/ana@a.net/totp")
+        .await
+        .ok();
     host.sign_in(ANA, PASSWORD, None).await.ok();
 }
 
 #[tokio::test]
 async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
     let host = Host::with_customers().await;
-    let role = json!({ "name": "careful", "privileges": ["sip.read"], "needs_second_factor": true });
+    let role =
+        json!({ "name": "careful", "privileges": ["sip.read"], "needs_second_factor": true });
     host.local().post("/api/v1/roles", &role).await.ok();
     let ana = host.user(ANA, "careful", &["system"]).await;
-    assert_eq!(ana.get("/api/v1/blocks").await.code(), "second_factor_missing");
-    assert_eq!(ana.post("/api/v1/me/tokens", &json!({ "name": "a" })).await.code(), "forbidden");
+    assert_eq!(
+        ana.get("/api/v1/blocks").await.code(),
+        "second_factor_missing"
+    );
+    assert_eq!(
+        ana.post("/api/v1/me/tokens", &json!({ "name": "a" }))
+            .await
+            .code(),
+        "forbidden"
+    );
     enrol(&host, &ana).await;
     ana.get("/api/v1/blocks").await.ok();
 }
@@ -120,10 +189,23 @@ async fn a_role_that_needs_a_second_factor_opens_nothing_before_it() {
 #[tokio::test]
 async fn a_link_does_not_survive_a_promotion() {
     let host = Host::with_customers().await;
-    let invited = host.local().post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" })).await.ok();
-    host.local().put("/api/v1/users/ana@a.net", &json!({ "role": "administrator" })).await.ok();
+    let invited = host
+        .local()
+        .post("/api/v1/users", &json!({ "email": ANA, "role": "viewer" }))
+        .await
+        .ok();
+    host.local()
+        .put(
+            "/api/v1/users/ana@a.net",
+            &json!({ "role": "administrator" }),
+        )
+        .await
+        .ok();
     assert_eq!(
-        host.client().post("/api/v1/password", &through(&invited, PASSWORD)).await.code(),
+        host.client()
+            .post("/api/v1/password", &through(&invited, PASSWORD))
+            .await
+            .code(),
         "link_void"
     );
 }
@@ -136,27 +218,50 @@ async fn a_user_who_needs_a_second_factor_finds_no_way_to_work_without_one() {
     let ana = host.user(ANA, "partition-admin", &["bank"]).await;
     let token = host.token(&ana, json!({})).await;
     let user = |email, role| json!({ "email": email, "role": role, "partitions": ["bank"] });
-    local.post("/api/v1/users", &user("ben@a.net", "viewer")).await.ok();
+    local
+        .post("/api/v1/users", &user("ben@a.net", "viewer"))
+        .await
+        .ok();
     let privileges = local.get("/api/v1/roles/partition-admin").await.ok()["privileges"].take();
     let role = |name, is_strict| json!({ "name": name, "partition": "bank", "privileges": privileges, "needs_second_factor": is_strict });
-    local.post("/api/v1/roles", &role("strict", true)).await.ok();
+    local
+        .post("/api/v1/roles", &role("strict", true))
+        .await
+        .ok();
     local.put(own_path, &json!({ "role": "strict" })).await.ok();
     enrol(&host, &ana).await;
     for client in [&ana, &token] {
         let relaxed = json!({ "privileges": privileges, "needs_second_factor": false });
         for answer in [
-            client.put(own_path, &json!({ "role": "partition-admin" })).await,
+            client
+                .put(own_path, &json!({ "role": "partition-admin" }))
+                .await,
             client.put("/api/v1/roles/strict", &relaxed).await,
             client.post("/api/v1/roles", &role("lax", false)).await,
-            client.post("/api/v1/users", &user("twin@a.net", "partition-admin")).await,
-            client.put("/api/v1/users/ben@a.net", &json!({ "role": "partition-admin" })).await,
-            client.post("/api/v1/users/ben@a.net/password-link", &json!({})).await,
+            client
+                .post("/api/v1/users", &user("twin@a.net", "partition-admin"))
+                .await,
+            client
+                .put(
+                    "/api/v1/users/ben@a.net",
+                    &json!({ "role": "partition-admin" }),
+                )
+                .await,
+            client
+                .post("/api/v1/users/ben@a.net/password-link", &json!({}))
+                .await,
         ] {
             assert_eq!(answer.code(), "forbidden");
         }
     }
-    token.post("/api/v1/users", &user("cy@a.net", "strict")).await.ok();
-    token.put("/api/v1/users/ben@a.net", &json!({ "status": "suspended" })).await.ok();
+    token
+        .post("/api/v1/users", &user("cy@a.net", "strict"))
+        .await
+        .ok();
+    token
+        .put("/api/v1/users/ben@a.net", &json!({ "status": "suspended" }))
+        .await
+        .ok();
 }
 
 #[tokio::test]
@@ -167,6 +272,9 @@ async fn a_token_does_not_move_its_owners_security_mails() {
     let token = host.token(&ana, json!({})).await;
     let moved = json!({ "email": "thief@b.net" });
     assert_eq!(token.put(own_path, &moved).await.code(), "forbidden");
-    token.put(own_path, &json!({ "email": ANA, "phone": "4711" })).await.ok();
+    token
+        .put(own_path, &json!({ "email": ANA, "phone": "4711" }))
+        .await
+        .ok();
     ana.put(own_path, &moved).await.ok();
 }

@@ -19,7 +19,10 @@ const SOURCE: &str = "/api/v1/sites/main";
 const TARGET: &str = "/api/v1/sites/offsite";
 
 fn report(host: &Host, report: RemoteReport) {
-    host.world.submit_as(HostId::new(1), CommandBody::compute(ComputeCommand::RemoteReport(report)));
+    host.world.submit_as(
+        HostId::new(1),
+        CommandBody::compute(ComputeCommand::RemoteReport(report)),
+    );
 }
 
 /// A site of the source `main`, which has sent a server with the name and addresses of its `pbx1`.
@@ -27,19 +30,60 @@ async fn site() -> Host {
     let host = host().await;
     let site = || "main".to_owned();
     let form = json!({ "name": "main", "quota_bytes": 1 << 30 });
-    check_answer("SiteInvitation", &host.local().post("/api/v1/site-invitations", &form).await.ok());
+    check_answer(
+        "SiteInvitation",
+        &host
+            .local()
+            .post("/api/v1/site-invitations", &form)
+            .await
+            .ok(),
+    );
     assert_eq!(host.local().get(SOURCE).await.ok()["state"], "invited");
-    report(&host, RemoteReport::Paired { site: site(), secret_hash: SECRET_HASH, pin: [8; 32] });
-    let spec = host.world.views().compute.named("pbx1").unwrap().profile.clone();
+    report(
+        &host,
+        RemoteReport::Paired {
+            site: site(),
+            secret_hash: SECRET_HASH,
+            pin: [8; 32],
+        },
+    );
+    let spec = host
+        .world
+        .views()
+        .compute
+        .named("pbx1")
+        .unwrap()
+        .profile
+        .clone();
     let server = ServerId::new([0xcd; 16]);
     let point = RecoveryPointId::new([0xef; 16]);
     let taken_at = host.world.now();
-    let copy = Box::new(FoundRecoveryPoint { server, point, taken_at, label: None, spec, bytes: Some(1 << 20) });
+    let copy = Box::new(FoundRecoveryPoint {
+        server,
+        point,
+        taken_at,
+        label: None,
+        spec,
+        bytes: Some(1 << 20),
+    });
     report(
         &host,
-        RemoteReport::Offered { site: site(), copy: copy.clone(), store: StoreKind::Btrfs, keep: 2 },
+        RemoteReport::Offered {
+            site: site(),
+            copy: copy.clone(),
+            store: StoreKind::Btrfs,
+            keep: 2,
+        },
     );
-    report(&host, RemoteReport::Received { site: site(), copy, answers_sip: false, keep: 2 });
+    report(
+        &host,
+        RemoteReport::Received {
+            site: site(),
+            copy,
+            answers_sip: false,
+            keep: 2,
+        },
+    );
     host
 }
 
@@ -47,18 +91,34 @@ async fn site() -> Host {
 async fn source() -> Host {
     let host = host().await;
     for (path, form) in [
-        ("sites", json!({ "name": "offsite", "invitation": format!("{INVITATION}\n") })),
-        ("schedules", json!({ "name": "geo", "to_site": "offsite", "every_minutes": 240, "vps": ["pbx1"] })),
+        (
+            "sites",
+            json!({ "name": "offsite", "invitation": format!("{INVITATION}\n") }),
+        ),
+        (
+            "schedules",
+            json!({ "name": "geo", "to_site": "offsite", "every_minutes": 240, "vps": ["pbx1"] }),
+        ),
         ("schedules/geo/runs", json!({})),
     ] {
-        host.local().post(&format!("/api/v1/{path}"), &form).await.ok();
+        host.local()
+            .post(&format!("/api/v1/{path}"), &form)
+            .await
+            .ok();
     }
     work(&host);
     host
 }
 
 fn report_answer(host: &Host, taken_over: Result<Vec<ServerId>, Problem>) {
-    report(host, RemoteReport::SiteAnswered { site: "offsite".to_owned(), reported: Vec::new(), taken_over });
+    report(
+        host,
+        RemoteReport::SiteAnswered {
+            site: "offsite".to_owned(),
+            reported: Vec::new(),
+            taken_over,
+        },
+    );
 }
 
 fn everything() -> Value {
@@ -76,14 +136,33 @@ async fn a_tenant_neither_sees_nor_uses_a_site() {
         tenant.get(&format!("{SOURCE}/points")).await,
         tenant.delete(SOURCE).await,
         tenant.patch(SOURCE, &json!({ "keep_days": 0 })).await,
-        tenant.put(&format!("{SOURCE}/networks/lan"), &json!({ "to": "LAN" })).await,
-        tenant.post(&format!("{SOURCE}/drill"), &json!({ "all": true })).await,
-        tenant.post(&format!("{SOURCE}/takeover"), &everything()).await,
-        tenant.post(&format!("{SOURCE}/failback"), &json!({ "all": true })).await,
-        tenant.post("/api/v1/site-invitations", &json!({ "name": "mine" })).await,
-        tenant.post("/api/v1/sites", &json!({ "name": "mine", "invitation": INVITATION })).await,
+        tenant
+            .put(&format!("{SOURCE}/networks/lan"), &json!({ "to": "LAN" }))
+            .await,
+        tenant
+            .post(&format!("{SOURCE}/drill"), &json!({ "all": true }))
+            .await,
+        tenant
+            .post(&format!("{SOURCE}/takeover"), &everything())
+            .await,
+        tenant
+            .post(&format!("{SOURCE}/failback"), &json!({ "all": true }))
+            .await,
+        tenant
+            .post("/api/v1/site-invitations", &json!({ "name": "mine" }))
+            .await,
+        tenant
+            .post(
+                "/api/v1/sites",
+                &json!({ "name": "mine", "invitation": INVITATION }),
+            )
+            .await,
     ] {
-        assert!([StatusCode::FORBIDDEN, StatusCode::NOT_FOUND].contains(&answer.status), "{}", answer.body);
+        assert!(
+            [StatusCode::FORBIDDEN, StatusCode::NOT_FOUND].contains(&answer.status),
+            "{}",
+            answer.body
+        );
     }
     assert_eq!(host.world.applied(), before);
 }
@@ -96,30 +175,70 @@ async fn a_takeover_needs_a_confirmation_and_a_mapped_network_and_says_what_it_h
     for (form, expected) in [
         (json!({ "all": true }), "422 invalid_field"),
         (json!({ "source_is_off": true }), "422 invalid_field"),
-        (json!({ "all": true, "source_is_off": true, "point": "efef" }), "422 invalid_field"),
-        (json!({ "vps": ["bank1"], "source_is_off": true }), "409 not_at_site"),
-        (json!({ "vps": ["pbx1"], "source_is_off": true }), "409 network_missing"),
+        (
+            json!({ "all": true, "source_is_off": true, "point": "efef" }),
+            "422 invalid_field",
+        ),
+        (
+            json!({ "vps": ["bank1"], "source_is_off": true }),
+            "409 not_at_site",
+        ),
+        (
+            json!({ "vps": ["pbx1"], "source_is_off": true }),
+            "409 network_missing",
+        ),
     ] {
         assert_eq!(refusal(&local.post(&path, &form).await), expected, "{form}");
     }
-    assert_eq!(local.post(&path, &everything()).await.ok()["skipped"][0]["code"], "network_missing");
-    assert_eq!(local.get(SOURCE).await.ok()["networks"], json!([{ "network": "LAN", "to": null }]));
     assert_eq!(
-        refusal(&local.post(&format!("{SOURCE}/failback"), &json!({ "all": true })).await),
+        local.post(&path, &everything()).await.ok()["skipped"][0]["code"],
+        "network_missing"
+    );
+    assert_eq!(
+        local.get(SOURCE).await.ok()["networks"],
+        json!([{ "network": "LAN", "to": null }])
+    );
+    assert_eq!(
+        refusal(
+            &local
+                .post(&format!("{SOURCE}/failback"), &json!({ "all": true }))
+                .await
+        ),
         "409 wrong_side"
     );
 
-    local.post("/api/v1/networks", &json!({ "name": "DR", "range": "10.9.0.0/16" })).await.ok();
-    local.put(&format!("{SOURCE}/networks/LAN"), &json!({ "to": "DR" })).await.ok();
+    local
+        .post(
+            "/api/v1/networks",
+            &json!({ "name": "DR", "range": "10.9.0.0/16" }),
+        )
+        .await
+        .ok();
+    local
+        .put(&format!("{SOURCE}/networks/LAN"), &json!({ "to": "DR" }))
+        .await
+        .ok();
     let started = local.post(&path, &everything()).await.ok();
     check_answer("SiteTasksStarted", &started);
     let change = &started["changes"][0];
-    assert_eq!(json!([change["former_name"], change["former_addresses"]]), json!(["pbx1", ["10.1.0.2"]]));
-    assert_eq!(local.post(&path, &everything()).await.ok()["tasks"][0]["id"], started["tasks"][0]["id"]);
+    assert_eq!(
+        json!([change["former_name"], change["former_addresses"]]),
+        json!(["pbx1", ["10.1.0.2"]])
+    );
+    assert_eq!(
+        local.post(&path, &everything()).await.ok()["tasks"][0]["id"],
+        started["tasks"][0]["id"]
+    );
     work(&host);
     let server = local.get("/api/v1/vps/pbx1-main").await.ok();
-    assert_eq!([&server["address"], &server["from_site"]], ["10.9.0.2", "main"]);
-    assert_eq!(local.get(SOURCE).await.ok()["servers"][0]["running_as"], "pbx1-main");
+    assert_eq!(
+        [&server["address"], &server["from_site"]],
+        ["10.9.0.2", "main"]
+    );
+    assert_eq!(
+        local.get(SOURCE).await.ok()["servers"][0]["running_as"],
+        "pbx1-main"
+    );
 }
 
 #[tokio::test]
@@ -127,14 +246,21 @@ async fn a_site_lists_and_drills_the_points_of_a_source_and_keeps_them_after_the
     let host = site().await;
     let local = host.local();
     check_answer("SiteList", &local.get("/api/v1/sites").await.ok());
-    let drill = local.post(&format!("{SOURCE}/drill"), &json!({ "vps": ["pbx1"] })).await.ok();
+    let drill = local
+        .post(&format!("{SOURCE}/drill"), &json!({ "vps": ["pbx1"] }))
+        .await
+        .ok();
     assert_eq!(drill["tasks"][0]["kind"], "drill");
     work(&host);
     local.patch(SOURCE, &json!({ "quota_bytes": 0 })).await.ok();
     let points = local.get(&format!("{SOURCE}/points")).await.ok();
     check_answer("SitePoints", &points);
     assert_eq!(
-        json!([points["quota_bytes"], points["used_bytes"], points["items"][0]["check"]]),
+        json!([
+            points["quota_bytes"],
+            points["used_bytes"],
+            points["items"][0]["check"]
+        ]),
         json!([null, 1 << 20, "passed"])
     );
 
@@ -143,10 +269,19 @@ async fn a_site_lists_and_drills_the_points_of_a_source_and_keeps_them_after_the
     assert_eq!(alerts_of_kind(&host, "site-late"), 1);
     assert_eq!(local.delete(SOURCE).await.ok()["points_kept"], 1);
     assert_eq!(
-        (local.get(SOURCE).await.ok()["state"].as_str(), alerts_of_kind(&host, "site-late")),
+        (
+            local.get(SOURCE).await.ok()["state"].as_str(),
+            alerts_of_kind(&host, "site-late")
+        ),
         (Some("unpaired"), 0)
     );
-    assert_eq!(local.delete(&format!("{SOURCE}?with_points=true")).await.ok()["points_kept"], 0);
+    assert_eq!(
+        local
+            .delete(&format!("{SOURCE}?with_points=true"))
+            .await
+            .ok()["points_kept"],
+        0
+    );
     assert_eq!(local.get(SOURCE).await.status, StatusCode::NOT_FOUND);
 }
 
@@ -154,10 +289,20 @@ async fn a_site_lists_and_drills_the_points_of_a_source_and_keeps_them_after_the
 async fn a_job_to_a_site_has_a_measured_link_takes_clones_and_has_no_failover() {
     let host = source().await;
     let local = host.local();
-    let link = local.post("/api/v1/links/measure", &json!({ "to_site": "offsite" })).await.ok();
-    assert_eq!([&link["to_site"], &link["rate"]["warning"]], ["offsite", "Replication transfer rate low."]);
+    let link = local
+        .post("/api/v1/links/measure", &json!({ "to_site": "offsite" }))
+        .await
+        .ok();
     assert_eq!(
-        refusal(&local.patch("/api/v1/schedules/geo", &json!({ "failover": "automatic" })).await),
+        [&link["to_site"], &link["rate"]["warning"]],
+        ["offsite", "Replication transfer rate low."]
+    );
+    assert_eq!(
+        refusal(
+            &local
+                .patch("/api/v1/schedules/geo", &json!({ "failover": "automatic" }))
+                .await
+        ),
         "422 invalid_field"
     );
     let job = local.get("/api/v1/schedules/geo").await.ok();
@@ -165,13 +310,28 @@ async fn a_job_to_a_site_has_a_measured_link_takes_clones_and_has_no_failover() 
         json!([job["kind"], job["to"], job["to_site"], job["failover"]]),
         json!(["replication", null, "offsite", null])
     );
-    assert_eq!(local.get("/api/v1/vps/pbx1").await.ok()["recovery"]["site"], "offsite");
-    local.post("/api/v1/vps/pbx1/clone", &json!({ "name": "pbx2", "replicate": "geo" })).await.ok();
+    assert_eq!(
+        local.get("/api/v1/vps/pbx1").await.ok()["recovery"]["site"],
+        "offsite"
+    );
+    local
+        .post(
+            "/api/v1/vps/pbx1/clone",
+            &json!({ "name": "pbx2", "replicate": "geo" }),
+        )
+        .await
+        .ok();
     work(&host);
-    assert_eq!(local.get("/api/v1/vps/pbx2").await.ok()["recovery"]["copied_to_sites"], json!(["offsite"]));
+    assert_eq!(
+        local.get("/api/v1/vps/pbx2").await.ok()["recovery"]["copied_to_sites"],
+        json!(["offsite"])
+    );
     assert_eq!(refusal(&local.delete(TARGET).await), "409 still_in_use");
     let points = local.get(&format!("{TARGET}/points")).await.ok();
-    assert_eq!(points["items"][0]["vps"]["name"], "\\u001b[2Jpbx", "a site's text stays text");
+    assert_eq!(
+        points["items"][0]["vps"]["name"], "\\u001b[2Jpbx",
+        "a site's text stays text"
+    );
 }
 
 #[tokio::test]
@@ -181,20 +341,45 @@ async fn a_source_learns_of_a_silent_site_and_of_a_takeover_and_fails_back() {
     let all = json!({ "all": true });
     let alerts = || ["site-unreachable", "site-took-over"].map(|kind| alerts_of_kind(&host, kind));
     assert_eq!(alerts(), [0, 0]);
-    assert_eq!(local.post(&format!("{TARGET}/failback"), &all).await.ok()["tasks"], json!([]));
-    assert_eq!(refusal(&local.post(&format!("{TARGET}/takeover"), &everything()).await), "409 wrong_side");
-    report_answer(&host, Err(Problem::new(ProblemCode::TargetUnreachable, "no \u{1b}[2Jroute")));
+    assert_eq!(
+        local.post(&format!("{TARGET}/failback"), &all).await.ok()["tasks"],
+        json!([])
+    );
+    assert_eq!(
+        refusal(
+            &local
+                .post(&format!("{TARGET}/takeover"), &everything())
+                .await
+        ),
+        "409 wrong_side"
+    );
+    report_answer(
+        &host,
+        Err(Problem::new(
+            ProblemCode::TargetUnreachable,
+            "no \u{1b}[2Jroute",
+        )),
+    );
     let site = local.get(TARGET).await.ok();
-    assert_eq!([&site["state"], &site["problem"]["detail"]], ["unreachable", "no  [2Jroute"]);
+    assert_eq!(
+        [&site["state"], &site["problem"]["detail"]],
+        ["unreachable", "no  [2Jroute"]
+    );
     assert_eq!(alerts(), [1, 0]);
 
     let id = host.world.views().compute.named("pbx1").unwrap().id;
     report_answer(&host, Ok(vec![id]));
     assert_eq!(alerts(), [0, 1]);
-    assert_eq!(local.get("/api/v1/vps/pbx1").await.ok()["taken_over_by"], "offsite");
+    assert_eq!(
+        local.get("/api/v1/vps/pbx1").await.ok()["taken_over_by"],
+        "offsite"
+    );
     let started = local.post(&format!("{TARGET}/failback"), &all).await.ok();
     check_answer("SiteTasksStarted", &started);
-    assert_eq!([&started["tasks"][0]["kind"], &started["tasks"][0]["site"]], ["site_failback", "offsite"]);
+    assert_eq!(
+        [&started["tasks"][0]["kind"], &started["tasks"][0]["site"]],
+        ["site_failback", "offsite"]
+    );
 }
 
 #[tokio::test]
@@ -206,12 +391,21 @@ async fn a_pairing_that_fails_adds_nothing_and_no_record_has_an_invitation() {
         ("main", INVITATION, "409 already_exists"),
     ] {
         let form = json!({ "name": name, "invitation": invitation });
-        assert_eq!(refusal(&host.local().post("/api/v1/sites", &form).await), expected);
+        assert_eq!(
+            refusal(&host.local().post("/api/v1/sites", &form).await),
+            expected
+        );
     }
     assert_eq!(host.local().get("/api/v1/sites").await.ok()["total"], 1);
     for path in ["sites", "audit", "log"] {
         assert!(
-            !host.local().get(&format!("/api/v1/{path}")).await.ok().to_string().contains("S1."),
+            !host
+                .local()
+                .get(&format!("/api/v1/{path}"))
+                .await
+                .ok()
+                .to_string()
+                .contains("S1."),
             "{path}"
         );
     }

@@ -22,20 +22,46 @@ async fn a_customers_administrator_grants_and_takes_over_nothing_beyond_its_own_
         ("viewer", json!(["bank", "system"]), "invalid_field"),
     ] {
         let form = json!({ "email": "new@a.net", "role": role, "partitions": customers });
-        assert_eq!(ana.post("/api/v1/users", &form).await.code(), code, "{form}");
-        assert_eq!(ana.put("/api/v1/users/ana@a.net", &form).await.code(), code, "{form}");
+        assert_eq!(
+            ana.post("/api/v1/users", &form).await.code(),
+            code,
+            "{form}"
+        );
+        assert_eq!(
+            ana.put("/api/v1/users/ana@a.net", &form).await.code(),
+            code,
+            "{form}"
+        );
     }
     host.user("both@a.net", "viewer", &["bank", "shop"]).await;
     host.user("strong@a.net", "strong", &["bank"]).await;
     host.user("other@a.net", "viewer", &["shop"]).await;
-    for (user, code) in [("both", "forbidden"), ("strong", "forbidden"), ("other", "not_found")] {
+    for (user, code) in [
+        ("both", "forbidden"),
+        ("strong", "forbidden"),
+        ("other", "not_found"),
+    ] {
         let path = format!("/api/v1/users/{user}@a.net");
         for way in ["password-link", "tokens"] {
-            assert_eq!(ana.post(&format!("{path}/{way}"), &json!({ "name": "a" })).await.code(), code);
+            assert_eq!(
+                ana.post(&format!("{path}/{way}"), &json!({ "name": "a" }))
+                    .await
+                    .code(),
+                code
+            );
         }
         assert_eq!(ana.delete(&path).await.code(), code);
     }
-    for list in ["users", "partitions", "roles", "sessions", "tokens", "audit", "audit/export", "me"] {
+    for list in [
+        "users",
+        "partitions",
+        "roles",
+        "sessions",
+        "tokens",
+        "audit",
+        "audit/export",
+        "me",
+    ] {
         let seen = ana.get(&format!("/api/v1/{list}")).await;
         assert!(
             seen.status == 200 && !seen.body.contains("shop") && !seen.body.contains("other@"),
@@ -55,12 +81,18 @@ async fn suspension_ends_sessions_and_tokens_in_its_own_entry_and_for_good() {
     assert_eq!(stream.status(), 200);
     for (status, signs_in) in [("suspended", 401), ("active", 200)] {
         let before = host.world.applied();
-        host.local().put("/api/v1/users/ANA@a.net", &json!({ "status": status })).await.ok();
+        host.local()
+            .put("/api/v1/users/ANA@a.net", &json!({ "status": status }))
+            .await
+            .ok();
         assert_eq!(host.world.applied(), before.next());
         for client in [&ana, &token] {
             assert_eq!(client.get("/api/v1/blocks").await.code(), "unauthenticated");
         }
-        assert_eq!(host.sign_in("ana@a.net", PASSWORD, None).await.status, signs_in);
+        assert_eq!(
+            host.sign_in("ana@a.net", PASSWORD, None).await.status,
+            signs_in
+        );
     }
     host.world.until_no_reader().await;
 }
@@ -70,11 +102,21 @@ async fn the_last_active_administrator_stays() {
     let host = Host::with_customers().await;
     let ana = host.user("ana@a.net", "administrator", &[]).await;
     let path = "/api/v1/users/ana@a.net";
-    for change in [json!({ "status": "suspended" }), json!({ "role": "viewer" })] {
-        assert_eq!(host.local().put(path, &change).await.code(), "last_administrator");
+    for change in [
+        json!({ "status": "suspended" }),
+        json!({ "role": "viewer" }),
+    ] {
+        assert_eq!(
+            host.local().put(path, &change).await.code(),
+            "last_administrator"
+        );
     }
     assert_eq!(ana.delete(path).await.code(), "last_administrator");
-    host.user("ben@a.net", "administrator", &[]).await.delete(path).await.ok();
+    host.user("ben@a.net", "administrator", &[])
+        .await
+        .delete(path)
+        .await
+        .ok();
 }
 
 #[tokio::test]
@@ -82,21 +124,46 @@ async fn a_changed_role_applies_at_once_and_nothing_in_use_is_removed() {
     let host = Host::with_customers().await;
     let local = host.local();
     let block = json!({ "address": "192.0.2.1" });
-    local.post("/api/v1/roles", &json!({ "name": "desk", "privileges": ["log.read"] })).await.ok();
+    local
+        .post(
+            "/api/v1/roles",
+            &json!({ "name": "desk", "privileges": ["log.read"] }),
+        )
+        .await
+        .ok();
     let ana = host.user("ana@a.net", "desk", &["system", "bank"]).await;
     assert_eq!(ana.post("/api/v1/blocks", &block).await.code(), "forbidden");
-    assert!(!ana.get("/api/v1/log").await.ok().to_string().contains("shop"));
-    assert!(host.http_server.session_sources().now().is_empty(), "the firewall does not spare this user");
-    local.put("/api/v1/roles/desk", &json!({ "privileges": ["sip.block"] })).await.ok();
+    assert!(
+        !ana.get("/api/v1/log")
+            .await
+            .ok()
+            .to_string()
+            .contains("shop")
+    );
+    assert!(
+        host.http_server.session_sources().now().is_empty(),
+        "the firewall does not spare this user"
+    );
+    local
+        .put(
+            "/api/v1/roles/desk",
+            &json!({ "privileges": ["sip.block"] }),
+        )
+        .await
+        .ok();
     ana.post("/api/v1/blocks", &block).await.ok();
     assert_eq!(
-        ana.delete("/api/v1/blocks/192.0.2.1?allow_seconds=60").await.code(),
+        ana.delete("/api/v1/blocks/192.0.2.1?allow_seconds=60")
+            .await
+            .code(),
         "forbidden",
         "by the leader"
     );
-    for (path, code) in
-        [("roles/desk", "still_in_use"), ("partitions/bank", "still_in_use"), ("roles/viewer", "built_in")]
-    {
+    for (path, code) in [
+        ("roles/desk", "still_in_use"),
+        ("partitions/bank", "still_in_use"),
+        ("roles/viewer", "built_in"),
+    ] {
         assert_eq!(local.delete(&format!("/api/v1/{path}")).await.code(), code);
     }
     for path in ["users/ana@a.net", "roles/desk", "partitions/bank"] {
@@ -118,12 +185,18 @@ async fn a_user_is_added_once_and_wrong_fields_are_named() {
     ] {
         let mut wrong = form.clone();
         wrong[field] = value;
-        assert_eq!(host.local().post("/api/v1/users", &wrong).await.json()["field"], field);
+        assert_eq!(
+            host.local().post("/api/v1/users", &wrong).await.json()["field"],
+            field
+        );
     }
     let repeating = host.local().with("idempotency-key", "1");
     let first = repeating.post("/api/v1/users", &form).await.ok();
     assert_eq!(repeating.post("/api/v1/users", &form).await.ok(), first);
-    assert_eq!(host.local().post("/api/v1/users", &form).await.code(), "already_exists");
+    assert_eq!(
+        host.local().post("/api/v1/users", &form).await.code(),
+        "already_exists"
+    );
 }
 
 #[tokio::test]
@@ -131,15 +204,33 @@ async fn an_address_is_one_user_in_either_unicode_form_also_if_it_was_stored_dec
     let host = Host::with_customers().await;
     let local = host.local();
     let stored = "jo\u{308}rg@a.net";
-    let profile = Profile { email: stored.to_owned(), role: "viewer".to_owned(), ..Profile::default() };
-    let created = UserCreated { user: UserId::new([1; 16]), profile, password: None, link: None };
+    let profile = Profile {
+        email: stored.to_owned(),
+        role: "viewer".to_owned(),
+        ..Profile::default()
+    };
+    let created = UserCreated {
+        user: UserId::new([1; 16]),
+        profile,
+        password: None,
+        link: None,
+    };
     host.world.submit_command(CommandBody::account(created));
     for (typed, escaped) in [("J\u{d6}rg@a.net", "j%C3%B6rg"), (stored, "jo%CC%88rg")] {
         let form = json!({ "email": typed, "role": "viewer" });
-        assert_eq!(local.post("/api/v1/users", &form).await.code(), "already_exists");
-        assert_eq!(local.get(&format!("/api/v1/users?q={escaped}")).await.ok()["total"], 1);
         assert_eq!(
-            local.put(&format!("/api/v1/users/{escaped}@a.net"), &form).await.ok()["user"]["email"],
+            local.post("/api/v1/users", &form).await.code(),
+            "already_exists"
+        );
+        assert_eq!(
+            local.get(&format!("/api/v1/users?q={escaped}")).await.ok()["total"],
+            1
+        );
+        assert_eq!(
+            local
+                .put(&format!("/api/v1/users/{escaped}@a.net"), &form)
+                .await
+                .ok()["user"]["email"],
             stored
         );
     }
@@ -152,9 +243,21 @@ async fn a_customer_is_found_by_the_name_with_which_it_was_added() {
     let host = Host::with_customers().await;
     super::compute::set_up(&host).await;
     let local = host.local();
-    local.post("/api/v1/partitions", &json!({ "name": "City Bank" })).await.ok();
-    local.patch("/api/v1/schedules/nightly", &json!({ "partition": "City Bank" })).await.ok();
-    assert_eq!(local.get("/api/v1/schedules/nightly").await.ok()["partition"], "city-bank");
+    local
+        .post("/api/v1/partitions", &json!({ "name": "City Bank" }))
+        .await
+        .ok();
+    local
+        .patch(
+            "/api/v1/schedules/nightly",
+            &json!({ "partition": "City Bank" }),
+        )
+        .await
+        .ok();
+    assert_eq!(
+        local.get("/api/v1/schedules/nightly").await.ok()["partition"],
+        "city-bank"
+    );
     let image = json!({ "name": "pbx", "source": "/srv/pbx.tar", "offered_to": ["CITY BANK"] });
     local.post("/api/v1/images", &image).await.ok();
 }
@@ -166,18 +269,44 @@ async fn each_step_of_an_explanation_has_a_code_and_the_values_of_its_sentence()
     let form = json!({ "name": "script", "read_only": true, "networks": ["192.0.2.0/24"] });
     let created = ana.post("/api/v1/me/tokens", &form).await.ok();
     let id = created["id"].as_str().unwrap();
-    let path = format!("/api/v1/access/explain?user=ana@a.net&action=host.edit&target=bank&token={id}");
+    let path =
+        format!("/api/v1/access/explain?user=ana@a.net&action=host.edit&target=bank&token={id}");
     let answer = host.local().get(&path).await.ok();
     super::contract::check_answer("AccessExplained", &answer);
     let steps = answer["steps"].as_array().unwrap().iter();
     let told = steps.map(|one| json!([one["step"], one["code"], one["passed"], one["sentence"]]));
     let expected = [
         json!(["status", "user_active", true, "ana@a.net is active."]),
-        json!(["partition", "only_in_system", false, "host.edit applies only to the provider, system."]),
-        json!(["partition", "in_partition", true, "ana@a.net has access to bank."]),
-        json!(["role", "role_lacks", false, "The role viewer lacks host.edit."]),
-        json!(["token", "token_read_only", false, format!("The token {id} is read-only.")]),
-        json!(["token", "token_network", true, "It works from 192.0.2.0/24."]),
+        json!([
+            "partition",
+            "only_in_system",
+            false,
+            "host.edit applies only to the provider, system."
+        ]),
+        json!([
+            "partition",
+            "in_partition",
+            true,
+            "ana@a.net has access to bank."
+        ]),
+        json!([
+            "role",
+            "role_lacks",
+            false,
+            "The role viewer lacks host.edit."
+        ]),
+        json!([
+            "token",
+            "token_read_only",
+            false,
+            format!("The token {id} is read-only.")
+        ]),
+        json!([
+            "token",
+            "token_network",
+            true,
+            "It works from 192.0.2.0/24."
+        ]),
     ];
     assert_eq!(told.collect::<Vec<_>>(), expected);
     let values = json!({

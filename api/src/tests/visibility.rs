@@ -23,28 +23,55 @@ async fn no_route_shows_a_reader_of_system_the_people_or_servers_of_a_customer()
     for (path, form) in [
         ("users/bo@bank.net/login-mail", json!({})),
         ("users/noc@a.net/login-mail", json!({})),
-        ("networks", json!({ "name": "bank-lan", "range": "10.2.0.0/24", "partition": "bank" })),
+        (
+            "networks",
+            json!({ "name": "bank-lan", "range": "10.2.0.0/24", "partition": "bank" }),
+        ),
         (
             "schedules",
             json!({ "name": "own", "dataset": "vault", "every_minutes": 240, "partition": "bank" }),
         ),
     ] {
-        host.local().post(&format!("/api/v1/{path}"), &form).await.ok();
+        host.local()
+            .post(&format!("/api/v1/{path}"), &form)
+            .await
+            .ok();
     }
     let lists = routes().filter(|route| route.method.is_safe() && !route.path.contains('{'));
-    let lists = lists.map(|route| route.path).filter(|path| !LEFT_OUT.contains(path));
+    let lists = lists
+        .map(|route| route.path)
+        .filter(|path| !LEFT_OUT.contains(path));
     for path in lists.chain(["/log?per=200", "/schedules/own", "/schedules/nightly"]) {
         let body = viewer.get(&format!("{PREFIX}{path}")).await.body;
         assert!(!body.contains("bank"), "{path}: {body}");
     }
-    for (path, candidate) in [("log?per=200", "pbx1"), ("outbox", "noc@a.net"), ("schedules", "pbx1")] {
+    for (path, candidate) in [
+        ("log?per=200", "pbx1"),
+        ("outbox", "noc@a.net"),
+        ("schedules", "pbx1"),
+    ] {
         let path = format!("/api/v1/{path}");
         assert!(viewer.get(&path).await.body.contains(candidate), "{path}");
-        assert!(host.local().get(&path).await.body.contains("bank"), "{path}");
+        assert!(
+            host.local().get(&path).await.body.contains("bank"),
+            "{path}"
+        );
     }
     // Both answers have the code `not_found`, so only their texts tell them apart.
-    assert!(viewer.get("/api/v1/outbox/1").await.body.contains("the outbox has no mail"));
-    assert!(host.local().get("/api/v1/outbox/1").await.body.contains("offline"));
+    assert!(
+        viewer
+            .get("/api/v1/outbox/1")
+            .await
+            .body
+            .contains("the outbox has no mail")
+    );
+    assert!(
+        host.local()
+            .get("/api/v1/outbox/1")
+            .await
+            .body
+            .contains("offline")
+    );
 }
 
 #[tokio::test]
@@ -52,26 +79,54 @@ async fn quotas_filtered_packets_and_neighbours_are_shown_only_within_their_cust
     let host = Host::with_customers().await;
     set_up(&host).await;
     host.local()
-        .post("/api/v1/users", &json!({ "email": "noc@a.net", "role": "viewer", "partitions": ["system"] }))
+        .post(
+            "/api/v1/users",
+            &json!({ "email": "noc@a.net", "role": "viewer", "partitions": ["system"] }),
+        )
         .await
         .ok();
     let mut entry = host.world.last_entry();
     let views = host.world.views();
     let mut recorded = entry.events[0].clone();
-    let rights = views.accounts.rights_of(views.accounts.user_by_email("noc@a.net").unwrap(), None);
+    let rights = views
+        .accounts
+        .rights_of(views.accounts.user_by_email("noc@a.net").unwrap(), None);
     for (customer, shown) in [("system", 1), ("bank", 0)] {
-        let subject =
-            views.compute.servers().find(|server| server.profile.customer == customer).unwrap().subject();
-        let policy = NetworkPolicy { open_to: vec![customer.to_owned()], ..NetworkPolicy::default() };
+        let subject = views
+            .compute
+            .servers()
+            .find(|server| server.profile.customer == customer)
+            .unwrap()
+            .subject();
+        let policy = NetworkPolicy {
+            open_to: vec![customer.to_owned()],
+            ..NetworkPolicy::default()
+        };
         let events: [Event; 3] = [
-            QuotasSet { customer: customer.to_owned(), quotas: Vec::new() }.into(),
-            PacketsFiltered { subject, packets: Vec::new() }.into(),
-            NetworkPolicySet { name: "LAN".to_owned(), policy }.into(),
+            QuotasSet {
+                customer: customer.to_owned(),
+                quotas: Vec::new(),
+            }
+            .into(),
+            PacketsFiltered {
+                subject,
+                packets: Vec::new(),
+            }
+            .into(),
+            NetworkPolicySet {
+                name: "LAN".to_owned(),
+                policy,
+            }
+            .into(),
         ];
         for event in events {
             recorded.event = event;
             entry.events = vec![recorded.clone()];
-            Viewer { rights: &rights, views: &views }.hide_events(&mut entry);
+            Viewer {
+                rights: &rights,
+                views: &views,
+            }
+            .hide_events(&mut entry);
             assert_eq!(entry.events.len(), shown, "{:?}", recorded.event);
         }
     }
@@ -82,20 +137,43 @@ async fn a_new_customer_sees_no_task_of_a_removed_one_of_its_name() {
     let host = Host::with_customers().await;
     set_up(&host).await;
     let local = host.local();
-    let made = local.post("/api/v1/vps", &json!({ "name": "secret", "partition": "shop" })).await.ok();
+    let made = local
+        .post(
+            "/api/v1/vps",
+            &json!({ "name": "secret", "partition": "shop" }),
+        )
+        .await
+        .ok();
     work(&host);
     local.delete("/api/v1/vps/secret").await.ok();
     work(&host);
     local.delete("/api/v1/partitions/shop").await.ok();
-    local.post("/api/v1/partitions", &json!({ "name": "shop" })).await.ok();
+    local
+        .post("/api/v1/partitions", &json!({ "name": "shop" }))
+        .await
+        .ok();
     let successor = host.user("new@a.net", "viewer", &["shop", "system"]).await;
     for list in ["vps-tasks", "log?per=200"] {
         let path = format!("/api/v1/{list}");
         assert!(local.get(&path).await.body.contains("secret"), "{list}");
-        assert!(!successor.get(&path).await.ok().to_string().contains("secret"), "{list}");
+        assert!(
+            !successor
+                .get(&path)
+                .await
+                .ok()
+                .to_string()
+                .contains("secret"),
+            "{list}"
+        );
     }
     let task = format!("/api/v1/vps-tasks/{}", made["task"].as_str().unwrap());
-    assert_eq!([successor.get(&task).await.status, local.get(&task).await.status], [404, 200]);
+    assert_eq!(
+        [
+            successor.get(&task).await.status,
+            local.get(&task).await.status
+        ],
+        [404, 200]
+    );
 }
 
 /// The golden files have every kind of event, and many of them are about the customer `city-bank`.
@@ -103,24 +181,36 @@ async fn a_new_customer_sees_no_task_of_a_removed_one_of_its_name() {
 #[expect(clippy::disallowed_methods, reason = "reads golden files")]
 async fn no_kind_of_event_shows_a_customer_anything_of_another() {
     let host = Host::with_customers().await;
-    host.local().post("/api/v1/partitions", &json!({ "name": "city-bank" })).await.ok();
+    host.local()
+        .post("/api/v1/partitions", &json!({ "name": "city-bank" }))
+        .await
+        .ok();
     for (email, customer) in [("own@a.net", "city-bank"), ("other@a.net", "shop")] {
         host.user(email, "partition-admin", &[customer]).await;
     }
     let views = host.world.views();
     let entry = host.world.last_entry();
     let shown = |email: &str, event: &Event| {
-        let rights = views.accounts.rights_of(views.accounts.user_by_email(email).unwrap(), None);
+        let rights = views
+            .accounts
+            .rights_of(views.accounts.user_by_email(email).unwrap(), None);
         let mut entry = entry.clone();
         entry.events.truncate(1);
         entry.events[0].event = event.clone();
-        Viewer { rights: &rights, views: &views }.entry(views.applied(), entry, &Default::default(), false)
+        Viewer {
+            rights: &rights,
+            views: &views,
+        }
+        .entry(views.applied(), entry, &Default::default(), false)
     };
     let mut seen = 0;
     for kind in Kind::ALL {
         let folder = env!("CARGO_MANIFEST_DIR");
         let schema = kind.schema();
-        let bytes = std::fs::read(format!("{folder}/../log-format/golden/{}-{schema}.bin", kind.name()));
+        let bytes = std::fs::read(format!(
+            "{folder}/../log-format/golden/{}-{schema}.bin",
+            kind.name()
+        ));
         let event = log_format::codec::decode(kind, schema, &bytes.unwrap()).unwrap();
         assert_eq!(shown("other@a.net", &event), None, "{kind:?}");
         seen += usize::from(shown("own@a.net", &event).is_some());

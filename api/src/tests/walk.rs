@@ -22,7 +22,9 @@ use engine_protocol::{ImportResult, Manifest};
 use http::{Method, StatusCode};
 use log_format::event::{AlertsRaised, BridgeState, StoreKind};
 use log_format::ids::{RecoveryPointId, ServerId};
-use projections::decide::{CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport, Report, totp_step};
+use projections::decide::{
+    CommandBody, ComputeCommand, FoundRecoveryPoint, RemoteReport, Report, totp_step,
+};
 use serde_json::{Map, Value, json};
 
 use super::failover::{A, B, FailoverFixture};
@@ -38,7 +40,10 @@ const JSON: &str = "application/json";
 const BYTES: &str = "application/octet-stream";
 
 /// Reads a file of this package when the test runs, so that a new row needs no build.
-#[expect(clippy::disallowed_methods, reason = "reads the document and the requests")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "reads the document and the requests"
+)]
 fn read(path: &str) -> Value {
     serde_json::from_str(&std::fs::read_to_string(path).unwrap()).unwrap()
 }
@@ -51,7 +56,9 @@ async fn no_route_changes_anything_when_one_member_is_refused() {
     let mut faults = Vec::new();
     for (path, operations) in document["paths"].as_object().unwrap() {
         for (method, operation) in operations.as_object().unwrap() {
-            let Some(content) = operation["requestBody"]["content"].as_object() else { continue };
+            let Some(content) = operation["requestBody"]["content"].as_object() else {
+                continue;
+            };
             let method = method.to_uppercase();
             let name = format!("{method} {path}");
             let Some(row) = rows.remove(&name) else {
@@ -63,11 +70,25 @@ async fn no_route_changes_anything_when_one_member_is_refused() {
                 Some(_) => ("text/plain", query_of(&document, operation)),
                 None => (JSON, content[JSON]["schema"].clone()),
             };
-            let route = Route { method: &method, path, media_type, row: &row };
-            faults.extend(route.walk(&document, &schema).await.err().map(|fault| format!("{name}: {fault}")));
+            let route = Route {
+                method: &method,
+                path,
+                media_type,
+                row: &row,
+            };
+            faults.extend(
+                route
+                    .walk(&document, &schema)
+                    .await
+                    .err()
+                    .map(|fault| format!("{name}: {fault}")),
+            );
         }
     }
-    faults.extend(rows.keys().map(|name| format!("{name}: there is no such route")));
+    faults.extend(
+        rows.keys()
+            .map(|name| format!("{name}: there is no such route")),
+    );
     assert!(faults.is_empty(), "{}", faults.join("\n"));
 }
 
@@ -93,7 +114,10 @@ impl Route<'_> {
             } else if changes.is_empty() {
                 refusals += 1;
             } else {
-                return Err(format!("{members} has written {changes:?}, and was refused: {}", answer.body));
+                return Err(format!(
+                    "{members} has written {changes:?}, and was refused: {}",
+                    answer.body
+                ));
             }
         }
         if refusals == 0 {
@@ -108,14 +132,16 @@ impl Route<'_> {
         let is_as_expected = match self.row["refused"].as_str() {
             // These two are the answers to a mistake in the body.
             Some(_)
-                if [StatusCode::BAD_REQUEST, StatusCode::UNPROCESSABLE_ENTITY].contains(&answer.status) =>
+                if [StatusCode::BAD_REQUEST, StatusCode::UNPROCESSABLE_ENTITY]
+                    .contains(&answer.status) =>
             {
                 false
             }
             Some(code) => !answer.status.is_success() && answer.code() == code,
             None => {
                 let is_unchanged = changes_since(&fixture.site.host, before).is_empty();
-                answer.status.is_success() && is_unchanged == self.row.get("writes_nothing").is_some()
+                answer.status.is_success()
+                    && is_unchanged == self.row.get("writes_nothing").is_some()
             }
         };
         is_as_expected
@@ -132,10 +158,19 @@ impl Route<'_> {
         match self.row["file"].as_str() {
             Some(name) => {
                 let path = format!("{path}?{}", query_text(members));
-                fixture.send(&client, self.method, &path, fixture.file_named(name)).await
+                fixture
+                    .send(&client, self.method, &path, fixture.file_named(name))
+                    .await
             }
             None => {
-                fixture.send(&client, self.method, path, fixture.filled(&members.to_string()).into_bytes()).await
+                fixture
+                    .send(
+                        &client,
+                        self.method,
+                        path,
+                        fixture.filled(&members.to_string()).into_bytes(),
+                    )
+                    .await
             }
         }
     }
@@ -155,7 +190,11 @@ impl RouteFixture {
             Some("user") => site.host.user("ana@a.net", "administrator", &[]).await,
             _ => site.host.local(),
         };
-        let mut fixture = Self { site, caller, last_answer: Value::Null };
+        let mut fixture = Self {
+            site,
+            caller,
+            last_answer: Value::Null,
+        };
         for step in row["before"].as_array().into_iter().flatten() {
             match step.as_str() {
                 Some(name) => fixture.arrange(name).await,
@@ -177,7 +216,14 @@ impl RouteFixture {
             }
         };
         let client = self.caller.clone().with("content-type", media_type);
-        let answer = self.send(&client, step[0].as_str().unwrap(), step[1].as_str().unwrap(), body).await;
+        let answer = self
+            .send(
+                &client,
+                step[0].as_str().unwrap(),
+                step[1].as_str().unwrap(),
+                body,
+            )
+            .await;
         if !answer.status.is_success() {
             return Err(format!("{step} got {}", answer.body));
         }
@@ -192,11 +238,17 @@ impl RouteFixture {
         match name {
             "pbx-b is lost" => self.site.lose_host(60),
             "alerts are raised" => {
-                let findings =
-                    projections::alerts::findings(&world.views(), &Reads::cluster(&**world), world.now());
+                let findings = projections::alerts::findings(
+                    &world.views(),
+                    &Reads::cluster(&**world),
+                    world.now(),
+                );
                 world.submit_as(
                     A,
-                    CommandBody::mail(AlertsRaised { alerts: findings.found, is_silenced: false }),
+                    CommandBody::mail(AlertsRaised {
+                        alerts: findings.found,
+                        is_silenced: false,
+                    }),
                 );
             }
             "a licence is issued" => {
@@ -212,7 +264,10 @@ impl RouteFixture {
             "the hosts make the bridge of inner" => {
                 let network = world.views().compute.network("inner").unwrap().clone();
                 for host in [A, B] {
-                    self.site.report(host, Report::Bridges(vec![(network.clone(), BridgeState::Own)]));
+                    self.site.report(
+                        host,
+                        Report::Bridges(vec![(network.clone(), BridgeState::Own)]),
+                    );
                 }
             }
             "main sends a server" => self.receive_server(),
@@ -232,7 +287,11 @@ impl RouteFixture {
     fn receive_server(&self) {
         let site = || "main".to_owned();
         let world = &self.site.host.world;
-        self.learn(RemoteReport::Paired { site: site(), secret_hash: SECRET_HASH, pin: [8; 32] });
+        self.learn(RemoteReport::Paired {
+            site: site(),
+            secret_hash: SECRET_HASH,
+            pin: [8; 32],
+        });
         let spec = world.views().compute.named("bare").unwrap().profile.clone();
         let copy = Box::new(FoundRecoveryPoint {
             server: ServerId::new([0xcd; 16]),
@@ -248,11 +307,19 @@ impl RouteFixture {
             store: StoreKind::Btrfs,
             keep: 2,
         });
-        self.learn(RemoteReport::Received { site: site(), copy, answers_sip: false, keep: 2 });
+        self.learn(RemoteReport::Received {
+            site: site(),
+            copy,
+            answers_sip: false,
+            keep: 2,
+        });
     }
 
     fn learn(&self, report: RemoteReport) {
-        self.site.host.world.submit_as(A, CommandBody::compute(ComputeCommand::RemoteReport(report)));
+        self.site.host.world.submit_as(
+            A,
+            CommandBody::compute(ComputeCommand::RemoteReport(report)),
+        );
     }
 
     /// The content of a named test file. An unknown name is used as the content itself.
@@ -272,15 +339,27 @@ impl RouteFixture {
 
     /// Replaces each `<<POINTER>>`. For a link, only its secret is inserted.
     fn filled(&self, text: &str) -> String {
-        let Some((start, rest)) = text.split_once("<<") else { return text.to_owned() };
+        let Some((start, rest)) = text.split_once("<<") else {
+            return text.to_owned();
+        };
         let (pointer, end) = rest.split_once(">>").unwrap();
-        let found = self.last_answer.pointer(pointer).and_then(Value::as_str).unwrap_or(pointer);
+        let found = self
+            .last_answer
+            .pointer(pointer)
+            .and_then(Value::as_str)
+            .unwrap_or(pointer);
         let quoted = json!(found.trim_start_matches("/set-password#")).to_string();
         format!("{start}{}{}", quoted.trim_matches('"'), self.filled(end))
     }
 
     async fn send(&self, client: &Client, method: &str, path: &str, body: Vec<u8>) -> Answer {
-        client.send(method.parse::<Method>().unwrap(), &format!("{PREFIX}{}", self.filled(path)), body).await
+        client
+            .send(
+                method.parse::<Method>().unwrap(),
+                &format!("{PREFIX}{}", self.filled(path)),
+                body,
+            )
+            .await
     }
 }
 
@@ -296,7 +375,11 @@ fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
         };
         let mut all = vec![with("no_such_member", json!(1))];
         for (name, member) in members {
-            all.extend(spoiled(document, member, &good[name]).into_iter().map(|bad| with(name, bad)));
+            all.extend(
+                spoiled(document, member, &good[name])
+                    .into_iter()
+                    .map(|bad| with(name, bad)),
+            );
         }
         return all;
     }
@@ -305,7 +388,10 @@ fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
         Some("array") => {
             let items = good.as_array().cloned().unwrap_or_default();
             let after_the_good = |bad| Value::Array([items.clone(), vec![bad]].concat());
-            spoiled(document, &schema["items"], &good[0]).into_iter().map(after_the_good).collect()
+            spoiled(document, &schema["items"], &good[0])
+                .into_iter()
+                .map(after_the_good)
+                .collect()
         }
         _ => vec![json!("no such\u{1}thing!")],
     }
@@ -313,27 +399,48 @@ fn spoiled(document: &Value, schema: &Value, good: &Value) -> Vec<Value> {
 
 fn resolved<'a>(document: &'a Value, schema: &'a Value) -> &'a Value {
     if let Some(reference) = schema["$ref"].as_str() {
-        return resolved(document, document.pointer(reference.trim_start_matches('#')).unwrap());
+        return resolved(
+            document,
+            document.pointer(reference.trim_start_matches('#')).unwrap(),
+        );
     }
-    let choices = schema.get("anyOf").or(schema.get("oneOf")).and_then(Value::as_array);
-    let chosen = choices.into_iter().flatten().find(|choice| choice["type"] != "null");
+    let choices = schema
+        .get("anyOf")
+        .or(schema.get("oneOf"))
+        .and_then(Value::as_array);
+    let chosen = choices
+        .into_iter()
+        .flatten()
+        .find(|choice| choice["type"] != "null");
     chosen.map_or(schema, |choice| resolved(document, choice))
 }
 
 /// The parameters in an operation's query, as the schema of an object.
 fn query_of(document: &Value, operation: &Value) -> Value {
-    let all =
-        operation["parameters"].as_array().unwrap().iter().map(|parameter| resolved(document, parameter));
+    let all = operation["parameters"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|parameter| resolved(document, parameter));
     let in_query = all.filter(|parameter| parameter["in"] == "query");
-    let member =
-        |parameter: &Value| (parameter["name"].as_str().unwrap().to_owned(), parameter["schema"].clone());
+    let member = |parameter: &Value| {
+        (
+            parameter["name"].as_str().unwrap().to_owned(),
+            parameter["schema"].clone(),
+        )
+    };
     json!({ "properties": Map::from_iter(in_query.map(member)) })
 }
 
 fn query_text(members: &Value) -> String {
     let pairs = members.as_object().unwrap().iter().map(|(name, value)| {
-        let text = value.as_str().map_or_else(|| value.to_string(), str::to_owned);
-        format!("{name}={}", String::from_iter(text.bytes().map(|byte| format!("%{byte:02x}"))))
+        let text = value
+            .as_str()
+            .map_or_else(|| value.to_string(), str::to_owned);
+        format!(
+            "{name}={}",
+            String::from_iter(text.bytes().map(|byte| format!("%{byte:02x}")))
+        )
     });
     Vec::from_iter(pairs).join("&")
 }

@@ -11,26 +11,51 @@ use super::remotes::host;
 use crate::routes::PREFIX;
 
 /// The events that a host writes about requests and their callers, whatever the outcome.
-const RECORDS: [Kind; 5] =
-    [Kind::RequestNoted, Kind::ApiTokensUsed, Kind::SessionsUsed, Kind::SignInsFailed, Kind::TotpFailed];
+const RECORDS: [Kind; 5] = [
+    Kind::RequestNoted,
+    Kind::ApiTokensUsed,
+    Kind::SessionsUsed,
+    Kind::SignInsFailed,
+    Kind::TotpFailed,
+];
 
 #[tokio::test]
 async fn a_change_that_is_overtaken_by_one_of_another_member_holds_too() {
     let changes = [
-        ("PATCH", "schedules/nightly", json!({ "limit_mbps": 77 }), json!({ "enabled": false })),
-        ("PUT", "users/bo@bank.net", json!({ "first_name": "Bo" }), json!({ "last_name": "Berg" })),
-        ("PUT", "notifications", json!({ "daily_at": "05:05" }), json!({ "time_zone": "Europe/Oslo" })),
+        (
+            "PATCH",
+            "schedules/nightly",
+            json!({ "limit_mbps": 77 }),
+            json!({ "enabled": false }),
+        ),
+        (
+            "PUT",
+            "users/bo@bank.net",
+            json!({ "first_name": "Bo" }),
+            json!({ "last_name": "Berg" }),
+        ),
+        (
+            "PUT",
+            "notifications",
+            json!({ "daily_at": "05:05" }),
+            json!({ "time_zone": "Europe/Oslo" }),
+        ),
     ];
     for (method, path, first, second) in changes {
         let host = cluster().await;
         let path = format!("{PREFIX}/{path}");
         host.world.hold_next_change();
-        let (one, other) =
-            tokio::join!(send(&host, method, &path, &first), send(&host, method, &path, &second));
+        let (one, other) = tokio::join!(
+            send(&host, method, &path, &first),
+            send(&host, method, &path, &second)
+        );
         one.ok();
         other.ok();
         let shown = host.local().get(&path).await.ok();
-        for (name, value) in [first, second].iter().flat_map(|change| change.as_object().unwrap()) {
+        for (name, value) in [first, second]
+            .iter()
+            .flat_map(|change| change.as_object().unwrap())
+        {
             assert_eq!(&shown[name], value, "{path}");
         }
     }
@@ -39,20 +64,35 @@ async fn a_change_that_is_overtaken_by_one_of_another_member_holds_too() {
 #[tokio::test]
 async fn the_settings_of_a_handover_are_decided_before_it() {
     let host = cluster().await;
-    host.local().patch("/api/v1/partitions/shop", &json!({ "memory_bytes": 300 << 20 })).await.ok();
+    host.local()
+        .patch(
+            "/api/v1/partitions/shop",
+            &json!({ "memory_bytes": 300 << 20 }),
+        )
+        .await
+        .ok();
     let handover = |memory: u64| json!({ "memory_bytes": memory << 20, "partition": "shop" });
     let before = host.world.applied();
-    let refused = host.local().patch("/api/v1/vps/bank1", &handover(301)).await;
+    let refused = host
+        .local()
+        .patch("/api/v1/vps/bank1", &handover(301))
+        .await;
     assert!(refused.status.is_client_error(), "{}", refused.body);
     assert_eq!(changes_since(&host, before), []);
     let former_owner = host.user("al@bank.net", "partition-admin", &["bank"]).await;
-    host.local().patch("/api/v1/vps/bank1", &handover(300)).await.ok();
+    host.local()
+        .patch("/api/v1/vps/bank1", &handover(300))
+        .await
+        .ok();
     for path in ["audit", "audit/export"] {
         let seen = former_owner.get(&format!("/api/v1/{path}")).await.body;
         assert!(!seen.contains("shop"), "{seen}");
     }
     let server = host.local().get("/api/v1/vps/bank1").await.ok();
-    assert_eq!((&server["partition"], &server["memory_bytes"]), (&json!("shop"), &json!(300 << 20)));
+    assert_eq!(
+        (&server["partition"], &server["memory_bytes"]),
+        (&json!("shop"), &json!(300 << 20))
+    );
 }
 
 #[tokio::test]
@@ -61,7 +101,13 @@ async fn a_part_needs_the_rights_that_it_needs_alone() {
     let customer = host.user("al@bank.net", "partition-admin", &["bank"]).await;
     let before = host.world.applied();
     let change = json!({ "grace_seconds": 77, "partition": "shop" });
-    assert!(customer.patch("/api/v1/vps/bank1", &change).await.status.is_client_error());
+    assert!(
+        customer
+            .patch("/api/v1/vps/bank1", &change)
+            .await
+            .status
+            .is_client_error()
+    );
     assert_eq!(changes_since(&host, before), []);
 }
 
@@ -80,7 +126,9 @@ async fn cluster() -> Host {
 
 async fn send(host: &Host, method: &str, path: &str, body: &Value) -> Answer {
     let client = host.local().with("content-type", "application/json");
-    client.send(method.parse::<Method>().unwrap(), path, body.to_string()).await
+    client
+        .send(method.parse::<Method>().unwrap(), path, body.to_string())
+        .await
 }
 
 pub(super) fn changes_since(host: &Host, before: LogIndex) -> Vec<Kind> {

@@ -11,8 +11,8 @@ use futures_util::future::{BoxFuture, FutureExt};
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, AttackEvent, AttackKind, AttackObserved, Country, Evidence, FileDigest, Rule, Sanction, Scope,
-    SharedFile, TestOutcome, Text,
+    Actor, AttackEvent, AttackKind, AttackObserved, Country, Evidence, FileDigest, Rule, Sanction,
+    Scope, SharedFile, TestOutcome, Text,
 };
 use log_format::ids::{
     ClusterId, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, Term,
@@ -21,8 +21,8 @@ use log_format::time::Timestamp;
 use projections::backtest::Backtest;
 use projections::decide::{Caller, Command, CommandBody, Decision, Model, Refusal, decide};
 use projections::host_status::{
-    DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, Presence, ProtectionTest, SensorStatus,
-    TestedSystem,
+    DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, Presence, ProtectionTest,
+    SensorStatus, TestedSystem,
 };
 use projections::projection::Progress;
 use projections::read::{PanicOpened, ReadModels, SortOrder, SystemTest, state_hash};
@@ -30,10 +30,12 @@ use sha2::{Digest, Sha256};
 use tokio::sync::watch;
 
 use crate::ports::{
-    Accepted, IndexOrTime, Backtested, ClusterView, DeviceView, DropDelays, EntriesFound, EntryQuery, ExemptReason,
-    ExemptNetwork, GeoDatabase, GeoSource, SandboxState, HostView, ListenerProtocol, MachineView, MonitoringCounters, OnSuspiciousDatabase,
-    Past, PastError, ProjectionView, Random, Reads, RebuildEnd, RebuildView, Role, RuleCounters, RunsOn,
-    SipListener, StateHash, Submit, SubmitError, TableCounters, Tail, BackgroundTaskActivity, BackgroundTaskView, TestStep,
+    Accepted, BackgroundTaskActivity, BackgroundTaskView, Backtested, ClusterView, DeviceView,
+    DropDelays, EntriesFound, EntryQuery, ExemptNetwork, ExemptReason, GeoDatabase, GeoSource,
+    HostView, IndexOrTime, ListenerProtocol, MachineView, MonitoringCounters, OnSuspiciousDatabase,
+    Past, PastError, ProjectionView, Random, Reads, RebuildEnd, RebuildView, Role, RuleCounters,
+    RunsOn, SandboxState, SipListener, StateHash, Submit, SubmitError, TableCounters, Tail,
+    TestStep,
 };
 
 /// The actor of commands that do not come through the API.
@@ -110,7 +112,12 @@ impl World {
         };
         let views = RwLock::default();
         let applied = watch::Sender::new(LogIndex::default());
-        let world = Self { state: Mutex::new(state), views, applied, located: AtomicUsize::new(0) };
+        let world = Self {
+            state: Mutex::new(state),
+            views,
+            applied,
+            located: AtomicUsize::new(0),
+        };
         for (id, name) in [(1, "pbx-a"), (2, "pbx-b")] {
             let host = HostId::new(id);
             let name = Text::new(name.as_bytes());
@@ -118,7 +125,12 @@ impl World {
                 .decide(
                     CommandId::new([id as u8; 16]),
                     Caller::SYSTEM,
-                    CommandBody::EnrolHost { host, name, addresses: vec![], peer: None },
+                    CommandBody::EnrolHost {
+                        host,
+                        name,
+                        addresses: vec![],
+                        peer: None,
+                    },
                     0,
                 )
                 .unwrap();
@@ -143,14 +155,21 @@ impl World {
             incarnation: Incarnation::new(1),
             sequence: OriginSequence::new(sequence),
         };
-        let command = Command { id, origin, observed_at: state.now, by, body };
+        let command = Command {
+            id,
+            origin,
+            observed_at: state.now,
+            by,
+            body,
+        };
         let events = match decide(&state.model, &command, state.now)
             .map_err(|no| SubmitError::Rejected((&no).into()))?
         {
             Decision::AlreadyApplied { index } => return Ok(index),
             Decision::Events(events) => events,
         };
-        let envelope = command.envelope(events, &state.model, state.now, &mut || Salt::new([7; 16]));
+        let envelope =
+            command.envelope(events, &state.model, state.now, &mut || Salt::new([7; 16]));
         let index = self.applied.borrow().next();
         state.model.evolve(index, &envelope);
         self.views.write().unwrap().evolve(index, &envelope);
@@ -167,7 +186,11 @@ impl World {
         let index = self.applied.borrow().next();
         state.model.evolve(index, &entry);
         self.views.write().unwrap().evolve(index, &entry);
-        entry.events.push(Recorded { observed_at: entry.accepted_at, salt: Salt::default(), event });
+        entry.events.push(Recorded {
+            observed_at: entry.accepted_at,
+            salt: Salt::default(),
+            event,
+        });
         state.log.push((index, Arc::new(entry)));
         self.applied.send_replace(index);
         index
@@ -220,20 +243,28 @@ impl World {
         };
         let mut id = [9; 16];
         id[..8].copy_from_slice(&sequence.to_be_bytes());
-        self.decide(CommandId::new(id), Caller::SYSTEM, body, sequence).unwrap()
+        self.decide(CommandId::new(id), Caller::SYSTEM, body, sequence)
+            .unwrap()
     }
 
     /// Submits a command by another way than this API.
     pub(super) fn submit_command(&self, body: CommandBody) -> LogIndex {
         let id = u128::from(self.applied().get()) | (8 << 120);
-        self.decide(CommandId::new(id.to_be_bytes()), administrator().into(), body, 0).unwrap()
+        self.decide(
+            CommandId::new(id.to_be_bytes()),
+            administrator().into(),
+            body,
+            0,
+        )
+        .unwrap()
     }
 
     /// Submits a command as if it came from this host.
     pub(super) fn submit_as(&self, host: HostId, body: CommandBody) {
         let before = std::mem::replace(&mut self.state().origin, host);
         let id = u128::from(self.applied().get()) | (8 << 120);
-        self.decide(CommandId::new(id.to_be_bytes()), Caller::SYSTEM, body, 0).unwrap();
+        self.decide(CommandId::new(id.to_be_bytes()), Caller::SYSTEM, body, 0)
+            .unwrap();
         self.state().origin = before;
     }
 
@@ -302,7 +333,10 @@ impl World {
     pub(super) fn kinds_since(&self, index: LogIndex) -> Vec<log_format::event::Kind> {
         let state = self.state();
         let entries = state.log.iter().filter(|(at, _)| index < *at);
-        entries.flat_map(|(_, entry)| &entry.events).map(|recorded| recorded.event.kind()).collect()
+        entries
+            .flat_map(|(_, entry)| &entry.events)
+            .map(|recorded| recorded.event.kind())
+            .collect()
     }
 
     /// Lets the change of a second request reach the leader before that of the next one.
@@ -312,7 +346,10 @@ impl World {
 
     async fn until_another_change(&self, since: LogIndex) {
         let mut applied = self.applied.subscribe();
-        while !self.kinds_since(since).contains(&log_format::event::Kind::ChangeRequested) {
+        while !self
+            .kinds_since(since)
+            .contains(&log_format::event::Kind::ChangeRequested)
+        {
             applied.changed().await.unwrap();
         }
     }
@@ -344,12 +381,17 @@ impl Submit for World {
         let outage = self.state().outage.clone();
         let decided = match outage {
             Some(error) => Err(error),
-            None => self.decide(command, by, body, 0).map(|index| Accepted { index }),
+            None => self
+                .decide(command, by, body, 0)
+                .map(|index| Accepted { index }),
         };
         std::future::ready(decided).boxed()
     }
 
-    fn fetch_license(&self, key: String) -> BoxFuture<'_, Result<Vec<u8>, crate::ports::LicenseFetchError>> {
+    fn fetch_license(
+        &self,
+        key: String,
+    ) -> BoxFuture<'_, Result<Vec<u8>, crate::ports::LicenseFetchError>> {
         std::future::ready(super::license::served(&key)).boxed()
     }
 
@@ -369,12 +411,23 @@ impl Submit for World {
             (GeoSource::Configured, OnSuspiciousDatabase::Accept) => Ok(9),
             (GeoSource::Upload(bytes), _) => Ok(bytes.len() as u64),
         };
-        let file = |size| SharedFile { digest: FileDigest::new([7; 32]), size };
+        let file = |size| SharedFile {
+            digest: FileDigest::new([7; 32]),
+            size,
+        };
         let built_at = Timestamp::from_seconds(1_768_435_200);
-        std::future::ready(prepared.map(|size| GeoDatabase { file: file(size), built_at })).boxed()
+        std::future::ready(prepared.map(|size| GeoDatabase {
+            file: file(size),
+            built_at,
+        }))
+        .boxed()
     }
 
-    fn test_protection(&self, _: HostId, step: TestStep) -> BoxFuture<'_, Result<ProtectionTest, Refusal>> {
+    fn test_protection(
+        &self,
+        _: HostId,
+        step: TestStep,
+    ) -> BoxFuture<'_, Result<ProtectionTest, Refusal>> {
         let mut state = self.state();
         let is_refused = step == TestStep::Start && std::mem::replace(&mut state.is_tested, true);
         let system = TestedSystem {
@@ -417,16 +470,34 @@ impl Reads for World {
             IndexOrTime::Time(wanted) => envelope.accepted_at <= wanted,
         };
         let mut views = ReadModels::default();
-        for (index, envelope) in state.log.iter().take_while(|(index, envelope)| is_by(*index, envelope)) {
-                views.evolve(*index, envelope);
-            }
-        let now = if let IndexOrTime::Time(time) = at { time } else { views.last_accepted_at() };
-        let past = Past { index: views.applied(), now, views: Arc::new(views) };
+        for (index, envelope) in state
+            .log
+            .iter()
+            .take_while(|(index, envelope)| is_by(*index, envelope))
+        {
+            views.evolve(*index, envelope);
+        }
+        let now = if let IndexOrTime::Time(time) = at {
+            time
+        } else {
+            views.last_accepted_at()
+        };
+        let past = Past {
+            index: views.applied(),
+            now,
+            views: Arc::new(views),
+        };
         let is_ahead = matches!(at, IndexOrTime::Index(wanted) if last < wanted) || state.now < now;
         std::future::ready(if is_ahead {
-            Err(PastError::Ahead { last, now: state.now })
+            Err(PastError::Ahead {
+                last,
+                now: state.now,
+            })
         } else if past.index == LogIndex::default() {
-            Err(PastError::Before { index: LogIndex::new(1), at: START })
+            Err(PastError::Before {
+                index: LogIndex::new(1),
+                at: START,
+            })
         } else {
             Ok(past)
         })
@@ -436,33 +507,45 @@ impl Reads for World {
     fn entries(&self, query: EntryQuery) -> BoxFuture<'_, Result<EntriesFound, PastError>> {
         let state = self.state();
         let as_of = self.applied();
-        let is_after = |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
+        let is_after = |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at
+        {
             None => false,
             Some(IndexOrTime::Index(at)) => at < *index,
             Some(IndexOrTime::Time(at)) => at < held.accepted_at,
         };
-        let is_before = |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
-            None => false,
-            Some(IndexOrTime::Index(at)) => *index < at,
-            Some(IndexOrTime::Time(at)) => held.accepted_at < at,
-        };
+        let is_before =
+            |at: Option<IndexOrTime>, (index, held): &(LogIndex, Arc<Envelope>)| match at {
+                None => false,
+                Some(IndexOrTime::Index(at)) => *index < at,
+                Some(IndexOrTime::Time(at)) => held.accepted_at < at,
+            };
         let fitting = state.log.iter().filter(|entry| {
             !is_after(query.until, entry)
                 && !is_after(query.at, entry)
                 && !is_before(query.since, entry)
                 && query.filter.fits(&entry.1)
         });
-        let mut fitting: Vec<_> =
-            fitting.map(|(index, envelope)| (*index, Envelope::clone(envelope))).collect();
+        let mut fitting: Vec<_> = fitting
+            .map(|(index, envelope)| (*index, Envelope::clone(envelope)))
+            .collect();
         if query.order == SortOrder::Descending {
             fitting.reverse();
         }
         let next = fitting.get(query.most).map(|(index, _)| *index);
         fitting.truncate(query.most);
-        std::future::ready(Ok(EntriesFound { entries: fitting, next, as_of })).boxed()
+        std::future::ready(Ok(EntriesFound {
+            entries: fitting,
+            next,
+            as_of,
+        }))
+        .boxed()
     }
 
-    fn backtest(&self, mut tests: [Backtest; 2], since: IndexOrTime) -> BoxFuture<'_, Result<Backtested, PastError>> {
+    fn backtest(
+        &self,
+        mut tests: [Backtest; 2],
+        since: IndexOrTime,
+    ) -> BoxFuture<'_, Result<Backtested, PastError>> {
         let state = self.state();
         let is_wanted = |(index, held): &&(LogIndex, Arc<Envelope>)| match since {
             IndexOrTime::Index(since) => since <= *index,
@@ -470,14 +553,21 @@ impl Reads for World {
         };
         let mut times = Vec::new();
         for (index, envelope) in state.log.iter().filter(is_wanted) {
-            for test in tests.iter_mut() { test.fold(*index, envelope); }
+            for test in tests.iter_mut() {
+                test.fold(*index, envelope);
+            }
             times.push(envelope.accepted_at);
         }
         let since = times.first().copied();
         let until = times.last().copied();
         let since = since.unwrap_or(state.now);
         let until = until.unwrap_or(state.now);
-        std::future::ready(Ok(Backtested { tests, since, until })).boxed()
+        std::future::ready(Ok(Backtested {
+            tests,
+            since,
+            until,
+        }))
+        .boxed()
     }
 
     fn listening_port(
@@ -502,11 +592,30 @@ impl Reads for World {
         let enforced = self.state().enforced;
         let (lacks, _) = self.state().lacks;
         let staleness = self.state().staleness;
-        let leader = host(1, "pbx-a", Role::Leader, FirewallMode::Enforcing, applied, enforced[0]);
+        let leader = host(
+            1,
+            "pbx-a",
+            Role::Leader,
+            FirewallMode::Enforcing,
+            applied,
+            enforced[0],
+        );
         let commit = Some(LogIndex::new(applied.get() + lacks));
         let views = self.views();
-        let exclusion = |id| views.hosts.get(HostId::new(id)).and_then(|row| row.exclusion.clone());
-        let other = host(2, "pbx-b", Role::Follower, FirewallMode::WatchOnly, applied, enforced[1]);
+        let exclusion = |id| {
+            views
+                .hosts
+                .get(HostId::new(id))
+                .and_then(|row| row.exclusion.clone())
+        };
+        let other = host(
+            2,
+            "pbx-b",
+            Role::Follower,
+            FirewallMode::WatchOnly,
+            applied,
+            enforced[1],
+        );
         ClusterView {
             is_from_log: false,
             cluster: ClusterId::new([0xab; 16]),
@@ -521,8 +630,15 @@ impl Reads for World {
             provisional_blocks: 4,
             voters: vec![HostId::new(1)],
             hosts: vec![
-                HostView { commit, exclusion: exclusion(1), ..leader },
-                HostView { exclusion: exclusion(2), ..other },
+                HostView {
+                    commit,
+                    exclusion: exclusion(1),
+                    ..leader
+                },
+                HostView {
+                    exclusion: exclusion(2),
+                    ..other
+                },
             ],
         }
     }
@@ -530,7 +646,9 @@ impl Reads for World {
     fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork> {
         let network: IpNet = "192.0.2.88/32".parse().unwrap();
         let by = ExemptReason::Name("trunk.example.net".to_owned());
-        network.contains(&address).then_some(ExemptNetwork { network, by })
+        network
+            .contains(&address)
+            .then_some(ExemptNetwork { network, by })
     }
 
     fn machine(&self) -> BoxFuture<'_, MachineView> {
@@ -543,8 +661,15 @@ impl Reads for World {
         let port = 5_060;
         let protocol = ListenerProtocol::Udp;
         let program = Some("asterisk".to_owned());
-        let devices = vec![device("eth0", &[[203, 0, 113, 10].into()], true), device("wg0", &[], false)];
-        let listeners = vec![SipListener { port, protocol, program }];
+        let devices = vec![
+            device("eth0", &[[203, 0, 113, 10].into()], true),
+            device("wg0", &[], false),
+        ];
+        let listeners = vec![SipListener {
+            port,
+            protocol,
+            program,
+        }];
         std::future::ready(MachineView { devices, listeners }).boxed()
     }
 
@@ -559,14 +684,25 @@ impl Reads for World {
             network,
             mode: log_format::event::RuleMode::Enforce,
         };
-        if network.contains(&address) { vec![named] } else { Vec::new() }
+        if network.contains(&address) {
+            vec![named]
+        } else {
+            Vec::new()
+        }
     }
 
     fn country_of(&self, address: IpAddr) -> Option<Country> {
         self.located.fetch_add(1, Ordering::Relaxed);
-        let known = [("192.0.2.0/24", "PL"), ("127.0.0.0/8", "DE"), ("203.0.113.0/24", "CN")];
+        let known = [
+            ("192.0.2.0/24", "PL"),
+            ("127.0.0.0/8", "DE"),
+            ("203.0.113.0/24", "CN"),
+        ];
         let held = |(net, _): &&(&str, &str)| net.parse::<IpNet>().unwrap().contains(&address);
-        known.iter().find(held).and_then(|(_, country)| Country::read(country))
+        known
+            .iter()
+            .find(held)
+            .and_then(|(_, country)| Country::read(country))
     }
 
     fn subscribe(&self) -> watch::Receiver<LogIndex> {
@@ -578,7 +714,11 @@ impl Reads for World {
         if after < state.forgotten {
             return Tail::TooOld;
         }
-        let later = state.log.iter().filter(|(index, _)| after < *index).take(max);
+        let later = state
+            .log
+            .iter()
+            .filter(|(index, _)| after < *index)
+            .take(max);
         let entries: Vec<(LogIndex, Arc<Envelope>)> = later.cloned().collect();
         let upto = entries.last().map_or(after, |(index, _)| *index);
         Tail::Entries { entries, upto }
@@ -587,7 +727,10 @@ impl Reads for World {
     fn state_hash(&self) -> BoxFuture<'_, Option<StateHash>> {
         let state = self.state();
         let views = self.views();
-        let hash = StateHash { index: views.applied(), hash: state_hash(&state.model, &views) };
+        let hash = StateHash {
+            index: views.applied(),
+            hash: state_hash(&state.model, &views),
+        };
         std::future::ready(Some(hash)).boxed()
     }
 
@@ -597,9 +740,16 @@ impl Reads for World {
             progress,
             lag: 0,
             checkpoint: (progress.name == "views").then_some(LogIndex::new(1)),
-            rebuild: (state.rebuilds == 1).then_some(RebuildView { number: 1, folded: LogIndex::new(1) }),
-            last_rebuild: (state.rebuilds == 2)
-                .then_some((2, RebuildEnd::Differed { index: progress.applied })),
+            rebuild: (state.rebuilds == 1).then_some(RebuildView {
+                number: 1,
+                folded: LogIndex::new(1),
+            }),
+            last_rebuild: (state.rebuilds == 2).then_some((
+                2,
+                RebuildEnd::Differed {
+                    index: progress.applied,
+                },
+            )),
             diverged_at: (state.rebuilds == 2).then_some(progress.applied),
         };
         let progress = [Progress::of(&state.model), Progress::of(&*self.views())];
@@ -607,7 +757,11 @@ impl Reads for World {
     }
 
     fn diverged(&self) -> Vec<String> {
-        if self.state().rebuilds == 2 { vec!["views@1".to_owned()] } else { Vec::new() }
+        if self.state().rebuilds == 2 {
+            vec!["views@1".to_owned()]
+        } else {
+            Vec::new()
+        }
     }
 
     fn confirm(&self) -> BoxFuture<'_, Option<LogIndex>> {
@@ -615,7 +769,9 @@ impl Reads for World {
         if let Some((waiting, peak)) = &mut state.unanswered {
             *peak = Arc::strong_count(waiting).max(*peak);
             let waiting = Arc::clone(waiting);
-            return std::future::pending().inspect(move |_| drop(waiting)).boxed();
+            return std::future::pending()
+                .inspect(move |_| drop(waiting))
+                .boxed();
         }
         if let (_, true) = state.lacks {
             state.lacks = (0, false);
@@ -628,12 +784,27 @@ impl Reads for World {
         MonitoringCounters {
             started: START,
             rules: vec![
-                RuleCounters { name: "decoy", verdicts: 0, idle: None },
-                RuleCounters { name: "sweep", verdicts: 2, idle: Some(Duration::from_secs(60)) },
+                RuleCounters {
+                    name: "decoy",
+                    verdicts: 0,
+                    idle: None,
+                },
+                RuleCounters {
+                    name: "sweep",
+                    verdicts: 2,
+                    idle: Some(Duration::from_secs(60)),
+                },
             ],
-            tables: vec![TableCounters { name: "sources".to_owned(), held: 7, capacity: 8 }],
+            tables: vec![TableCounters {
+                name: "sources".to_owned(),
+                held: 7,
+                capacity: 8,
+            }],
             drop_delays: DropDelays {
-                buckets: vec![(Duration::from_millis(1), 3), (Duration::from_millis(10), 2)],
+                buckets: vec![
+                    (Duration::from_millis(1), 3),
+                    (Duration::from_millis(10), 2),
+                ],
                 longer: 1,
                 sum: Duration::from_millis(1_500),
             },
@@ -655,7 +826,13 @@ impl Reads for World {
         let mut webhook = BackgroundTaskView::new("webhook", RunsOn::EveryHost);
         webhook.end_run(START, Some("the server answers with status 503".to_owned()));
         let activity = BackgroundTaskActivity::StandsBy;
-        vec![BackgroundTaskView { activity, ..BackgroundTaskView::new("feed_downloads", RunsOn::LeaderOnly) }, webhook]
+        vec![
+            BackgroundTaskView {
+                activity,
+                ..BackgroundTaskView::new("feed_downloads", RunsOn::LeaderOnly)
+            },
+            webhook,
+        ]
     }
 
     fn now(&self) -> Timestamp {
@@ -664,10 +841,12 @@ impl Reads for World {
 }
 
 fn host(
-    id: u64, name: &str,
+    id: u64,
+    name: &str,
     role: Role,
     mode: FirewallMode,
-    applied: LogIndex, enforced: LogIndex,
+    applied: LogIndex,
+    enforced: LogIndex,
 ) -> HostView {
     HostView {
         id: HostId::new(id),
@@ -683,7 +862,10 @@ fn host(
             version: "0.1.0".to_owned(),
             kernel: "6.1.0".to_owned(),
             enforced,
-            firewall: FirewallStatus { mode, ..FirewallStatus::default() },
+            firewall: FirewallStatus {
+                mode,
+                ..FirewallStatus::default()
+            },
             sensor: SensorStatus {
                 source: "eth0".to_owned(),
                 packets: 12,
@@ -697,9 +879,15 @@ fn host(
                 last_at: Some(Timestamp::from_seconds(1_768_435_200)),
                 systems: Vec::new(),
             }),
-            drop_delay: Some(DropDelay { p50: Duration::from_micros(500), p99: Duration::from_millis(2) }),
+            drop_delay: Some(DropDelay {
+                p50: Duration::from_micros(500),
+                p99: Duration::from_millis(2),
+            }),
             geo: GeoStatus {
-                database: Some((FileDigest::new([3; 32]), Timestamp::from_seconds(1_768_435_200))),
+                database: Some((
+                    FileDigest::new([3; 32]),
+                    Timestamp::from_seconds(1_768_435_200),
+                )),
                 problem: String::new(),
                 registered: [(Country::read("PL").unwrap(), 17)].into(),
             },
@@ -719,7 +907,16 @@ fn tested() -> (SocketAddr, SystemTest) {
     let tester = HostId::new(2);
     let outcome = TestOutcome::Unprotected;
     let detail = Text::new(b"it only watches");
-    (SocketAddr::from(([203, 0, 113, 10], 5_060)), SystemTest { tester, outcome, detail, at, passed })
+    (
+        SocketAddr::from(([203, 0, 113, 10], 5_060)),
+        SystemTest {
+            tester,
+            outcome,
+            detail,
+            at,
+            passed,
+        },
+    )
 }
 
 /// Bytes that differ between calls, and are the same in every run.

@@ -26,7 +26,11 @@ words! {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(rename = "AuditRecordList"))]
+#[cfg_attr(
+    feature = "schemas",
+    derive(schemars::JsonSchema),
+    schemars(rename = "AuditRecordList")
+)]
 #[serde(default, bound(deserialize = "T: Deserialize<'de>"))]
 pub struct AuditRecordList<T = AuditRecord> {
     pub items: Vec<T>,
@@ -41,7 +45,13 @@ pub struct AuditRecordList<T = AuditRecord> {
 
 impl<T> Default for AuditRecordList<T> {
     fn default() -> Self {
-        Self { items: Vec::new(), next: None, sealed_upto: 0, as_of: 0, now: Time::default() }
+        Self {
+            items: Vec::new(),
+            next: None,
+            sealed_upto: 0,
+            as_of: 0,
+            now: Time::default(),
+        }
     }
 }
 
@@ -78,8 +88,8 @@ pub struct AuditRecord {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct AuditActor {
-    /// local: the command line of a host. one-time-password: a session opened with one. named: an older
-    /// event that has only a name.
+    /// local: the command line of a host. one-time-password: a session opened with one. named: an
+    /// older event that has only a name.
     pub kind: AuditActorKind,
     pub user_id: Option<String>,
     /// As of then.
@@ -112,8 +122,8 @@ pub struct AuditChange {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct AuditRetention {
-    /// 90 at least; null: for ever. Older records are not listed or exported; their events stay in the
-    /// log.
+    /// 90 at least; null: for ever. Older records are not listed or exported; their events stay in
+    /// the log.
     pub days: Option<u32>,
 }
 

@@ -15,8 +15,8 @@ pub struct Problem {
     pub r#type: String,
     pub title: String,
     pub status: u16,
-    /// What went wrong, for programs; codes keep their meaning. unknown_host: with 421 the Host header
-    /// is wrong, with 409 the cluster has no such host.
+    /// What went wrong, for programs; codes keep their meaning. unknown_host: with 421 the Host
+    /// header is wrong, with 409 the cluster has no such host.
     pub code: ProblemCode,
     /// What is wrong and what to do.
     pub detail: String,

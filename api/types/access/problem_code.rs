@@ -212,6 +212,10 @@ impl ProblemCode {
             ProblemCode::GuestUnreachable,
             ProblemCode::SiteUnreachable,
         ];
-        Self::WORDS.iter().copied().filter(|word| !OF_THE_API.contains(&Self::from(*word))).collect()
+        Self::WORDS
+            .iter()
+            .copied()
+            .filter(|word| !OF_THE_API.contains(&Self::from(*word)))
+            .collect()
     }
 }

@@ -15,7 +15,9 @@ impl From<log_format::event::Privilege> for Privilege {
 
 #[cfg(feature = "schemas")]
 fn privileges() -> Vec<&'static str> {
-    log_format::event::Privilege::ALL.map(log_format::event::Privilege::name).to_vec()
+    log_format::event::Privilege::ALL
+        .map(log_format::event::Privilege::name)
+        .to_vec()
 }
 
 #[derive(Debug, Clone, Default, PartialEq, Serialize, Deserialize)]

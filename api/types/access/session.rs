@@ -16,8 +16,8 @@ pub struct PostSession {
     /// The authenticator's six digits, or a recovery code. Needed after second_factor_required.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub code: Option<String>,
-    /// The user's password. Without email: a one-time password as the host printed it; hyphens, white
-    /// space and capitals do not matter.
+    /// The user's password. Without email: a one-time password as the host printed it; hyphens,
+    /// white space and capitals do not matter.
     #[cfg_attr(feature = "schemas", schemars(extend("format" = "password")))]
     pub password: String,
 }

@@ -110,8 +110,28 @@ pub struct PutUser {
 
 impl From<PutUser> for PostUser {
     fn from(form: PutUser) -> Self {
-        let PutUser { email, status, role, customers, first_name, last_name, phone, fax, password } = form;
-        Self { email, status, role, customers, first_name, last_name, phone, fax, password }
+        let PutUser {
+            email,
+            status,
+            role,
+            customers,
+            first_name,
+            last_name,
+            phone,
+            fax,
+            password,
+        } = form;
+        Self {
+            email,
+            status,
+            role,
+            customers,
+            first_name,
+            last_name,
+            phone,
+            fax,
+            password,
+        }
     }
 }
 

@@ -85,7 +85,8 @@ pub struct AlertSubject {
     #[serde(rename = "type")]
     #[cfg_attr(feature = "schemas", schemars(extend("enum" = SubjectKind::ALL.map(SubjectKind::name))))]
     pub kind: String,
-    /// The id of a host or a server, the address of a system, KIND/NAME for a job, or else the name.
+    /// The id of a host or a server, the address of a system, KIND/NAME for a job, or else the
+    /// name.
     pub id: String,
     pub name: String,
 }

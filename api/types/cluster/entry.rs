@@ -21,8 +21,8 @@ words! {
 pub struct EntryList {
     pub items: Vec<Entry>,
     /// Where the next page begins: send it as until, or as since if sorted by index. null: this was
-    /// the last page. A page may have few entries and still a next one, if much of the log had to be
-    /// read.
+    /// the last page. A page may have few entries and still a next one, if much of the log had to
+    /// be read.
     pub next: Option<u64>,
     /// The last entry of the log.
     pub as_of: u64,
@@ -42,7 +42,8 @@ pub struct Entry {
     /// The command: 32 hexadecimal digits.
     pub command: String,
     pub host: HostName,
-    /// The person who asked for it; null if the cluster acted by itself, or the reader may not know.
+    /// The person who asked for it; null if the cluster acted by itself, or the reader may not
+    /// know.
     pub by: Option<String>,
     /// The entry that made the cluster do this by itself, such as a drain or the loss of a host.
     pub caused_by: Option<u64>,

@@ -36,8 +36,8 @@ pub struct Cluster {
     pub leader: Option<String>,
     /// Whether this host was removed from the cluster: it will never know a leader again.
     pub removed: bool,
-    /// Hashes (SHA-256 of the public key) of the trusted authorities, the oldest first; the last one
-    /// signs.
+    /// Hashes (SHA-256 of the public key) of the trusted authorities, the oldest first; the last
+    /// one signs.
     #[cfg_attr(feature = "schemas", schemars(inner(pattern("^[0-9a-f]{64}$"))))]
     pub authorities: Vec<String>,
     pub term: u64,
@@ -199,8 +199,8 @@ pub struct HostGeo {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Alert {
-    /// clock, no-reports, ports, reports, secrets, tls, twin, version or webhook; later versions may
-    /// add others.
+    /// clock, no-reports, ports, reports, secrets, tls, twin, version or webhook; later versions
+    /// may add others.
     pub kind: String,
     /// What is wrong and what to do.
     pub detail: String,

@@ -53,14 +53,18 @@ pub struct PutMailServer {
     /// A name or an address. A private one needs outside.allow, unless it is set at the shell of a
     /// host.
     pub host: String,
-    #[cfg_attr(feature = "schemas", schemars(with = "u32", range(min = 1, max = 65_535)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "u32", range(min = 1, max = 65_535))
+    )]
     pub port: u16,
     pub encryption: Encryption,
     /// Left out or empty: no sign-in.
     #[serde(default)]
     pub user: String,
-    /// With oauth, Microsoft's client secret or the text of Google's JSON file. Left out: the stored
-    /// one, if host, port, user and oauth stay and encryption is not turned off. It is never shown.
+    /// With oauth, Microsoft's client secret or the text of Google's JSON file. Left out: the
+    /// stored one, if host, port, user and oauth stay and encryption is not turned off. It is never
+    /// shown.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub password: Option<String>,
     pub from: String,

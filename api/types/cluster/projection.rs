@@ -47,8 +47,8 @@ pub struct Rebuild {
 pub struct RebuildEnded {
     /// The number of the rebuild since the host's start.
     pub number: u64,
-    /// equal: the old state was right; differed: it was wrong and was replaced; failed: the old state
-    /// stays.
+    /// equal: the old state was right; differed: it was wrong and was replaced; failed: the old
+    /// state stays.
     pub outcome: RebuildOutcome,
     /// The entry at which it replaced the old state; null if it failed.
     pub index: Option<u64>,

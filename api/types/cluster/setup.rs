@@ -39,7 +39,10 @@ pub struct Device {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema), schemars(inline))]
 #[serde(default)]
 pub struct Listener {
-    #[cfg_attr(feature = "schemas", schemars(with = "u32", range(min = 1, max = 65_535)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "u32", range(min = 1, max = 65_535))
+    )]
     pub port: u16,
     pub protocol: ListenerProtocol,
     /// null: the host may not read it.

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{TaskKind, TaskState, TaskStep, ServerName, ServerProblem};
+use super::{ServerName, ServerProblem, TaskKind, TaskState, TaskStep};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -21,8 +21,8 @@ pub struct PostServerBatch {
     /// move and a restart.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub when_idle: Option<bool>,
-    /// The seconds after which each goes on even if its server has calls. An update always waits, and
-    /// leaves such a server out. Defaults to 1800.
+    /// The seconds after which each goes on even if its server has calls. An update always waits,
+    /// and leaves such a server out. Defaults to 1800.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deadline_seconds: Option<u32>,
     /// The program that an update runs as root, and its arguments.

@@ -83,7 +83,15 @@ impl CallRecord {
             self.loss_percent,
             self.jitter_ms,
         ];
-        out.push_str(&values.map(|value| value.map(|measurement| measurement.to_string()).unwrap_or_default()).join(","));
+        out.push_str(
+            &values
+                .map(|value| {
+                    value
+                        .map(|measurement| measurement.to_string())
+                        .unwrap_or_default()
+                })
+                .join(","),
+        );
         out.push('\n');
     }
 }
@@ -348,7 +356,10 @@ impl QualitySeries {
     pub fn keep_worst(all: &mut Vec<Self>) {
         all.sort_by_cached_key(|series| {
             let total = series.total();
-            (series.side.is_some(), std::cmp::Reverse((total.bad, total.calls)))
+            (
+                series.side.is_some(),
+                std::cmp::Reverse((total.bad, total.calls)),
+            )
         });
         all.truncate(Self::MAX);
     }

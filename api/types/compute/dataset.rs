@@ -44,7 +44,8 @@ pub struct DatasetRepository {
     pub problem: Option<ServerProblem>,
     /// Whether the removal of backups was left to others.
     pub never_delete: bool,
-    /// Whether the server has refused a removal. No backup expires then, until the dataset is saved again.
+    /// Whether the server has refused a removal. No backup expires then, until the dataset is saved
+    /// again.
     pub refuses_removal: bool,
     /// When a check has last read a share of its data.
     pub verified_at: Option<Time>,

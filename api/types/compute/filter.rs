@@ -24,7 +24,8 @@ words! {
 }
 
 words! {
-    /// Whether a server may begin SIP with others than its own phones. A copy beside its original has `off`.
+    /// Whether a server may begin SIP with others than its own phones. A copy beside its original
+    /// has `off`.
     Trunks { On = "on", Off = "off", Home = "home" }
 }
 

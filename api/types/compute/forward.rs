@@ -101,7 +101,8 @@ words! {
 }
 
 words! {
-    /// What a start on another host would mean. Only `nat_changes` cuts the server off from nothing.
+    /// What a start on another host would mean. Only `nat_changes` cuts the server off from
+    /// nothing.
     MoveWarningCode {
         PartsServers = "parts_servers",
         AddressStays = "address_stays",

@@ -84,13 +84,14 @@ pub struct HoldingAdopted {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PostAdoption {
-    /// The pool's folder, loop file or ZFS dataset. For a shared pool that the host has: its pool in Ceph.
+    /// The pool's folder, loop file or ZFS dataset. For a shared pool that the host has: its pool
+    /// in Ceph.
     pub path: String,
     /// The host that has the pool. Defaults to the host that handles the request.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub host: Option<String>,
-    /// The name that the pool gets. Defaults to the one that it had before the host's reinstallation,
-    /// or else to `adopted`, with a number if that is taken.
+    /// The name that the pool gets. Defaults to the one that it had before the host's
+    /// reinstallation, or else to `adopted`, with a number if that is taken.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub name: Option<String>,
 }
@@ -116,7 +117,8 @@ pub struct PostHolding {
     /// Whether the server is started.
     #[serde(default, skip_serializing_if = "is_false")]
     pub start: bool,
-    /// Whether the server also gets the settings of its manifest that loosen a guard. Only for the provider.
+    /// Whether the server also gets the settings of its manifest that loosen a guard. Only for the
+    /// provider.
     #[serde(default, skip_serializing_if = "is_false")]
     pub keep_settings: bool,
 }

@@ -168,7 +168,8 @@ pub struct PostServerNetwork {
     /// `all`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub offered_to: Vec<String>,
-    /// Whether each address is routed by the host of its server. A hook without a bridge implies it.
+    /// Whether each address is routed by the host of its server. A hook without a bridge implies
+    /// it.
     #[serde(default, skip_serializing_if = "is_false")]
     pub routed: bool,
     /// The name of a hook that root has installed on each host.

@@ -41,7 +41,8 @@ pub struct Point {
     pub size_bytes: Option<u64>,
     /// The result of the last test boot of this snapshot, without a network.
     pub check: Option<PointCheck>,
-    /// Whether its server has got other data since, as by a rollback. A failover to it needs a person.
+    /// Whether its server has got other data since, as by a rollback. A failover to it needs a
+    /// person.
     pub outdated: bool,
     /// Whether it is data left behind at which nobody has looked, which is an alert.
     pub unseen: bool,
@@ -94,11 +95,12 @@ pub struct PostRestore {
     /// a snapshot. No new server is made.
     #[serde(default, skip_serializing_if = "is_false")]
     pub replace: bool,
-    /// Whether it may use its trunks although its original exists. If not, it begins no SIP with others
-    /// than its own phones until `trunks` is set to `on`.
+    /// Whether it may use its trunks although its original exists. If not, it begins no SIP with
+    /// others than its own phones until `trunks` is set to `on`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub with_trunks: bool,
-    /// Whether the server also gets the settings of its manifest that loosen a guard. Only for the provider.
+    /// Whether the server also gets the settings of its manifest that loosen a guard. Only for the
+    /// provider.
     #[serde(default, skip_serializing_if = "is_false")]
     pub keep_settings: bool,
     /// The server's partition. Defaults to that of the point; only the provider chooses another.

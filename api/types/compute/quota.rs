@@ -102,28 +102,73 @@ pub struct PatchCustomer {
     /// Up to 2,000 characters that only the provider sees.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub note: Option<String>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub servers: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub memory_bytes: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub cpus: Option<Option<f64>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub disk_bytes: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub addresses: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub users: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub roles: Option<Option<u64>>,
-    /// This and the next three are limits for each server. Servers with a higher one get it at once.
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    /// This and the next three are limits for each server. Servers with a higher one get it at
+    /// once.
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub processes: Option<Option<u32>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub swap_bytes: Option<Option<u64>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub io_mbps: Option<Option<u32>>,
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub bandwidth_mbps: Option<Option<u32>>,
 }
 

@@ -20,8 +20,8 @@ pub struct Readiness {
     /// The running servers that leave the network when their host loses the majority and its
     /// standbys. That is no gap.
     pub left_to_majority: Vec<LeftToMajority>,
-    /// The servers that grant long registrations. After a failover, a phone that has registered since
-    /// the last copy may not ring until it registers again. That is no gap.
+    /// The servers that grant long registrations. After a failover, a phone that has registered
+    /// since the last copy may not ring until it registers again. That is no gap.
     pub long_registrations: Vec<String>,
     /// The running servers at which toll fraud would not be stopped by itself. That is no gap.
     pub open_to_fraud: Vec<super::OpenToFraud>,
@@ -88,7 +88,8 @@ pub struct ServerSurvival {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct BackupReadiness {
-    /// Whether each has a fresh backup, a fresh copy outside the cluster, and no gap in their proofs.
+    /// Whether each has a fresh backup, a fresh copy outside the cluster, and no gap in their
+    /// proofs.
     pub ok: bool,
     pub fresh: Vec<String>,
     /// Their newest backup is too old, or no job makes another.

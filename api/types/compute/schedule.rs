@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{FailoverMode, TransferRate, ServerName, Task, given_or_null};
+use super::{FailoverMode, ServerName, Task, TransferRate, given_or_null};
 use crate::Time;
 use crate::cluster::HostName;
 
@@ -202,7 +202,11 @@ pub struct PostSchedule {
     pub failover: Option<FailoverMode>,
     /// The age of a recovery point above which a failover needs a person, from 60 s to 31 days.
     /// Null: two cycles and an hour.
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub max_age_seconds: Option<Option<u32>>,
 }
 
@@ -221,7 +225,8 @@ impl schemars::JsonSchema for PatchSchedule {
         let mut schema = PostSchedule::json_schema(generator);
         schema.remove("required");
         if let Some(serde_json::Value::Object(members)) = schema.get_mut("properties") {
-            members.retain(|name, _| !["name", "to", "to_site", "dataset"].contains(&name.as_str()));
+            members
+                .retain(|name, _| !["name", "to", "to_site", "dataset"].contains(&name.as_str()));
         }
         schema
     }

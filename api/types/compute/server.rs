@@ -4,8 +4,8 @@ use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AddressFilter, FilteredPackets, OffNetwork, PoolKind, ServerSurvival, Service, Trunks, ServerBackup,
-    ServerEndings, ServerExposure, ServerFailover, ServerProblem, ServerSafety,
+    AddressFilter, FilteredPackets, OffNetwork, PoolKind, ServerBackup, ServerEndings,
+    ServerExposure, ServerFailover, ServerProblem, ServerSafety, ServerSurvival, Service, Trunks,
 };
 use crate::Time;
 use crate::cluster::HostName;
@@ -122,7 +122,10 @@ pub struct Server {
     pub last_stop: Option<ServerStop>,
     /// The protection rules whose mode for this server overrides the cluster's, by rule name.
     #[serde(with = "as_object")]
-    #[cfg_attr(feature = "schemas", schemars(with = "std::collections::BTreeMap<String, RuleMode>"))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "std::collections::BTreeMap<String, RuleMode>")
+    )]
     pub rules: Vec<(String, RuleMode)>,
     pub bad_registrations_per_minute: Option<u32>,
     pub exclude_from_backup: BackupExclusion,
@@ -258,7 +261,10 @@ pub struct ServerName {
 
 impl ServerName {
     pub fn new(id: ServerId, name: &str) -> Self {
-        Self { id: id.to_string(), name: name.to_owned() }
+        Self {
+            id: id.to_string(),
+            name: name.to_owned(),
+        }
     }
 }
 
@@ -270,14 +276,18 @@ mod as_object {
 
     use super::RuleMode;
 
-    pub(super) fn serialize<S: Serializer>(pairs: &[(String, RuleMode)], out: S) -> Result<S::Ok, S::Error> {
+    pub(super) fn serialize<S: Serializer>(
+        pairs: &[(String, RuleMode)],
+        out: S,
+    ) -> Result<S::Ok, S::Error> {
         out.collect_map(pairs.iter().map(|(name, mode)| (name, mode)))
     }
 
     pub(super) fn deserialize<'de, D: Deserializer<'de>>(
         json: D,
     ) -> Result<Vec<(String, RuleMode)>, D::Error> {
-        let pair = |(name, mode)| Ok((name, RuleMode::deserialize(mode).map_err(D::Error::custom)?));
+        let pair =
+            |(name, mode)| Ok((name, RuleMode::deserialize(mode).map_err(D::Error::custom)?));
         Map::deserialize(json)?.into_iter().map(pair).collect()
     }
 }

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    AddressFilter, BackupExclusion, EngineKind, Firmware, OwnFailover, RuleMode, Trunks, given_or_null,
-    is_false,
+    AddressFilter, BackupExclusion, EngineKind, Firmware, OwnFailover, RuleMode, Trunks,
+    given_or_null, is_false,
 };
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -41,7 +41,8 @@ pub struct PostServer {
     /// How a virtual machine boots. Defaults to bios.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub firmware: Option<Firmware>,
-    /// The processor that a virtual machine sees from its next start on: host, x86-64-v2, x86-64-v3 or qemu64.
+    /// The processor that a virtual machine sees from its next start on: host, x86-64-v2, x86-64-v3
+    /// or qemu64.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_model: Option<String>,
     /// The container's time zone, such as Europe/Berlin. Defaults to that of its first host.
@@ -72,7 +73,11 @@ pub struct PostServer {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub processes: Option<u32>,
     /// The swap that a container may use. Null means the default, half of its memory.
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub swap_bytes: Option<Option<u64>>,
     /// The most megabytes a second that the server reads, and that it writes. 0 means no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -153,7 +158,11 @@ pub struct PatchServer {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub processes: Option<u32>,
     /// The swap that a container may use. Null means the default, half of its memory.
-    #[serde(default, deserialize_with = "given_or_null", skip_serializing_if = "Option::is_none")]
+    #[serde(
+        default,
+        deserialize_with = "given_or_null",
+        skip_serializing_if = "Option::is_none"
+    )]
     pub swap_bytes: Option<Option<u64>>,
     /// The most megabytes a second that the server reads, and that it writes. 0 means no limit.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -196,7 +205,8 @@ pub struct PatchServer {
     /// How a virtual machine boots from its next start on.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub firmware: Option<Firmware>,
-    /// The processor that a virtual machine sees from its next start on: host, x86-64-v2, x86-64-v3 or qemu64.
+    /// The processor that a virtual machine sees from its next start on: host, x86-64-v2, x86-64-v3
+    /// or qemu64.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub cpu_model: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -276,8 +286,8 @@ pub struct PostServerClone {
     /// Whether the clone starts once it is made. Defaults to true.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub start: Option<bool>,
-    /// Whether it may use its trunks although its original exists. If not, it begins no SIP with others
-    /// than its own phones until `trunks` is set to `on`.
+    /// Whether it may use its trunks although its original exists. If not, it begins no SIP with
+    /// others than its own phones until `trunks` is set to `on`.
     #[serde(default, skip_serializing_if = "is_false")]
     pub with_trunks: bool,
 }

@@ -96,8 +96,10 @@ pub struct MissingOffice {
 
 impl From<&event::PhonesBack> for PhonesBack {
     fn from(count: &event::PhonesBack) -> Self {
-        let office =
-            |it: &event::MissingOffice| MissingOffice { address: it.address.to_string(), phones: it.phones };
+        let office = |it: &event::MissingOffice| MissingOffice {
+            address: it.address.to_string(),
+            phones: it.phones,
+        };
         Self {
             phones: count.phones,
             back: count.back,
@@ -164,7 +166,13 @@ pub struct Phone {
 impl Phone {
     /// The place of a phone in a list.
     pub fn rank(&self) -> impl Ord + use<> {
-        (!self.blocked, self.system.clone(), self.account.clone(), self.address.clone(), self.port)
+        (
+            !self.blocked,
+            self.system.clone(),
+            self.account.clone(),
+            self.address.clone(),
+            self.port,
+        )
     }
 }
 

@@ -71,7 +71,8 @@ pub struct SiteServer {
     pub running_as: Option<String>,
     /// The drill of its newest recovery point that had one. Null for a target.
     pub check: Option<PointCheck>,
-    /// At the site: what its source has last said of it. Null if the source has not, as one of version 0.1.0.
+    /// At the site: what its source has last said of it. Null if the source has not, as one of
+    /// version 0.1.0.
     pub at_source: Option<SourceState>,
     /// At the site: its partition at the source.
     pub customer: Option<String>,

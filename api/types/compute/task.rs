@@ -135,8 +135,8 @@ pub struct StartedTask {
     pub state: Option<TaskState>,
     /// Why the task has failed.
     pub problem: Option<ServerProblem>,
-    /// After an import or a restore: the settings in the manifest that the server has not got, since
-    /// they would loosen a guard, such as `address_filter`.
+    /// After an import or a restore: the settings in the manifest that the server has not got,
+    /// since they would loosen a guard, such as `address_filter`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub dropped: Vec<String>,
     /// After a restore or an import: the forwards and names that do not come with the server.
@@ -154,7 +154,8 @@ pub struct StartedTask {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct MovedIn {
-    /// What was changed in its files, since a container cannot have it. Each line begins with a path.
+    /// What was changed in its files, since a container cannot have it. Each line begins with a
+    /// path.
     pub changes: Vec<String>,
     /// What needs attention, such as an old address that the server has not got.
     pub notes: Vec<String>,

@@ -33,7 +33,11 @@ impl MonthUsage {
             .to_owned();
         for row in &self.servers {
             text.push_str(&format!("{},{}", self.month, self.closed));
-            for name in [Some(&row.customer), row.server.as_ref(), row.server_id.as_ref()] {
+            for name in [
+                Some(&row.customer),
+                row.server.as_ref(),
+                row.server_id.as_ref(),
+            ] {
                 text.push(',');
                 csv::push_text(name.map_or("", String::as_str), &mut text);
             }
@@ -45,16 +49,30 @@ impl MonthUsage {
                 ..
             } = row;
             let UsageRow {
-                disk_gib_hours: disk, backup_gib_hours: backup, received_bytes, sent_bytes, ..
+                disk_gib_hours: disk,
+                backup_gib_hours: backup,
+                received_bytes,
+                sent_bytes,
+                ..
             } = row;
             let [phones, calls] = [row.most_phones, row.most_calls]
                 .map(|most| most.map(|most| most.to_string()).unwrap_or_default());
             text.push_str(&format!(
                 ",{running_hours},{cpu_seconds},{memory},{limit},{disk},{backup},{received_bytes},{sent_bytes},{phones},{calls},{}", row.customer_id
             ));
-            let UsageRow { down_seconds, planned_down_seconds, unknown_seconds, .. } = row;
-            let share = row.availability_percent.map(|share| share.to_string()).unwrap_or_default();
-            text.push_str(&format!(",{down_seconds},{planned_down_seconds},{unknown_seconds},{share}\n"));
+            let UsageRow {
+                down_seconds,
+                planned_down_seconds,
+                unknown_seconds,
+                ..
+            } = row;
+            let share = row
+                .availability_percent
+                .map(|share| share.to_string())
+                .unwrap_or_default();
+            text.push_str(&format!(
+                ",{down_seconds},{planned_down_seconds},{unknown_seconds},{share}\n"
+            ));
         }
         text
     }
@@ -84,7 +102,8 @@ pub struct UsageRow {
     pub memory_limit_gib_hours: f64,
     /// The data in the volume, over the time in which it existed.
     pub disk_gib_hours: f64,
-    /// The data in all backups and snapshots, each counted whole, over the time in which they existed.
+    /// The data in all backups and snapshots, each counted whole, over the time in which they
+    /// existed.
     pub backup_gib_hours: f64,
     pub received_bytes: u64,
     pub sent_bytes: u64,
@@ -94,7 +113,8 @@ pub struct UsageRow {
     pub most_calls: Option<u32>,
     /// The time of unplanned outages.
     pub down_seconds: u64,
-    /// The time of moves, restarts and other planned outages, without the time of being switched off.
+    /// The time of moves, restarts and other planned outages, without the time of being switched
+    /// off.
     pub planned_down_seconds: u64,
     /// The time in which no host saw the server. It counts neither as up nor as down.
     pub unknown_seconds: u64,
@@ -106,6 +126,7 @@ pub struct UsageRow {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(deny_unknown_fields)]
 pub struct PutUsageTimeZone {
-    /// The time zone in which the days and months of usage begin from now on, such as `Europe/Berlin`.
+    /// The time zone in which the days and months of usage begin from now on, such as
+    /// `Europe/Berlin`.
     pub time_zone: String,
 }

@@ -35,7 +35,10 @@ pub struct Block {
     /// What is blocked of the address.
     pub scope: Scope,
     /// The port, if the scope is address-port.
-    #[cfg_attr(feature = "schemas", schemars(with = "Option<u32>", range(max = 65_535)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "Option<u32>", range(max = 65_535))
+    )]
     pub port: Option<u16>,
     /// The one telephone system at which the block holds; left out if it holds at all.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -106,7 +109,10 @@ pub struct PostBlock {
     pub address: String,
     /// Seconds; by default as long as a first dynamic block.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schemas", schemars(with = "u64", range(min = 1, max = 31_536_000)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "u64", range(min = 1, max = 31_536_000))
+    )]
     pub seconds: Option<u64>,
     /// The reason; may be empty.
     #[serde(default, skip_serializing_if = "String::is_empty")]

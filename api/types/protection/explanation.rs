@@ -61,7 +61,10 @@ words! {
 pub struct Explanation {
     pub address: String,
     /// The port of the request.
-    #[cfg_attr(feature = "schemas", schemars(with = "Option<u32>", range(max = 65_535)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "Option<u32>", range(max = 65_535))
+    )]
     pub port: Option<u16>,
     /// The time of the answer. RFC 3339 in UTC.
     pub now: Time,

@@ -67,7 +67,10 @@ pub struct PostFeed {
     pub url: String,
     /// How long a file stays valid without a new one; by default 86400.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[cfg_attr(feature = "schemas", schemars(with = "u64", range(min = 60, max = 2_592_000)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "u64", range(min = 60, max = 2_592_000))
+    )]
     pub lasts_seconds: Option<u64>,
     /// What happens to the addresses that it lists; by default enforce.
     #[serde(default, skip_serializing_if = "Option::is_none")]

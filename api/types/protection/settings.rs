@@ -59,7 +59,10 @@ pub struct FirewallSettings {
     pub block_threshold: u32,
     /// The User-Agents of attack tools. They are compared by whole words at the start of the
     /// header, and case matters.
-    #[cfg_attr(feature = "schemas", schemars(length(max = 128), inner(length(max = 256))))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(length(max = 128), inner(length(max = 256)))
+    )]
     pub blocked_user_agents: Vec<String>,
     /// With `block`, the hosts drop blocked addresses. With `watch`, they detect and show
     /// everything, and drop nothing.
@@ -101,7 +104,8 @@ const REQUIRED: [&str; 6] = [
 #[cfg(feature = "schemas")]
 fn rule_modes(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
     let mode = generator.subschema_for::<RuleMode>();
-    let rules = log_format::event::Rule::ALL.map(|rule| (rule.name().to_owned(), mode.clone().into()));
+    let rules =
+        log_format::event::Rule::ALL.map(|rule| (rule.name().to_owned(), mode.clone().into()));
     schemars::json_schema!({ "type": "object", "properties": serde_json::Map::from_iter(rules) })
 }
 
@@ -110,10 +114,16 @@ fn rule_modes(generator: &mut schemars::SchemaGenerator) -> schemars::Schema {
 #[cfg_attr(feature = "schemas", derive(schemars::JsonSchema))]
 #[serde(default)]
 pub struct Ports {
-    #[cfg_attr(feature = "schemas", schemars(with = "u32", range(min = 1, max = 65_535)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "u32", range(min = 1, max = 65_535))
+    )]
     pub first: u16,
     /// Not below first.
-    #[cfg_attr(feature = "schemas", schemars(with = "u32", range(min = 1, max = 65_535)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "u32", range(min = 1, max = 65_535))
+    )]
     pub last: u16,
 }
 
@@ -172,7 +182,10 @@ pub struct PutFirewallSettings {
 impl PutFirewallSettings {
     /// The request that changes none of these settings.
     pub fn keeping(settings: &FirewallSettings) -> Self {
-        let ports = |ports: &Ports| PutPorts { first: ports.first.into(), last: ports.last.into() };
+        let ports = |ports: &Ports| PutPorts {
+            first: ports.first.into(),
+            last: ports.last.into(),
+        };
         Self {
             sip_ports: settings.sip_ports.iter().map(ports).collect(),
             bad_registrations_per_minute: settings.bad_registrations_per_minute.into(),
@@ -242,8 +255,14 @@ pub struct FirewallSettingsPatch {
 /// Gives each member of a patch, except `geo`, the schema that it has in the settings.
 #[cfg(feature = "schemas")]
 fn refer_to_settings(patch: &mut schemars::Schema) {
-    let members = patch.get_mut("properties").and_then(serde_json::Value::as_object_mut);
-    for (name, member) in members.into_iter().flatten().filter(|(name, _)| *name != "geo") {
+    let members = patch
+        .get_mut("properties")
+        .and_then(serde_json::Value::as_object_mut);
+    for (name, member) in members
+        .into_iter()
+        .flatten()
+        .filter(|(name, _)| *name != "geo")
+    {
         let target = format!("#/components/schemas/FirewallSettings/properties/{name}");
         *member = schemars::Schema::new_ref(target).into();
     }

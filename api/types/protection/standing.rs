@@ -21,7 +21,10 @@ pub struct Standing {
     #[cfg_attr(feature = "schemas", schemars(range(max = 8)))]
     pub accounts: u8,
     /// A port of the source from which several accounts work.
-    #[cfg_attr(feature = "schemas", schemars(with = "Option<u32>", range(max = 65_535)))]
+    #[cfg_attr(
+        feature = "schemas",
+        schemars(with = "Option<u32>", range(max = 65_535))
+    )]
     pub shared_port: Option<u16>,
     /// Whether the system answers the source's calls as those of a trunk.
     pub trunk: bool,

@@ -31,7 +31,9 @@ pub(super) fn check(core: &Core, from: HostId, message: &Message) -> Result<(), 
         return Err(Inadmissible::Misdirected { to: message.to });
     }
     match message.msg_type {
-        MessageType::MsgAppend => require_well_formed(has_term(message) && has_consistent_entries(message)),
+        MessageType::MsgAppend => {
+            require_well_formed(has_term(message) && has_consistent_entries(message))
+        }
         // A follower's raft would forward the read request in the name of the original sender,
         // which the leader would reject as forged. The sender retries a dropped request.
         MessageType::MsgReadIndex => {
@@ -41,15 +43,23 @@ pub(super) fn check(core: &Core, from: HostId, message: &Message) -> Result<(), 
         // A vote may make this host leader, and raft panics on a leader whose log is not durable.
         MessageType::MsgRequestVoteResponse | MessageType::MsgRequestPreVoteResponse => {
             require_well_formed(has_term(message))?;
-            core.progress.entries_durable().then_some(()).ok_or(Inadmissible::NotDurable)
+            core.progress
+                .entries_durable()
+                .then_some(())
+                .ok_or(Inadmissible::NotDurable)
         }
         // A request to take over leadership also needs a durable log. Besides, raft would search
         // entries that are not durable for membership changes.
         MessageType::MsgTimeoutNow => {
             require_well_formed(has_term(message))?;
-            core.progress.entries_durable().then_some(()).ok_or(Inadmissible::NotDurable)
+            core.progress
+                .entries_durable()
+                .then_some(())
+                .ok_or(Inadmissible::NotDurable)
         }
-        MessageType::MsgSnapshot => require_well_formed(has_term(message) && snapshot::is_sound(message)),
+        MessageType::MsgSnapshot => {
+            require_well_formed(has_term(message) && snapshot::is_sound(message))
+        }
         MessageType::MsgAppendResponse
         | MessageType::MsgRequestVote
         | MessageType::MsgHeartbeat
@@ -80,7 +90,12 @@ fn has_term(message: &Message) -> bool {
 fn has_consistent_entries(message: &Message) -> bool {
     let indexes = message.entries.iter().map(|entry| entry.index);
     let expected = message.index.saturating_add(1)..;
-    indexes.zip(expected).all(|(index, expected)| index == expected)
-        && message.entries.iter().all(|entry| entry.term <= message.term)
+    indexes
+        .zip(expected)
+        .all(|(index, expected)| index == expected)
+        && message
+            .entries
+            .iter()
+            .all(|entry| entry.term <= message.term)
         && message.entries.is_sorted_by_key(|entry| entry.term)
 }

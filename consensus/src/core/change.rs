@@ -12,7 +12,12 @@ use super::snapshot::{MAX_MANIFEST_BYTES, Parking, SnapshotPoint};
 use super::{Core, entry};
 
 impl Core {
-    pub(super) fn change_members(&mut self, ticket: Ticket, change: Change, effects: &mut Vec<Effect>) {
+    pub(super) fn change_members(
+        &mut self,
+        ticket: Ticket,
+        change: Change,
+        effects: &mut Vec<Effect>,
+    ) {
         let outcome = match self.change_refusal(change) {
             Some(reason) => Err(reason),
             None => self.propose_change(change),
@@ -38,8 +43,15 @@ impl Core {
     }
 
     fn propose_change(&mut self, change: Change) -> Result<LogPosition, Refusal> {
-        let data = change.to_raft().write_to_bytes().map_err(|_| Refusal::ChangeInapplicable)?;
-        let entry = Entry { entry_type: EntryType::EntryConfChange, data: data.into(), ..Entry::default() };
+        let data = change
+            .to_raft()
+            .write_to_bytes()
+            .map_err(|_| Refusal::ChangeInapplicable)?;
+        let entry = Entry {
+            entry_type: EntryType::EntryConfChange,
+            data: data.into(),
+            ..Entry::default()
+        };
         let message = Message {
             msg_type: MessageType::MsgPropose,
             from: self.host.get(),
@@ -59,7 +71,9 @@ impl Core {
                 term: Term::new(raft.term),
                 index: LogIndex::new(raft.raft_log.last_index()),
             }),
-            Some(EntryType::EntryNormal | EntryType::EntryConfChangeV2) | None => Err(Refusal::ChangePending),
+            Some(EntryType::EntryNormal | EntryType::EntryConfChangeV2) | None => {
+                Err(Refusal::ChangePending)
+            }
         }
     }
 
@@ -69,7 +83,10 @@ impl Core {
         let log = self.node.store();
         // After a fetched snapshot, chapters are compared one by one. Until they reach the
         // beginning of the log, the log is based on a newer snapshot than this one.
-        if log.first_index().is_ok_and(|first| snapshot.at.index.next().get() < first) {
+        if log
+            .first_index()
+            .is_ok_and(|first| snapshot.at.index.next().get() < first)
+        {
             return;
         }
         let is_here = |at: LogPosition| log.term(at.index.get()) == Ok(at.term.get());
@@ -104,7 +121,11 @@ impl Core {
     pub(super) fn park(&mut self, from: HostId, mut message: Message, effects: &mut Vec<Effect>) {
         self.add_self_as_learner(&mut message);
         match self.parked.park(message) {
-            Parking::New(SnapshotPoint { at, conf_state: _, manifest }) => {
+            Parking::New(SnapshotPoint {
+                at,
+                conf_state: _,
+                manifest,
+            }) => {
                 tracing::info!(%from, %at, "the leader's log begins too late for this host; fetching chapters");
                 effects.push(Effect::Fetch { from, at, manifest });
             }
@@ -126,7 +147,9 @@ impl Core {
     }
 
     pub(super) fn fetched(&mut self, index: LogIndex, effects: &mut Vec<Effect>) {
-        let Some(message) = self.parked.take(index) else { return };
+        let Some(message) = self.parked.take(index) else {
+            return;
+        };
         if let Err(error) = self.node.step(message) {
             tracing::debug!(%index, %error, "raft ignored a snapshot");
         }

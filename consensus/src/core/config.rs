@@ -107,15 +107,28 @@ impl Restored {
         if !(base..=last).contains(&commit) {
             return Err(CoreError::CommitOutsideLog { commit, base, last });
         }
-        self.snapshot.take_if(|point| !(base..=commit).contains(&point.at.index));
+        self.snapshot
+            .take_if(|point| !(base..=commit).contains(&point.at.index));
         Ok(self)
     }
 }
 
 impl From<Recovered> for Restored {
     fn from(recovered: Recovered) -> Self {
-        let Recovered { hard_state, conf_state, base, last, ended: _ } = recovered;
-        Self { hard_state, conf_state, base, last: last.index, snapshot: None }
+        let Recovered {
+            hard_state,
+            conf_state,
+            base,
+            last,
+            ended: _,
+        } = recovered;
+        Self {
+            hard_state,
+            conf_state,
+            base,
+            last: last.index,
+            snapshot: None,
+        }
     }
 }
 
@@ -126,7 +139,9 @@ pub enum CoreError {
     #[error("the membership names no voter")]
     NoVoters,
     /// Acknowledged entries are missing.
-    #[error("entries up to {commit} were committed, but the log only has those after {base} up to {last}")]
+    #[error(
+        "entries up to {commit} were committed, but the log only has those after {base} up to {last}"
+    )]
     CommitOutsideLog {
         /// The commit index in the log's hard state.
         commit: LogIndex,
@@ -136,9 +151,7 @@ pub enum CoreError {
     },
     /// Raft refused the settings or the state.
     #[error("start raft")]
-    Start {
-        source: raft::Error,
-    },
+    Start { source: raft::Error },
     /// Committed entries could not be read back.
     #[error("read entries {from} to {until}")]
     Read {
@@ -159,14 +172,29 @@ mod tests {
         let config = CoreConfig::new(HostId::new(1)).to_raft(LogIndex::new(7));
         // The defaults are one entry for each message, and no limits for uncommitted entries and
         // for committed ones in one iteration.
-        assert_eq!((config.max_size_per_msg, config.max_inflight_msgs), (256 << 10, 256));
-        assert_eq!((config.max_uncommitted_size, config.max_committed_size_per_ready), (64 << 20, 4 << 20));
+        assert_eq!(
+            (config.max_size_per_msg, config.max_inflight_msgs),
+            (256 << 10, 256)
+        );
+        assert_eq!(
+            (
+                config.max_uncommitted_size,
+                config.max_committed_size_per_ready
+            ),
+            (64 << 20, 4 << 20)
+        );
         // Raft has these three options off by default.
         assert!(config.pre_vote && config.check_quorum && config.batch_append);
         // Leases rely on clocks. With priorities, a host that cannot lead would delay elections.
-        assert_eq!((config.read_only_option, config.priority), (ReadOnlyOption::Safe, 0));
+        assert_eq!(
+            (config.read_only_option, config.priority),
+            (ReadOnlyOption::Safe, 0)
+        );
         assert!(!config.skip_bcast_commit);
-        assert_eq!((config.election_tick, config.heartbeat_tick, config.applied), (10, 2, 7));
+        assert_eq!(
+            (config.election_tick, config.heartbeat_tick, config.applied),
+            (10, 2, 7)
+        );
         config.validate().unwrap();
     }
 }

@@ -20,8 +20,13 @@ pub(super) struct ElectionClock {
 impl ElectionClock {
     /// Creates a source of timeouts in the range of `min..max` ticks.
     pub(super) fn new(seed: u64, min: usize, max: usize) -> Self {
-        let mut clock =
-            Self { random: SplitMix64::new(seed), seen: (0, SoftState::default()), timeout: min, min, max };
+        let mut clock = Self {
+            random: SplitMix64::new(seed),
+            seen: (0, SoftState::default()),
+            timeout: min,
+            min,
+            max,
+        };
         clock.draw();
         clock
     }

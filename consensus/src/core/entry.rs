@@ -6,7 +6,12 @@ use protobuf::Message as _;
 use raft::eraftpb::{self, ConfChangeType};
 
 pub(crate) fn to_raft(entry: LogEntry) -> eraftpb::Entry {
-    let LogEntry { index, term, kind, data } = entry;
+    let LogEntry {
+        index,
+        term,
+        kind,
+        data,
+    } = entry;
     eraftpb::Entry {
         index: index.get(),
         term: term.get(),
@@ -69,10 +74,20 @@ pub fn members_after(before: ConfState, entry: &LogEntry) -> ConfState {
         EntryKind::Normal => return before,
         EntryKind::ConfChange => eraftpb::ConfChange::parse_from_bytes(&entry.data)
             .map(|change| vec![(change.get_change_type(), change.node_id)]),
-        EntryKind::ConfChangeV2 => eraftpb::ConfChangeV2::parse_from_bytes(&entry.data)
-            .map(|change| change.changes.iter().map(|one| (one.get_change_type(), one.node_id)).collect()),
+        EntryKind::ConfChangeV2 => {
+            eraftpb::ConfChangeV2::parse_from_bytes(&entry.data).map(|change| {
+                change
+                    .changes
+                    .iter()
+                    .map(|one| (one.get_change_type(), one.node_id))
+                    .collect()
+            })
+        }
     };
-    let ConfState { mut voters, mut learners } = before.clone();
+    let ConfState {
+        mut voters,
+        mut learners,
+    } = before.clone();
     for (change, id) in parsed.unwrap_or_default() {
         let Some(host) = host(id) else { continue };
         voters.retain(|known| *known != host);
@@ -83,7 +98,11 @@ pub fn members_after(before: ConfState, entry: &LogEntry) -> ConfState {
             ConfChangeType::RemoveNode => {}
         }
     }
-    if voters.is_empty() { before } else { ConfState::new(voters, learners) }
+    if voters.is_empty() {
+        before
+    } else {
+        ConfState::new(voters, learners)
+    }
 }
 
 #[cfg(test)]
@@ -93,9 +112,18 @@ mod tests {
     #[test]
     fn members_are_followed_entry_by_entry() {
         let change = |kind, id| {
-            let change = eraftpb::ConfChange { change_type: kind, node_id: id, ..Default::default() };
+            let change = eraftpb::ConfChange {
+                change_type: kind,
+                node_id: id,
+                ..Default::default()
+            };
             let data = change.write_to_bytes().unwrap();
-            LogEntry { index: LogIndex::new(1), term: Term::new(1), kind: EntryKind::ConfChange, data }
+            LogEntry {
+                index: LogIndex::new(1),
+                term: Term::new(1),
+                kind: EntryKind::ConfChange,
+                data,
+            }
         };
         let hosts = |ids: &[u64]| ids.iter().copied().map(HostId::new).collect::<Vec<_>>();
         let start = ConfState::new(hosts(&[1]), []);
@@ -105,6 +133,9 @@ mod tests {
         assert_eq!(promoted, ConfState::new(hosts(&[1, 2]), []));
         let removed = members_after(promoted, &change(ConfChangeType::RemoveNode, 1));
         assert_eq!(removed, ConfState::new(hosts(&[2]), []));
-        assert_eq!(members_after(removed.clone(), &change(ConfChangeType::RemoveNode, 2)), removed);
+        assert_eq!(
+            members_after(removed.clone(), &change(ConfChangeType::RemoveNode, 2)),
+            removed
+        );
     }
 }

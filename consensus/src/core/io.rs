@@ -47,30 +47,19 @@ pub enum Input {
     Propose(Proposal),
     /// Asks for an index that covers everything acknowledged on any host before now. Answered by
     /// [`Effect::ReadReady`] or [`Effect::ReadDropped`] within one election timeout.
-    Read {
-        ticket: Ticket,
-    },
+    Read { ticket: Ticket },
     /// The writer has made this request and all earlier ones durable.
-    Persisted {
-        number: u64,
-    },
+    Persisted { number: u64 },
     /// Messages to this host were lost.
-    Unreachable {
-        host: HostId,
-    },
+    Unreachable { host: HostId },
     /// Hands leadership to this voter, if this host leads.
-    Transfer {
-        to: HostId,
-    },
+    Transfer { to: HostId },
     /// Starts an election at once, without waiting for the timeout.
     Campaign,
     /// Changes the members by one step, if this host leads. Answered by [`Effect::Proposed`], and
     /// by [`Effect::MembersChanged`] at that position once it is committed; or by
     /// [`Effect::Refused`].
-    ChangeMembers {
-        ticket: Ticket,
-        change: Change,
-    },
+    ChangeMembers { ticket: Ticket, change: Change },
     /// This host has sealed another chapter (a finished range of the log), and the log will soon
     /// begin after `base`. Must be sent *before* anything is removed. Followers that need removed
     /// entries get the chapter's manifest.
@@ -106,26 +95,16 @@ pub enum Effect {
     Persist(PersistRequest),
     /// Every entry up to here is committed and can be read with
     /// [`Core::entries`](super::Core::entries).
-    Committed {
-        upto: LogIndex,
-    },
+    Committed { upto: LogIndex },
     /// The proposal is in this leader's log. It is committed once the commit index passes the
     /// position *and* the entry there still has this term. After [`Effect::LeaderLost`], the
     /// outcome is unknown until the commit index has passed the position.
-    Proposed {
-        ticket: Ticket,
-        at: LogPosition,
-    },
+    Proposed { ticket: Ticket, at: LogPosition },
     /// The proposal is in no log and never will be.
-    Refused {
-        ticket: Ticket,
-        reason: Refusal,
-    },
+    Refused { ticket: Ticket, reason: Refusal },
     /// This host leads, and an entry of its own term is committed, so its log holds everything that
     /// was ever acknowledged. Comes after the [`Effect::Committed`] that covers that entry.
-    LeaderReady {
-        term: Term,
-    },
+    LeaderReady { term: Term },
     /// This host no longer leads. Comes once for every leadership, also for one that never became
     /// ready.
     LeaderLost {
@@ -133,14 +112,9 @@ pub enum Effect {
         term: Term,
     },
     /// A projection that has applied `index` shows everything acknowledged before the read.
-    ReadReady {
-        ticket: Ticket,
-        index: LogIndex,
-    },
+    ReadReady { ticket: Ticket, index: LogIndex },
     /// No leader confirmed the read in time. It can be repeated.
-    ReadDropped {
-        ticket: Ticket,
-    },
+    ReadDropped { ticket: Ticket },
     /// This host needs entries that the leader's log no longer has. Fetch the chapters in the
     /// manifest from any peer, verify them and make them durable, then send [`Input::Fetched`] or
     /// [`Input::FetchFailed`]. A later manifest replaces this one.
@@ -190,9 +164,7 @@ pub enum Refusal {
         to: HostId,
     },
     /// The entry is empty or too large.
-    Size {
-        bytes: usize,
-    },
+    Size { bytes: usize },
     /// An earlier membership change is not in force yet. Only one is possible at a time.
     ChangePending,
     /// The change is not possible with the current members. For example, a leader cannot take away

@@ -97,8 +97,18 @@ struct Cached {
 
 impl Log {
     /// Creates a log whose entries are all on disk, with none in memory.
-    pub(super) fn new(reader: Box<dyn EntryReader>, restored: Restored, max_tail_bytes: usize) -> Self {
-        let Restored { hard_state, conf_state, base, last, snapshot } = restored;
+    pub(super) fn new(
+        reader: Box<dyn EntryReader>,
+        restored: Restored,
+        max_tail_bytes: usize,
+    ) -> Self {
+        let Restored {
+            hard_state,
+            conf_state,
+            base,
+            last,
+            snapshot,
+        } = restored;
         Self {
             reader,
             initial: RaftState {
@@ -126,7 +136,11 @@ impl Log {
             return;
         }
         self.base = base;
-        while self.tail.front().is_some_and(|cached| cached.entry.index <= base.index.get()) {
+        while self
+            .tail
+            .front()
+            .is_some_and(|cached| cached.entry.index <= base.index.get())
+        {
             if let Some(cached) = self.tail.pop_front() {
                 self.tail_bytes -= cost(&cached.entry);
                 self.start += 1;
@@ -156,7 +170,10 @@ impl Log {
         }
         for entry in entries {
             self.tail_bytes += cost(entry);
-            self.tail.push_back(Cached { entry: entry.clone(), request });
+            self.tail.push_back(Cached {
+                entry: entry.clone(),
+                request,
+            });
         }
     }
 
@@ -180,7 +197,12 @@ impl Log {
     /// Reads the existing entries in `from..until`: as many as fit in `max_bytes`, but at least
     /// one. `from` may lie before the base, since the [`EntryReader`] may still have those entries
     /// elsewhere.
-    pub(super) fn read(&self, from: u64, until: u64, max_bytes: usize) -> Result<Vec<Entry>, wal::ReadError> {
+    pub(super) fn read(
+        &self,
+        from: u64,
+        until: u64,
+        max_bytes: usize,
+    ) -> Result<Vec<Entry>, wal::ReadError> {
         let until = until.min(self.end());
         let mut room = EntryBudget::new(max_bytes);
         if from < self.start && from < until {
@@ -198,7 +220,12 @@ impl Log {
         Ok(self.cached(from, until, &mut room).collect())
     }
 
-    fn cached<'a>(&'a self, from: u64, until: u64, room: &'a mut EntryBudget) -> impl Iterator<Item = Entry> + 'a {
+    fn cached<'a>(
+        &'a self,
+        from: u64,
+        until: u64,
+        room: &'a mut EntryBudget,
+    ) -> impl Iterator<Item = Entry> + 'a {
         let skip = from.saturating_sub(self.start);
         self.tail
             .iter()
@@ -268,7 +295,9 @@ impl Storage for Log {
             .as_ref()
             .filter(|point| request_index <= point.at.index.get())
             .map(SnapshotPoint::to_raft)
-            .ok_or(raft::Error::Store(StorageError::SnapshotTemporarilyUnavailable))
+            .ok_or(raft::Error::Store(
+                StorageError::SnapshotTemporarilyUnavailable,
+            ))
     }
 }
 
@@ -280,7 +309,10 @@ struct EntryBudget {
 
 impl EntryBudget {
     fn new(max_bytes: usize) -> Self {
-        Self { left: max_bytes, fresh: true }
+        Self {
+            left: max_bytes,
+            fresh: true,
+        }
     }
 
     fn admit(&mut self, entry: &Entry) -> bool {
@@ -356,11 +388,21 @@ mod tests {
     #[test]
     fn the_ends_of_the_log_are_what_raft_expects() {
         let log = log(3, 0);
-        assert_eq!((log.first_index().unwrap(), log.last_index().unwrap()), (1, 3));
+        assert_eq!(
+            (log.first_index().unwrap(), log.last_index().unwrap()),
+            (1, 3)
+        );
         assert_eq!(Storage::term(&log, 0).unwrap(), 0);
-        let read = |low, high| Storage::entries(&log, low, high, None, GetEntriesContext::empty(false));
-        assert!(matches!(read(0, 2), Err(raft::Error::Store(StorageError::Compacted))));
-        assert!(matches!(read(1, 9), Err(raft::Error::Store(StorageError::Unavailable))));
+        let read =
+            |low, high| Storage::entries(&log, low, high, None, GetEntriesContext::empty(false));
+        assert!(matches!(
+            read(0, 2),
+            Err(raft::Error::Store(StorageError::Compacted))
+        ));
+        assert!(matches!(
+            read(1, 9),
+            Err(raft::Error::Store(StorageError::Unavailable))
+        ));
         let snapshot = log.snapshot(0, 2);
         let unavailable = raft::Error::Store(StorageError::SnapshotTemporarilyUnavailable);
         assert_eq!(snapshot.unwrap_err(), unavailable);
@@ -393,7 +435,9 @@ mod tests {
     }
 
     fn entries(indexes: std::ops::RangeInclusive<u64>, term: u64) -> Vec<Entry> {
-        indexes.map(|index| entry::to_raft(entry(index, term))).collect()
+        indexes
+            .map(|index| entry::to_raft(entry(index, term)))
+            .collect()
     }
 
     fn entry(index: u64, term: u64) -> LogEntry {

@@ -40,7 +40,10 @@ pub enum Change {
 impl Change {
     pub const fn host(self) -> HostId {
         match self {
-            Self::AddLearner(host) | Self::Promote(host) | Self::Demote(host) | Self::Remove(host) => host,
+            Self::AddLearner(host)
+            | Self::Promote(host)
+            | Self::Demote(host)
+            | Self::Remove(host) => host,
         }
     }
 
@@ -57,7 +60,9 @@ impl Change {
             }
             Self::Promote(host) => learners.contains(&host),
             Self::Demote(host) => voters.len() > 1 && voters.contains(&host),
-            Self::Remove(host) => learners.contains(&host) || (voters.len() > 1 && voters.contains(&host)),
+            Self::Remove(host) => {
+                learners.contains(&host) || (voters.len() > 1 && voters.contains(&host))
+            }
         }
     }
 
@@ -65,7 +70,12 @@ impl Change {
     /// if it cannot be encoded.
     pub fn entry(self, at: LogPosition) -> Option<LogEntry> {
         let data = self.to_raft().write_to_bytes().ok()?;
-        Some(LogEntry { index: at.index, term: at.term, kind: EntryKind::ConfChange, data })
+        Some(LogEntry {
+            index: at.index,
+            term: at.term,
+            kind: EntryKind::ConfChange,
+            data,
+        })
     }
 
     pub(super) fn to_raft(self) -> ConfChange {
@@ -74,7 +84,11 @@ impl Change {
             Self::Promote(_) => ConfChangeType::AddNode,
             Self::Remove(_) => ConfChangeType::RemoveNode,
         };
-        ConfChange { change_type, node_id: self.host().get(), ..ConfChange::default() }
+        ConfChange {
+            change_type,
+            node_id: self.host().get(),
+            ..ConfChange::default()
+        }
     }
 }
 
@@ -147,7 +161,10 @@ impl Planner<'_> {
     }
 
     fn wanted_voters(&self) -> usize {
-        let capable = self.desired.values().filter(|role| **role == Eligibility::VoterCapable);
+        let capable = self
+            .desired
+            .values()
+            .filter(|role| **role == Eligibility::VoterCapable);
         #[cfg(bug = "even_votes")]
         if log_format::planted::is_on("even_votes") {
             return capable.count();
@@ -184,8 +201,18 @@ impl Planner<'_> {
             return None;
         }
         let voters = &self.input.members.voters;
-        let mut unwanted: Vec<_> = voters.iter().copied().filter(|host| !self.may_vote(*host)).collect();
-        unwanted.sort_by_key(|host| (*host == self.input.leader, self.input.successors.contains(host), *host));
+        let mut unwanted: Vec<_> = voters
+            .iter()
+            .copied()
+            .filter(|host| !self.may_vote(*host))
+            .collect();
+        unwanted.sort_by_key(|host| {
+            (
+                *host == self.input.leader,
+                self.input.successors.contains(host),
+                *host,
+            )
+        });
         let first = *unwanted.first()?;
         if first == self.input.leader {
             return self.hand_over();
@@ -202,9 +229,13 @@ impl Planner<'_> {
     /// Whether a majority of these hosts responds. If not, they could commit nothing as the only
     /// voters.
     fn can_decide(&self, voters: &[HostId]) -> bool {
-        let PlannerInput { leader, successors, .. } = self.input;
+        let PlannerInput {
+            leader, successors, ..
+        } = self.input;
         let candidates = self.candidates();
-        let is_well = |host: &&HostId| *host == leader || successors.contains(host) || candidates.contains(host);
+        let is_well = |host: &&HostId| {
+            *host == leader || successors.contains(host) || candidates.contains(host)
+        };
         voters.len() < 2 * voters.iter().filter(is_well).count()
     }
 
@@ -216,10 +247,24 @@ impl Planner<'_> {
     /// The step to take if `host` must lose its vote but the majority needs it: give a vote to
     /// another host, or take one from a silent host.
     fn make_room_without(&self, host: HostId) -> Step {
-        let PlannerInput { members, active, .. } = self.input;
-        let silent = members.voters.iter().find(|voter| **voter != host && !active.contains(voter));
-        let Some(silent) = silent else { return Step::Wait };
-        let with = |candidate: HostId| members.voters.iter().copied().chain([candidate]).collect::<Vec<_>>();
+        let PlannerInput {
+            members, active, ..
+        } = self.input;
+        let silent = members
+            .voters
+            .iter()
+            .find(|voter| **voter != host && !active.contains(voter));
+        let Some(silent) = silent else {
+            return Step::Wait;
+        };
+        let with = |candidate: HostId| {
+            members
+                .voters
+                .iter()
+                .copied()
+                .chain([candidate])
+                .collect::<Vec<_>>()
+        };
         match self.candidates().first() {
             Some(candidate) if self.can_decide(&with(*candidate)) => {
                 Step::Change(Change::Promote(*candidate))
@@ -232,16 +277,28 @@ impl Planner<'_> {
     /// The step to take if the leader must lose its vote: transfer leadership to a remaining voter
     /// that can lead. If there is none, another host must become a voter first.
     fn hand_over(&self) -> Option<Step> {
-        let PlannerInput { members, active, successors, .. } = self.input;
+        let PlannerInput {
+            members,
+            active,
+            successors,
+            ..
+        } = self.input;
         let stays = |host: &&HostId| self.may_vote(**host) && members.voters.contains(host);
         if let Some(to) = successors.iter().find(stays) {
             return Some(Step::Transfer { to: *to });
         }
-        if members.voters.iter().filter(stays).any(|host| active.contains(host)) {
+        if members
+            .voters
+            .iter()
+            .filter(stays)
+            .any(|host| active.contains(host))
+        {
             // The silent voter will respond again soon, or become inactive.
             return Some(Step::Wait);
         }
-        self.candidates().first().map(|host| Step::Change(Change::Promote(*host)))
+        self.candidates()
+            .first()
+            .map(|host| Step::Change(Change::Promote(*host)))
     }
 
     fn demote_surplus(&self) -> Option<Step> {
@@ -249,7 +306,10 @@ impl Planner<'_> {
         if voters.len() <= self.wanted_voters().max(1) {
             return None;
         }
-        let others = voters.iter().copied().filter(|host| *host != self.input.leader);
+        let others = voters
+            .iter()
+            .copied()
+            .filter(|host| *host != self.input.leader);
         let least_use = others.max_by_key(|host| (!self.input.active.contains(host), *host))?;
         Some(Step::Change(Change::Demote(least_use)))
     }
@@ -260,15 +320,24 @@ impl Planner<'_> {
         let voters = self.input.members.voters.len();
         let candidates = self.candidates();
         let needed = if voters.is_multiple_of(2) { 1 } else { 2 };
-        if candidates.len() < needed { return None; }
+        if candidates.len() < needed {
+            return None;
+        }
         let host = candidates.first()?;
         (voters < self.wanted_voters()).then_some(Step::Change(Change::Promote(*host)))
     }
 
     /// Learners that may get a vote now.
     fn candidates(&self) -> Vec<HostId> {
-        let PlannerInput { members, caught_up, active, .. } = self.input;
-        let ready = |host: &HostId| self.may_vote(*host) && caught_up.contains(host) && active.contains(host);
+        let PlannerInput {
+            members,
+            caught_up,
+            active,
+            ..
+        } = self.input;
+        let ready = |host: &HostId| {
+            self.may_vote(*host) && caught_up.contains(host) && active.contains(host)
+        };
         members.learners.iter().copied().filter(ready).collect()
     }
 }
@@ -289,11 +358,12 @@ impl CatchUp {
             if log_format::planted::is_on("empty_learner_promoted") {
                 return true;
             }
-            progress
-                .iter()
-                .any(|(known, matched)| known == host && matched.get() != 0 && enough <= matched.get())
+            progress.iter().any(|(known, matched)| {
+                known == host && matched.get() != 0 && enough <= matched.get()
+            })
         };
-        self.ticks.retain(|host, _| learners.contains(host) && is_close(host));
+        self.ticks
+            .retain(|host, _| learners.contains(host) && is_close(host));
         for host in learners.iter().filter(|host| is_close(host)) {
             let ticks = self.ticks.entry(*host).or_default();
             *ticks = ticks.saturating_add(1);

@@ -106,8 +106,8 @@ impl Core {
         let progress = Progress::new(restored.hard_state);
         let log = Log::new(log, restored, config.max_tail_bytes);
         let changes = changes_past(&log, progress.committed())?;
-        let mut node =
-            RawNode::new(&raft, log, &drain::logger()).map_err(|source| CoreError::Start { source })?;
+        let mut node = RawNode::new(&raft, log, &drain::logger())
+            .map_err(|source| CoreError::Start { source })?;
         let mut seeds = SplitMix64::of(election_seed, config.host.get());
         let mut election = ElectionClock::new(seeds.next(), min, max);
         election.pin(&mut node.raft);
@@ -152,7 +152,9 @@ impl Core {
                 Input::Unreachable { host } => self.node.report_unreachable(host.get()),
                 Input::Transfer { to } => self.transfer(to),
                 Input::Campaign => self.campaign(),
-                Input::ChangeMembers { ticket, change } => self.change_members(ticket, change, effects),
+                Input::ChangeMembers { ticket, change } => {
+                    self.change_members(ticket, change, effects)
+                }
                 Input::Retired { base, snapshot } => self.retire(base, snapshot),
                 Input::Fetched { index } => self.fetched(index, effects),
                 Input::FetchFailed { index } => drop(self.parked.take(index)),
@@ -177,7 +179,11 @@ impl Core {
     ) -> Result<Vec<LogEntry>, CoreError> {
         let until = until.min(self.progress.committed().next());
         let entries = self.node.store().read(from.get(), until.get(), max_bytes);
-        let entries = entries.map_err(|source| CoreError::Read { from, until, source })?;
+        let entries = entries.map_err(|source| CoreError::Read {
+            from,
+            until,
+            source,
+        })?;
         Ok(entries.into_iter().map(entry::from_raft).collect())
     }
 
@@ -188,7 +194,11 @@ impl Core {
         let raft = &self.node.raft;
         let waits = raft.state == StateRole::Follower && !raft.promotable();
         let is_lost = waits && ELECTIONS_WAITED * raft.election_timeout() <= raft.election_elapsed;
-        if is_lost { None } else { entry::host(raft.leader_id) }
+        if is_lost {
+            None
+        } else {
+            entry::host(raft.leader_id)
+        }
     }
 
     /// Whether entries of this host's log are still being written. New proposals wait for them.
@@ -243,16 +253,28 @@ impl Core {
     /// The hosts that have answered recently. Raft resets this list after each quorum check, and
     /// the hosts respond again within a heartbeat.
     fn answering(&self) -> Vec<HostId> {
-        let progress =
-            self.node.raft.prs().iter().filter(|(_, progress)| self.leads() && progress.recent_active);
-        progress.map(|(&id, _)| HostId::new(id)).filter(|host| *host != self.host).collect()
+        let progress = self
+            .node
+            .raft
+            .prs()
+            .iter()
+            .filter(|(_, progress)| self.leads() && progress.recent_active);
+        progress
+            .map(|(&id, _)| HostId::new(id))
+            .filter(|host| *host != self.host)
+            .collect()
     }
 
     fn tick(&mut self, effects: &mut Vec<Effect>) {
         let expired = self.reads.tick();
-        effects.extend(expired.into_iter().map(|ticket| Effect::ReadDropped { ticket }));
+        effects.extend(
+            expired
+                .into_iter()
+                .map(|ticket| Effect::ReadDropped { ticket }),
+        );
         for host in self.outstanding.tick() {
-            self.node.report_snapshot(host.get(), SnapshotStatus::Failure);
+            self.node
+                .report_snapshot(host.get(), SnapshotStatus::Failure);
         }
         if self.votes_alone() && self.node.raft.state == StateRole::Follower {
             // No other host could lead, so there is no reason to wait.
@@ -282,7 +304,8 @@ impl Core {
         let kind = message.msg_type;
         let commit = message.commit;
         let last = self.node.raft.raft_log.last_index();
-        if kind == MessageType::MsgHeartbeat && self.node.raft.term <= message.term && last < commit {
+        if kind == MessageType::MsgHeartbeat && self.node.raft.term <= message.term && last < commit
+        {
             self.halt(
                 Halt::ForgotEntries {
                     leader: from,
@@ -348,7 +371,10 @@ impl Core {
                 continue;
             }
             room -= bytes;
-            entries.push(Entry { data, ..Entry::default() });
+            entries.push(Entry {
+                data,
+                ..Entry::default()
+            });
             tickets.push(ticket);
         }
         self.append(tickets, entries, effects);
@@ -371,11 +397,17 @@ impl Core {
             Ok(()) => effects.extend((last + 1..).zip(tickets).map(|(index, ticket)| {
                 let term = Term::new(term);
                 let index = LogIndex::new(index);
-                Effect::Proposed { ticket, at: LogPosition { term, index } }
+                Effect::Proposed {
+                    ticket,
+                    at: LogPosition { term, index },
+                }
             })),
             Err(error) => {
                 tracing::debug!(%error, "raft refused proposals");
-                let refused = |ticket| Effect::Refused { ticket, reason: Refusal::Busy };
+                let refused = |ticket| Effect::Refused {
+                    ticket,
+                    reason: Refusal::Busy,
+                };
                 effects.extend(tickets.into_iter().map(refused));
             }
         }
@@ -394,7 +426,8 @@ impl Core {
     }
 
     fn uncommitted_room(&self) -> usize {
-        self.max_uncommitted.saturating_sub(self.node.raft.uncommitted_size())
+        self.max_uncommitted
+            .saturating_sub(self.node.raft.uncommitted_size())
     }
 
     /// Sends one read index request for all reads.
@@ -409,7 +442,11 @@ impl Core {
         if before == self.count_accepted_reads() {
             // Without a known leader, or as a leader without a committed entry of its term, raft
             // drops a read and returns no error.
-            effects.extend(tickets.into_iter().map(|ticket| Effect::ReadDropped { ticket }));
+            effects.extend(
+                tickets
+                    .into_iter()
+                    .map(|ticket| Effect::ReadDropped { ticket }),
+            );
             return;
         }
         self.reads.sent(tickets, self.read_ticks);
@@ -435,7 +472,11 @@ impl Core {
         self.note_proven();
         if self.election.role_changed(&self.node.raft) {
             let dropped = self.reads.drop_all();
-            effects.extend(dropped.into_iter().map(|ticket| Effect::ReadDropped { ticket }));
+            effects.extend(
+                dropped
+                    .into_iter()
+                    .map(|ticket| Effect::ReadDropped { ticket }),
+            );
         }
         self.election.pin(&mut self.node.raft);
         self.note_lost(effects);
@@ -447,7 +488,11 @@ impl Core {
     /// Informs raft about entries that the log proves to be committed.
     fn note_proven(&mut self) {
         let log = &mut self.node.raft.raft_log;
-        if let Some(index) = self.changes.proven().filter(|index| *index <= log.last_index()) {
+        if let Some(index) = self
+            .changes
+            .proven()
+            .filter(|index| *index <= log.last_index())
+        {
             log.commit_to(index);
         }
     }
@@ -507,11 +552,13 @@ fn changes_past(log: &Log, committed: LogIndex) -> Result<Changes, CoreError> {
     let mut from = committed.next();
     let until = LogIndex::new(log.last()).next();
     while from < until {
-        let entries = log.read(from.get(), until.get(), AT_ONCE).map_err(|source| CoreError::Read {
-            from,
-            until,
-            source,
-        })?;
+        let entries = log
+            .read(from.get(), until.get(), AT_ONCE)
+            .map_err(|source| CoreError::Read {
+                from,
+                until,
+                source,
+            })?;
         let Some(last) = entries.last() else { break };
         from = LogIndex::new(last.index).next();
         changes.appended(&entries);

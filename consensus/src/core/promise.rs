@@ -10,10 +10,7 @@ use super::entry;
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Promise {
     /// The sender has voted for `candidate` in this term.
-    Vote {
-        term: Term,
-        candidate: HostId,
-    },
+    Vote { term: Term, candidate: HostId },
     /// The sender has written the leader's entries durably.
     Entries {
         /// The leader's term.

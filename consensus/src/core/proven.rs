@@ -24,8 +24,14 @@ impl Changes {
     /// one's index on.
     pub(super) fn appended(&mut self, entries: &[Entry]) {
         let Some(first) = entries.first() else { return };
-        while self.0.pop_back_if(|change| first.index <= *change).is_some() {}
-        let changes = entries.iter().filter(|entry| entry.entry_type != EntryType::EntryNormal);
+        while self
+            .0
+            .pop_back_if(|change| first.index <= *change)
+            .is_some()
+        {}
+        let changes = entries
+            .iter()
+            .filter(|entry| entry.entry_type != EntryType::EntryNormal);
         self.0.extend(changes.map(|entry| entry.index));
     }
 
@@ -45,7 +51,11 @@ mod tests {
     use super::*;
 
     fn entry(index: u64, entry_type: EntryType) -> Entry {
-        Entry { index, entry_type, ..Entry::default() }
+        Entry {
+            index,
+            entry_type,
+            ..Entry::default()
+        }
     }
 
     #[test]

@@ -7,8 +7,8 @@ use log_format::ids::HostId;
 
 use super::io::Ticket;
 
-/// Maximum number of batches. An iteration of the driver starts at most one, which lasts at most one
-/// election timeout.
+/// Maximum number of batches. An iteration of the driver starts at most one, which lasts at most
+/// one election timeout.
 const MAX_BATCHES: usize = 1_024;
 
 pub(super) struct Reads {
@@ -31,7 +31,11 @@ impl Reads {
         let (low, high) = prefix.split_at_mut(8);
         low.copy_from_slice(&host.get().to_be_bytes());
         high.copy_from_slice(&session.to_be_bytes());
-        Self { prefix, next: 0, waiting: BTreeMap::new() }
+        Self {
+            prefix,
+            next: 0,
+            waiting: BTreeMap::new(),
+        }
     }
 
     pub(super) fn is_full(&self) -> bool {
@@ -45,7 +49,13 @@ impl Reads {
 
     /// Records the batch that was sent with [`Self::next_context`].
     pub(super) fn sent(&mut self, tickets: Vec<Ticket>, ticks_left: usize) {
-        self.waiting.insert(self.next, Batch { tickets, ticks_left });
+        self.waiting.insert(
+            self.next,
+            Batch {
+                tickets,
+                ticks_left,
+            },
+        );
         self.next += 1;
     }
 
@@ -72,6 +82,9 @@ impl Reads {
 
     /// Drops all pending reads and returns their tickets.
     pub(super) fn drop_all(&mut self) -> Vec<Ticket> {
-        std::mem::take(&mut self.waiting).into_values().flat_map(|batch| batch.tickets).collect()
+        std::mem::take(&mut self.waiting)
+            .into_values()
+            .flat_map(|batch| batch.tickets)
+            .collect()
     }
 }

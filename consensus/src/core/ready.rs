@@ -82,9 +82,18 @@ impl Progress {
     /// `Ready` without a write counts as durable once all earlier ones are.
     pub(super) fn persisted(&mut self, number: u64) -> u64 {
         self.persisted = self.persisted.max(number);
-        let done = self.syncing.iter().filter(|(request, _)| *request <= self.persisted);
-        self.durable_commit = done.map(|(_, commit)| *commit).fold(self.durable_commit, LogIndex::max);
-        if self.idle() { self.last } else { self.persisted }
+        let done = self
+            .syncing
+            .iter()
+            .filter(|(request, _)| *request <= self.persisted);
+        self.durable_commit = done
+            .map(|(_, commit)| *commit)
+            .fold(self.durable_commit, LogIndex::max);
+        if self.idle() {
+            self.last
+        } else {
+            self.persisted
+        }
     }
 
     fn idle(&self) -> bool {
@@ -120,10 +129,17 @@ fn step(core: &mut Core, effects: &mut Vec<Effect>) {
     for state in ready.take_read_states() {
         let index = LogIndex::new(state.index);
         let tickets = core.reads.answered(&state.request_ctx);
-        effects.extend(tickets.into_iter().map(|ticket| Effect::ReadReady { ticket, index }));
+        effects.extend(
+            tickets
+                .into_iter()
+                .map(|ticket| Effect::ReadReady { ticket, index }),
+        );
     }
     // 6. The request for the writer, with the messages that leave once it is durable.
-    let request = PersistRequest { reset, ..request(core, &mut ready, entries, conf_state) };
+    let request = PersistRequest {
+        reset,
+        ..request(core, &mut ready, entries, conf_state)
+    };
     submit(core, request, effects);
     // 7. Raft continues while the write is in progress.
     core.node.advance_append_async(ready);
@@ -144,7 +160,11 @@ pub(super) fn advance_applied(core: &mut Core) {
     }
 }
 
-fn reset(core: &mut Core, ready: &Ready, effects: &mut Vec<Effect>) -> Option<(LogPosition, ConfState)> {
+fn reset(
+    core: &mut Core,
+    ready: &Ready,
+    effects: &mut Vec<Effect>,
+) -> Option<(LogPosition, ConfState)> {
     if ready.snapshot().is_empty() {
         return None;
     }
@@ -154,7 +174,10 @@ fn reset(core: &mut Core, ready: &Ready, effects: &mut Vec<Effect>) -> Option<(L
     core.node.mut_store().reset(at, point);
     core.progress.committed = at.index;
     core.changes = Changes::default();
-    effects.push(Effect::SnapshotInstalled { at, conf_state: conf_state.clone() });
+    effects.push(Effect::SnapshotInstalled {
+        at,
+        conf_state: conf_state.clone(),
+    });
     Some((at, conf_state))
 }
 
@@ -173,7 +196,10 @@ fn commit(core: &mut Core, committed: &[Entry], effects: &mut Vec<Effect>) -> Op
     for entry in committed {
         if let Some(conf_state) = apply(core, entry) {
             let index = LogIndex::new(entry.index);
-            effects.push(Effect::MembersChanged { index, conf_state: conf_state.clone() });
+            effects.push(Effect::MembersChanged {
+                index,
+                conf_state: conf_state.clone(),
+            });
             newest = Some(conf_state);
         }
     }
@@ -212,7 +238,12 @@ fn apply(core: &mut Core, entry: &Entry) -> Option<ConfState> {
     }
 }
 
-fn request(core: &mut Core, ready: &mut Ready, entries: Vec<Entry>, conf_state: Option<ConfState>) -> PersistRequest {
+fn request(
+    core: &mut Core,
+    ready: &mut Ready,
+    entries: Vec<Entry>,
+    conf_state: Option<ConfState>,
+) -> PersistRequest {
     let raft = &core.node.raft;
     // The written commit index never exceeds the written membership. After a crash, raft starts
     // from both and applies only later entries again.
@@ -223,12 +254,18 @@ fn request(core: &mut Core, ready: &mut Ready, entries: Vec<Entry>, conf_state: 
     };
     #[cfg(bug = "forget_vote")]
     let hard_state = match log_format::planted::is_on("forget_vote") {
-        true => HardState { vote: None, ..hard_state },
+        true => HardState {
+            vote: None,
+            ..hard_state
+        },
         false => hard_state,
     };
     let changed = std::mem::replace(&mut core.progress.hard_state, hard_state) != hard_state;
-    let durability =
-        if ready.must_sync() || conf_state.is_some() { Durability::Sync } else { Durability::Later };
+    let durability = if ready.must_sync() || conf_state.is_some() {
+        Durability::Sync
+    } else {
+        Durability::Later
+    };
     PersistRequest {
         number: ready.number(),
         reset: None,
@@ -243,19 +280,31 @@ fn request(core: &mut Core, ready: &mut Ready, entries: Vec<Entry>, conf_state: 
 fn submit(core: &mut Core, mut request: PersistRequest, effects: &mut Vec<Effect>) {
     #[cfg(bug = "send_before_persist")]
     if log_format::planted::is_on("send_before_persist") {
-        effects.extend(request.then.drain(..).map(|(to, message)| Effect::Send { to, message }));
+        effects.extend(
+            request
+                .then
+                .drain(..)
+                .map(|(to, message)| Effect::Send { to, message }),
+        );
     }
     let progress = &mut core.progress;
     progress.last = request.number;
     if request.durability == Durability::Later && progress.idle() {
         // Everything that these messages depend on is durable.
-        effects.extend(request.then.drain(..).map(|(to, message)| Effect::Send { to, message }));
+        effects.extend(
+            request
+                .then
+                .drain(..)
+                .map(|(to, message)| Effect::Send { to, message }),
+        );
         if request.hard_state.is_some() {
             effects.push(Effect::Persist(request));
         }
         return;
     }
-    let empty = request.durability == Durability::Later && request.hard_state.is_none() && request.then.is_empty();
+    let empty = request.durability == Durability::Later
+        && request.hard_state.is_none()
+        && request.then.is_empty();
     if empty {
         return;
     }
@@ -278,5 +327,7 @@ fn submit(core: &mut Core, mut request: PersistRequest, effects: &mut Vec<Effect
 }
 
 fn send_all(messages: Vec<Message>) -> impl Iterator<Item = Effect> {
-    split::split_all(messages).into_iter().map(|(to, message)| Effect::Send { to, message })
+    split::split_all(messages)
+        .into_iter()
+        .map(|(to, message)| Effect::Send { to, message })
 }

@@ -40,8 +40,15 @@ pub struct SnapshotPoint {
 
 impl SnapshotPoint {
     pub(super) fn to_raft(&self) -> Snapshot {
-        let Self { at, conf_state, manifest } = self;
-        let mut snapshot = Snapshot { data: manifest.clone(), ..Snapshot::default() };
+        let Self {
+            at,
+            conf_state,
+            manifest,
+        } = self;
+        let mut snapshot = Snapshot {
+            data: manifest.clone(),
+            ..Snapshot::default()
+        };
         let metadata = snapshot.mut_metadata();
         metadata.index = at.index.get();
         metadata.term = at.term.get();
@@ -52,7 +59,10 @@ impl SnapshotPoint {
     pub(super) fn from_raft(snapshot: &Snapshot) -> Self {
         let metadata = snapshot.get_metadata();
         Self {
-            at: LogPosition { term: Term::new(metadata.term), index: LogIndex::new(metadata.index) },
+            at: LogPosition {
+                term: Term::new(metadata.term),
+                index: LogIndex::new(metadata.index),
+            },
             conf_state: entry::conf_state_from_raft(metadata.get_conf_state()),
             manifest: snapshot.data.clone(),
         }
@@ -91,7 +101,9 @@ impl Parked {
     pub(super) fn park(&mut self, message: Message) -> Parking {
         let point = SnapshotPoint::from_raft(message.get_snapshot());
         let parking = match &self.0 {
-            Some((waiting, held)) if message.term < held.term || point.at.index < waiting.at.index => {
+            Some((waiting, held))
+                if message.term < held.term || point.at.index < waiting.at.index =>
+            {
                 return Parking::Known;
             }
             Some((waiting, _)) if waiting.at == point.at => Parking::Known,
@@ -103,7 +115,9 @@ impl Parked {
 
     /// Removes and returns the parked message if its snapshot ends at `index`.
     pub(super) fn take(&mut self, index: LogIndex) -> Option<Message> {
-        self.0.take_if(|(point, _)| point.at.index == index).map(|(_, message)| message)
+        self.0
+            .take_if(|(point, _)| point.at.index == index)
+            .map(|(_, message)| message)
     }
 }
 
@@ -115,14 +129,22 @@ pub(super) struct Outstanding(BTreeMap<HostId, usize>);
 impl Outstanding {
     /// Starts the timeout for each snapshot among these outgoing messages.
     pub(super) fn note(&mut self, messages: &[Message]) {
-        let snapshots = messages.iter().filter(|message| message.msg_type == MessageType::MsgSnapshot);
-        self.0.extend(snapshots.map(|message| (HostId::new(message.to), SNAPSHOT_TICKS)));
+        let snapshots = messages
+            .iter()
+            .filter(|message| message.msg_type == MessageType::MsgSnapshot);
+        self.0
+            .extend(snapshots.map(|message| (HostId::new(message.to), SNAPSHOT_TICKS)));
     }
 
     /// Counts one tick. Returns the hosts whose snapshots have expired.
     pub(super) fn tick(&mut self) -> Vec<HostId> {
-        for left in self.0.values_mut() { *left = left.saturating_sub(1); }
-        self.0.extract_if(.., |_, left| *left == 0).map(|(host, _)| host).collect()
+        for left in self.0.values_mut() {
+            *left = left.saturating_sub(1);
+        }
+        self.0
+            .extract_if(.., |_, left| *left == 0)
+            .map(|(host, _)| host)
+            .collect()
     }
 
     pub(super) fn clear(&mut self) {

@@ -23,14 +23,19 @@ impl Core {
     pub(super) fn note_stall(&mut self) {
         let written = self.progress.durable();
         if !self.leads() || self.progress.entries_durable() || self.stall.written != written {
-            self.stall = Stall { written, ..Stall::default() };
+            self.stall = Stall {
+                written,
+                ..Stall::default()
+            };
             return;
         }
         self.stall.ticks += 1;
         if self.stall.ticks < self.stall_ticks || self.node.raft.lead_transferee.is_some() {
             return;
         }
-        let Some(successor) = self.successor() else { return };
+        let Some(successor) = self.successor() else {
+            return;
+        };
         tracing::warn!(host = %self.host, heir = %HostId::new(successor), ticks = self.stall.ticks,
             "this leader's disk hangs; handing leadership to a host that writes. Check the disk");
         self.stall.ticks = 0;
@@ -54,7 +59,11 @@ impl Core {
                 && written < progress.matched
         });
         let best = progress.max_by_key(|(id, progress)| {
-            (Some(**id) != self.stall.successor, progress.matched, std::cmp::Reverse(**id))
+            (
+                Some(**id) != self.stall.successor,
+                progress.matched,
+                std::cmp::Reverse(**id),
+            )
         });
         best.map(|(id, _)| *id)
     }

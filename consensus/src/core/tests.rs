@@ -57,7 +57,12 @@ fn a_single_voter_leads_without_an_election_timeout() {
     assert_eq!(cluster.data(host(1)), [b"at once"]);
     let mut three = Cluster::new(3, 3);
     three.ticks(1);
-    assert!([1, 2, 3].map(host).into_iter().all(|id| three.status(id).role == Role::Follower));
+    assert!(
+        [1, 2, 3]
+            .map(host)
+            .into_iter()
+            .all(|id| three.status(id).role == Role::Follower)
+    );
 }
 
 #[test]
@@ -65,7 +70,10 @@ fn proposals_of_one_turn_share_one_message_for_each_follower() {
     let mut cluster = Cluster::led_by_first(3);
     cluster.delivered.clear();
     let tickets = cluster.propose(host(1), &[b"x".as_slice(); 500]);
-    let appends = cluster.network.iter().filter(|letter| !letter.message.entries.is_empty());
+    let appends = cluster
+        .network
+        .iter()
+        .filter(|letter| !letter.message.entries.is_empty());
     assert_eq!(appends.count(), 2);
     assert_eq!(cluster.hosts[&host(1)].requests.len(), 1);
     cluster.settle();
@@ -73,8 +81,18 @@ fn proposals_of_one_turn_share_one_message_for_each_follower() {
     // Each follower gets one append with the entries, then one with the commit index.
     assert_eq!(cluster.count(MessageType::MsgAppend), 4);
     let positions = proposed(&cluster, host(1));
-    assert_eq!(positions.iter().map(|(ticket, _)| *ticket).collect::<Vec<_>>(), tickets);
-    assert!(positions.windows(2).all(|pair| pair[0].1.index.next() == pair[1].1.index));
+    assert_eq!(
+        positions
+            .iter()
+            .map(|(ticket, _)| *ticket)
+            .collect::<Vec<_>>(),
+        tickets
+    );
+    assert!(
+        positions
+            .windows(2)
+            .all(|pair| pair[0].1.index.next() == pair[1].1.index)
+    );
 }
 
 #[test]
@@ -89,7 +107,11 @@ fn a_returning_follower_catches_up_in_few_messages() {
     cluster.delivered.clear();
     cluster.ticks(4);
     assert_eq!(cluster.data(host(3)).len(), 488);
-    assert!(cluster.count(MessageType::MsgAppend) <= 8, "{:?}", cluster.delivered);
+    assert!(
+        cluster.count(MessageType::MsgAppend) <= 8,
+        "{:?}",
+        cluster.delivered
+    );
 }
 
 #[test]
@@ -169,7 +191,10 @@ fn a_vote_leaves_only_once_it_is_durable() {
     assert_eq!(cluster.status(host(1)).role, Role::Candidate);
     let request = cluster.hosts[&host(2)].requests.back().unwrap();
     assert_eq!(request.hard_state.unwrap().vote, Some(host(1)));
-    assert_eq!(request.then[0].1.msg_type, MessageType::MsgRequestVoteResponse);
+    assert_eq!(
+        request.then[0].1.msg_type,
+        MessageType::MsgRequestVoteResponse
+    );
     cluster.write(host(2));
     cluster.settle();
     assert_eq!(cluster.status(host(1)).role, Role::Leader);
@@ -192,8 +217,18 @@ fn the_election_timeout_waits_for_a_slow_disk() {
 #[test]
 fn a_leader_is_ready_after_the_entry_of_its_own_term() {
     let cluster = Cluster::led_by_first(3);
-    let told: Vec<_> = cluster.told(host(1)).iter().map(|effect| format!("{effect:?}")).collect();
-    assert_eq!(told, ["Committed { upto: LogIndex(1) }", "LeaderReady { term: Term(1) }"]);
+    let told: Vec<_> = cluster
+        .told(host(1))
+        .iter()
+        .map(|effect| format!("{effect:?}"))
+        .collect();
+    assert_eq!(
+        told,
+        [
+            "Committed { upto: LogIndex(1) }",
+            "LeaderReady { term: Term(1) }"
+        ]
+    );
 }
 
 #[test]
@@ -203,20 +238,33 @@ fn the_term_shows_which_entries_of_a_lost_leader_were_committed() {
     cluster.propose(host(1), &[b"lost"]);
     cluster.settle();
     let (_, position) = proposed(&cluster, host(1))[0];
-    assert_eq!(position, LogPosition { term: Term::new(1), index: index(2) });
+    assert_eq!(
+        position,
+        LogPosition {
+            term: Term::new(1),
+            index: index(2)
+        }
+    );
     cluster.elect_other(host(2));
     cluster.propose(host(2), &[b"kept"]);
     cluster.settle();
     cluster.cut.clear();
     cluster.ticks(6);
     let told = cluster.told(host(1));
-    let lost =
-        told.iter().position(|effect| matches!(effect, Effect::LeaderLost { term } if *term == Term::new(1)));
+    let lost = told
+        .iter()
+        .position(|effect| matches!(effect, Effect::LeaderLost { term } if *term == Term::new(1)));
     let passed = told
         .iter()
         .position(|effect| matches!(effect, Effect::Committed { upto } if position.index <= *upto));
-    assert!(lost.unwrap() < passed.unwrap(), "the loss is reported before the watermark passes");
-    let found = cluster.hosts[&host(1)].core.entries(position.index, position.index.next(), 1).unwrap();
+    assert!(
+        lost.unwrap() < passed.unwrap(),
+        "the loss is reported before the watermark passes"
+    );
+    let found = cluster.hosts[&host(1)]
+        .core
+        .entries(position.index, position.index.next(), 1)
+        .unwrap();
     assert_ne!(found[0].term, position.term);
     assert_eq!(cluster.data(host(1)), [b"kept"]);
 }
@@ -237,9 +285,18 @@ fn lost_leadership_is_reported_before_the_next_leaders_commits() {
         commit: 2,
         ..Message::default()
     });
-    cluster.input(host(1), Input::Peer { from: host(2), message });
+    cluster.input(
+        host(1),
+        Input::Peer {
+            from: host(2),
+            message,
+        },
+    );
     let told = &cluster.told(host(1))[before..];
-    assert!(matches!(told, [Effect::LeaderLost { .. }, Effect::Committed { .. }]), "{told:?}");
+    assert!(
+        matches!(told, [Effect::LeaderLost { .. }, Effect::Committed { .. }]),
+        "{told:?}"
+    );
 }
 
 #[test]
@@ -262,7 +319,10 @@ fn a_returning_host_does_not_unseat_the_leader() {
     assert_eq!(cluster.status(host(3)).term, Term::new(1));
     cluster.cut.clear();
     cluster.ticks(10);
-    assert_eq!((cluster.leader(), cluster.status(host(1)).term), (Some(host(1)), Term::new(1)));
+    assert_eq!(
+        (cluster.leader(), cluster.status(host(1)).term),
+        (Some(host(1)), Term::new(1))
+    );
     let lost = |effect: &&Effect| matches!(effect, Effect::LeaderLost { .. });
     assert_eq!(cluster.told(host(1)).iter().find(lost).map(drop), None);
 }
@@ -292,7 +352,10 @@ fn a_follower_refuses_proposals_and_names_the_leader() {
     let mut cluster = Cluster::led_by_first(3);
     let tickets = cluster.propose(host(2), &[b"x"]);
     let hint = Some(host(1));
-    assert_eq!(refused(&cluster, host(2)), [(tickets[0], Refusal::NotLeader { hint })]);
+    assert_eq!(
+        refused(&cluster, host(2)),
+        [(tickets[0], Refusal::NotLeader { hint })]
+    );
     assert!(cluster.network.is_empty(), "nothing is forwarded");
 }
 
@@ -300,7 +363,10 @@ fn a_follower_refuses_proposals_and_names_the_leader() {
 fn proposals_without_a_leader_are_refused() {
     let mut cluster = Cluster::new(3, 1);
     let tickets = cluster.propose(host(2), &[b"x"]);
-    assert_eq!(refused(&cluster, host(2)), [(tickets[0], Refusal::NotLeader { hint: None })]);
+    assert_eq!(
+        refused(&cluster, host(2)),
+        [(tickets[0], Refusal::NotLeader { hint: None })]
+    );
 }
 
 #[test]
@@ -308,15 +374,26 @@ fn proposals_over_the_uncommitted_limit_are_refused_as_busy() {
     let mut cluster = Cluster::configured(3, 1, |config| config.max_uncommitted_bytes = 300_000);
     cluster.elect(host(1));
     cluster.cut = [2, 3].map(host).into();
-    let tickets = cluster.propose(host(1), &[&[1; 120_000], &[2; 120_000], &[3; 120_000], &[4; 1]]);
+    let tickets = cluster.propose(
+        host(1),
+        &[&[1; 120_000], &[2; 120_000], &[3; 120_000], &[4; 1]],
+    );
     let in_order = [(tickets[2], Refusal::Busy), (tickets[3], Refusal::Busy)];
-    assert_eq!(refused(&cluster, host(1)), in_order, "what would fit overtakes nothing");
+    assert_eq!(
+        refused(&cluster, host(1)),
+        in_order,
+        "what would fit overtakes nothing"
+    );
     assert_eq!(proposed(&cluster, host(1)).len(), 2);
     cluster.cut.clear();
     cluster.ticks(4);
     cluster.propose(host(1), &[&[5; 290_000]]);
     cluster.settle();
-    assert_eq!(cluster.data(host(2)).len(), 3, "room comes back with the commit");
+    assert_eq!(
+        cluster.data(host(2)).len(),
+        3,
+        "room comes back with the commit"
+    );
 }
 
 #[test]
@@ -324,8 +401,10 @@ fn empty_and_oversized_proposals_are_refused() {
     let mut cluster = Cluster::led_by_first(1);
     let large = vec![0; MAX_PROPOSAL_BYTES + 1];
     let tickets = cluster.propose(host(1), &[b"", &large]);
-    let expected =
-        [(tickets[0], Refusal::Size { bytes: 0 }), (tickets[1], Refusal::Size { bytes: large.len() })];
+    let expected = [
+        (tickets[0], Refusal::Size { bytes: 0 }),
+        (tickets[1], Refusal::Size { bytes: large.len() }),
+    ];
     assert_eq!(refused(&cluster, host(1)), expected);
 }
 
@@ -334,7 +413,10 @@ fn proposals_during_a_transfer_are_refused() {
     let mut cluster = Cluster::led_by_first(3);
     cluster.input(host(1), Input::Transfer { to: host(2) });
     let tickets = cluster.propose(host(1), &[b"x"]);
-    assert_eq!(refused(&cluster, host(1)), [(tickets[0], Refusal::Transferring { to: host(2) })]);
+    assert_eq!(
+        refused(&cluster, host(1)),
+        [(tickets[0], Refusal::Transferring { to: host(2) })]
+    );
     cluster.settle();
     assert_eq!(cluster.leader(), Some(host(2)));
 }
@@ -349,9 +431,16 @@ fn a_read_returns_an_index_that_covers_all_acknowledged_entries() {
         cluster.delivered.clear();
         cluster.inputs(id, tickets.map(|ticket| Input::Read { ticket }).into());
         cluster.settle();
-        assert_eq!(reads(&cluster, id), tickets.map(|ticket| (ticket, Some(index(2)))));
+        assert_eq!(
+            reads(&cluster, id),
+            tickets.map(|ticket| (ticket, Some(index(2))))
+        );
         let asked = usize::from(id != host(1));
-        assert_eq!(cluster.count(MessageType::MsgReadIndex), asked, "one question for both");
+        assert_eq!(
+            cluster.count(MessageType::MsgReadIndex),
+            asked,
+            "one question for both"
+        );
     }
 }
 
@@ -359,18 +448,30 @@ fn a_read_returns_an_index_that_covers_all_acknowledged_entries() {
 fn reads_that_raft_drops_silently_are_answered() {
     // No leader is known.
     let mut cluster = Cluster::new(3, 1);
-    cluster.input(host(1), Input::Read { ticket: Ticket::new(1) });
+    cluster.input(
+        host(1),
+        Input::Read {
+            ticket: Ticket::new(1),
+        },
+    );
     assert_eq!(reads(&cluster, host(1)), [(Ticket::new(1), None)]);
     // The host leads, but no entry of its term is committed.
     let mut cluster = Cluster::new(3, 1);
     cluster.hosts.get_mut(&host(1)).unwrap().writes = true;
     cluster.input(host(1), Input::Campaign);
     while cluster.status(host(1)).role != Role::Leader {
-        for id in [1, 2, 3].map(host) { cluster.write(id); }
+        for id in [1, 2, 3].map(host) {
+            cluster.write(id);
+        }
         let letter = cluster.network.pop_front().unwrap();
         cluster.deliver(letter);
     }
-    cluster.input(host(1), Input::Read { ticket: Ticket::new(2) });
+    cluster.input(
+        host(1),
+        Input::Read {
+            ticket: Ticket::new(2),
+        },
+    );
     assert_eq!(reads(&cluster, host(1)), [(Ticket::new(2), None)]);
 }
 
@@ -378,7 +479,12 @@ fn reads_that_raft_drops_silently_are_answered() {
 fn an_unanswered_read_is_dropped() {
     let mut cluster = Cluster::led_by_first(3);
     cluster.cut.insert(host(2));
-    cluster.input(host(2), Input::Read { ticket: Ticket::new(9) });
+    cluster.input(
+        host(2),
+        Input::Read {
+            ticket: Ticket::new(9),
+        },
+    );
     cluster.ticks(9);
     assert_eq!(reads(&cluster, host(2)), []);
     cluster.tick();
@@ -388,13 +494,26 @@ fn an_unanswered_read_is_dropped() {
 #[test]
 fn an_answer_to_a_read_before_a_restart_is_ignored() {
     let mut cluster = Cluster::led_by_first(3);
-    cluster.input(host(2), Input::Read { ticket: Ticket::new(1) });
+    cluster.input(
+        host(2),
+        Input::Read {
+            ticket: Ticket::new(1),
+        },
+    );
     let question = cluster.network.pop_back().unwrap();
     cluster.crash(host(2), 1);
     cluster.ticks(3);
-    cluster.input(host(2), Input::Read { ticket: Ticket::new(2) });
+    cluster.input(
+        host(2),
+        Input::Read {
+            ticket: Ticket::new(2),
+        },
+    );
     let second = cluster.network.pop_back().unwrap();
-    assert_ne!(question.message.entries[0].data, second.message.entries[0].data);
+    assert_ne!(
+        question.message.entries[0].data,
+        second.message.entries[0].data
+    );
     cluster.deliver(question);
     cluster.settle();
     assert_eq!(reads(&cluster, host(2)), []);
@@ -403,12 +522,23 @@ fn an_answer_to_a_read_before_a_restart_is_ignored() {
 #[test]
 fn a_follower_forwards_no_request_of_other_hosts() {
     let mut cluster = Cluster::led_by_first(3);
-    cluster.input(host(2), Input::Read { ticket: Ticket::new(1) });
+    cluster.input(
+        host(2),
+        Input::Read {
+            ticket: Ticket::new(1),
+        },
+    );
     let question = cluster.network.pop_back().unwrap().message;
     assert_eq!(question.msg_type, MessageType::MsgReadIndex);
     // Host 3 was the leader when the request was sent.
     let message = Box::new(Message { to: 3, ..*question });
-    cluster.input(host(3), Input::Peer { from: host(2), message });
+    cluster.input(
+        host(3),
+        Input::Peer {
+            from: host(2),
+            message,
+        },
+    );
     cluster.input(host(3), Input::Transfer { to: host(2) });
     assert!(cluster.network.is_empty(), "{:?}", cluster.network);
     cluster.settle();
@@ -422,10 +552,18 @@ fn a_voter_with_a_wiped_disk_halts() {
     cluster.settle();
     cluster.wipe(host(2));
     cluster.ticks(3);
-    let halt = Halt::ForgotEntries { leader: host(1), acknowledged: index(2), last: index(0) };
+    let halt = Halt::ForgotEntries {
+        leader: host(1),
+        acknowledged: index(2),
+        last: index(0),
+    };
     assert!(matches!(cluster.told(host(2)), [Effect::Halt(found)] if *found == halt));
     cluster.ticks(50);
-    assert_eq!(cluster.told(host(2)).len(), 1, "there are no further effects");
+    assert_eq!(
+        cluster.told(host(2)).len(),
+        1,
+        "there are no further effects"
+    );
     cluster.propose(host(1), &[b"the others go on"]);
     cluster.settle();
     assert_eq!(cluster.data(host(3)).len(), 2);
@@ -433,28 +571,92 @@ fn a_voter_with_a_wiped_disk_halts() {
 
 #[test]
 fn messages_that_no_honest_host_sends_change_nothing() {
-    let base = Message { msg_type: MessageType::MsgAppend, from: 2, to: 3, term: 9, ..Message::default() };
-    let gap = vec![Entry { index: 5, term: 1, ..Entry::default() }].into();
-    let future = vec![Entry { index: 1, term: 10, ..Entry::default() }].into();
-    let kind = |msg_type| Message { msg_type, ..base.clone() };
+    let base = Message {
+        msg_type: MessageType::MsgAppend,
+        from: 2,
+        to: 3,
+        term: 9,
+        ..Message::default()
+    };
+    let gap = vec![Entry {
+        index: 5,
+        term: 1,
+        ..Entry::default()
+    }]
+    .into();
+    let future = vec![Entry {
+        index: 1,
+        term: 10,
+        ..Entry::default()
+    }]
+    .into();
+    let kind = |msg_type| Message {
+        msg_type,
+        ..base.clone()
+    };
     let cases = [
-        ("forged sender", Message { from: 1, ..base.clone() }),
-        ("other receiver", Message { to: 1, ..base.clone() }),
-        ("no term", Message { term: 0, ..base.clone() }),
-        ("gap in entries", Message { entries: gap, ..base.clone() }),
-        ("entry from the future", Message { entries: future, ..base.clone() }),
-        ("vote without a term", Message { term: 0, ..kind(MessageType::MsgRequestVote) }),
+        (
+            "forged sender",
+            Message {
+                from: 1,
+                ..base.clone()
+            },
+        ),
+        (
+            "other receiver",
+            Message {
+                to: 1,
+                ..base.clone()
+            },
+        ),
+        (
+            "no term",
+            Message {
+                term: 0,
+                ..base.clone()
+            },
+        ),
+        (
+            "gap in entries",
+            Message {
+                entries: gap,
+                ..base.clone()
+            },
+        ),
+        (
+            "entry from the future",
+            Message {
+                entries: future,
+                ..base.clone()
+            },
+        ),
+        (
+            "vote without a term",
+            Message {
+                term: 0,
+                ..kind(MessageType::MsgRequestVote)
+            },
+        ),
         ("read without a question", kind(MessageType::MsgReadIndex)),
         ("proposal", kind(MessageType::MsgPropose)),
         ("empty snapshot", kind(MessageType::MsgSnapshot)),
         ("local message", kind(MessageType::MsgHup)),
-        ("transfer by a follower", kind(MessageType::MsgTransferLeader)),
+        (
+            "transfer by a follower",
+            kind(MessageType::MsgTransferLeader),
+        ),
     ];
     for (name, message) in cases {
         let mut cluster = Cluster::led_by_first(3);
         let before = cluster.status(host(3));
         let message = Box::new(message);
-        cluster.input(host(3), Input::Peer { from: host(2), message });
+        cluster.input(
+            host(3),
+            Input::Peer {
+                from: host(2),
+                message,
+            },
+        );
         assert_eq!(cluster.status(host(3)), before, "{name}");
         assert!(cluster.network.is_empty(), "{name}");
     }
@@ -471,17 +673,33 @@ fn large_appends_are_split() {
     cluster.cut.clear();
     let mut largest = 0;
     for _ in 0..6 {
-        for id in [1, 2, 3].map(host) { cluster.input(id, Input::Tick); }
-        while !cluster.network.is_empty() || cluster.hosts.values().any(|host| !host.requests.is_empty()) {
-            for id in [1, 2, 3].map(host) { cluster.write(id); }
+        for id in [1, 2, 3].map(host) {
+            cluster.input(id, Input::Tick);
+        }
+        while !cluster.network.is_empty()
+            || cluster.hosts.values().any(|host| !host.requests.is_empty())
+        {
+            for id in [1, 2, 3].map(host) {
+                cluster.write(id);
+            }
             if let Some(letter) = cluster.network.pop_front() {
-                largest = largest.max(letter.message.entries.iter().map(|entry| entry.data.len()).sum());
+                largest = largest.max(
+                    letter
+                        .message
+                        .entries
+                        .iter()
+                        .map(|entry| entry.data.len())
+                        .sum(),
+                );
                 cluster.deliver(letter);
             }
         }
     }
     assert_eq!(cluster.data(host(3)).len(), 40);
-    assert!(500_000 < largest && largest <= split::MAX_APPEND_BYTES, "{largest}");
+    assert!(
+        500_000 < largest && largest <= split::MAX_APPEND_BYTES,
+        "{largest}"
+    );
 }
 
 #[test]
@@ -537,7 +755,11 @@ fn membership_survives_a_power_cut_between_any_two_writes() {
         }
         cluster.crash(host(3), writes);
         cluster.ticks(10);
-        assert_eq!(cluster.status(host(3)).learners, [host(9)], "after {writes} writes");
+        assert_eq!(
+            cluster.status(host(3)).learners,
+            [host(9)],
+            "after {writes} writes"
+        );
     }
 }
 
@@ -548,7 +770,10 @@ fn a_core_does_not_start_on_a_log_that_lost_committed_entries() {
     let start = |restored| Core::new(&config, restored, Box::new(NoLog), 1).map(drop);
     let mut restored = Restored::empty(members);
     restored.hard_state.commit = index(5);
-    assert!(matches!(start(restored), Err(CoreError::CommitOutsideLog { .. })));
+    assert!(matches!(
+        start(restored),
+        Err(CoreError::CommitOutsideLog { .. })
+    ));
     let no_members = Restored::empty(ConfState::default());
     assert!(matches!(start(no_members), Err(CoreError::NoVoters)));
 }
@@ -592,14 +817,18 @@ fn change_membership(cluster: &mut Cluster, change: Change) -> Ticket {
 
 fn proposed(cluster: &Cluster, id: HostId) -> Vec<(Ticket, LogPosition)> {
     told(cluster, id, |effect| {
-        let Effect::Proposed { ticket, at } = effect else { return None };
+        let Effect::Proposed { ticket, at } = effect else {
+            return None;
+        };
         Some((*ticket, *at))
     })
 }
 
 fn refused(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Refusal)> {
     told(cluster, id, |effect| {
-        let Effect::Refused { ticket, reason } = effect else { return None };
+        let Effect::Refused { ticket, reason } = effect else {
+            return None;
+        };
         Some((*ticket, *reason))
     })
 }
@@ -610,7 +839,9 @@ fn reads(cluster: &Cluster, id: HostId) -> Vec<(Ticket, Option<LogIndex>)> {
         if let Effect::ReadDropped { ticket } = effect {
             return Some((*ticket, None));
         }
-        let Effect::ReadReady { ticket, index } = effect else { return None };
+        let Effect::ReadReady { ticket, index } = effect else {
+            return None;
+        };
         Some((*ticket, Some(*index)))
     })
 }

@@ -52,7 +52,12 @@ pub struct FilePart {
 /// error is sent to the client.
 pub trait BulkSource: Send + Sync + 'static {
     /// Durable entries in `from..until`, in order: as many as fit in `max_bytes`, but at least one.
-    fn entries(&self, from: LogIndex, until: LogIndex, max_bytes: usize) -> Result<Vec<LogEntry>, String>;
+    fn entries(
+        &self,
+        from: LogIndex,
+        until: LogIndex,
+        max_bytes: usize,
+    ) -> Result<Vec<LogEntry>, String>;
 
     /// At most `max_bytes` of a sealed chapter's file. The name comes from a peer, so only accept
     /// names of files in the chapter.
@@ -90,9 +95,7 @@ pub enum BulkError {
     /// The connection was lost. Received data is valid, and another connection can continue from
     /// there.
     #[error("lost the connection to host {host}")]
-    Broken {
-        host: HostId,
-    },
+    Broken { host: HostId },
     /// The peer refused the request.
     #[error("host {host} refused the request: {reason}")]
     Refused {
@@ -125,22 +128,41 @@ impl BulkClient {
             let stream = TcpStream::connect(address).await?;
             stream.set_nodelay(true)?;
             let name = ServerName::IpAddress(address.ip().into());
-            TlsConnector::from(Arc::clone(&setup.client)).connect(name, stream).await
+            TlsConnector::from(Arc::clone(&setup.client))
+                .connect(name, stream)
+                .await
         };
-        let connected = timeout(CONNECT_TIME, connecting).await.map_err(|_| BulkError::Broken { host })?;
-        let stream = connected.map_err(|source| BulkError::Connect { host, address, source })?;
-        let certificate = stream.get_ref().1.peer_certificates().and_then(<[_]>::first);
-        let named = certificate.and_then(|certificate| tls::host_of(certificate, identity.cluster).ok());
+        let connected = timeout(CONNECT_TIME, connecting)
+            .await
+            .map_err(|_| BulkError::Broken { host })?;
+        let stream = connected.map_err(|source| BulkError::Connect {
+            host,
+            address,
+            source,
+        })?;
+        let certificate = stream
+            .get_ref()
+            .1
+            .peer_certificates()
+            .and_then(<[_]>::first);
+        let named =
+            certificate.and_then(|certificate| tls::host_of(certificate, identity.cluster).ok());
         if named != Some(host) {
             return Err(BulkError::Broken { host });
         }
         let mut client = Self { stream, host };
-        timeout(CONNECT_TIME, client.greet(identity)).await.map_err(|_| BulkError::Broken { host })??;
+        timeout(CONNECT_TIME, client.greet(identity))
+            .await
+            .map_err(|_| BulkError::Broken { host })??;
         Ok(client)
     }
 
     /// Fetches the first entries in `from..until`. The caller asks again for the rest.
-    pub async fn entries(&mut self, from: LogIndex, until: LogIndex) -> Result<Vec<LogEntry>, BulkError> {
+    pub async fn entries(
+        &mut self,
+        from: LogIndex,
+        until: LogIndex,
+    ) -> Result<Vec<LogEntry>, BulkError> {
         let mut request = peer::FetchEntries::new();
         request.from = from.get();
         request.until = until.get();
@@ -152,7 +174,8 @@ impl BulkClient {
         let mut expected = from;
         let mut entries = Vec::with_capacity(found.entry.len());
         for bytes in &found.entry {
-            let entry = eraftpb::Entry::parse_from_carllerche_bytes(bytes).map_err(|_| self.broken())?;
+            let entry =
+                eraftpb::Entry::parse_from_carllerche_bytes(bytes).map_err(|_| self.broken())?;
             if entry.index != expected.get() || until <= expected {
                 return Err(self.broken());
             }
@@ -200,10 +223,12 @@ impl BulkClient {
         match self.ask(wire).await {
             Ok(Some(peer::BulkResponse_oneof_body::stream(_))) => Ok(RawStream(self.stream.into())),
             Ok(Some(_) | None) => Err(self.broken()),
-            Err(BulkError::Refused { host, reason }) if reason == EMPTY_REQUEST => Err(BulkError::Refused {
-                host,
-                reason: "its version takes no streams; upgrade it".to_owned(),
-            }),
+            Err(BulkError::Refused { host, reason }) if reason == EMPTY_REQUEST => {
+                Err(BulkError::Refused {
+                    host,
+                    reason: "its version takes no streams; upgrade it".to_owned(),
+                })
+            }
             Err(error) => Err(error),
         }
     }
@@ -237,16 +262,18 @@ impl BulkClient {
         &mut self,
         request: peer::BulkRequest,
     ) -> Result<Option<peer::BulkResponse_oneof_body>, BulkError> {
-        let request = frame::encode_extra(&Extra::BulkRequest(request)).ok_or_else(|| self.broken())?;
+        let request =
+            frame::encode_extra(&Extra::BulkRequest(request)).ok_or_else(|| self.broken())?;
         self.write(&request).await?;
         let answer = timeout(ANSWER_TIME, frame::read(&mut self.stream, MAX_FRAME)).await;
         let Ok(Ok(Frame::Extra(Extra::BulkResponse(response)))) = answer else {
             return Err(self.broken());
         };
         match response.body {
-            Some(peer::BulkResponse_oneof_body::refusal(reason)) => {
-                Err(BulkError::Refused { host: self.host, reason })
-            }
+            Some(peer::BulkResponse_oneof_body::refusal(reason)) => Err(BulkError::Refused {
+                host: self.host,
+                reason,
+            }),
             body => Ok(body),
         }
     }
@@ -256,7 +283,9 @@ impl BulkClient {
             self.stream.write_all(bytes).await?;
             self.stream.flush().await
         };
-        written.await.map_err(|_| BulkError::Broken { host: self.host })
+        written
+            .await
+            .map_err(|_| BulkError::Broken { host: self.host })
     }
 
     fn broken(&self) -> BulkError {
@@ -285,12 +314,19 @@ fn respond(
             let found = source.entries(LogIndex::new(from), LogIndex::new(until), MAX_PART)?;
             let mut entries = peer::Entries::new();
             for entry in found {
-                let bytes = entry::to_raft(entry).write_to_bytes().map_err(|error| error.to_string())?;
+                let bytes = entry::to_raft(entry)
+                    .write_to_bytes()
+                    .map_err(|error| error.to_string())?;
                 entries.entry.push(bytes.into());
             }
             Ok(Response::entries(entries))
         }
-        Some(Request::file(peer::FetchChapterFile { chapter, name, offset, .. })) => {
+        Some(Request::file(peer::FetchChapterFile {
+            chapter,
+            name,
+            offset,
+            ..
+        })) => {
             let found = source.chapter_file(chapter, &name, offset, MAX_PART)?;
             let mut part = peer::FilePart::new();
             part.data = found.data;

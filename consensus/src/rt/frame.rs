@@ -133,7 +133,10 @@ pub(super) enum FrameError {
 }
 
 /// Reads one frame. Checks its length before allocating memory.
-pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), limit: usize) -> Result<Frame, FrameError> {
+pub(super) async fn read(
+    stream: &mut (impl AsyncRead + Unpin),
+    limit: usize,
+) -> Result<Frame, FrameError> {
     let length = stream.read_u32_le().await.map_err(FrameError::Read)?;
     let code = stream.read_u8().await.map_err(FrameError::Read)?;
     let flags = stream.read_u8().await.map_err(FrameError::Read)?;
@@ -141,10 +144,17 @@ pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), limit: usize) ->
     if limit < length {
         return Err(FrameError::TooLong { length, limit });
     }
-    let kind = if flags == 0 { Kind::from_code(code) } else { None };
+    let kind = if flags == 0 {
+        Kind::from_code(code)
+    } else {
+        None
+    };
     let kind = kind.ok_or(FrameError::Unknown { code, flags })?;
     let mut body = BytesMut::zeroed(length);
-    stream.read_exact(&mut body).await.map_err(FrameError::Read)?;
+    stream
+        .read_exact(&mut body)
+        .await
+        .map_err(FrameError::Read)?;
     decode(kind, &body.freeze())
 }
 
@@ -152,9 +162,14 @@ fn decode(kind: Kind, body: &Bytes) -> Result<Frame, FrameError> {
     Ok(Frame::Message(match kind {
         Kind::Hello => return hello_from_wire(parse(body, "hello")?).map(Frame::Hello),
         Kind::Idle => {
-            let further = parse::<peer::Idle>(body, "idle frame")?.further.into_option();
+            let further = parse::<peer::Idle>(body, "idle frame")?
+                .further
+                .into_option();
             let read = |list: peer::FurtherAddresses| {
-                list.address.iter().filter_map(|address| address.parse().ok()).collect()
+                list.address
+                    .iter()
+                    .filter_map(|address| address.parse().ok())
+                    .collect()
             };
             return Ok(Frame::Idle(further.map(read)));
         }
@@ -163,26 +178,47 @@ fn decode(kind: Kind, body: &Bytes) -> Result<Frame, FrameError> {
         Kind::Twin => {
             let twin: peer::Twin = parse(body, "twin")?;
             let connected = |_| twin.connected_from.parse().map(TwinSign::ConnectedFrom);
-            let sign = twin.known_at.parse().map(TwinSign::KnownAt).or_else(connected);
+            let sign = twin
+                .known_at
+                .parse()
+                .map(TwinSign::KnownAt)
+                .or_else(connected);
             return sign.map(Frame::Twin).map_err(|_| FrameError::NoAddress);
         }
         Kind::BulkRequest => {
-            return parse(body, "bulk request").map(Extra::BulkRequest).map(Frame::Extra);
+            return parse(body, "bulk request")
+                .map(Extra::BulkRequest)
+                .map(Frame::Extra);
         }
         Kind::BulkResponse => {
-            return parse(body, "bulk response").map(Extra::BulkResponse).map(Frame::Extra);
+            return parse(body, "bulk response")
+                .map(Extra::BulkResponse)
+                .map(Frame::Extra);
         }
-        Kind::Join => return parse(body, "join request").map(Extra::Join).map(Frame::Extra),
+        Kind::Join => {
+            return parse(body, "join request")
+                .map(Extra::Join)
+                .map(Frame::Extra);
+        }
         Kind::Renew => return parse(body, "renewal").map(Extra::Renew).map(Frame::Extra),
-        Kind::Certified => return parse(body, "certificate").map(Extra::Certified).map(Frame::Extra),
+        Kind::Certified => {
+            return parse(body, "certificate")
+                .map(Extra::Certified)
+                .map(Frame::Extra);
+        }
         Kind::Raft => {
             let outer: peer::Raft = parse(body, "raft frame")?;
             let message: eraftpb::Message = parse(&outer.message, "raft message")?;
             PeerMessage::Raft(Box::new(message))
         }
         Kind::Ping => {
-            let peer::Ping { sent_at, status, .. } = parse(body, "ping")?;
-            PeerMessage::Ping { sent_at: Timestamp::from_nanos(sent_at), status }
+            let peer::Ping {
+                sent_at, status, ..
+            } = parse(body, "ping")?;
+            PeerMessage::Ping {
+                sent_at: Timestamp::from_nanos(sent_at),
+                status,
+            }
         }
         Kind::Pong => {
             let pong: peer::Pong = parse(body, "pong")?;
@@ -192,11 +228,15 @@ fn decode(kind: Kind, body: &Bytes) -> Result<Frame, FrameError> {
             }
         }
         Kind::Forward => {
-            let peer::Forward { ticket, payload, .. } = parse(body, "forwarded command")?;
+            let peer::Forward {
+                ticket, payload, ..
+            } = parse(body, "forwarded command")?;
             PeerMessage::Forward { ticket, payload }
         }
         Kind::Forwarded => {
-            let peer::Forwarded { ticket, outcome, .. } = parse(body, "outcome")?;
+            let peer::Forwarded {
+                ticket, outcome, ..
+            } = parse(body, "outcome")?;
             PeerMessage::Forwarded { ticket, outcome }
         }
     }))
@@ -220,7 +260,10 @@ pub(super) fn encode(message: &PeerMessage) -> Option<Bytes> {
             ping.status = status.clone();
             frame(Kind::Ping, &ping)
         }
-        PeerMessage::Pong { echo_sent_at, received_at } => {
+        PeerMessage::Pong {
+            echo_sent_at,
+            received_at,
+        } => {
             let mut pong = peer::Pong::new();
             pong.echo_sent_at = echo_sent_at.nanos();
             pong.received_at = received_at.nanos();
@@ -242,7 +285,14 @@ pub(super) fn encode(message: &PeerMessage) -> Option<Bytes> {
 }
 
 pub(super) fn encode_hello(hello: &Hello) -> Option<Bytes> {
-    let Hello { identity, protocol_min, protocol_max, build, channel, instance } = hello;
+    let Hello {
+        identity,
+        protocol_min,
+        protocol_max,
+        build,
+        channel,
+        instance,
+    } = hello;
     let mut wire = peer::Hello::new();
     wire.cluster_id = Bytes::copy_from_slice(&identity.cluster.get());
     wire.host_id = identity.host.get();
@@ -251,7 +301,10 @@ pub(super) fn encode_hello(hello: &Hello) -> Option<Bytes> {
     wire.protocol_max = *protocol_max;
     wire.build.clone_from(build);
     wire.run = instance.run;
-    wire.moved_to = instance.moved_to.map(|address| address.to_string()).unwrap_or_default();
+    wire.moved_to = instance
+        .moved_to
+        .map(|address| address.to_string())
+        .unwrap_or_default();
     wire.channel = match channel {
         Channel::Raft => peer::Channel::RAFT,
         Channel::Bulk => peer::Channel::BULK,
@@ -310,7 +363,11 @@ fn frame(kind: Kind, message: &impl protobuf::Message) -> Option<Bytes> {
 }
 
 fn hello_from_wire(wire: peer::Hello) -> Result<Hello, FrameError> {
-    let cluster = wire.cluster_id.as_ref().try_into().map_err(|_| FrameError::NoCluster)?;
+    let cluster = wire
+        .cluster_id
+        .as_ref()
+        .try_into()
+        .map_err(|_| FrameError::NoCluster)?;
     Ok(Hello {
         identity: WalIdentity {
             cluster: ClusterId::new(cluster),
@@ -320,7 +377,10 @@ fn hello_from_wire(wire: peer::Hello) -> Result<Hello, FrameError> {
         protocol_min: wire.protocol_min,
         protocol_max: wire.protocol_max,
         build: wire.build,
-        instance: Instance { run: wire.run, moved_to: wire.moved_to.parse().ok() },
+        instance: Instance {
+            run: wire.run,
+            moved_to: wire.moved_to.parse().ok(),
+        },
         channel: match wire.channel {
             peer::Channel::RAFT => Channel::Raft,
             peer::Channel::BULK => Channel::Bulk,

@@ -70,16 +70,18 @@ pub enum TokenError {
     Shape,
     /// A part is damaged.
     #[error("the {part} of the join token is damaged; copy it whole")]
-    Part {
-        part: &'static str,
-    },
+    Part { part: &'static str },
 }
 
 impl JoinToken {
     /// Creates a token for the cluster whose CA key has the hash `authority`. `id` and `secret` are
     /// random.
     pub const fn new(authority: [u8; 32], id: [u8; 16], secret: [u8; 32]) -> Self {
-        Self { authority, id, secret }
+        Self {
+            authority,
+            id,
+            secret,
+        }
     }
 
     /// Parses the output of [`fmt::Display`].
@@ -103,7 +105,8 @@ impl JoinToken {
     /// The public key that the log stores for the token. It verifies a signature made with the
     /// secret, but cannot make one.
     pub fn verifier(&self) -> Option<[u8; 32]> {
-        self.key().and_then(|key| key.public_key().as_ref().try_into().ok())
+        self.key()
+            .and_then(|key| key.public_key().as_ref().try_into().ok())
     }
 
     fn key(&self) -> Option<Ed25519KeyPair> {
@@ -113,9 +116,19 @@ impl JoinToken {
 
 impl fmt::Display for JoinToken {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { authority, id, secret } = self;
+        let Self {
+            authority,
+            id,
+            secret,
+        } = self;
         let encode = |bytes: &[u8]| URL_SAFE_NO_PAD.encode(bytes);
-        write!(f, "{VERSION}.{}.{}.{}", encode(authority), encode(id), encode(secret))
+        write!(
+            f,
+            "{VERSION}.{}.{}.{}",
+            encode(authority),
+            encode(id),
+            encode(secret)
+        )
     }
 }
 
@@ -126,7 +139,9 @@ impl fmt::Debug for JoinToken {
 }
 
 fn decode<const N: usize>(text: &str, part: &'static str) -> Result<[u8; N], TokenError> {
-    let bytes = URL_SAFE_NO_PAD.decode(text).map_err(|_| TokenError::Part { part })?;
+    let bytes = URL_SAFE_NO_PAD
+        .decode(text)
+        .map_err(|_| TokenError::Part { part })?;
     bytes.try_into().map_err(|_| TokenError::Part { part })
 }
 
@@ -140,9 +155,11 @@ impl HostKey {
     pub fn generate() -> Result<Self, JoinError> {
         let random = SystemRandom::new();
         let algorithm = &ECDSA_P256_SHA256_ASN1_SIGNING;
-        let document = EcdsaKeyPair::generate_pkcs8(algorithm, &random).map_err(|_| JoinError::Key)?;
+        let document =
+            EcdsaKeyPair::generate_pkcs8(algorithm, &random).map_err(|_| JoinError::Key)?;
         let pkcs8 = document.as_ref().to_vec();
-        let pair = EcdsaKeyPair::from_pkcs8(algorithm, &pkcs8, &random).map_err(|_| JoinError::Key)?;
+        let pair =
+            EcdsaKeyPair::from_pkcs8(algorithm, &pkcs8, &random).map_err(|_| JoinError::Key)?;
         Ok(Self { pair, pkcs8 })
     }
 
@@ -157,7 +174,10 @@ impl HostKey {
     }
 
     fn sign(&self, text: &[u8]) -> Result<Bytes, JoinError> {
-        let signature = self.pair.sign(&SystemRandom::new(), text).map_err(|_| JoinError::Key)?;
+        let signature = self
+            .pair
+            .sign(&SystemRandom::new(), text)
+            .map_err(|_| JoinError::Key)?;
         Ok(Bytes::copy_from_slice(signature.as_ref()))
     }
 }
@@ -180,7 +200,9 @@ pub struct JoinRequest {
 impl JoinRequest {
     /// Whether the request is signed with the token secret whose public key is `verifier`.
     pub fn is_proven_by(&self, verifier: &[u8; 32]) -> bool {
-        UnparsedPublicKey::new(&ED25519, verifier).verify(&self.text, &self.signature).is_ok()
+        UnparsedPublicKey::new(&ED25519, verifier)
+            .verify(&self.text, &self.signature)
+            .is_ok()
     }
 }
 
@@ -195,9 +217,7 @@ pub enum Certified {
         details: Bytes,
     },
     /// Another host signs certificates, and the client should ask that host.
-    Elsewhere {
-        address: SocketAddr,
-    },
+    Elsewhere { address: SocketAddr },
     Refused {
         /// The reason, as text for the administrator.
         reason: String,
@@ -248,34 +268,30 @@ pub enum JoinError {
         source: std::io::Error,
     },
     /// Another service, such as the console, listens on that port.
-    #[error("{address} is not a peer port; use the port for the cluster's other hosts, such as 7100")]
-    OtherPort {
-        address: SocketAddr,
-    },
+    #[error(
+        "{address} is not a peer port; use the port for the cluster's other hosts, such as 7100"
+    )]
+    OtherPort { address: SocketAddr },
     /// The host does not match the token.
     #[error(
         "{address} belongs to another cluster than the token, or has a newer authority; create a new token there"
     )]
-    OtherAuthority {
-        address: SocketAddr,
-    },
+    OtherAuthority { address: SocketAddr },
     /// The response took too long.
     #[error("no answer from {address} in time")]
-    Silent {
-        address: SocketAddr,
-    },
+    Silent { address: SocketAddr },
     /// The connection was lost, or the host does not support joining.
     #[error("lost the connection to {address}")]
-    Broken {
-        address: SocketAddr,
-    },
+    Broken { address: SocketAddr },
 }
 
 impl JoinError {
     /// Turns a failed handshake into an error that helps the administrator who gave the token and
     /// the address.
     fn explained_to_joiner(self) -> Self {
-        let Self::Connect { address, source } = self else { return self };
+        let Self::Connect { address, source } = self else {
+            return self;
+        };
         match source.get_ref().and_then(|source| source.downcast_ref()) {
             Some(
                 rustls::Error::AlertReceived(AlertDescription::NoApplicationProtocol)
@@ -309,7 +325,10 @@ pub async fn join_from(
 ) -> Result<Certified, JoinError> {
     let connected = connect(tls::pinned_client(token.authority)?, source, address).await;
     let mut stream = connected.map_err(JoinError::explained_to_joiner)?;
-    let text = text(&exporter(stream.get_ref().1, address)?, &[&token.id, &key.public_key(), &details]);
+    let text = text(
+        &exporter(stream.get_ref().1, address)?,
+        &[&token.id, &key.public_key(), &details],
+    );
     let mut request = peer::Join::new();
     request.token_id = Bytes::copy_from_slice(&token.id);
     request.public_key = key.public_key();
@@ -323,13 +342,17 @@ pub async fn join_from(
 /// Asks the host at `address` to renew this member's certificate.
 pub async fn renew(
     tls: &PeerTls,
-    cluster: ClusterId, host: HostId,
+    cluster: ClusterId,
+    host: HostId,
     address: SocketAddr,
     key: &HostKey,
 ) -> Result<Certified, JoinError> {
     let setup = TlsSetup::new(tls, cluster, host)?;
     let mut stream = connect((*setup.renew_client).clone(), None, address).await?;
-    let text = text(&exporter(stream.get_ref().1, address)?, &[&key.public_key()]);
+    let text = text(
+        &exporter(stream.get_ref().1, address)?,
+        &[&key.public_key()],
+    );
     let mut request = peer::Renew::new();
     request.public_key = key.public_key();
     request.key_signature = key.sign(&text)?;
@@ -342,15 +365,23 @@ async fn connect(
     address: SocketAddr,
 ) -> Result<TlsStream<TcpStream>, JoinError> {
     let connecting = async {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+        let socket = if address.is_ipv4() {
+            TcpSocket::new_v4()
+        } else {
+            TcpSocket::new_v6()
+        }?;
         if let Some(source) = source {
             socket.bind(SocketAddr::new(source, 0))?;
         }
         let stream = socket.connect(address).await?;
         let name = ServerName::IpAddress(address.ip().into());
-        TlsConnector::from(Arc::new(config)).connect(name, stream).await
+        TlsConnector::from(Arc::new(config))
+            .connect(name, stream)
+            .await
     };
-    let connected = timeout(CONNECT_TIME, connecting).await.map_err(|_| JoinError::Silent { address })?;
+    let connected = timeout(CONNECT_TIME, connecting)
+        .await
+        .map_err(|_| JoinError::Silent { address })?;
     connected.map_err(|source| JoinError::Connect { address, source })
 }
 
@@ -366,9 +397,14 @@ async fn ask(
         stream.flush().await.map_err(|_| broken())?;
         frame::read(stream, MAX_ANSWER).await.map_err(|_| broken())
     };
-    match timeout(ANSWER_TIME, asking).await.map_err(|_| JoinError::Silent { address })?? {
+    match timeout(ANSWER_TIME, asking)
+        .await
+        .map_err(|_| JoinError::Silent { address })??
+    {
         Frame::Extra(Extra::Certified(answer)) => from_wire(answer).ok_or_else(broken),
-        Frame::Removed => Ok(Certified::Refused { reason: REMOVED.to_owned() }),
+        Frame::Removed => Ok(Certified::Refused {
+            reason: REMOVED.to_owned(),
+        }),
         Frame::Extra(_)
         | Frame::Hello(_)
         | Frame::Message(_)
@@ -378,13 +414,18 @@ async fn ask(
     }
 }
 
-fn exporter<D>(connection: &rustls::ConnectionCommon<D>, address: SocketAddr) -> Result<[u8; 32], JoinError> {
+fn exporter<D>(
+    connection: &rustls::ConnectionCommon<D>,
+    address: SocketAddr,
+) -> Result<[u8; 32], JoinError> {
     export(connection).ok_or(JoinError::Broken { address })
 }
 
 /// Exports a secret from the TLS session, which only the two ends of this connection know.
 pub(super) fn export<D>(connection: &rustls::ConnectionCommon<D>) -> Option<[u8; 32]> {
-    connection.export_keying_material([0; 32], EXPORTER, None).ok()
+    connection
+        .export_keying_material([0; 32], EXPORTER, None)
+        .ok()
 }
 
 /// Builds the bytes to sign: a label, the exported TLS secret, and each part with its length.
@@ -399,9 +440,16 @@ fn text(exporter: &[u8; 32], parts: &[&[u8]]) -> Vec<u8> {
 }
 
 /// Checks a request as far as possible without knowing the token.
-pub(super) fn check_join(request: peer::Join, exporter: &[u8; 32], source: IpAddr) -> Option<JoinRequest> {
+pub(super) fn check_join(
+    request: peer::Join,
+    exporter: &[u8; 32],
+    source: IpAddr,
+) -> Option<JoinRequest> {
     let token = request.token_id.as_ref().try_into().ok()?;
-    let text = text(exporter, &[&request.token_id, &request.public_key, &request.details]);
+    let text = text(
+        exporter,
+        &[&request.token_id, &request.public_key, &request.details],
+    );
     is_own_key(&request.public_key, &text, &request.key_signature).then(|| JoinRequest {
         token,
         public_key: request.public_key,
@@ -419,13 +467,19 @@ pub(super) fn check_renewal(request: peer::Renew, exporter: &[u8; 32]) -> Option
 }
 
 fn is_own_key(public_key: &[u8], text: &[u8], signature: &[u8]) -> bool {
-    UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, public_key).verify(text, signature).is_ok()
+    UnparsedPublicKey::new(&ECDSA_P256_SHA256_ASN1, public_key)
+        .verify(text, signature)
+        .is_ok()
 }
 
 pub(super) fn to_wire(answer: Certified) -> Extra {
     let mut wire = peer::Certified::new();
     match answer {
-        Certified::Issued { certificate_pem, ca_pem, details } => {
+        Certified::Issued {
+            certificate_pem,
+            ca_pem,
+            details,
+        } => {
             wire.kind = peer::Certified_Kind::ISSUED;
             wire.certificate_pem = certificate_pem.into();
             wire.ca_pem = ca_pem.into();
@@ -450,7 +504,11 @@ fn from_wire(wire: peer::Certified) -> Option<Certified> {
             ca_pem: wire.ca_pem.to_vec(),
             details: wire.details,
         },
-        peer::Certified_Kind::ELSEWHERE => Certified::Elsewhere { address: wire.detail.parse().ok()? },
-        peer::Certified_Kind::REFUSED => Certified::Refused { reason: wire.detail },
+        peer::Certified_Kind::ELSEWHERE => Certified::Elsewhere {
+            address: wire.detail.parse().ok()?,
+        },
+        peer::Certified_Kind::REFUSED => Certified::Refused {
+            reason: wire.detail,
+        },
     })
 }

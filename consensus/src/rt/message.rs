@@ -45,9 +45,10 @@ impl PeerMessage {
     pub fn needs_a_vote(&self) -> bool {
         use MessageType::{MsgAppendResponse, MsgHeartbeatResponse, MsgReadIndex};
         match self {
-            Self::Raft(message) => {
-                !matches!(message.msg_type, MsgAppendResponse | MsgHeartbeatResponse | MsgReadIndex)
-            }
+            Self::Raft(message) => !matches!(
+                message.msg_type,
+                MsgAppendResponse | MsgHeartbeatResponse | MsgReadIndex
+            ),
             Self::Forwarded { .. } => true,
             Self::Ping { .. } | Self::Pong { .. } | Self::Forward { .. } => false,
         }
@@ -56,8 +57,17 @@ impl PeerMessage {
     /// Whether this message supersedes an earlier one to the same host: the earlier one only
     /// announces a commit, and this one appends at the same position.
     pub fn covers(&self, earlier: &Self) -> bool {
-        let (Self::Raft(later), Self::Raft(earlier)) = (self, earlier) else { return false };
-        let position = |message: &Message| (message.msg_type, message.term, message.index, message.log_term);
+        let (Self::Raft(later), Self::Raft(earlier)) = (self, earlier) else {
+            return false;
+        };
+        let position = |message: &Message| {
+            (
+                message.msg_type,
+                message.term,
+                message.index,
+                message.log_term,
+            )
+        };
         earlier.msg_type == MessageType::MsgAppend
             && earlier.entries.is_empty()
             && position(earlier) == position(later)

@@ -45,7 +45,10 @@ impl PairingKey {
     }
 
     fn parts(&self) -> (Vec<CertificateDer<'static>>, PrivateKeyDer<'static>) {
-        (vec![self.certificate.clone().into()], PrivateKeyDer::Pkcs8(self.key.clone().into()))
+        (
+            vec![self.certificate.clone().into()],
+            PrivateKeyDer::Pkcs8(self.key.clone().into()),
+        )
     }
 }
 
@@ -61,7 +64,10 @@ pub struct PairingClient {
 /// Serves connections from paired clusters.
 pub trait PairingHandler: Send + Sync + 'static {
     /// This cluster's key for a pairing; `None`: there is no such pairing.
-    fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>>;
+    fn key(
+        &self,
+        pairing: PairingId,
+    ) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>>;
 
     /// Whether a client is the paired cluster. Any other client counts as unauthenticated.
     fn is_paired(&self, client: PairingClient) -> bool;
@@ -90,7 +96,12 @@ pub async fn connect(
     let name = ServerName::try_from(format!("{pairing}{NAME_SUFFIX}")).map_err(io::Error::other)?;
     let stream = TcpStream::connect(address).await?;
     stream.set_nodelay(true)?;
-    Ok(RawStream::new(TlsConnector::from(Arc::new(config)).connect(name, stream).await?.into()))
+    Ok(RawStream::new(
+        TlsConnector::from(Arc::new(config))
+            .connect(name, stream)
+            .await?
+            .into(),
+    ))
 }
 
 /// Finishes the handshake of a client that has asked for [`PAIRING_ALPN`].
@@ -99,8 +110,10 @@ pub(super) async fn accept(
     start: StartHandshake<TcpStream>,
 ) -> io::Result<(PairingClient, RawStream)> {
     let unknown = || io::Error::other("the client names no pairing of this cluster");
-    let pairing =
-        start.client_hello().server_name().and_then(|name| PairingId::parse(name.strip_suffix(NAME_SUFFIX)?));
+    let pairing = start
+        .client_hello()
+        .server_name()
+        .and_then(|name| PairingId::parse(name.strip_suffix(NAME_SUFFIX)?));
     let pairing = pairing.ok_or_else(unknown)?;
     let (chain, key) = handler.key(pairing).await.ok_or_else(unknown)?.parts();
     let config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
@@ -109,10 +122,20 @@ pub(super) async fn accept(
         .with_client_cert_verifier(KeyVerifier::of(None))
         .with_single_cert(chain, key)
         .map_err(io::Error::other)?;
-    let stream = start.into_stream(Arc::new(without_resumption(config, PAIRING_ALPN))).await?;
-    let shown = stream.get_ref().1.peer_certificates().and_then(<[_]>::first).ok_or_else(unknown)?;
+    let stream = start
+        .into_stream(Arc::new(without_resumption(config, PAIRING_ALPN)))
+        .await?;
+    let shown = stream
+        .get_ref()
+        .1
+        .peer_certificates()
+        .and_then(<[_]>::first)
+        .ok_or_else(unknown)?;
     let pin = key_hash(shown).map_err(io::Error::other)?;
-    Ok((PairingClient { pairing, pin }, RawStream::new(stream.into())))
+    Ok((
+        PairingClient { pairing, pin },
+        RawStream::new(stream.into()),
+    ))
 }
 
 /// Verifies that the other side owns the key in its certificate, and ignores the rest of the
@@ -126,12 +149,17 @@ struct KeyVerifier {
 
 impl KeyVerifier {
     fn of(pin: Option<[u8; 32]>) -> Arc<Self> {
-        Arc::new(Self { pin, algorithms: ring::default_provider().signature_verification_algorithms })
+        Arc::new(Self {
+            pin,
+            algorithms: ring::default_provider().signature_verification_algorithms,
+        })
     }
 
     fn check(&self, shown: &CertificateDer<'_>) -> Result<(), TlsError> {
         let is_right = key_hash(shown).is_ok_and(|hash| self.pin.is_none_or(|pin| pin == hash));
-        is_right.then_some(()).ok_or(TlsError::InvalidCertificate(CertificateError::UnknownIssuer))
+        is_right.then_some(()).ok_or(TlsError::InvalidCertificate(
+            CertificateError::UnknownIssuer,
+        ))
     }
 }
 
@@ -144,7 +172,8 @@ impl ServerCertVerifier for KeyVerifier {
         _ocsp_response: &[u8],
         _now: UnixTime,
     ) -> Result<ServerCertVerified, TlsError> {
-        self.check(end_entity).map(|()| ServerCertVerified::assertion())
+        self.check(end_entity)
+            .map(|()| ServerCertVerified::assertion())
     }
 
     signature_checks!();
@@ -161,7 +190,8 @@ impl ClientCertVerifier for KeyVerifier {
         _intermediates: &[CertificateDer<'_>],
         _now: UnixTime,
     ) -> Result<ClientCertVerified, TlsError> {
-        self.check(end_entity).map(|()| ClientCertVerified::assertion())
+        self.check(end_entity)
+            .map(|()| ClientCertVerified::assertion())
     }
 
     signature_checks!();

@@ -4,8 +4,8 @@ use std::time::{Duration, SystemTime};
 
 use log_format::ids::{ClusterId, HostId};
 use rcgen::{
-    BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
-    PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SignatureAlgorithm,
+    BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SignatureAlgorithm,
 };
 
 use super::tls::{PeerTls, host_uri};
@@ -37,7 +37,10 @@ impl Authority {
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         params.key_usages = vec![KeyUsagePurpose::KeyCertSign];
         let pem = params.self_signed(&key).unwrap().pem();
-        Self { issuer: Issuer::new(params, key), pem }
+        Self {
+            issuer: Issuer::new(params, key),
+            pem,
+        }
     }
 
     pub(super) fn ca_pem(&self) -> Vec<u8> {
@@ -50,7 +53,9 @@ impl Authority {
 
     /// Issues a host certificate that expired `ago` before now.
     pub(super) fn expired_tls(&self, id: u64, ago: Duration) -> PeerTls {
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap();
+        let now = SystemTime::now()
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap();
         self.tls_until(&[host_uri(CLUSTER, HostId::new(id))], now - ago)
     }
 
@@ -59,10 +64,16 @@ impl Authority {
         let mut params = CertificateParams::default();
         let name = host_uri(CLUSTER, HostId::new(id));
         params.subject_alt_names = vec![SanType::URI(name.as_str().try_into().unwrap())];
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        params.extended_key_usages = vec![
+            ExtendedKeyUsagePurpose::ServerAuth,
+            ExtendedKeyUsagePurpose::ClientAuth,
+        ];
         let key = PublicKey(public_key.to_vec());
-        params.signed_by(&key, &self.issuer).unwrap().pem().into_bytes()
+        params
+            .signed_by(&key, &self.issuer)
+            .unwrap()
+            .pem()
+            .into_bytes()
     }
 
     pub(super) fn tls_named(&self, uris: &[String]) -> PeerTls {
@@ -74,8 +85,10 @@ impl Authority {
         let mut params = CertificateParams::default();
         let name = |uri: &String| SanType::URI(uri.as_str().try_into().unwrap());
         params.subject_alt_names = uris.iter().map(name).collect();
-        params.extended_key_usages =
-            vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+        params.extended_key_usages = vec![
+            ExtendedKeyUsagePurpose::ServerAuth,
+            ExtendedKeyUsagePurpose::ClientAuth,
+        ];
         params.not_after = rcgen::date_time_ymd(1970, 1, 1) + until;
         let certificate = params.signed_by(&key, &self.issuer).unwrap();
         PeerTls {

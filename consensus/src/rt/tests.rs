@@ -19,7 +19,8 @@ use tokio::sync::{mpsc, watch};
 
 use super::testing::{Authority, CLUSTER};
 use super::transport::{
-    Delivery, Peer, PeerEvent, PeerInput, PeerMessage, PeerSender, Services, Transport, TransportConfig,
+    Delivery, Peer, PeerEvent, PeerInput, PeerMessage, PeerSender, Services, Transport,
+    TransportConfig,
 };
 use super::writer::Writer;
 use crate::core::{Core, CoreConfig, Effect, Input, Proposal, Restored, Ticket};
@@ -97,8 +98,12 @@ struct Driver {
 impl Cluster {
     async fn start() -> Self {
         let hosts = [1, 2, 3].map(HostId::new);
-        let listeners = hosts.map(|host| (host, TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap()));
-        let addresses = listeners.iter().map(|(host, bound)| (*host, bound.local_addr().unwrap())).collect();
+        let listeners =
+            hosts.map(|host| (host, TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap()));
+        let addresses = listeners
+            .iter()
+            .map(|(host, bound)| (*host, bound.local_addr().unwrap()))
+            .collect();
         let mut cluster = Self {
             authority: Authority::new(),
             addresses,
@@ -122,7 +127,13 @@ impl Cluster {
         self.run(host, listener, wal, Restored::from(recovered));
     }
 
-    fn run(&mut self, host: HostId, listener: TcpListener, wal: Wal<MemoryDisk>, restored: Restored) {
+    fn run(
+        &mut self,
+        host: HostId,
+        listener: TcpListener,
+        wal: Wal<MemoryDisk>,
+        restored: Restored,
+    ) {
         let (inbox, receiver) = mpsc::channel(1_024);
         let mut peers = self.addresses.clone();
         peers.remove(&host);
@@ -131,18 +142,33 @@ impl Cluster {
             identity: identity(host),
             peers: peers
                 .into_iter()
-                .map(|(host, address)| (host, Peer { address, incarnation: None }))
+                .map(|(host, address)| {
+                    (
+                        host,
+                        Peer {
+                            address,
+                            incarnation: None,
+                        },
+                    )
+                })
                 .collect(),
             tls: self.authority.tls(host.get()),
             build: "test".to_owned(),
             services: Services::default(),
         };
-        let transport = Transport::start(&Handle::current(), config, listener, inbox.clone()).unwrap();
+        let transport =
+            Transport::start(&Handle::current(), config, listener, inbox.clone()).unwrap();
         let (read, seen) = watch::channel(Vec::new());
         // The seed is mixed with the host's number. The plain number as a seed would give all hosts
         // the same timeouts, and votes would split.
         let seed = host.get() << 32;
-        let core = Core::new(&CoreConfig::new(host), restored, Box::new(wal.reader()), seed).unwrap();
+        let core = Core::new(
+            &CoreConfig::new(host),
+            restored,
+            Box::new(wal.reader()),
+            seed,
+        )
+        .unwrap();
         let output = transport.sender();
         let wake = inbox.clone();
         // A lost vote or acknowledgement is requested again.
@@ -150,7 +176,8 @@ impl Cluster {
             let _ = output.send(to, PeerMessage::Raft(message));
         };
         // With a full inbox, the driver is awake anyway.
-        let writer = Writer::start(wal, output, move || drop(wake.try_send(DriverInput::Wake))).unwrap();
+        let writer =
+            Writer::start(wal, output, move || drop(wake.try_send(DriverInput::Wake))).unwrap();
         let driver = Driver {
             core,
             writer,
@@ -179,12 +206,21 @@ impl Cluster {
     }
 
     async fn stop(&mut self, host: HostId) {
-        let Running { inbox, transport, driver, ticks, read: _ } = self.running.remove(&host).unwrap();
+        let Running {
+            inbox,
+            transport,
+            driver,
+            ticks,
+            read: _,
+        } = self.running.remove(&host).unwrap();
         ticks.abort();
         assert!(inbox.send(DriverInput::Stop).await.is_ok());
         transport.shutdown().await;
-        tokio::task::spawn_blocking(|| driver.join().unwrap()).await.unwrap();
-        self.leader.send_if_modified(|leader| leader.take_if(|leader| *leader == host).is_some());
+        tokio::task::spawn_blocking(|| driver.join().unwrap())
+            .await
+            .unwrap();
+        self.leader
+            .send_if_modified(|leader| leader.take_if(|leader| *leader == host).is_some());
     }
 
     async fn leader(&self) -> HostId {
@@ -195,7 +231,11 @@ impl Cluster {
 
     async fn follower(&self) -> HostId {
         let leader = self.leader().await;
-        self.running.keys().copied().find(|host| *host != leader).unwrap()
+        self.running
+            .keys()
+            .copied()
+            .find(|host| *host != leader)
+            .unwrap()
     }
 
     /// Proposes the numbers until every running host has read them all, in the same order.
@@ -204,7 +244,9 @@ impl Cluster {
         loop {
             assert!(began.elapsed() < DEADLINE);
             let leader = self.leader().await;
-            let Some(running) = self.running.get_mut(&leader) else { continue };
+            let Some(running) = self.running.get_mut(&leader) else {
+                continue;
+            };
             let missing = missing(&running.read.borrow(), &numbers);
             if missing.is_empty() {
                 break;
@@ -216,9 +258,15 @@ impl Cluster {
             let _ = tokio::time::timeout(RETRY, running.read(&numbers)).await;
         }
         for running in self.running.values_mut() {
-            tokio::time::timeout(DEADLINE, running.read(&numbers)).await.unwrap();
+            tokio::time::timeout(DEADLINE, running.read(&numbers))
+                .await
+                .unwrap();
         }
-        let read: Vec<_> = self.running.values().map(|running| running.read.borrow().clone()).collect();
+        let read: Vec<_> = self
+            .running
+            .values()
+            .map(|running| running.read.borrow().clone())
+            .collect();
         for pair in read.windows(2) {
             let common = pair[0].len().min(pair[1].len());
             assert_eq!(pair[0][..common], pair[1][..common]);
@@ -246,12 +294,16 @@ impl Driver {
         let mut effects = Vec::new();
         while let Some(first) = receiver.blocking_recv() {
             let mut inputs = Vec::new();
-            for received in std::iter::once(first).chain(std::iter::from_fn(|| receiver.try_recv().ok())) {
+            for received in
+                std::iter::once(first).chain(std::iter::from_fn(|| receiver.try_recv().ok()))
+            {
                 match received {
                     DriverInput::Stop => return self.writer.shutdown(),
                     DriverInput::Wake => {}
                     DriverInput::Input(input) => inputs.push(input),
-                    DriverInput::Peer(PeerEvent { from, input }) => inputs.extend(peer_input(from, input)),
+                    DriverInput::Peer(PeerEvent { from, input }) => {
+                        inputs.extend(peer_input(from, input))
+                    }
                 }
             }
             // The writer's progress must be read after the inbox, but before the inputs are
@@ -262,7 +314,10 @@ impl Driver {
                 inputs.insert(0, Input::Persisted { number: persisted });
             }
             self.core.handle_all(inputs.into_iter(), &mut effects);
-            let lost: Vec<_> = effects.drain(..).filter_map(|effect| self.perform(effect)).collect();
+            let lost: Vec<_> = effects
+                .drain(..)
+                .filter_map(|effect| self.perform(effect))
+                .collect();
             self.core.handle_all(lost.into_iter(), &mut effects);
         }
     }
@@ -278,7 +333,9 @@ impl Driver {
             Effect::LeaderReady { .. } => drop(self.leader.send_replace(Some(self.host))),
             Effect::LeaderLost { .. } => {
                 let this_host = self.host;
-                self.leader.send_if_modified(|leader| leader.take_if(|leader| *leader == this_host).is_some());
+                self.leader.send_if_modified(|leader| {
+                    leader.take_if(|leader| *leader == this_host).is_some()
+                });
             }
             Effect::Proposed { .. }
             | Effect::Refused { .. }
@@ -297,7 +354,10 @@ impl Driver {
         while self.next <= upto {
             let entries = self.core.entries(self.next, upto.next(), 1 << 20).unwrap();
             self.next = entries.last().unwrap().index.next();
-            let data = entries.into_iter().map(|entry| entry.data).filter(|data| !data.is_empty());
+            let data = entries
+                .into_iter()
+                .map(|entry| entry.data)
+                .filter(|data| !data.is_empty());
             self.read.send_modify(|read| read.extend(data));
         }
     }
@@ -328,17 +388,26 @@ fn peer_input(from: HostId, input: PeerInput) -> Option<Input> {
 }
 
 fn identity(host: HostId) -> WalIdentity {
-    WalIdentity { cluster: CLUSTER, host, incarnation: Incarnation::new(1) }
+    WalIdentity {
+        cluster: CLUSTER,
+        host,
+        incarnation: Incarnation::new(1),
+    }
 }
 
 fn setup(host: HostId) -> WalSetup {
     let mut nonce = host.get() << 32;
     WalSetup {
         identity: identity(host),
-        options: WalOptions { file_bytes: 1 << 20 },
+        options: WalOptions {
+            file_bytes: 1 << 20,
+        },
         stamps: Box::new(move || {
             nonce += 1;
-            FileStamp { nonce, created_at: Timestamp::from_seconds(1) }
+            FileStamp {
+                nonce,
+                created_at: Timestamp::from_seconds(1),
+            }
         }),
     }
 }

@@ -13,8 +13,8 @@ use rustls::crypto::{CryptoProvider, WebPkiSupportedAlgorithms, ring, verify_tls
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{NoServerSessionStorage, WebPkiClientVerifier};
 use rustls::{
-    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error as TlsError, OtherError,
-    PeerIncompatible, ServerConfig, SignatureScheme,
+    CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error as TlsError,
+    OtherError, PeerIncompatible, ServerConfig, SignatureScheme,
 };
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer, ServerName, TrustAnchor, UnixTime};
@@ -81,32 +81,22 @@ pub enum TlsSetupError {
     },
     /// The part is missing.
     #[error("no {what} in PEM")]
-    Missing {
-        what: &'static str,
-    },
+    Missing { what: &'static str },
     /// A CA certificate is invalid.
     #[error("use certificate of the authority")]
-    Authority {
-        source: webpki::Error,
-    },
+    Authority { source: webpki::Error },
     /// This host's own certificate does not name it.
     #[error("own certificate")]
-    OwnCertificate {
-        source: IdentityError,
-    },
+    OwnCertificate { source: IdentityError },
     /// This host's own certificate names another host.
     #[error("own certificate names host {named}")]
-    WrongHost {
-        named: HostId,
-    },
+    WrongHost { named: HostId },
     /// The certificate belongs to another key.
     #[error("the private key does not belong to the certificate")]
     OtherKey,
     /// The TLS library rejects the certificates or the key.
     #[error("set up TLS")]
-    Library {
-        source: TlsError,
-    },
+    Library { source: TlsError },
 }
 
 /// Why a certificate names no host of this cluster.
@@ -125,9 +115,7 @@ pub enum IdentityError {
     OtherAuthority,
     /// The certificate belongs to another cluster.
     #[error("certificate belongs to cluster {cluster}")]
-    OtherCluster {
-        cluster: ClusterId,
-    },
+    OtherCluster { cluster: ClusterId },
 }
 
 /// The URI by which a certificate names a host.
@@ -136,7 +124,10 @@ pub fn host_uri(cluster: ClusterId, host: HostId) -> String {
 }
 
 /// The host that a certificate names, if it belongs to `cluster`. Does not check the signature.
-pub fn host_of(certificate: &CertificateDer<'_>, cluster: ClusterId) -> Result<HostId, IdentityError> {
+pub fn host_of(
+    certificate: &CertificateDer<'_>,
+    cluster: ClusterId,
+) -> Result<HostId, IdentityError> {
     let parsed = EndEntityCert::try_from(certificate).map_err(|_| IdentityError::Unreadable)?;
     let names: Vec<_> = parsed.valid_uri_names().filter_map(parse_uri).collect();
     match names.as_slice() {
@@ -169,7 +160,11 @@ pub(super) struct TlsSetup {
 }
 
 impl TlsSetup {
-    pub(super) fn new(tls: &PeerTls, cluster: ClusterId, host: HostId) -> Result<Self, TlsSetupError> {
+    pub(super) fn new(
+        tls: &PeerTls,
+        cluster: ClusterId,
+        host: HostId,
+    ) -> Result<Self, TlsSetupError> {
         let provider = Arc::new(ring::default_provider());
         let chain = certificates(&tls.cert_pem, "certificate")?;
         let named = chain.first().ok_or(IdentityError::Unreadable);
@@ -179,11 +174,16 @@ impl TlsSetup {
             return Err(TlsSetupError::WrongHost { named });
         }
         let key = || {
-            PrivateKeyDer::from_pem_slice(&tls.key_pem)
-                .map_err(|source| TlsSetupError::Pem { what: "key", source })
+            PrivateKeyDer::from_pem_slice(&tls.key_pem).map_err(|source| TlsSetupError::Pem {
+                what: "key",
+                source,
+            })
         };
         let verifier = Arc::new(ClusterVerifier::new(&tls.ca_pem, cluster, &provider)?);
-        let late = Arc::new(ClusterVerifier { grace: RENEW_GRACE, ..(*verifier).clone() });
+        let late = Arc::new(ClusterVerifier {
+            grace: RENEW_GRACE,
+            ..(*verifier).clone()
+        });
         let library = |source| match matches!(source, TlsError::InconsistentKeys(_)) {
             true => TlsSetupError::OtherKey,
             false => TlsSetupError::Library { source },
@@ -214,9 +214,17 @@ impl TlsSetup {
         Ok(Self {
             client: Arc::new(client),
             renew_client: Arc::new(renew_client),
-            server: server(Arc::clone(&verifier) as Arc<dyn ClientCertVerifier>, chain.clone(), ALPN)?,
+            server: server(
+                Arc::clone(&verifier) as Arc<dyn ClientCertVerifier>,
+                chain.clone(),
+                ALPN,
+            )?,
             renew_server: server(late, chain, RENEW_ALPN)?,
-            join_server: server(WebPkiClientVerifier::no_client_auth(), long_chain, JOIN_ALPN)?,
+            join_server: server(
+                WebPkiClientVerifier::no_client_auth(),
+                long_chain,
+                JOIN_ALPN,
+            )?,
             verifier,
         })
     }
@@ -224,7 +232,9 @@ impl TlsSetup {
     /// Whether `renew_server` has accepted this chain only because of the grace period.
     pub(super) fn has_expired(&self, chain: &[CertificateDer<'_>]) -> bool {
         chain.split_first().is_some_and(|(certificate, rest)| {
-            self.verifier.verify(certificate, rest, UnixTime::now(), KeyUsage::client_auth()).is_err()
+            self.verifier
+                .verify(certificate, rest, UnixTime::now(), KeyUsage::client_auth())
+                .is_err()
         })
     }
 }
@@ -257,7 +267,10 @@ pub fn key_hash(certificate: &CertificateDer<'_>) -> Result<[u8; 32], IdentityEr
     let parsed = EndEntityCert::try_from(certificate).map_err(|_| IdentityError::Unreadable)?;
     let info = parsed.subject_public_key_info();
     let digest = ::ring::digest::digest(&::ring::digest::SHA256, info.as_ref());
-    digest.as_ref().try_into().map_err(|_| IdentityError::Unreadable)
+    digest
+        .as_ref()
+        .try_into()
+        .map_err(|_| IdentityError::Unreadable)
 }
 
 /// The key hashes of all CA certificates in `ca_pem`, in order; see [`key_hash`].
@@ -269,18 +282,29 @@ pub fn authority_hashes(ca_pem: &[u8]) -> Result<Vec<[u8; 32]>, TlsSetupError> {
 
 /// The [`key_hash`] of the CA in `ca_pem` that directly signed the first certificate in `cert_pem`,
 /// if there is one. That certificate must be valid at the time `at`.
-pub fn authority_of(cert_pem: &[u8], ca_pem: &[u8], at: UnixTime) -> Result<Option<[u8; 32]>, TlsSetupError> {
+pub fn authority_of(
+    cert_pem: &[u8],
+    ca_pem: &[u8],
+    at: UnixTime,
+) -> Result<Option<[u8; 32]>, TlsSetupError> {
     let algorithms = ring::default_provider().signature_verification_algorithms;
     let shown = certificates(cert_pem, "certificate")?;
-    let shown = shown.first().ok_or(TlsSetupError::Missing { what: "certificate" })?;
-    let shown = EndEntityCert::try_from(shown).map_err(|source| TlsSetupError::Authority { source })?;
+    let shown = shown.first().ok_or(TlsSetupError::Missing {
+        what: "certificate",
+    })?;
+    let shown =
+        EndEntityCert::try_from(shown).map_err(|source| TlsSetupError::Authority { source })?;
     for authority in certificates(ca_pem, "authority")? {
-        let anchor =
-            anchor_from_trusted_cert(&authority).map_err(|source| TlsSetupError::Authority { source })?;
+        let anchor = anchor_from_trusted_cert(&authority)
+            .map_err(|source| TlsSetupError::Authority { source })?;
         let usage = KeyUsage::server_auth();
         let anchors = [anchor];
-        if shown.verify_for_usage(algorithms.all, &anchors, &[], at, usage, None, None).is_ok() {
-            let hash = key_hash(&authority).map_err(|source| TlsSetupError::OwnCertificate { source })?;
+        if shown
+            .verify_for_usage(algorithms.all, &anchors, &[], at, usage, None, None)
+            .is_ok()
+        {
+            let hash =
+                key_hash(&authority).map_err(|source| TlsSetupError::OwnCertificate { source })?;
             return Ok(Some(hash));
         }
     }
@@ -306,7 +330,9 @@ pub(super) fn pem(label: &str, der: &[u8]) -> String {
 /// The key hash of the first CA certificate in `ca_pem`; see [`key_hash`].
 pub fn authority_hash(ca_pem: &[u8]) -> Result<[u8; 32], TlsSetupError> {
     let authorities = certificates(ca_pem, "authority")?;
-    let first = authorities.first().ok_or(TlsSetupError::Missing { what: "authority" })?;
+    let first = authorities
+        .first()
+        .ok_or(TlsSetupError::Missing { what: "authority" })?;
     key_hash(first).map_err(|source| TlsSetupError::OwnCertificate { source })
 }
 
@@ -334,7 +360,15 @@ impl ServerCertVerifier for PinnedVerifier {
         let parsed = EndEntityCert::try_from(end_entity).map_err(refused)?;
         let usage = KeyUsage::server_auth();
         parsed
-            .verify_for_usage(self.algorithms.all, &[anchor], intermediates, now, usage, None, None)
+            .verify_for_usage(
+                self.algorithms.all,
+                &[anchor],
+                intermediates,
+                now,
+                usage,
+                None,
+                None,
+            )
             .map_err(refused)?;
         match parsed.valid_uri_names().filter_map(parse_uri).count() {
             1 => Ok(ServerCertVerified::assertion()),
@@ -345,7 +379,10 @@ impl ServerCertVerifier for PinnedVerifier {
     signature_checks!();
 }
 
-fn certificates(pem: &[u8], what: &'static str) -> Result<Vec<CertificateDer<'static>>, TlsSetupError> {
+fn certificates(
+    pem: &[u8],
+    what: &'static str,
+) -> Result<Vec<CertificateDer<'static>>, TlsSetupError> {
     let parsed: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
     let parsed = parsed.map_err(|source| TlsSetupError::Pem { what, source })?;
     if parsed.is_empty() {
@@ -366,14 +403,25 @@ struct ClusterVerifier {
 }
 
 impl ClusterVerifier {
-    fn new(ca_pem: &[u8], cluster: ClusterId, provider: &CryptoProvider) -> Result<Self, TlsSetupError> {
+    fn new(
+        ca_pem: &[u8],
+        cluster: ClusterId,
+        provider: &CryptoProvider,
+    ) -> Result<Self, TlsSetupError> {
         let authorities = certificates(ca_pem, "authority")?
             .iter()
-            .map(|certificate| anchor_from_trusted_cert(certificate).map(|anchor| anchor.to_owned()))
+            .map(|certificate| {
+                anchor_from_trusted_cert(certificate).map(|anchor| anchor.to_owned())
+            })
             .collect::<Result<_, _>>()
             .map_err(|source| TlsSetupError::Authority { source })?;
         let algorithms = provider.signature_verification_algorithms;
-        Ok(Self { grace: Duration::ZERO, authorities, cluster, algorithms })
+        Ok(Self {
+            grace: Duration::ZERO,
+            authorities,
+            cluster,
+            algorithms,
+        })
     }
 
     fn verify(
@@ -385,9 +433,19 @@ impl ClusterVerifier {
     ) -> Result<(), TlsError> {
         let parsed = EndEntityCert::try_from(certificate).map_err(refused)?;
         parsed
-            .verify_for_usage(self.algorithms.all, &self.authorities, intermediates, now, usage, None, None)
+            .verify_for_usage(
+                self.algorithms.all,
+                &self.authorities,
+                intermediates,
+                now,
+                usage,
+                None,
+                None,
+            )
             .map_err(refused)?;
-        host_of(certificate, self.cluster).map(|_| ()).map_err(refused)
+        host_of(certificate, self.cluster)
+            .map(|_| ())
+            .map_err(refused)
     }
 }
 
@@ -427,10 +485,18 @@ impl ClientCertVerifier for ClusterVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, TlsError> {
         let verify = |at| self.verify(end_entity, intermediates, at, KeyUsage::client_auth());
-        let then = UnixTime::since_unix_epoch(Duration::from_secs(now.as_secs()).saturating_sub(self.grace));
+        let then = UnixTime::since_unix_epoch(
+            Duration::from_secs(now.as_secs()).saturating_sub(self.grace),
+        );
         // The certificate must be valid now, or have been valid at the beginning of the grace
         // period.
-        verify(now).or_else(|error| if self.grace.is_zero() { Err(error) } else { verify(then) })?;
+        verify(now).or_else(|error| {
+            if self.grace.is_zero() {
+                Err(error)
+            } else {
+                verify(then)
+            }
+        })?;
         Ok(ClientCertVerified::assertion())
     }
 

@@ -10,8 +10,8 @@ mod datagrams;
 mod dial;
 mod link;
 mod paths;
-mod slots;
 mod serve;
+mod slots;
 #[cfg(test)]
 mod tests;
 mod twins;
@@ -143,9 +143,7 @@ pub enum TransportError {
         source: TlsSetupError,
     },
     #[error("use peer listener")]
-    Listen {
-        source: std::io::Error,
-    },
+    Listen { source: std::io::Error },
 }
 
 /// All connections of a host. Dropping the transport aborts them, and [`Transport::shutdown`]
@@ -192,7 +190,14 @@ impl Transport {
         listener: TcpListener,
         inbox: impl Inbox,
     ) -> Result<Self, TransportError> {
-        let TransportConfig { identity, instance, peers, tls, build, services } = config;
+        let TransportConfig {
+            identity,
+            instance,
+            peers,
+            tls,
+            build,
+            services,
+        } = config;
         let tls = TlsSetup::new(&tls, identity.cluster, identity.host)?;
         let listen = |source| TransportError::Listen { source };
         listener.set_nonblocking(true).map_err(listen)?;
@@ -201,7 +206,10 @@ impl Transport {
         let listener = tokio::net::TcpListener::from_std(listener).map_err(listen)?;
         let (peers, peers_seen) = watch::channel(peers);
         let (stop, stop_seen) = watch::channel(false);
-        let datagrams = services.datagrams.as_ref().and_then(|_| bind_datagrams(address));
+        let datagrams = services
+            .datagrams
+            .as_ref()
+            .and_then(|_| bind_datagrams(address));
         let shared = Arc::new(Shared {
             identity,
             instance,
@@ -220,7 +228,13 @@ impl Transport {
         });
         let supervisor = runtime.spawn(supervise(Arc::clone(&shared), listener, address));
         let peers = Arc::new(peers);
-        Ok(Self { shared, peers, stop, address, supervisor })
+        Ok(Self {
+            shared,
+            peers,
+            stop,
+            address,
+            supervisor,
+        })
     }
 
     pub fn address(&self) -> SocketAddr {
@@ -228,13 +242,19 @@ impl Transport {
     }
 
     pub fn sender(&self) -> PeerSender {
-        PeerSender { shared: Arc::clone(&self.shared), peers: Arc::clone(&self.peers) }
+        PeerSender {
+            shared: Arc::clone(&self.shared),
+            peers: Arc::clone(&self.peers),
+        }
     }
 
     /// Closes all connections and the listener; returns once they are closed.
     pub async fn shutdown(mut self) {
         self.stop.send_replace(true);
-        if tokio::time::timeout(SHUTDOWN_TIME, &mut self.supervisor).await.is_err() {
+        if tokio::time::timeout(SHUTDOWN_TIME, &mut self.supervisor)
+            .await
+            .is_err()
+        {
             tracing::warn!("peer connections did not close in time and were cut");
         }
     }
@@ -257,7 +277,11 @@ impl PeerSender {
     pub fn set_tls(&self, tls: &PeerTls) -> Result<(), TlsSetupError> {
         let identity = self.shared.identity;
         let setup = TlsSetup::new(tls, identity.cluster, identity.host)?;
-        *self.shared.tls.write().unwrap_or_else(PoisonError::into_inner) = setup;
+        *self
+            .shared
+            .tls
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = setup;
         Ok(())
     }
 
@@ -265,7 +289,9 @@ impl PeerSender {
     /// when a CA or a host is no longer trusted, since existing connections were checked earlier.
     pub fn reconnect(&self) {
         let links: Vec<_> = self.shared.lock_links().values().cloned().collect();
-        for link in links.iter() { link.close(); }
+        for link in links.iter() {
+            link.close();
+        }
     }
 
     /// Sets the other members and their addresses. Connections of unlisted hosts are closed at
@@ -288,7 +314,10 @@ impl Shared {
     }
 
     fn tls(&self) -> TlsSetup {
-        self.tls.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.tls
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Returns once the transport stops or was dropped.
@@ -323,9 +352,13 @@ impl Shared {
         let is_further = |(host, said): (&HostId, &Vec<SocketAddr>)| {
             said.iter().any(is_it) && paths.usable(*host, &peers).iter().any(is_it)
         };
-        let is_one =
-            peers.values().any(|peer| is_it(&peer.address)) || paths.further().iter().any(is_further);
-        if is_one { Origin::Member } else { Origin::Elsewhere }
+        let is_one = peers.values().any(|peer| is_it(&peer.address))
+            || paths.further().iter().any(is_further);
+        if is_one {
+            Origin::Member
+        } else {
+            Origin::Elsewhere
+        }
     }
 
     /// The addresses at which a member may be reached, the configured one first.
@@ -333,8 +366,14 @@ impl Shared {
         let peers = self.peers.borrow();
         let paths = &self.services.paths;
         let configured = peers.get(&host).map(|peer| peer.address);
-        let guesses = configured.into_iter().flat_map(|known| paths.guesses(host, known));
-        configured.into_iter().chain(paths.usable(host, &peers)).chain(guesses).collect()
+        let guesses = configured
+            .into_iter()
+            .flat_map(|known| paths.guesses(host, known));
+        configured
+            .into_iter()
+            .chain(paths.usable(host, &peers))
+            .chain(guesses)
+            .collect()
     }
 
     /// Forgets the further addresses of removed hosts.
@@ -347,7 +386,10 @@ impl Shared {
 
     /// Whether this host knows that the other one was removed.
     fn was_removed(&self, host: HostId) -> bool {
-        self.services.join_handler.as_ref().is_some_and(|handler| handler.was_removed(host))
+        self.services
+            .join_handler
+            .as_ref()
+            .is_some_and(|handler| handler.was_removed(host))
     }
 
     /// Whether the other host is a known member.
@@ -368,7 +410,12 @@ impl Shared {
     }
 
     fn is_among(&self, peers: &Peers, host: HostId) -> bool {
-        let may_be_new = || self.services.join_handler.as_ref().is_some_and(|handler| handler.may_be_new(host));
+        let may_be_new = || {
+            self.services
+                .join_handler
+                .as_ref()
+                .is_some_and(|handler| handler.may_be_new(host))
+        };
         peers.contains_key(&host) || may_be_new()
     }
 
@@ -376,7 +423,9 @@ impl Shared {
     fn register(&self, host: HostId, link: Link) -> Arc<Link> {
         let link = Arc::new(link);
         let mut links = self.lock_links();
-        self.services.paths.set_detour(host, link.remote.is_detour.then_some(link.remote.address));
+        self.services
+            .paths
+            .set_detour(host, link.remote.is_detour.then_some(link.remote.address));
         if let Some(old) = links.insert(host, Arc::clone(&link)) {
             old.close();
         }
@@ -386,7 +435,9 @@ impl Shared {
     /// Removes the connection. Returns whether it was still the host's current one.
     fn unregister(&self, host: HostId, link: &Arc<Link>) -> bool {
         let mut links = self.lock_links();
-        let current = links.get(&host).is_some_and(|current| Arc::ptr_eq(current, link));
+        let current = links
+            .get(&host)
+            .is_some_and(|current| Arc::ptr_eq(current, link));
         if current {
             links.remove(&host);
             self.services.paths.set_detour(host, None);
@@ -432,7 +483,11 @@ impl<T: From<PeerEvent> + Send + 'static> Inbox for mpsc::Sender<T> {
     }
 }
 
-async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, main_address: SocketAddr) {
+async fn supervise(
+    shared: Arc<Shared>,
+    listener: tokio::net::TcpListener,
+    main_address: SocketAddr,
+) {
     let slots = Slots::new();
     let paths = &shared.services.paths;
     let mut further = Listeners::default();
@@ -442,7 +497,10 @@ async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, main_
     let mut tasks = JoinSet::new();
     let mut dialled = BTreeSet::new();
     tasks.spawn(dial::keep_asking(Arc::clone(&shared)));
-    let socket = shared.datagrams.as_ref().and_then(|socket| socket.try_clone().ok());
+    let socket = shared
+        .datagrams
+        .as_ref()
+        .and_then(|socket| socket.try_clone().ok());
     if let (Some(socket), Some(taker)) = (socket, shared.services.datagrams.clone()) {
         tasks.spawn(datagrams::receive(Arc::clone(&shared), socket, taker));
     }
@@ -480,7 +538,12 @@ async fn supervise(shared: Arc<Shared>, listener: tokio::net::TcpListener, main_
             continue;
         }
         match slots.take(source, origin) {
-            Some(slot) => drop(tasks.spawn(connection::accept(Arc::clone(&shared), stream, source, slot))),
+            Some(slot) => drop(tasks.spawn(connection::accept(
+                Arc::clone(&shared),
+                stream,
+                source,
+                slot,
+            ))),
             None => tracing::debug!(%source, "too many unauthenticated connections; closing one"),
         }
     }

@@ -1,6 +1,6 @@
-//! The thread that owns the write-ahead log. It waits for one request, takes all that are queued behind
-//! it, and makes them durable with one write and one sync. Meanwhile the next batch gathers, so
-//! group commit needs no timer.
+//! The thread that owns the write-ahead log. It waits for one request, takes all that are queued
+//! behind it, and makes them durable with one write and one sync. Meanwhile the next batch gathers,
+//! so group commit needs no timer.
 //!
 //! Any error ends the process. After a failed sync, the content of the disk is unknown, and a retry
 //! proves nothing.
@@ -79,7 +79,11 @@ impl Writer {
         let thread = std::thread::Builder::new()
             .name("wal-writer".to_owned())
             .spawn(move || writing.run_or_abort())?;
-        Ok(Self { requests: Some(requests), durable, thread: Some(thread) })
+        Ok(Self {
+            requests: Some(requests),
+            durable,
+            thread: Some(thread),
+        })
     }
 
     /// Queues a request. Blocks while the queue is full.
@@ -105,13 +109,17 @@ impl Writer {
     /// The core must have been informed already ([`Input::Retired`](crate::core::Input::Retired)),
     /// and the removed entries must be durable elsewhere.
     pub fn retire_below(&self, index: LogIndex) {
-        self.durable.retire_below.fetch_max(index.get(), Ordering::AcqRel);
+        self.durable
+            .retire_below
+            .fetch_max(index.get(), Ordering::AcqRel);
     }
 
     /// Starts a new file, with the next write or idle step, if the current one began before
     /// `index`. Data that is erased elsewhere must also leave the log, however slowly it grows.
     pub fn leave_behind(&self, index: LogIndex) {
-        self.durable.leave_behind.fetch_max(index.get(), Ordering::AcqRel);
+        self.durable
+            .leave_behind
+            .fetch_max(index.get(), Ordering::AcqRel);
     }
 
     /// Writes all queued requests, then ends the thread.
@@ -161,15 +169,29 @@ where
 {
     fn new(
         wal: Wal<D>,
-        requests: Receiver<PersistRequest>, spares: Spares,
+        requests: Receiver<PersistRequest>,
+        spares: Spares,
         durable: Arc<Durable>,
         output: O,
         wake: W,
     ) -> Self {
         let hard_state = wal.durable_hard_state();
-        durable.commit.store(hard_state.commit.get(), Ordering::Release);
+        durable
+            .commit
+            .store(hard_state.commit.get(), Ordering::Release);
         let file = wal.current_file();
-        Self { spares, wal, requests, durable, output, wake, hard_state, held: None, retired_below: 0, file }
+        Self {
+            spares,
+            wal,
+            requests,
+            durable,
+            output,
+            wake,
+            hard_state,
+            held: None,
+            retired_below: 0,
+            file,
+        }
     }
 
     fn run_or_abort(self) {
@@ -210,8 +232,8 @@ where
         }
     }
 
-    /// Combines all queued requests. A reset starts a batch of its own, so that requests acknowledged
-    /// before it are also written before it.
+    /// Combines all queued requests. A reset starts a batch of its own, so that requests
+    /// acknowledged before it are also written before it.
     fn gather(&mut self, first: PersistRequest) -> Gathered {
         let mut gathered = Gathered::default();
         gathered.add(first);
@@ -244,14 +266,22 @@ where
 
     fn retire(&mut self) -> Result<(), WriterError> {
         let erased = LogIndex::new(self.durable.leave_behind.load(Ordering::Acquire));
-        self.wal.leave_behind(erased).map_err(|source| WriterError::Retire { below: erased, source })?;
+        self.wal
+            .leave_behind(erased)
+            .map_err(|source| WriterError::Retire {
+                below: erased,
+                source,
+            })?;
         let below = self.durable.retire_below.load(Ordering::Acquire);
         if below <= self.retired_below {
             return Ok(());
         }
         self.retired_below = below;
         let below = LogIndex::new(below);
-        let files = self.wal.retire(below).map_err(|source| WriterError::Retire { below, source })?;
+        let files = self
+            .wal
+            .retire(below)
+            .map_err(|source| WriterError::Retire { below, source })?;
         if files != 0 {
             tracing::info!(%below, files, "log files retired");
             self.spares.want();

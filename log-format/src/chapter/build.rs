@@ -37,13 +37,22 @@ pub fn build<D: Disk, E: Error + Send + Sync + 'static>(
     entries: impl Iterator<Item = Result<LogEntry, E>>,
 ) -> Result<Seal, ChapterError> {
     if let Some(seal) = super::seal(disk, data, plan.chapter)? {
-        return if plan.is_of(&seal) { Ok(seal) } else { Err(ChapterError::Other { chapter: plan.chapter }) };
+        return if plan.is_of(&seal) {
+            Ok(seal)
+        } else {
+            Err(ChapterError::Other {
+                chapter: plan.chapter,
+            })
+        };
     }
     let directory = make_directory(disk, data, plan.chapter)?;
     let mut writer = Writer::begin(disk, &directory, plan)?;
     for entry in entries {
         let index = writer.due;
-        let entry = entry.map_err(|source| ChapterError::Source { index, source: Box::new(source) })?;
+        let entry = entry.map_err(|source| ChapterError::Source {
+            index,
+            source: Box::new(source),
+        })?;
         writer.push(&entry)?;
     }
     let (seal, sidecar) = writer.finish(plan)?;
@@ -100,14 +109,21 @@ impl<'a, F: DiskFile> Writer<'a, F> {
     fn push(&mut self, entry: &LogEntry) -> Result<(), ChapterError> {
         let index = entry.index;
         if index != self.due || self.until <= index {
-            return Err(ChapterError::Entries { chapter: self.chapter, expected: self.due });
+            return Err(ChapterError::Entries {
+                chapter: self.chapter,
+                expected: self.due,
+            });
         }
         let split = Split::of(entry).map_err(|source| ChapterError::Split { index, source })?;
-        self.write(&split).map_err(|error| disk_error(error, self.directory))?;
+        self.write(&split)
+            .map_err(|error| disk_error(error, self.directory))?;
         if let Some(at) = Split::accepted_at(&split.record) {
             self.accepted = Some((self.accepted.map_or(at, |(first, _)| first), at));
         }
-        self.last = LogPosition { term: entry.term, index };
+        self.last = LogPosition {
+            term: entry.term,
+            index,
+        };
         if self.first == LogPosition::default() {
             self.first = self.last;
         }
@@ -116,11 +132,17 @@ impl<'a, F: DiskFile> Writer<'a, F> {
     }
 
     fn write(&mut self, split: &Split) -> std::io::Result<()> {
-        let Split { record, payloads, subtrees: _ } = split;
-        self.entries.push(record, merkle::leaf([record.as_slice()]))?;
+        let Split {
+            record,
+            payloads,
+            subtrees: _,
+        } = split;
+        self.entries
+            .push(record, merkle::leaf([record.as_slice()]))?;
         let events = Split::events(record).unwrap_or_default();
         for (event, payload) in events.iter().zip(payloads) {
-            let (Some(payload), Some(class)) = (payload, self.classes.get_mut(class_place(event.class)))
+            let (Some(payload), Some(class)) =
+                (payload, self.classes.get_mut(class_place(event.class)))
             else {
                 continue;
             };
@@ -131,14 +153,19 @@ impl<'a, F: DiskFile> Writer<'a, F> {
 
     fn finish(self, plan: &ChapterPlan) -> Result<(Seal, Sidecar), ChapterError> {
         if self.due != self.until {
-            return Err(ChapterError::Entries { chapter: self.chapter, expected: self.due });
+            return Err(ChapterError::Entries {
+                chapter: self.chapter,
+                expected: self.due,
+            });
         }
         let [audit, control, attack] = self.classes;
         let mut sidecar = Sidecar::default();
         let mut parts = [PartSummary::default(); 4];
         let written = [self.entries, audit, control, attack];
         for ((part, slot), writer) in Part::ALL.into_iter().zip(&mut parts).zip(written) {
-            let (summary, sum) = writer.finish().map_err(|error| disk_error(error, self.directory))?;
+            let (summary, sum) = writer
+                .finish()
+                .map_err(|error| disk_error(error, self.directory))?;
             *slot = summary;
             sidecar.set(part, sum);
         }

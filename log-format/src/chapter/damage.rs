@@ -22,10 +22,19 @@ pub struct ChapterDamage {
 
 /// Compares the files of a sealed chapter with the checksums noted when they were written. It runs
 /// at the disk's read speed. `None` if nothing is wrong.
-pub fn damage<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<Option<ChapterDamage>, ChapterError> {
+pub fn damage<D: Disk>(
+    disk: &D,
+    data: &Path,
+    seal: &Seal,
+) -> Result<Option<ChapterDamage>, ChapterError> {
     let directory = directory_of(data, seal.chapter);
     let sidecar = match Sidecar::read(disk, &directory, seal.chapter) {
-        Err(why) if why.is_damage() => return Ok(Some(ChapterDamage { why, parts: Part::ALL.to_vec() })),
+        Err(why) if why.is_damage() => {
+            return Ok(Some(ChapterDamage {
+                why,
+                parts: Part::ALL.to_vec(),
+            }));
+        }
         read => read?,
     };
     let mut found: Option<ChapterDamage> = None;
@@ -33,7 +42,13 @@ pub fn damage<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<Option<Chap
         match open_part(disk, &directory, seal, part, &sidecar) {
             Ok(_) => {}
             Err(why) if why.is_damage() => {
-                found.get_or_insert_with(|| ChapterDamage { why, parts: Vec::new() }).parts.push(part);
+                found
+                    .get_or_insert_with(|| ChapterDamage {
+                        why,
+                        parts: Vec::new(),
+                    })
+                    .parts
+                    .push(part);
             }
             Err(error) => return Err(error),
         }

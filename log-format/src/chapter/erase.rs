@@ -43,7 +43,11 @@ enum Erasure {
     Now,
 }
 
-fn erase_one<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<Erasure, ChapterError> {
+fn erase_one<D: Disk>(
+    disk: &D,
+    data: &Path,
+    chapter: ChapterNumber,
+) -> Result<Erasure, ChapterError> {
     let part = Part::Class(Class::Attack);
     let directory = directory_of(data, chapter);
     let path = directory.join(part.file_name());
@@ -63,7 +67,9 @@ fn erase_one<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<E
     match sidecar.write(disk, &directory) {
         // On a full disk, release the reserve file to write the sidecar, which is small compared
         // with the space that the erasure frees.
-        Err(error) if error.is_full() && reserve::spend(disk, data)? => sidecar.write(disk, &directory)?,
+        Err(error) if error.is_full() && reserve::spend(disk, data)? => {
+            sidecar.write(disk, &directory)?
+        }
         written => written?,
     }
     #[cfg(bug = "erased_file_kept")]

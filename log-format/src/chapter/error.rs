@@ -26,22 +26,22 @@ pub enum ChapterError {
         file: &'static str,
     },
     /// A newer version wrote the chapter.
-    #[error("{file} of chapter {chapter} has format {format}; a newer version of palisade wrote it")]
+    #[error(
+        "{file} of chapter {chapter} has format {format}; a newer version of palisade wrote it"
+    )]
     Newer {
         chapter: ChapterNumber,
         file: &'static str,
         format: u16,
     },
     /// A seal does not follow the one before it.
-    #[error("the seal of chapter {chapter} does not follow the one before it: one of them was replaced")]
-    Chain {
-        chapter: ChapterNumber,
-    },
+    #[error(
+        "the seal of chapter {chapter} does not follow the one before it: one of them was replaced"
+    )]
+    Chain { chapter: ChapterNumber },
     /// The chapter on disk is not the one that the log names.
     #[error("chapter {chapter} here has other bounds, or another predecessor, than in the log")]
-    Other {
-        chapter: ChapterNumber,
-    },
+    Other { chapter: ChapterNumber },
     /// The entries passed in are not those of the plan.
     #[error("chapter {chapter} needs entry {expected} next")]
     Entries {
@@ -73,7 +73,11 @@ impl ChapterError {
     /// a rewritten file lies on other sectors.
     pub(super) fn of_read(chapter: ChapterNumber, file: &'static str, error: DiskError) -> Self {
         if error.operation == Operation::Read {
-            return Self::Damaged { chapter, file, what: format!("{error}: {}", error.source) };
+            return Self::Damaged {
+                chapter,
+                file,
+                what: format!("{error}: {}", error.source),
+            };
         }
         Self::Disk(error)
     }

@@ -11,7 +11,9 @@ use super::part::Part;
 use super::reader::ChapterReader;
 use super::sidecar::Sidecar;
 use super::stream::{FrameReader, sum};
-use super::{ChapterError, FILES, SEAL, directory_of, is_there, make_directory, new_name, replace, verify};
+use super::{
+    ChapterError, FILES, SEAL, directory_of, is_there, make_directory, new_name, replace, verify,
+};
 use crate::disk::{self, Access, Disk, DiskFile};
 use crate::ids::ChapterNumber;
 use crate::seal::Seal;
@@ -36,7 +38,10 @@ pub fn unstage<D: Disk>(
     chapter: ChapterNumber,
     part: Part,
 ) -> Result<(), ChapterError> {
-    disk::remove_if_there(disk, &new_name(&directory_of(data, chapter), part.file_name()))?;
+    disk::remove_if_there(
+        disk,
+        &new_name(&directory_of(data, chapter), part.file_name()),
+    )?;
     Ok(())
 }
 
@@ -51,7 +56,11 @@ pub fn await_files<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), Ch
 }
 
 /// Whether a chapter has only its seal, and no files yet.
-pub fn is_awaited<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber) -> Result<bool, ChapterError> {
+pub fn is_awaited<D: Disk>(
+    disk: &D,
+    data: &Path,
+    chapter: ChapterNumber,
+) -> Result<bool, ChapterError> {
     let directory = directory_of(data, chapter);
     Ok(!is_there(disk, &directory.join(FILES))? && is_there(disk, &directory.join(SEAL))?)
 }
@@ -69,7 +78,9 @@ pub fn install<D: Disk>(
     before: Option<&Seal>,
 ) -> Result<(), ChapterError> {
     if !seal.follows(before) {
-        return Err(ChapterError::Chain { chapter: seal.chapter });
+        return Err(ChapterError::Chain {
+            chapter: seal.chapter,
+        });
     }
     let directory = make_directory(disk, data, seal.chapter)?;
     let known = Sidecar::read(disk, &directory, seal.chapter).unwrap_or_default();
@@ -93,7 +104,12 @@ pub fn install<D: Disk>(
                 *slot = Some(FrameReader::new(file, seal.chapter, part, summary)?);
             }
             None if part.is_erasable() => sidecar.erase(part),
-            None => return Err(ChapterError::Missing { chapter: seal.chapter, file: part.file_name() }),
+            None => {
+                return Err(ChapterError::Missing {
+                    chapter: seal.chapter,
+                    file: part.file_name(),
+                });
+            }
         }
     }
     verify::compare(&mut ChapterReader::<D>::over(seal, files)?)?;
@@ -121,9 +137,16 @@ enum FileSource {
 }
 
 /// Finds the downloaded file, or else the local one.
-fn find<D: Disk>(disk: &D, directory: &Path, part: Part) -> Result<Option<(D::File, FileSource)>, ChapterError> {
+fn find<D: Disk>(
+    disk: &D,
+    directory: &Path,
+    part: Part,
+) -> Result<Option<(D::File, FileSource)>, ChapterError> {
     let name = part.file_name();
-    for (path, place) in [(new_name(directory, name), FileSource::Staged), (directory.join(name), FileSource::Here)] {
+    for (path, place) in [
+        (new_name(directory, name), FileSource::Staged),
+        (directory.join(name), FileSource::Here),
+    ] {
         if is_there(disk, &path)? {
             return Ok(Some((disk.open(&path, Access::Read)?, place)));
         }

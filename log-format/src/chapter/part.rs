@@ -13,8 +13,12 @@ pub enum Part {
 
 impl Part {
     /// All parts, in the order in which a seal names them.
-    pub const ALL: [Self; 4] =
-        [Self::Entries, Self::Class(Class::Audit), Self::Class(Class::Control), Self::Class(Class::Attack)];
+    pub const ALL: [Self; 4] = [
+        Self::Entries,
+        Self::Class(Class::Audit),
+        Self::Class(Class::Control),
+        Self::Class(Class::Attack),
+    ];
 
     /// The part's position in [`Part::ALL`].
     pub const fn place(self) -> usize {

@@ -22,7 +22,10 @@ const CONTROL: Part = Part::Class(Class::Control);
 /// crash has interrupted. A damaged chapter is skipped, and reported at the end.
 pub fn prune<D: Disk>(disk: &D, data: &Path, upto: ChapterNumber) -> Result<(), ChapterError> {
     let mut damage = None;
-    for seal in super::seals(disk, data)?.iter().take_while(|seal| seal.chapter <= upto) {
+    for seal in super::seals(disk, data)?
+        .iter()
+        .take_while(|seal| seal.chapter <= upto)
+    {
         match prune_one(disk, data, seal) {
             Err(error) if error.is_damage() => drop(damage.get_or_insert(error)),
             pruned => pruned?,
@@ -40,16 +43,27 @@ fn prune_one<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<(), ChapterE
     let new = new_name(&directory, CONTROL.file_name());
     if !sidecar.is_erased(CONTROL) {
         let mut reader = ChapterReader::open_without_attacks(disk, data, seal)?;
-        let mut writer = Pruner { file: FrameWriter::create(disk, &directory, CONTROL)?, run: Vec::new() };
+        let mut writer = Pruner {
+            file: FrameWriter::create(disk, &directory, CONTROL)?,
+            run: Vec::new(),
+        };
         let failed = |error| disk_error(error, &directory);
         while let Some(split) = reader.next_split()? {
             writer.push(&split).map_err(failed)?;
         }
         writer.end_run().map_err(failed)?;
         let (summary, written) = writer.file.finish().map_err(failed)?;
-        if seal.parts.get(CONTROL.place()).is_none_or(|sealed| sealed.root != summary.root) {
+        if seal
+            .parts
+            .get(CONTROL.place())
+            .is_none_or(|sealed| sealed.root != summary.root)
+        {
             let what = "what it holds is not what was sealed".to_owned();
-            return Err(ChapterError::Damaged { chapter: seal.chapter, file: CONTROL.file_name(), what });
+            return Err(ChapterError::Damaged {
+                chapter: seal.chapter,
+                file: CONTROL.file_name(),
+                what,
+            });
         }
         disk.sync_dir(&directory)?;
         sidecar.erase(CONTROL);
@@ -73,11 +87,17 @@ struct Pruner<F: DiskFile> {
 impl<F: DiskFile> Pruner<F> {
     fn push(&mut self, split: &Split) -> std::io::Result<()> {
         let events = Split::events(&split.record).unwrap_or_default();
-        let control_events = events.iter().zip(&split.payloads).filter(|(event, _)| event.class == Class::Control);
+        let control_events = events
+            .iter()
+            .zip(&split.payloads)
+            .filter(|(event, _)| event.class == Class::Control);
         for (event, payload) in control_events {
             match payload {
                 Some(payload) if expires(event, payload) => {
-                    self.erase(Subtree { height: 0, root: event.leaf(payload) });
+                    self.erase(Subtree {
+                        height: 0,
+                        root: event.leaf(payload),
+                    });
                 }
                 Some(payload) => {
                     self.end_run()?;
@@ -94,9 +114,16 @@ impl<F: DiskFile> Pruner<F> {
     }
 
     fn erase(&mut self, mut subtree: Subtree) {
-        let end = self.file.leaves() + self.run.iter().chain([&subtree]).map(|other_subtree| other_subtree.leaves()).sum::<u64>();
-        while let Some(left) =
-            self.run.pop_if(|left| left.height == subtree.height && end.is_multiple_of(2 * left.leaves()))
+        let end = self.file.leaves()
+            + self
+                .run
+                .iter()
+                .chain([&subtree])
+                .map(|other_subtree| other_subtree.leaves())
+                .sum::<u64>();
+        while let Some(left) = self
+            .run
+            .pop_if(|left| left.height == subtree.height && end.is_multiple_of(2 * left.leaves()))
         {
             subtree = left.join(subtree);
         }
@@ -104,12 +131,16 @@ impl<F: DiskFile> Pruner<F> {
     }
 
     fn end_run(&mut self) -> std::io::Result<()> {
-        self.run.drain(..).try_for_each(|subtree| self.file.push_subtree(subtree))
+        self.run
+            .drain(..)
+            .try_for_each(|subtree| self.file.push_subtree(subtree))
     }
 }
 
 fn expires(event: &EventPart<'_>, payload: &[u8]) -> bool {
-    let (Some(kind), [_, _, low, high, ..]) = (event.kind(), event.header) else { return false };
+    let (Some(kind), [_, _, low, high, ..]) = (event.kind(), event.header) else {
+        return false;
+    };
     let decoded = || codec::decode(kind, u16::from_le_bytes([*low, *high]), payload);
     kind.is_routine() || (kind.may_expire() && decoded().is_ok_and(|event| event.expires()))
 }

@@ -32,7 +32,10 @@ impl<D: Disk> ChapterReader<D> {
         let sidecar = Sidecar::read(disk, &directory, seal.chapter)?;
         let [entries, audit, control, attack] =
             Part::ALL.map(|part| open_part::<D>(disk, &directory, seal, part, &sidecar));
-        Ok(Self { sidecar: Some(sidecar), ..Self::over(seal, [entries?, audit?, control?, attack?])? })
+        Ok(Self {
+            sidecar: Some(sidecar),
+            ..Self::over(seal, [entries?, audit?, control?, attack?])?
+        })
     }
 
     /// Opens a chapter without its attack data, whose events read as erased.
@@ -50,8 +53,17 @@ impl<D: Disk> ChapterReader<D> {
         [entries, classes @ ..]: [Option<FrameReader<D::File>>; 4],
     ) -> Result<Self, ChapterError> {
         let file = Part::Entries.file_name();
-        let entries = entries.ok_or(ChapterError::Missing { chapter: seal.chapter, file })?;
-        Ok(Self { seal: seal.clone(), entries, classes, due: Some(seal.first.index), sidecar: None })
+        let entries = entries.ok_or(ChapterError::Missing {
+            chapter: seal.chapter,
+            file,
+        })?;
+        Ok(Self {
+            seal: seal.clone(),
+            entries,
+            classes,
+            due: Some(seal.first.index),
+            sidecar: None,
+        })
     }
 
     /// The seal of the chapter that is read.
@@ -62,18 +74,26 @@ impl<D: Disk> ChapterReader<D> {
     /// Whether the chapter is unchanged since it was opened. If not, the reader might return events
     /// that have been erased since.
     pub(crate) fn is_current(&self, disk: &D, data: &Path) -> Result<bool, ChapterError> {
-        let sidecar = Sidecar::read(disk, &directory_of(data, self.seal.chapter), self.seal.chapter)?;
+        let sidecar = Sidecar::read(
+            disk,
+            &directory_of(data, self.seal.chapter),
+            self.seal.chapter,
+        )?;
         Ok(Some(sidecar) == self.sidecar)
     }
 
     /// Whether the payloads of a class are gone.
     pub(super) fn is_erased(&self, class: Class) -> bool {
-        self.classes.get(class_place(class)).is_some_and(Option::is_none)
+        self.classes
+            .get(class_place(class))
+            .is_some_and(Option::is_none)
     }
 
     /// The next entry, split; `None` after the last one, where every file must end.
     pub fn next_split(&mut self) -> Result<Option<Split>, ChapterError> {
-        let Some(due) = self.due.take() else { return Ok(None) };
+        let Some(due) = self.due.take() else {
+            return Ok(None);
+        };
         let Some(Frame::Whole(record)) = self.entries.next()? else {
             for class in self.classes.iter_mut().flatten() {
                 if class.next()?.is_some() {
@@ -89,7 +109,10 @@ impl<D: Disk> ChapterReader<D> {
         let mut payloads = Vec::with_capacity(events.len());
         let mut subtrees = Vec::new();
         for event in &events {
-            let class = self.classes.get_mut(class_place(event.class)).and_then(Option::as_mut);
+            let class = self
+                .classes
+                .get_mut(class_place(event.class))
+                .and_then(Option::as_mut);
             payloads.push(match class {
                 Some(class) => match class.next()? {
                     Some(Frame::Whole(payload)) => Some(payload),
@@ -100,17 +123,25 @@ impl<D: Disk> ChapterReader<D> {
                     Some(Frame::Erased(_)) => {
                         return Err(class.damaged("it lacks an event that never expires"));
                     }
-                    None => return Err(class.damaged("it holds fewer events than the entries have")),
+                    None => {
+                        return Err(class.damaged("it holds fewer events than the entries have"));
+                    }
                 },
                 None => None,
             });
         }
         self.due = Some(due.next());
-        Ok(Some(Split { record, payloads, subtrees }))
+        Ok(Some(Split {
+            record,
+            payloads,
+            subtrees,
+        }))
     }
 
     fn next_entry(&mut self) -> Result<Option<LogEntry>, ChapterError> {
-        let Some(split) = self.next_split()? else { return Ok(None) };
+        let Some(split) = self.next_split()? else {
+            return Ok(None);
+        };
         match split.entry() {
             Some(entry) => Ok(Some(entry)),
             None => Err(self.entries.damaged("a record and its payloads do not fit")),
@@ -135,7 +166,8 @@ pub(super) fn open_part<D: Disk>(
     disk: &D,
     directory: &Path,
     seal: &Seal,
-    part: Part, sidecar: &Sidecar,
+    part: Part,
+    sidecar: &Sidecar,
 ) -> Result<Option<FrameReader<D::File>>, ChapterError> {
     if part.is_erasable() && sidecar.is_erased(part) {
         return Ok(None);
@@ -145,7 +177,9 @@ pub(super) fn open_part<D: Disk>(
     // A pruned file is recorded in the sidecar before it is renamed into place.
     let is_renamed = |error: &ChapterError| error.is_damage() && sidecar.is_erased(part);
     match opened {
-        Err(error) if is_renamed(&error) => open(&new_name(directory, part.file_name())).or(Err(error)),
+        Err(error) if is_renamed(&error) => {
+            open(&new_name(directory, part.file_name())).or(Err(error))
+        }
         opened => opened,
     }
     .map(Some)
@@ -155,12 +189,18 @@ fn open_file<D: Disk>(
     disk: &D,
     path: &Path,
     seal: &Seal,
-    part: Part, sidecar: &Sidecar,
+    part: Part,
+    sidecar: &Sidecar,
 ) -> Result<FrameReader<D::File>, ChapterError> {
     let chapter = seal.chapter;
     let name = part.file_name();
     let file = match disk.open(path, Access::Read) {
-        Err(error) if error.is_missing() => return Err(ChapterError::Missing { chapter, file: name }),
+        Err(error) if error.is_missing() => {
+            return Err(ChapterError::Missing {
+                chapter,
+                file: name,
+            });
+        }
         opened => opened?,
     };
     let expected = sidecar.sum(part);
@@ -170,7 +210,11 @@ fn open_file<D: Disk>(
     let is_damaged = is_damaged && !crate::planted::is_on("damaged_chapter_passes");
     if is_damaged {
         let what = "its checksum is not the one noted when it was written".to_owned();
-        return Err(ChapterError::Damaged { chapter, file: name, what });
+        return Err(ChapterError::Damaged {
+            chapter,
+            file: name,
+            what,
+        });
     }
     let summary = seal.parts.get(part.place()).copied().unwrap_or_default();
     FrameReader::new(file, chapter, part, summary)

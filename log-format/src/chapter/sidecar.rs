@@ -68,7 +68,10 @@ impl Sidecar {
         let erased = fields.u16()?;
         let mut sums = [FileSum::default(); 4];
         for sum in &mut sums {
-            *sum = FileSum { length: fields.u64()?, sha256: fields.array()? };
+            *sum = FileSum {
+                length: fields.u64()?,
+                sha256: fields.array()?,
+            };
         }
         (fields.left() == 0).then_some((format, Self { sums, erased }))
     }
@@ -90,15 +93,28 @@ impl Sidecar {
     ) -> Result<Self, ChapterError> {
         let bytes = match small_file(disk, &directory.join(FILES), LENGTH) {
             Ok(bytes) => bytes.unwrap_or_default(),
-            Err(error) if error.is_missing() => return Err(ChapterError::Missing { chapter, file: FILES }),
+            Err(error) if error.is_missing() => {
+                return Err(ChapterError::Missing {
+                    chapter,
+                    file: FILES,
+                });
+            }
             Err(error) => return Err(ChapterError::of_read(chapter, FILES, error)),
         };
         match Self::decode(&bytes) {
             Some((FORMAT, sidecar)) => Ok(sidecar),
-            Some((format, _)) => Err(ChapterError::Newer { chapter, file: FILES, format }),
+            Some((format, _)) => Err(ChapterError::Newer {
+                chapter,
+                file: FILES,
+                format,
+            }),
             None => {
                 let what = "its checksum or its length is wrong".to_owned();
-                Err(ChapterError::Damaged { chapter, file: FILES, what })
+                Err(ChapterError::Damaged {
+                    chapter,
+                    file: FILES,
+                    what,
+                })
             }
         }
     }

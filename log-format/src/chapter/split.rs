@@ -44,7 +44,8 @@ pub struct Split {
     pub record: Vec<u8>,
     /// For each event, in order: its salt, if its class has one, and its payload. `None` if erased.
     pub payloads: Vec<Option<Vec<u8>>>,
-    /// The subtrees of erased events of class `Control` that begin here, each with its first ordinal.
+    /// The subtrees of erased events of class `Control` that begin here, each with its first
+    /// ordinal.
     pub subtrees: Vec<(u16, Subtree)>,
 }
 
@@ -83,7 +84,12 @@ impl EventPart<'_> {
 
 impl Split {
     pub fn of(entry: &LogEntry) -> Result<Self, SplitError> {
-        let LogEntry { index, term, kind, data } = entry;
+        let LogEntry {
+            index,
+            term,
+            kind,
+            data,
+        } = entry;
         let code = match kind {
             EntryKind::Normal => ENTRY,
             EntryKind::ConfChange => CONF_CHANGE,
@@ -102,12 +108,19 @@ impl Split {
         if record.len() > MAX_FRAME {
             return Err(SplitError::Size(record.len()));
         }
-        Ok(Self { record, payloads, subtrees: Vec::new() })
+        Ok(Self {
+            record,
+            payloads,
+            subtrees: Vec::new(),
+        })
     }
 
     /// The subtree that begins with this event.
     pub fn subtree_at(&self, ordinal: u16) -> Option<Subtree> {
-        self.subtrees.iter().find(|(first, _)| *first == ordinal).map(|(_, subtree)| *subtree)
+        self.subtrees
+            .iter()
+            .find(|(first, _)| *first == ordinal)
+            .map(|(_, subtree)| *subtree)
     }
 
     /// Joins the entry again, with erased events in place of missing payloads.
@@ -126,7 +139,12 @@ impl Split {
             EntryKind::Normal if !rest.is_empty() => self.envelope(rest)?,
             EntryKind::Normal | EntryKind::ConfChange | EntryKind::ConfChangeV2 => rest.to_vec(),
         };
-        Some(LogEntry { index, term, kind, data })
+        Some(LogEntry {
+            index,
+            term,
+            kind,
+            data,
+        })
     }
 
     fn envelope(&self, rest: &[u8]) -> Option<Vec<u8>> {
@@ -156,12 +174,22 @@ impl Split {
 
     /// The index in a record.
     pub(super) fn index(record: &[u8]) -> Option<LogIndex> {
-        record.get(1..9)?.try_into().ok().map(u64::from_le_bytes).map(LogIndex::new)
+        record
+            .get(1..9)?
+            .try_into()
+            .ok()
+            .map(u64::from_le_bytes)
+            .map(LogIndex::new)
     }
 
     /// The term in a record.
     pub(super) fn term(record: &[u8]) -> Option<Term> {
-        record.get(9..RECORD_HEADER)?.try_into().ok().map(u64::from_le_bytes).map(Term::new)
+        record
+            .get(9..RECORD_HEADER)?
+            .try_into()
+            .ok()
+            .map(u64::from_le_bytes)
+            .map(Term::new)
     }
 
     /// The acceptance time of a record's command; `None` if it has no command.
@@ -185,16 +213,27 @@ impl Split {
             return None;
         }
         let part = |(ordinal, header)| event_part(header, index, ordinal, accepted_at);
-        (0..count).zip(events.chunks(EVENT_HEADER)).map(part).collect()
+        (0..count)
+            .zip(events.chunks(EVENT_HEADER))
+            .map(part)
+            .collect()
     }
 }
 
 fn event_part(
     header: &[u8],
-    index: LogIndex, ordinal: u16, accepted_at: Timestamp,
+    index: LogIndex,
+    ordinal: u16,
+    accepted_at: Timestamp,
 ) -> Option<EventPart<'_>> {
     let class = Class::from_code(*header.get(4)?)?;
-    Some(EventPart { index, ordinal, header, class, accepted_at })
+    Some(EventPart {
+        index,
+        ordinal,
+        header,
+        class,
+        accepted_at,
+    })
 }
 
 /// The envelope's part of a record, if it has one.
@@ -214,14 +253,21 @@ fn split_envelope(
     let [version, flags, .., low, high] = header;
     let count = u16::from_le_bytes([low, high]);
     if (version, flags) != (VERSION, 0) || usize::from(count) > MAX_EVENTS {
-        return Err(SplitError::Envelope("its version, flags or count are unknown"));
+        return Err(SplitError::Envelope(
+            "its version, flags or count are unknown",
+        ));
     }
     record.extend(header);
     for _ in 0..count {
         let event = fields.array::<EVENT_HEADER>().ok_or(short)?;
         let [_, _, _, _, class, ..] = event;
-        let class = Class::from_code(class).ok_or(SplitError::Envelope("it has an unknown class"))?;
-        let salt = if class.is_erasable() { fields.slice(SALT).ok_or(short)? } else { &[] };
+        let class =
+            Class::from_code(class).ok_or(SplitError::Envelope("it has an unknown class"))?;
+        let salt = if class.is_erasable() {
+            fields.slice(SALT).ok_or(short)?
+        } else {
+            &[]
+        };
         let length = usize::try_from(fields.u32().ok_or(short)?).unwrap_or(usize::MAX);
         if length > MAX_PAYLOAD {
             return Err(SplitError::Size(length));
@@ -229,5 +275,9 @@ fn split_envelope(
         record.extend(event);
         payloads.push(Some([salt, fields.slice(length).ok_or(short)?].concat()));
     }
-    if fields.left() == 0 { Ok(()) } else { Err(SplitError::Envelope("bytes are left over")) }
+    if fields.left() == 0 {
+        Ok(())
+    } else {
+        Err(SplitError::Envelope("bytes are left over"))
+    }
 }

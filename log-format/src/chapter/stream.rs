@@ -52,8 +52,15 @@ pub(crate) struct Sink<F> {
 
 impl<F: DiskFile> Sink<F> {
     /// Compresses into a file, from this offset on.
-    pub(crate) fn compress(file: F, offset: u64) -> io::Result<write::Encoder<'static, BufWriter<Self>>> {
-        let sink = Self { file, offset, hash: Sha256::new() };
+    pub(crate) fn compress(
+        file: F,
+        offset: u64,
+    ) -> io::Result<write::Encoder<'static, BufWriter<Self>>> {
+        let sink = Self {
+            file,
+            offset,
+            hash: Sha256::new(),
+        };
         let mut encoder = write::Encoder::new(BufWriter::with_capacity(BUFFER, sink), LEVEL)?;
         encoder.include_checksum(true)?;
         Ok(encoder)
@@ -62,7 +69,9 @@ impl<F: DiskFile> Sink<F> {
 
 impl<F: DiskFile> Write for Sink<F> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.file.write_at(self.offset, bytes).map_err(io::Error::other)?;
+        self.file
+            .write_at(self.offset, bytes)
+            .map_err(io::Error::other)?;
         self.offset += bytes.len() as u64;
         self.hash.update(bytes);
         Ok(bytes.len())
@@ -88,8 +97,13 @@ impl<F: DiskFile> FrameWriter<F> {
     ) -> Result<Self, DiskError> {
         let path = new_name(directory, part.file_name());
         disk::remove_if_there(disk, &path)?;
-        let encoder = Sink::compress(disk.create(&path)?, 0).map_err(|error| disk_error(error, &path))?;
-        Ok(Self { encoder, raw: 0, tree: Tree::default() })
+        let encoder =
+            Sink::compress(disk.create(&path)?, 0).map_err(|error| disk_error(error, &path))?;
+        Ok(Self {
+            encoder,
+            raw: 0,
+            tree: Tree::default(),
+        })
     }
 
     pub(super) fn push(&mut self, frame: &[u8], leaf: Hash) -> io::Result<()> {
@@ -103,7 +117,8 @@ impl<F: DiskFile> FrameWriter<F> {
 
     /// Writes a subtree in place of its events.
     pub(super) fn push_subtree(&mut self, subtree: Subtree) -> io::Result<()> {
-        self.encoder.write_all(&[&SUBTREE.to_le_bytes()[..], &[subtree.height], &subtree.root].concat())?;
+        self.encoder
+            .write_all(&[&SUBTREE.to_le_bytes()[..], &[subtree.height], &subtree.root].concat())?;
         self.tree.push_subtree(subtree);
         Ok(())
     }
@@ -115,10 +130,24 @@ impl<F: DiskFile> FrameWriter<F> {
 
     /// Syncs the file, still under its temporary name.
     pub(super) fn finish(self) -> io::Result<(PartSummary, FileSum)> {
-        let sink = self.encoder.finish()?.into_inner().map_err(io::IntoInnerError::into_error)?;
+        let sink = self
+            .encoder
+            .finish()?
+            .into_inner()
+            .map_err(io::IntoInnerError::into_error)?;
         sync(&sink.file)?;
-        let part = PartSummary { raw: self.raw, leaves: self.tree.leaves(), root: self.tree.root() };
-        Ok((part, FileSum { length: sink.offset, sha256: sink.hash.finalize().into() }))
+        let part = PartSummary {
+            raw: self.raw,
+            leaves: self.tree.leaves(),
+            root: self.tree.root(),
+        };
+        Ok((
+            part,
+            FileSum {
+                length: sink.offset,
+                sha256: sink.hash.finalize().into(),
+            },
+        ))
     }
 }
 
@@ -147,9 +176,19 @@ pub(crate) struct Source<F> {
 
 impl<F: DiskFile> Source<F> {
     /// Unpacks a file, from this offset on.
-    pub(crate) fn unpack(file: F, offset: u64) -> io::Result<read::Decoder<'static, BufReader<Self>>> {
+    pub(crate) fn unpack(
+        file: F,
+        offset: u64,
+    ) -> io::Result<read::Decoder<'static, BufReader<Self>>> {
         let length = file.length().map_err(io::Error::other)?;
-        let source = BufReader::with_capacity(BUFFER, Self { file, offset, length });
+        let source = BufReader::with_capacity(
+            BUFFER,
+            Self {
+                file,
+                offset,
+                length,
+            },
+        );
         let mut decoder = read::Decoder::with_buffer(source)?;
         decoder.window_log_max(WINDOW)?;
         Ok(decoder)
@@ -160,8 +199,12 @@ impl<F: DiskFile> Read for Source<F> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let left = usize::try_from(self.length.saturating_sub(self.offset)).unwrap_or(usize::MAX);
         let count = left.min(buffer.len());
-        let Some(wanted) = buffer.get_mut(..count) else { return Ok(0) };
-        self.file.read_at(self.offset, wanted).map_err(io::Error::other)?;
+        let Some(wanted) = buffer.get_mut(..count) else {
+            return Ok(0);
+        };
+        self.file
+            .read_at(self.offset, wanted)
+            .map_err(io::Error::other)?;
         self.offset += count as u64;
         Ok(count)
     }
@@ -174,13 +217,20 @@ pub(super) fn sum<F: DiskFile>(file: &F) -> Result<FileSum, DiskError> {
     let mut buffer = vec![0; BUFFER];
     let mut offset = 0;
     while offset < length {
-        let count = usize::try_from(length - offset).unwrap_or(usize::MAX).min(BUFFER);
-        let Some(piece) = buffer.get_mut(..count) else { break };
+        let count = usize::try_from(length - offset)
+            .unwrap_or(usize::MAX)
+            .min(BUFFER);
+        let Some(piece) = buffer.get_mut(..count) else {
+            break;
+        };
         file.read_at(offset, piece)?;
         hash.update(piece);
         offset += count as u64;
     }
-    Ok(FileSum { length, sha256: hash.finalize().into() })
+    Ok(FileSum {
+        length,
+        sha256: hash.finalize().into(),
+    })
 }
 
 /// Reads the frames of a chapter's file.
@@ -200,10 +250,19 @@ impl<F: DiskFile> FrameReader<F> {
     pub(super) fn new(
         file: F,
         chapter: ChapterNumber,
-        part: Part, expected: PartSummary,
+        part: Part,
+        expected: PartSummary,
     ) -> Result<Self, ChapterError> {
         let decoder = Source::unpack(file, 0).map_err(|error| damage(error, chapter, part))?;
-        Ok(Self { decoder, chapter, part, raw: 0, expected, frames: 0, erased_until: 0 })
+        Ok(Self {
+            decoder,
+            chapter,
+            part,
+            raw: 0,
+            expected,
+            frames: 0,
+            erased_until: 0,
+        })
     }
 
     /// The next frame; `None` after the last one, where the file must end too.
@@ -218,7 +277,9 @@ impl<F: DiskFile> FrameReader<F> {
         let mut length = [0; 4];
         self.fill(&mut length)?;
         if length == SUBTREE.to_le_bytes() && self.part == Part::Class(Class::Control) {
-            return self.subtree().map(|subtree| Some(Frame::Erased(Some(subtree))));
+            return self
+                .subtree()
+                .map(|subtree| Some(Frame::Erased(Some(subtree))));
         }
         let length = usize::try_from(u32::from_le_bytes(length)).unwrap_or(usize::MAX);
         self.raw = self.raw.saturating_add(4).saturating_add(length as u64);
@@ -237,7 +298,8 @@ impl<F: DiskFile> FrameReader<F> {
         let [height, root @ ..] = bytes;
         let subtree = Subtree { height, root };
         self.erased_until = self.frames.saturating_add(subtree.leaves());
-        if self.expected.leaves < self.erased_until || !self.frames.is_multiple_of(subtree.leaves()) {
+        if self.expected.leaves < self.erased_until || !self.frames.is_multiple_of(subtree.leaves())
+        {
             return Err(self.damaged("the hash of erased events is out of place"));
         }
         self.frames += 1;
@@ -245,11 +307,16 @@ impl<F: DiskFile> FrameReader<F> {
     }
 
     fn fill(&mut self, bytes: &mut [u8]) -> Result<(), ChapterError> {
-        self.decoder.read_exact(bytes).map_err(|error| damage(error, self.chapter, self.part))
+        self.decoder
+            .read_exact(bytes)
+            .map_err(|error| damage(error, self.chapter, self.part))
     }
 
     fn check_end(&mut self) -> Result<(), ChapterError> {
-        let more = self.decoder.read(&mut [0]).map_err(|error| damage(error, self.chapter, self.part))?;
+        let more = self
+            .decoder
+            .read(&mut [0])
+            .map_err(|error| damage(error, self.chapter, self.part))?;
         if more == 0 && (self.raw == self.expected.raw || self.erased_until != 0) {
             return Ok(());
         }
@@ -257,7 +324,11 @@ impl<F: DiskFile> FrameReader<F> {
     }
 
     pub(super) fn damaged(&self, what: &str) -> ChapterError {
-        ChapterError::Damaged { chapter: self.chapter, file: self.part.file_name(), what: what.to_owned() }
+        ChapterError::Damaged {
+            chapter: self.chapter,
+            file: self.part.file_name(),
+            what: what.to_owned(),
+        }
     }
 }
 
@@ -266,7 +337,11 @@ fn damage(error: io::Error, chapter: ChapterNumber, part: Part) -> ChapterError 
         Ok(error) => error.into(),
         Err(error) => {
             let what = format!("it does not unpack: {error}");
-            ChapterError::Damaged { chapter, file: part.file_name(), what }
+            ChapterError::Damaged {
+                chapter,
+                file: part.file_name(),
+                what,
+            }
         }
     }
 }

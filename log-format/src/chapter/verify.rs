@@ -24,27 +24,46 @@ pub struct VerifiedChapter {
 }
 
 /// Reads a chapter and recomputes every root of its seal, except those of erased classes.
-pub fn verify<D: Disk>(disk: &D, data: &Path, seal: &Seal) -> Result<VerifiedChapter, ChapterError> {
+pub fn verify<D: Disk>(
+    disk: &D,
+    data: &Path,
+    seal: &Seal,
+) -> Result<VerifiedChapter, ChapterError> {
     let mut reader = ChapterReader::open(disk, data, seal)?;
     let checked = compare(&mut reader)?;
     let attack = Part::Class(Class::Attack);
     let path = directory_of(data, seal.chapter).join(attack.file_name());
     if reader.is_erased(Class::Attack) && is_there(disk, &path)? {
         let what = "it is noted as erased and is still there; the next start removes it".to_owned();
-        return Err(ChapterError::Damaged { chapter: seal.chapter, file: attack.file_name(), what });
+        return Err(ChapterError::Damaged {
+            chapter: seal.chapter,
+            file: attack.file_name(),
+            what,
+        });
     }
     Ok(checked)
 }
 
 /// Verifies a chapter that is already open.
-pub(super) fn compare<D: Disk>(reader: &mut ChapterReader<D>) -> Result<VerifiedChapter, ChapterError> {
+pub(super) fn compare<D: Disk>(
+    reader: &mut ChapterReader<D>,
+) -> Result<VerifiedChapter, ChapterError> {
     let seal = reader.seal().clone();
     let mut trees: [Tree; 4] = Default::default();
     let [entries, classes @ ..] = &mut trees;
-    let mut checked = VerifiedChapter { entries: 0, events: 0, erased: 0, is_pruned: false };
+    let mut checked = VerifiedChapter {
+        entries: 0,
+        events: 0,
+        erased: 0,
+        is_pruned: false,
+    };
     let mut last = None;
     while let Some(split) = reader.next_split()? {
-        let Split { record, payloads, subtrees } = &split;
+        let Split {
+            record,
+            payloads,
+            subtrees,
+        } = &split;
         checked.is_pruned |= !subtrees.is_empty();
         entries.push(merkle::leaf([record.as_slice()]));
         checked.entries += 1;
@@ -68,12 +87,20 @@ pub(super) fn compare<D: Disk>(reader: &mut ChapterReader<D>) -> Result<Verified
         let is_erased = matches!(part, Part::Class(class) if reader.is_erased(class));
         if !is_erased && (tree.leaves(), tree.root()) != (sealed.leaves, sealed.root) {
             let what = "what it holds is not what was sealed".to_owned();
-            return Err(ChapterError::Damaged { chapter: seal.chapter, file: part.file_name(), what });
+            return Err(ChapterError::Damaged {
+                chapter: seal.chapter,
+                file: part.file_name(),
+                what,
+            });
         }
     }
     if last != Some(seal.last.index) {
         let what = "it ends with another entry than the seal".to_owned();
-        return Err(ChapterError::Damaged { chapter: seal.chapter, file: Part::Entries.file_name(), what });
+        return Err(ChapterError::Damaged {
+            chapter: seal.chapter,
+            file: Part::Entries.file_name(),
+            what,
+        });
     }
     Ok(checked)
 }

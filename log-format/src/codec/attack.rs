@@ -26,7 +26,10 @@ pub(crate) fn read(payload: &[u8]) -> Option<AttackObserved> {
         victim_port: port(fields)?,
         attack: variant(fields, &AttackKind::ALL)?,
         rule: variant(fields, &Rule::ALL)?,
-        evidence: variant(fields, &[Evidence::Unproven, Evidence::Proven, Evidence::Corroborated])?,
+        evidence: variant(
+            fields,
+            &[Evidence::Unproven, Evidence::Proven, Evidence::Corroborated],
+        )?,
         sanction: variant(fields, &[Observe, Shape, SoftBlock, Block, Permanent])?,
         user_agent: text(fields)?,
         known_user_agent: variant(fields, &[false, true])?,
@@ -85,7 +88,9 @@ fn variant<T: Copy>(fields: &mut Fields<'_>, all: &[T]) -> Option<T> {
 
 #[inline]
 fn text(fields: &mut Fields<'_>) -> Option<Text> {
-    let length = usize::try_from(number(fields)?).ok().filter(|length| *length <= Text::MAX_LENGTH)?;
+    let length = usize::try_from(number(fields)?)
+        .ok()
+        .filter(|length| *length <= Text::MAX_LENGTH)?;
     fields.slice(length).map(Text::new)
 }
 
@@ -107,7 +112,11 @@ mod tests {
                 for byte in 0..=u8::MAX {
                     changed[place] = byte;
                     if let Some(read) = read(&changed) {
-                        assert_eq!(unpack(Kind::AttackObserved, &changed), Ok(read), "{byte} at {place}");
+                        assert_eq!(
+                            unpack(Kind::AttackObserved, &changed),
+                            Ok(read),
+                            "{byte} at {place}"
+                        );
                     }
                 }
             }
@@ -117,11 +126,17 @@ mod tests {
     #[test]
     fn a_text_beyond_the_usual_length_is_left_to_the_general_decoder() {
         let [attack, ..] = attacks();
-        let attack = AttackObserved { line: Text::note(&"ж".repeat(200)), ..attack };
+        let attack = AttackObserved {
+            line: Text::note(&"ж".repeat(200)),
+            ..attack
+        };
         let bytes = pack(Kind::AttackObserved, &attack).unwrap();
         assert_eq!(read(&bytes), None);
         let kind = Kind::AttackObserved;
-        assert_eq!(crate::codec::decode(kind, kind.schema(), &bytes), Ok(attack.into()));
+        assert_eq!(
+            crate::codec::decode(kind, kind.schema(), &bytes),
+            Ok(attack.into())
+        );
     }
 
     /// Sample attacks that together have each form of every field.
@@ -145,12 +160,26 @@ mod tests {
         };
         let source = "2001:db8::1".parse().unwrap();
         let country = Country::read("PL");
-        let wide = AttackObserved { source, count: 251, scope: Scope::Prefix(255), country, ..small.clone() };
+        let wide = AttackObserved {
+            source,
+            count: 251,
+            scope: Scope::Prefix(255),
+            country,
+            ..small.clone()
+        };
         let line = Text::new(&[b'x'; Text::MAX_LENGTH]);
         let scope = Scope::AddressPort(u16::MAX);
-        let widest = AttackObserved { count: 65_536, scope, line, ..small.clone() };
-        let [port, around] = [Scope::PortAtSystem(5_071), Scope::AroundPhones]
-            .map(|scope| AttackObserved { scope, ..small.clone() });
+        let widest = AttackObserved {
+            count: 65_536,
+            scope,
+            line,
+            ..small.clone()
+        };
+        let [port, around] =
+            [Scope::PortAtSystem(5_071), Scope::AroundPhones].map(|scope| AttackObserved {
+                scope,
+                ..small.clone()
+            });
         [small, wide, widest, port, around]
     }
 }

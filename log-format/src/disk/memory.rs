@@ -155,7 +155,9 @@ impl MemoryDisk {
         state.end_life();
         state.forget_unnamed();
         state.sync_hook = None;
-        Self { state: Arc::new(Mutex::new(state)) }
+        Self {
+            state: Arc::new(Mutex::new(state)),
+        }
     }
 
     /// Cuts the power. Each unsynced sector is kept or lost on its own; of the unsynced names, none
@@ -200,13 +202,14 @@ impl MemoryDisk {
     pub fn flip_bit(&self, path: &Path, bit: u64) -> bool {
         let byte = usize::try_from(bit / 8).unwrap_or(usize::MAX);
         let mask = 1_u8 << (bit % 8);
-        self.state().damage(path, |bytes| match bytes.get_mut(byte) {
-            Some(found) => {
-                *found ^= mask;
-                true
-            }
-            None => false,
-        })
+        self.state()
+            .damage(path, |bytes| match bytes.get_mut(byte) {
+                Some(found) => {
+                    *found ^= mask;
+                    true
+                }
+                None => false,
+            })
     }
 
     /// Overwrites a file's bytes, also in the durable copy, without counting as an operation.
@@ -214,13 +217,14 @@ impl MemoryDisk {
     pub fn overwrite(&self, path: &Path, offset: u64, bytes: &[u8]) -> bool {
         let start = usize::try_from(offset).unwrap_or(usize::MAX);
         let end = start.saturating_add(bytes.len());
-        self.state().damage(path, |all| match all.get_mut(start..end) {
-            Some(found) => {
-                found.copy_from_slice(bytes);
-                true
-            }
-            None => false,
-        })
+        self.state()
+            .damage(path, |all| match all.get_mut(start..end) {
+                Some(found) => {
+                    found.copy_from_slice(bytes);
+                    true
+                }
+                None => false,
+            })
     }
 
     /// A file's bytes as a reader sees them.
@@ -235,9 +239,12 @@ impl MemoryDisk {
     /// only durable count too.
     pub fn for_each_image(&self, mut look: impl FnMut(&Path, &[u8])) {
         let state = self.state();
-        let names: BTreeSet<(&PathBuf, &u64)> = state.names.iter().chain(&state.durable_names).collect();
+        let names: BTreeSet<(&PathBuf, &u64)> =
+            state.names.iter().chain(&state.durable_names).collect();
         for (path, inode) in names {
-            let Some(inode) = state.inodes.get(inode) else { continue };
+            let Some(inode) = state.inodes.get(inode) else {
+                continue;
+            };
             look(path, &inode.seen);
             if inode.seen != inode.durable {
                 look(path, &inode.durable);
@@ -326,7 +333,11 @@ impl State {
 
     fn crash_names(&mut self, random: &mut SplitMix64) {
         let waiting = u64::try_from(self.unsynced_names.len()).unwrap_or(u64::MAX);
-        let kept = if random.coin() { 0 } else { random.below(waiting + 1) };
+        let kept = if random.coin() {
+            0
+        } else {
+            random.below(waiting + 1)
+        };
         for _ in 0..kept {
             if let Some(change) = self.unsynced_names.pop_front() {
                 apply(&mut self.durable_names, &change);
@@ -339,21 +350,31 @@ impl State {
 
     /// Removes files that have no name left, visible, durable or pending.
     fn forget_unnamed(&mut self) {
-        let waiting = self.unsynced_names.iter().filter_map(|change| change.added.as_ref());
+        let waiting = self
+            .unsynced_names
+            .iter()
+            .filter_map(|change| change.added.as_ref());
         let live: BTreeSet<u64> = waiting
             .map(|(_, inode)| *inode)
             .chain(self.names.values().copied())
             .chain(self.durable_names.values().copied())
             .collect();
-        self.inodes.retain(|number, inode| inode.opens > 0 || live.contains(number));
+        self.inodes
+            .retain(|number, inode| inode.opens > 0 || live.contains(number));
     }
 
     /// Removes one file if it has lost its last name and its last reader.
     fn forget_if_unnamed(&mut self, inode: u64) {
         let is_open = self.inodes.get(&inode).is_some_and(|found| found.opens > 0);
         let mut named = self.names.values().chain(self.durable_names.values());
-        let mut waiting = self.unsynced_names.iter().filter_map(|change| change.added.as_ref());
-        if !is_open && !named.any(|named| *named == inode) && !waiting.any(|(_, named)| *named == inode) {
+        let mut waiting = self
+            .unsynced_names
+            .iter()
+            .filter_map(|change| change.added.as_ref());
+        if !is_open
+            && !named.any(|named| *named == inode)
+            && !waiting.any(|(_, named)| *named == inode)
+        {
             self.inodes.remove(&inode);
         }
     }
@@ -362,9 +383,15 @@ impl State {
 impl NameChange {
     /// The files that lose a name by this change, and the one that gets it.
     fn inodes(&self, names: &BTreeMap<PathBuf, u64>) -> Vec<u64> {
-        let paths = self.removed.iter().chain(self.added.as_ref().map(|(path, _)| path));
+        let paths = self
+            .removed
+            .iter()
+            .chain(self.added.as_ref().map(|(path, _)| path));
         let named = self.added.as_ref().map(|(_, inode)| *inode);
-        paths.filter_map(|path| names.get(path).copied()).chain(named).collect()
+        paths
+            .filter_map(|path| names.get(path).copied())
+            .chain(named)
+            .collect()
     }
 }
 
@@ -387,7 +414,9 @@ impl Operation {
             | Self::SyncDir
             | Self::Write
             | Self::SyncData => true,
-            Self::Open | Self::List | Self::FreeSpace | Self::Lock | Self::Read | Self::Length => false,
+            Self::Open | Self::List | Self::FreeSpace | Self::Lock | Self::Read | Self::Length => {
+                false
+            }
         }
     }
 }
@@ -421,7 +450,9 @@ impl Inode {
         if self.durable.len() < end {
             self.durable.resize(end, 0);
         }
-        if let (Some(to), Some(from)) = (self.durable.get_mut(start..end), self.seen.get(start..end)) {
+        if let (Some(to), Some(from)) =
+            (self.durable.get_mut(start..end), self.seen.get(start..end))
+        {
             to.copy_from_slice(from);
         }
     }
@@ -442,17 +473,23 @@ impl Disk for MemoryDisk {
 
     fn create_dir(&self, path: &Path) -> Result<(), DiskError> {
         let mut state = self.begin(Operation::CreateDir, path)?;
-        state.directories.extend(path.ancestors().map(Path::to_owned));
+        state
+            .directories
+            .extend(path.ancestors().map(Path::to_owned));
         Ok(())
     }
 
     fn create(&self, path: &Path) -> Result<MemoryFile, DiskError> {
         let mut state = self.begin(Operation::Create, path)?;
-        let refused = |kind: io::ErrorKind| Err(DiskError::new(Operation::Create, path, kind.into()));
+        let refused =
+            |kind: io::ErrorKind| Err(DiskError::new(Operation::Create, path, kind.into()));
         if state.names.contains_key(path) {
             return refused(io::ErrorKind::AlreadyExists);
         }
-        let Some(directory) = path.parent().filter(|parent| state.directories.contains(*parent)) else {
+        let Some(directory) = path
+            .parent()
+            .filter(|parent| state.directories.contains(*parent))
+        else {
             return refused(io::ErrorKind::NotFound);
         };
         let inode = state.next_inode;
@@ -526,13 +563,21 @@ impl Disk for MemoryDisk {
         if !state.directories.contains(path) {
             return Err(missing(Operation::List, path));
         }
-        let inside = state.names.keys().filter(|name| name.parent() == Some(path));
-        Ok(inside.filter_map(|name| name.file_name()?.to_str().map(str::to_owned)).collect())
+        let inside = state
+            .names
+            .keys()
+            .filter(|name| name.parent() == Some(path));
+        Ok(inside
+            .filter_map(|name| name.file_name()?.to_str().map(str::to_owned))
+            .collect())
     }
 
     fn space(&self, path: &Path) -> Result<Space, DiskError> {
         let state = self.begin(Operation::FreeSpace, path)?;
-        Ok(Space { free: state.capacity.saturating_sub(state.used()), total: state.capacity })
+        Ok(Space {
+            free: state.capacity.saturating_sub(state.used()),
+            total: state.capacity,
+        })
     }
 
     fn lock(&self, path: &Path) -> Result<MemoryLock, DiskError> {
@@ -556,7 +601,13 @@ impl MemoryDisk {
         let disk = self.clone();
         let path = path.to_owned();
         let life = state.life;
-        MemoryFile { disk, path, inode, access, life }
+        MemoryFile {
+            disk,
+            path,
+            inode,
+            access,
+            life,
+        }
     }
 }
 
@@ -613,8 +664,14 @@ impl DiskFile for MemoryFile {
         let start = usize::try_from(offset).unwrap_or(usize::MAX);
         let end = start.saturating_add(buffer.len());
         self.run(Operation::Read, |state| {
-            let inode = state.inodes.get(&self.inode).ok_or(io::ErrorKind::NotFound)?;
-            let bytes = inode.seen.get(start..end).ok_or(io::ErrorKind::UnexpectedEof)?;
+            let inode = state
+                .inodes
+                .get(&self.inode)
+                .ok_or(io::ErrorKind::NotFound)?;
+            let bytes = inode
+                .seen
+                .get(start..end)
+                .ok_or(io::ErrorKind::UnexpectedEof)?;
             buffer.copy_from_slice(bytes);
             state.defects.read(self.inode, start, buffer)
         })
@@ -627,8 +684,13 @@ impl DiskFile for MemoryFile {
                 return Err(io::ErrorKind::PermissionDenied);
             }
             let free = state.capacity.saturating_sub(state.used());
-            let inode = state.inodes.get_mut(&self.inode).ok_or(io::ErrorKind::NotFound)?;
-            let grows = start.saturating_add(bytes.len()).saturating_sub(inode.seen.len());
+            let inode = state
+                .inodes
+                .get_mut(&self.inode)
+                .ok_or(io::ErrorKind::NotFound)?;
+            let grows = start
+                .saturating_add(bytes.len())
+                .saturating_sub(inode.seen.len());
             if free < u64::try_from(grows).unwrap_or(u64::MAX) {
                 return Err(io::ErrorKind::StorageFull);
             }
@@ -645,7 +707,10 @@ impl DiskFile for MemoryFile {
             hook(&self.path);
         }
         self.run(Operation::SyncData, |state| {
-            let inode = state.inodes.get_mut(&self.inode).ok_or(io::ErrorKind::NotFound)?;
+            let inode = state
+                .inodes
+                .get_mut(&self.inode)
+                .ok_or(io::ErrorKind::NotFound)?;
             inode.sync();
             state.syncs += 1;
             Ok(())
@@ -654,7 +719,10 @@ impl DiskFile for MemoryFile {
 
     fn length(&self) -> Result<u64, DiskError> {
         self.run(Operation::Length, |state| {
-            let inode = state.inodes.get(&self.inode).ok_or(io::ErrorKind::NotFound)?;
+            let inode = state
+                .inodes
+                .get(&self.inode)
+                .ok_or(io::ErrorKind::NotFound)?;
             Ok(u64::try_from(inode.seen.len()).unwrap_or(u64::MAX))
         })
     }

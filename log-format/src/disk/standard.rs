@@ -1,6 +1,9 @@
 //! The real disk.
 
-#![expect(clippy::disallowed_methods, reason = "this module is the shell that touches files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this module is the shell that touches files"
+)]
 
 use std::fs::{self, DirBuilder, File, OpenOptions, TryLockError};
 use std::io;
@@ -52,7 +55,10 @@ pub const NO_LINK: i32 = OFlags::NOFOLLOW.bits().cast_signed();
 /// Gives a file that root creates to the owner of its directory, so that a host can continue
 /// without root. The file must have been created by this process, or opened with [`NO_LINK`].
 pub fn leave_to_owner(made: &File, path: &Path) -> io::Result<()> {
-    let parent = path.parent().filter(|parent| !parent.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let parent = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
     let made_by = made.metadata()?;
     let owner = fs::metadata(parent)?;
     if made_by.uid() == 0 && owner.uid() != 0 {
@@ -66,14 +72,23 @@ fn create_dirs(path: &Path) -> io::Result<()> {
     if path.is_dir() {
         return Ok(());
     }
-    if let Some(parent) = path.parent().filter(|parent| !parent.as_os_str().is_empty()) {
+    if let Some(parent) = path
+        .parent()
+        .filter(|parent| !parent.as_os_str().is_empty())
+    {
         create_dirs(parent)?;
     }
     match DirBuilder::new().mode(DIRECTORY_MODE).create(path) {
         Err(error) if error.kind() == io::ErrorKind::AlreadyExists && path.is_dir() => Ok(()),
         made => {
             made?;
-            leave_to_owner(&OpenOptions::new().read(true).custom_flags(NO_LINK).open(path)?, path)
+            leave_to_owner(
+                &OpenOptions::new()
+                    .read(true)
+                    .custom_flags(NO_LINK)
+                    .open(path)?,
+                path,
+            )
         }
     }
 }
@@ -87,7 +102,12 @@ impl Disk for StdDisk {
     }
 
     fn create(&self, path: &Path) -> Result<StdFile, DiskError> {
-        let made = OpenOptions::new().read(true).write(true).create_new(true).mode(FILE_MODE).open(path);
+        let made = OpenOptions::new()
+            .read(true)
+            .write(true)
+            .create_new(true)
+            .mode(FILE_MODE)
+            .open(path);
         let made = made.and_then(|file| leave_to_owner(&file, path).map(|()| file));
         let file = named(Operation::Create, path, made)?;
         let path = path.to_owned();
@@ -129,12 +149,20 @@ impl Disk for StdDisk {
         let asked = rustix::fs::statvfs(path).map_err(io::Error::from);
         let answer = named(Operation::FreeSpace, path, asked)?;
         let bytes = |blocks: u64| blocks.saturating_mul(answer.f_frsize);
-        Ok(Space { free: bytes(answer.f_bavail), total: bytes(answer.f_blocks) })
+        Ok(Space {
+            free: bytes(answer.f_bavail),
+            total: bytes(answer.f_blocks),
+        })
     }
 
     fn lock(&self, path: &Path) -> Result<StdLock, DiskError> {
         let mut options = OpenOptions::new();
-        options.write(true).create(true).truncate(false).mode(FILE_MODE).custom_flags(NO_LINK);
+        options
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .mode(FILE_MODE)
+            .custom_flags(NO_LINK);
         let opened = options.open(path);
         let opened = opened.and_then(|file| leave_to_owner(&file, path).map(|()| file));
         let file = named(Operation::Lock, path, opened)?;
@@ -210,7 +238,11 @@ mod tests {
         StdDisk.create_dir(&inner).unwrap();
         drop(StdDisk.create(&inner.join("file")).unwrap());
         drop(StdDisk.lock(&inner.join("LOCK")).unwrap());
-        let owner = |path: &Path| fs::metadata(path).map(|found| (found.uid(), found.gid())).unwrap();
+        let owner = |path: &Path| {
+            fs::metadata(path)
+                .map(|found| (found.uid(), found.gid()))
+                .unwrap()
+        };
         for made in ["one", "one/two", "one/two/file", "one/two/LOCK"] {
             assert_eq!(owner(&folder.join(made)), owner(&folder), "{made}");
         }
@@ -220,7 +252,11 @@ mod tests {
         std::os::unix::fs::symlink(&other, &link).unwrap();
         let before = owner(&other);
         StdDisk.lock(&link).unwrap_err();
-        assert_eq!(owner(&other), before, "what a link leads to is somebody else's");
+        assert_eq!(
+            owner(&other),
+            before,
+            "what a link leads to is somebody else's"
+        );
         fs::remove_file(&other).unwrap();
         fs::remove_dir_all(&folder).unwrap();
     }
@@ -236,15 +272,18 @@ mod tests {
             file.write_at(0, &vec![7; 4 * PAGE]).unwrap();
             file.write_zeros_at(PAGE as u64, 2 * PAGE).unwrap();
             file.write_zeros_at(3 * PAGE as u64 + 10, 20).unwrap();
-            file.write_zeros_at(4 * PAGE as u64, ZEROS_BYTES + PAGE).unwrap();
+            file.write_zeros_at(4 * PAGE as u64, ZEROS_BYTES + PAGE)
+                .unwrap();
             file.write_at(5 * PAGE as u64, b"seven").unwrap();
             fs::remove_file(&path).unwrap();
             let mut read = vec![1; 5 * PAGE];
             file.read_at(0, &mut read).unwrap();
-            let is_zero =
-                |at: &usize| (PAGE..3 * PAGE).contains(at) || (3 * PAGE + 10..3 * PAGE + 30).contains(at);
-            let expected: Vec<u8> =
-                (0..5 * PAGE).map(|at| if is_zero(&at) || at >= 4 * PAGE { 0 } else { 7 }).collect();
+            let is_zero = |at: &usize| {
+                (PAGE..3 * PAGE).contains(at) || (3 * PAGE + 10..3 * PAGE + 30).contains(at)
+            };
+            let expected: Vec<u8> = (0..5 * PAGE)
+                .map(|at| if is_zero(&at) || at >= 4 * PAGE { 0 } else { 7 })
+                .collect();
             assert_eq!(read, expected);
             assert_eq!(file.length().unwrap(), (5 * PAGE + ZEROS_BYTES) as u64);
         }

@@ -25,7 +25,13 @@ pub struct SignedIn {
 
 impl SignedIn {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { session, host, address, at, by } = self;
+        let Self {
+            session,
+            host,
+            address,
+            at,
+            by,
+        } = self;
         out.word("session", session);
         out.word("host", host);
         out.word("address", address);
@@ -50,7 +56,12 @@ impl SignInsFailed {
     pub const MAX_ADDRESSES: usize = 16;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, since, count, addresses } = self;
+        let Self {
+            host,
+            since,
+            count,
+            addresses,
+        } = self;
         out.word("host", host);
         out.word("since", since);
         out.word("count", count);
@@ -84,7 +95,11 @@ pub struct SessionsEnded {
 
 impl SessionsEnded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { sessions, cause, by } = self;
+        let Self {
+            sessions,
+            cause,
+            by,
+        } = self;
         out.list("sessions", sessions.iter());
         out.word("cause", cause.name());
         out.actor(by);
@@ -114,7 +129,10 @@ pub struct ChangeRequested {
 
 impl ChangeRequested {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { by, credential: Credential { kind, id, address } } = self;
+        let Self {
+            by,
+            credential: Credential { kind, id, address },
+        } = self;
         out.actor(by);
         out.word("credential", kind.name());
         out.word("id", id);

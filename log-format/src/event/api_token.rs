@@ -18,7 +18,10 @@ impl ApiTokenId {
     /// Reads eight letters and digits.
     pub fn parse(text: &str) -> Option<Self> {
         let bytes = <[u8; 8]>::try_from(text.as_bytes()).ok()?;
-        bytes.iter().all(u8::is_ascii_alphanumeric).then_some(Self(bytes))
+        bytes
+            .iter()
+            .all(u8::is_ascii_alphanumeric)
+            .then_some(Self(bytes))
     }
 
     /// The id in a [`super::Credential`]: these eight bytes, then zeros.
@@ -54,7 +57,12 @@ pub struct TokenRestrictions {
 
 impl TokenRestrictions {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { is_read_only, customers, networks, until } = self;
+        let Self {
+            is_read_only,
+            customers,
+            networks,
+            until,
+        } = self;
         out.word("read_only", is_read_only);
         out.strings("only_in", customers);
         out.list("only_from", networks.iter());
@@ -80,7 +88,13 @@ pub struct ApiTokenCreated {
 
 impl ApiTokenCreated {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, token, name, hash: _, restrictions } = self;
+        let Self {
+            user,
+            token,
+            name,
+            hash: _,
+            restrictions,
+        } = self;
         user.list_fields(out);
         out.word("token", token);
         out.string("token_name", name);
@@ -119,7 +133,12 @@ pub struct TokenUse {
 
 impl TokenUse {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { token, at, address, client } = self;
+        let Self {
+            token,
+            at,
+            address,
+            client,
+        } = self;
         out.word("token", token);
         out.word("at", at);
         out.word("address", address);

@@ -385,8 +385,17 @@ pub struct AuthFailuresCounted {
 
 impl AuthFailuresCounted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        for AuthFailureDelta { source, rule, proven, unproven } in &self.deltas {
-            out.word("strikes", format_args!("{source}/{}/{proven}+{unproven}", rule.name()));
+        for AuthFailureDelta {
+            source,
+            rule,
+            proven,
+            unproven,
+        } in &self.deltas
+        {
+            out.word(
+                "strikes",
+                format_args!("{source}/{}/{proven}+{unproven}", rule.name()),
+            );
         }
     }
 }

@@ -24,7 +24,13 @@ pub struct HttpRequest {
 
 impl HttpRequest {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { id, method, route, path, user_agent } = self;
+        let Self {
+            id,
+            method,
+            route,
+            path,
+            user_agent,
+        } = self;
         out.text("request", id);
         out.text("method", method);
         out.text("route", route);
@@ -46,7 +52,11 @@ pub struct CallerIdentified {
 
 impl CallerIdentified {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, token_name, request } = self;
+        let Self {
+            user,
+            token_name,
+            request,
+        } = self;
         if let Some(user) = user {
             user.list_fields(out);
         }
@@ -82,7 +92,15 @@ pub struct RequestNoted {
 
 impl RequestNoted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { at, address, requested, caller, status, code, left_out } = self;
+        let Self {
+            at,
+            address,
+            requested,
+            caller,
+            status,
+            code,
+            left_out,
+        } = self;
         out.word("at", at);
         out.word("from", address);
         if let Some(requested) = requested {
@@ -108,7 +126,10 @@ impl AuditRetentionSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { days, before } = self;
         for (name, days) in [("days", days), ("before", before)] {
-            out.word(name, days.map_or_else(|| "for-ever".to_owned(), |days| days.to_string()));
+            out.word(
+                name,
+                days.map_or_else(|| "for-ever".to_owned(), |days| days.to_string()),
+            );
         }
     }
 }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{Actor, ApiTokenId, Fields, Problem};
-use crate::ids::{BatchId, HostId, TaskId, RunId, UserId, ServerId};
+use crate::ids::{BatchId, HostId, RunId, ServerId, TaskId, UserId};
 
 named! {
     /// What a batch does with each of its servers.

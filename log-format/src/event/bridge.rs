@@ -34,7 +34,11 @@ pub struct BridgeObserved {
 
 impl BridgeObserved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, network, state } = self;
+        let Self {
+            host,
+            network,
+            state,
+        } = self;
         out.word("host", host);
         out.string("name", network);
         out.word("bridge_state", state.name());

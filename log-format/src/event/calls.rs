@@ -16,17 +16,26 @@ pub struct CallRetention {
 impl CallRetention {
     /// The default retention, until a user chooses one. No event records it, so it must never
     /// change.
-    pub const USUAL: Self = Self { message_days: 7, summary_days: 30 };
+    pub const USUAL: Self = Self {
+        message_days: 7,
+        summary_days: 30,
+    };
     /// The default size of each host's call records. Like `USUAL`, it must never change.
     pub const USUAL_BYTES: u64 = 2 << 30;
     /// The longest retention that a cluster can choose.
-    pub const LONGEST: Self = Self { message_days: 90, summary_days: 400 };
+    pub const LONGEST: Self = Self {
+        message_days: 90,
+        summary_days: 400,
+    };
 
     /// Caps this retention at `limit`, and keeps no message for longer than its summary.
     #[must_use]
     pub fn within(self, limit: Self) -> Self {
         let summary_days = self.summary_days.min(limit.summary_days);
-        Self { message_days: self.message_days.min(limit.message_days).min(summary_days), summary_days }
+        Self {
+            message_days: self.message_days.min(limit.message_days).min(summary_days),
+            summary_days,
+        }
     }
 }
 
@@ -70,6 +79,13 @@ impl CallsRead {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("system", &self.system);
         out.string("partition", &self.customer);
-        out.word("access", if self.has_messages { "messages" } else { "list" });
+        out.word(
+            "access",
+            if self.has_messages {
+                "messages"
+            } else {
+                "list"
+            },
+        );
     }
 }

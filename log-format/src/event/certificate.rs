@@ -34,7 +34,10 @@ impl AcmeSet {
         out.string("directory", &self.settings.directory);
         out.string("contact", &self.settings.email);
         out.word("own_ca", self.settings.directory_ca.is_some());
-        out.string("dns_hook", self.settings.dns_hook.as_deref().unwrap_or_default());
+        out.string(
+            "dns_hook",
+            self.settings.dns_hook.as_deref().unwrap_or_default(),
+        );
     }
 }
 
@@ -114,9 +117,13 @@ impl CertificateIssued {
             .serial
             .get(self.serial.len().saturating_sub(2)..)
             .and_then(|serial| u8::from_str_radix(serial, 16).ok());
-        let chosen =
-            window.start.after(window.end.since(window.start) / 256 * u32::from(share.unwrap_or_default()));
-        let is_too_late = self.renew_at.after(self.expires_at.since(self.renew_at) / 2) < chosen;
+        let chosen = window
+            .start
+            .after(window.end.since(window.start) / 256 * u32::from(share.unwrap_or_default()));
+        let is_too_late = self
+            .renew_at
+            .after(self.expires_at.since(self.renew_at) / 2)
+            < chosen;
         (!window.contains(&self.renew_at) && !is_too_late).then_some(chosen)
     }
 

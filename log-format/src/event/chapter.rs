@@ -50,7 +50,11 @@ pub struct SealWitnessed {
 
 impl SealWitnessed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { chapter, host, signature } = self;
+        let Self {
+            chapter,
+            host,
+            signature,
+        } = self;
         out.word("chapter", chapter);
         out.word("host", host);
         out.bytes("signature", signature);
@@ -70,7 +74,12 @@ pub struct StateSaved {
 
 impl StateSaved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { chapter, host, form, hash } = self;
+        let Self {
+            chapter,
+            host,
+            form,
+            hash,
+        } = self;
         out.word("chapter", chapter);
         out.word("host", host);
         out.word("form", form);
@@ -109,8 +118,17 @@ impl AttackRolledUp {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let Self { chapter, counts } = self;
         out.word("chapter", chapter);
-        for AttackCount { day, host, attack, count } in counts {
-            out.word("attacks", format_args!("{day}/{host}/{}/{count}", attack.name()));
+        for AttackCount {
+            day,
+            host,
+            attack,
+            count,
+        } in counts
+        {
+            out.word(
+                "attacks",
+                format_args!("{day}/{host}/{}/{count}", attack.name()),
+            );
         }
     }
 }

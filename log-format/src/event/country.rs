@@ -26,7 +26,11 @@ impl TryFrom<[u8; 2]> for Country {
     type Error = NoCountry;
 
     fn try_from(letters: [u8; 2]) -> Result<Self, NoCountry> {
-        if letters.iter().all(u8::is_ascii_uppercase) { Ok(Self(letters)) } else { Err(NoCountry) }
+        if letters.iter().all(u8::is_ascii_uppercase) {
+            Ok(Self(letters))
+        } else {
+            Err(NoCountry)
+        }
     }
 }
 

@@ -29,7 +29,11 @@ impl CustomerListed {
         out.string("partition", &self.customer);
         out.word("list", self.list.name());
         out.word("network", self.network);
-        out.word("until", self.until.map_or("removed".to_owned(), |until| until.to_string()));
+        out.word(
+            "until",
+            self.until
+                .map_or("removed".to_owned(), |until| until.to_string()),
+        );
         out.text("note", &self.note);
     }
 }
@@ -182,7 +186,11 @@ impl CustomerDescribed {
     pub(super) fn masked(&self) -> Option<Self> {
         let mask = |text: &str| text.chars().map(|_| Self::MASK).collect();
         let has_texts = !(self.is_masked() || self.contact.is_empty() && self.note.is_empty());
-        has_texts.then(|| Self { contact: mask(&self.contact), note: mask(&self.note), ..self.clone() })
+        has_texts.then(|| Self {
+            contact: mask(&self.contact),
+            note: mask(&self.note),
+            ..self.clone()
+        })
     }
 
     /// Leaves out contact and note, since they name people and must not be shown or exported.

@@ -2,8 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Subject, ServerOption, ServerSpec};
-use crate::ids::{TaskId, ServerId};
+use super::{Fields, ServerOption, ServerSpec, Subject};
+use crate::ids::{ServerId, TaskId};
 
 /// The provider has set limits for one server of a customer, or for all of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -23,7 +23,12 @@ impl LimitsImposed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.string("partition", &self.customer);
         out.list("id", self.server.iter());
-        out.list("limits", self.limits.iter().map(|limit| format!("{}/{limit}", limit.name())));
+        out.list(
+            "limits",
+            self.limits
+                .iter()
+                .map(|limit| format!("{}/{limit}", limit.name())),
+        );
         out.list("grace_seconds", self.grace_seconds.iter());
     }
 }

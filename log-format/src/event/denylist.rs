@@ -31,7 +31,15 @@ pub struct AddressBlocked {
 
 impl AddressBlocked {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { block, source, scope, sanction, reason, until, block_count } = self;
+        let Self {
+            block,
+            source,
+            scope,
+            sanction,
+            reason,
+            until,
+            block_count,
+        } = self;
         out.word("block", block);
         out.word("source", source);
         out.word("scope", scope);
@@ -70,7 +78,14 @@ pub enum BlockReason {
 impl BlockReason {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         match self {
-            Self::Attack { rule, attack, evidence, count, victim, known_user_agent } => {
+            Self::Attack {
+                rule,
+                attack,
+                evidence,
+                count,
+                victim,
+                known_user_agent,
+            } => {
                 out.word("rule", rule.name());
                 out.word("attack", attack.name());
                 out.word("evidence", evidence.name());
@@ -144,7 +159,11 @@ pub struct AddressDenied {
 
 impl AddressDenied {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { network, reason, until } = self;
+        let Self {
+            network,
+            reason,
+            until,
+        } = self;
         out.word("network", network);
         reason.list_fields(out);
         list_end(*until, out);
@@ -198,7 +217,12 @@ pub struct AddressAllowed {
 
 impl AddressAllowed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { network, until, by, note } = self;
+        let Self {
+            network,
+            until,
+            by,
+            note,
+        } = self;
         out.word("network", network);
         list_end(*until, out);
         out.actor(by);
@@ -229,7 +253,11 @@ pub struct AddressDelisted {
 
 impl AddressDelisted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { list, network, cause } = self;
+        let Self {
+            list,
+            network,
+            cause,
+        } = self;
         out.word("list", list.name());
         out.word("network", network);
         cause.list_fields(out);

@@ -46,7 +46,11 @@ impl KeySlot {
 
     /// The slot of the keys of a generation.
     pub const fn of(generation: u32) -> Self {
-        if generation.is_multiple_of(2) { Self::Even } else { Self::Odd }
+        if generation.is_multiple_of(2) {
+            Self::Even
+        } else {
+            Self::Odd
+        }
     }
 
     /// The UDP port of this slot's device.
@@ -110,11 +114,18 @@ pub struct EncryptionObserved {
 impl EncryptionObserved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         let peers = |is_encrypted: bool| {
-            let chosen = self.seen.tunnels.iter().filter(move |end| end.key_slot.is_some() == is_encrypted);
+            let chosen = self
+                .seen
+                .tunnels
+                .iter()
+                .filter(move |end| end.key_slot.is_some() == is_encrypted);
             chosen.map(|end| end.peer)
         };
         out.word("host", self.host);
-        out.word("lack", self.seen.obstacle.map_or("none", EncryptionObstacle::name));
+        out.word(
+            "lack",
+            self.seen.obstacle.map_or("none", EncryptionObstacle::name),
+        );
         out.word("generation", self.seen.generation().unwrap_or_default());
         out.list("encrypted", peers(true));
         out.list("clear", peers(false));

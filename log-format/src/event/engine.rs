@@ -95,7 +95,11 @@ impl Virtualization {
 
     /// The newest named CPU model that the processor supports, if it does not support `model`.
     pub fn below(&self, model: CpuModel) -> Option<CpuModel> {
-        if let Self::ActiveUpTo(newest) = self { (*newest < model).then_some(*newest) } else { None }
+        if let Self::ActiveUpTo(newest) = self {
+            (*newest < model).then_some(*newest)
+        } else {
+            None
+        }
     }
 }
 
@@ -240,9 +244,17 @@ impl Problem {
     /// line of limited length.
     pub fn new(code: ProblemCode, detail: impl fmt::Display) -> Self {
         let detail = detail.to_string();
-        let plain =
-            detail.trim().chars().map(|character| if character.is_control() { ' ' } else { character });
-        Self { code, detail: plain.take(Self::MAX_DETAIL).collect() }
+        let plain = detail.trim().chars().map(|character| {
+            if character.is_control() {
+                ' '
+            } else {
+                character
+            }
+        });
+        Self {
+            code,
+            detail: plain.take(Self::MAX_DETAIL).collect(),
+        }
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {

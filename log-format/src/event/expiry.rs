@@ -4,7 +4,8 @@
 //! begin at a saved state after it.
 
 use super::{
-    BlockReason, ComputeEvent, DenyReason, DenylistEvent, Event, Kind, MailEvent, ReleaseCause, Topic,
+    BlockReason, ComputeEvent, DenyReason, DenylistEvent, Event, Kind, MailEvent, ReleaseCause,
+    Topic,
 };
 
 impl Kind {
@@ -44,10 +45,18 @@ impl Event {
     pub fn expires(&self) -> bool {
         if let Self::Denylist(event) = self {
             return match event {
-                DenylistEvent::AddressBlocked(address_blocked) => matches!(address_blocked.reason, BlockReason::Attack { .. }),
-                DenylistEvent::AddressDenied(address_denied) => matches!(address_denied.reason, DenyReason::Threshold { .. }),
-                DenylistEvent::AddressReleased(address_released) => address_released.cause == ReleaseCause::Expired,
-                DenylistEvent::AddressDelisted(address_delisted) => address_delisted.cause == ReleaseCause::Expired,
+                DenylistEvent::AddressBlocked(address_blocked) => {
+                    matches!(address_blocked.reason, BlockReason::Attack { .. })
+                }
+                DenylistEvent::AddressDenied(address_denied) => {
+                    matches!(address_denied.reason, DenyReason::Threshold { .. })
+                }
+                DenylistEvent::AddressReleased(address_released) => {
+                    address_released.cause == ReleaseCause::Expired
+                }
+                DenylistEvent::AddressDelisted(address_delisted) => {
+                    address_delisted.cause == ReleaseCause::Expired
+                }
                 DenylistEvent::AddressAllowed(_) => false,
             };
         }
@@ -61,8 +70,12 @@ impl Event {
 
     /// The copy that stays in the audit log when the texts of a person's change expire.
     pub(crate) fn lasting_copy(&self) -> Option<Self> {
-        let Self::Compute(event) = self else { return None };
-        let ComputeEvent::CustomerDescribed(described) = &**event else { return None };
+        let Self::Compute(event) = self else {
+            return None;
+        };
+        let ComputeEvent::CustomerDescribed(described) = &**event else {
+            return None;
+        };
         described.masked().map(Self::from)
     }
 

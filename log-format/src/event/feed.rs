@@ -20,7 +20,13 @@ pub struct FeedSubscribed {
 
 impl FeedSubscribed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { feed, url, lasts_seconds, mode, by } = self;
+        let Self {
+            feed,
+            url,
+            lasts_seconds,
+            mode,
+            by,
+        } = self;
         out.text("feed", feed);
         out.text("url", url);
         out.word("lasts_seconds", lasts_seconds);
@@ -59,7 +65,12 @@ pub struct FeedRefreshed {
 
 impl FeedRefreshed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { feed, file: SharedFile { digest, size }, entries, left_out } = self;
+        let Self {
+            feed,
+            file: SharedFile { digest, size },
+            entries,
+            left_out,
+        } = self;
         out.text("feed", feed);
         out.word("file", digest);
         out.word("size", size);

@@ -84,11 +84,24 @@ pub struct PathProbed {
 
 impl PathProbed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let GuestPath { gateway, filter, peers, .. } = &self.path;
-        let hosts = |is_heard| peers.iter().filter(move |peer| peer.1 == is_heard).map(|peer| peer.0);
+        let GuestPath {
+            gateway,
+            filter,
+            peers,
+            ..
+        } = &self.path;
+        let hosts = |is_heard| {
+            peers
+                .iter()
+                .filter(move |peer| peer.1 == is_heard)
+                .map(|peer| peer.0)
+        };
         out.word("host", self.host);
         out.string("network", &self.network);
-        out.string("gateway", &gateway.map(|mac| mac.to_string()).unwrap_or_default());
+        out.string(
+            "gateway",
+            &gateway.map(|mac| mac.to_string()).unwrap_or_default(),
+        );
         out.word("filter", filter.map_or("none", BridgeFilter::name));
         out.list("heard", hosts(true));
         out.list("unheard", hosts(false));
@@ -154,7 +167,11 @@ impl ServersAsked {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("host", self.host);
         out.list("servers", self.servers.iter());
-        out.word("answer", self.answer.map_or("unknown", |answers| if answers { "yes" } else { "no" }));
+        out.word(
+            "answer",
+            self.answer
+                .map_or("unknown", |answers| if answers { "yes" } else { "no" }),
+        );
     }
 }
 

@@ -52,7 +52,10 @@ impl Fields {
     }
 
     pub(super) fn texts(&mut self, name: &'static str, texts: &[Text]) {
-        self.push(name, Value::List(texts.iter().cloned().map(Value::Text).collect()));
+        self.push(
+            name,
+            Value::List(texts.iter().cloned().map(Value::Text).collect()),
+        );
     }
 
     pub(super) fn string(&mut self, name: &'static str, text: &str) {
@@ -60,11 +63,20 @@ impl Fields {
     }
 
     pub(super) fn strings(&mut self, name: &'static str, texts: &[String]) {
-        self.texts(name, &texts.iter().map(|text| Text::new(text.as_bytes())).collect::<Vec<_>>());
+        self.texts(
+            name,
+            &texts
+                .iter()
+                .map(|text| Text::new(text.as_bytes()))
+                .collect::<Vec<_>>(),
+        );
     }
 
     pub(super) fn list(&mut self, name: &'static str, items: impl Iterator<Item = impl Display>) {
-        self.push(name, Value::List(items.map(|item| Value::Word(item.to_string())).collect()));
+        self.push(
+            name,
+            Value::List(items.map(|item| Value::Word(item.to_string())).collect()),
+        );
     }
 
     pub(super) fn bytes(&mut self, name: &'static str, bytes: &[u8]) {
@@ -83,7 +95,10 @@ impl Fields {
 /// it cannot end the quotes and forge another field.
 fn quoted(text: &Text) -> String {
     let mut shown = String::from("\"");
-    for piece in text.as_bytes().split_inclusive(|byte| matches!(byte, b'"' | b'\\')) {
+    for piece in text
+        .as_bytes()
+        .split_inclusive(|byte| matches!(byte, b'"' | b'\\'))
+    {
         let (before, special) = match piece {
             [before @ .., b'"'] => (before, "\\u0022"),
             [before @ .., b'\\'] => (before, "\\u005c"),
@@ -103,6 +118,9 @@ mod tests {
     #[test]
     fn hostile_text_cannot_leave_its_quotes() {
         let text = Text::new(b"a\" source=\"1.2.3.4\\\n");
-        assert_eq!(quoted(&text), r#""a\u0022 source=\u00221.2.3.4\u005c\u000a""#);
+        assert_eq!(
+            quoted(&text),
+            r#""a\u0022 source=\u00221.2.3.4\u005c\u000a""#
+        );
     }
 }

@@ -23,7 +23,10 @@ impl SharedFile {
     /// Name and size of a file with these bytes.
     pub fn of(bytes: &[u8]) -> Self {
         let digest = FileDigest(Sha256::digest(bytes).into());
-        Self { digest, size: u64::try_from(bytes.len()).unwrap_or(u64::MAX) }
+        Self {
+            digest,
+            size: u64::try_from(bytes.len()).unwrap_or(u64::MAX),
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 
 use super::{Fields, Sealed, Subject};
-use crate::ids::{TaskId, RecoveryPointId};
+use crate::ids::{RecoveryPointId, TaskId};
 
 /// What a user does inside a server.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -82,7 +82,10 @@ impl ServerEntered {
                 out.string("guest_user", user);
             }
             GuestAccess::Shell { user } => out.string("guest_user", user),
-            GuestAccess::Output | GuestAccess::Console | GuestAccess::Screen | GuestAccess::Password => {}
+            GuestAccess::Output
+            | GuestAccess::Console
+            | GuestAccess::Screen
+            | GuestAccess::Password => {}
             GuestAccess::Download { path, point } => {
                 out.string("path", path);
                 if let Some(point) = point {

@@ -43,7 +43,14 @@ pub struct HostEnrolled {
 
 impl HostEnrolled {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, name, addresses, peer, role, token } = self;
+        let Self {
+            host,
+            name,
+            addresses,
+            peer,
+            role,
+            token,
+        } = self;
         out.word("host", host);
         out.text("name", name);
         out.list("addresses", addresses.iter());
@@ -151,7 +158,11 @@ pub struct HostVersionsReported {
 
 impl HostVersionsReported {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, version, kernel } = self;
+        let Self {
+            host,
+            version,
+            kernel,
+        } = self;
         out.word("host", host);
         out.text("version", version);
         out.text("kernel", kernel);
@@ -179,13 +190,23 @@ pub struct HostRenumbered {
 
 impl HostRenumbered {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, addresses, peer, changed } = self;
+        let Self {
+            host,
+            addresses,
+            peer,
+            changed,
+        } = self;
         out.word("host", host);
         out.list("addresses", addresses.iter());
         if let Some(peer) = peer {
             out.word("peer", peer);
         }
-        out.list("changed", changed.iter().map(|AddressChange { old, new }| format!("{old}>{new}")));
+        out.list(
+            "changed",
+            changed
+                .iter()
+                .map(|AddressChange { old, new }| format!("{old}>{new}")),
+        );
     }
 }
 
@@ -219,7 +240,12 @@ pub struct HostSwitched {
 
 impl HostSwitched {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, mode, by, note } = self;
+        let Self {
+            host,
+            mode,
+            by,
+            note,
+        } = self;
         out.word("host", host);
         out.word("mode", mode.name());
         out.actor(by);
@@ -240,7 +266,12 @@ pub struct HostModeSet {
 
 impl HostModeSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, mode, by, note } = self;
+        let Self {
+            host,
+            mode,
+            by,
+            note,
+        } = self;
         out.word("host", host);
         out.word("mode", mode.name());
         out.actor(by);
@@ -263,7 +294,12 @@ pub struct SpoolDropped {
 
 impl SpoolDropped {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, from, to, count } = self;
+        let Self {
+            host,
+            from,
+            to,
+            count,
+        } = self;
         out.word("host", host);
         out.word("sequences", format_args!("{from}-{to}"));
         out.word("count", count);
@@ -287,7 +323,13 @@ pub struct ProtectionTested {
 
 impl ProtectionTested {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, tester, system, outcome, detail } = self;
+        let Self {
+            host,
+            tester,
+            system,
+            outcome,
+            detail,
+        } = self;
         out.word("host", host);
         out.word("tester", tester);
         out.word("system", system);
@@ -310,7 +352,12 @@ pub enum TestOutcome {
 }
 
 impl TestOutcome {
-    pub const ALL: [Self; 4] = [Self::Passed, Self::Unanswered, Self::Unprotected, Self::SilentAfterwards];
+    pub const ALL: [Self; 4] = [
+        Self::Passed,
+        Self::Unanswered,
+        Self::Unprotected,
+        Self::SilentAfterwards,
+    ];
 
     /// The name in API, console and command line.
     pub const fn name(self) -> &'static str {

@@ -55,7 +55,13 @@ pub struct ImageDefined {
 
 impl ImageDefined {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Image { id, name, source, bytes, offer } = &self.image;
+        let Image {
+            id,
+            name,
+            source,
+            bytes,
+            offer,
+        } = &self.image;
         out.string("image", name);
         out.word("id", id);
         out.string("source", source);

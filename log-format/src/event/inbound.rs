@@ -38,7 +38,9 @@ impl Display for OpenTo {
         match self {
             Self::Everybody => out.write_str("everybody"),
             Self::Phones => out.write_str("phones"),
-            Self::Network(range) if range.prefix_len() == range.max_prefix_len() => range.addr().fmt(out),
+            Self::Network(range) if range.prefix_len() == range.max_prefix_len() => {
+                range.addr().fmt(out)
+            }
             Self::Network(range) => range.fmt(out),
         }
     }
@@ -57,7 +59,10 @@ impl FromStr for OpenTo {
             "everybody" => Ok(Self::Everybody),
             "phones" => Ok(Self::Phones),
             other => {
-                let range = other.parse::<IpAddr>().map(IpNet::from).or_else(|_| other.parse());
+                let range = other
+                    .parse::<IpAddr>()
+                    .map(IpNet::from)
+                    .or_else(|_| other.parse());
                 range.map(Self::Network).map_err(|_| ParseOpenToError)
             }
         }
@@ -96,7 +101,10 @@ pub struct InboundPorts {
 
 impl InboundPorts {
     /// The rules of a server that has all ports open.
-    pub const OPEN: &Self = &Self { rules: Vec::new(), closes_others: false };
+    pub const OPEN: &Self = &Self {
+        rules: Vec::new(),
+        closes_others: false,
+    };
     /// The most rules of one server.
     pub const MAX_RULES: usize = 64;
     /// The most sources in all rules of one server together.
@@ -104,7 +112,9 @@ impl InboundPorts {
 
     /// The rule that names a port.
     pub fn rule_of(&self, protocol: Protocol, port: u16) -> Option<&PortRule> {
-        self.rules.iter().find(|rule| rule.protocol == protocol && rule.ports.has(port))
+        self.rules
+            .iter()
+            .find(|rule| rule.protocol == protocol && rule.ports.has(port))
     }
 
     /// The sources that a port is open to; empty: the port is closed.
@@ -118,11 +128,13 @@ impl InboundPorts {
 
     /// Whether the rules let a source reach a port.
     pub fn admits(&self, protocol: Protocol, port: u16, source: IpAddr, is_phone: bool) -> bool {
-        self.open_to(protocol, port).iter().any(|open_to| match open_to {
-            OpenTo::Everybody => true,
-            OpenTo::Phones => is_phone,
-            OpenTo::Network(range) => range.contains(&source),
-        })
+        self.open_to(protocol, port)
+            .iter()
+            .any(|open_to| match open_to {
+                OpenTo::Everybody => true,
+                OpenTo::Phones => is_phone,
+                OpenTo::Network(range) => range.contains(&source),
+            })
     }
 
     /// Whether these rules may refuse a packet that the `former` ones admit.
@@ -132,14 +144,21 @@ impl InboundPorts {
         let edges = rules.flat_map(|rule| [rule.ports.first, rule.ports.last.saturating_add(1)]);
         let loses_source = |protocol: Protocol, port: u16| {
             let kept = self.open_to(protocol, port);
-            former.open_to(protocol, port).iter().any(|had| !kept.iter().any(|source| source.covers(*had)))
+            former
+                .open_to(protocol, port)
+                .iter()
+                .any(|had| !kept.iter().any(|source| source.covers(*had)))
         };
-        edges.chain([1]).any(|port| loses_source(Protocol::Tcp, port) || loses_source(Protocol::Udp, port))
+        edges
+            .chain([1])
+            .any(|port| loses_source(Protocol::Tcp, port) || loses_source(Protocol::Udp, port))
     }
 
     /// Whether a port is open to the server's phones.
     pub fn names_phones(&self) -> bool {
-        self.rules.iter().any(|rule| rule.from.contains(&OpenTo::Phones))
+        self.rules
+            .iter()
+            .any(|rule| rule.from.contains(&OpenTo::Phones))
     }
 }
 
@@ -149,7 +168,11 @@ impl Display for InboundPorts {
         for rule in &self.rules {
             write!(out, "{rule};")?;
         }
-        out.write_str(if self.closes_others { "others=closed" } else { "others=open" })
+        out.write_str(if self.closes_others {
+            "others=closed"
+        } else {
+            "others=open"
+        })
     }
 }
 

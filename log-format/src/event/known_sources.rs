@@ -19,10 +19,22 @@ impl KnownSourcesSeen {
     pub const MAX_PAIRS: usize = 512;
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        for KnownSource { source, system, accounts, shared_port, is_trunk } in &self.pairs {
-            let port = shared_port.map(|port| format!("/port:{port}")).unwrap_or_default();
+        for KnownSource {
+            source,
+            system,
+            accounts,
+            shared_port,
+            is_trunk,
+        } in &self.pairs
+        {
+            let port = shared_port
+                .map(|port| format!("/port:{port}"))
+                .unwrap_or_default();
             let trunk = if *is_trunk { "/trunk" } else { "" };
-            out.word("pairs", format_args!("{source}/{system}/{accounts}{port}{trunk}"));
+            out.word(
+                "pairs",
+                format_args!("{source}/{system}/{accounts}{port}{trunk}"),
+            );
         }
     }
 }
@@ -79,33 +91,50 @@ impl PhonesSpared {
     /// The list of those phones that belong to the source; `None` if they are too many.
     pub fn new(source: IpAddr, system: IpAddr, phones: &[SocketAddr]) -> Option<Self> {
         let source = Self::source_of(source);
-        let of_source = phones.iter().filter(|phone| Self::source_of(phone.ip()) == source);
+        let of_source = phones
+            .iter()
+            .filter(|phone| Self::source_of(phone.ip()) == source);
         let phones = Vec::from_iter(of_source.map(|phone| {
             let interface = match phone.ip().to_canonical() {
                 IpAddr::V4(_) => 0,
-                IpAddr::V6(address) => u64::try_from(address.to_bits() & INTERFACE_BITS).unwrap_or(0),
+                IpAddr::V6(address) => {
+                    u64::try_from(address.to_bits() & INTERFACE_BITS).unwrap_or(0)
+                }
             };
-            SparedPhone { interface, port: phone.port() }
+            SparedPhone {
+                interface,
+                port: phone.port(),
+            }
         }));
-        (phones.len() <= Self::MAX_PHONES).then_some(Self { source, system: system.to_canonical(), phones })
+        (phones.len() <= Self::MAX_PHONES).then_some(Self {
+            source,
+            system: system.to_canonical(),
+            phones,
+        })
     }
 
     /// The source to which an address belongs: itself, or for IPv6 the first address of its /64.
     pub const fn source_of(address: IpAddr) -> IpAddr {
         match address.to_canonical() {
-            IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !INTERFACE_BITS)),
+            IpAddr::V6(address) => {
+                IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() & !INTERFACE_BITS))
+            }
             address @ IpAddr::V4(_) => address,
         }
     }
 
     /// The address and port of each phone.
     pub fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
-        self.phones.iter().map(|phone| match Self::source_of(self.source) {
-            IpAddr::V6(network) => {
-                (Ipv6Addr::from_bits(network.to_bits() | u128::from(phone.interface)), phone.port).into()
-            }
-            IpAddr::V4(address) => (address, phone.port).into(),
-        })
+        self.phones
+            .iter()
+            .map(|phone| match Self::source_of(self.source) {
+                IpAddr::V6(network) => (
+                    Ipv6Addr::from_bits(network.to_bits() | u128::from(phone.interface)),
+                    phone.port,
+                )
+                    .into(),
+                IpAddr::V4(address) => (address, phone.port).into(),
+            })
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
@@ -141,7 +170,8 @@ mod tests {
 
     #[test]
     fn the_longest_list_of_phones_fits_an_event_and_a_longer_one_is_not_cut() {
-        let phone = |host: u16| SocketAddr::from(([0x2001, 0xdb8, 0, 1, 0xffff, 0, 0, host], 65_535));
+        let phone =
+            |host: u16| SocketAddr::from(([0x2001, 0xdb8, 0, 1, 0xffff, 0, 0, host], 65_535));
         let phones = Vec::from_iter((0..=4_096).map(phone));
         let source = phone(7).ip();
         let system = "2001:db8::18".parse().unwrap();

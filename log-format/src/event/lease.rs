@@ -39,7 +39,11 @@ pub struct LeasePolicySet {
 
 impl LeasePolicySet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let LeasePolicy { seconds, unplugs, absence } = self.policy;
+        let LeasePolicy {
+            seconds,
+            unplugs,
+            absence,
+        } = self.policy;
         out.word("host", self.host);
         out.word("lease_seconds", seconds);
         out.word("unplugs", unplugs);

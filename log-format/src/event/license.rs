@@ -37,8 +37,21 @@ pub struct LicenseApplied {
 
 impl LicenseApplied {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { terms, file: _, forced, by } = self;
-        let LicenseTerms { key, authority, customer, host_limit, issued_at, not_before, expires_at } = terms;
+        let Self {
+            terms,
+            file: _,
+            forced,
+            by,
+        } = self;
+        let LicenseTerms {
+            key,
+            authority,
+            customer,
+            host_limit,
+            issued_at,
+            not_before,
+            expires_at,
+        } = terms;
         out.string("license", key);
         out.string("customer", customer);
         out.word("host_limit", host_limit);

@@ -27,12 +27,16 @@ impl Display for Swap {
 impl ServerOption {
     /// The limit on the processes and threads of a container with these options.
     pub fn process_limit(options: &[Self]) -> u32 {
-        Self::processes(options).copied().unwrap_or(DEFAULT_PROCESSES)
+        Self::processes(options)
+            .copied()
+            .unwrap_or(DEFAULT_PROCESSES)
     }
 
     /// The bytes of swap that a server with these options and this memory may use.
     pub fn swap_limit(options: &[Self], memory_bytes: u64) -> u64 {
-        Self::swap_bytes(options).and_then(|swap| swap.0).unwrap_or(memory_bytes / 2)
+        Self::swap_bytes(options)
+            .and_then(|swap| swap.0)
+            .unwrap_or(memory_bytes / 2)
     }
 }
 
@@ -116,11 +120,19 @@ pub struct CapacityMeasured {
 
 impl CapacityMeasured {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Capacity { memory_bytes, processors, pools, taken_macs } = &self.capacity;
+        let Capacity {
+            memory_bytes,
+            processors,
+            pools,
+            taken_macs,
+        } = &self.capacity;
         out.word("host", self.host);
         out.word("memory_bytes", memory_bytes);
         out.word("processors", processors);
-        out.strings("pools", &Vec::from_iter(pools.iter().map(|room| room.pool.clone())));
+        out.strings(
+            "pools",
+            &Vec::from_iter(pools.iter().map(|room| room.pool.clone())),
+        );
         out.list("free_bytes", pools.iter().map(|room| room.free_bytes));
         out.list("macs", taken_macs.iter());
     }

@@ -35,7 +35,11 @@ impl FromStr for Mac {
     type Err = NoMac;
 
     fn from_str(text: &str) -> Result<Self, NoMac> {
-        let grouped = |separator, length| text.trim().split(separator).all(|group| group.len() == length);
+        let grouped = |separator, length| {
+            text.trim()
+                .split(separator)
+                .all(|group| group.len() == length)
+        };
         let is_grouped = grouped(':', 2) || grouped('-', 2) || grouped('.', 4) || grouped('.', 12);
         let digits = text.trim().replace([':', '-', '.'], "");
         let is_hex = digits.len() == 12 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
@@ -65,21 +69,49 @@ mod tests {
 
     #[test]
     fn every_usual_spelling_is_read_and_shown_in_lower_case() {
-        for text in ["02:AB:5e:10:00:01", "02-ab-5E-10-00-01", "02ab.5e10.0001", " 02AB5E100001 "] {
-            assert_eq!(text.parse::<Mac>().unwrap().to_string(), "02:ab:5e:10:00:01");
+        for text in [
+            "02:AB:5e:10:00:01",
+            "02-ab-5E-10-00-01",
+            "02ab.5e10.0001",
+            " 02AB5E100001 ",
+        ] {
+            assert_eq!(
+                text.parse::<Mac>().unwrap().to_string(),
+                "02:ab:5e:10:00:01"
+            );
         }
-        for text in ["", "02:ab:5e:10:00", "2:ab:5e:10:00:011", "02:ab-5e:10:00:01", "+2ab5e100001", "ää:ab"]
-        {
+        for text in [
+            "",
+            "02:ab:5e:10:00",
+            "2:ab:5e:10:00:011",
+            "02:ab-5e:10:00:01",
+            "+2ab5e100001",
+            "ää:ab",
+        ] {
             assert!(text.parse::<Mac>().is_err(), "{text}");
         }
     }
 
     #[test]
     fn only_addresses_of_single_nics_have_no_flaw() {
-        let flawed = ["00:00:00:00:00:00", "ff:ff:ff:ff:ff:ff", "01:00:5e:00:00:01", "33:33:00:00:00:01"];
+        let flawed = [
+            "00:00:00:00:00:00",
+            "ff:ff:ff:ff:ff:ff",
+            "01:00:5e:00:00:01",
+            "33:33:00:00:00:01",
+        ];
         for text in flawed.into_iter().chain(["00:00:5e:00:01:07"]) {
-            assert!(text.parse::<Mac>().unwrap().validation_error().is_some(), "{text}");
+            assert!(
+                text.parse::<Mac>().unwrap().validation_error().is_some(),
+                "{text}"
+            );
         }
-        assert_eq!("00:16:3e:12:34:56".parse::<Mac>().unwrap().validation_error(), None);
+        assert_eq!(
+            "00:16:3e:12:34:56"
+                .parse::<Mac>()
+                .unwrap()
+                .validation_error(),
+            None
+        );
     }
 }

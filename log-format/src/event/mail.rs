@@ -65,10 +65,16 @@ impl MailServer {
         let text = |field: fn(&Self) -> String| server.map(field).unwrap_or_default();
         out.string("server", &text(|server| server.host.clone()));
         out.word("port", text(|server| server.port.to_string()));
-        out.word("encryption", text(|server| server.encryption.name().to_owned()));
+        out.word(
+            "encryption",
+            text(|server| server.encryption.name().to_owned()),
+        );
         out.string("account", &text(|server| server.user.clone()));
         out.string("sender", &text(|server| server.from.clone()));
-        out.word("may_be_inside", text(|server| server.may_be_inside.to_string()));
+        out.word(
+            "may_be_inside",
+            text(|server| server.may_be_inside.to_string()),
+        );
     }
 
     fn list_sign_in(server: Option<&Self>, out: &mut Fields) {
@@ -100,7 +106,8 @@ impl MailServerSet {
         let Self { after, before } = self;
         // List the fields of schema 2 only where needed, so that exports of older records do not
         // change.
-        let needs_schema_2 = |server: &MailServer| !server.ehlo_name.is_empty() || server.oauth.is_some();
+        let needs_schema_2 =
+            |server: &MailServer| !server.ehlo_name.is_empty() || server.oauth.is_some();
         let is_newer = after.iter().chain(before).any(needs_schema_2);
         let list = |server: &Option<MailServer>, out: &mut Fields| {
             MailServer::list_fields(server.as_ref(), out);
@@ -166,7 +173,11 @@ impl Default for Notifications {
 impl Notifications {
     /// The time of the summary, such as `07:00`.
     pub fn daily_at(&self) -> String {
-        format!("{:02}:{:02}", self.daily_minute / 60, self.daily_minute % 60)
+        format!(
+            "{:02}:{:02}",
+            self.daily_minute / 60,
+            self.daily_minute % 60
+        )
     }
 
     fn list_fields(&self, out: &mut Fields) {
@@ -228,7 +239,14 @@ pub struct MailChosen {
 
 impl MailChosen {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, choice: MailChoice { each_attack, daily_summary } } = self;
+        let Self {
+            user,
+            choice:
+                MailChoice {
+                    each_attack,
+                    daily_summary,
+                },
+        } = self;
         user.list_fields(out);
         out.word("each_attack", each_attack);
         out.word("daily_summary", daily_summary);

@@ -25,15 +25,36 @@ pub(crate) struct MailServerSet1 {
 
 impl From<MailServer1> for MailServer {
     fn from(old: MailServer1) -> Self {
-        let MailServer1 { host, port, encryption, user, password, from, may_be_inside } = old;
+        let MailServer1 {
+            host,
+            port,
+            encryption,
+            user,
+            password,
+            from,
+            may_be_inside,
+        } = old;
         let ehlo_name = String::new();
         let oauth = None;
-        Self { host, port, encryption, user, password, from, may_be_inside, ehlo_name, oauth }
+        Self {
+            host,
+            port,
+            encryption,
+            user,
+            password,
+            from,
+            may_be_inside,
+            ehlo_name,
+            oauth,
+        }
     }
 }
 
 impl From<MailServerSet1> for MailServerSet {
     fn from(MailServerSet1 { after, before }: MailServerSet1) -> Self {
-        Self { after: after.map(MailServer::from), before: before.map(MailServer::from) }
+        Self {
+            after: after.map(MailServer::from),
+            before: before.map(MailServer::from),
+        }
     }
 }

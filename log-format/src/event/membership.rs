@@ -21,7 +21,13 @@ pub struct JoinTokenIssued {
 
 impl JoinTokenIssued {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { token, verifier: _, role, expires, by } = self;
+        let Self {
+            token,
+            verifier: _,
+            role,
+            expires,
+            by,
+        } = self;
         out.word("token", token);
         out.word("role", role.name());
         out.word("expires", expires);
@@ -91,7 +97,13 @@ pub struct ClusterForced {
 
 impl ClusterForced {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, previous, members, last, by } = self;
+        let Self {
+            host,
+            previous,
+            members,
+            last,
+            by,
+        } = self;
         out.word("host", host);
         out.word("previous", previous);
         out.list("members", members.iter());
@@ -113,7 +125,12 @@ pub struct TailLossAccepted {
 
 impl TailLossAccepted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, last, bytes, by } = self;
+        let Self {
+            host,
+            last,
+            bytes,
+            by,
+        } = self;
         out.word("host", host);
         out.word("last", last);
         out.word("bytes", bytes);

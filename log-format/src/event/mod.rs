@@ -20,6 +20,8 @@ mod calls;
 mod certificate;
 mod chapter;
 mod country;
+mod customer;
+mod customer_limits;
 mod deletion;
 mod denylist;
 mod encryption;
@@ -35,7 +37,7 @@ mod guest;
 mod host;
 mod image;
 mod inbound;
-mod task;
+mod known_sources;
 mod lease;
 mod license;
 mod limits;
@@ -47,7 +49,6 @@ mod named;
 mod options;
 mod outage;
 mod outbox;
-mod customer;
 mod point;
 mod port_filter;
 mod reach;
@@ -58,14 +59,14 @@ mod routine;
 mod routing;
 mod safety;
 mod schedule;
+mod server;
 mod service;
 mod settings;
 mod site;
 mod spec;
 pub(crate) mod spec_v1;
-mod known_sources;
 mod table;
-mod customer_limits;
+mod task;
 mod test_call;
 mod text;
 mod toll_fraud;
@@ -74,7 +75,6 @@ mod update;
 mod usage;
 mod user;
 mod versions;
-mod server;
 
 // Whole modules, so that a new event needs no line here.
 pub use access::*;
@@ -88,6 +88,8 @@ pub use calls::{CallRecordsSet, CallRetention, CallsRead};
 pub use certificate::*;
 pub use chapter::*;
 pub use country::{Country, NoCountry};
+pub use customer::*;
+pub use customer_limits::*;
 pub use deletion::*;
 pub use denylist::*;
 pub use encryption::*;
@@ -102,7 +104,7 @@ pub use guest::*;
 pub use host::*;
 pub use image::*;
 pub use inbound::*;
-pub use task::*;
+pub use known_sources::*;
 pub use lease::*;
 pub use license::*;
 pub use limits::*;
@@ -112,7 +114,6 @@ pub use membership::*;
 pub use options::*;
 pub use outage::{OutageCause, OutageEnded, ServerOutage};
 pub use outbox::*;
-pub use customer::*;
 pub use point::*;
 pub use port_filter::*;
 pub use reach::*;
@@ -123,13 +124,13 @@ pub use routine::*;
 pub use routing::*;
 pub use safety::*;
 pub use schedule::*;
+pub use server::*;
 pub use service::*;
 pub use settings::*;
 pub use site::*;
 pub use spec::*;
-pub use known_sources::*;
 pub use table::*;
-pub use customer_limits::*;
+pub use task::*;
 pub use test_call::*;
 pub use text::{Text, begins_with_word};
 pub use toll_fraud::*;
@@ -138,7 +139,6 @@ pub use update::*;
 pub use usage::*;
 pub use user::*;
 pub use versions::*;
-pub use server::*;
 
 use fields::Fields;
 
@@ -149,7 +149,8 @@ pub enum Class {
     Audit,
     /// Hosts, tasks, chapters and manually maintained lists; kept for ever.
     Control,
-    /// Attack data, and [what expires](Event::expires) with it; erased after three months, so salted.
+    /// Attack data, and [what expires](Event::expires) with it; erased after three months, so
+    /// salted.
     Attack,
 }
 

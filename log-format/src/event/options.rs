@@ -9,8 +9,9 @@ use thiserror::Error;
 
 use super::named::named;
 use super::{
-    AddressFilter, AllowedAddresses, AlwaysCalled, BackupTarget, ReplicationInterval, Country, HomeCountry, InboundPorts,
-    OtherServers, OwnFailover, Reachability, HealthCheckSetting, Swap, TollStop, TrunkPrefixes, Trunks, ServerSpec,
+    AddressFilter, AllowedAddresses, AlwaysCalled, BackupTarget, Country, HealthCheckSetting,
+    HomeCountry, InboundPorts, OtherServers, OwnFailover, Reachability, ReplicationInterval,
+    ServerSpec, Swap, TollStop, TrunkPrefixes, Trunks,
 };
 use crate::ids::{Level, ServerId};
 
@@ -122,8 +123,10 @@ server_options! {
 impl ServerOption {
     /// Whether the option restricts the numbers that the server may call.
     pub const fn is_about_toll_fraud(&self) -> bool {
-        matches!(self, Self::HomeOnly(_) | Self::HomeCountry(_) | Self::AlwaysCall(_))
-            || matches!(self, Self::TrunkPrefixes(_) | Self::TollStop(_))
+        matches!(
+            self,
+            Self::HomeOnly(_) | Self::HomeCountry(_) | Self::AlwaysCall(_)
+        ) || matches!(self, Self::TrunkPrefixes(_) | Self::TollStop(_))
     }
 
     /// Whether the option concerns the server's replication, backups, failover or placement.
@@ -151,12 +154,16 @@ impl ServerSpec {
 
     /// The server's rank in a failover and at a boot of its host: a higher one comes first.
     pub fn priority(&self) -> u32 {
-        ServerOption::priority(&self.options).copied().unwrap_or_default()
+        ServerOption::priority(&self.options)
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Whether the server may send SIP requests to others than its own phones, such as carriers.
     pub fn trunks(&self) -> Trunks {
-        ServerOption::trunks(&self.options).copied().unwrap_or_default()
+        ServerOption::trunks(&self.options)
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Whether the server's calls to foreign and premium numbers are stopped.
@@ -191,12 +198,16 @@ impl ServerSpec {
 
     /// How often the server is copied to another host.
     pub fn copy_every(&self) -> ReplicationInterval {
-        ServerOption::copy_every(&self.options).copied().unwrap_or_default()
+        ServerOption::copy_every(&self.options)
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Whether the server fails over.
     pub fn failover(&self) -> OwnFailover {
-        ServerOption::failover(&self.options).copied().unwrap_or_default()
+        ServerOption::failover(&self.options)
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Where the server is backed up.
@@ -217,12 +228,18 @@ impl ServerSpec {
     /// The options that the engine service applies. The others are not passed to it.
     pub fn engine_options(&self) -> impl Iterator<Item = &ServerOption> {
         let is_of_host = |option: &ServerOption| {
-            matches!(option, ServerOption::Check(_) | ServerOption::RestartWhenSilent(_) | ServerOption::Priority(_))
-                || matches!(option, ServerOption::Reachability(_))
+            matches!(
+                option,
+                ServerOption::Check(_)
+                    | ServerOption::RestartWhenSilent(_)
+                    | ServerOption::Priority(_)
+            ) || matches!(option, ServerOption::Reachability(_))
                 || option.is_about_safety()
                 || (option.is_about_toll_fraud() && !self.stops_toll_fraud())
         };
-        self.options.iter().filter(move |option| !is_of_host(option))
+        self.options
+            .iter()
+            .filter(move |option| !is_of_host(option))
     }
 }
 
@@ -260,7 +277,11 @@ impl Cpus {
 
     /// The number of processors, if it has no fraction.
     pub const fn whole(self) -> Option<u32> {
-        if self.0.is_multiple_of(100) { Some(self.0 / 100) } else { None }
+        if self.0.is_multiple_of(100) {
+            Some(self.0 / 100)
+        } else {
+            None
+        }
     }
 
     /// The number of processors as a decimal number, such as 1.5, for JSON.
@@ -285,11 +306,17 @@ impl FromStr for Cpus {
 
     fn from_str(text: &str) -> Result<Self, ParseCpusError> {
         let (whole, fraction) = text.trim().split_once('.').unwrap_or((text.trim(), ""));
-        let is_number =
-            [whole, fraction].concat().bytes().map(|sign| sign.is_ascii_digit()).min() == Some(true);
+        let is_number = [whole, fraction]
+            .concat()
+            .bytes()
+            .map(|sign| sign.is_ascii_digit())
+            .min()
+            == Some(true);
         let fraction = fraction.trim_end_matches('0');
         let hundredths = format!("{whole}{fraction:0<2}").parse().ok().map(Self);
-        hundredths.filter(|cpus| is_number && fraction.len() <= 2 && *cpus <= Self::MAX).ok_or(ParseCpusError)
+        hundredths
+            .filter(|cpus| is_number && fraction.len() <= 2 && *cpus <= Self::MAX)
+            .ok_or(ParseCpusError)
     }
 }
 
@@ -299,14 +326,31 @@ mod tests {
 
     #[test]
     fn processors_are_read_to_a_hundredth_and_written_without_noughts() {
-        let right =
-            [("1.5", "1.5"), (" 2 ", "2"), ("2.000", "2"), (".07", "0.07"), ("0", "0"), ("1024", "1024")];
+        let right = [
+            ("1.5", "1.5"),
+            (" 2 ", "2"),
+            ("2.000", "2"),
+            (".07", "0.07"),
+            ("0", "0"),
+            ("1024", "1024"),
+        ];
         for (typed, written) in right {
             assert_eq!(typed.parse::<Cpus>().unwrap().to_string(), written);
         }
-        for wrong in
-            ["", ".", "-1", "+1", "1,5", "0.001", "1024.01", "1e3", "1.2.3", "NaN", "99999999999", "٣"]
-        {
+        for wrong in [
+            "",
+            ".",
+            "-1",
+            "+1",
+            "1,5",
+            "0.001",
+            "1024.01",
+            "1e3",
+            "1.2.3",
+            "NaN",
+            "99999999999",
+            "٣",
+        ] {
             assert_eq!(wrong.parse::<Cpus>(), Err(ParseCpusError), "{wrong}");
         }
     }

@@ -38,7 +38,10 @@ named! {
 impl OutageCause {
     /// Whether a user has requested what caused the outage.
     pub const fn is_planned(self) -> bool {
-        matches!(self, Self::Move | Self::Takeover | Self::Restart | Self::Rollback | Self::Stopped)
+        matches!(
+            self,
+            Self::Move | Self::Takeover | Self::Restart | Self::Rollback | Self::Stopped
+        )
     }
 
     /// The end of a sentence that begins with "because".
@@ -89,7 +92,15 @@ pub struct OutageEnded {
 
 impl OutageEnded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let ServerOutage { subject, host, cause, is_observed, from, task, lost_since } = &self.outage;
+        let ServerOutage {
+            subject,
+            host,
+            cause,
+            is_observed,
+            from,
+            task,
+            lost_since,
+        } = &self.outage;
         subject.list_fields(out);
         out.word("host", host);
         out.word("cause", cause.name());

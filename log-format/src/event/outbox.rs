@@ -224,7 +224,11 @@ pub struct Attempt {
 
 impl Attempt {
     fn list_fields(self, out: &mut Fields) {
-        let Self { message, number, host } = self;
+        let Self {
+            message,
+            number,
+            host,
+        } = self;
         out.word("message", message);
         out.word("attempt", number);
         out.word("host", host);
@@ -281,7 +285,11 @@ pub struct MessageFailed {
 
 impl MessageFailed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { attempt, scope, reason } = self;
+        let Self {
+            attempt,
+            scope,
+            reason,
+        } = self;
         attempt.list_fields(out);
         out.word("setback", scope.name());
         out.text("reason", reason);
@@ -300,7 +308,11 @@ pub struct MessageDeferred {
 
 impl MessageDeferred {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { attempt, seconds, reason } = self;
+        let Self {
+            attempt,
+            seconds,
+            reason,
+        } = self;
         attempt.list_fields(out);
         out.word("seconds", seconds);
         out.text("reason", reason);

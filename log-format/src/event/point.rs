@@ -24,7 +24,13 @@ pub struct RecoveryPointLost {
 
 impl RecoveryPointLost {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { subject, point, place, purpose, taken_at } = self;
+        let Self {
+            subject,
+            point,
+            place,
+            purpose,
+            taken_at,
+        } = self;
         subject.list_fields(out);
         out.word("point", point);
         place.list_fields(out);
@@ -65,7 +71,13 @@ pub struct RecoveryPointTested {
 
 impl RecoveryPointTested {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { subject, point, host, purpose, problem } = self;
+        let Self {
+            subject,
+            point,
+            host,
+            purpose,
+            problem,
+        } = self;
         subject.list_fields(out);
         out.word("point", point);
         out.word("host", host);

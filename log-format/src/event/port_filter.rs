@@ -63,7 +63,9 @@ pub enum AllowedAddress {
 impl Display for AllowedAddress {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Range(range) if range.prefix_len() == range.max_prefix_len() => range.addr().fmt(out),
+            Self::Range(range) if range.prefix_len() == range.max_prefix_len() => {
+                range.addr().fmt(out)
+            }
             Self::Range(range) => range.fmt(out),
             Self::Mac(mac) => mac.fmt(out),
         }
@@ -80,8 +82,14 @@ impl FromStr for AllowedAddress {
 
     fn from_str(text: &str) -> Result<Self, ParseAllowedAddressError> {
         let text = text.trim();
-        let range = text.parse::<IpAddr>().map(IpNet::from).or_else(|_| text.parse());
-        range.map(Self::Range).or_else(|_| text.parse().map(Self::Mac)).map_err(|_| ParseAllowedAddressError)
+        let range = text
+            .parse::<IpAddr>()
+            .map(IpNet::from)
+            .or_else(|_| text.parse());
+        range
+            .map(Self::Range)
+            .or_else(|_| text.parse().map(Self::Mac))
+            .map_err(|_| ParseAllowedAddressError)
     }
 }
 
@@ -224,7 +232,12 @@ pub struct NetworkPolicySet {
 
 impl NetworkPolicySet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let NetworkPolicy { vlan, give, open_to, reaches_console } = &self.policy;
+        let NetworkPolicy {
+            vlan,
+            give,
+            open_to,
+            reaches_console,
+        } = &self.policy;
         out.string("name", &self.name);
         out.list("vlan", vlan.iter());
         out.list("give", give.iter());

@@ -48,8 +48,15 @@ impl ReachRule {
 
     /// The rule for one port of an address; for all its ports if `port` is 0.
     pub fn of(address: IpAddr, port: u16) -> Self {
-        let ports = if port == 0 { OpenPorts::All } else { OpenPorts::One(port) };
-        Self { target: OpenTarget::Range(address.into()), ports }
+        let ports = if port == 0 {
+            OpenPorts::All
+        } else {
+            OpenPorts::One(port)
+        };
+        Self {
+            target: OpenTarget::Range(address.into()),
+            ports,
+        }
     }
 
     /// Whether the rule can open a host. A range for an office's phones must not open the hosts in
@@ -86,7 +93,11 @@ impl Display for ReachRule {
             OpenTarget::Range(range) if self.leads_to_hosts() => range.addr().to_string(),
             OpenTarget::Range(range) => range.to_string(),
         };
-        let before_port = if target.contains(':') { format!("[{target}]") } else { target.clone() };
+        let before_port = if target.contains(':') {
+            format!("[{target}]")
+        } else {
+            target.clone()
+        };
         match self.ports {
             OpenPorts::All => out.write_str(&target),
             OpenPorts::Calls => write!(out, "{before_port}:calls"),
@@ -109,26 +120,40 @@ impl FromStr for ReachRule {
     fn from_str(text: &str) -> Result<Self, ParseReachRuleError> {
         let text = text.trim().to_ascii_lowercase();
         let (target, ports) = match text.rsplit_once(':') {
-            Some((target, ports)) if target.ends_with(']') || !target.contains(':') => (target, Some(ports)),
+            Some((target, ports)) if target.ends_with(']') || !target.contains(':') => {
+                (target, Some(ports))
+            }
             Some(_) | None => (text.as_str(), None),
         };
-        let bare = target.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(target);
+        let bare = target
+            .strip_prefix('[')
+            .and_then(|rest| rest.strip_suffix(']'))
+            .unwrap_or(target);
         let target = match bare {
             "hosts" => OpenTarget::Hosts,
             "private" => OpenTarget::Private,
             _ => {
-                let range =
-                    bare.parse::<IpNet>().ok().or_else(|| bare.parse::<IpAddr>().ok().map(IpNet::from));
+                let range = bare
+                    .parse::<IpNet>()
+                    .ok()
+                    .or_else(|| bare.parse::<IpAddr>().ok().map(IpNet::from));
                 // 192.168.1.5/24 could mean the machine or its network.
-                OpenTarget::Range(range.filter(|range| range.trunc() == *range).ok_or(ParseReachRuleError)?)
+                OpenTarget::Range(
+                    range
+                        .filter(|range| range.trunc() == *range)
+                        .ok_or(ParseReachRuleError)?,
+                )
             }
         };
         let ports = match ports {
             None => OpenPorts::All,
             Some("calls") => OpenPorts::Calls,
-            Some(port) => {
-                OpenPorts::One(port.parse().ok().filter(|port| *port != 0).ok_or(ParseReachRuleError)?)
-            }
+            Some(port) => OpenPorts::One(
+                port.parse()
+                    .ok()
+                    .filter(|port| *port != 0)
+                    .ok_or(ParseReachRuleError)?,
+            ),
         };
         Ok(Self { target, ports })
     }
@@ -177,17 +202,39 @@ mod tests {
 
     #[test]
     fn an_opening_is_read_as_it_is_written() {
-        let same = ["hosts", "private:calls", "10.0.0.0/8", "10.0.0.5:22", "fd00::5", "[fd00::/64]:calls"];
+        let same = [
+            "hosts",
+            "private:calls",
+            "10.0.0.0/8",
+            "10.0.0.5:22",
+            "fd00::5",
+            "[fd00::/64]:calls",
+        ];
         for text in same {
             assert_eq!(text.parse::<ReachRule>().unwrap().to_string(), text);
         }
-        for (typed, written) in
-            [(" Hosts:9100 ", "hosts:9100"), ("10.0.0.5/32", "10.0.0.5"), ("[::5]", "::5")]
-        {
+        for (typed, written) in [
+            (" Hosts:9100 ", "hosts:9100"),
+            ("10.0.0.5/32", "10.0.0.5"),
+            ("[::5]", "::5"),
+        ] {
             assert_eq!(typed.parse::<ReachRule>().unwrap().to_string(), written);
         }
-        for wrong in ["", "host", "hosts:", "hosts:0", "hosts:65536", "10.0.0.5/24", ":22", "10.0.0.5:ssh"] {
-            assert_eq!(wrong.parse::<ReachRule>(), Err(ParseReachRuleError), "{wrong}");
+        for wrong in [
+            "",
+            "host",
+            "hosts:",
+            "hosts:0",
+            "hosts:65536",
+            "10.0.0.5/24",
+            ":22",
+            "10.0.0.5:ssh",
+        ] {
+            assert_eq!(
+                wrong.parse::<ReachRule>(),
+                Err(ParseReachRuleError),
+                "{wrong}"
+            );
         }
     }
 }

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, Forward, Subject, ServerOption, ServerSpec};
+use super::{Fields, Forward, ServerOption, ServerSpec, Subject};
 use crate::ids::HostId;
 
 /// The address at which a server is reached through forwards.
@@ -44,7 +44,10 @@ pub struct Reachability {
 
 impl Reachability {
     /// The value for a server without forwards and names.
-    pub const NONE: &Self = &Self { forwards: None, names: Vec::new() };
+    pub const NONE: &Self = &Self {
+        forwards: None,
+        names: Vec::new(),
+    };
     /// The most forwards of one server.
     pub const MAX_FORWARDS: usize = 32;
     /// The most names of one server.
@@ -62,16 +65,25 @@ impl Reachability {
 
     /// Keeps the forwards for which `stays` is true, given their address.
     pub fn retain_forwards(&mut self, mut stays: impl FnMut(IpAddr, &Forward) -> bool) {
-        self.forwards.take_if(|Forwards { outside: OutsideAddress { address, forwards }, .. }| {
-            forwards.retain(|forward| stays(*address, forward));
-            forwards.is_empty()
-        });
+        self.forwards.take_if(
+            |Forwards {
+                 outside: OutsideAddress { address, forwards },
+                 ..
+             }| {
+                forwards.retain(|forward| stays(*address, forward));
+                forwards.is_empty()
+            },
+        );
     }
 }
 
 impl fmt::Display for Reachability {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let parts = self.outside().map(OutsideAddress::to_string).into_iter().chain(self.names.iter().cloned());
+        let parts = self
+            .outside()
+            .map(OutsideAddress::to_string)
+            .into_iter()
+            .chain(self.names.iter().cloned());
         out.write_str(&Vec::from_iter(parts).join(", "))
     }
 }
@@ -91,7 +103,8 @@ impl ServerSpec {
 
     /// Removes the server's forwards and names.
     pub fn drop_reachability(&mut self) {
-        self.options.retain(|option| !matches!(option, ServerOption::Reachability(_)));
+        self.options
+            .retain(|option| !matches!(option, ServerOption::Reachability(_)));
     }
 }
 
@@ -107,7 +120,14 @@ pub struct ReachabilityLost {
 impl ReachabilityLost {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
-        out.string("forwards", &self.lost.outside().map(OutsideAddress::to_string).unwrap_or_default());
+        out.string(
+            "forwards",
+            &self
+                .lost
+                .outside()
+                .map(OutsideAddress::to_string)
+                .unwrap_or_default(),
+        );
         out.strings("names", &self.lost.names);
     }
 }

@@ -82,7 +82,12 @@ pub struct Role {
 
 impl Role {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { name, customer, privileges, needs_second_factor } = self;
+        let Self {
+            name,
+            customer,
+            privileges,
+            needs_second_factor,
+        } = self;
         out.string("role", name);
         out.string("partition", customer);
         out.strings("privileges", privileges);

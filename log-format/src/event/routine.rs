@@ -63,7 +63,13 @@ pub struct RoutinesAdvanced {
 
 impl RoutinesAdvanced {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { unchanged, changed, copied, bytes, dropped } = self;
+        let Self {
+            unchanged,
+            changed,
+            copied,
+            bytes,
+            dropped,
+        } = self;
         out.word("unchanged", unchanged.len());
         out.word("changed", changed.len());
         out.word("copied", copied.len());

@@ -45,7 +45,10 @@ impl NetworkRoutingSet {
         out.string("name", &self.name);
         out.word("span", self.routing.spans);
         out.word("routed", self.routing.is_routed);
-        out.string("on_move", self.routing.on_move.as_deref().unwrap_or_default());
+        out.string(
+            "on_move",
+            self.routing.on_move.as_deref().unwrap_or_default(),
+        );
     }
 }
 
@@ -72,7 +75,10 @@ impl Forward {
     /// The ports at the server.
     pub const fn to_ports(self) -> PortRange {
         let more = self.ports.last.saturating_sub(self.ports.first);
-        PortRange { first: self.to_port, last: self.to_port.saturating_add(more) }
+        PortRange {
+            first: self.to_port,
+            last: self.to_port.saturating_add(more),
+        }
     }
 }
 
@@ -137,6 +143,9 @@ impl HookLimitFound {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("host", self.host);
         out.string("hook", &self.hook);
-        out.word("requests_an_hour", self.requests_an_hour.unwrap_or_default());
+        out.word(
+            "requests_an_hour",
+            self.requests_an_hour.unwrap_or_default(),
+        );
     }
 }

@@ -24,11 +24,19 @@ pub enum ReplicationInterval {
 impl ReplicationInterval {
     /// Reads `default`, `off`, or a time such as `5m` or `1h`.
     pub fn parse(text: &str) -> Option<Self> {
-        let times = |unit, minutes: u16| text.strip_suffix(unit)?.parse::<u16>().ok()?.checked_mul(minutes);
+        let times = |unit, minutes: u16| {
+            text.strip_suffix(unit)?
+                .parse::<u16>()
+                .ok()?
+                .checked_mul(minutes)
+        };
         match text {
             "default" => Some(Self::Default),
             "off" => Some(Self::Off),
-            _ => times('m', 1).or_else(|| times('h', 60)).or_else(|| times('d', 1_440)).map(Self::Minutes),
+            _ => times('m', 1)
+                .or_else(|| times('h', 60))
+                .or_else(|| times('d', 1_440))
+                .map(Self::Minutes),
         }
     }
 }
@@ -41,7 +49,9 @@ impl Display for ReplicationInterval {
             Self::Minutes(minutes @ 2_880..) if minutes.is_multiple_of(1_440) => {
                 write!(out, "{}d", minutes / 1_440)
             }
-            Self::Minutes(minutes @ 60..) if minutes.is_multiple_of(60) => write!(out, "{}h", minutes / 60),
+            Self::Minutes(minutes @ 60..) if minutes.is_multiple_of(60) => {
+                write!(out, "{}h", minutes / 60)
+            }
             Self::Minutes(minutes) => write!(out, "{minutes}m"),
         }
     }
@@ -103,7 +113,11 @@ impl BackupTarget {
 
     /// The dataset's name, if one is chosen.
     pub const fn dataset(&self) -> Option<&String> {
-        if let Self::Dataset(name) = self { Some(name) } else { None }
+        if let Self::Dataset(name) = self {
+            Some(name)
+        } else {
+            None
+        }
     }
 }
 
@@ -160,12 +174,14 @@ impl Defaults {
 
     /// How often backups get a restore test.
     pub fn restore_test_every(&self) -> ReplicationInterval {
-        self.restore_test_minutes.map_or(ReplicationInterval::Off, ReplicationInterval::Minutes)
+        self.restore_test_minutes
+            .map_or(ReplicationInterval::Off, ReplicationInterval::Minutes)
     }
 
     /// How often servers are copied.
     pub fn copy_every(&self) -> ReplicationInterval {
-        self.copy_minutes.map_or(ReplicationInterval::Off, ReplicationInterval::Minutes)
+        self.copy_minutes
+            .map_or(ReplicationInterval::Off, ReplicationInterval::Minutes)
     }
 }
 

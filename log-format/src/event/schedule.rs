@@ -69,7 +69,14 @@ pub struct RecoveryPointKept {
 
 impl RecoveryPointKept {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let RecoveryPoint { server, id, place, purpose, taken_at, profile } = &self.point;
+        let RecoveryPoint {
+            server,
+            id,
+            place,
+            purpose,
+            taken_at,
+            profile,
+        } = &self.point;
         out.string("vps", &profile.name);
         out.word("id", server);
         out.word("point", id);
@@ -98,7 +105,12 @@ impl Retention {
     pub const RECENT: u16 = u16::MAX;
 
     /// The default retention of a dataset.
-    pub const BY_TIME: Self = Self { last: Self::RECENT, daily: 14, weekly: 8, monthly: 6 };
+    pub const BY_TIME: Self = Self {
+        last: Self::RECENT,
+        daily: 14,
+        weekly: 8,
+        monthly: 6,
+    };
 
     /// The value of `last` that keeps all backups of two days, and at least the `newest` ones. An
     /// older host reads it as a large count, and so removes nothing.
@@ -113,7 +125,11 @@ impl Retention {
 
     /// How many of the newest backups stay, whatever their age.
     pub fn newest(self) -> u16 {
-        if self.keeps_recent() { Self::RECENT - self.last } else { self.last }
+        if self.keeps_recent() {
+            Self::RECENT - self.last
+        } else {
+            self.last
+        }
     }
 }
 
@@ -139,7 +155,12 @@ pub struct DatasetDefined {
 
 impl DatasetDefined {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Dataset { name, place, retention, tests_each_backup } = &self.dataset;
+        let Dataset {
+            name,
+            place,
+            retention,
+            tests_each_backup,
+        } = &self.dataset;
         out.string("name", name);
         place.list_fields(out);
         if retention.keeps_recent() {
@@ -252,7 +273,14 @@ impl ScheduleDefined {
         }
         out.word("enabled", schedule.is_enabled);
         out.word("cycle_minutes", schedule.cycle_minutes);
-        out.word("at", format_args!("{:02}:{:02}", schedule.start_minute / 60, schedule.start_minute % 60));
+        out.word(
+            "at",
+            format_args!(
+                "{:02}:{:02}",
+                schedule.start_minute / 60,
+                schedule.start_minute % 60
+            ),
+        );
         out.string("time_zone", &schedule.time_zone);
         out.list("limit_mbps", schedule.limit_mbps.iter());
     }
@@ -272,7 +300,11 @@ pub struct SlotsReset {
 
 impl SlotsReset {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { schedule, after, first } = self;
+        let Self {
+            schedule,
+            after,
+            first,
+        } = self;
         out.string("schedule", schedule);
         out.word("after", after);
         out.list("first", first.iter());
@@ -330,7 +362,14 @@ pub struct RunClaimed {
 
 impl RunClaimed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { run, schedule, slot, missed, skip, servers } = self;
+        let Self {
+            run,
+            schedule,
+            slot,
+            missed,
+            skip,
+            servers,
+        } = self;
         out.word("run", run);
         out.string("schedule", schedule);
         out.list("slot", slot.iter());
@@ -355,7 +394,12 @@ pub struct LinkJudged {
 
 impl LinkJudged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { schedule, target, is_slow, rate } = self;
+        let Self {
+            schedule,
+            target,
+            is_slow,
+            rate,
+        } = self;
         out.string("schedule", schedule);
         out.string("target", target);
         out.word("slow", is_slow);

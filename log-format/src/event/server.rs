@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use serde::{Deserialize, Serialize};
 
-use super::{Fields, HostCapabilities, Mac, Problem, Stop, ServerSpec};
+use super::{Fields, HostCapabilities, Mac, Problem, ServerSpec, Stop};
 use crate::ids::{HostId, ServerId};
 
 /// A pool of a host.
@@ -37,13 +37,27 @@ pub struct HostCapabilitiesReported {
 
 impl HostCapabilitiesReported {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { host, capabilities, lease_seconds } = self;
+        let Self {
+            host,
+            capabilities,
+            lease_seconds,
+        } = self;
         out.word("host", host);
         out.word("answers", capabilities.is_some());
         if let Some(capabilities) = capabilities {
-            let engines = capabilities.engines.iter().filter(|(_, missing)| missing.is_none());
+            let engines = capabilities
+                .engines
+                .iter()
+                .filter(|(_, missing)| missing.is_none());
             out.list("engines", engines.map(|(engine, _)| engine.name()));
-            out.strings("pools", &capabilities.pools.iter().map(|pool| pool.name.clone()).collect::<Vec<_>>());
+            out.strings(
+                "pools",
+                &capabilities
+                    .pools
+                    .iter()
+                    .map(|pool| pool.name.clone())
+                    .collect::<Vec<_>>(),
+            );
             out.string("virtualization", &capabilities.virtualization.to_string());
         }
         out.word("lease_seconds", lease_seconds);
@@ -84,7 +98,14 @@ pub struct NetworkDefined {
 
 impl NetworkDefined {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let ServerNetwork { name, customer, range, bridge, gateway, has_decoys } = &self.network;
+        let ServerNetwork {
+            name,
+            customer,
+            range,
+            bridge,
+            gateway,
+            has_decoys,
+        } = &self.network;
         out.string("name", name);
         out.string("partition", customer);
         out.word("range", range);
@@ -139,7 +160,12 @@ pub struct ServerAdded {
 
 impl ServerAdded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { server, profile, place, is_on } = self;
+        let Self {
+            server,
+            profile,
+            place,
+            is_on,
+        } = self;
         profile.list_fields(out);
         out.word("id", server);
         place.list_fields(out);
@@ -163,7 +189,12 @@ pub struct ServerChanged {
 
 impl ServerChanged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { server, after, before, is_live } = self;
+        let Self {
+            server,
+            after,
+            before,
+            is_live,
+        } = self;
         after.list_fields_beside(before, out);
         out.word("state", "before");
         before.list_fields_beside(after, out);
@@ -184,7 +215,11 @@ pub struct ServerPowerSet {
 
 impl ServerPowerSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { subject, is_on, grace_seconds } = self;
+        let Self {
+            subject,
+            is_on,
+            grace_seconds,
+        } = self;
         subject.list_fields(out);
         out.word("on", is_on);
         out.word("grace_seconds", grace_seconds);
@@ -245,7 +280,11 @@ pub struct ServerMoved {
 
 impl ServerMoved {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { subject, to, mac_held_by } = self;
+        let Self {
+            subject,
+            to,
+            mac_held_by,
+        } = self;
         subject.list_fields(out);
         to.list_fields(out);
         if let Some(holder) = mac_held_by {

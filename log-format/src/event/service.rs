@@ -36,7 +36,11 @@ impl HealthCheckSetting {
     /// The check as a user types it. A command line may hold a password, so this text is only for
     /// users who may enter the server.
     pub fn with_line(&self) -> String {
-        if let Self::Command(line) = self { format!("command:{line}") } else { self.to_string() }
+        if let Self::Command(line) = self {
+            format!("command:{line}")
+        } else {
+            self.to_string()
+        }
     }
 
     /// Whether the check has a valid port, or a one-line command within the size limit.
@@ -45,7 +49,8 @@ impl HealthCheckSetting {
             Self::Auto | Self::Off => true,
             Self::Sip(port) => *port != 0,
             Self::Command(line) => {
-                (1..=Self::MAX_COMMAND_BYTES).contains(&line.len()) && !line.contains(char::is_control)
+                (1..=Self::MAX_COMMAND_BYTES).contains(&line.len())
+                    && !line.contains(char::is_control)
             }
         }
     }
@@ -65,15 +70,18 @@ impl Display for HealthCheckSetting {
 
 /// The error for text that is no check.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Error)]
-#[error("use auto, off, sip, sip:5080, or one line of up to 512 bytes such as 'command:pidof asterisk'")]
+#[error(
+    "use auto, off, sip, sip:5080, or one line of up to 512 bytes such as 'command:pidof asterisk'"
+)]
 pub struct ParseHealthCheckError;
 
 impl FromStr for HealthCheckSetting {
     type Err = ParseHealthCheckError;
 
     fn from_str(text: &str) -> Result<Self, ParseHealthCheckError> {
-        let (word, rest) =
-            text.split_once(':').map_or((text, None), |(word, rest)| (word, Some(rest.trim())));
+        let (word, rest) = text
+            .split_once(':')
+            .map_or((text, None), |(word, rest)| (word, Some(rest.trim())));
         let check = match (word.trim().to_ascii_lowercase().as_str(), rest) {
             ("auto", None) => Some(Self::Auto),
             ("off", None) => Some(Self::Off),
@@ -136,23 +144,35 @@ impl PhonesBack {
             "{} of {} {} back",
             self.back,
             self.phones,
-            if self.phones == 1 { "phone is" } else { "phones are" }
+            if self.phones == 1 {
+                "phone is"
+            } else {
+                "phones are"
+            }
         )
     }
 
     /// The phones that should be back, and are not.
     pub const fn missing(&self) -> u32 {
-        self.phones.saturating_sub(self.back).saturating_sub(self.unheard)
+        self.phones
+            .saturating_sub(self.back)
+            .saturating_sub(self.unheard)
     }
 }
 
 impl Display for PhonesBack {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
-        let Self { unheard, offices, .. } = self;
+        let Self {
+            unheard, offices, ..
+        } = self;
         out.write_str(&self.headline())?;
         let mut others = self.missing();
         for (place, MissingOffice { address, phones }) in offices.iter().enumerate() {
-            write!(out, "{} {phones} at {address}", if place == 0 { "; missing:" } else { "," })?;
+            write!(
+                out,
+                "{} {phones} at {address}",
+                if place == 0 { "; missing:" } else { "," }
+            )?;
             others = others.saturating_sub(*phones);
         }
         if others > 0 {
@@ -181,7 +201,10 @@ impl PhonesCounted {
         out.word("phones", self.count.phones);
         out.word("back", self.count.back);
         out.word("unheard", self.count.unheard);
-        out.list("offices", self.count.offices.iter().map(|office| office.address));
+        out.list(
+            "offices",
+            self.count.offices.iter().map(|office| office.address),
+        );
     }
 }
 
@@ -191,16 +214,28 @@ mod tests {
 
     #[test]
     fn a_count_of_phones_names_the_offices_that_are_missing() {
-        let office = |last, phones| MissingOffice { address: [203, 0, 113, last].into(), phones };
-        let count =
-            PhonesBack { phones: 420, back: 409, unheard: 3, offices: vec![office(7, 5), office(9, 2)] };
+        let office = |last, phones| MissingOffice {
+            address: [203, 0, 113, last].into(),
+            phones,
+        };
+        let count = PhonesBack {
+            phones: 420,
+            back: 409,
+            unheard: 3,
+            offices: vec![office(7, 5), office(9, 2)],
+        };
         assert_eq!(
             count.to_string(),
             "409 of 420 phones are back; missing: 5 at 203.0.113.7, 2 at 203.0.113.9, 1 elsewhere; \
              3 on UDP not heard yet"
         );
         assert_eq!(
-            PhonesBack { phones: 1, back: 1, ..PhonesBack::default() }.to_string(),
+            PhonesBack {
+                phones: 1,
+                back: 1,
+                ..PhonesBack::default()
+            }
+            .to_string(),
             "1 of 1 phone is back"
         );
     }
@@ -215,13 +250,28 @@ mod tests {
             ("command: test -e a:b", "command:test -e a:b"),
         ];
         for (typed, written) in right {
-            assert_eq!(typed.parse::<HealthCheckSetting>().unwrap().with_line(), written);
+            assert_eq!(
+                typed.parse::<HealthCheckSetting>().unwrap().with_line(),
+                written
+            );
         }
         let long = format!("command:{}", "x".repeat(513));
-        for wrong in
-            ["", "sip:", "sip:0", "sip:65536", "off:1", "command", "command: ", "command:a\nb", &long]
-        {
-            assert_eq!(wrong.parse::<HealthCheckSetting>(), Err(ParseHealthCheckError), "{wrong}");
+        for wrong in [
+            "",
+            "sip:",
+            "sip:0",
+            "sip:65536",
+            "off:1",
+            "command",
+            "command: ",
+            "command:a\nb",
+            &long,
+        ] {
+            assert_eq!(
+                wrong.parse::<HealthCheckSetting>(),
+                Err(ParseHealthCheckError),
+                "{wrong}"
+            );
         }
     }
 }

@@ -50,7 +50,11 @@ pub struct GeoDatabaseChosen {
 
 impl GeoDatabaseChosen {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { file: SharedFile { digest, size }, built_at, by } = self;
+        let Self {
+            file: SharedFile { digest, size },
+            built_at,
+            by,
+        } = self;
         out.actor(by);
         out.word("digest", digest);
         out.word("size", size);
@@ -72,7 +76,12 @@ pub struct EndpointNamed {
 
 impl EndpointNamed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { network, name, customer, by } = self;
+        let Self {
+            network,
+            name,
+            customer,
+            by,
+        } = self;
         out.word("network", network);
         out.text("name", name);
         out.text("customer", customer);
@@ -120,7 +129,12 @@ impl UrlSealed {
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { feed, shortened, url: _, by } = self;
+        let Self {
+            feed,
+            shortened,
+            url: _,
+            by,
+        } = self;
         if let Some(feed) = feed {
             out.text("feed", feed);
         }
@@ -146,10 +160,7 @@ pub enum SettingChange {
     /// Whether blocks reach the kernel.
     Mode(EnforcementMode),
     /// What happens when a rule is triggered.
-    RuleMode {
-        rule: Rule,
-        mode: RuleMode,
-    },
+    RuleMode { rule: Rule, mode: RuleMode },
     /// Which ports a block closes.
     BlockScope(BlockScope),
     /// The countries that may connect. Ends a trial.
@@ -172,9 +183,16 @@ impl SettingChange {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         match self {
             Self::SipPorts(ports) => {
-                out.list("sip_ports", ports.iter().map(|range| format!("{}-{}", range.first, range.last)));
+                out.list(
+                    "sip_ports",
+                    ports
+                        .iter()
+                        .map(|range| format!("{}-{}", range.first, range.last)),
+                );
             }
-            Self::BadRegistrationsPerMinute(count) => out.word("bad_registrations_per_minute", count),
+            Self::BadRegistrationsPerMinute(count) => {
+                out.word("bad_registrations_per_minute", count)
+            }
             Self::BlockSeconds(seconds) => out.list("block_seconds", seconds.iter()),
             Self::BlockThreshold(count) => out.word("block_threshold", count),
             Self::BlockedUserAgents(agents) => out.texts("blocked_user_agents", agents),
@@ -224,7 +242,11 @@ pub struct GeoProtection {
 
 impl GeoProtection {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { is_on, policy, countries } = self;
+        let Self {
+            is_on,
+            policy,
+            countries,
+        } = self;
         out.word("geo", if *is_on { policy.name() } else { "off" });
         out.list("countries", countries.iter());
     }
@@ -251,7 +273,11 @@ impl GeoProtection {
 
 impl Default for GeoProtection {
     fn default() -> Self {
-        Self { is_on: false, policy: GeoPolicy::Deny, countries: Vec::new() }
+        Self {
+            is_on: false,
+            policy: GeoPolicy::Deny,
+            countries: Vec::new(),
+        }
     }
 }
 
@@ -306,7 +332,10 @@ pub struct PortRange {
 impl PortRange {
     /// The range of one port.
     pub const fn single(port: u16) -> Self {
-        Self { first: port, last: port }
+        Self {
+            first: port,
+            last: port,
+        }
     }
 
     /// Whether the range has this port.
@@ -323,7 +352,11 @@ impl PortRange {
 impl std::fmt::Display for PortRange {
     fn fmt(&self, out: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { first, last } = self;
-        if first == last { write!(out, "{first}") } else { write!(out, "{first}-{last}") }
+        if first == last {
+            write!(out, "{first}")
+        } else {
+            write!(out, "{first}-{last}")
+        }
     }
 }
 

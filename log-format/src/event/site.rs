@@ -53,7 +53,11 @@ pub struct SourcePolicy {
 impl Site {
     /// The source's policy, if the other cluster sends its copies to this one.
     pub const fn policy(&self) -> Option<&SourcePolicy> {
-        if let SiteRole::Source(policy) = &self.role { Some(policy) } else { None }
+        if let SiteRole::Source(policy) = &self.role {
+            Some(policy)
+        } else {
+            None
+        }
     }
 
     /// Turns a server's id at the source into its id at the site, and back.
@@ -80,8 +84,14 @@ impl SiteDefined {
                 out.string("partition", &policy.customer);
                 out.list("quota_bytes", policy.quota_bytes.iter());
                 out.word("keep_days", policy.keep_days);
-                out.list("invited_until", policy.invitation.iter().map(|(_, until)| until));
-                let networks = policy.networks.iter().map(|(theirs, network)| format!("{theirs}/{network}"));
+                out.list(
+                    "invited_until",
+                    policy.invitation.iter().map(|(_, until)| until),
+                );
+                let networks = policy
+                    .networks
+                    .iter()
+                    .map(|(theirs, network)| format!("{theirs}/{network}"));
                 out.strings("networks", &Vec::from_iter(networks));
             }
         }
@@ -282,7 +292,11 @@ impl SourceServerSet {
             out.string("customer", &settings.customer);
             out.list(
                 "addresses",
-                settings.nics.iter().flat_map(|nic| &nic.addresses).map(|nic| nic.address),
+                settings
+                    .nics
+                    .iter()
+                    .flat_map(|nic| &nic.addresses)
+                    .map(|nic| nic.address),
             );
         }
         out.word("stopped_here", self.is_stopped_here);

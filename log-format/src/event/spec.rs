@@ -108,12 +108,15 @@ impl ServerSpec {
 
     /// Whether one of the server's NICs has this address.
     pub fn has_address(&self, address: IpAddr) -> bool {
-        self.addresses().any(|nic_address| nic_address.address == address)
+        self.addresses()
+            .any(|nic_address| nic_address.address == address)
     }
 
     /// What happens to packets that the server sends with a foreign address.
     pub fn address_filter(&self) -> AddressFilter {
-        ServerOption::address_filter(&self.options).copied().unwrap_or_default()
+        ServerOption::address_filter(&self.options)
+            .copied()
+            .unwrap_or_default()
     }
 
     /// The further addresses with which the server may send.
@@ -123,7 +126,9 @@ impl ServerSpec {
 
     /// The addresses that are in `self` but not in `other`.
     pub fn addresses_beyond<'a>(&'a self, other: &'a Self) -> impl Iterator<Item = IpAddr> {
-        self.addresses().map(|address| address.address).filter(|address| !other.has_address(*address))
+        self.addresses()
+            .map(|address| address.address)
+            .filter(|address| !other.has_address(*address))
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
@@ -142,22 +147,54 @@ impl ServerSpec {
         out.word("may_emulate", self.may_emulate);
         out.word("grace_seconds", self.grace_seconds);
         out.string("network", primary.map_or("", |address| &address.network));
-        out.string("address", &primary.map(|address| address.address.to_string()).unwrap_or_default());
-        out.string("mac", &self.nics.first().map(|nic| nic.mac.to_string()).unwrap_or_default());
-        if [self, other].iter().any(|spec| spec.addresses().nth(1).is_some()) {
+        out.string(
+            "address",
+            &primary
+                .map(|address| address.address.to_string())
+                .unwrap_or_default(),
+        );
+        out.string(
+            "mac",
+            &self
+                .nics
+                .first()
+                .map(|nic| nic.mac.to_string())
+                .unwrap_or_default(),
+        );
+        if [self, other]
+            .iter()
+            .any(|spec| spec.addresses().nth(1).is_some())
+        {
             let nics = || self.nics.iter().map(|nic| (nic.name(), nic));
-            out.list("cards", nics().map(|(name, nic)| format!("{name}/{}", nic.mac)));
+            out.list(
+                "cards",
+                nics().map(|(name, nic)| format!("{name}/{}", nic.mac)),
+            );
             let addresses = nics().flat_map(|(name, nic)| {
-                nic.addresses.iter().map(move |address| format!("{name}/{}", address.address))
+                nic.addresses
+                    .iter()
+                    .map(move |address| format!("{name}/{}", address.address))
             });
             out.list("addresses", addresses);
         }
         out.word("exclude_from_backup", self.exclusion.name());
-        let modes = self.rules.modes.iter().map(|(rule, mode)| format!("{}/{}", rule.name(), mode.name()));
+        let modes = self
+            .rules
+            .modes
+            .iter()
+            .map(|(rule, mode)| format!("{}/{}", rule.name(), mode.name()));
         out.list("rules", modes);
-        out.list("bad_registrations_per_minute", self.rules.bad_registrations_per_minute.iter());
+        out.list(
+            "bad_registrations_per_minute",
+            self.rules.bad_registrations_per_minute.iter(),
+        );
         if !self.options.is_empty() || !other.options.is_empty() {
-            out.list("options", self.options.iter().map(|option| format!("{}/{option}", option.name())));
+            out.list(
+                "options",
+                self.options
+                    .iter()
+                    .map(|option| format!("{}/{option}", option.name())),
+            );
         }
     }
 }

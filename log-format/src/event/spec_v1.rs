@@ -8,8 +8,8 @@ use std::net::IpAddr;
 use serde::Deserialize;
 
 use super::{
-    BackupExclusion, EngineKind, Mac, Nic, NicAddress, OwnRules, RecoveryPoint, RecoveryPointKept, PoolRef, SnapshotPurpose,
-    ServerAdded, ServerChanged, ServerSpec,
+    BackupExclusion, EngineKind, Mac, Nic, NicAddress, OwnRules, PoolRef, RecoveryPoint,
+    RecoveryPointKept, ServerAdded, ServerChanged, ServerSpec, SnapshotPurpose,
 };
 use crate::ids::{RecoveryPointId, ServerId};
 use crate::time::Timestamp;
@@ -80,11 +80,17 @@ impl From<ServerSpec1> for ServerSpec {
             exclusion,
             rules,
         } = old;
-        let nic = nic.map(|Nic1 { network, address, mac }| Nic {
-            number: 0,
-            mac,
-            addresses: vec![NicAddress { network, address }],
-        });
+        let nic = nic.map(
+            |Nic1 {
+                 network,
+                 address,
+                 mac,
+             }| Nic {
+                number: 0,
+                mac,
+                addresses: vec![NicAddress { network, address }],
+            },
+        );
         let nics = Vec::from_iter(nic);
         let options = Vec::new();
         Self {
@@ -104,19 +110,61 @@ impl From<ServerSpec1> for ServerSpec {
 }
 
 impl From<ServerAdded1> for ServerAdded {
-    fn from(ServerAdded1 { server, profile, place, is_on }: ServerAdded1) -> Self {
-        Self { server, profile: profile.into(), place, is_on }
+    fn from(
+        ServerAdded1 {
+            server,
+            profile,
+            place,
+            is_on,
+        }: ServerAdded1,
+    ) -> Self {
+        Self {
+            server,
+            profile: profile.into(),
+            place,
+            is_on,
+        }
     }
 }
 
 impl From<ServerChanged1> for ServerChanged {
-    fn from(ServerChanged1 { server, after, before, is_live }: ServerChanged1) -> Self {
-        Self { server, after: after.into(), before: before.into(), is_live }
+    fn from(
+        ServerChanged1 {
+            server,
+            after,
+            before,
+            is_live,
+        }: ServerChanged1,
+    ) -> Self {
+        Self {
+            server,
+            after: after.into(),
+            before: before.into(),
+            is_live,
+        }
     }
 }
 
 impl From<RecoveryPointKept1> for RecoveryPointKept {
-    fn from(RecoveryPointKept1 { server, id, place, purpose, taken_at, profile }: RecoveryPointKept1) -> Self {
-        Self { point: RecoveryPoint { server, id, place, purpose, taken_at, profile: profile.into() } }
+    fn from(
+        RecoveryPointKept1 {
+            server,
+            id,
+            place,
+            purpose,
+            taken_at,
+            profile,
+        }: RecoveryPointKept1,
+    ) -> Self {
+        Self {
+            point: RecoveryPoint {
+                server,
+                id,
+                place,
+                purpose,
+                taken_at,
+                profile: profile.into(),
+            },
+        }
     }
 }

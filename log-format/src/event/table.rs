@@ -626,7 +626,8 @@ events! {
         0x0c73 OutageEnded(OutageEnded), schema 1, Control, level 17;
         /// The folder of a repository is on another machine, as a host sees it, or is no longer.
         0x0c74 RepositoryLocated(RepositoryLocated), schema 1, Control, level 17;
-        /// A server lacks forwards or names that it had before a restore, a takeover or a change of owner.
+        /// A server lacks forwards or names that it had before a restore, a takeover or a change of
+        /// owner.
         0x0c75 ReachabilityLost(ReachabilityLost), schema 1, Control, level 17;
         /// A CA has asked for another renewal time.
         0x0c76 RenewalRescheduled(RenewalRescheduled), schema 1, Control, level 17;

@@ -5,10 +5,10 @@ use serde::{Deserialize, Serialize};
 
 use super::named::named;
 use super::{
-    Actor, CommandRun, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose, Stop,
-    StoreKind, Subject, Transfer,
+    Actor, CommandRun, Fields, ImageOffer, PoolRef, PoolSite, Problem, Sealed, SnapshotPurpose,
+    Stop, StoreKind, Subject, Transfer,
 };
-use crate::ids::{BatchId, Epoch, ImageId, TaskId, RecoveryPointId, RunId, ServerId};
+use crate::ids::{BatchId, Epoch, ImageId, RecoveryPointId, RunId, ServerId, TaskId};
 
 /// What a new server is made from.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -162,7 +162,10 @@ impl TaskKind {
             Self::Clone { .. } => "clone",
             Self::Restore { .. } => "restore",
             Self::Delete => "delete",
-            Self::Copy { purpose: SnapshotPurpose::Backup(_), .. } => "backup",
+            Self::Copy {
+                purpose: SnapshotPurpose::Backup(_),
+                ..
+            } => "backup",
             Self::Copy { .. } => "replicate",
             Self::Move { .. } => "move",
             Self::Takeover { .. } => "takeover",
@@ -210,7 +213,13 @@ pub struct TaskStarted {
 
 impl TaskStarted {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { task, subject, at, work, by } = self;
+        let Self {
+            task,
+            subject,
+            at,
+            work,
+            by,
+        } = self;
         out.word("job", task);
         out.word("work", work.name());
         if let Some(subject) = subject {
@@ -220,16 +229,25 @@ impl TaskStarted {
         if let Some(to) = work.target() {
             out.word("to", to.host);
         }
-        if let TaskKind::Takeover { point, .. } | TaskKind::Restore { point, .. } | TaskKind::RestoreTest { point } =
-            work
+        if let TaskKind::Takeover { point, .. }
+        | TaskKind::Restore { point, .. }
+        | TaskKind::RestoreTest { point } = work
         {
             out.word("point", point);
         }
-        if let TaskKind::Takeover { is_forced, reason, .. } = work {
+        if let TaskKind::Takeover {
+            is_forced, reason, ..
+        } = work
+        {
             out.word("forced", is_forced);
             out.string("reason", reason);
         }
-        if let TaskKind::AddImage { name, source, offer } = work {
+        if let TaskKind::AddImage {
+            name,
+            source,
+            offer,
+        } = work
+        {
             out.string("image", name);
             out.string("source", source);
             offer.list_fields(out);
@@ -257,8 +275,9 @@ impl TaskStarted {
         if let TaskKind::Update { batch, .. } = work {
             out.word("batch", batch);
         }
-        if let TaskKind::Snapshot { label } | TaskKind::Rollback { label, .. } | TaskKind::Update { label, .. } =
-            work
+        if let TaskKind::Snapshot { label }
+        | TaskKind::Rollback { label, .. }
+        | TaskKind::Update { label, .. } = work
         {
             out.string("label", label);
         }
@@ -449,7 +468,9 @@ impl TaskStepDone {
             Output::Arrived(millis) => out.word("pause_millis", millis),
             Output::Measured(bytes) => out.word("bytes", bytes),
             Output::Cancelled(by) => out.actor(by),
-            Output::Fenced(clients) => clients.iter().for_each(|client| out.string("fenced", client)),
+            Output::Fenced(clients) => clients
+                .iter()
+                .for_each(|client| out.string("fenced", client)),
             Output::Ran(run) => out.list("exit_code", run.exit_code.iter()),
             Output::Unchanged(run) => {
                 out.list("exit_code", run.exit_code.iter());
@@ -471,7 +492,11 @@ pub struct TaskStepFailed {
 
 impl TaskStepFailed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { task, step, problem } = self;
+        let Self {
+            task,
+            step,
+            problem,
+        } = self;
         out.word("job", task);
         out.word("step", step.name());
         problem.list_fields(out);
@@ -530,7 +555,11 @@ pub struct TaskEnded {
 
 impl TaskEnded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { task, subject, ending } = self;
+        let Self {
+            task,
+            subject,
+            ending,
+        } = self;
         out.word("job", task);
         if let Some(subject) = subject {
             subject.list_fields(out);
@@ -568,7 +597,9 @@ impl LeftoverKind {
         match self {
             Self::Diverged(_, point) => Some(point),
             Self::Image(_, point) => point,
-            Self::Volume(_) | Self::Snapshot(_) | Self::Attachment(_) | Self::SecondVolume(_) => None,
+            Self::Volume(_) | Self::Snapshot(_) | Self::Attachment(_) | Self::SecondVolume(_) => {
+                None
+            }
         }
     }
 }

@@ -143,16 +143,29 @@ impl Display for TestCall {
         let port = self.audio_port.unwrap_or_default();
         let Some(fault) = self.fault else {
             let setup = self.setup_millis.unwrap_or_default();
-            write!(out, "set up in {setup} ms, {echoed} of {sent} packets came back")?;
-            return self.score().map_or(Ok(()), |score| write!(out, ", MOS {score:.1}"));
+            write!(
+                out,
+                "set up in {setup} ms, {echoed} of {sent} packets came back"
+            )?;
+            return self
+                .score()
+                .map_or(Ok(()), |score| write!(out, ", MOS {score:.1}"));
         };
         match fault {
-            TestCallFault::RegistrationUnanswered => out.write_str("the registration got no answer"),
-            TestCallFault::RegistrationRefused => write!(out, "the registration was refused with {status}"),
+            TestCallFault::RegistrationUnanswered => {
+                out.write_str("the registration got no answer")
+            }
+            TestCallFault::RegistrationRefused => {
+                write!(out, "the registration was refused with {status}")
+            }
             TestCallFault::CallUnanswered => out.write_str("the call to the echo was not answered"),
-            TestCallFault::CallRefused => write!(out, "the call to the echo was refused with {status}"),
+            TestCallFault::CallRefused => {
+                write!(out, "the call to the echo was refused with {status}")
+            }
             TestCallFault::UnusableSdp => out.write_str("the answer offered no usable G.711 audio"),
-            TestCallFault::PortNotForwarded => write!(out, "audio used port {port}, which is not forwarded"),
+            TestCallFault::PortNotForwarded => {
+                write!(out, "audio used port {port}, which is not forwarded")
+            }
             TestCallFault::HungUp => out.write_str("the server hung up"),
             TestCallFault::NoAudio => write!(out, "no audio came back from port {port}"),
             TestCallFault::NoEcho => out.write_str("audio came from the server, but no echo"),
@@ -214,7 +227,10 @@ impl TestCallMade {
         if let Some(task) = self.task {
             out.word("job", task);
         }
-        out.word("result", self.call.fault.map_or("works", TestCallFault::name));
+        out.word(
+            "result",
+            self.call.fault.map_or("works", TestCallFault::name),
+        );
         if let Some(status) = self.call.status {
             out.word("status", status);
         }

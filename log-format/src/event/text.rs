@@ -31,10 +31,17 @@ impl Text {
             return Self(written.trim().as_bytes().into());
         }
         let spaced = |character: char| {
-            if character.is_whitespace() && is_deceptive(character) { ' ' } else { character }
+            if character.is_whitespace() && is_deceptive(character) {
+                ' '
+            } else {
+                character
+            }
         };
-        let mut kept =
-            written.trim().chars().map(spaced).filter(|kept| is_joiner(*kept) || !is_deceptive(*kept));
+        let mut kept = written
+            .trim()
+            .chars()
+            .map(spaced)
+            .filter(|kept| is_joiner(*kept) || !is_deceptive(*kept));
         let mut note: String = kept.by_ref().take(Self::MAX_NOTE).collect();
         if kept.next().is_some() {
             note.pop();
@@ -83,7 +90,11 @@ fn push_escaped(shown: &mut String, character: char) {
     let code = u32::from(character);
     let digits = (u32::BITS - code.leading_zeros()).div_ceil(4).max(4);
     shown.push_str("\\u");
-    shown.extend((0..digits).rev().filter_map(|place| char::from_digit(code >> (4 * place) & 15, 16)));
+    shown.extend(
+        (0..digits)
+            .rev()
+            .filter_map(|place| char::from_digit(code >> (4 * place) & 15, 16)),
+    );
 }
 
 /// Whether a User-Agent begins with a name that ends there as a word. Case matters: `EliteBook` is
@@ -94,7 +105,9 @@ pub fn begins_with_word(agent: &[u8], name: &[u8]) -> bool {
     if agent.first() != name.first() {
         return false;
     }
-    let Some(rest) = agent.strip_prefix(name) else { return false };
+    let Some(rest) = agent.strip_prefix(name) else {
+        return false;
+    };
     !name.is_empty() && rest.first().is_none_or(|next| !continues_word(*next))
 }
 
@@ -168,9 +181,15 @@ mod tests {
 
     #[test]
     fn a_note_is_one_line_of_256_characters_in_any_script() {
-        assert_eq!(Text::note(" a\tb\nc\u{202e} 👩\u{200d}🔧 ").as_note(), "a b c 👩\u{200d}🔧");
+        assert_eq!(
+            Text::note(" a\tb\nc\u{202e} 👩\u{200d}🔧 ").as_note(),
+            "a b c 👩\u{200d}🔧"
+        );
         assert_eq!(Text::note(&"ж".repeat(256)).as_note(), "ж".repeat(256));
-        assert_eq!(Text::note(&"ж".repeat(257)).as_note(), "ж".repeat(255) + "…");
+        assert_eq!(
+            Text::note(&"ж".repeat(257)).as_note(),
+            "ж".repeat(255) + "…"
+        );
     }
 
     #[test]

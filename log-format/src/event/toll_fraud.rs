@@ -47,7 +47,8 @@ pub struct Toll {
 impl Display for Toll {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         write!(out, "+{}", self.code)?;
-        self.country.map_or(Ok(()), |country| write!(out, " {country}"))?;
+        self.country
+            .map_or(Ok(()), |country| write!(out, " {country}"))?;
         out.write_str(if self.is_premium { " premium" } else { "" })
     }
 }
@@ -56,8 +57,13 @@ impl Toll {
     /// The first few of these destinations, as part of a sentence.
     pub fn describe(destinations: &[Self]) -> String {
         const NAMED: usize = 4;
-        let names = Vec::from_iter(destinations.iter().take(NAMED).map(ToString::to_string)).join(", ");
-        if destinations.len() <= NAMED { names } else { format!("{names} and {} more", destinations.len() - NAMED) }
+        let names =
+            Vec::from_iter(destinations.iter().take(NAMED).map(ToString::to_string)).join(", ");
+        if destinations.len() <= NAMED {
+            names
+        } else {
+            format!("{names} and {} more", destinations.len() - NAMED)
+        }
     }
 }
 
@@ -74,7 +80,8 @@ impl TrunkPrefixes {
     /// Whether each prefix can be dialled, and there are not too many.
     pub fn are_sound(prefixes: &[String]) -> bool {
         let is_dialled = |sign: u8| sign.is_ascii_digit() || b"*#+".contains(&sign);
-        let is_sound = |prefix: &String| prefix.len() <= Self::MAX_LENGTH && prefix.bytes().all(is_dialled);
+        let is_sound =
+            |prefix: &String| prefix.len() <= Self::MAX_LENGTH && prefix.bytes().all(is_dialled);
         prefixes.len() <= Self::MAX && prefixes.iter().all(is_sound)
     }
 }
@@ -107,14 +114,19 @@ impl TollStop {
     /// Whether the lists are within their limits and sorted.
     pub fn is_sound(&self) -> bool {
         let mut lists = [&self.burst].into_iter().chain(&self.spared);
-        lists.all(|list| list.len() <= Self::MAX && list.is_sorted()) && TrunkPrefixes::are_sound(&self.leads)
+        lists.all(|list| list.len() <= Self::MAX && list.is_sorted())
+            && TrunkPrefixes::are_sound(&self.leads)
     }
 }
 
 impl Display for TollStop {
     fn fmt(&self, out: &mut Formatter<'_>) -> fmt::Result {
         out.write_str(&Toll::describe(&self.burst))?;
-        out.write_str(if self.spared.is_some() { " and other new costly destinations" } else { "" })
+        out.write_str(if self.spared.is_some() {
+            " and other new costly destinations"
+        } else {
+            ""
+        })
     }
 }
 
@@ -185,7 +197,10 @@ pub struct TollCallsAllowed {
 impl TollCallsAllowed {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         self.subject.list_fields(out);
-        out.strings("destinations", &Vec::from_iter(self.destinations.iter().map(ToString::to_string)));
+        out.strings(
+            "destinations",
+            &Vec::from_iter(self.destinations.iter().map(ToString::to_string)),
+        );
     }
 }
 

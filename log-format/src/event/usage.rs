@@ -36,12 +36,16 @@ impl Usage {
         Self {
             running_millis: self.running_millis.saturating_add(other.running_millis),
             cpu_micros: self.cpu_micros.saturating_add(other.cpu_micros),
-            memory_kib_seconds: self.memory_kib_seconds.saturating_add(other.memory_kib_seconds),
+            memory_kib_seconds: self
+                .memory_kib_seconds
+                .saturating_add(other.memory_kib_seconds),
             memory_limit_kib_seconds: self
                 .memory_limit_kib_seconds
                 .saturating_add(other.memory_limit_kib_seconds),
             disk_kib_seconds: self.disk_kib_seconds.saturating_add(other.disk_kib_seconds),
-            backup_kib_seconds: self.backup_kib_seconds.saturating_add(other.backup_kib_seconds),
+            backup_kib_seconds: self
+                .backup_kib_seconds
+                .saturating_add(other.backup_kib_seconds),
             received_bytes: self.received_bytes.saturating_add(other.received_bytes),
             sent_bytes: self.sent_bytes.saturating_add(other.sent_bytes),
             most_phones: self.most_phones.max(other.most_phones),
@@ -83,7 +87,10 @@ impl UsageRecorded {
     pub(super) fn list_fields(&self, out: &mut Fields) {
         out.word("host", self.host);
         out.word("day", self.day);
-        out.word("month", format!("{:04}-{:02}", self.month / 12, self.month % 12 + 1));
+        out.word(
+            "month",
+            format!("{:04}-{:02}", self.month / 12, self.month % 12 + 1),
+        );
         out.word("last", self.is_last);
         out.word("servers", self.servers.len());
     }

@@ -24,7 +24,12 @@ pub struct Person {
 
 impl Person {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { id, email, name, customers } = self;
+        let Self {
+            id,
+            email,
+            name,
+            customers,
+        } = self;
         out.word("user", id);
         out.string("email", email);
         out.string("name", name);
@@ -67,8 +72,15 @@ pub struct Profile {
 impl Profile {
     /// The user with this profile, as events name them.
     pub fn person(&self, id: UserId) -> Person {
-        let name = format!("{} {}", self.first_name, self.last_name).trim().to_owned();
-        Person { id, email: self.email.clone(), name, customers: self.customers.clone() }
+        let name = format!("{} {}", self.first_name, self.last_name)
+            .trim()
+            .to_owned();
+        Person {
+            id,
+            email: self.email.clone(),
+            name,
+            customers: self.customers.clone(),
+        }
     }
 
     /// Whether another profile differs in sign-in or rights. Names and phone numbers do not count.
@@ -78,7 +90,16 @@ impl Profile {
     }
 
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { email, status, role, customers, first_name, last_name, phone, fax } = self;
+        let Self {
+            email,
+            status,
+            role,
+            customers,
+            first_name,
+            last_name,
+            phone,
+            fax,
+        } = self;
         out.string("email", email);
         out.word("status", status.name());
         out.string("role", role);
@@ -121,7 +142,12 @@ pub struct UserCreated {
 
 impl UserCreated {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, profile, password, link } = self;
+        let Self {
+            user,
+            profile,
+            password,
+            link,
+        } = self;
         out.word("user", user);
         profile.list_fields(out);
         out.word("has_password", password.is_some());
@@ -141,7 +167,11 @@ pub struct UserChanged {
 
 impl UserChanged {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, before, after } = self;
+        let Self {
+            user,
+            before,
+            after,
+        } = self;
         out.word("user", user);
         out.word("state", "before");
         before.list_fields(out);
@@ -192,7 +222,12 @@ pub struct PasswordSet {
 
 impl PasswordSet {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, password: _, link, factor } = self;
+        let Self {
+            user,
+            password: _,
+            link,
+            factor,
+        } = self;
         user.list_fields(out);
         out.word("by_link", link.is_some());
         out.word("factor", factor.name());
@@ -234,7 +269,12 @@ pub struct TotpEnrolled {
 
 impl TotpEnrolled {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, seed: _, step: _, recovery_codes } = self;
+        let Self {
+            user,
+            seed: _,
+            step: _,
+            recovery_codes,
+        } = self;
         user.list_fields(out);
         out.word("recovery_codes", recovery_codes.len());
     }
@@ -278,7 +318,12 @@ pub struct UserSignedIn {
 
 impl UserSignedIn {
     pub(super) fn list_fields(&self, out: &mut Fields) {
-        let Self { user, began, password: _, factor } = self;
+        let Self {
+            user,
+            began,
+            password: _,
+            factor,
+        } = self;
         user.list_fields(out);
         began.list_fields(out);
         out.word("factor", factor.name());

@@ -1,7 +1,9 @@
 //! The level that a cluster needs for an event, which follows from the event's value. See
 //! docs/internals/versions.md.
 
-use super::{ComputeEvent, Event, Output, RuleMode, SettingChange, SettingsEvent, Step, ServerSpec};
+use super::{
+    ComputeEvent, Event, Output, RuleMode, ServerSpec, SettingChange, SettingsEvent, Step,
+};
 use crate::codec::ERASED;
 use crate::ids::Level;
 
@@ -38,8 +40,8 @@ pub enum Feature {
     RefusedTestMails,
     /// The log records what is known of a repository: its damage, and that it refuses removals.
     RepositoryChecks,
-    /// Hosts probe the guests' networks, gateways renew leases, and a failover gives way to a source
-    /// that is back.
+    /// Hosts probe the guests' networks, gateways renew leases, and a failover gives way to a
+    /// source that is back.
     GatewayFencing,
     /// A deletion can be undone, a reinstalled machine replaces its former host, and the log tracks
     /// the hosts' addresses.
@@ -131,23 +133,34 @@ impl Feature {
 impl Event {
     /// The schema in which the event is written: the newest one of its kind, unless it is erased.
     pub fn schema(&self) -> u16 {
-        if matches!(self, Self::Erased(_)) { ERASED } else { self.kind().schema() }
+        if matches!(self, Self::Erased(_)) {
+            ERASED
+        } else {
+            self.kind().schema()
+        }
     }
 
     /// The level that every host needs to read the event. It is exact only above [`OLDEST_LEVEL`],
     /// which every host has.
     pub fn level(&self) -> Level {
-        self.kind().level().max(self.level_of_variants().unwrap_or_default())
+        self.kind()
+            .level()
+            .max(self.level_of_variants().unwrap_or_default())
     }
 
     /// The highest level among the event's variants that were added after its schema.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "a test compares all events with golden/levels.txt")]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "a test compares all events with golden/levels.txt"
+    )]
     fn level_of_variants(&self) -> Option<Level> {
         match self {
             Self::Compute(event) => match &**event {
                 ComputeEvent::ServerAdded(added) => added.profile.level(),
                 ComputeEvent::ServerRemembered(known) => known.profile.level(),
-                ComputeEvent::ServerChanged(changed) => changed.before.level().max(changed.after.level()),
+                ComputeEvent::ServerChanged(changed) => {
+                    changed.before.level().max(changed.after.level())
+                }
                 ComputeEvent::RecoveryPointKept(kept) => kept.point.profile.level(),
                 ComputeEvent::CustomerTollFraudSet(set) => set.mode?.level(),
                 ComputeEvent::TaskPlanned(planned) => {
@@ -155,14 +168,18 @@ impl Event {
                 }
                 ComputeEvent::TaskStepDone(done) => done.step.level().max(done.output.level()),
                 ComputeEvent::TaskStepFailed(failed) => failed.step.level(),
-                ComputeEvent::PacketsFiltered(filtered) => {
-                    filtered.packets.iter().any(|packet| packet.is_of_guard()).then_some(Level::new(18))
-                }
+                ComputeEvent::PacketsFiltered(filtered) => filtered
+                    .packets
+                    .iter()
+                    .any(|packet| packet.is_of_guard())
+                    .then_some(Level::new(18)),
                 _ => None,
             },
-            Self::Settings(SettingsEvent::Changed(changed)) => {
-                changed.changes.iter().filter_map(SettingChange::level).max()
-            }
+            Self::Settings(SettingsEvent::Changed(changed)) => changed
+                .changes
+                .iter()
+                .filter_map(SettingChange::level)
+                .max(),
             _ => None,
         }
     }
@@ -172,14 +189,20 @@ impl ServerSpec {
     /// The highest level among the server's options and the modes of its rules.
     fn level(&self) -> Option<Level> {
         let of_modes = self.rules.modes.iter().filter_map(|(_, mode)| mode.level());
-        self.options.iter().map(|option| option.level()).chain(of_modes).max()
+        self.options
+            .iter()
+            .map(|option| option.level())
+            .chain(of_modes)
+            .max()
     }
 }
 
 impl SettingChange {
     /// The level of a value that was added after `SettingsChanged`.
     fn level(&self) -> Option<Level> {
-        let Self::RuleMode { mode, .. } = self else { return None };
+        let Self::RuleMode { mode, .. } = self else {
+            return None;
+        };
         mode.level()
     }
 }

@@ -270,10 +270,18 @@ const FOR_VIEWERS: &[&str] = &[
 const FOR_ADMINISTRATORS: &[&str] = &["LicenseApplied.file", "ServiceCheck.Command"];
 
 /// URLs that may hold a key. Old events hold them unencrypted.
-const SECRET_URLS: &[&str] = &["FeedSubscribed.url", "SettingChange.Webhook", "UrlSealed.shortened"];
+const SECRET_URLS: &[&str] = &[
+    "FeedSubscribed.url",
+    "SettingChange.Webhook",
+    "UrlSealed.shortened",
+];
 
 /// The reasons why a request to a secret URL has failed, which may quote it.
-const QUOTING_URLS: &[&str] = &["FeedFailed.reason", "MessageDeferred.reason", "MessageFailed.reason"];
+const QUOTING_URLS: &[&str] = &[
+    "FeedFailed.reason",
+    "MessageDeferred.reason",
+    "MessageFailed.reason",
+];
 
 /// The alert about a feed repeats the reason of the failed request.
 const ALERTS: &[&str] = &["Alert.text"];
@@ -292,7 +300,10 @@ static MARKS: LazyLock<BTreeMap<[&str; 3], Mark>> = LazyLock::new(|| {
     for (places, mark) in lists {
         for &place in places {
             let mut names = place.split('.');
-            marks.insert(std::array::from_fn(|_| names.next().unwrap_or_default()), mark);
+            marks.insert(
+                std::array::from_fn(|_| names.next().unwrap_or_default()),
+                mark,
+            );
         }
     }
     marks
@@ -301,8 +312,16 @@ static MARKS: LazyLock<BTreeMap<[&str; 3], Mark>> = LazyLock::new(|| {
 impl TextLocation {
     /// Who may read the text at this location; `None` means no reader.
     pub fn mark(self) -> Option<Mark> {
-        let Self { owner, variant, field } = self;
-        let names = if variant.is_empty() { [owner, field, ""] } else { [owner, variant, field] };
+        let Self {
+            owner,
+            variant,
+            field,
+        } = self;
+        let names = if variant.is_empty() {
+            [owner, field, ""]
+        } else {
+            [owner, variant, field]
+        };
         MARKS.get(&names).copied()
     }
 }

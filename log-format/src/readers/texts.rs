@@ -22,7 +22,9 @@ pub struct TextLocation {
 /// Formats the location as the lists of marks write it.
 impl Display for TextLocation {
     fn fmt(&self, f: &mut Formatter<'_>) -> fmt::Result {
-        let names = [self.owner, self.variant, self.field].into_iter().filter(|name| !name.is_empty());
+        let names = [self.owner, self.variant, self.field]
+            .into_iter()
+            .filter(|name| !name.is_empty());
         f.write_str(&Vec::from_iter(names).join("."))
     }
 }
@@ -39,20 +41,39 @@ pub(crate) struct Rewriting<'a, T> {
 
 impl<'a, T> Rewriting<'a, T> {
     pub(crate) fn new(inner: T, rewrite: Rewrite<'a>) -> Self {
-        Self { inner, place: TextLocation::default(), rewrite }
+        Self {
+            inner,
+            place: TextLocation::default(),
+            rewrite,
+        }
     }
 
     fn around<U>(&self, inner: U) -> Rewriting<'a, U> {
-        Rewriting { inner, place: self.place, rewrite: self.rewrite }
+        Rewriting {
+            inner,
+            place: self.place,
+            rewrite: self.rewrite,
+        }
     }
 
     fn at(self, owner: &'static str, variant: &'static str) -> Self {
-        Self { place: TextLocation { owner, variant, field: "" }, ..self }
+        Self {
+            place: TextLocation {
+                owner,
+                variant,
+                field: "",
+            },
+            ..self
+        }
     }
 
     /// Begins a value of several parts.
     fn begin<U, E>(self, begin: impl FnOnce(T) -> Result<U, E>) -> Result<Rewriting<'a, U>, E> {
-        Ok(Rewriting { inner: begin(self.inner)?, place: self.place, rewrite: self.rewrite })
+        Ok(Rewriting {
+            inner: begin(self.inner)?,
+            place: self.place,
+            rewrite: self.rewrite,
+        })
     }
 }
 
@@ -115,7 +136,8 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
     /// Only [`crate::event::Text`] is written in this way.
     fn serialize_bytes(self, text: &[u8]) -> Result<S::Ok, S::Error> {
         let new = (self.rewrite)(self.place, text);
-        self.inner.serialize_bytes(new.as_ref().map_or(text, String::as_bytes))
+        self.inner
+            .serialize_bytes(new.as_ref().map_or(text, String::as_bytes))
     }
 
     fn serialize_some<T: Serialize + ?Sized>(self, value: &T) -> Result<S::Ok, S::Error> {
@@ -140,7 +162,8 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
         value: &T,
     ) -> Result<S::Ok, S::Error> {
         let value = self.around(value).at(name, variant);
-        self.inner.serialize_newtype_variant(name, index, variant, &value)
+        self.inner
+            .serialize_newtype_variant(name, index, variant, &value)
     }
 
     fn serialize_seq(self, length: Option<usize>) -> Result<Self::SerializeSeq, S::Error> {
@@ -166,15 +189,21 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
         variant: &'static str,
         length: usize,
     ) -> Result<Self::SerializeTupleVariant, S::Error> {
-        self.at(name, variant).begin(|inner| inner.serialize_tuple_variant(name, index, variant, length))
+        self.at(name, variant)
+            .begin(|inner| inner.serialize_tuple_variant(name, index, variant, length))
     }
 
     fn serialize_map(self, length: Option<usize>) -> Result<Self::SerializeMap, S::Error> {
         self.begin(|inner| inner.serialize_map(length))
     }
 
-    fn serialize_struct(self, name: &'static str, length: usize) -> Result<Self::SerializeStruct, S::Error> {
-        self.at(name, "").begin(|inner| inner.serialize_struct(name, length))
+    fn serialize_struct(
+        self,
+        name: &'static str,
+        length: usize,
+    ) -> Result<Self::SerializeStruct, S::Error> {
+        self.at(name, "")
+            .begin(|inner| inner.serialize_struct(name, length))
     }
 
     fn serialize_struct_variant(
@@ -184,7 +213,8 @@ impl<'a, S: Serializer> Serializer for Rewriting<'a, S> {
         variant: &'static str,
         length: usize,
     ) -> Result<Self::SerializeStructVariant, S::Error> {
-        self.at(name, variant).begin(|inner| inner.serialize_struct_variant(name, index, variant, length))
+        self.at(name, variant)
+            .begin(|inner| inner.serialize_struct_variant(name, index, variant, length))
     }
 }
 

@@ -66,7 +66,14 @@ pub fn accept_tail_loss<D: Disk>(
     copies.extend(cut_tail(disk, &directory, &walk)?);
     let last = walk.index.last();
     let commit = walk.hard_state.commit;
-    Ok(TailLoss { damage, last, commit, lost_upto: lost.upto.max(last.index), bytes: lost.bytes, copies })
+    Ok(TailLoss {
+        damage,
+        last,
+        commit,
+        lost_upto: lost.upto.max(last.index),
+        bytes: lost.bytes,
+        copies,
+    })
 }
 
 /// The part that is about to be removed.
@@ -77,12 +84,19 @@ struct Lost {
 }
 
 impl Lost {
-    fn behind<D: Disk>(disk: &D, directory: &Path, walk: &Walk<D::File>) -> Result<Self, DiskError> {
+    fn behind<D: Disk>(
+        disk: &D,
+        directory: &Path,
+        walk: &Walk<D::File>,
+    ) -> Result<Self, DiskError> {
         let mut lost = Self::default();
         let tail = &walk.tail;
         lost.count(&*tail.file, tail.offset)?;
         let files = names::log_files(disk, directory)?;
-        for sequence in files.into_iter().filter(|sequence| tail.header.sequence < *sequence) {
+        for sequence in files
+            .into_iter()
+            .filter(|sequence| tail.header.sequence < *sequence)
+        {
             let file = disk.open(&names::log_file(directory, sequence), Access::Read)?;
             lost.count(&file, wal::BLOCK_BYTES)?;
         }
@@ -114,7 +128,11 @@ fn move_later_files<D: Disk>(
 ) -> Result<Vec<PathBuf>, RepairError> {
     let mut copies = Vec::new();
     let files = names::log_files(disk, directory)?;
-    for sequence in files.into_iter().rev().take_while(|sequence| last < *sequence) {
+    for sequence in files
+        .into_iter()
+        .rev()
+        .take_while(|sequence| last < *sequence)
+    {
         let copy = free_name(disk, directory, sequence)?;
         disk.rename(&names::log_file(directory, sequence), &copy)?;
         disk.sync_dir(directory)?;
@@ -138,7 +156,8 @@ fn cut_tail<D: Disk>(
     let file = disk.create(&copy)?;
     let mut at = tail.offset;
     while at < end {
-        let mut piece = vec![0; usize::try_from(end.saturating_sub(at).min(PIECE)).unwrap_or(wal::BLOCK)];
+        let mut piece =
+            vec![0; usize::try_from(end.saturating_sub(at).min(PIECE)).unwrap_or(wal::BLOCK)];
         tail.file.read_at(at, &mut piece)?;
         file.write_at(at.saturating_sub(tail.offset), &piece)?;
         at = at.saturating_add(piece.len() as u64);
@@ -167,7 +186,11 @@ fn used_until<F: DiskFile>(file: &F, from: u64) -> Result<u64, DiskError> {
 }
 
 /// An unused name for data cut from a file.
-fn free_name<D: Disk>(disk: &D, directory: &Path, sequence: WalSequence) -> Result<PathBuf, RepairError> {
+fn free_name<D: Disk>(
+    disk: &D,
+    directory: &Path,
+    sequence: WalSequence,
+) -> Result<PathBuf, RepairError> {
     let taken = disk.list(directory)?;
     let names = (1..=MAX_COPIES).map(|copy| names::cut_file(sequence, copy));
     let mut last = String::new();
@@ -177,5 +200,7 @@ fn free_name<D: Disk>(disk: &D, directory: &Path, sequence: WalSequence) -> Resu
         }
         last = name;
     }
-    Err(RepairError::TooManyCopies { path: directory.join(last) })
+    Err(RepairError::TooManyCopies {
+        path: directory.join(last),
+    })
 }

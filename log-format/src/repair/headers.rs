@@ -9,7 +9,10 @@ use crate::wal::walk::Tail;
 use crate::wal::{BLOCK, BLOCK_BYTES, ConfState, WalIdentity, Walk, names};
 
 /// Restores a batch header's 80 bytes from its damaged sector.
-pub(super) fn batch_header<F: DiskFile>(tail: &Tail<F>, sector: &[u8]) -> Result<Option<Vec<u8>>, DiskError> {
+pub(super) fn batch_header<F: DiskFile>(
+    tail: &Tail<F>,
+    sector: &[u8],
+) -> Result<Option<Vec<u8>>, DiskError> {
     let Some(bytes) = sector.get(..BATCH_HEADER) else {
         return Ok(None);
     };
@@ -27,7 +30,8 @@ pub(super) fn batch_header<F: DiskFile>(tail: &Tail<F>, sector: &[u8]) -> Result
         .collect();
     for (bytes, header) in &candidates {
         let mut body = vec![0; header.body_bytes()];
-        tail.file.read_at(tail.offset.saturating_add(BATCH_HEADER as u64), &mut body)?;
+        tail.file
+            .read_at(tail.offset.saturating_add(BATCH_HEADER as u64), &mut body)?;
         if crc32c::crc32c(&body) == header.body_crc {
             return Ok(Some(bytes.clone()));
         }
@@ -58,7 +62,10 @@ pub(super) fn file_header<D: Disk>(
     let is_right = |header: &FileHeader| {
         let is_own = header.identity == *identity
             && header.file_bytes == file_bytes
-            && names::log_file(damage.file.parent().unwrap_or(&damage.file), header.sequence) == damage.file;
+            && names::log_file(
+                damage.file.parent().unwrap_or(&damage.file),
+                header.sequence,
+            ) == damage.file;
         // The place of the first batch may hold stray data, but not with the right number.
         let has_nonce = first
             .as_ref()
@@ -69,8 +76,8 @@ pub(super) fn file_header<D: Disk>(
     let claimed = FileHeader::claimed_length(front);
     let known = walk.and_then(|walk| derived(walk, block, first, file_bytes));
     let unchanged = FileHeader::read_front(front).ok();
-    let changed =
-        one_byte_changed(front, claimed.max(12)).filter_map(|bytes| FileHeader::read_front(&bytes).ok());
+    let changed = one_byte_changed(front, claimed.max(12))
+        .filter_map(|bytes| FileHeader::read_front(&bytes).ok());
     let mut candidates = unchanged.into_iter().chain(known).chain(changed);
     Ok(candidates.find(is_right).map(|header| header.encode()))
 }
@@ -89,7 +96,8 @@ fn follows<F>(walk: &Walk<F>, header: &FileHeader) -> bool {
 fn derived<F>(
     walk: &Walk<F>,
     block: &[u8],
-    first: Option<BatchHeader>, file_bytes: u64,
+    first: Option<BatchHeader>,
+    file_bytes: u64,
 ) -> Option<FileHeader> {
     let (nonce, created_at) = FileHeader::unproven(block, &walk.conf_state)?;
     let first = first.filter(|first| first.number == walk.tail.next);

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use super::segment::{self, Mark, Opened, Segment, SegmentEnd, SegmentScan, Step};
 use super::{
-    DIRECTORY, AppendPosition, REWRITTEN_SUFFIX, Spool, SpoolDamage, SpoolError, SpoolFound, SpoolOptions, SpoolSetup,
-    TailKnowledge, UNKNOWN_LOSS,
+    AppendPosition, DIRECTORY, REWRITTEN_SUFFIX, Spool, SpoolDamage, SpoolError, SpoolFound,
+    SpoolOptions, SpoolSetup, TailKnowledge, UNKNOWN_LOSS,
 };
 use crate::disk::{Disk, DiskError, DiskFile, Operation};
 use crate::ids::{BatchNumber, OriginSequence, WalSequence};
@@ -19,8 +19,15 @@ impl<D: Disk> Spool<D> {
     /// Opens the spool in a data directory, which must exist; creates it if there is none. Damage
     /// costs only the damaged records. Files of a newer version are refused, since they are not
     /// damaged and must not be deleted.
-    pub fn open(disk: Arc<D>, data: &Path, setup: SpoolSetup) -> Result<(Self, SpoolFound), SpoolError> {
-        let SpoolOptions { file_bytes, bound_bytes } = setup.options;
+    pub fn open(
+        disk: Arc<D>,
+        data: &Path,
+        setup: SpoolSetup,
+    ) -> Result<(Self, SpoolFound), SpoolError> {
+        let SpoolOptions {
+            file_bytes,
+            bound_bytes,
+        } = setup.options;
         let wal_options = WalOptions { file_bytes };
         if wal::check_options(&wal_options).is_err() || bound_bytes / 2 < file_bytes {
             return Err(SpoolError::Options(setup.options));
@@ -49,7 +56,10 @@ impl<D: Disk> Spool<D> {
             spool.adopt(number, &mut found, &mut unusable)?;
         }
         if spool.record_loss_at_end().map_err(disk_error)? {
-            unusable.iter().try_for_each(|path| spool.disk.remove(path)).map_err(disk_error)?;
+            unusable
+                .iter()
+                .try_for_each(|path| spool.disk.remove(path))
+                .map_err(disk_error)?;
         }
         spool.disk.sync_dir(&spool.directory).map_err(disk_error)?;
         spool.given_before = spool.last.sequence;
@@ -61,7 +71,8 @@ impl<D: Disk> Spool<D> {
     fn adopt(
         &mut self,
         number: WalSequence,
-        found: &mut SpoolFound, unusable: &mut Vec<PathBuf>,
+        found: &mut SpoolFound,
+        unusable: &mut Vec<PathBuf>,
     ) -> Result<(), SpoolError> {
         self.next_file = WalSequence::new(number.get().saturating_add(1));
         self.place = None;
@@ -95,9 +106,11 @@ impl<D: Disk> Spool<D> {
     fn read(
         &mut self,
         mut segment: Segment<D::File>,
-        path: &Path, found: &mut SpoolFound,
+        path: &Path,
+        found: &mut SpoolFound,
     ) -> Result<(), SpoolError> {
-        let mut scan = SegmentScan::new(Arc::clone(&segment.file), &segment.header).map_err(disk_error)?;
+        let mut scan =
+            SegmentScan::new(Arc::clone(&segment.file), &segment.header).map_err(disk_error)?;
         self.tail = TailKnowledge::Known;
         let mut last = scan.offset();
         let end = loop {
@@ -111,7 +124,11 @@ impl<D: Disk> Spool<D> {
                     }
                 }
                 Step::Damage { offset, detail } => {
-                    found.damage.push(SpoolDamage { file: path.to_owned(), offset, detail });
+                    found.damage.push(SpoolDamage {
+                        file: path.to_owned(),
+                        offset,
+                        detail,
+                    });
                 }
                 Step::End(end) => break end,
             }
@@ -124,9 +141,18 @@ impl<D: Disk> Spool<D> {
                 wal::zero_from(&*segment.file, offset).map_err(disk_error)?;
                 self.place = Some(AppendPosition { offset });
             }
-            SegmentEnd::Newer { what } => return Err(SpoolError::Version { file: path.to_owned(), what }),
+            SegmentEnd::Newer { what } => {
+                return Err(SpoolError::Version {
+                    file: path.to_owned(),
+                    what,
+                });
+            }
             SegmentEnd::Lost { detail, header } => {
-                found.damage.push(SpoolDamage { file: path.to_owned(), offset, detail });
+                found.damage.push(SpoolDamage {
+                    file: path.to_owned(),
+                    offset,
+                    detail,
+                });
                 match header {
                     Some(header) => segment.last = last_of(&header),
                     None => self.tail = TailKnowledge::Unknown,
@@ -177,7 +203,11 @@ fn prepare<D: Disk>(
 ) -> Result<Spares<D>, DiskError> {
     disk.create_dir(directory)?;
     disk.sync_dir(data)?;
-    for name in disk.list(directory)?.iter().filter(|name| name.ends_with(REWRITTEN_SUFFIX)) {
+    for name in disk
+        .list(directory)?
+        .iter()
+        .filter(|name| name.ends_with(REWRITTEN_SUFFIX))
+    {
         disk.remove(&directory.join(name))?;
     }
     Spares::open(Arc::clone(disk), directory, options, WhenFull::Refuse)
@@ -185,7 +215,10 @@ fn prepare<D: Disk>(
 
 /// The last record of a damaged batch, from its header.
 fn last_of(header: &BatchHeader) -> Mark {
-    Mark { sequence: OriginSequence::new(header.last.get()), ordinal: header.hard_state.commit.get() }
+    Mark {
+        sequence: OriginSequence::new(header.last.get()),
+        ordinal: header.hard_state.commit.get(),
+    }
 }
 
 pub(super) fn disk_error(source: DiskError) -> SpoolError {

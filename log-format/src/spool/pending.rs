@@ -25,8 +25,20 @@ pub struct Pending<F> {
 }
 
 impl<F: DiskFile> Pending<F> {
-    pub(super) fn new(from: OriginSequence, until: Mark, files: VecDeque<(Arc<F>, FileHeader)>) -> Self {
-        Self { from, until, seen: None, files, scan: None, items: VecDeque::new(), is_over: false }
+    pub(super) fn new(
+        from: OriginSequence,
+        until: Mark,
+        files: VecDeque<(Arc<F>, FileHeader)>,
+    ) -> Self {
+        Self {
+            from,
+            until,
+            seen: None,
+            files,
+            scan: None,
+            items: VecDeque::new(),
+            is_over: false,
+        }
     }
 
     /// Reads on until there is an item to return, or nothing is left.
@@ -62,7 +74,11 @@ impl<F: DiskFile> Pending<F> {
             // Records before the oldest file are acknowledged, or lost and uncounted.
             let before = before(&header);
             if self.from <= before.sequence {
-                let dropped = SpoolDropped { from: self.from, to: before.sequence, count: None };
+                let dropped = SpoolDropped {
+                    from: self.from,
+                    to: before.sequence,
+                    count: None,
+                };
                 self.items.push_back(SpoolItem::Dropped(dropped));
             }
             self.seen = Some(before);
@@ -73,7 +89,10 @@ impl<F: DiskFile> Pending<F> {
 
     fn take(&mut self, numbered: Numbered) {
         let Numbered { record, ordinal } = numbered;
-        let mark = Mark { sequence: record.sequence, ordinal };
+        let mark = Mark {
+            sequence: record.sequence,
+            ordinal,
+        };
         if self.until.ordinal < ordinal {
             return; // Spooled since this began.
         }
@@ -98,7 +117,11 @@ impl<F: DiskFile> Pending<F> {
         // Some of the missing records may be acknowledged, and some unreadable ones may be readable
         // again, so their number is not certain.
         let is_known = self.from <= seen.sequence.next() && count < UNKNOWN_LOSS / 2;
-        let dropped = SpoolDropped { from, to, count: is_known.then_some(count) };
+        let dropped = SpoolDropped {
+            from,
+            to,
+            count: is_known.then_some(count),
+        };
         self.items.push_back(SpoolItem::Dropped(dropped));
     }
 }

@@ -58,7 +58,12 @@ pub(super) fn encode(bytes: &mut Vec<u8>, records: &[Numbered]) -> BatchHeader {
     bytes.clear();
     bytes.resize(BATCH_HEADER, 0);
     for Numbered { record, ordinal } in records {
-        let SpoolRecord { sequence, observed_at, priority, bytes: payload } = record;
+        let SpoolRecord {
+            sequence,
+            observed_at,
+            priority,
+            bytes: payload,
+        } = record;
         let numbers = [sequence.get(), *ordinal, observed_at.nanos()];
         push(bytes, priority.code(), numbers, payload);
     }
@@ -71,7 +76,11 @@ pub(super) fn encode(bytes: &mut Vec<u8>, records: &[Numbered]) -> BatchHeader {
 }
 
 fn push(bytes: &mut Vec<u8>, kind: u8, numbers: [u64; 3], payload: &[u8]) {
-    bytes.extend(u32::try_from(payload.len()).unwrap_or(u32::MAX).to_le_bytes());
+    bytes.extend(
+        u32::try_from(payload.len())
+            .unwrap_or(u32::MAX)
+            .to_le_bytes(),
+    );
     bytes.extend([kind, 0, 0, 0]);
     for number in numbers.iter() {
         bytes.extend(number.to_le_bytes());
@@ -97,7 +106,15 @@ pub(super) fn decode(header: &BatchHeader, body: &[u8]) -> Option<Vec<Numbered>>
             FILLER => continue,
             _ => return None,
         };
-        records.push(Numbered { record: SpoolRecord { sequence, observed_at, priority, bytes }, ordinal });
+        records.push(Numbered {
+            record: SpoolRecord {
+                sequence,
+                observed_at,
+                priority,
+                bytes,
+            },
+            ordinal,
+        });
     }
     (fields.left() == 0).then_some(records)
 }

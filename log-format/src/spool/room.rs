@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use super::record::{self, Numbered};
 use super::segment::{self, Segment, SegmentScan, Step};
-use super::{Priority, REWRITTEN_SUFFIX, SPOOL_MAGIC, Spool, SpoolDropped, SpoolError, SpoolOptions, split};
+use super::{
+    Priority, REWRITTEN_SUFFIX, SPOOL_MAGIC, Spool, SpoolDropped, SpoolError, SpoolOptions, split,
+};
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::ids::BatchNumber;
 use crate::wal::file_header::FileHeader;
@@ -13,11 +15,21 @@ use crate::wal::{BLOCK_BYTES, batch, names};
 impl<D: Disk> Spool<D> {
     /// Drops the oldest observations until another file fits the bound.
     pub(super) fn make_room(&mut self) -> Result<Vec<SpoolDropped>, SpoolError> {
-        let SpoolOptions { file_bytes, bound_bytes: limit } = self.setup.options;
+        let SpoolOptions {
+            file_bytes,
+            bound_bytes: limit,
+        } = self.setup.options;
         let mut dropped = Vec::new();
         while limit < self.bytes().saturating_add(file_bytes) {
-            let Some(victim) = self.segments.iter().position(|segment| segment.observations > 0) else {
-                return Err(SpoolError::Full { bytes: self.bytes(), limit });
+            let Some(victim) = self
+                .segments
+                .iter()
+                .position(|segment| segment.observations > 0)
+            else {
+                return Err(SpoolError::Full {
+                    bytes: self.bytes(),
+                    limit,
+                });
             };
             if victim + 1 == self.segments.len() {
                 self.mark_end().map_err(|source| self.not_written(source))?;
@@ -47,17 +59,25 @@ impl<D: Disk> Spool<D> {
         };
         let (actions, observations) = part(segment).map_err(|source| self.poison(source))?;
         #[cfg(bug = "spool_drops_actions")]
-        let actions = if crate::planted::is_on("spool_drops_actions") { Vec::new() } else { actions };
+        let actions = if crate::planted::is_on("spool_drops_actions") {
+            Vec::new()
+        } else {
+            actions
+        };
         let rewritten = match self.segments.get(victim) {
             Some(segment) if !actions.is_empty() => Some(self.rewrite(segment, &actions)),
             Some(_) | None => None,
         };
-        let rewritten = rewritten.transpose().map_err(|source| self.not_written(source))?;
+        let rewritten = rewritten
+            .transpose()
+            .map_err(|source| self.not_written(source))?;
         let old = self.segments.remove(victim);
         match (rewritten, old) {
             (Some(rewritten), _) => self.segments.insert(victim, rewritten),
             (None, Some(old)) => {
-                let given_up = self.give_up(old).and_then(|()| self.disk.sync_dir(&self.directory));
+                let given_up = self
+                    .give_up(old)
+                    .and_then(|()| self.disk.sync_dir(&self.directory));
                 given_up.map_err(|source| self.poison(source))?;
             }
             (None, None) => {}
@@ -68,11 +88,19 @@ impl<D: Disk> Spool<D> {
     /// Converts a write error. On a full disk nothing has changed, and the spool continues; after
     /// any other error the disk's contents are unknown.
     fn not_written(&mut self, source: DiskError) -> SpoolError {
-        if source.is_full() { SpoolError::NoFile { source } } else { self.poison(source) }
+        if source.is_full() {
+            SpoolError::NoFile { source }
+        } else {
+            self.poison(source)
+        }
     }
 
     /// Replaces a file by one with only these records, no larger than needed.
-    fn rewrite(&self, old: &Segment<D::File>, records: &[Numbered]) -> Result<Segment<D::File>, DiskError> {
+    fn rewrite(
+        &self,
+        old: &Segment<D::File>,
+        records: &[Numbered],
+    ) -> Result<Segment<D::File>, DiskError> {
         let mut contents = Vec::new();
         let mut bytes = Vec::new();
         let mut number = old.header.first_batch;
@@ -87,7 +115,10 @@ impl<D: Disk> Spool<D> {
             number = BatchNumber::new(number.get().saturating_add(1));
         }
         let file_bytes = BLOCK_BYTES.saturating_add(contents.len() as u64);
-        let header = FileHeader { file_bytes, ..old.header.clone() };
+        let header = FileHeader {
+            file_bytes,
+            ..old.header.clone()
+        };
         let file = self.write_whole(&header, &contents)?;
         let mut segment = Segment::new(Arc::new(file), header);
         for numbered in records.iter() {
@@ -99,11 +130,19 @@ impl<D: Disk> Spool<D> {
     /// Writes a file under a temporary name, durably, and then renames it; removes it on an error.
     fn write_whole(&self, header: &FileHeader, contents: &[u8]) -> Result<D::File, DiskError> {
         let path = names::log_file(&self.directory, header.sequence);
-        let new = self.directory.join(format!("{:016x}{REWRITTEN_SUFFIX}", header.sequence.get()));
+        let new = self
+            .directory
+            .join(format!("{:016x}{REWRITTEN_SUFFIX}", header.sequence.get()));
         let file = self.disk.create(&new)?;
         let written = file
             .write_at(0, &header.encode_as(SPOOL_MAGIC))
-            .and_then(|()| if contents.is_empty() { Ok(()) } else { file.write_at(BLOCK_BYTES, contents) })
+            .and_then(|()| {
+                if contents.is_empty() {
+                    Ok(())
+                } else {
+                    file.write_at(BLOCK_BYTES, contents)
+                }
+            })
             .and_then(|()| file.sync_data())
             .and_then(|()| self.disk.rename(&new, &path));
         if let Err(error) = written {

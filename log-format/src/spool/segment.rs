@@ -33,7 +33,13 @@ pub(super) struct Segment<F> {
 
 impl<F> Segment<F> {
     pub(super) fn new(file: Arc<F>, header: FileHeader) -> Self {
-        Self { last: before(&header), file, header, actions: 0, observations: 0 }
+        Self {
+            last: before(&header),
+            file,
+            header,
+            actions: 0,
+            observations: 0,
+        }
     }
 
     pub(super) fn count(&mut self, numbered: &Numbered) {
@@ -41,13 +47,19 @@ impl<F> Segment<F> {
             Priority::Action => self.actions += 1,
             Priority::Observation => self.observations += 1,
         }
-        self.last = Mark { sequence: numbered.record.sequence, ordinal: numbered.ordinal };
+        self.last = Mark {
+            sequence: numbered.record.sequence,
+            ordinal: numbered.ordinal,
+        };
     }
 }
 
 /// The last record before a file.
 pub(super) fn before(header: &FileHeader) -> Mark {
-    Mark { sequence: OriginSequence::new(header.base.index.get()), ordinal: header.base.term.get() }
+    Mark {
+        sequence: OriginSequence::new(header.base.index.get()),
+        ordinal: header.base.term.get(),
+    }
 }
 
 /// A file with its header, or why it has none.
@@ -66,7 +78,11 @@ pub(super) fn open<D: Disk>(
     number: WalSequence,
 ) -> Result<Opened<D::File>, SpoolError> {
     let path = names::log_file(directory, number);
-    let damage = |detail: String| SpoolDamage { file: path.clone(), offset: 0, detail };
+    let damage = |detail: String| SpoolDamage {
+        file: path.clone(),
+        offset: 0,
+        detail,
+    };
     let file = Arc::new(disk.open(&path, Access::ReadWrite).map_err(disk_error)?);
     let block = match FileScan::header_block(&file) {
         Ok(block) => block,
@@ -77,8 +93,12 @@ pub(super) fn open<D: Disk>(
     };
     let length = file.length().map_err(disk_error)?;
     Ok(match FileHeader::read_as(&block, SPOOL_MAGIC) {
-        Ok(header) if header.sequence == number && header.file_bytes == length => Opened::Sound(file, header),
-        Ok(_) => Opened::Damaged(damage("it has another number or length than it says".to_owned())),
+        Ok(header) if header.sequence == number && header.file_bytes == length => {
+            Opened::Sound(file, header)
+        }
+        Ok(_) => Opened::Damaged(damage(
+            "it has another number or length than it says".to_owned(),
+        )),
         Err(HeaderError::Damaged) => Opened::Damaged(damage(Evidence::FileHeader.to_string())),
         Err(HeaderError::Version(format)) => {
             let what = format!("spool format {format}");
@@ -137,7 +157,10 @@ impl<F: DiskFile> SegmentScan<F> {
         match self.try_step() {
             Err(error) if error.operation == Operation::Read => {
                 let detail = error.source.to_string();
-                Ok(Step::End(SegmentEnd::Lost { detail, header: None }))
+                Ok(Step::End(SegmentEnd::Lost {
+                    detail,
+                    header: None,
+                }))
             }
             step => step,
         }
@@ -149,7 +172,10 @@ impl<F: DiskFile> SegmentScan<F> {
             Scanned::Batch { offset, header } => {
                 match record::decode(&header, self.scan.body(offset, &header)?) {
                     Some(records) => Step::Records(records),
-                    None => Step::Damage { offset, detail: "its records make no sense".to_owned() },
+                    None => Step::Damage {
+                        offset,
+                        detail: "its records make no sense".to_owned(),
+                    },
                 }
             }
             Scanned::End(FileEnd::Corrupt(Evidence::LaterBatch { batch, offset }, _)) => {
@@ -157,7 +183,10 @@ impl<F: DiskFile> SegmentScan<F> {
                 self.scan.offset = offset;
                 self.scan.due = batch;
                 let detail = Evidence::LaterBatch { batch, offset }.to_string();
-                Step::Damage { offset: damaged, detail }
+                Step::Damage {
+                    offset: damaged,
+                    detail,
+                }
             }
             // The sound header at this place does not state how many records follow.
             Scanned::End(FileEnd::Corrupt(evidence @ Evidence::LaterHeader { .. }, _)) => {
@@ -165,12 +194,12 @@ impl<F: DiskFile> SegmentScan<F> {
             }
             Scanned::End(FileEnd::Clean) => Step::End(SegmentEnd::Clean),
             Scanned::End(FileEnd::Torn(_)) => Step::End(SegmentEnd::Torn),
-            Scanned::End(FileEnd::Suspect(evidence, header) | FileEnd::Corrupt(evidence, header)) => {
-                lost(evidence.to_string(), header)
-            }
-            Scanned::End(FileEnd::Newer { flags }) => {
-                Step::End(SegmentEnd::Newer { what: format!("batch flags {flags:#06x}") })
-            }
+            Scanned::End(
+                FileEnd::Suspect(evidence, header) | FileEnd::Corrupt(evidence, header),
+            ) => lost(evidence.to_string(), header),
+            Scanned::End(FileEnd::Newer { flags }) => Step::End(SegmentEnd::Newer {
+                what: format!("batch flags {flags:#06x}"),
+            }),
         })
     }
 }
@@ -180,7 +209,11 @@ pub(super) fn runs(records: &[Numbered]) -> Vec<SpoolDropped> {
     let mut runs: Vec<SpoolDropped> = Vec::new();
     let mut next = None;
     for Numbered { record, ordinal } in records {
-        let dropped = SpoolDropped { from: record.sequence, to: record.sequence, count: Some(1) };
+        let dropped = SpoolDropped {
+            from: record.sequence,
+            to: record.sequence,
+            count: Some(1),
+        };
         let continues_run = next == Some(*ordinal);
         if continues_run && let Some(run) = runs.last_mut() {
             run.to = record.sequence;

@@ -54,7 +54,9 @@ impl BatchHeader {
             number: BatchNumber::new(fields.u64()?),
             hard_state: HardState {
                 term: Term::new(fields.u64()?),
-                vote: Some(fields.u64()?).filter(|vote| *vote != 0).map(HostId::new),
+                vote: Some(fields.u64()?)
+                    .filter(|vote| *vote != 0)
+                    .map(HostId::new),
                 commit: LogIndex::new(fields.u64()?),
             },
             first: LogIndex::new(fields.u64()?),
@@ -72,12 +74,20 @@ impl BatchHeader {
     /// byte: a damaged header. Records cannot imitate it, because their authors do not know the
     /// nonce.
     pub(crate) fn is_begun(bytes: &[u8], nonce: u64) -> bool {
-        let Some((magic, found)) = bytes.get(..BATCH_MAGIC.len()).zip(bytes.get(NONCE_AT..NONCE_AT + 8))
+        let Some((magic, found)) = bytes
+            .get(..BATCH_MAGIC.len())
+            .zip(bytes.get(NONCE_AT..NONCE_AT + 8))
         else {
             return false;
         };
         let due = BATCH_MAGIC.into_iter().chain(nonce.to_le_bytes());
-        magic.iter().chain(found).zip(due).filter(|(found, due)| *found != due).count() <= 1
+        magic
+            .iter()
+            .chain(found)
+            .zip(due)
+            .filter(|(found, due)| *found != due)
+            .count()
+            <= 1
     }
 
     fn push(&self, bytes: &mut Vec<u8>) {
@@ -138,13 +148,20 @@ pub(crate) fn padded(bytes: u64) -> u64 {
 pub(crate) fn batch_bytes(batch: &Batch<'_>) -> usize {
     let entries = batch.entries.iter().map(record::entry_bytes);
     let conf_state = batch.conf_state.map(record::conf_state_record_bytes);
-    let body = entries.chain(conf_state).fold(record::FILLER_BYTES, usize::saturating_add);
-    body.saturating_add(BATCH_HEADER).div_ceil(BLOCK).saturating_mul(BLOCK)
+    let body = entries
+        .chain(conf_state)
+        .fold(record::FILLER_BYTES, usize::saturating_add);
+    body.saturating_add(BATCH_HEADER)
+        .div_ceil(BLOCK)
+        .saturating_mul(BLOCK)
 }
 
 /// The number of zero sectors.
 pub(crate) fn zero_sectors(bytes: &[u8]) -> u64 {
-    let zero = bytes.chunks(SECTOR).filter(|sector| all_zero(sector)).count();
+    let zero = bytes
+        .chunks(SECTOR)
+        .filter(|sector| all_zero(sector))
+        .count();
     u64::try_from(zero).unwrap_or(u64::MAX)
 }
 

@@ -16,7 +16,10 @@ pub(crate) struct Label {
 
 impl Label {
     /// The label of bytes that are no envelope.
-    pub(crate) const NONE: Self = Self { classes: 0, schema: 0 };
+    pub(crate) const NONE: Self = Self {
+        classes: 0,
+        schema: 0,
+    };
 }
 
 /// Reads the envelope's frame, not its payloads: unknown kinds and schemas have a class too. The

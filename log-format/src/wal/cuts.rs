@@ -8,9 +8,17 @@ use crate::disk::{Access, Disk, DiskError, DiskFile, Operation, SECTOR};
 use crate::ids::LogIndex;
 
 /// Deletes the copies that hold no entry above an index, and returns how many.
-pub(super) fn forget<D: Disk>(disk: &D, directory: &Path, upto: LogIndex) -> Result<u64, DiskError> {
+pub(super) fn forget<D: Disk>(
+    disk: &D,
+    directory: &Path,
+    upto: LogIndex,
+) -> Result<u64, DiskError> {
     let mut forgotten = 0;
-    for name in disk.list(directory)?.iter().filter(|name| names::is_cut_file(name)) {
+    for name in disk
+        .list(directory)?
+        .iter()
+        .filter(|name| names::is_cut_file(name))
+    {
         let path = directory.join(name);
         if last_named(&disk.open(&path, Access::Read)?)? <= upto {
             disk.remove(&path)?;

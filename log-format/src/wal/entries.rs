@@ -12,11 +12,21 @@ const READ_AHEAD: u64 = 1 << 20;
 pub trait EntrySource {
     /// The entries from `from` until before `until`: as many as have `max_bytes` of data together,
     /// but at least one if the range is not empty.
-    fn read(&self, from: LogIndex, until: LogIndex, max_bytes: u64) -> Result<Vec<LogEntry>, ReadError>;
+    fn read(
+        &self,
+        from: LogIndex,
+        until: LogIndex,
+        max_bytes: u64,
+    ) -> Result<Vec<LogEntry>, ReadError>;
 }
 
 impl<S: EntrySource> EntrySource for &S {
-    fn read(&self, from: LogIndex, until: LogIndex, max_bytes: u64) -> Result<Vec<LogEntry>, ReadError> {
+    fn read(
+        &self,
+        from: LogIndex,
+        until: LogIndex,
+        max_bytes: u64,
+    ) -> Result<Vec<LogEntry>, ReadError> {
         (**self).read(from, until, max_bytes)
     }
 }
@@ -32,7 +42,12 @@ pub struct Entries<S> {
 impl<S: EntrySource> Entries<S> {
     /// The entries from `from` until before `until`.
     pub(crate) fn new(source: S, from: LogIndex, until: LogIndex) -> Self {
-        Self { source, next: from, until, held: VecDeque::new() }
+        Self {
+            source,
+            next: from,
+            until,
+            held: VecDeque::new(),
+        }
     }
 }
 

@@ -23,10 +23,7 @@ pub enum AppendError {
     Poisoned,
     /// The batch is too large. Nothing was written.
     #[error("a batch of {size} bytes, the limit is {limit}")]
-    TooLarge {
-        size: usize,
-        limit: usize,
-    },
+    TooLarge { size: usize, limit: usize },
     /// The entries do not follow those of the log, or each other. Nothing was written.
     #[error("entries from {first} cannot follow entry {last}, or have gaps")]
     Gap {

@@ -99,7 +99,11 @@ impl FileHeader {
         let header = Self::read_front_as(block, magic)?;
         let used = FIXED + record::conf_state_bytes(&header.conf_state);
         let rest = block.get(used..).unwrap_or_default();
-        if all_zero(rest) { Ok(header) } else { Err(HeaderError::Damaged) }
+        if all_zero(rest) {
+            Ok(header)
+        } else {
+            Err(HeaderError::Damaged)
+        }
     }
 
     /// Reads a header and ignores the bytes after its checksum.
@@ -162,7 +166,9 @@ impl FileHeader {
 
     /// The length field of a header, which may be damaged.
     pub(crate) fn claimed_length(block: &[u8]) -> usize {
-        let field = block.get(LENGTH_AT..).and_then(|rest| Fields::new(rest).u16());
+        let field = block
+            .get(LENGTH_AT..)
+            .and_then(|rest| Fields::new(rest).u16());
         field.map_or(0, usize::from)
     }
 

@@ -67,7 +67,11 @@ impl<F> Index<F> {
     }
 
     pub(crate) fn add_file(&mut self, header: &FileHeader, file: Arc<F>) {
-        let held = IndexedFile { file, base: header.base, first_batch: header.first_batch };
+        let held = IndexedFile {
+            file,
+            base: header.base,
+            first_batch: header.first_batch,
+        };
         self.files.insert(header.sequence, held);
     }
 
@@ -94,7 +98,10 @@ impl<F> Index<F> {
 
     /// The oldest file's handle.
     pub(crate) fn oldest(&self) -> Option<Arc<F>> {
-        self.files.values().next().map(|held| Arc::clone(&held.file))
+        self.files
+            .values()
+            .next()
+            .map(|held| Arc::clone(&held.file))
     }
 
     /// Forgets the oldest file; the log then begins after the base of the next one.
@@ -102,7 +109,12 @@ impl<F> Index<F> {
         let Some((oldest, _)) = self.files.pop_first() else {
             return;
         };
-        let Some((next, base)) = self.files.iter().next().map(|(next, held)| (*next, held.base)) else {
+        let Some((next, base)) = self
+            .files
+            .iter()
+            .next()
+            .map(|(next, held)| (*next, held.base))
+        else {
             return;
         };
         let kept = self.spans.partition_point(|span| span.file <= oldest);
@@ -112,7 +124,10 @@ impl<F> Index<F> {
             return;
         }
         // A later batch may have replaced the last entry before this file.
-        let base = LogPosition { term: self.term(base.index).unwrap_or(base.term), index: base.index };
+        let base = LogPosition {
+            term: self.term(base.index).unwrap_or(base.term),
+            index: base.index,
+        };
         let first = base.index.next();
         let term = self.term(first);
         self.terms = self.terms.split_off(&first);
@@ -154,7 +169,9 @@ impl<F> Index<F> {
     /// begins after the last replaced entry that the batch has.
     fn rebase(&mut self, last: LogIndex, terms: &[(LogIndex, Term)]) {
         let index = self.base.index.min(last);
-        let term = from(index, terms).next().map_or(self.base.term, |(_, term)| term);
+        let term = from(index, terms)
+            .next()
+            .map_or(self.base.term, |(_, term)| term);
         self.base = LogPosition { term, index };
     }
 
@@ -174,7 +191,10 @@ impl<F> Index<F> {
 
     pub(crate) fn last(&self) -> LogPosition {
         let term = self.terms.values().next_back().copied();
-        LogPosition { term: term.unwrap_or(self.base.term), index: self.last }
+        LogPosition {
+            term: term.unwrap_or(self.base.term),
+            index: self.last,
+        }
     }
 
     /// The term of an entry, or of the base.
@@ -185,7 +205,10 @@ impl<F> Index<F> {
         if index < self.base.index || self.last < index {
             return None;
         }
-        self.terms.range(..=index).next_back().map(|(_, term)| *term)
+        self.terms
+            .range(..=index)
+            .next_back()
+            .map(|(_, term)| *term)
     }
 
     /// The batch and file of an entry.
@@ -198,9 +221,17 @@ impl<F> Index<F> {
 }
 
 /// The runs of terms from an index on; the index is in the first run or later.
-fn from(index: LogIndex, terms: &[(LogIndex, Term)]) -> impl Iterator<Item = (LogIndex, Term)> + '_ {
-    let before = terms.partition_point(|(first, _)| *first <= index).saturating_sub(1);
-    terms.iter().skip(before).map(move |(first, term)| ((*first).max(index), *term))
+fn from(
+    index: LogIndex,
+    terms: &[(LogIndex, Term)],
+) -> impl Iterator<Item = (LogIndex, Term)> + '_ {
+    let before = terms
+        .partition_point(|(first, _)| *first <= index)
+        .saturating_sub(1);
+    terms
+        .iter()
+        .skip(before)
+        .map(move |(first, term)| ((*first).max(index), *term))
 }
 
 /// The first index of each run of one term in a batch about to be written.

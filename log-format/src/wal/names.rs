@@ -40,7 +40,9 @@ pub(crate) fn cut_file(sequence: WalSequence, copy: u32) -> String {
 
 /// Whether a name is one that [`cut_file`] gives.
 pub(crate) fn is_cut_file(name: &str) -> bool {
-    let copy = name.strip_suffix(CUT_SUFFIX).and_then(|name| name.rsplit_once('.'));
+    let copy = name
+        .strip_suffix(CUT_SUFFIX)
+        .and_then(|name| name.rsplit_once('.'));
     copy.is_some_and(|(file, copy)| {
         copy.parse::<u32>().is_ok() && file.strip_suffix(LOG_SUFFIX).and_then(number).is_some()
     })
@@ -55,13 +57,18 @@ pub(crate) fn spare_in_making(directory: &Path, number: u64) -> PathBuf {
 }
 
 /// The log files of a directory, oldest first. A directory that is missing has none.
-pub(crate) fn log_files<D: Disk>(disk: &D, directory: &Path) -> Result<Vec<WalSequence>, DiskError> {
+pub(crate) fn log_files<D: Disk>(
+    disk: &D,
+    directory: &Path,
+) -> Result<Vec<WalSequence>, DiskError> {
     let names = match disk.list(directory) {
         Ok(names) => names,
         Err(error) if error.is_missing() => Vec::new(),
         Err(error) => return Err(error),
     };
-    let numbers = names.iter().filter_map(|name| number(name.strip_suffix(LOG_SUFFIX)?));
+    let numbers = names
+        .iter()
+        .filter_map(|name| number(name.strip_suffix(LOG_SUFFIX)?));
     let mut files: Vec<WalSequence> = numbers.map(WalSequence::new).collect();
     files.sort_unstable();
     Ok(files)

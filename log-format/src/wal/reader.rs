@@ -102,11 +102,18 @@ impl<D: Disk> WalReader<D> {
         }
         // Another process may have retired the file and zeroed its beginning.
         let mut first = [0; SECTOR];
-        file.read_at(0, &mut first).map_err(|source| ReadError::Disk { source })?;
+        file.read_at(0, &mut first)
+            .map_err(|source| ReadError::Disk { source })?;
         Err(if all_zero(&first) {
-            ReadError::Compacted { index, first: span.last.next() }
+            ReadError::Compacted {
+                index,
+                first: span.last.next(),
+            }
         } else {
-            ReadError::Damaged { batch: header.number, offset }
+            ReadError::Damaged {
+                batch: header.number,
+                offset,
+            }
         })
     }
 
@@ -129,7 +136,12 @@ impl<D: Disk> WalReader<D> {
 }
 
 impl<D: Disk> EntrySource for WalReader<D> {
-    fn read(&self, from: LogIndex, until: LogIndex, max_bytes: u64) -> Result<Vec<LogEntry>, ReadError> {
+    fn read(
+        &self,
+        from: LogIndex,
+        until: LogIndex,
+        max_bytes: u64,
+    ) -> Result<Vec<LogEntry>, ReadError> {
         self.entries(from, until, max_bytes)
     }
 }

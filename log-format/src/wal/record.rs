@@ -44,9 +44,19 @@ pub(crate) struct EntryView<'a> {
 
 impl EntryView<'_> {
     pub(crate) fn to_entry(self) -> LogEntry {
-        let Self { index, term, kind, data } = self;
+        let Self {
+            index,
+            term,
+            kind,
+            data,
+        } = self;
         let data = data.to_vec();
-        LogEntry { index, term, kind, data }
+        LogEntry {
+            index,
+            term,
+            kind,
+            data,
+        }
     }
 }
 
@@ -123,7 +133,12 @@ pub(crate) fn push_entry(bytes: &mut Vec<u8>, entry: &LogEntry) {
 }
 
 pub(crate) fn push_conf_state_record(bytes: &mut Vec<u8>, conf_state: &ConfState) {
-    push_header(bytes, conf_state_bytes(conf_state), KIND_CONF_STATE, Label::NONE);
+    push_header(
+        bytes,
+        conf_state_bytes(conf_state),
+        KIND_CONF_STATE,
+        Label::NONE,
+    );
     bytes.extend([0; 16]); // Index and term: the batch header's commit index says when it holds.
     conf_state.append_to(bytes);
 }
@@ -150,7 +165,10 @@ pub(crate) struct Contents<'a> {
 }
 
 /// Reads a body, which must match its header exactly.
-pub(crate) fn read_body<'a>(header: &BatchHeader, body: &'a [u8]) -> Result<Contents<'a>, ContentError> {
+pub(crate) fn read_body<'a>(
+    header: &BatchHeader,
+    body: &'a [u8],
+) -> Result<Contents<'a>, ContentError> {
     let possible = u32::try_from(body.len() / RECORD_HEADER).unwrap_or(u32::MAX);
     if possible < header.count || u64::from(header.count) < header.entries() {
         return Err(ContentError::Count);
@@ -168,7 +186,11 @@ pub(crate) fn read_body<'a>(header: &BatchHeader, body: &'a [u8]) -> Result<Cont
             Record::Entry(entry) => {
                 let found = entry.index;
                 let expected = due;
-                return Err(ContentError::Index { ordinal, found, expected });
+                return Err(ContentError::Index {
+                    ordinal,
+                    found,
+                    expected,
+                });
             }
             Record::ConfState(members) => conf_state = Some(members),
             Record::Filler => {}
@@ -178,7 +200,10 @@ pub(crate) fn read_body<'a>(header: &BatchHeader, body: &'a [u8]) -> Result<Cont
     if read != header.entries() || fields.left() != 0 {
         return Err(ContentError::Count);
     }
-    Ok(Contents { entries, conf_state })
+    Ok(Contents {
+        entries,
+        conf_state,
+    })
 }
 
 fn read_record<'a>(fields: &mut Fields<'a>, ordinal: u32) -> Result<Record<'a>, ContentError> {
@@ -204,5 +229,10 @@ fn read_record<'a>(fields: &mut Fields<'a>, ordinal: u32) -> Result<Record<'a>, 
         }
         kind => return Err(ContentError::Kind { ordinal, kind }),
     };
-    Ok(Record::Entry(EntryView { index, term, kind, data }))
+    Ok(Record::Entry(EntryView {
+        index,
+        term,
+        kind,
+        data,
+    }))
 }

@@ -15,8 +15,8 @@ use std::sync::Arc;
 use super::batch;
 use super::index::RetireLimits;
 use super::{
-    AppendError, Batch, ConfState, Current, Durability, HardState, Health, LogPosition, Wal, cuts, name_file,
-    names, spares,
+    AppendError, Batch, ConfState, Current, Durability, HardState, Health, LogPosition, Wal, cuts,
+    name_file, names, spares,
 };
 use crate::disk::{Disk, DiskError, DiskFile};
 use crate::ids::{BatchNumber, LogIndex};
@@ -72,7 +72,12 @@ impl<D: Disk> Wal<D> {
         }
         let begun = self.roll(self.current.file_bytes).and_then(|()| {
             let hard_state = self.hard_state;
-            let only = Batch { hard_state, entries: &[], conf_state: None, durability: Durability::Sync };
+            let only = Batch {
+                hard_state,
+                entries: &[],
+                conf_state: None,
+                durability: Durability::Sync,
+            };
             self.write(&only).map(drop)
         });
         self.poison_on_error(begun)
@@ -98,7 +103,11 @@ impl<D: Disk> Wal<D> {
     }
 
     fn retire_files(&mut self, below: LogIndex) -> Result<u64, DiskError> {
-        let limits = RetireLimits { below, commit: self.hard_state.commit, next: self.current.next };
+        let limits = RetireLimits {
+            below,
+            commit: self.hard_state.commit,
+            next: self.current.next,
+        };
         let mut files = 0;
         loop {
             let index = self.index_mut();
@@ -129,7 +138,10 @@ impl<D: Disk> Wal<D> {
             return Err(AppendError::Backwards);
         }
         if hard_state.commit != position.index {
-            return Err(AppendError::Snapshot { position, commit: hard_state.commit });
+            return Err(AppendError::Snapshot {
+                position,
+                commit: hard_state.commit,
+            });
         }
         Ok(())
     }
@@ -145,7 +157,12 @@ impl<D: Disk> Wal<D> {
         let blank = spares::lock(&self.spares).take()?;
         let header = self.next_header(position, conf_state.clone(), blank.bytes);
         let number = header.first_batch;
-        let only = Batch { hard_state, entries: &[], conf_state: None, durability: Durability::Sync };
+        let only = Batch {
+            hard_state,
+            entries: &[],
+            conf_state: None,
+            durability: Durability::Sync,
+        };
         let mut batch = batch::encode(&mut self.buffer, &only);
         batch::seal(&mut self.buffer, &mut batch, header.nonce, number);
         blank.file.write_at(0, &header.encode())?;

@@ -193,8 +193,13 @@ impl<D: Disk> Spares<D> {
             return self.disk.remove(path);
         }
         let number = self.take_number();
-        self.disk.rename(path, &names::spare_in_making(&self.directory, number))?;
-        self.retired.push_back(Retired { file, number, bytes: self.file_bytes });
+        self.disk
+            .rename(path, &names::spare_in_making(&self.directory, number))?;
+        self.retired.push_back(Retired {
+            file,
+            number,
+            bytes: self.file_bytes,
+        });
         Ok(())
     }
 
@@ -215,21 +220,36 @@ impl<D: Disk> Spares<D> {
     /// Deletes retired files that are not needed. Readers that have one open keep it.
     fn drop_retired(&mut self) -> Result<SpareProgress, DiskError> {
         while let Some(Retired { number, .. }) = self.retired.pop_front() {
-            self.disk.remove(&names::spare_in_making(&self.directory, number))?;
+            self.disk
+                .remove(&names::spare_in_making(&self.directory, number))?;
         }
         Ok(SpareProgress::Ready)
     }
 
     /// A retired file without readers.
     fn unread(&mut self) -> Option<SpareInProgress<D::File>> {
-        let Retired { file, number, bytes } = self.retired.pop_front()?;
+        let Retired {
+            file,
+            number,
+            bytes,
+        } = self.retired.pop_front()?;
         match Arc::try_unwrap(file) {
             Ok(file) => {
                 let path = names::spare_in_making(&self.directory, number);
-                Some(SpareInProgress { file, path, number, bytes, zeroed: 0 })
+                Some(SpareInProgress {
+                    file,
+                    path,
+                    number,
+                    bytes,
+                    zeroed: 0,
+                })
             }
             Err(file) => {
-                self.retired.push_back(Retired { file, number, bytes });
+                self.retired.push_back(Retired {
+                    file,
+                    number,
+                    bytes,
+                });
                 None
             }
         }
@@ -248,12 +268,20 @@ impl<D: Disk> Spares<D> {
         let number = self.take_number();
         let path = names::spare_in_making(&self.directory, number);
         let file = self.disk.create(&path)?;
-        Ok(SpareInProgress { file, path, number, bytes: self.file_bytes, zeroed: 0 })
+        Ok(SpareInProgress {
+            file,
+            path,
+            number,
+            bytes: self.file_bytes,
+            zeroed: 0,
+        })
     }
 
     fn advance(&mut self, mut making: SpareInProgress<D::File>) -> Result<(), DiskError> {
         let piece = making.bytes.saturating_sub(making.zeroed).min(STEP);
-        making.file.write_zeros_at(making.zeroed, usize::try_from(piece).unwrap_or(BLOCK))?;
+        making
+            .file
+            .write_zeros_at(making.zeroed, usize::try_from(piece).unwrap_or(BLOCK))?;
         making.file.sync_data()?;
         making.zeroed = making.zeroed.saturating_add(piece);
         if making.zeroed < making.bytes {
@@ -283,7 +311,9 @@ impl<D: Disk> Spares<D> {
 
     /// Halves the size of later spares; `false` if it is the smallest already.
     fn halve(&mut self) -> Result<bool, DiskError> {
-        let half = (self.file_bytes / 2).next_multiple_of(BLOCK_BYTES).max(self.options.first_file_bytes());
+        let half = (self.file_bytes / 2)
+            .next_multiple_of(BLOCK_BYTES)
+            .max(self.options.first_file_bytes());
         if self.file_bytes <= half {
             return Ok(false);
         }

@@ -33,7 +33,10 @@ fn appended_entries_survive_a_power_cut() {
     assert_eq!(recovered.hard_state, hard_state(2, 0));
     assert_eq!(recovered.conf_state, members());
     let entries = read(&wal, 1, 4);
-    assert_eq!(entries, [entry(1, 1, 10), entry(2, 1, 5_000), entry(3, 2, 0)]);
+    assert_eq!(
+        entries,
+        [entry(1, 1, 10), entry(2, 1, 5_000), entry(3, 2, 0)]
+    );
 }
 
 #[test]
@@ -66,7 +69,12 @@ fn a_log_goes_on_in_the_next_file() {
 fn a_replaced_suffix_is_gone_for_readers_and_after_a_restart() {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create(&disk);
-    append(&mut wal, 1, &[entry(1, 1, 10), entry(2, 1, 11), entry(3, 1, 12)]).unwrap();
+    append(
+        &mut wal,
+        1,
+        &[entry(1, 1, 10), entry(2, 1, 11), entry(3, 1, 12)],
+    )
+    .unwrap();
     append(&mut wal, 1, &[entry(4, 1, 13)]).unwrap();
     append(&mut wal, 2, &[entry(2, 2, 20)]).unwrap();
     let expected = [entry(1, 1, 10), entry(2, 2, 20)];
@@ -88,13 +96,27 @@ fn a_replaced_suffix_is_gone_for_readers_and_after_a_restart() {
 fn a_reader_keeps_to_its_byte_limit_but_gives_one_entry() {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create(&disk);
-    append(&mut wal, 1, &[entry(1, 1, 100), entry(2, 1, 100), entry(3, 1, 100)]).unwrap();
+    append(
+        &mut wal,
+        1,
+        &[entry(1, 1, 100), entry(2, 1, 100), entry(3, 1, 100)],
+    )
+    .unwrap();
     let count = |max| {
         let from = LogIndex::new(1);
         let until = LogIndex::new(4);
         wal.reader().entries(from, until, max).unwrap().len()
     };
-    assert_eq!((count(0), count(100), count(199), count(200), count(u64::MAX)), (1, 1, 1, 2, 3));
+    assert_eq!(
+        (
+            count(0),
+            count(100),
+            count(199),
+            count(200),
+            count(u64::MAX)
+        ),
+        (1, 1, 1, 2, 3)
+    );
 }
 
 #[test]
@@ -103,9 +125,16 @@ fn only_a_commit_index_may_wait_for_the_next_batch() {
     let mut wal = create(&disk);
     append(&mut wal, 1, &[entry(1, 1, 1)]).unwrap();
     let syncs = disk.syncs();
-    let later =
-        |hard_state, entries| Batch { hard_state, entries, conf_state: None, durability: Durability::Later };
-    assert_eq!(wal.append(&later(hard_state(1, 1), &[])).unwrap(), Appended::Waiting);
+    let later = |hard_state, entries| Batch {
+        hard_state,
+        entries,
+        conf_state: None,
+        durability: Durability::Later,
+    };
+    assert_eq!(
+        wal.append(&later(hard_state(1, 1), &[])).unwrap(),
+        Appended::Waiting
+    );
     assert_eq!(disk.syncs(), syncs);
     assert_eq!(wal.durable_hard_state(), hard_state(1, 0));
     let second = [entry(2, 1, 1)];
@@ -123,7 +152,11 @@ fn one_failed_sync_poisons_the_log_for_ever() {
         let disk = Arc::new(MemoryDisk::new());
         let mut wal = create(&disk);
         append(&mut wal, 1, &[entry(1, 1, 1)]).unwrap();
-        disk.inject(Fault { operation, after: 0, kind: io::ErrorKind::Other });
+        disk.inject(Fault {
+            operation,
+            after: 0,
+            kind: io::ErrorKind::Other,
+        });
         let error = append(&mut wal, 1, &[entry(2, 1, 1)]).unwrap_err();
         assert!(matches!(error, AppendError::Disk { .. }), "{error:?}");
         let error = append(&mut wal, 1, &[entry(2, 1, 1)]).unwrap_err();
@@ -169,7 +202,10 @@ pub(super) fn setup(first_nonce: u64) -> WalSetup {
         options: WalOptions { file_bytes: SMALL },
         stamps: Box::new(move || {
             nonce += 1;
-            FileStamp { nonce, created_at: Timestamp::from_seconds(1_000) }
+            FileStamp {
+                nonce,
+                created_at: Timestamp::from_seconds(1_000),
+            }
         }),
     }
 }
@@ -192,12 +228,22 @@ pub(super) fn append(
 }
 
 pub(super) fn hard_state(term: u64, commit: u64) -> HardState {
-    HardState { term: Term::new(term), vote: Some(HostId::new(2)), commit: LogIndex::new(commit) }
+    HardState {
+        term: Term::new(term),
+        vote: Some(HostId::new(2)),
+        commit: LogIndex::new(commit),
+    }
 }
 
 /// An entry whose data depends on its place and length only, with runs of zeros.
 pub(super) fn entry(index: u64, term: u64, length: usize) -> LogEntry {
-    let byte = |at: usize| if at / 700 % 2 == 1 { 0 } else { (at as u64 * 7 + index * 13 + term) as u8 };
+    let byte = |at: usize| {
+        if at / 700 % 2 == 1 {
+            0
+        } else {
+            (at as u64 * 7 + index * 13 + term) as u8
+        }
+    };
     LogEntry {
         index: LogIndex::new(index),
         term: Term::new(term),
@@ -207,11 +253,16 @@ pub(super) fn entry(index: u64, term: u64, length: usize) -> LogEntry {
 }
 
 pub(super) fn read(wal: &Wal<MemoryDisk>, from: u64, until: u64) -> Vec<LogEntry> {
-    wal.reader().entries(LogIndex::new(from), LogIndex::new(until), u64::MAX).unwrap()
+    wal.reader()
+        .entries(LogIndex::new(from), LogIndex::new(until), u64::MAX)
+        .unwrap()
 }
 
 fn position(index: u64, term: u64) -> LogPosition {
-    LogPosition { term: Term::new(term), index: LogIndex::new(index) }
+    LogPosition {
+        term: Term::new(term),
+        index: LogIndex::new(index),
+    }
 }
 
 fn log_files(disk: &MemoryDisk) -> Vec<String> {
@@ -226,13 +277,23 @@ fn a_batch_never_ends_in_a_sector_with_a_single_bit() {
     let lone = |byte: u8| {
         let mut data = vec![0x55; 512 - 80 - 24 + 1];
         *data.last_mut().unwrap() = byte;
-        LogEntry { index: LogIndex::new(1), term: Term::new(1), kind: EntryKind::Normal, data }
+        LogEntry {
+            index: LogIndex::new(1),
+            term: Term::new(1),
+            kind: EntryKind::Normal,
+            data,
+        }
     };
     for (byte, count) in [(0x03, 1), (0x40, 2)] {
         let entries = [lone(byte)];
         let mut bytes = Vec::new();
         let hard_state = hard_state(1, 0);
-        let batch = Batch { hard_state, entries: &entries, conf_state: None, durability: Durability::Sync };
+        let batch = Batch {
+            hard_state,
+            entries: &entries,
+            conf_state: None,
+            durability: Durability::Sync,
+        };
         let mut header = batch::encode(&mut bytes, &batch);
         batch::seal(&mut bytes, &mut header, 1, BatchNumber::new(1));
         assert_eq!(header.count, count);

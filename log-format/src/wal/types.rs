@@ -18,8 +18,15 @@ pub struct WalIdentity {
 
 impl fmt::Display for WalIdentity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { cluster, host, incarnation } = self;
-        write!(f, "cluster {cluster}, host {host}, incarnation {incarnation}")
+        let Self {
+            cluster,
+            host,
+            incarnation,
+        } = self;
+        write!(
+            f,
+            "cluster {cluster}, host {host}, incarnation {incarnation}"
+        )
     }
 }
 
@@ -94,7 +101,9 @@ impl WalOptions {
 
 impl Default for WalOptions {
     fn default() -> Self {
-        Self { file_bytes: Self::FILE_BYTES }
+        Self {
+            file_bytes: Self::FILE_BYTES,
+        }
     }
 }
 
@@ -145,8 +154,16 @@ pub struct Stray {
 
 impl fmt::Display for Stray {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { file, offset, length } = self;
-        write!(f, "{}: {length} bytes at {offset} must be zero; the disk may be failing", file.display())
+        let Self {
+            file,
+            offset,
+            length,
+        } = self;
+        write!(
+            f,
+            "{}: {length} bytes at {offset} must be zero; the disk may be failing",
+            file.display()
+        )
     }
 }
 

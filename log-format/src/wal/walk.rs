@@ -12,7 +12,7 @@ use super::types::{HardState, Stray, WalIdentity};
 use crate::disk::{Access, Disk, DiskFile};
 use crate::entry::ConfState;
 use crate::ids::{BatchNumber, LogIndex, WalSequence};
-use crate::recover::{Damage, Ending, Evidence, FileEnd, FileScan, Scanned, RecoverError};
+use crate::recover::{Damage, Ending, Evidence, FileEnd, FileScan, RecoverError, Scanned};
 
 /// Maximum places with stray bytes that are kept; further ones are found at the next start.
 const MAX_STRAYS: usize = 1_024;
@@ -92,7 +92,12 @@ fn open<D: Disk>(
             return Err(RecoverError::Version { file: path, what });
         }
     };
-    Ok(Opened { file, path, sequence, header })
+    Ok(Opened {
+        file,
+        path,
+        sequence,
+        header,
+    })
 }
 
 fn check(header: FileHeader, sequence: WalSequence, length: u64) -> Result<FileHeader, Evidence> {
@@ -194,7 +199,9 @@ impl<F: DiskFile> Walk<F> {
         let batch = header.first_batch;
         if self.tail.next < batch || self.due_was_begun() {
             let entries = match &self.ending {
-                Ending::Torn(damage) | Ending::Suspect(damage) | Ending::Corrupt(damage) => damage.entries,
+                Ending::Torn(damage) | Ending::Suspect(damage) | Ending::Corrupt(damage) => {
+                    damage.entries
+                }
                 Ending::Clean => None,
             };
             let mut damage = self.damage(Evidence::LaterFile { file, batch });
@@ -260,7 +267,11 @@ impl<F: DiskFile> Walk<F> {
 
     fn note_stray(&mut self, offset: u64, length: u64) {
         if self.strays.len() < MAX_STRAYS {
-            let stray = Stray { file: self.tail.path.clone(), offset, length };
+            let stray = Stray {
+                file: self.tail.path.clone(),
+                offset,
+                length,
+            };
             self.strays.push((Arc::clone(&self.tail.file), stray));
         }
     }
@@ -273,8 +284,17 @@ impl<F: DiskFile> Walk<F> {
         contents: Result<Contents<'_>, super::ContentError>,
     ) -> bool {
         let contents = match contents {
-            Ok(contents) if contents.entries.is_empty() || self.index.took(header.first) => contents,
-            Ok(_) => return self.reject_contents(header, Evidence::Gap { first: header.first }),
+            Ok(contents) if contents.entries.is_empty() || self.index.took(header.first) => {
+                contents
+            }
+            Ok(_) => {
+                return self.reject_contents(
+                    header,
+                    Evidence::Gap {
+                        first: header.first,
+                    },
+                );
+            }
             Err(error) => return self.reject_contents(header, error.into()),
         };
         if !contents.entries.is_empty() {

@@ -18,7 +18,12 @@ pub(crate) struct Window<F> {
 impl<F: DiskFile> Window<F> {
     pub(crate) fn new(file: Arc<F>) -> Result<Self, DiskError> {
         let length = file.length()?;
-        Ok(Self { file, length, start: 0, bytes: Vec::new() })
+        Ok(Self {
+            file,
+            length,
+            start: 0,
+            bytes: Vec::new(),
+        })
     }
 
     pub(crate) fn length(&self) -> u64 {
@@ -41,7 +46,11 @@ impl<F: DiskFile> Window<F> {
         let ahead = end.max(offset.saturating_add(READ_AHEAD)).min(self.length);
         let read = self.read(offset, ahead);
         // An unreadable sector affects only the reads that need it.
-        if read.is_err() && end < ahead { self.read(offset, end) } else { read }
+        if read.is_err() && end < ahead {
+            self.read(offset, end)
+        } else {
+            read
+        }
     }
 
     /// Fills the window. After an error it holds nothing.

@@ -20,13 +20,22 @@ const ATTACK: Part = Part::Class(Class::Attack);
 fn a_chapter_returns_its_entries_byte_for_byte_and_its_seal_can_be_read() {
     let (disk, seal) = disk();
     assert_eq!(told(&disk, &seal).unwrap(), entries(1));
-    assert_eq!(chapter::seals(&disk, data()).unwrap(), std::slice::from_ref(&seal));
+    assert_eq!(
+        chapter::seals(&disk, data()).unwrap(),
+        std::slice::from_ref(&seal)
+    );
     let next = build(&disk, &plan(Some(&seal))).unwrap();
     assert!(next.follows(Some(&seal)));
     assert_eq!(chapter::seals(&disk, data()).unwrap().len(), 2);
     let checked = chapter::verify(&disk, data(), &next).unwrap();
-    assert_eq!((checked.entries, checked.erased), (entries(1).len() as u64, 0));
-    assert_eq!((seal.first.index.get(), seal.last.index.get()), (1, entries(1).len() as u64));
+    assert_eq!(
+        (checked.entries, checked.erased),
+        (entries(1).len() as u64, 0)
+    );
+    assert_eq!(
+        (seal.first.index.get(), seal.last.index.get()),
+        (1, entries(1).len() as u64)
+    );
 }
 
 #[test]
@@ -35,8 +44,14 @@ fn a_chapter_that_is_there_is_not_built_again_and_never_as_another() {
     let writes = disk.writes();
     assert_eq!(build(&disk, &plan(None)).unwrap(), seal);
     assert_eq!(disk.writes(), writes);
-    let other = chapter::ChapterPlan { previous: [1; 32], ..plan(None) };
-    assert!(matches!(build(&disk, &other), Err(ChapterError::Other { .. })));
+    let other = chapter::ChapterPlan {
+        previous: [1; 32],
+        ..plan(None)
+    };
+    assert!(matches!(
+        build(&disk, &other),
+        Err(ChapterError::Other { .. })
+    ));
 }
 
 #[test]
@@ -44,7 +59,10 @@ fn entries_that_are_not_those_of_the_plan_are_refused() {
     let disk = MemoryDisk::new();
     let mut longer = plan(None);
     longer.last = longer.last.next();
-    assert!(matches!(build(&disk, &longer), Err(ChapterError::Entries { .. })));
+    assert!(matches!(
+        build(&disk, &longer),
+        Err(ChapterError::Entries { .. })
+    ));
     assert_eq!(chapter::seals(&disk, data()).unwrap(), []);
 }
 
@@ -58,15 +76,29 @@ fn killed_at_every_change_of_the_disk_it_is_built_to_the_same_seal() {
         let built = build(&disk, &plan(None));
         disk.crash(changes);
         let before = chapter::seal(&disk, data(), ChapterNumber::new(1));
-        assert!(before.is_ok_and(|seal| seal.is_none_or(|seal| seal == expected)), "after {changes} changes");
-        assert_eq!(build(&disk, &plan(None)).unwrap(), expected, "after {changes} changes");
-        assert_eq!(told(&disk, &expected).unwrap(), entries(1), "after {changes} changes");
+        assert!(
+            before.is_ok_and(|seal| seal.is_none_or(|seal| seal == expected)),
+            "after {changes} changes"
+        );
+        assert_eq!(
+            build(&disk, &plan(None)).unwrap(),
+            expected,
+            "after {changes} changes"
+        );
+        assert_eq!(
+            told(&disk, &expected).unwrap(),
+            entries(1),
+            "after {changes} changes"
+        );
         if built.is_ok() {
             break;
         }
         changes += 1;
     }
-    assert!(changes > 15, "every file is written, synced and renamed: {changes} changes");
+    assert!(
+        changes > 15,
+        "every file is written, synced and renamed: {changes} changes"
+    );
 }
 
 #[test]
@@ -80,9 +112,14 @@ fn every_flipped_byte_of_every_file_is_seen_and_repaired_from_a_peer() {
             assert!(disk.flip_bit(&path, at as u64 * 8 + at as u64 % 8));
             let seen = chapter::seals(&disk, data())
                 .and_then(|seals| chapter::verify(&disk, data(), seals.first().unwrap()).map(drop));
-            assert!(seen.is_err_and(|error| error.is_damage()), "{name}, byte {at}");
+            assert!(
+                seen.is_err_and(|error| error.is_damage()),
+                "{name}, byte {at}"
+            );
             let part = Part::ALL.into_iter().find(|part| part.file_name() == name);
-            let damage = chapter::damage(&disk, data(), &seal).unwrap().map(|damage| damage.parts);
+            let damage = chapter::damage(&disk, data(), &seal)
+                .unwrap()
+                .map(|damage| damage.parts);
             if let Some(part) = part {
                 assert_eq!(damage, Some(vec![part]), "{name}, byte {at}");
                 // A flipped bit in a compressed file may have no effect, so that the file still
@@ -92,13 +129,20 @@ fn every_flipped_byte_of_every_file_is_seen_and_repaired_from_a_peer() {
                 }
             } else if name == chapter::FILES {
                 assert_eq!(damage, Some(Part::ALL.to_vec()), "{name}, byte {at}");
-                assert!(chapter::rebuild_sidecar(&disk, data(), &seal, None).unwrap(), "{name}, byte {at}");
+                assert!(
+                    chapter::rebuild_sidecar(&disk, data(), &seal, None).unwrap(),
+                    "{name}, byte {at}"
+                );
             } else {
                 assert_eq!(damage, None, "{name}, byte {at}");
             }
             chapter::install(&disk, data(), &seal, None).unwrap();
             chapter::verify(&disk, data(), &seal).unwrap();
-            assert_eq!(chapter::seals(&disk, data()).unwrap().len(), 1, "{name}, byte {at}");
+            assert_eq!(
+                chapter::seals(&disk, data()).unwrap().len(),
+                1,
+                "{name}, byte {at}"
+            );
         }
     }
 }
@@ -132,16 +176,24 @@ fn erased_payloads_are_in_no_file_and_the_chapter_is_still_sound() {
     let checked = chapter::verify(&disk, data(), &seal).unwrap();
     assert!(0 < checked.erased && checked.erased < checked.events);
     for (told, written) in told(&disk, &seal).unwrap().iter().zip(entries(1)) {
-        let (Some(told), Some(written)) = (verify::decode(told).unwrap(), verify::decode(&written).unwrap())
-        else {
+        let (Some(told), Some(written)) = (
+            verify::decode(told).unwrap(),
+            verify::decode(&written).unwrap(),
+        ) else {
             assert_eq!(*told, written);
             continue;
         };
-        assert_eq!((told.command, told.accepted_at), (written.command, written.accepted_at));
+        assert_eq!(
+            (told.command, told.accepted_at),
+            (written.command, written.accepted_at)
+        );
         for (told, written) in told.events.into_iter().zip(written.events) {
             let kind = written.event.kind();
-            let expected =
-                if kind.class().is_erasable() { Event::Erased(kind) } else { written.event.clone() };
+            let expected = if kind.class().is_erasable() {
+                Event::Erased(kind)
+            } else {
+                written.event.clone()
+            };
             assert_eq!(told.event, expected);
         }
     }
@@ -156,10 +208,17 @@ fn killed_at_every_change_of_the_disk_an_erasure_is_finished_by_the_next() {
         let erased = chapter::erase(&disk, data(), seal.chapter);
         disk.crash(changes);
         let told_between = told(&disk, &seal).unwrap();
-        assert_eq!(told_between.len(), entries(1).len(), "after {changes} changes");
+        assert_eq!(
+            told_between.len(),
+            entries(1).len(),
+            "after {changes} changes"
+        );
         chapter::erase(&disk, data(), seal.chapter).unwrap();
         chapter::verify(&disk, data(), &seal).unwrap();
-        assert!(disk.contents(&path(ATTACK)).is_none(), "after {changes} changes");
+        assert!(
+            disk.contents(&path(ATTACK)).is_none(),
+            "after {changes} changes"
+        );
         if erased.is_ok() {
             return;
         }
@@ -170,7 +229,10 @@ fn killed_at_every_change_of_the_disk_an_erasure_is_finished_by_the_next() {
 fn on_a_disk_without_a_byte_the_reserve_pays_for_an_erasure() {
     let (disk, seal) = disk();
     let reserve = data().join("reserve");
-    disk.create(&reserve).unwrap().write_at(0, &[1; 4_096]).unwrap();
+    disk.create(&reserve)
+        .unwrap()
+        .write_at(0, &[1; 4_096])
+        .unwrap();
     disk.sync_dir(data()).unwrap();
     let space = disk.space(data()).unwrap();
     disk.set_capacity(space.total - space.free);
@@ -182,10 +244,16 @@ fn on_a_disk_without_a_byte_the_reserve_pays_for_an_erasure() {
 #[test]
 fn a_chapter_comes_from_a_peer_and_nothing_else_passes_for_it() {
     let (peer, seal) = disk();
-    let other = Seal { cluster: log_format::ids::ClusterId::new([1; 16]), ..seal.clone() };
+    let other = Seal {
+        cluster: log_format::ids::ClusterId::new([1; 16]),
+        ..seal.clone()
+    };
     let new = MemoryDisk::new();
     new.create_dir(data()).unwrap();
-    assert!(matches!(chapter::install(&new, data(), &seal, Some(&other)), Err(ChapterError::Chain { .. })));
+    assert!(matches!(
+        chapter::install(&new, data(), &seal, Some(&other)),
+        Err(ChapterError::Chain { .. })
+    ));
     for part in Part::ALL {
         if part != ATTACK {
             let missing = chapter::install(&new, data(), &seal, None);
@@ -195,7 +263,10 @@ fn a_chapter_comes_from_a_peer_and_nothing_else_passes_for_it() {
     }
     let mut forged = seal.clone();
     forged.parts[3].root[0] ^= 1;
-    assert!(matches!(chapter::install(&new, data(), &forged, None), Err(ChapterError::Damaged { .. })));
+    assert!(matches!(
+        chapter::install(&new, data(), &forged, None),
+        Err(ChapterError::Damaged { .. })
+    ));
     assert_eq!(chapter::seals(&new, data()).unwrap(), []);
     chapter::install(&new, data(), &seal, None).unwrap();
     assert_eq!(told(&new, &seal).unwrap(), entries(1));

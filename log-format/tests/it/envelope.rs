@@ -5,8 +5,8 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AttackEvent, AttackKind, AttackObserved, Event, Evidence, Rule, Sanction, Scope, AuthFailureDelta,
-    AuthFailuresCounted, Text,
+    AttackEvent, AttackKind, AttackObserved, AuthFailureDelta, AuthFailuresCounted, Event,
+    Evidence, Rule, Sanction, Scope, Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
@@ -58,26 +58,32 @@ proptest! {
 
 fn envelope() -> impl Strategy<Value = Envelope> {
     let origin =
-        (any::<u64>(), any::<u32>(), any::<u64>()).prop_map(|(host, incarnation, sequence)| Origin {
-            host: HostId::new(host),
-            incarnation: Incarnation::new(incarnation),
-            sequence: OriginSequence::new(sequence),
+        (any::<u64>(), any::<u32>(), any::<u64>()).prop_map(|(host, incarnation, sequence)| {
+            Origin {
+                host: HostId::new(host),
+                incarnation: Incarnation::new(incarnation),
+                sequence: OriginSequence::new(sequence),
+            }
         });
     let events = prop::collection::vec(recorded(), 0..6);
-    (any::<[u8; 16]>(), origin, any::<u64>(), events).prop_map(|(command, origin, accepted_at, events)| {
-        Envelope {
+    (any::<[u8; 16]>(), origin, any::<u64>(), events).prop_map(
+        |(command, origin, accepted_at, events)| Envelope {
             command: CommandId::new(command),
             origin,
             accepted_at: Timestamp::from_nanos(accepted_at),
             events,
-        }
-    })
+        },
+    )
 }
 
 fn recorded() -> impl Strategy<Value = Recorded> {
     (event(), any::<u64>(), any::<[u8; 16]>()).prop_map(|(event, observed_at, salt)| Recorded {
         observed_at: Timestamp::from_nanos(observed_at),
-        salt: if event.kind().class().is_erasable() { Salt::new(salt) } else { Salt::default() },
+        salt: if event.kind().class().is_erasable() {
+            Salt::new(salt)
+        } else {
+            Salt::default()
+        },
         event,
     })
 }
@@ -93,10 +99,22 @@ fn observed() -> impl Strategy<Value = Event> {
     let verdict = (
         prop::sample::select(AttackKind::ALL.to_vec()),
         prop::sample::select(Rule::ALL.to_vec()),
-        prop::sample::select(vec![Evidence::Unproven, Evidence::Proven, Evidence::Corroborated]),
-        prop::sample::select(vec![Sanction::Observe, Sanction::SoftBlock, Sanction::Permanent]),
+        prop::sample::select(vec![
+            Evidence::Unproven,
+            Evidence::Proven,
+            Evidence::Corroborated,
+        ]),
+        prop::sample::select(vec![
+            Sanction::Observe,
+            Sanction::SoftBlock,
+            Sanction::Permanent,
+        ]),
     );
-    let agent = (prop::collection::vec(any::<u8>(), 0..300), any::<bool>(), any::<u32>());
+    let agent = (
+        prop::collection::vec(any::<u8>(), 0..300),
+        any::<bool>(),
+        any::<u32>(),
+    );
     (ends, verdict, agent).prop_map(
         |(
             (source, source_port, victim, victim_port),
@@ -125,10 +143,23 @@ fn observed() -> impl Strategy<Value = Event> {
 }
 
 fn auth_failures() -> impl Strategy<Value = Event> {
-    let delta = (address(), prop::sample::select(Rule::ALL.to_vec()), any::<u32>(), any::<u32>())
-        .prop_map(|(source, rule, proven, unproven)| AuthFailureDelta { source, rule, proven, unproven });
-    prop::collection::vec(delta, 0..AuthFailuresCounted::MAX_DELTAS)
-        .prop_map(|deltas| Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })))
+    let delta = (
+        address(),
+        prop::sample::select(Rule::ALL.to_vec()),
+        any::<u32>(),
+        any::<u32>(),
+    )
+        .prop_map(|(source, rule, proven, unproven)| AuthFailureDelta {
+            source,
+            rule,
+            proven,
+            unproven,
+        });
+    prop::collection::vec(delta, 0..AuthFailuresCounted::MAX_DELTAS).prop_map(|deltas| {
+        Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
+            deltas,
+        }))
+    })
 }
 
 fn address() -> impl Strategy<Value = IpAddr> {

@@ -1,6 +1,9 @@
 //! The log on real files.
 
-#![expect(clippy::disallowed_methods, reason = "looks at the files behind the log's back")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "looks at the files behind the log's back"
+)]
 
 use std::fs;
 use std::os::unix::fs::PermissionsExt;
@@ -13,8 +16,8 @@ use log_format::recover::RecoverError;
 use log_format::time::Timestamp;
 use log_format::verify;
 use log_format::wal::{
-    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, SpareProgress, TailEnd, Wal,
-    WalIdentity, WalOptions, WalSetup,
+    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, SpareProgress,
+    TailEnd, Wal, WalIdentity, WalOptions, WalSetup,
 };
 
 #[test]
@@ -28,17 +31,34 @@ fn a_log_on_real_files_survives_its_process() {
     }
     while wal.prepare_spare().unwrap() == SpareProgress::Working {}
     // Another process may inspect the live log.
-    assert_eq!(verify::verify(&*disk, &data, &|_, _, _| false).unwrap().entries, 40);
-    assert!(matches!(Wal::open(Arc::clone(&disk), &data, setup()), Err(RecoverError::InUse { .. })));
+    assert_eq!(
+        verify::verify(&*disk, &data, &|_, _, _| false)
+            .unwrap()
+            .entries,
+        40
+    );
+    assert!(matches!(
+        Wal::open(Arc::clone(&disk), &data, setup()),
+        Err(RecoverError::InUse { .. })
+    ));
     drop(wal);
 
     let (mut wal, recovered) = Wal::open(Arc::clone(&disk), &data, setup()).unwrap();
-    assert_eq!((recovered.ended, recovered.last.index), (TailEnd::Clean, LogIndex::new(40)));
+    assert_eq!(
+        (recovered.ended, recovered.last.index),
+        (TailEnd::Clean, LogIndex::new(40))
+    );
     assert_eq!(recovered.conf_state, members);
     append(&mut wal, 41);
-    let entries = wal.reader().entries(LogIndex::new(1), LogIndex::new(42), u64::MAX).unwrap();
+    let entries = wal
+        .reader()
+        .entries(LogIndex::new(1), LogIndex::new(42), u64::MAX)
+        .unwrap();
     assert_eq!(
-        entries.iter().map(|entry| entry.index.get()).collect::<Vec<_>>(),
+        entries
+            .iter()
+            .map(|entry| entry.index.get())
+            .collect::<Vec<_>>(),
         (1..=41).collect::<Vec<_>>()
     );
     assert!(disk.free_space(&data).unwrap() > 0);
@@ -47,14 +67,21 @@ fn a_log_on_real_files_survives_its_process() {
 #[test]
 fn readers_on_other_threads_see_appended_entries() {
     let data = fresh("reader");
-    let mut wal =
-        Wal::create(Arc::new(StdDisk), &data, setup(), ConfState::new([HostId::new(1)], [])).unwrap();
+    let mut wal = Wal::create(
+        Arc::new(StdDisk),
+        &data,
+        setup(),
+        ConfState::new([HostId::new(1)], []),
+    )
+    .unwrap();
     let reader = wal.reader();
     std::thread::scope(|scope| {
         let read = scope.spawn(move || {
             while reader.last().index < LogIndex::new(30) {
                 let last = reader.last().index;
-                let entries = reader.entries(LogIndex::new(1), last.next(), u64::MAX).unwrap();
+                let entries = reader
+                    .entries(LogIndex::new(1), last.next(), u64::MAX)
+                    .unwrap();
                 assert_eq!(entries.len() as u64, last.get());
             }
         });
@@ -68,7 +95,13 @@ fn readers_on_other_threads_see_appended_entries() {
 #[test]
 fn files_are_for_their_owner_only() {
     let data = fresh("modes");
-    let wal = Wal::create(Arc::new(StdDisk), &data, setup(), ConfState::new([HostId::new(1)], [])).unwrap();
+    let wal = Wal::create(
+        Arc::new(StdDisk),
+        &data,
+        setup(),
+        ConfState::new([HostId::new(1)], []),
+    )
+    .unwrap();
     let mode = |path: &Path| fs::metadata(path).unwrap().permissions().mode() & 0o777;
     assert_eq!(mode(&data), 0o700);
     assert_eq!(mode(&data.join("wal")), 0o700);
@@ -97,10 +130,24 @@ fn errors_name_the_file_and_the_operation() {
 fn append(wal: &mut Wal<StdDisk>, index: u64) {
     let index = LogIndex::new(index);
     let term = Term::new(1);
-    let entries = [LogEntry { index, term, kind: EntryKind::Normal, data: Vec::new() }];
-    let hard_state = HardState { term, vote: None, commit: index };
-    wal.append(&Batch { hard_state, entries: &entries, conf_state: None, durability: Durability::Sync })
-        .expect("append");
+    let entries = [LogEntry {
+        index,
+        term,
+        kind: EntryKind::Normal,
+        data: Vec::new(),
+    }];
+    let hard_state = HardState {
+        term,
+        vote: None,
+        commit: index,
+    };
+    wal.append(&Batch {
+        hard_state,
+        entries: &entries,
+        conf_state: None,
+        durability: Durability::Sync,
+    })
+    .expect("append");
 }
 
 fn setup() -> WalSetup {
@@ -114,14 +161,19 @@ fn setup() -> WalSetup {
         options: WalOptions { file_bytes: 65_536 },
         stamps: Box::new(move || {
             nonce += 1;
-            FileStamp { nonce, created_at: Timestamp::ZERO }
+            FileStamp {
+                nonce,
+                created_at: Timestamp::ZERO,
+            }
         }),
     }
 }
 
 /// A new directory for this test.
 fn fresh(name: &str) -> PathBuf {
-    let directory = Path::new(env!("CARGO_TARGET_TMPDIR")).join("log-format").join(name);
+    let directory = Path::new(env!("CARGO_TARGET_TMPDIR"))
+        .join("log-format")
+        .join(name);
     if directory.exists() {
         fs::remove_dir_all(&directory).expect("remove what an earlier run left");
     }

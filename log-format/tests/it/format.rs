@@ -1,7 +1,10 @@
 //! `FORMAT.md` against the constants and against the golden bytes: its tables are read and used to
 //! take the bytes apart.
 
-#![expect(clippy::disallowed_methods, reason = "reads the page and the golden files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "reads the page and the golden files"
+)]
 
 mod levels;
 
@@ -27,8 +30,10 @@ type Table = Vec<Vec<String>>;
 fn the_constants_are_those_of_the_code() {
     let page = Page::read();
     let table = page.table("Constants", "Constant");
-    let documented: BTreeMap<&str, u64> =
-        table.iter().map(|row| (row[0].as_str(), row[1].parse().expect("a number"))).collect();
+    let documented: BTreeMap<&str, u64> = table
+        .iter()
+        .map(|row| (row[0].as_str(), row[1].parse().expect("a number")))
+        .collect();
     let expected = BTreeMap::from([
         ("block", 4_096),
         ("sector", disk::SECTOR as u64),
@@ -61,7 +66,12 @@ fn the_kinds_and_classes_are_those_of_the_code() {
         .iter()
         .map(|kind| {
             let class = format!("{:?}", kind.class());
-            vec![kind.name().to_owned(), format!("{:#06x}", kind.code()), class, kind.schema().to_string()]
+            vec![
+                kind.name().to_owned(),
+                format!("{:#06x}", kind.code()),
+                class,
+                kind.schema().to_string(),
+            ]
         })
         .collect();
     assert_eq!(kinds, expected);
@@ -78,22 +88,44 @@ fn the_file_header_is_where_the_page_says() {
     let field = Page::read().fields("File header", "m", members);
     let number = |name| field.number(&bytes, name);
     assert_eq!(field.bytes(&bytes, "magic"), b"ELOGWAL\0");
-    assert_eq!((number("format"), number("header length")), (1, 110 + members));
+    assert_eq!(
+        (number("format"), number("header length")),
+        (1, 110 + members)
+    );
     assert_eq!(field.bytes(&bytes, "cluster"), [0x77; 16]);
-    assert_eq!((number("host"), number("incarnation"), number("number")), (1, 1, 1));
+    assert_eq!(
+        (number("host"), number("incarnation"), number("number")),
+        (1, 1, 1)
+    );
     assert_eq!(number("nonce"), 0x1122_3344_5566_7788);
-    assert_eq!((number("first batch"), number("base index"), number("base term")), (1, 0, 0));
-    assert_eq!((number("members length"), number("previous checksum")), (members, 0));
+    assert_eq!(
+        (
+            number("first batch"),
+            number("base index"),
+            number("base term")
+        ),
+        (1, 0, 0)
+    );
+    assert_eq!(
+        (number("members length"), number("previous checksum")),
+        (members, 0)
+    );
     assert_eq!(number("created at"), 1_767_323_045_678_901_234);
     assert_eq!(number("file bytes"), bytes.len() as u64);
     let (checksum, end) = field.place("checksum");
-    assert_eq!(number("checksum"), u64::from(crc32c::crc32c(&bytes[..checksum])));
+    assert_eq!(
+        number("checksum"),
+        u64::from(crc32c::crc32c(&bytes[..checksum]))
+    );
     assert_eq!(end as u64, number("header length"));
     assert!(bytes[end..4_096].iter().all(|byte| *byte == 0));
 
     let list = field.bytes(&bytes, "members");
     let field = Page::read().fields("Members", "", 0);
-    assert_eq!((field.number(list, "voters"), field.number(list, "learners")), (3, 0));
+    assert_eq!(
+        (field.number(list, "voters"), field.number(list, "learners")),
+        (3, 0)
+    );
     assert_eq!(field.place("hosts").0, 4);
     assert_eq!(list[4..12], 1_u64.to_le_bytes());
 }
@@ -111,30 +143,57 @@ fn batches_and_records_are_where_the_page_says() {
     let expected = [
         (1, 0, 1, 2, vec![("entry", 1), ("entry", 2)]),
         (1, 2, 3, 4, vec![("change of members", 3), ("entry", 4)]),
-        (2, 3, 4, 4, vec![("change of members, second layout", 4), ("members", 0)]),
+        (
+            2,
+            3,
+            4,
+            4,
+            vec![("change of members, second layout", 4), ("members", 0)],
+        ),
     ];
     for ((at, batch), (term, commit, first, last, records)) in
         file[4_096..].chunks(4_096).enumerate().zip(expected)
     {
         let number = |name| header.number(batch, name);
         assert_eq!(header.bytes(batch, "magic"), b"WBAT");
-        assert_eq!((number("nonce"), number("batch number")), (0x1122_3344_5566_7788, at as u64 + 1));
-        assert_eq!((number("term"), number("vote"), number("commit")), (term, 2, commit));
+        assert_eq!(
+            (number("nonce"), number("batch number")),
+            (0x1122_3344_5566_7788, at as u64 + 1)
+        );
+        assert_eq!(
+            (number("term"), number("vote"), number("commit")),
+            (term, 2, commit)
+        );
         assert_eq!((number("first index"), number("last index")), (first, last));
-        assert_eq!((number("count"), number("flags")), (records.len() as u64, 0));
-        let zero = batch.chunks(512).filter(|sector| sector.iter().all(|byte| *byte == 0)).count();
+        assert_eq!(
+            (number("count"), number("flags")),
+            (records.len() as u64, 0)
+        );
+        let zero = batch
+            .chunks(512)
+            .filter(|sector| sector.iter().all(|byte| *byte == 0))
+            .count();
         assert_eq!(number("zero sectors"), zero as u64);
         let body = &batch[80..80 + usize::try_from(number("body length")).expect("small")];
         assert_eq!(header.place("records").0, 80);
         assert_eq!(number("body checksum"), u64::from(crc32c::crc32c(body)));
-        assert_eq!(number("header checksum"), u64::from(crc32c::crc32c(&batch[..76])));
+        assert_eq!(
+            number("header checksum"),
+            u64::from(crc32c::crc32c(&batch[..76]))
+        );
         let mut left = body;
         for (kind, index) in records {
-            assert_eq!((record.number(left, "kind"), record.number(left, "index")), (kinds[kind], index));
+            assert_eq!(
+                (record.number(left, "kind"), record.number(left, "index")),
+                (kinds[kind], index)
+            );
             let length = usize::try_from(record.number(left, "length")).expect("small");
             let payload = record.place("payload").0;
             let is_envelope = index == 2;
-            let label = (record.number(left, "classes"), record.number(left, "schema"));
+            let label = (
+                record.number(left, "classes"),
+                record.number(left, "schema"),
+            );
             assert_eq!(label, if is_envelope { (0b111, 1) } else { (0, 0) });
             if is_envelope {
                 assert_eq!(left[payload..payload + length], golden("envelope-1-fifth"));
@@ -152,13 +211,25 @@ fn a_spool_is_as_the_page_says() {
     let header = page.fields("File header", "m", 4);
     assert_eq!(header.bytes(&file, "magic"), b"ELOGSPL\0");
     let number = |name| header.number(&file, name);
-    assert_eq!((number("number"), number("base index"), number("base term")), (1, 0, 0));
-    assert_eq!((number("members length"), number("previous checksum")), (4, 0));
+    assert_eq!(
+        (number("number"), number("base index"), number("base term")),
+        (1, 0, 0)
+    );
+    assert_eq!(
+        (number("members length"), number("previous checksum")),
+        (4, 0)
+    );
     let batch = &file[4_096..];
     let header = page.fields("Batch", "", 0);
     let number = |name| header.number(batch, name);
-    assert_eq!((number("term"), number("commit"), number("vote")), (1, 2, 0));
-    assert_eq!((number("first index"), number("last index"), number("count")), (41, 45, 2));
+    assert_eq!(
+        (number("term"), number("commit"), number("vote")),
+        (1, 2, 0)
+    );
+    assert_eq!(
+        (number("first index"), number("last index"), number("count")),
+        (41, 45, 2)
+    );
     let body = &batch[80..80 + usize::try_from(number("body length")).expect("small")];
     assert_eq!(number("body checksum"), u64::from(crc32c::crc32c(body)));
     let kinds: BTreeMap<String, u64> = page
@@ -189,21 +260,32 @@ fn spool_file() -> Vec<u8> {
             host: HostId::new(1),
             incarnation: Incarnation::new(1),
         },
-        options: SpoolOptions { file_bytes: 8_192, bound_bytes: 16_384 },
+        options: SpoolOptions {
+            file_bytes: 8_192,
+            bound_bytes: 16_384,
+        },
         given_upto: OriginSequence::new(0),
         limits: SpaceLimits::NONE,
-        stamps: Box::new(|| FileStamp { nonce: 1, created_at: Timestamp::ZERO }),
+        stamps: Box::new(|| FileStamp {
+            nonce: 1,
+            created_at: Timestamp::ZERO,
+        }),
     };
-    let (mut spool, _) = Spool::open(Arc::clone(&disk), Path::new("/data"), setup).expect("open the spool");
+    let (mut spool, _) =
+        Spool::open(Arc::clone(&disk), Path::new("/data"), setup).expect("open the spool");
     let record = |sequence, priority, bytes: &str| SpoolRecord {
         sequence: OriginSequence::new(sequence),
         observed_at: Timestamp::from_seconds(sequence),
         priority,
         bytes: bytes.as_bytes().to_vec(),
     };
-    let records = [record(41, Priority::Observation, "observation"), record(45, Priority::Action, "action")];
+    let records = [
+        record(41, Priority::Observation, "observation"),
+        record(45, Priority::Action, "action"),
+    ];
     spool.append(&records).expect("spool two records");
-    disk.contents(Path::new("/data/spool/0000000000000001.wal")).expect("the spool's file")
+    disk.contents(Path::new("/data/spool/0000000000000001.wal"))
+        .expect("the spool's file")
 }
 
 #[test]
@@ -211,11 +293,20 @@ fn the_envelope_is_where_the_page_says() {
     let bytes = golden("envelope-1-fifth");
     let page = Page::read();
     let header = page.fields("Envelope", "", 0);
-    assert_eq!((header.number(&bytes, "version"), header.number(&bytes, "flags")), (1, 0));
+    assert_eq!(
+        (
+            header.number(&bytes, "version"),
+            header.number(&bytes, "flags")
+        ),
+        (1, 0)
+    );
     assert_eq!(header.bytes(&bytes, "command"), [0xc0; 16]);
     let origin = ["origin host", "origin incarnation", "origin sequence"];
     assert_eq!(origin.map(|name| header.number(&bytes, name)), [2, 1, 41]);
-    assert_eq!(header.number(&bytes, "accepted at"), 1_767_323_047_678_901_234);
+    assert_eq!(
+        header.number(&bytes, "accepted at"),
+        1_767_323_047_678_901_234
+    );
     let mut left = &bytes[header.place("count").1..];
     for _ in 0..header.number(&bytes, "count") {
         let salt = if left[4] == 3 { 16 } else { 0 };
@@ -241,17 +332,33 @@ fn the_seal_is_where_the_page_says() {
     let field = page.fields("Seal", "m", members);
     let number = |name| field.number(&bytes, name);
     assert_eq!(field.bytes(&bytes, "magic"), b"ELOGSEAL");
-    assert_eq!((number("format"), number("length")), (1, bytes.len() as u64));
+    assert_eq!(
+        (number("format"), number("length")),
+        (1, bytes.len() as u64)
+    );
     assert_eq!(field.bytes(&bytes, "cluster"), [0x77; 16]);
     let entries = number("last index");
-    assert_eq!((number("chapter"), number("first index"), number("first term")), (1, 1, 3));
-    assert_eq!((number("last term"), number("members length")), (3, members));
+    assert_eq!(
+        (
+            number("chapter"),
+            number("first index"),
+            number("first term")
+        ),
+        (1, 1, 3)
+    );
+    assert_eq!(
+        (number("last term"), number("members length")),
+        (3, members)
+    );
     assert_eq!(field.bytes(&bytes, "previous"), [0; 32]);
     assert!(number("first accepted") < number("last accepted"));
     let (hash, end) = field.place("hash");
     assert_eq!(bytes[hash..end], sha2::Sha256::digest(&bytes[..hash])[..]);
     let (checksum, end) = field.place("checksum");
-    assert_eq!(number("checksum"), u64::from(crc32c::crc32c(&bytes[..checksum])));
+    assert_eq!(
+        number("checksum"),
+        u64::from(crc32c::crc32c(&bytes[..checksum]))
+    );
     assert_eq!(end, bytes.len());
     let list = page.fields("Members", "", 0);
     assert_eq!(list.number(field.bytes(&bytes, "members"), "learners"), 1);
@@ -259,10 +366,19 @@ fn the_seal_is_where_the_page_says() {
     let summary = page.fields("Part summary", "", 0);
     let parts: Vec<&[u8]> = field.bytes(&bytes, "parts").chunks(48).collect();
     assert_eq!(summary.number(parts[0], "leaves"), entries);
-    for (part, name) in parts.into_iter().zip(["entries", "audit", "control", "attack"]) {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/chapter-1-fourth-{name}.zst"));
-        let raw = zstd::decode_all(fs::read(path).expect("a golden file").as_slice()).expect("it unpacks");
-        assert_eq!(summary.number(part, "raw length"), raw.len() as u64, "{name}");
+    for (part, name) in parts
+        .into_iter()
+        .zip(["entries", "audit", "control", "attack"])
+    {
+        let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join(format!("golden/chapter-1-fourth-{name}.zst"));
+        let raw = zstd::decode_all(fs::read(path).expect("a golden file").as_slice())
+            .expect("it unpacks");
+        assert_eq!(
+            summary.number(part, "raw length"),
+            raw.len() as u64,
+            "{name}"
+        );
     }
 }
 
@@ -270,9 +386,14 @@ fn the_seal_is_where_the_page_says() {
 fn the_trees_are_those_of_the_page() {
     let seal = golden("chapter-1-fourth-seal");
     let page = Page::read();
-    let parts = page.fields("Seal", "m", 4 + 4 * 8).bytes(&seal, "parts").to_vec();
-    let roots: Vec<&[u8]> =
-        parts.chunks(48).map(|part| page.fields("Part summary", "", 0).bytes(part, "root")).collect();
+    let parts = page
+        .fields("Seal", "m", 4 + 4 * 8)
+        .bytes(&seal, "parts")
+        .to_vec();
+    let roots: Vec<&[u8]> = parts
+        .chunks(48)
+        .map(|part| page.fields("Part summary", "", 0).bytes(part, "root"))
+        .collect();
     let mut trees = [const { Vec::new() }; 4];
     let mut payloads = ["audit", "control", "attack"].map(|name| frames(name).into_iter());
     for entry in frames("entries") {
@@ -286,7 +407,14 @@ fn the_trees_are_those_of_the_page() {
             let payload = payloads[class - 1].next().expect("a payload");
             let index = &entry[1..9];
             let accepted_at = &envelope[38..46];
-            let leaf = [index, &ordinal.to_le_bytes(), &event[..5], accepted_at, &event[5..], &payload];
+            let leaf = [
+                index,
+                &ordinal.to_le_bytes(),
+                &event[..5],
+                accepted_at,
+                &event[5..],
+                &payload,
+            ];
             let field = page.fields("Trees", "s", if class == 3 { 16 } else { 0 });
             let whole = leaf.concat();
             assert_eq!(field.bytes(&whole, "accepted at"), accepted_at);
@@ -305,8 +433,10 @@ fn the_trees_are_those_of_the_page() {
 
 /// The frames of a golden file of a chapter.
 fn frames(name: &str) -> Vec<Vec<u8>> {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/chapter-1-fourth-{name}.zst"));
-    let raw = zstd::decode_all(fs::read(path).expect("a golden file").as_slice()).expect("it unpacks");
+    let path =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/chapter-1-fourth-{name}.zst"));
+    let raw =
+        zstd::decode_all(fs::read(path).expect("a golden file").as_slice()).expect("it unpacks");
     let mut left = raw.as_slice();
     let mut frames = Vec::new();
     while !left.is_empty() {
@@ -320,11 +450,17 @@ fn frames(name: &str) -> Vec<Vec<u8>> {
 fn every_golden_payload_can_be_taken_apart_by_the_page() {
     let page = Page::read();
     let payloads = payloads();
-    let seen: BTreeSet<_> =
-        payloads.iter().flat_map(|payload| page.take_apart(payload).into_keys()).collect();
+    let seen: BTreeSet<_> = payloads
+        .iter()
+        .flat_map(|payload| page.take_apart(payload).into_keys())
+        .collect();
     assert!(payloads.len() >= Kind::ALL.len());
     let unseen: Vec<_> = page.variants().difference(&seen).cloned().collect();
-    assert_eq!(unseen, Vec::<String>::new(), "no golden payload holds these variants");
+    assert_eq!(
+        unseen,
+        Vec::<String>::new(),
+        "no golden payload holds these variants"
+    );
 }
 
 /// The golden file of an event.
@@ -336,16 +472,30 @@ struct Payload {
 }
 
 fn payloads() -> Vec<Payload> {
-    let files =
-        fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden")).expect("the golden folder");
+    let files = fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("golden"))
+        .expect("the golden folder");
     let payload = |file: String| {
         let name = file.strip_suffix(".bin")?;
         let (kind, schema) = name.split_once('-')?;
         let kind = *Kind::ALL.iter().find(|known| known.name() == kind)?;
         let schema = schema[..1].parse().expect("a schema");
-        Some(Payload { name: name.to_owned(), kind, schema, bytes: golden(name) })
+        Some(Payload {
+            name: name.to_owned(),
+            kind,
+            schema,
+            bytes: golden(name),
+        })
     };
-    files.filter_map(|file| payload(file.expect("a golden file").file_name().into_string().ok()?)).collect()
+    files
+        .filter_map(|file| {
+            payload(
+                file.expect("a golden file")
+                    .file_name()
+                    .into_string()
+                    .ok()?,
+            )
+        })
+        .collect()
 }
 
 /// Variants by name, each with its choice and the bytes from its number to the payload's end.
@@ -361,14 +511,17 @@ struct Fields(BTreeMap<String, (usize, usize)>);
 
 impl Page {
     fn read() -> Self {
-        let text =
-            fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("FORMAT.md")).expect("the page");
+        let text = fs::read_to_string(Path::new(env!("CARGO_MANIFEST_DIR")).join("FORMAT.md"))
+            .expect("the page");
         let mut sections: BTreeMap<String, Vec<Table>> = BTreeMap::new();
         let mut heading = String::new();
         let mut is_in_table = false;
         for line in text.lines() {
             if let Some(title) = line.strip_prefix('#') {
-                title.trim_start_matches('#').trim().clone_into(&mut heading);
+                title
+                    .trim_start_matches('#')
+                    .trim()
+                    .clone_into(&mut heading);
             }
             let Some(row) = line.strip_prefix('|').and_then(|row| row.strip_suffix('|')) else {
                 is_in_table = false;
@@ -388,7 +541,10 @@ impl Page {
     /// The rows of the table below a heading whose first column has this title.
     fn table(&self, heading: &str, title: &str) -> Table {
         let tables = &self.sections[heading];
-        let table = tables.iter().find(|table| table[0][0] == title).expect("a table");
+        let table = tables
+            .iter()
+            .find(|table| table[0][0] == title)
+            .expect("a table");
         table[2..].to_vec()
     }
 
@@ -398,15 +554,27 @@ impl Page {
 
     /// The fields of the nth byte table below a heading; a variable of its formulas has this value.
     fn nth_fields(&self, heading: &str, nth: usize, variable: &str, value: u64) -> Fields {
-        let tables = self.sections[heading].iter().filter(|table| table[0][0] == "Offset");
+        let tables = self.sections[heading]
+            .iter()
+            .filter(|table| table[0][0] == "Offset");
         let table = tables.into_iter().nth(nth).expect("a byte table");
         let value = usize::try_from(value).expect("small");
-        let term = |text: &str| if text.trim() == variable { Some(value) } else { text.trim().parse().ok() };
+        let term = |text: &str| {
+            if text.trim() == variable {
+                Some(value)
+            } else {
+                text.trim().parse().ok()
+            }
+        };
         let sum = |text: &str| text.split('+').map(term).sum::<Option<usize>>();
         let mut end = 0;
         let fields = table[2..].iter().map(|row| {
             let offset = sum(&row[0]).expect("an offset");
-            assert_eq!(offset, end, "{heading}: {} does not follow the field before it", row[2]);
+            assert_eq!(
+                offset, end,
+                "{heading}: {} does not follow the field before it",
+                row[2]
+            );
             let size = sum(&row[1]).unwrap_or(0);
             end = offset + size;
             (row[2].clone(), (offset, size))
@@ -414,12 +582,28 @@ impl Page {
         Fields(fields.collect())
     }
 
-    fn take_apart(&self, Payload { name, kind, schema, bytes }: &Payload) -> Seen {
-        let older = if *schema == kind.schema() { String::new() } else { format!(", schema {schema}") };
+    fn take_apart(
+        &self,
+        Payload {
+            name,
+            kind,
+            schema,
+            bytes,
+        }: &Payload,
+    ) -> Seen {
+        let older = if *schema == kind.schema() {
+            String::new()
+        } else {
+            format!(", schema {schema}")
+        };
         let mut left = bytes.as_slice();
         let mut seen = Seen::new();
         self.take(&format!("{}{older}", kind.name()), &mut left, &mut seen);
-        assert!(left.is_empty(), "{name}: {} bytes are not on the page", left.len());
+        assert!(
+            left.is_empty(),
+            "{name}: {} bytes are not on the page",
+            left.len()
+        );
         seen
     }
 
@@ -448,7 +632,10 @@ impl Page {
     }
 
     fn take_section(&self, name: &str, left: &mut &[u8], seen: &mut Seen) {
-        let table = &self.sections.get(name).unwrap_or_else(|| panic!("{name} is not on the page"))[0];
+        let table = &self
+            .sections
+            .get(name)
+            .unwrap_or_else(|| panic!("{name} is not on the page"))[0];
         if table[0][0] == "Field" {
             for row in table[2..].iter() {
                 self.take(&row[1], left, seen);
@@ -461,16 +648,28 @@ impl Page {
         let row = row.unwrap_or_else(|| panic!("{name} has no variant {number}"));
         seen.insert(format!("{name} {}", row[1]), (name.to_owned(), bytes_left));
         // A comma before "schema" belongs to a name.
-        for field in row[2].replace(", schema", "; schema").split(',').map(|field| field.trim().replace("; schema", ", schema")).filter(|field| !field.is_empty()) {
+        for field in row[2]
+            .replace(", schema", "; schema")
+            .split(',')
+            .map(|field| field.trim().replace("; schema", ", schema"))
+            .filter(|field| !field.is_empty())
+        {
             self.take(&field, left, seen);
         }
     }
 
     /// Every variant of every choice.
     fn variants(&self) -> BTreeSet<String> {
-        let choices = self.sections.iter().filter(|(_, tables)| tables[0][0][0] == "Number");
+        let choices = self
+            .sections
+            .iter()
+            .filter(|(_, tables)| tables[0][0][0] == "Number");
         choices
-            .flat_map(|(name, tables)| tables[0][2..].iter().map(move |row| format!("{name} {}", row[1])))
+            .flat_map(|(name, tables)| {
+                tables[0][2..]
+                    .iter()
+                    .map(move |row| format!("{name} {}", row[1]))
+            })
             .collect()
     }
 }

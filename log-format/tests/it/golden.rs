@@ -32,20 +32,31 @@ fn every_sample_encodes_to_its_golden_bytes_and_text() {
     }
     for sample in samples::all() {
         let name = &sample.name;
-        let bytes = fs::read(path(name, "bin")).unwrap_or_else(|_| panic!("golden/{name}.bin {ABSENT}"));
+        let bytes =
+            fs::read(path(name, "bin")).unwrap_or_else(|_| panic!("golden/{name}.bin {ABSENT}"));
         assert!(bytes == sample.bytes, "golden/{name}.bin {CHANGED}");
-        let text =
-            fs::read_to_string(path(name, "txt")).unwrap_or_else(|_| panic!("golden/{name}.txt {ABSENT}"));
-        assert_eq!(text, sample.text, "golden/{name}.txt differs from what its bytes are shown as");
+        let text = fs::read_to_string(path(name, "txt"))
+            .unwrap_or_else(|_| panic!("golden/{name}.txt {ABSENT}"));
+        assert_eq!(
+            text, sample.text,
+            "golden/{name}.txt differs from what its bytes are shown as"
+        );
     }
 }
 
 /// An existing file is never changed.
 fn add_missing_files() {
     let both = |Sample { name, bytes, text }| {
-        [(format!("{name}.bin"), bytes), (format!("{name}.txt"), text.into_bytes())]
+        [
+            (format!("{name}.bin"), bytes),
+            (format!("{name}.txt"), text.into_bytes()),
+        ]
     };
-    for (name, contents) in samples::all().into_iter().flat_map(both).chain(samples::compressed()) {
+    for (name, contents) in samples::all()
+        .into_iter()
+        .flat_map(both)
+        .chain(samples::compressed())
+    {
         let path = folder().join(name);
         if !path.exists() {
             fs::write(path, contents).unwrap();
@@ -57,7 +68,10 @@ fn add_missing_files() {
 fn every_kind_has_a_golden_file_of_every_schema() {
     for kind in Kind::ALL {
         let is_read = |schema: &u16| {
-            !matches!(codec::decode(kind, *schema, &[]), Err(CodecError::UnknownSchema { .. }))
+            !matches!(
+                codec::decode(kind, *schema, &[]),
+                Err(CodecError::UnknownSchema { .. })
+            )
         };
         for schema in (1..=kind.schema()).filter(is_read) {
             let name = format!("{}-{schema}", kind.name());
@@ -71,13 +85,15 @@ fn every_golden_payload_decodes_whatever_its_schema() {
     let mut decoded = 0;
     for name in names() {
         let Some((kind, schema)) = kind_and_schema(&name) else {
-            let is_whole = ["envelope-1", "wal-1", "chapter-1"].iter().any(|whole| name.starts_with(whole));
+            let is_whole = ["envelope-1", "wal-1", "chapter-1"]
+                .iter()
+                .any(|whole| name.starts_with(whole));
             assert!(is_whole, "golden/{name}.bin belongs to nothing");
             continue;
         };
         let bytes = fs::read(path(&name, "bin")).unwrap();
-        let event =
-            codec::decode(kind, schema, &bytes).unwrap_or_else(|error| panic!("golden/{name}.bin: {error}"));
+        let event = codec::decode(kind, schema, &bytes)
+            .unwrap_or_else(|error| panic!("golden/{name}.bin: {error}"));
         assert_eq!(event.kind(), kind);
         let text = fs::read_to_string(path(&name, "txt")).unwrap();
         assert_eq!(render::event_text(&event) + "\n", text, "golden/{name}.txt");
@@ -132,10 +148,13 @@ fn open_golden_log(bytes: &[u8]) {
     let setup = WalSetup {
         identity: samples::identity(),
         options: WalOptions::default(),
-        stamps: Box::new(|| FileStamp { nonce: 9, created_at: Timestamp::ZERO }),
+        stamps: Box::new(|| FileStamp {
+            nonce: 9,
+            created_at: Timestamp::ZERO,
+        }),
     };
-    let (wal, recovered) =
-        Wal::open(Arc::new(disk), Path::new(samples::DATA), setup).expect("the golden log is sound");
+    let (wal, recovered) = Wal::open(Arc::new(disk), Path::new(samples::DATA), setup)
+        .expect("the golden log is sound");
     assert_eq!(recovered.ended, TailEnd::Clean);
     assert_eq!(recovered.conf_state.learners.len(), 1);
     assert_eq!(wal.reader().last(), recovered.last);
@@ -146,14 +165,18 @@ fn the_golden_chapter_is_read_byte_for_byte() {
     for (name, _) in samples::compressed() {
         assert!(folder().join(&name).exists(), "golden/{name} {ABSENT}");
     }
-    assert_eq!(golden_chapter("chapter-1-fourth"), samples::chapter::entries(1));
+    assert_eq!(
+        golden_chapter("chapter-1-fourth"),
+        samples::chapter::entries(1)
+    );
 }
 
 #[test]
 fn a_chapter_of_older_schemas_decodes() {
     let entries = golden_chapter("chapter-1-third");
-    let envelopes =
-        entries.iter().filter_map(|entry| verify::decode(entry).expect("an old envelope decodes"));
+    let envelopes = entries
+        .iter()
+        .filter_map(|entry| verify::decode(entry).expect("an old envelope decodes"));
     assert_eq!(entries.len(), 23);
     assert_eq!(envelopes.flat_map(|envelope| envelope.events).count(), 55);
 }
@@ -161,8 +184,9 @@ fn a_chapter_of_older_schemas_decodes() {
 fn golden_chapter(name: &str) -> Vec<LogEntry> {
     let disk = MemoryDisk::new();
     let data = Path::new(samples::DATA);
-    let seal = Seal::decode(&fs::read(path(&format!("{name}-seal"), "bin")).expect("a golden seal"))
-        .expect("a seal");
+    let seal =
+        Seal::decode(&fs::read(path(&format!("{name}-seal"), "bin")).expect("a golden seal"))
+            .expect("a seal");
     for part in Part::ALL {
         let name = format!("{name}-{}", part.file_name());
         let bytes = fs::read(folder().join(&name)).expect("a golden part");
@@ -170,7 +194,10 @@ fn golden_chapter(name: &str) -> Vec<LogEntry> {
         file.write_at(0, &bytes).expect("write the part");
     }
     chapter::install(&disk, data, &seal, None).expect("the golden chapter is sound");
-    ChapterReader::open(&disk, data, &seal).expect("a reader").collect::<Result<_, _>>().expect("entries")
+    ChapterReader::open(&disk, data, &seal)
+        .expect("a reader")
+        .collect::<Result<_, _>>()
+        .expect("entries")
 }
 
 fn folder() -> PathBuf {
@@ -186,7 +213,9 @@ fn names() -> Vec<String> {
     let files = fs::read_dir(folder()).expect("the golden folder");
     let paths = files.map(|file| file.expect("a golden file").path());
     let bytes = paths.filter(|path| path.extension().is_some_and(|extension| extension == "bin"));
-    bytes.filter_map(|path| path.file_stem()?.to_str().map(str::to_owned)).collect()
+    bytes
+        .filter_map(|path| path.file_stem()?.to_str().map(str::to_owned))
+        .collect()
 }
 
 /// Reads `<Kind>-<schema>` and an optional case behind it.

@@ -9,8 +9,8 @@ use log_format::chapter::{self, ChapterPlan};
 use log_format::disk::{Disk, DiskFile, Fault, MemoryDisk, Operation};
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, ChapterEvent, ChapterSealed, Class, Event, HostEvent, HostKeyAnnounced, OldEventsExpire,
-    CustomerDescribed, RetentionCut, SealWitnessed, SpentPointsRemoved,
+    Actor, ChapterEvent, ChapterSealed, Class, CustomerDescribed, Event, HostEvent,
+    HostKeyAnnounced, OldEventsExpire, RetentionCut, SealWitnessed, SpentPointsRemoved,
 };
 use log_format::history::History;
 use log_format::ids::{ChapterNumber, HostId, Level, LogIndex, Salt, Term};
@@ -19,7 +19,8 @@ use log_format::state::{self, Header, Name, Reader};
 use log_format::time::Timestamp;
 use log_format::verify::{self, Problem};
 use log_format::wal::{
-    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalOptions, WalSetup,
+    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalOptions,
+    WalSetup,
 };
 
 use crate::samples;
@@ -38,18 +39,26 @@ fn retired_entries_come_from_chapters_and_the_rest_from_the_log() {
     assert!(host.wal.retire(seal.last.index.next()).unwrap() > 0);
     let history = host.history();
     assert!(history.wal().first_index() > LogIndex::new(1));
-    let all: Vec<LogEntry> =
-        history.iter(LogIndex::new(1), history.wal().last().index.next()).map(Result::unwrap).collect();
+    let all: Vec<LogEntry> = history
+        .iter(LogIndex::new(1), history.wal().last().index.next())
+        .map(Result::unwrap)
+        .collect();
     assert_eq!(all, host.written);
     // In pieces, and in any order.
     for from in (1..=all.len() as u64).rev() {
         let until = LogIndex::new((from + 3).min(all.len() as u64 + 1));
         let piece = history.entries(LogIndex::new(from), until, 1).unwrap();
-        assert_eq!(piece.first().map(|entry| entry.index), Some(LogIndex::new(from)));
+        assert_eq!(
+            piece.first().map(|entry| entry.index),
+            Some(LogIndex::new(from))
+        );
     }
     let report = host.verify();
     assert!(report.is_sound(), "{:?}", report.problems);
-    assert_eq!((report.chapters, report.sealed, report.entries), (1, seal.last.index, all.len() as u64));
+    assert_eq!(
+        (report.chapters, report.sealed, report.entries),
+        (1, seal.last.index, all.len() as u64)
+    );
     assert_eq!(report.seal, Some(seal.hash()));
 }
 
@@ -63,14 +72,30 @@ fn behind_a_chapter_that_the_log_has_the_next_chapter_is_believed_and_not_the_lo
     // Entries of a deposed leader that no other host received.
     for entry in ahead.written.iter().skip(8).take(4) {
         let data = Vec::new();
-        behind.append(LogEntry { data, term: entry.term, ..*entry });
+        behind.append(LogEntry {
+            data,
+            term: entry.term,
+            ..*entry
+        });
     }
     let first = behind.seal(None, 8);
-    let plan = ChapterPlan { last: LogIndex::new(20), ..samples::chapter::plan(Some(&first)) };
+    let plan = ChapterPlan {
+        last: LogIndex::new(20),
+        ..samples::chapter::plan(Some(&first))
+    };
     let entries = ahead.history();
-    chapter::build(&*behind.disk, data(), &plan, entries.iter(plan.first, plan.last.next())).unwrap();
+    chapter::build(
+        &*behind.disk,
+        data(),
+        &plan,
+        entries.iter(plan.first, plan.last.next()),
+    )
+    .unwrap();
     let history = behind.history();
-    let read: Vec<LogEntry> = history.iter(LogIndex::new(3), LogIndex::new(21)).map(Result::unwrap).collect();
+    let read: Vec<LogEntry> = history
+        .iter(LogIndex::new(3), LogIndex::new(21))
+        .map(Result::unwrap)
+        .collect();
     assert_eq!(read, ahead.written[2..20]);
 }
 
@@ -82,7 +107,11 @@ fn missing_entries_are_a_problem() {
     let file = chapter::directory_of(data(), seal.chapter).join("seal");
     host.disk.remove(&file).unwrap();
     let report = host.verify();
-    assert!(matches!(report.problems.as_slice(), [Problem::Gap { .. }, ..]), "{:?}", report.problems);
+    assert!(
+        matches!(report.problems.as_slice(), [Problem::Gap { .. }, ..]),
+        "{:?}",
+        report.problems
+    );
 }
 
 #[test]
@@ -92,19 +121,40 @@ fn a_seal_that_the_log_does_not_say_and_a_false_witness_are_problems() {
     let chapter = seal.chapter;
     let hash = seal.hash();
     let one = HostId::new(1);
-    host.record(Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced { host: one, key: [7; 32] })));
-    host.record(Event::Chapter(ChapterEvent::Sealed(ChapterSealed { chapter, seal: hash })));
-    let witnessed = |signature| SealWitnessed { chapter, host: one, signature };
-    host.record(Event::Chapter(ChapterEvent::Witnessed(witnessed(signature(&[7; 32], &hash)))));
+    host.record(Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced {
+        host: one,
+        key: [7; 32],
+    })));
+    host.record(Event::Chapter(ChapterEvent::Sealed(ChapterSealed {
+        chapter,
+        seal: hash,
+    })));
+    let witnessed = |signature| SealWitnessed {
+        chapter,
+        host: one,
+        signature,
+    };
+    host.record(Event::Chapter(ChapterEvent::Witnessed(witnessed(
+        signature(&[7; 32], &hash),
+    ))));
     let report = host.verify();
     assert!(report.is_sound(), "{:?}", report.problems);
     assert_eq!(report.witnessed, 1);
 
-    host.record(Event::Chapter(ChapterEvent::Witnessed(witnessed(vec![0; 64]))));
-    host.record(Event::Chapter(ChapterEvent::Sealed(ChapterSealed { chapter, seal: [0; 32] })));
+    host.record(Event::Chapter(ChapterEvent::Witnessed(witnessed(vec![
+        0;
+        64
+    ]))));
+    host.record(Event::Chapter(ChapterEvent::Sealed(ChapterSealed {
+        chapter,
+        seal: [0; 32],
+    })));
     let problems = host.verify().problems;
     assert!(
-        matches!(problems.as_slice(), [Problem::Witness { .. }, Problem::Differs { .. }]),
+        matches!(
+            problems.as_slice(),
+            [Problem::Witness { .. }, Problem::Differs { .. }]
+        ),
         "{problems:?}"
     );
 }
@@ -115,7 +165,9 @@ fn erased_events_disappear_for_open_readers_and_exhausted_readers_hold_no_file()
     let seal = host.seal(None, 12);
     host.wal.retire(seal.last.index.next()).unwrap();
     let told = |history: &History<MemoryDisk>, from: u64, until: u64| {
-        history.entries(LogIndex::new(from), LogIndex::new(until), u64::MAX).unwrap()
+        history
+            .entries(LogIndex::new(from), LogIndex::new(until), u64::MAX)
+            .unwrap()
     };
     let attack = chapter::directory_of(data(), seal.chapter).join("attack.zst");
     let length = host.disk.contents(&attack).unwrap().len() as u64;
@@ -161,7 +213,11 @@ fn chapters_are_erased_as_the_log_says() {
         "{problems:?}"
     );
     // The log orders this chapter's erasure. The order for the next one was not carried out.
-    let cut = RetentionCut { chapter: two.chapter, last: two.last.index, by: Actor::System };
+    let cut = RetentionCut {
+        chapter: two.chapter,
+        last: two.last.index,
+        by: Actor::System,
+    };
     host.record(Event::Chapter(ChapterEvent::Erased(cut)));
     let problems = host.verify().problems;
     assert!(
@@ -179,8 +235,16 @@ fn with_old_routine() -> (Host, Seal) {
     for number in 1..=40_u64 {
         let host_id = HostId::new(number);
         host.record(match number {
-            3 | 4 | 30 => HostKeyAnnounced { host: host_id, key: [7; 32] }.into(),
-            _ => SpentPointsRemoved { host: host_id, servers: Vec::new() }.into(),
+            3 | 4 | 30 => HostKeyAnnounced {
+                host: host_id,
+                key: [7; 32],
+            }
+            .into(),
+            _ => SpentPointsRemoved {
+                host: host_id,
+                servers: Vec::new(),
+            }
+            .into(),
         });
     }
     let seal = host.seal(None, 40);
@@ -191,42 +255,93 @@ fn with_old_routine() -> (Host, Seal) {
 fn old_routine_is_erased_on_order_alone_and_the_seal_still_verifies() {
     let (mut host, seal) = with_old_routine();
     chapter::erase(&*host.disk, data(), seal.chapter).unwrap();
-    host.record(RetentionCut { chapter: seal.chapter, last: seal.last.index, by: Actor::System }.into());
+    host.record(
+        RetentionCut {
+            chapter: seal.chapter,
+            last: seal.last.index,
+            by: Actor::System,
+        }
+        .into(),
+    );
     chapter::prune(&*host.disk, data(), seal.chapter).unwrap();
     let problems = host.verify().problems;
-    assert!(matches!(problems[..], [Problem::ErasedUnordered { .. }]), "{problems:?}");
+    assert!(
+        matches!(problems[..], [Problem::ErasedUnordered { .. }]),
+        "{problems:?}"
+    );
     host.record(OldEventsExpire { by: Actor::System }.into());
     assert!(host.verify().is_sound());
-    let entries = chapter::ChapterReader::open(&*host.disk, data(), &seal).unwrap().map(Result::unwrap);
-    let stays = |entry: &LogEntry| !verify::decode(entry).unwrap().unwrap().events[0].event.is_lost();
-    assert_eq!(Vec::from_iter(entries.filter(stays).map(|entry| entry.index.get())), [3, 4, 30]);
+    let entries = chapter::ChapterReader::open(&*host.disk, data(), &seal)
+        .unwrap()
+        .map(Result::unwrap);
+    let stays = |entry: &LogEntry| {
+        !verify::decode(entry).unwrap().unwrap().events[0]
+            .event
+            .is_lost()
+    };
+    assert_eq!(
+        Vec::from_iter(entries.filter(stays).map(|entry| entry.index.get())),
+        [3, 4, 30]
+    );
 }
 
 #[test]
 fn a_failure_anywhere_in_erasing_old_routine_leaves_a_sound_chapter() {
-    for (operation, after) in
-        [Operation::Write, Operation::Rename].into_iter().flat_map(|other_operation| [(other_operation, 0), (other_operation, 1)])
+    for (operation, after) in [Operation::Write, Operation::Rename]
+        .into_iter()
+        .flat_map(|other_operation| [(other_operation, 0), (other_operation, 1)])
     {
         let (host, seal) = with_old_routine();
-        host.disk.inject(Fault { operation, after, kind: ErrorKind::Other });
+        host.disk.inject(Fault {
+            operation,
+            after,
+            kind: ErrorKind::Other,
+        });
         chapter::prune(&*host.disk, data(), seal.chapter).unwrap_err();
         chapter::verify(&*host.disk, data(), &seal).unwrap();
         chapter::prune(&*host.disk, data(), seal.chapter).unwrap();
-        assert_eq!(chapter::verify(&*host.disk, data(), &seal).unwrap().erased, 37, "{operation:?} {after}");
+        assert_eq!(
+            chapter::verify(&*host.disk, data(), &seal).unwrap().erased,
+            37,
+            "{operation:?} {after}"
+        );
     }
 }
 
 #[test]
 fn a_contact_expires_from_level_17_on_and_only_its_length_stays() {
-    let described = CustomerDescribed { contact: "Ana Ruiz".to_owned(), ..CustomerDescribed::default() };
+    let described = CustomerDescribed {
+        contact: "Ana Ruiz".to_owned(),
+        ..CustomerDescribed::default()
+    };
     let stored = |level| {
-        let events = Recorded::all(vec![described.clone().into()], Level::new(level), Timestamp::ZERO, &mut || Salt::new([7; 16]));
-        let envelope =
-            Envelope::decode(&Envelope { events, ..samples::envelope() }.encode().unwrap()).unwrap();
-        assert!(
-            envelope.events.iter().all(|recorded| recorded.event.fields() == Event::from(described.clone()).fields())
+        let events = Recorded::all(
+            vec![described.clone().into()],
+            Level::new(level),
+            Timestamp::ZERO,
+            &mut || Salt::new([7; 16]),
         );
-        Vec::from_iter(envelope.events.iter().map(|recorded| (recorded.class(), format!("{recorded:?}").contains("Ana"))))
+        let envelope = Envelope::decode(
+            &Envelope {
+                events,
+                ..samples::envelope()
+            }
+            .encode()
+            .unwrap(),
+        )
+        .unwrap();
+        assert!(
+            envelope
+                .events
+                .iter()
+                .all(|recorded| recorded.event.fields() == Event::from(described.clone()).fields())
+        );
+        Vec::from_iter(
+            envelope
+                .events
+                .iter()
+                .map(|recorded| (recorded.class(), format!("{recorded:?}").contains("Ana"))),
+        )
     };
     assert_eq!(stored(16), [(Class::Audit, true)]);
     assert_eq!(stored(17), [(Class::Attack, true), (Class::Audit, false)]);
@@ -235,20 +350,44 @@ fn a_contact_expires_from_level_17_on_and_only_its_length_stays() {
 #[test]
 fn no_changed_or_cut_file_passes_for_another_saved_state() {
     let disk = MemoryDisk::new();
-    let name = Name { chapter: ChapterNumber::new(3), is_past: false };
+    let name = Name {
+        chapter: ChapterNumber::new(3),
+        is_past: false,
+    };
     let frames = [b"model".to_vec(), b"views".to_vec()];
     let attacks = b"attacks".to_vec();
     let last = LogIndex::new(9);
     let erased = LogIndex::new(2);
     let hash = state::hash(&frames);
-    let header = Header { name, form: 1, level: Level::new(17), last, at: Timestamp::ZERO, erased, hash };
-    state::write(&disk, data(), &header, frames.iter().chain([&attacks]).cloned().map(Ok)).unwrap();
+    let header = Header {
+        name,
+        form: 1,
+        level: Level::new(17),
+        last,
+        at: Timestamp::ZERO,
+        erased,
+        hash,
+    };
+    state::write(
+        &disk,
+        data(),
+        &header,
+        frames.iter().chain([&attacks]).cloned().map(Ok),
+    )
+    .unwrap();
     state::install(&disk, data(), name).unwrap();
     let bytes = disk.contents(&name.path(data())).unwrap();
     let read = |bytes: &[u8]| {
-        state::stage(&disk, data()).unwrap().write_at(0, bytes).unwrap();
+        state::stage(&disk, data())
+            .unwrap()
+            .write_at(0, bytes)
+            .unwrap();
         let mut reader = Reader::staged(&disk, data(), name).ok()?;
-        Some((reader.hashed().ok()?, reader.frame().ok()?, reader.finish().ok()?))
+        Some((
+            reader.hashed().ok()?,
+            reader.frame().ok()?,
+            reader.finish().ok()?,
+        ))
     };
     let whole = Some((frames, attacks, header));
     assert_eq!(read(&bytes), whole);
@@ -267,9 +406,17 @@ fn a_problem_that_disappears_on_the_second_look_is_no_damage() {
     // Simulates a running host: one operation fails once.
     for operation in [Operation::Open, Operation::Read] {
         for after in 0..30 {
-            host.disk.inject(Fault { operation, after, kind: ErrorKind::Other });
+            host.disk.inject(Fault {
+                operation,
+                after,
+                kind: ErrorKind::Other,
+            });
             let report = host.verify();
-            assert!(report.is_sound(), "{operation:?} {after}: {:?}", report.problems);
+            assert!(
+                report.is_sound(),
+                "{operation:?} {after}: {:?}",
+                report.problems
+            );
             host.disk.clear_faults();
         }
     }
@@ -281,10 +428,17 @@ impl Host {
         let setup = WalSetup {
             identity: samples::identity(),
             options: WalOptions { file_bytes: 16_384 },
-            stamps: Box::new(|| FileStamp { nonce: 9, created_at: Timestamp::ZERO }),
+            stamps: Box::new(|| FileStamp {
+                nonce: 9,
+                created_at: Timestamp::ZERO,
+            }),
         };
         let wal = Wal::create(Arc::clone(&disk), data(), setup, members()).unwrap();
-        Self { disk, wal, written: Vec::new() }
+        Self {
+            disk,
+            wal,
+            written: Vec::new(),
+        }
     }
 
     /// Two rounds of the sample entries.
@@ -292,7 +446,10 @@ impl Host {
         let mut host = Self::new();
         for _ in 0..2 {
             let first = host.written.len() as u64 + 1;
-            for entry in samples::chapter::entries(first).into_iter().map(without_chapters) {
+            for entry in samples::chapter::entries(first)
+                .into_iter()
+                .map(without_chapters)
+            {
                 host.append(entry);
             }
         }
@@ -301,10 +458,19 @@ impl Host {
 
     fn append(&mut self, entry: LogEntry) {
         let commit = entry.index;
-        let hard_state = HardState { term: entry.term, vote: None, commit };
+        let hard_state = HardState {
+            term: entry.term,
+            vote: None,
+            commit,
+        };
         let entries = std::slice::from_ref(&entry);
         self.wal
-            .append(&Batch { hard_state, entries, conf_state: None, durability: Durability::Sync })
+            .append(&Batch {
+                hard_state,
+                entries,
+                conf_state: None,
+                durability: Durability::Sync,
+            })
             .unwrap();
         self.written.push(entry);
     }
@@ -312,10 +478,19 @@ impl Host {
     fn record(&mut self, event: Event) {
         let mut envelope = samples::envelope();
         let salt = Salt::default();
-        envelope.events = vec![Recorded { observed_at: Timestamp::ZERO, salt, event }];
+        envelope.events = vec![Recorded {
+            observed_at: Timestamp::ZERO,
+            salt,
+            event,
+        }];
         let index = LogIndex::new(self.written.len() as u64 + 1);
         let data = envelope.encode().unwrap();
-        self.append(LogEntry { index, term: Term::new(3), kind: EntryKind::Normal, data });
+        self.append(LogEntry {
+            index,
+            term: Term::new(3),
+            kind: EntryKind::Normal,
+            data,
+        });
     }
 
     fn history(&self) -> History<MemoryDisk> {
@@ -323,9 +498,18 @@ impl Host {
     }
 
     fn seal(&self, before: Option<&Seal>, last: u64) -> Seal {
-        let plan = ChapterPlan { last: LogIndex::new(last), ..samples::chapter::plan(before) };
+        let plan = ChapterPlan {
+            last: LogIndex::new(last),
+            ..samples::chapter::plan(before)
+        };
         let entries = self.history();
-        chapter::build(&*self.disk, data(), &plan, entries.iter(plan.first, plan.last.next())).unwrap()
+        chapter::build(
+            &*self.disk,
+            data(),
+            &plan,
+            entries.iter(plan.first, plan.last.next()),
+        )
+        .unwrap()
     }
 
     fn verify(&self) -> verify::Report {
@@ -343,9 +527,20 @@ fn signature(key: &[u8; 32], seal: &[u8; 32]) -> Vec<u8> {
 fn without_chapters(entry: LogEntry) -> LogEntry {
     let envelope = verify::decode(&entry).unwrap();
     let is_of_chapters = |event: &Event| matches!(event, Event::Chapter(_));
-    let says = envelope
-        .is_some_and(|envelope| envelope.events.iter().any(|recorded| is_of_chapters(&recorded.event)));
-    if says { LogEntry { data: Vec::new(), ..entry } } else { entry }
+    let says = envelope.is_some_and(|envelope| {
+        envelope
+            .events
+            .iter()
+            .any(|recorded| is_of_chapters(&recorded.event))
+    });
+    if says {
+        LogEntry {
+            data: Vec::new(),
+            ..entry
+        }
+    } else {
+        entry
+    }
 }
 
 fn members() -> ConfState {

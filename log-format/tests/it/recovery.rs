@@ -10,8 +10,8 @@ use log_format::ids::{ClusterId, HostId, Incarnation, LogIndex, Term};
 use log_format::recover::RecoverError;
 use log_format::time::Timestamp;
 use log_format::wal::{
-    Appended, Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Recovered, TailEnd,
-    Wal, WalIdentity, WalOptions, WalReader, WalSetup,
+    Appended, Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Recovered,
+    TailEnd, Wal, WalIdentity, WalOptions, WalReader, WalSetup,
 };
 use proptest::prelude::*;
 
@@ -206,10 +206,16 @@ proptest! {
 /// Checks that the remaining entries are a suffix of what was written.
 fn check_suffix(reader: &WalReader<MemoryDisk>, model: &Model) -> Result<(), TestCaseError> {
     let base = reader.base();
-    let (gone, kept) = model.entries.split_at(usize::try_from(base.index.get()).expect("small"));
-    prop_assert_eq!(base.term, gone.last().map_or(Term::new(0), |entry| entry.term));
-    let entries =
-        reader.entries(base.index.next(), reader.last().index.next(), u64::MAX).expect("read the entries");
+    let (gone, kept) = model
+        .entries
+        .split_at(usize::try_from(base.index.get()).expect("small"));
+    prop_assert_eq!(
+        base.term,
+        gone.last().map_or(Term::new(0), |entry| entry.term)
+    );
+    let entries = reader
+        .entries(base.index.next(), reader.last().index.next(), u64::MAX)
+        .expect("read the entries");
     prop_assert_eq!(entries, kept);
     for entry in kept {
         prop_assert_eq!(reader.term(entry.index), Some(entry.term));
@@ -220,11 +226,17 @@ fn check_suffix(reader: &WalReader<MemoryDisk>, model: &Model) -> Result<(), Tes
 /// Whatever is opened holds exactly what was acknowledged; everything else is refused and left
 /// alone.
 fn check_damaged(disk: &Arc<MemoryDisk>, blocks: u64, model: &Model) -> Result<(), TestCaseError> {
-    let before: Vec<_> = log_files(disk).iter().map(|path| disk.contents(path)).collect();
+    let before: Vec<_> = log_files(disk)
+        .iter()
+        .map(|path| disk.contents(path))
+        .collect();
     match open(disk, blocks) {
         Ok((wal, recovered)) => prop_assert_eq!(&found(&wal, &recovered), model),
         Err(RecoverError::Corrupt(_) | RecoverError::Suspect(_)) => {
-            let after: Vec<_> = log_files(disk).iter().map(|path| disk.contents(path)).collect();
+            let after: Vec<_> = log_files(disk)
+                .iter()
+                .map(|path| disk.contents(path))
+                .collect();
             prop_assert!(before == after, "a damaged log was changed");
         }
         Err(error) => prop_assert!(false, "{}", error),
@@ -239,12 +251,22 @@ fn steps() -> impl Strategy<Value = Vec<Step>> {
 fn step() -> impl Strategy<Value = Step> {
     let length = prop_oneof![Just(0_usize), 1_usize..600, 600_usize..2_500];
     let lengths = prop::collection::vec(length, 0..4);
-    (lengths, 0_u64..4, 0_usize..1_500, any::<bool>())
-        .prop_map(|(lengths, replaced, zeros, has_members)| Step { lengths, replaced, zeros, has_members })
+    (lengths, 0_u64..4, 0_usize..1_500, any::<bool>()).prop_map(
+        |(lengths, replaced, zeros, has_members)| Step {
+            lengths,
+            replaced,
+            zeros,
+            has_members,
+        },
+    )
 }
 
 fn empty() -> Model {
-    Model { entries: Vec::new(), hard_state: HardState::default(), conf_state: members(1) }
+    Model {
+        entries: Vec::new(),
+        hard_state: HardState::default(),
+        conf_state: members(1),
+    }
 }
 
 fn members(learner: u64) -> ConfState {
@@ -278,10 +300,15 @@ fn setup(blocks: u64) -> WalSetup {
             host: HostId::new(1),
             incarnation: Incarnation::new(1),
         },
-        options: WalOptions { file_bytes: blocks * BLOCK },
+        options: WalOptions {
+            file_bytes: blocks * BLOCK,
+        },
         stamps: Box::new(move || {
             nonce += 1;
-            FileStamp { nonce, created_at: Timestamp::ZERO }
+            FileStamp {
+                nonce,
+                created_at: Timestamp::ZERO,
+            }
         }),
     }
 }
@@ -292,16 +319,32 @@ fn append(wal: &mut Wal<MemoryDisk>, model: &mut Model, step: &Step) -> bool {
     let HardState { term, commit, .. } = model.hard_state;
     let term = Term::new(term.get() + 1);
     // A batch without entries replaces none.
-    let replaced = if step.lengths.is_empty() { 0 } else { step.replaced };
-    let keep = (model.entries.len() as u64).saturating_sub(replaced).max(commit.get());
-    model.entries.truncate(usize::try_from(keep).expect("small"));
+    let replaced = if step.lengths.is_empty() {
+        0
+    } else {
+        step.replaced
+    };
+    let keep = (model.entries.len() as u64)
+        .saturating_sub(replaced)
+        .max(commit.get());
+    model
+        .entries
+        .truncate(usize::try_from(keep).expect("small"));
     let room = wal.max_batch() - 200;
     let lengths = step.lengths.iter().map(|length| (*length).min(room / 4));
-    let entries: Vec<LogEntry> =
-        (keep + 1..).zip(lengths).map(|(index, length)| entry(index, term, length, step.zeros)).collect();
+    let entries: Vec<LogEntry> = (keep + 1..)
+        .zip(lengths)
+        .map(|(index, length)| entry(index, term, length, step.zeros))
+        .collect();
     model.entries.extend(entries.iter().cloned());
-    let commit = commit.max(LogIndex::new((model.entries.len() as u64).saturating_sub(3)));
-    model.hard_state = HardState { term, vote: Some(HostId::new(1 + term.get() % 3)), commit };
+    let commit = commit.max(LogIndex::new(
+        (model.entries.len() as u64).saturating_sub(3),
+    ));
+    model.hard_state = HardState {
+        term,
+        vote: Some(HostId::new(1 + term.get() % 3)),
+        commit,
+    };
     let conf_state = step.has_members.then(|| members(term.get()));
     model.conf_state = conf_state.clone().unwrap_or(model.conf_state.clone());
     let appended = wal.append(&Batch {
@@ -319,28 +362,49 @@ fn append(wal: &mut Wal<MemoryDisk>, model: &mut Model, step: &Step) -> bool {
 fn entry(index: u64, term: Term, length: usize, zeros: usize) -> LogEntry {
     let byte = |at: usize| {
         let is_zero = at % (zeros + 200) >= 200 && at + 40 < length;
-        let value = (at as u64).wrapping_mul(31).wrapping_add(index * 7 + term.get()) as u8;
+        let value = (at as u64)
+            .wrapping_mul(31)
+            .wrapping_add(index * 7 + term.get()) as u8;
         if is_zero { 0 } else { value | 0x11 }
     };
-    let kind = [EntryKind::Normal, EntryKind::ConfChange, EntryKind::ConfChangeV2][length % 3];
-    LogEntry { index: LogIndex::new(index), term, kind, data: (0..length).map(byte).collect() }
+    let kind = [
+        EntryKind::Normal,
+        EntryKind::ConfChange,
+        EntryKind::ConfChangeV2,
+    ][length % 3];
+    LogEntry {
+        index: LogIndex::new(index),
+        term,
+        kind,
+        data: (0..length).map(byte).collect(),
+    }
 }
 
 fn found(wal: &Wal<MemoryDisk>, recovered: &Recovered) -> Model {
     let reader = wal.reader();
     let until = reader.last().index.next();
-    let entries = reader.entries(LogIndex::new(1), until, u64::MAX).expect("read the entries");
+    let entries = reader
+        .entries(LogIndex::new(1), until, u64::MAX)
+        .expect("read the entries");
     for entry in &entries {
         assert_eq!(reader.term(entry.index), Some(entry.term));
     }
     assert_eq!(recovered.last, reader.last());
-    Model { entries, hard_state: recovered.hard_state, conf_state: recovered.conf_state.clone() }
+    Model {
+        entries,
+        hard_state: recovered.hard_state,
+        conf_state: recovered.conf_state.clone(),
+    }
 }
 
 fn log_files(disk: &MemoryDisk) -> Vec<PathBuf> {
     let directory = Path::new("/data/wal");
     let names = disk.list(directory).expect("list the log");
-    names.iter().filter(|name| name.ends_with(".wal")).map(|name| directory.join(name)).collect()
+    names
+        .iter()
+        .filter(|name| name.ends_with(".wal"))
+        .map(|name| directory.join(name))
+        .collect()
 }
 
 /// Bytes of a file up to the last block that is not zero.
@@ -353,6 +417,7 @@ fn used_bytes(disk: &MemoryDisk, path: &Path) -> u64 {
 /// Where the last batch of a file begins; zero if there is none.
 fn last_batch_offset(disk: &MemoryDisk, path: &Path) -> u64 {
     let bytes = disk.contents(path).expect("a log file");
-    let starts = (1..bytes.len() / 4_096).filter(|block| bytes[block * 4_096..].starts_with(b"WBAT"));
+    let starts =
+        (1..bytes.len() / 4_096).filter(|block| bytes[block * 4_096..].starts_with(b"WBAT"));
     starts.max().map_or(0, |block| block as u64 * BLOCK)
 }

@@ -7,12 +7,12 @@ use std::sync::Arc;
 use log_format::disk::{Disk, MemoryDisk};
 use log_format::ids::{ClusterId, HostId, Incarnation, LogIndex, Term};
 use log_format::recover::RecoverError;
-use log_format::repair::{self, Members, RepairInput, RepairError, RepairRequest};
+use log_format::repair::{self, Members, RepairError, RepairInput, RepairRequest};
 use log_format::time::Timestamp;
 use log_format::verify;
 use log_format::wal::{
-    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Recovered, TailEnd, Wal,
-    WalIdentity, WalOptions, WalReader, WalSetup,
+    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Recovered, TailEnd,
+    Wal, WalIdentity, WalOptions, WalReader, WalSetup,
 };
 
 const DATA: &str = "/data";
@@ -38,9 +38,16 @@ fn every_byte_of_a_log_is_noticed_and_repaired_from_a_peer() {
             }
         }
     }
-    assert_eq!(repaired + scrubbed + torn, FILE_BYTES * log.files.len() as u64);
+    assert_eq!(
+        repaired + scrubbed + torn,
+        FILE_BYTES * log.files.len() as u64
+    );
     println!("{repaired} repaired, {scrubbed} made zero again, {torn} taken for a torn tail");
-    assert!([repaired, scrubbed, torn].iter().all(|count| *count > 1_000));
+    assert!(
+        [repaired, scrubbed, torn]
+            .iter()
+            .all(|count| *count > 1_000)
+    );
 }
 
 #[test]
@@ -75,15 +82,25 @@ fn members_are_repaired_from_a_list_that_is_handed_in() {
     let log = Log::new();
     // The batch that holds nothing but members lies in the second file; no other place has this
     // list.
-    let (file, at) = log.place_of(|bytes| bytes[64..68] == 1_u32.to_le_bytes() && bytes[48..56] == [0; 8]);
+    let (file, at) =
+        log.place_of(|bytes| bytes[64..68] == 1_u32.to_le_bytes() && bytes[48..56] == [0; 8]);
     log.disk.flip_bit(&file, (at + 110) * 8);
     let order = log.find().expect("an order");
-    let RepairInput::Records(need) = order.need else { panic!("{order:?}") };
-    assert_eq!((need.entries, need.members, need.count), (None, Members::Possible, 1));
-    let apply =
-        |members: &[ConfState]| repair::apply(&*log.disk, data(), &identity(), &order, &[], members);
+    let RepairInput::Records(need) = order.need else {
+        panic!("{order:?}")
+    };
+    assert_eq!(
+        (need.entries, need.members, need.count),
+        (None, Members::Possible, 1)
+    );
+    let apply = |members: &[ConfState]| {
+        repair::apply(&*log.disk, data(), &identity(), &order, &[], members)
+    };
     assert!(matches!(apply(&[]), Err(RepairError::NotReproduced { .. })));
-    assert!(matches!(apply(&[members(8)]), Err(RepairError::NotReproduced { .. })));
+    assert!(matches!(
+        apply(&[members(8)]),
+        Err(RepairError::NotReproduced { .. })
+    ));
     apply(&[members(8), members(9)]).expect("repair the log");
     log.check_whole();
 }
@@ -95,20 +112,38 @@ fn other_entries_are_refused_and_nothing_is_written() {
     log.disk.flip_bit(&file, (at + 300) * 8);
     let order = log.find().expect("an order");
     let writes = log.disk.writes();
-    let good = log.peer.entries(LogIndex::new(3), LogIndex::new(4), u64::MAX).expect("the peer's entries");
+    let good = log
+        .peer
+        .entries(LogIndex::new(3), LogIndex::new(4), u64::MAX)
+        .expect("the peer's entries");
     let apply = |order: &RepairRequest, entries: &[LogEntry]| {
         repair::apply(&*log.disk, data(), &identity(), order, entries, &[])
     };
     let mut other = good.clone();
     other[0].data[5] ^= 1;
-    assert!(matches!(apply(&order, &other), Err(RepairError::NotReproduced { .. })));
-    other[0] = LogEntry { term: Term::new(9), ..good[0].clone() };
+    assert!(matches!(
+        apply(&order, &other),
+        Err(RepairError::NotReproduced { .. })
+    ));
+    other[0] = LogEntry {
+        term: Term::new(9),
+        ..good[0].clone()
+    };
     let refused = apply(&order, &other).expect_err("another term").to_string();
-    assert_eq!(refused, "the entries and members do not restore batch 4: ask another host");
-    assert!(matches!(apply(&order, &[]), Err(RepairError::Entries { .. })));
+    assert_eq!(
+        refused,
+        "the entries and members do not restore batch 4: ask another host"
+    );
+    assert!(matches!(
+        apply(&order, &[]),
+        Err(RepairError::Entries { .. })
+    ));
     assert_eq!(log.disk.writes(), writes);
     apply(&order, &good).expect("repair the log");
-    assert!(matches!(apply(&order, &good), Err(RepairError::Stale { .. })));
+    assert!(matches!(
+        apply(&order, &good),
+        Err(RepairError::Stale { .. })
+    ));
     log.check_whole();
 }
 
@@ -118,14 +153,22 @@ fn an_unproven_repair_is_refused_with_a_reason() {
     // Of a header sector nothing is left, and later batches show that it was there.
     let (file, at) = log.place_of(|bytes| bytes[48..56] == 3_u64.to_le_bytes());
     log.disk.overwrite(&file, at, &[0; 512]);
-    let refused = repair::find(&*log.disk, data(), &identity()).expect_err("no order").to_string();
-    assert!(refused.contains("acknowledged entries are damaged and nothing was changed"), "{refused}");
+    let refused = repair::find(&*log.disk, data(), &identity())
+        .expect_err("no order")
+        .to_string();
+    assert!(
+        refused.contains("acknowledged entries are damaged and nothing was changed"),
+        "{refused}"
+    );
     assert!(refused.contains("let it join as a new host"), "{refused}");
 
     // Damage two bytes of the oldest file's header, whose members are recorded nowhere else.
     let log = Log::new();
     log.disk.overwrite(&log.files[0], 90, &[0xaa, 0xbb]);
-    assert!(matches!(repair::find(&*log.disk, data(), &identity()), Err(RecoverError::Corrupt(_))));
+    assert!(matches!(
+        repair::find(&*log.disk, data(), &identity()),
+        Err(RecoverError::Corrupt(_))
+    ));
     // A later file's header is known from the files before it, except when it was made.
     let log = Log::new();
     log.disk.overwrite(&log.files[1], 0, &[0xaa; 96]);
@@ -138,11 +181,17 @@ fn an_unproven_repair_is_refused_with_a_reason() {
 #[test]
 fn a_log_of_another_host_is_not_repaired() {
     let log = Log::new();
-    let other = WalIdentity { host: HostId::new(9), ..identity() };
+    let other = WalIdentity {
+        host: HostId::new(9),
+        ..identity()
+    };
     let found = repair::find(&*log.disk, data(), &other);
     assert!(matches!(found, Err(RecoverError::WrongIdentity { .. })));
     log.disk.flip_bit(&log.files[0], 8 * 60);
-    assert!(matches!(repair::find(&*log.disk, data(), &other), Err(RecoverError::Corrupt(_))));
+    assert!(matches!(
+        repair::find(&*log.disk, data(), &other),
+        Err(RecoverError::Corrupt(_))
+    ));
 }
 
 #[test]
@@ -152,17 +201,33 @@ fn a_damaged_tail_is_cut_off_on_order_and_kept_beside() {
     log.disk.flip_bit(&file, (at + 300) * 8);
     let before = log.disk.contents(&file).expect("a log file");
     let loss = repair::accept_tail_loss(&*log.disk, data(), &identity()).expect("cut the log");
-    assert_eq!((loss.last.index, loss.commit), (LogIndex::new(2), LogIndex::new(2)));
-    assert_eq!(loss.damage.entries, Some((LogIndex::new(3), LogIndex::new(3))));
-    assert!(loss.lost_upto > LogIndex::new(3) && loss.bytes > 4_096, "{loss:?}");
+    assert_eq!(
+        (loss.last.index, loss.commit),
+        (LogIndex::new(2), LogIndex::new(2))
+    );
+    assert_eq!(
+        loss.damage.entries,
+        Some((LogIndex::new(3), LogIndex::new(3)))
+    );
+    assert!(
+        loss.lost_upto > LogIndex::new(3) && loss.bytes > 4_096,
+        "{loss:?}"
+    );
     assert_eq!(loss.copies.len(), log.files.len() - 1);
     let cut = loss.copies.last().expect("a copy");
-    assert!(cut.ends_with("0000000000000002.wal.1.cut"), "{}", cut.display());
+    assert!(
+        cut.ends_with("0000000000000002.wal.1.cut"),
+        "{}",
+        cut.display()
+    );
     let at = usize::try_from(at).expect("small");
     let kept = log.disk.contents(cut).expect("a copy");
     assert!(before[at..].starts_with(&kept) && !kept.is_empty());
     let (mut wal, recovered) = log.open().expect("open the log");
-    assert_eq!((recovered.last.index, recovered.hard_state.commit), (LogIndex::new(2), LogIndex::new(2)));
+    assert_eq!(
+        (recovered.last.index, recovered.hard_state.commit),
+        (LogIndex::new(2), LogIndex::new(2))
+    );
     // The copy stays until all entries that it names are erased.
     let is_there = |copy: &PathBuf| log.disk.contents(copy).is_some();
     wal.leave_behind(LogIndex::new(2)).expect("leave behind");
@@ -192,7 +257,11 @@ fn a_power_cut_while_a_tail_is_cut_off_leaves_the_damage_or_the_truncated_log() 
                 }
             }
             let (_, recovered) = Wal::open(disk, data(), setup()).expect("open the log");
-            assert_eq!(recovered.last.index, LogIndex::new(2), "{changes} changes, seed {seed}");
+            assert_eq!(
+                recovered.last.index,
+                LogIndex::new(2),
+                "{changes} changes, seed {seed}"
+            );
             assert_eq!(recovered.hard_state.commit, LogIndex::new(2));
         }
     }
@@ -205,7 +274,10 @@ fn a_power_cut_during_a_repair_leaves_a_log_that_can_be_repaired() {
     log.disk.flip_bit(&file, (at + 300) * 8);
     log.disk.flip_bit(&file, (at + 1_500) * 8);
     for seed in 0..50 {
-        let mut log = Log { disk: Arc::new(log.disk.fork()), ..log.clone() };
+        let mut log = Log {
+            disk: Arc::new(log.disk.fork()),
+            ..log.clone()
+        };
         let order = log.find().expect("an order");
         log.disk.fail_after_changes(1);
         log.apply(&order).expect_err("no power");
@@ -236,7 +308,8 @@ enum Outcome {
 impl Log {
     fn new() -> Self {
         let disk = Arc::new(MemoryDisk::new());
-        let mut wal = Wal::create(Arc::clone(&disk), data(), setup(), members(7)).expect("create the log");
+        let mut wal =
+            Wal::create(Arc::clone(&disk), data(), setup(), members(7)).expect("create the log");
         write(&mut wal, 1, &[1, 2], Some(&members(7)), 0);
         write(&mut wal, 1, &[], None, 2); // Nothing but a commit index.
         write(&mut wal, 2, &[], Some(&members(9)), 2); // Nothing but members, which no file begins with.
@@ -256,8 +329,16 @@ impl Log {
             .map(|name| Path::new("/data/wal").join(name))
             .collect();
         assert!(files.len() >= 4);
-        let contents = files.iter().map(|file| disk.contents(file).expect("a log file")).collect();
-        Self { disk, files, contents, peer: peer() }
+        let contents = files
+            .iter()
+            .map(|file| disk.contents(file).expect("a log file"))
+            .collect();
+        Self {
+            disk,
+            files,
+            contents,
+            peer: peer(),
+        }
     }
 
     /// Flips bits of one byte, and demands that this is noticed and that the same bytes are there
@@ -268,20 +349,27 @@ impl Log {
             assert!(self.disk.flip_bit(file, byte * 8 + bit));
         }
         let mut repairs = 0;
-        while let Some(order) =
-            repair::find(&*self.disk, data(), &identity()).unwrap_or_else(|error| panic!("{place}: {error}"))
+        while let Some(order) = repair::find(&*self.disk, data(), &identity())
+            .unwrap_or_else(|error| panic!("{place}: {error}"))
         {
             assert!(self.open().is_err(), "{place}: opened unrepaired");
-            self.apply(&order).unwrap_or_else(|error| panic!("{place}: {error}"));
+            self.apply(&order)
+                .unwrap_or_else(|error| panic!("{place}: {error}"));
             repairs += 1;
             assert!(repairs < 3, "{place}: no end of repairs");
         }
-        let report = verify::verify(&*self.disk, data(), &|_, _, _| false).expect("look at the log");
-        let (wal, recovered) = self.open().unwrap_or_else(|error| panic!("{place}: {error}"));
+        let report =
+            verify::verify(&*self.disk, data(), &|_, _, _| false).expect("look at the log");
+        let (wal, recovered) = self
+            .open()
+            .unwrap_or_else(|error| panic!("{place}: {error}"));
         let outcome = match (repairs, recovered.ended, wal.scrubbed()) {
             (1, TailEnd::Clean, []) => Outcome::Repaired,
             (0, TailEnd::Clean, [stray]) => {
-                assert!((stray.offset..stray.offset + stray.length).contains(&byte), "{place}: {stray}");
+                assert!(
+                    (stray.offset..stray.offset + stray.length).contains(&byte),
+                    "{place}: {stray}"
+                );
                 assert!(!report.is_sound(), "{place}");
                 Outcome::Scrubbed
             }
@@ -301,11 +389,20 @@ impl Log {
     fn apply(&self, order: &RepairRequest) -> Result<(), RepairError> {
         let entries = match order.need {
             RepairInput::Records(need) => need.entries.map_or(Vec::new(), |(first, last)| {
-                self.peer.entries(first, last.next(), u64::MAX).expect("the peer's entries")
+                self.peer
+                    .entries(first, last.next(), u64::MAX)
+                    .expect("the peer's entries")
             }),
             RepairInput::Nothing => Vec::new(),
         };
-        repair::apply(&*self.disk, data(), &identity(), order, &entries, &[members(9)])
+        repair::apply(
+            &*self.disk,
+            data(),
+            &identity(),
+            order,
+            &entries,
+            &[members(9)],
+        )
     }
 
     fn open(&self) -> Result<(Wal<MemoryDisk>, Recovered), RecoverError> {
@@ -314,16 +411,25 @@ impl Log {
 
     fn check_bytes(&self, place: &str) {
         for (file, expected) in self.files.iter().zip(&self.contents) {
-            assert!(self.disk.contents(file).as_ref() == Some(expected), "{place}: {}", file.display());
+            assert!(
+                self.disk.contents(file).as_ref() == Some(expected),
+                "{place}: {}",
+                file.display()
+            );
         }
     }
 
     fn check_whole(&self) {
         let (wal, recovered) = self.open().expect("open the log");
         self.check_bytes("after repair");
-        assert_eq!((recovered.ended, recovered.last.index), (TailEnd::Clean, LogIndex::new(LAST)));
+        assert_eq!(
+            (recovered.ended, recovered.last.index),
+            (TailEnd::Clean, LogIndex::new(LAST))
+        );
         let all = |reader: &WalReader<MemoryDisk>| {
-            reader.entries(LogIndex::new(1), LogIndex::new(LAST + 1), u64::MAX).expect("read the entries")
+            reader
+                .entries(LogIndex::new(1), LogIndex::new(LAST + 1), u64::MAX)
+                .expect("read the entries")
         };
         assert_eq!(all(&wal.reader()), all(&self.peer));
     }
@@ -351,12 +457,26 @@ fn peer() -> WalReader<MemoryDisk> {
     wal.reader()
 }
 
-fn write(wal: &mut Wal<MemoryDisk>, term: u64, indexes: &[u64], conf_state: Option<&ConfState>, commit: u64) {
+fn write(
+    wal: &mut Wal<MemoryDisk>,
+    term: u64,
+    indexes: &[u64],
+    conf_state: Option<&ConfState>,
+    commit: u64,
+) {
     let entries: Vec<LogEntry> = indexes.iter().map(|index| entry(*index)).collect();
-    let hard_state =
-        HardState { term: Term::new(term), vote: Some(HostId::new(2)), commit: LogIndex::new(commit) };
-    wal.append(&Batch { hard_state, entries: &entries, conf_state, durability: Durability::Sync })
-        .expect("append a batch");
+    let hard_state = HardState {
+        term: Term::new(term),
+        vote: Some(HostId::new(2)),
+        commit: LogIndex::new(commit),
+    };
+    wal.append(&Batch {
+        hard_state,
+        entries: &entries,
+        conf_state,
+        durability: Durability::Sync,
+    })
+    .expect("append a batch");
 }
 
 /// Entries of all kinds, with runs of zeros; the tenth needs a filler behind it.
@@ -366,8 +486,11 @@ fn entry(index: u64) -> LogEntry {
         3..=5 => 2,
         _ => 3,
     });
-    let kind = [EntryKind::Normal, EntryKind::ConfChange, EntryKind::ConfChangeV2]
-        [usize::try_from(index % 3).expect("small")];
+    let kind = [
+        EntryKind::Normal,
+        EntryKind::ConfChange,
+        EntryKind::ConfChangeV2,
+    ][usize::try_from(index % 3).expect("small")];
     let length = match index {
         3 => 2_600,
         10 => 512 - 80 - 24 + 1,
@@ -384,7 +507,12 @@ fn entry(index: u64) -> LogEntry {
         at if at / 300 % 2 == 1 => 0,
         at => u8::try_from((at as u64 * 7 + index * 13) % 251).expect("small") | 0x11,
     };
-    LogEntry { index: LogIndex::new(index), term, kind, data: (0..length).map(byte).collect() }
+    LogEntry {
+        index: LogIndex::new(index),
+        term,
+        kind,
+        data: (0..length).map(byte).collect(),
+    }
 }
 
 fn members(learner: u64) -> ConfState {
@@ -396,17 +524,26 @@ fn data() -> &'static Path {
 }
 
 fn identity() -> WalIdentity {
-    WalIdentity { cluster: ClusterId::new([7; 16]), host: HostId::new(1), incarnation: Incarnation::new(1) }
+    WalIdentity {
+        cluster: ClusterId::new([7; 16]),
+        host: HostId::new(1),
+        incarnation: Incarnation::new(1),
+    }
 }
 
 fn setup() -> WalSetup {
     let mut nonce = 0x0bad_5eed_0bad_5eed_u64;
     WalSetup {
         identity: identity(),
-        options: WalOptions { file_bytes: FILE_BYTES },
+        options: WalOptions {
+            file_bytes: FILE_BYTES,
+        },
         stamps: Box::new(move || {
             nonce = nonce.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            FileStamp { nonce, created_at: Timestamp::from_seconds(1_767_323_045) }
+            FileStamp {
+                nonce,
+                created_at: Timestamp::from_seconds(1_767_323_045),
+            }
         }),
     }
 }

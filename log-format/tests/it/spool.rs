@@ -9,7 +9,8 @@ use log_format::disk::{Defect, Disk, DiskFile, Fault, MemoryDisk, Operation};
 use log_format::ids::{ClusterId, HostId, Incarnation, OriginSequence};
 use log_format::reserve::SpaceLimits;
 use log_format::spool::{
-    Priority, Spool, SpoolDropped, SpoolError, SpoolFound, SpoolItem, SpoolOptions, SpoolRecord, SpoolSetup,
+    Priority, Spool, SpoolDropped, SpoolError, SpoolFound, SpoolItem, SpoolOptions, SpoolRecord,
+    SpoolSetup,
 };
 use log_format::time::Timestamp;
 use log_format::wal::{FileStamp, WalIdentity};
@@ -17,14 +18,22 @@ use proptest::prelude::*;
 
 const DATA: &str = "/data";
 const BLOCK: u64 = 4_096;
-const OPTIONS: SpoolOptions = SpoolOptions { file_bytes: 4 * BLOCK, bound_bytes: 400 * BLOCK };
+const OPTIONS: SpoolOptions = SpoolOptions {
+    file_bytes: 4 * BLOCK,
+    bound_bytes: 400 * BLOCK,
+};
 /// A spool that is soon full.
-const SMALL: SpoolOptions = SpoolOptions { bound_bytes: 24 * BLOCK, ..OPTIONS };
+const SMALL: SpoolOptions = SpoolOptions {
+    bound_bytes: 24 * BLOCK,
+    ..OPTIONS
+};
 
 #[test]
 fn spooled_records_come_back_in_order_after_a_power_cut() {
     let (disk, mut spool) = fresh();
-    let records: Vec<_> = (1..=9).map(|sequence| record(sequence, 900, sequence % 3 == 0)).collect();
+    let records: Vec<_> = (1..=9)
+        .map(|sequence| record(sequence, 900, sequence % 3 == 0))
+        .collect();
     assert_eq!(spool.append(&records[..4]).unwrap(), []);
     assert_eq!(spool.append(&records[4..]).unwrap(), []);
     assert_eq!(spool.last(), OriginSequence::new(9));
@@ -32,8 +41,22 @@ fn spooled_records_come_back_in_order_after_a_power_cut() {
     disk.crash(1);
     let (spool, found) = open(&disk);
     let last = Some(OriginSequence::new(9));
-    assert_eq!(found, SpoolFound { last, records: 9, damage: Vec::new() });
-    assert_eq!(items(&spool, 1), records.iter().cloned().map(SpoolItem::Record).collect::<Vec<_>>());
+    assert_eq!(
+        found,
+        SpoolFound {
+            last,
+            records: 9,
+            damage: Vec::new()
+        }
+    );
+    assert_eq!(
+        items(&spool, 1),
+        records
+            .iter()
+            .cloned()
+            .map(SpoolItem::Record)
+            .collect::<Vec<_>>()
+    );
     assert_eq!(kept(&items(&spool, 6)), [6, 7, 8, 9]);
     assert_eq!(items(&spool, 10), []);
 }
@@ -44,7 +67,9 @@ fn a_group_costs_one_sync() {
     spool.append(&[record(1, 10, true)]).unwrap();
     let syncs = disk.syncs();
     let writes = disk.writes();
-    let records: Vec<_> = (2..=50).map(|sequence| record(sequence, 10, false)).collect();
+    let records: Vec<_> = (2..=50)
+        .map(|sequence| record(sequence, 10, false))
+        .collect();
     spool.append(&records).unwrap();
     assert_eq!((disk.syncs() - syncs, disk.writes() - writes), (1, 1));
 }
@@ -78,14 +103,21 @@ fn a_full_spool_drops_the_oldest_observations_and_never_an_action() {
     let (disk, mut spool) = fresh_with(SMALL);
     let mut dropped = Vec::new();
     for sequence in 1..=30 {
-        dropped.extend(spool.append(&[record(sequence, 3_000, sequence % 4 == 1)]).unwrap());
+        dropped.extend(
+            spool
+                .append(&[record(sequence, 3_000, sequence % 4 == 1)])
+                .unwrap(),
+        );
         assert!(spool.bytes() <= SMALL.bound_bytes);
     }
     let gone: u64 = dropped.iter().map(|dropped| dropped.count.unwrap()).sum();
     let found = items(&spool, 1);
     let actions: Vec<u64> = (1..=30).filter(|sequence| sequence % 4 == 1).collect();
     let kept = kept(&found);
-    assert!(actions.iter().all(|action| kept.contains(action)), "{kept:?}");
+    assert!(
+        actions.iter().all(|action| kept.contains(action)),
+        "{kept:?}"
+    );
     assert_eq!(kept.len() as u64 + gone, 30);
     assert!(kept.ends_with(&[28, 29, 30]), "{kept:?}");
     check_gaps(&found, 1, 30);
@@ -97,7 +129,10 @@ fn a_full_spool_drops_the_oldest_observations_and_never_an_action() {
 #[test]
 fn a_full_spool_reports_dropped_observations_after_any_power_cut() {
     let bound_bytes = 12 * BLOCK;
-    let options = SpoolOptions { bound_bytes, ..OPTIONS };
+    let options = SpoolOptions {
+        bound_bytes,
+        ..OPTIONS
+    };
     let mut is_over = false;
     for changes in 0_u64.. {
         let (disk, mut spool) = fresh_with(options);
@@ -109,12 +144,18 @@ fn a_full_spool_reports_dropped_observations_after_any_power_cut() {
             spool.append(&[record(sequence, 3_000, false)]).unwrap();
         }
         disk.fail_after_changes(changes / 2);
-        is_over |= matches!(spool.append(&[record(6, 9_000, true)]), Ok(_) | Err(SpoolError::Full { .. }));
+        is_over |= matches!(
+            spool.append(&[record(6, 9_000, true)]),
+            Ok(_) | Err(SpoolError::Full { .. })
+        );
         drop(spool);
         disk.crash(changes);
         let items = items(&open_with(&disk, options).0, 1);
         let dropped: u64 = gaps(&items).iter().filter_map(|gap| gap.count).sum();
-        assert!(kept(&items).len() as u64 + dropped >= 5, "after {changes} changes: {items:?}");
+        assert!(
+            kept(&items).len() as u64 + dropped >= 5,
+            "after {changes} changes: {items:?}"
+        );
         if is_over {
             assert_ne!(dropped, 0, "{items:?}");
             return;
@@ -139,7 +180,10 @@ fn actions_alone_may_fill_a_spool_and_then_nothing_is_written() {
     spool.acknowledge(OriginSequence::new(1)).unwrap();
     spool.append(&[record(sequence, 5_000, true)]).unwrap();
     drop(spool);
-    assert_eq!(kept(&items(&open_with(&disk, SMALL).0, 2)), (2..=sequence).collect::<Vec<_>>());
+    assert_eq!(
+        kept(&items(&open_with(&disk, SMALL).0, 2)),
+        (2..=sequence).collect::<Vec<_>>()
+    );
 }
 
 #[test]
@@ -148,34 +192,72 @@ fn invalid_records_are_refused_before_anything_is_written() {
     spool.append(&[record(5, 10, false)]).unwrap();
     let writes = disk.writes();
     let order = spool.append(&[record(5, 10, false)]).unwrap_err();
-    assert_eq!(order.to_string(), "record 5 after record 5: numbers must rise");
-    assert!(matches!(spool.append(&[record(6, 20_000, false)]), Err(SpoolError::TooLarge { .. })));
+    assert_eq!(
+        order.to_string(),
+        "record 5 after record 5: numbers must rise"
+    );
+    assert!(matches!(
+        spool.append(&[record(6, 20_000, false)]),
+        Err(SpoolError::TooLarge { .. })
+    ));
     assert_eq!(disk.writes(), writes);
-    let options = SpoolOptions { file_bytes: 5_000, ..OPTIONS };
-    let opened = Spool::open(Arc::clone(&disk), Path::new(DATA), SpoolSetup { options, ..setup() });
+    let options = SpoolOptions {
+        file_bytes: 5_000,
+        ..OPTIONS
+    };
+    let opened = Spool::open(
+        Arc::clone(&disk),
+        Path::new(DATA),
+        SpoolSetup { options, ..setup() },
+    );
     assert!(matches!(opened, Err(SpoolError::Options(_))));
     let mut other = setup();
     other.identity.host = HostId::new(9);
-    assert!(matches!(Spool::open(disk, Path::new(DATA), other), Err(SpoolError::WrongIdentity { .. })));
+    assert!(matches!(
+        Spool::open(disk, Path::new(DATA), other),
+        Err(SpoolError::WrongIdentity { .. })
+    ));
 }
 
 #[test]
 fn a_failed_write_poisons_and_a_full_disk_does_not() {
     let (disk, mut spool) = fresh();
     spool.append(&[record(1, 10_000, false)]).unwrap();
-    disk.inject(Fault { operation: Operation::Create, after: 0, kind: io::ErrorKind::StorageFull });
-    assert!(matches!(spool.append(&[record(2, 10_000, false)]), Err(SpoolError::NoFile { .. })));
+    disk.inject(Fault {
+        operation: Operation::Create,
+        after: 0,
+        kind: io::ErrorKind::StorageFull,
+    });
+    assert!(matches!(
+        spool.append(&[record(2, 10_000, false)]),
+        Err(SpoolError::NoFile { .. })
+    ));
     spool.append(&[record(2, 1_000, false)]).unwrap();
-    disk.inject(Fault { operation: Operation::SyncData, after: 0, kind: io::ErrorKind::Other });
-    assert!(matches!(spool.append(&[record(3, 10, false)]), Err(SpoolError::Disk { .. })));
-    assert!(matches!(spool.append(&[record(3, 10, false)]), Err(SpoolError::Poisoned)));
-    assert!(matches!(spool.acknowledge(OriginSequence::new(2)), Err(SpoolError::Poisoned)));
+    disk.inject(Fault {
+        operation: Operation::SyncData,
+        after: 0,
+        kind: io::ErrorKind::Other,
+    });
+    assert!(matches!(
+        spool.append(&[record(3, 10, false)]),
+        Err(SpoolError::Disk { .. })
+    ));
+    assert!(matches!(
+        spool.append(&[record(3, 10, false)]),
+        Err(SpoolError::Poisoned)
+    ));
+    assert!(matches!(
+        spool.acknowledge(OriginSequence::new(2)),
+        Err(SpoolError::Poisoned)
+    ));
 }
 
 #[test]
 fn a_full_disk_costs_neither_the_log_its_reserve_nor_the_spool_a_record() {
     let (disk, mut spool) = fresh_with(SMALL);
-    let reserve = disk.create(Path::new("/data/reserve")).expect("make the reserve");
+    let reserve = disk
+        .create(Path::new("/data/reserve"))
+        .expect("make the reserve");
     reserve.write_at(0, &[1; 4_096]).expect("write the reserve");
     disk.sync_dir(Path::new(DATA)).expect("sync the directory");
     // At its bound, with actions that must be rewritten, and no byte left on the disk.
@@ -193,35 +275,59 @@ fn a_full_disk_costs_neither_the_log_its_reserve_nor_the_spool_a_record() {
     fill(&mut spool);
     let before = kept(&items(&spool, 1));
     let refused = spool.append(&[record(1_000, 3_000, true)]);
-    assert!(matches!(refused, Err(SpoolError::NoFile { .. })), "{refused:?}");
+    assert!(
+        matches!(refused, Err(SpoolError::NoFile { .. })),
+        "{refused:?}"
+    );
     assert!(spool.prepare_spare().is_err());
     assert_eq!(kept(&items(&spool, 1)), before);
     assert!(disk.contents(Path::new("/data/reserve")).is_some());
     drop(spool);
     let (mut spool, found) = open_with(&disk, SMALL);
     assert_eq!(found.damage, []);
-    assert!(matches!(spool.append(&[record(1_000, 3_000, true)]), Err(SpoolError::NoFile { .. })));
+    assert!(matches!(
+        spool.append(&[record(1_000, 3_000, true)]),
+        Err(SpoolError::NoFile { .. })
+    ));
     disk.set_capacity(1 << 30);
     spool.append(&[record(1_000, 3_000, true)]).unwrap();
 }
 
 #[test]
 fn on_a_disk_that_is_low_no_file_is_begun_and_none_is_kept_for_later() {
-    let limits = SpaceLimits { reserve_bytes: 0, low_bytes: 100 * BLOCK, low_percent: 0 };
+    let limits = SpaceLimits {
+        reserve_bytes: 0,
+        low_bytes: 100 * BLOCK,
+        low_percent: 0,
+    };
     let disk = Arc::new(MemoryDisk::with_capacity(1 << 30));
     disk.create_dir(Path::new(DATA)).unwrap();
-    let (mut spool, _) =
-        Spool::open(Arc::clone(&disk), Path::new(DATA), SpoolSetup { limits, ..setup() }).unwrap();
+    let (mut spool, _) = Spool::open(
+        Arc::clone(&disk),
+        Path::new(DATA),
+        SpoolSetup { limits, ..setup() },
+    )
+    .unwrap();
     for sequence in 1..=4 {
         spool.append(&[record(sequence, 5_000, false)]).unwrap();
     }
     spool.acknowledge(OriginSequence::new(2)).unwrap();
     disk.set_capacity(108 * BLOCK - 1);
-    let used = || disk.space(Path::new(DATA)).map(|space| space.total - space.free).unwrap();
+    let used = || {
+        disk.space(Path::new(DATA))
+            .map(|space| space.total - space.free)
+            .unwrap()
+    };
     let before = used();
-    assert!(matches!(spool.append(&[record(5, 5_000, true)]), Err(SpoolError::Low { .. })));
+    assert!(matches!(
+        spool.append(&[record(5, 5_000, true)]),
+        Err(SpoolError::Low { .. })
+    ));
     // What was given up goes away, and what was begun has room for what fits into it.
-    assert_eq!(spool.prepare_spare().unwrap(), log_format::wal::SpareProgress::Ready);
+    assert_eq!(
+        spool.prepare_spare().unwrap(),
+        log_format::wal::SpareProgress::Ready
+    );
     assert_eq!(used(), before - 2 * OPTIONS.file_bytes);
     spool.append(&[record(5, 10, true)]).unwrap();
     assert_eq!(kept(&items(&spool, 3)), [3, 4, 5]);
@@ -233,7 +339,11 @@ fn on_a_disk_that_is_low_no_file_is_begun_and_none_is_kept_for_later() {
 fn opening_the_spool_makes_a_batch_durable_whose_sync_failed() {
     let (disk, mut spool) = fresh();
     spool.append(&[record(1, 1_000, true)]).unwrap();
-    disk.inject(Fault { operation: Operation::SyncData, after: 0, kind: io::ErrorKind::Other });
+    disk.inject(Fault {
+        operation: Operation::SyncData,
+        after: 0,
+        kind: io::ErrorKind::Other,
+    });
     spool.append(&[record(2, 5_000, true)]).unwrap_err();
     drop(spool);
     disk.kill();
@@ -265,7 +375,10 @@ fn a_header_that_cannot_be_read_is_read_by_a_later_start_until_its_loss_is_known
     check_gaps(&items(&spool, 1), 1, 4);
     drop(spool);
     let (spool, found) = open(&disk);
-    assert_eq!((found.damage, kept(&items(&spool, 1))), (Vec::new(), vec![1, 2, 3]));
+    assert_eq!(
+        (found.damage, kept(&items(&spool, 1))),
+        (Vec::new(), vec![1, 2, 3])
+    );
     drop(spool);
     unreadable(&disk, 2);
     let (mut spool, _) = open(&disk);
@@ -282,15 +395,22 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
     const SECTORS_OF_A_BLOCK: usize = 8;
     let number = |start: u64, record: u64| (start << 40) + record;
     let start = |disk: &Arc<MemoryDisk>, start: u64| {
-        let setup = SpoolSetup { given_upto: OriginSequence::new(number(start, 0)), ..setup() };
-        Spool::open(Arc::clone(disk), Path::new(DATA), setup).unwrap().0
+        let setup = SpoolSetup {
+            given_upto: OriginSequence::new(number(start, 0)),
+            ..setup()
+        };
+        Spool::open(Arc::clone(disk), Path::new(DATA), setup)
+            .unwrap()
+            .0
     };
     let spoil = |disk: &Arc<MemoryDisk>, file: usize, sector: usize, defect: Defect| {
         assert!(disk.inject_defect(&files(disk)[file], sector, defect));
     };
     let disk = Arc::new(MemoryDisk::new());
     disk.create_dir(Path::new(DATA)).unwrap();
-    start(&disk, 1).append(&[record(number(1, 1), 10, true)]).unwrap();
+    start(&disk, 1)
+        .append(&[record(number(1, 1), 10, true)])
+        .unwrap();
     spoil(&disk, 0, 0, Defect::Lost);
     let mut second = start(&disk, 2);
     for next in 1..=2 {
@@ -301,9 +421,16 @@ fn a_loss_is_reported_even_after_an_earlier_loss_of_unknown_size() {
     // ordinals are unknown.
     spoil(&disk, 0, 0, Defect::Lost);
     spoil(&disk, 1, 0, Defect::Unreadable { times: 2 });
-    start(&disk, 3).append(&[record(number(3, 1), 10, true)]).unwrap();
+    start(&disk, 3)
+        .append(&[record(number(3, 1), 10, true)])
+        .unwrap();
     // The second file is there again, but for its second record.
-    spoil(&disk, 0, 2 * SECTORS_OF_A_BLOCK, Defect::Unreadable { times: 100 });
+    spoil(
+        &disk,
+        0,
+        2 * SECTORS_OF_A_BLOCK,
+        Defect::Unreadable { times: 100 },
+    );
     let items = items(&start(&disk, 4), 1);
     assert_eq!(kept(&items), [number(2, 1), number(3, 1)]);
     let is_said = |gap: &SpoolDropped| (gap.from.get()..=gap.to.get()).contains(&number(2, 2));
@@ -344,7 +471,11 @@ fn files_of_a_newer_version_are_refused_and_kept() {
     newer[end..end + 4].copy_from_slice(&crc.to_le_bytes());
     disk.overwrite(file, 0, &newer);
     let opened = Spool::open(Arc::clone(&disk), Path::new(DATA), setup());
-    assert!(matches!(opened, Err(SpoolError::Version { .. })), "{:?}", opened.err());
+    assert!(
+        matches!(opened, Err(SpoolError::Version { .. })),
+        "{:?}",
+        opened.err()
+    );
     assert_eq!(disk.contents(file), Some(newer));
 }
 
@@ -352,7 +483,9 @@ fn files_of_a_newer_version_are_refused_and_kept() {
 fn every_damaged_byte_costs_only_the_records_it_touches_and_says_so() {
     let (disk, mut spool) = fresh();
     for group in 0..6 {
-        let records: Vec<_> = (1..=4).map(|n| record(group * 4 + n, 700, n == 2)).collect();
+        let records: Vec<_> = (1..=4)
+            .map(|n| record(group * 4 + n, 700, n == 2))
+            .collect();
         spool.append(&records).unwrap();
     }
     drop(spool);
@@ -374,14 +507,27 @@ fn every_damaged_byte_costs_only_the_records_it_touches_and_says_so() {
             check_records(&items);
             let missing = 24 - kept(&items).len();
             lost += missing;
-            assert!(missing <= 12, "{} byte {byte}: {missing} missing", file.display());
-            assert!(missing == 0 || !found.damage.is_empty(), "{} byte {byte}", file.display());
+            assert!(
+                missing <= 12,
+                "{} byte {byte}: {missing} missing",
+                file.display()
+            );
+            assert!(
+                missing == 0 || !found.damage.is_empty(),
+                "{} byte {byte}",
+                file.display()
+            );
             // The next record shows a gap at the end too.
             spool.append(&[record(25, 10, true)]).unwrap();
             let items = self::items(&spool, 1);
             check_gaps(&items, 1, 26);
             let gaps = gaps(&items);
-            assert_eq!(gaps.is_empty(), missing == 0, "{} byte {byte}", file.display());
+            assert_eq!(
+                gaps.is_empty(),
+                missing == 0,
+                "{} byte {byte}",
+                file.display()
+            );
             let counted: Option<u64> = gaps.iter().map(|gap| gap.count).sum();
             assert!(
                 counted.is_none_or(|counted| counted == missing as u64),
@@ -483,7 +629,11 @@ fn append(
 
 fn actions(items: &[SpoolItem]) -> Vec<u64> {
     let is_action = |record: &&SpoolRecord| record.priority == Priority::Action;
-    records(items).into_iter().filter(is_action).map(|record| record.sequence.get()).collect()
+    records(items)
+        .into_iter()
+        .filter(is_action)
+        .map(|record| record.sequence.get())
+        .collect()
 }
 
 /// Lengths of records, and whether each is an action.
@@ -504,11 +654,16 @@ fn numbered(group: &[(usize, bool)], next: &mut u64) -> Vec<SpoolRecord> {
 
 /// A record whose bytes depend on its number only.
 fn record(sequence: u64, length: usize, is_action: bool) -> SpoolRecord {
-    let byte = |at: usize| u8::try_from((at as u64 * 7 + sequence * 13) % 251).expect("small") | 0x11;
+    let byte =
+        |at: usize| u8::try_from((at as u64 * 7 + sequence * 13) % 251).expect("small") | 0x11;
     SpoolRecord {
         sequence: OriginSequence::new(sequence),
         observed_at: Timestamp::from_seconds(sequence),
-        priority: if is_action { Priority::Action } else { Priority::Observation },
+        priority: if is_action {
+            Priority::Action
+        } else {
+            Priority::Observation
+        },
         bytes: (0..length).map(byte).collect(),
     }
 }
@@ -539,14 +694,20 @@ fn gaps(items: &[SpoolItem]) -> Vec<SpoolDropped> {
 }
 
 fn kept(items: &[SpoolItem]) -> Vec<u64> {
-    records(items).iter().map(|record| record.sequence.get()).collect()
+    records(items)
+        .iter()
+        .map(|record| record.sequence.get())
+        .collect()
 }
 
 /// Checks that every record equals the one that was written.
 fn check_records(items: &[SpoolItem]) {
     for found in records(items) {
         let is_action = found.priority == Priority::Action;
-        assert_eq!(*found, record(found.sequence.get(), found.bytes.len(), is_action));
+        assert_eq!(
+            *found,
+            record(found.sequence.get(), found.bytes.len(), is_action)
+        );
     }
 }
 
@@ -576,7 +737,11 @@ fn check_gaps(items: &[SpoolItem], from: u64, until: u64) {
 fn files(disk: &MemoryDisk) -> Vec<PathBuf> {
     let directory = Path::new("/data/spool");
     let names = disk.list(directory).expect("list the spool");
-    names.iter().filter(|name| name.ends_with(".wal")).map(|name| directory.join(name)).collect()
+    names
+        .iter()
+        .filter(|name| name.ends_with(".wal"))
+        .map(|name| directory.join(name))
+        .collect()
 }
 
 fn fresh() -> (Arc<MemoryDisk>, Spool<MemoryDisk>) {
@@ -585,7 +750,8 @@ fn fresh() -> (Arc<MemoryDisk>, Spool<MemoryDisk>) {
 
 fn fresh_with(options: SpoolOptions) -> (Arc<MemoryDisk>, Spool<MemoryDisk>) {
     let disk = Arc::new(MemoryDisk::new());
-    disk.create_dir(Path::new(DATA)).expect("make the directory");
+    disk.create_dir(Path::new(DATA))
+        .expect("make the directory");
     let (spool, found) = open_with(&disk, options);
     assert_eq!(found, SpoolFound::default());
     (disk, spool)
@@ -613,7 +779,10 @@ fn setup() -> SpoolSetup {
         limits: SpaceLimits::NONE,
         stamps: Box::new(move || {
             nonce = nonce.wrapping_mul(0x9e37_79b9_7f4a_7c15);
-            FileStamp { nonce, created_at: Timestamp::ZERO }
+            FileStamp {
+                nonce,
+                created_at: Timestamp::ZERO,
+            }
         }),
     }
 }

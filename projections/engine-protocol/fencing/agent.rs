@@ -10,9 +10,9 @@
 //! probes share one budget. A *notice* is a signed broadcast between agents. A *beacon* shows that
 //! a host is on the network, and a *doubt* that its gateway does not answer.
 
+mod probing;
 mod sip_checks;
 mod source_side;
-mod probing;
 mod standby_side;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,11 +22,11 @@ use std::time::Duration;
 use log_format::event::Mac;
 use log_format::ids::{Epoch, HostId, ServerId};
 
-use self::sip_checks::{SipChecks, ServerStatus};
-use self::source_side::SourceSide;
 use self::probing::{Gateway, PROBE_INTERVAL, Probe};
-pub use self::standby_side::{CLAIM_INTERVAL, CLAIMS_LAST, SILENCE_LASTS};
+use self::sip_checks::{ServerStatus, SipChecks};
+use self::source_side::SourceSide;
 use self::standby_side::{AnsweredBy, StandbySide};
+pub use self::standby_side::{CLAIM_INTERVAL, CLAIMS_LAST, SILENCE_LASTS};
 use super::budget::{AGENT_SHARE, ArpBudget};
 use super::{Findings, LeaseGate, Orders, SipTarget, WatchedServer};
 
@@ -147,7 +147,9 @@ impl Agent {
         self.host = orders.host;
         let mut before = std::mem::take(&mut self.probes);
         for network in &orders.networks {
-            let known = before.remove(&network.name).filter(|known| known.fits(network));
+            let known = before
+                .remove(&network.name)
+                .filter(|known| known.fits(network));
             let mut probe = known.unwrap_or_else(|| Probe::new(network, now));
             probe.order(network, now);
             self.probes.insert(network.name.clone(), probe);
@@ -157,11 +159,21 @@ impl Agent {
     }
 
     /// Does what is due, and returns the latest time for the next call.
-    pub fn tick(&mut self, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) -> Duration {
+    pub fn tick(
+        &mut self,
+        held: &[LocalServer],
+        now: Duration,
+        acts: &mut Vec<AgentAction>,
+    ) -> Duration {
         for probe in self.probes.values_mut() {
             probe.tick(self.host, now, acts);
         }
-        let gateway_of = |name: &str| self.probes.get(name).map(|probe| probe.gateway).unwrap_or_default();
+        let gateway_of = |name: &str| {
+            self.probes
+                .get(name)
+                .map(|probe| probe.gateway)
+                .unwrap_or_default()
+        };
         self.source_side.tick(held, gateway_of, now, acts);
         let is_claiming = self.standby_side.tick(gateway_of, now, acts);
         let status_of = |target: &SipTarget| match gateway_of(&target.network).is_reached(now) {
@@ -172,12 +184,23 @@ impl Agent {
         self.ask_servers(held, SERVERS_FIRST, now, acts);
         self.ask_gateways(held, now, acts);
         self.ask_servers(held, SERVERS_AT_MOST, now, acts);
-        now + if is_claiming { CLAIM_INTERVAL } else { URGENT_INTERVAL }
+        now + if is_claiming {
+            CLAIM_INTERVAL
+        } else {
+            URGENT_INTERVAL
+        }
     }
 
-    fn ask_servers(&mut self, held: &[LocalServer], limit: usize, now: Duration, acts: &mut Vec<AgentAction>) {
+    fn ask_servers(
+        &mut self,
+        held: &[LocalServer],
+        limit: usize,
+        now: Duration,
+        acts: &mut Vec<AgentAction>,
+    ) {
         while self.budget.has_room(AGENT_SHARE, now) && self.server_budget.has_room(limit, now) {
-            let Some(question) = (0..AgentPart::COUNT).find_map(|_| self.next_question(held, now)) else {
+            let Some(question) = (0..AgentPart::COUNT).find_map(|_| self.next_question(held, now))
+            else {
                 return;
             };
             self.budget.book(AGENT_SHARE, now);
@@ -190,7 +213,9 @@ impl Agent {
         let agent_part = self.agent_part;
         self.agent_part = agent_part.next();
         match agent_part {
-            AgentPart::StandbySide => self.standby_side.ask(|server| self.sip_checks.has_fallen_silent(server, now), now),
+            AgentPart::StandbySide => self
+                .standby_side
+                .ask(|server| self.sip_checks.has_fallen_silent(server, now), now),
             AgentPart::SourceSide => self.source_side.ask(held, now),
             AgentPart::SipChecks => self.sip_checks.ask(now),
         }
@@ -198,12 +223,21 @@ impl Agent {
 
     /// Probes the gateways that are due, starting with those that have waited longest.
     fn ask_gateways(&mut self, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
-        let kept = held.iter().filter(|local| !self.source_side.is_replaced(local));
+        let kept = held
+            .iter()
+            .filter(|local| !self.source_side.is_replaced(local));
         let with_servers = BTreeSet::from_iter(kept.clone().map(|local| local.network.as_str()));
         let mut followed_closely = self.standby_side.urgent_networks(now);
-        followed_closely.extend(kept.filter(|local| !local.gate.is_open(now)).map(|local| local.network.as_str()));
+        followed_closely.extend(
+            kept.filter(|local| !local.gate.is_open(now))
+                .map(|local| local.network.as_str()),
+        );
         let mut due = Vec::new();
-        for probe in self.probes.values_mut().filter(|probe| !probe.network.is_unshared) {
+        for probe in self
+            .probes
+            .values_mut()
+            .filter(|probe| !probe.network.is_unshared)
+        {
             let has_servers = with_servers.contains(probe.network.name.as_str());
             let is_followed = followed_closely.contains(probe.network.name.as_str());
             let interval = if has_servers && !probe.gateway.is_reached(now) {
@@ -213,10 +247,16 @@ impl Agent {
             } else {
                 PROBE_INTERVAL
             };
-            let waited = probe.gateway.asked_at.map_or(Duration::MAX, |at| now.saturating_sub(at));
+            let waited = probe
+                .gateway
+                .asked_at
+                .map_or(Duration::MAX, |at| now.saturating_sub(at));
             let is_needed = has_servers || is_followed || probe.gateway.is_undecided();
             if interval <= waited {
-                due.push((waited.saturating_mul(if is_needed { NEEDED_WEIGHT } else { 1 }), probe));
+                due.push((
+                    waited.saturating_mul(if is_needed { NEEDED_WEIGHT } else { 1 }),
+                    probe,
+                ));
             }
         }
         due.sort_by_key(|(weight, _)| *weight);
@@ -229,23 +269,38 @@ impl Agent {
     }
 
     /// Handles a frame from the named network. The caller has verified a notice's signature.
-    pub fn hear(&mut self, name: &str, frame: &Frame, held: &[LocalServer], now: Duration, acts: &mut Vec<AgentAction>) {
-        let Some(probe) = self.probes.get_mut(name) else { return };
+    pub fn hear(
+        &mut self,
+        name: &str,
+        frame: &Frame,
+        held: &[LocalServer],
+        now: Duration,
+        acts: &mut Vec<AgentAction>,
+    ) {
+        let Some(probe) = self.probes.get_mut(name) else {
+            return;
+        };
         let local_servers = held.iter().filter(|local| local.network == name);
         match frame {
             Frame::WhoHas(..) | Frame::WhoServes(..) => {}
             // The bridge floods the host's own broadcasts to the probe port, too.
-            Frame::Notice(NoticeKind::Beacon, host, _) | Frame::Doubt(host) if *host == self.host => {}
+            Frame::Notice(NoticeKind::Beacon, host, _) | Frame::Doubt(host)
+                if *host == self.host => {}
             Frame::Notice(NoticeKind::Beacon, host, _) => probe.hear_beacon(*host, now),
             Frame::Doubt(host) => probe.hear_doubt(*host),
-            Frame::Reply { doubters, reaches_gateway } => {
+            Frame::Reply {
+                doubters,
+                reaches_gateway,
+            } => {
                 if doubters.contains(&self.host) {
                     probe.hear_reply(*reaches_gateway, now);
                 }
             }
             Frame::Loop => probe.hear_loop(now),
             Frame::Has(address, mac) if *address == probe.network.gateway => {
-                let Some(asked_at) = probe.hear_gateway(*mac, now) else { return };
+                let Some(asked_at) = probe.hear_gateway(*mac, now) else {
+                    return;
+                };
                 // The lease counts from the probe, so a late answer gives no extra time.
                 let open = local_servers.filter(|local| local.gate.is_open(now));
                 acts.extend(open.map(|local| AgentAction::Renew(local.server, asked_at)));
@@ -256,26 +311,46 @@ impl Agent {
                 for local in local_servers.filter(|local| local.address == *address) {
                     self.source_side.note_rival(local, now);
                 }
-                let is_meant = |watched: &WatchedServer| watched.address == *address && watched.mac == *mac;
-                self.standby_side.answered(is_meant, AnsweredBy::Server, now);
+                let is_meant =
+                    |watched: &WatchedServer| watched.address == *address && watched.mac == *mac;
+                self.standby_side
+                    .answered(is_meant, AnsweredBy::Server, now);
             }
             Frame::Notice(NoticeKind::Here, host, servers) => {
                 let is_named = |server| servers.iter().any(|(named, _)| *named == server);
-                let is_meant = |watched: &WatchedServer| watched.holder == *host && is_named(watched.server);
+                let is_meant =
+                    |watched: &WatchedServer| watched.holder == *host && is_named(watched.server);
                 self.standby_side.answered(is_meant, AnsweredBy::Agent, now);
             }
-            Frame::Notice(notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced), host, servers) => {
-                let named =
-                    |local: &'_ LocalServer| servers.iter().find(|(server, _)| *server == local.server).map(|named| named.1);
+            Frame::Notice(
+                notice @ (NoticeKind::Ask | NoticeKind::Claim | NoticeKind::Replaced),
+                host,
+                servers,
+            ) => {
+                let named = |local: &'_ LocalServer| {
+                    servers
+                        .iter()
+                        .find(|(server, _)| *server == local.server)
+                        .map(|named| named.1)
+                };
                 let is_reached = probe.gateway.is_reached(now);
                 let is_here = |local: &&LocalServer| {
-                    *host == self.host && named(local).is_some_and(|epoch| {
-                        self.source_side.is_here(local, *notice, epoch, is_reached, now, acts)
-                    })
+                    *host == self.host
+                        && named(local).is_some_and(|epoch| {
+                            self.source_side
+                                .is_here(local, *notice, epoch, is_reached, now, acts)
+                        })
                 };
-                let here = Vec::from_iter(local_servers.filter(is_here).map(|local| (local.server, local.gate.epoch)));
+                let here = Vec::from_iter(
+                    local_servers
+                        .filter(is_here)
+                        .map(|local| (local.server, local.gate.epoch)),
+                );
                 if !here.is_empty() {
-                    acts.push(AgentAction::Send(name.to_owned(), Frame::Notice(NoticeKind::Here, self.host, here)));
+                    acts.push(AgentAction::Send(
+                        name.to_owned(),
+                        Frame::Notice(NoticeKind::Here, self.host, here),
+                    ));
                 }
             }
         }
@@ -284,14 +359,20 @@ impl Agent {
     /// Records that a server has answered an [`AgentAction::AskSip`].
     pub fn hear_sip(&mut self, server: ServerId, now: Duration) {
         if let Some(target) = self.sip_checks.answered(server, now) {
-            let is_meant = |watched: &WatchedServer| watched.server == server && watched.holder == target.holder;
-            self.standby_side.answered(is_meant, AnsweredBy::Server, now);
+            let is_meant = |watched: &WatchedServer| {
+                watched.server == server && watched.holder == target.holder
+            };
+            self.standby_side
+                .answered(is_meant, AnsweredBy::Server, now);
         }
     }
 
     /// The networks whose gateway misses probes. The caller looks for other traffic there.
     pub fn networks_in_doubt(&self, now: Duration) -> impl Iterator<Item = &str> {
-        self.probes.iter().filter(move |(_, probe)| probe.is_in_doubt(now)).map(|(name, _)| name.as_str())
+        self.probes
+            .iter()
+            .filter(move |(_, probe)| probe.is_in_doubt(now))
+            .map(|(name, _)| name.as_str())
     }
 
     /// Records that a packet has come through the gateway of the named network.
@@ -303,9 +384,14 @@ impl Agent {
 
     /// The agent's current findings. The caller adds what it knows about the host.
     pub fn findings(&self, now: Duration) -> Findings {
-        let mut findings = Findings { watch_statuses: self.standby_side.watch_statuses(now), ..Findings::default() };
+        let mut findings = Findings {
+            watch_statuses: self.standby_side.watch_statuses(now),
+            ..Findings::default()
+        };
         for (name, probe) in &self.probes {
-            let Some(path) = probe.path(now) else { continue };
+            let Some(path) = probe.path(now) else {
+                continue;
+            };
             if path.gateway.is_none() && probe.is_outvoted(now) {
                 findings.outvoted.push(name.clone());
             }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use log_format::event::{Alert, TaskKind, RecoveryPoint, Subject};
+use log_format::event::{Alert, RecoveryPoint, Subject, TaskKind};
 use log_format::ids::HostId;
 
 use super::AlertKind;
-use crate::decide::{FailoverHold, Task, OutageReason, Server};
+use crate::decide::{FailoverHold, OutageReason, Server, Task};
 use crate::read::Hosting;
 
 /// A longer headline is replaced by the title of the alert's kind.
@@ -95,15 +95,32 @@ pub struct Affected<'a> {
 
 /// The servers that an alert affects, in the order of their failover outcomes.
 pub fn affected<'a>(shown: Hosting<'_>, alert: &'a Alert, is_open: bool) -> Vec<Affected<'a>> {
-    let host =
-        if is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)) { alert.host } else { None };
+    let host = if is_open && AlertKind::of(alert).is_some_and(|kind| OUTAGES.contains(&kind)) {
+        alert.host
+    } else {
+        None
+    };
     let row = |server: &'a Subject| {
         let existing_server = host.and(shown.compute.server(server.id));
-        let (outcome, point) = existing_server.zip(host).map(|(server, host)| outcome_of(shown, server, host)).unzip();
-        let since = existing_server.and_then(|server| shown.compute.outage_of(server)).map_or(alert.since, |(_, since)| since);
-        let since = shown.compute.unanswered_since(server.id).map_or(since, |silent| silent.max(since));
-        let hold = existing_server.and_then(|server| shown.compute.failover_of(server, shown.now)?.err());
-        Affected { server, outcome, point_age: point.flatten().map(|point| since.since(point.taken_at)), hold }
+        let (outcome, point) = existing_server
+            .zip(host)
+            .map(|(server, host)| outcome_of(shown, server, host))
+            .unzip();
+        let since = existing_server
+            .and_then(|server| shown.compute.outage_of(server))
+            .map_or(alert.since, |(_, since)| since);
+        let since = shown
+            .compute
+            .unanswered_since(server.id)
+            .map_or(since, |silent| silent.max(since));
+        let hold =
+            existing_server.and_then(|server| shown.compute.failover_of(server, shown.now)?.err());
+        Affected {
+            server,
+            outcome,
+            point_age: point.flatten().map(|point| since.since(point.taken_at)),
+            hold,
+        }
     };
     let mut rows = Vec::from_iter(alert.servers.iter().map(row));
     rows.sort_by_key(|row| (row.outcome, &row.server.name));
@@ -116,45 +133,84 @@ pub fn headline(alert: &Alert, rows: &[Affected<'_>]) -> String {
     let is_too_long = trouble.split(' ').count() > MAX_HEADLINE_WORDS;
     let trouble = if is_too_long && let Some(kind) = AlertKind::of(alert) {
         format!("{}: {}", alert.subject.name, kind.title())
-    } else { trouble.to_owned() };
+    } else {
+        trouble.to_owned()
+    };
     let outcomes = Vec::from_iter(rows.iter().filter_map(|row| row.outcome));
-    let groups =
-        outcomes.chunk_by(|one, other| one.name() == other.name()).enumerate().filter_map(|(place, group)| {
+    let groups = outcomes
+        .chunk_by(|one, other| one.name() == other.name())
+        .enumerate()
+        .filter_map(|(place, group)| {
             let noun = match (place, group.len()) {
                 (0, 1) => " server",
                 (0, _) => " servers",
                 _ => "",
             };
-            Some(format!("{}{noun} {}", group.len(), group.first()?.describe(group.len())))
+            Some(format!(
+                "{}{noun} {}",
+                group.len(),
+                group.first()?.describe(group.len())
+            ))
         });
     let groups = Vec::from_iter(groups).join(", ");
-    if groups.is_empty() { trouble } else { format!("{trouble}. {groups}") }
+    if groups.is_empty() {
+        trouble
+    } else {
+        format!("{trouble}. {groups}")
+    }
 }
 
 /// The failover outcome of a server of this host, with the recovery point from which it would
 /// start.
-pub(super) fn outcome_of<'a>(shown: Hosting<'a>, server: &'a Server, host: HostId) -> (FailoverOutcome, Option<&'a RecoveryPoint>) {
+pub(super) fn outcome_of<'a>(
+    shown: Hosting<'a>,
+    server: &'a Server,
+    host: HostId,
+) -> (FailoverOutcome, Option<&'a RecoveryPoint>) {
     let compute = shown.compute;
     if server.place.host != host {
         return (FailoverOutcome::HasLeft(server.place.host), None);
     }
     let is_leaving = |task: &&Task| task.server() == Some(server.id) && compute.is_failover(task);
-    if let Some(task) = compute.takeover_of(server).or_else(|| compute.open_tasks().find(is_leaving))
+    if let Some(task) = compute
+        .takeover_of(server)
+        .or_else(|| compute.open_tasks().find(is_leaving))
         && let Some(to) = task.work.target()
     {
-        let outcome = if compute.is_failover(task) { FailoverOutcome::FailsOver(to.host) } else { FailoverOutcome::TakenOver(to.host) };
-        let point = if let TaskKind::Takeover { point, .. } = task.work { Some(point) } else { None };
-        return (outcome, point.and_then(|point| compute.point(server.id, point, to)));
+        let outcome = if compute.is_failover(task) {
+            FailoverOutcome::FailsOver(to.host)
+        } else {
+            FailoverOutcome::TakenOver(to.host)
+        };
+        let point = if let TaskKind::Takeover { point, .. } = task.work {
+            Some(point)
+        } else {
+            None
+        };
+        return (
+            outcome,
+            point.and_then(|point| compute.point(server.id, point, to)),
+        );
     }
     let outage = compute.outage_of(server).map(|(outage, _)| outage);
     let is_leased = compute.is_leased(server) && compute.has_lease(server);
-    match (compute.failover_of(server, shown.now), outage, compute.best_recovery(server)) {
+    match (
+        compute.failover_of(server, shown.now),
+        outage,
+        compute.best_recovery(server),
+    ) {
         (_, None, _) if compute.is_answering(server.id) => (FailoverOutcome::StaysPluggedIn, None),
-        (_, Some(OutageReason::Host), _) if shown.may_run_on(server) => (FailoverOutcome::Unknown, None),
-        (Some(Ok(at)), Some(OutageReason::Uplink), _) => (FailoverOutcome::FailsOver(at.host), None),
+        (_, Some(OutageReason::Host), _) if shown.may_run_on(server) => {
+            (FailoverOutcome::Unknown, None)
+        }
+        (Some(Ok(at)), Some(OutageReason::Uplink), _) => {
+            (FailoverOutcome::FailsOver(at.host), None)
+        }
         (Some(Ok(at)), ..) => (FailoverOutcome::FailsOver(at.host), at.point),
         (_, Some(OutageReason::Uplink), _) => (FailoverOutcome::NeedsPerson, None),
-        (_, Some(OutageReason::Host), _) if shown.is_active(host) && !is_leased => (FailoverOutcome::StaysPluggedIn, None),
+        (_, Some(OutageReason::Host), _) if shown.is_active(host) && !is_leased => {
+            (FailoverOutcome::StaysPluggedIn, None)
+        }
         (.., Some(at)) => (FailoverOutcome::NeedsPerson, at.point),
         (.., None) => (FailoverOutcome::NoPoint, None),
     }

@@ -3,15 +3,25 @@
 
 use log_format::outcomes::{AudioOutcomes, Outcome};
 
-use super::{AlertTarget, AlertKind, Findings};
+use super::{AlertKind, AlertTarget, Findings};
 
 pub(super) fn of_server(about: &AlertTarget, outcomes: &AudioOutcomes, findings: &mut Findings) {
-    let remedy =
-        format!("`palisade server calls {} --bad` has the calls and the evidence", about.subject.name);
+    let remedy = format!(
+        "`palisade server calls {} --bad` has the calls and the evidence",
+        about.subject.name
+    );
     for (kind, outcome, side) in [
-        (AlertKind::AudioServer, &outcomes.server, "the server or its host"),
+        (
+            AlertKind::AudioServer,
+            &outcomes.server,
+            "the server or its host",
+        ),
         (AlertKind::AudioCarrier, &outcomes.carriers, "a carrier"),
-        (AlertKind::AudioOffice, &outcomes.offices, "the network of an office"),
+        (
+            AlertKind::AudioOffice,
+            &outcomes.offices,
+            "the network of an office",
+        ),
     ] {
         find(about, kind, outcome, side, &remedy, findings);
     }
@@ -19,21 +29,32 @@ pub(super) fn of_server(about: &AlertTarget, outcomes: &AudioOutcomes, findings:
 
 pub(super) fn of_uplink(about: &AlertTarget, outcome: &Outcome<u32>, findings: &mut Findings) {
     let remedy = "look at the host's interface, its switch and its provider; `palisade calls list --bad` has the calls";
-    find(about, AlertKind::AudioUplink, outcome, "its uplink", remedy, findings);
+    find(
+        about,
+        AlertKind::AudioUplink,
+        outcome,
+        "its uplink",
+        remedy,
+        findings,
+    );
 }
 
 fn find(
     about: &AlertTarget,
-    kind: AlertKind, outcome: &Outcome<u32>,
-    side: &str, remedy: &str,
+    kind: AlertKind,
+    outcome: &Outcome<u32>,
+    side: &str,
+    remedy: &str,
     findings: &mut Findings,
 ) {
     match outcome {
         Outcome::Works => {}
         Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
         Outcome::Fails(calls) => {
-            let text =
-                format!("{}: {calls} recent calls had bad audio because of {side}", about.subject.name);
+            let text = format!(
+                "{}: {calls} recent calls had bad audio because of {side}",
+                about.subject.name
+            );
             findings.found.push(about.alert(kind, &text, remedy));
         }
     }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use log_format::event::{Alert, CertificateFailed, SubjectKind};
 
-use super::{AlertTarget, AlertKind, Findings, with_error};
+use super::{AlertKind, AlertTarget, Findings, with_error};
 use crate::decide::Certificate;
 use crate::read::{Hosting, moment};
 
@@ -13,20 +13,34 @@ const TIME_FOR_RENEWAL: Duration = Duration::from_secs(86_400);
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let is_needed = |certificate: &Certificate<'_>| {
-        certificate.server.is_none_or(|server| server.is_on || shown.compute.taken_over_by(server.id).is_some())
+        certificate
+            .server
+            .is_none_or(|server| server.is_on || shown.compute.taken_over_by(server.id).is_some())
     };
     for certificate in shown.compute.certificates().filter(is_needed) {
-        let Some(name) = certificate.names.first() else { continue };
-        let about =
-            || certificate.server.map_or_else(|| AlertTarget::named(SubjectKind::Cluster, name, name), AlertTarget::server);
-        match (not_issued(shown, certificate, name, about), certificate.installed().map(|certificate_installed| &certificate_installed.problem)) {
+        let Some(name) = certificate.names.first() else {
+            continue;
+        };
+        let about = || {
+            certificate.server.map_or_else(
+                || AlertTarget::named(SubjectKind::Cluster, name, name),
+                AlertTarget::server,
+            )
+        };
+        match (
+            not_issued(shown, certificate, name, about),
+            certificate
+                .installed()
+                .map(|certificate_installed| &certificate_installed.problem),
+        ) {
             (Some(alert), _) => findings.found.push(alert),
             (None, Some(Some(problem))) => {
                 let text = format!("{} does not present its newest certificate", about().name());
                 let remedy = "fix that in the server, or restart it when it has no call";
-                findings
-                    .found
-                    .push(with_error(about().alert(AlertKind::CertificateFailing, &text, remedy), problem));
+                findings.found.push(with_error(
+                    about().alert(AlertKind::CertificateFailing, &text, remedy),
+                    problem,
+                ));
             }
             (None, None) if certificate.server.is_some() => {
                 findings.undecided.extend(
@@ -47,14 +61,23 @@ fn not_issued(
 ) -> Option<Alert> {
     let failed = certificate.record.failed.as_ref();
     let (kind, text) = match &certificate.record.issued {
-        Some(issued) if issued.expires_at <= shown.now => {
-            (AlertKind::CertificateExpired, format!("the certificate for {name} has expired"))
-        }
-        Some(issued) if failed.is_some() || shown.now.since(issued.renew_at) > TIME_FOR_RENEWAL => (
-            AlertKind::CertificateFailing,
-            format!("the certificate for {name} is not renewed, and expires {}", moment(issued.expires_at)),
+        Some(issued) if issued.expires_at <= shown.now => (
+            AlertKind::CertificateExpired,
+            format!("the certificate for {name} has expired"),
         ),
-        None if failed.is_some() => (AlertKind::CertificateFailing, format!("{name} gets no certificate")),
+        Some(issued) if failed.is_some() || shown.now.since(issued.renew_at) > TIME_FOR_RENEWAL => {
+            (
+                AlertKind::CertificateFailing,
+                format!(
+                    "the certificate for {name} is not renewed, and expires {}",
+                    moment(issued.expires_at)
+                ),
+            )
+        }
+        None if failed.is_some() => (
+            AlertKind::CertificateFailing,
+            format!("{name} gets no certificate"),
+        ),
         Some(_) | None => return None,
     };
     let remedy = match certificate.is_running() {
@@ -70,5 +93,8 @@ fn not_issued(
         }
         false => "it is renewed once the server runs in this cluster again".to_owned(),
     };
-    Some(with_error(about().alert(kind, &text, &remedy), failed.map_or("", |failed| &failed.problem)))
+    Some(with_error(
+        about().alert(kind, &text, &remedy),
+        failed.map_or("", |failed| &failed.problem),
+    ))
 }

@@ -1,6 +1,6 @@
 //! The problems of the whole cluster: its leader, settings, feeds, outbox and licence.
 
-use super::{AlertTarget, AlertKind};
+use super::{AlertKind, AlertTarget};
 use crate::decide::{ALERT_MAILS_PER_CUSTOMER, Channel, Feed, LicenseState};
 use crate::read::ReadModels;
 use log_format::event::{Alert, EnforcementMode, RuleMode, SubjectKind, Text};
@@ -12,7 +12,10 @@ use crate::cluster_view::ClusterView;
 pub(super) fn no_leader(cluster: &ClusterView) -> Option<Alert> {
     let text = "the cluster has no leader: nothing can be changed";
     let remedy = "bring back the hosts that `palisade cluster status` shows as missing";
-    cluster.leader.is_none().then(|| AlertTarget::cluster().alert(AlertKind::NoLeader, text, remedy))
+    cluster
+        .leader
+        .is_none()
+        .then(|| AlertTarget::cluster().alert(AlertKind::NoLeader, text, remedy))
 }
 
 impl ClusterView {
@@ -21,10 +24,20 @@ impl ClusterView {
     pub fn no_leader_alert(&self) -> Option<Alert> {
         let alert = no_leader(self)?;
         let this = self.hosts.iter().find(|host| host.id == self.this)?;
-        let missing = self.hosts.iter().filter(|host| host.unknown_since.is_some());
+        let missing = self
+            .hosts
+            .iter()
+            .filter(|host| host.unknown_since.is_some());
         let missing = Vec::from_iter(missing.map(|host| host.name.as_str())).join(", ");
-        let text = format!("{}; {} gets no answer from {missing}", alert.text, this.name);
-        Some(if missing.is_empty() { alert } else { Alert { text, ..alert } })
+        let text = format!(
+            "{}; {} gets no answer from {missing}",
+            alert.text, this.name
+        );
+        Some(if missing.is_empty() {
+            alert
+        } else {
+            Alert { text, ..alert }
+        })
     }
 }
 
@@ -40,14 +53,27 @@ pub(super) fn troubles(views: &ReadModels, now: Timestamp) -> Vec<Alert> {
     });
     let trial = settings.geo_trial.is_some().then(|| {
         let text = "a change of countries is on trial";
-        about.alert(AlertKind::CountriesOnTrial, text, "`palisade settings confirm` keeps it")
+        about.alert(
+            AlertKind::CountriesOnTrial,
+            text,
+            "`palisade settings confirm` keeps it",
+        )
     });
-    let feeds = views.feeds.iter().filter_map(|(name, found)| feed(name, found, now));
+    let feeds = views
+        .feeds
+        .iter()
+        .filter_map(|(name, found)| feed(name, found, now));
     [watching, trial, unsent(views), license(views, now)]
         .into_iter()
         .flatten()
         .chain(feeds)
-        .chain(views.mail.alerts.rate_limited(now).map(|customer| rate_limited(customer)))
+        .chain(
+            views
+                .mail
+                .alerts
+                .rate_limited(now)
+                .map(|customer| rate_limited(customer)),
+        )
         .collect()
 }
 
@@ -67,11 +93,15 @@ fn unsent(views: &ReadModels) -> Option<Alert> {
         }
     }
     if failed > 0 {
-        troubles.push(format!("{failed} message{} could not be sent", if failed == 1 { "" } else { "s" }));
+        troubles.push(format!(
+            "{failed} message{} could not be sent",
+            if failed == 1 { "" } else { "s" }
+        ));
     }
     let remedy = "`palisade mail queue` says why";
-    (!troubles.is_empty())
-        .then(|| AlertTarget::cluster().alert(AlertKind::MessagesFailed, &troubles.join("; "), remedy))
+    (!troubles.is_empty()).then(|| {
+        AlertTarget::cluster().alert(AlertKind::MessagesFailed, &troubles.join("; "), remedy)
+    })
 }
 
 fn rate_limited(customer: &str) -> Alert {
@@ -80,22 +110,37 @@ fn rate_limited(customer: &str) -> Alert {
          them are sent when that hour is over"
     );
     let about = AlertTarget::named(SubjectKind::Cluster, customer, customer);
-    about.alert(AlertKind::AlertsRateLimited, &text, "`palisade alerts` lists all that are open")
+    about.alert(
+        AlertKind::AlertsRateLimited,
+        &text,
+        "`palisade alerts` lists all that are open",
+    )
 }
 
 fn license(views: &ReadModels, now: Timestamp) -> Option<Alert> {
     let license = views.license.current()?;
     let state = license.state(now.max(views.last_accepted_at()));
-    let verb = if state == LicenseState::Expiring { "expires" } else { "expired" };
-    let text = format!("the licence {verb} on {:.10}", license.terms.expires_at.to_string());
+    let verb = if state == LicenseState::Expiring {
+        "expires"
+    } else {
+        "expired"
+    };
+    let text = format!(
+        "the licence {verb} on {:.10}",
+        license.terms.expires_at.to_string()
+    );
     let remedy = "`palisade license show` has its terms, and `palisade update-license` renews it";
-    (state != LicenseState::Valid).then(|| AlertTarget::cluster().alert(AlertKind::License, &text, remedy))
+    (state != LicenseState::Valid)
+        .then(|| AlertTarget::cluster().alert(AlertKind::License, &text, remedy))
 }
 
 fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
     let (trouble, since) = match (&feed.failure, &feed.file) {
         _ if feed.mode == RuleMode::Off => return None,
-        (Some((since, reason)), _) => (log_format::readers::without_secrets(&reason.visible()), *since),
+        (Some((since, reason)), _) => (
+            log_format::readers::without_secrets(&reason.visible()),
+            *since,
+        ),
         (None, Some(file)) if feed.live(now).is_none() => {
             ("its last file has expired".to_owned(), feed.until(file))
         }
@@ -104,5 +149,12 @@ fn feed(name: &Text, feed: &Feed, now: Timestamp) -> Option<Alert> {
     let name = name.visible();
     let about = AlertTarget::named(SubjectKind::Feed, &name, &name);
     let text = format!("feed {name}: {trouble}");
-    Some(Alert { since, ..about.alert(AlertKind::FeedFailing, &text, "`palisade feeds list` shows it") })
+    Some(Alert {
+        since,
+        ..about.alert(
+            AlertKind::FeedFailing,
+            &text,
+            "`palisade feeds list` shows it",
+        )
+    })
 }

@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{Task, ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Server};
+use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
+use crate::decide::{ProtectionGap, SLOW_LINK_MBPS, ScheduleState, Server, Task};
 use crate::times::DAY;
 use log_format::event::{
-    Alert, BackupExclusion, Destination, TaskOutcome, RecoveryPoint, SnapshotPurpose, SubjectKind,
+    Alert, BackupExclusion, Destination, RecoveryPoint, SnapshotPurpose, SubjectKind, TaskOutcome,
 };
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
@@ -28,42 +28,86 @@ pub(super) fn find(
     only: Option<&[ServerId]>,
     findings: &mut Findings,
 ) {
-    for plan in shown.compute.plans().filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty()) {
+    for plan in shown
+        .compute
+        .plans()
+        .filter(|plan| plan.schedule.is_enabled || !plan.failing.is_empty())
+    {
         let name = &plan.schedule.name;
-        let kind = if plan.is_replication() { "replication" } else { "backup" };
+        let kind = if plan.is_replication() {
+            "replication"
+        } else {
+            "backup"
+        };
         let about = AlertTarget::named(SubjectKind::Schedule, &format!("{kind}/{name}"), name);
-        let command = if plan.is_replication() { "replication" } else { "backup job" };
+        let command = if plan.is_replication() {
+            "replication"
+        } else {
+            "backup job"
+        };
         let remedy = format!("`palisade {command} show {name}` has its runs");
-        let alert = |kind, trouble: &str| about.alert(kind, &format!("job {name}: {trouble}"), &remedy);
-        failed_run(shown, cluster, plan, alert(AlertKind::RunFailed, "its last run has errors"), findings);
+        let alert =
+            |kind, trouble: &str| about.alert(kind, &format!("job {name}: {trouble}"), &remedy);
+        failed_run(
+            shown,
+            cluster,
+            plan,
+            alert(AlertKind::RunFailed, "its last run has errors"),
+            findings,
+        );
         let troubles = [
-            (plan.is_slow, AlertKind::SlowLink, format!("its link is under {SLOW_LINK_MBPS} Mbps")),
+            (
+                plan.is_slow,
+                AlertKind::SlowLink,
+                format!("its link is under {SLOW_LINK_MBPS} Mbps"),
+            ),
             (
                 plan.is_cycle_too_short(),
                 AlertKind::CycleTooShort,
                 "its interval is shorter than a run".to_owned(),
             ),
-            (shown.compute.is_without_servers(plan), AlertKind::ScheduleEmpty, "it has no servers".to_owned()),
+            (
+                shown.compute.is_without_servers(plan),
+                AlertKind::ScheduleEmpty,
+                "it has no servers".to_owned(),
+            ),
         ];
         // A default job may have no servers yet. Its transfer rate means nothing until it has some.
         let is_waiting = plan.follows_defaults && shown.compute.is_without_servers(plan);
-        let troubles = troubles.into_iter().filter(|(is_there, ..)| *is_there && !is_waiting);
+        let troubles = troubles
+            .into_iter()
+            .filter(|(is_there, ..)| *is_there && !is_waiting);
         for (_, kind, trouble) in troubles {
-            let is_displaced = |server: &Server| plan.selects(server) && awaits_copy_after_takeover(shown, server);
-            let is_explained = kind == AlertKind::ScheduleEmpty && shown.compute.servers().any(is_displaced);
+            let is_displaced =
+                |server: &Server| plan.selects(server) && awaits_copy_after_takeover(shown, server);
+            let is_explained =
+                kind == AlertKind::ScheduleEmpty && shown.compute.servers().any(is_displaced);
             // If a site runs the job's servers, the alert about that site covers these problems.
-            let mut selected = shown.compute.servers().filter(|server| plan.selects(server)).peekable();
+            let mut selected = shown
+                .compute
+                .servers()
+                .filter(|server| plan.selects(server))
+                .peekable();
             if selected.peek().is_none() || !selected.all(|server| is_at_site(shown, server)) {
                 findings.add(alert(kind, &trouble), is_explained);
             }
         }
     }
-    let unseen = shown.compute.points().filter(|point| shown.compute.is_unseen(point));
+    let unseen = shown
+        .compute
+        .points()
+        .filter(|point| shown.compute.is_unseen(point));
     let newest = BTreeMap::from_iter(unseen.map(|point| (point.server, point)));
-    findings.found.extend(newest.into_values().map(|point| left_behind(shown, point)));
+    findings
+        .found
+        .extend(newest.into_values().map(|point| left_behind(shown, point)));
     findings.found.extend(orphans(shown));
     let is_asked = |server: &Server| only.is_none_or(|ids| ids.contains(&server.id));
-    for server in shown.compute.servers().filter(|server| is_asked(server) && !is_at_site(shown, server)) {
+    for server in shown
+        .compute
+        .servers()
+        .filter(|server| is_asked(server) && !is_at_site(shown, server))
+    {
         of_server(shown, server, findings);
     }
 }
@@ -79,7 +123,8 @@ fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
         Some(_) => format!("server points {name} --remove {id}"),
         None => format!("backup remove {id}"),
     };
-    let mut text = format!("{host} still has the old disk of {name}, which may hold its last writes there");
+    let mut text =
+        format!("{host} still has the old disk of {name}, which may hold its last writes there");
     let mut remedy = format!(
         "`palisade backup restore {id} --as {name}-old --isolated` lets you look at it, and `palisade {removal}` removes it"
     );
@@ -88,24 +133,39 @@ fn left_behind(shown: Hosting<'_>, point: &RecoveryPoint) -> Alert {
             "the disk of {name} may have gone back in time, since it lacks the snapshot that was last \
              replicated; {host} keeps that data"
         );
-        remedy = format!("{remedy}. `palisade backup restore {id} --replace` gives {name} that data back");
+        remedy = format!(
+            "{remedy}. `palisade backup restore {id} --replace` gives {name} that data back"
+        );
     }
     let alert = AlertTarget::named(SubjectKind::Server, &subject.id.to_string(), name).alert(
         AlertKind::LeftBehind,
         &text,
         &remedy,
     );
-    Alert { host: Some(point.place.host), servers: vec![subject], ..alert }
+    Alert {
+        host: Some(point.place.host),
+        servers: vec![subject],
+        ..alert
+    }
 }
 
 /// The one alert about all images in shared pools that no host has any more.
 fn orphans(shown: Hosting<'_>) -> Option<Alert> {
     let all = shown.compute.orphans();
-    let pools = Vec::from_iter(BTreeSet::from_iter(all.iter().map(|(_, place)| place.pool.as_str())));
+    let pools = Vec::from_iter(BTreeSet::from_iter(
+        all.iter().map(|(_, place)| place.pool.as_str()),
+    ));
     let name = pools.first()?;
     let servers = BTreeSet::from_iter(all.iter().map(|(server, _)| server)).len();
-    let whose = if servers == 1 { "a server".to_owned() } else { format!("{servers} servers") };
-    let text = format!("Ceph keeps earlier data of {whose}, but no host has its pool: {}", pools.join(", "));
+    let whose = if servers == 1 {
+        "a server".to_owned()
+    } else {
+        format!("{servers} servers")
+    };
+    let text = format!(
+        "Ceph keeps earlier data of {whose}, but no host has its pool: {}",
+        pools.join(", ")
+    );
     let about = AlertTarget::cluster();
     let kind = AlertKind::CephOrphans;
     let remedy = format!(
@@ -122,14 +182,22 @@ fn is_at_site(shown: Hosting<'_>, server: &Server) -> bool {
 
 /// Whether a job copies to a site that does not answer. The alert about that site covers the job.
 fn has_silent_site(shown: Hosting<'_>, plan: &ScheduleState) -> bool {
-    site_of(plan).and_then(|site| shown.compute.site(site)).is_some_and(|state| state.problem.is_some())
+    site_of(plan)
+        .and_then(|site| shown.compute.site(site))
+        .is_some_and(|state| state.problem.is_some())
 }
 
 /// Whether a server's former host is down, and no other host has received a recovery point since.
 /// The alert about that host covers the missing replica.
 fn awaits_copy_after_takeover(shown: Hosting<'_>, server: &Server) -> bool {
-    server.former_place.as_ref().is_some_and(|place| shown.compute.down_since(place.host).is_some())
-        && !shown.compute.replicas(server).any(|point| is_working(shown, point.place.host))
+    server
+        .former_place
+        .as_ref()
+        .is_some_and(|place| shown.compute.down_since(place.host).is_some())
+        && !shown
+            .compute
+            .replicas(server)
+            .any(|point| is_working(shown, point.place.host))
 }
 
 /// The host that gets a job's copies of a server.
@@ -139,7 +207,10 @@ fn target_of(shown: Hosting<'_>, plan: &ScheduleState, server: &Server) -> Optio
         Destination::Site(..) => None,
         // A server's own host uploads its backups.
         Destination::Dataset(name) if shown.compute.repository(name).is_some() => None,
-        Destination::Dataset(name) => shown.compute.dataset(name).map(|dataset| dataset.place.host),
+        Destination::Dataset(name) => shown
+            .compute
+            .dataset(name)
+            .map(|dataset| dataset.place.host),
     }
 }
 
@@ -160,27 +231,46 @@ fn failed_run(
     if failing().next().is_none() {
         return;
     }
-    let tasks = plan.runs.iter().rev().flat_map(|run| run.tasks.iter().rev());
+    let tasks = plan
+        .runs
+        .iter()
+        .rev()
+        .flat_map(|run| run.tasks.iter().rev());
     let mut ends = tasks.filter_map(|task| shown.compute.task(*task)?.end.as_ref());
-    let failure =
-        ends.find_map(
-            |(at, end)| if let TaskOutcome::Failed(problem) = end { Some((*at, problem)) } else { None },
-        );
+    let failure = ends.find_map(|(at, end)| {
+        if let TaskOutcome::Failed(problem) = end {
+            Some((*at, problem))
+        } else {
+            None
+        }
+    });
     let is_away = |host: HostId| {
         !is_working(shown, host)
             || shown.compute.is_away(host)
-            || cluster.hosts.iter().any(|seen| seen.id == host && seen.unknown_since.is_some())
+            || cluster
+                .hosts
+                .iter()
+                .any(|seen| seen.id == host && seen.unknown_since.is_some())
             || failure.is_some_and(|(at, _)| was_away(shown, host, at))
     };
     // The failure was on a host that the server has left since, or at a target that was replaced.
     let is_outdated = |server: &Server| {
-        let tasks = plan.runs.iter().rev().flat_map(|run| run.tasks.iter().rev());
-        let is_failed =
-            |task: &&Task| task.server() == Some(server.id) && matches!(task.end, Some((_, TaskOutcome::Failed(_))));
-        tasks.filter_map(|id| shown.compute.task(*id)).find(is_failed).is_some_and(|task| {
-            (server.former_place.is_some() && task.at.host != server.place.host)
-                || task.work.target().is_some_and(|to| is_away(to.host))
-        })
+        let tasks = plan
+            .runs
+            .iter()
+            .rev()
+            .flat_map(|run| run.tasks.iter().rev());
+        let is_failed = |task: &&Task| {
+            task.server() == Some(server.id)
+                && matches!(task.end, Some((_, TaskOutcome::Failed(_))))
+        };
+        tasks
+            .filter_map(|id| shown.compute.task(*id))
+            .find(is_failed)
+            .is_some_and(|task| {
+                (server.former_place.is_some() && task.at.host != server.place.host)
+                    || task.work.target().is_some_and(|to| is_away(to.host))
+            })
     };
     let is_explained = failing().all(|server| {
         target_of(shown, plan, server).is_some_and(is_away)
@@ -195,7 +285,13 @@ fn failed_run(
 
 /// Whether an ended alert shows that a host or its engine service was down at this time.
 fn was_away(shown: Hosting<'_>, host: HostId, at: Timestamp) -> bool {
-    let mut ended = shown.views.mail.alerts.ended().rev().take_while(|(_, end)| at <= end.after(AFTERMATH));
+    let mut ended = shown
+        .views
+        .mail
+        .alerts
+        .ended()
+        .rev()
+        .take_while(|(_, end)| at <= end.after(AFTERMATH));
     ended.any(|(alert, _)| {
         matches!(
             AlertKind::of(alert),
@@ -217,27 +313,45 @@ fn of_server(shown: Hosting<'_>, server: &Server, findings: &mut Findings) {
     };
     let is_explained = !is_working(shown, server.place.host)
         || awaits_copy_after_takeover(shown, server)
-        || shown.compute.plans_of(server).filter(|plan| shown.compute.copies(plan, server)).any(is_hindered);
+        || shown
+            .compute
+            .plans_of(server)
+            .filter(|plan| shown.compute.copies(plan, server))
+            .any(is_hindered);
     let gap = shown.compute.protection_gap(server);
-    if let Some(failed @ ProtectionGap::RestoreTestFailed(..)) = shown.compute.failed_restore_test(server) {
-        findings.found.push(alert(AlertKind::CheckFailed, &shown.gap_text(&failed)));
+    if let Some(failed @ ProtectionGap::RestoreTestFailed(..)) =
+        shown.compute.failed_restore_test(server)
+    {
+        findings
+            .found
+            .push(alert(AlertKind::CheckFailed, &shown.gap_text(&failed)));
     }
     match gap {
         Some(ProtectionGap::RestoreTestFailed(..)) => {}
-        Some(gap) => findings.add(alert(AlertKind::NoCopy, &shown.gap_text(&gap)), is_explained),
+        Some(gap) => findings.add(
+            alert(AlertKind::NoCopy, &shown.gap_text(&gap)),
+            is_explained,
+        ),
         None if has_never_been_copied(shown, server) => {
-            let trouble = "it has no replica or backup; add it to a job, or set --exclude-from-backup always";
+            let trouble =
+                "it has no replica or backup; add it to a job, or set --exclude-from-backup always";
             findings.add(alert(AlertKind::NoCopy, trouble), is_explained);
         }
         None => {}
     }
     if shown.has_late_recovery_point(server) {
-        findings.add(alert(AlertKind::LateCopy, "its newest recovery point is too old"), is_explained);
+        findings.add(
+            alert(AlertKind::LateCopy, "its newest recovery point is too old"),
+            is_explained,
+        );
     } else if let Some(site) = site_with_late_copy(shown, server) {
         let trouble = format!("its newest recovery point at the site {site} is too old");
         findings.add(alert(AlertKind::LateCopy, &trouble), is_explained);
     } else if shown.has_late_backup(server) {
-        findings.add(alert(AlertKind::LateCopy, "its newest backup is too old"), is_explained);
+        findings.add(
+            alert(AlertKind::LateCopy, "its newest backup is too old"),
+            is_explained,
+        );
     }
 }
 
@@ -245,7 +359,9 @@ fn has_never_been_copied(shown: Hosting<'_>, server: &Server) -> bool {
     let is_copy = |point: &RecoveryPoint| {
         matches!(
             point.purpose,
-            SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_) | SnapshotPurpose::SentToSite(_)
+            SnapshotPurpose::Replica(_)
+                | SnapshotPurpose::Backup(_)
+                | SnapshotPurpose::SentToSite(_)
         )
     };
     server.profile.exclusion != BackupExclusion::Always
@@ -254,8 +370,17 @@ fn has_never_been_copied(shown: Hosting<'_>, server: &Server) -> bool {
 }
 
 fn site_with_late_copy<'a>(shown: Hosting<'a>, server: &Server) -> Option<&'a String> {
-    shown.compute.plans_of(server).filter(|plan| shown.compute.copies(plan, server)).find_map(|plan| {
-        let site = site_of(plan)?;
-        shown.is_late(shown.compute.last_sent_to(site, server.id)?, plan.goal(server, shown.now)).then_some(site)
-    })
+    shown
+        .compute
+        .plans_of(server)
+        .filter(|plan| shown.compute.copies(plan, server))
+        .find_map(|plan| {
+            let site = site_of(plan)?;
+            shown
+                .is_late(
+                    shown.compute.last_sent_to(site, server.id)?,
+                    plan.goal(server, shown.now),
+                )
+                .then_some(site)
+        })
 }

@@ -79,7 +79,13 @@ impl DirectAlerts {
     pub fn new(outbox: DirectOutbox, set_up_patience: Duration) -> Self {
         let deferral = Timestamp::ZERO..Timestamp::ZERO;
         let patience = set_up_patience.clamp(NO_LEADER_PATIENCE.0, NO_LEADER_PATIENCE.1);
-        Self { outbox, patience, found: BTreeMap::new(), gone: BTreeMap::new(), deferral }
+        Self {
+            outbox,
+            patience,
+            found: BTreeMap::new(),
+            gone: BTreeMap::new(),
+            deferral,
+        }
     }
 
     /// The state to save.
@@ -93,23 +99,50 @@ impl DirectAlerts {
         for alert in &findings.found {
             let since = before.get(&alert.id).copied().unwrap_or(now);
             self.found.insert(alert.id.clone(), since);
-            let standby = if findings.is_sender { Duration::ZERO } else { STANDBY };
+            let standby = if findings.is_sender {
+                Duration::ZERO
+            } else {
+                STANDBY
+            };
             let is_due = self.patience + standby <= now.since(since);
             // An alert waits until mail or a webhook is set up.
-            if is_due && !findings.addressees.is_empty() && !self.outbox.open.contains_key(&alert.id) {
-                let to = if findings.is_sender { findings.addressees.clone() } else { Vec::new() };
-                let alert = Alert { since, ..alert.clone() };
+            if is_due
+                && !findings.addressees.is_empty()
+                && !self.outbox.open.contains_key(&alert.id)
+            {
+                let to = if findings.is_sender {
+                    findings.addressees.clone()
+                } else {
+                    Vec::new()
+                };
+                let alert = Alert {
+                    since,
+                    ..alert.clone()
+                };
                 self.outbox.queue(&alert, &to, false, now);
                 self.outbox.open.insert(alert.id.clone(), (alert, to));
             }
         }
-        self.outbox.ended.retain(|(_, at)| now.since(*at) < FLAPPING.1);
+        self.outbox
+            .ended
+            .retain(|(_, at)| now.since(*at) < FLAPPING.1);
         let before = std::mem::take(&mut self.gone);
         let is_gone = |id: &&String| !self.found.contains_key(*id);
         for id in Vec::from_iter(self.outbox.open.keys().filter(is_gone).cloned()) {
             let since = before.get(&id).copied().unwrap_or(now);
-            let ends = self.outbox.ended.iter().filter(|(ended, _)| *ended == id).count();
-            if now.since(since) < if FLAPPING.0 <= ends { CALM_AFTER_FLAPPING } else { CALM } {
+            let ends = self
+                .outbox
+                .ended
+                .iter()
+                .filter(|(ended, _)| *ended == id)
+                .count();
+            if now.since(since)
+                < if FLAPPING.0 <= ends {
+                    CALM_AFTER_FLAPPING
+                } else {
+                    CALM
+                }
+            {
                 self.gone.insert(id, since);
             } else if let Some((alert, to)) = self.outbox.open.remove(&id) {
                 self.outbox.queue(&alert, &to, true, now);
@@ -129,7 +162,9 @@ impl DirectAlerts {
                 && (message.due <= now || message.due.since(now) > MAX_RETRY_DELAY)
                 && (message.is_end || self.found.contains_key(&message.alert.id))
         });
-        let Some(first) = ready.clone().min_by_key(|message| message.due) else { return Vec::new() };
+        let Some(first) = ready.clone().min_by_key(|message| message.due) else {
+            return Vec::new();
+        };
         if channel == Channel::Webhook {
             return vec![first.clone()];
         }
@@ -145,7 +180,12 @@ impl DirectAlerts {
     }
 
     /// Records the result of an attempt for the messages that [`Self::next`] has returned.
-    pub fn record(&mut self, tried: &[DirectMessage], failure: Option<FailureScope>, now: Timestamp) {
+    pub fn record(
+        &mut self,
+        tried: &[DirectMessage],
+        failure: Option<FailureScope>,
+        now: Timestamp,
+    ) {
         self.outbox.waiting.retain_mut(|message| {
             if !tried.contains(message) {
                 return true;
@@ -153,7 +193,8 @@ impl DirectAlerts {
             let delay = Duration::from_secs(2_u64.saturating_pow(message.attempts));
             message.due = now.after(delay.min(MAX_RETRY_DELAY));
             message.attempts = message.attempts.saturating_add(1);
-            failure.is_some_and(|scope| scope != FailureScope::Final) && message.attempts < MAX_ATTEMPTS
+            failure.is_some_and(|scope| scope != FailureScope::Final)
+                && message.attempts < MAX_ATTEMPTS
         });
     }
 }
@@ -168,11 +209,19 @@ impl DirectOutbox {
     fn queue(&mut self, alert: &Alert, addressees: &[Option<String>], is_end: bool, at: Timestamp) {
         for to in addressees {
             let count = self.waiting.len();
-            self.waiting.retain(|message| message.alert.id != alert.id || message.to != *to);
+            self.waiting
+                .retain(|message| message.alert.id != alert.id || message.to != *to);
             if self.waiting.len() == count {
                 let alert = alert.clone();
                 let to = to.clone();
-                self.waiting.push(DirectMessage { alert, is_end, at, to, attempts: 0, due: at });
+                self.waiting.push(DirectMessage {
+                    alert,
+                    is_end,
+                    at,
+                    to,
+                    attempts: 0,
+                    due: at,
+                });
             }
         }
     }
@@ -181,7 +230,7 @@ impl DirectOutbox {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::alerts::{AlertTarget, AlertKind};
+    use crate::alerts::{AlertKind, AlertTarget};
 
     const PATIENCE: Duration = Duration::from_secs(300);
 
@@ -196,9 +245,18 @@ mod tests {
     impl Host {
         fn new() -> Self {
             let addressees = vec![Some("noc@example.net".to_owned())];
-            let findings = DirectFindings { is_sender: true, addressees, ..DirectFindings::default() };
+            let findings = DirectFindings {
+                is_sender: true,
+                addressees,
+                ..DirectFindings::default()
+            };
             let alerts = DirectAlerts::new(DirectOutbox::default(), PATIENCE);
-            Self { alerts, findings, failure: None, seconds: 1 }
+            Self {
+                alerts,
+                findings,
+                failure: None,
+                seconds: 1,
+            }
         }
 
         /// Returns the attempts: `+` for each beginning in a mail, and `-` for each end.
@@ -210,9 +268,16 @@ mod tests {
                 self.alerts.update(&self.findings, now);
                 let tried = self.alerts.next(Channel::Mail, now);
                 self.alerts.record(&tried, self.failure, now);
-                String::from_iter(tried.iter().map(|message| if message.is_end { '-' } else { '+' }))
+                String::from_iter(
+                    tried
+                        .iter()
+                        .map(|message| if message.is_end { '-' } else { '+' }),
+                )
             };
-            (0..seconds).map(look).filter(|mail| !mail.is_empty()).collect()
+            (0..seconds)
+                .map(look)
+                .filter(|mail| !mail.is_empty())
+                .collect()
         }
 
         fn restart(&mut self) {
@@ -243,25 +308,38 @@ mod tests {
             host.findings.is_sender = false;
             assert!(host.run(&no_leader(), seconds_with_sender).is_empty());
             host.findings.is_sender = true;
-            assert_eq!([host.run(&no_leader(), 600), host.run(&[], 600)].concat(), mails);
+            assert_eq!(
+                [host.run(&no_leader(), 600), host.run(&[], 600)].concat(),
+                mails
+            );
         }
     }
 
     #[test]
     fn an_alert_that_flaps_stays_open() {
         let mut host = Host::new();
-        let rounds = (0..30).flat_map(|_| [host.run(&no_leader(), 100), host.run(&[], 20)].concat());
+        let rounds =
+            (0..30).flat_map(|_| [host.run(&no_leader(), 100), host.run(&[], 20)].concat());
         assert_eq!(String::from_iter(rounds), "+-+-+-+-+");
         assert_eq!(host.run(&[], 900), ["-"]);
     }
 
     #[test]
     fn retries_are_bounded_and_a_beginning_that_was_not_delivered_gets_no_end() {
-        for (failure, attempts) in [(FailureScope::Server, MAX_ATTEMPTS as usize), (FailureScope::Final, 1)] {
-            let mut host = Host { failure: Some(failure), ..Host::new() };
+        for (failure, attempts) in [
+            (FailureScope::Server, MAX_ATTEMPTS as usize),
+            (FailureScope::Final, 1),
+        ] {
+            let mut host = Host {
+                failure: Some(failure),
+                ..Host::new()
+            };
             assert_eq!(host.run(&no_leader(), 2 * 86_400).len(), attempts);
         }
-        let mut host = Host { failure: Some(FailureScope::Server), ..Host::new() };
+        let mut host = Host {
+            failure: Some(FailureScope::Server),
+            ..Host::new()
+        };
         assert!(host.run(&no_leader(), 100).len() > 1);
         host.failure = None;
         assert!(host.run(&[], 600).is_empty() && !host.alerts.outbox().has_waiting());
@@ -272,9 +350,14 @@ mod tests {
         for (asked, waited) in [(600, 600), (86_400, 3_600)] {
             let mut host = Host::new();
             host.findings.addressees.push(None);
-            host.alerts.defer_webhook(Duration::from_secs(asked), Timestamp::from_seconds(1));
+            host.alerts
+                .defer_webhook(Duration::from_secs(asked), Timestamp::from_seconds(1));
             assert_eq!(host.run(&no_leader(), 100), ["+"]);
-            let due = |seconds| host.alerts.next(Channel::Webhook, Timestamp::from_seconds(seconds)).len();
+            let due = |seconds| {
+                host.alerts
+                    .next(Channel::Webhook, Timestamp::from_seconds(seconds))
+                    .len()
+            };
             assert_eq!([due(waited), due(waited + 1)], [0, 1]);
         }
     }

@@ -3,7 +3,7 @@
 use engine_protocol::{DamagedFile, MISSING_DISK, PoolFlaw, PoolLiveness};
 use log_format::event::{Alert, PoolRef};
 
-use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
+use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
 use crate::read::Hosting;
 
 const KINDS: [AlertKind; 5] = [
@@ -14,8 +14,18 @@ const KINDS: [AlertKind; 5] = [
     AlertKind::PoolUnscrubbed,
 ];
 
-pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness, findings: &mut Findings) {
-    findings.found.extend(liveness.flaws.iter().map(|flaw| of_flaw(shown, place, flaw)));
+pub(super) fn find(
+    shown: Hosting<'_>,
+    place: &PoolRef,
+    liveness: &PoolLiveness,
+    findings: &mut Findings,
+) {
+    findings.found.extend(
+        liveness
+            .flaws
+            .iter()
+            .map(|flaw| of_flaw(shown, place, flaw)),
+    );
     let about = AlertTarget::pool(place.host, &place.pool);
     match liveness.has_failing_disk {
         None => findings.undecided.extend(KINDS.map(|kind| about.id(kind))),
@@ -25,7 +35,9 @@ pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness,
             let pool = &place.pool;
             let text = format!("{host}: a disk of the pool {pool} is missing or has errors");
             let remedy = "`systemctl restart palisade-engines` there lets this alert name it";
-            findings.found.push(about.alert(AlertKind::PoolDiskFailing, &text, remedy));
+            findings
+                .found
+                .push(about.alert(AlertKind::PoolDiskFailing, &text, remedy));
         }
         Some(_) => {}
     }
@@ -34,24 +46,34 @@ pub(super) fn find(shown: Hosting<'_>, place: &PoolRef, liveness: &PoolLiveness,
 fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw) -> Alert {
     let about = AlertTarget::pool(*host, pool);
     let host = shown.host_name(*host);
-    let alert = |kind, text: String, remedy: String| about.alert(kind, &format!("{host}: {text}"), &remedy);
+    let alert =
+        |kind, text: String, remedy: String| about.alert(kind, &format!("{host}: {text}"), &remedy);
     let scrub = format!("`palisade storage scrub {pool} --host {host}`");
-    let replace = |disk: &str| format!("run `palisade storage replace {pool} {disk} NEW-DISK --host {host}`");
+    let replace =
+        |disk: &str| format!("run `palisade storage replace {pool} {disk} NEW-DISK --host {host}`");
     match flaw {
         PoolFlaw::FailingDisk(None) => alert(
             AlertKind::PoolDiskFailing,
             format!("a disk of the pool {pool} is missing"),
-            format!("before another one fails, put an empty disk in and {}", replace(MISSING_DISK)),
+            format!(
+                "before another one fails, put an empty disk in and {}",
+                replace(MISSING_DISK)
+            ),
         ),
         PoolFlaw::FailingDisk(Some(disk)) => alert(
             AlertKind::PoolDiskFailing,
             format!("a disk of the pool {pool} has errors: {disk}"),
-            format!("{}; if a cable was to blame, {scrub} ends this once it finds no error", replace(disk)),
+            format!(
+                "{}; if a cable was to blame, {scrub} ends this once it finds no error",
+                replace(disk)
+            ),
         ),
         PoolFlaw::Unmirrored => alert(
             AlertKind::PoolUnmirrored,
             format!("what was written while the pool {pool} lacked a disk is on one disk only"),
-            format!("a pool of `palisade setup` is being mirrored again; for another one, run {scrub}"),
+            format!(
+                "a pool of `palisade setup` is being mirrored again; for another one, run {scrub}"
+            ),
         ),
         PoolFlaw::LacksMetadata => alert(
             AlertKind::PoolMetadataFull,
@@ -69,21 +91,40 @@ fn of_flaw(shown: Hosting<'_>, PoolRef { host, pool }: &PoolRef, flaw: &PoolFlaw
             error,
         ),
         PoolFlaw::Damaged(files) => {
-            let named = |DamagedFile { server, path, is_copy }: &DamagedFile| {
-                let owner =
-                    shown.compute.server(*server).map_or("an image or a removed server", |server| &server.profile.name);
-                format!("{path:?} of {}{owner}", if *is_copy { "a snapshot of " } else { "" })
+            let named = |DamagedFile {
+                             server,
+                             path,
+                             is_copy,
+                         }: &DamagedFile| {
+                let owner = shown
+                    .compute
+                    .server(*server)
+                    .map_or("an image or a removed server", |server| {
+                        &server.profile.name
+                    });
+                format!(
+                    "{path:?} of {}{owner}",
+                    if *is_copy { "a snapshot of " } else { "" }
+                )
             };
-            let list =
-                Some(Vec::from_iter(files.iter().map(named)).join(", ")).filter(|list| !list.is_empty());
-            let list = list.unwrap_or_else(|| "a part of an older snapshot, or of its metadata".to_owned());
+            let list = Some(Vec::from_iter(files.iter().map(named)).join(", "))
+                .filter(|list| !list.is_empty());
+            let list = list
+                .unwrap_or_else(|| "a part of an older snapshot, or of its metadata".to_owned());
             let remedy = format!(
                 "restore the files from a backup or a replica, remove the snapshots that have them, and run {scrub}"
             );
-            let found = alert(AlertKind::PoolDamaged, format!("the pool {pool} cannot read {list}"), remedy);
+            let found = alert(
+                AlertKind::PoolDamaged,
+                format!("the pool {pool} cannot read {list}"),
+                remedy,
+            );
             with_servers(
                 found,
-                shown.compute.servers().filter(|server| files.iter().any(|file| file.server == server.id)),
+                shown
+                    .compute
+                    .servers()
+                    .filter(|server| files.iter().any(|file| file.server == server.id)),
             )
         }
     }

@@ -3,19 +3,25 @@
 use log_format::event::{Alert, ServerNetwork};
 use log_format::ids::HostId;
 
-use super::{AlertTarget, AlertKind, Findings};
+use super::{AlertKind, AlertTarget, Findings};
 use crate::decide::{FenceGap, Server};
 use crate::read::Hosting;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let compute = shown.compute;
     let misses_a_peer = |network: &ServerNetwork| {
-        let mut paths = compute.engine_hosts().filter_map(|host| compute.path_of(host, &network.name));
+        let mut paths = compute
+            .engine_hosts()
+            .filter_map(|host| compute.path_of(host, &network.name));
         paths.any(|path| path.peers.iter().any(|(_, is_heard)| !is_heard))
     };
     if compute.networks().any(misses_a_peer) {
-        let present = compute.engine_hosts().filter(|host| !compute.is_away(*host));
-        findings.found.extend(present.filter_map(|host| unheard(shown, host)));
+        let present = compute
+            .engine_hosts()
+            .filter(|host| !compute.is_away(*host));
+        findings
+            .found
+            .extend(present.filter_map(|host| unheard(shown, host)));
     }
 }
 
@@ -23,13 +29,22 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 fn unheard(shown: Hosting<'_>, host: HostId) -> Option<Alert> {
     let compute = shown.compute;
     let failed_test = |server: &Server| {
-        let FenceGap::Unheard(standby) = compute.fence_gap(server)? else { return None };
+        let FenceGap::Unheard(standby) = compute.fence_gap(server)? else {
+            return None;
+        };
         let network = compute.network(&server.profile.addresses().next()?.network)?;
         (server.is_on && !compute.is_away(standby)).then_some((standby, network))
     };
-    let (standby, network) = compute.servers_by_priority(host).into_iter().find_map(failed_test)?;
+    let (standby, network) = compute
+        .servers_by_priority(host)
+        .into_iter()
+        .find_map(failed_test)?;
     let name = shown.host_name(host);
-    let ServerNetwork { name: network, bridge, .. } = network;
+    let ServerNetwork {
+        name: network,
+        bridge,
+        ..
+    } = network;
     let text = format!(
         "{name} and {} do not receive each other's broadcasts on the network {network}; its gateway does not fence the \
          servers that they share, so these leave the network when {name} loses the majority and its standbys",

@@ -8,9 +8,9 @@ use std::net::IpAddr;
 use log_format::event::{Alert, NoteObserved, SubjectKind};
 use log_format::time::Timestamp;
 
-use super::{AlertTarget, AlertKind, Findings};
+use super::{AlertKind, AlertTarget, Findings};
 use crate::alert_kinds::FRAUD_LASTS;
-use crate::decide::{TollGap, Server};
+use crate::decide::{Server, TollGap};
 use crate::incidents::{fraud_calls, fraud_origin, is_account_fraud};
 use crate::read::{Hosting, ReadModels};
 
@@ -20,33 +20,69 @@ const AFTERWARDS: &str = "change the password or close the hole, and tell the ca
 
 /// The sensors' notes about toll fraud from the last day, the newest first.
 fn recent(views: &ReadModels, now: Timestamp) -> impl Iterator<Item = (Timestamp, &NoteObserved)> {
-    let recent = views.notes.newest_first(now).take_while(move |row| now.since(row.at) < FRAUD_LASTS);
-    recent.filter(|row| is_account_fraud(&row.noted)).map(|row| (row.at, &row.noted))
+    let recent = views
+        .notes
+        .newest_first(now)
+        .take_while(move |row| now.since(row.at) < FRAUD_LASTS);
+    recent
+        .filter(|row| is_account_fraud(&row.noted))
+        .map(|row| (row.at, &row.noted))
 }
 
 /// Whether fraud at the system with these addresses has come from this source.
-pub fn is_fraud_source(views: &ReadModels, source: IpAddr, system: &[IpAddr], now: Timestamp) -> bool {
+pub fn is_fraud_source(
+    views: &ReadModels,
+    source: IpAddr,
+    system: &[IpAddr],
+    now: Timestamp,
+) -> bool {
     recent(views, now).any(|(_, noted)| noted.source == source && system.contains(&noted.victim))
 }
 
 /// A sentence on the origin of the calls, to append to an open alert about toll fraud.
 pub fn origin_of_fraud(shown: Hosting<'_>, alert: &Alert) -> Option<String> {
     (AlertKind::of(alert) == Some(AlertKind::TollFraud)).then_some(())?;
-    let is_its =
-        |(at, noted): &(_, &NoteObserved)| subject(shown, *at, noted).0.id(AlertKind::TollFraud) == alert.id;
+    let is_its = |(at, noted): &(_, &NoteObserved)| {
+        subject(shown, *at, noted).0.id(AlertKind::TollFraud) == alert.id
+    };
     recent(shown.views, shown.now)
         .find(is_its)
         .map(|(_, noted)| format!("; begun by {}", fraud_origin(noted)))
 }
 
-fn subject<'a>(shown: Hosting<'a>, at: Timestamp, noted: &NoteObserved) -> (AlertTarget, Option<&'a Server>) {
+fn subject<'a>(
+    shown: Hosting<'a>,
+    at: Timestamp,
+    noted: &NoteObserved,
+) -> (AlertTarget, Option<&'a Server>) {
     let victim = noted.victim;
     let address = noted.victim.to_string();
     // A later holder of the address has nothing to do with these calls.
-    let was_held = shown.compute.holder_of_address(victim).is_none_or(|(_, since)| since <= at);
-    let name = if was_held { shown.views.endpoints.of(victim).map(|named| named.name.visible()) } else { None };
-    let system = || AlertTarget::named(SubjectKind::System, &address, name.as_ref().unwrap_or(&address));
-    let server = if was_held { shown.compute.sender_of(victim) } else { None };
+    let was_held = shown
+        .compute
+        .holder_of_address(victim)
+        .is_none_or(|(_, since)| since <= at);
+    let name = if was_held {
+        shown
+            .views
+            .endpoints
+            .of(victim)
+            .map(|named| named.name.visible())
+    } else {
+        None
+    };
+    let system = || {
+        AlertTarget::named(
+            SubjectKind::System,
+            &address,
+            name.as_ref().unwrap_or(&address),
+        )
+    };
+    let server = if was_held {
+        shown.compute.sender_of(victim)
+    } else {
+        None
+    };
     (server.map_or_else(system, AlertTarget::server), server)
 }
 
@@ -57,21 +93,32 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for (at, noted) in newest.take(MAX_SYSTEMS) {
         let (about, server) = subject(shown, at, noted);
         let name = about.name();
-        let outcome = server.map(|server| outcome(shown, server)).unwrap_or_default();
+        let outcome = server
+            .map(|server| outcome(shown, server))
+            .unwrap_or_default();
         let text = format!("{name}: {}{outcome}", fraud_calls(noted));
         let remedy = match server {
             Some(server) => remedy(shown, server, name),
-            None => format!("if the calls are not legitimate, end them at the system, {AFTERWARDS}"),
+            None => {
+                format!("if the calls are not legitimate, end them at the system, {AFTERWARDS}")
+            }
         };
-        let alert = Alert { since: at, ..about.alert(AlertKind::TollFraud, &text, &remedy) };
-        let is_allowed = server.is_some_and(|server| at <= shown.compute.toll_calls_allowed_at(server.id));
+        let alert = Alert {
+            since: at,
+            ..about.alert(AlertKind::TollFraud, &text, &remedy)
+        };
+        let is_allowed =
+            server.is_some_and(|server| at <= shown.compute.toll_calls_allowed_at(server.id));
         if !is_allowed && !shown.views.mail.alerts.is_dismissed_since(&alert.id, at) {
             alerts.entry(alert.id.clone()).or_insert(alert);
         }
     }
     for server in shown.compute.servers().filter(|server| server.is_on) {
-        let is_told = |_: &Alert| alerts.contains_key(&AlertTarget::server(server).id(AlertKind::TollFraud));
-        findings.found.extend(calls_stopped(server).filter(|alert| !is_told(alert)));
+        let is_told =
+            |_: &Alert| alerts.contains_key(&AlertTarget::server(server).id(AlertKind::TollFraud));
+        findings
+            .found
+            .extend(calls_stopped(server).filter(|alert| !is_told(alert)));
         findings.found.extend(numbers_unreadable(shown, server));
     }
     findings.found.extend(alerts.into_values());
@@ -82,7 +129,12 @@ fn outcome(shown: Hosting<'_>, server: &Server) -> String {
     if server.profile.is_home_only() {
         return "; it may now make only domestic calls".to_owned();
     }
-    match (server.profile.toll_stop(), shown.compute.toll_gap(server, shown.views.settings.current())) {
+    match (
+        server.profile.toll_stop(),
+        shown
+            .compute
+            .toll_gap(server, shown.views.settings.current()),
+    ) {
         (Some(stop), _) => format!("; calls to {stop} are stopped"),
         (None, Some(TollGap::NoHome)) => {
             "; nothing is stopped, since its home country is not known".to_owned()
@@ -97,12 +149,18 @@ fn remedy(shown: Hosting<'_>, server: &Server, name: &str) -> String {
     if server.profile.is_home_only() {
         return format!("{AFTERWARDS}; only then let it call abroad again; {if_legitimate}");
     }
-    let home = if shown.compute.home_country(server).is_some() { "" } else { " --home-country COUNTRY" };
+    let home = if shown.compute.home_country(server).is_some() {
+        ""
+    } else {
+        " --home-country COUNTRY"
+    };
     let restrict = format!("`palisade server set {name} --trunks home{home}`");
     if server.profile.toll_stop().is_some() {
         format!("{if_legitimate}; otherwise {AFTERWARDS}; {restrict} stops all foreign calls")
     } else {
-        format!("run {restrict}, which still allows domestic and emergency calls; then {AFTERWARDS}")
+        format!(
+            "run {restrict}, which still allows domestic and emergency calls; then {AFTERWARDS}"
+        )
     }
 }
 
@@ -112,7 +170,8 @@ fn calls_stopped(server: &Server) -> Option<Alert> {
     let stop = server.profile.toll_stop()?;
     let about = AlertTarget::server(server);
     let name = about.name();
-    let text = format!("{name}: calls to {stop} are still stopped after a burst of suspicious calls");
+    let text =
+        format!("{name}: calls to {stop} are still stopped after a burst of suspicious calls");
     let remedy = format!(
         "run `palisade calls allow {name}` if they are legitimate, or else `palisade server set {name} --trunks on` once the hole is closed"
     );
@@ -120,7 +179,10 @@ fn calls_stopped(server: &Server) -> Option<Alert> {
 }
 
 fn numbers_unreadable(shown: Hosting<'_>, server: &Server) -> Option<Alert> {
-    let dialling = shown.compute.dialling(server.id).filter(|dialling| dialling.is_burst)?;
+    let dialling = shown
+        .compute
+        .dialling(server.id)
+        .filter(|dialling| dialling.is_burst)?;
     let about = AlertTarget::server(server);
     let name = about.name();
     let text = format!(

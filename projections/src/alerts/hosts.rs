@@ -1,12 +1,12 @@
 //! The problems of hosts: hosts that do not answer, and faults that hosts report about themselves.
 
-use super::{AlertTarget, AlertKind, Findings, with_servers};
+use super::{AlertKind, AlertTarget, Findings, with_servers};
 use crate::alert_kinds::TEST_AGAIN;
 use crate::decide::{HostState, Server};
 use crate::host_status::{DiskState, FirewallMode, GeoStatus, HostStatus};
 use crate::read::moment;
 use crate::times::DAY;
-use log_format::event::{LeaseAbsence, Alert, EnforcementMode, SubjectKind, TestOutcome};
+use log_format::event::{Alert, EnforcementMode, LeaseAbsence, SubjectKind, TestOutcome};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -23,51 +23,94 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     let noticed = cluster.dangers();
     for host in &cluster.hosts {
         let about = AlertTarget::host(host.id, &host.name);
-        if let Some(HostState::Inactive { last_heard }) = shown.views.hosts.get(host.id).map(|row| row.state)
+        if let Some(HostState::Inactive { last_heard }) =
+            shown.views.hosts.get(host.id).map(|row| row.state)
         {
             findings.found.push(down(shown, host, last_heard));
         }
-        findings.found.extend(noticed.iter().filter(|danger| danger.host == host.id).map(|danger| {
-            let remedy = if danger.remedy.is_empty() { "see `palisade doctor`" } else { &danger.remedy };
-            about.alert(danger.kind, &format!("{}: {}", host.name, danger.trouble), remedy)
-        }));
+        findings
+            .found
+            .extend(
+                noticed
+                    .iter()
+                    .filter(|danger| danger.host == host.id)
+                    .map(|danger| {
+                        let remedy = if danger.remedy.is_empty() {
+                            "see `palisade doctor`"
+                        } else {
+                            &danger.remedy
+                        };
+                        about.alert(
+                            danger.kind,
+                            &format!("{}: {}", host.name, danger.trouble),
+                            remedy,
+                        )
+                    }),
+            );
         let (Some(status), None) = (&host.status, host.unknown_since) else {
-            findings.undecided.extend(undecidable_alerts(shown, host.id));
+            findings
+                .undecided
+                .extend(undecidable_alerts(shown, host.id));
             continue;
         };
         if shown.views.settings.current().mode == EnforcementMode::Watch {
             findings.explained.insert(about.id(AlertKind::NotDropping));
         }
-        let troubles =
-            [firewall(&about, status), sensor(&about, status), countries(&about, &status.geo, shown.now)];
+        let troubles = [
+            firewall(&about, status),
+            sensor(&about, status),
+            countries(&about, &status.geo, shown.now),
+        ];
         let is_witness = shown.views.hosts.is_witness(host.id);
         // A sensor's alert about the same host has the same id, and says more.
         let is_noticed = |alert: &Alert| {
-            noticed.iter().any(|danger| danger.host == host.id && AlertKind::of(alert) == Some(danger.kind))
+            noticed
+                .iter()
+                .any(|danger| danger.host == host.id && AlertKind::of(alert) == Some(danger.kind))
         };
-        if !is_witness { findings.found.extend(troubles.into_iter().flatten()); }
-        findings.found.extend(tests(&about, host, shown.now).filter(|alert| !is_noticed(alert)));
+        if !is_witness {
+            findings.found.extend(troubles.into_iter().flatten());
+        }
+        findings
+            .found
+            .extend(tests(&about, host, shown.now).filter(|alert| !is_noticed(alert)));
         findings.found.extend(engines(shown, &about, host.id));
         disk(&about, status, findings);
     }
 }
 
 /// Alerts about the hosts that do not answer this one, but that the log still lists as active.
-pub(super) fn unheard<'a>(shown: Hosting<'a>, cluster: &'a ClusterView) -> impl Iterator<Item = Alert> {
+pub(super) fn unheard<'a>(
+    shown: Hosting<'a>,
+    cluster: &'a ClusterView,
+) -> impl Iterator<Item = Alert> {
     let is_unrecorded = move |host: &&HostView| {
-        !matches!(shown.views.hosts.get(host.id).map(|row| row.state), Some(HostState::Inactive { .. }))
+        !matches!(
+            shown.views.hosts.get(host.id).map(|row| row.state),
+            Some(HostState::Inactive { .. })
+        )
     };
-    cluster.hosts.iter().filter(is_unrecorded).filter_map(move |host| Some(down(shown, host, host.unknown_since?)))
+    cluster
+        .hosts
+        .iter()
+        .filter(is_unrecorded)
+        .filter_map(move |host| Some(down(shown, host, host.unknown_since?)))
 }
 
 /// The ids of the open alerts about a host that cannot be judged while the host does not answer.
 fn undecidable_alerts(shown: Hosting<'_>, host: HostId) -> impl Iterator<Item = String> {
     let alerts = shown.views.mail.alerts.open().map(|open| &open.alert);
-    let host_alerts = alerts.filter(move |alert| alert.subject.kind == SubjectKind::Host && alert.host == Some(host));
+    let host_alerts = alerts
+        .filter(move |alert| alert.subject.kind == SubjectKind::Host && alert.host == Some(host));
     let is_in_log = |kind| {
-        matches!(kind, Some(AlertKind::HostInactive | AlertKind::FailoverHeld | AlertKind::HostStalled))
+        matches!(
+            kind,
+            Some(AlertKind::HostInactive | AlertKind::FailoverHeld | AlertKind::HostStalled)
+        )
     };
-    host_alerts.filter(move |alert| !is_in_log(AlertKind::of(alert))).map(|alert| alert.id.clone())
+    host_alerts
+        .filter(move |alert| !is_in_log(AlertKind::of(alert)))
+        .map(|alert| alert.id.clone())
 }
 
 fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
@@ -81,7 +124,12 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
             remedy,
         )
     };
-    let running = || shown.compute.servers().filter(|server| server.is_on && server.place.host == host.id);
+    let running = || {
+        shown
+            .compute
+            .servers()
+            .filter(|server| server.is_on && server.place.host == host.id)
+    };
     let start = "run `systemctl start palisade` there";
     let look = "check its power and its network, and `systemctl status palisade` there";
     let alert = match (shown.compute.leases_of(host.id).policy.absence, long_lease) {
@@ -94,7 +142,10 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
                 Some(_) if running().next().is_none() => return alert(text, start),
                 Some(until) if !running().any(|server| shown.has_fallen_silent(server)) => {
                     let servers = Vec::from_iter(running());
-                    return alert(&format!("{text}; {}", runs_on_until(shown, &servers, until)), start);
+                    return alert(
+                        &format!("{text}; {}", runs_on_until(shown, &servers, until)),
+                        start,
+                    );
                 }
                 Some(_) | None => alert(text, start),
             }
@@ -102,19 +153,35 @@ fn down(shown: Hosting<'_>, host: &HostView, since: Timestamp) -> Alert {
     };
     let long_lease = long_lease.filter(|until| *until <= shown.now);
     match shown.compute.down_since(host.id) {
-        Some(_) => with_outcomes(shown, alert, host.id, since.max(long_lease.unwrap_or(since))),
+        Some(_) => with_outcomes(
+            shown,
+            alert,
+            host.id,
+            since.max(long_lease.unwrap_or(since)),
+        ),
         // No failover is planned until the log records the host as inactive.
         None => with_servers(alert, running()),
     }
 }
 
-fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Server], end: Timestamp) -> String {
-    let (kept, others): (Vec<&Server>, Vec<&Server>) =
-        servers.iter().partition(|server| compute.is_kept_by_gateway(server));
-    let until = format!("until {}, when they are self-fenced and automatic failovers begin", moment(end));
+fn runs_on_until(
+    Hosting { compute, .. }: Hosting<'_>,
+    servers: &[&Server],
+    end: Timestamp,
+) -> String {
+    let (kept, others): (Vec<&Server>, Vec<&Server>) = servers
+        .iter()
+        .partition(|server| compute.is_kept_by_gateway(server));
+    let until = format!(
+        "until {}, when they are self-fenced and automatic failovers begin",
+        moment(end)
+    );
     if kept.is_empty() {
         format!("its servers run on, the replicated ones {until}")
-    } else if others.iter().any(|server| compute.is_leased(server) && compute.has_lease(server)) {
+    } else if others
+        .iter()
+        .any(|server| compute.is_leased(server) && compute.has_lease(server))
+    {
         format!("its servers run on, the replicated ones that no gateway fences {until}")
     } else if kept.iter().all(|server| compute.is_answering(server.id)) {
         "its servers answer and run on".to_owned()
@@ -124,21 +191,49 @@ fn runs_on_until(Hosting { compute, .. }: Hosting<'_>, servers: &[&Server], end:
 }
 
 fn engines(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
-    let since = shown.compute.host(host).filter(|known| !known.is_answering)?.failed_at;
+    let since = shown
+        .compute
+        .host(host)
+        .filter(|known| !known.is_answering)?
+        .failed_at;
     let is_leased = |server: &&Server| {
-        server.place.host == host && server.is_on && shown.compute.is_leased(server) && shown.compute.has_lease(server)
+        server.place.host == host
+            && server.is_on
+            && shown.compute.is_leased(server)
+            && shown.compute.has_lease(server)
     };
-    let (kept, unplugged): (Vec<&Server>, Vec<&Server>) = (shown.compute.servers().filter(is_leased))
-        .partition(|server| shown.compute.is_kept_by_gateway(server) || shown.compute.is_answering(server.id));
+    let (kept, unplugged): (Vec<&Server>, Vec<&Server>) =
+        (shown.compute.servers().filter(is_leased)).partition(|server| {
+            shown.compute.is_kept_by_gateway(server) || shown.compute.is_answering(server.id)
+        });
     let text = format!("the engine service of {} does not answer", about.name());
     let alert = |text: &str| {
-        about.alert(AlertKind::EnginesDown, text, "run `systemctl restart palisade-engines` there")
+        about.alert(
+            AlertKind::EnginesDown,
+            text,
+            "run `systemctl restart palisade-engines` there",
+        )
     };
     let alert = if shown.compute.down_since(host).is_none() {
-        with_servers(alert(&text), shown.compute.servers().filter(|server| server.is_on && server.place.host == host))
+        with_servers(
+            alert(&text),
+            shown
+                .compute
+                .servers()
+                .filter(|server| server.is_on && server.place.host == host),
+        )
     } else if !unplugged.is_empty() {
-        let which = if kept.is_empty() { "its replicated" } else { "some of its" };
-        with_outcomes(shown, alert(&format!("{text}, so {which} servers are self-fenced")), host, since)
+        let which = if kept.is_empty() {
+            "its replicated"
+        } else {
+            "some of its"
+        };
+        with_outcomes(
+            shown,
+            alert(&format!("{text}, so {which} servers are self-fenced")),
+            host,
+            since,
+        )
     } else {
         with_outcomes(shown, alert(&text), host, since)
     };
@@ -149,28 +244,41 @@ fn disk(about: &AlertTarget, status: &HostStatus, findings: &mut Findings) {
     let name = about.name();
     let remedy = "make room on the disk of its data directory, or shorten the log's retention";
     if status.disk == DiskState::Low {
-        let text =
-            format!("the disk of {name} is full; while it is the leader, the cluster refuses most changes");
-        findings.found.push(about.alert(AlertKind::HostDiskFull, &text, remedy));
-        findings.undecided.insert(about.id(AlertKind::HostDiskNearlyFull));
+        let text = format!(
+            "the disk of {name} is full; while it is the leader, the cluster refuses most changes"
+        );
+        findings
+            .found
+            .push(about.alert(AlertKind::HostDiskFull, &text, remedy));
+        findings
+            .undecided
+            .insert(about.id(AlertKind::HostDiskNearlyFull));
     } else if status.is_disk_filling {
         let text = format!("the disk of {name} is nearly full");
-        findings.found.push(about.alert(AlertKind::HostDiskNearlyFull, &text, remedy));
+        findings
+            .found
+            .push(about.alert(AlertKind::HostDiskNearlyFull, &text, remedy));
     }
 }
 
 fn firewall(about: &AlertTarget, status: &HostStatus) -> Option<Alert> {
     let (kind, text) = match status.firewall.mode {
         FirewallMode::Enforcing => return None,
-        FirewallMode::Failing => {
-            (AlertKind::FirewallFailing, format!("the firewall of {} fails", about.name()))
-        }
-        FirewallMode::Off | FirewallMode::WatchOnly => {
-            (AlertKind::NotDropping, format!("{}: nothing is dropped", about.name()))
-        }
+        FirewallMode::Failing => (
+            AlertKind::FirewallFailing,
+            format!("the firewall of {} fails", about.name()),
+        ),
+        FirewallMode::Off | FirewallMode::WatchOnly => (
+            AlertKind::NotDropping,
+            format!("{}: nothing is dropped", about.name()),
+        ),
     };
     let reason = &status.firewall.reason;
-    let text = if reason.is_empty() { text } else { format!("{text}: {reason}") };
+    let text = if reason.is_empty() {
+        text
+    } else {
+        format!("{text}: {reason}")
+    };
     Some(about.alert(kind, &text, "see `palisade doctor`"))
 }
 
@@ -190,7 +298,11 @@ fn countries(about: &AlertTarget, geo: &GeoStatus, now: Timestamp) -> Option<Ale
         Some((_, built)) => format!("the country database dates from {:.10}", built.to_string()),
     };
     let text = format!("{}: {trouble}", about.name());
-    Some(about.alert(AlertKind::Countries, &text, "`palisade geo update` fetches one"))
+    Some(about.alert(
+        AlertKind::Countries,
+        &text,
+        "`palisade geo update` fetches one",
+    ))
 }
 
 /// One alert for the systems that a host does not protect, and one for the systems without a recent
@@ -205,11 +317,24 @@ fn tests(about: &AlertTarget, host: &HostView, now: Timestamp) -> impl Iterator<
         } else if test.outcome != TestOutcome::Passed {
             untested.push(ended);
         } else if now.since(test.at) > TEST_IS_OLD_DAYS * DAY {
-            untested.push(format!("{system} was last tested on {:.10}", test.at.to_string()));
+            untested.push(format!(
+                "{system} was last tested on {:.10}",
+                test.at.to_string()
+            ));
         }
     }
-    let groups = [(AlertKind::Unprotected, unprotected), (AlertKind::Untested, untested)];
-    groups.into_iter().filter(|(_, troubles)| !troubles.is_empty()).map(|(kind, troubles)| {
-        about.alert(kind, &format!("{}: {}", about.name(), troubles.join(", ")), TEST_AGAIN)
-    })
+    let groups = [
+        (AlertKind::Unprotected, unprotected),
+        (AlertKind::Untested, untested),
+    ];
+    groups
+        .into_iter()
+        .filter(|(_, troubles)| !troubles.is_empty())
+        .map(|(kind, troubles)| {
+            about.alert(
+                kind,
+                &format!("{}: {}", about.name(), troubles.join(", ")),
+                TEST_AGAIN,
+            )
+        })
 }

@@ -12,8 +12,8 @@ use log_format::time::Timestamp;
 
 use super::own::{FailingBackgroundTask, failing_background_tasks};
 use super::{
-    AlertKind, Findings, certificates, cluster, copies, failover, faults, fencing, fraud, hosts, responsible_host,
-    readiness, remotes, routes, servers,
+    AlertKind, Findings, certificates, cluster, copies, failover, faults, fencing, fraud, hosts,
+    readiness, remotes, responsible_host, routes, servers,
 };
 use crate::cluster_view::ClusterView;
 use crate::decide::HostState;
@@ -55,12 +55,22 @@ fn findings_about(
 
 /// Whether no host can end an alert: its server is deleted, or its reporter was removed.
 pub fn is_orphan(views: &ReadModels, alert: &Alert) -> bool {
-    let is_member = |host| views.hosts.get(host).is_some_and(|row| row.state != HostState::Removed);
+    let is_member = |host| {
+        views
+            .hosts
+            .get(host)
+            .is_some_and(|row| row.state != HostState::Removed)
+    };
     alert.reporter.is_some() && !responsible_host(views, alert).is_some_and(is_member)
 }
 
 /// The open alerts, the most severe first. An alert with an unknown start has the time zero.
-pub fn open(views: &ReadModels, cluster: &ClusterView, background_tasks: &[FailingBackgroundTask], now: Timestamp) -> Vec<Alert> {
+pub fn open(
+    views: &ReadModels,
+    cluster: &ClusterView,
+    background_tasks: &[FailingBackgroundTask],
+    now: Timestamp,
+) -> Vec<Alert> {
     open_about(views, cluster, background_tasks, None, now)
 }
 
@@ -80,11 +90,19 @@ pub fn open_about(
     alerts.extend(hosts::unheard(shown, cluster));
     alerts.extend(failing_background_tasks(cluster, background_tasks));
     for alert in &mut alerts {
-        alert.since = log.get(&alert.id).map_or(alert.since, |open| open.alert.since);
+        alert.since = log
+            .get(&alert.id)
+            .map_or(alert.since, |open| open.alert.since);
     }
     // A problem that a dead host has reported may be over. The alert about that host covers it.
-    let is_current = |alert: &&Alert| responsible_host(views, alert).is_some_and(|host| shown.is_active(host));
-    alerts.extend(log.open().map(|open| &open.alert).filter(is_current).cloned());
+    let is_current =
+        |alert: &&Alert| responsible_host(views, alert).is_some_and(|host| shown.is_active(host));
+    alerts.extend(
+        log.open()
+            .map(|open| &open.alert)
+            .filter(is_current)
+            .cloned(),
+    );
     let mut ids = BTreeSet::new();
     alerts.retain(|alert| ids.insert(alert.id.clone()));
     alerts.sort_by_cached_key(|alert| (AlertKind::rank(alert), alert.subject.name.clone()));

@@ -5,8 +5,13 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::{Connection, LimitUsage, Gauges, MemoryKills, PauseReason, PoolFault, PoolLiveness, SnapshotTrouble};
-use log_format::event::{Alert, Mac, PoolRef, HealthCheckSetting, StoreKind, SubjectKind, ServerOption};
+use engine_protocol::{
+    Connection, Gauges, LimitUsage, MemoryKills, PauseReason, PoolFault, PoolLiveness,
+    SnapshotTrouble,
+};
+use log_format::event::{
+    Alert, HealthCheckSetting, Mac, PoolRef, ServerOption, StoreKind, SubjectKind,
+};
 use log_format::ids::{HostId, ServerId};
 use log_format::outcomes::{AudioOutcomes, Outcome};
 use log_format::time::Timestamp;
@@ -14,7 +19,7 @@ use serde::{Deserialize, Serialize};
 
 use super::phones::{self, PhoneFacts, System};
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{AlertTarget, AlertKind, Findings, audio, disks, responsible_host, with_servers};
+use super::{AlertKind, AlertTarget, Findings, audio, disks, responsible_host, with_servers};
 use crate::cluster_view::ClusterView;
 use crate::decide::{Compute, Server, ServerPhase};
 use crate::read::Hosting;
@@ -24,8 +29,11 @@ const MIN_ROOM_BYTES: u64 = 4 << 20;
 /// The alert about the cluster's CA begins this many days before the CA expires.
 const AUTHORITY_NOTICE_DAYS: u32 = 365;
 /// The kinds of alerts that mean that a server is out of service.
-const OUTAGES: [AlertKind; 3] =
-    [AlertKind::ServerSilent, AlertKind::ServerPaused, AlertKind::ServerKeepsEnding];
+const OUTAGES: [AlertKind; 3] = [
+    AlertKind::ServerSilent,
+    AlertKind::ServerPaused,
+    AlertKind::ServerKeepsEnding,
+];
 
 /// What a host has observed in one poll.
 #[derive(Debug, Clone, Default)]
@@ -120,8 +128,16 @@ impl OffNetwork {
 }
 
 /// Why a server is off the network, according to the log and to the host's view of its port.
-pub fn off_network(compute: &Compute, server: &Server, seen: Option<Connection>) -> Option<OffNetwork> {
-    let may_be_there = || compute.answer_of(server.id).map_or(compute.is_kept_by_gateway(server), |entry| entry.0);
+pub fn off_network(
+    compute: &Compute,
+    server: &Server,
+    seen: Option<Connection>,
+) -> Option<OffNetwork> {
+    let may_be_there = || {
+        compute
+            .answer_of(server.id)
+            .map_or(compute.is_kept_by_gateway(server), |entry| entry.0)
+    };
     let has_no_lease = compute.down_since(server.place.host).is_some()
         && compute.is_leased(server)
         && compute.has_lease(server)
@@ -132,8 +148,9 @@ pub fn off_network(compute: &Compute, server: &Server, seen: Option<Connection>)
         Some(Connection::PortUnplugged) => OffNetwork::PortUnplugged,
         Some(Connection::AddressMissing) => OffNetwork::AddressMissing,
         Some(Connection::Connected) | None => {
-            let uplink =
-                compute.lost_uplink(server.place.host, &server.profile.nics).map(|_| OffNetwork::UplinkDown);
+            let uplink = compute
+                .lost_uplink(server.place.host, &server.profile.nics)
+                .map(|_| OffNetwork::UplinkDown);
             uplink.or_else(|| compute.unreachable(server).map(|_| OffNetwork::NotRouted))?
         }
     };
@@ -144,24 +161,59 @@ pub fn off_network(compute: &Compute, server: &Server, seen: Option<Connection>)
 pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts) -> Findings {
     let this = cluster.this;
     let mut findings = Findings::default();
-    findings.found.extend(failing_background_tasks(cluster, &facts.background_tasks));
-    findings.found.extend(facts.authority_ends.and_then(|ends| authority(shown, cluster, ends)));
-    audio::of_uplink(&AlertTarget::host(this, &shown.host_name(this)), &facts.uplink_audio, &mut findings);
+    findings
+        .found
+        .extend(failing_background_tasks(cluster, &facts.background_tasks));
+    findings.found.extend(
+        facts
+            .authority_ends
+            .and_then(|ends| authority(shown, cluster, ends)),
+    );
+    audio::of_uplink(
+        &AlertTarget::host(this, &shown.host_name(this)),
+        &facts.uplink_audio,
+        &mut findings,
+    );
     for liveness in facts.pools.iter().flatten() {
-        let place = PoolRef { host: this, pool: liveness.pool.clone() };
-        findings.found.extend(liveness.fault.map(|fault| of_pool(shown, &place, fault)));
+        let place = PoolRef {
+            host: this,
+            pool: liveness.pool.clone(),
+        };
+        findings
+            .found
+            .extend(liveness.fault.map(|fault| of_pool(shown, &place, fault)));
         disks::find(shown, &place, liveness, &mut findings);
     }
     for server_facts in &facts.servers {
-    let Some(server) = shown.compute.server(server_facts.id) else { continue };
-    let is_broken = |pool: &PoolLiveness| pool.pool == server.place.pool && pool.fault.is_some();
-    of_server(shown, server, server_facts, facts.pools.iter().flatten().any(is_broken), &mut findings);
-    findings.found.extend(address_conflict(server, &facts.foreign_machines));
+        let Some(server) = shown.compute.server(server_facts.id) else {
+            continue;
+        };
+        let is_broken =
+            |pool: &PoolLiveness| pool.pool == server.place.pool && pool.fault.is_some();
+        of_server(
+            shown,
+            server,
+            server_facts,
+            facts.pools.iter().flatten().any(is_broken),
+            &mut findings,
+        );
+        findings
+            .found
+            .extend(address_conflict(server, &facts.foreign_machines));
     }
     for SystemFacts { about, phones } in &facts.systems {
         let listing = "the page Telephone systems lists the phones";
         let advice = "check that telephone system";
-        phones::find(System { about, listing, advice, is_out: false }, phones, &mut findings);
+        phones::find(
+            System {
+                about,
+                listing,
+                advice,
+                is_out: false,
+            },
+            phones,
+            &mut findings,
+        );
     }
     for alert in shown.views.mail.alerts.open().map(|open| &open.alert) {
         if responsible_host(shown.views, alert) == Some(this) {
@@ -175,12 +227,17 @@ pub fn own_findings(shown: Hosting<'_>, cluster: &ClusterView, facts: &OwnFacts)
 }
 
 fn address_conflict(server: &Server, foreign_machines: &BTreeMap<IpAddr, Mac>) -> Option<Alert> {
-    let (address, mac) = server.profile.addresses().find_map(|given| foreign_machines.get_key_value(&given.address))?;
+    let (address, mac) = server
+        .profile
+        .addresses()
+        .find_map(|given| foreign_machines.get_key_value(&given.address))?;
     let name = &server.profile.name;
-    let text =
-        format!("{name}: another machine, with the MAC address {mac}, answers for its address {address}");
-    let remedy =
-        format!("give that machine another address, or run `palisade server address set {name} {address}`");
+    let text = format!(
+        "{name}: another machine, with the MAC address {mac}, answers for its address {address}"
+    );
+    let remedy = format!(
+        "give that machine another address, or run `palisade server address set {name} {address}`"
+    );
     Some(AlertTarget::server(server).alert(AlertKind::AddressConflict, &text, &remedy))
 }
 
@@ -197,7 +254,9 @@ fn authority(shown: Hosting<'_>, cluster: &ClusterView, ends: Timestamp) -> Opti
     );
     let remedy = "`palisade cluster authority rotate` replaces it";
     let is_near = ends <= shown.now.after(crate::times::DAY * AUTHORITY_NOTICE_DAYS);
-    is_near.then(|| AlertTarget::host(first.id, &first.name).alert(AlertKind::AuthorityEnding, &text, remedy))
+    is_near.then(|| {
+        AlertTarget::host(first.id, &first.name).alert(AlertKind::AuthorityEnding, &text, remedy)
+    })
 }
 
 /// Whether this host has no facts about an alert's subject, although the problem may persist.
@@ -205,28 +264,52 @@ fn lacks_facts_about(shown: Hosting<'_>, this: HostId, facts: &OwnFacts, alert: 
     match alert.subject.kind {
         SubjectKind::Pool => facts.pools.is_none(),
         SubjectKind::Server => {
-            alert.servers.first().and_then(|subject| shown.compute.server(subject.id)).is_some_and(|server| {
-                // A task may start the server again, with the same problems.
-                let may_run = server.is_on || shown.compute.open_tasks().any(|task| task.server() == Some(server.id));
-                server.place.host != this || (may_run && facts.servers.iter().all(|server_facts| server_facts.id != server.id))
-            })
+            alert
+                .servers
+                .first()
+                .and_then(|subject| shown.compute.server(subject.id))
+                .is_some_and(|server| {
+                    // A task may start the server again, with the same problems.
+                    let may_run = server.is_on
+                        || shown
+                            .compute
+                            .open_tasks()
+                            .any(|task| task.server() == Some(server.id));
+                    server.place.host != this
+                        || (may_run
+                            && facts
+                                .servers
+                                .iter()
+                                .all(|server_facts| server_facts.id != server.id))
+                })
         }
         SubjectKind::System => {
             let is_its = |id: String| id == alert.subject.id;
-            let is_named = shown
-                .views
-                .endpoints
-                .iter()
-                .any(|(network, _)| is_its(network.to_string()) || is_its(network.addr().to_string()));
-            is_named && facts.systems.iter().all(|system| system.about.subject.id != alert.subject.id)
+            let is_named = shown.views.endpoints.iter().any(|(network, _)| {
+                is_its(network.to_string()) || is_its(network.addr().to_string())
+            });
+            is_named
+                && facts
+                    .systems
+                    .iter()
+                    .all(|system| system.about.subject.id != alert.subject.id)
         }
-        SubjectKind::Cluster | SubjectKind::Host | SubjectKind::Schedule | SubjectKind::Feed => false,
+        SubjectKind::Cluster | SubjectKind::Host | SubjectKind::Schedule | SubjectKind::Feed => {
+            false
+        }
     }
 }
 
 /// The alerts about this host's failing background tasks.
-pub(super) fn failing_background_tasks(cluster: &ClusterView, background_tasks: &[FailingBackgroundTask]) -> Vec<Alert> {
-    let name = cluster.hosts.iter().find(|host| host.id == cluster.this).map_or("", |host| &host.name);
+pub(super) fn failing_background_tasks(
+    cluster: &ClusterView,
+    background_tasks: &[FailingBackgroundTask],
+) -> Vec<Alert> {
+    let name = cluster
+        .hosts
+        .iter()
+        .find(|host| host.id == cluster.this)
+        .map_or("", |host| &host.name);
     // Feeds, countries and the outbox have alerts of their own, and a single host has no peer that
     // could test it.
     let is_told = |task| {
@@ -238,7 +321,11 @@ pub(super) fn failing_background_tasks(cluster: &ClusterView, background_tasks: 
     let text = Some(Vec::from_iter(failing).join("; ")).filter(|text| !text.is_empty());
     let remedy = "the page Health shows the host's tasks";
     let alert = |text| {
-        AlertTarget::host(cluster.this, name).alert(AlertKind::BackgroundTaskFailing, &format!("{name}: {text}"), remedy)
+        AlertTarget::host(cluster.this, name).alert(
+            AlertKind::BackgroundTaskFailing,
+            &format!("{name}: {text}"),
+            remedy,
+        )
     };
     Vec::from_iter(text.map(alert))
 }
@@ -266,14 +353,25 @@ fn of_pool(shown: Hosting<'_>, place: &PoolRef, fault: PoolFault) -> Alert {
             "`dmesg` there says why; make room on its disk or replace it, and reboot the host",
         ),
     };
-    let text = format!("{}: the pool {} {trouble}", shown.host_name(place.host), place.pool);
-    let servers = shown.compute.servers().filter(|server| server.is_on && server.place == *place);
-    with_servers(AlertTarget::pool(place.host, &place.pool).alert(kind, &text, remedy), servers)
+    let text = format!(
+        "{}: the pool {} {trouble}",
+        shown.host_name(place.host),
+        place.pool
+    );
+    let servers = shown
+        .compute
+        .servers()
+        .filter(|server| server.is_on && server.place == *place);
+    with_servers(
+        AlertTarget::pool(place.host, &place.pool).alert(kind, &text, remedy),
+        servers,
+    )
 }
 
 fn of_server(
     shown: Hosting<'_>,
-    server: &Server, facts: &ServerFacts,
+    server: &Server,
+    facts: &ServerFacts,
     has_pool_fault: bool,
     findings: &mut Findings,
 ) {
@@ -284,7 +382,9 @@ fn of_server(
     if facts.condition != Some(ServerCondition::Running) || (check.is_some() && !facts.is_proven) {
         // An outage is over once the server serves, not when it merely starts again or fails in
         // another way.
-        findings.undecided.extend(OUTAGES.map(|kind| about.id(kind)));
+        findings
+            .undecided
+            .extend(OUTAGES.map(|kind| about.id(kind)));
     }
     let outage = outage(&about, server, facts, check.as_ref());
     // A server that has failed a health check is about to get a more specific alert.
@@ -294,23 +394,34 @@ fn of_server(
         || facts.condition != Some(ServerCondition::Running)
         || shown.compute.state_of(server) != ServerPhase::Running;
     if let Some(alert) = outage {
-    findings.add(alert, has_pool_fault || off.is_some() || facts.gauges.is_in_emergency == Some(true));
+        findings.add(
+            alert,
+            has_pool_fault || off.is_some() || facts.gauges.is_in_emergency == Some(true),
+        );
     }
     // Other alerts cover an ended lease, a lost uplink and a missing route.
     let trouble = match off {
         Some(OffNetwork::PortUnplugged) => Some("its port is detached, or its interface is down"),
         Some(OffNetwork::AddressMissing) => Some("its interface has lost its address"),
-        Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown | OffNetwork::NotRouted) | None => None,
+        Some(OffNetwork::LeaseEnded | OffNetwork::UplinkDown | OffNetwork::NotRouted) | None => {
+            None
+        }
     };
     let remedy = format!(
         "`palisade server restart {name}` fixes that; look for a DHCP client or a network manager inside"
     );
     let alert = |trouble| {
-        about.alert(AlertKind::ServerOffNetwork, &format!("{name} is off the network: {trouble}"), &remedy)
+        about.alert(
+            AlertKind::ServerOffNetwork,
+            &format!("{name} is off the network: {trouble}"),
+            &remedy,
+        )
     };
     findings.found.extend(trouble.map(alert));
     if facts.gauges.connection != Some(Connection::Connected) {
-        findings.undecided.insert(about.id(AlertKind::ServerOffNetwork));
+        findings
+            .undecided
+            .insert(about.id(AlertKind::ServerOffNetwork));
     }
     of_snapshot(&about, facts, findings);
     of_ports(&about, facts.gauges, findings);
@@ -319,10 +430,24 @@ fn of_server(
     of_limits(shown, server, &about, facts.gauges, findings);
     let listing = &format!("`palisade server phones {name}` lists the phones");
     let advice = &format!("`palisade server logs {name}` shows its output");
-    phones::find(System { about: &about, listing, advice, is_out }, &facts.phones, findings);
+    phones::find(
+        System {
+            about: &about,
+            listing,
+            advice,
+            is_out,
+        },
+        &facts.phones,
+        findings,
+    );
 }
 
-fn outage(about: &AlertTarget, server: &Server, facts: &ServerFacts, check: Option<&HealthCheckSetting>) -> Option<Alert> {
+fn outage(
+    about: &AlertTarget,
+    server: &Server,
+    facts: &ServerFacts,
+    check: Option<&HealthCheckSetting>,
+) -> Option<Alert> {
     let name = about.name();
     let output = format!("`palisade server logs {name}` shows its output");
     let restart = format!("`palisade server restart {name}` restarts it");
@@ -387,7 +512,12 @@ fn of_guest(shown: Hosting<'_>, about: &AlertTarget, facts: &ServerFacts, findin
     let is_recent = |kills: &&MemoryKills| {
         let ago = Duration::from_millis(kills.ago_millis);
         let id = about.id(AlertKind::OutOfMemory);
-        ago < crate::times::DAY && !shown.views.mail.alerts.is_dismissed_since(&id, shown.now.before(ago))
+        ago < crate::times::DAY
+            && !shown
+                .views
+                .mail
+                .alerts
+                .is_dismissed_since(&id, shown.now.before(ago))
     };
     findings.found.extend(facts.memory_kills.as_ref().filter(is_recent).map(|kills| {
         about.alert(
@@ -418,7 +548,9 @@ fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings
     let (text, remedy) = match facts.gauges.snapshot {
         Some(SnapshotTrouble::HookFails) => (
             "its snapshot hook fails with `after`, so what `before` has locked may still be locked",
-            format!("its host keeps trying; `palisade server logs {name}` shows what the hook has printed"),
+            format!(
+                "its host keeps trying; `palisade server logs {name}` shows what the hook has printed"
+            ),
         ),
         Some(SnapshotTrouble::NotFrozen) => (
             "its guest agent has not frozen it in time, so its last snapshot is only crash-consistent",
@@ -426,32 +558,55 @@ fn of_snapshot(about: &AlertTarget, facts: &ServerFacts, findings: &mut Findings
         ),
         None if facts.condition.is_some() => return,
         Some(SnapshotTrouble::StillFrozen) | None => {
-            findings.undecided.insert(about.id(AlertKind::SnapshotUnclean));
+            findings
+                .undecided
+                .insert(about.id(AlertKind::SnapshotUnclean));
             return;
         }
     };
-    findings.found.push(about.alert(AlertKind::SnapshotUnclean, &format!("{name}: {text}"), &remedy));
+    findings.found.push(about.alert(
+        AlertKind::SnapshotUnclean,
+        &format!("{name}: {text}"),
+        &remedy,
+    ));
 }
 
-fn of_limits(shown: Hosting<'_>, server: &Server, about: &AlertTarget, gauges: Gauges, findings: &mut Findings) {
+fn of_limits(
+    shown: Hosting<'_>,
+    server: &Server,
+    about: &AlertTarget,
+    gauges: Gauges,
+    findings: &mut Findings,
+) {
     let name = about.name();
     let log = &shown.views.mail.alerts;
-    let mut judge = |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
-        let [near, at] = [near, at].map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));
-        match fill {
-            Some((usage, is_at_limit)) => findings.add_limit(log, usage, is_at_limit, near, at),
-            None => findings.undecided.extend([near.id, at.id]),
-        }
-    };
+    let mut judge =
+        |fill: Option<(LimitUsage, bool)>, [near, at]: [(AlertKind, &str); 2], remedy: &str| {
+            let [near, at] = [near, at]
+                .map(|(kind, text)| about.alert(kind, &format!("{name}: {text}"), remedy));
+            match fill {
+                Some((usage, is_at_limit)) => findings.add_limit(log, usage, is_at_limit, near, at),
+                None => findings.undecided.extend([near.id, at.id]),
+            }
+        };
     // Without a size of its own, a disk has a share of its pool, and the pool has the warning.
     let size = ServerOption::disk_bytes(&server.profile.options).copied();
     let disk = gauges.disk.map(|fill| {
         let is_full = fill.limit.saturating_sub(fill.used) < MIN_ROOM_BYTES;
-        (LimitUsage { limit: size.unwrap_or(u64::MAX), ..fill }, is_full)
+        (
+            LimitUsage {
+                limit: size.unwrap_or(u64::MAX),
+                ..fill
+            },
+            is_full,
+        )
     });
     let texts = [
         (AlertKind::ServerDiskNearlyFull, "its disk is nearly full"),
-        (AlertKind::ServerDiskFull, "its disk is full, so it can store no voicemail"),
+        (
+            AlertKind::ServerDiskFull,
+            "its disk is full, so it can store no voicemail",
+        ),
     ];
     let remedy = match size {
         Some(_) if shown.views.compute.store_of(server) == Some(StoreKind::Btrfs) => format!(
@@ -459,15 +614,30 @@ fn of_limits(shown: Hosting<'_>, server: &Server, about: &AlertTarget, gauges: G
              can count twice its size, until its files are rebuilt, as by `OPTIMIZE TABLE` or `VACUUM`"
         ),
         Some(_) => format!("delete files in it, or run `palisade server set {name} --disk SIZE`"),
-        None => format!("delete files in it, or make room in its pool {}", server.place.pool),
+        None => format!(
+            "delete files in it, or make room in its pool {}",
+            server.place.pool
+        ),
     };
     judge(disk, texts, &remedy);
     let texts = [
-        (AlertKind::ProcessesNearLimit, "it is near its limit of processes"),
-        (AlertKind::ProcessesAtLimit, "it can start no further process or thread"),
+        (
+            AlertKind::ProcessesNearLimit,
+            "it is near its limit of processes",
+        ),
+        (
+            AlertKind::ProcessesAtLimit,
+            "it can start no further process or thread",
+        ),
     ];
     let remedy = format!(
         "`palisade server show {name}` has its busiest processes, and `palisade server set {name} --processes COUNT` raises the limit"
     );
-    judge(gauges.processes.map(|fill| (fill, fill.reaches(AT_LIMIT_PERCENT))), texts, &remedy);
+    judge(
+        gauges
+            .processes
+            .map(|fill| (fill, fill.reaches(AT_LIMIT_PERCENT))),
+        texts,
+        &remedy,
+    );
 }

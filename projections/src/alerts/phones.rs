@@ -6,7 +6,7 @@ use log_format::event::PhonesBack;
 use log_format::outcomes::{CarrierFailure, CarrierFault, Outcome, Outcomes};
 use log_format::time::Timestamp;
 
-use super::{AlertTarget, AlertKind, Findings};
+use super::{AlertKind, AlertTarget, Findings};
 use crate::decide::Alerts;
 
 /// The maximum number of carriers that a sentence names.
@@ -57,7 +57,10 @@ impl PhoneFacts {
     pub fn excuse_blocked_offices(&mut self, about: &AlertTarget, log: &Alerts, now: Timestamp) {
         if self.outcomes.offices.failure().is_some() {
             let id = about.id(AlertKind::PhonesBlocked);
-            let mut recent = log.ended().rev().take_while(|(_, at)| now.since(*at) < RETURN_AFTER_BLOCK);
+            let mut recent = log
+                .ended()
+                .rev()
+                .take_while(|(_, at)| now.since(*at) < RETURN_AFTER_BLOCK);
             if log.get(&id).is_some() || recent.any(|(alert, _)| alert.id == id) {
                 self.outcomes.offices = Outcome::Unknown;
             }
@@ -68,7 +71,10 @@ impl PhoneFacts {
     /// run.
     pub fn judge_return(count: Option<&PhonesBack>, run: Option<Duration>) -> Outcome<PhonesBack> {
         let is_missed = |count: &&PhonesBack| {
-            count.offices.iter().any(|office| office.phones >= MISSED_PHONES)
+            count
+                .offices
+                .iter()
+                .any(|office| office.phones >= MISSED_PHONES)
                 || count.missing() == count.phones
         };
         match (count.filter(is_missed), run) {
@@ -80,7 +86,14 @@ impl PhoneFacts {
 
     /// The sides at fault, without those whose problem follows from another's.
     pub fn sides(&self) -> Vec<Side> {
-        let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &self.outcomes;
+        let Outcomes {
+            responses,
+            registrations,
+            calls,
+            carriers,
+            trunks,
+            offices,
+        } = &self.outcomes;
         let is_blocked = self.passage.failure().is_some();
         // A blocked phone gets no response either, and a system relays its carrier's refusals.
         let is_deaf = responses.failure().is_some() && !is_blocked;
@@ -88,15 +101,25 @@ impl PhoneFacts {
         let has_other_cause =
             carriers.failure().or(trunks.failure()).is_some() || offices.failure().is_some();
         // No other problem makes a system refuse its carrier's calls.
-        let fails_calls =
-            calls.failure().is_some_and(|status| !has_other_cause || matches!(status, 401 | 403 | 407 | 488));
+        let fails_calls = calls
+            .failure()
+            .is_some_and(|status| !has_other_cause || matches!(status, 401 | 403 | 407 | 488));
         let sides = [
             (Side::System, refuses_phones || fails_calls),
-            (Side::Carrier, carriers.failure().or(trunks.failure()).is_some() && !is_deaf),
-            (Side::Office, offices.failure().is_some() && !refuses_phones && !is_blocked),
+            (
+                Side::Carrier,
+                carriers.failure().or(trunks.failure()).is_some() && !is_deaf,
+            ),
+            (
+                Side::Office,
+                offices.failure().is_some() && !refuses_phones && !is_blocked,
+            ),
             (Side::Block, is_blocked),
         ];
-        sides.into_iter().filter_map(|(side, is_at_fault)| is_at_fault.then_some(side)).collect()
+        sides
+            .into_iter()
+            .filter_map(|(side, is_at_fault)| is_at_fault.then_some(side))
+            .collect()
     }
 }
 
@@ -113,8 +136,20 @@ pub(super) struct System<'a> {
 }
 
 pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findings) {
-    let System { about, listing, advice, is_out } = system;
-    let Outcomes { responses, registrations, calls, carriers, trunks, offices } = &facts.outcomes;
+    let System {
+        about,
+        listing,
+        advice,
+        is_out,
+    } = system;
+    let Outcomes {
+        responses,
+        registrations,
+        calls,
+        carriers,
+        trunks,
+        offices,
+    } = &facts.outcomes;
     let name = about.name();
     let sides = facts.sides();
     let mut judge = |kind, side, outcome: Outcome<String>, remedy: &str| match outcome {
@@ -125,14 +160,19 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
         // A failure that another problem causes leaves this alert undecided, however long it lasts.
         Outcome::Fails(_) | Outcome::Unknown => drop(findings.undecided.insert(about.id(kind))),
     };
-    let text =
-        describe_failure(&facts.passage, |()| format!("{name}: an address from which its phones work is blocked"));
+    let text = describe_failure(&facts.passage, |()| {
+        format!("{name}: an address from which its phones work is blocked")
+    });
     let remedy = format!(
         "{listing}, and `palisade explain ADDRESS` says why; run `palisade unblock ADDRESS`, or take it off its list"
     );
     judge(AlertKind::PhonesBlocked, Side::Block, text, &remedy);
     let text = describe_failure(responses, |()| format!("{name} does not answer its phones"));
-    let text = if sides.contains(&Side::Block) { Outcome::Unknown } else { text };
+    let text = if sides.contains(&Side::Block) {
+        Outcome::Unknown
+    } else {
+        text
+    };
     judge(
         AlertKind::SystemSilent,
         Side::System,
@@ -150,19 +190,33 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     );
     let refusal = calls.failure().and_then(|status| cause_of_refusal(*status));
     let text = describe_failure(calls, |status| match refusal {
-        Some((cause, _)) => format!("{name} refuses the calls of a carrier with {status}; probably {cause}"),
+        Some((cause, _)) => {
+            format!("{name} refuses the calls of a carrier with {status}; probably {cause}")
+        }
         None => format!("{name} fails its calls with {status}"),
     });
-    let remedy = refusal.map_or("check its dial plan, its database and its disk", |(_, remedy)| remedy);
-    judge(AlertKind::CallsFailing, Side::System, text, &format!("{remedy}; {advice}"));
-    let text = describe_failure(trunks, |all| format!("{name}: a trunk does not register: {}", describe(all, "it")));
+    let remedy = refusal.map_or(
+        "check its dial plan, its database and its disk",
+        |(_, remedy)| remedy,
+    );
+    judge(
+        AlertKind::CallsFailing,
+        Side::System,
+        text,
+        &format!("{remedy}; {advice}"),
+    );
+    let text = describe_failure(trunks, |all| {
+        format!("{name}: a trunk does not register: {}", describe(all, "it"))
+    });
     judge(
         AlertKind::TrunkUnregistered,
         Side::Carrier,
         text,
         "check the trunk's account and password, or ask the carrier",
     );
-    let text = describe_failure(carriers, |all| format!("{name}: a carrier fails: {}", describe(all, "its calls")));
+    let text = describe_failure(carriers, |all| {
+        format!("{name}: a carrier fails: {}", describe(all, "its calls"))
+    });
     judge(
         AlertKind::CarrierFailing,
         Side::Carrier,
@@ -171,7 +225,10 @@ pub(super) fn find(system: System<'_>, facts: &PhoneFacts, findings: &mut Findin
     );
     let text = describe_failure(offices, |gone| match gone.offices {
         1 => format!("{name}: all {} phones of an office are gone", gone.phones),
-        offices => format!("{name}: all {} phones of {offices} offices are gone", gone.phones),
+        offices => format!(
+            "{name}: all {} phones of {offices} offices are gone",
+            gone.phones
+        ),
     });
     judge(
         AlertKind::PhonesGone,
@@ -211,25 +268,40 @@ const fn cause_of_refusal(status: u16) -> Option<(&'static str, &'static str)> {
 }
 
 fn find_not_back(
-    System { about, listing, is_out, .. }: System<'_>,
+    System {
+        about,
+        listing,
+        is_out,
+        ..
+    }: System<'_>,
     facts: &PhoneFacts,
     findings: &mut Findings,
 ) {
     match &facts.back {
         Outcome::Works => {}
         // Any other problem with the system's phones gives a more specific alert.
-        Outcome::Fails(count) if !is_out && facts.sides().iter().all(|side| *side == Side::Carrier) => {
+        Outcome::Fails(count)
+            if !is_out && facts.sides().iter().all(|side| *side == Side::Carrier) =>
+        {
             let text = format!("{}: since its start only {count}", about.name());
-            let remedy = format!("{listing}; they come back when they register again, or are restarted");
-            findings.found.push(about.alert(AlertKind::PhonesNotBack, &text, &remedy));
+            let remedy =
+                format!("{listing}; they come back when they register again, or are restarted");
+            findings
+                .found
+                .push(about.alert(AlertKind::PhonesNotBack, &text, &remedy));
         }
         Outcome::Fails(_) | Outcome::Unknown => {
-            _ = findings.undecided.insert(about.id(AlertKind::PhonesNotBack))
+            _ = findings
+                .undecided
+                .insert(about.id(AlertKind::PhonesNotBack))
         }
     }
 }
 
-fn describe_failure<Failure>(outcome: &Outcome<Failure>, words: impl Fn(&Failure) -> String) -> Outcome<String> {
+fn describe_failure<Failure>(
+    outcome: &Outcome<Failure>,
+    words: impl Fn(&Failure) -> String,
+) -> Outcome<String> {
     match outcome {
         Outcome::Unknown => Outcome::Unknown,
         Outcome::Works => Outcome::Works,
@@ -239,7 +311,9 @@ fn describe_failure<Failure>(outcome: &Outcome<Failure>, words: impl Fn(&Failure
 
 fn describe(failures: &[CarrierFailure], refused: &str) -> String {
     let words = |CarrierFailure { carrier, how }: &CarrierFailure| match (carrier.visible(), how) {
-        (carrier, CarrierFault::Refuses(status)) => format!("{carrier} refuses {refused} with {status}"),
+        (carrier, CarrierFault::Refuses(status)) => {
+            format!("{carrier} refuses {refused} with {status}")
+        }
         (carrier, CarrierFault::Silent) => format!("{carrier} does not answer"),
         (carrier, CarrierFault::Expired) => format!("its registration at {carrier} has expired"),
     };

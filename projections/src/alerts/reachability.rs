@@ -3,7 +3,7 @@
 
 use log_format::event::Trunks;
 
-use super::{AlertTarget, AlertKind, Findings};
+use super::{AlertKind, AlertTarget, Findings};
 use crate::decide::Server;
 use crate::read::Hosting;
 
@@ -12,7 +12,9 @@ pub fn forwards_lost_text(server: &Server) -> Option<(String, String)> {
     let name = &server.profile.name;
     let lost = server.lost.outside()?;
     let command = match server.forwards() {
-        None => format!("`palisade server forward move {name} --at ADDRESS` restores them at that address"),
+        None => format!(
+            "`palisade server forward move {name} --at ADDRESS` restores them at that address"
+        ),
         Some(_) => format!("add others with `palisade server forward add {name}`"),
     };
     Some((format!("{name} has lost its forwards {lost}"), command))
@@ -23,24 +25,39 @@ pub fn names_lost_text(server: &Server, names: &[String]) -> Option<(String, Str
     let server = &server.profile.name;
     let first = names.first()?;
     Some((
-        format!("the certificate in {server} is not renewed for {}", names.join(", ")),
-        format!("if that name should point there, run `palisade certificate add {first} --for {server}`"),
+        format!(
+            "the certificate in {server} is not renewed for {}",
+            names.join(", ")
+        ),
+        format!(
+            "if that name should point there, run `palisade certificate add {first} --for {server}`"
+        ),
     ))
 }
 
 /// A copy whose trunks are off runs beside its original, so it needs neither forwards nor names.
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
-    let is_lacking = |server: &&Server| !server.lost.is_empty() && server.is_on && server.profile.trunks() == Trunks::On;
+    let is_lacking = |server: &&Server| {
+        !server.lost.is_empty() && server.is_on && server.profile.trunks() == Trunks::On
+    };
     for server in shown.compute.servers().filter(is_lacking) {
         let mut names = server.lost.names.clone();
         names.retain(|name| shown.compute.certificate(name).is_none());
         let all = [
             (AlertKind::ForwardsLost, forwards_lost_text(server)),
-            (AlertKind::CertificateNameLost, names_lost_text(server, &names)),
+            (
+                AlertKind::CertificateNameLost,
+                names_lost_text(server, &names),
+            ),
         ];
-        for (kind, (text, command)) in all.into_iter().filter_map(|(kind, words)| Some((kind, words?))) {
+        for (kind, (text, command)) in all
+            .into_iter()
+            .filter_map(|(kind, words)| Some((kind, words?)))
+        {
             let remedy = format!("{command}; if it needs none, dismiss this alert");
-            findings.found.push(AlertTarget::server(server).alert(kind, &text, &remedy));
+            findings
+                .found
+                .push(AlertTarget::server(server).alert(kind, &text, &remedy));
         }
     }
 }

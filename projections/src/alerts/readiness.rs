@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use log_format::event::Alert;
 
-use super::{AlertTarget, AlertKind, Findings, is_working};
+use super::{AlertKind, AlertTarget, Findings, is_working};
 use crate::cluster_view::ClusterView;
 use crate::decide::Server;
 use crate::read::{Hosting, counted};
@@ -34,9 +34,10 @@ const fn kind_of(gap: GapKind) -> Option<AlertKind> {
         | GapKind::HookLimit
         | GapKind::Held => AlertKind::WouldNotSurvive,
         GapKind::Misplaced => AlertKind::Misplaced,
-        GapKind::NotBackedUp | GapKind::NoFreshBackup | GapKind::BackupInside | GapKind::NotRestoreTested => {
-            AlertKind::BackupsLacking
-        }
+        GapKind::NotBackedUp
+        | GapKind::NoFreshBackup
+        | GapKind::BackupInside
+        | GapKind::NotRestoreTested => AlertKind::BackupsLacking,
         GapKind::RestoreTestLate => AlertKind::ProofLate,
         // The server or the repository has its own alert.
         GapKind::RestoreTestFailed => return None,
@@ -55,16 +56,21 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
     let mut gaps = Readiness::of(shown, cluster, |_| true).gaps;
     gaps.retain_mut(|gap| {
         let is_young = |server: &Server| shown.now.since(server.created_at) < TIME_FOR_FIRST_COPIES;
-        gap.servers
-            .retain(|server| !(has_own_alert(shown, gap.kind, server) || (awaits_copy(gap.kind) && is_young(server))));
+        gap.servers.retain(|server| {
+            !(has_own_alert(shown, gap.kind, server) || (awaits_copy(gap.kind) && is_young(server)))
+        });
         !gap.servers.is_empty()
             || gap.kind == GapKind::NoRecipient
             || (gap.kind == GapKind::NoMailServer && has_servers)
     });
-    let is_host_out = compute.engine_hosts().chain(cluster.voters.iter().copied()).any(|host| {
-        !shown.is_active(host)
-            || (compute.servers().any(|server| server.place.host == host) && !is_working(shown, host))
-    });
+    let is_host_out = compute
+        .engine_hosts()
+        .chain(cluster.voters.iter().copied())
+        .any(|host| {
+            !shown.is_active(host)
+                || (compute.servers().any(|server| server.place.host == host)
+                    && !is_working(shown, host))
+        });
     for kind in [
         AlertKind::WouldNotSurvive,
         AlertKind::AlertsReachNobody,
@@ -73,7 +79,8 @@ pub(super) fn find(shown: Hosting<'_>, cluster: &ClusterView, findings: &mut Fin
         AlertKind::BackupsLacking,
         AlertKind::Misplaced,
     ] {
-        let gaps_of_kind = Vec::from_iter(gaps.iter().filter(|gap| kind_of(gap.kind) == Some(kind)));
+        let gaps_of_kind =
+            Vec::from_iter(gaps.iter().filter(|gap| kind_of(gap.kind) == Some(kind)));
         if is_host_out && kind != AlertKind::AlertsReachNobody {
             // The alert about the host covers these gaps, which cannot be judged without that host.
             findings.undecided.insert(about.id(kind));
@@ -93,9 +100,17 @@ fn has_own_alert(shown: Hosting<'_>, gap: GapKind, server: &Server) -> bool {
         || (gap == GapKind::StandbyUnreached && shown.compute.is_shared(&server.place))
     {
         let has_fault = |host| shown.compute.faults_of(host).next().is_some();
-        return shown.compute.sharing_hosts(server).any(|recovery| has_fault(recovery.host));
+        return shown
+            .compute
+            .sharing_hosts(server)
+            .any(|recovery| has_fault(recovery.host));
     }
-    let is_failing = || shown.compute.plans().any(|plan| plan.failing.contains(&server.id));
+    let is_failing = || {
+        shown
+            .compute
+            .plans()
+            .any(|plan| plan.failing.contains(&server.id))
+    };
     (awaits_copy(gap) || gap == GapKind::OldReplica)
         && (shown.compute.protection_gap(server).is_some()
             || shown.has_late_recovery_point(server)

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::tracker::AT_LIMIT_PERCENT;
-use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
-use crate::decide::{RepositoryState, SiteState, Server};
+use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
+use crate::decide::{RepositoryState, Server, SiteState};
 use engine_protocol::LimitUsage;
 use log_format::event::{Alert, Integrity, SubjectKind};
 use log_format::time::format_seconds;
@@ -30,8 +30,13 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         }
     }
     for (name, state) in shown.compute.repositories() {
-        let Some(alert) = failing(shown, name, state) else { continue };
-        let is_explained = shown.compute.dataset(name).is_some_and(|dataset| !is_working(shown, dataset.place.host));
+        let Some(alert) = failing(shown, name, state) else {
+            continue;
+        };
+        let is_explained = shown
+            .compute
+            .dataset(name)
+            .is_some_and(|dataset| !is_working(shown, dataset.place.host));
         findings.add(alert, is_explained);
     }
 }
@@ -42,24 +47,36 @@ fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Al
         let (text, remedy) = if matches!(state.checks.integrity, Some(Integrity::LacksData(_))) {
             ("backups in its repository lack data", "run its jobs, which store that data again; then remove the backups that still fail `palisade backup check`".to_owned())
         } else {
-            let first = if state.keeps_all() { "repair it where it is pruned, then " } else { "" };
+            let first = if state.keeps_all() {
+                "repair it where it is pruned, then "
+            } else {
+                ""
+            };
             (
                 "its repository is damaged, which can spoil new backups",
                 format!("{first}run `palisade backup dataset check {name}`"),
             )
         };
         return Some(with_error(
-            about.alert(AlertKind::RepositoryFailing, &format!("dataset {name}: {text}"), &remedy),
+            about.alert(
+                AlertKind::RepositoryFailing,
+                &format!("dataset {name}: {text}"),
+                &remedy,
+            ),
             &problem.detail,
         ));
     }
     if let Some(problem) = &state.problem {
         let text = format!("dataset {name}: old backups cannot be pruned from its repository");
-        let remedy = format!("`palisade backup dataset set {name}` tries again, and takes new keys");
-        return Some(with_error(about.alert(AlertKind::RepositoryFailing, &text, &remedy), &problem.detail));
+        let remedy =
+            format!("`palisade backup dataset set {name}` tries again, and takes new keys");
+        return Some(with_error(
+            about.alert(AlertKind::RepositoryFailing, &text, &remedy),
+            &problem.detail,
+        ));
     }
-    let is_late =
-        state.state_overdue(shown.now)? > MAX_DELAY_OF_STATE && !shown.compute.is_repository_busy(name);
+    let is_late = state.state_overdue(shown.now)? > MAX_DELAY_OF_STATE
+        && !shown.compute.is_repository_busy(name);
     let text = format!("dataset {name}: the cluster's state is not backed up");
     let remedy = "`palisade doctor` on the dataset's host shows the error of the task state_backup";
     is_late.then(|| about.alert(AlertKind::RepositoryFailing, &text, remedy))
@@ -67,8 +84,13 @@ fn failing(shown: Hosting<'_>, name: &str, state: &RepositoryState) -> Option<Al
 
 fn quota(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget, findings: &mut Findings) {
     let name = &state.site.name;
-    let Some(limit) = state.site.policy().and_then(|policy| policy.quota_bytes) else { return };
-    let fill = LimitUsage { used: shown.compute.bytes_of_source(name), limit };
+    let Some(limit) = state.site.policy().and_then(|policy| policy.quota_bytes) else {
+        return;
+    };
+    let fill = LimitUsage {
+        used: shown.compute.bytes_of_source(name),
+        limit,
+    };
     let kinds = (AlertKind::SiteNearlyFull, AlertKind::SiteFull);
     let alert = |kind| {
         let how = if kind == kinds.1 {
@@ -76,13 +98,19 @@ fn quota(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget, findings: &
         } else {
             "most of its quota"
         };
-        let remedy =
-            format!("raise it with `palisade site set {name} --quota SIZE`, or keep fewer recovery points");
-        about.alert(kind, &format!("the source {name} has used up {how}"), &remedy)
+        let remedy = format!(
+            "raise it with `palisade site set {name} --quota SIZE`, or keep fewer recovery points"
+        );
+        about.alert(
+            kind,
+            &format!("the source {name} has used up {how}"),
+            &remedy,
+        )
     };
     findings.add_limit(
         &shown.views.mail.alerts,
-        fill, fill.reaches(AT_LIMIT_PERCENT),
+        fill,
+        fill.reaches(AT_LIMIT_PERCENT),
         alert(kinds.0),
         alert(kinds.1),
     );
@@ -91,24 +119,53 @@ fn quota(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget, findings: &
 fn unreachable(state: &SiteState, about: &AlertTarget) -> Option<Alert> {
     let (since, problem) = state.problem.as_ref()?;
     let text = format!("the site {} does not answer", state.site.name);
-    let alert = about.alert(AlertKind::SiteUnreachable, &text, "`palisade site list` has its address");
-    Some(Alert { since: *since, ..with_error(alert, &problem.detail) })
+    let alert = about.alert(
+        AlertKind::SiteUnreachable,
+        &text,
+        "`palisade site list` has its address",
+    );
+    Some(Alert {
+        since: *since,
+        ..with_error(alert, &problem.detail)
+    })
 }
 
 fn took_over(shown: Hosting<'_>, site: &str, about: &AlertTarget) -> Option<Alert> {
-    let away = |server: &Server| shown.compute.taken_over_by(server.id).filter(|away| away.site == site);
-    let since = shown.compute.servers().filter_map(away).map(|away| away.since).min()?;
+    let away = |server: &Server| {
+        shown
+            .compute
+            .taken_over_by(server.id)
+            .filter(|away| away.site == site)
+    };
+    let since = shown
+        .compute
+        .servers()
+        .filter_map(away)
+        .map(|away| away.since)
+        .min()?;
     let text = format!("the site {site} runs servers of this cluster");
     let remedy = format!("`palisade site failback {site} --all` fetches them back");
-    let servers = shown.compute.servers().filter(|server| away(server).is_some());
-    Some(Alert { since, ..with_servers(about.alert(AlertKind::SiteTookOver, &text, &remedy), servers) })
+    let servers = shown
+        .compute
+        .servers()
+        .filter(|server| away(server).is_some());
+    Some(Alert {
+        since,
+        ..with_servers(
+            about.alert(AlertKind::SiteTookOver, &text, &remedy),
+            servers,
+        )
+    })
 }
 
 /// The alert about a source cluster that sends no recovery points. A source whose servers run here
 /// is exempt, since it has nothing to send.
 fn late_source(shown: Hosting<'_>, state: &SiteState, about: &AlertTarget) -> Option<Alert> {
     let name = &state.site.name;
-    let newest = shown.newest_points_of(name).map(|point| point.taken_at).max()?;
+    let newest = shown
+        .newest_points_of(name)
+        .map(|point| point.taken_at)
+        .max()?;
     let is_expected = state.site.pin.is_some() && shown.compute.taken_from(name).next().is_none();
     (is_expected && shown.now.since(newest) > MAX_SILENCE_OF_SOURCE).then(|| {
         let limit = format_seconds(MAX_SILENCE_OF_SOURCE.as_secs());

@@ -7,8 +7,10 @@ use std::time::Duration;
 use log_format::event::{Alert, ServerNetwork};
 use log_format::ids::HostId;
 
-use super::{AlertTarget, AlertKind, Findings, is_working};
-use crate::decide::{AddressFailover, MoveWarning, TunnelState, Unreachable, Server, ServerPhase, obstacle_text};
+use super::{AlertKind, AlertTarget, Findings, is_working};
+use crate::decide::{
+    AddressFailover, MoveWarning, Server, ServerPhase, TunnelState, Unreachable, obstacle_text,
+};
 use crate::read::Hosting;
 
 /// How long after a server's start a hook may run without an alert.
@@ -66,21 +68,33 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
         let found = compute.unreachable(server);
         let is_at_work = matches!(found, Some((_, Unreachable::HookPending)))
             && shown.now.since(server.condition.1) < TIME_FOR_HOOK;
-        if is_at_work || compute.state_of(server) != ServerPhase::Running || !is_working(shown, server.place.host) {
-            findings.undecided.insert(AlertTarget::server(server).id(AlertKind::AddressUnreachable));
+        if is_at_work
+            || compute.state_of(server) != ServerPhase::Running
+            || !is_working(shown, server.place.host)
+        {
+            findings
+                .undecided
+                .insert(AlertTarget::server(server).id(AlertKind::AddressUnreachable));
         } else {
-            findings.found.extend(found.map(|(address, cause)| unreachable(server, address, cause)));
+            findings
+                .found
+                .extend(found.map(|(address, cause)| unreachable(server, address, cause)));
         }
     }
-    for host in compute.engine_hosts().filter(|host| compute.faults_of(*host).next().is_some()) {
-        let about = AlertTarget::host(host, &shown.host_name(host));
-        findings
-            .found
-            .extend([tunnel(shown, &about, host), route(shown, &about, host)].into_iter().flatten());
-    }
-    for network in
-        compute.networks().filter(|server_network| !compute.awaits_bridge(server_network) && compute.ends_at_each_host(server_network))
+    for host in compute
+        .engine_hosts()
+        .filter(|host| compute.faults_of(*host).next().is_some())
     {
+        let about = AlertTarget::host(host, &shown.host_name(host));
+        findings.found.extend(
+            [tunnel(shown, &about, host), route(shown, &about, host)]
+                .into_iter()
+                .flatten(),
+        );
+    }
+    for network in compute.networks().filter(|server_network| {
+        !compute.awaits_bridge(server_network) && compute.ends_at_each_host(server_network)
+    }) {
         findings.found.extend(split(shown, network));
     }
     find_exposed(shown, findings);
@@ -93,7 +107,11 @@ pub fn exposure_text(shown: Hosting<'_>, pair: [HostId; 2]) -> (HostId, String, 
     let Some((host, obstacle)) = shown.compute.first_obstacle(pair) else {
         let remedy = "open the UDP ports 4787 and 4788 between the hosts, also in the provider's firewall, \
             and let each host's firewall take port 4789 from the devices palisade-wg0 and palisade-wg1";
-        return (first, "no answer has come through WireGuard".to_owned(), remedy);
+        return (
+            first,
+            "no answer has come through WireGuard".to_owned(),
+            remedy,
+        );
     };
     let (what, remedy) = obstacle_text(obstacle);
     (host, format!("{} {what}", shown.host_name(host)), remedy)
@@ -108,21 +126,34 @@ fn find_exposed(shown: Hosting<'_>, findings: &mut Findings) {
             TunnelState::Exposed => {
                 let (host, cause, remedy) = exposure_text(shown, pair);
                 let (peers, ..) = exposed.entry(host).or_insert((Vec::new(), cause, remedy));
-                peers.extend(pair.into_iter().filter(|peer| *peer != host).map(|peer| shown.host_name(peer)));
+                peers.extend(
+                    pair.into_iter()
+                        .filter(|peer| *peer != host)
+                        .map(|peer| shown.host_name(peer)),
+                );
             }
             TunnelState::Down | TunnelState::Unknown => {
                 let (host, ..) = exposure_text(shown, pair);
-                findings.undecided.insert(about(host).id(AlertKind::TunnelExposed));
+                findings
+                    .undecided
+                    .insert(about(host).id(AlertKind::TunnelExposed));
             }
             TunnelState::Encrypted | TunnelState::Clear => {}
         }
     }
     for (host, (peers, cause, remedy)) in exposed {
         let about = about(host);
-        let text =
-            format!("calls between {} and {} travel in clear text: {cause}", about.name(), peers.join(", "));
-        findings.undecided.remove(&about.id(AlertKind::TunnelExposed));
-        findings.found.push(about.alert(AlertKind::TunnelExposed, &text, remedy));
+        let text = format!(
+            "calls between {} and {} travel in clear text: {cause}",
+            about.name(),
+            peers.join(", ")
+        );
+        findings
+            .undecided
+            .remove(&about.id(AlertKind::TunnelExposed));
+        findings
+            .found
+            .push(about.alert(AlertKind::TunnelExposed, &text, remedy));
     }
 }
 
@@ -151,10 +182,19 @@ fn unreachable(server: &Server, address: IpAddr, cause: Unreachable) -> Alert {
 /// Both ends see a tunnel fail, and one alert is enough.
 fn tunnel(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
     let rank = |host_id: HostId| (shown.compute.beyond_tunnels(host_id).count(), host_id);
-    let is_told =
-        |peer: HostId| rank(host) < rank(peer) && shown.compute.beyond_tunnels(peer).any(|host_id| host_id == host);
+    let is_told = |peer: HostId| {
+        rank(host) < rank(peer)
+            && shown
+                .compute
+                .beyond_tunnels(peer)
+                .any(|host_id| host_id == host)
+    };
     let peers = Vec::from_iter(
-        shown.compute.beyond_tunnels(host).filter(|peer| !is_told(*peer)).map(|peer| shown.host_name(peer)),
+        shown
+            .compute
+            .beyond_tunnels(host)
+            .filter(|peer| !is_told(*peer))
+            .map(|peer| shown.host_name(peer)),
     );
     (!peers.is_empty()).then(|| {
         let text = format!(
@@ -172,9 +212,10 @@ fn tunnel(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert
 
 fn route(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert> {
     let compute = shown.compute;
-    let network = compute
-        .networks()
-        .find(|server_network| compute.lacks_route(host, server_network) && compute.follows(server_network) != AddressFailover::No)?;
+    let network = compute.networks().find(|server_network| {
+        compute.lacks_route(host, server_network)
+            && compute.follows(server_network) != AddressFailover::No
+    })?;
     let obstacle = compute.why_cannot_route(network);
     let (what, remedy) = obstacle.split_once("; ")?;
     Some(about.alert(
@@ -187,7 +228,12 @@ fn route(shown: Hosting<'_>, about: &AlertTarget, host: HostId) -> Option<Alert>
 /// The alert about a network that is not joined between hosts. Only servers of one customer count,
 /// since those of different customers may not need to reach each other.
 fn split(shown: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
-    let mut running = Vec::from_iter(shown.compute.servers_on(network).filter(|server| server.is_on));
+    let mut running = Vec::from_iter(
+        shown
+            .compute
+            .servers_on(network)
+            .filter(|server| server.is_on),
+    );
     running.sort_by_key(|server| (&server.profile.customer, server.place.host));
     let is_parted = |[one, other]: &&[&Server; 2]| {
         one.profile.customer == other.profile.customer && one.place.host != other.place.host
@@ -197,6 +243,9 @@ fn split(shown: Hosting<'_>, network: &ServerNetwork) -> Option<Alert> {
         "{} does not reach {}, since the network {} ends at each host",
         one.profile.name, other.profile.name, network.name
     );
-    let remedy = format!("`palisade network set {} --span on` joins the hosts", network.name);
+    let remedy = format!(
+        "`palisade network set {} --span on` joins the hosts",
+        network.name
+    );
     Some(AlertTarget::server(one).alert(AlertKind::NetworkSplit, &text, &remedy))
 }

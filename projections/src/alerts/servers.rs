@@ -1,33 +1,53 @@
 //! The problems of servers and pools that the log shows.
 
-use super::{AlertTarget, AlertKind, Findings, with_error, with_servers};
+use super::{AlertKind, AlertTarget, Findings, with_error, with_servers};
 use crate::decide::{Server, ServerPhase};
 use log_format::event::{AddressFilter, Alert, Condition, PoolRef, StoreKind, Trunks};
 
 use super::{is_open, is_working};
 use crate::read::{Hosting, filtered_text, hosts_for_servers};
 
-const POOL_FAULTS: [AlertKind; 3] = [AlertKind::CephDown, AlertKind::PoolGone, AlertKind::PoolReadOnly];
+const POOL_FAULTS: [AlertKind; 3] = [
+    AlertKind::CephDown,
+    AlertKind::PoolGone,
+    AlertKind::PoolReadOnly,
+];
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     for server in shown.compute.servers() {
         let about = AlertTarget::server(server);
         failure(shown, server, &about, findings);
         findings.found.extend(
-            [filtered_packets(shown, server, &about), stranded(shown, server, &about), trunks_off(server, &about)]
-                .into_iter()
-                .flatten(),
+            [
+                filtered_packets(shown, server, &about),
+                stranded(shown, server, &about),
+                trunks_off(server, &about),
+            ]
+            .into_iter()
+            .flatten(),
         );
-        if server.profile.address_filter() == AddressFilter::Observe && !server.profile.nics.is_empty() {
+        if server.profile.address_filter() == AddressFilter::Observe
+            && !server.profile.nics.is_empty()
+        {
             let name = about.name();
             let text = format!("{name}: spoofed addresses are only observed");
             let remedy = "`palisade server set NAME --address-filter on` drops them";
-            findings.found.push(about.alert(AlertKind::FilterObserved, &text, remedy));
+            findings
+                .found
+                .push(about.alert(AlertKind::FilterObserved, &text, remedy));
         }
     }
     for host in hosts_for_servers(shown.views) {
-        for room in shown.compute.capacity_of(host).iter().flat_map(|capacity| &capacity.pools) {
-            let place = PoolRef { host, pool: room.pool.clone() };
+        for room in shown
+            .compute
+            .capacity_of(host)
+            .iter()
+            .flat_map(|capacity| &capacity.pools)
+        {
+            let place = PoolRef {
+                host,
+                pool: room.pool.clone(),
+            };
             if shown.compute.is_nearly_full(&place) {
                 findings.add(full_pool(shown, &place), has_pool_fault(shown, &place));
             }
@@ -37,7 +57,11 @@ pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
 
 /// Whether a pool's host has recorded that it is gone or read-only.
 pub(super) fn has_pool_fault(shown: Hosting<'_>, place: &PoolRef) -> bool {
-    is_open(shown.views, &AlertTarget::pool(place.host, &place.pool), &POOL_FAULTS)
+    is_open(
+        shown.views,
+        &AlertTarget::pool(place.host, &place.pool),
+        &POOL_FAULTS,
+    )
 }
 
 fn failure(shown: Hosting<'_>, server: &Server, about: &AlertTarget, findings: &mut Findings) {
@@ -49,14 +73,29 @@ fn failure(shown: Hosting<'_>, server: &Server, about: &AlertTarget, findings: &
         }
         return;
     };
-    if is_open(shown.views, about, &[AlertKind::ServerPaused, AlertKind::ServerKeepsEnding]) {
+    if is_open(
+        shown.views,
+        about,
+        &[AlertKind::ServerPaused, AlertKind::ServerKeepsEnding],
+    ) {
         return;
     }
     let name = about.name();
     let remedy = format!("`palisade server show {name}` has more; its host tries again by itself");
-    let alert = about.alert(AlertKind::ServerFailed, &format!("{name} has failed"), &remedy);
-    let is_explained = !is_working(shown, server.place.host) || has_pool_fault(shown, &server.place);
-    findings.add(Alert { since: server.condition.1, ..with_error(alert, &problem.detail) }, is_explained);
+    let alert = about.alert(
+        AlertKind::ServerFailed,
+        &format!("{name} has failed"),
+        &remedy,
+    );
+    let is_explained =
+        !is_working(shown, server.place.host) || has_pool_fault(shown, &server.place);
+    findings.add(
+        Alert {
+            since: server.condition.1,
+            ..with_error(alert, &problem.detail)
+        },
+        is_explained,
+    );
 }
 
 /// The alert about a server whose host was removed, as happens when a new cluster is forced.
@@ -87,11 +126,16 @@ fn trunks_off(server: &Server, about: &AlertTarget) -> Option<Alert> {
 fn filtered_packets(shown: Hosting<'_>, server: &Server, about: &AlertTarget) -> Option<Alert> {
     let mut packets = shown.compute.filtered_packets(server);
     let first = packets.next()?;
-    let drops = server.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
+    let drops =
+        server.profile.address_filter() != AddressFilter::Observe || first.is_always_dropped();
     let name = about.name();
     let verb = if drops { "drops" } else { "would drop" };
     let more = packets.next().map_or("", |_| ", and others");
-    let filter = if first.is_of_guard() { "host" } else { "anti-spoofing filter" };
+    let filter = if first.is_of_guard() {
+        "host"
+    } else {
+        "anti-spoofing filter"
+    };
     let text = format!("{name}: its {filter} {verb} {}{more}", filtered_text(first));
     Some(about.alert(
         AlertKind::PacketsFiltered,
@@ -106,13 +150,24 @@ fn full_pool(shown: Hosting<'_>, place: &PoolRef) -> Alert {
     let text = format!("{host}: the pool {pool} is nearly full");
     let remedy = if shown.compute.is_shared(place) {
         "Ceph has little room; see `ceph df`, and add disks or delete snapshots".to_owned()
-    } else if shown.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Qcow2) {
+    } else if shown
+        .compute
+        .pool(place)
+        .is_some_and(|pool| pool.kind == StoreKind::Qcow2)
+    {
         "delete snapshots, or move a VM to another pool".to_owned()
     } else {
         format!(
             "delete snapshots, move a server, or run `palisade storage grow {pool} --to SIZE` for a pool in a file"
         )
     };
-    let alert = AlertTarget::pool(place.host, pool).alert(AlertKind::PoolNearlyFull, &text, &remedy);
-    with_servers(alert, shown.compute.servers().filter(|server| server.place == *place))
+    let alert =
+        AlertTarget::pool(place.host, pool).alert(AlertKind::PoolNearlyFull, &text, &remedy);
+    with_servers(
+        alert,
+        shown
+            .compute
+            .servers()
+            .filter(|server| server.place == *place),
+    )
 }

@@ -2,20 +2,30 @@
 
 use log_format::event::TestCallOccasion;
 
-use super::{AlertTarget, AlertKind, Findings};
+use super::{AlertKind, AlertTarget, Findings};
 use crate::read::Hosting;
 
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let compute = shown.compute;
     for server in compute.servers().filter(|server| server.is_on) {
-        let Some(failed) = compute.test_calls(server.id).failure() else { continue };
+        let Some(failed) = compute.test_calls(server.id).failure() else {
+            continue;
+        };
         let about = AlertTarget::server(server);
-        if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::TestCallFailed), failed.at) {
+        if shown
+            .views
+            .mail
+            .alerts
+            .is_dismissed_since(&about.id(AlertKind::TestCallFailed), failed.at)
+        {
             continue;
         }
         let name = &server.profile.name;
-        let text =
-            format!("the test call of {name}{} has failed: {}", failed.occasion.describe(), failed.call);
+        let text = format!(
+            "the test call of {name}{} has failed: {}",
+            failed.occasion.describe(),
+            failed.call
+        );
         let remedy = if failed.occasion == TestCallOccasion::RestoreTest {
             format!(
                 "a restored {name} may not connect calls; `palisade backup check {name}` tests its newest backup"

@@ -41,7 +41,9 @@ pub struct Findings {
 impl Findings {
     /// Adds a problem, which may follow from another alert.
     pub fn add(&mut self, alert: Alert, is_explained: bool) {
-        if is_explained { self.explained.insert(alert.id.clone()); }
+        if is_explained {
+            self.explained.insert(alert.id.clone());
+        }
         self.found.push(alert);
     }
 
@@ -50,11 +52,16 @@ impl Findings {
     pub(super) fn add_limit(
         &mut self,
         log: &Alerts,
-        usage: LimitUsage, is_at_limit: bool,
+        usage: LimitUsage,
+        is_at_limit: bool,
         warning: Alert,
         alert: Alert,
     ) {
-        let near = if log.get(&warning.id).is_some() { NEAR_LIMIT_PERCENT.1 } else { NEAR_LIMIT_PERCENT.0 };
+        let near = if log.get(&warning.id).is_some() {
+            NEAR_LIMIT_PERCENT.1
+        } else {
+            NEAR_LIMIT_PERCENT.0
+        };
         if is_at_limit {
             self.undecided.insert(warning.id);
             self.found.push(alert);
@@ -85,7 +92,12 @@ pub struct Tracker {
 impl Tracker {
     /// `set_up_patience` is how long a configuration problem must last before it becomes an alert.
     pub const fn new(reporter: Option<HostId>, set_up_patience: Duration) -> Self {
-        Self { reporter, set_up_patience, found: BTreeMap::new(), gone: BTreeMap::new() }
+        Self {
+            reporter,
+            set_up_patience,
+            found: BTreeMap::new(),
+            gone: BTreeMap::new(),
+        }
     }
 
     /// Compares one poll's findings with the log's alerts. A change is returned again until the log
@@ -94,8 +106,13 @@ impl Tracker {
         let before = std::mem::take(&mut self.found);
         let mut waiting = Vec::new();
         for alert in &findings.found {
-            let patience = AlertKind::of(alert).and_then(AlertKind::patience).unwrap_or(self.set_up_patience);
-            let (first, mut due) = before.get(&alert.id).copied().unwrap_or((now, now.after(patience)));
+            let patience = AlertKind::of(alert)
+                .and_then(AlertKind::patience)
+                .unwrap_or(self.set_up_patience);
+            let (first, mut due) = before
+                .get(&alert.id)
+                .copied()
+                .unwrap_or((now, now.after(patience)));
             if findings.explained.contains(&alert.id) {
                 due = due.max(now.after(PATIENCE_AFTER_CAUSE));
             } else if log.is_unrecorded(alert, now) {
@@ -104,12 +121,19 @@ impl Tracker {
             self.found.insert(alert.id.clone(), (first, due));
         }
         let due = BTreeSet::from_iter(
-            waiting.iter().filter(|(.., due)| *due <= now).map(|(alert, ..)| &alert.kind),
+            waiting
+                .iter()
+                .filter(|(.., due)| *due <= now)
+                .map(|(alert, ..)| &alert.kind),
         );
         // Problems of one kind that are due soon after each other mostly have one cause, so they
         // share a mail.
         let begin = |(alert, first, time): &(&Alert, Timestamp, Timestamp)| {
-            let since = if alert.since == Timestamp::ZERO { *first } else { alert.since };
+            let since = if alert.since == Timestamp::ZERO {
+                *first
+            } else {
+                alert.since
+            };
             (due.contains(&alert.kind) && time.since(now) <= TOGETHER).then(|| Alert {
                 since,
                 reporter: self.reporter,
@@ -119,7 +143,9 @@ impl Tracker {
         let mut raised = Vec::from_iter(waiting.iter().filter_map(begin));
         let before = std::mem::take(&mut self.gone);
         let mut ended = Vec::new();
-        let is_own = |alert: &&Alert| alert.reporter == self.reporter || findings.adopted.contains(&alert.id);
+        let is_own = |alert: &&Alert| {
+            alert.reporter == self.reporter || findings.adopted.contains(&alert.id)
+        };
         for alert in log.open().map(|open| &open.alert).filter(is_own) {
             if !self.found.contains_key(&alert.id) && !findings.undecided.contains(&alert.id) {
                 let since = before.get(&alert.id).copied().unwrap_or(now);
@@ -138,6 +164,9 @@ impl Tracker {
 }
 
 fn is_flapping(log: &Alerts, id: &str, now: Timestamp) -> bool {
-    let recent = log.ended().rev().take_while(|(_, at)| now.since(*at) < FLAPPING.1);
+    let recent = log
+        .ended()
+        .rev()
+        .take_while(|(_, at)| now.since(*at) < FLAPPING.1);
     FLAPPING.0 <= recent.filter(|(alert, _)| alert.id == id).count()
 }

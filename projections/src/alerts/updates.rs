@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use log_format::event::BatchItemState;
 
-use super::{AlertTarget, AlertKind, Findings};
+use super::{AlertKind, AlertTarget, Findings};
 use crate::read::Hosting;
 use crate::times::DAY;
 
@@ -12,18 +12,33 @@ use crate::times::DAY;
 pub(super) fn find(shown: Hosting<'_>, findings: &mut Findings) {
     let compute = shown.compute;
     let mut judged = BTreeSet::new();
-    let recent = compute
-        .batches()
-        .rev()
-        .filter(|batch| batch.update.is_some() && batch.ended_at.is_none_or(|at| shown.now.since(at) < DAY));
-    for (batch, item) in recent.flat_map(|batch| batch.items.values().map(move |item| (batch, item))) {
-        let has_run = compute.update_in(batch, item.server).is_some_and(|task| task.may_have_updated());
-        if !has_run { continue; }
-        let Some(server) = compute.server(item.server) else { continue };
-        let is_newest = !matches!(item.state, BatchItemState::Running(_)) && judged.insert(item.server);
-        let (true, BatchItemState::Failed(problem)) = (is_newest, &item.state) else { continue };
+    let recent = compute.batches().rev().filter(|batch| {
+        batch.update.is_some() && batch.ended_at.is_none_or(|at| shown.now.since(at) < DAY)
+    });
+    for (batch, item) in
+        recent.flat_map(|batch| batch.items.values().map(move |item| (batch, item)))
+    {
+        let has_run = compute
+            .update_in(batch, item.server)
+            .is_some_and(|task| task.may_have_updated());
+        if !has_run {
+            continue;
+        }
+        let Some(server) = compute.server(item.server) else {
+            continue;
+        };
+        let is_newest =
+            !matches!(item.state, BatchItemState::Running(_)) && judged.insert(item.server);
+        let (true, BatchItemState::Failed(problem)) = (is_newest, &item.state) else {
+            continue;
+        };
         let about = AlertTarget::server(server);
-        if shown.views.mail.alerts.is_dismissed_since(&about.id(AlertKind::UpdateFailed), batch.started_at) {
+        if shown
+            .views
+            .mail
+            .alerts
+            .is_dismissed_since(&about.id(AlertKind::UpdateFailed), batch.started_at)
+        {
             continue;
         }
         let name = &server.profile.name;

@@ -26,7 +26,10 @@ impl Carried {
     /// The old entry that `outer` carries, if any.
     pub(super) fn within(outer: &Envelope) -> Option<Self> {
         let first = Self::part_in(&outer.events.first()?.event)?;
-        let parts = outer.events.iter().filter_map(|recorded| Self::part_in(&recorded.event));
+        let parts = outer
+            .events
+            .iter()
+            .filter_map(|recorded| Self::part_in(&recorded.event));
         let bytes = Vec::from_iter(parts.flat_map(|part| part.bytes.iter().copied()));
         Some(Self {
             envelope: Envelope::decode(&bytes).ok()?,
@@ -44,13 +47,25 @@ impl Carried {
     ) -> Option<Self> {
         let mut carried = Self::within(entry).or_else(|| {
             main_event(entry)?;
-            let host_name = hosts.get(entry.origin.host).map(|row| row.name.visible()).unwrap_or_default();
-            Some(Self { envelope: entry.clone(), host_name, is_of_present_customers: false })
+            let host_name = hosts
+                .get(entry.origin.host)
+                .map(|row| row.name.visible())
+                .unwrap_or_default();
+            Some(Self {
+                envelope: entry.clone(),
+                host_name,
+                is_of_present_customers: false,
+            })
         })?;
         let main = main_event(&carried.envelope)?;
         let at = carried.time_for_readers(recovered_at);
-        let is_present = |name: &String| accounts.has_customer(name) && accounts.customer_since(name) <= at;
-        let named = customers(&carried.envelope, main, &Author::of(&carried.envelope, main));
+        let is_present =
+            |name: &String| accounts.has_customer(name) && accounts.customer_since(name) <= at;
+        let named = customers(
+            &carried.envelope,
+            main,
+            &Author::of(&carried.envelope, main),
+        );
         carried.is_of_present_customers = named.iter().all(is_present);
         Some(carried)
     }
@@ -58,25 +73,37 @@ impl Carried {
     /// A customer may read the record only if the customer existed at this time. In a recovered
     /// cluster all customers date from the recovery.
     pub(super) const fn time_for_readers(&self, recovered_at: Timestamp) -> Timestamp {
-        if self.is_of_present_customers { recovered_at } else { self.envelope.accepted_at }
+        if self.is_of_present_customers {
+            recovered_at
+        } else {
+            self.envelope.accepted_at
+        }
     }
 
     /// Splits the carried entry into the events of the entry that carries it.
     pub(crate) fn parts(&self) -> Result<Vec<RecordCarried>, EnvelopeError> {
         let bytes = self.envelope.encode()?;
-        let parts = (0..).zip(bytes.chunks(RecordCarried::MAX_BYTES)).map(|(part, bytes)| RecordCarried {
-            part,
-            host_name: self.host_name.clone(),
-            is_of_present_customers: self.is_of_present_customers,
-            bytes: bytes.to_vec(),
-        });
+        let parts = (0..)
+            .zip(bytes.chunks(RecordCarried::MAX_BYTES))
+            .map(|(part, bytes)| RecordCarried {
+                part,
+                host_name: self.host_name.clone(),
+                is_of_present_customers: self.is_of_present_customers,
+                bytes: bytes.to_vec(),
+            });
         Ok(parts.collect())
     }
 
     /// Returns the event if it is a part of a carried entry.
     pub(crate) fn part_in(event: &Event) -> Option<&RecordCarried> {
-        let Event::Compute(event) = event else { return None };
-        if let ComputeEvent::RecordCarried(part) = &**event { Some(part) } else { None }
+        let Event::Compute(event) = event else {
+            return None;
+        };
+        if let ComputeEvent::RecordCarried(part) = &**event {
+            Some(part)
+        } else {
+            None
+        }
     }
 }
 

@@ -22,7 +22,12 @@ pub struct Change {
 
 impl Change {
     pub(super) fn to(field: &str, after: String) -> Self {
-        Self { of: None, field: field.to_owned(), before: None, after: Some(after) }
+        Self {
+            of: None,
+            field: field.to_owned(),
+            before: None,
+            after: Some(after),
+        }
     }
 
     fn of_field(Field { name, value }: &Field) -> Self {
@@ -30,19 +35,33 @@ impl Change {
     }
 
     fn reversed(self) -> Self {
-        Self { before: self.after, after: self.before, ..self }
+        Self {
+            before: self.after,
+            after: self.before,
+            ..self
+        }
     }
 }
 
 /// The changes that an event states by itself.
 pub(super) fn changes(event: &Event) -> Vec<Change> {
     let kind = event.kind();
-    if kind == Kind::ChangeRequested { return Vec::new(); }
-    let Some(audited) = audited(kind) else { return Vec::new() };
+    if kind == Kind::ChangeRequested {
+        return Vec::new();
+    }
+    let Some(audited) = audited(kind) else {
+        return Vec::new();
+    };
     let all: Vec<Change> = event.fields().iter().map(Change::of_field).collect();
-    let is_named = |field: &str| field == "by" || audited.targets.iter().any(|(name, _)| *name == field);
-    let fields = all.iter().filter(|change| !is_named(&change.field)).cloned();
-    let beside_user = fields.clone().filter(|change| !PERSON.contains(&change.field.as_str()));
+    let is_named =
+        |field: &str| field == "by" || audited.targets.iter().any(|(name, _)| *name == field);
+    let fields = all
+        .iter()
+        .filter(|change| !is_named(&change.field))
+        .cloned();
+    let beside_user = fields
+        .clone()
+        .filter(|change| !PERSON.contains(&change.field.as_str()));
     let mut states = all.split(|change| change.field == "state");
     let hidden = |field| Change::to(field, HIDDEN.to_owned());
     match account(event) {
@@ -55,7 +74,9 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
             fields.map(Change::reversed).collect()
         }
         Some(AccountEvent::PasswordSet(_)) => beside_user.chain([hidden("password")]).collect(),
-        Some(AccountEvent::TotpEnrolled(_)) => beside_user.chain([hidden("second_factor")]).collect(),
+        Some(AccountEvent::TotpEnrolled(_)) => {
+            beside_user.chain([hidden("second_factor")]).collect()
+        }
         Some(AccountEvent::TotpRemoved(_)) => vec![hidden("second_factor").reversed()],
         Some(AccountEvent::AuditRetentionSet(_)) => differences(all.get(1..), all.get(..1)),
         Some(AccountEvent::RequestNoted(_)) => Vec::new(),
@@ -64,36 +85,62 @@ pub(super) fn changes(event: &Event) -> Vec<Change> {
             let has_password =
                 matches!(mail(event), Some(MailEvent::ServerSet(set)) if set.changes_password());
             let mut changes = differences(states.next_back(), states.next());
-            if has_password { changes.push(hidden("password")); }
+            if has_password {
+                changes.push(hidden("password"));
+            }
             changes
         }
         None if kind == Kind::ServerChanged => differences(states.next_back(), states.next()),
-        None if matches!(event, Event::Compute(_)) => fields.filter(|change| change.field != "id").collect(),
+        None if matches!(event, Event::Compute(_)) => {
+            fields.filter(|change| change.field != "id").collect()
+        }
         None if mail(event).is_some() => beside_user.collect(),
         None if kind == Kind::SettingsChanged => fields.map(by_rule).collect(),
         None if kind == Kind::AddressReleased => {
-            let state =
-                Change { before: Some("true".to_owned()), ..Change::to("blocked", "false".to_owned()) };
+            let state = Change {
+                before: Some("true".to_owned()),
+                ..Change::to("blocked", "false".to_owned())
+            };
             [state].into_iter().chain(fields).collect()
         }
-        None if kind == Kind::AddressDelisted => {
-            fields.map(|change| if change.field == "list" { change.reversed() } else { change }).collect()
-        }
+        None if kind == Kind::AddressDelisted => fields
+            .map(|change| {
+                if change.field == "list" {
+                    change.reversed()
+                } else {
+                    change
+                }
+            })
+            .collect(),
         None => fields.collect(),
     }
 }
 
 /// Compares the same fields of two states.
 fn differences(before: Option<&[Change]>, after: Option<&[Change]>) -> Vec<Change> {
-    let pairs = before.unwrap_or_default().iter().zip(after.unwrap_or_default());
+    let pairs = before
+        .unwrap_or_default()
+        .iter()
+        .zip(after.unwrap_or_default());
     let changed = pairs.filter(|(old, new)| old.after != new.after);
-    changed.map(|(old, new)| Change { before: old.after.clone(), ..new.clone() }).collect()
+    changed
+        .map(|(old, new)| Change {
+            before: old.after.clone(),
+            ..new.clone()
+        })
+        .collect()
 }
 
 /// Each rule's mode is a setting of its own.
 fn by_rule(change: Change) -> Change {
-    match change.after.as_deref().and_then(|value| value.split_once('/')) {
-        Some((rule, mode)) if change.field == "rule" => Change::to(&format!("rules.{rule}"), mode.to_owned()),
+    match change
+        .after
+        .as_deref()
+        .and_then(|value| value.split_once('/'))
+    {
+        Some((rule, mode)) if change.field == "rule" => {
+            Change::to(&format!("rules.{rule}"), mode.to_owned())
+        }
         Some(_) | None => change,
     }
 }

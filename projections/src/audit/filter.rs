@@ -51,9 +51,15 @@ pub struct Reader(BTreeMap<String, Timestamp>);
 impl Reader {
     /// Returns `None` if the rights cover all customers.
     pub fn of(rights: &Rights, accounts: &Accounts) -> Option<Self> {
-        if rights.reaches_all() { return None; }
+        if rights.reaches_all() {
+            return None;
+        }
         let customers = accounts.customers().filter(|name| rights.reaches(name));
-        Some(Self(customers.map(|name| (name.to_owned(), accounts.customer_since(name))).collect()))
+        Some(Self(
+            customers
+                .map(|name| (name.to_owned(), accounts.customer_since(name)))
+                .collect(),
+        ))
     }
 
     pub(super) fn customers(&self) -> impl Iterator<Item = &str> {
@@ -78,13 +84,16 @@ pub enum SearchTerm {
 impl SearchTerm {
     /// Parses an address, a network, or any other text.
     pub fn parse(text: &str) -> Self {
-        parse_network(text).map_or_else(|| Self::Text(composed(&text.to_lowercase())), Self::Network)
+        parse_network(text)
+            .map_or_else(|| Self::Text(composed(&text.to_lowercase())), Self::Network)
     }
 }
 
 /// The time of the oldest record within a retention of `days`. `None` keeps records for ever.
 pub fn kept_since(days: Option<u32>, now: Timestamp) -> Timestamp {
-    days.map_or(Timestamp::ZERO, |days| now.before(Duration::from_secs(u64::from(days) * 86_400)))
+    days.map_or(Timestamp::ZERO, |days| {
+        now.before(Duration::from_secs(u64::from(days) * 86_400))
+    })
 }
 
 impl Filter {
@@ -92,20 +101,27 @@ impl Filter {
     /// far more.
     pub(super) fn fits_entry(&self, entry: &Envelope) -> bool {
         match Carried::within(entry) {
-            Some(carried) => self.fits_events(&carried.envelope, carried.time_for_readers(self.recovered_at)),
+            Some(carried) => self.fits_events(
+                &carried.envelope,
+                carried.time_for_readers(self.recovered_at),
+            ),
             None => self.fits_events(entry, entry.accepted_at),
         }
     }
 
     fn fits_events(&self, envelope: &Envelope, time_for_readers: Timestamp) -> bool {
         let at = envelope.accepted_at;
-        let Some(main) = main_event(envelope) else { return false };
-        if !self.meets_times(at, at) { return false; }
+        let Some(main) = main_event(envelope) else {
+            return false;
+        };
+        if !self.meets_times(at, at) {
+            return false;
+        }
         let author = Author::of(envelope, main);
         let is_mentioned = match &self.search_terms {
-            Some(SearchTerm::Network(asked)) => {
-                networks(envelope, &author).iter().any(|network| asked.contains(network) || network.contains(asked))
-            }
+            Some(SearchTerm::Network(asked)) => networks(envelope, &author)
+                .iter()
+                .any(|network| asked.contains(network) || network.contains(asked)),
             Some(SearchTerm::Text(_)) | None => true,
         };
         let is_about = |of: &WantedSubject| {
@@ -123,19 +139,25 @@ impl Filter {
         is_mentioned
             && self.of.as_ref().is_none_or(is_about)
             && (author.kind != WhoKind::System || self.wants_automatic())
-            && self
-                .reader
-                .as_ref()
-                .is_none_or(|reader| reader.sees(&customers(envelope, main, &author), time_for_readers))
+            && self.reader.as_ref().is_none_or(|reader| {
+                reader.sees(&customers(envelope, main, &author), time_for_readers)
+            })
             && self.result.is_none_or(|result| result == Outcome::of(main))
-            && self.user.as_ref().is_none_or(|user| names(author.who()).any(|name| name == *user))
+            && self
+                .user
+                .as_ref()
+                .is_none_or(|user| names(author.who()).any(|name| name == *user))
     }
 
     /// Removes the texts that the reader may not read. The records of one customer may be handed to
     /// that customer, so they keep only the texts that the customer may read.
     pub(super) fn hide(&self, entry: &mut Envelope) {
         let is_for_customer = matches!(self.of, Some(WantedSubject::Customer(_)));
-        let audience = if is_for_customer { Audience::Customer } else { self.audience };
+        let audience = if is_for_customer {
+            Audience::Customer
+        } else {
+            self.audience
+        };
         audience.hide(entry);
     }
 
@@ -144,7 +166,11 @@ impl Filter {
         match &self.search_terms {
             Some(SearchTerm::Text(text)) => {
                 let targets = record.targets.iter().map(|target| &target.name);
-                let others = [&record.source, &record.actor.token_id, &record.actor.token_name];
+                let others = [
+                    &record.source,
+                    &record.actor.token_id,
+                    &record.actor.token_name,
+                ];
                 record.action.contains(text)
                     || targets
                         .chain(others.into_iter().flatten())
@@ -156,7 +182,14 @@ impl Filter {
 
     /// Whether entries that were accepted within these times may hold a wanted record.
     pub(super) fn meets_entries(&self, first: Timestamp, last: Timestamp) -> bool {
-        self.meets_times(if first <= self.recovered_at { Timestamp::ZERO } else { first }, last)
+        self.meets_times(
+            if first <= self.recovered_at {
+                Timestamp::ZERO
+            } else {
+                first
+            },
+            last,
+        )
     }
 
     pub(super) fn meets_times(&self, first: Timestamp, last: Timestamp) -> bool {
@@ -165,13 +198,20 @@ impl Filter {
 
     /// The cluster acts by itself only in the customer `system`.
     pub(super) fn wants_automatic(&self) -> bool {
-        !self.is_without_automatic && self.reader.as_ref().is_none_or(|reader| reader.0.contains_key(SYSTEM))
+        !self.is_without_automatic
+            && self
+                .reader
+                .as_ref()
+                .is_none_or(|reader| reader.0.contains_key(SYSTEM))
     }
 }
 
 /// The names by which an author is found.
 pub(super) fn names(who: Who) -> impl Iterator<Item = String> {
-    who.email.into_iter().chain([who.name]).map(|name| plain_email(&name))
+    who.email
+        .into_iter()
+        .chain([who.name])
+        .map(|name| plain_email(&name))
 }
 
 /// The addresses by which an entry is found: its targets, its sources, and the end of its path.
@@ -179,8 +219,12 @@ pub(super) fn networks(envelope: &Envelope, author: &Author<'_>) -> Vec<IpNet> {
     let mut networks: Vec<IpNet> = author.source.map(IpNet::from).into_iter().collect();
     for event in events(envelope) {
         match (event, network(event)) {
-            (Event::Settings(SettingsEvent::EndpointNamed(named)), _) => networks.push(named.network),
-            (Event::Settings(SettingsEvent::EndpointUnnamed(named)), _) => networks.push(named.network),
+            (Event::Settings(SettingsEvent::EndpointNamed(named)), _) => {
+                networks.push(named.network)
+            }
+            (Event::Settings(SettingsEvent::EndpointUnnamed(named)), _) => {
+                networks.push(named.network)
+            }
             (Event::Settings(SettingsEvent::KnownSourceRemoved(removed)), _) => {
                 networks.push(removed.source.into())
             }
@@ -193,11 +237,18 @@ pub(super) fn networks(envelope: &Envelope, author: &Author<'_>) -> Vec<IpNet> {
     if let Some(request) = author.caller.and_then(|caller| caller.request.as_deref()) {
         let path = request.path.visible().to_lowercase();
         let end = path.rsplit('/').next().unwrap_or_default();
-        networks.extend(parse_network(&end.replace("%3a", ":").replace("%2f", "/").replace("%2e", ".")));
+        networks.extend(parse_network(
+            &end.replace("%3a", ":")
+                .replace("%2f", "/")
+                .replace("%2e", "."),
+        ));
     }
     networks
 }
 
 fn parse_network(text: &str) -> Option<IpNet> {
-    text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok().map(canonical_network)
+    text.parse()
+        .or_else(|_| text.parse::<IpAddr>().map(IpNet::from))
+        .ok()
+        .map(canonical_network)
 }

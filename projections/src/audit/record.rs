@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccountEvent, ComputeEvent, Event, HttpRequest, TaskEnded, TaskOutcome, Kind, LoginMailOrdered, MailChosen,
-    MailEvent, RequestNoted,
+    AccountEvent, ComputeEvent, Event, HttpRequest, Kind, LoginMailOrdered, MailChosen, MailEvent,
+    RequestNoted, TaskEnded, TaskOutcome,
 };
 use log_format::ids::{HostId, LogIndex};
 use log_format::time::Timestamp;
@@ -16,8 +16,8 @@ use super::change::Change;
 use super::values::Values;
 use super::who::{Author, Who};
 use crate::action::{
-    ONE_TIME_PASSWORD, Target, account, action, events, is_audited, mail, main_event, customer_of_server,
-    targets,
+    ONE_TIME_PASSWORD, Target, account, action, customer_of_server, events, is_audited, mail,
+    main_event, targets,
 };
 use crate::decide::SYSTEM;
 use crate::read::HostsView;
@@ -96,15 +96,17 @@ impl Outcome {
 
     pub(super) fn of(main: &Event) -> Self {
         if let Event::Compute(event) = main
-            && let ComputeEvent::TaskEnded(TaskEnded { ending: TaskOutcome::Failed(_), .. }) = **event
+            && let ComputeEvent::TaskEnded(TaskEnded {
+                ending: TaskOutcome::Failed(_),
+                ..
+            }) = **event
         {
             return Self::Error;
         }
         match (main.kind(), note(main).map(|noted| noted.status)) {
             // A caller gets 404 for objects outside its customers, so 404 counts as denied.
-            (Kind::SignInsFailed | Kind::TotpFailed, _) | (_, Some(401 | 403 | 404 | 409 | 429)) => {
-                Self::Denied
-            }
+            (Kind::SignInsFailed | Kind::TotpFailed, _)
+            | (_, Some(401 | 403 | 404 | 409 | 429)) => Self::Denied,
             (Kind::FeedFailed, _) | (_, Some(400..)) => Self::Error,
             // A test answers with 200 although its message was not delivered.
             (_, Some(200)) if note(main).is_some_and(|noted| !noted.code.is_empty()) => Self::Error,
@@ -117,34 +119,55 @@ impl Record {
     /// The record of an entry; `None` if the entry has only observations or bookkeeping. `values`
     /// must include all earlier entries. The caller must already have hidden the texts that the
     /// reader may not read.
-    pub fn of(seq: LogIndex, envelope: &Envelope, values: &Values, hosts: &HostsView) -> Option<Self> {
+    pub fn of(
+        seq: LogIndex,
+        envelope: &Envelope,
+        values: &Values,
+        hosts: &HostsView,
+    ) -> Option<Self> {
         let Some(carried) = Carried::within(envelope) else {
             return Self::of_events(seq, envelope, values, hosts);
         };
         // The lost cluster's host ids belong to other hosts in this cluster.
         let record = Self::of_events(seq, &carried.envelope, values, &HostsView::default())?;
-        Some(Self { host_name: carried.host_name, ..record })
+        Some(Self {
+            host_name: carried.host_name,
+            ..record
+        })
     }
 
-    fn of_events(seq: LogIndex, envelope: &Envelope, values: &Values, hosts: &HostsView) -> Option<Self> {
+    fn of_events(
+        seq: LogIndex,
+        envelope: &Envelope,
+        values: &Values,
+        hosts: &HostsView,
+    ) -> Option<Self> {
         let main = main_event(envelope)?;
         let author = Author::of(envelope, main);
         let is_told = |event: &&Event| is_audited(event) && event.kind() != Kind::ChangeRequested;
         let mut told: Vec<&Event> = events(envelope).filter(is_told).collect();
         told.sort_by_key(|event| event.kind() != main.kind());
         let mut seen = BTreeSet::new();
-        let targets =
-            told.iter().flat_map(|event| targets(event)).filter(|target| seen.insert(target.clone()));
+        let targets = told
+            .iter()
+            .flat_map(|event| targets(event))
+            .filter(|target| seen.insert(target.clone()));
         let mut record = Self {
             seq,
             at: envelope.accepted_at,
             host: envelope.origin.host,
-            host_name: hosts.get(envelope.origin.host).map(|row| row.name.visible()).unwrap_or_default(),
+            host_name: hosts
+                .get(envelope.origin.host)
+                .map(|row| row.name.visible())
+                .unwrap_or_default(),
             action: action(main),
             sentence: sentence(&told, hosts),
             actor: author.who(),
             source: author.source.map(|source| source.to_string()),
-            request: author.caller.and_then(|caller| caller.request.as_deref()).map(Request::of),
+            request: author
+                .caller
+                .and_then(|caller| caller.request.as_deref())
+                .map(Request::of),
             customers: customers(envelope, main, &author),
             targets: targets.collect(),
             changes: Vec::new(),
@@ -154,8 +177,13 @@ impl Record {
         };
         told.retain(|event| event.kind() == main.kind() || event.kind() != Kind::SessionsEnded);
         record.changes = changes(seq, &told, values);
-        if record.targets.is_empty() && let Some(request) = &record.request {
-            record.targets.push(Target { kind: "path", name: request.path.clone() });
+        if record.targets.is_empty()
+            && let Some(request) = &record.request
+        {
+            record.targets.push(Target {
+                kind: "path",
+                name: request.path.clone(),
+            });
         }
         if let Some(noted) = note(main) {
             record.add_answer(noted);
@@ -170,7 +198,9 @@ impl Record {
             ONE_TIME_PASSWORD => self.action = "request.run",
             "vps.forward" => self.customers = vec![SYSTEM.to_owned()],
             "partition.set-quotas" | "readiness.set-defaults" => {
-                self.changes.iter_mut().for_each(|change| change.before = None);
+                self.changes
+                    .iter_mut()
+                    .for_each(|change| change.before = None);
             }
             _ => {}
         }
@@ -184,32 +214,57 @@ impl Record {
             self.changes.push(Change::to("at", noted.at.to_string()));
         }
         if noted.left_out != 0 {
-            self.changes.push(Change::to("left_out", noted.left_out.to_string()));
+            self.changes
+                .push(Change::to("left_out", noted.left_out.to_string()));
         }
     }
 
     /// The approximate size of the record in a response, in bytes.
     pub(super) fn size(&self) -> usize {
         let length = |text: &Option<String>| text.as_ref().map_or(0, String::len);
-        let changes = self.changes.iter().map(|change| 96 + length(&change.before) + length(&change.after));
+        let changes = self
+            .changes
+            .iter()
+            .map(|change| 96 + length(&change.before) + length(&change.after));
         512 + self.sentence.len() + 64 * self.targets.len() + changes.sum::<usize>()
     }
 }
 
 impl Request {
-    fn of(HttpRequest { id, method, route, path, user_agent }: &HttpRequest) -> Self {
+    fn of(
+        HttpRequest {
+            id,
+            method,
+            route,
+            path,
+            user_agent,
+        }: &HttpRequest,
+    ) -> Self {
         let [id, method, route, path, user_agent] =
             [id, method, route, path, user_agent].map(|text| text.visible());
-        Self { id, method, route, path, user_agent }
+        Self {
+            id,
+            method,
+            route,
+            path,
+            user_agent,
+        }
     }
 }
 
 fn note(event: &Event) -> Option<&RequestNoted> {
-    if let AccountEvent::RequestNoted(noted) = account(event)? { Some(noted) } else { None }
+    if let AccountEvent::RequestNoted(noted) = account(event)? {
+        Some(noted)
+    } else {
+        None
+    }
 }
 
 fn sentence(told: &[&Event], hosts: &HostsView) -> String {
-    let first = told.iter().take(MAX_SENTENCES).map(|event| hosts.describe(event));
+    let first = told
+        .iter()
+        .take(MAX_SENTENCES)
+        .map(|event| hosts.describe(event));
     let first = first.collect::<Vec<_>>().join(" ");
     match told.len() {
         0 => "The request was accepted and changed nothing.".to_owned(),
@@ -221,16 +276,26 @@ fn sentence(told: &[&Event], hosts: &HostsView) -> String {
 /// Changes that all events share are listed once. The other changes name their target if there are
 /// several targets.
 fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
-    let by_event = events.iter().map(|event| (*event, values.changes(seq, event)));
-    let mut by_event: Vec<_> = by_event.filter(|(_, changes)| !changes.is_empty()).collect();
+    let by_event = events
+        .iter()
+        .map(|event| (*event, values.changes(seq, event)));
+    let mut by_event: Vec<_> = by_event
+        .filter(|(_, changes)| !changes.is_empty())
+        .collect();
     if by_event.is_sorted_by(|(_, one), (_, next)| one == next) {
-        return by_event.pop().map(|(_, changes)| changes).unwrap_or_default();
+        return by_event
+            .pop()
+            .map(|(_, changes)| changes)
+            .unwrap_or_default();
     }
     let name = |event| targets(event).into_iter().next().map(|target| target.name);
     let has_several = !by_event.is_sorted_by(|(one, _), (next, _)| name(*one) == name(*next));
     let named = by_event.into_iter().flat_map(|(event, changes)| {
         let of = if has_several { name(event) } else { None };
-        changes.into_iter().map(move |change| Change { of: of.clone(), ..change })
+        changes.into_iter().map(move |change| Change {
+            of: of.clone(),
+            ..change
+        })
     });
     named.collect()
 }
@@ -238,7 +303,11 @@ fn changes(seq: LogIndex, events: &[&Event], values: &Values) -> Vec<Change> {
 /// The customers of an entry's record, which covers all changes of the entry.
 pub(super) fn customers(envelope: &Envelope, main: &Event, author: &Author<'_>) -> Vec<String> {
     let is_request = events(envelope).any(|event| event.kind() == Kind::ChangeRequested);
-    if is_request && has_provider_only_part(envelope) { Vec::new() } else { customers_of(main, author) }
+    if is_request && has_provider_only_part(envelope) {
+        Vec::new()
+    } else {
+        customers_of(main, author)
+    }
 }
 
 /// Whether a request has a part that the customer of its main change must not read: the provider's
@@ -246,7 +315,9 @@ pub(super) fn customers(envelope: &Envelope, main: &Event, author: &Author<'_>) 
 fn has_provider_only_part(envelope: &Envelope) -> bool {
     let mut changed_servers = BTreeSet::new();
     events(envelope).any(|event| {
-        let Event::Compute(event) = event else { return false };
+        let Event::Compute(event) = event else {
+            return false;
+        };
         if let log_format::event::ComputeEvent::ServerChanged(changed) = &**event {
             let was_changed = !changed_servers.insert(changed.server);
             return was_changed && changed.before.customer != changed.after.customer;
@@ -258,13 +329,25 @@ fn has_provider_only_part(envelope: &Envelope) -> bool {
 /// The customers that own what was changed. A request that changed nothing belongs to the customers
 /// of its user.
 fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
-    let of_author = || author.user.map(|user| user.customers.clone()).unwrap_or_default();
+    let of_author = || {
+        author
+            .user
+            .map(|user| user.customers.clone())
+            .unwrap_or_default()
+    };
     let both = |one: &[String], other: &[String]| match one.is_empty() || other.is_empty() {
         true => Vec::new(),
-        false => one.iter().chain(other).cloned().collect::<BTreeSet<_>>().into_iter().collect(),
+        false => one
+            .iter()
+            .chain(other)
+            .cloned()
+            .collect::<BTreeSet<_>>()
+            .into_iter()
+            .collect(),
     };
     if let Some(
-        MailEvent::Chosen(MailChosen { user, .. }) | MailEvent::LoginOrdered(LoginMailOrdered { user, .. }),
+        MailEvent::Chosen(MailChosen { user, .. })
+        | MailEvent::LoginOrdered(LoginMailOrdered { user, .. }),
     ) = mail(main)
     {
         return user.customers.clone();
@@ -285,7 +368,11 @@ fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
                 | Kind::BatchCancelled
                 | Kind::UpdateDefined
         );
-        return if is_personal { of_author() } else { vec![SYSTEM.to_owned()] };
+        return if is_personal {
+            of_author()
+        } else {
+            vec![SYSTEM.to_owned()]
+        };
     };
     match event {
         AccountEvent::CustomerCreated(event) => vec![event.customer.clone()],
@@ -294,7 +381,10 @@ fn customers_of(main: &Event, author: &Author<'_>) -> Vec<String> {
         AccountEvent::CustomerResumed(event) => vec![event.customer.clone()],
         AccountEvent::RoleDefined(event) => {
             let before = event.before.as_ref().unwrap_or(&event.role);
-            both(std::slice::from_ref(&before.customer), std::slice::from_ref(&event.role.customer))
+            both(
+                std::slice::from_ref(&before.customer),
+                std::slice::from_ref(&event.role.customer),
+            )
         }
         AccountEvent::RoleRemoved(event) => vec![event.role.customer.clone()],
         AccountEvent::UserCreated(event) => event.profile.customers.clone(),

@@ -58,24 +58,41 @@ pub struct Span<'a> {
 
 impl<'a> Span<'a> {
     pub fn of(seal: &'a Seal) -> Self {
-        Self { first: seal.first.index, last: seal.last.index, seal: Some(seal) }
+        Self {
+            first: seal.first.index,
+            last: seal.last.index,
+            seal: Some(seal),
+        }
     }
 
     /// The spans that cover these entries, in order. The bounds of sealed spans do not depend on
     /// the range.
     pub fn all(log: &'a impl Log, from: LogIndex, upto: LogIndex) -> Vec<Self> {
         let upto = upto.min(log.last());
-        let unsealed = Self { first: sealed_upto(log).next().max(from), last: upto, seal: None };
-        let spans = log.seals().iter().map(Self::of).chain([unsealed]).flat_map(Self::parts);
-        spans.filter(|span| from <= span.last && span.first <= upto).collect()
+        let unsealed = Self {
+            first: sealed_upto(log).next().max(from),
+            last: upto,
+            seal: None,
+        };
+        let spans = log
+            .seals()
+            .iter()
+            .map(Self::of)
+            .chain([unsealed])
+            .flat_map(Self::parts);
+        spans
+            .filter(|span| from <= span.last && span.first <= upto)
+            .collect()
     }
 
     fn parts(self) -> impl Iterator<Item = Self> {
-        (self.first.get()..=self.last.get()).step_by(SPAN as usize).map(move |first| Self {
-            first: LogIndex::new(first),
-            last: LogIndex::new(first.saturating_add(SPAN - 1)).min(self.last),
-            ..self
-        })
+        (self.first.get()..=self.last.get())
+            .step_by(SPAN as usize)
+            .map(move |first| Self {
+                first: LogIndex::new(first),
+                last: LogIndex::new(first.saturating_add(SPAN - 1)).min(self.last),
+                ..self
+            })
     }
 
     fn cost(&self) -> u64 {
@@ -99,7 +116,13 @@ pub struct Query {
 impl Query {
     /// A query for the records from an entry on, the oldest first, as many as one call finds.
     pub fn onwards(from: LogIndex, filter: Filter) -> Self {
-        Self { from, upto: LogIndex::new(u64::MAX), order: SortOrder::Ascending, most: usize::MAX, filter }
+        Self {
+            from,
+            upto: LogIndex::new(u64::MAX),
+            order: SortOrder::Ascending,
+            most: usize::MAX,
+            filter,
+        }
     }
 
     /// Leaves out the records before a time.
@@ -133,15 +156,28 @@ pub struct Index {
 
 impl Default for Index {
     fn default() -> Self {
-        Self { summaries: BTreeMap::new(), values: Values::of_new_cluster(), noted: LogIndex::new(0) }
+        Self {
+            summaries: BTreeMap::new(),
+            values: Values::of_new_cluster(),
+            noted: LogIndex::new(0),
+        }
     }
 }
 
 impl Index {
     /// Finds records. Every call makes progress, even if it ends at the entry where it began.
-    pub fn find<L: Log>(&mut self, log: &L, query: &Query, hosts: &HostsView) -> Result<Found, L::Error> {
-        let mut found =
-            Found { records: Vec::new(), next: None, sealed_upto: sealed_upto(log), as_of: log.last() };
+    pub fn find<L: Log>(
+        &mut self,
+        log: &L,
+        query: &Query,
+        hosts: &HostsView,
+    ) -> Result<Found, L::Error> {
+        let mut found = Found {
+            records: Vec::new(),
+            next: None,
+            sealed_upto: sealed_upto(log),
+            as_of: log.last(),
+        };
         let mut read = 0;
         let mut noted = 0;
         let mut bytes = 0;
@@ -153,7 +189,10 @@ impl Index {
             // before it reaches that time.
             let is_late = is_backwards
                 && query.filter.until.is_some_and(|until| {
-                    until < span.seal.map_or(reached, |seal| seal.last_accepted.min(reached))
+                    until
+                        < span
+                            .seal
+                            .map_or(reached, |seal| seal.last_accepted.min(reached))
                 });
             let most = if is_late { u64::MAX } else { MAX_READ };
             if is_backwards && self.may_fit(&span, &query.filter) {
@@ -163,10 +202,21 @@ impl Index {
                 continue;
             }
             if most <= read {
-                let next = if is_backwards { span.last.min(query.upto) } else { span.first };
-                return Ok(Found { next: Some(next), ..found });
+                let next = if is_backwards {
+                    span.last.min(query.upto)
+                } else {
+                    span.first
+                };
+                return Ok(Found {
+                    next: Some(next),
+                    ..found
+                });
             }
-            let passed = if is_backwards && let Some(seal) = span.seal { span.first.get() - seal.first.index.get() } else { 0 };
+            let passed = if is_backwards && let Some(seal) = span.seal {
+                span.first.get() - seal.first.index.get()
+            } else {
+                0
+            };
             read += passed + span.cost();
             for (seq, mut envelope) in in_order(self.read(log, &span)?, query.order) {
                 reached = envelope.accepted_at;
@@ -175,17 +225,26 @@ impl Index {
                 }
                 query.filter.hide(&mut envelope);
                 let mut record = Record::of(seq, &envelope, &self.values, hosts);
-                if !record.as_ref().is_some_and(|record| query.filter.fits_record(record)) {
+                if !record
+                    .as_ref()
+                    .is_some_and(|record| query.filter.fits_record(record))
+                {
                     continue;
                 }
                 let is_full = query.most <= found.records.len() || bytes >= MAX_BYTES;
                 if is_full {
-                    return Ok(Found { next: Some(seq), ..found });
+                    return Ok(Found {
+                        next: Some(seq),
+                        ..found
+                    });
                 }
                 if self.noted < seq && Values::are_needed(&envelope) {
                     self.note_upto(log, span.last, &mut noted)?;
                     if self.noted < seq {
-                        return Ok(Found { next: Some(seq), ..found });
+                        return Ok(Found {
+                            next: Some(seq),
+                            ..found
+                        });
                     }
                     record = Record::of(seq, &envelope, &self.values, hosts);
                 }
@@ -199,7 +258,10 @@ impl Index {
     fn may_fit(&self, span: &Span<'_>, filter: &Filter) -> bool {
         span.seal.is_none_or(|seal| {
             filter.meets_entries(seal.first_accepted, seal.last_accepted)
-                && self.summaries.get(&span.first).is_none_or(|summary| summary.may_fit(filter))
+                && self
+                    .summaries
+                    .get(&span.first)
+                    .is_none_or(|summary| summary.may_fit(filter))
         })
     }
 
@@ -212,8 +274,13 @@ impl Index {
         read: &mut u64,
         most: u64,
     ) -> Result<(), L::Error> {
-        let Some(seal) = span.seal.filter(|seal| span.last < seal.last.index) else { return Ok(()) };
-        for part in Span::of(seal).parts().take_while(|part| part.first <= span.first) {
+        let Some(seal) = span.seal.filter(|seal| span.last < seal.last.index) else {
+            return Ok(());
+        };
+        for part in Span::of(seal)
+            .parts()
+            .take_while(|part| part.first <= span.first)
+        {
             let has_room = *read < most && self.summaries.len() < MAX_SUMMARIES;
             if has_room && !self.summaries.contains_key(&part.first) {
                 self.read(log, &part)?;
@@ -244,10 +311,18 @@ impl Index {
 
     /// Adds entries to `values` up to `upto`, or until the call's read limit. Reads at least one
     /// span.
-    fn note_upto<L: Log>(&mut self, log: &L, upto: LogIndex, read: &mut u64) -> Result<(), L::Error> {
+    fn note_upto<L: Log>(
+        &mut self,
+        log: &L,
+        upto: LogIndex,
+        read: &mut u64,
+    ) -> Result<(), L::Error> {
         for span in Span::all(log, self.noted.next(), upto) {
-            let part = span.seal.and_then(|seal| seal.parts.get(Part::Class(Class::Audit).place()));
-            if part.is_some_and(|part| part.leaves == 0 || self.summaries.contains_key(&span.first)) {
+            let part = span
+                .seal
+                .and_then(|seal| seal.parts.get(Part::Class(Class::Audit).place()));
+            if part.is_some_and(|part| part.leaves == 0 || self.summaries.contains_key(&span.first))
+            {
                 self.noted = span.last;
                 continue;
             }
@@ -262,7 +337,9 @@ impl Index {
 }
 
 fn sealed_upto(log: &impl Log) -> LogIndex {
-    log.seals().last().map_or(LogIndex::new(0), |seal| seal.last.index)
+    log.seals()
+        .last()
+        .map_or(LogIndex::new(0), |seal| seal.last.index)
 }
 
 fn in_order<T>(mut items: Vec<T>, order: SortOrder) -> Vec<T> {

@@ -50,15 +50,23 @@ impl Summary {
         let mut last = Timestamp::ZERO;
         for entry in entries {
             let envelope = &*original(entry);
-            let Some(main) = main_event(envelope) else { continue };
+            let Some(main) = main_event(envelope) else {
+                continue;
+            };
             first = first.min(envelope.accepted_at);
             last = last.max(envelope.accepted_at);
             let author = Author::of(envelope, main);
             hashes.extend([Key::Record, Key::Result(Outcome::of(main).name())].map(hash));
-            if author.kind != WhoKind::System { hashes.insert(hash(Key::NotAutomatic)); }
+            if author.kind != WhoKind::System {
+                hashes.insert(hash(Key::NotAutomatic));
+            }
             hashes.extend(names(author.who()).map(|name| hash(Key::User(&name))));
             // A reader needs all customers of a record, so the first one is enough.
-            hashes.extend(customers(envelope, main, &author).first().map(|name| hash(Key::Customer(name))));
+            hashes.extend(
+                customers(envelope, main, &author)
+                    .first()
+                    .map(|name| hash(Key::Customer(name))),
+            );
             for network in networks(envelope, &author) {
                 lengths.insert(network.prefix_len());
                 hashes.insert(hash(Key::Network(network.trunc())));
@@ -71,28 +79,45 @@ impl Summary {
                 *word |= bit;
             }
         }
-        Self { words, lengths, first, last }
+        Self {
+            words,
+            lengths,
+            first,
+            last,
+        }
     }
 
     /// Whether a record of the chapter may match.
     pub(super) fn may_fit(&self, filter: &Filter) -> bool {
         let is_mentioned = match &filter.search_terms {
             Some(SearchTerm::Network(asked)) if asked.prefix_len() == asked.max_prefix_len() => {
-                let mut around =
-                    self.lengths.iter().filter_map(|length| IpNet::new(asked.addr(), *length).ok());
+                let mut around = self
+                    .lengths
+                    .iter()
+                    .filter_map(|length| IpNet::new(asked.addr(), *length).ok());
                 around.any(|network| self.may_have(Key::Network(network.trunc())))
             }
             Some(_) | None => true,
         };
         is_mentioned
             && filter.meets_times(self.first, self.last)
-            && self.may_have(if filter.wants_automatic() { Key::Record } else { Key::NotAutomatic })
+            && self.may_have(if filter.wants_automatic() {
+                Key::Record
+            } else {
+                Key::NotAutomatic
+            })
+            && filter.reader.as_ref().is_none_or(|reader| {
+                reader
+                    .customers()
+                    .any(|name| self.may_have(Key::Customer(name)))
+            })
             && filter
-                .reader
+                .result
+                .is_none_or(|result| self.may_have(Key::Result(result.name())))
+            && filter
+                .user
                 .as_ref()
-                .is_none_or(|reader| reader.customers().any(|name| self.may_have(Key::Customer(name))))
-            && filter.result.is_none_or(|result| self.may_have(Key::Result(result.name())))
-            && filter.user.as_ref().is_none_or(|user| self.may_have(Key::User(user)))
+                .is_none_or(|user| self.may_have(Key::User(user)))
     }
 
     fn may_have(&self, key: Key<'_>) -> bool {

@@ -4,7 +4,9 @@ use std::convert::Infallible;
 use log_format::entry::{ConfState, LogPosition};
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::*;
-use log_format::ids::{ChapterNumber, ClusterId, CommandId, LogIndex, Origin, Salt, SecretId, UserId};
+use log_format::ids::{
+    ChapterNumber, ClusterId, CommandId, LogIndex, Origin, Salt, SecretId, UserId,
+};
 use log_format::seal::{PartSummary, Seal};
 use log_format::time::Timestamp;
 
@@ -18,11 +20,24 @@ const CHAPTER: u64 = 16_384;
 #[test]
 fn an_unblock_by_token_names_the_token_and_its_owner() {
     let token = ApiTokenId::parse("Ab12Cd34").unwrap();
-    let credential =
-        Credential { kind: CredentialKind::ApiToken, id: token.credential(), address: [10, 0, 0, 7].into() };
-    let caller =
-        CallerIdentified { user: Some(person()), token_name: Some("night\nshift".into()), request: None };
-    let asked = vec![ChangeRequested { by: ada(), credential }.into(), caller.into()];
+    let credential = Credential {
+        kind: CredentialKind::ApiToken,
+        id: token.credential(),
+        address: [10, 0, 0, 7].into(),
+    };
+    let caller = CallerIdentified {
+        user: Some(person()),
+        token_name: Some("night\nshift".into()),
+        request: None,
+    };
+    let asked = vec![
+        ChangeRequested {
+            by: ada(),
+            credential,
+        }
+        .into(),
+        caller.into(),
+    ];
     let record = last_record(vec![[vec![unblocked(1)], asked.clone()].concat()]);
     let expected = Who {
         kind: WhoKind::Token,
@@ -33,28 +48,62 @@ fn an_unblock_by_token_names_the_token_and_its_owner() {
         token_name: Some("night\\u000ashift".into()),
     };
     assert_eq!((record.action, record.actor), ("address.unblock", expected));
-    assert_eq!((record.source.unwrap(), record.customers), ("10.0.0.7".into(), vec!["system".into()]));
-    assert_eq!(record.targets, [Target { kind: "address", name: "198.18.0.1".into() }]);
+    assert_eq!(
+        (record.source.unwrap(), record.customers),
+        ("10.0.0.7".into(), vec!["system".into()])
+    );
+    assert_eq!(
+        record.targets,
+        [Target {
+            kind: "address",
+            name: "198.18.0.1".into()
+        }]
+    );
     let idle = last_record(vec![asked]);
-    assert_eq!((idle.action, idle.customers), ("request.no-change", person().customers));
+    assert_eq!(
+        (idle.action, idle.customers),
+        ("request.no-change", person().customers)
+    );
 }
 
 #[test]
 fn old_entries_have_a_name_and_automatic_ones_the_system() {
     let old = last_record(vec![vec![unblocked(1)]]).actor;
-    assert_eq!((old.kind, old.name.as_str(), old.email), (WhoKind::Named, "ada@example.net", None));
-    assert_eq!(last_record(vec![vec![expired(1)]]).actor.kind, WhoKind::System);
+    assert_eq!(
+        (old.kind, old.name.as_str(), old.email),
+        (WhoKind::Named, "ada@example.net", None)
+    );
+    assert_eq!(
+        last_record(vec![vec![expired(1)]]).actor.kind,
+        WhoKind::System
+    );
     let attack = envelope(1, vec![AuthFailuresCounted { deltas: Vec::new() }.into()]);
-    assert_eq!(Record::of(LogIndex::new(1), &attack, &Values::default(), &HostsView::default()), None);
+    assert_eq!(
+        Record::of(
+            LogIndex::new(1),
+            &attack,
+            &Values::default(),
+            &HostsView::default()
+        ),
+        None
+    );
 }
 
 #[test]
 fn changes_have_the_value_before() {
-    let flood = SettingChange::RuleMode { rule: Rule::Flood, mode: RuleMode::Off };
+    let flood = SettingChange::RuleMode {
+        rule: Rule::Flood,
+        mode: RuleMode::Off,
+    };
     let network = "10.0.0.0/24".parse().unwrap();
     let name = Text::new(b"pbx");
     let customer = Text::new(b"acme");
-    let named = Event::from(EndpointNamed { network, name, customer, by: ada() });
+    let named = Event::from(EndpointNamed {
+        network,
+        name,
+        customer,
+        by: ada(),
+    });
     let unnamed = Event::from(EndpointUnnamed { network, by: ada() });
     let role = |privilege: &str| Role {
         name: "desk".into(),
@@ -62,56 +111,128 @@ fn changes_have_the_value_before() {
         privileges: vec![privilege.into()],
         needs_second_factor: false,
     };
-    let defined = RoleDefined { role: role("sip.block"), before: Some(role("sip.read")) };
+    let defined = RoleDefined {
+        role: role("sip.block"),
+        before: Some(role("sip.read")),
+    };
     for (events, expected) in [
         (vec![threshold(5)], "block_threshold 3>5"),
-        (vec![threshold(5), set(flood.clone()), threshold(7)], "block_threshold 5>7"),
+        (
+            vec![threshold(5), set(flood.clone()), threshold(7)],
+            "block_threshold 5>7",
+        ),
         (vec![set(flood)], "rules.flood enforce>off"),
-        (vec![named.clone(), unnamed.clone()], "customer acme>-; name pbx>-"),
-        (vec![named.clone(), unnamed, named], "name ->pbx; customer ->acme"),
+        (
+            vec![named.clone(), unnamed.clone()],
+            "customer acme>-; name pbx>-",
+        ),
+        (
+            vec![named.clone(), unnamed, named],
+            "name ->pbx; customer ->acme",
+        ),
         (vec![defined.into()], "privileges sip.read>sip.block"),
-        (vec![AuditRetentionSet { days: Some(90), before: None }.into()], "days for-ever>90"),
+        (
+            vec![
+                AuditRetentionSet {
+                    days: Some(90),
+                    before: None,
+                }
+                .into(),
+            ],
+            "days for-ever>90",
+        ),
     ] {
-        assert_eq!(changes(&last_record(events.into_iter().map(|event| vec![event]).collect())), expected);
+        assert_eq!(
+            changes(&last_record(
+                events.into_iter().map(|event| vec![event]).collect()
+            )),
+            expected
+        );
     }
 }
 
 #[test]
 fn a_suspension_names_its_record_and_a_move_needs_both_customers() {
-    let after = Profile { status: UserStatus::Suspended, customers: vec!["zeta".into()], ..profile() };
-    let changed = UserChanged { user: person().id, before: Box::new(profile()), after: Box::new(after) };
-    let revoked = ApiTokensRevoked { user: person(), tokens: vec![ApiTokenId::parse("Ab12Cd34").unwrap()] };
+    let after = Profile {
+        status: UserStatus::Suspended,
+        customers: vec!["zeta".into()],
+        ..profile()
+    };
+    let changed = UserChanged {
+        user: person().id,
+        before: Box::new(profile()),
+        after: Box::new(after),
+    };
+    let revoked = ApiTokensRevoked {
+        user: person(),
+        tokens: vec![ApiTokenId::parse("Ab12Cd34").unwrap()],
+    };
     let record = last_record(vec![vec![revoked.into(), changed.into()]]);
-    assert_eq!((record.action, record.customers.join(" ")), ("user.suspend", "acme zeta".into()));
-    assert_eq!(changes(&record), "status active>suspended; partitions acme>zeta");
-    let targets: Vec<&str> = record.targets.iter().map(|target| target.name.as_str()).collect();
+    assert_eq!(
+        (record.action, record.customers.join(" ")),
+        ("user.suspend", "acme zeta".into())
+    );
+    assert_eq!(
+        changes(&record),
+        "status active>suspended; partitions acme>zeta"
+    );
+    let targets: Vec<&str> = record
+        .targets
+        .iter()
+        .map(|target| target.name.as_str())
+        .collect();
     assert_eq!(targets, ["ada@example.net", "Ab12Cd34"]);
 }
 
 #[test]
 fn an_unblock_that_also_allows_is_an_unblock() {
     let network = "198.18.0.1/32".parse().unwrap();
-    let allowed = AddressAllowed { network, until: None, by: ada(), note: Text::default() };
+    let allowed = AddressAllowed {
+        network,
+        until: None,
+        by: ada(),
+        note: Text::default(),
+    };
     let record = last_record(vec![vec![unblocked(1), allowed.into()]]);
-    assert_eq!((record.action, record.targets.len(), record.changes.len()), ("address.unblock", 1, 4));
+    assert_eq!(
+        (record.action, record.targets.len(), record.changes.len()),
+        ("address.unblock", 1, 4)
+    );
     assert!(record.changes.iter().all(|change| change.of.is_none()));
 }
 
 #[test]
 fn no_record_has_a_secret() {
-    let password = Sealed { key: SecretId::new([1; 16]), bytes: b"canary".to_vec() };
+    let password = Sealed {
+        key: SecretId::new([1; 16]),
+        bytes: b"canary".to_vec(),
+    };
     let hook = |url: &str| set(SettingChange::Webhook(Text::new(url.as_bytes())));
     let url = Text::new(b"https://me:canary@example.net/list?key=canary");
-    let feed =
-        FeedSubscribed { feed: Text::new(b"f"), url, lasts_seconds: 1, mode: RuleMode::Off, by: ada() };
+    let feed = FeedSubscribed {
+        feed: Text::new(b"f"),
+        url,
+        lasts_seconds: 1,
+        mode: RuleMode::Off,
+        by: ada(),
+    };
     for event in [
-        PasswordSet { user: person(), password, link: None, factor: Factor::None }.into(),
+        PasswordSet {
+            user: person(),
+            password,
+            link: None,
+            factor: Factor::None,
+        }
+        .into(),
         hook("https://hooks.example.net/canary"),
         hook("https://example.net?key=a@canary"),
         feed.into(),
     ] {
         let record = format!("{:?}", last_record(vec![vec![event.clone()], vec![event]]));
-        assert!(record.contains("***") && !record.contains("canary"), "{record}");
+        assert!(
+            record.contains("***") && !record.contains("canary"),
+            "{record}"
+        );
     }
 }
 
@@ -120,7 +241,11 @@ fn pages_have_every_record_once_in_both_orders_also_in_one_long_chapter() {
     let mut log = Sparse::of(20);
     check_pages(&log);
     let newest = log.seals.pop().unwrap();
-    log.seals = vec![Seal { last: newest.last, last_accepted: newest.last_accepted, ..log.seals.remove(0) }];
+    log.seals = vec![Seal {
+        last: newest.last,
+        last_accepted: newest.last_accepted,
+        ..log.seals.remove(0)
+    }];
     check_pages(&log);
 }
 
@@ -128,16 +253,36 @@ fn check_pages(log: &Sparse) {
     let mut all: Vec<u64> = log.entries.iter().map(|(index, _)| index.get()).collect();
     for order in [SortOrder::Ascending, SortOrder::Descending] {
         for most in [1, 7, 200] {
-            let query = Query { order, most, ..Query::onwards(LogIndex::new(0), Filter::default()) };
+            let query = Query {
+                order,
+                most,
+                ..Query::onwards(LogIndex::new(0), Filter::default())
+            };
             let found = log.search(&mut Index::default(), query);
-            assert_eq!(found.iter().map(|record| record.seq.get()).collect::<Vec<_>>(), all);
+            assert_eq!(
+                found
+                    .iter()
+                    .map(|record| record.seq.get())
+                    .collect::<Vec<_>>(),
+                all
+            );
             let newest = found.iter().max_by_key(|record| record.seq).unwrap();
-            assert_eq!(changes(newest), "block_threshold 5>7", "set 20 chapters earlier");
+            assert_eq!(
+                changes(newest),
+                "block_threshold 5>7",
+                "set 20 chapters earlier"
+            );
         }
         all.reverse();
     }
-    let early = Filter { until: Some(Timestamp::from_seconds(2)), ..Filter::default() };
-    let query = Query { order: SortOrder::Descending, ..Query::onwards(LogIndex::new(1), early) };
+    let early = Filter {
+        until: Some(Timestamp::from_seconds(2)),
+        ..Filter::default()
+    };
+    let query = Query {
+        order: SortOrder::Descending,
+        ..Query::onwards(LogIndex::new(1), early)
+    };
     assert_eq!(log.search(&mut Index::default(), query).len(), 2);
 }
 
@@ -147,19 +292,59 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
     let mut index = Index::default();
     let mut check = |filter: Filter, records: usize, most_reads: usize| {
         log.reads.set(0);
-        assert_eq!(log.search(&mut index, Query::onwards(LogIndex::new(1), filter)).len(), records);
-        assert!(log.reads.get() <= most_reads, "{} spans were read", log.reads.get());
+        assert_eq!(
+            log.search(&mut index, Query::onwards(LogIndex::new(1), filter))
+                .len(),
+            records
+        );
+        assert!(
+            log.reads.get() <= most_reads,
+            "{} spans were read",
+            log.reads.get()
+        );
     };
-    let about = |text| Filter { search_terms: Some(SearchTerm::parse(text)), ..Filter::default() };
+    let about = |text| Filter {
+        search_terms: Some(SearchTerm::parse(text)),
+        ..Filter::default()
+    };
     let since = Timestamp::from_seconds(8 * CHAPTER + 1);
     let until = Timestamp::from_seconds(15 * CHAPTER);
-    check(Filter { since, until: Some(until), ..about("198.18.0.9") }, 2, 8);
+    check(
+        Filter {
+            since,
+            until: Some(until),
+            ..about("198.18.0.9")
+        },
+        2,
+        8,
+    );
     check(about("198.18.0.9"), 2, 612);
     check(about("198.18.1.9"), 1, 8);
     check(about("192.0.2.77"), 1, 8);
-    check(Filter { user: Some("ada@example.net".into()), ..Filter::default() }, 4, 8);
-    check(Filter { is_without_automatic: true, ..about("UNBLOCK") }, 1, 8);
-    check(Filter { result: Some(Outcome::Denied), ..Filter::default() }, 0, 8);
+    check(
+        Filter {
+            user: Some("ada@example.net".into()),
+            ..Filter::default()
+        },
+        4,
+        8,
+    );
+    check(
+        Filter {
+            is_without_automatic: true,
+            ..about("UNBLOCK")
+        },
+        1,
+        8,
+    );
+    check(
+        Filter {
+            result: Some(Outcome::Denied),
+            ..Filter::default()
+        },
+        0,
+        8,
+    );
     check(about("198.18.1.0/24"), 256, 612);
 }
 
@@ -167,7 +352,9 @@ fn a_search_among_ten_million_entries_reads_few_chapters() {
 fn a_quiet_customer_reads_no_chapter_of_others() {
     let mut log = Sparse::of(40);
     let mut index = Index::default();
-    let created = CustomerCreated { customer: "acme".into() };
+    let created = CustomerCreated {
+        customer: "acme".into(),
+    };
     let mut accounts = Accounts::default();
     accounts.evolve(&AccountEvent::from(created.clone()), Timestamp::ZERO);
     let credential = Credential {
@@ -176,17 +363,41 @@ fn a_quiet_customer_reads_no_chapter_of_others() {
         address: [10, 0, 0, 7].into(),
     };
     for (at, entry) in &mut log.entries {
-        let event = if at.get() == 2 { created.clone().into() } else { unblocked(1) };
-        *entry = envelope(at.get(), vec![event, ChangeRequested { by: ada(), credential }.into()]);
+        let event = if at.get() == 2 {
+            created.clone().into()
+        } else {
+            unblocked(1)
+        };
+        *entry = envelope(
+            at.get(),
+            vec![
+                event,
+                ChangeRequested {
+                    by: ada(),
+                    credential,
+                }
+                .into(),
+            ],
+        );
     }
     let mut user = User::default();
     user.profile = profile();
-    let filter =
-        Filter { reader: Reader::of(&accounts.rights_of(&user, None), &accounts), ..Filter::default() };
+    let filter = Filter {
+        reader: Reader::of(&accounts.rights_of(&user, None), &accounts),
+        ..Filter::default()
+    };
     for most_reads in [41, 4] {
         log.reads.set(0);
-        assert_eq!(log.search(&mut index, Query::onwards(LogIndex::new(1), filter.clone())).len(), 1);
-        assert!(log.reads.get() <= most_reads, "{} spans were read", log.reads.get());
+        assert_eq!(
+            log.search(&mut index, Query::onwards(LogIndex::new(1), filter.clone()))
+                .len(),
+            1
+        );
+        assert!(
+            log.reads.get() <= most_reads,
+            "{} spans were read",
+            log.reads.get()
+        );
     }
 }
 
@@ -200,16 +411,32 @@ struct Sparse {
 impl Sparse {
     fn of(chapters: u64) -> Self {
         let network = "192.0.2.0/24".parse().unwrap();
-        let mut events: Vec<_> = (0..chapters).map(|at| (at * CHAPTER + 1, expired(at as u16))).collect();
+        let mut events: Vec<_> = (0..chapters)
+            .map(|at| (at * CHAPTER + 1, expired(at as u16)))
+            .collect();
         events.extend([
             (2, threshold(5)),
             (10 * CHAPTER, unblocked(9)),
             (chapters * CHAPTER + 1, threshold(7)),
         ]);
-        events.push((3, AddressAllowed { network, until: None, by: ada(), note: Text::default() }.into()));
+        events.push((
+            3,
+            AddressAllowed {
+                network,
+                until: None,
+                by: ada(),
+                note: Text::default(),
+            }
+            .into(),
+        ));
         events.sort_by_key(|(index, _)| *index);
-        let entries = events.into_iter().map(|(at, event)| (LogIndex::new(at), envelope(at, vec![event])));
-        let position = |index| LogPosition { index: LogIndex::new(index), ..LogPosition::default() };
+        let entries = events
+            .into_iter()
+            .map(|(at, event)| (LogIndex::new(at), envelope(at, vec![event])));
+        let position = |index| LogPosition {
+            index: LogIndex::new(index),
+            ..LogPosition::default()
+        };
         let seals = (1..=chapters).map(|number| Seal {
             cluster: ClusterId::default(),
             chapter: ChapterNumber::new(number),
@@ -217,11 +444,18 @@ impl Sparse {
             last: position(number * CHAPTER),
             first_accepted: Timestamp::from_seconds((number - 1) * CHAPTER + 1),
             last_accepted: Timestamp::from_seconds(number * CHAPTER),
-            parts: [PartSummary { leaves: number % 2, ..PartSummary::default() }; 4],
+            parts: [PartSummary {
+                leaves: number % 2,
+                ..PartSummary::default()
+            }; 4],
             previous: [0; 32],
             members: ConfState::default(),
         });
-        Self { seals: seals.collect(), entries: entries.collect(), reads: Cell::new(0) }
+        Self {
+            seals: seals.collect(),
+            entries: entries.collect(),
+            reads: Cell::new(0),
+        }
     }
 
     fn search(&self, index: &mut Index, mut query: Query) -> Vec<Record> {
@@ -234,7 +468,9 @@ impl Sparse {
             match (found.next, query.order) {
                 (None, _) => return records,
                 (Some(next), SortOrder::Ascending) => query.from = next,
-                (Some(next), SortOrder::Descending) => (query.upto, query.filter.until) = (next, None),
+                (Some(next), SortOrder::Descending) => {
+                    (query.upto, query.filter.until) = (next, None)
+                }
             }
         }
     }
@@ -269,7 +505,12 @@ fn last_record(entries: Vec<Vec<Event>>) -> Record {
         let mut envelope = envelope(index, events);
         Filter::default().hide(&mut envelope);
         values.note(LogIndex::new(index), &envelope);
-        last = Record::of(LogIndex::new(index), &envelope, &values, &HostsView::default());
+        last = Record::of(
+            LogIndex::new(index),
+            &envelope,
+            &values,
+            &HostsView::default(),
+        );
     }
     last.unwrap()
 }
@@ -286,10 +527,22 @@ fn changes(record: &Record) -> String {
 fn envelope(second: u64, events: Vec<Event>) -> Envelope {
     let accepted_at = Timestamp::from_seconds(second);
     let (host, incarnation, sequence) = Default::default();
-    let events =
-        events.into_iter().map(|event| Recorded { observed_at: accepted_at, salt: Salt::default(), event });
-    let origin = Origin { host, incarnation, sequence };
-    Envelope { command: CommandId::default(), origin, accepted_at, events: events.collect() }
+    let events = events.into_iter().map(|event| Recorded {
+        observed_at: accepted_at,
+        salt: Salt::default(),
+        event,
+    });
+    let origin = Origin {
+        host,
+        incarnation,
+        sequence,
+    };
+    Envelope {
+        command: CommandId::default(),
+        origin,
+        accepted_at,
+        events: events.collect(),
+    }
 }
 
 fn ada() -> Actor {
@@ -300,7 +553,13 @@ fn profile() -> Profile {
     let email = "ada@example.net".into();
     let first_name = "Ada".into();
     let last_name = "Lovelace".into();
-    Profile { email, first_name, last_name, customers: vec!["acme".into()], ..Profile::default() }
+    Profile {
+        email,
+        first_name,
+        last_name,
+        customers: vec!["acme".into()],
+        ..Profile::default()
+    }
 }
 
 fn person() -> Person {
@@ -308,16 +567,28 @@ fn person() -> Person {
 }
 
 fn unblocked(number: u8) -> Event {
-    AddressReleased { source: [198, 18, 0, number].into(), cause: ReleaseCause::Manual { by: ada() } }.into()
+    AddressReleased {
+        source: [198, 18, 0, number].into(),
+        cause: ReleaseCause::Manual { by: ada() },
+    }
+    .into()
 }
 
 fn expired(number: u16) -> Event {
     let [high, low] = number.to_be_bytes();
-    AddressReleased { source: [198, 18, high, low].into(), cause: ReleaseCause::Expired }.into()
+    AddressReleased {
+        source: [198, 18, high, low].into(),
+        cause: ReleaseCause::Expired,
+    }
+    .into()
 }
 
 fn set(change: SettingChange) -> Event {
-    SettingsChanged { by: ada(), changes: vec![change] }.into()
+    SettingsChanged {
+        by: ada(),
+        changes: vec![change],
+    }
+    .into()
 }
 
 fn threshold(blocks: u32) -> Event {

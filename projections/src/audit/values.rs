@@ -32,7 +32,10 @@ impl Values {
     /// The values before a log's first entry.
     pub fn of_new_cluster() -> Self {
         let settings = Settings::default();
-        let rules = Rule::ALL.map(|rule| SettingChange::RuleMode { rule, mode: settings.mode_of(rule) });
+        let rules = Rule::ALL.map(|rule| SettingChange::RuleMode {
+            rule,
+            mode: settings.mode_of(rule),
+        });
         let mut changes = vec![
             SettingChange::SipPorts(settings.sip_ports),
             SettingChange::BadRegistrationsPerMinute(settings.bad_registrations_per_minute),
@@ -47,7 +50,14 @@ impl Values {
         ];
         changes.extend(rules);
         let mut values = Self::default();
-        values.note_event(LogIndex::new(0), &SettingsChanged { by: Actor::System, changes }.into());
+        values.note_event(
+            LogIndex::new(0),
+            &SettingsChanged {
+                by: Actor::System,
+                changes,
+            }
+            .into(),
+        );
         values
     }
 
@@ -55,9 +65,11 @@ impl Values {
     pub fn note(&mut self, index: LogIndex, envelope: &Envelope) {
         let envelope = original(envelope);
         // A removal ends the quotas of a customer.
-        let noted =
-            events(&envelope).filter(|event| is_followed(event) || event.kind() == Kind::CustomerRemoved);
-        for event in noted { self.note_event(index, event); }
+        let noted = events(&envelope)
+            .filter(|event| is_followed(event) || event.kind() == Kind::CustomerRemoved);
+        for event in noted {
+            self.note_event(index, event);
+        }
     }
 
     /// Calls [`Self::note`] for an entry in its stored form. All readers of a search share the
@@ -71,12 +83,16 @@ impl Values {
     }
 
     fn note_event(&mut self, index: LogIndex, event: &Event) {
-        let Some(target) = main_target(event) else { return };
+        let Some(target) = main_target(event) else {
+            return;
+        };
         if self.states.len() >= MAX_CHANGES {
             self.full_at = Some(self.full_at.map_or(index, |full| full.min(index)));
             return;
         }
-        let set = changes(event).into_iter().filter(|change| change.field != "on_trial_until");
+        let set = changes(event)
+            .into_iter()
+            .filter(|change| change.field != "on_trial_until");
         let state = self.states.entry((target, index)).or_default();
         state.extend(set.filter_map(|change| Some((change.field, change.after?))));
     }
@@ -92,16 +108,29 @@ impl Values {
         if !is_followed(event) || self.full_at.is_some_and(|full| full < index) {
             return changes;
         }
-        let Some(target) = main_target(event) else { return changes };
-        let earlier = self.states.range((target.clone(), LogIndex::new(0))..(target, index));
+        let Some(target) = main_target(event) else {
+            return changes;
+        };
+        let earlier = self
+            .states
+            .range((target.clone(), LogIndex::new(0))..(target, index));
         // A removal sets no field, and ends all values.
-        let earlier = earlier.rev().map(|(_, state)| state).take_while(|state| !state.is_empty());
+        let earlier = earlier
+            .rev()
+            .map(|(_, state)| state)
+            .take_while(|state| !state.is_empty());
         if changes.is_empty() {
             let gone = earlier.clone().next().into_iter().flat_map(State::keys);
-            changes.extend(gone.map(|field| Change { after: None, ..Change::to(field, String::new()) }));
+            changes.extend(gone.map(|field| Change {
+                after: None,
+                ..Change::to(field, String::new())
+            }));
         }
         for change in &mut changes {
-            change.before = earlier.clone().find_map(|state| state.get(&change.field)).cloned();
+            change.before = earlier
+                .clone()
+                .find_map(|state| state.get(&change.field))
+                .cloned();
         }
         changes
     }

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AccessEvent, AccountEvent, Actor, AddressBlocked, AddressReleased, ApiTokenId, BlockReason,
-    CallerIdentified, ChangeRequested, CredentialKind, DenylistEvent, Event, Kind, Person, ReleaseCause,
-    Text, Value,
+    CallerIdentified, ChangeRequested, CredentialKind, DenylistEvent, Event, Kind, Person,
+    ReleaseCause, Text, Value,
 };
 
 use crate::action::{account, events};
@@ -76,10 +76,15 @@ impl<'a> Author<'a> {
         let mut author = Self::of_event(main);
         for event in events(envelope) {
             match (event, account(event)) {
-                (Event::Access(AccessEvent::ChangeRequested(requested)), _) => author.show(requested),
+                (Event::Access(AccessEvent::ChangeRequested(requested)), _) => {
+                    author.show(requested)
+                }
                 (_, Some(AccountEvent::CallerIdentified(caller))) => author.identify(caller),
                 (_, Some(AccountEvent::RequestNoted(noted))) => {
-                    noted.requested.iter().for_each(|requested| author.show(requested));
+                    noted
+                        .requested
+                        .iter()
+                        .for_each(|requested| author.show(requested));
                     author.identify(&noted.caller);
                 }
                 // The leader writes the entry on behalf of the user who requested the batch.
@@ -96,9 +101,11 @@ impl<'a> Author<'a> {
             (Event::Access(AccessEvent::SignedIn(began)), _) => {
                 (WhoKind::OneTimePassword, None, Some(began.address))
             }
-            (Event::Access(AccessEvent::SignInsFailed(failed)), _) => {
-                (WhoKind::Unauthenticated, None, failed.addresses.first().copied())
-            }
+            (Event::Access(AccessEvent::SignInsFailed(failed)), _) => (
+                WhoKind::Unauthenticated,
+                None,
+                failed.addresses.first().copied(),
+            ),
             (_, Some(AccountEvent::UserSignedIn(event))) => {
                 (WhoKind::User, Some(&event.user), Some(event.began.address))
             }
@@ -114,7 +121,14 @@ impl<'a> Author<'a> {
             _ if name.is_some() => (WhoKind::Named, None, None),
             _ => (WhoKind::System, None, None),
         };
-        Self { kind, user, source, caller: None, name, token: None }
+        Self {
+            kind,
+            user,
+            source,
+            caller: None,
+            name,
+            token: None,
+        }
     }
 
     fn show(&mut self, ChangeRequested { by, credential }: &ChangeRequested) {
@@ -140,16 +154,23 @@ impl<'a> Author<'a> {
     pub(super) fn who(&self) -> Who {
         let visible = |text: &String| Text::new(text.as_bytes()).visible();
         let email = self.user.map(|user| visible(&user.email));
-        let name =
-            self.user.map(|user| Text::new(user.name.as_bytes()).as_note()).filter(|name| !name.is_empty());
-        let name = name.or_else(|| email.clone()).or_else(|| self.name.as_ref().map(Text::visible));
+        let name = self
+            .user
+            .map(|user| Text::new(user.name.as_bytes()).as_note())
+            .filter(|name| !name.is_empty());
+        let name = name
+            .or_else(|| email.clone())
+            .or_else(|| self.name.as_ref().map(Text::visible));
         Who {
             kind: self.kind,
             user_id: self.user.map(|user| user.id.to_string()),
             name: name.unwrap_or_else(|| self.kind.name().to_owned()),
             email,
             token_id: self.token.map(|token| token.to_string()),
-            token_name: self.caller.and_then(|caller| caller.token_name.as_ref()).map(visible),
+            token_name: self
+                .caller
+                .and_then(|caller| caller.token_name.as_ref())
+                .map(visible),
         }
     }
 }
@@ -159,12 +180,25 @@ fn named(event: &Event) -> Option<Text> {
     // A search reads millions of these two events, and formatting their fields would dominate its
     // time.
     if let Event::Denylist(
-        DenylistEvent::AddressBlocked(AddressBlocked { reason: BlockReason::Attack { .. }, .. })
-        | DenylistEvent::AddressReleased(AddressReleased { cause: ReleaseCause::Expired, .. }),
+        DenylistEvent::AddressBlocked(AddressBlocked {
+            reason: BlockReason::Attack { .. },
+            ..
+        })
+        | DenylistEvent::AddressReleased(AddressReleased {
+            cause: ReleaseCause::Expired,
+            ..
+        }),
     ) = event
     {
         return None;
     }
-    let by = event.fields().into_iter().find(|field| field.name == "by")?;
-    if let Value::Text(name) = by.value { Some(name) } else { None }
+    let by = event
+        .fields()
+        .into_iter()
+        .find(|field| field.name == "by")?;
+    if let Value::Text(name) = by.value {
+        Some(name)
+    } else {
+        None
+    }
 }

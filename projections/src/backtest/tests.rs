@@ -1,7 +1,9 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{AttackEvent, AttackKind, SettingChange, AuthFailureDelta, AuthFailuresCounted};
+use log_format::event::{
+    AttackEvent, AttackKind, AuthFailureDelta, AuthFailuresCounted, SettingChange,
+};
 use log_format::ids::{HostId, Incarnation, OriginSequence};
 
 use super::*;
@@ -25,10 +27,22 @@ impl Log {
         let now = START.after(Duration::from_secs(self.seconds));
         let is_observed = matches!(body, CommandBody::Observe(_));
         let sequence = OriginSequence::new(if is_observed { number } else { 0 });
-        let origin = Origin { host: HostId::new(1), incarnation: Incarnation::new(1), sequence };
+        let origin = Origin {
+            host: HostId::new(1),
+            incarnation: Incarnation::new(1),
+            sequence,
+        };
         let id = CommandId::new((u128::from(number) << 64).to_be_bytes());
-        let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
-        let Ok(Decision::Events(events)) = decide(&self.model, &command, now) else { panic!("refused") };
+        let command = Command {
+            id,
+            origin,
+            observed_at: now,
+            by: Caller::SYSTEM,
+            body,
+        };
+        let Ok(Decision::Events(events)) = decide(&self.model, &command, now) else {
+            panic!("refused")
+        };
         let envelope = command.envelope(events, &self.model, now, &mut || Salt::new([7; 16]));
         self.model.evolve(LogIndex::new(number), &envelope);
         self.views.evolve(LogIndex::new(number), &envelope);
@@ -37,10 +51,17 @@ impl Log {
 
     fn guess(&mut self, source: &str, count: u32) {
         let source: IpAddr = source.parse().unwrap();
-        let delta = AuthFailureDelta { source, rule: Rule::BadRegistrations, proven: count, unproven: 0 };
-        self.submit(CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
-            deltas: vec![delta],
-        })));
+        let delta = AuthFailureDelta {
+            source,
+            rule: Rule::BadRegistrations,
+            proven: count,
+            unproven: 0,
+        };
+        self.submit(CommandBody::Observe(AttackEvent::AuthFailuresCounted(
+            AuthFailuresCounted {
+                deltas: vec![delta],
+            },
+        )));
     }
 
     fn attack(&mut self, source: &str, rule: Rule, count: u32) {
@@ -73,9 +94,14 @@ impl Log {
     fn with(&self, changes: Vec<SettingChange>) -> Vec<(String, Change)> {
         let settings = Settings::default().after(changes, START).unwrap();
         let mut backtest = Backtest::new(Model::default(), settings);
-        for (index, entry) in (1..).zip(&self.entries) { backtest.fold(LogIndex::new(index), entry); }
+        for (index, entry) in (1..).zip(&self.entries) {
+            backtest.fold(LogIndex::new(index), entry);
+        }
         let differences = self.penalties().compare(backtest.penalties());
-        differences.into_iter().map(|found| (found.source.addr().to_string(), found.change)).collect()
+        differences
+            .into_iter()
+            .map(|found| (found.source.addr().to_string(), found.change))
+            .collect()
     }
 }
 
@@ -87,8 +113,15 @@ fn day() -> Log {
     log.guess("192.0.2.30", 30);
     let network = "192.0.2.64/26".parse().unwrap();
     let expiry = Expiry::Never;
-    let items = vec![ListItem { network, expiry, note: Text::default() }];
-    log.submit(CommandBody::ListNetworks { list: AddressList::Allow, items });
+    let items = vec![ListItem {
+        network,
+        expiry,
+        note: Text::default(),
+    }];
+    log.submit(CommandBody::ListNetworks {
+        list: AddressList::Allow,
+        items,
+    });
     log.attack("192.0.2.65", Rule::BadRegistrations, 10);
     log
 }
@@ -110,7 +143,10 @@ fn a_stricter_limit_blocks_more_sources_but_no_allowed_one() {
 fn a_milder_policy_spares_sources_that_it_would_not_have_blocked() {
     let found = day().with(vec![
         SettingChange::BadRegistrationsPerMinute(20),
-        SettingChange::RuleMode { rule: Rule::Sweep, mode: RuleMode::Observe },
+        SettingChange::RuleMode {
+            rule: Rule::Sweep,
+            mode: RuleMode::Observe,
+        },
     ]);
     let spared = ["192.0.2.10", "192.0.2.11"].map(|source| (source.to_owned(), Change::Spared));
     assert_eq!(found, spared);
@@ -133,7 +169,10 @@ fn observed_rules_count_as_attacks_where_they_are_enforced() {
         line: Text::default(),
     };
     log.submit(CommandBody::Observe(AttackEvent::Noted(noted)));
-    let enforced = SettingChange::RuleMode { rule: Rule::TollFraud, mode: RuleMode::Enforce };
+    let enforced = SettingChange::RuleMode {
+        rule: Rule::TollFraud,
+        mode: RuleMode::Enforce,
+    };
     let blocked = [("192.0.2.9".to_owned(), Change::Blocked)];
     assert_eq!(log.with(vec![enforced]), blocked);
     let agents = SettingChange::BlockedUserAgents(vec![Text::new(b"Caller"), Text::new(b"sipsak")]);
@@ -159,10 +198,15 @@ fn two_settings_can_be_compared_with_the_lists_of_today() {
         let changes = vec![SettingChange::BadRegistrationsPerMinute(limit)];
         let settings = Settings::default().after(changes, START).unwrap();
         let mut backtest = Backtest::new(model_of(hosts_and_lists(&log.views, now)), settings);
-        for (index, entry) in (1..).zip(&log.entries) { backtest.fold(LogIndex::new(index), entry); }
+        for (index, entry) in (1..).zip(&log.entries) {
+            backtest.fold(LogIndex::new(index), entry);
+        }
         assert_eq!((backtest.observations(), backtest.erased()), (5, 0));
         backtest
     };
     let found = run(10).penalties().compare(run(5).penalties());
-    assert_eq!(found.iter().map(|found| found.change).collect::<Vec<_>>(), [Change::Blocked]);
+    assert_eq!(
+        found.iter().map(|found| found.change).collect::<Vec<_>>(),
+        [Change::Blocked]
+    );
 }

@@ -5,20 +5,25 @@ use std::net::{IpAddr, SocketAddr};
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded, AuthorityRetired,
-    ChapterEvent, ChapterSealed, EndpointNamed, EndpointUnnamed, Event, FeedEvent, GeoDatabaseChosen,
-    HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRenumbered, HostRole,
-    HostSwitched, HostVersionsReported, JoinTokenRevoked, LevelRaised, LicenseEvent, LogRanAhead, MailEvent,
-    CustomerRemoved, ProtectionTested, SealWitnessed, SessionsEnded, SettingChange, SettingsChanged,
-    SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, KnownSourceRemoved, StateSaved, Text, UrlSealed,
+    AccessEvent, AccountEvent, AddressList, AttackCount, AttackEvent, AuthorityAdded,
+    AuthorityRetired, ChapterEvent, ChapterSealed, CustomerRemoved, EndpointNamed, EndpointUnnamed,
+    Event, FeedEvent, GeoDatabaseChosen, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet,
+    HostRemoved, HostRenumbered, HostRole, HostSwitched, HostVersionsReported, JoinTokenRevoked,
+    KnownSourceRemoved, LevelRaised, LicenseEvent, LogRanAhead, MailEvent, ProtectionTested,
+    SealWitnessed, SessionsEnded, SettingChange, SettingsChanged, SettingsEvent, SignInsFailed,
+    SignedIn, SpoolDropped, StateSaved, Text, UrlSealed,
 };
-use log_format::ids::{BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt};
+use log_format::ids::{
+    BlockId, ChapterNumber, CommandId, HostId, JoinTokenId, LogIndex, Origin, Salt,
+};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
 use super::access::sessions;
 use super::cluster::{addresses, authorities, chapters, hosts, join_tokens};
-use super::protection::{denylist, endpoints, feeds, lists, release, sealed_urls, settings, known_sources};
+use super::protection::{
+    denylist, endpoints, feeds, known_sources, lists, release, sealed_urls, settings,
+};
 use super::{Caller, ComputeCommand, Model, Refused, Rejection, Times};
 use crate::alert_kinds::AlertKind;
 
@@ -102,7 +107,10 @@ impl Part {
 
 impl From<CommandBody> for Part {
     fn from(body: CommandBody) -> Self {
-        Self { member: String::new(), body }
+        Self {
+            member: String::new(),
+            body,
+        }
     }
 }
 
@@ -373,7 +381,9 @@ impl CommandBody {
             Self::SetHostMode(order) => Event::Host(HostEvent::ModeSet(order.clone())),
             Self::RecordTest(tested) => Event::Host(HostEvent::ProtectionTested(tested.clone())),
             Self::DropSpool(dropped) => Event::Host(HostEvent::SpoolDropped(dropped.clone())),
-            Self::WitnessSeal(witnessed) => Event::Chapter(ChapterEvent::Witnessed(witnessed.clone())),
+            Self::WitnessSeal(witnessed) => {
+                Event::Chapter(ChapterEvent::Witnessed(witnessed.clone()))
+            }
             Self::AnnounceState(saved) => saved.clone().into(),
             Self::Account(event) => Event::Account(event.clone()),
             Self::Mail(event) => Event::Mail(event.clone()),
@@ -412,14 +422,23 @@ impl CommandBody {
     }
 
     /// The command that asks for this event; see [`CommandBody::event`].
-    #[expect(clippy::wildcard_enum_match_arm, reason = "no command asks for most events as they are")]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "no command asks for most events as they are"
+    )]
     pub fn asking_for(event: Event) -> Option<Self> {
         Some(match event {
             Event::Attack(event) => Self::Observe(event),
-            Event::Settings(SettingsEvent::GeoDatabaseChosen(chosen)) => Self::ChooseGeoDatabase(chosen),
+            Event::Settings(SettingsEvent::GeoDatabaseChosen(chosen)) => {
+                Self::ChooseGeoDatabase(chosen)
+            }
             Event::Settings(SettingsEvent::EndpointNamed(named)) => Self::NameEndpoint(named),
-            Event::Settings(SettingsEvent::EndpointUnnamed(unnamed)) => Self::UnnameEndpoint(unnamed),
-            Event::Settings(SettingsEvent::KnownSourceRemoved(removed)) => Self::RemoveKnownSource(removed),
+            Event::Settings(SettingsEvent::EndpointUnnamed(unnamed)) => {
+                Self::UnnameEndpoint(unnamed)
+            }
+            Event::Settings(SettingsEvent::KnownSourceRemoved(removed)) => {
+                Self::RemoveKnownSource(removed)
+            }
             Event::Settings(SettingsEvent::UrlSealed(sealed)) => Self::SealUrl(sealed),
             Event::Host(HostEvent::KeyAnnounced(announced)) => Self::AnnounceKey(announced),
             Event::Host(HostEvent::VersionsReported(reported)) => Self::ReportVersions(reported),
@@ -446,7 +465,9 @@ impl CommandBody {
     pub fn priority(&self) -> CommandPriority {
         match self {
             Self::Observe(_) | Self::DropSpool(_) => CommandPriority::Observation,
-            Self::Together(parts) if parts.iter().all(Part::is_necessary) => CommandPriority::Necessary,
+            Self::Together(parts) if parts.iter().all(Part::is_necessary) => {
+                CommandPriority::Necessary
+            }
             Self::Account(event)
                 if matches!(
                     **event,
@@ -474,7 +495,9 @@ impl CommandBody {
             | Self::NameEndpoint(_)
             | Self::SealUrl(_)
             | Self::IssueJoinToken { .. }
-            | Self::Feed(FeedEvent::Subscribed(_) | FeedEvent::Refreshed(_) | FeedEvent::Failed(_))
+            | Self::Feed(
+                FeedEvent::Subscribed(_) | FeedEvent::Refreshed(_) | FeedEvent::Failed(_),
+            )
             | Self::RecordFailedSignIns(_)
             | Self::ReportVersions(_)
             | Self::AddAuthority { .. } => CommandPriority::Ordinary,
@@ -520,8 +543,13 @@ impl CommandBody {
 pub fn block_id(command: CommandId, position: u16) -> BlockId {
     let mut id = command.get();
     if position > 0 {
-        let hash = Sha256::new().chain_update(id).chain_update(position.to_be_bytes()).finalize();
-        for (byte, hashed) in id.iter_mut().zip(hash) { *byte = hashed; }
+        let hash = Sha256::new()
+            .chain_update(id)
+            .chain_update(position.to_be_bytes())
+            .finalize();
+        for (byte, hashed) in id.iter_mut().zip(hash) {
+            *byte = hashed;
+        }
     }
     BlockId::new(id)
 }
@@ -535,25 +563,56 @@ impl Command {
     /// The events that follow from the command, or why it is refused.
     pub(super) fn decide(&self, model: &Model, now: Times) -> Result<Vec<Event>, Rejection> {
         let id = self.block_id();
-        let seen = denylist::Observer { host: self.origin.host, at: self.observed_at };
+        let seen = denylist::Observer {
+            host: self.origin.host,
+            at: self.observed_at,
+        };
         let by = self.by.actor.clone();
         let at = now.log;
         match self.body.clone() {
             CommandBody::Observe(event) => Ok(denylist::observe(model, event, id, seen, at)),
-            CommandBody::BlockAddress { source, seconds, note } => {
-                denylist::block(model, BlockItem { source, seconds, note }, id, 0, by, at)
+            CommandBody::BlockAddress {
+                source,
+                seconds,
+                note,
+            } => denylist::block(
+                model,
+                BlockItem {
+                    source,
+                    seconds,
+                    note,
+                },
+                id,
+                0,
+                by,
+                at,
+            ),
+            CommandBody::BlockAddresses { items } => {
+                denylist::block_all(model, items, self.id, &by, at)
             }
-            CommandBody::BlockAddresses { items } => denylist::block_all(model, items, self.id, &by, at),
             CommandBody::ListNetworks { list, items } => lists::list(model, list, items, &by, at),
-            CommandBody::DelistNetworks { list, networks } => lists::delist(model, list, networks, &by, at),
-            CommandBody::UnblockAddress { source, allow_seconds } => {
-                release::unblock(model, source, allow_seconds, by, at)
+            CommandBody::DelistNetworks { list, networks } => {
+                lists::delist(model, list, networks, &by, at)
             }
-            CommandBody::UnblockAddresses { networks } => release::unblock_all(model, networks, by, at),
-            CommandBody::ChangeSettings { expected_version, changes } => {
-                settings::change(&model.settings, expected_version, SettingsChanged { by, changes }, at)
+            CommandBody::UnblockAddress {
+                source,
+                allow_seconds,
+            } => release::unblock(model, source, allow_seconds, by, at),
+            CommandBody::UnblockAddresses { networks } => {
+                release::unblock_all(model, networks, by, at)
             }
-            CommandBody::ChooseGeoDatabase(chosen) => settings::choose_geo_database(&model.settings, chosen),
+            CommandBody::ChangeSettings {
+                expected_version,
+                changes,
+            } => settings::change(
+                &model.settings,
+                expected_version,
+                SettingsChanged { by, changes },
+                at,
+            ),
+            CommandBody::ChooseGeoDatabase(chosen) => {
+                settings::choose_geo_database(&model.settings, chosen)
+            }
             CommandBody::NameEndpoint(named) => {
                 endpoints::name(&model.endpoints, EndpointNamed { by, ..named })
             }
@@ -563,22 +622,44 @@ impl Command {
             CommandBody::RemoveKnownSource(KnownSourceRemoved { source, by: _ }) => {
                 known_sources::remove(&model.known_sources, KnownSourceRemoved { source, by }, at)
             }
-            CommandBody::SealUrl(sealed) => Ok(sealed_urls::seal(model, UrlSealed { by, ..sealed })),
-            CommandBody::EnrolHost { host, name, addresses, peer } => {
-                hosts::enrol(model, host, name, addresses, peer, at)
+            CommandBody::SealUrl(sealed) => {
+                Ok(sealed_urls::seal(model, UrlSealed { by, ..sealed }))
             }
-            CommandBody::JoinHost { token, name, addresses, peer, is_witness } => {
-                hosts::join(model, hosts::Joining { token, name, addresses, peer, is_witness }, now)
-            }
+            CommandBody::EnrolHost {
+                host,
+                name,
+                addresses,
+                peer,
+            } => hosts::enrol(model, host, name, addresses, peer, at),
+            CommandBody::JoinHost {
+                token,
+                name,
+                addresses,
+                peer,
+                is_witness,
+            } => hosts::join(
+                model,
+                hosts::Joining {
+                    token,
+                    name,
+                    addresses,
+                    peer,
+                    is_witness,
+                },
+                now,
+            ),
             CommandBody::MarkHostActive { host } => hosts::mark_active(model, host),
             CommandBody::MarkHostInactive { host, last_heard } => {
                 hosts::mark_inactive(model, HostInactive { host, last_heard })
             }
             CommandBody::RemoveHost { host } => hosts::remove(model, HostRemoved { host, by }),
             CommandBody::TransferLeadership { to } => hosts::transfer(model, to),
-            CommandBody::IssueJoinToken { token, verifier, role, seconds } => {
-                join_tokens::issue(model, token, verifier, role, seconds, by, now)
-            }
+            CommandBody::IssueJoinToken {
+                token,
+                verifier,
+                role,
+                seconds,
+            } => join_tokens::issue(model, token, verifier, role, seconds, by, now),
             CommandBody::RevokeJoinToken { token } => {
                 join_tokens::revoke(model, JoinTokenRevoked { token, by })
             }
@@ -593,11 +674,16 @@ impl Command {
             }
             CommandBody::SetHostMode(order) => hosts::set_mode(model, order),
             CommandBody::RecordTest(tested) => hosts::record_test(model, &self.origin, tested),
-            CommandBody::AnnounceKey(announced) => hosts::announce_key(model, &self.origin, announced),
-            CommandBody::ReportVersions(reported) => {
-                hosts::is_member_itself(model, &self.origin, reported.host).map(|()| vec![reported.into()])
+            CommandBody::AnnounceKey(announced) => {
+                hosts::announce_key(model, &self.origin, announced)
             }
-            CommandBody::ReportAddresses(reported) => addresses::report(model, &self.origin, reported, at),
+            CommandBody::ReportVersions(reported) => {
+                hosts::is_member_itself(model, &self.origin, reported.host)
+                    .map(|()| vec![reported.into()])
+            }
+            CommandBody::ReportAddresses(reported) => {
+                addresses::report(model, &self.origin, reported, at)
+            }
             CommandBody::DropSpool(dropped) => hosts::drop_spool(model, &self.origin, dropped),
             CommandBody::CutChapter { last } => chapters::cut(model, last),
             CommandBody::SealChapter(sealed) => chapters::seal(model, sealed),
@@ -609,7 +695,9 @@ impl Command {
                 hosts::is_member_itself(model, &self.origin, saved.host)?;
                 chapters::announce(model, saved)
             }
-            CommandBody::RollUpAttacks { chapter, counts } => chapters::roll_up(model, chapter, counts),
+            CommandBody::RollUpAttacks { chapter, counts } => {
+                chapters::roll_up(model, chapter, counts)
+            }
             CommandBody::CutRetention { chapter } => chapters::erase(model, chapter, by, at),
             CommandBody::Feed(wished) => feeds::judge(&model.feeds, wished),
             CommandBody::License(wanted) => model.license.decide(*wanted, by, at),
@@ -626,16 +714,22 @@ impl Command {
         }
     }
 
-    /// The log entry for a decision, as the next one after `model` at this time of the leader's clock.
-    /// `salt` is called once for each erasable event.
+    /// The log entry for a decision, as the next one after `model` at this time of the leader's
+    /// clock. `salt` is called once for each erasable event.
     pub fn envelope(
         &self,
         events: Vec<Event>,
-        model: &Model, now: Timestamp,
+        model: &Model,
+        now: Timestamp,
         salt: &mut dyn FnMut() -> Salt,
     ) -> Envelope {
         let events = Recorded::all(events, model.level(), self.observed_at, salt);
-        Envelope { command: self.id, origin: self.origin, accepted_at: model.next_accepted_at(now), events }
+        Envelope {
+            command: self.id,
+            origin: self.origin,
+            accepted_at: model.next_accepted_at(now),
+            events,
+        }
     }
 
     fn change_accounts(
@@ -644,14 +738,22 @@ impl Command {
         wanted: AccountEvent,
         now: Times,
     ) -> Result<Vec<Event>, Rejection> {
-        let mut events = model.accounts.decide(&model.sessions, &self.by, wanted.clone(), now.clock)?;
+        let mut events =
+            model
+                .accounts
+                .decide(&model.sessions, &self.by, wanted.clone(), now.clock)?;
         if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = wanted {
             if let Some(what) = model.compute.use_of(&customer) {
                 return Err(Refused::InUse(customer, what).into());
             }
-            events.splice(..0, super::compute::keep_customer(model, &customer, now.clock)?);
+            events.splice(
+                ..0,
+                super::compute::keep_customer(model, &customer, now.clock)?,
+            );
         }
-        super::compute::check_account_quotas(model, &events).map(|()| events).map_err(Rejection::from)
+        super::compute::check_account_quotas(model, &events)
+            .map(|()| events)
+            .map_err(Rejection::from)
     }
 }
 

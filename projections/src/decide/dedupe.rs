@@ -46,7 +46,10 @@ struct ById(HashMap<CommandId, LogIndex, BuildHasherDefault<DefaultHasher>>);
 /// Serialises in the order of the ids, so that all hosts save the same bytes.
 impl Serialize for ById {
     fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        self.0.iter().collect::<BTreeMap<_, _>>().serialize(serializer)
+        self.0
+            .iter()
+            .collect::<BTreeMap<_, _>>()
+            .serialize(serializer)
     }
 }
 
@@ -82,17 +85,26 @@ impl Dedupe {
     /// The last applied observation of a host incarnation. Its spool may delete records up to
     /// there.
     pub(crate) fn acknowledged(&self, host: HostId, incarnation: Incarnation) -> OriginSequence {
-        self.origins.get(&(host, incarnation)).map_or(OriginSequence::default(), |origin| origin.sequence)
+        self.origins
+            .get(&(host, incarnation))
+            .map_or(OriginSequence::default(), |origin| origin.sequence)
     }
 
     /// How often a host incarnation's observations skipped numbers. A restarted host may skip some;
     /// any other gap means lost observations.
     pub(crate) fn gaps(&self, host: HostId, incarnation: Incarnation) -> u64 {
-        self.origins.get(&(host, incarnation)).map_or(0, |origin| origin.gaps)
+        self.origins
+            .get(&(host, incarnation))
+            .map_or(0, |origin| origin.gaps)
     }
 
     pub(crate) fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
-        let Envelope { command, origin, accepted_at, events } = envelope;
+        let Envelope {
+            command,
+            origin,
+            accepted_at,
+            events,
+        } = envelope;
         if *command == HOUSEKEEPING {
             // Clients never repeat such a command, and an attack may cause any number of them.
         } else if origin.sequence == OriginSequence::default() {
@@ -135,12 +147,20 @@ impl Dedupe {
     fn held(&mut self, index: LogIndex, origin: &Origin) -> &mut Acknowledged {
         let key = (origin.host, origin.incarnation);
         if !self.origins.contains_key(&key) && self.origins.len() >= MAX_ORIGINS {
-            let oldest = self.origins.iter().min_by_key(|(_, held)| held.index).map(|(key, _)| *key);
+            let oldest = self
+                .origins
+                .iter()
+                .min_by_key(|(_, held)| held.index)
+                .map(|(key, _)| *key);
             if let Some(key) = oldest {
                 self.origins.remove(&key);
             }
         }
-        let unheard = Acknowledged { sequence: OriginSequence::default(), index, gaps: 0 };
+        let unheard = Acknowledged {
+            sequence: OriginSequence::default(),
+            index,
+            gaps: 0,
+        };
         self.origins.entry(key).or_insert(unheard)
     }
 
@@ -157,7 +177,11 @@ impl Dedupe {
 
 impl Canonical for Acknowledged {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { sequence, index, gaps } = self;
+        let Self {
+            sequence,
+            index,
+            gaps,
+        } = self;
         sequence.put(out);
         index.put(out);
         gaps.put(out);
@@ -166,8 +190,17 @@ impl Canonical for Acknowledged {
 
 impl Canonical for Dedupe {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by_id, order, origins } = self;
-        by_id.0.iter().map(|(id, index)| (*id, *index)).collect::<BTreeMap<_, _>>().put(out);
+        let Self {
+            by_id,
+            order,
+            origins,
+        } = self;
+        by_id
+            .0
+            .iter()
+            .map(|(id, index)| (*id, *index))
+            .collect::<BTreeMap<_, _>>()
+            .put(out);
         order.put(out);
         origins.put(out);
     }

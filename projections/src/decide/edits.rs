@@ -50,14 +50,16 @@ pub(crate) struct Edits {
 
 /// The resource that an event changes. A list of addresses counts as one resource.
 fn edited_resource(event: &Event) -> Option<String> {
-    if NO_EDITS.contains(&event.kind()) { return None; }
+    if NO_EDITS.contains(&event.kind()) {
+        return None;
+    }
     let target = main_target(event)?;
     let named = |kind: &str| Some(format!("{kind} {}", target.name));
     match (subjects(event).first(), target.kind) {
         (_, "address") if matches!(event, Event::Denylist(_)) => Some("lists".to_owned()),
-        (Some(EventSubject::Address(_)), _) => {
-            crate::subjects::named_customers(event).next().map(|customer| format!("lists {customer}"))
-        }
+        (Some(EventSubject::Address(_)), _) => crate::subjects::named_customers(event)
+            .next()
+            .map(|customer| format!("lists {customer}")),
         // In the audit log, the network of a fence or a route has the target kind `name`.
         (_, "name") => named("network"),
         (_, kind @ ("network" | "role" | "schedule")) => named(kind),
@@ -71,8 +73,14 @@ fn edited_resource(event: &Event) -> Option<String> {
 
 fn request_of(envelope: &Envelope) -> Option<&HttpRequest> {
     envelope.events.iter().rev().find_map(|recorded| {
-        let Event::Account(event) = &recorded.event else { return None };
-        if let AccountEvent::CallerIdentified(caller) = &**event { caller.request.as_deref() } else { None }
+        let Event::Account(event) = &recorded.event else {
+            return None;
+        };
+        if let AccountEvent::CallerIdentified(caller) = &**event {
+            caller.request.as_deref()
+        } else {
+            None
+        }
     })
 }
 
@@ -81,9 +89,13 @@ impl Edits {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         if let Some(request) = request_of(envelope) {
             let edited = events().filter_map(edited_resource);
-            self.last.extend(edited.map(|edited_resource| (edited_resource, (index, request.id.clone()))));
+            self.last.extend(
+                edited.map(|edited_resource| (edited_resource, (index, request.id.clone()))),
+            );
         }
-        for gone in events().filter(|event| matches!(event.kind(), Kind::ServerRemoved | Kind::UserRemoved)) {
+        for gone in
+            events().filter(|event| matches!(event.kind(), Kind::ServerRemoved | Kind::UserRemoved))
+        {
             edited_resource(gone).and_then(|edited_resource| self.last.remove(&edited_resource));
         }
         if self.last.len() > MAX_EDITED {
@@ -96,15 +108,21 @@ impl Edits {
 
     /// Refuses events about something that has changed since the caller read it.
     pub(super) fn check(&self, by: &Caller, events: &[Event]) -> Result<(), Refused> {
-        let Some(read) = by.read_at else { return Ok(()) };
+        let Some(read) = by.read_at else {
+            return Ok(());
+        };
         // One request may need several commands, and must not conflict with itself.
-        let is_same_request = |id: &Text| by.request.as_ref().is_some_and(|request| request.id == *id);
+        let is_same_request =
+            |id: &Text| by.request.as_ref().is_some_and(|request| request.id == *id);
         let is_changed = |edited_resource: String| {
-            self.last.get(&edited_resource).map_or(read < self.forgotten_upto, |(at, id)| read < *at && !is_same_request(id))
+            self.last
+                .get(&edited_resource)
+                .map_or(read < self.forgotten_upto, |(at, id)| {
+                    read < *at && !is_same_request(id)
+                })
         };
         if events.iter().filter_map(edited_resource).any(is_changed) {
-            let advice =
-                "another request has changed this since you read it; read it again, and repeat your change";
+            let advice = "another request has changed this since you read it; read it again, and repeat your change";
             return Err(Refused::conflict("version_conflict", advice.to_owned()));
         }
         Ok(())

@@ -52,22 +52,28 @@ pub use access::sessions::{MAX_SESSIONS, Sessions};
 pub use access::sign_in::totp_step;
 pub use access::suspension::Suspension;
 pub use access::values::{composed, plain_email, plain_name, short_name, unicode_forms};
-pub use cluster::authorities::{Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER, MAX_CERTIFICATE_BYTES};
+pub use cluster::authorities::{
+    Authority, MAX_AUTHORITIES, MAX_AUTHORITIES_EVER, MAX_CERTIFICATE_BYTES,
+};
 pub use cluster::chapters::{self, Chapter, ChapterLimits, Chapters, LogStats, MAX_CHAPTERS};
-pub use cluster::hosts::{Exclusion, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member};
-pub use cluster::join_tokens::{JoinToken, JoinTokenState, MAX_JOIN_TOKEN_SECONDS, MAX_JOIN_TOKENS};
+pub use cluster::hosts::{
+    Exclusion, HostState, MAX_ADDRESSES_OF_HOST, MAX_HOSTS, MAX_MEMBERS, Member,
+};
+pub use cluster::join_tokens::{
+    JoinToken, JoinTokenState, MAX_JOIN_TOKEN_SECONDS, MAX_JOIN_TOKENS,
+};
 pub use cluster::license::{License, LicenseState, Licensing};
 pub use cluster::log_time::{CLOCK_TOLERANCE, Times};
 pub use command::{
-    BlockItem, Command, CommandBody, CommandPriority, Expiry, HOUSEKEEPING, ListItem, MAX_BATCH, MAX_LISTED,
-    MAX_UNBLOCKED, Part, block_id,
+    BlockItem, Command, CommandBody, CommandPriority, Expiry, HOUSEKEEPING, ListItem, MAX_BATCH,
+    MAX_LISTED, MAX_UNBLOCKED, Part, block_id,
 };
 pub use compute::*;
 pub use dedupe::{MAX_ORIGINS, MAX_REMEMBERED, REMEMBERED_FOR};
 pub use mail::{
-    ALERT_MAILS_PER_CUSTOMER, ATTEMPTS_IN_ORDER, Alerts, Calendar, Channel, Claim, Day, MAX_DEFERRAL,
-    MAX_SILENCE_SECONDS, MAX_WAITING, Mail, Message, OpenAlert, Outbox, Queue, check_address,
-    is_account_mail, may_get_alerts,
+    ALERT_MAILS_PER_CUSTOMER, ATTEMPTS_IN_ORDER, Alerts, Calendar, Channel, Claim, Day,
+    MAX_DEFERRAL, MAX_SILENCE_SECONDS, MAX_WAITING, Mail, Message, OpenAlert, Outbox, Queue,
+    check_address, is_account_mail, may_get_alerts,
 };
 pub use model::{Model, Overflows, Verdict};
 pub use protection::*;
@@ -97,7 +103,14 @@ pub enum Decision {
 /// `now` is the leader's clock. The events use [`Model::next_accepted_at`] of it, and so must the
 /// entry's envelope.
 pub fn decide(model: &Model, command: &Command, now: Timestamp) -> Result<Decision, Rejection> {
-    decide_at(model, command, Times { log: now, clock: now })
+    decide_at(
+        model,
+        command,
+        Times {
+            log: now,
+            clock: now,
+        },
+    )
 }
 
 /// [`decide`] with both the log's time and the clock, for a leader whose log may be ahead.
@@ -106,7 +119,10 @@ pub fn decide_at(model: &Model, command: &Command, now: Times) -> Result<Decisio
         return Ok(Decision::AlreadyApplied { index });
     }
     let rights = access::rights::check(model, command, now.clock)?;
-    let now = Times { log: model.next_accepted_at(now.log), ..now };
+    let now = Times {
+        log: model.next_accepted_at(now.log),
+        ..now
+    };
     let mut events = command.decide(model, now)?;
     model.edits.check(&command.by, &events)?;
     // Each part has had its consequences added already, since the next part builds on them.
@@ -129,11 +145,17 @@ fn add_consequences(model: &Model, body: &CommandBody, events: &mut Vec<Event>, 
 
 /// Decides on an observation again, with other settings. An observation is never refused.
 pub(crate) fn decide_again(model: &Model, observation: &Command, at: Timestamp) -> Vec<Event> {
-    observation.decide(model, Times { log: at, clock: at }).unwrap_or_default()
+    observation
+        .decide(model, Times { log: at, clock: at })
+        .unwrap_or_default()
 }
 
 /// The expiries that the leader would record now.
 pub(crate) fn expired_events(model: &Model, at: Timestamp) -> Vec<Event> {
     let is_due = model.next_expiry().is_some_and(|end| end <= at);
-    if is_due { denylist::expire(model, at) } else { Vec::new() }
+    if is_due {
+        denylist::expire(model, at)
+    } else {
+        Vec::new()
+    }
 }

@@ -5,10 +5,12 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AttackEvent, ChapterEvent, DenylistEvent, EnforcementMode, Event, Feature, HostEnrolled, HostEvent,
-    HostRole, MembershipEvent, AuthFailuresCounted,
+    AttackEvent, AuthFailuresCounted, ChapterEvent, DenylistEvent, EnforcementMode, Event, Feature,
+    HostEnrolled, HostEvent, HostRole, MembershipEvent,
 };
-use log_format::ids::{ChapterNumber, HostId, Incarnation, JoinTokenId, Level, LogIndex, OriginSequence};
+use log_format::ids::{
+    ChapterNumber, HostId, Incarnation, JoinTokenId, Level, LogIndex, OriginSequence,
+};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -19,13 +21,13 @@ use super::cluster::join_tokens::{JoinToken, JoinTokens};
 use super::dedupe::Dedupe;
 use super::edits::Edits;
 use super::protection::addresses::{Addresses, DeniedBy};
+use super::protection::auth_failures::AuthFailures;
 use super::protection::denylist;
 use super::protection::endpoints::Endpoints;
 use super::protection::feeds::Feeds;
-use super::protection::precedence::{self, CountryAccess, AddressRules};
+use super::protection::precedence::{self, AddressRules, CountryAccess};
 use super::protection::settings::Settings;
-use super::protection::auth_failures::AuthFailures;
-use super::{Accounts, Compute, Licensing, LogTime, Mail, Sessions, KnownSources, Times};
+use super::{Accounts, Compute, KnownSources, Licensing, LogTime, Mail, Sessions, Times};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::erasure::Erasure;
@@ -78,13 +80,9 @@ pub enum Verdict {
         until: Option<Timestamp>,
     },
     /// The address is blocked for a time.
-    Blocked {
-        until: Timestamp,
-    },
+    Blocked { until: Timestamp },
     /// The address is blocked on SIP ports for some minutes.
-    SoftBlocked {
-        until: Timestamp,
-    },
+    SoftBlocked { until: Timestamp },
     /// No rule applies.
     Free,
 }
@@ -117,24 +115,38 @@ impl Model {
     pub fn evolve(&mut self, index: LogIndex, envelope: &Envelope) {
         let at = envelope.accepted_at;
         self.chapters.note_entry(at);
-        for Recorded { observed_at, salt: _, event } in &envelope.events {
+        for Recorded {
+            observed_at,
+            salt: _,
+            event,
+        } in &envelope.events
+        {
             self.mail.evolve(event, &self.accounts, index, at);
             self.known_sources.evolve(event, index, at);
             self.compute.evolve(event, envelope.command, at);
             self.compute.follow_owners(event, &mut self.accounts, at);
             match event {
                 Event::Mail(_)
-                | Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
+                | Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {
+                }
                 Event::Compute(event) => {
                     // Otherwise the next failed authentication would end the unblock.
-                    if let log_format::event::ComputeEvent::CustomerUnblocked(unblocked) = &**event {
+                    if let log_format::event::ComputeEvent::CustomerUnblocked(unblocked) = &**event
+                    {
                         self.auth_failures.forget(unblocked.source);
                     }
                 }
                 // A note blocks no address, and the block for an attack is an event of its own.
-                Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_)) | Event::Erased(_) => {}
+                Event::Attack(AttackEvent::Noted(_) | AttackEvent::Observed(_))
+                | Event::Erased(_) => {}
                 Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas })) => {
-                    let sums = denylist::countable(&self.addresses, deltas, envelope.origin.host, *observed_at, at);
+                    let sums = denylist::countable(
+                        &self.addresses,
+                        deltas,
+                        envelope.origin.host,
+                        *observed_at,
+                        at,
+                    );
                     self.auth_failures.add(sums, at);
                 }
                 Event::Denylist(event) => self.evolve_denylist(event, envelope.origin.host, at),
@@ -146,7 +158,14 @@ impl Model {
                 Event::Host(event) => {
                     let speaker = envelope.origin.incarnation;
                     let observed_at = *observed_at;
-                    self.evolve_host(event, EventContext { speaker, observed_at, accepted_at: at });
+                    self.evolve_host(
+                        event,
+                        EventContext {
+                            speaker,
+                            observed_at,
+                            accepted_at: at,
+                        },
+                    );
                 }
                 Event::Membership(event) => self.evolve_membership(event, at),
                 Event::Chapter(event) => self.evolve_chapter(event, at),
@@ -181,7 +200,9 @@ impl Model {
             DenylistEvent::AddressAllowed(event) => self.addresses.allow(event),
             DenylistEvent::AddressDelisted(event) => {
                 let fresh = self.addresses.delist(event, at);
-                if let Some(source) = fresh { self.auth_failures.forget(source); }
+                if let Some(source) = fresh {
+                    self.auth_failures.forget(source);
+                }
             }
         }
     }
@@ -189,20 +210,34 @@ impl Model {
     fn evolve_host(&mut self, event: &HostEvent, context: EventContext) {
         self.hosts.evolve(event, context);
         self.sessions.evolve_host(event);
-        if let HostEvent::Enrolled(HostEnrolled { host, token: Some(token), .. }) = event {
+        if let HostEvent::Enrolled(HostEnrolled {
+            host,
+            token: Some(token),
+            ..
+        }) = event
+        {
             self.join_tokens.consume(*token, *host);
         }
     }
 
     fn evolve_chapter(&mut self, event: &ChapterEvent, at: Timestamp) {
         self.chapters.evolve(event, at);
-        let ChapterEvent::Erased(cut) = event else { return };
+        let ChapterEvent::Erased(cut) = event else {
+            return;
+        };
         // A host that folds the log without the erased failed authentications must get the same
         // state.
         self.auth_failures.forget_old(at);
         if Feature::Expiry.is_in(self.level) {
-            let until = self.chapters.get(cut.chapter).map(|held| held.cut_at).unwrap_or_default();
-            self.forget_attackers(Erasure { last: cut.last, until });
+            let until = self
+                .chapters
+                .get(cut.chapter)
+                .map(|held| held.cut_at)
+                .unwrap_or_default();
+            self.forget_attackers(Erasure {
+                last: cut.last,
+                until,
+            });
         }
     }
 
@@ -215,7 +250,8 @@ impl Model {
 
     /// Forgets the addresses of ended blocks, and the addresses that mails were about.
     fn forget_attackers(&mut self, erasure: Erasure) {
-        self.addresses.forget_upto(erasure.until, self.last_accepted_at);
+        self.addresses
+            .forget_upto(erasure.until, self.last_accepted_at);
         self.mail.forget_attackers(erasure);
     }
 
@@ -247,21 +283,35 @@ impl Model {
         let address = canonical(address);
         let owner = self.hosts.owner(address).map(NeverBlocked::Host);
         #[cfg(bug = "untouchable_blocked")]
-        let owner = if log_format::planted::is_on("untouchable_blocked") { None } else { owner };
+        let owner = if log_format::planted::is_on("untouchable_blocked") {
+            None
+        } else {
+            owner
+        };
         let never = special(address).or(owner);
         if never.is_some() {
-            return AddressRules { never, ..AddressRules::default() };
+            return AddressRules {
+                never,
+                ..AddressRules::default()
+            };
         }
         let allowed = self.addresses.allowance(address, now);
         #[cfg(bug = "allowance_ignored")]
-        let allowed = if log_format::planted::is_on("allowance_ignored") { None } else { allowed };
+        let allowed = if log_format::planted::is_on("allowance_ignored") {
+            None
+        } else {
+            allowed
+        };
         AddressRules {
             never,
             allowed,
             denied: self.addresses.denial(address, DeniedBy::Person, now),
             ports: self.addresses.blocks.blocked_ports(address, port, now),
             block: self.addresses.blocks.held(address, now),
-            permanent: self.addresses.denial(address, DeniedBy::Threshold, now).map(|(network, _)| network),
+            permanent: self
+                .addresses
+                .denial(address, DeniedBy::Threshold, now)
+                .map(|(network, _)| network),
             feeds: None,
             country_access: CountryAccess::Open,
             is_known_source: self.known_sources.has(address, now),
@@ -275,7 +325,9 @@ impl Model {
         if log_format::planted::is_on("time_not_monotonic") {
             return now;
         }
-        now.max(Timestamp::from_nanos(self.last_accepted_at.nanos().saturating_add(1)))
+        now.max(Timestamp::from_nanos(
+            self.last_accepted_at.nanos().saturating_add(1),
+        ))
     }
 
     /// When the next block or list entry ends: the leader submits
@@ -291,7 +343,10 @@ impl Model {
 
     /// The log's time when a host's clock shows `clock`. The two are equal unless the log is ahead.
     pub fn log_time(&self, clock: Timestamp) -> Timestamp {
-        self.log_time.now(Times { log: self.last_accepted_at, clock })
+        self.log_time.now(Times {
+            log: self.last_accepted_at,
+            clock,
+        })
     }
 
     /// Whether a host may only report on itself, and change nothing.
@@ -320,7 +375,11 @@ impl Model {
 
     /// The customer that owns each telephone system.
     pub const fn owners(&self) -> super::Owners<'_> {
-        super::Owners { compute: &self.compute, endpoints: &self.endpoints, accounts: &self.accounts }
+        super::Owners {
+            compute: &self.compute,
+            endpoints: &self.endpoints,
+            accounts: &self.accounts,
+        }
     }
 
     /// The settings in force.
@@ -410,7 +469,9 @@ impl Model {
     /// The newest chapter on whose saved state the hosts agree. Two hosts must agree, unless only
     /// one is active.
     pub fn agreed_state(&self) -> Option<ChapterNumber> {
-        let judges = self.members().filter(|member| member.is_active && member.role != HostRole::SensorOnly);
+        let judges = self
+            .members()
+            .filter(|member| member.is_active && member.role != HostRole::SensorOnly);
         self.chapters.states.agreed_upto(judges.count().clamp(1, 2))
     }
 
@@ -443,7 +504,10 @@ impl Model {
 
     /// Counts of the entries that were dropped because a limit was reached.
     pub fn overflows(&self) -> Overflows {
-        Overflows { blocks_evicted: self.addresses.blocks.evicted(), sources_evicted: self.auth_failures.evicted() }
+        Overflows {
+            blocks_evicted: self.addresses.blocks.evicted(),
+            sources_evicted: self.auth_failures.evicted(),
+        }
     }
 
     /// Feeds the state's canonical bytes to the hasher.

@@ -27,7 +27,10 @@ impl RefusalText {
         let brief = fault.into();
         let remedy = remedy.into();
         let text = format!("{brief}{}{remedy}", separator_after(&brief));
-        Self { text, advice: Some(Box::new(Advice { remedy, brief })) }
+        Self {
+            text,
+            advice: Some(Box::new(Advice { remedy, brief })),
+        }
     }
 
     /// A whole text, and the part of it that is the remedy, as hosts send them to each other.
@@ -35,7 +38,10 @@ impl RefusalText {
         let advice = remedy.and_then(|remedy| {
             let (before, after) = text.rsplit_once(remedy)?;
             let brief = format!("{}{after}", before.trim_end_matches([';', ' ']));
-            Some(Box::new(Advice { remedy: remedy.to_owned(), brief }))
+            Some(Box::new(Advice {
+                remedy: remedy.to_owned(),
+                brief,
+            }))
         });
         Self { text, advice }
     }
@@ -46,12 +52,18 @@ impl RefusalText {
     /// This is the only code that looks for advice in a sentence. Use [`Self::advised`] wherever
     /// the parts are known.
     pub fn from_plain_text(text: String) -> Self {
-        let mut clauses = text.split("; ").flat_map(|part| part.split_inclusive(". ")).map(str::trim_end);
+        let mut clauses = text
+            .split("; ")
+            .flat_map(|part| part.split_inclusive(". "))
+            .map(str::trim_end);
         // The first clause says what is wrong, even if it names an option.
         let fault = clauses.next().unwrap_or_default();
         let (remedies, others): (Vec<_>, Vec<_>) = clauses.partition(|clause| is_remedy(clause));
         let advice = remedies.split_first().map(|(first, further)| {
-            Box::new(Advice { remedy: join(first, further), brief: join(fault, &others) })
+            Box::new(Advice {
+                remedy: join(first, further),
+                brief: join(fault, &others),
+            })
         });
         Self { text, advice }
     }
@@ -122,8 +134,10 @@ fn join(first: &str, further: &[&str]) -> String {
 
 /// A clause that begins with "run" is about what only a shell can do.
 fn is_remedy(clause: &str) -> bool {
-    let is_option =
-        |word: &str| word.strip_prefix("--").is_some_and(|name| name.starts_with(char::is_lowercase));
+    let is_option = |word: &str| {
+        word.strip_prefix("--")
+            .is_some_and(|name| name.starts_with(char::is_lowercase))
+    };
     let has_command = clause.contains("`palisade ") || clause.contains("`sudo palisade ");
     !clause.starts_with("run ") && (has_command || clause.split([' ', '`']).any(is_option))
 }
@@ -143,13 +157,26 @@ mod tests {
         let full = RefusalText::advised("The quota is used up.", "Raise it with --disk");
         let rejections: [Rejection; 10] = [
             Rejection::NotNamed { network },
-            Rejection::NotAKnownSource { address: [192, 0, 2, 1].into() },
-            Rejection::InBatch { place: 1, why: Box::new(Rejection::NotNamed { network }) },
+            Rejection::NotAKnownSource {
+                address: [192, 0, 2, 1].into(),
+            },
+            Rejection::InBatch {
+                place: 1,
+                why: Box::new(Rejection::NotNamed { network }),
+            },
             Refused::NoMailServer.into(),
             Refused::invalid("pool", "fast", no_pool).into(),
             Refused::conflict("quota_exceeded", full).into(),
-            LicenseRefused::OtherAuthority { found: [1; 32], trusted: [2; 32] }.into(),
-            LicenseRefused::Older { issued_at: Timestamp::ZERO, current: Timestamp::ZERO }.into(),
+            LicenseRefused::OtherAuthority {
+                found: [1; 32],
+                trusted: [2; 32],
+            }
+            .into(),
+            LicenseRefused::Older {
+                issued_at: Timestamp::ZERO,
+                current: Timestamp::ZERO,
+            }
+            .into(),
             LicenseRefused::NoLicense.into(),
             LicenseRefused::GraceOver(Timestamp::ZERO).into(),
         ];
@@ -178,10 +205,26 @@ mod tests {
     #[test]
     fn the_remedy_of_a_plain_text_is_found() {
         for (text, brief, remedy) in [
-            ("it is not on btrfs; add `--loop 8G`", "it is not on btrfs", "add `--loop 8G`"),
-            ("It stays. Use `sudo palisade storage adopt`", "It stays.", "Use `sudo palisade storage adopt`"),
-            ("it runs; add --force; or stop it. That ends calls", "it runs; or stop it. That ends calls", "add --force"),
-            ("it stays; use --point. The cause: full; use --disk", "it stays; The cause: full", "use --point. use --disk"),
+            (
+                "it is not on btrfs; add `--loop 8G`",
+                "it is not on btrfs",
+                "add `--loop 8G`",
+            ),
+            (
+                "It stays. Use `sudo palisade storage adopt`",
+                "It stays.",
+                "Use `sudo palisade storage adopt`",
+            ),
+            (
+                "it runs; add --force; or stop it. That ends calls",
+                "it runs; or stop it. That ends calls",
+                "add --force",
+            ),
+            (
+                "it stays; use --point. The cause: full; use --disk",
+                "it stays; The cause: full",
+                "use --point. use --disk",
+            ),
         ] {
             let found = RefusalText::from_plain_text(text.to_owned());
             assert_eq!(found.as_str(), text);

@@ -62,25 +62,18 @@ pub enum Rejection {
     },
     /// The address is neither blocked nor on the denylist.
     #[error("source: {source_address} is neither blocked nor on the denylist; check the address")]
-    NotListed {
-        source_address: IpAddr,
-    },
+    NotListed { source_address: IpAddr },
     /// The network is not on the list.
     #[error("network: {} is not on the {}list; check the network", shown(.network), .list.name())]
-    NotOnList {
-        network: IpNet,
-        list: AddressList,
-    },
+    NotOnList { network: IpNet, list: AddressList },
     /// The telephone system has no name.
     #[error("network: {} has no name; {LIST_NAMES}", shown(.network))]
-    NotNamed {
-        network: IpNet,
-    },
+    NotNamed { network: IpNet },
     /// The address has no standing at any telephone system.
-    #[error("address: {address} is not a known source at any telephone system; {LIST_KNOWN_SOURCES}")]
-    NotAKnownSource {
-        address: IpAddr,
-    },
+    #[error(
+        "address: {address} is not a known source at any telephone system; {LIST_KNOWN_SOURCES}"
+    )]
+    NotAKnownSource { address: IpAddr },
     /// The requested end is in the past.
     #[error("expires: {until} is in the past; choose a later time")]
     IsOver {
@@ -88,7 +81,9 @@ pub enum Rejection {
         until: Timestamp,
     },
     /// A wider network is on the denylist, which releasing one address cannot change.
-    #[error("source: {source_address} is denied through the network {network}; allow the address instead")]
+    #[error(
+        "source: {source_address} is denied through the network {network}; allow the address instead"
+    )]
     DeniedByNetwork {
         source_address: IpAddr,
         /// The denied network.
@@ -144,9 +139,7 @@ pub enum Rejection {
         field: &'static str,
     },
     #[error("{field}: the list is empty; give at least one entry")]
-    EmptyList {
-        field: &'static str,
-    },
+    EmptyList { field: &'static str },
     /// A list is too long.
     #[error("{field}: {count} entries are more than {limit}; shorten the list")]
     TooMany {
@@ -158,14 +151,10 @@ pub enum Rejection {
     },
     /// An entry is empty or blank.
     #[error("{field}: an entry is blank and would match everything; remove it")]
-    BlankEntry {
-        field: &'static str,
-    },
+    BlankEntry { field: &'static str },
     /// A name is missing.
     #[error("{field}: it is empty; give a name such as 'Office Gdansk'")]
-    NoName {
-        field: &'static str,
-    },
+    NoName { field: &'static str },
     #[error("{field}: {length} characters are more than {limit}; shorten it")]
     NameTooLong {
         field: &'static str,
@@ -201,26 +190,18 @@ pub enum Rejection {
     },
     /// No such host.
     #[error("host: {host} does not belong to the cluster; check its id")]
-    UnknownHost {
-        host: HostId,
-    },
+    UnknownHost { host: HostId },
     /// The host was removed.
     #[error("host: {host} was removed and its id is never reused; enrol the host under a new id")]
-    HostRemoved {
-        host: HostId,
-    },
+    HostRemoved { host: HostId },
     /// The host has another incarnation than in the log.
     #[error(
         "host: the data directory of {host} was recreated, so data that it acknowledged is lost; remove the host and let it join again"
     )]
-    IncarnationMismatch {
-        host: HostId,
-    },
+    IncarnationMismatch { host: HostId },
     /// The last host cannot be removed.
     #[error("host: {host} is the last host of the cluster; let another one join first")]
-    LastHost {
-        host: HostId,
-    },
+    LastHost { host: HostId },
     /// A host may report this only about itself.
     #[error("host: {speaker} cannot report this about {host}; each host reports only about itself")]
     SpeaksForAnother {
@@ -231,9 +212,7 @@ pub enum Rejection {
     },
     /// The host that took the command may not change the cluster.
     #[error("host {host} is sensor-only and may not change the cluster; use a voter-capable host")]
-    SensorOnly {
-        host: HostId,
-    },
+    SensorOnly { host: HostId },
     /// The caller's session has ended.
     #[error("this session has ended; sign in again")]
     SessionEnded,
@@ -250,7 +229,9 @@ pub enum Rejection {
         host: HostId,
     },
     /// Another host has this address.
-    #[error("addresses: {address} is an address of host {host}; use only addresses of the joining host")]
+    #[error(
+        "addresses: {address} is an address of host {host}; use only addresses of the joining host"
+    )]
     AddressTaken {
         address: IpAddr,
         /// The other host.
@@ -285,14 +266,10 @@ pub enum Rejection {
     WebhookUrl(UrlError),
     /// No such join token.
     #[error("token: {token} is unknown; issue a new one")]
-    UnknownJoinToken {
-        token: JoinTokenId,
-    },
+    UnknownJoinToken { token: JoinTokenId },
     /// A token with this name exists.
     #[error("token: {token} exists already; choose another one at random")]
-    JoinTokenExists {
-        token: JoinTokenId,
-    },
+    JoinTokenExists { token: JoinTokenId },
     /// The token has expired.
     #[error("token: {token} expired at {expires}; issue a new one")]
     JoinTokenExpired {
@@ -309,9 +286,7 @@ pub enum Rejection {
     },
     /// The token was revoked.
     #[error("token: {token} was revoked; issue a new one")]
-    JoinTokenRevoked {
-        token: JoinTokenId,
-    },
+    JoinTokenRevoked { token: JoinTokenId },
     /// The bytes are no certificate.
     #[error("certificate: not an X.509 certificate in DER; use the authority's own certificate")]
     NoCertificate,
@@ -319,13 +294,13 @@ pub enum Rejection {
     #[error("certificate: its authority was retired; create a new one with a new key")]
     AuthorityRetired,
     /// The authority signs certificates.
-    #[error("key_hash: the newest authority signs certificates; add another one before you retire it")]
+    #[error(
+        "key_hash: the newest authority signs certificates; add another one before you retire it"
+    )]
     LastAuthority,
     /// The host has announced no key.
     #[error("host: {host} has announced no key to sign with; let it announce one first")]
-    NoKey {
-        host: HostId,
-    },
+    NoKey { host: HostId },
     /// A value has the wrong length.
     #[error("{field}: {bytes} bytes instead of {expected}; send the whole value")]
     WrongLength {
@@ -337,20 +312,14 @@ pub enum Rejection {
     },
     /// No such chapter.
     #[error("chapter: {chapter} is not cut yet, or too old; check its number")]
-    UnknownChapter {
-        chapter: ChapterNumber,
-    },
+    UnknownChapter { chapter: ChapterNumber },
     /// The chapter has no seal.
     #[error("chapter: {chapter} is not sealed yet; wait until it is")]
-    ChapterNotSealed {
-        chapter: ChapterNumber,
-    },
+    ChapterNotSealed { chapter: ChapterNumber },
     #[error(
         "seal: chapter {chapter} has another seal, so this host's log differs; stop the host and compare"
     )]
-    SealDiffers {
-        chapter: ChapterNumber,
-    },
+    SealDiffers { chapter: ChapterNumber },
     #[error("chapter: the attack data of {chapter} is in use until {free_from}; erase it then")]
     ChapterTooYoung {
         chapter: ChapterNumber,
@@ -358,7 +327,9 @@ pub enum Rejection {
         free_from: Timestamp,
     },
     /// The chapter's attack data is erased already.
-    #[error("chapter: attack data is erased up to chapter {upto}, {chapter} included; choose a later one")]
+    #[error(
+        "chapter: attack data is erased up to chapter {upto}, {chapter} included; choose a later one"
+    )]
     AlreadyErased {
         chapter: ChapterNumber,
         /// The newest chapter whose attack data is erased.
@@ -369,11 +340,21 @@ pub enum Rejection {
 impl Rejection {
     /// The same refusal for a member of the request; without a name, for the request itself.
     pub(super) fn within(self, member: String) -> Self {
-        if member.is_empty() { self } else { Self::InMember { member, why: Box::new(self) } }
+        if member.is_empty() {
+            self
+        } else {
+            Self::InMember {
+                member,
+                why: Box::new(self),
+            }
+        }
     }
 
     /// The part of the text that advises a command or an option.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "few rejections name a command")]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "few rejections name a command"
+    )]
     pub fn remedy(&self) -> Option<&str> {
         match self {
             Self::NotNamed { .. } => Some(LIST_NAMES),
@@ -531,7 +512,13 @@ impl Refusal {
         let text = text.into();
         let detail = text.as_str().to_owned();
         let remedy = text.remedy().map(str::to_owned);
-        Self { code: code.into(), field: None, detail, remedy, unprobed: None }
+        Self {
+            code: code.into(),
+            field: None,
+            detail,
+            remedy,
+            unprobed: None,
+        }
     }
 
     /// The text with its remedy.
@@ -543,7 +530,13 @@ impl Refusal {
 /// Leaves out the remedy, which `detail` contains. The simulator hashes this output.
 impl fmt::Debug for Refusal {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { code, field, detail, remedy: _, unprobed } = self;
+        let Self {
+            code,
+            field,
+            detail,
+            remedy: _,
+            unprobed,
+        } = self;
         out.debug_struct("Refusal")
             .field("code", code)
             .field("field", field)
@@ -557,7 +550,11 @@ fn unprobed_in(rejection: &Rejection) -> Option<&Unprobed> {
     if let Rejection::InBatch { why, .. } | Rejection::InMember { why, .. } = rejection {
         return unprobed_in(why);
     }
-    if let Rejection::Access(Refused::Unprobed(unprobed)) = rejection { Some(unprobed) } else { None }
+    if let Rejection::Access(Refused::Unprobed(unprobed)) = rejection {
+        Some(unprobed)
+    } else {
+        None
+    }
 }
 
 impl From<&Rejection> for Refusal {
@@ -572,6 +569,11 @@ impl From<&Rejection> for Refusal {
         let field = rejection.field().map(|field| format!("{item}{field}"));
         let unprobed = unprobed_in(rejection).cloned().map(Box::new);
         let remedy = rejection.remedy().map(str::to_owned);
-        Self { field, remedy, unprobed, ..Self::new(rejection.code(), rejection.to_string()) }
+        Self {
+            field,
+            remedy,
+            unprobed,
+            ..Self::new(rejection.code(), rejection.to_string())
+        }
     }
 }

@@ -17,14 +17,22 @@ pub(super) fn decide(
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
     if parts.len() > MAX_PARTS {
-        return Err(Rejection::TooMany { field: "parts", count: parts.len(), limit: MAX_PARTS });
+        return Err(Rejection::TooMany {
+            field: "parts",
+            count: parts.len(),
+            limit: MAX_PARTS,
+        });
     }
     let mut draft = model.clone();
     let mut all_events = Vec::new();
     for (place, Part { member, body }) in (0_u16..).zip(parts) {
         // Rules derive the ids of new objects from the command's id, so each part needs its own id.
         let id = CommandId::new(block_id(whole.id, place).get());
-        let part = Command { id, body, ..whole.clone() };
+        let part = Command {
+            id,
+            body,
+            ..whole.clone()
+        };
         let events = decide_part(&draft, &part, now).map_err(|why| why.within(member))?;
         let entry = whole.envelope(events.clone(), model, now.log, &mut Salt::default);
         draft.evolve(model.applied().next(), &entry);
@@ -45,7 +53,10 @@ fn decide_part(draft: &Model, part: &Command, now: Times) -> Result<Vec<Event>, 
             | CommandBody::SealUrl(_)
     );
     if !is_allowed {
-        return Err(Refused::Forbidden("this change cannot be made together with others".to_owned()).into());
+        return Err(Refused::Forbidden(
+            "this change cannot be made together with others".to_owned(),
+        )
+        .into());
     }
     rights::check(draft, part, now.clock)?;
     let mut events = part.decide(draft, now)?;

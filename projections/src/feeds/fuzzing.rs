@@ -13,15 +13,30 @@ use crate::lists::{Wanted, read};
 pub fn list(bytes: &[u8]) {
     for list in [AddressList::Allow, AddressList::Deny] {
         let mut last = 0;
-        let summary = read(bytes, Wanted { list, set: None, is_plain: false }, &mut |line, found| {
-            assert!(line > 0);
-            assert!(found.ok().is_none_or(|entry| entry.range.networks().next().is_some()));
-            last = last.max(line);
-        });
+        let summary = read(
+            bytes,
+            Wanted {
+                list,
+                set: None,
+                is_plain: false,
+            },
+            &mut |line, found| {
+                assert!(line > 0);
+                assert!(
+                    found
+                        .ok()
+                        .is_none_or(|entry| entry.range.networks().next().is_some())
+                );
+                last = last.max(line);
+            },
+        );
         assert!(summary.ok().is_none_or(|summary| last <= summary.lines));
     }
     if let Ok(read) = feeds::read(bytes, &[]) {
         let again = feeds::read(read.named.write().as_bytes(), &[]);
-        assert_eq!(again.map(|again| (again.named, again.left_out)), Ok((read.named, 0)));
+        assert_eq!(
+            again.map(|again| (again.named, again.left_out)),
+            Ok((read.named, 0))
+        );
     }
 }

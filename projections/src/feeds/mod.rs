@@ -14,6 +14,7 @@ pub mod provider;
 mod union;
 
 pub use named::{
-    FeedFileError, MAX_ADDRESSES, MAX_NETWORKS, FeedEntries, Pages, Read, SHORTEST_V4, SHORTEST_V6, read,
+    FeedEntries, FeedFileError, MAX_ADDRESSES, MAX_NETWORKS, Pages, Read, SHORTEST_V4, SHORTEST_V6,
+    read,
 };
 pub use union::{Dropped, Span, union};

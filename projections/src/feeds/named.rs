@@ -108,22 +108,36 @@ pub struct Pages {
 
 impl Pages {
     /// Reads a page. Entries that ended before `now` are left out.
-    pub fn add(&mut self, file: &[u8], spared: &[IpNet], now: Timestamp) -> Result<Summary, FeedFileError> {
-        let wanted = Wanted { list: AddressList::Deny, set: None, is_plain: false };
+    pub fn add(
+        &mut self,
+        file: &[u8],
+        spared: &[IpNet],
+        now: Timestamp,
+    ) -> Result<Summary, FeedFileError> {
+        let wanted = Wanted {
+            list: AddressList::Deny,
+            set: None,
+            is_plain: false,
+        };
         let mut is_too_long = false;
         let summary = lists::read(file, wanted, &mut |line, found| {
             let FeedEntries { v4, v6, networks } = &self.named;
-            is_too_long |= networks.len() > MOST_UNSETTLED || v4.len() + v6.len() > MOST_UNSETTLED * 4;
+            is_too_long |=
+                networks.len() > MOST_UNSETTLED || v4.len() + v6.len() > MOST_UNSETTLED * 4;
             match found {
                 _ if is_too_long => {}
                 Ok(entry) if has_ended(&entry, now) => self.leave_out(line, None, "it has ended"),
                 Ok(entry) if is_plausible(entry.range, spared) => {
-                    for network in entry.range.networks() { self.named.push(network); }
+                    for network in entry.range.networks() {
+                        self.named.push(network);
+                    }
                     self.taken += 1;
                 }
                 Ok(_) => self.leave_out(line, None, "it is too wide, private or never blocked"),
                 // A provider's text may contain the API key, so none of it is kept.
-                Err(skip @ Skip::NoAddress(_)) => self.leave_out(line, Some(&skip), "it has no address"),
+                Err(skip @ Skip::NoAddress(_)) => {
+                    self.leave_out(line, Some(&skip), "it has no address")
+                }
                 Err(skip) => self.leave_out(line, Some(&skip), &skip),
             }
         });
@@ -144,7 +158,13 @@ impl Pages {
 
     /// The entries of all pages, if they are a plausible list.
     pub fn finish(self) -> Result<Read, FeedFileError> {
-        let Self { mut named, taken, unread, refused, first_left_out: _ } = self;
+        let Self {
+            mut named,
+            taken,
+            unread,
+            refused,
+            first_left_out: _,
+        } = self;
         if taken + refused < unread {
             return Err(FeedFileError::NoList);
         }
@@ -152,18 +172,27 @@ impl Pages {
         if named.is_empty() {
             return Err(FeedFileError::Empty);
         }
-        if named.v4.len().max(named.v6.len()) > MAX_ADDRESSES || named.networks.len() > MAX_NETWORKS {
+        if named.v4.len().max(named.v6.len()) > MAX_ADDRESSES || named.networks.len() > MAX_NETWORKS
+        {
             return Err(FeedFileError::TooLong);
         }
         if named.covers_too_much() {
             return Err(FeedFileError::TooWide);
         }
-        Ok(Read { named, left_out: unread + refused })
+        Ok(Read {
+            named,
+            left_out: unread + refused,
+        })
     }
 
     fn leave_out(&mut self, line: usize, skip: Option<&Skip>, reason: impl std::fmt::Display) {
-        *if skip.is_some_and(Skip::is_unread) { &mut self.unread } else { &mut self.refused } += 1;
-        self.first_left_out.get_or_insert_with(|| format!("line {line}: {reason}"));
+        *if skip.is_some_and(Skip::is_unread) {
+            &mut self.unread
+        } else {
+            &mut self.refused
+        } += 1;
+        self.first_left_out
+            .get_or_insert_with(|| format!("line {line}: {reason}"));
     }
 }
 
@@ -174,7 +203,9 @@ fn has_ended(entry: &Entry<'_>, now: Timestamp) -> bool {
 /// Whether a feed may block a range. A range is accepted or refused as a whole.
 fn is_plausible(range: AddressRange, spared: &[IpNet]) -> bool {
     !range.is_wider_than(SHORTEST_V4, SHORTEST_V6)
-        && range.networks().all(|network| is_network_plausible(&network, spared))
+        && range
+            .networks()
+            .all(|network| is_network_plausible(&network, spared))
 }
 
 fn is_network_plausible(network: &IpNet, spared: &[IpNet]) -> bool {
@@ -184,7 +215,8 @@ fn is_network_plausible(network: &IpNet, spared: &[IpNet]) -> bool {
         IpNet::V6(network) => {
             let (segments, length) = GLOBAL_V6;
             let global = Ipv6Net::new(Ipv6Addr::from(segments), length);
-            network.prefix_len() >= SHORTEST_V6 && global.is_ok_and(|global| global.contains(network))
+            network.prefix_len() >= SHORTEST_V6
+                && global.is_ok_and(|global| global.contains(network))
         }
     };
     is_anybody && !spared.iter().any(meets)
@@ -229,7 +261,8 @@ impl FeedEntries {
         if is_named {
             return Some(IpNet::from(address));
         }
-        self.before(&IpNet::from(address)).filter(|network| network.contains(&address))
+        self.before(&IpNet::from(address))
+            .filter(|network| network.contains(&address))
     }
 
     /// The format in which hosts share feeds and in which this cluster publishes its own: one entry
@@ -238,16 +271,26 @@ impl FeedEntries {
         let mut text = String::new();
         let Self { v4, v6, networks } = self;
         // Writing to a string cannot fail.
-        let _ = v4.iter().try_for_each(|address| writeln!(text, "{}", Ipv4Addr::from_bits(*address)));
-        let _ = v6.iter().try_for_each(|address| writeln!(text, "{}", Ipv6Addr::from_bits(*address)));
-        let _ = networks.iter().try_for_each(|network| writeln!(text, "{network}"));
+        let _ = v4
+            .iter()
+            .try_for_each(|address| writeln!(text, "{}", Ipv4Addr::from_bits(*address)));
+        let _ = v6
+            .iter()
+            .try_for_each(|address| writeln!(text, "{}", Ipv6Addr::from_bits(*address)));
+        let _ = networks
+            .iter()
+            .try_for_each(|network| writeln!(text, "{network}"));
         text
     }
 
     fn push(&mut self, network: IpNet) {
         match network {
-            IpNet::V4(network) if network.prefix_len() == 32 => self.v4.push(network.addr().to_bits()),
-            IpNet::V6(network) if network.prefix_len() == 128 => self.v6.push(network.addr().to_bits()),
+            IpNet::V4(network) if network.prefix_len() == 32 => {
+                self.v4.push(network.addr().to_bits())
+            }
+            IpNet::V6(network) if network.prefix_len() == 128 => {
+                self.v6.push(network.addr().to_bits())
+            }
             IpNet::V4(_) | IpNet::V6(_) => self.networks.push(network),
         }
     }
@@ -269,7 +312,8 @@ impl FeedEntries {
         v6.sort_unstable();
         v6.dedup();
         let holding = |address: IpAddr| {
-            before(networks, &IpNet::from(address)).is_some_and(|network| network.contains(&address))
+            before(networks, &IpNet::from(address))
+                .is_some_and(|network| network.contains(&address))
         };
         if !networks.is_empty() {
             v4.retain(|address| !holding(Ipv4Addr::from_bits(*address).into()));
@@ -284,7 +328,9 @@ impl FeedEntries {
     fn covers_too_much(&self) -> bool {
         let held = |bits: u8, is_of: fn(&IpNet) -> bool| -> u128 {
             let of_family = self.networks.iter().filter(|network| is_of(network));
-            of_family.map(|network| 1_u128 << bits.saturating_sub(network.prefix_len()).min(127)).sum()
+            of_family
+                .map(|network| 1_u128 << bits.saturating_sub(network.prefix_len()).min(127))
+                .sum()
         };
         let v4 = held(32, |network| matches!(network, IpNet::V4(_)));
         let v6 = held(128, |network| matches!(network, IpNet::V6(_)));
@@ -316,7 +362,11 @@ mod tests {
             \"198.51.100.9\",2026-01-02,\"x\"\n::ffff:198.51.100.7\n2001:DB8:0::1 # v6\n192.0.2.3\n198.51.100.8\t12\n2001:db8:1::/48";
         let named = "198.51.100.7\n198.51.100.8\n198.51.100.9\n2001:db8::1\n192.0.2.0/24\n2001:db8:1::/48\n";
         assert_eq!(text(file), Ok((named.to_owned(), 0)));
-        assert_eq!(text(named), Ok((named.to_owned(), 0)), "the form itself is such a list");
+        assert_eq!(
+            text(named),
+            Ok((named.to_owned(), 0)),
+            "the form itself is such a list"
+        );
     }
 
     #[test]
@@ -333,7 +383,10 @@ mod tests {
             20.0.0.0 - 20.127.255.255 , 100 , wider than a network may be\n\
             21.0.0.0 - 21.95.255.255 , 100 , as wide in two pieces\n\
             9.255.255.0 - 10.0.0.255 , 100 , half private\n192.0.2.9 - 192.0.2.8\n";
-        assert_eq!(text(file), Ok(("192.0.2.0/29\n198.51.100.0/24\n".to_owned(), 5)));
+        assert_eq!(
+            text(file),
+            Ok(("192.0.2.0/29\n198.51.100.0/24\n".to_owned(), 5))
+        );
     }
 
     #[test]
@@ -347,15 +400,27 @@ mod tests {
         ] {
             assert_eq!(text(message), Err(FeedFileError::NoList), "{message}");
         }
-        assert_eq!(text("{\"ipaddress\": [\"198.51.100.7\"]}"), Ok(("198.51.100.7\n".to_owned(), 0)));
-        assert_eq!(text("create a hash:ip\nadd a 198.51.100.7"), Ok(("198.51.100.7\n".to_owned(), 0)));
+        assert_eq!(
+            text("{\"ipaddress\": [\"198.51.100.7\"]}"),
+            Ok(("198.51.100.7\n".to_owned(), 0))
+        );
+        assert_eq!(
+            text("create a hash:ip\nadd a 198.51.100.7"),
+            Ok(("198.51.100.7\n".to_owned(), 0))
+        );
     }
 
     #[test]
     fn an_entry_ends_only_by_a_named_column() {
         let left = |file: &str| {
             let mut pages = Pages::default();
-            pages.add(file.as_bytes(), &[], Timestamp::parse("2027-01-01T00:00:00Z").unwrap()).unwrap();
+            pages
+                .add(
+                    file.as_bytes(),
+                    &[],
+                    Timestamp::parse("2027-01-01T00:00:00Z").unwrap(),
+                )
+                .unwrap();
             pages.finish().unwrap().named.write()
         };
         let rows = "192.0.2.1,2026-01-01\n192.0.2.2,2028-01-01\n";
@@ -370,15 +435,23 @@ mod tests {
         assert_eq!(text("# nobody today\n"), Err(FeedFileError::Empty));
         assert_eq!(text("0.0.0.0/0\n"), Err(FeedFileError::Empty));
         let many: String = (0..=MAX_NETWORKS)
-            .map(|at| format!("{}.{}.{}.0/25\n", 20 + at / 65_536, at / 256 % 256, at % 256))
+            .map(|at| {
+                format!(
+                    "{}.{}.{}.0/25\n",
+                    20 + at / 65_536,
+                    at / 256 % 256,
+                    at % 256
+                )
+            })
             .collect();
         assert_eq!(text(&many), Err(FeedFileError::TooLong));
     }
 
     #[test]
     fn a_feed_cannot_name_the_whole_internet_in_pieces() {
-        let tens: String =
-            (0..64_u16).map(|at| format!("{}.{}.0.0/10\n", 20 + at / 4, at % 4 * 64)).collect();
+        let tens: String = (0..64_u16)
+            .map(|at| format!("{}.{}.0.0/10\n", 20 + at / 4, at % 4 * 64))
+            .collect();
         assert_eq!(text(&tens), Err(FeedFileError::TooWide));
         let of_v6: String = (0x2400..0x2404_u32)
             .flat_map(|one| (0..256).map(move |two| format!("{one:x}:{:x}00::/24\n", two)))
@@ -388,14 +461,32 @@ mod tests {
 
     #[test]
     fn an_address_is_found_with_its_feed_entry() {
-        let named = read(b"192.0.2.0/24\n198.51.100.7\n2001:db8::/32\n2001:db9::1", &[]).unwrap().named;
-        let naming =
-            |address: &str| named.naming(address.parse().unwrap()).map(|network| network.to_string());
+        let named = read(
+            b"192.0.2.0/24\n198.51.100.7\n2001:db8::/32\n2001:db9::1",
+            &[],
+        )
+        .unwrap()
+        .named;
+        let naming = |address: &str| {
+            named
+                .naming(address.parse().unwrap())
+                .map(|network| network.to_string())
+        };
         assert_eq!(naming("192.0.2.255"), Some("192.0.2.0/24".to_owned()));
-        assert_eq!(naming("::ffff:198.51.100.7"), Some("198.51.100.7/32".to_owned()));
+        assert_eq!(
+            naming("::ffff:198.51.100.7"),
+            Some("198.51.100.7/32".to_owned())
+        );
         assert_eq!(naming("2001:db8:ffff::"), Some("2001:db8::/32".to_owned()));
         assert_eq!(naming("2001:db9::1"), Some("2001:db9::1/128".to_owned()));
-        assert_eq!((naming("192.0.3.0"), naming("191.0.0.1"), naming("2001:db9::2")), (None, None, None));
+        assert_eq!(
+            (
+                naming("192.0.3.0"),
+                naming("191.0.0.1"),
+                naming("2001:db9::2")
+            ),
+            (None, None, None)
+        );
     }
 
     proptest! {

@@ -31,9 +31,15 @@ pub fn least_pause(url: &str) -> Option<Duration> {
         Err(_) => host == "localhost",
     };
     let is_at = |domain: &str| {
-        host.strip_suffix(domain).is_some_and(|front| front.is_empty() || front.ends_with('.'))
+        host.strip_suffix(domain)
+            .is_some_and(|front| front.is_empty() || front.ends_with('.'))
     };
-    (!is_own).then(|| SLOWER.iter().find(|(domain, _)| is_at(domain)).map_or(HOUR, |(_, pause)| *pause))
+    (!is_own).then(|| {
+        SLOWER
+            .iter()
+            .find(|(domain, _)| is_at(domain))
+            .map_or(HOUR, |(_, pause)| *pause)
+    })
 }
 
 /// The name of a URL's server, in lower case.
@@ -43,9 +49,22 @@ pub fn server(url: &str) -> Option<String> {
 
 /// Parses a `Retry-After` header, which has either seconds or a date.
 pub fn retry_after(header: &str, now: Timestamp) -> Option<Timestamp> {
-    let date = || u64::try_from(DateTime::parse_from_rfc2822(header.trim()).ok()?.timestamp()).ok();
-    let after = header.trim().parse().ok().map(|seconds| now.after(Duration::from_secs(seconds)));
-    after.or_else(|| date().map(Timestamp::from_seconds)).map(|until| until.min(now.after(LONGEST_WAIT)))
+    let date = || {
+        u64::try_from(
+            DateTime::parse_from_rfc2822(header.trim())
+                .ok()?
+                .timestamp(),
+        )
+        .ok()
+    };
+    let after = header
+        .trim()
+        .parse()
+        .ok()
+        .map(|seconds| now.after(Duration::from_secs(seconds)));
+    after
+        .or_else(|| date().map(Timestamp::from_seconds))
+        .map(|until| until.min(now.after(LONGEST_WAIT)))
 }
 
 /// Appends the provider's requested pause to the reason of a failure.
@@ -62,7 +81,11 @@ pub fn wait_in(reason: &str) -> Option<Timestamp> {
 pub fn next_page(url: &str, id: &str) -> Option<String> {
     let (path, query) = url.split_at(url.find('?').unwrap_or(url.len()));
     let (front, last) = path.rsplit_once("/banned")?;
-    let is_paged = last.is_empty() || last.strip_prefix('/')?.bytes().all(|byte| byte.is_ascii_digit());
+    let is_paged = last.is_empty()
+        || last
+            .strip_prefix('/')?
+            .bytes()
+            .all(|byte| byte.is_ascii_digit());
     Some(format!("{front}/banned/{id}{query}")).filter(|next| is_paged && next != url)
 }
 
@@ -74,7 +97,10 @@ mod tests {
     fn only_a_private_server_is_asked_more_than_hourly() {
         for (url, hours) in [
             ("https://www.spamhaus.org/drop/drop_v4.json", Some(1)),
-            ("https://api.abuseipdb.com/api/v2/blacklist?key={key}", Some(6)),
+            (
+                "https://api.abuseipdb.com/api/v2/blacklist?key={key}",
+                Some(6),
+            ),
             ("https://notabuseipdb.com/{key}/list", Some(1)),
             ("https://198.51.100.7/list", Some(1)),
             ("http://10.0.5.1:8080/list", None),
@@ -89,20 +115,36 @@ mod tests {
         let now = Timestamp::parse("2027-03-04T05:00:00Z").unwrap();
         for (header, until) in [
             ("7200", Some("2027-03-04T07:00:00Z")),
-            ("Thu, 04 Mar 2027 09:30:00 GMT", Some("2027-03-04T09:30:00Z")),
+            (
+                "Thu, 04 Mar 2027 09:30:00 GMT",
+                Some("2027-03-04T09:30:00Z"),
+            ),
             ("99999999999", Some("2027-03-11T05:00:00Z")),
             ("soon", None),
         ] {
-            assert_eq!(retry_after(header, now), until.and_then(Timestamp::parse), "{header}");
+            assert_eq!(
+                retry_after(header, now),
+                until.and_then(Timestamp::parse),
+                "{header}"
+            );
         }
-        assert_eq!((wait_in(&with_wait("429", now)), wait_in("404")), (Some(now), None));
+        assert_eq!(
+            (wait_in(&with_wait("429", now)), wait_in("404")),
+            (Some(now), None)
+        );
     }
 
     #[test]
     fn pages_follow_only_below_banned() {
         for (url, next) in [
-            ("https://a.example/api/{key}/banned", Some("https://a.example/api/{key}/banned/7")),
-            ("https://a.example/k/banned/100?set=sip", Some("https://a.example/k/banned/7?set=sip")),
+            (
+                "https://a.example/api/{key}/banned",
+                Some("https://a.example/api/{key}/banned/7"),
+            ),
+            (
+                "https://a.example/k/banned/100?set=sip",
+                Some("https://a.example/k/banned/7?set=sip"),
+            ),
             ("https://a.example/k/banned/7", None),
             ("https://a.example/banned.json", None),
             ("https://a.example/copy.json", None),

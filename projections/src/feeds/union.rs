@@ -35,14 +35,25 @@ impl Dropped {
         let (is_single, spans, number) = match address.to_canonical() {
             IpAddr::V4(address) => {
                 let number = address.to_bits();
-                (self.v4.binary_search(&number).is_ok(), &self.spans_v4, u128::from(number))
+                (
+                    self.v4.binary_search(&number).is_ok(),
+                    &self.spans_v4,
+                    u128::from(number),
+                )
             }
             IpAddr::V6(address) => {
                 let number = address.to_bits();
-                (self.v6.binary_search(&number).is_ok(), &self.spans_v6, number)
+                (
+                    self.v6.binary_search(&number).is_ok(),
+                    &self.spans_v6,
+                    number,
+                )
             }
         };
-        is_single || spans.iter().any(|span| (span.first..=span.last).contains(&number))
+        is_single
+            || spans
+                .iter()
+                .any(|span| (span.first..=span.last).contains(&number))
     }
 }
 
@@ -52,13 +63,23 @@ pub fn union<'a>(feeds: impl Iterator<Item = &'a FeedEntries> + Clone, quorum: u
     let depths_v4 = Depths::of(networks().filter(|network| matches!(network, IpNet::V4(_))));
     let depths_v6 = Depths::of(networks().filter(|network| matches!(network, IpNet::V6(_))));
     let mut dropped = Dropped {
-        v4: singles(feeds.clone().map(|feed| feed.v4.as_slice()), &depths_v4, quorum),
+        v4: singles(
+            feeds.clone().map(|feed| feed.v4.as_slice()),
+            &depths_v4,
+            quorum,
+        ),
         v6: singles(feeds.map(|feed| feed.v6.as_slice()), &depths_v6, quorum),
         spans_v4: depths_v4.spans(quorum),
         spans_v6: depths_v6.spans(quorum),
         left_out: 0,
     };
-    let Dropped { v4, v6, spans_v4, spans_v6, left_out } = &mut dropped;
+    let Dropped {
+        v4,
+        v6,
+        spans_v4,
+        spans_v6,
+        left_out,
+    } = &mut dropped;
     *left_out = cut(v4, MAX_ADDRESSES)
         + cut(v6, MAX_ADDRESSES)
         + cut(spans_v4, MAX_NETWORKS)
@@ -80,13 +101,17 @@ fn singles<'a, N: Copy + Ord + Into<u128> + 'a>(
     quorum: usize,
 ) -> Vec<N> {
     let mut all: Vec<N> = Vec::new();
-    for feed in feeds { all.extend_from_slice(feed); }
+    for feed in feeds {
+        all.extend_from_slice(feed);
+    }
     all.sort_unstable();
     let mut steps = depths.0.iter().peekable();
     let mut depth = 0;
     let mut wanted = Vec::new();
     for same in all.chunk_by(|one, other| one == other) {
-        let Some(address) = same.first().copied() else { continue };
+        let Some(address) = same.first().copied() else {
+            continue;
+        };
         while let Some((_, next)) = steps.next_if(|(from, _)| **from <= address.into()) {
             depth = *next;
         }
@@ -105,7 +130,10 @@ impl Depths {
         let mut changes: BTreeMap<u128, (usize, usize)> = BTreeMap::new();
         for network in networks {
             changes.entry(number(network.network())).or_default().0 += 1;
-            changes.entry(number(network.broadcast()).saturating_add(1)).or_default().1 += 1;
+            changes
+                .entry(number(network.broadcast()).saturating_add(1))
+                .or_default()
+                .1 += 1;
         }
         let mut depth = 0_usize;
         let depths = changes.into_iter().map(|(from, (begun, ended))| {
@@ -122,7 +150,10 @@ impl Depths {
             match (begun, quorum <= *depth) {
                 (None, true) => begun = Some(*from),
                 (Some(first), false) => {
-                    spans.push(Span { first, last: from.saturating_sub(1) });
+                    spans.push(Span {
+                        first,
+                        last: from.saturating_sub(1),
+                    });
                     begun = None;
                 }
                 (None, false) | (Some(_), true) => {}
@@ -147,9 +178,13 @@ mod tests {
     use super::*;
 
     fn feed(networks: &[(u8, u8)]) -> FeedEntries {
-        let file: String =
-            networks.iter().map(|(last, length)| format!("198.51.100.{last}/{length}\n")).collect();
-        read(file.as_bytes(), &[]).map(|read| read.named).unwrap_or_default()
+        let file: String = networks
+            .iter()
+            .map(|(last, length)| format!("198.51.100.{last}/{length}\n"))
+            .collect();
+        read(file.as_bytes(), &[])
+            .map(|read| read.named)
+            .unwrap_or_default()
     }
 
     #[test]

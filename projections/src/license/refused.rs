@@ -65,7 +65,9 @@ pub enum LicenseRefused {
     #[error("the cluster has no licence and needs none; {APPLY_ONE}")]
     NoLicense,
     /// The cluster has as many hosts as its licence allows.
-    #[error("the licence's host limit of {0} is reached; remove a host, or apply a licence for more hosts")]
+    #[error(
+        "the licence's host limit of {0} is reached; remove a host, or apply a licence for more hosts"
+    )]
     HostLimit(u32),
     /// The licence and its grace period are over.
     #[error("the licence expired at {}, so no host can join; {RENEW_OR_REMOVE}", moment(*.0))]

@@ -9,39 +9,68 @@ pub(crate) const DAY: u64 = 86_400;
 
 #[test]
 fn a_signed_file_has_four_lines_and_gives_its_terms_back() {
-    let terms = LicenseTerms { not_before: Some(Timestamp::from_seconds(DAY)), ..sample(1) };
+    let terms = LicenseTerms {
+        not_before: Some(Timestamp::from_seconds(DAY)),
+        ..sample(1)
+    };
     let text = LicenseFile::sign(&terms, &authority(1)).to_string();
     assert_eq!(text.lines().count(), 4);
-    assert!(text.is_ascii() && text.contains(r#""host_limit":3,"id":"D14D7D0E""#), "{text}");
+    assert!(
+        text.is_ascii() && text.contains(r#""host_limit":3,"id":"D14D7D0E""#),
+        "{text}"
+    );
     assert_eq!(verified(text.as_bytes()), Ok(terms));
 }
 
 #[test]
 fn files_of_windows_and_mail_programs_are_read() {
     let text = LicenseFile::sign(&sample(1), &authority(1)).to_string();
-    let utf16 =
-        |order: fn(u16) -> [u8; 2]| format!("\u{feff}{text}").encode_utf16().flat_map(order).collect();
+    let utf16 = |order: fn(u16) -> [u8; 2]| {
+        format!("\u{feff}{text}")
+            .encode_utf16()
+            .flat_map(order)
+            .collect()
+    };
     let saved: [Vec<u8>; 8] = [
         format!("\u{feff}{}\r\n\r\n", text.replace('\n', "\r\n")).into(),
         text.trim_end().replace('\n', "\r").into(),
         text.replace('\n', " ").into(),
         text.replace('\n', "\u{a0}\n\n\t").into(),
-        format!("Dear Ana,\n\n> {}\nRegards {{}}", text.replace('\n', "\n> ")).into(),
-        text.as_bytes().chunks(72).collect::<Vec<_>>().join(&b"\r\n"[..]),
+        format!(
+            "Dear Ana,\n\n> {}\nRegards {{}}",
+            text.replace('\n', "\n> ")
+        )
+        .into(),
+        text.as_bytes()
+            .chunks(72)
+            .collect::<Vec<_>>()
+            .join(&b"\r\n"[..]),
         utf16(u16::to_le_bytes),
         utf16(u16::to_be_bytes),
     ];
     for bytes in saved {
         let file = LicenseFile::read(&bytes).unwrap();
-        assert_eq!((file.verify(), file.to_string()), (Ok(sample(1)), text.clone()));
+        assert_eq!(
+            (file.verify(), file.to_string()),
+            (Ok(sample(1)), text.clone())
+        );
     }
 }
 
 #[test]
 fn the_longest_customer_fits() {
-    let terms =
-        LicenseTerms { customer: read_customer(&">".repeat(MAX_CUSTOMER_BYTES)).unwrap(), ..sample(1) };
-    assert_eq!(verified(LicenseFile::sign(&terms, &authority(1)).to_string().as_bytes()), Ok(terms));
+    let terms = LicenseTerms {
+        customer: read_customer(&">".repeat(MAX_CUSTOMER_BYTES)).unwrap(),
+        ..sample(1)
+    };
+    assert_eq!(
+        verified(
+            LicenseFile::sign(&terms, &authority(1))
+                .to_string()
+                .as_bytes()
+        ),
+        Ok(terms)
+    );
 }
 
 #[test]
@@ -52,9 +81,16 @@ fn any_changed_character_makes_the_signature_invalid() {
         let mut changed = signed.clone().into_bytes();
         changed[place] = if changed[place] == b'7' { b'8' } else { b'7' };
         let file = [BEGIN.as_bytes(), &changed, END.as_bytes()].concat();
-        assert_eq!(verified(&file), Err(LicenseRefused::BadSignature), "{place}");
+        assert_eq!(
+            verified(&file),
+            Err(LicenseRefused::BadSignature),
+            "{place}"
+        );
     }
-    assert_eq!(LicenseFile::sign(&sample(1), &authority(2)).verify(), Err(LicenseRefused::BadSignature));
+    assert_eq!(
+        LicenseFile::sign(&sample(1), &authority(2)).verify(),
+        Err(LicenseRefused::BadSignature)
+    );
 }
 
 #[test]
@@ -65,28 +101,44 @@ fn other_files_are_named_for_what_they_are() {
         ("<html>\u{1b}".to_owned(), "it begins with '<html>\\u001b'"),
         (text.replace(END, ""), "its end is missing"),
         (text.repeat(2), "it holds several licences"),
-        (text.clone() + &" ".repeat(MAX_FILE_BYTES), "it has more than 65536 bytes"),
+        (
+            text.clone() + &" ".repeat(MAX_FILE_BYTES),
+            "it has more than 65536 bytes",
+        ),
     ] {
-        assert_eq!(verified(file.as_bytes()), Err(LicenseRefused::NoFile(why.to_owned())));
+        assert_eq!(
+            verified(file.as_bytes()),
+            Err(LicenseRefused::NoFile(why.to_owned()))
+        );
     }
 }
 
 #[test]
 fn signed_terms_that_make_no_sense_are_refused() {
-    let good: Value = serde_json::from_str(&LicenseFile::sign(&sample(1), &authority(1)).claims).unwrap();
+    let good: Value =
+        serde_json::from_str(&LicenseFile::sign(&sample(1), &authority(1)).claims).unwrap();
     for (member, value, said) in [
         ("product", json!("other"), "for the product 'other'"),
         ("host_limit", json!(0), "allows no host"),
         ("host_limit", json!(-1), "invalid value"),
         ("id", json!("../a"), "'../a' is not a licence key"),
-        ("customer", json!("a\u{202e}"), "'a\\u202e' is not a customer's name"),
+        (
+            "customer",
+            json!("a\u{202e}"),
+            "'a\\u202e' is not a customer's name",
+        ),
         ("expires_at", json!("never"), "'never' is not a time"),
         ("cluster_id", json!("7"), "unknown field `cluster_id`"),
     ] {
         let mut claims = good.clone();
         claims[member] = value;
-        let refused = LicenseFile::of_claims(&claims, &authority(1)).verify().unwrap_err();
-        assert!(refused.code() == "license_terms" && refused.to_string().contains(said), "{refused}");
+        let refused = LicenseFile::of_claims(&claims, &authority(1))
+            .verify()
+            .unwrap_err();
+        assert!(
+            refused.code() == "license_terms" && refused.to_string().contains(said),
+            "{refused}"
+        );
     }
 }
 
@@ -94,7 +146,11 @@ fn signed_terms_that_make_no_sense_are_refused() {
 fn keys_are_read_in_either_case() {
     assert_eq!(read_key(" d14d7d0e\r\n").unwrap(), "D14D7D0E");
     for wrong in ["", "D14D7D0", "D14D7D0E0", "D14D7D0G", "../../ab", "ŽŽŽŽ"] {
-        assert!(read_key(wrong).unwrap_err().starts_with(&format!("'{wrong}' is not a licence key")));
+        assert!(
+            read_key(wrong)
+                .unwrap_err()
+                .starts_with(&format!("'{wrong}' is not a licence key"))
+        );
     }
 }
 

@@ -27,7 +27,11 @@ pub(super) enum Cut {
 impl Cut {
     /// The column positions that a line of names or of dashes marks; `gap` separates the columns.
     pub(super) fn below(line: &str, gap: &str) -> Self {
-        let names = line.split(gap).map(str::trim).filter(|name| !name.is_empty()).take(MOST_COLUMNS);
+        let names = line
+            .split(gap)
+            .map(str::trim)
+            .filter(|name| !name.is_empty())
+            .take(MOST_COLUMNS);
         Self::Aligned(names.map(|name| span(line, name)).collect())
     }
 
@@ -39,7 +43,13 @@ impl Cut {
             let (line, behind) = whole.split_once('\n').unwrap_or((whole, ""));
             let (row, behind) = match self {
                 Self::At(separator) => separated(whole, *separator),
-                Self::Spaces => (line.split_whitespace().take(MOST_COLUMNS).map(Cow::from).collect(), behind),
+                Self::Spaces => (
+                    line.split_whitespace()
+                        .take(MOST_COLUMNS)
+                        .map(Cow::from)
+                        .collect(),
+                    behind,
+                ),
                 Self::Aligned(columns) => (aligned(head(line, 1_024), columns), behind),
             };
             rest = behind;
@@ -57,7 +67,9 @@ fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
             let (cell, behind) = rest.split_at(rest.find([separator, '\n']).unwrap_or(rest.len()));
             (cell.trim().into(), behind)
         });
-        if row.len() < MOST_COLUMNS { row.push(cell); }
+        if row.len() < MOST_COLUMNS {
+            row.push(cell);
+        }
         match behind.strip_prefix(separator) {
             Some(next) => rest = next,
             None => return (row, behind.strip_prefix('\n').unwrap_or(behind)),
@@ -67,7 +79,10 @@ fn separated(text: &str, separator: char) -> (Row<'_>, &str) {
 
 fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
     let inner = text.trim_start_matches(' ').strip_prefix('"')?;
-    let mut quotes = head(inner, LONGEST_QUOTED).match_indices('"').map(|(place, _)| place).peekable();
+    let mut quotes = head(inner, LONGEST_QUOTED)
+        .match_indices('"')
+        .map(|(place, _)| place)
+        .peekable();
     let end = loop {
         let place = quotes.next()?;
         if quotes.next_if_eq(&(place + 1)).is_none() {
@@ -76,7 +91,11 @@ fn in_quotes(text: &str, separator: char) -> Option<(Cow<'_, str>, &str)> {
     };
     let cell = inner.get(..end)?.trim();
     let behind = inner.get(end + 1..)?.trim_start_matches(' ');
-    let cell = if cell.contains('"') { cell.replace("\"\"", "\"").into() } else { cell.into() };
+    let cell = if cell.contains('"') {
+        cell.replace("\"\"", "\"").into()
+    } else {
+        cell.into()
+    };
     (behind.is_empty() || behind.starts_with([separator, '\n'])).then_some((cell, behind))
 }
 
@@ -87,13 +106,22 @@ fn aligned<'a>(line: &'a str, columns: &[Range<usize>]) -> Row<'a> {
     for word in line.split_whitespace() {
         let place = span(line, word);
         let start = offset(line, word);
-        let below = columns.iter().position(|column| column.start < place.end && place.start < column.end);
+        let below = columns
+            .iter()
+            .position(|column| column.start < place.end && place.start < column.end);
         let column = below.or_else(|| columns.iter().rposition(|column| column.start < place.end));
         if let Some(cell) = cells.get_mut(column.unwrap_or_default()) {
             *cell = Some(cell.as_ref().map_or(start, |cell| cell.start)..start + word.len());
         }
     }
-    cells.into_iter().map(|cell| cell.and_then(|cell| line.get(cell)).unwrap_or_default().into()).collect()
+    cells
+        .into_iter()
+        .map(|cell| {
+            cell.and_then(|cell| line.get(cell))
+                .unwrap_or_default()
+                .into()
+        })
+        .collect()
 }
 
 fn span(line: &str, word: &str) -> Range<usize> {

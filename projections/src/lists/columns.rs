@@ -30,7 +30,8 @@ const UNTIL: &str = "*expir* *until* *validto end ends enddate endtime endsat en
 const LASTS: &str = "timeout ttl duration bantime seconds dauer";
 const NOTE: &str = "note* comment* remark* descr* reason* bemerk* kommentar* notiz* beschreib* anmerk* grund \
     uwagi opis nota* motiv* opmerking* коммент* примеч* причина scenario sblid why";
-const ACTION: &str = "action aktion verdict policy type status state decision list liste listtype mode";
+const ACTION: &str =
+    "action aktion verdict policy type status state decision list liste listtype mode";
 const YES: &str = "true yes y 1 x ja wahr on";
 const NO: &str = "false no n 0 nein falsch off";
 
@@ -60,10 +61,18 @@ pub(super) enum Role {
 impl Role {
     /// Infers a column's role from its name and from whether it contains addresses.
     pub(super) fn of(name: &str, has_addresses: bool) -> Self {
-        let name: String = head(name, 96).to_lowercase().chars().filter(|c| c.is_alphanumeric()).collect();
+        let name: String = head(name, 96)
+            .to_lowercase()
+            .chars()
+            .filter(|c| c.is_alphanumeric())
+            .collect();
         let is = |patterns: &str| patterns.split(' ').any(|pattern| fits(&name, pattern));
-        let by_name =
-            |roles: &[(&str, Self)]| roles.iter().find(|(names, _)| is(names)).map(|(_, role)| *role);
+        let by_name = |roles: &[(&str, Self)]| {
+            roles
+                .iter()
+                .find(|(names, _)| is(names))
+                .map(|(_, role)| *role)
+        };
         if has_addresses {
             let roles = [
                 ("*mask*", Self::Mask),
@@ -72,7 +81,12 @@ impl Role {
                 (FIRST, Self::First),
                 (LAST, Self::Last),
             ];
-            let rank = || ADDRESSES.into_iter().position(is).unwrap_or(ADDRESSES.len());
+            let rank = || {
+                ADDRESSES
+                    .into_iter()
+                    .position(is)
+                    .unwrap_or(ADDRESSES.len())
+            };
             return by_name(&roles).unwrap_or_else(|| Self::Address(rank()));
         }
         let roles = [
@@ -82,10 +96,17 @@ impl Role {
             (NOTE, Self::Note),
             (ACTION, Self::Action),
             ("enabled active aktiv blocked banned gesperrt", Self::On),
-            ("allow allowed *whitelist* *allowlist* trusted erlaubt", Self::Allows),
+            (
+                "allow allowed *whitelist* *allowlist* trusted erlaubt",
+                Self::Allows,
+            ),
             ("disabled simulated deleted expired", Self::Off),
         ];
-        if name == "expired" { Self::Off } else { by_name(&roles).unwrap_or(Self::Other) }
+        if name == "expired" {
+            Self::Off
+        } else {
+            by_name(&roles).unwrap_or(Self::Other)
+        }
     }
 
     /// Whether the name of a column with addresses is a known one.
@@ -106,7 +127,10 @@ fn fits(name: &str, pattern: &str) -> bool {
 
 /// The non-empty cells of a column.
 pub(super) fn cells<'a>(rows: &'a [Row<'_>], column: usize) -> impl Iterator<Item = &'a str> {
-    rows.iter().filter_map(move |row| row.get(column)).map(|cell| &**cell).filter(|cell| !cell.is_empty())
+    rows.iter()
+        .filter_map(move |row| row.get(column))
+        .map(|cell| &**cell)
+        .filter(|cell| !cell.is_empty())
 }
 
 /// How the rows of a table are read.
@@ -124,22 +148,44 @@ impl Columns {
     /// The columns of a table without a header: network, end, note.
     pub(super) fn unnamed(rows: &[Row<'_>]) -> Self {
         let roles = vec![Role::Address(0), Role::Until, Role::Note];
-        Self { roles, addresses: vec![(0, None)], order: order_of(cells(rows, 1)), doubts: Vec::new() }
+        Self {
+            roles,
+            addresses: vec![(0, None)],
+            order: order_of(cells(rows, 1)),
+            doubts: Vec::new(),
+        }
     }
 
     /// Infers the columns from their names and the first rows; `None` if no column has addresses.
-    pub(super) fn named(names: &[Cow<'_, str>], rows: &[Row<'_>]) -> Result<Option<Self>, Unreadable> {
-        let has_addresses = |column| cells(rows, column).any(|cell| AddressRange::parse(cell).is_some());
+    pub(super) fn named(
+        names: &[Cow<'_, str>],
+        rows: &[Row<'_>],
+    ) -> Result<Option<Self>, Unreadable> {
+        let has_addresses =
+            |column| cells(rows, column).any(|cell| AddressRange::parse(cell).is_some());
         let roles = names.iter().enumerate().map(|(column, name)| {
             let role = Role::of(name, has_addresses(column));
-            if role == Role::Other && are_actions(rows, column) { Role::Action } else { role }
+            if role == Role::Other && are_actions(rows, column) {
+                Role::Action
+            } else {
+                role
+            }
         });
-        let mut columns = Self { roles: roles.collect(), ..Self::default() };
-        let name = |column: usize| format!("'{}'", quoted(names.get(column).map_or("", |name| name)));
-        let is_start = |column: &usize| {
-            ["start", "first"].iter().any(|word| name(*column).to_lowercase().contains(word))
+        let mut columns = Self {
+            roles: roles.collect(),
+            ..Self::default()
         };
-        let has_size = columns.find(Role::Last).or(columns.find(Role::Mask)).is_some();
+        let name =
+            |column: usize| format!("'{}'", quoted(names.get(column).map_or("", |name| name)));
+        let is_start = |column: &usize| {
+            ["start", "first"]
+                .iter()
+                .any(|word| name(*column).to_lowercase().contains(word))
+        };
+        let has_size = columns
+            .find(Role::Last)
+            .or(columns.find(Role::Mask))
+            .is_some();
         if !has_size && let Some(first) = columns.find(Role::First).filter(is_start) {
             return Err(Unreadable::Columns(format!(
                 "the ranges that begin in {} have no end or netmask",
@@ -151,7 +197,10 @@ impl Columns {
         let is_clear = |(column, verdict): &(usize, Option<Verdict>)| {
             verdict.is_some() || name(*column).contains("v4") || name(*column).contains("v6")
         };
-        match (columns.addresses.as_slice(), columns.find(Role::Destination)) {
+        match (
+            columns.addresses.as_slice(),
+            columns.find(Role::Destination),
+        ) {
             ([], None) => return Ok(None),
             ([], Some(column)) => {
                 return Err(Unreadable::Columns(format!(
@@ -172,9 +221,14 @@ impl Columns {
         columns.order = end.and_then(|end| order_of(cells(rows, end)));
         let doubt = |(column, role): (usize, &Role)| match role {
             Role::Other if end.is_none() && cells(rows, column).take(8).any(is_time) => {
-                Some(format!("the times in {} are not read; name a column with ends 'expires'", name(column)))
+                Some(format!(
+                    "the times in {} are not read; name a column with ends 'expires'",
+                    name(column)
+                ))
             }
-            Role::Address(_) | Role::Destination | Role::Last | Role::First if !columns.is_read(column) => {
+            Role::Address(_) | Role::Destination | Role::Last | Role::First
+                if !columns.is_read(column) =>
+            {
                 Some(format!("the addresses in {} are not read", name(column)))
             }
             Role::Address(_)
@@ -198,14 +252,25 @@ impl Columns {
     /// Decides whether `From` and `To` are the ends of ranges, or sources and destinations.
     fn settle_range(&mut self, names: &[Cow<'_, str>], rows: &[Row<'_>]) {
         let range = |row: &Row<'_>, (first, last): (usize, usize)| {
-            Some(AddressRange::new(address(row.get(first)?)?, address(row.get(last)?)?))
+            Some(AddressRange::new(
+                address(row.get(first)?)?,
+                address(row.get(last)?)?,
+            ))
         };
-        let is_range = self.find(Role::First).zip(self.find(Role::Last)).is_some_and(|ends| {
-            let is_vague = names.get(ends.1).is_some_and(|name| name.to_lowercase().contains("to"));
-            let is_likely = |range: AddressRange| range.is_aligned() || range.is_near();
-            !is_vague
-                || rows.iter().filter_map(|row| range(row, ends)).all(|range| range.is_some_and(is_likely))
-        });
+        let is_range = self
+            .find(Role::First)
+            .zip(self.find(Role::Last))
+            .is_some_and(|ends| {
+                let is_vague = names
+                    .get(ends.1)
+                    .is_some_and(|name| name.to_lowercase().contains("to"));
+                let is_likely = |range: AddressRange| range.is_aligned() || range.is_near();
+                !is_vague
+                    || rows
+                        .iter()
+                        .filter_map(|row| range(row, ends))
+                        .all(|range| range.is_some_and(is_likely))
+            });
         for role in &mut self.roles {
             match (*role, is_range) {
                 (Role::First, true) => *role = Role::Address(0),
@@ -217,11 +282,20 @@ impl Columns {
     }
 
     fn best_addresses(&self, names: &[Cow<'_, str>]) -> Vec<(usize, Option<Verdict>)> {
-        let best = (0..=ADDRESSES.len()).map(Role::Address).find(|role| self.roles.contains(role));
-        let columns = self.roles.iter().zip(names).enumerate().filter(|(_, (role, _))| Some(**role) == best);
+        let best = (0..=ADDRESSES.len())
+            .map(Role::Address)
+            .find(|role| self.roles.contains(role));
+        let columns = self
+            .roles
+            .iter()
+            .zip(names)
+            .enumerate()
+            .filter(|(_, (role, _))| Some(**role) == best);
         // "Customer IP" says whose address it is, and nothing about the list.
         let verdict = |name: &str| name.split([' ', '_', '-']).find_map(Verdict::of_action);
-        columns.map(|(column, (_, name))| (column, verdict(name))).collect()
+        columns
+            .map(|(column, (_, name))| (column, verdict(name)))
+            .collect()
     }
 
     fn find(&self, role: Role) -> Option<usize> {
@@ -229,7 +303,8 @@ impl Columns {
     }
 
     fn is_read(&self, column: usize) -> bool {
-        self.addresses.iter().any(|(read, _)| *read == column) || self.find(Role::Last) == Some(column)
+        self.addresses.iter().any(|(read, _)| *read == column)
+            || self.find(Role::Last) == Some(column)
     }
 
     /// Whether the addresses are in the first column.
@@ -239,11 +314,19 @@ impl Columns {
 
     /// Passes the addresses of a row to the sink.
     pub(super) fn row(&self, at: &str, row: &Row<'_>, around: &Facts<'_>, sink: &mut Sink<'_>) {
-        let cell = |role| self.find(role).map(|column| row.get(column).map_or("", |cell| &**cell));
+        let cell = |role| {
+            self.find(role)
+                .map(|column| row.get(column).map_or("", |cell| &**cell))
+        };
         let present = |role| self.find(role).and_then(|column| row.get(column));
         let until = present(Role::Until).map(|text| End::parse(text, self.order));
         let lasts = || present(Role::Lasts).map(|text| End::lasting(text, self.order));
-        let end = until.clone().filter(|end| *end != End::Never).or_else(lasts).or(until).unwrap_or_default();
+        let end = until
+            .clone()
+            .filter(|end| *end != End::Never)
+            .or_else(lasts)
+            .or(until)
+            .unwrap_or_default();
         let filled = |(column, verdict): &(usize, Option<Verdict>)| {
             Some((row.get(*column).filter(|cell| !cell.is_empty())?, *verdict))
         };
@@ -252,7 +335,12 @@ impl Columns {
         }
         for (text, named) in self.addresses.iter().filter_map(filled) {
             let verdict = self.verdict(row).or(named).or(around.verdict);
-            let facts = Facts { end: end.clone(), note: self.note(row), verdict, set: around.set };
+            let facts = Facts {
+                end: end.clone(),
+                note: self.note(row),
+                verdict,
+                set: around.set,
+            };
             let last = cell(Role::Last).unwrap_or_default();
             let mask = cell(Role::Mask).unwrap_or_default();
             let range = match address(text) {
@@ -274,15 +362,17 @@ impl Columns {
     /// The verdict of a row. Any column that contradicts a denial takes precedence.
     fn verdict(&self, row: &Row<'_>) -> Option<Verdict> {
         let verdicts = self.roles.iter().zip(row).filter_map(|(role, cell)| {
-            let is_off =
-                (*role == Role::On && is_among(cell, NO)) || (*role == Role::Off && is_among(cell, YES));
+            let is_off = (*role == Role::On && is_among(cell, NO))
+                || (*role == Role::Off && is_among(cell, YES));
             if is_off || (*role == Role::Action && cell.starts_with("(simul)")) {
                 return Some(Verdict::Disabled);
             }
             if *role == Role::Allows && is_among(cell, YES) {
                 return Some(Verdict::Allow);
             }
-            if *role != Role::Action { return None; }
+            if *role != Role::Action {
+                return None;
+            }
             cell.split(' ').next().and_then(Verdict::of_action)
         });
         verdicts.min_by_key(|verdict| (*verdict != Verdict::Disabled, *verdict == Verdict::Deny))
@@ -292,9 +382,14 @@ impl Columns {
     /// which come from separators in an unquoted note.
     fn note<'a>(&self, row: &'a Row<'_>) -> Option<Cow<'a, str>> {
         let notes = (0..row.len()).filter(|column| self.roles.get(*column) == Some(&Role::Note));
-        let column = notes.min_by_key(|column| row.get(*column).is_none_or(|cell| cell.is_empty()))?;
+        let column =
+            notes.min_by_key(|column| row.get(*column).is_none_or(|cell| cell.is_empty()))?;
         let is_last_column = column + 1 == self.roles.len();
-        let more = if is_last_column { row.get(self.roles.len()..).unwrap_or_default() } else { &[] };
+        let more = if is_last_column {
+            row.get(self.roles.len()..).unwrap_or_default()
+        } else {
+            &[]
+        };
         let note = strip_formula_guard(row.get(column)?);
         let more = more.iter().filter(|cell| !cell.is_empty());
         Some(more.fold(note.into(), |note, cell| format!("{note}, {cell}").into()))
@@ -302,11 +397,14 @@ impl Columns {
 }
 
 fn are_actions(rows: &[Row<'_>], column: usize) -> bool {
-    cells(rows, column).next().is_some() && cells(rows, column).all(|cell| Verdict::of_action(cell).is_some())
+    cells(rows, column).next().is_some()
+        && cells(rows, column).all(|cell| Verdict::of_action(cell).is_some())
 }
 
 /// Removes the apostrophe that an export puts before text that a spreadsheet would treat as a
 /// formula.
 fn strip_formula_guard(note: &str) -> &str {
-    note.strip_prefix('\'').filter(|rest| rest.starts_with(['=', '+', '-', '@', '\''])).unwrap_or(note)
+    note.strip_prefix('\'')
+        .filter(|rest| rest.starts_with(['=', '+', '-', '@', '\'']))
+        .unwrap_or(note)
 }

@@ -21,7 +21,9 @@ pub fn write(until: Option<Timestamp>, note: &str) -> String {
 
 /// The end and the note in a comment.
 pub(super) fn read(comment: &str) -> (End, &str) {
-    let parts = comment.strip_prefix(OPENING).and_then(|rest| rest.split_once(']'));
+    let parts = comment
+        .strip_prefix(OPENING)
+        .and_then(|rest| rest.split_once(']'));
     match parts {
         Some((NEVER, note)) => (End::Never, note.trim()),
         Some((time, note)) => {

@@ -20,24 +20,43 @@ pub(super) fn is_log_line(line: &str) -> bool {
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     let mut set = None;
     for line in content(text) {
-        let facts = Facts { verdict: Some(Verdict::Deny), set, ..Facts::default() };
-        if let Some((_, jail)) = line.split_once("for the jail:").or_else(|| line.split_once("- Jail:")) {
+        let facts = Facts {
+            verdict: Some(Verdict::Deny),
+            set,
+            ..Facts::default()
+        };
+        if let Some((_, jail)) = line
+            .split_once("for the jail:")
+            .or_else(|| line.split_once("- Jail:"))
+        {
             set = Some(jail.trim());
         } else if let Some((word, end)) = with_time(line) {
-            sink.word(line, word, Facts { end: End::parse(end, None), ..facts });
+            sink.word(
+                line,
+                word,
+                Facts {
+                    end: End::parse(end, None),
+                    ..facts
+                },
+            );
         } else if let Some((_, list)) = line.split_once(LIST) {
-            for word in list.split_whitespace() { sink.word(word, word, facts.clone()); }
+            for word in list.split_whitespace() {
+                sink.word(word, word, facts.clone());
+            }
         } else if line.starts_with(|first: char| first.is_ascii_hexdigit()) {
             // A terminal has wrapped the list.
-            for word in split(line, "") { sink.word(word, word, facts.clone()); }
+            for word in split(line, "") {
+                sink.word(word, word, facts.clone());
+            }
         }
     }
 }
 
 /// The address and the end in `192.0.2.7  2027-03-04 05:06:07 + 600 = 2027-03-04 05:16:07`.
 pub(super) fn with_time(line: &str) -> Option<(&str, &str)> {
-    let (front, end) =
-        line.split_once(" = ").filter(|(front, _)| front.contains(" + ") && !front.contains('#'))?;
+    let (front, end) = line
+        .split_once(" = ")
+        .filter(|(front, _)| front.contains(" + ") && !front.contains('#'))?;
     let word = front.split_whitespace().next()?;
     address(word.split('/').next()?).map(|_| (word, end))
 }

@@ -10,7 +10,9 @@ pub(super) fn is_line(line: &str) -> bool {
     let is_type = |word: &&str| word.starts_with("hash:") || word.starts_with("bitmap:");
     match command(line).as_slice() {
         ["create", _, kind, ..] | ["Type:", kind] => is_type(kind),
-        ["add" | "-A", set, member, ..] => !set.contains('=') && AddressRange::parse(member).is_some(),
+        ["add" | "-A", set, member, ..] => {
+            !set.contains('=') && AddressRange::parse(member).is_some()
+        }
         _ => false,
     }
 }
@@ -22,9 +24,20 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             ["Name:", name] => listed = Some(*name),
             ["add" | "-A", set, word, options @ ..] => member(word, options, Some(set), sink),
             ["del" | "-D", _, word, ..] => {
-                sink.word(word, word, Facts { verdict: Some(Verdict::Disabled), ..Facts::default() });
+                sink.word(
+                    word,
+                    word,
+                    Facts {
+                        verdict: Some(Verdict::Disabled),
+                        ..Facts::default()
+                    },
+                );
             }
-            ["create" | "flush" | "swap" | "destroy" | "-N" | "-F" | "COMMIT" | "Size" | "Number", ..] => {}
+            [
+                "create" | "flush" | "swap" | "destroy" | "-N" | "-F" | "COMMIT" | "Size"
+                | "Number",
+                ..,
+            ] => {}
             [label, ..] if label.ends_with(':') && !label.ends_with("::") => {}
             [word, options @ ..] if listed.is_some() => member(word, options, listed, sink),
             _ => sink.unread(line, line),
@@ -34,7 +47,10 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
 
 fn command(line: &str) -> Vec<&str> {
     let is_call = |word: &&str| matches!(*word, "sudo" | "ipset" | "-exist" | "-!");
-    split(line, "").take(MOST_WORDS).filter(|word| !is_call(word)).collect()
+    split(line, "")
+        .take(MOST_WORDS)
+        .filter(|word| !is_call(word))
+        .collect()
 }
 
 fn member(word: &str, options: &[&str], set: Option<&str>, sink: &mut Sink<'_>) {
@@ -43,7 +59,8 @@ fn member(word: &str, options: &[&str], set: Option<&str>, sink: &mut Sink<'_>) 
         sink.remark(PORTS);
     }
     let facts = Facts {
-        end: value(options, &["timeout"]).map_or(End::Unsaid, |seconds| End::lasting(seconds, None)),
+        end: value(options, &["timeout"])
+            .map_or(End::Unsaid, |seconds| End::lasting(seconds, None)),
         note: value(options, &["comment"]).map(unquoted),
         verdict: options.contains(&"nomatch").then_some(Verdict::Excepted),
         set,

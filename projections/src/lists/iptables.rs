@@ -28,7 +28,10 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             target = words.iter().position(|word| *word == "target");
         } else if let Some(listed) = target.and_then(|target| words.get(target..)) {
             listed_rule(line, chain, listed, sink);
-        } else if value(&words, &SOURCE).or(value(&words, &DESTINATION)).is_some() {
+        } else if value(&words, &SOURCE)
+            .or(value(&words, &DESTINATION))
+            .is_some()
+        {
             rule(line, &words, sink);
         } else {
             sink.stray(line);
@@ -37,9 +40,13 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
 }
 
 fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
-    let Some(sources) = value(words, &SOURCE) else { return sink.skip(line, Skip::Destination) };
-    let is_negated =
-        sources == "!" || words.windows(2).any(|pair| matches!(pair, ["!", flag] if SOURCE.contains(flag)));
+    let Some(sources) = value(words, &SOURCE) else {
+        return sink.skip(line, Skip::Destination);
+    };
+    let is_negated = sources == "!"
+        || words
+            .windows(2)
+            .any(|pair| matches!(pair, ["!", flag] if SOURCE.contains(flag)));
     if is_negated {
         return sink.skip(line, Skip::Excepted);
     }
@@ -55,23 +62,31 @@ fn rule(line: &str, words: &[&str], sink: &mut Sink<'_>) {
         note: value(words, &["--comment"]).map(unquoted),
         ..Facts::default()
     };
-    for source in sources.split(',') { sink.word(line, source, facts.clone()); }
+    for source in sources.split(',') {
+        sink.word(line, source, facts.clone());
+    }
 }
 
 /// Reads a row of a listing. `words` begins at the target column.
 fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
     // Without `-n` a source may be a name, and the address after it is still the destination.
-    let is_name =
-        |word: &str| word.rsplit_once('.').is_some_and(|(_, last)| last.starts_with(char::is_alphabetic));
+    let is_name = |word: &str| {
+        word.rsplit_once('.')
+            .is_some_and(|(_, last)| last.starts_with(char::is_alphabetic))
+    };
     let is_place = |word: &&str| {
-        *word == "anywhere" || is_name(word) || AddressRange::parse(word.trim_start_matches('!')).is_some()
+        *word == "anywhere"
+            || is_name(word)
+            || AddressRange::parse(word.trim_start_matches('!')).is_some()
     };
     let mut places = words.iter().skip(2).copied().filter(is_place);
     let (Some(source), Some(destination)) = (places.next(), places.next()) else {
         return sink.unread(line, line);
     };
-    let note =
-        line.split_once("/* ").and_then(|(_, rest)| rest.split_once(" */")).map(|(note, _)| note.into());
+    let note = line
+        .split_once("/* ")
+        .and_then(|(_, rest)| rest.split_once(" */"))
+        .map(|(note, _)| note.into());
     let verdict = Some(verdict(chain, words.first().unwrap_or(&"")));
     match (ANYWHERE.contains(&source), ANYWHERE.contains(&destination)) {
         (true, true) => {}
@@ -81,14 +96,26 @@ fn listed_rule(line: &str, chain: &str, words: &[&str], sink: &mut Sink<'_>) {
             if !is_anywhere || line.contains("dpt") {
                 sink.remark(PORTS);
             }
-            sink.word(line, source, Facts { verdict, note, ..Facts::default() });
+            sink.word(
+                line,
+                source,
+                Facts {
+                    verdict,
+                    note,
+                    ..Facts::default()
+                },
+            );
         }
     }
 }
 
 /// A target may be a chain such as `LOG_DROP`. In outgoing chains the source is the host itself.
 fn verdict(chain: &str, target: &str) -> Verdict {
-    let has = |name: &str, parts: &[&str]| parts.iter().any(|part| name.to_ascii_uppercase().contains(part));
+    let has = |name: &str, parts: &[&str]| {
+        parts
+            .iter()
+            .any(|part| name.to_ascii_uppercase().contains(part))
+    };
     if has(chain, &["OUTPUT", "POSTROUTING"]) {
         Verdict::Destination
     } else if has(target, &["DROP", "REJECT", "TARPIT"]) {

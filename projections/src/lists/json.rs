@@ -27,7 +27,9 @@ const ABOUT: &str = "meta metadata links";
 
 /// Whether a text begins like JSON. `[2001:db8::7]:5060`, `[ 1] …` and `[blocked]` do not.
 pub(super) fn is_start(head: &str) -> bool {
-    let mut start = content(head).flat_map(str::chars).filter(|character| !character.is_whitespace());
+    let mut start = content(head)
+        .flat_map(str::chars)
+        .filter(|character| !character.is_whitespace());
     matches!(
         (start.next(), start.next()),
         (Some('{'), Some('"' | '\'' | '}')) | (Some('['), Some('"' | '\'' | '{' | '[' | ']'))
@@ -35,16 +37,25 @@ pub(super) fn is_start(head: &str) -> bool {
 }
 
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable> {
-    let provider = PROVIDERS.iter().find(|(key, _)| head(text, 4_096).contains(key));
+    let provider = PROVIDERS
+        .iter()
+        .find(|(key, _)| head(text, 4_096).contains(key));
     let mut form = provider.map_or("JSON", |(_, form)| form);
     let verdict = (form == FAIL2BAN).then_some(Verdict::Deny);
     let mut reader = Reader { sink, known: None };
     for value in values(text) {
         let value = value.map_err(|rest| Unreadable::Json(reader.sink.line(rest)))?;
-        let is_set = |found: Value<'_>| !matches!(found.raw(), "null" | "false" | "[]" | "\"\"" | "0");
-        let is_notice =
-            value.raw() == text.trim() && value.get("message").is_some() && !value.raw().contains('[');
-        if is_notice || value.get("error").or_else(|| value.get("errors")).is_some_and(is_set) {
+        let is_set =
+            |found: Value<'_>| !matches!(found.raw(), "null" | "false" | "[]" | "\"\"" | "0");
+        let is_notice = value.raw() == text.trim()
+            && value.get("message").is_some()
+            && !value.raw().contains('[');
+        if is_notice
+            || value
+                .get("error")
+                .or_else(|| value.get("errors"))
+                .is_some_and(is_set)
+        {
             return Err(Unreadable::Message);
         } else if let Some(objects) = value.get("nftables") {
             nft::read_json(objects, reader.sink);
@@ -52,7 +63,13 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unre
         } else if let (Some(addresses), Some(id)) = (value.get("ipaddress"), value.get("ID")) {
             reader.page(addresses, &id.text().unwrap_or_default())?;
         } else {
-            reader.value(value, &Facts { verdict, ..Facts::default() })?;
+            reader.value(
+                value,
+                &Facts {
+                    verdict,
+                    ..Facts::default()
+                },
+            )?;
         }
     }
     Ok(form)
@@ -75,7 +92,8 @@ impl Reader<'_, '_> {
             return Err(Unreadable::Message);
         }
         if id != "none" {
-            let is_number = (1..=20).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_digit());
+            let is_number =
+                (1..=20).contains(&id.len()) && id.bytes().all(|byte| byte.is_ascii_digit());
             self.sink.next_page = is_number.then(|| id.to_owned());
             self.value(addresses, &Facts::default())?;
         }
@@ -90,9 +108,14 @@ impl Reader<'_, '_> {
         let is_list = value.items().any(is_entry);
         let is_table = value.items().take(8).any(is_record);
         for item in value.items() {
-            let is_flat = || item.is_object() && item.members().all(|(_, member)| member.text().is_some());
+            let is_flat =
+                || item.is_object() && item.members().all(|(_, member)| member.text().is_some());
             match item.text() {
-                None if is_table && is_flat() && !is_record(item) && !item.raw().contains("metadata") => {
+                None if is_table
+                    && is_flat()
+                    && !is_record(item)
+                    && !item.raw().contains("metadata") =>
+                {
                     self.sink.unread(item.raw(), item.raw());
                 }
                 Some(text) if is_list => self.sink.word(item.raw(), &text, facts.clone()),
@@ -100,29 +123,52 @@ impl Reader<'_, '_> {
                 None => self.value(item, facts)?,
             }
         }
-        if let Some(text) = value.text() { self.sink.word(value.raw(), &text, facts.clone()); }
+        if let Some(text) = value.text() {
+            self.sink.word(value.raw(), &text, facts.clone());
+        }
         Ok(())
     }
 
     fn object(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<(), Unreadable> {
         // An alert of CrowdSec also names the attacker's provider and the attacked system.
         if let Some(decisions) = object.get("decisions") {
-            return decisions.items().try_for_each(|decision| self.value(decision, facts));
+            return decisions
+                .items()
+                .try_for_each(|decision| self.value(decision, facts));
         }
         // `{"ip": …, "related": […]}` is a row; `{"server": …, "bans": […]}` is not.
-        let has_own_address =
-            LazyCell::new(|| object.members().any(|(name, value)| is_entry(value) && is_address_key(&name)));
+        let has_own_address = LazyCell::new(|| {
+            object
+                .members()
+                .any(|(name, value)| is_entry(value) && is_address_key(&name))
+        });
         let is_list = |(name, value): (Cow<'_, str>, Value<'_>)| {
-            value.items().next().is_some_and(|item| is_entry(item) || is_record(item))
-                && (!*has_own_address || is_among(&name, LISTS) || Verdict::of_name(&name).is_some())
+            value
+                .items()
+                .next()
+                .is_some_and(|item| is_entry(item) || is_record(item))
+                && (!*has_own_address
+                    || is_among(&name, LISTS)
+                    || Verdict::of_name(&name).is_some())
         };
         if !object.members().any(is_list) && self.record(object, facts)? {
             return Ok(());
         }
         for (name, value) in object.members().filter(|(name, _)| !is_among(name, ABOUT)) {
             if let Some(range) = AddressRange::parse(&name) {
-                let verdict = value.text().and_then(|text| Verdict::of_action(&text)).or(facts.verdict);
-                self.sink.range(value.raw(), range, Facts { verdict, note: value.text(), ..facts.clone() });
+                let verdict = value
+                    .text()
+                    .and_then(|text| Verdict::of_action(&text))
+                    .or(facts.verdict);
+                self.sink.range(
+                    value.raw(),
+                    range,
+                    Facts {
+                        verdict,
+                        note: value.text(),
+                        ..facts.clone()
+                    },
+                );
             } else if value.text().is_none() {
                 self.value(value, &within(&name, facts))?;
             }
@@ -132,7 +178,9 @@ impl Reader<'_, '_> {
 
     /// Reads an object as a row, and returns whether it is one.
     fn record(&mut self, object: Value<'_>, facts: &Facts<'_>) -> Result<bool, Unreadable> {
-        let plain = object.members().filter_map(|(name, value)| Some((name, value.text()?)));
+        let plain = object
+            .members()
+            .filter_map(|(name, value)| Some((name, value.text()?)));
         let (names, row): (Vec<_>, Vec<_>) = plain.take(MOST_COLUMNS).unzip();
         let key = |(name, cell): (&Cow<'_, str>, &Cow<'_, str>)| {
             (name.to_string(), AddressRange::parse(cell).is_some())
@@ -140,7 +188,9 @@ impl Reader<'_, '_> {
         let keys: Vec<_> = names.iter().zip(&row).map(key).collect();
         if self.known.as_ref().is_none_or(|(known, _)| *known != keys) {
             let columns = Columns::named(&names, std::slice::from_ref(&row))?;
-            for doubt in columns.iter().flat_map(|columns| &columns.doubts) { self.sink.remark(doubt); }
+            for doubt in columns.iter().flat_map(|columns| &columns.doubts) {
+                self.sink.remark(doubt);
+            }
             self.known = Some((keys, columns));
         }
         if let Some((_, Some(columns))) = &self.known {
@@ -149,13 +199,17 @@ impl Reader<'_, '_> {
         }
         let is_meant = |name: &str| name == "value" || is_address_key(name);
         let wrong = names.iter().zip(&row).find(|(name, _)| is_meant(name));
-        if let Some((_, cell)) = wrong { self.sink.unread(object.raw(), cell); }
+        if let Some((_, cell)) = wrong {
+            self.sink.unread(object.raw(), cell);
+        }
         Ok(wrong.is_some())
     }
 }
 
 fn is_entry(value: Value<'_>) -> bool {
-    value.text().is_some_and(|text| AddressRange::parse(&text).is_some())
+    value
+        .text()
+        .is_some_and(|text| AddressRange::parse(&text).is_some())
 }
 
 fn is_record(value: Value<'_>) -> bool {
@@ -171,9 +225,16 @@ fn is_address_key(name: &str) -> bool {
 fn within<'a>(name: &'a str, facts: &Facts<'a>) -> Facts<'a> {
     let role = Role::of(name, true);
     let is_generic = is_among(name, LISTS) || matches!(role, Role::Address(0..=3));
-    let verdict =
-        if facts.verdict.is_none() && role == Role::Destination { Some(Verdict::Destination) } else { None };
+    let verdict = if facts.verdict.is_none() && role == Role::Destination {
+        Some(Verdict::Destination)
+    } else {
+        None
+    };
     let verdict = facts.verdict.or(verdict).or(Verdict::of_action(name));
     let is_set = !is_generic || Verdict::of_name(name).is_some();
-    Facts { verdict, set: if is_set { Some(name) } else { facts.set }, ..Facts::default() }
+    Facts {
+        verdict,
+        set: if is_set { Some(name) } else { facts.set },
+        ..Facts::default()
+    }
 }

@@ -14,13 +14,17 @@ pub(super) struct Value<'a>(&'a str);
 pub(super) fn values(text: &str) -> impl Iterator<Item = Result<Value<'_>, &str>> {
     let mut rest = text;
     std::iter::from_fn(move || {
-        let is_gap = |character: char| character.is_whitespace() || character == ',' || character == ':';
+        let is_gap =
+            |character: char| character.is_whitespace() || character == ',' || character == ':';
         rest = rest.trim_start_matches(is_gap);
         while super::words::is_comment(rest) {
-            rest = rest.trim_start_matches(|character| character != '\n').trim_start_matches(is_gap);
+            rest = rest
+                .trim_start_matches(|character| character != '\n')
+                .trim_start_matches(is_gap);
         }
         let whole = Some(std::mem::take(&mut rest)).filter(|whole| !whole.is_empty())?;
-        let Some((value, behind)) = length(whole).and_then(|length| whole.split_at_checked(length)) else {
+        let Some((value, behind)) = length(whole).and_then(|length| whole.split_at_checked(length))
+        else {
             return Some(Err(whole));
         };
         rest = behind;
@@ -31,7 +35,8 @@ pub(super) fn values(text: &str) -> impl Iterator<Item = Result<Value<'_>, &str>
 /// The length in bytes of the value at the start of a text; `None` if it is damaged.
 fn length(text: &str) -> Option<usize> {
     if !text.starts_with(['{', '[', '"', '\'']) {
-        let end = text.find(|character: char| character.is_whitespace() || ",:{}[]\"'".contains(character));
+        let end = text
+            .find(|character: char| character.is_whitespace() || ",:{}[]\"'".contains(character));
         return Some(end.unwrap_or(text.len())).filter(|end| *end > 0);
     }
     let mut open = Vec::new();
@@ -79,7 +84,9 @@ impl<'a> Value<'a> {
     }
 
     pub(super) fn get(self, name: &str) -> Option<Self> {
-        self.members().find(|(key, _)| key == name).map(|(_, value)| value)
+        self.members()
+            .find(|(key, _)| key == name)
+            .map(|(_, value)| value)
     }
 
     /// A string, number or boolean as text; `null` is empty.
@@ -87,9 +94,9 @@ impl<'a> Value<'a> {
         let inner = || self.0.get(1..self.0.len() - 1).unwrap_or_default();
         match self.0.as_bytes().first()? {
             b'{' | b'[' => None,
-            b'"' if self.0.contains('\\') => {
-                Some(serde_json::from_str::<String>(self.0).map_or_else(|_| inner().into(), Cow::Owned))
-            }
+            b'"' if self.0.contains('\\') => Some(
+                serde_json::from_str::<String>(self.0).map_or_else(|_| inner().into(), Cow::Owned),
+            ),
             b'"' | b'\'' => Some(inner().into()),
             _ if self.0 == "null" => Some("".into()),
             _ => Some(self.0.into()),
@@ -97,7 +104,10 @@ impl<'a> Value<'a> {
     }
 
     fn inside(self, bracket: char) -> impl Iterator<Item = Self> {
-        let inner = self.0.strip_prefix(bracket).and_then(|rest| rest.strip_suffix(['}', ']']));
+        let inner = self
+            .0
+            .strip_prefix(bracket)
+            .and_then(|rest| rest.strip_suffix(['}', ']']));
         values(inner.unwrap_or_default()).map_while(Result::ok)
     }
 }

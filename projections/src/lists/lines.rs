@@ -39,7 +39,10 @@ enum Second {
 /// Reads lines that are exactly an address or a network.
 pub(super) fn read_plain(text: &str, sink: &mut Sink<'_>) -> &'static str {
     for line in content(text) {
-        match line.parse().or_else(|_| line.parse::<IpAddr>().map(IpNet::from)) {
+        match line
+            .parse()
+            .or_else(|_| line.parse::<IpAddr>().map(IpNet::from))
+        {
             Ok(network) => sink.range(line, AddressRange::of(network), Facts::default()),
             Err(_) => sink.unread(line, line),
         }
@@ -54,7 +57,14 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
         let (entry, facts) = match line.split_once('#') {
             Some((entry, text)) => {
                 let (end, note) = super::comment::read(text.trim());
-                (entry, Facts { end, note: Some(note.into()), ..around.clone() })
+                (
+                    entry,
+                    Facts {
+                        end,
+                        note: Some(note.into()),
+                        ..around.clone()
+                    },
+                )
             }
             None => (line, around.clone()),
         };
@@ -64,14 +74,23 @@ pub(super) fn read(text: &str, head: &str, sink: &mut Sink<'_>) -> &'static str 
             let is_alone = place == 0 && content(text).nth(1).is_none();
             sink.is_sentence =
                 is_alone && range.single().is_some() && words(before(entry, word)).next().is_some();
-            Line { text: entry, word, second }.read(range, facts, sink);
+            Line {
+                text: entry,
+                word,
+                second,
+            }
+            .read(range, facts, sink);
         } else if let Some(verdict) = heading(entry, place) {
             around.verdict = verdict;
         } else {
             sink.unread(line, line);
         }
     }
-    if second == Second::Last { "text with ranges" } else { "plain text" }
+    if second == Second::Last {
+        "text with ranges"
+    } else {
+        "plain text"
+    }
 }
 
 /// Recognises a heading such as `[whitelist]` or `IP address`, and returns its verdict for the
@@ -82,7 +101,8 @@ fn heading(line: &str, place: usize) -> Option<Option<Verdict>> {
     }
     let role = Role::of(line, true);
     let verdict = words(line).find_map(Verdict::of_action);
-    let verdict = verdict.or((place == 0 && role == Role::Destination).then_some(Verdict::Destination));
+    let verdict =
+        verdict.or((place == 0 && role == Role::Destination).then_some(Verdict::Destination));
     (verdict.is_some() || (place == 0 && role.is_known())).then_some(verdict)
 }
 
@@ -94,10 +114,15 @@ fn words(text: &str) -> impl Iterator<Item = &str> + Clone {
 /// The first word with a range. A mistyped address ends the search, so that a later address is not
 /// used by mistake.
 fn first_range(text: &str) -> Option<(&str, AddressRange)> {
-    let is_mistyped =
-        |word: &str| word.starts_with(|first: char| first.is_ascii_digit()) && word.split('.').count() > 3;
+    let is_mistyped = |word: &str| {
+        word.starts_with(|first: char| first.is_ascii_digit()) && word.split('.').count() > 3
+    };
     let found = words(text).map(|word| {
-        let labelled = || word.split_once(':').map(|(_, rest)| rest).filter(|rest| !rest.contains(':'));
+        let labelled = || {
+            word.split_once(':')
+                .map(|(_, rest)| rest)
+                .filter(|rest| !rest.contains(':'))
+        };
         match AddressRange::parse(word) {
             Some(range) => (word, Some(range)),
             None => labelled().map_or((word, None), |rest| (rest, AddressRange::parse(rest))),
@@ -113,7 +138,9 @@ fn second_column(head: &str) -> Second {
     let mut lines = 0;
     let mut has_list = false;
     for line in content(head).filter_map(|line| line.split('#').next()) {
-        let Some((word, range)) = first_range(line) else { continue };
+        let Some((word, range)) = first_range(line) else {
+            continue;
+        };
         let mut rest = words(behind(line, word));
         let next = rest.next().unwrap_or_default();
         let third = rest.next().and_then(AddressRange::parse);
@@ -123,13 +150,18 @@ fn second_column(head: &str) -> Second {
             (_, Some(_)) if third.is_some() => has_list = true,
             (Some(first), Some(last)) => pairs.push(AddressRange::new(first, last)),
             (Some(first), None) => {
-                lengths += usize::from(with_length(first, next).is_some_and(|range| range.host().is_none()));
+                lengths += usize::from(
+                    with_length(first, next).is_some_and(|range| range.host().is_none()),
+                );
             }
             (None, _) => {}
         }
     }
     let is_aligned = pairs.iter().flatten().any(|range| range.is_aligned());
-    let are_near = pairs.len() > 1 && pairs.iter().all(|range| range.is_some_and(AddressRange::is_near));
+    let are_near = pairs.len() > 1
+        && pairs
+            .iter()
+            .all(|range| range.is_some_and(AddressRange::is_near));
     if !has_list && (is_aligned || are_near) {
         Second::Last
     } else if has_list || (lines == 1 && pairs.len() == 1) {
@@ -156,7 +188,10 @@ impl<'a> Line<'a> {
         };
         let rest = behind(self.text, last);
         let facts = match self.verdict(range, rest) {
-            Ok(verdict) => Facts { verdict: verdict.or(facts.verdict), ..facts },
+            Ok(verdict) => Facts {
+                verdict: verdict.or(facts.verdict),
+                ..facts
+            },
             Err(skip) => return sink.skip(self.word, skip),
         };
         let is_range = |word: &str| AddressRange::parse(word).is_some();
@@ -173,12 +208,14 @@ impl<'a> Line<'a> {
             sink.remark("some lines have further addresses; only the first of each is read");
         }
         let mut cells = self.text.split([',', ';', '\t']).take(MOST_WORDS);
-        if cells.any(|cell| is_time(cell.trim_matches(['"', ' ']))) || words(rest).take(4).any(is_time) {
+        if cells.any(|cell| is_time(cell.trim_matches(['"', ' '])))
+            || words(rest).take(4).any(is_time)
+        {
             sink.remark("the times in this file are not read; name the columns, with 'expires' for the ends");
         }
         let note = rest.trim_matches(|sign: char| sign.is_whitespace() || ",;|\"-".contains(sign));
-        let is_note =
-            note.contains(char::is_alphanumeric) && words(before(self.text, self.word)).next().is_none();
+        let is_note = note.contains(char::is_alphanumeric)
+            && words(before(self.text, self.word)).next().is_none();
         let note = match facts.note {
             Some(comment) if is_note => Some(format!("{note} # {comment}").into()),
             comment => comment.or(is_note.then(|| note.into())),
@@ -197,21 +234,35 @@ impl<'a> Line<'a> {
     /// used.
     fn joined(&self, range: AddressRange) -> Result<(AddressRange, &'a str), Skip> {
         let mut rest = words(behind(self.text, self.word));
-        let (Some(first), Some(next)) = (range.single(), rest.next()) else { return Ok((range, self.word)) };
+        let (Some(first), Some(next)) = (range.single(), rest.next()) else {
+            return Ok((range, self.word));
+        };
         let third = rest.next().unwrap_or_default();
         let is_rule = words(before(self.text, self.word)).next().is_some();
-        let is_dash = next.trim_matches(DASHES).is_empty() || (!is_rule && is_among(next, "to bis .."));
+        let is_dash =
+            next.trim_matches(DASHES).is_empty() || (!is_rule && is_among(next, "to bis .."));
         if let (true, Some(last)) = (is_dash, address(third)) {
-            let is_meant = |range: &AddressRange| next != "to" || range.is_near() || range.is_aligned();
-            return Ok((AddressRange::new(first, last).filter(is_meant).ok_or(Skip::NoRange)?, third));
+            let is_meant =
+                |range: &AddressRange| next != "to" || range.is_near() || range.is_aligned();
+            return Ok((
+                AddressRange::new(first, last)
+                    .filter(is_meant)
+                    .ok_or(Skip::NoRange)?,
+                third,
+            ));
         }
         if next == "/" || is_among(next, "netmask mask") {
             return Ok((with_length(first, third).ok_or(Skip::NoRange)?, third));
         }
         if next.starts_with('/') && !next.starts_with("//") || self.second == Second::Length {
-            return Ok((with_length(first, next.trim_start_matches('/')).ok_or(Skip::NoRange)?, next));
+            return Ok((
+                with_length(first, next.trim_start_matches('/')).ok_or(Skip::NoRange)?,
+                next,
+            ));
         }
-        let Some(second) = address(next) else { return Ok((range, self.word)) };
+        let Some(second) = address(next) else {
+            return Ok((range, self.word));
+        };
         if let Some(network) = masked(first, second) {
             return Ok((network, next));
         }
@@ -236,34 +287,59 @@ impl<'a> Line<'a> {
                 .split([',', '\t'])
                 .map(|cell| cell.trim_matches([' ', '"']))
                 .find(|cell| !cell.is_empty());
-            let verdict = cell
-                .and_then(|cell| if cell == "OK" { Some(Verdict::Allow) } else { Verdict::of_action(cell) });
-            return Ok(if front.ends_with('!') { Some(Verdict::Excepted) } else { verdict });
+            let verdict = cell.and_then(|cell| {
+                if cell == "OK" {
+                    Some(Verdict::Allow)
+                } else {
+                    Verdict::of_action(cell)
+                }
+            });
+            return Ok(if front.ends_with('!') {
+                Some(Verdict::Excepted)
+            } else {
+                verdict
+            });
         }
         // The name in `Name:198.51.100.0-198.51.100.255` is free text.
         if front.ends_with(':') && range.single().is_none() && self.word.contains('-') {
             return Ok(None);
         }
-        let has = |known: &str| in_front.iter().any(|word| is_among(word.trim_end_matches(':'), known));
+        let has = |known: &str| {
+            in_front
+                .iter()
+                .any(|word| is_among(word.trim_end_matches(':'), known))
+        };
         if has("require") {
-            return Ok(Some(if has("not") { Verdict::Deny } else { Verdict::Allow }));
+            return Ok(Some(if has("not") {
+                Verdict::Deny
+            } else {
+                Verdict::Allow
+            }));
         }
-        let is_destination = in_front.iter().any(|word| word.to_ascii_lowercase().starts_with("destination"));
+        let is_destination = in_front
+            .iter()
+            .any(|word| word.to_ascii_lowercase().starts_with("destination"));
         if is_destination || has("to dst daddr out any") {
             return Err(Skip::Destination);
         }
         if has("not except ! no") || front.ends_with('!') {
             return Err(Skip::Excepted);
         }
-        let actions =
-            in_front.iter().copied().chain(words(rest).take(MOST_WORDS)).filter_map(Verdict::of_action);
+        let actions = in_front
+            .iter()
+            .copied()
+            .chain(words(rest).take(MOST_WORDS))
+            .filter_map(Verdict::of_action);
         let verdict = { actions }
             .find(|verdict| *verdict != Verdict::Neither)
             .or(has("limit log").then_some(Verdict::Neither));
-        let is_prose = front.split_whitespace().count() > MOST_IN_FRONT || has("from by on at for is");
+        let is_prose =
+            front.split_whitespace().count() > MOST_IN_FRONT || has("from by on at for is");
         if verdict.is_none()
             && is_prose
-            && !front.trim_end_matches([' ', '"']).ends_with([',', ';', '\t', '|'])
+            && !front
+                .trim_end_matches([' ', '"'])
+                .ends_with([',', ';', '\t', '|'])
         {
             return Err(Skip::Sentence);
         }

@@ -8,7 +8,16 @@ use super::verdict::Verdict;
 use super::words::{MOST_WORDS, begins_with_range, joined, split, unquoted};
 
 pub(super) fn is_line(line: &str) -> bool {
-    let starts = ["/ip ", "/ip/", "/ipv6 ", "/ipv6/", "/interface ", "Flags: X", "Flags: D", "Columns: LIST"];
+    let starts = [
+        "/ip ",
+        "/ip/",
+        "/ipv6 ",
+        "/ipv6/",
+        "/interface ",
+        "Flags: X",
+        "Flags: D",
+        "Columns: LIST",
+    ];
     starts.iter().any(|start| line.starts_with(start))
         || (line.contains("address=") && line.contains("list="))
 }
@@ -17,34 +26,64 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     // `print` puts a comment, and before version 7 also the flags, on a line above the entry.
     let mut above = Facts::default();
     for record in joined(text, continues) {
-        if let Some((front, comment)) = record.split_once(";;;").filter(|(front, _)| !front.contains('=')) {
-            above = Facts { note: Some(comment.trim().into()), verdict: flags(front).0, ..Facts::default() };
+        if let Some((front, comment)) = record
+            .split_once(";;;")
+            .filter(|(front, _)| !front.contains('='))
+        {
+            above = Facts {
+                note: Some(comment.trim().into()),
+                verdict: flags(front).0,
+                ..Facts::default()
+            };
             continue;
         }
         sink.stray(record);
         let line = unwrapped(record);
         let (verdict, rest) = flags(&line);
-        let is_row = !begins_with_range(record) && (rest.len() < line.len() || above.note.is_some());
+        let is_row =
+            !begins_with_range(record) && (rest.len() < line.len() || above.note.is_some());
         let above = std::mem::take(&mut above);
-        let facts = Facts { verdict: verdict.or(above.verdict), ..above };
+        let facts = Facts {
+            verdict: verdict.or(above.verdict),
+            ..above
+        };
         let words: Vec<&str> = split(rest, "{};").take(MOST_WORDS).collect();
         if rest.contains('=') {
             properties(record, &words, facts, sink);
         } else if let ([list, address, times @ ..], true) = (words.as_slice(), is_row) {
             // The time of creation is a date and a time of day.
-            let timeout =
-                times.get(if times.first().is_some_and(|day| day.contains(['/', '-'])) { 2 } else { 0 });
+            let timeout = times.get(
+                if times.first().is_some_and(|day| day.contains(['/', '-'])) {
+                    2
+                } else {
+                    0
+                },
+            );
             let end = timeout.map_or(End::Unsaid, |timeout| End::parse(timeout, None));
-            sink.word(record, address, Facts { end, set: Some(list), ..facts });
+            sink.word(
+                record,
+                address,
+                Facts {
+                    end,
+                    set: Some(list),
+                    ..facts
+                },
+            );
         }
     }
 }
 
 /// `export` ends a wrapped line with a backslash; `print detail` goes on with the next property.
 fn continues(last: &str, next: &str) -> bool {
-    let is_property = next.split(' ').next().is_some_and(|first| first.contains('='));
+    let is_property = next
+        .split(' ')
+        .next()
+        .is_some_and(|first| first.contains('='));
     last.ends_with('\\')
-        || (is_property && last.contains('=') && !last.contains(";;;") && !next.starts_with("list="))
+        || (is_property
+            && last.contains('=')
+            && !last.contains(";;;")
+            && !next.starts_with("list="))
 }
 
 fn unwrapped(record: &str) -> Cow<'_, str> {
@@ -52,14 +91,23 @@ fn unwrapped(record: &str) -> Cow<'_, str> {
         return record.into();
     }
     let part = |line: &str| {
-        line.trim().strip_suffix('\\').map_or_else(|| format!("{} ", line.trim()), str::to_owned)
+        line.trim()
+            .strip_suffix('\\')
+            .map_or_else(|| format!("{} ", line.trim()), str::to_owned)
     };
-    record.lines().map(part).collect::<String>().replace("\\_", " ").into()
+    record
+        .lines()
+        .map(part)
+        .collect::<String>()
+        .replace("\\_", " ")
+        .into()
 }
 
 /// The verdict of a row's flags, and the rest of the row after its number and flags.
 fn flags(row: &str) -> (Option<Verdict>, &str) {
-    let mut rest = row.trim_start_matches(|character: char| character.is_ascii_digit()).trim_start();
+    let mut rest = row
+        .trim_start_matches(|character: char| character.is_ascii_digit())
+        .trim_start();
     let mut verdict = None;
     while let Some((flag @ ("X" | "D" | "XD"), behind)) = rest.split_once(' ') {
         verdict = verdict.or(flag.contains('X').then_some(Verdict::Disabled));
@@ -70,18 +118,35 @@ fn flags(row: &str) -> (Option<Verdict>, &str) {
 
 /// An entry of an address list or a filter rule. The addresses of other menus are the router's own.
 fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
-    let get =
-        |name: &str| words.iter().find_map(|word| word.strip_prefix(name)?.strip_prefix('=')).map(unquoted);
+    let get = |name: &str| {
+        words
+            .iter()
+            .find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
+            .map(unquoted)
+    };
     let is_off = get("disabled").is_some_and(|value| value == "yes") || words.contains(&"remove");
     let verdict = facts.verdict.or(is_off.then_some(Verdict::Disabled));
     let note = get("comment").or(facts.note);
     let list = get("list");
     if let (Some(address), Some(list)) = (get("address"), list.as_deref()) {
         let end = get("timeout").map_or(End::Unsaid, |timeout| End::lasting(&timeout, None));
-        return sink.word(at, &address, Facts { end, note, verdict, set: Some(list) });
+        return sink.word(
+            at,
+            &address,
+            Facts {
+                end,
+                note,
+                verdict,
+                set: Some(list),
+            },
+        );
     }
     let Some(chain) = get("chain") else { return };
-    let source = if chain == "output" { None } else { get("src-address") };
+    let source = if chain == "output" {
+        None
+    } else {
+        get("src-address")
+    };
     match source {
         Some(source) if source.starts_with('!') => sink.skip(at, Skip::Excepted),
         Some(source) => {
@@ -90,7 +155,15 @@ fn properties(at: &str, words: &[&str], facts: Facts<'_>, sink: &mut Sink<'_>) {
             }
             let action = Verdict::of_action(get("action").as_deref().unwrap_or("accept"));
             let verdict = verdict.or(action).or(Some(Verdict::Neither));
-            sink.word(at, &source, Facts { note, verdict, ..Facts::default() });
+            sink.word(
+                at,
+                &source,
+                Facts {
+                    note,
+                    verdict,
+                    ..Facts::default()
+                },
+            );
         }
         None if get("dst-address").is_some() => sink.skip(at, Skip::Destination),
         None => {}

@@ -120,8 +120,11 @@ pub fn read(
     if let Some(line) = bad_line {
         sink.remark(&line.to_string());
     }
-    let form =
-        if wanted.is_plain { lines::read_plain(&text, &mut sink) } else { any_form(&text, &mut sink)? };
+    let form = if wanted.is_plain {
+        lines::read_plain(&text, &mut sink)
+    } else {
+        any_form(&text, &mut sink)?
+    };
     sink.finish(form.to_owned())
 }
 
@@ -133,9 +136,17 @@ fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable>
         (ipset::is_line, ipset::read, "ipset's sets"),
         (nft::is_line, nft::read, "nftables' sets and rules"),
         (iptables::is_line, iptables::read, "iptables' rules"),
-        (mikrotik::is_line, mikrotik::read, "MikroTik's address lists"),
+        (
+            mikrotik::is_line,
+            mikrotik::read,
+            "MikroTik's address lists",
+        ),
         (ufw::is_line, ufw::read, "ufw's rules"),
-        (hosts_deny::is_line, hosts_deny::read, "hosts.deny or hosts.allow"),
+        (
+            hosts_deny::is_line,
+            hosts_deny::read,
+            "hosts.deny or hosts.allow",
+        ),
     ];
     let head = words::head(text, HEAD);
     if words::content(head).next().is_some_and(is_markup) {
@@ -152,8 +163,14 @@ fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable>
     let tool = TOOLS.into_iter().find(|(is_line, ..)| lines().any(is_line));
     // A note in a spreadsheet may look like a line of a tool, and tools print aligned tables.
     // fail2ban puts a tab after the address, and as a table its lines would lose their ends.
-    let has_bans = rules().filter_map(fail2ban::with_time).any(|(_, end)| time::is_time(end));
-    let table = if has_bans { None } else { table::recognise(head, tool.is_none())? };
+    let has_bans = rules()
+        .filter_map(fail2ban::with_time)
+        .any(|(_, end)| time::is_time(end));
+    let table = if has_bans {
+        None
+    } else {
+        table::recognise(head, tool.is_none())?
+    };
     Ok(match (table, tool) {
         (Some(table), _) => table.read(text, sink),
         (None, Some((_, read, name))) => {
@@ -166,5 +183,6 @@ fn any_form(text: &str, sink: &mut Sink<'_>) -> Result<&'static str, Unreadable>
 }
 
 fn is_markup(line: &str) -> bool {
-    line.strip_prefix('<').is_some_and(|rest| !rest.starts_with(|next: char| next.is_ascii_digit()))
+    line.strip_prefix('<')
+        .is_some_and(|rest| !rest.starts_with(|next: char| next.is_ascii_digit()))
 }

@@ -25,10 +25,18 @@ struct Uses(BTreeMap<String, Verdict>);
 
 impl Uses {
     fn add(&mut self, operand: &str, verdict: Verdict) {
-        if self.0.len() >= MOST_SETS { return; }
-        let Some(set) = operand.strip_prefix(['@', '$']) else { return };
+        if self.0.len() >= MOST_SETS {
+            return;
+        }
+        let Some(set) = operand.strip_prefix(['@', '$']) else {
+            return;
+        };
         // A rule that drops everything outside a set makes that set an allowlist.
-        let verdict = if verdict == Verdict::Excepted { Verdict::Allow } else { verdict };
+        let verdict = if verdict == Verdict::Excepted {
+            Verdict::Allow
+        } else {
+            verdict
+        };
         if verdict != Verdict::Neither {
             let held = self.0.entry(set.to_owned()).or_insert(verdict);
             *held = match (*held, verdict) {
@@ -40,7 +48,11 @@ impl Uses {
     }
 
     fn facts<'a>(&self, set: &'a str) -> Facts<'a> {
-        Facts { verdict: self.0.get(head(set, 256)).copied(), set: Some(set), ..Facts::default() }
+        Facts {
+            verdict: self.0.get(head(set, 256)).copied(),
+            set: Some(set),
+            ..Facts::default()
+        }
     }
 }
 
@@ -55,11 +67,16 @@ fn verdict(field: &str, is_negated: bool, action: Option<Verdict>) -> Verdict {
 }
 
 fn action(word: &str) -> Option<Verdict> {
-    matches!(word, "accept" | "drop" | "reject").then(|| Verdict::of_action(word)).flatten()
+    matches!(word, "accept" | "drop" | "reject")
+        .then(|| Verdict::of_action(word))
+        .flatten()
 }
 
 pub(super) fn is_line(line: &str) -> bool {
-    let words: Vec<&str> = split(line, SIGNS).skip_while(|word| *word == "nft").take(4).collect();
+    let words: Vec<&str> = split(line, SIGNS)
+        .skip_while(|word| *word == "nft")
+        .take(4)
+        .collect();
     matches!(
         words.as_slice(),
         ["table", _, "{", ..]
@@ -73,12 +90,18 @@ pub(super) fn is_line(line: &str) -> bool {
 pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     let mut uses = Uses::default();
     for (operand, facts) in statements(text).filter_map(rule) {
-        uses.add(split(operand, SIGNS).next().unwrap_or_default(), facts.verdict.unwrap_or(Verdict::Neither));
+        uses.add(
+            split(operand, SIGNS).next().unwrap_or_default(),
+            facts.verdict.unwrap_or(Verdict::Neither),
+        );
     }
     let mut set = "";
     let mut has_addresses = true;
     for statement in statements(text) {
-        let words: Vec<&str> = split(statement, SIGNS).skip_while(|word| *word == "nft").take(7).collect();
+        let words: Vec<&str> = split(statement, SIGNS)
+            .skip_while(|word| *word == "nft")
+            .take(7)
+            .collect();
         let list = statement.split_once('{').map_or("", |(_, list)| list);
         match words.as_slice() {
             ["set" | "map", name, ..] => (set, has_addresses) = (name, true),
@@ -88,7 +111,11 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
             ["elements", ..] if has_addresses => elements(list, &uses.facts(set), sink),
             ["define", name, "=", "{", ..] => elements(list, &uses.facts(name), sink),
             ["add", "element", place @ ..] => {
-                let name = place.iter().take_while(|word| **word != "{").last().unwrap_or(&"");
+                let name = place
+                    .iter()
+                    .take_while(|word| **word != "{")
+                    .last()
+                    .unwrap_or(&"");
                 elements(list, &uses.facts(name), sink);
             }
             _ => {
@@ -100,7 +127,9 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                     sink.remark(PORTS);
                 }
                 match split(operand, SIGNS).next() {
-                    Some("{") => elements(operand.trim_start().trim_start_matches('{'), &facts, sink),
+                    Some("{") => {
+                        elements(operand.trim_start().trim_start_matches('{'), &facts, sink)
+                    }
                     Some(word) if !word.starts_with(['@', '$']) => sink.word(word, word, facts),
                     _ => {}
                 }
@@ -117,7 +146,8 @@ fn statements(text: &str) -> impl Iterator<Item = &str> {
         let first = words.find(|word| !ENDS.contains(word))?;
         let mut depth = 0_usize;
         let end = words.find(|word| {
-            let is_end = depth == 0 && (ENDS.contains(word) || (*word == "{" && BLOCKS.contains(&first)));
+            let is_end =
+                depth == 0 && (ENDS.contains(word) || (*word == "{" && BLOCKS.contains(&first)));
             depth = (depth + usize::from(*word == "{")).saturating_sub(usize::from(*word == "}"));
             is_end
         });
@@ -138,29 +168,50 @@ fn rule(statement: &str) -> Option<(&str, Facts<'_>)> {
     let is_negated = rest.next_if_eq(&"!=").is_some();
     let first = rest.find(|word| !matches!(*word, "==" | "vmap"))?;
     let is_operand = first.starts_with(['@', '$', '{']) || first.contains(['.', ':']);
-    if !is_operand { return None; }
+    if !is_operand {
+        return None;
+    }
     let note = words.clone().skip_while(|word| *word != "comment").nth(1);
     let note = note.map(unquoted);
-    let last_action = if statement.contains("vmap") { None } else { words.filter_map(action).last() };
+    let last_action = if statement.contains("vmap") {
+        None
+    } else {
+        words.filter_map(action).last()
+    };
     let verdict = Some(verdict(field, is_negated, last_action));
     let operand = statement.get(offset(statement, first)..)?;
-    Some((operand, Facts { verdict, note, ..Facts::default() }))
+    Some((
+        operand,
+        Facts {
+            verdict,
+            note,
+            ..Facts::default()
+        },
+    ))
 }
 
 /// The elements of a list, up to its closing brace.
 fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
     let mut element = Vec::new();
-    for word in split(list, SIGNS).take_while(|word| *word != "}").chain([","]) {
+    for word in split(list, SIGNS)
+        .take_while(|word| *word != "}")
+        .chain([","])
+    {
         if word != "," {
-            if element.len() < MOST_OPTIONS { element.push(word); }
+            if element.len() < MOST_OPTIONS {
+                element.push(word);
+            }
             continue;
         }
         if let Some(address) = element.first() {
             let end = value(&element, &["expires"]).or(value(&element, &["timeout"]));
-            let mapped = value(&element, &[":"]).map(|word| action(word).unwrap_or(Verdict::Neither));
+            let mapped =
+                value(&element, &[":"]).map(|word| action(word).unwrap_or(Verdict::Neither));
             let facts = Facts {
                 end: end.map_or(End::Unsaid, |end| End::lasting(end, None)),
-                note: value(&element, &["comment"]).map(unquoted).or(facts.note.clone()),
+                note: value(&element, &["comment"])
+                    .map(unquoted)
+                    .or(facts.note.clone()),
                 verdict: facts
                     .verdict
                     .filter(|held| *held == Verdict::Destination)
@@ -180,20 +231,36 @@ fn elements(list: &str, facts: &Facts<'_>, sink: &mut Sink<'_>) {
 /// Reads the array `nftables` of `nft -j`.
 pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
     let mut uses = Uses::default();
-    for (operand, verdict) in objects.items().filter_map(|object| json_rule(object.get("rule")?)) {
+    for (operand, verdict) in objects
+        .items()
+        .filter_map(|object| json_rule(object.get("rule")?))
+    {
         uses.add(&operand.text().unwrap_or_default(), verdict);
     }
     for object in objects.items() {
-        if let Some(set) = object.get("set").or_else(|| object.get("map")).or_else(|| object.get("element")) {
+        if let Some(set) = object
+            .get("set")
+            .or_else(|| object.get("map"))
+            .or_else(|| object.get("element"))
+        {
             let name = set.get("name").and_then(Value::text).unwrap_or_default();
-            let has_addresses = set.get("type").is_none_or(|kind| kind.raw().contains("ipv"));
+            let has_addresses = set
+                .get("type")
+                .is_none_or(|kind| kind.raw().contains("ipv"));
             if has_addresses && let Some(members) = set.get("elem") {
-            for member in members.items() { json_element(member, uses.facts(&name), sink); }
+                for member in members.items() {
+                    json_element(member, uses.facts(&name), sink);
+                }
             }
         } else if let Some((operand, verdict)) = object.get("rule").and_then(json_rule) {
-            let facts = Facts { verdict: Some(verdict), ..Facts::default() };
+            let facts = Facts {
+                verdict: Some(verdict),
+                ..Facts::default()
+            };
             match operand.get("set") {
-                Some(set) => set.items().for_each(|one| json_element(one, facts.clone(), sink)),
+                Some(set) => set
+                    .items()
+                    .for_each(|one| json_element(one, facts.clone(), sink)),
                 None if operand.raw().starts_with("\"@") => {}
                 None => json_element(operand, facts, sink),
             }
@@ -204,38 +271,71 @@ pub(super) fn read_json(objects: Value<'_>, sink: &mut Sink<'_>) {
 fn json_rule(rule: Value<'_>) -> Option<(Value<'_>, Verdict)> {
     let expressions = rule.get("expr")?;
     let comparing = |field: &'static str| {
-        let mut matches = expressions.items().filter_map(|expression| expression.get("match"));
-        let is_field = |left: Value<'_>| left.raw().contains(field) && !left.raw().contains("ether");
-        matches.find(|found| found.get("left").is_some_and(is_field)).map(|found| (field, found))
+        let mut matches = expressions
+            .items()
+            .filter_map(|expression| expression.get("match"));
+        let is_field =
+            |left: Value<'_>| left.raw().contains(field) && !left.raw().contains("ether");
+        matches
+            .find(|found| found.get("left").is_some_and(is_field))
+            .map(|found| (field, found))
     };
     let (field, found) = comparing("saddr").or_else(|| comparing("daddr"))?;
-    let action = expressions.items().flat_map(Value::members).find_map(|(name, _)| action(&name));
-    Some((found.get("right")?, verdict(field, found.get("op")?.text()? == "!=", action)))
+    let action = expressions
+        .items()
+        .flat_map(Value::members)
+        .find_map(|(name, _)| action(&name));
+    Some((
+        found.get("right")?,
+        verdict(field, found.get("op")?.text()? == "!=", action),
+    ))
 }
 
 fn json_element<'a>(element: Value<'a>, mut facts: Facts<'a>, sink: &mut Sink<'_>) {
     let mut address = element;
     if let Some(mapped) = element.items().nth(1) {
-        facts.verdict =
-            Some(mapped.members().find_map(|(name, _)| action(&name)).unwrap_or(Verdict::Neither));
+        facts.verdict = Some(
+            mapped
+                .members()
+                .find_map(|(name, _)| action(&name))
+                .unwrap_or(Verdict::Neither),
+        );
         address = element.items().next().unwrap_or(element);
     }
     if let Some(options) = address.get("elem") {
-        let end = options.get("expires").or_else(|| options.get("timeout")).and_then(Value::text);
+        let end = options
+            .get("expires")
+            .or_else(|| options.get("timeout"))
+            .and_then(Value::text);
         // nft shows a last fraction of a second as 0, which elsewhere means no expiry.
         facts.end = end.map_or(End::Unsaid, |end| End::parse(&format!("{end} s"), None));
         facts.note = options.get("comment").and_then(Value::text);
         address = options.get("val").unwrap_or(address);
     }
-    let address = address.get("concat").and_then(|parts| parts.items().next()).unwrap_or(address);
+    let address = address
+        .get("concat")
+        .and_then(|parts| parts.items().next())
+        .unwrap_or(address);
     let prefix = || {
         let prefix = address.get("prefix")?;
-        Some(Cow::from(format!("{}/{}", prefix.get("addr")?.text()?, prefix.get("len")?.text()?)))
+        Some(Cow::from(format!(
+            "{}/{}",
+            prefix.get("addr")?.text()?,
+            prefix.get("len")?.text()?
+        )))
     };
     let range = || {
         let mut ends = address.get("range")?.items();
-        Some(Cow::from(format!("{}-{}", ends.next()?.text()?, ends.next()?.text()?)))
+        Some(Cow::from(format!(
+            "{}-{}",
+            ends.next()?.text()?,
+            ends.next()?.text()?
+        )))
     };
-    let word = address.text().or_else(prefix).or_else(range).unwrap_or(address.raw().into());
+    let word = address
+        .text()
+        .or_else(prefix)
+        .or_else(range)
+        .unwrap_or(address.raw().into());
     sink.word(element.raw(), &word, facts);
 }

@@ -29,14 +29,22 @@ pub struct AddressRange {
 impl AddressRange {
     /// Returns `None` if the addresses are in the wrong order or of different families.
     pub(super) fn new(first: IpAddr, last: IpAddr) -> Option<Self> {
-        (first.is_ipv4() == last.is_ipv4() && first <= last).then_some(Self { first, last, host: None })
+        (first.is_ipv4() == last.is_ipv4() && first <= last).then_some(Self {
+            first,
+            last,
+            host: None,
+        })
     }
 
     pub(super) fn of(written: IpNet) -> Self {
         let network = canonical_network(written);
         let address = written.addr().to_canonical();
         let host = (address != network.addr()).then_some(address);
-        Self { first: network.network(), last: network.broadcast(), host }
+        Self {
+            first: network.network(),
+            last: network.broadcast(),
+            host,
+        }
     }
 
     /// Parses a word or a cell.
@@ -50,17 +58,23 @@ impl AddressRange {
     /// address.
     pub fn networks(self) -> IpSubnets {
         match (self.first, self.last) {
-            (IpAddr::V4(first), IpAddr::V4(last)) => IpSubnets::V4(Ipv4Subnets::new(first, last, 0)),
+            (IpAddr::V4(first), IpAddr::V4(last)) => {
+                IpSubnets::V4(Ipv4Subnets::new(first, last, 0))
+            }
             (first, last) => IpSubnets::V6(Ipv6Subnets::new(v6(first), v6(last), 0)),
         }
     }
 
     /// Whether the range has more addresses than a network with this prefix length of its family.
     pub fn is_wider_than(self, length_v4: u8, length_v6: u8) -> bool {
-        let bits =
-            if self.first.is_ipv4() { 32_u8.saturating_sub(length_v4) } else { 128 - length_v6.min(128) };
+        let bits = if self.first.is_ipv4() {
+            32_u8.saturating_sub(length_v4)
+        } else {
+            128 - length_v6.min(128)
+        };
         let more = number(self.last) - number(self.first);
-        more.checked_shr(u32::from(bits)).is_some_and(|over| over > 0)
+        more.checked_shr(u32::from(bits))
+            .is_some_and(|over| over > 0)
     }
 
     /// The address in `203.0.113.7/24`, which may mean that address or its network.
@@ -95,21 +109,28 @@ fn whole(text: &str) -> Option<AddressRange> {
     if let Some((first, last)) = text.split_once(DASHES) {
         let first = address(first.trim())?;
         let last = last.trim();
-        return AddressRange::new(first, address(last).or_else(|| with_last_number(first, last))?);
+        return AddressRange::new(
+            first,
+            address(last).or_else(|| with_last_number(first, last))?,
+        );
     }
     if text.ends_with(".*") {
         return starting_with(text.trim_end_matches(".*"));
     }
-    let (first, length) = text
-        .split_once('/')
-        .or_else(|| text.split_once(char::is_whitespace).filter(|(_, mask)| mask.contains('.')))?;
+    let (first, length) = text.split_once('/').or_else(|| {
+        text.split_once(char::is_whitespace)
+            .filter(|(_, mask)| mask.contains('.'))
+    })?;
     with_length(address_as_written(first.trim())?, length.trim())
 }
 
 /// The address after CrowdSec's `Ip:` and `Range:`.
 fn without_scope(text: &str) -> Option<&str> {
     let (scope, rest) = text.split_once(':')?;
-    ["ip", "range"].iter().any(|known| scope.eq_ignore_ascii_case(known)).then_some(rest.trim())
+    ["ip", "range"]
+        .iter()
+        .any(|known| scope.eq_ignore_ascii_case(known))
+        .then_some(rest.trim())
 }
 
 /// The text with ASCII for full-width digits and signs, and without joiners.
@@ -129,7 +150,10 @@ pub(super) fn address(text: &str) -> Option<IpAddr> {
 }
 
 fn address_as_written(text: &str) -> Option<IpAddr> {
-    let bare = text.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')).unwrap_or(text);
+    let bare = text
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'))
+        .unwrap_or(text);
     bare.parse().ok().or_else(|| padded(text).map(IpAddr::V4))
 }
 
@@ -138,18 +162,26 @@ fn address_as_written(text: &str) -> Option<IpAddr> {
 fn padded(text: &str) -> Option<Ipv4Addr> {
     let is_padded = text.len() == 15
         && text.split('.').count() == 4
-        && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
-    if !is_padded { return None; }
+        && text
+            .bytes()
+            .all(|byte| byte.is_ascii_digit() || byte == b'.');
+    if !is_padded {
+        return None;
+    }
     let mut octets = [0; 4];
     for (octet, digits) in octets.iter_mut().zip(text.split('.')) {
-        if digits.len() != 3 { return None; }
+        if digits.len() != 3 {
+            return None;
+        }
         *octet = digits.parse().ok()?;
     }
     Some(octets.into())
 }
 
 fn with_last_number(first: IpAddr, last: &str) -> Option<IpAddr> {
-    let IpAddr::V4(first) = first else { return None };
+    let IpAddr::V4(first) = first else {
+        return None;
+    };
     let [a, b, c, _] = first.octets();
     Some([a, b, c, last.parse().ok()?].into())
 }
@@ -174,13 +206,17 @@ pub(super) fn with_length(address: IpAddr, length: &str) -> Option<AddressRange>
 
 /// The network of an address with its netmask, or with the inverse mask of router access lists.
 pub(super) fn masked(address: IpAddr, mask: IpAddr) -> Option<AddressRange> {
-    let (IpAddr::V4(_), IpAddr::V4(mask)) = (address, mask) else { return None };
+    let (IpAddr::V4(_), IpAddr::V4(mask)) = (address, mask) else {
+        return None;
+    };
     let length = |mask: u32| {
         let ones = mask.leading_ones();
         (ones + mask.trailing_zeros() == 32 && ones >= 8).then_some(ones)
     };
     let length = length(mask.to_bits()).or_else(|| length(!mask.to_bits()))?;
-    IpNet::new(address, u8::try_from(length).ok()?).ok().map(AddressRange::of)
+    IpNet::new(address, u8::try_from(length).ok()?)
+        .ok()
+        .map(AddressRange::of)
 }
 
 fn number(address: IpAddr) -> u128 {

@@ -17,7 +17,8 @@ const MOST_SETS: usize = 16;
 const MOST_REMARKS: usize = 8;
 
 /// The remark for a rule that is narrower than an entry.
-pub(super) const PORTS: &str = "some rules name a port or a destination; an entry counts for all of them";
+pub(super) const PORTS: &str =
+    "some rules name a port or a destination; an entry counts for all of them";
 
 /// Why a line gives no entry.
 #[derive(Debug, Clone, PartialEq, Eq, Error)]
@@ -64,7 +65,10 @@ impl Skip {
     /// Whether the line was not understood. Other skipped lines were understood, but are not for
     /// this list.
     pub const fn is_unread(&self) -> bool {
-        matches!(self, Self::NoAddress(_) | Self::NoRange | Self::Sentence | Self::Stray)
+        matches!(
+            self,
+            Self::NoAddress(_) | Self::NoRange | Self::Sentence | Self::Stray
+        )
     }
 }
 
@@ -98,7 +102,11 @@ pub(super) struct Sink<'a> {
 }
 
 impl<'a> Sink<'a> {
-    pub(super) fn new(text: &'a str, wanted: Wanted<'a>, take: &'a mut dyn FnMut(usize, Found<'_>)) -> Self {
+    pub(super) fn new(
+        text: &'a str,
+        wanted: Wanted<'a>,
+        take: &'a mut dyn FnMut(usize, Found<'_>),
+    ) -> Self {
         Self {
             text,
             wanted,
@@ -135,14 +143,23 @@ impl<'a> Sink<'a> {
         let line = self.line(at);
         let note = facts.note.as_deref().or(facts.set);
         let note = note.map(|note| head(note, LONGEST_NOTE));
-        (self.take)(line, Ok(Entry { range, end: facts.end, is_end_assumed: self.are_ends_assumed, note }));
+        (self.take)(
+            line,
+            Ok(Entry {
+                range,
+                end: facts.end,
+                is_end_assumed: self.are_ends_assumed,
+                note,
+            }),
+        );
     }
 
     /// Reports a text that is not an address.
     pub(super) fn unread(&mut self, at: &str, text: &str) {
         let line = self.line(at);
         let text = quoted(text);
-        self.first_unread.get_or_insert_with(|| (line, text.clone()));
+        self.first_unread
+            .get_or_insert_with(|| (line, text.clone()));
         (self.take)(line, Err(Skip::NoAddress(text)));
     }
 
@@ -171,26 +188,67 @@ impl<'a> Sink<'a> {
     pub(super) fn line(&mut self, at: &str) -> usize {
         let (known, line) = self.place;
         let offset = offset(self.text, at);
-        let between = self.text.as_bytes().get(known.min(offset)..known.max(offset)).unwrap_or_default();
+        let between = self
+            .text
+            .as_bytes()
+            .get(known.min(offset)..known.max(offset))
+            .unwrap_or_default();
         let breaks = memchr::memchr_iter(b'\n', between).count();
-        self.place = (offset, if known <= offset { line + breaks } else { line - breaks });
+        self.place = (
+            offset,
+            if known <= offset {
+                line + breaks
+            } else {
+                line - breaks
+            },
+        );
         self.place.1
     }
 
     pub(super) fn finish(mut self, form: String) -> Result<Summary, Unreadable> {
         let unread = self.first_unread.take();
-        if !self.has_address && !self.wanted.is_plain && let Some((line, text)) = unread {
+        if !self.has_address
+            && !self.wanted.is_plain
+            && let Some((line, text)) = unread
+        {
             return Err(Unreadable::NoAddress(line, text));
         }
-        let sets: Vec<_> = self.sets.iter().map(|(name, (n, _))| format!("{} ({n})", quoted(name))).collect();
-        let has = format!("it has {}", if sets.is_empty() { "none".to_owned() } else { sets.join(", ") });
+        let sets: Vec<_> = self
+            .sets
+            .iter()
+            .map(|(name, (n, _))| format!("{} ({n})", quoted(name)))
+            .collect();
+        let has = format!(
+            "it has {}",
+            if sets.is_empty() {
+                "none".to_owned()
+            } else {
+                sets.join(", ")
+            }
+        );
         match self.wanted.set {
-            Some(set) if !self.has_wanted_set => return Err(Unreadable::NoSuchSet(quoted(set), has)),
-            None if sets.len() > 1 => self.remark(&format!("the file has several sets: {}", sets.join(", "))),
+            Some(set) if !self.has_wanted_set => {
+                return Err(Unreadable::NoSuchSet(quoted(set), has));
+            }
+            None if sets.len() > 1 => {
+                self.remark(&format!("the file has several sets: {}", sets.join(", ")))
+            }
             Some(_) | None => {}
         }
-        let Self { text, remarks, is_sentence, next_page, .. } = self;
-        Ok(Summary { form, lines: text.lines().count(), remarks, is_sentence, next_page })
+        let Self {
+            text,
+            remarks,
+            is_sentence,
+            next_page,
+            ..
+        } = self;
+        Ok(Summary {
+            form,
+            lines: text.lines().count(),
+            remarks,
+            is_sentence,
+            next_page,
+        })
     }
 
     fn objection(&mut self, facts: &Facts<'_>) -> Option<Skip> {
@@ -212,7 +270,8 @@ impl<'a> Sink<'a> {
             Some(Verdict::Excepted) => Some(Skip::Excepted),
             Some(Verdict::Disabled) => Some(Skip::Disabled),
             None => {
-                let is_other = self.wanted.set.is_none() && suggested.is_some_and(|verdict| verdict != wanted_verdict);
+                let is_other = self.wanted.set.is_none()
+                    && suggested.is_some_and(|verdict| verdict != wanted_verdict);
                 is_other.then(|| Skip::Named(quoted(facts.set.unwrap_or_default())))
             }
         }

@@ -10,10 +10,11 @@ use super::words::quoted;
 
 /// The maximum number of bytes of a time.
 const LONGEST: usize = 64;
-const NEVER: &str =
-    "never none null permanent forever indefinite unlimited - 0 -1 0s nie dauerhaft unbefristet immer";
-const MONTHS: [&str; 12] =
-    ["jan", "feb", "mar mär", "apr", "may mai", "jun", "jul", "aug", "sep", "oct okt", "nov", "dec dez"];
+const NEVER: &str = "never none null permanent forever indefinite unlimited - 0 -1 0s nie dauerhaft unbefristet immer";
+const MONTHS: [&str; 12] = [
+    "jan", "feb", "mar mär", "apr", "may mai", "jun", "jul", "aug", "sep", "oct okt", "nov",
+    "dec dez",
+];
 const UNITS: [(&str, f64); 7] = [
     ("w week weeks wochen", 604_800.0),
     ("d day days tag tage", 86_400.0),
@@ -54,14 +55,19 @@ impl End {
         if text.is_empty() || is_among(text, NEVER) || text.starts_with("9999-") {
             return Self::Never;
         }
-        let read =
-            |order| Some(text).filter(|text| text.len() <= LONGEST).and_then(|text| moment(text, order));
+        let read = |order| {
+            Some(text)
+                .filter(|text| text.len() <= LONGEST)
+                .and_then(|text| moment(text, order))
+        };
         let wrong = |problem: &str| Self::Unreadable(format!("'{}' {problem}", quoted(text)));
         match (read(Order::DayFirst), read(Order::MonthFirst), order) {
             (Some(one), Some(other), None) if one != other => {
                 wrong("may have the day or the month first; write dates as 2027-03-04")
             }
-            (Some(_), Some(end), Some(Order::MonthFirst)) | (Some(end), ..) | (None, Some(end), _) => end,
+            (Some(_), Some(end), Some(Order::MonthFirst))
+            | (Some(end), ..)
+            | (None, Some(end), _) => end,
             (None, None, _) => duration(text).map_or_else(
                 || wrong("is not an end; write it as 2027-03-04, 2027-03-04T05:06:07Z or 7d"),
                 Self::After,
@@ -72,38 +78,61 @@ impl End {
     /// Parses as [`Self::parse`] does, but reads a bare number as seconds, as after `timeout`.
     pub(super) fn lasting(text: &str, order: Option<Order>) -> Self {
         let seconds = text.trim().parse().ok().filter(|seconds| *seconds > 0);
-        seconds.map_or_else(|| Self::parse(text, order), |seconds| Self::After(Duration::from_secs(seconds)))
+        seconds.map_or_else(
+            || Self::parse(text, order),
+            |seconds| Self::After(Duration::from_secs(seconds)),
+        )
     }
 }
 
 /// Whether a cell is a date or a duration.
 pub(super) fn is_time(text: &str) -> bool {
-    !matches!(End::parse(text, Some(Order::DayFirst)), End::Never | End::Unreadable(_))
+    !matches!(
+        End::parse(text, Some(Order::DayFirst)),
+        End::Never | End::Unreadable(_)
+    )
 }
 
 /// The order of day and month, if an unambiguous date such as `12/31/2026` shows it.
 pub(super) fn order_of<'a>(cells: impl Iterator<Item = &'a str>) -> Option<Order> {
-    let mut proven = cells.filter(|cell| cell.len() <= LONGEST).filter_map(|cell| {
-        match (moment(cell, Order::DayFirst), moment(cell, Order::MonthFirst)) {
-            (Some(_), None) => Some(Order::DayFirst),
-            (None, Some(_)) => Some(Order::MonthFirst),
-            (Some(_), Some(_)) | (None, None) => None,
-        }
-    });
-    proven.next().filter(|first| proven.all(|other| other == *first))
+    let mut proven = cells
+        .filter(|cell| cell.len() <= LONGEST)
+        .filter_map(|cell| {
+            match (
+                moment(cell, Order::DayFirst),
+                moment(cell, Order::MonthFirst),
+            ) {
+                (Some(_), None) => Some(Order::DayFirst),
+                (None, Some(_)) => Some(Order::MonthFirst),
+                (Some(_), Some(_)) | (None, None) => None,
+            }
+        });
+    proven
+        .next()
+        .filter(|first| proven.all(|other| other == *first))
 }
 
 fn moment(text: &str, order: Order) -> Option<End> {
     if let Some(at) = Timestamp::parse(text).or_else(|| since_epoch(text)) {
         return Some(End::At(at));
     }
-    let hour = text.split_once(':').map(|(front, _)| front.trim_end_matches(|c: char| c.is_ascii_digit()));
+    let hour = text
+        .split_once(':')
+        .map(|(front, _)| front.trim_end_matches(|c: char| c.is_ascii_digit()));
     let (day, clock) = text.split_at_checked(hour.map_or(text.len(), str::len))?;
     let day = date(day.strip_suffix('T').unwrap_or(day), order)?;
-    let (time, east) = if clock.is_empty() { clock_time("23:59:59") } else { clock_time(clock) }?;
+    let (time, east) = if clock.is_empty() {
+        clock_time("23:59:59")
+    } else {
+        clock_time(clock)
+    }?;
     let seconds = day.and_time(time).and_utc().timestamp() - east.unwrap_or_default();
     let at = Timestamp::from_seconds(u64::try_from(seconds).ok()?);
-    Some(if east.is_some() { End::At(at) } else { End::Local(at) })
+    Some(if east.is_some() {
+        End::At(at)
+    } else {
+        End::Local(at)
+    })
 }
 
 /// Seconds or milliseconds since 1970, also as PowerShell's `/Date(…)/`.
@@ -117,16 +146,23 @@ fn since_epoch(text: &str) -> Option<Timestamp> {
 }
 
 fn date(text: &str, order: Order) -> Option<NaiveDate> {
-    let parts = text.split(|character: char| !character.is_alphanumeric()).filter(|part| !part.is_empty());
+    let parts = text
+        .split(|character: char| !character.is_alphanumeric())
+        .filter(|part| !part.is_empty());
     let parts: Vec<&str> = parts.collect();
     let (one, two, three) = match parts.as_slice() {
         [one, two, three] => (*one, *two, *three),
-        [weekday, one, two, three] if weekday.chars().all(char::is_alphabetic) => (*one, *two, *three),
+        [weekday, one, two, three] if weekday.chars().all(char::is_alphabetic) => {
+            (*one, *two, *three)
+        }
         _ => return None,
     };
     let named = |part: &str| {
         let start: String = part.to_lowercase().chars().take(3).collect();
-        (1..).zip(MONTHS).find(|(_, names)| is_among(&start, names)).map(|(month, _)| month)
+        (1..)
+            .zip(MONTHS)
+            .find(|(_, names)| is_among(&start, names))
+            .map(|(month, _)| month)
     };
     let (year, month, day) = if one.len() == 4 && named(one).is_none() {
         (one, two, three)
@@ -142,14 +178,22 @@ fn date(text: &str, order: Order) -> Option<NaiveDate> {
         (4, year) => year,
         _ => return None,
     };
-    NaiveDate::from_ymd_opt(year, named(month).or_else(|| month.parse().ok())?, day.parse().ok()?)
+    NaiveDate::from_ymd_opt(
+        year,
+        named(month).or_else(|| month.parse().ok())?,
+        day.parse().ok()?,
+    )
 }
 
 /// A time of day, and its zone's seconds east of UTC if it has one.
 fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
-    let rest =
-        text.trim_start_matches(|character: char| character.is_ascii_digit() || ":.".contains(character));
-    let mut numbers = text.strip_suffix(rest)?.split([':', '.']).map(|number| number.parse::<u32>().ok());
+    let rest = text.trim_start_matches(|character: char| {
+        character.is_ascii_digit() || ":.".contains(character)
+    });
+    let mut numbers = text
+        .strip_suffix(rest)?
+        .split([':', '.'])
+        .map(|number| number.parse::<u32>().ok());
     let hour = numbers.next()??;
     let minute = numbers.next()??;
     let second = numbers.next().unwrap_or(Some(0))?;
@@ -164,8 +208,12 @@ fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
         Some("Z" | "UTC" | "GMT") => Some(0),
         Some(offset) => {
             let digits = offset.strip_prefix(['+', '-'])?.replace(':', "");
-            let number = i64::from(digits.parse::<u16>().ok()?) * if digits.len() <= 2 { 100 } else { 1 };
-            Some((number / 100 * 3_600 + number % 100 * 60) * if offset.starts_with('-') { -1 } else { 1 })
+            let number =
+                i64::from(digits.parse::<u16>().ok()?) * if digits.len() <= 2 { 100 } else { 1 };
+            Some(
+                (number / 100 * 3_600 + number % 100 * 60)
+                    * if offset.starts_with('-') { -1 } else { 1 },
+            )
         }
     };
     Some((NaiveTime::from_hms_opt(hour, minute, second)?, east))
@@ -175,19 +223,33 @@ fn clock_time(text: &str) -> Option<(NaiveTime, Option<i64>)> {
 /// negative one.
 fn duration(text: &str) -> Option<Duration> {
     let is_number = |character: char| character.is_ascii_digit() || ":.".contains(character);
-    if text.len() > LONGEST { return None; }
+    if text.len() > LONGEST {
+        return None;
+    }
     let mut rest = text.trim_start_matches('-');
     let mut seconds = 0.0;
     while !rest.is_empty() {
         let (number, behind) =
             rest.split_at_checked(rest.find(|next| !is_number(next)).unwrap_or(rest.len()))?;
-        let (unit, behind) = behind.split_at_checked(behind.find(is_number).unwrap_or(behind.len()))?;
+        let (unit, behind) =
+            behind.split_at_checked(behind.find(is_number).unwrap_or(behind.len()))?;
         seconds += if unit.is_empty() && number.split(':').count() == 3 {
-            number.split(':').try_fold(0.0, |sum, part| Some(sum * 60.0 + part.parse::<f64>().ok()?))?
+            number.split(':').try_fold(0.0, |sum, part| {
+                Some(sum * 60.0 + part.parse::<f64>().ok()?)
+            })?
         } else {
-            number.parse::<f64>().ok()? * UNITS.iter().find(|(names, _)| is_among(unit.trim(), names))?.1
+            number.parse::<f64>().ok()?
+                * UNITS
+                    .iter()
+                    .find(|(names, _)| is_among(unit.trim(), names))?
+                    .1
         };
         rest = behind;
     }
-    Duration::try_from_secs_f64(if text.starts_with('-') { 0.0 } else { seconds.ceil() }).ok()
+    Duration::try_from_secs_f64(if text.starts_with('-') {
+        0.0
+    } else {
+        seconds.ceil()
+    })
+    .ok()
 }

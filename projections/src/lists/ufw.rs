@@ -10,10 +10,15 @@ const DIRECTIONS: [&str; 3] = ["IN", "OUT", "FWD"];
 
 pub(super) fn is_line(line: &str) -> bool {
     let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
-    let mut from = words.iter().skip(1).skip_while(|word| !ACTIONS.contains(word)).skip(1);
+    let mut from = words
+        .iter()
+        .skip(1)
+        .skip_while(|word| !ACTIONS.contains(word))
+        .skip(1);
     let source = from.find(|word| !DIRECTIONS.contains(word));
-    let is_rule = source
-        .is_some_and(|word| *word == "Anywhere" || AddressRange::parse(without_protocol(word)).is_some());
+    let is_rule = source.is_some_and(|word| {
+        *word == "Anywhere" || AddressRange::parse(without_protocol(word)).is_some()
+    });
     is_rule || words == ["To", "Action", "From"] || line == "Status: active"
 }
 
@@ -21,7 +26,8 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
     for line in content(text) {
         let words: Vec<&str> = split(line, "").take(MOST_WORDS).collect();
         let place = words.iter().position(|word| ACTIONS.contains(word));
-        let Some((to, [action, from @ ..])) = place.and_then(|place| words.split_at_checked(place)) else {
+        let Some((to, [action, from @ ..])) = place.and_then(|place| words.split_at_checked(place))
+        else {
             sink.stray(line);
             continue;
         };
@@ -32,10 +38,17 @@ pub(super) fn read(text: &str, sink: &mut Sink<'_>) {
                     sink.remark(PORTS);
                 }
                 let note = line.split_once('#').map(|(_, note)| note.trim().into());
-                let facts = Facts { verdict: Verdict::of_action(action), note, ..Facts::default() };
+                let facts = Facts {
+                    verdict: Verdict::of_action(action),
+                    note,
+                    ..Facts::default()
+                };
                 sink.word(line, without_protocol(source), facts);
             }
-            _ if words.iter().any(|word| AddressRange::parse(without_protocol(word)).is_some()) => {
+            _ if words
+                .iter()
+                .any(|word| AddressRange::parse(without_protocol(word)).is_some()) =>
+            {
                 sink.skip(line, Skip::Destination);
             }
             _ => {}

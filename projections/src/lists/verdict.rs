@@ -33,7 +33,9 @@ const NAMED_OWN: &str = "friend admin office mgmt manage good safe trunk carrier
 
 /// Whether `word` is in the space-separated list `words`.
 pub(super) fn is_among(word: &str, words: &str) -> bool {
-    words.split(' ').any(|known| known.eq_ignore_ascii_case(word))
+    words
+        .split(' ')
+        .any(|known| known.eq_ignore_ascii_case(word))
 }
 
 impl Verdict {
@@ -43,25 +45,40 @@ impl Verdict {
         if !word.starts_with(char::is_alphabetic) {
             return None;
         }
-        let known =
-            [(ALLOWS, Self::Allow), (DENIES, Self::Deny), (NEITHER, Self::Neither), (ENDED, Self::Disabled)];
-        known.into_iter().find(|(words, _)| is_among(word, words)).map(|(_, verdict)| verdict)
+        let known = [
+            (ALLOWS, Self::Allow),
+            (DENIES, Self::Deny),
+            (NEITHER, Self::Neither),
+            (ENDED, Self::Disabled),
+        ];
+        known
+            .into_iter()
+            .find(|(words, _)| is_among(word, words))
+            .map(|(_, verdict)| verdict)
     }
 
     /// What the name of a set suggests, such as `sip-whitelist`.
     pub(super) fn of_name(name: &str) -> Option<Self> {
         let name = super::words::head(name, 64).to_lowercase();
         let words = || name.split(|character: char| !character.is_alphabetic());
-        let begins = |known: &str| known.split(' ').any(|known| words().any(|word| word.starts_with(known)));
-        let denies = NAMED_DENY.split(' ').any(|known| name.contains(known)) || name.contains("f2b");
+        let begins = |known: &str| {
+            known
+                .split(' ')
+                .any(|known| words().any(|word| word.starts_with(known)))
+        };
+        let denies =
+            NAMED_DENY.split(' ').any(|known| name.contains(known)) || name.contains("f2b");
         let is_negated = words().any(|word| is_among(word, "no not dont"));
-        let allows = begins(NAMED_ALLOW) || name.contains("whitelist") || name.contains("allowlist");
+        let allows =
+            begins(NAMED_ALLOW) || name.contains("whitelist") || name.contains("allowlist");
         match (allows, denies) {
             (true, _) if is_negated => Some(Self::Deny),
             (true, _) => Some(Self::Allow),
             (false, true) if is_negated => Some(Self::Allow),
             (false, true) => Some(Self::Deny),
-            (false, false) => (begins(NAMED_OWN) || words().any(|word| word == "lan")).then_some(Self::Allow),
+            (false, false) => {
+                (begins(NAMED_OWN) || words().any(|word| word == "lan")).then_some(Self::Allow)
+            }
         }
     }
 }

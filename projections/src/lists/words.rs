@@ -14,12 +14,17 @@ const QUOTED: usize = 48;
 
 /// At most this many bytes from the start of a text.
 pub(super) fn head(text: &str, bytes: usize) -> &str {
-    text.get(..text.floor_char_boundary(bytes)).unwrap_or_default()
+    text.get(..text.floor_char_boundary(bytes))
+        .unwrap_or_default()
 }
 
 /// Where a slice begins in its text.
 pub(super) fn offset(text: &str, slice: &str) -> usize {
-    slice.as_ptr().addr().saturating_sub(text.as_ptr().addr()).min(text.len())
+    slice
+        .as_ptr()
+        .addr()
+        .saturating_sub(text.as_ptr().addr())
+        .min(text.len())
 }
 
 /// The text in front of one of its slices.
@@ -29,7 +34,8 @@ pub(super) fn before<'a>(text: &'a str, slice: &str) -> &'a str {
 
 /// The text after one of its slices.
 pub(super) fn behind<'a>(text: &'a str, slice: &str) -> &'a str {
-    text.get(offset(text, slice) + slice.len()..).unwrap_or_default()
+    text.get(offset(text, slice) + slice.len()..)
+        .unwrap_or_default()
 }
 
 /// Whether a trimmed line is a comment, or the fence of a text copied from a chat.
@@ -39,12 +45,16 @@ pub(super) fn is_comment(line: &str) -> bool {
 
 /// Whether a line begins as those of a plain list do.
 pub(super) fn begins_with_range(line: &str) -> bool {
-    line.split([' ', '\t', ',', ';']).next().is_some_and(|first| AddressRange::parse(first).is_some())
+    line.split([' ', '\t', ',', ';'])
+        .next()
+        .is_some_and(|first| AddressRange::parse(first).is_some())
 }
 
 /// The trimmed lines that are neither blank nor comments.
 pub(super) fn content(text: &str) -> impl Iterator<Item = &str> {
-    text.lines().map(str::trim).filter(|line| !line.is_empty() && !is_comment(line))
+    text.lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !is_comment(line))
 }
 
 /// The lines of a text. A line is joined to the previous one if `continues` returns true.
@@ -56,19 +66,25 @@ pub(super) fn joined(text: &str, continues: fn(&str, &str) -> bool) -> impl Iter
         while let Some(next) = lines.next_if(|next| continues(last.trim(), next.trim())) {
             last = next;
         }
-        text.get(offset(text, first)..offset(text, last) + last.len()).map(str::trim)
+        text.get(offset(text, first)..offset(text, last) + last.len())
+            .map(str::trim)
     })
 }
 
 /// Words between spaces, without `#` comments. A quoted text is part of its word, and each of
 /// `signs` is a word of its own.
-pub(super) fn split<'a>(text: &'a str, signs: &'static str) -> impl Iterator<Item = &'a str> + Clone {
+pub(super) fn split<'a>(
+    text: &'a str,
+    signs: &'static str,
+) -> impl Iterator<Item = &'a str> + Clone {
     let mut rest = text;
     std::iter::from_fn(move || {
         let is_space = |character: char| character.is_whitespace() && !signs.contains(character);
         rest = rest.trim_start_matches(is_space);
         while rest.starts_with('#') {
-            rest = rest.trim_start_matches(|character| character != '\n').trim_start_matches(is_space);
+            rest = rest
+                .trim_start_matches(|character| character != '\n')
+                .trim_start_matches(is_space);
         }
         let mut is_quoted = false;
         let mut is_escaped = false;
@@ -85,19 +101,34 @@ pub(super) fn split<'a>(text: &'a str, signs: &'static str) -> impl Iterator<Ite
 
 /// The word that follows the first of these names.
 pub(super) fn value<'a>(words: &[&'a str], names: &[&str]) -> Option<&'a str> {
-    words.iter().skip_while(|word| !names.contains(word)).nth(1).copied()
+    words
+        .iter()
+        .skip_while(|word| !names.contains(word))
+        .nth(1)
+        .copied()
 }
 
 /// A word without its quotes.
 pub(super) fn unquoted(word: &str) -> Cow<'_, str> {
-    let inner = word.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')).unwrap_or(word);
+    let inner = word
+        .strip_prefix('"')
+        .and_then(|rest| rest.strip_suffix('"'))
+        .unwrap_or(word);
     let inner = head(inner, LONGEST_NOTE);
-    if inner.contains("\\\"") { inner.replace("\\\"", "\"").into() } else { inner.into() }
+    if inner.contains("\\\"") {
+        inner.replace("\\\"", "\"").into()
+    } else {
+        inner.into()
+    }
 }
 
 /// The start of a text, safe to show in a message.
 pub(super) fn quoted(text: &str) -> String {
     let shown: String = text.trim().chars().take(QUOTED).collect();
-    let more = if shown.len() < text.trim().len() { "…" } else { "" };
+    let more = if shown.len() < text.trim().len() {
+        "…"
+    } else {
+        ""
+    };
     log_format::event::Text::new(shown.as_bytes()).visible() + more
 }

@@ -4,7 +4,9 @@
 use std::net::IpAddr;
 
 use log_format::envelope::Envelope;
-use log_format::event::{Abuse, AttackEvent, AttackObserved, Event, Evidence, NoteKind, NoteObserved};
+use log_format::event::{
+    Abuse, AttackEvent, AttackObserved, Event, Evidence, NoteKind, NoteObserved,
+};
 
 use super::{RenderedMail, Writer, visible};
 use crate::decide::Mail;
@@ -13,20 +15,39 @@ use crate::read::describe_attack;
 
 impl Writer<'_> {
     /// The mail about the abuse of the telephone system with the address `system`.
-    pub(super) fn abuse(&self, entry: &Envelope, cause: &Event, system: IpAddr) -> Option<RenderedMail> {
-        let Event::Attack(cause) = cause else { return None };
+    pub(super) fn abuse(
+        &self,
+        entry: &Envelope,
+        cause: &Event,
+        system: IpAddr,
+    ) -> Option<RenderedMail> {
+        let Event::Attack(cause) = cause else {
+            return None;
+        };
         let (mail, kind, source) = match cause {
-            AttackEvent::Noted(noted) if noted.kind == NoteKind::TooManyPhones => {
-                (self.too_many_phones_mail(entry, system), Abuse::TooManyPhones, system)
-            }
-            AttackEvent::Noted(noted) => (self.fraud_mail(entry, noted), Abuse::AccountFraud, noted.source),
-            AttackEvent::Observed(attack) if attack.source == system => {
-                (self.break_in_mail(entry, attack), Abuse::Guessing, attack.source)
-            }
-            AttackEvent::Observed(attack) => {
-                (self.password_guessing_mail(entry, attack), Abuse::Guessing, attack.source)
-            }
-            AttackEvent::AuthFailuresCounted(_) | AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => {
+            AttackEvent::Noted(noted) if noted.kind == NoteKind::TooManyPhones => (
+                self.too_many_phones_mail(entry, system),
+                Abuse::TooManyPhones,
+                system,
+            ),
+            AttackEvent::Noted(noted) => (
+                self.fraud_mail(entry, noted),
+                Abuse::AccountFraud,
+                noted.source,
+            ),
+            AttackEvent::Observed(attack) if attack.source == system => (
+                self.break_in_mail(entry, attack),
+                Abuse::Guessing,
+                attack.source,
+            ),
+            AttackEvent::Observed(attack) => (
+                self.password_guessing_mail(entry, attack),
+                Abuse::Guessing,
+                attack.source,
+            ),
+            AttackEvent::AuthFailuresCounted(_)
+            | AttackEvent::KnownSourcesSeen(_)
+            | AttackEvent::PhonesSpared(_) => {
                 return None;
             }
         };
@@ -38,14 +59,33 @@ impl Writer<'_> {
             "This system gets no further mail of this kind for {pause}; the console shows every case."
         );
         let mail = mail.fact("Seen by", self.host_of(entry)).note(pause);
-        Some(mail.link("Open the page of this address", self.url(&format!("/ip/{source}"))))
+        Some(mail.link(
+            "Open the page of this address",
+            self.url(&format!("/ip/{source}")),
+        ))
     }
 
     fn fraud_mail(&self, entry: &Envelope, noted: &NoteObserved) -> RenderedMail {
-        let NoteObserved { source, victim, account, user_agent, .. } = noted;
-        let lead = format!("The telephone system at {victim} has made {}.", fraud_calls(noted));
-        let stop = match self.views.compute.sender_of(*victim).map(|server| &server.profile) {
-            Some(spec) if spec.is_home_only() => "The server may now make only domestic calls.".to_owned(),
+        let NoteObserved {
+            source,
+            victim,
+            account,
+            user_agent,
+            ..
+        } = noted;
+        let lead = format!(
+            "The telephone system at {victim} has made {}.",
+            fraud_calls(noted)
+        );
+        let stop = match self
+            .views
+            .compute
+            .sender_of(*victim)
+            .map(|server| &server.profile)
+        {
+            Some(spec) if spec.is_home_only() => {
+                "The server may now make only domestic calls.".to_owned()
+            }
             Some(spec) if let Some(stop) = spec.toll_stop() => format!(
                 "Calls to {stop} are stopped. If they are legitimate, this command lets them go on: palisade calls allow {}.",
                 visible(&spec.name)
@@ -85,7 +125,16 @@ impl Writer<'_> {
     }
 
     fn password_guessing_mail(&self, entry: &Envelope, attack: &AttackObserved) -> RenderedMail {
-        let AttackObserved { source, victim, account, rule, count, evidence, user_agent, .. } = attack;
+        let AttackObserved {
+            source,
+            victim,
+            account,
+            rule,
+            count,
+            evidence,
+            user_agent,
+            ..
+        } = attack;
         let (lead, why, advice) = match evidence {
             Evidence::Unproven => (
                 format!(
@@ -109,7 +158,10 @@ impl Writer<'_> {
             .fact("Accounts", account.visible())
             .fact("Telephone system", self.system_label(*victim))
             .fact("Source", source.to_string())
-            .fact("Reason", format!("The sender {}", describe_attack(*rule, *count)))
+            .fact(
+                "Reason",
+                format!("The sender {}", describe_attack(*rule, *count)),
+            )
             .fact("User Agent", user_agent.visible())
             .fact("Action", "Nothing was blocked")
             .fact("Action Note", why)
@@ -117,8 +169,19 @@ impl Writer<'_> {
     }
 
     fn break_in_mail(&self, entry: &Envelope, attack: &AttackObserved) -> RenderedMail {
-        let AttackObserved { source, victim, rule, count, user_agent, .. } = attack;
-        let server = self.views.compute.sender_of(*source).map(|server| &server.profile);
+        let AttackObserved {
+            source,
+            victim,
+            rule,
+            count,
+            user_agent,
+            ..
+        } = attack;
+        let server = self
+            .views
+            .compute
+            .sender_of(*source)
+            .map(|server| &server.profile);
         let name = server.map_or_else(|| "NAME".to_owned(), |spec| visible(&spec.name));
         let lead = format!(
             "The virtual server {} attacks other telephone systems. It has probably been broken into.",
@@ -140,6 +203,9 @@ impl Writer<'_> {
     /// A system's address, with its name if it has one.
     pub(super) fn system_label(&self, address: IpAddr) -> String {
         let named = self.views.endpoints.of(address);
-        named.map_or_else(|| address.to_string(), |named| format!("{} ({address})", named.name.visible()))
+        named.map_or_else(
+            || address.to_string(),
+            |named| format!("{} ({address})", named.name.visible()),
+        )
     }
 }

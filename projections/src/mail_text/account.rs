@@ -2,36 +2,49 @@
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AccessEvent, AccountEvent, Actor, ApiTokenCreated, ApiTokenId, Event, MailEvent, Person, Profile, Text,
-    UserChanged,
+    AccessEvent, AccountEvent, Actor, ApiTokenCreated, ApiTokenId, Event, MailEvent, Person,
+    Profile, Text, UserChanged,
 };
 use log_format::time::Timestamp;
 
 use super::{RenderedMail, Writer, visible};
 
-const IF_NOT_YOU_NOTE: &str =
-    "If this was not you or your administrator, change your password at once and tell an administrator.";
+const IF_NOT_YOU_NOTE: &str = "If this was not you or your administrator, change your password at once and tell an administrator.";
 
 impl Writer<'_> {
-    #[expect(clippy::wildcard_enum_match_arm, reason = "most events about accounts are not mailed")]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "most events about accounts are not mailed"
+    )]
     pub(super) fn account(&self, entry: &Envelope, cause: &Event) -> Option<RenderedMail> {
-        let Event::Account(event) = cause else { return None };
+        let Event::Account(event) = cause else {
+            return None;
+        };
         let (what, email) = match &**event {
-            AccountEvent::ApiTokenCreated(created) => return Some(self.token_created(entry, created)),
+            AccountEvent::ApiTokenCreated(created) => {
+                return Some(self.token_created(entry, created));
+            }
             AccountEvent::PasswordSet(set) => ("your password was changed", &set.user.email),
             AccountEvent::PasswordLinkIssued(new) => {
                 ("a link to set a new password was made", &new.user.email)
             }
             AccountEvent::TotpEnrolled(new) => ("a second factor was set up", &new.user.email),
             AccountEvent::TotpRemoved(old) => ("your second factor was removed", &old.user.email),
-            AccountEvent::UserSignedIn(signed) => ("a recovery code was used to sign in", &signed.user.email),
-            AccountEvent::ApiTokensRevoked(old) => ("all your API tokens were revoked", &old.user.email),
-            AccountEvent::UserChanged(changed) => ("your access was changed", &changed.before.email),
+            AccountEvent::UserSignedIn(signed) => {
+                ("a recovery code was used to sign in", &signed.user.email)
+            }
+            AccountEvent::ApiTokensRevoked(old) => {
+                ("all your API tokens were revoked", &old.user.email)
+            }
+            AccountEvent::UserChanged(changed) => {
+                ("your access was changed", &changed.before.email)
+            }
             _ => return None,
         };
         let lead = format!("In your Palisade account {}, {what}.", visible(email));
-        let mut mail =
-            self.new_mail("Security Notification", entry.accepted_at, lead).with_subject_detail(what);
+        let mut mail = self
+            .new_mail("Security Notification", entry.accepted_at, lead)
+            .with_subject_detail(what);
         match &**event {
             AccountEvent::UserChanged(changed) => mail = with_changes(mail, changed),
             AccountEvent::UserSignedIn(signed) => {
@@ -47,13 +60,26 @@ impl Writer<'_> {
     }
 
     fn token_created(&self, entry: &Envelope, created: &ApiTokenCreated) -> RenderedMail {
-        let lead =
-            format!("An API token was created for your Palisade account {}.", visible(&created.user.email));
-        let mail =
-            self.token_mail("API Token Created", created.token, &created.name, lead, entry.accepted_at);
-        let until =
-            created.restrictions.until.map_or_else(|| "never".to_owned(), |at| self.calendar.describe(at));
-        let rights = if created.restrictions.is_read_only { "read only" } else { "read and write" };
+        let lead = format!(
+            "An API token was created for your Palisade account {}.",
+            visible(&created.user.email)
+        );
+        let mail = self.token_mail(
+            "API Token Created",
+            created.token,
+            &created.name,
+            lead,
+            entry.accepted_at,
+        );
+        let until = created
+            .restrictions
+            .until
+            .map_or_else(|| "never".to_owned(), |at| self.calendar.describe(at));
+        let rights = if created.restrictions.is_read_only {
+            "read only"
+        } else {
+            "read and write"
+        };
         self.with_caller(mail.fact("Rights", rights).fact("Expires", until), entry).note(
             "If this was not you, revoke the token now, change your password, and tell an administrator.",
         )
@@ -61,11 +87,15 @@ impl Writer<'_> {
 
     pub(super) fn token_ends(
         &self,
-        id: ApiTokenId, name: &str,
+        id: ApiTokenId,
+        name: &str,
         until: Timestamp,
         at: Timestamp,
     ) -> RenderedMail {
-        let lead = format!("One of your API tokens stops working on {}.", self.calendar.describe(until));
+        let lead = format!(
+            "One of your API tokens stops working on {}.",
+            self.calendar.describe(until)
+        );
         self.token_mail("API Token Expires Soon", id, name, lead, at)
             .note("If a script still uses it, create a new token and replace this one.")
     }
@@ -73,14 +103,18 @@ impl Writer<'_> {
     fn token_mail(
         &self,
         title: &str,
-        id: ApiTokenId, name: &str,
+        id: ApiTokenId,
+        name: &str,
         lead: String,
         at: Timestamp,
     ) -> RenderedMail {
         let id = id.to_string();
         self.new_mail(title, at, lead)
             .fact("Name", visible(name))
-            .fact("Token ID", format!("ends in {}", id.get(4..).unwrap_or_default()))
+            .fact(
+                "Token ID",
+                format!("ends in {}", id.get(4..).unwrap_or_default()),
+            )
             .link("Open your API tokens", self.url("/account/tokens"))
     }
 
@@ -90,7 +124,9 @@ impl Writer<'_> {
         link: Option<&str>,
         at: Timestamp,
     ) -> Option<RenderedMail> {
-        let MailEvent::LoginOrdered(ordered) = event else { return None };
+        let MailEvent::LoginOrdered(ordered) = event else {
+            return None;
+        };
         Some(self.login(&ordered.user, link, at))
     }
 
@@ -102,19 +138,34 @@ impl Writer<'_> {
             format!(" {}", Text::new(person.name.as_bytes()).as_note())
         };
         let mail = self
-            .new_mail("Your Log-in Details", at, format!("Hello{greeting}, you have an account at Palisade."))
+            .new_mail(
+                "Your Log-in Details",
+                at,
+                format!("Hello{greeting}, you have an account at Palisade."),
+            )
             .fact("Console", self.console)
             .fact("E-mail", visible(&person.email))
-            .fact("Role", user.map(|user| user.profile.role.clone()).unwrap_or_default())
+            .fact(
+                "Role",
+                user.map(|user| user.profile.role.clone())
+                    .unwrap_or_default(),
+            )
             .fact("Customers", customers(&person.customers));
         let Some(secret) = link else {
             let note = "Your administrator gives you the password. It is never sent by mail.";
             return mail.note(note).link("Sign in", self.url("/"));
         };
-        let until = user.and_then(|user| user.link.as_ref()).map(|link| self.calendar.describe(link.until));
-        let until = until.map(|until| format!(", until {until}")).unwrap_or_default();
+        let until = user
+            .and_then(|user| user.link.as_ref())
+            .map(|link| self.calendar.describe(link.until));
+        let until = until
+            .map(|until| format!(", until {until}"))
+            .unwrap_or_default();
         mail.note(format!("The link works once{until}. Do not pass it on."))
-            .link("Set your password", self.url(&format!("/set-password#{secret}")))
+            .link(
+                "Set your password",
+                self.url(&format!("/set-password#{secret}")),
+            )
     }
 
     /// Adds to a mail who requested the change in this log entry, from which address and at which
@@ -124,7 +175,11 @@ impl Writer<'_> {
             if let Event::Access(AccessEvent::ChangeRequested(asked)) = &recorded.event {
                 if let Actor::Administrator(name) = &asked.by {
                     let is_user = name.as_bytes().contains(&b'@');
-                    let by = if is_user { name.visible() } else { "an administrator of the host".to_owned() };
+                    let by = if is_user {
+                        name.visible()
+                    } else {
+                        "an administrator of the host".to_owned()
+                    };
                     mail = mail.fact("By", by);
                 }
                 mail = mail.fact("IP Address", asked.credential.address.to_string());
@@ -134,17 +189,30 @@ impl Writer<'_> {
     }
 }
 
-fn with_changes(mail: RenderedMail, UserChanged { before, after, .. }: &UserChanged) -> RenderedMail {
+fn with_changes(
+    mail: RenderedMail,
+    UserChanged { before, after, .. }: &UserChanged,
+) -> RenderedMail {
     let changed = |field: fn(&Profile) -> String| match (field(before), field(after)) {
         (old, new) if old == new => String::new(),
         (old, new) => format!("{new} instead of {old}"),
     };
     mail.fact("E-mail", changed(|profile| visible(&profile.email)))
-        .fact("Status", changed(|profile| profile.status.name().to_owned()))
+        .fact(
+            "Status",
+            changed(|profile| profile.status.name().to_owned()),
+        )
         .fact("Role", changed(|profile| profile.role.clone()))
-        .fact("Customers", changed(|profile| customers(&profile.customers)))
+        .fact(
+            "Customers",
+            changed(|profile| customers(&profile.customers)),
+        )
 }
 
 fn customers(names: &[String]) -> String {
-    if names.is_empty() { "all".to_owned() } else { names.join(", ") }
+    if names.is_empty() {
+        "all".to_owned()
+    } else {
+        names.join(", ")
+    }
 }

@@ -28,7 +28,9 @@ impl Writer<'_> {
         at: Timestamp,
     ) -> Option<RenderedMail> {
         if let Event::Compute(event) = event {
-            let ComputeEvent::OutageEnded(ended) = &**event else { return None };
+            let ComputeEvent::OutageEnded(ended) = &**event else {
+                return None;
+            };
             return Some(self.server_back(ended, at));
         }
         let (alerts, is_over) = alerts_in(event)?;
@@ -39,10 +41,21 @@ impl Writer<'_> {
         let (of_servers, of_hosts): (Vec<_>, Vec<_>) =
             customer_alerts.partition(|alert| alert.subject.kind == SubjectKind::Server);
         let outages = self.views.compute.outages();
-        let is_down = |alert: &&Alert| alert.servers.iter().any(|subject| outages.open_of(subject.id).is_some());
-        let fallback = if of_servers.is_empty() { of_hosts.first() } else { None };
+        let is_down = |alert: &&Alert| {
+            alert
+                .servers
+                .iter()
+                .any(|subject| outages.open_of(subject.id).is_some())
+        };
+        let fallback = if of_servers.is_empty() {
+            of_hosts.first()
+        } else {
+            None
+        };
         match of_hosts.iter().find(is_down).or(fallback) {
-            Some(alert) if !is_over => self.servers_down(&Vec::from_iter(&alert.servers), alert.since, at),
+            Some(alert) if !is_over => {
+                self.servers_down(&Vec::from_iter(&alert.servers), alert.since, at)
+            }
             Some(_) | None => self.alerts(&of_servers, is_over, at),
         }
     }
@@ -55,13 +68,21 @@ impl Writer<'_> {
         let (first, others) = alerts.split_first()?;
         let words = |alert: &Alert| {
             let sentence = plain(&sentence(alert, |_| true));
-            if is_over { format!("This is over: {sentence}.") } else { format!("{sentence}.") }
+            if is_over {
+                format!("This is over: {sentence}.")
+            } else {
+                format!("{sentence}.")
+            }
         };
         // A sentence would name each server twice, so an alert with failover outcomes has a table
         // instead.
         let rows = affected(Hosting::new(self.views, at), first, !is_over);
         let has_outcomes = rows.iter().any(|row| row.outcome.is_some());
-        let lead = if has_outcomes { format!("{}.", plain(&headline(first, &rows))) } else { words(first) };
+        let lead = if has_outcomes {
+            format!("{}.", plain(&headline(first, &rows)))
+        } else {
+            words(first)
+        };
         let mut mail = self.new_mail(&title(first, is_over), at, lead);
         if has_outcomes {
             mail = self.with_table(mail, first, &rows, at);
@@ -70,20 +91,48 @@ impl Writer<'_> {
             mail = mail.with_subject_detail(&detail);
         }
         let is_about_server = first.subject.kind == SubjectKind::Server;
-        let customer = if is_about_server { first.servers.first() } else { None };
+        let customer = if is_about_server {
+            first.servers.first()
+        } else {
+            None
+        };
         mail = mail
-            .fact("Customer", customer.map(|server| visible(&server.customer)).unwrap_or_default())
-            .fact("Host", first.host.map(|host| self.host_name(host)).unwrap_or_default())
+            .fact(
+                "Customer",
+                customer
+                    .map(|server| visible(&server.customer))
+                    .unwrap_or_default(),
+            )
+            .fact(
+                "Host",
+                first
+                    .host
+                    .map(|host| self.host_name(host))
+                    .unwrap_or_default(),
+            )
             .fact("Since", self.calendar.describe(first.since))
-            .fact("What to do", if is_over { String::new() } else { plain(&first.remedy) })
+            .fact(
+                "What to do",
+                if is_over {
+                    String::new()
+                } else {
+                    plain(&first.remedy)
+                },
+            )
             .fact(
                 "Alert",
-                format!("{} ({}, {})", visible(&first.id), visible(&first.kind), first.severity.name()),
+                format!(
+                    "{} ({}, {})",
+                    visible(&first.id),
+                    visible(&first.kind),
+                    first.severity.name()
+                ),
             );
         for alert in others.iter().take(MAX_ALERTS_IN_A_MAIL) {
             let rows = affected(Hosting::new(self.views, at), alert, !is_over);
-            let is_in_table =
-                has_outcomes && alert.host == first.host && rows.iter().any(|row| row.outcome.is_some());
+            let is_in_table = has_outcomes
+                && alert.host == first.host
+                && rows.iter().any(|row| row.outcome.is_some());
             mail = mail.note(if is_in_table {
                 format!("{}.", plain(&headline(alert, &[])))
             } else {
@@ -108,29 +157,58 @@ impl Writer<'_> {
             [
                 visible(&row.server.name),
                 visible(&row.server.customer),
-                row.outcome.map_or("is deleted", |outcome| outcome.describe(1)).to_owned(),
-                row.outcome.and_then(FailoverOutcome::target).map(|host| self.host_name(host)).unwrap_or_default(),
-                row.point_age.map(|age| format_seconds(age.as_secs())).unwrap_or_default(),
+                row.outcome
+                    .map_or("is deleted", |outcome| outcome.describe(1))
+                    .to_owned(),
+                row.outcome
+                    .and_then(FailoverOutcome::target)
+                    .map(|host| self.host_name(host))
+                    .unwrap_or_default(),
+                row.point_age
+                    .map(|age| format_seconds(age.as_secs()))
+                    .unwrap_or_default(),
             ]
         };
-        let head = ["Server", "Customer", "State", "To", "Age of recovery point"].map(str::to_owned);
-        let mut mail = mail.table([head].into_iter().chain(rows.iter().take(MAX_ROWS).map(cells)).collect());
+        let head =
+            ["Server", "Customer", "State", "To", "Age of recovery point"].map(str::to_owned);
+        let mut mail = mail.table(
+            [head]
+                .into_iter()
+                .chain(rows.iter().take(MAX_ROWS).map(cells))
+                .collect(),
+        );
         if let more @ 1.. = rows.len().saturating_sub(MAX_ROWS) {
             mail = mail.note(format!("`palisade alerts` shows {more} more servers."));
         }
         let holds = rows.iter().filter_map(|row| {
-            Some((row.server, shown.hold_text(shown.compute.server(row.server.id)?, row.hold?)))
+            Some((
+                row.server,
+                shown.hold_text(shown.compute.server(row.server.id)?, row.hold?),
+            ))
         });
         for (server, why) in holds.take(MAX_ROWS) {
-            mail = mail.note(format!("{} does not fail over: {}.", visible(&server.name), plain(&why)));
+            mail = mail.note(format!(
+                "{} does not fail over: {}.",
+                visible(&server.name),
+                plain(&why)
+            ));
         }
-        mail.fact("Details", alert.text.split_once("; ").map(|(_, more)| plain(more)).unwrap_or_default())
+        mail.fact(
+            "Details",
+            alert
+                .text
+                .split_once("; ")
+                .map(|(_, more)| plain(more))
+                .unwrap_or_default(),
+        )
     }
 }
 
 /// The alerts of an event, and whether they are over.
 fn alerts_in(event: &Event) -> Option<(&[Alert], bool)> {
-    let Event::Mail(event) = event else { return None };
+    let Event::Mail(event) = event else {
+        return None;
+    };
     if let MailEvent::AlertsRaised(raised) = &**event {
         Some((&raised.alerts, false))
     } else if let MailEvent::AlertsEnded(ended) = &**event {
@@ -148,7 +226,9 @@ fn title(alert: &Alert, is_over: bool) -> String {
     match is_over {
         false => title.to_owned(),
         true if kind == Some(AlertKind::RunFailed) => "Replication Recovered".to_owned(),
-        true if kind == Some(AlertKind::SlowLink) => "Replication Transfer Rate Recovered".to_owned(),
+        true if kind == Some(AlertKind::SlowLink) => {
+            "Replication Transfer Rate Recovered".to_owned()
+        }
         true => format!("[Resolved] {title}"),
     }
 }
@@ -156,8 +236,10 @@ fn title(alert: &Alert, is_over: bool) -> String {
 /// The name of the alert's subject, if it is one word, and how many alerts follow.
 fn subject_detail(alert: &Alert, others: usize) -> Option<String> {
     let name = &alert.subject.name;
-    let is_word =
-        name.len() <= 64 && name.bytes().all(|sign| sign.is_ascii_alphanumeric() || b"-_".contains(&sign));
+    let is_word = name.len() <= 64
+        && name
+            .bytes()
+            .all(|sign| sign.is_ascii_alphanumeric() || b"-_".contains(&sign));
     let name = (is_word && alert.subject.kind != SubjectKind::Cluster).then(|| name.clone());
     match (name, others) {
         (name, 0) => name,
@@ -170,7 +252,9 @@ fn page_of(alert: &Alert) -> String {
     match (alert.subject.kind, alert.servers.first()) {
         (SubjectKind::Server, Some(server)) => format!("/servers/{}", server.id),
         (SubjectKind::Pool, _) => "/storage".to_owned(),
-        (SubjectKind::Schedule, _) if alert.subject.id.starts_with("backup/") => "/backups".to_owned(),
+        (SubjectKind::Schedule, _) if alert.subject.id.starts_with("backup/") => {
+            "/backups".to_owned()
+        }
         (SubjectKind::Schedule, _) => "/replication".to_owned(),
         _ => "/".to_owned(),
     }

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AddressBlocked, AttackEvent, AttackKind, AttackObserved, BlockReason, DenyReason, DenylistEvent,
-    EnforcementMode, Event, Rule, Sanction, Scope,
+    AddressBlocked, AttackEvent, AttackKind, AttackObserved, BlockReason, DenyReason,
+    DenylistEvent, EnforcementMode, Event, Rule, Sanction, Scope,
 };
 
 use super::{RenderedMail, Writer, visible};
@@ -30,13 +30,41 @@ struct Facts {
 
 impl Facts {
     fn of_block(source: IpAddr, reason: &BlockReason) -> Option<Self> {
-        let BlockReason::Attack { rule, attack, count, victim, .. } = *reason else { return None };
-        Some(Self { source, victim, attack, rule, count })
+        let BlockReason::Attack {
+            rule,
+            attack,
+            count,
+            victim,
+            ..
+        } = *reason
+        else {
+            return None;
+        };
+        Some(Self {
+            source,
+            victim,
+            attack,
+            rule,
+            count,
+        })
     }
 
     const fn of_attack(observed: &AttackObserved) -> Self {
-        let AttackObserved { source, victim, attack, rule, count, .. } = *observed;
-        Self { source, victim, attack, rule, count }
+        let AttackObserved {
+            source,
+            victim,
+            attack,
+            rule,
+            count,
+            ..
+        } = *observed;
+        Self {
+            source,
+            victim,
+            attack,
+            rule,
+            count,
+        }
     }
 }
 
@@ -49,49 +77,117 @@ impl Writer<'_> {
                 None
             }
         });
-        let (facts, [action, note]) = if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = cause {
-            (Facts::of_block(blocked.source, &blocked.reason)?, self.action_texts_for_block(blocked, entry))
-        } else if let Event::Denylist(DenylistEvent::AddressDenied(denied)) = cause
-            && let DenyReason::Threshold { blocks, last } = &denied.reason
-        {
-            let action = format!("IP address {} is blocked permanently", shown(&denied.network));
-            let note = format!("It had been blocked {blocks} times, and is on the denylist now");
-            (Facts::of_block(denied.network.addr(), last)?, [action, note])
-        } else {
-            (Facts::of_attack(observed?), action_texts_without_block(observed?))
-        };
-        let Facts { source, victim, attack, rule, count } = observed.map_or(facts, Facts::of_attack);
-        let host_address = self.views.hosts.get(entry.origin.host).and_then(|host| host.addresses.first());
-        let host_address = host_address.map(|address| format!(" ({address})")).unwrap_or_default();
+        let (facts, [action, note]) =
+            if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = cause {
+                (
+                    Facts::of_block(blocked.source, &blocked.reason)?,
+                    self.action_texts_for_block(blocked, entry),
+                )
+            } else if let Event::Denylist(DenylistEvent::AddressDenied(denied)) = cause
+                && let DenyReason::Threshold { blocks, last } = &denied.reason
+            {
+                let action = format!(
+                    "IP address {} is blocked permanently",
+                    shown(&denied.network)
+                );
+                let note =
+                    format!("It had been blocked {blocks} times, and is on the denylist now");
+                (
+                    Facts::of_block(denied.network.addr(), last)?,
+                    [action, note],
+                )
+            } else {
+                (
+                    Facts::of_attack(observed?),
+                    action_texts_without_block(observed?),
+                )
+            };
+        let Facts {
+            source,
+            victim,
+            attack,
+            rule,
+            count,
+        } = observed.map_or(facts, Facts::of_attack);
+        let host_address = self
+            .views
+            .hosts
+            .get(entry.origin.host)
+            .and_then(|host| host.addresses.first());
+        let host_address = host_address
+            .map(|address| format!(" ({address})"))
+            .unwrap_or_default();
         // A block for failures at several hosts has no single victim.
-        let target = if victim.is_unspecified() { "several systems".to_owned() } else { victim.to_string() };
+        let target = if victim.is_unspecified() {
+            "several systems".to_owned()
+        } else {
+            victim.to_string()
+        };
         let host = self.host_of(entry);
-        let lead =
-            format!("Palisade{host_address} running on host {host} has detected an attack from {source} to {target}!");
+        let lead = format!(
+            "Palisade{host_address} running on host {host} has detected an attack from {source} to {target}!"
+        );
         let is_sip = !matches!(attack, AttackKind::Tftp | AttackKind::Dns);
-        let title = if is_sip { "SIP Attack Notification" } else { "Attack Notification" };
+        let title = if is_sip {
+            "SIP Attack Notification"
+        } else {
+            "Attack Notification"
+        };
         let mail = self
             .new_mail(title, entry.accepted_at, lead)
             .with_subject_detail(&format!("{source} to {target}"))
-            .fact("Attacker", self.views.compute.sender_of(source).map(server_text).unwrap_or_default())
+            .fact(
+                "Attacker",
+                self.views
+                    .compute
+                    .sender_of(source)
+                    .map(server_text)
+                    .unwrap_or_default(),
+            )
             .fact("Method", method(attack))
             .fact("Action", action)
             .fact("Action Note", note)
             .fact("Reason", format!("It {}", describe_attack(rule, count)))
             .fact(
                 "Victim",
-                self.views.endpoints.of(victim).map(|named| named.name.visible()).unwrap_or_default(),
+                self.views
+                    .endpoints
+                    .of(victim)
+                    .map(|named| named.name.visible())
+                    .unwrap_or_default(),
             )
-            .fact("Account", observed.map(|seen| seen.account.visible()).unwrap_or_default())
-            .fact("Country", observed.and_then(|seen| seen.country).map(country_name).unwrap_or_default())
-            .fact("User Agent", observed.map(|seen| seen.user_agent.visible()).unwrap_or_default())
+            .fact(
+                "Account",
+                observed
+                    .map(|seen| seen.account.visible())
+                    .unwrap_or_default(),
+            )
+            .fact(
+                "Country",
+                observed
+                    .and_then(|seen| seen.country)
+                    .map(country_name)
+                    .unwrap_or_default(),
+            )
+            .fact(
+                "User Agent",
+                observed
+                    .map(|seen| seen.user_agent.visible())
+                    .unwrap_or_default(),
+            )
             .link(
                 "Open the attack log of this day",
                 self.url_of_day(self.calendar.day_of(entry.accepted_at)),
             );
-        let is_watching = !self.is_dropping || self.views.settings.current().mode == EnforcementMode::Watch;
-        let warning = "The cluster is in watch-only mode: the action is recorded, and no host drops packets.";
-        Some(if is_watching { mail.note(warning) } else { mail })
+        let is_watching =
+            !self.is_dropping || self.views.settings.current().mode == EnforcementMode::Watch;
+        let warning =
+            "The cluster is in watch-only mode: the action is recorded, and no host drops packets.";
+        Some(if is_watching {
+            mail.note(warning)
+        } else {
+            mail
+        })
     }
 
     /// The mail to a customer. It names no host, no other customer's server and no earlier attack.
@@ -99,20 +195,31 @@ impl Writer<'_> {
         let Event::Attack(AttackEvent::Observed(observed)) = &entry.events.first()?.event else {
             return None;
         };
-        let Facts { source, victim, attack, rule, count } = Facts::of_attack(observed);
+        let Facts {
+            source,
+            victim,
+            attack,
+            rule,
+            count,
+        } = Facts::of_attack(observed);
         let action = entry.events.iter().find_map(|recorded| {
             if let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = &recorded.event {
-                self.action_texts_for_block(blocked, entry).into_iter().next()
+                self.action_texts_for_block(blocked, entry)
+                    .into_iter()
+                    .next()
             } else if let Event::Denylist(DenylistEvent::AddressDenied(_)) = &recorded.event {
-                Some(format!("IP address {source} is blocked permanently; only your provider can end that"))
+                Some(format!(
+                    "IP address {source} is blocked permanently; only your provider can end that"
+                ))
             } else {
                 let is_again = recorded.event.kind() == log_format::event::Kind::UnblockEnded;
                 is_again.then(|| format!("IP address {source} was unblocked, and is blocked again"))
             }
         });
         let [without_block, _] = action_texts_without_block(observed);
-        let lead =
-            format!("Palisade has detected an attack from {source} on your telephone system {victim}.");
+        let lead = format!(
+            "Palisade has detected an attack from {source} on your telephone system {victim}."
+        );
         let mail = self
             .new_mail("SIP Attack Notification", entry.accepted_at, lead)
             .with_subject_detail(&format!("{source} to {victim}"))
@@ -120,29 +227,49 @@ impl Writer<'_> {
             .fact("Action", action.unwrap_or(without_block))
             .fact("Reason", format!("It {}", describe_attack(rule, count)))
             .fact("Account", observed.account.visible())
-            .fact("Country", observed.country.map(country_name).unwrap_or_default())
+            .fact(
+                "Country",
+                observed.country.map(country_name).unwrap_or_default(),
+            )
             .fact("User Agent", observed.user_agent.visible());
-        Some(mail.link("If this is your office, unblock it", self.url("/protection")))
+        Some(mail.link(
+            "If this is your office, unblock it",
+            self.url("/protection"),
+        ))
     }
 
     /// The texts "Action" and "Action Note" for a block.
     fn action_texts_for_block(&self, blocked: &AddressBlocked, entry: &Envelope) -> [String; 2] {
-        let AddressBlocked { source, scope, sanction, until, block_count, .. } = *blocked;
+        let AddressBlocked {
+            source,
+            scope,
+            sanction,
+            until,
+            block_count,
+            ..
+        } = *blocked;
         let subject = match scope {
             Scope::Address => format!("IP address {source}"),
             Scope::AroundPhones if source.is_ipv4() => format!("IP address {source}"),
             Scope::AddressPort(port) | Scope::PortAtSystem(port) => {
                 format!("Port {port} of IP address {source}")
             }
-            Scope::Prefix(_) | Scope::AroundPhones => format!("Network {}", network_of(source, scope)),
+            Scope::Prefix(_) | Scope::AroundPhones => {
+                format!("Network {}", network_of(source, scope))
+            }
         };
         let seconds = until.since(entry.accepted_at).as_secs();
         if let BlockReason::Attack { victim, .. } = blocked.reason
             && scope.is_at_system()
         {
-            let except = if scope == Scope::AroundPhones { ", except for its working phones" } else { "" };
-            let action =
-                format!("{subject} is dynamically blocked for {seconds} seconds at {victim} only{except}");
+            let except = if scope == Scope::AroundPhones {
+                ", except for its working phones"
+            } else {
+                ""
+            };
+            let action = format!(
+                "{subject} is dynamically blocked for {seconds} seconds at {victim} only{except}"
+            );
             return [
                 action,
                 "Phones work from this address, so its block never becomes permanent".to_owned(),
@@ -151,7 +278,8 @@ impl Writer<'_> {
         let is_server = self.views.compute.sender_of(source).is_some();
         let note = match self.views.settings.current().block_threshold {
             _ if is_server => {
-                "It is blocked at other virtual servers only, not at its phones and trunks".to_owned()
+                "It is blocked at other virtual servers only, not at its phones and trunks"
+                    .to_owned()
             }
             _ if sanction == Sanction::SoftBlock => {
                 "The source address may be spoofed, so only SIP ports are closed".to_owned()
@@ -162,7 +290,10 @@ impl Writer<'_> {
                 threshold.saturating_add(1)
             ),
         };
-        [format!("{subject} is dynamically blocked for {seconds} seconds"), note]
+        [
+            format!("{subject} is dynamically blocked for {seconds} seconds"),
+            note,
+        ]
     }
 }
 
@@ -180,10 +311,16 @@ fn action_texts_without_block(observed: &AttackObserved) -> [String; 2] {
         (Sanction::Shape, _) => format!("SIP requests from IP address {source} limited"),
         _ => {
             let note = "It is allowed or exempt, phones work from it, or its rule only observes";
-            return [format!("IP address {source} is not blocked"), note.to_owned()];
+            return [
+                format!("IP address {source} is not blocked"),
+                note.to_owned(),
+            ];
         }
     };
-    [action, "The source address may be spoofed, so it is not blocked".to_owned()]
+    [
+        action,
+        "The source address may be spoofed, so it is not blocked".to_owned(),
+    ]
 }
 
 fn server_text(server: &Server) -> String {
@@ -197,7 +334,9 @@ fn server_text(server: &Server) -> String {
 /// The method of an attack, such as `SIP INVITE`.
 pub(super) fn method(attack: AttackKind) -> String {
     match attack {
-        AttackKind::Register | AttackKind::Options | AttackKind::Invite => format!("SIP {}", attack.name()),
+        AttackKind::Register | AttackKind::Options | AttackKind::Invite => {
+            format!("SIP {}", attack.name())
+        }
         AttackKind::Tftp | AttackKind::Dns => attack.name().to_owned(),
         AttackKind::Other => "SIP".to_owned(),
     }

@@ -4,15 +4,17 @@ use std::time::Duration;
 
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AddressBlocked, Alert, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason, Country,
-    Event, Evidence, MissingOffice, TokenRestrictions, OutageCause, OutageEnded, Person, PhonesBack, Rule, Sanction,
-    Scope, ServerOutage, Subject, SubjectKind, Text, TotpRemoved,
+    AddressBlocked, Alert, ApiTokenCreated, ApiTokenId, AttackKind, AttackObserved, BlockReason,
+    Country, Event, Evidence, MissingOffice, OutageCause, OutageEnded, Person, PhonesBack, Rule,
+    Sanction, Scope, ServerOutage, Subject, SubjectKind, Text, TokenRestrictions, TotpRemoved,
 };
-use log_format::ids::{BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, UserId, ServerId};
+use log_format::ids::{
+    BlockId, CommandId, Incarnation, Origin, OriginSequence, Salt, ServerId, UserId,
+};
 use log_format::time::Timestamp;
 
 use super::{DayOfAttacks, RenderedMail, Writer};
-use crate::alerts::{AlertTarget, AlertKind};
+use crate::alerts::{AlertKind, AlertTarget};
 use crate::decide::OutageRecord;
 use crate::samples::{ATTACKER, VICTIM, attack_from, fraud};
 
@@ -41,17 +43,37 @@ const HOUR: Duration = Duration::from_secs(3_600);
 
 /// A failover that has just ended.
 fn outage(now: Timestamp) -> OutageRecord {
-    let subject = Subject { id: ServerId::default(), name: "pbx1".to_owned(), customer: "acme".to_owned() };
+    let subject = Subject {
+        id: ServerId::default(),
+        name: "pbx1".to_owned(),
+        customer: "acme".to_owned(),
+    };
     let [from, copied] = [28, 106].map(|seconds| now.before(Duration::from_secs(seconds)));
     let host = Default::default();
     let cause = OutageCause::HostDown;
     let lost_since = Some(copied);
-    let offices = vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 8 }];
+    let offices = vec![MissingOffice {
+        address: [203, 0, 113, 7].into(),
+        phones: 8,
+    }];
     OutageRecord {
-        outage: ServerOutage { subject, host, cause, is_observed: true, from, task: None, lost_since },
+        outage: ServerOutage {
+            subject,
+            host,
+            cause,
+            is_observed: true,
+            from,
+            task: None,
+            lost_since,
+        },
         until: Some(now),
         calls_cut: Some(2),
-        phones: Some(PhonesBack { phones: 420, back: 412, unheard: 0, offices }),
+        phones: Some(PhonesBack {
+            phones: 420,
+            back: 412,
+            unheard: 0,
+            offices,
+        }),
     }
 }
 
@@ -59,43 +81,78 @@ impl Writer<'_> {
     /// The example with one of the names in [`EXAMPLES`].
     pub fn example(&self, name: &str, now: Timestamp) -> Option<RenderedMail> {
         let [email, person] = ["ana@example.net", "Ana Example"].map(str::to_owned);
-        let user = Person { id: UserId::default(), email, name: person, customers: Vec::new() };
+        let user = Person {
+            id: UserId::default(),
+            email,
+            name: person,
+            customers: Vec::new(),
+        };
         let token = ApiTokenId::parse("Ex4mple7")?;
         let token_name = "monitoring";
-        let [server, target, reason] =
-            ["pbx1", "offsite", "the target has no space left"].map(|text| Text::new(text.as_bytes()));
+        let [server, target, reason] = ["pbx1", "offsite", "the target has no space left"]
+            .map(|text| Text::new(text.as_bytes()));
         let yesterday = self.calendar.day_of(now).before(1);
         let of_account = |event: Event| self.account(&self.entry(&[], now), &event);
         let of_attack = |events: &[Event]| self.attack(&self.entry(events, now), events.last()?);
         let mut mail = match name {
             "test" => {
-                let mail = self.new_mail("Test Mail", now, "Mail from Palisade reaches you.".to_owned());
+                let mail = self.new_mail(
+                    "Test Mail",
+                    now,
+                    "Mail from Palisade reaches you.".to_owned(),
+                );
                 return Some(mail.link("Open the console", self.url("/")));
             }
             "sip-attack" => of_attack(&[
-                attack(AttackKind::Register, Rule::BadRegistrations, Sanction::Block),
+                attack(
+                    AttackKind::Register,
+                    Rule::BadRegistrations,
+                    Sanction::Block,
+                ),
                 block(now),
             ])?,
             "tftp-attack" => of_attack(&[attack(AttackKind::Tftp, Rule::Tftp, Sanction::Shape)])?,
             "account-fraud" => self.abuse(&self.entry(&[], now), &fraud().into(), VICTIM)?,
-            "unblocked-guessing" => self.abuse(&self.entry(&[], now), &guessing().into(), VICTIM)?,
+            "unblocked-guessing" => {
+                self.abuse(&self.entry(&[], now), &guessing().into(), VICTIM)?
+            }
             "daily-summary" => self.summary(yesterday, &day_of_attacks(), now),
             "no-attacks" => self.summary(yesterday, &DayOfAttacks::default(), now),
             "token-created" => {
                 let name = token_name.to_owned();
                 let restrictions = TokenRestrictions::default();
-                of_account(ApiTokenCreated { user, token, name, hash: [0; 32], restrictions }.into())?
+                of_account(
+                    ApiTokenCreated {
+                        user,
+                        token,
+                        name,
+                        hash: [0; 32],
+                        restrictions,
+                    }
+                    .into(),
+                )?
             }
             "token-ends" => self.token_ends(token, token_name, now.after(72 * HOUR), now),
             "login-details" => self.login(&user, Some("example"), now),
             "security-change" => of_account(TotpRemoved { user }.into())?,
             "replication-failed" => self.replication([&server, &target], Some(&reason), now),
             "replication-recovered" => self.replication([&server, &target], None, now),
-            "alert" | "alert-ended" => self.alerts(&[dead_host(now)], name == "alert-ended", now)?,
+            "alert" | "alert-ended" => {
+                self.alerts(&[dead_host(now)], name == "alert-ended", now)?
+            }
             "phones-back" => self.takeovers("host1", vec![&outage(now)], now),
             "server-back" => {
-                let OutageRecord { outage, calls_cut, .. } = outage(now);
-                self.server_back(&OutageEnded { outage, until: now, calls_cut }, now)
+                let OutageRecord {
+                    outage, calls_cut, ..
+                } = outage(now);
+                self.server_back(
+                    &OutageEnded {
+                        outage,
+                        until: now,
+                        calls_cut,
+                    },
+                    now,
+                )
             }
             _ => return None,
         };
@@ -105,11 +162,23 @@ impl Writer<'_> {
 
     /// A log entry with these events, as if it came from the cluster's first host.
     pub(super) fn entry(&self, events: &[Event], at: Timestamp) -> Envelope {
-        let host = self.views.hosts.rows().next().map(|row| row.host).unwrap_or_default();
-        let origin =
-            Origin { host, incarnation: Incarnation::default(), sequence: OriginSequence::default() };
-        let recorded =
-            |event: &Event| Recorded { observed_at: at, salt: Salt::default(), event: event.clone() };
+        let host = self
+            .views
+            .hosts
+            .rows()
+            .next()
+            .map(|row| row.host)
+            .unwrap_or_default();
+        let origin = Origin {
+            host,
+            incarnation: Incarnation::default(),
+            sequence: OriginSequence::default(),
+        };
+        let recorded = |event: &Event| Recorded {
+            observed_at: at,
+            salt: Salt::default(),
+            event: event.clone(),
+        };
         Envelope {
             command: CommandId::default(),
             origin,
@@ -124,7 +193,12 @@ fn attack(attack: AttackKind, rule: Rule, sanction: Sanction) -> Event {
 }
 
 pub(super) fn guessing() -> AttackObserved {
-    let attack = attack_from(ATTACKER, AttackKind::Register, Rule::BadRegistrations, Sanction::Observe);
+    let attack = attack_from(
+        ATTACKER,
+        AttackKind::Register,
+        Rule::BadRegistrations,
+        Sanction::Observe,
+    );
     AttackObserved {
         account: Text::new(b"1001, 1002, 1003"),
         user_agent: Text::default(),
@@ -157,14 +231,28 @@ fn block(now: Timestamp) -> Event {
 
 fn day_of_attacks() -> DayOfAttacks {
     let rows = vec![
-        ((ATTACKER, AttackKind::Register, VICTIM), (Country::read("US"), 5)),
-        (([198, 51, 100, 207].into(), AttackKind::Options, VICTIM), (Country::read("NL"), 3)),
         (
-            ([0x2001, 0xdb8, 0x40, 0, 0, 0, 0, 0x66].into(), AttackKind::Invite, VICTIM),
+            (ATTACKER, AttackKind::Register, VICTIM),
+            (Country::read("US"), 5),
+        ),
+        (
+            ([198, 51, 100, 207].into(), AttackKind::Options, VICTIM),
+            (Country::read("NL"), 3),
+        ),
+        (
+            (
+                [0x2001, 0xdb8, 0x40, 0, 0, 0, 0, 0x66].into(),
+                AttackKind::Invite,
+                VICTIM,
+            ),
             (Country::read("BR"), 1),
         ),
     ];
-    DayOfAttacks { attacks: 9, rows, rows_left_out: 0 }
+    DayOfAttacks {
+        attacks: 9,
+        rows,
+        rows_left_out: 0,
+    }
 }
 
 fn dead_host(now: Timestamp) -> Alert {
@@ -176,7 +264,9 @@ fn dead_host(now: Timestamp) -> Alert {
     let remedy = "if it stays down, `palisade server takeover NAME --to HOST` starts a server from its newest recovery point";
     let about = AlertTarget::named(SubjectKind::Host, "2", "proc2");
     Alert {
-        servers: [("pbx1", "acme"), ("pbx2", "city-bank")].map(server).to_vec(),
+        servers: [("pbx1", "acme"), ("pbx2", "city-bank")]
+            .map(server)
+            .to_vec(),
         since: now,
         ..about.alert(AlertKind::HostInactive, "proc2 does not answer", remedy)
     }

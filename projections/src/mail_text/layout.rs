@@ -29,17 +29,27 @@ pub struct RenderedMail {
 
 impl RenderedMail {
     pub(super) fn new(title: &str, time: String, lead: String) -> Self {
-        Self { subject: title.to_owned(), title: title.to_owned(), time, lead, ..Self::default() }
+        Self {
+            subject: title.to_owned(),
+            title: title.to_owned(),
+            time,
+            lead,
+            ..Self::default()
+        }
     }
 
     /// Adds a detail to the subject. It must not be an attacker's or a user's text.
     pub(super) fn with_subject_detail(self, detail: &str) -> Self {
-        Self { subject: format!("{}: {detail}", self.title), ..self }
+        Self {
+            subject: format!("{}: {detail}", self.title),
+            ..self
+        }
     }
 
     /// Adds a `name: value` line to the body, unless the value is empty.
     pub(super) fn fact(mut self, name: &'static str, value: impl Into<String>) -> Self {
-        self.facts.extend(Some((name, value.into())).filter(|(_, value)| !value.is_empty()));
+        self.facts
+            .extend(Some((name, value.into())).filter(|(_, value)| !value.is_empty()));
         self
     }
 
@@ -53,17 +63,27 @@ impl RenderedMail {
     }
 
     pub(super) fn link(self, label: &'static str, url: String) -> Self {
-        Self { link: Some((label, url)), ..self }
+        Self {
+            link: Some((label, url)),
+            ..self
+        }
     }
 
     /// The body as plain text.
     pub fn text(&self) -> String {
         let mut parts = vec![format!("{}\n{}", self.title, self.time), self.lead.clone()];
-        let facts: Vec<String> =
-            self.facts.iter().map(|(name, value)| format!("- {name}: {value}")).collect();
+        let facts: Vec<String> = self
+            .facts
+            .iter()
+            .map(|(name, value)| format!("- {name}: {value}"))
+            .collect();
         parts.extend([facts.join("\n"), self.text_table()]);
         parts.extend(self.notes.iter().cloned());
-        parts.extend(self.link.iter().map(|(label, url)| format!("{label}:\n{url}")));
+        parts.extend(
+            self.link
+                .iter()
+                .map(|(label, url)| format!("{label}:\n{url}")),
+        );
         parts.push(format!("{FOOTER}\n"));
         parts.retain(|part| !part.is_empty());
         parts.join("\n\n")
@@ -72,11 +92,16 @@ impl RenderedMail {
     fn text_table(&self) -> String {
         let mut widths = [0; 5];
         for row in &self.table {
-            for (width, cell) in widths.iter_mut().zip(row) { *width = cell.chars().count().max(*width); }
+            for (width, cell) in widths.iter_mut().zip(row) {
+                *width = cell.chars().count().max(*width);
+            }
         }
         let line = |row: &[String; 5]| {
-            let cells: String =
-                row.iter().zip(widths).map(|(cell, width)| format!("{cell:<width$}  ")).collect();
+            let cells: String = row
+                .iter()
+                .zip(widths)
+                .map(|(cell, width)| format!("{cell:<width$}  "))
+                .collect();
             cells.trim_end().to_owned()
         };
         self.table.iter().map(line).collect::<Vec<_>>().join("\n")
@@ -100,7 +125,11 @@ impl RenderedMail {
         if !self.facts.is_empty() {
             page.push_str("<ul style=\"padding-left:20px\">\n");
             for (name, value) in &self.facts {
-                _ = writeln!(page, "<li style=\"margin:4px 0\"><b>{name}:</b> {}</li>", escaped(value));
+                _ = writeln!(
+                    page,
+                    "<li style=\"margin:4px 0\"><b>{name}:</b> {}</li>",
+                    escaped(value)
+                );
             }
             page.push_str("</ul>\n");
         }
@@ -126,7 +155,11 @@ impl RenderedMail {
     fn html_table(&self) -> String {
         let mut rows = String::new();
         for (place, row) in self.table.iter().enumerate() {
-            let (tag, look) = if place == 0 { ("th", GREY_TEXT_CSS) } else { ("td", TOP_BORDER_CSS) };
+            let (tag, look) = if place == 0 {
+                ("th", GREY_TEXT_CSS)
+            } else {
+                ("td", TOP_BORDER_CSS)
+            };
             rows.push_str("<tr>");
             for (column, cell) in (1..).zip(row) {
                 let side = if column == row.len() { "right" } else { "left" };
@@ -138,10 +171,15 @@ impl RenderedMail {
         if rows.is_empty() {
             return rows;
         }
-        format!("<table style=\"width:100%;border-collapse:collapse;font-size:13px\">\n{rows}</table>\n")
+        format!(
+            "<table style=\"width:100%;border-collapse:collapse;font-size:13px\">\n{rows}</table>\n"
+        )
     }
 }
 
 fn escaped(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace('"', "&quot;")
+    text.replace('&', "&amp;")
+        .replace('<', "&lt;")
+        .replace('>', "&gt;")
+        .replace('"', "&quot;")
 }

@@ -9,9 +9,9 @@ mod alerts;
 mod attack;
 mod examples;
 mod layout;
-mod stale_devices;
 mod outages;
 mod replication;
+mod stale_devices;
 mod summary;
 #[cfg(test)]
 mod tests;
@@ -54,56 +54,86 @@ impl<'a> Writer<'a> {
     /// Links in mails lead to `own_console`, unless the settings name another URL.
     pub fn new(views: &'a ReadModels, own_console: &'a str) -> Self {
         let notifications = &views.mail.notifications;
-        let console =
-            if notifications.console_url.is_empty() { own_console } else { &notifications.console_url };
-        Self { views, calendar: Calendar::of(notifications), console, is_dropping: true }
+        let console = if notifications.console_url.is_empty() {
+            own_console
+        } else {
+            &notifications.console_url
+        };
+        Self {
+            views,
+            calendar: Calendar::of(notifications),
+            console,
+            is_dropping: true,
+        }
     }
 
     /// Makes mails about attacks say that no host drops packets.
     #[must_use]
     pub const fn only_watching(self) -> Self {
-        Self { is_dropping: false, ..self }
+        Self {
+            is_dropping: false,
+            ..self
+        }
     }
 
     /// Renders the mail of a message; `None` if its cause was erased, or it is for the webhook.
     pub fn render(&self, message: &Message, context: &RenderContext) -> Option<RenderedMail> {
-        let audience = if message.is_for_customer { Audience::Customer } else { Audience::Viewer };
+        let audience = if message.is_for_customer {
+            Audience::Customer
+        } else {
+            Audience::Viewer
+        };
         let shown = context.entry.as_ref().map(|entry| audience.copy_of(entry));
         let entry = shown.as_ref();
         let at = message.queued_at;
-        let cause = |ordinal: &u16| Some((entry?, &entry?.events.get(usize::from(*ordinal))?.event));
+        let cause =
+            |ordinal: &u16| Some((entry?, &entry?.events.get(usize::from(*ordinal))?.event));
         match &message.topic {
-            Topic::Attack { ordinal, is_last, .. } => {
+            Topic::Attack {
+                ordinal, is_last, ..
+            } => {
                 let mail = cause(ordinal).and_then(|(entry, event)| self.attack(entry, event))?;
-                Some(if *is_last { mail.note(attack::RATE_LIMIT_NOTE) } else { mail })
+                Some(if *is_last {
+                    mail.note(attack::RATE_LIMIT_NOTE)
+                } else {
+                    mail
+                })
             }
             Topic::CustomerAttack { .. } => self.attack_for_customer(entry?),
             Topic::CustomerSummary { customer, day } => Some(
-                self.summary(Day(*day), context.attacks.as_ref()?, at).fact("Customer", visible(customer)),
+                self.summary(Day(*day), context.attacks.as_ref()?, at)
+                    .fact("Customer", visible(customer)),
             ),
             Topic::Summary { day } => Some(self.summary(Day(*day), context.attacks.as_ref()?, at)),
-            Topic::TokenEnds { token, name, until, .. } => Some(self.token_ends(*token, name, *until, at)),
+            Topic::TokenEnds {
+                token, name, until, ..
+            } => Some(self.token_ends(*token, name, *until, at)),
             Topic::Login { ordinal, .. } => {
-                let Event::Mail(event) = cause(ordinal)?.1 else { return None };
+                let Event::Mail(event) = cause(ordinal)?.1 else {
+                    return None;
+                };
                 self.login_mail_for_event(event, context.link.as_deref(), at)
             }
             Topic::TokenCreated { ordinal } | Topic::Security { ordinal } => {
                 cause(ordinal).and_then(|(entry, event)| self.account(entry, event))
             }
-            Topic::ReplicationFailed { server, target, reason } => {
-                Some(self.replication([server, target], Some(reason), at))
-            }
+            Topic::ReplicationFailed {
+                server,
+                target,
+                reason,
+            } => Some(self.replication([server, target], Some(reason), at)),
             Topic::ReplicationRecovered { server, target } => {
                 Some(self.replication([server, target], None, at))
             }
-            Topic::Incident { ordinal } => {
-                cause(ordinal).and_then(|(entry, event)| self.link_or_snapshot_mail(entry, event, at))
-            }
-            Topic::Abuse { ordinal, system, .. } => {
-                cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event, *system))
-            }
+            Topic::Incident { ordinal } => cause(ordinal)
+                .and_then(|(entry, event)| self.link_or_snapshot_mail(entry, event, at)),
+            Topic::Abuse {
+                ordinal, system, ..
+            } => cause(ordinal).and_then(|(entry, event)| self.abuse(entry, event, *system)),
             Topic::Alerts { ordinal, .. } => self.alerts_mail(cause(ordinal)?.1, at),
-            Topic::CustomerAlerts { customer } => self.alerts_for_customer(cause(&0)?.1, customer, at),
+            Topic::CustomerAlerts { customer } => {
+                self.alerts_for_customer(cause(&0)?.1, customer, at)
+            }
             Topic::StaleDevices { customer, since } => self.stale_devices(customer, *since, at),
             Topic::FirewallFailing { .. } => None,
         }
@@ -123,7 +153,10 @@ impl<'a> Writer<'a> {
     }
 
     fn host_name(&self, host: HostId) -> String {
-        self.views.hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible())
+        self.views
+            .hosts
+            .get(host)
+            .map_or_else(|| host.to_string(), |row| row.name.visible())
     }
 }
 

@@ -3,8 +3,8 @@
 use engine_protocol::format_bytes;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, TaskEnded, TaskOutcome, Kind, LinkJudged, RecoveryPointTested, RecoveryPointLost, PoolJudged,
-    SnapshotPurpose, Text,
+    ComputeEvent, Event, Kind, LinkJudged, PoolJudged, RecoveryPointLost, RecoveryPointTested,
+    SnapshotPurpose, TaskEnded, TaskOutcome, Text,
 };
 use log_format::time::Timestamp;
 
@@ -19,7 +19,11 @@ impl Writer<'_> {
         reason: Option<&Text>,
         at: Timestamp,
     ) -> RenderedMail {
-        let what = format!("The replication of {} to {}", server.visible(), target.visible());
+        let what = format!(
+            "The replication of {} to {}",
+            server.visible(),
+            target.visible()
+        );
         let mail = match reason {
             Some(reason) => self
                 .new_mail(
@@ -45,7 +49,9 @@ impl Writer<'_> {
         event: &Event,
         at: Timestamp,
     ) -> Option<RenderedMail> {
-        let Event::Compute(event) = event else { return None };
+        let Event::Compute(event) = event else {
+            return None;
+        };
         match &**event {
             ComputeEvent::LinkJudged(judged) => Some(self.link_speed_mail(judged, at)),
             ComputeEvent::PoolJudged(judged) => Some(self.full_pool_mail(judged, at)),
@@ -62,7 +68,9 @@ impl Writer<'_> {
                     "The rollback of {} has failed after the server was stopped.",
                     visible(&subject.name)
                 );
-                let mail = self.new_mail("Rollback Failed", at, lead).fact("Error", visible(&problem.detail));
+                let mail = self
+                    .new_mail("Rollback Failed", at, lead)
+                    .fact("Error", visible(&problem.detail));
                 Some(mail.link("Open the console", self.url("/servers")))
             }
             _ => None,
@@ -84,11 +92,21 @@ impl Writer<'_> {
 
     fn restore_test_mail(
         &self,
-        RecoveryPointTested { subject, point, host, purpose, problem }: &RecoveryPointTested,
+        RecoveryPointTested {
+            subject,
+            point,
+            host,
+            purpose,
+            problem,
+        }: &RecoveryPointTested,
         at: Timestamp,
     ) -> RenderedMail {
         let (title, what, page) = purpose_words_and_page(purpose);
-        let what = format!("A {what} of {} on {}", visible(&subject.name), self.host_name(*host));
+        let what = format!(
+            "A {what} of {} on {}",
+            visible(&subject.name),
+            self.host_name(*host)
+        );
         let mail = match problem {
             Some(problem) => self
                 .new_mail(
@@ -103,14 +121,24 @@ impl Writer<'_> {
                 format!("{what} has passed its restore test again."),
             ),
         };
-        mail.fact("ID", format!("{:.8}", point.to_string())).link("Open the console", self.url(page))
+        mail.fact("ID", format!("{:.8}", point.to_string()))
+            .link("Open the console", self.url(page))
     }
 
-    fn lost_snapshot_mail(&self, entry: &Envelope, lost: &RecoveryPointLost, at: Timestamp) -> RenderedMail {
+    fn lost_snapshot_mail(
+        &self,
+        entry: &Envelope,
+        lost: &RecoveryPointLost,
+        at: Timestamp,
+    ) -> RenderedMail {
         let (title, what, page) = purpose_words_and_page(&lost.purpose);
         let name = visible(&lost.subject.name);
         let host = self.host_name(lost.place.host);
-        let count = entry.events.iter().filter(|recorded| recorded.event.kind() == Kind::RecoveryPointLost).count();
+        let count = entry
+            .events
+            .iter()
+            .filter(|recorded| recorded.event.kind() == Kind::RecoveryPointLost)
+            .count();
         let lead = format!(
             "A {what} of {name} is gone from its pool on {host}. Palisade did not remove it, and no longer lists it."
         );
@@ -124,7 +152,12 @@ impl Writer<'_> {
     /// The mail that a link has become too slow, or is fast enough again.
     fn link_speed_mail(
         &self,
-        LinkJudged { schedule, target, is_slow, rate }: &LinkJudged,
+        LinkJudged {
+            schedule,
+            target,
+            is_slow,
+            rate,
+        }: &LinkJudged,
         at: Timestamp,
     ) -> RenderedMail {
         let link = format!("The link to {}", visible(target));
@@ -142,13 +175,18 @@ impl Writer<'_> {
                 format!("{link} is fast enough again."),
             ),
         };
-        let mail = mail.fact("Job", visible(schedule)).fact("Rate", format!("{:.1} Mbps", link_mbps(rate)));
-        mail.fact("Data", format_bytes(rate.bytes)).link("Open the console", self.url("/replication"))
+        let mail = mail
+            .fact("Job", visible(schedule))
+            .fact("Rate", format!("{:.1} Mbps", link_mbps(rate)));
+        mail.fact("Data", format_bytes(rate.bytes))
+            .link("Open the console", self.url("/replication"))
     }
 }
 
 /// The words for a snapshot's purpose in a title and in a sentence, and its console page.
-const fn purpose_words_and_page(purpose: &SnapshotPurpose) -> (&'static str, &'static str, &'static str) {
+const fn purpose_words_and_page(
+    purpose: &SnapshotPurpose,
+) -> (&'static str, &'static str, &'static str) {
     match purpose {
         SnapshotPurpose::Backup(_) => ("Backup", "backup", "/backups"),
         SnapshotPurpose::Labelled(_) => ("Snapshot", "snapshot", "/servers"),

@@ -54,7 +54,11 @@ impl DayOfAttacks {
         rows.sort_by_key(|(_, (_, blocks))| Reverse(*blocks));
         let rows_left_out = rows.len().saturating_sub(ROWS_SHOWN);
         rows.truncate(ROWS_SHOWN);
-        Self { attacks, rows, rows_left_out }
+        Self {
+            attacks,
+            rows,
+            rows_left_out,
+        }
     }
 }
 
@@ -68,18 +72,31 @@ impl Writer<'_> {
                 .with_subject_detail(&format!("no attacks on {day}"))
         } else {
             let attacks = counted(found.attacks, "attack");
-            let headings = ["Attacker IP", "Country", "Method", "Victim IP", "Blocks"].map(str::to_owned);
-            let rows = found.rows.iter().map(|((source, attack, victim), (country, blocks))| {
-                let country = country.map_or_else(|| "unknown".to_owned(), country_name);
-                [source.to_string(), country, method(*attack), victim.to_string(), blocks.to_string()]
-            });
+            let headings =
+                ["Attacker IP", "Country", "Method", "Victim IP", "Blocks"].map(str::to_owned);
+            let rows = found
+                .rows
+                .iter()
+                .map(|((source, attack, victim), (country, blocks))| {
+                    let country = country.map_or_else(|| "unknown".to_owned(), country_name);
+                    [
+                        source.to_string(),
+                        country,
+                        method(*attack),
+                        victim.to_string(),
+                        blocks.to_string(),
+                    ]
+                });
             self.new_mail(title, at, format!("Palisade detected {attacks} on {when}."))
                 .with_subject_detail(&format!("{attacks} on {day}"))
                 .table([headings].into_iter().chain(rows).collect())
         };
         let mail = match found.rows_left_out {
             0 => mail,
-            more => mail.note(format!("The attack log has {} more.", counted(more as u64, "row"))),
+            more => mail.note(format!(
+                "The attack log has {} more.",
+                counted(more as u64, "row")
+            )),
         };
         mail.link("Open the attack log of this day", self.url_of_day(day))
     }
@@ -87,7 +104,15 @@ impl Writer<'_> {
     /// The URL of the console's attack log for a day. Its times have the zone's offset, so that it
     /// shows the local date.
     pub(super) fn url_of_day(&self, day: Day) -> String {
-        let start = |day| self.calendar.rfc3339(self.calendar.start_of(day)).replace('+', "%2B");
-        self.url(&format!("/attacks?since={}&until={}", start(day), start(day.next())))
+        let start = |day| {
+            self.calendar
+                .rfc3339(self.calendar.start_of(day))
+                .replace('+', "%2B")
+        };
+        self.url(&format!(
+            "/attacks?since={}&until={}",
+            start(day),
+            start(day.next())
+        ))
     }
 }

@@ -3,36 +3,67 @@
 
 use std::collections::BTreeSet;
 
-use engine_protocol::{EpochToken, RunConfig, Startable, Exclusivity};
-use log_format::event::{BackupExclusion, TaskKind, OwnRules, Step, ServerSpec};
+use engine_protocol::{EpochToken, Exclusivity, RunConfig, Startable};
+use log_format::event::{BackupExclusion, OwnRules, ServerSpec, Step, TaskKind};
 use log_format::ids::HostId;
 
 use super::servers::run_config;
-use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Task, Report, SYSTEM, Server};
+use crate::decide::{Compute, DEFAULT_GRACE, FencingReport, Report, SYSTEM, Server, Task};
 
 /// The servers that should run and whose data is on a host. A server that is being created, moved,
 /// rolled back or deleted is left out, since only the log knows which of its volumes is valid.
 pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
     // A failover may wait for ever, as when the majority is lost in the meantime.
     let is_waiting = |task: &Task| task.is_failover() && task.result_of(Step::Stop).is_none();
-    let is_in_doubt =
-        |task: &&Task| task.controls_start_and_stop() && task.work != TaskKind::Restart && !is_waiting(task);
-    let in_doubt = BTreeSet::from_iter(compute.open_tasks().filter(is_in_doubt).filter_map(Task::server));
-    let at_sites = BTreeSet::from_iter(compute.sites().flat_map(|site| compute.sent_to(&site.site.name)));
+    let is_in_doubt = |task: &&Task| {
+        task.controls_start_and_stop() && task.work != TaskKind::Restart && !is_waiting(task)
+    };
+    let in_doubt = BTreeSet::from_iter(
+        compute
+            .open_tasks()
+            .filter(is_in_doubt)
+            .filter_map(Task::server),
+    );
+    let at_sites = BTreeSet::from_iter(
+        compute
+            .sites()
+            .flat_map(|site| compute.sent_to(&site.site.name)),
+    );
     let entry = |server: &Server| {
         let (pool, exclusivity) = if server.place.host == host {
             let is_copied = compute.is_leased(server) || at_sites.contains(&server.id);
             #[cfg(bug = "nothing_boots_alone")]
             let is_copied = is_copied || log_format::planted::is_on("nothing_boots_alone");
-            (&server.place.pool, if is_copied { Exclusivity::Replicated } else { Exclusivity::Sole })
+            (
+                &server.place.pool,
+                if is_copied {
+                    Exclusivity::Replicated
+                } else {
+                    Exclusivity::Sole
+                },
+            )
         } else {
-            let point = compute.replicas(server).rfind(|point| point.place.host == host)?;
+            let point = compute
+                .replicas(server)
+                .rfind(|point| point.place.host == host)?;
             (!compute.is_shared(&server.place) && !compute.is_outdated(point)).then_some(())?;
-            (&point.place.pool, Exclusivity::Standby(server.place.host, point.id))
+            (
+                &point.place.pool,
+                Exclusivity::Standby(server.place.host, point.id),
+            )
         };
-        let epoch_token = EpochToken { server: server.id, epoch: server.epoch };
-        let is_wanted = server.is_on && compute.taken_over_by(server.id).is_none() && !in_doubt.contains(&server.id);
-        is_wanted.then(|| Startable { epoch_token, definition: run_config(compute, &server.profile, pool), exclusivity })
+        let epoch_token = EpochToken {
+            server: server.id,
+            epoch: server.epoch,
+        };
+        let is_wanted = server.is_on
+            && compute.taken_over_by(server.id).is_none()
+            && !in_doubt.contains(&server.id);
+        is_wanted.then(|| Startable {
+            epoch_token,
+            definition: run_config(compute, &server.profile, pool),
+            exclusivity,
+        })
     };
     compute.servers().filter_map(entry).collect()
 }
@@ -40,11 +71,23 @@ pub fn startable(compute: &Compute, host: HostId) -> Vec<Startable> {
 /// The report about a server that an administrator has started on a host from a recovery point;
 /// `None` if the log already has that volume.
 pub fn report(compute: &Compute, host: HostId, started: &Startable) -> Option<Report> {
-    let (Exclusivity::Standby(holder, _), server) = (started.exclusivity, started.epoch_token.server) else { return None };
+    let (Exclusivity::Standby(holder, _), server) =
+        (started.exclusivity, started.epoch_token.server)
+    else {
+        return None;
+    };
     let pool = started.definition.pool.clone();
     let ran = match compute.server(server) {
-        Some(_) => FencingReport::RanAlone { server, pool, holder },
-        None => FencingReport::RanDeleted { server, pool, spec: Box::new(settings_of(&started.definition)) },
+        Some(_) => FencingReport::RanAlone {
+            server,
+            pool,
+            holder,
+        },
+        None => FencingReport::RanDeleted {
+            server,
+            pool,
+            spec: Box::new(settings_of(&started.definition)),
+        },
     };
     (!compute.knows_volume_at(server, host)).then_some(Report::Fencing(ran))
 }

@@ -19,7 +19,10 @@ struct Batch<T> {
 
 impl<T> Default for Batch<T> {
     fn default() -> Self {
-        Self { items: Vec::new(), due: None }
+        Self {
+            items: Vec::new(),
+            due: None,
+        }
     }
 }
 
@@ -54,8 +57,14 @@ impl Batches {
 
     /// The reports to send now. `is_complete` means that no further result of a routine copy is
     /// expected. Nothing depends on reports of removals, so they always wait for the full time.
-    pub(super) fn take(&mut self, now: Duration, is_complete: bool) -> impl Iterator<Item = Report> {
+    pub(super) fn take(
+        &mut self,
+        now: Duration,
+        is_complete: bool,
+    ) -> impl Iterator<Item = Report> {
         let results = self.results.take(now, is_complete).map(Report::Routines);
-        results.into_iter().chain(self.removed.take(now, false).map(Report::SpentRemoved))
+        results
+            .into_iter()
+            .chain(self.removed.take(now, false).map(Report::SpentRemoved))
     }
 }

@@ -38,7 +38,11 @@ pub(super) struct Boot {
 
 impl Boot {
     pub(super) const fn new(now: Duration) -> Self {
-        Self { started: now, sites: None, is_removed: false }
+        Self {
+            started: now,
+            sites: None,
+            is_removed: false,
+        }
     }
 
     /// Whether the host has waited long enough for a majority.
@@ -49,9 +53,16 @@ impl Boot {
     pub(super) fn ask_sites(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
         self.sites.get_or_insert_with(|| {
             let names = at.compute.sites().map(|state| &state.site.name);
-            let names = Vec::from_iter(names.filter(|name| !at.compute.sent_to(name).is_empty()).cloned());
+            let names = Vec::from_iter(
+                names
+                    .filter(|name| !at.compute.sent_to(name).is_empty())
+                    .cloned(),
+            );
             effects.extend(names.iter().cloned().map(Effect::AskSite));
-            names.into_iter().map(|name| (name, SiteQuery::Open)).collect()
+            names
+                .into_iter()
+                .map(|name| (name, SiteQuery::Open))
+                .collect()
         });
     }
 
@@ -66,7 +77,8 @@ impl Boot {
     pub(super) fn holds(
         &mut self,
         planned: &PlannedAction,
-        at: HostContext<'_>, is_confirmed: bool,
+        at: HostContext<'_>,
+        is_confirmed: bool,
         effects: &mut Vec<Effect>,
     ) -> bool {
         #[cfg(bug = "boot_starts_at_once")]
@@ -79,34 +91,53 @@ impl Boot {
                     || !(is_confirmed || self.is_alone(at.now))
                     || self.awaits_site(*server, at, effects)
             }
-            (ActionKey::Step(task, ..), Action::StartLeased(_)) => {
-                at.compute.task(*task).and_then(Task::server).is_some_and(|server| self.awaits_site(server, at, effects))
-            }
+            (ActionKey::Step(task, ..), Action::StartLeased(_)) => at
+                .compute
+                .task(*task)
+                .and_then(Task::server)
+                .is_some_and(|server| self.awaits_site(server, at, effects)),
             // A snapshot for a copy would label outdated data with the current time. A host with an
             // old disk would also repeat the copies that it finds in the log while it catches up.
-            (_, Action::Probed(server, ..)) | (ActionKey::DetectChanges(server, _) | ActionKey::Routine(server, _), _) => {
-                self.awaits_site(*server, at, effects) || !is_confirmed || is_over(&planned.name, at.compute)
+            (_, Action::Probed(server, ..))
+            | (ActionKey::DetectChanges(server, _) | ActionKey::Routine(server, _), _) => {
+                self.awaits_site(*server, at, effects)
+                    || !is_confirmed
+                    || is_over(&planned.name, at.compute)
             }
             _ => false,
         }
     }
 
-    fn awaits_site(&mut self, server: ServerId, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
-        self.sites.iter_mut().flatten().any(|(site, query)| match query {
-            SiteQuery::Open => at.compute.sent_to(site).contains(&server),
-            SiteQuery::Answered(_, taken_over) if !taken_over.contains(&server) => false,
-            // The site lists a server until it has been notified of the failback.
-            SiteQuery::Answered(..) if at.compute.returned_from(site).iter().any(|(id, _)| *id == server) => {
-                false
-            }
-            SiteQuery::Answered(since, _) => {
-                if *since + SITE_INTERVAL <= at.now {
-                    *query = SiteQuery::Open;
-                    effects.push(Effect::AskSite(site.clone()));
+    fn awaits_site(
+        &mut self,
+        server: ServerId,
+        at: HostContext<'_>,
+        effects: &mut Vec<Effect>,
+    ) -> bool {
+        self.sites
+            .iter_mut()
+            .flatten()
+            .any(|(site, query)| match query {
+                SiteQuery::Open => at.compute.sent_to(site).contains(&server),
+                SiteQuery::Answered(_, taken_over) if !taken_over.contains(&server) => false,
+                // The site lists a server until it has been notified of the failback.
+                SiteQuery::Answered(..)
+                    if at
+                        .compute
+                        .returned_from(site)
+                        .iter()
+                        .any(|(id, _)| *id == server) =>
+                {
+                    false
                 }
-                true
-            }
-        })
+                SiteQuery::Answered(since, _) => {
+                    if *since + SITE_INTERVAL <= at.now {
+                        *query = SiteQuery::Open;
+                        effects.push(Effect::AskSite(site.clone()));
+                    }
+                    true
+                }
+            })
     }
 }
 
@@ -114,9 +145,9 @@ impl Boot {
 fn is_over(name: &ActionKey, compute: &Compute) -> bool {
     match name {
         ActionKey::Step(task, step, _) => compute.task(*task).and_then(Task::step) != Some(*step),
-        ActionKey::DetectChanges(server, run) | ActionKey::Routine(server, run) => {
-            compute.routine_of(*server).is_none_or(|routine| routine.run != *run)
-        }
+        ActionKey::DetectChanges(server, run) | ActionKey::Routine(server, run) => compute
+            .routine_of(*server)
+            .is_none_or(|routine| routine.run != *run),
         ActionKey::Power(_) | ActionKey::Clear(_) | ActionKey::Spent(_) => false,
     }
 }

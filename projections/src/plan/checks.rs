@@ -1,24 +1,46 @@
 //! The probes that a host sends to a server: in a health check, before a snapshot, and in a restore
 //! test.
 
-use engine_protocol::{ImportResult, HealthProbe, EngineRequest, NicConfig, RunConfig};
+use engine_protocol::{EngineRequest, HealthProbe, ImportResult, NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Nic, NicAddress, HealthCheckSetting, ServerSpec};
+use log_format::event::{
+    DEFAULT_SIP_PORT, EngineKind, HealthCheckSetting, Nic, NicAddress, ServerSpec,
+};
 
-use super::servers::{Action, restore_test_epoch_token, epoch_token, run_config};
-use crate::decide::{Compute, Task, Server};
+use super::servers::{Action, epoch_token, restore_test_epoch_token, run_config};
+use crate::decide::{Compute, Server, Task};
 
 pub(super) fn probed_snapshot(compute: &Compute, task: &Task) -> Option<Action> {
     let server = compute.server(task.server()?)?;
     // Probing a VM changes its port, so only a VM with a required health check is probed.
-    let may_probe = server.profile.engine == EngineKind::Lxc || compute.required_check(server).is_some();
-    let probe = if may_probe { health_probe_of(compute, server, compute.health_check_of_copy(server.id, &server.profile)) } else { None };
-    Some(Action::Probed(server.id, probe, EngineRequest::Snapshot(epoch_token(compute, server.id)?, task.snapshot_point())))
+    let may_probe =
+        server.profile.engine == EngineKind::Lxc || compute.required_check(server).is_some();
+    let probe = if may_probe {
+        health_probe_of(
+            compute,
+            server,
+            compute.health_check_of_copy(server.id, &server.profile),
+        )
+    } else {
+        None
+    };
+    Some(Action::Probed(
+        server.id,
+        probe,
+        EngineRequest::Snapshot(epoch_token(compute, server.id)?, task.snapshot_point()),
+    ))
 }
 
 /// The probe for a server's health check; `None` if there is no check.
-pub fn health_probe_of(compute: &Compute, server: &Server, check: HealthCheckSetting) -> Option<HealthProbe> {
-    HealthProbe::of(check, run_config(compute, &server.profile, &server.place.pool).nic)
+pub fn health_probe_of(
+    compute: &Compute,
+    server: &Server,
+    check: HealthCheckSetting,
+) -> Option<HealthProbe> {
+    HealthProbe::of(
+        check,
+        run_config(compute, &server.profile, &server.place.pool).nic,
+    )
 }
 
 /// The probe that checks whether a server has the gateway of its first NIC; `None` if it has no
@@ -36,27 +58,51 @@ pub(super) fn test_boot(compute: &Compute, task: &Task) -> Option<EngineRequest>
     // The snapshot's record is gone if its server was deleted meanwhile; then use the task's
     // settings.
     let point = compute.point_booted_by(task);
-    let profile = point.map(|point| compute.guarded_settings_of(point)).or_else(|| task.profile.clone())?;
+    let profile = point
+        .map(|point| compute.guarded_settings_of(point))
+        .or_else(|| task.profile.clone())?;
     let mut definition = test_boot_config(compute, &profile, &task.at.pool);
-    definition.expects_sip =
-        point.is_some_and(|point| compute.expects_sip(point)) || profile.origin == ImportResult::ORIGIN;
+    definition.expects_sip = point.is_some_and(|point| compute.expects_sip(point))
+        || profile.origin == ImportResult::ORIGIN;
     let check = compute.health_check_of_copy(task.server()?, &profile);
-    definition.test_health_check = Some(check).filter(|check| *check != HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
-    Some(EngineRequest::TestBoot(restore_test_epoch_token(task), definition))
+    definition.test_health_check =
+        Some(check).filter(|check| *check != HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
+    Some(EngineRequest::TestBoot(
+        restore_test_epoch_token(task),
+        definition,
+    ))
 }
 
 /// The settings of a copy that boots without a network. The copy keeps its addresses even where
 /// their networks are unknown, as at a site, because a telephone system may listen on those alone.
 fn test_boot_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunConfig {
     let mut definition = run_config(compute, profile, pool);
-    let addresses = || profile.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)));
+    let addresses = || {
+        profile
+            .nics
+            .iter()
+            .flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)))
+    };
     let is_known = |address: &NicAddress| {
-        compute.network(&address.network).is_some_and(|known| known.range.contains(&address.address))
+        compute
+            .network(&address.network)
+            .is_some_and(|known| known.range.contains(&address.address))
     };
     if !addresses().all(|(_, address)| is_known(address)) {
         let mut nics = addresses().filter_map(|(nic, nic_address)| {
-            let address = IpNet::new(nic_address.address, if nic_address.address.is_ipv4() { 24 } else { 64 }).ok()?;
-            let gateway = address.hosts().skip(1).find(|other| *other != nic_address.address)?;
+            let address = IpNet::new(
+                nic_address.address,
+                if nic_address.address.is_ipv4() {
+                    24
+                } else {
+                    64
+                },
+            )
+            .ok()?;
+            let gateway = address
+                .hosts()
+                .skip(1)
+                .find(|other| *other != nic_address.address)?;
             let Nic { mac, number, .. } = *nic;
             Some(NicConfig {
                 bridge: None,

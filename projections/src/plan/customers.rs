@@ -4,12 +4,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{AccountEvent, AddressList, ComputeEvent, Event, GeoProtection, SettingsEvent};
+use log_format::event::{
+    AccountEvent, AddressList, ComputeEvent, Event, GeoProtection, SettingsEvent,
+};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::decide::precedence::names_one_address;
-use crate::decide::{Compute, Owners, CustomerLists, KnownSources};
+use crate::decide::{Compute, CustomerLists, KnownSources, Owners};
 use crate::spans::{AddressRange, flatten};
 
 /// The rules for the packets to one customer's systems. No two ranges of sources overlap.
@@ -37,21 +39,35 @@ impl CustomerRules {
         known_sources: &KnownSources,
         now: Timestamp,
     ) -> Self {
-        let mut entries: BTreeMap<IpNet, Option<AddressList>> =
-            lists.entries(now).map(|(network, entry)| (network, Some(entry.list))).collect();
-        entries
-            .extend(spared(&systems, lists, known_sources, now).into_iter().map(|source| (source.into(), None)));
+        let mut entries: BTreeMap<IpNet, Option<AddressList>> = lists
+            .entries(now)
+            .map(|(network, entry)| (network, Some(entry.list)))
+            .collect();
+        entries.extend(
+            spared(&systems, lists, known_sources, now)
+                .into_iter()
+                .map(|source| (source.into(), None)),
+        );
         let mut ranges = flatten(&entries);
         ranges.retain(|(_, list)| list.is_some());
         let of = |wanted| {
-            ranges.iter().filter(|(_, list)| *list == Some(wanted)).map(|(range, _)| *range).collect()
+            ranges
+                .iter()
+                .filter(|(_, list)| *list == Some(wanted))
+                .map(|(range, _)| *range)
+                .collect()
         };
-        let is_unlisted = |address: &IpAddr| ranges.iter().all(|(range, _)| !range.contains(*address));
+        let is_unlisted =
+            |address: &IpAddr| ranges.iter().all(|(range, _)| !range.contains(*address));
         Self {
             customer: customer.to_owned(),
             systems,
             allowed: of(AddressList::Allow),
-            unblocked: lists.unblocks(now).map(|(address, _)| address).filter(is_unlisted).collect(),
+            unblocked: lists
+                .unblocks(now)
+                .map(|(address, _)| address)
+                .filter(is_unlisted)
+                .collect(),
             denied: of(AddressList::Deny),
             geo: lists.geo.clone(),
         }
@@ -59,7 +75,10 @@ impl CustomerRules {
 
     /// The sources that pass, for either reason.
     pub fn passing(&self) -> impl Iterator<Item = AddressRange> {
-        let unblocked = self.unblocked.iter().map(|address| AddressRange { first: *address, last: *address });
+        let unblocked = self.unblocked.iter().map(|address| AddressRange {
+            first: *address,
+            last: *address,
+        });
         self.allowed.iter().copied().chain(unblocked)
     }
 
@@ -82,7 +101,11 @@ fn spared(
         }
         for pair in known_sources.within(network, now) {
             let is_of_systems = systems.iter().any(|range| range.contains(pair.system));
-            let deciding = || lists.entry_for(pair.source, now).map(|(deciding, _)| deciding);
+            let deciding = || {
+                lists
+                    .entry_for(pair.source, now)
+                    .map(|(deciding, _)| deciding)
+            };
             if is_of_systems && deciding() == Some(network) {
                 spared.insert(pair.source);
             }
@@ -92,15 +115,30 @@ fn spared(
 }
 
 /// The rules of all customers that have both rules and systems.
-pub fn rules(owners: Owners<'_>, known_sources: &KnownSources, now: Timestamp) -> Vec<CustomerRules> {
+pub fn rules(
+    owners: Owners<'_>,
+    known_sources: &KnownSources,
+    now: Timestamp,
+) -> Vec<CustomerRules> {
     if !owners.compute.has_customer_lists() {
         return Vec::new();
     }
     let mut systems: BTreeMap<&str, Vec<AddressRange>> = BTreeMap::new();
-    for (range, (customer, _)) in owners.all() { systems.entry(customer).or_default().push(range); }
-    let rules = owners.compute.customer_lists().filter_map(|(customer, lists)| {
-        Some(CustomerRules::new(customer, systems.remove(customer)?, lists, known_sources, now))
-    });
+    for (range, (customer, _)) in owners.all() {
+        systems.entry(customer).or_default().push(range);
+    }
+    let rules = owners
+        .compute
+        .customer_lists()
+        .filter_map(|(customer, lists)| {
+            Some(CustomerRules::new(
+                customer,
+                systems.remove(customer)?,
+                lists,
+                known_sources,
+                now,
+            ))
+        });
     rules.filter(|rules| !rules.is_empty()).collect()
 }
 
@@ -117,7 +155,10 @@ pub struct CustomersChange {
 
 impl CustomersChange {
     /// Adds an event's changes. `compute` must already have applied the event.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about lists or addresses")]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "few events are about lists or addresses"
+    )]
     pub(super) fn note(&mut self, event: &Event, compute: &Compute) {
         let has_lists = compute.has_customer_lists();
         self.is_outdated |= match event {
@@ -127,12 +168,14 @@ impl CustomersChange {
                 ComputeEvent::CustomerListed(_)
                 | ComputeEvent::CustomerDelisted(_)
                 | ComputeEvent::CustomerCountriesSet(_) => true,
-                ComputeEvent::ServerAdded(_) | ComputeEvent::ServerChanged(_) | ComputeEvent::ServerRemoved(_) => {
-                    has_lists
-                }
+                ComputeEvent::ServerAdded(_)
+                | ComputeEvent::ServerChanged(_)
+                | ComputeEvent::ServerRemoved(_) => has_lists,
                 _ => false,
             },
-            Event::Settings(SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_)) => has_lists,
+            Event::Settings(
+                SettingsEvent::EndpointNamed(_) | SettingsEvent::EndpointUnnamed(_),
+            ) => has_lists,
             Event::Account(event) => matches!(**event, AccountEvent::CustomerRemoved(_)),
             _ => false,
         };

@@ -19,8 +19,8 @@ use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
     AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
-    AttackEvent, BlockReason, BlockScope, ComputeEvent, DenylistEvent, EnforcementMode, Event, HostEvent,
-    PortRange, Rule, RuleMode, Sanction, Scope, SettingsEvent,
+    AttackEvent, BlockReason, BlockScope, ComputeEvent, DenylistEvent, EnforcementMode, Event,
+    HostEvent, PortRange, Rule, RuleMode, Sanction, Scope, SettingsEvent,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -84,14 +84,22 @@ impl KernelSettings {
         let is_enforced = |rule| settings.mode_of(rule) == RuleMode::Enforce;
         let exclusion = model.host_exclusion(host).cloned();
         Self {
-            mode: if exclusion.is_some() { EnforcementMode::Watch } else { settings.mode },
+            mode: if exclusion.is_some() {
+                EnforcementMode::Watch
+            } else {
+                settings.mode
+            },
             exclusion,
             sip_ports: settings.sip_ports.clone(),
             // The kernel needs a module to distinguish servers from hosts, and only hosts that run
             // servers must have it.
             block_scope: match settings.block_scope {
-                BlockScope::Servers if model.compute.networks().next().is_none() => BlockScope::Signalling,
-                scope @ (BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers) => scope,
+                BlockScope::Servers if model.compute.networks().next().is_none() => {
+                    BlockScope::Signalling
+                }
+                scope @ (BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers) => {
+                    scope
+                }
             },
             is_tftp_shaped: is_enforced(Rule::Tftp),
             is_dns_shaped: is_enforced(Rule::Dns),
@@ -121,7 +129,11 @@ pub enum Membership {
 
 impl Membership {
     const fn of(is_listed: bool) -> Self {
-        if is_listed { Self::Listed } else { Self::Absent }
+        if is_listed {
+            Self::Listed
+        } else {
+            Self::Absent
+        }
     }
 }
 
@@ -217,7 +229,9 @@ impl FirewallPlan {
             self.denied.remove(&IpNet::from(*address));
             match plan {
                 AddressPlan::Free => {}
-                AddressPlan::SoftBlocked { until } => drop(self.soft_blocked.insert(*address, *until)),
+                AddressPlan::SoftBlocked { until } => {
+                    drop(self.soft_blocked.insert(*address, *until))
+                }
                 AddressPlan::Blocked { until } => drop(self.blocked.insert(*address, *until)),
             }
         }
@@ -229,7 +243,9 @@ impl FirewallPlan {
         }
         for (source, blocks) in at_systems {
             self.at_systems.remove(source);
-            if !blocks.is_empty() { self.at_systems.insert(*source, blocks.clone()); }
+            if !blocks.is_empty() {
+                self.at_systems.insert(*source, blocks.clone());
+            }
         }
         if let Some(pairs) = pairs {
             self.pairs.clone_from(pairs);
@@ -280,7 +296,12 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
             .map(|(network, _)| network)
             .collect(),
         spared: spared_sources(model, now),
-        allowed: model.addresses.allowed.iter(now).map(|(network, _)| network).collect(),
+        allowed: model
+            .addresses
+            .allowed
+            .iter(now)
+            .map(|(network, _)| network)
+            .collect(),
         never_block: never_block(model),
         customers: customers::rules(model.owners(), &model.known_sources, now),
         settings: KernelSettings::of(model, host),
@@ -296,7 +317,9 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
             plan.port_blocks.insert(address, ports);
         }
         let blocks = at_systems::of_source(model, address, now);
-        if !blocks.is_empty() { plan.at_systems.insert(address, blocks); }
+        if !blocks.is_empty() {
+            plan.at_systems.insert(address, blocks);
+        }
     }
     plan
 }
@@ -304,29 +327,48 @@ pub fn desired(model: &Model, host: HostId, now: Timestamp) -> FirewallPlan {
 /// The changes from one plan to another.
 pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
     let keys = |plan: &FirewallPlan| -> Vec<IpAddr> {
-        plan.blocked.keys().chain(plan.soft_blocked.keys()).copied().collect()
+        plan.blocked
+            .keys()
+            .chain(plan.soft_blocked.keys())
+            .copied()
+            .collect()
     };
     let addresses = keys(from)
         .into_iter()
         .chain(keys(to))
         .filter(|address| from.of_address(*address) != to.of_address(*address));
     let port_blocks = from.port_blocks.keys().chain(to.port_blocks.keys());
-    let port_blocks =
-        port_blocks.filter(|address| from.port_blocks.get(*address) != to.port_blocks.get(*address));
-    let addresses: BTreeMap<IpAddr, AddressPlan> =
-        addresses.map(|address| (address, to.of_address(address))).collect();
+    let port_blocks = port_blocks
+        .filter(|address| from.port_blocks.get(*address) != to.port_blocks.get(*address));
+    let addresses: BTreeMap<IpAddr, AddressPlan> = addresses
+        .map(|address| (address, to.of_address(address)))
+        .collect();
     let mut denied = list_difference(&from.denied, &to.denied);
     let stay = addresses.keys().map(|address| IpNet::from(*address));
-    denied.extend(stay.filter(|network| to.denied.contains(network)).map(|network| (network, Membership::Listed)));
+    denied.extend(
+        stay.filter(|network| to.denied.contains(network))
+            .map(|network| (network, Membership::Listed)),
+    );
     let sources = from.at_systems.keys().chain(to.at_systems.keys());
-    let sources = sources.filter(|source| from.at_systems.get(*source) != to.at_systems.get(*source));
+    let sources =
+        sources.filter(|source| from.at_systems.get(*source) != to.at_systems.get(*source));
     FirewallChange {
         at_systems: sources
-            .map(|source| (*source, to.at_systems.get(source).cloned().unwrap_or_default()))
+            .map(|source| {
+                (
+                    *source,
+                    to.at_systems.get(source).cloned().unwrap_or_default(),
+                )
+            })
             .collect(),
         overruled: BTreeSet::new(),
         port_blocks: port_blocks
-            .map(|address| (*address, to.port_blocks.get(address).cloned().unwrap_or_default()))
+            .map(|address| {
+                (
+                    *address,
+                    to.port_blocks.get(address).cloned().unwrap_or_default(),
+                )
+            })
             .collect(),
         addresses,
         pairs: (from.pairs != to.pairs).then(|| to.pairs.clone()),
@@ -335,7 +377,10 @@ pub fn difference(from: &FirewallPlan, to: &FirewallPlan) -> FirewallChange {
         spared: (from.spared != to.spared).then(|| to.spared.clone()),
         allowed: list_difference(&from.allowed, &to.allowed),
         never_block: (from.never_block != to.never_block).then(|| to.never_block.clone()),
-        customers: CustomersChange { is_outdated: from.customers != to.customers, ..Default::default() },
+        customers: CustomersChange {
+            is_outdated: from.customers != to.customers,
+            ..Default::default()
+        },
         settings: (from.settings != to.settings).then(|| to.settings.clone()),
     }
 }
@@ -351,14 +396,20 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             Event::Attack(AttackEvent::PhonesSpared(spared)) => {
                 change.note_at_systems(spared.source, model, now)
             }
-            Event::Attack(AttackEvent::Observed(attack)) if at_systems::is_overruled(attack, model, now) => {
+            Event::Attack(AttackEvent::Observed(attack))
+                if at_systems::is_overruled(attack, model, now) =>
+            {
                 change.overruled.insert(attack.source);
             }
             Event::Attack(_) => {}
             Event::Denylist(event) => change.note_denylist(event, model, now),
-            Event::Settings(SettingsEvent::Changed(_)) => change.settings = Some(KernelSettings::of(model, host)),
+            Event::Settings(SettingsEvent::Changed(_)) => {
+                change.settings = Some(KernelSettings::of(model, host))
+            }
             Event::Settings(_) => {} // Each host has a new GeoIP database when its file is here.
-            Event::Host(HostEvent::Enrolled(_) | HostEvent::Removed(_) | HostEvent::Renumbered(_)) => {
+            Event::Host(
+                HostEvent::Enrolled(_) | HostEvent::Removed(_) | HostEvent::Renumbered(_),
+            ) => {
                 change.never_block = Some(never_block(model));
             }
             Event::Host(HostEvent::ModeSet(order)) if order.host == host => {
@@ -375,7 +426,10 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
                 | HostEvent::SpoolDropped(_),
             ) => {}
             Event::Compute(event)
-                if matches!(**event, ComputeEvent::NetworkDefined(_) | ComputeEvent::NetworkRemoved(_)) =>
+                if matches!(
+                    **event,
+                    ComputeEvent::NetworkDefined(_) | ComputeEvent::NetworkRemoved(_)
+                ) =>
             {
                 change.settings = Some(KernelSettings::of(model, host));
             }
@@ -390,7 +444,11 @@ pub fn changes_of(envelope: &Envelope, model: &Model, host: HostId) -> FirewallC
             | Event::Erased(_) => {}
         }
     }
-    if envelope.events.iter().any(|recorded| pairs::are_changed_by(&recorded.event, model)) {
+    if envelope
+        .events
+        .iter()
+        .any(|recorded| pairs::are_changed_by(&recorded.event, model))
+    {
         change.pairs = Some(pairs::blocked(model, host, now));
     }
     change
@@ -409,11 +467,14 @@ impl FirewallChange {
             DenylistEvent::AddressBlocked(AddressBlocked { source, scope, .. }) => match scope {
                 Scope::Address => self.note_address(*source, model, now),
                 Scope::AddressPort(_) => self.note_ports(*source, model, now),
-                Scope::PortAtSystem(_) | Scope::AroundPhones => self.note_at_systems(*source, model, now),
+                Scope::PortAtSystem(_) | Scope::AroundPhones => {
+                    self.note_at_systems(*source, model, now)
+                }
                 Scope::Prefix(_) => self.note_blocked(network_of(*source, *scope), model, now),
             },
             #[cfg(bug = "release_not_enforced")]
-            DenylistEvent::AddressReleased(_) if log_format::planted::is_on("release_not_enforced") => {}
+            DenylistEvent::AddressReleased(_)
+                if log_format::planted::is_on("release_not_enforced") => {}
             DenylistEvent::AddressReleased(AddressReleased { source, cause: _ }) => {
                 self.note_address(*source, model, now);
                 self.note_ports(*source, model, now);
@@ -431,13 +492,18 @@ impl FirewallChange {
             DenylistEvent::AddressAllowed(AddressAllowed { network, .. }) => {
                 self.note_allowed(*network, model, now);
             }
-            DenylistEvent::AddressDelisted(AddressDelisted { list, network, cause: _ }) => match list {
+            DenylistEvent::AddressDelisted(AddressDelisted {
+                list,
+                network,
+                cause: _,
+            }) => match list {
                 AddressList::Allow => self.note_allowed(*network, model, now),
                 AddressList::Deny => {
                     self.note_within(*network, model, now);
                     self.note_denied(*network, model, now);
                     self.note_spared(*network, model, now);
-                    let is_blockable = networks_from(network.network()).any(|other| other == *network);
+                    let is_blockable =
+                        networks_from(network.network()).any(|other| other == *network);
                     if is_blockable {
                         self.note_blocked(*network, model, now);
                         self.note_at_systems(network.network(), model, now);
@@ -450,7 +516,8 @@ impl FirewallChange {
     }
 
     fn note_address(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
-        self.addresses.insert(address, address_plan(model, address, now));
+        self.addresses
+            .insert(address, address_plan(model, address, now));
         let single = IpNet::from(address);
         if model.addresses.denied.has_place(&single) {
             self.note_denied(single, model, now);
@@ -458,18 +525,25 @@ impl FirewallChange {
     }
 
     fn note_ports(&mut self, address: IpAddr, model: &Model, now: Timestamp) {
-        self.port_blocks.insert(address, port_plan(model, address, now));
+        self.port_blocks
+            .insert(address, port_plan(model, address, now));
     }
 
     fn note_at_systems(&mut self, source: IpAddr, model: &Model, now: Timestamp) {
-        self.at_systems.insert(source, at_systems::of_source(model, source, now));
+        self.at_systems
+            .insert(source, at_systems::of_source(model, source, now));
     }
 
     /// Updates the addresses within a network, since a list entry overrides their blocks.
     fn note_within(&mut self, network: IpNet, model: &Model, now: Timestamp) {
         // A sensor may have blocked a single address for a minute; that ends as well.
         let single = (network.prefix_len() == network.max_prefix_len()).then_some(network.addr());
-        for address in model.addresses.blocks.addresses_within(&network).chain(single) {
+        for address in model
+            .addresses
+            .blocks
+            .addresses_within(&network)
+            .chain(single)
+        {
             self.note_address(address, model, now);
             self.note_ports(address, model, now);
             self.note_at_systems(address, model, now);
@@ -504,7 +578,8 @@ impl FirewallChange {
     }
 
     fn note_blocked(&mut self, network: IpNet, model: &Model, now: Timestamp) {
-        self.blocked_nets.insert(network, Membership::of(is_blocked(model, &network, now)));
+        self.blocked_nets
+            .insert(network, Membership::of(is_blocked(model, &network, now)));
     }
 }
 
@@ -512,9 +587,16 @@ impl FirewallChange {
 fn address_plan(model: &Model, address: IpAddr, now: Timestamp) -> AddressPlan {
     let strongest = model.addresses.blocks.strongest(address, now);
     // Only an administrator can cut a server off.
-    let strongest = strongest.filter(|block| !(block.detail.is_dynamic && model.addresses.pairs.has(address)));
+    let strongest =
+        strongest.filter(|block| !(block.detail.is_dynamic && model.addresses.pairs.has(address)));
     match (model.verdict(address, now), strongest) {
-        (Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. } | Verdict::Free, _)
+        (
+            Verdict::NeverBlocked(_)
+            | Verdict::Allowed { .. }
+            | Verdict::Denied { .. }
+            | Verdict::Free,
+            _,
+        )
         | (_, None) => AddressPlan::Free,
         (Verdict::SoftBlocked { .. } | Verdict::Blocked { .. }, Some(block)) => {
             let until = block.until;
@@ -538,7 +620,9 @@ fn port_plan(model: &Model, address: IpAddr, now: Timestamp) -> BTreeMap<u16, Ti
         return BTreeMap::new();
     }
     match model.verdict(address, now) {
-        Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. } => BTreeMap::new(),
+        Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. } => {
+            BTreeMap::new()
+        }
         Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } | Verdict::Free => ports,
     }
 }
@@ -549,7 +633,8 @@ fn is_blocked(model: &Model, network: &IpNet, now: Timestamp) -> bool {
     let is_allowed = allowances.any(|(allowed, _)| allowed.contains(network));
     let mut blocks = model.addresses.blocks.blocks(network.addr()).iter();
     !is_allowed
-        && blocks.any(|block| block.scope == Scope::Prefix(network.prefix_len()) && block.is_live(now))
+        && blocks
+            .any(|block| block.scope == Scope::Prefix(network.prefix_len()) && block.is_live(now))
 }
 
 /// Whether a denial is in force. An automatic denial, which is always of a single address, is
@@ -567,7 +652,12 @@ fn spared_sources(model: &Model, now: Timestamp) -> BTreeSet<IpAddr> {
         let denial = model.addresses.denial(*source, DeniedBy::Person, now);
         denial.is_some_and(|(network, _)| !names_one_address(&network))
     };
-    model.known_sources.pairs(now).map(|pair| pair.source).filter(is_in_denied_network).collect()
+    model
+        .known_sources
+        .pairs(now)
+        .map(|pair| pair.source)
+        .filter(is_in_denied_network)
+        .collect()
 }
 
 fn never_block(model: &Model) -> BTreeSet<IpNet> {
@@ -584,7 +674,11 @@ fn apply_list(list: &mut BTreeSet<IpNet>, changes: &BTreeMap<IpNet, Membership>)
 }
 
 fn list_difference(from: &BTreeSet<IpNet>, to: &BTreeSet<IpNet>) -> BTreeMap<IpNet, Membership> {
-    let listed = to.difference(from).map(|network| (*network, Membership::Listed));
-    let absent = from.difference(to).map(|network| (*network, Membership::Absent));
+    let listed = to
+        .difference(from)
+        .map(|network| (*network, Membership::Listed));
+    let absent = from
+        .difference(to)
+        .map(|network| (*network, Membership::Absent));
     listed.chain(absent).collect()
 }

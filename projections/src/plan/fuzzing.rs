@@ -5,17 +5,20 @@ use std::sync::LazyLock;
 
 use engine_protocol::Manifest;
 use log_format::event::{
-    AddressFilter, DEFAULT_PROCESSES, EngineKind, HostCapabilities, LEVEL, LevelRaised, OwnRules,
-    CustomerCreated, Pool, Sealed, StoreKind, Text, Virtualization, ServerNetwork, ServerOption,
+    AddressFilter, CustomerCreated, DEFAULT_PROCESSES, EngineKind, HostCapabilities, LEVEL,
+    LevelRaised, OwnRules, Pool, Sealed, ServerNetwork, ServerOption, StoreKind, Text,
+    Virtualization,
 };
-use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, PairingId, SecretId};
+use log_format::ids::{
+    CommandId, HostId, Incarnation, Origin, OriginSequence, PairingId, SecretId,
+};
 use log_format::time::Timestamp;
 
 use super::manifests::found_copy;
 use super::site_request::SiteRequest;
 use crate::decide::{
-    Caller, Command, CommandBody, ComputeCommand, Decision, Model, NewImport, NewInvitation, IncomingServer,
-    NicRequest, RemoteCommand, RemoteReport, Report, SYSTEM, SourceChange, decide,
+    Caller, Command, CommandBody, ComputeCommand, Decision, IncomingServer, Model, NewImport,
+    NewInvitation, NicRequest, RemoteCommand, RemoteReport, Report, SYSTEM, SourceChange, decide,
 };
 
 const HOST: HostId = HostId::new(1);
@@ -40,12 +43,22 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
     let [name, customer, bridge] = ["lan", SYSTEM, "br0"].map(str::to_owned);
     let range = "10.1.0.0/24".parse().unwrap_or_default();
     let gateway = [10, 1, 0, 1].into();
-    let key = Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() };
+    let key = Sealed {
+        key: SecretId::new([1; 16]),
+        bytes: Vec::new(),
+    };
     let secret_hash = [2; 32];
     let id = PairingId::new([3; 16]);
     let policy = SourceChange::default();
-    let invitation =
-        NewInvitation { name: SOURCE.to_owned(), id, key, secret_hash, host: HOST, customer: None, policy };
+    let invitation = NewInvitation {
+        name: SOURCE.to_owned(),
+        id,
+        key,
+        secret_hash,
+        host: HOST,
+        customer: None,
+        policy,
+    };
     let mut model = Model::default();
     for body in [
         CommandBody::EnrolHost {
@@ -55,8 +68,13 @@ static CLUSTER: LazyLock<Model> = LazyLock::new(|| {
             peer: None,
         },
         CommandBody::RaiseLevel(LevelRaised { level: LEVEL }),
-        CommandBody::account(CustomerCreated { customer: CUSTOMER.to_owned() }),
-        CommandBody::compute(ComputeCommand::Report(Report::Capabilities { capabilities: Some(capabilities), lease_seconds: 20 })),
+        CommandBody::account(CustomerCreated {
+            customer: CUSTOMER.to_owned(),
+        }),
+        CommandBody::compute(ComputeCommand::Report(Report::Capabilities {
+            capabilities: Some(capabilities),
+            lease_seconds: 20,
+        })),
         CommandBody::compute(ComputeCommand::add_plain_network(ServerNetwork {
             name,
             customer,
@@ -82,9 +100,21 @@ fn submit(model: &mut Model, body: CommandBody) -> bool {
     let index = model.applied().next();
     let now = Timestamp::from_seconds(1_800_000_000);
     let id = CommandId::new(u128::from(index.get()).to_le_bytes());
-    let origin = Origin { host: HOST, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
-    let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
-    let Ok(Decision::Events(events)) = decide(model, &command, now) else { return false };
+    let origin = Origin {
+        host: HOST,
+        incarnation: Incarnation::new(1),
+        sequence: OriginSequence::new(0),
+    };
+    let command = Command {
+        id,
+        origin,
+        observed_at: now,
+        by: Caller::SYSTEM,
+        body,
+    };
+    let Ok(Decision::Events(events)) = decide(model, &command, now) else {
+        return false;
+    };
     let envelope = command.envelope(events, model, now, &mut Default::default);
     model.evolve(index, &envelope);
     true
@@ -93,15 +123,27 @@ fn submit(model: &mut Model, body: CommandBody) -> bool {
 /// Returns the number of servers and snapshots, and asserts that none has a loosened guard.
 fn count_guarded(model: &Model) -> usize {
     let compute = model.compute();
-    let all = compute.servers().map(|server| &server.profile).chain(compute.points().map(|point| &point.profile));
+    let all = compute
+        .servers()
+        .map(|server| &server.profile)
+        .chain(compute.points().map(|point| &point.profile));
     all.inspect(|spec| {
         assert!(
             spec.address_filter() == AddressFilter::On && spec.allowed_addresses().is_empty(),
             "{spec:?}"
         );
-        assert!(spec.priority() == 0 && spec.rules == OwnRules::default(), "{spec:?}");
-        assert!(ServerOption::process_limit(&spec.options) <= DEFAULT_PROCESSES, "{spec:?}");
-        assert!(ServerOption::swap_limit(&spec.options, spec.memory_bytes) <= spec.memory_bytes / 2, "{spec:?}");
+        assert!(
+            spec.priority() == 0 && spec.rules == OwnRules::default(),
+            "{spec:?}"
+        );
+        assert!(
+            ServerOption::process_limit(&spec.options) <= DEFAULT_PROCESSES,
+            "{spec:?}"
+        );
+        assert!(
+            ServerOption::swap_limit(&spec.options, spec.memory_bytes) <= spec.memory_bytes / 2,
+            "{spec:?}"
+        );
         assert_eq!(spec.customer, SYSTEM);
     })
     .count()
@@ -113,14 +155,30 @@ fn count_guarded(model: &Model) -> usize {
 ///
 /// If the manifest has loosened a guard, or has chosen its owner.
 pub fn manifest(bytes: &[u8]) -> usize {
-    let Ok(manifest) = serde_json::from_slice::<Manifest>(bytes) else { return 0 };
+    let Ok(manifest) = serde_json::from_slice::<Manifest>(bytes) else {
+        return 0;
+    };
     let nic = (!manifest.nics.is_empty()).then(NicRequest::default);
-    let new = IncomingServer { spec: manifest.spec(), name: None, customer: None, nic, is_on: true };
-    let import = NewImport { new, host: None, pool: None, original: Some(manifest.id), with_trunks: false };
+    let new = IncomingServer {
+        spec: manifest.spec(),
+        name: None,
+        customer: None,
+        nic,
+        is_on: true,
+    };
+    let import = NewImport {
+        new,
+        host: None,
+        pool: None,
+        original: Some(manifest.id),
+        with_trunks: false,
+    };
     let mut model = CLUSTER.clone();
     submit(
         &mut model,
-        CommandBody::compute(ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))),
+        CommandBody::compute(ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(
+            import,
+        )))),
     );
     count_guarded(&model)
 }
@@ -133,13 +191,25 @@ pub fn manifest(bytes: &[u8]) -> usize {
 /// If a request has loosened a guard, or has chosen an owner.
 pub fn site(bytes: &[u8]) -> usize {
     let mut model = CLUSTER.clone();
-    for request in bytes.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()) {
+    for request in bytes
+        .split(|byte| *byte == b'\n')
+        .filter_map(|line| serde_json::from_slice(line).ok())
+    {
         for report in reports_for(&model, request) {
-            submit(&mut model, CommandBody::compute(ComputeCommand::RemoteReport(report)));
+            submit(
+                &mut model,
+                CommandBody::compute(ComputeCommand::RemoteReport(report)),
+            );
         }
     }
     for server in Vec::from_iter(model.compute().points().map(|point| point.server)) {
-        submit(&mut model, CommandBody::compute(ComputeCommand::Remote(RemoteCommand::TakeOver { server, point: None })));
+        submit(
+            &mut model,
+            CommandBody::compute(ComputeCommand::Remote(RemoteCommand::TakeOver {
+                server,
+                point: None,
+            })),
+        );
     }
     count_guarded(&model)
 }
@@ -147,25 +217,63 @@ pub fn site(bytes: &[u8]) -> usize {
 fn reports_for(model: &Model, request: SiteRequest) -> Vec<RemoteReport> {
     let site = || SOURCE.to_owned();
     match request {
-        SiteRequest::Copy { manifest, store, keep } => {
-            let Some(copy) = found_copy(&manifest, Some(1)).map(Box::new) else { return Vec::new() };
-            let offered = RemoteReport::Offered { site: site(), copy: copy.clone(), store, keep };
+        SiteRequest::Copy {
+            manifest,
+            store,
+            keep,
+        } => {
+            let Some(copy) = found_copy(&manifest, Some(1)).map(Box::new) else {
+                return Vec::new();
+            };
+            let offered = RemoteReport::Offered {
+                site: site(),
+                copy: copy.clone(),
+                store,
+                keep,
+            };
             vec![
                 offered,
-                RemoteReport::Received { site: site(), copy, answers_sip: manifest.answers_sip, keep },
+                RemoteReport::Received {
+                    site: site(),
+                    copy,
+                    answers_sip: manifest.answers_sip,
+                    keep,
+                },
             ]
         }
         SiteRequest::Servers(reported) => {
-            let parts = model.compute().unrecorded_from_source(SOURCE, reported).into_iter();
-            parts.map(|part| RemoteReport::ServersReported { source: site(), servers: part }).collect()
+            let parts = model
+                .compute()
+                .unrecorded_from_source(SOURCE, reported)
+                .into_iter();
+            parts
+                .map(|part| RemoteReport::ServersReported {
+                    source: site(),
+                    servers: part,
+                })
+                .collect()
         }
-        SiteRequest::Status { open, done } => vec![RemoteReport::Failbacks { site: site(), open, done }],
-        SiteRequest::Return { server, point, is_last } => {
-            vec![RemoteReport::SnapshotWanted { site: site(), server, point, is_last }]
+        SiteRequest::Status { open, done } => vec![RemoteReport::Failbacks {
+            site: site(),
+            open,
+            done,
+        }],
+        SiteRequest::Return {
+            server,
+            point,
+            is_last,
+        } => {
+            vec![RemoteReport::SnapshotWanted {
+                site: site(),
+                server,
+                point,
+                is_last,
+            }]
         }
         // The list of blocks is parsed by the reader of feeds, which has its own fuzz target.
-        SiteRequest::Pair(_) | SiteRequest::Points | SiteRequest::Lists { .. } | SiteRequest::Measure => {
-            Vec::new()
-        }
+        SiteRequest::Pair(_)
+        | SiteRequest::Points
+        | SiteRequest::Lists { .. }
+        | SiteRequest::Measure => Vec::new(),
     }
 }

@@ -14,23 +14,36 @@ pub fn guard(compute: &Compute, hosts: Guard) -> Guard {
     if !compute.guards_hosts() {
         return Guard::default();
     }
-    let used =
-        Vec::from_iter(compute.networks().filter(|network| compute.servers_on(network).next().is_some()));
+    let used = Vec::from_iter(
+        compute
+            .networks()
+            .filter(|network| compute.servers_on(network).next().is_some()),
+    );
     let guarded = |network: &&ServerNetwork| GuardedNetwork {
         range: network.range,
-        has_only_guests: compute.is_own(network) == Some(true) && !compute.routing_of(network).is_routed,
+        has_only_guests: compute.is_own(network) == Some(true)
+            && !compute.routing_of(network).is_routed,
         has_nat: compute.is_own(network) == Some(true) && compute.services_of(network).has_nat,
         reaches: compute.reaches_of(network).to_vec(),
     };
-    let name_servers = used.iter().flat_map(|network| compute.services_of(network).name_servers);
-    let forwards = compute
-        .forwards()
-        .filter_map(|(server, forwards)| Some((compute.inside_address(server)?.1, forwards.outside.clone())));
+    let name_servers = used
+        .iter()
+        .flat_map(|network| compute.services_of(network).name_servers);
+    let forwards = compute.forwards().filter_map(|(server, forwards)| {
+        Some((compute.inside_address(server)?.1, forwards.outside.clone()))
+    });
     Guard {
         name_servers: Vec::from_iter(BTreeSet::from_iter(name_servers)),
         networks: used.iter().map(guarded).collect(),
-        servers: compute.servers_with_address().map(|(address, server)| (address, server.id)).collect(),
-        macs: compute.servers().flat_map(|server| &server.profile.nics).map(|nic| nic.mac).collect(),
+        servers: compute
+            .servers_with_address()
+            .map(|(address, server)| (address, server.id))
+            .collect(),
+        macs: compute
+            .servers()
+            .flat_map(|server| &server.profile.nics)
+            .map(|nic| nic.mac)
+            .collect(),
         forwards: forwards.collect(),
         ..hosts
     }

@@ -5,13 +5,16 @@ use std::net::IpAddr;
 
 use engine_protocol::{Admitted, Inbound, with_usual_sip_ports};
 use ipnet::IpNet;
-use log_format::event::{PortRange, HealthCheckSetting, ServerOption, ServerSpec};
+use log_format::event::{HealthCheckSetting, PortRange, ServerOption, ServerSpec};
 use log_format::time::Timestamp;
 
 use crate::decide::{KnownSourceState, Server};
 
 /// A forward of these ports counts as SIP, whatever its target port at the server.
-const FORWARDED_SIP: PortRange = PortRange { first: 5_060, last: 5_061 };
+const FORWARDED_SIP: PortRange = PortRange {
+    first: 5_060,
+    last: 5_061,
+};
 /// Sensors treat an IPv6 network of this prefix length as one source.
 const IPV6_SOURCE_BITS: u8 = 64;
 
@@ -34,7 +37,8 @@ fn own_sip_ports(profile: &ServerSpec) -> Vec<PortRange> {
     if let Some(HealthCheckSetting::Sip(port)) = ServerOption::check(&profile.options) {
         ports.push(PortRange::single(*port));
     }
-    let outside = ServerOption::reachability(&profile.options).and_then(|granted| granted.outside());
+    let outside =
+        ServerOption::reachability(&profile.options).and_then(|granted| granted.outside());
     for forward in outside.iter().flat_map(|outside| &outside.forwards) {
         if FORWARDED_SIP.has(forward.ports.first) && FORWARDED_SIP.has(forward.ports.last) {
             ports.push(forward.to_ports());
@@ -45,7 +49,11 @@ fn own_sip_ports(profile: &ServerSpec) -> Vec<PortRange> {
 
 fn unusual(mut ports: Vec<PortRange>) -> Vec<PortRange> {
     let usual = with_usual_sip_ports([]);
-    ports.retain(|range| !usual.iter().any(|known| known.has(range.first) && known.has(range.last)));
+    ports.retain(|range| {
+        !usual
+            .iter()
+            .any(|known| known.has(range.first) && known.has(range.last))
+    });
     ports
 }
 
@@ -58,7 +66,10 @@ pub fn inbound(
     seen: impl Fn(&[IpAddr]) -> SeenPhones,
 ) -> Inbound {
     let mut proofs = BTreeMap::<IpAddr, Vec<KnownSourceState>>::new();
-    if servers.iter().any(|server| server.profile.ports().names_phones()) {
+    if servers
+        .iter()
+        .any(|server| server.profile.ports().names_phones())
+    {
         for pair in known_sources.filter(|pair| pair.accounts > 0) {
             proofs.entry(pair.system).or_default().push(pair);
         }
@@ -68,25 +79,48 @@ pub fn inbound(
         let mut phones = Vec::new();
         if server.profile.ports().names_phones() {
             let addresses = Vec::from_iter(server.profile.addresses().map(|given| given.address));
-            let proven = addresses.iter().filter_map(|address| proofs.get(address)).flatten();
-            phones = phones_among(&Vec::from_iter(proven.copied()), seen(&addresses), server.created_at);
+            let proven = addresses
+                .iter()
+                .filter_map(|address| proofs.get(address))
+                .flatten();
+            phones = phones_among(
+                &Vec::from_iter(proven.copied()),
+                seen(&addresses),
+                server.created_at,
+            );
         }
-        admitted.push(Admitted { server: server.id, sip_ports: own_sip_ports(&server.profile), phones });
+        admitted.push(Admitted {
+            server: server.id,
+            sip_ports: own_sip_ports(&server.profile),
+            phones,
+        });
     }
     admitted.retain(|server| !server.sip_ports.is_empty() || !server.phones.is_empty());
     limit_phones(&mut admitted);
-    Inbound { sip_ports: unusual(sip_ports), servers: admitted }
+    Inbound {
+        sip_ports: unusual(sip_ports),
+        servers: admitted,
+    }
 }
 
 /// Selects a server's phones. The log says which sources have proven their return path, and the
 /// host says which of them are still registered. While the host does not know, all sources that are
 /// newer than the server count; an older one may belong to the address's former owner.
-fn phones_among(proven: &[KnownSourceState], seen: SeenPhones, created_at: Timestamp) -> Vec<IpAddr> {
+fn phones_among(
+    proven: &[KnownSourceState],
+    seen: SeenPhones,
+    created_at: Timestamp,
+) -> Vec<IpAddr> {
     let sources = BTreeSet::from_iter(proven.iter().map(|pair| source_of(pair.source)));
     let mut phones = seen.addresses;
     phones.retain(|address| sources.contains(&source_of(*address)));
     if !seen.is_complete {
-        phones.extend(proven.iter().filter(|pair| created_at <= pair.seen_at).map(|pair| pair.source));
+        phones.extend(
+            proven
+                .iter()
+                .filter(|pair| created_at <= pair.seen_at)
+                .map(|pair| pair.source),
+        );
     }
     Vec::from_iter(phones)
 }
@@ -135,22 +169,44 @@ mod tests {
     }
 
     fn phones(registered: &[&str], is_complete: bool) -> Vec<String> {
-        let proven = [proof("198.51.100.1", 200), proof("198.51.100.2", 50), proof("2001:db8::1", 200)];
-        let addresses = registered.iter().map(|address| address.parse().unwrap()).collect();
-        let found = phones_among(&proven, SeenPhones { addresses, is_complete }, at(100));
+        let proven = [
+            proof("198.51.100.1", 200),
+            proof("198.51.100.2", 50),
+            proof("2001:db8::1", 200),
+        ];
+        let addresses = registered
+            .iter()
+            .map(|address| address.parse().unwrap())
+            .collect();
+        let found = phones_among(
+            &proven,
+            SeenPhones {
+                addresses,
+                is_complete,
+            },
+            at(100),
+        );
         found.iter().map(IpAddr::to_string).collect()
     }
 
     #[test]
     fn a_phone_counts_if_it_is_registered_and_its_source_is_proven() {
-        let registered = ["198.51.100.2", "198.51.100.3", "2001:db8::2", "2001:db8:1::1"];
+        let registered = [
+            "198.51.100.2",
+            "198.51.100.3",
+            "2001:db8::2",
+            "2001:db8:1::1",
+        ];
         assert_eq!(phones(&registered, true), ["198.51.100.2", "2001:db8::2"]);
         assert!(phones(&[], true).is_empty());
     }
 
     #[test]
     fn while_phones_are_unknown_the_proven_sources_of_this_server_count() {
-        assert_eq!(phones(&["198.51.100.3"], false), ["198.51.100.1", "2001:db8::1"]);
+        assert_eq!(
+            phones(&["198.51.100.3"], false),
+            ["198.51.100.1", "2001:db8::1"]
+        );
     }
 
     #[test]
@@ -158,18 +214,31 @@ mod tests {
         let server = |count: u32| Admitted {
             server: ServerId::default(),
             sip_ports: Vec::new(),
-            phones: (0..count).map(|number| IpAddr::from(Ipv4Addr::from(number))).collect(),
+            phones: (0..count)
+                .map(|number| IpAddr::from(Ipv4Addr::from(number)))
+                .collect(),
         };
         let mut servers = [server(20_000), server(300), server(0)];
         limit_phones(&mut servers);
-        assert_eq!(servers.map(|server| server.phones.len()), [Inbound::MAX_PHONES - 300, 300, 0]);
+        assert_eq!(
+            servers.map(|server| server.phones.len()),
+            [Inbound::MAX_PHONES - 300, 300, 0]
+        );
     }
 
     #[test]
     fn ports_of_sip_are_merged_with_the_usual_ones() {
         let range = |first, last| PortRange { first, last };
-        let named = vec![range(15_060, 15_060), range(5_090, 5_110), range(5_070, 5_071)];
-        let merged = [range(5_060, 5_110), range(5_160, 5_161), range(15_060, 15_060)];
+        let named = vec![
+            range(15_060, 15_060),
+            range(5_090, 5_110),
+            range(5_070, 5_071),
+        ];
+        let merged = [
+            range(5_060, 5_110),
+            range(5_160, 5_161),
+            range(15_060, 15_060),
+        ];
         assert_eq!(with_usual_sip_ports(named.clone()), merged);
         assert_eq!(unusual(named), [range(15_060, 15_060), range(5_090, 5_110)]);
     }

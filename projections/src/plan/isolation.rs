@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use engine_protocol::{Inbound, Isolation, Reach, tunnel_address};
-use log_format::event::{TaskKind, NetworkRouting, ServerNetwork};
+use log_format::event::{NetworkRouting, ServerNetwork, TaskKind};
 use log_format::ids::HostId;
 
-use crate::decide::{Compute, Task, SYSTEM, Server};
+use crate::decide::{Compute, SYSTEM, Server, Task};
 
 /// The addresses and ports at which the cluster's hosts listen.
 #[derive(Debug, Clone, Default)]
@@ -23,32 +23,60 @@ pub struct ClusterPorts {
 /// The isolation of one host's guests, without what [`super::inbound::inbound`] adds. Equal states
 /// give equal values.
 pub fn isolation(compute: &Compute, host: HostId, cluster: ClusterPorts) -> Isolation {
-    let own_networks = compute.networks().filter(|network| compute.is_own(network) == Some(true));
+    let own_networks = compute
+        .networks()
+        .filter(|network| compute.is_own(network) == Some(true));
     let mut hosts = cluster.addresses;
     let mut peer_ports = cluster.peer_ports;
-    if compute.networks().any(|network| compute.has_tunnel(network)) {
+    if compute
+        .networks()
+        .any(|network| compute.has_tunnel(network))
+    {
         peer_ports.insert(NetworkRouting::PORT);
-        hosts.extend(compute.engine_hosts().map(|host| IpAddr::from(tunnel_address(host))));
+        hosts.extend(
+            compute
+                .engine_hosts()
+                .map(|host| IpAddr::from(tunnel_address(host))),
+        );
     }
     hosts.extend(own_networks.map(|network| network.gateway));
-    let private: Vec<&ServerNetwork> =
-        compute.networks().filter(|network| network.customer != SYSTEM).collect();
+    let private: Vec<&ServerNetwork> = compute
+        .networks()
+        .filter(|network| network.customer != SYSTEM)
+        .collect();
     let comes = |task: &&Task| matches!(&task.work, TaskKind::Move { to } | TaskKind::Takeover { to, .. } if to.host == host);
-    let coming: BTreeSet<_> = compute.open_tasks().filter(comes).filter_map(Task::server).collect();
+    let coming: BTreeSet<_> = compute
+        .open_tasks()
+        .filter(comes)
+        .filter_map(Task::server)
+        .collect();
     let reach = |server: &Server| {
         let customer = server.profile.customer.as_str();
-        let open = private.iter().filter(|network| compute.is_open_to(network, customer));
+        let open = private
+            .iter()
+            .filter(|network| compute.is_open_to(network, customer));
         let networks = (customer != SYSTEM).then(|| open.map(|network| network.range).collect());
-        Reach { server: server.id, networks, console: compute.reaches_console(server) }
+        Reach {
+            server: server.id,
+            networks,
+            console: compute.reaches_console(server),
+        }
     };
-    let servers = || compute.servers().filter(|server| server.place.host == host || coming.contains(&server.id));
+    let servers = || {
+        compute
+            .servers()
+            .filter(|server| server.place.host == host || coming.contains(&server.id))
+    };
     Isolation {
         hosts: hosts.into_iter().collect(),
         peer_ports: peer_ports.into_iter().collect(),
         console_ports: cluster.console_ports.into_iter().collect(),
         private_networks: private.iter().map(|network| network.range).collect(),
         servers: servers().map(reach).collect(),
-        unplugged: servers().filter(|server| compute.is_suspended(server)).map(|server| server.id).collect(),
+        unplugged: servers()
+            .filter(|server| compute.is_suspended(server))
+            .map(|server| server.id)
+            .collect(),
         inbound: Inbound::default(),
     }
 }

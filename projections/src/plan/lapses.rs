@@ -12,7 +12,7 @@ use log_format::event::{HostFault, TaskKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Task, OutageReason, Report, Server};
+use crate::decide::{Compute, OutageReason, Report, Server, Task};
 
 /// How long a lost uplink or a broken pool must persist before servers fail over. By then the other
 /// hosts have reported the fault too, if they share it.
@@ -50,7 +50,14 @@ impl Lapses {
     pub fn follow(&mut self, compute: &Compute, now: Duration) {
         let first_seen = |host| {
             let since = compute.leases_of(host).since;
-            (host, self.seen.get(&host).copied().filter(|seen| seen.0 == since).unwrap_or((since, now)))
+            (
+                host,
+                self.seen
+                    .get(&host)
+                    .copied()
+                    .filter(|seen| seen.0 == since)
+                    .unwrap_or((since, now)),
+            )
         };
         self.seen = compute.engine_hosts().map(first_seen).collect();
     }
@@ -59,21 +66,33 @@ impl Lapses {
     /// a committed state: a takeover that is only proposed stops no renewal.
     pub fn due(&self, compute: &Compute, leader: Leader) -> Vec<Report> {
         let has_lapsed = |task: &&Task| {
-            matches!(task.work, TaskKind::Takeover { is_forced: false, .. })
-                && compute.may_lapse(task)
+            matches!(
+                task.work,
+                TaskKind::Takeover {
+                    is_forced: false,
+                    ..
+                }
+            ) && compute.may_lapse(task)
                 && task
                     .server()
                     .and_then(|id| compute.server(id))
-                    .is_some_and(|server| !compute.needs_claims(server) && self.has_ended(compute, server, leader))
+                    .is_some_and(|server| {
+                        !compute.needs_claims(server) && self.has_ended(compute, server, leader)
+                    })
         };
-        let lapsed = compute.open_tasks().filter(has_lapsed).map(|task| Report::Lapsed(task.id));
+        let lapsed = compute
+            .open_tasks()
+            .filter(has_lapsed)
+            .map(|task| Report::Lapsed(task.id));
         // A failover begins only once its wait is over, so a host that returns sooner keeps its
         // servers.
         let is_due = |server: &&Server| {
             let has_waited = match compute.outage_of(server) {
                 Some((OutageReason::Host, _)) => {
                     self.is_off_network(compute, server, leader)
-                        && compute.awaited_until(server.place.host).is_none_or(|end| end <= leader.log_now)
+                        && compute
+                            .awaited_until(server.place.host)
+                            .is_none_or(|end| end <= leader.log_now)
                 }
                 Some((OutageReason::Pool, since)) => leader.log_now.since(since) >= FAULT_SETTLES,
                 // When a switch or a router comes back, the hosts regain their uplinks one after
@@ -85,23 +104,32 @@ impl Lapses {
             };
             has_waited && matches!(compute.failover_of(server, leader.log_now), Some(Ok(_)))
         };
-        let is_down =
-            |host: &HostId| compute.down_since(*host).is_some() || compute.faults_of(*host).next().is_some();
+        let is_down = |host: &HostId| {
+            compute.down_since(*host).is_some() || compute.faults_of(*host).next().is_some()
+        };
         let down = compute.engine_hosts().filter(is_down);
-        let failing = down.flat_map(|host| compute.servers_by_priority(host)).filter(is_due);
-        lapsed.chain(failing.map(|server| Report::FailOver(server.id))).collect()
+        let failing = down
+            .flat_map(|host| compute.servers_by_priority(host))
+            .filter(is_due);
+        lapsed
+            .chain(failing.map(|server| Report::FailOver(server.id)))
+            .collect()
     }
 
     /// Whether a server is off the network. If its gateway may renew its lease, the server fails
     /// over only once it is silent. Its takeover then claims it.
     fn is_off_network(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         #[cfg(bug = "answering_server_fails_over")]
-        if log_format::planted::is_on("answering_server_fails_over") && compute.needs_claims(server) {
+        if log_format::planted::is_on("answering_server_fails_over") && compute.needs_claims(server)
+        {
             return true;
         }
         match compute.needs_claims(server) {
             true => compute.unanswered_since(server.id).is_some(),
-            false => self.has_ended(compute, server, leader) || self.is_unplugged(compute, server, leader),
+            false => {
+                self.has_ended(compute, server, leader)
+                    || self.is_unplugged(compute, server, leader)
+            }
         }
     }
 
@@ -113,10 +141,18 @@ impl Lapses {
             true => Duration::ZERO,
             false => elected,
         };
-        let heard = if host == leader.host { Some(&leader.now) } else { self.heard.get(&host) };
+        let heard = if host == leader.host {
+            Some(&leader.now)
+        } else {
+            self.heard.get(&host)
+        };
         let renewed = heard.map_or(elected, |heard| elected.max(*heard));
         #[cfg(bug = "renewals_ignored")]
-        let renewed = if log_format::planted::is_on("renewals_ignored") { elected } else { renewed };
+        let renewed = if log_format::planted::is_on("renewals_ignored") {
+            elected
+        } else {
+            renewed
+        };
         renewed + compute.wait_after_renewal(server) <= leader.now
             && self.has_long_lease_ended(compute, server, leader)
     }
@@ -124,7 +160,10 @@ impl Lapses {
     fn has_long_lease_ended(&self, compute: &Compute, server: &Server, leader: Leader) -> bool {
         let host = server.place.host;
         let wait = compute.wait_after_stop(server);
-        let seen = self.seen.get(&host).filter(|seen| seen.0 == compute.leases_of(host).since);
+        let seen = self
+            .seen
+            .get(&host)
+            .filter(|seen| seen.0 == compute.leases_of(host).since);
         wait.is_zero() || seen.is_some_and(|(_, at)| *at + wait <= leader.now)
     }
 

@@ -16,7 +16,9 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, LeaseGrant};
-use log_format::event::{LeaseAbsence, FenceStage, LeasePolicy, LeasesWaived, Problem, ProblemCode};
+use log_format::event::{
+    FenceStage, LeaseAbsence, LeasePolicy, LeasesWaived, Problem, ProblemCode,
+};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
@@ -187,7 +189,8 @@ impl Leases {
 
     /// The time from which the host misses renewals, unless one succeeds before.
     pub fn misses_renewals_from(&self) -> Option<Duration> {
-        self.unrenewed_since.map(|since| since + MISSED_AFTER - RENEWAL_INTERVAL)
+        self.unrenewed_since
+            .map(|since| since + MISSED_AFTER - RENEWAL_INTERVAL)
     }
 
     /// Begins an orderly stop of the process.
@@ -207,27 +210,43 @@ impl Leases {
     /// Whether the process may end: the log knows of its stop and its servers have their long
     /// lease, or a majority or the engine service does not answer.
     pub fn has_left(&self) -> bool {
-        self.leaving.as_ref().is_some_and(|leaving| leaving.has_left)
+        self.leaving
+            .as_ref()
+            .is_some_and(|leaving| leaving.has_left)
     }
 
     /// Whether the engine service has confirmed the lease that the log promises for this stop.
     pub fn has_long_lease(&self) -> bool {
-        self.leaving.as_ref().is_some_and(|leaving| leaving.has_long_lease)
+        self.leaving
+            .as_ref()
+            .is_some_and(|leaving| leaving.has_long_lease)
     }
 
     /// When the next step is due, unless the state changes or an answer arrives first.
     pub(super) fn next_time(&self) -> Option<Duration> {
         let is_resting = matches!(self.phase, Phase::Resting) && !self.has_left();
-        let renewal = self.began.map_or(Duration::ZERO, |(at, _)| at + RENEWAL_INTERVAL);
-        is_resting.then(|| self.leaving.as_ref().and_then(|leaving| leaving.next_grant).unwrap_or(renewal))
+        let renewal = self
+            .began
+            .map_or(Duration::ZERO, |(at, _)| at + RENEWAL_INTERVAL);
+        is_resting.then(|| {
+            self.leaving
+                .as_ref()
+                .and_then(|leaving| leaving.next_grant)
+                .unwrap_or(renewal)
+        })
     }
 
     pub(super) fn advance(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
-        if !matches!(self.phase, Phase::Resting) || self.has_left() || self.finish_leaving(at, effects) {
+        if !matches!(self.phase, Phase::Resting)
+            || self.has_left()
+            || self.finish_leaving(at, effects)
+        {
             return;
         }
         let since = at.compute.leases_of(self.host).since;
-        let is_urgent = self.began.is_none_or(|(began, seen)| Some(began) < self.wanted || seen != since);
+        let is_urgent = self
+            .began
+            .is_none_or(|(began, seen)| Some(began) < self.wanted || seen != since);
         if is_urgent || self.next_time().is_some_and(|next| next <= at.now) {
             self.began = Some((at.now, since));
             if self.is_needed(at) {
@@ -251,7 +270,10 @@ impl Leases {
             !lists.revoked.is_empty()
                 || !lists.staged.is_empty()
                 || !lists.renewed.is_empty()
-                || (at.compute.servers().any(|server| server.place.host == self.host)
+                || (at
+                    .compute
+                    .servers()
+                    .any(|server| server.place.host == self.host)
                     && !self.releases.cover(&lists))
         };
         self.wanted.is_some()
@@ -267,13 +289,19 @@ impl Leases {
     /// Whether no report of an earlier process can change the lease policy any more. A late report
     /// that the machine shuts down would let a takeover skip its wait.
     fn owns_policy(&self, compute: &Compute) -> bool {
-        self.inherited.is_some_and(|inherited| inherited != compute.leases_of(self.host).since)
+        self.inherited
+            .is_some_and(|inherited| inherited != compute.leases_of(self.host).since)
     }
 
     /// The length of a lease, in seconds. A host holds leases from the moment it wants them until
     /// the log records that they have ended.
     fn seconds(&self, at: HostContext<'_>) -> u32 {
-        match (at.compute.host(self.host).map_or(0, |known| known.lease_seconds), at.lease_seconds) {
+        match (
+            at.compute
+                .host(self.host)
+                .map_or(0, |known| known.lease_seconds),
+            at.lease_seconds,
+        ) {
             (0, seconds) | (seconds, 0) => seconds,
             (logged, wanted) => logged.min(wanted),
         }
@@ -284,8 +312,15 @@ impl Leases {
     }
 
     /// Handles the result of asking a majority to confirm the state in `at`.
-    pub fn confirmed(&mut self, at: HostContext<'_>, is_confirmed: bool, effects: &mut Vec<Effect>) {
-        let Phase::Confirming(asked) = self.phase else { return };
+    pub fn confirmed(
+        &mut self,
+        at: HostContext<'_>,
+        is_confirmed: bool,
+        effects: &mut Vec<Effect>,
+    ) {
+        let Phase::Confirming(asked) = self.phase else {
+            return;
+        };
         self.phase = Phase::Resting;
         if !is_confirmed {
             return self.go_on_alone(at, asked, effects);
@@ -293,12 +328,23 @@ impl Leases {
         let known = at.compute.leases_of(self.host);
         if self.inherited.is_none() {
             self.inherited = Some(known.since);
-            let servers = at.compute.servers().filter(|server| server.place.host == self.host);
-            self.spent = servers.filter_map(|server| Some((server.id, server.waived_at?))).collect();
+            let servers = at
+                .compute
+                .servers()
+                .filter(|server| server.place.host == self.host);
+            self.spent = servers
+                .filter_map(|server| Some((server.id, server.waived_at?)))
+                .collect();
         }
-        self.spent.retain(|id, spent| at.compute.server(*id).is_some_and(|server| server.waived_at == Some(*spent)));
+        self.spent.retain(|id, spent| {
+            at.compute
+                .server(*id)
+                .is_some_and(|server| server.waived_at == Some(*spent))
+        });
         self.report_absence(at, effects);
-        if known.policy.absence != Some(LeaseAbsence::ShutDown) && self.absence() != Some(LeaseAbsence::ShutDown) {
+        if known.policy.absence != Some(LeaseAbsence::ShutDown)
+            && self.absence() != Some(LeaseAbsence::ShutDown)
+        {
             self.renew(at, asked, effects);
         }
     }
@@ -320,42 +366,70 @@ impl Leases {
             Some(leaving) if !is_inherited => {
                 // An older engine service could let a late request bring the long lease back.
                 if let LeaseAbsence::Stopped(long) = &mut leaving.absence {
-                    *long = if self.unplugs.is_some() { seconds.max(*long) } else { seconds };
+                    *long = if self.unplugs.is_some() {
+                        seconds.max(*long)
+                    } else {
+                        seconds
+                    };
                 }
-                leaving.reported =
-                    leaving.reported.filter(|(replaced, _)| *replaced == since).or(Some((since, at.now)));
+                leaving.reported = leaving
+                    .reported
+                    .filter(|(replaced, _)| *replaced == since)
+                    .or(Some((since, at.now)));
                 Some(leaving.absence)
             }
             _ if policy.absence == Some(LeaseAbsence::ShutDown) => None,
             _ if is_inherited => policy.absence,
             _ => return,
         };
-        effects.push(Effect::Report(Report::LeasePolicy { replaces_since: since, policy: LeasePolicy { absence, ..policy } }));
+        effects.push(Effect::Report(Report::LeasePolicy {
+            replaces_since: since,
+            policy: LeasePolicy { absence, ..policy },
+        }));
     }
 
     fn renew(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
         let known = at.compute.leases_of(self.host);
         let seconds = self.seconds(at);
         let mut lists = self.lists(at);
-        let promised = if known.policy.seconds == 0 { seconds } else { seconds.min(known.policy.seconds) };
+        let promised = if known.policy.seconds == 0 {
+            seconds
+        } else {
+            seconds.min(known.policy.seconds)
+        };
         // The lease counts from before the confirmation, so it ends before the wait of any later
         // takeover is over.
         let begin = asked;
         #[cfg(bug = "lease_counts_from_answer")]
-        let begin = if log_format::planted::is_on("lease_counts_from_answer") { at.now } else { begin };
+        let begin = if log_format::planted::is_on("lease_counts_from_answer") {
+            at.now
+        } else {
+            begin
+        };
         lists.to_waive.truncate(LeasesWaived::MAX);
         if !lists.to_waive.is_empty() {
-            effects.push(Effect::Report(Report::Waive(std::mem::take(&mut lists.to_waive))));
+            effects.push(Effect::Report(Report::Waive(std::mem::take(
+                &mut lists.to_waive,
+            ))));
         }
         let resumed = std::mem::take(&mut lists.resumed);
-        let purpose = Purpose::Renewal { asked, known, seconds, resumed, staged: lists.staged.clone() };
+        let purpose = Purpose::Renewal {
+            asked,
+            known,
+            seconds,
+            resumed,
+            staged: lists.staged.clone(),
+        };
         self.send(at, lists.into_grant(begin, promised), purpose, effects);
     }
 
     /// Continues without a majority, where only promises renew a lease. Leases that the log has
     /// waived are still released.
     fn go_on_alone(&mut self, at: HostContext<'_>, asked: Duration, effects: &mut Vec<Effect>) {
-        let problem = Problem::new(ProblemCode::TargetUnreachable, "no majority of the hosts answers");
+        let problem = Problem::new(
+            ProblemCode::TargetUnreachable,
+            "no majority of the hosts answers",
+        );
         self.note_outcome(asked, Err(problem));
         let lists = self.lists(at);
         if let Some(leaving) = &mut self.leaving {
@@ -366,7 +440,8 @@ impl Leases {
         }
         let policy = at.compute.leases_of(self.host).policy;
         let asked = promises::questions(at.compute, &lists.renewed);
-        let may_ask = self.owns_policy(at.compute) && self.leaving.is_none() && policy.absence.is_none();
+        let may_ask =
+            self.owns_policy(at.compute) && self.leaving.is_none() && policy.absence.is_none();
         let seconds = self.seconds(at).min(policy.seconds);
         if may_ask && policy.unplugs && !asked.is_empty() {
             self.phase = Phase::Asking(at.now, seconds);
@@ -377,7 +452,12 @@ impl Leases {
     }
 
     /// Handles the standbys' answers to [`Effect::AskStandbys`], or its timeout.
-    pub fn promised(&mut self, at: HostContext<'_>, promised: &Promised, effects: &mut Vec<Effect>) {
+    pub fn promised(
+        &mut self,
+        at: HostContext<'_>,
+        promised: &Promised,
+        effects: &mut Vec<Effect>,
+    ) {
         if let Phase::Asking(asked, seconds) = self.phase {
             self.phase = Phase::Resting;
             self.grant_alone(at, asked, seconds, promised, effects);
@@ -387,17 +467,27 @@ impl Leases {
     fn grant_alone(
         &mut self,
         at: HostContext<'_>,
-        asked: Duration, seconds: u32,
+        asked: Duration,
+        seconds: u32,
         promised: &Promised,
         effects: &mut Vec<Effect>,
     ) {
-        let Lists { mut renewed, waived: released, .. } = self.lists(at);
+        let Lists {
+            mut renewed,
+            waived: released,
+            ..
+        } = self.lists(at);
         renewed.retain(|(id, _)| promises::is_promised(at.compute, self.host, *id, promised));
         let has_news = !renewed.is_empty() || !released.is_empty();
         if self.inherited.is_some() && has_news && self.absence() != Some(LeaseAbsence::ShutDown) {
             let until = asked + Duration::from_secs(seconds.into());
             let until_millis = u64::try_from(until.as_millis()).unwrap_or(u64::MAX);
-            let grant = LeaseGrant { until_millis, renewed, released, ..LeaseGrant::default() };
+            let grant = LeaseGrant {
+                until_millis,
+                renewed,
+                released,
+                ..LeaseGrant::default()
+            };
             self.send(at, grant, Purpose::Alone, effects);
         }
     }
@@ -407,9 +497,13 @@ impl Leases {
     fn finish_leaving(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) -> bool {
         let known = at.compute.leases_of(self.host);
         let lists = || self.lists(at);
-        let Some(leaving) = &self.leaving else { return false };
+        let Some(leaving) = &self.leaving else {
+            return false;
+        };
         let is_logged = known.policy.absence == Some(leaving.absence);
-        let reported = leaving.reported.filter(|(replaced, _)| is_logged && *replaced != known.since);
+        let reported = leaving
+            .reported
+            .filter(|(replaced, _)| is_logged && *replaced != known.since);
         #[cfg(bug = "long_lease_before_report")]
         let reported = match log_format::planted::is_on("long_lease_before_report") {
             true => Some((known.since, at.now)),
@@ -421,7 +515,10 @@ impl Leases {
                 let grant = lists().into_grant(asked, seconds);
                 self.send(at, grant, Purpose::Last, effects);
             }
-            (None, _) if self.has_policy(at.compute) && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE => {
+            (None, _)
+                if self.has_policy(at.compute)
+                    && leaving.failed_attempts < MAX_ATTEMPTS_TO_LEAVE =>
+            {
                 return false;
             }
             (Some(_), LeaseAbsence::ShutDown) | (None, _) => self.end_leaving(),
@@ -430,7 +527,9 @@ impl Leases {
     }
 
     fn end_leaving(&mut self) {
-        if let Some(leaving) = &mut self.leaving { leaving.has_left = true; }
+        if let Some(leaving) = &mut self.leaving {
+            leaving.has_left = true;
+        }
     }
 
     fn send(
@@ -455,41 +554,77 @@ impl Leases {
         answer: Result<EngineResponse, Problem>,
         effects: &mut Vec<Effect>,
     ) {
-        let Phase::Granting(Sent { purpose, releases }) = self.phase.clone() else { return };
+        let Phase::Granting(Sent { purpose, releases }) = self.phase.clone() else {
+            return;
+        };
         self.phase = Phase::Resting;
         if let Ok(response) = &answer {
             self.releases = releases;
-            self.unplugs =
-                if let EngineResponse::Leased { unplugs } = response { Some(*unplugs) } else { None };
+            self.unplugs = if let EngineResponse::Leased { unplugs } = response {
+                Some(*unplugs)
+            } else {
+                None
+            };
         }
         match (purpose, answer) {
             (Purpose::Alone, _) => {}
             (Purpose::Last, answer) => {
-                if let Some(leaving) = &mut self.leaving { leaving.note_grant(answer.is_ok(), at.now); }
+                if let Some(leaving) = &mut self.leaving {
+                    leaving.note_grant(answer.is_ok(), at.now);
+                }
             }
-            (Purpose::Renewal { asked, .. }, Err(problem)) => self.note_outcome(asked, Err(problem)),
-            (Purpose::Renewal { asked, known, seconds, mut resumed, mut staged }, Ok(_)) => {
+            (Purpose::Renewal { asked, .. }, Err(problem)) => {
+                self.note_outcome(asked, Err(problem))
+            }
+            (
+                Purpose::Renewal {
+                    asked,
+                    known,
+                    seconds,
+                    mut resumed,
+                    mut staged,
+                },
+                Ok(_),
+            ) => {
                 self.unrenewed_since = None;
                 // A kernel that cannot unplug a server does not support the gateway fence either.
-                let is_arming =
-                    |id| at.compute.fence_of(id).is_some_and(|fence| fence.stage == FenceStage::Arming);
+                let is_arming = |id| {
+                    at.compute
+                        .fence_of(id)
+                        .is_some_and(|fence| fence.stage == FenceStage::Arming)
+                };
                 staged.retain(|(id, _)| self.unplugs == Some(true) || !is_arming(*id));
                 if !staged.is_empty() {
-                    effects.push(Effect::Report(Report::Fencing(FencingReport::Staged(staged))));
+                    effects.push(Effect::Report(Report::Fencing(FencingReport::Staged(
+                        staged,
+                    ))));
                 }
                 resumed.truncate(LeasesWaived::MAX);
                 if !resumed.is_empty() {
                     self.spent.extend(resumed.iter().copied());
                     effects.push(Effect::Report(Report::Leased(resumed)));
                 }
-                let policy = LeasePolicy { seconds, unplugs: self.unplugs == Some(true), absence: None };
+                let policy = LeasePolicy {
+                    seconds,
+                    unplugs: self.unplugs == Some(true),
+                    absence: None,
+                };
                 let owns_policy = self.inherited != Some(known.since);
-                if self.has_policy(at.compute) && owns_policy && policy != known.policy && self.leaving.is_none() {
-                    effects.push(Effect::Report(Report::LeasePolicy { replaces_since: known.since, policy }));
+                if self.has_policy(at.compute)
+                    && owns_policy
+                    && policy != known.policy
+                    && self.leaving.is_none()
+                {
+                    effects.push(Effect::Report(Report::LeasePolicy {
+                        replaces_since: known.since,
+                        policy,
+                    }));
                 }
                 // No server may start on a promise that an earlier process could still replace, or
                 // that this kernel does not keep.
-                if !self.has_policy(at.compute) || (owns_policy && (policy.unplugs || !known.policy.unplugs)) {
+                if !self.has_policy(at.compute)
+                    || (owns_policy && (policy.unplugs || !known.policy.unplugs))
+                {
                     self.note_outcome(asked, Ok(()));
                 }
             }

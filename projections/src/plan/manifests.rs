@@ -2,11 +2,13 @@
 
 use engine_protocol::{Manifest, ManifestAddress, ManifestNic};
 use ipnet::IpNet;
-use log_format::event::{TaskKind, Nic, NicAddress, RecoveryPoint, SnapshotPurpose, Step, ServerOption, ServerSpec};
+use log_format::event::{
+    Nic, NicAddress, RecoveryPoint, ServerOption, ServerSpec, SnapshotPurpose, Step, TaskKind,
+};
 use log_format::ids::{ClusterId, Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, FoundRecoveryPoint, Task, SYSTEM, Server};
+use crate::decide::{Compute, FoundRecoveryPoint, SYSTEM, Server, Task};
 
 /// Writes the manifests of one cluster.
 #[derive(Debug, Clone, Copy)]
@@ -31,7 +33,10 @@ impl Manifests<'_> {
             } else {
                 None
             },
-            answers_sip: self.compute.facts(point).is_some_and(|facts| facts.answered_sip),
+            answers_sip: self
+                .compute
+                .facts(point)
+                .is_some_and(|facts| facts.answered_sip),
             ..self.of_spec(point.server, &point.profile, point.taken_at)
         }
     }
@@ -51,20 +56,38 @@ impl Manifests<'_> {
     /// means nothing outside its own cluster.
     pub fn spec_in(self, manifest: &Manifest) -> ServerSpec {
         let spec = manifest.spec();
-        if manifest.cluster == self.cluster { spec } else { ServerSpec { customer: SYSTEM.to_owned(), ..spec } }
+        if manifest.cluster == self.cluster {
+            spec
+        } else {
+            ServerSpec {
+                customer: SYSTEM.to_owned(),
+                ..spec
+            }
+        }
     }
 
     /// The manifests of the volumes on a host, each with its pool and its server's epoch.
     pub fn of_volumes_on(self, host: HostId) -> impl Iterator<Item = (String, Epoch, Manifest)> {
-        let servers = self.compute.servers().filter(move |server| server.place.host == host);
-        servers.map(move |server| (server.place.pool.clone(), server.epoch, self.of_server(server)))
+        let servers = self
+            .compute
+            .servers()
+            .filter(move |server| server.place.host == host);
+        servers.map(move |server| {
+            (
+                server.place.pool.clone(),
+                server.epoch,
+                self.of_server(server),
+            )
+        })
     }
 
     /// The manifests of the copies that are being transferred to a host, each with its pool. A copy
     /// thus has its manifest before it counts as complete.
     pub fn of_copies_to(self, host: HostId) -> impl Iterator<Item = (String, Manifest)> {
         self.compute.open_tasks().filter_map(move |task| {
-            let TaskKind::Copy { to, .. } = &task.work else { return None };
+            let TaskKind::Copy { to, .. } = &task.work else {
+                return None;
+            };
             let is_here = to.host == host && task.repository.is_none();
             Some((to.pool.clone(), is_here.then(|| self.of_copy(task))??))
         })
@@ -72,10 +95,13 @@ impl Manifests<'_> {
 
     fn of_spec(self, id: ServerId, spec: &ServerSpec, taken_at: Timestamp) -> Manifest {
         let address = |nic_address: &NicAddress| {
-            let network =
-                self.compute.network(&nic_address.network).filter(|network| network.range.contains(&nic_address.address));
-            let with_prefix =
-                network.and_then(|network| IpNet::new(nic_address.address, network.range.prefix_len()).ok());
+            let network = self
+                .compute
+                .network(&nic_address.network)
+                .filter(|network| network.range.contains(&nic_address.address));
+            let with_prefix = network.and_then(|network| {
+                IpNet::new(nic_address.address, network.range.prefix_len()).ok()
+            });
             ManifestAddress {
                 network: nic_address.network.clone(),
                 address: with_prefix.unwrap_or_else(|| nic_address.address.into()),
@@ -92,10 +118,16 @@ impl Manifests<'_> {
         spec.drop_reachability();
         let ports = ServerOption::ports(&spec.options).cloned();
         let trunk_prefixes = spec.trunk_prefixes().to_vec();
-        spec.options.retain(|option| !matches!(option, ServerOption::Ports(_) | ServerOption::TrunkPrefixes(_)));
+        spec.options.retain(|option| {
+            !matches!(
+                option,
+                ServerOption::Ports(_) | ServerOption::TrunkPrefixes(_)
+            )
+        });
         // A call restriction because of toll fraud belongs to an alert of this cluster, so it is
         // not exported.
-        spec.options.retain(|option| !matches!(option, ServerOption::TollStop(_)));
+        spec.options
+            .retain(|option| !matches!(option, ServerOption::TollStop(_)));
         Manifest {
             format: Manifest::FORMAT,
             name: spec.name.clone(),
@@ -114,7 +146,10 @@ impl Manifests<'_> {
             nics: spec.nics.iter().map(nic).collect(),
             exclusion: spec.exclusion,
             rules: spec.rules.clone(),
-            toll_options: spec.options.extract_if(.., |option| option.is_about_toll_fraud()).collect(),
+            toll_options: spec
+                .options
+                .extract_if(.., |option| option.is_about_toll_fraud())
+                .collect(),
             options: spec.options,
             outside: reachability.outside().cloned(),
             certificate_names: reachability.names,

@@ -78,26 +78,44 @@ impl OpenDays {
         host: HostId,
         book: &'a UsageBook,
     ) -> impl Iterator<Item = (Day, &'a [ServerUsage])> {
-        self.days.range(book.next_day(host).0..).map(move |(day, rows)| {
-            (Day(*day), rows.get(book.servers_recorded(host, Day(*day)) as usize..).unwrap_or_default())
-        })
+        self.days
+            .range(book.next_day(host).0..)
+            .map(move |(day, rows)| {
+                (
+                    Day(*day),
+                    rows.get(book.servers_recorded(host, Day(*day)) as usize..)
+                        .unwrap_or_default(),
+                )
+            })
     }
 
     /// The next report about a day before this one.
     pub fn report(&self, host: HostId, book: &UsageBook, before: Day) -> Option<UsageReport> {
-        let (day, rows) = self.unrecorded(host, book).next().filter(|(day, _)| *day < before)?;
+        let (day, rows) = self
+            .unrecorded(host, book)
+            .next()
+            .filter(|(day, _)| *day < before)?;
         Some(UsageReport {
             host,
             day: day.0,
             skipped: book.servers_recorded(host, day),
             is_last: rows.len() <= UsageRecorded::MAX_SERVERS,
-            servers: rows.iter().take(UsageRecorded::MAX_SERVERS).cloned().collect(),
+            servers: rows
+                .iter()
+                .take(UsageRecorded::MAX_SERVERS)
+                .cloned()
+                .collect(),
         })
     }
 
     /// Moves usage from later days back to today. A clock that was ahead has put it there.
     fn take_back_after(&mut self, today: u32, now: Timestamp) {
-        for row in self.days.split_off(&today.saturating_add(1)).into_values().flatten() {
+        for row in self
+            .days
+            .split_off(&today.saturating_add(1))
+            .into_values()
+            .flatten()
+        {
             self.add(today, ServerUsage { until: now, ..row });
         }
     }
@@ -107,7 +125,12 @@ impl OpenDays {
         let key = |row: &ServerUsage| (row.subject.id, row.subject.customer.clone());
         match rows.binary_search_by_key(&key(&row), key) {
             Ok(place) => {
-                if let Some(held) = rows.get_mut(place) { *held = ServerUsage { usage: held.usage.and(row.usage), ..row.clone() }; }
+                if let Some(held) = rows.get_mut(place) {
+                    *held = ServerUsage {
+                        usage: held.usage.and(row.usage),
+                        ..row.clone()
+                    };
+                }
             }
             Err(place) => rows.insert(place, row),
         }
@@ -137,7 +160,9 @@ impl Meter {
 
     /// The time that has passed since the last reading. After a reboot, only the uptime is certain.
     fn follow(&mut self, clocks: Clocks<'_>) -> Duration {
-        let last = self.read_at.replace((clocks.boot.to_owned(), clocks.uptime));
+        let last = self
+            .read_at
+            .replace((clocks.boot.to_owned(), clocks.uptime));
         let passed = match last {
             _ if self.open.until == Timestamp::ZERO => return Duration::ZERO,
             Some((boot, uptime)) if boot == clocks.boot => clocks.uptime.saturating_sub(uptime),
@@ -146,9 +171,16 @@ impl Meter {
         let lead = clocks.wall.since(self.proven_time().after(passed));
         let (known, left) = self.doubt;
         let has_jumped = known + CLOCK_TOLERANCE < lead;
-        let left = if has_jumped { lead.min(LONGEST_DOUBT) } else { left.saturating_sub(passed) };
-        self.doubt =
-            if lead > CLOCK_TOLERANCE && !left.is_zero() { (lead, left) } else { Default::default() };
+        let left = if has_jumped {
+            lead.min(LONGEST_DOUBT)
+        } else {
+            left.saturating_sub(passed)
+        };
+        self.doubt = if lead > CLOCK_TOLERANCE && !left.is_zero() {
+            (lead, left)
+        } else {
+            Default::default()
+        };
         passed
     }
 
@@ -159,25 +191,40 @@ impl Meter {
         &mut self,
         readings: &[Reading],
         clocks: Clocks<'_>,
-        calendar: Calendar, first_open: Day,
+        calendar: Calendar,
+        first_open: Day,
     ) {
         let last = BTreeMap::from_iter(std::mem::take(&mut self.last));
         let is_first = self.open.until == Timestamp::ZERO;
         let now = clocks.wall;
         let from = now.before(self.follow(clocks));
-        self.open.take_back_after(calendar.day_of(now).max(first_open).0, now);
+        self.open
+            .take_back_after(calendar.day_of(now).max(first_open).0, now);
         let shares = shares(from, now, calendar, first_open);
         for (day, _) in &shares {
             self.open.days.entry(*day).or_default();
         }
         for reading in readings {
-            let before = if is_first { Some(&reading.counters) } else { last.get(&reading.subject.id) };
-            let (usage, counters) = used_since(before.copied().unwrap_or_default(), reading, now.since(from));
+            let before = if is_first {
+                Some(&reading.counters)
+            } else {
+                last.get(&reading.subject.id)
+            };
+            let (usage, counters) = used_since(
+                before.copied().unwrap_or_default(),
+                reading,
+                now.since(from),
+            );
             self.last.push((reading.subject.id, counters));
-            if usage == Usage::default() { continue; }
+            if usage == Usage::default() {
+                continue;
+            }
             for (day, share) in &shares {
-                let row =
-                    ServerUsage { subject: reading.subject.clone(), until: now, usage: share.of(usage) };
+                let row = ServerUsage {
+                    subject: reading.subject.clone(),
+                    until: now,
+                    usage: share.of(usage),
+                };
                 self.open.add(*day, row);
             }
         }
@@ -188,11 +235,21 @@ impl Meter {
 /// What a server has used between two readings, and the counters for the next one.
 fn used_since(before: Counters, reading: &Reading, elapsed: Duration) -> (Usage, Counters) {
     let now = reading.counters;
-    let is_same_run = before.cpu_micros.zip(now.cpu_micros).is_some_and(|(before, now)| before <= now);
-    let start = if is_same_run { before } else { Counters::default() };
+    let is_same_run = before
+        .cpu_micros
+        .zip(now.cpu_micros)
+        .is_some_and(|(before, now)| before <= now);
+    let start = if is_same_run {
+        before
+    } else {
+        Counters::default()
+    };
     // A sum over NICs shrinks when one is removed, which is not traffic.
-    let growth =
-        |of: fn(&Counters) -> Option<u64>| of(&now).unwrap_or(0).saturating_sub(of(&start).unwrap_or(0));
+    let growth = |of: fn(&Counters) -> Option<u64>| {
+        of(&now)
+            .unwrap_or(0)
+            .saturating_sub(of(&start).unwrap_or(0))
+    };
     let running = match now.cpu_micros {
         Some(_) if is_same_run => elapsed,
         Some(_) => elapsed.min(READ_EVERY) / 2,
@@ -204,7 +261,8 @@ fn used_since(before: Counters, reading: &Reading, elapsed: Duration) -> (Usage,
         sent_bytes: now.sent_bytes.or(start.sent_bytes),
         ..now
     };
-    let kib_seconds = |bytes: u64, time: Duration| narrow(u128::from(bytes) * time.as_millis() / 1_024_000);
+    let kib_seconds =
+        |bytes: u64, time: Duration| narrow(u128::from(bytes) * time.as_millis() / 1_024_000);
     let usage = Usage {
         running_millis: narrow(running.as_millis()),
         cpu_micros: growth(|counters| counters.cpu_micros),
@@ -248,12 +306,25 @@ impl Share {
 }
 
 /// The days between two moments, each with its share of that time.
-fn shares(from: Timestamp, now: Timestamp, calendar: Calendar, first_open: Day) -> Vec<(u32, Share)> {
+fn shares(
+    from: Timestamp,
+    now: Timestamp,
+    calendar: Calendar,
+    first_open: Day,
+) -> Vec<(u32, Share)> {
     let day_of = |at: Timestamp| calendar.day_of(at).0;
     let today = day_of(now).max(first_open.0);
     let whole = now.since(from).as_nanos().max(1);
-    let first = day_of(from).max(first_open.0).max(today.saturating_sub(MAX_DAYS));
-    let passed = |day: u32| calendar.start_of(Day(day)).since(from).as_nanos().min(whole);
+    let first = day_of(from)
+        .max(first_open.0)
+        .max(today.saturating_sub(MAX_DAYS));
+    let passed = |day: u32| {
+        calendar
+            .start_of(Day(day))
+            .since(from)
+            .as_nanos()
+            .min(whole)
+    };
     let share = |day: u32| Share {
         from: if day == first { 0 } else { passed(day) },
         until: if day == today { whole } else { passed(day + 1) },

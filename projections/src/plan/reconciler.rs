@@ -6,14 +6,15 @@ use std::mem::discriminant;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, Running};
-use log_format::event::{LeaseAbsence, Condition, Problem, ProblemCode, Step};
+use log_format::event::{Condition, LeaseAbsence, Problem, ProblemCode, Step};
 use log_format::ids::{HostId, ServerId};
 
 use super::batches::{Batches, LONGEST_WAIT};
 use super::boot::Boot;
-use super::leases::{Leases, Promised, Promises, HostContext};
+use super::leases::{HostContext, Leases, Promised, Promises};
 use super::servers::{
-    Action, ActionKey, PlannedAction, actions_after_removal, is_still_wanted, may_start, planned_actions,
+    Action, ActionKey, PlannedAction, actions_after_removal, is_still_wanted, may_start,
+    planned_actions,
 };
 use crate::decide::Report;
 
@@ -63,8 +64,8 @@ pub enum Effect {
 ///            a promise still binds     the action cannot run now
 /// ```
 ///
-/// An action that leaves the plan is forgotten while it waits, and aborted while it runs. A start or
-/// stop is aborted only by a stop with less grace.
+/// An action that leaves the plan is forgotten while it waits, and aborted while it runs. A start
+/// or stop is aborted only by a stop with less grace.
 #[derive(Debug, Clone)]
 enum Stage {
     /// The action begins at this time.
@@ -138,12 +139,18 @@ impl Reconciler {
 
     /// When the next step is due, unless the state changes or a result arrives first.
     pub fn next_time(&self) -> Option<Duration> {
-        if self.is_stopping { return self.leases.next_time(); }
+        if self.is_stopping {
+            return self.leases.next_time();
+        }
         let ends = self.actions.values().filter_map(|(_, stage)| match stage {
             Stage::Waits(until) => Some(*until),
             Stage::AwaitsRenewal(_) | Stage::Runs | Stage::Ended(_) | Stage::Rests(_) => None,
         });
-        let observe = if self.is_observing { None } else { self.observed.map(|(_, at)| at + OBSERVE_INTERVAL) };
+        let observe = if self.is_observing {
+            None
+        } else {
+            self.observed.map(|(_, at)| at + OBSERVE_INTERVAL)
+        };
         ends.chain(observe).chain(self.leases.next_time()).min()
     }
 
@@ -176,7 +183,8 @@ impl Reconciler {
     pub fn promise(
         &mut self,
         at: HostContext<'_>,
-        holder: HostId, seconds: u32,
+        holder: HostId,
+        seconds: u32,
         servers: Vec<ServerId>,
     ) -> Vec<ServerId> {
         if self.leases.is_confirmed() {
@@ -194,13 +202,20 @@ impl Reconciler {
 
     /// Whether an action is known, and has not begun to run.
     pub fn is_waiting(&self, name: &ActionKey) -> bool {
-        matches!(self.actions.get(name), Some((_, Stage::Waits(_) | Stage::AwaitsRenewal(_))))
+        matches!(
+            self.actions.get(name),
+            Some((_, Stage::Waits(_) | Stage::AwaitsRenewal(_)))
+        )
     }
 
     fn observe_if_due(&mut self, at: HostContext<'_>, effects: &mut Vec<Effect>) {
-        let has_ended = self.actions.values().any(|(_, stage)| matches!(stage, Stage::Ended(_)));
-        let is_fresh =
-            |(revision, asked)| revision == at.compute.revision() && at.now < asked + OBSERVE_INTERVAL;
+        let has_ended = self
+            .actions
+            .values()
+            .any(|(_, stage)| matches!(stage, Stage::Ended(_)));
+        let is_fresh = |(revision, asked)| {
+            revision == at.compute.revision() && at.now < asked + OBSERVE_INTERVAL
+        };
         if self.is_observing || (self.observed.is_some_and(is_fresh) && !has_ended) {
             return;
         }
@@ -222,7 +237,9 @@ impl Reconciler {
     /// be started or stopped, so that no new query is needed. A query inspects every server, and a
     /// job's run changes the state several times for each of them.
     fn plan_from_last_answer(&self, at: HostContext<'_>) -> Option<(Duration, Vec<PlannedAction>)> {
-        let (_, asked) = self.observed.filter(|(_, asked)| at.now < *asked + OBSERVE_INTERVAL)?;
+        let (_, asked) = self
+            .observed
+            .filter(|(_, asked)| at.now < *asked + OBSERVE_INTERVAL)?;
         let wanted = self.plan(at, Some(self.running.as_deref()?));
         let is_power = |planned: &PlannedAction| matches!(planned.name, ActionKey::Power(_));
         (self.only_copies() && !wanted.iter().any(is_power)).then_some((asked, wanted))
@@ -230,14 +247,23 @@ impl Reconciler {
 
     /// Whether no action can have started or stopped a server since the last query.
     fn only_copies(&self) -> bool {
-        self.actions
-            .values()
-            .all(|(planned, stage)| matches!(stage, Stage::Rests(_)) || is_part_of_copy(&planned.action))
+        self.actions.values().all(|(planned, stage)| {
+            matches!(stage, Stage::Rests(_)) || is_part_of_copy(&planned.action)
+        })
     }
 
     /// Handles the engine service's list of running servers; `None` if the service does not answer.
-    pub fn observed(&mut self, at: HostContext<'_>, running: Option<&[Running]>, effects: &mut Vec<Effect>) {
-        self.running = if self.only_copies() { running.map(<[Running]>::to_vec) } else { None };
+    pub fn observed(
+        &mut self,
+        at: HostContext<'_>,
+        running: Option<&[Running]>,
+        effects: &mut Vec<Effect>,
+    ) {
+        self.running = if self.only_copies() {
+            running.map(<[Running]>::to_vec)
+        } else {
+            None
+        };
         self.is_observing = false;
         self.follow_plan(at, self.plan(at, running), effects);
     }
@@ -251,27 +277,40 @@ impl Reconciler {
         planned
     }
 
-    fn follow_plan(&mut self, at: HostContext<'_>, wanted: Vec<PlannedAction>, effects: &mut Vec<Effect>) {
+    fn follow_plan(
+        &mut self,
+        at: HostContext<'_>,
+        wanted: Vec<PlannedAction>,
+        effects: &mut Vec<Effect>,
+    ) {
         let by_name = BTreeMap::from_iter(wanted.iter().map(|planned| (&planned.name, planned)));
         self.actions.retain(|name, (known, stage)| {
             let wanted = by_name.get(name);
             let is_power = matches!(name, ActionKey::Power(_));
             match stage {
                 Stage::Runs
-                    if wanted.map_or(!is_power, |wanted| is_shorter_stop(&wanted.action, &known.action)) =>
+                    if wanted.map_or(!is_power, |wanted| {
+                        is_shorter_stop(&wanted.action, &known.action)
+                    }) =>
                 {
                     effects.push(Effect::Abort(name.clone()));
                     false
                 }
                 Stage::Runs | Stage::Ended(_) => true,
                 Stage::Rests(until) => {
-                    at.now < *until && wanted.is_none_or(|wanted| wanted.generation == known.generation)
+                    at.now < *until
+                        && wanted.is_none_or(|wanted| wanted.generation == known.generation)
                 }
                 Stage::Waits(_) | Stage::AwaitsRenewal(_) => {
                     // A server may be switched off while the step that starts it waits.
-                    let starts = |action: &PlannedAction| matches!(action.action, Action::StartLeased(_));
+                    let starts =
+                        |action: &PlannedAction| matches!(action.action, Action::StartLeased(_));
                     wanted.is_some_and(|wanted| {
-                        if is_power { **wanted == *known } else { starts(wanted) || !starts(known) }
+                        if is_power {
+                            **wanted == *known
+                        } else {
+                            starts(wanted) || !starts(known)
+                        }
                     })
                 }
             }
@@ -280,7 +319,8 @@ impl Reconciler {
         for planned in wanted {
             // A round has hundreds of actions, and each call of `has_room_for` counts them all.
             let kind = discriminant(&planned.name);
-            if self.actions.contains_key(&planned.name) || (planned.name.is_batched() && full.contains(&kind))
+            if self.actions.contains_key(&planned.name)
+                || (planned.name.is_batched() && full.contains(&kind))
             {
                 continue;
             }
@@ -326,16 +366,23 @@ impl Reconciler {
             if matches!(stage, Stage::Waits(until) if *until <= at.now) {
                 *stage = Stage::AwaitsRenewal(at.now);
             }
-            let Stage::AwaitsRenewal(since) = *stage else { continue };
+            let Stage::AwaitsRenewal(since) = *stage else {
+                continue;
+            };
             if let ActionKey::Step(task, Step::MakeVolume, _) = planned.name
-                && let Some(until) =
-                    at.compute.task(task).and_then(|task| self.promises.binding_until(at.compute, task))
+                && let Some(until) = at
+                    .compute
+                    .task(task)
+                    .and_then(|task| self.promises.binding_until(at.compute, task))
                 && at.now < until
             {
                 *stage = Stage::Waits(until);
                 continue;
             }
-            if self.boot.holds(planned, at, self.leases.is_confirmed(), effects) {
+            if self
+                .boot
+                .holds(planned, at, self.leases.is_confirmed(), effects)
+            {
                 // A lease that was renewed before the wait may have expired by its end.
                 *stage = Stage::AwaitsRenewal(at.now);
                 continue;
@@ -347,10 +394,16 @@ impl Reconciler {
             };
             let Some(renewal) = renewal else { continue };
             let is_wanted = !planned.is_start || is_still_wanted(at.compute, self.host, planned);
-            let action = if is_wanted { action_after_renewal(planned, renewal, at, is_alone) } else { None };
+            let action = if is_wanted {
+                action_after_renewal(planned, renewal, at, is_alone)
+            } else {
+                None
+            };
             match action {
                 Some(action) => {
-                    if !is_part_of_copy(&action) { self.running = None; }
+                    if !is_part_of_copy(&action) {
+                        self.running = None;
+                    }
                     planned.action = action;
                     *stage = Stage::Runs;
                     effects.push(Effect::Run(Box::new(planned.clone())));
@@ -362,8 +415,12 @@ impl Reconciler {
 
     /// Records that an action has ended, with its report to the cluster.
     pub fn ended(&mut self, name: &ActionKey, report: Option<&Report>) {
-        let Some((planned, stage @ Stage::Runs)) = self.actions.get_mut(name) else { return };
-        if name.is_batched() && let Some(report) = report {
+        let Some((planned, stage @ Stage::Runs)) = self.actions.get_mut(name) else {
+            return;
+        };
+        if name.is_batched()
+            && let Some(report) = report
+        {
             // If the batch is lost, the action is repeated.
             *stage = Stage::Ended(2 * LONGEST_WAIT);
             return self.batches.add(report);
@@ -375,7 +432,11 @@ impl Reconciler {
             Some(_) => is_power && !is_waiting && !matches!(planned.action, Action::Report(_)),
             None => !is_power,
         };
-        *stage = Stage::Ended(if rests_long { RETRY_DELAY } else { SHORT_RETRY_DELAY });
+        *stage = Stage::Ended(if rests_long {
+            RETRY_DELAY
+        } else {
+            SHORT_RETRY_DELAY
+        });
     }
 }
 
@@ -386,7 +447,10 @@ const fn is_part_of_copy(action: &Action) -> bool {
         Action::Probed(..)
             | Action::Transfer(_)
             | Action::Routine(_)
-            | Action::Request(EngineRequest::DropSnapshot { .. } | EngineRequest::IsUnchanged(..), _)
+            | Action::Request(
+                EngineRequest::DropSnapshot { .. } | EngineRequest::IsUnchanged(..),
+                _
+            )
     )
 }
 
@@ -425,7 +489,9 @@ fn action_after_renewal(
 ) -> Option<Action> {
     match (&planned.action, renewal) {
         // A move must not wait for ever for a target whose engine service is gone.
-        (Action::StartLeased(_), Err(problem)) if problem.code == ProblemCode::EnginesUnreachable => {
+        (Action::StartLeased(_), Err(problem))
+            if problem.code == ProblemCode::EnginesUnreachable =>
+        {
             planned.report(Err(problem)).map(Action::Report)
         }
         (Action::StartLeased(start @ EngineRequest::Start(epoch_token, _)), renewal) => {
@@ -435,9 +501,10 @@ fn action_after_renewal(
             let may_run = renewal.is_ok() || (is_alone && needs_no_lease);
             (may_run && may_start(at.compute, start)).then(|| planned.action.clone())
         }
-        (Action::Both(EngineRequest::Stop(epoch_token, _), second), Err(_)) => {
-            Some(Action::Both(EngineRequest::Stop(*epoch_token, 0), second.clone()))
-        }
+        (Action::Both(EngineRequest::Stop(epoch_token, _), second), Err(_)) => Some(Action::Both(
+            EngineRequest::Stop(*epoch_token, 0),
+            second.clone(),
+        )),
         (_, Err(problem)) => planned.report_step(Err(problem)).map(Action::Report),
         (action, Ok(())) => Some(action.clone()),
     }
@@ -452,5 +519,7 @@ fn is_shorter_stop(new: &Action, running: &Action) -> bool {
         };
         Some(*grace)
     };
-    grace(new).zip(grace(running)).is_some_and(|(new, old)| new < old)
+    grace(new)
+        .zip(grace(running))
+        .is_some_and(|(new, old)| new < old)
 }

@@ -1,11 +1,11 @@
 //! What a host does for a step that needs a repository or a site.
 
 use engine_protocol::{Manifest, RepositoryRequest, TransferRequest};
-use log_format::event::{Destination, TaskKind, Step, StoreKind};
+use log_format::event::{Destination, Step, StoreKind, TaskKind};
 use log_format::ids::RecoveryPointId;
 
 use super::manifests::Manifests;
-use super::servers::{restore_test_epoch_token, epoch_token};
+use super::servers::{epoch_token, restore_test_epoch_token};
 use crate::decide::{Compute, Task};
 
 /// The work of one step outside the cluster.
@@ -45,28 +45,58 @@ pub fn remote_step(manifests: Manifests<'_>, task: &Task) -> Option<RemoteStep> 
     }
     let site = task.site.clone()?;
     if step == Step::SendToSite {
-        let run = task.run().and_then(|run| compute.run(run)).map(|(_, run)| &run.settings.0);
-        let Some(Destination::Site(_, keep)) = run else { return None };
-        let base = compute.last_sent_to(&site, task.server()?).filter(|base| base.place == task.at);
+        let run = task
+            .run()
+            .and_then(|run| compute.run(run))
+            .map(|(_, run)| &run.settings.0);
+        let Some(Destination::Site(_, keep)) = run else {
+            return None;
+        };
+        let base = compute
+            .last_sent_to(&site, task.server()?)
+            .filter(|base| base.place == task.at);
         return Some(RemoteStep::Send {
             transfer: transfer(compute, task, task.point(), base.map(|base| base.id))?,
             manifest: Box::new(manifests.of_copy(task)?),
-            store: compute.pool(&task.at)?.kind.inner(task.profile.as_ref()?.engine),
+            store: compute
+                .pool(&task.at)?
+                .kind
+                .inner(task.profile.as_ref()?.engine),
             keep: *keep,
             site,
         });
     }
     let is_last = step == Step::LastFetch;
-    let point = if is_last { task.source_point()? } else { task.second_point() };
-    let transfer = TransferRequest { is_return: true, ..transfer(compute, task, point, None)? };
-    (is_last || step == Step::Fetch).then_some(RemoteStep::Fetch { site, transfer, is_last })
+    let point = if is_last {
+        task.source_point()?
+    } else {
+        task.second_point()
+    };
+    let transfer = TransferRequest {
+        is_return: true,
+        ..transfer(compute, task, point, None)?
+    };
+    (is_last || step == Step::Fetch).then_some(RemoteStep::Fetch {
+        site,
+        transfer,
+        is_last,
+    })
 }
 
 const fn limit_of(task: &Task) -> Option<u32> {
-    if let TaskKind::Copy { limit_mbps, .. } = task.work { limit_mbps } else { None }
+    if let TaskKind::Copy { limit_mbps, .. } = task.work {
+        limit_mbps
+    } else {
+        None
+    }
 }
 
-fn transfer(compute: &Compute, task: &Task, point: RecoveryPointId, base: Option<RecoveryPointId>) -> Option<TransferRequest> {
+fn transfer(
+    compute: &Compute,
+    task: &Task,
+    point: RecoveryPointId,
+    base: Option<RecoveryPointId>,
+) -> Option<TransferRequest> {
     Some(TransferRequest {
         task: task.id,
         epoch_token: epoch_token(compute, task.server()?)?,
@@ -87,7 +117,11 @@ fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<Repositor
     if step == Step::Tidy {
         let state = compute.repository(task.repository.as_ref()?)?;
         let expired = state.expired.keys().copied().collect();
-        Some(RepositoryRequest::Tidy { expired, may_create: !state.is_open, maintenance: compute.maintenance_of(state) })
+        Some(RepositoryRequest::Tidy {
+            expired,
+            may_create: !state.is_open,
+            maintenance: compute.maintenance_of(state),
+        })
     } else if step == Step::Upload {
         let manifest = Box::new(manifests.of_copy(task)?);
         Some(RepositoryRequest::Upload {
@@ -97,7 +131,11 @@ fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<Repositor
             limit_mbps: limit_of(task),
         })
     } else if step == Step::CheckTarget {
-        Some(RepositoryRequest::Find { server: task.server()?, pool, point: task.source_point()? })
+        Some(RepositoryRequest::Find {
+            server: task.server()?,
+            pool,
+            point: task.source_point()?,
+        })
     } else if step == Step::ReplaceVolume {
         Some(RepositoryRequest::Replace {
             epoch_token: epoch_token(compute, task.server()?)?,
@@ -106,8 +144,14 @@ fn repository_request(manifests: Manifests<'_>, task: &Task) -> Option<Repositor
         })
     } else {
         let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
-        let epoch_token = if is_restore_test { restore_test_epoch_token(task) } else { epoch_token(compute, task.server()?)? };
-        if step != Step::MakeVolume { return None; }
+        let epoch_token = if is_restore_test {
+            restore_test_epoch_token(task)
+        } else {
+            epoch_token(compute, task.server()?)?
+        };
+        if step != Step::MakeVolume {
+            return None;
+        }
         let point = task.source_point()?;
         Some(RepositoryRequest::Restore {
             epoch_token,

@@ -13,22 +13,33 @@ const KILL_SECONDS: u32 = 15;
 /// gives a server's ports with connections, the busiest first.
 pub fn before(
     compute: &Compute,
-    planned: &PlannedAction, order: &EngineRequest,
+    planned: &PlannedAction,
+    order: &EngineRequest,
     ports: impl FnOnce(&Server) -> Vec<u16>,
 ) -> Option<EngineRequest> {
-    let task = if let ActionKey::Step(task, ..) = planned.name { compute.task(task) } else { None };
+    let task = if let ActionKey::Step(task, ..) = planned.name {
+        compute.task(task)
+    } else {
+        None
+    };
     let (epoch_token, grace) = if let EngineRequest::Stop(epoch_token, grace) = order {
-        task.is_none_or(|task| task.work != TaskKind::Delete).then_some((epoch_token, Some(*grace)))?
+        task.is_none_or(|task| task.work != TaskKind::Delete)
+            .then_some((epoch_token, Some(*grace)))?
     } else if let EngineRequest::Start(epoch_token, _) = order {
         (planned.is_start || task.is_some()).then_some((epoch_token, None))?
     } else {
         return None;
     };
-    // The phones of a server that a site runs should notice at once, since nothing wakes them there.
-    let server = compute.server(epoch_token.server).filter(|server| compute.taken_over_by(server.id).is_none())?;
+    // The phones of a server that a site runs should notice at once, since nothing wakes them
+    // there.
+    let server = compute
+        .server(epoch_token.server)
+        .filter(|server| compute.taken_over_by(server.id).is_none())?;
     let ports = ports(server);
     if let Some(grace) = grace {
-        compute.is_telephone_system(server).then(|| request(server, ports, grace.saturating_add(KILL_SECONDS)))
+        compute
+            .is_telephone_system(server)
+            .then(|| request(server, ports, grace.saturating_add(KILL_SECONDS)))
     } else {
         let boot = u32::try_from(server.boot_limit().as_secs()).unwrap_or(u32::MAX);
         hides_boot(compute, server, !ports.is_empty()).then(|| request(server, Vec::new(), boot))
@@ -49,7 +60,13 @@ pub fn after_answer(server: &Server) -> EngineRequest {
 
 fn request(server: &Server, mut closing_ports: Vec<u16>, seconds: u32) -> EngineRequest {
     closing_ports.truncate(HiddenResets::MAX);
-    let macs = server.profile.nics.iter().map(|nic| nic.mac).take(HiddenResets::MAX).collect();
+    let macs = server
+        .profile
+        .nics
+        .iter()
+        .map(|nic| nic.mac)
+        .take(HiddenResets::MAX)
+        .collect();
     EngineRequest::HideResets(HiddenResets {
         macs,
         closing_ports,

@@ -42,9 +42,19 @@ pub fn routing(
     mut peers: Vec<(HostId, IpAddr)>,
 ) -> Routing {
     peers.retain(|(peer, _)| compute.host(*peer).is_some() && !compute.is_removed(*peer));
-    let tunnelled = Vec::from_iter(compute.networks().filter(|network| compute.has_tunnel(network)));
-    let hosts = if tunnelled.is_empty() { BTreeMap::new() } else {
-    BTreeMap::from_iter(compute.servers_with_address().map(|(address, server)| (address, server.place.host)))
+    let tunnelled = Vec::from_iter(
+        compute
+            .networks()
+            .filter(|network| compute.has_tunnel(network)),
+    );
+    let hosts = if tunnelled.is_empty() {
+        BTreeMap::new()
+    } else {
+        BTreeMap::from_iter(
+            compute
+                .servers_with_address()
+                .map(|(address, server)| (address, server.place.host)),
+        )
     };
     let network = |network: &ServerNetwork| {
         let routing = compute.routing_of(network);
@@ -62,8 +72,9 @@ pub fn routing(
         }
     };
     let forwarded = |(server, forwards): (&Server, &Forwards)| {
-        let holder =
-            compute.forwarding_host(forwards).filter(|holder| [*holder, server.place.host].contains(&host))?;
+        let holder = compute
+            .forwarding_host(forwards)
+            .filter(|holder| [*holder, server.place.host].contains(&host))?;
         let (_, address) = compute.inside_address(server)?;
         Some(ForwardedServer {
             address,
@@ -72,9 +83,14 @@ pub fn routing(
             is_at_host: forwards.host.is_some(),
         })
     };
-    let with_nat = compute.networks().filter(|network| compute.services_of(network).has_nat);
-    let hooks =
-        BTreeSet::from_iter(compute.networks().filter_map(|network| compute.routing_of(network).on_move));
+    let with_nat = compute
+        .networks()
+        .filter(|network| compute.services_of(network).has_nat);
+    let hooks = BTreeSet::from_iter(
+        compute
+            .networks()
+            .filter_map(|network| compute.routing_of(network).on_move),
+    );
     Routing {
         host,
         host_name,
@@ -90,7 +106,9 @@ pub fn routing(
 }
 
 fn is_public(address: IpAddr) -> bool {
-    let mut ranges = UNROUTED.iter().filter_map(|range| range.parse::<IpNet>().ok());
+    let mut ranges = UNROUTED
+        .iter()
+        .filter_map(|range| range.parse::<IpNet>().ok());
     !ranges.any(|range| range.contains(&address.to_canonical()))
 }
 
@@ -100,7 +118,9 @@ fn encryption(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Op
     if !compute.has(Feature::EncryptedTunnels) {
         return None;
     }
-    let is_here_public = hosts.iter().any(|(other, address)| *other == host && is_public(*address));
+    let is_here_public = hosts
+        .iter()
+        .any(|(other, address)| *other == host && is_public(*address));
     let is_wanted = |address: IpAddr| match compute.encrypts() {
         Encrypt::Public => is_here_public || is_public(address),
         Encrypt::Always => true,
@@ -110,14 +130,22 @@ fn encryption(compute: &Compute, host: HostId, hosts: &[(HostId, IpAddr)]) -> Op
         let key_slot = compute.key_slot_between(other, host);
         EncryptedPeer {
             host: other,
-            keys: compute.encryption_of(other).map(|seen| seen.keys.clone()).unwrap_or_default(),
+            keys: compute
+                .encryption_of(other)
+                .map(|seen| seen.keys.clone())
+                .unwrap_or_default(),
             key_slot,
             refuses_clear: key_slot.is_some() && compute.key_slot_between(host, other).is_some(),
         }
     };
-    let wanted = hosts.iter().filter(|(other, address)| *other != host && is_wanted(*address));
+    let wanted = hosts
+        .iter()
+        .filter(|(other, address)| *other != host && is_wanted(*address));
     let peers = Vec::from_iter(wanted.map(|(other, _)| peer(*other)));
-    (!peers.is_empty()).then(|| Encryption { generation: compute.key_generation(), peers })
+    (!peers.is_empty()).then(|| Encryption {
+        generation: compute.key_generation(),
+        peers,
+    })
 }
 
 /// The addresses that should lead to a host, by the priority of their servers.
@@ -125,7 +153,9 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
     let claim = |(address, holder): (IpAddr, &Holder)| {
         let server = compute.server(holder.server)?;
         let network = compute.network_with(address)?;
-        let behind = compute.servers_behind(address).filter(|other| other.place.host == host);
+        let behind = compute
+            .servers_behind(address)
+            .filter(|other| other.place.host == host);
         let server_network = if server.profile.has_address(address) {
             network
         } else {
@@ -148,12 +178,20 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
                 .collect(),
             server_name: server.profile.name.clone(),
             bridge: routing.is_routed.then(|| server_network.bridge.clone()),
-            hook: if holder.hook == Some(Ok(())) { None } else { routing.on_move },
+            hook: if holder.hook == Some(Ok(())) {
+                None
+            } else {
+                routing.on_move
+            },
             generation: holder.generation,
         })
     };
-    let mut claims =
-        Vec::from_iter(compute.holders().filter(|(_, holder)| holder.host == host).filter_map(claim));
+    let mut claims = Vec::from_iter(
+        compute
+            .holders()
+            .filter(|(_, holder)| holder.host == host)
+            .filter_map(claim),
+    );
     let priority = |id: &_| compute.server(*id).map(|server| server.profile.priority());
     claims.sort_by_cached_key(|claim| Reverse(claim.servers.iter().filter_map(priority).max()));
     claims
@@ -163,24 +201,55 @@ pub fn claims(compute: &Compute, host: HostId) -> Vec<Claim> {
 pub fn unrecorded_reports(compute: &Compute, host: HostId, seen: RoutingReport) -> Vec<Report> {
     let lacks_route = |network: &&ServerNetwork| {
         let routing = compute.routing_of(network);
-        routing.on_move.map_or(routing.is_routed && !seen.has_bgp, |hook| seen.missing_hooks.contains(&hook))
+        routing
+            .on_move
+            .map_or(routing.is_routed && !seen.has_bgp, |hook| {
+                seen.missing_hooks.contains(&hook)
+            })
     };
     let mut found = BTreeSet::from_iter(seen.silent.iter().copied().map(HostFault::Tunnel));
-    found
-        .extend(compute.networks().filter(lacks_route).map(|network| HostFault::Route(network.name.clone())));
-    found.extend(seen.taken_ports.iter().map(|(protocol, port)| HostFault::Port(*protocol, *port)));
+    found.extend(
+        compute
+            .networks()
+            .filter(lacks_route)
+            .map(|network| HostFault::Route(network.name.clone())),
+    );
+    found.extend(
+        seen.taken_ports
+            .iter()
+            .map(|(protocol, port)| HostFault::Port(*protocol, *port)),
+    );
     let known = compute.faults_of(host).map(|(fault, _)| fault);
-    let known = known
-        .filter(|fault| matches!(fault, HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..)));
+    let known = known.filter(|fault| {
+        matches!(
+            fault,
+            HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..)
+        )
+    });
     let faults = known
         .chain(&found)
         .filter_map(|fault| compute.fault_report(host, fault.clone(), found.contains(fault)));
-    let hooks = BTreeSet::from_iter(compute.networks().filter_map(|network| compute.routing_of(network).on_move));
+    let hooks = BTreeSet::from_iter(
+        compute
+            .networks()
+            .filter_map(|network| compute.routing_of(network).on_move),
+    );
     let limits = hooks.into_iter().filter_map(|hook| {
-        let limit = seen.hook_limits.iter().find(|(name, _)| *name == hook).map(|(_, limit)| *limit);
-        compute.is_hook_limit_unrecorded(host, &hook, limit).then_some(Report::HookLimit { hook, requests_per_hour: limit })
+        let limit = seen
+            .hook_limits
+            .iter()
+            .find(|(name, _)| *name == hook)
+            .map(|(_, limit)| *limit);
+        compute
+            .is_hook_limit_unrecorded(host, &hook, limit)
+            .then_some(Report::HookLimit {
+                hook,
+                requests_per_hour: limit,
+            })
     });
-    let encryption = seen.encryption.filter(|encryption| compute.is_encryption_unrecorded(host, encryption));
+    let encryption = seen
+        .encryption
+        .filter(|encryption| compute.is_encryption_unrecorded(host, encryption));
     seen.results
         .into_iter()
         .filter(|result| compute.is_hook_result_unrecorded(host, result))

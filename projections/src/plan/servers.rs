@@ -4,17 +4,20 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Condition, EngineKind, TaskKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
-    ProblemCode, Sealed, Source, Step, ServerOption, ServerSpec,
+    Condition, EngineKind, Leftover, LeftoverKind, Nic, NicAddress, Output, PoolSite, Problem,
+    ProblemCode, Sealed, ServerOption, ServerSpec, Source, Step, TaskKind,
 };
-use log_format::ids::{Epoch, HostId, TaskId, RecoveryPointId, RunId, ServerId};
+use log_format::ids::{Epoch, HostId, RecoveryPointId, RunId, ServerId, TaskId};
 
 use super::checks::{probed_snapshot, test_boot};
 use super::shared;
-use crate::decide::{Compute, HOUSEKEEPING, Task, Report, Routine, RoutineResult, Run, ScheduleState, Server};
+use crate::decide::{
+    Compute, HOUSEKEEPING, Report, Routine, RoutineResult, Run, ScheduleState, Server, Task,
+};
 use engine_protocol::{
-    ArchiveRequest, HealthProbe, Contents, EngineRequest, EngineResponse, EpochToken, GuestSetup, MigrationRequest, TargetRequirements,
-    NicConfig, Password, Priority, RunConfig, Running, SharedRequest, TransferRequest,
+    ArchiveRequest, Contents, EngineRequest, EngineResponse, EpochToken, GuestSetup, HealthProbe,
+    MigrationRequest, NicConfig, Password, Priority, RunConfig, Running, SharedRequest,
+    TargetRequirements, TransferRequest,
 };
 
 /// Seconds before the second, third and fourth attempt at a step.
@@ -47,7 +50,10 @@ impl ActionKey {
     /// Whether the reconciler submits the action's report in a batch. The runtime submits the other
     /// reports.
     pub const fn is_batched(&self) -> bool {
-        matches!(self, Self::DetectChanges(..) | Self::Routine(..) | Self::Spent(_))
+        matches!(
+            self,
+            Self::DetectChanges(..) | Self::Routine(..) | Self::Spent(_)
+        )
     }
 }
 
@@ -118,7 +124,14 @@ pub struct PlannedAction {
 
 impl PlannedAction {
     fn new(name: ActionKey, action: Action) -> Self {
-        Self { name, after: Duration::ZERO, action, generation: 0, is_restart: false, is_start: false }
+        Self {
+            name,
+            after: Duration::ZERO,
+            action,
+            generation: 0,
+            is_restart: false,
+            is_start: false,
+        }
     }
 
     /// Turns the engine's answer into a report to the cluster. `None` means that the action is
@@ -153,23 +166,34 @@ impl PlannedAction {
                     }
                     Ok(_) | Err(_) => return None,
                 };
-                Some(Report::Condition { server: *server, generation: self.generation, condition })
+                Some(Report::Condition {
+                    server: *server,
+                    generation: self.generation,
+                    condition,
+                })
             }
             ActionKey::DetectChanges(server, run) => {
                 let is_unchanged = answer == Ok(EngineResponse::Unchanged(true));
-                let result = if is_unchanged { RoutineResult::Unchanged } else { RoutineResult::Changed };
+                let result = if is_unchanged {
+                    RoutineResult::Unchanged
+                } else {
+                    RoutineResult::Changed
+                };
                 Some(Report::Routines(vec![(*server, *run, result)]))
             }
             ActionKey::Routine(..) => self.report_step(answer.map(|_| Output::Done)),
-            ActionKey::Spent(leftover) => {
-                answer.is_ok().then(|| Report::SpentRemoved(vec![leftover.clone()]))
-            }
+            ActionKey::Spent(leftover) => answer
+                .is_ok()
+                .then(|| Report::SpentRemoved(vec![leftover.clone()])),
             ActionKey::Clear(leftover) => {
                 let is_absent = |problem: &Problem| {
                     problem.code == ProblemCode::Missing && leftover.remains.kept_as().is_some()
                 };
                 let is_cleared = answer.as_ref().err().is_none_or(is_absent);
-                is_cleared.then(|| Report::Cleared { leftover: leftover.clone(), is_kept: answer.is_ok() })
+                is_cleared.then(|| Report::Cleared {
+                    leftover: leftover.clone(),
+                    is_kept: answer.is_ok(),
+                })
             }
         }
     }
@@ -200,36 +224,63 @@ impl PlannedAction {
             };
             return Some(Report::Routines(vec![(server, run, result)]));
         }
-        let ActionKey::Step(task, step, failures) = self.name else { return None };
-        Some(Report::Step { task, step, failures, result })
+        let ActionKey::Step(task, step, failures) = self.name else {
+            return None;
+        };
+        Some(Report::Step {
+            task,
+            step,
+            failures,
+            result,
+        })
     }
 }
 
 /// The actions that a host has to perform now. `running` lists the servers that its engines run, or
 /// is `None` if that is unknown.
-pub fn planned_actions(compute: &Compute, host: HostId, running: Option<&[Running]>) -> Vec<PlannedAction> {
-    let steps = compute.open_tasks().filter_map(|task| plan_task_step(compute, task, host));
+pub fn planned_actions(
+    compute: &Compute,
+    host: HostId,
+    running: Option<&[Running]>,
+) -> Vec<PlannedAction> {
+    let steps = compute
+        .open_tasks()
+        .filter_map(|task| plan_task_step(compute, task, host));
     let servers = compute.servers_by_priority(host).into_iter();
-    let powers = servers
-        .filter_map(|server| plan_power_action(compute, server, running?.iter().find(|found| found.server == server.id)));
-    let leftovers =
-        compute.leftovers().filter(|(leftover, _)| leftover.place.host == host && !compute.awaits_pool(&leftover.place));
-    let routines = compute
-        .routines()
-        .filter(|(server, routine)| routine.from.host == host && !shared::is_volume_in_doubt(compute, *server));
+    let powers = servers.filter_map(|server| {
+        plan_power_action(
+            compute,
+            server,
+            running?.iter().find(|found| found.server == server.id),
+        )
+    });
+    let leftovers = compute.leftovers().filter(|(leftover, _)| {
+        leftover.place.host == host && !compute.awaits_pool(&leftover.place)
+    });
+    let routines = compute.routines().filter(|(server, routine)| {
+        routine.from.host == host && !shared::is_volume_in_doubt(compute, *server)
+    });
     steps
         .chain(powers)
         .chain(routines.map(|(server, routine)| plan_routine(server, routine)))
-        .chain(leftovers.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover, running)))
+        .chain(
+            leftovers.filter_map(|(leftover, _)| plan_leftover_removal(compute, leftover, running)),
+        )
         .collect()
 }
 
 /// The actions of a host that was removed from the cluster. Its servers are deleted or run
 /// elsewhere, so it kills those that it runs. Their data stays.
-pub(super) fn actions_after_removal(compute: &Compute, running: Option<&[Running]>) -> Vec<PlannedAction> {
+pub(super) fn actions_after_removal(
+    compute: &Compute,
+    running: Option<&[Running]>,
+) -> Vec<PlannedAction> {
     let stop = |found: &Running| {
         let stop = EngineRequest::Stop(epoch_token(compute, found.server)?, 0);
-        Some(PlannedAction::new(ActionKey::Power(found.server), Action::Request(stop, None)))
+        Some(PlannedAction::new(
+            ActionKey::Power(found.server),
+            Action::Request(stop, None),
+        ))
     };
     running.into_iter().flatten().filter_map(stop).collect()
 }
@@ -238,46 +289,78 @@ pub(super) fn actions_after_removal(compute: &Compute, running: Option<&[Running
 /// takeover has begun meanwhile, the server got no lease, and an engine that never had a lease for
 /// it would run it with no time limit.
 pub fn may_start(compute: &Compute, start: &EngineRequest) -> bool {
-    let EngineRequest::Start(given, _) = start else { return false };
-    compute.server(given.server).is_some_and(|server| server.is_on && server.epoch == given.epoch)
+    let EngineRequest::Start(given, _) = start else {
+        return false;
+    };
+    compute
+        .server(given.server)
+        .is_some_and(|server| server.is_on && server.epoch == given.epoch)
 }
 
 /// Whether the current state still asks a host for a start that was planned from an older state.
 pub(super) fn is_still_wanted(compute: &Compute, host: HostId, start: &PlannedAction) -> bool {
-    let ActionKey::Power(id) = start.name else { return true };
-    let server_here = compute.server(id).filter(|server| server.place.host == host);
-    server_here.and_then(|server| plan_power_action(compute, server, None)).is_some_and(|now| now.action == start.action)
+    let ActionKey::Power(id) = start.name else {
+        return true;
+    };
+    let server_here = compute
+        .server(id)
+        .filter(|server| server.place.host == host);
+    server_here
+        .and_then(|server| plan_power_action(compute, server, None))
+        .is_some_and(|now| now.action == start.action)
 }
 
 /// How long the target of a takeover waits from the moment at which it sees the task. The leader
 /// often knows sooner that the lease has ended: see [`super::lapses`].
 pub fn takeover_wait(compute: &Compute, server: &Server) -> Duration {
-    compute.wait_after_renewal(server).max(compute.wait_after_stop(server))
+    compute
+        .wait_after_renewal(server)
+        .max(compute.wait_after_stop(server))
 }
 
 /// The transfer that a host may send to another one now, under this task id.
 pub fn expected_transfer(
     compute: &Compute,
     from: HostId,
-    task: TaskId, server: ServerId,
+    task: TaskId,
+    server: ServerId,
 ) -> Option<TransferRequest> {
-    let routine = compute.routine_of(server).filter(|routine| routine.has_changed && routine.from.host == from);
-    let routine =
-        routine.map(|routine| routine_transfer(server, routine)).filter(|transfer| transfer.task == task);
-    routine.or_else(|| transfer_request(compute, compute.task(task).filter(|task| task.host() == from)?))
+    let routine = compute
+        .routine_of(server)
+        .filter(|routine| routine.has_changed && routine.from.host == from);
+    let routine = routine
+        .map(|routine| routine_transfer(server, routine))
+        .filter(|transfer| transfer.task == task);
+    routine.or_else(|| {
+        transfer_request(
+            compute,
+            compute.task(task).filter(|task| task.host() == from)?,
+        )
+    })
 }
 
 /// How urgent the heavy steps of a task are. A routine copy has no task.
 pub fn priority_of(compute: &Compute, task: TaskId) -> Priority {
-    let is_spare =
-        |task: &Task| matches!(task.work, TaskKind::Copy { .. } | TaskKind::RestoreTest { .. } | TaskKind::Tidy(_));
-    if compute.task(task).is_none_or(is_spare) { Priority::Background } else { Priority::Usual }
+    let is_spare = |task: &Task| {
+        matches!(
+            task.work,
+            TaskKind::Copy { .. } | TaskKind::RestoreTest { .. } | TaskKind::Tidy(_)
+        )
+    };
+    if compute.task(task).is_none_or(is_spare) {
+        Priority::Background
+    } else {
+        Priority::Usual
+    }
 }
 
 fn routine_transfer(server: ServerId, routine: &Routine) -> TransferRequest {
     TransferRequest {
         task: TaskId::new(routine.point.get()),
-        epoch_token: EpochToken { server, epoch: routine.epoch },
+        epoch_token: EpochToken {
+            server,
+            epoch: routine.epoch,
+        },
         point: routine.point,
         from_pool: routine.from.pool.clone(),
         to_host: routine.to.host,
@@ -291,10 +374,16 @@ fn routine_transfer(server: ServerId, routine: &Routine) -> TransferRequest {
 fn plan_routine(server: ServerId, routine: &Routine) -> PlannedAction {
     let transfer = routine_transfer(server, routine);
     if routine.has_changed {
-        return PlannedAction::new(ActionKey::Routine(server, routine.run), Action::Routine(transfer));
+        return PlannedAction::new(
+            ActionKey::Routine(server, routine.run),
+            Action::Routine(transfer),
+        );
     }
     let question = EngineRequest::IsUnchanged(transfer.epoch_token, routine.base, routine.at);
-    PlannedAction::new(ActionKey::DetectChanges(server, routine.run), Action::Request(question, None))
+    PlannedAction::new(
+        ActionKey::DetectChanges(server, routine.run),
+        Action::Request(question, None),
+    )
 }
 
 /// The snapshot transfer that a task's current step needs.
@@ -304,20 +393,39 @@ pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferReques
     }
     let server = task.server()?;
     let to = task.work.target()?;
-    if compute.host_with_blocking_leftover(task).is_some() { return None; }
+    if compute.host_with_blocking_leftover(task).is_some() {
+        return None;
+    }
     let common = || {
-        let mut there = compute.points_of(server).iter().filter(|point| point.place == *to);
-        there.rfind(|point| compute.point(server, point.id, &task.at).is_some()).map(|point| point.id)
+        let mut there = compute
+            .points_of(server)
+            .iter()
+            .filter(|point| point.place == *to);
+        there
+            .rfind(|point| compute.point(server, point.id, &task.at).is_some())
+            .map(|point| point.id)
     };
     let (point, expected_base) = if task.step()? == Step::LastSend && task.sends_last_changes() {
         (task.last_point(), common())
     } else if task.step()? == Step::LastSend {
         let is_third = task.output_of(Step::SecondSend).is_some();
-        (task.last_point(), Some(if is_third { task.second_point() } else { task.point() }))
+        (
+            task.last_point(),
+            Some(if is_third {
+                task.second_point()
+            } else {
+                task.point()
+            }),
+        )
     } else if task.step()? == Step::SecondSend {
         (task.second_point(), Some(task.point()))
     } else {
-        (task.step().filter(|step| *step == Step::Send).map(|_| task.point())?, common())
+        (
+            task.step()
+                .filter(|step| *step == Step::Send)
+                .map(|_| task.point())?,
+            common(),
+        )
     };
     Some(TransferRequest {
         task: task.id,
@@ -327,14 +435,19 @@ pub fn transfer_request(compute: &Compute, task: &Task) -> Option<TransferReques
         to_host: to.host,
         to_pool: to.pool.clone(),
         expected_base,
-        limit_mbps: if let TaskKind::Copy { limit_mbps, .. } = task.work { limit_mbps } else { None },
+        limit_mbps: if let TaskKind::Copy { limit_mbps, .. } = task.work {
+            limit_mbps
+        } else {
+            None
+        },
         is_return: false,
     })
 }
 
 /// The transfer that copies a rollback's recovery point to the server's pool.
 fn returning_transfer(compute: &Compute, task: &Task) -> Option<TransferRequest> {
-    let (TaskKind::Rollback { point, from, .. }, Some(Step::Send)) = (&task.work, task.step()) else {
+    let (TaskKind::Rollback { point, from, .. }, Some(Step::Send)) = (&task.work, task.step())
+    else {
         return None;
     };
     Some(TransferRequest {
@@ -352,8 +465,12 @@ fn returning_transfer(compute: &Compute, task: &Task) -> Option<TransferRequest>
 
 fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<PlannedAction> {
     let step = task.step()?;
-    if compute.host_with_blocking_leftover(task).is_some() { return None; }
-    if (step != Step::Snapshot && compute.awaits_repository(task)) || compute.awaits_empty_pool(task) {
+    if compute.host_with_blocking_leftover(task).is_some() {
+        return None;
+    }
+    if (step != Step::Snapshot && compute.awaits_repository(task))
+        || compute.awaits_empty_pool(task)
+    {
         return None;
     }
     let name = ActionKey::Step(task.id, step, task.failures);
@@ -365,12 +482,27 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
         if !is_forced && compute.needs_claims(compute.server(task.server()?)?) {
             return None;
         }
-        let after =
-            if *is_forced { Duration::ZERO } else { takeover_wait(compute, compute.server(task.server()?)?) };
+        let after = if *is_forced {
+            Duration::ZERO
+        } else {
+            takeover_wait(compute, compute.server(task.server()?)?)
+        };
         #[cfg(bug = "lease_not_awaited")]
-        let after = if log_format::planted::is_on("lease_not_awaited") { Duration::ZERO } else { after };
-        let lapsed = Report::Step { task: task.id, step, failures: 0, result: Ok(Output::Lapsed) };
-        return Some(PlannedAction { after, ..PlannedAction::new(name, Action::Report(lapsed)) });
+        let after = if log_format::planted::is_on("lease_not_awaited") {
+            Duration::ZERO
+        } else {
+            after
+        };
+        let lapsed = Report::Step {
+            task: task.id,
+            step,
+            failures: 0,
+            result: Ok(Output::Lapsed),
+        };
+        return Some(PlannedAction {
+            after,
+            ..PlannedAction::new(name, Action::Report(lapsed))
+        });
     }
     // A source host that is back keeps its server, and the leader cancels the failover.
     let gives_way = step == Step::Stop && compute.gives_way(task);
@@ -384,43 +516,71 @@ fn plan_task_step(compute: &Compute, task: &Task, host: HostId) -> Option<Planne
         let mut there = compute.server(task.server()?)?.clone();
         there.place = task.work.target()?.clone();
         there.is_on = true;
-        let lapsed = Report::Step { task: task.id, step, failures: task.failures, result: Ok(Output::Lapsed) };
+        let lapsed = Report::Step {
+            task: task.id,
+            step,
+            failures: task.failures,
+            result: Ok(Output::Lapsed),
+        };
         return Some(PlannedAction {
             after: takeover_wait(compute, &there),
             ..PlannedAction::new(name, Action::Report(lapsed))
         });
     }
-    let action = (task.host() == host && !shared::awaits_single_volume(compute, task, step)).then(|| {
-        repository_step(task, step)
-            .or_else(|| shared_step(compute, task, step))
-            .or_else(|| action_for_step(compute, task, step))
-    })??;
-    let is_scheduled =
-        |(plan, run): (&ScheduleState, &Run)| run.slot.is_some() && plan.schedule.cycle_minutes >= 60;
-    let is_patient = task.run().and_then(|run| compute.run(run)).is_some_and(is_scheduled);
-    let pauses = if is_patient { SCHEDULED_RETRY_DELAYS_SECONDS } else { RETRY_DELAYS_SECONDS };
-    let pause = task.failures.checked_sub(1).and_then(|place| pauses.get(usize::from(place)).copied());
+    let action = (task.host() == host && !shared::awaits_single_volume(compute, task, step))
+        .then(|| {
+            repository_step(task, step)
+                .or_else(|| shared_step(compute, task, step))
+                .or_else(|| action_for_step(compute, task, step))
+        })??;
+    let is_scheduled = |(plan, run): (&ScheduleState, &Run)| {
+        run.slot.is_some() && plan.schedule.cycle_minutes >= 60
+    };
+    let is_patient = task
+        .run()
+        .and_then(|run| compute.run(run))
+        .is_some_and(is_scheduled);
+    let pauses = if is_patient {
+        SCHEDULED_RETRY_DELAYS_SECONDS
+    } else {
+        RETRY_DELAYS_SECONDS
+    };
+    let pause = task
+        .failures
+        .checked_sub(1)
+        .and_then(|place| pauses.get(usize::from(place)).copied());
     let pause = pause.or_else(|| would_delay_boot(compute, task).then_some(HEAD_START_SECONDS));
-    Some(PlannedAction { after: Duration::from_secs(pause.unwrap_or(0)), ..PlannedAction::new(name, action) })
+    Some(PlannedAction {
+        after: Duration::from_secs(pause.unwrap_or(0)),
+        ..PlannedAction::new(name, action)
+    })
 }
 
 /// Whether a task is about to copy a telephone system that is booting on its new host. The boot
 /// takes precedence, since phones wait for it.
 fn would_delay_boot(compute: &Compute, task: &Task) -> bool {
-    let is_unasked =
-        task.run().and_then(|run| compute.run(run)).is_some_and(|(_, run)| run.command == HOUSEKEEPING);
+    let is_unasked = task
+        .run()
+        .and_then(|run| compute.run(run))
+        .is_some_and(|(_, run)| run.command == HOUSEKEEPING);
     let boots = |server: &Server| {
         server.is_on
             && server.former_place.is_some()
             && compute.is_telephone_system(server)
             && task.started_at.since(server.condition.1).as_secs() < HEAD_START_SECONDS
     };
-    is_unasked && task.done.is_empty() && task.server().and_then(|id| compute.server(id)).is_some_and(boots)
+    is_unasked
+        && task.done.is_empty()
+        && task
+            .server()
+            .and_then(|id| compute.server(id))
+            .is_some_and(boots)
 }
 
 /// The action of a rollback's step that reads a backup in a repository.
 fn repository_step(task: &Task, step: Step) -> Option<Action> {
-    let reads_backup = task.repository.is_some() && matches!(step, Step::CheckTarget | Step::ReplaceVolume);
+    let reads_backup =
+        task.repository.is_some() && matches!(step, Step::CheckTarget | Step::ReplaceVolume);
     reads_backup.then_some(Action::Remote(task.id))
 }
 
@@ -429,16 +589,30 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
     let token = || epoch_token(compute, task.server()?);
     let server = || compute.server(task.server()?);
     let order = match (step, &task.work) {
-        (Step::MakePool, TaskKind::MakePool { site: PoolSite::Ceph(ceph), .. }) => {
-            let make = SharedRequest::MakePool(task.at.pool.clone(), ceph.0.clone(), Password(String::new()));
-            return Some(Action::Request(EngineRequest::Shared(make), Some(ceph.1.clone())));
+        (
+            Step::MakePool,
+            TaskKind::MakePool {
+                site: PoolSite::Ceph(ceph),
+                ..
+            },
+        ) => {
+            let make = SharedRequest::MakePool(
+                task.at.pool.clone(),
+                ceph.0.clone(),
+                Password(String::new()),
+            );
+            return Some(Action::Request(
+                EngineRequest::Shared(make),
+                Some(ceph.1.clone()),
+            ));
         }
         // A source host that answers needs no fence.
         (Step::Stop, TaskKind::Takeover { .. }) if task.keeps_volume() => {
             let stop = EngineRequest::Stop(token()?, grace_in(compute, task, server()?));
             return Some(Action::Both(stop, shared::detach(token()?, &task.at)));
         }
-        // A deletion that loses its host after this step leaves only a wipe, which attaches nothing.
+        // A deletion that loses its host after this step leaves only a wipe, which attaches
+        // nothing.
         (Step::Stop, TaskKind::Delete)
             if compute.is_shared(&task.at)
                 && shared::is_unconfirmed(server()?)
@@ -453,15 +627,23 @@ fn shared_step(compute: &Compute, task: &Task, step: Step) -> Option<Action> {
         }
         // This works even in a full Ceph, which accepts no claim and no write.
         (Step::Wipe, _) if compute.is_shared(&task.at) && compute.empties_image(task) => {
-            return Some(Action::Both(shared::discard(token()?, &task.at), EngineRequest::Wipe(token()?)));
+            return Some(Action::Both(
+                shared::discard(token()?, &task.at),
+                EngineRequest::Wipe(token()?),
+            ));
         }
         (Step::Wipe, _) if compute.is_shared(&task.at) => {
-            return Some(Action::Both(shared::attach_again(server()?), EngineRequest::Wipe(token()?)));
+            return Some(Action::Both(
+                shared::attach_again(server()?),
+                EngineRequest::Wipe(token()?),
+            ));
         }
         (Step::Fence, work) => {
             EngineRequest::Shared(SharedRequest::Fence(token()?, work.target()?.pool.clone()))
         }
-        (Step::Attach, TaskKind::RestoreTest { .. }) => shared::attach_for(compute, task, restore_test_epoch_token(task))?,
+        (Step::Attach, TaskKind::RestoreTest { .. }) => {
+            shared::attach_for(compute, task, restore_test_epoch_token(task))?
+        }
         (Step::Attach, _) => shared::attach_for(compute, task, token()?)?,
         (Step::Detach, _) => shared::detach(token()?, &task.at),
         _ => return None,
@@ -473,9 +655,11 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
     let token = || epoch_token(compute, task.server()?);
     let server = || compute.server(task.server()?);
     let order = match (step, &task.work) {
-        (Step::MakePool, TaskKind::MakePool { kind, site }) => {
-            EngineRequest::MakePool { name: task.at.pool.clone(), kind: *kind, site: site.clone() }
-        }
+        (Step::MakePool, TaskKind::MakePool { kind, site }) => EngineRequest::MakePool {
+            name: task.at.pool.clone(),
+            kind: *kind,
+            site: site.clone(),
+        },
         (Step::ChangePool, TaskKind::ChangePool(change)) => {
             EngineRequest::ChangePool(task.at.pool.clone(), change.clone())
         }
@@ -484,7 +668,9 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
             EngineRequest::Snapshot(epoch_token(compute, task.reads()?)?, task.point())
         }
         (Step::SecondSnapshot, _) => EngineRequest::Snapshot(token()?, task.second_point()),
-        (Step::LastSnapshot, TaskKind::Takeover { .. }) => return last_snapshot_of_takeover(compute, task),
+        (Step::LastSnapshot, TaskKind::Takeover { .. }) => {
+            return last_snapshot_of_takeover(compute, task);
+        }
         (Step::LastSnapshot, _) => EngineRequest::Snapshot(token()?, task.last_point()),
         (Step::Send | Step::SecondSend | Step::LastSend, _) => {
             return transfer_request(compute, task).map(Action::Transfer);
@@ -492,10 +678,14 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         (Step::CheckTarget | Step::RecheckTarget, _) => {
             EngineRequest::CheckRequirements(target_requirements(compute, task, server()?))
         }
-        (Step::Stop | Step::StopAtTarget, _) => EngineRequest::Stop(token()?, grace_in(compute, task, server()?)),
+        (Step::Stop | Step::StopAtTarget, _) => {
+            EngineRequest::Stop(token()?, grace_in(compute, task, server()?))
+        }
         // Use `StartLeased` even if the server needs no lease: the renewal releases a stale lease
         // from an earlier stay on this host.
-        (Step::Start, _) if server()?.is_on => return Some(Action::StartLeased(start_request(compute, server()?))),
+        (Step::Start, _) if server()?.is_on => {
+            return Some(Action::StartLeased(start_request(compute, server()?)));
+        }
         (Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback, _)
             if server()?.is_on && matches!(server()?.condition.0, Condition::Running(_)) =>
         {
@@ -503,16 +693,31 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         }
         (Step::RunCommand, _) => return Some(Action::RunCommand(task.id)),
         (Step::CheckService, _) => return Some(Action::CheckService(task.id)),
-        (Step::AwaitService, TaskKind::Update { .. }) => return Some(Action::AwaitService(task.id)),
-        (Step::AwaitService, _) if task.output_of(Step::CheckService).is_some_and(Output::has_answered) => {
+        (Step::AwaitService, TaskKind::Update { .. }) => {
+            return Some(Action::AwaitService(task.id));
+        }
+        (Step::AwaitService, _)
+            if task
+                .output_of(Step::CheckService)
+                .is_some_and(Output::has_answered) =>
+        {
             return Some(Action::AwaitArrival(task.id));
         }
         (
-            Step::Start | Step::AwaitService | Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback,
+            Step::Start
+            | Step::AwaitService
+            | Step::AwaitIdle
+            | Step::AwaitIdleAgain
+            | Step::AwaitRollback,
             _,
         ) => {
             let result = Ok(Output::Done);
-            return Some(Action::Report(Report::Step { task: task.id, step, failures: task.failures, result }));
+            return Some(Action::Report(Report::Step {
+                task: task.id,
+                step,
+                failures: task.failures,
+                result,
+            }));
         }
         (Step::CheckHardware, _) => return live_move(compute, task).map(Action::CheckHardware),
         (Step::Migrate, _) => return live_move(compute, task).map(Action::Migrate),
@@ -520,16 +725,23 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
         (Step::Wipe, _) => EngineRequest::Wipe(token()?),
         (Step::MakeVolume, _) if task.repository.is_none() => return make_volume(compute, task),
         (
-            Step::MakeVolume | Step::Upload | Step::Tidy | Step::SendToSite | Step::Fetch | Step::LastFetch,
+            Step::MakeVolume
+            | Step::Upload
+            | Step::Tidy
+            | Step::SendToSite
+            | Step::Fetch
+            | Step::LastFetch,
             _,
         ) => {
             return Some(Action::Remote(task.id));
         }
         (Step::Receive, _) => EngineRequest::Archive(ArchiveRequest::AwaitImport(token()?)),
-        (Step::AdoptPool, TaskKind::AdoptPool(path)) => EngineRequest::Archive(ArchiveRequest::AdoptPool {
-            name: task.at.pool.clone(),
-            path: path.clone(),
-        }),
+        (Step::AdoptPool, TaskKind::AdoptPool(path)) => {
+            EngineRequest::Archive(ArchiveRequest::AdoptPool {
+                name: task.at.pool.clone(),
+                path: path.clone(),
+            })
+        }
         (Step::Try, _) => test_boot(compute, task)?,
         (Step::Unpack, TaskKind::AddImage { source, .. }) => EngineRequest::AddImage {
             image: task.added_image_id(),
@@ -537,8 +749,16 @@ fn action_for_step(compute: &Compute, task: &Task, step: Step) -> Option<Action>
             source: source.clone(),
         },
         (Step::ReplaceVolume | Step::RecoverVolume, _) => {
-            let point = if step == Step::ReplaceVolume { task.source_point()? } else { task.point() };
-            EngineRequest::ReplaceVolume { epoch_token: token()?, pool: task.at.pool.clone(), point }
+            let point = if step == Step::ReplaceVolume {
+                task.source_point()?
+            } else {
+                task.point()
+            };
+            EngineRequest::ReplaceVolume {
+                epoch_token: token()?,
+                pool: task.at.pool.clone(),
+                point,
+            }
         }
         (Step::MakePool | Step::ChangePool | Step::Unpack | Step::AdoptPool, _)
         | (Step::Fence | Step::Attach | Step::Detach, _) => return None,
@@ -552,7 +772,10 @@ fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
     let snapshot = EngineRequest::Snapshot(epoch_token, task.last_point());
     // If the lease has ended before the stop did, the server may still be shutting down.
     if task.output_of(Step::Stop) == Some(&Output::Lapsed) {
-        return Some(Action::Both(EngineRequest::Stop(epoch_token, grace_in(compute, task, server)), snapshot));
+        return Some(Action::Both(
+            EngineRequest::Stop(epoch_token, grace_in(compute, task, server)),
+            snapshot,
+        ));
     }
     Some(Action::Request(snapshot, None))
 }
@@ -561,16 +784,31 @@ fn last_snapshot_of_takeover(compute: &Compute, task: &Task) -> Option<Action> {
 /// meantime may shorten them.
 fn grace_in(compute: &Compute, task: &Task, server: &Server) -> u32 {
     let is_for_owner = matches!(task.work, TaskKind::Restart | TaskKind::Rollback { .. });
-    let usual = if is_for_owner { server.profile.grace_seconds } else { compute.grace_for_provider(server) };
-    if task.is_switched_off { usual.min(server.stop_grace) } else { usual }
+    let usual = if is_for_owner {
+        server.profile.grace_seconds
+    } else {
+        compute.grace_for_provider(server)
+    };
+    if task.is_switched_off {
+        usual.min(server.stop_grace)
+    } else {
+        usual
+    }
 }
 
 /// The data of a task's live move. The source host sends a VM only for such a move.
 pub fn live_move(compute: &Compute, task: &Task) -> Option<LiveMove> {
     let server = compute.server(task.server()?)?;
     let to = task.work.target()?;
-    let epoch_token = EpochToken { server: server.id, epoch: task.epoch };
-    Some(LiveMove { from: task.at.host, epoch_token, definition: run_config(compute, &server.profile, &to.pool) })
+    let epoch_token = EpochToken {
+        server: server.id,
+        epoch: task.epoch,
+    };
+    Some(LiveMove {
+        from: task.at.host,
+        epoch_token,
+        definition: run_config(compute, &server.profile, &to.pool),
+    })
 }
 
 /// The requirements for the host on which a task starts its server. A takeover proceeds even with
@@ -578,33 +816,53 @@ pub fn live_move(compute: &Compute, task: &Task) -> Option<LiveMove> {
 fn target_requirements(compute: &Compute, task: &Task, server: &Server) -> TargetRequirements {
     TargetRequirements {
         server: server.id,
-        definition: run_config(compute, &server.profile, &task.work.target().unwrap_or(&task.at).pool),
-        point: task.source_point().or(task.output_of(Step::SecondSend).map(|_| task.second_point())),
+        definition: run_config(
+            compute,
+            &server.profile,
+            &task.work.target().unwrap_or(&task.at).pool,
+        ),
+        point: task.source_point().or(task
+            .output_of(Step::SecondSend)
+            .map(|_| task.second_point())),
         is_memory_checked: server.is_on && matches!(task.work, TaskKind::Move { .. }),
     }
 }
 
 fn start_request(compute: &Compute, server: &Server) -> EngineRequest {
     EngineRequest::Start(
-        EpochToken { server: server.id, epoch: server.epoch },
+        EpochToken {
+            server: server.id,
+            epoch: server.epoch,
+        },
         run_config(compute, &server.profile, &server.place.pool),
     )
 }
 
 pub(super) fn epoch_token(compute: &Compute, server: ServerId) -> Option<EpochToken> {
-    Some(EpochToken { server, epoch: compute.server(server)?.epoch })
+    Some(EpochToken {
+        server,
+        epoch: compute.server(server)?.epoch,
+    })
 }
 
 pub(super) const fn restore_test_epoch_token(task: &Task) -> EpochToken {
-    EpochToken { server: task.restore_test_copy_id(), epoch: Epoch::new(1) }
+    EpochToken {
+        server: task.restore_test_copy_id(),
+        epoch: Epoch::new(1),
+    }
 }
 
 fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
-    let epoch_token = EpochToken { server: task.server()?, epoch: task.epoch };
+    let epoch_token = EpochToken {
+        server: task.server()?,
+        epoch: task.epoch,
+    };
     let of = task.reads()?;
     let from = |point: RecoveryPointId| Contents::Point { of, point };
     let (epoch_token, contents, secret) = match &task.work {
-        TaskKind::Create { source, password, .. } => {
+        TaskKind::Create {
+            source, password, ..
+        } => {
             let contents = match source {
                 Source::Template(name) => Contents::Template(name.clone()),
                 Source::Image(path) => Contents::Image(path.clone()),
@@ -614,8 +872,12 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
         }
         TaskKind::Clone { .. } => (epoch_token, from(task.point()), None),
         TaskKind::Move { .. } => (epoch_token, from(task.last_point()), None),
-        TaskKind::Takeover { .. } if task.has_sent_last_changes() => (epoch_token, from(task.last_point()), None),
-        TaskKind::Restore { point, .. } | TaskKind::Takeover { point, .. } => (epoch_token, from(*point), None),
+        TaskKind::Takeover { .. } if task.has_sent_last_changes() => {
+            (epoch_token, from(task.last_point()), None)
+        }
+        TaskKind::Restore { point, .. } | TaskKind::Takeover { point, .. } => {
+            (epoch_token, from(*point), None)
+        }
         TaskKind::RestoreTest { point } => (restore_test_epoch_token(task), from(*point), None),
         TaskKind::MakePool { .. }
         | TaskKind::ChangePool(_)
@@ -632,15 +894,36 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
         | TaskKind::Restart => return None,
     };
     let pool = task.work.target().unwrap_or(&task.at).pool.clone();
-    let is_about_disk =
-        |option: &&ServerOption| matches!(option, ServerOption::Disk(_) | ServerOption::Uefi(_) | ServerOption::Iso(_));
-    let machine = compute.server(epoch_token.server).filter(|server| server.profile.engine == EngineKind::Qemu);
-    let options =
-        machine.iter().flat_map(|server| &server.profile.options).filter(is_about_disk).cloned().collect();
+    let is_about_disk = |option: &&ServerOption| {
+        matches!(
+            option,
+            ServerOption::Disk(_) | ServerOption::Uefi(_) | ServerOption::Iso(_)
+        )
+    };
+    let machine = compute
+        .server(epoch_token.server)
+        .filter(|server| server.profile.engine == EngineKind::Qemu);
+    let options = machine
+        .iter()
+        .flat_map(|server| &server.profile.options)
+        .filter(is_about_disk)
+        .cloned()
+        .collect();
     let is_clone = matches!(task.work, TaskKind::Clone { .. });
     let restores_machine = machine.is_some() && matches!(task.work, TaskKind::Restore { .. });
-    let source = if restores_machine { compute.source_server(epoch_token.server) } else { None };
-    let id_at_source = source.and_then(|source| Some(compute.site(&source.site)?.site.other_id(epoch_token.server)));
+    let source = if restores_machine {
+        compute.source_server(epoch_token.server)
+    } else {
+        None
+    };
+    let id_at_source = source.and_then(|source| {
+        Some(
+            compute
+                .site(&source.site)?
+                .site
+                .other_id(epoch_token.server),
+        )
+    });
     let setup = GuestSetup {
         is_clone,
         has_new_owner: compute.restores_for_new_owner(task),
@@ -649,7 +932,16 @@ fn make_volume(compute: &Compute, task: &Task) -> Option<Action> {
         options,
         ..GuestSetup::default()
     };
-    Some(Action::Request(EngineRequest::MakeVolume { epoch_token, pool, contents, password: None, setup }, secret))
+    Some(Action::Request(
+        EngineRequest::MakeVolume {
+            epoch_token,
+            pool,
+            contents,
+            password: None,
+            setup,
+        },
+        secret,
+    ))
 }
 
 /// The settings with which the engine service runs a server.
@@ -670,8 +962,11 @@ pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunCon
             vlan: compute.policy_of(network).vlan,
         })
     };
-    let mut addresses =
-        profile.nics.iter().flat_map(|nic| nic.addresses.iter().filter_map(|address| config(nic, address)));
+    let mut addresses = profile.nics.iter().flat_map(|nic| {
+        nic.addresses
+            .iter()
+            .filter_map(|address| config(nic, address))
+    });
     RunConfig {
         name: profile.name.clone(),
         engine: profile.engine,
@@ -697,29 +992,52 @@ pub fn run_config(compute: &Compute, profile: &ServerSpec, pool: &str) -> RunCon
     }
 }
 
-fn plan_power_action(compute: &Compute, server: &Server, running: Option<&Running>) -> Option<PlannedAction> {
-    let mut tasks = compute.open_tasks().filter(|task| task.server() == Some(server.id));
+fn plan_power_action(
+    compute: &Compute,
+    server: &Server,
+    running: Option<&Running>,
+) -> Option<PlannedAction> {
+    let mut tasks = compute
+        .open_tasks()
+        .filter(|task| task.server() == Some(server.id));
     if tasks.any(Task::controls_start_and_stop) {
         return None;
     }
-    let epoch_token = EpochToken { server: server.id, epoch: server.epoch };
+    let epoch_token = EpochToken {
+        server: server.id,
+        epoch: server.epoch,
+    };
     let known = &server.condition.0;
     let is_shared = compute.is_shared(&server.place);
-    let tell = |condition| Action::Report(Report::Condition { server: server.id, generation: server.generation, condition });
+    let tell = |condition| {
+        Action::Report(Report::Condition {
+            server: server.id,
+            generation: server.generation,
+            condition,
+        })
+    };
     let action = match (server.is_on, running, server.profile.nics.first()) {
         (true, Some(_), _) if server.is_outdated => Action::Request(
-            EngineRequest::Reconfigure(epoch_token, run_config(compute, &server.profile, &server.place.pool)),
+            EngineRequest::Reconfigure(
+                epoch_token,
+                run_config(compute, &server.profile, &server.place.pool),
+            ),
             None,
         ),
         // The server already runs under its lease, so repairing it needs no majority.
-        (true, Some(running), _) if running.is_impaired => Action::Request(start_request(compute, server), None),
+        (true, Some(running), _) if running.is_impaired => {
+            Action::Request(start_request(compute, server), None)
+        }
         (true, Some(_), Some(nic)) if server.is_mac_live => {
             Action::Request(EngineRequest::SetMac(epoch_token, nic.mac), None)
         }
-        (true, Some(running), _) if server.is_reconciled && *known == Condition::Running(running.mac) => {
+        (true, Some(running), _)
+            if server.is_reconciled && *known == Condition::Running(running.mac) =>
+        {
             return None;
         }
-        // After a live move, or a takeover that was undone, the start claims the image for this host.
+        // After a live move, or a takeover that was undone, the start claims the image for this
+        // host.
         (true, Some(_), _) if is_shared && !server.is_reconciled => {
             Action::Request(start_request(compute, server), None)
         }
@@ -730,9 +1048,16 @@ fn plan_power_action(compute: &Compute, server: &Server, running: Option<&Runnin
             Action::StartLeased(start_request(compute, server))
         }
         (true, None, _) => Action::Request(start_request(compute, server), None),
-        (false, None, _) if server.is_reconciled && matches!(known, Condition::Stopped(_)) => return None,
-        (false, ..) if is_shared && (running.is_none() || shared::may_run_unattached(compute, server)) => {
-            Action::Both(shared::attach_again(server), EngineRequest::Stop(epoch_token, server.stop_grace))
+        (false, None, _) if server.is_reconciled && matches!(known, Condition::Stopped(_)) => {
+            return None;
+        }
+        (false, ..)
+            if is_shared && (running.is_none() || shared::may_run_unattached(compute, server)) =>
+        {
+            Action::Both(
+                shared::attach_again(server),
+                EngineRequest::Stop(epoch_token, server.stop_grace),
+            )
         }
         (false, ..) => Action::Request(EngineRequest::Stop(epoch_token, server.stop_grace), None),
     };
@@ -755,8 +1080,17 @@ fn plan_leftover_removal(
     leftover: &Leftover,
     running: Option<&[Running]>,
 ) -> Option<PlannedAction> {
-    let Leftover { place, server, remains } = leftover.clone();
-    let runs = || running.map(|all| all.iter().any(|other_running| other_running.server == server));
+    let Leftover {
+        place,
+        server,
+        remains,
+    } = leftover.clone();
+    let runs = || {
+        running.map(|all| {
+            all.iter()
+                .any(|other_running| other_running.server == server)
+        })
+    };
     let has_second = || shared::has_second_volume(compute, server, place.host);
     let action = match remains {
         LeftoverKind::Attachment(_) if has_second() => return None,
@@ -765,26 +1099,44 @@ fn plan_leftover_removal(
         LeftoverKind::Diverged(epoch, point)
             if compute.is_shared(&place)
                 && !runs()?
-                && let Some(attach) = shared::attach_abandoned(compute, EpochToken { server, epoch }, &place) =>
+                && let Some(attach) =
+                    shared::attach_abandoned(compute, EpochToken { server, epoch }, &place) =>
         {
-            Action::Both(attach, EngineRequest::Snapshot(EpochToken { server, epoch }, point))
+            Action::Both(
+                attach,
+                EngineRequest::Snapshot(EpochToken { server, epoch }, point),
+            )
         }
-        LeftoverKind::Volume(epoch) => Action::Request(EngineRequest::Wipe(EpochToken { server, epoch }), None),
+        LeftoverKind::Volume(epoch) => {
+            Action::Request(EngineRequest::Wipe(EpochToken { server, epoch }), None)
+        }
         LeftoverKind::Attachment(epoch) => {
             Action::Request(shared::detach(EpochToken { server, epoch }, &place), None)
         }
-        LeftoverKind::SecondVolume(epoch) => {
-            Action::Request(EngineRequest::DropVolume(EpochToken { server, epoch }, place.pool), None)
+        LeftoverKind::SecondVolume(epoch) => Action::Request(
+            EngineRequest::DropVolume(EpochToken { server, epoch }, place.pool),
+            None,
+        ),
+        LeftoverKind::Image(epoch, _) => {
+            Action::Request(shared::inherit(compute, leftover, epoch)?, None)
         }
-        LeftoverKind::Image(epoch, _) => Action::Request(shared::inherit(compute, leftover, epoch)?, None),
         LeftoverKind::Snapshot(_) if shared::may_be_detached(compute, leftover) => return None,
         LeftoverKind::Diverged(epoch, point) => {
             // The server may already run on its new host, so this old instance is killed at once,
             // unless the kernel can keep it off the network while it stops.
             let unplugs = compute.leases_of(place.host).policy.unplugs;
-            let grace = if unplugs { compute.server(server).map_or(0, |server| server.profile.grace_seconds) } else { 0 };
+            let grace = if unplugs {
+                compute
+                    .server(server)
+                    .map_or(0, |server| server.profile.grace_seconds)
+            } else {
+                0
+            };
             let epoch_token = EpochToken { server, epoch };
-            Action::Both(EngineRequest::Stop(epoch_token, grace), EngineRequest::Snapshot(epoch_token, point))
+            Action::Both(
+                EngineRequest::Stop(epoch_token, grace),
+                EngineRequest::Snapshot(epoch_token, point),
+            )
         }
         LeftoverKind::Snapshot(point) => {
             // Keep the snapshot while a task may use it as a transfer's base or to create a volume.
@@ -801,18 +1153,30 @@ fn plan_leftover_removal(
                             | Step::LastFetch
                     )
                 );
-                let is_rolled_back_to =
-                    matches!(task.work, TaskKind::Rollback { point: recovery_point, .. } if recovery_point == point);
+                let is_rolled_back_to = matches!(task.work, TaskKind::Rollback { point: recovery_point, .. } if recovery_point == point);
                 task.reads() == Some(server) && (is_reading || is_rolled_back_to)
             };
             if compute.open_tasks().any(uses)
-                || compute.routine_of(server).is_some_and(|routine| routine.has_changed)
+                || compute
+                    .routine_of(server)
+                    .is_some_and(|routine| routine.has_changed)
             {
                 return None;
             }
-            Action::Request(EngineRequest::DropSnapshot { server, pool: place.pool, point }, None)
+            Action::Request(
+                EngineRequest::DropSnapshot {
+                    server,
+                    pool: place.pool,
+                    point,
+                },
+                None,
+            )
         }
     };
-    let name = if compute.is_spent(leftover) { ActionKey::Spent } else { ActionKey::Clear };
+    let name = if compute.is_spent(leftover) {
+        ActionKey::Spent
+    } else {
+        ActionKey::Clear
+    };
     Some(PlannedAction::new(name(leftover.clone()), action))
 }

@@ -1,23 +1,44 @@
 //! What a host asks of its engine service for servers in a shared pool.
 
 use engine_protocol::{Attachment, EngineRequest, EpochToken, OrphanedImage, SharedRequest};
-use log_format::event::{Condition, TaskKind, Leftover, LeftoverKind, PoolRef, Step, ServerOption, ServerSpec};
+use log_format::event::{
+    Condition, Leftover, LeftoverKind, PoolRef, ServerOption, ServerSpec, Step, TaskKind,
+};
 use log_format::ids::{Epoch, HostId, ServerId};
 
-use crate::decide::{Compute, Task, Server};
+use crate::decide::{Compute, Server, Task};
 
 fn attachment(epoch_token: EpochToken, place: &PoolRef, profile: &ServerSpec) -> Attachment {
     let pool = place.pool.clone();
-    let disk_bytes = ServerOption::disk_bytes(&profile.options).copied().unwrap_or(0);
-    Attachment { epoch_token, pool, engine: profile.engine, disk_bytes, is_new: false, is_restore_test: false }
+    let disk_bytes = ServerOption::disk_bytes(&profile.options)
+        .copied()
+        .unwrap_or(0);
+    Attachment {
+        epoch_token,
+        pool,
+        engine: profile.engine,
+        disk_bytes,
+        is_new: false,
+        is_restore_test: false,
+    }
 }
 
 /// The request of a task's step `Attach`, for the server or the restore test's copy with this epoch
 /// token.
-pub(super) fn attach_for(compute: &Compute, task: &Task, epoch_token: EpochToken) -> Option<EngineRequest> {
+pub(super) fn attach_for(
+    compute: &Compute,
+    task: &Task,
+    epoch_token: EpochToken,
+) -> Option<EngineRequest> {
     let is_restore_test = matches!(task.work, TaskKind::RestoreTest { .. });
-    let booted = if is_restore_test { compute.point_booted_by(task) } else { None };
-    let profile = booted.map(|point| &point.profile).or(task.profile.as_ref())?;
+    let booted = if is_restore_test {
+        compute.point_booted_by(task)
+    } else {
+        None
+    };
+    let profile = booted
+        .map(|point| &point.profile)
+        .or(task.profile.as_ref())?;
     let usual = attachment(epoch_token, task.work.target().unwrap_or(&task.at), profile);
     Some(EngineRequest::Shared(SharedRequest::Attach(Attachment {
         is_new: !task.keeps_volume(),
@@ -28,14 +49,31 @@ pub(super) fn attach_for(compute: &Compute, task: &Task, epoch_token: EpochToken
 
 /// Attaches the image at the server's host again, since a move that was undone may have taken it.
 pub(super) fn attach_again(server: &Server) -> EngineRequest {
-    let epoch_token = EpochToken { server: server.id, epoch: server.epoch };
-    EngineRequest::Shared(SharedRequest::Attach(attachment(epoch_token, &server.place, &server.profile)))
+    let epoch_token = EpochToken {
+        server: server.id,
+        epoch: server.epoch,
+    };
+    EngineRequest::Shared(SharedRequest::Attach(attachment(
+        epoch_token,
+        &server.place,
+        &server.profile,
+    )))
 }
 
 /// Attaches a volume that was left behind; `None` if its settings were removed with its customer.
-pub(super) fn attach_abandoned(compute: &Compute, epoch_token: EpochToken, place: &PoolRef) -> Option<EngineRequest> {
-    let (_, profile) = compute.abandoned_on(place.host).find(|(server, _)| *server == epoch_token.server)?;
-    Some(EngineRequest::Shared(SharedRequest::Attach(attachment(epoch_token, place, profile))))
+pub(super) fn attach_abandoned(
+    compute: &Compute,
+    epoch_token: EpochToken,
+    place: &PoolRef,
+) -> Option<EngineRequest> {
+    let (_, profile) = compute
+        .abandoned_on(place.host)
+        .find(|(server, _)| *server == epoch_token.server)?;
+    Some(EngineRequest::Shared(SharedRequest::Attach(attachment(
+        epoch_token,
+        place,
+        profile,
+    ))))
 }
 
 pub(super) fn detach(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest {
@@ -44,21 +82,42 @@ pub(super) fn detach(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest 
 
 pub(super) fn discard(epoch_token: EpochToken, place: &PoolRef) -> EngineRequest {
     let pool = place.pool.clone();
-    EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage { epoch_token, pool, engine: None, keep_as: None }))
+    EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage {
+        epoch_token,
+        pool,
+        engine: None,
+        keep_as: None,
+    }))
 }
 
 /// Takes over an orphaned image; `None` while the host has yet to close its own earlier connection
 /// to it.
 pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Option<EngineRequest> {
-    let Leftover { place, server, remains } = image;
+    let Leftover {
+        place,
+        server,
+        remains,
+    } = image;
     let is_attached = compute.leftovers().any(|(leftover, _)| {
-        leftover.server == *server && leftover.place == *place && matches!(leftover.remains, LeftoverKind::Attachment(_))
+        leftover.server == *server
+            && leftover.place == *place
+            && matches!(leftover.remains, LeftoverKind::Attachment(_))
     });
-    let abandoned = compute.abandoned_on(place.host).find(|(server_id, _)| server_id == server).map(|(_, profile)| profile);
-    let kept = compute.points_of(*server).iter().find(|point| point.place == *place).map(|point| &point.profile);
+    let abandoned = compute
+        .abandoned_on(place.host)
+        .find(|(server_id, _)| server_id == server)
+        .map(|(_, profile)| profile);
+    let kept = compute
+        .points_of(*server)
+        .iter()
+        .find(|point| point.place == *place)
+        .map(|point| &point.profile);
     (!is_attached).then(|| {
         EngineRequest::Shared(SharedRequest::Inherit(OrphanedImage {
-            epoch_token: EpochToken { server: *server, epoch },
+            epoch_token: EpochToken {
+                server: *server,
+                epoch,
+            },
             pool: place.pool.clone(),
             engine: abandoned.or(kept).map(|profile| profile.engine),
             keep_as: remains.kept_as(),
@@ -69,12 +128,22 @@ pub(super) fn inherit(compute: &Compute, image: &Leftover, epoch: Epoch) -> Opti
 /// Whether the image with this leftover may be briefly detached from its host, so that the host
 /// would not find the leftover.
 pub(super) fn may_be_detached(compute: &Compute, leftover: &Leftover) -> bool {
-    let is_moving = || compute.open_tasks().any(|task| task.server() == Some(leftover.server) && task.keeps_volume());
-    let is_abandoned = || {
-        compute.image_to_inherit(leftover.server, &leftover.place).is_some()
-            || compute.abandoned_on(leftover.place.host).any(|(server, _)| server == leftover.server)
+    let is_moving = || {
+        compute
+            .open_tasks()
+            .any(|task| task.server() == Some(leftover.server) && task.keeps_volume())
     };
-    let server_in_pool = compute.server(leftover.server).filter(|server| server.place == leftover.place);
+    let is_abandoned = || {
+        compute
+            .image_to_inherit(leftover.server, &leftover.place)
+            .is_some()
+            || compute
+                .abandoned_on(leftover.place.host)
+                .any(|(server, _)| server == leftover.server)
+    };
+    let server_in_pool = compute
+        .server(leftover.server)
+        .filter(|server| server.place == leftover.place);
     compute.is_shared(&leftover.place)
         && server_in_pool.map_or_else(is_abandoned, |server| is_unconfirmed(server) || is_moving())
 }
@@ -87,14 +156,18 @@ pub(super) const fn is_unconfirmed(server: &Server) -> bool {
 /// Whether a VM has arrived by live migration, and its move has ended before the start that
 /// attaches its image.
 pub(super) fn may_run_unattached(compute: &Compute, server: &Server) -> bool {
-    let has_only_arrived = |task: &Task| task.arrival().is_some() && task.output_of(Step::Start).is_none();
-    compute.last_move_of(server.id).is_some_and(has_only_arrived)
+    let has_only_arrived =
+        |task: &Task| task.arrival().is_some() && task.output_of(Step::Start).is_none();
+    compute
+        .last_move_of(server.id)
+        .is_some_and(has_only_arrived)
 }
 
 /// Whether a host has yet to remove the volume that a move between its pools has left.
 pub(super) fn has_second_volume(compute: &Compute, server: ServerId, host: HostId) -> bool {
     compute.leftovers().any(|(leftover, _)| {
-        matches!(leftover.remains, LeftoverKind::SecondVolume(_)) && (leftover.server, leftover.place.host) == (server, host)
+        matches!(leftover.remains, LeftoverKind::SecondVolume(_))
+            && (leftover.server, leftover.place.host) == (server, host)
     })
 }
 
@@ -102,15 +175,20 @@ pub(super) fn has_second_volume(compute: &Compute, server: ServerId, host: HostI
 /// which volume is the current one only at a start.
 pub(super) fn is_volume_in_doubt(compute: &Compute, id: ServerId) -> bool {
     compute.server(id).is_some_and(|server| {
-        (!server.is_on || is_unconfirmed(server)) && has_second_volume(compute, id, server.place.host)
+        (!server.is_on || is_unconfirmed(server))
+            && has_second_volume(compute, id, server.place.host)
     })
 }
 
 /// Whether a step must wait until its host has only one volume of the server. A detach would lose
 /// track of the second volume.
 pub(super) fn awaits_single_volume(compute: &Compute, task: &Task, step: Step) -> bool {
-    task.reads().is_some_and(|server| match task.keeps_volume() {
-        true => has_second_volume(compute, server, task.host()),
-        false => matches!(step, Step::Snapshot | Step::LastSnapshot) && is_volume_in_doubt(compute, server),
-    })
+    task.reads()
+        .is_some_and(|server| match task.keeps_volume() {
+            true => has_second_volume(compute, server, task.host()),
+            false => {
+                matches!(step, Step::Snapshot | Step::LastSnapshot)
+                    && is_volume_in_doubt(compute, server)
+            }
+        })
 }

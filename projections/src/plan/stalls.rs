@@ -38,13 +38,20 @@ struct Seen {
 
 impl Seen {
     fn stalled_for(&self, now: Duration) -> Duration {
-        let missing = self.missing_since.map(|since| now.saturating_sub(since) + MISSED_AFTER);
-        self.stuck_since.map(|since| now.saturating_sub(since)).max(missing).unwrap_or_default()
+        let missing = self
+            .missing_since
+            .map(|since| now.saturating_sub(since) + MISSED_AFTER);
+        self.stuck_since
+            .map(|since| now.saturating_sub(since))
+            .max(missing)
+            .unwrap_or_default()
     }
 
     fn is_keeping_up(&self, now: Duration) -> bool {
         self.missing_since.is_none()
-            && self.stuck_since.is_none_or(|since| self.has_risen && now < since + KEEPS_UP_WITHIN)
+            && self
+                .stuck_since
+                .is_none_or(|since| self.has_risen && now < since + KEEPS_UP_WITHIN)
     }
 }
 
@@ -56,15 +63,26 @@ impl Stalls {
     /// Records the progress of all hosts whose pings arrive now. A silence restarts the count,
     /// since a host that returns needs a moment to renew its leases.
     pub fn follow(&mut self, heard: impl Iterator<Item = (HostId, Progress)>, now: Duration) {
-        let seen = |(host, Progress { applied, is_behind, misses_renewals })| {
+        let seen = |(
+            host,
+            Progress {
+                applied,
+                is_behind,
+                misses_renewals,
+            },
+        )| {
             let before = self.0.get(&host);
             let same = before.filter(|before| before.applied == applied);
             let seen = Seen {
                 applied,
-                stuck_since: is_behind.then(|| same.and_then(|same| same.stuck_since).unwrap_or(now)),
+                stuck_since: is_behind
+                    .then(|| same.and_then(|same| same.stuck_since).unwrap_or(now)),
                 has_risen: same.map_or(before.is_some(), |same| same.has_risen),
-                missing_since: misses_renewals
-                    .then(|| before.and_then(|before| before.missing_since).unwrap_or(now)),
+                missing_since: misses_renewals.then(|| {
+                    before
+                        .and_then(|before| before.missing_since)
+                        .unwrap_or(now)
+                }),
             };
             (host, seen)
         };
@@ -81,10 +99,16 @@ impl Stalls {
             let is_expected = is_expected && !log_format::planted::is_on("stall_untold");
             let seconds = match compute.fault_since(*host, &HostFault::Stalled) {
                 Some(_) => seen.is_keeping_up(now).then_some(None)?,
-                None if lasted >= STALLED_AFTER && is_expected => u32::try_from(lasted.as_secs()).ok(),
+                None if lasted >= STALLED_AFTER && is_expected => {
+                    u32::try_from(lasted.as_secs()).ok()
+                }
                 None => return None,
             };
-            Some(Report::Fault(FaultObserved { host: *host, fault: HostFault::Stalled, seconds }))
+            Some(Report::Fault(FaultObserved {
+                host: *host,
+                fault: HostFault::Stalled,
+                seconds,
+            }))
         };
         self.0.iter().filter_map(report).collect()
     }

@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use ipnet::IpNet;
 use log_format::envelope::{Envelope, EnvelopeError, Recorded};
 use log_format::event::{
-    AccountEvent, ComputeEvent, DatasetDefined, Destination, Event, FeedEvent, Kind, LOST_HOST, Pool,
-    PoolRef, ScheduleDefined, ScheduleRemoved, SettingsEvent,
+    AccountEvent, ComputeEvent, DatasetDefined, Destination, Event, FeedEvent, Kind, LOST_HOST,
+    Pool, PoolRef, ScheduleDefined, ScheduleRemoved, SettingsEvent,
 };
 use log_format::ids::{HostId, Salt};
 use log_format::time::Timestamp;
@@ -66,9 +66,15 @@ impl Collector {
             saved_at,
             accounts: views.accounts.clone(),
             hosts: views.hosts.clone(),
-            server_addresses: compute.servers_with_address().map(|(address, _)| address.into()).collect(),
+            server_addresses: compute
+                .servers_with_address()
+                .map(|(address, _)| address.into())
+                .collect(),
             customers_in_removal: compute.customers_in_removal().cloned().collect(),
-            removed_customers: compute.kept_customers().map(|kept| (kept.removed_at, kept.clone())).collect(),
+            removed_customers: compute
+                .kept_customers()
+                .map(|kept| (kept.removed_at, kept.clone()))
+                .collect(),
             recovered_at: compute.recovered_at(),
             present: kinds::present_values(views),
             history: Vec::new(),
@@ -85,7 +91,9 @@ impl Collector {
     /// Processes the next entry of the log.
     pub fn take(&mut self, mut envelope: Envelope) -> Result<(), EnvelopeError> {
         // Events that expire in the log must not survive in a state backup.
-        envelope.events.retain(|old| !old.event.expires() && !matches!(old.event, Event::Erased(_)));
+        envelope
+            .events
+            .retain(|old| !old.event.expires() && !matches!(old.event, Event::Erased(_)));
         self.take_record(&envelope)?;
         for old in envelope.events {
             if old.event.kind() == Kind::CustomerKept {
@@ -101,11 +109,16 @@ impl Collector {
     pub fn finish(self) -> Vec<Recorded> {
         let records = self.records.into_iter().flat_map(|(_, parts)| parts);
         let made = |event| recorded(event, self.saved_at);
-        records.map(made).chain(self.history).chain(self.present.into_iter().map(made)).collect()
+        records
+            .map(made)
+            .chain(self.history)
+            .chain(self.present.into_iter().map(made))
+            .collect()
     }
 
     fn take_record(&mut self, envelope: &Envelope) -> Result<(), EnvelopeError> {
-        let Some(record) = Carried::for_state(envelope, &self.accounts, &self.hosts, self.recovered_at)
+        let Some(record) =
+            Carried::for_state(envelope, &self.accounts, &self.hosts, self.recovered_at)
         else {
             return Ok(());
         };
@@ -114,7 +127,8 @@ impl Collector {
         }
         let parts = record.parts()?;
         let bytes = parts.iter().map(|part| part.bytes.len()).sum();
-        self.records.push_back((bytes, parts.into_iter().map(Event::from).collect()));
+        self.records
+            .push_back((bytes, parts.into_iter().map(Event::from).collect()));
         self.record_bytes += bytes;
         while self.record_bytes > MAX_AUDIT_BYTES
             && let Some((bytes, _)) = self.records.pop_front()
@@ -133,11 +147,21 @@ impl Collector {
         }
         // A state has no history of jobs, and the fold of this event has to find the customer's
         // jobs.
-        let schedules = Vec::from_iter(customer.into_iter().flat_map(KeptCustomer::schedule_definitions));
+        let schedules = Vec::from_iter(
+            customer
+                .into_iter()
+                .flat_map(KeptCustomer::schedule_definitions),
+        );
         let defined = schedules.iter().flat_map(|(_, events)| events.clone());
-        let removed = schedules.iter().map(|(name, _)| ScheduleRemoved { schedule: name.clone() }.into());
+        let removed = schedules.iter().map(|(name, _)| {
+            ScheduleRemoved {
+                schedule: name.clone(),
+            }
+            .into()
+        });
         let events = defined.chain([kept]).chain(removed);
-        self.history.extend(events.map(|event| recorded(event, removed_at)));
+        self.history
+            .extend(events.map(|event| recorded(event, removed_at)));
     }
 
     /// The event as the state backup's history keeps it; `None` if it is left out.
@@ -164,7 +188,10 @@ impl Collector {
         // valid again.
         if let Event::Account(account) = &mut event
             && let AccountEvent::TotpEnrolled(enrolled) = &mut **account
-            && let Some(now) = self.accounts.user(enrolled.user.id).and_then(|user| user.totp.as_ref())
+            && let Some(now) = self
+                .accounts
+                .user(enrolled.user.id)
+                .and_then(|user| user.totp.as_ref())
             && now.seed == enrolled.seed
         {
             enrolled.step = now.step;
@@ -175,7 +202,11 @@ impl Collector {
 }
 
 fn recorded(event: Event, observed_at: Timestamp) -> Recorded {
-    Recorded { observed_at, salt: Salt::default(), event }
+    Recorded {
+        observed_at,
+        salt: Salt::default(),
+        event,
+    }
 }
 
 /// Why an event of a state cannot be restored in a new cluster.
@@ -192,11 +223,19 @@ pub enum NotRestorable {
 /// named host are switched off. The others have nothing to copy or to erase until a server is
 /// restored.
 pub fn fit(event: &mut Event, host: HostId, pools: &[Pool]) -> Result<(), NotRestorable> {
-    let Event::Compute(event) = event else { return Ok(()) };
+    let Event::Compute(event) = event else {
+        return Ok(());
+    };
     if let ComputeEvent::DatasetDefined(DatasetDefined { dataset }) = &mut **event {
-        let pool = pools.iter().find(|pool| pool.name == dataset.place.pool).or(pools.first());
+        let pool = pools
+            .iter()
+            .find(|pool| pool.name == dataset.place.pool)
+            .or(pools.first());
         let pool = pool.ok_or_else(|| NotRestorable::NoPool(dataset.name.clone()))?;
-        dataset.place = PoolRef { host, pool: pool.name.clone() };
+        dataset.place = PoolRef {
+            host,
+            pool: pool.name.clone(),
+        };
     } else if let ComputeEvent::ScheduleDefined(ScheduleDefined { schedule }) = &mut **event {
         if let Destination::Site(site, _) = &schedule.destination {
             return Err(NotRestorable::ToSite(schedule.name.clone(), site.clone()));
@@ -220,7 +259,10 @@ pub fn entries(events: Vec<Recorded>, first: Timestamp) -> Vec<(Timestamp, Vec<R
         if let Some(removed_at) = named_removal(&mut next.event) {
             *removed_at = removals.get(removed_at).copied().unwrap_or(*removed_at);
         }
-        if let Some((_, open)) = entries.last_mut().filter(|(_, open)| joins(open, &next.event)) {
+        if let Some((_, open)) = entries
+            .last_mut()
+            .filter(|(_, open)| joins(open, &next.event))
+        {
             open.push(next);
             continue;
         }
@@ -239,7 +281,9 @@ fn joins(open: &[Recorded], event: &Event) -> bool {
     if let Some(carried) = Carried::part_in(event) {
         return carried.part != 0;
     }
-    let is_record = open.first().is_some_and(|first| first.event.kind() == Kind::RecordCarried);
+    let is_record = open
+        .first()
+        .is_some_and(|first| first.event.kind() == Kind::RecordCarried);
     // The times of these events distinguish customers with the same name.
     let needs_new_time = matches!(event.kind(), Kind::CustomerCreated | Kind::CustomerKept);
     !is_record && !needs_new_time && open.len() < EVENTS_AT_ONCE
@@ -247,7 +291,9 @@ fn joins(open: &[Recorded], event: &Event) -> bool {
 
 #[expect(clippy::wildcard_enum_match_arm, reason = "few events name a removal")]
 fn named_removal(event: &mut Event) -> Option<&mut Timestamp> {
-    let Event::Compute(event) = event else { return None };
+    let Event::Compute(event) = event else {
+        return None;
+    };
     match &mut **event {
         ComputeEvent::CustomerUndeleted(undeleted) => Some(&mut undeleted.removed_at),
         ComputeEvent::CustomerPurged(purged) => Some(&mut purged.removed_at),
@@ -257,7 +303,9 @@ fn named_removal(event: &mut Event) -> Option<&mut Timestamp> {
 
 #[cfg(test)]
 mod tests {
-    use log_format::event::{Factor, PasswordSet, Person, Profile, Sealed, TotpEnrolled, UserCreated};
+    use log_format::event::{
+        Factor, PasswordSet, Person, Profile, Sealed, TotpEnrolled, UserCreated,
+    };
     use log_format::ids::{SecretId, UserId};
 
     use super::*;
@@ -265,8 +313,16 @@ mod tests {
     #[test]
     fn a_spent_recovery_code_does_not_come_back() {
         let id = UserId::default();
-        let secret = Sealed { key: SecretId::new([1; 16]), bytes: vec![2] };
-        let user = Person { id, email: String::new(), name: String::new(), customers: Vec::new() };
+        let secret = Sealed {
+            key: SecretId::new([1; 16]),
+            bytes: vec![2],
+        };
+        let user = Person {
+            id,
+            email: String::new(),
+            name: String::new(),
+            customers: Vec::new(),
+        };
         let enrolled = |recovery_codes| TotpEnrolled {
             user: user.clone(),
             seed: secret.clone(),
@@ -275,13 +331,28 @@ mod tests {
         };
         let factor = Factor::RecoveryCode([3; 32]);
         let history: [AccountEvent; 3] = [
-            UserCreated { user: id, profile: Profile::default(), password: None, link: None }.into(),
+            UserCreated {
+                user: id,
+                profile: Profile::default(),
+                password: None,
+                link: None,
+            }
+            .into(),
             enrolled(vec![[3; 32], [4; 32]]).into(),
-            PasswordSet { user: user.clone(), password: secret.clone(), link: None, factor }.into(),
+            PasswordSet {
+                user: user.clone(),
+                password: secret.clone(),
+                link: None,
+                factor,
+            }
+            .into(),
         ];
         let mut views = ReadModels::default();
-        history.iter().for_each(|event| views.accounts.evolve(event, Timestamp::ZERO));
-        let saved = Collector::new(&views, Timestamp::ZERO).kept(enrolled(vec![[3; 32], [4; 32]]).into());
+        history
+            .iter()
+            .for_each(|event| views.accounts.evolve(event, Timestamp::ZERO));
+        let saved =
+            Collector::new(&views, Timestamp::ZERO).kept(enrolled(vec![[3; 32], [4; 32]]).into());
         assert_eq!(saved, Some(enrolled(vec![[4; 32]]).into()));
     }
 }

@@ -7,18 +7,18 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use engine_protocol::fencing::{
-    WatchMode, FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork,
-    SipTarget, WatchedServer,
+    FenceKey, Findings, MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders, ProbedNetwork, SipTarget,
+    WatchMode, WatchedServer,
 };
 use ipnet::IpNet;
 use log_format::event::{
-    Condition, FenceStageSet, GuestPath, HostFault, TaskKind, LeftoverKind, Mac, Output, HealthCheckSetting, Step,
-    ServerNetwork,
+    Condition, FenceStageSet, GuestPath, HealthCheckSetting, HostFault, LeftoverKind, Mac, Output,
+    ServerNetwork, Step, TaskKind,
 };
 use log_format::ids::{Epoch, HostId, TaskId};
 
 use super::servers::takeover_wait;
-use crate::decide::{Compute, FencingReport, Task, ProbeVerdict, Report, Server};
+use crate::decide::{Compute, FencingReport, ProbeVerdict, Report, Server, Task};
 
 /// After this long without a ping, a standby probes the servers of a host. The time can be short,
 /// since probing is harmless.
@@ -41,24 +41,38 @@ pub struct Watch {
 
 impl Watch {
     pub const fn new(host: HostId) -> Self {
-        Self { host, waiting: BTreeMap::new(), verdicts: BTreeMap::new() }
+        Self {
+            host,
+            waiting: BTreeMap::new(),
+            verdicts: BTreeMap::new(),
+        }
     }
 
     /// The orders for the fence agent, without their key. `unheard` lists the hosts whose pings are
     /// overdue.
     pub fn orders(&mut self, compute: &Compute, unheard: &[HostId], now: Duration) -> Orders {
-        let is_own =
-            |task: &&Task| task.ends_lease() && task.work.target().is_some_and(|to| to.host == self.host);
+        let is_own = |task: &&Task| {
+            task.ends_lease() && task.work.target().is_some_and(|to| to.host == self.host)
+        };
         let takeovers = Vec::from_iter(compute.open_tasks().filter(is_own));
         let since = |task: &&Task| (task.id, self.waiting.get(&task.id).copied().unwrap_or(now));
         self.waiting = takeovers.iter().map(since).collect();
-        let is_suspect = |host: &HostId| unheard.contains(host) || compute.down_since(*host).is_some();
+        let is_suspect =
+            |host: &HostId| unheard.contains(host) || compute.down_since(*host).is_some();
         let mut watched = BTreeMap::new();
-        let suspects = compute.engine_hosts().filter(|host| *host != self.host).filter(is_suspect);
+        let suspects = compute
+            .engine_hosts()
+            .filter(|host| *host != self.host)
+            .filter(is_suspect);
         let asked = suspects.flat_map(|host| compute.servers_at(host));
-        let asked = asked.filter(|server| server.is_on && self.stands_by(compute, server)).map(|server| (server, WatchMode::Ask));
+        let asked = asked
+            .filter(|server| server.is_on && self.stands_by(compute, server))
+            .map(|server| (server, WatchMode::Ask));
         let claimed = takeovers.iter().filter_map(|task| {
-            let has_waited = self.waiting.get(&task.id).is_some_and(|since| *since + ORDERLY_STOP <= now);
+            let has_waited = self
+                .waiting
+                .get(&task.id)
+                .is_some_and(|since| *since + ORDERLY_STOP <= now);
             let mode = match task.step() {
                 Some(Step::Stop) if compute.gives_way(task) => WatchMode::ClaimIfSilent,
                 Some(Step::Stop) if !has_waited && !is_suspect(&task.at.host) => WatchMode::Ask,
@@ -66,15 +80,35 @@ impl Watch {
             };
             Some((compute.server(task.server()?)?, mode))
         });
-        for (server, mode) in asked.chain(claimed).filter(|(server, _)| compute.fence_of(server.id).is_some()) {
-            let order = order_for(compute, server, server.place.host, compute.settled_epoch(server), mode);
+        for (server, mode) in asked
+            .chain(claimed)
+            .filter(|(server, _)| compute.fence_of(server.id).is_some())
+        {
+            let order = order_for(
+                compute,
+                server,
+                server.place.host,
+                compute.settled_epoch(server),
+                mode,
+            );
             watched.extend(order.map(|order| (server.id, order)));
         }
-        let watched = watched.into_values().chain(self.replaced(compute)).take(MAX_WATCHED_SERVERS).collect();
+        let watched = watched
+            .into_values()
+            .chain(self.replaced(compute))
+            .take(MAX_WATCHED_SERVERS)
+            .collect();
         let networks = self.networks(compute);
-        self.verdicts.retain(|name, _| networks.iter().any(|network| network.name == *name));
+        self.verdicts
+            .retain(|name, _| networks.iter().any(|network| network.name == *name));
         let sip_targets = self.sip_targets(compute);
-        Orders { host: self.host, key: FenceKey::default(), networks, watched, sip_targets }
+        Orders {
+            host: self.host,
+            key: FenceKey::default(),
+            networks,
+            watched,
+            sip_targets,
+        }
     }
 
     /// The servers to probe with SIP. Only those that are known to speak SIP are probed.
@@ -83,9 +117,9 @@ impl Watch {
             let fence = compute.fence_of(server.id)?;
             let port = match compute.required_check(server)? {
                 HealthCheckSetting::Sip(port) => port,
-                HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_) => {
-                    compute.sip_port(server.id)?
-                }
+                HealthCheckSetting::Auto
+                | HealthCheckSetting::Off
+                | HealthCheckSetting::Command(_) => compute.sip_port(server.id)?,
             };
             self.stands_by(compute, server).then(|| SipTarget {
                 server: server.id,
@@ -94,8 +128,13 @@ impl Watch {
                 address: SocketAddr::new(fence.address, port),
             })
         };
-        let of_others = compute.servers().filter(|server| server.is_on && server.place.host != self.host);
-        of_others.filter_map(target).take(MAX_WATCHED_SERVERS).collect()
+        let of_others = compute
+            .servers()
+            .filter(|server| server.is_on && server.place.host != self.host);
+        of_others
+            .filter_map(target)
+            .take(MAX_WATCHED_SERVERS)
+            .collect()
     }
 
     /// The agent's last verdict about each network, for [`Compute::uplink_report`].
@@ -115,14 +154,16 @@ impl Watch {
     }
 
     fn stands_by(&self, compute: &Compute, server: &Server) -> bool {
-        compute.fence_of(server.id).is_some() && compute.standbys(server).any(|host| host == self.host)
+        compute.fence_of(server.id).is_some()
+            && compute.standbys(server).any(|host| host == self.host)
     }
 
     /// The servers that this host has taken over and still claims. The claims continue until the
     /// former host has stopped its instance, so that an overlap ends as soon as any frame passes.
     fn replaced<'a>(&'a self, compute: &'a Compute) -> impl Iterator<Item = WatchedServer> {
         compute.leftovers().filter_map(move |(left, task)| {
-            let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) = left.remains else {
+            let (LeftoverKind::Diverged(epoch, _) | LeftoverKind::Attachment(epoch)) = left.remains
+            else {
                 return None;
             };
             #[cfg(bug = "overlap_lasts")]
@@ -130,10 +171,12 @@ impl Watch {
                 return None;
             }
             // The state forgets old tasks, and a host may be away for longer.
-            let is_takeover = compute
-                .task(task?)
-                .is_none_or(|task| matches!(task.work, TaskKind::Takeover { .. }) && task.at == left.place);
-            let server = compute.server(left.server).filter(|server| is_takeover && server.place.host != left.place.host)?;
+            let is_takeover = compute.task(task?).is_none_or(|task| {
+                matches!(task.work, TaskKind::Takeover { .. }) && task.at == left.place
+            });
+            let server = compute
+                .server(left.server)
+                .filter(|server| is_takeover && server.place.host != left.place.host)?;
             let is_concerned = server.place.host == self.host || self.stands_by(compute, server);
             (is_concerned && left.place.host != self.host).then_some(())?;
             order_for(compute, server, left.place.host, epoch, WatchMode::Replace)
@@ -143,35 +186,58 @@ impl Watch {
     /// The networks to probe, those with servers first.
     fn networks(&self, compute: &Compute) -> Vec<ProbedNetwork> {
         let fenced = BTreeSet::from_iter(compute.fenced_networks());
-        let is_wanted = |network: &&ServerNetwork| compute.is_probed(network) || fenced.contains(network.name.as_str());
+        let is_wanted = |network: &&ServerNetwork| {
+            compute.is_probed(network) || fenced.contains(network.name.as_str())
+        };
         let mut all = Vec::from_iter(compute.networks().filter(is_wanted));
         all.sort_by_cached_key(|network| {
-            (!fenced.contains(network.name.as_str()), compute.servers_on(network).next().is_none())
+            (
+                !fenced.contains(network.name.as_str()),
+                compute.servers_on(network).next().is_none(),
+            )
         });
         let is_expected = |host: &HostId, network: &ServerNetwork| {
             *host != self.host
                 && !compute.is_away(*host)
                 && compute.capabilities_of(*host).is_ok()
-                && compute.path_of(*host, &network.name).is_some_and(|path| path.gateway.is_some())
+                && compute
+                    .path_of(*host, &network.name)
+                    .is_some_and(|path| path.gateway.is_some())
         };
         let probed = |network: &ServerNetwork| {
-            let used =
-                compute.servers_on(network).flat_map(|server| server.profile.addresses()).map(|address| address.address);
-            let free = network.range.hosts().filter(|address| *address != network.gateway).take(1);
-            let guest = used.chain(free).find(|address| network.range.contains(address))?;
+            let used = compute
+                .servers_on(network)
+                .flat_map(|server| server.profile.addresses())
+                .map(|address| address.address);
+            let free = network
+                .range
+                .hosts()
+                .filter(|address| *address != network.gateway)
+                .take(1);
+            let guest = used
+                .chain(free)
+                .find(|address| network.range.contains(address))?;
             Some(ProbedNetwork {
                 name: network.name.clone(),
                 bridge: network.bridge.clone(),
                 vlan: compute.policy_of(network).vlan,
                 gateway: network.gateway,
                 guest: IpNet::new(guest, network.range.prefix_len()).ok()?,
-                peers: compute.engine_hosts().filter(|host| is_expected(host, network)).collect(),
+                peers: compute
+                    .engine_hosts()
+                    .filter(|host| is_expected(host, network))
+                    .collect(),
                 is_unshared: !fenced.contains(network.name.as_str())
                     && !compute.is_shared_by_others(self.host, network),
-                is_unused: !compute.servers_on(network).any(|server| server.is_on && server.place.host == self.host),
+                is_unused: !compute
+                    .servers_on(network)
+                    .any(|server| server.is_on && server.place.host == self.host),
             })
         };
-        all.into_iter().filter_map(probed).take(MAX_PROBED_NETWORKS).collect()
+        all.into_iter()
+            .filter_map(probed)
+            .take(MAX_PROBED_NETWORKS)
+            .collect()
     }
 
     /// The reports about the findings for these orders that the log does not record yet.
@@ -183,13 +249,24 @@ impl Watch {
         now: Duration,
     ) -> Vec<Report> {
         self.note_verdicts(found);
-        let paths = found.paths.iter().filter_map(|(name, path)| self.path_report(compute, name, path));
+        let paths = found
+            .paths
+            .iter()
+            .filter_map(|(name, path)| self.path_report(compute, name, path));
         let paths = Vec::from_iter(paths.take(Compute::MAX_BRIDGES_REPORTED));
-        let seen = BTreeMap::from_iter(found.watch_statuses.iter().map(|message| (message.server, message)));
+        let seen = BTreeMap::from_iter(
+            found
+                .watch_statuses
+                .iter()
+                .map(|message| (message.server, message)),
+        );
         let watch_status = |server: &Server| {
-            let is_asked = |watched_server: &WatchedServer| (watched_server.server, watched_server.holder) == (server.id, server.place.host);
+            let is_asked = |watched_server: &WatchedServer| {
+                (watched_server.server, watched_server.holder) == (server.id, server.place.host)
+            };
             let status = seen.get(&server.id).copied()?;
-            (orders.watched.iter().any(is_asked) && status.epoch == compute.settled_epoch(server)).then_some(status)
+            (orders.watched.iter().any(is_asked) && status.epoch == compute.settled_epoch(server))
+                .then_some(status)
         };
         let logged = BTreeMap::from_iter(compute.answers_to(self.host));
         let news = |server: &Server| {
@@ -197,7 +274,9 @@ impl Watch {
             let is_down = compute.down_since(server.place.host).is_some();
             let answer = match watch_status(server) {
                 // An answer during a short gap in the pings is not worth a log entry.
-                Some(message) => message.answers.filter(|answers| !answers || is_down || known.is_some()),
+                Some(message) => message
+                    .answers
+                    .filter(|answers| !answers || is_down || known.is_some()),
                 // The findings predate the last change of the server's epoch.
                 None if seen.contains_key(&server.id) => known,
                 None => None,
@@ -205,12 +284,18 @@ impl Watch {
             (answer != known).then_some((server.id, server.place.host, answer))
         };
         let ids = BTreeSet::from_iter(seen.keys().chain(logged.keys()));
-        let answers = ids.into_iter().filter_map(|id| compute.server(*id)).filter_map(news);
+        let answers = ids
+            .into_iter()
+            .filter_map(|id| compute.server(*id))
+            .filter_map(news);
         let answers = Vec::from_iter(answers.take(FenceStageSet::MAX));
         let lapsed = self.waiting.iter().filter_map(|(id, since)| {
             let task = compute.task(*id).filter(|task| compute.may_lapse(task))?;
-            let server = compute.server(task.server()?).filter(|server| compute.needs_claims(server))?;
-            let is_over = watch_status(server)?.is_fenced && *since + takeover_wait(compute, server) <= now;
+            let server = compute
+                .server(task.server()?)
+                .filter(|server| compute.needs_claims(server))?;
+            let is_over =
+                watch_status(server)?.is_fenced && *since + takeover_wait(compute, server) <= now;
             is_over.then_some(Report::Step {
                 task: *id,
                 step: Step::Stop,
@@ -220,33 +305,83 @@ impl Watch {
         });
         let paths = (!paths.is_empty()).then_some(FencingReport::Paths(paths));
         let answers = (!answers.is_empty()).then_some(FencingReport::Asked(answers));
-        answers.into_iter().chain(paths).map(Report::Fencing).chain(lapsed).collect()
+        answers
+            .into_iter()
+            .chain(paths)
+            .map(Report::Fencing)
+            .chain(lapsed)
+            .collect()
     }
 
     /// A host about which the agent has no current finding keeps its state in the log.
-    fn path_report(&self, compute: &Compute, network: &str, found: &GuestPath) -> Option<(String, GuestPath)> {
+    fn path_report(
+        &self,
+        compute: &Compute,
+        network: &str,
+        found: &GuestPath,
+    ) -> Option<(String, GuestPath)> {
         let is_lost = compute.is_loss(compute.network(network)?, *self.verdicts.get(network)?);
         // The fault must be reported first. Otherwise the cluster would mistake the loss for a
         // dropped probe, and stop fencing the servers for which this host is a standby.
-        if is_lost && compute.fault_since(self.host, &HostFault::Uplink(network.to_owned())).is_none() {
+        if is_lost
+            && compute
+                .fault_since(self.host, &HostFault::Uplink(network.to_owned()))
+                .is_none()
+        {
             return None;
         }
         let known = compute.path_of(self.host, network);
-        let mut peers = BTreeMap::from_iter(known.iter().flat_map(|known| known.peers.iter().copied()));
+        let mut peers =
+            BTreeMap::from_iter(known.iter().flat_map(|known| known.peers.iter().copied()));
         peers.extend(found.peers.iter().copied());
-        let peers = peers.into_iter().filter(|(peer, _)| !compute.is_removed(*peer)).collect();
-        let path = GuestPath { peers, ..found.clone() };
+        let peers = peers
+            .into_iter()
+            .filter(|(peer, _)| !compute.is_removed(*peer))
+            .collect();
+        let path = GuestPath {
+            peers,
+            ..found.clone()
+        };
         (known != Some(&path)).then(|| (network.to_owned(), path))
     }
 }
 
-fn order_for(compute: &Compute, server: &Server, holder: HostId, epoch: Epoch, mode: WatchMode) -> Option<WatchedServer> {
-    let first = || server.profile.addresses().next().map(|address| (&address.network, address.address));
-    let (network, address) =
-        compute.fence_of(server.id).map(|fence| (&fence.network, fence.address)).or_else(first)?;
-    let is_probed = compute.fence_of(server.id).is_some() || compute.is_probed(compute.network(network)?);
+fn order_for(
+    compute: &Compute,
+    server: &Server,
+    holder: HostId,
+    epoch: Epoch,
+    mode: WatchMode,
+) -> Option<WatchedServer> {
+    let first = || {
+        server
+            .profile
+            .addresses()
+            .next()
+            .map(|address| (&address.network, address.address))
+    };
+    let (network, address) = compute
+        .fence_of(server.id)
+        .map(|fence| (&fence.network, fence.address))
+        .or_else(first)?;
+    let is_probed =
+        compute.fence_of(server.id).is_some() || compute.is_probed(compute.network(network)?);
     // A running server keeps its NIC until its host learns of a change, or of the NIC's removal.
-    let running = if let Condition::Running(mac) = server.condition.0 { mac } else { None };
-    let mac = running.or(server.profile.nics.first().map(|nic| nic.mac)).unwrap_or(Mac([0; 6]));
-    is_probed.then(|| WatchedServer { server: server.id, holder, epoch, network: network.clone(), address, mac, mode })
+    let running = if let Condition::Running(mac) = server.condition.0 {
+        mac
+    } else {
+        None
+    };
+    let mac = running
+        .or(server.profile.nics.first().map(|nic| nic.mac))
+        .unwrap_or(Mac([0; 6]));
+    is_probed.then(|| WatchedServer {
+        server: server.id,
+        holder,
+        epoch,
+        network: network.clone(),
+        address,
+        mac,
+        mode,
+    })
 }

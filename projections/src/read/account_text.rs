@@ -1,7 +1,8 @@
 //! Describes an event about users and their rights in one plain sentence.
 
 use log_format::event::{
-    AccountEvent, CallerIdentified, Factor, Person, RequestNoted, Text, UserChanged, UserSignedIn, UserStatus,
+    AccountEvent, CallerIdentified, Factor, Person, RequestNoted, Text, UserChanged, UserSignedIn,
+    UserStatus,
 };
 
 use super::event_text::counted;
@@ -10,13 +11,18 @@ use crate::moment::moment;
 
 pub(super) fn describe(event: &AccountEvent) -> String {
     match event {
-        AccountEvent::CustomerCreated(new) => format!("The customer {} was added.", named(&new.customer)),
+        AccountEvent::CustomerCreated(new) => {
+            format!("The customer {} was added.", named(&new.customer))
+        }
         AccountEvent::CustomerRemoved(old) => {
             format!("The customer {} was removed.", named(&old.customer))
         }
         AccountEvent::CustomerSuspended(suspended) => {
-            let what =
-                if suspended.is_removed { "is being removed with all that it has" } else { "was suspended" };
+            let what = if suspended.is_removed {
+                "is being removed with all that it has"
+            } else {
+                "was suspended"
+            };
             format!("The customer {} {what}.", named(&suspended.customer))
         }
         AccountEvent::CustomerResumed(resumed) => {
@@ -26,10 +32,16 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             format!(
                 "The role {} was {}.",
                 named(&new.role.name),
-                if new.before.is_some() { "changed" } else { "added" }
+                if new.before.is_some() {
+                    "changed"
+                } else {
+                    "added"
+                }
             )
         }
-        AccountEvent::RoleRemoved(old) => format!("The role {} was removed.", named(&old.role.name)),
+        AccountEvent::RoleRemoved(old) => {
+            format!("The role {} was removed.", named(&old.role.name))
+        }
         AccountEvent::UserCreated(new) => {
             format!(
                 "The user {} was added with the role {}.",
@@ -39,9 +51,13 @@ pub(super) fn describe(event: &AccountEvent) -> String {
         }
         AccountEvent::UserChanged(event) => changed(event),
         AccountEvent::UserRemoved(old) => user(&old.user, "was removed"),
-        AccountEvent::PasswordLinkIssued(new) => {
-            user(&new.user, &format!("may set a password through a link until {}", moment(new.link.until)))
-        }
+        AccountEvent::PasswordLinkIssued(new) => user(
+            &new.user,
+            &format!(
+                "may set a password through a link until {}",
+                moment(new.link.until)
+            ),
+        ),
         AccountEvent::PasswordSet(set) if set.link.is_some() => {
             user(&set.user, "set a password through a link")
         }
@@ -50,9 +66,10 @@ pub(super) fn describe(event: &AccountEvent) -> String {
         AccountEvent::TotpRemoved(old) => user(&old.user, "has no second factor any more"),
         AccountEvent::TotpFailed(failed) => user(&failed.user, "gave a wrong second factor"),
         AccountEvent::UserSignedIn(event) => signed_in(event),
-        AccountEvent::ApiTokenCreated(new) => {
-            user(&new.user, &format!("got the API token {}", named(&new.name)))
-        }
+        AccountEvent::ApiTokenCreated(new) => user(
+            &new.user,
+            &format!("got the API token {}", named(&new.name)),
+        ),
         AccountEvent::ApiTokensRevoked(old) => {
             format!(
                 "Revoked {} of {}.",
@@ -61,10 +78,16 @@ pub(super) fn describe(event: &AccountEvent) -> String {
             )
         }
         AccountEvent::ApiTokensUsed(used) => {
-            format!("A host accepted {}.", counted(used.uses.len() as u64, "API token"))
+            format!(
+                "A host accepted {}.",
+                counted(used.uses.len() as u64, "API token")
+            )
         }
         AccountEvent::SessionsUsed(used) => {
-            format!("A host accepted {}.", counted(used.sessions.len() as u64, "session"))
+            format!(
+                "A host accepted {}.",
+                counted(used.sessions.len() as u64, "session")
+            )
         }
         AccountEvent::CallerIdentified(caller) => {
             let from = caller.user.as_ref().map(|user| named(&user.email));
@@ -74,18 +97,28 @@ pub(super) fn describe(event: &AccountEvent) -> String {
                 from.as_deref().unwrap_or("a host's own administrator")
             )
         }
-        AccountEvent::RequestNoted(RequestNoted { address, caller, code, .. }) => {
-            let outcome =
-                if code.is_empty() { "succeeded".to_owned() } else { format!("failed: {}", quoted(code)) };
+        AccountEvent::RequestNoted(RequestNoted {
+            address,
+            caller,
+            code,
+            ..
+        }) => {
+            let outcome = if code.is_empty() {
+                "succeeded".to_owned()
+            } else {
+                format!("failed: {}", quoted(code))
+            };
             format!("{} from {address} {outcome}.", request(caller))
         }
         AccountEvent::OldEventsExpire(_) => {
-            "The routine and the automatic blocks that earlier versions wrote now expire, too.".to_owned()
+            "The routine and the automatic blocks that earlier versions wrote now expire, too."
+                .to_owned()
         }
         AccountEvent::AuditRetentionSet(set) => {
             format!(
                 "Audit records are kept for {}.",
-                set.days.map_or("ever".to_owned(), |days| format!("{days} days"))
+                set.days
+                    .map_or("ever".to_owned(), |days| format!("{days} days"))
             )
         }
     }
@@ -106,7 +139,10 @@ fn signed_in(signed: &UserSignedIn) -> String {
         Factor::Step(_) => " with a second factor",
         Factor::RecoveryCode(_) => " with a recovery code",
     };
-    user(&signed.user, &format!("signed in from {}{with}", signed.began.address))
+    user(
+        &signed.user,
+        &format!("signed in from {}{with}", signed.began.address),
+    )
 }
 
 fn user(person: &Person, what: &str) -> String {
@@ -114,9 +150,13 @@ fn user(person: &Person, what: &str) -> String {
 }
 
 fn request(caller: &CallerIdentified) -> String {
-    let line =
-        caller.request.as_ref().map(|asked| [asked.method.as_bytes(), asked.path.as_bytes()].join(&b' '));
-    line.map_or("The request".to_owned(), |line| format!("The request {}", quoted(&Text::new(&line))))
+    let line = caller
+        .request
+        .as_ref()
+        .map(|asked| [asked.method.as_bytes(), asked.path.as_bytes()].join(&b' '));
+    line.map_or("The request".to_owned(), |line| {
+        format!("The request {}", quoted(&Text::new(&line)))
+    })
 }
 
 pub(super) fn named(text: &str) -> String {

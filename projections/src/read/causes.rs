@@ -4,8 +4,10 @@ use std::collections::BTreeMap;
 
 use log_format::codec;
 use log_format::envelope::Envelope;
-use log_format::event::{AccountEvent, ComputeEvent, Event, HostEvent, TaskKind, TaskStarted, Kind, MailEvent};
-use log_format::ids::{BatchId, HostId, TaskId, LogIndex, ServerId};
+use log_format::event::{
+    AccountEvent, ComputeEvent, Event, HostEvent, Kind, MailEvent, TaskKind, TaskStarted,
+};
+use log_format::ids::{BatchId, HostId, LogIndex, ServerId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use crate::alert_kinds::AlertKind;
@@ -46,27 +48,34 @@ impl Causes {
     /// Folds an entry. `compute` is the state before it.
     pub(super) fn evolve(&mut self, index: LogIndex, envelope: &Envelope, compute: &Compute) {
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
-        let cause =
-            events().flat_map(|event| sources_behind(event, compute)).find_map(|source| self.sources.get(&source));
-        if let Some(cause) = cause.copied() && events().all(|event| event.kind() != Kind::ChangeRequested)
+        let cause = events()
+            .flat_map(|event| sources_behind(event, compute))
+            .find_map(|source| self.sources.get(&source));
+        if let Some(cause) = cause.copied()
+            && events().all(|event| event.kind() != Kind::ChangeRequested)
         {
             self.of_entries.insert(index, cause);
             if self.of_entries.len() > MAX_CAUSES {
                 self.of_entries.pop_first();
             }
         }
-        self.sources.extend(events().flat_map(sources_in).map(|source| (source, index)));
+        self.sources
+            .extend(events().flat_map(sources_in).map(|source| (source, index)));
         if self.sources.len() > MAX_SOURCES {
             let mut entries = Vec::from_iter(self.sources.values().copied());
             let (_, middle, _) = entries.select_nth_unstable(MAX_SOURCES / 2);
-            self.sources
-                .retain(|source, at| *middle < *at || matches!(source, Source::Fault(_) | Source::Drain(_)));
+            self.sources.retain(|source, at| {
+                *middle < *at || matches!(source, Source::Fault(_) | Source::Drain(_))
+            });
         }
     }
 }
 
 /// The sources in an event that can cause later entries.
-#[expect(clippy::wildcard_enum_match_arm, reason = "few events make the cluster act")]
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "few events make the cluster act"
+)]
 fn sources_in(event: &Event) -> Vec<Source> {
     let source = match event {
         Event::Host(HostEvent::Inactive(event)) => Source::Fault(event.host),
@@ -77,16 +86,24 @@ fn sources_in(event: &Event) -> Vec<Source> {
             _ => return Vec::new(),
         },
         Event::Mail(event) => {
-            let MailEvent::AlertsRaised(raised) = &**event else { return Vec::new() };
+            let MailEvent::AlertsRaised(raised) = &**event else {
+                return Vec::new();
+            };
             let outages = raised
                 .alerts
                 .iter()
                 .filter(|alert| AlertKind::of(alert).and_then(AlertKind::outage).is_some());
-            return outages.filter_map(|alert| Some(Source::Alert(alert.servers.first()?.id))).collect();
+            return outages
+                .filter_map(|alert| Some(Source::Alert(alert.servers.first()?.id)))
+                .collect();
         }
         Event::Compute(event) => match &**event {
-            ComputeEvent::FaultObserved(event) if event.seconds.is_some() => Source::Fault(event.host),
-            ComputeEvent::HostCapabilitiesReported(event) if event.capabilities.is_none() => Source::Fault(event.host),
+            ComputeEvent::FaultObserved(event) if event.seconds.is_some() => {
+                Source::Fault(event.host)
+            }
+            ComputeEvent::HostCapabilitiesReported(event) if event.capabilities.is_none() => {
+                Source::Fault(event.host)
+            }
             ComputeEvent::DrainSet(event) => Source::Drain(event.host),
             ComputeEvent::BatchOrdered(event) => Source::Batch(event.batch),
             ComputeEvent::TaskStarted(event) if interrupts(&event.work) => Source::Task(event.task),
@@ -100,20 +117,35 @@ fn sources_in(event: &Event) -> Vec<Source> {
 const fn interrupts(work: &TaskKind) -> bool {
     matches!(
         work,
-        TaskKind::Move { .. } | TaskKind::Takeover { .. } | TaskKind::Restart | TaskKind::Rollback { .. }
+        TaskKind::Move { .. }
+            | TaskKind::Takeover { .. }
+            | TaskKind::Restart
+            | TaskKind::Rollback { .. }
     )
 }
 
 /// What may have caused an event, the likeliest first.
-#[expect(clippy::wildcard_enum_match_arm, reason = "few events have a cause in the log")]
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "few events have a cause in the log"
+)]
 fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
-    let of_task =
-        |task: TaskId| compute.task(task).filter(|task| interrupts(&task.work)).map(|task| Source::Task(task.id));
+    let of_task = |task: TaskId| {
+        compute
+            .task(task)
+            .filter(|task| interrupts(&task.work))
+            .map(|task| Source::Task(task.id))
+    };
     let source = match event {
         Event::Mail(event) => {
-            let MailEvent::AlertsRaised(raised) = &**event else { return Vec::new() };
+            let MailEvent::AlertsRaised(raised) = &**event else {
+                return Vec::new();
+            };
             let hosts = raised.alerts.iter().filter_map(|alert| alert.host);
-            return hosts.filter(|host| compute.down_since(*host).is_some()).map(Source::Fault).collect();
+            return hosts
+                .filter(|host| compute.down_since(*host).is_some())
+                .map(Source::Fault)
+                .collect();
         }
         Event::Compute(event) => match &**event {
             ComputeEvent::BatchAdvanced(event) => Some(Source::Batch(event.batch)),
@@ -123,9 +155,10 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
             ComputeEvent::TestCallMade(event) => event.task.and_then(of_task),
             ComputeEvent::OutageEnded(event) => match (event.outage.task, event.outage.cause) {
                 (Some(task), _) => of_task(task),
-                (None, log_format::event::OutageCause::HostDown) => {
-                    compute.outages().open_of(event.outage.subject.id).map(|open| Source::Fault(open.host))
-                }
+                (None, log_format::event::OutageCause::HostDown) => compute
+                    .outages()
+                    .open_of(event.outage.subject.id)
+                    .map(|open| Source::Fault(open.host)),
                 (None, _) => None,
             },
             _ => None,
@@ -135,9 +168,14 @@ fn sources_behind(event: &Event, compute: &Compute) -> Vec<Source> {
     source.into_iter().collect()
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "the other tasks follow a schedule")]
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "the other tasks follow a schedule"
+)]
 fn source_of_task(started: &TaskStarted, compute: &Compute) -> Option<Source> {
-    if started.by != log_format::event::Actor::System { return None; }
+    if started.by != log_format::event::Actor::System {
+        return None;
+    }
     let server = compute.server(started.subject.as_ref()?.id)?;
     let host = server.place.host;
     Some(match &started.work {

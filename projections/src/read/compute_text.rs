@@ -2,17 +2,17 @@
 
 use engine_protocol::format_bytes;
 use log_format::event::{
-    LeaseAbsence, BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
-    HostFault, ImageOffer, TaskEnded, TaskKind, TaskOutcome, TaskStarted, OutageEnded, PoolChange, PurgeCause,
-    Resource, RunClaimed, Site, SiteRole, SnapshotPurpose, Stop, Subject, TestCallSetting, ServerChanged,
-    ServerEntered, ServerLocation,
+    BridgeState, CertificateChange, ComputeEvent, Condition, Encrypt, FaultObserved, GuestAccess,
+    HostFault, ImageOffer, LeaseAbsence, OutageEnded, PoolChange, PurgeCause, Resource, RunClaimed,
+    ServerChanged, ServerEntered, ServerLocation, Site, SiteRole, SnapshotPurpose, Stop, Subject,
+    TaskEnded, TaskKind, TaskOutcome, TaskStarted, TestCallSetting,
 };
 use log_format::ids::{HostId, TaskId};
 use log_format::time::format_seconds;
 
 use super::account_text::named;
 use super::event_text::{counted, did};
-use crate::decide::{amount_text, obstacle_text, link_mbps};
+use crate::decide::{amount_text, link_mbps, obstacle_text};
 use crate::moment::moment;
 
 const fn why(cause: PurgeCause) -> &'static str {
@@ -26,7 +26,9 @@ const fn why(cause: PurgeCause) -> &'static str {
 fn outage(OutageEnded { outage, until, .. }: &OutageEnded) -> String {
     let name = named(&outage.subject.name);
     let length = format_seconds(until.since(outage.from).as_secs().max(1));
-    let lost = outage.lost_since.map(|since| format!("; its changes after {} are missing", moment(since)));
+    let lost = outage
+        .lost_since
+        .map(|since| format!("; its changes after {} are missing", moment(since)));
     match outage.is_observed {
         _ if *until <= outage.from => format!("{name} has served all along."),
         true => format!(
@@ -44,49 +46,94 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::HostCapabilitiesReported(reported) => match &reported.capabilities {
             Some(capabilities) => {
                 let pools = counted(capabilities.pools.len() as u64, "pool");
-                format!("The engine service of {} answers, with {pools}.", host(reported.host))
+                format!(
+                    "The engine service of {} answers, with {pools}.",
+                    host(reported.host)
+                )
             }
-            None => format!("The engine service of {} does not answer.", host(reported.host)),
+            None => format!(
+                "The engine service of {} does not answer.",
+                host(reported.host)
+            ),
         },
         ComputeEvent::NetworkDefined(defined) => {
-            let with = if defined.network.has_decoys { "with" } else { "without" };
+            let with = if defined.network.has_decoys {
+                "with"
+            } else {
+                "without"
+            };
             format!(
                 "The network {} is {}, {with} decoys.",
                 named(&defined.network.name),
                 defined.network.range
             )
         }
-        ComputeEvent::NetworkRemoved(removed) => format!("The network {} was removed.", named(&removed.name)),
+        ComputeEvent::NetworkRemoved(removed) => {
+            format!("The network {} was removed.", named(&removed.name))
+        }
         ComputeEvent::NetworkServicesSet(set) => {
             let servers = counted(set.services.name_servers.len() as u64, "name server");
-            let nat = if set.services.has_nat { "NAT" } else { "no NAT" };
-            format!("The network {} has {servers} of its own, and {nat}.", named(&set.name))
+            let nat = if set.services.has_nat {
+                "NAT"
+            } else {
+                "no NAT"
+            };
+            format!(
+                "The network {} has {servers} of its own, and {nat}.",
+                named(&set.name)
+            )
         }
         ComputeEvent::NetworkPolicySet(set) => {
             let others = counted(set.policy.open_to.len() as u64, "other customer");
-            let vlan = set.policy.vlan.map(|vlan| format!(" in VLAN {vlan}")).unwrap_or_default();
-            let gives = set.policy.give.map_or("any address".to_owned(), |give| give.to_string());
-            format!("The network {}{vlan} gives {gives}, and is open to {others}.", named(&set.name))
+            let vlan = set
+                .policy
+                .vlan
+                .map(|vlan| format!(" in VLAN {vlan}"))
+                .unwrap_or_default();
+            let gives = set
+                .policy
+                .give
+                .map_or("any address".to_owned(), |give| give.to_string());
+            format!(
+                "The network {}{vlan} gives {gives}, and is open to {others}.",
+                named(&set.name)
+            )
         }
         ComputeEvent::CustomerListed(listed) => {
             let network = crate::address::shown(&listed.network);
             let list = listed.list.name();
-            format!("{network} is on the {list}list of {}.", named(&listed.customer))
+            format!(
+                "{network} is on the {list}list of {}.",
+                named(&listed.customer)
+            )
         }
         ComputeEvent::CustomerDelisted(delisted) => {
             let network = crate::address::shown(&delisted.network);
             let list = delisted.list.name();
-            format!("{network} was removed from the {list}list of {}.", named(&delisted.customer))
+            format!(
+                "{network} was removed from the {list}list of {}.",
+                named(&delisted.customer)
+            )
         }
         ComputeEvent::CustomerUnblocked(unblocked) => {
-            format!("{} was unblocked at the systems of {}.", unblocked.source, named(&unblocked.customer))
+            format!(
+                "{} was unblocked at the systems of {}.",
+                unblocked.source,
+                named(&unblocked.customer)
+            )
         }
         ComputeEvent::UnblockEnded(ended) => {
-            let customer = ended.customer.as_deref().map_or("every customer".to_owned(), named);
+            let customer = ended
+                .customer
+                .as_deref()
+                .map_or("every customer".to_owned(), named);
             format!("The unblock of {} has ended for {customer}.", ended.source)
         }
         ComputeEvent::CustomerCountriesSet(set) => {
-            format!("The countries that may reach {} were changed.", named(&set.customer))
+            format!(
+                "The countries that may reach {} were changed.",
+                named(&set.customer)
+            )
         }
         ComputeEvent::NetworkRoutingSet(set) => {
             let how = match set.routing.spans {
@@ -94,23 +141,44 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 true => "spans the hosts",
                 false => "does not span the hosts",
             };
-            let hook =
-                set.routing.on_move.as_deref().map(|hook| format!(", and has the hook {}", named(hook)));
-            format!("The network {} {how}{}.", named(&set.name), hook.unwrap_or_default())
+            let hook = set
+                .routing
+                .on_move
+                .as_deref()
+                .map(|hook| format!(", and has the hook {}", named(hook)));
+            format!(
+                "The network {} {how}{}.",
+                named(&set.name),
+                hook.unwrap_or_default()
+            )
         }
         ComputeEvent::NetworkReachSet(set) if set.reaches.is_empty() => {
-            format!("The network {} reaches no host and no private network.", named(&set.name))
+            format!(
+                "The network {} reaches no host and no private network.",
+                named(&set.name)
+            )
         }
         ComputeEvent::NetworkReachSet(set) => {
             let reaches = Vec::from_iter(set.reaches.iter().map(ToString::to_string)).join(", ");
             format!("The network {} reaches {reaches}.", named(&set.name))
         }
         ComputeEvent::PublicAddressesFound(found) => {
-            let closed = if found.is_guarded { ", and is closed to guests" } else { "" };
-            format!("The host {} has listed its public addresses{closed}.", host(found.host))
+            let closed = if found.is_guarded {
+                ", and is closed to guests"
+            } else {
+                ""
+            };
+            format!(
+                "The host {} has listed its public addresses{closed}.",
+                host(found.host)
+            )
         }
         ComputeEvent::NetworkFenceSet(set) => {
-            format!("The network {} is fenced by its {}.", named(&set.name), set.fence.name())
+            format!(
+                "The network {} is fenced by its {}.",
+                named(&set.name),
+                set.fence.name()
+            )
         }
         ComputeEvent::FenceKeySet(_) => "The cluster has a key for fencing by gateways.".to_owned(),
         ComputeEvent::PathProbed(probed) => {
@@ -119,7 +187,11 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 (Some(_), Some(_)) => "drops the packets",
                 (Some(_), None) => "reaches the gateway",
             };
-            format!("The {} {found} of the network {}.", host(probed.host), named(&probed.network))
+            format!(
+                "The {} {found} of the network {}.",
+                host(probed.host),
+                named(&probed.network)
+            )
         }
         ComputeEvent::FenceStageSet(set) => {
             format!(
@@ -134,7 +206,11 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 Some(false) => "gets no answer from",
                 None => "no longer asks for",
             };
-            format!("The {} {does} {}.", host(asked.host), counted(asked.servers.len() as u64, "server"))
+            format!(
+                "The {} {does} {}.",
+                host(asked.host),
+                counted(asked.servers.len() as u64, "server")
+            )
         }
         ComputeEvent::ServerRanAlone(ran) => {
             format!(
@@ -151,7 +227,10 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::ServerUndeleted(back) => {
-            format!("The deleted server {} comes back.", named(&back.subject.name))
+            format!(
+                "The deleted server {} comes back.",
+                named(&back.subject.name)
+            )
         }
         ComputeEvent::ServerPurged(purged) => {
             format!(
@@ -168,7 +247,11 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::CustomerUndeleted(back) => {
-            let does = if back.is_complete { "is back" } else { "comes back" };
+            let does = if back.is_complete {
+                "is back"
+            } else {
+                "comes back"
+            };
             format!("The removed customer {} {does}.", named(&back.customer))
         }
         ComputeEvent::CustomerPurged(purged) => {
@@ -186,25 +269,48 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::ForwardSet(set) => {
-            let leads = if set.is_added { "leads" } else { "no longer leads" };
-            format!("The forward {} of {} {leads} to {}.", set.forward, set.at, named(&set.subject.name))
+            let leads = if set.is_added {
+                "leads"
+            } else {
+                "no longer leads"
+            };
+            format!(
+                "The forward {} of {} {leads} to {}.",
+                set.forward,
+                set.at,
+                named(&set.subject.name)
+            )
         }
         ComputeEvent::ReachabilityLost(reachability_lost) => {
-            format!("{} has come without {}.", named(&reachability_lost.subject.name), named(&reachability_lost.lost.to_string()))
+            format!(
+                "{} has come without {}.",
+                named(&reachability_lost.subject.name),
+                named(&reachability_lost.lost.to_string())
+            )
         }
         ComputeEvent::CertificateNoted(noted) => {
-            format!("The log has the public part of the certificate for {}.", named(&noted.names.join(", ")))
+            format!(
+                "The log has the public part of the certificate for {}.",
+                named(&noted.names.join(", "))
+            )
         }
         ComputeEvent::KeysExposed(exposed) => format!(
             "The certificates of {} will be replaced and revoked, since {} gets their keys.",
             named(&exposed.subject.name),
-            if exposed.has_new_owner { "another customer" } else { "a server made from its data" }
+            if exposed.has_new_owner {
+                "another customer"
+            } else {
+                "a server made from its data"
+            }
         ),
         ComputeEvent::CertificateRevoked(revoked) => {
             let names = named(&revoked.names.join(", "));
             match &revoked.problem {
                 None => format!("The CA has revoked a certificate for {names}."),
-                Some(problem) => format!("A certificate for {names} was not revoked: {}.", named(problem)),
+                Some(problem) => format!(
+                    "A certificate for {names} was not revoked: {}.",
+                    named(problem)
+                ),
             }
         }
         ComputeEvent::RenewalRescheduled(new) => {
@@ -217,7 +323,9 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::TestCallSet(set) => {
             let name = named(&set.subject.name);
             match &set.setting {
-                TestCallSetting::Template => format!("The test calls of {name} use its template's account."),
+                TestCallSetting::Template => {
+                    format!("The test calls of {name} use its template's account.")
+                }
                 TestCallSetting::Off => format!("The test calls of {name} are off."),
                 TestCallSetting::Account(account) => format!(
                     "The test calls of {name} go from the account {} to {}.",
@@ -230,22 +338,38 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             "The test call of {}{} has {}: {}.",
             named(&made.subject.name),
             made.occasion.describe(),
-            if made.call.works() { "worked" } else { "failed" },
+            if made.call.works() {
+                "worked"
+            } else {
+                "failed"
+            },
             made.call
         ),
         ComputeEvent::CallBaselineLearned(baseline_learned) => {
-            format!("The host has learned which foreign calls are usual for {}.", named(&baseline_learned.subject.name))
+            format!(
+                "The host has learned which foreign calls are usual for {}.",
+                named(&baseline_learned.subject.name)
+            )
         }
         ComputeEvent::DiallingLearned(learned) => {
-            format!("The host has learned how {} writes telephone numbers.", named(&learned.subject.name))
+            format!(
+                "The host has learned how {} writes telephone numbers.",
+                named(&learned.subject.name)
+            )
         }
         ComputeEvent::TollCallsAllowed(allowed) => {
-            format!("The stopped calls of {} are legitimate, and may go on.", named(&allowed.subject.name))
+            format!(
+                "The stopped calls of {} are legitimate, and may go on.",
+                named(&allowed.subject.name)
+            )
         }
         ComputeEvent::HomeCountrySet(set) => format!(
             "The home country of {} is {}.",
-            set.customer.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
-            set.country.map_or("not set".to_owned(), |country| country.to_string())
+            set.customer
+                .as_ref()
+                .map_or("the cluster".to_owned(), |name| named(name)),
+            set.country
+                .map_or("not set".to_owned(), |country| country.to_string())
         ),
         ComputeEvent::CustomerTollFraudSet(set) => format!(
             "At the customer {}, the rule account-fraud is set to {}, and {} countries may always be called.",
@@ -259,44 +383,96 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 Encrypt::Always => "All tunnels are",
                 Encrypt::Never => "No tunnel is",
             };
-            format!("{which} to be encrypted, with keys from generation {} on.", set.generation)
+            format!(
+                "{which} to be encrypted, with keys from generation {} on.",
+                set.generation
+            )
         }
         ComputeEvent::EncryptionObserved(observed) => {
-            let encrypted = observed.seen.tunnels.iter().filter(|end| end.key_slot.is_some()).count();
+            let encrypted = observed
+                .seen
+                .tunnels
+                .iter()
+                .filter(|end| end.key_slot.is_some())
+                .count();
             match observed.seen.obstacle {
                 Some(obstacle) => format!("{} {}.", host(observed.host), obstacle_text(obstacle).0),
-                None => format!("{} encrypts {}.", host(observed.host), counted(encrypted as u64, "tunnel")),
+                None => format!(
+                    "{} encrypts {}.",
+                    host(observed.host),
+                    counted(encrypted as u64, "tunnel")
+                ),
             }
         }
         ComputeEvent::HookLimitFound(found) => {
             let limit = found
                 .requests_an_hour
-                .map_or("no limit".to_owned(), |most| format!("{most} requests an hour"));
-            format!("At {}, the hook {} names {limit}.", host(found.host), named(&found.hook))
+                .map_or("no limit".to_owned(), |most| {
+                    format!("{most} requests an hour")
+                });
+            format!(
+                "At {}, the hook {} names {limit}.",
+                host(found.host),
+                named(&found.hook)
+            )
         }
         ComputeEvent::AddressRouted(routed) => {
-            let did = if routed.problem.is_some() { "could not bring" } else { "has brought" };
-            format!("The hook {did} {} to {}.", routed.address, host(routed.host))
+            let did = if routed.problem.is_some() {
+                "could not bring"
+            } else {
+                "has brought"
+            };
+            format!(
+                "The hook {did} {} to {}.",
+                routed.address,
+                host(routed.host)
+            )
         }
         ComputeEvent::NetworkOffered(offered) => {
-            let customer = offered.customer.as_deref().map_or("all customers".to_owned(), named);
-            let is = if offered.is_offered { "is" } else { "is no longer" };
-            format!("The network {} {is} offered to {customer}.", named(&offered.name))
+            let customer = offered
+                .customer
+                .as_deref()
+                .map_or("all customers".to_owned(), named);
+            let is = if offered.is_offered {
+                "is"
+            } else {
+                "is no longer"
+            };
+            format!(
+                "The network {} {is} offered to {customer}.",
+                named(&offered.name)
+            )
         }
         ComputeEvent::UsageRecorded(recorded) => {
             let servers = counted(recorded.servers.len() as u64, "server");
             let day = crate::decide::Day(recorded.day);
-            format!("The usage of {servers} of {} on {day} was recorded.", host(recorded.host))
+            format!(
+                "The usage of {servers} of {} on {day} was recorded.",
+                host(recorded.host)
+            )
         }
         ComputeEvent::LimitsImposed(imposed) => {
-            let which = if imposed.server.is_some() { "a server" } else { "all servers" };
-            format!("The provider set limits for {which} of {}.", named(&imposed.customer))
+            let which = if imposed.server.is_some() {
+                "a server"
+            } else {
+                "all servers"
+            };
+            format!(
+                "The provider set limits for {which} of {}.",
+                named(&imposed.customer)
+            )
         }
         ComputeEvent::TaskCharged(charged) => {
-            format!("The task {:.8} counts for its customer's quotas.", charged.task.to_string())
+            format!(
+                "The task {:.8} counts for its customer's quotas.",
+                charged.task.to_string()
+            )
         }
         ComputeEvent::PhonesCounted(counted) if counted.count.phones == 0 => {
-            format!("{} had no phones that were awaited.", named(&counted.subject.name))
+            format!(
+                "{} had no phones that were awaited.",
+                named(&counted.subject.name)
+            )
         }
         ComputeEvent::PhonesCounted(counted) => {
             format!("At {}, {}.", named(&counted.subject.name), counted.count)
@@ -306,34 +482,61 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             "At {}, the folder of the repository {} is on {}.",
             host(found.host),
             named(&found.dataset),
-            if found.is_remote { "another machine" } else { "the host itself" }
+            if found.is_remote {
+                "another machine"
+            } else {
+                "the host itself"
+            }
         ),
         ComputeEvent::VolumeMeasured(measured) => {
-            format!("The volume of {} has {}.", named(&measured.subject.name), format_bytes(measured.bytes))
+            format!(
+                "The volume of {} has {}.",
+                named(&measured.subject.name),
+                format_bytes(measured.bytes)
+            )
         }
         ComputeEvent::ServerRemembered(known) => {
-            format!("The restored state had the server {}.", named(&known.profile.name))
+            format!(
+                "The restored state had the server {}.",
+                named(&known.profile.name)
+            )
         }
         ComputeEvent::CallRecordsSet(set) => format!(
             "The days for which {} keeps calls are {} for summaries and {} for messages.",
-            set.customer.as_ref().map_or("the cluster".to_owned(), |name| named(name)),
+            set.customer
+                .as_ref()
+                .map_or("the cluster".to_owned(), |name| named(name)),
             set.retention.summary_days,
             set.retention.message_days
         ),
         ComputeEvent::CustomerDescribed(new) => {
-            format!("The display name, the contact or the note of {} was changed.", named(&new.customer))
+            format!(
+                "The display name, the contact or the note of {} was changed.",
+                named(&new.customer)
+            )
         }
         ComputeEvent::BatchOrdered(order) => {
             let servers = counted(order.servers.len() as u64, "server");
-            did(&order.by, &format!("began a batch ({}) of {servers}", order.work.action.name()))
+            did(
+                &order.by,
+                &format!("began a batch ({}) of {servers}", order.work.action.name()),
+            )
         }
         ComputeEvent::UpdateDefined(defined) => {
-            format!("The batch runs {} in each server.", named(&defined.command.program))
+            format!(
+                "The batch runs {} in each server.",
+                named(&defined.command.program)
+            )
         }
         ComputeEvent::BatchAdvanced(advanced) => {
-            format!("A batch has gone on with {}.", counted(advanced.items.len() as u64, "server"))
+            format!(
+                "A batch has gone on with {}.",
+                counted(advanced.items.len() as u64, "server")
+            )
         }
-        ComputeEvent::AcmeSet(set) => format!("Certificates come from {}.", named(&set.settings.directory)),
+        ComputeEvent::AcmeSet(set) => {
+            format!("Certificates come from {}.", named(&set.settings.directory))
+        }
         ComputeEvent::CertificateNamesGiven(given) => {
             format!(
                 "{} may get certificates for {}.",
@@ -350,10 +553,16 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The certificate for {} {what}.", named(&changed.name))
         }
         ComputeEvent::CertificateIssued(issued) => {
-            format!("A certificate for {} was issued.", named(&issued.names.join(", ")))
+            format!(
+                "A certificate for {} was issued.",
+                named(&issued.names.join(", "))
+            )
         }
         ComputeEvent::CertificateFailed(failed) => {
-            format!("The order of a certificate for {} has failed.", named(&failed.names.join(", ")))
+            format!(
+                "The order of a certificate for {} has failed.",
+                named(&failed.names.join(", "))
+            )
         }
         ComputeEvent::CertificateInstalled(certificate_installed) => {
             let what = if certificate_installed.is_in_use {
@@ -363,17 +572,28 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             } else {
                 "does not show"
             };
-            format!("{} {what} its newest certificate.", named(&certificate_installed.subject.name))
+            format!(
+                "{} {what} its newest certificate.",
+                named(&certificate_installed.subject.name)
+            )
         }
         ComputeEvent::BatchCancelled(_) => "The rest of a batch was cancelled.".to_owned(),
         ComputeEvent::CallsRead(read) => {
-            let what = if read.has_messages { "SIP messages" } else { "calls" };
+            let what = if read.has_messages {
+                "SIP messages"
+            } else {
+                "calls"
+            };
             format!("The {what} of {} were read.", named(&read.system))
         }
         ComputeEvent::DefaultsSet(set) => {
             let every = set.defaults.copy_every();
             let failover = set.defaults.failover.name();
-            let backups = set.defaults.backup.dataset().map_or("off".to_owned(), |name| named(name));
+            let backups = set
+                .defaults
+                .backup
+                .dataset()
+                .map_or("off".to_owned(), |name| named(name));
             format!(
                 "The defaults are: replication {every}, failover {failover}, backups {backups}, restore \
                  tests {}.",
@@ -389,70 +609,129 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             if set.is_following { "" } else { "no longer " }
         ),
         ComputeEvent::RoundClaimed(round) => {
-            format!("A round of replication began, with {}.", counted(round.servers.len() as u64, "server"))
+            format!(
+                "A round of replication began, with {}.",
+                counted(round.servers.len() as u64, "server")
+            )
         }
         ComputeEvent::RoutinesBegun(begun) => {
-            format!("The routine replication of {} began.", counted(begun.servers.len() as u64, "server"))
+            format!(
+                "The routine replication of {} began.",
+                counted(begun.servers.len() as u64, "server")
+            )
         }
         ComputeEvent::RoutinesAdvanced(routines_advanced) => {
-            let [unchanged, changed, copied, dropped] =
-                [&routines_advanced.unchanged, &routines_advanced.changed, &routines_advanced.copied, &routines_advanced.dropped].map(Vec::len);
+            let [unchanged, changed, copied, dropped] = [
+                &routines_advanced.unchanged,
+                &routines_advanced.changed,
+                &routines_advanced.copied,
+                &routines_advanced.dropped,
+            ]
+            .map(Vec::len);
             format!(
                 "Routine replication: {unchanged} unchanged, {changed} changed, {copied} replicated, \
                  {dropped} given up."
             )
         }
         ComputeEvent::SpentPointsRemoved(points_removed) => {
-            format!("{} removed {}.", host(points_removed.host), counted(points_removed.servers.len() as u64, "old snapshot"))
+            format!(
+                "{} removed {}.",
+                host(points_removed.host),
+                counted(points_removed.servers.len() as u64, "old snapshot")
+            )
         }
         ComputeEvent::BillingZoneSet(set) => {
-            format!("The months of usage follow the time zone {}.", named(&set.time_zone))
+            format!(
+                "The months of usage follow the time zone {}.",
+                named(&set.time_zone)
+            )
         }
         ComputeEvent::QuotasSet(set) => {
             let words = |(resource, amount): &(Resource, Option<u64>)| {
-                let amount =
-                    amount.map_or("the default".to_owned(), |amount| amount_text(*resource, amount));
+                let amount = amount.map_or("the default".to_owned(), |amount| {
+                    amount_text(*resource, amount)
+                });
                 format!("{} {amount}", resource.name())
             };
             let quotas = Vec::from_iter(set.quotas.iter().map(words)).join(", ");
-            format!("The customer {} has new quotas: {quotas}.", named(&set.customer))
+            format!(
+                "The customer {} has new quotas: {quotas}.",
+                named(&set.customer)
+            )
         }
         ComputeEvent::CapacityMeasured(measured) => {
-            let free =
-                measured.capacity.pools.iter().map(|room| room.free_bytes).fold(0, u64::saturating_add);
+            let free = measured
+                .capacity
+                .pools
+                .iter()
+                .map(|room| room.free_bytes)
+                .fold(0, u64::saturating_add);
             let [memory, free] = [measured.capacity.memory_bytes, free].map(format_bytes);
-            format!("{} has {memory} of memory, and {free} free in its pools.", host(measured.host))
+            format!(
+                "{} has {memory} of memory, and {free} free in its pools.",
+                host(measured.host)
+            )
         }
         ComputeEvent::PoolJudged(judged) => {
-            let state = if judged.is_nearly_full { "is nearly full" } else { "has room again" };
+            let state = if judged.is_nearly_full {
+                "is nearly full"
+            } else {
+                "has room again"
+            };
             let [free, total] = [judged.free_bytes, judged.total_bytes].map(format_bytes);
             let pool = named(&judged.place.pool);
             let host = host(judged.place.host);
             format!("The pool {pool} of {host} {state}: {free} of {total} are free.")
         }
         ComputeEvent::SnapshotRemoved(removed) => {
-            format!("The snapshot {} of {} was removed.", named(&removed.label), named(&removed.subject.name))
+            format!(
+                "The snapshot {} of {} was removed.",
+                named(&removed.label),
+                named(&removed.subject.name)
+            )
         }
         ComputeEvent::SipAnswered(answered) => {
-            format!("The server {} answers SIP on port {}.", named(&answered.subject.name), answered.port)
+            format!(
+                "The server {} answers SIP on port {}.",
+                named(&answered.subject.name),
+                answered.port
+            )
         }
         ComputeEvent::FailoverSet(set) => {
-            format!("The failover of the job {} is {}.", named(&set.schedule), set.policy.mode.name())
+            format!(
+                "The failover of the job {} is {}.",
+                named(&set.schedule),
+                set.policy.mode.name()
+            )
         }
         ComputeEvent::LeasePolicySet(set) => match set.policy.absence {
             None => format!("{} renews its leases.", host(set.host)),
             Some(LeaseAbsence::Stopped(seconds)) => {
-                format!("Palisade stops on {}, whose servers may run on for {seconds} s.", host(set.host))
+                format!(
+                    "Palisade stops on {}, whose servers may run on for {seconds} s.",
+                    host(set.host)
+                )
             }
-            Some(LeaseAbsence::ShutDown) => format!("{} has stopped its servers, and shuts down.", host(set.host)),
+            Some(LeaseAbsence::ShutDown) => format!(
+                "{} has stopped its servers, and shuts down.",
+                host(set.host)
+            ),
         },
         ComputeEvent::LeasesWaived(waived) => {
             let servers = counted(waived.servers.len() as u64, "virtual server");
-            let state = if waived.is_waived { "is not needed for now" } else { "is in force again" };
+            let state = if waived.is_waived {
+                "is not needed for now"
+            } else {
+                "is in force again"
+            };
             format!("The lease of {servers} {state}.")
         }
         ComputeEvent::TaskDeadlineSet(set) => {
-            format!("{} waits up to {} s for a moment without a call.", task_phrase(set.task), set.seconds)
+            format!(
+                "{} waits up to {} s for a moment without a call.",
+                task_phrase(set.task),
+                set.seconds
+            )
         }
         ComputeEvent::DrainSet(set) if set.is_draining => {
             format!("{} is emptied, and takes no new servers.", host(set.host))
@@ -473,7 +752,11 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::RepositoryCheckBegun(begun) => {
-            format!("A check reads the share {} of the repository of {}.", begun.share, named(&begun.dataset))
+            format!(
+                "A check reads the share {} of the repository of {}.",
+                begun.share,
+                named(&begun.dataset)
+            )
         }
         ComputeEvent::RepositoryExamined(found) => {
             let finding = match &found.integrity {
@@ -489,25 +772,46 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             format!("The repository of {} {finding}.", named(&found.dataset))
         }
         ComputeEvent::StateBackedUp(done) => {
-            format!("The cluster's state is backed up in {}.", named(&done.dataset))
+            format!(
+                "The cluster's state is backed up in {}.",
+                named(&done.dataset)
+            )
         }
-        ComputeEvent::RecordCarried(_) => "The audit log has a record of the lost cluster.".to_owned(),
+        ComputeEvent::RecordCarried(_) => {
+            "The audit log has a record of the lost cluster.".to_owned()
+        }
         ComputeEvent::StateRestored(restored) => {
-            format!("The cluster has the users, settings, lists and jobs of cluster {}.", restored.previous)
+            format!(
+                "The cluster has the users, settings, lists and jobs of cluster {}.",
+                restored.previous
+            )
         }
         ComputeEvent::ServerAdopted(adopted) => {
-            format!("{} was adopted with its data.", server_phrase(&adopted.subject))
+            format!(
+                "{} was adopted with its data.",
+                server_phrase(&adopted.subject)
+            )
         }
         ComputeEvent::SiteDefined(defined) => describe_site(&defined.site),
-        ComputeEvent::SiteRemoved(removed) => format!("The site {} was removed.", named(&removed.site)),
+        ComputeEvent::SiteRemoved(removed) => {
+            format!("The site {} was removed.", named(&removed.site))
+        }
         ComputeEvent::SiteJudged(judged) => match &judged.problem {
             Some(problem) => {
-                format!("The site {} does not answer: {}.", named(&judged.site), named(&problem.detail))
+                format!(
+                    "The site {} does not answer: {}.",
+                    named(&judged.site),
+                    named(&problem.detail)
+                )
             }
             None => format!("The site {} answers again.", named(&judged.site)),
         },
         ComputeEvent::SitePointExpected(expected) => {
-            format!("{} sends a recovery point to {}.", named(&expected.site), host(expected.place.host))
+            format!(
+                "{} sends a recovery point to {}.",
+                named(&expected.site),
+                host(expected.place.host)
+            )
         }
         ComputeEvent::SitePointReceived(received) => {
             format!(
@@ -517,15 +821,19 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::SourceServerSet(set) => {
-            let server = set
-                .settings
-                .as_ref()
-                .map_or_else(|| format!("The server {:.8}", set.server.to_string()), |source| named(&source.name));
+            let server = set.settings.as_ref().map_or_else(
+                || format!("The server {:.8}", set.server.to_string()),
+                |source| named(&source.name),
+            );
             format!("{server} is {} at {}.", set.state.name(), named(&set.site))
         }
         ComputeEvent::PowerAtSiteSet(set) => {
             let verb = if set.is_on { "started" } else { "stopped" };
-            format!("{} was {verb} at {}.", named(&set.subject.name), named(&set.site))
+            format!(
+                "{} was {verb} at {}.",
+                named(&set.subject.name),
+                named(&set.site)
+            )
         }
         ComputeEvent::ServerImported(imported) => {
             format!(
@@ -547,10 +855,17 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 ServerLocation::Returning(_) => "goes back to its source",
                 ServerLocation::AtSource => "is with its source",
             };
-            format!("{} {what}, in the pairing with {}.", server_phrase(&set.subject), named(&set.site))
+            format!(
+                "{} {what}, in the pairing with {}.",
+                server_phrase(&set.subject),
+                named(&set.site)
+            )
         }
         ComputeEvent::OverbookingSet(set) => {
-            format!("The servers of a host may have {} % of its memory.", set.memory_percent)
+            format!(
+                "The servers of a host may have {} % of its memory.",
+                set.memory_percent
+            )
         }
         ComputeEvent::PacketsFiltered(filtered) => {
             let kinds = counted(filtered.packets.len() as u64, "kind");
@@ -564,7 +879,10 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 ImageOffer::All => "all customers".to_owned(),
                 ImageOffer::Customers(names) => counted(names.len() as u64, "customer"),
             };
-            format!("The image {} is offered to {offered}.", named(&defined.image.name))
+            format!(
+                "The image {} is offered to {offered}.",
+                named(&defined.image.name)
+            )
         }
         ComputeEvent::ImageUnpacked(unpacked) => {
             format!(
@@ -573,9 +891,14 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 host(unpacked.place.host)
             )
         }
-        ComputeEvent::ImageRemoved(removed) => format!("The image {} was removed.", named(&removed.name)),
+        ComputeEvent::ImageRemoved(removed) => {
+            format!("The image {} was removed.", named(&removed.name))
+        }
         ComputeEvent::GuestSetupSealed(sealed) => {
-            format!("{} gives its server SSH keys, variables or SIP accounts.", task_phrase(sealed.task))
+            format!(
+                "{} gives its server SSH keys, variables or SIP accounts.",
+                task_phrase(sealed.task)
+            )
         }
         ComputeEvent::ServerEntered(entered) => describe_access(entered),
         ComputeEvent::FaultObserved(observed) => describe_fault(&host(observed.host), observed),
@@ -586,11 +909,18 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 BridgeState::RangeReached => "has no bridge, but a route, for the range",
                 BridgeState::NotABridge => "has another interface in place of the bridge",
             };
-            format!("{} {has} of the network {}.", host(observed.host), named(&observed.network))
+            format!(
+                "{} {has} of the network {}.",
+                host(observed.host),
+                named(&observed.network)
+            )
         }
         ComputeEvent::NetworkClassified(found) => {
             let hosts = if found.is_own { "make" } else { "wait for" };
-            format!("Hosts {hosts} the bridge of the network {}.", named(&found.network))
+            format!(
+                "Hosts {hosts} the bridge of the network {}.",
+                named(&found.network)
+            )
         }
         ComputeEvent::ServerAdded(added) => {
             format!(
@@ -600,18 +930,30 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::ServerChanged(changed) => describe_change(changed),
-        ComputeEvent::ServerPowerSet(set) if set.is_on => format!("{} is to run.", server_phrase(&set.subject)),
+        ComputeEvent::ServerPowerSet(set) if set.is_on => {
+            format!("{} is to run.", server_phrase(&set.subject))
+        }
         ComputeEvent::ServerPowerSet(set) => {
-            format!("{} is to stop within {} s.", server_phrase(&set.subject), set.grace_seconds)
+            format!(
+                "{} is to stop within {} s.",
+                server_phrase(&set.subject),
+                set.grace_seconds
+            )
         }
         ComputeEvent::ServerObserved(observed) => {
-            format!("{} {}.", server_phrase(&observed.subject), describe_condition(&observed.condition))
+            format!(
+                "{} {}.",
+                server_phrase(&observed.subject),
+                describe_condition(&observed.condition)
+            )
         }
         ComputeEvent::ServerMoved(moved) => {
-            let held = moved
-                .mac_held_by
-                .as_ref()
-                .map(|holder| format!(", with a new MAC address: {} has the old one", named(holder)));
+            let held = moved.mac_held_by.as_ref().map(|holder| {
+                format!(
+                    ", with a new MAC address: {} has the old one",
+                    named(holder)
+                )
+            });
             format!(
                 "{} lives on {}{}.",
                 server_phrase(&moved.subject),
@@ -619,16 +961,30 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 held.unwrap_or_default()
             )
         }
-        ComputeEvent::ServerRemoved(removed) => format!("{} is gone.", server_phrase(&removed.subject)),
+        ComputeEvent::ServerRemoved(removed) => {
+            format!("{} is gone.", server_phrase(&removed.subject))
+        }
         ComputeEvent::TaskStarted(started) => describe_task_start(started, host),
         ComputeEvent::TaskPlanned(planned) => match &planned.cause {
-            Some(cause) => format!("{} turns back: {}.", task_phrase(planned.task), named(&cause.detail)),
+            Some(cause) => format!(
+                "{} turns back: {}.",
+                task_phrase(planned.task),
+                named(&cause.detail)
+            ),
             None => {
-                format!("{} has {}.", task_phrase(planned.task), counted(planned.steps.len() as u64, "step"))
+                format!(
+                    "{} has {}.",
+                    task_phrase(planned.task),
+                    counted(planned.steps.len() as u64, "step")
+                )
             }
         },
         ComputeEvent::TaskStepDone(done) => {
-            format!("{} has done the step {}.", task_phrase(done.task), done.step.name())
+            format!(
+                "{} has done the step {}.",
+                task_phrase(done.task),
+                done.step.name()
+            )
         }
         ComputeEvent::TaskStepFailed(failed) => {
             format!(
@@ -639,19 +995,31 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
             )
         }
         ComputeEvent::TaskHandedOver(handed) => {
-            format!("{} goes on at {}.", task_phrase(handed.task), host(handed.to.host))
+            format!(
+                "{} goes on at {}.",
+                task_phrase(handed.task),
+                host(handed.to.host)
+            )
         }
         ComputeEvent::TaskEnded(TaskEnded { task, ending, .. }) => match ending {
             TaskOutcome::Completed => format!("{} is done.", task_phrase(*task)),
             TaskOutcome::Failed(problem) => {
-                format!("{} failed and is undone: {}.", task_phrase(*task), named(&problem.detail))
+                format!(
+                    "{} failed and is undone: {}.",
+                    task_phrase(*task),
+                    named(&problem.detail)
+                )
             }
-            TaskOutcome::Cancelled(by) => {
-                did(by, &format!("cancelled the {}", task_phrase(*task).to_lowercase()))
-            }
+            TaskOutcome::Cancelled(by) => did(
+                by,
+                &format!("cancelled the {}", task_phrase(*task).to_lowercase()),
+            ),
         },
         ComputeEvent::LeftoversNoted(noted) => {
-            format!("Hosts have to remove {}.", counted(noted.leftovers.len() as u64, "leftover"))
+            format!(
+                "Hosts have to remove {}.",
+                counted(noted.leftovers.len() as u64, "leftover")
+            )
         }
         ComputeEvent::LeftoverRemoved(removed) => {
             format!(
@@ -662,12 +1030,18 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         ComputeEvent::RecoveryPointKept(kept) => {
             let name = named(&kept.point.profile.name);
             let purpose = purpose_text(&kept.point.purpose);
-            format!("A snapshot of {name} is kept on {} as {purpose}.", host(kept.point.place.host))
+            format!(
+                "A snapshot of {name} is kept on {} as {purpose}.",
+                host(kept.point.place.host)
+            )
         }
         ComputeEvent::RecoveryPointLost(lost) => {
             let name = named(&lost.subject.name);
             let purpose = purpose_text(&lost.purpose);
-            format!("A snapshot of {name} that was kept as {purpose} is gone from {}.", host(lost.place.host))
+            format!(
+                "A snapshot of {name} that was kept as {purpose} is gone from {}.",
+                host(lost.place.host)
+            )
         }
         ComputeEvent::RecoveryPointMeasured(measured) => {
             format!(
@@ -676,12 +1050,17 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 format_bytes(measured.bytes)
             )
         }
-        ComputeEvent::RecoveryPointTested(checked) => match (&checked.problem, named(&checked.subject.name)) {
-            (Some(problem), name) => {
-                format!("A restore test of {name} failed: {}.", named(&problem.detail))
+        ComputeEvent::RecoveryPointTested(checked) => {
+            match (&checked.problem, named(&checked.subject.name)) {
+                (Some(problem), name) => {
+                    format!(
+                        "A restore test of {name} failed: {}.",
+                        named(&problem.detail)
+                    )
+                }
+                (None, name) => format!("A restore test of {name} passed."),
             }
-            (None, name) => format!("A restore test of {name} passed."),
-        },
+        }
         ComputeEvent::DatasetDefined(defined) => {
             format!(
                 "The dataset {} is on {}.",
@@ -689,7 +1068,9 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
                 host(defined.dataset.place.host)
             )
         }
-        ComputeEvent::DatasetRemoved(removed) => format!("The dataset {} was removed.", named(&removed.name)),
+        ComputeEvent::DatasetRemoved(removed) => {
+            format!("The dataset {} was removed.", named(&removed.name))
+        }
         ComputeEvent::ScheduleDefined(defined) => {
             match (named(&defined.schedule.name), defined.schedule.is_enabled) {
                 (name, true) => format!(
@@ -708,7 +1089,11 @@ pub(super) fn describe(event: &ComputeEvent, host: impl Fn(HostId) -> String) ->
         },
         ComputeEvent::RunClaimed(claimed) => describe_run(claimed),
         ComputeEvent::LinkJudged(judged) => {
-            let verdict = if judged.is_slow { "too slow" } else { "fast enough again" };
+            let verdict = if judged.is_slow {
+                "too slow"
+            } else {
+                "fast enough again"
+            };
             format!(
                 "The link of the job {} is {verdict}: {:.1} Mbps.",
                 named(&judged.schedule),
@@ -722,7 +1107,9 @@ fn describe_site(site: &Site) -> String {
     let what = match (&site.role, site.pin) {
         (SiteRole::Target(_), _) => "keeps replicas of this cluster",
         (SiteRole::Source(_), Some(_)) => "may replicate here",
-        (SiteRole::Source(policy), None) if policy.invitation.is_some() => "is invited to replicate here",
+        (SiteRole::Source(policy), None) if policy.invitation.is_some() => {
+            "is invited to replicate here"
+        }
         (SiteRole::Source(_), None) => "may no longer replicate here",
     };
     format!("The cluster {} {what}.", named(&site.name))
@@ -739,14 +1126,20 @@ fn task_phrase(task: TaskId) -> String {
 fn describe_change(ServerChanged { after, before, .. }: &ServerChanged) -> String {
     let new = after.addresses_beyond(before).next();
     let old = before.addresses_beyond(after).next();
-    let mac = after.nics.iter().zip(&before.nics).find(|(now, then)| now.mac != then.mac);
+    let mac = after
+        .nics
+        .iter()
+        .zip(&before.nics)
+        .find(|(now, then)| now.mac != then.mac);
     let what = match (new, old, mac) {
         _ if after.name != before.name => format!("is now called {}", named(&after.name)),
         (Some(new), Some(old), _) => format!("gets the address {new} in place of {old}"),
         (Some(new), None, _) => format!("gets the address {new}"),
         (None, Some(old), _) => format!("gives up the address {old}"),
         (None, None, Some((nic, _))) => format!("gets the MAC address {}", nic.mac),
-        (None, None, None) if after.ports() != before.ports() => "has other rules for its ports".to_owned(),
+        (None, None, None) if after.ports() != before.ports() => {
+            "has other rules for its ports".to_owned()
+        }
         (None, None, None) => "was changed".to_owned(),
     };
     format!("The virtual server {} {what}.", named(&before.name))
@@ -756,21 +1149,39 @@ fn describe_access(ServerEntered { subject, access }: &ServerEntered) -> String 
     let name = named(&subject.name);
     match access {
         GuestAccess::Command { program, user } => {
-            format!("The program {} was run in {name} as {}.", named(program), named(user))
+            format!(
+                "The program {} was run in {name} as {}.",
+                named(program),
+                named(user)
+            )
         }
         GuestAccess::Shell { user } => format!("A shell was opened in {name} as {}.", named(user)),
         GuestAccess::Console => format!("The serial console of {name} was opened."),
         GuestAccess::Screen => format!("The screen of {name} was opened."),
         GuestAccess::Password => format!("A new password for root was sent to {name}."),
         GuestAccess::Output => format!("The output of {name} was read."),
-        GuestAccess::Download { path, point: None } => format!("{} was copied out of {name}.", named(path)),
-        GuestAccess::Download { path, point: Some(point) } => {
-            format!("{} was copied out of the snapshot {:.8} of {name}.", named(path), point.to_string())
+        GuestAccess::Download { path, point: None } => {
+            format!("{} was copied out of {name}.", named(path))
         }
-        GuestAccess::Upload { path } => format!("A file or folder was copied to {} in {name}.", named(path)),
+        GuestAccess::Download {
+            path,
+            point: Some(point),
+        } => {
+            format!(
+                "{} was copied out of the snapshot {:.8} of {name}.",
+                named(path),
+                point.to_string()
+            )
+        }
+        GuestAccess::Upload { path } => {
+            format!("A file or folder was copied to {} in {name}.", named(path))
+        }
         GuestAccess::Export(None) => format!("{name} was exported."),
         GuestAccess::Export(Some(point)) => {
-            format!("The snapshot {:.8} of {name} was exported.", point.to_string())
+            format!(
+                "The snapshot {:.8} of {name} was exported.",
+                point.to_string()
+            )
         }
     }
 }
@@ -780,7 +1191,11 @@ fn describe_condition(condition: &Condition) -> String {
         Condition::Running(Some(mac)) => format!("runs with the MAC address {mac}"),
         Condition::Running(None) => "runs".to_owned(),
         Condition::Stopped(None) => "stands still".to_owned(),
-        Condition::Stopped(Some(Stop { is_graceful: true, took_millis, .. })) => {
+        Condition::Stopped(Some(Stop {
+            is_graceful: true,
+            took_millis,
+            ..
+        })) => {
             format!("stopped gracefully in {took_millis} ms")
         }
         Condition::Stopped(Some(stop)) => format!("was killed after {} s", stop.grace_seconds),
@@ -789,17 +1204,31 @@ fn describe_condition(condition: &Condition) -> String {
 }
 
 fn describe_task_start(
-    TaskStarted { task, subject, at, work, by }: &TaskStarted,
+    TaskStarted {
+        task,
+        subject,
+        at,
+        work,
+        by,
+    }: &TaskStarted,
     host: impl Fn(HostId) -> String,
 ) -> String {
     let name = named(subject.as_ref().map_or(&at.pool, |subject| &subject.name));
     let what = match work {
         TaskKind::MakePool { .. } => format!("make the pool {name} on {}", host(at.host)),
         TaskKind::ChangePool(PoolChange::Grow(bytes)) => {
-            format!("grow the pool {name} on {} to {}", host(at.host), format_bytes(*bytes))
+            format!(
+                "grow the pool {name} on {} to {}",
+                host(at.host),
+                format_bytes(*bytes)
+            )
         }
-        TaskKind::ChangePool(PoolChange::Remove) => format!("remove the pool {name} on {}", host(at.host)),
-        TaskKind::ChangePool(PoolChange::Scrub) => format!("scrub the pool {name} on {}", host(at.host)),
+        TaskKind::ChangePool(PoolChange::Remove) => {
+            format!("remove the pool {name} on {}", host(at.host))
+        }
+        TaskKind::ChangePool(PoolChange::Scrub) => {
+            format!("scrub the pool {name} on {}", host(at.host))
+        }
         TaskKind::ChangePool(PoolChange::Replace { old, new }) => {
             format!(
                 "replace the disk {} of the pool {name} on {} with {}",
@@ -812,15 +1241,26 @@ fn describe_task_start(
         TaskKind::Clone { .. } => format!("make the clone {name}"),
         TaskKind::Restore { .. } => format!("restore {name}"),
         TaskKind::Delete => format!("delete {name}"),
-        TaskKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } => {
+        TaskKind::Copy {
+            purpose: SnapshotPurpose::SentToSite(site),
+            ..
+        } => {
             format!("replicate {name} to {}", named(site))
         }
         TaskKind::Import => format!("import {name}"),
-        TaskKind::AdoptPool(path) => format!("adopt {} as the pool {name} on {}", named(path), host(at.host)),
+        TaskKind::AdoptPool(path) => format!(
+            "adopt {} as the pool {name} on {}",
+            named(path),
+            host(at.host)
+        ),
         TaskKind::Tidy(dataset) => format!("tidy the repository of {}", named(dataset)),
         TaskKind::Copy { to, .. } => format!("copy {name} to {}", host(to.host)),
         TaskKind::Move { to } => format!("move {name} to {}", host(to.host)),
-        TaskKind::Takeover { to, is_forced: false, .. } => format!("take {name} over at {}", host(to.host)),
+        TaskKind::Takeover {
+            to,
+            is_forced: false,
+            ..
+        } => format!("take {name} over at {}", host(to.host)),
         TaskKind::Takeover { to, .. } => format!("take {name} over at {} by force", host(to.host)),
         TaskKind::RestoreTest { .. } => format!("run a restore test of {name}"),
         TaskKind::AddImage { name, .. } => format!("add the image {}", named(name)),
@@ -830,12 +1270,26 @@ fn describe_task_start(
         TaskKind::Update { .. } => format!("update {name}"),
         TaskKind::Stop { .. } => format!("stop {name}"),
     };
-    did(by, &format!("started {} to {what}", task_phrase(*task).to_lowercase()))
+    did(
+        by,
+        &format!("started {} to {what}", task_phrase(*task).to_lowercase()),
+    )
 }
 
-fn describe_run(RunClaimed { schedule, skip, servers, .. }: &RunClaimed) -> String {
+fn describe_run(
+    RunClaimed {
+        schedule,
+        skip,
+        servers,
+        ..
+    }: &RunClaimed,
+) -> String {
     match skip {
-        Some(skip) => format!("The job {} skips a run: {}.", named(schedule), skip.name().replace('_', " ")),
+        Some(skip) => format!(
+            "The job {} skips a run: {}.",
+            named(schedule),
+            skip.name().replace('_', " ")
+        ),
         None => format!(
             "The job {} runs for {}.",
             named(schedule),
@@ -852,12 +1306,22 @@ fn describe_fault(host: &str, FaultObserved { fault, seconds, .. }: &FaultObserv
             format!("{host} has lost its uplink to the network {}.", named(name))
         }
         (HostFault::Uplink(name), None) => {
-            format!("{host} has its uplink to the network {} again.", named(name))
+            format!(
+                "{host} has its uplink to the network {} again.",
+                named(name)
+            )
         }
-        (HostFault::Pool(name), Some(_)) => format!("{host} cannot write to its pool {}.", named(name)),
-        (HostFault::Pool(name), None) => format!("{host} can write to its pool {} again.", named(name)),
+        (HostFault::Pool(name), Some(_)) => {
+            format!("{host} cannot write to its pool {}.", named(name))
+        }
+        (HostFault::Pool(name), None) => {
+            format!("{host} can write to its pool {} again.", named(name))
+        }
         (HostFault::Route(name), Some(_)) => {
-            format!("{host} lacks the hook or the BGP session for {}.", named(name))
+            format!(
+                "{host} lacks the hook or the BGP session for {}.",
+                named(name)
+            )
         }
         (HostFault::Route(name), None) => format!("{host} can route the network {}.", named(name)),
         (HostFault::Tunnel(peer), Some(_)) => format!("{host} has no tunnel to host {peer}."),

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{Event, Kind};
-use log_format::ids::{CommandId, HostId, TaskId, ServerId};
+use log_format::ids::{CommandId, HostId, ServerId, TaskId};
 
 use crate::decide::{plain_email, short_name};
 use crate::subjects::WantedSubject;
@@ -15,11 +15,16 @@ impl WantedSubject {
     /// Parses an address, or a kind and a name such as `server:pbx1`. The subject need not exist
     /// any more.
     pub fn parse(text: &str) -> Option<Self> {
-        let address = |text: &str| text.parse().or_else(|_| text.parse::<IpAddr>().map(IpNet::from)).ok();
+        let address = |text: &str| {
+            text.parse()
+                .or_else(|_| text.parse::<IpAddr>().map(IpNet::from))
+                .ok()
+        };
         match text.split_once(':') {
-            Some(("server", name)) => {
-                Some(ServerId::parse(name).map_or_else(|| Self::ServerNamed(name.to_owned()), Self::Server))
-            }
+            Some(("server", name)) => Some(
+                ServerId::parse(name)
+                    .map_or_else(|| Self::ServerNamed(name.to_owned()), Self::Server),
+            ),
             Some(("customer", name)) => Some(Self::Customer(short_name(name))),
             Some(("host", id)) => id.parse().ok().map(HostId::new).map(Self::Host),
             Some(("user", email)) => Some(Self::UserNamed(plain_email(email))),
@@ -67,12 +72,20 @@ const BOOKKEEPING: [Kind; 12] = [
 impl EntryFilter {
     /// Whether an entry meets all conditions. One event must match kind, source and subject.
     pub fn fits(&self, envelope: &Envelope) -> bool {
-        let Self { kinds, source, host, command, of, is_without_routine } = self;
+        let Self {
+            kinds,
+            source,
+            host,
+            command,
+            of,
+            is_without_routine,
+        } = self;
         let is_free = kinds.is_empty() && source.is_none() && of.is_none() && !is_without_routine;
         let events = || envelope.events.iter().map(|recorded| &recorded.event);
         command.is_none_or(|command| command == envelope.command)
             && host.is_none_or(|host| {
-                host == envelope.origin.host || events().any(|event| WantedSubject::Host(host).is_in(event))
+                host == envelope.origin.host
+                    || events().any(|event| WantedSubject::Host(host).is_in(event))
             })
             && (is_free || events().any(|event| self.fits_event(event)))
     }
@@ -80,7 +93,9 @@ impl EntryFilter {
     /// Whether an event matches kind, source and subject.
     pub fn fits_event(&self, event: &Event) -> bool {
         self.fits_kind(event.kind())
-            && self.source.is_none_or(|source| WantedSubject::Address(source).is_in(event))
+            && self
+                .source
+                .is_none_or(|source| WantedSubject::Address(source).is_in(event))
             && self.of.as_ref().is_none_or(|of| of.is_in(event))
     }
 
@@ -92,7 +107,11 @@ impl EntryFilter {
 
     /// Whether only events that never expire can match, so that a search need not read the others.
     pub fn wants_only_lasting(&self) -> bool {
-        self.is_without_routine && self.of.as_ref().is_some_and(|of| !matches!(of, WantedSubject::Address(_)))
+        self.is_without_routine
+            && self
+                .of
+                .as_ref()
+                .is_some_and(|of| !matches!(of, WantedSubject::Address(_)))
     }
 }
 
@@ -118,27 +137,88 @@ mod tests {
             command: CommandId::new([7; 16]),
             origin,
             accepted_at: Timestamp::default(),
-            events: vec![Recorded { observed_at, salt, event }],
+            events: vec![Recorded {
+                observed_at,
+                salt,
+                event,
+            }],
         }
     }
 
     #[test]
     fn an_entry_must_meet_every_condition() {
-        let release = AddressReleased { source: [192, 0, 2, 1].into(), cause: ReleaseCause::Expired };
+        let release = AddressReleased {
+            source: [192, 0, 2, 1].into(),
+            cause: ReleaseCause::Expired,
+        };
         let entry = entry(Event::from(release));
         let any = EntryFilter::default();
         let source = |network: &str| Some(network.parse().unwrap());
         for (filter, fits) in [
             (any.clone(), true),
-            (EntryFilter { source: source("192.0.2.1/32"), ..any.clone() }, true),
-            (EntryFilter { source: source("192.0.2.0/24"), ..any.clone() }, true),
-            (EntryFilter { source: source("192.0.2.2/32"), ..any.clone() }, false),
-            (EntryFilter { kinds: [Kind::AddressReleased].into(), ..any.clone() }, true),
-            (EntryFilter { kinds: [Kind::AddressBlocked].into(), ..any.clone() }, false),
-            (EntryFilter { host: Some(HostId::new(1)), ..any.clone() }, true),
-            (EntryFilter { host: Some(HostId::new(2)), ..any.clone() }, false),
-            (EntryFilter { command: Some(CommandId::new([7; 16])), ..any.clone() }, true),
-            (EntryFilter { command: Some(CommandId::new([8; 16])), ..any.clone() }, false),
+            (
+                EntryFilter {
+                    source: source("192.0.2.1/32"),
+                    ..any.clone()
+                },
+                true,
+            ),
+            (
+                EntryFilter {
+                    source: source("192.0.2.0/24"),
+                    ..any.clone()
+                },
+                true,
+            ),
+            (
+                EntryFilter {
+                    source: source("192.0.2.2/32"),
+                    ..any.clone()
+                },
+                false,
+            ),
+            (
+                EntryFilter {
+                    kinds: [Kind::AddressReleased].into(),
+                    ..any.clone()
+                },
+                true,
+            ),
+            (
+                EntryFilter {
+                    kinds: [Kind::AddressBlocked].into(),
+                    ..any.clone()
+                },
+                false,
+            ),
+            (
+                EntryFilter {
+                    host: Some(HostId::new(1)),
+                    ..any.clone()
+                },
+                true,
+            ),
+            (
+                EntryFilter {
+                    host: Some(HostId::new(2)),
+                    ..any.clone()
+                },
+                false,
+            ),
+            (
+                EntryFilter {
+                    command: Some(CommandId::new([7; 16])),
+                    ..any.clone()
+                },
+                true,
+            ),
+            (
+                EntryFilter {
+                    command: Some(CommandId::new([8; 16])),
+                    ..any.clone()
+                },
+                false,
+            ),
         ] {
             assert_eq!(filter.fits(&entry), fits, "{filter:?}");
         }

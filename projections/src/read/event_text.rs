@@ -2,22 +2,25 @@
 //! control characters escaped.
 
 use log_format::event::{
-    AccessEvent, Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
-    AddressReleased, AttackEvent, AttackObserved, AttackRolledUp, AuthorityAdded, AuthorityRetired,
-    BlockReason, ChangeRequested, ChapterCut, ChapterEvent, ChapterSealed, ClusterForced, CredentialKind,
-    DenyReason, DenylistEvent, EndpointNamed, EndpointUnnamed, EnforcementMode, Event, FeedEvent, FeedFailed,
-    FeedRefreshed, FeedSubscribed, FeedUnsubscribed, GeoDatabaseChosen, GeoProtection, HostActive,
-    HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostSwitched,
-    JoinTokenIssued, JoinTokenRevoked, MembershipEvent, NoteKind, NoteObserved, ProtectionTested,
-    ReleaseCause, RetentionCut, Rule, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded,
-    SettingChange, SettingsChanged, SettingsEvent, SignInsFailed, SignedIn, SpoolDropped, KnownSourceRemoved,
-    KnownSourcesSeen, AuthFailuresCounted, TailLossAccepted, TestOutcome,
+    AccessEvent, Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied,
+    AddressList, AddressReleased, AttackEvent, AttackObserved, AttackRolledUp, AuthFailuresCounted,
+    AuthorityAdded, AuthorityRetired, BlockReason, ChangeRequested, ChapterCut, ChapterEvent,
+    ChapterSealed, ClusterForced, CredentialKind, DenyReason, DenylistEvent, EndpointNamed,
+    EndpointUnnamed, EnforcementMode, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed,
+    FeedUnsubscribed, GeoDatabaseChosen, GeoProtection, HostActive, HostEnrolled, HostEvent,
+    HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostSwitched, JoinTokenIssued,
+    JoinTokenRevoked, KnownSourceRemoved, KnownSourcesSeen, MembershipEvent, NoteKind,
+    NoteObserved, ProtectionTested, ReleaseCause, RetentionCut, Rule, Sanction, Scope,
+    SealWitnessed, SessionEnd, SessionsEnded, SettingChange, SettingsChanged, SettingsEvent,
+    SignInsFailed, SignedIn, SpoolDropped, TailLossAccepted, TestOutcome,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
 use super::HostsView;
-use super::protection::sentence::{describe_attack, quoted, times, who, why_guessing_is_not_blocked, words};
+use super::protection::sentence::{
+    describe_attack, quoted, times, who, why_guessing_is_not_blocked, words,
+};
 use crate::address::shown;
 use crate::incidents::is_unblocked_guessing;
 use crate::moment::moment;
@@ -34,7 +37,9 @@ impl HostsView {
             Event::Chapter(event) => self.chapter(event),
             Event::Access(event) => self.access(event),
             Event::Account(event) => super::account_text::describe(event),
-            Event::Mail(event) => super::mail_text::describe(event, |attempt| self.name(attempt.host)),
+            Event::Mail(event) => {
+                super::mail_text::describe(event, |attempt| self.name(attempt.host))
+            }
             Event::Feed(event) => feed(event),
             Event::License(event) => super::license_text::describe(event),
             Event::Compute(event) => super::compute_text::describe(event, |host| self.name(host)),
@@ -44,20 +49,42 @@ impl HostsView {
 
     /// A host's name in a sentence, such as `host "pbx-a"`, or its number if it has no name.
     fn name(&self, host: HostId) -> String {
-        let name = self.get(host).map(|row| &row.name).filter(|name| !name.is_empty());
-        name.map_or_else(|| format!("host {host}"), |name| format!("host {}", quoted(name)))
+        let name = self
+            .get(host)
+            .map(|row| &row.name)
+            .filter(|name| !name.is_empty());
+        name.map_or_else(
+            || format!("host {host}"),
+            |name| format!("host {}", quoted(name)),
+        )
     }
 
     fn access(&self, event: &AccessEvent) -> String {
         match event {
-            AccessEvent::SignedIn(SignedIn { host, address, by, .. }) => {
-                did(by, &format!("signed in at {} from {address}", self.name(*host)))
-            }
-            AccessEvent::SignInsFailed(SignInsFailed { host, count, addresses, .. }) => {
+            AccessEvent::SignedIn(SignedIn {
+                host, address, by, ..
+            }) => did(
+                by,
+                &format!("signed in at {} from {address}", self.name(*host)),
+            ),
+            AccessEvent::SignInsFailed(SignInsFailed {
+                host,
+                count,
+                addresses,
+                ..
+            }) => {
                 let from = join(addresses.iter().map(ToString::to_string));
-                format!("{} failed at {}, from {from}.", counted(*count, "sign-in"), self.name(*host))
+                format!(
+                    "{} failed at {}, from {from}.",
+                    counted(*count, "sign-in"),
+                    self.name(*host)
+                )
             }
-            AccessEvent::SessionsEnded(SessionsEnded { sessions, cause, by }) => {
+            AccessEvent::SessionsEnded(SessionsEnded {
+                sessions,
+                cause,
+                by,
+            }) => {
                 let sessions = counted(sessions.len() as u64, "session");
                 match cause {
                     SessionEnd::SignedOut => did(by, "signed out"),
@@ -65,7 +92,9 @@ impl HostsView {
                     SessionEnd::Expired => format!("{sessions} expired."),
                 }
             }
-            AccessEvent::ChangeRequested(ChangeRequested { credential, .. }) => match credential.kind {
+            AccessEvent::ChangeRequested(ChangeRequested { credential, .. }) => match credential
+                .kind
+            {
                 CredentialKind::ApiToken => {
                     format!("Requested with an API token from {}.", credential.address)
                 }
@@ -79,8 +108,19 @@ impl HostsView {
 
     fn host(&self, event: &HostEvent) -> String {
         match event {
-            HostEvent::Enrolled(HostEnrolled { host, name, addresses: _, peer: _, role, token }) => {
-                let how = if token.is_some() { " with a join token" } else { "" };
+            HostEvent::Enrolled(HostEnrolled {
+                host,
+                name,
+                addresses: _,
+                peer: _,
+                role,
+                token,
+            }) => {
+                let how = if token.is_some() {
+                    " with a join token"
+                } else {
+                    ""
+                };
                 format!(
                     "Host {} belongs to the cluster as number {host}, {}{how}.",
                     quoted(name),
@@ -95,13 +135,17 @@ impl HostsView {
                 self.name(*host),
                 moment(*last_heard)
             )),
-            HostEvent::Removed(HostRemoved { host, by }) => {
-                did(by, &format!("removed {} from the cluster", self.name(*host)))
-            }
+            HostEvent::Removed(HostRemoved { host, by }) => did(
+                by,
+                &format!("removed {} from the cluster", self.name(*host)),
+            ),
             HostEvent::Renumbered(renumbered) => {
                 let addresses =
                     Vec::from_iter(renumbered.addresses.iter().map(ToString::to_string)).join(", ");
-                capital(&format!("{} has these addresses now: {addresses}.", self.name(renumbered.host)))
+                capital(&format!(
+                    "{} has these addresses now: {addresses}.",
+                    self.name(renumbered.host)
+                ))
             }
             HostEvent::VersionsReported(reported) => capital(&format!(
                 "{} runs Palisade {} on Linux {}.",
@@ -113,14 +157,27 @@ impl HostsView {
                 "{} announced the key with which it signs the log's seals.",
                 self.name(*host)
             )),
-            HostEvent::Switched(HostSwitched { host, mode, by, note }) => {
+            HostEvent::Switched(HostSwitched {
+                host,
+                mode,
+                by,
+                note,
+            }) => {
                 let what = match mode {
                     EnforcementMode::Watch => "stop blocking",
                     EnforcementMode::Block => "block again",
                 };
-                did(by, &format!("made {} {what}{}", self.name(*host), words(note)))
+                did(
+                    by,
+                    &format!("made {} {what}{}", self.name(*host), words(note)),
+                )
             }
-            HostEvent::ModeSet(HostModeSet { host, mode, by, note }) => {
+            HostEvent::ModeSet(HostModeSet {
+                host,
+                mode,
+                by,
+                note,
+            }) => {
                 let name = self.name(*host);
                 let note = words(note);
                 let what = match mode {
@@ -130,16 +187,33 @@ impl HostsView {
                 did(by, &what)
             }
             HostEvent::ProtectionTested(tested) => self.tested(tested),
-            HostEvent::SpoolDropped(SpoolDropped { host, from: _, to: _, count }) => {
-                let what =
-                    if *count == 0 { "observations".to_owned() } else { counted(*count, "observation") };
-                capital(&format!("{} lost {what} that no leader had accepted.", self.name(*host)))
+            HostEvent::SpoolDropped(SpoolDropped {
+                host,
+                from: _,
+                to: _,
+                count,
+            }) => {
+                let what = if *count == 0 {
+                    "observations".to_owned()
+                } else {
+                    counted(*count, "observation")
+                };
+                capital(&format!(
+                    "{} lost {what} that no leader had accepted.",
+                    self.name(*host)
+                ))
             }
         }
     }
 
     fn tested(&self, tested: &ProtectionTested) -> String {
-        let ProtectionTested { host, tester, system, outcome, detail } = tested;
+        let ProtectionTested {
+            host,
+            tester,
+            system,
+            outcome,
+            detail,
+        } = tested;
         let what = match outcome {
             TestOutcome::Passed => "it is protected",
             TestOutcome::Unanswered => "it did not answer, so its protection is unknown",
@@ -150,12 +224,21 @@ impl HostsView {
         };
         let host = self.name(*host);
         let tester = self.name(*tester);
-        capital(&format!("{tester} tested whether {host} protects {system}: {what}{}.", words(detail)))
+        capital(&format!(
+            "{tester} tested whether {host} protects {system}: {what}{}.",
+            words(detail)
+        ))
     }
 
     fn membership(&self, event: &MembershipEvent) -> String {
         match event {
-            MembershipEvent::JoinTokenIssued(JoinTokenIssued { token, verifier: _, role, expires, by }) => {
+            MembershipEvent::JoinTokenIssued(JoinTokenIssued {
+                token,
+                verifier: _,
+                role,
+                expires,
+                by,
+            }) => {
                 let until = moment(*expires);
                 did(
                     by,
@@ -171,24 +254,48 @@ impl HostsView {
             MembershipEvent::AuthorityAdded(AuthorityAdded { certificate: _, by }) => {
                 did(by, "added an authority whose certificates hosts trust")
             }
-            MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => {
-                did(by, "retired an authority: its certificates are no longer trusted")
-            }
+            MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: _, by }) => did(
+                by,
+                "retired an authority: its certificates are no longer trusted",
+            ),
             MembershipEvent::LevelRaised(raised) => {
-                format!("Every host reads the events of level {}; older versions cannot join.", raised.level)
+                format!(
+                    "Every host reads the events of level {}; older versions cannot join.",
+                    raised.level
+                )
             }
             MembershipEvent::LogRanAhead(ahead) => {
-                format!("The log is ahead of the leader's clock, which shows {}.", moment(ahead.clock))
+                format!(
+                    "The log is ahead of the leader's clock, which shows {}.",
+                    moment(ahead.clock)
+                )
             }
-            MembershipEvent::ClusterForced(ClusterForced { host, previous: _, members: _, last, by }) => did(
+            MembershipEvent::ClusterForced(ClusterForced {
+                host,
+                previous: _,
+                members: _,
+                last,
                 by,
-                &format!("made {} continue alone as a new cluster after entry {last}", self.name(*host)),
+            }) => did(
+                by,
+                &format!(
+                    "made {} continue alone as a new cluster after entry {last}",
+                    self.name(*host)
+                ),
             ),
-            MembershipEvent::TailLossAccepted(TailLossAccepted { host, last, bytes, by }) => {
+            MembershipEvent::TailLossAccepted(TailLossAccepted {
+                host,
+                last,
+                bytes,
+                by,
+            }) => {
                 let what = counted(*bytes, "damaged byte");
                 did(
                     by,
-                    &format!("had {what} removed from the log of {} after entry {last}", self.name(*host)),
+                    &format!(
+                        "had {what} removed from the log of {} after entry {last}",
+                        self.name(*host)
+                    ),
                 )
             }
         }
@@ -200,22 +307,35 @@ impl HostsView {
                 format!("Chapter {chapter} of the log ends with entry {last}.")
             }
             ChapterEvent::Sealed(ChapterSealed { chapter, seal: _ }) => {
-                format!("Chapter {chapter} of the log is sealed, so later changes would be noticed.")
+                format!(
+                    "Chapter {chapter} of the log is sealed, so later changes would be noticed."
+                )
             }
-            ChapterEvent::Witnessed(SealWitnessed { chapter, host, signature: _ }) => {
-                capital(&format!("{} signed the seal of chapter {chapter}.", self.name(*host)))
-            }
+            ChapterEvent::Witnessed(SealWitnessed {
+                chapter,
+                host,
+                signature: _,
+            }) => capital(&format!(
+                "{} signed the seal of chapter {chapter}.",
+                self.name(*host)
+            )),
             ChapterEvent::StateSaved(saved) => capital(&format!(
                 "{} saved the state at the end of chapter {}.",
                 self.name(saved.host),
                 saved.chapter
             )),
-            ChapterEvent::Erased(RetentionCut { chapter, last, by }) => {
-                did(by, &format!("erased the attack data up to chapter {chapter}, entry {last}"))
-            }
+            ChapterEvent::Erased(RetentionCut { chapter, last, by }) => did(
+                by,
+                &format!("erased the attack data up to chapter {chapter}, entry {last}"),
+            ),
             ChapterEvent::RolledUp(AttackRolledUp { chapter, counts }) => {
-                let sum = counts.iter().fold(0_u64, |sum, count| sum.saturating_add(count.count));
-                format!("Counts of the {} of chapter {chapter} are kept.", counted(sum, "attack"))
+                let sum = counts
+                    .iter()
+                    .fold(0_u64, |sum, count| sum.saturating_add(count.count));
+                format!(
+                    "Counts of the {} of chapter {chapter} are kept.",
+                    counted(sum, "attack")
+                )
             }
         }
     }
@@ -235,12 +355,22 @@ fn attack(event: &AttackEvent) -> String {
             account,
             ..
         }) => {
-            let agent =
-                if user_agent.is_empty() { String::new() } else { format!(" as {}", quoted(user_agent)) };
+            let agent = if user_agent.is_empty() {
+                String::new()
+            } else {
+                format!(" as {}", quoted(user_agent))
+            };
             let is_spared = is_unblocked_guessing(*rule, *sanction);
-            let noun = if is_spared && account.visible().contains(", ") { "accounts" } else { "account" };
-            let account =
-                if account.is_empty() { String::new() } else { format!(" for {noun} {}", quoted(account)) };
+            let noun = if is_spared && account.visible().contains(", ") {
+                "accounts"
+            } else {
+                "account"
+            };
+            let account = if account.is_empty() {
+                String::new()
+            } else {
+                format!(" for {noun} {}", quoted(account))
+            };
             let why = if is_spared {
                 format!(" {}", why_guessing_is_not_blocked(*evidence))
             } else {
@@ -256,11 +386,19 @@ fn attack(event: &AttackEvent) -> String {
         }
         AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas }) => {
             let sum = |count: fn(&log_format::event::AuthFailureDelta) -> u32| {
-                deltas.iter().map(|delta| u64::from(count(delta))).sum::<u64>()
+                deltas
+                    .iter()
+                    .map(|delta| u64::from(count(delta)))
+                    .sum::<u64>()
             };
-            let auth_failures = sum(|delta| delta.proven).saturating_add(sum(|delta| delta.unproven));
+            let auth_failures =
+                sum(|delta| delta.proven).saturating_add(sum(|delta| delta.unproven));
             match deltas.as_slice() {
-                [one] => format!("{} had {}.", one.source, counted(auth_failures, "rejected password")),
+                [one] => format!(
+                    "{} had {}.",
+                    one.source,
+                    counted(auth_failures, "rejected password")
+                ),
                 many => format!(
                     "{} addresses had {} together.",
                     many.len(),
@@ -271,20 +409,39 @@ fn attack(event: &AttackEvent) -> String {
         AttackEvent::Noted(noted) => note(noted),
         AttackEvent::PhonesSpared(spared) => format!(
             "A block of {} at {} lets {} through.",
-            crate::address::shown(&crate::block_table::network_of(spared.source, Scope::AroundPhones)),
+            crate::address::shown(&crate::block_table::network_of(
+                spared.source,
+                Scope::AroundPhones
+            )),
             spared.system,
             counted(spared.phones.len() as u64, "working phone")
         ),
         AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs }) => match pairs.as_slice() {
-            [one] => format!("A sensor reported {} as a known source at {}.", one.source, one.system),
+            [one] => format!(
+                "A sensor reported {} as a known source at {}.",
+                one.source, one.system
+            ),
             many => format!("A sensor reported {} known sources.", many.len()),
         },
     }
 }
 
-fn note(NoteObserved { kind, source, victim, account, rule, count, .. }: &NoteObserved) -> String {
-    let account =
-        if account.is_empty() { "an account".to_owned() } else { format!("account {}", quoted(account)) };
+fn note(
+    NoteObserved {
+        kind,
+        source,
+        victim,
+        account,
+        rule,
+        count,
+        ..
+    }: &NoteObserved,
+) -> String {
+    let account = if account.is_empty() {
+        "an account".to_owned()
+    } else {
+        format!("account {}", quoted(account))
+    };
     match kind {
         NoteKind::StaleCredential => {
             format!("A phone at {source} keeps trying an old password of {account} on {victim}.")
@@ -293,34 +450,45 @@ fn note(NoteObserved { kind, source, victim, account, rule, count, .. }: &NoteOb
             format!("Packets to {victim} seem to be forged with the address {source}.")
         }
         NoteKind::RuleObserved => {
-            let did =
-                rule.map_or_else(|| "triggered a rule".to_owned(), |rule| describe_attack(rule, *count));
+            let did = rule.map_or_else(
+                || "triggered a rule".to_owned(),
+                |rule| describe_attack(rule, *count),
+            );
             format!(
                 "{source} {did} on {victim}. It is not blocked: the rule only observes, or the source is a \
                  protected system or a business partner."
             )
         }
         NoteKind::VictimSilent => format!("{victim} does not answer {source}."),
-        NoteKind::AccountUnderAttack => format!("Many sources guess the password of {account} on {victim}."),
+        NoteKind::AccountUnderAttack => {
+            format!("Many sources guess the password of {account} on {victim}.")
+        }
         NoteKind::CallFromUnknown => {
             format!("The unknown caller {source} called {victim}, and the call was answered.")
         }
         NoteKind::BusinessPartner => {
-            format!("{victim} registers at {source}, calls it or sends it OPTIONS: a business partner.")
+            format!(
+                "{victim} registers at {source}, calls it or sends it OPTIONS: a business partner."
+            )
         }
         NoteKind::Monitoring => {
             format!("{source} only checks at a steady pace whether {victim} answers: monitoring.")
         }
         NoteKind::TargetUnderAttack => {
             let what = rule.map_or("sources attack it", target_attack);
-            format!("{victim} is under attack: {count} {what}. No source is blocked for that alone.")
+            format!(
+                "{victim} is under attack: {count} {what}. No source is blocked for that alone."
+            )
         }
         NoteKind::TooManyPhones => format!(
             "A sensor's list of phones is full, and {victim} holds most of it. Until it has room, wrong \
              passwords of that system's offices are only reported."
         ),
         NoteKind::CertificateRefused => {
-            format!("{source} refuses the TLS certificate of {victim}, {}.", times(*count))
+            format!(
+                "{source} refuses the TLS certificate of {victim}, {}.",
+                times(*count)
+            )
         }
     }
 }
@@ -349,15 +517,22 @@ fn denylist(event: &DenylistEvent) -> String {
         }) => {
             let what = match scope {
                 Scope::Address => source.to_string(),
-                Scope::AddressPort(port) | Scope::PortAtSystem(port) => format!("Port {port} of {source}"),
+                Scope::AddressPort(port) | Scope::PortAtSystem(port) => {
+                    format!("Port {port} of {source}")
+                }
                 Scope::AroundPhones => {
                     let network = crate::block_table::network_of(*source, *scope);
-                    format!("{}, except for its working phones,", crate::address::shown(&network))
+                    format!(
+                        "{}, except for its working phones,",
+                        crate::address::shown(&network)
+                    )
                 }
                 Scope::Prefix(length) => format!("Network {source}/{length}"),
             };
             let on_ports = match reason {
-                BlockReason::Attack { victim, .. } if scope.is_at_system() => format!(" at {victim} only"),
+                BlockReason::Attack { victim, .. } if scope.is_at_system() => {
+                    format!(" at {victim} only")
+                }
                 _ if *sanction == Sanction::SoftBlock => " on SIP ports".to_owned(),
                 BlockReason::Attack { .. } | BlockReason::Manual { .. } => String::new(),
             };
@@ -371,7 +546,11 @@ fn denylist(event: &DenylistEvent) -> String {
             ReleaseCause::Expired => format!("The block of {source} ended."),
             ReleaseCause::Manual { by } => did(by, &format!("unblocked {source}")),
         },
-        DenylistEvent::AddressDenied(AddressDenied { network, reason, until }) => {
+        DenylistEvent::AddressDenied(AddressDenied {
+            network,
+            reason,
+            until,
+        }) => {
             let because = match reason {
                 DenyReason::Threshold { blocks, last } => {
                     format!(
@@ -382,20 +561,41 @@ fn denylist(event: &DenylistEvent) -> String {
                 }
                 DenyReason::Manual { by, note } => format!("{} denied it{}", who(by), words(note)),
             };
-            format!("{} is blocked {} because {because}.", shown(network), lasting(*until))
+            format!(
+                "{} is blocked {} because {because}.",
+                shown(network),
+                lasting(*until)
+            )
         }
-        DenylistEvent::AddressAllowed(AddressAllowed { network, until, by, note }) => {
-            did(by, &format!("allowed {} {}{}", shown(network), lasting(*until), words(note)))
-        }
-        DenylistEvent::AddressDelisted(AddressDelisted { list, network, cause }) => {
+        DenylistEvent::AddressAllowed(AddressAllowed {
+            network,
+            until,
+            by,
+            note,
+        }) => did(
+            by,
+            &format!(
+                "allowed {} {}{}",
+                shown(network),
+                lasting(*until),
+                words(note)
+            ),
+        ),
+        DenylistEvent::AddressDelisted(AddressDelisted {
+            list,
+            network,
+            cause,
+        }) => {
             let network = shown(network);
             let list = match list {
-                    AddressList::Allow => "allowlist",
-                    AddressList::Deny => "denylist",
-                };
+                AddressList::Allow => "allowlist",
+                AddressList::Deny => "denylist",
+            };
             match cause {
                 ReleaseCause::Expired => format!("The entry {network} on the {list} ended."),
-                ReleaseCause::Manual { by } => did(by, &format!("removed {network} from the {list}")),
+                ReleaseCause::Manual { by } => {
+                    did(by, &format!("removed {network} from the {list}"))
+                }
             }
         }
     }
@@ -403,9 +603,25 @@ fn denylist(event: &DenylistEvent) -> String {
 
 fn because(reason: &BlockReason, verb: &str) -> String {
     match reason {
-        BlockReason::Attack { rule, attack: _, evidence, count, victim, known_user_agent: _ } => {
-            let at = if victim.is_unspecified() { String::new() } else { format!(" on {victim}") };
-            format!("it {}{at} ({}, {})", describe_attack(*rule, *count), rule.name(), evidence.name())
+        BlockReason::Attack {
+            rule,
+            attack: _,
+            evidence,
+            count,
+            victim,
+            known_user_agent: _,
+        } => {
+            let at = if victim.is_unspecified() {
+                String::new()
+            } else {
+                format!(" on {victim}")
+            };
+            format!(
+                "it {}{at} ({}, {})",
+                describe_attack(*rule, *count),
+                rule.name(),
+                evidence.name()
+            )
         }
         BlockReason::Manual { by, note } => format!("{} {verb} it{}", who(by), words(note)),
     }
@@ -424,22 +640,51 @@ fn settings(event: &SettingsEvent) -> String {
             let changes: Vec<String> = changes.iter().map(change).collect();
             did(by, &format!("changed settings: {}", changes.join("; ")))
         }
-        SettingsEvent::GeoDatabaseChosen(GeoDatabaseChosen { file: _, built_at, by }) => {
-            did(by, &format!("chose the GeoIP database of {}", moment(*built_at)))
-        }
-        SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer, by }) => {
-            let of = if customer.is_empty() { String::new() } else { format!(" of {}", quoted(customer)) };
-            did(by, &format!("named the telephone system {} {}{of}", shown(network), quoted(name)))
+        SettingsEvent::GeoDatabaseChosen(GeoDatabaseChosen {
+            file: _,
+            built_at,
+            by,
+        }) => did(
+            by,
+            &format!("chose the GeoIP database of {}", moment(*built_at)),
+        ),
+        SettingsEvent::EndpointNamed(EndpointNamed {
+            network,
+            name,
+            customer,
+            by,
+        }) => {
+            let of = if customer.is_empty() {
+                String::new()
+            } else {
+                format!(" of {}", quoted(customer))
+            };
+            did(
+                by,
+                &format!(
+                    "named the telephone system {} {}{of}",
+                    shown(network),
+                    quoted(name)
+                ),
+            )
         }
         SettingsEvent::UrlSealed(sealed) => {
-            format!("The cluster keeps the URL {} sealed.", quoted(&sealed.shortened))
+            format!(
+                "The cluster keeps the URL {} sealed.",
+                quoted(&sealed.shortened)
+            )
         }
-        SettingsEvent::KnownSourceRemoved(KnownSourceRemoved { source, by }) => {
-            did(by, &format!("made {source} an unknown source at all telephone systems"))
-        }
-        SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by }) => {
-            did(by, &format!("removed the name of the telephone system {}", shown(network)))
-        }
+        SettingsEvent::KnownSourceRemoved(KnownSourceRemoved { source, by }) => did(
+            by,
+            &format!("made {source} an unknown source at all telephone systems"),
+        ),
+        SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by }) => did(
+            by,
+            &format!(
+                "removed the name of the telephone system {}",
+                shown(network)
+            ),
+        ),
     }
 }
 
@@ -456,40 +701,67 @@ fn change(change: &SettingChange) -> String {
             format!("SIP is expected on ports {}", join(ranges))
         }
         SettingChange::BadRegistrationsPerMinute(count) => {
-            format!("{} within a minute are an attack", counted(u64::from(*count), "rejected password"))
+            format!(
+                "{} within a minute are an attack",
+                counted(u64::from(*count), "rejected password")
+            )
         }
         SettingChange::BlockSeconds(seconds) => {
-            format!("consecutive blocks last {} seconds", join(seconds.iter().map(u64::to_string)))
+            format!(
+                "consecutive blocks last {} seconds",
+                join(seconds.iter().map(u64::to_string))
+            )
         }
         SettingChange::BlockThreshold(0) => "blocks never become permanent".to_owned(),
         SettingChange::BlockThreshold(count) => {
-            format!("after {} the next is permanent", counted(u64::from(*count), "block"))
+            format!(
+                "after {} the next is permanent",
+                counted(u64::from(*count), "block")
+            )
         }
         SettingChange::BlockedUserAgents(agents) if agents.is_empty() => {
             "no user agent is blocked".to_owned()
         }
         SettingChange::BlockedUserAgents(agents) => {
-            format!("blocked user agents are {}", join(agents.iter().map(quoted)))
+            format!(
+                "blocked user agents are {}",
+                join(agents.iter().map(quoted))
+            )
         }
         SettingChange::Mode(EnforcementMode::Block) => "the cluster blocks".to_owned(),
         SettingChange::Mode(EnforcementMode::Watch) => "the cluster only watches".to_owned(),
-        SettingChange::RuleMode { rule, mode } => format!("rule {} is set to {}", rule.name(), mode.name()),
+        SettingChange::RuleMode { rule, mode } => {
+            format!("rule {} is set to {}", rule.name(), mode.name())
+        }
         SettingChange::BlockScope(scope) => format!("blocks close {}", scope.name()),
         SettingChange::Geo(geo) => countries(geo),
         SettingChange::GeoTrial { geo, until } => {
             format!("{}, on trial until {}", countries(geo), moment(*until))
         }
         SettingChange::FeedQuorum(count) => {
-            format!("{} must contain an address", counted(u64::from(*count), "blocklist"))
+            format!(
+                "{} must contain an address",
+                counted(u64::from(*count), "blocklist")
+            )
         }
         SettingChange::Webhook(url) if url.is_empty() => "no webhook receives incidents".to_owned(),
         SettingChange::Webhook(url) => format!("incidents are sent to {}", quoted(url)),
     }
 }
 
-fn countries(GeoProtection { is_on, policy, countries }: &GeoProtection) -> String {
+fn countries(
+    GeoProtection {
+        is_on,
+        policy,
+        countries,
+    }: &GeoProtection,
+) -> String {
     if *is_on {
-        format!("country policy: {} {}", policy.name(), join(countries.iter().map(ToString::to_string)))
+        format!(
+            "country policy: {} {}",
+            policy.name(),
+            join(countries.iter().map(ToString::to_string))
+        )
     } else {
         "every country may connect".to_owned()
     }
@@ -498,17 +770,39 @@ fn countries(GeoProtection { is_on, policy, countries }: &GeoProtection) -> Stri
 fn feed(event: &FeedEvent) -> String {
     let feed = quoted(event.feed());
     match event {
-        FeedEvent::Subscribed(FeedSubscribed { feed: _, url, lasts_seconds: _, mode, by }) => {
-            did(by, &format!("follows blocklist {feed} at {}, set to {}", quoted(url), mode.name()))
-        }
+        FeedEvent::Subscribed(FeedSubscribed {
+            feed: _,
+            url,
+            lasts_seconds: _,
+            mode,
+            by,
+        }) => did(
+            by,
+            &format!(
+                "follows blocklist {feed} at {}, set to {}",
+                quoted(url),
+                mode.name()
+            ),
+        ),
         FeedEvent::Unsubscribed(FeedUnsubscribed { feed: _, by }) => {
             did(by, &format!("no longer follows blocklist {feed}"))
         }
-        FeedEvent::Refreshed(FeedRefreshed { feed: _, file: _, entries, left_out: _ }) => {
-            format!("Blocklist {feed} was fetched with {}.", counted(u64::from(*entries), "address"))
+        FeedEvent::Refreshed(FeedRefreshed {
+            feed: _,
+            file: _,
+            entries,
+            left_out: _,
+        }) => {
+            format!(
+                "Blocklist {feed} was fetched with {}.",
+                counted(u64::from(*entries), "address")
+            )
         }
         FeedEvent::Failed(FeedFailed { feed: _, reason }) => {
-            format!("Blocklist {feed} was not updated, so its last file stays in force: {}.", quoted(reason))
+            format!(
+                "Blocklist {feed} was not updated, so its last file stays in force: {}.",
+                quoted(reason)
+            )
         }
     }
 }
@@ -520,11 +814,17 @@ pub(super) fn did(by: &Actor, what: &str) -> String {
 
 fn capital(text: &str) -> String {
     let mut letters = text.chars();
-    letters.next().map_or_else(String::new, |first| first.to_ascii_uppercase().to_string() + letters.as_str())
+    letters.next().map_or_else(String::new, |first| {
+        first.to_ascii_uppercase().to_string() + letters.as_str()
+    })
 }
 
 pub(crate) fn counted(count: u64, what: &str) -> String {
-    if count == 1 { format!("1 {what}") } else { format!("{count} {what}s") }
+    if count == 1 {
+        format!("1 {what}")
+    } else {
+        format!("{count} {what}s")
+    }
 }
 
 fn join(items: impl Iterator<Item = String>) -> String {
@@ -559,7 +859,10 @@ mod tests {
             source: [192, 0, 2, 1].into(),
             scope: Scope::AddressPort(5_071),
             sanction: Sanction::Block,
-            reason: BlockReason::Manual { by, note: Text::default() },
+            reason: BlockReason::Manual {
+                by,
+                note: Text::default(),
+            },
             until: Timestamp::from_seconds(1_767_322_800),
             block_count: 0,
         };
@@ -571,8 +874,13 @@ mod tests {
 
     #[test]
     fn a_host_without_a_name_is_shown_by_its_number() {
-        let event = Event::Host(HostEvent::Active(HostActive { host: HostId::new(3) }));
-        assert_eq!(HostsView::default().describe(&event), "Host 3 answers again.");
+        let event = Event::Host(HostEvent::Active(HostActive {
+            host: HostId::new(3),
+        }));
+        assert_eq!(
+            HostsView::default().describe(&event),
+            "Host 3 answers again."
+        );
     }
 
     #[test]
@@ -584,10 +892,12 @@ mod tests {
             expires: Timestamp::from_seconds(1_767_322_800),
             by: Actor::System,
         };
-        let told =
-            HostsView::default().describe(&Event::Membership(MembershipEvent::JoinTokenIssued(issued)));
+        let told = HostsView::default()
+            .describe(&Event::Membership(MembershipEvent::JoinTokenIssued(issued)));
         assert!(
-            told.starts_with("The cluster itself issued join token 01010101010101010101010101010101,"),
+            told.starts_with(
+                "The cluster itself issued join token 01010101010101010101010101010101,"
+            ),
             "{told}"
         );
         assert!(!told.contains("abab"), "{told}");

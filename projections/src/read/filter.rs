@@ -47,7 +47,12 @@ impl TextFilter {
         let address = canonical(address);
         let needle = address.to_string();
         let network = Some(address.into());
-        Self { needle, address: Some(address), network, dotted: None }
+        Self {
+            needle,
+            address: Some(address),
+            network,
+            dotted: None,
+        }
     }
 
     /// Whether an address matches, as text or as a member of the network.
@@ -63,7 +68,8 @@ impl TextFilter {
             return false;
         }
         let mut text = String::with_capacity(40);
-        self.address == Some(address) || (write!(text, "{address}").is_ok() && text.contains(&self.needle))
+        self.address == Some(address)
+            || (write!(text, "{address}").is_ok() && text.contains(&self.needle))
     }
 
     /// The search text in lower case.
@@ -86,13 +92,19 @@ impl TextFilter {
 
     /// Bytes that [`TextFilter::shown`] adds to a text; none if it is displayed unchanged.
     pub(super) fn bytes_shown(text: &[u8]) -> usize {
-        if is_printable(text) { 0 } else { Self::shown(text).len() }
+        if is_printable(text) {
+            0
+        } else {
+            Self::shown(text).len()
+        }
     }
 
     /// Whether the text can be part of an address. Most cannot, which avoids formatting every
     /// address of a long log.
     pub(super) fn can_be_in_an_address(&self) -> bool {
-        self.needle.bytes().all(|byte| byte.is_ascii_hexdigit() || matches!(byte, b'.' | b':'))
+        self.needle
+            .bytes()
+            .all(|byte| byte.is_ascii_hexdigit() || matches!(byte, b'.' | b':'))
     }
 
     /// Whether a network overlaps, or its text matches.
@@ -100,7 +112,8 @@ impl TextFilter {
         match self.network {
             Some(wanted) => wanted.contains(network) || network.contains(&wanted),
             None => {
-                self.address.is_some_and(|address| network.contains(&address))
+                self.address
+                    .is_some_and(|address| network.contains(&address))
                     || network.to_string().contains(&self.needle)
             }
         }
@@ -116,7 +129,9 @@ impl TextFilter {
         let bytes = text.as_bytes();
         if is_printable(bytes) {
             let needle = self.needle.as_bytes();
-            return bytes.windows(needle.len()).any(|part| part.eq_ignore_ascii_case(needle));
+            return bytes
+                .windows(needle.len())
+                .any(|part| part.eq_ignore_ascii_case(needle));
         }
         text.visible().to_lowercase().contains(&self.needle)
     }
@@ -126,7 +141,8 @@ impl TextFilter {
 /// many bytes at once.
 #[inline]
 pub(super) fn is_printable(text: &[u8]) -> bool {
-    text.iter().fold(true, |is_so, byte| is_so & matches!(byte, 0x20..=0x7e))
+    text.iter()
+        .fold(true, |is_so, byte| is_so & matches!(byte, 0x20..=0x7e))
 }
 
 impl Dotted {
@@ -152,8 +168,13 @@ impl Dotted {
     }
 
     fn is_in(&self, address: Ipv4Addr) -> bool {
-        let fits = |(numbers, number): (&[bool; 256], &u8)| numbers.get(usize::from(*number)) == Some(&true);
-        address.octets().windows(self.0.len()).any(|numbers| self.0.iter().zip(numbers).all(fits))
+        let fits = |(numbers, number): (&[bool; 256], &u8)| {
+            numbers.get(usize::from(*number)) == Some(&true)
+        };
+        address
+            .octets()
+            .windows(self.0.len())
+            .any(|numbers| self.0.iter().zip(numbers).all(fits))
     }
 }
 
@@ -167,7 +188,10 @@ pub struct Page {
 }
 
 impl Page {
-    pub const ALL: Self = Self { skip: 0, take: usize::MAX };
+    pub const ALL: Self = Self {
+        skip: 0,
+        take: usize::MAX,
+    };
 }
 
 /// A page of results.
@@ -185,13 +209,24 @@ mod tests {
     #[test]
     fn text_is_found_in_any_case_and_as_it_is_shown() {
         let agent = Text::new("Friendly-Scanner \u{202e}x".as_bytes());
-        for (typed, expected) in
-            [("SCANNER", true), (" friendly ", true), ("\\u202e", true), ("sipsak", false)]
-        {
-            assert_eq!(TextFilter::new(typed).unwrap().matches_text(&agent), expected, "{typed}");
+        for (typed, expected) in [
+            ("SCANNER", true),
+            (" friendly ", true),
+            ("\\u202e", true),
+            ("sipsak", false),
+        ] {
+            assert_eq!(
+                TextFilter::new(typed).unwrap().matches_text(&agent),
+                expected,
+                "{typed}"
+            );
         }
         assert_eq!(TextFilter::new("  "), None);
-        assert!(!TextFilter::new("longer than that").unwrap().matches_text(&Text::new(b"short")));
+        assert!(
+            !TextFilter::new("longer than that")
+                .unwrap()
+                .matches_text(&Text::new(b"short"))
+        );
     }
 
     #[test]
@@ -214,11 +249,23 @@ mod tests {
             ("sipsak", "192.0.2.9", false),
         ] {
             let filter = TextFilter::new(typed).unwrap();
-            assert_eq!(filter.matches_address(address.parse().unwrap()), expected, "{typed} {address}");
+            assert_eq!(
+                filter.matches_address(address.parse().unwrap()),
+                expected,
+                "{typed} {address}"
+            );
         }
         let network = "10.0.0.0/8".parse().unwrap();
-        assert!(TextFilter::new("10.1.2.3").unwrap().matches_network(&network));
-        assert!(TextFilter::new("10.1.0.0/16").unwrap().matches_network(&network));
+        assert!(
+            TextFilter::new("10.1.2.3")
+                .unwrap()
+                .matches_network(&network)
+        );
+        assert!(
+            TextFilter::new("10.1.0.0/16")
+                .unwrap()
+                .matches_network(&network)
+        );
         assert!(TextFilter::new("10.0").unwrap().matches_network(&network));
     }
 }

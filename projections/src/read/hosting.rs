@@ -5,7 +5,7 @@ mod words;
 
 use std::time::Duration;
 
-use log_format::event::{self, LeaseAbsence, Destination, HostRole, SnapshotPurpose};
+use log_format::event::{self, Destination, HostRole, LeaseAbsence, SnapshotPurpose};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -25,17 +25,28 @@ pub struct Hosting<'a> {
 
 impl<'a> Hosting<'a> {
     pub const fn new(views: &'a ReadModels, now: Timestamp) -> Self {
-        Self { views, compute: &views.compute, now }
+        Self {
+            views,
+            compute: &views.compute,
+            now,
+        }
     }
 
     /// A host's name; empty if the log does not know it.
     pub fn host_name(self, host: HostId) -> String {
-        self.views.hosts.get(host).map(|row| row.name.visible()).unwrap_or_default()
+        self.views
+            .hosts
+            .get(host)
+            .map(|row| row.name.visible())
+            .unwrap_or_default()
     }
 
     /// Whether the log lists a host as active.
     pub fn is_active(self, host: HostId) -> bool {
-        self.views.hosts.get(host).is_some_and(|row| row.state == HostState::Active)
+        self.views
+            .hosts
+            .get(host)
+            .is_some_and(|row| row.state == HostState::Active)
     }
 
     /// The end of the long lease that a host took when Palisade was stopped there in an orderly
@@ -47,7 +58,10 @@ impl<'a> Hosting<'a> {
     }
 
     /// A server's backups, the oldest first.
-    pub fn backups(self, server: &Server) -> impl DoubleEndedIterator<Item = &'a event::RecoveryPoint> + use<'a> {
+    pub fn backups(
+        self,
+        server: &Server,
+    ) -> impl DoubleEndedIterator<Item = &'a event::RecoveryPoint> + use<'a> {
         self.compute
             .points_of(server.id)
             .iter()
@@ -65,12 +79,17 @@ impl<'a> Hosting<'a> {
     }
 
     /// The newest recovery point of each server of a source cluster.
-    pub fn newest_points_of<'b>(self, source: &'b str) -> impl Iterator<Item = &'b event::RecoveryPoint>
+    pub fn newest_points_of<'b>(
+        self,
+        source: &'b str,
+    ) -> impl Iterator<Item = &'b event::RecoveryPoint>
     where
         'a: 'b,
     {
         let compute = self.compute;
-        compute.servers_of_source(source).filter_map(move |(id, _)| compute.points_from_site(id).next_back())
+        compute
+            .servers_of_source(source)
+            .filter_map(move |(id, _)| compute.points_from_site(id).next_back())
     }
 
     /// Whether a server's newest backup is older than its jobs allow.
@@ -81,11 +100,12 @@ impl<'a> Hosting<'a> {
             .filter(|plan| !plan.is_replication() && self.compute.copies(plan, server));
         let goal = plans.map(|plan| plan.goal(server, self.now)).min();
         let newest = self.backups(server).next_back();
-        goal.zip(newest).is_some_and(|(goal, point)| goal < self.now.since(point.taken_at))
+        goal.zip(newest)
+            .is_some_and(|(goal, point)| goal < self.now.since(point.taken_at))
     }
 
-    /// Whether a server's newest recovery point in the cluster is older than its jobs allow. Without
-    /// one, and without a job that would make one, its newest point at a site counts.
+    /// Whether a server's newest recovery point in the cluster is older than its jobs allow.
+    /// Without one, and without a job that would make one, its newest point at a site counts.
     pub fn has_late_recovery_point(self, server: &Server) -> bool {
         let plans = |is_to_site: bool| {
             let replications = self
@@ -96,10 +116,19 @@ impl<'a> Hosting<'a> {
         };
         let replica = self.compute.replicas(server).next_back();
         let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
-        let sent = plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
-        let newest = if is_only_at_sites { sent.max_by_key(|point| point.taken_at) } else { replica };
-        let goal = plans(is_only_at_sites).map(|plan| plan.goal(server, self.now)).min();
-        newest.zip(goal).is_some_and(|(point, goal)| self.is_late(point, goal))
+        let sent =
+            plans(true).filter_map(|plan| self.compute.last_sent_to(site_of(plan)?, server.id));
+        let newest = if is_only_at_sites {
+            sent.max_by_key(|point| point.taken_at)
+        } else {
+            replica
+        };
+        let goal = plans(is_only_at_sites)
+            .map(|plan| plan.goal(server, self.now))
+            .min();
+        newest
+            .zip(goal)
+            .is_some_and(|(point, goal)| self.is_late(point, goal))
     }
 }
 
@@ -114,10 +143,18 @@ pub fn hosts_for_servers(views: &ReadModels) -> impl Iterator<Item = HostId> {
 
 /// The site to which a job copies.
 pub const fn site_of(plan: &ScheduleState) -> Option<&String> {
-    if let Destination::Site(site, _) = &plan.schedule.destination { Some(site) } else { None }
+    if let Destination::Site(site, _) = &plan.schedule.destination {
+        Some(site)
+    } else {
+        None
+    }
 }
 
 /// Whether this is a server's former host, to which a failback moves it.
 pub fn has_left(server: &Server, host: HostId) -> bool {
-    server.place.host != host && server.former_place.as_ref().is_some_and(|place| place.host == host)
+    server.place.host != host
+        && server
+            .former_place
+            .as_ref()
+            .is_some_and(|place| place.host == host)
 }

@@ -9,13 +9,25 @@ use crate::moment::moment;
 pub(super) fn describe(event: &LicenseEvent) -> String {
     let shown = |text: &str| quoted(&Text::new(text.as_bytes()));
     match event {
-        LicenseEvent::Applied(LicenseApplied { terms, file: _, forced, by }) => {
+        LicenseEvent::Applied(LicenseApplied {
+            terms,
+            file: _,
+            forced,
+            by,
+        }) => {
             let key = shown(&terms.key);
             let customer = shown(&terms.customer);
             let hosts = counted(terms.host_limit.into(), "host");
             let end = moment(terms.expires_at);
-            let forced = if *forced { ", in place of a newer one" } else { "" };
-            did(by, &format!("applied licence {key} of {customer} for {hosts} until {end}{forced}"))
+            let forced = if *forced {
+                ", in place of a newer one"
+            } else {
+                ""
+            };
+            did(
+                by,
+                &format!("applied licence {key} of {customer} for {hosts} until {end}{forced}"),
+            )
         }
         LicenseEvent::Removed(LicenseRemoved { key, by }) => {
             did(by, &format!("removed licence {}", shown(key)))

@@ -10,33 +10,70 @@ use super::protection::sentence::quoted;
 pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> String {
     match event {
         MailEvent::ServerSet(set) => match &set.after {
-            Some(server) => format!("Mail goes through {}, port {}.", named(&server.host), server.port),
+            Some(server) => format!(
+                "Mail goes through {}, port {}.",
+                named(&server.host),
+                server.port
+            ),
             None => "The cluster has no mail server any more.".to_owned(),
         },
         MailEvent::NotificationsSet(_) => "The notifications were changed.".to_owned(),
-        MailEvent::Chosen(chosen) => format!("The user {} chose notifications.", named(&chosen.user.email)),
+        MailEvent::Chosen(chosen) => format!(
+            "The user {} chose notifications.",
+            named(&chosen.user.email)
+        ),
         MailEvent::LoginOrdered(ordered) => {
-            format!("The user {} gets log-in details by mail.", named(&ordered.user.email))
+            format!(
+                "The user {} gets log-in details by mail.",
+                named(&ordered.user.email)
+            )
         }
-        MailEvent::Queued(MessagesQueued { topics, to: Addressees::Mail(addresses) }) => {
-            format!("Queued {}.", counted((topics.len() * addresses.len()) as u64, "mail"))
+        MailEvent::Queued(MessagesQueued {
+            topics,
+            to: Addressees::Mail(addresses),
+        }) => {
+            format!(
+                "Queued {}.",
+                counted((topics.len() * addresses.len()) as u64, "mail")
+            )
         }
-        MailEvent::Queued(MessagesQueued { topics, to: Addressees::Webhook }) => {
-            format!("Queued {} for the webhook.", counted(topics.len() as u64, "message"))
+        MailEvent::Queued(MessagesQueued {
+            topics,
+            to: Addressees::Webhook,
+        }) => {
+            format!(
+                "Queued {} for the webhook.",
+                counted(topics.len() as u64, "message")
+            )
         }
         MailEvent::Claimed(claimed) => {
-            format!("Message {} is being sent by {}.", claimed.attempt.message, host(claimed.attempt))
+            format!(
+                "Message {} is being sent by {}.",
+                claimed.attempt.message,
+                host(claimed.attempt)
+            )
         }
         MailEvent::Sent(sent) => {
-            format!("Message {} was sent by {}.", sent.attempt.message, host(sent.attempt))
+            format!(
+                "Message {} was sent by {}.",
+                sent.attempt.message,
+                host(sent.attempt)
+            )
         }
         MailEvent::Failed(failed) => {
-            format!("Message {} was not sent: {}.", failed.attempt.message, quoted(&failed.reason))
+            format!(
+                "Message {} was not sent: {}.",
+                failed.attempt.message,
+                quoted(&failed.reason)
+            )
         }
         MailEvent::Deferred(deferred) => {
             let message = deferred.attempt.message;
             let seconds = deferred.seconds;
-            format!("Message {message} waits for {seconds} s: {}.", quoted(&deferred.reason))
+            format!(
+                "Message {message} waits for {seconds} s: {}.",
+                quoted(&deferred.reason)
+            )
         }
         MailEvent::AlertMailsChosen(chosen) => format!(
             "{} gets {}mails about alerts.",
@@ -44,10 +81,16 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
             if chosen.is_wanted { "" } else { "no " }
         ),
         MailEvent::Tested(tested) => {
-            format!("The mail server {} accepted a test mail.", named(&tested.server))
+            format!(
+                "The mail server {} accepted a test mail.",
+                named(&tested.server)
+            )
         }
         MailEvent::TestRefused(refused) => {
-            format!("The mail server {} did not accept a test mail.", named(&refused.server))
+            format!(
+                "The mail server {} did not accept a test mail.",
+                named(&refused.server)
+            )
         }
         MailEvent::WebhookTested(tested) if tested.is_accepted => {
             "The webhook took a test message.".to_owned()
@@ -59,14 +102,23 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
             format!("The alert {} was dismissed.", named(&dismissed.alert))
         }
         MailEvent::AlertSilenced(silenced) => match silenced.seconds {
-            0 => format!("The alert {} is no longer silenced.", named(&silenced.alert)),
+            0 => format!(
+                "The alert {} is no longer silenced.",
+                named(&silenced.alert)
+            ),
             seconds => {
                 let minutes = counted(seconds.div_ceil(60).into(), "minute");
-                format!("The alert {} is silenced for {minutes}.", named(&silenced.alert))
+                format!(
+                    "The alert {} is silenced for {minutes}.",
+                    named(&silenced.alert)
+                )
             }
         },
         MailEvent::Retried(retried) => {
-            format!("The outbox tries {} again.", counted(retried.count, "message"))
+            format!(
+                "The outbox tries {} again.",
+                counted(retried.count, "message")
+            )
         }
     }
 }
@@ -74,7 +126,11 @@ pub(super) fn describe(event: &MailEvent, host: impl Fn(Attempt) -> String) -> S
 fn describe_alerts(alerts: &[Alert], verb: &str) -> String {
     match alerts {
         [alert] => {
-            format!("The alert {} about {} has {verb}.", named(&alert.kind), named(&alert.subject.name))
+            format!(
+                "The alert {} about {} has {verb}.",
+                named(&alert.kind),
+                named(&alert.subject.name)
+            )
         }
         _ => format!("{} have {verb}.", counted(alerts.len() as u64, "alert")),
     }

@@ -23,7 +23,8 @@ use ipnet::IpNet;
 use log_format::codec::{self, StateError};
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    AttackEvent, DenylistEvent, Event, Feature, FileDigest, HostEnrolled, HostEvent, MembershipEvent, Text,
+    AttackEvent, DenylistEvent, Event, Feature, FileDigest, HostEnrolled, HostEvent,
+    MembershipEvent, Text,
 };
 use log_format::ids::{BlockId, Level, LogIndex, Position};
 use log_format::time::Timestamp;
@@ -37,29 +38,32 @@ pub use cluster::join_tokens::JoinTokensView;
 pub use entries::EntryFilter;
 pub use filter::{Found, Page, TextFilter};
 pub use hosting::{
-    Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, has_left, hosts_for_servers,
-    site_of,
-};
-pub use protection::attacks::{
-    ATTACKS_KEPT_FOR, AttackFilter, AttackLog, AttackOrder, AttackRow, Bucket, Dimension, FilterError,
-    KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName, Shared, SourceRow,
+    Hosting, MajorityReason, actor_name, escape_for_display, filtered_text, has_left,
+    hosts_for_servers, site_of,
 };
 pub use protection::attack_context::AttackContext;
+pub use protection::attacks::{
+    ATTACKS_KEPT_FOR, AttackFilter, AttackLog, AttackOrder, AttackRow, Bucket, Dimension,
+    FilterError, KnownNames, MAX_ATTACKS, MAX_BUCKETS, MAX_TERMS, Part, PartName, Shared,
+    SourceRow,
+};
+pub use protection::customer::{
+    Cause, CustomerBlock, CustomerView, Outcome, Ruling as CustomerRuling,
+};
 pub use protection::denylist::{
-    AllowedRow, AttackReason, DenylistCounts, DenylistQuery, DenylistRow, DenylistSort, DenylistView, Reason,
-    SortOrder,
+    AllowedRow, AttackReason, DenylistCounts, DenylistQuery, DenylistRow, DenylistSort,
+    DenylistView, Reason, SortOrder,
 };
 pub use protection::endpoints::{EndpointQuery, EndpointSort};
 pub use protection::explain::{Explanation, LocalFacts, MAX_SHOWN, PanicOpened};
-pub use protection::stale_devices::StaleDevice;
 pub use protection::history::{AttackHistory, MAX_ATTACK_COUNTS};
+pub use protection::known_sources::{KnownSourceKind, KnownSourceQuery, KnownSourceRow};
 pub use protection::lists::{Extent, ListQuery, ListRow, ListSort, ListSource, Shadow};
 pub use protection::notes::{MAX_NOTES, NoteLog, NoteRow};
 pub use protection::order::BlockKey;
-pub use protection::customer::{Cause, Outcome, CustomerBlock, CustomerView, Ruling as CustomerRuling};
 pub use protection::search::{BlockSearch, Hits, ListSearch, page_of};
 pub use protection::settings::{LastChange, SettingsView};
-pub use protection::known_sources::{KnownSourceKind, KnownSourceQuery, KnownSourceRow};
+pub use protection::stale_devices::StaleDevice;
 pub use protection::summary::{KindCount, MAX_LATEST_BLOCKS, PULSE_MINUTES, Summary, SummaryView};
 
 pub use crate::block_table::network_of;
@@ -73,7 +77,8 @@ use self::protection::{attacks, denylist};
 use crate::address::{NeverBlocked, canonical, special};
 use crate::decide::precedence::AddressRules;
 use crate::decide::{
-    Accounts, Compute, Endpoints, Feeds, Licensing, LogTime, Mail, Model, Sessions, KnownSources, Times,
+    Accounts, Compute, Endpoints, Feeds, KnownSources, Licensing, LogTime, Mail, Model, Sessions,
+    Times,
 };
 use crate::digest::{Canonical, CanonicalHasher};
 
@@ -159,32 +164,61 @@ impl ReadModels {
     fn evolve_event(&mut self, position: Position, envelope: &Envelope, recorded: &Recorded) {
         let index = position.index;
         let at = envelope.accepted_at;
-        let Recorded { observed_at, salt: _, event } = recorded;
+        let Recorded {
+            observed_at,
+            salt: _,
+            event,
+        } = recorded;
         self.mail.evolve(event, &self.accounts, index, at);
         self.known_sources.evolve(event, index, at);
         self.compute.evolve(event, envelope.command, at);
         self.compute.follow_owners(event, &mut self.accounts, at);
         match event {
             Event::Attack(AttackEvent::Observed(observed)) => {
-                self.attacks.add(AttackRow::new(position, at, *observed_at, envelope.origin.host, observed));
+                self.attacks.add(AttackRow::new(
+                    position,
+                    at,
+                    *observed_at,
+                    envelope.origin.host,
+                    observed,
+                ));
                 self.summary.count_attack(observed.attack, at);
             }
             Event::Attack(AttackEvent::Noted(noted)) => {
                 let host = envelope.origin.host;
                 let observed_at = *observed_at;
-                self.notes.add(NoteRow { id: position, at, observed_at, host, noted: noted.clone() });
+                self.notes.add(NoteRow {
+                    id: position,
+                    at,
+                    observed_at,
+                    host,
+                    noted: noted.clone(),
+                });
             }
             Event::Attack(AttackEvent::AuthFailuresCounted(_)) => {} // Not yet an attack.
             Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => {}
             Event::Denylist(event) => {
                 let command = BlockId::new(envelope.command.get());
                 self.note_latest(command, event);
-                self.denylist.evolve(denylist::Entry { index, command, at, envelope }, event);
+                self.denylist.evolve(
+                    denylist::Entry {
+                        index,
+                        command,
+                        at,
+                        envelope,
+                    },
+                    event,
+                );
             }
             Event::Settings(event) => {
-                self.settings.evolve(index, at, &crate::decide::Settings::as_meant(event, self.level));
+                self.settings.evolve(
+                    index,
+                    at,
+                    &crate::decide::Settings::as_meant(event, self.level),
+                );
                 self.feeds.take_sealed_url(event);
-                self.attack_context.set_geo_protection(index, self.settings.current().geo.is_on);
+                self.attack_context
+                    .set_geo_protection(index, self.settings.current().geo.is_on);
                 self.endpoints.evolve(event, index, at);
             }
             Event::Host(event) => {
@@ -193,7 +227,12 @@ impl ReadModels {
                 if let HostEvent::VersionsReported(reported) = event {
                     self.attack_context.set_versions(index, reported);
                 }
-                if let HostEvent::Enrolled(HostEnrolled { host, token: Some(token), .. }) = event {
+                if let HostEvent::Enrolled(HostEnrolled {
+                    host,
+                    token: Some(token),
+                    ..
+                }) = event
+                {
                     self.join_tokens.used(*token, *host);
                 }
             }
@@ -237,7 +276,8 @@ impl ReadModels {
 
     /// Forgets the addresses of ended blocks, and the addresses that mails were about.
     pub(crate) fn forget_attackers(&mut self, erasure: Erasure) {
-        self.summary.forget_ended(&self.denylist, self.last_accepted_at);
+        self.summary
+            .forget_ended(&self.denylist, self.last_accepted_at);
         self.mail.forget_attackers(erasure);
     }
 
@@ -258,8 +298,12 @@ impl ReadModels {
 
     fn note_latest(&mut self, command: BlockId, event: &DenylistEvent) {
         match event {
-            DenylistEvent::AddressBlocked(event) => self.summary.note_block(event.source, event.block),
-            DenylistEvent::AddressDenied(event) => self.summary.note_block(event.network.addr(), command),
+            DenylistEvent::AddressBlocked(event) => {
+                self.summary.note_block(event.source, event.block)
+            }
+            DenylistEvent::AddressDenied(event) => {
+                self.summary.note_block(event.network.addr(), command)
+            }
             DenylistEvent::AddressReleased(_)
             | DenylistEvent::AddressAllowed(_)
             | DenylistEvent::AddressDelisted(_) => {}
@@ -272,7 +316,10 @@ impl ReadModels {
         let address = canonical(address);
         let never = special(address).or_else(|| self.hosts.owner(address).map(NeverBlocked::Host));
         match never {
-            Some(_) => AddressRules { never, ..AddressRules::default() },
+            Some(_) => AddressRules {
+                never,
+                ..AddressRules::default()
+            },
             None => AddressRules {
                 is_known_source: self.known_sources.has(address, now),
                 ..self.denylist.held(address, port, now)
@@ -282,18 +329,32 @@ impl ReadModels {
 
     /// The customer that owns each telephone system.
     pub const fn owners(&self) -> crate::decide::Owners<'_> {
-        crate::decide::Owners { compute: &self.compute, endpoints: &self.endpoints, accounts: &self.accounts }
+        crate::decide::Owners {
+            compute: &self.compute,
+            endpoints: &self.endpoints,
+            accounts: &self.accounts,
+        }
     }
 
     /// The files beside the log that every host keeps, with their sizes.
     pub fn named_files(&self) -> BTreeMap<FileDigest, u64> {
-        let geo_database = self.settings.current().geo_database.as_ref().map(|chosen| &chosen.file);
-        geo_database.into_iter().chain(self.feeds.files()).map(|file| (file.digest, file.size)).collect()
+        let geo_database = self
+            .settings
+            .current()
+            .geo_database
+            .as_ref()
+            .map(|chosen| &chosen.file);
+        geo_database
+            .into_iter()
+            .chain(self.feeds.files())
+            .map(|file| (file.digest, file.size))
+            .collect()
     }
 
     /// The statistics at `now`, with at most `latest` of the newest blocks.
     pub fn summary(&self, now: Timestamp, latest: usize) -> Summary<'_> {
-        self.summary.totals(&self.denylist, &self.attacks, now, latest)
+        self.summary
+            .totals(&self.denylist, &self.attacks, now, latest)
     }
 
     /// The cluster's level: which kinds of events may be written.
@@ -303,7 +364,10 @@ impl ReadModels {
 
     /// The log's time when a host's clock shows `clock`. The two are equal unless the log is ahead.
     pub fn log_time(&self, clock: Timestamp) -> Timestamp {
-        self.log_time.now(Times { log: self.last_accepted_at, clock })
+        self.log_time.now(Times {
+            log: self.last_accepted_at,
+            clock,
+        })
     }
 
     /// The last entry folded.
@@ -328,12 +392,15 @@ impl ReadModels {
     ) -> Result<Result<Self, PartName>, StateError> {
         let (mut views, outline): (Self, attacks::Outline) = codec::decode_state(bytes)?;
         views.put_in_order();
-        Ok(outline.fill(|name| find(name).ok_or(name)).map(|attacks| Self { attacks, ..views }))
+        Ok(outline
+            .fill(|name| find(name).ok_or(name))
+            .map(|attacks| Self { attacks, ..views }))
     }
 
     /// Rebuilds the derived data that saved states and checkpoints omit.
     pub(crate) fn put_in_order(&mut self) {
-        self.denylist.put_in_order(self.applied, self.last_accepted_at);
+        self.denylist
+            .put_in_order(self.applied, self.last_accepted_at);
     }
 
     /// Feeds the state's canonical bytes to the hasher.
@@ -390,21 +457,26 @@ impl ReadModels {
 /// The attacker's User-Agent, from the attack event in the same entry as a block. The block does
 /// not repeat it, so that it disappears when the attack's data is erased.
 pub fn attacker_user_agent<'a>(envelope: &'a Envelope, blocked: &IpNet) -> Option<&'a Text> {
-    let mut attacks = envelope.events.iter().filter_map(|recorded| match &recorded.event {
-        Event::Attack(AttackEvent::Observed(observed)) if blocked.contains(&observed.source) => {
-            Some(observed)
-        }
-        Event::Attack(_) | Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
-        Event::Membership(_)
-        | Event::Chapter(_)
-        | Event::Access(_)
-        | Event::Account(_)
-        | Event::Mail(_)
-        | Event::Feed(_)
-        | Event::License(_)
-        | Event::Compute(_)
-        | Event::Erased(_) => None,
-    });
+    let mut attacks = envelope
+        .events
+        .iter()
+        .filter_map(|recorded| match &recorded.event {
+            Event::Attack(AttackEvent::Observed(observed))
+                if blocked.contains(&observed.source) =>
+            {
+                Some(observed)
+            }
+            Event::Attack(_) | Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
+            Event::Membership(_)
+            | Event::Chapter(_)
+            | Event::Access(_)
+            | Event::Account(_)
+            | Event::Mail(_)
+            | Event::Feed(_)
+            | Event::License(_)
+            | Event::Compute(_)
+            | Event::Erased(_) => None,
+        });
     attacks.next().map(|observed| &observed.user_agent)
 }
 

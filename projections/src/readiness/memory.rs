@@ -26,14 +26,22 @@ pub type MemoryInUse = BTreeMap<HostId, HostMemory>;
 /// The servers that would start on a host whose memory has run out, in the order of the failover.
 /// Servers and hosts without measurements are not judged.
 pub(super) fn short_of_memory(death: &HostForecast<'_>, memory: &MemoryInUse) -> Vec<ServerId> {
-    let Some(source) = memory.get(&death.host) else { return Vec::new() };
+    let Some(source) = memory.get(&death.host) else {
+        return Vec::new();
+    };
     let uses = BTreeMap::from_iter(source.servers.iter().copied());
     let mut arrived = BTreeMap::<HostId, u64>::new();
     let mut short = Vec::new();
     for (server, outcome) in &death.outcomes {
-        let Survival::FailsOver(at) = outcome else { continue };
-        let Some(target) = memory.get(&at.host) else { continue };
-        let Some(bytes) = uses.get(&server.id) else { continue };
+        let Survival::FailsOver(at) = outcome else {
+            continue;
+        };
+        let Some(target) = memory.get(&at.host) else {
+            continue;
+        };
+        let Some(bytes) = uses.get(&server.id) else {
+            continue;
+        };
         let sum = arrived.entry(at.host).or_default();
         *sum = sum.saturating_add(*bytes);
         // Caches can be dropped, and only the host's `used_bytes` leaves them out.

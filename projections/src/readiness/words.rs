@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::{BackupTarget, ReplicationInterval, CpuModel, FailoverMode, OwnFailover};
+use log_format::event::{BackupTarget, CpuModel, FailoverMode, OwnFailover, ReplicationInterval};
 
 use super::{Gap, GapKind, unfit_standby, unreached_standby};
-use crate::decide::{Compute, AddressFailover, Server};
+use crate::decide::{AddressFailover, Compute, Server};
 use crate::read::Hosting;
 
 impl GapKind {
@@ -23,14 +23,18 @@ impl GapKind {
                 "no failover while another host is down, since the rest would have no majority"
             }
             Self::Manual => "the failover is manual",
-            Self::NoLease => "no failover without a lease; set vps.lease_seconds in the host's configuration",
+            Self::NoLease => {
+                "no failover without a lease; set vps.lease_seconds in the host's configuration"
+            }
             Self::OldReplica => "the newest recovery point is too old for a failover",
             Self::NoRoom => {
                 "the hosts with the replicas lack memory or disk space; move servers, or add a host"
             }
             Self::Held => "no further failover for up to an hour, after the recent failures",
             Self::AddressStays => "the address would not follow to another host",
-            Self::ForwardAtHost => "the forwards are at a host's own address, and do not survive that host",
+            Self::ForwardAtHost => {
+                "the forwards are at a host's own address, and do not survive that host"
+            }
             Self::HookLimit => {
                 "the host has more addresses than the provider switches in an hour; spread them, or have the limit raised"
             }
@@ -40,11 +44,17 @@ impl GapKind {
             Self::BackupInside => "all backups are inside the cluster",
             Self::NotRestoreTested => "the backups get no restore test",
             Self::RestoreTestLate => "the restore test or the repository check is late",
-            Self::RestoreTestFailed => "a backup has failed its restore test, or its repository is damaged",
+            Self::RestoreTestFailed => {
+                "a backup has failed its restore test, or its repository is damaged"
+            }
             Self::NoMailServer => "alerts reach nobody: there is no mail server and no webhook",
             Self::NoRecipient => "alerts reach nobody: mails are off or have no recipient",
-            Self::MailUnproven => "the mail server has accepted no mail yet, or none since one failed",
-            Self::WebhookUnproven => "the webhook has accepted no message yet, or none since one failed",
+            Self::MailUnproven => {
+                "the mail server has accepted no mail yet, or none since one failed"
+            }
+            Self::WebhookUnproven => {
+                "the webhook has accepted no message yet, or none since one failed"
+            }
         }
     }
 }
@@ -54,39 +64,65 @@ impl Gap<'_> {
     pub fn reason(&self, shown: Hosting<'_>) -> String {
         let compute = shown.compute;
         let reason = self.kind.reason();
-        if self.kind != GapKind::StandbyUnreached { return reason.to_owned(); }
-        let standbys = self.servers.iter().filter_map(|server| unreached_standby(compute, server));
-        let causes = BTreeMap::from_iter(standbys).into_iter().map(|(host, network)| {
-            format!("; at {}, {}", shown.host_name(host), compute.uplink_advice(host, network))
-        });
+        if self.kind != GapKind::StandbyUnreached {
+            return reason.to_owned();
+        }
+        let standbys = self
+            .servers
+            .iter()
+            .filter_map(|server| unreached_standby(compute, server));
+        let causes = BTreeMap::from_iter(standbys)
+            .into_iter()
+            .map(|(host, network)| {
+                format!(
+                    "; at {}, {}",
+                    shown.host_name(host),
+                    compute.uplink_advice(host, network)
+                )
+            });
         reason.to_owned() + &String::from_iter(causes)
     }
 
     /// The command that closes the gap. `NAME` is a placeholder for each of several servers, and
     /// other words in capitals are values that the user has to choose.
     pub fn command(&self, compute: &Compute) -> String {
-        let name = if let [only] = self.servers.as_slice() { &only.profile.name } else { "NAME" };
+        let name = if let [only] = self.servers.as_slice() {
+            &only.profile.name
+        } else {
+            "NAME"
+        };
         let defaults = compute.defaults().cloned().unwrap_or_default();
         let all = |is_so: &dyn Fn(&Server) -> bool| self.servers.iter().all(|server| is_so(server));
         let outside = compute
             .repositories()
-            .find(|(_, state)| state.is_open && all(&|server| state.is_outside_of(server.place.host)))
+            .find(|(_, state)| {
+                state.is_open && all(&|server| state.is_outside_of(server.place.host))
+            })
             .map(|(name, _)| name);
-        let any_dataset = outside.or_else(|| compute.datasets().next().map(|dataset| &dataset.name));
+        let any_dataset =
+            outside.or_else(|| compute.datasets().next().map(|dataset| &dataset.name));
         let paused = |is_backup: bool| {
             let mut plans = compute.plans().filter(|plan| {
                 !plan.schedule.is_enabled
-                    && if is_backup { !plan.is_replication() } else { plan.schedule.destination.is_host() }
+                    && if is_backup {
+                        !plan.is_replication()
+                    } else {
+                        plan.schedule.destination.is_host()
+                    }
             });
             plans
                 .find(|plan| self.servers.iter().any(|server| plan.selects(server)))
                 .map(|plan| &plan.schedule.name)
         };
         let line = match self.kind {
-            GapKind::NotReplicated | GapKind::NoReplica | GapKind::OldReplica if let Some(schedule) = paused(false) => {
+            GapKind::NotReplicated | GapKind::NoReplica | GapKind::OldReplica
+                if let Some(schedule) = paused(false) =>
+            {
                 format!("replication resume {schedule}")
             }
-            GapKind::NotBackedUp if let Some(schedule) = paused(true) => format!("backup job resume {schedule}"),
+            GapKind::NotBackedUp if let Some(schedule) = paused(true) => {
+                format!("backup job resume {schedule}")
+            }
             GapKind::NoRoom if compute.balance().is_empty() => "cluster token add".to_owned(),
             GapKind::NoOtherHost if compute.engine_hosts().nth(1).is_some() => {
                 "storage init --host HOST".to_owned()
@@ -94,7 +130,9 @@ impl Gap<'_> {
             GapKind::NoOtherHost | GapKind::TooFewHosts => "cluster token add".to_owned(),
             GapKind::NotReplicated
                 if defaults.copy_minutes.is_none()
-                    && all(&|server| server.profile.copy_every() == ReplicationInterval::Default) =>
+                    && all(&|server| {
+                        server.profile.copy_every() == ReplicationInterval::Default
+                    }) =>
             {
                 "readiness defaults --copy-every 5m --failover automatic".to_owned()
             }
@@ -115,15 +153,21 @@ impl Gap<'_> {
             GapKind::HookLimit => format!("server move {name} --to HOST"),
             GapKind::NoRoom | GapKind::Misplaced => "host balance --apply".to_owned(),
             GapKind::AddressStays => self.make_follow(compute),
-            GapKind::ForwardAtHost => "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned(),
+            GapKind::ForwardAtHost => {
+                "network add PUBLIC ADDRESS/32 --routed --on-move HOOK".to_owned()
+            }
             GapKind::Held => format!("tasks --servers {name}"),
             GapKind::NotBackedUp => self.back_up_in(name, any_dataset),
             GapKind::NoFreshBackup => format!("server backup {name}"),
             GapKind::BackupInside => self.back_up_in(name, outside),
             GapKind::NotRestoreTested => "readiness defaults --prove-every 30d".to_owned(),
-            GapKind::RestoreTestLate | GapKind::RestoreTestFailed => self.restore_test_command(compute, name),
+            GapKind::RestoreTestLate | GapKind::RestoreTestFailed => {
+                self.restore_test_command(compute, name)
+            }
             GapKind::NoMailServer => "mail set --host SERVER --from ADDRESS".to_owned(),
-            GapKind::NoRecipient => "notifications set --enabled on --recipients ADDRESS".to_owned(),
+            GapKind::NoRecipient => {
+                "notifications set --enabled on --recipients ADDRESS".to_owned()
+            }
             GapKind::MailUnproven => "mail test".to_owned(),
             GapKind::WebhookUnproven => "settings webhook --test".to_owned(),
         };
@@ -132,8 +176,19 @@ impl Gap<'_> {
 
     /// Names the newest processor model that all unfit standbys have, unless one has no KVM.
     fn fit_standbys(&self, compute: &Compute, name: &str) -> String {
-        let newest = |host| compute.capabilities_of(host).ok()?.virtualization.below(CpuModel::V3);
-        let model = self.servers.iter().map(|server| newest(unfit_standby(compute, server)?)).min().flatten();
+        let newest = |host| {
+            compute
+                .capabilities_of(host)
+                .ok()?
+                .virtualization
+                .below(CpuModel::V3)
+        };
+        let model = self
+            .servers
+            .iter()
+            .map(|server| newest(unfit_standby(compute, server)?))
+            .min()
+            .flatten();
         model.map_or_else(
             || "storage list".to_owned(),
             |model| format!("server set {name} --cpu-model {model}"),
@@ -141,10 +196,15 @@ impl Gap<'_> {
     }
 
     fn make_follow(&self, compute: &Compute) -> String {
-        let mut networks =
-            self.servers.iter().flat_map(|server| compute.move_warnings(server)).map(|(_, network)| network);
+        let mut networks = self
+            .servers
+            .iter()
+            .flat_map(|server| compute.move_warnings(server))
+            .map(|(_, network)| network);
         match networks.find(|network| compute.follows(network) == AddressFailover::No) {
-            Some(network) if compute.routing_of(network).is_routed || compute.awaits_bridge(network) => {
+            Some(network)
+                if compute.routing_of(network).is_routed || compute.awaits_bridge(network) =>
+            {
                 format!("network set {} --on-move HOOK", network.name)
             }
             Some(network) => format!("network set {} --span on", network.name),
@@ -155,11 +215,19 @@ impl Gap<'_> {
 
     fn restore_test_command(&self, compute: &Compute, name: &str) -> String {
         let has_trouble = |dataset: &&String| {
-            compute
-                .repository(dataset)
-                .is_some_and(|repository| repository.checks.damage().or(repository.problem.as_ref()).is_some())
+            compute.repository(dataset).is_some_and(|repository| {
+                repository
+                    .checks
+                    .damage()
+                    .or(repository.problem.as_ref())
+                    .is_some()
+            })
         };
-        let dataset = self.servers.iter().flat_map(|server| server.backup_tests.keys()).find(has_trouble);
+        let dataset = self
+            .servers
+            .iter()
+            .flat_map(|server| server.backup_tests.keys())
+            .find(has_trouble);
         dataset.map_or_else(
             || format!("backup check {name}"),
             |dataset| format!("backup dataset check {dataset}"),

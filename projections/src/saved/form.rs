@@ -25,7 +25,11 @@ impl Form {
     pub(super) fn trace<T: DeserializeOwned>(&mut self) -> T {
         let first = self.round();
         for _ in 0..MAX_ROUNDS {
-            if self.turns.iter().all(|((_, variants), turns)| variants.len() <= *turns) {
+            if self
+                .turns
+                .iter()
+                .all(|((_, variants), turns)| variants.len() <= *turns)
+            {
                 return first;
             }
             self.round::<T>();
@@ -34,7 +38,12 @@ impl Form {
     }
 
     fn round<T: DeserializeOwned>(&mut self) -> T {
-        T::deserialize(Tracer { form: self, name: &mut String::new(), byte: 1 }).unwrap()
+        T::deserialize(Tracer {
+            form: self,
+            name: &mut String::new(),
+            byte: 1,
+        })
+        .unwrap()
     }
 }
 
@@ -53,8 +62,12 @@ impl Tracer<'_> {
         visitor: V,
     ) -> Result<(V::Value, Vec<String>), Error> {
         // A pair of bytes may be a country.
-        let mut items =
-            Items { form: self.form, names: Vec::new(), left, byte: if left == 2 { b'A' } else { 1 } };
+        let mut items = Items {
+            form: self.form,
+            names: Vec::new(),
+            left,
+            byte: if left == 2 { b'A' } else { 1 },
+        };
         Ok((visitor.visit_seq(&mut items)?, items.names))
     }
 
@@ -64,7 +77,10 @@ impl Tracer<'_> {
         visitor: V,
     ) -> Result<(V::Value, String), Error> {
         let (value, names) = self.items(fields.len(), visitor)?;
-        let named = fields.iter().zip(names).map(|(field, name)| format!("{field}: {name}"));
+        let named = fields
+            .iter()
+            .zip(names)
+            .map(|(field, name)| format!("{field}: {name}"));
         Ok((value, format!("{{ {} }}", Vec::from_iter(named).join(", "))))
     }
 }
@@ -102,7 +118,10 @@ impl<'de> de::Deserializer<'de> for Tracer<'_> {
     }
 
     fn deserialize_any<V: Visitor<'de>>(self, _: V) -> Result<V::Value, Error> {
-        Err(de::Error::custom(format!("{} has no fixed form", std::any::type_name::<V::Value>())))
+        Err(de::Error::custom(format!(
+            "{} has no fixed form",
+            std::any::type_name::<V::Value>()
+        )))
     }
 
     fn deserialize_u8<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
@@ -129,7 +148,11 @@ impl<'de> de::Deserializer<'de> for Tracer<'_> {
         Ok(value)
     }
 
-    fn deserialize_tuple<V: Visitor<'de>>(mut self, length: usize, visitor: V) -> Result<V::Value, Error> {
+    fn deserialize_tuple<V: Visitor<'de>>(
+        mut self,
+        length: usize,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         let (value, names) = self.items(length, visitor)?;
         let is_array = length > 2 && names.iter().all(|name| *name == names[0]);
         self.name.push_str(&if is_array {
@@ -150,9 +173,15 @@ impl<'de> de::Deserializer<'de> for Tracer<'_> {
     }
 
     fn deserialize_map<V: Visitor<'de>>(self, visitor: V) -> Result<V::Value, Error> {
-        let mut items = Items { form: self.form, names: Vec::new(), left: 2, byte: 1 };
+        let mut items = Items {
+            form: self.form,
+            names: Vec::new(),
+            left: 2,
+            byte: 1,
+        };
         let value = visitor.visit_map(&mut items)?;
-        self.name.push_str(&format!("{{{}}}", items.names.join(": ")));
+        self.name
+            .push_str(&format!("{{{}}}", items.names.join(": ")));
         Ok(value)
     }
 
@@ -178,8 +207,14 @@ impl<'de> de::Deserializer<'de> for Tracer<'_> {
         let number = *turns % variants.len();
         *turns += 1;
         let mut line = format!("{name}::{} ", variants[number]);
-        let value =
-            visitor.visit_enum(Variant(number, Tracer { form: self.form, name: &mut line, byte: 1 }))?;
+        let value = visitor.visit_enum(Variant(
+            number,
+            Tracer {
+                form: self.form,
+                name: &mut line,
+                byte: 1,
+            },
+        ))?;
         self.form.lines.insert(line.trim_end().to_owned());
         self.name.push_str(name);
         Ok(value)
@@ -196,10 +231,19 @@ struct Items<'a> {
 impl<'de> de::SeqAccess<'de> for Items<'_> {
     type Error = Error;
 
-    fn next_element_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
-        let Some(left) = self.left.checked_sub(1) else { return Ok(None) };
+    fn next_element_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Error> {
+        let Some(left) = self.left.checked_sub(1) else {
+            return Ok(None);
+        };
         let mut name = String::new();
-        let value = seed.deserialize(Tracer { form: self.form, name: &mut name, byte: self.byte })?;
+        let value = seed.deserialize(Tracer {
+            form: self.form,
+            name: &mut name,
+            byte: self.byte,
+        })?;
         self.left = left;
         self.names.push(name);
         Ok(Some(value))
@@ -209,7 +253,10 @@ impl<'de> de::SeqAccess<'de> for Items<'_> {
 impl<'de> de::MapAccess<'de> for Items<'_> {
     type Error = Error;
 
-    fn next_key_seed<S: DeserializeSeed<'de>>(&mut self, seed: S) -> Result<Option<S::Value>, Error> {
+    fn next_key_seed<S: DeserializeSeed<'de>>(
+        &mut self,
+        seed: S,
+    ) -> Result<Option<S::Value>, Error> {
         de::SeqAccess::next_element_seed(self, seed)
     }
 
@@ -224,7 +271,10 @@ impl<'de, 'a> de::EnumAccess<'de> for Variant<'a> {
     type Error = Error;
     type Variant = Tracer<'a>;
 
-    fn variant_seed<S: DeserializeSeed<'de>>(self, seed: S) -> Result<(S::Value, Tracer<'a>), Error> {
+    fn variant_seed<S: DeserializeSeed<'de>>(
+        self,
+        seed: S,
+    ) -> Result<(S::Value, Tracer<'a>), Error> {
         // A plain number also works for an enum without fields, which is how networks read their
         // kind.
         let number = IntoDeserializer::<Error>::into_deserializer(u32::try_from(self.0).unwrap());
@@ -247,7 +297,11 @@ impl<'de> de::VariantAccess<'de> for Tracer<'_> {
         de::Deserializer::deserialize_tuple(self, length, visitor)
     }
 
-    fn struct_variant<V: Visitor<'de>>(mut self, fields: Names, visitor: V) -> Result<V::Value, Error> {
+    fn struct_variant<V: Visitor<'de>>(
+        mut self,
+        fields: Names,
+        visitor: V,
+    ) -> Result<V::Value, Error> {
         let (value, fields) = self.fields(fields, visitor)?;
         self.name.push_str(&fields);
         Ok(value)

@@ -11,15 +11,24 @@ use crate::read::Outline;
 const RELEASED_FORM: u32 = 1;
 
 fn golden(form: u32, ending: &str) -> PathBuf {
-    PathBuf::from(format!("{}/golden/states/form-{form}.{ending}", env!("CARGO_MANIFEST_DIR")))
+    PathBuf::from(format!(
+        "{}/golden/states/form-{form}.{ending}",
+        env!("CARGO_MANIFEST_DIR")
+    ))
 }
 
 /// The form as text, and a state in which every field has a value.
 fn traced() -> (String, Folded) {
     let mut form = Form::default();
-    let folded = Folded { model: form.trace(), views: form.trace() };
+    let folded = Folded {
+        model: form.trace(),
+        views: form.trace(),
+    };
     form.trace::<Outline>();
-    (form.lines.iter().flat_map(|line| [line, "\n"]).collect(), folded)
+    (
+        form.lines.iter().flat_map(|line| [line, "\n"]).collect(),
+        folded,
+    )
 }
 
 #[test]
@@ -34,7 +43,11 @@ fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
     }
     let known = fs::read_to_string(golden(FORM, "txt")).unwrap_or_default();
     let lacking = |one: &str, other: &str| {
-        Vec::from_iter(one.lines().filter(|line| other.lines().all(|other| other != *line)).map(str::to_owned))
+        Vec::from_iter(
+            one.lines()
+                .filter(|line| other.lines().all(|other| other != *line))
+                .map(str::to_owned),
+        )
     };
     assert!(
         text == known,
@@ -43,7 +56,8 @@ fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
         lacking(&known, &text),
     );
     for form in 1..=FORM {
-        let opened = Folded::from_frames(&frames.map(|ending| fs::read(golden(form, ending)).unwrap()));
+        let opened =
+            Folded::from_frames(&frames.map(|ending| fs::read(golden(form, ending)).unwrap()));
         opened.unwrap_or_else(|error| panic!("form {form} needs a migration: {error}"));
     }
 }
@@ -52,8 +66,9 @@ fn the_form_changes_only_with_its_number_and_every_earlier_form_opens() {
 fn a_state_is_read_back_as_it_was() {
     let (text, folded) = traced();
     // MessagePack encodes all of these as the same nil.
-    let unclear =
-        text.lines().find(|line| line.contains("optional optional") || line.contains("optional nil"));
+    let unclear = text
+        .lines()
+        .find(|line| line.contains("optional optional") || line.contains("optional nil"));
     assert_eq!(unclear, None);
     let frames = folded.hashed_frames().unwrap();
     let (read, _) = Folded::from_frames(&frames).unwrap();

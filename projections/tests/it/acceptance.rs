@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use log_format::event::{AddressList, DenylistEvent, Event, Evidence, Sanction};
 use projections::decide::Verdict;
 
-use crate::world::{World, attack, list, auth_failures};
+use crate::world::{World, attack, auth_failures, list};
 
 const ATTACKER: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(203, 0, 113, 66));
 
@@ -18,15 +18,26 @@ fn case_6_nine_a_minute_at_each_of_four_hosts_are_one_attacker_within_the_first_
         (1..=4).find_map(|host| {
             let events = world.observe(host, auth_failures(ATTACKER, 1, 0));
             events.into_iter().find_map(|event| {
-                let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = event else { return None };
+                let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = event else {
+                    return None;
+                };
                 Some(blocked)
             })
         })
     });
     let blocked = blocked.expect("thirty-six are more than ten");
-    assert_eq!((blocked.source, blocked.sanction), (ATTACKER, Sanction::Block));
-    assert!(world.now.since(begin).as_secs() <= 18, "the tenth comes in the third round");
-    assert!(matches!(world.model.verdict(ATTACKER, world.now), Verdict::Blocked { .. }));
+    assert_eq!(
+        (blocked.source, blocked.sanction),
+        (ATTACKER, Sanction::Block)
+    );
+    assert!(
+        world.now.since(begin).as_secs() <= 18,
+        "the tenth comes in the third round"
+    );
+    assert!(matches!(
+        world.model.verdict(ATTACKER, world.now),
+        Verdict::Blocked { .. }
+    ));
 }
 
 #[test]
@@ -42,15 +53,41 @@ fn case_6_nine_a_minute_at_one_host_are_none() {
 #[test]
 fn case_12_who_is_allowed_stays_reachable_whatever_is_said_of_it() {
     let mut world = World::new();
-    world.submit(list(AddressList::Allow, "203.0.113.66/32".parse().unwrap(), None, b"")).unwrap();
+    world
+        .submit(list(
+            AddressList::Allow,
+            "203.0.113.66/32".parse().unwrap(),
+            None,
+            b"",
+        ))
+        .unwrap();
     for _ in 0..5 {
         world.observe(1, attack(ATTACKER, Evidence::Proven, Sanction::Block));
         world.observe(2, auth_failures(ATTACKER, 20, 0));
     }
-    world.submit(list(AddressList::Deny, "203.0.113.0/24".parse().unwrap(), None, b"")).unwrap();
-    assert!(matches!(world.model.verdict(ATTACKER, world.now), Verdict::Allowed { .. }));
-    assert!(world.plan.allowed.iter().any(|network| network.contains(&ATTACKER)));
+    world
+        .submit(list(
+            AddressList::Deny,
+            "203.0.113.0/24".parse().unwrap(),
+            None,
+            b"",
+        ))
+        .unwrap();
+    assert!(matches!(
+        world.model.verdict(ATTACKER, world.now),
+        Verdict::Allowed { .. }
+    ));
+    assert!(
+        world
+            .plan
+            .allowed
+            .iter()
+            .any(|network| network.contains(&ATTACKER))
+    );
     assert!(!world.plan.blocked.contains_key(&ATTACKER));
     let neighbour = IpAddr::from([203, 0, 113, 67]);
-    assert!(matches!(world.model.verdict(neighbour, world.now), Verdict::Denied { .. }));
+    assert!(matches!(
+        world.model.verdict(neighbour, world.now),
+        Verdict::Denied { .. }
+    ));
 }

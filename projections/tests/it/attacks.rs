@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, AttackEvent, AttackKind, AttackObserved, ChapterEvent, Country, EndpointNamed, Event, Evidence,
-    RetentionCut, Rule, Sanction, Scope, Text,
+    Actor, AttackEvent, AttackKind, AttackObserved, ChapterEvent, Country, EndpointNamed, Event,
+    Evidence, RetentionCut, Rule, Sanction, Scope, Text,
 };
 use log_format::ids::{
     ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Position, Salt,
@@ -15,13 +15,19 @@ use log_format::ids::{
 use log_format::time::Timestamp;
 use projections::projection::{Checkpoint, Projection};
 use projections::read::{
-    ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, KnownNames, Page, ReadModels, Shared,
-    SourceRow,
+    ATTACKS_KEPT_FOR, AttackFilter, AttackOrder, AttackRow, Dimension, KnownNames, Page,
+    ReadModels, Shared, SourceRow,
 };
 use proptest::prelude::*;
 
-const AGENTS: [&str; 6] =
-    ["friendly-scanner", "Elite PBX", "sipsak 0.9", "", "\u{202e}x", "VaxSIPUserAgent/3.5"];
+const AGENTS: [&str; 6] = [
+    "friendly-scanner",
+    "Elite PBX",
+    "sipsak 0.9",
+    "",
+    "\u{202e}x",
+    "VaxSIPUserAgent/3.5",
+];
 const START: u64 = 1_700_000_000;
 
 /// Pseudorandom numbers (SplitMix64).
@@ -41,7 +47,16 @@ impl Numbers {
 
     fn attack(&mut self) -> AttackObserved {
         let source = match self.below(10) {
-            0 => IpAddr::from([0x2001, 0xdb8, 0, 0, 0, 0, 0, u16::try_from(self.below(50)).unwrap()]),
+            0 => IpAddr::from([
+                0x2001,
+                0xdb8,
+                0,
+                0,
+                0,
+                0,
+                0,
+                u16::try_from(self.below(50)).unwrap(),
+            ]),
             _ => IpAddr::from([
                 192,
                 0,
@@ -69,7 +84,12 @@ impl Numbers {
             scope: self.of(&[Scope::Address, Scope::AddressPort(5_071), Scope::Prefix(24)]),
             account: Text::new(format!("{}", 1_000 + self.below(300)).as_bytes()),
             line: Text::new(format!("REGISTER sip:{} SIP/2.0", self.below(1_000)).as_bytes()),
-            country: self.of(&[None, Country::read("PL"), Country::read("DE"), Country::read("US")]),
+            country: self.of(&[
+                None,
+                Country::read("PL"),
+                Country::read("DE"),
+                Country::read("US"),
+            ]),
         }
     }
 }
@@ -88,11 +108,20 @@ fn envelope(host: u64, at: Timestamp, events: Vec<Recorded>) -> Envelope {
         incarnation: Incarnation::new(1),
         sequence: OriginSequence::new(0),
     };
-    Envelope { command: CommandId::new([1; 16]), origin, accepted_at: at, events }
+    Envelope {
+        command: CommandId::new([1; 16]),
+        origin,
+        accepted_at: at,
+        events,
+    }
 }
 
 fn recorded(observed_at: Timestamp, event: Event) -> Recorded {
-    Recorded { observed_at, salt: Salt::default(), event }
+    Recorded {
+        observed_at,
+        salt: Salt::default(),
+        event,
+    }
 }
 
 /// Builds entries of one to three attacks. One entry erases the attack data of older entries.
@@ -110,30 +139,50 @@ fn fixture(seed: u64, entries: u64, apart: Duration, erased: Option<u64>) -> Fix
         if entry % 300 == 1 {
             repeated = (numbers.below(4) == 0).then(|| numbers.attack());
         }
-        fixture.now = fixture.now.after(apart + Duration::from_nanos(1 + numbers.below(1_000_000)));
+        fixture.now = fixture
+            .now
+            .after(apart + Duration::from_nanos(1 + numbers.below(1_000_000)));
         let index = LogIndex::new(entry);
         let at = fixture.now;
         let observed_at = Timestamp::from_nanos(at.nanos() + 500_000 - numbers.below(1_000_000));
         let mut events = Vec::new();
         if erased == Some(entry) {
             let last = LogIndex::new(entry / 3);
-            let cut = RetentionCut { chapter: ChapterNumber::new(1), last, by: Actor::System };
+            let cut = RetentionCut {
+                chapter: ChapterNumber::new(1),
+                last,
+                by: Actor::System,
+            };
             events.push(recorded(at, Event::Chapter(ChapterEvent::Erased(cut))));
             fixture.rows.retain(|row| last < row.id.index);
         }
         let host = 1 + numbers.below(3);
         for _ in 0..=numbers.below(3) {
             let attack = repeated.clone().unwrap_or_else(|| numbers.attack());
-            let id = Position { index, ordinal: u16::try_from(events.len()).unwrap() };
-            fixture.rows.push(AttackRow::new(id, at, observed_at, HostId::new(host), &attack));
-            events.push(recorded(observed_at, Event::Attack(AttackEvent::Observed(attack))));
+            let id = Position {
+                index,
+                ordinal: u16::try_from(events.len()).unwrap(),
+            };
+            fixture.rows.push(AttackRow::new(
+                id,
+                at,
+                observed_at,
+                HostId::new(host),
+                &attack,
+            ));
+            events.push(recorded(
+                observed_at,
+                Event::Attack(AttackEvent::Observed(attack)),
+            ));
         }
         let envelope = envelope(host, at, events);
         fixture.views.evolve(index, &envelope);
         fixture.entries.push((index, envelope));
     }
     let now = fixture.now;
-    fixture.rows.retain(|row| now < row.at.after(ATTACKS_KEPT_FOR));
+    fixture
+        .rows
+        .retain(|row| now < row.at.after(ATTACKS_KEPT_FOR));
     fixture
 }
 
@@ -144,16 +193,28 @@ fn names() -> KnownNames {
         let name = Text::new(b"PBX");
         let customer = Text::new(customer.as_bytes());
         let by = Actor::System;
-        let named = EndpointNamed { network: network.parse().unwrap(), name, customer, by };
+        let named = EndpointNamed {
+            network: network.parse().unwrap(),
+            name,
+            customer,
+            by,
+        };
         let at = Timestamp::from_seconds(index);
-        views.evolve(LogIndex::new(index), &envelope(1, at, vec![recorded(at, named.into())]));
+        views.evolve(
+            LogIndex::new(index),
+            &envelope(1, at, vec![recorded(at, named.into())]),
+        );
     }
-    KnownNames { hosts: Vec::new(), endpoints: views.endpoints }
+    KnownNames {
+        hosts: Vec::new(),
+        endpoints: views.endpoints,
+    }
 }
 
 /// Whether an attack's victim is one of these.
 fn is_on(row: &AttackRow, last: &[u8]) -> bool {
-    last.iter().any(|last| row.victim == IpAddr::from([10, 1, 35, *last]))
+    last.iter()
+        .any(|last| row.victim == IpAddr::from([10, 1, 35, *last]))
 }
 
 type Plain = fn(&AttackRow) -> bool;
@@ -175,19 +236,25 @@ const TERMS: [(&str, Plain); 23] = [
     ("-country:US", |row| row.country != Country::read("US")),
     ("agent:scanner", |row| has(&row.user_agent, "scanner")),
     ("-ua:E", |row| !has(&row.user_agent, "e")),
-    ("ua:\\u202e", |row| row.user_agent.as_bytes() == "\u{202e}x".as_bytes()),
+    ("ua:\\u202e", |row| {
+        row.user_agent.as_bytes() == "\u{202e}x".as_bytes()
+    }),
     ("account:12", |row| has(&row.account, "12")),
     ("\"elite pbx\"", |row| has(&row.user_agent, "elite pbx")),
     ("nobody", |_| false),
     ("-nobody", |_| true),
-    ("from:192.0.2.0/24", |row| row.source.to_string().starts_with("192.0.2.")),
+    ("from:192.0.2.0/24", |row| {
+        row.source.to_string().starts_with("192.0.2.")
+    }),
     ("from:2001:db8::/64", |row| row.source.is_ipv6()),
     ("from:0.1.7", |row| row.source.to_string().contains("0.1.7")),
     ("-to:10.1.35.3", |row| row.victim.to_string() != "10.1.35.3"),
     ("host:2", |row| row.host == HostId::new(2)),
     ("rule:sweep", |row| row.rule == Rule::Sweep),
     ("19", |row| {
-        [row.source, row.victim].iter().any(|address| address.to_string().contains("19"))
+        [row.source, row.victim]
+            .iter()
+            .any(|address| address.to_string().contains("19"))
             || has(&row.user_agent, "19")
             || has(&row.account, "19")
     }),
@@ -209,9 +276,19 @@ fn sources(rows: &[&AttackRow]) -> Vec<SourceRow> {
         let first = rows[0].at;
         let last = rows[rows.len() - 1];
         let kinds = rows.iter().map(|row| row.attack).collect();
-        SourceRow { source, country: last.country, attacks, first, last: last.at, kinds }
+        SourceRow {
+            source,
+            country: last.country,
+            attacks,
+            first,
+            last: last.at,
+            kinds,
+        }
     };
-    counted(rows, |row| row.source).into_iter().map(|(source, attacks)| of(source, attacks)).collect()
+    counted(rows, |row| row.source)
+        .into_iter()
+        .map(|(source, attacks)| of(source, attacks))
+        .collect()
 }
 
 fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page: Page) {
@@ -219,26 +296,62 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
     assert_eq!(log.count(filter), expected.len());
     let oldest: Vec<AttackRow> = expected.iter().copied().cloned().collect();
     let newest: Vec<AttackRow> = oldest.iter().rev().cloned().collect();
-    for (order, rows) in [(AttackOrder::Oldest, &oldest), (AttackOrder::Newest, &newest)] {
-        let part: Vec<AttackRow> = rows.iter().skip(page.skip).take(page.take).cloned().collect();
+    for (order, rows) in [
+        (AttackOrder::Oldest, &oldest),
+        (AttackOrder::Newest, &newest),
+    ] {
+        let part: Vec<AttackRow> = rows
+            .iter()
+            .skip(page.skip)
+            .take(page.take)
+            .cloned()
+            .collect();
         assert_eq!(log.find(filter, order, page), part);
-        assert!(log.clone().into_rows(filter.clone(), order).eq(rows.iter().cloned()), "all rows, {order:?}");
+        assert!(
+            log.clone()
+                .into_rows(filter.clone(), order)
+                .eq(rows.iter().cloned()),
+            "all rows, {order:?}"
+        );
     }
     let by = |dimension| log.count_by(filter, dimension, usize::MAX);
     let shared = |counts: Vec<(Shared, usize)>| counts;
-    assert_eq!(by(Dimension::Country), shared(counted(expected, |row| Shared::Country(row.country))));
-    assert_eq!(by(Dimension::Endpoint), shared(counted(expected, |row| Shared::Endpoint(row.victim))));
-    assert_eq!(by(Dimension::Kind), shared(counted(expected, |row| Shared::Kind(row.attack))));
-    assert_eq!(by(Dimension::Host), shared(counted(expected, |row| Shared::Host(row.host))));
-    assert_eq!(by(Dimension::Rule), shared(counted(expected, |row| Shared::Rule(row.rule))));
+    assert_eq!(
+        by(Dimension::Country),
+        shared(counted(expected, |row| Shared::Country(row.country)))
+    );
+    assert_eq!(
+        by(Dimension::Endpoint),
+        shared(counted(expected, |row| Shared::Endpoint(row.victim)))
+    );
+    assert_eq!(
+        by(Dimension::Kind),
+        shared(counted(expected, |row| Shared::Kind(row.attack)))
+    );
+    assert_eq!(
+        by(Dimension::Host),
+        shared(counted(expected, |row| Shared::Host(row.host)))
+    );
+    assert_eq!(
+        by(Dimension::Rule),
+        shared(counted(expected, |row| Shared::Rule(row.rule)))
+    );
     assert_eq!(
         by(Dimension::UserAgent),
-        shared(counted(expected, |row| Shared::UserAgent(row.user_agent.clone())))
+        shared(counted(expected, |row| Shared::UserAgent(
+            row.user_agent.clone()
+        )))
     );
     let found = log.by_source(filter, page);
     let all = sources(expected);
     assert_eq!(found.total, all.len());
-    assert_eq!(found.items, all.into_iter().skip(page.skip).take(page.take).collect::<Vec<_>>());
+    assert_eq!(
+        found.items,
+        all.into_iter()
+            .skip(page.skip)
+            .take(page.take)
+            .collect::<Vec<_>>()
+    );
     let hour = Duration::from_secs(3_600);
     let rate = log.rate(filter, hour);
     let mut hours = counted(expected, |row| row.at.nanos() / 3_600_000_000_000);
@@ -248,17 +361,26 @@ fn check(fixture: &Fixture, filter: &AttackFilter, expected: &[&AttackRow], page
         .filter(|bucket| bucket.attacks > 0)
         .map(|bucket| (bucket.since.nanos() / 3_600_000_000_000, bucket.attacks))
         .collect();
-    if rate.windows(2).all(|pair| pair[1].since == pair[0].since.after(hour)) {
+    if rate
+        .windows(2)
+        .all(|pair| pair[1].since == pair[0].since.after(hour))
+    {
         assert_eq!(seen, hours);
     }
-    assert_eq!(rate.iter().map(|bucket| bucket.attacks).sum::<usize>(), expected.len());
+    assert_eq!(
+        rate.iter().map(|bucket| bucket.attacks).sum::<usize>(),
+        expected.len()
+    );
 }
 
 fn taken_up(views: &ReadModels) -> ReadModels {
     let bytes = Checkpoint::of(views).unwrap().to_bytes().unwrap();
     let parts = views.parts();
     let mut find = |name| parts.iter().find(|part| part.name() == name).cloned();
-    Checkpoint::from_bytes(&bytes).unwrap().open(&mut find).unwrap()
+    Checkpoint::from_bytes(&bytes)
+        .unwrap()
+        .open(&mut find)
+        .unwrap()
 }
 
 proptest! {

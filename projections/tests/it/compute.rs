@@ -23,12 +23,11 @@ mod faults;
 mod following;
 mod idle;
 mod images;
-mod tasks;
+mod incoming;
 mod lapses;
 mod live;
 mod moves;
 mod neighbours;
-mod incoming;
 mod newer;
 mod outages;
 mod phones_back;
@@ -48,6 +47,7 @@ mod servers;
 mod shared;
 mod sites;
 mod snapshots;
+mod tasks;
 mod tenants;
 mod test_calls;
 mod toll_fraud;
@@ -70,7 +70,12 @@ use crate::world::World;
 const ONE: HostId = HostId::new(1);
 const TWO: HostId = HostId::new(2);
 const THREE: HostId = HostId::new(3);
-const FAST: Rate = Rate { bytes: 16 << 20, millis: 1_000, busy_millis: 1_000, limiter: Limiter::Link };
+const FAST: Rate = Rate {
+    bytes: 16 << 20,
+    millis: 1_000,
+    busy_millis: 1_000,
+    limiter: Limiter::Link,
+};
 
 /// Three hosts with a pool each, the network `lan`, and the server `pbx` on the first host.
 struct Cluster {
@@ -86,17 +91,36 @@ impl Cluster {
     }
 
     fn at_level(level: Level) -> Self {
-        let mut cluster = Self { world: World::new(), pbx: ServerId::default(), credential: None };
+        let mut cluster = Self {
+            world: World::new(),
+            pbx: ServerId::default(),
+            credential: None,
+        };
         for (number, host) in (1..).zip([ONE, TWO, THREE]) {
             let name = Text::new(format!("host{host}").as_bytes());
             let addresses = vec![[10, 1, 0, 100 + number].into()];
-            cluster.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
+            cluster.order(CommandBody::EnrolHost {
+                host,
+                name,
+                addresses,
+                peer: None,
+            });
         }
         cluster.order(CommandBody::RaiseLevel(LevelRaised { level }));
         for host in [ONE, TWO, THREE] {
-            cluster.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
+            cluster.report(
+                host,
+                Report::Capabilities {
+                    capabilities: Some(capabilities()),
+                    lease_seconds: 20,
+                },
+            );
         }
-        cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", SYSTEM)));
+        cluster.grant(ComputeCommand::add_plain_network(network(
+            "lan",
+            "10.1.0.0/24",
+            SYSTEM,
+        )));
         cluster.pbx = cluster.create(new("pbx"));
         cluster
     }
@@ -136,7 +160,9 @@ impl Cluster {
     /// Checks that a command is refused with this code, and with a text that contains `words`.
     #[track_caller]
     fn refuse(&mut self, command: ComputeCommand, code: &str, words: &str) {
-        let rejection = self.ask(command.clone()).expect_err(&format!("{command:?}"));
+        let rejection = self
+            .ask(command.clone())
+            .expect_err(&format!("{command:?}"));
         assert!(
             rejection.code() == code && rejection.to_string().contains(words),
             "{command:?}: {rejection:?}"
@@ -144,8 +170,18 @@ impl Cluster {
     }
 
     fn report(&mut self, host: HostId, report: Report) -> Vec<Event> {
-        let command = self.world.command(host.get(), 0, CommandBody::compute(ComputeCommand::Report(report)));
-        self.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command }).unwrap()
+        let command = self.world.command(
+            host.get(),
+            0,
+            CommandBody::compute(ComputeCommand::Report(report)),
+        );
+        self.world
+            .carry_out(Command {
+                id: HOUSEKEEPING,
+                by: Caller::SYSTEM,
+                ..command
+            })
+            .unwrap()
     }
 
     fn ask_remote(&mut self, command: RemoteCommand) -> Result<Vec<Event>, Rejection> {
@@ -154,8 +190,16 @@ impl Cluster {
 
     /// Submits what the first host has learnt from a repository or another cluster.
     fn learn(&mut self, report: RemoteReport) -> Result<Vec<Event>, Rejection> {
-        let command = self.world.command(1, 0, CommandBody::compute(ComputeCommand::RemoteReport(report)));
-        self.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command })
+        let command = self.world.command(
+            1,
+            0,
+            CommandBody::compute(ComputeCommand::RemoteReport(report)),
+        );
+        self.world.carry_out(Command {
+            id: HOUSEKEEPING,
+            by: Caller::SYSTEM,
+            ..command
+        })
     }
 
     fn due(&mut self) -> Vec<Event> {
@@ -171,7 +215,12 @@ impl Cluster {
         let task = self.state().task(task).unwrap().clone();
         self.report(
             task.host(),
-            Report::Step { task: task.id, step: task.step().unwrap(), failures: task.failures, result },
+            Report::Step {
+                task: task.id,
+                step: task.step().unwrap(),
+                failures: task.failures,
+                result,
+            },
         )
     }
 
@@ -182,7 +231,13 @@ impl Cluster {
 
     #[track_caller]
     fn work_on(&mut self, task: TaskId, last: Option<Step>) {
-        while let Some(step) = self.state().task(task).unwrap().step().filter(|step| Some(*step) != last) {
+        while let Some(step) = self
+            .state()
+            .task(task)
+            .unwrap()
+            .step()
+            .filter(|step| Some(*step) != last)
+        {
             let sends = matches!(
                 step,
                 Step::Send
@@ -192,7 +247,10 @@ impl Cluster {
                     | Step::Fetch
                     | Step::LastFetch
             );
-            assert_ne!(self.answer_for(task, Ok(if sends { sent(FAST) } else { Output::Done })), []);
+            assert_ne!(
+                self.answer_for(task, Ok(if sends { sent(FAST) } else { Output::Done })),
+                []
+            );
         }
     }
 
@@ -205,10 +263,20 @@ impl Cluster {
     /// Makes a host remove all leftovers of tasks.
     fn clean(&mut self, host: HostId) {
         let next = |state: &Compute| {
-            state.leftovers().map(|(left, _)| left).find(|left| left.place.host == host).cloned()
+            state
+                .leftovers()
+                .map(|(left, _)| left)
+                .find(|left| left.place.host == host)
+                .cloned()
         };
         while let Some(leftover) = next(self.state()) {
-            self.report(host, Report::Cleared { leftover, is_kept: true });
+            self.report(
+                host,
+                Report::Cleared {
+                    leftover,
+                    is_kept: true,
+                },
+            );
         }
     }
 
@@ -217,16 +285,37 @@ impl Cluster {
         let host = HostId::new(number.into());
         let name = Text::new(format!("host{host}").as_bytes());
         let addresses = vec![[10, 1, 0, 100 + number].into()];
-        self.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
-        self.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
+        self.order(CommandBody::EnrolHost {
+            host,
+            name,
+            addresses,
+            peer: None,
+        });
+        self.report(
+            host,
+            Report::Capabilities {
+                capabilities: Some(capabilities()),
+                lease_seconds: 20,
+            },
+        );
         self.promise(host, None);
         host
     }
 
     /// Logs that a host's kernel unplugs servers after a lease of 20 s.
     fn promise(&mut self, host: HostId, absence: Option<LeaseAbsence>) -> Vec<Event> {
-        let policy = LeasePolicy { seconds: 20, unplugs: true, absence };
-        self.report(host, Report::LeasePolicy { replaces_since: self.state().leases_of(host).since, policy })
+        let policy = LeasePolicy {
+            seconds: 20,
+            unplugs: true,
+            absence,
+        };
+        self.report(
+            host,
+            Report::LeasePolicy {
+                replaces_since: self.state().leases_of(host).since,
+                policy,
+            },
+        )
     }
 
     /// A cluster whose hosts unplug servers, and whose job `geo` has copied `pbx`.
@@ -235,7 +324,15 @@ impl Cluster {
         for host in [ONE, TWO, THREE] {
             cluster.promise(host, None);
         }
-        cluster.grant(replication(Schedule { is_enabled: true, ..geo(2) }, true, mode, None));
+        cluster.grant(replication(
+            Schedule {
+                is_enabled: true,
+                ..geo(2)
+            },
+            true,
+            mode,
+            None,
+        ));
         cluster.run("geo");
         cluster
     }
@@ -283,13 +380,28 @@ impl Cluster {
     }
 
     fn observe(&mut self, name: &str, condition: Condition) -> Vec<Event> {
-        let Server { id: server, generation, place, .. } = self.server(name).clone();
-        self.report(place.host, Report::Condition { server, generation, condition })
+        let Server {
+            id: server,
+            generation,
+            place,
+            ..
+        } = self.server(name).clone();
+        self.report(
+            place.host,
+            Report::Condition {
+                server,
+                generation,
+                condition,
+            },
+        )
     }
 
     /// Keeps a host silent for longer than any task waits.
     fn lose(&mut self, host: HostId) {
-        self.order(CommandBody::MarkHostInactive { host, last_heard: self.world.now });
+        self.order(CommandBody::MarkHostInactive {
+            host,
+            last_heard: self.world.now,
+        });
         self.world.pass(31);
     }
 
@@ -298,17 +410,24 @@ impl Cluster {
     }
 
     fn actions(&self, host: HostId) -> Vec<Action> {
-        self.planned(host, &[]).into_iter().map(|planned| planned.action).collect()
+        self.planned(host, &[])
+            .into_iter()
+            .map(|planned| planned.action)
+            .collect()
     }
 
     /// Why the newest task failed.
     fn why_failed(&self) -> String {
-        let Some((_, TaskOutcome::Failed(problem))) = self.task().end else { panic!("{:?}", self.task()) };
+        let Some((_, TaskOutcome::Failed(problem))) = self.task().end else {
+            panic!("{:?}", self.task())
+        };
         problem.detail
     }
 
     fn exposure(&self, name: &str) -> Option<&str> {
-        self.state().protection_gap(self.server(name)).map(ProtectionGap::name)
+        self.state()
+            .protection_gap(self.server(name))
+            .map(ProtectionGap::name)
     }
 
     /// Starts a takeover by the second host, which passes its check.
@@ -327,7 +446,13 @@ impl Cluster {
     }
 
     fn takeover_from(&self, point: Option<RecoveryPointId>, is_forced: bool) -> ComputeCommand {
-        ComputeCommand::Takeover { server: self.pbx, to: TWO, point, is_forced, reason: "test".to_owned() }
+        ComputeCommand::Takeover {
+            server: self.pbx,
+            to: TWO,
+            point,
+            is_forced,
+            reason: "test".to_owned(),
+        }
     }
 }
 
@@ -338,16 +463,36 @@ fn capabilities() -> HostCapabilities {
         engines: vec![(engine, None), (EngineKind::Qemu, None)],
         stores: vec![(kind, None)],
         virtualization: Virtualization::SoftwareKvm("kvm_pvm".to_owned()),
-        templates: vec![Template { name: "busybox".to_owned(), engine, about: String::new(), missing_prerequisite: None }],
-        pools: vec![Pool { name: "main".to_owned(), kind, location: "/srv".to_owned(), missing_prerequisite: None }],
+        templates: vec![Template {
+            name: "busybox".to_owned(),
+            engine,
+            about: String::new(),
+            missing_prerequisite: None,
+        }],
+        pools: vec![Pool {
+            name: "main".to_owned(),
+            kind,
+            location: "/srv".to_owned(),
+            missing_prerequisite: None,
+        }],
     }
 }
 
 fn network(name: &str, range: &str, customer: &str) -> ServerNetwork {
     let range: ipnet::IpNet = range.parse().unwrap();
-    let gateway = range.hosts().find(|address| *address != range.network()).unwrap_or(range.addr());
+    let gateway = range
+        .hosts()
+        .find(|address| *address != range.network())
+        .unwrap_or(range.addr());
     let [name, customer, bridge] = [name, customer, "br0"].map(str::to_owned);
-    ServerNetwork { name, customer, range, bridge, gateway, has_decoys: false }
+    ServerNetwork {
+        name,
+        customer,
+        range,
+        bridge,
+        gateway,
+        has_decoys: false,
+    }
 }
 
 fn new(name: &str) -> NewServer {
@@ -355,24 +500,49 @@ fn new(name: &str) -> NewServer {
 }
 
 fn new_in(customer: &str, name: &str) -> NewServer {
-    NewServer { customer: Some(customer.to_owned()), ..new(name) }
+    NewServer {
+        customer: Some(customer.to_owned()),
+        ..new(name)
+    }
 }
 
 fn set_option(server: ServerId, option: ServerOption) -> ComputeCommand {
-    ComputeCommand::Change { server, change: ServerChange::default(), options: vec![option] }
+    ComputeCommand::Change {
+        server,
+        change: ServerChange::default(),
+        options: vec![option],
+    }
 }
 
 fn set_memory(server: ServerId, bytes: u64) -> ComputeCommand {
-    ComputeCommand::Change { server, change: ServerChange { memory_bytes: Some(bytes), ..ServerChange::default() }, options: Vec::new() }
+    ComputeCommand::Change {
+        server,
+        change: ServerChange {
+            memory_bytes: Some(bytes),
+            ..ServerChange::default()
+        },
+        options: Vec::new(),
+    }
 }
 
 fn create(new: NewServer) -> ComputeCommand {
-    ComputeCommand::Create { server: new, options: Vec::new(), setup: None }
+    ComputeCommand::Create {
+        server: new,
+        options: Vec::new(),
+        setup: None,
+    }
 }
 
 fn set_decoys_in_lan() -> ComputeCommand {
-    let change = NetworkChange { has_decoys: Some(true), ..NetworkChange::default() };
-    ComputeCommand::ChangeNetwork { name: "lan".to_owned(), change, policy: PolicyChange::default() }
+    let change = NetworkChange {
+        has_decoys: Some(true),
+        ..NetworkChange::default()
+    };
+    ComputeCommand::ChangeNetwork {
+        name: "lan".to_owned(),
+        change,
+        policy: PolicyChange::default(),
+    }
 }
 
 fn clone_of(original: ServerId, name: &str) -> ComputeCommand {
@@ -394,7 +564,14 @@ fn mac(last: u8) -> Mac {
 }
 
 fn set_mac(server: ServerId, mac: Mac) -> ComputeCommand {
-    ComputeCommand::Change { server, change: ServerChange { mac: Some(mac), ..ServerChange::default() }, options: Vec::new() }
+    ComputeCommand::Change {
+        server,
+        change: ServerChange {
+            mac: Some(mac),
+            ..ServerChange::default()
+        },
+        options: Vec::new(),
+    }
 }
 
 /// A paused job that replicates all servers to the second host every four hours.
@@ -411,8 +588,16 @@ fn geo(keep: u16) -> Schedule {
     }
 }
 
-fn replication(schedule: Schedule, is_new: bool, mode: FailoverMode, max_age: Option<u32>) -> ComputeCommand {
-    let failover = FailoverPolicy { mode, max_age_seconds: max_age };
+fn replication(
+    schedule: Schedule,
+    is_new: bool,
+    mode: FailoverMode,
+    max_age: Option<u32>,
+) -> ComputeCommand {
+    let failover = FailoverPolicy {
+        mode,
+        max_age_seconds: max_age,
+    };
     ComputeCommand::DefineSchedule(ScheduleDefinition {
         schedule,
         is_new,
@@ -424,25 +609,47 @@ fn replication(schedule: Schedule, is_new: bool, mode: FailoverMode, max_age: Op
 /// The dataset `vault` on the third host, and its job `nightly`.
 fn backups(retention: Retention, is_checked: bool) -> [ComputeCommand; 2] {
     let name = "vault".to_owned();
-    let place = PoolRef { host: THREE, pool: "main".to_owned() };
-    let schedule =
-        Schedule { name: "nightly".to_owned(), destination: Destination::Dataset(name.clone()), ..geo(1) };
+    let place = PoolRef {
+        host: THREE,
+        pool: "main".to_owned(),
+    };
+    let schedule = Schedule {
+        name: "nightly".to_owned(),
+        destination: Destination::Dataset(name.clone()),
+        ..geo(1)
+    };
     [
-        ComputeCommand::AddDataset(Dataset { name, place, retention, tests_each_backup: is_checked }),
+        ComputeCommand::AddDataset(Dataset {
+            name,
+            place,
+            retention,
+            tests_each_backup: is_checked,
+        }),
         ComputeCommand::add_schedule(schedule),
     ]
 }
 
 const fn last(count: u16) -> Retention {
-    Retention { last: count, daily: 0, weekly: 0, monthly: 0 }
+    Retention {
+        last: count,
+        daily: 0,
+        weekly: 0,
+        monthly: 0,
+    }
 }
 
 fn main_pool(host: HostId) -> PoolRef {
-    PoolRef { host, pool: "main".to_owned() }
+    PoolRef {
+        host,
+        pool: "main".to_owned(),
+    }
 }
 
 fn sealed() -> Sealed {
-    Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 8] }
+    Sealed {
+        key: SecretId::new([4; 16]),
+        bytes: vec![5; 8],
+    }
 }
 
 /// A recovery point from outside the cluster. Its server and its own id are given as one byte each.
@@ -450,11 +657,23 @@ fn found(server: u8, point: u8, spec: &ServerSpec) -> FoundRecoveryPoint {
     let taken_at = Timestamp::from_seconds(point.into());
     let server = ServerId::new([server; 16]);
     let point = RecoveryPointId::new([point; 16]);
-    FoundRecoveryPoint { server, point, taken_at, label: None, spec: spec.clone(), bytes: Some(1 << 20) }
+    FoundRecoveryPoint {
+        server,
+        point,
+        taken_at,
+        label: None,
+        spec: spec.clone(),
+        bytes: Some(1 << 20),
+    }
 }
 
 fn sent(rate: Rate) -> Output {
-    Output::Sent(Transfer { base: Some(RecoveryPointId::default()), fallback: None, resumed_from: 0, rate })
+    Output::Sent(Transfer {
+        base: Some(RecoveryPointId::default()),
+        fallback: None,
+        resumed_from: 0,
+        rate,
+    })
 }
 
 fn trouble(code: ProblemCode) -> Result<Output, Problem> {

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AddressList, AttackEvent, AttackKind, Evidence, NoteKind, NoteObserved, Sanction, Scope, SettingChange,
-    Text,
+    AddressList, AttackEvent, AttackKind, Evidence, NoteKind, NoteObserved, Sanction, Scope,
+    SettingChange, Text,
 };
 use log_format::ids::HostId;
 use projections::decide::CommandBody;
@@ -19,7 +19,10 @@ fn address(text: &str) -> IpAddr {
 }
 
 fn said(world: &World, text: &str) -> String {
-    world.views.explain(address(text), None, world.now).sentence()
+    world
+        .views
+        .explain(address(text), None, world.now)
+        .sentence()
 }
 
 fn note(kind: NoteKind, source: &str) -> CommandBody {
@@ -41,44 +44,80 @@ fn note(kind: NoteKind, source: &str) -> CommandBody {
 #[test]
 fn an_explanation_names_attack_victim_and_evidence() {
     let mut world = World::new();
-    world.observe(1, attack(address(ATTACKER), Evidence::Proven, Sanction::Block));
-    world.observe(2, attack(address(ATTACKER), Evidence::Proven, Sanction::Block));
+    world.observe(
+        1,
+        attack(address(ATTACKER), Evidence::Proven, Sanction::Block),
+    );
+    world.observe(
+        2,
+        attack(address(ATTACKER), Evidence::Proven, Sanction::Block),
+    );
     let text = said(&world, ATTACKER);
-    assert!(text.starts_with("203.0.113.7 is blocked until 2026-01-02 0"), "{text}");
+    assert!(
+        text.starts_with("203.0.113.7 is blocked until 2026-01-02 0"),
+        "{text}"
+    );
     let why = "because it tried 10 wrong passwords within a minute on 10.1.35.18 (bad-registrations, proven, seen by 2 hosts).";
     assert!(text.ends_with(why), "{text}");
     let explanation = world.views.explain(address(ATTACKER), None, world.now);
-    assert_eq!((explanation.ruling.step, explanation.attacks_total), (Step::Block, 2));
+    assert_eq!(
+        (explanation.ruling.step, explanation.attacks_total),
+        (Step::Block, 2)
+    );
     assert_eq!(explanation.blocks.len(), 1);
 }
 
 #[test]
 fn an_explanation_of_a_soft_block_mentions_forgery() {
     let mut world = World::new();
-    world.observe(1, attack(address(ATTACKER), Evidence::Unproven, Sanction::SoftBlock));
+    world.observe(
+        1,
+        attack(address(ATTACKER), Evidence::Unproven, Sanction::SoftBlock),
+    );
     let text = said(&world, ATTACKER);
-    assert!(text.starts_with("203.0.113.7 is blocked on SIP ports until "), "{text}");
-    assert!(text.ends_with("; that could be forged, so the block is short."), "{text}");
+    assert!(
+        text.starts_with("203.0.113.7 is blocked on SIP ports until "),
+        "{text}"
+    );
+    assert!(
+        text.ends_with("; that could be forged, so the block is short."),
+        "{text}"
+    );
 }
 
 #[test]
 fn an_explanation_names_administrators_and_their_notes() {
     let mut world = World::new();
     let network = "198.51.100.0/24".parse().unwrap();
-    world.submit(list(AddressList::Allow, network, None, b"the \"carrier\"\x1b")).unwrap();
+    world
+        .submit(list(
+            AddressList::Allow,
+            network,
+            None,
+            b"the \"carrier\"\x1b",
+        ))
+        .unwrap();
     assert_eq!(
         said(&world, "198.51.100.9"),
         "198.51.100.9 is allowed because administrator \"ada\" allowed 198.51.100.0/24 (\"the 'carrier'\\u001b\"); attacks from it are only recorded."
     );
     let network = "192.0.2.0/24".parse().unwrap();
-    world.submit(list(AddressList::Deny, network, None, b"")).unwrap();
+    world
+        .submit(list(AddressList::Deny, network, None, b""))
+        .unwrap();
     assert_eq!(
         said(&world, "192.0.2.200"),
         "192.0.2.200 is blocked with its network 192.0.2.0/24 until an administrator unblocks it because administrator \"ada\" denied it."
     );
     let source = address(ATTACKER);
     let note = Text::default();
-    world.submit(CommandBody::BlockAddress { source, seconds: Some(60), note }).unwrap();
+    world
+        .submit(CommandBody::BlockAddress {
+            source,
+            seconds: Some(60),
+            note,
+        })
+        .unwrap();
     assert_eq!(
         said(&world, ATTACKER),
         "203.0.113.7 is blocked until 2026-01-02 00:01:00 UTC because administrator \"ada\" blocked it."
@@ -91,12 +130,22 @@ fn an_explanation_names_why_an_address_is_never_blocked() {
     let host = HostId::new(7);
     let addresses = vec![address("10.0.0.7")];
     let name = Text::new(b"alpha");
-    world.submit(CommandBody::EnrolHost { host, name, addresses, peer: None }).unwrap();
+    world
+        .submit(CommandBody::EnrolHost {
+            host,
+            name,
+            addresses,
+            peer: None,
+        })
+        .unwrap();
     assert_eq!(
         said(&world, "10.0.0.7"),
         "10.0.0.7 is never blocked because it is an address of host 7 \"alpha\"."
     );
-    assert_eq!(said(&world, "127.0.0.1"), "127.0.0.1 is never blocked because it is a loopback address.");
+    assert_eq!(
+        said(&world, "127.0.0.1"),
+        "127.0.0.1 is never blocked because it is a loopback address."
+    );
 }
 
 #[test]
@@ -129,15 +178,24 @@ fn an_explanation_names_the_blocked_port() {
         };
         observed.scope = Scope::AddressPort(port);
         world.observe(1, CommandBody::Observe(AttackEvent::Observed(observed)));
-        let asked = world.views.explain(address(ATTACKER), Some(port), world.now).sentence();
+        let asked = world
+            .views
+            .explain(address(ATTACKER), Some(port), world.now)
+            .sentence();
         (asked, said(&world, ATTACKER))
     };
     let because = "blocked until 2026-01-02 00:05:00 UTC because it tried 10 wrong passwords within a minute on 10.1.35.18 (bad-registrations, proven, seen by 1 host).";
     let (port, whole) = block(5071);
     assert_eq!(port, format!("Port 5071 of 203.0.113.7 is {because}"));
-    assert_eq!(whole, format!("203.0.113.7 is not blocked, but its port 5071 is {because}"));
+    assert_eq!(
+        whole,
+        format!("203.0.113.7 is not blocked, but its port 5071 is {because}")
+    );
     let (_, whole) = block(5062);
-    assert_eq!(whole, format!("203.0.113.7 is not blocked, but its ports 5062, 5071 are {because}"));
+    assert_eq!(
+        whole,
+        format!("203.0.113.7 is not blocked, but its ports 5062, 5071 are {because}")
+    );
 }
 
 #[test]
@@ -147,10 +205,21 @@ fn an_explanation_names_earlier_blocks_and_the_watch_mode() {
         SettingChange::BlockThreshold(1),
         SettingChange::Mode(log_format::event::EnforcementMode::Watch),
     ];
-    world.submit(CommandBody::ChangeSettings { expected_version: 0, changes }).unwrap();
-    world.observe(1, attack(address(ATTACKER), Evidence::Proven, Sanction::Block));
+    world
+        .submit(CommandBody::ChangeSettings {
+            expected_version: 0,
+            changes,
+        })
+        .unwrap();
+    world.observe(
+        1,
+        attack(address(ATTACKER), Evidence::Proven, Sanction::Block),
+    );
     world.pass(5_000);
-    world.observe(1, attack(address(ATTACKER), Evidence::Proven, Sanction::Block));
+    world.observe(
+        1,
+        attack(address(ATTACKER), Evidence::Proven, Sanction::Block),
+    );
     let text = said(&world, ATTACKER);
     let begin = "The cluster only watches: nothing is dropped since 2026-01-02 00:00:00 UTC, set by administrator \"ada\". 203.0.113.7 would be blocked until an administrator unblocks it because it was blocked once within 30 days; the last time it tried 10 wrong passwords";
     assert!(text.starts_with(begin), "{text}");

@@ -6,8 +6,10 @@ mod lan;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::fencing::agent::{AgentAction, Agent, CLAIM_INTERVAL, Frame, LocalServer, NoticeKind};
-use engine_protocol::fencing::{WatchMode, LeaseGate, Orders, ProbedNetwork, WatchedServer};
+use engine_protocol::fencing::agent::{
+    Agent, AgentAction, CLAIM_INTERVAL, Frame, LocalServer, NoticeKind,
+};
+use engine_protocol::fencing::{LeaseGate, Orders, ProbedNetwork, WatchMode, WatchedServer};
 use log_format::event::Mac;
 use log_format::ids::{Epoch, HostId, ServerId};
 
@@ -65,22 +67,36 @@ struct Pair {
 
 impl Pair {
     fn chance_percent(&mut self, percent: u64) -> bool {
-        self.random = self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1);
+        self.random = self
+            .random
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1);
         (self.random >> 33) % 100 < percent
     }
 
     fn held(&self) -> [LocalServer; 1] {
-        [LocalServer { server: PBX, network: "lan".to_owned(), address: address(9), gate: self.gate }]
+        [LocalServer {
+            server: PBX,
+            network: "lan".to_owned(),
+            address: address(9),
+            gate: self.gate,
+        }]
     }
 
     /// Carries out the source's actions. `link` is the percentage of frames that pass its port.
     fn act(&mut self, mut acts: Vec<AgentAction>, link: u64, now: Duration) {
         while let Some(act) = acts.pop() {
             let answer = match act {
-                AgentAction::Renew(_, at) => return self.gate.renewed_at = self.gate.renewed_at.max(at),
+                AgentAction::Renew(_, at) => {
+                    return self.gate.renewed_at = self.gate.renewed_at.max(at);
+                }
                 AgentAction::Send(..) if !self.chance_percent(link) => continue,
-                AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => Frame::Has(asked, ROUTER),
-                AgentAction::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => Frame::Has(asked, NIC),
+                AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
+                    Frame::Has(asked, ROUTER)
+                }
+                AgentAction::Send(_, Frame::WhoHas(asked, _)) if self.has_successor => {
+                    Frame::Has(asked, NIC)
+                }
                 AgentAction::Send(_, frame) => {
                     self.target.hear("lan", &frame, &[], now, &mut Vec::new());
                     continue;
@@ -88,7 +104,8 @@ impl Pair {
                 AgentAction::Confirm(..) | AgentAction::AskSip(_) => continue,
             };
             if self.chance_percent(link) {
-                self.source.hear("lan", &answer, &self.held(), now, &mut acts);
+                self.source
+                    .hear("lan", &answer, &self.held(), now, &mut acts);
             }
         }
     }
@@ -104,15 +121,22 @@ impl Pair {
         for act in sent {
             match act {
                 AgentAction::Send(_, Frame::WhoHas(asked, _)) if asked == address(1) => {
-                    self.target.hear("lan", &Frame::Has(asked, ROUTER), &[], now, &mut Vec::new());
+                    self.target
+                        .hear("lan", &Frame::Has(asked, ROUTER), &[], now, &mut Vec::new());
                 }
-                AgentAction::Send(_, frame @ Frame::Notice(notice, ..)) if self.chance_percent(link) => {
+                AgentAction::Send(_, frame @ Frame::Notice(notice, ..))
+                    if self.chance_percent(link) =>
+                {
                     if matches!(notice, NoticeKind::Claim | NoticeKind::Replaced) {
                         self.gate.claimed_at = now;
                     }
-                    self.source.hear("lan", &frame, &self.held(), now, &mut source_actions);
+                    self.source
+                        .hear("lan", &frame, &self.held(), now, &mut source_actions);
                 }
-                AgentAction::Send(..) | AgentAction::Renew(..) | AgentAction::Confirm(..) | AgentAction::AskSip(_) => {}
+                AgentAction::Send(..)
+                | AgentAction::Renew(..)
+                | AgentAction::Confirm(..)
+                | AgentAction::AskSip(_) => {}
             }
         }
         for act in source_actions {
@@ -125,20 +149,39 @@ impl Pair {
 /// the server has failed over, and whether its source serves at the end.
 fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
     let at = |step| CLAIM_INTERVAL * u32::try_from(step).unwrap();
-    let gate = LeaseGate { epoch: Epoch::new(1), renewed_at: at(1), ..LeaseGate::default() };
-    let mut pair =
-        Pair { source: Agent::default(), target: Agent::default(), gate, has_successor: false, random: seed };
+    let gate = LeaseGate {
+        epoch: Epoch::new(1),
+        renewed_at: at(1),
+        ..LeaseGate::default()
+    };
+    let mut pair = Pair {
+        source: Agent::default(),
+        target: Agent::default(),
+        gate,
+        has_successor: false,
+        random: seed,
+    };
     pair.source.order(&orders(1, None), at(1));
-    pair.target.order(&orders(2, Some(WatchMode::ClaimIfSilent)), at(1));
+    pair.target
+        .order(&orders(2, Some(WatchMode::ClaimIfSilent)), at(1));
     for step in 1..60 * SECOND {
         let link = step.checked_sub(BEGIN).map_or(100, &link);
         let now = at(step);
         pair.step(link, now);
-        if pair.target.findings(now).watch_statuses.iter().any(|message| message.is_fenced) {
+        if pair
+            .target
+            .findings(now)
+            .watch_statuses
+            .iter()
+            .any(|message| message.is_fenced)
+        {
             pair.target.order(&orders(2, Some(WatchMode::Replace)), now);
             pair.has_successor = true;
         }
-        assert!(!(pair.has_successor && pair.gate.is_open(now)), "twice at {now:?} with the seed {seed}");
+        assert!(
+            !(pair.has_successor && pair.gate.is_open(now)),
+            "twice at {now:?} with the seed {seed}"
+        );
     }
     (pair.has_successor, pair.gate.is_open(at(60 * SECOND)))
 }
@@ -146,17 +189,26 @@ fn play(seed: u64, link: impl Fn(u64) -> u64) -> (bool, bool) {
 #[test]
 fn a_cut_of_less_than_ten_seconds_ends_with_the_source_and_a_long_one_with_its_successor() {
     for tenths in (1..100).step_by(7) {
-        assert_eq!(play(1, |step| 100 * u64::from(10 * tenths <= step)), (false, true), "{tenths}");
+        assert_eq!(
+            play(1, |step| 100 * u64::from(10 * tenths <= step)),
+            (false, true),
+            "{tenths}"
+        );
     }
     for seconds in [11, 12, 15, 30] {
-        assert_eq!(play(1, |step| 100 * u64::from(seconds * SECOND <= step)), (true, false), "{seconds}");
+        assert_eq!(
+            play(1, |step| 100 * u64::from(seconds * SECOND <= step)),
+            (true, false),
+            "{seconds}"
+        );
     }
 }
 
 #[test]
 fn a_bad_link_leaves_the_server_on_the_network_once() {
     for seed in 1..=10 {
-        let loose_cable = |step| 100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || step > 20 * SECOND);
+        let loose_cable =
+            |step| 100 * u64::from(step % (200 + 20 * seed) <= seed % 4 || step > 20 * SECOND);
         let heavy_loss = |step| if step < 20 * SECOND { 3 } else { 100 };
         for (has_failed_over, serves) in [play(seed, loose_cable), play(seed, heavy_loss)] {
             assert_ne!(has_failed_over, serves, "{seed}");
@@ -169,7 +221,13 @@ fn an_agent_that_was_frozen_reports_no_lost_gateway_until_its_probes_go_unanswer
     let mut agent = Agent::default();
     let at = Duration::from_secs;
     let gateways = |agent: &Agent, now| {
-        Vec::from_iter(agent.findings(now).paths.into_iter().map(|(_, path)| path.gateway))
+        Vec::from_iter(
+            agent
+                .findings(now)
+                .paths
+                .into_iter()
+                .map(|(_, path)| path.gateway),
+        )
     };
     agent.order(&orders(1, None), at(1));
     agent.tick(&[], at(1), &mut Vec::new());

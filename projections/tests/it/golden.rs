@@ -4,7 +4,10 @@
 //! `UPDATE_GOLDEN=1 cargo test -p projections` rewrites the results; review the difference like
 //! code.
 
-#![expect(clippy::disallowed_methods, reason = "a golden file is updated on request, from the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a golden file is updated on request, from the environment"
+)]
 
 use std::path::Path;
 
@@ -13,7 +16,9 @@ use crate::script;
 fn check(name: &str, expected: &str) {
     let told = script::tell(expected);
     if std::env::var_os("UPDATE_GOLDEN").is_some() {
-        let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("golden").join(name);
+        let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("golden")
+            .join(name);
         return std::fs::write(path, told).unwrap();
     }
     assert_eq!(told, expected, "golden/{name} has other results");

@@ -12,7 +12,11 @@ use proptest::prelude::*;
 use proptest::sample::Index;
 
 const GOLDEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/golden");
-const DENY: Wanted<'_> = Wanted { list: AddressList::Deny, set: None, is_plain: false };
+const DENY: Wanted<'_> = Wanted {
+    list: AddressList::Deny,
+    set: None,
+    is_plain: false,
+};
 
 #[test]
 fn each_form_has_its_result() {
@@ -44,7 +48,11 @@ fn encodings_and_line_ends_change_nothing() {
             marked.encode_utf16().flat_map(u16::to_be_bytes).collect(),
         ];
         for bytes in saved {
-            assert_eq!(result(&bytes, DENY), result(text.as_bytes(), DENY), "{name}");
+            assert_eq!(
+                result(&bytes, DENY),
+                result(text.as_bytes(), DENY),
+                "{name}"
+            );
         }
     }
 }
@@ -58,7 +66,10 @@ fn a_file_in_another_encoding_gives_its_addresses_and_says_how_to_save_it() {
     );
     let unmarked = Vec::from_iter("192.0.2.7\n".encode_utf16().flat_map(u16::to_le_bytes));
     let read = result(&unmarked, DENY);
-    assert!(read.starts_with("1: 192.0.2.7/32") && read.contains("! line 1: it has zero bytes"), "{read}");
+    assert!(
+        read.starts_with("1: 192.0.2.7/32") && read.contains("! line 1: it has zero bytes"),
+        "{read}"
+    );
 }
 
 #[test]
@@ -66,13 +77,34 @@ fn the_allowlist_gets_what_a_file_allows_and_a_set_can_be_chosen() {
     let taken = |name: &str, wanted| {
         let read = result(&fs::read(format!("{GOLDEN}/lists/{name}")).unwrap(), wanted);
         let words = read.lines().filter_map(|line| line.split(' ').nth(1));
-        words.filter(|word| word.contains('/')).collect::<Vec<_>>().join(" ")
+        words
+            .filter(|word| word.contains('/'))
+            .collect::<Vec<_>>()
+            .join(" ")
     };
-    let allow = Wanted { list: AddressList::Allow, ..DENY };
+    let allow = Wanted {
+        list: AddressList::Allow,
+        ..DENY
+    };
     assert_eq!(taken("ufw.txt", allow), "198.51.100.0/24");
     assert_eq!(taken("fail2ban-banned.txt", allow), "");
-    assert_eq!(taken("ipset-save.txt", Wanted { set: Some("whitelist"), ..DENY }), "192.0.2.8/32");
-    let missing = result(b"add a 192.0.2.7\n", Wanted { set: Some("b"), ..DENY });
+    assert_eq!(
+        taken(
+            "ipset-save.txt",
+            Wanted {
+                set: Some("whitelist"),
+                ..DENY
+            }
+        ),
+        "192.0.2.8/32"
+    );
+    let missing = result(
+        b"add a 192.0.2.7\n",
+        Wanted {
+            set: Some("b"),
+            ..DENY
+        },
+    );
     assert_eq!(missing, "the file has no set 'b'; it has a (1)\n");
 }
 
@@ -81,7 +113,10 @@ fn other_files_are_refused_with_their_kind() {
     for (file, said) in [
         (&b"PK\x03\x04\x14\0"[..], "save the sheet as CSV"),
         (b"<!DOCTYPE html>\n192.0.2.7", "a web page"),
-        (b"{\"errors\": [{\"detail\": \"no key\", \"ip\": \"192.0.2.7\"}]}", "an error message"),
+        (
+            b"{\"errors\": [{\"detail\": \"no key\", \"ip\": \"192.0.2.7\"}]}",
+            "an error message",
+        ),
         (&[3; 100], "not text"),
     ] {
         assert!(result(file, DENY).contains(said), "{said}");
@@ -113,9 +148,16 @@ proptest! {
 fn samples() -> &'static [(String, String)] {
     static SAMPLES: std::sync::OnceLock<Vec<(String, String)>> = std::sync::OnceLock::new();
     SAMPLES.get_or_init(|| {
-        let files = fs::read_dir(format!("{GOLDEN}/lists")).unwrap().map(Result::unwrap);
+        let files = fs::read_dir(format!("{GOLDEN}/lists"))
+            .unwrap()
+            .map(Result::unwrap);
         let mut samples: Vec<_> = files
-            .map(|file| (file.file_name().into_string().unwrap(), fs::read_to_string(file.path()).unwrap()))
+            .map(|file| {
+                (
+                    file.file_name().into_string().unwrap(),
+                    fs::read_to_string(file.path()).unwrap(),
+                )
+            })
             .collect();
         samples.sort();
         samples
@@ -126,22 +168,51 @@ fn samples() -> &'static [(String, String)] {
 fn result(file: &[u8], wanted: Wanted<'_>) -> String {
     let mut text = String::new();
     let summary = read(file, wanted, &mut |line, found| {
-        writeln!(text, "{line}: {}", found.map_or_else(|skip| format!("- {skip}"), |entry| shown(&entry)))
-            .unwrap();
+        writeln!(
+            text,
+            "{line}: {}",
+            found.map_or_else(|skip| format!("- {skip}"), |entry| shown(&entry))
+        )
+        .unwrap();
     });
     match summary {
         Ok(summary) => summary
             .remarks
             .iter()
-            .fold(text + &summary.form + "\n", |text, remark| text + "! " + remark + "\n"),
+            .fold(text + &summary.form + "\n", |text, remark| {
+                text + "! " + remark + "\n"
+            }),
         Err(unreadable) => format!("{unreadable}\n"),
     }
 }
 
-fn shown(Entry { range, end, note, is_end_assumed: _ }: &Entry<'_>) -> String {
-    let networks: Vec<String> = range.networks().map(|network| network.to_string()).collect();
-    let host = range.host().map(|host| format!(" written as {host}")).unwrap_or_default();
-    let end = if *end == End::Unsaid { String::new() } else { format!(" {end:?}") };
-    let note = note.filter(|note| !note.is_empty()).map(|note| format!(" # {}", note.replace('\n', "\\n")));
-    format!("{}{host}{end}{}", networks.join(" "), note.unwrap_or_default())
+fn shown(
+    Entry {
+        range,
+        end,
+        note,
+        is_end_assumed: _,
+    }: &Entry<'_>,
+) -> String {
+    let networks: Vec<String> = range
+        .networks()
+        .map(|network| network.to_string())
+        .collect();
+    let host = range
+        .host()
+        .map(|host| format!(" written as {host}"))
+        .unwrap_or_default();
+    let end = if *end == End::Unsaid {
+        String::new()
+    } else {
+        format!(" {end:?}")
+    };
+    let note = note
+        .filter(|note| !note.is_empty())
+        .map(|note| format!(" # {}", note.replace('\n', "\\n")));
+    format!(
+        "{}{host}{end}{}",
+        networks.join(" "),
+        note.unwrap_or_default()
+    )
 }

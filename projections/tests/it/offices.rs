@@ -8,9 +8,9 @@ use log_format::event::*;
 use projections::decide::{Channel, CommandBody, Expiry, ListItem, MAX_SPARED};
 use projections::mail_text::{RenderContext, Writer};
 use projections::plan::firewall::{AtSystem, changes_of, desired};
-use projections::read::{LocalFacts, CustomerView};
+use projections::read::{CustomerView, LocalFacts};
 
-use crate::world::{THIS, World, attack, list, replay, auth_failures};
+use crate::world::{THIS, World, attack, auth_failures, list, replay};
 
 const OFFICE: &str = "203.0.113.7";
 const PBX1: &str = "10.1.35.1";
@@ -24,7 +24,9 @@ fn ip(text: &str) -> IpAddr {
 
 fn world() -> World {
     let mut world = World::new();
-    world.submit(CommandBody::RaiseLevel(LevelRaised { level: LEVEL })).unwrap();
+    world
+        .submit(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))
+        .unwrap();
     world
 }
 
@@ -51,14 +53,23 @@ impl World {
         else {
             panic!("no attack");
         };
-        let events = self.report(AttackObserved { victim: ip(system), scope, ..seen });
+        let events = self.report(AttackObserved {
+            victim: ip(system),
+            scope,
+            ..seen
+        });
         let Some(Event::Denylist(DenylistEvent::AddressBlocked(blocked))) = events.last() else {
             return None;
         };
         Some(blocked.clone())
     }
 
-    fn guess_beside(&mut self, source: &str, system: &str, phones: &[&str]) -> Option<AddressBlocked> {
+    fn guess_beside(
+        &mut self,
+        source: &str,
+        system: &str,
+        phones: &[&str],
+    ) -> Option<AddressBlocked> {
         let phones = Vec::from_iter(phones.iter().map(|phone| phone.parse().unwrap()));
         self.report(PhonesSpared::new(ip(source), ip(system), &phones).unwrap());
         self.guess(source, system, Scope::AroundPhones)
@@ -67,32 +78,59 @@ impl World {
     /// What is dropped at telephone systems, according to both the incremental changes and the
     /// whole plan.
     fn dropped(&self) -> Vec<String> {
-        assert_eq!(self.plan.at_systems, desired(&self.model, THIS, self.now).at_systems);
+        assert_eq!(
+            self.plan.at_systems,
+            desired(&self.model, THIS, self.now).at_systems
+        );
         let blocks = self.plan.at_systems.values().flatten();
-        let lines = blocks.map(|(AtSystem { source, system, port }, sparing)| match port {
-            Some(port) => format!("{source} port {port} at {system}"),
-            None => format!("{source} at {system} except {:?}", sparing.phones),
-        });
+        let lines = blocks.map(
+            |(
+                AtSystem {
+                    source,
+                    system,
+                    port,
+                },
+                sparing,
+            )| match port {
+                Some(port) => format!("{source} port {port} at {system}"),
+                None => format!("{source} at {system} except {:?}", sparing.phones),
+            },
+        );
         lines.collect()
     }
 
     fn cuts_off(&self, phone: &str, system: &str) -> bool {
         let view = CustomerView::new(&self.views, "system", self.now);
-        view.drops(phone.parse().unwrap(), &[ip(system)], &LocalFacts::default())
+        view.drops(
+            phone.parse().unwrap(),
+            &[ip(system)],
+            &LocalFacts::default(),
+        )
     }
 
     fn unblock(&mut self, source: &str) {
-        self.submit(CommandBody::UnblockAddress { source: ip(source), allow_seconds: None }).unwrap();
+        self.submit(CommandBody::UnblockAddress {
+            source: ip(source),
+            allow_seconds: None,
+        })
+        .unwrap();
     }
 }
 
 #[test]
 fn an_office_is_dropped_at_each_attacked_system_around_its_phones() {
     let mut world = world();
-    world.guess_beside(OFFICE, PBX1, &["203.0.113.7:5071"]).unwrap();
+    world
+        .guess_beside(OFFICE, PBX1, &["203.0.113.7:5071"])
+        .unwrap();
     world.guess_beside(OFFICE, PBX2, &[]).unwrap();
-    world.guess(OFFICE, PBX2, Scope::PortAtSystem(5080)).unwrap();
-    assert_eq!(world.guess_beside(OFFICE, PBX1, &["203.0.113.7:5071", "203.0.113.7:5072"]), None);
+    world
+        .guess(OFFICE, PBX2, Scope::PortAtSystem(5080))
+        .unwrap();
+    assert_eq!(
+        world.guess_beside(OFFICE, PBX1, &["203.0.113.7:5071", "203.0.113.7:5072"]),
+        None
+    );
     let dropped = [
         "203.0.113.7 at 10.1.35.1 except [203.0.113.7:5071, 203.0.113.7:5072]",
         "203.0.113.7 at 10.1.35.2 except []",
@@ -100,18 +138,37 @@ fn an_office_is_dropped_at_each_attacked_system_around_its_phones() {
     ];
     assert_eq!(world.dropped(), dropped);
     assert!(
-        world.plan.blocked.is_empty() && world.plan.port_blocks.is_empty() && world.plan.pairs.is_empty()
+        world.plan.blocked.is_empty()
+            && world.plan.port_blocks.is_empty()
+            && world.plan.pairs.is_empty()
     );
     assert_eq!(desired(&replay(&world.log).0, THIS, world.now), world.plan);
     assert_eq!(world.views.denylist.rows(world.now).count(), 3);
-    assert_eq!(world.views.proven(world.now), World::new().views.proven(world.now));
-    let phones = [("203.0.113.7:5071", PBX1), ("203.0.113.7:5073", PBX1), ("203.0.113.7:5080", "10.1.35.3")];
-    assert_eq!(phones.map(|(phone, system)| world.cuts_off(phone, system)), [false, true, false]);
+    assert_eq!(
+        world.views.proven(world.now),
+        World::new().views.proven(world.now)
+    );
+    let phones = [
+        ("203.0.113.7:5071", PBX1),
+        ("203.0.113.7:5073", PBX1),
+        ("203.0.113.7:5080", "10.1.35.3"),
+    ];
+    assert_eq!(
+        phones.map(|(phone, system)| world.cuts_off(phone, system)),
+        [false, true, false]
+    );
 
     let network = IpNet::from(ip(OFFICE));
-    world.submit(list(AddressList::Allow, network, None, b"")).unwrap();
+    world
+        .submit(list(AddressList::Allow, network, None, b""))
+        .unwrap();
     assert!(world.dropped().is_empty());
-    world.submit(CommandBody::DelistNetworks { list: AddressList::Allow, networks: vec![network] }).unwrap();
+    world
+        .submit(CommandBody::DelistNetworks {
+            list: AddressList::Allow,
+            networks: vec![network],
+        })
+        .unwrap();
     assert_eq!(world.dropped(), dropped);
     world.unblock(OFFICE);
     assert!(world.dropped().is_empty());
@@ -122,12 +179,25 @@ fn an_explanation_names_the_system_and_the_ports_that_are_let_through() {
     let mut world = world();
     world.guess_beside(OFFICE, PBX1, &["203.0.113.7:5071"]);
     for (port, start) in [
-        (None, "203.0.113.7 is blocked at 10.1.35.1 only, except for 1 working phone, until "),
-        (Some(5071), "Port 5071 of 203.0.113.7 is let through, since a phone works from it."),
-        (Some(5072), "Port 5072 of 203.0.113.7 is blocked at 10.1.35.1 only"),
+        (
+            None,
+            "203.0.113.7 is blocked at 10.1.35.1 only, except for 1 working phone, until ",
+        ),
+        (
+            Some(5071),
+            "Port 5071 of 203.0.113.7 is let through, since a phone works from it.",
+        ),
+        (
+            Some(5072),
+            "Port 5072 of 203.0.113.7 is blocked at 10.1.35.1 only",
+        ),
     ] {
         let explained = world.views.explain(ip(OFFICE), port, world.now);
-        assert!(explained.sentence().starts_with(start), "{}", explained.sentence());
+        assert!(
+            explained.sentence().starts_with(start),
+            "{}",
+            explained.sentence()
+        );
         assert_eq!(explained.ruling.verdict.drops(), port == Some(5072));
     }
 }
@@ -158,15 +228,29 @@ fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_known_source() {
     let mut world = world();
     world.works(OFFICE, PBX1);
     assert_eq!(world.observe(1, auth_failures(ip(OFFICE), 50, 0)).len(), 1);
-    assert_eq!(world.guess(OFFICE, PBX1, Scope::Address), None, "its phones there are not known");
+    assert_eq!(
+        world.guess(OFFICE, PBX1, Scope::Address),
+        None,
+        "its phones there are not known"
+    );
     let change = changes_of(&world.log.last().unwrap().1, &world.model, THIS);
     assert!(change.overruled.contains(&ip(OFFICE)));
     world.guess(OFFICE, PBX2, Scope::Address);
     world.guess(OFFICE, PBX1, Scope::AddressPort(5080));
-    assert_eq!(world.dropped(), ["203.0.113.7 port 5080 at 10.1.35.1", "203.0.113.7 at 10.1.35.2 except []"]);
+    assert_eq!(
+        world.dropped(),
+        [
+            "203.0.113.7 port 5080 at 10.1.35.1",
+            "203.0.113.7 at 10.1.35.2 except []"
+        ]
+    );
     assert!(!world.model.drops(ip(OFFICE)) && world.plan.port_blocks.is_empty());
 
-    let by_hand = CommandBody::BlockAddress { source: ip(OFFICE), seconds: None, note: Text::default() };
+    let by_hand = CommandBody::BlockAddress {
+        source: ip(OFFICE),
+        seconds: None,
+        note: Text::default(),
+    };
     world.submit(by_hand).unwrap();
     assert!(world.model.drops(ip(OFFICE)));
 }
@@ -175,21 +259,30 @@ fn the_leader_narrows_what_a_sensor_asks_for_an_address_with_known_source() {
 fn a_block_around_phones_needs_their_whole_and_fresh_list() {
     let mut world = world();
     assert_eq!(world.guess(OFFICE, PBX1, Scope::AroundPhones), None);
-    let phones =
-        |source: IpAddr, count| Vec::from_iter((1..=count).map(|port| SocketAddr::new(source, port)));
+    let phones = |source: IpAddr, count| {
+        Vec::from_iter((1..=count).map(|port| SocketAddr::new(source, port)))
+    };
     let mut list = PhonesSpared::new(ip(OFFICE), ip(PBX1), &phones(ip(OFFICE), 4_096)).unwrap();
     world.report(list.clone());
     world.pass(61);
-    list.phones.push(SparedPhone { interface: 0, port: 5_000 });
+    list.phones.push(SparedPhone {
+        interface: 0,
+        port: 5_000,
+    });
     world.report(list);
     assert_eq!(world.guess(OFFICE, PBX1, Scope::AroundPhones), None);
 
-    world.guess_beside(OFFICE, PBX1, &["203.0.113.7:5071"]).unwrap();
+    world
+        .guess_beside(OFFICE, PBX1, &["203.0.113.7:5071"])
+        .unwrap();
     for last in 0..u8::try_from(MAX_SPARED / 4_096).unwrap() {
         let source = IpAddr::from([192, 0, 2, last]);
         world.report(PhonesSpared::new(source, ip(PBX1), &phones(source, 4_096)).unwrap());
     }
-    assert!(desired(&world.model, THIS, world.now).at_systems.is_empty(), "its list has made room");
+    assert!(
+        desired(&world.model, THIS, world.now).at_systems.is_empty(),
+        "its list has made room"
+    );
     assert!(!world.cuts_off("203.0.113.7:5072", PBX1));
 }
 
@@ -197,24 +290,40 @@ fn a_block_around_phones_needs_their_whole_and_fresh_list() {
 fn an_ipv6_office_is_its_network_and_no_wider_block_contains_it() {
     let mut world = world();
     world.works("2001:db8:0:1::a", PBX6);
-    let network = |blocked: Option<AddressBlocked>| blocked.map(|block| format!("{} {}", block.source, block.scope));
+    let network = |blocked: Option<AddressBlocked>| {
+        blocked.map(|block| format!("{} {}", block.source, block.scope))
+    };
     let narrowed = world.guess("2001:db8:0:2::1", PBX6, Scope::Prefix(48));
     assert_eq!(network(narrowed).unwrap(), "2001:db8:0:2:: prefix/64");
-    assert_eq!(world.guess("2001:db8:0:1::b", PBX6, Scope::Prefix(56)), None);
+    assert_eq!(
+        world.guess("2001:db8:0:1::b", PBX6, Scope::Prefix(56)),
+        None
+    );
     let around = world.guess_beside("2001:db8:0:1::b", PBX6, &["[2001:db8:0:1::a]:5060"]);
     assert_eq!(network(around).unwrap(), format!("{SITE} around-phones"));
-    assert_eq!(world.dropped(), [format!("{SITE} at {PBX6} except [[2001:db8:0:1::a]:5060]")]);
+    assert_eq!(
+        world.dropped(),
+        [format!("{SITE} at {PBX6} except [[2001:db8:0:1::a]:5060]")]
+    );
     let phones = ["[2001:db8:0:1::a]:5060", "[2001:db8:0:1::c]:5060"];
-    assert_eq!(phones.map(|phone| world.cuts_off(phone, PBX6)), [false, true]);
+    assert_eq!(
+        phones.map(|phone| world.cuts_off(phone, PBX6)),
+        [false, true]
+    );
     assert!(!world.model.drops(ip("2001:db8:0:1::c")));
     world.unblock("2001:db8:0:1::b");
     assert!(world.dropped().is_empty());
 
-    world.guess("2001:db8:7:1::1", PBX6, Scope::Prefix(48)).unwrap();
+    world
+        .guess("2001:db8:7:1::1", PBX6, Scope::Prefix(48))
+        .unwrap();
     let wide = "2001:db8:7::/48".parse().unwrap();
     let member = "2001:db8:7:ff00::9";
     let sentence = world.views.explain(ip(member), None, world.now).sentence();
-    assert!(world.plan.blocked_nets.contains(&wide) && sentence.contains("2001:db8:7::/48"), "{sentence}");
+    assert!(
+        world.plan.blocked_nets.contains(&wide) && sentence.contains("2001:db8:7::/48"),
+        "{sentence}"
+    );
     world.unblock(member);
     assert!(!world.plan.blocked_nets.contains(&wide));
 }
@@ -236,10 +345,22 @@ impl World {
             ehlo_name,
             oauth: None,
         };
-        self.submit(CommandBody::mail(MailServerSet { after: Some(server), before: None })).unwrap();
+        self.submit(CommandBody::mail(MailServerSet {
+            after: Some(server),
+            before: None,
+        }))
+        .unwrap();
         let recipients = vec!["noc@example.net".to_owned()];
-        let after = Notifications { recipients, each_attack: false, ..Notifications::default() };
-        self.submit(CommandBody::mail(NotificationsSet { after, before: Notifications::default() })).unwrap();
+        let after = Notifications {
+            recipients,
+            each_attack: false,
+            ..Notifications::default()
+        };
+        self.submit(CommandBody::mail(NotificationsSet {
+            after,
+            before: Notifications::default(),
+        }))
+        .unwrap();
         self
     }
 
@@ -263,16 +384,39 @@ impl World {
     fn mails_after(&mut self, seconds: u64) -> Vec<String> {
         self.pass(seconds);
         for topic in self.views.stale_devices_due(self.now) {
-            let queued = MessagesQueued { topics: vec![topic], to: Addressees::Webhook };
-            assert_eq!(self.submit(CommandBody::mail(queued.clone())).unwrap().len(), 1);
+            let queued = MessagesQueued {
+                topics: vec![topic],
+                to: Addressees::Webhook,
+            };
+            assert_eq!(
+                self.submit(CommandBody::mail(queued.clone()))
+                    .unwrap()
+                    .len(),
+                1
+            );
             assert_eq!(self.submit(CommandBody::mail(queued)).unwrap().len(), 0);
         }
-        let mails = self.views.mail.outbox.queue(Channel::Mail).waiting().map(|message| {
-            let entry =
-                self.log.iter().find(|(index, _)| *index == message.index).map(|(_, entry)| entry.clone());
-            let context = RenderContext { entry, ..RenderContext::default() };
-            Writer::new(&self.views, "https://console").render(message, &context).unwrap().text()
-        });
+        let mails = self
+            .views
+            .mail
+            .outbox
+            .queue(Channel::Mail)
+            .waiting()
+            .map(|message| {
+                let entry = self
+                    .log
+                    .iter()
+                    .find(|(index, _)| *index == message.index)
+                    .map(|(_, entry)| entry.clone());
+                let context = RenderContext {
+                    entry,
+                    ..RenderContext::default()
+                };
+                Writer::new(&self.views, "https://console")
+                    .render(message, &context)
+                    .unwrap()
+                    .text()
+            });
         mails.collect()
     }
 }
@@ -280,13 +424,17 @@ impl World {
 #[test]
 fn forgotten_lines_are_mailed_together_and_each_once_a_day() {
     let mut world = world().with_mail();
-    let names =
-        |mail: &String| ["1001", "1002", "1003"].map(|account| mail.contains(&format!("{account}@pbx")));
+    let names = |mail: &String| {
+        ["1001", "1002", "1003"].map(|account| mail.contains(&format!("{account}@pbx")))
+    };
     world.note(NoteKind::StaleCredential, "1001@pbx");
     assert!(world.mails_after(30).is_empty());
     world.note(NoteKind::StaleCredential, "1002@pbx");
     let mails = world.mails_after(40);
-    assert!(mails[0].contains("1001@pbx at 10.1.35.1, from 203.0.113.7"), "{mails:?}");
+    assert!(
+        mails[0].contains("1001@pbx at 10.1.35.1, from 203.0.113.7"),
+        "{mails:?}"
+    );
     world.pass(1);
     world.note(NoteKind::StaleCredential, "1003@pbx");
     assert_eq!(world.mails_after(600).len(), 1);
@@ -295,7 +443,14 @@ fn forgotten_lines_are_mailed_together_and_each_once_a_day() {
         world.mails_after(3_600);
     }
     let named = Vec::from_iter(world.mails_after(0).iter().map(names));
-    assert_eq!(named, [[true, true, false], [false, false, true], [true, false, false]]);
+    assert_eq!(
+        named,
+        [
+            [true, true, false],
+            [false, false, true],
+            [true, false, false]
+        ]
+    );
     assert_eq!(world.views.stale_devices("system", world.now).len(), 1);
 }
 
@@ -305,7 +460,10 @@ fn a_full_list_of_phones_is_mailed_once_a_day() {
     for _ in 0..2 {
         world.note(NoteKind::TooManyPhones, "");
         let mails = world.mails_after(3_600);
-        assert!(mails.len() == 1 && mails[0].contains("10.1.35.1 holds most of it"), "{mails:?}");
+        assert!(
+            mails.len() == 1 && mails[0].contains("10.1.35.1 holds most of it"),
+            "{mails:?}"
+        );
     }
 }
 
@@ -314,10 +472,21 @@ fn a_denied_network_spares_an_office_until_its_address_is_denied() {
     let mut world = world();
     world.works(OFFICE, PBX1);
     let deny = |world: &mut World, network: &str| {
-        let item =
-            ListItem { network: network.parse().unwrap(), expiry: Expiry::Never, note: Text::default() };
-        world.submit(CommandBody::ListNetworks { list: AddressList::Deny, items: vec![item] }).unwrap();
-        assert_eq!(world.plan.spared, desired(&world.model, THIS, world.now).spared);
+        let item = ListItem {
+            network: network.parse().unwrap(),
+            expiry: Expiry::Never,
+            note: Text::default(),
+        };
+        world
+            .submit(CommandBody::ListNetworks {
+                list: AddressList::Deny,
+                items: vec![item],
+            })
+            .unwrap();
+        assert_eq!(
+            world.plan.spared,
+            desired(&world.model, THIS, world.now).spared
+        );
     };
     deny(&mut world, "203.0.113.0/24");
     assert_eq!(world.plan.spared, [ip(OFFICE)].into());

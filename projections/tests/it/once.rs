@@ -7,18 +7,22 @@ use log_format::event::{AddressList, Evidence, HostKeyAnnounced, Sanction, Text}
 use log_format::ids::{HostId, Incarnation, LogIndex, OriginSequence};
 use log_format::time::Timestamp;
 use projections::decide::{
-    BlockItem, Command, CommandBody, Decision, HOUSEKEEPING, MAX_BATCH, MAX_REMEMBERED, MAX_UNBLOCKED,
-    Refusal, Rejection, block_id, decide,
+    BlockItem, Command, CommandBody, Decision, HOUSEKEEPING, MAX_BATCH, MAX_REMEMBERED,
+    MAX_UNBLOCKED, Refusal, Rejection, block_id, decide,
 };
 
-use crate::world::{World, attack, list, replay, auth_failures};
+use crate::world::{World, attack, auth_failures, list, replay};
 
 fn source(last: u8) -> IpAddr {
     IpAddr::from([192, 0, 2, last])
 }
 
 fn block(last: u8) -> CommandBody {
-    CommandBody::BlockAddress { source: source(last), seconds: None, note: Default::default() }
+    CommandBody::BlockAddress {
+        source: source(last),
+        seconds: None,
+        note: Default::default(),
+    }
 }
 
 #[test]
@@ -27,22 +31,40 @@ fn a_repeated_command_is_answered_with_the_index_of_the_first() {
     world.submit(block(1)).unwrap();
     world.submit(block(2)).unwrap();
     let first = world.commands[0].clone();
-    let unblock = CommandBody::UnblockAddress { source: source(1), allow_seconds: None };
+    let unblock = CommandBody::UnblockAddress {
+        source: source(1),
+        allow_seconds: None,
+    };
     world.submit(unblock).unwrap();
     let index = LogIndex::new(1);
-    assert_eq!(decide(&world.model, &first, world.now), Ok(Decision::AlreadyApplied { index }));
+    assert_eq!(
+        decide(&world.model, &first, world.now),
+        Ok(Decision::AlreadyApplied { index })
+    );
     world.pass(86_300);
     world.submit(CommandBody::ExpireBlocks).unwrap();
-    assert_eq!(decide(&world.model, &first, world.now), Ok(Decision::AlreadyApplied { index }));
+    assert_eq!(
+        decide(&world.model, &first, world.now),
+        Ok(Decision::AlreadyApplied { index })
+    );
     world.pass(101);
     world.submit(CommandBody::ExpireBlocks).unwrap();
     let later = decide(&world.model, &first, world.now);
-    assert!(matches!(later, Ok(Decision::Events(_))), "after a day the same id is a new wish: {later:?}");
+    assert!(
+        matches!(later, Ok(Decision::Events(_))),
+        "after a day the same id is a new wish: {later:?}"
+    );
 }
 
 fn batch(addresses: &[u8]) -> CommandBody {
-    let item = |last: &u8| BlockItem { source: source(*last), seconds: Some(60), note: Default::default() };
-    CommandBody::BlockAddresses { items: addresses.iter().map(item).collect() }
+    let item = |last: &u8| BlockItem {
+        source: source(*last),
+        seconds: Some(60),
+        note: Default::default(),
+    };
+    CommandBody::BlockAddresses {
+        items: addresses.iter().map(item).collect(),
+    }
 }
 
 #[test]
@@ -51,14 +73,27 @@ fn a_batch_is_one_entry_of_blocks_with_identities_of_their_own() {
     let most: Vec<u8> = (1..=64).collect();
     assert_eq!(most.len(), MAX_BATCH);
     assert_eq!(world.submit(batch(&most)).unwrap().len(), MAX_BATCH);
-    let rows: Vec<_> = world.views.denylist.rows(world.now).map(|row| (row.log_index, row.block)).collect();
+    let rows: Vec<_> = world
+        .views
+        .denylist
+        .rows(world.now)
+        .map(|row| (row.log_index, row.block))
+        .collect();
     assert!(rows.len() == MAX_BATCH && rows.iter().all(|(index, _)| *index == LogIndex::new(1)));
     let first = world.commands[0].clone();
     let of_command: BTreeSet<_> = (0..64).map(|place| block_id(first.id, place)).collect();
-    assert_eq!(rows.iter().map(|(_, block)| *block).collect::<BTreeSet<_>>(), of_command);
+    assert_eq!(
+        rows.iter()
+            .map(|(_, block)| *block)
+            .collect::<BTreeSet<_>>(),
+        of_command
+    );
     assert_eq!(of_command.len(), MAX_BATCH, "no two are the same");
     let index = LogIndex::new(1);
-    assert_eq!(decide(&world.model, &first, world.now), Ok(Decision::AlreadyApplied { index }));
+    assert_eq!(
+        decide(&world.model, &first, world.now),
+        Ok(Decision::AlreadyApplied { index })
+    );
 }
 
 #[test]
@@ -71,53 +106,125 @@ fn a_batch_is_applied_whole_or_not_and_names_the_refused_item() {
     }
     let many: Vec<u8> = (10..=74).collect();
     for (wish, code, field, detail) in [
-        (batch(&[]), "empty_list", Some("items"), "items: the list is empty"),
-        (batch(&many), "too_many", Some("items"), "items: 65 entries are more than 64"),
-        (batch(&[1, 2, 1]), "repeated", Some("items[2].source"), "items[2].source: given twice"),
-        (batch(&[1, 9]), "already_blocked", None, "items[1].source: 192.0.2.9 is already blocked"),
-        (far_too_long, "out_of_range", Some("items[1].seconds"), "items[1].seconds: 18446744073709551615"),
+        (
+            batch(&[]),
+            "empty_list",
+            Some("items"),
+            "items: the list is empty",
+        ),
+        (
+            batch(&many),
+            "too_many",
+            Some("items"),
+            "items: 65 entries are more than 64",
+        ),
+        (
+            batch(&[1, 2, 1]),
+            "repeated",
+            Some("items[2].source"),
+            "items[2].source: given twice",
+        ),
+        (
+            batch(&[1, 9]),
+            "already_blocked",
+            None,
+            "items[1].source: 192.0.2.9 is already blocked",
+        ),
+        (
+            far_too_long,
+            "out_of_range",
+            Some("items[1].seconds"),
+            "items[1].seconds: 18446744073709551615",
+        ),
     ] {
         let refusal = Refusal::from(&world.submit(wish).unwrap_err());
-        assert_eq!((refusal.code.as_str(), refusal.field.as_deref()), (code, field));
+        assert_eq!(
+            (refusal.code.as_str(), refusal.field.as_deref()),
+            (code, field)
+        );
         assert!(refusal.detail.starts_with(detail), "{}", refusal.detail);
     }
-    assert_eq!(world.views.denylist.rows(world.now).count(), 1, "nothing of a refused batch is done");
+    assert_eq!(
+        world.views.denylist.rows(world.now).count(),
+        1,
+        "nothing of a refused batch is done"
+    );
 }
 
 #[test]
 fn several_addresses_are_unblocked_in_one_entry() {
     let mut world = World::new();
     world.submit(batch(&[1, 2, 3])).unwrap();
-    let [network, wide] = ["198.51.100.0/24", "203.0.113.0/24"].map(|network| network.parse().unwrap());
-    world.submit(list(AddressList::Deny, network, None, b"")).unwrap();
-    world.submit(list(AddressList::Deny, wide, None, b"")).unwrap();
+    let [network, wide] =
+        ["198.51.100.0/24", "203.0.113.0/24"].map(|network| network.parse().unwrap());
+    world
+        .submit(list(AddressList::Deny, network, None, b""))
+        .unwrap();
+    world
+        .submit(list(AddressList::Deny, wide, None, b""))
+        .unwrap();
     let unblock = |networks: &[&str]| {
-        let networks = networks.iter().map(|network| network.parse().unwrap()).collect();
+        let networks = networks
+            .iter()
+            .map(|network| network.parse().unwrap())
+            .collect();
         CommandBody::UnblockAddresses { networks }
     };
     for (wish, code) in [
         (unblock(&[]), "empty_list"),
         (unblock(&["192.0.2.9/32"]), "not_listed"),
-        (unblock(&["192.0.2.1/32", "203.0.113.7/32"]), "denied_by_network"),
-        (CommandBody::UnblockAddresses { networks: vec![network; MAX_UNBLOCKED + 1] }, "too_many"),
+        (
+            unblock(&["192.0.2.1/32", "203.0.113.7/32"]),
+            "denied_by_network",
+        ),
+        (
+            CommandBody::UnblockAddresses {
+                networks: vec![network; MAX_UNBLOCKED + 1],
+            },
+            "too_many",
+        ),
     ] {
         assert_eq!(world.submit(wish).unwrap_err().code(), code);
     }
-    assert_eq!(world.views.denylist.rows(world.now).count(), 5, "nothing of a refused command is done");
-    let wish = ["192.0.2.1/32", "192.0.2.2/32", "192.0.2.9/32", "192.0.2.1/32", "198.51.100.0/24"];
-    assert_eq!(world.submit(unblock(&wish)).unwrap().len(), 3, "one for each that was blocked");
-    let left: Vec<_> = world.views.denylist.rows(world.now).map(|row| row.network().to_string()).collect();
+    assert_eq!(
+        world.views.denylist.rows(world.now).count(),
+        5,
+        "nothing of a refused command is done"
+    );
+    let wish = [
+        "192.0.2.1/32",
+        "192.0.2.2/32",
+        "192.0.2.9/32",
+        "192.0.2.1/32",
+        "198.51.100.0/24",
+    ];
+    assert_eq!(
+        world.submit(unblock(&wish)).unwrap().len(),
+        3,
+        "one for each that was blocked"
+    );
+    let left: Vec<_> = world
+        .views
+        .denylist
+        .rows(world.now)
+        .map(|row| row.network().to_string())
+        .collect();
     assert_eq!(left, ["192.0.2.3/32", "203.0.113.0/24"]);
 }
 
 #[test]
 fn a_refused_command_may_be_repeated() {
     let mut world = World::new();
-    world.submit(list(AddressList::Allow, source(1).into(), Some(10), b"")).unwrap();
+    world
+        .submit(list(AddressList::Allow, source(1).into(), Some(10), b""))
+        .unwrap();
     world.submit(block(1)).unwrap_err();
     let refused = world.commands.last().unwrap().clone();
     world.pass(11);
-    assert!(matches!(decide(&world.model, &refused, world.now), Ok(Decision::Events(_))));
+    assert!(matches!(
+        decide(&world.model, &refused, world.now),
+        Ok(Decision::Events(_))
+    ));
 }
 
 #[test]
@@ -126,7 +233,10 @@ fn a_command_that_changed_nothing_is_remembered_too() {
     assert_eq!(world.submit(CommandBody::ExpireBlocks), Ok(Vec::new()));
     let command = world.commands[0].clone();
     let index = LogIndex::new(1);
-    assert_eq!(decide(&world.model, &command, world.now), Ok(Decision::AlreadyApplied { index }));
+    assert_eq!(
+        decide(&world.model, &command, world.now),
+        Ok(Decision::AlreadyApplied { index })
+    );
 }
 
 #[test]
@@ -135,14 +245,25 @@ fn observations_are_remembered_by_one_number_per_incarnation() {
     for _ in 0..3 {
         world.observe(7, auth_failures(source(1), 4, 0));
     }
-    assert_eq!(world.model.acknowledged(HostId::new(7), Incarnation::new(1)), OriginSequence::new(3));
+    assert_eq!(
+        world
+            .model
+            .acknowledged(HostId::new(7), Incarnation::new(1)),
+        OriginSequence::new(3)
+    );
     for command in &world.commands {
         let index = LogIndex::new(3);
-        assert_eq!(decide(&world.model, command, world.now), Ok(Decision::AlreadyApplied { index }));
+        assert_eq!(
+            decide(&world.model, command, world.now),
+            Ok(Decision::AlreadyApplied { index })
+        );
     }
     let mut other = world.command(7, 1, auth_failures(source(1), 1, 0));
     other.origin.incarnation = Incarnation::new(2);
-    assert!(matches!(decide(&world.model, &other, world.now), Ok(Decision::Events(_))));
+    assert!(matches!(
+        decide(&world.model, &other, world.now),
+        Ok(Decision::Events(_))
+    ));
 }
 
 #[test]
@@ -151,10 +272,22 @@ fn a_hosts_first_key_fixes_its_incarnation() {
     let name = Text::new(b"seven");
     let addresses = Vec::new();
     let host = HostId::new(7);
-    world.submit(CommandBody::EnrolHost { host, name, addresses, peer: None }).unwrap();
+    world
+        .submit(CommandBody::EnrolHost {
+            host,
+            name,
+            addresses,
+            peer: None,
+        })
+        .unwrap();
     let incarnation = |world: &World| world.model.members().last().unwrap().incarnation;
     assert_eq!(incarnation(&world), None);
-    let key = |key| CommandBody::AnnounceKey(HostKeyAnnounced { host, key: [key; 32] });
+    let key = |key| {
+        CommandBody::AnnounceKey(HostKeyAnnounced {
+            host,
+            key: [key; 32],
+        })
+    };
     let said = |world: &World, incarnation, body| {
         let mut command = world.command(7, 0, body);
         command.origin.incarnation = Incarnation::new(incarnation);
@@ -163,10 +296,18 @@ fn a_hosts_first_key_fixes_its_incarnation() {
     world.carry_out(said(&world, 41, key(1))).unwrap();
     assert_eq!(incarnation(&world), Some(Incarnation::new(41)));
     let other_directory = said(&world, 42, key(2));
-    assert_eq!(world.carry_out(other_directory), Err(Rejection::IncarnationMismatch { host }));
+    assert_eq!(
+        world.carry_out(other_directory),
+        Err(Rejection::IncarnationMismatch { host })
+    );
     world.carry_out(said(&world, 41, key(3))).unwrap();
     world
-        .submit(CommandBody::EnrolHost { host, name: Text::new(b"other"), addresses: Vec::new(), peer: None })
+        .submit(CommandBody::EnrolHost {
+            host,
+            name: Text::new(b"other"),
+            addresses: Vec::new(),
+            peer: None,
+        })
         .unwrap();
     assert_eq!(incarnation(&world), Some(Incarnation::new(41)));
 }
@@ -177,13 +318,23 @@ fn a_gap_in_observation_numbers_is_accepted_and_counted() {
     let host = HostId::new(7);
     let incarnation = Incarnation::new(1);
     for sequence in [1, 2, 9] {
-        let command = world.command(7, sequence, attack(source(1), Evidence::Proven, Sanction::Block));
+        let command = world.command(
+            7,
+            sequence,
+            attack(source(1), Evidence::Proven, Sanction::Block),
+        );
         world.carry_out(command).unwrap();
     }
-    assert_eq!(world.model.acknowledged(host, incarnation), OriginSequence::new(9));
+    assert_eq!(
+        world.model.acknowledged(host, incarnation),
+        OriginSequence::new(9)
+    );
     assert_eq!(world.model.gaps(host, incarnation), 1);
     let late = world.command(7, 5, attack(source(2), Evidence::Proven, Sanction::Block));
-    assert!(matches!(decide(&world.model, &late, world.now), Ok(Decision::AlreadyApplied { .. })));
+    assert!(matches!(
+        decide(&world.model, &late, world.now),
+        Ok(Decision::AlreadyApplied { .. })
+    ));
 }
 
 #[test]
@@ -194,9 +345,15 @@ fn remembered_ids_are_bounded() {
     for _ in 0..MAX_REMEMBERED - 1 {
         world.submit(CommandBody::ExpireBlocks).unwrap();
     }
-    assert!(matches!(decide(&world.model, &first, world.now), Ok(Decision::AlreadyApplied { .. })));
+    assert!(matches!(
+        decide(&world.model, &first, world.now),
+        Ok(Decision::AlreadyApplied { .. })
+    ));
     world.submit(CommandBody::ExpireBlocks).unwrap();
-    assert!(!matches!(decide(&world.model, &first, world.now), Ok(Decision::AlreadyApplied { .. })));
+    assert!(!matches!(
+        decide(&world.model, &first, world.now),
+        Ok(Decision::AlreadyApplied { .. })
+    ));
 }
 
 #[test]
@@ -205,10 +362,16 @@ fn commands_of_the_leader_displace_no_remembered_ids() {
     world.submit(block(1)).unwrap();
     let first = world.commands[0].clone();
     for _ in 0..MAX_REMEMBERED + 1 {
-        let expiry = Command { id: HOUSEKEEPING, ..world.command(1, 0, CommandBody::ExpireBlocks) };
+        let expiry = Command {
+            id: HOUSEKEEPING,
+            ..world.command(1, 0, CommandBody::ExpireBlocks)
+        };
         world.carry_out(expiry).unwrap();
     }
-    assert!(matches!(decide(&world.model, &first, world.now), Ok(Decision::AlreadyApplied { .. })));
+    assert!(matches!(
+        decide(&world.model, &first, world.now),
+        Ok(Decision::AlreadyApplied { .. })
+    ));
 }
 
 #[test]
@@ -227,7 +390,10 @@ fn the_state_hash_differs_for_every_entry() {
     let mut hashes = std::collections::BTreeSet::from([world.hash()]);
     for last in 1..20 {
         world.observe(3, attack(source(last), Evidence::Proven, Sanction::Block));
-        assert!(hashes.insert(world.hash()), "entry {last} changed the state");
+        assert!(
+            hashes.insert(world.hash()),
+            "entry {last} changed the state"
+        );
     }
     let (model, views) = replay(&world.log);
     assert_eq!(projections::state_hash(&model, &views), world.hash());

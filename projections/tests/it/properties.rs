@@ -7,8 +7,8 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AddressList, AttackEvent, AttackKind, AttackObserved, ChapterSealed, DenyReason, DenylistEvent, Event,
-    Evidence, NoteKind, NoteObserved, Sanction, Scope, SettingChange, Text,
+    AddressList, AttackEvent, AttackKind, AttackObserved, ChapterSealed, DenyReason, DenylistEvent,
+    Event, Evidence, NoteKind, NoteObserved, Sanction, Scope, SettingChange, Text,
 };
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::time::Timestamp;
@@ -20,13 +20,13 @@ use projections::decide::{
 use projections::plan::firewall::{FirewallPlan, desired, difference};
 use projections::projection::{Checkpoint, CheckpointError, Projection};
 use projections::read::{
-    BlockSearch, DenylistQuery, DenylistSort, ListQuery, ListSearch, ListSort, Page, ReadModels, SortOrder,
-    page_of,
+    BlockSearch, DenylistQuery, DenylistSort, ListQuery, ListSearch, ListSort, Page, ReadModels,
+    SortOrder, page_of,
 };
 use projections::state_hash;
 use proptest::prelude::*;
 
-use crate::world::{THIS, World, attack, replay, auth_failures};
+use crate::world::{THIS, World, attack, auth_failures, replay};
 
 /// The addresses are few, so that commands collide. Some are never blocked, some belong to the
 /// hosts, and one comes in three spellings.
@@ -74,7 +74,11 @@ fn a_list() -> impl Strategy<Value = AddressList> {
 }
 
 fn an_attack() -> impl Strategy<Value = CommandBody> {
-    let evidence = prop::sample::select(vec![Evidence::Unproven, Evidence::Proven, Evidence::Corroborated]);
+    let evidence = prop::sample::select(vec![
+        Evidence::Unproven,
+        Evidence::Proven,
+        Evidence::Corroborated,
+    ]);
     let sanction = prop::sample::select(vec![
         Sanction::Observe,
         Sanction::Shape,
@@ -88,7 +92,9 @@ fn an_attack() -> impl Strategy<Value = CommandBody> {
         1 => (40..=128_u8).prop_map(Scope::Prefix),
     ];
     (an_address(), evidence, sanction, scope).prop_map(|(source, evidence, sanction, scope)| {
-        let CommandBody::Observe(AttackEvent::Observed(observed)) = attack(source, evidence, sanction) else {
+        let CommandBody::Observe(AttackEvent::Observed(observed)) =
+            attack(source, evidence, sanction)
+        else {
             unreachable!("an attack is reported");
         };
         CommandBody::Observe(AttackEvent::Observed(AttackObserved { scope, ..observed }))
@@ -130,22 +136,42 @@ fn any_command_body() -> impl Strategy<Value = CommandBody> {
             note: Text::default(),
         }),
         (a_list(), items).prop_map(|(list, items)| {
-            let item = |(network, expiry)| ListItem { network, expiry, note: Text::default() };
-            CommandBody::ListNetworks { list, items: items.into_iter().map(item).collect() }
+            let item = |(network, expiry)| ListItem {
+                network,
+                expiry,
+                note: Text::default(),
+            };
+            CommandBody::ListNetworks {
+                list,
+                items: items.into_iter().map(item).collect(),
+            }
         }),
         (a_list(), prop::collection::vec(a_network(), 1..3))
             .prop_map(|(list, networks)| { CommandBody::DelistNetworks { list, networks } }),
         prop::collection::vec((an_address(), seconds()), 0..4).prop_map(|items| {
-            let item = |(source, seconds)| BlockItem { source, seconds, note: Text::default() };
-            CommandBody::BlockAddresses { items: items.into_iter().map(item).collect() }
+            let item = |(source, seconds)| BlockItem {
+                source,
+                seconds,
+                note: Text::default(),
+            };
+            CommandBody::BlockAddresses {
+                items: items.into_iter().map(item).collect(),
+            }
         }),
-        (an_address(), seconds())
-            .prop_map(|(source, allow_seconds)| CommandBody::UnblockAddress { source, allow_seconds }),
-        prop::collection::vec(prop_oneof![a_network(), an_address().prop_map(IpNet::from)], 0..4)
-            .prop_map(|networks| CommandBody::UnblockAddresses { networks }),
-        (0..3_u64, 0..4_u32).prop_map(|(expected_version, threshold)| CommandBody::ChangeSettings {
-            expected_version,
-            changes: vec![SettingChange::BlockThreshold(threshold)],
+        (an_address(), seconds()).prop_map(|(source, allow_seconds)| CommandBody::UnblockAddress {
+            source,
+            allow_seconds
+        }),
+        prop::collection::vec(
+            prop_oneof![a_network(), an_address().prop_map(IpNet::from)],
+            0..4
+        )
+        .prop_map(|networks| CommandBody::UnblockAddresses { networks }),
+        (0..3_u64, 0..4_u32).prop_map(|(expected_version, threshold)| {
+            CommandBody::ChangeSettings {
+                expected_version,
+                changes: vec![SettingChange::BlockThreshold(threshold)],
+            }
         }),
         (host(), host_addresses).prop_map(|(host, addresses)| CommandBody::EnrolHost {
             host,
@@ -154,7 +180,10 @@ fn any_command_body() -> impl Strategy<Value = CommandBody> {
             peer: None
         }),
         host().prop_map(|host| CommandBody::MarkHostActive { host }),
-        host().prop_map(|host| CommandBody::MarkHostInactive { host, last_heard: Timestamp::ZERO }),
+        host().prop_map(|host| CommandBody::MarkHostInactive {
+            host,
+            last_heard: Timestamp::ZERO
+        }),
         host().prop_map(|host| CommandBody::RemoveHost { host }),
         Just(CommandBody::ExpireBlocks),
     ]
@@ -188,20 +217,33 @@ fn take(world: &mut World, step: &Step) {
 /// Decides about an address as a kernel does, from the plan alone.
 fn drops(plan: &FirewallPlan, address: IpAddr, now: Timestamp) -> bool {
     let longest = |list: &BTreeSet<IpNet>| {
-        list.iter().filter(|network| network.contains(&address)).map(|network| network.prefix_len()).max()
+        list.iter()
+            .filter(|network| network.contains(&address))
+            .map(|network| network.prefix_len())
+            .max()
     };
-    if plan.never_block.iter().any(|network| network.contains(&address)) {
+    if plan
+        .never_block
+        .iter()
+        .any(|network| network.contains(&address))
+    {
         return false;
     }
     let is_spared = plan.spared.contains(&address) && !plan.denied.contains(&IpNet::from(address));
-    let denied = if is_spared { None } else { longest(&plan.denied) };
+    let denied = if is_spared {
+        None
+    } else {
+        longest(&plan.denied)
+    };
     match (longest(&plan.allowed), denied) {
         (Some(allowed), denied) if denied.is_none_or(|denied| denied <= allowed) => false,
         (_, Some(_)) => true,
         (_, None) => {
             let sets = [&plan.blocked, &plan.soft_blocked];
             longest(&plan.blocked_nets).is_some()
-                || sets.iter().any(|set| set.get(&address).is_some_and(|until| now < *until))
+                || sets
+                    .iter()
+                    .any(|set| set.get(&address).is_some_and(|until| now < *until))
         }
     }
 }
@@ -219,35 +261,58 @@ fn check_plans(world: &World) {
             Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Free => false,
             Verdict::Denied { .. } | Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } => true,
         };
-        assert_eq!(drops(&whole, address, world.now), is_due, "{address}: {verdict:?}");
+        assert_eq!(
+            drops(&whole, address, world.now),
+            is_due,
+            "{address}: {verdict:?}"
+        );
         for port in [None, Some(5060), Some(5061)] {
             let held = world.model.held(address, port, world.now);
             let shown = world.views.held(address, port, world.now);
             // If two hosts have the same address, either may be named.
-            let never = if shown.never.is_some() { held.never } else { None };
+            let never = if shown.never.is_some() {
+                held.never
+            } else {
+                None
+            };
             let shown = AddressRules { never, ..shown };
             assert_eq!(shown, held, "what is shown is what is decided");
             let is_narrow = precedence::ruling(&held).step == precedence::Step::PortBlock;
             let ports = whole.port_blocks.get(&address);
-            let is_planned = ports.is_some_and(|ports| port.is_some_and(|port| ports.contains_key(&port)));
+            let is_planned =
+                ports.is_some_and(|ports| port.is_some_and(|port| ports.contains_key(&port)));
             let at_systems = whole.at_systems.get(&address);
             let is_planned_at_system =
                 at_systems.is_some_and(|blocks| blocks.keys().any(|block| block.port == port));
-            assert!(!is_narrow || is_planned || is_planned_at_system, "{address} port {port:?}");
+            assert!(
+                !is_narrow || is_planned || is_planned_at_system,
+                "{address} port {port:?}"
+            );
         }
         let is_safe = matches!(verdict, Verdict::NeverBlocked(_) | Verdict::Allowed { .. });
-        assert!(!is_safe || !whole.port_blocks.contains_key(&address), "{address}");
+        assert!(
+            !is_safe || !whole.port_blocks.contains_key(&address),
+            "{address}"
+        );
         if matches!(verdict, Verdict::NeverBlocked(_)) {
-            assert!(!whole.blocked.contains_key(&address) && !whole.soft_blocked.contains_key(&address));
+            assert!(
+                !whole.blocked.contains_key(&address) && !whole.soft_blocked.contains_key(&address)
+            );
         }
         let rows = world.views.denylist.rows_of(address, world.now).count();
         assert!(!is_due || rows > 0, "{address} is dropped and not shown");
     }
-    let (denied, blocked): (Vec<_>, Vec<_>) =
-        world.views.denylist.rows(world.now).partition(|row| row.sanction == Sanction::Permanent);
+    let (denied, blocked): (Vec<_>, Vec<_>) = world
+        .views
+        .denylist
+        .rows(world.now)
+        .partition(|row| row.sanction == Sanction::Permanent);
     let blocked: BTreeSet<IpAddr> = blocked.iter().map(|row| row.address).collect();
     let counts = world.views.denylist.counts(world.now);
-    assert_eq!((counts.soft_blocked + counts.blocked, counts.denied), (blocked.len(), denied.len()));
+    assert_eq!(
+        (counts.soft_blocked + counts.blocked, counts.denied),
+        (blocked.len(), denied.len())
+    );
     check_pages(world);
 }
 
@@ -263,13 +328,27 @@ fn check_pages(world: &World) {
     let text = None;
     for as_of in [applied, LogIndex::new(applied.get() / 2)] {
         let sort = DenylistSort::Since;
-        let query = DenylistQuery { text, attack: None, sanction: None, as_of, sort, order, page };
+        let query = DenylistQuery {
+            text,
+            attack: None,
+            sanction: None,
+            as_of,
+            sort,
+            order,
+            page,
+        };
         let mut search = BlockSearch::default();
         while view.search(&query, &mut search, now) {}
         let searched = page_of(&search.hits.sorted(order), page);
         assert_eq!(view.find_newest(&query, now), Some(searched));
         for list in AddressList::ALL {
-            let query = ListQuery { text, sort: ListSort::Since, order, as_of, page };
+            let query = ListQuery {
+                text,
+                sort: ListSort::Since,
+                order,
+                as_of,
+                page,
+            };
             let mut search = ListSearch::default();
             while view.search_listed(list, &query, &mut search, now) {}
             let searched = page_of(&search.hits.sorted(order), page);
@@ -289,7 +368,9 @@ fn check_incremental(world: &World) {
         // convergence.
         let denied = world.plan.denied.difference(&whole.denied);
         let blocked = world.plan.blocked_nets.difference(&whole.blocked_nets);
-        let ended = denied.chain(blocked).any(|network| network.contains(&address));
+        let ended = denied
+            .chain(blocked)
+            .any(|network| network.contains(&address));
         let is_written_down = world.model.next_expiry().is_none_or(|end| now < end);
         // A known source that appears or ends in a denied network reaches the kernel with a full
         // plan.
@@ -297,7 +378,11 @@ fn check_incremental(world: &World) {
             continue;
         }
         if is_written_down || (world.plan.allowed == whole.allowed && !ended) {
-            assert_eq!(drops(&world.plan, address, now), drops(&whole, address, now), "{address}");
+            assert_eq!(
+                drops(&world.plan, address, now),
+                drops(&whole, address, now),
+                "{address}"
+            );
         }
     }
 }
@@ -317,7 +402,10 @@ fn check_facts(world: &World) {
                     let steps = [3_600, 14_400, 86_400];
                     let step = steps[usize::try_from(blocked.block_count - 1).unwrap().min(2)];
                     let tenth = Duration::from_secs(step / 10);
-                    assert!(lasts.abs_diff(Duration::from_secs(step)) <= tenth, "{blocked:?}");
+                    assert!(
+                        lasts.abs_diff(Duration::from_secs(step)) <= tenth,
+                        "{blocked:?}"
+                    );
                 }
             }
         }
@@ -348,7 +436,9 @@ fn taken_up<P: Projection>(state: &P) -> P {
     assert_eq!(checkpoint.applied, state.applied());
     assert_eq!(checkpoint.state_hash, state.state_hash());
     let parts = state.parts();
-    checkpoint.open(&mut |name| parts.iter().find(|part| part.name() == name).cloned()).unwrap()
+    checkpoint
+        .open(&mut |name| parts.iter().find(|part| part.name() == name).cloned())
+        .unwrap()
 }
 
 fn submit(world: &mut World, body: CommandBody) {
@@ -361,7 +451,12 @@ fn live_through_an_erasure(steps: &[Step], cut_at: usize, rest: u64) -> (World, 
     let (before, after) = steps.split_at(cut_at.min(steps.len()));
     submit(
         &mut world,
-        CommandBody::EnrolHost { host: HostId::new(9), name: Text::default(), addresses: vec![], peer: None },
+        CommandBody::EnrolHost {
+            host: HostId::new(9),
+            name: Text::default(),
+            addresses: vec![],
+            peer: None,
+        },
     );
     for step in before.iter() {
         take(&mut world, step);
@@ -369,7 +464,13 @@ fn live_through_an_erasure(steps: &[Step], cut_at: usize, rest: u64) -> (World, 
     let last = world.model.applied();
     submit(&mut world, CommandBody::CutChapter { last });
     let chapter = ChapterNumber::new(1);
-    submit(&mut world, CommandBody::SealChapter(ChapterSealed { chapter, seal: [1; 32] }));
+    submit(
+        &mut world,
+        CommandBody::SealChapter(ChapterSealed {
+            chapter,
+            seal: [1; 32],
+        }),
+    );
     let (meanwhile, after) = after.split_at(after.len() / 2);
     for step in meanwhile.iter() {
         take(&mut world, step);

@@ -5,17 +5,25 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 use ipnet::IpNet;
-use log_format::event::{AddressList, AttackEvent, DenylistEvent, Event, Evidence, Sanction, Scope, Text};
+use log_format::event::{
+    AddressList, AttackEvent, DenylistEvent, Event, Evidence, Sanction, Scope, Text,
+};
 use log_format::time::Timestamp;
 use projections::decide::{CommandBody, Verdict};
 use projections::plan::firewall::{FirewallPlan, desired};
 use projections::read::Reason;
 
-use crate::world::{THIS, World, attack, list, replay, auth_failures};
+use crate::world::{THIS, World, attack, auth_failures, list, replay};
 
 /// Few addresses and many networks around them, so that rules overlap.
-const ADDRESSES: [&str; 6] =
-    ["203.0.113.1", "203.0.113.2", "203.0.113.50", "198.51.100.7", "2001:db8::", "2001:db8::7"];
+const ADDRESSES: [&str; 6] = [
+    "203.0.113.1",
+    "203.0.113.2",
+    "203.0.113.50",
+    "198.51.100.7",
+    "2001:db8::",
+    "2001:db8::7",
+];
 const NETWORKS: [&str; 11] = [
     "203.0.113.1/32",
     "203.0.113.0/30",
@@ -41,13 +49,18 @@ struct Rules {
 impl Rules {
     fn drop(&self, address: IpAddr, now: Timestamp) -> bool {
         let longest = |list: &BTreeMap<IpNet, Timestamp>| {
-            let live = list.iter().filter(|(network, until)| network.contains(&address) && now < **until);
+            let live = list
+                .iter()
+                .filter(|(network, until)| network.contains(&address) && now < **until);
             live.map(|(network, _)| network.prefix_len()).max()
         };
         match (longest(&self.allowed), longest(&self.denied)) {
             (allowed, denied) if allowed < denied => true,
             (Some(_), _) => false,
-            (None, _) => self.blocked.iter().any(|(blocked, until)| *blocked == address && now < *until),
+            (None, _) => self
+                .blocked
+                .iter()
+                .any(|(blocked, until)| *blocked == address && now < *until),
         }
     }
 
@@ -83,21 +96,31 @@ fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
     let seconds = prng.one_of(&[None, Some(60), Some(600), Some(6_000)]);
     let end = |world: &World, seconds: Option<u64>| {
         seconds.map_or(Timestamp::MAX, |seconds| {
-            world.model.last_accepted_at().after(Duration::from_secs(seconds))
+            world
+                .model
+                .last_accepted_at()
+                .after(Duration::from_secs(seconds))
         })
     };
     match prng.below(8) {
         0 | 1 => {
             let seconds = Some(seconds.unwrap_or(60_000));
             let note = Text::default();
-            let body = CommandBody::BlockAddress { source: address, seconds, note };
+            let body = CommandBody::BlockAddress {
+                source: address,
+                seconds,
+                note,
+            };
             if world.submit(body).is_ok() {
                 rules.blocked.push((address, end(world, seconds)));
             }
             format!("block {address} {seconds:?}")
         }
         2 => {
-            let body = CommandBody::UnblockAddress { source: address, allow_seconds: None };
+            let body = CommandBody::UnblockAddress {
+                source: address,
+                allow_seconds: None,
+            };
             if world.submit(body).is_ok() {
                 rules.blocked.retain(|(blocked, _)| *blocked != address);
                 rules.denied.remove(&IpNet::from(address));
@@ -112,7 +135,10 @@ fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
             format!("{} {network} {seconds:?}", on.name())
         }
         5 | 6 => {
-            let body = CommandBody::DelistNetworks { list: on, networks: vec![network] };
+            let body = CommandBody::DelistNetworks {
+                list: on,
+                networks: vec![network],
+            };
             if world.submit(body).is_ok() {
                 rules.list(on).remove(&network);
             }
@@ -130,7 +156,11 @@ fn step(world: &mut World, rules: &mut Rules, prng: &mut Prng) -> String {
 /// allowances.
 fn expire(world: &mut World) -> Timestamp {
     let now = |world: &World| world.now.max(world.model.last_accepted_at());
-    while world.model.next_expiry().is_some_and(|end| end <= now(world)) {
+    while world
+        .model
+        .next_expiry()
+        .is_some_and(|end| end <= now(world))
+    {
         world.submit(CommandBody::ExpireBlocks).unwrap();
     }
     now(world)
@@ -158,16 +188,30 @@ fn removing_a_rule_never_disables_another_one() {
                 let address = text.parse().unwrap();
                 let verdict = world.model.verdict(address, now);
                 let is_due = rules.drop(address, now);
-                assert_eq!(verdict.drops(), is_due, "seed {seed}: {address} is {verdict:?} after {steps:#?}");
+                assert_eq!(
+                    verdict.drops(),
+                    is_due,
+                    "seed {seed}: {address} is {verdict:?} after {steps:#?}"
+                );
                 let rows = world.views.denylist.rows_of(address, now).count();
-                assert!(!is_due || rows > 0, "seed {seed}: no row says why {address} is dropped");
+                assert!(
+                    !is_due || rows > 0,
+                    "seed {seed}: no row says why {address} is dropped"
+                );
             }
             let kept = live(&world.plan, now);
             let whole = desired(&world.model, THIS, now);
-            assert_eq!(kept, whole, "seed {seed}: change by change, and whole, after {steps:#?}");
+            assert_eq!(
+                kept, whole,
+                "seed {seed}: change by change, and whole, after {steps:#?}"
+            );
         }
         let (model, views) = replay(&world.log);
-        assert_eq!(projections::state_hash(&model, &views), world.hash(), "seed {seed}: a restart");
+        assert_eq!(
+            projections::state_hash(&model, &views),
+            world.hash(),
+            "seed {seed}: a restart"
+        );
     }
 }
 
@@ -176,7 +220,10 @@ fn submit(world: &mut World, body: CommandBody) {
 }
 
 fn remove(network: IpNet) -> CommandBody {
-    CommandBody::DelistNetworks { list: AddressList::Deny, networks: vec![network] }
+    CommandBody::DelistNetworks {
+        list: AddressList::Deny,
+        networks: vec![network],
+    }
 }
 
 #[test]
@@ -187,10 +234,23 @@ fn a_block_applies_again_when_the_denial_before_it_is_removed() {
         let network = network.parse().unwrap();
         let seconds = Some(604_800);
         let note = Text::default();
-        submit(&mut world, CommandBody::BlockAddress { source, seconds, note });
+        submit(
+            &mut world,
+            CommandBody::BlockAddress {
+                source,
+                seconds,
+                note,
+            },
+        );
         submit(&mut world, list(AddressList::Deny, network, None, b""));
         submit(&mut world, remove(network));
-        assert!(matches!(world.model.verdict(source, world.now), Verdict::Blocked { .. }), "{network}");
+        assert!(
+            matches!(
+                world.model.verdict(source, world.now),
+                Verdict::Blocked { .. }
+            ),
+            "{network}"
+        );
         assert!(world.plan.blocked.contains_key(&source), "{network}");
     }
 }
@@ -209,18 +269,32 @@ fn a_released_address_leaves_the_other_blocks_of_its_network_alone() {
     observed.scope = Scope::Prefix(64);
     world.observe(1, CommandBody::Observe(AttackEvent::Observed(observed)));
     assert!(world.model.verdict(member, world.now).drops());
-    let unblock = CommandBody::UnblockAddress { source: member, allow_seconds: None };
+    let unblock = CommandBody::UnblockAddress {
+        source: member,
+        allow_seconds: None,
+    };
     submit(&mut world, unblock);
     assert_eq!(world.model.verdict(member, world.now), Verdict::Free);
-    assert!(world.model.verdict(base, world.now).drops(), "its own block is another rule");
+    assert!(
+        world.model.verdict(base, world.now).drops(),
+        "its own block is another rule"
+    );
     assert_eq!(world.plan, desired(&world.model, THIS, world.now));
 }
 
 /// The number and the seconds of the block that an attack caused.
 fn blocked(world: &World, events: &[Event]) -> Option<(u32, u64)> {
     events.iter().find_map(|event| {
-        let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = event else { return None };
-        Some((blocked.block_count, blocked.until.since(world.model.last_accepted_at()).as_secs()))
+        let Event::Denylist(DenylistEvent::AddressBlocked(blocked)) = event else {
+            return None;
+        };
+        Some((
+            blocked.block_count,
+            blocked
+                .until
+                .since(world.model.last_accepted_at())
+                .as_secs(),
+        ))
     })
 }
 
@@ -230,13 +304,22 @@ fn a_released_address_is_a_new_one() {
     let source = "203.0.113.50".parse().unwrap();
     for strike in 1..=2 {
         let events = world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
-        assert_eq!(blocked(&world, &events).map(|(strike, _)| strike), Some(strike));
+        assert_eq!(
+            blocked(&world, &events).map(|(strike, _)| strike),
+            Some(strike)
+        );
         world.pass(20_000);
         submit(&mut world, CommandBody::ExpireBlocks);
     }
     world.observe(1, attack(source, Evidence::Proven, Sanction::Block));
     world.observe(2, auth_failures(source, 9, 0));
-    submit(&mut world, CommandBody::UnblockAddress { source, allow_seconds: None });
+    submit(
+        &mut world,
+        CommandBody::UnblockAddress {
+            source,
+            allow_seconds: None,
+        },
+    );
     // Failed authentications from other hosts are still arriving, and nine more are not too many.
     world.pass(1);
     world.observe(2, auth_failures(source, 500, 0));
@@ -247,7 +330,11 @@ fn a_released_address_is_a_new_one() {
     let (strike, seconds) = blocked(&world, &events).expect("its second wave is blocked");
     assert_eq!((strike, seconds / 1_000), (1, 3), "like a first attack");
     let rows: Vec<_> = world.views.denylist.rows_of(source, world.now).collect();
-    let [row] = rows.as_slice() else { panic!("{rows:?}") };
-    let Reason::Attack(reason) = row.reason else { panic!("{row:?}") };
+    let [row] = rows.as_slice() else {
+        panic!("{rows:?}")
+    };
+    let Reason::Attack(reason) = row.reason else {
+        panic!("{row:?}")
+    };
     assert_eq!(reason.user_agent, Text::new(b"friendly-scanner"));
 }

@@ -5,14 +5,16 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    AddressList, AttackEvent, BlockReason, ChapterSealed, DenyReason, DenylistEvent, EnforcementMode, Event,
-    Evidence, HostEvent, HostKeyAnnounced, HostModeSet, HostRole, PortRange, ReleaseCause, Rule, RuleMode,
-    Sanction, Scope, SealWitnessed, SettingChange, SettingsEvent, SpoolDropped, Text,
+    AddressList, AttackEvent, BlockReason, ChapterSealed, DenyReason, DenylistEvent,
+    EnforcementMode, Event, Evidence, HostEvent, HostKeyAnnounced, HostModeSet, HostRole,
+    PortRange, ReleaseCause, Rule, RuleMode, Sanction, Scope, SealWitnessed, SettingChange,
+    SettingsEvent, SpoolDropped, Text,
 };
 use log_format::ids::{ChapterNumber, HostId, JoinTokenId, LogIndex, OriginSequence};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Chapter, ChapterLimits, CommandBody, Expiry, ListItem, LogStats, Member, Rejection, chapters, precedence,
+    Chapter, ChapterLimits, CommandBody, Expiry, ListItem, LogStats, Member, Rejection, chapters,
+    precedence,
 };
 use projections::plan::firewall::{AddressPlan, FirewallChange, FirewallPlan, desired, difference};
 use projections::read::Reason;
@@ -49,7 +51,11 @@ fn obey(world: &mut World, line: &str) -> Vec<String> {
             Vec::new()
         }
         ["attack", source, evidence, sanction, options @ ..] => {
-            let body = attack(source.parse().unwrap(), evidence_of(evidence), sanction_of(sanction));
+            let body = attack(
+                source.parse().unwrap(),
+                evidence_of(evidence),
+                sanction_of(sanction),
+            );
             render(world, &attack_with(body, options))
         }
         ["ruling", source, port @ ..] => {
@@ -57,7 +63,11 @@ fn obey(world: &mut World, line: &str) -> Vec<String> {
             ruling(world, address(source), port)
         }
         ["strikes", host, source, proven, unproven] => {
-            let body = auth_failures(source.parse().unwrap(), proven.parse().unwrap(), unproven.parse().unwrap());
+            let body = auth_failures(
+                source.parse().unwrap(),
+                proven.parse().unwrap(),
+                unproven.parse().unwrap(),
+            );
             render(world, &world_observe(host.parse().unwrap(), body))
         }
         ["late-strikes", host, source, proven, late] => {
@@ -66,12 +76,24 @@ fn obey(world: &mut World, line: &str) -> Vec<String> {
             step.late_seconds = late.parse().unwrap();
             render(world, &step)
         }
-        ["members"] => world.model.members().map(|member| member_text(world, &member)).collect(),
+        ["members"] => world
+            .model
+            .members()
+            .map(|member| member_text(world, &member))
+            .collect(),
         ["chapters"] => world.model.chapters().iter().map(chapter_text).collect(),
         ["due", words @ ..] => {
-            let limits = ChapterLimits { entries: 8, bytes: 1_000 };
-            let stats = LogStats { bytes: number(words).unwrap_or_default() };
-            vec![format!("{:?}", chapters::due(&world.model, world.now, &limits, &stats))]
+            let limits = ChapterLimits {
+                entries: 8,
+                bytes: 1_000,
+            };
+            let stats = LogStats {
+                bytes: number(words).unwrap_or_default(),
+            };
+            vec![format!(
+                "{:?}",
+                chapters::due(&world.model, world.now, &limits, &stats)
+            )]
         }
         // Reports of a host about itself; by default the first host.
         ["as", host, words @ ..] => {
@@ -79,13 +101,25 @@ fn obey(world: &mut World, line: &str) -> Vec<String> {
             told(world.carry_out(command), world.now)
         }
         ["plan"] => plan(&desired(&world.model, THIS, world.now), world.now),
-        ["behind"] => behind(&difference(&world.plan, &desired(&world.model, THIS, world.now)), world.now),
+        ["behind"] => behind(
+            &difference(&world.plan, &desired(&world.model, THIS, world.now)),
+            world.now,
+        ),
         ["rows"] => rows(world),
         ["allowed"] => {
             let allowed = world.views.denylist.allowed(world.now);
-            allowed.map(|(network, row)| format!("{network} {}", end(row.until, world.now))).collect()
+            allowed
+                .map(|(network, row)| format!("{network} {}", end(row.until, world.now)))
+                .collect()
         }
-        words => render(world, &Step { host: None, late_seconds: 0, body: command(words) }),
+        words => render(
+            world,
+            &Step {
+                host: None,
+                late_seconds: 0,
+                body: command(words),
+            },
+        ),
     }
 }
 
@@ -108,7 +142,10 @@ fn attack_with(body: CommandBody, options: &[&str]) -> Step {
             unknown => panic!("no such option: {unknown:?}"),
         }
     }
-    Step { late_seconds, ..world_observe(host, CommandBody::Observe(AttackEvent::Observed(observed))) }
+    Step {
+        late_seconds,
+        ..world_observe(host, CommandBody::Observe(AttackEvent::Observed(observed)))
+    }
 }
 
 /// The step that decides, and the skipped ones before it.
@@ -116,8 +153,13 @@ fn ruling(world: &World, address: IpAddr, port: Option<u16>) -> Vec<String> {
     let held = world.model.held(address, port, world.now);
     assert_eq!(held, world.views.held(address, port, world.now));
     let ruling = precedence::ruling(&held);
-    let passed = ruling.passed.iter().map(|(step, why)| format!("not {}: {why}", step.name()));
-    passed.chain(std::iter::once(format!("{} decides", ruling.step.name()))).collect()
+    let passed = ruling
+        .passed
+        .iter()
+        .map(|(step, why)| format!("not {}: {why}", step.name()));
+    passed
+        .chain(std::iter::once(format!("{} decides", ruling.step.name())))
+        .collect()
 }
 
 struct Step {
@@ -127,24 +169,31 @@ struct Step {
 }
 
 fn world_observe(host: u64, body: CommandBody) -> Step {
-    Step { host: Some(host), late_seconds: 0, body }
+    Step {
+        host: Some(host),
+        late_seconds: 0,
+        body,
+    }
 }
 
 fn command(words: &[&str]) -> CommandBody {
     let note = Text::new(b"by hand");
     match words {
-        ["block", source, seconds @ ..] => {
-            CommandBody::BlockAddress { source: address(source), seconds: number(seconds), note }
-        }
+        ["block", source, seconds @ ..] => CommandBody::BlockAddress {
+            source: address(source),
+            seconds: number(seconds),
+            note,
+        },
         ["deny", networks, seconds @ ..] => listing(AddressList::Deny, networks, number(seconds)),
         ["allow", networks, seconds @ ..] => listing(AddressList::Allow, networks, number(seconds)),
         ["delist", list, networks] => CommandBody::DelistNetworks {
             list: AddressList::from_name(list).unwrap(),
             networks: networks.split(',').map(net).collect(),
         },
-        ["unblock", source, seconds @ ..] => {
-            CommandBody::UnblockAddress { source: address(source), allow_seconds: number(seconds) }
-        }
+        ["unblock", source, seconds @ ..] => CommandBody::UnblockAddress {
+            source: address(source),
+            allow_seconds: number(seconds),
+        },
         ["expire"] => CommandBody::ExpireBlocks,
         ["set", version, changes @ ..] => CommandBody::ChangeSettings {
             expected_version: version.parse().unwrap(),
@@ -156,11 +205,16 @@ fn command(words: &[&str]) -> CommandBody {
             addresses: addresses.iter().map(|text| address(text)).collect(),
             peer: None,
         },
-        ["active", host] => CommandBody::MarkHostActive { host: host_of(host) },
-        ["inactive", host] => {
-            CommandBody::MarkHostInactive { host: host_of(host), last_heard: Timestamp::from_seconds(1) }
-        }
-        ["remove", host] => CommandBody::RemoveHost { host: host_of(host) },
+        ["active", host] => CommandBody::MarkHostActive {
+            host: host_of(host),
+        },
+        ["inactive", host] => CommandBody::MarkHostInactive {
+            host: host_of(host),
+            last_heard: Timestamp::from_seconds(1),
+        },
+        ["remove", host] => CommandBody::RemoveHost {
+            host: host_of(host),
+        },
         words => cluster_command(words),
     }
 }
@@ -168,8 +222,15 @@ fn command(words: &[&str]) -> CommandBody {
 /// Several networks are separated by commas.
 fn listing(list: AddressList, networks: &str, seconds: Option<u64>) -> CommandBody {
     let expiry = seconds.map_or(Expiry::Never, Expiry::After);
-    let item = |text| ListItem { network: net(text), expiry, note: Text::new(b"by hand") };
-    CommandBody::ListNetworks { list, items: networks.split(',').map(item).collect() }
+    let item = |text| ListItem {
+        network: net(text),
+        expiry,
+        note: Text::new(b"by hand"),
+    };
+    CommandBody::ListNetworks {
+        list,
+        items: networks.split(',').map(item).collect(),
+    }
 }
 
 /// Names of tokens, keys and seals are one byte, repeated.
@@ -178,7 +239,11 @@ fn cluster_command(words: &[&str]) -> CommandBody {
         ["token", id, role, seconds @ ..] => CommandBody::IssueJoinToken {
             token: token(id),
             verifier: [byte(id); 32],
-            role: if *role == "sensor" { HostRole::SensorOnly } else { HostRole::VoterCapable },
+            role: if *role == "sensor" {
+                HostRole::SensorOnly
+            } else {
+                HostRole::VoterCapable
+            },
             seconds: number(seconds),
         },
         ["revoke", id] => CommandBody::RevokeJoinToken { token: token(id) },
@@ -189,20 +254,29 @@ fn cluster_command(words: &[&str]) -> CommandBody {
             peer: peer.parse().unwrap(),
             is_witness: false,
         },
-        ["key", host, key] => {
-            CommandBody::AnnounceKey(HostKeyAnnounced { host: host_of(host), key: [byte(key); 32] })
-        }
-        ["cut", last] => CommandBody::CutChapter { last: LogIndex::new(last.parse().unwrap()) },
-        ["seal", number, seal] => {
-            CommandBody::SealChapter(ChapterSealed { chapter: chapter(number), seal: [byte(seal); 32] })
-        }
+        ["key", host, key] => CommandBody::AnnounceKey(HostKeyAnnounced {
+            host: host_of(host),
+            key: [byte(key); 32],
+        }),
+        ["cut", last] => CommandBody::CutChapter {
+            last: LogIndex::new(last.parse().unwrap()),
+        },
+        ["seal", number, seal] => CommandBody::SealChapter(ChapterSealed {
+            chapter: chapter(number),
+            seal: [byte(seal); 32],
+        }),
         ["witness", number, host, length] => CommandBody::WitnessSeal(SealWitnessed {
             chapter: chapter(number),
             host: host_of(host),
             signature: vec![1; length.parse().unwrap()],
         }),
-        ["roll-up", number] => CommandBody::RollUpAttacks { chapter: chapter(number), counts: Vec::new() },
-        ["erase", number] => CommandBody::CutRetention { chapter: chapter(number) },
+        ["roll-up", number] => CommandBody::RollUpAttacks {
+            chapter: chapter(number),
+            counts: Vec::new(),
+        },
+        ["erase", number] => CommandBody::CutRetention {
+            chapter: chapter(number),
+        },
         ["dropped", host, from, to, count] => CommandBody::DropSpool(SpoolDropped {
             host: host_of(host),
             from: OriginSequence::new(from.parse().unwrap()),
@@ -218,7 +292,12 @@ fn cluster_command(words: &[&str]) -> CommandBody {
 fn set_mode(host: &str, mode: EnforcementMode, note: &str) -> CommandBody {
     let host = host_of(host);
     let note = Text::new(note.as_bytes());
-    CommandBody::SetHostMode(HostModeSet { host, mode, by: administrator(), note })
+    CommandBody::SetHostMode(HostModeSet {
+        host,
+        mode,
+        by: administrator(),
+        note,
+    })
 }
 
 fn chapter(text: &str) -> ChapterNumber {
@@ -239,10 +318,15 @@ fn setting(change: &str) -> SettingChange {
     match name {
         "ports" => SettingChange::SipPorts(values.iter().map(|range| ports(range)).collect()),
         "limit" => SettingChange::BadRegistrationsPerMinute(value.parse().unwrap()),
-        "seconds" => SettingChange::BlockSeconds(values.iter().map(|step| step.parse().unwrap()).collect()),
+        "seconds" => {
+            SettingChange::BlockSeconds(values.iter().map(|step| step.parse().unwrap()).collect())
+        }
         "threshold" => SettingChange::BlockThreshold(value.parse().unwrap()),
         "agents" => SettingChange::BlockedUserAgents(
-            values.iter().map(|agent| Text::new(agent.replace('_', " ").as_bytes())).collect(),
+            values
+                .iter()
+                .map(|agent| Text::new(agent.replace('_', " ").as_bytes()))
+                .collect(),
         ),
         "rule" => {
             let (rule, mode) = value.split_once(':').unwrap();
@@ -259,7 +343,10 @@ fn setting(change: &str) -> SettingChange {
 
 fn ports(range: &str) -> PortRange {
     let (first, last) = range.split_once('-').unwrap();
-    PortRange { first: first.parse().unwrap(), last: last.parse().unwrap() }
+    PortRange {
+        first: first.parse().unwrap(),
+        last: last.parse().unwrap(),
+    }
 }
 
 fn render(world: &mut World, step: &Step) -> Vec<String> {
@@ -267,8 +354,10 @@ fn render(world: &mut World, step: &Step) -> Vec<String> {
         None => world.submit(step.body.clone()),
         Some(host) => {
             let now = world.now;
-            let known =
-                world.model.acknowledged(HostId::new(host), log_format::ids::Incarnation::new(1)).get();
+            let known = world
+                .model
+                .acknowledged(HostId::new(host), log_format::ids::Incarnation::new(1))
+                .get();
             let mut command = world.command(host, known + 1, step.body.clone());
             command.observed_at = now.before(std::time::Duration::from_secs(step.late_seconds));
             world.carry_out(command)
@@ -286,16 +375,32 @@ fn told(outcome: Result<Vec<Event>, Rejection>, now: Timestamp) -> Vec<String> {
 }
 
 fn member_text(world: &World, member: &Member) -> String {
-    let Member { host, peer, incarnation: _, role, is_active } = member;
+    let Member {
+        host,
+        peer,
+        incarnation: _,
+        role,
+        is_active,
+    } = member;
     let peer = peer.map(|peer| peer.to_string());
     let activity = if *is_active { "active" } else { "inactive" };
     let key = world.model.host_key(*host).map(|[first, ..]| first);
-    format!("{host} at {} {} {activity} key {key:?}", peer.as_deref().unwrap_or("-"), role.name())
+    format!(
+        "{host} at {} {} {activity} key {key:?}",
+        peer.as_deref().unwrap_or("-"),
+        role.name()
+    )
 }
 
 fn chapter_text(entry: ChapterEntry<'_>) -> String {
     let (number, chapter) = entry;
-    let Chapter { last, cut_at: _, seal, witnesses, is_rolled_up } = chapter;
+    let Chapter {
+        last,
+        cut_at: _,
+        seal,
+        witnesses,
+        is_rolled_up,
+    } = chapter;
     let seal = seal.map(|[first, ..]| first);
     let witnesses = witnesses.iter().map(|host| host.get());
     let witnesses: Vec<u64> = witnesses.collect();
@@ -309,8 +414,9 @@ fn event(fact: &Event, now: Timestamp) -> String {
         }
         Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => {
             let deltas = counted.deltas.iter();
-            let deltas: Vec<String> =
-                deltas.map(|delta| format!("{} {}+{}", delta.source, delta.proven, delta.unproven)).collect();
+            let deltas: Vec<String> = deltas
+                .map(|delta| format!("{} {}+{}", delta.source, delta.proven, delta.unproven))
+                .collect();
             format!("counted {}", deltas.join(", "))
         }
         Event::Attack(AttackEvent::KnownSourcesSeen(seen)) => format!("standing {:?}", seen.pairs),
@@ -319,8 +425,12 @@ fn event(fact: &Event, now: Timestamp) -> String {
             format!("noted {} {}", noted.source, noted.kind.name())
         }
         Event::Denylist(fact) => denylist_event(fact, now),
-        Event::Settings(SettingsEvent::Changed(changed)) => format!("changed {:?}", changed.changes),
-        Event::Host(HostEvent::Enrolled(host)) => format!("enrolled {} {:?}", host.host, host.addresses),
+        Event::Settings(SettingsEvent::Changed(changed)) => {
+            format!("changed {:?}", changed.changes)
+        }
+        Event::Host(HostEvent::Enrolled(host)) => {
+            format!("enrolled {} {:?}", host.host, host.addresses)
+        }
         Event::Host(HostEvent::Active(host)) => format!("active {}", host.host),
         Event::Host(HostEvent::Inactive(host)) => format!("inactive {}", host.host),
         Event::Host(HostEvent::Removed(host)) => format!("removed {}", host.host),
@@ -350,7 +460,9 @@ fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
     match fact {
         DenylistEvent::AddressBlocked(fact) => {
             let why = match &fact.reason {
-                BlockReason::Attack { evidence, count, .. } => format!("{} count {count}", evidence.name()),
+                BlockReason::Attack {
+                    evidence, count, ..
+                } => format!("{} count {count}", evidence.name()),
                 BlockReason::Manual { .. } => "by hand".to_owned(),
             };
             let until = end(Some(fact.until), now);
@@ -375,12 +487,16 @@ fn denylist_event(fact: &DenylistEvent, now: Timestamp) -> String {
             DenyReason::Threshold { blocks, .. } => {
                 format!("denied {} (after {blocks} blocks)", fact.network)
             }
-            DenyReason::Manual { .. } if fact.until.is_none() => format!("denied {} (by hand)", fact.network),
+            DenyReason::Manual { .. } if fact.until.is_none() => {
+                format!("denied {} (by hand)", fact.network)
+            }
             DenyReason::Manual { .. } => {
                 format!("denied {} {} (by hand)", fact.network, end(fact.until, now))
             }
         },
-        DenylistEvent::AddressAllowed(fact) => format!("allowed {} {}", fact.network, end(fact.until, now)),
+        DenylistEvent::AddressAllowed(fact) => {
+            format!("allowed {} {}", fact.network, end(fact.until, now))
+        }
         DenylistEvent::AddressDelisted(fact) => {
             let why = match fact.cause {
                 ReleaseCause::Expired => "its time was over",
@@ -406,17 +522,31 @@ fn plan(plan: &FirewallPlan, now: Timestamp) -> Vec<String> {
         settings: terms,
         customers,
     } = plan;
-    assert!(pairs.is_empty() && customers.is_empty(), "scripts have no virtual servers");
+    assert!(
+        pairs.is_empty() && customers.is_empty(),
+        "scripts have no virtual servers"
+    );
     let timed = |name: &str, (address, until): (&IpAddr, &Timestamp)| {
         format!("{name} {address} {}", end(Some(*until), now))
     };
-    let ports: Vec<String> =
-        terms.sip_ports.iter().map(|range| format!("{}-{}", range.first, range.last)).collect();
+    let ports: Vec<String> = terms
+        .sip_ports
+        .iter()
+        .map(|range| format!("{}-{}", range.first, range.last))
+        .collect();
     std::iter::once(format!("{:?} on {}", terms.mode, ports.join(",")))
-        .chain(never_block.iter().map(|network| format!("never-block {network}")))
+        .chain(
+            never_block
+                .iter()
+                .map(|network| format!("never-block {network}")),
+        )
         .chain(allowed.iter().map(|network| format!("allow {network}")))
         .chain(denied.iter().map(|network| format!("deny {network}")))
-        .chain(blocked_nets.iter().map(|network| format!("block {network}")))
+        .chain(
+            blocked_nets
+                .iter()
+                .map(|network| format!("block {network}")),
+        )
         .chain(blocked.iter().map(|entry| timed("block", entry)))
         .chain(soft_blocked.iter().map(|entry| timed("soft-block", entry)))
         .chain(port_blocks.iter().flat_map(|(address, ports)| {
@@ -444,18 +574,35 @@ fn behind(change: &FirewallChange, now: Timestamp) -> Vec<String> {
         settings: terms,
         customers,
     } = change;
-    assert_eq!((pairs, never_block, terms, customers), (&None, &None, &None, &Default::default()));
+    assert_eq!(
+        (pairs, never_block, terms, customers),
+        (&None, &None, &None, &Default::default())
+    );
     let addresses = addresses.iter().map(|(address, plan)| match plan {
         AddressPlan::Free => format!("{address} free"),
-        AddressPlan::SoftBlocked { until } => format!("{address} soft-block {}", end(Some(*until), now)),
+        AddressPlan::SoftBlocked { until } => {
+            format!("{address} soft-block {}", end(Some(*until), now))
+        }
         AddressPlan::Blocked { until } => format!("{address} block {}", end(Some(*until), now)),
     });
-    let blocked = blocked_nets.iter().map(|(network, membership)| format!("block {network} {membership:?}"));
-    let denied = denied.iter().map(|(network, membership)| format!("deny {network} {membership:?}"));
-    let allowed = allowed.iter().map(|(network, membership)| format!("allow {network} {membership:?}"));
-    let port_blocks =
-        port_blocks.iter().map(|(address, ports)| format!("{address} ports {:?}", ports.keys()));
-    addresses.chain(port_blocks).chain(blocked).chain(denied).chain(allowed).collect()
+    let blocked = blocked_nets
+        .iter()
+        .map(|(network, membership)| format!("block {network} {membership:?}"));
+    let denied = denied
+        .iter()
+        .map(|(network, membership)| format!("deny {network} {membership:?}"));
+    let allowed = allowed
+        .iter()
+        .map(|(network, membership)| format!("allow {network} {membership:?}"));
+    let port_blocks = port_blocks
+        .iter()
+        .map(|(address, ports)| format!("{address} ports {:?}", ports.keys()));
+    addresses
+        .chain(port_blocks)
+        .chain(blocked)
+        .chain(denied)
+        .chain(allowed)
+        .collect()
 }
 
 fn rows(world: &World) -> Vec<String> {
@@ -478,17 +625,29 @@ fn rows(world: &World) -> Vec<String> {
 
 /// Whole seconds, so that the strictly increasing nanoseconds of the log do not show.
 fn end(until: Option<Timestamp>, now: Timestamp) -> String {
-    until.map_or("for good".to_owned(), |until| format!("for {} s", until.since(now).as_secs()))
+    until.map_or("for good".to_owned(), |until| {
+        format!("for {} s", until.since(now).as_secs())
+    })
 }
 
 fn evidence_of(name: &str) -> Evidence {
     let all = [Evidence::Unproven, Evidence::Proven, Evidence::Corroborated];
-    all.into_iter().find(|evidence| evidence.name() == name).unwrap()
+    all.into_iter()
+        .find(|evidence| evidence.name() == name)
+        .unwrap()
 }
 
 fn sanction_of(name: &str) -> Sanction {
-    let all = [Sanction::Observe, Sanction::Shape, Sanction::SoftBlock, Sanction::Block, Sanction::Permanent];
-    all.into_iter().find(|sanction| sanction.name() == name).unwrap()
+    let all = [
+        Sanction::Observe,
+        Sanction::Shape,
+        Sanction::SoftBlock,
+        Sanction::Block,
+        Sanction::Permanent,
+    ];
+    all.into_iter()
+        .find(|sanction| sanction.name() == name)
+        .unwrap()
 }
 
 fn number(words: &[&str]) -> Option<u64> {

@@ -6,12 +6,14 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Actor, AddressList, AttackEvent, AttackKind, AttackObserved, Event, Evidence, Kind, Rule, Sanction,
-    Scope, AuthFailureDelta, AuthFailuresCounted, Text,
+    Actor, AddressList, AttackEvent, AttackKind, AttackObserved, AuthFailureDelta,
+    AuthFailuresCounted, Event, Evidence, Kind, Rule, Sanction, Scope, Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
-use projections::decide::{Command, CommandBody, Decision, Expiry, ListItem, Model, Rejection, decide};
+use projections::decide::{
+    Command, CommandBody, Decision, Expiry, ListItem, Model, Rejection, decide,
+};
 use projections::plan::firewall::{FirewallPlan, changes_of, desired};
 use projections::read::ReadModels;
 use projections::state_hash;
@@ -55,9 +57,13 @@ impl World {
 
     /// Submits a host's observation under its next sequence number.
     pub(crate) fn observe(&mut self, host: u64, body: CommandBody) -> Vec<Event> {
-        let known = self.model.acknowledged(HostId::new(host), Incarnation::new(1)).get();
+        let known = self
+            .model
+            .acknowledged(HostId::new(host), Incarnation::new(1))
+            .get();
         let command = self.command(host, known + 1, body);
-        self.carry_out(command).expect("an observation is never refused")
+        self.carry_out(command)
+            .expect("an observation is never refused")
     }
 
     pub(crate) fn command(&self, host: u64, sequence: u64, body: CommandBody) -> Command {
@@ -103,7 +109,9 @@ impl World {
         let command = self.command(
             1,
             0,
-            CommandBody::RaiseLevel(log_format::event::LevelRaised { level: log_format::event::LEVEL }),
+            CommandBody::RaiseLevel(log_format::event::LevelRaised {
+                level: log_format::event::LEVEL,
+            }),
         );
         self.append(&command, vec![event]);
         self.commands.push(command);
@@ -113,7 +121,9 @@ impl World {
     /// not be written.
     fn append(&mut self, command: &Command, events: Vec<Event>) {
         let envelope = command.envelope(events, &self.model, self.now, &mut || Salt::new([7; 16]));
-        let bytes = envelope.encode().expect("every decision can be written down");
+        let bytes = envelope
+            .encode()
+            .expect("every decision can be written down");
         assert_eq!(Envelope::decode(&bytes).as_ref(), Ok(&envelope));
         let index = self.model.applied().next();
         self.model.evolve(index, &envelope);
@@ -142,9 +152,18 @@ pub(crate) fn administrator() -> Actor {
 }
 
 /// Adds one network to a list.
-pub(crate) fn list(list: AddressList, network: IpNet, seconds: Option<u64>, note: &[u8]) -> CommandBody {
+pub(crate) fn list(
+    list: AddressList,
+    network: IpNet,
+    seconds: Option<u64>,
+    note: &[u8],
+) -> CommandBody {
     let expiry = seconds.map_or(Expiry::Never, Expiry::After);
-    let items = vec![ListItem { network, expiry, note: Text::new(note) }];
+    let items = vec![ListItem {
+        network,
+        expiry,
+        note: Text::new(note),
+    }];
     CommandBody::ListNetworks { list, items }
 }
 
@@ -171,6 +190,11 @@ pub(crate) fn attack(source: IpAddr, evidence: Evidence, sanction: Sanction) -> 
 pub(crate) fn auth_failures(source: IpAddr, proven: u32, unproven: u32) -> CommandBody {
     let rule = Rule::BadRegistrations;
     CommandBody::Observe(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
-        deltas: vec![AuthFailureDelta { source, rule, proven, unproven }],
+        deltas: vec![AuthFailureDelta {
+            source,
+            rule,
+            proven,
+            unproven,
+        }],
     }))
 }

@@ -15,7 +15,8 @@ const NONCES: usize = 64;
 
 /// Sends the datagrams to a new engine.
 pub(crate) fn run(bytes: &[u8]) {
-    let mut engine = Engine::with_filter(Policy::default(), [7; 16], FilterSize::for_nonces(NONCES));
+    let mut engine =
+        Engine::with_filter(Policy::default(), [7; 16], FilterSize::for_nonces(NONCES));
     let mut findings = Vec::new();
     let mut shown = Shown::default();
     let mut rest = bytes;
@@ -37,11 +38,22 @@ struct Shown {
 impl Shown {
     /// The lowest bit of `route` is the direction, the next five are the client, and the highest
     /// two the time since the last datagram.
-    fn send(&mut self, engine: &mut Engine, route: u8, payload: &[u8], findings: &mut Vec<Finding>) {
+    fn send(
+        &mut self,
+        engine: &mut Engine,
+        route: u8,
+        payload: &[u8],
+        findings: &mut Vec<Finding>,
+    ) {
         let client = Ipv4Addr::new(192, 0, 2, 1 + (route >> 1 & 0x1f));
-        let (source, target) = if route & 1 == 0 { (client, PBX) } else { (PBX, client) };
+        let (source, target) = if route & 1 == 0 {
+            (client, PBX)
+        } else {
+            (PBX, client)
+        };
         self.datagrams += 1;
-        self.nanos += [1_000_000, 1_000_000_000, 40_000_000_000, 400_000_000_000][usize::from(route >> 6)];
+        self.nanos +=
+            [1_000_000, 1_000_000_000, 40_000_000_000, 400_000_000_000][usize::from(route >> 6)];
         let bytes = udp(source, target, payload);
         engine.frame(
             &Frame {
@@ -58,12 +70,31 @@ impl Shown {
     /// Checks that the engine's statistics match the input.
     fn check(&self, statistics: &Statistics, findings: &[Finding]) {
         assert_eq!(statistics.packets, self.datagrams);
-        assert_eq!(statistics.datagrams, self.datagrams, "every datagram is on a SIP port");
-        let Statistics { sip_messages, malformed, not_sip, keepalives, .. } = *statistics;
-        assert_eq!(sip_messages + malformed + not_sip + keepalives, self.datagrams, "each is one of four");
+        assert_eq!(
+            statistics.datagrams, self.datagrams,
+            "every datagram is on a SIP port"
+        );
+        let Statistics {
+            sip_messages,
+            malformed,
+            not_sip,
+            keepalives,
+            ..
+        } = *statistics;
+        assert_eq!(
+            sip_messages + malformed + not_sip + keepalives,
+            self.datagrams,
+            "each is one of four"
+        );
         assert!(statistics.sources <= 32, "there are 32 clients");
-        assert!(statistics.auth_failures <= sip_messages && statistics.enumerations <= sip_messages);
-        assert!(findings.len() as u64 <= self.datagrams * MOST_FINDINGS, "{} findings", findings.len());
+        assert!(
+            statistics.auth_failures <= sip_messages && statistics.enumerations <= sip_messages
+        );
+        assert!(
+            findings.len() as u64 <= self.datagrams * MOST_FINDINGS,
+            "{} findings",
+            findings.len()
+        );
     }
 }
 
@@ -71,7 +102,11 @@ impl Shown {
 const MOST_FINDINGS: u64 = 16;
 
 fn udp(source: Ipv4Addr, target: Ipv4Addr, payload: &[u8]) -> Vec<u8> {
-    let length = |headers: usize| u16::try_from(payload.len() + headers).unwrap_or(u16::MAX).to_be_bytes();
+    let length = |headers: usize| {
+        u16::try_from(payload.len() + headers)
+            .unwrap_or(u16::MAX)
+            .to_be_bytes()
+    };
     let mut packet = vec![0x45, 0];
     packet.extend_from_slice(&length(28));
     packet.extend_from_slice(&[0, 0, 0x40, 0, 64, 17, 0, 0]);

@@ -32,7 +32,11 @@ impl<'a> NameAddr<'a> {
         };
         let rest = rest.strip_prefix(b"<")?;
         let (uri, rest) = scan::split_around(rest, scan::find(rest, b'>')?);
-        Some(Self { display_name, uri: scan::trim(uri), rest })
+        Some(Self {
+            display_name,
+            uri: scan::trim(uri),
+            rest,
+        })
     }
 
     #[inline(never)]
@@ -50,12 +54,20 @@ impl<'a> NameAddr<'a> {
         let Some(open) = open.or_else(|| scan::find(value, b'<')) else {
             // Without brackets parameters belong to the header, not to the URI (RFC 3261, 20.10).
             let (uri, rest) = scan::split(value, semicolon.unwrap_or(value.len()));
-            return Self { display_name: &[], uri: scan::trim(uri), rest };
+            return Self {
+                display_name: &[],
+                uri: scan::trim(uri),
+                rest,
+            };
         };
         let (display_name, rest) = scan::split_around(value, open);
         let close = scan::find(rest, b'>').unwrap_or(rest.len());
         let (uri, rest) = scan::split_around(rest, close);
-        Self { display_name: scan::trim(display_name), uri: scan::trim(uri), rest }
+        Self {
+            display_name: scan::trim(display_name),
+            uri: scan::trim(uri),
+            rest,
+        }
     }
 
     /// The tag that identifies this side of the dialog.
@@ -80,7 +92,9 @@ impl<'a> NameAddr<'a> {
 
     /// The seconds for which a contact is registered, if its parameter names a number.
     pub fn expires(&self) -> Option<u32> {
-        Parameters::new(scan::split_unquoted(self.rest, b';').1).get(b"expires").and_then(scan::number)
+        Parameters::new(scan::split_unquoted(self.rest, b';').1)
+            .get(b"expires")
+            .and_then(scan::number)
     }
 
     /// The user part of the URI, as [`Uri::read`] reads it.
@@ -118,22 +132,38 @@ impl<'a> Uri<'a> {
                 colon => scan::split_around(uri, colon).1,
             },
         };
-        let Some(end) = scan::find_either(rest, b'@', b':') else { return &[] };
+        let Some(end) = scan::find_either(rest, b'@', b':') else {
+            return &[];
+        };
         let (user, rest) = scan::split(rest, end);
         // A colon begins a password, or the port of a URI without a user.
-        if rest.starts_with(b"@") || scan::find(rest, b'@').is_some() { scan::trim(user) } else { &[] }
+        if rest.starts_with(b"@") || scan::find(rest, b'@').is_some() {
+            scan::trim(user)
+        } else {
+            &[]
+        }
     }
 
     /// Reads any text. Missing parts are empty.
     pub fn read(uri: &'a [u8]) -> Self {
         let colon = scan::find(uri, b':').unwrap_or(0);
-        let (scheme, rest) = if colon == 0 { (&[][..], uri) } else { scan::split_around(uri, colon) };
+        let (scheme, rest) = if colon == 0 {
+            (&[][..], uri)
+        } else {
+            scan::split_around(uri, colon)
+        };
         let at = scan::find(rest, b'@');
         let (user_info, authority) = at.map_or((&[][..], rest), |at| scan::split_around(rest, at));
         let user_end = scan::find(user_info, b':').unwrap_or(user_info.len());
-        let authority_end = scan::find_any(authority, [b';', b'?', b'>']).unwrap_or(authority.len());
+        let authority_end =
+            scan::find_any(authority, [b';', b'?', b'>']).unwrap_or(authority.len());
         let (host, port) = host_and_port(scan::trim(scan::split(authority, authority_end).0));
-        Self { scheme: scan::trim(scheme), user: scan::trim(scan::split(user_info, user_end).0), host, port }
+        Self {
+            scheme: scan::trim(scheme),
+            user: scan::trim(scan::split(user_info, user_end).0),
+            host,
+            port,
+        }
     }
 }
 
@@ -189,7 +219,11 @@ mod tests {
     fn the_uri_is_found_behind_any_display_name() {
         for (value, uri, tag) in [
             (&b"sip:a@b;tag=1"[..], &b"sip:a@b"[..], Some(&b"1"[..])),
-            (b"\"<sip:x@y> \\\" ;tag=0\" <sip:a@b;lr> ; x ; TAG = 1", b"sip:a@b;lr", Some(b"1")),
+            (
+                b"\"<sip:x@y> \\\" ;tag=0\" <sip:a@b;lr> ; x ; TAG = 1",
+                b"sip:a@b;lr",
+                Some(b"1"),
+            ),
             (b"\"unbalanced <sip:a@b>;tag=1", b"sip:a@b", Some(b"1")),
             (b"<sip:a@b>", b"sip:a@b", None),
             (b"<sip:a@b", b"sip:a@b", None),
@@ -203,9 +237,24 @@ mod tests {
     #[test]
     fn a_uri_falls_into_parts() {
         for (uri, user, host, port) in [
-            (&b"sip:a@b:5060;lr?x=y"[..], &b"a"[..], &b"b"[..], &b"5060"[..]),
-            (b"sip:user;par=u%40example.net@example.com", b"user;par=u%40example.net", b"example.com", b""),
-            (b"sip:a:secret@[2001:db8::1]:5061", b"a", b"[2001:db8::1]", b"5061"),
+            (
+                &b"sip:a@b:5060;lr?x=y"[..],
+                &b"a"[..],
+                &b"b"[..],
+                &b"5060"[..],
+            ),
+            (
+                b"sip:user;par=u%40example.net@example.com",
+                b"user;par=u%40example.net",
+                b"example.com",
+                b"",
+            ),
+            (
+                b"sip:a:secret@[2001:db8::1]:5061",
+                b"a",
+                b"[2001:db8::1]",
+                b"5061",
+            ),
             (b"sip:[2001:db8::10:5070]", b"", b"[2001:db8::10:5070]", b""),
             (b"tel:+1-201", b"", b"+1-201", b""),
             (b"nonsense", b"", b"nonsense", b""),

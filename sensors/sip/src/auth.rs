@@ -22,7 +22,9 @@ impl<'a> Credentials<'a> {
     /// Reads the value of an Authorization header; `None` for other schemes than Digest.
     pub(crate) fn read(value: &'a [u8]) -> Option<Self> {
         let mut credentials = Self::default();
-        for (name, value) in (Parameters { rest: digest_parameters(value)? }) {
+        for (name, value) in (Parameters {
+            rest: digest_parameters(value)?,
+        }) {
             match name {
                 Name::Username => credentials.username = Some(value),
                 Name::Realm => credentials.realm = Some(value),
@@ -58,7 +60,9 @@ impl<'a> Challenge<'a> {
     /// Reads the value of a WWW-Authenticate header; `None` for other schemes than Digest.
     pub(crate) fn read(value: &'a [u8]) -> Option<Self> {
         let mut challenge = Self::default();
-        for (name, value) in (Parameters { rest: digest_parameters(value)? }) {
+        for (name, value) in (Parameters {
+            rest: digest_parameters(value)?,
+        }) {
             match name {
                 Name::Realm => challenge.realm = value,
                 Name::Nonce => challenge.nonce = value,
@@ -66,7 +70,12 @@ impl<'a> Challenge<'a> {
                 Name::Algorithm => challenge.algorithm = Some(value),
                 Name::Opaque => challenge.opaque = Some(value),
                 Name::Stale => challenge.stale = value.eq_ignore_ascii_case(b"true"),
-                Name::Username | Name::Uri | Name::Response | Name::Cnonce | Name::Nc | Name::Other => {}
+                Name::Username
+                | Name::Uri
+                | Name::Response
+                | Name::Cnonce
+                | Name::Nc
+                | Name::Other => {}
             }
         }
         Some(challenge)
@@ -157,11 +166,13 @@ impl<'a> Parameters<'a> {
     fn take_value(&mut self) -> &'a [u8] {
         let rest = scan::trim_start(self.rest);
         let [b'"', quoted @ ..] = rest else {
-            let (value, rest) = scan::split_around(rest, scan::find(rest, b',').unwrap_or(rest.len()));
+            let (value, rest) =
+                scan::split_around(rest, scan::find(rest, b',').unwrap_or(rest.len()));
             self.rest = rest;
             return scan::trim_end(value);
         };
-        let (value, rest) = scan::split_around(quoted, scan::find_end_quote(quoted).unwrap_or(quoted.len()));
+        let (value, rest) =
+            scan::split_around(quoted, scan::find_end_quote(quoted).unwrap_or(quoted.len()));
         self.rest = match rest {
             [b',', rest @ ..] => rest,
             _ => scan::split_around(rest, scan::find(rest, b',').unwrap_or(rest.len())).1,
@@ -178,7 +189,8 @@ impl<'a> Iterator for Parameters<'a> {
         if self.rest.is_empty() {
             return None;
         }
-        let (name, value, rest) = usual_parameter(self.rest).or_else(|| any_parameter(self.rest))?;
+        let (name, value, rest) =
+            usual_parameter(self.rest).or_else(|| any_parameter(self.rest))?;
         self.rest = rest;
         Some((name, value))
     }
@@ -193,13 +205,16 @@ fn usual_parameter(text: &[u8]) -> Option<Parameter<'_>> {
     let text = text.strip_prefix(b" ").unwrap_or(text);
     let (name, length) = Name::usual(text)?;
     match text.get(length..)? {
-        [b'"', quoted @ ..] => match quoted.split_at_checked(scan::find_either(quoted, b'"', b'\\')?)? {
-            (value, [b'"', b',', rest @ ..]) => Some((name, value, rest)),
-            (value, [b'"']) => Some((name, value, &[])),
-            _ => None,
-        },
+        [b'"', quoted @ ..] => {
+            match quoted.split_at_checked(scan::find_either(quoted, b'"', b'\\')?)? {
+                (value, [b'"', b',', rest @ ..]) => Some((name, value, rest)),
+                (value, [b'"']) => Some((name, value, &[])),
+                _ => None,
+            }
+        }
         bare @ [b'#'..=u8::MAX, ..] => {
-            let (value, rest) = scan::split_around(bare, scan::find(bare, b',').unwrap_or(bare.len()));
+            let (value, rest) =
+                scan::split_around(bare, scan::find(bare, b',').unwrap_or(bare.len()));
             Some((name, scan::trim(value), rest))
         }
         _ => None,
@@ -239,7 +254,10 @@ mod tests {
         )
         .unwrap();
         assert_eq!(credentials.username, Some(&b"a\\\"b,c"[..]));
-        assert_eq!(unescaped(credentials.username.unwrap()).collect::<Vec<_>>(), b"a\"b,c");
+        assert_eq!(
+            unescaped(credentials.username.unwrap()).collect::<Vec<_>>(),
+            b"a\"b,c"
+        );
         assert_eq!(credentials.realm, Some(&b"x=y"[..]));
         assert_eq!(credentials.nonce, Some(&b"n1"[..]));
         assert_eq!(credentials.nc, Some(26));
@@ -249,10 +267,15 @@ mod tests {
     #[test]
     fn challenges_say_whether_the_nonce_was_stale() {
         let challenge =
-            Challenge::read(b"Digest realm=\"r\", nonce=\"n\", stale=TRUE, qop=\"auth,auth-int\"").unwrap();
+            Challenge::read(b"Digest realm=\"r\", nonce=\"n\", stale=TRUE, qop=\"auth,auth-int\"")
+                .unwrap();
         assert!(challenge.stale);
         assert_eq!(challenge.qop, Some(&b"auth,auth-int"[..]));
-        assert!(!Challenge::read(b"Digest realm=\"stale=true\", nonce=\"n\"").unwrap().stale);
+        assert!(
+            !Challenge::read(b"Digest realm=\"stale=true\", nonce=\"n\"")
+                .unwrap()
+                .stale
+        );
     }
 
     #[test]
@@ -273,7 +296,10 @@ mod tests {
             let parameter = format!("{name}=1");
             let read = Name::read(name.as_bytes());
             assert_ne!(read, Name::Other, "{name}");
-            assert_eq!(Name::usual(parameter.as_bytes()), Some((read, name.len() + 1)));
+            assert_eq!(
+                Name::usual(parameter.as_bytes()),
+                Some((read, name.len() + 1))
+            );
             assert_eq!(Name::usual(name.to_ascii_uppercase().as_bytes()), None);
         }
     }
@@ -281,7 +307,10 @@ mod tests {
     #[test]
     fn other_schemes_are_none() {
         assert_eq!(Credentials::read(b"Basic QWxhZGRpbg=="), None);
-        assert_eq!(Credentials::read(b"NoOneKnowsThisScheme opaque-data=here"), None);
+        assert_eq!(
+            Credentials::read(b"NoOneKnowsThisScheme opaque-data=here"),
+            None
+        );
         assert_eq!(Credentials::read(b"DigestX nonce=1"), None);
         assert!(Credentials::read(b"Digest").is_some());
     }

@@ -66,7 +66,10 @@ pub struct Defects {
 
 impl Defects {
     pub(crate) const fn new() -> Self {
-        Self { seen: 0, first: None }
+        Self {
+            seen: 0,
+            first: None,
+        }
     }
 
     /// Records a defect at a byte offset in the datagram.

@@ -53,7 +53,10 @@ pub fn authorization(challenge: &Challenge<'_>, answer: &Answer<'_>) -> String {
         response(challenge, answer)
     );
     if is_auth_offered(challenge) {
-        value.push_str(&format!(", qop=auth, nc={:08x}, cnonce=\"{}\"", answer.nc, answer.cnonce));
+        value.push_str(&format!(
+            ", qop=auth, nc={:08x}, cnonce=\"{}\"",
+            answer.nc, answer.cnonce
+        ));
     }
     if let Some(opaque) = challenge.opaque {
         value.push_str(&format!(", opaque=\"{}\"", String::from_utf8_lossy(opaque)));
@@ -63,7 +66,8 @@ pub fn authorization(challenge: &Challenge<'_>, answer: &Answer<'_>) -> String {
 
 /// Whether the credentials prove knowledge of the password for a request of this method.
 pub fn is_right(credentials: &Credentials<'_>, password: &str, method: &str) -> bool {
-    let text = |value: Option<&[u8]>| String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
+    let text =
+        |value: Option<&[u8]>| String::from_utf8_lossy(value.unwrap_or_default()).into_owned();
     let challenge = Challenge {
         realm: credentials.realm.unwrap_or_default(),
         nonce: credentials.nonce.unwrap_or_default(),
@@ -74,7 +78,14 @@ pub fn is_right(credentials: &Credentials<'_>, password: &str, method: &str) -> 
     let uri = text(credentials.uri);
     let cnonce = text(credentials.cnonce);
     let nc = credentials.nc.unwrap_or_default();
-    let answer = Answer { username: &username, password, method, uri: &uri, nc, cnonce: &cnonce };
+    let answer = Answer {
+        username: &username,
+        password,
+        method,
+        uri: &uri,
+        nc,
+        cnonce: &cnonce,
+    };
     credentials
         .response
         .is_some_and(|given| given.eq_ignore_ascii_case(response(&challenge, &answer).as_bytes()))
@@ -82,12 +93,17 @@ pub fn is_right(credentials: &Credentials<'_>, password: &str, method: &str) -> 
 
 fn is_auth_offered(challenge: &Challenge<'_>) -> bool {
     let offers = challenge.qop.unwrap_or_default();
-    offers.split(|byte| *byte == b',').any(|offer| offer.trim_ascii().eq_ignore_ascii_case(b"auth"))
+    offers
+        .split(|byte| *byte == b',')
+        .any(|offer| offer.trim_ascii().eq_ignore_ascii_case(b"auth"))
 }
 
 /// The hexadecimal MD5 of the parts joined by colons.
 fn hash(parts: &[&[u8]]) -> String {
-    Md5::digest(parts.join(&b':')).iter().map(|byte| format!("{byte:02x}")).collect()
+    Md5::digest(parts.join(&b':'))
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
 }
 
 #[cfg(test)]
@@ -116,7 +132,10 @@ mod tests {
     fn the_example_of_rfc_2617_comes_out() {
         let with_auth = response(&challenge(Some(b"auth,auth-int")), &RFC_2617);
         assert_eq!(with_auth, "6629fae49393a05397450978507c4ef1");
-        assert_eq!(response(&challenge(None), &RFC_2617), "670fd8c2df070c60b045671b8b24ff02");
+        assert_eq!(
+            response(&challenge(None), &RFC_2617),
+            "670fd8c2df070c60b045671b8b24ff02"
+        );
     }
 
     #[test]

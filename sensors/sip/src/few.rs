@@ -17,7 +17,10 @@ impl<'a> HeaderValues<'a> {
     #[inline]
     pub fn iter(&self) -> impl Iterator<Item = &'a [u8]> + use<'a> {
         let mut first = self.first;
-        let mut others = Values { rest: self.others, kind: self.name };
+        let mut others = Values {
+            rest: self.others,
+            kind: self.name,
+        };
         std::iter::from_fn(move || first.take().or_else(|| others.next()))
     }
 
@@ -35,11 +38,17 @@ impl<'a> HeaderValues<'a> {
 mod tests {
     #[test]
     fn values_after_the_first_are_looked_up() {
-        let text = b"ACK sip:a SIP/2.0\r\nUser-Agent: a\r\nX: x\r\nuser-agent:b\r\nUser-Agent : c \r\n\
+        let text =
+            b"ACK sip:a SIP/2.0\r\nUser-Agent: a\r\nX: x\r\nuser-agent:b\r\nUser-Agent : c \r\n\
             Server: s\r\n\r\nUser-Agent: d";
         let few = crate::parse(text).unwrap().user_agents;
         assert_eq!(few.iter().collect::<Vec<_>>(), [b"a", b"b", b"c"]);
         assert_eq!(few.first(), Some(&b"a"[..]));
-        assert!(crate::parse(b"ACK sip:a SIP/2.0\r\n\r\n").unwrap().user_agents.is_empty());
+        assert!(
+            crate::parse(b"ACK sip:a SIP/2.0\r\n\r\n")
+                .unwrap()
+                .user_agents
+                .is_empty()
+        );
     }
 }

@@ -105,7 +105,12 @@ impl<'a> Headers<'a> {
     /// Reads the bytes after the start line.
     #[inline]
     pub(crate) fn new(block: &'a [u8]) -> Self {
-        Self { block, feeds: scan::LineFeeds::new(block), offset: 0, is_finished: false }
+        Self {
+            block,
+            feeds: scan::LineFeeds::new(block),
+            offset: 0,
+            is_finished: false,
+        }
     }
 
     /// Whether the blank line was seen.
@@ -151,7 +156,11 @@ pub(crate) struct Values<'a> {
 impl<'a> Values<'a> {
     #[inline]
     pub(crate) fn next(&mut self) -> Option<&'a [u8]> {
-        if self.rest.is_empty() { None } else { self.search() }
+        if self.rest.is_empty() {
+            None
+        } else {
+            self.search()
+        }
     }
 
     #[cold]
@@ -195,7 +204,12 @@ impl<'a> Iterator for Headers<'a> {
         let (lines, offset) = self.next_lines()?;
         let (name, value) = split(lines).unwrap_or((&[], lines));
         let name = scan::trim(name);
-        Some(Header { name, value: scan::trim(value), offset, is_whole: !name.is_empty() })
+        Some(Header {
+            name,
+            value: scan::trim(value),
+            offset,
+            is_whole: !name.is_empty(),
+        })
     }
 }
 

@@ -35,14 +35,39 @@ pub const INPUTS: [Input; 24] = [
     input("closing-brackets", "To: <", ">", "\r\n"),
     input("zeros", "", "\0", "\r\n"),
     input("line-feeds-after-returns", "Via: a", "\r", "\n"),
-    input("credentials", "Authorization: Digest a=b", ",nonce=\"n\"", "\r\n"),
+    input(
+        "credentials",
+        "Authorization: Digest a=b",
+        ",nonce=\"n\"",
+        "\r\n",
+    ),
     input("credential-words", "Authorization: Digest ", "x ", "\r\n"),
-    input("authorizations", "", "Authorization: Digest nonce=\"n\"\r\n", ""),
-    input("challenges", "WWW-Authenticate: Digest ", "nonce=n,stale=\"", "\r\n"),
+    input(
+        "authorizations",
+        "",
+        "Authorization: Digest nonce=\"n\"\r\n",
+        "",
+    ),
+    input(
+        "challenges",
+        "WWW-Authenticate: Digest ",
+        "nonce=n,stale=\"",
+        "\r\n",
+    ),
 ];
 
-const fn input(name: &'static str, before: &'static str, unit: &'static str, after: &'static str) -> Input {
-    Input { name, before, unit, after }
+const fn input(
+    name: &'static str,
+    before: &'static str,
+    unit: &'static str,
+    after: &'static str,
+) -> Input {
+    Input {
+        name,
+        before,
+        unit,
+        after,
+    }
 }
 
 impl Input {

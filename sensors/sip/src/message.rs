@@ -13,7 +13,10 @@ use crate::{scan, spelling};
 /// servers read as much over TCP. So a header that a server finds is found here too, however many
 /// come before it.
 pub const MAX_SCANNED: usize = 65_535;
-const _: () = assert!(MAX_SCANNED <= u16::MAX as usize, "a place in the headers has 16 bits");
+const _: () = assert!(
+    MAX_SCANNED <= u16::MAX as usize,
+    "a place in the headers has 16 bits"
+);
 /// Headers that may appear several times. Of Via and Contact, only the first is needed.
 const REPEATABLE: u16 = HeaderName::Via.bit()
     | HeaderName::Contact.bit()
@@ -59,15 +62,24 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
     // A test uses this panic to show that a host survives a bug in the parser. Release builds omit
     // it.
     #[cfg(not(fuzzing))]
-    debug_assert!(!datagram.starts_with(b"OPTIONS sip:planted-panic@"), "a planted panic");
+    debug_assert!(
+        !datagram.starts_with(b"OPTIONS sip:planted-panic@"),
+        "a planted panic"
+    );
     let (scanned, beyond) = scan::split(datagram, MAX_SCANNED);
     // Line ends before the start line are ignored (RFC 3261, 7.5).
-    let blank = scan::find_where(scanned, |byte| !matches!(byte, b'\r' | b'\n'))
-        .ok_or(ParseError { kind: ErrorKind::Empty, offset: 0 })?;
+    let blank =
+        scan::find_where(scanned, |byte| !matches!(byte, b'\r' | b'\n')).ok_or(ParseError {
+            kind: ErrorKind::Empty,
+            offset: 0,
+        })?;
     let (_, text) = scan::split(scanned, blank);
     let line_end = scan::find(text, b'\n').map_or(text.len(), |feed| feed + 1);
     let (line, block) = scan::split(text, line_end);
-    let start = start_line::parse(line).map_err(|kind| ParseError { kind, offset: blank })?;
+    let start = start_line::parse(line).map_err(|kind| ParseError {
+        kind,
+        offset: blank,
+    })?;
 
     // The message is filled in place, since copying it would stall on the many small writes.
     let mut parsed = Ok(Message::new(start, block));
@@ -77,7 +89,11 @@ pub fn parse(datagram: &[u8]) -> Result<Message<'_>, ParseError> {
             message.defects.note(Defect::Version, blank);
         }
         if message.read_usual_headers().is_none() {
-            let at_end = if beyond.is_empty() { Defect::Unfinished } else { Defect::TooLong };
+            let at_end = if beyond.is_empty() {
+                Defect::Unfinished
+            } else {
+                Defect::TooLong
+            };
             message.read_headers(blank + line.len(), at_end);
         }
         message.check(blank + line.len(), datagram);
@@ -90,7 +106,11 @@ impl<'a> Message<'a> {
         Self {
             start,
             defects: Defects::new(),
-            user_agents: HeaderValues { first: None, others: &[], name: HeaderName::UserAgent },
+            user_agents: HeaderValues {
+                first: None,
+                others: &[],
+                name: HeaderName::UserAgent,
+            },
             block,
             body: &[],
             value_ranges: [(0, 0); _],
@@ -120,7 +140,8 @@ impl<'a> Message<'a> {
                             return Some(());
                         }
                         [b' ' | b'\t', ..] => return None,
-                        line => header::read(line).map(|(name, value)| (name.kind(), end - value.len()))?,
+                        line => header::read(line)
+                            .map(|(name, value)| (name.kind(), end - value.len()))?,
                     },
                 };
                 // All unknown headers write to one spare slot, which saves a branch.
@@ -187,10 +208,13 @@ impl<'a> Message<'a> {
         if self.present & MANDATORY != MANDATORY {
             self.defects.note(Defect::MissingHeader, end);
         }
-        let is_short = |length: Option<u32>| length.is_none_or(|length| self.body.len() < length as usize);
+        let is_short =
+            |length: Option<u32>| length.is_none_or(|length| self.body.len() < length as usize);
         // Most messages have no body.
         let is_zero = |value: &[u8]| value == b" 0\r\n";
-        if self.untrimmed(HeaderName::ContentLength).is_some_and(|value| !is_zero(value))
+        if self
+            .untrimmed(HeaderName::ContentLength)
+            .is_some_and(|value| !is_zero(value))
             && is_short(self.content_length())
         {
             self.defects.note(Defect::ContentLength, end);
@@ -200,7 +224,9 @@ impl<'a> Message<'a> {
     /// The first value of a kind, with its blanks and its line end.
     #[inline]
     fn untrimmed(&self, kind: HeaderName) -> Option<&'a [u8]> {
-        if self.present & kind.bit() == 0 { return None; }
+        if self.present & kind.bit() == 0 {
+            return None;
+        }
         let (start, end) = *self.value_ranges.get(kind as usize)?;
         self.block.get(usize::from(start)..usize::from(end))
     }
@@ -218,9 +244,19 @@ impl<'a> Message<'a> {
     #[inline(always)]
     fn values(&self, kind: HeaderName) -> HeaderValues<'a> {
         let is_repeated = self.repeated & kind.bit() != 0;
-        let first = if is_repeated { self.value_ranges.get(kind as usize) } else { None };
-        let others = first.map_or(&[][..], |(_, end)| scan::split(self.block, usize::from(*end)).1);
-        HeaderValues { first: self.value(kind), others, name: kind }
+        let first = if is_repeated {
+            self.value_ranges.get(kind as usize)
+        } else {
+            None
+        };
+        let others = first.map_or(&[][..], |(_, end)| {
+            scan::split(self.block, usize::from(*end)).1
+        });
+        HeaderValues {
+            first: self.value(kind),
+            others,
+            name: kind,
+        }
     }
 
     /// The method of a request.
@@ -251,7 +287,9 @@ impl<'a> Message<'a> {
 
     /// The branch of the first hop, and whether that hop may divert or disguise the response.
     pub fn checked_branch(&self) -> Branch<'a> {
-        self.value(HeaderName::Via).map(Via::branch_of).unwrap_or_default()
+        self.value(HeaderName::Via)
+            .map(Via::branch_of)
+            .unwrap_or_default()
     }
 
     /// The sender.
@@ -287,11 +325,15 @@ impl<'a> Message<'a> {
 
     /// Every address of every Contact header.
     pub fn contacts(&self) -> impl Iterator<Item = NameAddr<'a>> + use<'a> {
-        let headers = self.headers().filter(|header| HeaderName::read(header.name) == HeaderName::Contact);
+        let headers = self
+            .headers()
+            .filter(|header| HeaderName::read(header.name) == HeaderName::Contact);
         headers.flat_map(|header| {
             let mut rest = header.value;
             std::iter::from_fn(move || {
-                if rest.is_empty() { return None; }
+                if rest.is_empty() {
+                    return None;
+                }
                 let (first, others) = scan::split_unquoted(rest, b',');
                 rest = others;
                 Some(NameAddr::read(scan::trim(first)))
@@ -301,8 +343,9 @@ impl<'a> Message<'a> {
 
     /// The seconds after which a call ends unless it is refreshed (RFC 4028, 4).
     pub fn session_expires(&self) -> Option<u32> {
-        let is_named =
-            |name: &[u8]| name.eq_ignore_ascii_case(b"session-expires") || matches!(name, b"x" | b"X");
+        let is_named = |name: &[u8]| {
+            name.eq_ignore_ascii_case(b"session-expires") || matches!(name, b"x" | b"X")
+        };
         let header = self.headers().find(|header| is_named(header.name))?;
         scan::number(scan::trim(scan::split_unquoted(header.value, b';').0))
     }
@@ -335,7 +378,9 @@ impl<'a> Message<'a> {
     /// All digest credentials: one for each realm on the way.
     #[inline]
     pub fn all_credentials(&self) -> impl Iterator<Item = Credentials<'a>> + '_ {
-        self.values(HeaderName::Authorization).iter().filter_map(Credentials::read)
+        self.values(HeaderName::Authorization)
+            .iter()
+            .filter_map(Credentials::read)
     }
 
     /// The first digest challenge.
@@ -346,7 +391,9 @@ impl<'a> Message<'a> {
     /// All digest challenges: one for each algorithm.
     #[inline]
     pub fn all_challenges(&self) -> impl Iterator<Item = Challenge<'a>> + '_ {
-        self.values(HeaderName::WwwAuthenticate).iter().filter_map(Challenge::read)
+        self.values(HeaderName::WwwAuthenticate)
+            .iter()
+            .filter_map(Challenge::read)
     }
 
     /// Every header in order, known or not.
@@ -370,7 +417,10 @@ fn usual_cseq(value: &[u8]) -> Option<CSeq<'_>> {
             b'0'..=b'9' if index < DIGITS => number = number * 10 + u32::from(byte - b'0'),
             b' ' if index > 0 => {
                 let method = value.get(index + 1..)?;
-                return method.first().is_some_and(|first| *first > b' ').then_some(CSeq { number, method });
+                return method
+                    .first()
+                    .is_some_and(|first| *first > b' ')
+                    .then_some(CSeq { number, method });
             }
             _ => return None,
         }
@@ -382,7 +432,10 @@ fn usual_cseq(value: &[u8]) -> Option<CSeq<'_>> {
 fn any_cseq(value: &[u8]) -> Option<CSeq<'_>> {
     let end = scan::find_where(value, scan::is_blank).unwrap_or(value.len());
     let (number, method) = scan::split(value, end);
-    Some(CSeq { number: scan::number(number)?, method: scan::trim(method) })
+    Some(CSeq {
+        number: scan::number(number)?,
+        method: scan::trim(method),
+    })
 }
 
 #[cfg(test)]

@@ -50,27 +50,64 @@ fn a_request_in_odd_dress_is_read() {
     assert_eq!(message.from().unwrap().tag(), Some(&b"1"[..]));
     assert_eq!(message.to().unwrap().parts().host, b"pbx.example.net");
     assert_eq!(message.call_id(), Some(&b"call"[..]));
-    assert_eq!(message.cseq(), Some(CSeq { number: 2, method: b"REGISTER" }));
-    assert_eq!(message.user_agents.iter().collect::<Vec<_>>(), [&b"Mozilla/5.0"[..], b"friendly-scanner"]);
+    assert_eq!(
+        message.cseq(),
+        Some(CSeq {
+            number: 2,
+            method: b"REGISTER"
+        })
+    );
+    assert_eq!(
+        message.user_agents.iter().collect::<Vec<_>>(),
+        [&b"Mozilla/5.0"[..], b"friendly-scanner"]
+    );
     assert_eq!(message.credentials().unwrap().nonce, Some(&b"n"[..]));
     assert_eq!(message.contact().unwrap().uri, b"sip:1001@10.0.0.1");
-    assert_eq!((message.expires(), message.content_length()), (Some(60), Some(2)));
+    assert_eq!(
+        (message.expires(), message.content_length()),
+        (Some(60), Some(2))
+    );
     assert_eq!(message.body(), b"xy");
 }
 
 #[test]
 fn defects_do_not_hide_what_can_be_read() {
     for (text, defect) in [
-        (&b"OPTIONS sip:a SIP/7.0\r\nUser-Agent: x\r\n\r\n"[..], Defect::Version),
-        (b"OPTIONS sip:a SIP/2.0\r\nno colon\r\nUser-Agent: x\r\n\r\n", Defect::HeaderLine),
-        (b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x", Defect::Unfinished),
-        (b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x\r\nTo: a\r\nt: b\r\n\r\n", Defect::Repeated),
-        (b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x\r\n\r\n", Defect::MissingHeader),
-        (b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x\r\nl: 1\r\n\r\n", Defect::ContentLength),
-        (b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x\r\nl: -1\r\n\r\n", Defect::ContentLength),
+        (
+            &b"OPTIONS sip:a SIP/7.0\r\nUser-Agent: x\r\n\r\n"[..],
+            Defect::Version,
+        ),
+        (
+            b"OPTIONS sip:a SIP/2.0\r\nno colon\r\nUser-Agent: x\r\n\r\n",
+            Defect::HeaderLine,
+        ),
+        (
+            b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x",
+            Defect::Unfinished,
+        ),
+        (
+            b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x\r\nTo: a\r\nt: b\r\n\r\n",
+            Defect::Repeated,
+        ),
+        (
+            b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x\r\n\r\n",
+            Defect::MissingHeader,
+        ),
+        (
+            b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x\r\nl: 1\r\n\r\n",
+            Defect::ContentLength,
+        ),
+        (
+            b"OPTIONS sip:a SIP/2.0\r\nUser-Agent: x\r\nl: -1\r\n\r\n",
+            Defect::ContentLength,
+        ),
     ] {
         let message = parse(text).unwrap();
-        assert!(message.defects.has(defect), "{defect:?}: {:?}", message.defects);
+        assert!(
+            message.defects.has(defect),
+            "{defect:?}: {:?}",
+            message.defects
+        );
         assert_eq!(message.user_agents.first(), Some(&b"x"[..]));
     }
 }
@@ -87,20 +124,38 @@ const LONGEST: usize = 65_507;
 #[test]
 fn headers_count_wherever_they_stand() {
     let start = "REGISTER sip:a SIP/2.0\r\n";
-    let (_, headers) = std::str::from_utf8(REGISTER).unwrap().trim_start().split_once("\r\n").unwrap();
+    let (_, headers) = std::str::from_utf8(REGISTER)
+        .unwrap()
+        .trim_start()
+        .split_once("\r\n")
+        .unwrap();
     let room = LONGEST - start.len() - headers.len();
     let long = |name: &str| format!("{name}: {}\r\n", "y".repeat(room - name.len() - 4));
-    for before in ["X: y\r\n".repeat(60), "x:\r\n".repeat(room / 4), long("User-Agent"), long("Subject")] {
+    for before in [
+        "X: y\r\n".repeat(60),
+        "x:\r\n".repeat(room / 4),
+        long("User-Agent"),
+        long("Subject"),
+    ] {
         let text = format!("{start}{before}{headers}");
         let message = parse(text.as_bytes()).unwrap();
         assert!(message.defects.is_empty(), "{:?}", message.defects);
         let plain = parse(REGISTER).unwrap();
         assert_eq!(message.via(), plain.via());
         assert_eq!((message.from(), message.to()), (plain.from(), plain.to()));
-        assert_eq!((message.call_id(), message.cseq()), (plain.call_id(), plain.cseq()));
+        assert_eq!(
+            (message.call_id(), message.cseq()),
+            (plain.call_id(), plain.cseq())
+        );
         assert_eq!(message.credentials(), plain.credentials());
-        assert_eq!(message.user_agents.iter().last(), Some(&b"friendly-scanner"[..]));
-        assert_eq!((message.content_length(), message.body()), (Some(2), &b"xy"[..]));
+        assert_eq!(
+            message.user_agents.iter().last(),
+            Some(&b"friendly-scanner"[..])
+        );
+        assert_eq!(
+            (message.content_length(), message.body()),
+            (Some(2), &b"xy"[..])
+        );
     }
 }
 
@@ -113,10 +168,16 @@ fn values_count_however_many_are_before_them() {
     );
     let message = parse(text.as_bytes()).unwrap();
     assert_eq!(message.all_credentials().count(), 101);
-    assert_eq!(message.all_credentials().last().unwrap().nonce, Some(&b"last"[..]));
+    assert_eq!(
+        message.all_credentials().last().unwrap().nonce,
+        Some(&b"last"[..])
+    );
     assert_eq!(message.user_agents.iter().count(), 101);
     assert_eq!(message.user_agents.iter().last(), Some(&b"last"[..]));
-    let text = format!("SIP/2.0 401 No\r\n{}\r\n", "WWW-Authenticate: Digest realm=\"r\"\r\n".repeat(9));
+    let text = format!(
+        "SIP/2.0 401 No\r\n{}\r\n",
+        "WWW-Authenticate: Digest realm=\"r\"\r\n".repeat(9)
+    );
     assert_eq!(parse(text.as_bytes()).unwrap().all_challenges().count(), 9);
 }
 
@@ -135,7 +196,11 @@ fn errors_have_kind_and_offset() {
     for (bytes, kind, offset) in [
         (&b""[..], ErrorKind::Empty, 0),
         (b"\r\n\r\n", ErrorKind::Empty, 0),
-        (b"\r\nGET / HTTP/1.1\r\nUser-Agent: friendly-scanner\r\n\r\n", ErrorKind::NotSip, 2),
+        (
+            b"\r\nGET / HTTP/1.1\r\nUser-Agent: friendly-scanner\r\n\r\n",
+            ErrorKind::NotSip,
+            2,
+        ),
         (b"SIP/2.0 99 x\r\n\r\n", ErrorKind::StatusCode, 0),
         (b"\xff\xfe SIP/2.0", ErrorKind::NotSip, 0),
         (b"\xff sip:a SIP/2.0", ErrorKind::Method, 0),
@@ -194,7 +259,14 @@ fn the_work_grows_with_the_message_and_no_faster() {
         b"\r\n\t",
         b"User-Agent: a\r\n",
     ] {
-        for prefix in [&b""[..], b"From: \"", b"To: <", b"Authorization: Digest ", b"Via: ", b"Contact: "] {
+        for prefix in [
+            &b""[..],
+            b"From: \"",
+            b"To: <",
+            b"Authorization: Digest ",
+            b"Via: ",
+            b"Contact: ",
+        ] {
             let mut bytes = start.to_vec();
             bytes.extend_from_slice(prefix);
             while bytes.len() < 2 * MAX_SCANNED {
@@ -260,7 +332,15 @@ fn twice_as_long_a_hostile_message_takes_about_twice_the_steps() {
         for input in inputs {
             grown(input.name, &input.message(size), &input.message(2 * size));
         }
-        grown("long-uri", &crate::hostile::long_uri(size), &crate::hostile::long_uri(2 * size));
-        grown("blank-uri", &crate::hostile::blank_uri(size), &crate::hostile::blank_uri(2 * size));
+        grown(
+            "long-uri",
+            &crate::hostile::long_uri(size),
+            &crate::hostile::long_uri(2 * size),
+        );
+        grown(
+            "blank-uri",
+            &crate::hostile::blank_uri(size),
+            &crate::hostile::blank_uri(2 * size),
+        );
     }
 }

@@ -32,7 +32,11 @@ pub(crate) struct LineFeeds<'a> {
 impl<'a> LineFeeds<'a> {
     #[inline]
     pub(crate) fn new(bytes: &'a [u8]) -> Self {
-        Self { bytes, block: 0, marks: feeds_from(bytes, 0) }
+        Self {
+            bytes,
+            block: 0,
+            marks: feeds_from(bytes, 0),
+        }
     }
 }
 
@@ -72,7 +76,9 @@ pub(crate) fn feeds_from(bytes: &[u8], start: usize) -> u64 {
 #[cold]
 fn feeds_of_short(bytes: &[u8]) -> u64 {
     let mut padded = [0; BLOCK];
-    for (to, from) in padded.iter_mut().zip(bytes) { *to = *from; }
+    for (to, from) in padded.iter_mut().zip(bytes) {
+        *to = *from;
+    }
     feeds_of_block(&padded)
 }
 
@@ -80,10 +86,9 @@ fn feeds_of_short(bytes: &[u8]) -> u64 {
 fn feeds_of_block(block: &[u8; BLOCK]) -> u64 {
     let feed = u8x16::splat(b'\n');
     let (parts, _) = block.as_chunks::<16>();
-    parts
-        .iter()
-        .rev()
-        .fold(0, |marks, part| marks << 16 | u64::from(u8x16::new(*part).simd_eq(feed).to_bitmask()))
+    parts.iter().rev().fold(0, |marks, part| {
+        marks << 16 | u64::from(u8x16::new(*part).simd_eq(feed).to_bitmask())
+    })
 }
 
 /// The index of the first `needle`.
@@ -122,20 +127,31 @@ pub(crate) fn find_any<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Opt
 /// Returns a bit mask of the positions of `needle`; the lowest bit is the first byte. Returns
 /// `None` unless there are 16 to 128 bytes, none of which is one of `others`.
 #[inline(always)]
-pub(crate) fn marks_alone<const N: usize>(haystack: &[u8], needle: u8, others: [u8; N]) -> Option<u128> {
-    if haystack.len() > 128 { return None; }
+pub(crate) fn marks_alone<const N: usize>(
+    haystack: &[u8],
+    needle: u8,
+    others: [u8; N],
+) -> Option<u128> {
+    if haystack.len() > 128 {
+        return None;
+    }
     let last = haystack.last_chunk::<16>()?;
     step(haystack.len());
     let mut found = u8x16::ZERO;
     let mut marks_of = |part: &[u8; 16]| {
         let part = u8x16::new(*part);
-        found = others.iter().fold(found, |found, other| found | part.simd_eq(u8x16::splat(*other)));
+        found = others.iter().fold(found, |found, other| {
+            found | part.simd_eq(u8x16::splat(*other))
+        });
         part.simd_eq(u8x16::splat(needle)).to_bitmask()
     };
     let (parts, rest) = haystack.as_chunks::<16>();
     // The last read overlaps the one before.
     let tail = u128::from(marks_of(last) >> (16 - rest.len()));
-    let marks = parts.iter().rev().fold(tail, |marks, part| marks << 16 | u128::from(marks_of(part)));
+    let marks = parts
+        .iter()
+        .rev()
+        .fold(tail, |marks, part| marks << 16 | u128::from(marks_of(part)));
     (found.to_bitmask() == 0).then_some(marks)
 }
 
@@ -148,18 +164,33 @@ fn find_in_short<const N: usize>(haystack: &[u8], needles: [u8; N]) -> Option<us
             (u64::from_le_bytes(*first), u64::from_le_bytes(*last), 8)
         } else if let (Some(first), Some(last)) = (haystack.first_chunk(), haystack.last_chunk()) {
             // No needle is zero, so none matches the zero padding.
-            (u32::from_le_bytes(*first).into(), u32::from_le_bytes(*last).into(), 4)
+            (
+                u32::from_le_bytes(*first).into(),
+                u32::from_le_bytes(*last).into(),
+                4,
+            )
         } else {
-            return haystack.iter().position(|byte| needles.iter().any(|needle| needle == byte));
+            return haystack
+                .iter()
+                .position(|byte| needles.iter().any(|needle| needle == byte));
         };
-    let index = first_of((u128::from(last) << 64 | u128::from(first)).to_le_bytes(), needles)?;
-    Some(if index < 8 { index } else { haystack.len() - width + index - 8 })
+    let index = first_of(
+        (u128::from(last) << 64 | u128::from(first)).to_le_bytes(),
+        needles,
+    )?;
+    Some(if index < 8 {
+        index
+    } else {
+        haystack.len() - width + index - 8
+    })
 }
 
 #[inline(always)]
 fn first_of<const N: usize>(part: [u8; 16], needles: [u8; N]) -> Option<usize> {
     let part = u8x16::new(part);
-    let equal = needles.iter().fold(u8x16::ZERO, |equal, needle| equal | part.simd_eq(u8x16::splat(*needle)));
+    let equal = needles.iter().fold(u8x16::ZERO, |equal, needle| {
+        equal | part.simd_eq(u8x16::splat(*needle))
+    });
     let marks = equal.to_bitmask();
     (marks != 0).then(|| marks.trailing_zeros() as usize)
 }
@@ -357,7 +388,10 @@ mod tests {
 
     #[test]
     fn quoted_separators_do_not_count() {
-        assert_eq!(split_unquoted(br#""a;\";b";c;d"#, b';'), (&br#""a;\";b""#[..], &b"c;d"[..]));
+        assert_eq!(
+            split_unquoted(br#""a;\";b";c;d"#, b';'),
+            (&br#""a;\";b""#[..], &b"c;d"[..])
+        );
         assert_eq!(split_unquoted(b"\"never closed;", b';').1, b"");
         assert_eq!(split_unquoted(b"\"ends in a backslash;\\", b';').1, b"");
         assert_eq!(find_unquoted(br#""\\";"#, b';'), Some(4));

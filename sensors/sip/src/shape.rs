@@ -20,7 +20,10 @@ const STUN_HEADER: usize = 20;
 
 /// Recognises the kind by a few bytes.
 pub fn shape(datagram: &[u8]) -> Shape {
-    if datagram.len() <= KEEPALIVE_MAX && datagram.iter().all(|byte| matches!(byte, 0 | b'\r' | b'\n' | b' '))
+    if datagram.len() <= KEEPALIVE_MAX
+        && datagram
+            .iter()
+            .all(|byte| matches!(byte, 0 | b'\r' | b'\n' | b' '))
     {
         return Shape::Keepalive;
     }

@@ -64,14 +64,26 @@ const fn index(second: u8, length: usize) -> usize {
 
 #[expect(clippy::indexing_slicing, reason = "runs at compile time")]
 const fn spellings() -> [Spelling; SLOTS] {
-    let mut all = [Spelling { text: [0; 16], bytes: u32::MAX, length: 0, name: HeaderName::Other }; SLOTS];
+    let mut all = [Spelling {
+        text: [0; 16],
+        bytes: u32::MAX,
+        length: 0,
+        name: HeaderName::Other,
+    }; SLOTS];
     let mut number = 0;
     while number < NAMES.len() {
         let text = NAMES[number].0.as_bytes();
         let name = NAMES[number].1;
         let spelling = &mut all[index(text[1], text.len())];
-        assert!(spelling.length == 0, "two names have one place: choose another stride");
-        spelling.text.split_at_mut(text.len()).0.copy_from_slice(text);
+        assert!(
+            spelling.length == 0,
+            "two names have one place: choose another stride"
+        );
+        spelling
+            .text
+            .split_at_mut(text.len())
+            .0
+            .copy_from_slice(text);
         spelling.text[text.len()] = b':';
         spelling.length = text.len() as u16 + 1;
         spelling.bytes = (1 << spelling.length) - 1;
@@ -87,10 +99,15 @@ mod tests {
 
     #[test]
     fn frequent_names_are_read_like_all_others() {
-        let read = |line: &[u8]| read(line).map(|spelling| (spelling.name, usize::from(spelling.length)));
+        let read =
+            |line: &[u8]| read(line).map(|spelling| (spelling.name, usize::from(spelling.length)));
         for (text, _) in NAMES {
             let line = format!("{text}: v:w             ").into_bytes();
-            assert_eq!(read(&line), Some((HeaderName::read(text.as_bytes()), text.len() + 1)), "{text}");
+            assert_eq!(
+                read(&line),
+                Some((HeaderName::read(text.as_bytes()), text.len() + 1)),
+                "{text}"
+            );
             for index in 0..=text.len() {
                 let mut other = line.clone();
                 other[index] ^= 0x20;

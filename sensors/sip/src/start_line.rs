@@ -51,13 +51,27 @@ pub(crate) fn parse(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
 /// Reads a response in the usual form. [`response`] reads all others.
 #[inline(always)]
 fn usual_response(line: &[u8]) -> Option<StartLine<'_>> {
-    let (version, rest) = line.split_at_checked(VERSION.len()).filter(|(version, _)| *version == VERSION)?;
-    let [b' ', code @ b'1'..=b'6', tens @ b'0'..=b'9', ones @ b'0'..=b'9', b' ', reason @ ..] = rest else {
+    let (version, rest) = line
+        .split_at_checked(VERSION.len())
+        .filter(|(version, _)| *version == VERSION)?;
+    let [
+        b' ',
+        code @ b'1'..=b'6',
+        tens @ b'0'..=b'9',
+        ones @ b'0'..=b'9',
+        b' ',
+        reason @ ..,
+    ] = rest
+    else {
         return None;
     };
     let digit = |digit: &u8| u16::from(digit - b'0');
     let status = digit(code) * 100 + digit(tens) * 10 + digit(ones);
-    Some(StartLine::Response { version, status, reason: scan::trim(reason) })
+    Some(StartLine::Response {
+        version,
+        status,
+        reason: scan::trim(reason),
+    })
 }
 
 /// Reads a request in the usual form. [`request`] reads all others.
@@ -68,14 +82,22 @@ fn usual_request(line: &[u8]) -> Option<StartLine<'_>> {
         return None;
     }
     let (before, version) = line.split_at_checked(line.len().checked_sub(VERSION.len())?)?;
-    let [uri @ .., b' '] = before.get(method.len()..)? else { return None };
+    let [uri @ .., b' '] = before.get(method.len()..)? else {
+        return None;
+    };
     let uri = scan::trim(uri);
-    (version == VERSION && !uri.is_empty()).then_some(StartLine::Request { method, uri, version })
+    (version == VERSION && !uri.is_empty()).then_some(StartLine::Request {
+        method,
+        uri,
+        version,
+    })
 }
 
 fn is_version(word: &[u8]) -> bool {
     word.starts_with(VERSION_PREFIX)
-        || word.get(..VERSION_PREFIX.len()).is_some_and(|prefix| prefix.eq_ignore_ascii_case(VERSION_PREFIX))
+        || word
+            .get(..VERSION_PREFIX.len())
+            .is_some_and(|prefix| prefix.eq_ignore_ascii_case(VERSION_PREFIX))
 }
 
 #[cold]
@@ -83,10 +105,16 @@ fn response(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
     let (version, rest) = word(line);
     let (code, reason) = word(rest);
     let status = match (code.len(), scan::number(code)) {
-        (3, Some(status @ 100..=699)) => u16::try_from(status).map_err(|_| ErrorKind::StatusCode)?,
+        (3, Some(status @ 100..=699)) => {
+            u16::try_from(status).map_err(|_| ErrorKind::StatusCode)?
+        }
         _ => return Err(ErrorKind::StatusCode),
     };
-    Ok(StartLine::Response { version, status, reason: scan::trim(reason) })
+    Ok(StartLine::Response {
+        version,
+        status,
+        reason: scan::trim(reason),
+    })
 }
 
 /// The method is the first word and the version the last one, so the URI may contain blanks.
@@ -103,13 +131,20 @@ fn request(line: &[u8]) -> Result<StartLine<'_>, ErrorKind> {
     if !is_usual(method) && scan::find_where(method, |byte| !is_token(byte)).is_some() {
         return Err(ErrorKind::Method);
     }
-    Ok(StartLine::Request { method, uri, version })
+    Ok(StartLine::Request {
+        method,
+        uri,
+        version,
+    })
 }
 
 /// Whether this is one of the common methods.
 #[inline(always)]
 fn is_usual(method: &[u8]) -> bool {
-    matches!(method, b"REGISTER" | b"OPTIONS" | b"INVITE" | b"ACK" | b"BYE")
+    matches!(
+        method,
+        b"REGISTER" | b"OPTIONS" | b"INVITE" | b"ACK" | b"BYE"
+    )
 }
 
 /// The first word and what follows the blanks after it.
@@ -122,7 +157,10 @@ fn word(line: &[u8]) -> (&[u8], &[u8]) {
 /// A character of a token (RFC 3261, 25.1).
 const fn is_token(byte: u8) -> bool {
     byte.is_ascii_alphanumeric()
-        || matches!(byte, b'-' | b'.' | b'!' | b'%' | b'*' | b'_' | b'+' | b'`' | b'\'' | b'~')
+        || matches!(
+            byte,
+            b'-' | b'.' | b'!' | b'%' | b'*' | b'_' | b'+' | b'`' | b'\'' | b'~'
+        )
 }
 
 #[cfg(test)]
@@ -133,15 +171,27 @@ mod tests {
     fn requests_and_responses_are_recognised() {
         assert_eq!(
             parse(b"INVITE sip:a@b  SIP/2.0 "),
-            Ok(StartLine::Request { method: b"INVITE", uri: b"sip:a@b", version: b"SIP/2.0" })
+            Ok(StartLine::Request {
+                method: b"INVITE",
+                uri: b"sip:a@b",
+                version: b"SIP/2.0"
+            })
         );
         assert_eq!(
             parse(b"SIP/2.0 401 Not here"),
-            Ok(StartLine::Response { version: b"SIP/2.0", status: 401, reason: b"Not here" })
+            Ok(StartLine::Response {
+                version: b"SIP/2.0",
+                status: 401,
+                reason: b"Not here"
+            })
         );
         assert_eq!(
             parse(b"SIP/2.0 100"),
-            Ok(StartLine::Response { version: b"SIP/2.0", status: 100, reason: b"" })
+            Ok(StartLine::Response {
+                version: b"SIP/2.0",
+                status: 100,
+                reason: b""
+            })
         );
     }
 

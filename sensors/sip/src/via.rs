@@ -25,8 +25,14 @@ impl<'a> Via<'a> {
     /// branch.
     pub(crate) fn branch_of(value: &'a [u8]) -> Branch<'a> {
         match Self::plain_branch_of(value) {
-            Some(branch) => Branch { value: Some(branch), is_odd: false },
-            None => Branch { value: Self::read(value).branch, is_odd: Self::is_odd(value) },
+            Some(branch) => Branch {
+                value: Some(branch),
+                is_odd: false,
+            },
+            None => Branch {
+                value: Self::read(value).branch,
+                is_odd: Self::is_odd(value),
+            },
         }
     }
 
@@ -66,7 +72,8 @@ impl<'a> Via<'a> {
             }
             let name = scan::trim_start(rest);
             let is = |wanted: &[u8]| {
-                name.get(..wanted.len()).is_some_and(|name| name.eq_ignore_ascii_case(wanted))
+                name.get(..wanted.len())
+                    .is_some_and(|name| name.eq_ignore_ascii_case(wanted))
             };
             match name.first() {
                 Some(b'm' | b'M') if is(b"maddr") => return true,
@@ -84,7 +91,10 @@ impl<'a> Via<'a> {
     pub(crate) fn read(value: &'a [u8]) -> Self {
         let (hop, _) = scan::split_unquoted(value, b',');
         let (sent_by, parameters) = scan::split_unquoted(hop, b';');
-        Self { sent_by: scan::trim(sent_by), branch: Parameters::new(parameters).get(b"branch") }
+        Self {
+            sent_by: scan::trim(sent_by),
+            branch: Parameters::new(parameters).get(b"branch"),
+        }
     }
 }
 
@@ -94,23 +104,37 @@ mod tests {
 
     #[test]
     fn a_hop_is_odd_if_its_response_may_not_be_found() {
-        let is_odd =
-            |rest: &str| Via::branch_of(format!("SIP/2.0/UDP 192.0.2.1:5060{rest}").as_bytes()).is_odd;
-        for rest in [";branch=a; MADDR=192.0.2.9", ";branch=a;rport;Branch=b", ";branch=%61", ";branch=\"a\""]
-        {
+        let is_odd = |rest: &str| {
+            Via::branch_of(format!("SIP/2.0/UDP 192.0.2.1:5060{rest}").as_bytes()).is_odd
+        };
+        for rest in [
+            ";branch=a; MADDR=192.0.2.9",
+            ";branch=a;rport;Branch=b",
+            ";branch=%61",
+            ";branch=\"a\"",
+        ] {
             assert!(is_odd(rest), "{rest}");
         }
-        for rest in ["", ";rport;branch=maddr;alias", ";branch=a, SIP/2.0/UDP 192.0.2.2;branch=b;maddr=x"] {
+        for rest in [
+            "",
+            ";rport;branch=maddr;alias",
+            ";branch=a, SIP/2.0/UDP 192.0.2.2;branch=b;maddr=x",
+        ] {
             assert!(!is_odd(rest), "{rest}");
         }
     }
 
     #[test]
     fn the_first_hop_gives_the_branch() {
-        let via = Via::read(b"SIP/2.0/UDP a:5060;rport; Branch = z9hG4bK-1 , SIP/2.0/UDP b;branch=z9hG4bK-2");
+        let via = Via::read(
+            b"SIP/2.0/UDP a:5060;rport; Branch = z9hG4bK-1 , SIP/2.0/UDP b;branch=z9hG4bK-2",
+        );
         assert_eq!(via.branch, Some(&b"z9hG4bK-1"[..]));
         assert_eq!(via.sent_by, b"SIP/2.0/UDP a:5060");
-        assert_eq!(Via::read(b"SIP/2.0/UDP a, SIP/2.0/UDP b;branch=2").branch, None);
+        assert_eq!(
+            Via::read(b"SIP/2.0/UDP a, SIP/2.0/UDP b;branch=2").branch,
+            None
+        );
         assert_eq!(Via::read(b"").branch, None);
     }
 

@@ -24,7 +24,11 @@ pub(super) struct LongFrame {
 
 impl From<Frame<'_>> for LongFrame {
     fn from(frame: Frame<'_>) -> Self {
-        Self { at: frame.at, original_length: frame.original_length, bytes: frame.bytes.to_vec() }
+        Self {
+            at: frame.at,
+            original_length: frame.original_length,
+            bytes: frame.bytes.to_vec(),
+        }
     }
 }
 
@@ -46,7 +50,11 @@ impl LongFrames {
         let is_it = |long: &LongFrame| {
             long.original_length == start.original_length && long.bytes.starts_with(start.bytes)
         };
-        let mut found = self.ahead.iter().position(is_it).and_then(|index| self.ahead.remove(index));
+        let mut found = self
+            .ahead
+            .iter()
+            .position(is_it)
+            .and_then(|index| self.ahead.remove(index));
         for _ in 0..MAX_READ {
             if found.is_some() {
                 break;
@@ -81,13 +89,19 @@ mod tests {
             number: 1,
         };
         let all: Vec<[u8; 4]> = (0..=u8::MAX).map(|number| [number; 4]).collect();
-        let mut buffer = long.iter().map(|number| frame(*number, &all[usize::from(*number)][..]).into());
+        let mut buffer = long
+            .iter()
+            .map(|number| frame(*number, &all[usize::from(*number)][..]).into());
         let mut frames = LongFrames::default();
         let mut is_whole = |number: &u8| {
             let whole = &all[usize::from(*number)];
             frames.complete(&frame(*number, &whole[..2]), || buffer.next()) == Some(whole)
         };
-        starts.iter().copied().filter(|number| is_whole(number)).collect()
+        starts
+            .iter()
+            .copied()
+            .filter(|number| is_whole(number))
+            .collect()
     }
 
     #[test]

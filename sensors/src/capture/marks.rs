@@ -57,9 +57,13 @@ pub fn is_marked(frame: &Frame<'_>) -> bool {
 pub(super) fn attach(capture: &Capture<Active>, program: &BpfProgram) -> io::Result<()> {
     let instructions = program.get_instructions();
     // The bindings show the fields of an instruction only as text.
-    let redirected = instructions.iter().rev().zip(0..).map(|(instruction, to_tail)| {
-        redirect(&instruction.to_string(), to_tail).ok_or(io::ErrorKind::InvalidData)
-    });
+    let redirected = instructions
+        .iter()
+        .rev()
+        .zip(0..)
+        .map(|(instruction, to_tail)| {
+            redirect(&instruction.to_string(), to_tail).ok_or(io::ErrorKind::InvalidData)
+        });
     let mut filter: Vec<SockFilter> = redirected.collect::<Result<_, _>>()?;
     filter.reverse();
     filter.extend(TAIL);

@@ -75,7 +75,11 @@ impl Pace {
         self.pauses = self.pauses.saturating_add(1);
         self.last_pause = if self.pauses <= LASTING {
             SHORT_PAUSE
-        } else if self.pauses <= CALM || self.alarmed.is_some_and(|at| self.since.since(at) < ALARMED) {
+        } else if self.pauses <= CALM
+            || self
+                .alarmed
+                .is_some_and(|at| self.since.since(at) < ALARMED)
+        {
             LONG_PAUSE
         } else {
             (self.last_pause * BATCH / news).clamp(LONG_PAUSE, CALM_PAUSE)
@@ -117,21 +121,29 @@ mod tests {
         assert_eq!(wake_ups(250, false), (4_000, Duration::ZERO));
         for every in [2, 50, 125] {
             let (wake_ups, longest) = wake_ups(every, true);
-            assert!(wake_ups < 1_100 && longest == LONG_PAUSE, "{every}: {wake_ups}, {longest:?}");
+            assert!(
+                wake_ups < 1_100 && longest == LONG_PAUSE,
+                "{every}: {wake_ups}, {longest:?}"
+            );
         }
     }
 
     #[test]
     fn a_calm_load_is_read_in_batches_that_fit_the_buffer() {
         let longest = [125, 50, 10, 2].map(|every| wake_ups(every, false).1.as_micros());
-        assert!(matches!(longest, [2_000, 2_000, 2_000, 1_000]), "{longest:?}");
+        assert!(
+            matches!(longest, [2_000, 2_000, 2_000, 1_000]),
+            "{longest:?}"
+        );
         assert!(wake_ups(50, false).0 < 650);
     }
 
     #[test]
     fn a_pause_without_a_frame_ends_the_load() {
         let mut pace = Pace::default();
-        for _ in 0..BUSY { pace.note(Timestamp::from_seconds(9)); }
+        for _ in 0..BUSY {
+            pace.note(Timestamp::from_seconds(9));
+        }
         assert_eq!([pace.pause(), pace.pause()], [Some(SHORT_PAUSE), None]);
     }
 }

@@ -34,7 +34,10 @@ impl Borders {
     /// Reserves all capacity at once. Unused capacity takes no memory, whereas a growing buffer
     /// leaves its earlier allocations behind.
     pub(super) fn with_room(bytes: usize) -> Self {
-        Self { bytes: Vec::with_capacity(bytes), ..Self::default() }
+        Self {
+            bytes: Vec::with_capacity(bytes),
+            ..Self::default()
+        }
     }
 
     /// Records that the addresses from `first` on belong to this country. `first` must be above all
@@ -51,21 +54,38 @@ impl Borders {
         let zeros = (distance.trailing_zeros() / 8).min(15);
         let digits = distance >> (8 * zeros);
         let needed = (u128::BITS - digits.leading_zeros()).div_ceil(8) as usize;
-        let (index, width) = (0..).zip(WIDTHS).find(|(_, width)| needed <= *width).unwrap_or((3, 16));
+        let (index, width) = (0..)
+            .zip(WIDTHS)
+            .find(|(_, width)| needed <= *width)
+            .unwrap_or((3, 16));
         let head = number_of(country) << 6 | (zeros as u16) << 2 | index;
-        self.bytes.extend(head.to_le_bytes().into_iter().chain(digits.to_le_bytes().into_iter().take(width)));
+        self.bytes.extend(
+            head.to_le_bytes()
+                .into_iter()
+                .chain(digits.to_le_bytes().into_iter().take(width)),
+        );
         self.count += 1;
         self.last = Some((first, country));
     }
 
     pub(super) fn country_of(&self, address: u128) -> Option<Country> {
-        let run = self.firsts.partition_point(|first| *first <= address).checked_sub(1)?;
-        self.starting_with(run).take_while(|(first, _)| *first <= address).last()?.1
+        let run = self
+            .firsts
+            .partition_point(|first| *first <= address)
+            .checked_sub(1)?;
+        self.starting_with(run)
+            .take_while(|(first, _)| *first <= address)
+            .last()?
+            .1
     }
 
     /// The first and last address of every range of wanted countries, in order; `end` is the
     /// highest address of the family.
-    pub(super) fn stretches(&self, end: u128, wanted: impl Fn(Country) -> bool) -> Vec<(u128, u128)> {
+    pub(super) fn stretches(
+        &self,
+        end: u128,
+        wanted: impl Fn(Country) -> bool,
+    ) -> Vec<(u128, u128)> {
         let mut stretches = Vec::new();
         let mut open = None;
         for (first, country) in self.starting_with(0) {
@@ -81,15 +101,24 @@ impl Borders {
 
     /// The borders from the start of this run on.
     fn starting_with(&self, run: usize) -> impl Iterator<Item = Border> {
-        let mut rest = self.offsets.get(run).and_then(|offset| self.bytes.get(*offset..)).unwrap_or_default();
+        let mut rest = self
+            .offsets
+            .get(run)
+            .and_then(|offset| self.bytes.get(*offset..))
+            .unwrap_or_default();
         let mut known = self.firsts.get(run).copied();
         let mut first = 0;
         std::iter::from_fn(move || {
             let (head, digits) = rest.split_first_chunk()?;
             let head = u16::from_le_bytes(*head);
             let (digits, after) = digits.split_at_checked(*WIDTHS.get(usize::from(head & 3))?)?;
-            let digits = digits.iter().rev().fold(0, |number, digit| number << 8 | u128::from(*digit));
-            first = known.take().unwrap_or_else(|| first + (digits << (8 * (head >> 2 & 15))));
+            let digits = digits
+                .iter()
+                .rev()
+                .fold(0, |number, digit| number << 8 | u128::from(*digit));
+            first = known
+                .take()
+                .unwrap_or_else(|| first + (digits << (8 * (head >> 2 & 15))));
             rest = after;
             Some((first, country_of(head >> 6)))
         })
@@ -97,7 +126,8 @@ impl Borders {
 }
 
 fn number_of(country: Option<Country>) -> u16 {
-    let letters = country.map(|country| <[u8; 2]>::from(country).map(|letter| u16::from(letter - b'A')));
+    let letters =
+        country.map(|country| <[u8; 2]>::from(country).map(|letter| u16::from(letter - b'A')));
     letters.map_or(NOWHERE, |[high, low]| high * LETTERS + low)
 }
 

@@ -35,7 +35,10 @@ pub fn database(networks: &[(IpNet, &str)], built_at: Timestamp) -> Vec<u8> {
         Record::Node(node) => *node,
         Record::Data(index) => count + number(SEPARATOR.len()) + index,
     };
-    let tree = nodes.iter().flatten().flat_map(|target| record(target).to_be_bytes());
+    let tree = nodes
+        .iter()
+        .flatten()
+        .flat_map(|target| record(target).to_be_bytes());
     let metadata = map(&[
         ("node_count", [&[0xc4][..], &count.to_be_bytes()].concat()),
         ("record_size", vec![0xa1, 32]),
@@ -46,11 +49,19 @@ pub fn database(networks: &[(IpNet, &str)], built_at: Timestamp) -> Vec<u8> {
         ("binary_format_minor_version", vec![0xa0]),
         (
             "build_epoch",
-            [&[0x08, 0x02][..], &built_at.since(Timestamp::ZERO).as_secs().to_be_bytes()].concat(),
+            [
+                &[0x08, 0x02][..],
+                &built_at.since(Timestamp::ZERO).as_secs().to_be_bytes(),
+            ]
+            .concat(),
         ),
         ("description", vec![0xe0]),
     ]);
-    tree.chain(SEPARATOR).chain(data).chain(*b"\xab\xcd\xefMaxMind.com").chain(metadata).collect()
+    tree.chain(SEPARATOR)
+        .chain(data)
+        .chain(*b"\xab\xcd\xefMaxMind.com")
+        .chain(metadata)
+        .collect()
 }
 
 /// Adds a network to the tree.
@@ -67,7 +78,9 @@ fn enter(nodes: &mut Vec<[Record; 2]>, network: &IpNet, data: Record) {
         let bit = usize::from(network.network().to_bits() >> (127 - depth) & 1 == 1);
         let next = number(nodes.len());
         let is_last = depth + 1 == network.prefix_len();
-        let Some(record) = nodes.get_mut(node).and_then(|node| node.get_mut(bit)) else { return };
+        let Some(record) = nodes.get_mut(node).and_then(|node| node.get_mut(bit)) else {
+            return;
+        };
         let before = *record;
         node = match before {
             _ if is_last => {
@@ -103,6 +116,10 @@ fn text(text: &str) -> Vec<u8> {
 }
 
 fn map(pairs: &[(&str, Vec<u8>)]) -> Vec<u8> {
-    let written = pairs.iter().flat_map(|(name, value)| [text(name), value.clone()].concat());
-    std::iter::once(head(0xe0, pairs.len())).chain(written).collect()
+    let written = pairs
+        .iter()
+        .flat_map(|(name, value)| [text(name), value.clone()].concat());
+    std::iter::once(head(0xe0, pairs.len()))
+        .chain(written)
+        .collect()
 }

@@ -40,7 +40,15 @@ pub(super) struct Part {
 impl Tree<'_> {
     /// Calls `each` for every IPv4 network in order.
     pub(super) fn each_v4(&self, each: impl FnMut(Part)) -> Result<(), Endless> {
-        self.each(Part { record: self.v4(), first: 0, open: u32::BITS }, None, each)
+        self.each(
+            Part {
+                record: self.v4(),
+                first: 0,
+                open: u32::BITS,
+            },
+            None,
+            each,
+        )
     }
 
     /// Calls `each` for every IPv6 network in order. A network that contains all of IPv4 is passed
@@ -50,23 +58,53 @@ impl Tree<'_> {
             return Ok(());
         }
         let v4 = Some(self.v4()).filter(|record| *record < self.nodes);
-        self.each(Part { record: 0, first: 0, open: u128::BITS }, v4, each)
+        self.each(
+            Part {
+                record: 0,
+                first: 0,
+                open: u128::BITS,
+            },
+            v4,
+            each,
+        )
     }
 
-    fn each(&self, whole: Part, alias: Option<u32>, mut each: impl FnMut(Part)) -> Result<(), Endless> {
+    fn each(
+        &self,
+        whole: Part,
+        alias: Option<u32>,
+        mut each: impl FnMut(Part),
+    ) -> Result<(), Endless> {
         let mut ahead = vec![whole];
         let mut steps = 0;
-        while let Some(part @ Part { record, first, open }) = ahead.pop() {
+        while let Some(
+            part @ Part {
+                record,
+                first,
+                open,
+            },
+        ) = ahead.pop()
+        {
             if self.nodes <= record || Some(record) == alias {
                 each(part);
                 continue;
             }
             steps += 1;
-            if steps > MAX_STEPS { return Err(Endless); }
+            if steps > MAX_STEPS {
+                return Err(Endless);
+            }
             let open = open.checked_sub(1).ok_or(Endless)?;
             let [zero, one] = self.node(record);
-            ahead.push(Part { record: one, first: first | (1 << open), open });
-            ahead.push(Part { record: zero, first, open });
+            ahead.push(Part {
+                record: one,
+                first: first | (1 << open),
+                open,
+            });
+            ahead.push(Part {
+                record: zero,
+                first,
+                open,
+            });
         }
         Ok(())
     }
@@ -74,20 +112,32 @@ impl Tree<'_> {
     /// The record above all IPv4 addresses.
     fn v4(&self) -> u32 {
         let before = if self.has_v6 { BEFORE_V4 } else { 0 };
-        (0..before).fold(0, |record, _| if record < self.nodes { self.node(record)[0] } else { record })
+        (0..before).fold(0, |record, _| {
+            if record < self.nodes {
+                self.node(record)[0]
+            } else {
+                record
+            }
+        })
     }
 
     /// The two records of a node, or no data after the end of the file.
     fn node(&self, number: u32) -> [u32; 2] {
         let length = usize::from(self.record_bits) / 4;
-        let at = usize::try_from(number).ok().and_then(|number| number.checked_mul(length));
+        let at = usize::try_from(number)
+            .ok()
+            .and_then(|number| number.checked_mul(length));
         let node = at.and_then(|at| self.bytes.get(at..at.checked_add(length)?));
         match node {
-            Some(&[a, b, c, d, e, f]) => [u32::from_be_bytes([0, a, b, c]), u32::from_be_bytes([0, d, e, f])],
+            Some(&[a, b, c, d, e, f]) => [
+                u32::from_be_bytes([0, a, b, c]),
+                u32::from_be_bytes([0, d, e, f]),
+            ],
             // The middle byte has the highest bits of both records.
-            Some(&[a, b, c, high, d, e, f]) => {
-                [u32::from_be_bytes([high >> 4, a, b, c]), u32::from_be_bytes([high & 0xf, d, e, f])]
-            }
+            Some(&[a, b, c, high, d, e, f]) => [
+                u32::from_be_bytes([high >> 4, a, b, c]),
+                u32::from_be_bytes([high & 0xf, d, e, f]),
+            ],
             Some(&[a, b, c, d, e, f, g, h]) => [[a, b, c, d], [e, f, g, h]].map(u32::from_be_bytes),
             Some(_) | None => [self.nodes; 2],
         }

@@ -32,16 +32,12 @@ pub enum Unsuitable {
     #[error(
         "it has only {countries} countries in a sample of {SAMPLE} addresses; use a database of the whole world"
     )]
-    FewCountries {
-        countries: usize,
-    },
+    FewCountries { countries: usize },
     /// The database's build time is in the future.
     #[error(
         "it was built at {built_at}, which is in the future; check this host's clock or use another file"
     )]
-    FromFuture {
-        built_at: Timestamp,
-    },
+    FromFuture { built_at: Timestamp },
     /// The current database is newer.
     #[error("it was built at {built_at}, before the current one of {current}; use a newer file")]
     Older {
@@ -53,9 +49,7 @@ pub enum Unsuitable {
     #[error(
         "{percent} % of a sample of addresses would change their country, but one or two are usual within a month; confirm the file if this is right"
     )]
-    Changed {
-        percent: usize,
-    },
+    Changed { percent: usize },
 }
 
 impl Countries {
@@ -66,18 +60,32 @@ impl Countries {
         if now.after(AHEAD) < built_at {
             return Err(Unsuitable::FromFuture { built_at });
         }
-        let mut countries: Vec<Country> = sample_v4().filter_map(|address| self.of(address)).collect();
+        let mut countries: Vec<Country> =
+            sample_v4().filter_map(|address| self.of(address)).collect();
         countries.sort_unstable();
         countries.dedup();
         if countries.len() < MIN_COUNTRIES {
-            return Err(Unsuitable::FewCountries { countries: countries.len() });
+            return Err(Unsuitable::FewCountries {
+                countries: countries.len(),
+            });
         }
-        let Some(current) = current else { return Ok(()) };
+        let Some(current) = current else {
+            return Ok(());
+        };
         if built_at < current.built_at() {
-            return Err(Unsuitable::Older { built_at, current: current.built_at() });
+            return Err(Unsuitable::Older {
+                built_at,
+                current: current.built_at(),
+            });
         }
-        let percent = self.changed(current, sample_v4()).max(self.changed(current, sample_v6()));
-        if percent > MAX_CHANGED_PERCENT { Err(Unsuitable::Changed { percent }) } else { Ok(()) }
+        let percent = self
+            .changed(current, sample_v4())
+            .max(self.changed(current, sample_v6()));
+        if percent > MAX_CHANGED_PERCENT {
+            Err(Unsuitable::Changed { percent })
+        } else {
+            Ok(())
+        }
     }
 
     /// The percentage of known addresses whose country differs between the databases.
@@ -98,11 +106,13 @@ fn sample_v4() -> impl Iterator<Item = IpAddr> {
 
 /// Evenly spread addresses in the assigned part of IPv6, which are the same on every host.
 fn sample_v6() -> impl Iterator<Item = IpAddr> {
-    (0..SAMPLE).zip(REGIONS.into_iter().cycle()).map(|(number, region)| {
-        let [high, low] = [16, 0].map(|bits| (number.wrapping_mul(GOLDEN) >> bits) & 0xffff);
-        let bits = u128::from(region) << 112 | u128::from(high) << 96 | u128::from(low) << 80;
-        Ipv6Addr::from_bits(bits | 1).into()
-    })
+    (0..SAMPLE)
+        .zip(REGIONS.into_iter().cycle())
+        .map(|(number, region)| {
+            let [high, low] = [16, 0].map(|bits| (number.wrapping_mul(GOLDEN) >> bits) & 0xffff);
+            let bits = u128::from(region) << 112 | u128::from(high) << 96 | u128::from(low) << 80;
+            Ipv6Addr::from_bits(bits | 1).into()
+        })
 }
 
 #[cfg(test)]
@@ -120,9 +130,15 @@ mod tests {
         let v6 = REGIONS
             .into_iter()
             .flat_map(|region| (0..16).map(move |part| format!("{region:x}:{part:x}000::/20")));
-        let networks: Vec<_> =
-            v4.chain(v6).enumerate().map(|(at, net)| (net.parse().unwrap(), country(at))).collect();
-        let networks: Vec<_> = networks.iter().map(|(net, country)| (*net, country.as_str())).collect();
+        let networks: Vec<_> = v4
+            .chain(v6)
+            .enumerate()
+            .map(|(at, net)| (net.parse().unwrap(), country(at)))
+            .collect();
+        let networks: Vec<_> = networks
+            .iter()
+            .map(|(net, country)| (*net, country.as_str()))
+            .collect();
         Countries::read(&database(&networks, built_at)).unwrap()
     }
 
@@ -147,7 +163,11 @@ mod tests {
         ] {
             assert_eq!(new.examine(Some(&current), now), Ok(()));
         }
-        assert_eq!(current.examine(None, days(400)), Ok(()), "there is no current database");
+        assert_eq!(
+            current.examine(None, days(400)),
+            Ok(()),
+            "there is no current database"
+        );
     }
 
     #[test]
@@ -156,9 +176,15 @@ mod tests {
         let examined = |new: Countries, now| new.examine(Some(&current), now).unwrap_err();
         assert_eq!(
             examined(world(code, days(9)), days(30)),
-            Unsuitable::Older { built_at: days(9), current: days(10) }
+            Unsuitable::Older {
+                built_at: days(9),
+                current: days(10)
+            }
         );
-        assert_eq!(examined(world(code, days(30)), days(28)), Unsuitable::FromFuture { built_at: days(30) });
+        assert_eq!(
+            examined(world(code, days(30)), days(28)),
+            Unsuitable::FromFuture { built_at: days(30) }
+        );
         assert_eq!(
             examined(world(|_| "US".to_owned(), days(30)), days(30)),
             Unsuitable::FewCountries { countries: 1 }
@@ -166,15 +192,32 @@ mod tests {
         let shifted = examined(world(|at| code(at + 1), days(30)), days(30));
         assert_eq!(shifted, Unsuitable::Changed { percent: 100 });
         // Only IPv6 is manipulated: a third of these networks, but no IPv4 address.
-        let in_v6 =
-            examined(world(|at| if at < 224 { code(at) } else { "ZZ".to_owned() }, days(30)), days(30));
+        let in_v6 = examined(
+            world(
+                |at| if at < 224 { code(at) } else { "ZZ".to_owned() },
+                days(30),
+            ),
+            days(30),
+        );
         assert_eq!(in_v6, Unsuitable::Changed { percent: 100 });
         // Some addresses have lost their country.
         let lost = examined(
-            world(|at| if at.is_multiple_of(3) { "--".to_owned() } else { code(at) }, days(30)),
+            world(
+                |at| {
+                    if at.is_multiple_of(3) {
+                        "--".to_owned()
+                    } else {
+                        code(at)
+                    }
+                },
+                days(30),
+            ),
             days(30),
         );
-        assert!(matches!(lost, Unsuitable::Changed { percent: 30..=37 }), "{lost}");
+        assert!(
+            matches!(lost, Unsuitable::Changed { percent: 30..=37 }),
+            "{lost}"
+        );
     }
 
     proptest! {

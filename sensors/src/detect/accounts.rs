@@ -36,19 +36,40 @@ pub(crate) struct Accounts {
 
 impl Accounts {
     pub(crate) fn new() -> Self {
-        Self { table: Table::new(CAPACITY, Hashed) }
+        Self {
+            table: Table::new(CAPACITY, Hashed),
+        }
     }
 
     /// Notes a source that was rejected with this account. Returns whether the account has just
     /// come under attack.
-    pub(crate) fn rejected(&mut self, account: u64, source: Subject, limit: Limit, now: Timestamp) -> bool {
-        let Some(known) = self.table.entry(account) else { return false };
+    pub(crate) fn rejected(
+        &mut self,
+        account: u64,
+        source: Subject,
+        limit: Limit,
+        now: Timestamp,
+    ) -> bool {
+        let Some(known) = self.table.entry(account) else {
+            return false;
+        };
         if limit.within <= now.since(known.began) {
-            *known = Account { began: now, sources: [0; SOURCES], count: 0, ..*known };
+            *known = Account {
+                began: now,
+                sources: [0; SOURCES],
+                count: 0,
+                ..*known
+            };
         }
         let count = usize::from(known.count);
-        let is_listed = known.sources.iter().take(count).any(|other| *other == short(source));
-        let Some(slot) = known.sources.get_mut(count) else { return false };
+        let is_listed = known
+            .sources
+            .iter()
+            .take(count)
+            .any(|other| *other == short(source));
+        let Some(slot) = known.sources.get_mut(count) else {
+            return false;
+        };
         if is_listed {
             return false;
         }
@@ -59,11 +80,21 @@ impl Accounts {
 
     /// Notes a success. The source no longer counts as an attacker of this account.
     pub(crate) fn succeeded(&mut self, account: u64, source: Subject, now: Timestamp) {
-        let Some(known) = self.table.entry(account) else { return };
+        let Some(known) = self.table.entry(account) else {
+            return;
+        };
         known.succeeded = now;
-        let mut kept = Account { sources: [0; SOURCES], count: 0, ..*known };
+        let mut kept = Account {
+            sources: [0; SOURCES],
+            count: 0,
+            ..*known
+        };
         let others = known.sources.iter().take(usize::from(known.count));
-        for (slot, other) in kept.sources.iter_mut().zip(others.filter(|other| **other != short(source))) {
+        for (slot, other) in kept
+            .sources
+            .iter_mut()
+            .zip(others.filter(|other| **other != short(source)))
+        {
             *slot = *other;
             kept.count += 1;
         }
@@ -82,7 +113,9 @@ impl Accounts {
     /// Whether any source has recently authenticated with this account.
     pub(crate) fn is_in_use(&self, account: u64, now: Timestamp) -> bool {
         let known = self.table.get(&account);
-        known.is_some_and(|known| known.succeeded != Timestamp::ZERO && now.since(known.succeeded) < IN_USE)
+        known.is_some_and(|known| {
+            known.succeeded != Timestamp::ZERO && now.since(known.succeeded) < IN_USE
+        })
     }
 
     pub(crate) fn fill(&self) -> Fill {
@@ -104,7 +137,10 @@ const fn short(source: Subject) -> u32 {
 mod tests {
     use super::*;
 
-    const LIMIT: Limit = Limit { count: 5, within: Duration::from_secs(86_400) };
+    const LIMIT: Limit = Limit {
+        count: 5,
+        within: Duration::from_secs(86_400),
+    };
 
     fn source(number: u32) -> Subject {
         Subject::of(std::net::Ipv4Addr::from_bits(number).into())
@@ -116,13 +152,19 @@ mod tests {
         let at = |hours: u64| Timestamp::from_seconds(1_000_000 + hours * 3_600);
         for number in 1..=4 {
             assert!(!accounts.rejected(7, source(number), LIMIT, at(0)));
-            assert!(!accounts.rejected(7, source(number), LIMIT, at(0)), "the same source again");
+            assert!(
+                !accounts.rejected(7, source(number), LIMIT, at(0)),
+                "the same source again"
+            );
         }
         assert!(!accounts.is_under_attack(7, LIMIT, at(1)));
         assert!(accounts.rejected(7, source(5), LIMIT, at(1)));
         assert!(accounts.is_under_attack(7, LIMIT, at(1)));
         assert!(!accounts.is_under_attack(8, LIMIT, at(1)));
-        assert!(!accounts.is_under_attack(7, LIMIT, at(25)), "a day later it is over");
+        assert!(
+            !accounts.is_under_attack(7, LIMIT, at(25)),
+            "a day later it is over"
+        );
     }
 
     #[test]

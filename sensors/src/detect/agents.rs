@@ -23,15 +23,24 @@ pub(crate) struct Agents {
 
 impl Agents {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, names: Vec::new(), ids: HashMap::with_hasher(Hashed) }
+        Self {
+            key,
+            names: Vec::new(),
+            ids: HashMap::with_hasher(Hashed),
+        }
     }
 
     pub(crate) fn fill(&self) -> Fill {
-        Fill { held: self.names.len(), capacity: MOST }
+        Fill {
+            held: self.names.len(),
+            capacity: MOST,
+        }
     }
 
     pub(crate) fn id(&mut self, agent: Option<&[u8]>) -> AgentId {
-        let Some(agent) = agent.filter(|agent| !agent.is_empty()) else { return AgentId::default() };
+        let Some(agent) = agent.filter(|agent| !agent.is_empty()) else {
+            return AgentId::default();
+        };
         let hash = self.key.hash(Purpose::Name).bytes(agent).finish();
         if let Some(known) = self.ids.get(&hash) {
             return *known;
@@ -47,7 +56,10 @@ impl Agents {
 
     pub(crate) fn name(&self, id: AgentId) -> Text {
         let index = usize::from(id.0).checked_sub(1);
-        index.and_then(|index| self.names.get(index)).cloned().unwrap_or_default()
+        index
+            .and_then(|index| self.names.get(index))
+            .cloned()
+            .unwrap_or_default()
     }
 }
 
@@ -68,7 +80,10 @@ mod tests {
         let second = agents.id(Some(b"snom"));
         assert_eq!(agents.id(Some(b"Yealink")), first);
         assert_eq!(
-            (agents.name(first).as_bytes(), agents.name(second).as_bytes()),
+            (
+                agents.name(first).as_bytes(),
+                agents.name(second).as_bytes()
+            ),
             (&b"Yealink"[..], &b"snom"[..])
         );
         assert!(agents.id(None).is_none() && agents.id(Some(b"")).is_none());
@@ -78,8 +93,9 @@ mod tests {
     #[test]
     fn invented_names_fill_the_list_only() {
         let mut agents = Agents::new(Key::new([1; 16]));
-        let numbered =
-            (0..10_000).filter(|number: &u32| !agents.id(Some(&number.to_le_bytes())).is_none()).count();
+        let numbered = (0..10_000)
+            .filter(|number: &u32| !agents.id(Some(&number.to_le_bytes())).is_none())
+            .count();
         assert_eq!(numbered, MOST);
     }
 }

@@ -83,7 +83,11 @@ impl Attempt {
     /// connection cannot.
     pub(crate) fn strength(&self) -> Strength {
         let is_proven = self.is_proven || self.credentials == CredentialState::Echoed;
-        if is_proven { Strength::Proven } else { Strength::Unproven }
+        if is_proven {
+            Strength::Proven
+        } else {
+            Strength::Unproven
+        }
     }
 
     /// Merges this attempt with an earlier one that has the same branch. A response may belong to
@@ -91,12 +95,20 @@ impl Attempt {
     /// registration last.
     #[cold]
     pub(crate) fn beside(self, before: &Self, key: Key) -> Self {
-        let account = key.hash(Purpose::Account).long(self.account).long(before.account).finish();
+        let account = key
+            .hash(Purpose::Account)
+            .long(self.account)
+            .long(before.account)
+            .finish();
         Self {
             credentials: self.credentials.max(before.credentials),
             realms: Realms::Many,
             account,
-            name: Name { user: 0, login: 0, ..self.name },
+            name: Name {
+                user: 0,
+                login: 0,
+                ..self.name
+            },
             is_reused: false,
             may_have_valid_nonce: true,
             masking: Masking::SameBranch,
@@ -117,7 +129,9 @@ impl Realms {
 
     pub(crate) const fn and(self, realm: u32) -> Self {
         match self {
-            Self::Few([first, second]) if first == second || second == realm => Self::Few([first, realm]),
+            Self::Few([first, second]) if first == second || second == realm => {
+                Self::Few([first, realm])
+            }
             Self::Few([first, _]) if first == realm => self,
             Self::Few(_) | Self::Many => Self::Many,
         }
@@ -241,8 +255,8 @@ pub(crate) fn judge(attempt: &Attempt, answer: Answer, realm: impl Fn() -> u32) 
 #[cfg(test)]
 mod tests {
     use AttackKind::{Invite, Options, Other, Register};
+    use AttemptOutcome::{AuthFailure, Neutral, Passed, Success};
     use CredentialState::{Echoed, Shared, Unknown};
-    use AttemptOutcome::{Neutral, Passed, AuthFailure, Success};
     use Strength::{Proven, Unproven};
 
     use super::*;
@@ -271,29 +285,75 @@ mod tests {
     }
 
     fn judged(attempt: Attempt, status: u16) -> AttemptOutcome {
-        judge(&attempt, Answer { status, is_stale: false }, || 1)
+        judge(
+            &attempt,
+            Answer {
+                status,
+                is_stale: false,
+            },
+            || 1,
+        )
     }
 
     #[test]
     fn responses_are_judged_as_the_truth_table_says() {
         for (kind, credentials, statuses, expected) in [
-            (Register, Echoed, &[401, 407, 403, 404, 604][..], AuthFailure(Proven, Ambiguity::None)),
-            (Register, Shared, &[401, 407, 403], AuthFailure(Unproven, Ambiguity::None)),
-            (Register, Unknown, &[401, 407], AuthFailure(Unproven, Ambiguity::OldNonce)),
-            (Register, Unknown, &[403, 404, 604], AuthFailure(Unproven, Ambiguity::None)),
+            (
+                Register,
+                Echoed,
+                &[401, 407, 403, 404, 604][..],
+                AuthFailure(Proven, Ambiguity::None),
+            ),
+            (
+                Register,
+                Shared,
+                &[401, 407, 403],
+                AuthFailure(Unproven, Ambiguity::None),
+            ),
+            (
+                Register,
+                Unknown,
+                &[401, 407],
+                AuthFailure(Unproven, Ambiguity::OldNonce),
+            ),
+            (
+                Register,
+                Unknown,
+                &[403, 404, 604],
+                AuthFailure(Unproven, Ambiguity::None),
+            ),
             (Register, Unknown, &[200, 202], Success),
-            (Register, Echoed, &[302, 400, 420, 423, 480, 486, 500, 503, 603], Neutral),
-            (Invite, Echoed, &[401, 407], AuthFailure(Proven, Ambiguity::None)),
+            (
+                Register,
+                Echoed,
+                &[302, 400, 420, 423, 480, 486, 500, 503, 603],
+                Neutral,
+            ),
+            (
+                Invite,
+                Echoed,
+                &[401, 407],
+                AuthFailure(Proven, Ambiguity::None),
+            ),
             (Invite, Echoed, &[403], AuthFailure(Proven, Ambiguity::Call)),
             (Invite, Echoed, &[200], Success),
             (Invite, Echoed, &[302, 404, 480, 486, 487, 603], Passed),
             (Invite, Echoed, &[400, 405, 420, 481, 483, 500], Neutral),
             (Invite, Unknown, &[200], Passed),
-            (Other, Unknown, &[401], AuthFailure(Unproven, Ambiguity::OldNonce)),
+            (
+                Other,
+                Unknown,
+                &[401],
+                AuthFailure(Unproven, Ambiguity::OldNonce),
+            ),
             (Options, Echoed, &[200], Passed),
         ] {
             for status in statuses {
-                assert_eq!(judged(attempt(kind, credentials), *status), expected, "{kind:?} {status}");
+                assert_eq!(
+                    judged(attempt(kind, credentials), *status),
+                    expected,
+                    "{kind:?} {status}"
+                );
             }
         }
     }
@@ -301,30 +361,85 @@ mod tests {
     #[test]
     fn nothing_that_the_sender_chooses_makes_a_rejection_neutral() {
         let call = attempt(Invite, Echoed);
-        assert_eq!(judged(Attempt { is_reused: true, ..call }, 407), AuthFailure(Proven, Ambiguity::Call));
+        assert_eq!(
+            judged(
+                Attempt {
+                    is_reused: true,
+                    ..call
+                },
+                407
+            ),
+            AuthFailure(Proven, Ambiguity::Call)
+        );
         let with = |realms| judged(Attempt { realms, ..call }, 407);
-        assert_eq!(with(Realms::of(2)), AuthFailure(Proven, Ambiguity::OtherRealm));
-        assert_eq!(with(Realms::of(2).and(1)), AuthFailure(Proven, Ambiguity::None));
-        assert_eq!(with(Realms::of(1).and(2).and(1)), AuthFailure(Proven, Ambiguity::None));
-        assert_eq!(with(Realms::of(2).and(3).and(4)), AuthFailure(Proven, Ambiguity::None));
-        assert_eq!(judge(&call, Answer { status: 407, is_stale: true }, || 1), Neutral, "the server says so");
+        assert_eq!(
+            with(Realms::of(2)),
+            AuthFailure(Proven, Ambiguity::OtherRealm)
+        );
+        assert_eq!(
+            with(Realms::of(2).and(1)),
+            AuthFailure(Proven, Ambiguity::None)
+        );
+        assert_eq!(
+            with(Realms::of(1).and(2).and(1)),
+            AuthFailure(Proven, Ambiguity::None)
+        );
+        assert_eq!(
+            with(Realms::of(2).and(3).and(4)),
+            AuthFailure(Proven, Ambiguity::None)
+        );
+        assert_eq!(
+            judge(
+                &call,
+                Answer {
+                    status: 407,
+                    is_stale: true
+                },
+                || 1
+            ),
+            Neutral,
+            "the server says so"
+        );
     }
 
     #[test]
     fn an_error_counts_unless_it_follows_a_right_password() {
-        let watched = |kind, status| judged(Attempt { is_watched: true, ..attempt(kind, Echoed) }, status);
+        let watched = |kind, status| {
+            judged(
+                Attempt {
+                    is_watched: true,
+                    ..attempt(kind, Echoed)
+                },
+                status,
+            )
+        };
         for status in [400, 500, 503, 603] {
             assert_eq!(
                 [Register, Invite].map(|kind| watched(kind, status)),
                 [AuthFailure(Proven, Ambiguity::Unsaid); 2]
             );
         }
-        assert_eq!([302, 423].map(|status| watched(Register, status)), [Neutral; 2]);
-        assert_eq!([404, 486].map(|status| watched(Invite, status)), [Passed; 2]);
+        assert_eq!(
+            [302, 423].map(|status| watched(Register, status)),
+            [Neutral; 2]
+        );
+        assert_eq!(
+            [404, 486].map(|status| watched(Invite, status)),
+            [Passed; 2]
+        );
     }
 
     #[test]
     fn credentials_that_the_victim_never_asked_for_are_no_success() {
-        assert_eq!(judged(Attempt { is_challenged: false, ..attempt(Invite, Echoed) }, 200), Passed);
+        assert_eq!(
+            judged(
+                Attempt {
+                    is_challenged: false,
+                    ..attempt(Invite, Echoed)
+                },
+                200
+            ),
+            Passed
+        );
     }
 }

@@ -174,10 +174,22 @@ impl AuthFailure {
     /// does a barred call.
     fn weight(&self, may_be_step: bool) -> Sum {
         match self.strength {
-            Strength::Proven if self.ambiguity == Ambiguity::Barred => Sum { halves: 1, proven_halves: 1 },
-            Strength::Proven => Sum { halves: 2, proven_halves: 2 },
-            Strength::Unproven if !(may_be_step && self.is_step()) => Sum { halves: 2, proven_halves: 0 },
-            Strength::Unproven | Strength::Weak => Sum { halves: 1, proven_halves: 0 },
+            Strength::Proven if self.ambiguity == Ambiguity::Barred => Sum {
+                halves: 1,
+                proven_halves: 1,
+            },
+            Strength::Proven => Sum {
+                halves: 2,
+                proven_halves: 2,
+            },
+            Strength::Unproven if !(may_be_step && self.is_step()) => Sum {
+                halves: 2,
+                proven_halves: 0,
+            },
+            Strength::Unproven | Strength::Weak => Sum {
+                halves: 1,
+                proven_halves: 0,
+            },
         }
     }
 }
@@ -192,7 +204,10 @@ impl Sum {
     }
 
     const fn and(self, other: Self) -> Self {
-        Self { halves: self.halves + other.halves, proven_halves: self.proven_halves + other.proven_halves }
+        Self {
+            halves: self.halves + other.halves,
+            proven_halves: self.proven_halves + other.proven_halves,
+        }
     }
 }
 
@@ -200,10 +215,22 @@ impl Striker {
     /// Adds a failure and returns it; `None` if it repeats the last one, seen again after address
     /// translation. At most `room` failures are kept. If `keeps_proven`, unproven ones cannot evict
     /// proven ones.
-    pub(super) fn add(&mut self, mut auth_failure: AuthFailure, room: usize, keeps_proven: bool) -> Option<AuthFailure> {
-        let is_seen =
-            |known: &&mut AuthFailure| known.message == auth_failure.message && known.account != auth_failure.account;
-        if let Some(known) = self.auth_failures.iter_mut().rev().take(FEW_AUTH_FAILURES).find(is_seen) {
+    pub(super) fn add(
+        &mut self,
+        mut auth_failure: AuthFailure,
+        room: usize,
+        keeps_proven: bool,
+    ) -> Option<AuthFailure> {
+        let is_seen = |known: &&mut AuthFailure| {
+            known.message == auth_failure.message && known.account != auth_failure.account
+        };
+        if let Some(known) = self
+            .auth_failures
+            .iter_mut()
+            .rev()
+            .take(FEW_AUTH_FAILURES)
+            .find(is_seen)
+        {
             known.message = !known.message;
             return None;
         }
@@ -219,16 +246,32 @@ impl Striker {
         }
         self.run = self.run.saturating_add(1);
         while room <= self.auth_failures.len() {
-            let is_spare = |known: &AuthFailure| !keeps_proven || known.strength != Strength::Proven;
-            self.auth_failures.remove(self.auth_failures.iter().position(is_spare).unwrap_or(0))?;
+            let is_spare =
+                |known: &AuthFailure| !keeps_proven || known.strength != Strength::Proven;
+            self.auth_failures
+                .remove(self.auth_failures.iter().position(is_spare).unwrap_or(0))?;
         }
         if self.auth_failures.len() == self.auth_failures.capacity() {
             // Double the capacity, up to the maximum.
-            self.auth_failures.reserve_exact(self.auth_failures.len().max(FEW_AUTH_FAILURES).min(room - self.auth_failures.len()));
+            self.auth_failures.reserve_exact(
+                self.auth_failures
+                    .len()
+                    .max(FEW_AUTH_FAILURES)
+                    .min(room - self.auth_failures.len()),
+            );
         }
         // A phone with an old nonce, behind a proxy with its own realm, is rejected once for each.
-        let step = |auth_failure: &AuthFailure| (auth_failure.name, auth_failure.ambiguity == Ambiguity::OtherRealm);
-        let earlier = self.auth_failures.iter().filter(|known| step(known) == step(&auth_failure)).count();
+        let step = |auth_failure: &AuthFailure| {
+            (
+                auth_failure.name,
+                auth_failure.ambiguity == Ambiguity::OtherRealm,
+            )
+        };
+        let earlier = self
+            .auth_failures
+            .iter()
+            .filter(|known| step(known) == step(&auth_failure))
+            .count();
         auth_failure.earlier = u8::try_from(earlier).unwrap_or(u8::MAX);
         if self.may_be_barred(&auth_failure) {
             auth_failure.ambiguity = Ambiguity::Barred;
@@ -241,11 +284,22 @@ impl Striker {
             // count as new either.
             let is_same = |known: &&AuthFailure| {
                 known.account == auth_failure.account
-                    || (auth_failure.is_at_phone && known.name == auth_failure.name && known.port != auth_failure.port)
+                    || (auth_failure.is_at_phone
+                        && known.name == auth_failure.name
+                        && known.port != auth_failure.port)
             };
-            for known in self.auth_failures.iter().filter(is_same) { tracked.follow(known); }
+            for known in self.auth_failures.iter().filter(is_same) {
+                tracked.follow(known);
+            }
         }
-        tracked.add(auth_failure, self.auth_failures.iter().filter(|known| known.account == auth_failure.account).count() + 1);
+        tracked.add(
+            auth_failure,
+            self.auth_failures
+                .iter()
+                .filter(|known| known.account == auth_failure.account)
+                .count()
+                + 1,
+        );
         self.auth_failures.push_back(auth_failure);
         self.note_name(auth_failure);
         Some(auth_failure)
@@ -254,12 +308,17 @@ impl Striker {
     /// Whether a failed authentication may be a barred call of an account that has not been seen to
     /// work: the only account that fails is refused once more, at the pace of a person.
     fn may_be_barred(&self, auth_failure: &AuthFailure) -> bool {
-        let is_paced =
-            |tracked: &AccountFailures| tracked.account == Some(auth_failure.account) && auth_failure.at.since(tracked.last) >= RETRY_GAP;
+        let is_paced = |tracked: &AccountFailures| {
+            tracked.account == Some(auth_failure.account)
+                && auth_failure.at.since(tracked.last) >= RETRY_GAP
+        };
         auth_failure.ambiguity == Ambiguity::Call
             && auth_failure.strength == Strength::Proven
             && self.by_account.iter().any(is_paced)
-            && self.auth_failures.iter().all(|known| known.account == auth_failure.account)
+            && self
+                .auth_failures
+                .iter()
+                .all(|known| known.account == auth_failure.account)
     }
 
     /// The start and the length of the current run: failures that follow each other within a
@@ -283,28 +342,49 @@ impl Striker {
     /// accounts.
     fn index_for(&mut self, auth_failure: AuthFailure) -> Option<usize> {
         let account = Some(auth_failure.account);
-        let named = self.by_account.iter().enumerate().filter(|(_, tracked)| tracked.account.is_some());
-        if named.clone().count() < MAX_TRACKED_ACCOUNTS || named.clone().any(|(_, tracked)| tracked.account == account) {
+        let named = self
+            .by_account
+            .iter()
+            .enumerate()
+            .filter(|(_, tracked)| tracked.account.is_some());
+        if named.clone().count() < MAX_TRACKED_ACCOUNTS
+            || named.clone().any(|(_, tracked)| tracked.account == account)
+        {
             return Some(self.enter(AccountFailures::new(account, auth_failure)));
         }
-        let yields =
-            |tracked: &AccountFailures| !tracked.is_within(Span::Hour, auth_failure.at) || (auth_failure.is_at_phone && !tracked.is_at_phone);
-        let Some((index, _)) = named.filter(|(_, tracked)| yields(tracked)).min_by_key(|(_, tracked)| tracked.last)
+        let yields = |tracked: &AccountFailures| {
+            !tracked.is_within(Span::Hour, auth_failure.at)
+                || (auth_failure.is_at_phone && !tracked.is_at_phone)
+        };
+        let Some((index, _)) = named
+            .filter(|(_, tracked)| yields(tracked))
+            .min_by_key(|(_, tracked)| tracked.last)
         else {
             return Some(self.enter(AccountFailures::new(None, auth_failure)));
         };
         let gone = self.by_account.swap_remove(index);
-        let others = self.enter(AccountFailures { port: gone.port, ..AccountFailures::new(None, auth_failure) });
+        let others = self.enter(AccountFailures {
+            port: gone.port,
+            ..AccountFailures::new(None, auth_failure)
+        });
         let others = self.by_account.get_mut(others)?;
-        if others.port != gone.port { others.port = None; }
-        others.count([Span::Hour, Span::Day].map(|span| gone.sum(span, auth_failure.at)), auth_failure.at);
+        if others.port != gone.port {
+            others.port = None;
+        }
+        others.count(
+            [Span::Hour, Span::Day].map(|span| gone.sum(span, auth_failure.at)),
+            auth_failure.at,
+        );
         Some(self.enter(AccountFailures::new(account, auth_failure)))
     }
 
     /// The index of the entry for the account of `new`, which is added if there is none.
     fn enter(&mut self, new: AccountFailures) -> usize {
-        let index =
-            self.by_account.iter().position(|tracked| tracked.account == new.account).unwrap_or(self.by_account.len());
+        let index = self
+            .by_account
+            .iter()
+            .position(|tracked| tracked.account == new.account)
+            .unwrap_or(self.by_account.len());
         if index == self.by_account.len() {
             self.by_account.reserve_exact(1);
             self.by_account.push(new);
@@ -314,12 +394,17 @@ impl Striker {
 
     /// The index of the entry that counts the failures of an account.
     fn index(by_account: &[AccountFailures], account: u32) -> Option<usize> {
-        let find = |account| by_account.iter().position(|tracked| tracked.account == account);
+        let find = |account| {
+            by_account
+                .iter()
+                .position(|tracked| tracked.account == account)
+        };
         find(Some(account)).or_else(|| find(None))
     }
 
     pub(super) fn pace(&self, account: u32) -> Pace {
-        let tracked = Self::index(&self.by_account, account).and_then(|index| self.by_account.get(index));
+        let tracked =
+            Self::index(&self.by_account, account).and_then(|index| self.by_account.get(index));
         tracked.map_or(Pace::Guessing, |tracked| tracked.pace)
     }
 
@@ -328,7 +413,10 @@ impl Striker {
             self.names = Vec::new();
             self.named_at = auth_failure.at;
         }
-        if self.names.len() < NAMES && !self.names.contains(&auth_failure.name) && !auth_failure.is_step() {
+        if self.names.len() < NAMES
+            && !self.names.contains(&auth_failure.name)
+            && !auth_failure.is_step()
+        {
             self.names.push(auth_failure.name);
         }
     }
@@ -349,12 +437,19 @@ impl Striker {
         let by_account = &mut self.by_account;
         self.auth_failures.retain(|auth_failure| {
             let is_of_account = auth_failure.account == account;
-            let is_cleared = (auth_failure.users == users && (is_of_account || auth_failure.ambiguity == Ambiguity::OtherRealm))
+            let is_cleared = (auth_failure.users == users
+                && (is_of_account || auth_failure.ambiguity == Ambiguity::OtherRealm))
                 || (is_registered && is_of_account);
-            if is_cleared && let Some(index) = Self::index(by_account, auth_failure.account) && let Some(tracked) = by_account.get_mut(index) { tracked.take_back(auth_failure); }
+            if is_cleared
+                && let Some(index) = Self::index(by_account, auth_failure.account)
+                && let Some(tracked) = by_account.get_mut(index)
+            {
+                tracked.take_back(auth_failure);
+            }
             !is_cleared
         });
-        self.by_account.retain(|tracked| !is_registered || tracked.account != Some(account));
+        self.by_account
+            .retain(|tracked| !is_registered || tracked.account != Some(account));
         self.auth_failures.len() < before
     }
 
@@ -368,15 +463,26 @@ impl Striker {
     }
 
     /// The accounts with a failure within `span`.
-    pub(super) fn by_account(&self, span: Span, now: Timestamp) -> impl Iterator<Item = &AccountFailures> + Clone {
-        self.by_account.iter().filter(move |tracked| tracked.is_within(span, now))
+    pub(super) fn by_account(
+        &self,
+        span: Span,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &AccountFailures> + Clone {
+        self.by_account
+            .iter()
+            .filter(move |tracked| tracked.is_within(span, now))
     }
 
     /// Sums the failures of the last minute that `is_wanted` accepts.
     pub(super) fn sum_of(&self, is_wanted: impl Fn(&AuthFailure) -> bool) -> Sum {
         let are_steps = self.auth_failures.iter().all(AuthFailure::is_step);
-        let wanted = self.auth_failures.iter().filter(|auth_failure| is_wanted(auth_failure));
-        wanted.fold(Sum::default(), |sum, auth_failure| sum.and(auth_failure.weight(are_steps)))
+        let wanted = self
+            .auth_failures
+            .iter()
+            .filter(|auth_failure| is_wanted(auth_failure));
+        wanted.fold(Sum::default(), |sum, auth_failure| {
+            sum.and(auth_failure.weight(are_steps))
+        })
     }
 
     /// Sums the failures of accounts up to this pace. With a port, only those that are known to
@@ -384,12 +490,22 @@ impl Striker {
     pub(super) fn sum(&self, selection: Selection, span: Span, now: Timestamp) -> Sum {
         let (port, pace) = selection;
         if span == Span::Minute {
-            let counts = |auth_failure: &AuthFailure| pace == Pace::Steady || self.pace(auth_failure.account) <= pace;
-            return self.sum_of(|auth_failure| port.is_none_or(|port| auth_failure.port == port) && counts(auth_failure));
+            let counts = |auth_failure: &AuthFailure| {
+                pace == Pace::Steady || self.pace(auth_failure.account) <= pace
+            };
+            return self.sum_of(|auth_failure| {
+                port.is_none_or(|port| auth_failure.port == port) && counts(auth_failure)
+            });
         }
-        let there =
-            self.by_account.iter().filter(|tracked| port.is_none_or(|port| tracked.port == NonZeroU16::new(port)));
-        there.filter(|tracked| tracked.pace <= pace).fold(Sum::default(), |sum, tracked| sum.and(tracked.sum(span, now)))
+        let there = self
+            .by_account
+            .iter()
+            .filter(|tracked| port.is_none_or(|port| tracked.port == NonZeroU16::new(port)));
+        there
+            .filter(|tracked| tracked.pace <= pace)
+            .fold(Sum::default(), |sum, tracked| {
+                sum.and(tracked.sum(span, now))
+            })
     }
 
     /// Different accounts whose password was wrong within the hour.
@@ -404,7 +520,9 @@ impl Striker {
     /// Whether this looks like a telephone system with a wrong password for its trunk: one account
     /// and one port, evenly spaced, seconds apart.
     pub(super) fn is_like_trunk(&self) -> bool {
-        let [AccountFailures { port, gaps, .. }] = self.by_account.as_slice() else { return false };
+        let [AccountFailures { port, gaps, .. }] = self.by_account.as_slice() else {
+            return false;
+        };
         port.is_some()
             && gaps.count + 1 >= STEADY_TRIES
             && gaps.are_over(TRUNK_GAP, Duration::ZERO)
@@ -413,14 +531,22 @@ impl Striker {
 
     /// The scope of the whole source: its address, or the /64 if it uses many addresses.
     pub(super) fn whole(&self) -> Scope {
-        if self.hosts.len() >= HOSTS { Scope::Prefix(Subject::OWN) } else { Scope::Address }
+        if self.hosts.len() >= HOSTS {
+            Scope::Prefix(Subject::OWN)
+        } else {
+            Scope::Address
+        }
     }
 }
 
 impl AccountFailures {
     fn new(account: Option<u32>, auth_failure: AuthFailure) -> Self {
         let port = NonZeroU16::new(auth_failure.port);
-        let AuthFailure { is_connected, is_at_phone, .. } = auth_failure;
+        let AuthFailure {
+            is_connected,
+            is_at_phone,
+            ..
+        } = auth_failure;
         let (sums, gaps) = Default::default();
         Self {
             account,
@@ -470,14 +596,27 @@ impl AccountFailures {
 
     /// Adds to the sums of the hour and of the day.
     fn count(&mut self, sums: [Sum; 2], at: Timestamp) {
-        for (([all, proven], sum), span) in self.sums.iter_mut().zip(sums).zip([Span::Hour, Span::Day]) {
-            all.add(u16::try_from(sum.halves).unwrap_or(u16::MAX), span.length(), at);
-            proven.add(u16::try_from(sum.proven_halves).unwrap_or(u16::MAX), span.length(), at);
+        for (([all, proven], sum), span) in
+            self.sums.iter_mut().zip(sums).zip([Span::Hour, Span::Day])
+        {
+            all.add(
+                u16::try_from(sum.halves).unwrap_or(u16::MAX),
+                span.length(),
+                at,
+            );
+            proven.add(
+                u16::try_from(sum.proven_halves).unwrap_or(u16::MAX),
+                span.length(),
+                at,
+            );
         }
     }
 
     fn take_back(&mut self, auth_failure: &AuthFailure) {
-        let Sum { halves, proven_halves } = auth_failure.weight(true);
+        let Sum {
+            halves,
+            proven_halves,
+        } = auth_failure.weight(true);
         for [all, proven] in &mut self.sums {
             all.take_back(halves as u16);
             proven.take_back(proven_halves as u16);
@@ -489,16 +628,24 @@ impl AccountFailures {
         let [hour, day] = self.sums;
         let [halves, proven_halves] =
             if span == Span::Day { day } else { hour }.map(|window| window.sum(span.length(), now));
-        Sum { halves, proven_halves }
+        Sum {
+            halves,
+            proven_halves,
+        }
     }
 }
 
 impl Gaps {
     fn add(&mut self, gap: Duration) {
         // A longer gap says nothing about the rhythm.
-        let millis = u32::try_from(gap.as_millis()).unwrap_or(u32::MAX).min(LONGEST_GAP_MILLIS);
+        let millis = u32::try_from(gap.as_millis())
+            .unwrap_or(u32::MAX)
+            .min(LONGEST_GAP_MILLIS);
         let is_pause = self.are_over(STEADY_GAP, LATE_TRY)
-            && self.sum.checked_div(self.count).is_some_and(|mean| mean * PAUSE_FACTOR < millis);
+            && self
+                .sum
+                .checked_div(self.count)
+                .is_some_and(|mean| mean * PAUSE_FACTOR < millis);
         if self.count >= MOST_GAPS || is_pause {
             return;
         }

@@ -9,17 +9,17 @@ use std::net::IpAddr;
 use log_format::event::{Evidence, Rule, Sanction, Scope, Text};
 use log_format::time::Timestamp;
 
-use super::budgets::{ALL, Limits, MAX_LIMIT, SourceFacts, Triggered, BudgetCheck};
+use super::auth_failures::{AuthFailure, Pace, Span, Striker};
+use super::budgets::{ALL, BudgetCheck, Limits, MAX_LIMIT, SourceFacts, Triggered};
 use super::crowds::TOGETHER;
 use super::deltas::{Deltas, Rejection};
 use super::meter::Sliding;
 use super::office::Port;
-use super::auth_failures::{Pace, Span, AuthFailure, Striker};
 use super::{Ambiguity, Strength, Subject};
 use crate::keyed::Key;
+use crate::packet::AddressPair;
 use crate::policy::{Policy, SystemRules};
 use crate::table::{Fill, Table};
-use crate::packet::AddressPair;
 
 /// Maximum number of unknown sources with proven failed authentications, which cannot be forged.
 const PROVEN_CAPACITY: usize = 16_384;
@@ -104,19 +104,34 @@ impl BadRegistrations {
     /// Selects the rules of the system at which the next failure happens. The cluster sums failures
     /// by its own limit, so those at a system with other rules stay on this host.
     pub(crate) fn use_rules_of(&mut self, system: Option<&SystemRules>) {
-        self.own_limit =
-            system.and_then(|rules| rules.bad_registrations_per_minute).map(|limit| limit.clamp(1, MAX_LIMIT));
-        let has_mode =
-            system.is_some_and(|rules| rules.modes.iter().any(|(rule, _)| *rule == Rule::BadRegistrations));
+        self.own_limit = system
+            .and_then(|rules| rules.bad_registrations_per_minute)
+            .map(|limit| limit.clamp(1, MAX_LIMIT));
+        let has_mode = system.is_some_and(|rules| {
+            rules
+                .modes
+                .iter()
+                .any(|(rule, _)| *rule == Rule::BadRegistrations)
+        });
         self.is_shared = self.own_limit.is_none() && !has_mode;
     }
 
     /// Counts a failed authentication of a source at a victim.
-    pub(crate) fn auth_failure(&mut self, ends: AddressPair, auth_failure: AuthFailure, facts: SourceFacts, is_on: impl Fn(Rule) -> bool) -> Option<Outcome> {
+    pub(crate) fn auth_failure(
+        &mut self,
+        ends: AddressPair,
+        auth_failure: AuthFailure,
+        facts: SourceFacts,
+        is_on: impl Fn(Rule) -> bool,
+    ) -> Option<Outcome> {
         let (source, victim) = ends;
-        let limits = Limits { minute: self.own_limit.unwrap_or(self.limits.minute), ..self.limits };
-        let room =
-            limits.minute.saturating_mul(if facts.is_known { limits.factor + 1 } else { 0 }.max(TOGETHER));
+        let limits = Limits {
+            minute: self.own_limit.unwrap_or(self.limits.minute),
+            ..self.limits
+        };
+        let room = limits
+            .minute
+            .saturating_mul(if facts.is_known { limits.factor + 1 } else { 0 }.max(TOGETHER));
         let striker = if facts.is_known {
             &mut self.known_at(ends, facts)?.striker
         } else {
@@ -129,84 +144,153 @@ impl BadRegistrations {
         if is_new && facts.may_have_valid_nonce {
             striker.note_valid_nonce();
         }
-        let budget_check = BudgetCheck { striker, auth_failure, limits, facts };
+        let budget_check = BudgetCheck {
+            striker,
+            auth_failure,
+            limits,
+            facts,
+        };
         let triggered = budget_check.weigh(&is_on);
         let pace = striker.pace(auth_failure.account);
         let recent = facts.is_known.then(|| striker.sum_of(|_| true));
-        let closes_stale_ports =
-            !facts.is_known && triggered.is_some_and(|triggered| matches!(triggered.scope, Scope::AddressPort(_)));
-        let others = striker.recent().filter(|other| closes_stale_ports && other.port != auth_failure.port && !other.may_pass());
+        let closes_stale_ports = !facts.is_known
+            && triggered.is_some_and(|triggered| matches!(triggered.scope, Scope::AddressPort(_)));
+        let others = striker.recent().filter(|other| {
+            closes_stale_ports && other.port != auth_failure.port && !other.may_pass()
+        });
         let mut outcome = Outcome {
             triggered,
             other_ports: others.map(|other| other.port).collect(),
             is_new,
             waits: triggered.is_some_and(|triggered| budget_check.may_wait(triggered.rule)),
-            may_be_forged: recent.is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
+            may_be_forged: recent
+                .is_some_and(|recent| limits.minute <= recent.all() - recent.proven()),
             is_stale: pace == Pace::Steady,
             failures: striker.sum(ALL, Span::Day, auth_failure.at).all(),
-            are_first: striker.recent().all(|auth_failure| !auth_failure.is_repeated()),
+            are_first: striker
+                .recent()
+                .all(|auth_failure| !auth_failure.is_repeated()),
             is_near: limits.minute as usize <= 4 * striker.recent().count(),
         };
         // The leader's sum and the budgets of networks block whole addresses, so they only get
         // failures that could block the whole address here too.
-        if facts.is_known || !is_new || outcome.waits || budget_check.are_stale_devices(Span::Minute) {
+        if facts.is_known
+            || !is_new
+            || outcome.waits
+            || budget_check.are_stale_devices(Span::Minute)
+        {
             return Some(outcome);
         }
-        let is_doubtful = matches!(auth_failure.ambiguity, Ambiguity::Unsaid | Ambiguity::Barred)
-            || (auth_failure.ambiguity != Ambiguity::None && !auth_failure.is_repeated());
-        let strength = if is_doubtful { Strength::Weak } else { auth_failure.strength };
+        let is_doubtful = matches!(
+            auth_failure.ambiguity,
+            Ambiguity::Unsaid | Ambiguity::Barred
+        ) || (auth_failure.ambiguity != Ambiguity::None
+            && !auth_failure.is_repeated());
+        let strength = if is_doubtful {
+            Strength::Weak
+        } else {
+            auth_failure.strength
+        };
         if self.is_shared {
-            self.deltas.push(Rejection { source, message: auth_failure.message, strength }, victim, auth_failure.at);
+            self.deltas.push(
+                Rejection {
+                    source,
+                    message: auth_failure.message,
+                    strength,
+                },
+                victim,
+                auth_failure.at,
+            );
         }
-        if source.is_ipv6() && triggered.is_none() && auth_failure.strength == Strength::Proven && !auth_failure.is_step()
+        if source.is_ipv6()
+            && triggered.is_none()
+            && auth_failure.strength == Strength::Proven
+            && !auth_failure.is_step()
         {
-            outcome.triggered = self.auth_failure_networks(source, limits, auth_failure.at).filter(|triggered| is_on(triggered.rule));
+            outcome.triggered = self
+                .auth_failure_networks(source, limits, auth_failure.at)
+                .filter(|triggered| is_on(triggered.rule));
         }
         Some(outcome)
     }
 
     /// Counts a failed authentication for the networks around its source, up to the first whose
     /// budget is used up.
-    fn auth_failure_networks(&mut self, source: IpAddr, limits: Limits, now: Timestamp) -> Option<Triggered> {
+    fn auth_failure_networks(
+        &mut self,
+        source: IpAddr,
+        limits: Limits,
+        now: Timestamp,
+    ) -> Option<Triggered> {
         NETWORKS.into_iter().find_map(|(length, factor)| {
-            let sums = self.networks.entry((Subject::around(source, length), length))?;
-            let counts = sums.iter_mut().zip(limits.rules()).filter_map(|(sum, (rule, span, limit))| {
-                sum.add(1, span.length(), now);
-                Some((rule, sum.sum(span.length(), now)))
-                    .filter(|(_, count)| limit.saturating_mul(factor) <= *count)
-            });
+            let sums = self
+                .networks
+                .entry((Subject::around(source, length), length))?;
+            let counts =
+                sums.iter_mut()
+                    .zip(limits.rules())
+                    .filter_map(|(sum, (rule, span, limit))| {
+                        sum.add(1, span.length(), now);
+                        Some((rule, sum.sum(span.length(), now)))
+                            .filter(|(_, count)| limit.saturating_mul(factor) <= *count)
+                    });
             let (rule, count) = counts.reduce(|first, _| first)?;
             let scope = Scope::Prefix(length);
             let most = Sanction::Permanent;
-            Some(Triggered { rule, evidence: Evidence::Proven, count, scope, most })
+            Some(Triggered {
+                rule,
+                evidence: Evidence::Proven,
+                count,
+                scope,
+                most,
+            })
         })
     }
 
     /// Notes the user of a failed authentication of a known source. Returns the last users that it
     /// has tried.
-    pub(crate) fn note_user(&mut self, ends: AddressPair, facts: SourceFacts, user: &[u8]) -> &[Text] {
-        let Some(Known { users, .. }) = self.known_at(ends, facts) else { return &[] };
+    pub(crate) fn note_user(
+        &mut self,
+        ends: AddressPair,
+        facts: SourceFacts,
+        user: &[u8],
+    ) -> &[Text] {
+        let Some(Known { users, .. }) = self.known_at(ends, facts) else {
+            return &[];
+        };
         let user = Text::new(user.get(..NAMED.1).unwrap_or(user));
         users.retain(|other| *other != user);
-        if !user.is_empty() { users.push(user); }
+        if !user.is_empty() {
+            users.push(user);
+        }
         users.drain(..users.len().saturating_sub(NAMED.0));
         users
     }
 
     /// Clears failed authentications as [`Striker::clear`] does. Returns whether there were any.
-    pub(crate) fn clear(&mut self, ends: AddressPair, account: u32, users: u32, is_registered: bool) -> bool {
+    pub(crate) fn clear(
+        &mut self,
+        ends: AddressPair,
+        account: u32,
+        users: u32,
+        is_registered: bool,
+    ) -> bool {
         let (source, victim) = ends;
         let mut is_cleared = false;
         let subject = Subject::of(source);
         for table in [&mut self.proven, &mut self.unproven] {
-            let Some(striker) = table.get_mut(&subject) else { continue };
+            let Some(striker) = table.get_mut(&subject) else {
+                continue;
+            };
             is_cleared |= striker.clear(account, users, is_registered);
             if striker.is_empty() {
                 table.remove(&subject);
             }
         }
         for pair in [false, true].map(|is_shared| (subject, Subject::of(victim), is_shared)) {
-            let Some(Known { striker, .. }) = self.known.get_mut(&pair) else { continue };
+            let Some(Known { striker, .. }) = self.known.get_mut(&pair) else {
+                continue;
+            };
             is_cleared |= striker.clear(account, users, is_registered);
             if striker.is_empty() {
                 self.known.remove(&pair);
@@ -220,12 +304,17 @@ impl BadRegistrations {
         let subject = Subject::of(address);
         self.proven.remove(&subject);
         self.unproven.remove(&subject);
-        let pairs: Vec<_> = self.known.keys().filter(|(source, ..)| *source == subject).collect();
+        let pairs: Vec<_> = self
+            .known
+            .keys()
+            .filter(|(source, ..)| *source == subject)
+            .collect();
         for pair in pairs {
             self.known.remove(&pair);
         }
         for (length, _) in NETWORKS {
-            self.networks.remove(&(Subject::around(address, length), length));
+            self.networks
+                .remove(&(Subject::around(address, length), length));
         }
         self.deltas.forget(address);
     }
@@ -243,7 +332,12 @@ impl BadRegistrations {
     /// Fill levels: unknown sources with proven failed authentications and without, known sources,
     /// and failed authentications that wait to be sent.
     pub(crate) fn fill(&self) -> [Fill; 4] {
-        [self.proven.fill(), self.unproven.fill(), self.known.fill(), self.deltas.fill()]
+        [
+            self.proven.fill(),
+            self.unproven.fill(),
+            self.known.fill(),
+            self.deltas.fill(),
+        ]
     }
 
     /// Sources evicted by newer ones.
@@ -275,10 +369,20 @@ impl BadRegistrations {
     /// the source got as an unknown source.
     fn known_at(&mut self, ends: AddressPair, facts: SourceFacts) -> Option<&mut Known> {
         let (source, victim) = ends;
-        let pair = (Subject::of(source), Subject::of(victim), facts.neighbours.port == Port::Shared);
+        let pair = (
+            Subject::of(source),
+            Subject::of(victim),
+            facts.neighbours.port == Port::Shared,
+        );
         if self.known.get(&pair).is_none() {
             let striker = self.proven.get(&pair.0).cloned().unwrap_or_default();
-            self.known.insert(pair, Known { striker, users: Vec::new() });
+            self.known.insert(
+                pair,
+                Known {
+                    striker,
+                    users: Vec::new(),
+                },
+            );
         }
         self.known.entry(pair)
     }

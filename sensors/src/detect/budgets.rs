@@ -14,9 +14,9 @@ use std::num::NonZeroU16;
 
 use log_format::event::{Evidence, Rule, Sanction, Scope};
 
+use super::auth_failures::{AuthFailure, NAMES, Pace, Span, Striker, Sum};
 use super::office::Port;
 use super::protected::Neighbours;
-use super::auth_failures::{NAMES, Pace, Span, AuthFailure, Striker, Sum};
 use super::{Ambiguity, Strength};
 use crate::policy::Policy;
 
@@ -116,13 +116,31 @@ impl BudgetCheck<'_> {
         // One account in use that fails all day long is a phone with an old password.
         let is_guessing = self.striker.has_several_accounts() || !self.auth_failure.is_in_use;
         let rules = self.limits.rules().into_iter();
-        let rules = rules.filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
+        let rules =
+            rules.filter(|(rule, span, _)| is_on(*rule) && (*span != Span::Day || is_guessing));
         if self.facts.is_known {
-            let cost = |triggered: &Triggered| (triggered.most, !matches!(triggered.scope, Scope::AddressPort(_)), triggered.evidence);
-            return rules.filter_map(|(rule, span, limit)| self.weigh_known(rule, span, limit)).rev().max_by_key(cost);
+            let cost = |triggered: &Triggered| {
+                (
+                    triggered.most,
+                    !matches!(triggered.scope, Scope::AddressPort(_)),
+                    triggered.evidence,
+                )
+            };
+            return rules
+                .filter_map(|(rule, span, limit)| self.weigh_known(rule, span, limit))
+                .rev()
+                .max_by_key(cost);
         }
-        let mut triggered = rules.filter_map(|(rule, span, limit)| self.weigh_unknown_source(rule, span, limit)).peekable();
-        let attacked = || if is_on(Rule::AccountUnderAttack) { self.weigh_attacked() } else { None };
+        let mut triggered = rules
+            .filter_map(|(rule, span, limit)| self.weigh_unknown_source(rule, span, limit))
+            .peekable();
+        let attacked = || {
+            if is_on(Rule::AccountUnderAttack) {
+                self.weigh_attacked()
+            } else {
+                None
+            }
+        };
         triggered
             .next_if(|first| first.rule == Rule::BadRegistrations)
             .or_else(attacked)
@@ -132,71 +150,127 @@ impl BudgetCheck<'_> {
     /// Whether all failed authentications within this time seem to come from a few devices with old
     /// passwords.
     pub(super) fn are_stale_devices(&self, span: Span) -> bool {
-        let paces = self.striker.by_account(span, self.auth_failure.at).map(|tracked| tracked.pace);
+        let paces = self
+            .striker
+            .by_account(span, self.auth_failure.at)
+            .map(|tracked| tracked.pace);
         (Some(Pace::First) <= paces.clone().min() && Some(Pace::Slow) <= paces.max())
             || (self.facts.may_be_ours && self.striker.is_like_trunk())
     }
 
     fn weigh_unknown_source(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
-        let Self { striker, auth_failure, .. } = *self;
+        let Self {
+            striker,
+            auth_failure,
+            ..
+        } = *self;
         let sum = striker.sum(ALL, span, auth_failure.at);
         let names = self.limits.accounts_of_hour();
-        let limit = if span == Span::Hour && names <= striker.names() { names } else { limit };
+        let limit = if span == Span::Hour && names <= striker.names() {
+            names
+        } else {
+            limit
+        };
         let evidence = evidence(sum, limit)?;
         let count = sum.all();
         let is_lenient = evidence == Evidence::Proven && count < limit.saturating_mul(LENIENCE);
         let (scope, most) = match self.are_stale_devices(span) {
             true if auth_failure.may_pass() => return None,
-            true if striker.by_account(span, auth_failure.at).all(|tracked| tracked.port.is_some()) => {
+            true if striker
+                .by_account(span, auth_failure.at)
+                .all(|tracked| tracked.port.is_some()) =>
+            {
                 (Scope::AddressPort(auth_failure.port), Sanction::Permanent)
             }
             // Devices that use a new connection for each try have no port to close, and the address
             // may be that of an office whose phones have yet to register.
             true if is_lenient => return None,
             true => (striker.whole(), Sanction::SoftBlock),
-            false if span == Span::Minute && (auth_failure.ambiguity == Ambiguity::Unsaid || self.may_be_gateway()) => {
+            false
+                if span == Span::Minute
+                    && (auth_failure.ambiguity == Ambiguity::Unsaid || self.may_be_gateway()) =>
+            {
                 (striker.whole(), Sanction::SoftBlock)
             }
             false => (striker.whole(), Sanction::Permanent),
         };
-        Some(Triggered { rule, evidence, count, scope, most })
+        Some(Triggered {
+            rule,
+            evidence,
+            count,
+            scope,
+            most,
+        })
     }
 
     /// Whether the failed authentications are the first ones of many registrations at one SIP port.
     fn may_be_gateway(&self) -> bool {
         let is_first_here = |auth_failure: &AuthFailure| {
-            !auth_failure.is_repeated() && auth_failure.port == self.auth_failure.port && auth_failure.ambiguity == Ambiguity::None
+            !auth_failure.is_repeated()
+                && auth_failure.port == self.auth_failure.port
+                && auth_failure.ambiguity == Ambiguity::None
         };
         self.facts.is_from_sip_port && self.striker.recent().all(is_first_here)
     }
 
     /// An unknown source gets few tries at an account with which many other sources have failed.
     fn weigh_attacked(&self) -> Option<Triggered> {
-        let sum = self.striker.sum_of(|other| other.account == self.auth_failure.account);
+        let sum = self
+            .striker
+            .sum_of(|other| other.account == self.auth_failure.account);
         let limit = self.limits.account_tries.min(self.limits.minute);
         let evidence = evidence(sum, limit)?;
-        if !self.facts.is_account_attacked { return None; }
+        if !self.facts.is_account_attacked {
+            return None;
+        }
         let scope = self.striker.whole();
         let most = Sanction::Permanent;
-        Some(Triggered { rule: Rule::AccountUnderAttack, evidence, count: sum.all(), scope, most })
+        Some(Triggered {
+            rule: Rule::AccountUnderAttack,
+            evidence,
+            count: sum.all(),
+            scope,
+            most,
+        })
     }
 
     fn weigh_known(&self, rule: Rule, span: Span, limit: u32) -> Option<Triggered> {
-        let Self { striker, auth_failure, facts, .. } = *self;
-        let Neighbours { port, is_unsure, .. } = facts.neighbours;
+        let Self {
+            striker,
+            auth_failure,
+            facts,
+            ..
+        } = *self;
+        let Neighbours {
+            port, is_unsure, ..
+        } = facts.neighbours;
         let is_minute = span == Span::Minute;
         // Stale devices count for the shared budget of a minute, and at ports where nothing works.
-        let all = striker.sum((None, if is_minute { Pace::Steady } else { Pace::Slow }), span, auth_failure.at);
+        let all = striker.sum(
+            (None, if is_minute { Pace::Steady } else { Pace::Slow }),
+            span,
+            auth_failure.at,
+        );
         let is_idle = port == Port::Idle && (is_minute || !is_unsure);
-        let counted = if is_idle { Pace::Steady } else { Pace::Guessing };
+        let counted = if is_idle {
+            Pace::Steady
+        } else {
+            Pace::Guessing
+        };
         let of_port = striker.sum((Some(auth_failure.port), counted), span, auth_failure.at);
         let budget = self.shared_budget(limit);
         let pace = striker.pace(auth_failure.account);
-        let new_accounts = striker.by_account(Span::Minute, auth_failure.at).filter(|tracked| tracked.pace != Pace::Steady);
-        let is_crowded =
-            || new_accounts.filter(|tracked| tracked.port == NonZeroU16::new(auth_failure.port)).count() > FEW_NEW_ACCOUNTS;
-        let is_guess =
-            pace == Pace::Guessing || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
+        let new_accounts = striker
+            .by_account(Span::Minute, auth_failure.at)
+            .filter(|tracked| tracked.pace != Pace::Steady);
+        let is_crowded = || {
+            new_accounts
+                .filter(|tracked| tracked.port == NonZeroU16::new(auth_failure.port))
+                .count()
+                > FEW_NEW_ACCOUNTS
+        };
+        let is_guess = pace == Pace::Guessing
+            || (pace != Pace::Steady && (is_idle || (is_minute && is_crowded())));
         let is_used_up = is_guess && budget <= all.proven();
         let is_port_due = limit <= of_port.proven();
         let proven = |sum: Sum, scope, most| Triggered {
@@ -215,23 +289,35 @@ impl BudgetCheck<'_> {
             };
             return (is_guess && budget <= all.all()).then_some(report);
         }
-        let sum = if is_port_due && !is_used_up { of_port } else { all };
+        let sum = if is_port_due && !is_used_up {
+            of_port
+        } else {
+            all
+        };
         Some(match port {
             Port::Shared => proven(sum, Scope::Address, Sanction::Observe),
             Port::Trunk if !is_used_up => proven(sum, Scope::Address, Sanction::Observe),
             Port::Idle if is_used_up && is_minute && !is_unsure => {
                 proven(all, striker.whole(), Sanction::Permanent)
             }
-            Port::Idle if is_unsure && !is_port_due => proven(all, Scope::Address, Sanction::Observe),
-            Port::Idle | Port::Phone | Port::Trunk => {
-                proven(sum, Scope::AddressPort(auth_failure.port), Sanction::Permanent)
+            Port::Idle if is_unsure && !is_port_due => {
+                proven(all, Scope::Address, Sanction::Observe)
             }
+            Port::Idle | Port::Phone | Port::Trunk => proven(
+                sum,
+                Scope::AddressPort(auth_failure.port),
+                Sanction::Permanent,
+            ),
         })
     }
 
     /// The budget of all ports of a known source.
     pub(super) const fn shared_budget(&self, limit: u32) -> u32 {
-        if self.facts.is_only_caller { limit } else { limit.saturating_mul(self.limits.factor) }
+        if self.facts.is_only_caller {
+            limit
+        } else {
+            limit.saturating_mul(self.limits.factor)
+        }
     }
 }
 
@@ -242,5 +328,9 @@ impl BudgetCheck<'_> {
 fn evidence(sum: Sum, limit: u32) -> Option<Evidence> {
     let is_proven =
         limit.saturating_mul(7) <= sum.proven().saturating_mul(10) && sum.all() <= sum.proven() * 2;
-    (limit <= sum.all()).then_some(if is_proven { Evidence::Proven } else { Evidence::Unproven })
+    (limit <= sum.all()).then_some(if is_proven {
+        Evidence::Proven
+    } else {
+        Evidence::Unproven
+    })
 }

@@ -37,17 +37,26 @@ pub(crate) struct Callers {
 
 impl Callers {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, table: Table::new(CAPACITY, key) }
+        Self {
+            key,
+            table: Table::new(CAPACITY, key),
+        }
     }
 
     /// Notes that the source acknowledged an answered call. Returns whether to report it as a
     /// trunk.
     pub(crate) fn answered(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let Some(caller) = self.table.entry((Subject::of(source), Subject::of_system(victim, self.key)))
+        let Some(caller) = self
+            .table
+            .entry((Subject::of(source), Subject::of_system(victim, self.key)))
         else {
             return false;
         };
-        let calls = if caller.until <= now { 1 } else { caller.calls.saturating_add(1) };
+        let calls = if caller.until <= now {
+            1
+        } else {
+            caller.calls.saturating_add(1)
+        };
         caller.until = now.after(LASTS);
         caller.calls = calls;
         caller.is_due(now)
@@ -55,17 +64,29 @@ impl Callers {
 
     /// Records that the source has long sent OPTIONS to the victim at a steady pace, as trunks do,
     /// so that one answered call is enough. Returns whether to report it as a trunk.
-    pub(crate) fn checks_steadily(&mut self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let caller = self.table.get_mut(&(Subject::of(source), Subject::of_system(victim, self.key)));
-        caller.filter(|caller| now < caller.until).is_some_and(|caller| {
-            caller.calls = caller.calls.max(CALLS);
-            caller.is_due(now)
-        })
+    pub(crate) fn checks_steadily(
+        &mut self,
+        source: IpAddr,
+        victim: IpAddr,
+        now: Timestamp,
+    ) -> bool {
+        let caller = self
+            .table
+            .get_mut(&(Subject::of(source), Subject::of_system(victim, self.key)));
+        caller
+            .filter(|caller| now < caller.until)
+            .is_some_and(|caller| {
+                caller.calls = caller.calls.max(CALLS);
+                caller.is_due(now)
+            })
     }
 
     /// Restores a trunk that another sensor saw, or this one before a restart.
     pub(crate) fn restore(&mut self, source: IpAddr, victim: IpAddr, until: Timestamp) {
-        if let Some(caller) = self.table.entry((Subject::of(source), Subject::of_system(victim, self.key))) {
+        if let Some(caller) = self
+            .table
+            .entry((Subject::of(source), Subject::of_system(victim, self.key)))
+        {
             caller.until = caller.until.max(until);
             caller.calls = caller.calls.max(CALLS);
         }
@@ -73,7 +94,11 @@ impl Callers {
 
     /// Forgets the calls of a source at all victims.
     pub(crate) fn withdraw(&mut self, source: Subject) {
-        let pairs: Vec<_> = self.table.keys().filter(|(known, _)| *known == source).collect();
+        let pairs: Vec<_> = self
+            .table
+            .keys()
+            .filter(|(known, _)| *known == source)
+            .collect();
         for pair in pairs {
             self.table.remove(&pair);
         }
@@ -81,13 +106,17 @@ impl Callers {
 
     /// Whether the victim answered enough calls of the source lately.
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let known = self.table.get(&(Subject::of(source), Subject::of_system(victim, self.key)));
+        let known = self
+            .table
+            .get(&(Subject::of(source), Subject::of_system(victim, self.key)));
         known.is_some_and(|caller| caller.calls >= CALLS && now < caller.until)
     }
 
     /// Whether the victim answered any call of the source lately.
     pub(crate) fn has_called(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        let known = self.table.get(&(Subject::of(source), Subject::of_system(victim, self.key)));
+        let known = self
+            .table
+            .get(&(Subject::of(source), Subject::of_system(victim, self.key)));
         known.is_some_and(|caller| now < caller.until)
     }
 
@@ -122,10 +151,19 @@ mod tests {
         for hour in [0, 1, 30, 31] {
             callers.answered(address(1), address(2), at(hour));
         }
-        assert!(!callers.has(address(1), address(2), at(31)), "the first two were too long ago");
+        assert!(
+            !callers.has(address(1), address(2), at(31)),
+            "the first two were too long ago"
+        );
         callers.answered(address(1), address(2), at(32));
         assert!(callers.has(address(1), address(2), at(32)));
-        assert!(!callers.has(address(1), address(3), at(32)), "another victim does not count");
-        assert!(!callers.has(address(1), address(2), at(57)), "the calls expire after a day");
+        assert!(
+            !callers.has(address(1), address(3), at(32)),
+            "another victim does not count"
+        );
+        assert!(
+            !callers.has(address(1), address(2), at(57)),
+            "the calls expire after a day"
+        );
     }
 }

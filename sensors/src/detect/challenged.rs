@@ -17,14 +17,19 @@ impl Challenged {
 
     pub(crate) fn note(&mut self, request: u64) {
         if let Some(bucket) = self.0.get_mut((request >> 32) as usize % BUCKETS) {
-            let index = bucket.iter().position(|known| *known == request as u32).unwrap_or(HASHES - 1);
+            let index = bucket
+                .iter()
+                .position(|known| *known == request as u32)
+                .unwrap_or(HASHES - 1);
             bucket.copy_within(..index, 1);
             bucket[0] = request as u32;
         }
     }
 
     pub(crate) fn has(&self, request: u64) -> bool {
-        self.0.get((request >> 32) as usize % BUCKETS).contains(&(request as u32))
+        self.0
+            .get((request >> 32) as usize % BUCKETS)
+            .contains(&(request as u32))
     }
 }
 
@@ -35,9 +40,16 @@ mod tests {
 
     #[test]
     fn two_thousand_challenges_at_once_are_all_kept() {
-        let hash = |number| Key::new([1; 16]).hash(Purpose::Challenged).number(number).finish();
+        let hash = |number| {
+            Key::new([1; 16])
+                .hash(Purpose::Challenged)
+                .number(number)
+                .finish()
+        };
         let mut challenged = Challenged::new();
-        for number in (0..2_000).chain([7; 100]) { challenged.note(hash(number)); }
+        for number in (0..2_000).chain([7; 100]) {
+            challenged.note(hash(number));
+        }
         assert!((0..4_000).all(|number| challenged.has(hash(number)) == (number < 2_000)));
     }
 }

@@ -14,8 +14,8 @@ use std::time::Duration;
 
 use log_format::event::Rule;
 
-use super::budgets::{ALL, LENIENCE, BudgetCheck};
-use super::auth_failures::{NAMES, Pace, Span, AuthFailure};
+use super::auth_failures::{AuthFailure, NAMES, Pace, Span};
+use super::budgets::{ALL, BudgetCheck, LENIENCE};
 use super::{Ambiguity, Strength};
 
 /// This many failures of different accounts may come from phones that start together.
@@ -37,7 +37,8 @@ impl BudgetCheck<'_> {
     pub(super) fn may_wait(&self, rule: Rule) -> bool {
         let is_unknown_source = !self.facts.is_known;
         // A gateway that starts its lines slowly reaches the accounts of an hour first.
-        let may_be_start = rule == Rule::BadRegistrations || (rule == Rule::SlowGuessing && is_unknown_source);
+        let may_be_start =
+            rule == Rule::BadRegistrations || (rule == Rule::SlowGuessing && is_unknown_source);
         let count = self.striker.recent().count();
         let is_few = count < (self.limits.minute * TOGETHER) as usize;
         may_be_start
@@ -54,26 +55,44 @@ impl BudgetCheck<'_> {
         if !self.facts.is_registration || self.are_stale_devices(Span::Minute) {
             return auth_failures.all(|auth_failure| !auth_failure.is_repeated());
         }
-        auth_failures.all(|auth_failure| auth_failure.earlier <= u8::from(auth_failure.strength == Strength::Proven))
+        auth_failures.all(|auth_failure| {
+            auth_failure.earlier <= u8::from(auth_failure.strength == Strength::Proven)
+        })
     }
 
     /// Whether an unknown source's failed authentications, apart from steps to a success, are
     /// within their bound.
     fn has_few_failures(&self) -> bool {
         let limit = self.limits.minute as usize;
-        let failures = self.striker.recent().filter(|auth_failure| !auth_failure.is_step());
+        let failures = self
+            .striker
+            .recent()
+            .filter(|auth_failure| !auth_failure.is_step());
         let is_unproven = |auth_failure: &&AuthFailure| auth_failure.strength != Strength::Proven;
-        let factor = if self.facts.is_registration { LENIENCE as usize } else { 1 };
+        let factor = if self.facts.is_registration {
+            LENIENCE as usize
+        } else {
+            1
+        };
         failures.clone().count() <= limit * factor && failures.filter(is_unproven).count() <= limit
     }
 
     /// Whether this is a step (a harmless rejection before a success) that came before the first
     /// phone could answer its challenge.
     fn is_at_once(&self) -> bool {
-        let Self { auth_failure, facts, .. } = *self;
+        let Self {
+            auth_failure,
+            facts,
+            ..
+        } = *self;
         let (since, count) = self.striker.run();
-        let factor = if auth_failure.is_in_use || facts.is_system_new { OFFICE_AT_ONCE } else { AT_ONCE };
-        let is_wrong_password = auth_failure.ambiguity == Ambiguity::OldNonce && facts.checks_old_nonces;
+        let factor = if auth_failure.is_in_use || facts.is_system_new {
+            OFFICE_AT_ONCE
+        } else {
+            AT_ONCE
+        };
+        let is_wrong_password =
+            auth_failure.ambiguity == Ambiguity::OldNonce && facts.checks_old_nonces;
         auth_failure.is_step()
             && !is_wrong_password
             && auth_failure.at.since(since) < ROUND_TRIP
@@ -84,7 +103,12 @@ impl BudgetCheck<'_> {
     /// Whether the hourly and daily budgets still allow the verdict to wait. Without this check, a
     /// guesser could delay it for ever by trying a new account each time.
     fn keeps_longer_budgets(&self) -> bool {
-        let Self { striker, auth_failure, limits, facts } = *self;
+        let Self {
+            striker,
+            auth_failure,
+            limits,
+            facts,
+        } = *self;
         let keeps = |(span, limit): (Span, u32)| {
             let sum = |of| striker.sum(of, span, auth_failure.at);
             let doubled = limit.saturating_mul(LENIENCE);
@@ -95,8 +119,11 @@ impl BudgetCheck<'_> {
                 sum(ALL).all() < doubled
             }
         };
-        let has_few_accounts =
-            facts.is_known || striker.names() < (limits.accounts_of_hour() * LENIENCE).min(NAMES as u32);
-        has_few_accounts && [(Span::Hour, limits.hour), (Span::Day, limits.day)].into_iter().all(keeps)
+        let has_few_accounts = facts.is_known
+            || striker.names() < (limits.accounts_of_hour() * LENIENCE).min(NAMES as u32);
+        has_few_accounts
+            && [(Span::Hour, limits.hour), (Span::Day, limits.day)]
+                .into_iter()
+                .all(keeps)
     }
 }

@@ -41,13 +41,25 @@ struct Waiting {
 
 impl Deltas {
     pub(crate) fn fill(&self) -> Fill {
-        Fill { held: self.waiting.len(), capacity: CAPACITY }
+        Fill {
+            held: self.waiting.len(),
+            capacity: CAPACITY,
+        }
     }
 
     pub(crate) fn push(&mut self, rejection: Rejection, victim: IpAddr, at: Timestamp) {
-        let room = if rejection.strength == Strength::Proven { CAPACITY } else { CAPACITY / 2 };
+        let room = if rejection.strength == Strength::Proven {
+            CAPACITY
+        } else {
+            CAPACITY / 2
+        };
         if self.waiting.len() < room {
-            self.waiting.push_back(Waiting { at, victim, rejection, is_cleared: false });
+            self.waiting.push_back(Waiting {
+                at,
+                victim,
+                rejection,
+                is_cleared: false,
+            });
         } else {
             self.dropped += 1;
         }
@@ -63,9 +75,15 @@ impl Deltas {
 
     /// The failed authentications that have waited long enough, each with its victim.
     pub(crate) fn drain(&mut self, now: Timestamp) -> Vec<(Rejection, IpAddr)> {
-        let ripe = self.waiting.partition_point(|waiting| now.since(waiting.at) >= GRACE);
-        let ripe = self.waiting.drain(..ripe).filter(|waiting| !waiting.is_cleared);
-        ripe.map(|waiting| (waiting.rejection, waiting.victim)).collect()
+        let ripe = self
+            .waiting
+            .partition_point(|waiting| now.since(waiting.at) >= GRACE);
+        let ripe = self
+            .waiting
+            .drain(..ripe)
+            .filter(|waiting| !waiting.is_cleared);
+        ripe.map(|waiting| (waiting.rejection, waiting.victim))
+            .collect()
     }
 
     /// The number of failures that will never be sent.
@@ -79,23 +97,41 @@ mod tests {
     use super::*;
 
     fn push(deltas: &mut Deltas, last: u8, strength: Strength) {
-        let rejection = Rejection { source: IpAddr::from([192, 0, 2, last]), message: 1, strength };
-        deltas.push(rejection, IpAddr::from([198, 51, 100, 1]), Timestamp::from_seconds(10));
+        let rejection = Rejection {
+            source: IpAddr::from([192, 0, 2, last]),
+            message: 1,
+            strength,
+        };
+        deltas.push(
+            rejection,
+            IpAddr::from([198, 51, 100, 1]),
+            Timestamp::from_seconds(10),
+        );
     }
 
     #[test]
     fn auth_failures_are_sent_once_after_the_grace_time_unless_they_are_forgotten() {
         let mut deltas = Deltas::default();
-        for last in 1..=3 { push(&mut deltas, last, Strength::Proven); }
+        for last in 1..=3 {
+            push(&mut deltas, last, Strength::Proven);
+        }
         deltas.forget(IpAddr::from([192, 0, 2, 2]));
-        assert_eq!([10, 11, 12].map(|second| deltas.drain(Timestamp::from_seconds(second)).len()), [0, 2, 0]);
+        assert_eq!(
+            [10, 11, 12].map(|second| deltas.drain(Timestamp::from_seconds(second)).len()),
+            [0, 2, 0]
+        );
     }
 
     #[test]
     fn unproven_auth_failures_leave_room_for_proven_ones() {
         let mut deltas = Deltas::default();
-        for _ in 0..CAPACITY { push(&mut deltas, 1, Strength::Unproven); }
+        for _ in 0..CAPACITY {
+            push(&mut deltas, 1, Strength::Unproven);
+        }
         push(&mut deltas, 1, Strength::Proven);
-        assert_eq!((deltas.dropped(), deltas.fill().held), (CAPACITY as u64 / 2, CAPACITY / 2 + 1));
+        assert_eq!(
+            (deltas.dropped(), deltas.fill().held),
+            (CAPACITY as u64 / 2, CAPACITY / 2 + 1)
+        );
     }
 }

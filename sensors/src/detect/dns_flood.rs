@@ -39,7 +39,9 @@ pub(crate) enum Flow {
     Usual,
     TooMuch,
     /// Over a limit, and the client did not ask for these answers.
-    Unasked { answers: u32 },
+    Unasked {
+        answers: u32,
+    },
 }
 
 pub(crate) struct DnsFlood {
@@ -48,26 +50,41 @@ pub(crate) struct DnsFlood {
 
 impl DnsFlood {
     pub(crate) fn new(key: Key) -> Self {
-        Self { networks: Table::new(CAPACITY, key) }
+        Self {
+            networks: Table::new(CAPACITY, key),
+        }
     }
 
     /// Counts a datagram to or from port 53; `client` is the other side.
     pub(crate) fn seen(
         &mut self,
-        client: IpAddr, is_answer: bool,
+        client: IpAddr,
+        is_answer: bool,
         payload: &[u8],
         limits: &Limits,
         now: Timestamp,
     ) -> Flow {
-        let Ok(packet) = dns::parse(payload) else { return Flow::Usual };
+        let Ok(packet) = dns::parse(payload) else {
+            return Flow::Usual;
+        };
         if is_answer != matches!(packet.direction, Direction::Response { .. }) {
             return Flow::Usual;
         }
         let is_any = packet.question.is_some_and(|question| question.is_any());
-        let Some(network) = self.networks.entry(network_of(client)) else { return Flow::Usual };
-        let counted = if is_answer { &mut network.answered } else { &mut network.asked };
+        let Some(network) = self.networks.entry(network_of(client)) else {
+            return Flow::Usual;
+        };
+        let counted = if is_answer {
+            &mut network.answered
+        } else {
+            &mut network.asked
+        };
         counted.add(1, COMPARED, now);
-        let meter = if is_answer { &mut network.answers } else { &mut network.queries };
+        let meter = if is_answer {
+            &mut network.answers
+        } else {
+            &mut network.queries
+        };
         let is_within = meter.take(limits.dns, now);
         // Either the query or its answer is metered, not both.
         let is_any_within = is_answer || !is_any || network.any.take(limits.dns_any, now);
@@ -120,7 +137,13 @@ mod tests {
         let begin = Timestamp::from_seconds(1_000_000);
         (0..2_000).find(|number| {
             let at = begin.after(Duration::from_nanos(number * 1_000_000_000 / per_second));
-            rule.seen(client, is_answer, &message(kind, is_answer), &Limits::default(), at) != Flow::Usual
+            rule.seen(
+                client,
+                is_answer,
+                &message(kind, is_answer),
+                &Limits::default(),
+                at,
+            ) != Flow::Usual
         })
     }
 
@@ -142,7 +165,13 @@ mod tests {
             let client = IpAddr::from([192, 0, 2, last]);
             rule.seen(client, false, &message(1, false), &Limits::default(), at) != Flow::Usual
         };
-        assert_eq!((0..150_u8).map(|number| number % 16).filter(|last| seen(*last)).count(), 50);
+        assert_eq!(
+            (0..150_u8)
+                .map(|number| number % 16)
+                .filter(|last| seen(*last))
+                .count(),
+            50
+        );
         assert!(!seen(16));
     }
 }

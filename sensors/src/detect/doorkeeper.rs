@@ -48,7 +48,11 @@ impl Doorkeeper {
         if now.since(self.started) >= GENERATION || self.taken >= FULL {
             self.rotate(now);
         }
-        let hash = self.key.hash(Purpose::Source).long(subject.number()).finish();
+        let hash = self
+            .key
+            .hash(Purpose::Source)
+            .long(subject.number())
+            .finish();
         let step = (hash >> 32) | 1;
         let mut position = hash;
         let mut is_new = false;
@@ -70,7 +74,11 @@ impl Doorkeeper {
     fn rotate(&mut self, now: Timestamp) {
         let is_recent = now.since(self.started) < GENERATION * 2;
         let ended = std::mem::replace(&mut self.current, Bits::new(BITS / 64));
-        self.previous = if is_recent { ended } else { Bits::new(BITS / 64) };
+        self.previous = if is_recent {
+            ended
+        } else {
+            Bits::new(BITS / 64)
+        };
         self.started = now;
         self.taken = 0;
     }
@@ -90,7 +98,10 @@ mod tests {
         let at = Timestamp::from_seconds;
         assert!(!doorkeeper.knows(subject(1), at(1_000)));
         assert!(doorkeeper.knows(subject(1), at(1_000)));
-        assert!(doorkeeper.knows(subject(1), at(1_065)), "the previous generation counts too");
+        assert!(
+            doorkeeper.knows(subject(1), at(1_065)),
+            "the previous generation counts too"
+        );
         assert!(!doorkeeper.knows(subject(1), at(2_000)));
     }
 
@@ -105,7 +116,12 @@ mod tests {
     fn few_unknown_sources_are_taken_for_known() {
         let mut doorkeeper = Doorkeeper::new(Key::new([1; 16]));
         let at = Timestamp::from_seconds(1_000);
-        let wrong = (0..1_000_000).filter(|number| doorkeeper.knows(subject(*number), at)).count();
-        assert!(wrong < 1_000_000 / 200, "{wrong}: not even a full generation may err so often");
+        let wrong = (0..1_000_000)
+            .filter(|number| doorkeeper.knows(subject(*number), at))
+            .count();
+        assert!(
+            wrong < 1_000_000 / 200,
+            "{wrong}: not even a full generation may err so often"
+        );
     }
 }

@@ -35,7 +35,9 @@ fn is_sipvicious(tag: &[u8]) -> bool {
     let mut is_behind = false;
     for pair in tag.chunks_exact(2) {
         let [high, low] = pair else { return false };
-        let (Some(high), Some(low)) = (hex(*high), hex(*low)) else { return false };
+        let (Some(high), Some(low)) = (hex(*high), hex(*low)) else {
+            return false;
+        };
         match (high << 4 | low, is_behind) {
             (1, false) => is_behind = true,
             (b' '..=b'~', false) => parts.0 += 1,
@@ -49,16 +51,20 @@ fn is_sipvicious(tag: &[u8]) -> bool {
 /// sippts: a branch of 71 lower-case letters and digits, a tag of 8 and a Call-ID of 32 hexadecimal
 /// digits.
 fn is_sippts(tag: &[u8], message: &Message<'_>) -> bool {
-    let is_hex =
-        |bytes: &[u8], length| bytes.len() == length && bytes.iter().all(|byte| hex(*byte).is_some());
+    let is_hex = |bytes: &[u8], length| {
+        bytes.len() == length && bytes.iter().all(|byte| hex(*byte).is_some())
+    };
     // Checked before the branch, since few Call-IDs have this length and a branch takes longer to
     // find.
-    if tag.len() != 8 || !message.call_id().is_some_and(|call| is_hex(call, 32)) || !is_hex(tag, 8) {
+    if tag.len() != 8 || !message.call_id().is_some_and(|call| is_hex(call, 32)) || !is_hex(tag, 8)
+    {
         return false;
     }
     let branch = message.branch().unwrap_or_default();
     branch.len() == SIPPTS_BRANCH
-        && branch.iter().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
+        && branch
+            .iter()
+            .all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
 }
 
 const fn hex(byte: u8) -> Option<u8> {
@@ -79,7 +85,11 @@ mod tests {
 
     #[test]
     fn tags_with_a_hidden_state_are_those_of_sipvicious() {
-        for text in ["c6336440013c4\u{1}1234567890", "100\u{1}421799", "1000:secret\u{1}33551234"] {
+        for text in [
+            "c6336440013c4\u{1}1234567890",
+            "100\u{1}421799",
+            "1000:secret\u{1}33551234",
+        ] {
             assert!(is_sipvicious(tag_of(text).as_bytes()), "{text}");
         }
         assert!(is_sipvicious(SVCRACK_TAG));
@@ -112,7 +122,10 @@ mod tests {
         let call = "0123456789abcdef0123456789abcdef";
         assert!(marked(&branch, "8badf00d", call));
         assert!(!marked("z9hG4bK-1", "8badf00d", call));
-        assert!(marked("z9hG4bK.1", "70c00e8c", "1@host"), "Metasploit needs no more than its tag");
+        assert!(
+            marked("z9hG4bK.1", "70c00e8c", "1@host"),
+            "Metasploit needs no more than its tag"
+        );
         assert!(!marked(&branch, "tag-of-phone", call));
         assert!(!marked(&branch, "8badf00d", "1@phone"));
     }

@@ -26,7 +26,9 @@ pub(crate) struct Outbound {
 
 impl Outbound {
     pub(crate) fn new(key: Key) -> Self {
-        Self { pairs: Table::new(CAPACITY, key) }
+        Self {
+            pairs: Table::new(CAPACITY, key),
+        }
     }
 
     pub(crate) fn note(&mut self, guest: IpAddr, destination: IpAddr, now: Timestamp) {
@@ -39,7 +41,10 @@ impl Outbound {
     #[inline]
     pub(crate) fn has(&self, guest: IpAddr, destination: IpAddr, now: Timestamp) -> bool {
         self.pairs.len() != 0
-            && self.pairs.get(&(guest, destination)).is_some_and(|at| now.since(*at) < LASTS)
+            && self
+                .pairs
+                .get(&(guest, destination))
+                .is_some_and(|at| now.since(*at) < LASTS)
     }
 
     pub(crate) fn fill(&self) -> Fill {
@@ -51,10 +56,22 @@ impl Outbound {
 /// that a guest forwards as a router do not count; they are recognised by their reduced hop limit.
 #[inline(never)]
 pub(crate) fn leaves(frame: &Frame<'_>, guests: &[[u8; 6]]) -> bool {
-    let is_guest = |mac: &[u8; 6]| guests.binary_search_by_key(&number(*mac), |guest| number(*guest)).is_ok();
-    let Some((to, rest)) = frame.bytes.split_first_chunk() else { return false };
-    let Some((from, rest)) = rest.split_first_chunk() else { return false };
-    let rest = if let [0x81, 0, _, _, tagged @ ..] = rest { tagged } else { rest };
+    let is_guest = |mac: &[u8; 6]| {
+        guests
+            .binary_search_by_key(&number(*mac), |guest| number(*guest))
+            .is_ok()
+    };
+    let Some((to, rest)) = frame.bytes.split_first_chunk() else {
+        return false;
+    };
+    let Some((from, rest)) = rest.split_first_chunk() else {
+        return false;
+    };
+    let rest = if let [0x81, 0, _, _, tagged @ ..] = rest {
+        tagged
+    } else {
+        rest
+    };
     let hops = match rest {
         [0x08, 0, packet @ ..] => packet.get(8),
         [0x86, 0xdd, packet @ ..] => packet.get(7),
@@ -73,7 +90,13 @@ mod tests {
     #[test]
     fn only_a_guests_own_packets_to_other_machines_leave() {
         let leaves_with = |(from, to): (u8, u8), tag: &[u8], hops: u8| {
-            let bytes = [&[to; 6][..], &[from; 6], tag, &[8, 0, 0x45, 0, 0, 0, 0, 0, 0, 0, hops]].concat();
+            let bytes = [
+                &[to; 6][..],
+                &[from; 6],
+                tag,
+                &[8, 0, 0x45, 0, 0, 0, 0, 0, 0, 0, hops],
+            ]
+            .concat();
             let frame = Frame {
                 at: Timestamp::ZERO,
                 link: LinkType::Ethernet,

@@ -25,7 +25,10 @@ pub(crate) struct Leaks {
 
 impl Leaks {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, sent: Table::new(CAPACITY, Hashed) }
+        Self {
+            key,
+            sent: Table::new(CAPACITY, Hashed),
+        }
     }
 
     pub(crate) fn fill(&self) -> Fill {
@@ -41,13 +44,24 @@ impl Leaks {
     }
 
     /// Whether a peer's challenge is an attempt to get the hash.
-    pub(crate) fn is_leak(&self, victim: IpAddr, peer: IpAddr, branch: &[u8], now: Timestamp) -> bool {
+    pub(crate) fn is_leak(
+        &self,
+        victim: IpAddr,
+        peer: IpAddr,
+        branch: &[u8],
+        now: Timestamp,
+    ) -> bool {
         let sent = self.sent.get(&self.hash(victim, peer, branch));
         sent.is_some_and(|sent| now.since(*sent) < ANSWER)
     }
 
     fn hash(&self, victim: IpAddr, peer: IpAddr, branch: &[u8]) -> u64 {
-        self.key.hash(Purpose::Branch).address(victim).address(peer).bytes(branch).finish()
+        self.key
+            .hash(Purpose::Branch)
+            .address(victim)
+            .address(peer)
+            .bytes(branch)
+            .finish()
     }
 }
 
@@ -64,8 +78,17 @@ mod tests {
         let peer = address(2);
         leaks.sent(victim, peer, b"z9hG4bK-1", at(10));
         assert!(leaks.is_leak(victim, peer, b"z9hG4bK-1", at(11)));
-        assert!(!leaks.is_leak(victim, address(3), b"z9hG4bK-1", at(11)), "was not sent this nonce");
-        assert!(!leaks.is_leak(victim, peer, b"z9hG4bK-2", at(11)), "answers no request");
-        assert!(!leaks.is_leak(victim, peer, b"z9hG4bK-1", at(50)), "too late");
+        assert!(
+            !leaks.is_leak(victim, address(3), b"z9hG4bK-1", at(11)),
+            "was not sent this nonce"
+        );
+        assert!(
+            !leaks.is_leak(victim, peer, b"z9hG4bK-2", at(11)),
+            "answers no request"
+        );
+        assert!(
+            !leaks.is_leak(victim, peer, b"z9hG4bK-1", at(50)),
+            "too late"
+        );
     }
 }

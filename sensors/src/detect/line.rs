@@ -47,23 +47,39 @@ pub(crate) fn account(uri: Uri<'_>) -> Text {
 /// The account that a message is for. Except in a registration, that may be a dialled number, so it
 /// is shortened as in the first line.
 pub(crate) fn addressee(message: &Message<'_>) -> Text {
-    let Some(to) = message.to().map(|to| to.parts()) else { return Text::default() };
+    let Some(to) = message.to().map(|to| to.parts()) else {
+        return Text::default();
+    };
     let method = match message.start {
         StartLine::Request { method, .. } => Some(method),
         StartLine::Response { .. } => message.cseq().map(|cseq| cseq.method),
     };
-    if method == Some(b"REGISTER") { account(to) } else { account(Uri { user: &shortened(to.user), ..to }) }
+    if method == Some(b"REGISTER") {
+        account(to)
+    } else {
+        account(Uri {
+            user: &shortened(to.user),
+            ..to
+        })
+    }
 }
 
 fn shortened(user: &[u8]) -> Vec<u8> {
     let shown = user.get(..USER_SHOWN).unwrap_or(user);
-    shown.iter().copied().chain(std::iter::repeat(b'*')).take(user.len().min(LONGEST)).collect()
+    shown
+        .iter()
+        .copied()
+        .chain(std::iter::repeat(b'*'))
+        .take(user.len().min(LONGEST))
+        .collect()
 }
 
 /// Appends the scheme, the shortened user and the host. Passwords, parameters and headers are left
 /// out.
 fn push_uri(line: &mut Vec<u8>, uri: &[u8]) {
-    let Uri { scheme, user, host, .. } = Uri::read(uri);
+    let Uri {
+        scheme, user, host, ..
+    } = Uri::read(uri);
     line.extend_from_slice(scheme);
     line.push(b':');
     if !user.is_empty() {
@@ -78,25 +94,40 @@ mod tests {
     use super::*;
 
     fn line_of(text: &str) -> String {
-        String::from_utf8(first_line(&sip::parse(text.as_bytes()).unwrap()).as_bytes().to_vec()).unwrap()
+        String::from_utf8(
+            first_line(&sip::parse(text.as_bytes()).unwrap())
+                .as_bytes()
+                .to_vec(),
+        )
+        .unwrap()
     }
 
     #[test]
     fn a_dialled_number_is_shortened_in_the_account_too() {
         let account_of = |first: &str, method: &str| {
-            let text = format!("{first}\r\nTo: <sip:+493023125999@pbx>\r\nCSeq: 1 {method}\r\n\r\n");
+            let text =
+                format!("{first}\r\nTo: <sip:+493023125999@pbx>\r\nCSeq: 1 {method}\r\n\r\n");
             addressee(&sip::parse(text.as_bytes()).unwrap()).visible()
         };
-        assert_eq!(account_of("INVITE sip:pbx SIP/2.0", "INVITE"), "+49302*******@pbx");
+        assert_eq!(
+            account_of("INVITE sip:pbx SIP/2.0", "INVITE"),
+            "+49302*******@pbx"
+        );
         assert_eq!(account_of("SIP/2.0 200 OK", "INVITE"), "+49302*******@pbx");
-        assert_eq!(account_of("SIP/2.0 403 No", "REGISTER"), "+493023125999@pbx");
+        assert_eq!(
+            account_of("SIP/2.0 403 No", "REGISTER"),
+            "+493023125999@pbx"
+        );
     }
 
     #[test]
     fn numbers_are_shortened_and_passwords_left_out() {
         let text = "INVITE sip:00442039967796:secret@10.0.0.1;transport=udp?X=y SIP/2.0\r\n\r\n";
         assert_eq!(line_of(text), "INVITE sip:004420********@10.0.0.1");
-        assert_eq!(line_of("REGISTER sip:pbx.example SIP/2.0\r\n\r\n"), "REGISTER sip:pbx.example");
+        assert_eq!(
+            line_of("REGISTER sip:pbx.example SIP/2.0\r\n\r\n"),
+            "REGISTER sip:pbx.example"
+        );
     }
 
     #[test]

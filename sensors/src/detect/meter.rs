@@ -103,14 +103,19 @@ mod tests {
 
     #[test]
     fn a_meter_lets_a_burst_through_and_then_the_rate() {
-        let rate = Rate { every: Duration::from_secs(6), burst: 10 };
+        let rate = Rate {
+            every: Duration::from_secs(6),
+            burst: 10,
+        };
         let mut meter = Meter::default();
         let passed: u32 = (0..20).map(|_| u32::from(meter.take(rate, at(0)))).sum();
         assert_eq!(passed, 10);
         assert!(!meter.take(rate, at(5)));
         assert!(meter.take(rate, at(6)));
         assert!(!meter.take(rate, at(6)));
-        let passed = (0..600).filter(|second| meter.take(rate, at(1_000 + second))).count();
+        let passed = (0..600)
+            .filter(|second| meter.take(rate, at(1_000 + second)))
+            .count();
         assert_eq!(passed, 109);
     }
 
@@ -122,8 +127,9 @@ mod tests {
             count.add(1, window, at(minute * 60));
         }
         assert_eq!(count.sum(window, at(3_599)), 60);
-        let sums: Vec<u32> =
-            [3_600, 5_400, 7_199, 7_200].map(|second| count.sum(window, at(second))).to_vec();
+        let sums: Vec<u32> = [3_600, 5_400, 7_199, 7_200]
+            .map(|second| count.sum(window, at(second)))
+            .to_vec();
         assert_eq!(sums, [60, 30, 0, 0]);
     }
 }

@@ -14,6 +14,7 @@
 pub(crate) mod accounts;
 pub(crate) mod agents;
 mod attempt;
+pub(crate) mod auth_failures;
 pub(crate) mod bad_registrations;
 pub(crate) mod budgets;
 pub(crate) mod callers;
@@ -38,7 +39,6 @@ pub(crate) mod protected;
 pub(crate) mod reports;
 mod returns;
 pub(crate) mod sources;
-pub(crate) mod auth_failures;
 mod subject;
 pub(crate) mod targets;
 pub(crate) mod tftp;
@@ -47,6 +47,7 @@ pub(crate) mod visibility;
 pub(crate) mod walks;
 
 pub(crate) use attempt::{
-    Answer, Attempt, Masking, CredentialState, Ambiguity, AttemptOutcome, Name, Realms, Strength, judge,
+    Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, Name, Realms, Strength,
+    judge,
 };
 pub(crate) use subject::Subject;

@@ -4,9 +4,9 @@ use log_format::event::KnownSource;
 use log_format::time::Timestamp;
 
 use super::Name;
+use super::auth_failures::{STEADY_GAP, STEADY_TRIES};
 use super::meter::{Meter, Rate, seconds};
 use super::returns::{ALLOWANCE, Returns};
-use super::auth_failures::{STEADY_GAP, STEADY_TRIES};
 
 /// Seconds for which a success counts.
 pub(super) const LASTS: u32 = 24 * 3_600;
@@ -19,7 +19,10 @@ const HOUR: u32 = 3_600;
 /// state.
 const PORTS_OF_ACCOUNT: usize = 16;
 /// The pace of a device with stale credentials. Some phones try twice each time.
-const SLOW: Rate = Rate { every: STEADY_GAP, burst: 2 };
+const SLOW: Rate = Rate {
+    every: STEADY_GAP,
+    burst: 2,
+};
 
 /// The lower half of an IPv6 address, or 0, and a port.
 pub(super) type Socket = (u64, u16);
@@ -98,7 +101,12 @@ impl Failures {
         let is_recent = self.second_line_account(now).is_some()
             || now.saturating_sub(replaced_closed_at) < HOUR
             || self.returns.used(now) > 0;
-        let Self { second, second_account, returns, .. } = self;
+        let Self {
+            second,
+            second_account,
+            returns,
+            ..
+        } = self;
         let successor = Self {
             second,
             second_account,
@@ -116,7 +124,11 @@ impl Tries {
     /// fast.
     fn take(&mut self, now: Timestamp) -> Option<bool> {
         self.at = seconds(now);
-        self.count = if self.meter.take(SLOW, now) { self.count.saturating_add(1) } else { 0 };
+        self.count = if self.meter.take(SLOW, now) {
+            self.count.saturating_add(1)
+        } else {
+            0
+        };
         (self.count > 0).then_some(self.count >= STEADY_TRIES)
     }
 }
@@ -131,7 +143,10 @@ impl Phone {
     }
 
     fn is_kept(&self, now: u32) -> bool {
-        let fails = self.failures.as_ref().is_some_and(|failures| now.saturating_sub(failures.first.at) < LASTS);
+        let fails = self
+            .failures
+            .as_ref()
+            .is_some_and(|failures| now.saturating_sub(failures.first.at) < LASTS);
         self.works(now) || (fails && now.saturating_sub(self.at) < FAILS_FOR)
     }
 
@@ -142,7 +157,8 @@ impl Phone {
 
     /// Whether these credentials are this phone's.
     fn has_login(&self, name: Name) -> bool {
-        let is_told = self.kind == Kind::Restored && (name.user, name.owner) == (self.name.user, self.name.user);
+        let is_told = self.kind == Kind::Restored
+            && (name.user, name.owner) == (self.name.user, self.name.user);
         name.login != 0 && (is_told || (name.user, name.login) == (self.name.user, self.name.login))
     }
 
@@ -181,7 +197,9 @@ impl Office {
                 known.kind = kind;
             }
             known.ended_at = 0;
-            if let Some(failures) = &mut known.failures { failures.first = Tries::default(); }
+            if let Some(failures) = &mut known.failures {
+                failures.first = Tries::default();
+            }
             return now.saturating_sub(std::mem::replace(&mut known.at, now)) >= LASTS;
         }
         let is_twin = |known: &Phone| known.socket() == socket && known.name.owner == name.owner;
@@ -192,13 +210,22 @@ impl Office {
         for failures in of_login.flat_map(|known| &mut known.failures) {
             failures.returns.succeed(socket);
         }
-        self.phones.retain(|known| known.is_kept(now) && !(known.kind == Kind::Restored && is_twin(known)));
-        let of_account = || self.phones.iter().enumerate().filter(|(_, known)| known.has_account(name));
+        self.phones.retain(|known| {
+            known.is_kept(now) && !(known.kind == Kind::Restored && is_twin(known))
+        });
+        let of_account = || {
+            self.phones
+                .iter()
+                .enumerate()
+                .filter(|(_, known)| known.has_account(name))
+        };
         let mut failures = None;
         if of_account().count() >= PORTS_OF_ACCOUNT {
             // An app that connects again and again must not push out the desk phone.
             let oldest = of_account().min_by_key(|(_, known)| (known.kind != kind, known.at));
-            let replaced = oldest.map(|(index, _)| index).map(|index| self.phones.remove(index));
+            let replaced = oldest
+                .map(|(index, _)| index)
+                .map(|index| self.phones.remove(index));
             failures = replaced.and_then(|replaced| replaced.failures?.inheritance(now));
         }
         let (Ok(index) | Err(index)) = self.index(socket, name.user);
@@ -207,13 +234,22 @@ impl Office {
         }
         self.phones.insert(
             index,
-            Phone { host: socket.0, port: socket.1, kind, name, at: now, ended_at: 0, failures },
+            Phone {
+                host: socket.0,
+                port: socket.1,
+                kind,
+                name,
+                at: now,
+                ended_at: 0,
+                failures,
+            },
         );
         true
     }
 
     fn index(&self, socket: Socket, user: u32) -> Result<usize, usize> {
-        self.phones.binary_search_by_key(&(socket, user), |known| (known.socket(), known.name.user))
+        self.phones
+            .binary_search_by_key(&(socket, user), |known| (known.socket(), known.name.user))
     }
 
     pub(super) fn forget_old(&mut self, now: u32) {
@@ -224,7 +260,9 @@ impl Office {
     fn at(&self, socket: Socket, now: u32) -> impl Iterator<Item = (usize, &Phone)> + Clone {
         let first = self.phones.partition_point(|known| known.socket() < socket);
         let there = self.phones.iter().enumerate().skip(first);
-        there.take_while(move |(_, known)| known.socket() == socket).filter(move |(_, phone)| phone.works(now))
+        there
+            .take_while(move |(_, known)| known.socket() == socket)
+            .filter(move |(_, phone)| phone.works(now))
     }
 
     pub(super) fn port(&self, socket: Socket, now: u32) -> Port {
@@ -239,12 +277,20 @@ impl Office {
 
     /// The number of different working accounts, at most [`KnownSource::MAX_ACCOUNTS`].
     pub(super) fn accounts(&self, now: u32) -> u8 {
-        count_accounts(self.phones.iter().filter(|known| known.works(now)), KnownSource::MAX_ACCOUNTS)
+        count_accounts(
+            self.phones.iter().filter(|known| known.works(now)),
+            KnownSource::MAX_ACCOUNTS,
+        )
     }
 
     /// The sockets that work, without repeats.
     pub(super) fn sockets(&self, now: u32) -> Vec<Socket> {
-        let mut all = Vec::from_iter(self.phones.iter().filter(|phone| phone.works(now)).map(Phone::socket));
+        let mut all = Vec::from_iter(
+            self.phones
+                .iter()
+                .filter(|phone| phone.works(now))
+                .map(Phone::socket),
+        );
         all.dedup();
         all
     }
@@ -252,7 +298,9 @@ impl Office {
     /// The phone at this socket that owns these credentials.
     pub(super) fn phone_at(&mut self, socket: Socket, name: Name, now: u32) -> Option<&mut Phone> {
         let index = self.index(socket, name.user).ok()?;
-        self.phones.get_mut(index).filter(|known| known.has_login(name) && known.is_kept(now))
+        self.phones
+            .get_mut(index)
+            .filter(|known| known.has_login(name) && known.is_kept(now))
     }
 
     /// The first phone, at any port, that owns these credentials.
@@ -263,7 +311,11 @@ impl Office {
     /// Notes that the connection from this socket has ended.
     pub(super) fn hang_up(&mut self, socket: Socket, now: u32) {
         let first = self.phones.partition_point(|known| known.socket() < socket);
-        let there = self.phones.iter_mut().skip(first).take_while(|known| known.socket() == socket);
+        let there = self
+            .phones
+            .iter_mut()
+            .skip(first)
+            .take_while(|known| known.socket() == socket);
         for phone in there.filter(|phone| phone.kind != Kind::Datagram && phone.ended_at == 0) {
             phone.ended_at = now;
         }
@@ -272,22 +324,40 @@ impl Office {
     /// Notes that the credentials of a phone were refused at another port. Returns whether that is
     /// within the allowance of its [`Returns`].
     pub(super) fn spares_return(&mut self, socket: Socket, name: Name, now: Timestamp) -> bool {
-        let failures =
-            self.phones.iter().filter(|known| known.has_login(name)).flat_map(|known| &known.failures);
-        let spared: u32 = failures.map(|failures| failures.returns.used(seconds(now))).sum();
+        let failures = self
+            .phones
+            .iter()
+            .filter(|known| known.has_login(name))
+            .flat_map(|known| &known.failures);
+        let spared: u32 = failures
+            .map(|failures| failures.returns.used(seconds(now)))
+            .sum();
         if spared >= ALLOWANCE {
             return false;
         }
         let of_login = self.phones.iter_mut().filter(|known| known.has_login(name));
-        let Some(phone) = of_login.max_by_key(|known| known.ended_at) else { return false };
+        let Some(phone) = of_login.max_by_key(|known| known.ended_at) else {
+            return false;
+        };
         let ended_at = Some(phone.ended_at).filter(|at| *at != 0);
-        phone.failures.get_or_insert_default().returns.spares(socket, ended_at, now)
+        phone
+            .failures
+            .get_or_insert_default()
+            .returns
+            .spares(socket, ended_at, now)
     }
 
     /// Counts a failure of a phone's second line, as [`Tries::take`] does. Each account may have
     /// only one second line.
-    pub(super) fn second_line(&mut self, socket: Socket, account: u32, now: Timestamp) -> Option<bool> {
-        let (index, phone) = self.at(socket, seconds(now)).find(|(_, known)| known.kind != Kind::Trunk)?;
+    pub(super) fn second_line(
+        &mut self,
+        socket: Socket,
+        account: u32,
+        now: Timestamp,
+    ) -> Option<bool> {
+        let (index, phone) = self
+            .at(socket, seconds(now))
+            .find(|(_, known)| known.kind != Kind::Trunk)?;
         let line_of = |known: &Phone| known.failures.as_ref()?.second_line_account(seconds(now));
         let name = phone.name;
         let is_new = line_of(phone) != Some(account);
@@ -297,8 +367,10 @@ impl Office {
         }
         let has_line = |known: &&mut Phone| known.has_account(name) && line_of(known).is_some();
         if is_new && let Some(holder) = self.phones.iter_mut().find(has_line) {
-            let held =
-                holder.failures.as_mut().filter(|failures| failures.is_inherited && failures.second_account == account)?;
+            let held = holder
+                .failures
+                .as_mut()
+                .filter(|failures| failures.is_inherited && failures.second_account == account)?;
             tries = std::mem::take(&mut held.second);
         }
         let failures = self.phones.get_mut(index)?.failures.get_or_insert_default();
@@ -314,21 +386,36 @@ impl Office {
     /// closed port, returns the account's other ports, so that one account cannot get new guesses
     /// at each port.
     pub(super) fn close_phone(&mut self, socket: Socket, now: u32) -> Vec<Socket> {
-        let Some((index, name)) = self.at(socket, now).map(|(index, known)| (index, known.name)).next()
+        let Some((index, name)) = self
+            .at(socket, now)
+            .map(|(index, known)| (index, known.name))
+            .next()
         else {
             return Vec::new();
         };
-        if let Some(phone) = self.phones.get_mut(index) { phone.failures.get_or_insert_default().closed_at = now; }
-        let others = self.phones.iter().filter(|known| known.socket() != socket && known.has_account(name));
+        if let Some(phone) = self.phones.get_mut(index) {
+            phone.failures.get_or_insert_default().closed_at = now;
+        }
+        let others = self
+            .phones
+            .iter()
+            .filter(|known| known.socket() != socket && known.has_account(name));
         let is_recent = |at: u32| now.saturating_sub(at) < HOUR;
         let mut of_account = self.phones.iter().filter(|known| known.has_account(name));
         let is_second = of_account.any(|known| {
             known.failures.as_ref().is_some_and(|failures| {
-                is_recent(failures.replaced_closed_at) || (known.socket() != socket && is_recent(failures.closed_at))
+                is_recent(failures.replaced_closed_at)
+                    || (known.socket() != socket && is_recent(failures.closed_at))
             })
         });
-        let sockets = others.map(Phone::socket).filter(|other| self.port(*other, now) == Port::Phone);
-        if is_second { sockets.collect() } else { Vec::new() }
+        let sockets = others
+            .map(Phone::socket)
+            .filter(|other| self.port(*other, now) == Port::Phone);
+        if is_second {
+            sockets.collect()
+        } else {
+            Vec::new()
+        }
     }
 
     /// Notes a closed port. Returns whether the ports closed in this hour exceed the number of
@@ -355,10 +442,13 @@ fn count_accounts<'a>(phones: impl Iterator<Item = &'a Phone>, most: u8) -> u8 {
     let mut has_any = false;
     for phone in phones.filter(|phone| phone.kind != Kind::Trunk) {
         has_any = true;
-        let is_new =
-            phone.name.user != 0 && !names.iter().take(count.into()).any(|name| phone.has_account(*name));
+        let is_new = phone.name.user != 0
+            && !names
+                .iter()
+                .take(count.into())
+                .any(|name| phone.has_account(*name));
         if is_new && let Some(slot) = names.get_mut(usize::from(count)) {
-        *slot = phone.name;
+            *slot = phone.name;
             count += 1;
         }
         if most <= count {
@@ -376,7 +466,11 @@ mod tests {
 
     #[test]
     fn a_phone_that_connects_again_and_again_does_not_renew_the_ration_of_its_account() {
-        let name = Name { user: 1, owner: 1, login: 1 };
+        let name = Name {
+            user: 1,
+            owner: 1,
+            login: 1,
+        };
         let mut office = Office::default();
         let mut is_spared = |iteration: u16, second: u64| {
             let now = Timestamp::ZERO.after(Duration::from_secs(second));
@@ -384,7 +478,9 @@ mod tests {
             office.hang_up((0, iteration), seconds(now));
             office.spares_return((0, 10_000 + iteration), name, now)
         };
-        let spared = (1..1_000).filter(|iteration| is_spared(*iteration, 2 * u64::from(*iteration))).count();
+        let spared = (1..1_000)
+            .filter(|iteration| is_spared(*iteration, 2 * u64::from(*iteration)))
+            .count();
         assert_eq!(spared, ALLOWANCE as usize);
         assert!(is_spared(1_000, u64::from(LASTS) + 2_000), "the next day");
     }

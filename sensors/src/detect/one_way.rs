@@ -68,16 +68,35 @@ pub(crate) struct OneWay {
 
 impl OneWay {
     pub(crate) fn new(key: Key) -> Self {
-        Self { accounts: Table::new(CAPACITY, key), calls: Table::new(CAPACITY, key) }
+        Self {
+            accounts: Table::new(CAPACITY, key),
+            calls: Table::new(CAPACITY, key),
+        }
     }
 
     /// Notes credentials for an account at a victim whose responses are not seen.
-    pub(crate) fn sent(&mut self, source: IpAddr, account: u64, nonce: u64, now: Timestamp) -> Sent {
-        let Some(known) = self.accounts.entry((Subject::of(source), account)) else { return Sent::Once };
+    pub(crate) fn sent(
+        &mut self,
+        source: IpAddr,
+        account: u64,
+        nonce: u64,
+        now: Timestamp,
+    ) -> Sent {
+        let Some(known) = self.accounts.entry((Subject::of(source), account)) else {
+            return Sent::Once;
+        };
         let is_in_row = known.at != Timestamp::ZERO && now.since(known.at) < IN_A_ROW;
         let is_other = known.nonce != nonce;
-        let row = if is_in_row { known.row.saturating_add(1) } else { 1 };
-        *known = Account { nonce, at: now, row };
+        let row = if is_in_row {
+            known.row.saturating_add(1)
+        } else {
+            1
+        };
+        *known = Account {
+            nonce,
+            at: now,
+            row,
+        };
         match (row > HONEST_ROW, is_other) {
             (false, _) => Sent::Once,
             (true, false) => Sent::Again,
@@ -90,7 +109,9 @@ impl OneWay {
         &mut self,
         source: IpAddr,
         call: u64,
-        cseq: u32, status: u16, is_stale: bool,
+        cseq: u32,
+        status: u16,
+        is_stale: bool,
         now: Timestamp,
     ) -> Inferred {
         match status {
@@ -105,7 +126,9 @@ impl OneWay {
     }
 
     fn challenged(&mut self, source: IpAddr, call: u64, cseq: u32, now: Timestamp) -> Inferred {
-        let Some(known) = self.calls.entry((source, call)) else { return Inferred::Nothing };
+        let Some(known) = self.calls.entry((source, call)) else {
+            return Inferred::Nothing;
+        };
         if now.since(known.at) > REPEAT {
             *known = Call::default();
         }
@@ -118,7 +141,11 @@ impl OneWay {
             known.challenged = 0;
             return Inferred::Rejected;
         }
-        if known.finals > FINALS { Inferred::Rejected } else { Inferred::Nothing }
+        if known.finals > FINALS {
+            Inferred::Rejected
+        } else {
+            Inferred::Nothing
+        }
     }
 
     /// Fill levels of the accounts and the calls.
@@ -148,7 +175,11 @@ mod tests {
         let mut sent = |account, nonce, second| one_way.sent(SOURCE, account, nonce, at(second));
         let in_a_row: Vec<Sent> = (0..5).map(|number| sent(7, number, number * 2)).collect();
         assert_eq!(in_a_row, [Once, Once, Rejected, Rejected, Rejected]);
-        assert_eq!(sent(7, 4, 11), Again, "the same nonce: nothing is known of an answer");
+        assert_eq!(
+            sent(7, 4, 11),
+            Again,
+            "the same nonce: nothing is known of an answer"
+        );
         assert_eq!(sent(7, 5, 60), Once, "a refresh a minute later");
         assert_eq!(sent(8, 6, 61), Once, "another account");
     }
@@ -156,9 +187,11 @@ mod tests {
     #[test]
     fn refreshing_a_short_registration_with_a_nonce_that_is_always_too_old_is_honest() {
         let mut one_way = OneWay::new(Key::new([1; 16]));
-        let refreshes = (0..20).flat_map(|number| [(number, number * 28), (number + 1, number * 28)]);
-        let sent: Vec<Sent> =
-            refreshes.map(|(nonce, second)| one_way.sent(SOURCE, 7, nonce, at(second))).collect();
+        let refreshes =
+            (0..20).flat_map(|number| [(number, number * 28), (number + 1, number * 28)]);
+        let sent: Vec<Sent> = refreshes
+            .map(|(nonce, second)| one_way.sent(SOURCE, 7, nonce, at(second)))
+            .collect();
         assert_eq!(sent, [Sent::Once; 40]);
     }
 
@@ -170,10 +203,20 @@ mod tests {
         assert_eq!(answer(1, 1, 401, false), Inferred::Nothing);
         assert_eq!(answer(1, 2, 401, false), Inferred::Rejected);
         assert_eq!(answer(1, 3, 401, false), Inferred::Nothing);
-        assert_eq!(answer(1, 4, 401, true), Inferred::Nothing, "only the nonce was too old");
+        assert_eq!(
+            answer(1, 4, 401, true),
+            Inferred::Nothing,
+            "only the nonce was too old"
+        );
         assert_eq!(answer(1, 4, 200, false), Inferred::Accepted);
         assert_eq!(answer(2, 1, 403, false), Inferred::Rejected);
         let same_cseq: Vec<Inferred> = (0..8).map(|_| answer(3, 2, 401, false)).collect();
-        assert_eq!(same_cseq.iter().filter(|one| **one == Inferred::Rejected).count(), 2);
+        assert_eq!(
+            same_cseq
+                .iter()
+                .filter(|one| **one == Inferred::Rejected)
+                .count(),
+            2
+        );
     }
 }

@@ -81,7 +81,10 @@ impl OutgoingAttack {
             Self::Enumeration => (100, 60),
             Self::Scan => (200, 600),
         };
-        Limit { count, within: Duration::from_secs(seconds) }
+        Limit {
+            count,
+            within: Duration::from_secs(seconds),
+        }
     }
 }
 
@@ -130,7 +133,13 @@ impl Outgoing {
     }
 
     /// Notes a request with this branch. Returns whether its sender now seems to scan.
-    pub(crate) fn asked(&mut self, path: Path, branch: &[u8], request: Request, now: Timestamp) -> bool {
+    pub(crate) fn asked(
+        &mut self,
+        path: Path,
+        branch: &[u8],
+        request: Request,
+        now: Timestamp,
+    ) -> bool {
         self.requests.insert(self.hash(path, branch), request);
         let pair = (path.source, path.victim);
         if self.destinations.get(&pair).is_some() {
@@ -145,12 +154,19 @@ impl Outgoing {
     /// offence.
     pub(crate) fn answered(
         &mut self,
-        path: Path, branch: &[u8],
+        path: Path,
+        branch: &[u8],
         answer: Answer,
         now: Timestamp,
     ) -> Option<(Request, OutgoingAttack)> {
         let request = self.requests.remove(&self.hash(path, branch))?;
-        let Request { sender, kind, user, has_credentials, .. } = request;
+        let Request {
+            sender,
+            kind,
+            user,
+            has_credentials,
+            ..
+        } = request;
         let pair = (path.source, path.victim);
         if let Some(asking) = self.destinations.get_mut(&pair).and_then(Option::take)
             && let Some(count) = self.counts.get_mut(&(asking, OutgoingAttack::Scan))
@@ -167,18 +183,25 @@ impl Outgoing {
         if !is_refused || !names_account || self.is_accepted(path, now) {
             return None;
         }
-        let is_guess = is_registration && has_credentials && self.repeats(path, user, true, RETRY, now);
+        let is_guess =
+            is_registration && has_credentials && self.repeats(path, user, true, RETRY, now);
         let is_new_user = !self.repeats(path, user, false, USER_LASTS, now);
-        [(is_guess, OutgoingAttack::Guessing), (is_new_user, OutgoingAttack::Enumeration)].into_iter().find_map(
-            |(counts, offence)| (counts && self.add(sender, offence, now)).then_some((request, offence)),
-        )
+        [
+            (is_guess, OutgoingAttack::Guessing),
+            (is_new_user, OutgoingAttack::Enumeration),
+        ]
+        .into_iter()
+        .find_map(|(counts, offence)| {
+            (counts && self.add(sender, offence, now)).then_some((request, offence))
+        })
     }
 
     /// Checks an offence again, [`GRACE`] after it reached its limit on this path: a system that
     /// starts sends all its requests before the first response. Returns the count to report.
     pub(crate) fn confirm(
         &mut self,
-        sender: Sender, offence: OutgoingAttack,
+        sender: Sender,
+        offence: OutgoingAttack,
         path: Path,
         now: Timestamp,
     ) -> Option<u32> {
@@ -203,7 +226,13 @@ impl Outgoing {
 
     /// Whether the server with this address was lately found to scan, or seems to.
     pub(crate) fn is_scanning(&self, address: IpAddr, now: Timestamp) -> bool {
-        let count = self.counts.get(&(Sender { address, origin: Origin::Own }, OutgoingAttack::Scan));
+        let count = self.counts.get(&(
+            Sender {
+                address,
+                origin: Origin::Own,
+            },
+            OutgoingAttack::Scan,
+        ));
         count.is_some_and(|count| now < count.quiet_until)
     }
 
@@ -225,22 +254,37 @@ impl Outgoing {
     fn repeats(
         &mut self,
         path: Path,
-        user: u32, is_password: bool,
+        user: u32,
+        is_password: bool,
         within: Duration,
         now: Timestamp,
     ) -> bool {
-        let hash = self.key.hash(Purpose::Account).address(path.source).address(path.victim);
+        let hash = self
+            .key
+            .hash(Purpose::Account)
+            .address(path.source)
+            .address(path.victim);
         let hash = hash.number(user).number(is_password.into()).finish();
-        let is_recent = self.refused.get(&hash).is_some_and(|at| now.since(*at) < within);
+        let is_recent = self
+            .refused
+            .get(&hash)
+            .is_some_and(|at| now.since(*at) < within);
         self.refused.insert(hash, now);
         is_recent
     }
 
     fn is_accepted(&self, path: Path, now: Timestamp) -> bool {
-        self.accepted.get(&(path.source, path.victim)).is_some_and(|at| now.since(*at) < ACCEPTED_LASTS)
+        self.accepted
+            .get(&(path.source, path.victim))
+            .is_some_and(|at| now.since(*at) < ACCEPTED_LASTS)
     }
 
     fn hash(&self, path: Path, branch: &[u8]) -> u64 {
-        self.key.hash(Purpose::Transaction).address(path.source).address(path.victim).bytes(branch).finish()
+        self.key
+            .hash(Purpose::Transaction)
+            .address(path.source)
+            .address(path.victim)
+            .bytes(branch)
+            .finish()
     }
 }

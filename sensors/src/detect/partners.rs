@@ -78,7 +78,9 @@ impl Partners {
 
     /// Notes a request of a system to this address, outside a dialog, by the hash of its branch.
     pub(crate) fn asked(&mut self, system: IpAddr, address: IpAddr, branch: u32, now: Timestamp) {
-        let Some(asked) = self.asked.entry((Subject::of_system(system, self.key), Subject::of(address)))
+        let Some(asked) = self
+            .asked
+            .entry((Subject::of_system(system, self.key), Subject::of(address)))
         else {
             return;
         };
@@ -92,19 +94,30 @@ impl Partners {
     /// Notes a final response of the address to the system. Returns whether to report the partner.
     pub(crate) fn answered(
         &mut self,
-        system: IpAddr, address: IpAddr,
-        branch: u32, is_carrier: bool,
+        system: IpAddr,
+        address: IpAddr,
+        branch: u32,
+        is_carrier: bool,
         now: Timestamp,
     ) -> bool {
         let pair = (Subject::of_system(system, self.key), Subject::of(address));
-        let is_answer = |asked: &Asked| now.since(asked.at) < ANSWER && asked.branches.contains(&branch);
+        let is_answer =
+            |asked: &Asked| now.since(asked.at) < ANSWER && asked.branches.contains(&branch);
         if !self.asked.get(&pair).is_some_and(is_answer) {
             return false;
         }
         if is_carrier {
-            self.networks.insert((Subject::of_system(system, self.key), Subject::network(address)), now);
+            self.networks.insert(
+                (
+                    Subject::of_system(system, self.key),
+                    Subject::network(address),
+                ),
+                now,
+            );
         }
-        let Some(partner) = self.partners.entry(pair) else { return false };
+        let Some(partner) = self.partners.entry(pair) else {
+            return false;
+        };
         partner.answered_at = now;
         let is_due = partner.due_at <= now;
         if is_due {
@@ -115,8 +128,9 @@ impl Partners {
 
     /// Notes that the partner was reported to the cluster.
     pub(crate) fn reported(&mut self, system: IpAddr, address: IpAddr, now: Timestamp) {
-        if let Some(partner) =
-            self.partners.get_mut(&(Subject::of_system(system, self.key), Subject::of(address)))
+        if let Some(partner) = self
+            .partners
+            .get_mut(&(Subject::of_system(system, self.key), Subject::of(address)))
         {
             partner.due_at = now.after(REPORT_EVERY);
         }
@@ -124,15 +138,19 @@ impl Partners {
 
     /// Whether the address is a partner of the system.
     pub(crate) fn has(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
-        let partner = self.partners.get(&(Subject::of_system(system, self.key), Subject::of(address)));
+        let partner = self
+            .partners
+            .get(&(Subject::of_system(system, self.key), Subject::of(address)));
         partner.is_some_and(|partner| now.since(partner.answered_at) < LASTS)
     }
 
     /// Whether the system has a carrier in the network of this address. Its calls often come from
     /// other machines than the one that the system registers at or checks.
     pub(crate) fn has_beside(&self, system: IpAddr, address: IpAddr, now: Timestamp) -> bool {
-        let answered_at =
-            self.networks.get(&(Subject::of_system(system, self.key), Subject::network(address)));
+        let answered_at = self.networks.get(&(
+            Subject::of_system(system, self.key),
+            Subject::network(address),
+        ));
         answered_at.is_some_and(|answered_at| now.since(*answered_at) < LASTS)
     }
 
@@ -160,16 +178,25 @@ mod tests {
     #[test]
     fn an_address_becomes_a_partner_when_it_answers_a_request() {
         let mut partners = Partners::new(Key::new([1; 16]));
-        assert!(!partners.answered(address(1), address(2), 7, false, at(0)), "there was no request");
+        assert!(
+            !partners.answered(address(1), address(2), 7, false, at(0)),
+            "there was no request"
+        );
         partners.asked(address(1), address(2), 7, at(0));
-        assert!(!partners.has(address(1), address(2), at(0)), "there is no response yet");
+        assert!(
+            !partners.has(address(1), address(2), at(0)),
+            "there is no response yet"
+        );
         assert!(
             !partners.answered(address(1), address(2), 8, false, at(1)),
             "it answers another request"
         );
         assert!(partners.answered(address(1), address(2), 7, false, at(100)));
         assert!(partners.has(address(1), address(2), at(100)));
-        assert!(!partners.has(address(2), address(1), at(100)), "a request alone makes no partner");
+        assert!(
+            !partners.has(address(2), address(1), at(100)),
+            "a request alone makes no partner"
+        );
         assert!(!partners.has(address(1), address(2), at(100).after(LASTS)));
     }
 

@@ -56,7 +56,11 @@ pub(crate) struct PrefixWalk {
 
 impl PrefixWalk {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, walks: Table::new(CAPACITY, key), released: Table::new(RELEASED, key) }
+        Self {
+            key,
+            walks: Table::new(CAPACITY, key),
+            released: Table::new(RELEASED, key),
+        }
     }
 
     /// Forgets the walks from the network of an unblocked source.
@@ -71,21 +75,35 @@ impl PrefixWalk {
     pub(crate) fn called(
         &mut self,
         source: IpAddr,
-        user: &[u8], is_proven: bool, is_forbidden: bool,
+        user: &[u8],
+        is_proven: bool,
+        is_forbidden: bool,
         limit: Limit,
         now: Timestamp,
     ) -> Option<Walked> {
         let number = Number::read(user)?;
         let (prefix, suffix) = number.split()?;
-        let hash = self.key.hash(Purpose::Name).long(network_of(source)).bytes(suffix).finish();
+        let hash = self
+            .key
+            .hash(Purpose::Name)
+            .long(network_of(source))
+            .bytes(suffix)
+            .finish();
         let prefix = (self.key.hash(Purpose::Name).bytes(prefix).finish() as u32).max(1);
         let walk = self.walks.entry(hash)?;
         let released = self.released.get(&network_of(source));
         let is_forgiven = released.is_some_and(|released| walk.began <= *released);
         if walk.count == 0 || is_forgiven || limit.within <= now.since(walk.began) {
-            *walk = Walk { began: now, ..Walk::default() };
+            *walk = Walk {
+                began: now,
+                ..Walk::default()
+            };
         }
-        let known = walk.prefixes.iter().take(usize::from(walk.count)).position(|known| *known == prefix);
+        let known = walk
+            .prefixes
+            .iter()
+            .take(usize::from(walk.count))
+            .position(|known| *known == prefix);
         let index = known.or_else(|| {
             let index = usize::from(walk.count);
             *walk.prefixes.get_mut(index)? = prefix;
@@ -100,8 +118,10 @@ impl PrefixWalk {
         walk.is_by_tool |= is_forbidden;
         let limit = limit.count.clamp(1, PREFIXES as u32);
         let prefixes = u32::from(walk.count);
-        (limit <= prefixes && walk.is_by_tool)
-            .then(|| Walked { prefixes, is_proven: is_proven && limit <= walk.proven.count_ones() })
+        (limit <= prefixes && walk.is_by_tool).then(|| Walked {
+            prefixes,
+            is_proven: is_proven && limit <= walk.proven.count_ones(),
+        })
     }
 
     pub(crate) fn fill(&self) -> Fill {
@@ -130,7 +150,10 @@ struct Number {
 
 impl Number {
     fn read(user: &[u8]) -> Option<Self> {
-        let mut number = Self { digits: [0; LONGEST], length: 0 };
+        let mut number = Self {
+            digits: [0; LONGEST],
+            length: 0,
+        };
         let mut rest = user;
         while let [first, after @ ..] = rest {
             let byte = match (first, after) {
@@ -156,13 +179,19 @@ impl Number {
         Some(number)
     }
 
-    /// Whether this is a national or international number with at most one exit code or trunk prefix.
+    /// Whether this is a national or international number with at most one exit code or trunk
+    /// prefix.
     fn is_usual(&self) -> bool {
         let digits = self.digits.get(..self.length).unwrap_or_default();
         let exits = [&b"+"[..], b"00", b"011", b"0"];
-        let rest = exits.into_iter().find_map(|exit| digits.strip_prefix(exit)).unwrap_or(digits);
-        let has_exit_behind =
-            matches!(digits, [b'1'..=b'9', b'0', b'0', ..] | [b'1'..=b'9', b'0', b'1', b'1', ..]);
+        let rest = exits
+            .into_iter()
+            .find_map(|exit| digits.strip_prefix(exit))
+            .unwrap_or(digits);
+        let has_exit_behind = matches!(
+            digits,
+            [b'1'..=b'9', b'0', b'0', ..] | [b'1'..=b'9', b'0', b'1', b'1', ..]
+        );
         rest.len() <= 13
             && rest.first() != Some(&b'0')
             && rest.iter().all(u8::is_ascii_digit)
@@ -173,12 +202,17 @@ impl Number {
     fn split(&self) -> Option<(&[u8], &[u8])> {
         let digits = self.digits.get(..self.length)?;
         let (prefix, suffix) = digits.split_at_checked(self.length.checked_sub(SUFFIX)?)?;
-        suffix.iter().all(u8::is_ascii_digit).then_some((prefix, suffix))
+        suffix
+            .iter()
+            .all(u8::is_ascii_digit)
+            .then_some((prefix, suffix))
     }
 }
 
 fn hex(digit: u8) -> Option<u8> {
-    char::from(digit).to_digit(16).and_then(|digit| u8::try_from(digit).ok())
+    char::from(digit)
+        .to_digit(16)
+        .and_then(|digit| u8::try_from(digit).ok())
 }
 
 /// Whether a user part is an international number: behind `+`, or behind the exit codes `00` or
@@ -204,15 +238,22 @@ pub(crate) fn country_called(user: &[u8]) -> Option<u32> {
         // A PBX's own prefix has at most three digits.
         (0..=3).find_map(|skipped| digits.get(skipped..)?.strip_prefix(exit))
     };
-    let national = after_exit(b"+").or_else(|| after_exit(b"00")).or_else(|| after_exit(b"011"))?;
+    let national = after_exit(b"+")
+        .or_else(|| after_exit(b"00"))
+        .or_else(|| after_exit(b"011"))?;
     let length = match national {
         [b'1' | b'7', ..] => 4,
         [b'2', b'0' | b'7', ..] | [b'3', b'0'..=b'4' | b'6' | b'9', ..] => 2,
-        [b'4', b'0' | b'1' | b'3'..=b'9', ..] | [b'5', b'1'..=b'8', ..] | [b'6', b'0'..=b'6', ..] => 2,
+        [b'4', b'0' | b'1' | b'3'..=b'9', ..]
+        | [b'5', b'1'..=b'8', ..]
+        | [b'6', b'0'..=b'6', ..] => 2,
         [b'8', b'1' | b'2' | b'4' | b'6', ..] | [b'9', b'0'..=b'5' | b'8', ..] => 2,
         _ => 3,
     };
-    let code = national.iter().take(length).filter(|digit| digit.is_ascii_digit());
+    let code = national
+        .iter()
+        .take(length)
+        .filter(|digit| digit.is_ascii_digit());
     Some(code.fold(0, |code, digit| code * 10 + u32::from(digit - b'0')))
 }
 
@@ -222,7 +263,10 @@ mod tests {
 
     use super::*;
 
-    const LIMIT: Limit = Limit { count: 3, within: Duration::from_secs(3_600) };
+    const LIMIT: Limit = Limit {
+        count: 3,
+        within: Duration::from_secs(3_600),
+    };
 
     fn at(seconds: u64) -> Timestamp {
         Timestamp::from_seconds(1_000_000 + seconds)
@@ -235,7 +279,10 @@ mod tests {
         assert_eq!(country("00442079460000"), Some(44));
         assert_eq!(country("9011252900123456"), Some(252));
         assert_eq!(country("0018765550100"), Some(1_876));
-        assert_eq!((country("442079460000"), country("0301234567")), (None, None));
+        assert_eq!(
+            (country("442079460000"), country("0301234567")),
+            (None, None)
+        );
     }
 
     #[test]
@@ -243,19 +290,43 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let mut call = |source: &str, prefix: &str, is_proven| {
             let user = format!("{prefix}442039967796");
-            rule.called(source.parse().unwrap(), user.as_bytes(), is_proven, true, LIMIT, at(0))
+            rule.called(
+                source.parse().unwrap(),
+                user.as_bytes(),
+                is_proven,
+                true,
+                LIMIT,
+                at(0),
+            )
         };
         for prefix in ["0", "00", "000"] {
             call("192.0.2.102", prefix, true);
         }
         let forged = call("192.0.2.200", "0", false);
-        assert_eq!(forged, Some(Walked { prefixes: 3, is_proven: false }));
-        assert_eq!(call("192.0.2.102", "9", true), Some(Walked { prefixes: 4, is_proven: true }));
+        assert_eq!(
+            forged,
+            Some(Walked {
+                prefixes: 3,
+                is_proven: false
+            })
+        );
+        assert_eq!(
+            call("192.0.2.102", "9", true),
+            Some(Walked {
+                prefixes: 4,
+                is_proven: true
+            })
+        );
     }
 
     #[test]
     fn parameters_and_escapes_hide_no_number() {
-        for user in ["00442079460958", "%30%30442079460958", "00442079460958;phone-context=x", "+44 20"] {
+        for user in [
+            "00442079460958",
+            "%30%30442079460958",
+            "00442079460958;phone-context=x",
+            "+44 20",
+        ] {
             assert_eq!(is_foreign(user.as_bytes()), user != "+44 20", "{user}");
         }
         assert!(!is_foreign(b"%zz0442079460958"));
@@ -266,15 +337,26 @@ mod tests {
     fn three_prefixes_before_one_number_are_a_walk_however_slow() {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let source: IpAddr = "20.77.253.72".parse().unwrap();
-        let mut call =
-            |user: &str, second| rule.called(source, user.as_bytes(), true, true, LIMIT, at(second));
+        let mut call = |user: &str, second| {
+            rule.called(source, user.as_bytes(), true, true, LIMIT, at(second))
+        };
         assert_eq!(call("824810441519471629", 0), None);
         assert_eq!(call("824810441519471629", 20), None, "the same again");
         assert_eq!(call("825810441519471629", 35), None);
         let walked = call("826810441519471629", 70);
-        assert_eq!(walked, Some(Walked { prefixes: 3, is_proven: true }));
+        assert_eq!(
+            walked,
+            Some(Walked {
+                prefixes: 3,
+                is_proven: true
+            })
+        );
         assert_eq!(call("826810441519471620", 71), None, "another number");
-        assert_eq!(call("827810441519471629", 3_700), None, "an hour later the count restarts");
+        assert_eq!(
+            call("827810441519471629", 3_700),
+            None,
+            "an hour later the count restarts"
+        );
     }
 
     #[test]
@@ -282,12 +364,26 @@ mod tests {
         let mut rule = PrefixWalk::new(Key::new([1; 16]));
         let source: IpAddr = "20.77.253.72".parse().unwrap();
         for prefix in ["0", "00", "000"] {
-            rule.called(source, format!("{prefix}44203996779").as_bytes(), false, true, LIMIT, at(0));
+            rule.called(
+                source,
+                format!("{prefix}44203996779").as_bytes(),
+                false,
+                true,
+                LIMIT,
+                at(0),
+            );
         }
         let seen: Vec<bool> = ["0", "00", "000"]
             .iter()
             .filter_map(|prefix| {
-                rule.called(source, format!("{prefix}44203996779").as_bytes(), true, true, LIMIT, at(1))
+                rule.called(
+                    source,
+                    format!("{prefix}44203996779").as_bytes(),
+                    true,
+                    true,
+                    LIMIT,
+                    at(1),
+                )
             })
             .map(|walked| walked.is_proven)
             .collect();
@@ -296,12 +392,24 @@ mod tests {
 
     #[test]
     fn foreign_numbers_differ_from_extensions_and_names() {
-        for far in
-            ["+442039967796", "00442039967796", "9011442039967796", "000442039967796", "+44(20)3996-7796"]
-        {
+        for far in [
+            "+442039967796",
+            "00442039967796",
+            "9011442039967796",
+            "000442039967796",
+            "+44(20)3996-7796",
+        ] {
             assert!(is_foreign(far.as_bytes()), "{far}");
         }
-        for near in ["1001", "alice", "2039967796", "", "00", "sip-trunk-0044", "1234567890123"] {
+        for near in [
+            "1001",
+            "alice",
+            "2039967796",
+            "",
+            "00",
+            "sip-trunk-0044",
+            "1234567890123",
+        ] {
             assert!(!is_foreign(near.as_bytes()), "{near}");
         }
     }

@@ -53,7 +53,8 @@ impl Probes {
         let lasts = self.last.saturating_sub(self.first);
         let addresses: u32 = self.addresses.iter().map(|word| word.count_ones()).sum();
         let is_slow = self.are_slow();
-        let is_unsuccessful = asked < 2 * silent && if is_slow { SILENT.1 } else { SILENT.0 } <= silent;
+        let is_unsuccessful =
+            asked < 2 * silent && if is_slow { SILENT.1 } else { SILENT.0 } <= silent;
         if count == 0 || lasts + AT_ONCE < count || is_unsuccessful {
             Monitoring::No
         } else if 2 * addresses <= count {

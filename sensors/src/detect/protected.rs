@@ -11,17 +11,17 @@ use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
-use log_format::event::{AttackKind, PhonesSpared, KnownSource};
+use log_format::event::{AttackKind, KnownSource, PhonesSpared};
 use log_format::time::Timestamp;
 
 use super::callers::Callers;
 use super::meter::seconds;
 use super::office::{Kind, LASTS, Office, Port, Socket};
-use super::{Attempt, CredentialState, Ambiguity, Name, Subject};
+use super::{Ambiguity, Attempt, CredentialState, Name, Subject};
 use crate::keyed::Key;
+use crate::packet::AddressPair;
 use crate::table::{Fill, Table};
 use crate::transaction::Path;
-use crate::packet::AddressPair;
 
 /// Seconds between two reports of the same source to the firewall. Phones register again within
 /// that time.
@@ -169,7 +169,9 @@ impl Protected {
         let now = seconds(now);
         let pair = self.pair(source, victim);
         let socket = socket(source, attempt.source_port);
-        if let Some(system) = self.systems.get_mut(&pair.1) { system.refused = 0; }
+        if let Some(system) = self.systems.get_mut(&pair.1) {
+            system.refused = 0;
+        }
         let last = (attempt.account ^ socket.0 ^ socket.0 >> 32) as u32
             ^ u32::from(socket.1)
             ^ u32::from(attempt.name.login) << 16;
@@ -180,9 +182,15 @@ impl Protected {
             known.at = now;
             return false;
         }
-        let kind = if attempt.is_proven { Kind::Connection } else { Kind::Datagram };
+        let kind = if attempt.is_proven {
+            Kind::Connection
+        } else {
+            Kind::Datagram
+        };
         let is_new = self.add_phone((source, victim), socket, attempt.name, kind, now);
-        let Some(known) = self.table.get_mut(&pair) else { return true };
+        let Some(known) = self.table.get_mut(&pair) else {
+            return true;
+        };
         let is_proven = attempt.is_proven || attempt.credentials != CredentialState::Unknown;
         known.at = now;
         known.last = last;
@@ -193,14 +201,21 @@ impl Protected {
         let is_due = now.saturating_sub(known.recorded_at) >= RECORD_EVERY;
         if (is_new || is_due) && is_proven && self.unrecorded.len() < MAX_UNREPORTED {
             let accounts = known.office.accounts(now);
-            if is_due || known.recorded < accounts || (is_first_shared && known.recorded == accounts) {
+            if is_due
+                || known.recorded < accounts
+                || (is_first_shared && known.recorded == accounts)
+            {
                 known.recorded = accounts;
                 known.recorded_at = now;
                 self.unrecorded.push((source, victim));
             }
         }
         if now.saturating_sub(known.reported_at) >= HOUR {
-            known.reported_at = if self.unreported.len() < MAX_UNREPORTED { now } else { NEVER };
+            known.reported_at = if self.unreported.len() < MAX_UNREPORTED {
+                now
+            } else {
+                NEVER
+            };
             self.report_address(source);
             self.note_networks(source, now + HOUR + LASTS);
         }
@@ -208,8 +223,17 @@ impl Protected {
     }
 
     /// Adds a phone to the list. Returns whether it is new.
-    fn add_phone(&mut self, ends: AddressPair, socket: Socket, name: Name, kind: Kind, now: u32) -> bool {
-        let Some(Successes { office, .. }) = self.enter(ends, now) else { return false };
+    fn add_phone(
+        &mut self,
+        ends: AddressPair,
+        socket: Socket,
+        name: Name,
+        kind: Kind,
+        now: u32,
+    ) -> bool {
+        let Some(Successes { office, .. }) = self.enter(ends, now) else {
+            return false;
+        };
         let before = office.len();
         let is_new = office.add_phone(socket, name, kind, now);
         let after = office.len();
@@ -223,7 +247,8 @@ impl Protected {
     /// The entry of a source at a system, created if necessary.
     fn enter(&mut self, ends: AddressPair, now: u32) -> Option<&mut Successes> {
         let (source, victim) = ends;
-        if self.held + MIN_SLOTS > MAX_PHONES || now.saturating_sub(self.counted_at) >= RECORD_EVERY {
+        if self.held + MIN_SLOTS > MAX_PHONES || now.saturating_sub(self.counted_at) >= RECORD_EVERY
+        {
             self.evict(now);
         }
         let pair = self.pair(source, victim);
@@ -241,7 +266,9 @@ impl Protected {
         let is_full = self.held + MIN_SLOTS > MAX_PHONES;
         let mut shares = BTreeMap::<Subject, (usize, usize)>::new();
         for pair in Vec::from_iter(self.table.keys()) {
-            let Some(known) = self.table.get_mut(&pair) else { continue };
+            let Some(known) = self.table.get_mut(&pair) else {
+                continue;
+            };
             known.office.forget_old(now);
             let share = shares.entry(pair.1).or_default();
             let phones = known.office.len();
@@ -252,17 +279,29 @@ impl Protected {
             }
         }
         for (system, (_, phones)) in &shares {
-            if let Some(system) = self.systems.get_mut(system) { system.phones = *phones; }
+            if let Some(system) = self.systems.get_mut(system) {
+                system.phones = *phones;
+            }
         }
         self.held = shares.values().map(|(slots, _)| slots).sum();
         self.counted_at = now;
-        let largest = shares.into_iter().max_by_key(|(_, share)| *share).map(|(system, _)| system);
-        let pairs = Vec::from_iter(self.table.keys().filter(|pair| is_full && Some(pair.1) == largest));
+        let largest = shares
+            .into_iter()
+            .max_by_key(|(_, share)| *share)
+            .map(|(system, _)| system);
+        let pairs = Vec::from_iter(
+            self.table
+                .keys()
+                .filter(|pair| is_full && Some(pair.1) == largest),
+        );
         for pair in pairs {
             if self.held <= MAX_PHONES / 8 * 7 {
                 break;
             }
-            self.held -= self.table.remove(&pair).map_or(0, |known| known.office.len().max(MIN_SLOTS));
+            self.held -= self
+                .table
+                .remove(&pair)
+                .map_or(0, |known| known.office.len().max(MIN_SLOTS));
             self.removed += 1;
             if let Some(system) = self.systems.get_mut(&pair.1) {
                 self.crowded = system.address;
@@ -279,8 +318,12 @@ impl Protected {
 
     fn note_networks(&mut self, source: IpAddr, until: u32) {
         for length in Subject::lengths(source) {
-            let held = self.networks.entry((Subject::around(source, *length), *length));
-            if let Some(held) = held { *held = until.max(*held); }
+            let held = self
+                .networks
+                .entry((Subject::around(source, *length), *length));
+            if let Some(held) = held {
+                *held = until.max(*held);
+            }
         }
     }
 
@@ -293,30 +336,64 @@ impl Protected {
     }
 
     /// Adds the port of a trunk or a partner to the list.
-    pub(crate) fn trunk_works(&mut self, source: IpAddr, port: u16, system: IpAddr, now: Timestamp) {
-        self.add_phone((source, system), socket(source, port), Name::default(), Kind::Trunk, seconds(now));
+    pub(crate) fn trunk_works(
+        &mut self,
+        source: IpAddr,
+        port: u16,
+        system: IpAddr,
+        now: Timestamp,
+    ) {
+        self.add_phone(
+            (source, system),
+            socket(source, port),
+            Name::default(),
+            Kind::Trunk,
+            seconds(now),
+        );
         self.note_networks(source, seconds(now) + LASTS);
     }
 
     /// Adds a phone that the host has reported. This does not make its address a known source,
     /// since the phone may need no password.
-    pub(crate) fn restore_phone(&mut self, phone: SocketAddr, system: IpAddr, user: u32, now: Timestamp) {
+    pub(crate) fn restore_phone(
+        &mut self,
+        phone: SocketAddr,
+        system: IpAddr,
+        user: u32,
+        now: Timestamp,
+    ) {
         let source = phone.ip();
-        let name = Name { user, owner: user, login: 0 };
-        self.add_phone((source, system), socket(source, phone.port()), name, Kind::Restored, seconds(now));
-        if let Some(known) = self.table.get_mut(&self.pair(source, system)) { known.has_restored_phones = true; }
+        let name = Name {
+            user,
+            owner: user,
+            login: 0,
+        };
+        self.add_phone(
+            (source, system),
+            socket(source, phone.port()),
+            name,
+            Kind::Restored,
+            seconds(now),
+        );
+        if let Some(known) = self.table.get_mut(&self.pair(source, system)) {
+            known.has_restored_phones = true;
+        }
     }
 
     /// Notes that the source forwards the connections of others.
     pub(crate) fn mark_as_balancer(&mut self, path: Path) {
-        if let Some(known) = self.table.get_mut(&self.pair(path.source, path.victim)) { known.is_balancer = true; }
+        if let Some(known) = self.table.get_mut(&self.pair(path.source, path.victim)) {
+            known.is_balancer = true;
+        }
     }
 
     /// Notes that the source has ended its connection from this port.
     #[inline(never)]
     pub(crate) fn hang_up(&mut self, path: Path, port: u16, now: Timestamp) {
         if let Some(known) = self.table.get_mut(&self.pair(path.source, path.victim)) {
-            known.office.hang_up(socket(path.source, port), seconds(now));
+            known
+                .office
+                .hang_up(socket(path.source, port), seconds(now));
         }
     }
 
@@ -330,7 +407,9 @@ impl Protected {
 
     /// Whether a phone or a trunk has been seen to work at a system.
     pub(crate) fn has_system(&self, system: IpAddr) -> bool {
-        self.systems.get(&Subject::of_system(system, self.key)).is_some()
+        self.systems
+            .get(&Subject::of_system(system, self.key))
+            .is_some()
     }
 
     /// Queues an address for the firewall, like a source that has registered.
@@ -350,7 +429,13 @@ impl Protected {
 
     /// Restores a known source that another sensor saw, or this one before a restart.
     pub(crate) fn restore(&mut self, known_source: &KnownSource, lasts: Duration, now: Timestamp) {
-        let KnownSource { source, system, accounts, shared_port, is_trunk } = *known_source;
+        let KnownSource {
+            source,
+            system,
+            accounts,
+            shared_port,
+            is_trunk,
+        } = *known_source;
         let until = now.after(lasts);
         let now = seconds(now);
         if is_trunk {
@@ -359,8 +444,12 @@ impl Protected {
         if is_trunk || accounts > 0 {
             self.note_networks(source, seconds(until));
         }
-        if accounts == 0 { return; }
-        let Some(known) = self.enter((source, system), now) else { return };
+        if accounts == 0 {
+            return;
+        }
+        let Some(known) = self.enter((source, system), now) else {
+            return;
+        };
         if known.office.accounts(now) < accounts {
             known.unsure_until = UNTIL_FIRST_SEEN;
             known.has_restored_phones = false;
@@ -390,41 +479,63 @@ impl Protected {
     pub(crate) fn neighbours(&self, path: Path, port: u16, now: Timestamp) -> Neighbours {
         let pair = self.pair(path.source, path.victim);
         let now = seconds(now);
-        let is_crowded = self.systems.get(&pair.1).is_some_and(|system| now < system.unsure_until);
+        let is_crowded = self
+            .systems
+            .get(&pair.1)
+            .is_some_and(|system| now < system.unsure_until);
         let Some(known) = self.table.get(&pair) else {
-            return Neighbours { is_unsure: is_crowded, ..Neighbours::default() };
+            return Neighbours {
+                is_unsure: is_crowded,
+                ..Neighbours::default()
+            };
         };
         let listed = known.office.accounts(now);
         let restored = known.restored(now);
-        let may_lack = !known.has_restored_phones && (listed < restored || restored == KnownSource::MAX_ACCOUNTS);
+        let may_lack = !known.has_restored_phones
+            && (listed < restored || restored == KnownSource::MAX_ACCOUNTS);
         let is_unsure = may_lack && now < known.unsure_until;
         let accounts = listed.max(restored);
         let is_shared =
             accounts > 1 && (known.is_balancer || (listed < restored && known.shared_port == port));
-        let port = if is_shared { Port::Shared } else { known.office.port(socket(path.source, port), now) };
-        Neighbours { port, accounts, is_unsure: is_unsure || is_crowded }
+        let port = if is_shared {
+            Port::Shared
+        } else {
+            known.office.port(socket(path.source, port), now)
+        };
+        Neighbours {
+            port,
+            accounts,
+            is_unsure: is_unsure || is_crowded,
+        }
     }
 
     /// Whether a system has phones or trunks, and does not refuse them.
     pub(crate) fn serves(&self, system: IpAddr) -> bool {
-        self.systems.get(&Subject::of_system(system, self.key)).is_some_and(|system| !system.is_faulty())
+        self.systems
+            .get(&Subject::of_system(system, self.key))
+            .is_some_and(|system| !system.is_faulty())
     }
 
     /// Whether these credentials have succeeded from this port.
     pub(crate) fn works(&mut self, path: Path, attempt: &Attempt, now: Timestamp) -> bool {
         let pair = self.pair(path.source, path.victim);
         let socket = socket(path.source, attempt.source_port);
-        self.table
-            .get_mut(&pair)
-            .is_some_and(|known| known.office.phone_at(socket, attempt.name, seconds(now)).is_some())
+        self.table.get_mut(&pair).is_some_and(|known| {
+            known
+                .office
+                .phone_at(socket, attempt.name, seconds(now))
+                .is_some()
+        })
     }
 
     /// Counts a rejection against the system and the phone. Returns the exemption that applies, or
     /// `None` if the rejection counts as a guess. `port` says what works at the source's port.
     pub(crate) fn record_rejection(
         &mut self,
-        path: Path, port: Port,
-        attempt: &Attempt, ambiguity: Ambiguity,
+        path: Path,
+        port: Port,
+        attempt: &Attempt,
+        ambiguity: Ambiguity,
         now: Timestamp,
     ) -> Option<Exemption> {
         let pair = self.pair(path.source, path.victim);
@@ -435,30 +546,48 @@ impl Protected {
         let mut known = self.table.get_mut(&pair);
         let is_refusal =
             attempt.kind == AttackKind::Register && attempt.credentials != CredentialState::Unknown;
-        let phone = known.as_mut().and_then(|known| known.office.phone_at(socket, attempt.name, seconds(now)));
+        let phone = known
+            .as_mut()
+            .and_then(|known| known.office.phone_at(socket, attempt.name, seconds(now)));
         if is_refusal && let Some(phone) = phone {
-            system.refuses_since = if system.refused == 0 { now } else { system.refuses_since };
+            system.refuses_since = if system.refused == 0 {
+                now
+            } else {
+                system.refuses_since
+            };
             system.refused += usize::from(phone.refused(system.refuses_since, now));
         }
-        let mut has_worked =
-            || known.as_mut().is_some_and(|known| known.office.with_login(attempt.name).is_some());
+        let mut has_worked = || {
+            known
+                .as_mut()
+                .is_some_and(|known| known.office.with_login(attempt.name).is_some())
+        };
         if system.is_faulty() && (ambiguity == Ambiguity::Unsaid || has_worked()) {
             return Some(Exemption::NotThePassword);
         }
         let known = known?;
         known.looked_up_at = NEVER;
         known.unsure_until = known.unsure_until.min(seconds(now) + HOUR);
-        let is_steady = match (known.office.phone_at(socket, attempt.name, seconds(now)), port) {
-            (Some(_), Port::Shared) if ambiguity != Ambiguity::None => return Some(Exemption::Perhaps),
+        let is_steady = match (
+            known.office.phone_at(socket, attempt.name, seconds(now)),
+            port,
+        ) {
+            (Some(_), Port::Shared) if ambiguity != Ambiguity::None => {
+                return Some(Exemption::Perhaps);
+            }
             (Some(_), _) if ambiguity != Ambiguity::None => return Some(Exemption::NotThePassword),
             (_, Port::Shared) => None,
             (Some(phone), _) => phone.failed(now),
             // After a power cut, an office's phones come from new ports and may overload their
             // system.
-            (None, Port::Idle) if ambiguity == Ambiguity::Unsaid => {
-                known.office.with_login(attempt.name)?.failed(now).map(|_| false)
-            }
-            (None, _) => known.office.second_line(socket, attempt.account as u32, now),
+            (None, Port::Idle) if ambiguity == Ambiguity::Unsaid => known
+                .office
+                .with_login(attempt.name)?
+                .failed(now)
+                .map(|_| false),
+            (None, _) => known
+                .office
+                .second_line(socket, attempt.account as u32, now),
         };
         is_steady.map(|is_steady| Exemption::Slow { is_steady })
     }
@@ -467,22 +596,33 @@ impl Protected {
     /// them.
     pub(crate) fn spared(&self, path: Path, now: Timestamp) -> Option<Vec<SocketAddr>> {
         let known = self.table.get(&self.pair(path.source, path.victim));
-        let sockets = known.map(|known| known.office.sockets(seconds(now))).unwrap_or_default();
-        (sockets.len() < PhonesSpared::MAX_PHONES - TRUNK_PORTS).then(|| addresses(path.source, sockets))
+        let sockets = known
+            .map(|known| known.office.sockets(seconds(now)))
+            .unwrap_or_default();
+        (sockets.len() < PhonesSpared::MAX_PHONES - TRUNK_PORTS)
+            .then(|| addresses(path.source, sockets))
     }
 
     /// Records that a phone's port was closed. Returns further ports to close; see
     /// [`Office::close_phone`].
     pub(crate) fn close_phone(&mut self, path: Path, port: u16, now: Timestamp) -> Vec<SocketAddr> {
         let known = self.table.get_mut(&self.pair(path.source, path.victim));
-        let others = known.map(|known| known.office.close_phone(socket(path.source, port), seconds(now)));
+        let others = known.map(|known| {
+            known
+                .office
+                .close_phone(socket(path.source, port), seconds(now))
+        });
         addresses(path.source, others.unwrap_or_default())
     }
 
     /// Notes a closed port. Returns whether closing single ports no longer stops this source.
     pub(crate) fn close(&mut self, path: Path, port: u16, now: Timestamp) -> bool {
         let known = self.enter((path.source, path.victim), seconds(now));
-        known.is_some_and(|known| known.office.close(socket(path.source, port), SPARE_PORTS, seconds(now)))
+        known.is_some_and(|known| {
+            known
+                .office
+                .close(socket(path.source, port), SPARE_PORTS, seconds(now))
+        })
     }
 
     /// Sources with a success since the last call, each about once an hour.
@@ -497,9 +637,14 @@ impl Protected {
         pairs.sort_unstable();
         pairs.dedup();
         let known_source = |(source, system)| {
-            let known = self.table.get(&self.pair(source, system)).filter(|known| known.has(seconds(now)));
+            let known = self
+                .table
+                .get(&self.pair(source, system))
+                .filter(|known| known.has(seconds(now)));
             let accounts = known.map_or(0, |known| known.office.accounts(seconds(now)));
-            let shared_port = known.map(|known| known.shared_port).filter(|port| *port != 0 && accounts > 1);
+            let shared_port = known
+                .map(|known| known.shared_port)
+                .filter(|port| *port != 0 && accounts > 1);
             KnownSource {
                 source,
                 system,
@@ -513,7 +658,9 @@ impl Protected {
 
     /// Whether an account works from the source.
     pub(crate) fn has(&self, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
-        self.table.get(&self.pair(source, victim)).is_some_and(|known| known.has(seconds(now)))
+        self.table
+            .get(&self.pair(source, victim))
+            .is_some_and(|known| known.has(seconds(now)))
     }
 
     /// Whether the source succeeded at the victim, or is a trunk whose calls it answers.
@@ -523,7 +670,13 @@ impl Protected {
 
     /// Fill levels of the sources and of the phone slots.
     pub(crate) fn fill(&self) -> [Fill; 2] {
-        [self.table.fill(), Fill { held: self.held, capacity: MAX_PHONES }]
+        [
+            self.table.fill(),
+            Fill {
+                held: self.held,
+                capacity: MAX_PHONES,
+            },
+        ]
     }
 
     pub(crate) const fn lost(&self) -> u64 {
@@ -543,7 +696,11 @@ impl Successes {
     }
 
     const fn restored(&self, now: u32) -> u8 {
-        if now < self.restored_until { self.restored } else { 0 }
+        if now < self.restored_until {
+            self.restored
+        } else {
+            0
+        }
     }
 }
 
@@ -552,7 +709,10 @@ fn socket(source: IpAddr, port: u16) -> Socket {
 }
 
 fn addresses(source: IpAddr, sockets: Vec<Socket>) -> Vec<SocketAddr> {
-    sockets.into_iter().map(|(host, port)| SocketAddr::new(Subject::with_host(source, host), port)).collect()
+    sockets
+        .into_iter()
+        .map(|(host, port)| SocketAddr::new(Subject::with_host(source, host), port))
+        .collect()
 }
 
 #[cfg(test)]

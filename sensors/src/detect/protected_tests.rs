@@ -9,7 +9,11 @@ type Names = (u32, u32);
 
 const VICTIM: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 2));
 const OFFICE: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 7));
-const PATH: Path = Path { source: OFFICE, victim: VICTIM, victim_port: 5060 };
+const PATH: Path = Path {
+    source: OFFICE,
+    victim: VICTIM,
+    victim_port: 5060,
+};
 
 fn at(hours: u64) -> Timestamp {
     Timestamp::from_seconds(1_000_000 + hours * 3_600)
@@ -26,7 +30,11 @@ fn attempt(port: u16, names: Names) -> Attempt {
         credentials: CredentialState::Echoed,
         realms: Realms::Many,
         account: u64::from(user * 100 + owner) << 16,
-        name: Name { user, owner, login: 1 },
+        name: Name {
+            user,
+            owner,
+            login: 1,
+        },
         users: 1,
         nonce: 0,
         fingerprint: 1,
@@ -58,7 +66,11 @@ fn accounts_count_once_and_for_a_day_and_those_of_a_proxy_share_its_port() {
     for names in [(1, 1), (1, 2), (3, 1), (0, 9)] {
         succeed(&mut protected, 20_000, names, 0);
     }
-    assert_eq!(seen(&protected, 20_000, 0), (1, Port::Phone), "one account under other names");
+    assert_eq!(
+        seen(&protected, 20_000, 0),
+        (1, Port::Phone),
+        "one account under other names"
+    );
     succeed(&mut protected, 20_001, (4, 4), 10);
     assert_eq!(seen(&protected, 20_001, 10), (2, Port::Phone));
     succeed(&mut protected, 20_001, (5, 5), 10);
@@ -66,7 +78,10 @@ fn accounts_count_once_and_for_a_day_and_those_of_a_proxy_share_its_port() {
         [20_000, 20_001].map(|port| seen(&protected, port, 10)),
         [(3, Port::Phone), (3, Port::Shared)]
     );
-    assert_eq!([25, 35].map(|hour| seen(&protected, 20_001, hour)), [(2, Port::Shared), (0, Port::Idle)]);
+    assert_eq!(
+        [25, 35].map(|hour| seen(&protected, 20_001, hour)),
+        [(2, Port::Shared), (0, Port::Idle)]
+    );
 }
 
 #[test]
@@ -75,23 +90,43 @@ fn a_known_source_is_recorded_when_it_grows_and_twice_a_day() {
     let recorded = (0..30).filter_map(|hour| {
         let user = 1 + u32::from(hour == 3);
         succeed(&mut protected, 5060, (user, user), hour);
-        protected.drain_known_sources(at(hour)).pop().map(|known_source| (hour, known_source.accounts))
+        protected
+            .drain_known_sources(at(hour))
+            .pop()
+            .map(|known_source| (hour, known_source.accounts))
     });
-    assert_eq!(recorded.collect::<Vec<_>>(), [(0, 1), (3, 2), (15, 2), (27, 1)]);
+    assert_eq!(
+        recorded.collect::<Vec<_>>(),
+        [(0, 1), (3, 2), (15, 2), (27, 1)]
+    );
 }
 
 #[test]
 fn a_restored_known_source_holds_until_its_end_and_is_not_recorded_again() {
     let mut protected = list();
-    let proxy =
-        KnownSource { source: OFFICE, system: VICTIM, accounts: 8, shared_port: Some(5060), is_trunk: false };
+    let proxy = KnownSource {
+        source: OFFICE,
+        system: VICTIM,
+        accounts: 8,
+        shared_port: Some(5060),
+        is_trunk: false,
+    };
     protected.restore(&proxy, Duration::from_secs(20 * 3_600), at(0));
     succeed(&mut protected, 5060, (1, 1), 1);
-    assert_eq!([1, 2].map(|hour| protected.neighbours(PATH, 1, at(hour)).is_unsure), [true, false]);
+    assert_eq!(
+        [1, 2].map(|hour| protected.neighbours(PATH, 1, at(hour)).is_unsure),
+        [true, false]
+    );
     assert_eq!(protected.drain_known_sources(at(1)), []);
-    assert_eq!([1, 21].map(|hour| seen(&protected, 5060, hour)), [(8, Port::Shared), (1, Port::Phone)]);
+    assert_eq!(
+        [1, 21].map(|hour| seen(&protected, 5060, hour)),
+        [(8, Port::Shared), (1, Port::Phone)]
+    );
     protected.withdraw(OFFICE);
-    assert!(!protected.knows(OFFICE, VICTIM, at(2)) && !protected.has_within(OFFICE, Subject::OWN, at(2)));
+    assert!(
+        !protected.knows(OFFICE, VICTIM, at(2))
+            && !protected.has_within(OFFICE, Subject::OWN, at(2))
+    );
 }
 
 #[test]
@@ -99,21 +134,40 @@ fn an_app_that_connects_again_and_again_does_not_push_out_the_desk_phone() {
     let mut protected = list();
     succeed(&mut protected, 5060, (1, 1), 0);
     for port in 30_000..30_100 {
-        protected.succeeded(PATH, &Attempt { is_proven: true, ..attempt(port, (1, 1)) }, at(1));
+        protected.succeeded(
+            PATH,
+            &Attempt {
+                is_proven: true,
+                ..attempt(port, (1, 1))
+            },
+            at(1),
+        );
     }
     let spared = protected.spared(PATH, at(1)).unwrap();
-    assert_eq!((spared.len(), spared[0].port(), spared[15].port()), (16, 5060, 30_099));
+    assert_eq!(
+        (spared.len(), spared[0].port(), spared[15].port()),
+        (16, 5060, 30_099)
+    );
 }
 
 #[test]
 fn phones_of_one_64_share_no_port() {
     let mut protected = list();
-    let paths = ["2001:db8::1", "2001:db8::2"].map(|address| Path { source: address.parse().unwrap(), ..PATH });
+    let paths = ["2001:db8::1", "2001:db8::2"].map(|address| Path {
+        source: address.parse().unwrap(),
+        ..PATH
+    });
     for (path, user) in paths.into_iter().zip(1..) {
         protected.succeeded(path, &attempt(5060, (user, user)), at(0));
     }
-    assert_eq!(protected.neighbours(paths[0], 5060, at(0)).port, Port::Phone);
-    assert_eq!(protected.spared(paths[0], at(0)).unwrap(), paths.map(|path| SocketAddr::new(path.source, 5060)));
+    assert_eq!(
+        protected.neighbours(paths[0], 5060, at(0)).port,
+        Port::Phone
+    );
+    assert_eq!(
+        protected.spared(paths[0], at(0)).unwrap(),
+        paths.map(|path| SocketAddr::new(path.source, 5060))
+    );
 }
 
 #[test]
@@ -123,13 +177,36 @@ fn in_a_full_list_only_the_system_that_holds_most_of_it_loses_phones() {
     succeed(&mut protected, 5060, (1, 1), 0);
     for number in 0..2 * CAPACITY as u32 {
         let source = Ipv4Addr::from_bits(0x0a00_0000 + number).into();
-        protected.succeeded(Path { source, victim: crowded, ..PATH }, &attempt(5060, (1, 1)), at(0));
+        protected.succeeded(
+            Path {
+                source,
+                victim: crowded,
+                ..PATH
+            },
+            &attempt(5060, (1, 1)),
+            at(0),
+        );
     }
     assert_eq!(protected.take_crowded(), Some(crowded));
     assert_eq!(
         protected.neighbours(PATH, 5060, at(0)),
-        Neighbours { port: Port::Phone, accounts: 1, is_unsure: false }
+        Neighbours {
+            port: Port::Phone,
+            accounts: 1,
+            is_unsure: false
+        }
     );
     assert!(protected.has_within(OFFICE, Subject::OWN, at(0)));
-    assert!(protected.neighbours(Path { victim: crowded, ..PATH }, 5060, at(0)).is_unsure);
+    assert!(
+        protected
+            .neighbours(
+                Path {
+                    victim: crowded,
+                    ..PATH
+                },
+                5060,
+                at(0)
+            )
+            .is_unsure
+    );
 }

@@ -22,11 +22,20 @@ const RELEASED: usize = 4_096;
 /// report.
 const CAPACITY: usize = 65_536;
 /// Rate limit for unproven verdicts over all sources, enough for every scanner on a busy day.
-const UNPROVEN: Rate = Rate { every: Duration::from_millis(20), burst: 300 };
+const UNPROVEN: Rate = Rate {
+    every: Duration::from_millis(20),
+    burst: 300,
+};
 /// Rate limit for all verdicts, which bounds their share of the cluster's log.
-const ALL: Rate = Rate { every: Duration::from_millis(2), burst: 2_000 };
+const ALL: Rate = Rate {
+    every: Duration::from_millis(2),
+    burst: 2_000,
+};
 /// Rate limit for notes over all sources.
-const NOTES: Rate = Rate { every: Duration::from_millis(100), burst: 100 };
+const NOTES: Rate = Rate {
+    every: Duration::from_millis(100),
+    burst: 100,
+};
 /// Minimum time between two equal notes about a source.
 const NOTE_AGAIN: Duration = Duration::from_secs(3_600);
 /// Soft blocks get longer once a source has had unproven offences in this many windows.
@@ -133,7 +142,8 @@ impl Reports {
     /// Whether a verdict about a source would be new.
     pub(crate) fn should_report(
         &self,
-        subject: Subject, scope: VerdictScope,
+        subject: Subject,
+        scope: VerdictScope,
         rule: Rule,
         evidence: Evidence,
         now: Timestamp,
@@ -145,9 +155,11 @@ impl Reports {
     /// Notes a verdict. Returns its duration in seconds, or `None` if it is not to be reported.
     pub(crate) fn verdict(
         &mut self,
-        subject: Subject, scope: VerdictScope,
+        subject: Subject,
+        scope: VerdictScope,
         rule: Rule,
-        evidence: Evidence, seconds: u64,
+        evidence: Evidence,
+        seconds: u64,
         now: Timestamp,
     ) -> Option<u64> {
         let topic = (subject, scope.number(), Topic::Verdict(rule));
@@ -162,23 +174,44 @@ impl Reports {
         }
         let window = now.nanos() / u64::try_from(WINDOW.as_nanos()).unwrap_or(u64::MAX);
         let windows = known.map_or(1, |known| known.windows + u32::from(known.window != window));
-        let seconds = if is_unproven { grown(seconds, windows) } else { seconds };
+        let seconds = if is_unproven {
+            grown(seconds, windows)
+        } else {
+            seconds
+        };
         let until = now.after(Duration::from_secs(seconds));
-        self.table.insert(topic, Reported { evidence, at: now, until, windows, window });
+        self.table.insert(
+            topic,
+            Reported {
+                evidence,
+                at: now,
+                until,
+                windows,
+                window,
+            },
+        );
         Some(seconds)
     }
 
     /// The last verdict, unless the source was unblocked since.
     fn known(&self, subject: Subject, scope: VerdictScope, rule: Rule) -> Option<&Reported> {
-        let known = self.table.get(&(subject, scope.number(), Topic::Verdict(rule)))?;
+        let known = self
+            .table
+            .get(&(subject, scope.number(), Topic::Verdict(rule)))?;
         let released = self.released.get(&subject);
-        released.is_none_or(|released| *released < known.at).then_some(known)
+        released
+            .is_none_or(|released| *released < known.at)
+            .then_some(known)
     }
 
     /// Records a note. Returns whether to report it.
     pub(crate) fn note(&mut self, subject: Subject, about: u64, kind: u8, now: Timestamp) -> bool {
         let topic = (subject, about, Topic::Note(kind));
-        if self.table.get(&topic).is_some_and(|known| now < known.until) {
+        if self
+            .table
+            .get(&topic)
+            .is_some_and(|known| now < known.until)
+        {
             return false;
         }
         if !self.notes.take(NOTES, now) {
@@ -186,8 +219,16 @@ impl Reports {
             return false;
         }
         let until = now.after(NOTE_AGAIN);
-        self.table
-            .insert(topic, Reported { evidence: Evidence::Unproven, at: now, until, windows: 0, window: 0 });
+        self.table.insert(
+            topic,
+            Reported {
+                evidence: Evidence::Unproven,
+                at: now,
+                until,
+                windows: 0,
+                window: 0,
+            },
+        );
         true
     }
 
@@ -212,7 +253,11 @@ impl Reported {
 fn grown(seconds: u64, windows: u32) -> u64 {
     let doublings = (windows + 1).saturating_sub(WINDOWS).min(8);
     let grown = seconds << doublings;
-    if windows < WINDOWS { seconds } else { grown.min(LONGEST_SOFT_BLOCK.max(seconds)) }
+    if windows < WINDOWS {
+        seconds
+    } else {
+        grown.min(LONGEST_SOFT_BLOCK.max(seconds))
+    }
 }
 
 #[cfg(test)]
@@ -231,10 +276,20 @@ mod tests {
     fn a_verdict_repeats_after_half_its_time_or_with_better_evidence() {
         let mut reports = Reports::new(Key::new([1; 16]));
         let mut report = |evidence, second| {
-            reports.verdict(subject(1), VerdictScope::Whole, Rule::Sweep, evidence, 300, at(second)).is_some()
+            reports
+                .verdict(
+                    subject(1),
+                    VerdictScope::Whole,
+                    Rule::Sweep,
+                    evidence,
+                    300,
+                    at(second),
+                )
+                .is_some()
         };
-        let reported: Vec<bool> =
-            [0, 1, 149, 150, 151].map(|second| report(Evidence::Unproven, second)).to_vec();
+        let reported: Vec<bool> = [0, 1, 149, 150, 151]
+            .map(|second| report(Evidence::Unproven, second))
+            .to_vec();
         assert_eq!(reported, [true, false, false, true, false]);
         assert!(report(Evidence::Proven, 152));
         assert!(!report(Evidence::Unproven, 153));
@@ -244,7 +299,16 @@ mod tests {
     fn an_unblocked_source_is_reported_like_a_new_one() {
         let mut reports = Reports::new(Key::new([1; 16]));
         let report = |reports: &mut Reports, second| {
-            reports.verdict(subject(1), VerdictScope::Whole, Rule::BadRegistrations, Evidence::Proven, 3_600, at(second)).is_some()
+            reports
+                .verdict(
+                    subject(1),
+                    VerdictScope::Whole,
+                    Rule::BadRegistrations,
+                    Evidence::Proven,
+                    3_600,
+                    at(second),
+                )
+                .is_some()
         };
         assert!(report(&mut reports, 0) && !report(&mut reports, 10));
         reports.release(subject(1), at(20));
@@ -256,10 +320,20 @@ mod tests {
         let mut reports = Reports::new(Key::new([1; 16]));
         let seconds: Vec<Option<u64>> = (0..7)
             .map(|round| {
-                reports.verdict(subject(1), VerdictScope::Whole, Rule::Sweep, Evidence::Unproven, 300, at(round * 4_000))
+                reports.verdict(
+                    subject(1),
+                    VerdictScope::Whole,
+                    Rule::Sweep,
+                    Evidence::Unproven,
+                    300,
+                    at(round * 4_000),
+                )
             })
             .collect();
-        assert_eq!(seconds, [300, 300, 600, 1_200, 2_400, 3_600, 3_600].map(Some));
+        assert_eq!(
+            seconds,
+            [300, 300, 600, 1_200, 2_400, 3_600, 3_600].map(Some)
+        );
     }
 
     #[test]
@@ -268,13 +342,32 @@ mod tests {
         let mut reported = (0, 0);
         for number in 0..10_000 {
             reported.0 += u32::from(
-                reports.verdict(subject(number), VerdictScope::Whole, Rule::Sweep, Evidence::Unproven, 300, at(0)).is_some(),
+                reports
+                    .verdict(
+                        subject(number),
+                        VerdictScope::Whole,
+                        Rule::Sweep,
+                        Evidence::Unproven,
+                        300,
+                        at(0),
+                    )
+                    .is_some(),
             );
         }
         for number in 0..300 {
             let subject = subject(100_000 + number);
-            reported.1 +=
-                u32::from(reports.verdict(subject, VerdictScope::Whole, Rule::Sweep, Evidence::Proven, 3_600, at(0)).is_some());
+            reported.1 += u32::from(
+                reports
+                    .verdict(
+                        subject,
+                        VerdictScope::Whole,
+                        Rule::Sweep,
+                        Evidence::Proven,
+                        3_600,
+                        at(0),
+                    )
+                    .is_some(),
+            );
         }
         assert_eq!(reported, (300, 300));
         assert_eq!(reports.suppressed(), 9_700);

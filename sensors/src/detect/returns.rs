@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use log_format::time::Timestamp;
 
+use super::auth_failures::RETRY_GAP;
 use super::meter::seconds;
 use super::office::{LASTS, Socket};
-use super::auth_failures::RETRY_GAP;
 
 /// Seconds after the end of its connection within which a phone comes back.
 const COMES_BACK: u32 = 60;
@@ -42,7 +42,11 @@ pub(super) struct Returns {
 impl Returns {
     /// How much of the account's allowance these refusals have used.
     pub(super) fn used(&self, now: u32) -> u32 {
-        if now.saturating_sub(seconds(self.last)) < LASTS { self.spared } else { 0 }
+        if now.saturating_sub(seconds(self.last)) < LASTS {
+            self.spared
+        } else {
+            0
+        }
     }
 
     /// Notes a success of the account at a new socket. If that is the one that was refused, the
@@ -60,8 +64,13 @@ impl Returns {
         self.spared = self.used(seconds(now));
         self.from_socket = self.from_socket.min(self.spared);
         let gap = now.since(std::mem::replace(&mut self.last, now));
-        let longest = if self.has_come_back { CONTACT_EXPIRY } else { COMES_BACK };
-        let has_left = ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < longest);
+        let longest = if self.has_come_back {
+            CONTACT_EXPIRY
+        } else {
+            COMES_BACK
+        };
+        let has_left =
+            ended_at.is_some_and(|ended_at| seconds(now).saturating_sub(ended_at) < longest);
         if has_left && gap >= EAGER_GAP {
             self.has_come_back = true;
         } else if gap < RETRY_GAP {
@@ -73,7 +82,11 @@ impl Returns {
             }
         }
         self.spared += 1;
-        self.from_socket = if socket == self.socket { self.from_socket + 1 } else { 1 };
+        self.from_socket = if socket == self.socket {
+            self.from_socket + 1
+        } else {
+            1
+        };
         self.socket = socket;
         true
     }

@@ -97,7 +97,13 @@ struct Victim {
 impl User {
     fn new(callee: Callee, step: Step, now: Timestamp) -> Self {
         let Callee { user, victim, port } = callee;
-        Self { name: user, at: seconds(now), port, victim: victim as u8, step }
+        Self {
+            name: user,
+            at: seconds(now),
+            port,
+            victim: victim as u8,
+            step,
+        }
     }
 }
 
@@ -182,7 +188,10 @@ impl Window {
     /// Adds to the count and returns it; `None` below the limit.
     fn add(&mut self, amount: u16, limit: Limit, now: u32) -> Option<u32> {
         if limit.within.as_secs() <= u64::from(now.saturating_sub(self.began)) {
-            *self = Self { began: now, count: 0 };
+            *self = Self {
+                began: now,
+                count: 0,
+            };
         }
         self.count = self.count.saturating_add(amount);
         let count = u32::from(self.count);
@@ -270,7 +279,8 @@ impl Sources {
     pub(crate) fn enter(&mut self, address: IpAddr, now: Timestamp) -> Option<&mut Source> {
         let subject = Subject::of(address);
         let is_crowded = self.table.len() >= CAPACITY;
-        if is_crowded && self.table.get(&subject).is_none() && !self.doorkeeper.knows(subject, now) {
+        if is_crowded && self.table.get(&subject).is_none() && !self.doorkeeper.knows(subject, now)
+        {
             self.not_admitted += 1;
             return None;
         }
@@ -280,8 +290,20 @@ impl Sources {
     /// Forgets the offences of an unblocked source.
     pub(crate) fn forget(&mut self, address: IpAddr) {
         if let Some(source) = self.get(address) {
-            let Source { is_counted, has_proved, uses_tls, agent, .. } = *source;
-            *source = Source { is_counted, has_proved, uses_tls, agent, ..Source::default() };
+            let Source {
+                is_counted,
+                has_proved,
+                uses_tls,
+                agent,
+                ..
+            } = *source;
+            *source = Source {
+                is_counted,
+                has_proved,
+                uses_tls,
+                agent,
+                ..Source::default()
+            };
         }
     }
 
@@ -331,8 +353,17 @@ impl Source {
 
     /// Notes a request without credentials.
     pub(crate) fn ask(&mut self, request: PlainRequest, limits: &Limits, now: Timestamp) {
-        let PlainRequest { callee, is_heard, is_down, is_registrar } = request;
-        let step = if is_heard { Step::Asked } else { Step::AskedUnseen };
+        let PlainRequest {
+            callee,
+            is_heard,
+            is_down,
+            is_registrar,
+        } = request;
+        let step = if is_heard {
+            Step::Asked
+        } else {
+            Step::AskedUnseen
+        };
         self.note_user(User::new(callee, step, now), limits.users);
         if !is_down {
             let user = if is_registrar { ANY_USER } else { callee.user };
@@ -376,11 +407,19 @@ impl Source {
     /// for a single user.
     pub(crate) fn monitoring(&self) -> Monitoring {
         if self.seeks_registrar() {
-            let mut silent = self.victims.iter().filter(|victim| victim.name != 0 && !victim.is_heard);
+            let mut silent = self
+                .victims
+                .iter()
+                .filter(|victim| victim.name != 0 && !victim.is_heard);
             let has_come_back = silent.all(|victim| victim.first < victim.last);
-            return if has_come_back { Monitoring::Yes } else { Monitoring::Perhaps };
+            return if has_come_back {
+                Monitoring::Yes
+            } else {
+                Monitoring::Perhaps
+            };
         }
-        if self.has_other || (self.open_users > 1 && (self.has_register || !self.probes.are_slow())) {
+        if self.has_other || (self.open_users > 1 && (self.has_register || !self.probes.are_slow()))
+        {
             return Monitoring::No;
         }
         let asked = self.victims.iter().filter(|victim| victim.name != 0);
@@ -397,15 +436,19 @@ impl Source {
 
     /// Whether at least `count` users were refused, and there is a slot for another.
     pub(crate) fn has_room_after_refusals(&self, count: u32) -> bool {
-        let refused = self.users.iter().filter(|user| Step::Refused <= user.step).count();
+        let refused = self
+            .users
+            .iter()
+            .filter(|user| Step::Refused <= user.step)
+            .count();
         (count as usize..USERS).contains(&refused)
     }
 
     /// Clears the request for this user if it was challenged. Returns whether it was.
     pub(crate) fn take_challenge(&mut self, user: u32) -> bool {
-        let is_challenged = self
-            .user(user)
-            .is_some_and(|known| (Step::ChallengedOwn..=Step::ChallengedProven).contains(&known.step));
+        let is_challenged = self.user(user).is_some_and(|known| {
+            (Step::ChallengedOwn..=Step::ChallengedProven).contains(&known.step)
+        });
         if is_challenged {
             self.answer_challenge(user, None);
         }
@@ -431,7 +474,12 @@ impl Source {
     }
 
     /// Notes invented credentials. They may also come from an honest client whose nonce is too old.
-    pub(crate) fn note_invented_credentials(&mut self, victim: u32, limits: &Limits, now: Timestamp) {
+    pub(crate) fn note_invented_credentials(
+        &mut self,
+        victim: u32,
+        limits: &Limits,
+        now: Timestamp,
+    ) {
         self.note_victim(victim, ANY_USER, true, limits, seconds(now));
     }
 
@@ -453,13 +501,27 @@ impl Source {
         if let Some(known) = self.user(user)
             && matches!(known.step, Step::Asked | Step::AskedUnseen)
         {
-            known.step = if is_own { Step::ChallengedOwn } else { Step::Challenged };
+            known.step = if is_own {
+                Step::ChallengedOwn
+            } else {
+                Step::Challenged
+            };
             known.at = seconds(now);
         }
     }
 
-    pub(crate) fn refused(&mut self, callee: Callee, is_proven: bool, limits: &Limits, now: Timestamp) {
-        let step = if is_proven { Step::RefusedProven } else { Step::Refused };
+    pub(crate) fn refused(
+        &mut self,
+        callee: Callee,
+        is_proven: bool,
+        limits: &Limits,
+        now: Timestamp,
+    ) {
+        let step = if is_proven {
+            Step::RefusedProven
+        } else {
+            Step::Refused
+        };
         self.note_user(User::new(callee, step, now), limits.users);
     }
 
@@ -471,8 +533,10 @@ impl Source {
     /// Clears the requests to a victim that cannot be reached: the source knows it and is not to
     /// blame.
     pub(crate) fn exempt(&mut self, victim: u32) {
-        for user in
-            self.users.iter_mut().filter(|user| user.victim == victim as u8 && user.step != Step::None)
+        for user in self
+            .users
+            .iter_mut()
+            .filter(|user| user.victim == victim as u8 && user.step != Step::None)
         {
             *user = User::default();
             self.open_users = self.open_users.saturating_sub(1);
@@ -506,7 +570,8 @@ impl Source {
     pub(crate) fn unsuccessful_users(
         &self,
         victim: u32,
-        limit: Limit, is_unseen: bool,
+        limit: Limit,
+        is_unseen: bool,
         has_registered: impl Fn(u32) -> bool,
         now: Timestamp,
     ) -> Option<Amount> {
@@ -540,11 +605,18 @@ impl Source {
                 | Step::Refused => false,
             });
         }
-        let more = if is_unseen { limit.count } else { limit.count.min(u32::from(self.found)) };
+        let more = if is_unseen {
+            limit.count
+        } else {
+            limit.count.min(u32::from(self.found))
+        };
         let limit = limit.count.saturating_add(more);
         // The source's entry holds no more users than this.
         let limit = limit.clamp(1, USERS as u32);
-        (limit <= amount.0).then_some(Amount { count: amount.0, is_proven: limit <= amount.1 })
+        (limit <= amount.0).then_some(Amount {
+            count: amount.0,
+            is_proven: limit <= amount.1,
+        })
     }
 
     /// The number of protected addresses with which the source has no relationship, if it reaches a
@@ -556,16 +628,27 @@ impl Source {
             let within = |victim: &&Victim| {
                 let age = u64::from(now.saturating_sub(victim.last));
                 let is_late = u64::from(now.saturating_sub(victim.first)) >= GRACE.as_secs();
-                victim.name != 0 && !victim.has_relationship && is_late && age < limit.within.as_secs()
+                victim.name != 0
+                    && !victim.has_relationship
+                    && is_late
+                    && age < limit.within.as_secs()
             };
             let unsuccessful = || self.victims.iter().filter(within);
-            let alike = |victim: &Victim| unsuccessful().filter(|other| other.user == victim.user).count();
+            let alike = |victim: &Victim| {
+                unsuccessful()
+                    .filter(|other| other.user == victim.user)
+                    .count()
+            };
             let count = unsuccessful().map(alike).max().unwrap_or_default();
             let count = u32::try_from(count).unwrap_or(u32::MAX);
             (limit.count.max(1) <= count).then_some(count)
         };
         let is_known = self.victims.iter().any(|victim| victim.has_relationship);
-        if is_known { None } else { among(limits.victims).or_else(|| among(limits.victims_slow)) }
+        if is_known {
+            None
+        } else {
+            among(limits.victims).or_else(|| among(limits.victims_slow))
+        }
     }
 
     #[inline]
@@ -594,11 +677,13 @@ impl Source {
     #[inline]
     pub(crate) fn may_ask(
         &mut self,
-        rate: Rate, protected_rate: Rate,
+        rate: Rate,
+        protected_rate: Rate,
         is_protected: impl FnOnce() -> bool,
         now: Timestamp,
     ) -> bool {
-        self.requests.take(rate, now) || (is_protected() && self.protected_requests.take(protected_rate, now))
+        self.requests.take(rate, now)
+            || (is_protected() && self.protected_requests.take(protected_rate, now))
     }
 
     /// Counts a request of an unknown dialog at a victim whose responses are not seen; false if
@@ -608,7 +693,13 @@ impl Source {
     }
 
     /// Counts an offence. Returns the count if it reaches the limit.
-    pub(crate) fn count_violation(&mut self, count: Count, amount: u16, limit: Limit, now: Timestamp) -> Option<u32> {
+    pub(crate) fn count_violation(
+        &mut self,
+        count: Count,
+        amount: u16,
+        limit: Limit,
+        now: Timestamp,
+    ) -> Option<u32> {
         let window = match count {
             Count::Points => &mut self.points,
             Count::PointsProven => &mut self.points_proven,
@@ -631,14 +722,18 @@ impl Source {
     /// Whether the same port also asked for another user.
     fn shares_port(&self, user: &User) -> bool {
         let is_other = |other: &User| other.step != Step::None && other.name != user.name;
-        self.users.iter().any(|other| is_other(other) && other.port == user.port)
+        self.users
+            .iter()
+            .any(|other| is_other(other) && other.port == user.port)
     }
 
     fn user(&mut self, name: u32) -> Option<&mut User> {
         if self.open_users == 0 {
             return None;
         }
-        self.users.iter_mut().find(|user| user.step != Step::None && user.name == name)
+        self.users
+            .iter_mut()
+            .find(|user| user.step != Step::None && user.name == name)
     }
 
     fn note_user(&mut self, asked: User, limit: Limit) {
@@ -652,7 +747,9 @@ impl Source {
             }
             return;
         }
-        let Some(chosen) = self.slot_for(&asked, limit) else { return };
+        let Some(chosen) = self.slot_for(&asked, limit) else {
+            return;
+        };
         self.next_user = u8::try_from(chosen.saturating_add(1) % USERS).unwrap_or_default();
         if let Some(index) = self.users.get_mut(chosen) {
             self.open_users += u8::from(index.step == Step::None);
@@ -670,11 +767,19 @@ impl Source {
         }
         let weight = |user: &User| {
             let is_over = limit.within.as_secs() <= u64::from(asked.at.saturating_sub(user.at));
-            if is_over { Step::None.weight() } else { user.step.weight() }
+            if is_over {
+                Step::None.weight()
+            } else {
+                user.step.weight()
+            }
         };
         // Entries are used in turn, so the next one is the oldest.
         let next = usize::from(self.next_user);
-        if self.users.get(next).is_some_and(|user| user.step == Step::None) {
+        if self
+            .users
+            .get(next)
+            .is_some_and(|user| user.step == Step::None)
+        {
             return Some(next);
         }
         let turns = (next..next.saturating_add(USERS)).map(|turn| turn % USERS);
@@ -695,11 +800,22 @@ impl Source {
         }
         let index = self.victims.iter_mut().min_by_key(|victim| {
             let is_old = oldest <= u64::from(now.saturating_sub(victim.last));
-            (victim.name != 0 && !is_old, victim.has_relationship, victim.last)
+            (
+                victim.name != 0 && !is_old,
+                victim.has_relationship,
+                victim.last,
+            )
         });
         if let Some(index) = index {
             self.open_victims += u8::from(index.name == 0 || index.has_relationship);
-            *index = Victim { name, first: now, last: now, user: user as u16, has_relationship: false, is_heard };
+            *index = Victim {
+                name,
+                first: now,
+                last: now,
+                user: user as u16,
+                has_relationship: false,
+                is_heard,
+            };
         }
     }
 

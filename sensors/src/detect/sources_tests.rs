@@ -14,7 +14,11 @@ fn limits() -> Limits {
 
 fn question(user: u32, victim: u32) -> PlainRequest {
     PlainRequest {
-        callee: Callee { user, victim, port: 5060 },
+        callee: Callee {
+            user,
+            victim,
+            port: 5060,
+        },
         is_heard: true,
         is_down: false,
         is_registrar: false,
@@ -22,11 +26,17 @@ fn question(user: u32, victim: u32) -> PlainRequest {
 }
 
 fn from_port(user: u32, port: u16) -> Callee {
-    Callee { user, victim: VICTIM, port }
+    Callee {
+        user,
+        victim: VICTIM,
+        port,
+    }
 }
 
 fn unsuccessful(source: &Source, now: u64) -> Option<u32> {
-    source.unsuccessful_users(VICTIM, limits().users, false, |_| false, at(now)).map(|amount| amount.count)
+    source
+        .unsuccessful_users(VICTIM, limits().users, false, |_| false, at(now))
+        .map(|amount| amount.count)
 }
 
 #[test]
@@ -39,7 +49,11 @@ fn users_that_were_refused_count_at_once() {
     assert_eq!(unsuccessful(&source, 0), None);
     source.refused(from_port(8, 5060), false, &limits(), at(0));
     assert_eq!(unsuccessful(&source, 0), Some(8));
-    assert_eq!(unsuccessful(&source, 60), None, "the requests expire after a minute");
+    assert_eq!(
+        unsuccessful(&source, 60),
+        None,
+        "the requests expire after a minute"
+    );
 }
 
 #[test]
@@ -84,7 +98,10 @@ fn a_fast_scanner_is_late_too() {
             }
             unsuccessful(&source, *second).is_some()
         });
-        assert!(triggered.is_some_and(|second| second <= 6), "{each_second} a second: {triggered:?}");
+        assert!(
+            triggered.is_some_and(|second| second <= 6),
+            "{each_second} a second: {triggered:?}"
+        );
     }
 }
 
@@ -109,7 +126,11 @@ fn requests_without_a_response_keep_no_entry() {
     let mut source = Source::default();
     for user in 1..=20 {
         source.ask(question(user, VICTIM), &limits(), at(0));
-        source.answered(from_port(100 + user, 20_000 + user as u16), &limits(), at(0));
+        source.answered(
+            from_port(100 + user, 20_000 + user as u16),
+            &limits(),
+            at(0),
+        );
     }
     for user in 200..=208 {
         source.ask(question(user, VICTIM), &limits(), at(1));
@@ -126,7 +147,11 @@ fn phones_of_a_silent_registrar_are_no_attackers() {
     }
     assert_eq!(unsuccessful(&source, 10), None);
     let unseen = source.unsuccessful_users(VICTIM, limits().users, true, |_| false, at(10));
-    assert_eq!(unseen.map(|amount| amount.count), Some(16), "but not where its responses are never seen");
+    assert_eq!(
+        unseen.map(|amount| amount.count),
+        Some(16),
+        "but not where its responses are never seen"
+    );
 }
 
 #[test]
@@ -149,7 +174,13 @@ fn answers_that_were_received_are_proof() {
         source.received(user);
     }
     let amount = source.unsuccessful_users(VICTIM, limits().users, false, |_| false, at(0));
-    assert_eq!(amount, Some(Amount { count: 8, is_proven: true }));
+    assert_eq!(
+        amount,
+        Some(Amount {
+            count: 8,
+            is_proven: true
+        })
+    );
 }
 
 #[test]
@@ -158,7 +189,11 @@ fn a_sweep_is_several_victims_where_the_source_has_no_business() {
     for victim in 1..=3 {
         source.ask(question(1, victim), &limits(), at(0));
     }
-    assert_eq!(source.unsuccessful_victims(&limits(), at(2)), None, "credentials may come");
+    assert_eq!(
+        source.unsuccessful_victims(&limits(), at(2)),
+        None,
+        "credentials may come"
+    );
     assert_eq!(source.unsuccessful_victims(&limits(), at(3)), Some(3));
     assert_eq!(source.unsuccessful_victims(&limits(), at(61)), None);
     let mut slow = Source::default();
@@ -175,10 +210,22 @@ fn a_system_that_asks_each_phone_for_its_user_is_no_scanner() {
     let mut source = Source::default();
     for phone in 1..=12 {
         source.ask(question(100 + phone, phone), &limits(), at(0));
-        source.refused(Callee { user: 100 + phone, victim: phone, port: 5060 }, false, &limits(), at(0));
+        source.refused(
+            Callee {
+                user: 100 + phone,
+                victim: phone,
+                port: 5060,
+            },
+            false,
+            &limits(),
+            at(0),
+        );
     }
     for phone in 1..=12 {
-        assert_eq!(source.unsuccessful_users(phone, limits().users, false, |_| false, at(5)), None);
+        assert_eq!(
+            source.unsuccessful_users(phone, limits().users, false, |_| false, at(5)),
+            None
+        );
     }
     assert_eq!(source.unsuccessful_victims(&limits(), at(5)), None);
 }
@@ -186,9 +233,18 @@ fn a_system_that_asks_each_phone_for_its_user_is_no_scanner() {
 #[test]
 fn offences_are_counted_within_their_window() {
     let mut source = Source::default();
-    let limit = Limit { count: 25, within: Duration::from_secs(30) };
-    let mut count_violation = |second| source.count_violation(Count::Malformed, 1, limit, at(second));
-    assert_eq!((0..25).filter_map(|_| count_violation(0)).collect::<Vec<_>>(), [25]);
+    let limit = Limit {
+        count: 25,
+        within: Duration::from_secs(30),
+    };
+    let mut count_violation =
+        |second| source.count_violation(Count::Malformed, 1, limit, at(second));
+    assert_eq!(
+        (0..25)
+            .filter_map(|_| count_violation(0))
+            .collect::<Vec<_>>(),
+        [25]
+    );
     assert_eq!(count_violation(29), Some(26));
     assert_eq!(count_violation(30), None);
 }
@@ -216,7 +272,10 @@ fn a_full_table_admits_only_returning_sources() {
     for number in capacity..capacity * 2 {
         assert!(sources.enter(address(number), at(0)).is_none());
     }
-    assert!(sources.get(address(0)).is_some(), "strangers evict no known source");
+    assert!(
+        sources.get(address(0)).is_some(),
+        "strangers evict no known source"
+    );
     assert!(sources.enter(address(capacity), at(1)).is_some());
     assert!(sources.get(address(0)).is_none());
 }

@@ -28,9 +28,12 @@ impl Subject {
     pub(crate) fn of_system(address: IpAddr, key: Key) -> Self {
         match address {
             IpAddr::V4(_) => Self::of(address),
-            IpAddr::V6(v6) => {
-                Self(key.hash(Purpose::Source).long(Self::of(address).0).long(low_half(v6)).finish())
-            }
+            IpAddr::V6(v6) => Self(
+                key.hash(Purpose::Source)
+                    .long(Self::of(address).0)
+                    .long(low_half(v6))
+                    .finish(),
+            ),
         }
     }
 
@@ -41,7 +44,11 @@ impl Subject {
 
     /// The lengths of the networks around an address that may be blocked.
     pub(crate) const fn lengths(address: IpAddr) -> &'static [u8] {
-        if address.is_ipv4() { &[Self::OWN] } else { &[Self::OWN, 56, 48] }
+        if address.is_ipv4() {
+            &[Self::OWN]
+        } else {
+            &[Self::OWN, 56, 48]
+        }
     }
 
     /// The first subject of the network with this prefix length around the address.
@@ -52,7 +59,11 @@ impl Subject {
     /// The address of the same subject with this lower half.
     pub(crate) fn with_host(address: IpAddr, host: u64) -> IpAddr {
         let bits = u128::from(Self::of(address).0) << 64 | u128::from(host);
-        if address.is_ipv4() { address } else { Ipv6Addr::from_bits(bits).into() }
+        if address.is_ipv4() {
+            address
+        } else {
+            Ipv6Addr::from_bits(bits).into()
+        }
     }
 
     /// The lower half of an IPv6 address.

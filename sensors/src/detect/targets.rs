@@ -45,7 +45,11 @@ impl Distinct {
     fn count(&self) -> u32 {
         let free = 256 - self.0.iter().map(|word| word.count_ones()).sum::<u32>();
         // -256 ln(free / 256), from 0 to 1,419.
-        if free == 0 { 1_420 } else { (-256.0 * (f64::from(free) / 256.0).ln()).round() as u32 }
+        if free == 0 {
+            1_420
+        } else {
+            (-256.0 * (f64::from(free) / 256.0).ln()).round() as u32
+        }
     }
 }
 
@@ -77,7 +81,10 @@ struct Network {
 pub(crate) enum Level {
     Usual,
     /// More unknown sources fail than usual. `is_news` is set once an hour.
-    Raised { sources: u32, is_news: bool },
+    Raised {
+        sources: u32,
+        is_news: bool,
+    },
 }
 
 /// The systems under attack.
@@ -96,14 +103,30 @@ impl Targets {
     pub(crate) fn new(key: Key) -> Self {
         let systems = Table::new(CAPACITY, key);
         let networks = Table::new(NETWORKS, key);
-        Self { key, systems, networks, flooded: Vec::new() }
+        Self {
+            key,
+            systems,
+            networks,
+            flooded: Vec::new(),
+        }
     }
 
     /// Notes that an unknown source was rejected at the system.
-    pub(crate) fn failed(&mut self, source: IpAddr, system: IpAddr, limit: Limit, now: Timestamp) -> Level {
+    pub(crate) fn failed(
+        &mut self,
+        source: IpAddr,
+        system: IpAddr,
+        limit: Limit,
+        now: Timestamp,
+    ) -> Level {
         let hash = self.key.hash(Purpose::Source).address(source).finish();
-        let hour = now.nanos() / u64::try_from(limit.within.as_nanos()).unwrap_or(u64::MAX).max(1);
-        let Some(target) = self.systems.entry(Subject::of(system)) else { return Level::Usual };
+        let hour = now.nanos()
+            / u64::try_from(limit.within.as_nanos())
+                .unwrap_or(u64::MAX)
+                .max(1);
+        let Some(target) = self.systems.entry(Subject::of(system)) else {
+            return Level::Usual;
+        };
         target.rotate(hour);
         target.unknown_sources.add(hash);
         let unknown_sources = target.unknown_sources.count();
@@ -111,18 +134,32 @@ impl Targets {
         if is_raised {
             return target.raised(unknown_sources, hour);
         }
-        let Some(network) = self.networks.entry(Subject::network(source)) else { return Level::Usual };
+        let Some(network) = self.networks.entry(Subject::network(source)) else {
+            return Level::Usual;
+        };
         if network.hour != hour {
-            *network = Network { hour, hosts: Distinct::default() };
+            *network = Network {
+                hour,
+                hosts: Distinct::default(),
+            };
         }
         network.hosts.add(hash);
         let hosts = network.hosts.count();
-        if hosts >= HOSTS { target.raised(hosts, hour) } else { Level::Usual }
+        if hosts >= HOSTS {
+            target.raised(hosts, hour)
+        } else {
+            Level::Usual
+        }
     }
 
     /// Notes a request of a new source to the system. Returns the number of such sources when a
     /// flood begins.
-    pub(crate) fn new_source(&mut self, system: IpAddr, limit: Limit, now: Timestamp) -> Option<u32> {
+    pub(crate) fn new_source(
+        &mut self,
+        system: IpAddr,
+        limit: Limit,
+        now: Timestamp,
+    ) -> Option<u32> {
         let target = self.systems.entry(Subject::of(system))?;
         target.new.add(1, limit.within, now);
         let new = target.new.sum(limit.within, now);
@@ -155,7 +192,8 @@ impl Targets {
     }
 
     pub(crate) fn flooded(&mut self, now: Timestamp) -> impl Iterator<Item = IpAddr> {
-        self.flooded.retain(|system| is_flooded(&self.systems, *system, now));
+        self.flooded
+            .retain(|system| is_flooded(&self.systems, *system, now));
         self.flooded.iter().copied()
     }
 
@@ -206,7 +244,9 @@ impl Target {
 }
 
 fn is_flooded(systems: &Table<Subject, Target>, system: IpAddr, now: Timestamp) -> bool {
-    systems.get(&Subject::of(system)).is_some_and(|target| now < target.flooded_until)
+    systems
+        .get(&Subject::of(system))
+        .is_some_and(|target| now < target.flooded_until)
 }
 
 #[cfg(test)]
@@ -214,8 +254,14 @@ mod tests {
     use super::*;
 
     const SYSTEM: IpAddr = IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 2));
-    const GUESSERS: Limit = Limit { count: 10, within: Duration::from_secs(3_600) };
-    const FLOOD: Limit = Limit { count: 100, within: Duration::from_secs(10) };
+    const GUESSERS: Limit = Limit {
+        count: 10,
+        within: Duration::from_secs(3_600),
+    };
+    const FLOOD: Limit = Limit {
+        count: 100,
+        within: Duration::from_secs(10),
+    };
 
     fn at(seconds: u64) -> Timestamp {
         Timestamp::from_seconds(1_800_000_000 + seconds)
@@ -236,7 +282,10 @@ mod tests {
                 distinct.add(key.hash(Purpose::Source).number(number).finish());
             }
             let counted = distinct.count();
-            assert!(wanted * 8 <= counted * 10 && counted * 8 <= wanted * 10, "{counted} of {wanted}");
+            assert!(
+                wanted * 8 <= counted * 10 && counted * 8 <= wanted * 10,
+                "{counted} of {wanted}"
+            );
         }
     }
 
@@ -262,7 +311,12 @@ mod tests {
     fn a_few_failing_hosts_of_one_network_raise_the_level() {
         let mut targets = Targets::new(Key::new([1; 16]));
         let levels = (1..=6_u8).map(|host| {
-            targets.failed(IpAddr::from([203, 0, 113, host]), SYSTEM, GUESSERS, at(u64::from(host)))
+            targets.failed(
+                IpAddr::from([203, 0, 113, host]),
+                SYSTEM,
+                GUESSERS,
+                at(u64::from(host)),
+            )
         });
         assert_eq!(levels.filter(|level| *level == Level::Usual).count(), 3);
     }
@@ -270,15 +324,20 @@ mod tests {
     #[test]
     fn a_flood_is_reported_once_and_proven_callers_are_none() {
         let mut targets = Targets::new(Key::new([1; 16]));
-        let reported =
-            (0..20_000).filter(|number| targets.new_source(SYSTEM, FLOOD, at(number / 5_000)).is_some());
+        let reported = (0..20_000).filter(|number| {
+            targets
+                .new_source(SYSTEM, FLOOD, at(number / 5_000))
+                .is_some()
+        });
         assert_eq!(reported.count(), 1);
         assert!(targets.is_flooded(SYSTEM, at(10)));
         assert_eq!(targets.flooded(at(10)).collect::<Vec<_>>(), [SYSTEM]);
         assert!(!targets.is_flooded(SYSTEM, at(100)));
         let phones = (0..20_000).filter(|number| {
             targets.proved(SYSTEM, FLOOD, at(200 + number / 5_000));
-            targets.new_source(SYSTEM, FLOOD, at(200 + number / 5_000)).is_some()
+            targets
+                .new_source(SYSTEM, FLOOD, at(200 + number / 5_000))
+                .is_some()
         });
         assert_eq!(phones.count(), 0);
     }

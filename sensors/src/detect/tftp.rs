@@ -97,15 +97,29 @@ pub(crate) struct TftpRule {
 
 impl TftpRule {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, sources: Table::new(CAPACITY, key) }
+        Self {
+            key,
+            sources: Table::new(CAPACITY, key),
+        }
     }
 
     /// Handles a datagram to port 69 of a server.
-    pub(crate) fn asked(&mut self, client_end: End, payload: &[u8], limits: &Limits, now: Timestamp) -> Option<TftpFinding> {
+    pub(crate) fn asked(
+        &mut self,
+        client_end: End,
+        payload: &[u8],
+        limits: &Limits,
+        now: Timestamp,
+    ) -> Option<TftpFinding> {
         let (source, port) = client_end;
-        let Ok(Packet::Request(request)) = tftp::parse(payload) else { return None };
+        let Ok(Packet::Request(request)) = tftp::parse(payload) else {
+            return None;
+        };
         let mac = tftp::mac_of(request.name);
-        let hash = self.key.hash(Purpose::Name).number(u32::from(request.is_write));
+        let hash = self
+            .key
+            .hash(Purpose::Name)
+            .number(u32::from(request.is_write));
         let hash = match mac {
             Some(mac) => hash.bytes(&mac),
             None if is_boot_configuration(request.name) => hash.bytes(BOOT_CONFIGURATIONS),
@@ -138,13 +152,27 @@ impl TftpRule {
     /// Handles a datagram between other ports, perhaps of a requested transfer. `source` is the
     /// client. Its address is proven when it acknowledges to the server's transfer port, which only
     /// the server's answer names (RFC 1350, 4).
-    pub(crate) fn transferred(&mut self, ends: Ends, is_from_source: bool, payload: &[u8], limits: &Limits, now: Timestamp) -> Option<TftpFinding> {
+    pub(crate) fn transferred(
+        &mut self,
+        ends: Ends,
+        is_from_source: bool,
+        payload: &[u8],
+        limits: &Limits,
+        now: Timestamp,
+    ) -> Option<TftpFinding> {
         let ((source, port), server) = ends;
-        let server = self.key.hash(Purpose::Name).address(server.0).number(u32::from(server.1)).finish();
+        let server = self
+            .key
+            .hash(Purpose::Name)
+            .address(server.0)
+            .number(u32::from(server.1))
+            .finish();
         let server = (server as u32).max(1);
         let known = self.sources.get_mut(&Subject::of(source))?;
         let slot = known.transfers.iter_mut().find(|transfer| {
-            transfer.port == port && transfer.at != Timestamp::ZERO && now.since(transfer.at) < KNOWN
+            transfer.port == port
+                && transfer.at != Timestamp::ZERO
+                && now.since(transfer.at) < KNOWN
         })?;
         if !is_from_source {
             slot.server = server;
@@ -161,13 +189,15 @@ impl TftpRule {
                 }
                 if !std::mem::replace(&mut name.is_common, true) {
                     known.fresh.give_back(limits.tftp);
-                    for _ in 0..FILES_OF_A_PHONE { known.all.give_back(limits.tftp_all); }
+                    for _ in 0..FILES_OF_A_PHONE {
+                        known.all.give_back(limits.tftp_all);
+                    }
                 }
                 None
             }
             (Packet::Data { .. }, false) => {
-                let is_news =
-                    name.is_some_and(|name| !std::mem::replace(&mut name.is_common, known.is_phone));
+                let is_news = name
+                    .is_some_and(|name| !std::mem::replace(&mut name.is_common, known.is_phone));
                 if known.is_phone && is_news {
                     known.fresh.give_back(limits.tftp);
                 }
@@ -175,20 +205,28 @@ impl TftpRule {
             }
             (Packet::Error { code: 1 }, false) if slot.is_phone && !slot.is_answered => {
                 slot.is_answered = true;
-                let is_news =
-                    |name: &mut Name| !name.is_common && !std::mem::replace(&mut name.is_missing, true);
+                let is_news = |name: &mut Name| {
+                    !name.is_common && !std::mem::replace(&mut name.is_missing, true)
+                };
                 if !name.is_some_and(is_news) {
                     return None;
                 }
-                known.phones_unsuccessful.add(1, limits.tftp_phones.within, now);
-                let phones = known.phones_unsuccessful.sum(limits.tftp_phones.within, now);
+                known
+                    .phones_unsuccessful
+                    .add(1, limits.tftp_phones.within, now);
+                let phones = known
+                    .phones_unsuccessful
+                    .sum(limits.tftp_phones.within, now);
                 let has_received = known.received > 0;
                 if limits.tftp_proven.count.max(1) <= phones && has_received {
                     return Some(TftpFinding::Proven { count: phones });
                 }
-                (limits.tftp_phones.count.max(1) <= phones).then_some(TftpFinding::Unsuccessful { phones })
+                (limits.tftp_phones.count.max(1) <= phones)
+                    .then_some(TftpFinding::Unsuccessful { phones })
             }
-            (Packet::Acknowledgement { .. }, true) if !slot.is_answered && slot.server == server => {
+            (Packet::Acknowledgement { .. }, true)
+                if !slot.is_answered && slot.server == server =>
+            {
                 slot.is_answered = true;
                 let is_news = |name: &mut Name| !std::mem::replace(&mut name.is_received, true);
                 known.received = known.received.saturating_add(1);
@@ -216,7 +254,8 @@ impl TftpRule {
 }
 
 fn is_boot_configuration(name: &[u8]) -> bool {
-    name.windows(BOOT_CONFIGURATIONS.len()).any(|part| part == BOOT_CONFIGURATIONS)
+    name.windows(BOOT_CONFIGURATIONS.len())
+        .any(|part| part == BOOT_CONFIGURATIONS)
 }
 
 impl Source {
@@ -228,14 +267,20 @@ impl Source {
             return false;
         }
         if let Some(oldest) = self.names.iter_mut().min_by_key(|name| name.at) {
-            *oldest = Name { hash, at: now, ..Name::default() };
+            *oldest = Name {
+                hash,
+                at: now,
+                ..Name::default()
+            };
         }
         true
     }
 
     fn follow(&mut self, transfer: Transfer) {
-        if let Some(oldest) =
-            self.transfers.iter_mut().min_by_key(|known| (known.port != transfer.port, known.at))
+        if let Some(oldest) = self
+            .transfers
+            .iter_mut()
+            .min_by_key(|known| (known.port != transfer.port, known.at))
         {
             *oldest = transfer;
         }
@@ -266,7 +311,8 @@ mod tests {
             .zip(names)
             .filter_map(|(index, (second, name))| {
                 let port = 1_024 + u16::try_from(index).unwrap();
-                tftp.asked((SOURCE, port), &request(&name), &limits, at(second)).map(|_| index)
+                tftp.asked((SOURCE, port), &request(&name), &limits, at(second))
+                    .map(|_| index)
             })
             .collect()
     }
@@ -274,7 +320,11 @@ mod tests {
     #[test]
     fn the_eleventh_phone_or_name_within_a_minute_is_one_too_many() {
         let macs = (0..14).map(|number| (number, format!("SEP0011223344{number:02x}.cnf.xml")));
-        assert_eq!(too_many(macs).first(), Some(&11), "two more may come while ten seconds pass");
+        assert_eq!(
+            too_many(macs).first(),
+            Some(&11),
+            "two more may come while ten seconds pass"
+        );
         let at_once = (0..14).map(|number| (0, format!("evil{number}.cfg")));
         assert_eq!(too_many(at_once), [10, 11, 12, 13]);
         let slow = (0..40).map(|number| (number * 7, format!("cfg000b820000{number:02x}.xml")));
@@ -284,9 +334,13 @@ mod tests {
     #[test]
     fn a_phone_that_starts_may_ask_for_all_its_files_and_an_office_too() {
         let files = |mac: &str| {
-            (0..10).map(|number| (0, format!("{mac}-file{number}.cfg"))).collect::<Vec<(u64, String)>>()
+            (0..10)
+                .map(|number| (0, format!("{mac}-file{number}.cfg")))
+                .collect::<Vec<(u64, String)>>()
         };
-        let office: Vec<_> = (0..6).flat_map(|phone| files(&format!("0004f20000{phone:02x}"))).collect();
+        let office: Vec<_> = (0..6)
+            .flat_map(|phone| files(&format!("0004f20000{phone:02x}")))
+            .collect();
         assert_eq!(too_many(office), [0; 0]);
         let endless = (0..80).map(|_| (0, "000b82aabbcc.cfg".to_owned()));
         assert_eq!(too_many(endless).first(), Some(&60));
@@ -302,16 +356,23 @@ mod tests {
             let port = 2_000 + number;
             let second = u64::from(number) * 20;
             let name = format!("cfg000b8200{number:04x}.xml");
-            assert_eq!(tftp.asked((SOURCE, port), &request(&name), &limits, at(second)), None);
+            assert_eq!(
+                tftp.asked((SOURCE, port), &request(&name), &limits, at(second)),
+                None
+            );
             reported.push(tftp.transferred(
                 ((SOURCE, port), (SERVER, 40_000)),
-                false, missing,
+                false,
+                missing,
                 &limits,
                 at(second),
             ));
         }
         assert_eq!(reported.iter().position(Option::is_some), Some(4));
-        assert_eq!(reported.get(4).copied().flatten(), Some(TftpFinding::Unsuccessful { phones: 5 }));
+        assert_eq!(
+            reported.get(4).copied().flatten(),
+            Some(TftpFinding::Unsuccessful { phones: 5 })
+        );
     }
 
     /// Requests the files of forty phones. The server answers from a port of its own; `to` is where
@@ -324,9 +385,13 @@ mod tests {
             let client = (SOURCE, 3_000 + number);
             let server = (SERVER, 40_000 + number);
             let now = at(u64::from(number));
-            last = tftp.asked(client, &request(&format!("file{number}.cfg")), &limits, now).or(last);
-            let packets =
-                [(server, (false, &b"\x00\x03\x00\x01data"[..])), (to(number), (true, b"\x00\x04\x00\x01"))];
+            last = tftp
+                .asked(client, &request(&format!("file{number}.cfg")), &limits, now)
+                .or(last);
+            let packets = [
+                (server, (false, &b"\x00\x03\x00\x01data"[..])),
+                (to(number), (true, b"\x00\x04\x00\x01")),
+            ];
             let order = if is_early { [1, 0] } else { [0, 1] };
             for (server, (is_from_source, payload)) in order.map(|index| packets[index]) {
                 tftp.transferred((client, server), is_from_source, payload, &limits, now);
@@ -338,7 +403,10 @@ mod tests {
     #[test]
     fn acknowledgements_to_the_servers_port_are_proof() {
         let last = acknowledged(|number| (SERVER, 40_000 + number), false);
-        assert!(matches!(last, Some(TftpFinding::Proven { count: 20.. })), "{last:?}");
+        assert!(
+            matches!(last, Some(TftpFinding::Proven { count: 20.. })),
+            "{last:?}"
+        );
     }
 
     #[test]
@@ -352,16 +420,26 @@ mod tests {
             Some(TftpFinding::TooMany)
         );
         let early = acknowledged(|number| (SERVER, 40_000 + number), true);
-        assert_eq!(early, Some(TftpFinding::TooMany), "before the server has answered");
+        assert_eq!(
+            early,
+            Some(TftpFinding::TooMany),
+            "before the server has answered"
+        );
     }
 
     #[test]
     fn a_computer_that_starts_over_the_network_looks_for_one_configuration() {
         let address = "C0A8025B";
         let shorter = (1..=8).rev().map(|length| &address[..length]);
-        let machine_names = ["b8945908-d6a6-41a9-611d-74a6ab80b83d", "01-88-99-aa-bb-cc-dd"];
-        let names =
-            machine_names.into_iter().chain(shorter).chain(["default"]).map(|name| format!("pxelinux.cfg/{name}"));
+        let machine_names = [
+            "b8945908-d6a6-41a9-611d-74a6ab80b83d",
+            "01-88-99-aa-bb-cc-dd",
+        ];
+        let names = machine_names
+            .into_iter()
+            .chain(shorter)
+            .chain(["default"])
+            .map(|name| format!("pxelinux.cfg/{name}"));
         let files = ["pxelinux.0", "ldlinux.c32", "vmlinuz", "initrd.img"].map(str::to_owned);
         assert_eq!(too_many(names.chain(files).map(|name| (0, name))), [0; 0]);
     }
@@ -371,14 +449,28 @@ mod tests {
         let mut tftp = TftpRule::new(Key::new([1; 16]));
         let limits = Limits::default();
         let common = (0..12).map(|number| format!("SoundPoint-{number}.wav"));
-        let files = common.chain(["000000000000.cfg".to_owned()]).collect::<Vec<_>>();
+        let files = common
+            .chain(["000000000000.cfg".to_owned()])
+            .collect::<Vec<_>>();
         let phones = (0..8).map(|phone| format!("0004f20000{phone:02x}.cfg"));
-        let names = phones.flat_map(|phone| [&[phone], &files[..2]].concat()).chain(files.clone());
+        let names = phones
+            .flat_map(|phone| [&[phone], &files[..2]].concat())
+            .chain(files.clone());
         for (port, name) in (3_000..).zip(names) {
             let client = (SOURCE, port);
             let server = (SERVER, 40_000);
-            assert_eq!(tftp.asked(client, &request(&name), &limits, at(0)), None, "{name}");
-            tftp.transferred((client, server), false, b"\x00\x03\x00\x01data", &limits, at(0));
+            assert_eq!(
+                tftp.asked(client, &request(&name), &limits, at(0)),
+                None,
+                "{name}"
+            );
+            tftp.transferred(
+                (client, server),
+                false,
+                b"\x00\x03\x00\x01data",
+                &limits,
+                at(0),
+            );
             tftp.transferred((client, server), true, b"\x00\x04\x00\x01", &limits, at(0));
         }
     }
@@ -393,7 +485,13 @@ mod tests {
             let server = (SERVER, 40_000 + number);
             let name = format!("0004f20000{:02x}-{number}.cfg", number % 6);
             last = tftp.asked(client, &request(&name), &limits, at(0)).or(last);
-            tftp.transferred((client, server), false, b"\x00\x03\x00\x01data", &limits, at(0));
+            tftp.transferred(
+                (client, server),
+                false,
+                b"\x00\x03\x00\x01data",
+                &limits,
+                at(0),
+            );
             tftp.transferred((client, server), true, b"\x00\x04\x00\x01", &limits, at(0));
         }
         assert_eq!(last, Some(TftpFinding::TooMany));

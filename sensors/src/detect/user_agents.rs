@@ -57,15 +57,25 @@ pub(crate) struct UserAgents {
 
 impl UserAgents {
     pub(crate) fn new(blocked: Vec<Text>) -> Self {
-        let mut rule = Self { blocked: Vec::new(), starts: [0; 256] };
+        let mut rule = Self {
+            blocked: Vec::new(),
+            starts: [0; 256],
+        };
         rule.set_blocked(blocked);
         rule
     }
 
     pub(crate) fn set_blocked(&mut self, blocked: Vec<Text>) {
         self.starts = [0; 256];
-        for name in KNOWN.iter().copied().chain(blocked.iter().map(Text::as_bytes)) {
-            if let Some(seconds) = name.first().and_then(|byte| self.starts.get_mut(usize::from(*byte))) {
+        for name in KNOWN
+            .iter()
+            .copied()
+            .chain(blocked.iter().map(Text::as_bytes))
+        {
+            if let Some(seconds) = name
+                .first()
+                .and_then(|byte| self.starts.get_mut(usize::from(*byte)))
+            {
                 *seconds |= second_of(name);
             }
         }
@@ -77,11 +87,17 @@ impl UserAgents {
     pub(crate) fn find<'a>(&self, agents: impl Iterator<Item = &'a [u8]>) -> Option<Claim<'a>> {
         let mut known = None;
         for agent in agents {
-            let seconds = agent.first().and_then(|byte| self.starts.get(usize::from(*byte)));
+            let seconds = agent
+                .first()
+                .and_then(|byte| self.starts.get(usize::from(*byte)));
             if seconds.is_none_or(|seconds| seconds & second_of(agent) == 0) {
                 continue;
             }
-            if self.blocked.iter().any(|name| begins_with_word(agent, name.as_bytes())) {
+            if self
+                .blocked
+                .iter()
+                .any(|name| begins_with_word(agent, name.as_bytes()))
+            {
                 return Some(Claim::Blocked(agent));
             }
             if KNOWN.iter().any(|name| begins_with_word(agent, name)) {
@@ -120,9 +136,12 @@ mod tests {
 
     #[test]
     fn blocked_names_are_whole_words_at_the_start_in_their_case() {
-        for agent in
-            ["friendly-scanner", "friendly-scanner/1.0", "sipsak 0.9.8.1", "Elite 1.0 Brcm Callctrl/1.5.1.0"]
-        {
+        for agent in [
+            "friendly-scanner",
+            "friendly-scanner/1.0",
+            "sipsak 0.9.8.1",
+            "Elite 1.0 Brcm Callctrl/1.5.1.0",
+        ] {
             assert!(is_blocked(&[agent]), "{agent}");
         }
         for agent in [
@@ -148,12 +167,24 @@ mod tests {
 
     #[test]
     fn tools_are_known_and_phones_are_not() {
-        for agent in ["pplsip", "sipcli/v1.8", "Nmap NSE", "friendly-scanner", "sipsak 0.9.6", "Elite 1.0"] {
+        for agent in [
+            "pplsip",
+            "sipcli/v1.8",
+            "Nmap NSE",
+            "friendly-scanner",
+            "sipsak 0.9.6",
+            "Elite 1.0",
+        ] {
             assert!(rule().is_known(agent.as_bytes()), "{agent}");
         }
-        for agent in
-            ["FPBX", "VaxSIPUserAgent/3.5", "Cisco UCM 12.0.1", "Yealink SIP-T46S 66.86.0.15", "smapper", ""]
-        {
+        for agent in [
+            "FPBX",
+            "VaxSIPUserAgent/3.5",
+            "Cisco UCM 12.0.1",
+            "Yealink SIP-T46S 66.86.0.15",
+            "smapper",
+            "",
+        ] {
             assert!(!rule().is_known(agent.as_bytes()), "{agent}");
         }
     }

@@ -72,15 +72,24 @@ pub(crate) struct Seen {
 
 impl Visibility {
     pub(crate) fn new(key: Key) -> Self {
-        Self { key, indexes: vec![0; SLOTS], victims: Vec::new(), last: 0 }
+        Self {
+            key,
+            indexes: vec![0; SLOTS],
+            victims: Vec::new(),
+            last: 0,
+        }
     }
 
     /// Notes a request to the victim. `client` is its source, if the request shows that it is a
     /// client. Returns true once when the victim has stopped responding.
     pub(crate) fn asked(&mut self, victim: IpAddr, client: Option<IpAddr>, now: Timestamp) -> bool {
-        let Some(known) = self.entry(victim) else { return false };
+        let Some(known) = self.entry(victim) else {
+            return false;
+        };
         known.asked = now;
-        if !known.has_clients() && let Some(client) = client {
+        if !known.has_clients()
+            && let Some(client) = client
+        {
             known.asking |= bit_of(client);
         }
         if known.unanswered == 0 {
@@ -124,7 +133,8 @@ impl Visibility {
 
     /// Whether the address has answered no more than one client.
     pub(crate) fn has_one_client(&self, address: IpAddr) -> bool {
-        self.known(address).is_none_or(|known| known.answered_clients.count_ones() <= 1)
+        self.known(address)
+            .is_none_or(|known| known.answered_clients.count_ones() <= 1)
     }
 
     /// The telephone systems with a recent response.
@@ -158,21 +168,24 @@ impl Visibility {
     /// All that the rules need to know about the victim of a request, in one lookup.
     #[inline]
     pub(crate) fn state_of(&self, victim: IpAddr, now: Timestamp) -> VictimState {
-        self.known(victim).map_or(VictimState::default(), |known| VictimState {
-            has_responded: known.answered != Timestamp::ZERO,
-            is_down: known.is_down(now),
-            is_registrar: known.is_registrar,
-        })
+        self.known(victim)
+            .map_or(VictimState::default(), |known| VictimState {
+                has_responded: known.answered != Timestamp::ZERO,
+                is_down: known.is_down(now),
+                is_registrar: known.is_registrar,
+            })
     }
 
     /// Whether the victim ever responded.
     pub(crate) fn has_responded(&self, victim: IpAddr) -> bool {
-        self.known(victim).is_some_and(|known| known.answered != Timestamp::ZERO)
+        self.known(victim)
+            .is_some_and(|known| known.answered != Timestamp::ZERO)
     }
 
     /// Whether the victim has responded after this time.
     pub(crate) fn has_answered_since(&self, victim: IpAddr, since: Timestamp) -> bool {
-        self.known(victim).is_some_and(|known| since < known.answered)
+        self.known(victim)
+            .is_some_and(|known| since < known.answered)
     }
 
     /// Notes that the victim answered a REGISTER with credentials. It is a registrar, whose own
@@ -187,18 +200,26 @@ impl Visibility {
     pub(crate) fn seen(&self, victim: IpAddr, now: Timestamp) -> Seen {
         self.known(victim).map_or(Seen::default(), |known| {
             let is_seen = |last: Timestamp| last != Timestamp::ZERO && now.since(last) < SILENCE;
-            Seen { requests: is_seen(known.asked), answers: is_seen(known.answered) }
+            Seen {
+                requests: is_seen(known.asked),
+                answers: is_seen(known.answered),
+            }
         })
     }
 
     #[inline]
     fn known(&self, victim: IpAddr) -> Option<&Victim> {
-        self.victims.get(self.last).filter(|last| last.address == victim).or_else(|| self.search(victim))
+        self.victims
+            .get(self.last)
+            .filter(|last| last.address == victim)
+            .or_else(|| self.search(victim))
     }
 
     #[inline(never)]
     fn search(&self, victim: IpAddr) -> Option<&Victim> {
-        self.rivals(victim).map(|(_, held)| held).find(|held| held.address == victim)
+        self.rivals(victim)
+            .map(|(_, held)| held)
+            .find(|held| held.address == victim)
     }
 
     /// The victims in this victim's slots up to the first free one, each with its index.
@@ -211,7 +232,11 @@ impl Visibility {
 
     #[inline]
     fn entry(&mut self, victim: IpAddr) -> Option<&mut Victim> {
-        if self.victims.get(self.last).is_none_or(|last| last.address != victim) {
+        if self
+            .victims
+            .get(self.last)
+            .is_none_or(|last| last.address != victim)
+        {
             self.last = self.enter(victim)?;
         }
         self.victims.get_mut(self.last)
@@ -224,13 +249,17 @@ impl Visibility {
         if let Some((index, _)) = self.rivals(victim).find(|(_, held)| held.address == victim) {
             return Some(index);
         }
-        if let Some(free) = self.slots_of(victim).find(|slot| self.indexes.get(*slot) == Some(&0)) {
+        if let Some(free) = self
+            .slots_of(victim)
+            .find(|slot| self.indexes.get(*slot) == Some(&0))
+        {
             self.victims.push(Victim::new(victim));
             *self.indexes.get_mut(free)? = u16::try_from(self.victims.len()).ok()?;
             return Some(self.victims.len() - 1);
         }
-        let (index, _) =
-            self.rivals(victim).min_by_key(|(_, held)| (held.is_system(), held.answered, held.asked))?;
+        let (index, _) = self
+            .rivals(victim)
+            .min_by_key(|(_, held)| (held.is_system(), held.answered, held.asked))?;
         *self.victims.get_mut(index)? = Victim::new(victim);
         Some(index)
     }
@@ -284,7 +313,10 @@ impl Victim {
 
 /// One of 64 bits for a client.
 fn bit_of(client: IpAddr) -> u64 {
-    1 << (Subject::of(client).number().wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 58)
+    1 << (Subject::of(client)
+        .number()
+        .wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        >> 58)
 }
 
 #[cfg(test)]
@@ -303,19 +335,42 @@ mod tests {
         let mut visibility = Visibility::new(Key::new([1; 16]));
         assert_eq!(visibility.seen(VICTIM, at(0)), Seen::default());
         visibility.asked(VICTIM, Some(SOURCE), at(0));
-        assert_eq!(visibility.seen(VICTIM, at(1)), Seen { requests: true, answers: false });
+        assert_eq!(
+            visibility.seen(VICTIM, at(1)),
+            Seen {
+                requests: true,
+                answers: false
+            }
+        );
         visibility.answered(VICTIM, 5060, SOURCE, at(2));
-        assert_eq!(visibility.seen(VICTIM, at(3)), Seen { requests: true, answers: true });
-        assert_eq!(visibility.seen(VICTIM, at(61)), Seen { requests: false, answers: true });
+        assert_eq!(
+            visibility.seen(VICTIM, at(3)),
+            Seen {
+                requests: true,
+                answers: true
+            }
+        );
+        assert_eq!(
+            visibility.seen(VICTIM, at(61)),
+            Seen {
+                requests: false,
+                answers: true
+            }
+        );
     }
 
     #[test]
     fn neither_other_systems_nor_a_sweep_make_a_system_unseen() {
         let mut visibility = Visibility::new(Key::new([1; 16]));
-        let addresses =
-            |numbers: std::ops::Range<u32>| numbers.map(|number| IpAddr::from(number.to_be_bytes()));
-        for system in addresses(0..3_000) { visibility.answered(system, 5060, SOURCE, at(0)); }
-        for unused in addresses(3_000..100_000) { visibility.asked(unused, Some(SOURCE), at(1)); }
+        let addresses = |numbers: std::ops::Range<u32>| {
+            numbers.map(|number| IpAddr::from(number.to_be_bytes()))
+        };
+        for system in addresses(0..3_000) {
+            visibility.answered(system, 5060, SOURCE, at(0));
+        }
+        for unused in addresses(3_000..100_000) {
+            visibility.asked(unused, Some(SOURCE), at(1));
+        }
         assert!(addresses(0..3_000).all(|system| visibility.has_responded(system)));
     }
 
@@ -323,12 +378,15 @@ mod tests {
     fn a_victim_that_stops_responding_is_reported_once() {
         let mut visibility = Visibility::new(Key::new([1; 16]));
         visibility.answered(VICTIM, 5060, SOURCE, at(0));
-        let reported: Vec<u64> =
-            (1..100).filter(|second| visibility.asked(VICTIM, Some(SOURCE), at(*second))).collect();
+        let reported: Vec<u64> = (1..100)
+            .filter(|second| visibility.asked(VICTIM, Some(SOURCE), at(*second)))
+            .collect();
         assert_eq!(reported, [33]);
         visibility.answered(VICTIM, 5060, SOURCE, at(100));
         assert_eq!(
-            (101..200).filter(|second| visibility.asked(VICTIM, Some(SOURCE), at(*second))).count(),
+            (101..200)
+                .filter(|second| visibility.asked(VICTIM, Some(SOURCE), at(*second)))
+                .count(),
             1
         );
     }
@@ -366,8 +424,14 @@ mod tests {
                 visibility.is_system(VICTIM)
             })
             .collect();
-        assert_eq!((is_system.first(), is_system.last()), (Some(&false), Some(&true)));
-        assert_eq!(visibility.systems(at(1)).collect::<Vec<_>>(), [(VICTIM, 5080)]);
+        assert_eq!(
+            (is_system.first(), is_system.last()),
+            (Some(&false), Some(&true))
+        );
+        assert_eq!(
+            visibility.systems(at(1)).collect::<Vec<_>>(),
+            [(VICTIM, 5080)]
+        );
         assert_eq!(visibility.systems(at(90_000)).count(), 0);
     }
 }

@@ -8,8 +8,8 @@ use log_format::time::Timestamp;
 
 use super::Subject;
 use crate::keyed::Key;
-use crate::table::{Fill, Table};
 use crate::packet::AddressPair;
+use crate::table::{Fill, Table};
 
 /// The time within which the users count.
 const WITHIN: Duration = Duration::from_secs(3_600);
@@ -56,30 +56,51 @@ pub(crate) struct Walks {
 
 impl Walks {
     pub(crate) fn new(key: Key) -> Self {
-        Self { table: Table::new(CAPACITY, key) }
+        Self {
+            table: Table::new(CAPACITY, key),
+        }
     }
 
     /// Notes the victim's response that a user does not exist.
     pub(crate) fn refused(
         &mut self,
-        source: IpAddr, port: u16,
+        source: IpAddr,
+        port: u16,
         victim: IpAddr,
         user: u32,
         now: Timestamp,
     ) -> Option<Walked> {
         let walk = self.enter((source, victim), now)?;
         let is_reached = walk.add(user);
-        walk.row = if walk.port == port { walk.row.saturating_add(1) } else { 1 };
+        walk.row = if walk.port == port {
+            walk.row.saturating_add(1)
+        } else {
+            1
+        };
         walk.port = port;
-        is_reached.then_some(Walked { keeps_port: u32::from(walk.row) >= BITS })
+        is_reached.then_some(Walked {
+            keeps_port: u32::from(walk.row) >= BITS,
+        })
     }
 
     /// Notes the victim's response that a number does not exist, with the number's country if it
     /// has one. Returns whether a trunk might still deliver such a call.
-    pub(crate) fn spares_call(&mut self, ends: AddressPair, number: u32, country: Option<u32>, now: Timestamp) -> bool {
-        let Some(walk) = self.enter(ends, now) else { return false };
+    pub(crate) fn spares_call(
+        &mut self,
+        ends: AddressPair,
+        number: u32,
+        country: Option<u32>,
+        now: Timestamp,
+    ) -> bool {
+        let Some(walk) = self.enter(ends, now) else {
+            return false;
+        };
         if let Some(country) = country {
-            let Some(slot) = walk.countries.iter_mut().find(|known| [0, country].contains(*known)) else {
+            let Some(slot) = walk
+                .countries
+                .iter_mut()
+                .find(|known| [0, country].contains(*known))
+            else {
                 return false;
             };
             *slot = country;
@@ -89,16 +110,25 @@ impl Walks {
 
     fn enter(&mut self, ends: AddressPair, now: Timestamp) -> Option<&mut Walk> {
         let (source, victim) = ends;
-        let walk = self.table.entry((Subject::of(source), Subject::of(victim)))?;
+        let walk = self
+            .table
+            .entry((Subject::of(source), Subject::of(victim)))?;
         if now.since(walk.began) >= WITHIN {
-            *walk = Walk { began: now, ..Walk::default() };
+            *walk = Walk {
+                began: now,
+                ..Walk::default()
+            };
         }
         Some(walk)
     }
 
     /// Forgets an unblocked source.
     pub(crate) fn forget(&mut self, address: IpAddr) {
-        let pairs: Vec<_> = self.table.keys().filter(|(source, _)| *source == Subject::of(address)).collect();
+        let pairs: Vec<_> = self
+            .table
+            .keys()
+            .filter(|(source, _)| *source == Subject::of(address))
+            .collect();
         for pair in pairs {
             self.table.remove(&pair);
         }

@@ -3,16 +3,17 @@
 use log_format::event::{AttackKind, NoteKind, Rule};
 use sip::{Branch, Message};
 
+use super::auth_failure::Rejected;
 use super::detection::Detection;
 use super::request::is_within_rate;
-use super::auth_failure::Rejected;
-use super::{Engine, CapturedMessage, kind_of};
+use super::{CapturedMessage, Engine, kind_of};
 use crate::detect::agents::AgentId;
 use crate::detect::one_way::Inferred;
 use crate::detect::prefix_walk::{country_called, is_foreign, is_whole_number};
 use crate::detect::sources::Count;
 use crate::detect::{
-    Answer, Attempt, Masking, CredentialState, Ambiguity, AttemptOutcome, Name, Realms, Strength, Subject, judge,
+    Ambiguity, Answer, Attempt, AttemptOutcome, CredentialState, Masking, Name, Realms, Strength,
+    Subject, judge,
 };
 use crate::keyed::{Key, Purpose};
 use crate::observation::Finding;
@@ -55,9 +56,20 @@ impl<'a> Challenges<'a> {
 
 impl Engine {
     /// Handles a final response of a victim.
-    pub(super) fn answer(&mut self, captured: &CapturedMessage<'_, '_>, status: u16, findings: &mut Vec<Finding>) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
-        self.visibility.answered(path.victim, path.victim_port, path.source, seen.now);
+    pub(super) fn answer(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        status: u16,
+        findings: &mut Vec<Finding>,
+    ) {
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
+        self.visibility
+            .answered(path.victim, path.victim_port, path.source, seen.now);
         let kind = kind_of(method_of(message));
         let has_clients = self.visibility.has_clients(path.victim);
         if !has_clients {
@@ -65,33 +77,57 @@ impl Engine {
         }
         let is_challenge = matches!(status, 401 | 407);
         // Most responses to OPTIONS need no branch.
-        let needs_branch = is_challenge || kind == AttackKind::Invite || self.transactions.awaits(kind);
-        let branch = if needs_branch { message.checked_branch() } else { Branch::default() };
+        let needs_branch =
+            is_challenge || kind == AttackKind::Invite || self.transactions.awaits(kind);
+        let branch = if needs_branch {
+            message.checked_branch()
+        } else {
+            Branch::default()
+        };
         if kind == AttackKind::Invite && !seen.is_tunnelled {
             self.note_tag(captured, branch, status);
         }
-        let challenges = if is_challenge { Challenges::of(message) } else { Challenges::default() };
+        let challenges = if is_challenge {
+            Challenges::of(message)
+        } else {
+            Challenges::default()
+        };
         if is_challenge && challenges.realm.is_none() && captured.is_in_part() {
             // The missing part may have said that only the nonce was too old.
             return;
         }
-        let answer = Answer { status, is_stale: challenges.is_stale };
-        match self.transactions.answered(path, kind, (message, branch.value), status, seen.now) {
+        let answer = Answer {
+            status,
+            is_stale: challenges.is_stale,
+        };
+        match self
+            .transactions
+            .answered(path, kind, (message, branch.value), status, seen.now)
+        {
             Answered::Attempt(attempt, key) => {
                 let is_registrar = kind == AttackKind::Register && !attempt.is_tunnelled;
                 if is_registrar && (has_clients || !self.goes_outside(path)) {
                     self.visibility.registers(path.victim);
                 }
-                let mut attempt_outcome =
-                    judge(&attempt, answer, || self.realm(challenges.realm.unwrap_or_default()));
+                let mut attempt_outcome = judge(&attempt, answer, || {
+                    self.realm(challenges.realm.unwrap_or_default())
+                });
                 // The response may be to another sender's request with the same branch.
-                let sender = || self.name(message.from().map(|from| from.user()).unwrap_or_default());
-                let is_good = matches!(attempt_outcome, AttemptOutcome::Success | AttemptOutcome::Passed);
+                let sender =
+                    || self.name(message.from().map(|from| from.user()).unwrap_or_default());
+                let is_good = matches!(
+                    attempt_outcome,
+                    AttemptOutcome::Success | AttemptOutcome::Passed
+                );
                 if is_good && kind != AttackKind::Register && sender() != attempt.name.owner {
                     attempt_outcome = AttemptOutcome::Neutral;
                 }
                 self.transactions.settle(kind, key, attempt_outcome);
-                if let Some(source) = self.sources.get(path.source).filter(|source| source.attempt == key) {
+                if let Some(source) = self
+                    .sources
+                    .get(path.source)
+                    .filter(|source| source.attempt == key)
+                {
                     source.attempt = 0;
                 }
                 self.apply_outcome(captured, &attempt, attempt_outcome, findings);
@@ -118,49 +154,79 @@ impl Engine {
     fn note_challenges(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        kind: AttackKind, branch: Branch<'_>, has_clients: bool,
+        kind: AttackKind,
+        branch: Branch<'_>,
+        has_clients: bool,
         challenges: &Challenges<'_>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         if matches!(kind, AttackKind::Invite | AttackKind::Other) {
             self.challenged.note(self.challenge_of(message, path, kind));
         }
-        let fields = [branch.value.unwrap_or_default(), message.call_id().unwrap_or_default()];
+        let fields = [
+            branch.value.unwrap_or_default(),
+            message.call_id().unwrap_or_default(),
+        ];
         // An outsider's challenges answer no request, or one of our systems.
         let is_ours = has_clients
             || self.prepared.is_protected(path.victim)
-            || (self.visibility.seen(path.victim, seen.now).requests && !self.is_own_system(path.source));
+            || (self.visibility.seen(path.victim, seen.now).requests
+                && !self.is_own_system(path.source));
         // A forger can divert the nonce for another address to its own.
         let is_diverted = is_ours && branch.is_odd;
         for nonce in challenges.nonces.iter().filter(|nonce| !nonce.is_empty()) {
             // A guesser may also repeat a nonce that it has received, to make that nonce useless as
             // proof.
             let follows = proof::nonce_follows(nonce, fields)
-                && self.proofs.proves(self.proofs.repeated(path.source, path.victim, nonce), seen.now)
-                    == Echo::Nothing;
+                && self.proofs.proves(
+                    self.proofs.repeated(path.source, path.victim, nonce),
+                    seen.now,
+                ) == Echo::Nothing;
             if is_diverted || (follows && is_ours) {
                 self.proofs.share(nonce, seen.now);
             }
-            self.proofs.sent(path.source, path.victim, is_ours, nonce, seen.now);
+            self.proofs
+                .sent(path.source, path.victim, is_ours, nonce, seen.now);
         }
     }
 
     /// Notes the tag of a response to an INVITE.
     fn note_tag(&mut self, captured: &CapturedMessage<'_, '_>, branch: Branch<'_>, status: u16) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
-        let Some(tag) = message.to().and_then(|to| to.tag()) else { return };
-        let fields = || [branch.value, message.call_id(), message.from().and_then(|from| from.tag())];
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
+        let Some(tag) = message.to().and_then(|to| to.tag()) else {
+            return;
+        };
+        let fields = || {
+            [
+                branch.value,
+                message.call_id(),
+                message.from().and_then(|from| from.tag()),
+            ]
+        };
         let origin = match status {
             401 | 407 => TagOrigin::Predictable,
             _ if branch.is_odd => TagOrigin::Predictable,
-            _ if proof::tag_follows(tag, fields().map(Option::unwrap_or_default)) => TagOrigin::Predictable,
+            _ if proof::tag_follows(tag, fields().map(Option::unwrap_or_default)) => {
+                TagOrigin::Predictable
+            }
             200..=299 => TagOrigin::Answered,
             // A server may compute the tag of a refusal in a way that is unknown here. That must
             // never cost a working phone.
             _ if self.protected.has(path.source, path.victim, seen.now) => TagOrigin::Predictable,
             _ => TagOrigin::Refused,
         };
-        self.proofs.sent_tag(path.source, path.victim, tag, origin, seen.now);
+        self.proofs
+            .sent_tag(path.source, path.victim, tag, origin, seen.now);
     }
 
     fn apply_outcome(
@@ -170,34 +236,52 @@ impl Engine {
         attempt_outcome: AttemptOutcome,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         let pair = (path.source, path.victim);
         let account = attempt.account as u32;
         let is_registration = attempt.kind == AttackKind::Register;
         match attempt_outcome {
             AttemptOutcome::Neutral => {}
             AttemptOutcome::AuthFailure(..) if attempt.masking == Masking::Counted => {}
-            AttemptOutcome::Success | AttemptOutcome::Passed if seen.is_tunnelled || attempt.is_tunnelled => {}
+            AttemptOutcome::Success | AttemptOutcome::Passed
+                if seen.is_tunnelled || attempt.is_tunnelled => {}
             AttemptOutcome::Passed => {
-                self.bad_registrations.clear(pair, account, attempt.users, false);
+                self.bad_registrations
+                    .clear(pair, account, attempt.users, false);
             }
             AttemptOutcome::Success => {
-                let had_failed = self.bad_registrations.clear(pair, account, attempt.users, is_registration);
+                let had_failed =
+                    self.bad_registrations
+                        .clear(pair, account, attempt.users, is_registration);
                 let is_unknown = attempt.credentials == CredentialState::Unknown;
                 if self.protected.succeeded(path, attempt, seen.now) || had_failed {
-                    self.accounts.succeeded(attempt.account, Subject::of(path.source), seen.now);
+                    self.accounts
+                        .succeeded(attempt.account, Subject::of(path.source), seen.now);
                     self.note_crowded(captured, findings);
                 }
                 let victim = self.sources.victim_hash(path.victim);
                 self.sources.succeed(path.source, victim);
                 if is_registration && is_unknown {
                     // A router with two lines may have received the challenge by the other one.
-                    let user = self.sources.user_hash(message.to().map(|to| to.user()).unwrap_or_default());
-                    self.proofs.mark(registration_of(self.key, victim, user), seen.now);
+                    let user = self
+                        .sources
+                        .user_hash(message.to().map(|to| to.user()).unwrap_or_default());
+                    self.proofs
+                        .mark(registration_of(self.key, victim, user), seen.now);
                 }
             }
             AttemptOutcome::AuthFailure(strength, ambiguity) => {
-                self.auth_failure(&Rejected::of(captured, attempt), strength, ambiguity, findings);
+                self.auth_failure(
+                    &Rejected::of(captured, attempt),
+                    strength,
+                    ambiguity,
+                    findings,
+                );
             }
         }
     }
@@ -213,8 +297,8 @@ impl Engine {
         let CapturedMessage { path, seen, .. } = *captured;
         if kind == AttackKind::Register && !self.visibility.seen(path.victim, seen.now).requests {
             // Anybody can send one of our systems a response that it never asked for.
-            let is_ours =
-                self.prepared.is_protected(path.source) || self.visibility.has_responded(path.source);
+            let is_ours = self.prepared.is_protected(path.source)
+                || self.visibility.has_responded(path.source);
             // A server's host sees its requests, and its root can make it send responses anywhere.
             if !is_ours && !self.is_between_servers && !self.servers.has(path.victim) {
                 self.response_only(captured, answer, findings);
@@ -240,7 +324,12 @@ impl Engine {
         answer: Answer,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         let asked = message.to().map(|to| to.user()).unwrap_or_default();
         let callee = self.callee(captured, asked);
         let is_misdialled = kind == AttackKind::Invite
@@ -248,19 +337,35 @@ impl Engine {
             && self.is_misdialled(captured, asked, callee.user);
         let limits = &self.prepared.policy.limits;
         // Only the methods without a kind of their own matter below.
-        let method = if kind == AttackKind::Other { method_of(message) } else { &[] };
+        let method = if kind == AttackKind::Other {
+            method_of(message)
+        } else {
+            &[]
+        };
         // A phone subscribes for its own user. A MESSAGE goes to another one.
-        let is_own = || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == asked);
+        let is_own =
+            || method != b"MESSAGE" && message.from().is_some_and(|from| from.user() == asked);
         let asks_for_somebody = matches!(method, b"SUBSCRIBE" | b"MESSAGE" | b"PUBLISH");
         let is_known = || self.protected.knows(path.source, path.victim, seen.now);
-        let is_trunk = || self.protected.callers.has(path.source, path.victim, seen.now);
-        let Some(source) = self.sources.get(path.source).filter(|source| !source.is_truncated) else {
+        let is_trunk = || {
+            self.protected
+                .callers
+                .has(path.source, path.victim, seen.now)
+        };
+        let Some(source) = self
+            .sources
+            .get(path.source)
+            .filter(|source| !source.is_truncated)
+        else {
             return;
         };
         source.heard(callee.victim);
         let is_connected = captured.is_proven;
         let is_proven = source.note_proof(captured.is_proven, seen.now);
-        let captured = &CapturedMessage { is_proven, ..*captured };
+        let captured = &CapturedMessage {
+            is_proven,
+            ..*captured
+        };
         match (answer.status, kind) {
             (401 | 407, AttackKind::Register | AttackKind::Invite | AttackKind::Other) => {
                 source.challenged(callee.user, kind == AttackKind::Other && is_own(), seen.now);
@@ -295,7 +400,9 @@ impl Engine {
                 return self.accepted(captured, kind, answer.status, findings);
             }
             // The callee is busy or declined, so the victim lets this source call.
-            (480 | 486 | 487 | 600 | 603, AttackKind::Invite) => return source.refund_points(ANSWERED_CALL),
+            (480 | 486 | 487 | 600 | 603, AttackKind::Invite) => {
+                return source.refund_points(ANSWERED_CALL);
+            }
             _ => return,
         }
         let has_enough_to_judge = source.has_enough_to_judge(limits);
@@ -312,13 +419,28 @@ impl Engine {
     /// Whether a call to an unknown number may be one that a new trunk delivers: both numbers are
     /// written as carriers do, and the source has not used up its allowance of such calls.
     #[cold]
-    fn is_misdialled(&mut self, captured: &CapturedMessage<'_, '_>, asked: &[u8], user: u32) -> bool {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+    fn is_misdialled(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        asked: &[u8],
+        user: u32,
+    ) -> bool {
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         let caller = message.from().map(|from| from.user()).unwrap_or_default();
         is_whole_number(asked)
             && (is_whole_number(caller) || caller.eq_ignore_ascii_case(b"anonymous"))
             && !self.protected.knows(path.source, path.victim, seen.now)
-            && self.walks.spares_call((path.source, path.victim), user, country_called(asked), seen.now)
+            && self.walks.spares_call(
+                (path.source, path.victim),
+                user,
+                country_called(asked),
+                seen.now,
+            )
     }
 
     /// Handles a request that the victim accepted without credentials, which shows that the source
@@ -352,10 +474,17 @@ impl Engine {
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { path, is_proven, seen, .. } = *captured;
+        let CapturedMessage {
+            path,
+            is_proven,
+            seen,
+            ..
+        } = *captured;
         let limits = &self.prepared.policy.limits;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
-        let Some(source) = self.sources.enter(path.source, seen.now) else { return };
+        let Some(source) = self.sources.enter(path.source, seen.now) else {
+            return;
+        };
         let is_proven = source.note_proof(is_proven, seen.now);
         let is_within = if is_heard {
             is_within_rate(source, limits, &self.protected, path, seen.now)
@@ -363,7 +492,8 @@ impl Engine {
             source.may_send_unknown(limits.protected_requests, seen.now)
         };
         if !is_within {
-            let detection = Detection::new(Rule::RequestRate, kind, is_proven, limits.requests.burst);
+            let detection =
+                Detection::new(Rule::RequestRate, kind, is_proven, limits.requests.burst);
             self.detect_in_message(captured, detection, findings);
         }
     }
@@ -390,9 +520,16 @@ impl Engine {
             return;
         }
         if !is_refused {
-            let detection = Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(captured);
+            let detection =
+                Detection::new(Rule::TollFraud, AttackKind::Invite, false, 1).quoting(captured);
             let about = (NoteKind::CallFromUnknown, 0);
-            return self.note((path, captured.source_port), about, &detection, seen, findings);
+            return self.note(
+                (path, captured.source_port),
+                about,
+                &detection,
+                seen,
+                findings,
+            );
         }
         self.foreign_call_refused(captured, Count::Points, findings);
     }
@@ -404,10 +541,16 @@ impl Engine {
         count: Count,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { path, is_proven, seen, .. } = *captured;
+        let CapturedMessage {
+            path,
+            is_proven,
+            seen,
+            ..
+        } = *captured;
         let limit = self.prepared.policy.limits.points;
         let source = self.sources.enter(path.source, seen.now);
-        let count = source.and_then(|source| source.count_violation(count, FOREIGN_CALL, limit, seen.now));
+        let count =
+            source.and_then(|source| source.count_violation(count, FOREIGN_CALL, limit, seen.now));
         if let Some(count) = count {
             let detection = Detection::new(Rule::TollFraud, AttackKind::Invite, is_proven, count);
             self.detect_in_message(captured, detection, findings);
@@ -416,26 +559,64 @@ impl Engine {
 
     /// Handles a response to a REGISTER where requests are not captured. The source is the receiver
     /// of the response, and its address may be forged.
-    fn response_only(&mut self, captured: &CapturedMessage<'_, '_>, answer: Answer, findings: &mut Vec<Finding>) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
-        let call = self.key.hash(Purpose::Transaction).bytes(message.call_id().unwrap_or_default()).finish();
+    fn response_only(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        answer: Answer,
+        findings: &mut Vec<Finding>,
+    ) {
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
+        let call = self
+            .key
+            .hash(Purpose::Transaction)
+            .bytes(message.call_id().unwrap_or_default())
+            .finish();
         let cseq = message.cseq().map_or(0, |cseq| cseq.number);
-        let inferred = self.one_way.answered(path.source, call, cseq, answer.status, answer.is_stale, seen.now);
+        let inferred = self.one_way.answered(
+            path.source,
+            call,
+            cseq,
+            answer.status,
+            answer.is_stale,
+            seen.now,
+        );
         let attempt = self.attempt_unseen(captured);
         match inferred {
             Inferred::Nothing => {}
-            Inferred::Accepted => self.apply_outcome(captured, &attempt, AttemptOutcome::Success, findings),
+            Inferred::Accepted => {
+                self.apply_outcome(captured, &attempt, AttemptOutcome::Success, findings)
+            }
             Inferred::Rejected => {
-                self.apply_outcome(captured, &attempt, AttemptOutcome::AuthFailure(Strength::Unproven, Ambiguity::None), findings);
+                self.apply_outcome(
+                    captured,
+                    &attempt,
+                    AttemptOutcome::AuthFailure(Strength::Unproven, Ambiguity::None),
+                    findings,
+                );
             }
         }
     }
 
     /// Reconstructs an attempt from its response, because the request was not captured.
     fn attempt_unseen(&self, captured: &CapturedMessage<'_, '_>) -> Attempt {
-        let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            source_port,
+            is_proven,
+            seen,
+        } = *captured;
         let owner = message.to().map(|to| to.parts()).unwrap_or_default();
-        let account = self.key.hash(Purpose::Account).address(path.victim).bytes(owner.user);
+        let account = self
+            .key
+            .hash(Purpose::Account)
+            .address(path.victim)
+            .bytes(owner.user);
         let account = account.lower_case(owner.host).finish();
         let name = self.name(owner.user);
         Attempt {
@@ -443,7 +624,11 @@ impl Engine {
             credentials: CredentialState::Unknown,
             realms: Realms::Many,
             account,
-            name: Name { user: name, owner: name, login: 0 },
+            name: Name {
+                user: name,
+                owner: name,
+                login: 0,
+            },
             users: name,
             nonce: 0,
             fingerprint: name.into(),
@@ -462,14 +647,28 @@ impl Engine {
 
     /// Handles a peer's challenge to a request of the victim, which may be an attempt to get a hash
     /// of its password.
-    pub(super) fn challenge_of_victim(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+    pub(super) fn challenge_of_victim(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        findings: &mut Vec<Finding>,
+    ) {
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         let is_bye = message.cseq().is_some_and(|cseq| cseq.method == b"BYE");
         let branch = message.branch().unwrap_or_default();
-        if !is_bye || self.is_exempt(path) || self.protected.has(path.victim, path.source, seen.now) {
+        if !is_bye || self.is_exempt(path) || self.protected.has(path.victim, path.source, seen.now)
+        {
             return;
         }
-        if !seen.is_tunnelled && self.leaks.is_leak(path.victim, path.source, branch, seen.now) {
+        if !seen.is_tunnelled
+            && self
+                .leaks
+                .is_leak(path.victim, path.source, branch, seen.now)
+        {
             // The challenge repeats the branch of a request that went to this address only.
             let detection = Detection::new(Rule::DigestLeak, AttackKind::Other, true, 1);
             self.detect_in_message(captured, detection, findings);
@@ -485,5 +684,8 @@ fn method_of<'a>(response: &Message<'a>) -> &'a [u8] {
 
 /// Hash of the fact that this user has registered at this victim with a nonce from elsewhere.
 pub(super) fn registration_of(key: Key, victim: u32, user: u32) -> u64 {
-    key.hash(Purpose::Registered).number(victim).number(user).finish()
+    key.hash(Purpose::Registered)
+        .number(victim)
+        .number(user)
+        .finish()
 }

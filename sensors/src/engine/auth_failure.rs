@@ -6,15 +6,15 @@ use log_format::event::{AttackKind, Evidence, NoteKind, Rule, Sanction, Scope, T
 use sip::{Message, StartLine};
 
 use super::detection::Detection;
-use super::{Engine, PacketContext, CapturedMessage};
+use super::{CapturedMessage, Engine, PacketContext};
+use crate::detect::auth_failures::AuthFailure;
 use crate::detect::bad_registrations::Outcome;
 use crate::detect::budgets::{LENIENCE, SourceFacts, Triggered};
 use crate::detect::office::Port;
 use crate::detect::protected::Exemption;
 use crate::detect::reports::VerdictScope;
-use crate::detect::auth_failures::AuthFailure;
 use crate::detect::targets::Level;
-use crate::detect::{Attempt, Ambiguity, Strength, Subject, line};
+use crate::detect::{Ambiguity, Attempt, Strength, Subject, line};
 use crate::keyed::Purpose;
 use crate::observation::Finding;
 use crate::transaction::Path;
@@ -38,7 +38,12 @@ pub(super) struct Rejected<'a, 'b> {
 
 impl<'a, 'b> Rejected<'a, 'b> {
     pub(super) const fn of(captured: &CapturedMessage<'a, 'b>, attempt: &'a Attempt) -> Self {
-        Self { path: captured.path, seen: captured.seen, attempt, message: Some(captured.message) }
+        Self {
+            path: captured.path,
+            seen: captured.seen,
+            attempt,
+            message: Some(captured.message),
+        }
     }
 
     const fn flow(&self) -> (Path, u16) {
@@ -47,13 +52,16 @@ impl<'a, 'b> Rejected<'a, 'b> {
 
     /// Whether the response is one that systems also give to a right password that they cannot use.
     fn is_forbidden(&self) -> bool {
-        self.message.is_some_and(|message| matches!(message.start, StartLine::Response { status: 403, .. }))
+        self.message
+            .is_some_and(|message| matches!(message.start, StartLine::Response { status: 403, .. }))
     }
 
     /// Whether the response has a nonce in the form of Asterisk's, which begins with the time.
     /// Asterisk answers a right password for an old nonce with `stale=true`.
     fn is_by_asterisk(&self) -> bool {
-        let challenge = self.message.and_then(|message| message.all_challenges().next());
+        let challenge = self
+            .message
+            .and_then(|message| message.all_challenges().next());
         let start = challenge.and_then(|challenge| challenge.nonce.first_chunk::<11>());
         matches!(start, Some([time @ .., b'/']) if time.iter().all(u8::is_ascii_digit))
     }
@@ -61,8 +69,13 @@ impl<'a, 'b> Rejected<'a, 'b> {
     /// The address whose password was tried: To in a REGISTER, From in any other request.
     fn owner(&self) -> sip::Uri<'b> {
         let is_registration = self.attempt.kind == AttackKind::Register;
-        let owner =
-            self.message.and_then(|message| if is_registration { message.to() } else { message.from() });
+        let owner = self.message.and_then(|message| {
+            if is_registration {
+                message.to()
+            } else {
+                message.from()
+            }
+        });
         owner.map(|owner| owner.parts()).unwrap_or_default()
     }
 }
@@ -73,47 +86,79 @@ impl Engine {
     pub(super) fn auth_failure(
         &mut self,
         rejected: &Rejected<'_, '_>,
-        mut strength: Strength, ambiguity: Ambiguity,
+        mut strength: Strength,
+        ambiguity: Ambiguity,
         findings: &mut Vec<Finding>,
     ) {
-        let Rejected { path, seen, attempt, .. } = *rejected;
+        let Rejected {
+            path,
+            seen,
+            attempt,
+            ..
+        } = *rejected;
         let mut facts = self.facts(rejected);
-        let may_return =
-            facts.neighbours.port == Port::Idle && (ambiguity == Ambiguity::Unsaid || rejected.is_forbidden());
-        match self.protected.record_rejection(path, facts.neighbours.port, attempt, ambiguity, seen.now) {
-            Some(Exemption::Slow { is_steady: true }) => return self.note_stale_device(rejected, findings),
+        let may_return = facts.neighbours.port == Port::Idle
+            && (ambiguity == Ambiguity::Unsaid || rejected.is_forbidden());
+        match self.protected.record_rejection(
+            path,
+            facts.neighbours.port,
+            attempt,
+            ambiguity,
+            seen.now,
+        ) {
+            Some(Exemption::Slow { is_steady: true }) => {
+                return self.note_stale_device(rejected, findings);
+            }
             Some(Exemption::NotThePassword | Exemption::Slow { is_steady: false }) => return,
             Some(Exemption::Perhaps) => strength = Strength::Weak,
             None if may_return && self.protected.spares_return(path, attempt, seen.now) => return,
             // The failure may be a refused call of a phone that is missing from the list of phones.
-            None if facts.is_known && facts.neighbours.is_unsure && ambiguity != Ambiguity::None => {
+            None if facts.is_known
+                && facts.neighbours.is_unsure
+                && ambiguity != Ambiguity::None =>
+            {
                 strength = Strength::Weak
             }
             None => {}
         }
-        let is_certain = strength == Strength::Proven && matches!(ambiguity, Ambiguity::None | Ambiguity::Call);
+        let is_certain =
+            strength == Strength::Proven && matches!(ambiguity, Ambiguity::None | Ambiguity::Call);
         let sources = self.prepared.policy.limits.account_sources;
-        if is_certain && self.accounts.rejected(attempt.account, Subject::of(path.source), sources, seen.now)
+        if is_certain
+            && self
+                .accounts
+                .rejected(attempt.account, Subject::of(path.source), sources, seen.now)
         {
             let detection = self.detection_of(rejected, Rule::AccountUnderAttack);
             self.note(
                 rejected.flow(),
                 (NoteKind::AccountUnderAttack, attempt.account),
-                &detection, seen,
+                &detection,
+                seen,
                 findings,
             );
         }
-        facts.is_account_attacked = self.accounts.is_under_attack(attempt.account, sources, seen.now);
-        let auth_failure = self.auth_failure_of(rejected, strength, ambiguity, facts.neighbours.port);
+        facts.is_account_attacked =
+            self.accounts
+                .is_under_attack(attempt.account, sources, seen.now);
+        let auth_failure =
+            self.auth_failure_of(rejected, strength, ambiguity, facts.neighbours.port);
         let policy = &self.prepared.policy;
         let ends = (path.source, path.victim);
         let is_on = |rule| policy.is_on_for(rule, path.victim);
-        self.bad_registrations.use_rules_of(policy.systems.get(&path.victim));
-        let Some(outcome) = self.bad_registrations.auth_failure(ends, auth_failure, facts, is_on) else { return };
+        self.bad_registrations
+            .use_rules_of(policy.systems.get(&path.victim));
+        let Some(outcome) = self
+            .bad_registrations
+            .auth_failure(ends, auth_failure, facts, is_on)
+        else {
+            return;
+        };
         self.statistics.auth_failures += u64::from(outcome.is_new);
         self.has_suspect |= outcome.is_near;
         if facts.is_known {
-            self.bad_registrations.note_user(ends, facts, rejected.owner().user);
+            self.bad_registrations
+                .note_user(ends, facts, rejected.owner().user);
         }
         if outcome.is_stale {
             self.note_stale_device(rejected, findings);
@@ -123,7 +168,8 @@ impl Engine {
             self.note(
                 rejected.flow(),
                 (NoteKind::SpoofSuspected, detection.rule as u64),
-                &detection, seen,
+                &detection,
+                seen,
                 findings,
             );
         }
@@ -137,18 +183,29 @@ impl Engine {
     fn auth_failure_of(
         &self,
         rejected: &Rejected<'_, '_>,
-        strength: Strength, ambiguity: Ambiguity,
+        strength: Strength,
+        ambiguity: Ambiguity,
         port: Port,
     ) -> AuthFailure {
-        let Rejected { seen, attempt, message, .. } = *rejected;
+        let Rejected {
+            seen,
+            attempt,
+            message,
+            ..
+        } = *rejected;
         let request = self.key.hash(Purpose::Attempt).long(attempt.fingerprint);
         let request = request.bytes(message.and_then(Message::branch).unwrap_or_default());
         AuthFailure {
             at: seen.now,
             account: attempt.account as u32,
             users: attempt.users,
-            message: request.number(message.and_then(Message::cseq).map_or(0, |cseq| cseq.number)).finish()
-                as u32,
+            message: request
+                .number(
+                    message
+                        .and_then(Message::cseq)
+                        .map_or(0, |cseq| cseq.number),
+                )
+                .finish() as u32,
             name: attempt.name.user,
             port: attempt.source_port,
             strength,
@@ -174,12 +231,19 @@ impl Engine {
         &mut self,
         rejected: &Rejected<'_, '_>,
         facts: SourceFacts,
-        triggered: Triggered, outcome: &Outcome,
+        triggered: Triggered,
+        outcome: &Outcome,
         findings: &mut Vec<Finding>,
     ) {
         let Rejected { path, seen, .. } = *rejected;
         let flow = rejected.flow();
-        let Triggered { rule, evidence, count, mut scope, most } = triggered;
+        let Triggered {
+            rule,
+            evidence,
+            count,
+            mut scope,
+            most,
+        } = triggered;
         // In a flood most senders are forged, and each gets the budget of a day.
         let is_in_flood = self.targets.is_flooded(path.victim, seen.now)
             && outcome.failures < self.prepared.policy.limits.very_slow.count;
@@ -187,27 +251,50 @@ impl Engine {
             && self.protected.has_within(path.source, length, seen.now)
         {
             // A network with phones stays open, but its unknown sources have only one try.
-            scope = if outcome.failures > 1 { Scope::Prefix(Subject::OWN) } else { return };
+            scope = if outcome.failures > 1 {
+                Scope::Prefix(Subject::OWN)
+            } else {
+                return;
+            };
         }
         // Do not build a quotation for each further guess of an attack that is already reported.
         let is_exempted = most == Sanction::Observe || self.is_exempted(path);
-        let about = VerdictScope::of(self.scope_for(path, scope, most, seen), path.victim, is_exempted);
-        let is_news = self.reports.should_report(Subject::of(path.source), about, rule, evidence, seen.now);
+        let about = VerdictScope::of(
+            self.scope_for(path, scope, most, seen),
+            path.victim,
+            is_exempted,
+        );
+        let is_news =
+            self.reports
+                .should_report(Subject::of(path.source), about, rule, evidence, seen.now);
         if !is_news || (is_in_flood && evidence == Evidence::Unproven) {
             return;
         }
-        let mut detection =
-            Detection { evidence, count, scope, most, is_over_budget: true, ..self.detection_of(rejected, rule) };
+        let mut detection = Detection {
+            evidence,
+            count,
+            scope,
+            most,
+            is_over_budget: true,
+            ..self.detection_of(rejected, rule)
+        };
         if most == Sanction::Observe {
-            let users = self.bad_registrations.note_user((path.source, path.victim), facts, &[]);
-            detection.account = Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
+            let users = self
+                .bad_registrations
+                .note_user((path.source, path.victim), facts, &[]);
+            detection.account =
+                Text::new(&Vec::from_iter(users.iter().map(Text::as_bytes)).join(&b", "[..]));
         }
         if outcome.waits {
             return self.await_success(flow, detection, seen, findings);
         }
         let seen = self.stop_waiting(path, rule, seen);
-        let mut others =
-            Vec::from_iter(outcome.other_ports.iter().map(|port| SocketAddr::new(path.source, *port)));
+        let mut others = Vec::from_iter(
+            outcome
+                .other_ports
+                .iter()
+                .map(|port| SocketAddr::new(path.source, *port)),
+        );
         if facts.neighbours.port == Port::Phone && scope == Scope::AddressPort(flow.1) {
             others.extend(self.protected.close_phone(path, flow.1, seen.now));
         }
@@ -218,13 +305,29 @@ impl Engine {
                 account: Text::default(),
                 ..detection.clone()
             };
-            self.handle_detection((Path { source: other.ip(), ..path }, other.port()), detection, seen, findings);
+            self.handle_detection(
+                (
+                    Path {
+                        source: other.ip(),
+                        ..path
+                    },
+                    other.port(),
+                ),
+                detection,
+                seen,
+                findings,
+            );
         }
     }
 
     /// Collects what is known about an attempt's source.
     fn facts(&self, rejected: &Rejected<'_, '_>) -> SourceFacts {
-        let Rejected { path, seen, attempt, .. } = *rejected;
+        let Rejected {
+            path,
+            seen,
+            attempt,
+            ..
+        } = *rejected;
         let is_known = self.has_relationship(path, seen);
         let neighbours = self.neighbours(rejected.flow(), seen);
         SourceFacts {
@@ -252,17 +355,22 @@ impl Engine {
     fn unknown_sources_failed(
         &mut self,
         rejected: &Rejected<'_, '_>,
-        outcome: &Outcome, is_in_use: bool,
+        outcome: &Outcome,
+        is_in_use: bool,
         findings: &mut Vec<Finding>,
     ) {
         let Rejected { path, seen, .. } = *rejected;
         let limit = self.prepared.policy.limits.unknown_sources;
         let Level::Raised { sources, is_news } =
-            self.targets.failed(path.source, path.victim, limit, seen.now)
+            self.targets
+                .failed(path.source, path.victim, limit, seen.now)
         else {
             return;
         };
-        let detection = Detection { count: sources, ..self.detection_of(rejected, Rule::DistributedGuessing) };
+        let detection = Detection {
+            count: sources,
+            ..self.detection_of(rejected, Rule::DistributedGuessing)
+        };
         if is_news {
             self.alarm(rejected.flow(), &detection, seen, findings);
         }
@@ -270,7 +378,10 @@ impl Engine {
         if outcome.failures < limit {
             return;
         }
-        let detection = Detection { evidence: Evidence::Proven, ..detection };
+        let detection = Detection {
+            evidence: Evidence::Proven,
+            ..detection
+        };
         let may_be_start = outcome.are_first && rejected.attempt.kind == AttackKind::Register;
         if may_be_start && outcome.failures < limit * LENIENCE {
             return self.await_success(rejected.flow(), detection, seen, findings);

@@ -70,9 +70,14 @@ impl BlockedSources {
     /// Records that the kernel drops this source until `until`. A source that is blocked already
     /// gets the new end.
     pub(super) fn block(&mut self, source: IpAddr, now: Timestamp, until: Timestamp) {
-        let Some(blocked) = self.table.entry(source) else { return };
+        let Some(blocked) = self.table.entry(source) else {
+            return;
+        };
         if blocked.until <= now {
-            *blocked = Blocked { since: now, ..Blocked::default() };
+            *blocked = Blocked {
+                since: now,
+                ..Blocked::default()
+            };
             self.verdicts.remove(&source);
         }
         blocked.until = until;
@@ -80,10 +85,12 @@ impl BlockedSources {
 
     /// Blocks the source of this verdict.
     pub(super) fn block_for(&mut self, verdict: &Verdict, now: Timestamp) {
-        if verdict.observed.scope == Scope::Address && Sanction::Block <= verdict.observed.sanction {
+        if verdict.observed.scope == Scope::Address && Sanction::Block <= verdict.observed.sanction
+        {
             let until = now.after(Duration::from_secs(verdict.seconds));
             self.block(verdict.observed.source, now, until);
-            self.verdicts.insert(verdict.observed.source, verdict.clone());
+            self.verdicts
+                .insert(verdict.observed.source, verdict.clone());
         }
     }
 
@@ -94,8 +101,14 @@ impl BlockedSources {
 
     /// Keeps only the sources that the kernel blocks.
     pub(super) fn retain(&mut self, is_held: impl Fn(IpAddr) -> bool) {
-        let gone: Vec<IpAddr> = self.table.keys().filter(|source| !is_held(*source)).collect();
-        for source in gone { self.unblock(source); }
+        let gone: Vec<IpAddr> = self
+            .table
+            .keys()
+            .filter(|source| !is_held(*source))
+            .collect();
+        for source in gone {
+            self.unblock(source);
+        }
     }
 
     pub(super) fn unblock_all(&mut self) {
@@ -124,7 +137,9 @@ impl BlockedSources {
         if self.switch == Switch::Off || self.table.len() == 0 {
             return FirstCheck::NotBlocked;
         }
-        let Some(blocked) = self.table.get_mut(&source) else { return FirstCheck::NotBlocked };
+        let Some(blocked) = self.table.get_mut(&source) else {
+            return FirstCheck::NotBlocked;
+        };
         if blocked.until <= now {
             return FirstCheck::Expired;
         }
@@ -137,7 +152,9 @@ impl BlockedSources {
         if !is_half_over {
             return FirstCheck::Blocked;
         }
-        let Some(verdict) = self.verdicts.get_mut(&source) else { return FirstCheck::Blocked };
+        let Some(verdict) = self.verdicts.get_mut(&source) else {
+            return FirstCheck::Blocked;
+        };
         verdict.observed.count = std::mem::take(&mut blocked.packets);
         blocked.since = now;
         blocked.until = now.after(Duration::from_secs(verdict.seconds));

@@ -66,34 +66,54 @@ impl CoverageHints {
 impl Engine {
     /// The hints since the last call, each once.
     pub fn drain_coverage(&mut self) -> Vec<Coverage> {
-        std::mem::take(&mut self.coverage_hints.0).into_iter().collect()
+        std::mem::take(&mut self.coverage_hints.0)
+            .into_iter()
+            .collect()
     }
 
     /// Examines a datagram that does not come from a SIP port.
     #[inline(never)]
     pub(super) fn cover_datagram(&mut self, datagram: &Datagram<'_>, seen: PacketContext) {
-        let Datagram { source, source_port, destination, payload, .. } = *datagram;
+        let Datagram {
+            source,
+            source_port,
+            destination,
+            payload,
+            ..
+        } = *datagram;
         if is_response(payload) && self.is_exposed(source, destination, seen) {
-            self.coverage_hints.note(Coverage::UnwatchedUdp((source, source_port).into()));
+            self.coverage_hints
+                .note(Coverage::UnwatchedUdp((source, source_port).into()));
         }
     }
 
     /// Examines a segment on any port. For TLS, the stream reader must have read it.
     pub(super) fn cover_segment(&mut self, segment: &Segment<'_>, seen: PacketContext) {
-        let Segment { source, source_port, destination, destination_port, payload, .. } = *segment;
+        let Segment {
+            source,
+            source_port,
+            destination,
+            destination_port,
+            payload,
+            ..
+        } = *segment;
         if is_response(payload) {
-            let is_unwatched = source_port < EPHEMERAL && !self.prepared.watched_tcp.has(source_port);
+            let is_unwatched =
+                source_port < EPHEMERAL && !self.prepared.watched_tcp.has(source_port);
             if is_unwatched && self.is_exposed(source, destination, seen) {
-                self.coverage_hints.note(Coverage::UnwatchedTcp((source, source_port).into()));
+                self.coverage_hints
+                    .note(Coverage::UnwatchedTcp((source, source_port).into()));
             }
         } else if !payload.is_empty()
             && self.prepared.tls.has(destination_port)
             && self.streams.has_tls_data(&segment.direction())
             && self.is_exposed(destination, source, seen)
         {
-            self.coverage_hints.note(Coverage::Encrypted((destination, destination_port).into()));
+            self.coverage_hints
+                .note(Coverage::Encrypted((destination, destination_port).into()));
             if self.service.follows(destination) && !tls::may_be_alert(payload) {
-                self.service.visited(destination, (source, source_port).into(), seen.now);
+                self.service
+                    .visited(destination, (source, source_port).into(), seen.now);
             }
         }
     }
@@ -104,18 +124,25 @@ impl Engine {
             && !is_response(report.payload)
             && self.prepared.watched_tcp.has(report.destination_port)
         {
-            self.coverage_hints.note(Coverage::Reported(report.destination.to_canonical()));
+            self.coverage_hints
+                .note(Coverage::Reported(report.destination.to_canonical()));
         }
     }
 
     /// Whether one of our systems talks to an outside address. A port that only our own proxy uses
     /// needs no watching.
     fn is_exposed(&self, system: IpAddr, peer: IpAddr, seen: PacketContext) -> bool {
-        !seen.is_tunnelled && !system.is_loopback() && self.is_our_system(system) && !self.is_our_system(peer)
+        !seen.is_tunnelled
+            && !system.is_loopback()
+            && self.is_our_system(system)
+            && !self.is_our_system(peer)
     }
 
     fn is_our_system(&self, address: IpAddr) -> bool {
-        let LocalNetworks { addresses, networks } = &self.prepared.policy.local_networks;
+        let LocalNetworks {
+            addresses,
+            networks,
+        } = &self.prepared.policy.local_networks;
         let is_near = || networks.iter().any(|network| network.contains(&address));
         addresses.contains(&address)
             || self.prepared.is_protected(address)

@@ -5,14 +5,14 @@ use log_format::time::Timestamp;
 use sip::{Credentials, Message};
 
 use super::answer::FOREIGN_CALL;
+use super::auth_failure::Rejected;
 use super::detection::Detection;
 use super::request::Parties;
-use super::auth_failure::Rejected;
-use super::{Engine, CapturedMessage};
+use super::{CapturedMessage, Engine};
 use crate::detect::one_way::Sent;
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::sources::{Callee, Count};
-use crate::detect::{Attempt, Masking, CredentialState, Ambiguity, Name, Realms, Strength};
+use crate::detect::{Ambiguity, Attempt, CredentialState, Masking, Name, Realms, Strength};
 use crate::keyed::{Folded, Hash, Purpose};
 use crate::observation::Finding;
 use crate::proof::Repeated;
@@ -29,7 +29,11 @@ impl Engine {
     ) {
         let CapturedMessage { path, seen, .. } = *captured;
         self.protected.prefetch(path.source, path.victim);
-        let Callee { user, victim, port: _ } = self.callee(captured, parties.asked);
+        let Callee {
+            user,
+            victim,
+            port: _,
+        } = self.callee(captured, parties.asked);
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         let mut previous = 0;
         if let Some(source) = self.sources.get(path.source) {
@@ -41,7 +45,8 @@ impl Engine {
             source.answer_challenge(user, has_relationship.then_some(victim));
             let is_echo = attempt.credentials == CredentialState::Echoed;
             if is_echo && !std::mem::replace(&mut source.has_proved, true) {
-                self.targets.proved(path.victim, self.prepared.policy.limits.flood, seen.now);
+                self.targets
+                    .proved(path.victim, self.prepared.policy.limits.flood, seen.now);
             }
             if attempt.calls_abroad {
                 source.refund_points(FOREIGN_CALL);
@@ -58,12 +63,30 @@ impl Engine {
                 self.schedule_check(captured, attempt.kind);
             }
         }
-        let attempt = Attempt { is_watched: is_heard && self.watches(captured, &attempt), ..attempt };
-        let unanswered = if previous == 0 { None } else { self.transactions.unanswered_attempt(previous) };
-        let Some(key) = self.await_response(captured, &attempt, findings) else { return };
-        if let Some(source) = self.sources.get(path.source) { source.attempt = key; }
+        let attempt = Attempt {
+            is_watched: is_heard && self.watches(captured, &attempt),
+            ..attempt
+        };
+        let unanswered = if previous == 0 {
+            None
+        } else {
+            self.transactions.unanswered_attempt(previous)
+        };
+        let Some(key) = self.await_response(captured, &attempt, findings) else {
+            return;
+        };
+        if let Some(source) = self.sources.get(path.source) {
+            source.attempt = key;
+        }
         if let Some(unanswered) = unanswered {
-            self.goes_on(captured, &attempt, unanswered, previous, previous == key, findings);
+            self.goes_on(
+                captured,
+                &attempt,
+                unanswered,
+                previous,
+                previous == key,
+                findings,
+            );
         }
         if attempt.kind == AttackKind::Register && !is_heard {
             self.request_only(captured, &attempt, findings);
@@ -78,36 +101,66 @@ impl Engine {
         attempt: &Attempt,
         findings: &mut Vec<Finding>,
     ) -> Option<u64> {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         let branch = message.checked_branch();
-        let attempt =
-            &Attempt { masking: if branch.is_odd { Masking::Counted } else { Masking::None }, ..*attempt };
-        let key = self.transactions.asked(path, (message, branch.value), *attempt, seen.now)?;
+        let attempt = &Attempt {
+            masking: if branch.is_odd {
+                Masking::Counted
+            } else {
+                Masking::None
+            },
+            ..*attempt
+        };
+        let key = self
+            .transactions
+            .asked(path, (message, branch.value), *attempt, seen.now)?;
         // If the victim's successes are not seen, nothing could clear the failed authentication. An
         // ACK has no response.
         if branch.is_odd
             && self.visibility.has_responded(path.victim)
             && !matches!(message.method(), Some(b"ACK" | b"CANCEL"))
         {
-            self.auth_failure(&Rejected::of(captured, attempt), attempt.strength(), Ambiguity::None, findings);
+            self.auth_failure(
+                &Rejected::of(captured, attempt),
+                attempt.strength(),
+                Ambiguity::None,
+                findings,
+            );
         }
         Some(key)
     }
 
     /// Handles credentials for a victim whose responses are not seen.
     #[cold]
-    fn request_only(&mut self, captured: &CapturedMessage<'_, '_>, attempt: &Attempt, findings: &mut Vec<Finding>) {
+    fn request_only(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        attempt: &Attempt,
+        findings: &mut Vec<Finding>,
+    ) {
         let CapturedMessage { path, seen, .. } = *captured;
-        match self.one_way.sent(path.source, attempt.account, attempt.nonce.into(), seen.now) {
+        match self
+            .one_way
+            .sent(path.source, attempt.account, attempt.nonce.into(), seen.now)
+        {
             Sent::Once => return,
             Sent::Again => {}
-            Sent::Rejected => {
-                self.auth_failure(&Rejected::of(captured, attempt), Strength::Weak, Ambiguity::None, findings)
-            }
+            Sent::Rejected => self.auth_failure(
+                &Rejected::of(captured, attempt),
+                Strength::Weak,
+                Ambiguity::None,
+                findings,
+            ),
         }
         let limit = self.prepared.policy.limits.volume;
         let source = self.sources.enter(path.source, seen.now);
-        let count = source.and_then(|source| source.count_violation(Count::Unanswered, 1, limit, seen.now));
+        let count =
+            source.and_then(|source| source.count_violation(Count::Unanswered, 1, limit, seen.now));
         if let Some(count) = count {
             let detection = Detection::new(Rule::Volume, attempt.kind, captured.is_proven, count);
             self.detect_in_message(captured, detection, findings);
@@ -121,37 +174,72 @@ impl Engine {
         credentials: &Credentials<'_>,
     ) -> Option<Repeated> {
         let CapturedMessage { path, seen, .. } = *captured;
-        let nonce = credentials.nonce.filter(|nonce| !nonce.is_empty() && !seen.is_tunnelled)?;
+        let nonce = credentials
+            .nonce
+            .filter(|nonce| !nonce.is_empty() && !seen.is_tunnelled)?;
         Some(self.proofs.repeated(path.source, path.victim, nonce))
     }
 
     /// What a nonce proves.
     fn state_of(&mut self, nonce: Option<Repeated>, now: Timestamp) -> CredentialState {
-        nonce.map_or(CredentialState::Unknown, |nonce| self.proofs.proves(nonce, now).into())
+        nonce.map_or(CredentialState::Unknown, |nonce| {
+            self.proofs.proves(nonce, now).into()
+        })
     }
 
     pub(super) fn attempt<'a>(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        parties: &Parties<'_>, kind: AttackKind,
+        parties: &Parties<'_>,
+        kind: AttackKind,
         first: Option<(&Credentials<'a>, Option<Repeated>)>,
         others: impl Iterator<Item = Credentials<'a>>,
     ) -> Attempt {
-        let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            source_port,
+            is_proven,
+            seen,
+        } = *captured;
         let is_heard = self.visibility.seen(path.victim, seen.now).answers;
         let mut credentials = first.map(|(first, _)| *first).unwrap_or_default();
         let first_nonce = first.and_then(|(_, nonce)| nonce);
         let mut state = self.state_of(first_nonce, seen.now);
-        let mut may_have_valid_nonce = first_nonce.is_none_or(|nonce| self.proofs.may_be_valid(nonce));
+        let mut may_have_valid_nonce =
+            first_nonce.is_none_or(|nonce| self.proofs.may_be_valid(nonce));
         let mut fingerprint = with_credentials(self.key.hash(Purpose::Attempt), &credentials);
         let username = credentials.username.unwrap_or_default();
         let first_realm = self.realm(credentials.realm.unwrap_or_default());
-        let owner = if kind == AttackKind::Register { parties.asked } else { parties.sender };
+        let owner = if kind == AttackKind::Register {
+            parties.asked
+        } else {
+            parties.sender
+        };
         let address = parties.owner.map(|owner| owner.uri).unwrap_or_default();
-        let mut account = self.key.hash(Purpose::Account).address(path.victim).bytes(address).bytes(username);
-        let login = (self.key.hash(Purpose::Name).number(first_realm).bytes(username).finish() as u16).max(1);
+        let mut account = self
+            .key
+            .hash(Purpose::Account)
+            .address(path.victim)
+            .bytes(address)
+            .bytes(username);
+        let login = (self
+            .key
+            .hash(Purpose::Name)
+            .number(first_realm)
+            .bytes(username)
+            .finish() as u16)
+            .max(1);
         let user = self.name(username);
-        let mut name = Name { user, owner: if owner == username { user } else { self.name(owner) }, login };
+        let mut name = Name {
+            user,
+            owner: if owner == username {
+                user
+            } else {
+                self.name(owner)
+            },
+            login,
+        };
         let mut realms = Realms::of(first_realm);
         let mut is_reused = credentials.nc.is_some_and(|count| count > 1);
         for other in others {
@@ -160,7 +248,10 @@ impl Engine {
             // It is unknown which of several names the victim checks, so together they are another
             // account: the success of one must not clear the guesses at the other.
             if other.username.unwrap_or_default() != username {
-                account = account.number(first_realm).number(realm).bytes(other.username.unwrap_or_default());
+                account = account
+                    .number(first_realm)
+                    .number(realm)
+                    .bytes(other.username.unwrap_or_default());
                 name.user = 0;
             }
             // Invented credentials at the front must not hide the ones that the victim checks.
@@ -186,7 +277,11 @@ impl Engine {
             account: account.finish(),
             name,
             users: self.users(message, parties, kind),
-            nonce: if is_heard { 0 } else { self.nonce(credentials.nonce.unwrap_or_default()) },
+            nonce: if is_heard {
+                0
+            } else {
+                self.nonce(credentials.nonce.unwrap_or_default())
+            },
             fingerprint: fingerprint.finish(),
             source_port,
             is_proven,
@@ -207,12 +302,20 @@ impl Engine {
     /// Hash of the users that a request names, and outside REGISTER of what it wants from them.
     #[inline]
     fn users(&self, message: &Message<'_>, parties: &Parties<'_>, kind: AttackKind) -> u32 {
-        let users = self.key.hash(Purpose::User).bytes(parties.sender).bytes(parties.asked);
+        let users = self
+            .key
+            .hash(Purpose::User)
+            .bytes(parties.sender)
+            .bytes(parties.asked);
         if kind == AttackKind::Register {
             return users.finish() as u32;
         }
         let method = message.method().unwrap_or_default();
-        users.bytes(parties.called).bytes(method).number(parties.tag.is_some().into()).finish() as u32
+        users
+            .bytes(parties.called)
+            .bytes(method)
+            .number(parties.tag.is_some().into())
+            .finish() as u32
     }
 
     /// Hash of the fact that the victim challenges such requests of this sender. Servers decide by
@@ -220,8 +323,16 @@ impl Engine {
     /// Asterisk leaves the port out.
     pub(super) fn challenge_of(&self, message: &Message<'_>, path: Path, kind: AttackKind) -> u64 {
         let from = message.from().map(|from| from.parts()).unwrap_or_default();
-        let hash = self.key.hash(Purpose::Challenged).address(path.source).address(path.victim);
-        let method = if kind == AttackKind::Other { message.cseq().map(|cseq| cseq.method) } else { None };
+        let hash = self
+            .key
+            .hash(Purpose::Challenged)
+            .address(path.source)
+            .address(path.victim);
+        let method = if kind == AttackKind::Other {
+            message.cseq().map(|cseq| cseq.method)
+        } else {
+            None
+        };
         let hash = hash.bytes(message.to().map(|to| to.user()).unwrap_or_default());
         hash.number(kind as u32)
             .bytes(method.unwrap_or_default())
@@ -256,9 +367,16 @@ impl Engine {
 /// Adds credentials to the fingerprint of an attempt. The response differs with everything it is
 /// computed from (RFC 7616, 3.4.1), so it identifies an attempt.
 fn with_credentials(fingerprint: Hash<Folded>, credentials: &Credentials<'_>) -> Hash<Folded> {
-    let Credentials { response, nonce, username, .. } = *credentials;
+    let Credentials {
+        response,
+        nonce,
+        username,
+        ..
+    } = *credentials;
     match response {
         Some(response) => fingerprint.bytes(response),
-        None => fingerprint.bytes(nonce.unwrap_or_default()).bytes(username.unwrap_or_default()),
+        None => fingerprint
+            .bytes(nonce.unwrap_or_default())
+            .bytes(username.unwrap_or_default()),
     }
 }

@@ -8,7 +8,7 @@ use log_format::time::Timestamp;
 
 use super::answer::registration_of;
 use super::detection::Detection;
-use super::{Engine, PacketContext, CapturedMessage};
+use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::line;
 use crate::detect::sources::GRACE;
 use crate::observation::Finding;
@@ -47,8 +47,18 @@ impl DelayedCheck {
 type RuleCount = (Rule, u32, bool);
 
 impl Engine {
-    pub(super) fn schedule_check(&mut self, captured: &CapturedMessage<'_, '_>, attack: AttackKind) {
-        let CapturedMessage { message, path, source_port, is_proven, seen } = *captured;
+    pub(super) fn schedule_check(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        attack: AttackKind,
+    ) {
+        let CapturedMessage {
+            message,
+            path,
+            source_port,
+            is_proven,
+            seen,
+        } = *captured;
         if self.checks.len() >= MAX_CHECKS {
             // The source's next request may schedule a check again.
             if let Some(source) = self.sources.get(path.source) {
@@ -110,8 +120,18 @@ impl Engine {
         triggered: [Option<RuleCount>; 2],
         findings: &mut Vec<Finding>,
     ) {
-        let DelayedCheck { due: _, path, source_port, attack, is_proven, agent, account, line, at, packet } =
-            check;
+        let DelayedCheck {
+            due: _,
+            path,
+            source_port,
+            attack,
+            is_proven,
+            agent,
+            account,
+            line,
+            at,
+            packet,
+        } = check;
         let seen = PacketContext::later(now, at, packet);
         if let Some(source) = self.sources.get(path.source) {
             source.check_done();
@@ -121,7 +141,12 @@ impl Engine {
                 agent: agent.clone(),
                 account: account.clone(),
                 line: line.clone(),
-                ..Detection::new(rule, attack, is_heard || (is_proven && self.is_answered(rule, path)), count)
+                ..Detection::new(
+                    rule,
+                    attack,
+                    is_heard || (is_proven && self.is_answered(rule, path)),
+                    count,
+                )
             };
             self.handle_detection((path, source_port), detection, seen, findings);
         }
@@ -129,17 +154,27 @@ impl Engine {
 
     /// The enumeration and sweep rules, each with its count and whether the source is proven to
     /// have received the responses.
-    pub(super) fn unsuccessful_requests(&mut self, path: Path, now: Timestamp) -> [Option<RuleCount>; 2] {
+    pub(super) fn unsuccessful_requests(
+        &mut self,
+        path: Path,
+        now: Timestamp,
+    ) -> [Option<RuleCount>; 2] {
         let limits = &self.prepared.policy.limits;
         let victim = self.sources.victim_hash(path.victim);
-        let Some(source) = self.sources.get(path.source).filter(|source| source.has_enough_to_judge(limits))
+        let Some(source) = self
+            .sources
+            .get(path.source)
+            .filter(|source| source.has_enough_to_judge(limits))
         else {
             return [None; 2];
         };
         // A victim that answered before and is silent now has failed. Its clients are not to blame.
-        let is_unseen =
-            !self.visibility.has_responded(path.victim) && !self.visibility.is_down(path.victim, now);
-        let has_registered = |user| self.proofs.is_marked(registration_of(self.key, victim, user));
+        let is_unseen = !self.visibility.has_responded(path.victim)
+            && !self.visibility.is_down(path.victim, now);
+        let has_registered = |user| {
+            self.proofs
+                .is_marked(registration_of(self.key, victim, user))
+        };
         let users = source.unsuccessful_users(victim, limits.users, is_unseen, has_registered, now);
         let victims = source.unsuccessful_victims(limits, now);
         [

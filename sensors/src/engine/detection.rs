@@ -18,7 +18,7 @@ use log_format::event::{
 use log_format::time::Timestamp;
 
 use super::mitigation::Consequence;
-use super::{Engine, PacketContext, CapturedMessage};
+use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::reports::VerdictScope;
 use crate::detect::{Subject, line};
 use crate::observation::{Finding, Note, Verdict};
@@ -55,7 +55,9 @@ pub(super) struct Detection {
 
 impl Detection {
     pub(super) fn new(rule: Rule, attack: AttackKind, is_proven: bool, count: u32) -> Self {
-        let most = if rule == Rule::Dns || (!is_proven && matches!(rule, Rule::Tftp | Rule::RequestRate)) {
+        let most = if rule == Rule::Dns
+            || (!is_proven && matches!(rule, Rule::Tftp | Rule::RequestRate))
+        {
             Sanction::Shape
         } else if rule == Rule::RequestRate {
             Sanction::SoftBlock
@@ -65,7 +67,11 @@ impl Detection {
         Self {
             rule,
             attack,
-            evidence: if is_proven { Evidence::Proven } else { Evidence::Unproven },
+            evidence: if is_proven {
+                Evidence::Proven
+            } else {
+                Evidence::Unproven
+            },
             count,
             scope: Scope::Address,
             agent: Text::default(),
@@ -106,17 +112,35 @@ impl Engine {
     pub(super) fn detect_quoting(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        mut detection: Detection, agent: Option<&[u8]>,
+        mut detection: Detection,
+        agent: Option<&[u8]>,
         findings: &mut Vec<Finding>,
     ) {
         self.corroborate(captured.path.source, &mut detection);
         // Do not build a quotation for each further packet of an attack that is already reported.
         let source = captured.path.source;
         let is_exempted = detection.most == Sanction::Observe || self.is_exempted(captured.path);
-        let scope = if is_exempted { VerdictScope::Exempted } else { VerdictScope::Whole };
+        let scope = if is_exempted {
+            VerdictScope::Exempted
+        } else {
+            VerdictScope::Whole
+        };
         let subject = Subject::of(source);
-        let is_news = || self.reports.should_report(subject, scope, detection.rule, detection.evidence, captured.seen.now);
-        if self.prepared.policy.is_on_for(detection.rule, captured.path.victim) && is_news() {
+        let is_news = || {
+            self.reports.should_report(
+                subject,
+                scope,
+                detection.rule,
+                detection.evidence,
+                captured.seen.now,
+            )
+        };
+        if self
+            .prepared
+            .policy
+            .is_on_for(detection.rule, captured.path.victim)
+            && is_news()
+        {
             let mut detection = detection.quoting(captured);
             if let Some(agent) = agent {
                 detection.agent = Text::new(agent);
@@ -126,13 +150,24 @@ impl Engine {
             {
                 detection.agent = self.agents.name(source.agent);
             }
-            self.handle_detection((captured.path, captured.source_port), detection, captured.seen, findings);
+            self.handle_detection(
+                (captured.path, captured.source_port),
+                detection,
+                captured.seen,
+                findings,
+            );
         }
     }
 
     /// Handles a detection. It is delayed if the source may be a gateway that is starting up.
     #[cold]
-    pub(super) fn handle_detection(&mut self, flow: SourceFlow, detection: Detection, mut seen: PacketContext, findings: &mut Vec<Finding>) {
+    pub(super) fn handle_detection(
+        &mut self,
+        flow: SourceFlow,
+        detection: Detection,
+        mut seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         if detection.rule == Rule::Enumeration {
             if self.may_be_removed_accounts(flow.0, &detection, seen) {
                 return self.await_success(flow, detection, seen, findings);
@@ -143,7 +178,13 @@ impl Engine {
     }
 
     /// Handles a detection at once, according to the rule's mode.
-    pub(super) fn apply_without_waiting(&mut self, flow: SourceFlow, detection: Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
+    pub(super) fn apply_without_waiting(
+        &mut self,
+        flow: SourceFlow,
+        detection: Detection,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         let (path, source_port) = flow;
         match self.prepared.policy.mode_for(detection.rule, path.victim) {
             Mode::Off => return,
@@ -153,9 +194,21 @@ impl Engine {
             }
             Mode::Enforce => {}
         }
-        if detection.rule == Rule::Sweep && self.may_be_monitoring((path, source_port), &detection, seen) {
-            if !self.sources.get(path.source).is_some_and(|source| source.seeks_registrar()) {
-                self.note((path, source_port), (NoteKind::Monitoring, 0), &detection, seen, findings);
+        if detection.rule == Rule::Sweep
+            && self.may_be_monitoring((path, source_port), &detection, seen)
+        {
+            if !self
+                .sources
+                .get(path.source)
+                .is_some_and(|source| source.seeks_registrar())
+            {
+                self.note(
+                    (path, source_port),
+                    (NoteKind::Monitoring, 0),
+                    &detection,
+                    seen,
+                    findings,
+                );
             }
             return;
         }
@@ -163,7 +216,13 @@ impl Engine {
     }
 
     /// Turns a detection into a verdict or a note, depending on what is known about the source.
-    pub(super) fn apply_detection(&mut self, flow: SourceFlow, mut detection: Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
+    pub(super) fn apply_detection(
+        &mut self,
+        flow: SourceFlow,
+        mut detection: Detection,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         let (path, source_port) = flow;
         match self.consequence(path, source_port, &detection, seen) {
             Consequence::Verdict(scope) => detection.scope = scope,
@@ -179,9 +238,20 @@ impl Engine {
         let scope = VerdictScope::of(detection.scope, path.victim, sanction == Sanction::Observe);
         let subject = Subject::around(
             path.source,
-            if let VerdictScope::Network(length) = scope { length } else { Subject::OWN },
+            if let VerdictScope::Network(length) = scope {
+                length
+            } else {
+                Subject::OWN
+            },
         );
-        let Some(seconds) = self.reports.verdict(subject, scope, detection.rule, detection.evidence, seconds, seen.now) else {
+        let Some(seconds) = self.reports.verdict(
+            subject,
+            scope,
+            detection.rule,
+            detection.evidence,
+            seconds,
+            seen.now,
+        ) else {
             return;
         };
         self.statistics.attacks += 1;
@@ -189,8 +259,10 @@ impl Engine {
             source.is_detected = true;
         }
         let wider = self.port_closed(path, &detection, seen);
-        let verdict =
-            Verdict { spared, ..self.verdict(flow, detection, sanction, seconds, seen) };
+        let verdict = Verdict {
+            spared,
+            ..self.verdict(flow, detection, sanction, seconds, seen)
+        };
         self.blocked.block_for(&verdict, seen.now);
         findings.push(Finding::Attack(verdict));
         if let Some(wider) = wider {
@@ -200,8 +272,15 @@ impl Engine {
 
     /// The scope that a block may have. A block of an address with phones applies at the victim
     /// only.
-    pub(super) fn scope_for(&self, path: Path, scope: Scope, most: Sanction, seen: PacketContext) -> Scope {
-        let drops = Sanction::SoftBlock <= most && !self.is_exempted(path) && !self.is_between_servers;
+    pub(super) fn scope_for(
+        &self,
+        path: Path,
+        scope: Scope,
+        most: Sanction,
+        seen: PacketContext,
+    ) -> Scope {
+        let drops =
+            Sanction::SoftBlock <= most && !self.is_exempted(path) && !self.is_between_servers;
         // A system's report may name an address that no packet on the wire has.
         let has_address = !path.victim.is_unspecified() && !path.victim.is_loopback();
         match scope {
@@ -213,20 +292,33 @@ impl Engine {
 
     /// Narrows the scope of a detection with [`Self::scope_for`]. Returns the phones that its block
     /// spares.
-    fn narrow(&self, path: Path, detection: &mut Detection, seen: PacketContext) -> Vec<SocketAddr> {
+    fn narrow(
+        &self,
+        path: Path,
+        detection: &mut Detection,
+        seen: PacketContext,
+    ) -> Vec<SocketAddr> {
         detection.scope = self.scope_for(path, detection.scope, detection.most, seen);
         if detection.scope != Scope::AroundPhones {
             return Vec::new();
         }
-        let is_unsure = self.has_relationship(path, seen) && self.neighbours((path, 0), seen).is_unsure;
-        let spared = if is_unsure { None } else { self.protected.spared(path, seen.now) };
+        let is_unsure =
+            self.has_relationship(path, seen) && self.neighbours((path, 0), seen).is_unsure;
+        let spared = if is_unsure {
+            None
+        } else {
+            self.protected.spared(path, seen.now)
+        };
         let Some(mut spared) = spared else {
             detection.scope = Scope::Address;
             detection.most = Sanction::Observe;
             detection.is_over_budget = true;
             return Vec::new();
         };
-        spared.extend(self.trunk_ports(path, seen).map(|port| SocketAddr::new(path.source, port)));
+        spared.extend(
+            self.trunk_ports(path, seen)
+                .map(|port| SocketAddr::new(path.source, port)),
+        );
         spared.sort_unstable();
         spared.dedup();
         spared
@@ -234,22 +326,50 @@ impl Engine {
 
     /// Records the port that a verdict closes. If too many of the source's ports are closed,
     /// returns a detection against all its ports without a working phone.
-    fn port_closed(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> Option<Detection> {
-        let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = detection.scope else { return None };
+    fn port_closed(
+        &mut self,
+        path: Path,
+        detection: &Detection,
+        seen: PacketContext,
+    ) -> Option<Detection> {
+        let (Scope::PortAtSystem(port) | Scope::AddressPort(port)) = detection.scope else {
+            return None;
+        };
         if detection.evidence == Evidence::Unproven || !self.has_relationship(path, seen) {
             return None;
         }
         // The counts of the other rules are those of the address, and must not hit its next port.
         self.sources.forget(path.source);
         self.prefix_walk.forget(path.source, seen.now);
-        let wider = Detection { scope: Scope::Address, is_over_budget: true, ..detection.clone() };
+        let wider = Detection {
+            scope: Scope::Address,
+            is_over_budget: true,
+            ..detection.clone()
+        };
         self.protected.close(path, port, seen.now).then_some(wider)
     }
 
-    pub(super) fn verdict(&self, flow: SourceFlow, detection: Detection, sanction: Sanction, seconds: u64, seen: PacketContext) -> Verdict {
+    pub(super) fn verdict(
+        &self,
+        flow: SourceFlow,
+        detection: Detection,
+        sanction: Sanction,
+        seconds: u64,
+        seen: PacketContext,
+    ) -> Verdict {
         let (path, source_port) = flow;
-        let Detection { rule, attack, evidence, count, scope, agent, account, line, most: _, is_over_budget: _ } =
-            detection;
+        let Detection {
+            rule,
+            attack,
+            evidence,
+            count,
+            scope,
+            agent,
+            account,
+            line,
+            most: _,
+            is_over_budget: _,
+        } = detection;
         Verdict {
             observed: AttackObserved {
                 source: path.source,
@@ -268,7 +388,11 @@ impl Engine {
                 line,
                 country: None,
             },
-            seconds: if sanction == Sanction::Observe { 0 } else { seconds },
+            seconds: if sanction == Sanction::Observe {
+                0
+            } else {
+                seconds
+            },
             is_between_servers: false,
             spared: Vec::new(),
             packet: seen.packet,
@@ -278,7 +402,14 @@ impl Engine {
 
     /// Reports something without blocking, once an hour for each source and topic.
     #[cold]
-    pub(super) fn note(&mut self, flow: SourceFlow, topic: NoteTopic, detection: &Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
+    pub(super) fn note(
+        &mut self,
+        flow: SourceFlow,
+        topic: NoteTopic,
+        detection: &Detection,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         let (path, source_port) = flow;
         let (kind, about) = topic;
         let is_of_victim = matches!(
@@ -288,13 +419,19 @@ impl Engine {
                 | NoteKind::CertificateRefused
                 | NoteKind::TooManyPhones
         );
-        let subject = Subject::of(if is_of_victim { path.victim } else { path.source });
+        let subject = Subject::of(if is_of_victim {
+            path.victim
+        } else {
+            path.source
+        });
         if !self.reports.note(subject, about, kind as u8, seen.now) {
             return;
         }
         self.statistics.notes += 1;
-        let has_rule =
-            matches!(kind, NoteKind::RuleObserved | NoteKind::SpoofSuspected | NoteKind::TargetUnderAttack);
+        let has_rule = matches!(
+            kind,
+            NoteKind::RuleObserved | NoteKind::SpoofSuspected | NoteKind::TargetUnderAttack
+        );
         let observed = NoteObserved {
             kind,
             source: path.source,
@@ -308,7 +445,11 @@ impl Engine {
             count: detection.count,
             line: detection.line.clone(),
         };
-        findings.push(Finding::Note(Note { observed, packet: seen.packet, at: seen.at }));
+        findings.push(Finding::Note(Note {
+            observed,
+            packet: seen.packet,
+            at: seen.at,
+        }));
     }
 
     /// Whether source and victim have a legitimate relationship. Unproven evidence against such a
@@ -321,21 +462,30 @@ impl Engine {
     pub(super) fn has_phones(&self, path: Path, now: Timestamp) -> bool {
         let is_listed = self.protected.has_within(path.source, Subject::OWN, now)
             || self.prepared.is_any_partner(path.source);
-        is_listed || self.protected.knows(path.source, path.victim, now) || self.is_partner(path, now)
+        is_listed
+            || self.protected.knows(path.source, path.victim, now)
+            || self.is_partner(path, now)
     }
 
     /// Whether offences on this path are reported but never sanctioned.
     pub(super) fn is_exempted(&self, path: Path) -> bool {
         self.prepared.is_allowed(path.source)
             || self.is_from_inside(path)
-            || self.prepared.policy.customers.allows(path.source, path.victim)
+            || self
+                .prepared
+                .policy
+                .customers
+                .allows(path.source, path.victim)
     }
 
     /// A decoy corroborates the evidence: no customer with a proven address asks for what does not
     /// exist.
     fn corroborate(&mut self, source: IpAddr, detection: &mut Detection) {
         if detection.evidence == Evidence::Proven
-            && self.sources.get(source).is_some_and(|source| source.is_decoyed)
+            && self
+                .sources
+                .get(source)
+                .is_some_and(|source| source.is_decoyed)
         {
             detection.evidence = Evidence::Corroborated;
         }
@@ -363,6 +513,10 @@ impl Engine {
         if detection.is_over_budget && detection.most == Sanction::Observe {
             return (Sanction::Observe, REPORT_SECONDS);
         }
-        if detection.most < sanction { (detection.most, policy.soft_block_seconds) } else { (sanction, seconds) }
+        if detection.most < sanction {
+            (detection.most, policy.soft_block_seconds)
+        } else {
+            (sanction, seconds)
+        }
     }
 }

@@ -15,7 +15,7 @@ use serde::{Deserialize, Serialize};
 
 use super::coverage::Coverage;
 use super::prepared::Origin;
-use super::{Engine, CapturedMessage};
+use super::{CapturedMessage, Engine};
 use crate::detect::Subject;
 use crate::keyed::{Key, Purpose};
 use crate::table::Table;
@@ -120,7 +120,8 @@ impl Block {
         if now.since(self.since) >= SETTLED_AFTER {
             self.settled_answers = self.settled_answers.saturating_add(1);
         }
-        self.owed.is_some_and(|owed| owed + SLACK < self.answers) || self.settled_answers >= SETTLED_ANSWERS
+        self.owed.is_some_and(|owed| owed + SLACK < self.answers)
+            || self.settled_answers >= SETTLED_ANSWERS
     }
 }
 
@@ -169,8 +170,11 @@ impl Effects {
 
     #[inline(always)]
     fn slot(&mut self, source: IpAddr) -> Option<&mut Slot> {
-        let hash = Subject::of(source).number().wrapping_mul(0x9e37_79b9_7f4a_7c15);
-        self.slots.get_mut((hash >> (u64::BITS - SLOT_BITS)) as usize)
+        let hash = Subject::of(source)
+            .number()
+            .wrapping_mul(0x9e37_79b9_7f4a_7c15);
+        self.slots
+            .get_mut((hash >> (u64::BITS - SLOT_BITS)) as usize)
     }
 
     #[inline(always)]
@@ -193,9 +197,15 @@ impl Effects {
 
     fn follow(&mut self, change: BlockChange, now: Timestamp) {
         match change {
-            BlockChange::Began(source, reach, lasts) => self.begin(source, reach, now, now.after(lasts)),
-            BlockChange::Ended(source, reach) => self.end(source, |other_reach| other_reach == reach),
-            BlockChange::PortsEnded(source) => self.end(source, |reach| matches!(reach, Reach::Port(_))),
+            BlockChange::Began(source, reach, lasts) => {
+                self.begin(source, reach, now, now.after(lasts))
+            }
+            BlockChange::Ended(source, reach) => {
+                self.end(source, |other_reach| other_reach == reach)
+            }
+            BlockChange::PortsEnded(source) => {
+                self.end(source, |reach| matches!(reach, Reach::Port(_)))
+            }
             BlockChange::Spared(phone, system) if self.spared.len() < MAX_SPARED => {
                 self.spared.insert((phone, system));
             }
@@ -212,10 +222,24 @@ impl Effects {
         if let Some(slot) = self.slot(source) {
             slot.has_block = true;
         }
-        let blocks = self.blocks.entry(Subject::of(source)).or_insert_with(|| Vec::with_capacity(1));
-        let new = Block { source, reach, since: now, until, owed: None, answers: 0, settled_answers: 0 };
+        let blocks = self
+            .blocks
+            .entry(Subject::of(source))
+            .or_insert_with(|| Vec::with_capacity(1));
+        let new = Block {
+            source,
+            reach,
+            since: now,
+            until,
+            owed: None,
+            answers: 0,
+            settled_answers: 0,
+        };
         let has_room = !is_full && blocks.len() < MAX_BLOCKS_OF_ONE;
-        match blocks.iter_mut().find(|block| block.source == source && block.reach == reach) {
+        match blocks
+            .iter_mut()
+            .find(|block| block.source == source && block.reach == reach)
+        {
             Some(known) if now < known.until => known.until = until,
             Some(ended) => *ended = new,
             None if has_room => {
@@ -227,8 +251,12 @@ impl Effects {
     }
 
     fn end(&mut self, source: IpAddr, is_meant: impl Fn(Reach) -> bool) {
-        let Some(blocks) = self.blocks.get_mut(&Subject::of(source)) else { return };
-        self.held -= blocks.extract_if(.., |block| block.source == source && is_meant(block.reach)).count();
+        let Some(blocks) = self.blocks.get_mut(&Subject::of(source)) else {
+            return;
+        };
+        self.held -= blocks
+            .extract_if(.., |block| block.source == source && is_meant(block.reach))
+            .count();
         if blocks.is_empty() {
             self.blocks.remove(&Subject::of(source));
         }
@@ -239,14 +267,21 @@ impl Effects {
         let mut before = std::mem::replace(&mut self.blocks, HashMap::with_hasher(self.key));
         self.held = 0;
         self.spared.clear();
-        for slot in self.slots.iter_mut() { slot.has_block = false; }
+        for slot in self.slots.iter_mut() {
+            slot.has_block = false;
+        }
         for change in all {
             if let BlockChange::Began(source, reach, _) = *change
                 && self.held < BlockChange::MOST
                 && let Some(earlier) = before.get_mut(&Subject::of(source))
-                && let Some(index) = earlier.iter().position(|block| block.source == source && block.reach == reach)
+                && let Some(index) = earlier
+                    .iter()
+                    .position(|block| block.source == source && block.reach == reach)
             {
-                let blocks = self.blocks.entry(Subject::of(source)).or_insert_with(|| Vec::with_capacity(1));
+                let blocks = self
+                    .blocks
+                    .entry(Subject::of(source))
+                    .or_insert_with(|| Vec::with_capacity(1));
                 blocks.push(earlier.swap_remove(index));
                 self.held += 1;
             }
@@ -256,8 +291,13 @@ impl Effects {
 
     /// The block that should have dropped the request to which this is the response.
     fn block_of(&mut self, answer: Answer, now: Timestamp) -> Option<&mut Block> {
-        let Answer { system, client, is_from_sip_port } = answer;
-        let is_spared = || self.spared.len() >= MAX_SPARED || self.spared.contains(&(client, system.ip()));
+        let Answer {
+            system,
+            client,
+            is_from_sip_port,
+        } = answer;
+        let is_spared =
+            || self.spared.len() >= MAX_SPARED || self.spared.contains(&(client, system.ip()));
         let covers = |block: &Block| {
             let is_source = block.source == client.ip();
             match block.reach {
@@ -265,14 +305,16 @@ impl Effects {
                 Reach::Network => true,
                 Reach::Sip => is_source && is_from_sip_port,
                 Reach::Port(port) => is_source && port == client.port() && is_from_sip_port,
-                Reach::PortAtSystem(port, at) => is_source && port == client.port() && at == system.ip(),
+                Reach::PortAtSystem(port, at) => {
+                    is_source && port == client.port() && at == system.ip()
+                }
                 Reach::AroundPhones(at) => at == system.ip() && !is_spared(),
             }
         };
         let blocks = self.blocks.get_mut(&Subject::of(client.ip()))?;
-        blocks
-            .iter_mut()
-            .find(|block| block.since <= now && now.after(END_MARGIN) < block.until && covers(block))
+        blocks.iter_mut().find(|block| {
+            block.since <= now && now.after(END_MARGIN) < block.until && covers(block)
+        })
     }
 
     /// Counts a response that a block should have prevented. Returns whether that block has failed.
@@ -280,9 +322,14 @@ impl Effects {
         let slot = self.slot(answer.client.ip()).copied().unwrap_or_default();
         let is_repeated = self.counted.get(&transaction).is_some();
         self.counted.insert(transaction, ());
-        let Some(block) = self.block_of(answer, now) else { return false };
-        block.owed.get_or_insert(u32::from(slot.requests) + u32::from(slot.earlier_requests));
-        let may_be_earlier = matches!(origin, Origin::Report { .. }) && now.since(block.since) < REPORTS_LAG;
+        let Some(block) = self.block_of(answer, now) else {
+            return false;
+        };
+        block
+            .owed
+            .get_or_insert(u32::from(slot.requests) + u32::from(slot.earlier_requests));
+        let may_be_earlier =
+            matches!(origin, Origin::Report { .. }) && now.since(block.since) < REPORTS_LAG;
         !is_repeated && !may_be_earlier && block.count(now)
     }
 
@@ -290,7 +337,9 @@ impl Effects {
         self.answering.retain(|_, until| now < *until);
         if now.since(self.period_began) >= PERIOD {
             self.period_began = now;
-            for slot in self.slots.iter_mut() { slot.earlier_requests = std::mem::take(&mut slot.requests); }
+            for slot in self.slots.iter_mut() {
+                slot.earlier_requests = std::mem::take(&mut slot.requests);
+            }
         }
     }
 }
@@ -299,7 +348,9 @@ impl Engine {
     /// Applies changes that the kernel has accepted. `at` is the current time.
     pub fn follow_blocks(&mut self, changes: &[BlockChange], at: Timestamp) {
         let now = self.timeline.at(at);
-        for change in changes { self.effects.follow(*change, now); }
+        for change in changes {
+            self.effects.follow(*change, now);
+        }
     }
 
     /// Replaces all blocks and spared phones with those that the kernel holds.
@@ -308,16 +359,28 @@ impl Engine {
         self.effects.replace(all, now);
     }
 
-    /// For how long nothing should drop packets before the sensor sees them, if a system has answered
-    /// a blocked source since the last call. The sensor may get only copies of that system's packets.
+    /// For how long nothing should drop packets before the sensor sees them, if a system has
+    /// answered a blocked source since the last call. The sensor may get only copies of that
+    /// system's packets.
     pub const fn take_pause_of_fast_path(&mut self) -> Option<Duration> {
         self.effects.pause.take()
     }
 
     /// Examines a final response to a source that may be blocked.
     #[inline(never)]
-    pub(super) fn check_effect(&mut self, captured: &CapturedMessage<'_, '_>, status: u16, origin: Origin) {
-        let CapturedMessage { message, path, source_port, seen, .. } = *captured;
+    pub(super) fn check_effect(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        status: u16,
+        origin: Origin,
+    ) {
+        let CapturedMessage {
+            message,
+            path,
+            source_port,
+            seen,
+            ..
+        } = *captured;
         let Some(cseq) = message.cseq() else { return };
         // A call from before the block may ring for minutes. These responses come at once.
         let is_prompt = cseq.method != b"INVITE" || matches!(status, 401 | 403 | 404 | 407 | 484);
@@ -329,12 +392,19 @@ impl Engine {
         if !is_prompt || seen.is_tunnelled || !self.should_be_dropped(answer, seen.now) {
             return;
         }
-        let hash = self.key.hash(Purpose::Transaction).address(path.source).number(cseq.number);
+        let hash = self
+            .key
+            .hash(Purpose::Transaction)
+            .address(path.source)
+            .number(cseq.number);
         let hash = hash.bytes(message.call_id().unwrap_or_default());
         let transaction = hash.bytes(message.branch().unwrap_or_default()).finish();
         if self.effects.count(answer, transaction, origin, seen.now) {
             if self.effects.waiting.len() < MAX_SYSTEMS {
-                self.effects.waiting.entry(answer.system).or_insert((answer, seen.now));
+                self.effects
+                    .waiting
+                    .entry(answer.system)
+                    .or_insert((answer, seen.now));
             }
             self.read_blocked_sources(path.victim, DOUBT_LASTS, seen.now);
         }
@@ -358,13 +428,18 @@ impl Engine {
             && !self.prepared.is_never(source)
             && !self.prepared.is_allowed(source)
             && !self.prepared.is_on_allowlist(source)
-            && !self.prepared.policy.customers.lets_through(source, answer.system.ip())
+            && !self
+                .prepared
+                .policy
+                .customers
+                .lets_through(source, answer.system.ip())
     }
 
     /// Reports the failed blocks that are still in force after [`CONFIRMED_AFTER`].
     pub(super) fn confirm_effects(&mut self, now: Timestamp) {
         self.effects.forget_old(now);
-        let is_due = |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| now.since(*at) >= CONFIRMED_AFTER;
+        let is_due =
+            |_: &SocketAddr, (_, at): &mut (Answer, Timestamp)| now.since(*at) >= CONFIRMED_AFTER;
         for (system, (answer, _)) in Vec::from_iter(self.effects.waiting.extract_if(.., is_due)) {
             if self.should_be_dropped(answer, now) {
                 self.coverage_hints.note(Coverage::AnswersBlocked(system));

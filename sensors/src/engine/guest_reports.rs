@@ -55,7 +55,13 @@ impl TlsClients {
 
     /// The address and port to which this client has lately been connected, if the address is one
     /// of `addresses`. The address that the server has reported is tried first.
-    fn server_of(&self, client_end: ClientEnd, reported: IpAddr, addresses: &[IpAddr], now: Timestamp) -> Option<SocketAddr> {
+    fn server_of(
+        &self,
+        client_end: ClientEnd,
+        reported: IpAddr,
+        addresses: &[IpAddr],
+        now: Timestamp,
+    ) -> Option<SocketAddr> {
         let (client, port) = client_end;
         let preferred = addresses.iter().filter(|address| **address == reported);
         preferred.chain(addresses).find_map(|&server| {
@@ -79,16 +85,37 @@ impl Engine {
         // Only frames advance the engine's clock. Alternating between two clocks would stretch its
         // time.
         let now = self.timeline.now();
-        let Report { source, source_port, destination, destination_port, payload, .. } = *report;
+        let Report {
+            source,
+            source_port,
+            destination,
+            destination_port,
+            payload,
+            ..
+        } = *report;
         if !report.transport.is_connection() {
             return;
         }
-        let mut datagram = Datagram { source, source_port, destination, destination_port, payload };
+        let mut datagram = Datagram {
+            source,
+            source_port,
+            destination,
+            destination_port,
+            payload,
+        };
         let packet = self.statistics.packets;
         // Reporters split long messages and drop what does not fit.
-        let seen =
-            PacketContext { now, at, packet, is_tunnelled: false, is_cut: true, leaves_guest: false, nic: None };
-        let server_of = |client, reported| self.tls_clients.server_of(client, reported, addresses, now);
+        let seen = PacketContext {
+            now,
+            at,
+            packet,
+            is_tunnelled: false,
+            is_cut: true,
+            leaves_guest: false,
+            nic: None,
+        };
+        let server_of =
+            |client, reported| self.tls_clients.server_of(client, reported, addresses, now);
         if let Some(server) = server_of((source, source_port), destination) {
             datagram.destination = server.ip();
             datagram.destination_port = server.port();
@@ -98,7 +125,12 @@ impl Engine {
         } else {
             return self.record_trunk(&datagram, addresses, seen);
         }
-        self.message(&datagram, Origin::Report { is_proven: true }, seen, findings);
+        self.message(
+            &datagram,
+            Origin::Report { is_proven: true },
+            seen,
+            findings,
+        );
     }
 
     /// Records a message on a TLS connection that the server has opened. It accuses no source.
@@ -113,40 +145,66 @@ impl Engine {
             .min_by_key(|address| **address != system.ip());
         // The wire shows what is not encrypted.
         let is_plain = |port| self.prepared.watched_tcp.has(port) && !self.prepared.tls.has(port);
-        let is_opened = !self.prepared.watched_tcp.has(system.port()) || self.prepared.tls.has(peer.port());
-        if let Some(address) =
-            own_address.filter(|address| is_opened && !is_plain(peer.port()) && self.service.follows(**address))
-            && let Ok(message) = sip::parse(datagram.payload)
+        let is_opened =
+            !self.prepared.watched_tcp.has(system.port()) || self.prepared.tls.has(peer.port());
+        if let Some(address) = own_address.filter(|address| {
+            is_opened && !is_plain(peer.port()) && self.service.follows(**address)
+        }) && let Ok(message) = sip::parse(datagram.payload)
         {
             system.set_ip(*address);
-            let hop = Hop { at: seen.at, system, peer, is_sent, transport: Transport::Reported };
+            let hop = Hop {
+                at: seen.at,
+                system,
+                peer,
+                is_sent,
+                transport: Transport::Reported,
+            };
             let is_known = self.prepared.is_listed_for(peer.ip(), *address);
             let is_own_number = |user: &[u8]| self.service.is_own_number(*address, user);
             self.recorder.take(
-                &message, datagram.payload,
+                &message,
+                datagram.payload,
                 hop,
                 seen.now,
-                Trust { is_known, is_own_number },
+                Trust {
+                    is_known,
+                    is_own_number,
+                },
             );
         }
     }
 
     /// Remembers the sender of a segment to a TLS port, which the stream reader has read.
     /// `has_hello`: the segment has completed the beginning of a ClientHello.
-    pub(super) fn note_tls_client(&mut self, segment: &Segment<'_>, has_hello: bool, seen: PacketContext) {
-        let Segment { source, source_port, destination, destination_port, .. } = *segment;
+    pub(super) fn note_tls_client(
+        &mut self,
+        segment: &Segment<'_>,
+        has_hello: bool,
+        seen: PacketContext,
+    ) {
+        let Segment {
+            source,
+            source_port,
+            destination,
+            destination_port,
+            ..
+        } = *segment;
         let key = (destination, source, source_port);
         // A server can make a connection that it opened to somebody's service look like one that
         // the other side opened. But a service sends no ClientHello, and seldom has a client's
         // port. The port is the only sign on a connection that is older than the sensor.
-        let is_client = || has_hello || source_port >= EPHEMERAL || self.tls_clients.0.get(&key).is_some();
+        let is_client =
+            || has_hello || source_port >= EPHEMERAL || self.tls_clients.0.get(&key).is_some();
         if !seen.is_tunnelled
             && !seen.leaves_guest
             && self.prepared.is_protected(destination)
             && is_client()
             && self.streams.is_proven_client(&segment.direction())
         {
-            let client = TlsClient { server_port: destination_port, last_segment: seen.now };
+            let client = TlsClient {
+                server_port: destination_port,
+                last_segment: seen.now,
+            };
             self.tls_clients.0.insert(key, client);
         }
     }

@@ -4,12 +4,14 @@
 
 use std::net::IpAddr;
 
-use log_format::event::{AttackKind, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, Text};
+use log_format::event::{
+    AttackKind, Evidence, NoteKind, NoteObserved, Rule, Sanction, Scope, Text,
+};
 use log_format::time::Timestamp;
 use sip::Message;
 
 use super::detection::{Detection, SourceFlow};
-use super::{Engine, PacketContext, CapturedMessage};
+use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::office::Port;
 use crate::detect::protected::{Neighbours, TRUNK_PORTS};
 use crate::detect::{Subject, walks};
@@ -31,7 +33,8 @@ impl Engine {
     /// Decides what follows from a detection.
     pub(super) fn consequence(
         &mut self,
-        path: Path, source_port: u16,
+        path: Path,
+        source_port: u16,
         detection: &Detection,
         seen: PacketContext,
     ) -> Consequence {
@@ -49,7 +52,8 @@ impl Engine {
         let may_hurt = detection.most > Sanction::Shape;
         if is_unproven
             && may_hurt
-            && (self.has_relationship(path, seen) || self.may_frame_trunk(path, detection.rule, seen.now))
+            && (self.has_relationship(path, seen)
+                || self.may_frame_trunk(path, detection.rule, seen.now))
         {
             return Consequence::Note(NoteKind::SpoofSuspected);
         }
@@ -79,9 +83,16 @@ impl Engine {
                 | Rule::UriInjection
                 | Rule::Malformed
         );
-        let checks_steadily =
-            self.sources.get(path.source).is_some_and(|source| source.is_steady() && !source.is_detected);
-        is_about_form && (checks_steadily || self.protected.callers.has_called(path.source, path.victim, now))
+        let checks_steadily = self
+            .sources
+            .get(path.source)
+            .is_some_and(|source| source.is_steady() && !source.is_detected);
+        is_about_form
+            && (checks_steadily
+                || self
+                    .protected
+                    .callers
+                    .has_called(path.source, path.victim, now))
     }
 
     /// Returns what is known about a port of the source and the other phones at its address.
@@ -90,24 +101,57 @@ impl Engine {
         let neighbours = self.protected.neighbours(path, port, seen.now);
         let is_trunk = neighbours.port == Port::Idle
             && self.prepared.sip.has(port)
-            && self.trunk_ports(path, seen).any(|trunk_port| trunk_port == port);
-        if is_trunk { Neighbours { port: Port::Trunk, ..neighbours } } else { neighbours }
+            && self
+                .trunk_ports(path, seen)
+                .any(|trunk_port| trunk_port == port);
+        if is_trunk {
+            Neighbours {
+                port: Port::Trunk,
+                ..neighbours
+            }
+        } else {
+            neighbours
+        }
     }
 
     /// The first few SIP ports, which a trunk is assumed to use even before it is seen there.
     pub(super) fn trunk_ports(&self, path: Path, seen: PacketContext) -> impl Iterator<Item = u16> {
-        let is_trunk =
-            self.is_partner(path, seen.now) || self.protected.callers.has(path.source, path.victim, seen.now);
-        let ports = self.prepared.policy.sip_ports.iter().flat_map(|ports| ports.first..=ports.last);
+        let is_trunk = self.is_partner(path, seen.now)
+            || self
+                .protected
+                .callers
+                .has(path.source, path.victim, seen.now);
+        let ports = self
+            .prepared
+            .policy
+            .sip_ports
+            .iter()
+            .flat_map(|ports| ports.first..=ports.last);
         ports.take(if is_trunk { TRUNK_PORTS } else { 0 })
     }
 
     /// Reports a note if phones were evicted from the full list of phones.
-    pub(super) fn note_crowded(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
+    pub(super) fn note_crowded(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        findings: &mut Vec<Finding>,
+    ) {
         if let Some(victim) = self.protected.take_crowded() {
-            let flow = (Path { victim, ..captured.path }, 0);
+            let flow = (
+                Path {
+                    victim,
+                    ..captured.path
+                },
+                0,
+            );
             let detection = Detection::new(Rule::Volume, AttackKind::Register, false, 1);
-            self.note(flow, (NoteKind::TooManyPhones, 0), &detection, captured.seen, findings);
+            self.note(
+                flow,
+                (NoteKind::TooManyPhones, 0),
+                &detection,
+                captured.seen,
+                findings,
+            );
         }
     }
 
@@ -135,8 +179,8 @@ impl Engine {
             || (self.prepared.is_protected(path.source) && !self.prepared.is_protected(path.victim))
     }
 
-    /// Whether the victim has a relationship with the source: it registers there, calls it, or sends it
-    /// OPTIONS. A registrar with few clients, which may be ours, counts as a partner too.
+    /// Whether the victim has a relationship with the source: it registers there, calls it, or
+    /// sends it OPTIONS. A registrar with few clients, which may be ours, counts as a partner too.
     pub(super) fn is_partner(&self, path: Path, now: Timestamp) -> bool {
         let system = path.victim;
         let address = path.source;
@@ -154,7 +198,10 @@ impl Engine {
     /// Whether the detection is about calls from the network of one of the victim's carriers.
     fn is_carriers_call(&self, path: Path, detection: &Detection, now: Timestamp) -> bool {
         detection.attack == AttackKind::Invite
-            && matches!(detection.rule, Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud)
+            && matches!(
+                detection.rule,
+                Rule::Enumeration | Rule::PrefixWalk | Rule::TollFraud
+            )
             && self.partners.has_beside(path.victim, path.source, now)
             && !self.protected.has(path.source, path.victim, now)
             && !self.prepared.policy.no_partners.contains(&path.source)
@@ -163,8 +210,18 @@ impl Engine {
     /// Notes a request outside a dialog to an address that is not known as one of our systems. If a
     /// telephone system sent it, the receiver may become a partner. A new source may be such a
     /// system.
-    pub(super) fn note_partner(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind, is_new: bool) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+    pub(super) fn note_partner(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        kind: AttackKind,
+        is_new: bool,
+    ) {
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         let may_be_system = is_new
             || self.is_between_servers
             || self.visibility.has_responded(path.source)
@@ -174,7 +231,8 @@ impl Engine {
             && !seen.is_tunnelled
             && !self.prepared.is_protected(path.victim)
         {
-            self.partners.asked(path.source, path.victim, self.branch(message), seen.now);
+            self.partners
+                .asked(path.source, path.victim, self.branch(message), seen.now);
         }
     }
 
@@ -185,19 +243,31 @@ impl Engine {
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         // A system also sends OPTIONS to its phones.
         let is_checked =
             kind == AttackKind::Options && !self.protected.has(path.victim, path.source, seen.now);
         let branch = self.branch(message);
         let is_carrier = kind == AttackKind::Register || is_checked;
-        if !seen.is_tunnelled && self.partners.answered(path.source, path.victim, branch, is_carrier, seen.now) {
+        if !seen.is_tunnelled
+            && self
+                .partners
+                .answered(path.source, path.victim, branch, is_carrier, seen.now)
+        {
             self.report_partner(captured, findings);
         }
     }
 
     fn branch(&self, message: &Message<'_>) -> u32 {
-        self.key.hash(Purpose::Branch).bytes(message.branch().unwrap_or_default()).finish() as u32
+        self.key
+            .hash(Purpose::Branch)
+            .bytes(message.branch().unwrap_or_default())
+            .finish() as u32
     }
 
     /// Counts a nonexistent user against a source whose refused requests are each exempt.
@@ -205,19 +275,34 @@ impl Engine {
     pub(super) fn walk(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        kind: AttackKind, user: u32, is_own: bool,
+        kind: AttackKind,
+        user: u32,
+        is_own: bool,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { path, source_port, is_proven, seen, .. } = *captured;
+        let CapturedMessage {
+            path,
+            source_port,
+            is_proven,
+            seen,
+            ..
+        } = *captured;
         // For a known source only registrations count, since a forger can have any server refuse
         // other requests. An unknown source's requests are exempt only if they are about its own
         // user.
         let has_relationship = self.has_relationship(path, seen);
-        let is_exempted = if kind == AttackKind::Register { has_relationship } else { is_own && !has_relationship };
+        let is_exempted = if kind == AttackKind::Register {
+            has_relationship
+        } else {
+            is_own && !has_relationship
+        };
         if !is_exempted {
             return;
         }
-        let Some(walked) = self.walks.refused(path.source, source_port, path.victim, user, seen.now) else {
+        let Some(walked) =
+            self.walks
+                .refused(path.source, source_port, path.victim, user, seen.now)
+        else {
             return;
         };
         let mut detection = Detection::new(Rule::Enumeration, kind, is_proven, walks::USERS);
@@ -226,20 +311,31 @@ impl Engine {
         // A blind forger does not know what the phone at this port calls itself.
         let is_forged = !is_proven
             && port != Port::Idle
-            && self.sources.get(path.source).is_some_and(|source| source.has_changed_agent);
+            && self
+                .sources
+                .get(path.source)
+                .is_some_and(|source| source.has_changed_agent);
         if walked.keeps_port && !is_shared && !is_forged {
             detection.scope = Scope::AddressPort(source_port);
         } else if is_shared || (!is_proven && has_relationship) {
             detection.most = Sanction::Observe;
         }
-        let detection = Detection { is_over_budget: true, ..detection.quoting(captured) };
+        let detection = Detection {
+            is_over_budget: true,
+            ..detection.quoting(captured)
+        };
         self.handle_detection((path, source_port), detection, seen, findings);
     }
 
     /// Reports a new business partner to the cluster and exempts it from country blocks.
     #[cold]
     fn report_partner(&mut self, captured: &CapturedMessage<'_, '_>, findings: &mut Vec<Finding>) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         // An address that answers a server's scan is not a carrier.
         if self.is_own_system(path.victim)
             || self.prepared.policy.no_partners.contains(&path.victim)
@@ -250,11 +346,13 @@ impl Engine {
         self.protected.report_address(path.victim);
         // A system also sends OPTIONS to its phones. They are known by their registrations.
         let is_phone = self.protected.has(path.victim, path.source, seen.now);
-        let is_guest = self.is_between_servers || self.outbound.has(path.source, path.victim, seen.now);
+        let is_guest =
+            self.is_between_servers || self.outbound.has(path.source, path.victim, seen.now);
         if is_phone || !(is_guest || self.is_own_system(path.source)) {
             return;
         }
-        self.protected.trunk_works(path.victim, path.victim_port, path.source, seen.now);
+        self.protected
+            .trunk_works(path.victim, path.victim_port, path.source, seen.now);
         self.partners.reported(path.source, path.victim, seen.now);
         if !self.reports.note(
             Subject::of(path.victim),
@@ -287,8 +385,18 @@ impl Engine {
 
     /// Reports once an hour that many sources attack a system. No source is blocked for this alone.
     #[cold]
-    pub(super) fn alarm(&mut self, flow: SourceFlow, detection: &Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
-        if self.prepared.policy.is_on_for(detection.rule, flow.0.victim) {
+    pub(super) fn alarm(
+        &mut self,
+        flow: SourceFlow,
+        detection: &Detection,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
+        if self
+            .prepared
+            .policy
+            .is_on_for(detection.rule, flow.0.victim)
+        {
             let about = (NoteKind::TargetUnderAttack, detection.rule as u64);
             self.note(flow, about, detection, seen, findings);
         }

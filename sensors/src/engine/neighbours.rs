@@ -8,26 +8,31 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use ipnet::IpNet;
-use log_format::event::{AttackObserved, Evidence, NoteObserved, Rule, Sanction, Scope, KnownSource};
+use log_format::event::{
+    AttackObserved, Evidence, KnownSource, NoteObserved, Rule, Sanction, Scope,
+};
 use log_format::time::Timestamp;
 
-use super::{Engine, CapturedMessage};
+use super::{CapturedMessage, Engine};
 use crate::detect::Subject;
 use crate::detect::meter::{Meter, Rate};
 use crate::keyed::{Key, Purpose};
 use crate::observation::{Finding, Note, Verdict};
+use crate::packet::AddressPair;
 use crate::policy::{Mode, Policy};
 use crate::proof::FilterSize;
 use crate::table::Table;
 use crate::transaction::Path;
-use crate::packet::AddressPair;
 
 /// The maximum number of remembered verdicts, and of servers whose verdicts are rate-limited.
 const MAX_REPORTED: usize = 16_384;
 /// The number of nonces that servers are expected to send each other in five minutes.
 const NONCES: usize = 100_000;
 /// The rate limit for verdicts about one server, for each sanction.
-const VERDICTS: Rate = Rate { every: Duration::from_secs(1), burst: 16 };
+const VERDICTS: Rate = Rate {
+    every: Duration::from_secs(1),
+    burst: 16,
+};
 /// The minimum time between two equal verdicts without a sanction.
 const OBSERVED_EVERY: Duration = Duration::from_secs(3_600);
 
@@ -42,10 +47,19 @@ pub(super) struct Neighbours {
 impl Neighbours {
     /// Notes a verdict. Returns whether to report it.
     fn should_report(&mut self, verdict: &Verdict, now: Timestamp) -> bool {
-        let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
+        let AttackObserved {
+            source,
+            victim,
+            scope,
+            sanction,
+            ..
+        } = verdict.observed;
         let topic = (source, victim, scope, sanction);
         let should_report = self.reported.get(&topic).is_none_or(|until| *until <= now)
-            && self.rates.entry((source, sanction)).is_some_and(|rate| rate.take(VERDICTS, now));
+            && self
+                .rates
+                .entry((source, sanction))
+                .is_some_and(|rate| rate.take(VERDICTS, now));
         if should_report {
             let quiet = match verdict.seconds {
                 0 => OBSERVED_EVERY,
@@ -72,7 +86,11 @@ impl Engine {
             engine.is_between_servers = true;
             let reported = Table::new(MAX_REPORTED, key);
             let rates = Table::new(MAX_REPORTED, key);
-            Box::new(Neighbours { engine, reported, rates })
+            Box::new(Neighbours {
+                engine,
+                reported,
+                rates,
+            })
         });
         neighbours.engine.set_policy(policy);
     }
@@ -80,9 +98,15 @@ impl Engine {
     fn policy_between_servers(&self) -> Policy {
         let main_policy = &self.prepared.policy;
         let alias = |address: &IpAddr| alias(self.key, *address);
-        let addresses = main_policy.servers.iter().flat_map(|server| &server.addresses);
+        let addresses = main_policy
+            .servers
+            .iter()
+            .flat_map(|server| &server.addresses);
         let allowed = addresses.filter(|address| self.prepared.is_allowed(**address));
-        let partners = main_policy.partners.iter().filter(|(one, other)| self.servers.are_neighbours(*one, *other));
+        let partners = main_policy
+            .partners
+            .iter()
+            .filter(|(one, other)| self.servers.are_neighbours(*one, *other));
         let mut policy = Policy {
             modes: main_policy.modes.clone(),
             limits: main_policy.limits.clone(),
@@ -92,9 +116,15 @@ impl Engine {
             block_seconds: main_policy.block_seconds,
             canary_users: main_policy.canary_users.clone(),
             allowed: allowed.map(alias).map(IpNet::from).collect(),
-            partners: partners.map(|(system, partner)| (alias(system), alias(partner))).collect(),
+            partners: partners
+                .map(|(system, partner)| (alias(system), alias(partner)))
+                .collect(),
             no_partners: main_policy.no_partners.iter().map(alias).collect(),
-            systems: main_policy.systems.iter().map(|(system, rules)| (alias(system), rules.clone())).collect(),
+            systems: main_policy
+                .systems
+                .iter()
+                .map(|(system, rules)| (alias(system), rules.clone()))
+                .collect(),
             ..Policy::default()
         };
         // These rules would mistake many sources from one network for a botnet.
@@ -114,12 +144,23 @@ impl Engine {
         if !self.servers.are_neighbours(path.source, path.victim) {
             return;
         }
-        let path =
-            Path { source: alias(self.key, path.source), victim: alias(self.key, path.victim), ..path };
+        let path = Path {
+            source: alias(self.key, path.source),
+            victim: alias(self.key, path.victim),
+            ..path
+        };
         seen.leaves_guest = false;
         self.run_neighbours(seen.now, findings, |engine, findings| {
             engine.run_due_checks(seen.now, findings);
-            read(engine, &CapturedMessage { path, seen, ..*captured }, findings);
+            read(
+                engine,
+                &CapturedMessage {
+                    path,
+                    seen,
+                    ..*captured
+                },
+                findings,
+            );
         });
     }
 
@@ -132,7 +173,9 @@ impl Engine {
     ) {
         let key = self.key;
         let mut found = Vec::new();
-        let Some(engine) = self.engine_for_servers() else { return };
+        let Some(engine) = self.engine_for_servers() else {
+            return;
+        };
         run(engine, &mut found);
         let is_near = engine.take_suspicion();
         self.has_suspect |= is_near;
@@ -141,12 +184,24 @@ impl Engine {
                 Finding::Attack(verdict) => {
                     findings.extend(self.neighbour_verdict(verdict, now).map(Finding::Attack))
                 }
-                Finding::Note(Note { observed, packet, at }) => {
+                Finding::Note(Note {
+                    observed,
+                    packet,
+                    at,
+                }) => {
                     let source = alias(key, observed.source);
                     let victim = alias(key, observed.victim);
                     self.statistics.notes += 1;
-                    let observed = NoteObserved { source, victim, ..observed };
-                    findings.push(Finding::Note(Note { observed, packet, at }));
+                    let observed = NoteObserved {
+                        source,
+                        victim,
+                        ..observed
+                    };
+                    findings.push(Finding::Note(Note {
+                        observed,
+                        packet,
+                        at,
+                    }));
                 }
             }
         }
@@ -162,10 +217,15 @@ impl Engine {
         // A blocked server can still reach its customer's other servers and its trunks, so it can
         // attack them next.
         if Sanction::SoftBlock <= observed.sanction {
-            neighbours.engine.reports.take_back(Subject::of(attacker), now);
+            neighbours
+                .engine
+                .reports
+                .take_back(Subject::of(attacker), now);
         }
-        let is_guessing =
-            matches!(observed.rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing);
+        let is_guessing = matches!(
+            observed.rule,
+            Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing
+        );
         // A customer's proxy forwards whatever scanners and callers send to the customer's
         // telephone system.
         let is_spared = self.servers.customer_of(observed.source)
@@ -184,7 +244,10 @@ impl Engine {
             neighbours.engine.bad_registrations.forget(attacker);
         }
         self.statistics.attacks += 1;
-        Some(Verdict { is_between_servers: true, ..verdict })
+        Some(Verdict {
+            is_between_servers: true,
+            ..verdict
+        })
     }
 
     /// Notes that a server has forged a packet from the first address to the second.
@@ -193,16 +256,27 @@ impl Engine {
         if let Some(neighbours) = &mut self.neighbours
             && self.servers.are_neighbours(source, victim)
         {
-            neighbours.engine.forged.note(alias(self.key, source), alias(self.key, victim), now);
+            neighbours
+                .engine
+                .forged
+                .note(alias(self.key, source), alias(self.key, victim), now);
         }
     }
 
     /// Forgets the offences of an unblocked address, if it is a server's.
     pub(super) fn forget_neighbour(&mut self, source: IpAddr) {
-        let Some(neighbours) = self.neighbours.as_mut() else { return };
-        if !self.servers.has(source) { return; }
+        let Some(neighbours) = self.neighbours.as_mut() else {
+            return;
+        };
+        if !self.servers.has(source) {
+            return;
+        }
         neighbours.engine.mark_unblocked(alias(self.key, source));
-        let topics: Vec<_> = neighbours.reported.keys().filter(|(known, ..)| *known == source).collect();
+        let topics: Vec<_> = neighbours
+            .reported
+            .keys()
+            .filter(|(known, ..)| *known == source)
+            .collect();
         for topic in topics {
             neighbours.reported.remove(&topic);
         }
@@ -211,8 +285,14 @@ impl Engine {
     /// The servers that have become known sources at other servers since the last call.
     pub(super) fn drain_known_neighbours(&mut self, at: Timestamp) -> Vec<KnownSource> {
         let key = self.key;
-        let known_sources = self.engine_for_servers().map(|engine| engine.drain_known_sources(at));
-        known_sources.into_iter().flatten().map(|known_sources| with_aliases(key, &known_sources)).collect()
+        let known_sources = self
+            .engine_for_servers()
+            .map(|engine| engine.drain_known_sources(at));
+        known_sources
+            .into_iter()
+            .flatten()
+            .map(|known_sources| with_aliases(key, &known_sources))
+            .collect()
     }
 
     /// Restores a known source, if it is a server that is known at another server.
@@ -223,7 +303,9 @@ impl Engine {
         until: Timestamp,
     ) {
         let aliased = with_aliases(self.key, known_sources);
-        if self.servers.are_neighbours(known_sources.source, known_sources.system)
+        if self
+            .servers
+            .are_neighbours(known_sources.source, known_sources.system)
             && let Some(engine) = self.engine_for_servers()
         {
             engine.restore_known_sources(&aliased, at, until);
@@ -233,7 +315,9 @@ impl Engine {
     /// Forgets that a server is a known source at other servers.
     pub(super) fn withdraw_known_neighbours(&mut self, source: IpAddr) {
         if let Some(neighbours) = &mut self.neighbours {
-            neighbours.engine.withdraw_known_sources(alias(self.key, source));
+            neighbours
+                .engine
+                .withdraw_known_sources(alias(self.key, source));
         }
     }
 
@@ -248,13 +332,19 @@ impl Engine {
 /// Maps an address to its alias, and an alias back to its address. The first byte stays, so that no
 /// alias is a multicast address.
 fn alias(key: Key, address: IpAddr) -> IpAddr {
-    let (IpAddr::V6(v6), Some(host)) = (address, Subject::host(address)) else { return address };
+    let (IpAddr::V6(v6), Some(host)) = (address, Subject::host(address)) else {
+        return address;
+    };
     let network = key.hash(Purpose::Source).long(host).finish() >> 8;
     Ipv6Addr::from_bits(v6.to_bits() ^ (u128::from(network) << 64)).into()
 }
 
 fn with_aliases(key: Key, known_sources: &KnownSource) -> KnownSource {
-    KnownSource { source: alias(key, known_sources.source), system: alias(key, known_sources.system), ..*known_sources }
+    KnownSource {
+        source: alias(key, known_sources.source),
+        system: alias(key, known_sources.system),
+        ..*known_sources
+    }
 }
 
 #[cfg(test)]

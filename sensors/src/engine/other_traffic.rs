@@ -39,13 +39,34 @@ impl Engine {
         if !self.prepared.ports(origin).has(path.victim_port) || self.is_exempt(path) {
             return;
         }
-        let detection = |count| Detection::new(Rule::Malformed, AttackKind::Other, origin.is_proven(), count);
-        self.count_violation((path, datagram.source_port), count, limit, seen, detection, findings);
+        let detection = |count| {
+            Detection::new(
+                Rule::Malformed,
+                AttackKind::Other,
+                origin.is_proven(),
+                count,
+            )
+        };
+        self.count_violation(
+            (path, datagram.source_port),
+            count,
+            limit,
+            seen,
+            detection,
+            findings,
+        );
     }
 
     /// Handles another protocol on a SIP port over TCP.
     #[cold]
-    pub(super) fn not_sip(&mut self, flow: SourceFlow, line: &[u8], is_proven: bool, seen: PacketContext, findings: &mut Vec<Finding>) {
+    pub(super) fn not_sip(
+        &mut self,
+        flow: SourceFlow,
+        line: &[u8],
+        is_proven: bool,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         let (path, port) = flow;
         self.statistics.not_sip += 1;
         if self.is_exempt(path) {
@@ -59,7 +80,14 @@ impl Engine {
             line: Text::new(line),
             ..Detection::new(Rule::NotSip, AttackKind::Other, is_proven, count)
         };
-        self.count_violation((path, port), Count::NotSip, limit, seen, detection, findings);
+        self.count_violation(
+            (path, port),
+            Count::NotSip,
+            limit,
+            seen,
+            detection,
+            findings,
+        );
     }
 
     /// A router or the receiver's kernel reported that the receiver of a request cannot be reached.
@@ -75,41 +103,85 @@ impl Engine {
     }
 
     /// Handles the end of a TLS session. A session without data is a probe.
-    pub(super) fn tls_ended(&mut self, ended: &TlsEnded, seen: PacketContext, findings: &mut Vec<Finding>) {
-        let TlsEnded { client: (source, port), server: (victim, victim_port), is_proven, .. } = *ended;
-        let path = Path { source, victim, victim_port };
+    pub(super) fn tls_ended(
+        &mut self,
+        ended: &TlsEnded,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
+        let TlsEnded {
+            client: (source, port),
+            server: (victim, victim_port),
+            is_proven,
+            ..
+        } = *ended;
+        let path = Path {
+            source,
+            victim,
+            victim_port,
+        };
         if ended.is_refused_by_client {
             // The certificate or the client's clock is wrong.
             if let Some(count) = self.visibility.certificate_refused(victim) {
-                let detection = Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
+                let detection =
+                    Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
                 let about = (NoteKind::CertificateRefused, 0);
                 self.note((path, port), about, &detection, seen, findings);
             }
             return;
         }
         let is_use = ended.has_data && !ended.has_failed;
-        if is_use && let Some(source) = self.sources.enter(source, seen.now) && is_proven {
+        if is_use
+            && let Some(source) = self.sources.enter(source, seen.now)
+            && is_proven
+        {
             source.uses_tls = true;
         }
-        let uses_tls = self.sources.get(source).is_some_and(|source| source.uses_tls);
+        let uses_tls = self
+            .sources
+            .get(source)
+            .is_some_and(|source| source.uses_tls);
         if is_use || uses_tls || self.is_exempt(path) || self.has_relationship(path, seen) {
             return;
         }
         let limit = self.prepared.policy.limits.tls_sessions;
-        let detection = |count| Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
-        self.count_violation((path, port), Count::TlsSessions, limit, seen, detection, findings);
+        let detection =
+            |count| Detection::new(Rule::TlsSessions, AttackKind::Other, is_proven, count);
+        self.count_violation(
+            (path, port),
+            Count::TlsSessions,
+            limit,
+            seen,
+            detection,
+            findings,
+        );
     }
 
     /// Counts an offence of a source, and raises a detection if it reaches the limit.
-    pub(super) fn count_violation(&mut self, flow: SourceFlow, count: Count, limit: Limit, seen: PacketContext, detection: impl FnOnce(u32) -> Detection, findings: &mut Vec<Finding>) {
+    pub(super) fn count_violation(
+        &mut self,
+        flow: SourceFlow,
+        count: Count,
+        limit: Limit,
+        seen: PacketContext,
+        detection: impl FnOnce(u32) -> Detection,
+        findings: &mut Vec<Finding>,
+    ) {
         let (path, port) = flow;
         let source = self.sources.enter(path.source, seen.now);
-        if let Some(count) = source.and_then(|source| source.count_violation(count, 1, limit, seen.now)) {
+        if let Some(count) =
+            source.and_then(|source| source.count_violation(count, 1, limit, seen.now))
+        {
             self.handle_detection((path, port), detection(count), seen, findings);
         }
     }
 
-    pub(super) fn dns(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
+    pub(super) fn dns(
+        &mut self,
+        datagram: &Datagram<'_>,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         let is_answer = datagram.source_port == DNS;
         let (path, port) = if is_answer {
             (datagram.path_back(), datagram.destination_port)
@@ -120,7 +192,10 @@ impl Engine {
             return;
         }
         let limits = &self.prepared.policy.limits;
-        match self.dns.seen(path.source, is_answer, datagram.payload, limits, seen.now) {
+        match self
+            .dns
+            .seen(path.source, is_answer, datagram.payload, limits, seen.now)
+        {
             Flow::Usual => {}
             Flow::TooMuch => {
                 let detection = Detection::new(Rule::Dns, AttackKind::Dns, false, limits.dns.burst);
@@ -129,8 +204,16 @@ impl Engine {
             // The client sent no queries: it is the victim of abused name servers.
             Flow::Unasked { answers } => {
                 let detection = Detection::new(Rule::Reflection, AttackKind::Dns, false, answers);
-                let reflected = Path { victim_port: port, ..datagram.path() };
-                self.alarm((reflected, datagram.source_port), &detection, seen, findings);
+                let reflected = Path {
+                    victim_port: port,
+                    ..datagram.path()
+                };
+                self.alarm(
+                    (reflected, datagram.source_port),
+                    &detection,
+                    seen,
+                    findings,
+                );
             }
         }
     }

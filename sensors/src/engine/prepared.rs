@@ -61,18 +61,33 @@ pub(super) struct PreparedPolicy {
 impl PreparedPolicy {
     pub(super) fn new(mut policy: Policy) -> Self {
         policy.forwarded.sort_unstable();
-        let mut never: Vec<IpAddr> = policy.never.iter().map(|address| address.to_canonical()).collect();
+        let mut never: Vec<IpAddr> = policy
+            .never
+            .iter()
+            .map(|address| address.to_canonical())
+            .collect();
         never.sort_unstable();
-        let mut canaries: Vec<Box<[u8]>> =
-            policy.canary_users.iter().map(|user| user.as_bytes().into()).collect();
+        let mut canaries: Vec<Box<[u8]>> = policy
+            .canary_users
+            .iter()
+            .map(|user| user.as_bytes().into())
+            .collect();
         canaries.sort_unstable();
-        let mut partners =
-            Vec::from_iter(policy.partners.iter().map(|(system, partner)| (*partner, *system)));
+        let mut partners = Vec::from_iter(
+            policy
+                .partners
+                .iter()
+                .map(|(system, partner)| (*partner, *system)),
+        );
         let mut guests = policy.guests.clone();
         partners.sort_unstable();
         guests.sort_unstable();
-        let tcp: Vec<PortRange> =
-            [&policy.sip_ports[..], &policy.sip_tcp_ports, &policy.websocket_ports].concat();
+        let tcp: Vec<PortRange> = [
+            &policy.sip_ports[..],
+            &policy.sip_tcp_ports,
+            &policy.websocket_ports,
+        ]
+        .concat();
         let watched: Vec<PortRange> = [&tcp[..], &policy.tls_ports].concat();
         Self {
             decoys: disjoint(&policy.decoys),
@@ -92,7 +107,11 @@ impl PreparedPolicy {
 
     /// Whether one end of a packet belongs to a forward that another sensor judges.
     #[inline(always)]
-    pub(super) fn is_forwarded(&self, protocol: Protocol, ends: impl FnOnce() -> [(IpAddr, u16); 2]) -> bool {
+    pub(super) fn is_forwarded(
+        &self,
+        protocol: Protocol,
+        ends: impl FnOnce() -> [(IpAddr, u16); 2],
+    ) -> bool {
         let all = &self.policy.forwarded;
         !all.is_empty()
             && ends().into_iter().any(|(address, port)| {
@@ -143,14 +162,19 @@ impl PreparedPolicy {
 
     /// Whether the cluster's log lists this address as a business partner of any system.
     pub(super) fn is_any_partner(&self, address: IpAddr) -> bool {
-        self.partners.binary_search_by_key(&address, |(partner, _)| *partner).is_ok()
+        self.partners
+            .binary_search_by_key(&address, |(partner, _)| *partner)
+            .is_ok()
     }
 
     /// Whether the victim's address or the user is a decoy.
     pub(super) fn is_decoy(&self, victim: IpAddr, user: &[u8]) -> bool {
         has_sorted(&self.decoys, victim)
             || (!self.canaries.is_empty()
-                && self.canaries.binary_search_by(|canary| canary.as_ref().cmp(user)).is_ok())
+                && self
+                    .canaries
+                    .binary_search_by(|canary| canary.as_ref().cmp(user))
+                    .is_ok())
     }
 }
 
@@ -167,5 +191,7 @@ fn disjoint(networks: &Vec<IpNet>) -> Vec<IpNet> {
 
 fn has_sorted(disjoint: &[IpNet], address: IpAddr) -> bool {
     let around = disjoint.partition_point(|network| network.broadcast() < address);
-    disjoint.get(around).is_some_and(|network| network.contains(&address))
+    disjoint
+        .get(around)
+        .is_some_and(|network| network.contains(&address))
 }

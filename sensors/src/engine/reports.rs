@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use log_format::event::{Rule, KnownSource};
+use log_format::event::{KnownSource, Rule};
 use log_format::time::Timestamp;
 
 use super::Engine;
@@ -28,7 +28,8 @@ impl Engine {
     /// systems come first.
     pub fn systems(&self, at: Timestamp) -> Vec<SocketAddr> {
         let now = self.timeline.clone().at(at);
-        let mut systems: Vec<SocketAddr> = self.visibility.systems(now).map(SocketAddr::from).collect();
+        let mut systems: Vec<SocketAddr> =
+            self.visibility.systems(now).map(SocketAddr::from).collect();
         systems.sort_unstable_by_key(|system| (!self.prepared.is_protected(system.ip()), *system));
         systems.truncate(MAX_SYSTEMS);
         systems
@@ -45,7 +46,11 @@ impl Engine {
     pub fn drain_auth_failures(&mut self, at: Timestamp) -> Vec<Rejection> {
         let now = self.timeline.at(at);
         let counts = |engine: &Self, source, victim| {
-            let path = Path { source, victim, victim_port: 0 };
+            let path = Path {
+                source,
+                victim,
+                victim_port: 0,
+            };
             !engine.is_exempted(path) && !engine.has_phones(path, now)
         };
         let auth_failures = self.bad_registrations.drain(now).into_iter();
@@ -65,16 +70,28 @@ impl Engine {
 
     /// Restores a known source that another sensor has seen, or this one before a restart. It
     /// expires at `until`; `at` is the current time by the same clock.
-    pub fn restore_known_sources(&mut self, known_sources: &KnownSource, at: Timestamp, until: Timestamp) {
-        self.protected.restore(known_sources, until.since(at), self.timeline.at(at));
+    pub fn restore_known_sources(
+        &mut self,
+        known_sources: &KnownSource,
+        at: Timestamp,
+        until: Timestamp,
+    ) {
+        self.protected
+            .restore(known_sources, until.since(at), self.timeline.at(at));
         self.restore_known_neighbours(known_sources, at, until);
     }
 
     /// Restores phones that the host knows to be registered, so that no block hits them.
     pub fn restore_phones(&mut self, phones: &[Registered], at: Timestamp) {
         let now = self.timeline.at(at);
-        for Registered { system, address, account } in phones {
-            self.protected.restore_phone(*address, *system, self.name(account.as_bytes()), now);
+        for Registered {
+            system,
+            address,
+            account,
+        } in phones
+        {
+            self.protected
+                .restore_phone(*address, *system, self.name(account.as_bytes()), now);
         }
     }
 

@@ -6,7 +6,7 @@ use sip::{Message, NameAddr, StartLine, Uri};
 
 use super::answer::FOREIGN_CALL;
 use super::detection::Detection;
-use super::{Engine, PacketContext, CapturedMessage};
+use super::{CapturedMessage, Engine, PacketContext};
 use crate::detect::prefix_walk::is_foreign;
 use crate::detect::protected::Protected;
 use crate::detect::sources::{Callee, Count, PlainRequest, Source};
@@ -36,7 +36,12 @@ impl Engine {
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         if seen.leaves_guest && !self.is_own_system(path.victim) {
             self.outbound.note(path.source, path.victim, seen.now);
         }
@@ -54,30 +59,50 @@ impl Engine {
         // The first nonce is hashed early, so that its bucket is loaded when the proof is checked.
         let mut others = message.all_credentials();
         let first = others.next();
-        let first = first.as_ref().map(|first| (first, self.repeated_nonce(captured, first)));
+        let first = first
+            .as_ref()
+            .map(|first| (first, self.repeated_nonce(captured, first)));
         let parties = Parties::of(message);
         let is_new = self.count_source(path.source);
         self.note_receiver(captured, kind, parties.tag.is_none(), is_new, findings);
-        let attempt =
-            message.has_credentials().then(|| self.attempt(captured, &parties, kind, first, others));
+        let attempt = message
+            .has_credentials()
+            .then(|| self.attempt(captured, &parties, kind, first, others));
         let is_echo = attempt.is_some_and(|attempt| attempt.credentials == CredentialState::Echoed);
         let is_proven = captured.is_proven || is_echo;
-        self.check_marks(&CapturedMessage { is_proven, ..*captured }, &parties, kind, findings);
+        self.check_marks(
+            &CapturedMessage {
+                is_proven,
+                ..*captured
+            },
+            &parties,
+            kind,
+            findings,
+        );
         if attempt.is_none() && captured.is_in_part() {
             return self.truncated_request(path, seen);
         }
         // Invented credentials may be a guess, and do not make the request any better.
         let attempt = attempt.filter(|attempt| {
-            let is_plain = attempt.is_invented() && self.visibility.seen(path.victim, seen.now).answers;
+            let is_plain =
+                attempt.is_invented() && self.visibility.seen(path.victim, seen.now).answers;
             if is_plain {
                 self.await_response(captured, attempt, findings);
-                if let Some(source) = self.sources.enter(path.source, seen.now) { source.note_credentials(); }
+                if let Some(source) = self.sources.enter(path.source, seen.now) {
+                    source.note_credentials();
+                }
             }
             !is_plain
         });
         if let (AttackKind::Invite, Some(tag), false) = (kind, parties.tag, seen.is_tunnelled) {
             // The response will repeat this tag, which its sender has chosen or has shown already.
-            self.proofs.sent_tag(path.source, path.victim, tag, TagOrigin::Predictable, seen.now);
+            self.proofs.sent_tag(
+                path.source,
+                path.victim,
+                tag,
+                TagOrigin::Predictable,
+                seen.now,
+            );
         }
         match (attempt, parties.tag) {
             (Some(attempt), _) => self.credentials(captured, &parties, attempt, findings),
@@ -97,7 +122,9 @@ impl Engine {
     fn note_receiver(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        kind: AttackKind, is_outside_dialog: bool, is_new: bool,
+        kind: AttackKind,
+        is_outside_dialog: bool,
+        is_new: bool,
         findings: &mut Vec<Finding>,
     ) {
         let CapturedMessage { path, seen, .. } = *captured;
@@ -111,10 +138,19 @@ impl Engine {
             && !has_clients
             && !self.goes_outside(path)
             && !self.visibility.has_clients(path.source);
-        if self.visibility.asked(path.victim, is_client.then_some(path.source), seen.now) {
+        if self
+            .visibility
+            .asked(path.victim, is_client.then_some(path.source), seen.now)
+        {
             let detection = Detection::new(Rule::Volume, kind, false, 0);
             let about = (NoteKind::VictimSilent, 0);
-            self.note((path, captured.source_port), about, &detection, seen, findings);
+            self.note(
+                (path, captured.source_port),
+                about,
+                &detection,
+                seen,
+                findings,
+            );
         }
     }
 
@@ -132,11 +168,15 @@ impl Engine {
     /// judged.
     #[cold]
     pub(super) fn first_fragment(&mut self, fragment: &Fragment<'_>) {
-        let Some(([_, _, high, low, ..], payload)) = fragment.bytes.split_first_chunk::<8>() else { return };
+        let Some(([_, _, high, low, ..], payload)) = fragment.bytes.split_first_chunk::<8>() else {
+            return;
+        };
         if fragment.protocol != UDP || !self.prepared.sip.has(u16::from_be_bytes([*high, *low])) {
             return;
         }
-        let Ok(message) = &sip::parse(payload) else { return };
+        let Ok(message) = &sip::parse(payload) else {
+            return;
+        };
         let asked = Parties::of(message).asked;
         let user = self.sources.user_hash(asked);
         if message.has_credentials()
@@ -156,7 +196,13 @@ impl Engine {
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, is_proven, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            is_proven,
+            seen,
+            ..
+        } = *captured;
         match self.user_agents.find(message.user_agents.iter()) {
             Some(Claim::Blocked(agent)) => {
                 let mut detection = Detection::new(Rule::BlockedUserAgent, kind, is_proven, 1);
@@ -173,16 +219,33 @@ impl Engine {
                 self.detect_in_message(captured, detection, findings);
             }
         }
-        let Parties { called, asked, sender, .. } = *parties;
-        if self.prepared.is_decoy(path.victim, if called.is_empty() { asked } else { called }) {
+        let Parties {
+            called,
+            asked,
+            sender,
+            ..
+        } = *parties;
+        if self
+            .prepared
+            .is_decoy(path.victim, if called.is_empty() { asked } else { called })
+        {
             if let Some(source) = self.sources.enter(path.source, seen.now) {
                 source.is_decoyed = true;
             }
-            self.detect_in_message(captured, Detection::new(Rule::Decoy, kind, is_proven, 1), findings);
+            self.detect_in_message(
+                captured,
+                Detection::new(Rule::Decoy, kind, is_proven, 1),
+                findings,
+            );
         }
-        if [called, asked, sender].into_iter().any(injection::is_injection) {
+        if [called, asked, sender]
+            .into_iter()
+            .any(injection::is_injection)
+        {
             let limit = self.prepared.policy.limits.points;
-            let Some(source) = self.sources.enter(path.source, seen.now) else { return };
+            let Some(source) = self.sources.enter(path.source, seen.now) else {
+                return;
+            };
             let is_proven = source.note_proof(is_proven, seen.now);
             if let Some(count) = source.count_violation(Count::Points, INJECTION, limit, seen.now) {
                 self.detect_in_message(
@@ -198,12 +261,14 @@ impl Engine {
     fn is_only_probing(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind) -> bool {
         let CapturedMessage { path, seen, .. } = *captured;
         let victim = self.sources.victim_hash(path.victim);
-        self.sources.enter(path.source, seen.now).is_some_and(|source| {
-            // The request itself is noted later.
-            let mut after = *source;
-            after.probe(kind, victim, seen.now);
-            after.is_only_probing()
-        })
+        self.sources
+            .enter(path.source, seen.now)
+            .is_some_and(|source| {
+                // The request itself is noted later.
+                let mut after = *source;
+                after.probe(kind, victim, seen.now);
+                after.is_only_probing()
+            })
     }
 
     /// Handles a request outside a dialog without credentials.
@@ -214,7 +279,12 @@ impl Engine {
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         match message.method() {
             Some(b"ACK") => return self.unknown_dialog(captured, AttackKind::Invite, findings),
             Some(b"CANCEL" | b"BYE" | b"PRACK" | b"UPDATE" | b"INFO") => return,
@@ -224,31 +294,60 @@ impl Engine {
         let callee = self.callee(captured, asked);
         let victim = self.visibility.state_of(path.victim, seen.now);
         let limits = &self.prepared.policy.limits;
-        let Some(source) = self.sources.enter(path.source, seen.now) else { return };
+        let Some(source) = self.sources.enter(path.source, seen.now) else {
+            return;
+        };
         if source.agent.is_none() {
             source.agent = self.agents.id(message.user_agents.first());
         }
-        let captured = &CapturedMessage { is_proven: source.note_proof(captured.is_proven, seen.now), ..*captured };
+        let captured = &CapturedMessage {
+            is_proven: source.note_proof(captured.is_proven, seen.now),
+            ..*captured
+        };
         source.probe(kind, callee.victim, seen.now);
         let is_steady = source.has_called && kind == AttackKind::Options && source.is_steady();
         source.has_called &= !is_steady;
         let is_within = is_within_rate(source, limits, &self.protected, path, seen.now);
         let is_for_nobody = asked.is_empty() || (kind == AttackKind::Options && asked == KEEPALIVE);
         if !is_for_nobody {
-            let VictimState { has_responded: is_heard, is_down, is_registrar } = victim;
-            source.ask(PlainRequest { callee, is_heard, is_down, is_registrar }, limits, seen.now);
+            let VictimState {
+                has_responded: is_heard,
+                is_down,
+                is_registrar,
+            } = victim;
+            source.ask(
+                PlainRequest {
+                    callee,
+                    is_heard,
+                    is_down,
+                    is_registrar,
+                },
+                limits,
+                seen.now,
+            );
         }
         let needs_check = source.needs_check(limits);
         let has_enough_to_judge = source.has_enough_to_judge(limits);
         if has_enough_to_judge && kind == AttackKind::Register {
             source.has_changed_agent |= self.agents.id(message.user_agents.first()) != source.agent;
         }
-        if is_steady && self.protected.callers.checks_steadily(path.source, path.victim, seen.now) {
+        if is_steady
+            && self
+                .protected
+                .callers
+                .checks_steadily(path.source, path.victim, seen.now)
+        {
             self.protected.report_trunk(path.source, path.victim);
-            self.protected.trunk_works(path.source, captured.source_port, path.victim, seen.now);
+            self.protected
+                .trunk_works(path.source, captured.source_port, path.victim, seen.now);
         }
         if !is_within {
-            let detection = Detection::new(Rule::RequestRate, kind, captured.is_proven, limits.requests.burst);
+            let detection = Detection::new(
+                Rule::RequestRate,
+                kind,
+                captured.is_proven,
+                limits.requests.burst,
+            );
             self.detect_in_message(captured, detection, findings);
         }
         if needs_check {
@@ -262,8 +361,16 @@ impl Engine {
     /// The user and address that a request is for.
     #[inline]
     pub(super) fn callee(&mut self, captured: &CapturedMessage<'_, '_>, user: &[u8]) -> Callee {
-        let CapturedMessage { path, source_port: port, .. } = *captured;
-        Callee { user: self.sources.user_hash(user), victim: self.sources.victim_hash(path.victim), port }
+        let CapturedMessage {
+            path,
+            source_port: port,
+            ..
+        } = *captured;
+        Callee {
+            user: self.sources.user_hash(user),
+            victim: self.sources.victim_hash(path.victim),
+            port,
+        }
     }
 
     /// Detects enumeration or a sweep if the source's unsuccessful requests reach a limit.
@@ -276,8 +383,13 @@ impl Engine {
     ) {
         let triggered = self.unsuccessful_requests(captured.path, captured.seen.now);
         for (rule, count, has_responded) in triggered.into_iter().flatten() {
-            let is_proven = has_responded || (captured.is_proven && self.is_answered(rule, captured.path));
-            self.detect_in_message(captured, Detection::new(rule, kind, is_proven, count), findings);
+            let is_proven =
+                has_responded || (captured.is_proven && self.is_answered(rule, captured.path));
+            self.detect_in_message(
+                captured,
+                Detection::new(rule, kind, is_proven, count),
+                findings,
+            );
         }
     }
 
@@ -296,11 +408,19 @@ impl Engine {
         tag: &[u8],
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         if message.method() != Some(b"ACK") || seen.is_tunnelled {
             return;
         }
-        let Some(origin) = self.proofs.tag_echo(path.source, path.victim, tag, seen.now) else {
+        let Some(origin) = self
+            .proofs
+            .tag_echo(path.source, path.victim, tag, seen.now)
+        else {
             return self.unknown_dialog(captured, AttackKind::Invite, findings);
         };
         if origin == TagOrigin::Predictable {
@@ -319,18 +439,33 @@ impl Engine {
         let is_trunk = origin == TagOrigin::Answered
             && !is_detected
             && !is_registered
-            && self.protected.callers.answered(path.source, path.victim, seen.now);
+            && self
+                .protected
+                .callers
+                .answered(path.source, path.victim, seen.now);
         if is_trunk {
             self.protected.report_trunk(path.source, path.victim);
         }
-        if origin == TagOrigin::Answered && self.protected.callers.has(path.source, path.victim, seen.now) {
-            self.protected.trunk_works(path.source, captured.source_port, path.victim, seen.now);
+        if origin == TagOrigin::Answered
+            && self
+                .protected
+                .callers
+                .has(path.source, path.victim, seen.now)
+        {
+            self.protected
+                .trunk_works(path.source, captured.source_port, path.victim, seen.now);
         }
         self.judge_requests(captured, AttackKind::Invite, findings);
-        let captured = &CapturedMessage { is_proven: true, ..*captured };
+        let captured = &CapturedMessage {
+            is_proven: true,
+            ..*captured
+        };
         self.check_prefix_walk(captured, asked, false, findings);
         // A call to a busy user, or one with credentials, does not count.
-        if origin == TagOrigin::Refused && was_unsuccessful && is_foreign(asked) && !self.has_relationship(path, seen)
+        if origin == TagOrigin::Refused
+            && was_unsuccessful
+            && is_foreign(asked)
+            && !self.has_relationship(path, seen)
         {
             self.foreign_call_refused(captured, Count::PointsProven, findings);
         }
@@ -340,18 +475,37 @@ impl Engine {
     pub(super) fn check_prefix_walk(
         &mut self,
         captured: &CapturedMessage<'_, '_>,
-        user: &[u8], is_forbidden: bool,
+        user: &[u8],
+        is_forbidden: bool,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { path, seen, is_proven, .. } = *captured;
+        let CapturedMessage {
+            path,
+            seen,
+            is_proven,
+            ..
+        } = *captured;
         let Limit { count, within } = self.prepared.policy.limits.prefixes;
         // Registered users who may call abroad try a prefix or two.
         let is_known = self.protected.has(path.source, path.victim, seen.now);
-        let limit = Limit { count: if is_known { count.saturating_mul(2) } else { count }, within };
+        let limit = Limit {
+            count: if is_known {
+                count.saturating_mul(2)
+            } else {
+                count
+            },
+            within,
+        };
         if let Some(walked) =
-            self.prefix_walk.called(path.source, user, is_proven, is_forbidden, limit, seen.now)
+            self.prefix_walk
+                .called(path.source, user, is_proven, is_forbidden, limit, seen.now)
         {
-            let detection = Detection::new(Rule::PrefixWalk, AttackKind::Invite, walked.is_proven, walked.prefixes);
+            let detection = Detection::new(
+                Rule::PrefixWalk,
+                AttackKind::Invite,
+                walked.is_proven,
+                walked.prefixes,
+            );
             self.detect_in_message(captured, detection, findings);
         }
     }
@@ -359,34 +513,69 @@ impl Engine {
     /// Reports a scanner's packet with the address of an exempt source, which is an attempt to get
     /// that address blocked.
     #[cold]
-    fn note_forged(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind, findings: &mut Vec<Finding>) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
-        if !self.prepared.is_never(path.source) || self.user_agents.find(message.user_agents.iter()).is_none()
+    fn note_forged(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        kind: AttackKind,
+        findings: &mut Vec<Finding>,
+    ) {
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
+        if !self.prepared.is_never(path.source)
+            || self.user_agents.find(message.user_agents.iter()).is_none()
         {
             return;
         }
-        let detection = Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).quoting(captured);
+        let detection =
+            Detection::new(Rule::BlockedUserAgent, kind, captured.is_proven, 1).quoting(captured);
         let about = (NoteKind::SpoofSuspected, detection.rule as u64);
-        self.note((path, captured.source_port), about, &detection, seen, findings);
+        self.note(
+            (path, captured.source_port),
+            about,
+            &detection,
+            seen,
+            findings,
+        );
     }
 
     /// Handles a datagram to a TFTP server, or between the ports of a transfer.
-    pub(super) fn tftp(&mut self, datagram: &Datagram<'_>, seen: PacketContext, findings: &mut Vec<Finding>) {
+    pub(super) fn tftp(
+        &mut self,
+        datagram: &Datagram<'_>,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         if !self.prepared.watches_tftp {
             return;
         }
         let limits = &self.prepared.policy.limits;
-        let Datagram { source_port, destination_port, payload, .. } = *datagram;
+        let Datagram {
+            source_port,
+            destination_port,
+            payload,
+            ..
+        } = *datagram;
         let path = datagram.path();
         let back = datagram.path_back();
         let (path, port, finding) = if destination_port == TFTP {
             if self.is_exempt(path) {
                 return;
             }
-            (path, source_port, self.tftp.asked((path.source, source_port), payload, limits, seen.now))
+            (
+                path,
+                source_port,
+                self.tftp
+                    .asked((path.source, source_port), payload, limits, seen.now),
+            )
         } else {
             // DATA and ERROR have four bytes of header. An ACK has nothing else.
-            let [0, 3..=5, _, _, ..] = payload else { return };
+            let [0, 3..=5, _, _, ..] = payload else {
+                return;
+            };
             let one = (path.source, source_port);
             let other = (back.source, destination_port);
             let from_client = (one, other);
@@ -394,10 +583,14 @@ impl Engine {
             let finding = self
                 .tftp
                 .transferred(from_client, true, payload, limits, seen.now)
-                .or_else(|| self.tftp.transferred(to_client, false, payload, limits, seen.now));
+                .or_else(|| {
+                    self.tftp
+                        .transferred(to_client, false, payload, limits, seen.now)
+                });
             (back, destination_port, finding)
         };
-        let detection = |is_proven, count| Detection::new(Rule::Tftp, AttackKind::Tftp, is_proven, count);
+        let detection =
+            |is_proven, count| Detection::new(Rule::Tftp, AttackKind::Tftp, is_proven, count);
         match finding {
             None => {}
             // Registered phones identify an office whose phones all start at once.
@@ -405,11 +598,22 @@ impl Engine {
                 self.handle_detection((path, port), detection(true, count), seen, findings);
             }
             Some(TftpFinding::TooMany | TftpFinding::Proven { .. }) => {
-                self.handle_detection((path, port), detection(false, limits.tftp.burst), seen, findings);
+                self.handle_detection(
+                    (path, port),
+                    detection(false, limits.tftp.burst),
+                    seen,
+                    findings,
+                );
             }
             Some(TftpFinding::Unsuccessful { phones }) => {
                 let about = (NoteKind::RuleObserved, Rule::Tftp as u64);
-                self.note((path, port), about, &detection(false, phones), seen, findings);
+                self.note(
+                    (path, port),
+                    about,
+                    &detection(false, phones),
+                    seen,
+                    findings,
+                );
             }
         }
     }
@@ -424,11 +628,17 @@ pub(super) fn opens(message: &Message<'_>) -> bool {
 /// Counts a request without credentials or of an unknown dialog; false if there are too many.
 pub(super) fn is_within_rate(
     source: &mut Source,
-    limits: &Limits, protected: &Protected,
+    limits: &Limits,
+    protected: &Protected,
     path: Path,
     now: Timestamp,
 ) -> bool {
-    source.may_ask(limits.requests, limits.protected_requests, || protected.knows(path.source, path.victim, now), now)
+    source.may_ask(
+        limits.requests,
+        limits.protected_requests,
+        || protected.knows(path.source, path.victim, now),
+        now,
+    )
 }
 
 /// The users and tags of a request, read once.

@@ -12,9 +12,9 @@ use sip::StartLine;
 
 use super::detection::Detection;
 use super::request::opens;
-use super::{Engine, PacketContext, CapturedMessage, kind_of};
+use super::{CapturedMessage, Engine, PacketContext, kind_of};
 use crate::detect::Answer;
-use crate::detect::outgoing::{OutgoingAttack, Origin, Request, Sender};
+use crate::detect::outgoing::{Origin, OutgoingAttack, Request, Sender};
 use crate::detect::sources::GRACE;
 use crate::frame::Frame;
 use crate::observation::Finding;
@@ -46,7 +46,9 @@ impl Engine {
     /// responses to it count for or against that address.
     #[cold]
     pub(super) fn forged_packet(&mut self, packet: &Packet<'_>, seen: PacketContext) {
-        let Some(ends @ (source, destination)) = packet.ends() else { return };
+        let Some(ends @ (source, destination)) = packet.ends() else {
+            return;
+        };
         self.forged.note(source, destination, seen.now);
         self.note_forged_neighbour(ends, seen.now);
         let (path, source_port, payload) = match packet {
@@ -62,8 +64,21 @@ impl Engine {
             && let Ok(message) = &sip::parse(payload)
             && let StartLine::Request { method, .. } = message.start
         {
-            let captured = CapturedMessage { message, path, source_port, is_proven: false, seen };
-            self.outgoing_request(&captured, kind_of(method), Sender { address, origin: Origin::NicOnly });
+            let captured = CapturedMessage {
+                message,
+                path,
+                source_port,
+                is_proven: false,
+                seen,
+            };
+            self.outgoing_request(
+                &captured,
+                kind_of(method),
+                Sender {
+                    address,
+                    origin: Origin::NicOnly,
+                },
+            );
         }
     }
 
@@ -74,7 +89,12 @@ impl Engine {
         kind: AttackKind,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         if !self.servers.has(path.source) {
             return;
         }
@@ -84,13 +104,28 @@ impl Engine {
             });
         }
         // A server checks and calls its phones, and a proxy passes on what others send.
-        if seen.is_tunnelled || self.protected.has(path.victim, path.source, seen.now) || is_relayed(message)
+        if seen.is_tunnelled
+            || self.protected.has(path.victim, path.source, seen.now)
+            || is_relayed(message)
         {
             return;
         }
-        let is_own = seen.nic.is_some_and(|nic| self.servers.addresses_of(nic).contains(&path.source));
-        let origin = if is_own { Origin::Own } else { Origin::AddressOnly };
-        self.outgoing_request(captured, kind, Sender { address: path.source, origin });
+        let is_own = seen
+            .nic
+            .is_some_and(|nic| self.servers.addresses_of(nic).contains(&path.source));
+        let origin = if is_own {
+            Origin::Own
+        } else {
+            Origin::AddressOnly
+        };
+        self.outgoing_request(
+            captured,
+            kind,
+            Sender {
+                address: path.source,
+                origin,
+            },
+        );
     }
 
     /// Handles a final response to an exempt source, or to one whose address a server has forged.
@@ -100,7 +135,12 @@ impl Engine {
         answer: Answer,
         findings: &mut Vec<Finding>,
     ) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         if self.neighbours.is_none() {
             return;
         }
@@ -113,30 +153,73 @@ impl Engine {
         }
     }
 
-    fn outgoing_request(&mut self, captured: &CapturedMessage<'_, '_>, kind: AttackKind, sender: Sender) {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+    fn outgoing_request(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        kind: AttackKind,
+        sender: Sender,
+    ) {
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         if !opens(message) {
             return;
         }
         let credentials = message.credentials();
         let user = credentials.and_then(|credentials| credentials.username);
-        let user = self.name(user.or_else(|| Some(message.to()?.user())).unwrap_or_default());
+        let user = self.name(
+            user.or_else(|| Some(message.to()?.user()))
+                .unwrap_or_default(),
+        );
         let agent = self.agents.id(message.user_agents.first());
-        let request = Request { sender, kind, user, has_credentials: credentials.is_some(), agent };
-        if self.outgoing.asked(path, message.branch().unwrap_or_default(), request, seen.now) {
+        let request = Request {
+            sender,
+            kind,
+            user,
+            has_credentials: credentials.is_some(),
+            agent,
+        };
+        if self.outgoing.asked(
+            path,
+            message.branch().unwrap_or_default(),
+            request,
+            seen.now,
+        ) {
             self.suspect(captured, request, OutgoingAttack::Scan);
         }
     }
 
     #[cold]
-    fn suspect(&mut self, captured: &CapturedMessage<'_, '_>, request: Request, offence: OutgoingAttack) {
-        let Request { sender, kind, agent, .. } = request;
-        let CapturedMessage { path, source_port, seen, .. } = *captured;
+    fn suspect(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        request: Request,
+        offence: OutgoingAttack,
+    ) {
+        let Request {
+            sender,
+            kind,
+            agent,
+            ..
+        } = request;
+        let CapturedMessage {
+            path,
+            source_port,
+            seen,
+            ..
+        } = *captured;
         if self.suspicions.len() < MAX_SUSPICIONS
             && self.prepared.policy.is_on_for(offence.rule(), path.victim)
         {
-            let detection = Detection::new(offence.rule(), kind, sender.origin == Origin::Own, 0).quoting(captured);
-            let detection = Detection { agent: self.agents.name(agent), ..detection };
+            let detection = Detection::new(offence.rule(), kind, sender.origin == Origin::Own, 0)
+                .quoting(captured);
+            let detection = Detection {
+                agent: self.agents.name(agent),
+                ..detection
+            };
             self.suspicions.push_back(Suspicion {
                 sender,
                 offence,
@@ -149,17 +232,40 @@ impl Engine {
 
     /// Reports the offences that are confirmed after their grace time, under the server's address.
     pub(super) fn check_suspicions(&mut self, now: Timestamp, findings: &mut Vec<Finding>) {
-        while let Some(due) = self.suspicions.pop_front_if(|waiting| waiting.seen.now.after(GRACE) <= now) {
-            let Suspicion { sender, offence, flow: (path, port), detection, seen } = due;
-            let Some(count) = self.outgoing.confirm(sender, offence, path, now) else { continue };
+        while let Some(due) = self
+            .suspicions
+            .pop_front_if(|waiting| waiting.seen.now.after(GRACE) <= now)
+        {
+            let Suspicion {
+                sender,
+                offence,
+                flow: (path, port),
+                detection,
+                seen,
+            } = due;
+            let Some(count) = self.outgoing.confirm(sender, offence, path, now) else {
+                continue;
+            };
             let detection = Detection { count, ..detection };
             if sender.origin == Origin::NicOnly {
                 let about = (NoteKind::SpoofSuspected, detection.rule as u64);
                 self.note((path, port), about, &detection, seen, findings);
             }
             self.statistics.attacks += 1;
-            let flow = (Path { source: sender.address, ..path }, port);
-            findings.push(Finding::Attack(self.verdict(flow, detection, Sanction::Observe, 0, seen)));
+            let flow = (
+                Path {
+                    source: sender.address,
+                    ..path
+                },
+                port,
+            );
+            findings.push(Finding::Attack(self.verdict(
+                flow,
+                detection,
+                Sanction::Observe,
+                0,
+                seen,
+            )));
         }
     }
 }

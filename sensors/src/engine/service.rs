@@ -26,8 +26,18 @@ impl Engine {
         self.recorder.drain(at_least)
     }
 
-    fn record(&mut self, passage: &MessageInTransit<'_, '_>, bytes: &[u8], is_sent: bool, seen: PacketContext) {
-        let (system, peer) = if is_sent { (passage.from, passage.to) } else { (passage.to, passage.from) };
+    fn record(
+        &mut self,
+        passage: &MessageInTransit<'_, '_>,
+        bytes: &[u8],
+        is_sent: bool,
+        seen: PacketContext,
+    ) {
+        let (system, peer) = if is_sent {
+            (passage.from, passage.to)
+        } else {
+            (passage.to, passage.from)
+        };
         let transport = match passage.origin {
             Source::Datagram => Transport::Udp,
             Source::Connection => Transport::Tcp,
@@ -36,14 +46,34 @@ impl Engine {
         let is_known = self.protected.knows(peer.ip(), system.ip(), seen.now)
             || self.prepared.is_allowed(peer.ip())
             || self.prepared.is_listed_for(peer.ip(), system.ip());
-        let hop = Hop { at: seen.at, system, peer, is_sent, transport };
+        let hop = Hop {
+            at: seen.at,
+            system,
+            peer,
+            is_sent,
+            transport,
+        };
         let is_own_number = |user: &[u8]| self.service.is_own_number(system.ip(), user);
-        self.recorder.take(passage.message, bytes, hop, seen.now, Trust { is_known, is_own_number });
+        self.recorder.take(
+            passage.message,
+            bytes,
+            hop,
+            seen.now,
+            Trust {
+                is_known,
+                is_own_number,
+            },
+        );
     }
 
     /// A provisional response is worth parsing only if a followed system sends or gets it.
     #[inline(never)]
-    pub(super) fn follow_provisional(&mut self, datagram: &Datagram<'_>, origin: Origin, seen: PacketContext) {
+    pub(super) fn follow_provisional(
+        &mut self,
+        datagram: &Datagram<'_>,
+        origin: Origin,
+        seen: PacketContext,
+    ) {
         if (self.service.follows(datagram.source) || self.service.follows(datagram.destination))
             && let Ok(message) = &sip::parse(datagram.payload)
         {
@@ -66,7 +96,11 @@ impl Engine {
             message,
             from: SocketAddr::new(datagram.source, datagram.source_port),
             to: SocketAddr::new(datagram.destination, datagram.destination_port),
-            sender: if matches!(origin, Origin::Report { .. }) { 0 } else { self.sender },
+            sender: if matches!(origin, Origin::Report { .. }) {
+                0
+            } else {
+                self.sender
+            },
             origin: match origin {
                 Origin::Datagram => Source::Datagram,
                 Origin::Connection { .. } => Source::Connection,
@@ -76,8 +110,11 @@ impl Engine {
         };
         if self.service.follows(datagram.source) && self.is_genuine(&passage, origin, seen) {
             let is_known_source = || {
-                self.protected.knows(datagram.destination, datagram.source, seen.now)
-                    || self.prepared.is_listed_for(datagram.destination, datagram.source)
+                self.protected
+                    .knows(datagram.destination, datagram.source, seen.now)
+                    || self
+                        .prepared
+                        .is_listed_for(datagram.destination, datagram.source)
             };
             let listens = self.prepared.ports(origin).has(datagram.source_port);
             self.service.sent(&passage, listens, is_known_source);
@@ -85,8 +122,11 @@ impl Engine {
         }
         if self.service.follows(datagram.destination) {
             let is_known_source = || {
-                self.protected.knows(datagram.source, datagram.destination, seen.now)
-                    || self.prepared.is_listed_for(datagram.source, datagram.destination)
+                self.protected
+                    .knows(datagram.source, datagram.destination, seen.now)
+                    || self
+                        .prepared
+                        .is_listed_for(datagram.source, datagram.destination)
             };
             self.service.received(&passage, is_known_source);
             self.record(&passage, datagram.payload, false, seen);
@@ -96,7 +136,14 @@ impl Engine {
     /// Notes a TCP segment that a followed system sends. A phone's segment could be forged.
     #[inline(never)]
     pub(super) fn follow_segment(&mut self, segment: &Segment<'_>, seen: PacketContext) {
-        let Segment { source, destination, sequence, acknowledged, payload, .. } = *segment;
+        let Segment {
+            source,
+            destination,
+            sequence,
+            acknowledged,
+            payload,
+            ..
+        } = *segment;
         if seen.is_tunnelled || segment.is_opening() || !self.service.follows(source) {
             return;
         }
@@ -110,19 +157,31 @@ impl Engine {
         let system = (source, segment.source_port).into();
         let peer = (destination, segment.destination_port).into();
         let sent = if segment.is_closing() {
-            self.service.closed(system, peer, self.protected.knows(destination, source, seen.now));
+            self.service.closed(
+                system,
+                peer,
+                self.protected.knows(destination, source, seen.now),
+            );
             Sent::Close
         } else if payload.is_empty() {
             Sent::Ack { acknowledged }
         } else {
-            Sent::Data { sequence: sequence.wrapping_add(payload.len() as u32), acknowledged }
+            Sent::Data {
+                sequence: sequence.wrapping_add(payload.len() as u32),
+                acknowledged,
+            }
         };
         self.service.segment(system, peer, sent);
     }
 
     /// Whether a message with a system's source address was really sent by that system. A packet
     /// that is forged outside is addressed to us and has the router's MAC address.
-    fn is_genuine(&mut self, passage: &MessageInTransit<'_, '_>, origin: Origin, seen: PacketContext) -> bool {
+    fn is_genuine(
+        &mut self,
+        passage: &MessageInTransit<'_, '_>,
+        origin: Origin,
+        seen: PacketContext,
+    ) -> bool {
         if origin.is_proven() || passage.sender == 0 {
             return true;
         }
@@ -137,7 +196,10 @@ impl Engine {
         let local_networks = &self.prepared.policy.local_networks;
         self.prepared.is_protected(address)
             || self.service.follows(address)
-            || local_networks.networks.iter().any(|network| network.contains(&address))
+            || local_networks
+                .networks
+                .iter()
+                .any(|network| network.contains(&address))
             || self.prepared.is_decoy(address, &[])
     }
 }

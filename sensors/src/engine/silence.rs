@@ -10,8 +10,8 @@ use log_format::event::AttackKind;
 use log_format::time::Timestamp;
 
 use super::auth_failure::Rejected;
-use super::{Engine, PacketContext, CapturedMessage};
-use crate::detect::{Attempt, Masking, CredentialState, Ambiguity};
+use super::{CapturedMessage, Engine, PacketContext};
+use crate::detect::{Ambiguity, Attempt, CredentialState, Masking};
 use crate::observation::Finding;
 use crate::packet::Datagram;
 use crate::transaction::Unanswered;
@@ -49,8 +49,17 @@ impl Silence {
 impl Engine {
     /// Whether the victim would check this attempt and answer a right password.
     #[inline]
-    pub(super) fn watches(&mut self, captured: &CapturedMessage<'_, '_>, attempt: &Attempt) -> bool {
-        let CapturedMessage { message, path, seen, .. } = *captured;
+    pub(super) fn watches(
+        &mut self,
+        captured: &CapturedMessage<'_, '_>,
+        attempt: &Attempt,
+    ) -> bool {
+        let CapturedMessage {
+            message,
+            path,
+            seen,
+            ..
+        } = *captured;
         match attempt.kind {
             _ if attempt.credentials == CredentialState::Unknown => false,
             AttackKind::Invite if self.protected.works(path, attempt, seen.now) => false,
@@ -71,7 +80,8 @@ impl Engine {
             && !seen.is_tunnelled
             && let Ok(message) = &sip::parse(datagram.payload)
         {
-            self.transactions.tried(path, (message, message.checked_branch().value));
+            self.transactions
+                .tried(path, (message, message.checked_branch().value));
         }
     }
 
@@ -80,11 +90,18 @@ impl Engine {
     #[inline(never)]
     pub(super) fn goes_on(
         &mut self,
-        captured: &CapturedMessage<'_, '_>, next: &Attempt,
-        last: Unanswered, key: u64, is_replaced: bool,
+        captured: &CapturedMessage<'_, '_>,
+        next: &Attempt,
+        last: Unanswered,
+        key: u64,
+        is_replaced: bool,
         findings: &mut Vec<Finding>,
     ) {
-        let Unanswered { path, attempt, since } = last;
+        let Unanswered {
+            path,
+            attempt,
+            since,
+        } = last;
         let seen = captured.seen;
         // No phone repeats a request with another password before it has an answer.
         let is_again = (attempt.account, attempt.users) == (next.account, next.users);
@@ -97,16 +114,24 @@ impl Engine {
             return self.silence.wait(key, seen.now);
         }
         self.transactions.count(key, is_replaced);
-        let ambiguity =
-            if is_again && attempt.kind == AttackKind::Register { Ambiguity::None } else { Ambiguity::Unsaid };
-        let rejected =
-            Rejected { path, seen, attempt: &attempt, message: is_again.then_some(captured.message) };
+        let ambiguity = if is_again && attempt.kind == AttackKind::Register {
+            Ambiguity::None
+        } else {
+            Ambiguity::Unsaid
+        };
+        let rejected = Rejected {
+            path,
+            seen,
+            attempt: &attempt,
+            message: is_again.then_some(captured.message),
+        };
         self.auth_failure(&rejected, attempt.strength(), ambiguity, findings);
     }
 
     /// Whether the victim has promptly answered other requests since this attempt.
     fn is_passed_over(&self, last: &Unanswered, now: Timestamp) -> bool {
-        self.visibility.has_answered_since(last.path.victim, last.since)
+        self.visibility
+            .has_answered_since(last.path.victim, last.since)
             && !self.transactions.is_overloaded(now)
     }
 
@@ -116,7 +141,9 @@ impl Engine {
         let mut overdue = std::mem::take(&mut self.transactions.expired);
         while let Some((_, key)) = self.silence.waiting.pop_front_if(|(due, _)| *due <= now) {
             let last = self.transactions.unanswered_attempt(key);
-            let Some(last) = last.filter(|last| self.protected.serves(last.path.victim)) else { continue };
+            let Some(last) = last.filter(|last| self.protected.serves(last.path.victim)) else {
+                continue;
+            };
             if self.transactions.is_overloaded(now) {
                 continue;
             }
@@ -127,9 +154,15 @@ impl Engine {
                 self.silence.wait(key, now);
             }
         }
-        let seen = PacketContext::later(now, self.timeline.frame_time(now), self.statistics.packets);
+        let seen =
+            PacketContext::later(now, self.timeline.frame_time(now), self.statistics.packets);
         for Unanswered { path, attempt, .. } in overdue {
-            let rejected = Rejected { path, seen, attempt: &attempt, message: None };
+            let rejected = Rejected {
+                path,
+                seen,
+                attempt: &attempt,
+                message: None,
+            };
             self.auth_failure(&rejected, attempt.strength(), Ambiguity::Unsaid, findings);
         }
     }

@@ -8,7 +8,13 @@ impl Engine {
     /// Fill level of each table by name. The unit is bytes where the name says so.
     pub fn tables(&self) -> Vec<(&'static str, Fill)> {
         let [proven, unproven, known, deltas] = self.bad_registrations.fill();
-        let [half_open, unsettled, settled, unsettled_bytes, settled_bytes] = self.streams.fill();
+        let [
+            half_open,
+            unsettled,
+            settled,
+            unsettled_bytes,
+            settled_bytes,
+        ] = self.streams.fill();
         let [fragments, fragment_bytes] = self.fragments.fill();
         let [one_way_accounts, one_way_calls] = self.one_way.fill();
         let [blocked, verdicts] = self.blocked.fill();
@@ -51,8 +57,20 @@ impl Engine {
             ("tls-clients", self.tls_clients.fill()),
             ("fragments", fragments),
             ("fragment-bytes", fragment_bytes),
-            ("second-looks", Fill { held: self.checks.len(), capacity: MAX_CHECKS }),
-            ("sources-counted", Fill { held: self.counted.len(), capacity: SOURCES_COUNTED }),
+            (
+                "second-looks",
+                Fill {
+                    held: self.checks.len(),
+                    capacity: MAX_CHECKS,
+                },
+            ),
+            (
+                "sources-counted",
+                Fill {
+                    held: self.counted.len(),
+                    capacity: SOURCES_COUNTED,
+                },
+            ),
         ]
     }
 }

@@ -44,7 +44,8 @@ struct PendingDetection {
 impl PendingDetection {
     /// Whether this wait is for the path and the rule. All password rules share one wait.
     fn is_about(&self, path: Path, rule: Rule) -> bool {
-        self.flow.0 == path && (self.detection.rule == Rule::Enumeration) == (rule == Rule::Enumeration)
+        self.flow.0 == path
+            && (self.detection.rule == Rule::Enumeration) == (rule == Rule::Enumeration)
     }
 }
 
@@ -58,23 +59,42 @@ impl Waiting {
 
     /// Drops the detections of an unblocked source.
     pub(super) fn forget(&mut self, source: IpAddr) {
-        self.for_success.retain(|pending| pending.flow.0.source != source);
-        self.for_return.retain(|pending| pending.flow.0.source != source);
+        self.for_success
+            .retain(|pending| pending.flow.0.source != source);
+        self.for_return
+            .retain(|pending| pending.flow.0.source != source);
     }
 
     pub(super) fn fill(&self) -> Fill {
-        Fill { held: self.for_success.len() + self.for_return.len(), capacity: 2 * MAX_WAITING }
+        Fill {
+            held: self.for_success.len() + self.for_return.len(),
+            capacity: 2 * MAX_WAITING,
+        }
     }
 }
 
 impl Engine {
     /// Applies the detection unless, soon after the source's last failure, another account works
     /// from its address or its port.
-    pub(super) fn await_success(&mut self, flow: SourceFlow, detection: Detection, seen: PacketContext, findings: &mut Vec<Finding>) {
+    pub(super) fn await_success(
+        &mut self,
+        flow: SourceFlow,
+        detection: Detection,
+        seen: PacketContext,
+        findings: &mut Vec<Finding>,
+    ) {
         let neighbours = self.neighbours(flow, seen);
-        let mut pending = PendingDetection { due: seen.now.after(SUCCESS_WAIT), flow, detection, seen, neighbours };
+        let mut pending = PendingDetection {
+            due: seen.now.after(SUCCESS_WAIT),
+            flow,
+            detection,
+            seen,
+            neighbours,
+        };
         let waiting = &mut self.waiting.for_success;
-        let position = waiting.iter().position(|earlier| earlier.is_about(flow.0, pending.detection.rule));
+        let position = waiting
+            .iter()
+            .position(|earlier| earlier.is_about(flow.0, pending.detection.rule));
         let earlier = position.and_then(|position| waiting.get(position));
         if earlier.is_some_and(|earlier| seen.now.since(earlier.seen.now) >= LONGEST_START) {
             return;
@@ -95,9 +115,21 @@ impl Engine {
 
     /// Whether a detection of enumeration may be about the first lines of a gateway, which a system
     /// refuses without asking for a password because they were removed.
-    pub(super) fn may_be_removed_accounts(&mut self, path: Path, detection: &Detection, seen: PacketContext) -> bool {
+    pub(super) fn may_be_removed_accounts(
+        &mut self,
+        path: Path,
+        detection: &Detection,
+        seen: PacketContext,
+    ) -> bool {
         detection.attack == AttackKind::Register
-            && detection.count < self.prepared.policy.limits.users.count.saturating_mul(LENIENCE)
+            && detection.count
+                < self
+                    .prepared
+                    .policy
+                    .limits
+                    .users
+                    .count
+                    .saturating_mul(LENIENCE)
             && !self.has_relationship(path, seen)
             && self
                 .sources
@@ -107,17 +139,36 @@ impl Engine {
 
     /// Ends the wait of a source that has continued its offences. Returns `seen` with the frame
     /// that reached the limit.
-    pub(super) fn stop_waiting(&mut self, path: Path, rule: Rule, seen: PacketContext) -> PacketContext {
+    pub(super) fn stop_waiting(
+        &mut self,
+        path: Path,
+        rule: Rule,
+        seen: PacketContext,
+    ) -> PacketContext {
         let waiting = &mut self.waiting.for_success;
-        let pending =
-            waiting.iter().position(|pending| pending.is_about(path, rule)).and_then(|at| waiting.remove(at));
-        pending.map_or(seen, |pending| PacketContext { packet: pending.seen.packet, ..seen })
+        let pending = waiting
+            .iter()
+            .position(|pending| pending.is_about(path, rule))
+            .and_then(|at| waiting.remove(at));
+        pending.map_or(seen, |pending| PacketContext {
+            packet: pending.seen.packet,
+            ..seen
+        })
     }
 
     /// Whether a source that was detected as a sweep is monitoring, or may yet show that it is.
-    pub(super) fn may_be_monitoring(&mut self, flow: SourceFlow, detection: &Detection, seen: PacketContext) -> bool {
-        let Some(source) = self.sources.get(flow.0.source) else { return false };
-        if !self.prepared.policy.limits.spares_monitoring { return false; }
+    pub(super) fn may_be_monitoring(
+        &mut self,
+        flow: SourceFlow,
+        detection: &Detection,
+        seen: PacketContext,
+    ) -> bool {
+        let Some(source) = self.sources.get(flow.0.source) else {
+            return false;
+        };
+        if !self.prepared.policy.limits.spares_monitoring {
+            return false;
+        }
         match source.monitoring() {
             Monitoring::Yes => true,
             Monitoring::Perhaps if source.is_awaited => true,
@@ -139,18 +190,47 @@ impl Engine {
 
     /// Judges the detections that have waited until `due`.
     #[cold]
-    pub(super) fn run_waiting(&mut self, due: Timestamp, now: Timestamp, findings: &mut Vec<Finding>) {
-        while let Some(pending) = self.waiting.for_success.pop_front_if(|pending| pending.due <= due) {
-            let PendingDetection { flow, detection, seen, neighbours: before, due: _ } = pending;
-            let seen = PacketContext { now, at: seen.at.after(now.since(seen.now)), ..seen };
-            // The count of a large office's accounts no longer grows, but a new gateway's port fills.
+    pub(super) fn run_waiting(
+        &mut self,
+        due: Timestamp,
+        now: Timestamp,
+        findings: &mut Vec<Finding>,
+    ) {
+        while let Some(pending) = self
+            .waiting
+            .for_success
+            .pop_front_if(|pending| pending.due <= due)
+        {
+            let PendingDetection {
+                flow,
+                detection,
+                seen,
+                neighbours: before,
+                due: _,
+            } = pending;
+            let seen = PacketContext {
+                now,
+                at: seen.at.after(now.since(seen.now)),
+                ..seen
+            };
+            // The count of a large office's accounts no longer grows, but a new gateway's port
+            // fills.
             let after = self.neighbours(flow, seen);
             if after.accounts <= before.accounts && after.port <= before.port {
                 self.apply_without_waiting(flow, detection, seen, findings);
             }
         }
-        while let Some(pending) = self.waiting.for_return.pop_front_if(|pending| pending.due <= due) {
-            let PendingDetection { flow, detection, seen, .. } = pending;
+        while let Some(pending) = self
+            .waiting
+            .for_return
+            .pop_front_if(|pending| pending.due <= due)
+        {
+            let PendingDetection {
+                flow,
+                detection,
+                seen,
+                ..
+            } = pending;
             let source = self.sources.get(flow.0.source);
             let is_scan = source.is_some_and(|source| {
                 source.is_awaited = false;
@@ -160,7 +240,11 @@ impl Engine {
                 self.apply_detection(
                     flow,
                     detection,
-                    PacketContext { now, at: seen.at.after(now.since(seen.now)), ..seen },
+                    PacketContext {
+                        now,
+                        at: seen.at.after(now.since(seen.now)),
+                        ..seen
+                    },
                     findings,
                 );
             }

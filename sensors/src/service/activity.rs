@@ -52,15 +52,26 @@ impl Activity {
     /// The phones that have registered.
     pub fn registered(&self) -> impl Iterator<Item = Registered> {
         self.facts.iter().filter_map(|fact| {
-            let Fact::Registration(registration) = fact else { return None };
-            let Grant { address, account, .. } = registration.granted.as_ref()?;
-            Some(Registered { system: self.system, address: *address, account: account.clone() })
+            let Fact::Registration(registration) = fact else {
+                return None;
+            };
+            let Grant {
+                address, account, ..
+            } = registration.granted.as_ref()?;
+            Some(Registered {
+                system: self.system,
+                address: *address,
+                account: account.clone(),
+            })
         })
     }
 
     /// The number of facts that may add a phone, a call or a trunk.
     pub(super) fn changes(&self) -> usize {
-        self.facts.iter().filter(|fact| !matches!(fact, Fact::Indicator(_))).count()
+        self.facts
+            .iter()
+            .filter(|fact| !matches!(fact, Fact::Indicator(_)))
+            .count()
     }
 }
 

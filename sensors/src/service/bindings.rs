@@ -33,7 +33,10 @@ impl RequestedBinding {
     /// Reads the requested binding; `None` if the REGISTER only queries the contacts.
     pub(super) fn of(request: &Message<'_>) -> Option<Self> {
         let contact = request.contact()?;
-        Some(Self { contact: ids::of(&[contact.uri]), seconds: contact.expires().or(request.expires()) })
+        Some(Self {
+            contact: ids::of(&[contact.uri]),
+            seconds: contact.expires().or(request.expires()),
+        })
     }
 
     pub(super) fn is_removal(self) -> bool {
@@ -42,9 +45,14 @@ impl RequestedBinding {
 
     /// The contacts that a successful response lists, each with its seconds.
     fn listed<'b>(self, response: &Message<'b>) -> Vec<(NameAddr<'b>, u32)> {
-        let usual = response.expires().or(self.seconds).unwrap_or(DEFAULT_SECONDS);
+        let usual = response
+            .expires()
+            .or(self.seconds)
+            .unwrap_or(DEFAULT_SECONDS);
         let contacts = response.contacts().take(MAX_CONTACTS);
-        contacts.map(|contact| (contact, contact.expires().unwrap_or(usual))).collect()
+        contacts
+            .map(|contact| (contact, contact.expires().unwrap_or(usual)))
+            .collect()
     }
 
     /// The contact that a successful response has granted, with its seconds. A registrar may have
@@ -55,12 +63,24 @@ impl RequestedBinding {
         let ranked = self.listed(response).into_iter().map(|(contact, seconds)| {
             let id = ids::of(&[contact.uri]);
             let uri = contact.parts();
-            let bare = uri.host.strip_prefix(b"[").and_then(|host| host.strip_suffix(b"]"));
-            let is_source = bare.unwrap_or(uri.host) == host.as_bytes() && uri.port == port.as_bytes();
+            let bare = uri
+                .host
+                .strip_prefix(b"[")
+                .and_then(|host| host.strip_suffix(b"]"));
+            let is_source =
+                bare.unwrap_or(uri.host) == host.as_bytes() && uri.port == port.as_bytes();
             (id == self.contact, is_source, seconds, id)
         });
-        let unlisted = (self.contact, response.expires().or(self.seconds).unwrap_or(DEFAULT_SECONDS));
-        ranked.max().map_or(unlisted, |(_, _, seconds, id)| (id, seconds))
+        let unlisted = (
+            self.contact,
+            response
+                .expires()
+                .or(self.seconds)
+                .unwrap_or(DEFAULT_SECONDS),
+        );
+        ranked
+            .max()
+            .map_or(unlisted, |(_, _, seconds, id)| (id, seconds))
     }
 }
 
@@ -81,15 +101,28 @@ impl Request {
         let requested = RequestedBinding::of(request)?;
         let mut user_agent = [0; MAX_NAME];
         let named = request.user_agents.first().unwrap_or_default();
-        for (slot, byte) in user_agent.iter_mut().zip(named) { *slot = *byte; }
+        for (slot, byte) in user_agent.iter_mut().zip(named) {
+            *slot = *byte;
+        }
         let has_credentials = request.has_credentials();
         let user_agent_length = named.len().min(MAX_NAME);
-        Some(Self { requested, source, sender, has_credentials, user_agent, user_agent_length })
+        Some(Self {
+            requested,
+            source,
+            sender,
+            has_credentials,
+            user_agent,
+            user_agent_length,
+        })
     }
 
     /// Builds the registration from a successful response. `connection` is the system's port if the
     /// phone uses a connection.
-    pub(super) fn accepted(&self, response: &Message<'_>, connection: Option<u16>) -> Option<Registration> {
+    pub(super) fn accepted(
+        &self,
+        response: &Message<'_>,
+        connection: Option<u16>,
+    ) -> Option<Registration> {
         let record = response.to()?.parts();
         let listed = self.requested.listed(response);
         let (contact, seconds) = self.requested.granted(response, self.source);
@@ -97,14 +130,26 @@ impl Request {
             contact,
             account: name(record.user),
             address: self.source,
-            user_agent: name(self.user_agent.get(..self.user_agent_length).unwrap_or_default()),
+            user_agent: name(
+                self.user_agent
+                    .get(..self.user_agent_length)
+                    .unwrap_or_default(),
+            ),
             seconds,
             connection,
             is_refresh: response.cseq().is_some_and(|cseq| cseq.number > FIRST_CSEQ),
         });
         let is_whole = listed.len() < MAX_CONTACTS && (granted.is_none() || !listed.is_empty());
         let lasting = listed.iter().filter(|(_, seconds)| *seconds != 0);
-        let contacts = is_whole.then(|| lasting.map(|(contact, _)| ids::of(&[contact.uri])).collect());
-        Some(Registration { record: ids::record(record), granted, contacts })
+        let contacts = is_whole.then(|| {
+            lasting
+                .map(|(contact, _)| ids::of(&[contact.uri]))
+                .collect()
+        });
+        Some(Registration {
+            record: ids::record(record),
+            granted,
+            contacts,
+        })
     }
 }

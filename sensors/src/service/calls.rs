@@ -100,9 +100,17 @@ pub(super) struct CallsOfFormat1 {
 
 impl From<CallsOfFormat1> for Calls {
     fn from(CallsOfFormat1 { legs, minutes }: CallsOfFormat1) -> Self {
-        let minute =
-            |(number, ended, failed)| Minute { number, ended, failed, placed: 0, failed_at_carriers: 0 };
-        Self { legs, minutes: minutes.into_iter().map(minute).collect() }
+        let minute = |(number, ended, failed)| Minute {
+            number,
+            ended,
+            failed,
+            placed: 0,
+            failed_at_carriers: 0,
+        };
+        Self {
+            legs,
+            minutes: minutes.into_iter().map(minute).collect(),
+        }
     }
 }
 
@@ -117,9 +125,23 @@ impl Calls {
     }
 
     /// Applies an event of a dialog. Returns false if a call is lost because `has_room` is false.
-    pub(super) fn step(&mut self, dialog: Dialog, step: CallStep, has_room: bool, now: Timestamp) -> bool {
-        let id = if self.legs.contains_key(&dialog.to) { dialog.to } else { dialog.from };
-        let before = self.legs.get(&id).filter(|leg| now < leg.until).map(|leg| leg.stage);
+    pub(super) fn step(
+        &mut self,
+        dialog: Dialog,
+        step: CallStep,
+        has_room: bool,
+        now: Timestamp,
+    ) -> bool {
+        let id = if self.legs.contains_key(&dialog.to) {
+            dialog.to
+        } else {
+            dialog.from
+        };
+        let before = self
+            .legs
+            .get(&id)
+            .filter(|leg| now < leg.until)
+            .map(|leg| leg.stage);
         let lasts = |timer: Option<u32>| {
             timer.map_or(LONGEST_CALL, |seconds| {
                 (Duration::from_secs(seconds.into()) + REPEATS).min(LONGEST_CALL)
@@ -129,7 +151,8 @@ impl Calls {
             (_, Some(Stage::Ended)) => return true,
             // A proxy's outgoing leg has the dialog of the incoming call.
             (CallStep::Ringing, None | Some(Stage::Ringing)) => (Stage::Ringing, RINGS),
-            (CallStep::Answered { timer }, _) | (CallStep::Accepted { timer }, Some(Stage::Ringing)) => {
+            (CallStep::Answered { timer }, _)
+            | (CallStep::Accepted { timer }, Some(Stage::Ringing)) => {
                 (Stage::Incoming, lasts(timer))
             }
             (CallStep::Connected { timer }, None) => (Stage::Outgoing, lasts(timer)),
@@ -139,7 +162,13 @@ impl Calls {
                 (stage, lasts(timer))
             }
             (CallStep::Refused { status, .. }, Some(Stage::Ringing))
-            | (CallStep::Refused { status, is_known: true }, None) => {
+            | (
+                CallStep::Refused {
+                    status,
+                    is_known: true,
+                },
+                None,
+            ) => {
                 // These statuses ask the caller to try again in the same dialog.
                 if before.is_none() && matches!(status, 300..=399 | 420..=423 | 484) {
                     return true;
@@ -156,7 +185,13 @@ impl Calls {
             _ => return true,
         };
         if has_room || self.legs.contains_key(&id) {
-            self.legs.insert(id, Leg { stage, until: now.after(lasts) });
+            self.legs.insert(
+                id,
+                Leg {
+                    stage,
+                    until: now.after(lasts),
+                },
+            );
             return true;
         }
         stage == Stage::Ended
@@ -165,8 +200,15 @@ impl Calls {
     fn minute(&mut self, now: Timestamp) -> Option<&mut Minute> {
         let number = minute_of(now);
         if self.minutes.back().is_none_or(|last| last.number != number) {
-            self.minutes.retain(|minute| minute.number < number && number < minute.number + MINUTES);
-            self.minutes.push_back(Minute { number, ended: 0, failed: 0, placed: 0, failed_at_carriers: 0 });
+            self.minutes
+                .retain(|minute| minute.number < number && number < minute.number + MINUTES);
+            self.minutes.push_back(Minute {
+                number,
+                ended: 0,
+                failed: 0,
+                placed: 0,
+                failed_at_carriers: 0,
+            });
         }
         self.minutes.back_mut()
     }
@@ -178,7 +220,8 @@ impl Calls {
         {
             last.placed = last.placed.saturating_add(calls);
             last.failed_at_carriers =
-                last.failed_at_carriers.saturating_add(if have_failed { calls } else { 0 });
+                last.failed_at_carriers
+                    .saturating_add(if have_failed { calls } else { 0 });
         }
     }
 
@@ -194,7 +237,11 @@ impl Calls {
             tally.incoming += u32::from(matches!(leg.stage, Stage::Ringing | Stage::Incoming));
             tally.outgoing += u32::from(leg.stage == Stage::Outgoing);
         }
-        for minute in self.minutes.iter().filter(|minute| minute_of(now) < minute.number + MINUTES) {
+        for minute in self
+            .minutes
+            .iter()
+            .filter(|minute| minute_of(now) < minute.number + MINUTES)
+        {
             tally.ended += u64::from(minute.ended);
             tally.failed += u64::from(minute.failed);
             tally.placed += u64::from(minute.placed);
@@ -204,16 +251,21 @@ impl Calls {
 
     /// Handles a short gap in the capture.
     pub(super) fn bridge_gap(&mut self, now: Timestamp) {
-        for leg in self.legs.values_mut() { leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP)); }
+        for leg in self.legs.values_mut() {
+            leg.until = leg.until.min(now.after(LONGEST_AFTER_GAP));
+        }
     }
 
-    /// Takes over the calls of the same run on a former host, with no more than `room` further legs,
-    /// and the counts of the last minutes there.
+    /// Takes over the calls of the same run on a former host, with no more than `room` further
+    /// legs, and the counts of the last minutes there.
     pub(super) fn merge(&mut self, former: Self, room: usize) {
         for (id, leg) in former.legs.into_iter().take(room) {
             self.legs.entry(id).or_insert(leg);
         }
-        let first = self.minutes.front().map_or(u64::MAX, |minute| minute.number);
+        let first = self
+            .minutes
+            .front()
+            .map_or(u64::MAX, |minute| minute.number);
         for minute in former.minutes.into_iter().rev().take(MINUTES as usize) {
             if minute.number <= first && self.minutes.len() <= MINUTES as usize {
                 self.minutes.push_front(minute);

@@ -64,7 +64,8 @@ impl Carrier {
     fn responds_from(&mut self, address: SocketAddr) {
         if !self.addresses.contains(&address) {
             self.addresses.push_back(address);
-            self.addresses.drain(..self.addresses.len().saturating_sub(MAX_ADDRESSES));
+            self.addresses
+                .drain(..self.addresses.len().saturating_sub(MAX_ADDRESSES));
         }
     }
 
@@ -112,7 +113,10 @@ impl Carriers {
     fn enter(&mut self, host: &Text, now: Timestamp) -> Option<&mut Carrier> {
         if self.0.len() >= MAX_CARRIERS && !self.0.contains_key(host) {
             let sound = self.0.iter().filter(|(_, held)| held.fault().is_none());
-            let spare = sound.min_by_key(|(_, held)| (held.is_known, held.used_at))?.0.clone();
+            let spare = sound
+                .min_by_key(|(_, held)| (held.is_known, held.used_at))?
+                .0
+                .clone();
             self.0.remove(&spare);
         }
         let carrier = self.0.entry(host.clone()).or_default();
@@ -125,12 +129,20 @@ impl Carriers {
     }
 
     pub(super) fn has_address(&self, address: IpAddr) -> bool {
-        self.0.values().any(|held| held.is_known && held.addresses.iter().any(|other_address| other_address.ip() == address))
+        self.0.values().any(|held| {
+            held.is_known
+                && held
+                    .addresses
+                    .iter()
+                    .any(|other_address| other_address.ip() == address)
+        })
     }
 
     /// Notes a request of the system. `is_new` is false for a retransmission.
     pub(super) fn asked(&mut self, target: &Target, is_new: bool, now: Timestamp) {
-        let Some(carrier) = self.0.get_mut(&target.host).filter(|held| held.is_known) else { return };
+        let Some(carrier) = self.0.get_mut(&target.host).filter(|held| held.is_known) else {
+            return;
+        };
         match target.purpose {
             Purpose::Check if carrier.answers_checks => carrier.checks.ask(now),
             Purpose::Call { .. } => {
@@ -173,8 +185,11 @@ impl Carriers {
 
     /// Whether a carrier may be the reason for which the system refuses a call now.
     pub(super) fn explain_refusal(&self, now: Timestamp) -> bool {
-        let has_refused = |row: &RefusalStreak| row.count != 0 && now.since(row.at) <= PASSED_ON_WITHIN;
-        self.0.values().any(|held| held.is_silent() || has_refused(&held.refused))
+        let has_refused =
+            |row: &RefusalStreak| row.count != 0 && now.since(row.at) <= PASSED_ON_WITHIN;
+        self.0
+            .values()
+            .any(|held| held.is_silent() || has_refused(&held.refused))
     }
 
     /// Expires unanswered requests, and returns the number of calls that failed without a response.
@@ -183,7 +198,11 @@ impl Carriers {
         let failed = self.0.values_mut().map(|held| {
             held.checks.settle(now);
             held.calls.settle(now);
-            if held.calls.is_silent() { std::mem::take(&mut held.unanswered) } else { 0 }
+            if held.calls.is_silent() {
+                std::mem::take(&mut held.unanswered)
+            } else {
+                0
+            }
         });
         failed.fold(0, u32::saturating_add)
     }
@@ -211,11 +230,14 @@ impl Carriers {
     /// working.
     pub(super) fn merge(&mut self, former: Self) {
         for (host, former) in former.0 {
-            let Some(carrier) = self.enter(&host, former.used_at) else { continue };
+            let Some(carrier) = self.enter(&host, former.used_at) else {
+                continue;
+            };
             if !carrier.takes_calls && carrier.refused.count < former.refused.count {
                 carrier.refused = former.refused;
             }
-            let is_back = carrier.takes_calls || (carrier.answers_checks && former.checks.is_silent());
+            let is_back =
+                carrier.takes_calls || (carrier.answers_checks && former.checks.is_silent());
             if !is_back && former.calls.is_silent() {
                 carrier.calls = former.calls;
             }
@@ -225,16 +247,23 @@ impl Carriers {
             carrier.is_known |= former.is_known;
             carrier.answers_checks |= former.answers_checks;
             carrier.takes_calls |= former.takes_calls;
-            for address in former.addresses { carrier.responds_from(address); }
+            for address in former.addresses {
+                carrier.responds_from(address);
+            }
         }
     }
 
     pub(super) fn outcome(&self) -> Outcome<Vec<CarrierFailure>> {
-        let failures =
-            Vec::from_iter((self.0.iter()).filter_map(|(host, held)| {
-                Some(CarrierFailure { carrier: host.clone(), how: held.fault()? })
-            }));
-        let works = self.0.values().any(|held| held.takes_calls || held.answers_checks);
+        let failures = Vec::from_iter((self.0.iter()).filter_map(|(host, held)| {
+            Some(CarrierFailure {
+                carrier: host.clone(),
+                how: held.fault()?,
+            })
+        }));
+        let works = self
+            .0
+            .values()
+            .any(|held| held.takes_calls || held.answers_checks);
         super::outcome((!failures.is_empty()).then_some(failures), works)
     }
 }

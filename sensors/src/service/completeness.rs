@@ -51,8 +51,23 @@ pub(super) struct CompletenessOfFormat1 {
 
 impl From<CompletenessOfFormat1> for Completeness {
     fn from(saved: CompletenessOfFormat1) -> Self {
-        let CompletenessOfFormat1 { since, interval, has_restarted, encrypted, reported_at, unwatched_at } = saved;
-        Self { since, interval, has_restarted, encrypted, client_at: None, reported_at, unwatched_at }
+        let CompletenessOfFormat1 {
+            since,
+            interval,
+            has_restarted,
+            encrypted,
+            reported_at,
+            unwatched_at,
+        } = saved;
+        Self {
+            since,
+            interval,
+            has_restarted,
+            encrypted,
+            client_at: None,
+            reported_at,
+            unwatched_at,
+        }
     }
 }
 
@@ -81,15 +96,18 @@ impl Completeness {
 
     /// Notes when the system's run began. If it has been watched since, it has no unseen calls.
     pub(super) fn started(&mut self, began: Timestamp) {
-        self.has_restarted |= self.since.is_none_or(|since| since <= began.after(BOOT_TAKES));
+        self.has_restarted |= self
+            .since
+            .is_none_or(|since| since <= began.after(BOOT_TAKES));
     }
 
     /// Records a registration. Once the wait for all phones is over, only a refresh by an unseen
     /// phone prolongs it.
     pub(super) fn granted(&mut self, grant: &Grant, is_new: bool, now: Timestamp) {
         if !self.has_waited(now) || (is_new && grant.is_refresh) {
-            self.interval =
-                self.interval.max(Some(LONGEST_WAIT.min(Duration::from_secs(grant.seconds.into()))));
+            self.interval = self.interval.max(Some(
+                LONGEST_WAIT.min(Duration::from_secs(grant.seconds.into())),
+            ));
         }
     }
 
@@ -109,16 +127,28 @@ impl Completeness {
 
     /// Records TLS data. A single short session is ignored, since it cannot be a phone's.
     pub(super) fn encrypted(&mut self, now: Timestamp) {
-        let is_client = self.client_at.is_some_and(|at| now.since(at) <= COVERAGE_HINT_TAKES);
-        if is_client && self.reported_at.is_none_or(|at| now.since(at) >= REPORT_LASTS) {
-            let first = self.encrypted.filter(|(_, last)| now.since(*last) < HOUR).map(|(first, _)| first);
+        let is_client = self
+            .client_at
+            .is_some_and(|at| now.since(at) <= COVERAGE_HINT_TAKES);
+        if is_client
+            && self
+                .reported_at
+                .is_none_or(|at| now.since(at) >= REPORT_LASTS)
+        {
+            let first = self
+                .encrypted
+                .filter(|(_, last)| now.since(*last) < HOUR)
+                .map(|(first, _)| first);
             self.encrypted = Some((first.unwrap_or(now), now));
         }
     }
 
     pub(super) fn reported(&mut self, now: Timestamp) {
         self.reported_at = Some(now);
-        let unseen = self.encrypted.take().filter(|(_, last)| now.since(*last) < HOUR);
+        let unseen = self
+            .encrypted
+            .take()
+            .filter(|(_, last)| now.since(*last) < HOUR);
         if unseen.is_some_and(|(first, _)| now.since(first) > REPORT_TAKES) {
             self.lose(now);
         }
@@ -136,7 +166,8 @@ impl Completeness {
 
     /// Whether every phone has had to refresh since the watch began.
     pub(super) fn has_waited(&self, now: Timestamp) -> bool {
-        self.since.is_none_or(|since| self.interval.unwrap_or(HOUR) <= now.since(since))
+        self.since
+            .is_none_or(|since| self.interval.unwrap_or(HOUR) <= now.since(since))
     }
 
     pub(super) fn knows_calls(&self, now: Timestamp) -> bool {

@@ -39,18 +39,34 @@ impl Connections {
     /// The number of connections that a system with this many phones may have. `is_roomy`: the host
     /// has capacity to spare.
     pub(super) fn capacity(phones: usize, is_roomy: bool) -> usize {
-        if is_roomy { MAX_CONNECTIONS } else { MAX_CONNECTIONS.min(GUARANTEED + 2 * phones) }
+        if is_roomy {
+            MAX_CONNECTIONS
+        } else {
+            MAX_CONNECTIONS.min(GUARANTEED + 2 * phones)
+        }
     }
 
     /// Follows what the system has sent. Only data adds a connection, since that proves it open.
     pub(super) fn ingest(&mut self, ends: Ends, sent: Sent, capacity: usize, now: Timestamp) {
         match sent {
-            Sent::Data { sequence, acknowledged } if self.len() < capacity || self.0.contains_key(&ends) => {
-                self.0.insert(ends, Numbers { sequence, acknowledged, used_at: now });
+            Sent::Data {
+                sequence,
+                acknowledged,
+            } if self.len() < capacity || self.0.contains_key(&ends) => {
+                self.0.insert(
+                    ends,
+                    Numbers {
+                        sequence,
+                        acknowledged,
+                        used_at: now,
+                    },
+                );
             }
             Sent::Data { .. } => {}
             Sent::Ack { acknowledged } => {
-                self.0.entry(ends).and_modify(|known| known.acknowledged = acknowledged);
+                self.0
+                    .entry(ends)
+                    .and_modify(|known| known.acknowledged = acknowledged);
             }
             Sent::Close => _ = self.0.remove(&ends),
         }
@@ -62,21 +78,44 @@ impl Connections {
     }
 
     /// The connections that the system at this address has not used since its run began.
-    pub(super) fn dead(&self, system: IpAddr, began: Timestamp) -> impl Iterator<Item = Connection> {
-        let dead = self.0.iter().filter(move |(_, known)| known.used_at < began);
-        dead.map(move |((port, peer), Numbers { sequence, acknowledged, .. })| Connection {
-            own: SocketAddr::new(system, *port),
-            peer: *peer,
-            sequence: *sequence,
-            acknowledged: *acknowledged,
-        })
+    pub(super) fn dead(
+        &self,
+        system: IpAddr,
+        began: Timestamp,
+    ) -> impl Iterator<Item = Connection> {
+        let dead = self
+            .0
+            .iter()
+            .filter(move |(_, known)| known.used_at < began);
+        dead.map(
+            move |(
+                (port, peer),
+                Numbers {
+                    sequence,
+                    acknowledged,
+                    ..
+                },
+            )| Connection {
+                own: SocketAddr::new(system, *port),
+                peer: *peer,
+                sequence: *sequence,
+                acknowledged: *acknowledged,
+            },
+        )
     }
 
     /// Takes over the connections of a former host. Its clock may be ahead, so none counts as used
     /// after `until`.
     pub(super) fn merge(&mut self, former: Self, capacity: usize, until: Timestamp) {
-        for (ends, known) in former.0.into_iter().take(capacity.saturating_sub(self.len())) {
-            self.0.entry(ends).or_insert(Numbers { used_at: known.used_at.min(until), ..known });
+        for (ends, known) in former
+            .0
+            .into_iter()
+            .take(capacity.saturating_sub(self.len()))
+        {
+            self.0.entry(ends).or_insert(Numbers {
+                used_at: known.used_at.min(until),
+                ..known
+            });
         }
     }
 
@@ -84,17 +123,21 @@ impl Connections {
     /// table is nearly full, also forgets the older half of those without a phone.
     pub(super) fn sweep(
         &mut self,
-        before: Timestamp, now: Timestamp,
+        before: Timestamp,
+        now: Timestamp,
         capacity: usize,
         is_phone: impl Fn(SocketAddr) -> bool,
     ) {
-        self.0.retain(|_, known| before <= known.used_at && now.since(known.used_at) < SILENT_FOR);
+        self.0
+            .retain(|_, known| before <= known.used_at && now.since(known.used_at) < SILENT_FOR);
         if capacity / 8 * 7 < self.len() {
             let others = self.0.iter().filter(|((_, peer), _)| !is_phone(*peer));
             let mut others = Vec::from_iter(others.map(|(ends, known)| (known.used_at, *ends)));
             others.sort_unstable();
             others.truncate(others.len() / 2);
-            for (_, ends) in others { self.0.remove(&ends); }
+            for (_, ends) in others {
+                self.0.remove(&ends);
+            }
         }
     }
 }

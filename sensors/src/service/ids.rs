@@ -15,12 +15,18 @@ const KEY: Key = Key::new(*b"palisade service");
 
 /// The id of these texts in this order.
 pub(super) fn of(parts: &[&[u8]]) -> Id {
-    parts.iter().fold(KEY.seal(Purpose::Service), |hash, part| hash.bytes(part)).finish()
+    parts
+        .iter()
+        .fold(KEY.seal(Purpose::Service), |hash, part| hash.bytes(part))
+        .finish()
 }
 
 /// The id of an address of record.
 pub(super) fn record(uri: Uri<'_>) -> Id {
-    KEY.seal(Purpose::Service).bytes(uri.user).lower_case(uri.host).finish()
+    KEY.seal(Purpose::Service)
+        .bytes(uri.user)
+        .lower_case(uri.host)
+        .finish()
 }
 
 /// The id of an account or a number, of which only the beginning is kept.
@@ -40,15 +46,26 @@ pub(super) fn call(message: &Message<'_>) -> Id {
 
 pub(super) fn dialog(message: &Message<'_>) -> Dialog {
     let call = message.call_id().unwrap_or_default();
-    let with =
-        |side: Option<sip::NameAddr<'_>>| of(&[call, side.and_then(|side| side.tag()).unwrap_or_default()]);
-    Dialog { from: with(message.from()), to: with(message.to()) }
+    let with = |side: Option<sip::NameAddr<'_>>| {
+        of(&[call, side.and_then(|side| side.tag()).unwrap_or_default()])
+    };
+    Dialog {
+        from: with(message.from()),
+        to: with(message.to()),
+    }
 }
 
 /// The id that a request and its responses have in common.
 pub(super) fn transaction(message: &Message<'_>) -> Id {
-    let (number, method) = message.cseq().map_or((0, &[][..]), |cseq| (cseq.number, cseq.method));
+    let (number, method) = message
+        .cseq()
+        .map_or((0, &[][..]), |cseq| (cseq.number, cseq.method));
     let call = message.call_id().unwrap_or_default();
     let branch = message.branch().unwrap_or_default();
-    KEY.seal(Purpose::Service).bytes(call).bytes(branch).bytes(method).number(number).finish()
+    KEY.seal(Purpose::Service)
+        .bytes(call)
+        .bytes(branch)
+        .bytes(method)
+        .number(number)
+        .finish()
 }

@@ -70,14 +70,33 @@ pub(super) struct Incoming {
 impl Incoming {
     /// Judges a call that was not accepted. `is_proven` means that the system itself has used that
     /// carrier.
-    pub(super) fn refused(&mut self, attempt: &Attempt, is_proven: bool, row: &mut Refusals, now: Timestamp) {
-        let Attempt { call, cseq, caller, callee, status, .. } = *attempt;
+    pub(super) fn refused(
+        &mut self,
+        attempt: &Attempt,
+        is_proven: bool,
+        row: &mut Refusals,
+        now: Timestamp,
+    ) {
+        let Attempt {
+            call,
+            cseq,
+            caller,
+            callee,
+            status,
+            ..
+        } = *attempt;
         match Response::of(status) {
             Response::Challenge if self.challenges.len() < MAX_CHALLENGES => {
                 // If a system challenges its own carrier, the caller is not the reason, so each
                 // call counts.
                 let party = if is_proven { call } else { caller };
-                self.challenges.push_back(Challenge { call, cseq, party, status, at: now });
+                self.challenges.push_back(Challenge {
+                    call,
+                    cseq,
+                    party,
+                    status,
+                    at: now,
+                });
             }
             // Neither many callers of one wrong number nor one caller of many make a failure.
             Response::NoCallee if attempt.is_to_other_number => {
@@ -86,7 +105,9 @@ impl Incoming {
                     row.refused(callee, status, now);
                 }
             }
-            Response::NoCallee | Response::Fault | Response::Refusal => row.refused(caller, status, now),
+            Response::NoCallee | Response::Fault | Response::Refusal => {
+                row.refused(caller, status, now)
+            }
             Response::Taken | Response::Challenge | Response::Neutral => {}
         }
     }
@@ -94,14 +115,22 @@ impl Incoming {
     /// Notes that a call was repeated with credentials. A copy of that request answers no later
     /// challenge.
     pub(super) fn authenticates(&mut self, call: Id, cseq: u32) {
-        self.challenges.retain(|challenge| challenge.call != call || cseq <= challenge.cseq);
+        self.challenges
+            .retain(|challenge| challenge.call != call || cseq <= challenge.cseq);
     }
 
     /// Counts the challenges that were not answered. Call it only when all facts up to `now` have
     /// arrived.
     pub(super) fn settle(&mut self, row: &mut Refusals, now: Timestamp) {
-        let due = self.challenges.iter().take_while(|challenge| now.since(challenge.at) >= ANSWERED_WITHIN).count();
-        for Challenge { party, status, at, .. } in self.challenges.drain(..due) {
+        let due = self
+            .challenges
+            .iter()
+            .take_while(|challenge| now.since(challenge.at) >= ANSWERED_WITHIN)
+            .count();
+        for Challenge {
+            party, status, at, ..
+        } in self.challenges.drain(..due)
+        {
             row.refused(party, status, at);
         }
     }

@@ -38,6 +38,8 @@ impl IntermittentPhones {
     }
 
     pub(super) fn merge(&mut self, former: Self) {
-        for (device, at) in former.0 { self.note(device, at); }
+        for (device, at) in former.0 {
+            self.note(device, at);
+        }
     }
 }

@@ -8,10 +8,10 @@ use std::time::Duration;
 use log_format::outcomes::{Outcome, Outcomes, Part};
 use log_format::time::Timestamp;
 
-use super::activity::{Attempt, Peer, Purpose, Indicator, Target};
+use super::activity::{Attempt, Indicator, Peer, Purpose, Target};
 use super::ids::Id;
 use super::incoming::{Incoming, Response};
-use super::reader::{MAX_REQUESTERS, MAX_PEERS};
+use super::reader::{MAX_PEERS, MAX_REQUESTERS};
 use super::system::System;
 
 /// The maximum number of transactions that are remembered, so that a second sensor's report does
@@ -38,9 +38,12 @@ impl Counted {
 impl System {
     pub(super) fn ingest_peers(&mut self, peers: &BTreeMap<IpAddr, Peer>, now: Timestamp) {
         for (address, peer) in peers.iter().take(MAX_PEERS) {
-            let is_phone = |(port, user): &(u16, Id)| self.phones.has_requester((*address, *port).into(), *user);
+            let is_phone = |(port, user): &(u16, Id)| {
+                self.phones.has_requester((*address, *port).into(), *user)
+            };
             if peer.has_response {
-                self.responses.responded(*address, self.phones.has_address(*address), now);
+                self.responses
+                    .responded(*address, self.phones.has_address(*address), now);
             } else if peer.requesters.iter().take(MAX_REQUESTERS).any(is_phone) {
                 self.responses.asked(*address, now);
             }
@@ -49,10 +52,16 @@ impl System {
 
     pub(super) fn ingest_indicator(&mut self, indicator: Indicator, now: Timestamp) {
         match indicator {
-            Indicator::NotRegistered { id, record, source, status } => {
+            Indicator::NotRegistered {
+                id,
+                record,
+                source,
+                status,
+            } => {
                 if self.phones.has_record_at(record, source) && self.counted.is_new(id) {
                     let phones = || self.phones.present(now).count();
-                    self.registrations.refused((record, source), status, phones, now);
+                    self.registrations
+                        .refused((record, source), status, phones, now);
                 }
             }
             Indicator::Called(attempt) => self.called(&attempt, now),
@@ -65,8 +74,8 @@ impl System {
                 }
             }
             Indicator::Asked(target) => {
-                let is_new =
-                    matches!(target.purpose, Purpose::Call { .. }) && self.counted.is_new(!target.id);
+                let is_new = matches!(target.purpose, Purpose::Call { .. })
+                    && self.counted.is_new(!target.id);
                 self.carriers.asked(&target, is_new, now);
             }
             Indicator::Replied(target, status) => self.replied(&target, status, now),
@@ -83,7 +92,13 @@ impl System {
     }
 
     fn called_by_phone(&mut self, attempt: &Attempt, now: Timestamp) {
-        let Attempt { id, callee, record, status, .. } = *attempt;
+        let Attempt {
+            id,
+            callee,
+            record,
+            status,
+            ..
+        } = *attempt;
         if status < 300 {
             return self.phones_calls.taken();
         }
@@ -109,14 +124,16 @@ impl System {
             Response::Challenge | Response::NoCallee | Response::Fault | Response::Refusal => {
                 let is_proven = self.carriers.has_address(attempt.source.ip());
                 if self.counted.is_new(attempt.id) {
-                    self.incoming.refused(attempt, is_proven, &mut self.carriers_calls, now);
+                    self.incoming
+                        .refused(attempt, is_proven, &mut self.carriers_calls, now);
                 }
             }
         }
     }
 
     fn is_carrier(&self, source: SocketAddr, is_known_source: bool) -> bool {
-        self.carriers.has_address(source.ip()) || (is_known_source && !self.phones.has_address(source.ip()))
+        self.carriers.has_address(source.ip())
+            || (is_known_source && !self.phones.has_address(source.ip()))
     }
 
     fn replied(&mut self, target: &Target, status: u16, now: Timestamp) {
@@ -164,7 +181,9 @@ impl System {
         if self.is_stopped || self.registrations.outcome().failure().is_some() {
             self.phones.exempt(self.judged_at, now);
         }
-        for address in self.responses.failing() { self.phones.exempt_at(address, now); }
+        for address in self.responses.failing() {
+            self.phones.exempt_at(address, now);
+        }
         self.phones.settle(now);
         self.offices.judge(&self.phones, now);
         self.judged_at = now;
@@ -198,13 +217,21 @@ impl System {
     pub(super) fn add_outcomes(&self, all: &mut Outcomes, now: Timestamp) {
         let both = |one: Vec<_>, other: Vec<_>| [one, other].concat();
         add(&mut all.responses, self.responses.outcome(), |(), ()| ());
-        add(&mut all.registrations, self.registrations.outcome(), u16::max);
+        add(
+            &mut all.registrations,
+            self.registrations.outcome(),
+            u16::max,
+        );
         add(&mut all.calls, self.phones_calls.outcome(), u16::max);
         add(&mut all.calls, self.carriers_calls.outcome(), u16::max);
         add(&mut all.carriers, self.carriers.outcome(), both);
         add(&mut all.trunks, self.trunks.outcome(), both);
         let has_phones = self.phones.present(now).next().is_some();
-        add(&mut all.offices, self.offices.outcome(has_phones), super::offices::sum);
+        add(
+            &mut all.offices,
+            self.offices.outcome(has_phones),
+            super::offices::sum,
+        );
     }
 }
 

@@ -35,10 +35,20 @@ impl Gone {
     /// Judges the phones of an office, all of which are absent. `is_all`: the system has no others.
     fn judge(absences: &[Absence], is_all: bool) -> Option<Self> {
         let relevant = || absences.iter().filter(|absence| !absence.is_exempted);
-        let steady = relevant().filter(|absence| absence.stayed >= STEADY_AFTER).count();
-        let mut times = Vec::from_iter(relevant().filter(|absence| !absence.comes_and_goes).map(|absence| absence.since));
+        let steady = relevant()
+            .filter(|absence| absence.stayed >= STEADY_AFTER)
+            .count();
+        let mut times = Vec::from_iter(
+            relevant()
+                .filter(|absence| !absence.comes_and_goes)
+                .map(|absence| absence.since),
+        );
         times.sort_unstable();
-        let needed = if is_all && absences.len() == 2 { 2 } else { SUDDEN_PHONES };
+        let needed = if is_all && absences.len() == 2 {
+            2
+        } else {
+            SUDDEN_PHONES
+        };
         let is_sudden = (times.iter().zip(times.iter().skip(needed - 1)))
             .any(|(first, last)| last.since(*first) <= SUDDEN_WITHIN);
         if steady < STEADY_PHONES && !is_sudden {
@@ -46,8 +56,14 @@ impl Gone {
         }
         let offices = BTreeSet::from_iter(absences.iter().map(|absence| absence.address)).len();
         Some(Self {
-            size: OfficesGone { offices: super::count(offices), phones: super::count(absences.len()) },
-            devices: relevant().map(|absence| absence.device).take(MAX_DEVICES).collect(),
+            size: OfficesGone {
+                offices: super::count(offices),
+                phones: super::count(absences.len()),
+            },
+            devices: relevant()
+                .map(|absence| absence.device)
+                .take(MAX_DEVICES)
+                .collect(),
             at: absences.iter().map(|absence| absence.since).max()?,
         })
     }
@@ -68,7 +84,8 @@ impl Offices {
             if let Some(first) = office.first()
                 && self.gone.len() < MAX_GONE
                 && !self.gone.contains_key(&first.address)
-                && let Some(gone) = Gone::judge(office, is_none_left && office.len() == absences.len())
+                && let Some(gone) =
+                    Gone::judge(office, is_none_left && office.len() == absences.len())
             {
                 self.gone.insert(first.address, gone);
             }
@@ -104,12 +121,19 @@ impl Offices {
 
     pub(super) fn merge(&mut self, former: Self) {
         self.all = self.all.take().or(former.all);
-        self.gone.extend(former.gone.into_iter().take(MAX_GONE.saturating_sub(self.gone.len())));
+        self.gone.extend(
+            former
+                .gone
+                .into_iter()
+                .take(MAX_GONE.saturating_sub(self.gone.len())),
+        );
     }
 
     pub(super) fn outcome(&self, has_phones: bool) -> Outcome<OfficesGone> {
         let single = self.gone.values().map(|gone| gone.size).reduce(sum);
-        let sizes = single.into_iter().chain(self.all.as_ref().map(|all| all.size));
+        let sizes = single
+            .into_iter()
+            .chain(self.all.as_ref().map(|all| all.size));
         super::outcome(sizes.max_by_key(|size| size.phones), has_phones)
     }
 }

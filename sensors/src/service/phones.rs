@@ -11,8 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::Phone;
 use super::activity::Grant;
-use super::intermittent::IntermittentPhones;
 use super::ids::{self, Id};
+use super::intermittent::IntermittentPhones;
 use super::presence::Presence;
 
 /// How long a lapsed (expired) phone is remembered, unless its office is reported as missing.
@@ -55,7 +55,10 @@ struct Binding {
 impl Binding {
     fn gone_since(&self, now: Timestamp) -> Option<Timestamp> {
         let lapsed_at = Some(self.phone.until).filter(|until| *until <= now);
-        lapsed_at.into_iter().chain(self.presence.unreachable_since(now)).min()
+        lapsed_at
+            .into_iter()
+            .chain(self.presence.unreachable_since(now))
+            .min()
     }
 
     /// Whether the phone is awaited, and has not come back with another contact.
@@ -71,13 +74,22 @@ impl Binding {
     /// Exempts a lapse if the phone's refresh may have been due between these times. A refresh is
     /// due once half of the registration has passed.
     fn exempt(&mut self, from: Timestamp, to: Timestamp) {
-        let due = self.refreshed_at.after(self.phone.until.since(self.refreshed_at) / 2);
+        let due = self
+            .refreshed_at
+            .after(self.phone.until.since(self.refreshed_at) / 2);
         self.presence.is_exempted |= due <= to && from < self.phone.until;
     }
 
     /// Notes that the phone is back. Returns since when it has been present without a break.
-    fn come_back(&self, intermittent: &mut IntermittentPhones, is_missed: bool, now: Timestamp) -> Timestamp {
-        let away = self.gone_since(now).map_or(Duration::ZERO, |since| now.since(since));
+    fn come_back(
+        &self,
+        intermittent: &mut IntermittentPhones,
+        is_missed: bool,
+        now: Timestamp,
+    ) -> Timestamp {
+        let away = self
+            .gone_since(now)
+            .map_or(Duration::ZERO, |since| now.since(since));
         if away < BREAK || (self.is_exempted(now) && away < NIGHT) {
             return self.presence.since;
         }
@@ -118,9 +130,21 @@ struct Saved {
 }
 
 impl From<Saved> for Phones {
-    fn from(Saved { bindings, intermittent }: Saved) -> Self {
-        let by_address = bindings.iter().map(|(key, held)| address_key(*key, held)).collect();
-        Self { bindings, intermittent, by_address }
+    fn from(
+        Saved {
+            bindings,
+            intermittent,
+        }: Saved,
+    ) -> Self {
+        let by_address = bindings
+            .iter()
+            .map(|(key, held)| address_key(*key, held))
+            .collect();
+        Self {
+            bindings,
+            intermittent,
+            by_address,
+        }
     }
 }
 
@@ -135,7 +159,11 @@ const fn contacts_of(record: Id) -> RangeInclusive<Key> {
 }
 
 const fn address_keys(address: IpAddr, port: Option<u16>) -> RangeInclusive<(IpAddr, u16, Key)> {
-    let (first, last) = if let Some(port) = port { (port, port) } else { (u16::MIN, u16::MAX) };
+    let (first, last) = if let Some(port) = port {
+        (port, port)
+    } else {
+        (u16::MIN, u16::MAX)
+    };
     (address, first, *ALL.start())..=(address, last, *ALL.end())
 }
 
@@ -151,19 +179,25 @@ impl Phones {
     /// Registered and lapsed phones.
     pub(super) fn iter(&self, now: Timestamp) -> impl Iterator<Item = Phone> {
         self.bindings.values().map(move |held| Phone {
-            is_unreachable: now < held.phone.until && held.presence.unreachable_since(now).is_some(),
+            is_unreachable: now < held.phone.until
+                && held.presence.unreachable_since(now).is_some(),
             ..held.phone.clone()
         })
     }
 
     /// The addresses and devices of the phones that are present.
     pub(super) fn present(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, Id)> {
-        let present = self.bindings.values().filter(move |held| held.gone_since(now).is_none());
+        let present = self
+            .bindings
+            .values()
+            .filter(move |held| held.gone_since(now).is_none());
         present.map(|held| (held.phone.address.ip(), held.device))
     }
 
     fn at(&self, address: IpAddr, port: Option<u16>) -> impl Iterator<Item = &Binding> {
-        self.by_address.range(address_keys(address, port)).filter_map(|(_, _, key)| self.bindings.get(key))
+        self.by_address
+            .range(address_keys(address, port))
+            .filter_map(|(_, _, key)| self.bindings.get(key))
     }
 
     fn change_at(
@@ -173,7 +207,9 @@ impl Phones {
         mut change: impl FnMut(&mut Binding, &mut IntermittentPhones),
     ) {
         for (_, _, key) in self.by_address.range(address_keys(address, port)) {
-            if let Some(held) = self.bindings.get_mut(key) { change(held, &mut self.intermittent); }
+            if let Some(held) = self.bindings.get_mut(key) {
+                change(held, &mut self.intermittent);
+            }
         }
     }
 
@@ -187,7 +223,8 @@ impl Phones {
 
     /// Whether a phone has this address and port, and this account.
     pub(super) fn has_requester(&self, address: SocketAddr, user: Id) -> bool {
-        self.at(address.ip(), Some(address.port())).any(|held| held.user == user)
+        self.at(address.ip(), Some(address.port()))
+            .any(|held| held.user == user)
     }
 
     /// Whether a phone has this address, and this port or this account.
@@ -196,7 +233,9 @@ impl Phones {
     }
 
     pub(super) fn has_record_at(&self, record: Id, address: IpAddr) -> bool {
-        self.bindings.range(contacts_of(record)).any(|(_, held)| held.phone.address.ip() == address)
+        self.bindings
+            .range(contacts_of(record))
+            .any(|(_, held)| held.phone.address.ip() == address)
     }
 
     /// Whether all phones of an address of record are absent. If it never had any, the system's
@@ -212,7 +251,11 @@ impl Phones {
     /// The phones of the addresses where no phone is left, sorted by address, and whether that
     /// applies to all addresses.
     pub(super) fn of_empty_addresses(&self, now: Timestamp) -> (Vec<Absence>, bool) {
-        let counted = || self.bindings.values().filter(|held| !held.presence.is_left_out);
+        let counted = || {
+            self.bindings
+                .values()
+                .filter(|held| !held.presence.is_left_out)
+        };
         let mut absences = Vec::from_iter(counted().filter_map(|held| {
             held.gone_since(now).map(|since| Absence {
                 address: held.phone.address.ip(),
@@ -226,7 +269,8 @@ impl Phones {
         let is_none_left = absences.len() == counted().count();
         let mut empty = BTreeSet::from_iter(absences.iter().map(|absence| absence.address));
         empty.retain(|address| {
-            self.at(*address, None).all(|held| held.presence.is_left_out || held.gone_since(now).is_some())
+            self.at(*address, None)
+                .all(|held| held.presence.is_left_out || held.gone_since(now).is_some())
         });
         absences.retain(|absence| empty.contains(&absence.address));
         absences.sort_by_key(|absence| absence.address);
@@ -243,10 +287,13 @@ impl Phones {
         keys: RangeInclusive<Key>,
         mut goes: impl FnMut(Key, &Binding) -> bool,
     ) -> Vec<(Key, Binding)> {
-        let removed = self.bindings.extract_if(keys, |key, held| goes(*key, held)).map(|(key, held)| {
-            self.by_address.remove(&address_key(key, &held));
-            (key, held)
-        });
+        let removed = self
+            .bindings
+            .extract_if(keys, |key, held| goes(*key, held))
+            .map(|(key, held)| {
+                self.by_address.remove(&address_key(key, &held));
+                (key, held)
+            });
         removed.collect()
     }
 
@@ -270,25 +317,48 @@ impl Phones {
     /// Where the phone of a grant was, unless it only refreshes: the address of its contact, or of
     /// one with the same account and user agent.
     pub(super) fn former_address(&self, record: Id, grant: &Grant) -> Option<SocketAddr> {
-        let same = self.bindings.get(&(record, grant.contact)).or_else(|| self.twin(record, grant));
+        let same = self
+            .bindings
+            .get(&(record, grant.contact))
+            .or_else(|| self.twin(record, grant));
         same.map(|held| held.phone.address)
     }
 
     /// The latest contact with the same account and user agent as the grant, preferring one at the
     /// grant's address.
     fn twin(&self, record: Id, grant: &Grant) -> Option<&Binding> {
-        let all = self.bindings.range(contacts_of(record)).map(|(_, held)| held);
+        let all = self
+            .bindings
+            .range(contacts_of(record))
+            .map(|(_, held)| held);
         all.filter(|held| held.phone.user_agent == grant.user_agent)
-            .max_by_key(|held| (held.phone.address.ip() == grant.address.ip(), held.refreshed_at))
+            .max_by_key(|held| {
+                (
+                    held.phone.address.ip() == grant.address.ip(),
+                    held.refreshed_at,
+                )
+            })
     }
 
     /// Adds or refreshes a contact. A new one replaces a lapsed one of the same phone, which often
     /// comes back from another port. `is_missed`: its office was gone.
     pub(super) fn grant(&mut self, record: Id, grant: Grant, is_missed: bool, now: Timestamp) {
         let key = (record, grant.contact);
-        let before = self.remove(key..=key, |_, _| true).pop().map(|(_, held)| held);
-        let twin = before.clone().or_else(|| self.twin(record, &grant).cloned());
-        let Grant { account, address, user_agent, seconds, connection, .. } = grant;
+        let before = self
+            .remove(key..=key, |_, _| true)
+            .pop()
+            .map(|(_, held)| held);
+        let twin = before
+            .clone()
+            .or_else(|| self.twin(record, &grant).cloned());
+        let Grant {
+            account,
+            address,
+            user_agent,
+            seconds,
+            connection,
+            ..
+        } = grant;
         let device = ids::device(record, &user_agent);
         let mut presence = Presence::new(now, connection.map(|port| (port, now)));
         if let Some(held) = twin {
@@ -298,7 +368,10 @@ impl Phones {
             }
             if held.phone.address == address {
                 presence.answers_checks = held.presence.is_responsive();
-                let kept = held.presence.connection.filter(|(port, _)| Some(*port) == connection);
+                let kept = held
+                    .presence
+                    .connection
+                    .filter(|(port, _)| Some(*port) == connection);
                 presence.connection = kept.or(presence.connection);
             }
         }
@@ -321,7 +394,13 @@ impl Phones {
         }
         let until = now.after(Duration::from_secs(seconds.min(MAX_SECONDS).into()));
         let user = ids::user(account.as_bytes());
-        let phone = Phone { account, address, user_agent, until, is_unreachable: false };
+        let phone = Phone {
+            account,
+            address,
+            user_agent,
+            until,
+            is_unreachable: false,
+        };
         let is_connected = connection.is_some();
         let is_awaited = false;
         let is_lost = false;
@@ -344,7 +423,9 @@ impl Phones {
     /// The longest registration of those that have not run out, in seconds.
     pub(super) fn longest_registration(&self, now: Timestamp) -> Option<u32> {
         let registered = self.bindings.values().filter(|held| now < held.phone.until);
-        let longest = registered.map(|held| held.phone.until.since(held.refreshed_at)).max()?;
+        let longest = registered
+            .map(|held| held.phone.until.since(held.refreshed_at))
+            .max()?;
         u32::try_from(longest.as_secs()).ok()
     }
 
@@ -352,9 +433,15 @@ impl Phones {
     /// Returns how many phones were present.
     pub(super) fn await_all(&mut self, at: Timestamp, next: Timestamp) -> u32 {
         let mut phones = 0;
-        for held in self.bindings.values_mut().filter(|held| !held.presence.is_left_out) {
-            let is_reachable =
-                held.presence.unreachable_since(at).is_none_or(|since| at.since(since) < STOP_TAKES);
+        for held in self
+            .bindings
+            .values_mut()
+            .filter(|held| !held.presence.is_left_out)
+        {
+            let is_reachable = held
+                .presence
+                .unreachable_since(at)
+                .is_none_or(|since| at.since(since) < STOP_TAKES);
             let was_there = held.is_awaited || (at < held.phone.until && is_reachable);
             held.is_awaited = was_there && held.refreshed_at <= next;
             phones += u32::from(was_there);
@@ -383,31 +470,46 @@ impl Phones {
     }
 
     pub(super) fn await_none(&mut self) {
-        for held in self.bindings.values_mut() { held.is_awaited = false; }
+        for held in self.bindings.values_mut() {
+            held.is_awaited = false;
+        }
     }
 
     /// The address of each awaited phone, and whether the phone is due to contact the system by
     /// this time.
     pub(super) fn awaited(&self, until: Timestamp) -> impl Iterator<Item = (IpAddr, bool)> {
-        self.bindings.values().filter(|held| held.is_away()).map(move |held| {
-            let is_due = held.is_connected || held.presence.answers_checks || held.phone.until <= until;
-            (held.phone.address.ip(), is_due)
-        })
+        self.bindings
+            .values()
+            .filter(|held| held.is_away())
+            .map(move |held| {
+                let is_due =
+                    held.is_connected || held.presence.answers_checks || held.phone.until <= until;
+                (held.phone.address.ip(), is_due)
+            })
     }
 
     /// Notes that this address has responded to a request of the system, so it can be called.
     pub(super) fn responded(&mut self, address: SocketAddr) {
-        self.change_at(address.ip(), Some(address.port()), |held, _| held.is_awaited &= held.is_lost);
+        self.change_at(address.ip(), Some(address.port()), |held, _| {
+            held.is_awaited &= held.is_lost
+        });
     }
 
     /// Notes that the system has sent OPTIONS to this address.
     pub(super) fn checked(&mut self, address: SocketAddr, now: Timestamp) {
-        self.change_at(address.ip(), Some(address.port()), |held, _| held.presence.checked(now));
+        self.change_at(address.ip(), Some(address.port()), |held, _| {
+            held.presence.checked(now)
+        });
     }
 
     /// Notes that this address has responded to the system's OPTIONS. Returns whether it is
     /// registered.
-    pub(super) fn answered(&mut self, address: SocketAddr, is_missed: bool, now: Timestamp) -> bool {
+    pub(super) fn answered(
+        &mut self,
+        address: SocketAddr,
+        is_missed: bool,
+        now: Timestamp,
+    ) -> bool {
         let mut is_registered = false;
         self.change_at(address.ip(), Some(address.port()), |held, intermittent| {
             if now < held.phone.until {
@@ -421,13 +523,17 @@ impl Phones {
 
     /// Notes that the system has closed the connection between this address and its own port.
     pub(super) fn closed(&mut self, address: SocketAddr, port: u16, now: Timestamp) {
-        self.change_at(address.ip(), Some(address.port()), |held, _| held.presence.closed(port, now));
+        self.change_at(address.ip(), Some(address.port()), |held, _| {
+            held.presence.closed(port, now)
+        });
     }
 
     /// Marks the phones whose OPTIONS have timed out. Call it only when all facts up to `now` have
     /// arrived.
     pub(super) fn settle(&mut self, now: Timestamp) {
-        for held in self.bindings.values_mut() { held.presence.settle(now); }
+        for held in self.bindings.values_mut() {
+            held.presence.settle(now);
+        }
     }
 
     /// Assumes that the phones whose refresh was due while no sensor watched have refreshed.
@@ -446,7 +552,9 @@ impl Phones {
     /// Exempts lapses between these times, in which no phone could refresh, or no sensor would have
     /// seen it.
     pub(super) fn exempt(&mut self, from: Timestamp, to: Timestamp) {
-        for held in self.bindings.values_mut() { held.exempt(from, to); }
+        for held in self.bindings.values_mut() {
+            held.exempt(from, to);
+        }
     }
 
     /// Exempts the phones of this address, which cannot refresh, and whose answers may not reach
@@ -465,7 +573,9 @@ impl Phones {
     /// Notes that the office at this address has moved, so the phones that are gone there are not
     /// missed.
     pub(super) fn leave_out(&mut self, address: IpAddr, now: Timestamp) {
-        self.change_at(address, None, |held, _| held.presence.is_left_out |= held.gone_since(now).is_some());
+        self.change_at(address, None, |held, _| {
+            held.presence.is_left_out |= held.gone_since(now).is_some()
+        });
     }
 
     /// Forgets the phones that were gone at this time. Registered ones stay, but are not missed.
@@ -484,9 +594,9 @@ impl Phones {
         now: Timestamp,
     ) {
         let is_due = |held: &Binding| held.phone.until.after(long) <= now;
-        for ((record, _), held) in
-            self.remove(ALL, |_, held| is_due(held) && !is_missed(held.phone.address.ip()))
-        {
+        for ((record, _), held) in self.remove(ALL, |_, held| {
+            is_due(held) && !is_missed(held.phone.address.ip())
+        }) {
             self.intermittent.note(record, now);
             if now.since(held.phone.until) >= NIGHT {
                 self.intermittent.note(held.device, now);
@@ -508,7 +618,9 @@ impl Phones {
         let mut fits = true;
         for (key, mut held) in former.bindings {
             if let Some(binding) = self.bindings.get_mut(&key) {
-                if binding.phone.address == held.phone.address && held.gone_since(binding.refreshed_at).is_none() {
+                if binding.phone.address == held.phone.address
+                    && held.gone_since(binding.refreshed_at).is_none()
+                {
                     binding.presence.since = held.presence.since;
                     binding.presence.answers_checks |= held.presence.answers_checks;
                 }

@@ -50,8 +50,13 @@ impl Presence {
 
     /// Since when the system cannot reach the phone.
     pub(super) fn unreachable_since(&self, now: Timestamp) -> Option<Timestamp> {
-        let closed_at = self.closed_at.filter(|at| now.since(*at) >= RECONNECTS_WITHIN);
-        closed_at.into_iter().chain(self.checks.silent_since()).min()
+        let closed_at = self
+            .closed_at
+            .filter(|at| now.since(*at) >= RECONNECTS_WITHIN);
+        closed_at
+            .into_iter()
+            .chain(self.checks.silent_since())
+            .min()
     }
 
     pub(super) fn checked(&mut self, now: Timestamp) {
@@ -71,7 +76,9 @@ impl Presence {
     /// Notes that the system has closed a connection from this port of its own to the phone's
     /// address.
     pub(super) fn closed(&mut self, port: u16, now: Timestamp) {
-        if let Some((_, since)) = self.connection.take_if(|(connection, _)| *connection == port)
+        if let Some((_, since)) = self
+            .connection
+            .take_if(|(connection, _)| *connection == port)
             && now.since(since) >= KEPT_AFTER
         {
             self.closed_at = Some(now);

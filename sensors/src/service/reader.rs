@@ -2,8 +2,8 @@
 //! followed system confirms. An unanswered request from an unknown source only ever takes a slot in
 //! a table that evicts its oldest entry.
 
-mod numbers;
 mod indicators;
+mod numbers;
 mod visitors;
 
 use std::collections::BTreeMap;
@@ -18,9 +18,9 @@ use super::bindings::{self, Request, RequestedBinding};
 use super::ids::{self, Id};
 use crate::keyed::Key;
 use crate::table::Table;
-use numbers::Numbers;
-pub(super) use indicators::{MAX_REQUESTERS, MAX_PEERS, MAX_SEGMENTS};
 use indicators::{MAX_INDICATORS, Probe};
+pub(super) use indicators::{MAX_PEERS, MAX_REQUESTERS, MAX_SEGMENTS};
+use numbers::Numbers;
 use visitors::Visitors;
 
 /// The maximum number of addresses of named networks that are followed besides the single
@@ -83,7 +83,14 @@ struct Followed {
 
 impl Followed {
     const fn new(address: IpAddr, is_member: bool) -> Self {
-        Self { activity: Activity::new(address), is_member, sender: 0, facts: 0, provoked: 0, indicators: 0 }
+        Self {
+            activity: Activity::new(address),
+            is_member,
+            sender: 0,
+            facts: 0,
+            provoked: 0,
+            indicators: 0,
+        }
     }
 
     const fn has_room_for_provoked(&self, in_all: usize) -> bool {
@@ -135,14 +142,21 @@ impl Reader {
 
     /// Replaces the systems that are followed, and keeps what is known of those that stay.
     pub(crate) fn follow(&mut self, followed: &[IpNet]) {
-        let (singles, networks): (Vec<IpNet>, Vec<IpNet>) =
-            followed.iter().partition(|network| network.prefix_len() == network.max_prefix_len());
+        let (singles, networks): (Vec<IpNet>, Vec<IpNet>) = followed
+            .iter()
+            .partition(|network| network.prefix_len() == network.max_prefix_len());
         let mut before = std::mem::take(&mut self.systems);
         for address in singles.iter().map(IpNet::addr) {
-            let known = || before.remove(&address).unwrap_or(Followed::new(address, false));
+            let known = || {
+                before
+                    .remove(&address)
+                    .unwrap_or(Followed::new(address, false))
+            };
             self.systems.entry(address).or_insert_with(known).is_member = false;
         }
-        before.retain(|address, system| system.is_member && networks.iter().any(|network| network.contains(address)));
+        before.retain(|address, system| {
+            system.is_member && networks.iter().any(|network| network.contains(address))
+        });
         self.members = before.len();
         self.networks = networks;
         self.systems.append(&mut before);
@@ -154,7 +168,11 @@ impl Reader {
     }
 
     pub(crate) fn follows(&self, address: IpAddr) -> bool {
-        self.systems.contains_key(&address) || self.networks.iter().any(|network| network.contains(&address))
+        self.systems.contains_key(&address)
+            || self
+                .networks
+                .iter()
+                .any(|network| network.contains(&address))
     }
 
     /// Whether a user is a telephone number that the system has taken calls to, or has shown to a
@@ -192,8 +210,15 @@ impl Reader {
     }
 
     /// Reads a message that a followed system has sent. `listens`: it comes from a port for SIP.
-    pub(crate) fn sent(&mut self, transit: &MessageInTransit<'_, '_>, listens: bool, is_known_source: impl Fn() -> bool) {
-        let Some(Followed { activity, .. }) = self.enter(transit.from.ip()) else { return };
+    pub(crate) fn sent(
+        &mut self,
+        transit: &MessageInTransit<'_, '_>,
+        listens: bool,
+        is_known_source: impl Fn() -> bool,
+    ) {
+        let Some(Followed { activity, .. }) = self.enter(transit.from.ip()) else {
+            return;
+        };
         activity.has_sent = true;
         activity.has_reported |= transit.origin == Source::ReportedConnection;
         match transit.message.start {
@@ -203,7 +228,8 @@ impl Reader {
                 if listens && (transit.origin == Source::Datagram || activity.served_on.is_none()) {
                     activity.served_on = Some(transit.from.port());
                 }
-                if let Some(peer) = self.peer(transit.from.ip(), transit.to.ip(), &is_known_source) {
+                if let Some(peer) = self.peer(transit.from.ip(), transit.to.ip(), &is_known_source)
+                {
                     peer.requesters.clear();
                     peer.has_response = true;
                 }
@@ -213,7 +239,11 @@ impl Reader {
     }
 
     /// Reads a message to a followed system.
-    pub(crate) fn received(&mut self, transit: &MessageInTransit<'_, '_>, is_known_source: impl Fn() -> bool) {
+    pub(crate) fn received(
+        &mut self,
+        transit: &MessageInTransit<'_, '_>,
+        is_known_source: impl Fn() -> bool,
+    ) {
         let message = transit.message;
         let system = transit.to.ip();
         let method = match message.start {
@@ -229,7 +259,10 @@ impl Reader {
                 self.registers.insert(key, request);
             }
         } else if method == b"INVITE" && !is_in_dialog(message) {
-            self.invites.insert((system, ids::transaction(message)), message.has_credentials());
+            self.invites.insert(
+                (system, ids::transaction(message)),
+                message.has_credentials(),
+            );
             if message.has_credentials() {
                 self.note_credentials(transit, is_known_source());
             }
@@ -257,15 +290,23 @@ impl Reader {
             b"INVITE" if !is_in_dialog(message) => OwnRequest::Call,
             b"INVITE" | b"UPDATE" => OwnRequest::InDialog,
             b"REGISTER" if !is_relayed(message) => {
-                let (Some(requested), Some(to)) = (RequestedBinding::of(message), message.to()) else { return };
+                let (Some(requested), Some(to)) = (RequestedBinding::of(message), message.to())
+                else {
+                    return;
+                };
                 OwnRequest::Register(ids::of(&[Uri::read(uri).host, to.user()]), requested)
             }
             _ => return,
         };
         let key = (system, ids::transaction(message));
-        // A system that repeats an answered REGISTER has not got the answer, so the next one counts.
-        if self.own_requests.get(&key).is_some_and(|known| !matches!((known, own_request), (OwnRequest::Answered, OwnRequest::Register(..))))
-        {
+        // A system that repeats an answered REGISTER has not got the answer, so the next one
+        // counts.
+        if self.own_requests.get(&key).is_some_and(|known| {
+            !matches!(
+                (known, own_request),
+                (OwnRequest::Answered, OwnRequest::Register(..))
+            )
+        }) {
             return;
         }
         self.own_requests.insert(key, own_request);
@@ -274,12 +315,21 @@ impl Reader {
                 registrar: bindings::name(Uri::read(uri).host),
                 account: bindings::name(message.to().map(|to| to.user()).unwrap_or_default()),
             };
-            let step = if requested.is_removal() { TrunkStep::Withdrawn } else { asked() };
+            let step = if requested.is_removal() {
+                TrunkStep::Withdrawn
+            } else {
+                asked()
+            };
             self.note(system, Fact::Trunk(trunk, step), false);
         }
     }
 
-    fn own_response(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, is_known_source: impl Fn() -> bool) {
+    fn own_response(
+        &mut self,
+        transit: &MessageInTransit<'_, '_>,
+        status: u16,
+        is_known_source: impl Fn() -> bool,
+    ) {
         let message = transit.message;
         let system = transit.from.ip();
         let key = || (system, ids::transaction(message));
@@ -301,10 +351,15 @@ impl Reader {
         let opens = opening.is_some();
         let (step, is_provoked) = match (status, method) {
             (200..=299, b"REGISTER") => {
-                let is_connected = matches!(transit.origin, Source::Connection | Source::ReportedConnection);
+                let is_connected = matches!(
+                    transit.origin,
+                    Source::Connection | Source::ReportedConnection
+                );
                 let port = is_connected.then_some(transit.from.port());
-                let accepted =
-                    self.registers.remove(&key()).and_then(|request| request.accepted(message, port));
+                let accepted = self
+                    .registers
+                    .remove(&key())
+                    .and_then(|request| request.accepted(message, port));
                 if let Some(registration) = accepted {
                     self.note(system, Fact::Registration(Box::new(registration)), false);
                 }
@@ -318,16 +373,35 @@ impl Reader {
             }
             (401 | 407, b"INVITE") => return,
             (180..=189, b"INVITE") if opens => (CallStep::Ringing, false),
-            (200..=299, b"INVITE") if opens => {
-                (CallStep::Answered { timer: message.session_expires() }, false)
-            }
-            (200..=299, b"INVITE") => (CallStep::Accepted { timer: message.session_expires() }, false),
-            (200..=299, b"UPDATE") => (CallStep::Refreshed { timer: message.session_expires() }, false),
+            (200..=299, b"INVITE") if opens => (
+                CallStep::Answered {
+                    timer: message.session_expires(),
+                },
+                false,
+            ),
+            (200..=299, b"INVITE") => (
+                CallStep::Accepted {
+                    timer: message.session_expires(),
+                },
+                false,
+            ),
+            (200..=299, b"UPDATE") => (
+                CallStep::Refreshed {
+                    timer: message.session_expires(),
+                },
+                false,
+            ),
             (200..=299, b"BYE") => (CallStep::Ended, false),
             (481, b"BYE" | b"INVITE" | b"UPDATE") => (CallStep::Ended, true),
             (300.., b"INVITE") => {
                 let is_known_source = is_known_source();
-                (CallStep::Refused { status, is_known: opens && is_known_source }, !is_known_source)
+                (
+                    CallStep::Refused {
+                        status,
+                        is_known: opens && is_known_source,
+                    },
+                    !is_known_source,
+                )
             }
             _ => return,
         };
@@ -343,16 +417,30 @@ impl Reader {
         if status < 200 || !matches!(method_of(message), b"REGISTER" | b"INVITE" | b"UPDATE") {
             return;
         }
-        let Some(own_request) = self.own_requests.get_mut(&(system, ids::transaction(message))) else { return };
+        let Some(own_request) = self
+            .own_requests
+            .get_mut(&(system, ids::transaction(message)))
+        else {
+            return;
+        };
         let call = |step| Fact::Call(ids::dialog(message), step);
         let fact = match (std::mem::replace(own_request, OwnRequest::Answered), status) {
             (OwnRequest::Register(_, requested), _) if requested.is_removal() => return,
-            (OwnRequest::Register(trunk, requested), 200..=299) => {
-                Fact::Trunk(trunk, TrunkStep::Accepted { seconds: requested.granted(message, transit.to).1 })
+            (OwnRequest::Register(trunk, requested), 200..=299) => Fact::Trunk(
+                trunk,
+                TrunkStep::Accepted {
+                    seconds: requested.granted(message, transit.to).1,
+                },
+            ),
+            (OwnRequest::Register(trunk, _), _) => {
+                Fact::Trunk(trunk, TrunkStep::Refused { status })
             }
-            (OwnRequest::Register(trunk, _), _) => Fact::Trunk(trunk, TrunkStep::Refused { status }),
-            (OwnRequest::Call, 200..=299) => call(CallStep::Connected { timer: message.session_expires() }),
-            (OwnRequest::InDialog, 200..=299) => call(CallStep::Refreshed { timer: message.session_expires() }),
+            (OwnRequest::Call, 200..=299) => call(CallStep::Connected {
+                timer: message.session_expires(),
+            }),
+            (OwnRequest::InDialog, 200..=299) => call(CallStep::Refreshed {
+                timer: message.session_expires(),
+            }),
             (OwnRequest::InDialog, 408 | 481) => call(CallStep::Ended),
             (OwnRequest::Call | OwnRequest::InDialog | OwnRequest::Answered, _) => return,
         };
@@ -360,7 +448,9 @@ impl Reader {
     }
 
     fn note(&mut self, address: IpAddr, fact: Fact, is_provoked: bool) {
-        let Some(system) = self.systems.get_mut(&address) else { return };
+        let Some(system) = self.systems.get_mut(&address) else {
+            return;
+        };
         if is_provoked {
             if system.has_room_for_provoked(self.provoked) {
                 system.provoked += 1;
@@ -382,7 +472,11 @@ impl Reader {
             self.systems.retain(|_, system| {
                 !system.is_member || system.activity != Activity::new(system.activity.system)
             });
-            self.members = self.systems.values().filter(|system| system.is_member).count();
+            self.members = self
+                .systems
+                .values()
+                .filter(|system| system.is_member)
+                .count();
         }
         self.facts = 0;
         self.provoked = 0;
@@ -410,6 +504,10 @@ fn is_in_dialog(request: &Message<'_>) -> bool {
 
 /// Whether a request names more than one hop.
 pub(crate) fn is_relayed(message: &Message<'_>) -> bool {
-    let hops = message.headers().filter(|header| HeaderName::read(header.name) == HeaderName::Via);
-    hops.flat_map(|header| header.value.split(|byte| *byte == b',')).nth(1).is_some()
+    let hops = message
+        .headers()
+        .filter(|header| HeaderName::read(header.name) == HeaderName::Via);
+    hops.flat_map(|header| header.value.split(|byte| *byte == b','))
+        .nth(1)
+        .is_some()
 }

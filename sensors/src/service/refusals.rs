@@ -35,7 +35,8 @@ impl Refusals {
         self.row.drain(..self.row.len().saturating_sub(ROW));
         let has = |within: Duration, refusals: usize, parties: usize| {
             let recent = || self.row.iter().filter(|(at, _)| now.since(*at) <= within);
-            refusals <= recent().count() && parties <= BTreeSet::from_iter(recent().map(|refusal| refusal.1)).len()
+            refusals <= recent().count()
+                && parties <= BTreeSet::from_iter(recent().map(|refusal| refusal.1)).len()
         };
         if self.failure.is_some()
             || has(BURST_WITHIN, BURST, BURST_PARTIES)
@@ -46,7 +47,10 @@ impl Refusals {
     }
 
     pub(super) fn taken(&mut self) {
-        *self = Self { works: true, ..Self::default() };
+        *self = Self {
+            works: true,
+            ..Self::default()
+        };
     }
 
     pub(super) fn dismiss(&mut self, at: Timestamp) {

@@ -34,7 +34,13 @@ pub(super) struct Registrations {
 
 impl Registrations {
     /// Notes that a known phone was refused. `phones` counts the system's phones.
-    pub(super) fn refused(&mut self, requester: Registrant, status: u16, phones: impl Fn() -> usize, now: Timestamp) {
+    pub(super) fn refused(
+        &mut self,
+        requester: Registrant,
+        status: u16,
+        phones: impl Fn() -> usize,
+        now: Timestamp,
+    ) {
         let is_new = !self.refused.contains_key(&requester);
         if self.apart.contains(&requester) || (is_new && self.refused.len() >= MAX_REFUSED) {
             return;
@@ -46,7 +52,9 @@ impl Registrations {
             return;
         }
         *count = count.saturating_add(1);
-        self.faults = self.faults.saturating_add(matches!(status, 500..=599).into());
+        self.faults = self
+            .faults
+            .saturating_add(matches!(status, 500..=599).into());
         if self.failure.is_some() || self.faults >= REFUSALS || self.are_many(phones) {
             self.failure = Some(status);
         }
@@ -60,7 +68,9 @@ impl Registrations {
     }
 
     pub(super) fn accepted(&mut self, requester: Registrant) {
-        let refused = std::mem::take(&mut self.refused).into_iter().filter(|(_, count)| *count != 0);
+        let refused = std::mem::take(&mut self.refused)
+            .into_iter()
+            .filter(|(_, count)| *count != 0);
         for (other, _) in refused {
             if self.apart.len() >= MAX_REFUSED {
                 self.apart.pop_first();
@@ -75,7 +85,10 @@ impl Registrations {
 
     pub(super) fn dismiss(&mut self, at: Timestamp) {
         if self.refused_at <= at && self.failure.is_some() {
-            *self = Self { apart: std::mem::take(&mut self.apart), ..Self::default() };
+            *self = Self {
+                apart: std::mem::take(&mut self.apart),
+                ..Self::default()
+            };
         }
     }
 

@@ -48,14 +48,20 @@ impl Responses {
         if self.ignored.len() >= MAX_IGNORED && !self.ignored.contains_key(&address) {
             return;
         }
-        let new = Ignored { first: now, last: now, requests: 1, is_singled_out: false };
+        let new = Ignored {
+            first: now,
+            last: now,
+            requests: 1,
+            is_singled_out: false,
+        };
         let held = self.ignored.entry(address).or_insert(new);
         if now.since(held.last) >= APART {
             held.last = now;
             held.requests = held.requests.saturating_add(1);
             // A response in the same report may be the first after a total outage.
-            held.is_singled_out |=
-                self.responded_at.is_some_and(|at| held.first.after(APART) < at && at.after(APART) <= now);
+            held.is_singled_out |= self
+                .responded_at
+                .is_some_and(|at| held.first.after(APART) < at && at.after(APART) <= now);
         }
     }
 
@@ -85,7 +91,10 @@ impl Responses {
     }
 
     pub(super) fn failing(&self) -> impl Iterator<Item = IpAddr> {
-        self.ignored.iter().filter(|(_, held)| held.fails()).map(|(address, _)| *address)
+        self.ignored
+            .iter()
+            .filter(|(_, held)| held.fails())
+            .map(|(address, _)| *address)
     }
 
     /// Handles a gap in the capture, in which a response may have been missed.
@@ -100,7 +109,11 @@ impl Responses {
     /// Takes over the failures of a former host, except at the addresses that were served here.
     pub(super) fn merge(&mut self, former: Self, is_served: impl Fn(IpAddr) -> bool) {
         self.responded_at = self.responded_at.or(former.responded_at);
-        for (address, held) in former.ignored.into_iter().filter(|(address, _)| !is_served(*address)) {
+        for (address, held) in former
+            .ignored
+            .into_iter()
+            .filter(|(address, _)| !is_served(*address))
+        {
             if self.ignored.len() < MAX_IGNORED {
                 self.ignored.insert(address, held);
             }

@@ -55,11 +55,15 @@ impl System {
 
     /// Notes when the system's present run began. Returns whether that is a new run.
     pub(super) fn begin_run(&mut self, began: Timestamp) -> bool {
-        if matches!(self.run, Run::Began { at, .. } if at.since(began).max(began.since(at)) < SAME_RUN) {
+        if matches!(self.run, Run::Began { at, .. } if at.since(began).max(began.since(at)) < SAME_RUN)
+        {
             return false;
         }
         // After a power cut, the end of the previous run was never reported.
-        let phones = self.end_run(self.unwatched_from.map_or(began, |from| from.min(began)), began);
+        let phones = self.end_run(
+            self.unwatched_from.map_or(began, |from| from.min(began)),
+            began,
+        );
         self.run = Run::Began { at: began, phones };
         self.completeness.started(began);
         true
@@ -67,7 +71,11 @@ impl System {
 
     /// The connections of earlier runs whose peers have not yet noticed that they are dead.
     pub(super) fn dead_connections(&self, address: IpAddr) -> impl Iterator<Item = Connection> {
-        let began = if let Run::Began { at, .. } = self.run { at } else { Timestamp::ZERO };
+        let began = if let Run::Began { at, .. } = self.run {
+            at
+        } else {
+            Timestamp::ZERO
+        };
         self.connections.dead(address, began)
     }
 
@@ -78,10 +86,16 @@ impl System {
         offices: &mut BTreeMap<IpAddr, u32>,
         now: Timestamp,
     ) {
-        let Run::Began { at, phones } = self.run else { return };
+        let Run::Began { at, phones } = self.run else {
+            return;
+        };
         let mut away = 0;
         for (address, is_due) in self.phones.awaited(now.max(at.after(PhonesBack::WAIT))) {
-            *(if is_due { offices.entry(address).or_default() } else { &mut count.unheard }) += 1;
+            *(if is_due {
+                offices.entry(address).or_default()
+            } else {
+                &mut count.unheard
+            }) += 1;
             away += 1;
         }
         count.phones += phones.max(away);
@@ -91,13 +105,19 @@ impl System {
     pub(super) fn sweep_runs(&mut self, is_roomy: bool, now: Timestamp) {
         let mut used_before = Timestamp::ZERO;
         if let Run::Began { at, .. } = self.run {
-            used_before = if now.since(at) >= DEAD_CONNECTIONS_LAST { at } else { used_before };
+            used_before = if now.since(at) >= DEAD_CONNECTIONS_LAST {
+                at
+            } else {
+                used_before
+            };
             if now.since(at) >= RETURN_LASTS {
                 self.run = Run::Steady;
                 self.phones.await_none();
             }
         }
         let capacity = Connections::capacity(self.phones.len(), is_roomy);
-        self.connections.sweep(used_before, now, capacity, |peer| self.phones.has_port(peer));
+        self.connections.sweep(used_before, now, capacity, |peer| {
+            self.phones.has_port(peer)
+        });
     }
 }

@@ -9,6 +9,7 @@ use serde::{Deserialize, Serialize};
 use super::activity::{Activity, Fact, Grant, Registration};
 use super::calls::Calls;
 use super::carriers::Carriers;
+use super::completeness::Completeness;
 use super::connections::Connections;
 use super::ids::{self, Id};
 use super::incoming::Incoming;
@@ -20,7 +21,6 @@ use super::refusals::Refusals;
 use super::registrations::Registrations;
 use super::responses::Responses;
 use super::runs::Run;
-use super::completeness::Completeness;
 use super::trunks::Trunks;
 
 /// The maximum numbers of phones and of call legs at one address.
@@ -101,8 +101,22 @@ impl System {
 
     /// Applies an activity, and holds no more than `most` phones and legs afterwards. `is_roomy`:
     /// the host has capacity for more connections.
-    pub(super) fn ingest(&mut self, activity: Activity, most: usize, is_roomy: bool, now: Timestamp) {
-        let Activity { served_on, has_reported, peers, facts, connections, mut has_lost, .. } = activity;
+    pub(super) fn ingest(
+        &mut self,
+        activity: Activity,
+        most: usize,
+        is_roomy: bool,
+        now: Timestamp,
+    ) {
+        let Activity {
+            served_on,
+            has_reported,
+            peers,
+            facts,
+            connections,
+            mut has_lost,
+            ..
+        } = activity;
         self.is_stopped &= !activity.has_sent;
         if activity.has_tls_client {
             self.completeness.has_tls_client(now);
@@ -114,16 +128,25 @@ impl System {
         for fact in facts.into_iter().take(MAX_REPORTED) {
             let has_room = self.len() < most;
             match fact {
-                Fact::Registration(registration) => has_lost |= !self.register(*registration, has_room, now),
+                Fact::Registration(registration) => {
+                    has_lost |= !self.register(*registration, has_room, now)
+                }
                 Fact::Call(dialog, step) => {
-                    has_lost |= !self.calls.step(dialog, step, has_room && self.calls.len() < MAX_LEGS, now);
+                    has_lost |= !self.calls.step(
+                        dialog,
+                        step,
+                        has_room && self.calls.len() < MAX_LEGS,
+                        now,
+                    );
                 }
                 Fact::Trunk(trunk, step) => self.trunks.step(trunk, step, now),
                 Fact::Indicator(indicator) => self.ingest_indicator(indicator, now),
             }
         }
         self.ingest_peers(&peers, now);
-        let max_connections = self.owner.map_or(0, |_| Connections::capacity(self.phones.len(), is_roomy));
+        let max_connections = self
+            .owner
+            .map_or(0, |_| Connections::capacity(self.phones.len(), is_roomy));
         for (ends, sent) in connections.into_iter().take(MAX_SEGMENTS) {
             self.connections.ingest(ends, sent, max_connections, now);
         }
@@ -137,7 +160,11 @@ impl System {
 
     /// Applies a registration. Returns false if the phone is lost because `has_room` is false.
     fn register(&mut self, registration: Registration, has_room: bool, now: Timestamp) -> bool {
-        let Registration { record, granted, contacts } = registration;
+        let Registration {
+            record,
+            granted,
+            contacts,
+        } = registration;
         let fits = granted.is_none_or(|grant| self.grant(record, grant, has_room, now));
         if let Some(contacts) = contacts {
             self.phones.keep_only(record, &contacts, now);
@@ -148,14 +175,19 @@ impl System {
     fn grant(&mut self, record: Id, grant: Grant, has_room: bool, now: Timestamp) -> bool {
         let address = grant.address.ip();
         let is_new = !self.phones.has(record, grant.contact);
-        let former = self.phones.former_address(record, &grant).map(|former| former.ip());
+        let former = self
+            .phones
+            .former_address(record, &grant)
+            .map(|former| former.ip());
         let is_missed = self.offices.misses(former.unwrap_or(address));
         self.completeness.granted(&grant, is_new, now);
         self.registrations.accepted((record, address));
         self.offices.is_back(address);
         if former != Some(address) {
             self.has_moved(ids::device(record, &grant.user_agent), now);
-            if let Some(former) = former { self.responses.moved(former); }
+            if let Some(former) = former {
+                self.responses.moved(former);
+            }
         }
         if is_new {
             self.carriers.is_phone(grant.address);
@@ -168,7 +200,9 @@ impl System {
     }
 
     fn has_moved(&mut self, device: Id, now: Timestamp) {
-        for former in self.offices.has_moved(device) { self.phones.leave_out(former, now); }
+        for former in self.offices.has_moved(device) {
+            self.phones.leave_out(former, now);
+        }
     }
 
     /// Forgets open requests, whose responses may have been missed. Existing failures stay.
@@ -176,7 +210,9 @@ impl System {
         self.incoming = Incoming::default();
         self.responses.bridge_gap();
         self.carriers.bridge_gap();
-        for presence in self.phones.presences() { presence.bridge_gap(); }
+        for presence in self.phones.presences() {
+            presence.bridge_gap();
+        }
     }
 
     /// Handles a short gap between these times, in which no sensor watched.
@@ -216,7 +252,9 @@ impl System {
         self.end_run(now, now);
         self.completeness.restarted();
         self.calls.end_all();
-        for presence in self.phones.presences() { presence.restarted(); }
+        for presence in self.phones.presences() {
+            presence.restarted();
+        }
         self.trunks.restarted(now);
         self.forget_open_requests();
         self.is_stopped = true;
@@ -228,17 +266,24 @@ impl System {
         let is_same_run = !matches!(former.run, Run::Ended { .. });
         self.run = former.run;
         self.calls_cut = former.calls_cut;
-        self.calls.merge(former.calls, room.min(MAX_LEGS.saturating_sub(self.calls.len())));
+        self.calls.merge(
+            former.calls,
+            room.min(MAX_LEGS.saturating_sub(self.calls.len())),
+        );
         let room = room - (self.len() - before);
         let present = Vec::from_iter(self.phones.present(now));
-        self.responses.merge(former.responses, |address| self.phones.has_address(address));
+        self.responses
+            .merge(former.responses, |address| self.phones.has_address(address));
         self.registrations.merge(former.registrations);
         self.phones_calls.merge(former.phones_calls);
         self.carriers_calls.merge(former.carriers_calls);
         self.carriers.merge(former.carriers);
         self.trunks.merge(former.trunks);
         self.offices.merge(former.offices);
-        if !self.phones.merge(former.phones, MAX_PHONES.min(self.phones.len() + room)) {
+        if !self
+            .phones
+            .merge(former.phones, MAX_PHONES.min(self.phones.len() + room))
+        {
             self.completeness.lose(now);
         }
         self.merge_connections(former.connections, is_same_run, now);
@@ -254,14 +299,28 @@ impl System {
     }
 
     /// Takes over a former host's connections. Those of an earlier run count as dead.
-    pub(super) fn merge_connections(&mut self, former: Connections, is_same_run: bool, now: Timestamp) {
-        let used_until = if is_same_run { now } else { now.before(BEFORE_ARRIVAL) };
-        self.connections.merge(former, Connections::capacity(self.phones.len(), true), used_until);
+    pub(super) fn merge_connections(
+        &mut self,
+        former: Connections,
+        is_same_run: bool,
+        now: Timestamp,
+    ) {
+        let used_until = if is_same_run {
+            now
+        } else {
+            now.before(BEFORE_ARRIVAL)
+        };
+        self.connections.merge(
+            former,
+            Connections::capacity(self.phones.len(), true),
+            used_until,
+        );
     }
 
     pub(super) fn sweep(&mut self, is_roomy: bool, now: Timestamp) {
         self.sweep_runs(is_roomy, now);
-        self.phones.forget_lapsed(LAPSED_LASTS, |address| self.offices.misses(address), now);
+        self.phones
+            .forget_lapsed(LAPSED_LASTS, |address| self.offices.misses(address), now);
         self.calls.sweep(now);
     }
 

@@ -79,27 +79,47 @@ pub struct Tracker {
 impl Tracker {
     /// A tracker that knows nothing yet.
     pub fn new(now: Timestamp) -> Self {
-        Self { began_at: now, heard_at: now, ..Self::default() }
+        Self {
+            began_at: now,
+            heard_at: now,
+            ..Self::default()
+        }
     }
 
     /// Follows these servers and named systems from now on, and forgets all others.
     pub fn follow(&mut self, servers: &[TrackedServer], named: &[IpNet], now: Timestamp) {
-        self.customers = servers.iter().map(|server| (server.id, server.customer.clone())).collect();
+        self.customers = servers
+            .iter()
+            .map(|server| (server.id, server.customer.clone()))
+            .collect();
         let before = BTreeMap::from_iter(std::mem::take(&mut self.named));
-        self.named = named.iter().map(|network| (*network, *before.get(network).unwrap_or(&now))).collect();
-        let owned = servers.iter().flat_map(|server| server.addresses.iter().map(move |address| (*address, server)));
+        self.named = named
+            .iter()
+            .map(|network| (*network, *before.get(network).unwrap_or(&now)))
+            .collect();
+        let owned = servers.iter().flat_map(|server| {
+            server
+                .addresses
+                .iter()
+                .map(move |address| (*address, server))
+        });
         let owners = BTreeMap::from_iter(owned);
         let count = self.systems.len();
         let stays = |address: &IpAddr, system: &System| match owners.get(address) {
             Some(server) => system.owner == Some(server.id),
             None => system.owner.is_none() && named.iter().any(|network| network.contains(address)),
         };
-        let gone = self.systems.extract_if(.., |address, system| !stays(address, system));
+        let gone = self
+            .systems
+            .extract_if(.., |address, system| !stays(address, system));
         let gone = gone.filter(|(_, system)| system.owner.is_some());
-        self.departed.extend(gone.map(|(address, system)| (address, (self.heard_at, system))));
+        self.departed
+            .extend(gone.map(|(address, system)| (address, (self.heard_at, system))));
         self.has_changed |= self.systems.len() != count;
         for (address, server) in owners {
-            let is_new = server.created_here.is_some_and(|at| self.began_at <= at && now.since(at) < MAX_GAP);
+            let is_new = server
+                .created_here
+                .is_some_and(|at| self.began_at <= at && now.since(at) < MAX_GAP);
             let new = || System::new(Some(server.id), (!is_new).then_some(now));
             self.systems.entry(address).or_insert_with(new);
         }
@@ -108,10 +128,18 @@ impl Tracker {
     /// The system at this address. A named system is added when it is first seen.
     fn enter(&mut self, address: IpAddr) -> Option<&mut System> {
         if !self.systems.contains_key(&address) {
-            let around = || self.named.iter().filter(|(network, _)| network.contains(&address));
+            let around = || {
+                self.named
+                    .iter()
+                    .filter(|(network, _)| network.contains(&address))
+            };
             let since = around().map(|(_, since)| *since).min()?.max(self.began_at);
             let is_single = around().any(|(network, _)| *network == IpNet::from(address));
-            let count = self.systems.values().filter(|system| system.owner.is_none()).count();
+            let count = self
+                .systems
+                .values()
+                .filter(|system| system.owner.is_none())
+                .count();
             if !is_single && MAX_MEMBERS + self.named.len() <= count {
                 return None;
             }
@@ -131,23 +159,35 @@ impl Tracker {
             if held + changes > MAX_HELD {
                 held -= self.free_slots_for(activity.system, changes, now);
             }
-            let Some(system) = self.enter(activity.system) else { continue };
+            let Some(system) = self.enter(activity.system) else {
+                continue;
+            };
             held -= system.len();
             let before = system.connections.len();
-            system.ingest(activity, MAX_HELD.saturating_sub(held), connections < MAX_CONNECTIONS, now);
+            system.ingest(
+                activity,
+                MAX_HELD.saturating_sub(held),
+                connections < MAX_CONNECTIONS,
+                now,
+            );
             held += system.len();
             let after = system.connections.len();
             connections = (connections + after).saturating_sub(before);
             self.has_changed |= before < after;
         }
-        for system in self.systems.values_mut() { system.settle(now); }
+        for system in self.systems.values_mut() {
+            system.settle(now);
+        }
         if now.since(self.swept_at) >= SWEEP_EVERY || now < self.swept_at {
             self.sweep(now);
         }
     }
 
     fn connections(&self) -> usize {
-        self.systems.values().map(|system| system.connections.len()).sum()
+        self.systems
+            .values()
+            .map(|system| system.connections.len())
+            .sum()
     }
 
     /// Empties the largest system of the customer with the most entries, if that customer has more
@@ -155,14 +195,25 @@ impl Tracker {
     fn free_slots_for(&mut self, address: IpAddr, wanted: usize, now: Timestamp) -> usize {
         let customer_of = |system: &System| system.owner.and_then(|id| self.customers.get(&id));
         let mut shares = BTreeMap::<Option<&String>, usize>::new();
-        for system in self.systems
-            .values() { *shares.entry(customer_of(system)).or_default() += system.len(); }
-        let requester_share = shares.get(&self.systems.get(&address).and_then(customer_of)).copied().unwrap_or(0);
-        let largest =
-            shares.into_iter().max_by_key(|(_, held)| *held).filter(|(_, held)| requester_share + wanted < *held);
+        for system in self.systems.values() {
+            *shares.entry(customer_of(system)).or_default() += system.len();
+        }
+        let requester_share = shares
+            .get(&self.systems.get(&address).and_then(customer_of))
+            .copied()
+            .unwrap_or(0);
+        let largest = shares
+            .into_iter()
+            .max_by_key(|(_, held)| *held)
+            .filter(|(_, held)| requester_share + wanted < *held);
         let Some((loser, _)) = largest else { return 0 };
-        let of_loser = self.systems.values_mut().filter(|system| customer_of(system) == loser);
-        of_loser.max_by_key(|system| system.len()).map_or(0, |system| system.give_up(now))
+        let of_loser = self
+            .systems
+            .values_mut()
+            .filter(|system| customer_of(system) == loser);
+        of_loser
+            .max_by_key(|system| system.len())
+            .map_or(0, |system| system.give_up(now))
     }
 
     /// Handles the gap since the last report.
@@ -170,13 +221,19 @@ impl Tracker {
         let last = self.heard_at;
         let is_interrupted = std::mem::take(&mut self.is_interrupted);
         if is_interrupted || !self.is_current(now) {
-            for system in self.systems.values_mut() { system.unwatched_from = Some(last); }
+            for system in self.systems.values_mut() {
+                system.unwatched_from = Some(last);
+            }
         }
         if !self.is_current(now) {
             self.began_at = now;
-            for system in self.systems.values_mut() { system.lose(last, now); }
+            for system in self.systems.values_mut() {
+                system.lose(last, now);
+            }
         } else if is_interrupted {
-            for system in self.systems.values_mut() { system.bridge_gap(last, now); }
+            for system in self.systems.values_mut() {
+                system.bridge_gap(last, now);
+            }
         }
         self.heard_at = now;
     }
@@ -189,11 +246,21 @@ impl Tracker {
     fn sweep(&mut self, now: Timestamp) {
         self.swept_at = now;
         let is_roomy = self.connections() < MAX_CONNECTIONS;
-        for system in self.systems.values_mut() { system.sweep(is_roomy, now); }
-        self.departed.retain(|_, (at, _)| now.since(*at).max(at.since(now)) < DEPARTED_LAST);
-        if self.systems.values().filter(|system| system.owner.is_none()).count() >= MAX_MEMBERS {
+        for system in self.systems.values_mut() {
+            system.sweep(is_roomy, now);
+        }
+        self.departed
+            .retain(|_, (at, _)| now.since(*at).max(at.since(now)) < DEPARTED_LAST);
+        if self
+            .systems
+            .values()
+            .filter(|system| system.owner.is_none())
+            .count()
+            >= MAX_MEMBERS
+        {
             // Phones in a named network answer requests too, but have no phones of their own.
-            self.systems.retain(|_, system| system.owner.is_some() || system.is_in_use());
+            self.systems
+                .retain(|_, system| system.owner.is_some() || system.is_in_use());
         }
     }
 
@@ -207,10 +274,14 @@ impl Tracker {
         for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
             match *coverage_hint {
                 Coverage::Encrypted(port) => {
-                    if let Some(system) = self.enter(port.ip()) { system.completeness.encrypted(now); }
+                    if let Some(system) = self.enter(port.ip()) {
+                        system.completeness.encrypted(now);
+                    }
                 }
                 Coverage::UnwatchedUdp(port) | Coverage::UnwatchedTcp(port) => {
-                    if let Some(system) = self.enter(port.ip()) { system.completeness.unwatched(now); }
+                    if let Some(system) = self.enter(port.ip()) {
+                        system.completeness.unwatched(now);
+                    }
                 }
                 Coverage::Reported(_) | Coverage::AnswersBlocked(_) => {}
             }
@@ -221,7 +292,9 @@ impl Tracker {
     /// are over. Its phones stay, since registrars store them.
     pub fn restarted(&mut self, addresses: &[IpAddr], now: Timestamp) {
         for address in addresses {
-            if let Some(system) = self.systems.get_mut(address) { system.restarted(now); }
+            if let Some(system) = self.systems.get_mut(address) {
+                system.restarted(now);
+            }
         }
         self.has_changed = true;
     }
@@ -233,11 +306,20 @@ impl Tracker {
 
     /// Records when the system's present run began. `data_at` is the time of its data, if the run
     /// began from an earlier state.
-    pub fn started_from(&mut self, addresses: &[IpAddr], began: Timestamp, data_at: Option<Timestamp>) {
+    pub fn started_from(
+        &mut self,
+        addresses: &[IpAddr],
+        began: Timestamp,
+        data_at: Option<Timestamp>,
+    ) {
         for address in addresses {
-            let Some(system) = self.systems.get_mut(address) else { continue };
+            let Some(system) = self.systems.get_mut(address) else {
+                continue;
+            };
             if system.begin_run(began) {
-                if let Some(data_at) = data_at { system.phones.go_back_to(data_at, began); }
+                if let Some(data_at) = data_at {
+                    system.phones.go_back_to(data_at, began);
+                }
                 self.has_changed = true;
             }
         }
@@ -245,19 +327,27 @@ impl Tracker {
 
     /// The calls that the end of the system's last run has cut; `None` if they were not known.
     pub fn calls_cut(&self, addresses: &[IpAddr]) -> Option<u32> {
-        self.systems_at(addresses).filter_map(|system| system.calls_cut).reduce(u32::saturating_add)
+        self.systems_at(addresses)
+            .filter_map(|system| system.calls_cut)
+            .reduce(u32::saturating_add)
     }
 
     /// When the sensors last watched the system before a gap.
     pub fn unwatched_from(&self, addresses: &[IpAddr]) -> Option<Timestamp> {
-        self.systems_at(addresses).filter_map(|system| system.unwatched_from).max()
+        self.systems_at(addresses)
+            .filter_map(|system| system.unwatched_from)
+            .max()
     }
 
     /// The system's ports with TCP connections, the busiest first.
     pub fn connected_ports(&self, addresses: &[IpAddr]) -> Vec<u16> {
         let mut counts = BTreeMap::<u16, usize>::new();
-        let ports = self.systems_at(addresses).flat_map(|system| system.connections.ports());
-        for port in ports { *counts.entry(port).or_default() += 1; }
+        let ports = self
+            .systems_at(addresses)
+            .flat_map(|system| system.connections.ports());
+        for port in ports {
+            *counts.entry(port).or_default() += 1;
+        }
         let mut ports = Vec::from_iter(counts.keys().copied());
         ports.sort_by_key(|port| Reverse(counts.get(port)));
         ports
@@ -265,16 +355,24 @@ impl Tracker {
 
     /// The connections that the system had before [`Tracker::started`], and has not reset since.
     pub fn dead_connections(&self, addresses: &[IpAddr]) -> Vec<Connection> {
-        let systems = addresses.iter().filter_map(|address| self.systems.get_key_value(address));
-        systems.flat_map(|(address, system)| system.dead_connections(*address)).collect()
+        let systems = addresses
+            .iter()
+            .filter_map(|address| self.systems.get_key_value(address));
+        systems
+            .flat_map(|(address, system)| system.dead_connections(*address))
+            .collect()
     }
 
     fn phones_back(&self, addresses: &[IpAddr], now: Timestamp) -> Option<PhonesBack> {
         let mut count = PhonesBack::default();
         let mut offices = BTreeMap::new();
-        for system in self.systems_at(addresses) { system.count_back(&mut count, &mut offices, now); }
-        count.offices =
-            offices.into_iter().map(|(address, phones)| MissingOffice { address, phones }).collect();
+        for system in self.systems_at(addresses) {
+            system.count_back(&mut count, &mut offices, now);
+        }
+        count.offices = offices
+            .into_iter()
+            .map(|(address, phones)| MissingOffice { address, phones })
+            .collect();
         count.offices.sort_by_key(|office| Reverse(office.phones));
         count.offices.truncate(PhonesBack::MAX_OFFICES);
         (count.phones > 0).then_some(count)
@@ -284,7 +382,9 @@ impl Tracker {
     /// makes it fail again.
     pub fn dismiss(&mut self, addresses: &[IpAddr], part: Part, at: Timestamp) {
         for address in addresses {
-            let Some(system) = self.systems.get_mut(address) else { continue };
+            let Some(system) = self.systems.get_mut(address) else {
+                continue;
+            };
             let before = system.outcomes(at);
             system.dismiss(part, at);
             self.has_changed |= system.outcomes(at) != before;
@@ -292,12 +392,16 @@ impl Tracker {
     }
 
     fn systems_at<'a>(&'a self, addresses: &'a [IpAddr]) -> impl Iterator<Item = &'a System> {
-        addresses.iter().filter_map(|address| self.systems.get(address))
+        addresses
+            .iter()
+            .filter_map(|address| self.systems.get(address))
     }
 
     /// The registered and lapsed phones of the system with these addresses.
     pub fn phones(&self, addresses: &[IpAddr], now: Timestamp) -> Vec<Phone> {
-        self.systems_at(addresses).flat_map(|system| system.phones.iter(now)).collect()
+        self.systems_at(addresses)
+            .flat_map(|system| system.phones.iter(now))
+            .collect()
     }
 
     /// The registered phones of all systems. The list is empty unless phones were imported from
@@ -307,11 +411,24 @@ impl Tracker {
         if known.replace(self.imports) == Some(self.imports) {
             return Vec::new();
         }
-        let phones =
-            self.systems.iter().flat_map(|(address, tracked)| tracked.phones.iter(now).map(|phone| (*address, phone)));
+        let phones = self
+            .systems
+            .iter()
+            .flat_map(|(address, tracked)| tracked.phones.iter(now).map(|phone| (*address, phone)));
         let registered = phones.filter(|(_, phone)| now < phone.until);
         registered
-            .map(|(system, Phone { address, account, .. })| Registered { system, address, account })
+            .map(
+                |(
+                    system,
+                    Phone {
+                        address, account, ..
+                    },
+                )| Registered {
+                    system,
+                    address,
+                    account,
+                },
+            )
             .collect()
     }
 
@@ -334,18 +451,21 @@ impl Tracker {
         }
         summary.sources.sort_unstable();
         summary.sources.dedup();
-        summary
-            .trunks
-            .sort_by(|one, other| (&one.registrar, &one.account).cmp(&(&other.registrar, &other.account)));
+        summary.trunks.sort_by(|one, other| {
+            (&one.registrar, &one.account).cmp(&(&other.registrar, &other.account))
+        });
         summary.served = all().filter_map(|system| system.served).max();
         summary.known_phones = count(live.len());
-        summary.longest_registration =
-            all().filter_map(|system| system.phones.longest_registration(now)).max();
+        summary.longest_registration = all()
+            .filter_map(|system| system.phones.longest_registration(now))
+            .max();
         if !self.is_current(now) {
             return summary;
         }
         summary.back = self.phones_back(addresses, now);
-        for system in all() { system.add_outcomes(&mut summary.outcomes, now); }
+        for system in all() {
+            system.add_outcomes(&mut summary.outcomes, now);
+        }
         if all().any(|system| system.completeness.is_partial(now)) {
             return summary;
         }
@@ -357,7 +477,8 @@ impl Tracker {
             live.dedup();
             summary.addresses = Some(count(live.len()));
         }
-        if summary.served.is_some() && serving().all(|system| system.completeness.knows_calls(now)) {
+        if summary.served.is_some() && serving().all(|system| system.completeness.knows_calls(now))
+        {
             summary.calls = Some(tally.calls());
         }
         summary.failed_percent = tally.failed_percent();
@@ -380,9 +501,12 @@ impl Tracker {
 
     /// The tracker that was saved; `None` if the bytes are damaged or of an unknown format.
     pub fn restore(bytes: &[u8], now: Timestamp) -> Option<Self> {
-        let saved =
-            unsealed(KIND, bytes).map_or_else(|| format_1::read(bytes), |state| decode_state(state).ok());
-        let mut tracker = Self { is_interrupted: true, ..saved? };
+        let saved = unsealed(KIND, bytes)
+            .map_or_else(|| format_1::read(bytes), |state| decode_state(state).ok());
+        let mut tracker = Self {
+            is_interrupted: true,
+            ..saved?
+        };
         if !tracker.is_current(now) {
             tracker.resume(now);
         }

@@ -80,7 +80,9 @@ impl Trunks {
             return true;
         }
         let sound = self.held.iter().filter(|(_, held)| held.fault().is_none());
-        let spare = sound.min_by_key(|(_, held)| (held.refusal.is_some(), held.asked_at)).map(|(id, _)| *id);
+        let spare = sound
+            .min_by_key(|(_, held)| (held.refusal.is_some(), held.asked_at))
+            .map(|(id, _)| *id);
         spare.is_some_and(|spare| self.held.remove(&spare).is_some())
     }
 
@@ -106,12 +108,16 @@ impl Trunks {
                 self.withdrawn.remove(&id);
             }
             TrunkStep::Refused { status } => {
-                let Some(held) = self.held.get_mut(&id) else { return };
+                let Some(held) = self.held.get_mut(&id) else {
+                    return;
+                };
                 held.waits_since = None;
                 held.refusal = Some((status, held.refusal.map_or(now, |(_, first)| first)));
             }
             TrunkStep::Accepted { seconds } => {
-                let Some(held) = self.held.get_mut(&id) else { return };
+                let Some(held) = self.held.get_mut(&id) else {
+                    return;
+                };
                 held.enter(TrunkState::Registered, now);
                 held.lasts = Duration::from_secs(seconds.into());
                 held.until = now.after(held.lasts);
@@ -131,7 +137,9 @@ impl Trunks {
     pub(super) fn settle(&mut self, now: Timestamp) {
         for held in self.held.values_mut() {
             match (held.waits_since, held.refusal) {
-                (Some(since), _) if now.since(since) >= RESPONSE_TIMEOUT => held.enter(TrunkState::Unanswered, since),
+                (Some(since), _) if now.since(since) >= RESPONSE_TIMEOUT => {
+                    held.enter(TrunkState::Unanswered, since)
+                }
                 (None, Some((status, since))) if now.since(since) >= GRACE => {
                     held.enter(TrunkState::Refused(status), since);
                 }
@@ -156,19 +164,27 @@ impl Trunks {
     /// Handles a restart, after which the attempts of the former run get no response. The start is
     /// noticed late, so an attempt just before it may belong to the new run.
     pub(super) fn restarted(&mut self, now: Timestamp) {
-        for held in self.held.values_mut().filter(|held| now.since(held.asked_at) > GRACE) {
+        for held in self
+            .held
+            .values_mut()
+            .filter(|held| now.since(held.asked_at) > GRACE)
+        {
             held.waits_since = None;
         }
     }
 
     /// Gives a system that is not running time to register once it has started.
     pub(super) fn postpone(&mut self, now: Timestamp) {
-        for held in self.held.values_mut() { held.until = held.until.max(now.after(STARTS_WITHIN)); }
+        for held in self.held.values_mut() {
+            held.until = held.until.max(now.after(STARTS_WITHIN));
+        }
     }
 
     pub(super) fn dismiss(&mut self, at: Timestamp) {
-        let is_new = |held: &Held| at < held.asked_at || held.state.is_some_and(|(_, since)| at < since);
-        self.held.retain(|_, held| held.fault().is_none() || is_new(held));
+        let is_new =
+            |held: &Held| at < held.asked_at || held.state.is_some_and(|(_, since)| at < since);
+        self.held
+            .retain(|_, held| held.fault().is_none() || is_new(held));
     }
 
     /// Takes over the trunks of a former host that have had no outcome here.
@@ -185,13 +201,15 @@ impl Trunks {
             }
         }
         let room = MAX_TRUNKS.saturating_sub(self.withdrawn.len());
-        self.withdrawn.extend(former.withdrawn.into_iter().take(room));
+        self.withdrawn
+            .extend(former.withdrawn.into_iter().take(room));
     }
 
     pub(super) fn iter(&self) -> impl Iterator<Item = Trunk> {
         self.held.values().filter_map(|held| {
             let (state, since) = held.state?;
-            let tried_at = (held.waits_since.is_none() && held.refusal.is_none()).then_some(held.asked_at);
+            let tried_at =
+                (held.waits_since.is_none() && held.refusal.is_none()).then_some(held.asked_at);
             Some(Trunk {
                 registrar: held.registrar.clone(),
                 account: held.account.clone(),
@@ -203,8 +221,12 @@ impl Trunks {
     }
 
     pub(super) fn outcome(&self) -> Outcome<Vec<CarrierFailure>> {
-        let failure =
-            |held: &Held| Some(CarrierFailure { carrier: held.registrar.clone(), how: held.fault()? });
+        let failure = |held: &Held| {
+            Some(CarrierFailure {
+                carrier: held.registrar.clone(),
+                how: held.fault()?,
+            })
+        };
         let mut failures = Vec::from_iter(self.held.values().filter_map(failure));
         failures.sort_by(|one, other| one.carrier.cmp(&other.carrier));
         let works = !self.withdrawn.is_empty() || self.held.values().any(Held::is_registered);

@@ -32,34 +32,67 @@ pub struct Dialog {
 
 impl Dialog {
     pub(super) fn of(message: &Message<'_>, hop: Hop) -> Option<Box<Self>> {
-        let cseq = message.cseq().filter(|cseq| cseq.method == b"INVITE")?.number;
+        let cseq = message
+            .cseq()
+            .filter(|cseq| cseq.method == b"INVITE")?
+            .number;
         let contact = if hop.is_sent { None } else { message.contact() };
         let contact = contact.map(|addr| line(addr.uri)).unwrap_or_default();
         let mut dialog = Self::default();
         match message.start {
             StartLine::Request { uri, .. } if hop.is_sent => {
-                let identity = ["p-asserted-identity", "p-preferred-identity", "remote-party-id"];
+                let identity = [
+                    "p-asserted-identity",
+                    "p-preferred-identity",
+                    "remote-party-id",
+                ];
                 let asserted = values(message, &identity).next().unwrap_or_default();
                 let inside = asserted.split(['<', '>']).nth(1).unwrap_or(&asserted);
                 dialog.asserted = number_in(inside.as_bytes());
                 let routes = Vec::from_iter(values(message, &["route"]));
-                dialog.for_peer = request(message, "CANCEL", &line(uri), cseq, top_via(message), &routes);
+                dialog.for_peer = request(
+                    message,
+                    "CANCEL",
+                    &line(uri),
+                    cseq,
+                    top_via(message),
+                    &routes,
+                );
             }
-            StartLine::Response { status: 200..300, .. } if !hop.is_sent => {
+            StartLine::Response {
+                status: 200..300, ..
+            } if !hop.is_sent => {
                 let recorded = Vec::from_iter(values(message, &["record-route"])).join(",");
-                let entries = recorded.split_inclusive('>').map(|entry| entry.trim_matches([',', ' ']));
+                let entries = recorded
+                    .split_inclusive('>')
+                    .map(|entry| entry.trim_matches([',', ' ']));
                 // If the system is a proxy, the Record-Route lists the system itself and the hops
                 // behind it.
                 let is_own = |entry: &str| entry.contains(&hop.system.ip().to_string());
-                let mut routes =
-                    Vec::from_iter(entries.take_while(|entry| !is_own(entry)).map(str::to_owned));
+                let mut routes = Vec::from_iter(
+                    entries
+                        .take_while(|entry| !is_own(entry))
+                        .map(str::to_owned),
+                );
                 routes.reverse();
                 let number = cseq.saturating_add(CSEQ_AHEAD).min(LAST_CSEQ);
-                dialog.for_peer =
-                    request(message, "BYE", &contact, number, via(hop.system, message), &routes);
+                dialog.for_peer = request(
+                    message,
+                    "BYE",
+                    &contact,
+                    number,
+                    via(hop.system, message),
+                    &routes,
+                );
                 let target = format!("sip:{}", hop.system);
-                dialog.for_system =
-                    reversed(&request(message, "BYE", &target, LAST_CSEQ, via(hop.peer, message), &[]));
+                dialog.for_system = reversed(&request(
+                    message,
+                    "BYE",
+                    &target,
+                    LAST_CSEQ,
+                    via(hop.peer, message),
+                    &[],
+                ));
             }
             StartLine::Request { .. } => {}
             StartLine::Response { .. } => return None,
@@ -69,8 +102,12 @@ impl Dialog {
         {
             (dialog.for_peer, dialog.for_system) = Default::default();
         }
-        dialog.contact =
-            contact.split_once(':').map_or("", |(_, rest)| rest).chars().take(CONTACT_BYTES).collect();
+        dialog.contact = contact
+            .split_once(':')
+            .map_or("", |(_, rest)| rest)
+            .chars()
+            .take(CONTACT_BYTES)
+            .collect();
         Some(Box::new(dialog))
     }
 }
@@ -80,30 +117,55 @@ fn line(bytes: &[u8]) -> String {
     String::from_utf8_lossy(bytes.get(..MAX_BYTES).unwrap_or(bytes)).replace(char::is_control, " ")
 }
 
-pub(super) fn values<'a>(message: &Message<'a>, names: &'a [&str]) -> impl Iterator<Item = String> + use<'a> {
-    let is_named = |name: &[u8]| names.iter().any(|other_name| name.eq_ignore_ascii_case(other_name.as_bytes()));
-    message.headers().filter(move |header| is_named(header.name)).map(|header| line(header.value))
+pub(super) fn values<'a>(
+    message: &Message<'a>,
+    names: &'a [&str],
+) -> impl Iterator<Item = String> + use<'a> {
+    let is_named = |name: &[u8]| {
+        names
+            .iter()
+            .any(|other_name| name.eq_ignore_ascii_case(other_name.as_bytes()))
+    };
+    message
+        .headers()
+        .filter(move |header| is_named(header.name))
+        .map(|header| line(header.value))
 }
 
 fn top_via(message: &Message<'_>) -> String {
-    values(message, &["via", "v"]).next().unwrap_or_default().split(',').next().unwrap_or_default().to_owned()
+    values(message, &["via", "v"])
+        .next()
+        .unwrap_or_default()
+        .split(',')
+        .next()
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// The Via of a new transaction.
 fn via(sender: SocketAddr, message: &Message<'_>) -> String {
-    format!("SIP/2.0/UDP {sender};rport;branch={}.end", line(message.branch().unwrap_or(b"z9hG4bK")))
+    format!(
+        "SIP/2.0/UDP {sender};rport;branch={}.end",
+        line(message.branch().unwrap_or(b"z9hG4bK"))
+    )
 }
 
 /// A request with the From, To and Call-ID of a message.
 fn request(
     message: &Message<'_>,
-    method: &str, uri: &str, cseq: u32,
+    method: &str,
+    uri: &str,
+    cseq: u32,
     via: String,
     routes: &[String],
 ) -> String {
     let [from, to, id] = [&["from", "f"], &["to", "t"], &["call-id", "i"]]
         .map(|names| values(message, names).next().unwrap_or_default());
-    let routes = String::from_iter(routes.iter().map(|route| ["Route: ", route, "\r\n"].concat()));
+    let routes = String::from_iter(
+        routes
+            .iter()
+            .map(|route| ["Route: ", route, "\r\n"].concat()),
+    );
     format!(
         "{method} {uri} SIP/2.0\r\nVia: {via}\r\nMax-Forwards: 10\r\n{routes}From: {from}\r\nTo: {to}\r\nCall-ID: {id}\r\n\
          CSeq: {cseq} {method}\r\nReason: Q.850;cause=21\r\nContent-Length: 0\r\n\r\n"
@@ -112,7 +174,9 @@ fn request(
 
 /// The same request from the other end.
 fn reversed(request: &str) -> String {
-    request.replacen("\r\nTo: ", "\r\nf: ", 1).replacen("\r\nFrom: ", "\r\nt: ", 1)
+    request
+        .replacen("\r\nTo: ", "\r\nf: ", 1)
+        .replacen("\r\nFrom: ", "\r\nt: ", 1)
 }
 
 #[cfg(test)]
@@ -129,11 +193,21 @@ mod tests {
             Contact: <sip:2@far>\r\n\r\n";
         let system = ([10, 0, 0, 1], 5060).into();
         let peer = ([10, 0, 0, 2], 5060).into();
-        let hop = Hop { at: Timestamp::ZERO, system, peer, is_sent: false, transport: Transport::Udp };
+        let hop = Hop {
+            at: Timestamp::ZERO,
+            system,
+            peer,
+            is_sent: false,
+            transport: Transport::Udp,
+        };
         let dialog = Dialog::of(&sip::parse(answer.as_bytes()).unwrap(), hop).unwrap();
-        assert!(dialog.for_peer.starts_with("BYE sip:2@far SIP/2.0\r\n") && dialog.contact == "2@far");
         assert!(
-            dialog.for_peer.contains("10\r\nRoute: <sip:a;lr>\r\nRoute: <sip:b;lr>\r\nFrom: <sip:1@x>;tag=f")
+            dialog.for_peer.starts_with("BYE sip:2@far SIP/2.0\r\n") && dialog.contact == "2@far"
+        );
+        assert!(
+            dialog
+                .for_peer
+                .contains("10\r\nRoute: <sip:a;lr>\r\nRoute: <sip:b;lr>\r\nFrom: <sip:1@x>;tag=f")
         );
         let reversed = sip::parse(dialog.for_system.as_bytes()).unwrap();
         assert_eq!(reversed.from().and_then(|from| from.tag()), Some(&b"t"[..]));

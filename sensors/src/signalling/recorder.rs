@@ -63,12 +63,18 @@ impl Failures {
     }
 
     fn have_room(&mut self, pair @ (system, _): Pair, now: Timestamp) -> bool {
-        self.0.iter_mut().zip([pair, (system, system)]).zip(FAILURES).all(|((table, key), most)| {
-            let known = table.get(&key).filter(|(since, _)| now.since(*since) < FAILURES_WITHIN);
-            let (since, count) = known.copied().unwrap_or((now, 0));
-            table.insert(key, (since, count.saturating_add(1)));
-            count < most
-        })
+        self.0
+            .iter_mut()
+            .zip([pair, (system, system)])
+            .zip(FAILURES)
+            .all(|((table, key), most)| {
+                let known = table
+                    .get(&key)
+                    .filter(|(since, _)| now.since(*since) < FAILURES_WITHIN);
+                let (since, count) = known.copied().unwrap_or((now, 0));
+                table.insert(key, (since, count.saturating_add(1)));
+                count < most
+            })
     }
 }
 
@@ -114,19 +120,29 @@ impl Recorder {
     /// Takes a message of a followed system. `now` never runs backwards.
     pub(crate) fn take(
         &mut self,
-        message: &Message<'_>, bytes: &[u8],
+        message: &Message<'_>,
+        bytes: &[u8],
         hop: Hop,
         now: Timestamp,
-        Trust { is_known, is_own_number }: Trust<impl Fn(&[u8]) -> bool>,
+        Trust {
+            is_known,
+            is_own_number,
+        }: Trust<impl Fn(&[u8]) -> bool>,
     ) {
-        let (Some(cseq), pair) = (message.cseq(), (hop.system.ip(), hop.peer.ip())) else { return };
+        let (Some(cseq), pair) = (message.cseq(), (hop.system.ip(), hop.peer.ip())) else {
+            return;
+        };
         let opens = matches!(cseq.method, b"INVITE" | b"REGISTER");
         let accepts = hop.is_sent
             && match message.status() {
                 Some(status) => opens && (180..300).contains(&status),
                 None => !is_known && (cseq.method == b"INVITE" || !is_relayed(message)),
             };
-        let is_peer = || self.peers.get(&pair).is_some_and(|seen| now.since(*seen) < PEER_LASTS);
+        let is_peer = || {
+            self.peers
+                .get(&pair)
+                .is_some_and(|seen| now.since(*seen) < PEER_LASTS)
+        };
         let is_peer = is_known || accepts || is_peer();
         if is_peer && !is_known && hop.is_sent {
             self.peers.insert(pair, now);
@@ -134,11 +150,17 @@ impl Recorder {
         if cseq.method == b"OPTIONS" || !(is_peer || opens || cseq.method == b"ACK") {
             return;
         }
-        let id =
-            (pair, self.key.hash(Purpose::Service).bytes(message.call_id().unwrap_or_default()).finish());
+        let id = (
+            pair,
+            self.key
+                .hash(Purpose::Service)
+                .bytes(message.call_id().unwrap_or_default())
+                .finish(),
+        );
         if !is_peer {
             self.hold(id, message, bytes, hop, now);
-            let is_refusal = hop.is_sent && cseq.method == b"INVITE" && Some(400) <= message.status();
+            let is_refusal =
+                hop.is_sent && cseq.method == b"INVITE" && Some(400) <= message.status();
             if is_refusal
                 && message.to().is_some_and(|to| is_own_number(to.user()))
                 && self.held.get(&id).is_some()
@@ -158,14 +180,20 @@ impl Recorder {
         if !hop.is_sent && message.method() != Some(b"ACK") && self.held.get(&id).is_none() {
             self.held.insert(id, Held::default());
         }
-        let Some(held) = self.held.get_mut(&id) else { return };
+        let Some(held) = self.held.get_mut(&id) else {
+            return;
+        };
         if held.bytes + bytes.len() <= MAX_HELD_BYTES {
             held.bytes += bytes.len();
             held.messages.push((hop, bytes.into()));
         }
         held.has_credentials |= message.has_credentials();
-        if !hop.is_sent { return; }
-        let Some(status @ 300..) = message.status() else { return };
+        if !hop.is_sent {
+            return;
+        }
+        let Some(status @ 300..) = message.status() else {
+            return;
+        };
         let is_challenge = matches!(status, 401 | 407);
         held.challenges = held.challenges.saturating_add(is_challenge.into());
         if message.cseq().is_some_and(|cseq| cseq.method == b"INVITE") {
@@ -182,11 +210,19 @@ impl Recorder {
     }
 
     fn release(&mut self, id: HeldKey, now: Timestamp, is_unknown_source: bool) {
-        for (hop, bytes) in self.held.remove(&id).into_iter().flat_map(|held| held.messages) {
+        for (hop, bytes) in self
+            .held
+            .remove(&id)
+            .into_iter()
+            .flat_map(|held| held.messages)
+        {
             if let Some(signal) = Signal::read(&bytes, hop)
                 && self.spend(hop, signal.method.as_bytes(), &bytes, now)
             {
-                self.signals.push(Signal { is_unknown_source, ..signal });
+                self.signals.push(Signal {
+                    is_unknown_source,
+                    ..signal
+                });
             }
         }
     }
@@ -200,10 +236,16 @@ impl Recorder {
         }
         let [of_calls, of_others] = self.spent.entry(hop.system.ip()).or_default();
         let (spent, budget) = match method {
-            b"INVITE" | b"ACK" | b"BYE" | b"CANCEL" | b"UPDATE" | b"PRACK" => (of_calls, BUDGETS[0]),
+            b"INVITE" | b"ACK" | b"BYE" | b"CANCEL" | b"UPDATE" | b"PRACK" => {
+                (of_calls, BUDGETS[0])
+            }
             _ => (of_others, BUDGETS[1]),
         };
-        let budget = if self.spent_in_all < BUDGET_IN_ALL { budget } else { ASSURED };
+        let budget = if self.spent_in_all < BUDGET_IN_ALL {
+            budget
+        } else {
+            ASSURED
+        };
         let has_room = *spent < budget && self.signals.len() < MAX_WAITING;
         if has_room {
             let cost = bytes.len().div_ceil(BYTES_OF_A_MESSAGE);
@@ -217,7 +259,8 @@ impl Recorder {
 
     /// Takes the collected messages, if there are `at_least` this many.
     pub(crate) fn drain(&mut self, at_least: usize) -> Option<Signals> {
-        let is_due = at_least <= self.signals.len() && !(self.signals.is_empty() && self.skipped.is_empty());
+        let is_due =
+            at_least <= self.signals.len() && !(self.signals.is_empty() && self.skipped.is_empty());
         is_due.then(|| Signals {
             signals: std::mem::take(&mut self.signals),
             skipped: std::mem::take(&mut self.skipped).into_iter().collect(),
@@ -241,16 +284,36 @@ mod tests {
         let system = ([10, 0, 0, system], 5060).into();
         let address = (peer.to_be_bytes(), 5060).into();
         for (cseq, status) in statuses.iter().enumerate() {
-            let proof = if cseq == 0 { "" } else { "\r\nAuthorization: Digest username=\"1\"" };
-            for (is_sent, start) in
-                [(false, format!("{method} sip:2@a SIP/2.0{proof}")), (true, format!("SIP/2.0 {status} X"))]
-            {
+            let proof = if cseq == 0 {
+                ""
+            } else {
+                "\r\nAuthorization: Digest username=\"1\""
+            };
+            for (is_sent, start) in [
+                (false, format!("{method} sip:2@a SIP/2.0{proof}")),
+                (true, format!("SIP/2.0 {status} X")),
+            ] {
                 let text = format!(
                     "{start}\r\nFrom: <sip:1@a>;tag=1\r\nTo: <sip:2@a>\r\nCall-ID: {peer}\r\nCSeq: {cseq} {method}\r\n\r\n"
                 );
-                let hop = Hop { at: NOW, system, peer: address, is_sent, transport: Transport::Udp };
-                let trust = Trust { is_known: false, is_own_number: |_: &[u8]| system == WITH_NUMBER };
-                recorder.take(&sip::parse(text.as_bytes()).unwrap(), text.as_bytes(), hop, NOW, trust);
+                let hop = Hop {
+                    at: NOW,
+                    system,
+                    peer: address,
+                    is_sent,
+                    transport: Transport::Udp,
+                };
+                let trust = Trust {
+                    is_known: false,
+                    is_own_number: |_: &[u8]| system == WITH_NUMBER,
+                };
+                recorder.take(
+                    &sip::parse(text.as_bytes()).unwrap(),
+                    text.as_bytes(),
+                    hop,
+                    NOW,
+                    trust,
+                );
             }
         }
     }
@@ -276,11 +339,15 @@ mod tests {
     #[test]
     fn a_few_refused_calls_to_an_own_number_are_kept_whatever_the_registrations_cost() {
         let mut recorder = Recorder::new(Key::new([1; 16]));
-        for peer in 100..300 { exchange(&mut recorder, 99, peer, "REGISTER", &[403]); }
+        for peer in 100..300 {
+            exchange(&mut recorder, 99, peer, "REGISTER", &[403]);
+        }
         recorder.drain(0);
         exchange(&mut recorder, 99, 7, "INVITE", &[404; 100]);
         assert_eq!(recorder.drain(0).unwrap().signals.len(), 24);
-        for peer in 100..300 { exchange(&mut recorder, 99, peer, "INVITE", &[401]); }
+        for peer in 100..300 {
+            exchange(&mut recorder, 99, peer, "INVITE", &[401]);
+        }
         assert_eq!(recorder.drain(0).unwrap().signals.len(), 216);
     }
 
@@ -292,7 +359,10 @@ mod tests {
             exchange(&mut recorder, 1, peer, "INVITE", &[401, 403]);
         }
         let flood = recorder.drain(0).unwrap();
-        assert_eq!((flood.signals.len(), flood.skipped.len()), (BUDGET_IN_ALL, 8));
+        assert_eq!(
+            (flood.signals.len(), flood.skipped.len()),
+            (BUDGET_IN_ALL, 8)
+        );
         exchange(&mut recorder, 1, 7, "INVITE", &[401, 200]);
         assert_eq!(recorder.signals.len(), 4);
     }

@@ -40,10 +40,22 @@ pub struct Codec {
 /// media.
 pub(super) fn read(body: &[u8]) -> Option<Media> {
     let address = SocketAddr::from((Ipv4Addr::UNSPECIFIED, 0));
-    let mut media = Media { address, is_two_way: true, is_encrypted: false, codecs: Vec::new() };
-    let [mut has_media, mut is_skipping, mut is_held, mut has_no_address] = [false; 4];
+    let mut media = Media {
+        address,
+        is_two_way: true,
+        is_encrypted: false,
+        codecs: Vec::new(),
+    };
+    let [
+        mut has_media,
+        mut is_skipping,
+        mut is_held,
+        mut has_no_address,
+    ] = [false; 4];
     let lines = body.split(|byte| *byte == b'\n').take(MAX_LINES);
-    for (kind, value) in lines.filter_map(|line| std::str::from_utf8(line).ok()?.trim().split_once('=')) {
+    for (kind, value) in
+        lines.filter_map(|line| std::str::from_utf8(line).ok()?.trim().split_once('='))
+    {
         let mut words = value.split([' ', '/']).filter(|word| !word.is_empty());
         match (kind, words.next().unwrap_or_default()) {
             ("m", name) => {
@@ -58,7 +70,10 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
             }
             _ if is_skipping => {}
             ("c", _) => {
-                if let Some(address) = words.nth(1).and_then(|address| address.parse::<IpAddr>().ok()) {
+                if let Some(address) = words
+                    .nth(1)
+                    .and_then(|address| address.parse::<IpAddr>().ok())
+                {
                     media.address.set_ip(address.to_canonical());
                     has_no_address = address.is_unspecified();
                 }
@@ -67,7 +82,9 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
                 media.is_two_way = way == "sendrecv"
             }
             ("a", name) if name.starts_with("crypto:") => media.is_encrypted = true,
-            ("a", name) if media.codecs.len() < MAX_CODECS => media.codecs.extend(codec(name, words)),
+            ("a", name) if media.codecs.len() < MAX_CODECS => {
+                media.codecs.extend(codec(name, words))
+            }
             _ => {}
         }
     }
@@ -79,7 +96,12 @@ pub(super) fn read(body: &[u8]) -> Option<Media> {
 fn codec<'a>(attribute: &str, mut words: impl Iterator<Item = &'a str>) -> Option<Codec> {
     Some(Codec {
         payload_type: attribute.strip_prefix("rtpmap:")?.parse().ok()?,
-        name: words.next()?.chars().filter(char::is_ascii_graphic).take(MAX_CODEC_NAME).collect(),
+        name: words
+            .next()?
+            .chars()
+            .filter(char::is_ascii_graphic)
+            .take(MAX_CODEC_NAME)
+            .collect(),
         clock_rate: words.next()?.parse().ok()?,
     })
 }
@@ -92,11 +114,20 @@ mod tests {
     fn only_the_first_audio_counts() {
         let body = "v=0\nc=IN IP4 192.0.2.1\nm=video 9000 RTP/AVP 96\na=inactive\nm=audio 4000 RTP/SAVP 96\r\n\
                     c=IN IP6 2001:db8::1\na=rtpmap:96 opus/48000/2\nm=audio 5000 RTP/AVP 0\na=sendonly\n";
-        let codecs = vec![Codec { payload_type: 96, name: "opus".to_owned(), clock_rate: 48_000 }];
+        let codecs = vec![Codec {
+            payload_type: 96,
+            name: "opus".to_owned(),
+            clock_rate: 48_000,
+        }];
         let address = "[2001:db8::1]:4000".parse().unwrap();
         assert_eq!(
             read(body.as_bytes()),
-            Some(Media { address, is_two_way: true, is_encrypted: true, codecs })
+            Some(Media {
+                address,
+                is_two_way: true,
+                is_encrypted: true,
+                codecs
+            })
         );
         assert_eq!(read(b"Signal=5"), None);
     }
@@ -110,6 +141,10 @@ mod tests {
         ] {
             assert!(!read(body.as_bytes()).unwrap().is_two_way, "{body}");
         }
-        assert!(read(b"c=IN IP4 0.0.0.0\nm=audio 9 RTP/SAVPF 0").unwrap().is_two_way);
+        assert!(
+            read(b"c=IN IP4 0.0.0.0\nm=audio 9 RTP/SAVPF 0")
+                .unwrap()
+                .is_two_way
+        );
     }
 }

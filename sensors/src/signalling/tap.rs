@@ -23,7 +23,10 @@ pub struct Tap {
 impl Default for Tap {
     fn default() -> Self {
         let key = Key::new(*b"palisade capture");
-        Self { fragments: Fragments::new(key), streams: Streams::new(key) }
+        Self {
+            fragments: Fragments::new(key),
+            streams: Streams::new(key),
+        }
     }
 }
 
@@ -34,19 +37,41 @@ impl Tap {
     }
 
     fn packet(&mut self, packet: Packet<'_>, at: Timestamp, take: &mut dyn FnMut(Tapped<'_>)) {
-        let Some((source, destination)) = packet.ends() else { return };
+        let Some((source, destination)) = packet.ends() else {
+            return;
+        };
         let hop = |from, to, transport| {
             let peer = SocketAddr::new(source, from);
             let system = SocketAddr::new(destination, to);
-            Hop { at, system, peer, is_sent: false, transport }
+            Hop {
+                at,
+                system,
+                peer,
+                is_sent: false,
+                transport,
+            }
         };
         if let Packet::Udp(datagram) = packet {
-            take((hop(datagram.source_port, datagram.destination_port, Transport::Udp), datagram.payload));
+            take((
+                hop(
+                    datagram.source_port,
+                    datagram.destination_port,
+                    Transport::Udp,
+                ),
+                datagram.payload,
+            ));
         } else if let Packet::Tcp(segment) = packet {
             self.streams.add(&segment);
             while let Some(item) = self.streams.next_item(&segment.direction()) {
                 if let StreamItem::Message { bytes, .. } = item {
-                    take((hop(segment.source_port, segment.destination_port, Transport::Tcp), &bytes));
+                    take((
+                        hop(
+                            segment.source_port,
+                            segment.destination_port,
+                            Transport::Tcp,
+                        ),
+                        &bytes,
+                    ));
                 }
             }
         } else if let Packet::Fragment(fragment) = packet

@@ -94,7 +94,11 @@ impl Connection {
         let (sender, other) = self.halves_mut(side);
         loop {
             let is_proven = sender.is_proven;
-            let message = |bytes, transport| StreamItem::Message { bytes, is_proven, transport };
+            let message = |bytes, transport| StreamItem::Message {
+                bytes,
+                is_proven,
+                transport,
+            };
             return Some(match sender.framer.take(sender.order.is_over())? {
                 Framed::Message(bytes) => message(bytes, Transport::Tcp),
                 Framed::WebSocketMessage(bytes) => message(bytes, Transport::WebSocket),
@@ -108,7 +112,10 @@ impl Connection {
                 }
                 Framed::UpgradeRefused(status) => {
                     other.framer.start_over();
-                    StreamItem::UpgradeRefused { status, is_proven: other.is_proven }
+                    StreamItem::UpgradeRefused {
+                        status,
+                        is_proven: other.is_proven,
+                    }
                 }
             });
         }
@@ -121,7 +128,10 @@ impl Connection {
         let (client_half, other) = self.halves_mut(client);
         let records = client_half.framer.tls()?;
         let is_proven = client_half.is_proven;
-        let has_alert = other.framer.tls().is_some_and(|records| records.has_fatal_alert());
+        let has_alert = other
+            .framer
+            .tls()
+            .is_some_and(|records| records.has_fatal_alert());
         let has_data = records.has_data();
         let has_failed = has_alert || records.has_fatal_alert();
         let is_refused_by_client = records.has_fatal_alert() && !has_alert;

@@ -86,7 +86,11 @@ enum Progress {
 
 impl Framer {
     pub(super) fn new(service: Service, is_from_start: bool) -> Self {
-        Self { service, is_from_start, ..Self::default() }
+        Self {
+            service,
+            is_from_start,
+            ..Self::default()
+        }
     }
 
     /// Buffered bytes.
@@ -127,7 +131,8 @@ impl Framer {
         let skipped = self.skipped.min(bytes.len());
         self.skipped -= skipped;
         self.trim();
-        self.buffer.extend_from_slice(bytes.get(skipped..).unwrap_or_default());
+        self.buffer
+            .extend_from_slice(bytes.get(skipped..).unwrap_or_default());
     }
 
     /// Notes that bytes are missing before the next ones.
@@ -205,7 +210,11 @@ impl Framer {
 
     fn read_start(&mut self, is_over: bool) -> Progress {
         // Line ends before the first message are keepalives (RFC 5626, 3.5.1).
-        self.read += self.rest().iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
+        self.read += self
+            .rest()
+            .iter()
+            .take_while(|byte| matches!(byte, b'\r' | b'\n'))
+            .count();
         let rest = self.rest();
         if rest.is_empty() {
             return Progress::Wait;
@@ -213,7 +222,8 @@ impl Framer {
         if rest.starts_with(b"GET ") || rest.starts_with(b"HTTP/") {
             return self.read_head(is_over);
         }
-        let may_grow = |start: &[u8]| !is_over && rest.len() < start.len() && start.starts_with(rest);
+        let may_grow =
+            |start: &[u8]| !is_over && rest.len() < start.len() && start.starts_with(rest);
         if may_grow(b"GET ") || may_grow(b"HTTP/") {
             return Progress::Wait;
         }
@@ -266,7 +276,11 @@ impl Framer {
         self.reading = Reading::Sip;
         self.is_aligned = false;
         line.truncate(MAX_REPORTED);
-        if self.is_from_start { Progress::Framed(Framed::NotSip(line)) } else { Progress::Again }
+        if self.is_from_start {
+            Progress::Framed(Framed::NotSip(line))
+        } else {
+            Progress::Again
+        }
     }
 
     fn read_head(&mut self, is_over: bool) -> Progress {
@@ -311,8 +325,16 @@ impl Framer {
     }
 
     fn reject_head(&mut self) -> Progress {
-        let line = self.rest().split(|byte| *byte == b'\n').next().unwrap_or_default();
-        let line = line.get(..MAX_REPORTED).unwrap_or(line).trim_ascii_end().to_vec();
+        let line = self
+            .rest()
+            .split(|byte| *byte == b'\n')
+            .next()
+            .unwrap_or_default();
+        let line = line
+            .get(..MAX_REPORTED)
+            .unwrap_or(line)
+            .trim_ascii_end()
+            .to_vec();
         self.scanned = 0;
         self.reject_line(line)
     }
@@ -360,7 +382,11 @@ impl Framer {
     /// The length of the first message, once its header is complete. Skips line ends before it.
     fn find_length(&mut self) -> Option<usize> {
         if self.scanned == 0 {
-            self.read += self.rest().iter().take_while(|byte| matches!(byte, b'\r' | b'\n')).count();
+            self.read += self
+                .rest()
+                .iter()
+                .take_while(|byte| matches!(byte, b'\r' | b'\n'))
+                .count();
             if !self.has_start_line()? {
                 self.is_aligned = false;
                 return None;
@@ -375,14 +401,17 @@ impl Framer {
             return None;
         };
         let message = sip::parse(self.rest().get(..header)?).ok();
-        let body = message.and_then(|message| message.content_length()).unwrap_or_default();
+        let body = message
+            .and_then(|message| message.content_length())
+            .unwrap_or_default();
         let body = usize::try_from(body).unwrap_or(usize::MAX);
         if header.saturating_add(body) <= MAX_MESSAGE {
             return Some(header + body);
         }
         // Only the header is read. The body is skipped, as far as it is buffered and as it arrives.
         let here = self.rest().len().saturating_sub(header).min(body);
-        self.buffer.drain(self.read + header..self.read + header + here);
+        self.buffer
+            .drain(self.read + header..self.read + header + here);
         self.skipped = body - here;
         Some(header)
     }
@@ -417,10 +446,13 @@ impl Framer {
 
 /// Whether a start line names SIP, in any version.
 fn names_sip(line: &[u8]) -> bool {
-    line.windows(4).any(|word| word.eq_ignore_ascii_case(b"SIP/"))
+    line.windows(4)
+        .any(|word| word.eq_ignore_ascii_case(b"SIP/"))
 }
 
 /// Whether the line is text so far. Others need not be buffered to their end.
 fn could_be_sip(line: &[u8]) -> bool {
-    line.iter().take(16).all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace())
+    line.iter()
+        .take(16)
+        .all(|byte| byte.is_ascii_graphic() || byte.is_ascii_whitespace())
 }

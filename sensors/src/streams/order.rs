@@ -37,7 +37,10 @@ pub(super) enum Placed {
 impl Order {
     /// A direction whose SYN has this number.
     pub(super) fn opened(sequence: u32) -> Self {
-        Self { next: Some(sequence.wrapping_add(1)), ..Self::default() }
+        Self {
+            next: Some(sequence.wrapping_add(1)),
+            ..Self::default()
+        }
     }
 
     /// Buffered bytes.
@@ -62,13 +65,15 @@ impl Order {
     /// Whether the number may belong to this connection.
     pub(super) fn is_near(&self, sequence: u32) -> bool {
         self.next.is_none_or(|next| {
-            sequence.wrapping_sub(next) <= MAX_DISTANCE || next.wrapping_sub(sequence) <= MAX_DISTANCE
+            sequence.wrapping_sub(next) <= MAX_DISTANCE
+                || next.wrapping_sub(sequence) <= MAX_DISTANCE
         })
     }
 
     /// Whether an acknowledgement of this number proves that the other end received captured data.
     pub(super) fn has_sent_before(&self, acknowledged: u32) -> bool {
-        self.first.is_some_and(|first| (1..MAX_DISTANCE).contains(&acknowledged.wrapping_sub(first)))
+        self.first
+            .is_some_and(|first| (1..MAX_DISTANCE).contains(&acknowledged.wrapping_sub(first)))
     }
 
     /// Whether an acknowledgement of this number proves that the other end received the SYN or
@@ -116,14 +121,19 @@ impl Order {
         let behind = next.wrapping_sub(sequence);
         if ahead == 0 || behind <= MAX_DISTANCE {
             // Skips the bytes that arrived before.
-            let seen = usize::try_from(behind).unwrap_or(usize::MAX).min(payload.len());
+            let seen = usize::try_from(behind)
+                .unwrap_or(usize::MAX)
+                .min(payload.len());
             framer.append(payload.get(seen..).unwrap_or_default());
             self.join_early(next_of(sequence, payload.len(), next), framer);
             return Placed::InOrder;
         }
-        let has_room = self.early.len() < MAX_EARLY && self.early_bytes + payload.len() <= MAX_EARLY_BYTES;
+        let has_room =
+            self.early.len() < MAX_EARLY && self.early_bytes + payload.len() <= MAX_EARLY_BYTES;
         if ahead <= MAX_DISTANCE && has_room {
-            let index = self.early.partition_point(|(known, _)| known.wrapping_sub(next) <= ahead);
+            let index = self
+                .early
+                .partition_point(|(known, _)| known.wrapping_sub(next) <= ahead);
             self.early.insert(index, (sequence, payload.to_vec()));
             self.early_bytes += payload.len();
             return Placed::InOrder;
@@ -138,7 +148,11 @@ impl Order {
         let is_near = self.is_near(sequence);
         if !is_near || self.early.is_empty() {
             self.drop_early();
-            self.first = if is_near { self.first.or(Some(sequence)) } else { Some(sequence) };
+            self.first = if is_near {
+                self.first.or(Some(sequence))
+            } else {
+                Some(sequence)
+            };
             framer.append(payload);
             self.next = Some(sequence.wrapping_add(length_of(payload)));
             return;
@@ -162,7 +176,9 @@ impl Order {
             }
             let (sequence, bytes) = self.early.remove(0);
             self.early_bytes -= bytes.len();
-            let seen = usize::try_from(behind).unwrap_or(usize::MAX).min(bytes.len());
+            let seen = usize::try_from(behind)
+                .unwrap_or(usize::MAX)
+                .min(bytes.len());
             framer.append(bytes.get(seen..).unwrap_or_default());
             next = next_of(sequence, bytes.len(), next);
         }
@@ -173,7 +189,11 @@ impl Order {
 /// The number after a segment, which may be lower than `next`.
 fn next_of(sequence: u32, length: usize, next: u32) -> u32 {
     let end = sequence.wrapping_add(u32::try_from(length).unwrap_or_default());
-    if end.wrapping_sub(next) <= MAX_DISTANCE { end } else { next }
+    if end.wrapping_sub(next) <= MAX_DISTANCE {
+        end
+    } else {
+        next
+    }
 }
 
 pub(super) fn length_of(bytes: &[u8]) -> u32 {

@@ -3,7 +3,7 @@
 use std::net::SocketAddrV4;
 use std::time::Duration;
 
-use log_format::event::{Rule, Sanction, Scope, KnownSource};
+use log_format::event::{KnownSource, Rule, Sanction, Scope};
 
 use crate::pjsip::{RequestSpec, Scenario, WHO, ask, dropped, line};
 use crate::wire::{PBX, Wire};
@@ -14,7 +14,9 @@ type Guess = fn(&mut Wire, u16);
 /// The guesses until the whole address is dropped; 200 at most.
 fn guesses(wire: &mut Wire, guess: impl Fn(&mut Wire, u16)) -> u16 {
     let is_stopped = |wire: &Wire| {
-        dropped(wire).iter().any(|(scope, _)| matches!(scope, Scope::Address | Scope::AroundPhones))
+        dropped(wire)
+            .iter()
+            .any(|(scope, _)| matches!(scope, Scope::Address | Scope::AroundPhones))
     };
     let mut numbers = 1..200;
     let stopped = numbers.find(|number| {
@@ -31,11 +33,17 @@ fn from_new_ports(wire: &mut Wire, number: u16) {
 #[test]
 fn a_unknown_source_has_ten_guesses_in_every_form() {
     let forms: [(&str, Guess); 8] = [
-        ("from the port of DNS", |wire, _| ask("REGISTER", 53, 31).attempt(wire, 401)),
-        ("by calls that get 403", |wire, _| ask("INVITE", 7_000, 31).attempt(wire, 403)),
+        ("from the port of DNS", |wire, _| {
+            ask("REGISTER", 53, 31).attempt(wire, 401)
+        }),
+        ("by calls that get 403", |wire, _| {
+            ask("INVITE", 7_000, 31).attempt(wire, 403)
+        }),
         ("with a nonce count", |wire, number| {
             let nonce = ask("OPTIONS", 7_000, 31).gets(wire, 401);
-            ask("OPTIONS", 7_000, 31).signed(wire, "pbx", &nonce, 1 + u32::from(number)).gets(wire, 401);
+            ask("OPTIONS", 7_000, 31)
+                .signed(wire, "pbx", &nonce, 1 + u32::from(number))
+                .gets(wire, 401);
         }),
         ("behind another realm", |wire, _| {
             let nonce = ask("MESSAGE", 7_000, 31).gets(wire, 401);
@@ -45,23 +53,36 @@ fn a_unknown_source_has_ten_guesses_in_every_form() {
                 .gets(wire, 401);
         }),
         ("with a nonce of his own", |wire, _| {
-            _ = ask("INVITE", 7_000, 31).signed(wire, "pbx", "x", 1).gets(wire, 401)
+            _ = ask("INVITE", 7_000, 31)
+                .signed(wire, "pbx", "x", 1)
+                .gets(wire, 401)
         }),
         ("with the response sent elsewhere", |wire, number| {
             let guess = ask("REGISTER", 7_000, 31).challenged(wire);
-            RequestSpec { via: ";maddr=192.0.2.99", ..guess }.request(wire, 900_000 + u64::from(number));
-        }),
-        ("after a request with the same branch that is refused as bad", |wire, number| {
-            let guess = ask("REGISTER", 7_000, 31).challenged(wire);
-            let branch = 900_000 + u64::from(number);
-            for status in [400, 401] {
-                guess.request(wire, branch);
-                guess.respond(wire, branch, status);
+            RequestSpec {
+                via: ";maddr=192.0.2.99",
+                ..guess
             }
+            .request(wire, 900_000 + u64::from(number));
         }),
+        (
+            "after a request with the same branch that is refused as bad",
+            |wire, number| {
+                let guess = ask("REGISTER", 7_000, 31).challenged(wire);
+                let branch = 900_000 + u64::from(number);
+                for status in [400, 401] {
+                    guess.request(wire, branch);
+                    guess.respond(wire, branch, status);
+                }
+            },
+        ),
         ("after an answer that nobody asked for", |wire, number| {
-            RequestSpec { from: PBX, to: SocketAddrV4::new(WHO.into(), 5060), ..ask("REGISTER", 0, 1) }
-                .respond(wire, 7, 200);
+            RequestSpec {
+                from: PBX,
+                to: SocketAddrV4::new(WHO.into(), 5060),
+                ..ask("REGISTER", 0, 1)
+            }
+            .respond(wire, 7, 200);
             from_new_ports(wire, number);
         }),
     ];
@@ -77,7 +98,8 @@ fn a_unknown_source_has_ten_guesses_whatever_the_system_says_to_them() {
         .flat_map(|method| [400, 500, 503, 603].map(|status| (method, status)))
     {
         assert_eq!(
-            guesses(&mut line(), |wire, _| ask(method, 7_000, 31).attempt(wire, status)),
+            guesses(&mut line(), |wire, _| ask(method, 7_000, 31)
+                .attempt(wire, status)),
             10,
             "{method} {status}"
         );
@@ -94,10 +116,25 @@ fn a_guess_without_a_response_counts_when_he_goes_on() {
             wire.idle(Duration::from_millis(millis));
         })
     };
-    assert_eq!(["REGISTER", "INVITE", "OPTIONS"].map(|method| unanswered(method, 1, 0)), [11; 3]);
-    assert_eq!(unanswered("REGISTER", 100, 100), 22, "he looks like a gateway with dead lines");
-    assert_eq!(unanswered("REGISTER", 100, 40), 43, "these wait for a second");
-    assert_eq!(unanswered("REGISTER", 100, 40_000), 16, "these count when they expire");
+    assert_eq!(
+        ["REGISTER", "INVITE", "OPTIONS"].map(|method| unanswered(method, 1, 0)),
+        [11; 3]
+    );
+    assert_eq!(
+        unanswered("REGISTER", 100, 100),
+        22,
+        "he looks like a gateway with dead lines"
+    );
+    assert_eq!(
+        unanswered("REGISTER", 100, 40),
+        43,
+        "these wait for a second"
+    );
+    assert_eq!(
+        unanswered("REGISTER", 100, 40_000),
+        16,
+        "these count when they expire"
+    );
 }
 
 #[test]
@@ -106,7 +143,11 @@ fn calls_that_the_system_has_tried_are_no_guesses() {
         let call = ask("INVITE", 7_000, 31).challenged(wire);
         let branch = 900_000 + u64::from(number);
         call.request(wire, branch);
-        wire.send(call.to, call.from, &call.text("SIP/2.0 100 Trying", branch, "", &[]));
+        wire.send(
+            call.to,
+            call.from,
+            &call.text("SIP/2.0 100 Trying", branch, "", &[]),
+        );
         if number % 2 == 0 {
             call.respond(wire, branch, 503);
         }
@@ -119,18 +160,34 @@ fn calls_that_the_system_has_tried_are_no_guesses() {
 fn known_source_that_he_gets_himself_buys_fifty() {
     fn asked_by(wire: &mut Wire, from: SocketAddrV4, method: &'static str) -> RequestSpec {
         wire.wait(Duration::from_secs(1));
-        RequestSpec { from, to: SocketAddrV4::new(WHO.into(), 5060), ..ask(method, 0, "trial") }
+        RequestSpec {
+            from,
+            to: SocketAddrV4::new(WHO.into(), 5060),
+            ..ask(method, 0, "trial")
+        }
     }
     let ways: [(&str, Scenario); 4] = [
-        ("one account", |wire| ask("REGISTER", 7_000, "trial").attempt(wire, 200)),
+        ("one account", |wire| {
+            ask("REGISTER", 7_000, "trial").attempt(wire, 200)
+        }),
         ("one account in five spellings", |wire| {
-            for (user, host) in
-                [("trial", "a"), ("Trial", "b"), ("trial@c", "c"), ("trial ", "d"), ("tri\\al", "e")]
-            {
-                RequestSpec { host, ..ask("REGISTER", 7_000, user) }.attempt(wire, 200);
+            for (user, host) in [
+                ("trial", "a"),
+                ("Trial", "b"),
+                ("trial@c", "c"),
+                ("trial ", "d"),
+                ("tri\\al", "e"),
+            ] {
+                RequestSpec {
+                    host,
+                    ..ask("REGISTER", 7_000, user)
+                }
+                .attempt(wire, 200);
             }
         }),
-        ("the system checks him", |wire| { asked_by(wire, PBX, "OPTIONS").gets(wire, 200); }),
+        ("the system checks him", |wire| {
+            asked_by(wire, PBX, "OPTIONS").gets(wire, 200);
+        }),
         ("a rented server registers with him", |wire| {
             asked_by(wire, "198.51.100.99:5060".parse().unwrap(), "REGISTER").attempt(wire, 200);
         }),
@@ -152,7 +209,9 @@ fn from_new_phones(wire: &mut Wire, number: u16) {
 /// A wire on which the guesser's account works from as many ports as the list holds.
 fn line_with_all_his_ports() -> Wire {
     let mut wire = line();
-    for port in 30_000..30_016 { ask("REGISTER", port, "trial").attempt(&mut wire, 200); }
+    for port in 30_000..30_016 {
+        ask("REGISTER", port, "trial").attempt(&mut wire, 200);
+    }
     wire
 }
 
@@ -171,10 +230,16 @@ fn a_closed_port_counts_for_its_account_after_another_has_replaced_it() {
     let mut wire = line_with_all_his_ports();
     // The second line stays at a port that is not replaced.
     ask("NOTIFY", 30_015, 31).attempt(&mut wire, 401);
-    for number in 1..=50 { from_new_phones(&mut wire, number); }
+    for number in 1..=50 {
+        from_new_phones(&mut wire, number);
+    }
     assert_eq!(dropped(&wire).len(), 1);
     from_new_phones(&mut wire, 51);
-    assert_eq!(dropped(&wire).len(), 17, "the second closed port closes all of the account");
+    assert_eq!(
+        dropped(&wire).len(),
+        17,
+        "the second closed port closes all of the account"
+    );
 }
 
 #[test]
@@ -194,11 +259,19 @@ fn his_own_success_with_the_same_branch_clears_no_guess() {
     let mut wire = line();
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
     let count = guesses(&mut wire, |wire, number| {
-        let both = [(31.to_string(), 401), ("trial".to_owned(), 200)]
-            .map(|(user, status)| (ask("REGISTER", 10_000 + number, user).challenged(wire), status));
+        let both = [(31.to_string(), 401), ("trial".to_owned(), 200)].map(|(user, status)| {
+            (
+                ask("REGISTER", 10_000 + number, user).challenged(wire),
+                status,
+            )
+        });
         let branch = 900_000 + u64::from(number);
-        for (request, _) in &both { request.request(wire, branch); }
-        for (request, status) in &both { request.respond(wire, branch, *status); }
+        for (request, _) in &both {
+            request.request(wire, branch);
+        }
+        for (request, status) in &both {
+            request.respond(wire, branch, *status);
+        }
     });
     assert_eq!(count, 50);
 }
@@ -214,7 +287,9 @@ fn a_success_that_the_server_repeats_for_a_guess_clears_none() {
                 valid.request(wire, 900_000);
                 valid.respond(wire, 900_000, 200);
                 wire.wait(Duration::from_secs(pause));
-                ask("REGISTER", 7_000, 31).challenged(wire).request(wire, 900_000);
+                ask("REGISTER", 7_000, 31)
+                    .challenged(wire)
+                    .request(wire, 900_000);
                 valid.respond(wire, 900_000, 200);
             }
             from_new_ports(wire, number);
@@ -229,7 +304,10 @@ fn his_working_account_excuses_no_guess_with_the_same_branch() {
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
     for number in 0..12 {
         let wire = &mut wire;
-        let guess = RequestSpec { realm: "other", ..ask("REGISTER", 7_000, 31) };
+        let guess = RequestSpec {
+            realm: "other",
+            ..ask("REGISTER", 7_000, 31)
+        };
         let nonce = guess.gets(wire, 401);
         let guess = guess.signed(wire, "other", &nonce, 1);
         let valid = ask("REGISTER", 7_000, "trial").challenged(wire);
@@ -239,7 +317,10 @@ fn his_working_account_excuses_no_guess_with_the_same_branch() {
         guess.respond(wire, branch, 401);
         valid.respond(wire, branch, 200);
     }
-    assert_eq!(dropped(&wire).first().map(|(scope, _)| *scope), Some(Scope::PortAtSystem(7_000)));
+    assert_eq!(
+        dropped(&wire).first().map(|(scope, _)| *scope),
+        Some(Scope::PortAtSystem(7_000))
+    );
 }
 
 #[test]
@@ -249,7 +330,9 @@ fn proven_and_forgeable_guesses_together_are_reported_at_the_budget() {
     for number in 0..25 {
         assert_eq!(wire.verdicts.len(), 0, "{number}");
         from_new_ports(&mut wire, number);
-        ask("REGISTER", 20_000 + number, 31).signed(&mut wire, "pbx", "x", 1).gets(&mut wire, 401);
+        ask("REGISTER", 20_000 + number, 31)
+            .signed(&mut wire, "pbx", "x", 1)
+            .gets(&mut wire, 401);
     }
     assert_eq!((wire.verdicts.len(), dropped(&wire)), (1, Vec::new()));
 }
@@ -258,9 +341,18 @@ fn proven_and_forgeable_guesses_together_are_reported_at_the_budget() {
 fn calls_that_need_no_password_make_no_account_work() {
     let mut wire = line();
     for user in 0..8 {
-        let nonce = RequestSpec { called: "menu".to_owned(), ..ask("INVITE", 7_000, 31) }.gets(&mut wire, 401);
-        let public = RequestSpec { called: "menu".to_owned(), ..ask("INVITE", 7_000, format!("guest{user}")) };
-        public.signed(&mut wire, "pbx", &nonce, 1).gets(&mut wire, 200);
+        let nonce = RequestSpec {
+            called: "menu".to_owned(),
+            ..ask("INVITE", 7_000, 31)
+        }
+        .gets(&mut wire, 401);
+        let public = RequestSpec {
+            called: "menu".to_owned(),
+            ..ask("INVITE", 7_000, format!("guest{user}"))
+        };
+        public
+            .signed(&mut wire, "pbx", &nonce, 1)
+            .gets(&mut wire, 200);
     }
     assert_eq!(guesses(&mut wire, from_new_ports), 10);
 }
@@ -269,26 +361,50 @@ fn calls_that_need_no_password_make_no_account_work() {
 fn a_partner_of_one_system_is_a_unknown_source_at_another() {
     let other = "198.51.100.77".parse().unwrap();
     let mut wire = line();
-    wire.engine.set_policy(sensors::Policy { partners: vec![(other, WHO.into())], ..Default::default() });
+    wire.engine.set_policy(sensors::Policy {
+        partners: vec![(other, WHO.into())],
+        ..Default::default()
+    });
     assert_eq!(guesses(&mut wire, from_new_ports), 10);
 }
 
 #[test]
 fn a_guesser_behind_a_proxy_is_reported_with_his_accounts_also_after_a_restart() {
     let mut before = line();
-    for user in 50..56 { ask("REGISTER", 5060, user).attempt(&mut before, 200); }
+    for user in 50..56 {
+        ask("REGISTER", 5060, user).attempt(&mut before, 200);
+    }
     let known_sources: Vec<KnownSource> = before.engine.drain_known_sources(before.now);
     let mut after = line();
     for known_source in &known_sources {
-        after.engine.restore_known_sources(known_source, after.now, after.now.after(Duration::from_secs(3_600)));
+        after.engine.restore_known_sources(
+            known_source,
+            after.now,
+            after.now.after(Duration::from_secs(3_600)),
+        );
     }
     for mut wire in [before, after] {
         assert_eq!(
-            guesses(&mut wire, |wire, number| ask("REGISTER", 5060, 900 + number % 2).attempt(wire, 401)),
+            guesses(&mut wire, |wire, number| ask(
+                "REGISTER",
+                5060,
+                900 + number % 2
+            )
+            .attempt(wire, 401)),
             200
         );
-        let reported: Vec<_> = wire.verdicts.iter().map(|verdict| &verdict.observed).collect();
-        assert_eq!(reported.iter().map(|seen| seen.sanction).collect::<Vec<_>>(), [Sanction::Observe]);
+        let reported: Vec<_> = wire
+            .verdicts
+            .iter()
+            .map(|verdict| &verdict.observed)
+            .collect();
+        assert_eq!(
+            reported
+                .iter()
+                .map(|seen| seen.sanction)
+                .collect::<Vec<_>>(),
+            [Sanction::Observe]
+        );
         assert_eq!(reported[0].account.as_bytes(), b"901, 900");
         assert_eq!(
             wire.auth_failures(wire.now.after(Duration::from_secs(5))),
@@ -302,10 +418,17 @@ fn a_guesser_behind_a_proxy_is_reported_with_his_accounts_also_after_a_restart()
 fn a_registered_source_that_walks_the_users_loses_its_port() {
     let mut wire = line();
     ask("REGISTER", 7_000, "trial").attempt(&mut wire, 200);
-    for user in 0..60 { ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404); }
+    for user in 0..60 {
+        ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404);
+    }
     assert_eq!(dropped(&wire), []);
-    for user in 60..200 { ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404); }
-    assert_eq!(dropped(&wire), [(Scope::PortAtSystem(7_000), Sanction::SoftBlock)]);
+    for user in 60..200 {
+        ask("REGISTER", 7_000, 500 + user).gets(&mut wire, 404);
+    }
+    assert_eq!(
+        dropped(&wire),
+        [(Scope::PortAtSystem(7_000), Sanction::SoftBlock)]
+    );
 }
 
 #[test]
@@ -313,9 +436,18 @@ fn a_slow_scan_is_no_monitoring() {
     let mut wire = line();
     for last in 100..112 {
         let number = wire.fresh();
-        RequestSpec { to: SocketAddrV4::new([198, 51, 100, last].into(), 5060), ..ask("OPTIONS", 7_000, "x") }
-            .request(&mut wire, number);
+        RequestSpec {
+            to: SocketAddrV4::new([198, 51, 100, last].into(), 5060),
+            ..ask("OPTIONS", 7_000, "x")
+        }
+        .request(&mut wire, number);
         wire.idle(Duration::from_secs(2));
     }
-    assert_eq!(wire.verdicts.iter().map(|verdict| verdict.observed.rule).collect::<Vec<_>>(), [Rule::Sweep]);
+    assert_eq!(
+        wire.verdicts
+            .iter()
+            .map(|verdict| verdict.observed.rule)
+            .collect::<Vec<_>>(),
+        [Rule::Sweep]
+    );
 }

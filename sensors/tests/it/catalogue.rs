@@ -21,7 +21,10 @@ pub(crate) fn wire() -> Wire {
 pub(crate) fn request(method: &str, from: SocketAddrV4, to: Callee<'_>, number: u64) -> Request {
     let (to, user) = to;
     Request::new(method, &format!("sip:{user}@{}", to.ip()))
-        .header("Via", format!("SIP/2.0/UDP {from};branch=z9hG4bK-{number};rport"))
+        .header(
+            "Via",
+            format!("SIP/2.0/UDP {from};branch=z9hG4bK-{number};rport"),
+        )
         .header("From", format!("<sip:caller@{}>;tag=t{number}", from.ip()))
         .header("Call-ID", format!("call-{number}"))
         .header("CSeq", format!("1 {method}"))
@@ -29,7 +32,9 @@ pub(crate) fn request(method: &str, from: SocketAddrV4, to: Callee<'_>, number: 
 
 /// A request outside a dialog.
 pub(crate) fn first(method: &str, from: SocketAddrV4, to: Callee<'_>, number: u64) -> Vec<u8> {
-    request(method, from, to, number).header("To", format!("<sip:{}@{}>", to.1, to.0.ip())).build()
+    request(method, from, to, number)
+        .header("To", format!("<sip:{}@{}>", to.1, to.0.ip()))
+        .build()
 }
 
 /// A refused call. The ACK proves that the caller received the refusal.
@@ -44,8 +49,18 @@ pub(crate) fn refused_call(wire: &mut Wire, from: SocketAddrV4, user: &str, stat
 }
 
 /// The ACK of a response to a call.
-pub(crate) fn acknowledge(wire: &mut Wire, from: SocketAddrV4, user: &str, number: u64, answer: &[u8]) {
-    let to = sip::parse(answer).unwrap().to().and_then(|to| to.tag()).map(<[u8]>::to_vec);
+pub(crate) fn acknowledge(
+    wire: &mut Wire,
+    from: SocketAddrV4,
+    user: &str,
+    number: u64,
+    answer: &[u8],
+) {
+    let to = sip::parse(answer)
+        .unwrap()
+        .to()
+        .and_then(|to| to.tag())
+        .map(<[u8]>::to_vec);
     let tag = String::from_utf8(to.expect("an answer has a tag")).unwrap();
     let ack = request("ACK", from, (PBX, user), number)
         .header("To", format!("<sip:{user}@{}>;tag={tag}", PBX.ip()))
@@ -57,7 +72,13 @@ pub(crate) fn acknowledge(wire: &mut Wire, from: SocketAddrV4, user: &str, numbe
 pub(crate) fn reported(wire: &Wire) -> Vec<(Rule, Evidence, Sanction)> {
     wire.verdicts
         .iter()
-        .map(|verdict| (verdict.observed.rule, verdict.observed.evidence, verdict.observed.sanction))
+        .map(|verdict| {
+            (
+                verdict.observed.rule,
+                verdict.observed.evidence,
+                verdict.observed.sanction,
+            )
+        })
         .collect()
 }
 
@@ -87,8 +108,14 @@ fn a3_registrations_that_never_send_credentials_are_enumeration() {
     }
     assert_eq!(wire.verdicts, [], "credentials may still come");
     wire.idle(Duration::from_secs(5));
-    assert_eq!(reported(&wire), [(Rule::Enumeration, Evidence::Unproven, Sanction::SoftBlock)]);
-    assert_eq!(wire.verdicts[0].observed.user_agent.as_bytes(), b"Yealink SIP-T46S 66.86.0.15");
+    assert_eq!(
+        reported(&wire),
+        [(Rule::Enumeration, Evidence::Unproven, Sanction::SoftBlock)]
+    );
+    assert_eq!(
+        wire.verdicts[0].observed.user_agent.as_bytes(),
+        b"Yealink SIP-T46S 66.86.0.15"
+    );
 }
 
 #[test]
@@ -101,7 +128,10 @@ fn a1_a_sweep_over_protected_addresses_is_seen_even_if_nothing_follows() {
     }
     assert_eq!(wire.verdicts, []);
     wire.idle(Duration::from_secs(5));
-    assert_eq!(reported(&wire), [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]
+    );
 }
 
 #[test]
@@ -113,12 +143,24 @@ fn a1_a_sweep_over_registrars_counts_for_any_user() {
         let authorization = wire.authorize(&customer, PASSWORD, "n");
         let signed = wire.register(&customer, Some(&authorization));
         wire.send(customer.at, victim, &signed);
-        wire.send(victim, customer.at, &Response::to(&sip::parse(&signed).unwrap(), 200, "OK").build());
-        let options = first("OPTIONS", ATTACKER, (victim, &format!("{host}")), u64::from(host));
+        wire.send(
+            victim,
+            customer.at,
+            &Response::to(&sip::parse(&signed).unwrap(), 200, "OK").build(),
+        );
+        let options = first(
+            "OPTIONS",
+            ATTACKER,
+            (victim, &format!("{host}")),
+            u64::from(host),
+        );
         wire.send(ATTACKER, victim, &options);
     }
     wire.idle(Duration::from_secs(5));
-    assert_eq!(reported(&wire), [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]
+    );
 }
 
 #[test]
@@ -148,7 +190,11 @@ fn phones_that_try_several_dead_systems_are_no_sweep() {
     for system in systems.clone() {
         let plain = wire.register(&unknown_source, None);
         wire.send(unknown_source.at, system, &plain);
-        wire.send(system, unknown_source.at, &challenged(&sip::parse(&plain).unwrap(), "n", ""));
+        wire.send(
+            system,
+            unknown_source.at,
+            &challenged(&sip::parse(&plain).unwrap(), "n", ""),
+        );
     }
     wire.wait(Duration::from_secs(120));
     // Many sources send requests without a response, and then the office does too.
@@ -168,7 +214,9 @@ fn phones_that_try_several_dead_systems_are_no_sweep() {
         wire.wait(Duration::from_secs(4));
     }
     let blamed = |address: [u8; 4]| {
-        wire.verdicts.iter().any(|verdict| verdict.observed.source == std::net::IpAddr::from(address))
+        wire.verdicts
+            .iter()
+            .any(|verdict| verdict.observed.source == std::net::IpAddr::from(address))
     };
     assert!(!blamed([203, 0, 113, 7]), "{:?}", wire.verdicts);
 }
@@ -179,7 +227,10 @@ fn monitoring_of_many_systems_without_a_user_is_no_sweep() {
     for host in 10..30 {
         let victim = SocketAddrV4::new([198, 51, 100, host].into(), 5060);
         let options = Request::new("OPTIONS", &format!("sip:{}", victim.ip()))
-            .header("Via", format!("SIP/2.0/UDP {ATTACKER};branch=z9hG4bK-{host}"))
+            .header(
+                "Via",
+                format!("SIP/2.0/UDP {ATTACKER};branch=z9hG4bK-{host}"),
+            )
             .header("From", "<sip:monitor@203.0.113.66>;tag=t")
             .header("To", format!("<sip:{}>", victim.ip()))
             .header("Call-ID", format!("{host}"))
@@ -228,12 +279,20 @@ fn a9_refused_calls_to_foreign_numbers_add_up() {
 fn a11_an_answered_foreign_call_by_a_unknown_source_is_reported() {
     let mut wire = wire();
     let invite = first("INVITE", ATTACKER, (PBX, "00442039967796"), 1);
-    wire.exchange(ATTACKER, &invite, |request| Response::to(request, 200, "OK").build());
+    wire.exchange(ATTACKER, &invite, |request| {
+        Response::to(request, 200, "OK").build()
+    });
     assert_eq!(
-        wire.notes.iter().map(|note| note.observed.kind).collect::<Vec<_>>(),
+        wire.notes
+            .iter()
+            .map(|note| note.observed.kind)
+            .collect::<Vec<_>>(),
         [NoteKind::CallFromUnknown]
     );
-    assert_eq!(wire.notes[0].observed.line.as_bytes(), b"200 OK to INVITE sip:004420********@198.51.100.10");
+    assert_eq!(
+        wire.notes[0].observed.line.as_bytes(),
+        b"200 OK to INVITE sip:004420********@198.51.100.10"
+    );
 }
 
 #[test]
@@ -245,20 +304,40 @@ fn a13_a_challenge_to_a_bye_is_a_digest_leak() {
             let trunk = phone(PBX.ip().octets(), 5060, "trunk");
             let plain = wire.register(&trunk, None);
             wire.send(trunk.at, ATTACKER, &plain);
-            wire.send(ATTACKER, trunk.at, &challenged(&sip::parse(&plain).unwrap(), "n", ""));
+            wire.send(
+                ATTACKER,
+                trunk.at,
+                &challenged(&sip::parse(&plain).unwrap(), "n", ""),
+            );
             let authorization = wire.authorize(&trunk, PASSWORD, "n");
             let signed = wire.register(&trunk, Some(&authorization));
             wire.send(trunk.at, ATTACKER, &signed);
-            wire.send(ATTACKER, trunk.at, &Response::to(&sip::parse(&signed).unwrap(), 200, "OK").build());
+            wire.send(
+                ATTACKER,
+                trunk.at,
+                &Response::to(&sip::parse(&signed).unwrap(), 200, "OK").build(),
+            );
         }
-        let bye = request("BYE", PBX, (ATTACKER, "caller"), 7).header("To", "<sip:caller@x>;tag=c").build();
-        wire.send(PBX, ATTACKER, &bye);
-        let challenge = Response::to(&sip::parse(&bye).unwrap(), 407, "Proxy Authentication Required")
-            .header("Proxy-Authenticate", "Digest realm=\"pbx\", nonce=\"chosen\"")
+        let bye = request("BYE", PBX, (ATTACKER, "caller"), 7)
+            .header("To", "<sip:caller@x>;tag=c")
             .build();
+        wire.send(PBX, ATTACKER, &bye);
+        let challenge = Response::to(
+            &sip::parse(&bye).unwrap(),
+            407,
+            "Proxy Authentication Required",
+        )
+        .header(
+            "Proxy-Authenticate",
+            "Digest realm=\"pbx\", nonce=\"chosen\"",
+        )
+        .build();
         wire.send(ATTACKER, PBX, &challenge);
-        let expected: &[_] =
-            if is_gateway { &[] } else { &[(Rule::DigestLeak, Evidence::Proven, Sanction::Block)] };
+        let expected: &[_] = if is_gateway {
+            &[]
+        } else {
+            &[(Rule::DigestLeak, Evidence::Proven, Sanction::Block)]
+        };
         assert_eq!(reported(&wire), expected);
     }
 }
@@ -267,17 +346,31 @@ fn a13_a_challenge_to_a_bye_is_a_digest_leak() {
 fn a14_unknown_sources_have_two_tries_at_an_account_under_attack() {
     let mut wire = wire();
     for host in 1..=5 {
-        wire.try_to_register(&phone([192, 0, 2, host], 5060, "1001"), "wrong", Registrar::Checks);
+        wire.try_to_register(
+            &phone([192, 0, 2, host], 5060, "1001"),
+            "wrong",
+            Registrar::Checks,
+        );
     }
     assert_eq!(wire.verdicts, []);
     assert_eq!(
-        wire.notes.iter().map(|note| note.observed.kind).collect::<Vec<_>>(),
+        wire.notes
+            .iter()
+            .map(|note| note.observed.kind)
+            .collect::<Vec<_>>(),
         [NoteKind::TargetUnderAttack, NoteKind::AccountUnderAttack]
     );
     for _ in 0..2 {
-        wire.try_to_register(&phone([192, 0, 2, 6], 5060, "1001"), "wrong", Registrar::Checks);
+        wire.try_to_register(
+            &phone([192, 0, 2, 6], 5060, "1001"),
+            "wrong",
+            Registrar::Checks,
+        );
     }
-    assert_eq!(reported(&wire), [(Rule::DistributedGuessing, Evidence::Proven, Sanction::Block)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::DistributedGuessing, Evidence::Proven, Sanction::Block)]
+    );
 }
 
 #[test]
@@ -288,7 +381,10 @@ fn a15_a_flood_of_requests_without_credentials_is_shaped_and_with_a_proof_softly
         wire.send(ATTACKER, PBX, &plain);
         wire.wait(Duration::from_millis(10));
     }
-    assert_eq!(reported(&wire), [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)]
+    );
 }
 
 #[test]
@@ -298,7 +394,10 @@ fn a18_unreadable_messages_count_and_valid_ones_of_rfc_4475_do_not() {
         let broken = format!("INVITE sip:{number}@pbx SIP/2.0\r\nUser-Agent: x\r\n\r\n");
         wire.send(ATTACKER, PBX, broken.as_bytes());
     }
-    assert_eq!(reported(&wire), [(Rule::Malformed, Evidence::Unproven, Sanction::SoftBlock)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::Malformed, Evidence::Unproven, Sanction::SoftBlock)]
+    );
     assert_eq!(wire.verdicts[0].packet, 25);
     // An RFC 2543 request, whose Via has no branch (RFC 4475, 3.4).
     let mut wire = self::wire();
@@ -312,16 +411,29 @@ fn a18_unreadable_messages_count_and_valid_ones_of_rfc_4475_do_not() {
             .build();
         wire.send(ATTACKER, PBX, &old);
     }
-    assert_eq!(wire.verdicts.iter().filter(|verdict| verdict.observed.rule == Rule::Malformed).count(), 0);
+    assert_eq!(
+        wire.verdicts
+            .iter()
+            .filter(|verdict| verdict.observed.rule == Rule::Malformed)
+            .count(),
+        0
+    );
 }
 
 #[test]
 fn a19_injections_in_the_user_part_add_up_and_parameters_do_not_count() {
     let mut wire = wire();
     for number in 0..4 {
-        wire.send(ATTACKER, PBX, &first("OPTIONS", ATTACKER, (PBX, "100'%20or%20'1'='1"), number));
+        wire.send(
+            ATTACKER,
+            PBX,
+            &first("OPTIONS", ATTACKER, (PBX, "100'%20or%20'1'='1"), number),
+        );
     }
-    assert_eq!(reported(&wire), [(Rule::UriInjection, Evidence::Unproven, Sanction::SoftBlock)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::UriInjection, Evidence::Unproven, Sanction::SoftBlock)]
+    );
     assert_eq!(wire.verdicts[0].observed.count, 12);
 }
 
@@ -334,8 +446,15 @@ fn one_packet_to_a_decoy_triggers_and_corroborates_proven_evidence() {
     };
     let decoy = SocketAddrV4::new([198, 51, 100, 200].into(), 5060);
     let mut wire = Wire::new(policy.clone());
-    wire.send(ATTACKER, decoy, &first("OPTIONS", ATTACKER, (decoy, "100"), 1));
-    assert_eq!(reported(&wire), [(Rule::Decoy, Evidence::Unproven, Sanction::SoftBlock)]);
+    wire.send(
+        ATTACKER,
+        decoy,
+        &first("OPTIONS", ATTACKER, (decoy, "100"), 1),
+    );
+    assert_eq!(
+        reported(&wire),
+        [(Rule::Decoy, Evidence::Unproven, Sanction::SoftBlock)]
+    );
     for guess in 0..10 {
         wire.try_to_register(
             &phone(ATTACKER.ip().octets(), 5060, "1001"),
@@ -343,10 +462,20 @@ fn one_packet_to_a_decoy_triggers_and_corroborates_proven_evidence() {
             Registrar::Checks,
         );
     }
-    assert_eq!(reported(&wire)[1], (Rule::BadRegistrations, Evidence::Corroborated, Sanction::Block));
+    assert_eq!(
+        reported(&wire)[1],
+        (
+            Rule::BadRegistrations,
+            Evidence::Corroborated,
+            Sanction::Block
+        )
+    );
     let mut wire = Wire::new(policy);
     wire.send(ATTACKER, PBX, &first("INVITE", ATTACKER, (PBX, "9999"), 1));
-    assert_eq!(reported(&wire), [(Rule::Decoy, Evidence::Unproven, Sanction::SoftBlock)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::Decoy, Evidence::Unproven, Sanction::SoftBlock)]
+    );
 }
 
 #[test]
@@ -393,7 +522,14 @@ fn where_only_responses_are_seen_their_receiver_is_charged() {
         wire.send(PBX, attacker.at, &forbidden);
         wire.wait(Duration::from_millis(100 + guess));
     }
-    assert_eq!(reported(&wire), [(Rule::BadRegistrations, Evidence::Unproven, Sanction::SoftBlock)]);
+    assert_eq!(
+        reported(&wire),
+        [(
+            Rule::BadRegistrations,
+            Evidence::Unproven,
+            Sanction::SoftBlock
+        )]
+    );
 }
 
 #[test]
@@ -411,13 +547,20 @@ fn guesses_over_tls_are_seen_where_the_telephone_system_reports_them() {
             report(&mut wire, attacker.at, false, &answer);
         }
     }
-    assert_eq!(reported(&wire), [(Rule::BadRegistrations, Evidence::Proven, Sanction::Block)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::BadRegistrations, Evidence::Proven, Sanction::Block)]
+    );
 }
 
 /// A HEP report of a message over TLS.
 pub(crate) fn report(wire: &mut Wire, client: SocketAddrV4, is_request: bool, payload: &[u8]) {
     let server = SocketAddrV4::new(*PBX.ip(), 5061);
-    let (from, to) = if is_request { (client, server) } else { (server, client) };
+    let (from, to) = if is_request {
+        (client, server)
+    } else {
+        (server, client)
+    };
     wire.report_tls(None, (from, to), payload);
 }
 
@@ -432,12 +575,21 @@ fn a_rule_that_is_off_is_silent_and_one_that_observes_writes_notes() {
         wire.send(ATTACKER, PBX, &options);
         (
             wire.verdicts.len(),
-            wire.notes.iter().map(|note| (note.observed.kind, note.observed.rule)).collect::<Vec<_>>(),
+            wire.notes
+                .iter()
+                .map(|note| (note.observed.kind, note.observed.rule))
+                .collect::<Vec<_>>(),
         )
     };
     let mut policy = Policy::default();
     policy.modes.set(Rule::BlockedUserAgent, Mode::Observe);
-    assert_eq!(scan(policy.clone()), (0, vec![(NoteKind::RuleObserved, Some(Rule::BlockedUserAgent))]));
+    assert_eq!(
+        scan(policy.clone()),
+        (
+            0,
+            vec![(NoteKind::RuleObserved, Some(Rule::BlockedUserAgent))]
+        )
+    );
     policy.modes.set(Rule::BlockedUserAgent, Mode::Off);
     assert_eq!(scan(policy), (0, Vec::new()));
     assert_eq!(scan(Policy::default()).0, 1);
@@ -451,9 +603,20 @@ fn the_classic_preset_blocks_an_agent_for_an_hour_and_has_no_other_rule() {
         .header("User-Agent", "sipsak 0.9.8")
         .build();
     wire.send(ATTACKER, PBX, &options);
-    assert_eq!(wire.verdicts.iter().map(|verdict| verdict.seconds).collect::<Vec<_>>(), [3_600]);
+    assert_eq!(
+        wire.verdicts
+            .iter()
+            .map(|verdict| verdict.seconds)
+            .collect::<Vec<_>>(),
+        [3_600]
+    );
     for user in 100..120 {
-        refused_call(&mut wire, SocketAddrV4::new([203, 0, 113, 67].into(), 5060), &user.to_string(), 404);
+        refused_call(
+            &mut wire,
+            SocketAddrV4::new([203, 0, 113, 67].into(), 5060),
+            &user.to_string(),
+            404,
+        );
     }
     assert_eq!(wire.verdicts.len(), 1);
 }
@@ -469,7 +632,10 @@ fn a_victim_that_stops_responding_is_reported() {
         wire.wait(Duration::from_secs(1));
     }
     assert_eq!(
-        wire.notes.iter().map(|note| note.observed.kind).collect::<Vec<_>>(),
+        wire.notes
+            .iter()
+            .map(|note| note.observed.kind)
+            .collect::<Vec<_>>(),
         [NoteKind::VictimSilent]
     );
     assert_eq!(wire.verdicts, []);
@@ -495,12 +661,26 @@ fn packets_of_blocked_sources_are_skipped_and_the_source_is_reported_again() {
         let plain = wire.register(&attacker, None);
         wire.send(attacker.at, PBX, &plain);
     }
-    let counts: Vec<u32> = wire.verdicts.iter().skip(1).map(|verdict| verdict.observed.count).collect();
-    assert_eq!(counts, [1_820, 1_800], "the block slides twice in 4,000 seconds");
-    wire.engine.mark_unblocked(std::net::IpAddr::V4(*ATTACKER.ip()));
+    let counts: Vec<u32> = wire
+        .verdicts
+        .iter()
+        .skip(1)
+        .map(|verdict| verdict.observed.count)
+        .collect();
+    assert_eq!(
+        counts,
+        [1_820, 1_800],
+        "the block slides twice in 4,000 seconds"
+    );
+    wire.engine
+        .mark_unblocked(std::net::IpAddr::V4(*ATTACKER.ip()));
     let before = wire.engine.statistics().passed_over;
     wire.try_to_register(&attacker, PASSWORD, Registrar::Checks);
-    assert_eq!(wire.engine.statistics().passed_over, before, "an administrator unblocked it");
+    assert_eq!(
+        wire.engine.statistics().passed_over,
+        before,
+        "an administrator unblocked it"
+    );
 }
 
 #[test]
@@ -510,7 +690,8 @@ fn sources_blocked_by_other_hosts_are_skipped_until_the_end_of_the_block() {
     let attacker = phone(ATTACKER.ip().octets(), 5060, "1001");
     let now = wire.now;
     let until = wire.now.after(Duration::from_secs(60));
-    wire.engine.mark_blocked(std::net::IpAddr::V4(*ATTACKER.ip()), now, until);
+    wire.engine
+        .mark_blocked(std::net::IpAddr::V4(*ATTACKER.ip()), now, until);
     for _ in 0..90 {
         let plain = wire.register(&attacker, None);
         wire.send(attacker.at, PBX, &plain);
@@ -524,7 +705,11 @@ fn sources_blocked_by_other_hosts_are_skipped_until_the_end_of_the_block() {
 fn invented_credentials_hide_no_enumeration() {
     for method in ["INVITE", "OPTIONS"] {
         let mut wire = wire();
-        wire.try_to_register(&phone([192, 0, 2, 9], 5060, "1001"), PASSWORD, Registrar::Checks);
+        wire.try_to_register(
+            &phone([192, 0, 2, 9], 5060, "1001"),
+            PASSWORD,
+            Registrar::Checks,
+        );
         for user in 100..112 {
             let number = wire.fresh();
             let made_up = wire.authorize(&phone(ATTACKER.ip().octets(), 5060, "x"), "x", "made up");
@@ -532,7 +717,9 @@ fn invented_credentials_hide_no_enumeration() {
                 .header("To", format!("<sip:{user}@{}>", PBX.ip()))
                 .header("Authorization", made_up)
                 .build();
-            wire.exchange(ATTACKER, &ask, |request| Response::to(request, 404, "Not Found").build());
+            wire.exchange(ATTACKER, &ask, |request| {
+                Response::to(request, 404, "Not Found").build()
+            });
         }
         assert_eq!(
             reported(&wire),
@@ -560,7 +747,10 @@ fn invented_credentials_at_one_system_excuse_no_sweep() {
         wire.send(victim, ATTACKER, &answer);
     }
     wire.idle(Duration::from_secs(5));
-    assert_eq!(reported(&wire), [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]
+    );
 }
 
 #[test]
@@ -568,7 +758,9 @@ fn the_method_in_cseq_must_be_the_requests() {
     let mut wire = wire();
     for number in 0..30 {
         let options = first("OPTIONS", ATTACKER, (PBX, "100"), number);
-        let text = String::from_utf8(options).unwrap().replace("CSeq: 1 OPTIONS", "CSeq: 1 INVITE");
+        let text = String::from_utf8(options)
+            .unwrap()
+            .replace("CSeq: 1 OPTIONS", "CSeq: 1 INVITE");
         wire.send(ATTACKER, PBX, text.as_bytes());
     }
     assert!(reported(&wire).contains(&(Rule::Malformed, Evidence::Unproven, Sanction::SoftBlock)));
@@ -578,7 +770,12 @@ fn the_method_in_cseq_must_be_the_requests() {
 fn an_enumeration_is_found_without_seeing_answers() {
     let mut wire = wire();
     for number in 0..200 {
-        let ask = first("REGISTER", ATTACKER, (PBX, &format!("{}", 100 + number)), number);
+        let ask = first(
+            "REGISTER",
+            ATTACKER,
+            (PBX, &format!("{}", 100 + number)),
+            number,
+        );
         wire.send(ATTACKER, PBX, &ask);
         wire.wait(Duration::from_millis(100));
     }
@@ -589,12 +786,23 @@ fn an_enumeration_is_found_without_seeing_answers() {
 #[test]
 fn an_office_is_not_blamed_when_its_system_hangs() {
     let mut wire = wire();
-    wire.try_to_register(&phone([192, 0, 2, 9], 5060, "9999"), PASSWORD, Registrar::Checks);
+    wire.try_to_register(
+        &phone([192, 0, 2, 9], 5060, "9999"),
+        PASSWORD,
+        Registrar::Checks,
+    );
     wire.wait(Duration::from_secs(90));
     for round in 0..4 {
         for user in 100..120_u16 {
-            let plain = wire.register(&phone([203, 0, 113, 9], 20_000 + user, &user.to_string()), None);
-            wire.send(SocketAddrV4::new([203, 0, 113, 9].into(), 20_000 + user), PBX, &plain);
+            let plain = wire.register(
+                &phone([203, 0, 113, 9], 20_000 + user, &user.to_string()),
+                None,
+            );
+            wire.send(
+                SocketAddrV4::new([203, 0, 113, 9].into(), 20_000 + user),
+                PBX,
+                &plain,
+            );
         }
         wire.wait(Duration::from_secs(5 + round));
     }
@@ -605,14 +813,26 @@ fn an_office_is_not_blamed_when_its_system_hangs() {
 #[test]
 fn a_registrar_that_fails_to_register_elsewhere_is_only_noted() {
     let mut wire = wire();
-    wire.try_to_register(&phone([192, 0, 2, 9], 5060, "1001"), PASSWORD, Registrar::Checks);
+    wire.try_to_register(
+        &phone([192, 0, 2, 9], 5060, "1001"),
+        PASSWORD,
+        Registrar::Checks,
+    );
     let provider = SocketAddrV4::new([198, 51, 100, 200].into(), 5060);
     for guess in 0..15 {
         let nonce = format!("n{guess}");
-        let trunk = crate::wire::Phone { at: PBX, user: "trunk".to_owned(), agent: "Asterisk PBX 18.9.0" };
+        let trunk = crate::wire::Phone {
+            at: PBX,
+            user: "trunk".to_owned(),
+            agent: "Asterisk PBX 18.9.0",
+        };
         let plain = wire.register(&trunk, None);
         wire.send(PBX, provider, &plain);
-        wire.send(provider, PBX, &challenged(&sip::parse(&plain).unwrap(), &nonce, ""));
+        wire.send(
+            provider,
+            PBX,
+            &challenged(&sip::parse(&plain).unwrap(), &nonce, ""),
+        );
         let authorization = wire.authorize(&trunk, "expired", &nonce);
         let signed = wire.register(&trunk, Some(&authorization));
         wire.send(PBX, provider, &signed);
@@ -621,16 +841,27 @@ fn a_registrar_that_fails_to_register_elsewhere_is_only_noted() {
         wire.wait(Duration::from_secs(3));
     }
     assert_eq!(reported(&wire), []);
-    let rules: Vec<_> = wire.notes.iter().filter_map(|note| note.observed.rule).collect();
+    let rules: Vec<_> = wire
+        .notes
+        .iter()
+        .filter_map(|note| note.observed.rule)
+        .collect();
     assert_eq!(rules, [Rule::BadRegistrations]);
-    assert!(wire.auth_failures(wire.now).is_empty(), "the cluster gets no strikes either");
+    assert!(
+        wire.auth_failures(wire.now).is_empty(),
+        "the cluster gets no strikes either"
+    );
 }
 
 #[test]
 fn foreign_calls_with_credentials_are_no_fraud() {
     let mut wire = wire();
     for call in 0..20_u64 {
-        let caller = phone([203, 0, 113, 9], 20_000 + call as u16, &format!("{}", 200 + call));
+        let caller = phone(
+            [203, 0, 113, 9],
+            20_000 + call as u16,
+            &format!("{}", 200 + call),
+        );
         let user = format!("00442079460{call:03}");
         let nonce = format!("call-{call}");
         let plain = first("INVITE", caller.at, (PBX, &user), call);
@@ -642,7 +873,10 @@ fn foreign_calls_with_credentials_are_no_fraud() {
         });
         let signed = request("INVITE", caller.at, (PBX, &user), 1_000 + call)
             .header("To", format!("<sip:{user}@{}>", PBX.ip()))
-            .header("Proxy-Authorization", wire.authorize(&caller, PASSWORD, &nonce))
+            .header(
+                "Proxy-Authorization",
+                wire.authorize(&caller, PASSWORD, &nonce),
+            )
             .build();
         wire.send(caller.at, PBX, &signed);
         wire.wait(Duration::from_secs(1));
@@ -658,7 +892,9 @@ fn a_trunk_with_mostly_answered_calls_may_have_wrong_numbers() {
         let user = format!("+493012345{call:03}");
         let invite = first("INVITE", trunk, (PBX, &user), call);
         let status = if call % 4 == 3 { 404 } else { 200 };
-        wire.exchange(trunk, &invite, |request| Response::to(request, status, "x").build());
+        wire.exchange(trunk, &invite, |request| {
+            Response::to(request, status, "x").build()
+        });
         wire.wait(Duration::from_secs(1));
     }
     assert_eq!(wire.verdicts, []);
@@ -676,7 +912,9 @@ fn phones_that_ask_for_themselves_enumerate_nothing() {
             .header("Call-ID", format!("{user}"))
             .header("CSeq", "1 OPTIONS")
             .build();
-        wire.exchange(at, &options, |request| Response::to(request, 404, "Not Found").build());
+        wire.exchange(at, &options, |request| {
+            Response::to(request, 404, "Not Found").build()
+        });
     }
     wire.idle(Duration::from_secs(5));
     assert_eq!(wire.verdicts, []);
@@ -691,11 +929,16 @@ fn a32_requests_of_unknown_dialogs_are_a_flood() {
                 .header("To", format!("<sip:100@{}>;tag=made-up", PBX.ip()))
                 .build();
             wire.send(ATTACKER, PBX, &stray);
-            let answer = Response::to(&sip::parse(&stray).unwrap(), 481, "Call Does Not Exist").build();
+            let answer =
+                Response::to(&sip::parse(&stray).unwrap(), 481, "Call Does Not Exist").build();
             wire.send(PBX, ATTACKER, &answer);
             wire.wait(Duration::from_millis(5));
         }
-        assert_eq!(reported(&wire), [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)], "{method}");
+        assert_eq!(
+            reported(&wire),
+            [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)],
+            "{method}"
+        );
     }
 }
 
@@ -710,13 +953,19 @@ fn a32_acks_of_unknown_calls_are_a_flood_even_without_answers() {
         let mut wire = wire();
         if is_heard {
             let options = first("OPTIONS", PBX, (PBX, "100"), 1);
-            wire.exchange(PBX, &options, |request| Response::to(request, 200, "OK").build());
+            wire.exchange(PBX, &options, |request| {
+                Response::to(request, 200, "OK").build()
+            });
         }
         for number in 0..enough {
             wire.send(ATTACKER, PBX, &ack(ATTACKER, number));
             wire.wait(Duration::from_millis(1));
         }
-        assert_eq!(reported(&wire), [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)], "{is_heard}");
+        assert_eq!(
+            reported(&wire),
+            [(Rule::RequestRate, Evidence::Unproven, Sanction::Shape)],
+            "{is_heard}"
+        );
     }
 }
 
@@ -726,7 +975,9 @@ fn messages_and_subscriptions_for_many_unknown_users_are_enumeration() {
         let mut wire = wire();
         for user in 100..110 {
             let asked = first(method, ATTACKER, (PBX, &user.to_string()), user);
-            wire.exchange(ATTACKER, &asked, |request| Response::to(request, 404, "Not Found").build());
+            wire.exchange(ATTACKER, &asked, |request| {
+                Response::to(request, 404, "Not Found").build()
+            });
         }
         assert_eq!(
             reported(&wire),
@@ -740,9 +991,11 @@ fn messages_and_subscriptions_for_many_unknown_users_are_enumeration() {
 fn asking_for_each_extension_in_its_own_name_from_one_port_is_enumeration() {
     let enumeration = &[(Rule::Enumeration, Evidence::Unproven, Sanction::SoftBlock)][..];
     // Phones subscribe to their own mailbox, but no phone sends a MESSAGE to itself.
-    for (method, is_one_port, expected) in
-        [("SUBSCRIBE", true, enumeration), ("SUBSCRIBE", false, &[]), ("MESSAGE", false, enumeration)]
-    {
+    for (method, is_one_port, expected) in [
+        ("SUBSCRIBE", true, enumeration),
+        ("SUBSCRIBE", false, &[]),
+        ("MESSAGE", false, enumeration),
+    ] {
         let mut wire = wire();
         for user in 100..112_u16 {
             let port = if is_one_port { 5060 } else { 20_000 + user };
@@ -754,9 +1007,15 @@ fn asking_for_each_extension_in_its_own_name_from_one_port_is_enumeration() {
                 .header("Call-ID", format!("{user}"))
                 .header("CSeq", format!("1 {method}"))
                 .build();
-            wire.exchange(at, &watch, |request| Response::to(request, 404, "Not Found").build());
+            wire.exchange(at, &watch, |request| {
+                Response::to(request, 404, "Not Found").build()
+            });
         }
-        assert_eq!(reported(&wire), expected, "{method}, one port: {is_one_port}");
+        assert_eq!(
+            reported(&wire),
+            expected,
+            "{method}, one port: {is_one_port}"
+        );
     }
 }
 
@@ -765,13 +1024,20 @@ fn an_enumeration_is_found_at_the_end_of_a_recording_and_new_phones_are_not() {
     for (seconds, is_seen) in [(0, false), (1, false), (2, true)] {
         let mut wire = wire();
         for user in 100..112 {
-            let plain = wire.register(&phone(ATTACKER.ip().octets(), 5060, &user.to_string()), None);
+            let plain = wire.register(
+                &phone(ATTACKER.ip().octets(), 5060, &user.to_string()),
+                None,
+            );
             wire.exchange(ATTACKER, &plain, |request| challenged(request, "n", ""));
         }
         wire.wait(Duration::from_secs(seconds));
         wire.send(PBX, ATTACKER, b"\r\n\r\n");
         wire.end();
-        assert_eq!(reported(&wire).len(), usize::from(is_seen), "{seconds} s later");
+        assert_eq!(
+            reported(&wire).len(),
+            usize::from(is_seen),
+            "{seconds} s later"
+        );
     }
 }
 
@@ -793,5 +1059,8 @@ fn registrations_with_invented_credentials_at_many_systems_are_a_sweep() {
         register(&mut wire, ATTACKER.ip().octets());
     }
     wire.idle(Duration::from_secs(5));
-    assert_eq!(reported(&wire), [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]);
+    assert_eq!(
+        reported(&wire),
+        [(Rule::Sweep, Evidence::Unproven, Sanction::SoftBlock)]
+    );
 }

@@ -37,7 +37,13 @@ fn verdicts(packets: &[Vec<u8>]) -> Vec<Verdict> {
         let original_length = u32::try_from(packet.len()).unwrap();
         let at = Timestamp::from_seconds(1_000);
         engine.frame(
-            &Frame { at, link: LinkType::RawIp, bytes: packet, original_length, number },
+            &Frame {
+                at,
+                link: LinkType::RawIp,
+                bytes: packet,
+                original_length,
+                number,
+            },
             &mut findings,
         );
     }
@@ -63,18 +69,37 @@ fn a_blocked_agent_in_a_connection_is_proven_and_in_a_forged_segment_is_not() {
     let (head, tail) = options.split_at(100);
     let there = (SCANNER, PBX);
     let back = (PBX, SCANNER);
-    let opening = [packet(there, (100, 0), SYN, b""), packet(back, (9_000, 101), SYN | ACK, b"")];
+    let opening = [
+        packet(there, (100, 0), SYN, b""),
+        packet(back, (9_000, 101), SYN | ACK, b""),
+    ];
     let data = |acknowledged| {
-        [packet(there, (101, acknowledged), ACK, head), packet(there, (201, acknowledged), ACK, tail)]
+        [
+            packet(there, (101, acknowledged), ACK, head),
+            packet(there, (201, acknowledged), ACK, tail),
+        ]
     };
     let connected = verdicts(&[&opening[..], &data(9_001)].concat());
     let forged = verdicts(&[&opening[..], &data(1)].concat());
     let judged = |verdicts: &[Verdict]| {
-        let [verdict] = verdicts else { panic!("{verdicts:?}") };
-        (verdict.packet, verdict.observed.evidence, verdict.observed.sanction, verdict.seconds)
+        let [verdict] = verdicts else {
+            panic!("{verdicts:?}")
+        };
+        (
+            verdict.packet,
+            verdict.observed.evidence,
+            verdict.observed.sanction,
+            verdict.seconds,
+        )
     };
-    assert_eq!(judged(&connected), (4, Evidence::Proven, Sanction::Block, 3_600));
-    assert_eq!(judged(&forged), (4, Evidence::Unproven, Sanction::SoftBlock, 300));
+    assert_eq!(
+        judged(&connected),
+        (4, Evidence::Proven, Sanction::Block, 3_600)
+    );
+    assert_eq!(
+        judged(&forged),
+        (4, Evidence::Unproven, Sanction::SoftBlock, 300)
+    );
 }
 
 /// Connections of a client. Each is opened, used for one text and closed.
@@ -103,7 +128,13 @@ fn findings(policy: Policy, packets: &[Vec<u8>]) -> Vec<Finding> {
     for (packet, number) in packets.iter().zip(1..) {
         let original_length = u32::try_from(packet.len()).unwrap();
         let at = Timestamp::from_seconds(1_000);
-        let frame = Frame { at, link: LinkType::RawIp, bytes: packet, original_length, number };
+        let frame = Frame {
+            at,
+            link: LinkType::RawIp,
+            bytes: packet,
+            original_length,
+            number,
+        };
         engine.frame(&frame, &mut findings);
     }
     findings
@@ -113,7 +144,9 @@ fn findings(policy: Policy, packets: &[Vec<u8>]) -> Vec<Finding> {
 fn other_protocols_on_a_sip_port_are_noted_and_can_be_enforced() {
     let packets = connections(5, 5060, b"GET /phpinfo.php HTTP/1.1\r\nHost: x\r\n\r\n");
     let noted = findings(Policy::default(), &packets);
-    let [Finding::Note(note)] = &noted[..] else { panic!("{noted:?}") };
+    let [Finding::Note(note)] = &noted[..] else {
+        panic!("{noted:?}")
+    };
     assert_eq!(
         (note.observed.kind, note.observed.rule, note.observed.count),
         (NoteKind::RuleObserved, Some(Rule::NotSip), 3)
@@ -131,7 +164,12 @@ fn other_protocols_on_a_sip_port_are_noted_and_can_be_enforced() {
 #[test]
 fn tls_sessions_without_data_are_probes() {
     // A ClientHello and nothing after it.
-    let hello = [&[0x16, 3, 1, 0, 45, 1, 0, 0, 41, 3, 3][..], &[7; 32], &[0, 0, 2, 0x13, 1, 1, 0]].concat();
+    let hello = [
+        &[0x16, 3, 1, 0, 45, 1, 0, 0, 41, 3, 3][..],
+        &[7; 32],
+        &[0, 0, 2, 0x13, 1, 1, 0],
+    ]
+    .concat();
     let reported = findings(Policy::default(), &connections(12, 5061, &hello));
     let rules: Vec<_> = reported
         .iter()
@@ -171,17 +209,29 @@ fn a_guess_over_websocket_is_a_guess() {
     let mut frame = vec![0x81, 0x80 | 126];
     frame.extend_from_slice(&u16::try_from(options.len()).unwrap().to_be_bytes());
     frame.extend_from_slice(&[1, 2, 3, 4]);
-    frame.extend(options.iter().zip([1, 2, 3, 4].iter().cycle()).map(|(byte, mask)| byte ^ mask));
+    frame.extend(
+        options
+            .iter()
+            .zip([1, 2, 3, 4].iter().cycle())
+            .map(|(byte, mask)| byte ^ mask),
+    );
     let asked = 101 + u32::try_from(upgrade.len()).unwrap();
     let packets = [
         packet(there, (100, 0), SYN, &[]),
         packet(back, (900, 101), SYN | ACK, &[]),
         packet(there, (101, 901), ACK, upgrade),
         packet(back, (901, asked), ACK, accepted),
-        packet(there, (asked, 901 + u32::try_from(accepted.len()).unwrap()), ACK, &frame),
+        packet(
+            there,
+            (asked, 901 + u32::try_from(accepted.len()).unwrap()),
+            ACK,
+            &frame,
+        ),
     ];
     let reported = findings(Policy::default(), &packets);
-    let [Finding::Attack(verdict)] = &reported[..] else { panic!("{reported:?}") };
+    let [Finding::Attack(verdict)] = &reported[..] else {
+        panic!("{reported:?}")
+    };
     assert_eq!(
         (verdict.observed.rule, verdict.observed.evidence),
         (Rule::BlockedUserAgent, Evidence::Proven)

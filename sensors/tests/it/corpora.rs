@@ -32,7 +32,10 @@ fn folder() -> &'static Path {
 }
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a test is a shell: it reads the inputs")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a test is a shell: it reads the inputs"
+)]
 fn every_input_that_the_fuzzer_kept_is_taken() {
     for (name, run) in TARGETS {
         let inputs = files(&folder().join("corpus").join(name));
@@ -51,21 +54,41 @@ fn every_input_that_the_fuzzer_kept_is_taken() {
 /// The corpora, the targets and the table above have the same names, and the fuzzer uses the
 /// product's own crates.
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a test is a shell: it reads the package's description")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a test is a shell: it reads the package's description"
+)]
 fn the_fuzz_package_has_these_targets() {
     let names: Vec<String> = TARGETS.iter().map(|(name, _)| (*name).to_owned()).collect();
     let stems = |folder: &str| -> Vec<String> {
-        let stem = |path: &std::path::PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
-        files(&self::folder().join(folder)).iter().map(stem).collect()
+        let stem =
+            |path: &std::path::PathBuf| path.file_stem().unwrap().to_str().unwrap().to_owned();
+        files(&self::folder().join(folder))
+            .iter()
+            .map(stem)
+            .collect()
     };
     // The reader of lists belongs to `projections`, which has its corpus and its seeded share.
-    assert_eq!(Vec::from_iter(stems("fuzz_targets").into_iter().filter(|name| name != "list")), names);
+    assert_eq!(
+        Vec::from_iter(
+            stems("fuzz_targets")
+                .into_iter()
+                .filter(|name| name != "list")
+        ),
+        names
+    );
     assert_eq!(stems("corpus"), names);
     let package = std::fs::read_to_string(folder().join("Cargo.toml")).unwrap();
     for line in ["sensors = { path = \"..\" }", "sip = { path = \"../sip\" }"] {
-        assert!(package.lines().any(|found| found == line), "the fuzz package lacks {line}");
+        assert!(
+            package.lines().any(|found| found == line),
+            "the fuzz package lacks {line}"
+        );
     }
     for name in names {
-        assert!(package.contains(&format!("path = \"fuzz_targets/{name}.rs\"")), "{name} is not built");
+        assert!(
+            package.contains(&format!("path = \"fuzz_targets/{name}.rs\"")),
+            "{name} is not built"
+        );
     }
 }

@@ -23,7 +23,12 @@ fn every_scenario_brings_its_verdicts() {
             .find(|file| file.file_stem().is_some_and(|stem| stem == "capture"))
             .unwrap_or_else(|| panic!("{}: no capture", scenario.display()));
         let played = play(&capture);
-        assert!(played.stopped.is_none(), "{}: {:?}", scenario.display(), played.stopped);
+        assert!(
+            played.stopped.is_none(),
+            "{}: {:?}",
+            scenario.display(),
+            played.stopped
+        );
         let notes = played.notes.iter().map(|note| {
             let account = note.observed.account.visible();
             format!(
@@ -33,14 +38,27 @@ fn every_scenario_brings_its_verdicts() {
                 note.observed.kind.name()
             )
         });
-        let verdicts: String =
-            played.verdicts.iter().map(|verdict| line(verdict) + "\n").chain(notes).collect();
+        let verdicts: String = played
+            .verdicts
+            .iter()
+            .map(|verdict| line(verdict) + "\n")
+            .chain(notes)
+            .collect();
         let expected = scenario.join("verdicts.txt");
         if is_writing {
             std::fs::write(&expected, &verdicts).unwrap();
         }
-        assert_eq!(verdicts, std::fs::read_to_string(&expected).unwrap(), "{}", scenario.display());
-        assert!(scenario.join("README.md").is_file(), "{}: no README.md", scenario.display());
+        assert_eq!(
+            verdicts,
+            std::fs::read_to_string(&expected).unwrap(),
+            "{}",
+            scenario.display()
+        );
+        assert!(
+            scenario.join("README.md").is_file(),
+            "{}: no README.md",
+            scenario.display()
+        );
         checked += 1;
     }
     assert!(checked >= 10, "{checked} scenarios");

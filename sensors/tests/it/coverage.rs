@@ -6,7 +6,7 @@ use log_format::event::PortRange;
 use log_format::time::Timestamp;
 use pcap::{Capture, Linktype};
 use sensors::hep::{Report, Transport};
-use sensors::{Coverage, Engine, Frame, LinkType, Policy, LocalNetworks};
+use sensors::{Coverage, Engine, Frame, LinkType, LocalNetworks, Policy};
 
 use crate::connections::{ACK, SYN, packet};
 use crate::wire::ipv4;
@@ -21,10 +21,19 @@ const RESPONSE: &[u8] = b"SIP/2.0 401 Unauthorized\r\nVia: SIP/2.0/UDP a;branch=
     From: <sip:1@a>;tag=1\r\nTo: <sip:1@a>\r\nCall-ID: 1\r\nCSeq: 1 REGISTER\r\n\r\n";
 
 fn engine() -> Engine {
-    let local_networks =
-        LocalNetworks { addresses: vec![MACHINE.into()], networks: vec!["198.51.100.0/24".parse().unwrap()] };
+    let local_networks = LocalNetworks {
+        addresses: vec![MACHINE.into()],
+        networks: vec!["198.51.100.0/24".parse().unwrap()],
+    };
     let protected = vec![std::net::IpAddr::from(GUEST).into()];
-    Engine::new(Policy { local_networks, protected, ..Policy::default() }, [7; 16])
+    Engine::new(
+        Policy {
+            local_networks,
+            protected,
+            ..Policy::default()
+        },
+        [7; 16],
+    )
 }
 
 fn coverage_hints(packets: &[Vec<u8>]) -> Vec<Coverage> {
@@ -32,7 +41,16 @@ fn coverage_hints(packets: &[Vec<u8>]) -> Vec<Coverage> {
     for (bytes, number) in packets.iter().zip(1..) {
         let at = Timestamp::from_seconds(1_000);
         let original_length = u32::try_from(bytes.len()).unwrap();
-        engine.frame(&Frame { at, link: LinkType::RawIp, bytes, original_length, number }, &mut Vec::new());
+        engine.frame(
+            &Frame {
+                at,
+                link: LinkType::RawIp,
+                bytes,
+                original_length,
+                number,
+            },
+            &mut Vec::new(),
+        );
     }
     let coverage_hints = engine.drain_coverage();
     assert_eq!(engine.drain_coverage(), []);
@@ -67,10 +85,20 @@ fn responses_from_unwatched_ports_count_if_our_system_sends_them_outside() {
             over_udp.then_some(Coverage::UnwatchedUdp(from.into())),
             over_tcp.then_some(Coverage::UnwatchedTcp(from.into())),
         ];
-        let found = coverage_hints(&[udp(from, to, RESPONSE), tcp(from, to, RESPONSE), udp(from, to, RESPONSE)]);
-        assert_eq!(found, Vec::from_iter(expected.into_iter().flatten()), "{from:?} to {to:?}");
+        let found = coverage_hints(&[
+            udp(from, to, RESPONSE),
+            tcp(from, to, RESPONSE),
+            udp(from, to, RESPONSE),
+        ]);
+        assert_eq!(
+            found,
+            Vec::from_iter(expected.into_iter().flatten()),
+            "{from:?} to {to:?}"
+        );
     }
-    let many: Vec<_> = (10_000..11_000).map(|port| udp((MACHINE, port), (OUTSIDE, 9), RESPONSE)).collect();
+    let many: Vec<_> = (10_000..11_000)
+        .map(|port| udp((MACHINE, port), (OUTSIDE, 9), RESPONSE))
+        .collect();
     assert_eq!(coverage_hints(&many).len(), Coverage::MOST);
 }
 
@@ -88,18 +116,35 @@ fn a_tls_session_counts_from_its_first_data_if_its_server_is_ours() {
     };
     let phone = (OUTSIDE, 40_000);
     let system = (MACHINE, 5061);
-    assert_eq!(coverage_hints(&session(phone, system, 2)), [Coverage::Encrypted(SocketAddr::from(system))]);
-    assert_eq!(coverage_hints(&session(phone, system, 1)), [], "the first record ends the handshake");
-    assert_eq!(coverage_hints(&session(phone, system, 2)[2..]), [], "without a handshake it may be forged");
-    assert_eq!(coverage_hints(&session((MACHINE, 40_000), (OUTSIDE, 5061), 2)), [], "a carrier");
+    assert_eq!(
+        coverage_hints(&session(phone, system, 2)),
+        [Coverage::Encrypted(SocketAddr::from(system))]
+    );
+    assert_eq!(
+        coverage_hints(&session(phone, system, 1)),
+        [],
+        "the first record ends the handshake"
+    );
+    assert_eq!(
+        coverage_hints(&session(phone, system, 2)[2..]),
+        [],
+        "without a handshake it may be forged"
+    );
+    assert_eq!(
+        coverage_hints(&session((MACHINE, 40_000), (OUTSIDE, 5061), 2)),
+        [],
+        "a carrier"
+    );
 }
 
 #[test]
 fn a_report_covers_the_system_that_received_a_request_over_a_connection() {
     let request = &b"OPTIONS sip:a SIP/2.0\r\n\r\n"[..];
-    for (transport, payload, counts) in
-        [(Transport::Tcp, request, true), (Transport::Udp, request, false), (Transport::Tls, RESPONSE, false)]
-    {
+    for (transport, payload, counts) in [
+        (Transport::Tcp, request, true),
+        (Transport::Udp, request, false),
+        (Transport::Tls, RESPONSE, false),
+    ] {
         let report = Report {
             source: OUTSIDE.into(),
             source_port: 40_000,
@@ -115,17 +160,34 @@ fn a_report_covers_the_system_that_received_a_request_over_a_connection() {
         let mut engine = engine();
         engine.hep(&report, Timestamp::from_seconds(1_000), &mut Vec::new());
         let expected = counts.then_some(Coverage::Reported(MACHINE.into()));
-        assert_eq!(engine.drain_coverage(), Vec::from_iter(expected), "{transport:?}");
+        assert_eq!(
+            engine.drain_coverage(),
+            Vec::from_iter(expected),
+            "{transport:?}"
+        );
     }
 }
 
 #[test]
 fn the_capture_filter_accepts_responses_on_any_port() {
-    let filter = sensors::filter(LinkType::Ethernet, &[PortRange { first: 5060, last: 5060 }]);
-    let program = Capture::dead(Linktype::ETHERNET).unwrap().compile(&filter, true).unwrap();
+    let filter = sensors::filter(
+        LinkType::Ethernet,
+        &[PortRange {
+            first: 5060,
+            last: 5060,
+        }],
+    );
+    let program = Capture::dead(Linktype::ETHERNET)
+        .unwrap()
+        .compile(&filter, true)
+        .unwrap();
     let from = (MACHINE, 5160);
     let to = (OUTSIDE, 40_000);
-    for (payload, is_wanted) in [(RESPONSE, true), (b"INVITE sip:a SIP/2.0", false), (b"", false)] {
+    for (payload, is_wanted) in [
+        (RESPONSE, true),
+        (b"INVITE sip:a SIP/2.0", false),
+        (b"", false),
+    ] {
         let mut with_options = tcp(from, to, &[&[1; 12], payload].concat());
         with_options[32] = 0x80;
         for v4 in [udp(from, to, payload), tcp(from, to, payload), with_options] {

@@ -13,80 +13,166 @@ fn phones(count: u16) -> impl Iterator<Item = RequestSpec> {
 }
 
 fn call(number: impl ToString) -> RequestSpec {
-    RequestSpec { called: number.to_string(), ..ask("INVITE", 5060, "+14155550123") }
+    RequestSpec {
+        called: number.to_string(),
+        ..ask("INVITE", 5060, "+14155550123")
+    }
 }
 
 /// Four systems with customers.
 fn systems(wire: &mut Wire) -> [SocketAddrV4; 4] {
     let systems = [20, 21, 22, 23].map(|last| SocketAddrV4::new([198, 51, 100, last].into(), 5060));
-    for system in systems.iter() { serve(wire, *system); }
+    for system in systems.iter() {
+        serve(wire, *system);
+    }
     systems
 }
 
 fn monitor(wire: &mut Wire, method: &'static str, status: u16, rounds: u32) {
     let systems = systems(wire);
     for _ in 0..rounds {
-        for to in &systems { RequestSpec { to: *to, ..ask(method, 7_000, "watch") }.gets(wire, status); }
-        for _ in 0..120 { wire.idle(Duration::from_secs(1)); }
+        for to in &systems {
+            RequestSpec {
+                to: *to,
+                ..ask(method, 7_000, "watch")
+            }
+            .gets(wire, status);
+        }
+        for _ in 0..120 {
+            wire.idle(Duration::from_secs(1));
+        }
     }
 }
 
 const CROWDS: [(&str, Scenario); 11] = [
-    ("phones answer a proxy's realm and then the registrar's", |wire| {
-        let first: Vec<RequestSpec> =
-            phones(20).map(|phone| RequestSpec { realm: "edge", ..phone }.challenged(wire)).collect();
-        let second: Vec<RequestSpec> =
-            first.into_iter().map(|phone| RequestSpec { realm: "pbx", ..phone }.challenged(wire)).collect();
-        for phone in &second { phone.gets(wire, 200); }
-    }),
+    (
+        "phones answer a proxy's realm and then the registrar's",
+        |wire| {
+            let first: Vec<RequestSpec> = phones(20)
+                .map(|phone| {
+                    RequestSpec {
+                        realm: "edge",
+                        ..phone
+                    }
+                    .challenged(wire)
+                })
+                .collect();
+            let second: Vec<RequestSpec> = first
+                .into_iter()
+                .map(|phone| {
+                    RequestSpec {
+                        realm: "pbx",
+                        ..phone
+                    }
+                    .challenged(wire)
+                })
+                .collect();
+            for phone in &second {
+                phone.gets(wire, 200);
+            }
+        },
+    ),
     ("phones bring old nonces", |wire| {
-        let nonces: Vec<String> =
-            phones(25).map(|phone| phone.signed(wire, "pbx", "old", 7).gets(wire, 401)).collect();
+        let nonces: Vec<String> = phones(25)
+            .map(|phone| phone.signed(wire, "pbx", "old", 7).gets(wire, 401))
+            .collect();
         wire.idle(Duration::from_secs(2));
-        for (phone, nonce) in phones(25).zip(nonces) { phone.signed(wire, "pbx", &nonce, 1).gets(wire, 200); }
-    }),
-    ("the first ten lines of a gateway are dead", |wire| {
-        for line in 0..10 { ask("REGISTER", 5060, line).attempt(wire, 401); }
-        wire.idle(Duration::from_secs(2));
-        let sent: u32 = wire.auth_failures(wire.now).iter().map(|delta| delta.proven).sum();
-        assert_eq!(sent, 9, "the leader must not block them meanwhile");
-        for line in 10..32 { ask("REGISTER", 5060, line).attempt(wire, 200); }
-    }),
-    ("its first line works, and the next twelve are dead", |wire| {
-        for line in 0..32 {
-            ask("REGISTER", 5060, line).attempt(wire, if (1..=12).contains(&line) { 401 } else { 200 })
+        for (phone, nonce) in phones(25).zip(nonces) {
+            phone.signed(wire, "pbx", &nonce, 1).gets(wire, 200);
         }
     }),
-    ("phones leave the challenge of a keepalive unanswered", |wire| {
-        for phone in phones(30) { RequestSpec { method: "NOTIFY", ..phone }.gets(wire, 401); }
+    ("the first ten lines of a gateway are dead", |wire| {
+        for line in 0..10 {
+            ask("REGISTER", 5060, line).attempt(wire, 401);
+        }
+        wire.idle(Duration::from_secs(2));
+        let sent: u32 = wire
+            .auth_failures(wire.now)
+            .iter()
+            .map(|delta| delta.proven)
+            .sum();
+        assert_eq!(sent, 9, "the leader must not block them meanwhile");
+        for line in 10..32 {
+            ask("REGISTER", 5060, line).attempt(wire, 200);
+        }
     }),
+    (
+        "its first line works, and the next twelve are dead",
+        |wire| {
+            for line in 0..32 {
+                ask("REGISTER", 5060, line)
+                    .attempt(wire, if (1..=12).contains(&line) { 401 } else { 200 })
+            }
+        },
+    ),
+    (
+        "phones leave the challenge of a keepalive unanswered",
+        |wire| {
+            for phone in phones(30) {
+                RequestSpec {
+                    method: "NOTIFY",
+                    ..phone
+                }
+                .gets(wire, 401);
+            }
+        },
+    ),
     ("credentials come by the router's other line", |wire| {
         for phone in phones(12) {
-            RequestSpec { from: "192.0.2.9:4000".parse().unwrap(), ..phone.challenged(wire) }.gets(wire, 200);
+            RequestSpec {
+                from: "192.0.2.9:4000".parse().unwrap(),
+                ..phone.challenged(wire)
+            }
+            .gets(wire, 200);
         }
     }),
     ("a new trunk tries the forms of one number", |wire| {
-        for number in ["+4930901820", "004930901820", "4930901820", "030901820", "0114930901820"] {
+        for number in [
+            "+4930901820",
+            "004930901820",
+            "4930901820",
+            "030901820",
+            "0114930901820",
+        ] {
             call(number).gets(wire, 404);
             wire.idle(Duration::from_secs(90));
         }
     }),
-    ("a carrier calls from the address beside its registrar", |wire| {
-        RequestSpec { from: PBX, to: "203.0.113.43:5060".parse().unwrap(), ..ask("REGISTER", 0, "trunk") }
+    (
+        "a carrier calls from the address beside its registrar",
+        |wire| {
+            RequestSpec {
+                from: PBX,
+                to: "203.0.113.43:5060".parse().unwrap(),
+                ..ask("REGISTER", 0, "trunk")
+            }
             .attempt(wire, 200);
-        for number in 0..20 { call(5_550_100 + number).gets(wire, 404); }
-    }),
-    ("a scanner's name is forged for a steady trunk with one call", |wire| {
-        call(101).gets(wire, 200);
-        for _ in 0..25 {
-            ask("OPTIONS", 5060, "ping").gets(wire, 200);
-            wire.idle(Duration::from_secs(30));
-        }
-        RequestSpec { headers: vec!["User-Agent: friendly-scanner".to_owned()], ..ask("OPTIONS", 5060, 100) }
+            for number in 0..20 {
+                call(5_550_100 + number).gets(wire, 404);
+            }
+        },
+    ),
+    (
+        "a scanner's name is forged for a steady trunk with one call",
+        |wire| {
+            call(101).gets(wire, 200);
+            for _ in 0..25 {
+                ask("OPTIONS", 5060, "ping").gets(wire, 200);
+                wire.idle(Duration::from_secs(30));
+            }
+            RequestSpec {
+                headers: vec!["User-Agent: friendly-scanner".to_owned()],
+                ..ask("OPTIONS", 5060, 100)
+            }
             .gets(wire, 200);
+        },
+    ),
+    ("monitoring asks four systems at once", |wire| {
+        monitor(wire, "OPTIONS", 200, 7)
     }),
-    ("monitoring asks four systems at once", |wire| monitor(wire, "OPTIONS", 200, 7)),
-    ("monitoring asks them by REGISTER", |wire| monitor(wire, "REGISTER", 401, 7)),
+    ("monitoring asks them by REGISTER", |wire| {
+        monitor(wire, "REGISTER", 401, 7)
+    }),
 ];
 
 #[test]
@@ -103,7 +189,9 @@ fn honest_crowds_are_spared() {
 #[test]
 fn first_failures_without_a_success_beside_them_are_charged_after_their_wait() {
     let mut wire = line();
-    for phone in phones(10) { phone.attempt(&mut wire, 401); }
+    for phone in phones(10) {
+        phone.attempt(&mut wire, 401);
+    }
     assert_eq!(dropped(&wire), []);
     wire.idle(Duration::from_secs(10));
     assert_eq!(dropped(&wire).len(), 1);
@@ -115,19 +203,31 @@ fn a_source_that_asks_several_systems_at_once_and_never_again_was_a_scan() {
     monitor(&mut wire, "OPTIONS", 200, 1);
     assert_eq!(dropped(&wire), []);
     wire.idle(Duration::from_secs(600));
-    assert_eq!(wire.verdicts.iter().map(|verdict| verdict.observed.rule).collect::<Vec<_>>(), [Rule::Sweep]);
+    assert_eq!(
+        wire.verdicts
+            .iter()
+            .map(|verdict| verdict.observed.rule)
+            .collect::<Vec<_>>(),
+        [Rule::Sweep]
+    );
 }
 
 #[test]
 fn a_lone_system_with_a_wrong_password_for_its_trunk_keeps_its_address() {
     let mut wire = Wire::new(sensors::Policy::default());
     for _ in 0..12 {
-        RequestSpec { from: SocketAddrV4::new(WHO.into(), 5060), ..ask("REGISTER", 0, "4930901820") }
-            .attempt(&mut wire, 403);
+        RequestSpec {
+            from: SocketAddrV4::new(WHO.into(), 5060),
+            ..ask("REGISTER", 0, "4930901820")
+        }
+        .attempt(&mut wire, 403);
         wire.idle(Duration::from_secs(3));
     }
     assert_eq!(
-        dropped(&wire).iter().map(|(scope, _)| *scope).collect::<Vec<_>>(),
+        dropped(&wire)
+            .iter()
+            .map(|(scope, _)| *scope)
+            .collect::<Vec<_>>(),
         [Scope::AddressPort(5060)]
     );
 }

@@ -18,7 +18,10 @@ const HOUR: Duration = Duration::from_secs(3_600);
 fn messages(wire: &mut Wire, method: &str) -> [Vec<u8>; 2] {
     let number = wire.fresh();
     let request = Request::new(method, "sip:pbx")
-        .header("Via", format!("SIP/2.0/UDP {GUESSER};branch=z9hG4bK{number}"))
+        .header(
+            "Via",
+            format!("SIP/2.0/UDP {GUESSER};branch=z9hG4bK{number}"),
+        )
         .header("From", "<sip:100@pbx>;tag=t")
         .header("To", "<sip:100@pbx>")
         .header("Call-ID", number.to_string())
@@ -38,12 +41,16 @@ fn answer(wire: &mut Wire, count: usize) {
 }
 
 fn block(wire: &mut Wire, reach: Reach) {
-    wire.engine.follow_blocks(&[BlockChange::Began(SOURCE, reach, HOUR)], wire.now);
+    wire.engine
+        .follow_blocks(&[BlockChange::Began(SOURCE, reach, HOUR)], wire.now);
 }
 
 fn is_unprotected(wire: &mut Wire) -> bool {
     wire.idle(Duration::from_secs(4));
-    wire.engine.drain_coverage().iter().any(|coverage_hint| matches!(coverage_hint, Coverage::AnswersBlocked(_)))
+    wire.engine
+        .drain_coverage()
+        .iter()
+        .any(|coverage_hint| matches!(coverage_hint, Coverage::AnswersBlocked(_)))
 }
 
 #[test]
@@ -65,7 +72,11 @@ fn answers_prove_the_failure_of_a_block_that_covers_their_receiver() {
         block(&mut wire, reach);
         answer(&mut wire, 10);
         assert_eq!(is_unprotected(&mut wire), is_covered, "{reach:?}");
-        assert_eq!(wire.engine.take_pause_of_fast_path(), is_covered.then_some(HOUR), "{reach:?}");
+        assert_eq!(
+            wire.engine.take_pause_of_fast_path(),
+            is_covered.then_some(HOUR),
+            "{reach:?}"
+        );
     }
 }
 
@@ -73,12 +84,20 @@ fn answers_prove_the_failure_of_a_block_that_covers_their_receiver() {
 fn answers_over_tcp_count_although_the_other_direction_is_hidden() {
     let mut wire = Wire::new(Policy::default());
     block(&mut wire, Reach::Signalling);
-    let ends = ((PBX.ip().octets(), PBX.port()), (GUESSER.ip().octets(), GUESSER.port()));
+    let ends = (
+        (PBX.ip().octets(), PBX.port()),
+        (GUESSER.ip().octets(), GUESSER.port()),
+    );
     wire.frame(&packet(ends, (900, 101), SYN | ACK, b""));
     let mut sequence = 901;
     for number in 1..10 {
         let [_, response] = messages(&mut wire, "REGISTER");
-        wire.frame(&packet(ends, (sequence, 101 + 300 * number), ACK, &response));
+        wire.frame(&packet(
+            ends,
+            (sequence, 101 + 300 * number),
+            ACK,
+            &response,
+        ));
         sequence += u32::try_from(response.len()).unwrap();
     }
     assert!(is_unprotected(&mut wire));
@@ -104,17 +123,26 @@ fn late_and_repeated_responses_to_earlier_requests_prove_nothing() {
     for method in ["REGISTER", "INVITE"] {
         let mut wire = Wire::new(Policy::default());
         let exchanges = Vec::from_iter((0..200).map(|_| messages(&mut wire, method)));
-        for [request, _] in exchanges.iter() { wire.send(GUESSER, PBX, request); }
+        for [request, _] in exchanges.iter() {
+            wire.send(GUESSER, PBX, request);
+        }
         wire.idle(Duration::from_millis(1));
         block(&mut wire, Reach::Signalling);
         for _ in 0..8 {
-            for [_, response] in exchanges.iter() { wire.send(PBX, GUESSER, response); }
-            for [request, _] in exchanges.iter() { wire.send(GUESSER, PBX, request); }
+            for [_, response] in exchanges.iter() {
+                wire.send(PBX, GUESSER, response);
+            }
+            for [request, _] in exchanges.iter() {
+                wire.send(GUESSER, PBX, request);
+            }
             assert!(!is_unprotected(&mut wire), "{method}");
         }
         // A convergence does not make the block new, so two answers are enough by now.
         wire.idle(Duration::from_secs(30));
-        wire.engine.replace_blocks(&[BlockChange::Began(SOURCE, Reach::Signalling, HOUR)], wire.now);
+        wire.engine.replace_blocks(
+            &[BlockChange::Began(SOURCE, Reach::Signalling, HOUR)],
+            wire.now,
+        );
         answer(&mut wire, 2);
         assert!(is_unprotected(&mut wire), "{method}");
     }
@@ -123,9 +151,17 @@ fn late_and_repeated_responses_to_earlier_requests_prove_nothing() {
 #[test]
 fn a_release_or_an_allowance_of_which_the_sensor_learns_late_voids_the_proof() {
     let changes: [fn(&mut Wire); 3] = [
-        |wire| wire.engine.follow_blocks(&[BlockChange::Ended(SOURCE, Reach::Sip)], wire.now),
+        |wire| {
+            wire.engine
+                .follow_blocks(&[BlockChange::Ended(SOURCE, Reach::Sip)], wire.now)
+        },
         |wire| wire.engine.replace_blocks(&[], wire.now),
-        |wire| wire.engine.set_policy(Policy { allowlist: vec![SOURCE.into()], ..Policy::default() }),
+        |wire| {
+            wire.engine.set_policy(Policy {
+                allowlist: vec![SOURCE.into()],
+                ..Policy::default()
+            })
+        },
     ];
     for change in changes {
         let mut wire = Wire::new(Policy::default());
@@ -155,8 +191,14 @@ fn reports_are_proof_once_the_system_has_had_time_to_read_what_had_arrived() {
     block(&mut wire, Reach::AroundPhones(SYSTEM));
     assert!(!guess(&mut wire));
     assert!(guess(&mut wire));
-    wire.engine.follow_blocks(&[BlockChange::Ended(SOURCE, Reach::AroundPhones(SYSTEM))], wire.now);
-    assert!(!guess(&mut wire), "a soft block leaves the port of TLS open");
+    wire.engine.follow_blocks(
+        &[BlockChange::Ended(SOURCE, Reach::AroundPhones(SYSTEM))],
+        wire.now,
+    );
+    assert!(
+        !guess(&mut wire),
+        "a soft block leaves the port of TLS open"
+    );
 }
 
 #[test]
@@ -169,7 +211,8 @@ fn the_sensor_reads_a_blocked_source_that_reaches_a_system() {
         before < wire.engine.statistics().sip_messages
     };
     wire.engine.set_enforcing(true);
-    wire.engine.mark_blocked(SOURCE, wire.now, wire.now.after(HOUR));
+    wire.engine
+        .mark_blocked(SOURCE, wire.now, wire.now.after(HOUR));
     block(&mut wire, Reach::Signalling);
     assert!(!is_read(&mut wire));
     answer(&mut wire, 10);

@@ -33,10 +33,15 @@ fn tunnelled(packet: &[u8]) -> Vec<u8> {
 /// Whether the attacker is blocked for the passwords that it guesses next.
 fn is_blocked_for_guessing(wire: &mut Wire) -> bool {
     for number in 0..20 {
-        wire.try_to_register(&phone(ATTACKER, 5060, "101"), &format!("guess{number}"), Registrar::Checks);
+        wire.try_to_register(
+            &phone(ATTACKER, 5060, "101"),
+            &format!("guess{number}"),
+            Registrar::Checks,
+        );
     }
     wire.verdicts.iter().any(|verdict| {
-        verdict.observed.rule == Rule::BadRegistrations && verdict.observed.sanction == Sanction::Block
+        verdict.observed.rule == Rule::BadRegistrations
+            && verdict.observed.sanction == Sanction::Block
     })
 }
 
@@ -81,9 +86,16 @@ fn forged_sources_push_out_no_business_partner() {
     let idle = at([198, 51, 100, 99]);
     for number in 0..40_000_u32 {
         let forged = SocketAddrV4::new(Ipv4Addr::from_bits(0x0a00_0000 + number), 5060);
-        wire.frame(&ipv4(forged, idle, &first("OPTIONS", forged, (idle, "100"), u64::from(number) + 2)));
+        wire.frame(&ipv4(
+            forged,
+            idle,
+            &first("OPTIONS", forged, (idle, "100"), u64::from(number) + 2),
+        ));
     }
-    assert!(!is_blocked_for_guessing(&mut wire), "the PBX itself calls this address");
+    assert!(
+        !is_blocked_for_guessing(&mut wire),
+        "the PBX itself calls this address"
+    );
 }
 
 #[test]
@@ -106,11 +118,19 @@ fn answers_in_a_tunnel_hide_no_enumeration() {
         let invite = first("INVITE", at(ATTACKER), (PBX, &user), number);
         wire.send(at(ATTACKER), PBX, &invite);
         let request = sip::parse(&invite).unwrap();
-        wire.send(PBX, at(ATTACKER), &Response::to(&request, 404, "Not Found").build());
+        wire.send(
+            PBX,
+            at(ATTACKER),
+            &Response::to(&request, 404, "Not Found").build(),
+        );
         let accepted = Response::to(&request, 200, "OK").build();
         wire.frame(&tunnelled(&ipv4(PBX, at(ATTACKER), &accepted)));
     }
-    assert!(wire.verdicts.iter().any(|verdict| verdict.observed.rule == Rule::Enumeration));
+    assert!(
+        wire.verdicts
+            .iter()
+            .any(|verdict| verdict.observed.rule == Rule::Enumeration)
+    );
 }
 
 #[test]
@@ -121,12 +141,20 @@ fn forged_errors_hide_no_sweep() {
         let request = first("INVITE", at(ATTACKER), (system, "100"), u64::from(host));
         wire.send(at(ATTACKER), system, &request);
         // "Host unreachable" about this request, but sent to the system instead of the attacker.
-        let quoted = [&[3, 1, 0, 0, 0, 0, 0, 0], &ipv4(at(ATTACKER), system, &request)[..]].concat();
+        let quoted = [
+            &[3, 1, 0, 0, 0, 0, 0, 0],
+            &ipv4(at(ATTACKER), system, &request)[..],
+        ]
+        .concat();
         let length = u16::try_from(quoted.len() + 20).unwrap().to_be_bytes();
         let header = [0x45, 0, length[0], length[1], 0, 1, 0x40, 0, 64, 1, 0, 0];
         wire.frame(&[&header, &ATTACKER[..], &system.ip().octets(), &quoted].concat());
         wire.idle(Duration::from_secs(1));
     }
     wire.idle(Duration::from_secs(10));
-    assert!(wire.verdicts.iter().any(|verdict| verdict.observed.rule == Rule::Sweep));
+    assert!(
+        wire.verdicts
+            .iter()
+            .any(|verdict| verdict.observed.rule == Rule::Sweep)
+    );
 }

@@ -22,7 +22,10 @@ use sensors::{Engine, Frame, LinkType, Policy, Verdict};
 
 use crate::playback::verdicts_of;
 
-#[expect(dead_code, reason = "the benchmark that it belongs to writes files too")]
+#[expect(
+    dead_code,
+    reason = "the benchmark that it belongs to writes files too"
+)]
 #[path = "../../../src/bench/bench/generator/mod.rs"]
 mod traffic;
 
@@ -47,11 +50,24 @@ fn attackers_are_found_in_time_and_no_other_source_is_blamed() {
     let mut expected = BTreeMap::<&str, usize>::new();
     for seed in SEEDS {
         let (judged, innocent) = play(seed);
-        assert_eq!(innocent, BTreeSet::new(), "seed {seed}: verdicts on honest sources");
-        for Judged { source, kind, deadline, verdicts } in judged {
+        assert_eq!(
+            innocent,
+            BTreeSet::new(),
+            "seed {seed}: verdicts on honest sources"
+        );
+        for Judged {
+            source,
+            kind,
+            deadline,
+            verdicts,
+        } in judged
+        {
             let is_by = |rule| verdicts.iter().any(|verdict| verdict.observed.rule == rule);
             match kind {
-                "benignbad" => assert!(verdicts.is_empty(), "seed {seed}: {source} is honest: {verdicts:?}"),
+                "benignbad" => assert!(
+                    verdicts.is_empty(),
+                    "seed {seed}: {source} is honest: {verdicts:?}"
+                ),
                 "slow" | "nine" => {
                     assert!(
                         !is_by(Rule::BadRegistrations),
@@ -72,23 +88,38 @@ fn attackers_are_found_in_time_and_no_other_source_is_blamed() {
     }
     for kind in ["brute", "enum", "options"] {
         let wanted = expected.get(kind).copied().unwrap_or(0);
-        assert!(wanted >= 20 * SEEDS.len(), "only {wanted} sources of kind {kind}: the truth has changed");
+        assert!(
+            wanted >= 20 * SEEDS.len(),
+            "only {wanted} sources of kind {kind}: the truth has changed"
+        );
         let late = late.remove(kind).unwrap_or_default();
         if kind == "options" {
             // Every requested user exists in these captures. Without a tool's name, such requests
             // look like a telephone system that checks its phones.
-            assert!(2 * late.len() < wanted, "{kind}: {} of {wanted} late or never", late.len());
+            assert!(
+                2 * late.len() < wanted,
+                "{kind}: {} of {wanted} late or never",
+                late.len()
+            );
             continue;
         }
         eprintln!("{kind}: {} of {wanted} found in time", wanted - late.len());
-        assert!(late.is_empty(), "{kind}: {} of {wanted} late or never: {late:#?}", late.len());
+        assert!(
+            late.is_empty(),
+            "{kind}: {} of {wanted} late or never: {late:#?}",
+            late.len()
+        );
     }
 }
 
 /// Plays a capture. Returns the verdicts about each source in the truth, and all other blamed
 /// sources.
 fn play(seed: u64) -> (Vec<Judged>, BTreeSet<IpAddr>) {
-    let mut generator = Generator::new(Settings { messages: MESSAGES, seed, ..Settings::default() });
+    let mut generator = Generator::new(Settings {
+        messages: MESSAGES,
+        seed,
+        ..Settings::default()
+    });
     let mut engine = Engine::new(Policy::default(), [7; 16]);
     let mut findings = Vec::new();
     let mut number = 0;
@@ -100,7 +131,10 @@ fn play(seed: u64) -> (Vec<Judged>, BTreeSet<IpAddr>) {
     assert_eq!(engine.statistics().sip_messages, MESSAGES);
     let mut verdicts: BTreeMap<IpAddr, Vec<Verdict>> = BTreeMap::new();
     for verdict in verdicts_of(findings) {
-        verdicts.entry(verdict.observed.source).or_default().push(verdict);
+        verdicts
+            .entry(verdict.observed.source)
+            .or_default()
+            .push(verdict);
     }
     let judged = generator.truth().iter().map(|(address, source)| {
         let address = Ipv4Addr::from_bits(*address);

@@ -33,8 +33,13 @@ fn connection(client: End, server: End, data: &[u8]) -> Vec<Vec<u8>> {
 
 fn wire_with(packets: &[Vec<u8>]) -> Wire {
     let never = vec![SERVER.0.into(), NEIGHBOUR.0.into()];
-    let mut wire = Wire::new(Policy { never, ..Policy::default() });
-    for packet in packets.iter() { wire.frame(packet); }
+    let mut wire = Wire::new(Policy {
+        never,
+        ..Policy::default()
+    });
+    for packet in packets.iter() {
+        wire.frame(packet);
+    }
     wire
 }
 
@@ -45,10 +50,21 @@ fn is_blocked(mut wire: Wire, client: End, server_end: End, transport: Transport
     let mut findings = Vec::new();
     let server_end = SocketAddrV4::new(server_end.0.into(), server_end.1);
     for number in 0..30 {
-        let authorization = wire.authorize(&guesser, &format!("guess-{number}"), &format!("nonce-{number}"));
+        let authorization = wire.authorize(
+            &guesser,
+            &format!("guess-{number}"),
+            &format!("nonce-{number}"),
+        );
         let request = wire.register(&guesser, Some(&authorization));
-        let response = challenged(&sip::parse(&request).unwrap(), &format!("nonce-{}", number + 1), "");
-        for (from, to, payload) in [(guesser.at, server_end, &request), (server_end, guesser.at, &response)] {
+        let response = challenged(
+            &sip::parse(&request).unwrap(),
+            &format!("nonce-{}", number + 1),
+            "",
+        );
+        for (from, to, payload) in [
+            (guesser.at, server_end, &request),
+            (server_end, guesser.at, &response),
+        ] {
             let report = Report {
                 source: (*from.ip()).into(),
                 source_port: from.port(),
@@ -61,12 +77,20 @@ fn is_blocked(mut wire: Wire, client: End, server_end: End, transport: Transport
                 correlation: b"",
                 payload,
             };
-            wire.engine.guest_report(&report, &[SERVER.0.into()], wire.now, &mut findings);
+            wire.engine
+                .guest_report(&report, &[SERVER.0.into()], wire.now, &mut findings);
         }
     }
-    let expected = (IpAddr::from(client.0), Rule::BadRegistrations, Evidence::Proven, Sanction::Block);
+    let expected = (
+        IpAddr::from(client.0),
+        Rule::BadRegistrations,
+        Evidence::Proven,
+        Sanction::Block,
+    );
     let is_block = |finding: &Finding| {
-        let Finding::Attack(verdict) = finding else { return false };
+        let Finding::Attack(verdict) = finding else {
+            return false;
+        };
         let seen = &verdict.observed;
         (seen.source, seen.rule, seen.evidence, seen.sanction) == expected
     };
@@ -78,9 +102,17 @@ fn is_blocked(mut wire: Wire, client: End, server_end: End, transport: Transport
 #[test]
 fn guesses_over_tls_are_blocked_whatever_the_server_reports_as_its_own_end() {
     for client in [CLIENT, LOW_CLIENT] {
-        for entry in [SERVER, ([0; 4], 5061), (SERVER.0, 51_234), ([127, 0, 1, 1], 0)] {
+        for entry in [
+            SERVER,
+            ([0; 4], 5061),
+            (SERVER.0, 51_234),
+            ([127, 0, 1, 1], 0),
+        ] {
             let wire = wire_with(&connection(client, SERVER, &hello()));
-            assert!(is_blocked(wire, client, entry, Transport::Tcp), "{client:?} at {entry:?}");
+            assert!(
+                is_blocked(wire, client, entry, Transport::Tcp),
+                "{client:?} at {entry:?}"
+            );
         }
     }
 }
@@ -96,7 +128,12 @@ fn a_connection_counts_after_its_end_and_if_it_is_older_than_the_sensor() {
         packet((CLIENT, SERVER), (5_100, 9_100), ACK, b""),
     ];
     for packets in [closed, older] {
-        assert!(is_blocked(wire_with(&packets), CLIENT, SERVER, Transport::Tls));
+        assert!(is_blocked(
+            wire_with(&packets),
+            CLIENT,
+            SERVER,
+            Transport::Tls
+        ));
     }
 }
 
@@ -107,20 +144,49 @@ fn a_server_cannot_accuse_an_address_that_is_not_its_tls_client() {
         ("no connection", Vec::new(), CLIENT),
         ("no handshake", whole[..2].to_vec(), CLIENT),
         ("data that may be forged", whole[2..].to_vec(), CLIENT),
-        ("another port of the client", whole.clone(), (CLIENT.0, 40_001)),
-        ("a neighbour's client", connection(CLIENT, NEIGHBOUR, &hello()), CLIENT),
-        ("plain TCP", connection(CLIENT, (SERVER.0, 5060), b""), CLIENT),
-        ("the server has connected", connection(SERVER, CLIENT, &hello()), CLIENT),
-        ("a service that seems a client", connection(LOW_CLIENT, SERVER, b"")[1..].to_vec(), LOW_CLIENT),
+        (
+            "another port of the client",
+            whole.clone(),
+            (CLIENT.0, 40_001),
+        ),
+        (
+            "a neighbour's client",
+            connection(CLIENT, NEIGHBOUR, &hello()),
+            CLIENT,
+        ),
+        (
+            "plain TCP",
+            connection(CLIENT, (SERVER.0, 5060), b""),
+            CLIENT,
+        ),
+        (
+            "the server has connected",
+            connection(SERVER, CLIENT, &hello()),
+            CLIENT,
+        ),
+        (
+            "a service that seems a client",
+            connection(LOW_CLIENT, SERVER, b"")[1..].to_vec(),
+            LOW_CLIENT,
+        ),
     ] {
         for entry in [SERVER, NEIGHBOUR] {
-            assert!(!is_blocked(wire_with(&packets), accused, entry, Transport::Tls), "{case}");
+            assert!(
+                !is_blocked(wire_with(&packets), accused, entry, Transport::Tls),
+                "{case}"
+            );
         }
     }
-    assert!(!is_blocked(wire_with(&whole), CLIENT, SERVER, Transport::Udp), "the wire shows UDP");
+    assert!(
+        !is_blocked(wire_with(&whole), CLIENT, SERVER, Transport::Udp),
+        "the wire shows UDP"
+    );
 
     let mut wire = wire_with(&whole);
     wire.wait(Duration::from_secs(200));
     wire.frame(&packet((SERVER, CLIENT), (901, 186), ACK, b""));
-    assert!(!is_blocked(wire, CLIENT, SERVER, Transport::Tls), "only the client keeps its entry fresh");
+    assert!(
+        !is_blocked(wire, CLIENT, SERVER, Transport::Tls),
+        "only the client keeps its entry fresh"
+    );
 }

@@ -9,7 +9,8 @@ use sip::builder::{Request, Response};
 use crate::catalogue::{acknowledge, first, refused_call, report, reported, request, wire};
 use crate::wire::{PASSWORD, PBX, Phone, Registrar, Wire, challenged, phone};
 
-pub(crate) const TRUNK: SocketAddrV4 = SocketAddrV4::new(std::net::Ipv4Addr::new(192, 0, 2, 60), 5060);
+pub(crate) const TRUNK: SocketAddrV4 =
+    SocketAddrV4::new(std::net::Ipv4Addr::new(192, 0, 2, 60), 5060);
 
 /// An answered and acknowledged call.
 pub(crate) fn answered_call(wire: &mut Wire, from: SocketAddrV4, user: &str) {
@@ -27,15 +28,25 @@ fn signed_call(wire: &mut Wire, caller: &Phone, user: &str, status: u16) {
     let invite = first("INVITE", caller.at, (PBX, user), number);
     wire.send(caller.at, PBX, &invite);
     let nonce = format!("n{number}");
-    let challenge = Response::to(&sip::parse(&invite).unwrap(), 407, "Proxy Authentication Required")
-        .header("Proxy-Authenticate", format!("Digest realm=\"pbx.example.net\", nonce=\"{nonce}\""))
-        .build();
+    let challenge = Response::to(
+        &sip::parse(&invite).unwrap(),
+        407,
+        "Proxy Authentication Required",
+    )
+    .header(
+        "Proxy-Authenticate",
+        format!("Digest realm=\"pbx.example.net\", nonce=\"{nonce}\""),
+    )
+    .build();
     wire.send(PBX, caller.at, &challenge);
     acknowledge(wire, caller.at, user, number, &challenge);
     let number = wire.fresh();
     let signed = request("INVITE", caller.at, (PBX, user), number)
         .header("To", format!("<sip:{user}@{}>", PBX.ip()))
-        .header("Proxy-Authorization", wire.authorize(caller, PASSWORD, &nonce))
+        .header(
+            "Proxy-Authorization",
+            wire.authorize(caller, PASSWORD, &nonce),
+        )
         .build();
     wire.send(caller.at, PBX, &signed);
     let answer = Response::to(&sip::parse(&signed).unwrap(), status, "No").build();
@@ -61,7 +72,11 @@ fn a_carrier_whose_border_controller_pings_many_systems_is_no_sweep() {
         let victim = SocketAddrV4::new([198, 51, 100, host].into(), 5060);
         let ping = first("OPTIONS", TRUNK, (victim, "ping"), u64::from(host));
         wire.send(TRUNK, victim, &ping);
-        wire.send(victim, TRUNK, &Response::to(&sip::parse(&ping).unwrap(), 200, "OK").build());
+        wire.send(
+            victim,
+            TRUNK,
+            &Response::to(&sip::parse(&ping).unwrap(), 200, "OK").build(),
+        );
     }
     wire.idle(Duration::from_secs(5));
     assert_eq!(wire.verdicts, []);
@@ -77,8 +92,17 @@ fn forged_packets_do_not_harm_a_trunk_with_answered_calls() {
         }
         wire.send(TRUNK, PBX, &scan(TRUNK));
         let kinds: Vec<NoteKind> = wire.notes.iter().map(|note| note.observed.kind).collect();
-        assert_eq!(wire.verdicts.is_empty(), is_known, "{calls} calls: {:?}", wire.verdicts);
-        assert_eq!(kinds.contains(&NoteKind::SpoofSuspected), is_known, "{calls} calls");
+        assert_eq!(
+            wire.verdicts.is_empty(),
+            is_known,
+            "{calls} calls: {:?}",
+            wire.verdicts
+        );
+        assert_eq!(
+            kinds.contains(&NoteKind::SpoofSuspected),
+            is_known,
+            "{calls} calls"
+        );
     }
 }
 
@@ -92,7 +116,11 @@ fn answered_calls_do_not_protect_a_charged_source() {
     }
     wire.wait(Duration::from_secs(600));
     wire.send(TRUNK, PBX, &scan(TRUNK));
-    assert_eq!(wire.verdicts.len(), 2, "the calls must not have made it a trunk");
+    assert_eq!(
+        wire.verdicts.len(),
+        2,
+        "the calls must not have made it a trunk"
+    );
 }
 
 #[test]
@@ -122,12 +150,21 @@ fn wrong_numbers_of_a_known_trunk_are_no_fraud() {
 fn an_office_is_not_blamed_when_its_registrar_loses_its_nonces() {
     let mut wire = wire();
     let phones: Vec<Phone> = (0..30_u16)
-        .map(|number| phone([203, 0, 113, 7], 20_000 + number, &format!("{}", 200 + number)))
+        .map(|number| {
+            phone(
+                [203, 0, 113, 7],
+                20_000 + number,
+                &format!("{}", 200 + number),
+            )
+        })
         .collect();
     for phone in &phones {
         wire.try_to_register(phone, PASSWORD, Registrar::Checks);
     }
-    let nonces: Vec<String> = phones.iter().map(|phone| format!("old-{}", phone.user)).collect();
+    let nonces: Vec<String> = phones
+        .iter()
+        .map(|phone| format!("old-{}", phone.user))
+        .collect();
     for (phone, nonce) in phones.iter().zip(&nonces) {
         let plain = wire.register(phone, None);
         wire.exchange(phone.at, &plain, |request| challenged(request, nonce, ""));
@@ -149,7 +186,11 @@ fn a_truncated_capture_blames_no_source_for_missing_headers() {
         wire.snap_length = snap_length;
         for iteration in 0..3 {
             for number in 0..30_u16 {
-                let phone = phone([203, 0, 113, 7], 20_000 + number, &format!("{}", 200 + number));
+                let phone = phone(
+                    [203, 0, 113, 7],
+                    20_000 + number,
+                    &format!("{}", 200 + number),
+                );
                 wire.try_to_register(&phone, PASSWORD, Registrar::Checks);
                 signed_call(&mut wire, &phone, &format!("00442079460{number:03}"), 404);
             }
@@ -179,7 +220,9 @@ fn calls_with_the_nonce_of_the_last_call_are_no_guesses() {
                 .build();
             let value = format!("Digest realm=\"pbx.example.net\", nonce=\"{next}\"");
             wire.exchange(caller.at, &invite, |request| {
-                Response::to(request, status, "No").header("Proxy-Authenticate", &value).build()
+                Response::to(request, status, "No")
+                    .header("Proxy-Authenticate", &value)
+                    .build()
             });
         }
         last = next;
@@ -232,10 +275,19 @@ fn a_system_that_checks_its_phones_is_no_scanner() {
     for method in ["OPTIONS", "INVITE"] {
         for number in 1..=20_u8 {
             let phone = SocketAddrV4::new([192, 168, 1, number].into(), 5060);
-            let ask = first(method, PBX, (phone, &format!("{}", 100 + u16::from(number))), wire.fresh());
+            let ask = first(
+                method,
+                PBX,
+                (phone, &format!("{}", 100 + u16::from(number))),
+                wire.fresh(),
+            );
             wire.send(PBX, phone, &ask);
             let status = if number % 2 == 0 { 404 } else { 486 };
-            wire.send(phone, PBX, &Response::to(&sip::parse(&ask).unwrap(), status, "No").build());
+            wire.send(
+                phone,
+                PBX,
+                &Response::to(&sip::parse(&ask).unwrap(), status, "No").build(),
+            );
         }
         wire.idle(Duration::from_secs(5));
     }
@@ -267,10 +319,19 @@ fn acks_of_calls_that_kamailio_refuses_are_no_flood() {
         let invite = first("INVITE", TRUNK, (PBX, &user), call);
         // A tag like Kamailio's, which is predictable and proves nothing.
         let tag = format!("028c63d1fdf1b1daa5c0338e3910468e.{call:08x}");
-        let answer = String::from_utf8(Response::to(&sip::parse(&invite).unwrap(), 486, "Busy").build());
-        let system_tag =
-            sip::parse(answer.as_ref().unwrap().as_bytes()).unwrap().to().unwrap().tag().unwrap().to_vec();
-        let answer = answer.clone().unwrap().replace(std::str::from_utf8(&system_tag).unwrap(), &tag);
+        let answer =
+            String::from_utf8(Response::to(&sip::parse(&invite).unwrap(), 486, "Busy").build());
+        let system_tag = sip::parse(answer.as_ref().unwrap().as_bytes())
+            .unwrap()
+            .to()
+            .unwrap()
+            .tag()
+            .unwrap()
+            .to_vec();
+        let answer = answer
+            .clone()
+            .unwrap()
+            .replace(std::str::from_utf8(&system_tag).unwrap(), &tag);
         wire.send(TRUNK, PBX, &invite);
         wire.send(PBX, TRUNK, answer.as_bytes());
         let ack = request("ACK", TRUNK, (PBX, &user), call)
@@ -286,16 +347,25 @@ fn acks_of_calls_that_kamailio_refuses_are_no_flood() {
 fn phones_that_watch_removed_extensions_enumerate_nothing() {
     let mut wire = wire();
     let phone = phone([203, 0, 113, 9], 5060, "100");
-    wire.try_to_register(&phone, crate::wire::PASSWORD, crate::wire::Registrar::Checks);
+    wire.try_to_register(
+        &phone,
+        crate::wire::PASSWORD,
+        crate::wire::Registrar::Checks,
+    );
     for user in 200..230 {
         let watch = Request::new("SUBSCRIBE", &format!("sip:{user}@{}", PBX.ip()))
-            .header("Via", format!("SIP/2.0/UDP {};branch=z9hG4bK-w{user}", phone.at))
+            .header(
+                "Via",
+                format!("SIP/2.0/UDP {};branch=z9hG4bK-w{user}", phone.at),
+            )
             .header("From", "<sip:100@pbx.example.net>;tag=t")
             .header("To", format!("<sip:{user}@pbx.example.net>"))
             .header("Call-ID", format!("w{user}"))
             .header("CSeq", "1 SUBSCRIBE")
             .build();
-        wire.exchange(phone.at, &watch, |request| Response::to(request, 404, "Not Found").build());
+        wire.exchange(phone.at, &watch, |request| {
+            Response::to(request, 404, "Not Found").build()
+        });
     }
     wire.idle(Duration::from_secs(5));
     assert_eq!(wire.verdicts, []);
@@ -323,8 +393,18 @@ fn a_stale_phone_with_new_connections_is_noted_and_only_soft_blocked() {
     for verdict in &wire.verdicts {
         let observed = &verdict.observed;
         assert_eq!(
-            (observed.rule, observed.attack, observed.sanction, observed.scope),
-            (Rule::SlowGuessing, AttackKind::Register, Sanction::SoftBlock, Scope::Address),
+            (
+                observed.rule,
+                observed.attack,
+                observed.sanction,
+                observed.scope
+            ),
+            (
+                Rule::SlowGuessing,
+                AttackKind::Register,
+                Sanction::SoftBlock,
+                Scope::Address
+            ),
             "{:?}",
             reported(&wire)
         );

@@ -18,7 +18,13 @@ fn packets_come_out_of_a_pipe_as_they_are_written() {
     let folder = std::env::temp_dir().join(format!("palisade-pipe-{}", std::process::id()));
     std::fs::create_dir(&folder).unwrap();
     let pipe = folder.join("pipe");
-    assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+    assert!(
+        std::process::Command::new("mkfifo")
+            .arg(&pipe)
+            .status()
+            .unwrap()
+            .success()
+    );
 
     let (seen, was_seen) = mpsc::channel();
     let path = pipe.clone();
@@ -52,7 +58,10 @@ fn file_header() -> Vec<u8> {
 }
 
 fn record(number: u8) -> Vec<u8> {
-    let mut bytes: Vec<u8> = [1_u32, 0, 20, 20].iter().flat_map(|field| field.to_le_bytes()).collect();
+    let mut bytes: Vec<u8> = [1_u32, 0, 20, 20]
+        .iter()
+        .flat_map(|field| field.to_le_bytes())
+        .collect();
     bytes.extend_from_slice(&[number; 20]);
     bytes
 }

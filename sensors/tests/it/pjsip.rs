@@ -42,7 +42,12 @@ pub(crate) fn line() -> Wire {
 pub(crate) fn serve(wire: &mut Wire, system: SocketAddrV4) {
     for last in 1..=5 {
         let from = SocketAddrV4::new([192, 0, 2, last].into(), 6_000);
-        RequestSpec { from, to: system, ..ask("REGISTER", 0, last) }.attempt(wire, 200);
+        RequestSpec {
+            from,
+            to: system,
+            ..ask("REGISTER", 0, last)
+        }
+        .attempt(wire, 200);
     }
 }
 
@@ -52,7 +57,17 @@ pub(crate) fn ask(method: &'static str, port: u16, user: impl ToString) -> Reque
     let user = user.to_string();
     let called = String::new();
     let headers = Vec::new();
-    RequestSpec { from, to: PBX, method, user, called, host: "pbx.example.net", via: "", realm: "pbx", headers }
+    RequestSpec {
+        from,
+        to: PBX,
+        method,
+        user,
+        called,
+        host: "pbx.example.net",
+        via: "",
+        realm: "pbx",
+        headers,
+    }
 }
 
 impl RequestSpec {
@@ -67,10 +82,31 @@ impl RequestSpec {
         self
     }
 
-    pub(crate) fn text(&self, first_line: &str, number: u64, tag: &str, more: &[String]) -> Vec<u8> {
-        let Self { from, method, user, host, via, .. } = self;
-        let called = if self.called.is_empty() { user } else { &self.called };
-        let method = if first_line.starts_with("ACK") { "ACK" } else { method };
+    pub(crate) fn text(
+        &self,
+        first_line: &str,
+        number: u64,
+        tag: &str,
+        more: &[String],
+    ) -> Vec<u8> {
+        let Self {
+            from,
+            method,
+            user,
+            host,
+            via,
+            ..
+        } = self;
+        let called = if self.called.is_empty() {
+            user
+        } else {
+            &self.called
+        };
+        let method = if first_line.starts_with("ACK") {
+            "ACK"
+        } else {
+            method
+        };
         let more: String = more.iter().flat_map(|line| [line, "\r\n"]).collect();
         format!(
             "{first_line}\r\nVia: SIP/2.0/UDP {from};branch=z9hG4bK{number:06}{via}\r\n\
@@ -83,14 +119,21 @@ impl RequestSpec {
     /// Sends the request with the branch of this number.
     pub(crate) fn request(&self, wire: &mut Wire, number: u64) {
         let first_line = format!("{} sip:{}@{} SIP/2.0", self.method, self.called, self.host);
-        wire.send(self.from, self.to, &self.text(&first_line, number, "", &self.headers));
+        wire.send(
+            self.from,
+            self.to,
+            &self.text(&first_line, number, "", &self.headers),
+        );
         wire.wait(Duration::from_millis(2));
     }
 
     /// Sends the response, and the ACK of a call. Returns the nonce.
     pub(crate) fn respond(&self, wire: &mut Wire, number: u64, status: u16) -> String {
         let nonce = format!("{:016x}", wire.fresh().wrapping_mul(0x9e37_79b9_7f4a_7c15));
-        let challenge = [format!("WWW-Authenticate: Digest realm=\"{}\",nonce=\"{nonce}\"", self.realm)];
+        let challenge = [format!(
+            "WWW-Authenticate: Digest realm=\"{}\",nonce=\"{nonce}\"",
+            self.realm
+        )];
         let (tag, more) = match status {
             401 => (format!(";tag=z9hG4bK{number:06}"), &challenge[..]),
             _ => (format!(";tag={nonce}"), &[][..]),
@@ -101,7 +144,11 @@ impl RequestSpec {
             &self.text(&format!("SIP/2.0 {status} Response"), number, &tag, more),
         );
         if self.method == "INVITE" {
-            wire.send(self.from, self.to, &self.text("ACK sip:pbx.example.net SIP/2.0", number, &tag, &[]));
+            wire.send(
+                self.from,
+                self.to,
+                &self.text("ACK sip:pbx.example.net SIP/2.0", number, &tag, &[]),
+            );
         }
         wire.wait(Duration::from_millis(2));
         nonce

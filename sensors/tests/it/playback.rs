@@ -46,7 +46,12 @@ pub(crate) fn play_with(path: &Path, policy: Policy) -> Played {
             Finding::Note(note) => notes.push(note),
         }
     }
-    Played { verdicts, notes, statistics: engine.statistics(), stopped }
+    Played {
+        verdicts,
+        notes,
+        statistics: engine.statistics(),
+        stopped,
+    }
 }
 
 /// The verdicts among the findings.
@@ -60,7 +65,14 @@ pub(crate) fn verdicts_of(findings: Vec<Finding>) -> Vec<Verdict> {
 
 /// A verdict on one line.
 pub(crate) fn line(verdict: &Verdict) -> String {
-    let Verdict { observed, seconds, packet, at, is_between_servers: _, spared: _ } = verdict;
+    let Verdict {
+        observed,
+        seconds,
+        packet,
+        at,
+        is_between_servers: _,
+        spared: _,
+    } = verdict;
     format!(
         "packet={packet} at={at} source={} port={} victim={}:{} attack={} rule={} evidence={} sanction={} scope={} \
          seconds={seconds} count={} known={} agent={:?}",
@@ -82,27 +94,47 @@ pub(crate) fn line(verdict: &Verdict) -> String {
 /// The files of a folder, ordered by name.
 pub(crate) fn files(folder: &Path) -> Vec<PathBuf> {
     let mut files: Vec<PathBuf> = std::fs::read_dir(folder)
-        .map(|entries| entries.filter_map(|entry| Some(entry.ok()?.path())).collect())
+        .map(|entries| {
+            entries
+                .filter_map(|entry| Some(entry.ok()?.path()))
+                .collect()
+        })
         .unwrap_or_default();
     files.sort();
     files
 }
 
 /// A folder of captures in `PALISADE_CAPTURES`. Without that variable the test is not run.
-#[expect(clippy::disallowed_methods, reason = "a test is a shell: it asks where the recordings are")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a test is a shell: it asks where the recordings are"
+)]
 pub(crate) fn recordings(folder: &str) -> Option<PathBuf> {
     let Some(root) = std::env::var_os("PALISADE_CAPTURES") else {
         crate::not_run::report(folder, "PALISADE_CAPTURES is not set");
         return None;
     };
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("..").join(root).join(folder);
-    assert!(path.is_dir(), "PALISADE_CAPTURES: {} is not a folder", path.display());
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("..")
+        .join(root)
+        .join(folder);
+    assert!(
+        path.is_dir(),
+        "PALISADE_CAPTURES: {} is not a folder",
+        path.display()
+    );
     Some(path)
 }
 
 /// The lines of a tab-separated table without its header.
-#[expect(clippy::disallowed_methods, reason = "a test is a shell: it reads the table")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a test is a shell: it reads the table"
+)]
 pub(crate) fn table(path: &Path) -> Vec<Vec<String>> {
     let text = std::fs::read_to_string(path).unwrap();
-    text.lines().skip(1).map(|line| line.split('\t').map(str::to_owned).collect()).collect()
+    text.lines()
+        .skip(1)
+        .map(|line| line.split('\t').map(str::to_owned).collect())
+        .collect()
 }

@@ -31,8 +31,12 @@ fn assert_spared(wire: &mut Wire, case: &str) {
     wire.end();
     assert_eq!(dropped(wire), [], "{case}");
     let auth_failures = wire.auth_failures(wire.now);
-    let of_source = auth_failures.iter().filter(|delta| delta.source == IpAddr::from(WHO));
-    let halves: u32 = of_source.map(|delta| 2 * delta.proven + delta.unproven).sum();
+    let of_source = auth_failures
+        .iter()
+        .filter(|delta| delta.source == IpAddr::from(WHO));
+    let halves: u32 = of_source
+        .map(|delta| 2 * delta.proven + delta.unproven)
+        .sum();
     assert!(halves < 20, "{case}: {auth_failures:?}");
 }
 
@@ -41,7 +45,9 @@ fn start_gateway(wire: &mut Wire, port: u16, dead: u16, tries: u16, gap: Duratio
     for room in 0..48 {
         let register = ask("REGISTER", port, 100 + room);
         if room < dead {
-            for _ in 0..tries { register.attempt(wire, 401); }
+            for _ in 0..tries {
+                register.attempt(wire, 401);
+            }
         } else {
             register.attempt(wire, 200);
         }
@@ -62,7 +68,11 @@ fn a_gateway_whose_first_lines_are_dead_is_spared_at_any_pace() {
     }
     let mut wire = line();
     start_gateway(&mut wire, 5060, 20, 1, Duration::from_secs(8));
-    assert_eq!(dropped(&wire), [], "it reaches the accounts of an hour first");
+    assert_eq!(
+        dropped(&wire),
+        [],
+        "it reaches the accounts of an hour first"
+    );
 }
 
 #[test]
@@ -73,10 +83,16 @@ fn a_guesser_who_poses_as_a_gateway_has_twice_the_budget_and_a_plain_one_has_not
             wire.idle(Duration::from_secs(seconds));
         })
     };
-    assert_eq!([1, 4, 10, NEVER].map(|accounts| guesses("REGISTER", accounts, 0)), [10, 10, 21, 21]);
+    assert_eq!(
+        [1, 4, 10, NEVER].map(|accounts| guesses("REGISTER", accounts, 0)),
+        [10, 10, 21, 21]
+    );
     assert_eq!(guesses("INVITE", NEVER, 0), 11);
     for seconds in [3, 5, 8] {
-        assert!(guesses("REGISTER", NEVER, seconds) <= 30, "every {seconds} s");
+        assert!(
+            guesses("REGISTER", NEVER, seconds) <= 30,
+            "every {seconds} s"
+        );
     }
     assert_eq!(guesses("REGISTER", NEVER, 45), 15);
 }
@@ -87,7 +103,11 @@ fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one
         let mut wire = line();
         for network in 0..20 {
             let from = SocketAddrV4::new([10, network, 0, 7].into(), 5060);
-            RequestSpec { from, ..ask("REGISTER", 0, 700 + u16::from(network)) }.attempt(&mut wire, 401);
+            RequestSpec {
+                from,
+                ..ask("REGISTER", 0, 700 + u16::from(network))
+            }
+            .attempt(&mut wire, 401);
         }
         wire
     };
@@ -104,7 +124,9 @@ fn while_many_unknown_sources_guess_a_few_dead_lines_still_wait_for_the_next_one
 
 fn large_office() -> Wire {
     let mut wire = line();
-    for place in 0..30 { ask("REGISTER", 3_000 + place, 500 + place).attempt(&mut wire, 200); }
+    for place in 0..30 {
+        ask("REGISTER", 3_000 + place, 500 + place).attempt(&mut wire, 200);
+    }
     wire
 }
 
@@ -115,21 +137,36 @@ fn a_gateway_that_joins_a_large_office_keeps_its_port_and_a_guesser_there_does_n
     assert_spared(&mut wire, "the gateway");
     let mut wire = large_office();
     start_gateway(&mut wire, 5060, 48, 1, Duration::from_millis(100));
-    assert_eq!(dropped(&wire), [(Scope::PortAtSystem(5060), Sanction::Block)]);
+    assert_eq!(
+        dropped(&wire),
+        [(Scope::PortAtSystem(5060), Sanction::Block)]
+    );
 }
 
 #[test]
 fn lines_that_are_refused_without_a_challenge_are_no_enumeration_if_the_next_ones_work() {
     let mut wire = line();
-    for room in 0..15 { ask("REGISTER", 5060, 100 + room).gets(&mut wire, 404); }
-    for room in 15..48 { ask("REGISTER", 5060, 100 + room).attempt(&mut wire, 200); }
+    for room in 0..15 {
+        ask("REGISTER", 5060, 100 + room).gets(&mut wire, 404);
+    }
+    for room in 15..48 {
+        ask("REGISTER", 5060, 100 + room).attempt(&mut wire, 200);
+    }
     assert_spared(&mut wire, "the gateway");
-    let walk = |wire: &mut Wire, user: u16| { ask("REGISTER", 5060, 100 + user).gets(wire, 404); };
+    let walk = |wire: &mut Wire, user: u16| {
+        ask("REGISTER", 5060, 100 + user).gets(wire, 404);
+    };
     assert_eq!(iterations_until_drop(&mut line(), walk), 16);
     let mut wire = line();
-    for user in 0..8 { walk(&mut wire, user); }
+    for user in 0..8 {
+        walk(&mut wire, user);
+    }
     wire.idle(Duration::from_secs(10));
-    assert_eq!(dropped(&wire), [(Scope::Address, Sanction::SoftBlock)], "he has stopped short");
+    assert_eq!(
+        dropped(&wire),
+        [(Scope::Address, Sanction::SoftBlock)],
+        "he has stopped short"
+    );
 }
 
 fn with_old_nonce(wire: &mut Wire, place: u16) -> RequestSpec {
@@ -138,9 +175,12 @@ fn with_old_nonce(wire: &mut Wire, place: u16) -> RequestSpec {
 
 /// All phones renew with an old nonce before the first one answers its challenge.
 fn renew_at_once(wire: &mut Wire, phones: u16) {
-    let nonces = Vec::from_iter((0..phones).map(|place| with_old_nonce(wire, place).gets(wire, 401)));
+    let nonces =
+        Vec::from_iter((0..phones).map(|place| with_old_nonce(wire, place).gets(wire, 401)));
     for (place, nonce) in (0..).zip(nonces) {
-        ask("REGISTER", 3_000 + place, 100 + place).signed(wire, "pbx", &nonce, 1).gets(wire, 200);
+        ask("REGISTER", 3_000 + place, 100 + place)
+            .signed(wire, "pbx", &nonce, 1)
+            .gets(wire, 200);
     }
 }
 
@@ -157,7 +197,11 @@ fn an_office_may_bring_its_old_nonces_at_once() {
     let mut wire = line();
     for place in 0..200 {
         let from = SocketAddrV4::new([192, 0, 2, 99].into(), 3_000 + place);
-        RequestSpec { from, ..ask("REGISTER", 0, 100 + place) }.attempt(&mut wire, 200);
+        RequestSpec {
+            from,
+            ..ask("REGISTER", 0, 100 + place)
+        }
+        .attempt(&mut wire, 200);
     }
     renew_at_once(&mut wire, 200);
     assert_spared(&mut wire, "the office has a new address");
@@ -175,11 +219,19 @@ fn a_guesser_with_invented_nonces_gains_only_what_he_sends_within_a_round_trip()
     let at_asterisk = iterations_until_drop(&mut line(), |wire, iteration| {
         let guess = with_old_nonce(wire, iteration);
         let number = wire.fresh();
-        let challenge = format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"1700000000/{number:032x}\"");
+        let challenge =
+            format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"1700000000/{number:032x}\"");
         guess.request(wire, number);
-        wire.send(PBX, guess.from, &guess.text("SIP/2.0 401 Unauthorized", number, "", &[challenge]));
+        wire.send(
+            PBX,
+            guess.from,
+            &guess.text("SIP/2.0 401 Unauthorized", number, "", &[challenge]),
+        );
     });
-    assert_eq!(at_asterisk, 30, "Asterisk would have told an honest phone that its nonce is stale");
+    assert_eq!(
+        at_asterisk, 30,
+        "Asterisk would have told an honest phone that its nonce is stale"
+    );
 }
 
 #[test]
@@ -187,10 +239,16 @@ fn a_guesser_with_nonces_that_were_sent_to_his_other_address_has_twice_the_budge
     let guesses = |is_borrowed: bool| {
         let mut wire = Wire::new(Policy::default());
         let from = SocketAddrV4::new([192, 0, 2, 99].into(), 5060);
-        let borrowed = RequestSpec { from, ..ask("REGISTER", 0, 99) }.gets(&mut wire, 401);
+        let borrowed = RequestSpec {
+            from,
+            ..ask("REGISTER", 0, 99)
+        }
+        .gets(&mut wire, 401);
         let nonce = if is_borrowed { &borrowed } else { "expired" };
         iterations_until_drop(&mut wire, |wire, iteration| {
-            ask("REGISTER", 3_000 + iteration, 100 + iteration).signed(wire, "pbx", nonce, 1).gets(wire, 401);
+            ask("REGISTER", 3_000 + iteration, 100 + iteration)
+                .signed(wire, "pbx", nonce, 1)
+                .gets(wire, 401);
         })
     };
     assert_eq!(guesses(true), 61);
@@ -206,7 +264,11 @@ struct Connection {
 
 impl Connection {
     fn open(wire: &mut Wire, port: u16, user: u16) -> Self {
-        let mut connection = Self { register: ask("REGISTER", port, user), sent: 0, received: 0 };
+        let mut connection = Self {
+            register: ask("REGISTER", port, user),
+            sent: 0,
+            received: 0,
+        };
         connection.send(wire, SYN, b"");
         connection.sent = 1;
         connection.receive(wire, SYN | ACK, b"");
@@ -215,13 +277,19 @@ impl Connection {
     }
 
     fn send(&mut self, wire: &mut Wire, flags: u8, bytes: &[u8]) {
-        let ends = ((WHO, self.register.from.port()), (PBX.ip().octets(), PBX.port()));
+        let ends = (
+            (WHO, self.register.from.port()),
+            (PBX.ip().octets(), PBX.port()),
+        );
         wire.frame(&packet(ends, (self.sent, self.received), flags, bytes));
         self.sent += u32::try_from(bytes.len()).unwrap();
     }
 
     fn receive(&mut self, wire: &mut Wire, flags: u8, bytes: &[u8]) {
-        let ends = ((PBX.ip().octets(), PBX.port()), (WHO, self.register.from.port()));
+        let ends = (
+            (PBX.ip().octets(), PBX.port()),
+            (WHO, self.register.from.port()),
+        );
         wire.frame(&packet(ends, (self.received, self.sent), flags, bytes));
         self.received += u32::try_from(bytes.len()).unwrap();
     }
@@ -230,16 +298,31 @@ impl Connection {
     fn attempt(&mut self, wire: &mut Wire, status: u16) {
         let nonce = format!("nonce-{}", wire.fresh());
         let length = "Content-Length: 0".to_owned();
-        let plain = RequestSpec { headers: vec![length.clone()], ..self.register.clone() };
+        let plain = RequestSpec {
+            headers: vec![length.clone()],
+            ..self.register.clone()
+        };
         let signed = plain.clone().signed(wire, "pbx", &nonce, 1);
-        let challenge = [format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\""), length];
+        let challenge = [
+            format!("WWW-Authenticate: Digest realm=\"pbx\",nonce=\"{nonce}\""),
+            length,
+        ];
         for (request, status) in [(plain, 401), (signed, status)] {
             let number = wire.fresh();
-            self.send(wire, ACK, &request.text("REGISTER sip:pbx SIP/2.0", number, "", &request.headers));
+            self.send(
+                wire,
+                ACK,
+                &request.text("REGISTER sip:pbx SIP/2.0", number, "", &request.headers),
+            );
             self.receive(
                 wire,
                 ACK,
-                &request.text(&format!("SIP/2.0 {status} Response"), number, "", &challenge),
+                &request.text(
+                    &format!("SIP/2.0 {status} Response"),
+                    number,
+                    "",
+                    &challenge,
+                ),
             );
         }
     }
@@ -248,9 +331,12 @@ impl Connection {
 /// A wire with thirty browser phones, and their connections.
 fn call_centre() -> (Wire, Vec<Connection>) {
     let mut wire = line();
-    let mut agents =
-        Vec::from_iter((0..30).map(|place| Connection::open(&mut wire, 3_000 + place, 100 + place)));
-    for agent in agents.iter_mut() { agent.attempt(&mut wire, 200); }
+    let mut agents = Vec::from_iter(
+        (0..30).map(|place| Connection::open(&mut wire, 3_000 + place, 100 + place)),
+    );
+    for agent in agents.iter_mut() {
+        agent.attempt(&mut wire, 200);
+    }
     wire.idle(Duration::from_secs(30));
     (wire, agents)
 }
@@ -260,17 +346,23 @@ fn come_back(wire: &mut Wire, agents: u16, status: u16, seconds: u64) {
     let mut agents =
         Vec::from_iter((0..agents).map(|place| Connection::open(wire, 4_000 + place, 100 + place)));
     for _ in 0..120 / seconds {
-        for agent in agents.iter_mut() { agent.attempt(wire, status); }
+        for agent in agents.iter_mut() {
+            agent.attempt(wire, status);
+        }
         wire.idle(Duration::from_secs(seconds));
     }
-    for agent in agents.iter_mut() { agent.attempt(wire, 200); }
+    for agent in agents.iter_mut() {
+        agent.attempt(wire, 200);
+    }
 }
 
 #[test]
 fn browser_phones_that_reload_may_be_refused_while_their_old_contacts_stand() {
     for (status, seconds) in [(403, 5), (403, 1), (503, 2)] {
         let (mut wire, mut agents) = call_centre();
-        for agent in agents.iter_mut() { agent.send(&mut wire, RESET | ACK, b""); }
+        for agent in agents.iter_mut() {
+            agent.send(&mut wire, RESET | ACK, b"");
+        }
         come_back(&mut wire, 30, status, seconds);
         assert_spared(&mut wire, &format!("({status}, {seconds})"));
     }
@@ -284,20 +376,34 @@ fn a_guesser_among_browser_phones_has_twice_the_budget_unless_a_colleague_has_ju
     let guesses = |accounts: u16, (status, millis), left_since: Option<u64>| {
         let (mut wire, mut agents) = call_centre();
         if let Some(seconds) = left_since {
-            for agent in agents.iter_mut() { agent.send(&mut wire, RESET | ACK, b""); }
+            for agent in agents.iter_mut() {
+                agent.send(&mut wire, RESET | ACK, b"");
+            }
             wire.idle(Duration::from_secs(seconds));
         }
         iterations_until_drop(&mut wire, |wire, iteration| {
-            Connection::open(wire, 10_000 + iteration, 100 + iteration % accounts).attempt(wire, status);
+            Connection::open(wire, 10_000 + iteration, 100 + iteration % accounts)
+                .attempt(wire, status);
             wire.idle(Duration::from_millis(millis));
         })
     };
     assert_eq!(guesses(1, (403, 100), None), 50, "a plain guesser");
-    assert_eq!(guesses(30, (401, 100), Some(0)), 50, "a challenge is about the password");
+    assert_eq!(
+        guesses(30, (401, 100), Some(0)),
+        50,
+        "a challenge is about the password"
+    );
     assert_eq!(guesses(30, (403, 100), None), 80);
-    assert_eq!(guesses(30, (403, 100), Some(60)), 80, "they have left too long ago");
+    assert_eq!(
+        guesses(30, (403, 100), Some(60)),
+        80,
+        "they have left too long ago"
+    );
     let at_one_who_has_left = guesses(1, (403, 1_500), Some(0));
-    assert!((120..=300).contains(&at_one_who_has_left), "{at_one_who_has_left}");
+    assert!(
+        (120..=300).contains(&at_one_who_has_left),
+        "{at_one_who_has_left}"
+    );
 }
 
 #[test]
@@ -323,11 +429,24 @@ fn dead_lines_with_a_connection_for_each_try_leave_the_phones_time_to_come() {
         wire.idle(Duration::from_secs(4));
     };
     let mut wire = line();
-    for iteration in 0..45 { try_again(&mut wire, iteration); }
+    for iteration in 0..45 {
+        try_again(&mut wire, iteration);
+    }
     ask("REGISTER", 3_000, 100).attempt(&mut wire, 200);
-    for iteration in 45..300 { try_again(&mut wire, iteration); }
-    assert_eq!(dropped(&wire).iter().find(|(scope, _)| scope.port().is_none()), None);
-    assert_eq!(iterations_until_drop(&mut line(), try_again), 60, "no phone comes");
+    for iteration in 45..300 {
+        try_again(&mut wire, iteration);
+    }
+    assert_eq!(
+        dropped(&wire)
+            .iter()
+            .find(|(scope, _)| scope.port().is_none()),
+        None
+    );
+    assert_eq!(
+        iterations_until_drop(&mut line(), try_again),
+        60,
+        "no phone comes"
+    );
 }
 
 #[test]
@@ -335,7 +454,11 @@ fn barred_calls_of_an_account_that_has_never_worked_count_half() {
     let calls = |accounts: u16, millis| {
         iterations_until_drop(&mut line(), |wire, iteration| {
             let called = format!("0900123{iteration:04}");
-            RequestSpec { called, ..ask("INVITE", 7_000, 31 + iteration % accounts) }.attempt(wire, 403);
+            RequestSpec {
+                called,
+                ..ask("INVITE", 7_000, 31 + iteration % accounts)
+            }
+            .attempt(wire, 403);
             wire.idle(Duration::from_millis(millis));
         })
     };
@@ -344,16 +467,23 @@ fn barred_calls_of_an_account_that_has_never_worked_count_half() {
 }
 
 fn call(caller: &str, called: String) -> RequestSpec {
-    RequestSpec { called, ..ask("INVITE", 5060, caller) }
+    RequestSpec {
+        called,
+        ..ask("INVITE", 5060, caller)
+    }
 }
 
 #[test]
 fn a_new_trunk_may_bring_calls_to_unknown_numbers_and_a_thief_may_not_try_countries() {
-    for (caller, block) in
-        [("+14155550123", "+44163296"), ("anonymous", "0044163296"), ("02079460000", "0163296")]
-    {
+    for (caller, block) in [
+        ("+14155550123", "+44163296"),
+        ("anonymous", "0044163296"),
+        ("02079460000", "0163296"),
+    ] {
         let mut wire = line();
-        for line in 0..40 { call(caller, format!("{block}{line:04}")).gets(&mut wire, 404); }
+        for line in 0..40 {
+            call(caller, format!("{block}{line:04}")).gets(&mut wire, 404);
+        }
         assert_spared(&mut wire, block);
     }
     let calls = |caller, status, called: fn(u16) -> String| {
@@ -363,8 +493,20 @@ fn a_new_trunk_may_bring_calls_to_unknown_numbers_and_a_thief_may_not_try_countr
         })
     };
     let in_one_country = |iteration| format!("+44163296{iteration:04}");
-    assert_eq!(calls("+14155550123", 404, |iteration| format!("+{}1234567{iteration:02}", 220 + iteration)), 8);
-    assert_eq!([calls("1001", 404, in_one_country), calls("+14155550123", 403, in_one_country)], [5, 5]);
+    assert_eq!(
+        calls("+14155550123", 404, |iteration| format!(
+            "+{}1234567{iteration:02}",
+            220 + iteration
+        )),
+        8
+    );
+    assert_eq!(
+        [
+            calls("1001", 404, in_one_country),
+            calls("+14155550123", 403, in_one_country)
+        ],
+        [5, 5]
+    );
     assert!(calls("+14155550123", 404, in_one_country) < 150);
 }
 
@@ -375,11 +517,17 @@ fn a_phone_may_try_a_few_registrars_that_never_answer_and_a_scanner_may_not() {
         for last in (0..rounds).flat_map(|_| 100..100 + servers) {
             let number = wire.fresh();
             let to = SocketAddrV4::new([198, 51, 100, last].into(), 5060);
-            RequestSpec { to, ..ask("REGISTER", 7_000, 31) }.request(&mut wire, number);
+            RequestSpec {
+                to,
+                ..ask("REGISTER", 7_000, 31)
+            }
+            .request(&mut wire, number);
             wire.idle(Duration::from_secs(8));
         }
         wire.idle(Duration::from_secs(600));
-        wire.verdicts.iter().any(|verdict| verdict.observed.rule == Rule::Sweep)
+        wire.verdicts
+            .iter()
+            .any(|verdict| verdict.observed.rule == Rule::Sweep)
     };
     assert_eq!([sweeps(3, 5), sweeps(6, 2)], [false; 2]);
     assert_eq!([sweeps(3, 1), sweeps(7, 2)], [true; 2]);
@@ -393,7 +541,12 @@ fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_r
             let plain = call("31", format!("0044163296{iteration:04}"));
             let signed = plain.challenged(&mut wire);
             let request = if has_credentials { signed } else { plain };
-            let text = request.text("INVITE sip:pbx SIP/2.0", 900_000 + iteration, "", &request.headers);
+            let text = request.text(
+                "INVITE sip:pbx SIP/2.0",
+                900_000 + iteration,
+                "",
+                &request.headers,
+            );
             let mut first = ipv4(request.from, PBX, &[&text[..], &[b'a'; 1_500]].concat());
             first.truncate(1_500);
             first[2..4].copy_from_slice(&1_500_u16.to_be_bytes());
@@ -409,7 +562,10 @@ fn credentials_in_a_first_fragment_answer_a_challenge_if_the_capture_lacks_the_r
 }
 
 fn calling_itself(agent: &str, request: RequestSpec) -> RequestSpec {
-    RequestSpec { headers: vec![format!("User-Agent: {agent}")], ..request }
+    RequestSpec {
+        headers: vec![format!("User-Agent: {agent}")],
+        ..request
+    }
 }
 
 #[test]
@@ -424,7 +580,10 @@ fn forged_registrations_close_no_phone_s_port_and_the_phone_s_own_do() {
     };
     assert_eq!(registrations(7_000, "Forger"), NEVER);
     assert!(registrations(7_000, "Deskphone 4.2") < 150);
-    assert!(registrations(7_001, "Forger") < 150, "no phone works at that port");
+    assert!(
+        registrations(7_001, "Forger") < 150,
+        "no phone works at that port"
+    );
 }
 
 #[test]
@@ -436,14 +595,21 @@ fn a_few_forged_packets_drop_no_new_trunk_and_the_same_ones_drop_a_unknown_sourc
     for forgery in forgeries {
         let is_dropped = |calls, checks| {
             let mut wire = line();
-            for _ in 0..calls { call("+14155550123", "101".to_owned()).gets(&mut wire, 200); }
+            for _ in 0..calls {
+                call("+14155550123", "101".to_owned()).gets(&mut wire, 200);
+            }
             for _ in 0..checks {
                 ask("OPTIONS", 5060, "ping").gets(&mut wire, 200);
                 wire.idle(Duration::from_secs(60));
             }
-            for _ in 0..5 { forgery.gets(&mut wire, 200); }
+            for _ in 0..5 {
+                forgery.gets(&mut wire, 200);
+            }
             !dropped(&wire).is_empty()
         };
-        assert_eq!([is_dropped(1, 0), is_dropped(0, 11), is_dropped(0, 0)], [false, false, true]);
+        assert_eq!(
+            [is_dropped(1, 0), is_dropped(0, 11), is_dropped(0, 0)],
+            [false, false, true]
+        );
     }
 }

@@ -18,15 +18,20 @@ fn wire() -> Wire {
 /// Wrong passwords from one address.
 fn guess(wire: &mut Wire, guesses: u32, registrar: Registrar) {
     for guess in 0..guesses {
-        wire.try_to_register(&phone(ATTACKER, 5060, "1001"), &format!("wrong{guess}"), registrar);
+        wire.try_to_register(
+            &phone(ATTACKER, 5060, "1001"),
+            &format!("wrong{guess}"),
+            registrar,
+        );
     }
 }
 
 #[test]
 fn an_office_behind_one_address_is_never_blocked_and_leaves_no_auth_failures() {
     let mut wire = wire();
-    let phones: Vec<Phone> =
-        (0..100).map(|number| phone([203, 0, 113, 7], 20_000 + number, &format!("{number}"))).collect();
+    let phones: Vec<Phone> = (0..100)
+        .map(|number| phone([203, 0, 113, 7], 20_000 + number, &format!("{number}")))
+        .collect();
     for _minute in 0..10 {
         for phone in &phones {
             wire.try_to_register(phone, PASSWORD, Registrar::Checks);
@@ -46,8 +51,15 @@ fn the_third_wrong_password_of_a_source_raises_suspicion() {
     let mut wire = wire();
     guess(&mut wire, 2, Registrar::Checks);
     assert!(!wire.engine.take_suspicion());
-    wire.try_to_register(&phone(ATTACKER, 5060, "1001"), "a third one", Registrar::Checks);
-    assert_eq!([wire.engine.take_suspicion(), wire.engine.take_suspicion()], [true, false]);
+    wire.try_to_register(
+        &phone(ATTACKER, 5060, "1001"),
+        "a third one",
+        Registrar::Checks,
+    );
+    assert_eq!(
+        [wire.engine.take_suspicion(), wire.engine.take_suspicion()],
+        [true, false]
+    );
 }
 
 #[test]
@@ -59,10 +71,14 @@ fn an_office_that_answers_with_old_nonces_first_is_not_blocked() {
         let old = wire.authorize(&phone, PASSWORD, nonce);
         let request = wire.register(&phone, Some(&old));
         // A registrar that does not say that only the nonce was too old.
-        wire.exchange(phone.at, &request, |request| challenged(request, "fresh", ""));
+        wire.exchange(phone.at, &request, |request| {
+            challenged(request, "fresh", "")
+        });
         let fresh = wire.authorize(&phone, PASSWORD, "fresh");
         let request = wire.register(&phone, Some(&fresh));
-        wire.exchange(phone.at, &request, |request| Response::to(request, 200, "OK").build());
+        wire.exchange(phone.at, &request, |request| {
+            Response::to(request, 200, "OK").build()
+        });
     }
     assert_eq!(wire.verdicts, []);
     assert_eq!(wire.engine.striking_sources(), 0);
@@ -81,14 +97,26 @@ fn the_tenth_rejected_password_is_an_attack() {
         assert_eq!(wire.verdicts.len(), 1);
         let verdict = &wire.verdicts[0];
         assert_eq!(verdict.packet, 40, "the answer to the tenth guess");
-        assert_eq!((verdict.seconds, verdict.observed.scope), (3_600, Scope::Address));
+        assert_eq!(
+            (verdict.seconds, verdict.observed.scope),
+            (3_600, Scope::Address)
+        );
         let observed = &verdict.observed;
         assert_eq!(observed.source, IpAddr::from(ATTACKER));
         assert_eq!((observed.source_port, observed.victim_port), (5060, 5060));
         assert_eq!(observed.victim, IpAddr::V4(*PBX.ip()));
-        assert_eq!((observed.rule, observed.attack), (Rule::BadRegistrations, AttackKind::Register));
-        assert_eq!((observed.evidence, observed.sanction), (Evidence::Proven, Sanction::Block));
-        assert_eq!(observed.user_agent.as_bytes(), b"Yealink SIP-T46S 66.86.0.15");
+        assert_eq!(
+            (observed.rule, observed.attack),
+            (Rule::BadRegistrations, AttackKind::Register)
+        );
+        assert_eq!(
+            (observed.evidence, observed.sanction),
+            (Evidence::Proven, Sanction::Block)
+        );
+        assert_eq!(
+            observed.user_agent.as_bytes(),
+            b"Yealink SIP-T46S 66.86.0.15"
+        );
         assert!(!observed.known_user_agent);
         assert_eq!(observed.count, 10);
     }
@@ -102,7 +130,10 @@ fn auth_failures_below_the_limit_are_sent_to_the_cluster_too() {
     let now = wire.now;
     let deltas = wire.auth_failures(now);
     assert_eq!(
-        deltas.iter().map(|delta| (delta.source, delta.proven, delta.unproven)).collect::<Vec<_>>(),
+        deltas
+            .iter()
+            .map(|delta| (delta.source, delta.proven, delta.unproven))
+            .collect::<Vec<_>>(),
         [(IpAddr::from(ATTACKER), 9, 0)]
     );
     assert_eq!(wire.auth_failures(now), []);
@@ -117,14 +148,18 @@ fn challenges_stale_nonces_and_the_silence_of_a_system_without_phones_are_no_aut
     wire.wait(Duration::from_secs(30));
     for _ in 0..50 {
         let plain = wire.register(&phone(ATTACKER, 5060, "1001"), None);
-        wire.exchange(phone(ATTACKER, 5060, "1001").at, &plain, |request| challenged(request, "n", ""));
+        wire.exchange(phone(ATTACKER, 5060, "1001").at, &plain, |request| {
+            challenged(request, "n", "")
+        });
     }
     assert_eq!(wire.verdicts, []);
     assert_eq!(wire.engine.statistics().auth_failures, 0);
     wire.wait(Duration::from_secs(40));
     for _ in 0..50 {
         let plain = wire.register(&phone(ATTACKER, 5060, "1001"), None);
-        wire.exchange(phone(ATTACKER, 5060, "1001").at, &plain, |request| challenged(request, "n", ""));
+        wire.exchange(phone(ATTACKER, 5060, "1001").at, &plain, |request| {
+            challenged(request, "n", "")
+        });
     }
     assert_eq!(wire.engine.statistics().unanswered, 50);
 }
@@ -135,11 +170,16 @@ fn the_eighth_unknown_account_is_enumeration() {
     for number in 0..50 {
         let phone = phone(ATTACKER, 5060, &number.to_string());
         let plain = wire.register(&phone, None);
-        wire.exchange(phone.at, &plain, |request| Response::to(request, 404, "Not Found").build());
+        wire.exchange(phone.at, &plain, |request| {
+            Response::to(request, 404, "Not Found").build()
+        });
     }
     assert_eq!(wire.verdicts.len(), 1);
     let verdict = &wire.verdicts[0];
-    assert_eq!((verdict.observed.rule, verdict.packet), (Rule::Enumeration, 16));
+    assert_eq!(
+        (verdict.observed.rule, verdict.packet),
+        (Rule::Enumeration, 16)
+    );
     assert_eq!(verdict.observed.sanction, Sanction::SoftBlock);
     assert_eq!(wire.engine.statistics().enumerations, 50);
     assert_eq!(wire.engine.statistics().auth_failures, 0);
@@ -187,7 +227,11 @@ fn a_branch_used_for_every_guess_hides_none_of_them() {
     for guess in &guesses {
         let answer = challenged(&sip::parse(guess).unwrap(), "n", "");
         // Without rport, the response may go to another port than that of the request.
-        wire.send(PBX, std::net::SocketAddrV4::new(*phone.at.ip(), 5099), &answer);
+        wire.send(
+            PBX,
+            std::net::SocketAddrV4::new(*phone.at.ip(), 5099),
+            &answer,
+        );
     }
     assert_eq!(wire.engine.statistics().auth_failures, 10);
     assert_eq!(wire.verdicts.len(), 1);
@@ -200,7 +244,9 @@ fn invented_nonces_prove_no_address() {
     for guess in 0..100 {
         let authorization = wire.authorize(&forged, "x", &format!("made up {guess}"));
         let request = wire.register(&forged, Some(&authorization));
-        wire.exchange(forged.at, &request, |request| challenged(request, "real", ""));
+        wire.exchange(forged.at, &request, |request| {
+            challenged(request, "real", "")
+        });
     }
     assert_eq!(wire.verdicts.len(), 1);
     assert_eq!(wire.verdicts[0].observed.evidence, Evidence::Unproven);
@@ -223,7 +269,9 @@ fn a_nonce_sent_to_all_clients_proves_no_address() {
         }
         let authorization = wire.authorize(&forged, &guess.to_string(), &nonce);
         let request = wire.register(&forged, Some(&authorization));
-        wire.exchange(forged.at, &request, |request| challenged(request, &nonce, ""));
+        wire.exchange(forged.at, &request, |request| {
+            challenged(request, &nonce, "")
+        });
     }
     let verdict = wire.verdicts.first().expect("a verdict");
     assert_eq!(wire.verdicts.len(), 1);
@@ -237,22 +285,37 @@ fn a_nonce_sent_to_all_clients_proves_no_address() {
 fn a_guessed_password_does_not_clear_the_guesses_at_other_accounts() {
     let mut wire = wire();
     for number in 0..9 {
-        wire.try_to_register(&phone(ATTACKER, 5060, &format!("victim{number}")), "wrong", Registrar::Checks);
+        wire.try_to_register(
+            &phone(ATTACKER, 5060, &format!("victim{number}")),
+            "wrong",
+            Registrar::Checks,
+        );
     }
     wire.try_to_register(&phone(ATTACKER, 5062, "own"), PASSWORD, Registrar::Checks);
     assert_eq!(wire.verdicts, []);
-    wire.try_to_register(&phone(ATTACKER, 5060, "victim9"), "wrong", Registrar::Checks);
+    wire.try_to_register(
+        &phone(ATTACKER, 5060, "victim9"),
+        "wrong",
+        Registrar::Checks,
+    );
     wire.idle(Duration::from_secs(10));
     assert_eq!(wire.verdicts.len(), 1);
 }
 
 #[test]
 fn the_failing_registration_of_our_own_pbx_is_no_attack() {
-    let policy = Policy { never: vec![IpAddr::V4(*PBX.ip())], ..Policy::default() };
+    let policy = Policy {
+        never: vec![IpAddr::V4(*PBX.ip())],
+        ..Policy::default()
+    };
     let mut wire = Wire::new(policy);
     let provider = std::net::SocketAddrV4::new([198, 51, 100, 200].into(), 5060);
     for number in 0..50 {
-        let trunk = Phone { at: PBX, user: "trunk".to_owned(), agent: "friendly-scanner" };
+        let trunk = Phone {
+            at: PBX,
+            user: "trunk".to_owned(),
+            agent: "friendly-scanner",
+        };
         let authorization = wire.authorize(&trunk, "wrong", "n");
         let request = wire.register(&trunk, (number > 0).then_some(authorization.as_str()));
         wire.send(PBX, provider, &request);
@@ -265,7 +328,13 @@ fn the_failing_registration_of_our_own_pbx_is_no_attack() {
 
 #[test]
 fn local_addresses_are_never_blamed() {
-    for source in [[127, 0, 0, 1], PBX.ip().octets(), [0, 0, 0, 0], [255, 255, 255, 255], [224, 0, 0, 5]] {
+    for source in [
+        [127, 0, 0, 1],
+        PBX.ip().octets(),
+        [0, 0, 0, 0],
+        [255, 255, 255, 255],
+        [224, 0, 0, 5],
+    ] {
         let mut wire = wire();
         let mut scanner = phone(source, 5070, "100");
         scanner.agent = "friendly-scanner";
@@ -286,7 +355,14 @@ fn a_blocked_agent_is_soft_blocked_at_its_first_packet_and_blocked_once_proven()
     let found: Vec<_> = wire
         .verdicts
         .iter()
-        .map(|verdict| (verdict.packet, verdict.observed.evidence, verdict.seconds, verdict.observed.rule))
+        .map(|verdict| {
+            (
+                verdict.packet,
+                verdict.observed.evidence,
+                verdict.seconds,
+                verdict.observed.rule,
+            )
+        })
         .collect();
     assert_eq!(
         found,
@@ -307,17 +383,21 @@ fn a_blocked_agent_counts_in_requests_of_any_method_and_never_in_answers() {
         ("SUBSCRIBE", AttackKind::Other),
     ] {
         let mut wire = wire();
-        let request =
-            Request::new(method, "sip:100@198.51.100.10").header("User-Agent", "sipsak 0.9.6").build();
+        let request = Request::new(method, "sip:100@198.51.100.10")
+            .header("User-Agent", "sipsak 0.9.6")
+            .build();
         let scanner = phone(ATTACKER, 40_000, "100");
         wire.send(scanner.at, PBX, &request);
         assert_eq!(wire.verdicts.len(), 1);
         assert_eq!(wire.verdicts[0].observed.attack, kind);
     }
     let mut wire = wire();
-    let request = Request::new("OPTIONS", "sip:100@203.0.113.66").header("Call-ID", "x").build();
-    let answer =
-        Response::to(&sip::parse(&request).unwrap(), 200, "OK").header("User-Agent", "sipsak 0.9.6").build();
+    let request = Request::new("OPTIONS", "sip:100@203.0.113.66")
+        .header("Call-ID", "x")
+        .build();
+    let answer = Response::to(&sip::parse(&request).unwrap(), 200, "OK")
+        .header("User-Agent", "sipsak 0.9.6")
+        .build();
     wire.send(phone(ATTACKER, 5060, "100").at, PBX, &answer);
     wire.send(PBX, phone(ATTACKER, 5060, "100").at, &answer);
     assert_eq!(wire.verdicts, []);
@@ -326,15 +406,22 @@ fn a_blocked_agent_counts_in_requests_of_any_method_and_never_in_answers() {
 #[test]
 fn only_ports_of_the_policy_are_analysed() {
     let mut wire = wire();
-    let request =
-        Request::new("OPTIONS", "sip:100@198.51.100.10").header("User-Agent", "sipsak 0.9.6").build();
+    let request = Request::new("OPTIONS", "sip:100@198.51.100.10")
+        .header("User-Agent", "sipsak 0.9.6")
+        .build();
     let other_port = std::net::SocketAddrV4::new(*PBX.ip(), 5080);
     wire.send(phone(ATTACKER, 40_000, "100").at, other_port, &request);
     // To a phone that uses the SIP port: the request does not go to a server.
     wire.send(PBX, phone(ATTACKER, 40_000, "100").at, &request);
     assert_eq!(wire.verdicts, []);
-    let ports = vec![log_format::event::PortRange { first: 5080, last: 5089 }];
-    wire.engine.set_policy(Policy { sip_ports: ports, ..Policy::default() });
+    let ports = vec![log_format::event::PortRange {
+        first: 5080,
+        last: 5089,
+    }];
+    wire.engine.set_policy(Policy {
+        sip_ports: ports,
+        ..Policy::default()
+    });
     wire.send(phone(ATTACKER, 40_000, "100").at, other_port, &request);
     assert_eq!(wire.verdicts.len(), 1);
 }

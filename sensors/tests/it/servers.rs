@@ -30,16 +30,27 @@ const fn mac_of([.., last]: Address) -> [u8; 6] {
 
 /// A wire with the three servers. `change` gets the policy, whose first server is the attacker.
 fn wire_with(change: impl FnOnce(&mut Policy)) -> Wire {
-    let all = [(ATTACKER, "alpha"), (OWN.ip().octets(), "alpha"), (PBX.ip().octets(), "bravo")];
+    let all = [
+        (ATTACKER, "alpha"),
+        (OWN.ip().octets(), "alpha"),
+        (PBX.ip().octets(), "bravo"),
+    ];
     let server = |(address, customer): (Address, &str)| VirtualServer {
         customer: customer.to_owned(),
         addresses: vec![address.into()],
         allowed: Vec::new(),
-        nics: vec![GuestNic { mac: mac_of(address), only_to: None }],
+        nics: vec![GuestNic {
+            mac: mac_of(address),
+            only_to: None,
+        }],
     };
     let servers = all.map(server).to_vec();
     let never = all.map(|(address, _)| address.into()).to_vec();
-    let mut policy = Policy { servers, never, ..Policy::default() };
+    let mut policy = Policy {
+        servers,
+        never,
+        ..Policy::default()
+    };
     change(&mut policy);
     let mut wire = Wire::new(policy);
     wire.nics = all.map(|(address, _)| (address, mac_of(address))).to_vec();
@@ -65,7 +76,11 @@ fn options(wire: &mut Wire, from: SocketAddrV4, to: SocketAddrV4, user: &str, st
     wire.send(from, to, &request);
     wire.wait(Duration::from_millis(5));
     if let Some(status) = status {
-        wire.send(to, from, &Response::to(&sip::parse(&request).unwrap(), status, "Said").build());
+        wire.send(
+            to,
+            from,
+            &Response::to(&sip::parse(&request).unwrap(), status, "Said").build(),
+        );
     }
 }
 
@@ -73,11 +88,30 @@ fn options(wire: &mut Wire, from: SocketAddrV4, to: SocketAddrV4, user: &str, st
 fn verdicts(wire: &mut Wire) -> Vec<(IpAddr, IpAddr, Rule, Evidence, Sanction)> {
     wire.idle(Duration::from_secs(5));
     let observed = wire.verdicts.iter().map(|verdict| &verdict.observed);
-    observed.map(|seen| (seen.source, seen.victim, seen.rule, seen.evidence, seen.sanction)).collect()
+    observed
+        .map(|seen| {
+            (
+                seen.source,
+                seen.victim,
+                seen.rule,
+                seen.evidence,
+                seen.sanction,
+            )
+        })
+        .collect()
 }
 
-fn guessing(victim: SocketAddrV4, sanction: Sanction) -> (IpAddr, IpAddr, Rule, Evidence, Sanction) {
-    (ATTACKER.into(), (*victim.ip()).into(), Rule::BadRegistrations, Evidence::Proven, sanction)
+fn guessing(
+    victim: SocketAddrV4,
+    sanction: Sanction,
+) -> (IpAddr, IpAddr, Rule, Evidence, Sanction) {
+    (
+        ATTACKER.into(),
+        (*victim.ip()).into(),
+        Rule::BadRegistrations,
+        Evidence::Proven,
+        sanction,
+    )
 }
 
 #[test]
@@ -85,7 +119,12 @@ fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict()
     let mut wire = wire();
     // A server with many phones is one of our systems, and must still be blamed.
     for last in 1..=8 {
-        register_at(&mut wire, &phone([203, 0, 113, last], 5060, "100"), sip_at(ATTACKER), PASSWORD);
+        register_at(
+            &mut wire,
+            &phone([203, 0, 113, last], 5060, "100"),
+            sip_at(ATTACKER),
+            PASSWORD,
+        );
     }
     guess(&mut wire, ATTACKER, PBX, 9);
     assert!(!is_blocked(&wire));
@@ -93,9 +132,23 @@ fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict()
     guess(&mut wire, ATTACKER, OWN, 1);
     assert_eq!(verdicts(&mut wire), [guessing(PBX, Sanction::Block)]);
     guess(&mut wire, ATTACKER, OWN, 30);
-    assert_eq!(verdicts(&mut wire), [guessing(PBX, Sanction::Block), guessing(OWN, Sanction::Block)]);
-    assert!(wire.verdicts.iter().all(|verdict| verdict.is_between_servers));
-    assert_eq!(wire.auth_failures(wire.now), [], "the leader's sum has no victim");
+    assert_eq!(
+        verdicts(&mut wire),
+        [
+            guessing(PBX, Sanction::Block),
+            guessing(OWN, Sanction::Block)
+        ]
+    );
+    assert!(
+        wire.verdicts
+            .iter()
+            .all(|verdict| verdict.is_between_servers)
+    );
+    assert_eq!(
+        wire.auth_failures(wire.now),
+        [],
+        "the leader's sum has no victim"
+    );
 
     wire.engine.mark_unblocked(ATTACKER.into());
     guess(&mut wire, ATTACKER, PBX, 10);
@@ -104,13 +157,23 @@ fn a_server_has_the_budget_of_a_unknown_source_and_each_victim_its_own_verdict()
 
 #[test]
 fn within_a_customer_only_proven_guessing_is_blocked() {
-    let scanner = Phone { agent: "friendly-scanner", ..phone(ATTACKER, 5060, "100") };
+    let scanner = Phone {
+        agent: "friendly-scanner",
+        ..phone(ATTACKER, 5060, "100")
+    };
     for (victim, expected) in [(OWN, Sanction::Observe), (PBX, Sanction::SoftBlock)] {
         let mut wire = wire();
         let request = wire.register(&scanner, None);
         wire.send(scanner.at, victim, &request);
-        let sanctions: Vec<Sanction> = verdicts(&mut wire).iter().map(|verdict| verdict.4).collect();
-        assert_eq!((sanctions, wire.notes.len()), (vec![expected], 0), "{victim}");
+        let sanctions: Vec<Sanction> = verdicts(&mut wire)
+            .iter()
+            .map(|verdict| verdict.4)
+            .collect();
+        assert_eq!(
+            (sanctions, wire.notes.len()),
+            (vec![expected], 0),
+            "{victim}"
+        );
     }
 }
 
@@ -118,30 +181,58 @@ fn within_a_customer_only_proven_guessing_is_blocked() {
 fn honest_servers_cost_no_more_than_honest_unknown_sources() {
     let mut proxy = wire();
     for user in 200..206 {
-        register_at(&mut proxy, &phone(ATTACKER, 5060, &user.to_string()), PBX, PASSWORD);
+        register_at(
+            &mut proxy,
+            &phone(ATTACKER, 5060, &user.to_string()),
+            PBX,
+            PASSWORD,
+        );
     }
     guess(&mut proxy, ATTACKER, PBX, 100);
     assert!(!is_blocked(&proxy), "phones work through it");
     let known_sources = proxy.engine.drain_known_sources(proxy.now);
     assert_eq!(
-        Vec::from_iter(known_sources.iter().map(|pair| (pair.source, pair.accounts))),
+        Vec::from_iter(
+            known_sources
+                .iter()
+                .map(|pair| (pair.source, pair.accounts))
+        ),
         [(ATTACKER.into(), 6)]
     );
 
     let mut carrier = wire();
     options(&mut carrier, PBX, sip_at(ATTACKER), "ping", Some(200));
-    for number in 0..50 { refused_call(&mut carrier, sip_at(ATTACKER), &format!("5550{number}"), 404); }
+    for number in 0..50 {
+        refused_call(
+            &mut carrier,
+            sip_at(ATTACKER),
+            &format!("5550{number}"),
+            404,
+        );
+    }
     assert_eq!(verdicts(&mut carrier), []);
-    assert!(carrier.notes.iter().any(|note| note.observed.kind == NoteKind::BusinessPartner));
+    assert!(
+        carrier
+            .notes
+            .iter()
+            .any(|note| note.observed.kind == NoteKind::BusinessPartner)
+    );
 
     let mut stale = wire();
     for _ in 0..40 {
         register_at(&mut stale, &phone(ATTACKER, 5060, "trunk-0815"), PBX, "old");
         stale.idle(Duration::from_secs(60));
     }
-    let scopes: Vec<Scope> = stale.verdicts.iter().map(|verdict| verdict.observed.scope).collect();
+    let scopes: Vec<Scope> = stale
+        .verdicts
+        .iter()
+        .map(|verdict| verdict.observed.scope)
+        .collect();
     assert!(
-        !scopes.is_empty() && scopes.iter().all(|scope| *scope == Scope::AddressPort(5060)),
+        !scopes.is_empty()
+            && scopes
+                .iter()
+                .all(|scope| *scope == Scope::AddressPort(5060)),
         "{scopes:?}"
     );
 }
@@ -150,18 +241,39 @@ fn honest_servers_cost_no_more_than_honest_unknown_sources() {
 fn a_server_that_attacks_the_outside_is_named_and_not_blocked() {
     let mut guesser = wire();
     guess(&mut guesser, ATTACKER, CARRIER, 200);
-    assert_eq!(verdicts(&mut guesser), [guessing(CARRIER, Sanction::Observe)]);
+    assert_eq!(
+        verdicts(&mut guesser),
+        [guessing(CARRIER, Sanction::Observe)]
+    );
     assert_eq!(guesser.engine.systems(guesser.now), []);
 
     let mut walker = wire();
     let mut scanner = wire();
     for number in 0..=u8::MAX {
-        options(&mut walker, sip_at(ATTACKER), CARRIER, &number.to_string(), Some(404));
-        options(&mut scanner, sip_at(ATTACKER), sip_at([192, 0, 2, number]), "100", None);
+        options(
+            &mut walker,
+            sip_at(ATTACKER),
+            CARRIER,
+            &number.to_string(),
+            Some(404),
+        );
+        options(
+            &mut scanner,
+            sip_at(ATTACKER),
+            sip_at([192, 0, 2, number]),
+            "100",
+            None,
+        );
     }
     for (mut wire, rule) in [(walker, Rule::Enumeration), (scanner, Rule::Sweep)] {
-        let found: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.2, seen.3, seen.4)).collect();
-        assert_eq!(found, [(ATTACKER.into(), rule, Evidence::Proven, Sanction::Observe)]);
+        let found: Vec<_> = verdicts(&mut wire)
+            .iter()
+            .map(|seen| (seen.0, seen.2, seen.3, seen.4))
+            .collect();
+        assert_eq!(
+            found,
+            [(ATTACKER.into(), rule, Evidence::Proven, Sanction::Observe)]
+        );
     }
 }
 
@@ -170,24 +282,55 @@ fn dead_trunks_diallers_and_checks_of_peers_are_no_attacks_on_the_outside() {
     let mut wire = wire();
     for _ in 0..20 {
         for trunk in 0..40 {
-            register_at(&mut wire, &phone(ATTACKER, 5060, &format!("trunk{trunk}")), CARRIER, "old")
+            register_at(
+                &mut wire,
+                &phone(ATTACKER, 5060, &format!("trunk{trunk}")),
+                CARRIER,
+                "old",
+            )
         }
         wire.idle(Duration::from_secs(20));
     }
     for number in 0..500 {
-        let invite = first("INVITE", sip_at(ATTACKER), (CARRIER, &format!("0049{number}")), wire.fresh());
+        let invite = first(
+            "INVITE",
+            sip_at(ATTACKER),
+            (CARRIER, &format!("0049{number}")),
+            wire.fresh(),
+        );
         wire.send(sip_at(ATTACKER), CARRIER, &invite);
-        wire.send(CARRIER, sip_at(ATTACKER), &Response::to(&sip::parse(&invite).unwrap(), 404, "No").build());
+        wire.send(
+            CARRIER,
+            sip_at(ATTACKER),
+            &Response::to(&sip::parse(&invite).unwrap(), 404, "No").build(),
+        );
     }
     let checks = (0..=u8::MAX).map(|last| sip_at([203, 0, 113, last]));
-    let checks: Vec<_> =
-        checks.map(|to| (to, first("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh()))).collect();
-    for (to, request) in checks.iter() { wire.send(sip_at(ATTACKER), *to, request); }
+    let checks: Vec<_> = checks
+        .map(|to| {
+            (
+                to,
+                first("OPTIONS", sip_at(ATTACKER), (to, "ping"), wire.fresh()),
+            )
+        })
+        .collect();
+    for (to, request) in checks.iter() {
+        wire.send(sip_at(ATTACKER), *to, request);
+    }
     for (to, request) in &checks {
-        wire.send(*to, sip_at(ATTACKER), &Response::to(&sip::parse(request).unwrap(), 200, "OK").build());
+        wire.send(
+            *to,
+            sip_at(ATTACKER),
+            &Response::to(&sip::parse(request).unwrap(), 200, "OK").build(),
+        );
     }
     let registrar = sip_at([192, 0, 2, 6]);
-    register_at(&mut wire, &phone(ATTACKER, 5060, "200"), registrar, PASSWORD);
+    register_at(
+        &mut wire,
+        &phone(ATTACKER, 5060, "200"),
+        registrar,
+        PASSWORD,
+    );
     guess(&mut wire, ATTACKER, registrar, 100);
     assert_eq!(verdicts(&mut wire), []);
 }
@@ -202,12 +345,24 @@ fn a_forged_address_gives_no_proof_known_source_decoy_hit_or_block() {
         } else {
             wire.nics.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
         }
-        register_at(&mut wire, &phone(UNKNOWN_SOURCE, 5060, "100"), PBX, PASSWORD);
+        register_at(
+            &mut wire,
+            &phone(UNKNOWN_SOURCE, 5060, "100"),
+            PBX,
+            PASSWORD,
+        );
         options(&mut wire, sip_at(UNKNOWN_SOURCE), decoy, "100", None);
         guess(&mut wire, UNKNOWN_SOURCE, OWN, 100);
-        let blamed: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
+        let blamed: Vec<_> = verdicts(&mut wire)
+            .iter()
+            .map(|seen| (seen.0, seen.3, seen.4))
+            .collect();
         // The NIC shows which server has relayed or forged the guesses.
-        let server = (!is_marked).then_some((IpAddr::from(ATTACKER), Evidence::Unproven, Sanction::Observe));
+        let server = (!is_marked).then_some((
+            IpAddr::from(ATTACKER),
+            Evidence::Unproven,
+            Sanction::Observe,
+        ));
         assert_eq!(blamed, Vec::from_iter(server));
         assert_eq!(wire.auth_failures(wire.now), []);
         assert_eq!(wire.engine.drain_known_sources(wire.now), []);
@@ -226,28 +381,50 @@ fn a_server_cannot_have_its_neighbour_blamed() {
     let mut wire = wire();
     wire.nics[1].1 = mac_of(ATTACKER);
     guess(&mut wire, OWN.ip().octets(), PBX, 100);
-    assert!(verdicts(&mut wire).iter().all(|seen| (seen.0, seen.4) == (ATTACKER.into(), Sanction::Observe)));
+    assert!(
+        verdicts(&mut wire)
+            .iter()
+            .all(|seen| (seen.0, seen.4) == (ATTACKER.into(), Sanction::Observe))
+    );
     assert_eq!(wire.verdicts.len(), 1);
 }
 
 #[test]
 fn attacks_through_a_router_are_blocked_if_its_range_is_allowed_or_a_customer_has_copied_its_mac() {
-    let allowed = wire_with(|policy| policy.servers[0].allowed = vec!["203.0.113.0/24".parse().unwrap()]);
-    let copied =
-        wire_with(|policy| policy.servers[0].nics[0].only_to = Some(vec!["10.9.0.0/24".parse().unwrap()]));
+    let allowed =
+        wire_with(|policy| policy.servers[0].allowed = vec!["203.0.113.0/24".parse().unwrap()]);
+    let copied = wire_with(|policy| {
+        policy.servers[0].nics[0].only_to = Some(vec!["10.9.0.0/24".parse().unwrap()])
+    });
     for mut wire in [allowed, copied] {
         wire.nics.push((UNKNOWN_SOURCE, mac_of(ATTACKER)));
         guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
-        let blocked: Vec<_> = verdicts(&mut wire).iter().map(|seen| (seen.0, seen.3, seen.4)).collect();
-        assert_eq!(blocked, [(UNKNOWN_SOURCE.into(), Evidence::Proven, Sanction::Block)]);
+        let blocked: Vec<_> = verdicts(&mut wire)
+            .iter()
+            .map(|seen| (seen.0, seen.3, seen.4))
+            .collect();
+        assert_eq!(
+            blocked,
+            [(UNKNOWN_SOURCE.into(), Evidence::Proven, Sanction::Block)]
+        );
     }
 }
 
 #[test]
 fn the_partner_of_one_server_is_a_unknown_source_at_another() {
     let mut wire = wire();
-    options(&mut wire, sip_at(ATTACKER), sip_at(UNKNOWN_SOURCE), "100", Some(200));
-    assert!(wire.notes.iter().any(|note| note.observed.kind == NoteKind::BusinessPartner));
+    options(
+        &mut wire,
+        sip_at(ATTACKER),
+        sip_at(UNKNOWN_SOURCE),
+        "100",
+        Some(200),
+    );
+    assert!(
+        wire.notes
+            .iter()
+            .any(|note| note.observed.kind == NoteKind::BusinessPartner)
+    );
     guess(&mut wire, UNKNOWN_SOURCE, PBX, 10);
     assert!(is_blocked(&wire));
 }

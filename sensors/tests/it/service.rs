@@ -25,29 +25,57 @@ fn a_phone_counts_for_the_time_that_the_system_grants_and_is_then_lapsed_for_a_d
     let mut host = Host::new();
     assert_eq!(host.summary(), Summary::default());
     let sent = host.ask_to_register(7, 3_600);
-    host.answer(&sent, 200, &[("Contact", &format!("{};expires=60", contact(7)))]);
+    host.answer(
+        &sent,
+        200,
+        &[("Contact", &format!("{};expires=60", contact(7)))],
+    );
     let summary = host.after(59);
     assert_eq!(
         (summary.phones, summary.addresses, summary.sources),
         (Some(1), Some(1), vec![desk(7).into()])
     );
     let phone = host.tracker.phones(&SYSTEM, host.wire.now).remove(0);
-    assert_eq!([phone.account.visible(), phone.user_agent.visible()], ["7", "Desk 1"]);
-    let mut counts = |seconds| Some(host.after(seconds)).map(|summary| (summary.phones, summary.sources.len()));
-    assert_eq!([counts(1), counts(86_380), counts(20)], [(Some(0), 1), (Some(0), 1), (Some(0), 0)].map(Some));
+    assert_eq!(
+        [phone.account.visible(), phone.user_agent.visible()],
+        ["7", "Desk 1"]
+    );
+    let mut counts =
+        |seconds| Some(host.after(seconds)).map(|summary| (summary.phones, summary.sources.len()));
+    assert_eq!(
+        [counts(1), counts(86_380), counts(20)],
+        [(Some(0), 1), (Some(0), 1), (Some(0), 0)].map(Some)
+    );
 }
 
 #[test]
 fn phones_calls_and_trunks_that_the_last_release_has_saved_go_on() {
     let mut host = Host::new();
-    // Phone 1 has refreshed after 50 s, and has done so again during the upgrade. Phone 3 has lapsed.
+    // Phone 1 has refreshed after 50 s, and has done so again during the upgrade. Phone 3 has
+    // lapsed.
     host.wire.wait(Duration::from_secs(115));
-    host.tracker = Tracker::restore(include_bytes!("../../../tests/data/phones-1"), host.wire.now).unwrap();
+    host.tracker = Tracker::restore(
+        include_bytes!("../../../tests/data/phones-1"),
+        host.wire.now,
+    )
+    .unwrap();
     host.place(1, false);
-    let counts = |summary: &Summary| (summary.phones, summary.sources.len(), summary.calls, summary.failed_percent);
+    let counts = |summary: &Summary| {
+        (
+            summary.phones,
+            summary.sources.len(),
+            summary.calls,
+            summary.failed_percent,
+        )
+    };
     let before = host.summary();
     assert_eq!(counts(&before), (Some(2), 3, Some(1), Some(100)));
-    assert!(before.trunks.iter().any(|trunk| trunk.state == TrunkState::Registered));
+    assert!(
+        before
+            .trunks
+            .iter()
+            .any(|trunk| trunk.state == TrunkState::Registered)
+    );
 
     host.register(2, 600);
     host.register_trunk(&[200]);
@@ -56,8 +84,16 @@ fn phones_calls_and_trunks_that_the_last_release_has_saved_go_on() {
     let after = host.summary();
     assert_eq!(counts(&after), (Some(2), 3, Some(0), Some(50)));
     assert_eq!(
-        Vec::from_iter(after.trunks.iter().map(|trunk| (trunk.account.visible(), trunk.state))),
-        [(String::new(), TrunkState::Refused(403)), ("0".to_owned(), TrunkState::Registered)]
+        Vec::from_iter(
+            after
+                .trunks
+                .iter()
+                .map(|trunk| (trunk.account.visible(), trunk.state))
+        ),
+        [
+            (String::new(), TrunkState::Refused(403)),
+            ("0".to_owned(), TrunkState::Registered)
+        ]
     );
 }
 
@@ -65,15 +101,27 @@ fn phones_calls_and_trunks_that_the_last_release_has_saved_go_on() {
 fn an_account_has_the_contacts_that_the_system_lists() {
     let mut host = Host::new();
     let mut register = |number, listed: &[u16]| {
-        let sent = host.ask((desk(number), PBX), "REGISTER", &[("Contact", "<sip:0@192.168.1.5>")]);
-        let listed = Vec::from_iter(listed.iter().map(|number| format!("{};expires=60", contact(*number))));
+        let sent = host.ask(
+            (desk(number), PBX),
+            "REGISTER",
+            &[("Contact", "<sip:0@192.168.1.5>")],
+        );
+        let listed = Vec::from_iter(
+            listed
+                .iter()
+                .map(|number| format!("{};expires=60", contact(*number))),
+        );
         host.answer(&sent, 200, &[("Contact", &listed.join(", "))]);
         host.summary().sources
     };
     assert_eq!(register(3, &[3]), [desk(3).into()]);
     assert_eq!(register(6, &[3, 6]), [desk(3).into(), desk(6).into()]);
     assert_eq!(register(9, &[9, 6]), [desk(6).into(), desk(9).into()]);
-    let sent = host.ask((desk(3), PBX), "REGISTER", &[("Contact", "*"), ("Expires", "0")]);
+    let sent = host.ask(
+        (desk(3), PBX),
+        "REGISTER",
+        &[("Contact", "*"), ("Expires", "0")],
+    );
     host.answer(&sent, 200, &[]);
     assert_eq!(host.summary().sources, []);
 }
@@ -89,7 +137,10 @@ fn a_call_without_a_bye_ends_by_a_481_by_its_session_timer_or_after_four_hours()
     let refresh = host.in_call("timed", "UPDATE", false);
     host.answer(&probe, 481, &[]);
     host.answer(&refresh, 200, &[("x", "90")]);
-    assert_eq!([0, 121, 1, 14_217, 1].map(|seconds| host.after(seconds).calls), [2, 2, 1, 1, 0].map(Some));
+    assert_eq!(
+        [0, 121, 1, 14_217, 1].map(|seconds| host.after(seconds).calls),
+        [2, 2, 1, 1, 0].map(Some)
+    );
 }
 
 #[test]
@@ -138,7 +189,10 @@ fn a_trunk_is_refused_only_if_no_success_follows() {
     assert_eq!(refused[0].registrar.visible(), "192.0.2.9");
     host.register_trunk(&[401, 403]);
     let again = host.after(3_600).trunks.remove(0);
-    assert_eq!((again.state, again.since), (refused[0].state, refused[0].since));
+    assert_eq!(
+        (again.state, again.since),
+        (refused[0].state, refused[0].since)
+    );
     assert!(refused[0].tried_at < again.tried_at);
     host.ask_carrier(&[]);
     assert_eq!(
@@ -155,12 +209,23 @@ fn a_trunk_is_refused_only_if_no_success_follows() {
 fn neither_a_relayed_register_nor_a_response_with_another_branch_is_about_a_trunk() {
     let mut host = Host::new();
     host.register_trunk(&[200]);
-    let relayed =
-        host.ask_carrier(&[("Via", "SIP/2.0/UDP a;branch=z9hG4bKa, SIP/2.0/UDP b;branch=z9hG4bKb")]);
+    let relayed = host.ask_carrier(&[(
+        "Via",
+        "SIP/2.0/UDP a;branch=z9hG4bKa, SIP/2.0/UDP b;branch=z9hG4bKb",
+    )]);
     host.answer(&relayed, 403, &[]);
     let sent = host.ask_carrier(&[]);
-    let guessed = String::from_utf8_lossy(&sent.bytes).replace("z9hG4bK", "z9hG4bKx").into_bytes();
-    host.answer(&Sent { bytes: guessed, ..sent }, 403, &[]);
+    let guessed = String::from_utf8_lossy(&sent.bytes)
+        .replace("z9hG4bK", "z9hG4bKx")
+        .into_bytes();
+    host.answer(
+        &Sent {
+            bytes: guessed,
+            ..sent
+        },
+        403,
+        &[],
+    );
     host.answer(&sent, 200, &[]);
     assert_eq!(host.trunks_after(60), [TrunkState::Registered]);
 }
@@ -170,8 +235,11 @@ fn both_ends_forged_through_the_router_make_nothing_while_a_phone_next_door_coun
     let mut host = Host::new();
     let near = SocketAddrV4::new(Ipv4Addr::new(198, 51, 100, 77), 5060);
     let converse = |host: &mut Host| {
-        for (ends, method) in [((near, PBX), "REGISTER"), ((near, PBX), "INVITE"), ((PBX, near), "REGISTER")]
-        {
+        for (ends, method) in [
+            ((near, PBX), "REGISTER"),
+            ((near, PBX), "INVITE"),
+            ((PBX, near), "REGISTER"),
+        ] {
             let sent = host.ask(ends, method, &[("Contact", "<sip:0@near>")]);
             host.answer(&sent, 200, &[]);
         }
@@ -181,7 +249,10 @@ fn both_ends_forged_through_the_router_make_nothing_while_a_phone_next_door_coun
     assert_eq!(converse(&mut host), Summary::default());
     host.wire.nics = vec![(PBX.ip().octets(), [2; 6])];
     let genuine = converse(&mut host);
-    assert_eq!((genuine.phones, genuine.calls, genuine.trunks.len()), (Some(1), Some(1), 1));
+    assert_eq!(
+        (genuine.phones, genuine.calls, genuine.trunks.len()),
+        (Some(1), Some(1), 1)
+    );
 }
 
 #[test]
@@ -193,12 +264,22 @@ fn after_a_move_the_counts_are_unknown_until_every_phone_has_had_to_refresh() {
     host.place(1, false);
     host.register(2, 60);
     let summary = host.after(50);
-    assert_eq!((summary.phones, summary.addresses, summary.calls), (None, None, None));
+    assert_eq!(
+        (summary.phones, summary.addresses, summary.calls),
+        (None, None, None)
+    );
     host.register(2, 60);
     assert_eq!(host.after(10).phones, Some(1));
-    let slow = host.ask((desk(1), PBX), "REGISTER", &[("Contact", &contact(1)), ("CSeq", "40 REGISTER")]);
+    let slow = host.ask(
+        (desk(1), PBX),
+        "REGISTER",
+        &[("Contact", &contact(1)), ("CSeq", "40 REGISTER")],
+    );
     host.answer(&slow, 200, &[("Expires", "600")]);
-    assert_eq!([0, 540].map(|seconds| host.after(seconds).phones), [None, Some(1)]);
+    assert_eq!(
+        [0, 540].map(|seconds| host.after(seconds).phones),
+        [None, Some(1)]
+    );
 }
 
 #[test]
@@ -246,7 +327,10 @@ fn a_visitor_over_tls_makes_the_counts_unknown_only_if_it_returns() {
     host.visit(visitor(9));
     let summary = host.summary();
     assert_eq!((summary.phones, summary.known_phones), (None, 1));
-    assert_eq!(summary.outcomes.registrations, log_format::outcomes::Outcome::Works);
+    assert_eq!(
+        summary.outcomes.registrations,
+        log_format::outcomes::Outcome::Works
+    );
 }
 
 #[test]
@@ -272,7 +356,12 @@ fn without_a_sensor_the_counts_are_unknown() {
     let mut host = Host::new();
     host.register(1, 3_600);
     assert_eq!(host.summary().phones, Some(1));
-    assert_eq!(host.tracker.summary(&SYSTEM, host.wire.now.after(Duration::from_secs(121))).phones, None);
+    assert_eq!(
+        host.tracker
+            .summary(&SYSTEM, host.wire.now.after(Duration::from_secs(121)))
+            .phones,
+        None
+    );
 }
 
 #[test]
@@ -299,7 +388,10 @@ fn a_flood_of_refused_requests_displaces_nothing() {
     }
     host.register(1, 60);
     let summary = host.summary();
-    assert_eq!((summary.phones, summary.calls, summary.failed_percent), (Some(1), Some(1), None));
+    assert_eq!(
+        (summary.phones, summary.calls, summary.failed_percent),
+        (Some(1), Some(1), None)
+    );
 }
 
 #[derive(Debug, Clone)]

@@ -7,13 +7,21 @@ use crate::wire::{PBX, Wire, phone};
 
 /// Valid by the index, although Call-ID has a semicolon instead of its colon, or Call-ID or CSeq is
 /// missing.
-const WITHOUT_IDENTITY: [&str; 3] =
-    ["kamailio_invite5-callid.sip", "kamailio_rport.sip", "kamailio_short_reply.sip"];
+const WITHOUT_IDENTITY: [&str; 3] = [
+    "kamailio_invite5-callid.sip",
+    "kamailio_rport.sip",
+    "kamailio_short_reply.sip",
+];
 
 #[test]
-#[expect(clippy::disallowed_methods, reason = "a test is a shell: it reads the messages")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "a test is a shell: it reads the messages"
+)]
 fn torture_messages_are_read_if_valid_and_never_blamed() {
-    let Some(folder) = recordings("torture") else { return };
+    let Some(folder) = recordings("torture") else {
+        return;
+    };
     let index = table(&folder.join("INDEX.tsv"));
     for columns in &index {
         let [file, _origin, section, class, first_line, ..] = columns.as_slice() else {
@@ -23,7 +31,11 @@ fn torture_messages_are_read_if_valid_and_never_blamed() {
         let parsed = sip::parse(&bytes);
         if class.starts_with("valid") {
             let message = parsed.unwrap_or_else(|error| panic!("{file}: {error}"));
-            assert!(is_start_of(&message, first_line), "{file}: {:?}", message.start);
+            assert!(
+                is_start_of(&message, first_line),
+                "{file}: {:?}",
+                message.start
+            );
             let has_identity = message.call_id().is_some() && message.cseq().is_some();
             assert_ne!(
                 has_identity,

@@ -22,7 +22,8 @@ pub(crate) fn rows(path: &Path) -> Vec<Row> {
     table(path)
         .iter()
         .map(|columns| {
-            let [file, source, _victim, verdict, attack, agent, first, notes] = columns.as_slice() else {
+            let [file, source, _victim, verdict, attack, agent, first, notes] = columns.as_slice()
+            else {
                 panic!("a row has {} columns", columns.len());
             };
             Row {

@@ -82,12 +82,21 @@ impl Wire {
         self.frames += 1;
         let is_from = |source: &[u8; 4]| bytes.get(12..16) == Some(&source[..]);
         let is_marked = self.marked.as_ref().is_some_and(is_from);
-        let mac = self.nics.iter().find(|(source, _)| is_from(source)).map_or([4; 6], |(_, mac)| *mac);
-        let ethernet = (!self.nics.is_empty()).then(|| [&[4; 6][..], &mac, &[8, 0], bytes].concat());
+        let mac = self
+            .nics
+            .iter()
+            .find(|(source, _)| is_from(source))
+            .map_or([4; 6], |(_, mac)| *mac);
+        let ethernet =
+            (!self.nics.is_empty()).then(|| [&[4; 6][..], &mac, &[8, 0], bytes].concat());
         let bytes = ethernet.as_deref().unwrap_or(bytes);
         let frame = Frame {
             at: self.now,
-            link: if ethernet.is_some() { LinkType::Ethernet } else { LinkType::RawIp },
+            link: if ethernet.is_some() {
+                LinkType::Ethernet
+            } else {
+                LinkType::RawIp
+            },
             bytes: &bytes[..bytes.len().min(self.snap_length)],
             original_length: u32::try_from(bytes.len()).unwrap(),
             number: self.frames,
@@ -131,7 +140,12 @@ impl Wire {
     }
 
     /// Sends a datagram in two fragments.
-    pub(crate) fn send_in_fragments(&mut self, from: SocketAddrV4, to: SocketAddrV4, payload: &[u8]) {
+    pub(crate) fn send_in_fragments(
+        &mut self,
+        from: SocketAddrV4,
+        to: SocketAddrV4,
+        payload: &[u8],
+    ) {
         const FIRST: usize = 1_200;
         let whole = ipv4(from, to, payload);
         let (header, rest) = whole.split_at(20);
@@ -183,8 +197,14 @@ impl Wire {
     pub(crate) fn register(&mut self, phone: &Phone, authorization: Option<&str>) -> Vec<u8> {
         let number = self.fresh();
         let mut request = Request::new("REGISTER", "sip:pbx.example.net")
-            .header("Via", format!("SIP/2.0/UDP {};branch=z9hG4bK-{number};rport", phone.at))
-            .header("From", format!("<sip:{}@pbx.example.net>;tag=t{number}", phone.user))
+            .header(
+                "Via",
+                format!("SIP/2.0/UDP {};branch=z9hG4bK-{number};rport", phone.at),
+            )
+            .header(
+                "From",
+                format!("<sip:{}@pbx.example.net>;tag=t{number}", phone.user),
+            )
             .header("To", format!("<sip:{}@pbx.example.net>", phone.user))
             .header("Call-ID", format!("{number}@{}", phone.at.ip()))
             .header("CSeq", format!("{number} REGISTER"))
@@ -259,11 +279,15 @@ pub(crate) fn phone(address: [u8; 4], port: u16, user: &str) -> Phone {
 
 pub(crate) fn challenged(request: &Message<'_>, nonce: &str, more: &str) -> Vec<u8> {
     let value = format!("Digest realm=\"pbx.example.net\", nonce=\"{nonce}\", qop=\"auth\"{more}");
-    Response::to(request, 401, "Unauthorized").header("WWW-Authenticate", value).build()
+    Response::to(request, 401, "Unauthorized")
+        .header("WWW-Authenticate", value)
+        .build()
 }
 
 fn is_right(request: &Message<'_>) -> bool {
-    request.credentials().is_some_and(|credentials| digest::is_right(&credentials, PASSWORD, "REGISTER"))
+    request
+        .credentials()
+        .is_some_and(|credentials| digest::is_right(&credentials, PASSWORD, "REGISTER"))
 }
 
 /// A datagram in an IPv4 packet.

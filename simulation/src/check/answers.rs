@@ -28,7 +28,9 @@ impl Answers {
         for (id, told) in &self.committed {
             let found = ledger.command(*id);
             ensure(found == Some(*told), Checker::Answers, || {
-                format!("command {id} was answered as committed at {told}; the log has it at {found:?}")
+                format!(
+                    "command {id} was answered as committed at {told}; the log has it at {found:?}"
+                )
             })?;
         }
         Ok(())

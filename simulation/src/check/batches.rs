@@ -20,28 +20,39 @@ pub(super) struct Batches {
 impl Batches {
     pub(super) fn note(&mut self, submission: &Submission) {
         if let CommandBody::BlockAddresses { items, .. } = &submission.body {
-            self.asked.insert(submission.id, items.iter().map(|item| item.source).collect());
+            self.asked.insert(
+                submission.id,
+                items.iter().map(|item| item.source).collect(),
+            );
         }
     }
 
     /// Checks an entry that a host has applied.
     pub(super) fn check(&self, index: LogIndex, envelope: &Envelope) -> Result<(), Violation> {
-        let Some(asked) = self.asked.get(&envelope.command) else { return Ok(()) };
-        let blocks = envelope.events.iter().filter_map(|recorded| match &recorded.event {
-            Event::Denylist(DenylistEvent::AddressBlocked(blocked)) => Some((blocked.source, blocked.block)),
-            Event::Denylist(_) | Event::Attack(_) | Event::Settings(_) | Event::Host(_) => None,
-            Event::Membership(_)
-            | Event::Chapter(_)
-            | Event::Access(_)
-            | Event::Account(_)
-            | Event::Mail(_)
-            | Event::Feed(_)
-            | Event::License(_)
-            | Event::Compute(_)
-            | Event::Erased(_) => None,
-        });
+        let Some(asked) = self.asked.get(&envelope.command) else {
+            return Ok(());
+        };
+        let blocks = envelope
+            .events
+            .iter()
+            .filter_map(|recorded| match &recorded.event {
+                Event::Denylist(DenylistEvent::AddressBlocked(blocked)) => {
+                    Some((blocked.source, blocked.block))
+                }
+                Event::Denylist(_) | Event::Attack(_) | Event::Settings(_) | Event::Host(_) => None,
+                Event::Membership(_)
+                | Event::Chapter(_)
+                | Event::Access(_)
+                | Event::Account(_)
+                | Event::Mail(_)
+                | Event::Feed(_)
+                | Event::License(_)
+                | Event::Compute(_)
+                | Event::Erased(_) => None,
+            });
         let (sources, ids): (Vec<IpAddr>, BTreeSet<_>) = blocks.unzip();
-        let is_all = sources == *asked && ids.len() == asked.len() && envelope.events.len() == asked.len();
+        let is_all =
+            sources == *asked && ids.len() == asked.len() && envelope.events.len() == asked.len();
         ensure(is_all, Checker::Batches, || {
             format!("entry {index} blocks {sources:?}, of a batch that asked for {asked:?}")
         })

@@ -26,25 +26,38 @@ pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
     let signed = std::cell::RefCell::new(Signed::new());
     let check = |key: &[u8; 32], hash: &Hash, signature: &[u8]| {
         let known = ((*key, *hash), signature.to_vec());
-        *signed.borrow_mut().entry(known).or_insert_with(|| witness::is_signed(key, hash, signature))
+        *signed
+            .borrow_mut()
+            .entry(known)
+            .or_insert_with(|| witness::is_signed(key, hash, signature))
     };
     let mut chain: Vec<Hash> = Vec::new();
     for (id, host) in hosts {
         let (disk, data) = host.drive.place();
-        let report = disk.without_defects(|| verify::verify(disk, data, &check)).map_err(|error| {
-            Violation::new(Checker::Chapters, format!("host {id}'s disk cannot be verified: {error}"))
+        let report = disk
+            .without_defects(|| verify::verify(disk, data, &check))
+            .map_err(|error| {
+                Violation::new(
+                    Checker::Chapters,
+                    format!("host {id}'s disk cannot be verified: {error}"),
+                )
+            })?;
+        ensure(report.is_sound(), Checker::Chapters, || {
+            format!("host {id}'s disk: {:?}", report.problems)
         })?;
-        ensure(report.is_sound(), Checker::Chapters, || format!("host {id}'s disk: {:?}", report.problems))?;
         if let (Some(history), Some(node)) = (host.chapter_worker.history(), host.node()) {
             let states = disk.without_defects(|| node::state::verify(history, node.applied()));
-            let problems = states.map_or_else(|error| vec![format!("{error:#}")], |states| states.problems);
+            let problems =
+                states.map_or_else(|error| vec![format!("{error:#}")], |states| states.problems);
             ensure(problems.is_empty(), Checker::State, || {
                 format!("host {id}'s saved states: {problems:?}")
             })?;
         }
         let seals = disk
             .without_defects(|| chapter::seals(disk, data))
-            .map_err(|error| Violation::new(Checker::Chapters, format!("host {id}'s seals: {error}")))?;
+            .map_err(|error| {
+                Violation::new(Checker::Chapters, format!("host {id}'s seals: {error}"))
+            })?;
         for (place, seal) in seals.iter().enumerate() {
             let hash = seal.hash();
             match chain.get(place) {
@@ -60,7 +73,9 @@ pub(super) fn check(hosts: &[(HostId, &Host)]) -> Result<(), Violation> {
 
 /// Searches every byte of every disk for attacks that the log has erased.
 pub(super) fn check_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result<u64, Violation> {
-    let Some((upto, last)) = ledger.erased_upto() else { return Ok(0) };
+    let Some((upto, last)) = ledger.erased_upto() else {
+        return Ok(0);
+    };
     let mut erased = BTreeSet::new();
     for envelope in ledger.envelopes_upto(last) {
         for recorded in &envelope.events {
@@ -80,19 +95,24 @@ pub(super) fn check_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result
                 found.get_or_insert_with(|| format!("{} is still there", path.display()));
             }
             if let Some(number) = canaries(bytes).find(|number| erased.contains(number)) {
-                found.get_or_insert_with(|| format!("attack {} is still in {}", number.0, path.display()));
+                found.get_or_insert_with(|| {
+                    format!("attack {} is still in {}", number.0, path.display())
+                });
             }
         });
         for name in state::list(disk, data).unwrap_or_default() {
             let mut frames = Reader::open(disk, data, name).ok();
             while let Some(Ok(frame)) = frames.as_mut().map(Reader::frame) {
                 let number = canaries(&frame).find(|number| erased.contains(number));
-                found = found
-                    .or(number.map(|number| format!("attack {} is still in the state {name}", number.0)));
+                found = found.or(number
+                    .map(|number| format!("attack {} is still in the state {name}", number.0)));
             }
         }
         ensure(found.is_none(), Checker::Erasure, || {
-            format!("erased up to chapter {upto}, but on host {id}'s disk {}", found.unwrap_or_default())
+            format!(
+                "erased up to chapter {upto}, but on host {id}'s disk {}",
+                found.unwrap_or_default()
+            )
         })?;
     }
     Ok(erased.len() as u64)
@@ -101,9 +121,13 @@ pub(super) fn check_erased(ledger: &Ledger, hosts: &[(HostId, &Host)]) -> Result
 /// Whether a file holds attacks that should be erased. They are compressed there, so a search of
 /// its bytes does not find them.
 fn is_erased_file(path: &Path, data: &Path, upto: ChapterNumber) -> bool {
-    let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+    let name = path
+        .file_name()
+        .and_then(|name| name.to_str())
+        .unwrap_or_default();
     let of = |number: u64| chapter::directory_of(data, ChapterNumber::new(number));
-    name.starts_with("attack.zst") && (1..=upto.get()).any(|number| path.parent() == Some(&of(number)))
+    name.starts_with("attack.zst")
+        && (1..=upto.get()).any(|number| path.parent() == Some(&of(number)))
 }
 
 /// The attacks whose texts appear in these bytes.
@@ -111,10 +135,14 @@ fn canaries(bytes: &[u8]) -> impl Iterator<Item = ObservationNumber> {
     let mut rest = bytes;
     std::iter::from_fn(move || {
         loop {
-            let at = rest.iter().position(|byte| Some(byte) == CANARY.as_bytes().first())?;
+            let at = rest
+                .iter()
+                .position(|byte| Some(byte) == CANARY.as_bytes().first())?;
             let here = rest.get(at..).unwrap_or_default();
             rest = here.get(1..).unwrap_or_default();
-            let text = here.get(..CANARY.len() + 8).and_then(|text| std::str::from_utf8(text).ok());
+            let text = here
+                .get(..CANARY.len() + 8)
+                .and_then(|text| std::str::from_utf8(text).ok());
             if let Some(number) = text.and_then(ObservationNumber::of_text) {
                 return Some(number);
             }

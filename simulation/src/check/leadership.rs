@@ -21,13 +21,25 @@ pub(super) struct Leadership {
 }
 
 impl Leadership {
-    pub(super) fn check(&mut self, host: HostId, process_id: ProcessId, status: &Status) -> Result<(), Violation> {
+    pub(super) fn check(
+        &mut self,
+        host: HostId,
+        process_id: ProcessId,
+        status: &Status,
+    ) -> Result<(), Violation> {
         if status.role == Role::Leader {
             let is_new = !self.leaders.contains_key(&status.term);
             let leader = *self.leaders.entry(status.term).or_insert(host);
-            ensure(!is_new || self.is_elected(host, status), Checker::Members, || {
-                format!("host {host} leads term {} without a majority of {:?}", status.term, status.voters)
-            })?;
+            ensure(
+                !is_new || self.is_elected(host, status),
+                Checker::Members,
+                || {
+                    format!(
+                        "host {host} leads term {} without a majority of {:?}",
+                        status.term, status.voters
+                    )
+                },
+            )?;
             ensure(leader == host, Checker::Leadership, || {
                 format!("hosts {leader} and {host} lead term {}", status.term)
             })?;
@@ -42,8 +54,9 @@ impl Leadership {
 
     /// Whether a majority of the voters has voted for a host.
     fn is_elected(&self, host: HostId, status: &Status) -> bool {
-        let has_voted =
-            |voter: &&HostId| **voter == host || self.votes.get(&(**voter, status.term)) == Some(&host);
+        let has_voted = |voter: &&HostId| {
+            **voter == host || self.votes.get(&(**voter, status.term)) == Some(&host)
+        };
         status.voters.len() < 2 * status.voters.iter().filter(has_voted).count()
     }
 
@@ -55,21 +68,42 @@ impl Leadership {
         status: &Status,
         committed: LogPosition,
     ) -> Result<(), Violation> {
-        if status.role != Role::Leader || status.term <= committed.term || !self.seen.insert(status.term) {
+        if status.role != Role::Leader
+            || status.term <= committed.term
+            || !self.seen.insert(status.term)
+        {
             return Ok(());
         }
         // Entries that are not on the leader's disk yet are from its own term.
-        let term = host.drive.reader().and_then(|reader| reader.term(committed.index));
+        let term = host
+            .drive
+            .reader()
+            .and_then(|reader| reader.term(committed.index));
         ensure(committed.index <= status.last, Checker::Leadership, || {
-            format!("host {id} leads term {} without entry {committed}", status.term)
+            format!(
+                "host {id} leads term {} without entry {committed}",
+                status.term
+            )
         })?;
-        ensure(term.is_none_or(|term| term == committed.term), Checker::Leadership, || {
-            format!("host {id} leads term {} with another entry than {committed}", status.term)
-        })
+        ensure(
+            term.is_none_or(|term| term == committed.term),
+            Checker::Leadership,
+            || {
+                format!(
+                    "host {id} leads term {} with another entry than {committed}",
+                    status.term
+                )
+            },
+        )
     }
 
     /// Checks a guarantee of a host against its disk.
-    pub(super) fn promised(&mut self, host: HostId, promise: Promise, held: Held) -> Result<(), Violation> {
+    pub(super) fn promised(
+        &mut self,
+        host: HostId,
+        promise: Promise,
+        held: Held,
+    ) -> Result<(), Violation> {
         let on_disk = held.hard_state;
         match promise {
             Promise::Vote { term, candidate } => {
@@ -77,17 +111,24 @@ impl Leadership {
                 ensure(given == candidate, Checker::Durability, || {
                     format!("host {host} votes for {given} and for {candidate} in term {term}")
                 })?;
-                let holds = term < on_disk.term || (term, Some(candidate)) == (on_disk.term, on_disk.vote);
+                let holds =
+                    term < on_disk.term || (term, Some(candidate)) == (on_disk.term, on_disk.vote);
                 ensure(holds, Checker::Durability, || {
-                    format!("host {host} votes for {candidate} in term {term}; its disk says {on_disk:?}")
+                    format!(
+                        "host {host} votes for {candidate} in term {term}; its disk says {on_disk:?}"
+                    )
                 })
             }
             // In a later term, another leader may have replaced the entries.
-            Promise::Entries { term, upto } => {
-                ensure(upto <= held.last.index || term < on_disk.term, Checker::Durability, || {
-                    format!("host {host} has entries up to {upto} in term {term}; its disk says {held:?}")
-                })
-            }
+            Promise::Entries { term, upto } => ensure(
+                upto <= held.last.index || term < on_disk.term,
+                Checker::Durability,
+                || {
+                    format!(
+                        "host {host} has entries up to {upto} in term {term}; its disk says {held:?}"
+                    )
+                },
+            ),
         }
     }
 }

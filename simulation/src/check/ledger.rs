@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use consensus::core::members_after;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, AttackEvent, BlockReason, ChapterEvent, Class, DenyReason, DenylistEvent, Event, HostEvent,
-    MembershipEvent, ReleaseCause,
+    Actor, AttackEvent, BlockReason, ChapterEvent, Class, DenyReason, DenylistEvent, Event,
+    HostEvent, MembershipEvent, ReleaseCause,
 };
 use log_format::ids::{ChapterNumber, CommandId, HostId, LogIndex, Term};
 use log_format::time::Timestamp;
@@ -48,7 +48,10 @@ pub(super) struct Ledger {
 impl Ledger {
     /// An empty log with these members.
     pub(super) fn new(members: ConfState) -> Self {
-        Self { members, ..Self::default() }
+        Self {
+            members,
+            ..Self::default()
+        }
     }
 
     /// The members of consensus after the last entry.
@@ -66,8 +69,14 @@ impl Ledger {
     }
 
     pub(super) fn last_position(&self) -> LogPosition {
-        let term = self.entries.last().map_or(Term::default(), |entry| entry.term);
-        LogPosition { term, index: self.last() }
+        let term = self
+            .entries
+            .last()
+            .map_or(Term::default(), |entry| entry.term);
+        LogPosition {
+            term,
+            index: self.last(),
+        }
     }
 
     /// The state hash after an entry, if hosts are compared there. The first host to stop there
@@ -76,7 +85,9 @@ impl Ledger {
         if index == self.last() && index.get().is_multiple_of(COMPARED_EVERY) {
             let model = &self.model;
             let views = &self.views;
-            self.hashes.entry(index).or_insert_with(|| projections::state_hash(model, views));
+            self.hashes
+                .entry(index)
+                .or_insert_with(|| projections::state_hash(model, views));
         }
         self.hashes.get(&index).copied()
     }
@@ -96,9 +107,16 @@ impl Ledger {
     ) -> Result<Option<Envelope>, Violation> {
         let envelope = envelope(&entry)?;
         if let Some(held) = place(entry.index).and_then(|place| self.entries.get(place)) {
-            ensure(*held == entry || self.is_erased_form(held, &entry)?, Checker::Log, || {
-                format!("host {host} applied another entry {} than others", entry.index)
-            })?;
+            ensure(
+                *held == entry || self.is_erased_form(held, &entry)?,
+                Checker::Log,
+                || {
+                    format!(
+                        "host {host} applied another entry {} than others",
+                        entry.index
+                    )
+                },
+            )?;
             return Ok(envelope);
         }
         ensure(entry.index == self.last().next(), Checker::Log, || {
@@ -114,8 +132,12 @@ impl Ledger {
 
     /// Whether `entry` is what remains of an entry after its attacks were erased.
     fn is_erased_form(&self, held: &LogEntry, entry: &LogEntry) -> Result<bool, Violation> {
-        let is_due = self.erased_upto().is_some_and(|(_, last)| held.index <= last);
-        let (Some(whole), Some(left)) = (envelope(held)?, envelope(entry)?) else { return Ok(false) };
+        let is_due = self
+            .erased_upto()
+            .is_some_and(|(_, last)| held.index <= last);
+        let (Some(whole), Some(left)) = (envelope(held)?, envelope(entry)?) else {
+            return Ok(false);
+        };
         let is_left = |(whole, left): (&Recorded, &Recorded)| {
             if let Event::Erased(kind) = left.event {
                 return whole.event.kind() == kind && whole.class() == Class::Attack;
@@ -142,7 +164,10 @@ impl Ledger {
 
     /// The envelopes up to an entry, including data that was erased later.
     pub(super) fn envelopes_upto(&self, last: LogIndex) -> impl Iterator<Item = Envelope> {
-        let entries = self.entries.iter().take_while(move |entry| entry.index <= last);
+        let entries = self
+            .entries
+            .iter()
+            .take_while(move |entry| entry.index <= last);
         entries.filter_map(|entry| envelope(entry).ok().flatten())
     }
 
@@ -156,25 +181,39 @@ impl Ledger {
     fn check_states(&mut self, event: &ChapterEvent) -> Result<(), Violation> {
         if let ChapterEvent::Cut(cut) = event {
             let mut folded = std::mem::take(&mut self.chapter_end);
-            let entries = self.envelopes_after(folded.applied()).take_while(|(index, _)| *index <= cut.last);
+            let entries = self
+                .envelopes_after(folded.applied())
+                .take_while(|(index, _)| *index <= cut.last);
             for (index, envelope) in entries {
                 folded.fold(index, &envelope);
             }
-            let frames = folded.hashed_frames().map_err(|error| Violation::new(Checker::State, error))?;
-            self.saved.insert(cut.chapter, log_format::state::hash(&frames));
+            let frames = folded
+                .hashed_frames()
+                .map_err(|error| Violation::new(Checker::State, error))?;
+            self.saved
+                .insert(cut.chapter, log_format::state::hash(&frames));
             self.chapter_end = folded;
         }
-        let ChapterEvent::StateSaved(saved) = event else { return Ok(()) };
-        ensure(self.saved.get(&saved.chapter) == Some(&saved.hash), Checker::State, || {
-            format!(
-                "host {}'s saved state of chapter {} is not the fold of the log",
-                saved.host, saved.chapter
-            )
-        })
+        let ChapterEvent::StateSaved(saved) = event else {
+            return Ok(());
+        };
+        ensure(
+            self.saved.get(&saved.chapter) == Some(&saved.hash),
+            Checker::State,
+            || {
+                format!(
+                    "host {}'s saved state of chapter {} is not the fold of the log",
+                    saved.host, saved.chapter
+                )
+            },
+        )
     }
 
     /// The envelopes after an entry.
-    pub(super) fn envelopes_after(&self, index: LogIndex) -> impl Iterator<Item = (LogIndex, Envelope)> {
+    pub(super) fn envelopes_after(
+        &self,
+        index: LogIndex,
+    ) -> impl Iterator<Item = (LogIndex, Envelope)> {
         let entries = self.entries.iter().skip(place(index.next()).unwrap_or(0));
         entries.filter_map(|entry| Some((entry.index, envelope(entry).ok()??)))
     }
@@ -185,15 +224,30 @@ impl Ledger {
         envelope: &Envelope,
         observations: &mut Observations,
     ) -> Result<(), Violation> {
-        ensure(self.last_accepted_at < envelope.accepted_at, Checker::Time, || {
-            format!("entry {index} at {} after {}", envelope.accepted_at, self.last_accepted_at)
-        })?;
+        ensure(
+            self.last_accepted_at < envelope.accepted_at,
+            Checker::Time,
+            || {
+                format!(
+                    "entry {index} at {} after {}",
+                    envelope.accepted_at, self.last_accepted_at
+                )
+            },
+        )?;
         self.last_accepted_at = envelope.accepted_at;
         if envelope.command != HOUSEKEEPING {
-            once(&mut self.commands, envelope.command, index, || format!("command {}", envelope.command))?;
+            once(&mut self.commands, envelope.command, index, || {
+                format!("command {}", envelope.command)
+            })?;
         }
-        if let Some(submission) = envelope.events.first().and_then(|recorded| submission_of(&recorded.event)) {
-            once(&mut self.submissions, submission, index, || format!("wish {}", submission.0))?;
+        if let Some(submission) = envelope
+            .events
+            .first()
+            .and_then(|recorded| submission_of(&recorded.event))
+        {
+            once(&mut self.submissions, submission, index, || {
+                format!("wish {}", submission.0)
+            })?;
         }
         for recorded in &envelope.events {
             if let Some(number) = observation_of(&recorded.event) {
@@ -236,14 +290,18 @@ fn once<K: Ord>(
 ) -> Result<(), Violation> {
     match seen.insert(key, index) {
         None => Ok(()),
-        Some(first) => {
-            Err(Violation::new(Checker::Once, format!("{} took effect at {first} and {index}", what())))
-        }
+        Some(first) => Err(Violation::new(
+            Checker::Once,
+            format!("{} took effect at {first} and {index}", what()),
+        )),
     }
 }
 
 fn place(index: LogIndex) -> Option<usize> {
-    index.get().checked_sub(1).and_then(|place| usize::try_from(place).ok())
+    index
+        .get()
+        .checked_sub(1)
+        .and_then(|place| usize::try_from(place).ok())
 }
 
 /// The number of the request in the name of an event's actor.
@@ -286,7 +344,12 @@ fn submission_of(event: &Event) -> Option<WishNumber> {
     };
     match by {
         Actor::System => None,
-        Actor::Administrator(name) => name.visible().strip_prefix("wish-")?.parse().ok().map(WishNumber),
+        Actor::Administrator(name) => name
+            .visible()
+            .strip_prefix("wish-")?
+            .parse()
+            .ok()
+            .map(WishNumber),
     }
 }
 
@@ -294,8 +357,12 @@ fn submission_of(event: &Event) -> Option<WishNumber> {
 fn observation_of(event: &Event) -> Option<ObservationNumber> {
     match event {
         Event::Attack(AttackEvent::Observed(attack)) => ObservationNumber::of_attack(attack),
-        Event::Attack(AttackEvent::Noted(noted)) => ObservationNumber::of_text(&noted.user_agent.visible()),
-        Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => ObservationNumber::of_auth_failures(counted),
+        Event::Attack(AttackEvent::Noted(noted)) => {
+            ObservationNumber::of_text(&noted.user_agent.visible())
+        }
+        Event::Attack(AttackEvent::AuthFailuresCounted(counted)) => {
+            ObservationNumber::of_auth_failures(counted)
+        }
         Event::Attack(AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_)) => None,
         Event::Denylist(_) | Event::Settings(_) | Event::Host(_) => None,
         Event::Membership(_)

@@ -36,7 +36,10 @@ pub(super) fn is_linearizable<K: Effect, S: Ord + Clone>(
     initial: S,
     apply: impl Fn(&S, &K) -> Option<S>,
 ) -> bool {
-    let all = operations.iter().enumerate().fold(0_u128, |bits, (at, _)| bits | 1 << at);
+    let all = operations
+        .iter()
+        .enumerate()
+        .fold(0_u128, |bits, (at, _)| bits | 1 << at);
     let mut dead_ends = BTreeSet::new();
     let mut open = vec![(0_u128, initial)];
     while let Some((done, state)) = open.pop() {
@@ -46,13 +49,25 @@ pub(super) fn is_linearizable<K: Effect, S: Ord + Clone>(
         if !dead_ends.insert((done, state.clone())) {
             continue;
         }
-        let left = || operations.iter().enumerate().filter(move |(at, _)| done & (1 << at) == 0);
+        let left = || {
+            operations
+                .iter()
+                .enumerate()
+                .filter(move |(at, _)| done & (1 << at) == 0)
+        };
         // The operation that was answered first must come before all that were called after its
         // answer.
-        let first_answer = left().map(|(_, operation)| operation.answered).min().unwrap_or_default();
+        let first_answer = left()
+            .map(|(_, operation)| operation.answered)
+            .min()
+            .unwrap_or_default();
         let next = left().filter(|(_, operation)| operation.called <= first_answer);
         let next = next.filter_map(|(at, operation)| {
-            Some((operation.kind.is_read(), done | 1 << at, apply(&state, &operation.kind)?))
+            Some((
+                operation.kind.is_read(),
+                done | 1 << at,
+                apply(&state, &operation.kind)?,
+            ))
         });
         let next: Vec<(bool, u128, S)> = next.collect();
         match next.iter().find(|(is_read, ..)| *is_read) {
@@ -96,25 +111,41 @@ pub(super) struct Changes {
 
 impl Changes {
     pub(super) fn note(&mut self, submission: &Submission, outcome: &Outcome, at: Duration) {
-        let (CommandBody::ChangeSettings { expected_version, .. }, Outcome::Committed { .. }) =
-            (&submission.body, outcome)
+        let (
+            CommandBody::ChangeSettings {
+                expected_version, ..
+            },
+            Outcome::Committed { .. },
+        ) = (&submission.body, outcome)
         else {
             return;
         };
-        let kind = Use::Change { expected: *expected_version };
-        self.operations.push(Operation { called: submission.made, answered: at, kind });
+        let kind = Use::Change {
+            expected: *expected_version,
+        };
+        self.operations.push(Operation {
+            called: submission.made,
+            answered: at,
+            kind,
+        });
     }
 
     pub(super) fn note_read(&mut self, called: Duration, answered: Duration, version: u64) {
         // Reserves space for all changes. Without one of them, later reads would be inexplicable.
         if self.operations.len() < MOST - MOST_CHANGES {
-            self.operations.push(Operation { called, answered, kind: Use::Read { version } });
+            self.operations.push(Operation {
+                called,
+                answered,
+                kind: Use::Read { version },
+            });
         }
     }
 
     pub(super) fn check(&self) -> Result<(), Violation> {
         let holds = is_linearizable(&self.operations, 0, Use::apply);
-        ensure(holds, Checker::Linear, || format!("no order explains {:?}", self.operations))
+        ensure(holds, Checker::Linear, || {
+            format!("no order explains {:?}", self.operations)
+        })
     }
 }
 
@@ -144,7 +175,11 @@ mod tests {
     fn operation(called: u64, answered: u64, kind: Kind) -> Operation<Kind> {
         let called = Duration::from_secs(called);
         let answered = Duration::from_secs(answered);
-        Operation { called, answered, kind }
+        Operation {
+            called,
+            answered,
+            kind,
+        }
     }
 
     #[test]
@@ -161,7 +196,9 @@ mod tests {
 
     #[test]
     fn very_many_overlapping_reads_are_looked_at_in_no_time() {
-        let mut history: Vec<_> = (0..100).map(|at| operation(at, 500, Kind::Read(at as u8 / 50))).collect();
+        let mut history: Vec<_> = (0..100)
+            .map(|at| operation(at, 500, Kind::Read(at as u8 / 50)))
+            .collect();
         history.push(operation(10, 400, Kind::Write(1)));
         assert!(is_linearizable(&history, 0, apply));
         history.push(operation(600, 601, Kind::Read(0)));
@@ -170,10 +207,16 @@ mod tests {
 
     #[test]
     fn a_read_of_what_was_there_before_an_answered_write_is_found() {
-        let history = [operation(0, 1, Kind::Write(1)), operation(2, 3, Kind::Read(0))];
+        let history = [
+            operation(0, 1, Kind::Write(1)),
+            operation(2, 3, Kind::Read(0)),
+        ];
         assert!(!is_linearizable(&history, 0, apply));
-        let back =
-            [operation(0, 9, Kind::Write(1)), operation(1, 2, Kind::Read(1)), operation(3, 4, Kind::Read(0))];
+        let back = [
+            operation(0, 9, Kind::Write(1)),
+            operation(1, 2, Kind::Read(1)),
+            operation(3, 4, Kind::Read(0)),
+        ];
         assert!(!is_linearizable(&back, 0, apply));
     }
 }

@@ -19,7 +19,10 @@ impl Quorum {
     pub(crate) fn of(node: &Node) -> Self {
         let status = node.consensus();
         let members = node.model().members();
-        let capable = node.model().members().filter(|member| member.role == HostRole::VoterCapable);
+        let capable = node
+            .model()
+            .members()
+            .filter(|member| member.role == HostRole::VoterCapable);
         Self {
             voters: status.voters,
             learners: status.learners,
@@ -30,9 +33,12 @@ impl Quorum {
 
     /// Whether all members participate, and the largest odd number of capable ones has a vote.
     pub(crate) fn is_right(&self) -> bool {
-        let taking_part: BTreeSet<HostId> = self.voters.iter().chain(&self.learners).copied().collect();
+        let taking_part: BTreeSet<HostId> =
+            self.voters.iter().chain(&self.learners).copied().collect();
         // A simple count that shares no code with the planner.
-        let most = (1..=self.capable.len()).rfind(|count| count % 2 == 1).unwrap_or(0);
+        let most = (1..=self.capable.len())
+            .rfind(|count| count % 2 == 1)
+            .unwrap_or(0);
         taking_part == self.members
             && self.voters.iter().all(|voter| self.capable.contains(voter))
             && self.voters.len() == most

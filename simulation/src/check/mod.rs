@@ -100,7 +100,10 @@ pub struct Violation {
 
 impl Violation {
     pub(crate) fn new(checker: Checker, detail: impl fmt::Display) -> Self {
-        Self { checker, detail: detail.to_string() }
+        Self {
+            checker,
+            detail: detail.to_string(),
+        }
     }
 }
 
@@ -110,7 +113,14 @@ pub(crate) fn ensure(
     checker: Checker,
     detail: impl FnOnce() -> String,
 ) -> Result<(), Violation> {
-    if holds { Ok(()) } else { Err(Violation { checker, detail: detail() }) }
+    if holds {
+        Ok(())
+    } else {
+        Err(Violation {
+            checker,
+            detail: detail(),
+        })
+    }
 }
 
 /// The state of all checks in a run.
@@ -138,7 +148,10 @@ impl Checks {
     /// Starts with only the founders of the cluster.
     pub(crate) fn new(founders: &[HostId]) -> Self {
         let members = ConfState::new(founders.iter().copied(), []);
-        Self { ledger: Ledger::new(members), ..Self::default() }
+        Self {
+            ledger: Ledger::new(members),
+            ..Self::default()
+        }
     }
 
     /// The members of consensus, according to the most advanced host.
@@ -167,7 +180,12 @@ impl Checks {
     }
 
     /// Notes an observation on a host.
-    pub(crate) fn observed(&mut self, host: HostId, process_id: ProcessId, number: ObservationNumber) {
+    pub(crate) fn observed(
+        &mut self,
+        host: HostId,
+        process_id: ProcessId,
+        number: ObservationNumber,
+    ) {
         self.observations.made(host, process_id, number);
     }
 
@@ -201,15 +219,25 @@ impl Checks {
 
     /// Checks a host after an iteration of its event loop.
     pub(crate) fn after_iteration(&mut self, id: HostId, host: &Host) -> Result<(), Violation> {
-        let Some(node) = host.node() else { return Ok(()) };
+        let Some(node) = host.node() else {
+            return Ok(());
+        };
         let status = node.consensus();
         self.leadership.check(id, host.process_id(), &status)?;
-        self.leadership.check_log(id, host, &status, self.ledger.last_position())?;
+        self.leadership
+            .check_log(id, host, &status, self.ledger.last_position())?;
         let applied = node.applied();
         let watched = self.watch(id, host.process_id());
-        ensure(watched.applied <= applied && applied <= status.commit, Checker::Leadership, || {
-            format!("host {id} applied {applied} of {}, after {}", status.commit, watched.applied)
-        })?;
+        ensure(
+            watched.applied <= applied && applied <= status.commit,
+            Checker::Leadership,
+            || {
+                format!(
+                    "host {id} applied {applied} of {}, after {}",
+                    status.commit, watched.applied
+                )
+            },
+        )?;
         if watched.applied == applied {
             return Ok(());
         }
@@ -234,19 +262,34 @@ impl Checks {
     }
 
     /// Reads the newly applied entries from the host's own disk.
-    fn read_applied(&mut self, id: HostId, host: &Host, applied: LogIndex) -> Result<(), Violation> {
+    fn read_applied(
+        &mut self,
+        id: HostId,
+        host: &Host,
+        applied: LogIndex,
+    ) -> Result<(), Violation> {
         let from = self.watch(id, host.process_id()).applied.next();
         // A host that has started from another host's state has yet to fetch the old chapters.
         let is_whole = host.node().is_some_and(Node::has_whole_log);
-        let first =
-            if is_whole { from } else { from.max(host.awaited_upto().min(self.ledger.last()).next()) };
+        let first = if is_whole {
+            from
+        } else {
+            from.max(host.awaited_upto().min(self.ledger.last()).next())
+        };
         let mut read = durable(id, host, first, applied)?.into_iter();
         for index in (from.get()..=applied.get()).map(LogIndex::new) {
             let stored = if first <= index { read.next() } else { None };
-            let mut envelope =
-                stored.map(|entry| self.ledger.take(id, entry, &mut self.observations)).transpose()?.flatten();
+            let mut envelope = stored
+                .map(|entry| self.ledger.take(id, entry, &mut self.observations))
+                .transpose()?
+                .flatten();
             let is_erased = |recorded: &Recorded| matches!(recorded.event, Event::Erased(_));
-            if index < first || envelope.iter().flat_map(|envelope| &envelope.events).any(is_erased) {
+            if index < first
+                || envelope
+                    .iter()
+                    .flat_map(|envelope| &envelope.events)
+                    .any(is_erased)
+            {
                 envelope = self.ledger.envelope_at(index);
                 self.watch(id, host.process_id()).lacks_erased |= first <= index;
             }
@@ -263,11 +306,16 @@ impl Checks {
         let applied = node.applied();
         // Until the host applies the erasure itself, it knows less than hosts that saw the erased
         // data.
-        let lacks = self.watched.get(&id).is_some_and(|watched| watched.lacks_erased);
+        let lacks = self
+            .watched
+            .get(&id)
+            .is_some_and(|watched| watched.lacks_erased);
         if lacks && applied < self.ledger.erased_at() {
             return Ok(());
         }
-        let Some(expected) = self.ledger.hash_at(applied) else { return Ok(()) };
+        let Some(expected) = self.ledger.hash_at(applied) else {
+            return Ok(());
+        };
         ensure(expected == state_hash(node), Checker::State, || {
             format!("host {id} at {applied} differs from the rebuilt log")
         })
@@ -295,7 +343,10 @@ impl Checks {
     }
 
     /// The envelopes after an entry.
-    pub(crate) fn envelopes_after(&self, index: LogIndex) -> impl Iterator<Item = (LogIndex, Envelope)> {
+    pub(crate) fn envelopes_after(
+        &self,
+        index: LogIndex,
+    ) -> impl Iterator<Item = (LogIndex, Envelope)> {
         self.ledger.envelopes_after(index)
     }
 
@@ -309,14 +360,28 @@ impl Checks {
         self.answers.check(&self.ledger)?;
         self.changes.check()?;
         let missing = self.missing_of(hosts);
-        ensure(missing.is_empty(), Checker::Observations, || format!("lost: {missing:?}"))?;
+        ensure(missing.is_empty(), Checker::Observations, || {
+            format!("lost: {missing:?}")
+        })?;
         let rebuilt = self.ledger.rebuild();
-        let is_removed: BTreeSet<HostId> = hosts.keys().copied().filter(|id| self.is_removed(*id)).collect();
+        let is_removed: BTreeSet<HostId> = hosts
+            .keys()
+            .copied()
+            .filter(|id| self.is_removed(*id))
+            .collect();
         for (id, host) in hosts.iter().filter(|(id, _)| !is_removed.contains(id)) {
             let Some(node) = host.node() else { continue };
-            ensure(node.applied() == self.ledger.last(), Checker::Liveness, || {
-                format!("host {id} applied {} of {}", node.applied(), self.ledger.last())
-            })?;
+            ensure(
+                node.applied() == self.ledger.last(),
+                Checker::Liveness,
+                || {
+                    format!(
+                        "host {id} applied {} of {}",
+                        node.applied(),
+                        self.ledger.last()
+                    )
+                },
+            )?;
             ensure(state_hash(node) == rebuilt, Checker::State, || {
                 format!("host {id} differs from rebuilt models")
             })?;
@@ -336,20 +401,32 @@ impl Checks {
 }
 
 /// The entries up to an index on a host's disk.
-fn durable(id: HostId, host: &Host, from: LogIndex, upto: LogIndex) -> Result<Vec<LogEntry>, Violation> {
-    let Some(history) = host.chapter_worker.history() else { return Ok(Vec::new()) };
+fn durable(
+    id: HostId,
+    host: &Host,
+    from: LogIndex,
+    upto: LogIndex,
+) -> Result<Vec<LogEntry>, Violation> {
+    let Some(history) = host.chapter_worker.history() else {
+        return Ok(Vec::new());
+    };
     // The host itself must find damaged data.
     let (disk, _) = host.drive.place();
     let read = || history.iter(from, upto.next()).collect();
     let entries: Result<Vec<LogEntry>, _> = disk.without_defects(read);
     entries.map_err(|error| {
-        Violation::new(Checker::Log, format!("host {id} applied {upto}, but its disk says: {error}"))
+        Violation::new(
+            Checker::Log,
+            format!("host {id} applied {upto}, but its disk says: {error}"),
+        )
     })
 }
 
 fn state_hash(node: &Node) -> [u8; 32] {
     let views = node.views();
-    let views = views.read().unwrap_or_else(std::sync::PoisonError::into_inner);
+    let views = views
+        .read()
+        .unwrap_or_else(std::sync::PoisonError::into_inner);
     projections::state_hash(node.model(), &views)
 }
 
@@ -364,5 +441,8 @@ fn envelope(entry: &LogEntry) -> Result<Option<Envelope>, Violation> {
 
 /// The last committed and applied index of a host, for the trace.
 pub(crate) fn status_line(status: &Status, applied: LogIndex) -> String {
-    format!("{:?} term {} commit {} applied {applied}", status.role, status.term, status.commit)
+    format!(
+        "{:?} term {} commit {} applied {applied}",
+        status.role, status.term, status.commit
+    )
 }

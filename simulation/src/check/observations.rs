@@ -49,11 +49,15 @@ pub(crate) enum Room {
 
 /// The observation number in a spool record.
 fn number_of(record: &SpoolRecord) -> Option<ObservationNumber> {
-    let CommandBody::Observe(event) = wire::decode_command(&record.bytes).ok()?.body else { return None };
+    let CommandBody::Observe(event) = wire::decode_command(&record.bytes).ok()?.body else {
+        return None;
+    };
     match event {
         AttackEvent::Observed(attack) => ObservationNumber::of_attack(&attack),
         AttackEvent::Noted(noted) => ObservationNumber::of_text(&noted.user_agent.visible()),
-        AttackEvent::AuthFailuresCounted(auth_failures) => ObservationNumber::of_auth_failures(&auth_failures),
+        AttackEvent::AuthFailuresCounted(auth_failures) => {
+            ObservationNumber::of_auth_failures(&auth_failures)
+        }
         AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => None,
     }
 }
@@ -71,16 +75,29 @@ impl Observations {
     ) -> Result<(), Violation> {
         let by = self.made.get(&number).map(|(host, _)| *host);
         ensure(by == Some(host), Checker::Observations, || {
-            format!("entry {index} has observation {} of host {by:?} as host {host}'s", number.0)
+            format!(
+                "entry {index} has observation {} of host {by:?} as host {host}'s",
+                number.0
+            )
         })?;
         if let Some(first) = self.recorded.insert(number, index) {
-            let detail = format!("observation {} took effect at {first} and {index}", number.0);
+            let detail = format!(
+                "observation {} took effect at {first} and {index}",
+                number.0
+            );
             return Err(Violation::new(Checker::Once, detail));
         }
         let last = self.last.insert(host, number);
-        ensure(last.is_none_or(|last| last < number), Checker::Observations, || {
-            format!("host {host}'s observation {} comes after {last:?}", number.0)
-        })
+        ensure(
+            last.is_none_or(|last| last < number),
+            Checker::Observations,
+            || {
+                format!(
+                    "host {host}'s observation {} comes after {last:?}",
+                    number.0
+                )
+            },
+        )
     }
 
     /// Notes that a record is on a host's disk, or that the spool was full.
@@ -90,7 +107,9 @@ impl Observations {
         record: &SpoolRecord,
         room: Room,
     ) -> Result<(), Violation> {
-        let SpoolRecord { sequence, priority, .. } = *record;
+        let SpoolRecord {
+            sequence, priority, ..
+        } = *record;
         let Some(number) = number_of(record) else {
             let detail = format!("host {host} spools an unknown observation as {sequence}");
             return Err(Violation::new(Checker::Observations, detail));
@@ -99,7 +118,14 @@ impl Observations {
             Room::There => &mut self.spooled,
             Room::None => &mut self.refused,
         };
-        of.insert(number, Spooled { host, sequence, priority });
+        of.insert(
+            number,
+            Spooled {
+                host,
+                sequence,
+                priority,
+            },
+        );
         Ok(())
     }
 
@@ -118,14 +144,18 @@ impl Observations {
     ) -> Vec<ObservationNumber> {
         let is_missing = |number: &ObservationNumber| !self.recorded.contains_key(number);
         let is_said = |number: &ObservationNumber| {
-            self.refused.get(number).is_some_and(|refused| self.is_lost(refused))
+            self.refused
+                .get(number)
+                .is_some_and(|refused| self.is_lost(refused))
         };
         let seen = self.made.iter().filter(|(number, (host, process_id))| {
             is_missing(number)
                 && is_owed(*host)
                 && !is_said(number)
                 && !self.spooled.contains_key(number)
-                && hosts.get(host).is_some_and(|host| host.has_process_id(*process_id))
+                && hosts
+                    .get(host)
+                    .is_some_and(|host| host.has_process_id(*process_id))
         });
         let is_readable = |host: &Host| host.health != Health::Lost;
         let spooled = self.spooled.iter().filter(|(number, spooled)| {
@@ -151,13 +181,16 @@ impl Observations {
 
     pub(super) fn describe(&self, missing: &[ObservationNumber]) -> String {
         let told = missing.iter().take(TOLD);
-        let told: Vec<_> =
-            told.map(|number| (number.0, self.made.get(number), self.spooled.get(number))).collect();
+        let told: Vec<_> = told
+            .map(|number| (number.0, self.made.get(number), self.spooled.get(number)))
+            .collect();
         format!("{} missing: {told:?}", missing.len())
     }
 
     fn is_lost(&self, spooled: &Spooled) -> bool {
         let Spooled { host, sequence, .. } = spooled;
-        self.lost.iter().any(|(of, from, to)| of == host && (from..=to).contains(&sequence))
+        self.lost
+            .iter()
+            .any(|(of, from, to)| of == host && (from..=to).contains(&sequence))
     }
 }

@@ -6,7 +6,9 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
-use log_format::event::{AddressList, DenyReason, DenylistEvent, Event, HostEvent, ReleaseCause, Sanction};
+use log_format::event::{
+    AddressList, DenyReason, DenylistEvent, Event, HostEvent, ReleaseCause, Sanction,
+};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use projections::decide::Model;
@@ -33,11 +35,15 @@ impl Protection {
             match &recorded.event {
                 Event::Denylist(event) => self.fold_denylist(event),
                 Event::Host(HostEvent::Enrolled(host)) => {
-                    self.host_addresses.insert(host.host, host.addresses.iter().copied().collect());
+                    self.host_addresses
+                        .insert(host.host, host.addresses.iter().copied().collect());
                 }
-                Event::Host(HostEvent::Removed(removed)) => drop(self.host_addresses.remove(&removed.host)),
+                Event::Host(HostEvent::Removed(removed)) => {
+                    drop(self.host_addresses.remove(&removed.host))
+                }
                 Event::Host(HostEvent::Renumbered(host)) => {
-                    self.host_addresses.insert(host.host, host.addresses.iter().copied().collect());
+                    self.host_addresses
+                        .insert(host.host, host.addresses.iter().copied().collect());
                 }
                 Event::Host(_) | Event::Attack(_) | Event::Settings(_) => {}
                 Event::Membership(_)
@@ -56,7 +62,10 @@ impl Protection {
     fn fold_denylist(&mut self, event: &DenylistEvent) {
         match event {
             DenylistEvent::AddressBlocked(blocked) => {
-                self.blocks.entry(blocked.source).or_default().push((blocked.sanction, blocked.until));
+                self.blocks
+                    .entry(blocked.source)
+                    .or_default()
+                    .push((blocked.sanction, blocked.until));
             }
             DenylistEvent::AddressReleased(released) => {
                 self.blocks.remove(&released.source);
@@ -67,7 +76,8 @@ impl Protection {
             }
             DenylistEvent::AddressDenied(denied) => {
                 let is_manual = matches!(denied.reason, DenyReason::Manual { .. });
-                self.denied.insert(denied.network.addr(), (is_manual, denied.until));
+                self.denied
+                    .insert(denied.network.addr(), (is_manual, denied.until));
             }
             DenylistEvent::AddressAllowed(allowed) => {
                 self.allowed.insert(allowed.network.addr(), allowed.until);
@@ -80,27 +90,41 @@ impl Protection {
     }
 
     fn is_allowed(&self, address: &IpAddr, now: Timestamp) -> bool {
-        self.allowed.get(address).is_some_and(|until| lasts(*until, now))
+        self.allowed
+            .get(address)
+            .is_some_and(|until| lasts(*until, now))
     }
 
     fn is_denied(&self, address: &IpAddr, now: Timestamp) -> bool {
-        self.denied.get(address).is_some_and(|(_, until)| lasts(*until, now))
+        self.denied
+            .get(address)
+            .is_some_and(|(_, until)| lasts(*until, now))
     }
 
     fn is_untouchable(&self, address: &IpAddr) -> bool {
-        address.is_loopback() || self.host_addresses.values().any(|addresses| addresses.contains(address))
+        address.is_loopback()
+            || self
+                .host_addresses
+                .values()
+                .any(|addresses| addresses.contains(address))
     }
 
     /// The strongest block of each address, and whether it is soft. Among equally strong blocks,
     /// the longest wins.
     fn blocked(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, Sanction, Timestamp)> {
         let is_open = move |address: &IpAddr| {
-            !self.is_untouchable(address) && !self.is_allowed(address, now) && !self.is_denied(address, now)
+            !self.is_untouchable(address)
+                && !self.is_allowed(address, now)
+                && !self.is_denied(address, now)
         };
-        let open = self.blocks.iter().filter(move |(address, _)| is_open(address));
+        let open = self
+            .blocks
+            .iter()
+            .filter(move |(address, _)| is_open(address));
         open.filter_map(move |(address, blocks)| {
             let live = blocks.iter().filter(|(_, until)| now < *until);
-            live.max().map(|(sanction, until)| (*address, *sanction, *until))
+            live.max()
+                .map(|(sanction, until)| (*address, *sanction, *until))
         })
     }
 
@@ -110,8 +134,9 @@ impl Protection {
         let now = model.last_accepted_at();
         let plan = firewall::desired(model, host, now);
         let of = |soft: bool| -> BTreeMap<IpAddr, Timestamp> {
-            let some =
-                self.blocked(now).filter(|(_, sanction, _)| (*sanction <= Sanction::SoftBlock) == soft);
+            let some = self
+                .blocked(now)
+                .filter(|(_, sanction, _)| (*sanction <= Sanction::SoftBlock) == soft);
             some.map(|(address, _, until)| (address, until)).collect()
         };
         same(host, "blocks", &plan.blocked, &of(false))?;
@@ -119,25 +144,46 @@ impl Protection {
         let in_force = |(address, (is_manual, _)): &(&IpAddr, &(bool, Option<Timestamp>))| {
             self.is_denied(address, now) && (*is_manual || !self.is_allowed(address, now))
         };
-        let denied = self.denied.iter().filter(in_force).map(|(address, _)| IpNet::from(*address));
+        let denied = self
+            .denied
+            .iter()
+            .filter(in_force)
+            .map(|(address, _)| IpNet::from(*address));
         same(host, "denies", &plan.denied, &denied.collect())?;
-        let allowed = self.allowed.keys().filter(|address| self.is_allowed(address, now));
-        same(host, "allows", &plan.allowed, &allowed.map(|address| IpNet::from(*address)).collect())?;
-        let never = self.host_addresses.values().flatten().map(|address| IpNet::from(*address)).collect();
+        let allowed = self
+            .allowed
+            .keys()
+            .filter(|address| self.is_allowed(address, now));
+        same(
+            host,
+            "allows",
+            &plan.allowed,
+            &allowed.map(|address| IpNet::from(*address)).collect(),
+        )?;
+        let never = self
+            .host_addresses
+            .values()
+            .flatten()
+            .map(|address| IpNet::from(*address))
+            .collect();
         same(host, "never blocks", &plan.never_block, &never)
     }
 
     /// At rest, a kernel that got single changes must have what the whole plan says.
     pub(super) fn check_kernel(id: HostId, host: &Host) -> Result<(), Violation> {
-        let (Some(node), Some(kernel)) = (host.node(), host.kernel()) else { return Ok(()) };
+        let (Some(node), Some(kernel)) = (host.node(), host.kernel()) else {
+            return Ok(());
+        };
         let model = node.model();
         let now = model.last_accepted_at();
         let desired = live(firewall::desired(model, id, now), now);
         let kernel = live(kernel.clone(), now);
         // If a stronger rule expires, a weaker one takes effect with the next convergence.
-        let softly =
-            |(address, until): (&IpAddr, &Timestamp)| desired.soft_blocked.get(address) == Some(until);
-        let firmly = |(address, until): (&IpAddr, &Timestamp)| desired.blocked.get(address) == Some(until);
+        let softly = |(address, until): (&IpAddr, &Timestamp)| {
+            desired.soft_blocked.get(address) == Some(until)
+        };
+        let firmly =
+            |(address, until): (&IpAddr, &Timestamp)| desired.blocked.get(address) == Some(until);
         let has_ended = |address: &IpAddr| {
             let network = IpNet::from(*address);
             let ended = |held: &BTreeSet<IpNet>, wanted: &BTreeSet<IpNet>| {
@@ -145,7 +191,8 @@ impl Protection {
             };
             ended(&kernel.allowed, &desired.allowed) || ended(&kernel.denied, &desired.denied)
         };
-        let is_there = |address: &IpAddr| kernel.blocked.contains_key(address) || has_ended(address);
+        let is_there =
+            |address: &IpAddr| kernel.blocked.contains_key(address) || has_ended(address);
         let is_right = kernel.blocked.iter().all(firmly)
             && desired.blocked.keys().all(is_there)
             && kernel.soft_blocked.iter().all(softly)

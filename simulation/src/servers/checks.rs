@@ -5,12 +5,14 @@ use std::time::Duration;
 
 use log_format::envelope::Envelope;
 use log_format::event::{
-    ComputeEvent, Event, TaskKind as Kind, TaskOutcome, Leftover, LeftoverKind, Output, RecoveryPoint, PoolRef,
-    SnapshotPurpose, Step,
+    ComputeEvent, Event, Leftover, LeftoverKind, Output, PoolRef, RecoveryPoint, SnapshotPurpose,
+    Step, TaskKind as Kind, TaskOutcome,
 };
-use log_format::ids::{HostId, TaskId, LogIndex, ServerId};
+use log_format::ids::{HostId, LogIndex, ServerId, TaskId};
 use log_format::time::Timestamp;
-use projections::decide::{CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Task, Model, Server, ServerPhase};
+use projections::decide::{
+    CLOCK_TOLERANCE, Compute, HOUSEKEEPING, Model, Server, ServerPhase, Task,
+};
 
 use super::Work;
 use super::engine::{Ceph, Engine, Key, SHARED, Store};
@@ -63,29 +65,51 @@ impl Checks {
     ) -> Result<(), Violation> {
         let events = entry.events.iter().map(|recorded| &recorded.event);
         let events: Vec<&ComputeEvent> = events
-            .filter_map(|event| if let Event::Compute(event) = event { Some(&**event) } else { None })
+            .filter_map(|event| {
+                if let Event::Compute(event) = event {
+                    Some(&**event)
+                } else {
+                    None
+                }
+            })
             .collect();
         let may_prune = entry.command == HOUSEKEEPING
-            && events.iter().any(|event| matches!(event, ComputeEvent::LeftoversNoted(_)));
-        let before: Vec<RecoveryPoint> =
-            if may_prune { self.model.compute().points().cloned().collect() } else { Vec::new() };
+            && events
+                .iter()
+                .any(|event| matches!(event, ComputeEvent::LeftoversNoted(_)));
+        let before: Vec<RecoveryPoint> = if may_prune {
+            self.model.compute().points().cloned().collect()
+        } else {
+            Vec::new()
+        };
         self.model.evolve(index, entry);
         for event in &events {
             if let ComputeEvent::RunClaimed(claimed) = event {
-                let is_new =
-                    claimed.slot.is_none_or(|slot| self.slots.insert((claimed.schedule.clone(), slot)));
+                let is_new = claimed
+                    .slot
+                    .is_none_or(|slot| self.slots.insert((claimed.schedule.clone(), slot)));
                 holds(is_new, || format!("a slot is claimed twice: {claimed:?}"))?;
             } else if let ComputeEvent::SlotsReset(reset) = event {
                 // A reset may free slots only after a clock that ran far ahead has claimed one, or
                 // has reset the schedule.
-                let is_free =
-                    |name: &String, slot: &Timestamp| *name == reset.schedule && reset.after < *slot;
-                let newest =
-                    self.slots.iter().filter(|(name, slot)| is_free(name, slot)).map(|(_, slot)| *slot).max();
-                let former =
-                    self.resets.insert(reset.schedule.clone(), reset.after).unwrap_or(Timestamp::ZERO);
-                let is_far = newest.is_none_or(|slot| slot.max(former).since(reset.after) > CLOCK_TOLERANCE);
-                holds(is_far, || format!("a claimed slot is free again: {reset:?}"))?;
+                let is_free = |name: &String, slot: &Timestamp| {
+                    *name == reset.schedule && reset.after < *slot
+                };
+                let newest = self
+                    .slots
+                    .iter()
+                    .filter(|(name, slot)| is_free(name, slot))
+                    .map(|(_, slot)| *slot)
+                    .max();
+                let former = self
+                    .resets
+                    .insert(reset.schedule.clone(), reset.after)
+                    .unwrap_or(Timestamp::ZERO);
+                let is_far =
+                    newest.is_none_or(|slot| slot.max(former).since(reset.after) > CLOCK_TOLERANCE);
+                holds(is_far, || {
+                    format!("a claimed slot is free again: {reset:?}")
+                })?;
                 self.slots.retain(|(name, slot)| !is_free(name, slot));
             } else if let ComputeEvent::ScheduleRemoved(removed) = event {
                 // A later schedule of the same name is another one, and has claimed nothing.
@@ -95,13 +119,20 @@ impl Checks {
             } else if let ComputeEvent::LeftoverRemoved(removed) = event {
                 self.check_kept(&removed.leftover, machines)?;
             } else if let ComputeEvent::TaskStarted(started) = event {
-                if matches!(started.work, Kind::Takeover { is_forced: true, .. })
-                    && let Some(subject) = &started.subject
+                if matches!(
+                    started.work,
+                    Kind::Takeover {
+                        is_forced: true,
+                        ..
+                    }
+                ) && let Some(subject) = &started.subject
                 {
                     self.forced.insert((subject.id, started.at.host));
                 }
             } else if let ComputeEvent::TaskEnded(ended) = event {
-                holds(self.ended.insert(ended.task), || format!("a job ends twice: {ended:?}"))?;
+                holds(self.ended.insert(ended.task), || {
+                    format!("a job ends twice: {ended:?}")
+                })?;
                 self.check_end(ended.task, &ended.ending, machines)?;
             }
         }
@@ -110,8 +141,12 @@ impl Checks {
         }
         let state = self.model.compute();
         self.forced.retain(|(server, host)| {
-            state.open_tasks().any(|task| task.server() == Some(*server) && task.changes_host())
-                || state.leftovers().any(|(left, _)| (left.server, left.place.host) == (*server, *host))
+            state
+                .open_tasks()
+                .any(|task| task.server() == Some(*server) && task.changes_host())
+                || state
+                    .leftovers()
+                    .any(|(left, _)| (left.server, left.place.host) == (*server, *host))
         });
         check_pruned(&before, state, &events)?;
         check_owners(state)?;
@@ -127,7 +162,9 @@ impl Checks {
     ) -> Result<(), Violation> {
         let state = self.model.compute();
         let is_done = *outcome == TaskOutcome::Completed;
-        let Some(task) = state.task(id) else { return holds(false, || format!("{id} ends and never began")) };
+        let Some(task) = state.task(id) else {
+            return holds(false, || format!("{id} ends and never began"));
+        };
         let server = task.server().and_then(|id| state.server(id));
         let has_effect = match &task.work {
             Kind::MakePool { .. }
@@ -139,25 +176,40 @@ impl Checks {
             | Kind::Stop { .. }
             | Kind::Update { .. }
             | Kind::Restart => is_done,
-            Kind::Snapshot { label } => task.server().and_then(|server| state.labelled(server, label)).is_some(),
+            Kind::Snapshot { label } => task
+                .server()
+                .and_then(|server| state.labelled(server, label))
+                .is_some(),
             Kind::Rollback { .. } if is_interrupted(task) => {
                 self.work.exempted.interrupted_rollback = 1;
                 is_done
             }
             Kind::Rollback { .. } => {
-                let volume = task.server().and_then(|server| machines.store(&task.at)?.volume(server, &task.at.pool));
+                let volume = task
+                    .server()
+                    .and_then(|server| machines.store(&task.at)?.volume(server, &task.at.pool));
                 task.cause.is_none() && volume.is_some_and(|volume| volume.epoch == task.epoch)
             }
-            Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } | Kind::Import => server.is_some(),
+            Kind::Create { .. } | Kind::Clone { .. } | Kind::Restore { .. } | Kind::Import => {
+                server.is_some()
+            }
             Kind::Delete => server.is_none(),
-            Kind::Copy { to, .. } => task.server().and_then(|server| state.point(server, task.point(), to)).is_some(),
-            Kind::Move { to } | Kind::Takeover { to, .. } => server.is_some_and(|server| server.place == *to),
+            Kind::Copy { to, .. } => task
+                .server()
+                .and_then(|server| state.point(server, task.point(), to))
+                .is_some(),
+            Kind::Move { to } | Kind::Takeover { to, .. } => {
+                server.is_some_and(|server| server.place == *to)
+            }
         };
-        holds(has_effect == is_done, || format!("neither done nor undone: {task:?}"))?;
+        holds(has_effect == is_done, || {
+            format!("neither done nor undone: {task:?}")
+        })?;
         self.work.done += u64::from(is_done);
         self.work.undone += u64::from(!is_done);
         self.work.takeovers += u64::from(is_done && matches!(task.work, Kind::Takeover { .. }));
-        self.work.lapses += u64::from(is_done && task.done.iter().any(|done| done.output == Output::Lapsed));
+        self.work.lapses +=
+            u64::from(is_done && task.done.iter().any(|done| done.output == Output::Lapsed));
         self.work.failovers += u64::from(is_done && task.is_failover());
         self.work.moves += u64::from(is_done && matches!(task.work, Kind::Move { .. }));
         Ok(())
@@ -167,19 +219,33 @@ impl Checks {
     /// has every write and the former one does not run it.
     fn check_switch(&mut self, id: ServerId, machines: Machines<'_>) -> Result<(), Violation> {
         let state = self.model.compute();
-        let task = state.tasks().find(|task| task.server() == Some(id) && task.changes_host());
-        let (Some(Task { work: Kind::Move { to }, at, .. }), Some(server)) = (task, state.server(id)) else {
+        let task = state
+            .tasks()
+            .find(|task| task.server() == Some(id) && task.changes_host());
+        let (
+            Some(Task {
+                work: Kind::Move { to },
+                at,
+                ..
+            }),
+            Some(server),
+        ) = (task, state.server(id))
+        else {
             return Ok(());
         };
         let former = if server.place == *to { at } else { to };
         let writes = |place: &PoolRef| Some(machines.store(place)?.volume(id, &place.pool)?.writes);
         let made = writes(former);
         let brought = writes(&server.place);
-        let runs_on =
-            machines.engines.get(&former.host).is_some_and(|engine| engine.guests.contains_key(&id));
+        let runs_on = machines
+            .engines
+            .get(&former.host)
+            .is_some_and(|engine| engine.guests.contains_key(&id));
         // A reverted move keeps what the server may have written at its target.
         let left = state.leftovers().map(|(left, _)| left).find(|left| {
-            left.server == id && left.place == *former && matches!(left.remains, LeftoverKind::Diverged(..))
+            left.server == id
+                && left.place == *former
+                && matches!(left.remains, LeftoverKind::Diverged(..))
         });
         let is_kept = left.is_some() && task.is_some_and(|task| task.cause.is_some());
         if is_kept {
@@ -187,30 +253,47 @@ impl Checks {
         }
         // A machine that has moved live writes at its target before the log knows.
         let has_gone_on = task.is_some_and(Task::is_live) && made < brought;
-        holds((made == brought || has_gone_on || is_kept) && !runs_on, || {
-            format!("a move brings {brought:?} of {made:?} writes; its former host runs on: {runs_on}")
-        })
+        holds(
+            (made == brought || has_gone_on || is_kept) && !runs_on,
+            || {
+                format!(
+                    "a move brings {brought:?} of {made:?} writes; its former host runs on: {runs_on}"
+                )
+            },
+        )
     }
 
     /// Checks that the volume of a reverted move is now a recovery point in the log.
     fn check_kept(&mut self, left: &Leftover, machines: Machines<'_>) -> Result<(), Violation> {
-        let (Some(made), LeftoverKind::Diverged(_, id)) = (self.to_keep.remove(left), left.remains) else {
+        let (Some(made), LeftoverKind::Diverged(_, id)) = (self.to_keep.remove(left), left.remains)
+        else {
             return Ok(());
         };
         let point = self.model.compute().point(left.server, id, &left.place);
         let kept = point.and_then(|point| machines.store(&left.place)?.snapshots.get(&key(point)));
-        holds(Some(&made) <= kept, || format!("{left:?} keeps {kept:?} of {made} writes"))
+        holds(Some(&made) <= kept, || {
+            format!("{left:?} keeps {kept:?} of {made} writes")
+        })
     }
 
     /// Checks that no server is on the network from two hosts, or written by two.
     pub(super) fn check(&mut self, machines: Machines<'_>, now: Duration) -> Result<(), Violation> {
         let foreign = machines.ceph.foreign_write;
-        holds(foreign.is_none(), || format!("two hosts write into one image: {foreign:?}"))?;
+        holds(foreign.is_none(), || {
+            format!("two hosts write into one image: {foreign:?}")
+        })?;
         let mut hosts: BTreeMap<ServerId, HostId> = BTreeMap::new();
         for (host, engine) in machines.engines {
-            for server in engine.guests.keys().filter(|server| engine.is_plugged_in(**server, now)) {
+            for server in engine
+                .guests
+                .keys()
+                .filter(|server| engine.is_plugged_in(**server, now))
+            {
                 let is_twice = || {
-                    machines.engines.iter().any(|(other, its)| other != host && its.is_plugged_in(*server, now))
+                    machines
+                        .engines
+                        .iter()
+                        .any(|(other, its)| other != host && its.is_plugged_in(*server, now))
                 };
                 if self.forced.contains(&(*server, *host)) {
                     self.work.exempted.forced |= u64::from(is_twice());
@@ -231,25 +314,41 @@ impl Checks {
     pub(super) fn pending_work(&self, machines: Machines<'_>, now: Duration) -> Option<String> {
         let state = self.model.compute();
         if let Some(task) = state.open_tasks().next() {
-            return Some(format!("the job {} ({}) stays at {:?}", task.id, task.work.name(), task.step()));
+            return Some(format!(
+                "the job {} ({}) stays at {:?}",
+                task.id,
+                task.work.name(),
+                task.step()
+            ));
         }
-        let left = state.leftovers().next().map(|(left, _)| format!("{left:?} stays"));
-        let open = || state.plans().find_map(|plan| plan.open_run()).map(|run| format!("{run:?} stays open"));
+        let left = state
+            .leftovers()
+            .next()
+            .map(|(left, _)| format!("{left:?} stays"));
+        let open = || {
+            state
+                .plans()
+                .find_map(|plan| plan.open_run())
+                .map(|run| format!("{run:?} stays open"))
+        };
         let astray = || {
-            let server = state
-                .servers()
-                .find(|server| !is_as_wanted(state, server, machines, now) && !awaits_rollback(state, server))?;
+            let server = state.servers().find(|server| {
+                !is_as_wanted(state, server, machines, now) && !awaits_rollback(state, server)
+            })?;
             Some(format!("not as wanted: {server:?}"))
         };
         let stray = || {
-            machines
-                .engines
-                .iter()
-                .find_map(|(host, engine)| Some(format!("host {host} {}", stray(state, *host, engine)?)))
+            machines.engines.iter().find_map(|(host, engine)| {
+                Some(format!("host {host} {}", stray(state, *host, engine)?))
+            })
         };
         let absent = || {
             let is_back = |host: &&HostId| state.host(**host).is_some() && !state.is_away(**host);
-            machines.engines.keys().find(|host| !is_back(host)).map(|host| format!("host {host} is not back"))
+            machines
+                .engines
+                .keys()
+                .find(|host| !is_back(host))
+                .map(|host| format!("host {host} is not back"))
         };
         left.or_else(open)
             .or_else(absent)
@@ -270,13 +369,24 @@ fn is_interrupted(task: &Task) -> bool {
 
 /// Whether a server may lack its volume because of a rollback.
 fn awaits_rollback(state: &Compute, server: &Server) -> bool {
-    let mut server_tasks = state.tasks().filter(|task| task.server() == Some(server.id) && task.at == server.place);
+    let mut server_tasks = state
+        .tasks()
+        .filter(|task| task.server() == Some(server.id) && task.at == server.place);
     server_tasks.any(|task| task.is_replacing_volume() || is_interrupted(task))
 }
 
 fn is_as_wanted(state: &Compute, server: &Server, machines: Machines<'_>, now: Duration) -> bool {
-    let runs = machines.engines.get(&server.place.host).is_some_and(|engine| engine.is_plugged_in(server.id, now));
-    runs == server.is_on && state.state_of(server) == if server.is_on { ServerPhase::Running } else { ServerPhase::Stopped }
+    let runs = machines
+        .engines
+        .get(&server.place.host)
+        .is_some_and(|engine| engine.is_plugged_in(server.id, now));
+    runs == server.is_on
+        && state.state_of(server)
+            == if server.is_on {
+                ServerPhase::Running
+            } else {
+                ServerPhase::Stopped
+            }
 }
 
 /// Describes a volume or snapshot on a host that the log does not name.
@@ -285,10 +395,15 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
         return Some("is not calm".to_owned());
     }
     let is_used = |id: &ServerId, pool: &str| {
-        state.server(*id).is_some_and(|server| server.place.host == host && server.place.pool == pool)
+        state
+            .server(*id)
+            .is_some_and(|server| server.place.host == host && server.place.pool == pool)
     };
     let has_points = |id: &ServerId| {
-        state.points_of(*id).iter().any(|point| point.place.host == host && point.place.pool == SHARED)
+        state
+            .points_of(*id)
+            .iter()
+            .any(|point| point.place.host == host && point.place.pool == SHARED)
     };
     let volume = engine
         .disk
@@ -296,29 +411,71 @@ fn stray(state: &Compute, host: HostId, engine: &Engine) -> Option<String> {
         .keys()
         .find(|(id, pool)| !is_used(id, pool))
         .map(|(id, _)| id)
-        .or(engine.guests.keys().find(|id| state.server(**id).is_none_or(|server| server.place.host != host)))
-        .or(engine.images.keys().find(|id| !is_used(id, SHARED) && !has_points(id)))
+        .or(engine.guests.keys().find(|id| {
+            state
+                .server(**id)
+                .is_none_or(|server| server.place.host != host)
+        }))
+        .or(engine
+            .images
+            .keys()
+            .find(|id| !is_used(id, SHARED) && !has_points(id)))
         .or(engine.disk.drafts.first());
-    let is_named = |held: &Key| state.points().any(|point| point.place.host == host && key(point) == *held);
-    let snapshot = engine.disk.snapshots.keys().find(|held| !is_named(held)).or(engine.disk.spools.first());
+    let is_named = |held: &Key| {
+        state
+            .points()
+            .any(|point| point.place.host == host && key(point) == *held)
+    };
+    let snapshot = engine
+        .disk
+        .snapshots
+        .keys()
+        .find(|held| !is_named(held))
+        .or(engine.disk.spools.first());
     let volume = volume.map(|server| format!("keeps a volume of {server}"));
     volume.or(snapshot.map(|snapshot| format!("keeps the snapshot {snapshot:?}")))
 }
 
 fn stray_in_ceph(state: &Compute, Ceph { store, images, .. }: &Ceph) -> Option<String> {
-    let is_used = |id: ServerId| state.server(id).is_some_and(|server| server.place.pool == SHARED);
-    let is_for_snapshots = |id| store.volume(id, SHARED).is_none() && store.holdings().any(|holding| holding.0 == id);
-    let image = images.keys().find(|id| !is_used(**id) && !is_for_snapshots(**id)).or(store.drafts.first());
-    let snapshot = store.snapshots.keys().find(|held| state.points().all(|point| key(point) != **held));
-    let snapshot = snapshot.or(store.spools.first()).map(|key| format!("Ceph keeps the snapshot {key:?}"));
-    image.map(|server| format!("Ceph keeps the image of {server}")).or(snapshot)
+    let is_used = |id: ServerId| {
+        state
+            .server(id)
+            .is_some_and(|server| server.place.pool == SHARED)
+    };
+    let is_for_snapshots =
+        |id| store.volume(id, SHARED).is_none() && store.holdings().any(|holding| holding.0 == id);
+    let image = images
+        .keys()
+        .find(|id| !is_used(**id) && !is_for_snapshots(**id))
+        .or(store.drafts.first());
+    let snapshot = store
+        .snapshots
+        .keys()
+        .find(|held| state.points().all(|point| key(point) != **held));
+    let snapshot = snapshot
+        .or(store.spools.first())
+        .map(|key| format!("Ceph keeps the snapshot {key:?}"));
+    image
+        .map(|server| format!("Ceph keeps the image of {server}"))
+        .or(snapshot)
 }
 
 /// Checks that housekeeping removes a point only with its server, or when a newer one exists.
-fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEvent]) -> Result<(), Violation> {
-    let is_kept =
-        |point: &&RecoveryPoint| matches!(point.purpose, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_));
-    for old in before.iter().filter(is_kept).filter(|old| state.point(old.server, old.id, &old.place).is_none())
+fn check_pruned(
+    before: &[RecoveryPoint],
+    state: &Compute,
+    events: &[&ComputeEvent],
+) -> Result<(), Violation> {
+    let is_kept = |point: &&RecoveryPoint| {
+        matches!(
+            point.purpose,
+            SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)
+        )
+    };
+    for old in before
+        .iter()
+        .filter(is_kept)
+        .filter(|old| state.point(old.server, old.id, &old.place).is_none())
     {
         let is_cause = |event: &&ComputeEvent| {
             matches!(event, ComputeEvent::ServerRemoved(removed) if removed.subject.id == old.server
@@ -330,14 +487,24 @@ fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEve
         // off.
         let is_of_defaults = matches!(&old.purpose, SnapshotPurpose::Replica(schedule) if state.plan(schedule).is_some_and(|plan| plan.follows_defaults));
         let is_off = is_of_defaults
-            && state.server(old.server).is_some_and(|server| server.safety.copies.is_none() && !is_copied(state, server));
+            && state
+                .server(old.server)
+                .is_some_and(|server| server.safety.copies.is_none() && !is_copied(state, server));
         let is_peer = |new: &&RecoveryPoint| {
             (new.purpose == old.purpose && (may_move || new.place == old.place))
                 || (is_of_defaults && matches!(new.purpose, SnapshotPurpose::Replica(_)))
         };
-        let is_older =
-            |peer: &RecoveryPoint| before.iter().take_while(|earlier| *earlier != old).any(|earlier| earlier == peer);
-        let has_newer = state.points_of(old.server).iter().filter(is_peer).any(|peer| !is_older(peer));
+        let is_older = |peer: &RecoveryPoint| {
+            before
+                .iter()
+                .take_while(|earlier| *earlier != old)
+                .any(|earlier| earlier == peer)
+        };
+        let has_newer = state
+            .points_of(old.server)
+            .iter()
+            .filter(is_peer)
+            .any(|peer| !is_older(peer));
         holds(has_newer || is_off || events.iter().any(is_cause), || {
             format!("pruned without a newer one: {old:?}")
         })?;
@@ -346,7 +513,9 @@ fn check_pruned(before: &[RecoveryPoint], state: &Compute, events: &[&ComputeEve
 }
 
 fn is_copied(state: &Compute, server: &Server) -> bool {
-    state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
+    state
+        .plans()
+        .any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
 }
 
 fn check_owners(state: &Compute) -> Result<(), Violation> {
@@ -354,9 +523,13 @@ fn check_owners(state: &Compute) -> Result<(), Violation> {
     let mut addresses = BTreeSet::new();
     let mut macs = BTreeSet::new();
     for Server { profile, .. } in state.servers() {
-        let is_own = profile.addresses().all(|address| addresses.insert(address.address))
+        let is_own = profile
+            .addresses()
+            .all(|address| addresses.insert(address.address))
             && profile.nics.iter().all(|nic| macs.insert(nic.mac.0));
-        holds(is_own && names.insert(&profile.name), || format!("another server has a part of {profile:?}"))?;
+        holds(is_own && names.insert(&profile.name), || {
+            format!("another server has a part of {profile:?}")
+        })?;
     }
     Ok(())
 }
@@ -364,18 +537,23 @@ fn check_owners(state: &Compute) -> Result<(), Violation> {
 /// Checks that every point and every volume that the log names exists on its host.
 fn check_data(state: &Compute, machines: Machines<'_>) -> Result<(), Violation> {
     for point in state.points() {
-        let is_there =
-            machines.store(&point.place).is_some_and(|store| store.snapshots.contains_key(&key(point)));
+        let is_there = machines
+            .store(&point.place)
+            .is_some_and(|store| store.snapshots.contains_key(&key(point)));
         holds(is_there, || format!("lost: {point:?}"))?;
     }
     for server in state.servers() {
-        let exemptions =
-            |task: &Task| task.server() == Some(server.id) && (task.creates_server() || task.work == Kind::Delete);
-        let is_there =
-            machines.store(&server.place).and_then(|store| store.volume(server.id, &server.place.pool)).is_some();
-        holds(is_there || state.open_tasks().any(exemptions) || awaits_rollback(state, server), || {
-            format!("no volume: {server:?}")
-        })?;
+        let exemptions = |task: &Task| {
+            task.server() == Some(server.id) && (task.creates_server() || task.work == Kind::Delete)
+        };
+        let is_there = machines
+            .store(&server.place)
+            .and_then(|store| store.volume(server.id, &server.place.pool))
+            .is_some();
+        holds(
+            is_there || state.open_tasks().any(exemptions) || awaits_rollback(state, server),
+            || format!("no volume: {server:?}"),
+        )?;
     }
     Ok(())
 }

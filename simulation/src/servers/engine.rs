@@ -13,11 +13,12 @@ use std::time::Duration;
 use engine_protocol::fencing::agent::Agent;
 use engine_protocol::fencing::{FencedServer, LeaseGate};
 use engine_protocol::{
-    ArchiveRequest, Contents, EngineRequest, EngineResponse, EpochToken, LeaseGrant, MigrationRequest, RunConfig,
-    Running, SharedRequest, Startable,
+    ArchiveRequest, Contents, EngineRequest, EngineResponse, EpochToken, LeaseGrant,
+    MigrationRequest, RunConfig, Running, SharedRequest, Startable,
 };
 use log_format::event::{
-    EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template, Virtualization,
+    EngineKind, HostCapabilities, Mac, Pool, Problem, ProblemCode, Stop, StoreKind, Template,
+    Virtualization,
 };
 use log_format::ids::{Epoch, HostId, ServerId};
 
@@ -97,7 +98,12 @@ pub(super) fn problem(code: ProblemCode) -> Problem {
 
 impl Engine {
     pub(super) fn new(host: HostId, defect: Option<EngineDefect>) -> Self {
-        Self { host, defect, pools: [POOL.to_owned()].into(), ..Self::default() }
+        Self {
+            host,
+            defect,
+            pools: [POOL.to_owned()].into(),
+            ..Self::default()
+        }
     }
 
     pub(super) fn is_up(&self) -> bool {
@@ -141,9 +147,11 @@ impl Engine {
     pub(super) fn pass(&mut self, ceph: &mut Ceph, now: Duration) {
         self.back_at = self.back_at.filter(|until| now < *until);
         if self.is_up() && self.defect != Some(EngineDefect::NoWatchdog) {
-            let is_due =
-                |(end, grace): &(Duration, Option<Duration>)| grace.is_some_and(|grace| *end + grace <= now);
-            self.guests.retain(|server, _| !self.leases.get(server).is_some_and(is_due));
+            let is_due = |(end, grace): &(Duration, Option<Duration>)| {
+                grace.is_some_and(|grace| *end + grace <= now)
+            };
+            self.guests
+                .retain(|server, _| !self.leases.get(server).is_some_and(is_due));
         }
         if !self.is_written_to {
             for server in Vec::from_iter(self.guests.keys().copied()) {
@@ -162,7 +170,8 @@ impl Engine {
             Some((_, gate)) => !gate.is_open(now),
             None => matches!(self.leases.get(&server), Some((end, None)) if *end <= now),
         };
-        self.guests.contains_key(&server) && (!is_unplugged || self.defect == Some(EngineDefect::NoWatchdog))
+        self.guests.contains_key(&server)
+            && (!is_unplugged || self.defect == Some(EngineDefect::NoWatchdog))
     }
 
     /// Stops all servers for the machine's shutdown. Returns whether the service did so.
@@ -174,40 +183,82 @@ impl Engine {
         self.is_shutting_down
     }
 
-    fn apply_grant(&mut self, grant: &LeaseGrant, now: Duration) -> Result<EngineResponse, Problem> {
+    fn apply_grant(
+        &mut self,
+        grant: &LeaseGrant,
+        now: Duration,
+    ) -> Result<EngineResponse, Problem> {
         if grant.sequence < self.sequence {
             return Err(problem(ProblemCode::Fenced));
         }
         self.sequence = grant.sequence;
-        self.leases.retain(|server, _| !grant.released.contains(server));
+        self.leases
+            .retain(|server, _| !grant.released.contains(server));
         let end = Duration::from_millis(grant.until_millis);
         if self.lacks_classifier {
             for (server, grace_seconds) in &grant.renewed {
-                self.leases.insert(*server, (end, Some(Duration::from_secs((*grace_seconds).into()))));
+                self.leases.insert(
+                    *server,
+                    (end, Some(Duration::from_secs((*grace_seconds).into()))),
+                );
             }
             for server in &grant.revoked {
-                let (end, _) = self.leases.entry(*server).or_insert((now, Some(Duration::ZERO)));
+                let (end, _) = self
+                    .leases
+                    .entry(*server)
+                    .or_insert((now, Some(Duration::ZERO)));
                 *end = now.min(*end);
             }
             return Ok(EngineResponse::Leased { unplugs: false });
         }
-        self.leases.extend(grant.renewed.iter().map(|(server, _)| (*server, (end, None))));
-        self.leases.extend(grant.revoked.iter().map(|server| (*server, (Duration::ZERO, None))));
-        let renewed = grant.renewed.iter().map(|(server, _)| server).chain(&grant.released).chain(&grant.revoked);
-        let before = BTreeMap::from_iter(renewed.filter_map(|server| self.gates.remove_entry(server)));
-        for fenced_server in grant.fenced.iter().filter(|server| !grant.revoked.contains(&server.server)) {
-            let mut gate = before.get(&fenced_server.server).map(|entry| entry.1).unwrap_or_default();
+        self.leases.extend(
+            grant
+                .renewed
+                .iter()
+                .map(|(server, _)| (*server, (end, None))),
+        );
+        self.leases.extend(
+            grant
+                .revoked
+                .iter()
+                .map(|server| (*server, (Duration::ZERO, None))),
+        );
+        let renewed = grant
+            .renewed
+            .iter()
+            .map(|(server, _)| server)
+            .chain(&grant.released)
+            .chain(&grant.revoked);
+        let before =
+            BTreeMap::from_iter(renewed.filter_map(|server| self.gates.remove_entry(server)));
+        for fenced_server in grant
+            .fenced
+            .iter()
+            .filter(|server| !grant.revoked.contains(&server.server))
+        {
+            let mut gate = before
+                .get(&fenced_server.server)
+                .map(|entry| entry.1)
+                .unwrap_or_default();
             gate.epoch = gate.epoch.max(fenced_server.epoch);
             gate.renewed_at = gate.renewed_at.max(fenced_server.confirmed_at);
-            self.gates.insert(fenced_server.server, (fenced_server.clone(), gate));
+            self.gates
+                .insert(fenced_server.server, (fenced_server.clone(), gate));
         }
         Ok(EngineResponse::Leased { unplugs: true })
     }
 
     pub(super) fn running(&self) -> Option<Vec<Running>> {
-        let running =
-            self.guests.iter().map(|(server, mac)| Running { server: *server, mac: *mac, is_impaired: false });
-        let paused = self.handed_over.keys().map(|server| Running { server: *server, mac: None, is_impaired: true });
+        let running = self.guests.iter().map(|(server, mac)| Running {
+            server: *server,
+            mac: *mac,
+            is_impaired: false,
+        });
+        let paused = self.handed_over.keys().map(|server| Running {
+            server: *server,
+            mac: None,
+            is_impaired: true,
+        });
         self.is_up().then(|| running.chain(paused).collect())
     }
 
@@ -220,16 +271,28 @@ impl Engine {
             location: String::new(),
             missing_prerequisite: None,
         };
-        let disks = Pool { kind: StoreKind::Qcow2, ..pool(&MACHINE_POOL.to_owned()) };
+        let disks = Pool {
+            kind: StoreKind::Qcow2,
+            ..pool(&MACHINE_POOL.to_owned())
+        };
         self.is_up().then(|| HostCapabilities {
             engines: vec![(engine, None)],
             stores: vec![(kind, None)],
             virtualization: Virtualization::CpuFlagMissing,
-            templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), missing_prerequisite: None }],
+            templates: vec![Template {
+                name: TEMPLATE.to_owned(),
+                engine,
+                about: String::new(),
+                missing_prerequisite: None,
+            }],
             pools: if self.is_unmounted {
                 Vec::new()
             } else {
-                self.pools.iter().map(pool).chain(self.has_machines.then_some(disks)).collect()
+                self.pools
+                    .iter()
+                    .map(pool)
+                    .chain(self.has_machines.then_some(disks))
+                    .collect()
             },
         })
     }
@@ -240,10 +303,18 @@ impl Engine {
 
     /// Checks a stream's epoch. Snapshots outlive their volume, so the epoch of a wipe is accepted.
     pub(super) fn admit_stream(&mut self, epoch_token: EpochToken) -> Result<(), Problem> {
-        if self.epochs.get(&epoch_token.server) == Some(&(epoch_token.epoch, true)) { Ok(()) } else { self.admit(epoch_token) }
+        if self.epochs.get(&epoch_token.server) == Some(&(epoch_token.epoch, true)) {
+            Ok(())
+        } else {
+            self.admit(epoch_token)
+        }
     }
 
-    fn check_epoch_token(&mut self, EpochToken { server, epoch }: EpochToken, is_wipe: bool) -> Result<(), Problem> {
+    fn check_epoch_token(
+        &mut self,
+        EpochToken { server, epoch }: EpochToken,
+        is_wipe: bool,
+    ) -> Result<(), Problem> {
         let known = self.epochs.entry(server).or_default();
         if (epoch, is_wipe) < *known && self.defect != Some(EngineDefect::NoEpochCheck) {
             return Err(problem(ProblemCode::Fenced));
@@ -255,16 +326,29 @@ impl Engine {
     /// Does the part of a request whose effect stays if the request is cut off.
     pub(super) fn begin(&mut self, ceph: &mut Ceph, order: &EngineRequest) -> Result<(), Problem> {
         match order {
-            EngineRequest::MakeVolume { epoch_token, pool, setup, .. } => {
-                self.draft(ceph, *epoch_token, pool, setup.is_second_volume).map(drop)
-            }
-            EngineRequest::ReplaceVolume { epoch_token, pool, point } => {
-                self.remove_replaced_volume(ceph, *epoch_token, pool, *point)
-            }
-            EngineRequest::Wipe(epoch_token) if self.borrowed.iter().any(|startable| startable.epoch_token.server == epoch_token.server) => {
+            EngineRequest::MakeVolume {
+                epoch_token,
+                pool,
+                setup,
+                ..
+            } => self
+                .draft(ceph, *epoch_token, pool, setup.is_second_volume)
+                .map(drop),
+            EngineRequest::ReplaceVolume {
+                epoch_token,
+                pool,
+                point,
+            } => self.remove_replaced_volume(ceph, *epoch_token, pool, *point),
+            EngineRequest::Wipe(epoch_token)
+                if self
+                    .borrowed
+                    .iter()
+                    .any(|startable| startable.epoch_token.server == epoch_token.server) =>
+            {
                 Err(problem(ProblemCode::Invalid))
             }
-            EngineRequest::Wipe(epoch_token) | EngineRequest::Shared(SharedRequest::Detach(epoch_token, _)) => {
+            EngineRequest::Wipe(epoch_token)
+            | EngineRequest::Shared(SharedRequest::Detach(epoch_token, _)) => {
                 self.check_epoch_token(*epoch_token, true)?;
                 self.guests.remove(&epoch_token.server);
                 self.handed_over.remove(&epoch_token.server);
@@ -273,7 +357,9 @@ impl Engine {
             }
             EngineRequest::Start(epoch_token, _) | EngineRequest::Stop(epoch_token, _) => {
                 self.admit(*epoch_token)?;
-                self.handed_over.retain(|server, epoch| *server != epoch_token.server || epoch_token.epoch <= *epoch);
+                self.handed_over.retain(|server, epoch| {
+                    *server != epoch_token.server || epoch_token.epoch <= *epoch
+                });
                 if self.handed_over.contains_key(&epoch_token.server) {
                     Err(problem(ProblemCode::EngineFailed))
                 } else {
@@ -340,13 +426,22 @@ impl Engine {
     ) -> Result<EngineResponse, Problem> {
         self.begin(ceph, order)?;
         let missing = || problem(ProblemCode::Missing);
-        let started =
-            |server: &ServerId, mac| Ok(EngineResponse::Started(Running { server: *server, mac, is_impaired: false }));
+        let started = |server: &ServerId, mac| {
+            Ok(EngineResponse::Started(Running {
+                server: *server,
+                mac,
+                is_impaired: false,
+            }))
+        };
         match order {
             EngineRequest::AddImage { .. } => return Ok(EngineResponse::Bytes(1)),
             EngineRequest::ChangePool(..) => {}
             EngineRequest::Archive(ArchiveRequest::AwaitImport(epoch_token)) => {
-                let (pool, writes) = self.archives.get(&epoch_token.server).cloned().ok_or_else(missing)?;
+                let (pool, writes) = self
+                    .archives
+                    .get(&epoch_token.server)
+                    .cloned()
+                    .ok_or_else(missing)?;
                 self.fill_volume(ceph, *epoch_token, &pool, writes)?;
             }
             EngineRequest::Version
@@ -381,14 +476,22 @@ impl Engine {
             | EngineRequest::MeasureVolume(_) => return Err(problem(ProblemCode::Invalid)),
             EngineRequest::Migration(MigrationRequest::Conclude(epoch_token)) => {
                 let is_own = |epoch: &&Epoch| [**epoch, epoch.next()].contains(&epoch_token.epoch);
-                return Ok(EngineResponse::Arrived(self.arrived.get(&epoch_token.server).filter(is_own).map(|_| 1)));
+                return Ok(EngineResponse::Arrived(
+                    self.arrived
+                        .get(&epoch_token.server)
+                        .filter(is_own)
+                        .map(|_| 1),
+                ));
             }
             EngineRequest::LeaseFrom(grant) => return self.apply_grant(grant, now),
-            EngineRequest::Stop(..) if self.refuses_stops => return Err(problem(ProblemCode::EngineFailed)),
+            EngineRequest::Stop(..) if self.refuses_stops => {
+                return Err(problem(ProblemCode::EngineFailed));
+            }
             EngineRequest::CheckRequirements(needs) => {
                 let pool = &needs.definition.pool;
                 if let Some(point) = needs.point {
-                    self.store(ceph, pool, needs.server)?.snapshot(pool, needs.server, point)?;
+                    self.store(ceph, pool, needs.server)?
+                        .snapshot(pool, needs.server, point)?;
                 } else if pool == SHARED {
                     ceph.answer(self.host)?;
                 }
@@ -401,23 +504,47 @@ impl Engine {
                 }
                 return Ok(answer);
             }
-            EngineRequest::DropVolume(epoch_token, pool) => self.drop_volume(ceph, *epoch_token, pool)?,
+            EngineRequest::DropVolume(epoch_token, pool) => {
+                self.drop_volume(ceph, *epoch_token, pool)?
+            }
             EngineRequest::MakePool { name, .. } => _ = self.pools.insert(name.clone()),
-            EngineRequest::MakeVolume { epoch_token, pool, contents, .. } => {
+            EngineRequest::MakeVolume {
+                epoch_token,
+                pool,
+                contents,
+                ..
+            } => {
                 self.make_volume(ceph, *epoch_token, pool, contents)?;
             }
-            EngineRequest::ReplaceVolume { epoch_token, pool, point } => {
-                self.make_volume(ceph, *epoch_token, pool, &Contents::Point { of: epoch_token.server, point: *point })?;
+            EngineRequest::ReplaceVolume {
+                epoch_token,
+                pool,
+                point,
+            } => {
+                self.make_volume(
+                    ceph,
+                    *epoch_token,
+                    pool,
+                    &Contents::Point {
+                        of: epoch_token.server,
+                        point: *point,
+                    },
+                )?;
             }
             EngineRequest::Start(epoch_token @ EpochToken { server, .. }, definition) => {
-                if self.is_shutting_down || self.leases.get(server).is_some_and(|(end, _)| *end <= now) {
+                if self.is_shutting_down
+                    || self.leases.get(server).is_some_and(|(end, _)| *end <= now)
+                {
                     return Err(problem(ProblemCode::Fenced));
                 }
                 let pool = &definition.pool;
                 if pool == SHARED {
                     self.attach(ceph, *epoch_token, false)?;
                 }
-                let volume = self.store(ceph, pool, *server)?.volume(*server, pool).ok_or_else(missing)?;
+                let volume = self
+                    .store(ceph, pool, *server)?
+                    .volume(*server, pool)
+                    .ok_or_else(missing)?;
                 let mac = definition.nic.as_ref().map(|nic| nic.mac);
                 if !self.guests.contains_key(server) {
                     self.definitions.insert(*server, definition.clone());
@@ -432,10 +559,12 @@ impl Engine {
             }
             EngineRequest::Reconfigure(EpochToken { server, .. }, new) => {
                 // A machine keeps its NICs until its next start.
-                self.definitions.entry(*server).and_modify(|config| match config.engine {
-                    EngineKind::Lxc => *config = new.clone(),
-                    EngineKind::Qemu => config.options.clone_from(&new.options),
-                });
+                self.definitions
+                    .entry(*server)
+                    .and_modify(|config| match config.engine {
+                        EngineKind::Lxc => *config = new.clone(),
+                        EngineKind::Qemu => config.options.clone_from(&new.options),
+                    });
                 return started(server, *self.guests.get(server).ok_or_else(missing)?);
             }
             EngineRequest::TestBoot(epoch_token, _) => {
@@ -444,8 +573,14 @@ impl Engine {
             }
             EngineRequest::Stop(epoch_token, grace_seconds) => {
                 self.record_found_volume(*epoch_token);
-                let stop = Stop { is_graceful: true, grace_seconds: *grace_seconds, took_millis: 1 };
-                return Ok(EngineResponse::Stopped(self.guests.remove(&epoch_token.server).map(|_| stop)));
+                let stop = Stop {
+                    is_graceful: true,
+                    grace_seconds: *grace_seconds,
+                    took_millis: 1,
+                };
+                return Ok(EngineResponse::Stopped(
+                    self.guests.remove(&epoch_token.server).map(|_| stop),
+                ));
             }
             EngineRequest::SetMac(EpochToken { server, .. }, mac) => {
                 *self.guests.get_mut(server).ok_or_else(missing)? = Some(*mac);
@@ -463,24 +598,37 @@ impl Engine {
                 let held = self.view(ceph, &pool).snapshot(&pool, *server, *point);
                 return Ok(EngineResponse::Unchanged(held == Ok(writes)));
             }
-            EngineRequest::DropSnapshot { server, pool, point } => {
-                self.drop_snapshot(ceph, (pool.clone(), *server, *point))?
-            }
+            EngineRequest::DropSnapshot {
+                server,
+                pool,
+                point,
+            } => self.drop_snapshot(ceph, (pool.clone(), *server, *point))?,
         }
         Ok(EngineResponse::Done)
     }
 
     fn forget_ended_lease(&mut self, server: ServerId, now: Duration) {
-        self.leases.retain(|leased, (end, _)| *leased != server || now < *end);
-        self.gates.retain(|fenced, _| self.leases.contains_key(fenced));
+        self.leases
+            .retain(|leased, (end, _)| *leased != server || now < *end);
+        self.gates
+            .retain(|fenced, _| self.leases.contains_key(fenced));
     }
 
     /// Pauses a machine for its target. Returns its writes.
-    pub(super) fn hand_over(&mut self, ceph: &mut Ceph, epoch_token: EpochToken) -> Result<u64, Problem> {
+    pub(super) fn hand_over(
+        &mut self,
+        ceph: &mut Ceph,
+        epoch_token: EpochToken,
+    ) -> Result<u64, Problem> {
         self.admit(epoch_token)?;
-        let (_, writes) = self.find(ceph, epoch_token.server)?.ok_or_else(|| problem(ProblemCode::Missing))?;
-        self.guests.remove(&epoch_token.server).ok_or_else(|| problem(ProblemCode::Invalid))?;
-        self.handed_over.insert(epoch_token.server, epoch_token.epoch);
+        let (_, writes) = self
+            .find(ceph, epoch_token.server)?
+            .ok_or_else(|| problem(ProblemCode::Missing))?;
+        self.guests
+            .remove(&epoch_token.server)
+            .ok_or_else(|| problem(ProblemCode::Invalid))?;
+        self.handed_over
+            .insert(epoch_token.server, epoch_token.epoch);
         Ok(writes)
     }
 
@@ -495,14 +643,20 @@ impl Engine {
         self.admit(epoch_token)?;
         if definition.pool == SHARED {
             ceph.check(self.host, epoch_token)?;
-            ceph.clients.insert((epoch_token.server, self.host, Client::Arrival));
+            ceph.clients
+                .insert((epoch_token.server, self.host, Client::Arrival));
         } else {
             self.fill_volume(ceph, epoch_token, &definition.pool, writes)?;
         }
-        self.caches.insert(epoch_token.server, (definition.pool.clone(), writes));
-        self.guests.insert(epoch_token.server, definition.nic.as_ref().map(|nic| nic.mac));
+        self.caches
+            .insert(epoch_token.server, (definition.pool.clone(), writes));
+        self.guests.insert(
+            epoch_token.server,
+            definition.nic.as_ref().map(|nic| nic.mac),
+        );
         self.arrived.insert(epoch_token.server, epoch_token.epoch);
-        self.definitions.insert(epoch_token.server, definition.clone());
+        self.definitions
+            .insert(epoch_token.server, definition.clone());
         Ok(())
     }
 }

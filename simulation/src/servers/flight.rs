@@ -5,13 +5,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use engine_protocol::{EngineRequest, EngineResponse, MigrationRequest, TransferRequest};
-use log_format::event::{CommandRun, Limiter, Output, Problem, ProblemCode, Rate, ServiceBeforeUpdate, Step, Transfer};
-use log_format::ids::{HostId, TaskId, ServerId};
+use log_format::event::{
+    CommandRun, Limiter, Output, Problem, ProblemCode, Rate, ServiceBeforeUpdate, Step, Transfer,
+};
+use log_format::ids::{HostId, ServerId, TaskId};
 use projections::decide::Report;
 use projections::plan::servers::{Action, ActionKey, LiveMove, PlannedAction, expected_transfer};
 
 use super::engine::problem;
-use super::{StepContext, STEP, Site};
+use super::{STEP, Site, StepContext};
 
 /// The longest delay of a request's begin or end while faults are injected; most take far less.
 const SLOWEST: Duration = Duration::from_secs(12);
@@ -46,25 +48,43 @@ pub(super) enum FlightStatus {
 
 impl Flight {
     pub(super) fn is_transfer(&self) -> bool {
-        matches!(self.planned.action, Action::Transfer(_) | Action::Routine(_))
+        matches!(
+            self.planned.action,
+            Action::Transfer(_) | Action::Routine(_)
+        )
     }
 }
 
 impl Site {
     pub(super) fn launch(&mut self, host: HostId, planned: PlannedAction, now: Duration) -> Flight {
-        let process_id = self.engines.get(&host).map_or(0, |engine| engine.process_id);
-        Flight { planned, since: now, due: now + self.delay(), process_id, has_begun: false, handed_over: None }
+        let process_id = self
+            .engines
+            .get(&host)
+            .map_or(0, |engine| engine.process_id);
+        Flight {
+            planned,
+            since: now,
+            due: now + self.delay(),
+            process_id,
+            has_begun: false,
+            handed_over: None,
+        }
     }
 
     fn delay(&mut self) -> Duration {
         let is_slow = self.has_faults && self.prng.chance_per_mille(400);
-        STEP + if is_slow { self.prng.up_to(SLOWEST) } else { Duration::ZERO }
+        STEP + if is_slow {
+            self.prng.up_to(SLOWEST)
+        } else {
+            Duration::ZERO
+        }
     }
 
     /// Abandons a request whose host process has ended. The service may still carry it out, late.
     pub(super) fn abandon(&mut self, host: HostId, mut flight: Flight) {
         // A live move needs the host process, except for its last message.
-        let needs_process = matches!(flight.planned.action, Action::Migrate(_)) && !flight.has_begun;
+        let needs_process =
+            matches!(flight.planned.action, Action::Migrate(_)) && !flight.has_begun;
         if let Action::Remote(task) = flight.planned.action {
             self.outside.steps.remove(&(host, task));
             return;
@@ -79,7 +99,9 @@ impl Site {
         );
         if !is_in_process && !needs_process && self.prng.chance_per_mille(500) {
             flight.due += self.prng.between(Duration::ZERO, LATEST);
-            self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
+            self.engines
+                .entry(host)
+                .and_modify(|engine| engine.late.push(flight));
         }
     }
 
@@ -89,26 +111,37 @@ impl Site {
         {
             let _unheard = engine.finish(&mut self.ceph, &request, context.now);
         }
-        let late = self.engines.get_mut(&host).map(|engine| std::mem::take(&mut engine.late));
+        let late = self
+            .engines
+            .get_mut(&host)
+            .map(|engine| std::mem::take(&mut engine.late));
         for mut flight in late.unwrap_or_default() {
             if let FlightStatus::Pending = self.advance(host, &mut flight, context) {
-                self.engines.entry(host).and_modify(|engine| engine.late.push(flight));
+                self.engines
+                    .entry(host)
+                    .and_modify(|engine| engine.late.push(flight));
             }
         }
     }
 
-    pub(super) fn advance(&mut self, host: HostId, flight: &mut Flight, context: &StepContext<'_>) -> FlightStatus {
+    pub(super) fn advance(
+        &mut self,
+        host: HostId,
+        flight: &mut Flight,
+        context: &StepContext<'_>,
+    ) -> FlightStatus {
         if context.now < flight.due {
             return FlightStatus::Pending;
         }
-        let is_served =
-            self.engines.get(&host).is_some_and(|engine| engine.is_up() && engine.process_id == flight.process_id);
+        let is_served = self
+            .engines
+            .get(&host)
+            .is_some_and(|engine| engine.is_up() && engine.process_id == flight.process_id);
         let planned = &flight.planned.clone();
         let report = match &planned.action {
             Action::Report(report) => flight.has_begun.then(|| Some(report.clone())),
-            Action::AwaitIdle(server) => {
-                (flight.has_begun && !self.calls.contains(server)).then(|| planned.report_step(Ok(Output::Done)))
-            }
+            Action::AwaitIdle(server) => (flight.has_begun && !self.calls.contains(server))
+                .then(|| planned.report_step(Ok(Output::Done))),
             _ if !is_served => Some(planned.report(Err(problem(ProblemCode::EnginesUnreachable)))),
             _ if self.has_faults && self.prng.chance_per_mille(10) => {
                 Some(planned.report(Err(problem(ProblemCode::EngineFailed))))
@@ -129,32 +162,42 @@ impl Site {
             Action::Transfer(request) | Action::Routine(request) => {
                 match self.is_accepted(host, request, flight, context) {
                     None => return FlightStatus::Pending,
-                    Some(false) => Some(planned.report(Err(problem(ProblemCode::TargetUnreachable)))),
-                    Some(true) => {
-                        self.transfer(host, request, flight).transpose().map(|sent| planned.report_step(sent))
+                    Some(false) => {
+                        Some(planned.report(Err(problem(ProblemCode::TargetUnreachable))))
                     }
+                    Some(true) => self
+                        .transfer(host, request, flight)
+                        .transpose()
+                        .map(|sent| planned.report_step(sent)),
                 }
             }
-            Action::RunCommand(task) | Action::AwaitService(task) => {
-                self.update(host, *task, flight, context).map(|result| planned.report_step(result))
-            }
-            Action::CheckService(_) => flight.has_begun.then(|| planned.report_step(Ok(Output::TestBooted(true)))),
-            Action::CheckHardware(_) | Action::AwaitArrival(_) => {
-                flight.has_begun.then(|| planned.report(Ok(EngineResponse::Done)))
-            }
-            Action::Migrate(machine) => {
-                self.migrate(host, machine, flight, context).map(|answer| planned.report(answer))
-            }
+            Action::RunCommand(task) | Action::AwaitService(task) => self
+                .update(host, *task, flight, context)
+                .map(|result| planned.report_step(result)),
+            Action::CheckService(_) => flight
+                .has_begun
+                .then(|| planned.report_step(Ok(Output::TestBooted(true)))),
+            Action::CheckHardware(_) | Action::AwaitArrival(_) => flight
+                .has_begun
+                .then(|| planned.report(Ok(EngineResponse::Done))),
+            Action::Migrate(machine) => self
+                .migrate(host, machine, flight, context)
+                .map(|answer| planned.report(answer)),
             Action::Remote(task) => {
-                let Some(result) = self.outside.steps.entry((host, *task)).or_default().take() else {
+                let Some(result) = self.outside.steps.entry((host, *task)).or_default().take()
+                else {
                     return FlightStatus::Pending;
                 };
                 self.outside.steps.remove(&(host, *task));
                 Some(planned.report_step(result))
             }
-            Action::Request(..) | Action::StartLeased(_) | Action::Both(..) | Action::Probed(..) => {
-                self.execute(host, flight, context.now).transpose().map(|answer| planned.report(answer))
-            }
+            Action::Request(..)
+            | Action::StartLeased(_)
+            | Action::Both(..)
+            | Action::Probed(..) => self
+                .execute(host, flight, context.now)
+                .transpose()
+                .map(|answer| planned.report(answer)),
         };
         let sending = self.time_to_send(host, &planned.action).unwrap_or_default();
         flight.has_begun = true;
@@ -175,10 +218,10 @@ impl Site {
         let task = state.task(id)?;
         let failed = Some(Err(problem(ProblemCode::EngineFailed)));
         let program = state.update_of(task)?.program.as_str();
-        let runs = self
-            .engines
-            .get(&host)
-            .is_some_and(|engine| task.server().is_some_and(|server| engine.guests.contains_key(&server)));
+        let runs = self.engines.get(&host).is_some_and(|engine| {
+            task.server()
+                .is_some_and(|server| engine.guests.contains_key(&server))
+        });
         let is_command = matches!(flight.planned.action, Action::RunCommand(_));
         if !runs || (is_command && !flight.has_begun && self.commands.insert(id, host).is_some()) {
             return failed;
@@ -187,11 +230,21 @@ impl Site {
         let exit_code = Some(u8::from(program == "false"));
         match (is_command, program) {
             (true, _) => {
-                let run = CommandRun { exit_code, output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
+                let run = CommandRun {
+                    exit_code,
+                    output: None,
+                    before: ServiceBeforeUpdate::default(),
+                    silent_at: None,
+                };
                 let [.., last_byte] = id.get();
-                let is_unchanged =
-                    program == "false" && last_byte.is_multiple_of(2) && state.knows_unchanged_updates();
-                let ending = if is_unchanged { Output::Unchanged } else { Output::Ran };
+                let is_unchanged = program == "false"
+                    && last_byte.is_multiple_of(2)
+                    && state.knows_unchanged_updates();
+                let ending = if is_unchanged {
+                    Output::Unchanged
+                } else {
+                    Output::Ran
+                };
                 Some(Ok(ending(Box::new(run))))
             }
             (false, "break") => failed,
@@ -201,9 +254,18 @@ impl Site {
 
     /// How long a transfer takes if it sends a full copy of its server.
     fn time_to_send(&self, host: HostId, action: &Action) -> Option<Duration> {
-        let Action::Transfer(sent) = action else { return None };
-        let bytes = self.sizes.get(&sent.epoch_token.server).copied().unwrap_or(NEW_SERVER_BYTES);
-        let ends = [(host, sent.from_pool.as_str()), (sent.to_host, &sent.to_pool)];
+        let Action::Transfer(sent) = action else {
+            return None;
+        };
+        let bytes = self
+            .sizes
+            .get(&sent.epoch_token.server)
+            .copied()
+            .unwrap_or(NEW_SERVER_BYTES);
+        let ends = [
+            (host, sent.from_pool.as_str()),
+            (sent.to_host, &sent.to_pool),
+        ];
         (!self.have_common_snapshot(sent.epoch_token.server, ends))
             .then(|| Duration::from_secs(bytes / LINK_BYTES_A_SECOND))
     }
@@ -211,9 +273,15 @@ impl Site {
     /// Whether two pools, each with its host, hold the same snapshot of a server.
     pub(super) fn have_common_snapshot(&self, server: ServerId, ends: [(HostId, &str); 2]) -> bool {
         let [one, other] = ends.map(|(host, pool)| {
-            let stores = self.engines.get(&host).map(|engine| engine.view(&self.ceph, pool));
+            let stores = self
+                .engines
+                .get(&host)
+                .map(|engine| engine.view(&self.ceph, pool));
             let keys = stores.into_iter().flat_map(|store| store.snapshots.keys());
-            BTreeSet::from_iter(keys.filter(|key| key.0 == pool && key.1 == server).map(|key| key.2))
+            BTreeSet::from_iter(
+                keys.filter(|key| key.0 == pool && key.1 == server)
+                    .map(|key| key.2),
+            )
         });
         !one.is_disjoint(&other)
     }
@@ -225,15 +293,18 @@ impl Site {
         flight: &Flight,
         now: Duration,
     ) -> Result<Option<EngineResponse>, Problem> {
-        let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
+        let engine = self
+            .engines
+            .get_mut(&host)
+            .ok_or_else(|| problem(ProblemCode::Missing))?;
         let request = match &flight.planned.action {
             Action::Both(first, second) => {
                 let _whatever = engine.finish(&mut self.ceph, first, now);
                 second
             }
-            Action::Request(request, _) | Action::StartLeased(request) | Action::Probed(.., request) => {
-                request
-            }
+            Action::Request(request, _)
+            | Action::StartLeased(request)
+            | Action::Probed(.., request) => request,
             Action::Routine(_)
             | Action::Transfer(_)
             | Action::AwaitIdle(_)
@@ -264,11 +335,20 @@ impl Site {
         flight: &mut Flight,
         context: &StepContext<'_>,
     ) -> Option<Result<EngineResponse, Problem>> {
-        let LiveMove { from, epoch_token, definition } = machine;
-        let is_connected = context.states.contains_key(from) && !context.cut.contains(&(*from, host));
+        let LiveMove {
+            from,
+            epoch_token,
+            definition,
+        } = machine;
+        let is_connected =
+            context.states.contains_key(from) && !context.cut.contains(&(*from, host));
         if !flight.has_begun {
-            let source = self.engines.get_mut(from).filter(|source| is_connected && source.is_up());
-            flight.handed_over = source.and_then(|source| source.hand_over(&mut self.ceph, *epoch_token).ok());
+            let source = self
+                .engines
+                .get_mut(from)
+                .filter(|source| is_connected && source.is_up());
+            flight.handed_over =
+                source.and_then(|source| source.hand_over(&mut self.ceph, *epoch_token).ok());
             return None;
         }
         let target = self.engines.get_mut(&host)?;
@@ -301,14 +381,19 @@ impl Site {
         if !is_open {
             return Some(false);
         }
-        let Some(state) = context.states.get(&to) else { return Some(false) };
+        let Some(state) = context.states.get(&to) else {
+            return Some(false);
+        };
         if flight.has_begun || to == host {
             return Some(true);
         }
         if !self.shells.get_mut(&to)?.has_confirmed(flight.since) {
             return (flight.due + CONNECT_WITHIN < context.now).then_some(false);
         }
-        Some(expected_transfer(state, host, sent.task, sent.epoch_token.server).is_some_and(|wanted| wanted == *sent))
+        Some(
+            expected_transfer(state, host, sent.task, sent.epoch_token.server)
+                .is_some_and(|wanted| wanted == *sent),
+        )
     }
 
     fn snapshot(
@@ -317,8 +402,15 @@ impl Site {
         sent: &TransferRequest,
         now: Duration,
     ) -> Result<EngineResponse, Problem> {
-        let engine = self.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
-        engine.finish(&mut self.ceph, &EngineRequest::Snapshot(sent.epoch_token, sent.point), now)
+        let engine = self
+            .engines
+            .get_mut(&host)
+            .ok_or_else(|| problem(ProblemCode::Missing))?;
+        engine.finish(
+            &mut self.ceph,
+            &EngineRequest::Snapshot(sent.epoch_token, sent.point),
+            now,
+        )
     }
 
     /// Begins or finishes a transfer; `None`: it has only begun.
@@ -353,7 +445,17 @@ impl Site {
         }
         target.spools.remove(&key);
         target.snapshots.insert(key, writes);
-        let rate = Rate { bytes: writes, millis: 1, busy_millis: 1, limiter: Limiter::TooLittleData };
-        Ok(Some(Output::Sent(Transfer { base: sent.expected_base, fallback: None, resumed_from: 0, rate })))
+        let rate = Rate {
+            bytes: writes,
+            millis: 1,
+            busy_millis: 1,
+            limiter: Limiter::TooLittleData,
+        };
+        Ok(Some(Output::Sent(Transfer {
+            base: sent.expected_base,
+            fallback: None,
+            resumed_from: 0,
+            rate,
+        })))
     }
 }

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
-    BackupExclusion, Destination, EngineKind, FailoverMode, TaskOutcome, Output, PoolRef, SnapshotPurpose,
-    Source, Step,
+    BackupExclusion, Destination, EngineKind, FailoverMode, Output, PoolRef, SnapshotPurpose,
+    Source, Step, TaskOutcome,
 };
-use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
-use projections::decide::{ComputeCommand, IdleWork, Task, NewClone, NewServer, NicRequest};
+use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
+use projections::decide::{ComputeCommand, IdleWork, NewClone, NewServer, NicRequest, Task};
 use projections::plan::servers::ActionKey;
 
 use super::engine::{POOL, SHARED};
@@ -109,12 +109,17 @@ pub fn matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
 /// Like [`matrix`], for the tasks with a shared pool.
 pub fn shared_matrix(one_in: u64) -> Result<BTreeMap<String, Work>, Violation> {
     let mut beside = prepare()?;
-    [HOME, STANDBY, VAULT].into_iter().try_for_each(|host| submit(&mut beside, users::shared_pool(host)))?;
+    [HOME, STANDBY, VAULT]
+        .into_iter()
+        .try_for_each(|host| submit(&mut beside, users::shared_pool(host)))?;
     beside.settle()?;
     let mut inside = beside.clone();
     begin(&mut inside, Kind::ChangePool).and_then(|_| inside.settle())?;
     let shared = SHARED_KINDS.map(|kind| (kind, &inside, "Shared"));
-    run(shared.into_iter().chain([(Kind::ChangePool, &beside, "")]), one_in)
+    run(
+        shared.into_iter().chain([(Kind::ChangePool, &beside, "")]),
+        one_in,
+    )
 }
 
 /// Runs the cases of these kinds. Each comes with its initial cluster and a prefix for its name.
@@ -129,8 +134,13 @@ fn run<'a>(
         let id = begin(&mut plain, kind)?;
         let steps = task(&plain, id)?.steps().to_vec();
         let moments = [Moment::Before, Moment::Middle, Moment::After];
-        for (step, moment) in steps.iter().flat_map(|step| moments.map(|moment| (*step, moment))) {
-            let Some(doer) = reach(&mut plain, id, step, moment)? else { continue };
+        for (step, moment) in steps
+            .iter()
+            .flat_map(|step| moments.map(|moment| (*step, moment)))
+        {
+            let Some(doer) = reach(&mut plain, id, step, moment)? else {
+                continue;
+            };
             for interference in interferences(task(&plain, id)?, doer) {
                 cases += 1;
                 if !cases.is_multiple_of(one_in) {
@@ -139,12 +149,17 @@ fn run<'a>(
                 let mut copy = plain.clone();
                 copy.prng = Prng::new(cases);
                 copy.site.prng = Prng::new(!cases);
-                let work = suffer(&mut copy, id, interference).map_err(|Violation { checker, detail }| {
-                    let tail: Vec<_> = copy.tail().collect();
-                    let case = format!("{prefix}{kind:?}, {moment:?} {step:?}, {interference:?}");
-                    Violation::new(checker, format!("{}\n{case}: {detail}", tail.join("\n")))
-                })?;
-                all.entry(format!("{prefix}{kind:?}")).or_default().add(&work);
+                let work = suffer(&mut copy, id, interference).map_err(
+                    |Violation { checker, detail }| {
+                        let tail: Vec<_> = copy.tail().collect();
+                        let case =
+                            format!("{prefix}{kind:?}, {moment:?} {step:?}, {interference:?}");
+                        Violation::new(checker, format!("{}\n{case}: {detail}", tail.join("\n")))
+                    },
+                )?;
+                all.entry(format!("{prefix}{kind:?}"))
+                    .or_default()
+                    .add(&work);
             }
         }
         plain.settle()?;
@@ -165,7 +180,11 @@ pub(super) fn prepare() -> Result<PlainCluster, Violation> {
     plain.settle()?;
     let geo = users::schedule("geo", Destination::Host(STANDBY, 1));
     let commands = [
-        ComputeCommand::Create { server: users::new_server("pbx"), options: Vec::new(), setup: None },
+        ComputeCommand::Create {
+            server: users::new_server("pbx"),
+            options: Vec::new(),
+            setup: None,
+        },
         ComputeCommand::AddDataset(users::dataset(VAULT)),
         users::replication(geo, true, FailoverMode::Automatic, Some(60)),
         ComputeCommand::add_schedule(users::schedule(
@@ -189,7 +208,9 @@ pub(super) fn prepare() -> Result<PlainCluster, Violation> {
 
 pub(super) fn submit(plain: &mut PlainCluster, command: ComputeCommand) -> Result<(), Violation> {
     let refused = plain.ask(HOME, command)?;
-    ensure(refused.is_none(), Checker::Servers, || format!("a command is refused: {refused:?}"))
+    ensure(refused.is_none(), Checker::Servers, || {
+        format!("a command is refused: {refused:?}")
+    })
 }
 
 pub(super) fn absent(what: &str) -> Violation {
@@ -200,7 +221,10 @@ fn task(plain: &PlainCluster, id: TaskId) -> Result<&Task, Violation> {
     plain.state().task(id).ok_or_else(|| absent("the job"))
 }
 
-pub(super) fn until<T>(plain: &mut PlainCluster, level: impl Fn(&PlainCluster) -> Option<T>) -> Result<T, Violation> {
+pub(super) fn until<T>(
+    plain: &mut PlainCluster,
+    level: impl Fn(&PlainCluster) -> Option<T>,
+) -> Result<T, Violation> {
     let end = plain.now + SETTLED_WITHIN;
     while plain.now < end {
         if let Some(found) = level(plain) {
@@ -212,8 +236,15 @@ pub(super) fn until<T>(plain: &mut PlainCluster, level: impl Fn(&PlainCluster) -
 }
 
 fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
-    let server = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
-    let backup = plain.state().points().find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
+    let server = plain
+        .state()
+        .named("pbx")
+        .ok_or_else(|| absent("the server"))?
+        .id;
+    let backup = plain
+        .state()
+        .points()
+        .find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
     let point = backup.ok_or_else(|| absent("the backup"))?.id;
     let takeover = |is_forced| ComputeCommand::Takeover {
         server,
@@ -226,7 +257,11 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
     let nic = NicRequest::default();
     let command = match kind {
         Kind::Pool => users::pool(HOME),
-        Kind::Create => ComputeCommand::Create { server: users::new_server(&name), options: Vec::new(), setup: None },
+        Kind::Create => ComputeCommand::Create {
+            server: users::new_server(&name),
+            options: Vec::new(),
+            setup: None,
+        },
         Kind::Clone => ComputeCommand::Clone(NewClone {
             with_trunks: false,
             original: server,
@@ -236,18 +271,32 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
             exclusion: BackupExclusion::Never,
             is_on: true,
         }),
-        Kind::Restore => {
-            ComputeCommand::Restore { with_trunks: false, point, name: Some(name), nic: Some(nic) }
-        }
+        Kind::Restore => ComputeCommand::Restore {
+            with_trunks: false,
+            point,
+            name: Some(name),
+            nic: Some(nic),
+        },
         Kind::Delete => ComputeCommand::Delete(server),
         Kind::Replicate => ComputeCommand::Run("geo".to_owned()),
         Kind::Backup => ComputeCommand::Run("backup".to_owned()),
-        Kind::Move => ComputeCommand::Move { server, to: Some(VAULT) },
-        Kind::LiveMove => ComputeCommand::MoveLive { server: machine(plain)?, to: VAULT },
-        Kind::LiveMoveBack => ComputeCommand::MoveLive { server: moved_machine(plain)?, to: HOME },
+        Kind::Move => ComputeCommand::Move {
+            server,
+            to: Some(VAULT),
+        },
+        Kind::LiveMove => ComputeCommand::MoveLive {
+            server: machine(plain)?,
+            to: VAULT,
+        },
+        Kind::LiveMoveBack => ComputeCommand::MoveLive {
+            server: moved_machine(plain)?,
+            to: HOME,
+        },
         Kind::Failback => {
             submit(plain, takeover(false))?;
-            until(plain, |plain| plain.state().open_tasks().next().is_none().then_some(()))?;
+            until(plain, |plain| {
+                plain.state().open_tasks().next().is_none().then_some(())
+            })?;
             ComputeCommand::Move { server, to: None }
         }
         Kind::Takeover => takeover(false),
@@ -257,7 +306,9 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
         }
         Kind::ForcedTakeover => {
             plain.inject(HOME, Disruption::PowerCut, Duration::from_secs(30));
-            until(plain, |plain| (plain.site.model().host_is_active(HOME) == Some(false)).then_some(()))?;
+            until(plain, |plain| {
+                (plain.site.model().host_is_active(HOME) == Some(false)).then_some(())
+            })?;
             takeover(true)
         }
         Kind::Failover => {
@@ -265,27 +316,62 @@ fn begin(plain: &mut PlainCluster, kind: Kind) -> Result<TaskId, Violation> {
             plain.inject(HOME, Disruption::PowerCut, Duration::from_secs(40));
             users::replication(schedule, false, FailoverMode::Automatic, None)
         }
-        Kind::RestartWhenIdle => ComputeCommand::WhenIdle { server, work: IdleWork::Restart, idle_seconds: 600 },
-        Kind::RestoreTest => ComputeCommand::RestoreTestOnHost { server, host: STANDBY },
-        Kind::Snapshot => ComputeCommand::Snapshot { server, label: name },
+        Kind::RestartWhenIdle => ComputeCommand::WhenIdle {
+            server,
+            work: IdleWork::Restart,
+            idle_seconds: 600,
+        },
+        Kind::RestoreTest => ComputeCommand::RestoreTestOnHost {
+            server,
+            host: STANDBY,
+        },
+        Kind::Snapshot => ComputeCommand::Snapshot {
+            server,
+            label: name,
+        },
         Kind::Restart => ComputeCommand::Restart(server),
         Kind::Rollback => {
-            submit(plain, ComputeCommand::Snapshot { server, label: name.clone() })?;
-            ComputeCommand::Rollback(until(plain, |plain| Some(plain.state().labelled(server, &name)?.id))?)
+            submit(
+                plain,
+                ComputeCommand::Snapshot {
+                    server,
+                    label: name.clone(),
+                },
+            )?;
+            ComputeCommand::Rollback(until(plain, |plain| {
+                Some(plain.state().labelled(server, &name)?.id)
+            })?)
         }
-        Kind::ChangePool => ComputeCommand::MoveToPool { server, to: other_pool(plain), idle_seconds: None },
+        Kind::ChangePool => ComputeCommand::MoveToPool {
+            server,
+            to: other_pool(plain),
+            idle_seconds: None,
+        },
         Kind::Replace => ComputeCommand::Rollback(replica_without_base(plain, server)?),
     };
     submit(plain, command)?;
-    until(plain, |plain| plain.state().open_tasks().next().map(|task| task.id))
+    until(plain, |plain| {
+        plain.state().open_tasks().next().map(|task| task.id)
+    })
 }
 
 fn is_in_shared_pool(plain: &PlainCluster) -> bool {
-    plain.state().servers().any(|server| server.place.pool == SHARED)
+    plain
+        .state()
+        .servers()
+        .any(|server| server.place.pool == SHARED)
 }
 
 fn other_pool(plain: &PlainCluster) -> PoolRef {
-    PoolRef { host: HOME, pool: if is_in_shared_pool(plain) { POOL } else { SHARED }.to_owned() }
+    PoolRef {
+        host: HOME,
+        pool: if is_in_shared_pool(plain) {
+            POOL
+        } else {
+            SHARED
+        }
+        .to_owned(),
+    }
 }
 
 /// Gives all hosts a pool of qcow2, and the first a virtual machine.
@@ -293,22 +379,50 @@ fn machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
     for engine in plain.site.engines.values_mut() {
         engine.has_machines = true;
     }
-    let has_pool =
-        |plain: &PlainCluster, host| plain.state().host(host).is_some_and(|known| known.capabilities.pools.len() > 1);
-    until(plain, |plain| [HOME, STANDBY, VAULT].iter().all(|host| has_pool(plain, *host)).then_some(()))?;
+    let has_pool = |plain: &PlainCluster, host| {
+        plain
+            .state()
+            .host(host)
+            .is_some_and(|known| known.capabilities.pools.len() > 1)
+    };
+    until(plain, |plain| {
+        [HOME, STANDBY, VAULT]
+            .iter()
+            .all(|host| has_pool(plain, *host))
+            .then_some(())
+    })?;
     let pool = is_in_shared_pool(plain).then(|| SHARED.to_owned());
     let new = NewServer::named("machine", Source::Image("/disk".to_owned()));
     submit(
         plain,
-        ComputeCommand::Create { server: NewServer { engine: Some(EngineKind::Qemu), may_emulate: true, pool, ..new }, options: Vec::new(), setup: None },
+        ComputeCommand::Create {
+            server: NewServer {
+                engine: Some(EngineKind::Qemu),
+                may_emulate: true,
+                pool,
+                ..new
+            },
+            options: Vec::new(),
+            setup: None,
+        },
     )?;
     plain.settle()?;
-    plain.state().named("machine").map(|server| server.id).ok_or_else(|| absent("the machine"))
+    plain
+        .state()
+        .named("machine")
+        .map(|server| server.id)
+        .ok_or_else(|| absent("the machine"))
 }
 
 fn moved_machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
     let id = machine(plain)?;
-    for command in [ComputeCommand::MoveLive { server: id, to: VAULT }, ComputeCommand::Run("geo".to_owned())] {
+    for command in [
+        ComputeCommand::MoveLive {
+            server: id,
+            to: VAULT,
+        },
+        ComputeCommand::Run("geo".to_owned()),
+    ] {
         submit(plain, command)?;
         plain.settle()?;
     }
@@ -316,22 +430,43 @@ fn moved_machine(plain: &mut PlainCluster) -> Result<ServerId, Violation> {
 }
 
 /// Makes recovery points until the oldest one is left only on the standby host, and returns that.
-fn replica_without_base(plain: &mut PlainCluster, server: ServerId) -> Result<RecoveryPointId, Violation> {
-    submit(plain, ComputeCommand::change_schedule(users::schedule("geo", Destination::Host(STANDBY, 3))))?;
+fn replica_without_base(
+    plain: &mut PlainCluster,
+    server: ServerId,
+) -> Result<RecoveryPointId, Violation> {
+    submit(
+        plain,
+        ComputeCommand::change_schedule(users::schedule("geo", Destination::Host(STANDBY, 3))),
+    )?;
     for _ in 0..2 {
         submit(plain, ComputeCommand::Run("geo".to_owned()))?;
         plain.settle()?;
     }
-    let oldest = plain.state().points_of(server).iter().find(|point| point.place.host == STANDBY);
-    oldest.map(|point| point.id).ok_or_else(|| absent("the recovery point"))
+    let oldest = plain
+        .state()
+        .points_of(server)
+        .iter()
+        .find(|point| point.place.host == STANDBY);
+    oldest
+        .map(|point| point.id)
+        .ok_or_else(|| absent("the recovery point"))
 }
 
 /// Runs the simulation up to a moment of a task's step. Returns the host that carries the step out;
 /// `None`: the leader has ended the step before that moment, or has left it out.
-fn reach(plain: &mut PlainCluster, id: TaskId, step: Step, moment: Moment) -> Result<Option<HostId>, Violation> {
+fn reach(
+    plain: &mut PlainCluster,
+    id: TaskId,
+    step: Step,
+    moment: Moment,
+) -> Result<Option<HostId>, Violation> {
     let name = ActionKey::Step(id, step, 0);
     until(plain, |plain| {
-        let doer = plain.site.shells.iter().find(|(_, shell)| shell.moment(&name) == Some(moment));
+        let doer = plain
+            .site
+            .shells
+            .iter()
+            .find(|(_, shell)| shell.moment(&name) == Some(moment));
         let has_lapsed = plain.state().task(id)?.output_of(step) == Some(&Output::Lapsed);
         let is_left_out = !plain.state().task(id)?.steps().contains(&step);
         (doer.is_some() || has_lapsed || is_left_out).then(|| doer.map(|(host, _)| *host))
@@ -339,22 +474,46 @@ fn reach(plain: &mut PlainCluster, id: TaskId, step: Step, moment: Moment) -> Re
 }
 
 fn interferences(task: &Task, doer: HostId) -> Vec<Interference> {
-    let other =
-        [task.at.host].into_iter().chain(task.work.target().map(|to| to.host)).find(|host| *host != doer);
-    let disruptions =
-        |host| DISRUPTIONS.into_iter().flat_map(move |disruption| ABSENCES.map(|time| Interference::Disruption(host, disruption, time)));
-    [doer].into_iter().chain(other).flat_map(disruptions).chain([Interference::Cancel]).collect()
+    let other = [task.at.host]
+        .into_iter()
+        .chain(task.work.target().map(|to| to.host))
+        .find(|host| *host != doer);
+    let disruptions = |host| {
+        DISRUPTIONS.into_iter().flat_map(move |disruption| {
+            ABSENCES.map(|time| Interference::Disruption(host, disruption, time))
+        })
+    };
+    [doer]
+        .into_iter()
+        .chain(other)
+        .flat_map(disruptions)
+        .chain([Interference::Cancel])
+        .collect()
 }
 
-fn suffer(plain: &mut PlainCluster, id: TaskId, interference: Interference) -> Result<Work, Violation> {
+fn suffer(
+    plain: &mut PlainCluster,
+    id: TaskId,
+    interference: Interference,
+) -> Result<Work, Violation> {
     match interference {
         // Some tasks cannot be undone.
         Interference::Cancel => drop(plain.ask(VAULT, ComputeCommand::Cancel(id))?),
-        Interference::Disruption(host, disruption, absence) => plain.inject(host, disruption, absence),
+        Interference::Disruption(host, disruption, absence) => {
+            plain.inject(host, disruption, absence)
+        }
     }
     plain.settle()?;
     let is_done = matches!(task(plain, id)?.end, Some((_, TaskOutcome::Completed)));
-    let kills = matches!(interference, Interference::Disruption(_, Disruption::PowerCut | Disruption::Process | Disruption::Service, _)).into();
+    let kills = matches!(
+        interference,
+        Interference::Disruption(
+            _,
+            Disruption::PowerCut | Disruption::Process | Disruption::Service,
+            _
+        )
+    )
+    .into();
     Ok(Work {
         done: is_done.into(),
         undone: (!is_done).into(),

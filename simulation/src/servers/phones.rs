@@ -64,15 +64,22 @@ impl Phones {
     }
 
     pub(super) fn has_hung_servers(&self, host: HostId) -> bool {
-        self.frozen.get(&host).is_some_and(|freeze| *freeze != Freeze::Agent)
+        self.frozen
+            .get(&host)
+            .is_some_and(|freeze| *freeze != Freeze::Agent)
     }
 
     fn has_working_agent(&self, host: HostId) -> bool {
-        self.has_agents && self.frozen.get(&host).is_none_or(|freeze| *freeze == Freeze::Servers)
+        self.has_agents
+            && self
+                .frozen
+                .get(&host)
+                .is_none_or(|freeze| *freeze == Freeze::Servers)
     }
 
     fn joins(&self, one: HostId, other: HostId) -> bool {
-        let is_apart = |host| self.has(host, PathFault::Unplugged) || self.has(host, PathFault::Split);
+        let is_apart =
+            |host| self.has(host, PathFault::Unplugged) || self.has(host, PathFault::Split);
         one == other || !(is_apart(one) || is_apart(other))
     }
 }
@@ -91,7 +98,10 @@ fn note_request(gate: &mut LeaseGate, is_answered: bool, now: Duration) {
 impl Engine {
     /// Makes the phones of each server send it a request through the router.
     fn take_calls(&mut self, is_answered: bool, now: Duration) {
-        let running = self.gates.iter_mut().filter(|(server, _)| self.guests.contains_key(server));
+        let running = self
+            .gates
+            .iter_mut()
+            .filter(|(server, _)| self.guests.contains_key(server));
         for (_, (_, gate)) in running.filter(|(_, (_, gate))| gate.is_open(now)) {
             gate.renewed_at = now;
             note_request(gate, is_answered, now);
@@ -99,15 +109,22 @@ impl Engine {
     }
 
     pub(super) fn has_server_on_network(&self, now: Duration) -> bool {
-        self.definitions.iter().any(|(server, config)| config.nic.is_some() && self.is_plugged_in(*server, now))
+        self.definitions
+            .iter()
+            .any(|(server, config)| config.nic.is_some() && self.is_plugged_in(*server, now))
     }
 
     fn is_mute(&self, server: ServerId) -> bool {
-        self.gates.get(&server).is_some_and(|(_, gate)| gate.is_mute())
+        self.gates
+            .get(&server)
+            .is_some_and(|(_, gate)| gate.is_mute())
     }
 
     fn held(&self) -> Vec<LocalServer> {
-        let running = self.gates.iter().filter(|(server, _)| self.guests.contains_key(server));
+        let running = self
+            .gates
+            .iter()
+            .filter(|(server, _)| self.guests.contains_key(server));
         running
             .map(|(server, (fenced_server, gate))| LocalServer {
                 server: *server,
@@ -128,17 +145,29 @@ impl Engine {
     /// Simulates how the kernel and the guests handle a frame. Returns their answer.
     fn pass_ports(&mut self, frame: &Frame, now: Duration) -> Option<Frame> {
         if let Frame::Notice(NoticeKind::Claim | NoticeKind::Replaced, _, servers) = frame {
-            for (server, epoch) in servers.iter().filter(|(server, _)| self.guests.contains_key(server)) {
-                let claimed = self.gates.get_mut(server).filter(|(_, gate)| gate.epoch < *epoch);
+            for (server, epoch) in servers
+                .iter()
+                .filter(|(server, _)| self.guests.contains_key(server))
+            {
+                let claimed = self
+                    .gates
+                    .get_mut(server)
+                    .filter(|(_, gate)| gate.epoch < *epoch);
                 if let Some((_, gate)) = claimed {
                     gate.claimed_at = now;
                 }
             }
         }
-        let (Frame::WhoHas(address, _) | Frame::WhoServes(address, _)) = frame else { return None };
-        let mut nics = self.definitions.iter().filter_map(|(server, config)| Some((*server, config.nic.as_ref()?)));
-        let (server, nic) =
-            nics.find(|(server, nic)| nic.address.addr() == *address && self.is_plugged_in(*server, now))?;
+        let (Frame::WhoHas(address, _) | Frame::WhoServes(address, _)) = frame else {
+            return None;
+        };
+        let mut nics = self
+            .definitions
+            .iter()
+            .filter_map(|(server, config)| Some((*server, config.nic.as_ref()?)));
+        let (server, nic) = nics.find(|(server, nic)| {
+            nic.address.addr() == *address && self.is_plugged_in(*server, now)
+        })?;
         let is_dropped = matches!(frame, Frame::WhoServes(..)) && self.is_mute(server);
         (!is_dropped).then_some(Frame::Has(*address, nic.mac))
     }
@@ -160,16 +189,24 @@ impl Site {
             acts.extend(actions.into_iter().map(|act| (*host, act)));
         }
         for _ in 0..MAX_FRAMES {
-            let Some((host, act)) = acts.pop_front() else { return };
+            let Some((host, act)) = acts.pop_front() else {
+                return;
+            };
             let gates = self.engines.get_mut(&host).map(|engine| &mut engine.gates);
             match (act, gates) {
                 (AgentAction::Renew(server, at), Some(gates)) => {
-                    gates.entry(server).and_modify(|(_, gate)| gate.renewed_at = gate.renewed_at.max(at));
+                    gates
+                        .entry(server)
+                        .and_modify(|(_, gate)| gate.renewed_at = gate.renewed_at.max(at));
                 }
                 (AgentAction::Confirm(server, epoch), Some(gates)) => {
-                    gates.entry(server).and_modify(|(_, gate)| gate.epoch = gate.epoch.max(epoch));
+                    gates
+                        .entry(server)
+                        .and_modify(|(_, gate)| gate.epoch = gate.epoch.max(epoch));
                 }
-                (AgentAction::Send(network, frame), _) => acts.extend(self.deliver(host, &network, &frame, now)),
+                (AgentAction::Send(network, frame), _) => {
+                    acts.extend(self.deliver(host, &network, &frame, now))
+                }
                 (AgentAction::AskSip(target), _) => self.ask_by_sip(host, &target, now),
                 (_, None) => {}
             }
@@ -180,7 +217,11 @@ impl Site {
     /// Elsewhere it would hide an agent that fails to renew those of idle servers.
     fn pass_traffic(&mut self, now: Duration) {
         let phones = &self.phones;
-        for (host, engine) in self.engines.iter_mut().filter(|(host, _)| phones.reaches_router(**host, now)) {
+        for (host, engine) in self
+            .engines
+            .iter_mut()
+            .filter(|(host, _)| phones.reaches_router(**host, now))
+        {
             if phones.frozen.contains_key(host) || phones.has(*host, PathFault::ProbesDropped) {
                 engine.take_calls(!phones.has_hung_servers(*host), now);
             } else {
@@ -189,7 +230,8 @@ impl Site {
                 }
             }
             if phones.has_working_agent(*host) && engine.has_server_on_network(now) {
-                let in_doubt = Vec::from_iter(engine.agent.networks_in_doubt(now).map(str::to_owned));
+                let in_doubt =
+                    Vec::from_iter(engine.agent.networks_in_doubt(now).map(str::to_owned));
                 for network in in_doubt.iter() {
                     engine.agent.hear_traffic(network, now);
                 }
@@ -198,10 +240,12 @@ impl Site {
     }
 
     fn ask_by_sip(&mut self, from: HostId, target: &SipTarget, now: Duration) {
-        let is_reached =
-            self.phones.joins(from, target.holder) && !self.phones.has(target.holder, PathFault::Filtered);
+        let is_reached = self.phones.joins(from, target.holder)
+            && !self.phones.has(target.holder, PathFault::Filtered);
         let holder = self.engines.get_mut(&target.holder);
-        let Some(holder) = holder.filter(|engine| is_reached && engine.is_plugged_in(target.server, now)) else {
+        let Some(holder) =
+            holder.filter(|engine| is_reached && engine.is_plugged_in(target.server, now))
+        else {
             return;
         };
         let is_answered = !self.phones.frozen.contains_key(&target.holder);
@@ -214,7 +258,13 @@ impl Site {
     }
 
     /// Returns what the agents do next.
-    fn deliver(&mut self, from: HostId, network: &str, frame: &Frame, now: Duration) -> Vec<(HostId, AgentAction)> {
+    fn deliver(
+        &mut self,
+        from: HostId,
+        network: &str,
+        frame: &Frame,
+        now: Duration,
+    ) -> Vec<(HostId, AgentAction)> {
         let mut acts = Vec::new();
         let mut answers = Vec::new();
         match frame {
@@ -223,7 +273,8 @@ impl Site {
                     answers.push(Frame::Loop);
                 }
             }
-            Frame::WhoHas(..) | Frame::WhoServes(..) if self.phones.has(from, PathFault::ProbesDropped) => {}
+            Frame::WhoHas(..) | Frame::WhoServes(..)
+                if self.phones.has(from, PathFault::ProbesDropped) => {}
             Frame::WhoHas(address, _) if super::users::GATEWAY == *address => {
                 if self.phones.reaches_router(from, now) {
                     answers.push(Frame::Has(*address, ROUTER));
@@ -235,8 +286,10 @@ impl Site {
             | Frame::Notice(..)
             | Frame::Doubt(_)
             | Frame::Reply { .. } => {
-                let is_for_agents =
-                    matches!(frame, Frame::Notice(..) | Frame::Doubt(_) | Frame::Reply { .. });
+                let is_for_agents = matches!(
+                    frame,
+                    Frame::Notice(..) | Frame::Doubt(_) | Frame::Reply { .. }
+                );
                 let reached = self
                     .engines
                     .iter_mut()
@@ -244,14 +297,22 @@ impl Site {
                 for (to, engine) in reached {
                     answers.extend(engine.pass_ports(frame, now));
                     if *to != from && is_for_agents && self.phones.has_working_agent(*to) {
-                        acts.extend(engine.hear(network, frame, now).into_iter().map(|act| (*to, act)));
+                        acts.extend(
+                            engine
+                                .hear(network, frame, now)
+                                .into_iter()
+                                .map(|act| (*to, act)),
+                        );
                     }
                 }
             }
         }
         if let Some(engine) = self.engines.get_mut(&from) {
             acts.extend(
-                answers.iter().flat_map(|answer| engine.hear(network, answer, now)).map(|act| (from, act)),
+                answers
+                    .iter()
+                    .flat_map(|answer| engine.hear(network, answer, now))
+                    .map(|act| (from, act)),
             );
         }
         acts

@@ -6,16 +6,19 @@ use std::collections::{BTreeMap, VecDeque};
 use std::rc::Rc;
 use std::time::Duration;
 
-use log_format::event::{LeaseAbsence, BridgeState, Event, LEVEL, LevelRaised, Text};
+use log_format::event::{BridgeState, Event, LEVEL, LeaseAbsence, LevelRaised, Text};
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Rejection, Report, decide,
+    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Rejection,
+    Report, decide,
 };
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::watch::VANISHED_AFTER;
 
-use super::{StepContext, EngineDefect, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, Work, users};
+use super::{
+    EngineDefect, LONG_LEASE_SECONDS, Request, SETTLED_WITHIN, STEP, Site, StepContext, Work, users,
+};
 use crate::check::{Checker, Violation, ensure};
 use crate::host::{address_of, first_hosts};
 use crate::prng::Prng;
@@ -56,7 +59,12 @@ pub(super) enum Disruption {
 }
 
 /// The faults of the matrix.
-pub(super) const DISRUPTIONS: [Disruption; 4] = [Disruption::PowerCut, Disruption::Process, Disruption::Service, Disruption::CutOff];
+pub(super) const DISRUPTIONS: [Disruption; 4] = [
+    Disruption::PowerCut,
+    Disruption::Process,
+    Disruption::Service,
+    Disruption::CutOff,
+];
 
 #[derive(Clone, Default)]
 struct Follower {
@@ -93,7 +101,11 @@ pub(super) struct PlainCluster {
 
 /// How long a host is silent before the leader marks it inactive, as in the product.
 pub(super) fn inactive_after(state: &Compute, host: HostId) -> Duration {
-    if state.has_vanished(host) { VANISHED_AFTER } else { INACTIVE_AFTER }
+    if state.has_vanished(host) {
+        VANISHED_AFTER
+    } else {
+        INACTIVE_AFTER
+    }
 }
 
 /// Whether the hosts of a seed run fence agents.
@@ -102,7 +114,11 @@ pub(super) fn has_agents(seed: u64) -> bool {
 }
 
 /// Runs one seed of users and faults over a plain log. `echo` gets the last entries of a failure.
-pub fn run_servers(seed: u64, defect: Option<EngineDefect>, echo: Option<Echo>) -> Result<Work, Violation> {
+pub fn run_servers(
+    seed: u64,
+    defect: Option<EngineDefect>,
+    echo: Option<Echo>,
+) -> Result<Work, Violation> {
     let mut plain = PlainCluster::new(seed, defect)?;
     if has_agents(seed) && !seed.is_multiple_of(4) {
         plain.connect_phones()?;
@@ -126,7 +142,10 @@ impl PlainCluster {
             now: Duration::ZERO,
             prng,
             states: vec![Rc::default()],
-            hosts: hosts.iter().map(|host| (*host, Follower::default())).collect(),
+            hosts: hosts
+                .iter()
+                .map(|host| (*host, Follower::default()))
+                .collect(),
             in_flight: Vec::new(),
             tail: VecDeque::new(),
             leader: Default::default(),
@@ -134,7 +153,12 @@ impl PlainCluster {
         for host in hosts {
             let name = Text::new(format!("host-{host}").as_bytes());
             let addresses = vec![address_of(*host)];
-            plain.lead(CommandBody::EnrolHost { host: *host, name, addresses, peer: None })?;
+            plain.lead(CommandBody::EnrolHost {
+                host: *host,
+                name,
+                addresses,
+                peer: None,
+            })?;
         }
         plain.lead(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
         Ok(plain)
@@ -143,11 +167,21 @@ impl PlainCluster {
     /// Makes the network a switch that the administrator manages, and that the hosts probe.
     pub(super) fn connect_phones(&mut self) -> Result<(), Violation> {
         self.site.phones.has_agents = true;
-        if let Some(add) = users::network() && self.state().networks().next().is_none() {
+        if let Some(add) = users::network()
+            && self.state().networks().next().is_none()
+        {
             self.ask(HostId::new(1), add)?;
         }
-        let seen = self.state().networks().map(|network| (network.clone(), BridgeState::Other)).collect();
-        self.ask(HostId::new(1), ComputeCommand::Report(Report::Bridges(seen))).map(drop)
+        let seen = self
+            .state()
+            .networks()
+            .map(|network| (network.clone(), BridgeState::Other))
+            .collect();
+        self.ask(
+            HostId::new(1),
+            ComputeCommand::Report(Report::Bridges(seen)),
+        )
+        .map(drop)
     }
 
     /// In a seed with fence agents, picks one of three kinds for a cut, and may restart agents
@@ -160,12 +194,24 @@ impl PlainCluster {
             self.site.phones.router_back_at = self.now + self.prng.up_to(LONGEST_ABSENCE) / 4;
         }
         if disruption == Disruption::Service && self.prng.chance_per_mille(500) {
-            self.site.engines.entry(host).and_modify(|engine| engine.agent = Default::default());
+            self.site
+                .engines
+                .entry(host)
+                .and_modify(|engine| engine.agent = Default::default());
         }
-        let cuts = [Disruption::CutOff, Disruption::Unplugged, Disruption::Unplugged, Disruption::CutFromLog];
+        let cuts = [
+            Disruption::CutOff,
+            Disruption::Unplugged,
+            Disruption::Unplugged,
+            Disruption::CutFromLog,
+        ];
         // The cut is drawn for every disruption, so that the seeds keep their random numbers.
         let cut = self.prng.pick(&cuts).copied().unwrap_or(disruption);
-        if disruption == Disruption::CutOff { cut } else { disruption }
+        if disruption == Disruption::CutOff {
+            cut
+        } else {
+            disruption
+        }
     }
 
     fn live(&mut self) -> Result<(), Violation> {
@@ -173,20 +219,29 @@ impl PlainCluster {
         let faults = 5 + self.prng.below(40);
         while self.now < ROUGH {
             let host = HostId::new(1 + self.prng.below(3));
-            let disruption =
-                if self.prng.chance_per_mille(150) { Some(Disruption::Pause) } else { self.prng.pick(&DISRUPTIONS).copied() };
+            let disruption = if self.prng.chance_per_mille(150) {
+                Some(Disruption::Pause)
+            } else {
+                self.prng.pick(&DISRUPTIONS).copied()
+            };
             let is_injected = disruption.is_some() && self.prng.chance_per_mille(faults);
             if self.prng.chance_per_mille(10) {
                 self.elect();
             }
             if is_injected && let Some(disruption) = disruption {
                 let absence = self.prng.between(Duration::ZERO, LONGEST_ABSENCE)
-                    / if self.prng.chance_per_mille(500) { 1 } else { 10 };
+                    / if self.prng.chance_per_mille(500) {
+                        1
+                    } else {
+                        10
+                    };
                 let disruption = self.vary(host, disruption);
                 self.inject(host, disruption, absence);
             } else if self.prng.chance_per_mille(50) {
                 let until = self.now + self.prng.between(Duration::ZERO, 8 * STEP);
-                self.hosts.entry(host).and_modify(|host| host.lags_until = until);
+                self.hosts
+                    .entry(host)
+                    .and_modify(|host| host.lags_until = until);
             }
             self.step()?;
         }
@@ -199,7 +254,9 @@ impl PlainCluster {
     }
 
     pub(super) fn tail(&self) -> impl Iterator<Item = String> {
-        self.tail.iter().map(|(at, host, events)| format!("{at:?} host {host}: {events:?}"))
+        self.tail
+            .iter()
+            .map(|(at, host, events)| format!("{at:?} host {host}: {events:?}"))
     }
 
     /// Makes another member of the majority the leader. It has had no contact with any host yet.
@@ -208,13 +265,17 @@ impl PlainCluster {
     }
 
     pub(super) fn inject(&mut self, id: HostId, disruption: Disruption, absence: Duration) {
-        let (until, Some(host)) = (self.now + absence, self.hosts.get_mut(&id)) else { return };
+        let (until, Some(host)) = (self.now + absence, self.hosts.get_mut(&id)) else {
+            return;
+        };
         match disruption {
             Disruption::Service => return self.site.kill_service(id, until),
             Disruption::CutOff | Disruption::Unplugged | Disruption::CutFromLog => {
-                let longer = |end: Duration, applies: bool| if applies { end.max(until) } else { end };
+                let longer =
+                    |end: Duration, applies: bool| if applies { end.max(until) } else { end };
                 host.apart_until = longer(host.apart_until, disruption != Disruption::CutFromLog);
-                host.unplugged_until = longer(host.unplugged_until, disruption == Disruption::Unplugged);
+                host.unplugged_until =
+                    longer(host.unplugged_until, disruption == Disruption::Unplugged);
                 return host.cut_until = host.cut_until.max(until);
             }
             Disruption::Pause => return host.down_until = host.down_until.max(until),
@@ -223,7 +284,11 @@ impl PlainCluster {
                 let long = LeaseAbsence::Stopped(LONG_LEASE_SECONDS);
                 return self.site.stop_in_order(
                     id,
-                    if disruption == Disruption::Stop { long } else { LeaseAbsence::ShutDown },
+                    if disruption == Disruption::Stop {
+                        long
+                    } else {
+                        LeaseAbsence::ShutDown
+                    },
                     self.now,
                 );
             }
@@ -249,9 +314,14 @@ impl PlainCluster {
         loop {
             self.step()?;
             if back < self.now
-                && self.in_flight.iter().all(|(.., request)| matches!(request, Request::Confirm(_)))
+                && self
+                    .in_flight
+                    .iter()
+                    .all(|(.., request)| matches!(request, Request::Confirm(_)))
             {
-                let Some(pending_work) = self.site.pending_work(self.now) else { return Ok(()) };
+                let Some(pending_work) = self.site.pending_work(self.now) else {
+                    return Ok(());
+                };
                 ensure(self.now < end, Checker::Liveness, || pending_work)?;
             }
         }
@@ -263,34 +333,70 @@ impl PlainCluster {
         self.deliver()?;
         self.run_housekeeping()?;
         let last = self.states.len() - 1;
-        let unplugged = self.hosts.iter().filter(|(_, host)| now < host.unplugged_until);
+        let unplugged = self
+            .hosts
+            .iter()
+            .filter(|(_, host)| now < host.unplugged_until);
         self.site.phones.without_uplink = unplugged.map(|(id, _)| *id).collect();
-        let mut context = StepContext { now, states: BTreeMap::new(), cut: [].into() };
-        for (id, host) in self.hosts.iter_mut().filter(|(_, host)| host.down_until <= now) {
+        let mut context = StepContext {
+            now,
+            states: BTreeMap::new(),
+            cut: [].into(),
+        };
+        for (id, host) in self
+            .hosts
+            .iter_mut()
+            .filter(|(_, host)| host.down_until <= now)
+        {
             self.site.boot(*id);
             if now < host.cut_until {
-                let others = first_hosts(3).iter().filter(|other| *other != id && now < host.apart_until);
-                context.cut.extend(others.flat_map(|other| [(*id, *other), (*other, *id)]));
+                let others = first_hosts(3)
+                    .iter()
+                    .filter(|other| *other != id && now < host.apart_until);
+                context
+                    .cut
+                    .extend(others.flat_map(|other| [(*id, *other), (*other, *id)]));
             } else {
                 host.heard_at = now;
-                host.applied = if host.lags_until <= now { last } else { host.applied };
+                host.applied = if host.lags_until <= now {
+                    last
+                } else {
+                    host.applied
+                };
             }
-            context.states.extend(self.states.get(host.applied).map(|state| (*id, &**state)));
+            context
+                .states
+                .extend(self.states.get(host.applied).map(|state| (*id, &**state)));
         }
         for (host, request) in self.site.step(&context)? {
             if let Request::End(absence) = request {
-                let away = self.hosts.get_mut(&host).and_then(|host| host.absence.take());
+                let away = self
+                    .hosts
+                    .get_mut(&host)
+                    .and_then(|host| host.absence.take());
                 let away = away.unwrap_or_else(|| self.prng.up_to(LONGEST_ABSENCE));
                 self.inject(
                     host,
-                    if absence == LeaseAbsence::ShutDown { Disruption::PowerCut } else { Disruption::Process },
+                    if absence == LeaseAbsence::ShutDown {
+                        Disruption::PowerCut
+                    } else {
+                        Disruption::Process
+                    },
                     away,
                 );
                 continue;
             }
             let is_slow = self.site.has_faults && self.prng.chance_per_mille(200);
-            let delay = if is_slow { self.prng.between(STEP, 6 * STEP) } else { STEP };
-            if self.hosts.get(&host).is_some_and(|host| host.cut_until <= now) {
+            let delay = if is_slow {
+                self.prng.between(STEP, 6 * STEP)
+            } else {
+                STEP
+            };
+            if self
+                .hosts
+                .get(&host)
+                .is_some_and(|host| host.cut_until <= now)
+            {
                 self.leader.0.heard(host, now);
                 self.in_flight.push((now + delay, last, host, request));
             }
@@ -300,9 +406,14 @@ impl PlainCluster {
 
     fn deliver(&mut self) -> Result<(), Violation> {
         let now = self.now;
-        for (_, last, id, request) in self.in_flight.extract_if(.., |(at, ..)| *at <= now).collect::<Vec<_>>()
+        for (_, last, id, request) in self
+            .in_flight
+            .extract_if(.., |(at, ..)| *at <= now)
+            .collect::<Vec<_>>()
         {
-            let Some(host) = self.hosts.get_mut(&id).filter(|host| host.cut_until <= now) else { continue };
+            let Some(host) = self.hosts.get_mut(&id).filter(|host| host.cut_until <= now) else {
+                continue;
+            };
             match request {
                 Request::Submit(command) => drop(self.ask(id, *command)?),
                 Request::Confirm(asked_at) => {
@@ -316,11 +427,19 @@ impl PlainCluster {
     }
 
     fn run_housekeeping(&mut self) -> Result<(), Violation> {
-        for (host, heard_at) in self.hosts.iter().map(|(id, host)| (*id, host.heard_at)).collect::<Vec<_>>() {
+        for (host, heard_at) in self
+            .hosts
+            .iter()
+            .map(|(id, host)| (*id, host.heard_at))
+            .collect::<Vec<_>>()
+        {
             let is_silent = heard_at + inactive_after(self.state(), host) <= self.now;
             if self.site.model().host_is_active(host) == Some(is_silent) {
                 self.lead(match is_silent {
-                    true => CommandBody::MarkHostInactive { host, last_heard: START.after(heard_at) },
+                    true => CommandBody::MarkHostInactive {
+                        host,
+                        last_heard: START.after(heard_at),
+                    },
                     false => CommandBody::MarkHostActive { host },
                 })?;
             }
@@ -328,8 +447,12 @@ impl PlainCluster {
         let state = self.site.model().compute();
         let (lapses, since) = &mut self.leader;
         lapses.follow(state, self.now);
-        let leader =
-            Leader { host: HostId::new(0), since: *since, now: self.now, log_now: START.after(self.now) };
+        let leader = Leader {
+            host: HostId::new(0),
+            since: *since,
+            now: self.now,
+            log_now: START.after(self.now),
+        };
         for report in lapses.due(state, leader) {
             self.lead(CommandBody::compute(ComputeCommand::Report(report)))?;
         }
@@ -347,7 +470,9 @@ impl PlainCluster {
 
     fn lead(&mut self, body: CommandBody) -> Result<(), Violation> {
         let refused = self.decide(HostId::new(1), HOUSEKEEPING, body)?;
-        ensure(refused.is_none(), Checker::Running, || format!("the leader is refused: {refused:?}"))
+        ensure(refused.is_none(), Checker::Running, || {
+            format!("the leader is refused: {refused:?}")
+        })
     }
 
     /// Decides on a command at once. Returns the rejection, if there is one.
@@ -372,14 +497,25 @@ impl PlainCluster {
     ) -> Result<Option<Rejection>, Violation> {
         let model = self.site.model();
         let now = START.after(self.now);
-        let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
-        let command = Command { id, origin, observed_at: now, by: Caller::SYSTEM, body };
+        let origin = Origin {
+            host,
+            incarnation: Incarnation::new(1),
+            sequence: OriginSequence::new(0),
+        };
+        let command = Command {
+            id,
+            origin,
+            observed_at: now,
+            by: Caller::SYSTEM,
+            body,
+        };
         let events = match decide(model, &command, now) {
             Ok(Decision::Events(events)) if !events.is_empty() => events,
             other => return Ok(other.err()),
         };
         self.tail.drain(..self.tail.len().saturating_sub(TAIL));
-        self.tail.push_back((self.now, host, Rc::new(events.clone())));
+        self.tail
+            .push_back((self.now, host, Rc::new(events.clone())));
         let envelope = command.envelope(events, model, now, &mut Salt::default);
         self.site.fold(model.applied().next(), &envelope)?;
         self.states.push(Rc::new(self.state().clone()));

@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    LeaseAbsence, Capacity, Destination, FailoverMode, LeasePolicy, Output, Schedule, Step, ServerOption,
+    Capacity, Destination, FailoverMode, LeaseAbsence, LeasePolicy, Output, Schedule, ServerOption,
+    Step,
 };
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{ComputeCommand, IdleWork, NewServer, Report, Server, ServerChange};
@@ -59,14 +60,24 @@ const SCENARIOS: &[Scenario] = named![
 /// Runs every scenario, and then lets its cluster come to rest. Returns their number.
 pub fn scenarios() -> Result<usize, Violation> {
     let plain = prepare()?;
-    let pbx = plain.state().named("pbx").ok_or_else(|| absent("the server"))?.id;
+    let pbx = plain
+        .state()
+        .named("pbx")
+        .ok_or_else(|| absent("the server"))?
+        .id;
     for (name, scenario) in SCENARIOS {
-        let mut fixture = Fixture { plain: plain.clone(), pbx };
+        let mut fixture = Fixture {
+            plain: plain.clone(),
+            pbx,
+        };
         let played = scenario(&mut fixture).and_then(|()| fixture.plain.settle());
         played.map_err(|Violation { checker, detail }| {
             Violation::new(
                 checker,
-                format!("{}\n{name}: {detail}", Vec::from_iter(fixture.plain.tail()).join("\n")),
+                format!(
+                    "{}\n{name}: {detail}",
+                    Vec::from_iter(fixture.plain.tail()).join("\n")
+                ),
             )
         })?;
     }
@@ -80,7 +91,9 @@ struct Fixture {
 }
 
 fn expect(condition: bool, what: &str) -> Checked {
-    ensure(condition, Checker::Servers, || format!("expected that {what}"))
+    ensure(condition, Checker::Servers, || {
+        format!("expected that {what}")
+    })
 }
 
 impl Fixture {
@@ -96,17 +109,33 @@ impl Fixture {
     /// Gives the job a failover mode, and runs it once a day.
     fn choose(&mut self, mode: FailoverMode, max_age_seconds: Option<u32>) -> Checked {
         let paused = users::schedule("geo", Destination::Host(STANDBY, 1));
-        let daily = Schedule { is_enabled: true, cycle_minutes: 1_440, ..paused };
+        let daily = Schedule {
+            is_enabled: true,
+            cycle_minutes: 1_440,
+            ..paused
+        };
         self.ask(users::replication(daily, false, mode, max_age_seconds))
     }
 
     fn create(&mut self, name: &str, host: Option<HostId>) -> Result<ServerId, Violation> {
-        self.settle(ComputeCommand::Create { server: NewServer { host, ..users::new_server(name) }, options: Vec::new(), setup: None })?;
-        self.plain.state().named(name).map(|server| server.id).ok_or_else(|| absent(name))
+        self.settle(ComputeCommand::Create {
+            server: NewServer {
+                host,
+                ..users::new_server(name)
+            },
+            options: Vec::new(),
+            setup: None,
+        })?;
+        self.plain
+            .state()
+            .named(name)
+            .map(|server| server.id)
+            .ok_or_else(|| absent(name))
     }
 
     fn inject(&mut self, host: HostId, disruption: Disruption, seconds: u64) {
-        self.plain.inject(host, disruption, Duration::from_secs(seconds));
+        self.plain
+            .inject(host, disruption, Duration::from_secs(seconds));
     }
 
     fn pass(&mut self, seconds: u64) -> Checked {
@@ -121,38 +150,73 @@ impl Fixture {
     fn expect_after(&mut self, seconds: u64, host: Option<HostId>) -> Checked {
         self.pass(seconds)?;
         let found = serving_host(&self.plain, self.pbx);
-        expect(found == host, &format!("the server is on the network at {host:?}, not at {found:?}"))
+        expect(
+            found == host,
+            &format!("the server is on the network at {host:?}, not at {found:?}"),
+        )
     }
 
     /// Asks for a takeover from the newest point at a host. Returns whether it was accepted.
     fn take_over(&mut self, to: HostId) -> Result<bool, Violation> {
         let server = self.pbx;
         let reason = String::new();
-        let point = self.plain.state().replicas(self.server()?).rfind(|point| point.place.host == to);
+        let point = self
+            .plain
+            .state()
+            .replicas(self.server()?)
+            .rfind(|point| point.place.host == to);
         let point = point.map(|point| point.id);
-        let takeover = ComputeCommand::Takeover { server, to, point, is_forced: false, reason };
+        let takeover = ComputeCommand::Takeover {
+            server,
+            to,
+            point,
+            is_forced: false,
+            reason,
+        };
         Ok(self.plain.ask(to, takeover)?.is_none())
     }
 
     /// Sets the time at which the engine service at `HOME` carries out its pending start.
     fn delay_start(&mut self, due: Duration) -> Checked {
-        let flight =
-            self.plain.site.shells.get_mut(&HOME).and_then(|shell| shell.flight(&ActionKey::Power(self.pbx)));
-        flight.map(|flight| flight.due = due).ok_or_else(|| absent("the start"))
+        let flight = self
+            .plain
+            .site
+            .shells
+            .get_mut(&HOME)
+            .and_then(|shell| shell.flight(&ActionKey::Power(self.pbx)));
+        flight
+            .map(|flight| flight.due = due)
+            .ok_or_else(|| absent("the start"))
     }
 
     fn server(&self) -> Result<&Server, Violation> {
-        self.plain.state().server(self.pbx).ok_or_else(|| absent("the server"))
+        self.plain
+            .state()
+            .server(self.pbx)
+            .ok_or_else(|| absent("the server"))
     }
 
     fn expect_copies_at(&self, host: HostId) -> Checked {
-        let hosts = Vec::from_iter(self.plain.state().replicas(self.server()?).map(|point| point.place.host));
-        expect(hosts == [host], &format!("the recovery points are at {host}, not at {hosts:?}"))
+        let hosts = Vec::from_iter(
+            self.plain
+                .state()
+                .replicas(self.server()?)
+                .map(|point| point.place.host),
+        );
+        expect(
+            hosts == [host],
+            &format!("the recovery points are at {host}, not at {hosts:?}"),
+        )
     }
 }
 
 fn serving_host(plain: &PlainCluster, server: ServerId) -> Option<HostId> {
-    plain.site.engines.iter().find(|(_, engine)| engine.is_plugged_in(server, plain.now)).map(|(host, _)| *host)
+    plain
+        .site
+        .engines
+        .iter()
+        .find(|(_, engine)| engine.is_plugged_in(server, plain.now))
+        .map(|(host, _)| *host)
 }
 
 fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checked {
@@ -163,7 +227,10 @@ fn a_server_fails_over_and_its_copies_follow_it(fixture: &mut Fixture) -> Checke
     fixture.expect_copies_at(VAULT)?;
     fixture.pass(45)?;
     fixture.expect_copies_at(HOME)?;
-    fixture.ask(ComputeCommand::Move { server: fixture.pbx, to: None })?;
+    fixture.ask(ComputeCommand::Move {
+        server: fixture.pbx,
+        to: None,
+    })?;
     fixture.expect_after(60, Some(HOME))?;
     fixture.expect_copies_at(STANDBY)
 }
@@ -174,7 +241,10 @@ fn a_short_cut_unplugs_a_server_and_does_not_stop_it(fixture: &mut Fixture) -> C
     fixture.inject(HOME, Disruption::CutOff, 12);
     fixture.expect_after(11, None)?;
     fixture.expect_after(10, Some(HOME))?;
-    expect(fixture.server()?.condition == before, "the server has run all the time")
+    expect(
+        fixture.server()?.condition == before,
+        "the server has run all the time",
+    )
 }
 
 fn a_dead_engine_service_leads_to_a_failover(fixture: &mut Fixture) -> Checked {
@@ -191,7 +261,13 @@ fn a_takeover_counts_from_the_last_renewal(fixture: &mut Fixture) -> Checked {
 }
 
 fn a_new_leader_counts_from_its_election(fixture: &mut Fixture) -> Checked {
-    fixture.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
+    fixture.until(|plain| {
+        plain
+            .site
+            .shells
+            .get(&HOME)
+            .is_some_and(|shell| shell.is_confirming())
+    })?;
     fixture.pass(1)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.plain.elect();
@@ -201,7 +277,13 @@ fn a_new_leader_counts_from_its_election(fixture: &mut Fixture) -> Checked {
 
 fn a_frozen_host_gets_no_lease_from_an_old_answer(fixture: &mut Fixture) -> Checked {
     fixture.choose(FailoverMode::Automatic, None)?;
-    fixture.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
+    fixture.until(|plain| {
+        plain
+            .site
+            .shells
+            .get(&HOME)
+            .is_some_and(|shell| shell.is_confirming())
+    })?;
     fixture.inject(HOME, Disruption::Pause, 30);
     fixture.pass(1)?;
     fixture.inject(HOME, Disruption::CutOff, 60);
@@ -209,21 +291,41 @@ fn a_frozen_host_gets_no_lease_from_an_old_answer(fixture: &mut Fixture) -> Chec
 }
 
 fn a_target_starts_no_server_before_its_renewal(fixture: &mut Fixture) -> Checked {
-    fixture.ask(ComputeCommand::add_schedule(users::schedule("far", Destination::Host(VAULT, 1))))?;
+    fixture.ask(ComputeCommand::add_schedule(users::schedule(
+        "far",
+        Destination::Host(VAULT, 1),
+    )))?;
     fixture.settle(ComputeCommand::Run("far".to_owned()))?;
     fixture.take_over(STANDBY)?;
     let pbx = fixture.pbx;
-    fixture.until(|plain| plain.state().server(pbx).is_some_and(|server| server.place.host == STANDBY))?;
+    fixture.until(|plain| {
+        plain
+            .state()
+            .server(pbx)
+            .is_some_and(|server| server.place.host == STANDBY)
+    })?;
     fixture.inject(STANDBY, Disruption::CutOff, 60);
     fixture.take_over(VAULT)?;
     fixture.expect_after(25, Some(VAULT))
 }
 
 fn a_host_that_cannot_unplug_is_given_the_grace_period(fixture: &mut Fixture) -> Checked {
-    fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.lacks_classifier = true);
+    fixture
+        .plain
+        .site
+        .engines
+        .entry(HOME)
+        .and_modify(|engine| engine.lacks_classifier = true);
     fixture.inject(HOME, Disruption::PowerCut, 1);
-    let change = ServerChange { grace_seconds: Some(30), ..ServerChange::default() };
-    fixture.settle(ComputeCommand::Change { server: fixture.pbx, change, options: Vec::new() })?;
+    let change = ServerChange {
+        grace_seconds: Some(30),
+        ..ServerChange::default()
+    };
+    fixture.settle(ComputeCommand::Change {
+        server: fixture.pbx,
+        change,
+        options: Vec::new(),
+    })?;
     fixture.pass(5)?;
     fixture.inject(HOME, Disruption::CutOff, 90);
     fixture.take_over(STANDBY)?;
@@ -245,14 +347,24 @@ fn a_stop_without_a_majority_gets_no_long_lease(fixture: &mut Fixture) -> Checke
 }
 
 fn a_long_lease_ends_when_its_host_is_back(fixture: &mut Fixture) -> Checked {
-    fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.refuses_stops = true);
+    fixture
+        .plain
+        .site
+        .engines
+        .entry(HOME)
+        .and_modify(|engine| engine.refuses_stops = true);
     fixture.inject(HOME, Disruption::Stop, 6);
     fixture.pass(4)?;
     fixture.take_over(STANDBY)?;
     fixture.until(|plain| !plain.state().is_away(HOME))?;
     fixture.inject(HOME, Disruption::CutOff, 60);
     fixture.expect_after(18, Some(STANDBY))?;
-    fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.refuses_stops = false);
+    fixture
+        .plain
+        .site
+        .engines
+        .entry(HOME)
+        .and_modify(|engine| engine.refuses_stops = false);
     Ok(())
 }
 
@@ -260,14 +372,29 @@ fn a_shutdown_spares_the_wait_and_a_late_report_of_it_does_not(fixture: &mut Fix
     let known = fixture.plain.state().leases_of(HOME);
     fixture.inject(HOME, Disruption::ShutDown, 5);
     fixture.expect_after(30, Some(HOME))?;
-    fixture.until(|plain| plain.site.shells.get(&HOME).is_some_and(|shell| shell.is_confirming()))?;
+    fixture.until(|plain| {
+        plain
+            .site
+            .shells
+            .get(&HOME)
+            .is_some_and(|shell| shell.is_confirming())
+    })?;
     fixture.pass(1)?;
     fixture.inject(HOME, Disruption::CutOff, 30);
-    let late = Report::LeasePolicy { replaces_since: known.since, policy: LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..known.policy } };
+    let late = Report::LeasePolicy {
+        replaces_since: known.since,
+        policy: LeasePolicy {
+            absence: Some(LeaseAbsence::ShutDown),
+            ..known.policy
+        },
+    };
     fixture.ask(ComputeCommand::Report(late))?;
     fixture.take_over(STANDBY)?;
     fixture.plain.settle()?;
-    fixture.settle(ComputeCommand::Move { server: fixture.pbx, to: None })?;
+    fixture.settle(ComputeCommand::Move {
+        server: fixture.pbx,
+        to: None,
+    })?;
     fixture.inject(HOME, Disruption::ShutDown, 60);
     fixture.pass(3)?;
     fixture.take_over(STANDBY)?;
@@ -282,11 +409,17 @@ fn a_server_whose_target_is_away_needs_no_lease(fixture: &mut Fixture) -> Checke
     fixture.expect_after(40, Some(HOME))?;
     expect(!fixture.take_over(STANDBY)?, "the takeover must be forced")?;
     fixture.pass(30)?;
-    expect(fixture.server()?.waived_at.is_none(), "the server has its lease again")
+    expect(
+        fixture.server()?.waived_at.is_none(),
+        "the server has its lease again",
+    )
 }
 
 fn a_lease_is_kept_until_the_log_waives_it(fixture: &mut Fixture) -> Checked {
-    let mut other = Fixture { plain: fixture.plain.clone(), pbx: fixture.pbx };
+    let mut other = Fixture {
+        plain: fixture.plain.clone(),
+        pbx: fixture.pbx,
+    };
     other.choose(FailoverMode::Forced, None)?;
     other.pass(10)?;
     other.inject(HOME, Disruption::CutOff, 60);
@@ -310,14 +443,19 @@ fn a_server_that_does_not_fail_over_is_never_unplugged(fixture: &mut Fixture) ->
 
 /// This needs no assertion, since each step checks that the server is on the network at most once.
 fn a_cut_at_any_moment_of_a_change_of_the_failover_is_safe(fixture: &mut Fixture) -> Checked {
-    let changes =
-        [(FailoverMode::Automatic, FailoverMode::Manual), (FailoverMode::Manual, FailoverMode::Automatic)];
+    let changes = [
+        (FailoverMode::Automatic, FailoverMode::Manual),
+        (FailoverMode::Manual, FailoverMode::Automatic),
+    ];
     for (before, after) in changes {
         fixture.choose(before, None)?;
         fixture.pass(10)?;
         fixture.choose(after, None)?;
         for _ in 0..12 {
-            let mut cut = Fixture { plain: fixture.plain.clone(), pbx: fixture.pbx };
+            let mut cut = Fixture {
+                plain: fixture.plain.clone(),
+                pbx: fixture.pbx,
+            };
             cut.inject(HOME, Disruption::CutOff, 50);
             cut.pass(25)?;
             cut.take_over(STANDBY)?;
@@ -359,17 +497,31 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
     let other = fixture.create("other", Some(HOME))?;
     let first = fixture.pbx.max(other);
     let last = fixture.pbx.min(other);
-    fixture.ask(ComputeCommand::Change { server: first, change: ServerChange::default(), options: vec![ServerOption::Priority(5)] })?;
+    fixture.ask(ComputeCommand::Change {
+        server: first,
+        change: ServerChange::default(),
+        options: vec![ServerOption::Priority(5)],
+    })?;
     fixture.ask(ComputeCommand::SetOverbooking { percent: 100 })?;
     let memory_bytes = fixture.server()?.profile.memory_bytes;
-    let capacity = Capacity { memory_bytes, processors: 1, pools: Vec::new(), taken_macs: Vec::new() };
-    fixture.plain.ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
+    let capacity = Capacity {
+        memory_bytes,
+        processors: 1,
+        pools: Vec::new(),
+        taken_macs: Vec::new(),
+    };
+    fixture
+        .plain
+        .ask(STANDBY, ComputeCommand::Report(Report::Capacity(capacity)))?;
     fixture.choose(FailoverMode::Automatic, None)?;
     fixture.settle(ComputeCommand::Run("geo".to_owned()))?;
     fixture.inject(HOME, Disruption::PowerCut, 60);
     fixture.pass(40)?;
     let hosts = [first, last].map(|server| serving_host(&fixture.plain, server));
-    expect(hosts == [Some(STANDBY), None], "only the server with the priority has failed over")
+    expect(
+        hosts == [Some(STANDBY), None],
+        "only the server with the priority has failed over",
+    )
 }
 
 /// The reconciler drops an outdated start that it has not sent yet. A start in flight is refused
@@ -377,14 +529,31 @@ fn the_room_goes_to_the_highest_priority(fixture: &mut Fixture) -> Checked {
 fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixture) -> Checked {
     let pbx = fixture.pbx;
     let start = ActionKey::Power(fixture.pbx);
-    fixture.ask(ComputeCommand::Move { server: pbx, to: Some(VAULT) })?;
+    fixture.ask(ComputeCommand::Move {
+        server: pbx,
+        to: Some(VAULT),
+    })?;
     // The server crashes during the first copy, so its host starts it again.
-    fixture.plain.site.engines.entry(HOME).and_modify(|engine| engine.guests.clear());
+    fixture
+        .plain
+        .site
+        .engines
+        .entry(HOME)
+        .and_modify(|engine| engine.guests.clear());
     fixture.until(|plain| {
-        plain.site.shells.get(&HOME).is_some_and(|shell| shell.moment(&start) == Some(Moment::Middle))
+        plain
+            .site
+            .shells
+            .get(&HOME)
+            .is_some_and(|shell| shell.moment(&start) == Some(Moment::Middle))
     })?;
     fixture.delay_start(Duration::MAX)?;
-    fixture.until(|plain| plain.state().open_tasks().any(|task| task.result_of(Step::Stop).is_some()))?;
+    fixture.until(|plain| {
+        plain
+            .state()
+            .open_tasks()
+            .any(|task| task.result_of(Step::Stop).is_some())
+    })?;
     fixture.delay_start(fixture.plain.now)?;
     fixture.expect_after(1, None)?;
     fixture.expect_after(30, Some(VAULT))
@@ -392,50 +561,100 @@ fn a_start_that_arrives_after_the_stop_of_a_move_is_refused(fixture: &mut Fixtur
 
 fn a_move_that_turns_back_keeps_what_was_written_at_its_target(fixture: &mut Fixture) -> Checked {
     let pbx = fixture.pbx;
-    fixture.plain.site.engines.entry(VAULT).and_modify(|engine| engine.misreports_starts = true);
-    fixture.ask(ComputeCommand::Move { server: pbx, to: Some(VAULT) })?;
+    fixture
+        .plain
+        .site
+        .engines
+        .entry(VAULT)
+        .and_modify(|engine| engine.misreports_starts = true);
+    fixture.ask(ComputeCommand::Move {
+        server: pbx,
+        to: Some(VAULT),
+    })?;
     fixture.until(|plain| serving_host(plain, pbx) == Some(VAULT))?;
     // The server writes and crashes. A server that was still running would stay at the target.
     fixture.plain.step()?;
-    fixture.plain.site.engines.entry(VAULT).and_modify(|engine| engine.guests.clear());
+    fixture
+        .plain
+        .site
+        .engines
+        .entry(VAULT)
+        .and_modify(|engine| engine.guests.clear());
     fixture.until(|plain| serving_host(plain, pbx) == Some(HOME))?;
     fixture.plain.settle()?;
-    let is_kept = fixture.plain.state().points_of(pbx).iter().any(|point| point.place.host == VAULT);
+    let is_kept = fixture
+        .plain
+        .state()
+        .points_of(pbx)
+        .iter()
+        .any(|point| point.place.host == VAULT);
     expect(is_kept, "the target keeps its volume as a snapshot")
 }
 
 fn a_move_waits_for_a_gap_or_its_deadline(fixture: &mut Fixture) -> Checked {
     fixture.plain.site.calls.insert(fixture.pbx);
-    fixture.ask(ComputeCommand::WhenIdle { server: fixture.pbx, work: IdleWork::Move(Some(VAULT)), idle_seconds: 600 })?;
+    fixture.ask(ComputeCommand::WhenIdle {
+        server: fixture.pbx,
+        work: IdleWork::Move(Some(VAULT)),
+        idle_seconds: 600,
+    })?;
     fixture.expect_after(100, Some(HOME))?;
     fixture.plain.site.calls.clear();
     fixture.expect_after(30, Some(VAULT))?;
     fixture.plain.site.calls.insert(fixture.pbx);
-    fixture.ask(ComputeCommand::WhenIdle { server: fixture.pbx, work: IdleWork::Stop(None), idle_seconds: 60 })?;
+    fixture.ask(ComputeCommand::WhenIdle {
+        server: fixture.pbx,
+        work: IdleWork::Stop(None),
+        idle_seconds: 60,
+    })?;
     fixture.expect_after(55, Some(VAULT))?;
     fixture.expect_after(15, None)?;
-    let output = fixture.plain.state().tasks().next().and_then(|task| task.output_of(Step::AwaitIdle));
-    expect(output == Some(&Output::Overdue), "the task says that its deadline came")
+    let output = fixture
+        .plain
+        .state()
+        .tasks()
+        .next()
+        .and_then(|task| task.output_of(Step::AwaitIdle));
+    expect(
+        output == Some(&Output::Overdue),
+        "the task says that its deadline came",
+    )
 }
 
 fn a_drain_empties_a_host_and_keeps_new_servers_off(fixture: &mut Fixture) -> Checked {
-    fixture.ask(ComputeCommand::Drain { host: HOME, idle_seconds: 600 })?;
+    fixture.ask(ComputeCommand::Drain {
+        host: HOME,
+        idle_seconds: 600,
+    })?;
     fixture.expect_after(60, Some(STANDBY))?;
     let new = fixture.create("new", None)?;
-    expect(serving_host(&fixture.plain, new) == Some(VAULT), "a new server avoids the drained host")?;
-    fixture.ask(ComputeCommand::Undrain { host: HOME, idle_seconds: 600 })?;
+    expect(
+        serving_host(&fixture.plain, new) == Some(VAULT),
+        "a new server avoids the drained host",
+    )?;
+    fixture.ask(ComputeCommand::Undrain {
+        host: HOME,
+        idle_seconds: 600,
+    })?;
     fixture.expect_after(60, Some(HOME))
 }
 
 fn copies_run_side_by_side_within_their_bound(fixture: &mut Fixture) -> Checked {
-    (0..7).try_for_each(|number| fixture.create(&format!("pbx{number}"), Some(HOME)).map(drop))?;
+    (0..7).try_for_each(|number| {
+        fixture
+            .create(&format!("pbx{number}"), Some(HOME))
+            .map(drop)
+    })?;
     fixture.ask(ComputeCommand::Run("geo".to_owned()))?;
     let mut most = 0;
     for _ in 0..60 {
         fixture.plain.step()?;
         most = most.max(fixture.plain.state().open_tasks().count());
     }
-    expect(most == 3, &format!("two full copies run beside the one of changes, not {most} in all"))
+    expect(
+        most == 3,
+        &format!("two full copies run beside the one of changes, not {most} in all"),
+    )
 }
 
 impl Fixture {
@@ -457,17 +676,32 @@ impl Fixture {
 fn a_server_that_phones_reach_stays_whatever_happens_to_palisade(fixture: &mut Fixture) -> Checked {
     fixture.arm()?;
     for hosts in [&[HOME][..], &[HOME, STANDBY, VAULT]] {
-        for disruption in [Disruption::CutOff, Disruption::Process, Disruption::Service, Disruption::Pause, Disruption::Stop] {
+        for disruption in [
+            Disruption::CutOff,
+            Disruption::Process,
+            Disruption::Service,
+            Disruption::Pause,
+            Disruption::Stop,
+        ] {
             for host in hosts.iter() {
                 fixture.inject(*host, disruption, 60);
             }
             fixture.expect_to_stay(80)?;
         }
     }
-    expect(fixture.plain.state().tasks().all(|task| !task.is_failover()), "no failover has begun")
+    expect(
+        fixture
+            .plain
+            .state()
+            .tasks()
+            .all(|task| !task.is_failover()),
+        "no failover has begun",
+    )
 }
 
-fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(fixture: &mut Fixture) -> Checked {
+fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(
+    fixture: &mut Fixture,
+) -> Checked {
     fixture.arm()?;
     let before = fixture.server()?.condition.clone();
     for seconds in 1..=10 {
@@ -475,7 +709,10 @@ fn ten_seconds_without_any_link_cause_no_failover_and_a_death_does(fixture: &mut
         fixture.expect_after(seconds + 4, Some(HOME))?;
         fixture.expect_to_stay(10)?;
     }
-    expect(fixture.server()?.condition == before, "the server has run all the time")?;
+    expect(
+        fixture.server()?.condition == before,
+        "the server has run all the time",
+    )?;
     fixture.inject(HOME, Disruption::Unplugged, 30);
     fixture.expect_after(18, Some(STANDBY))
 }
@@ -494,8 +731,12 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
     fixture.choose(FailoverMode::Automatic, None)?;
     let pbx = fixture.pbx;
     let before = fixture.server()?.condition.clone();
-    let has_begun =
-        |plain: &PlainCluster| plain.state().open_tasks().any(|task| task.server() == Some(pbx) && task.is_failover());
+    let has_begun = |plain: &PlainCluster| {
+        plain
+            .state()
+            .open_tasks()
+            .any(|task| task.server() == Some(pbx) && task.is_failover())
+    };
     for _ in 0..30 {
         if !has_begun(&fixture.plain) {
             fixture.inject(HOME, Disruption::Service, 2);
@@ -504,7 +745,10 @@ fn a_source_that_is_back_keeps_its_server(fixture: &mut Fixture) -> Checked {
     }
     expect(has_begun(&fixture.plain), "a failover begins")?;
     fixture.expect_after(20, Some(HOME))?;
-    expect(fixture.server()?.condition == before, "the server has run all the time")
+    expect(
+        fixture.server()?.condition == before,
+        "the server has run all the time",
+    )
 }
 
 fn a_standby_renews_a_lease_and_keeps_its_promise(fixture: &mut Fixture) -> Checked {

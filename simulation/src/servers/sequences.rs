@@ -156,8 +156,15 @@ impl Check {
             | Self::RemovalUntold
             | Self::DrainUntold
             | Self::RepositoryForgotten => 4,
-            Self::StartedByItself | Self::StartedBesideSite | Self::SiteStartsOff | Self::RunsOn => 5,
-            Self::StaysOff | Self::DeadEnd | Self::NoFailover | Self::HungServerKept | Self::MovedByCeph => 6,
+            Self::StartedByItself
+            | Self::StartedBesideSite
+            | Self::SiteStartsOff
+            | Self::RunsOn => 5,
+            Self::StaysOff
+            | Self::DeadEnd
+            | Self::NoFailover
+            | Self::HungServerKept
+            | Self::MovedByCeph => 6,
             Self::OffUntold | Self::NameUntold => 7,
             Self::ForecastWrong | Self::PromiseBroken => 8,
             Self::WorseThanPlain
@@ -233,7 +240,11 @@ pub fn shrink(mut steps: Vec<Step>, check: Check) -> Vec<Step> {
                 steps = fewer;
             }
         }
-        length = if length == 1 && steps.len() < before { 1 } else { length / 2 };
+        length = if length == 1 && steps.len() < before {
+            1
+        } else {
+            length / 2
+        };
     }
     steps
 }

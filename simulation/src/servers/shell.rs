@@ -9,14 +9,14 @@ use log_format::event::{LeaseAbsence, ProblemCode};
 use log_format::ids::HostId;
 use projections::decide::{Compute, ComputeCommand, ProbeVerdict, Report};
 use projections::plan::alone;
-use projections::plan::leases::{Promised, HostContext};
+use projections::plan::leases::{HostContext, Promised};
 use projections::plan::reconciler::{Effect, Reconciler};
 use projections::plan::servers::ActionKey;
 use projections::plan::watch::Watch;
 
 use super::engine::problem;
 use super::flight::{Flight, FlightStatus};
-use super::{StepContext, LEASE_SECONDS, Request, Site};
+use super::{LEASE_SECONDS, Request, Site, StepContext};
 
 /// The timeout of a request for a majority.
 const CONFIRM_WITHIN: Duration = Duration::from_secs(4);
@@ -81,7 +81,11 @@ impl Shell {
             Some(flight) if flight.has_begun => Some(Moment::Middle),
             Some(_) => Some(Moment::Before),
             None if self.finished.contains(name) => Some(Moment::After),
-            None => self.reconciler.as_ref()?.is_waiting(name).then_some(Moment::Before),
+            None => self
+                .reconciler
+                .as_ref()?
+                .is_waiting(name)
+                .then_some(Moment::Before),
         }
     }
 
@@ -90,7 +94,9 @@ impl Shell {
     }
 
     pub(super) fn is_sending(&self) -> bool {
-        self.flights.values().any(|flight| flight.is_transfer() && flight.has_begun)
+        self.flights
+            .values()
+            .any(|flight| flight.is_transfer() && flight.has_begun)
     }
 
     /// Whether the reconciler waits for a majority.
@@ -127,26 +133,51 @@ impl Site {
     /// Begins the graceful stop of a process, which later asks for its own end with
     /// [`Request::End`].
     pub(super) fn stop_in_order(&mut self, host: HostId, absence: LeaseAbsence, now: Duration) {
-        let (Some(shell), Some(engine)) = (self.shells.get_mut(&host), self.engines.get_mut(&host)) else {
+        let (Some(shell), Some(engine)) = (self.shells.get_mut(&host), self.engines.get_mut(&host))
+        else {
             return;
         };
         if shell.leaving.is_some() {
             return;
         }
-        let Some(reconciler) = shell.reconciler.as_mut() else { return };
-        let absence =
-            if absence != LeaseAbsence::ShutDown || engine.shut_down() { absence } else { LeaseAbsence::Stopped(0) };
+        let Some(reconciler) = shell.reconciler.as_mut() else {
+            return;
+        };
+        let absence = if absence != LeaseAbsence::ShutDown || engine.shut_down() {
+            absence
+        } else {
+            LeaseAbsence::Stopped(0)
+        };
         reconciler.leave(absence);
         shell.leaving = Some((absence, now + LEAVE_WITHIN));
     }
 
     /// One step of a running process.
     pub(super) fn serve(&mut self, host: HostId, compute: &Compute, context: &StepContext<'_>) {
-        let (now, Some(mut shell)) = (context.now, self.shells.remove(&host)) else { return };
-        let lease_seconds = self.lease_seconds.get(&host).copied().unwrap_or(LEASE_SECONDS);
-        let reconciler = shell.reconciler.take().unwrap_or_else(|| Reconciler::new(host, now));
-        let at = HostContext { compute, lease_seconds, now };
-        let mut process = Process { host, shell, reconciler, at, effects: Vec::new() };
+        let (now, Some(mut shell)) = (context.now, self.shells.remove(&host)) else {
+            return;
+        };
+        let lease_seconds = self
+            .lease_seconds
+            .get(&host)
+            .copied()
+            .unwrap_or(LEASE_SECONDS);
+        let reconciler = shell
+            .reconciler
+            .take()
+            .unwrap_or_else(|| Reconciler::new(host, now));
+        let at = HostContext {
+            compute,
+            lease_seconds,
+            now,
+        };
+        let mut process = Process {
+            host,
+            shell,
+            reconciler,
+            at,
+            effects: Vec::new(),
+        };
         self.take_answers(&mut process, context);
         self.report_capabilities(&mut process);
         self.watch_and_prepare(&mut process, context);
@@ -159,23 +190,41 @@ impl Site {
                 self.carry_out(&mut process, effect, context);
             }
         }
-        let Process { mut shell, reconciler, .. } = process;
+        let Process {
+            mut shell,
+            reconciler,
+            ..
+        } = process;
         if shell.receiving.0 && shell.receiving.1 + PAUSE <= now {
             shell.receiving = (false, now);
             self.requests.push((host, Request::Confirm(now)));
         }
-        if let Some((absence, _)) =
-            shell.leaving.filter(|(_, end)| *end <= now || reconciler.leases.has_left())
+        if let Some((absence, _)) = shell
+            .leaving
+            .filter(|(_, end)| *end <= now || reconciler.leases.has_left())
         {
             self.requests.push((host, Request::End(absence)));
         }
-        self.shells.insert(host, Shell { reconciler: Some(reconciler), ..shell });
+        self.shells.insert(
+            host,
+            Shell {
+                reconciler: Some(reconciler),
+                ..shell
+            },
+        );
     }
 
     fn take_answers(&mut self, process: &mut Process<'_>, context: &StepContext<'_>) {
-        let Process { host, shell, reconciler, at, effects } = process;
-        let is_answered =
-            |(asker, _): &(HostId, String), answer: &mut Option<_>| asker == host && answer.is_some();
+        let Process {
+            host,
+            shell,
+            reconciler,
+            at,
+            effects,
+        } = process;
+        let is_answered = |(asker, _): &(HostId, String), answer: &mut Option<_>| {
+            asker == host && answer.is_some()
+        };
         for ((_, site), answer) in self.outside.questions.extract_if(.., is_answered) {
             reconciler.site_answered(*at, &site, answer.unwrap_or_default());
         }
@@ -183,7 +232,11 @@ impl Site {
             reconciler.removed();
         }
         let is_confirmed = shell.confirming <= shell.confirmed_at;
-        if shell.confirming.take_if(|asked| is_confirmed || *asked + CONFIRM_WITHIN <= at.now).is_some() {
+        if shell
+            .confirming
+            .take_if(|asked| is_confirmed || *asked + CONFIRM_WITHIN <= at.now)
+            .is_some()
+        {
             reconciler.leases.confirmed(*at, is_confirmed, effects);
         }
         if let Some((_, request)) = shell.grant.take_if(|(due, _)| *due <= at.now) {
@@ -191,7 +244,9 @@ impl Site {
             let unreachable = || Err(problem(ProblemCode::EnginesUnreachable));
             reconciler.leases.granted(
                 *at,
-                engine.map_or_else(unreachable, |engine| engine.finish(&mut self.ceph, &request, at.now)),
+                engine.map_or_else(unreachable, |engine| {
+                    engine.finish(&mut self.ceph, &request, at.now)
+                }),
                 effects,
             );
         }
@@ -199,15 +254,20 @@ impl Site {
             matches!(name, ActionKey::Step(task, step, _) if at.compute.task(*task).is_some_and(|task| task.step() == Some(*step)))
         });
         shell.flights.retain(|name, flight| {
-            let FlightStatus::Finished(report) = self.advance(*host, flight, context) else { return true };
+            let FlightStatus::Finished(report) = self.advance(*host, flight, context) else {
+                return true;
+            };
             reconciler.ended(name, report.as_ref());
             shell.finished.insert(name.clone());
-            if let Some(call) =
-                report.as_ref().and_then(|ended| super::test_calls::before_step(at.compute, ended))
+            if let Some(call) = report
+                .as_ref()
+                .and_then(|ended| super::test_calls::before_step(at.compute, ended))
             {
                 self.report(*host, call);
             }
-            if !name.is_batched() && let Some(report) = report {
+            if !name.is_batched()
+                && let Some(report) = report
+            {
                 self.report(*host, report);
             }
             false
@@ -216,34 +276,64 @@ impl Site {
 
     /// Leases are held before the log says so, as in the product's task.
     fn report_capabilities(&mut self, process: &mut Process<'_>) {
-        let Process { host, shell, reconciler, at, .. } = process;
-        let capabilities = self.engines.get(host).and_then(|engine| engine.capabilities());
-        if at.compute.has_capabilities(*host, capabilities.as_ref(), at.lease_seconds) {
+        let Process {
+            host,
+            shell,
+            reconciler,
+            at,
+            ..
+        } = process;
+        let capabilities = self
+            .engines
+            .get(host)
+            .and_then(|engine| engine.capabilities());
+        if at
+            .compute
+            .has_capabilities(*host, capabilities.as_ref(), at.lease_seconds)
+        {
             shell.capabilities_due = None;
             return;
         }
         let since = *shell.capabilities_due.get_or_insert(at.now);
-        let needs_renewal = capabilities.is_some() && at.lease_seconds > 0 && !at.compute.has_leases(*host);
+        let needs_renewal =
+            capabilities.is_some() && at.lease_seconds > 0 && !at.compute.has_leases(*host);
         let renewal = if needs_renewal && since <= at.now {
             reconciler.leases.renewal_since(since)
         } else {
             Some(Ok(()))
         };
-        if since <= at.now && let Some(renewal) = renewal {
+        if since <= at.now
+            && let Some(renewal) = renewal
+        {
             shell.capabilities_due = Some(at.now + 2 * PAUSE);
             if renewal.is_ok() {
- self.report(*host, Report::Capabilities { capabilities: capabilities.clone(), lease_seconds: at.lease_seconds });
-}
+                self.report(
+                    *host,
+                    Report::Capabilities {
+                        capabilities: capabilities.clone(),
+                        lease_seconds: at.lease_seconds,
+                    },
+                );
+            }
         }
     }
 
     /// Simulates the product's background tasks for the fence agent and for starts without the
     /// cluster.
-    fn watch_and_prepare(&mut self, Process { host, shell, at, .. }: &mut Process<'_>, context: &StepContext<'_>) {
-        let is_unheard =
-            |other: &&HostId| !context.states.contains_key(other) || context.cut.contains(&(**other, *host));
+    fn watch_and_prepare(
+        &mut self,
+        Process {
+            host, shell, at, ..
+        }: &mut Process<'_>,
+        context: &StepContext<'_>,
+    ) {
+        let is_unheard = |other: &&HostId| {
+            !context.states.contains_key(other) || context.cut.contains(&(**other, *host))
+        };
         let unheard = Vec::from_iter(self.engines.keys().filter(is_unheard).copied());
-        let Some(engine) = self.engines.get_mut(host) else { return };
+        let Some(engine) = self.engines.get_mut(host) else {
+            return;
+        };
         engine.awaits_host = None;
         if !self.phones.has_agents {
             return;
@@ -256,31 +346,54 @@ impl Site {
             found = engine.agent.findings(at.now);
             if shell.prepared.replace(at.compute.revision()) != Some(at.compute.revision()) {
                 engine.startable = alone::startable(at.compute, *host);
-                engine.borrowed.retain(|startable| alone::report(at.compute, *host, startable).is_some());
+                engine
+                    .borrowed
+                    .retain(|startable| alone::report(at.compute, *host, startable).is_some());
             }
             if self.outside.removed.contains(host) {
                 engine.startable.clear();
             }
         }
-        let deleted = engine.borrowed.iter().filter(|startable| at.compute.server(startable.epoch_token.server).is_none());
+        let deleted = engine
+            .borrowed
+            .iter()
+            .filter(|startable| at.compute.server(startable.epoch_token.server).is_none());
         for startable in deleted {
             engine.guests.remove(&startable.epoch_token.server);
         }
-        let ran =
-            Vec::from_iter(engine.borrowed.iter().filter_map(|startable| alone::report(at.compute, *host, startable)));
-        for report in watch.reports(at.compute, &orders, &found, at.now).into_iter().chain(ran) {
+        let ran = Vec::from_iter(
+            engine
+                .borrowed
+                .iter()
+                .filter_map(|startable| alone::report(at.compute, *host, startable)),
+        );
+        for report in watch
+            .reports(at.compute, &orders, &found, at.now)
+            .into_iter()
+            .chain(ran)
+        {
             self.report(*host, report);
         }
     }
 
     /// The promises of the standbys that a host reaches.
-    fn promises(&mut self, host: HostId, seconds: u32, asked: Promised, context: &StepContext<'_>) -> Promised {
+    fn promises(
+        &mut self,
+        host: HostId,
+        seconds: u32,
+        asked: Promised,
+        context: &StepContext<'_>,
+    ) -> Promised {
         let promise = |(standby, servers)| {
             if context.cut.contains(&(host, standby)) {
                 return None;
             }
             let compute = context.states.get(&standby)?;
-            let at = HostContext { compute, lease_seconds: 0, now: context.now };
+            let at = HostContext {
+                compute,
+                lease_seconds: 0,
+                now: context.now,
+            };
             let reconciler = self.shells.get_mut(&standby)?.reconciler.as_mut()?;
             Some((standby, reconciler.promise(at, host, seconds, servers)))
         };
@@ -288,16 +401,30 @@ impl Site {
     }
 
     fn carry_out(&mut self, process: &mut Process<'_>, effect: Effect, context: &StepContext<'_>) {
-        let Process { host, shell, reconciler, at, effects } = process;
-        let Some(engine) = self.engines.get_mut(host) else { return };
+        let Process {
+            host,
+            shell,
+            reconciler,
+            at,
+            effects,
+        } = process;
+        let Some(engine) = self.engines.get_mut(host) else {
+            return;
+        };
         match effect {
             Effect::Observe => reconciler.observed(*at, engine.running().as_deref(), effects),
             Effect::Run(planned) => {
-                let server = planned.uses_volume_of().and_then(|id| at.compute.server(id));
-                if let Some(lost) = server.and_then(|server| engine.lost_snapshots(at.compute, server)) {
+                let server = planned
+                    .uses_volume_of()
+                    .and_then(|id| at.compute.server(id));
+                if let Some(lost) =
+                    server.and_then(|server| engine.lost_snapshots(at.compute, server))
+                {
                     self.report(*host, lost);
                 }
-                shell.flights.insert(planned.name.clone(), self.launch(*host, *planned, at.now));
+                shell
+                    .flights
+                    .insert(planned.name.clone(), self.launch(*host, *planned, at.now));
             }
             Effect::Abort(name) => {
                 if let Some(flight) = shell.flights.remove(&name) {
@@ -306,22 +433,38 @@ impl Site {
             }
             Effect::AskSite(site) => drop(self.outside.questions.insert((*host, site), None)),
             Effect::AskStandbys(seconds, asked) => {
-                reconciler.leases.promised(*at, &self.promises(*host, seconds, asked, context), effects);
+                reconciler.leases.promised(
+                    *at,
+                    &self.promises(*host, seconds, asked, context),
+                    effects,
+                );
             }
             Effect::Confirm => {
                 shell.confirming = Some(at.now);
                 self.requests.push((*host, Request::Confirm(at.now)));
             }
-            Effect::Lease(request) if !engine.is_up() || (self.has_faults && self.prng.chance_per_mille(50)) => {
-                let delay = if engine.is_up() { self.prng.up_to(SLOWEST_GRANT) } else { Duration::ZERO };
+            Effect::Lease(request)
+                if !engine.is_up() || (self.has_faults && self.prng.chance_per_mille(50)) =>
+            {
+                let delay = if engine.is_up() {
+                    self.prng.up_to(SLOWEST_GRANT)
+                } else {
+                    Duration::ZERO
+                };
                 shell.grant = Some((at.now + delay, request));
             }
-            Effect::Lease(request) => {
-                reconciler.leases.granted(*at, engine.finish(&mut self.ceph, &request, at.now), effects)
-            }
+            Effect::Lease(request) => reconciler.leases.granted(
+                *at,
+                engine.finish(&mut self.ceph, &request, at.now),
+                effects,
+            ),
             Effect::Report(report) => {
                 if self.has_faults && self.prng.chance_per_mille(300) {
-                    self.late_reports.push((at.now + self.prng.up_to(LATEST_REPORT), *host, report.clone()));
+                    self.late_reports.push((
+                        at.now + self.prng.up_to(LATEST_REPORT),
+                        *host,
+                        report.clone(),
+                    ));
                 }
                 self.report(*host, report);
             }
@@ -329,6 +472,9 @@ impl Site {
     }
 
     pub(super) fn report(&mut self, host: HostId, report: Report) {
-        self.requests.push((host, Request::Submit(Box::new(ComputeCommand::Report(report)))));
+        self.requests.push((
+            host,
+            Request::Submit(Box::new(ComputeCommand::Report(report))),
+        ));
     }
 }

@@ -18,7 +18,15 @@ const fn works_after(task: TaskId) -> bool {
 
 /// The call that a host reports before the end of this step.
 pub(super) fn before_step(compute: &Compute, ended: &Report) -> Option<Report> {
-    let Report::Step { task, step, result: Ok(_), .. } = *ended else { return None };
+    let Report::Step {
+        task,
+        step,
+        result: Ok(_),
+        ..
+    } = *ended
+    else {
+        return None;
+    };
     let (occasion, works) = if step == Step::AwaitIdleAgain {
         (TestCallOccasion::BeforeUpdate, works_before(task))
     } else if step == Step::AwaitService {
@@ -26,6 +34,14 @@ pub(super) fn before_step(compute: &Compute, ended: &Report) -> Option<Report> {
     } else {
         return None;
     };
-    let call = TestCall { fault: (!works).then_some(TestCallFault::NoAudio), ..TestCall::default() };
-    Some(Report::TestCall { server: compute.task(task)?.server()?, occasion, task: Some(task), call })
+    let call = TestCall {
+        fault: (!works).then_some(TestCallFault::NoAudio),
+        ..TestCall::default()
+    };
+    Some(Report::TestCall {
+        server: compute.task(task)?.server()?,
+        occasion,
+        task: Some(task),
+        call,
+    })
 }

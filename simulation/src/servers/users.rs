@@ -2,9 +2,9 @@
 //! be stale, and from so few names and addresses that they collide.
 
 use log_format::event::{
-    BackupExclusion, BackupTarget, CephPool, ReplicationInterval, Dataset, Destination, FailoverMode, FailoverPolicy, Mac,
-    OtherServers, OwnFailover, PoolRef, PoolSite, Retention, Schedule, Sealed, Selection, Source, StoreKind,
-    ServerNetwork, ServerOption,
+    BackupExclusion, BackupTarget, CephPool, Dataset, Destination, FailoverMode, FailoverPolicy,
+    Mac, OtherServers, OwnFailover, PoolRef, PoolSite, ReplicationInterval, Retention, Schedule,
+    Sealed, Selection, ServerNetwork, ServerOption, Source, StoreKind,
 };
 use log_format::ids::HostId;
 use projections::decide::{
@@ -20,7 +20,8 @@ const MOST_SERVERS: usize = 3;
 pub(super) const DATASET: &str = "vault";
 
 /// The router of the phones' network.
-pub(super) const GATEWAY: std::net::IpAddr = std::net::IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 0, 1));
+pub(super) const GATEWAY: std::net::IpAddr =
+    std::net::IpAddr::V4(std::net::Ipv4Addr::new(10, 1, 0, 1));
 
 pub(super) fn network() -> Option<ComputeCommand> {
     Some(ComputeCommand::add_plain_network(ServerNetwork {
@@ -36,8 +37,16 @@ pub(super) fn network() -> Option<ComputeCommand> {
 pub(super) fn dataset(host: HostId) -> Dataset {
     Dataset {
         name: DATASET.to_owned(),
-        place: PoolRef { host, pool: POOL.to_owned() },
-        retention: Retention { last: 1, daily: 0, weekly: 0, monthly: 0 },
+        place: PoolRef {
+            host,
+            pool: POOL.to_owned(),
+        },
+        retention: Retention {
+            last: 1,
+            daily: 0,
+            weekly: 0,
+            monthly: 0,
+        },
         tests_each_backup: false,
     }
 }
@@ -62,7 +71,10 @@ pub(super) fn replication(
     mode: FailoverMode,
     max_age_seconds: Option<u32>,
 ) -> ComputeCommand {
-    let failover = FailoverPolicy { mode, max_age_seconds };
+    let failover = FailoverPolicy {
+        mode,
+        max_age_seconds,
+    };
     ComputeCommand::DefineSchedule(ScheduleDefinition {
         schedule,
         is_new,
@@ -79,13 +91,25 @@ fn failover_mode(prng: &mut Prng) -> FailoverMode {
 }
 
 pub(super) fn defaults(prng: &mut Prng, state: &Compute) -> DefaultsChange {
-    let cycles = [ReplicationInterval::Minutes(1), ReplicationInterval::Minutes(1), ReplicationInterval::Minutes(5), ReplicationInterval::Off];
+    let cycles = [
+        ReplicationInterval::Minutes(1),
+        ReplicationInterval::Minutes(1),
+        ReplicationInterval::Minutes(5),
+        ReplicationInterval::Off,
+    ];
     let datasets = Vec::from_iter(
-        state.datasets().map(|dataset| BackupTarget::Dataset(dataset.name.clone())).chain([BackupTarget::Off]),
+        state
+            .datasets()
+            .map(|dataset| BackupTarget::Dataset(dataset.name.clone()))
+            .chain([BackupTarget::Off]),
     );
     DefaultsChange {
         copy_every: prng.pick(&cycles).copied(),
-        failover: Some(if prng.chance_per_mille(800) { FailoverMode::Automatic } else { FailoverMode::Manual }),
+        failover: Some(if prng.chance_per_mille(800) {
+            FailoverMode::Automatic
+        } else {
+            FailoverMode::Manual
+        }),
         backup: match prng.pick(&datasets) {
             Some(dataset) if prng.chance_per_mille(600) => Some(dataset.clone()),
             Some(_) | None => None,
@@ -100,7 +124,9 @@ pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<ServerOption> {
     let options = [
         ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
         ServerOption::CopyEvery(ReplicationInterval::Minutes(1)),
-        ServerOption::CopyEvery(*prng.pick(&[ReplicationInterval::Off, ReplicationInterval::Default])?),
+        ServerOption::CopyEvery(
+            *prng.pick(&[ReplicationInterval::Off, ReplicationInterval::Default])?,
+        ),
         ServerOption::Failover(*prng.pick(&OwnFailover::ALL)?),
         ServerOption::Backup(BackupTarget::Dataset(DATASET.to_owned())),
         ServerOption::ApartFrom(other.clone()),
@@ -110,14 +136,32 @@ pub(super) fn safety(prng: &mut Prng, state: &Compute) -> Option<ServerOption> {
 }
 
 pub(super) fn new_server(name: &str) -> NewServer {
-    NewServer { grace_seconds: Some(2), ..NewServer::named(name, Source::Template(TEMPLATE.to_owned())) }
+    NewServer {
+        grace_seconds: Some(2),
+        ..NewServer::named(name, Source::Template(TEMPLATE.to_owned()))
+    }
 }
 
 pub(super) fn shared_pool(host: HostId) -> ComputeCommand {
     let [monitors, pool, user] = ["192.0.2.1", "pbx", "palisade"].map(str::to_owned);
-    let key = Sealed { key: Default::default(), bytes: Vec::new() };
-    let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, key)));
-    ComputeCommand::MakePool { host, name: SHARED.to_owned(), kind: StoreKind::Rbd, site }
+    let key = Sealed {
+        key: Default::default(),
+        bytes: Vec::new(),
+    };
+    let site = PoolSite::Ceph(Box::new((
+        CephPool {
+            monitors,
+            pool,
+            user,
+        },
+        key,
+    )));
+    ComputeCommand::MakePool {
+        host,
+        name: SHARED.to_owned(),
+        kind: StoreKind::Rbd,
+        site,
+    }
 }
 
 pub(super) fn pool(host: HostId) -> ComputeCommand {
@@ -132,13 +176,24 @@ pub(super) fn pool(host: HostId) -> ComputeCommand {
 /// The next command towards a running server with an automatic failover to this host.
 pub(super) fn protect(prng: &mut Prng, state: &Compute, host: HostId) -> Option<ComputeCommand> {
     let schedule_name = format!("to-{host}");
-    match (state.networks().next(), state.servers().next(), state.plan(&schedule_name)) {
+    match (
+        state.networks().next(),
+        state.servers().next(),
+        state.plan(&schedule_name),
+    ) {
         (None, ..) => network(),
-        (_, None, _) => Some(ComputeCommand::Create { server: new_server(&name(prng)), options: Vec::new(), setup: None }),
+        (_, None, _) => Some(ComputeCommand::Create {
+            server: new_server(&name(prng)),
+            options: Vec::new(),
+            setup: None,
+        }),
         (_, Some(server), _) if !server.is_on => Some(ComputeCommand::Start(server.id)),
         (.., Some(_)) => Some(ComputeCommand::Run(schedule_name)),
         (.., None) => {
-            let schedule = Schedule { is_enabled: true, ..schedule(&schedule_name, Destination::Host(host, 1)) };
+            let schedule = Schedule {
+                is_enabled: true,
+                ..schedule(&schedule_name, Destination::Host(host, 1))
+            };
             Some(replication(schedule, true, FailoverMode::Automatic, None))
         }
     }
@@ -151,20 +206,29 @@ pub(super) fn rescue(
     is_away: impl Fn(HostId) -> bool,
 ) -> Option<ComputeCommand> {
     let mut lost = state.servers().filter(|server| is_away(server.place.host));
-    let point = lost.find_map(|server| state.replicas(server).rfind(|point| !is_away(point.place.host)))?;
+    let point = lost.find_map(|server| {
+        state
+            .replicas(server)
+            .rfind(|point| !is_away(point.place.host))
+    })?;
     let server = point.server;
     let to = point.place.host;
     let is_forced = prng.chance_per_mille(30);
-    prng.chance_per_mille(300).then(|| ComputeCommand::Takeover {
-        server,
-        to,
-        point: None,
-        is_forced,
-        reason: String::new(),
-    })
+    prng.chance_per_mille(300)
+        .then(|| ComputeCommand::Takeover {
+            server,
+            to,
+            point: None,
+            is_forced,
+            reason: String::new(),
+        })
 }
 
-pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Option<ComputeCommand> {
+pub(super) fn command(
+    prng: &mut Prng,
+    state: &Compute,
+    hosts: &[HostId],
+) -> Option<ComputeCommand> {
     let host = *prng.pick(hosts)?;
     let servers: Vec<_> = state.servers().collect();
     let plans: Vec<_> = state.plans().collect();
@@ -173,24 +237,39 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
         return network();
     }
     if servers.is_empty() || (has_room && prng.chance_per_mille(50)) {
-        return Some(ComputeCommand::Create { server: NewServer { nic: nic(prng), ..new_server(&name(prng)) }, options: Vec::new(), setup: None });
+        return Some(ComputeCommand::Create {
+            server: NewServer {
+                nic: nic(prng),
+                ..new_server(&name(prng))
+            },
+            options: Vec::new(),
+            setup: None,
+        });
     }
     let enabled = |name: &str, to| {
-        Some(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..schedule(name, to) }))
+        Some(ComputeCommand::add_schedule(Schedule {
+            is_enabled: true,
+            ..schedule(name, to)
+        }))
     };
     if plans.len() < 2 {
         let keep = if prng.chance_per_mille(500) { 1 } else { 2 };
-        let schedule =
-            Schedule { is_enabled: true, ..schedule(&format!("to-{host}"), Destination::Host(host, keep)) };
+        let schedule = Schedule {
+            is_enabled: true,
+            ..schedule(&format!("to-{host}"), Destination::Host(host, keep))
+        };
         return Some(replication(schedule, true, failover_mode(prng), None));
     }
     let plan = prng.pick(&plans)?.schedule.name.clone();
-    let point = prng.pick(&state.points().collect::<Vec<_>>()).map(|point| point.id);
+    let point = prng
+        .pick(&state.points().collect::<Vec<_>>())
+        .map(|point| point.id);
     Some(match prng.below(46) {
         0..=6 => ComputeCommand::Run(plan),
-        7..=8 if state.dataset(DATASET).is_none() => {
-            ComputeCommand::AddDataset(Dataset { tests_each_backup: prng.chance_per_mille(500), ..dataset(host) })
-        }
+        7..=8 if state.dataset(DATASET).is_none() => ComputeCommand::AddDataset(Dataset {
+            tests_each_backup: prng.chance_per_mille(500),
+            ..dataset(host)
+        }),
         7..=8 => enabled("backup", Destination::Dataset(DATASET.to_owned()))?,
         9 if prng.chance_per_mille(300) => ComputeCommand::RemoveSchedule(plan),
         9 => pool(host),
@@ -203,13 +282,28 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
             nic: Some(nic(prng)),
         },
         13..=14 => ComputeCommand::Cancel(prng.pick(&state.open_tasks().collect::<Vec<_>>())?.id),
-        15 => replication(state.plan(&plan)?.schedule.clone(), false, failover_mode(prng), None),
-        16..=17 if state.is_draining(host) => ComputeCommand::Undrain { host, idle_seconds: 20 },
-        16 => ComputeCommand::Drain { host, idle_seconds: 20 },
+        15 => replication(
+            state.plan(&plan)?.schedule.clone(),
+            false,
+            failover_mode(prng),
+            None,
+        ),
+        16..=17 if state.is_draining(host) => ComputeCommand::Undrain {
+            host,
+            idle_seconds: 20,
+        },
+        16 => ComputeCommand::Drain {
+            host,
+            idle_seconds: 20,
+        },
         18 => ComputeCommand::SetDefaults(defaults(prng, state)),
         19..=20 => {
             let server = prng.pick(&servers)?.id;
-            ComputeCommand::Change { server, change: ServerChange::default(), options: vec![safety(prng, state)?] }
+            ComputeCommand::Change {
+                server,
+                change: ServerChange::default(),
+                options: vec![safety(prng, state)?],
+            }
         }
         _ => {
             let server = *prng.pick(&servers)?;
@@ -218,12 +312,21 @@ pub(super) fn command(prng: &mut Prng, state: &Compute, hosts: &[HostId]) -> Opt
     })
 }
 
-fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Option<ComputeCommand> {
-    let replica =
-        prng.pick(&state.replicas(server).collect::<Vec<_>>()).map(|point| (point.place.host, point.id));
+fn about(
+    prng: &mut Prng,
+    state: &Compute,
+    server: &Server,
+    host: HostId,
+) -> Option<ComputeCommand> {
+    let replica = prng
+        .pick(&state.replicas(server).collect::<Vec<_>>())
+        .map(|point| (point.place.host, point.id));
     Some(match prng.below(24) {
         0..=2 => ComputeCommand::Start(server.id),
-        3 => ComputeCommand::Stop { server: server.id, grace_seconds: None },
+        3 => ComputeCommand::Stop {
+            server: server.id,
+            grace_seconds: None,
+        },
         4 => ComputeCommand::Delete(server.id),
         5..=6 if state.servers().count() < MOST_SERVERS => ComputeCommand::Clone(NewClone {
             with_trunks: false,
@@ -243,18 +346,42 @@ fn about(prng: &mut Prng, state: &Compute, server: &Server, host: HostId) -> Opt
                 grace_seconds,
                 ..ServerChange::default()
             };
-            ComputeCommand::Change { server: server.id, change, options: Vec::new() }
+            ComputeCommand::Change {
+                server: server.id,
+                change,
+                options: Vec::new(),
+            }
         }
-        9..=10 => ComputeCommand::Move { server: server.id, to: Some(host) },
+        9..=10 => ComputeCommand::Move {
+            server: server.id,
+            to: Some(host),
+        },
         11 => {
-            let works =
-                [IdleWork::Move(Some(host)), IdleWork::Move(None), IdleWork::Restart, IdleWork::Stop(None)];
-            ComputeCommand::WhenIdle { server: server.id, work: *prng.pick(&works)?, idle_seconds: 20 }
+            let works = [
+                IdleWork::Move(Some(host)),
+                IdleWork::Move(None),
+                IdleWork::Restart,
+                IdleWork::Stop(None),
+            ];
+            ComputeCommand::WhenIdle {
+                server: server.id,
+                work: *prng.pick(&works)?,
+                idle_seconds: 20,
+            }
         }
-        12 => ComputeCommand::Move { server: server.id, to: None },
-        13 => ComputeCommand::RestoreTestOnHost { server: server.id, host: replica?.0 },
+        12 => ComputeCommand::Move {
+            server: server.id,
+            to: None,
+        },
+        13 => ComputeCommand::RestoreTestOnHost {
+            server: server.id,
+            host: replica?.0,
+        },
         14 if prng.chance_per_mille(500) => ComputeCommand::Restart(server.id),
-        14 => ComputeCommand::Snapshot { server: server.id, label: name(prng) },
+        14 => ComputeCommand::Snapshot {
+            server: server.id,
+            label: name(prng),
+        },
         15..=16 => ComputeCommand::Rollback(prng.pick(state.points_of(server.id))?.id),
         _ => {
             let (to, point) = replica?;
@@ -277,19 +404,41 @@ fn readdress(prng: &mut Prng, state: &Compute, server: &Server) -> Option<Comput
     if state.network(&name).is_none() {
         let range = "2001:db8::/125".parse().ok()?;
         let gateway = "2001:db8::1".parse().ok()?;
-        let network = ServerNetwork { name, range, gateway, bridge, ..state.network("lan")?.clone() };
+        let network = ServerNetwork {
+            name,
+            range,
+            gateway,
+            bridge,
+            ..state.network("lan")?.clone()
+        };
         return Some(ComputeCommand::add_plain_network(network));
     }
     let request = if prng.chance_per_mille(500) {
-        NicRequest { network: Some(name), address: None, ..nic(prng) }
+        NicRequest {
+            network: Some(name),
+            address: None,
+            ..nic(prng)
+        }
     } else {
         nic(prng)
     };
-    let existing = prng.pick(&server.profile.addresses().collect::<Vec<_>>()).map(|address| address.address);
+    let existing = prng
+        .pick(&server.profile.addresses().collect::<Vec<_>>())
+        .map(|address| address.address);
     Some(match (existing, prng.below(4)) {
-        (Some(address), 0) => ComputeCommand::RemoveAddress { server: server.id, address },
-        (Some(address), 1) => ComputeCommand::ChangeAddress { server: server.id, address, request },
-        _ => ComputeCommand::AddAddress { server: server.id, request },
+        (Some(address), 0) => ComputeCommand::RemoveAddress {
+            server: server.id,
+            address,
+        },
+        (Some(address), 1) => ComputeCommand::ChangeAddress {
+            server: server.id,
+            address,
+            request,
+        },
+        _ => ComputeCommand::AddAddress {
+            server: server.id,
+            request,
+        },
     })
 }
 
@@ -301,7 +450,11 @@ fn nic(prng: &mut Prng) -> NicRequest {
     let [address, mac] = prng.bytes().map(|byte| 2 + byte % 4);
     NicRequest {
         network: Some("lan".to_owned()),
-        address: prng.chance_per_mille(300).then(|| [10, 1, 0, address].into()),
-        mac: prng.chance_per_mille(700).then_some(Mac([2, 0, 0, 0, 0, mac])),
+        address: prng
+            .chance_per_mille(300)
+            .then(|| [10, 1, 0, address].into()),
+        mac: prng
+            .chance_per_mille(700)
+            .then_some(Mac([2, 0, 0, 0, 0, mac])),
     }
 }

@@ -7,10 +7,10 @@ use node::spool_worker::SpoolOrder;
 use node::{EraseOrder, Input};
 
 use super::{Event, World};
-use crate::check::Violation;
-use crate::repair_sources::Others;
-use crate::host::Host;
 use crate::chapter_worker::{ChapterOrder, Other, Progress};
+use crate::check::Violation;
+use crate::host::Host;
+use crate::repair_sources::Others;
 
 /// Maximum time for sealing or erasing a chapter.
 const WORK_WITHIN: Duration = Duration::from_millis(400);
@@ -23,7 +23,8 @@ const TRY_AGAIN: Duration = Duration::from_secs(5);
 impl World {
     /// Passes an order to a host's chapters thread.
     pub(super) fn order_chapters(&mut self, id: HostId, order: ChapterOrder) {
-        self.trace.line(self.now, format_args!("host {id}: {order:?}"));
+        self.trace
+            .line(self.now, format_args!("host {id}: {order:?}"));
         if let Some(host) = self.hosts.get_mut(&id) {
             host.chapter_worker.order(order);
         }
@@ -48,7 +49,9 @@ impl World {
     }
 
     fn wake_chapter_worker(&mut self, id: HostId) {
-        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else { return };
+        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.is_up()) else {
+            return;
+        };
         if host.chapter_worker.take() {
             self.work_on(id);
         }
@@ -57,20 +60,33 @@ impl World {
     /// Starts the next step of the current work.
     fn work_on(&mut self, id: HostId) {
         self.meet(id);
-        let Some(host) = self.hosts.get(&id) else { return };
+        let Some(host) = self.hosts.get(&id) else {
+            return;
+        };
         let process_id = host.process_id();
         let fetches = host.chapter_worker.fetches_from().is_some();
-        let after = self.prng.up_to(if fetches { FETCH_WITHIN } else { WORK_WITHIN });
+        let after = self
+            .prng
+            .up_to(if fetches { FETCH_WITHIN } else { WORK_WITHIN });
         self.schedule(after, Event::ChapterWorkerFinishes(id, process_id));
     }
 
     /// Checks whether the host that provides chapters can be reached, if there is one.
     fn meet(&mut self, id: HostId) {
-        let from = self.hosts.get(&id).and_then(|host| host.chapter_worker.fetches_from());
-        let other = from.and_then(|from| self.repair_source(id, from)).and_then(|from| {
-            let (disk, data) = self.hosts.get(&from)?.drive.place();
-            Some(Other { host: from, disk: disk.clone(), data: data.to_owned() })
-        });
+        let from = self
+            .hosts
+            .get(&id)
+            .and_then(|host| host.chapter_worker.fetches_from());
+        let other = from
+            .and_then(|from| self.repair_source(id, from))
+            .and_then(|from| {
+                let (disk, data) = self.hosts.get(&from)?.drive.place();
+                Some(Other {
+                    host: from,
+                    disk: disk.clone(),
+                    data: data.to_owned(),
+                })
+            });
         if let Some(host) = self.hosts.get_mut(&id) {
             host.chapter_worker.meet(other);
         }
@@ -80,27 +96,43 @@ impl World {
     /// then all known hosts.
     fn repair_source(&mut self, id: HostId, from: HostId) -> Option<HostId> {
         let host = self.hosts.get(&id)?;
-        let known: Vec<HostId> =
-            host.peers().filter(|peer| *peer != id && !host.chapter_worker.was_refused_by(*peer)).collect();
+        let known: Vec<HostId> = host
+            .peers()
+            .filter(|peer| *peer != id && !host.chapter_worker.was_refused_by(*peer))
+            .collect();
         let first = known.iter().copied().filter(|peer| *peer == from);
         let others = known.iter().copied().filter(|peer| *peer != from);
-        first.chain(others).find(|peer| self.is_connected(id, *peer))
+        first
+            .chain(others)
+            .find(|peer| self.is_connected(id, *peer))
     }
 
     /// Whether a connection between two hosts works at present.
     fn is_connected(&mut self, one: HostId, other: HostId) -> bool {
-        let speaks =
-            |from: HostId, to: HostId| self.hosts.get(&from).is_some_and(|host| host.speaks_with(to));
+        let speaks = |from: HostId, to: HostId| {
+            self.hosts
+                .get(&from)
+                .is_some_and(|host| host.speaks_with(to))
+        };
         let now = self.now;
         speaks(one, other) && speaks(other, one) && self.network.connects(now, one, other)
     }
 
     pub(super) fn chapter_worker_finishes(&mut self, id: HostId) -> Result<(), Violation> {
         self.meet(id);
-        let has_chore = self.hosts.get(&id).is_some_and(|host| host.chapter_worker.has_housekeeping());
-        let mut others = if has_chore { self.others(id) } else { Others::default() };
+        let has_chore = self
+            .hosts
+            .get(&id)
+            .is_some_and(|host| host.chapter_worker.has_housekeeping());
+        let mut others = if has_chore {
+            self.others(id)
+        } else {
+            Others::default()
+        };
         others.0.retain(|other| self.is_connected(id, other.host));
-        let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return Ok(());
+        };
         let process_id = host.process_id();
         let fetches = host.chapter_worker.fetches_from();
         let checks_all = host.chapter_worker.checks_all();
@@ -116,7 +148,10 @@ impl World {
             Ok(Progress::Done(input)) => {
                 self.trace.line(
                     self.now,
-                    format_args!("host {id}: work on chapters done: {}", shown(input.as_ref())),
+                    format_args!(
+                        "host {id}: work on chapters done: {}",
+                        shown(input.as_ref())
+                    ),
                 );
                 if let Some(input) = input {
                     self.offer(id, input);
@@ -124,7 +159,10 @@ impl World {
                 self.wake_chapter_worker(id);
             }
             Err(error) => {
-                self.trace.line(self.now, format_args!("host {id}: work on chapters failed: {error}"));
+                self.trace.line(
+                    self.now,
+                    format_args!("host {id}: work on chapters failed: {error}"),
+                );
                 self.schedule(TRY_AGAIN, Event::ChapterWorkerFinishes(id, process_id));
             }
         }
@@ -136,7 +174,10 @@ impl World {
         self.members
             .iter()
             .filter_map(|id| self.hosts.get(id))
-            .all(|host: &Host| host.node().is_none_or(|node| host.chapter_worker.is_idle() && node.has_whole_log()))
+            .all(|host: &Host| {
+                host.node()
+                    .is_none_or(|node| host.chapter_worker.is_idle() && node.has_whole_log())
+            })
     }
 }
 

@@ -20,8 +20,8 @@ use super::phases::panic_message;
 use super::{Event, World};
 use crate::check::{Checker, Violation, ensure};
 use crate::disk::{End, Rot};
-use crate::repair_sources::{Others, Running};
 use crate::host::{BootError, Health, Host, IterationOutput};
+use crate::repair_sources::{Others, Running};
 use crate::spoil::{Folder, Spoil};
 
 /// Time after which a process that ended because of a damaged disk is restarted, as by `systemd`.
@@ -44,7 +44,10 @@ pub fn is_panic_caught() -> bool {
 }
 
 /// Runs an iteration of a process with a damaged disk. Returns its message if it aborted.
-pub(super) fn iterate_on_damaged_disk(host: &mut Host, at: Duration) -> Result<IterationOutput, String> {
+pub(super) fn iterate_on_damaged_disk(
+    host: &mut Host,
+    at: Duration,
+) -> Result<IterationOutput, String> {
     PANIC_IS_CAUGHT.set(true);
     let result = catch_unwind(AssertUnwindSafe(|| host.iteration(at)));
     PANIC_IS_CAUGHT.set(false);
@@ -56,7 +59,11 @@ impl World {
     pub(super) fn silence_leader(&mut self, time: Duration) {
         let until = self.now + time;
         let leads = |node: &Node| node.consensus().role == Role::Leader;
-        let Some((id, host)) = self.hosts.iter_mut().find(|(_, host)| host.node().is_some_and(leads)) else {
+        let Some((id, host)) = self
+            .hosts
+            .iter_mut()
+            .find(|(_, host)| host.node().is_some_and(leads))
+        else {
             return;
         };
         host.stalls_until = until;
@@ -80,7 +87,9 @@ impl World {
         if let Some(down) = down {
             self.crash(id, End::PowerCut, down);
         }
-        let Some(host) = self.hosts.get_mut(&id) else { return };
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return;
+        };
         let (disk, data) = host.drive.place();
         if !spoil.inject(disk, data) {
             return;
@@ -98,10 +107,17 @@ impl World {
 
     /// The running hosts that can provide this host's lost data.
     pub(super) fn others(&self, id: HostId) -> Others {
-        let running = self.hosts.iter().filter(|(other, host)| **other != id && host.is_up());
+        let running = self
+            .hosts
+            .iter()
+            .filter(|(other, host)| **other != id && host.is_up());
         let of = |(host, of): (&HostId, &Host)| {
             let (disk, data) = of.drive.place();
-            Running { host: *host, disk: disk.clone(), data: data.to_owned() }
+            Running {
+                host: *host,
+                disk: disk.clone(),
+                data: data.to_owned(),
+            }
         };
         Others(running.map(of).collect())
     }
@@ -110,12 +126,16 @@ impl World {
     /// tried again. Any other reason is a violation.
     pub(super) fn refuse(&mut self, id: HostId, error: &BootError) -> Result<(), Violation> {
         let has_ended = self.faults.has_ended();
-        let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return Ok(());
+        };
         match error {
             // Every host can be asked, and none can prove the seal. If the log begins after a
             // chapter, only the seal proves its content. An administrator must let the host join
             // again.
-            BootError::Repair(why) if host.is_spoiled && has_ended && why.starts_with(LOST_SEAL) => {
+            BootError::Repair(why)
+                if host.is_spoiled && has_ended && why.starts_with(LOST_SEAL) =>
+            {
                 host.health = Health::Lost;
                 self.counters.refused_starts += 1;
                 return Ok(());
@@ -125,7 +145,9 @@ impl World {
             {
                 return self.repair(id);
             }
-            BootError::Log(RecoverError::Disk(_)) | BootError::Repair(_) | BootError::Chapters(_)
+            BootError::Log(RecoverError::Disk(_))
+            | BootError::Repair(_)
+            | BootError::Chapters(_)
                 if host.is_spoiled => {}
             BootError::Log(_)
             | BootError::Spool(_)
@@ -135,11 +157,15 @@ impl World {
             | BootError::Core(_)
             | BootError::Unclean
             | BootError::Forgot { .. } => {
-                return Err(Violation::new(checker_of(error), format!("host {id}: {error:?}")));
+                return Err(Violation::new(
+                    checker_of(error),
+                    format!("host {id}: {error:?}"),
+                ));
             }
         }
         self.counters.refused_starts += 1;
-        self.trace.line(self.now, format_args!("host {id}: does not start: {error}"));
+        self.trace
+            .line(self.now, format_args!("host {id}: does not start: {error}"));
         self.schedule(STARTED_AGAIN, Event::Restart(id));
         Ok(())
     }
@@ -151,7 +177,8 @@ impl World {
             return Err(Violation::new(Checker::Running, format!("panic: {what}")));
         }
         self.counters.halts += 1;
-        self.trace.line(self.now, format_args!("host {id}: aborts: {what}"));
+        self.trace
+            .line(self.now, format_args!("host {id}: aborts: {what}"));
         self.crash(id, End::Killed, STARTED_AGAIN);
         Ok(())
     }
@@ -175,10 +202,14 @@ impl World {
     pub(super) fn halt(&mut self, id: HostId, reason: &HaltReason) -> Result<(), Violation> {
         let is_spoiled = self.hosts.get(&id).is_some_and(|host| host.is_spoiled);
         if !is_spoiled || !matches!(reason, HaltReason::Unreadable { .. }) {
-            return Err(Violation::new(Checker::Running, format!("host {id} halts: {reason:?}")));
+            return Err(Violation::new(
+                Checker::Running,
+                format!("host {id} halts: {reason:?}"),
+            ));
         }
         self.counters.halts += 1;
-        self.trace.line(self.now, format_args!("host {id}: halts: {reason:?}"));
+        self.trace
+            .line(self.now, format_args!("host {id}: halts: {reason:?}"));
         self.crash(id, End::Killed, STARTED_AGAIN);
         Ok(())
     }
@@ -201,15 +232,29 @@ impl World {
     /// start. If that fails, the host stays down.
     fn repair(&mut self, id: HostId) -> Result<(), Violation> {
         self.counters.refused_starts += 1;
-        let others: Vec<&Host> =
-            self.hosts.iter().filter(|(other, _)| **other != id).map(|(_, host)| host).collect();
+        let others: Vec<&Host> = self
+            .hosts
+            .iter()
+            .filter(|(other, _)| **other != id)
+            .map(|(_, host)| host)
+            .collect();
         let fetch = |first: LogIndex, last: LogIndex| {
             let readers = others.iter().filter_map(|host| host.drive.reader());
-            readers.filter_map(|reader| reader.entries(first, last.next(), u64::MAX).ok()).collect()
+            readers
+                .filter_map(|reader| reader.entries(first, last.next(), u64::MAX).ok())
+                .collect()
         };
-        let is_repaired = self.hosts.get(&id).is_some_and(|host| host.drive.repair(fetch));
-        self.trace.line(self.now, format_args!("host {id}: refuses to start; repaired: {is_repaired}"));
-        let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
+        let is_repaired = self
+            .hosts
+            .get(&id)
+            .is_some_and(|host| host.drive.repair(fetch));
+        self.trace.line(
+            self.now,
+            format_args!("host {id}: refuses to start; repaired: {is_repaired}"),
+        );
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return Ok(());
+        };
         if is_repaired {
             host.health = Health::Sound;
             self.counters.repairs += 1;
@@ -231,22 +276,42 @@ impl Host {
         let is_checked = |path: &PathBuf| {
             path.starts_with(&wal) || (path.starts_with(chapter::directory(data)) && first <= *path)
         };
-        let passed_over = self.rot_left().into_iter().find(|(path, _)| is_checked(path));
-        ensure(passed_over.is_none(), Checker::Chapters, || format!("a start passes over {passed_over:?}"))?;
+        let passed_over = self
+            .rot_left()
+            .into_iter()
+            .find(|(path, _)| is_checked(path));
+        ensure(passed_over.is_none(), Checker::Chapters, || {
+            format!("a start passes over {passed_over:?}")
+        })?;
         self.note_health();
         Ok(())
     }
 
     /// Records that the host has checked chapters in the background. It must know of all that are
     /// still damaged.
-    pub(crate) fn note_mended(&mut self, mended: &Mended, has_checked_all: bool) -> Result<(), Violation> {
-        let (data, Some(lacking)) = (self.drive.place().1, &mended.lacking) else { return Ok(()) };
-        let is_known =
-            |path: &Path| lacking.iter().any(|number| path.starts_with(chapter::directory_of(data, *number)));
+    pub(crate) fn note_mended(
+        &mut self,
+        mended: &Mended,
+        has_checked_all: bool,
+    ) -> Result<(), Violation> {
+        let (data, Some(lacking)) = (self.drive.place().1, &mended.lacking) else {
+            return Ok(());
+        };
+        let is_known = |path: &Path| {
+            lacking
+                .iter()
+                .any(|number| path.starts_with(chapter::directory_of(data, *number)))
+        };
         let is_missed =
             |(path, _): &(PathBuf, Defect)| !path.starts_with(data.join("wal")) && !is_known(path);
-        let passed_over = if has_checked_all { self.rot_left().into_iter().find(is_missed) } else { None };
-        ensure(passed_over.is_none(), Checker::Chapters, || format!("a check passes over {passed_over:?}"))?;
+        let passed_over = if has_checked_all {
+            self.rot_left().into_iter().find(is_missed)
+        } else {
+            None
+        };
+        ensure(passed_over.is_none(), Checker::Chapters, || {
+            format!("a check passes over {passed_over:?}")
+        })?;
         self.note_health();
         Ok(())
     }
@@ -254,9 +319,17 @@ impl Host {
     /// The last entry of the chapters of which the host has only the seals.
     pub(crate) fn awaited_upto(&self) -> LogIndex {
         let (disk, data) = self.drive.place();
-        let is_awaited = |seal: &Seal| chapter::is_awaited(disk, data, seal.chapter).unwrap_or_default();
-        let last = || chapter::seals(disk, data).unwrap_or_default().into_iter().rfind(is_awaited);
-        disk.without_defects(last).map(|seal| seal.last.index).unwrap_or_default()
+        let is_awaited =
+            |seal: &Seal| chapter::is_awaited(disk, data, seal.chapter).unwrap_or_default();
+        let last = || {
+            chapter::seals(disk, data)
+                .unwrap_or_default()
+                .into_iter()
+                .rfind(is_awaited)
+        };
+        disk.without_defects(last)
+            .map(|seal| seal.last.index)
+            .unwrap_or_default()
     }
 
     fn has_files_of_all_chapters(&self) -> bool {
@@ -280,14 +353,21 @@ impl Host {
     fn damage_left(&self) -> Vec<(PathBuf, Defect)> {
         let (disk, data) = self.drive.place();
         let is_looked_at = |path: &Path| {
-            let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
+            let name = path
+                .file_name()
+                .and_then(|name| name.to_str())
+                .unwrap_or_default();
             let directory = path.parent().unwrap_or(path);
             // Without a seal, the chapter is written again, and data that is about to be erased is
             // not checked any more.
             let is_sealed = || disk.contents(&directory.join(chapter::SEAL)).is_some();
             let is_kept = !name.starts_with("attack") && is_sealed();
             // Some bits of a compressed file have no meaning.
-            let is_unsound = |name| Reader::open(disk, data, name).and_then(Reader::check).is_err();
+            let is_unsound = |name| {
+                Reader::open(disk, data, name)
+                    .and_then(Reader::check)
+                    .is_err()
+            };
             (path.starts_with(chapter::directory(data)) && is_kept)
                 || (path.starts_with(data.join("wal")) && name.ends_with(".wal"))
                 || Name::parse(name).is_some_and(|name| disk.without_defects(|| is_unsound(name)))

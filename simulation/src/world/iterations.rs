@@ -8,15 +8,17 @@ use node::spool_worker::SpoolOrder;
 use node::{Outcome, Output, PeerMessage};
 
 use super::{Event, IDLE_STEP, WRITER_IDLE, WRITER_WITHIN, World, damage};
+use crate::chapter_worker::ChapterOrder;
 use crate::check::{Checker, Violation, ensure, status_line};
-use crate::disk::{WriteFault, End, Released};
+use crate::disk::{End, Released, WriteFault};
 use crate::host::Host;
 use crate::network::SendOutcome;
-use crate::chapter_worker::ChapterOrder;
 
 impl World {
     pub(super) fn iteration(&mut self, id: HostId) -> Result<(), Violation> {
-        let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return Ok(());
+        };
         let (mut outputs, ending) = if host.is_spoiled {
             match damage::iterate_on_damaged_disk(host, self.now) {
                 Ok(iteration) => iteration,
@@ -26,18 +28,30 @@ impl World {
             host.iteration(self.now)
         };
         self.check_after_iteration(id)?;
-        let Some((after, down)) = ending else { return self.carry_out_all(id, outputs) };
+        let Some((after, down)) = ending else {
+            return self.carry_out_all(id, outputs);
+        };
         outputs.truncate(after);
         self.carry_out_all(id, outputs)?;
         self.crash(id, End::Killed, down);
         Ok(())
     }
 
-    pub(super) fn carry_out_all(&mut self, id: HostId, outputs: Vec<Output>) -> Result<(), Violation> {
-        let Some(process_id) = self.hosts.get(&id).map(Host::process_id) else { return Ok(()) };
+    pub(super) fn carry_out_all(
+        &mut self,
+        id: HostId,
+        outputs: Vec<Output>,
+    ) -> Result<(), Violation> {
+        let Some(process_id) = self.hosts.get(&id).map(Host::process_id) else {
+            return Ok(());
+        };
         for output in outputs {
             // An output may have ended the process.
-            if self.hosts.get(&id).is_some_and(|host| host.has_process_id(process_id)) {
+            if self
+                .hosts
+                .get(&id)
+                .is_some_and(|host| host.has_process_id(process_id))
+            {
                 self.carry_out(id, output)?;
             }
         }
@@ -47,12 +61,17 @@ impl World {
 
     /// Checks a host after an iteration, before its messages are sent.
     fn check_after_iteration(&mut self, id: HostId) -> Result<(), Violation> {
-        let Some(host) = self.hosts.get(&id) else { return Ok(()) };
+        let Some(host) = self.hosts.get(&id) else {
+            return Ok(());
+        };
         let before = self.checks.entries();
         self.checks.after_iteration(id, host)?;
-        if before < self.checks.entries() && let Some(node) = host.node() {
+        if before < self.checks.entries()
+            && let Some(node) = host.node()
+        {
             let status_line = status_line(&node.consensus(), node.applied());
-            self.trace.line(self.now, format_args!("host {id}: {status_line}"));
+            self.trace
+                .line(self.now, format_args!("host {id}: {status_line}"));
             self.note_members();
         }
         self.check_votes()
@@ -63,11 +82,15 @@ impl World {
             Output::Send { to, message } => self.send(id, to, message)?,
             Output::Spool(record) => self.order_spool(id, SpoolOrder::Append(record)),
             Output::SpoolTaken { upto } => self.order_spool(id, SpoolOrder::Taken(upto)),
-            Output::ReadSpool { from, most } => self.order_spool(id, SpoolOrder::Read { from, most }),
+            Output::ReadSpool { from, most } => {
+                self.order_spool(id, SpoolOrder::Read { from, most })
+            }
             Output::Seal(order) => self.order_chapters(id, ChapterOrder::Seal(Box::new(order))),
             Output::Count(order) => self.order_chapters(id, ChapterOrder::Count(order)),
             Output::Fetch(order) => self.order_chapters(id, ChapterOrder::Fetch(order)),
-            Output::Housekeeping(housekeeping) => self.order_chapters(id, ChapterOrder::Chore(housekeeping)),
+            Output::Housekeeping(housekeeping) => {
+                self.order_chapters(id, ChapterOrder::Chore(housekeeping))
+            }
             Output::Erase(order) => self.order_erasure(id, order),
             Output::Plan { plan, upto: _ } => {
                 if let Some(host) = self.hosts.get_mut(&id) {
@@ -82,7 +105,10 @@ impl World {
             }
             Output::Reply { ticket, outcome } => {
                 if let Some(submission) = self.workload.answered(ticket) {
-                    self.trace.line(self.now, format_args!("host {id}: {:?} is {outcome:?}", submission.number));
+                    self.trace.line(
+                        self.now,
+                        format_args!("host {id}: {:?} is {outcome:?}", submission.number),
+                    );
                     self.checks.answered(&submission, &outcome, self.now);
                     self.go_on_administering(id, &submission, &outcome)?;
                     match outcome {
@@ -97,13 +123,15 @@ impl World {
                 if let Some(host) = self.hosts.get_mut(&id) {
                     host.enforce(&changes);
                     let addresses = &changes.addresses;
-                    self.trace.line(self.now, format_args!("host {id}: enforces {addresses:?}"));
+                    self.trace
+                        .line(self.now, format_args!("host {id}: enforces {addresses:?}"));
                 }
             }
             Output::LiftProvisional { source } => {
                 if let Some(host) = self.hosts.get_mut(&id) {
                     host.lift(source);
-                    self.trace.line(self.now, format_args!("host {id}: lifts {source}"));
+                    self.trace
+                        .line(self.now, format_args!("host {id}: lifts {source}"));
                 }
             }
             Output::ReadReady { ticket, index } => {
@@ -113,7 +141,9 @@ impl World {
                     let version = node.model().settings().version;
                     let applied = node.applied();
                     ensure(index <= applied, Checker::Linear, || {
-                        format!("host {id} answers a read before it has applied it: {index} of {applied}")
+                        format!(
+                            "host {id} answers a read before it has applied it: {index} of {applied}"
+                        )
                     })?;
                     self.counters.reads += 1;
                     self.checks.read(called, self.now, version);
@@ -134,18 +164,34 @@ impl World {
 
     fn send(&mut self, from: HostId, to: HostId, message: PeerMessage) -> Result<(), Violation> {
         if let (PeerMessage::Raft(raft), Some(host)) = (&message, self.hosts.get(&from)) {
-            self.checks.check_message(from, Promise::of(raft), host.drive.held())?;
+            self.checks
+                .check_message(from, Promise::of(raft), host.drive.held())?;
             let indexes: Vec<u64> = raft.entries.iter().map(|entry| entry.index).collect();
-            let is_run = (raft.index + 1..).zip(&indexes).all(|(expected, index)| expected == *index);
+            let is_run = (raft.index + 1..)
+                .zip(&indexes)
+                .all(|(expected, index)| expected == *index);
             // New proposals have no index yet.
             let is_proposed = indexes.iter().all(|index| *index == 0);
             ensure(is_proposed || is_run, Checker::Log, || {
-                format!("host {from} sends the entries {indexes:?} behind {}", raft.index)
+                format!(
+                    "host {from} sends the entries {indexes:?} behind {}",
+                    raft.index
+                )
             })?;
         }
-        let speaks = self.hosts.get(&from).is_some_and(|host| host.speaks_with(to));
-        let delivery = if speaks { self.network.send(self.now, from, to) } else { SendOutcome::Refused };
-        self.trace.line(self.now, format_args!("{from} -> {to}: {} {delivery:?}", Shown(&message)));
+        let speaks = self
+            .hosts
+            .get(&from)
+            .is_some_and(|host| host.speaks_with(to));
+        let delivery = if speaks {
+            self.network.send(self.now, from, to)
+        } else {
+            SendOutcome::Refused
+        };
+        self.trace.line(
+            self.now,
+            format_args!("{from} -> {to}: {} {delivery:?}", Shown(&message)),
+        );
         match delivery {
             SendOutcome::Refused => {
                 if let (PeerMessage::Raft(_), Some(host)) = (&message, self.hosts.get_mut(&from)) {
@@ -154,7 +200,14 @@ impl World {
             }
             SendOutcome::Arrives(after) => {
                 for after in after {
-                    self.schedule(after, Event::Arrives { from, to, message: message.clone() });
+                    self.schedule(
+                        after,
+                        Event::Arrives {
+                            from,
+                            to,
+                            message: message.clone(),
+                        },
+                    );
                 }
             }
         }
@@ -162,14 +215,24 @@ impl World {
     }
 
     fn wake_writer(&mut self, id: HostId) {
-        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.drive.wants_to_write()) else { return };
+        let Some(host) = self
+            .hosts
+            .get_mut(&id)
+            .filter(|host| host.drive.wants_to_write())
+        else {
+            return;
+        };
         let process_id = host.process_id();
         let after = self.prng.up_to(WRITER_WITHIN);
         self.schedule(after, Event::WriterTakes(id, process_id));
     }
 
     pub(super) fn writer_takes(&mut self, id: HostId) -> Result<(), Violation> {
-        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.drive.wants_to_write()) else {
+        let Some(host) = self
+            .hosts
+            .get_mut(&id)
+            .filter(|host| host.drive.wants_to_write())
+        else {
             return Ok(());
         };
         let released = host.drive.take();
@@ -181,7 +244,9 @@ impl World {
     }
 
     pub(super) fn writer_finishes(&mut self, id: HostId) -> Result<(), Violation> {
-        let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return Ok(());
+        };
         let process_id = host.process_id();
         let down = host.down_after_write;
         let doomed = host.drive.active_write_fault();
@@ -190,9 +255,18 @@ impl World {
             // further.
             (
                 Err(
-                    WriterError::Append { source: AppendError::Disk { .. }, .. }
-                    | WriterError::Reset { source: AppendError::Disk { .. }, .. }
-                    | WriterError::Retire { source: AppendError::Disk { .. }, .. },
+                    WriterError::Append {
+                        source: AppendError::Disk { .. },
+                        ..
+                    }
+                    | WriterError::Reset {
+                        source: AppendError::Disk { .. },
+                        ..
+                    }
+                    | WriterError::Retire {
+                        source: AppendError::Disk { .. },
+                        ..
+                    },
                 ),
                 Some(write_fault),
             )
@@ -222,7 +296,9 @@ impl World {
                 if is_more {
                     self.schedule(IDLE_STEP, Event::WriterIdles(id, process_id));
                 }
-                let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
+                let Some(host) = self.hosts.get_mut(&id) else {
+                    return Ok(());
+                };
                 match (host.drive.idle(), doomed) {
                     (Err(_), Some(write_fault)) => {
                         self.crash(id, write_fault.end(), down);
@@ -248,7 +324,10 @@ impl World {
 }
 
 fn broken(id: HostId, error: &WriterError) -> Violation {
-    Violation::new(Checker::Running, format!("host {id} cannot write: {error:?}"))
+    Violation::new(
+        Checker::Running,
+        format!("host {id} cannot write: {error:?}"),
+    )
 }
 
 /// Formats a message in one line.
@@ -262,7 +341,11 @@ impl std::fmt::Display for Shown<'_> {
                 let kind = raft.msg_type;
                 let term = raft.term;
                 let index = raft.index;
-                write!(f, "{kind:?} term {term} index {index} commit {} +{entries}", raft.commit)
+                write!(
+                    f,
+                    "{kind:?} term {term} index {index} commit {} +{entries}",
+                    raft.commit
+                )
             }
             PeerMessage::Ping { .. } => f.write_str("ping"),
             PeerMessage::Pong { .. } => f.write_str("pong"),

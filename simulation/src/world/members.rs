@@ -74,7 +74,10 @@ impl World {
             self.schedule(after, Event::AdminAction(AdminAction::Join));
         }
         if self.faults.has_administrator() {
-            self.schedule(LOST_HOST_CHECK, Event::AdminAction(AdminAction::ReplaceLostHosts));
+            self.schedule(
+                LOST_HOST_CHECK,
+                Event::AdminAction(AdminAction::ReplaceLostHosts),
+            );
         }
     }
 
@@ -94,8 +97,17 @@ impl World {
         self.administrator.machines += 1;
         let token = JoinTokenId::new(self.prng.bytes());
         let verifier = self.prng.bytes();
-        let role = if self.prng.chance_per_mille(150) { HostRole::SensorOnly } else { HostRole::VoterCapable };
-        let issue = CommandBody::IssueJoinToken { token, verifier, role, seconds: None };
+        let role = if self.prng.chance_per_mille(150) {
+            HostRole::SensorOnly
+        } else {
+            HostRole::VoterCapable
+        };
+        let issue = CommandBody::IssueJoinToken {
+            token,
+            verifier,
+            role,
+            seconds: None,
+        };
         let submission = self.workload.administer(self.now, issue);
         self.ask(submission);
     }
@@ -103,7 +115,11 @@ impl World {
     /// Removes a host, if enough others remain.
     pub(super) fn remove(&mut self, id: HostId) {
         let leaving = &self.administrator.leaving;
-        let staying = self.members.iter().filter(|host| **host != id && !leaving.contains(host)).count();
+        let staying = self
+            .members
+            .iter()
+            .filter(|host| **host != id && !leaving.contains(host))
+            .count();
         let is_new = !leaving.contains(&id) && self.members.contains(&id);
         if is_new && staying >= LEAST_HOSTS && self.can_lose(id) {
             self.dismiss(id);
@@ -112,18 +128,32 @@ impl World {
 
     fn dismiss(&mut self, host: HostId) {
         self.administrator.leaving.insert(host);
-        let submission = self.workload.administer(self.now, CommandBody::RemoveHost { host });
+        let submission = self
+            .workload
+            .administer(self.now, CommandBody::RemoveHost { host });
         self.ask(submission);
     }
 
     /// Replaces hosts that do not return.
     fn replace_lost_hosts(&mut self) {
-        let after = self.prng.between(Duration::from_millis(200), LOST_HOST_CHECK);
+        let after = self
+            .prng
+            .between(Duration::from_millis(200), LOST_HOST_CHECK);
         self.schedule(after, Event::AdminAction(AdminAction::ReplaceLostHosts));
-        let is_lost = |id: &HostId| self.hosts.get(id).is_some_and(|host| host.health == Health::Lost);
+        let is_lost = |id: &HostId| {
+            self.hosts
+                .get(id)
+                .is_some_and(|host| host.health == Health::Lost)
+        };
         let is_new = |id: &HostId| !self.administrator.leaving.contains(id);
-        let lost: Vec<HostId> =
-            self.members.iter().copied().filter(is_lost).filter(is_new).take(self.spare()).collect();
+        let lost: Vec<HostId> = self
+            .members
+            .iter()
+            .copied()
+            .filter(is_lost)
+            .filter(is_new)
+            .take(self.spare())
+            .collect();
         for host in lost {
             self.dismiss(host);
             self.let_join();
@@ -139,30 +169,49 @@ impl World {
             return Vec::new();
         }
         let is_ghost = |row: &&HostRow| {
-            let was_refused = row.token.is_some_and(|token| self.administrator.given_up.contains(&token));
+            let was_refused = row
+                .token
+                .is_some_and(|token| self.administrator.given_up.contains(&token));
             was_refused && row.state != HostState::Removed && !self.hosts.contains_key(&row.host)
         };
         let hosts_without_machine_of = |node: &Node| -> Vec<HostId> {
             let views = node.views();
             let views = views.read().unwrap_or_else(PoisonError::into_inner);
-            views.hosts.rows().filter(is_ghost).map(|row| row.host).collect()
+            views
+                .hosts
+                .rows()
+                .filter(is_ghost)
+                .map(|row| row.host)
+                .collect()
         };
         let leads = |node: &&Node| node.consensus().role == Role::Leader;
-        let mut hosts_without_machine =
-            self.hosts.values().filter_map(Host::node).find(leads).map(hosts_without_machine_of).unwrap_or_default();
+        let mut hosts_without_machine = self
+            .hosts
+            .values()
+            .filter_map(Host::node)
+            .find(leads)
+            .map(hosts_without_machine_of)
+            .unwrap_or_default();
         hosts_without_machine.retain(|host| !self.administrator.leaving.contains(host));
         hosts_without_machine
     }
 
     /// Number of hosts that can be removed at once.
     fn spare(&self) -> usize {
-        let leaving = self.members.iter().filter(|host| self.administrator.leaving.contains(host)).count();
+        let leaving = self
+            .members
+            .iter()
+            .filter(|host| self.administrator.leaving.contains(host))
+            .count();
         self.members.len().saturating_sub(leaving + 1)
     }
 
     /// Erases a host's data directory, if the others can do without it.
     pub(super) fn wipe(&mut self, id: HostId) {
-        let is_sound = self.hosts.get(&id).is_some_and(|host| host.health == Health::Sound);
+        let is_sound = self
+            .hosts
+            .get(&id)
+            .is_some_and(|host| host.health == Health::Sound);
         if !is_sound || !self.members.contains(&id) || !self.can_lose(id) {
             return;
         }
@@ -178,7 +227,10 @@ impl World {
     /// all possible voters, by the most advanced host and by each single one. The remaining hosts
     /// do not know a change that only lost ones have applied.
     pub(super) fn can_lose(&self, id: HostId) -> bool {
-        let sound = self.hosts.values().filter(|host| host.health == Health::Sound);
+        let sound = self
+            .hosts
+            .values()
+            .filter(|host| host.health == Health::Sound);
         let known = sound.filter_map(Host::consensus_members);
         known
             .chain([self.checks.consensus_members().clone()])
@@ -187,12 +239,24 @@ impl World {
 
     fn can_do_without(&self, id: HostId, members: &ConfState) -> bool {
         let is_bad = |host: &HostId| {
-            let is_unsound = self.hosts.get(host).is_some_and(|host| host.health != Health::Sound);
+            let is_unsound = self
+                .hosts
+                .get(host)
+                .is_some_and(|host| host.health != Health::Sound);
             *host == id || is_unsound || self.administrator.leaving.contains(host)
         };
-        let all = members.voters.iter().chain(&members.learners).chain(std::iter::once(&id));
+        let all = members
+            .voters
+            .iter()
+            .chain(&members.learners)
+            .chain(std::iter::once(&id));
         let bad: BTreeSet<HostId> = all.copied().filter(is_bad).collect();
-        let asked: BTreeSet<HostId> = members.voters.iter().copied().chain(bad.iter().copied()).collect();
+        let asked: BTreeSet<HostId> = members
+            .voters
+            .iter()
+            .copied()
+            .chain(bad.iter().copied())
+            .collect();
         2 * bad.len() < asked.len()
     }
 
@@ -203,17 +267,23 @@ impl World {
             return self.join_leader(token);
         }
         let host = self.workload.choose_host()?;
-        let changes_members =
-            matches!(submission.body, CommandBody::RemoveHost { .. } | CommandBody::IssueJoinToken { .. });
+        let changes_members = matches!(
+            submission.body,
+            CommandBody::RemoveHost { .. } | CommandBody::IssueJoinToken { .. }
+        );
         let is_refused = changes_members && self.administrator.sensor_only.contains(&host);
         (!is_refused).then_some(host)
     }
 
     /// The leader, if it knows the token.
     fn join_leader(&self, token: JoinTokenId) -> Option<HostId> {
-        let is_join_leader =
-            |node: &Node| node.consensus().role == Role::Leader && node.model().join_token(token).is_some();
-        let join_leader = self.hosts.iter().find(|(_, host)| host.node().is_some_and(is_join_leader));
+        let is_join_leader = |node: &Node| {
+            node.consensus().role == Role::Leader && node.model().join_token(token).is_some()
+        };
+        let join_leader = self
+            .hosts
+            .iter()
+            .find(|(_, host)| host.node().is_some_and(is_join_leader));
         join_leader.map(|(id, _)| *id)
     }
 
@@ -224,10 +294,13 @@ impl World {
         submission: &Submission,
         outcome: &Outcome,
     ) -> Result<(), Violation> {
-        if let (CommandBody::JoinHost { token, .. }, Outcome::Rejected(_)) = (&submission.body, outcome) {
+        if let (CommandBody::JoinHost { token, .. }, Outcome::Rejected(_)) =
+            (&submission.body, outcome)
+        {
             self.administrator.given_up.insert(*token);
         }
-        if let (CommandBody::RemoveHost { host }, Outcome::Rejected(refusal)) = (&submission.body, outcome)
+        if let (CommandBody::RemoveHost { host }, Outcome::Rejected(refusal)) =
+            (&submission.body, outcome)
             && refusal.code == "host_lags"
         {
             self.administrator.leaving.remove(host);
@@ -240,8 +313,13 @@ impl World {
             let address = IpAddr::from([10, 0, 1, number]);
             let name = Text::new(format!("machine-{token}").as_bytes());
             let peer = SocketAddr::new(address, PORT);
-            let join =
-                CommandBody::JoinHost { token, name, addresses: vec![address], peer, is_witness: false };
+            let join = CommandBody::JoinHost {
+                token,
+                name,
+                addresses: vec![address],
+                peer,
+                is_witness: false,
+            };
             let submission = self.workload.administer(self.now, join);
             self.ask(submission);
         }
@@ -253,11 +331,16 @@ impl World {
 
     /// A machine learns its host id and the other members. Some machines never start.
     fn admit(&mut self, at: HostId, token: JoinTokenId) -> Result<(), Violation> {
-        let Some(node) = self.hosts.get(&at).and_then(Host::node) else { return Ok(()) };
+        let Some(node) = self.hosts.get(&at).and_then(Host::node) else {
+            return Ok(());
+        };
         let views = node.views();
         let views = views.read().unwrap_or_else(PoisonError::into_inner);
         let row = views.hosts.rows().find(|row| row.token == Some(token));
-        let Some(id) = row.filter(|row| row.state != HostState::Removed).map(|row| row.host) else {
+        let Some(id) = row
+            .filter(|row| row.state != HostState::Removed)
+            .map(|row| row.host)
+        else {
             return Ok(()); // Removed again before it was informed.
         };
         if node.model().is_sensor_only(id) {
@@ -271,7 +354,10 @@ impl World {
         if self.prng.chance_per_mille(100) {
             host.wipe();
         }
-        self.trace.line(self.now, format_args!("host {id}: joins, {:?}", host.health));
+        self.trace.line(
+            self.now,
+            format_args!("host {id}: joins, {:?}", host.health),
+        );
         self.hosts.insert(id, host);
         self.counters.joined += 1;
         let after = self.prng.up_to(STARTS_WITHIN);
@@ -283,10 +369,18 @@ impl World {
 
     /// Updates the list of members.
     pub(super) fn note_members(&mut self) {
-        let belong: Vec<HostId> =
-            self.hosts.keys().copied().filter(|host| !self.checks.is_removed(*host)).collect();
+        let belong: Vec<HostId> = self
+            .hosts
+            .keys()
+            .copied()
+            .filter(|host| !self.checks.is_removed(*host))
+            .collect();
         if belong != self.members {
-            self.counters.removed += self.members.iter().filter(|host| !belong.contains(host)).count() as u64;
+            self.counters.removed += self
+                .members
+                .iter()
+                .filter(|host| !belong.contains(host))
+                .count() as u64;
             self.workload.turn_to(&belong);
             self.members = belong;
         }
@@ -302,10 +396,14 @@ impl World {
         if before.is_empty() {
             return Ok(());
         }
-        let new = self.administrator.voters.iter().filter(|voter| !before.contains(voter));
-        for (id, host) in new.filter_map(|id| Some((id, self.hosts.get(id)?)))
-        {
-            let has_some = host.health == Health::Lost || host.drive.held().last.index > LogIndex::new(0);
+        let new = self
+            .administrator
+            .voters
+            .iter()
+            .filter(|voter| !before.contains(voter));
+        for (id, host) in new.filter_map(|id| Some((id, self.hosts.get(id)?))) {
+            let has_some =
+                host.health == Health::Lost || host.drive.held().last.index > LogIndex::new(0);
             ensure(has_some, Checker::Members, || {
                 format!("host {id} has a vote without entries of the log")
             })?;
@@ -329,12 +427,15 @@ impl World {
 
     /// Whether a host's transport accepts a message. A removed sender is informed.
     fn takes(&mut self, to: HostId, from: HostId, message: &PeerMessage) -> bool {
-        let Some(host) = self.hosts.get(&to) else { return false };
+        let Some(host) = self.hosts.get(&to) else {
+            return false;
+        };
         if host.speaks_with(from) {
             return true;
         }
-        let was_removed =
-            host.node().is_some_and(|node| node.model().host_state(from) == Some(HostState::Removed));
+        let was_removed = host
+            .node()
+            .is_some_and(|node| node.model().host_state(from) == Some(HostState::Removed));
         match message {
             PeerMessage::Ping { .. } if was_removed => self.say_farewell(to, from),
             PeerMessage::Raft(_) => {
@@ -360,16 +461,23 @@ impl World {
 
     /// Whether all lost hosts have been replaced.
     pub(super) fn is_replaced(&self) -> bool {
-        let is_lost = |id: &HostId| self.hosts.get(id).is_some_and(|host| host.health == Health::Lost);
+        let is_lost = |id: &HostId| {
+            self.hosts
+                .get(id)
+                .is_some_and(|host| host.health == Health::Lost)
+        };
         !self.faults.has_administrator() || !self.members.iter().any(is_lost)
     }
 
     /// Whether every removed host that could be informed knows that it was removed.
     pub(super) fn is_farewell_heard(&self) -> bool {
-        self.hosts.iter().filter(|(id, _)| !self.members.contains(id)).all(|(_, host)| {
-            let Some(node) = host.node() else { return true };
-            let hears = host.peers().any(|peer| self.members.contains(&peer));
-            !hears || node.overview(host.now(self.now)).is_removed
-        })
+        self.hosts
+            .iter()
+            .filter(|(id, _)| !self.members.contains(id))
+            .all(|(_, host)| {
+                let Some(node) = host.node() else { return true };
+                let hears = host.peers().any(|peer| self.members.contains(&peer));
+                !hears || node.overview(host.now(self.now)).is_removed
+            })
     }
 }

@@ -9,7 +9,7 @@ use consensus::core::Role;
 use log_format::ids::HostId;
 use node::Node;
 
-use super::{Event, Failure, Counters, Load, Options, RETENTION, Report, World, servers};
+use super::{Counters, Event, Failure, Load, Options, RETENTION, Report, World, servers};
 use crate::check::{Checker, Quorum, Violation, ensure};
 use crate::clock::Skew;
 use crate::disk::End;
@@ -43,14 +43,29 @@ const LOOK_EVERY: Duration = Duration::from_millis(100);
 
 /// Runs one seed. Passes each line of the trace to `echo`, if there is one.
 pub fn run(seed: u64, planted: Planted, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
-    run_with(&Options { seed, planted, without: BTreeSet::new() }, echo)
+    run_with(
+        &Options {
+            seed,
+            planted,
+            without: BTreeSet::new(),
+        },
+        echo,
+    )
 }
 
 /// Runs only the part of a seed that has servers. [`run`] does so for a share of the seeds.
 pub fn run_with_servers(seed: u64, echo: Option<Echo>) -> Result<Report, Box<Failure>> {
-    let options = Options { seed, planted: Planted::Nothing, without: BTreeSet::new() };
+    let options = Options {
+        seed,
+        planted: Planted::Nothing,
+        without: BTreeSet::new(),
+    };
     let (counters, trace) = run_one(&options, Load::Servers, Trace::new(echo))?;
-    Ok(Report { seed, trace_hash: trace.hash(), counters })
+    Ok(Report {
+        seed,
+        trace_hash: trace.hash(),
+        counters,
+    })
 }
 
 /// Excludes one class of faults after the other while the run still fails. Returns the classes that
@@ -59,13 +74,25 @@ pub fn shrink(failure: &Failure, planted: Planted) -> Vec<Class> {
     let mut without = BTreeSet::new();
     for class in &failure.faults {
         without.insert(*class);
-        let options = Options { seed: failure.seed, planted, without: without.clone() };
+        let options = Options {
+            seed: failure.seed,
+            planted,
+            without: without.clone(),
+        };
         let same = |found: &Failure| found.violation.checker == failure.violation.checker;
-        if !run_with(&options, None).err().is_some_and(|found| same(&found)) {
+        if !run_with(&options, None)
+            .err()
+            .is_some_and(|found| same(&found))
+        {
             without.remove(class);
         }
     }
-    failure.faults.iter().copied().filter(|class| !without.contains(class)).collect()
+    failure
+        .faults
+        .iter()
+        .copied()
+        .filter(|class| !without.contains(class))
+        .collect()
 }
 
 /// Runs one seed with these options. Passes each line of the trace to `echo`, if there is one.
@@ -73,18 +100,30 @@ pub fn run_with(options: &Options, echo: Option<Echo>) -> Result<Report, Box<Fai
     let (mut counters, trace) = run_one(options, Load::Protection, Trace::new(echo))?;
     let seed = options.seed;
     if !seed.is_multiple_of(servers::SHARE) {
-        return Ok(Report { seed, trace_hash: trace.hash(), counters });
+        return Ok(Report {
+            seed,
+            trace_hash: trace.hash(),
+            counters,
+        });
     }
     let (more, trace) = run_one(options, Load::Servers, trace)?;
     counters.add(&more);
-    Ok(Report { seed, trace_hash: trace.hash(), counters })
+    Ok(Report {
+        seed,
+        trace_hash: trace.hash(),
+        counters,
+    })
 }
 
 fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Counters, Trace), Box<Failure>> {
     let mut world = World::new(options, load, trace);
     let lived = catch_unwind(AssertUnwindSafe(|| world.live()));
-    let panicked =
-        |panic: Box<dyn Any + Send>| Violation::new(Checker::Running, format!("panic: {}", panic_message(&*panic)));
+    let panicked = |panic: Box<dyn Any + Send>| {
+        Violation::new(
+            Checker::Running,
+            format!("panic: {}", panic_message(&*panic)),
+        )
+    };
     match lived.unwrap_or_else(|panic| Err(panicked(panic))) {
         Ok(()) => {
             let mut counters = world.counters;
@@ -98,7 +137,13 @@ fn run_one(options: &Options, load: Load, trace: Trace) -> Result<(Counters, Tra
             let trace_hash = world.trace.hash();
             let faults = world.faults.on();
             let tail = world.trace.into_tail();
-            Err(Box::new(Failure { seed, trace_hash, violation, faults, tail }))
+            Err(Box::new(Failure {
+                seed,
+                trace_hash,
+                violation,
+                faults,
+                tail,
+            }))
         }
     }
 }
@@ -117,11 +162,18 @@ impl World {
         self.begin();
         let (least, most) = SAFETY;
         let safety = self.prng.between(least, most);
-        self.run_until(safety + self.servers.as_ref().map_or(Duration::ZERO, |_| servers::LONGER))?;
+        self.run_until(
+            safety
+                + self
+                    .servers
+                    .as_ref()
+                    .map_or(Duration::ZERO, |_| servers::LONGER),
+        )?;
         self.heal();
         self.await_level(LEADER_WITHIN, "no host leads", Self::is_led)?;
         self.await_level(REST_WITHIN, "no rest", Self::is_at_rest)?;
-        let is_settled: Level = |world| world.pending_work_of_servers().is_none() && world.is_at_rest();
+        let is_settled: Level =
+            |world| world.pending_work_of_servers().is_none() && world.is_at_rest();
         self.await_level(SETTLED_WITHIN, "virtual servers do not settle", is_settled)?;
         if self.faults.erases() {
             self.grow_old()?;
@@ -144,7 +196,8 @@ impl World {
         }
         self.await_erasure()?;
         self.is_calm = true;
-        self.queue.retain(|_, event| !matches!(event, Event::Submission | Event::Sense(_)));
+        self.queue
+            .retain(|_, event| !matches!(event, Event::Submission | Event::Sense(_)));
         self.run_until(self.now + CLEANED_WITHIN)?;
         self.await_level(REST_WITHIN, "no rest", Self::is_at_rest)
     }
@@ -156,7 +209,9 @@ impl World {
             self.let_join();
         }
         let offline_host = self.prng.pick(&self.members).copied();
-        if let Some(id) = offline_host.filter(|id| self.faults.has_offline_host() && self.can_lose(*id)) {
+        if let Some(id) =
+            offline_host.filter(|id| self.faults.has_offline_host() && self.can_lose(*id))
+        {
             self.offline_host = Some(id);
             self.crash(id, End::PowerCut, ERASED_WITHIN);
             self.await_level(ERASED_WITHIN, "nothing is erased", Self::is_erased)?;
@@ -171,20 +226,33 @@ impl World {
     /// disks are searched for erased data instead.
     fn is_erased(&self) -> bool {
         self.living().all(|host| {
-            let Some(node) = host.node() else { return false };
+            let Some(node) = host.node() else {
+                return false;
+            };
             let chapters = node.model().chapters();
             let old = host.now(self.now).wall.before(OLD);
             let erased = chapters.erased_upto();
-            let is_due = chapters
-                .iter()
-                .any(|(chapter, held)| held.cut_at < old && erased.is_none_or(|(upto, _)| upto < chapter));
-            let since = self.checks.erased_at().max(host.erases_since.unwrap_or_default());
+            let is_due = chapters.iter().any(|(chapter, held)| {
+                held.cut_at < old && erased.is_none_or(|(upto, _)| upto < chapter)
+            });
+            let since = self
+                .checks
+                .erased_at()
+                .max(host.erases_since.unwrap_or_default());
             let may_go = since..host.drive.may_go_below();
-            let behind = chapters.iter().filter(|(_, held)| may_go.contains(&held.last)).count();
+            let behind = chapters
+                .iter()
+                .filter(|(_, held)| may_go.contains(&held.last))
+                .count();
             // The two newest saved states are never rewritten.
             let saved = || node::state::headers(host.drive.place());
-            let is_saved =
-                || saved().iter().filter(|state| self.checks.erased_at() <= state.last).count() >= 2;
+            let is_saved = || {
+                saved()
+                    .iter()
+                    .filter(|state| self.checks.erased_at() <= state.last)
+                    .count()
+                    >= 2
+            };
             !is_due && (erased.is_none() || (behind >= 2 && is_saved()))
         })
     }
@@ -201,24 +269,39 @@ impl World {
         self.begin_to_administer();
         if let Some(site) = self.site() {
             site.enable_faults();
-            self.queue.retain(|_, event| !matches!(event, Event::Submission | Event::Read | Event::Sense(_)));
+            self.queue.retain(|_, event| {
+                !matches!(event, Event::Submission | Event::Read | Event::Sense(_))
+            });
             self.schedule(Duration::ZERO, Event::Servers);
         }
     }
 
     fn run_until(&mut self, end: Duration) -> Result<(), Violation> {
-        while self.queue.first_key_value().is_some_and(|((at, _), _)| *at < end) {
+        while self
+            .queue
+            .first_key_value()
+            .is_some_and(|((at, _), _)| *at < end)
+        {
             self.step()?;
         }
         self.now = end;
         Ok(())
     }
 
-    fn await_level(&mut self, within: Duration, otherwise: &str, level: Level) -> Result<(), Violation> {
+    fn await_level(
+        &mut self,
+        within: Duration,
+        otherwise: &str,
+        level: Level,
+    ) -> Result<(), Violation> {
         let end = self.now + within;
         while !level(self) {
             ensure(self.now < end, Checker::Liveness, || {
-                format!("{otherwise} after {} s; {}", within.as_secs(), self.describe())
+                format!(
+                    "{otherwise} after {} s; {}",
+                    within.as_secs(),
+                    self.describe()
+                )
             })?;
             self.run_until(self.now + LOOK_EVERY)?;
         }
@@ -226,7 +309,8 @@ impl World {
     }
 
     fn is_led(&self) -> bool {
-        self.nodes().any(|node| node.consensus().role == Role::Leader)
+        self.nodes()
+            .any(|node| node.consensus().role == Role::Leader)
     }
 
     fn is_at_rest(&self) -> bool {
@@ -238,23 +322,35 @@ impl World {
     /// active and up to date, except for lost ones.
     fn pending_work(&self) -> impl Iterator<Item = &'static str> {
         let all: [(&str, Level); 6] = [
-            ("wishes are open", |world| world.workload.open_submissions() == 0),
-            ("observations are missing", |world| world.checks.all_observed(&world.hosts)),
+            ("wishes are open", |world| {
+                world.workload.open_submissions() == 0
+            }),
+            ("observations are missing", |world| {
+                world.checks.all_observed(&world.hosts)
+            }),
             ("chapters are worked on", Self::is_workless),
             ("a lost host is not replaced", Self::is_replaced),
             ("a removed host does not know it", Self::is_farewell_heard),
             ("a host is not settled", |world| {
-                let is_settled = |host: &Host| host.node().is_some_and(|node| world.is_settled(host, node));
+                let is_settled =
+                    |host: &Host| host.node().is_some_and(|node| world.is_settled(host, node));
                 world.living().all(is_settled)
             }),
         ];
-        all.into_iter().filter(|(_, holds)| !holds(self)).map(|(what, _)| what)
+        all.into_iter()
+            .filter(|(_, holds)| !holds(self))
+            .map(|(what, _)| what)
     }
 
     /// All members that are neither lost nor meant to be off.
     pub(super) fn living(&self) -> impl Iterator<Item = &Host> {
-        let members = self.members.iter().filter(|id| Some(**id) != self.offline_host);
-        members.filter_map(|id| self.hosts.get(id)).filter(|host| host.health != Health::Lost)
+        let members = self
+            .members
+            .iter()
+            .filter(|id| Some(**id) != self.offline_host);
+        members
+            .filter_map(|id| self.hosts.get(id))
+            .filter(|host| host.health != Health::Lost)
     }
 
     fn is_settled(&self, host: &Host, node: &Node) -> bool {
@@ -264,40 +360,69 @@ impl World {
     /// The unfinished work of a host.
     fn unsettled(&self, host: &Host, node: &Node) -> impl Iterator<Item = &'static str> {
         let is_right = |id: &HostId| {
-            let is_lost = self.hosts.get(id).is_some_and(|other| other.health == Health::Lost);
+            let is_lost = self
+                .hosts
+                .get(id)
+                .is_some_and(|other| other.health == Health::Lost);
             node.model().host_is_active(*id) == Some(!is_lost)
         };
         // The log's time does not go back, even if a clock did.
         let wall = host.now(self.now).wall.max(node.model().last_accepted_at());
-        let is_late = node.model().next_expiry().is_some_and(|expiry| expiry.after(EXPIRED_WITHIN) <= wall);
+        let is_late = node
+            .model()
+            .next_expiry()
+            .is_some_and(|expiry| expiry.after(EXPIRED_WITHIN) <= wall);
         let leads = node.consensus().role == Role::Leader;
         let all = [
             ("lags", node.applied().get() == self.checks.entries()),
-            ("takes a host for inactive", self.members.iter().all(is_right)),
+            (
+                "takes a host for inactive",
+                self.members.iter().all(is_right),
+            ),
             ("has other voters", Quorum::of(node).is_right()),
             ("has not written that a block ended", !(leads && is_late)),
-            ("blocks an address without a decision", host.stray().is_none()),
+            (
+                "blocks an address without a decision",
+                host.stray().is_none(),
+            ),
         ];
-        all.into_iter().filter(|(_, holds)| !holds).map(|(what, _)| what)
+        all.into_iter()
+            .filter(|(_, holds)| !holds)
+            .map(|(what, _)| what)
     }
 
     fn describe(&self) -> String {
         let hosts = self.nodes().map(|node| {
             let status = node.consensus();
-            let active: Vec<_> = self.members.iter().map(|id| node.model().host_is_active(*id)).collect();
+            let active: Vec<_> = self
+                .members
+                .iter()
+                .map(|id| node.model().host_is_active(*id))
+                .collect();
             let votes = Quorum::of(node);
-            format!("{} active {active:?}, {votes:?}", crate::check::status_line(&status, node.applied()))
+            format!(
+                "{} active {active:?}, {votes:?}",
+                crate::check::status_line(&status, node.applied())
+            )
         });
         let unsettled = self.living().filter_map(|host| Some((host, host.node()?)));
         let unsettled = unsettled.flat_map(|(host, node)| {
             let id = host.id;
             let stray = host.stray();
-            self.unsettled(host, node).map(move |what| format!("host {id} {what} {stray:?}"))
+            self.unsettled(host, node)
+                .map(move |what| format!("host {id} {what} {stray:?}"))
         });
         let hosts: Vec<String> = unsettled.chain(hosts).collect();
         let open = self.workload.open_submissions();
         let missing = self.checks.missing(&self.hosts);
-        let pending_work: Vec<String> = self.pending_work().map(str::to_owned).chain(self.pending_work_of_servers()).collect();
-        format!("{pending_work:?}; {open} open wishes, observations {missing}, hosts: {}", hosts.join("; "))
+        let pending_work: Vec<String> = self
+            .pending_work()
+            .map(str::to_owned)
+            .chain(self.pending_work_of_servers())
+            .collect();
+        format!(
+            "{pending_work:?}; {open} open wishes, observations {missing}, hosts: {}",
+            hosts.join("; ")
+        )
     }
 }

@@ -13,7 +13,7 @@ use super::{Event, World};
 use crate::check::Violation;
 use crate::disk::End;
 use crate::faults::Class;
-use crate::servers::{StepContext, Request, STEP, Site};
+use crate::servers::{Request, STEP, Site, StepContext};
 
 /// Every seed that is a multiple of this has a second run, with servers.
 pub(super) const SHARE: u64 = 16;
@@ -40,20 +40,39 @@ pub(super) struct SimulatedServers {
 
 impl World {
     pub(super) fn step_servers(&mut self) -> Result<(), Violation> {
-        let (now, Some(SimulatedServers { site, .. })) = (self.now, &mut self.servers) else { return Ok(()) };
+        let (now, Some(SimulatedServers { site, .. })) = (self.now, &mut self.servers) else {
+            return Ok(());
+        };
         for (index, envelope) in self.checks.envelopes_after(site.model().applied()) {
             site.fold(index, &envelope)?;
         }
         let awake = self.hosts.values().filter(|host| host.resumes_at <= now);
-        let nodes: Vec<_> = awake.filter_map(|host| Some((host, host.node()?))).collect();
-        let pairs = self.members.iter().flat_map(|from| self.members.iter().map(move |to| (*from, *to)));
-        let cut = pairs.filter(|(from, to)| from != to && !self.network.connects(now, *from, *to)).collect();
-        let states = nodes.iter().map(|(host, node)| (host.id, node.model().compute())).collect();
+        let nodes: Vec<_> = awake
+            .filter_map(|host| Some((host, host.node()?)))
+            .collect();
+        let pairs = self
+            .members
+            .iter()
+            .flat_map(|from| self.members.iter().map(move |to| (*from, *to)));
+        let cut = pairs
+            .filter(|(from, to)| from != to && !self.network.connects(now, *from, *to))
+            .collect();
+        let states = nodes
+            .iter()
+            .map(|(host, node)| (host.id, node.model().compute()))
+            .collect();
         let requests = site.step(&StepContext { now, states, cut })?;
-        let leaders = nodes.iter().filter(|(_, node)| node.consensus().role == Role::Leader);
-        let due = leaders.filter(|(host, node)| node.model().compute().may_be_due(host.now(now).wall));
+        let leaders = nodes
+            .iter()
+            .filter(|(_, node)| node.consensus().role == Role::Leader);
+        let due =
+            leaders.filter(|(host, node)| node.model().compute().may_be_due(host.now(now).wall));
         for host in Vec::from_iter(due.map(|(host, _)| host.id)) {
-            self.submit(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(Report::Due)));
+            self.submit(
+                host,
+                HOUSEKEEPING,
+                CommandBody::compute(ComputeCommand::Report(Report::Due)),
+            );
         }
         for (host, request) in requests {
             self.pass_on(host, request);
@@ -74,9 +93,13 @@ impl World {
                 self.submit(host, id, CommandBody::Compute(command));
             }
             Request::End(absence) => {
-                let down = self.prng.up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
-                if absence == LeaseAbsence::ShutDown && let Some(site) = self.site() {
- site.cut_power(host);
+                let down = self
+                    .prng
+                    .up_to(if self.is_calm { STEP } else { LONGEST_ABSENCE });
+                if absence == LeaseAbsence::ShutDown
+                    && let Some(site) = self.site()
+                {
+                    site.cut_power(host);
                 }
                 self.crash(host, End::Killed, down);
             }
@@ -92,7 +115,15 @@ impl World {
 
     fn submit(&mut self, host: HostId, id: CommandId, body: CommandBody) {
         let ticket = self.workload.fresh_ticket();
-        self.offer(host, Input::Submit { ticket, id, by: Caller::SYSTEM, body });
+        self.offer(
+            host,
+            Input::Submit {
+                ticket,
+                id,
+                by: Caller::SYSTEM,
+                body,
+            },
+        );
     }
 
     /// Handles the answer to a read, which may confirm a host's state.

@@ -19,14 +19,26 @@ impl World {
     }
 
     fn wake_spool(&mut self, id: HostId) {
-        let Some(host) = self.hosts.get(&id).filter(|host| host.spool.wants_to_work()) else { return };
+        let Some(host) = self
+            .hosts
+            .get(&id)
+            .filter(|host| host.spool.wants_to_work())
+        else {
+            return;
+        };
         let process_id = host.process_id();
         let after = self.prng.up_to(WRITER_WITHIN);
         self.schedule(after, Event::SpoolTakes(id, process_id));
     }
 
     pub(super) fn spool_takes(&mut self, id: HostId) {
-        let Some(host) = self.hosts.get_mut(&id).filter(|host| host.spool.wants_to_work()) else { return };
+        let Some(host) = self
+            .hosts
+            .get_mut(&id)
+            .filter(|host| host.spool.wants_to_work())
+        else {
+            return;
+        };
         host.spool.take();
         let process_id = host.process_id();
         let after = self.faults.sync_time();
@@ -34,7 +46,9 @@ impl World {
     }
 
     pub(super) fn spool_finishes(&mut self, id: HostId) -> Result<(), Violation> {
-        let Some(host) = self.hosts.get_mut(&id) else { return Ok(()) };
+        let Some(host) = self.hosts.get_mut(&id) else {
+            return Ok(());
+        };
         let down = host.down_after_write;
         let doomed = host.drive.active_write_fault();
         let finished = host.spool.finish();
@@ -59,8 +73,12 @@ impl World {
         let mut loses = !finished.refused.is_empty();
         for told in finished.told {
             if let Spooled::Read { items, .. } = &told {
-                for gap in items.iter().filter(|item| matches!(item, SpoolItem::Dropped(_))) {
-                    self.trace.line(self.now, format_args!("host {id}: its spool lost {gap:?}"));
+                for gap in items
+                    .iter()
+                    .filter(|item| matches!(item, SpoolItem::Dropped(_)))
+                {
+                    self.trace
+                        .line(self.now, format_args!("host {id}: its spool lost {gap:?}"));
                     loses = true;
                 }
             }

@@ -10,8 +10,9 @@ use anyhow::{Context, anyhow, bail, ensure};
 use base64::Engine as _;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use instant_acme::{
-    Account, AccountBuilder, AuthorizationStatus, ChallengeType, Error, ExternalAccountKey, Identifier, Key,
-    NewAccount, NewOrder, OrderStatus, Problem, RetryPolicy, RevocationReason, RevocationRequest,
+    Account, AccountBuilder, AuthorizationStatus, ChallengeType, Error, ExternalAccountKey,
+    Identifier, Key, NewAccount, NewOrder, OrderStatus, Problem, RetryPolicy, RevocationReason,
+    RevocationRequest,
 };
 use log_format::event::AcmeSettings;
 use log_format::time::Timestamp;
@@ -31,7 +32,9 @@ type ExternalCredentials = (String, String);
 
 /// How the CA is polled until it has validated the challenges, and until it has issued the
 /// certificate.
-const POLLING: RetryPolicy = RetryPolicy::new().backoff(1.5).timeout(Duration::from_secs(180));
+const POLLING: RetryPolicy = RetryPolicy::new()
+    .backoff(1.5)
+    .timeout(Duration::from_secs(180));
 /// The size of a chain is limited, because it is stored in the cluster's log with its key.
 const MAX_CHAIN_BYTES: usize = 32 << 10;
 /// The maximum length of a common name (RFC 5280, appendix A).
@@ -80,7 +83,10 @@ impl AcmeClient {
             authorities: settings.directory_ca.clone(),
             ..fetcher.guard_for(settings.may_be_inside)
         };
-        Self { link: Link::new(fetcher), directory: settings.directory.clone() }
+        Self {
+            link: Link::new(fetcher),
+            directory: settings.directory.clone(),
+        }
     }
 
     /// The time before which the CA wants no further request, according to its last `Retry-After`.
@@ -100,16 +106,34 @@ impl AcmeClient {
         let binding = binding.map(external_account).transpose()?;
         let address = format!("mailto:{email}");
         let contact = &[address.as_str()];
-        if binding.is_none() && let Some(key) = former_key {
+        if binding.is_none()
+            && let Some(key) = former_key
+        {
             match self.account(&key).await {
-                Ok(account) => return account.update_contacts(contact).await.map(|()| key).map_err(explain),
-                Err(Error::Api(Problem { status: Some(400..=403), .. })) => {}
+                Ok(account) => {
+                    return account
+                        .update_contacts(contact)
+                        .await
+                        .map(|()| key)
+                        .map_err(explain);
+                }
+                Err(Error::Api(Problem {
+                    status: Some(400..=403),
+                    ..
+                })) => {}
                 Err(error) => return Err(explain(error)),
             }
         }
-        let new = NewAccount { contact, terms_of_service_agreed: true, only_return_existing: false };
-        let (_, made) =
-            self.builder().create(&new, self.directory.clone(), binding.as_ref()).await.map_err(explain)?;
+        let new = NewAccount {
+            contact,
+            terms_of_service_agreed: true,
+            only_return_existing: false,
+        };
+        let (_, made) = self
+            .builder()
+            .create(&new, self.directory.clone(), binding.as_ref())
+            .await
+            .map_err(explain)?;
         Ok(made.private_key().secret_pkcs8_der().to_vec())
     }
 
@@ -120,13 +144,24 @@ impl AcmeClient {
     /// Finds the account of a key, or creates it again if the CA has forgotten it.
     async fn account(&self, key: &[u8]) -> Result<Account, Error> {
         let key_pair = || {
-            Ok::<_, Error>((Key::from_pkcs8_der(key.into())?, PrivatePkcs8KeyDer::from(key.to_vec()).into()))
+            Ok::<_, Error>((
+                Key::from_pkcs8_der(key.into())?,
+                PrivatePkcs8KeyDer::from(key.to_vec()).into(),
+            ))
         };
         // Look the account up first: a CA that requires external account binding may refuse a
         // request to create one without it.
-        match self.builder().from_key(key_pair()?, self.directory.clone()).await {
-            Err(Error::Api(Problem { status: Some(400), .. })) => {
-                self.builder().create_from_key(key_pair()?, self.directory.clone()).await
+        match self
+            .builder()
+            .from_key(key_pair()?, self.directory.clone())
+            .await
+        {
+            Err(Error::Api(Problem {
+                status: Some(400), ..
+            })) => {
+                self.builder()
+                    .create_from_key(key_pair()?, self.directory.clone())
+                    .await
             }
             found => found,
         }
@@ -135,13 +170,26 @@ impl AcmeClient {
 
     /// Revokes a certificate, given as DER, whose key is compromised. Returns the reason of a
     /// refusal that no retry would change.
-    pub async fn revoke(&self, account_key: &[u8], certificate: &[u8]) -> anyhow::Result<Option<String>> {
+    pub async fn revoke(
+        &self,
+        account_key: &[u8],
+        certificate: &[u8],
+    ) -> anyhow::Result<Option<String>> {
         let account = self.account(account_key).await.map_err(explain)?;
         let certificate = CertificateDer::from(certificate);
-        let request =
-            RevocationRequest { certificate: &certificate, reason: Some(RevocationReason::KeyCompromise) };
-        let Err(error) = account.revoke(&request).await else { return Ok(None) };
-        let Error::Api(Problem { status: Some(400..=404), r#type, .. }) = &error else {
+        let request = RevocationRequest {
+            certificate: &certificate,
+            reason: Some(RevocationReason::KeyCompromise),
+        };
+        let Err(error) = account.revoke(&request).await else {
+            return Ok(None);
+        };
+        let Error::Api(Problem {
+            status: Some(400..=404),
+            r#type,
+            ..
+        }) = &error
+        else {
             return Err(explain(error));
         };
         match r#type.as_deref().and_then(|kind| kind.rsplit(':').next()) {
@@ -166,7 +214,12 @@ impl AcmeClient {
             None => None,
         };
         let mut order = match replacing {
-            Some(Err(error @ Error::Api(Problem { status: Some(429 | 500..), .. }))) => {
+            Some(Err(
+                error @ Error::Api(Problem {
+                    status: Some(429 | 500..),
+                    ..
+                }),
+            )) => {
                 return Err(explain(error));
             }
             Some(Ok(order)) => order,
@@ -182,19 +235,33 @@ impl AcmeClient {
         let mut challenges = Vec::new();
         while let Some(handle) = all.next().await.transpose().map_err(explain)? {
             let name = handle.identifier().to_string();
-            ensure!(names.contains(&name), "the authority wants a proof for {name}, which was not ordered");
+            ensure!(
+                names.contains(&name),
+                "the authority wants a proof for {name}, which was not ordered"
+            );
             let is_token = |text: &str| {
                 (1..=255).contains(&text.len())
-                    && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
+                    && text
+                        .bytes()
+                        .all(|byte| byte.is_ascii_alphanumeric() || b"-_".contains(&byte))
             };
             let [http, dns] = [ChallengeType::Http01, ChallengeType::Dns01].map(|kind| {
-                let found = handle.challenges.iter().find(|challenge| challenge.r#type == kind && is_token(&challenge.token))?;
+                let found = handle
+                    .challenges
+                    .iter()
+                    .find(|challenge| challenge.r#type == kind && is_token(&challenge.token))?;
                 Some(format!("{}.{}", found.token, account.key_thumbprint()))
             });
             let dns = dns.map(|answer| URL_SAFE_NO_PAD.encode(Sha256::digest(answer)));
-            if handle.status == AuthorizationStatus::Pending { challenges.push(Challenge { name, http, dns }); }
+            if handle.status == AuthorizationStatus::Pending {
+                challenges.push(Challenge { name, http, dns });
+            }
         }
-        Ok(Order { order, names: names.to_vec(), challenges })
+        Ok(Order {
+            order,
+            names: names.to_vec(),
+            challenges,
+        })
     }
 }
 
@@ -209,7 +276,9 @@ impl Order {
                 ChallengeType::Http01
             };
             if handle.status == AuthorizationStatus::Pending {
-                let mut challenge = handle.challenge(kind).context("the authority takes no proof by HTTP")?;
+                let mut challenge = handle
+                    .challenge(kind)
+                    .context("the authority takes no proof by HTTP")?;
                 challenge.set_ready().await.map_err(explain)?;
             }
         }
@@ -219,8 +288,16 @@ impl Order {
         let mut all = self.order.authorizations();
         while let Some(mut handle) = all.next().await.transpose().map_err(explain)? {
             let state = handle.refresh().await.map_err(explain)?;
-            if let Some(problem) = state.challenges.iter().find_map(|challenge| challenge.error.clone()) {
-                bail!("{} is not proven: {}", state.identifier(), explain(problem.into()));
+            if let Some(problem) = state
+                .challenges
+                .iter()
+                .find_map(|challenge| challenge.error.clone())
+            {
+                bail!(
+                    "{} is not proven: {}",
+                    state.identifier(),
+                    explain(problem.into())
+                );
             }
         }
         bail!("the authority has refused the order without a reason")
@@ -235,9 +312,17 @@ impl Order {
         if let Some(name) = self.names.iter().find(|name| name.len() <= MAX_COMMON_NAME) {
             request.distinguished_name.push(DnType::CommonName, name);
         }
-        self.order.finalize_csr(request.serialize_request(&key)?.der()).await.map_err(explain)?;
-        let chain = self.order.poll_certificate(&POLLING).await.map_err(explain)?;
-        verify_chain(&chain, &key, &self.names).context("the authority's certificate cannot be used")
+        self.order
+            .finalize_csr(request.serialize_request(&key)?.der())
+            .await
+            .map_err(explain)?;
+        let chain = self
+            .order
+            .poll_certificate(&POLLING)
+            .await
+            .map_err(explain)?;
+        verify_chain(&chain, &key, &self.names)
+            .context("the authority's certificate cannot be used")
     }
 }
 
@@ -250,29 +335,46 @@ pub fn first_certificate(pem: &[u8]) -> anyhow::Result<Vec<u8>> {
 /// without padding.
 fn external_account(credentials: &ExternalCredentials) -> anyhow::Result<ExternalAccountKey> {
     let (id, key) = credentials;
-    let key = URL_SAFE_NO_PAD.decode(key.trim().trim_end_matches('=').replace('+', "-").replace('/', "_"));
+    let key = URL_SAFE_NO_PAD.decode(
+        key.trim()
+            .trim_end_matches('=')
+            .replace('+', "-")
+            .replace('/', "_"),
+    );
     let key = key.ok().filter(|key| !key.is_empty());
-    let key =
-        key.context("the HMAC key of the external account is not Base64; copy it as the CA shows it")?;
+    let key = key.context(
+        "the HMAC key of the external account is not Base64; copy it as the CA shows it",
+    )?;
     Ok(ExternalAccountKey::new(id.trim().to_owned(), &key))
 }
 
 /// Checks that a chain is for this key and these names. Keeps only its certificates, as RFC 8555,
 /// 11.4 asks.
 fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<Issued> {
-    ensure!(chain.len() <= MAX_CHAIN_BYTES, "its chain has more than {MAX_CHAIN_BYTES} bytes");
-    let chain: Vec<_> = CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
+    ensure!(
+        chain.len() <= MAX_CHAIN_BYTES,
+        "its chain has more than {MAX_CHAIN_BYTES} bytes"
+    );
+    let chain: Vec<_> =
+        CertificateDer::pem_slice_iter(chain.as_bytes()).collect::<Result<_, _>>()?;
     let first = chain.first().context("it is not PEM")?;
     for name in names {
-        verify_server_name(&ParsedCertificate::try_from(first)?, &name.as_str().try_into()?)?;
+        verify_server_name(
+            &ParsedCertificate::try_from(first)?,
+            &name.as_str().try_into()?,
+        )?;
     }
     let (_, parsed) = x509_parser::parse_x509_certificate(first)?;
-    ensure!(parsed.public_key().raw == key.subject_public_key_info(), "it is for another key");
+    ensure!(
+        parsed.public_key().raw == key.subject_public_key_info(),
+        "it is for another key"
+    );
     let [from, expires_at] = [parsed.validity.not_before, parsed.validity.not_after]
         .map(|time| Timestamp::from_seconds(time.timestamp().try_into().unwrap_or_default()));
     let mut pem = key.serialize_pem();
     for der in &chain {
-        let lines = Vec::from_iter(der.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line))).join("\n");
+        let lines =
+            Vec::from_iter(der.chunks(PEM_LINE_BYTES).map(|line| STANDARD.encode(line))).join("\n");
         pem += &format!("-----BEGIN CERTIFICATE-----\n{lines}\n-----END CERTIFICATE-----\n");
     }
     Ok(Issued {
@@ -284,18 +386,41 @@ fn verify_chain(chain: &str, key: &KeyPair, names: &[String]) -> anyhow::Result<
 }
 
 fn explain(error: Error) -> anyhow::Error {
-    let Error::Api(Problem { r#type, detail, subproblems, .. }) = error else {
+    let Error::Api(Problem {
+        r#type,
+        detail,
+        subproblems,
+        ..
+    }) = error
+    else {
         let is_untrusted = error.to_string().contains("invalid peer certificate");
         return anyhow!(
             "{error}{}",
-            if is_untrusted { "; a private authority needs --directory-ca" } else { "" }
+            if is_untrusted {
+                "; a private authority needs --directory-ca"
+            } else {
+                ""
+            }
         );
     };
-    let kind = r#type.as_deref().and_then(|other_type| other_type.rsplit(':').next()).unwrap_or("no");
-    let details = detail.into_iter().chain(subproblems.into_iter().filter_map(|subproblem| subproblem.detail));
-    let advice =
-        if kind == "externalAccountRequired" { "; give --eab-key-id and --eab-key-stdin" } else { "" };
-    anyhow!("the authority says {kind}: {}{advice}", Vec::from_iter(details).join("; "))
+    let kind = r#type
+        .as_deref()
+        .and_then(|other_type| other_type.rsplit(':').next())
+        .unwrap_or("no");
+    let details = detail.into_iter().chain(
+        subproblems
+            .into_iter()
+            .filter_map(|subproblem| subproblem.detail),
+    );
+    let advice = if kind == "externalAccountRequired" {
+        "; give --eab-key-id and --eab-key-stdin"
+    } else {
+        ""
+    };
+    anyhow!(
+        "the authority says {kind}: {}{advice}",
+        Vec::from_iter(details).join("; ")
+    )
 }
 
 #[cfg(test)]
@@ -312,7 +437,10 @@ mod tests {
         let chain = params.self_signed(&key).unwrap().pem();
         let issued = verify_chain(&(other.serialize_pem() + &chain), &key, &names).unwrap();
         assert_eq!(issued.pem, key.serialize_pem() + &chain);
-        assert_eq!(issued.expires_at.since(issued.renew_at).as_secs(), 30 * 86_400);
+        assert_eq!(
+            issued.expires_at.since(issued.renew_at).as_secs(),
+            30 * 86_400
+        );
         assert!(verify_chain(&chain, &other, &names).is_err());
         assert!(verify_chain(&chain, &key, &["other.example.com".to_owned()]).is_err());
         assert!(verify_chain("<html>", &key, &names).is_err());

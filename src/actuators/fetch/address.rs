@@ -33,8 +33,13 @@ const GLOBAL_V6: IpNet = v6([0x2000, 0], 3);
 
 /// The purpose of a special-use address; `None` if the address is public.
 pub(super) fn special(address: IpAddr) -> Option<&'static str> {
-    let known = SPECIAL.iter().find(|(network, _)| network.contains(&address)).map(|(_, what)| *what);
-    known.or_else(|| (address.is_ipv6() && !GLOBAL_V6.contains(&address)).then_some("not for everybody"))
+    let known = SPECIAL
+        .iter()
+        .find(|(network, _)| network.contains(&address))
+        .map(|(_, what)| *what);
+    known.or_else(|| {
+        (address.is_ipv6() && !GLOBAL_V6.contains(&address)).then_some("not for everybody")
+    })
 }
 
 /// Whether an address is this machine's. No packet is sent: for a local destination, the kernel
@@ -56,7 +61,10 @@ const fn v4([a, b, c, d]: [u8; 4], length: u8) -> IpNet {
 }
 
 const fn v6([a, b]: [u16; 2], length: u8) -> IpNet {
-    IpNet::V6(Ipv6Net::new_assert(Ipv6Addr::new(a, b, 0, 0, 0, 0, 0, 0), length))
+    IpNet::V6(Ipv6Net::new_assert(
+        Ipv6Addr::new(a, b, 0, 0, 0, 0, 0, 0),
+        length,
+    ))
 }
 
 #[cfg(test)]
@@ -66,7 +74,13 @@ mod tests {
     #[test]
     fn only_public_addresses_are_outside() {
         let special = |text: &str| special(text.parse().unwrap());
-        for outside in ["8.8.8.8", "172.32.0.1", "192.0.1.1", "2606:4700::1111", "2001:4860:4860::8888"] {
+        for outside in [
+            "8.8.8.8",
+            "172.32.0.1",
+            "192.0.1.1",
+            "2606:4700::1111",
+            "2001:4860:4860::8888",
+        ] {
             assert_eq!(special(outside), None, "{outside}");
         }
         for inside in [

@@ -66,19 +66,31 @@ impl Fetcher {
         now: Timestamp,
     ) -> Result<AccessToken, String> {
         let form = form(oauth, &server.user, secret, now)?;
-        let asked =
-            timeout(TOKEN_TIME, self.guard_for(server.may_be_inside).post_form(&oauth.token_url, &form))
-                .await;
+        let asked = timeout(
+            TOKEN_TIME,
+            self.guard_for(server.may_be_inside)
+                .post_form(&oauth.token_url, &form),
+        )
+        .await;
         let (status, body) = asked
             .unwrap_or(Err(Reason::Late(TOKEN_TIME)))
             .map_err(|reason| format!("get an access token from {}: {reason}", oauth.token_url))?;
         let answer: Answer = serde_json::from_slice(&body).unwrap_or_default();
         let is_token = !answer.access_token.is_empty()
-            && answer.access_token.bytes().all(|byte| byte.is_ascii_graphic());
+            && answer
+                .access_token
+                .bytes()
+                .all(|byte| byte.is_ascii_graphic());
         if status.is_success() && is_token {
-            let seconds = answer.expires_in.as_u64().or_else(|| answer.expires_in.as_str()?.parse().ok());
+            let seconds = answer
+                .expires_in
+                .as_u64()
+                .or_else(|| answer.expires_in.as_str()?.parse().ok());
             let life = Duration::from_secs(seconds.unwrap_or_default()).min(MAX_LIFE);
-            return Ok(AccessToken { text: answer.access_token, life });
+            return Ok(AccessToken {
+                text: answer.access_token,
+                life,
+            });
         }
         let said = match answer.error_description.lines().next() {
             Some(description) => format!("{}: {description}", answer.error),
@@ -89,21 +101,35 @@ impl Fetcher {
         Err(format!("the token endpoint says {said}"))
     }
 
-    async fn post_form(&self, url: &str, form: &[(&str, String)]) -> Result<(StatusCode, Vec<u8>), Reason> {
+    async fn post_form(
+        &self,
+        url: &str,
+        form: &[(&str, String)],
+    ) -> Result<(StatusCode, Vec<u8>), Reason> {
         let pair = |(name, value): &(&str, String)| {
             format!("{name}={}", utf8_percent_encode(value, NON_ALPHANUMERIC))
         };
         let body = Full::new(Bytes::from(Vec::from_iter(form.iter().map(pair)).join("&")));
-        let request = Request::post("/").header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
+        let request =
+            Request::post("/").header(header::CONTENT_TYPE, "application/x-www-form-urlencoded");
         let target = Target::parse(url).ok_or(Reason::NoUrl)?;
         let addresses = self.resolve(&target).await?;
         // An endpoint in a private network may use plain HTTP, but the secret must not cross the
         // internet unencrypted.
-        if !target.is_secure() && addresses.iter().any(|address| super::address::special(*address).is_none())
+        if !target.is_secure()
+            && addresses
+                .iter()
+                .any(|address| super::address::special(*address).is_none())
         {
             return Err(Reason::InClear);
         }
-        let response = self.send(&target, &addresses, request.body(body).map_err(|_| Reason::NoUrl)?).await?;
+        let response = self
+            .send(
+                &target,
+                &addresses,
+                request.body(body).map_err(|_| Reason::NoUrl)?,
+            )
+            .await?;
         Ok((response.status(), read(response, MAX_ANSWER).await?))
     }
 }
@@ -124,20 +150,30 @@ fn form(
         ]);
     }
     Ok(match GoogleSecret::read(secret)? {
-        GoogleSecret::AuthorizedUser { client_id, client_secret, refresh_token } => vec![
+        GoogleSecret::AuthorizedUser {
+            client_id,
+            client_secret,
+            refresh_token,
+        } => vec![
             ("grant_type", "refresh_token".to_owned()),
             ("client_id", client_id),
             ("client_secret", client_secret),
             ("refresh_token", refresh_token),
         ],
-        GoogleSecret::ServiceAccount { client_email, private_key } => {
+        GoogleSecret::ServiceAccount {
+            client_email,
+            private_key,
+        } => {
             let issued = now.since(Timestamp::ZERO).as_secs();
             let claims = json!({
                 "iss": client_email, "sub": mailbox, "scope": GOOGLE_SCOPE, "aud": oauth.token_url,
                 "iat": issued, "exp": issued + ASSERTION_SECONDS,
             });
             let grant = "urn:ietf:params:oauth:grant-type:jwt-bearer".to_owned();
-            vec![("grant_type", grant), ("assertion", sign_jwt(&claims.to_string(), &private_key)?)]
+            vec![
+                ("grant_type", grant),
+                ("assertion", sign_jwt(&claims.to_string(), &private_key)?),
+            ]
         }
     })
 }
@@ -148,9 +184,16 @@ fn sign_jwt(claims: &str, private_key: &str) -> Result<String, String> {
         || "the service account's private_key is no RSA key; download a new key as JSON".to_owned();
     let key = PrivatePkcs8KeyDer::from_pem_slice(private_key.as_bytes()).map_err(|_| unusable())?;
     let key = RsaKeyPair::from_pkcs8(key.secret_pkcs8_der()).map_err(|_| unusable())?;
-    let text = [r#"{"alg":"RS256","typ":"JWT"}"#, claims].map(|part| URL_SAFE_NO_PAD.encode(part)).join(".");
+    let text = [r#"{"alg":"RS256","typ":"JWT"}"#, claims]
+        .map(|part| URL_SAFE_NO_PAD.encode(part))
+        .join(".");
     let mut signature = vec![0; key.public().modulus_len()];
-    key.sign(&RSA_PKCS1_SHA256, &SystemRandom::new(), text.as_bytes(), &mut signature)
-        .map_err(|_| unusable())?;
+    key.sign(
+        &RSA_PKCS1_SHA256,
+        &SystemRandom::new(),
+        text.as_bytes(),
+        &mut signature,
+    )
+    .map_err(|_| unusable())?;
     Ok(format!("{text}.{}", URL_SAFE_NO_PAD.encode(signature)))
 }

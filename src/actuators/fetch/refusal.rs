@@ -17,8 +17,13 @@ const OF_THE_ACCOUNT: [&str; 10] = [
     "5.7.708", // Microsoft: no mail is taken from this address
 ];
 /// Words that reveal a sender's rate limit or quota when the status code is generic.
-const OF_A_LIMIT: [&str; 5] =
-    ["daily", "sending limit", "sending quota", "relay limit", "submissionquotaexceeded"];
+const OF_A_LIMIT: [&str; 5] = [
+    "daily",
+    "sending limit",
+    "sending quota",
+    "relay limit",
+    "submissionquotaexceeded",
+];
 /// Words with which servers refuse the name in EHLO, often only at the first recipient.
 const OF_THE_GREETING: [&str; 3] = ["helo", "ehlo", "greet"];
 /// Status codes with which providers say that password authentication is disabled.
@@ -53,14 +58,17 @@ pub(super) fn advice(text: &str) -> Option<&'static str> {
 }
 
 fn has_code(text: &str, codes: &[&str]) -> bool {
-    text.split_whitespace().next().is_some_and(|code| codes.contains(&code))
+    text.split_whitespace()
+        .next()
+        .is_some_and(|code| codes.contains(&code))
 }
 
 /// Whether the text has one of these words. Mail addresses are ignored: the mailbox `daily@…` may
 /// simply not exist.
 fn has_word(text: &str, words: &[&str]) -> bool {
-    let text =
-        Vec::from_iter(text.split_whitespace().filter(|word| !word.contains('@'))).join(" ").to_lowercase();
+    let text = Vec::from_iter(text.split_whitespace().filter(|word| !word.contains('@')))
+        .join(" ")
+        .to_lowercase();
     words.iter().any(|word| text.contains(word))
 }
 
@@ -72,15 +80,31 @@ mod tests {
     fn a_refusal_of_the_account_waits_and_one_of_the_mail_is_final() {
         for (code, text, expected) in [
             (550, "5.4.5 the limit is used up", FailureScope::Server),
-            (550, "5.7.0 Daily SMTP relay limit exceeded for user.", FailureScope::Server),
+            (
+                550,
+                "5.7.0 Daily SMTP relay limit exceeded for user.",
+                FailureScope::Server,
+            ),
             (
                 554,
                 "5.2.0 STOREDRV.Submission.Exception:SubmissionQuotaExceededException",
                 FailureScope::Server,
             ),
-            (504, "5.5.2 <pbx>: Helo command rejected", FailureScope::Server),
-            (550, "5.1.1 <daily@example.net>: no such mailbox", FailureScope::Final),
-            (552, "5.2.2 the mailbox is over its quota", FailureScope::Final),
+            (
+                504,
+                "5.5.2 <pbx>: Helo command rejected",
+                FailureScope::Server,
+            ),
+            (
+                550,
+                "5.1.1 <daily@example.net>: no such mailbox",
+                FailureScope::Final,
+            ),
+            (
+                552,
+                "5.2.2 the mailbox is over its quota",
+                FailureScope::Final,
+            ),
             (452, "4.2.2 the mailbox is full", FailureScope::Message),
         ] {
             assert_eq!(scope(code, text), expected, "{text}");

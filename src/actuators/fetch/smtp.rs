@@ -65,17 +65,27 @@ pub struct Undelivered {
 impl Undelivered {
     /// A failure after which the server accepts no message for now.
     pub fn by_server(reason: impl Display) -> Self {
-        Self { setback: FailureScope::Server, reason: reason.to_string(), retry_after: None }
+        Self {
+            setback: FailureScope::Server,
+            reason: reason.to_string(),
+            retry_after: None,
+        }
     }
 
     /// A failure after which this message can never be sent.
     pub fn permanent(reason: impl Display) -> Self {
-        Self { setback: FailureScope::Final, ..Self::by_server(reason) }
+        Self {
+            setback: FailureScope::Final,
+            ..Self::by_server(reason)
+        }
     }
 
     /// A failure after which this message waits, while others are still sent.
     pub fn temporary(reason: impl Display) -> Self {
-        Self { setback: FailureScope::Message, ..Self::by_server(reason) }
+        Self {
+            setback: FailureScope::Message,
+            ..Self::by_server(reason)
+        }
     }
 }
 
@@ -88,7 +98,8 @@ impl Fetcher {
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
         // A server may greet after minutes (RFC 5321, 4.5.3.2.1); one that expects TLS never does.
-        let Ok(sent) = timeout(within, self.converse(&parcel, within * 2 / 3, dialogue)).await else {
+        let Ok(sent) = timeout(within, self.converse(&parcel, within * 2 / 3, dialogue)).await
+        else {
             return Err(Undelivered::by_server(format!(
                 "the server did not finish within {} s",
                 within.as_secs()
@@ -106,27 +117,41 @@ impl Fetcher {
         dialogue: &'a mut Vec<String>,
     ) -> Result<Session<'a>, Undelivered> {
         let server = parcel.server;
-        let from: Address =
-            server.from.parse().map_err(|_| Undelivered::by_server("the sender is not an address"))?;
-        let to: Address =
-            parcel.to.parse().map_err(|_| Undelivered::permanent("the recipient is not an address"))?;
+        let from: Address = server
+            .from
+            .parse()
+            .map_err(|_| Undelivered::by_server("the sender is not an address"))?;
+        let to: Address = parcel
+            .to
+            .parse()
+            .map_err(|_| Undelivered::permanent("the recipient is not an address"))?;
         let body = format_mail(parcel, &from, &to)?;
         let (tcp, peer) = self.reach(server).await.map_err(Undelivered::by_server)?;
         dialogue.push(format!("* connected to {peer}"));
         let hello = Ehlo::new(own_name(parcel, tcp.local_addr().map_err(broke_off)?.ip()));
-        let mut session = Session { stream: BufReader::new(Box::new(tcp)), dialogue };
+        let mut session = Session {
+            stream: BufReader::new(Box::new(tcp)),
+            dialogue,
+        };
         if server.encryption == Encryption::Tls {
             session = self.secure(session, server).await?;
         }
         let silent = || {
-            let advice =
-                if server.encryption == Encryption::Tls { "" } else { "; port 465 needs the encryption tls" };
+            let advice = if server.encryption == Encryption::Tls {
+                ""
+            } else {
+                "; port 465 needs the encryption tls"
+            };
             Undelivered::by_server(format!(
                 "the server sends no greeting in {} s{advice}",
                 greeting_time.as_secs()
             ))
         };
-        accepted(timeout(greeting_time, session.read_reply()).await.map_err(|_| silent())??)?;
+        accepted(
+            timeout(greeting_time, session.read_reply())
+                .await
+                .map_err(|_| silent())??,
+        )?;
         let mut offers = session.greet(&hello).await?;
         if server.encryption == Encryption::Starttls {
             if !offers.supports_feature(Extension::StartTls) {
@@ -153,17 +178,36 @@ impl Fetcher {
         }
         let needs_utf8 = !server.from.is_ascii() || !parcel.to.is_ascii();
         if needs_utf8 && !offers.supports_feature(Extension::SmtpUtfEight) {
-            return Err(Undelivered::permanent("the server takes only addresses of ASCII letters"));
+            return Err(Undelivered::permanent(
+                "the server takes only addresses of ASCII letters",
+            ));
         }
-        let parameters = needs_utf8.then_some(MailParameter::SmtpUtfEight).into_iter().collect();
-        accepted(session.send_command(Mail::new(Some(from), parameters)).await?)?;
-        session.send_recipient_and_body(to, &body).await.map(|()| session)
+        let parameters = needs_utf8
+            .then_some(MailParameter::SmtpUtfEight)
+            .into_iter()
+            .collect();
+        accepted(
+            session
+                .send_command(Mail::new(Some(from), parameters))
+                .await?,
+        )?;
+        session
+            .send_recipient_and_body(to, &body)
+            .await
+            .map(|()| session)
     }
 
     async fn reach(&self, server: &MailServer) -> Result<(TcpStream, SocketAddr), Reason> {
-        let target = Target { uri: hyper::Uri::default(), host: server.host.clone() };
+        let target = Target {
+            uri: hyper::Uri::default(),
+            host: server.host.clone(),
+        };
         let mut failed = Reason::NoUrl;
-        for address in self.guard_for(server.may_be_inside).resolve(&target).await? {
+        for address in self
+            .guard_for(server.may_be_inside)
+            .resolve(&target)
+            .await?
+        {
             let address = SocketAddr::new(address, server.port);
             match timeout(CONNECT_TIME, TcpStream::connect(address))
                 .await
@@ -186,17 +230,26 @@ impl Fetcher {
         let Session { stream, dialogue } = session;
         let tls = TlsConnector::from(Arc::new(self.tls().map_err(Undelivered::by_server)?));
         let name = ServerName::try_from(server.host.clone()).map_err(Undelivered::by_server)?;
-        let stream = tls.connect(name, stream.into_inner()).await.map_err(|error| {
-            let advice = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
-                Some(rustls::Error::InvalidCertificate(_)) => {
-                    "check the name, or name the certificate or its authority in outside.ca"
-                }
-                _ => "port 587 needs the encryption starttls",
-            };
-            Undelivered::by_server(format!("TLS failed ({advice}): {error}"))
-        })?;
-        dialogue.push(format!("* TLS is on, with a valid certificate for {}", server.host));
-        Ok(Session { stream: BufReader::new(Box::new(stream)), dialogue })
+        let stream = tls
+            .connect(name, stream.into_inner())
+            .await
+            .map_err(|error| {
+                let advice = match error.get_ref().and_then(|inner| inner.downcast_ref()) {
+                    Some(rustls::Error::InvalidCertificate(_)) => {
+                        "check the name, or name the certificate or its authority in outside.ca"
+                    }
+                    _ => "port 587 needs the encryption starttls",
+                };
+                Undelivered::by_server(format!("TLS failed ({advice}): {error}"))
+            })?;
+        dialogue.push(format!(
+            "* TLS is on, with a valid certificate for {}",
+            server.host
+        ));
+        Ok(Session {
+            stream: BufReader::new(Box::new(stream)),
+            dialogue,
+        })
     }
 }
 
@@ -209,7 +262,10 @@ impl Session<'_> {
     async fn greet(&mut self, hello: &Ehlo) -> Result<ServerInfo, Undelivered> {
         let answer = accepted(self.send_command(hello).await?)?;
         // Keywords are case-insensitive (RFC 5321, 2.4), but lettre knows them only in capitals.
-        let answer = Response::new(answer.code(), answer.message().map(str::to_uppercase).collect());
+        let answer = Response::new(
+            answer.code(),
+            answer.message().map(str::to_uppercase).collect(),
+        );
         ServerInfo::from_response(&answer).map_err(Undelivered::by_server)
     }
 
@@ -221,50 +277,86 @@ impl Session<'_> {
         credentials: Credentials,
     ) -> Result<(), Undelivered> {
         if !offers.supports_auth_mechanism(Mechanism::Xoauth2) {
-            return Err(Undelivered::by_server("the server offers no sign-in with OAuth 2 (XOAUTH2) here"));
+            return Err(Undelivered::by_server(
+                "the server offers no sign-in with OAuth 2 (XOAUTH2) here",
+            ));
         }
-        let first = Auth::new(Mechanism::Xoauth2, credentials, None).map_err(Undelivered::by_server)?;
-        let mut answer = self.send(first.to_string().as_bytes(), "AUTH XOAUTH2 (hidden)".to_owned()).await?;
+        let first =
+            Auth::new(Mechanism::Xoauth2, credentials, None).map_err(Undelivered::by_server)?;
+        let mut answer = self
+            .send(
+                first.to_string().as_bytes(),
+                "AUTH XOAUTH2 (hidden)".to_owned(),
+            )
+            .await?;
         if answer.has_code(334) {
             answer = self.send(b"\r\n", String::new()).await?;
         }
         if answer.has_code(334) {
-            return Err(Undelivered::by_server("the server does not end the sign-in"));
+            return Err(Undelivered::by_server(
+                "the server does not end the sign-in",
+            ));
         }
         accepted(answer).map(drop)
     }
 
-    async fn sign_in(&mut self, offers: &ServerInfo, credentials: Credentials) -> Result<(), Undelivered> {
-        let mechanism =
-            offers.get_auth_mechanism(&[Mechanism::Plain, Mechanism::Login]).ok_or_else(|| {
+    async fn sign_in(
+        &mut self,
+        offers: &ServerInfo,
+        credentials: Credentials,
+    ) -> Result<(), Undelivered> {
+        let mechanism = offers
+            .get_auth_mechanism(&[Mechanism::Plain, Mechanism::Login])
+            .ok_or_else(|| {
                 Undelivered::by_server(
                     "the server offers no sign-in by password here; use encryption, or no user",
                 )
             })?;
-        let first = Auth::new(mechanism, credentials.clone(), None).map_err(Undelivered::by_server)?;
-        let mut answer =
-            self.send(first.to_string().as_bytes(), format!("AUTH {mechanism} (hidden)")).await?;
+        let first =
+            Auth::new(mechanism, credentials.clone(), None).map_err(Undelivered::by_server)?;
+        let mut answer = self
+            .send(
+                first.to_string().as_bytes(),
+                format!("AUTH {mechanism} (hidden)"),
+            )
+            .await?;
         for _ in 0..MAX_CHALLENGES {
             if !answer.has_code(334) {
                 return accepted(answer).map(drop);
             }
             let next = Auth::new_from_response(mechanism, credentials.clone(), &answer)
                 .map_err(Undelivered::by_server)?;
-            answer = self.send(next.to_string().as_bytes(), "(hidden)".to_owned()).await?;
+            answer = self
+                .send(next.to_string().as_bytes(), "(hidden)".to_owned())
+                .await?;
         }
-        Err(Undelivered::by_server("the server does not end the sign-in"))
+        Err(Undelivered::by_server(
+            "the server does not end the sign-in",
+        ))
     }
 
     /// Sends the recipient and the body. From here on, a refusal may be about this mail and not
     /// about the server.
-    async fn send_recipient_and_body(&mut self, to: Address, body: &[u8]) -> Result<(), Undelivered> {
+    async fn send_recipient_and_body(
+        &mut self,
+        to: Address,
+        body: &[u8],
+    ) -> Result<(), Undelivered> {
         let for_this_mail = |answer: Response| {
             let setback = refusal::scope(answer.code().into(), &reply_text(&answer));
-            accepted(answer).map(drop).map_err(|refused| Undelivered { setback, ..refused })
+            accepted(answer)
+                .map(drop)
+                .map_err(|refused| Undelivered { setback, ..refused })
         };
         for_this_mail(self.send_command(Rcpt::new(to, Vec::new())).await?)?;
         for_this_mail(self.send_command(Data).await?)?;
-        for_this_mail(self.send(&with_end_mark(body), format!("(the mail, {} bytes)", body.len())).await?)
+        for_this_mail(
+            self.send(
+                &with_end_mark(body),
+                format!("(the mail, {} bytes)", body.len()),
+            )
+            .await?,
+        )
     }
 
     async fn send_command(&mut self, command: impl Display) -> Result<Response, Undelivered> {
@@ -284,7 +376,10 @@ impl Session<'_> {
         let mut answer = String::new();
         loop {
             let mut line = Vec::new();
-            limited.read_until(b'\n', &mut line).await.map_err(broke_off)?;
+            limited
+                .read_until(b'\n', &mut line)
+                .await
+                .map_err(broke_off)?;
             if !line.ends_with(b"\n") {
                 return Err(broke_off(io::ErrorKind::UnexpectedEof.into()));
             }
@@ -293,9 +388,9 @@ impl Session<'_> {
             // lettre requires a space after the code even if no text follows.
             answer.push_str(&format!("{shown:4}\r\n"));
             if line.get(3) != Some(&b'-') {
-                return answer
-                    .parse()
-                    .map_err(|_| Undelivered::by_server("the server does not speak SMTP; check the port"));
+                return answer.parse().map_err(|_| {
+                    Undelivered::by_server("the server does not speak SMTP; check the port")
+                });
             }
         }
     }
@@ -306,8 +401,13 @@ fn accepted(answer: Response) -> Result<Response, Undelivered> {
         return Ok(answer);
     }
     let words = reply_text(&answer);
-    let advice = refusal::advice(&words).map(|advice| format!("{advice}; ")).unwrap_or_default();
-    Err(Undelivered::by_server(format!("{advice}the server says {} {words}", answer.code())))
+    let advice = refusal::advice(&words)
+        .map(|advice| format!("{advice}; "))
+        .unwrap_or_default();
+    Err(Undelivered::by_server(format!(
+        "{advice}the server says {} {words}",
+        answer.code()
+    )))
 }
 
 fn reply_text(answer: &Response) -> String {
@@ -318,8 +418,8 @@ fn reply_text(answer: &Response) -> String {
 fn own_name(mail: &OutgoingMail<'_>, address: IpAddr) -> ClientId {
     let is_letter = |byte: u8| byte.is_ascii_alphanumeric() || b".-".contains(&byte);
     let is_public = |(_, last): (&str, &str)| !["", "local", "localdomain"].contains(&last);
-    let is_full =
-        mail.hostname.bytes().all(is_letter) && mail.hostname.rsplit_once('.').is_some_and(is_public);
+    let is_full = mail.hostname.bytes().all(is_letter)
+        && mail.hostname.rsplit_once('.').is_some_and(is_public);
     match address {
         _ if !mail.server.ehlo_name.is_empty() => ClientId::Domain(mail.server.ehlo_name.clone()),
         _ if is_full => ClientId::Domain(mail.hostname.to_owned()),
@@ -333,11 +433,17 @@ fn broke_off(error: io::Error) -> Undelivered {
 }
 
 /// The mail with its headers, as text and as HTML.
-fn format_mail(parcel: &OutgoingMail<'_>, from: &Address, to: &Address) -> Result<Vec<u8>, Undelivered> {
+fn format_mail(
+    parcel: &OutgoingMail<'_>,
+    from: &Address,
+    to: &Address,
+) -> Result<Vec<u8>, Undelivered> {
     let OutgoingMail { letter, id, at, .. } = parcel;
     // This header suppresses out-of-office replies (RFC 3834).
-    let automatic =
-        HeaderValue::new(HeaderName::new_from_ascii_str("Auto-Submitted"), "auto-generated".to_owned());
+    let automatic = HeaderValue::new(
+        HeaderName::new_from_ascii_str("Auto-Submitted"),
+        "auto-generated".to_owned(),
+    );
     let message = Message::builder()
         .from(Mailbox::new(Some("Palisade".to_owned()), from.clone()))
         .to(Mailbox::new(None, to.clone()))
@@ -345,8 +451,13 @@ fn format_mail(parcel: &OutgoingMail<'_>, from: &Address, to: &Address) -> Resul
         .date(UNIX_EPOCH + Duration::from_nanos(at.nanos()))
         .message_id(Some(format!("<{id}>")))
         .raw_header(automatic)
-        .multipart(MultiPart::alternative_plain_html(letter.text(), letter.html()));
-    message.map(|message| message.formatted()).map_err(Undelivered::permanent)
+        .multipart(MultiPart::alternative_plain_html(
+            letter.text(),
+            letter.html(),
+        ));
+    message
+        .map(|message| message.formatted())
+        .map_err(Undelivered::permanent)
 }
 
 /// Prepares a body for DATA by dot-stuffing: a line that begins with a dot gets another one (RFC
@@ -357,7 +468,11 @@ fn with_end_mark(body: &[u8]) -> Vec<u8> {
         data.extend(line.first().filter(|first| **first == b'.'));
         data.extend(line);
     }
-    data.extend(if body.ends_with(b"\r\n") { &b".\r\n"[..] } else { b"\r\n.\r\n" });
+    data.extend(if body.ends_with(b"\r\n") {
+        &b".\r\n"[..]
+    } else {
+        b"\r\n.\r\n"
+    });
     data
 }
 
@@ -367,16 +482,28 @@ mod tests {
 
     #[test]
     fn no_line_of_a_body_ends_the_mail() {
-        assert_eq!(with_end_mark(b"a\r\n.\r\n.b\r\n"), b"a\r\n..\r\n..b\r\n.\r\n");
+        assert_eq!(
+            with_end_mark(b"a\r\n.\r\n.b\r\n"),
+            b"a\r\n..\r\n..b\r\n.\r\n"
+        );
         assert_eq!(with_end_mark(b"a"), b"a\r\n.\r\n");
     }
 
     #[tokio::test]
     async fn keywords_have_no_case() {
         let (ours, mut theirs) = tokio::io::duplex(1_024);
-        theirs.write_all(b"250-mail.test\r\n250-starttls\r\n250 auth xoauth2\r\n").await.unwrap();
-        let mut session = Session { stream: BufReader::new(Box::new(ours)), dialogue: &mut Vec::new() };
-        let offers = session.greet(&Ehlo::new(ClientId::Domain("pbx.test".to_owned()))).await.unwrap();
+        theirs
+            .write_all(b"250-mail.test\r\n250-starttls\r\n250 auth xoauth2\r\n")
+            .await
+            .unwrap();
+        let mut session = Session {
+            stream: BufReader::new(Box::new(ours)),
+            dialogue: &mut Vec::new(),
+        };
+        let offers = session
+            .greet(&Ehlo::new(ClientId::Domain("pbx.test".to_owned())))
+            .await
+            .unwrap();
         assert!(
             offers.supports_feature(Extension::StartTls)
                 && offers.supports_auth_mechanism(Mechanism::Xoauth2)
@@ -395,9 +522,17 @@ mod tests {
         ] {
             let mut dialogue = Vec::new();
             let stream = io::Cursor::new(sent.as_bytes().to_vec());
-            let heard =
-                Session { stream: BufReader::new(Box::new(stream)), dialogue: &mut dialogue }.read_reply().await;
-            assert_eq!(heard.ok().map(|answer| u16::from(answer.code())), code, "{last_line}");
+            let heard = Session {
+                stream: BufReader::new(Box::new(stream)),
+                dialogue: &mut dialogue,
+            }
+            .read_reply()
+            .await;
+            assert_eq!(
+                heard.ok().map(|answer| u16::from(answer.code())),
+                code,
+                "{last_line}"
+            );
             assert_eq!(dialogue.last().unwrap(), last_line);
         }
     }

@@ -1,4 +1,7 @@
-#![expect(clippy::disallowed_methods, reason = "a server for the fetcher, with its certificate in a file")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a server for the fetcher, with its certificate in a file"
+)]
 
 use std::io::Write as _;
 use std::sync::Mutex;
@@ -29,17 +32,24 @@ impl MockHttpServer {
         let mut params = CertificateParams::new(Vec::new()).unwrap();
         params.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
         let ca = CertifiedIssuer::self_signed(params, KeyPair::generate().unwrap()).unwrap();
-        let path = std::env::temp_dir().join(format!("palisade-fetch-{}-{name}.pem", std::process::id()));
+        let path =
+            std::env::temp_dir().join(format!("palisade-fetch-{}-{name}.pem", std::process::id()));
         std::fs::write(&path, ca.pem()).unwrap();
         let key = KeyPair::generate().unwrap();
         let names = vec!["localhost".to_owned(), "127.0.0.1".to_owned()];
-        let certificate = CertificateParams::new(names).unwrap().signed_by(&key, &ca).unwrap();
+        let certificate = CertificateParams::new(names)
+            .unwrap()
+            .signed_by(&key, &ca)
+            .unwrap();
         let provider = Arc::new(rustls::crypto::ring::default_provider());
         let tls = ServerConfig::builder_with_provider(provider)
             .with_safe_default_protocol_versions()
             .unwrap()
             .with_no_client_auth()
-            .with_single_cert(vec![certificate.der().clone()], key.serialize_der().try_into().unwrap())
+            .with_single_cert(
+                vec![certificate.der().clone()],
+                key.serialize_der().try_into().unwrap(),
+            )
             .unwrap();
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let port = listener.local_addr().unwrap().port();
@@ -62,23 +72,54 @@ impl MockHttpServer {
                 heard.lock().unwrap().push(request);
             }
         });
-        Self { port, ca: path, asked }
+        Self {
+            port,
+            ca: path,
+            asked,
+        }
     }
 
     fn fetcher(&self) -> Fetcher {
         let allow = BTreeSet::from(["127.0.0.0/8".parse().unwrap()]);
-        Fetcher::new(Outside { allow, ca: Some(self.ca.clone()) }, [])
+        Fetcher::new(
+            Outside {
+                allow,
+                ca: Some(self.ca.clone()),
+            },
+            [],
+        )
     }
 
     async fn get(&self, path: &str) -> Result<Fetched, String> {
-        self.get_with(&self.fetcher(), &format!("https://localhost:{}{path}", self.port), None).await
+        self.get_with(
+            &self.fetcher(),
+            &format!("https://localhost:{}{path}", self.port),
+            None,
+        )
+        .await
     }
 
-    async fn get_with(&self, fetcher: &Fetcher, url: &str, etag: Option<&str>) -> Result<Fetched, String> {
+    async fn get_with(
+        &self,
+        fetcher: &Fetcher,
+        url: &str,
+        etag: Option<&str>,
+    ) -> Result<Fetched, String> {
         let within = Duration::from_secs(20);
-        let known = Version { etag: etag.map(str::to_owned), modified: None };
-        let wanted = Wanted { url, max_bytes: MOST, within, known: Some(&known) };
-        fetcher.fetch(wanted).await.map_err(|error| error.to_string())
+        let known = Version {
+            etag: etag.map(str::to_owned),
+            modified: None,
+        };
+        let wanted = Wanted {
+            url,
+            max_bytes: MOST,
+            within,
+            known: Some(&known),
+        };
+        fetcher
+            .fetch(wanted)
+            .await
+            .map_err(|error| error.to_string())
     }
 
     fn asked(&self) -> usize {
@@ -89,13 +130,20 @@ impl MockHttpServer {
 fn answer(request: &str, port: u16) -> Vec<u8> {
     let whole = |head: &str, body: &[u8]| {
         let length = body.len();
-        [format!("HTTP/1.1 {head}\r\ncontent-length: {length}\r\n\r\n").as_bytes(), body].concat()
+        [
+            format!("HTTP/1.1 {head}\r\ncontent-length: {length}\r\n\r\n").as_bytes(),
+            body,
+        ]
+        .concat()
     };
     let led = |location: &str| whole(&format!("302 Found\r\nlocation: {location}"), b"");
     match request.split(' ').nth(1).unwrap() {
         "/list" if request.contains("if-none-match: \"one\"") => whole("304 Not Modified", b""),
         "/list" => whole("200 OK\r\netag: \"one\"", LIST.as_bytes()),
-        "/packed" => whole("200 OK\r\ncontent-encoding: gzip", &gzip(&gzip(LIST.as_bytes()))),
+        "/packed" => whole(
+            "200 OK\r\ncontent-encoding: gzip",
+            &gzip(&gzip(LIST.as_bytes())),
+        ),
         "/damaged" => whole("200 OK", &gzip(LIST.as_bytes())[..20]),
         "/bomb" => whole("200 OK", &gzip(&vec![0; 32 * MOST])),
         "/large" => whole("200 OK", &vec![b'1'; MOST + 1]),
@@ -118,7 +166,10 @@ fn gzip(bytes: &[u8]) -> Vec<u8> {
 fn file(etag: Option<&str>) -> Result<Fetched, String> {
     Ok(Fetched::File {
         bytes: LIST.into(),
-        version: Version { etag: etag.map(str::to_owned), modified: None },
+        version: Version {
+            etag: etag.map(str::to_owned),
+            modified: None,
+        },
     })
 }
 
@@ -127,7 +178,9 @@ async fn a_file_comes_once_and_its_tag_saves_the_next_time() {
     let server = MockHttpServer::start("tag").await;
     assert_eq!(server.get("/list").await, file(Some("\"one\"")));
     let url = format!("https://localhost:{}/list", server.port);
-    let again = server.get_with(&server.fetcher(), &url, Some("\"one\"")).await;
+    let again = server
+        .get_with(&server.fetcher(), &url, Some("\"one\""))
+        .await;
     assert_eq!(again, Ok(Fetched::Unchanged));
     assert_eq!(server.get("/packed").await, file(None), "packed twice");
 }
@@ -139,7 +192,12 @@ async fn a_server_may_lead_elsewhere_only_below_its_own_name() {
     for (path, asked) in [("/elsewhere", 1), ("/in-clear", 1), ("/round", 4)] {
         let before = server.asked();
         let url = format!("https://localhost:{}{path}", server.port);
-        let wanted = Wanted { url: &url, max_bytes: MOST, within: Duration::from_secs(20), known: None };
+        let wanted = Wanted {
+            url: &url,
+            max_bytes: MOST,
+            within: Duration::from_secs(20),
+            known: None,
+        };
         let refused = server.fetcher().fetch(wanted).await.unwrap_err();
         assert!(matches!(refused.reason, Reason::Redirect(_)), "{refused}");
         assert_eq!(server.asked() - before, asked, "{path}");
@@ -157,8 +215,15 @@ async fn what_is_too_large_or_broken_is_refused_with_the_reason() {
         ("/nothing?key=secret", "the server says 404 Not Found"),
     ] {
         let refused = server.get(path).await.unwrap_err();
-        let url = format!("fetch https://localhost:{}{}: ", server.port, path.split('?').next().unwrap());
-        assert!(refused.starts_with(&url) && refused.contains(reason), "{refused}");
+        let url = format!(
+            "fetch https://localhost:{}{}: ",
+            server.port,
+            path.split('?').next().unwrap()
+        );
+        assert!(
+            refused.starts_with(&url) && refused.contains(reason),
+            "{refused}"
+        );
     }
 }
 
@@ -166,18 +231,39 @@ async fn what_is_too_large_or_broken_is_refused_with_the_reason() {
 async fn private_addresses_are_refused_unless_the_configuration_names_them() {
     let server = MockHttpServer::start("inside").await;
     let allowed = server.fetcher();
-    let strict = Fetcher::new(Outside { ca: Some(server.ca.clone()), ..Outside::default() }, []);
+    let strict = Fetcher::new(
+        Outside {
+            ca: Some(server.ca.clone()),
+            ..Outside::default()
+        },
+        [],
+    );
     let port = server.port;
-    for url in [format!("https://localhost:{port}/list"), format!("https://[::ffff:127.0.0.1]:{port}/list")] {
+    for url in [
+        format!("https://localhost:{port}/list"),
+        format!("https://[::ffff:127.0.0.1]:{port}/list"),
+    ] {
         let refused = server.get_with(&strict, &url, None).await.unwrap_err();
-        assert!(refused.contains("is this machine; if that is right, add it to outside.allow"), "{refused}");
+        assert!(
+            refused.contains("is this machine; if that is right, add it to outside.allow"),
+            "{refused}"
+        );
     }
     // These addresses are not the test's own, so only the check is called, and nothing connects.
-    let metadata = allowed.objection("https://169.254.169.254/latest").unwrap().to_string();
-    assert!(metadata.contains("169.254.169.254 is link-local"), "{metadata}");
+    let metadata = allowed
+        .objection("https://169.254.169.254/latest")
+        .unwrap()
+        .to_string();
+    assert!(
+        metadata.contains("169.254.169.254 is link-local"),
+        "{metadata}"
+    );
     let peer = Fetcher::new(Outside::default(), ["9.9.9.9".parse().unwrap()]);
     let refused = peer.objection("https://9.9.9.9/").unwrap().to_string();
-    assert!(refused.contains("9.9.9.9 is a host of this cluster"), "{refused}");
+    assert!(
+        refused.contains("9.9.9.9 is a host of this cluster"),
+        "{refused}"
+    );
     assert_eq!(server.asked(), 0);
 }
 
@@ -186,19 +272,39 @@ async fn a_server_must_have_a_certificate_for_its_name() {
     let server = MockHttpServer::start("proof").await;
     let other = MockHttpServer::start("other").await;
     let url = format!("https://localhost:{}/list", server.port);
-    let refused = server.get_with(&other.fetcher(), &url, None).await.unwrap_err();
+    let refused = server
+        .get_with(&other.fetcher(), &url, None)
+        .await
+        .unwrap_err();
     assert!(refused.contains("invalid peer certificate"), "{refused}");
     let empty = std::env::temp_dir().join("palisade-fetch-no-such-file.pem");
-    let lost = Outside { ca: Some(empty), ..server.fetcher().outside };
-    let refused = server.get_with(&Fetcher::new(lost, []), &url, None).await.unwrap_err();
-    assert!(refused.contains("install the package ca-certificates"), "{refused}");
+    let lost = Outside {
+        ca: Some(empty),
+        ..server.fetcher().outside
+    };
+    let refused = server
+        .get_with(&Fetcher::new(lost, []), &url, None)
+        .await
+        .unwrap_err();
+    assert!(
+        refused.contains("install the package ca-certificates"),
+        "{refused}"
+    );
 }
 
 #[tokio::test]
 async fn authorities_are_read_as_windows_saves_them() {
     let server = MockHttpServer::start("windows").await;
-    let pem = format!("\u{feff}{}", std::fs::read_to_string(&server.ca).unwrap().replace('\n', "\r\n"));
-    for bytes in [pem.encode_utf16().flat_map(u16::to_le_bytes).collect(), pem.into_bytes()] {
+    let pem = format!(
+        "\u{feff}{}",
+        std::fs::read_to_string(&server.ca)
+            .unwrap()
+            .replace('\n', "\r\n")
+    );
+    for bytes in [
+        pem.encode_utf16().flat_map(u16::to_le_bytes).collect(),
+        pem.into_bytes(),
+    ] {
         std::fs::write(&server.ca, bytes).unwrap();
         server.get("/list").await.unwrap();
     }
@@ -206,7 +312,13 @@ async fn authorities_are_read_as_windows_saves_them() {
 
 #[test]
 fn secrets_of_a_url_are_not_shown() {
-    assert_eq!(shown("https://example.net/list?key=secret"), "https://example.net/list");
-    assert_eq!(shown("https://me:secret@example.net/list#x"), "https://example.net/list");
+    assert_eq!(
+        shown("https://example.net/list?key=secret"),
+        "https://example.net/list"
+    );
+    assert_eq!(
+        shown("https://me:secret@example.net/list#x"),
+        "https://example.net/list"
+    );
     assert!(Target::parse("https://me:secret@example.net/list").is_none());
 }

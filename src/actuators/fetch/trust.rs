@@ -26,10 +26,15 @@ impl ServerCertVerifier for NamedOrSigned {
         ocsp: &[u8],
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
-        if self.named.iter().any(|named| named.as_ref() == shown.as_ref()) {
+        if self
+            .named
+            .iter()
+            .any(|named| named.as_ref() == shown.as_ref())
+        {
             return Ok(ServerCertVerified::assertion());
         }
-        self.authorities.verify_server_cert(shown, intermediates, name, ocsp, now)
+        self.authorities
+            .verify_server_cert(shown, intermediates, name, ocsp, now)
     }
 
     fn verify_tls12_signature(
@@ -38,7 +43,8 @@ impl ServerCertVerifier for NamedOrSigned {
         shown: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.authorities.verify_tls12_signature(message, shown, signature)
+        self.authorities
+            .verify_tls12_signature(message, shown, signature)
     }
 
     fn verify_tls13_signature(
@@ -47,7 +53,8 @@ impl ServerCertVerifier for NamedOrSigned {
         shown: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.authorities.verify_tls13_signature(message, shown, signature)
+        self.authorities
+            .verify_tls13_signature(message, shown, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

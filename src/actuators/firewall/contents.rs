@@ -18,7 +18,13 @@ use super::sets::Family;
 
 /// Networks that are never dropped: loopback, and the source addresses of hosts that are still
 /// finding their address or their router (DHCP, neighbour discovery).
-const BUILT_IN_NEVER_BLOCK: [&str; 5] = ["127.0.0.0/8", "0.0.0.0/32", "::1/128", "::/128", "fe80::/10"];
+const BUILT_IN_NEVER_BLOCK: [&str; 5] = [
+    "127.0.0.0/8",
+    "0.0.0.0/32",
+    "::1/128",
+    "::/128",
+    "fe80::/10",
+];
 
 /// The ranges of each country that a customer names, which neither overlap nor touch; under `None`
 /// those of all countries together.
@@ -69,21 +75,12 @@ pub struct Desired {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Change {
     /// Drop what an address sends to the ports that blocks close.
-    Block {
-        address: IpAddr,
-        lasts: Duration,
-    },
+    Block { address: IpAddr, lasts: Duration },
     /// Drop what an address sends to SIP ports.
-    SoftBlock {
-        address: IpAddr,
-        lasts: Duration,
-    },
+    SoftBlock { address: IpAddr, lasts: Duration },
     /// Block an address until the cluster has decided, for at most
     /// [`PROVISIONAL_LONGEST`](super::PROVISIONAL_LONGEST).
-    Provisional {
-        address: IpAddr,
-        lasts: Duration,
-    },
+    Provisional { address: IpAddr, lasts: Duration },
     /// Drop what one port of an address sends to SIP ports.
     BlockPort {
         address: IpAddr,
@@ -100,10 +97,7 @@ pub enum Change {
     UnblockPair(Pair),
     /// Drop the SIP that a source sends to one system. A block around phones comes with a
     /// [`Change::Spare`] for each of them; if one does not fit into its set, nothing is dropped.
-    BlockAtSystem {
-        at: AtSystem,
-        lasts: Duration,
-    },
+    BlockAtSystem { at: AtSystem, lasts: Duration },
     /// Undo a [`Change::BlockAtSystem`].
     UnblockAtSystem(AtSystem),
     /// Let a phone through the block of its source at a system.
@@ -121,10 +115,7 @@ pub enum Change {
         system: IpAddr,
     },
     /// Exempt an address from the blocks by country and by feed.
-    ExemptRegistered {
-        address: IpAddr,
-        lasts: Duration,
-    },
+    ExemptRegistered { address: IpAddr, lasts: Duration },
     /// Drop what one port of an address sends over UDP, even if it is allowlisted, for a self-test
     /// of this host. A probe is not a block, and ends by itself after at most
     /// [`PROBE_LONGEST`](super::PROBE_LONGEST).
@@ -134,10 +125,7 @@ pub enum Change {
         lasts: Duration,
     },
     /// Undo a [`Change::Probe`].
-    EndProbe {
-        address: IpAddr,
-        port: u16,
-    },
+    EndProbe { address: IpAddr, port: u16 },
     /// Rate-limit what unknown sources send to a flooded protected address: SIP over UDP from
     /// sources that are neither allowed nor [registered](Change::ExemptRegistered).
     #[serde(rename = "Ration")]
@@ -148,13 +136,9 @@ pub enum Change {
     },
     /// Remove an address from every set of dropped single addresses. Blocks of its single ports
     /// stay.
-    Unblock {
-        address: IpAddr,
-    },
+    Unblock { address: IpAddr },
     /// Undo every [`Change::BlockPort`] of an address.
-    UnblockPorts {
-        address: IpAddr,
-    },
+    UnblockPorts { address: IpAddr },
     /// Drop what an IPv6 network sends to the ports that blocks close, until
     /// [`Change::UnblockNet`].
     BlockNet(IpNet),
@@ -241,13 +225,18 @@ impl Lists {
 
     /// The single addresses to drop.
     pub(super) fn denied_addresses(&self, of: Family) -> impl Iterator<Item = IpAddr> {
-        self.denied.iter().filter_map(single).filter(move |address| Family::of(*address) == of)
+        self.denied
+            .iter()
+            .filter_map(single)
+            .filter(move |address| Family::of(*address) == of)
     }
 
     /// The networks to drop, without the spared addresses.
     pub(super) fn denied_nets(&self, of: Family) -> Ranges {
         let mut denied = ranges(self.denied.iter().filter(|net| single(net).is_none()), of);
-        for address in self.spared_addresses(of) { denied.remove(&address); }
+        for address in self.spared_addresses(of) {
+            denied.remove(&address);
+        }
         denied
     }
 
@@ -273,7 +262,10 @@ impl Lists {
     /// in any case.
     pub(super) fn passing(&self, of: Family) -> Ranges {
         let mut steps: Vec<(u8, Verdict, &IpNet)> = Vec::new();
-        for (nets, verdict) in [(&self.denied, Verdict::Drop), (&self.allowed, Verdict::Pass)] {
+        for (nets, verdict) in [
+            (&self.denied, Verdict::Drop),
+            (&self.allowed, Verdict::Pass),
+        ] {
             let of_family = nets.iter().filter(|net| family(net) == of);
             steps.extend(of_family.map(|net| (net.prefix_len(), verdict, net)));
         }
@@ -301,7 +293,9 @@ impl Lists {
 
 fn ranges<'a>(nets: impl Iterator<Item = &'a IpNet>, of: Family) -> Ranges {
     let mut ranges = Ranges::default();
-    for net in nets.filter(|net| family(net) == of) { ranges.insert(net); }
+    for net in nets.filter(|net| family(net) == of) {
+        ranges.insert(net);
+    }
     ranges
 }
 
@@ -314,7 +308,10 @@ enum Verdict {
 
 /// [`BUILT_IN_NEVER_BLOCK`] as networks. A test checks that all of them parse.
 fn built_in_never_block() -> Vec<IpNet> {
-    BUILT_IN_NEVER_BLOCK.iter().filter_map(|net| net.parse().ok()).collect()
+    BUILT_IN_NEVER_BLOCK
+        .iter()
+        .filter_map(|net| net.parse().ok())
+        .collect()
 }
 
 #[cfg(test)]
@@ -322,7 +319,11 @@ mod tests {
     use super::*;
 
     fn lists(denied: &str, allowed: &str, never_block: &str) -> Lists {
-        let nets = |text: &str| text.split_whitespace().map(|net| net.parse().unwrap()).collect();
+        let nets = |text: &str| {
+            text.split_whitespace()
+                .map(|net| net.parse().unwrap())
+                .collect()
+        };
         Lists::of(&Desired {
             denied: nets(denied),
             allowed: nets(allowed),
@@ -358,8 +359,20 @@ mod tests {
 
     #[test]
     fn what_is_never_blocked_passes_whatever_is_denied() {
-        let lists = lists("0.0.0.0/0 ::/0 192.0.2.1/32", "", "192.0.2.1/32 2001:db8::/64");
-        for address in ["127.0.0.1", "0.0.0.0", "::1", "::", "fe80::1", "192.0.2.1", "2001:db8::5"] {
+        let lists = lists(
+            "0.0.0.0/0 ::/0 192.0.2.1/32",
+            "",
+            "192.0.2.1/32 2001:db8::/64",
+        );
+        for address in [
+            "127.0.0.1",
+            "0.0.0.0",
+            "::1",
+            "::",
+            "fe80::1",
+            "192.0.2.1",
+            "2001:db8::5",
+        ] {
             assert!(passes(&lists, address), "{address}");
         }
         assert!(!passes(&lists, "192.0.2.2") && !passes(&lists, "2001:db8:0:1::"));
@@ -381,7 +394,11 @@ mod tests {
 
     #[test]
     fn single_addresses_and_networks_go_apart() {
-        let lists = lists("::ffff:192.0.2.1/128 192.0.2.1/32 10.0.0.0/8 2001:db8::1/128", "", "");
+        let lists = lists(
+            "::ffff:192.0.2.1/128 192.0.2.1/32 10.0.0.0/8 2001:db8::1/128",
+            "",
+            "",
+        );
         let singles: Vec<IpAddr> = lists.denied_addresses(Family::V4).collect();
         assert_eq!(singles, ["192.0.2.1".parse::<IpAddr>().unwrap()]);
         assert_eq!(lists.denied_nets(Family::V4).iter().count(), 1);
@@ -393,7 +410,10 @@ mod tests {
     fn a_spared_address_is_in_no_denied_network_until_an_entry_names_it() {
         let office: IpAddr = "10.1.0.7".parse().unwrap();
         let neighbour: IpAddr = "10.1.0.8".parse().unwrap();
-        let mut lists = Lists { spared: [office].into(), ..lists("10.1.0.0/24", "", "") };
+        let mut lists = Lists {
+            spared: [office].into(),
+            ..lists("10.1.0.0/24", "", "")
+        };
         assert!(!lists.denied_nets(Family::V4).hold(office));
         assert!(lists.denied_nets(Family::V4).hold(neighbour));
         assert!(!passes(&lists, "10.1.0.7"), "blocks still hold for it");

@@ -63,18 +63,29 @@ fn is_behind_routes(link: &Link, links: &[Link]) -> bool {
     link.kind == Kind::Bridge
         && link.forwards
         && !link.is_tunnelled
-        && !links.iter().any(|port| port.master == Some(link.number) && port.is_uplink())
+        && !links
+            .iter()
+            .any(|port| port.master == Some(link.number) && port.is_uplink())
 }
 
 /// The devices through which packets for a named bridge arrive, if the host routes them there.
 fn routing_devices<'a>(layout: &Layout, links: &'a [Link]) -> Vec<&'a Link> {
     let is_named = |link: &Link| is_named(layout, link);
-    if !links.iter().any(|link| is_named(link) && is_behind_routes(link, links)) {
+    if !links
+        .iter()
+        .any(|link| is_named(link) && is_behind_routes(link, links))
+    {
         return Vec::new();
     }
-    let is_entrance = |link: &&Link| link.forwards && link.master.is_none() && link.kind != Kind::Loopback;
+    let is_entrance =
+        |link: &&Link| link.forwards && link.master.is_none() && link.kind != Kind::Loopback;
     let leads_out = |link: &&Link| !link.is_tunnelled && !is_behind_routes(link, links);
-    links.iter().filter(is_entrance).filter(leads_out).filter(|link| !is_named(link)).collect()
+    links
+        .iter()
+        .filter(is_entrance)
+        .filter(leads_out)
+        .filter(|link| !is_named(link))
+        .collect()
 }
 
 impl Coverage {
@@ -90,20 +101,27 @@ impl Coverage {
         let chosen: Vec<&Link> = links.iter().filter(is_chosen).collect();
         let ports = |bridge: &Link| {
             let number = (bridge.kind == Kind::Bridge).then_some(bridge.number);
-            links.iter().filter(move |link| link.master.is_some() && link.master == number && !is_probe(link))
+            links.iter().filter(move |link| {
+                link.master.is_some() && link.master == number && !is_probe(link)
+            })
         };
         let routing = routing_devices(layout, links);
         let is_inner = |link: &Link| {
-            chosen
-                .iter()
-                .any(|other_link| other_link.is_tunnelled && [Some(link.number), link.master].contains(&Some(other_link.number)))
+            chosen.iter().any(|other_link| {
+                other_link.is_tunnelled
+                    && [Some(link.number), link.master].contains(&Some(other_link.number))
+            })
         };
         let mut ranked: Vec<(bool, &str, &Link)> = chosen
             .iter()
             .flat_map(|link| std::iter::once(*link).chain(ports(link)))
             .chain(routing.iter().copied())
             .map(|link| {
-                (is_inner(link) || !(is_named(link) || link.is_uplink() || link.kind == Kind::Bridge), link)
+                (
+                    is_inner(link)
+                        || !(is_named(link) || link.is_uplink() || link.kind == Kind::Bridge),
+                    link,
+                )
             })
             .map(|(is_last, link)| (is_last, link.name.as_str(), link))
             .collect();
@@ -113,7 +131,9 @@ impl Coverage {
         let mut left_out = Vec::new();
         for (_, name, link) in ranked {
             match DeviceName::try_new(name) {
-                Ok(device) if hooked.len() < MAX_DEVICES => drop(hooked.insert(link.number, device)),
+                Ok(device) if hooked.len() < MAX_DEVICES => {
+                    drop(hooked.insert(link.number, device))
+                }
                 Ok(_) | Err(_) => left_out.push(name.to_owned()),
             }
         }
@@ -123,23 +143,48 @@ impl Coverage {
             Kind::Vlan => link.lower.is_some_and(|lower| hooked.contains_key(&lower)),
             Kind::Loopback | Kind::Uplink | Kind::Other => false,
         };
-        let fast = chosen.iter().filter(|link| !link.is_tunnelled).flat_map(|link| {
-            let uplinks: Vec<&Link> = ports(link).filter(|port| port.is_uplink()).collect();
-            if uplinks.is_empty() { vec![*link] } else { uplinks }
-        });
+        let fast = chosen
+            .iter()
+            .filter(|link| !link.is_tunnelled)
+            .flat_map(|link| {
+                let uplinks: Vec<&Link> = ports(link).filter(|port| port.is_uplink()).collect();
+                if uplinks.is_empty() {
+                    vec![*link]
+                } else {
+                    uplinks
+                }
+            });
         let covered = chosen.iter().filter_map(|link| {
-            Some(Covered { device: of(link)?, ports: sorted(ports(link).filter_map(of)) })
+            Some(Covered {
+                device: of(link)?,
+                ports: sorted(ports(link).filter_map(of)),
+            })
         });
-        let routing =
-            routing.iter().filter_map(|link| Some(Covered { device: of(link)?, ports: Vec::new() }));
-        let inner = links.iter().filter(|link| layout.is_on_devices() && is_behind_routes(link, links));
+        let routing = routing.iter().filter_map(|link| {
+            Some(Covered {
+                device: of(link)?,
+                ports: Vec::new(),
+            })
+        });
+        let inner = links
+            .iter()
+            .filter(|link| layout.is_on_devices() && is_behind_routes(link, links));
         let is_there = |name: &DeviceName| links.iter().any(|link| link.name == name.get());
         Self {
             repeats: sorted(links.iter().filter(is_repeat).filter_map(of)),
             fast: sorted(fast.filter_map(of)),
-            inner: sorted(inner.filter_map(|link| DeviceName::try_new(&link.name).ok()).take(MAX_DEVICES)),
+            inner: sorted(
+                inner
+                    .filter_map(|link| DeviceName::try_new(&link.name).ok())
+                    .take(MAX_DEVICES),
+            ),
             covered: covered.chain(routing).collect(),
-            missing: layout.devices().iter().filter(|name| !is_there(name)).cloned().collect(),
+            missing: layout
+                .devices()
+                .iter()
+                .filter(|name| !is_there(name))
+                .cloned()
+                .collect(),
             left_out,
             hooked: sorted(hooked.into_values()),
         }
@@ -148,11 +193,17 @@ impl Coverage {
 
 /// Whether a bridge forwards frames from outside to machines other than this host.
 pub(super) fn has_guests(links: &[Link], watched: &[String]) -> bool {
-    links.iter().filter(|link| link.kind == Kind::Bridge).any(|bridge| {
-        let mut ports = links.iter().filter(|link| link.master == Some(bridge.number)).peekable();
-        let is_watched = watched.contains(&bridge.name) && ports.peek().is_some();
-        is_watched || ports.any(Link::is_uplink)
-    })
+    links
+        .iter()
+        .filter(|link| link.kind == Kind::Bridge)
+        .any(|bridge| {
+            let mut ports = links
+                .iter()
+                .filter(|link| link.master == Some(bridge.number))
+                .peekable();
+            let is_watched = watched.contains(&bridge.name) && ports.peek().is_some();
+            is_watched || ports.any(Link::is_uplink)
+        })
 }
 
 fn sorted(names: impl Iterator<Item = DeviceName>) -> Vec<DeviceName> {
@@ -227,17 +278,31 @@ mod tests {
             link(4, "vmbr0", Kind::Bridge, 0),
             link(5, "tap101i0", Kind::Other, 4),
             link(6, "tap100i0", Kind::Other, 4),
-            Link { lower: Some(4), ..link(7, "vmbr0.7", Kind::Vlan, 0) },
+            Link {
+                lower: Some(4),
+                ..link(7, "vmbr0.7", Kind::Vlan, 0)
+            },
         ]
     }
 
     /// The same devices, detached from their bridge.
     fn without_bridge(links: &[Link]) -> Vec<Link> {
-        links.iter().map(|link| Link { master: None, ..link.clone() }).collect()
+        links
+            .iter()
+            .map(|link| Link {
+                master: None,
+                ..link.clone()
+            })
+            .collect()
     }
 
     fn on(devices: &[&str]) -> Layout {
-        Layout::try_new(devices, TableName::default(), &Layout::default().traffic().sip_ports).unwrap()
+        Layout::try_new(
+            devices,
+            TableName::default(),
+            &Layout::default().traffic().sip_ports,
+        )
+        .unwrap()
     }
 
     fn names(devices: &[DeviceName]) -> Vec<&str> {
@@ -247,15 +312,27 @@ mod tests {
     #[test]
     fn a_bridge_brings_its_ports_and_says_so() {
         let coverage = Coverage::of(&on(&["vmbr0"]), &hypervisor());
-        assert_eq!(names(&coverage.hooked), ["eno1", "tap100i0", "tap101i0", "vmbr0"]);
-        assert_eq!(DevicePorts(&coverage.covered).to_string(), "vmbr0 and its ports eno1, tap100i0, tap101i0");
-        assert_eq!((names(&coverage.fast), names(&coverage.repeats)), (vec!["eno1"], vec!["vmbr0"]));
+        assert_eq!(
+            names(&coverage.hooked),
+            ["eno1", "tap100i0", "tap101i0", "vmbr0"]
+        );
+        assert_eq!(
+            DevicePorts(&coverage.covered).to_string(),
+            "vmbr0 and its ports eno1, tap100i0, tap101i0"
+        );
+        assert_eq!(
+            (names(&coverage.fast), names(&coverage.repeats)),
+            (vec!["eno1"], vec!["vmbr0"])
+        );
     }
 
     #[test]
     fn a_device_that_is_not_there_is_missing_and_a_port_alone_is_itself() {
         let coverage = Coverage::of(&on(&["eno1", "eno9"]), &hypervisor());
-        assert_eq!((names(&coverage.hooked), names(&coverage.missing)), (vec!["eno1"], vec!["eno9"]));
+        assert_eq!(
+            (names(&coverage.hooked), names(&coverage.missing)),
+            (vec!["eno1"], vec!["eno9"])
+        );
         assert_eq!(names(&coverage.fast), ["eno1"]);
         assert!(coverage.repeats.is_empty());
     }
@@ -263,15 +340,32 @@ mod tests {
     #[test]
     fn a_bridge_without_a_way_out_brings_the_devices_that_route_to_it() {
         let mut links = hypervisor();
-        links.extend([link(8, "docker0", Kind::Bridge, 0), link(9, "veth1", Kind::Other, 8)]);
+        links.extend([
+            link(8, "docker0", Kind::Bridge, 0),
+            link(9, "veth1", Kind::Other, 8),
+        ]);
         links.push(link(10, "docker1", Kind::Bridge, 0));
-        assert_eq!(names(&Coverage::of(&on(&["docker0"]), &links).hooked), ["docker0", "veth1"]);
-        for link in links.iter_mut() { link.forwards = true; }
+        assert_eq!(
+            names(&Coverage::of(&on(&["docker0"]), &links).hooked),
+            ["docker0", "veth1"]
+        );
+        for link in links.iter_mut() {
+            link.forwards = true;
+        }
         let coverage = Coverage::of(&on(&["docker0"]), &links);
-        assert_eq!(DevicePorts(&coverage.covered).to_string(), "docker0 and its port veth1; eno2, vmbr0, vmbr0.7");
-        assert_eq!(names(&coverage.hooked), ["docker0", "eno2", "veth1", "vmbr0", "vmbr0.7"]);
+        assert_eq!(
+            DevicePorts(&coverage.covered).to_string(),
+            "docker0 and its port veth1; eno2, vmbr0, vmbr0.7"
+        );
+        assert_eq!(
+            names(&coverage.hooked),
+            ["docker0", "eno2", "veth1", "vmbr0", "vmbr0.7"]
+        );
         let bridged = Coverage::of(&on(&["vmbr0"]), &links);
-        assert_eq!(names(&bridged.hooked), ["eno1", "tap100i0", "tap101i0", "vmbr0"]);
+        assert_eq!(
+            names(&bridged.hooked),
+            ["eno1", "tap100i0", "tap101i0", "vmbr0"]
+        );
         assert_eq!(names(&bridged.inner), ["docker0", "docker1"]);
     }
 
@@ -291,7 +385,10 @@ mod tests {
         let mut links = hypervisor();
         assert!(has_guests(&links, &[]));
         links.retain(|link| link.name != "eno1");
-        assert!(!has_guests(&links, &[]), "containers' bridge: the host routes, and sees it all");
+        assert!(
+            !has_guests(&links, &[]),
+            "containers' bridge: the host routes, and sees it all"
+        );
         assert!(has_guests(&links, &["vmbr0".to_owned()]));
         links.retain(|link| link.master.is_none());
         assert!(!has_guests(&links, &["vmbr0".to_owned()]));
@@ -303,10 +400,23 @@ mod tests {
         links.extend((0..300).map(|at| link(100 + at, &format!("a{at:03}"), Kind::Other, 4)));
         links.push(link(99, "zuplink", Kind::Uplink, 4));
         let coverage = Coverage::of(&on(&["vmbr0"]), &links);
-        assert_eq!((coverage.hooked.len(), coverage.left_out.len()), (MAX_DEVICES, 305 - MAX_DEVICES));
+        assert_eq!(
+            (coverage.hooked.len(), coverage.left_out.len()),
+            (MAX_DEVICES, 305 - MAX_DEVICES)
+        );
         assert!(names(&coverage.hooked).contains(&"zuplink"));
         let every = Coverage::of(&on(&[]).everywhere(), &without_bridge(&links));
-        assert!(DevicePorts(&every.covered).to_string().ends_with(", 244 more devices"));
-        assert!(Names(&coverage.left_out).to_string().ends_with(" and 37 more"), "{:?}", coverage.left_out);
+        assert!(
+            DevicePorts(&every.covered)
+                .to_string()
+                .ends_with(", 244 more devices")
+        );
+        assert!(
+            Names(&coverage.left_out)
+                .to_string()
+                .ends_with(" and 37 more"),
+            "{:?}",
+            coverage.left_out
+        );
     }
 }

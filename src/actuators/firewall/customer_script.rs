@@ -22,14 +22,21 @@ use super::sets::{Family, List, SetId};
 /// The chain to which the main one jumps.
 pub(super) const CUSTOMERS: &str = "partitions";
 /// The counters of these chains' drop rules.
-pub(super) const COUNTERS: [&str; 4] =
-    ["partition_denied4", "partition_denied6", "partition_countries4", "partition_countries6"];
+pub(super) const COUNTERS: [&str; 4] = [
+    "partition_denied4",
+    "partition_denied6",
+    "partition_countries4",
+    "partition_countries6",
+];
 
 /// Whether a chain or a set belongs to the rules of customers.
 pub(super) fn is_of_customers(name: &str) -> bool {
     // The characters are checked because a name from the kernel goes into the script that deletes
     // it.
-    name.starts_with("partition") && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    name.starts_with("partition")
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
 }
 
 /// The rules of each chain, by its name.
@@ -37,7 +44,11 @@ pub(super) type Chains = BTreeMap<String, Vec<String>>;
 
 /// The sets that a choice of countries needs; `None` is that of all countries.
 pub fn sets_of(geo: &GeoProtection) -> impl Iterator<Item = Option<Country>> {
-    geo.countries.iter().copied().map(Some).chain((geo.policy == GeoPolicy::Allow).then_some(None))
+    geo.countries
+        .iter()
+        .copied()
+        .map(Some)
+        .chain((geo.policy == GeoPolicy::Allow).then_some(None))
 }
 
 /// The chains for these customers. Countries whose sets are not fully loaded get no rule, since an
@@ -57,14 +68,24 @@ pub(super) fn chains(
             rules.push(format!("jump {name}"));
             chains.insert(name, of_countries);
         }
-        let safe = customer.customer.replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
+        let safe = customer
+            .customer
+            .replace(|letter: char| !letter.is_ascii_alphanumeric(), "_");
         let name = format!("partition_{safe}");
-        jumps.extend(customer.systems.iter().map(|range| (*range, format!(" : jump {name}"))));
+        jumps.extend(
+            customer
+                .systems
+                .iter()
+                .map(|range| (*range, format!(" : jump {name}"))),
+        );
         chains.insert(name, rules);
     }
     if !customers.is_empty() {
         let rules = Family::ALL.into_iter().filter_map(|family| {
-            let elements = elements(jumps.iter().map(|(range, jump)| (*range, jump.as_str())), family)?;
+            let elements = elements(
+                jumps.iter().map(|(range, jump)| (*range, jump.as_str())),
+                family,
+            )?;
             Some(format!("{} daddr vmap {elements}", protocol(family)))
         });
         chains.insert(CUSTOMERS.to_owned(), rules.collect());
@@ -88,7 +109,11 @@ fn list_rules(customer: &CustomerRules) -> Vec<String> {
             denied.map(|denied| format!("{source} saddr {denied} counter name \"{counter}\" drop")),
         ]
     };
-    [(Family::V4, denied4), (Family::V6, denied6)].into_iter().flat_map(of_family).flatten().collect()
+    [(Family::V4, denied4), (Family::V6, denied6)]
+        .into_iter()
+        .flat_map(of_family)
+        .flatten()
+        .collect()
 }
 
 /// The rules for a customer's blocks by country. Like the provider's, they close the signalling
@@ -102,11 +127,20 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
     }
     let [.., countries4, countries6] = COUNTERS;
     for (family, counter) in [(Family::V4, countries4), (Family::V6, countries6)] {
-        let is_in = |list| format!("{} saddr @{}", protocol(family), SetId::new(list, family).name());
+        let is_in = |list| {
+            format!(
+                "{} saddr @{}",
+                protocol(family),
+                SetId::new(list, family).name()
+            )
+        };
         rules.push(format!("{} return", is_in(List::Home)));
         rules.extend(sets_of(geo).map(|country| match (geo.policy, country) {
             (GeoPolicy::Allow, Some(_)) => format!("{} return", is_in(List::OfCountry(country))),
-            _ => format!("{} counter name \"{counter}\" drop", is_in(List::OfCountry(country))),
+            _ => format!(
+                "{} counter name \"{counter}\" drop",
+                is_in(List::OfCountry(country))
+            ),
         }));
     }
     rules
@@ -114,11 +148,16 @@ fn country_rules(geo: &GeoProtection, block_ports: &[PortRange]) -> Vec<String> 
 
 /// Formats the ranges of one family as a list in braces, each followed by its suffix; `None` if
 /// there are none.
-fn elements<'a>(ranges: impl Iterator<Item = (AddressRange, &'a str)>, family: Family) -> Option<String> {
+fn elements<'a>(
+    ranges: impl Iterator<Item = (AddressRange, &'a str)>,
+    family: Family,
+) -> Option<String> {
     let of_family = ranges.filter(|(range, _)| Family::of(range.first) == family);
-    let texts = Vec::from_iter(of_family.map(|(AddressRange { first, last }, behind)| match first == last {
-        true => format!("{first}{behind}"),
-        false => format!("{first}-{last}{behind}"),
+    let texts = Vec::from_iter(of_family.map(|(AddressRange { first, last }, behind)| {
+        match first == last {
+            true => format!("{first}{behind}"),
+            false => format!("{first}-{last}{behind}"),
+        }
     }));
     (!texts.is_empty()).then(|| format!("{{ {} }}", texts.join(", ")))
 }

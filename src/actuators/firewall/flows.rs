@@ -48,26 +48,43 @@ pub struct Flows {
 impl Flows {
     /// Opens a socket in the calling thread's network namespace.
     pub fn open() -> Result<Self, FirewallError> {
-        let netlink = Netlink::open().map_err(FirewallError::netlink("open connection tracking"))?;
+        let netlink =
+            Netlink::open().map_err(FirewallError::netlink("open connection tracking"))?;
         Ok(Self { netlink })
     }
 
     /// Ends the connections of these sources to these ports, or to all ports if none are given.
     /// Returns the number of removed conntrack entries.
-    pub fn end(&mut self, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> Result<usize, FirewallError> {
+    pub fn end(
+        &mut self,
+        sources: &BTreeSet<IpAddr>,
+        ports: &[PortRange],
+    ) -> Result<usize, FirewallError> {
         reset(sources, ports);
-        self.forget(sources, ports).map_err(FirewallError::netlink("end flows in connection tracking"))
+        self.forget(sources, ports)
+            .map_err(FirewallError::netlink("end flows in connection tracking"))
     }
 
-    fn forget(&mut self, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> Result<usize, NetlinkError> {
+    fn forget(
+        &mut self,
+        sources: &BTreeSet<IpAddr>,
+        ports: &[PortRange],
+    ) -> Result<usize, NetlinkError> {
         let is_closed = |port: Option<u16>| {
-            let within = |port| ports.iter().any(|range| (range.first..=range.last).contains(&port));
+            let within = |port| {
+                ports
+                    .iter()
+                    .any(|range| (range.first..=range.last).contains(&port))
+            };
             ports.is_empty() || port.is_some_and(within)
         };
         let mut open = self.netlink.flows(|attributes| {
-            parse::tracked(attributes).filter(|flow| sources.contains(&flow.source) && is_closed(flow.port))
+            parse::tracked(attributes)
+                .filter(|flow| sources.contains(&flow.source) && is_closed(flow.port))
         })?;
-        open.retain(|flow| !matches!(self.netlink.delete_flow(flow), Err(error) if error.is_not_found()));
+        open.retain(
+            |flow| !matches!(self.netlink.delete_flow(flow), Err(error) if error.is_not_found()),
+        );
         Ok(open.len())
     }
 }
@@ -75,14 +92,21 @@ impl Flows {
 /// Resets this host's own TCP connections with these sources. If `ss` is not installed or the
 /// kernel lacks support, they time out instead.
 fn reset(sources: &BTreeSet<IpAddr>, ports: &[PortRange]) {
-    let Some(program) = PROGRAMS.into_iter().find(|program| std::fs::metadata(program).is_ok()) else {
+    let Some(program) = PROGRAMS
+        .into_iter()
+        .find(|program| std::fs::metadata(program).is_ok())
+    else {
         return;
     };
     let ports: Vec<String> = ports
         .iter()
         .map(|PortRange { first, last }| format!("( sport >= :{first} and sport <= :{last} )"))
         .collect();
-    let ports = if ports.is_empty() { String::new() } else { format!("( {} ) and ", ports.join(" or ")) };
+    let ports = if ports.is_empty() {
+        String::new()
+    } else {
+        format!("( {} ) and ", ports.join(" or "))
+    };
     let sources: Vec<String> = sources
         .iter()
         .map(|source| match source {

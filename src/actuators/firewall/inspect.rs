@@ -4,11 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use super::coverage::Coverage;
+use super::customer_script::is_of_customers;
 use super::layout::Layout;
 use super::links::Link;
 use super::netlink::{Netlink, NetlinkError};
 use super::parse;
-use super::customer_script::is_of_customers;
 use super::ranges::{Range, RangeEnd, Single, enclosed};
 use super::script::{self, CHAIN, MARK, TRANSLATED};
 use super::sets::SetId;
@@ -40,8 +40,9 @@ pub(super) enum Comparison {
 }
 
 pub(super) fn owner(netlink: &mut Netlink, table_ref: TableRef<'_>) -> Result<Owner, NetlinkError> {
-    let marked =
-        netlink.table(table_ref, |table| parse::comment(table, attribute::TABLE_USERDATA) == Some(MARK))?;
+    let marked = netlink.table(table_ref, |table| {
+        parse::comment(table, attribute::TABLE_USERDATA) == Some(MARK)
+    })?;
     Ok(match marked {
         None => Owner::Nobody,
         Some(true) => Owner::Ours,
@@ -53,16 +54,21 @@ pub(super) fn owner(netlink: &mut Netlink, table_ref: TableRef<'_>) -> Result<Ow
 pub(super) fn compare(
     netlink: &mut Netlink,
     layout: &Layout,
-    coverage: &Coverage, links: &[Link],
+    coverage: &Coverage,
+    links: &[Link],
 ) -> Result<Comparison, NetlinkError> {
     let table_ref = table_ref(layout);
-    let mut chains = netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
+    let mut chains = netlink.list(Verb::GetChain, table_ref, |chain| {
+        parse::chain(table_ref.table, chain)
+    })?;
     let mut sets = netlink.list(Verb::GetSet, table_ref, parse::set)?;
     // These chains come and go, and are compared at each convergence.
     chains.retain(|chain| !is_of_customers(&chain.name) && chain.name != TRANSLATED);
     sets.retain(|set| !is_of_customers(&set.name));
     let counters: BTreeSet<String> = netlink
-        .list(Verb::GetObject, table_ref, |object| parse::counter(object).map(|(name, ..)| name.to_owned()))?
+        .list(Verb::GetObject, table_ref, |object| {
+            parse::counter(object).map(|(name, ..)| name.to_owned())
+        })?
         .into_iter()
         .collect();
     let rules = netlink.list(Verb::GetRule, table_ref, |rule| {
@@ -74,7 +80,9 @@ pub(super) fn compare(
         return Ok(Comparison::TableDiffers);
     }
     let counted = script::counters().all(|name| counters.contains(name));
-    if counted && chain_fits(chains.first(), layout, coverage, links) && rules_fit(&rules, layout, coverage)
+    if counted
+        && chain_fits(chains.first(), layout, coverage, links)
+        && rules_fit(&rules, layout, coverage)
     {
         Ok(Comparison::Intact)
     } else {
@@ -84,7 +92,10 @@ pub(super) fn compare(
 
 /// The family and name of a layout's table.
 pub(super) fn table_ref(layout: &Layout) -> TableRef<'_> {
-    TableRef { family: layout.family(), table: layout.table().get() }
+    TableRef {
+        family: layout.family(),
+        table: layout.table().get(),
+    }
 }
 
 /// The elements of a set of single elements, each with its remaining time unless it is permanent.
@@ -98,12 +109,20 @@ pub(super) fn singles(
     set: SetId,
 ) -> Result<BTreeMap<Single, Option<Duration>>, NetlinkError> {
     for _ in 0..MAX_LISTINGS {
-        let elements = netlink
-            .elements(table_ref, set.name(), |list| parse::elements(list, set).collect::<Vec<_>>().into_iter())?;
+        let elements = netlink.elements(table_ref, set.name(), |list| {
+            parse::elements(list, set).collect::<Vec<_>>().into_iter()
+        })?;
         let listed = elements.len();
-        let elements = elements
-            .into_iter()
-            .map(|element| (Single { at: element.end.at, port: element.port, to: element.to }, element.left));
+        let elements = elements.into_iter().map(|element| {
+            (
+                Single {
+                    at: element.end.at,
+                    port: element.port,
+                    to: element.to,
+                },
+                element.left,
+            )
+        });
         let distinct: BTreeMap<Single, Option<Duration>> = elements.collect();
         if distinct.len() == listed {
             return Ok(distinct);
@@ -119,7 +138,10 @@ pub(super) fn ranges(
     set: SetId,
 ) -> Result<BTreeSet<Range>, NetlinkError> {
     let ends: Vec<RangeEnd> = netlink.elements(table_ref, set.name(), |list| {
-        parse::elements(list, set).map(|element| element.end).collect::<Vec<_>>().into_iter()
+        parse::elements(list, set)
+            .map(|element| element.end)
+            .collect::<Vec<_>>()
+            .into_iter()
     })?;
     Ok(enclosed(ends, set.family))
 }
@@ -142,7 +164,8 @@ fn sets_fit(held: &[parse::HeldSet]) -> bool {
 fn chain_fits(
     held: Option<&parse::HeldChain>,
     layout: &Layout,
-    coverage: &Coverage, links: &[Link],
+    coverage: &Coverage,
+    links: &[Link],
 ) -> bool {
     let Some(held) = held else {
         return hooks_nowhere(layout, coverage);
@@ -153,7 +176,10 @@ fn chain_fits(
     let is_gone = |name: &str| links.iter().all(|link| link.name != name);
     held.hook == Some((layout.family().hook_number(), priority))
         && coverage.hooked.iter().all(|device| on(device.get()))
-        && held.devices.iter().all(|device| wanted(device) || is_gone(device))
+        && held
+            .devices
+            .iter()
+            .all(|device| wanted(device) || is_gone(device))
 }
 
 /// Whether the rules are those of the layout, in their order.

@@ -4,12 +4,12 @@
 
 mod at_systems;
 mod countries;
+mod customers;
 mod fast_path;
 mod feeds;
-mod transient;
 mod pairs;
-mod customers;
 mod table;
+mod transient;
 mod translated;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,8 +30,8 @@ use super::sets::{Family, HOME_SIZE, Holds, List, PROVISIONAL_SIZE, SetId};
 use super::transaction::{self, Edit, Outcome, TransactionError, Want};
 use super::wire::{TableRef, Verb};
 use super::{
-    Applied, Drift, DropCount, FirewallError, PROBE_LONGEST, PROVISIONAL_LONGEST, Refusal, Refused, SetFill,
-    TableState, parse, script,
+    Applied, Drift, DropCount, FirewallError, PROBE_LONGEST, PROVISIONAL_LONGEST, Refusal, Refused,
+    SetFill, TableState, parse, script,
 };
 use crate::xdp::FastPath;
 use countries::Countries;
@@ -75,7 +75,10 @@ struct Passing {
 
 impl Passing {
     fn of(lists: &Lists) -> Self {
-        Self { v4: lists.passing(Family::V4), v6: lists.passing(Family::V6) }
+        Self {
+            v4: lists.passing(Family::V4),
+            v6: lists.passing(Family::V6),
+        }
     }
 
     const fn family(&self, family: Family) -> &Ranges {
@@ -103,7 +106,9 @@ struct Batch {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Intent {
     /// The element shall be in the set, with this timeout from now on.
-    Held { timeout: Option<Duration> },
+    Held {
+        timeout: Option<Duration>,
+    },
     Absent,
 }
 
@@ -153,7 +158,11 @@ impl Kernel {
     }
 
     /// Applies changes to the kernel.
-    pub(super) fn apply(&mut self, changes: &[Change], now: Timestamp) -> Result<Applied, FirewallError> {
+    pub(super) fn apply(
+        &mut self,
+        changes: &[Change],
+        now: Timestamp,
+    ) -> Result<Applied, FirewallError> {
         self.wake_for(changes)?;
         let networks = self.update_lists(changes);
         let mut batch = Batch::default();
@@ -175,15 +184,28 @@ impl Kernel {
             settled => settled,
         };
         let tally = settled.map_err(FirewallError::Transaction)?;
-        if changes.iter().any(|change| matches!(change, Change::BlockAtSystem { .. })) {
+        if changes
+            .iter()
+            .any(|change| matches!(change, Change::BlockAtSystem { .. }))
+        {
             self.follow_translated(now);
         }
         refused.extend(tally.full);
-        Ok(Applied { added: tally.added, renewed: tally.renewed, removed: tally.removed, refused, table })
+        Ok(Applied {
+            added: tally.added,
+            renewed: tally.renewed,
+            removed: tally.removed,
+            refused,
+            table,
+        })
     }
 
     /// Compares the kernel with everything that is wanted, and repairs what differs.
-    pub(super) fn converge(&mut self, desired: &Desired, now: Timestamp) -> Result<Drift, FirewallError> {
+    pub(super) fn converge(
+        &mut self,
+        desired: &Desired,
+        now: Timestamp,
+    ) -> Result<Drift, FirewallError> {
         self.let_sleep(desired, now)?;
         let table = self.ensure()?;
         let table_ref = inspect::table_ref(&self.layout);
@@ -196,7 +218,8 @@ impl Kernel {
         self.customers.set_rules(&desired.customers);
         self.converge_customers()?;
         self.home.retain(|_, until| now < *until);
-        self.converge_countries().map_err(FirewallError::netlink("read the networks of countries"))?;
+        self.converge_countries()
+            .map_err(FirewallError::netlink("read the networks of countries"))?;
         let mut edits = Vec::new();
         for family in Family::ALL {
             self.plan_networks(family, &mut edits)?;
@@ -207,11 +230,19 @@ impl Kernel {
             let wanted = self.wanted(set, desired, now);
             refused.extend(self.plan_singles(set, &wanted, now, &mut edits));
         }
-        let tally = self.settle_sparing(&edits, &refused, now).map_err(FirewallError::Transaction)?;
+        let tally = self
+            .settle_sparing(&edits, &refused, now)
+            .map_err(FirewallError::Transaction)?;
         self.converge_translated(now)?;
         self.converge_fast_path(now);
         refused.extend(tally.full);
-        Ok(Drift { refused, added: tally.added, renewed: tally.renewed, removed: tally.removed, table })
+        Ok(Drift {
+            refused,
+            added: tally.added,
+            renewed: tally.renewed,
+            removed: tally.removed,
+            table,
+        })
     }
 
     /// The counters of the drop rules.
@@ -221,12 +252,24 @@ impl Kernel {
             .netlink
             .list(Verb::GetObject, table_ref, |object| {
                 let (name, packets, bytes) = parse::counter(object)?;
-                let (table_ref, set) = script::counters().enumerate().find(|(_, counter)| *counter == name)?;
-                Some((table_ref, DropCount { set, packets, bytes }))
+                let (table_ref, set) = script::counters()
+                    .enumerate()
+                    .find(|(_, counter)| *counter == name)?;
+                Some((
+                    table_ref,
+                    DropCount {
+                        set,
+                        packets,
+                        bytes,
+                    },
+                ))
             })
             .map_err(FirewallError::netlink("read the firewall's counters"))?;
         drops.sort_by_key(|(table_ref, _)| *table_ref);
-        Ok(drops.into_iter().map(|(_, count)| self.with_fast_path(count)).collect())
+        Ok(drops
+            .into_iter()
+            .map(|(_, count)| self.with_fast_path(count))
+            .collect())
     }
 
     /// How full the sets of single addresses are.
@@ -234,7 +277,12 @@ impl Kernel {
         self.mirror.forget_ended(now);
         let counts = |set: &SetId| set.holds() != Holds::Ranges && set.list != List::Probe;
         let sets = SetId::ALL.into_iter().filter(counts);
-        sets.map(|set| SetFill { set: set.name(), held: self.mirror.len(set), size: set.size() }).collect()
+        sets.map(|set| SetFill {
+            set: set.name(),
+            held: self.mirror.len(set),
+            size: set.size(),
+        })
+        .collect()
     }
 
     /// Deletes the table, if it is ours.
@@ -248,7 +296,10 @@ impl Kernel {
         let mut netlink = Netlink::open().map_err(removing)?;
         let table_ref = inspect::table_ref(layout);
         // The table's family may depend on the devices that existed when it was made.
-        let other = TableRef { family: table_ref.family.other(), table: table_ref.table };
+        let other = TableRef {
+            family: table_ref.family.other(),
+            table: table_ref.table,
+        };
         if inspect::owner(&mut netlink, other).map_err(removing)? == Owner::Ours {
             netlink.delete_table(other).map_err(removing)?;
         }
@@ -312,11 +363,17 @@ impl Kernel {
         let mut families = BTreeSet::new();
         for change in changes {
             let denial = match *change {
-                Change::Block { .. } | Change::SoftBlock { .. } | Change::Provisional { .. } => continue,
-                Change::BlockPort { .. } | Change::UnblockPorts { .. } | Change::ExemptRegistered { .. } => {
+                Change::Block { .. } | Change::SoftBlock { .. } | Change::Provisional { .. } => {
                     continue;
                 }
-                Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => continue,
+                Change::BlockPort { .. }
+                | Change::UnblockPorts { .. }
+                | Change::ExemptRegistered { .. } => {
+                    continue;
+                }
+                Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => {
+                    continue;
+                }
                 Change::BlockPair { .. } | Change::UnblockPair(_) => continue,
                 Change::BlockAtSystem { .. }
                 | Change::UnblockAtSystem(_)
@@ -355,37 +412,69 @@ impl Kernel {
     /// Adds the edits that one change needs in the sets of single addresses to the batch.
     fn plan(&mut self, change: Change, now: Timestamp, batch: &mut Batch) {
         match change {
-            Change::Block { address, lasts } => self.plan_block(List::Blocked, address, lasts, batch),
-            Change::SoftBlock { address, lasts } => self.plan_block(List::Soft, address, lasts, batch),
-            Change::Provisional { address, lasts } => self.plan_provisional(address, lasts, now, batch),
+            Change::Block { address, lasts } => {
+                self.plan_block(List::Blocked, address, lasts, batch)
+            }
+            Change::SoftBlock { address, lasts } => {
+                self.plan_block(List::Soft, address, lasts, batch)
+            }
+            Change::Provisional { address, lasts } => {
+                self.plan_provisional(address, lasts, now, batch)
+            }
             Change::Unblock { address } => {
                 let address = address.to_canonical();
                 self.provisional.remove(&address);
-                for list in [List::Denied, List::Blocked, List::Provisional, List::PartlyBlocked, List::Soft]
-                {
+                for list in [
+                    List::Denied,
+                    List::Blocked,
+                    List::Provisional,
+                    List::PartlyBlocked,
+                    List::Soft,
+                ] {
                     batch.edit(list, address, Intent::Absent);
                 }
             }
-            Change::BlockPort { address, port, lasts } => {
+            Change::BlockPort {
+                address,
+                port,
+                lasts,
+            } => {
                 let single = Single::new(address.to_canonical(), port);
-                self.plan_timed(List::PortBlocks, address.to_canonical(), single, lasts, batch);
+                self.plan_timed(
+                    List::PortBlocks,
+                    address.to_canonical(),
+                    single,
+                    lasts,
+                    batch,
+                );
             }
             Change::BlockPair { pair, lasts } => self.plan_pair(pair, lasts, batch),
             Change::UnblockPair(pair) => batch.unblock_pair(pair),
             Change::BlockAtSystem { at, lasts } => batch.block_at_system(at, lasts),
             Change::UnblockAtSystem(at) => batch.block_at_system(at, Duration::ZERO),
-            Change::Spare { phone, system, lasts } => batch.spare(phone, system, Some(lasts)),
+            Change::Spare {
+                phone,
+                system,
+                lasts,
+            } => batch.spare(phone, system, Some(lasts)),
             Change::EndSparing { phone, system } => batch.spare(phone, system, None),
             Change::UnblockPorts { address } => self.plan_open_ports(address.to_canonical(), batch),
             Change::ExemptRegistered { address, lasts } => {
                 self.plan_registered(address.to_canonical(), lasts, now, batch)
             }
-            Change::Probe { address, port, lasts } => batch.probe((address, port), lasts),
+            Change::Probe {
+                address,
+                port,
+                lasts,
+            } => batch.probe((address, port), lasts),
             Change::EndProbe { address, port } => batch.end_probe((address, port)),
             Change::RateLimit { address, lasts } => batch.rate_limit(address, lasts),
             Change::Deny(net) => batch.edit_single(net, Intent::Held { timeout: None }),
             Change::Undeny(net) => batch.edit_single(net, Intent::Absent),
-            Change::BlockNet(_) | Change::UnblockNet(_) | Change::Allow(_) | Change::Disallow(_) => {}
+            Change::BlockNet(_)
+            | Change::UnblockNet(_)
+            | Change::Allow(_)
+            | Change::Disallow(_) => {}
         }
     }
 
@@ -393,7 +482,11 @@ impl Kernel {
     fn plan_block(&mut self, list: List, address: IpAddr, lasts: Duration, batch: &mut Batch) {
         let address = address.to_canonical();
         if self.provisional.remove(&address).is_some() {
-            batch.edit(self.list_for(List::Provisional, address), address, Intent::Absent);
+            batch.edit(
+                self.list_for(List::Provisional, address),
+                address,
+                Intent::Absent,
+            );
         }
         self.plan_timed(list, address, Single::new(address, 0), lasts, batch);
     }
@@ -404,13 +497,25 @@ impl Kernel {
         let set = SetId::new(List::PortBlocks, Family::of(address));
         let first = Single::new(address, 0);
         let last = Single::new(address, u16::MAX);
-        let asked =
-            batch.wanted.range((set, first.into())..=(set, last.into())).map(|((_, range), _)| range.only());
+        let asked = batch
+            .wanted
+            .range((set, first.into())..=(set, last.into()))
+            .map(|((_, range), _)| range.only());
         let ports: Vec<Single> = self.mirror.between(set, first, last).chain(asked).collect();
-        batch.wanted.extend(ports.into_iter().map(|port| ((set, port.into()), Intent::Absent)));
+        batch.wanted.extend(
+            ports
+                .into_iter()
+                .map(|port| ((set, port.into()), Intent::Absent)),
+        );
     }
 
-    fn plan_provisional(&mut self, address: IpAddr, lasts: Duration, now: Timestamp, batch: &mut Batch) {
+    fn plan_provisional(
+        &mut self,
+        address: IpAddr,
+        lasts: Duration,
+        now: Timestamp,
+        batch: &mut Batch,
+    ) {
         let address = address.to_canonical();
         let lasts = lasts.min(PROVISIONAL_LONGEST);
         let single = Single::new(address, 0);
@@ -421,23 +526,41 @@ impl Kernel {
         }
     }
 
-    fn plan_registered(&mut self, address: IpAddr, lasts: Duration, now: Timestamp, batch: &mut Batch) {
-        let Some(timeout) = timeout(lasts) else { return };
+    fn plan_registered(
+        &mut self,
+        address: IpAddr,
+        lasts: Duration,
+        now: Timestamp,
+        batch: &mut Batch,
+    ) {
+        let Some(timeout) = timeout(lasts) else {
+            return;
+        };
         if self.home.contains_key(&address) || self.home.len() < HOME_SIZE as usize {
             self.home.insert(address, now.after(timeout));
-            batch.edit(List::Home, address, Intent::Held { timeout: Some(timeout) });
+            batch.edit(
+                List::Home,
+                address,
+                Intent::Held {
+                    timeout: Some(timeout),
+                },
+            );
         }
     }
 
     fn plan_timed(
         &self,
         list: List,
-        address: IpAddr, single: Single,
+        address: IpAddr,
+        single: Single,
         lasts: Duration,
         batch: &mut Batch,
     ) -> Granted {
         if self.passing.hold(address) {
-            batch.refused.push(Refused { address, cause: Refusal::Allowed });
+            batch.refused.push(Refused {
+                address,
+                cause: Refusal::Allowed,
+            });
             return Granted::No;
         }
         let Some(timeout) = timeout(lasts) else {
@@ -445,7 +568,9 @@ impl Kernel {
         };
         let timeout = Some(timeout);
         let set = SetId::new(self.list_for(list, address), Family::of(address));
-        batch.wanted.insert((set, single.into()), Intent::Held { timeout });
+        batch
+            .wanted
+            .insert((set, single.into()), Intent::Held { timeout });
         Granted::Yes
     }
 
@@ -453,12 +578,20 @@ impl Kernel {
     /// is checked after the rules of customers.
     fn list_for(&self, list: List, address: IpAddr) -> List {
         let is_block = matches!(list, List::Blocked | List::Provisional);
-        if is_block && self.customers.passing.hold(address) { List::PartlyBlocked } else { list }
+        if is_block && self.customers.passing.hold(address) {
+            List::PartlyBlocked
+        } else {
+            list
+        }
     }
 
     /// Compares the interval sets of a family with the lists. Removals precede additions, because
     /// they may overlap.
-    fn plan_networks(&mut self, family: Family, edits: &mut Vec<Edit>) -> Result<(), FirewallError> {
+    fn plan_networks(
+        &mut self,
+        family: Family,
+        edits: &mut Vec<Edit>,
+    ) -> Result<(), FirewallError> {
         let denied = self.lists.denied_nets(family);
         let blocked = self.lists.blocked_nets(family);
         let wanted = [
@@ -482,11 +615,17 @@ impl Kernel {
         now: Timestamp,
         edits: &mut Vec<Edit>,
     ) -> Vec<Refused> {
-        let edit = |single: Single, want| Edit { set, range: single.into(), want };
+        let edit = |single: Single, want| Edit {
+            set,
+            range: single.into(),
+            want,
+        };
         let before = edits.len();
-        let has_moved = |single: &Single| self.list_for(set.list, address(set.family, single.at)) != set.list;
+        let has_moved =
+            |single: &Single| self.list_for(set.list, address(set.family, single.at)) != set.list;
         let surplus = self.mirror.singles(set).filter(|(single, until)| {
-            !wanted.contains_key(single) && (has_moved(single) || !ends_by_itself(set, until.since(now)))
+            !wanted.contains_key(single)
+                && (has_moved(single) || !ends_by_itself(set, until.since(now)))
         });
         edits.extend(surplus.map(|(single, _)| edit(single, Want::Gone)));
         let freed = edits.len().saturating_sub(before);
@@ -507,13 +646,20 @@ impl Kernel {
     }
 
     /// The elements that a set shall hold, and for how long.
-    fn wanted(&self, set: SetId, desired: &Desired, now: Timestamp) -> BTreeMap<Single, Option<Duration>> {
+    fn wanted(
+        &self,
+        set: SetId,
+        desired: &Desired,
+        now: Timestamp,
+    ) -> BTreeMap<Single, Option<Duration>> {
         let mut wanted: BTreeMap<Single, Option<Duration>> = BTreeMap::new();
         let none = BTreeMap::new();
         let (timed, more) = match set.list {
-            List::AllowedNets | List::DeniedNets | List::Countries | List::PortBlocks | List::Probe => {
-                (&none, &none)
-            }
+            List::AllowedNets
+            | List::DeniedNets
+            | List::Countries
+            | List::PortBlocks
+            | List::Probe => (&none, &none),
             List::Pairs | List::SoftPairs | List::PairPorts => {
                 return self.wanted_pairs(set, &desired.pairs, now);
             }
@@ -525,7 +671,9 @@ impl Kernel {
             List::PartlyBlocked => return self.wanted_partly_blocked(set.family, desired, now),
             List::Denied => {
                 let denied = self.lists.denied_addresses(set.family);
-                return denied.map(|address| (Single::new(address, 0), None)).collect();
+                return denied
+                    .map(|address| (Single::new(address, 0), None))
+                    .collect();
             }
             List::Blocked => (&desired.blocked, &none),
             List::Soft => (&desired.soft_blocked, &none),
@@ -533,9 +681,18 @@ impl Kernel {
             List::Home => (&none, &self.home),
         };
         let no_ports = BTreeMap::new();
-        let ports = if set.list == List::PortBlocks { &desired.narrow } else { &no_ports };
-        let ports = ports.iter().map(|((address, port), until)| (address, *port, until));
-        let timed = timed.iter().chain(more).map(|(address, until)| (address, 0, until));
+        let ports = if set.list == List::PortBlocks {
+            &desired.narrow
+        } else {
+            &no_ports
+        };
+        let ports = ports
+            .iter()
+            .map(|((address, port), until)| (address, *port, until));
+        let timed = timed
+            .iter()
+            .chain(more)
+            .map(|(address, until)| (address, 0, until));
         for (address, port, until) in timed.chain(ports) {
             let address = address.to_canonical();
             let left = until.since(now).min(longest(set.list));
@@ -585,7 +742,8 @@ impl Tally {
 
 /// Compares an interval set with what is wanted of it.
 fn plan_ranges(
-    netlink: &mut Netlink, table_ref: TableRef<'_>,
+    netlink: &mut Netlink,
+    table_ref: TableRef<'_>,
     set: SetId,
     wanted: &Ranges,
     edits: &mut Vec<Edit>,
@@ -593,8 +751,15 @@ fn plan_ranges(
     let held = inspect::ranges(netlink, table_ref, set);
     let held = held.map_err(FirewallError::netlink("read the firewall's networks"))?;
     let wanted: BTreeSet<Range> = wanted.iter().collect();
-    let edit = |range: &Range, want| Edit { set, range: *range, want };
-    edits.extend(held.difference(&wanted).map(|range| edit(range, Want::Gone)));
+    let edit = |range: &Range, want| Edit {
+        set,
+        range: *range,
+        want,
+    };
+    edits.extend(
+        held.difference(&wanted)
+            .map(|range| edit(range, Want::Gone)),
+    );
     let fresh = Want::Added { timeout: None };
     edits.extend(wanted.difference(&held).map(|range| edit(range, fresh)));
     Ok(())
@@ -608,7 +773,10 @@ enum Granted {
 }
 
 fn no_room(set: SetId, range: Range) -> Refused {
-    Refused { address: address(set.family, range.first), cause: Refusal::Full(set.name()) }
+    Refused {
+        address: address(set.family, range.first),
+        cause: Refusal::Full(set.name()),
+    }
 }
 
 /// Converts a duration into a timeout that the kernel can keep; `None` if it is over.

@@ -24,10 +24,14 @@ const MAX_BLOCK_PORT_RANGES: usize = 4 * MAX_PORT_RANGES;
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 pub enum LayoutError {
     /// The device name is not safe to put into a script.
-    #[error("device name {0:?}: letters, digits, '.', '_', '-' and at most {MAX_DEVICE_NAME} bytes")]
+    #[error(
+        "device name {0:?}: letters, digits, '.', '_', '-' and at most {MAX_DEVICE_NAME} bytes"
+    )]
     Device(String),
     /// The table name is not safe to put into a script.
-    #[error("table name {0:?}: a letter, then letters, digits and '_', at most {MAX_TABLE_NAME} bytes")]
+    #[error(
+        "table name {0:?}: a letter, then letters, digits and '_', at most {MAX_TABLE_NAME} bytes"
+    )]
     Table(String),
     #[error("{0} devices, at most {MAX_DEVICES}")]
     TooManyDevices(usize),
@@ -39,10 +43,7 @@ pub enum LayoutError {
     BlockPortRanges(usize),
     /// A range that ends before it begins.
     #[error("ports {first}-{last} end before they begin")]
-    PortOrder {
-        first: u16,
-        last: u16,
-    },
+    PortOrder { first: u16, last: u16 },
 }
 
 /// The name of a network device.
@@ -88,9 +89,13 @@ pub struct TableName(String);
 impl TableName {
     /// Validates the name, which must be safe to put into a script.
     pub fn try_new(name: &str) -> Result<Self, LayoutError> {
-        let fits =
-            name.len() <= MAX_TABLE_NAME && name.starts_with(|first: char| first.is_ascii_alphabetic());
-        if fits && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
+        let fits = name.len() <= MAX_TABLE_NAME
+            && name.starts_with(|first: char| first.is_ascii_alphabetic());
+        if fits
+            && name
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+        {
             Ok(Self(name.to_owned()))
         } else {
             Err(LayoutError::Table(name.to_owned()))
@@ -168,9 +173,24 @@ struct Unchecked {
 }
 
 impl From<Layout> for Unchecked {
-    fn from(Layout { devices, table, traffic, fast_path, is_everywhere, awake: _ }: Layout) -> Self {
+    fn from(
+        Layout {
+            devices,
+            table,
+            traffic,
+            fast_path,
+            is_everywhere,
+            awake: _,
+        }: Layout,
+    ) -> Self {
         let devices = devices.into_iter().map(|device| device.0).collect();
-        Self { devices, table: table.0, traffic, fast_path, is_everywhere }
+        Self {
+            devices,
+            table: table.0,
+            traffic,
+            fast_path,
+            is_everywhere,
+        }
     }
 }
 
@@ -178,29 +198,52 @@ impl TryFrom<Unchecked> for Layout {
     type Error = LayoutError;
 
     fn try_from(unchecked: Unchecked) -> Result<Self, LayoutError> {
-        let Unchecked { devices, table, traffic, fast_path, is_everywhere } = unchecked;
+        let Unchecked {
+            devices,
+            table,
+            traffic,
+            fast_path,
+            is_everywhere,
+        } = unchecked;
         let devices: Vec<&str> = devices.iter().map(String::as_str).collect();
         let layout = Self::try_new(&devices, TableName::try_new(&table)?, &traffic.sip_ports)?;
         let layout = layout.with_traffic(traffic)?.with_fast_path(fast_path);
-        Ok(if is_everywhere { layout.everywhere() } else { layout })
+        Ok(if is_everywhere {
+            layout.everywhere()
+        } else {
+            layout
+        })
     }
 }
 
 impl Layout {
     /// Checks a layout whose blocks close everything. Without devices the firewall sees every
     /// packet that the host receives, before connection tracking.
-    pub fn try_new(devices: &[&str], table: TableName, sip_ports: &[PortRange]) -> Result<Self, LayoutError> {
+    pub fn try_new(
+        devices: &[&str],
+        table: TableName,
+        sip_ports: &[PortRange],
+    ) -> Result<Self, LayoutError> {
         if devices.len() > MAX_DEVICES {
             return Err(LayoutError::TooManyDevices(devices.len()));
         }
-        let mut devices: Vec<DeviceName> =
-            devices.iter().map(|name| DeviceName::try_new(name)).collect::<Result<_, _>>()?;
+        let mut devices: Vec<DeviceName> = devices
+            .iter()
+            .map(|name| DeviceName::try_new(name))
+            .collect::<Result<_, _>>()?;
         devices.sort();
         devices.dedup();
         let traffic = Traffic::of_sip(sip_ports.to_vec());
         let traffic = traffic.normalize()?;
         let fast_path = UseFastPath::default();
-        Ok(Self { devices, table, traffic, fast_path, is_everywhere: false, awake: BTreeSet::new() })
+        Ok(Self {
+            devices,
+            table,
+            traffic,
+            fast_path,
+            is_everywhere: false,
+            awake: BTreeSet::new(),
+        })
     }
 
     pub fn with_fast_path(self, fast_path: UseFastPath) -> Self {
@@ -210,12 +253,18 @@ impl Layout {
     /// Extends a layout that names no device to all devices. That also covers the frames that a
     /// bridge forwards, which the host itself never receives.
     pub fn everywhere(self) -> Self {
-        Self { is_everywhere: self.devices.is_empty(), ..self }
+        Self {
+            is_everywhere: self.devices.is_empty(),
+            ..self
+        }
     }
 
     /// A copy of this layout with other traffic settings.
     pub fn with_traffic(&self, traffic: Traffic) -> Result<Self, LayoutError> {
-        Ok(Self { traffic: traffic.normalize()?, ..self.clone() })
+        Ok(Self {
+            traffic: traffic.normalize()?,
+            ..self.clone()
+        })
     }
 
     /// The devices, sorted. If empty, all packets that the host receives are filtered.
@@ -259,7 +308,11 @@ impl Layout {
 
     /// The family of the table.
     pub(super) fn family(&self) -> TableFamily {
-        if self.is_on_devices() { TableFamily::Netdev } else { TableFamily::Inet }
+        if self.is_on_devices() {
+            TableFamily::Netdev
+        } else {
+            TableFamily::Inet
+        }
     }
 }
 
@@ -277,7 +330,13 @@ impl Traffic {
 
     /// Sorts and merges the ports, and checks that the kernel will accept them.
     fn normalize(self) -> Result<Self, LayoutError> {
-        let Self { sip_ports, block_ports, system_ports, rate_limited, closes_servers } = self;
+        let Self {
+            sip_ports,
+            block_ports,
+            system_ports,
+            rate_limited,
+            closes_servers,
+        } = self;
         let system_ports = merged_ports(&system_ports)?;
         let sip_ports = merged_ports(&sip_ports)?;
         let block_ports = merged_ports(&block_ports)?;
@@ -288,17 +347,33 @@ impl Traffic {
         if longest > MAX_BLOCK_PORT_RANGES {
             return Err(LayoutError::BlockPortRanges(longest));
         }
-        Ok(Self { sip_ports, block_ports, system_ports, rate_limited, closes_servers })
+        Ok(Self {
+            sip_ports,
+            block_ports,
+            system_ports,
+            rate_limited,
+            closes_servers,
+        })
     }
 }
 
 impl Default for Layout {
     fn default() -> Self {
-        let traffic = Traffic::of_sip(vec![PortRange { first: 5060, last: 5060 }]);
+        let traffic = Traffic::of_sip(vec![PortRange {
+            first: 5060,
+            last: 5060,
+        }]);
         let devices = Vec::new();
         let table = TableName::default();
         let awake = BTreeSet::new();
-        Self { devices, table, traffic, fast_path: UseFastPath::default(), is_everywhere: false, awake }
+        Self {
+            devices,
+            table,
+            traffic,
+            fast_path: UseFastPath::default(),
+            is_everywhere: false,
+            awake,
+        }
     }
 }
 
@@ -313,7 +388,9 @@ pub(super) fn merged_ports(ranges: &[PortRange]) -> Result<Vec<PortRange>, Layou
             return Err(LayoutError::PortOrder { first, last });
         }
         match merged.last_mut() {
-            Some(before) if first <= before.last.saturating_add(1) => before.last = before.last.max(last),
+            Some(before) if first <= before.last.saturating_add(1) => {
+                before.last = before.last.max(last)
+            }
             Some(_) | None => merged.push(range),
         }
     }
@@ -381,11 +458,30 @@ mod tests {
 
     #[test]
     fn names_that_could_leave_a_script_are_refused() {
-        for name in ["", "eth0;", "a b", "\"", "eth0\n", "-f", "*", "sixteen-bytes-xx", "é", ".."] {
-            assert_eq!(DeviceName::try_new(name), Err(LayoutError::Device(name.to_owned())), "{name}");
+        for name in [
+            "",
+            "eth0;",
+            "a b",
+            "\"",
+            "eth0\n",
+            "-f",
+            "*",
+            "sixteen-bytes-xx",
+            "é",
+            "..",
+        ] {
+            assert_eq!(
+                DeviceName::try_new(name),
+                Err(LayoutError::Device(name.to_owned())),
+                "{name}"
+            );
         }
         for name in ["", "4x", "a b", "a;", "a-b", "x\"", "überall"] {
-            assert_eq!(TableName::try_new(name), Err(LayoutError::Table(name.to_owned())), "{name}");
+            assert_eq!(
+                TableName::try_new(name),
+                Err(LayoutError::Table(name.to_owned())),
+                "{name}"
+            );
         }
         assert_eq!(
             DeviceName::try_new("br-0.100").map(|name| name.get().to_owned()),
@@ -393,19 +489,33 @@ mod tests {
         );
     }
 
-    fn with_ports(sip_ports: &[PortRange], block_ports: &[PortRange]) -> Result<Layout, LayoutError> {
+    fn with_ports(
+        sip_ports: &[PortRange],
+        block_ports: &[PortRange],
+    ) -> Result<Layout, LayoutError> {
         let sip_ports = sip_ports.to_vec();
         let block_ports = block_ports.to_vec();
-        Layout::default().with_traffic(Traffic { block_ports, ..Traffic::of_sip(sip_ports) })
+        Layout::default().with_traffic(Traffic {
+            block_ports,
+            ..Traffic::of_sip(sip_ports)
+        })
     }
 
     #[test]
     fn ports_are_sorted_and_joined() {
-        let given = [ports(5080, 5080), ports(5061, 5065), ports(5060, 5061), ports(65535, 65535)];
+        let given = [
+            ports(5080, 5080),
+            ports(5061, 5065),
+            ports(5060, 5061),
+            ports(65535, 65535),
+        ];
         let expected = [ports(5060, 5065), ports(5080, 5080), ports(65535, 65535)];
         let layout = with_ports(&given, &given).unwrap();
         assert_eq!(
-            (&layout.traffic().sip_ports[..], &layout.traffic().block_ports[..]),
+            (
+                &layout.traffic().sip_ports[..],
+                &layout.traffic().block_ports[..]
+            ),
             (&expected[..], &expected[..])
         );
     }
@@ -414,17 +524,27 @@ mod tests {
     fn ports_that_make_no_sense_are_refused() {
         let refused = |ranges: &[PortRange]| with_ports(ranges, &[]).unwrap_err();
         assert_eq!(refused(&[]), LayoutError::PortRanges(0));
-        assert_eq!(refused(&[ports(2, 1)]), LayoutError::PortOrder { first: 2, last: 1 });
+        assert_eq!(
+            refused(&[ports(2, 1)]),
+            LayoutError::PortOrder { first: 2, last: 1 }
+        );
         let many: Vec<PortRange> = (0..257).map(|at| ports(at * 10 + 1, at * 10 + 1)).collect();
         assert_eq!(refused(&many[..65]), LayoutError::PortRanges(65));
         assert!(with_ports(&many[..64], &many[..256]).is_ok());
-        assert_eq!(with_ports(&many[..64], &many).unwrap_err(), LayoutError::BlockPortRanges(257));
+        assert_eq!(
+            with_ports(&many[..64], &many).unwrap_err(),
+            LayoutError::BlockPortRanges(257)
+        );
     }
 
     #[test]
     fn devices_are_sorted_and_named_once() {
-        let layout =
-            Layout::try_new(&["wan1", "wan0", "wan1"], TableName::default(), &[ports(5060, 5060)]).unwrap();
+        let layout = Layout::try_new(
+            &["wan1", "wan0", "wan1"],
+            TableName::default(),
+            &[ports(5060, 5060)],
+        )
+        .unwrap();
         let names: Vec<&str> = layout.devices().iter().map(DeviceName::get).collect();
         assert_eq!(names, ["wan0", "wan1"]);
     }
@@ -432,10 +552,21 @@ mod tests {
     #[test]
     fn a_layout_from_another_process_is_checked_again() {
         use log_format::codec::{decode_state, encode_state};
-        let layout = Layout::default().everywhere().with_fast_path(UseFastPath::Auto);
-        assert_eq!(decode_state(&encode_state(&layout).unwrap()), Ok(layout.clone()));
-        let table = Unchecked { table: "a; flush ruleset".to_owned(), ..layout.clone().into() };
-        let device = Unchecked { devices: vec!["a\"".to_owned()], ..layout.into() };
+        let layout = Layout::default()
+            .everywhere()
+            .with_fast_path(UseFastPath::Auto);
+        assert_eq!(
+            decode_state(&encode_state(&layout).unwrap()),
+            Ok(layout.clone())
+        );
+        let table = Unchecked {
+            table: "a; flush ruleset".to_owned(),
+            ..layout.clone().into()
+        };
+        let device = Unchecked {
+            devices: vec!["a\"".to_owned()],
+            ..layout.into()
+        };
         for bad in [table, device] {
             assert!(decode_state::<Layout>(&encode_state(&bad).unwrap()).is_err());
         }

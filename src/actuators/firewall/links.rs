@@ -71,7 +71,10 @@ pub struct Device {
 impl Device {
     /// Another watched device on which a capture also sees this device's packets.
     pub fn covered_by<'a>(&self, watched: &'a [String]) -> Option<&'a str> {
-        watched.iter().find(|name| *name == "any" || self.seen_on.contains(name)).map(String::as_str)
+        watched
+            .iter()
+            .find(|name| *name == "any" || self.seen_on.contains(name))
+            .map(String::as_str)
     }
 }
 
@@ -85,26 +88,51 @@ pub fn devices() -> io::Result<Vec<Device>> {
     let device = |link: &Link| Device {
         addresses: addresses.remove(&link.number).unwrap_or_default(),
         name: link.name.clone(),
-        seen_on: seen_on(link, &links).into_iter().map(|other| other.name.clone()).collect(),
+        seen_on: seen_on(link, &links)
+            .into_iter()
+            .map(|other| other.name.clone())
+            .collect(),
     };
-    Ok(links.iter().filter(|link| link.kind != Kind::Loopback).map(device).collect())
+    Ok(links
+        .iter()
+        .filter(|link| link.kind != Kind::Loopback)
+        .map(device)
+        .collect())
 }
 
 /// The devices that show the packets of this one. A VLAN device takes its frames before the bridge
 /// of its NIC does, so that bridge is not among them.
 fn seen_on<'a>(link: &'a Link, links: &'a [Link]) -> Vec<&'a Link> {
-    let find = |number: Option<u32>| number.and_then(|number| links.iter().find(|other| other.number == number));
+    let find = |number: Option<u32>| {
+        number.and_then(|number| links.iter().find(|other| other.number == number))
+    };
     // A VRF or Open vSwitch is a master, too, but a capture on it lacks the frames of its ports.
-    let master = |port: &&Link| find(port.master).filter(|master| matches!(master.kind, Kind::Bridge | Kind::Uplink));
-    let lower = |upper: &&Link| if upper.kind == Kind::Vlan { find(upper.lower) } else { None };
-    let below = |upper: &Link| successors(lower(&upper), lower).take(MAX_STACKED).collect::<Vec<_>>();
-    let above: Vec<&Link> = successors(master(&link), master).take(MAX_STACKED).collect();
+    let master = |port: &&Link| {
+        find(port.master).filter(|master| matches!(master.kind, Kind::Bridge | Kind::Uplink))
+    };
+    let lower = |upper: &&Link| {
+        if upper.kind == Kind::Vlan {
+            find(upper.lower)
+        } else {
+            None
+        }
+    };
+    let below = |upper: &Link| {
+        successors(lower(&upper), lower)
+            .take(MAX_STACKED)
+            .collect::<Vec<_>>()
+    };
+    let above: Vec<&Link> = successors(master(&link), master)
+        .take(MAX_STACKED)
+        .collect();
     let mut found = [above.clone(), below(link)].concat();
     // A bridge that leads out only through VLANs of one NIC gets all outside traffic from it.
     let bridge = above.last().copied().unwrap_or(link);
     if bridge.kind == Kind::Bridge {
-        let mut nics =
-            links.iter().filter(|port| port.master == Some(bridge.number) && port.is_uplink()).map(below);
+        let mut nics = links
+            .iter()
+            .filter(|port| port.master == Some(bridge.number) && port.is_uplink())
+            .map(below);
         let first = nics.next().unwrap_or_default();
         found.extend(nics.fold(first, |mut shared, other| {
             shared.retain(|nic| other.contains(nic));
@@ -127,7 +155,9 @@ pub fn tunnelled_bridges() -> io::Result<Vec<String>> {
 
 pub(crate) fn links() -> io::Result<Vec<Link>> {
     // A name that is not UTF-8 could not be given back to the kernel.
-    let named = netlink::links()?.into_iter().filter(|link| !link.name.contains(char::REPLACEMENT_CHARACTER));
+    let named = netlink::links()?
+        .into_iter()
+        .filter(|link| !link.name.contains(char::REPLACEMENT_CHARACTER));
     Ok(named.map(classified).collect())
 }
 
@@ -143,10 +173,15 @@ fn classified(link: netlink::Link) -> Link {
         name: link.name,
         number: link.number,
         master: link.master,
-        lower: if link.peer_namespace.is_none() { link.parent } else { None },
+        lower: if link.peer_namespace.is_none() {
+            link.parent
+        } else {
+            None
+        },
         kind,
         has_ethernet: matches!(link.hardware, ETHERNET | LOOPBACK),
-        is_tunnelled: kind != Kind::Other && link.group == log_format::event::NetworkRouting::DEVICE_GROUP,
+        is_tunnelled: kind != Kind::Other
+            && link.group == log_format::event::NetworkRouting::DEVICE_GROUP,
         forwards: link.forwards,
     }
 }
@@ -176,22 +211,27 @@ mod tests {
             ("eth3", Kind::Uplink, 14, 0, ""),
             ("veth0", Kind::Other, 0, 15, ""),
         ];
-        let link = |((name, kind, master, lower, _), number): ((&str, Kind, u32, u32, &str), u32)| {
-            let [master, lower] = [master, lower].map(|number| Some(number).filter(|number| *number != 0));
-            Link {
-                name: name.to_owned(),
-                number,
-                master,
-                lower,
-                kind,
-                has_ethernet: true,
-                is_tunnelled: false,
-                forwards: false,
-            }
-        };
+        let link =
+            |((name, kind, master, lower, _), number): ((&str, Kind, u32, u32, &str), u32)| {
+                let [master, lower] =
+                    [master, lower].map(|number| Some(number).filter(|number| *number != 0));
+                Link {
+                    name: name.to_owned(),
+                    number,
+                    master,
+                    lower,
+                    kind,
+                    has_ethernet: true,
+                    is_tunnelled: false,
+                    forwards: false,
+                }
+            };
         let links: Vec<Link> = rows.into_iter().zip(1..).map(link).collect();
         for (link, (name, .., expected)) in links.iter().zip(rows) {
-            let names: Vec<&str> = seen_on(link, &links).iter().map(|device| device.name.as_str()).collect();
+            let names: Vec<&str> = seen_on(link, &links)
+                .iter()
+                .map(|device| device.name.as_str())
+                .collect();
             assert_eq!(names.join(" "), expected, "{name}");
         }
     }

@@ -69,9 +69,15 @@ impl Mirror {
     }
 
     /// The elements of a set from `first` to `last`, inclusive.
-    pub(super) fn between(&self, set: SetId, first: Single, last: Single) -> impl Iterator<Item = Single> {
+    pub(super) fn between(
+        &self,
+        set: SetId,
+        first: Single,
+        last: Single,
+    ) -> impl Iterator<Item = Single> {
         let held = self.singles.get(&set).into_iter();
-        held.flat_map(move |held| held.range(first..=last)).map(|(single, _)| *single)
+        held.flat_map(move |held| held.range(first..=last))
+            .map(|(single, _)| *single)
     }
 
     /// The expiry of an element; `None` if it is not in the set.
@@ -120,14 +126,21 @@ impl Mirror {
         }
     }
 
-    fn read(&mut self, netlink: &mut Netlink, table_ref: TableRef<'_>, now: Timestamp) -> Result<(), NetlinkError> {
+    fn read(
+        &mut self,
+        netlink: &mut Netlink,
+        table_ref: TableRef<'_>,
+        now: Timestamp,
+    ) -> Result<(), NetlinkError> {
         self.invalidate();
         for set in SetId::ALL {
             if !set.is_mirrored() {
                 continue;
             }
             let held = inspect::singles(netlink, table_ref, set)?;
-            let ends = held.into_iter().map(|(single, left)| (single, end_after(left, now)));
+            let ends = held
+                .into_iter()
+                .map(|(single, left)| (single, end_after(left, now)));
             self.singles.insert(set, ends.collect());
         }
         Ok(())
@@ -146,12 +159,20 @@ mod tests {
 
     const NOW: Timestamp = Timestamp::from_seconds(1_000);
     const BLOCKED: SetId = SetId::new(List::Blocked, Family::V4);
-    const SEVEN: Single = Single { at: 7, port: 0, to: 0 };
+    const SEVEN: Single = Single {
+        at: 7,
+        port: 0,
+        to: 0,
+    };
     const MINUTE: Option<Duration> = Some(Duration::from_secs(60));
 
     fn edit(want: Want) -> Edit {
         let range = Range::single("0.0.0.7".parse().unwrap());
-        Edit { set: BLOCKED, range, want }
+        Edit {
+            set: BLOCKED,
+            range,
+            want,
+        }
     }
 
     #[test]
@@ -178,7 +199,10 @@ mod tests {
         let mut mirror = Mirror::default();
         mirror.note(&edit(Want::Put { timeout: MINUTE }), Outcome::Renewed, NOW);
         mirror.forget_ended(NOW.after(Duration::from_secs(64)));
-        assert_eq!(mirror.end(BLOCKED, SEVEN), Some(Timestamp::from_seconds(1_060)));
+        assert_eq!(
+            mirror.end(BLOCKED, SEVEN),
+            Some(Timestamp::from_seconds(1_060))
+        );
         mirror.forget_ended(NOW.after(Duration::from_secs(65)));
         assert_eq!(mirror.end(BLOCKED, SEVEN), None);
     }

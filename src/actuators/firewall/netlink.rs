@@ -9,7 +9,7 @@ use plumbing::netlink::{Attributes, Body, Malformed, Message, Messages};
 use super::flows::Tracked;
 use super::parse::attributes_of;
 use super::sets::SetId;
-use super::wire::{ElementKey, Answer, ElementStep, Encoder, TableRef, Step, Verb, attribute};
+use super::wire::{Answer, ElementKey, ElementStep, Encoder, Step, TableRef, Verb, attribute};
 
 /// `NETLINK_NETFILTER`
 pub(super) const PROTOCOL: isize = 12;
@@ -108,10 +108,14 @@ impl Netlink {
     pub(super) fn open() -> Result<Self, NetlinkError> {
         let mut socket = Socket::new(PROTOCOL).map_err(NetlinkError::Open)?;
         socket.bind_auto().map_err(NetlinkError::Open)?;
-        socket.connect(&SocketAddr::new(0, 0)).map_err(NetlinkError::Open)?;
+        socket
+            .connect(&SocketAddr::new(0, 0))
+            .map_err(NetlinkError::Open)?;
         socket.set_non_blocking(true).map_err(NetlinkError::Open)?;
         socket.set_cap_ack(true).map_err(NetlinkError::Open)?;
-        socket.set_rx_buf_sz(RECEIVE_BUFFER).map_err(NetlinkError::Open)?;
+        socket
+            .set_rx_buf_sz(RECEIVE_BUFFER)
+            .map_err(NetlinkError::Open)?;
         Ok(Self {
             socket,
             sequence: 0,
@@ -132,7 +136,11 @@ impl Netlink {
         };
         let first = self.begin_batch();
         for (at, step) in steps.iter().enumerate() {
-            let answer = if at == last { Answer::Acknowledge } else { Answer::None };
+            let answer = if at == last {
+                Answer::Acknowledge
+            } else {
+                Answer::None
+            };
             let sequence = self.next_sequence();
             self.request.element(table_ref, *step, sequence, answer);
         }
@@ -157,7 +165,8 @@ impl Netlink {
         let first = self.begin_batch();
         for (set, step, addresses) in steps {
             let sequence = self.next_sequence();
-            self.request.addresses(table_ref, *set, *step, addresses, sequence);
+            self.request
+                .addresses(table_ref, *set, *step, addresses, sequence);
         }
         self.end_batch()?;
         self.read_transaction_reply(first, steps.len())
@@ -170,9 +179,9 @@ impl Netlink {
         self.end_batch()?;
         match self.read_transaction_reply(first, 1)? {
             Reply::Committed => Ok(()),
-            Reply::Refused(reasons) => {
-                Err(reasons.first().map_or(NetlinkError::Silent, |(_, number)| refused(*number)))
-            }
+            Reply::Refused(reasons) => Err(reasons
+                .first()
+                .map_or(NetlinkError::Silent, |(_, number)| refused(*number))),
             Reply::Overflow => Err(NetlinkError::Silent),
         }
     }
@@ -181,9 +190,10 @@ impl Netlink {
     /// same value twice means that there was no change in between.
     pub(super) fn foreign_changes(&mut self) -> Result<u32, NetlinkError> {
         let mut generation = None;
-        self.send_request(|request, sequence| request.get_generation(sequence), &mut |attributes| {
-            generation = attributes.number(attribute::GENERATION)
-        })?;
+        self.send_request(
+            |request, sequence| request.get_generation(sequence),
+            &mut |attributes| generation = attributes.number(attribute::GENERATION),
+        )?;
         let generation = generation.ok_or(NetlinkError::Silent)?;
         Ok(generation.wrapping_sub(self.commits))
     }
@@ -200,9 +210,10 @@ impl Netlink {
         mut read: impl FnMut(Attributes<'_>) -> T,
     ) -> Result<Option<T>, NetlinkError> {
         let mut found = None;
-        let asked = self.send_request(|request, sequence| request.get_table(table_ref, sequence), &mut |attributes| {
-            found = Some(read(attributes))
-        });
+        let asked = self.send_request(
+            |request, sequence| request.get_table(table_ref, sequence),
+            &mut |attributes| found = Some(read(attributes)),
+        );
         match asked {
             Ok(_) => Ok(found),
             Err(error) if error.is_not_found() => Ok(None),
@@ -211,8 +222,15 @@ impl Netlink {
     }
 
     /// Whether a set of single addresses has this one.
-    pub(super) fn has(&mut self, table_ref: TableRef<'_>, element: ElementKey) -> Result<bool, NetlinkError> {
-        match self.send_request(|request, sequence| request.get_element(table_ref, element, sequence), &mut |_| {}) {
+    pub(super) fn has(
+        &mut self,
+        table_ref: TableRef<'_>,
+        element: ElementKey,
+    ) -> Result<bool, NetlinkError> {
+        match self.send_request(
+            |request, sequence| request.get_element(table_ref, element, sequence),
+            &mut |_| {},
+        ) {
             Ok(_) => Ok(true),
             Err(error) if error.is_not_found() => Ok(false),
             Err(error) => Err(error),
@@ -252,12 +270,18 @@ where {
         &mut self,
         mut read: impl FnMut(Attributes<'_>) -> Option<Tracked>,
     ) -> Result<Vec<Tracked>, NetlinkError> {
-        self.listing(Encoder::dump_flows, |attributes, found| found.extend(read(attributes)))
+        self.listing(Encoder::dump_flows, |attributes, found| {
+            found.extend(read(attributes))
+        })
     }
 
     /// Deletes a conntrack entry.
     pub(super) fn delete_flow(&mut self, flow: &Tracked) -> Result<(), NetlinkError> {
-        self.send_request(|request, sequence| request.delete_flow(flow, sequence), &mut |_| {}).map(drop)
+        self.send_request(
+            |request, sequence| request.delete_flow(flow, sequence),
+            &mut |_| {},
+        )
+        .map(drop)
     }
 
     /// Repeats a listing until nothing has changed while the kernel listed.
@@ -294,7 +318,12 @@ where {
                 return Err(NetlinkError::Silent);
             }
             for message in Messages(&self.answer) {
-                let Message { sequence: about, body, interrupted, .. } = message?;
+                let Message {
+                    sequence: about,
+                    body,
+                    interrupted,
+                    ..
+                } = message?;
                 if about != sequence {
                     continue;
                 }
@@ -334,7 +363,9 @@ where {
             match self.receive() {
                 Ok(true) => {}
                 Ok(false) => break,
-                Err(NetlinkError::Receive(error)) if error.raw_os_error() == Some(errno::NO_BUFFERS) => {
+                Err(NetlinkError::Receive(error))
+                    if error.raw_os_error() == Some(errno::NO_BUFFERS) =>
+                {
                     self.discard()?;
                     return Ok(Reply::Overflow);
                 }
@@ -345,7 +376,9 @@ where {
                 let at = usize::try_from(sequence.wrapping_sub(first)).unwrap_or(usize::MAX);
                 match (body, at.checked_sub(1)) {
                     (Body::Refused(number), None) => return Err(refused(number)),
-                    (Body::Refused(number), Some(step)) if step < steps => reasons.push((step, number)),
+                    (Body::Refused(number), Some(step)) if step < steps => {
+                        reasons.push((step, number))
+                    }
                     (Body::Acknowledged, Some(step)) if step < steps => acknowledged = true,
                     (Body::Acknowledged | Body::Done | Body::Refused(_) | Body::Payload(_), _) => {}
                 }

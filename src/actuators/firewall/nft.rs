@@ -12,7 +12,12 @@ use std::thread;
 use std::time::Duration;
 
 /// Where distributions put the program. `PATH` is not searched.
-const PROGRAMS: [&str; 4] = ["/usr/sbin/nft", "/sbin/nft", "/usr/bin/nft", "/usr/local/sbin/nft"];
+const PROGRAMS: [&str; 4] = [
+    "/usr/sbin/nft",
+    "/sbin/nft",
+    "/usr/bin/nft",
+    "/usr/local/sbin/nft",
+];
 /// The interval at which the program is polled for its exit.
 const POLL: Duration = Duration::from_millis(1);
 /// The timeout in polls: 60 seconds, because a script may carry a full set of elements.
@@ -67,13 +72,21 @@ pub(super) fn run(script: &str) -> Result<(), NftError> {
     if status.success() {
         return written.map_err(failed);
     }
-    Err(NftError::Refused { program, status, error_output: error_output(child) })
+    Err(NftError::Refused {
+        program,
+        status,
+        error_output: error_output(child),
+    })
 }
 
 /// The output of the program's version option.
 pub(super) fn version() -> Result<String, NftError> {
     let program = program()?;
-    let said = Command::new(program).arg("--version").env_clear().current_dir("/").output();
+    let said = Command::new(program)
+        .arg("--version")
+        .env_clear()
+        .current_dir("/")
+        .output();
     let said = said.map_err(|source| NftError::Run { program, source })?;
     Ok(String::from_utf8_lossy(&said.stdout).trim().to_owned())
 }

@@ -37,7 +37,13 @@ impl Notices {
         loop {
             datagram.clear();
             match self.socket.recv(&mut datagram, 0) {
-                Ok(_) if Messages(&datagram).flatten().any(|message| self.concerns_table(&message)) => return Ok(()),
+                Ok(_)
+                    if Messages(&datagram)
+                        .flatten()
+                        .any(|message| self.concerns_table(&message)) =>
+                {
+                    return Ok(());
+                }
                 Ok(_) => {}
                 Err(error) if error.raw_os_error() == Some(errno::NO_BUFFERS) => return Ok(()),
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -58,8 +64,12 @@ impl Notices {
     }
 
     fn concerns_table(&self, message: &Message<'_>) -> bool {
-        let is_element = [Verb::NewElement, Verb::DeleteElement].map(Verb::number).contains(&message.kind);
-        let Body::Payload(thing) = message.body else { return false };
+        let is_element = [Verb::NewElement, Verb::DeleteElement]
+            .map(Verb::number)
+            .contains(&message.kind);
+        let Body::Payload(thing) = message.body else {
+            return false;
+        };
         !is_element && attributes_of(thing).text(attribute::TABLE) == Some(self.table.get())
     }
 }

@@ -102,9 +102,23 @@ pub(super) fn counter(attributes: Attributes<'_>) -> Option<(&str, u64, u64)> {
 pub(super) fn tracked(attributes: Attributes<'_>) -> Option<Tracked> {
     let original = attributes.inside(attribute::FLOW_ORIGINAL);
     let addresses = original.inside(attribute::FLOW_ADDRESSES);
-    let v4 = || Some(IpAddr::from(*addresses.value(attribute::FLOW_SOURCE4)?.first_chunk::<4>()?));
-    let v6 = || Some(IpAddr::from(*addresses.value(attribute::FLOW_SOURCE6)?.first_chunk::<16>()?));
-    let port = original.inside(attribute::FLOW_PROTOCOL).value(attribute::FLOW_PORT);
+    let v4 = || {
+        Some(IpAddr::from(
+            *addresses
+                .value(attribute::FLOW_SOURCE4)?
+                .first_chunk::<4>()?,
+        ))
+    };
+    let v6 = || {
+        Some(IpAddr::from(
+            *addresses
+                .value(attribute::FLOW_SOURCE6)?
+                .first_chunk::<16>()?,
+        ))
+    };
+    let port = original
+        .inside(attribute::FLOW_PROTOCOL)
+        .value(attribute::FLOW_PORT);
     Some(Tracked {
         source: v4().or_else(v6)?,
         port: port.and_then(|port| Some(u16::from_be_bytes(*port.first_chunk()?))),
@@ -127,7 +141,10 @@ pub(super) struct HeldElement {
 }
 
 /// The elements of one message about a set.
-pub(super) fn elements(attributes: Attributes<'_>, set: SetId) -> impl Iterator<Item = HeldElement> {
+pub(super) fn elements(
+    attributes: Attributes<'_>,
+    set: SetId,
+) -> impl Iterator<Item = HeldElement> {
     attributes
         .inside(attribute::LIST_ELEMENTS)
         .filter(|(kind, _)| *kind == attribute::LIST_ELEMENT)
@@ -135,28 +152,49 @@ pub(super) fn elements(attributes: Attributes<'_>, set: SetId) -> impl Iterator<
 }
 
 fn element(attributes: Attributes<'_>, set: SetId) -> Option<HeldElement> {
-    let value = attributes.inside(attribute::ELEMENT_KEY).value(attribute::DATA_VALUE)?;
+    let value = attributes
+        .inside(attribute::ELEMENT_KEY)
+        .value(attribute::DATA_VALUE)?;
     // An older table may have a set of the same name with other keys.
     if value.len() != set.key_bytes() as usize {
         return None;
     }
     let (at, rest) = split_address(value, set.family)?;
-    let (to, port) = if set.holds().has_destination() { split_address(rest, set.family)? } else { (0, rest) };
-    let port = port.first_chunk().map_or(0, |port| u16::from_be_bytes(*port));
+    let (to, port) = if set.holds().has_destination() {
+        split_address(rest, set.family)?
+    } else {
+        (0, rest)
+    };
+    let port = port
+        .first_chunk()
+        .map_or(0, |port| u16::from_be_bytes(*port));
     let flags = attributes.number(attribute::ELEMENT_FLAGS).unwrap_or(0);
-    let side = if flags & INTERVAL_END == 0 { Side::Opening } else { Side::Closing };
+    let side = if flags & INTERVAL_END == 0 {
+        Side::Opening
+    } else {
+        Side::Closing
+    };
     let left = attributes
         .long(attribute::ELEMENT_EXPIRATION)
         .or_else(|| attributes.long(attribute::ELEMENT_TIMEOUT))
         .map(Duration::from_millis);
-    Some(HeldElement { end: RangeEnd { at, side }, port, to, left })
+    Some(HeldElement {
+        end: RangeEnd { at, side },
+        port,
+        to,
+        left,
+    })
 }
 
 /// The address with which a key begins, as a number, and the rest of the key.
 fn split_address(key: &[u8], family: Family) -> Option<(u128, &[u8])> {
     match family {
-        Family::V4 => key.split_first_chunk().map(|(bytes, rest)| (u32::from_be_bytes(*bytes).into(), rest)),
-        Family::V6 => key.split_first_chunk().map(|(bytes, rest)| (u128::from_be_bytes(*bytes), rest)),
+        Family::V4 => key
+            .split_first_chunk()
+            .map(|(bytes, rest)| (u32::from_be_bytes(*bytes).into(), rest)),
+        Family::V6 => key
+            .split_first_chunk()
+            .map(|(bytes, rest)| (u128::from_be_bytes(*bytes), rest)),
     }
 }
 
@@ -174,6 +212,9 @@ mod tests {
         let mut bytes = 16_u16.to_ne_bytes().to_vec();
         bytes.extend_from_slice(&7_u16.to_ne_bytes());
         bytes.extend_from_slice(&[9, 1, 0xff, COMMENT, 5, b'd', b'r', b'o', b'p', 0, 0, 0]);
-        assert_eq!(comment(Attributes::of(&bytes), attribute::RULE_USERDATA), Some("drop"));
+        assert_eq!(
+            comment(Attributes::of(&bytes), attribute::RULE_USERDATA),
+            Some("drop")
+        );
     }
 }

@@ -16,11 +16,14 @@ const STATUS: &str = "/proc/thread-self/status";
 
 /// Whether this thread holds `CAP_NET_ADMIN`.
 pub(super) fn may_administer() -> io::Result<bool> {
-    Ok(effective_capabilities(&fs::read_to_string(STATUS)?).is_some_and(|mask| mask >> NET_ADMIN & 1 == 1))
+    Ok(effective_capabilities(&fs::read_to_string(STATUS)?)
+        .is_some_and(|mask| mask >> NET_ADMIN & 1 == 1))
 }
 
 fn effective_capabilities(status: &str) -> Option<u64> {
-    let mask = status.lines().find_map(|line| line.strip_prefix("CapEff:"))?;
+    let mask = status
+        .lines()
+        .find_map(|line| line.strip_prefix("CapEff:"))?;
     u64::from_str_radix(mask.trim(), 16).ok()
 }
 
@@ -30,7 +33,8 @@ mod tests {
 
     #[test]
     fn the_effective_mask_is_read_in_hexadecimal() {
-        let status = "Name:\tx\nCapPrm:\t0000000000000000\nCapEff:\t0000000000001000\nCapBnd:\tffff\n";
+        let status =
+            "Name:\tx\nCapPrm:\t0000000000000000\nCapEff:\t0000000000001000\nCapBnd:\tffff\n";
         assert_eq!(effective_capabilities(status), Some(1 << NET_ADMIN));
         assert_eq!(effective_capabilities("Name:\tx\n"), None);
     }

@@ -38,18 +38,30 @@ pub(super) struct Single {
 impl Single {
     /// One port of an address.
     pub(super) fn new(address: IpAddr, port: u16) -> Self {
-        Self { at: number(address), port, to: 0 }
+        Self {
+            at: number(address),
+            port,
+            to: 0,
+        }
     }
 
     /// This element, restricted to one destination.
     pub(super) fn to(self, destination: IpAddr) -> Self {
-        Self { to: number(destination), ..self }
+        Self {
+            to: number(destination),
+            ..self
+        }
     }
 }
 
 impl From<Single> for Range {
     fn from(Single { at, port, to }: Single) -> Self {
-        Self { first: at, last: at, port, to }
+        Self {
+            first: at,
+            last: at,
+            port,
+            to,
+        }
     }
 }
 
@@ -84,7 +96,12 @@ impl Range {
 
     /// The range between two addresses that are given as numbers, both included.
     pub(super) const fn between(first: u128, last: u128) -> Self {
-        Self { first, last, port: 0, to: 0 }
+        Self {
+            first,
+            last,
+            port: 0,
+            to: 0,
+        }
     }
 
     /// The range of one address.
@@ -94,14 +111,23 @@ impl Range {
 
     /// Converts a range of one address into a single element.
     pub(super) const fn only(self) -> Single {
-        Single { at: self.first, port: self.port, to: self.to }
+        Single {
+            at: self.first,
+            port: self.port,
+            to: self.to,
+        }
     }
 
     /// The ends, opening first. A range up to the family's last address has no closing end.
     pub(super) fn ends(self, family: Family) -> impl Iterator<Item = RangeEnd> {
-        let opening = RangeEnd { at: self.first, side: Side::Opening };
-        let closing = (self.last < family.last())
-            .then(|| RangeEnd { at: self.last.saturating_add(1), side: Side::Closing });
+        let opening = RangeEnd {
+            at: self.first,
+            side: Side::Opening,
+        };
+        let closing = (self.last < family.last()).then(|| RangeEnd {
+            at: self.last.saturating_add(1),
+            side: Side::Closing,
+        });
         std::iter::once(opening).chain(closing)
     }
 }
@@ -126,9 +152,10 @@ pub(super) fn address(family: Family, number: u128) -> IpAddr {
 pub(super) fn canonical(net: IpNet) -> IpNet {
     let net = net.trunc();
     let IpNet::V6(v6) = net else { return net };
-    let (Some(inner), Some(prefix)) =
-        (v6.network().to_ipv4_mapped(), v6.prefix_len().checked_sub(MAPPED_PREFIX))
-    else {
+    let (Some(inner), Some(prefix)) = (
+        v6.network().to_ipv4_mapped(),
+        v6.prefix_len().checked_sub(MAPPED_PREFIX),
+    ) else {
         return net;
     };
     Ipv4Net::new(inner, prefix).map_or(net, IpNet::V4)
@@ -169,7 +196,9 @@ impl Ranges {
 
     /// The ranges of a feed, which neither overlap nor touch already.
     pub(super) fn of_spans(spans: &[Span]) -> Self {
-        Self { last: spans.iter().map(|span| (span.first, span.last)).collect() }
+        Self {
+            last: spans.iter().map(|span| (span.first, span.last)).collect(),
+        }
     }
 
     /// Removes a network's addresses from the ranges.
@@ -191,12 +220,15 @@ impl Ranges {
     /// Whether one of the ranges contains the address.
     pub(super) fn hold(&self, address: IpAddr) -> bool {
         let number = number(address);
-        self.highest_from(number).is_some_and(|range| number <= range.last)
+        self.highest_from(number)
+            .is_some_and(|range| number <= range.last)
     }
 
     /// The ranges in order.
     pub(super) fn iter(&self) -> impl Iterator<Item = Range> {
-        self.last.iter().map(|(&first, &last)| Range::between(first, last))
+        self.last
+            .iter()
+            .map(|(&first, &last)| Range::between(first, last))
     }
 
     /// The highest range that begins at or below a number.
@@ -233,11 +265,16 @@ mod tests {
     use super::*;
 
     fn nets(text: &str) -> Vec<IpNet> {
-        text.split_whitespace().map(|net| net.parse().unwrap()).collect()
+        text.split_whitespace()
+            .map(|net| net.parse().unwrap())
+            .collect()
     }
 
     fn v4(first: &str, last: &str) -> Range {
-        Range::between(number(first.parse().unwrap()), number(last.parse().unwrap()))
+        Range::between(
+            number(first.parse().unwrap()),
+            number(last.parse().unwrap()),
+        )
     }
 
     fn ranges(text: &str) -> Ranges {
@@ -251,7 +288,10 @@ mod tests {
     #[test]
     fn networks_that_overlap_or_touch_become_one_range() {
         let ranges = ranges("10.1.0.0/16 11.0.0.0/8 10.0.0.0/8 192.0.2.0/25 10.2.0.0/16");
-        let expected = [v4("10.0.0.0", "11.255.255.255"), v4("192.0.2.0", "192.0.2.127")];
+        let expected = [
+            v4("10.0.0.0", "11.255.255.255"),
+            v4("192.0.2.0", "192.0.2.127"),
+        ];
         assert!(ranges.iter().eq(expected), "{ranges:?}");
     }
 
@@ -273,25 +313,42 @@ mod tests {
 
     #[test]
     fn ends_enclose_what_they_came_from() {
-        for text in ["0.0.0.0/0", "10.0.0.0/8 12.0.0.0/8 12.0.0.0/9", "255.0.0.0/8 0.0.0.0/8", ""] {
+        for text in [
+            "0.0.0.0/0",
+            "10.0.0.0/8 12.0.0.0/8 12.0.0.0/9",
+            "255.0.0.0/8 0.0.0.0/8",
+            "",
+        ] {
             let ranges = ranges(text);
-            let ends = ranges.iter().flat_map(|range| range.ends(Family::V4)).collect();
+            let ends = ranges
+                .iter()
+                .flat_map(|range| range.ends(Family::V4))
+                .collect();
             assert!(ranges.iter().eq(enclosed(ends, Family::V4)), "{text}");
         }
         let all = ranges("::/0");
-        assert_eq!(all.iter().flat_map(|range| range.ends(Family::V6)).count(), 1);
+        assert_eq!(
+            all.iter().flat_map(|range| range.ends(Family::V6)).count(),
+            1
+        );
     }
 
     #[test]
     fn a_closing_end_alone_says_nothing() {
-        let ends = vec![RangeEnd { at: 0, side: Side::Closing }];
+        let ends = vec![RangeEnd {
+            at: 0,
+            side: Side::Closing,
+        }];
         assert!(enclosed(ends, Family::V4).is_empty());
     }
 
     #[test]
     fn ranges_that_touch_in_the_kernel_stay_two() {
         let touching = [v4("10.0.0.0", "10.0.0.255"), v4("10.0.1.0", "10.0.1.255")];
-        let ends = touching.iter().flat_map(|range| range.ends(Family::V4)).collect();
+        let ends = touching
+            .iter()
+            .flat_map(|range| range.ends(Family::V4))
+            .collect();
         assert_eq!(enclosed(ends, Family::V4), BTreeSet::from(touching));
     }
 
@@ -300,7 +357,9 @@ mod tests {
         let ranges = ranges("10.0.0.0/8 192.0.2.7/32");
         let held = |text: &str| ranges.hold(text.parse().unwrap());
         assert!(held("10.0.0.0") && held("10.255.255.255") && held("192.0.2.7"));
-        assert!(!held("9.255.255.255") && !held("11.0.0.0") && !held("192.0.2.6") && !held("192.0.2.8"));
+        assert!(
+            !held("9.255.255.255") && !held("11.0.0.0") && !held("192.0.2.6") && !held("192.0.2.8")
+        );
     }
 
     #[test]

@@ -39,10 +39,10 @@ use log_format::event::PortRange;
 use sha2::{Digest, Sha256};
 
 use super::coverage::Coverage;
-use super::layout::{DeviceName, Layout, Traffic, merged_ports};
 use super::customer_script::{self, CUSTOMERS};
+use super::layout::{DeviceName, Layout, Traffic, merged_ports};
 use super::ranges::{Range, address};
-use super::sets::{Family, Holds, List, Meter, SetId, MeterKind};
+use super::sets::{Family, Holds, List, Meter, MeterKind, SetId};
 use super::wire::TableRef;
 
 /// The comment of the table: only a table that carries it is touched.
@@ -70,7 +70,10 @@ const DYNAMIC: u32 = 0x20;
 
 /// The rate limit for all unknown sources together at one flooded address. New phones and callers
 /// still get through, though slowly.
-const UNKNOWN_SOURCE_RATE: Rate = Rate { per_second: 20, burst: 100 };
+const UNKNOWN_SOURCE_RATE: Rate = Rate {
+    per_second: 20,
+    burst: 100,
+};
 
 struct Rate {
     per_second: u32,
@@ -97,36 +100,62 @@ pub(super) fn rules(layout: &Layout, repeats: &[DeviceName]) -> Vec<Rule> {
         MeterKind::Dns => layout.traffic().rate_limited.dns,
         MeterKind::UnknownSources => is_awake(List::Flooded),
     };
-    let sets = SetId::ALL.iter().filter(|set| set.list.woken_with().is_none_or(is_awake));
+    let sets = SetId::ALL
+        .iter()
+        .filter(|set| set.list.woken_with().is_none_or(is_awake));
     let mut rules = Vec::new();
     for set in sets {
         if *set == SetId::new(List::PartlyBlocked, Family::V4) {
-            rules
-                .push(Rule { comment: format!("ask {CUSTOMERS}"), statement: format!("jump {CUSTOMERS}") });
+            rules.push(Rule {
+                comment: format!("ask {CUSTOMERS}"),
+                statement: format!("jump {CUSTOMERS}"),
+            });
         }
         if set.list == List::BlockedNets {
             rules.extend(pass_other_ports(layout.traffic()));
         }
         rules.extend(rule(*set, &sip, &block).or_else(|| rule_at_systems(*set, &at_systems)));
-        if layout.traffic().closes_servers && matches!(set.list, List::Blocked | List::Provisional) {
-            let source = format!("{} saddr @{} fib daddr type != local", protocol(set.family), set.name());
+        if layout.traffic().closes_servers && matches!(set.list, List::Blocked | List::Provisional)
+        {
+            let source = format!(
+                "{} saddr @{} fib daddr type != local",
+                protocol(set.family),
+                set.name()
+            );
             rules.push(Rule {
                 comment: format!("drop {} to servers", set.name()),
                 ..drop_rule(set.name(), &source, "")
             });
         }
     }
-    let limits: Vec<Rule> = Meter::ALL.into_iter().filter(is_on).map(|meter| limit(meter, &sip)).collect();
-    if !limits.is_empty() { rules.extend(count_once(repeats)); }
+    let limits: Vec<Rule> = Meter::ALL
+        .into_iter()
+        .filter(is_on)
+        .map(|meter| limit(meter, &sip))
+        .collect();
+    if !limits.is_empty() {
+        rules.extend(count_once(repeats));
+    }
     rules.extend(limits);
     rules
 }
 
 /// Accepts audio and tunnels early. The later rules are all about signalling ports, unless blocks
 /// close everything.
-fn pass_other_ports(Traffic { sip_ports, block_ports, system_ports, .. }: &Traffic) -> Option<Rule> {
-    let limited = [DNS, TFTP].map(|port| PortRange { first: port, last: port });
-    let all = ports(&merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?);
+fn pass_other_ports(
+    Traffic {
+        sip_ports,
+        block_ports,
+        system_ports,
+        ..
+    }: &Traffic,
+) -> Option<Rule> {
+    let limited = [DNS, TFTP].map(|port| PortRange {
+        first: port,
+        last: port,
+    });
+    let all =
+        ports(&merged_ports(&[sip_ports, block_ports, system_ports, &limited[..]].concat()).ok()?);
     (!block_ports.is_empty()).then(|| Rule {
         comment: format!("accept udp except to {}", named(&all)),
         statement: format!("udp dport != {{ {all} }} accept"),
@@ -143,10 +172,13 @@ fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
             comment: format!("drop {name}"),
             statement: format!("{protocol} saddr . udp sport @{name} drop"),
         },
-        List::AllowedNets => {
-            Rule { comment: format!("accept {name}"), statement: format!("{protocol} saddr @{name} accept") }
+        List::AllowedNets => Rule {
+            comment: format!("accept {name}"),
+            statement: format!("{protocol} saddr @{name} accept"),
+        },
+        List::Denied | List::DeniedNets => {
+            drop_rule(name, &format!("{protocol} saddr @{name}"), "")
         }
-        List::Denied | List::DeniedNets => drop_rule(name, &format!("{protocol} saddr @{name}"), ""),
         List::Blocked | List::Provisional | List::PartlyBlocked | List::BlockedNets => {
             drop_rule(name, &format!("{protocol} saddr @{name}"), block)
         }
@@ -154,7 +186,10 @@ fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
         // `home`, the set of registered sources.
         List::Feeds | List::FeedNets => {
             let Rule { comment, statement } = drop_unless_home(set, block);
-            Rule { comment: format!("{comment} -home"), statement }
+            Rule {
+                comment: format!("{comment} -home"),
+                statement,
+            }
         }
         // Before connection tracking, a later fragment has no port, so no block of a port matches
         // it.
@@ -169,9 +204,11 @@ fn rule(set: SetId, sip: &str, block: &str) -> Option<Rule> {
             drop_rule(name, &source, block)
         }
         List::SoftPairs => drop_rule(name, &format!("{pair} @{name}"), sip),
-        List::PairPorts => {
-            drop_rule(name, &format!("meta l4proto {{ tcp, udp }} {pair} . th sport @{name}"), sip)
-        }
+        List::PairPorts => drop_rule(
+            name,
+            &format!("meta l4proto {{ tcp, udp }} {pair} . th sport @{name}"),
+            sip,
+        ),
         List::Home | List::Flooded | List::OfCountry(_) => return None,
         List::SystemPorts | List::AroundPhones | List::SparedPhones => return None,
         List::Countries => drop_unless_home(set, block),
@@ -183,7 +220,11 @@ fn drop_unless_home(set: SetId, ports: &str) -> Rule {
     let name = set.name();
     let protocol = protocol(set.family);
     let home = SetId::new(List::Home, set.family).name();
-    drop_rule(name, &format!("{protocol} saddr @{name} {protocol} saddr != @{home}"), ports)
+    drop_rule(
+        name,
+        &format!("{protocol} saddr @{name} {protocol} saddr != @{home}"),
+        ports,
+    )
 }
 
 /// The rule of a set of blocks at one system. Its own set comes first, so that any other packet
@@ -193,7 +234,11 @@ fn rule_at_systems(set: SetId, ports: &str) -> Option<Rule> {
     let protocol = protocol(set.family);
     let phone = format!("{protocol} saddr . {protocol} daddr . th sport");
     let source = if set.list == List::AroundPhones {
-        let site = if set.family == Family::V6 { " & ffff:ffff:ffff:ffff::" } else { "" };
+        let site = if set.family == Family::V6 {
+            " & ffff:ffff:ffff:ffff::"
+        } else {
+            ""
+        };
         let spared = SetId::new(List::SparedPhones, set.family).name();
         format!("{protocol} saddr{site} . {protocol} daddr @{name} {phone} != @{spared}")
     } else {
@@ -266,7 +311,8 @@ fn limit(meter: Meter, sip: &str) -> Rule {
 fn limit_unknown_sources(meter: Meter, sip: &str) -> Rule {
     let name = meter.name();
     let protocol = protocol(meter.family);
-    let [flooded, home] = [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
+    let [flooded, home] =
+        [List::Flooded, List::Home].map(|list| SetId::new(list, meter.family).name());
     let Rate { per_second, burst } = UNKNOWN_SOURCE_RATE;
     Rule {
         comment: format!("limit {name} {per_second}+{burst} to {}", named(sip)),
@@ -291,7 +337,10 @@ fn named(ports: &str) -> String {
         return ports.to_owned();
     }
     let hash = data_encoding::HEXLOWER.encode(Sha256::digest(ports).split_at(8).0);
-    format!("{}... {hash}", ports.get(..NAMED_PORTS / 2).unwrap_or_default())
+    format!(
+        "{}... {hash}",
+        ports.get(..NAMED_PORTS / 2).unwrap_or_default()
+    )
 }
 
 /// Ports as nft writes them.
@@ -309,7 +358,9 @@ pub(super) fn ports(ranges: &[PortRange]) -> String {
 /// The flags of a set, in the kernel's numbers.
 pub(super) const fn set_flags(set: SetId) -> u32 {
     match set.holds() {
-        Holds::TimedAddresses | Holds::TimedPorts | Holds::TimedPairs | Holds::TimedPairPorts => TIMEOUT,
+        Holds::TimedAddresses | Holds::TimedPorts | Holds::TimedPairs | Holds::TimedPairPorts => {
+            TIMEOUT
+        }
         Holds::Addresses => 0,
         Holds::Ranges => INTERVAL,
     }
@@ -320,7 +371,9 @@ pub(super) const fn counts(set: SetId) -> bool {
     match set.list {
         List::Probe | List::AllowedNets | List::Home | List::Flooded | List::OfCountry(_) => false,
         List::Denied | List::DeniedNets | List::PortBlocks | List::Feeds | List::FeedNets => true,
-        List::Blocked | List::BlockedNets | List::Provisional | List::Soft | List::Countries => true,
+        List::Blocked | List::BlockedNets | List::Provisional | List::Soft | List::Countries => {
+            true
+        }
         List::Pairs | List::SoftPairs | List::PairPorts | List::PartlyBlocked => true,
         List::SystemPorts | List::AroundPhones => true,
         List::SparedPhones => false,
@@ -329,17 +382,30 @@ pub(super) const fn counts(set: SetId) -> bool {
 
 /// The counters of the drop rules, in the order of decision.
 pub(super) fn counters() -> impl Iterator<Item = &'static str> {
-    let sets = SetId::ALL.into_iter().filter(|set| counts(*set)).map(SetId::name);
-    sets.chain(Meter::ALL.into_iter().map(Meter::name)).chain(customer_script::COUNTERS)
+    let sets = SetId::ALL
+        .into_iter()
+        .filter(|set| counts(*set))
+        .map(SetId::name);
+    sets.chain(Meter::ALL.into_iter().map(Meter::name))
+        .chain(customer_script::COUNTERS)
 }
 
 /// Every set: its name, flags, bytes of a key, and size.
 pub(super) fn definitions() -> impl Iterator<Item = (&'static str, (u32, u32, u32))> {
-    let sets = SetId::ALL.into_iter().map(|set| (set.name(), (set_flags(set), set.key_bytes(), set.size())));
+    let sets = SetId::ALL
+        .into_iter()
+        .map(|set| (set.name(), (set_flags(set), set.key_bytes(), set.size())));
     let meters = Meter::ALL.into_iter();
-    sets.chain(
-        meters.map(|meter| (meter.name(), (TIMEOUT | DYNAMIC, meter.family.address_bytes(), meter.size()))),
-    )
+    sets.chain(meters.map(|meter| {
+        (
+            meter.name(),
+            (
+                TIMEOUT | DYNAMIC,
+                meter.family.address_bytes(),
+                meter.size(),
+            ),
+        )
+    }))
 }
 
 /// Writes one transaction.
@@ -350,7 +416,9 @@ pub(super) struct Script {
 
 impl Script {
     pub(super) const fn new() -> Self {
-        Self { text: String::new() }
+        Self {
+            text: String::new(),
+        }
     }
 
     pub(super) fn text(&self) -> &str {
@@ -359,16 +427,28 @@ impl Script {
 
     /// Deletes an existing table of ours.
     pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>) {
-        self.line(format_args!("delete table {} {}", table_ref.family.name(), table_ref.table));
+        self.line(format_args!(
+            "delete table {} {}",
+            table_ref.family.name(),
+            table_ref.table
+        ));
     }
 
     /// The table with its sets, counters and rules. What exists already and is equal keeps its
     /// elements and counts; the chain is rebuilt. Without a device there is no chain: the sets wait
     /// for one.
-    pub(super) fn build(&mut self, layout: &Layout, Coverage { hooked, repeats, .. }: &Coverage) {
+    pub(super) fn build(
+        &mut self,
+        layout: &Layout,
+        Coverage {
+            hooked, repeats, ..
+        }: &Coverage,
+    ) {
         let family = layout.family().name();
         let table = layout.table().get();
-        self.line(format_args!("add table {family} {table} {{ comment \"{MARK}\"; }}"));
+        self.line(format_args!(
+            "add table {family} {table} {{ comment \"{MARK}\"; }}"
+        ));
         for set in SetId::ALL {
             self.set(layout, set);
         }
@@ -399,13 +479,20 @@ impl Script {
             "add chain {family} {table} {CHAIN} {{ type filter hook {hook}{devices} priority {priority}; policy accept; }}"
         ));
         for Rule { comment, statement } in rules(layout, repeats) {
-            self.line(format_args!("add rule {family} {table} {CHAIN} {statement} comment \"{comment}\""));
+            self.line(format_args!(
+                "add rule {family} {table} {CHAIN} {statement} comment \"{comment}\""
+            ));
         }
     }
 
-    /// Makes the chain [`TRANSLATED`] drop what leaves through these bridges; without any, removes it.
+    /// Makes the chain [`TRANSLATED`] drop what leaves through these bridges; without any, removes
+    /// it.
     pub(super) fn translated(&mut self, layout: &Layout, bridges: &[DeviceName]) {
-        let chain = format!("{} {} {TRANSLATED}", layout.family().name(), layout.table().get());
+        let chain = format!(
+            "{} {} {TRANSLATED}",
+            layout.family().name(),
+            layout.table().get()
+        );
         for verb in ["add", "flush", "delete"] {
             self.line(format_args!("{verb} chain {chain}"));
         }
@@ -423,7 +510,9 @@ impl Script {
             if let Some(Rule { comment, statement }) =
                 rule(set, "", "").or_else(|| rule_at_systems(set, &at_systems))
             {
-                self.line(format_args!("add rule {chain} {statement} comment \"{comment}\""));
+                self.line(format_args!(
+                    "add rule {chain} {statement} comment \"{comment}\""
+                ));
             }
         }
     }
@@ -436,7 +525,9 @@ impl Script {
             let list: Vec<String> = some.iter().map(|element| element.text(set)).collect();
             let name = set.name();
             let list = list.join(", ");
-            self.line(format_args!("add element {family} {table} {name} {{ {list} }}"));
+            self.line(format_args!(
+                "add element {family} {table} {name} {{ {list} }}"
+            ));
         }
     }
 
@@ -445,16 +536,26 @@ impl Script {
         let family = layout.family().name();
         let table = layout.table().get();
         let name = set.name();
-        let size = if set.size() == 0 { String::new() } else { format!(" size {};", set.size()) };
+        let size = if set.size() == 0 {
+            String::new()
+        } else {
+            format!(" size {};", set.size())
+        };
         let kind = kind(set.family);
-        let to = if set.holds().has_destination() { format!(" . {kind}") } else { String::new() };
+        let to = if set.holds().has_destination() {
+            format!(" . {kind}")
+        } else {
+            String::new()
+        };
         let flags = match set.holds() {
             Holds::TimedAddresses | Holds::TimedPairs => "; flags timeout;",
             Holds::TimedPorts | Holds::TimedPairPorts => " . inet_service; flags timeout;",
             Holds::Addresses => ";",
             Holds::Ranges => "; flags interval;",
         };
-        self.line(format_args!("add set {family} {table} {name} {{ type {kind}{to}{flags}{size} }}"));
+        self.line(format_args!(
+            "add set {family} {table} {name} {{ type {kind}{to}{flags}{size} }}"
+        ));
         if counts(set) {
             self.line(format_args!("add counter {family} {table} {name}"));
         }
@@ -485,7 +586,12 @@ pub(super) struct Element {
 
 impl Element {
     fn text(&self, set: SetId) -> String {
-        let Range { first, last, port, to } = self.range;
+        let Range {
+            first,
+            last,
+            port,
+            to,
+        } = self.range;
         let mut text = address(set.family, first).to_string();
         if last != first {
             text = format!("{text}-{}", address(set.family, last));
@@ -519,14 +625,26 @@ mod tests {
     use super::*;
 
     fn on_two_devices() -> Layout {
-        let ports = [PortRange { first: 5060, last: 5061 }, PortRange { first: 5080, last: 5080 }];
+        let ports = [
+            PortRange {
+                first: 5060,
+                last: 5061,
+            },
+            PortRange {
+                first: 5080,
+                last: 5080,
+            },
+        ];
         Layout::try_new(&["wan0", "wan1.7"], TableName::default(), &ports).unwrap()
     }
 
     #[test]
     fn only_a_probe_precedes_the_allowlist() {
         let layout = on_two_devices().with_awake([List::Probe, List::Flooded].into());
-        let comments: Vec<String> = rules(&layout, &[]).into_iter().map(|rule| rule.comment).collect();
+        let comments: Vec<String> = rules(&layout, &[])
+            .into_iter()
+            .map(|rule| rule.comment)
+            .collect();
         assert_eq!(
             comments,
             [
@@ -566,8 +684,16 @@ mod tests {
     #[test]
     fn a_blocked_network_loses_the_ports_of_blocks_and_a_denied_one_all() {
         let layout = on_two_devices();
-        let block_ports = vec![PortRange { first: 69, last: 69 }];
-        let layout = layout.with_traffic(Traffic { block_ports, ..layout.traffic().clone() }).unwrap();
+        let block_ports = vec![PortRange {
+            first: 69,
+            last: 69,
+        }];
+        let layout = layout
+            .with_traffic(Traffic {
+                block_ports,
+                ..layout.traffic().clone()
+            })
+            .unwrap();
         let rules = rules(&layout, &[]);
         let has = |comment: &str| rules.iter().any(|rule| rule.comment == comment);
         assert!(has("drop blocked_nets6 to 69") && has("drop denied_nets6"));
@@ -576,23 +702,46 @@ mod tests {
     #[test]
     fn audio_skips_only_rules_about_other_ports() {
         let layout = on_two_devices().with_awake(SetId::ALL.map(|set| set.list).into());
-        let block_ports = vec![PortRange { first: 443, last: 443 }];
-        let layout = layout.with_traffic(Traffic { block_ports, ..layout.traffic().clone() }).unwrap();
+        let block_ports = vec![PortRange {
+            first: 443,
+            last: 443,
+        }];
+        let layout = layout
+            .with_traffic(Traffic {
+                block_ports,
+                ..layout.traffic().clone()
+            })
+            .unwrap();
         let rules = rules(&layout, &[]);
-        let mut later = rules.iter().skip_while(|rule| !rule.comment.starts_with("accept udp"));
-        assert_eq!(later.next().unwrap().statement, "udp dport != { 53,69,443,5060-5061,5080 } accept");
-        assert_eq!(later.find(|rule| !rule.statement.contains(" dport { ")), None);
+        let mut later = rules
+            .iter()
+            .skip_while(|rule| !rule.comment.starts_with("accept udp"));
+        assert_eq!(
+            later.next().unwrap().statement,
+            "udp dport != { 53,69,443,5060-5061,5080 } accept"
+        );
+        assert_eq!(
+            later.find(|rule| !rule.statement.contains(" dport { ")),
+            None
+        );
     }
 
     #[test]
     fn the_longest_comment_fits_into_the_kernel() {
         for count in 1..=64 {
-            let ports: Vec<PortRange> =
-                (0..count).map(|at| PortRange { first: 10_000 + 10 * at, last: 10_005 + 10 * at }).collect();
+            let ports: Vec<PortRange> = (0..count)
+                .map(|at| PortRange {
+                    first: 10_000 + 10 * at,
+                    last: 10_005 + 10 * at,
+                })
+                .collect();
             let comments = |ports: &[PortRange]| -> Vec<String> {
                 let layout = Layout::try_new(&[], TableName::default(), ports).unwrap();
                 let layout = layout.with_awake([List::Probe, List::Flooded].into());
-                rules(&layout, &[]).into_iter().map(|rule| rule.comment).collect()
+                rules(&layout, &[])
+                    .into_iter()
+                    .map(|rule| rule.comment)
+                    .collect()
             };
             let named = comments(&ports);
             assert!(named.iter().all(|comment| comment.len() < 128), "{named:?}");
@@ -607,7 +756,13 @@ mod tests {
         let layout = on_two_devices();
         let mut script = Script::new();
         let hooked = layout.devices().to_vec();
-        script.build(&layout, &Coverage { hooked, ..Coverage::default() });
+        script.build(
+            &layout,
+            &Coverage {
+                hooked,
+                ..Coverage::default()
+            },
+        );
         let expected = include_str!("script_golden.nft");
         assert_eq!(script.text(), expected);
     }
@@ -616,7 +771,11 @@ mod tests {
     fn without_a_device_that_is_there_no_chain_is_made() {
         let mut script = Script::new();
         script.build(&on_two_devices(), &Coverage::default());
-        assert!(script.text().ends_with("delete chain netdev palisade ingress\n"));
+        assert!(
+            script
+                .text()
+                .ends_with("delete chain netdev palisade ingress\n")
+        );
     }
 
     #[test]
@@ -624,8 +783,15 @@ mod tests {
         let bridge = [DeviceName::try_new("vmbr0").unwrap()];
         let layout = on_two_devices().with_awake([List::Flooded].into());
         let rules = rules(&layout, &bridge);
-        let at = |comment: &str| rules.iter().position(|rule| rule.comment.starts_with(comment)).unwrap();
-        assert!(at("drop countries6") < at("count once vmbr0") && at("count once vmbr0") < at("limit "));
+        let at = |comment: &str| {
+            rules
+                .iter()
+                .position(|rule| rule.comment.starts_with(comment))
+                .unwrap()
+        };
+        assert!(
+            at("drop countries6") < at("count once vmbr0") && at("count once vmbr0") < at("limit ")
+        );
     }
 
     #[test]
@@ -640,10 +806,23 @@ mod tests {
         script.elements(
             &Layout::default(),
             narrow,
-            &[Element { range: Range { port: 5071, ..range }, timeout }],
+            &[Element {
+                range: Range {
+                    port: 5071,
+                    ..range
+                },
+                timeout,
+            }],
         );
         let nets = SetId::new(List::DeniedNets, Family::V6);
-        script.elements(&Layout::default(), nets, &[Element { range: Range::between(1, 2), timeout: None }]);
+        script.elements(
+            &Layout::default(),
+            nets,
+            &[Element {
+                range: Range::between(1, 2),
+                timeout: None,
+            }],
+        );
         assert_eq!(
             script.text(),
             "add element inet palisade blocked4 { 192.0.2.1 timeout 1500ms }\n\

@@ -108,9 +108,11 @@ impl List {
         match self {
             Self::Probe | Self::Flooded | Self::PartlyBlocked => Some(self),
             Self::Pairs | Self::SoftPairs | Self::PairPorts => Some(Self::Pairs),
-            Self::AllowedNets | Self::Denied | Self::DeniedNets | Self::BlockedNets | Self::PortBlocks => {
-                None
-            }
+            Self::AllowedNets
+            | Self::Denied
+            | Self::DeniedNets
+            | Self::BlockedNets
+            | Self::PortBlocks => None,
             Self::Blocked | Self::Provisional | Self::Soft | Self::Feeds | Self::FeedNets => None,
             Self::Home | Self::Countries | Self::OfCountry(_) => None,
             Self::SystemPorts | Self::AroundPhones | Self::SparedPhones => None,
@@ -291,9 +293,11 @@ impl SetId {
 
     pub(super) const fn holds(self) -> Holds {
         match self.list {
-            List::AllowedNets | List::DeniedNets | List::BlockedNets | List::FeedNets | List::Countries => {
-                Holds::Ranges
-            }
+            List::AllowedNets
+            | List::DeniedNets
+            | List::BlockedNets
+            | List::FeedNets
+            | List::Countries => Holds::Ranges,
             List::OfCountry(_) => Holds::Ranges,
             List::PartlyBlocked => Holds::TimedAddresses,
             List::Denied | List::Feeds => Holds::Addresses,
@@ -349,14 +353,21 @@ impl SetId {
 /// The name of a country's set, such as `partitions_de4`.
 fn name_of_country(country: Option<Country>, family: Family) -> &'static str {
     static NAMES: LazyLock<Vec<[String; 2]>> = LazyLock::new(|| {
-        let codes = ('a'..='z').flat_map(|first| ('a'..='z').map(move |second| format!("{first}{second}")));
+        let codes =
+            ('a'..='z').flat_map(|first| ('a'..='z').map(move |second| format!("{first}{second}")));
         let codes = codes.chain(["known".to_owned()]);
-        codes.map(|code| [4, 6].map(|version| format!("partitions_{code}{version}"))).collect()
+        codes
+            .map(|code| [4, 6].map(|version| format!("partitions_{code}{version}")))
+            .collect()
     });
     let index = country.map(<[u8; 2]>::from).map(|letters| {
-        letters.iter().fold(0, |index, letter| index * 26 + usize::from(letter.saturating_sub(b'A')))
+        letters.iter().fold(0, |index, letter| {
+            index * 26 + usize::from(letter.saturating_sub(b'A'))
+        })
     });
-    let Some([v4, v6]) = index.and_then(|index| NAMES.get(index)).or(NAMES.last()) else { return "" };
+    let Some([v4, v6]) = index.and_then(|index| NAMES.get(index)).or(NAMES.last()) else {
+        return "";
+    };
     if family == Family::V4 { v4 } else { v6 }
 }
 
@@ -378,12 +389,30 @@ pub(super) struct Meter {
 
 impl Meter {
     pub(super) const ALL: [Self; 6] = [
-        Self { meter_kind: MeterKind::Tftp, family: Family::V4 },
-        Self { meter_kind: MeterKind::Tftp, family: Family::V6 },
-        Self { meter_kind: MeterKind::Dns, family: Family::V4 },
-        Self { meter_kind: MeterKind::Dns, family: Family::V6 },
-        Self { meter_kind: MeterKind::UnknownSources, family: Family::V4 },
-        Self { meter_kind: MeterKind::UnknownSources, family: Family::V6 },
+        Self {
+            meter_kind: MeterKind::Tftp,
+            family: Family::V4,
+        },
+        Self {
+            meter_kind: MeterKind::Tftp,
+            family: Family::V6,
+        },
+        Self {
+            meter_kind: MeterKind::Dns,
+            family: Family::V4,
+        },
+        Self {
+            meter_kind: MeterKind::Dns,
+            family: Family::V6,
+        },
+        Self {
+            meter_kind: MeterKind::UnknownSources,
+            family: Family::V4,
+        },
+        Self {
+            meter_kind: MeterKind::UnknownSources,
+            family: Family::V6,
+        },
     ];
 
     /// The set's name in the kernel; its drop counter has the same name.

@@ -17,7 +17,7 @@ use std::time::Duration;
 use super::netlink::{Netlink, NetlinkError, Reply, errno};
 use super::ranges::Range;
 use super::sets::{Holds, SetId};
-use super::wire::{ElementStep, TableRef, Step};
+use super::wire::{ElementStep, Step, TableRef};
 
 /// The maximum number of edits in one transaction. With three steps of 128 bytes each, they stay
 /// below the 208 KiB that a socket usually sends at once. A transaction with more bytes than the
@@ -133,7 +133,9 @@ fn settle_some(
             }
             Reply::Refused(reasons) => {
                 for (step, number) in reasons {
-                    let Some(&owner) = owners.get(step) else { continue };
+                    let Some(&owner) = owners.get(step) else {
+                        continue;
+                    };
                     let (Some(edit), Some(form)) = (edits.get(owner), forms.get_mut(owner)) else {
                         continue;
                     };
@@ -182,17 +184,24 @@ fn next_form(set: SetId, form: Form, number: i32) -> Result<Form, TransactionErr
             | Holds::Addresses => Ok(Form::Put { timeout }),
             Holds::Ranges => Err(refused(set, number)),
         },
-        (Form::Add { .. } | Form::Put { .. }, errno::NOT_FOUND) => Err(TransactionError::NoSet(set.name())),
+        (Form::Add { .. } | Form::Put { .. }, errno::NOT_FOUND) => {
+            Err(TransactionError::NoSet(set.name()))
+        }
         (Form::Add { .. } | Form::Put { .. }, errno::FULL) => Ok(Form::Left),
         (Form::Gone, errno::FULL) => Ok(Form::Remove),
         (Form::Gone | Form::Remove, errno::NOT_FOUND) => Ok(Form::Done),
         (Form::Done | Form::Left, _) => Ok(form),
-        (Form::Add { .. } | Form::Put { .. } | Form::Gone | Form::Remove, _) => Err(refused(set, number)),
+        (Form::Add { .. } | Form::Put { .. } | Form::Gone | Form::Remove, _) => {
+            Err(refused(set, number))
+        }
     }
 }
 
 fn refused(set: SetId, number: i32) -> TransactionError {
-    TransactionError::Refused { set: set.name(), source: std::io::Error::from_raw_os_error(number) }
+    TransactionError::Refused {
+        set: set.name(),
+        source: std::io::Error::from_raw_os_error(number),
+    }
 }
 
 /// The steps of all edits, and to which edit each of them belongs.
@@ -200,9 +209,18 @@ fn steps(edits: &[Edit], forms: &[Form]) -> (Vec<ElementStep>, Vec<usize>) {
     let mut steps = Vec::with_capacity(edits.len());
     let mut owners = Vec::with_capacity(edits.len());
     for (owner, (edit, form)) in edits.iter().zip(forms).enumerate() {
-        let Edit { set, range, want: _ } = *edit;
+        let Edit {
+            set,
+            range,
+            want: _,
+        } = *edit;
         let those = form_steps(set, *form);
-        steps.extend(those.into_iter().flatten().map(|step| ElementStep { set, range, step }));
+        steps.extend(
+            those
+                .into_iter()
+                .flatten()
+                .map(|step| ElementStep { set, range, step }),
+        );
         owners.resize(steps.len(), owner);
     }
     (steps, owners)
@@ -214,7 +232,11 @@ const fn form_steps(set: SetId, form: Form) -> [Option<Step>; 3] {
         (
             Form::Put { timeout },
             Holds::TimedAddresses | Holds::TimedPorts | Holds::TimedPairs | Holds::TimedPairPorts,
-        ) => [Some(Step::Touch), Some(Step::Remove), Some(Step::Add { timeout })],
+        ) => [
+            Some(Step::Touch),
+            Some(Step::Remove),
+            Some(Step::Add { timeout }),
+        ],
         (Form::Put { .. }, Holds::Addresses) => [Some(Step::Touch), None, None],
         (Form::Add { timeout }, _) | (Form::Put { timeout }, Holds::Ranges) => {
             [Some(Step::Add { timeout }), None, None]
@@ -268,9 +290,16 @@ mod tests {
     #[test]
     fn all_steps_of_an_edit_belong_to_it() {
         let range = Range::between(1, 1);
-        let edit = |want| Edit { set: BLOCKED, range, want };
-        let edits =
-            [edit(Want::Gone), edit(Want::Put { timeout: TIMEOUT }), edit(Want::Added { timeout: TIMEOUT })];
+        let edit = |want| Edit {
+            set: BLOCKED,
+            range,
+            want,
+        };
+        let edits = [
+            edit(Want::Gone),
+            edit(Want::Put { timeout: TIMEOUT }),
+            edit(Want::Added { timeout: TIMEOUT }),
+        ];
         let forms: Vec<Form> = edits.iter().map(|edit| first_form(edit.want)).collect();
         let (steps, owners) = steps(&edits, &forms);
         assert_eq!(owners, [0, 0, 1, 1, 1, 2]);
@@ -282,6 +311,9 @@ mod tests {
         let put = Form::Put { timeout: None };
         let denied = SetId::new(List::Denied, Family::V6);
         assert_eq!(form_steps(denied, put), [Some(Step::Touch), None, None]);
-        assert_eq!(form_steps(NETS, Form::Gone), [Some(Step::Remove), None, None]);
+        assert_eq!(
+            form_steps(NETS, Form::Gone),
+            [Some(Step::Remove), None, None]
+        );
     }
 }

@@ -237,26 +237,49 @@ impl Encoder {
     pub(super) fn addresses(
         &mut self,
         table_ref: TableRef<'_>,
-        set: SetId, step: Step,
+        set: SetId,
+        step: Step,
         addresses: &[u128],
         sequence: u32,
     ) {
         let (verb, flags, timeout) = step.message();
-        let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
+        let begun = self
+            .writer
+            .begin(verb.number(), NLM_F_REQUEST | NLM_F_ACK | flags, sequence);
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
         let list = self.writer.begin_nest(attribute::LIST_ELEMENTS);
-        for at in addresses
-            .iter() { self.set_element(set, Single { at: *at, port: 0, to: 0 }, Side::Opening, timeout); }
+        for at in addresses.iter() {
+            self.set_element(
+                set,
+                Single {
+                    at: *at,
+                    port: 0,
+                    to: 0,
+                },
+                Side::Opening,
+                timeout,
+            );
+        }
         self.writer.end_attribute(list);
         self.writer.end_message(begun);
     }
 
     /// Encodes one change of a set, within a transaction.
-    pub(super) fn element(&mut self, table_ref: TableRef<'_>, change: ElementStep, sequence: u32, answer: Answer) {
+    pub(super) fn element(
+        &mut self,
+        table_ref: TableRef<'_>,
+        change: ElementStep,
+        sequence: u32,
+        answer: Answer,
+    ) {
         let (verb, flags, timeout) = change.step.message();
-        let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | flags | flag(answer), sequence);
+        let begun = self.writer.begin(
+            verb.number(),
+            NLM_F_REQUEST | flags | flag(answer),
+            sequence,
+        );
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, change.set.name());
@@ -270,7 +293,15 @@ impl Encoder {
             Holds::Ranges => 2,
         };
         for end in change.range.ends(change.set.family).take(ends) {
-            self.set_element(change.set, Single { at: end.at, ..change.range.only() }, end.side, timeout);
+            self.set_element(
+                change.set,
+                Single {
+                    at: end.at,
+                    ..change.range.only()
+                },
+                end.side,
+                timeout,
+            );
         }
         self.writer.end_attribute(list);
         self.writer.end_message(begun);
@@ -278,7 +309,11 @@ impl Encoder {
 
     /// Deletes a table with everything in it, within a transaction.
     pub(super) fn delete_table(&mut self, table_ref: TableRef<'_>, sequence: u32) {
-        let begun = self.writer.begin(Verb::DeleteTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
+        let begun = self.writer.begin(
+            Verb::DeleteTable.number(),
+            NLM_F_REQUEST | NLM_F_ACK,
+            sequence,
+        );
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.end_message(begun);
@@ -286,7 +321,9 @@ impl Encoder {
 
     /// Asks for one table.
     pub(super) fn get_table(&mut self, table_ref: TableRef<'_>, sequence: u32) {
-        let begun = self.writer.begin(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
+        let begun = self
+            .writer
+            .begin(Verb::GetTable.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.end_message(begun);
@@ -294,7 +331,11 @@ impl Encoder {
 
     /// Asks how often the rules of this namespace were changed.
     pub(super) fn get_generation(&mut self, sequence: u32) {
-        let begun = self.writer.begin(Verb::GetGeneration.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
+        let begun = self.writer.begin(
+            Verb::GetGeneration.number(),
+            NLM_F_REQUEST | NLM_F_ACK,
+            sequence,
+        );
         self.generic(0, 0);
         self.writer.end_message(begun);
     }
@@ -302,18 +343,25 @@ impl Encoder {
     /// Asks for everything of a kind in a table. (The kernel lists chains of all tables of the
     /// family.)
     pub(super) fn dump(&mut self, verb: Verb, table_ref: TableRef<'_>, sequence: u32) {
-        let begun = self.writer.begin(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
+        let begun = self
+            .writer
+            .begin(verb.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         if verb == Verb::GetObject {
-            self.writer.attribute(attribute::OBJECT_TYPE, &COUNTER_OBJECT.to_be_bytes());
+            self.writer
+                .attribute(attribute::OBJECT_TYPE, &COUNTER_OBJECT.to_be_bytes());
         }
         self.writer.end_message(begun);
     }
 
     /// Asks for the elements of a set.
     pub(super) fn dump_elements(&mut self, table_ref: TableRef<'_>, set: &str, sequence: u32) {
-        let begun = self.writer.begin(Verb::GetElement.number(), NLM_F_REQUEST | NLM_F_DUMP, sequence);
+        let begun = self.writer.begin(
+            Verb::GetElement.number(),
+            NLM_F_REQUEST | NLM_F_DUMP,
+            sequence,
+        );
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set);
@@ -321,9 +369,18 @@ impl Encoder {
     }
 
     /// Asks for one element of a set.
-    pub(super) fn get_element(&mut self, table_ref: TableRef<'_>, element_key: ElementKey, sequence: u32) {
+    pub(super) fn get_element(
+        &mut self,
+        table_ref: TableRef<'_>,
+        element_key: ElementKey,
+        sequence: u32,
+    ) {
         let (set, at) = element_key;
-        let begun = self.writer.begin(Verb::GetElement.number(), NLM_F_REQUEST | NLM_F_ACK, sequence);
+        let begun = self.writer.begin(
+            Verb::GetElement.number(),
+            NLM_F_REQUEST | NLM_F_ACK,
+            sequence,
+        );
         self.generic(table_ref.family.number(), 0);
         self.writer.text(attribute::TABLE, table_ref.table);
         self.writer.text(attribute::LIST_SET, set.name());
@@ -335,16 +392,28 @@ impl Encoder {
 
     /// Requests all conntrack entries.
     pub(super) fn dump_flows(&mut self, sequence: u32) {
-        let begun = self.writer.begin(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
+        let begun = self
+            .writer
+            .begin(GET_FLOW, NLM_F_REQUEST | NLM_F_DUMP, sequence);
         self.generic(0, 0);
         self.writer.end_message(begun);
     }
 
     /// Deletes a conntrack entry.
     pub(super) fn delete_flow(&mut self, flow: &Tracked, sequence: u32) {
-        let begun = self.writer.begin(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
-        self.generic(if flow.source.is_ipv4() { AF_INET } else { AF_INET6 }, 0);
-        self.writer.attribute(attribute::FLOW_ORIGINAL | NLA_F_NESTED, &flow.tuple);
+        let begun = self
+            .writer
+            .begin(DELETE_FLOW, NLM_F_REQUEST | NLM_F_ACK, sequence);
+        self.generic(
+            if flow.source.is_ipv4() {
+                AF_INET
+            } else {
+                AF_INET6
+            },
+            0,
+        );
+        self.writer
+            .attribute(attribute::FLOW_ORIGINAL | NLA_F_NESTED, &flow.tuple);
         if let Some(zone) = &flow.zone {
             self.writer.attribute(attribute::FLOW_ZONE, zone);
         }
@@ -364,7 +433,8 @@ impl Encoder {
         for address in std::iter::once(at).chain(set.holds().has_destination().then_some(to)) {
             match set.family {
                 Family::V4 => {
-                    self.writer.extend(&u32::try_from(address).unwrap_or(u32::MAX).to_be_bytes());
+                    self.writer
+                        .extend(&u32::try_from(address).unwrap_or(u32::MAX).to_be_bytes());
                 }
                 Family::V6 => self.writer.extend(&address.to_be_bytes()),
             }
@@ -376,10 +446,14 @@ impl Encoder {
         self.writer.end_attribute(value);
         self.writer.end_attribute(key);
         if side == Side::Closing {
-            self.writer.attribute(attribute::ELEMENT_FLAGS, &INTERVAL_END.to_be_bytes());
+            self.writer
+                .attribute(attribute::ELEMENT_FLAGS, &INTERVAL_END.to_be_bytes());
         }
         if let Some(timeout) = timeout {
-            self.writer.attribute(attribute::ELEMENT_TIMEOUT, &milliseconds(timeout).to_be_bytes());
+            self.writer.attribute(
+                attribute::ELEMENT_TIMEOUT,
+                &milliseconds(timeout).to_be_bytes(),
+            );
         }
         self.writer.end_attribute(element);
     }

@@ -78,8 +78,14 @@ impl Maps {
     pub(super) fn add(&mut self, list: Networks, net: IpNet) -> Result<Room, Failure> {
         let prefix = u32::from(net.prefix_len());
         insertion_result(match net.network() {
-            IpAddr::V4(v4) => self.v4.list(list).insert(&Key::new(prefix, v4.octets()), 1, 0),
-            IpAddr::V6(v6) => self.v6.list(list).insert(&Key::new(prefix, v6.octets()), 1, 0),
+            IpAddr::V4(v4) => self
+                .v4
+                .list(list)
+                .insert(&Key::new(prefix, v4.octets()), 1, 0),
+            IpAddr::V6(v6) => self
+                .v6
+                .list(list)
+                .insert(&Key::new(prefix, v6.octets()), 1, 0),
         })
     }
 
@@ -94,16 +100,23 @@ impl Maps {
 
     /// Writes the map of closed ports.
     pub(super) fn close(&mut self, ports: &Ports) -> Result<(), Failure> {
-        self.closed_ports.set(0, ports, 0).map_err(Failure::of("close ports in the fast path"))
+        self.closed_ports
+            .set(0, ports, 0)
+            .map_err(Failure::of("close ports in the fast path"))
     }
 
     /// Sums one counter over all processors.
     pub(super) fn count(&self, index: u32) -> Result<Dropped, Failure> {
-        let counts = self.counts.get(&index, 0).map_err(Failure::of("read the fast path's counters"))?;
-        Ok(counts.iter().fold(Dropped::default(), |sum, [packets, bytes]| Dropped {
-            packets: sum.packets.saturating_add(*packets),
-            bytes: sum.bytes.saturating_add(*bytes),
-        }))
+        let counts = self
+            .counts
+            .get(&index, 0)
+            .map_err(Failure::of("read the fast path's counters"))?;
+        Ok(counts
+            .iter()
+            .fold(Dropped::default(), |sum, [packets, bytes]| Dropped {
+                packets: sum.packets.saturating_add(*packets),
+                bytes: sum.bytes.saturating_add(*bytes),
+            }))
     }
 }
 
@@ -116,9 +129,15 @@ impl<A: Pod> FamilyMaps<A> {
     }
 }
 
-fn take<M: TryFrom<aya::maps::Map, Error = MapError>>(ebpf: &mut Ebpf, name: &str) -> Result<M, Failure> {
+fn take<M: TryFrom<aya::maps::Map, Error = MapError>>(
+    ebpf: &mut Ebpf,
+    name: &str,
+) -> Result<M, Failure> {
     let operation = "take the fast path's maps";
-    let lacking = || Failure { operation, cause: format!("there is no {name}") };
+    let lacking = || Failure {
+        operation,
+        cause: format!("there is no {name}"),
+    };
     M::try_from(ebpf.take_map(name).ok_or_else(lacking)?).map_err(Failure::of(operation))
 }
 
@@ -127,7 +146,10 @@ fn insertion_result(inserted: Result<(), MapError>) -> Result<Room, Failure> {
     match inserted {
         Ok(()) => Ok(Room::Found),
         Err(MapError::SyscallError(error))
-            if is_any_errno(&error.io_error, &[Errno::TOOBIG, Errno::NOSPC, Errno::NOMEM]) =>
+            if is_any_errno(
+                &error.io_error,
+                &[Errno::TOOBIG, Errno::NOSPC, Errno::NOMEM],
+            ) =>
         {
             Ok(Room::None)
         }
@@ -139,7 +161,9 @@ fn insertion_result(inserted: Result<(), MapError>) -> Result<Room, Failure> {
 fn removal_result(removed: Result<(), MapError>) -> Result<(), Failure> {
     match removed {
         Ok(()) | Err(MapError::KeyNotFound) => Ok(()),
-        Err(MapError::SyscallError(error)) if is_any_errno(&error.io_error, &[Errno::NOENT]) => Ok(()),
+        Err(MapError::SyscallError(error)) if is_any_errno(&error.io_error, &[Errno::NOENT]) => {
+            Ok(())
+        }
         Err(error) => Err(Failure::of("remove from the fast path's maps")(error)),
     }
 }

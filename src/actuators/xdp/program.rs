@@ -14,7 +14,7 @@ use log_format::event::PortRange;
 use rustix::process::{Resource, Rlimit, setrlimit};
 use rustix::time::{ClockId, clock_gettime};
 
-use super::maps::{Maps, Ports, REASONS, Room, HoldValue};
+use super::maps::{HoldValue, Maps, Ports, REASONS, Room};
 use super::{Attachment, Dropped, Failure, Hold, Networks, Reason, Scope, Verdict};
 use crate::firewall::{DeviceName, Link, links};
 
@@ -73,14 +73,28 @@ impl Program {
     pub(super) fn load() -> Result<Self, Failure> {
         if OBJECT.is_empty() {
             let cause = "this binary was built without clang".to_owned();
-            return Err(Failure { operation: "look for the program", cause });
+            return Err(Failure {
+                operation: "look for the program",
+                cause,
+            });
         }
         // Before Linux 5.11, maps count as locked memory. A failure to raise that limit is ignored.
-        let _raised = setrlimit(Resource::Memlock, Rlimit { current: None, maximum: None });
+        let _raised = setrlimit(
+            Resource::Memlock,
+            Rlimit {
+                current: None,
+                maximum: None,
+            },
+        );
         let loading = Failure::of("bring the program into the kernel");
         // `Ebpf::load` would read the kernel's BTF twice.
-        let mut ebpf = EbpfLoader::new().load(OBJECT).map_err(Failure::of("make the program's maps"))?;
-        let mut outcome = Err(Failure { operation: "read the program", cause: "it is not there".to_owned() });
+        let mut ebpf = EbpfLoader::new()
+            .load(OBJECT)
+            .map_err(Failure::of("make the program's maps"))?;
+        let mut outcome = Err(Failure {
+            operation: "read the program",
+            cause: "it is not there".to_owned(),
+        });
         for name in PROGRAMS {
             outcome = xdp(&mut ebpf, name)?.load().map_err(loading).map(|()| name);
             if outcome.is_ok() {
@@ -104,34 +118,54 @@ impl Program {
         let attachment = |device: &Device| match &device.attached {
             Ok((_, XdpMode::Skb)) => Attachment::Generic,
             Ok((_, XdpMode::Default | XdpMode::Driver | XdpMode::Hardware)) => Attachment::Native,
-            Err(reason) => Attachment::Refused { reason: reason.clone() },
+            Err(reason) => Attachment::Refused {
+                reason: reason.clone(),
+            },
         };
-        self.devices.iter().map(|(name, device)| (name.clone(), attachment(device))).collect()
+        self.devices
+            .iter()
+            .map(|(name, device)| (name.clone(), attachment(device)))
+            .collect()
     }
 
     pub(super) fn without_room(&self) -> usize {
         self.networks_without_room
             .values()
-            .fold(self.without_room.len(), |sum, more| sum.saturating_add(*more))
+            .fold(self.without_room.len(), |sum, more| {
+                sum.saturating_add(*more)
+            })
     }
 
     pub(super) fn attach(&mut self, devices: &[DeviceName]) -> Result<(), Failure> {
         let links = links().map_err(Failure::of("look at the network devices"))?;
         // A device that has just vanished is not a failure.
-        let here = |device| Some((device, links.iter().find(|link| link.name == DeviceName::get(device))?));
+        let here = |device| {
+            Some((
+                device,
+                links
+                    .iter()
+                    .find(|link| link.name == DeviceName::get(device))?,
+            ))
+        };
         let here: BTreeMap<&DeviceName, &Link> = devices.iter().filter_map(here).collect();
         let xdp = xdp(&mut self.ebpf, self.name)?;
         let is_here = |name: &DeviceName, device: &Device| {
-            here.get(name).is_some_and(|link| link.number == device.number)
+            here.get(name)
+                .is_some_and(|link| link.number == device.number)
         };
-        let gone =
-            self.devices.extract_if(.., |name, device| !is_here(name, device) || device.attached.is_err());
+        let gone = self.devices.extract_if(.., |name, device| {
+            !is_here(name, device) || device.attached.is_err()
+        });
         for (link, _) in gone.filter_map(|(_, device)| device.attached.ok()) {
-            xdp.detach(link).map_err(Failure::of("take the program off a device"))?;
+            xdp.detach(link)
+                .map_err(Failure::of("take the program off a device"))?;
         }
         for (name, link) in here {
             if !self.devices.contains_key(name) {
-                let device = Device { number: link.number, attached: attach(xdp, link) };
+                let device = Device {
+                    number: link.number,
+                    attached: attach(xdp, link),
+                };
                 self.devices.insert(name.clone(), device);
             }
         }
@@ -162,7 +196,9 @@ impl Program {
 
     pub(super) fn release(&mut self, address: IpAddr, reason: Reason) -> Result<(), Failure> {
         self.without_room.remove(&address);
-        let Some(mut entry) = self.held.get(&address).copied() else { return Ok(()) };
+        let Some(mut entry) = self.held.get(&address).copied() else {
+            return Ok(());
+        };
         entry.release(reason);
         self.put(address, entry)
     }
@@ -175,13 +211,21 @@ impl Program {
             wanted.entry(hold.address).or_default().hold(hold, now);
         }
         self.without_room.clear();
-        let surplus: Vec<IpAddr> =
-            self.held.keys().filter(|held| !wanted.contains_key(held)).copied().collect();
+        let surplus: Vec<IpAddr> = self
+            .held
+            .keys()
+            .filter(|held| !wanted.contains_key(held))
+            .copied()
+            .collect();
         for address in surplus {
             self.put(address, Entry::default())?;
         }
         for (address, entry) in wanted {
-            if !self.held.get(&address).is_some_and(|held| held.is_close_to(&entry)) {
+            if !self
+                .held
+                .get(&address)
+                .is_some_and(|held| held.is_close_to(&entry))
+            {
                 self.put(address, entry)?;
             }
         }
@@ -217,7 +261,8 @@ impl Program {
     fn hold_again(&mut self, changed: &[IpNet]) -> Result<(), Failure> {
         for network in changed {
             let inside = self.held.range(network.network()..=network.broadcast());
-            let inside: Vec<(IpAddr, Entry)> = inside.map(|(address, entry)| (*address, *entry)).collect();
+            let inside: Vec<(IpAddr, Entry)> =
+                inside.map(|(address, entry)| (*address, *entry)).collect();
             for (address, entry) in inside {
                 self.put(address, entry)?;
             }
@@ -225,7 +270,11 @@ impl Program {
         Ok(())
     }
 
-    pub(super) fn set_networks(&mut self, list: Networks, wanted: BTreeSet<IpNet>) -> Result<(), Failure> {
+    pub(super) fn set_networks(
+        &mut self,
+        list: Networks,
+        wanted: BTreeSet<IpNet>,
+    ) -> Result<(), Failure> {
         let held = self.networks.entry(list).or_default();
         let changed: Vec<IpNet> = held.symmetric_difference(&wanted).copied().collect();
         for net in held.difference(&wanted) {
@@ -248,30 +297,56 @@ impl Program {
             Networks::Allowed if without_room == 0 => self.hold_again(&changed),
             Networks::Allowed => {
                 let cause = format!("{without_room} find no room");
-                Err(Failure { operation: "let all allowed networks through", cause })
+                Err(Failure {
+                    operation: "let all allowed networks through",
+                    cause,
+                })
             }
         }
     }
 
     pub(super) fn dropped(&self, of: IpAddr, reason: Option<Reason>) -> Result<Dropped, Failure> {
         let reasons = u32::try_from(REASONS).unwrap_or(u32::MAX);
-        let family = if of.is_ipv4() { 0 } else { reasons.saturating_add(1) };
-        let within = reason.map_or(reasons, |reason| u32::try_from(slot(reason)).unwrap_or(u32::MAX));
+        let family = if of.is_ipv4() {
+            0
+        } else {
+            reasons.saturating_add(1)
+        };
+        let within = reason.map_or(reasons, |reason| {
+            u32::try_from(slot(reason)).unwrap_or(u32::MAX)
+        });
         self.maps.count(family.saturating_add(within))
     }
 
-    pub(super) fn try_frame(&mut self, frame: &[u8], times: u32) -> Result<(Verdict, Duration), Failure> {
-        let options = TestRunOptions { data_in: Some(frame), repeat: times, ..TestRunOptions::new() };
+    pub(super) fn try_frame(
+        &mut self,
+        frame: &[u8],
+        times: u32,
+    ) -> Result<(Verdict, Duration), Failure> {
+        let options = TestRunOptions {
+            data_in: Some(frame),
+            repeat: times,
+            ..TestRunOptions::new()
+        };
         let xdp = xdp(&mut self.ebpf, self.name)?;
         let result = xdp.test_run(options).map_err(Failure::of("try a frame"))?;
-        let verdict = if result.return_value == DROP { Verdict::Drop } else { Verdict::Pass };
+        let verdict = if result.return_value == DROP {
+            Verdict::Drop
+        } else {
+            Verdict::Pass
+        };
         Ok((verdict, result.duration))
     }
 }
 
 impl Entry {
     fn hold(&mut self, hold: Hold, now: u64) {
-        let Hold { address: _, reason, scope, lasts } = hold;
+        let Hold {
+            address: _,
+            reason,
+            scope,
+            lasts,
+        } = hold;
         let slot = slot(reason);
         if let Some(until) = self.until.get_mut(slot) {
             *until = lasts.map_or(u64::MAX, |lasts| now.saturating_add(nanoseconds(lasts)));
@@ -292,7 +367,8 @@ impl Entry {
 
     fn is_close_to(&self, other: &Self) -> bool {
         let is_close = |(one, other): (&u64, &u64)| {
-            one == other || (*one != 0 && *other != 0 && one.abs_diff(*other) <= nanoseconds(TOLERANCE))
+            one == other
+                || (*one != 0 && *other != 0 && one.abs_diff(*other) <= nanoseconds(TOLERANCE))
         };
         self.ports_only == other.ports_only && self.until.iter().zip(&other.until).all(is_close)
     }
@@ -301,22 +377,43 @@ impl Entry {
     /// passed to the sensors, since it may be the proof.
     fn words(&self, now: u64) -> HoldValue {
         let [denied, blocked, provisional, soft] = self.until;
-        let shown_at = if [denied, blocked, provisional] == [0; 3] { 0 } else { now };
-        [denied, blocked, provisional, soft, self.ports_only, shown_at]
+        let shown_at = if [denied, blocked, provisional] == [0; 3] {
+            0
+        } else {
+            now
+        };
+        [
+            denied,
+            blocked,
+            provisional,
+            soft,
+            self.ports_only,
+            shown_at,
+        ]
     }
 }
 
 /// Attaches the program. Native mode is tried first, since only that saves the kernel work. If both
 /// modes are refused, the error says why. The kernel also accepts the program on devices without
 /// Ethernet headers, but there the program would misread every frame.
-fn attach(xdp: &mut Xdp, &Link { number, has_ethernet, .. }: &Link) -> Result<(XdpLinkId, XdpMode), String> {
+fn attach(
+    xdp: &mut Xdp,
+    &Link {
+        number,
+        has_ethernet,
+        ..
+    }: &Link,
+) -> Result<(XdpLinkId, XdpMode), String> {
     if !has_ethernet {
         return Err("its frames have no Ethernet header; nftables drops there".to_owned());
     }
     let mut attached = Err(String::new());
     for mode in [XdpMode::Driver, XdpMode::Skb] {
         let refusal = |error| Failure::of("")(error).cause;
-        attached = xdp.attach_to_if_index(number, mode).map(|link| (link, mode)).map_err(refusal);
+        attached = xdp
+            .attach_to_if_index(number, mode)
+            .map(|link| (link, mode))
+            .map_err(refusal);
         if attached.is_ok() {
             break;
         }
@@ -326,8 +423,14 @@ fn attach(xdp: &mut Xdp, &Link { number, has_ethernet, .. }: &Link) -> Result<(X
 
 fn xdp<'a>(ebpf: &'a mut Ebpf, name: &str) -> Result<&'a mut Xdp, Failure> {
     let operation = "find the program";
-    let lacking = || Failure { operation, cause: format!("there is no {name}") };
-    ebpf.program_mut(name).ok_or_else(lacking)?.try_into().map_err(Failure::of(operation))
+    let lacking = || Failure {
+        operation,
+        cause: format!("there is no {name}"),
+    };
+    ebpf.program_mut(name)
+        .ok_or_else(lacking)?
+        .try_into()
+        .map_err(Failure::of(operation))
 }
 
 /// The index of a reason in the program's order.

@@ -8,16 +8,16 @@ use anyhow::{Context, anyhow};
 use cli::output;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Actor, AttackEvent, BackupTarget, Condition, Dataset, EngineKind, HostCapabilities, LEVEL, LevelRaised,
-    Limiter, Output, CustomerCreated, Pool, PoolRef, Rate, Retention, Source, Step, StoreKind, Template,
-    Text, Transfer, Virtualization,
+    Actor, AttackEvent, BackupTarget, Condition, CustomerCreated, Dataset, EngineKind,
+    HostCapabilities, LEVEL, LevelRaised, Limiter, Output, Pool, PoolRef, Rate, Retention, Source,
+    Step, StoreKind, Template, Text, Transfer, Virtualization,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
 use projections::decide::chapters::{self, ChapterLimits, LogStats};
 use projections::decide::{
-    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, DefaultsChange, HOUSEKEEPING, Model,
-    NewServer, Report, RoutineResult, decide,
+    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, DefaultsChange, HOUSEKEEPING,
+    Model, NewServer, Report, RoutineResult, decide,
 };
 use serde::Serialize;
 use sha2::{Digest, Sha256};
@@ -58,8 +58,13 @@ pub(super) fn run(day: &Day) -> anyhow::Result<()> {
     let servers = day.servers;
     let rounds = day.hours * ROUNDS_AN_HOUR;
     let start = seed::now().before(ROUND * (rounds + 23));
-    let mut cluster =
-        Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0, has_expiry: false };
+    let mut cluster = Cluster {
+        model: Model::default(),
+        now: start,
+        log: Vec::new(),
+        draws: 0,
+        has_expiry: false,
+    };
     cluster.set_up(servers, day.customers)?;
     cluster.cut()?;
     let before = cluster.log.len();
@@ -70,8 +75,15 @@ pub(super) fn run(day: &Day) -> anyhow::Result<()> {
     cluster.cut()?;
     let entries_of_the_day = cluster.log.len() - before;
     let configuration = seed::write_host(&day.data, cluster.log.into_iter())?;
-    output::merge(&Written { servers, entries_of_the_day, configuration: &configuration.to_string_lossy() });
-    println!("{entries_of_the_day} entries in a day: palisade serve --config {}", configuration.display());
+    output::merge(&Written {
+        servers,
+        entries_of_the_day,
+        configuration: &configuration.to_string_lossy(),
+    });
+    println!(
+        "{entries_of_the_day} entries in a day: palisade serve --config {}",
+        configuration.display()
+    );
     Ok(())
 }
 
@@ -81,8 +93,13 @@ pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
     let servers = age.servers;
     let rounds = age.days * 24 * ROUNDS_AN_HOUR;
     let start = seed::now().before(ROUND * (rounds + 23));
-    let mut cluster =
-        Cluster { model: Model::default(), now: start, log: Vec::new(), draws: 0, has_expiry: true };
+    let mut cluster = Cluster {
+        model: Model::default(),
+        now: start,
+        log: Vec::new(),
+        draws: 0,
+        has_expiry: true,
+    };
     cluster.set_up(servers, 0)?;
     cluster.cut()?;
     let set_up = std::mem::take(&mut cluster.log);
@@ -97,15 +114,25 @@ pub(super) fn run_days(age: &Age) -> anyhow::Result<()> {
     let configuration = seed::write_host(&age.data, set_up.into_iter().chain(days.flatten()))?;
     failure?;
     let entries_of_the_day = written / usize::try_from(age.days)?;
-    output::merge(&Written { servers, entries_of_the_day, configuration: &configuration.to_string_lossy() });
-    println!("{entries_of_the_day} entries a day: palisade serve --config {}", configuration.display());
+    output::merge(&Written {
+        servers,
+        entries_of_the_day,
+        configuration: &configuration.to_string_lossy(),
+    });
+    println!(
+        "{entries_of_the_day} entries a day: palisade serve --config {}",
+        configuration.display()
+    );
     Ok(())
 }
 
 /// Generates bytes that compress no better than random ones.
 fn draw(count: &mut u64) -> [u8; 16] {
     *count += 1;
-    Sha256::digest(count.to_be_bytes()).first_chunk().copied().unwrap_or_default()
+    Sha256::digest(count.to_be_bytes())
+        .first_chunk()
+        .copied()
+        .unwrap_or_default()
 }
 
 fn capabilities() -> HostCapabilities {
@@ -115,8 +142,18 @@ fn capabilities() -> HostCapabilities {
         engines: vec![(engine, None)],
         stores: vec![(kind, None)],
         virtualization: Virtualization::CpuFlagMissing,
-        templates: vec![Template { name: TEMPLATE.to_owned(), engine, about: String::new(), missing_prerequisite: None }],
-        pools: vec![Pool { name: POOL.to_owned(), kind, location: String::new(), missing_prerequisite: None }],
+        templates: vec![Template {
+            name: TEMPLATE.to_owned(),
+            engine,
+            about: String::new(),
+            missing_prerequisite: None,
+        }],
+        pools: vec![Pool {
+            name: POOL.to_owned(),
+            kind,
+            location: String::new(),
+            missing_prerequisite: None,
+        }],
     }
 }
 
@@ -133,21 +170,40 @@ impl Cluster {
     fn submit_as(
         &mut self,
         by: Caller,
-        host: HostId, id: CommandId,
+        host: HostId,
+        id: CommandId,
         body: CommandBody,
     ) -> anyhow::Result<bool> {
-        let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
-        let command = Command { id, origin, observed_at: self.now, by, body };
-        let events = match decide(&self.model, &command, self.now).map_err(|refusal| anyhow!("{refusal}"))? {
+        let origin = Origin {
+            host,
+            incarnation: Incarnation::new(1),
+            sequence: OriginSequence::new(0),
+        };
+        let command = Command {
+            id,
+            origin,
+            observed_at: self.now,
+            by,
+            body,
+        };
+        let events = match decide(&self.model, &command, self.now)
+            .map_err(|refusal| anyhow!("{refusal}"))?
+        {
             Decision::Events(events) if !events.is_empty() => events,
             Decision::Events(_) | Decision::AlreadyApplied { .. } => return Ok(false),
         };
         let envelope = command.envelope(events, &self.model, self.now, &mut || {
-            if self.has_expiry { Salt::new(draw(&mut self.draws)) } else { Salt::default() }
+            if self.has_expiry {
+                Salt::new(draw(&mut self.draws))
+            } else {
+                Salt::default()
+            }
         });
         self.model.evolve(self.model.applied().next(), &envelope);
         self.log.push(envelope);
-        self.now = self.now.after(PAUSE + Duration::from_nanos(self.number().into()));
+        self.now = self
+            .now
+            .after(PAUSE + Duration::from_nanos(self.number().into()));
         Ok(true)
     }
 
@@ -163,31 +219,65 @@ impl Cluster {
     }
 
     fn report(&mut self, host: HostId, report: Report) -> anyhow::Result<bool> {
-        self.submit(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(report)))
+        self.submit(
+            host,
+            HOUSEKEEPING,
+            CommandBody::compute(ComputeCommand::Report(report)),
+        )
     }
 
     fn cut(&mut self) -> anyhow::Result<bool> {
-        self.submit(FIRST, HOUSEKEEPING, CommandBody::CutChapter { last: self.model.applied() })
+        self.submit(
+            FIRST,
+            HOUSEKEEPING,
+            CommandBody::CutChapter {
+                last: self.model.applied(),
+            },
+        )
     }
 
     fn set_up(&mut self, servers: u16, customers: u16) -> anyhow::Result<()> {
-        self.submit(FIRST, HOUSEKEEPING, CommandBody::RaiseLevel(LevelRaised { level: LEVEL }))?;
-        for host in
-            (2..=1 + servers.div_ceil(SERVERS_PER_HOST).max(3)).map(|number| HostId::new(number.into()))
+        self.submit(
+            FIRST,
+            HOUSEKEEPING,
+            CommandBody::RaiseLevel(LevelRaised { level: LEVEL }),
+        )?;
+        for host in (2..=1 + servers.div_ceil(SERVERS_PER_HOST).max(3))
+            .map(|number| HostId::new(number.into()))
         {
             let name = Text::new(format!("host{host}").as_bytes());
             self.submit(
                 FIRST,
                 HOUSEKEEPING,
-                CommandBody::EnrolHost { host, name, addresses: Vec::new(), peer: None },
+                CommandBody::EnrolHost {
+                    host,
+                    name,
+                    addresses: Vec::new(),
+                    peer: None,
+                },
             )?;
-            self.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 15 })?;
+            self.report(
+                host,
+                Report::Capabilities {
+                    capabilities: Some(capabilities()),
+                    lease_seconds: 15,
+                },
+            )?;
         }
         let place = PoolRef {
-            host: self.state().engine_hosts().next().context("no host has a pool")?,
+            host: self
+                .state()
+                .engine_hosts()
+                .next()
+                .context("no host has a pool")?,
             pool: POOL.to_owned(),
         };
-        let retention = Retention { last: 1, daily: 0, weekly: 0, monthly: 0 };
+        let retention = Retention {
+            last: 1,
+            daily: 0,
+            weekly: 0,
+            monthly: 0,
+        };
         self.ask(ComputeCommand::AddDataset(Dataset {
             name: "vault".to_owned(),
             place,
@@ -195,22 +285,45 @@ impl Cluster {
             tests_each_backup: false,
         }))?;
         let backup = Some(BackupTarget::Dataset("vault".to_owned()));
-        self.ask(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }))?;
+        self.ask(ComputeCommand::SetDefaults(DefaultsChange {
+            backup,
+            ..DefaultsChange::default()
+        }))?;
         let customer = |number| format!("customer{number}");
         for customer in (0..customers).map(customer) {
             let id = CommandId::new(draw(&mut self.draws));
-            self.submit(FIRST, id, CommandBody::account(CustomerCreated { customer }))?;
+            self.submit(
+                FIRST,
+                id,
+                CommandBody::account(CustomerCreated { customer }),
+            )?;
         }
         for number in 0..servers {
-            let mut new = NewServer::named(&format!("pbx{number}"), Source::Template(TEMPLATE.to_owned()));
+            let mut new = NewServer::named(
+                &format!("pbx{number}"),
+                Source::Template(TEMPLATE.to_owned()),
+            );
             new.customer = number.checked_rem(customers).map(customer);
-            self.ask(ComputeCommand::CreateAnywhere { server: new, options: Vec::new(), setup: None })?;
+            self.ask(ComputeCommand::CreateAnywhere {
+                server: new,
+                options: Vec::new(),
+                setup: None,
+            })?;
             self.do_tasks()?;
         }
-        for (server, turn, host) in
-            Vec::from_iter(self.state().servers().map(|server| (server.id, server.generation, server.place.host)))
-        {
-            self.report(host, Report::Condition { server, generation: turn, condition: Condition::Running(None) })?;
+        for (server, turn, host) in Vec::from_iter(
+            self.state()
+                .servers()
+                .map(|server| (server.id, server.generation, server.place.host)),
+        ) {
+            self.report(
+                host,
+                Report::Condition {
+                    server,
+                    generation: turn,
+                    condition: Condition::Running(None),
+                },
+            )?;
         }
         // First copies run one at a time, so that the leader need not search for free hosts.
         while self.report(FIRST, Report::Due)? {
@@ -221,18 +334,32 @@ impl Cluster {
 
     /// One round of an ordinary day.
     fn live(&mut self, round: u32) -> anyhow::Result<()> {
-        if chapters::due(&self.model, self.now, &ChapterLimits::default(), &LogStats::default()).is_some() {
+        if chapters::due(
+            &self.model,
+            self.now,
+            &ChapterLimits::default(),
+            &LogStats::default(),
+        )
+        .is_some()
+        {
             self.cut()?;
         }
         let source = |first: u8| IpAddr::V4(Ipv4Addr::from(u32::from(first) << 24 | round));
         self.submit(FIRST, HOUSEKEEPING, CommandBody::ExpireBlocks)?;
         let id = CommandId::new(draw(&mut self.draws));
-        self.submit(FIRST, id, CommandBody::Observe(AttackEvent::Observed(replay::attack(source(20)))))?;
+        self.submit(
+            FIRST,
+            id,
+            CommandBody::Observe(AttackEvent::Observed(replay::attack(source(20)))),
+        )?;
         if round.is_multiple_of(ROUNDS_AN_HOUR) {
             let by = Actor::Administrator(Text::new(b"ana"));
             let id = CommandId::new(draw(&mut self.draws));
-            let block =
-                CommandBody::BlockAddress { source: source(23), seconds: Some(3_600), note: Text::default() };
+            let block = CommandBody::BlockAddress {
+                source: source(23),
+                seconds: Some(3_600),
+                note: Text::default(),
+            };
             self.submit_as(by.into(), FIRST, id, block)?;
         }
         self.work()
@@ -257,16 +384,41 @@ impl Cluster {
     }
 
     fn do_tasks(&mut self) -> anyhow::Result<()> {
-        let next =
-            |state: &Compute| state.open_tasks().find_map(|task| Some((task.id, task.host(), task.step()?)));
+        let next = |state: &Compute| {
+            state
+                .open_tasks()
+                .find_map(|task| Some((task.id, task.host(), task.step()?)))
+        };
         while let Some((task, host, step)) = next(self.state()) {
             let bytes = self.number().into();
             let millis = u64::from(self.number() % 2_000);
-            let rate = Rate { bytes, millis, busy_millis: millis, limiter: Limiter::TooLittleData };
-            let sent = Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate });
-            let result = Ok(if step == Step::Send { sent } else { Output::Done });
+            let rate = Rate {
+                bytes,
+                millis,
+                busy_millis: millis,
+                limiter: Limiter::TooLittleData,
+            };
+            let sent = Output::Sent(Transfer {
+                base: None,
+                fallback: None,
+                resumed_from: 0,
+                rate,
+            });
+            let result = Ok(if step == Step::Send {
+                sent
+            } else {
+                Output::Done
+            });
             anyhow::ensure!(
-                self.report(host, Report::Step { task, step, failures: 0, result })?,
+                self.report(
+                    host,
+                    Report::Step {
+                        task,
+                        step,
+                        failures: 0,
+                        result
+                    }
+                )?,
                 "a task stays at {step:?}"
             );
         }
@@ -275,11 +427,19 @@ impl Cluster {
 
     fn do_routines(&mut self, host: HostId) -> anyhow::Result<()> {
         let routines = Vec::from_iter(
-            self.state().routines().filter(|(_, routine)| routine.from.host == host).map(|(id, routine)| (id, routine.run)),
+            self.state()
+                .routines()
+                .filter(|(_, routine)| routine.from.host == host)
+                .map(|(id, routine)| (id, routine.run)),
         );
         self.report(
             host,
-            Report::Routines(routines.iter().map(|(id, run)| (*id, *run, RoutineResult::Changed)).collect()),
+            Report::Routines(
+                routines
+                    .iter()
+                    .map(|(id, run)| (*id, *run, RoutineResult::Changed))
+                    .collect(),
+            ),
         )?;
         for some in routines.chunks(REPORTED_AT_ONCE) {
             let results = some
@@ -292,13 +452,25 @@ impl Cluster {
     }
 
     fn clean(&mut self, host: HostId) -> anyhow::Result<()> {
-        let leftovers = self.state().leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
-        let (spent, others): (Vec<_>, Vec<_>) = leftovers.cloned().partition(|left| self.state().is_spent(left));
+        let leftovers = self
+            .state()
+            .leftovers()
+            .map(|(left, _)| left)
+            .filter(|left| left.place.host == host);
+        let (spent, others): (Vec<_>, Vec<_>) = leftovers
+            .cloned()
+            .partition(|left| self.state().is_spent(left));
         for some in spent.chunks(REPORTED_AT_ONCE) {
             self.report(host, Report::SpentRemoved(some.to_vec()))?;
         }
         for leftover in others {
-            self.report(host, Report::Cleared { leftover, is_kept: false })?;
+            self.report(
+                host,
+                Report::Cleared {
+                    leftover,
+                    is_kept: false,
+                },
+            )?;
         }
         Ok(())
     }

@@ -70,8 +70,11 @@ struct FloodMeasurement {
 /// Sends the forged requests and prints the result.
 pub(super) fn run(sources: u32) -> anyhow::Result<()> {
     let before = memory("VmRSS:")?;
-    let mut flood =
-        Flood { engine: Engine::new(Policy::default(), SECRET), frame: Vec::new(), text: Vec::new() };
+    let mut flood = Flood {
+        engine: Engine::new(Policy::default(), SECRET),
+        frame: Vec::new(),
+        text: Vec::new(),
+    };
     let mut outcome = Outcome::default();
     let started = processor_time()?;
     for number in 0..sources {
@@ -84,7 +87,10 @@ pub(super) fn run(sources: u32) -> anyhow::Result<()> {
             flood.guess(attacker, at / PAUSE, at, &mut outcome)?;
         }
     }
-    let spent = processor_time()?.saturating_sub(started).as_secs_f64().max(1e-9);
+    let spent = processor_time()?
+        .saturating_sub(started)
+        .as_secs_f64()
+        .max(1e-9);
     let peak = memory("VmHWM:")?;
     measurement::print_of(
         "sensors",
@@ -119,22 +125,52 @@ impl Flood {
             2 => "OPTIONS",
             _ => "INVITE",
         };
-        let nonce = if number % 4 == 1 { Some(0x5a5a_0000_0000 + at) } else { None };
-        self.request(source, Transaction { method, cseq: 1, branch: at }, nonce)?;
+        let nonce = if number % 4 == 1 {
+            Some(0x5a5a_0000_0000 + at)
+        } else {
+            None
+        };
+        self.request(
+            source,
+            Transaction {
+                method,
+                cseq: 1,
+                branch: at,
+            },
+            nonce,
+        )?;
         self.send((source, SIP), (PBX, SIP), at, outcome);
         if method == "REGISTER" && at % CHALLENGED < 2 {
-            self.rejection(source, Transaction { method, cseq: 1, branch: at }, at)?;
+            self.rejection(
+                source,
+                Transaction {
+                    method,
+                    cseq: 1,
+                    branch: at,
+                },
+                at,
+            )?;
             self.send((PBX, SIP), (source, SIP), at, outcome);
         }
         Ok(())
     }
 
     /// One guess of an attacker, and its rejection with the nonce for the next.
-    fn guess(&mut self, attacker: u32, round: u64, at: u64, outcome: &mut Outcome) -> anyhow::Result<()> {
+    fn guess(
+        &mut self,
+        attacker: u32,
+        round: u64,
+        at: u64,
+        outcome: &mut Outcome,
+    ) -> anyhow::Result<()> {
         let source = Ipv4Addr::from_bits(REAL + attacker);
         let nonce = |round: u64| (u64::from(attacker) << 32) + round;
         // A nonce that repeats the branch would prove nothing.
-        let transaction = Transaction { method: "REGISTER", cseq: round + 1, branch: !nonce(round) };
+        let transaction = Transaction {
+            method: "REGISTER",
+            cseq: round + 1,
+            branch: !nonce(round),
+        };
         self.request(source, transaction, (round > 0).then(|| nonce(round - 1)))?;
         self.send((source, SIP), (PBX, SIP), at, outcome);
         self.rejection(source, transaction, nonce(round))?;
@@ -148,7 +184,11 @@ impl Flood {
         transaction: Transaction<'_>,
         nonce: Option<u64>,
     ) -> io::Result<()> {
-        let Transaction { method, cseq, branch } = transaction;
+        let Transaction {
+            method,
+            cseq,
+            branch,
+        } = transaction;
         self.text.clear();
         write!(self.text, "{method} sip:pbx.example.net SIP/2.0\r\n")?;
         self.dialog(source, transaction)?;
@@ -159,10 +199,18 @@ impl Flood {
                  uri=\"sip:pbx.example.net\", response=\"{branch:032x}\", nc={cseq:08x}\r\n"
             )?;
         }
-        write!(self.text, "User-Agent: Phone 1.0\r\nContent-Length: 0\r\n\r\n")
+        write!(
+            self.text,
+            "User-Agent: Phone 1.0\r\nContent-Length: 0\r\n\r\n"
+        )
     }
 
-    fn rejection(&mut self, source: Ipv4Addr, transaction: Transaction<'_>, nonce: u64) -> io::Result<()> {
+    fn rejection(
+        &mut self,
+        source: Ipv4Addr,
+        transaction: Transaction<'_>,
+        nonce: u64,
+    ) -> io::Result<()> {
         self.text.clear();
         write!(self.text, "SIP/2.0 401 Unauthorized\r\n")?;
         self.dialog(source, transaction)?;
@@ -173,7 +221,11 @@ impl Flood {
     }
 
     fn dialog(&mut self, source: Ipv4Addr, transaction: Transaction<'_>) -> io::Result<()> {
-        let Transaction { method, cseq, branch } = transaction;
+        let Transaction {
+            method,
+            cseq,
+            branch,
+        } = transaction;
         write!(
             self.text,
             "Via: SIP/2.0/UDP {source}:5060;branch=z9hG4bK{branch:016x}\r\n\
@@ -202,10 +254,11 @@ impl Flood {
 impl Outcome {
     fn sort(&mut self) {
         for finding in self.findings.drain(..) {
-            let Finding::Attack(verdict) = finding else { continue };
+            let Finding::Attack(verdict) = finding else {
+                continue;
+            };
             let source = verdict.observed.source;
-            let is_real =
-                matches!(source, IpAddr::V4(source) if (REAL..REAL + ATTACKERS).contains(&source.to_bits()));
+            let is_real = matches!(source, IpAddr::V4(source) if (REAL..REAL + ATTACKERS).contains(&source.to_bits()));
             match (is_real, verdict.observed.sanction) {
                 (true, Sanction::Block) => self.found.insert(source),
                 (false, Sanction::Block) => self.forged_blocked.insert(source),
@@ -219,7 +272,11 @@ impl Outcome {
 /// Builds a datagram in an IPv4 packet in an Ethernet frame. Checksums are left out, since no
 /// sensor may rely on them.
 pub(super) fn udp(source: End, target: End, payload: &[u8], frame: &mut Vec<u8>) {
-    let length = |headers: usize| u16::try_from(payload.len() + headers).unwrap_or(u16::MAX).to_be_bytes();
+    let length = |headers: usize| {
+        u16::try_from(payload.len() + headers)
+            .unwrap_or(u16::MAX)
+            .to_be_bytes()
+    };
     frame.extend_from_slice(&[2, 0, 0, 0, 0, 2, 2, 0, 0, 0, 0, 1, 8, 0]);
     frame.extend_from_slice(&[0x45, 0]);
     frame.extend_from_slice(&length(28));
@@ -248,18 +305,28 @@ mod tests {
 
     #[test]
     fn the_engine_reads_what_is_sent_and_finds_the_attackers() {
-        let mut flood =
-            Flood { engine: Engine::new(Policy::default(), SECRET), frame: Vec::new(), text: Vec::new() };
+        let mut flood = Flood {
+            engine: Engine::new(Policy::default(), SECRET),
+            frame: Vec::new(),
+            text: Vec::new(),
+        };
         let mut outcome = Outcome::default();
         for round in 0..15 {
             for number in 0..8 {
                 let at = round * PAUSE + number;
-                flood.forged(u32::try_from(at).unwrap(), &mut outcome).unwrap();
+                flood
+                    .forged(u32::try_from(at).unwrap(), &mut outcome)
+                    .unwrap();
             }
-            flood.guess(7, round, round * PAUSE + 8, &mut outcome).unwrap();
+            flood
+                .guess(7, round, round * PAUSE + 8, &mut outcome)
+                .unwrap();
         }
         assert_eq!(flood.engine.statistics().sip_messages, outcome.messages);
-        assert_eq!(outcome.found, BTreeSet::from([IpAddr::V4(Ipv4Addr::from_bits(REAL + 7))]));
+        assert_eq!(
+            outcome.found,
+            BTreeSet::from([IpAddr::V4(Ipv4Addr::from_bits(REAL + 7))])
+        );
         assert!(outcome.forged_blocked.is_empty());
     }
 }

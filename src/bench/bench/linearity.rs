@@ -13,8 +13,8 @@ use sensors::{Engine, Frame, LinkType, Policy};
 use serde::Serialize;
 use sip::hostile::{self, INPUTS};
 
-use super::measurement::{self, median, processor_time, rounded};
 use super::flood::{PBX, udp};
+use super::measurement::{self, median, processor_time, rounded};
 use super::sensors::SECRET;
 
 /// Lengths to compare, each with the next one. The last is that of the longest datagram.
@@ -40,7 +40,10 @@ pub(super) fn run() -> anyhow::Result<()> {
     measure("long-uri", hostile::long_uri, &mut exceeded)?;
     measure("blank-uri", hostile::blank_uri, &mut exceeded)?;
     if !exceeded.is_empty() {
-        bail!("twice the length costs more than {MOST} times as much: {}", exceeded.join(", "));
+        bail!(
+            "twice the length costs more than {MOST} times as much: {}",
+            exceeded.join(", ")
+        );
     }
     Ok(())
 }
@@ -60,7 +63,12 @@ fn measure(
 ) -> anyhow::Result<()> {
     let mut frames = LENGTHS.map(|length| {
         let mut frame = Vec::new();
-        udp((FIRST_SOURCE, 5060), (PBX, 5060), &message(length), &mut frame);
+        udp(
+            (FIRST_SOURCE, 5060),
+            (PBX, 5060),
+            &message(length),
+            &mut frame,
+        );
         frame
     });
     let mut nanos: [Vec<f64>; LENGTHS.len()] = Default::default();
@@ -70,9 +78,17 @@ fn measure(
         }
     }
     let ratio = |(once, twice): (&Vec<f64>, &Vec<f64>)| {
-        median(&Vec::from_iter(once.iter().zip(twice).map(|(once, twice)| twice / once.max(1.0))))
+        median(&Vec::from_iter(
+            once.iter()
+                .zip(twice)
+                .map(|(once, twice)| twice / once.max(1.0)),
+        ))
     };
-    let worst = nanos.iter().zip(nanos.iter().skip(1)).map(ratio).fold(0.0, f64::max);
+    let worst = nanos
+        .iter()
+        .zip(nanos.iter().skip(1))
+        .map(ratio)
+        .fold(0.0, f64::max);
     if worst > MOST {
         exceeded.push(name);
     }
@@ -82,7 +98,10 @@ fn measure(
         LinearityMeasurement {
             input: name,
             bytes: &LENGTHS,
-            ns: nanos.iter().map(|nanos| rounded(median(nanos), 0)).collect(),
+            ns: nanos
+                .iter()
+                .map(|nanos| rounded(median(nanos), 0))
+                .collect(),
             worst_ratio: rounded(worst, 2),
         },
     );

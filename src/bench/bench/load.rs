@@ -12,7 +12,9 @@ use api_types::protection::{PostBatch, PostBlock};
 use cli::client::Stream;
 use cli::{Client, Failure};
 use log_format::codec;
-use log_format::event::{Actor, AddressBlocked, BlockReason, DenylistEvent, Event, Sanction, Scope, Text};
+use log_format::event::{
+    Actor, AddressBlocked, BlockReason, DenylistEvent, Event, Sanction, Scope, Text,
+};
 use log_format::ids::BlockId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -52,7 +54,9 @@ struct Seen {
 
 /// Measures and prints.
 pub(super) fn run(client: Client, load: Load) -> Result<(), Failure> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build();
     let runtime = runtime.map_err(anyhow::Error::from)?;
     runtime.block_on(measure(client, load))
 }
@@ -64,11 +68,14 @@ async fn measure(client: Client, load: Load) -> Result<(), Failure> {
     let mut connections = Vec::new();
     for number in 0..load.clients {
         let client = Arc::clone(&client);
-        connections.push(tokio::spawn(async move { write_on(&client, number, started, load).await }));
+        connections.push(tokio::spawn(async move {
+            write_on(&client, number, started, load).await
+        }));
     }
     let mut seen = Seen::default();
     for connection in connections {
-        let Seen { times, refused } = connection.await.context("wait for a connection's task")??;
+        let Seen { times, refused } =
+            connection.await.context("wait for a connection's task")??;
         seen.times.extend(times);
         seen.refused += refused;
     }
@@ -82,7 +89,12 @@ async fn role(client: &Client) -> Result<String, Failure> {
     if cluster.leader.is_none() {
         return Err(Failure::NoLeader);
     }
-    Ok(cluster.hosts.iter().find(|host| host.this).map(|host| host.role.to_string()).unwrap_or_default())
+    Ok(cluster
+        .hosts
+        .iter()
+        .find(|host| host.this)
+        .map(|host| host.role.to_string())
+        .unwrap_or_default())
 }
 
 #[derive(Serialize)]
@@ -122,13 +134,25 @@ fn print(role: &str, load: Load, seen: Seen) {
     );
 }
 
-async fn write_on(client: &Client, number: u16, started: Instant, load: Load) -> anyhow::Result<Seen> {
+async fn write_on(
+    client: &Client,
+    number: u16,
+    started: Instant,
+    load: Load,
+) -> anyhow::Result<Seen> {
     let ended = started + load.span;
     let note = note();
-    let mut connection = Connection { stream: client.open(source(client, number)).await?, read: Vec::new() };
-    let text =
-        |iteration| request(number, iteration, load.events, &note).map(|(path, body)| client.text("POST", path, &body));
-    let requests: Vec<String> = (0..ADDRESSES / load.events).map(text).collect::<Result<_, _>>()?;
+    let mut connection = Connection {
+        stream: client.open(source(client, number)).await?,
+        read: Vec::new(),
+    };
+    let text = |iteration| {
+        request(number, iteration, load.events, &note)
+            .map(|(path, body)| client.text("POST", path, &body))
+    };
+    let requests: Vec<String> = (0..ADDRESSES / load.events)
+        .map(text)
+        .collect::<Result<_, _>>()?;
     let mut seen = Seen::default();
     for request in requests.iter().cycle() {
         let before = Instant::now();
@@ -141,7 +165,10 @@ async fn write_on(client: &Client, number: u16, started: Instant, load: Load) ->
             201 if started <= after => seen.times.push(after - before),
             201 => {}
             503 => seen.refused += 1,
-            status => bail!("the host answered {status} to {}", request.lines().next().unwrap_or_default()),
+            status => bail!(
+                "the host answered {status} to {}",
+                request.lines().next().unwrap_or_default()
+            ),
         }
     }
     Ok(seen)
@@ -149,24 +176,39 @@ async fn write_on(client: &Client, number: u16, started: Instant, load: Load) ->
 
 /// The path and body of a connection's next request. Requests are built in advance, since that
 /// would take CPU time from the measurement.
-fn request(number: u16, iteration: u16, events: u16, note: &str) -> serde_json::Result<(&'static str, String)> {
+fn request(
+    number: u16,
+    iteration: u16,
+    events: u16,
+    note: &str,
+) -> serde_json::Result<(&'static str, String)> {
     let block = |index: u16| {
         let [high, low] = number.to_be_bytes();
         let [_, last] = (iteration * events + index).to_be_bytes();
         let address = Ipv4Addr::new(20, high, low, last).to_string();
-        PostBlock { address, seconds: Some(BLOCK_SECONDS), note: note.to_owned(), confirm: false }
+        PostBlock {
+            address,
+            seconds: Some(BLOCK_SECONDS),
+            note: note.to_owned(),
+            confirm: false,
+        }
     };
     Ok(match events {
         1 => ("/blocks", serde_json::to_string(&block(0))?),
-        events => {
-            ("/blocks/batch", serde_json::to_string(&PostBatch { items: (0..events).map(block).collect() })?)
-        }
+        events => (
+            "/blocks/batch",
+            serde_json::to_string(&PostBatch {
+                items: (0..events).map(block).collect(),
+            })?,
+        ),
     })
 }
 
 /// The source address of a connection. On loopback, connections are spread over several addresses.
 fn source(client: &Client, number: u16) -> Option<IpAddr> {
-    let last = u8::try_from(number / CLIENTS_OF_ADDRESS).unwrap_or(u8::MAX).saturating_add(1);
+    let last = u8::try_from(number / CLIENTS_OF_ADDRESS)
+        .unwrap_or(u8::MAX)
+        .saturating_add(1);
     let from = IpAddr::V4(Ipv4Addr::new(127, 1, 0, last));
     let target = client.address();
     (target.ip().is_loopback() && target.is_ipv4()).then_some(from)
@@ -201,10 +243,17 @@ struct Connection {
 impl Connection {
     /// Sends one request and returns the status of its answer.
     async fn ask(&mut self, request: &str) -> anyhow::Result<u16> {
-        self.stream.write_all(request.as_bytes()).await.context("send a request")?;
+        self.stream
+            .write_all(request.as_bytes())
+            .await
+            .context("send a request")?;
         self.read.clear();
         loop {
-            let read = self.stream.read_buf(&mut self.read).await.context("read an answer")?;
+            let read = self
+                .stream
+                .read_buf(&mut self.read)
+                .await
+                .context("read an answer")?;
             if read == 0 {
                 bail!("the host closed a connection");
             }

@@ -72,7 +72,11 @@ pub(super) fn print(measurement: &str, measured: impl Serialize) {
 
 /// Prints one figure of a benchmark.
 pub(super) fn print_of(bench: &str, measurement: &str, measured: impl Serialize) {
-    output::item(&Measurement { bench, measurement, measured });
+    output::item(&Measurement {
+        bench,
+        measurement,
+        measured,
+    });
 }
 
 #[cfg(test)]

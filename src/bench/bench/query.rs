@@ -14,7 +14,9 @@ use log_format::event::{Actor, AttackEvent, AttackObserved, EndpointNamed, Event
 use log_format::ids::{CommandId, LogIndex, Origin, Salt};
 use log_format::time::Timestamp;
 use projections::decide::MAX_ENDPOINTS;
-use projections::read::{AttackFilter, AttackLog, AttackOrder, Dimension, KnownNames, Page, ReadModels};
+use projections::read::{
+    AttackFilter, AttackLog, AttackOrder, Dimension, KnownNames, Page, ReadModels,
+};
 use serde::Serialize;
 
 use super::measurement::{self, Times, micros, processor_time, rounded};
@@ -83,8 +85,13 @@ fn questions(views: &ReadModels) {
     let names = names();
     let search = |text: &str| all().matching(text, &names).unwrap_or_else(|_| all());
     let page = |name, filter: AttackFilter, number: usize| {
-        let page = Page { skip: (number - 1) * PER_PAGE, take: PER_PAGE };
-        ask(name, log, move |log| log.find(&filter, AttackOrder::Newest, page).len());
+        let page = Page {
+            skip: (number - 1) * PER_PAGE,
+            take: PER_PAGE,
+        };
+        ask(name, log, move |log| {
+            log.find(&filter, AttackOrder::Newest, page).len()
+        });
     };
     page("newest-page", all(), 1);
     page("page-1000", all(), 1_000);
@@ -94,33 +101,61 @@ fn questions(views: &ReadModels) {
     page("search-network", search("from:45.0.0.0/8"), 1);
     // This includes the time for turning ten thousand names into addresses.
     ask("search-customer", log, |log| {
-        let page = Page { skip: 0, take: PER_PAGE };
-        log.find(&search("customer:\"customer 100\""), AttackOrder::Newest, page).len()
+        let page = Page {
+            skip: 0,
+            take: PER_PAGE,
+        };
+        log.find(
+            &search("customer:\"customer 100\""),
+            AttackOrder::Newest,
+            page,
+        )
+        .len()
     });
     let range = (
         Some(END.before(Duration::from_secs(30 * 86_400))),
         Some(END.before(Duration::from_secs(10 * 86_400))),
     );
-    page("search-in-a-range-of-a-type", search("type:OPTIONS scanner").within(range.0, range.1), 1);
+    page(
+        "search-in-a-range-of-a-type",
+        search("type:OPTIONS scanner").within(range.0, range.1),
+        1,
+    );
     let filter = search("type:OPTIONS ua:scanner");
-    ask("total-of-a-search-of-a-type", log, move |log| log.count(&filter));
+    ask("total-of-a-search-of-a-type", log, move |log| {
+        log.count(&filter)
+    });
     for (countries, endpoints, range) in [
         ("countries-24-hours", "endpoints-24-hours", days(1)),
         ("countries-30-days", "endpoints-30-days", days(30)),
         ("countries-90-days", "endpoints-90-days", days(90)),
     ] {
-        for (name, by) in [(countries, Dimension::Country), (endpoints, Dimension::Endpoint)] {
+        for (name, by) in [
+            (countries, Dimension::Country),
+            (endpoints, Dimension::Endpoint),
+        ] {
             let filter = range.clone();
-            ask(name, log, move |log| log.count_by(&filter, by, PER_PAGE).len());
+            ask(name, log, move |log| {
+                log.count_by(&filter, by, PER_PAGE).len()
+            });
         }
     }
     let filter = days(90);
-    ask("rate-90-days", log, move |log| log.rate(&filter, Duration::from_secs(3_600)).len());
+    ask("rate-90-days", log, move |log| {
+        log.rate(&filter, Duration::from_secs(3_600)).len()
+    });
     let filter = days(1);
-    let first = Page { skip: 0, take: PER_PAGE };
-    ask("sources-24-hours", log, move |log| log.by_source(&filter, first).total);
+    let first = Page {
+        skip: 0,
+        take: PER_PAGE,
+    };
+    ask("sources-24-hours", log, move |log| {
+        log.by_source(&filter, first).total
+    });
     let filter = days(90);
-    ask("sources-90-days", log, move |log| log.by_source(&filter, first).total);
+    ask("sources-90-days", log, move |log| {
+        log.by_source(&filter, first).total
+    });
     ask("summary", log, |_| views.summary(END, PER_PAGE).kinds.len());
 }
 
@@ -133,18 +168,35 @@ fn names() -> KnownNames {
         let text = |kind: &str, number: usize| Text::new(format!("{kind} {number}").as_bytes());
         let name = text("system", number);
         let customer = text("customer", number % 1_000);
-        EndpointNamed { network, name, customer, by: Actor::System }.into()
+        EndpointNamed {
+            network,
+            name,
+            customer,
+            by: Actor::System,
+        }
+        .into()
     });
-    let recorded = |event| Recorded { observed_at: END, salt: Salt::default(), event };
+    let recorded = |event| Recorded {
+        observed_at: END,
+        salt: Salt::default(),
+        event,
+    };
     let (host, incarnation, sequence) = Default::default();
     let envelope = Envelope {
         command: CommandId::default(),
-        origin: Origin { host, incarnation, sequence },
+        origin: Origin {
+            host,
+            incarnation,
+            sequence,
+        },
         accepted_at: END,
         events: systems.map(recorded).collect(),
     };
     views.evolve(LogIndex::new(1), &envelope);
-    KnownNames { hosts: Vec::new(), endpoints: views.endpoints }
+    KnownNames {
+        hosts: Vec::new(),
+        endpoints: views.endpoints,
+    }
 }
 
 #[derive(Serialize)]
@@ -167,18 +219,49 @@ fn ask(name: &str, log: &AttackLog, question: impl Fn(&AttackLog) -> usize) {
     }
     let p50_us = micros(times.permille(500));
     let p99_us = micros(times.permille(990));
-    measurement::print_of("query", name, QueryMeasurement { p50_us, p99_us, answer, times: times.count() });
+    measurement::print_of(
+        "query",
+        name,
+        QueryMeasurement {
+            p50_us,
+            p99_us,
+            answer,
+            times: times.count(),
+        },
+    );
 }
 
 /// Writes the same attacks for other databases, as tab-separated lines.
 pub(super) fn write_rows(rows: u64, path: &Path) -> anyhow::Result<()> {
     let file = File::create(path).with_context(|| format!("create {}", path.display()))?;
     let mut out = BufWriter::with_capacity(1 << 20, file);
-    for (number, Envelope { accepted_at, origin, events, .. }) in (1..).zip(Rows::new(rows, SEED, END)) {
+    for (
+        number,
+        Envelope {
+            accepted_at,
+            origin,
+            events,
+            ..
+        },
+    ) in (1..).zip(Rows::new(rows, SEED, END))
+    {
         for Recorded { event, .. } in &events {
-            let Event::Attack(AttackEvent::Observed(attack)) = event else { continue };
-            let AttackObserved { source, victim, attack, user_agent, account, line, country, .. } = attack;
-            let country = country.map(|country| country.to_string()).unwrap_or_default();
+            let Event::Attack(AttackEvent::Observed(attack)) = event else {
+                continue;
+            };
+            let AttackObserved {
+                source,
+                victim,
+                attack,
+                user_agent,
+                account,
+                line,
+                country,
+                ..
+            } = attack;
+            let country = country
+                .map(|country| country.to_string())
+                .unwrap_or_default();
             let agent = user_agent.visible();
             let account = account.visible();
             let line = line.visible();

@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::Context;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    AttackEvent, AttackKind, AttackObserved, Evidence, Rule, Sanction, Scope, AuthFailureDelta, AuthFailuresCounted,
-    Text,
+    AttackEvent, AttackKind, AttackObserved, AuthFailureDelta, AuthFailuresCounted, Evidence, Rule,
+    Sanction, Scope, Text,
 };
 use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt};
 use log_format::time::Timestamp;
@@ -75,7 +75,9 @@ fn log_of(events: usize) -> anyhow::Result<Vec<(Vec<u8>, usize)>> {
         let at = Timestamp::from_nanos(u64::from(number) * 1_000_000);
         let command = command(number, at);
         let decided = decide::decide(&model, &command, at).context("decide an observation")?;
-        let Decision::Events(decided) = decided else { continue };
+        let Decision::Events(decided) = decided else {
+            continue;
+        };
         let envelope = command.envelope(decided, &model, at, &mut || Salt::new([0x5a; 16]));
         model.evolve(LogIndex::new(u64::from(number)), &envelope);
         made += envelope.events.len();
@@ -108,7 +110,13 @@ fn command(number: u32, at: Timestamp) -> Command {
     for (to, from) in id.iter_mut().zip(number.to_le_bytes()) {
         *to = from;
     }
-    Command { id: CommandId::new(id), origin, observed_at: at, by: Caller::SYSTEM, body }
+    Command {
+        id: CommandId::new(id),
+        origin,
+        observed_at: at,
+        by: Caller::SYSTEM,
+        body,
+    }
 }
 
 pub(super) fn attack(source: IpAddr) -> AttackObserved {
@@ -140,7 +148,10 @@ mod tests {
         let log = log_of(60).unwrap();
         let kinds = |bytes: &[u8]| {
             let events = Envelope::decode(bytes).unwrap().events;
-            events.iter().map(|recorded| recorded.event.kind().name()).collect::<Vec<_>>()
+            events
+                .iter()
+                .map(|recorded| recorded.event.kind().name())
+                .collect::<Vec<_>>()
         };
         assert_eq!(kinds(&log[0].0), ["StrikesCounted"]);
         assert_eq!(kinds(&log[1].0), ["AttackObserved", "AddressBlocked"]);

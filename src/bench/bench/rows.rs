@@ -47,7 +47,13 @@ impl Rows {
     /// This many attacks, the last one at this time.
     pub(super) fn new(rows: u64, seed: u64, end: Timestamp) -> Self {
         let agents = (0..AGENTS).map(agent).collect();
-        Self { random: Random(seed), agents, made: 0, rows, first: end.before(SPAN) }
+        Self {
+            random: Random(seed),
+            agents,
+            made: 0,
+            rows,
+            first: end.before(SPAN),
+        }
     }
 
     fn attack(&mut self) -> AttackObserved {
@@ -55,7 +61,12 @@ impl Rows {
         let source = random.skewed(SOURCES).wrapping_mul(0x9e37_79b1);
         let [first, rest @ ..] = source.to_be_bytes();
         let source_address = Ipv4Addr::from([1 + first % 223, rest[0], rest[1], rest[2]]);
-        let victim = Ipv4Addr::new(45, 141, 164 + random.skewed_byte(4), 96 + random.skewed_byte(100));
+        let victim = Ipv4Addr::new(
+            45,
+            141,
+            164 + random.skewed_byte(4),
+            96 + random.skewed_byte(100),
+        );
         let attack = match random.below(100) {
             0..60 => AttackKind::Register,
             60..97 => AttackKind::Options,
@@ -94,7 +105,9 @@ impl Iterator for Rows {
         let span = u64::try_from(SPAN.as_nanos()).unwrap_or(u64::MAX);
         let passed = u128::from(span) * u128::from(self.made) / u128::from(self.rows);
         self.made += 1;
-        let accepted_at = self.first.after(Duration::from_nanos(u64::try_from(passed).unwrap_or(span)));
+        let accepted_at = self
+            .first
+            .after(Duration::from_nanos(u64::try_from(passed).unwrap_or(span)));
         let attack = self.attack();
         let observed_at = accepted_at.before(Duration::from_nanos(self.random.below(50_000_000)));
         let event = Event::Attack(AttackEvent::Observed(attack));
@@ -110,17 +123,30 @@ impl Iterator for Rows {
                 sequence: OriginSequence::new(0),
             },
             accepted_at,
-            events: vec![Recorded { observed_at, salt: Salt::new([0x5a; 16]), event }],
+            events: vec![Recorded {
+                observed_at,
+                salt: Salt::new([0x5a; 16]),
+                event,
+            }],
         })
     }
 }
 
 fn agent(number: u32) -> Text {
-    let tool = TOOLS.get(number as usize % TOOLS.len()).copied().unwrap_or_default();
+    let tool = TOOLS
+        .get(number as usize % TOOLS.len())
+        .copied()
+        .unwrap_or_default();
     let mut agent = tool.to_owned();
     if number as usize >= TOOLS.len() {
         agent.truncate(tool.find(' ').unwrap_or(tool.len()));
-        let _ = write!(agent, "-{:x}/{}.{}", number.wrapping_mul(0x9e37_79b1), number % 17, number % 9);
+        let _ = write!(
+            agent,
+            "-{:x}/{}.{}",
+            number.wrapping_mul(0x9e37_79b1),
+            number % 17,
+            number % 9
+        );
     }
     Text::new(agent.as_bytes())
 }
@@ -175,7 +201,10 @@ mod tests {
         let made = rows(1);
         assert_eq!(made, rows(1));
         assert_ne!(made, rows(2));
-        assert!(made.windows(2).all(|pair| pair[0].accepted_at < pair[1].accepted_at));
+        assert!(
+            made.windows(2)
+                .all(|pair| pair[0].accepted_at < pair[1].accepted_at)
+        );
         assert!(made[999].accepted_at < end && made[0].accepted_at == end.before(SPAN));
     }
 }

@@ -14,7 +14,8 @@ use log_format::event::ChapterCut;
 use log_format::ids::{ChapterNumber, ClusterId, HostId, LogIndex, Salt, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{
-    Batch, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions, WalSetup,
+    Batch, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
+    WalSetup,
 };
 use palisade::runtime::storage::data_dir::DataDirectory;
 use projections::decide::chapters::ChapterLimits;
@@ -37,13 +38,22 @@ struct Seeded<'a> {
 }
 
 pub(super) fn run(rows: u64, folder: &Path) -> anyhow::Result<()> {
-    let entries = (1..).map(LogIndex::new).zip(Rows::new(rows, SEED, now())).map(|(index, mut envelope)| {
-        add_cut(&mut envelope, index);
-        envelope
-    });
+    let entries = (1..)
+        .map(LogIndex::new)
+        .zip(Rows::new(rows, SEED, now()))
+        .map(|(index, mut envelope)| {
+            add_cut(&mut envelope, index);
+            envelope
+        });
     let configuration = write_host(folder, entries)?;
-    output::merge(&Seeded { rows, configuration: &configuration.to_string_lossy() });
-    println!("{rows} attacks: palisade serve --config {}", configuration.display());
+    output::merge(&Seeded {
+        rows,
+        configuration: &configuration.to_string_lossy(),
+    });
+    println!(
+        "{rows} attacks: palisade serve --config {}",
+        configuration.display()
+    );
     Ok(())
 }
 
@@ -53,7 +63,10 @@ pub(super) fn now() -> Timestamp {
 }
 
 /// Creates a cluster of one host with this log in a new folder. Returns its configuration's path.
-pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> anyhow::Result<PathBuf> {
+pub(super) fn write_host(
+    folder: &Path,
+    log: impl Iterator<Item = Envelope>,
+) -> anyhow::Result<PathBuf> {
     let address = |port| SocketAddr::from((Ipv4Addr::LOCALHOST, port));
     let host = NewHost {
         name: "seeded".to_owned(),
@@ -65,21 +78,36 @@ pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> 
         firewall: FirewallSwitch::Off,
     };
     let now = now();
-    let cluster = NewCluster { id: ClusterId::new([0x5e; 16]), hosts: vec![host] };
+    let cluster = NewCluster {
+        id: ClusterId::new([0x5e; 16]),
+        hosts: vec![host],
+    };
     let made = provision::provision(&cluster, folder)?;
     let configuration = &made.first().context("a cluster has a host")?.configuration;
     let config = config::load(configuration)?;
     let incarnation = DataDirectory::open(&config.data).begin_incarnation(1)?;
     let mut nonce = 0;
     let setup = WalSetup {
-        identity: WalIdentity { cluster: config.cluster.id, host: config.host, incarnation },
+        identity: WalIdentity {
+            cluster: config.cluster.id,
+            host: config.host,
+            incarnation,
+        },
         options: WalOptions::default(),
         stamps: Box::new(move || {
             nonce += 1;
-            FileStamp { nonce, created_at: now }
+            FileStamp {
+                nonce,
+                created_at: now,
+            }
         }),
     };
-    let mut wal = Wal::create(Arc::new(StdDisk), &config.data, setup, config.cluster.first_members())?;
+    let mut wal = Wal::create(
+        Arc::new(StdDisk),
+        &config.data,
+        setup,
+        config.cluster.first_members(),
+    )?;
     let mut log = log.peekable();
     let mut entries = Vec::new();
     let mut bytes = 0;
@@ -87,7 +115,12 @@ pub(super) fn write_host(folder: &Path, log: impl Iterator<Item = Envelope>) -> 
         let Some(envelope) = log.next() else { break };
         let data = envelope.encode()?;
         bytes += data.len();
-        entries.push(LogEntry { index, term: TERM, kind: EntryKind::Normal, data });
+        entries.push(LogEntry {
+            index,
+            term: TERM,
+            kind: EntryKind::Normal,
+            data,
+        });
         if bytes >= BATCH_BYTES || log.peek().is_none() {
             append(&mut wal, config.host, &entries)?;
             entries.clear();
@@ -102,17 +135,33 @@ fn add_cut(envelope: &mut Envelope, index: LogIndex) {
     let last = index.get() - 1;
     let size = ChapterLimits::default().entries;
     if last > 0 && last.is_multiple_of(size) {
-        let cut = ChapterCut { chapter: ChapterNumber::new(last / size), last: LogIndex::new(last) };
+        let cut = ChapterCut {
+            chapter: ChapterNumber::new(last / size),
+            last: LogIndex::new(last),
+        };
         let observed_at = envelope.accepted_at;
         let salt = Salt::new([0x5a; 16]);
-        envelope.events.push(Recorded { observed_at, salt, event: cut.into() });
+        envelope.events.push(Recorded {
+            observed_at,
+            salt,
+            event: cut.into(),
+        });
     }
 }
 
 fn append(wal: &mut Wal<StdDisk>, host: HostId, entries: &[LogEntry]) -> anyhow::Result<()> {
     let commit = entries.last().map(|entry| entry.index).unwrap_or_default();
-    let hard_state = HardState { term: TERM, vote: Some(host), commit };
-    let batch = Batch { hard_state, entries, conf_state: None, durability: Durability::Sync };
+    let hard_state = HardState {
+        term: TERM,
+        vote: Some(host),
+        commit,
+    };
+    let batch = Batch {
+        hard_state,
+        entries,
+        conf_state: None,
+        durability: Durability::Sync,
+    };
     wal.append(&batch).context("write the log")?;
     Ok(())
 }

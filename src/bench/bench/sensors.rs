@@ -15,8 +15,8 @@ use sensors::{Engine, Finding, Frame, LinkType, Policy};
 use serde::Serialize;
 use sip::HeaderName;
 
-use super::measurement::{self, median, processor_time, rounded};
 use super::generator::{FILE_HEADER, Generator, Settings};
+use super::measurement::{self, median, processor_time, rounded};
 
 /// Seed of the proof filter. It need not be secret in a benchmark.
 pub(super) const SECRET: [u8; 16] = *b"palisade sensing";
@@ -58,8 +58,14 @@ impl Capture {
                 bail!("not a pcap file in little-endian order; convert it with `editcap -F pcap`")
             }
         };
-        let link = number(&bytes, 20).and_then(|link| i32::try_from(link).ok()).unwrap_or(-1);
-        Ok(Self { bytes, link: LinkType::from_number(link), unit })
+        let link = number(&bytes, 20)
+            .and_then(|link| i32::try_from(link).ok())
+            .unwrap_or(-1);
+        Ok(Self {
+            bytes,
+            link: LinkType::from_number(link),
+            unit,
+        })
     }
 
     /// Passes every record to `see` and returns their number.
@@ -69,12 +75,20 @@ impl Capture {
         let mut count = 0;
         while let Some((header, after)) = rest.split_first_chunk::<16>() {
             let [seconds, fraction, captured, original] = words(header);
-            let Some((bytes, next)) = after.split_at_checked(captured as usize) else { break };
+            let Some((bytes, next)) = after.split_at_checked(captured as usize) else {
+                break;
+            };
             rest = next;
             count += 1;
             let nanos = u64::from(seconds) * 1_000_000_000 + u64::from(fraction) * self.unit;
             let at = Timestamp::from_nanos(nanos);
-            see(&Frame { at, link: self.link, bytes, original_length: original, number: count });
+            see(&Frame {
+                at,
+                link: self.link,
+                bytes,
+                original_length: original,
+                number: count,
+            });
         }
         count
     }
@@ -113,16 +127,30 @@ pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
             let started = processor_time()?;
             std::hint::black_box(work(std::hint::black_box(capture)));
             let spent = processor_time()?.saturating_sub(started);
-            seconds.entry(name).or_default().push(spent.as_secs_f64().max(1e-9));
+            seconds
+                .entry(name)
+                .or_default()
+                .push(spent.as_secs_f64().max(1e-9));
         }
     }
     let messages = as_number(walk_records_count(capture));
-    let floor = seconds.get(HDR).map(Vec::as_slice).unwrap_or_default().to_vec();
+    let floor = seconds
+        .get(HDR)
+        .map(Vec::as_slice)
+        .unwrap_or_default()
+        .to_vec();
     for (name, _) in STAGES {
         let spent = seconds.remove(name).unwrap_or_default();
-        let ratios: Vec<f64> = floor.iter().zip(&spent).map(|(floor, spent)| floor / spent).collect();
+        let ratios: Vec<f64> = floor
+            .iter()
+            .zip(&spent)
+            .map(|(floor, spent)| floor / spent)
+            .collect();
         let middle = median(&spent).max(1e-9);
-        let rates = spent.iter().map(|spent| rounded(messages / spent, 0)).collect();
+        let rates = spent
+            .iter()
+            .map(|spent| rounded(messages / spent, 0))
+            .collect();
         measurement::print_of(
             "sensors",
             name,
@@ -142,7 +170,9 @@ pub(super) fn run(capture: &Capture, rounds: usize) -> anyhow::Result<()> {
 /// Reads every byte once.
 fn read_bytes(capture: &Capture) -> u64 {
     let (words, _) = capture.bytes.as_chunks::<8>();
-    words.iter().fold(0, |sum, word| sum.wrapping_add(u64::from_le_bytes(*word)))
+    words
+        .iter()
+        .fold(0, |sum, word| sum.wrapping_add(u64::from_le_bytes(*word)))
 }
 
 /// Goes from record to record.
@@ -181,18 +211,34 @@ fn split(bytes: &[u8], separator: u8) -> Option<(&[u8], &[u8])> {
 
 /// Runs the engine without a port to watch, so that it only decodes frames.
 fn decode_packets(capture: &Capture) -> u64 {
-    play(capture, Policy { sip_ports: Vec::new(), ..Policy::default() })
+    play(
+        capture,
+        Policy {
+            sip_ports: Vec::new(),
+            ..Policy::default()
+        },
+    )
 }
 
 /// Parses every message as SIP, including those lazily parsed fields that the rules use.
 fn parse_messages(capture: &Capture) -> u64 {
     let mut read = 0;
     capture.walk(|frame| {
-        let Ok(message) = sip::parse(frame.bytes.get(HEADERS..).unwrap_or_default()) else { return };
-        let branch = message.via().and_then(|via| via.branch).map_or(0, <[u8]>::len);
+        let Ok(message) = sip::parse(frame.bytes.get(HEADERS..).unwrap_or_default()) else {
+            return;
+        };
+        let branch = message
+            .via()
+            .and_then(|via| via.branch)
+            .map_or(0, <[u8]>::len);
         let user = message.to().map_or(0, |to| to.parts().user.len());
-        let nonce = message.credentials().and_then(|credentials| credentials.nonce).map_or(0, <[u8]>::len);
-        let challenge = message.challenge().map_or(0, |challenge| challenge.nonce.len());
+        let nonce = message
+            .credentials()
+            .and_then(|credentials| credentials.nonce)
+            .map_or(0, <[u8]>::len);
+        let challenge = message
+            .challenge()
+            .map_or(0, |challenge| challenge.nonce.len());
         read += (branch + user + nonce + challenge) as u64;
     });
     read
@@ -237,11 +283,18 @@ mod tests {
     use super::*;
 
     fn settings(messages: u64, seed: u64) -> Settings {
-        Settings { messages, seed, ..Settings::default() }
+        Settings {
+            messages,
+            seed,
+            ..Settings::default()
+        }
     }
 
     fn hash(bytes: &[u8]) -> String {
-        Sha256::digest(bytes).iter().map(|byte| format!("{byte:02x}")).collect()
+        Sha256::digest(bytes)
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect()
     }
 
     #[test]
@@ -258,7 +311,10 @@ mod tests {
                 "d088bc07ddc49a2ac1df56d21a65737cba13ef0ab5ca4f5e3c8a9a12d04c1b33",
             ),
         ] {
-            assert_eq!(hash(&Capture::generate(settings(60_000, seed)).unwrap().bytes), capture);
+            assert_eq!(
+                hash(&Capture::generate(settings(60_000, seed)).unwrap().bytes),
+                capture
+            );
             let mut generator = Generator::new(settings(60_000, seed));
             while generator.next_record().unwrap().is_some() {}
             let mut table = Vec::new();

@@ -11,8 +11,8 @@ use log_format::time::Timestamp;
 use sensors::{Engine, Fill, Finding, Frame, LinkType, Policy};
 use serde::{Serialize, Serializer};
 
-use super::measurement::{self, rounded};
 use super::flood::{End, PBX, memory, udp};
+use super::measurement::{self, rounded};
 use super::sensors::{SECRET, as_number};
 
 const SIP: u16 = 5060;
@@ -57,7 +57,11 @@ struct TablesMeasurement {
 }
 
 fn by_name<S: Serializer>(tables: &[(&str, Fill)], out: S) -> Result<S::Ok, S::Error> {
-    out.collect_map(tables.iter().map(|(name, Fill { held, capacity })| (name, [held, capacity])))
+    out.collect_map(
+        tables
+            .iter()
+            .map(|(name, Fill { held, capacity })| (name, [held, capacity])),
+    )
 }
 
 /// Fills the tables and prints the memory.
@@ -103,9 +107,24 @@ struct Dialog<'a> {
 impl Crowd {
     fn new() -> Self {
         let protected = vec![IpAddr::from(PBX).into()];
-        let engine = Engine::new(Policy { guests: vec![GUEST], protected, ..Policy::default() }, SECRET);
+        let engine = Engine::new(
+            Policy {
+                guests: vec![GUEST],
+                protected,
+                ..Policy::default()
+            },
+            SECRET,
+        );
         let now = Timestamp::from_seconds(1_700_000_000);
-        Self { engine, frames: 0, now, pace: PACE, tcp_port: SIP, frame: Vec::new(), findings: Vec::new() }
+        Self {
+            engine,
+            frames: 0,
+            now,
+            pace: PACE,
+            tcp_port: SIP,
+            frame: Vec::new(),
+            findings: Vec::new(),
+        }
     }
 
     /// Sends the traffic of a share of all sources, which do everything that the sensor remembers.
@@ -206,8 +225,13 @@ impl Crowd {
         for guess in 0..=GUESSES {
             let user = format!("user{number}x{}", guess % ACCOUNTS);
             let nonce = |guess: u32| u64::from(number) << 8 | u64::from(guess);
-            let dialog = Dialog { more: &agent, ..self.dialog(source, "REGISTER", &user) };
-            let signed = guess.checked_sub(1).map(|before| credentials(&user, nonce(before)));
+            let dialog = Dialog {
+                more: &agent,
+                ..self.dialog(source, "REGISTER", &user)
+            };
+            let signed = guess
+                .checked_sub(1)
+                .map(|before| credentials(&user, nonce(before)));
             self.ask(&dialog, &signed.unwrap_or_default());
             self.answer(&dialog, "401 Unauthorized", &challenge(nonce(guess)));
         }
@@ -243,7 +267,12 @@ impl Crowd {
         let dialog = self.dialog(Ipv4Addr::new(198, 51, 100, 14), "OPTIONS", "ping");
         let text = message("OPTIONS sip:pbx.example.net SIP/2.0", &dialog, "");
         self.frame.clear();
-        udp((dialog.source, SIP), (address(44, number), SIP), text.as_bytes(), &mut self.frame);
+        udp(
+            (dialog.source, SIP),
+            (address(44, number), SIP),
+            text.as_bytes(),
+            &mut self.frame,
+        );
         self.frame.splice(6..12, GUEST);
         self.show();
     }
@@ -253,7 +282,11 @@ impl Crowd {
         for phone in 0..25 {
             let user = format!("early{phone}");
             let dialog = self.dialog(address(45, number), "REGISTER", &user);
-            let text = message("REGISTER sip:pbx.example.net SIP/2.0", &dialog, &credentials(&user, 1));
+            let text = message(
+                "REGISTER sip:pbx.example.net SIP/2.0",
+                &dialog,
+                &credentials(&user, 1),
+            );
             self.datagram((dialog.source, SIP), (UNFLOODED, SIP), text.as_bytes());
             let text = message("SIP/2.0 401 Unauthorized", &dialog, &challenge(2));
             self.datagram((UNFLOODED, SIP), (dialog.source, SIP), text.as_bytes());
@@ -267,7 +300,10 @@ impl Crowd {
         self.ask(&dialog, "");
         let taken = within(message("SIP/2.0 200 OK", &dialog, ""));
         self.datagram((PBX, SIP), (dialog.source, SIP), taken.as_bytes());
-        let ack = Dialog { method: "ACK", ..dialog };
+        let ack = Dialog {
+            method: "ACK",
+            ..dialog
+        };
         let text = within(message("ACK sip:1000@pbx.example.net SIP/2.0", &ack, ""));
         self.datagram((ack.source, SIP), (PBX, SIP), text.as_bytes());
     }
@@ -298,7 +334,11 @@ impl Crowd {
 
     fn be_challenged(&mut self, number: u32) {
         let dialog = self.dialog(address(22, number), "REGISTER", "nobody");
-        self.answer(&dialog, "401 Unauthorized", &challenge(1 << 48 | u64::from(number)));
+        self.answer(
+            &dialog,
+            "401 Unauthorized",
+            &challenge(1 << 48 | u64::from(number)),
+        );
     }
 
     /// Is rejected by a victim whose requests the sensor does not see.
@@ -313,7 +353,11 @@ impl Crowd {
     fn sign_unheard(&mut self, number: u32) {
         let user = format!("unheard{number}");
         let dialog = self.dialog(address(39, number), "REGISTER", &user);
-        let text = message("REGISTER sip:pbx.example.net SIP/2.0", &dialog, &credentials(&user, 1));
+        let text = message(
+            "REGISTER sip:pbx.example.net SIP/2.0",
+            &dialog,
+            &credentials(&user, 1),
+        );
         self.datagram((dialog.source, SIP), (UNHEARD, SIP), text.as_bytes());
     }
 
@@ -343,8 +387,11 @@ impl Crowd {
     /// nothing else is seen.
     fn begin_over_tcp(&mut self, number: u32, is_acknowledged: bool) {
         let source = address(if is_acknowledged { 35 } else { 36 }, number);
-        let mut text =
-            message("OPTIONS sip:pbx.example.net SIP/2.0", &self.dialog(source, "OPTIONS", "x"), "");
+        let mut text = message(
+            "OPTIONS sip:pbx.example.net SIP/2.0",
+            &self.dialog(source, "OPTIONS", "x"),
+            "",
+        );
         text.truncate(text.len() - 2);
         let padding = PART.saturating_sub(text.len() + 3);
         let _ = write!(text, "X: {}", "x".repeat(padding)); // Writing to a String cannot fail.
@@ -362,7 +409,12 @@ impl Crowd {
     /// The first fragment of a packet.
     fn send_a_fragment(&mut self, number: u32) {
         self.frame.clear();
-        udp((address(37, number), SIP), (PBX, SIP), &[b'x'; FRAGMENT - 8], &mut self.frame);
+        udp(
+            (address(37, number), SIP),
+            (PBX, SIP),
+            &[b'x'; FRAGMENT - 8],
+            &mut self.frame,
+        );
         // "More fragments", at offset 0 (RFC 791, 3.1).
         if let Some(flags) = self.frame.get_mut(ETHERNET + 6) {
             *flags = 0x20;
@@ -403,12 +455,27 @@ impl Crowd {
     }
 
     fn dialog<'a>(&self, source: Ipv4Addr, method: &'a str, user: &'a str) -> Dialog<'a> {
-        Dialog { source, method, user, number: self.frames, more: "" }
+        Dialog {
+            source,
+            method,
+            user,
+            number: self.frames,
+            more: "",
+        }
     }
 
     fn ask(&mut self, dialog: &Dialog<'_>, more: &str) {
-        let Dialog { source, method, user, .. } = dialog;
-        let text = message(&format!("{method} sip:{user}@pbx.example.net SIP/2.0"), dialog, more);
+        let Dialog {
+            source,
+            method,
+            user,
+            ..
+        } = dialog;
+        let text = message(
+            &format!("{method} sip:{user}@pbx.example.net SIP/2.0"),
+            dialog,
+            more,
+        );
         self.datagram((*source, SIP), (PBX, SIP), text.as_bytes());
     }
 
@@ -427,22 +494,36 @@ impl Crowd {
     /// acknowledgement, flags (RFC 9293, 3.1).
     fn segment(
         &mut self,
-        source: Ipv4Addr, target: Ipv4Addr,
-        sequence: u32, ack: u32, flags: u8,
+        source: Ipv4Addr,
+        target: Ipv4Addr,
+        sequence: u32,
+        ack: u32,
+        flags: u8,
         data: &[u8],
     ) {
-        let ports = if target == PBX { (40_000, self.tcp_port) } else { (self.tcp_port, 40_000) };
+        let ports = if target == PBX {
+            (40_000, self.tcp_port)
+        } else {
+            (self.tcp_port, 40_000)
+        };
         let mut header = Vec::with_capacity(12 + data.len());
         header.extend(sequence.to_be_bytes());
         header.extend(ack.to_be_bytes());
         header.extend([5 << 4, flags, 0xff, 0xff, 0, 0, 0, 0]);
         header.extend(data);
         self.frame.clear();
-        udp((source, ports.0), (target, ports.1), &header, &mut self.frame);
+        udp(
+            (source, ports.0),
+            (target, ports.1),
+            &header,
+            &mut self.frame,
+        );
         // A TCP header has its ports at the same offsets as UDP, so only UDP's length and checksum
         // are removed.
         self.frame.drain(ETHERNET + IPV4 + 4..ETHERNET + IPV4 + 8);
-        let length = u16::try_from(self.frame.len() - ETHERNET).unwrap_or(u16::MAX).to_be_bytes();
+        let length = u16::try_from(self.frame.len() - ETHERNET)
+            .unwrap_or(u16::MAX)
+            .to_be_bytes();
         for (place, byte) in [(2, length[0]), (3, length[1]), (9, TCP)] {
             if let Some(place) = self.frame.get_mut(ETHERNET + place) {
                 *place = byte;
@@ -478,7 +559,13 @@ fn address(crowd: u8, number: u32) -> Ipv4Addr {
 }
 
 fn message(first_line: &str, dialog: &Dialog<'_>, more: &str) -> String {
-    let Dialog { source, method, user, number, more: always } = dialog;
+    let Dialog {
+        source,
+        method,
+        user,
+        number,
+        more: always,
+    } = dialog;
     format!(
         "{first_line}\r\nVia: SIP/2.0/UDP {source}:5060;branch=z9hG4bK{number:x}\r\n\
          From: <sip:{user}@pbx.example.net>;tag={number:x}\r\nTo: <sip:{user}@pbx.example.net>\r\n\
@@ -505,7 +592,12 @@ mod tests {
     fn a_hundredth_of_the_crowd_is_remembered_in_every_table() {
         let mut crowd = Crowd::new();
         crowd.come(100);
-        let empty: Vec<_> = crowd.engine.tables().into_iter().filter(|(_, fill)| fill.held == 0).collect();
+        let empty: Vec<_> = crowd
+            .engine
+            .tables()
+            .into_iter()
+            .filter(|(_, fill)| fill.held == 0)
+            .collect();
         assert_eq!(empty, []);
         assert_eq!(crowd.engine.statistics().malformed, 0);
     }

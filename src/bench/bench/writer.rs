@@ -16,8 +16,8 @@ use log_format::disk::StdDisk;
 use log_format::ids::{ClusterId, HostId, Incarnation, LogIndex, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{
-    ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, SpareProgress, Wal, WalIdentity,
-    WalOptions, WalSetup,
+    ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, SpareProgress, Wal,
+    WalIdentity, WalOptions, WalSetup,
 };
 use serde::Serialize;
 
@@ -74,15 +74,18 @@ pub(super) fn run(folder: &Path, span: Duration, rounds: usize) -> anyhow::Resul
     }
     print_contender("raw-syncs", &mut measured, 0, None);
     for (contender, producers) in (1..).zip(PRODUCERS) {
-        let ratios = measured
-            .iter()
-            .filter_map(|round| Some(round.get(contender)?.per_second() / round.first()?.per_second()));
+        let ratios = measured.iter().filter_map(|round| {
+            Some(round.get(contender)?.per_second() / round.first()?.per_second())
+        });
         let ratio = rounded(median(&ratios.collect::<Vec<_>>()), 3);
         print_contender(
             "writer-events",
             &mut measured,
             contender,
-            Some(WriterMeasurement { producers, ratio_to_raw_syncs: ratio }),
+            Some(WriterMeasurement {
+                producers,
+                ratio_to_raw_syncs: ratio,
+            }),
         );
     }
     Ok(())
@@ -105,11 +108,19 @@ struct WriterMeasurement {
 }
 
 /// Prints the medians of a contender's rounds.
-fn print_contender(name: &str, rounds: &mut [Vec<Measured>], contender: usize, writer: Option<WriterMeasurement>) {
+fn print_contender(
+    name: &str,
+    rounds: &mut [Vec<Measured>],
+    contender: usize,
+    writer: Option<WriterMeasurement>,
+) {
     let mut rates = Vec::new();
     let mut middles = Vec::new();
     let mut slowest = Vec::new();
-    for round in rounds.iter_mut().filter_map(|round| round.get_mut(contender)) {
+    for round in rounds
+        .iter_mut()
+        .filter_map(|round| round.get_mut(contender))
+    {
         rates.push(round.per_second());
         middles.push(round.times.permille(500).as_secs_f64());
         slowest.push(round.times.permille(990).as_secs_f64());
@@ -151,7 +162,11 @@ struct RawFile {
 impl RawFile {
     fn new(folder: &Path) -> anyhow::Result<Self> {
         let path = folder.join("raw");
-        let file = OpenOptions::new().read(true).write(true).create_new(true).open(path)?;
+        let file = OpenOptions::new()
+            .read(true)
+            .write(true)
+            .create_new(true)
+            .open(path)?;
         let zeros = vec![0; 1 << 20];
         for offset in (0..RAW_BYTES).step_by(zeros.len()) {
             file.write_all_at(&zeros, offset)?;
@@ -167,7 +182,9 @@ impl Contender for RawFile {
         let started = Instant::now();
         while started.elapsed() < span {
             let before = Instant::now();
-            self.file.write_all_at(&block, self.offset).context("write a block")?;
+            self.file
+                .write_all_at(&block, self.offset)
+                .context("write a block")?;
             self.file.sync_data().context("sync a block")?;
             measured.times.push(before.elapsed());
             self.offset = (self.offset + BLOCK as u64) % RAW_BYTES;
@@ -195,7 +212,12 @@ impl Producers {
         let wake = move || {
             let _ = waker.try_send(()); // One wake-up that waits is enough.
         };
-        Ok(Self { writer: Writer::start(wal, |_, _| {}, wake)?, woken, producers, submitted: 0 })
+        Ok(Self {
+            writer: Writer::start(wal, |_, _| {}, wake)?,
+            woken,
+            producers,
+            submitted: 0,
+        })
     }
 }
 
@@ -214,7 +236,8 @@ impl Contender for Producers {
             }
             self.woken.recv().context("wait for the writer")?;
             let persisted = self.writer.persisted();
-            while let Some((_, since)) = under_way.pop_front_if(|(number, _)| *number <= persisted) {
+            while let Some((_, since)) = under_way.pop_front_if(|(number, _)| *number <= persisted)
+            {
                 measured.times.push(since.elapsed());
             }
         }
@@ -234,7 +257,10 @@ fn request(number: u64) -> PersistRequest {
             kind: EntryKind::Normal,
             data: vec![0x5a; EVENT],
         }],
-        hard_state: (number == 1).then_some(HardState { term, ..HardState::default() }),
+        hard_state: (number == 1).then_some(HardState {
+            term,
+            ..HardState::default()
+        }),
         conf_state: None,
         durability: Durability::Sync,
         then: Vec::new(),
@@ -242,8 +268,18 @@ fn request(number: u64) -> PersistRequest {
 }
 
 fn setup() -> WalSetup {
-    let identity =
-        WalIdentity { cluster: ClusterId::default(), host: HostId::new(1), incarnation: Incarnation::new(1) };
-    let stamps = Box::new(|| FileStamp { nonce: 0x5a5a, created_at: Timestamp::ZERO });
-    WalSetup { identity, options: WalOptions::default(), stamps }
+    let identity = WalIdentity {
+        cluster: ClusterId::default(),
+        host: HostId::new(1),
+        incarnation: Incarnation::new(1),
+    };
+    let stamps = Box::new(|| FileStamp {
+        nonce: 0x5a5a,
+        created_at: Timestamp::ZERO,
+    });
+    WalSetup {
+        identity,
+        options: WalOptions::default(),
+        stamps,
+    }
 }

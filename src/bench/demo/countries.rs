@@ -13,8 +13,15 @@ use ipnet::IpNet;
 /// The first three bytes of senders' addresses: on the wire, and in recordings.
 const SENDERS: [&str; 2] = ["10.77.0", "198.51.100"];
 /// Made-up countries of the offices and the attackers, by the last byte.
-const MADE_UP: [(u8, &str); 7] =
-    [(50, "DE"), (51, "DE"), (52, "DE"), (66, "NL"), (67, "US"), (68, "FR"), (69, "CA")];
+const MADE_UP: [(u8, &str); 7] = [
+    (50, "DE"),
+    (51, "DE"),
+    (52, "DE"),
+    (66, "NL"),
+    (67, "US"),
+    (68, "FR"),
+    (69, "CA"),
+];
 /// Well-known addresses. A host accepts only a database that knows some of them.
 const WELL_KNOWN: [(&str, &str); 5] = [
     ("8.8.8.0/24", "US"),
@@ -26,14 +33,16 @@ const WELL_KNOWN: [(&str, &str); 5] = [
 
 /// Writes the database, and names it in the hosts' configurations.
 pub(super) fn give(hosts: &[Provisioned], folder: &Path) -> anyhow::Result<()> {
-    let made_up =
-        SENDERS.iter().flat_map(|first| MADE_UP.map(|(last, code)| (format!("{first}.{last}/32"), code)));
+    let made_up = SENDERS
+        .iter()
+        .flat_map(|first| MADE_UP.map(|(last, code)| (format!("{first}.{last}/32"), code)));
     let all = made_up.chain(WELL_KNOWN.map(|(network, code)| (network.to_owned(), code)));
     let networks = all
         .map(|(network, code)| Ok((network.parse::<IpNet>()?, code)))
         .collect::<anyhow::Result<Vec<_>>>()?;
     let path = folder.join("countries.mmdb");
-    fs::write(&path, sensors::sample_countries(&networks, now())).context("write the demo's countries")?;
+    fs::write(&path, sensors::sample_countries(&networks, now()))
+        .context("write the demo's countries")?;
     let database = toml::Value::from(path.display().to_string());
     for host in hosts {
         let file = OpenOptions::new().append(true).open(&host.configuration);

@@ -44,12 +44,21 @@ pub(super) struct Hosts<'a> {
 impl<'a> Hosts<'a> {
     pub(super) fn start(topology: &'a Topology, folder: &Path) -> anyhow::Result<Self> {
         let program = std::env::current_exe().context("find this program")?;
-        let mut hosts = Self { topology, program, hosts: Vec::new() };
+        let mut hosts = Self {
+            topology,
+            program,
+            hosts: Vec::new(),
+        };
         for (number, provisioned) in topology.hosts().iter().enumerate() {
             let log = folder.join(format!("host{}.log", number + 1));
             let process = hosts.serve(number, &provisioned.configuration, &log)?;
             let configuration = provisioned.configuration.clone();
-            hosts.hosts.push(Host { configuration, log, process, has_ended: false });
+            hosts.hosts.push(Host {
+                configuration,
+                log,
+                process,
+                has_ended: false,
+            });
         }
         Ok(hosts)
     }
@@ -74,7 +83,11 @@ impl<'a> Hosts<'a> {
         wire.unplug(place)?;
         let host = self.hosts.get_mut(number).context("find the host")?;
         host.has_ended = true;
-        host.process.kill().and_then(|()| host.process.wait()).map(drop).context("kill a host")
+        host.process
+            .kill()
+            .and_then(|()| host.process.wait())
+            .map(drop)
+            .context("kill a host")
     }
 
     /// Starts a host that was switched off.
@@ -110,15 +123,29 @@ impl<'a> Hosts<'a> {
     }
 
     fn is_whole(&self) -> bool {
-        let Some(cluster) = self.cluster(0) else { return false };
+        let Some(cluster) = self.cluster(0) else {
+            return false;
+        };
         cluster.leader.is_some()
-            && cluster.hosts.iter().filter(|host| host.status == Presence::Active).count() == self.hosts.len()
+            && cluster
+                .hosts
+                .iter()
+                .filter(|host| host.status == Presence::Active)
+                .count()
+                == self.hosts.len()
     }
 
     /// A new password for the first host's console.
     pub(super) fn one_time_password(&self) -> anyhow::Result<String> {
-        let output = self.palisade(0, &["user", "one-time-password"]).output().context("get a password")?;
-        anyhow::ensure!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        let output = self
+            .palisade(0, &["user", "one-time-password"])
+            .output()
+            .context("get a password")?;
+        anyhow::ensure!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
         Ok(String::from_utf8_lossy(&output.stdout).trim().to_owned())
     }
 
@@ -131,18 +158,26 @@ impl<'a> Hosts<'a> {
     pub(super) fn command_line(&self, words: &[&str]) -> String {
         let command = self.palisade(0, words);
         let words = std::iter::once(command.get_program()).chain(command.get_args());
-        words.map(|word| word.to_string_lossy().into_owned()).collect::<Vec<_>>().join(" ")
+        words
+            .map(|word| word.to_string_lossy().into_owned())
+            .collect::<Vec<_>>()
+            .join(" ")
     }
 
     /// The first host that runs.
     fn answering(&self) -> usize {
-        self.hosts.iter().position(|host| !host.has_ended).unwrap_or_default()
+        self.hosts
+            .iter()
+            .position(|host| !host.has_ended)
+            .unwrap_or_default()
     }
 
     /// The state of the demo in one line.
     pub(super) fn progress(&self) -> String {
         let asked = self.answering();
-        let Some(cluster) = self.cluster(asked) else { return format!("host{} does not answer", asked + 1) };
+        let Some(cluster) = self.cluster(asked) else {
+            return format!("host{} does not answer", asked + 1);
+        };
         let blocks: Vec<Block> = self.list(&["blocks", "--limit", &(MAX_SHOWN + 1).to_string()]);
         let list: Vec<String> = blocks
             .iter()
@@ -164,21 +199,34 @@ impl<'a> Hosts<'a> {
             format!(
                 "blocked: {}{}",
                 list.join(", "),
-                if blocks.len() > MAX_SHOWN { ", and more" } else { "" }
+                if blocks.len() > MAX_SHOWN {
+                    ", and more"
+                } else {
+                    ""
+                }
             )
         }
     }
 
     fn cluster(&self, host: usize) -> Option<Cluster> {
-        let output = self.palisade(host, &["cluster", "status", "--format", "jsonl"]).output().ok()?;
+        let output = self
+            .palisade(host, &["cluster", "status", "--format", "jsonl"])
+            .output()
+            .ok()?;
         serde_json::from_slice(&output.stdout).ok()
     }
 
     /// Runs a listing command on the first running host. The list is empty if there is no answer.
     pub(super) fn list<T: DeserializeOwned>(&self, words: &[&str]) -> Vec<T> {
-        let output = self.palisade(self.answering(), words).args(["--format", "jsonl"]).output();
+        let output = self
+            .palisade(self.answering(), words)
+            .args(["--format", "jsonl"])
+            .output();
         let lines = output.map(|output| output.stdout).unwrap_or_default();
-        lines.split(|byte| *byte == b'\n').filter_map(|line| serde_json::from_slice(line).ok()).collect()
+        lines
+            .split(|byte| *byte == b'\n')
+            .filter_map(|line| serde_json::from_slice(line).ok())
+            .collect()
     }
 
     pub(super) fn palisade(&self, host: usize, words: &[&str]) -> Command {
@@ -194,11 +242,21 @@ impl<'a> Hosts<'a> {
     /// Reports each host that has ended, once. The others go on, as in a real cluster. Fails when
     /// none is left.
     pub(super) fn report_ended(&mut self) -> anyhow::Result<()> {
-        for (number, host) in (1..).zip(&mut self.hosts).filter(|(_, host)| !host.has_ended) {
+        for (number, host) in (1..)
+            .zip(&mut self.hosts)
+            .filter(|(_, host)| !host.has_ended)
+        {
             if let Ok(Some(status)) = host.process.try_wait() {
                 host.has_ended = true;
-                let console = if number == 1 { ", and the console with it" } else { "" };
-                println!("host{number} ended ({status}){console}; its log is {}", host.log.display());
+                let console = if number == 1 {
+                    ", and the console with it"
+                } else {
+                    ""
+                };
+                println!(
+                    "host{number} ended ({status}){console}; its log is {}",
+                    host.log.display()
+                );
             }
         }
         anyhow::ensure!(
@@ -212,7 +270,10 @@ impl<'a> Hosts<'a> {
     /// Fails if a host has ended.
     fn check_alive(&mut self) -> anyhow::Result<()> {
         for number in 0..self.hosts.len() {
-            let ended = self.hosts.get_mut(number).and_then(|host| host.process.try_wait().ok().flatten());
+            let ended = self
+                .hosts
+                .get_mut(number)
+                .and_then(|host| host.process.try_wait().ok().flatten());
             if let Some(status) = ended {
                 bail!("host{} ended: {status}\n{}", number + 1, self.last_lines());
             }
@@ -226,27 +287,41 @@ impl<'a> Hosts<'a> {
         for host in &self.hosts {
             let log = std::fs::read_to_string(&host.log).unwrap_or_default();
             let lines: Vec<&str> = log.lines().collect();
-            let last = lines.get(lines.len().saturating_sub(LAST_LINES)..).unwrap_or_default();
-            text.push_str(&format!("--- {}\n{}\n", host.log.display(), last.join("\n")));
+            let last = lines
+                .get(lines.len().saturating_sub(LAST_LINES)..)
+                .unwrap_or_default();
+            text.push_str(&format!(
+                "--- {}\n{}\n",
+                host.log.display(),
+                last.join("\n")
+            ));
         }
         text
     }
 
     /// Prints the blocked addresses and drop counters in each host's kernel.
     pub(super) fn show_kernel(&self, topology: &Topology) {
-        let Topology::Wire { .. } = topology else { return };
+        let Topology::Wire { .. } = topology else {
+            return;
+        };
         for number in 0..self.hosts.len() {
             // The other hosts learn this host's counters only with the next ping.
             let cluster = self.cluster(number).unwrap_or_default();
             println!("\nhost{}: nft list ruleset", number + 1);
-            let output = topology.command(number, Path::new("/usr/sbin/nft")).args(["list", "ruleset"]).output();
+            let output = topology
+                .command(number, Path::new("/usr/sbin/nft"))
+                .args(["list", "ruleset"])
+                .output();
             match output {
                 Ok(output) => {
                     let rules = String::from_utf8_lossy(&output.stdout);
                     for line in kernel_lines(&rules).iter() {
                         println!("  {line}");
                     }
-                    println!("  {}", or_dash(cluster.hosts.get(number).map(|host| &host.firewall.reason)));
+                    println!(
+                        "  {}",
+                        or_dash(cluster.hosts.get(number).map(|host| &host.firewall.reason))
+                    );
                 }
                 Err(error) => println!("  {error}"),
             }
@@ -257,14 +332,21 @@ impl<'a> Hosts<'a> {
     pub(super) fn stop(mut self) -> anyhow::Result<()> {
         // The PID of a process that has ended may have been reused by now.
         for host in self.hosts.iter().filter(|host| !host.has_ended) {
-            let pid = i32::try_from(host.process.id()).ok().and_then(rustix::process::Pid::from_raw);
+            let pid = i32::try_from(host.process.id())
+                .ok()
+                .and_then(rustix::process::Pid::from_raw);
             if let Some(pid) = pid {
                 let _ = rustix::process::kill_process(pid, rustix::process::Signal::TERM); // It may be gone.
             }
         }
         let started = Instant::now();
         let mut failed = Vec::new();
-        for (number, host) in self.hosts.iter_mut().enumerate().filter(|(_, host)| !host.has_ended) {
+        for (number, host) in self
+            .hosts
+            .iter_mut()
+            .enumerate()
+            .filter(|(_, host)| !host.has_ended)
+        {
             loop {
                 match host.process.try_wait().context("wait for a host")? {
                     Some(status) if status.success() || was_ended(status) => break,
@@ -272,7 +354,9 @@ impl<'a> Hosts<'a> {
                         failed.push(format!("host{}: {status}", number + 1));
                         break;
                     }
-                    None if started.elapsed() > STOP_WITHIN => bail!("host{} does not stop", number + 1),
+                    None if started.elapsed() > STOP_WITHIN => {
+                        bail!("host{} does not stop", number + 1)
+                    }
                     None => std::thread::park_timeout(Duration::from_millis(20)),
                 }
             }
@@ -315,7 +399,10 @@ fn kernel_lines(rules: &str) -> Vec<String> {
             // These sets hold addresses that are exempt from country blocks.
             (Some(_), _) if name.starts_with("home") => {}
             (Some(_), _) if line.contains("expires") => {
-                lines.push(format!("{name}: {}", line.trim_start_matches("elements = ")));
+                lines.push(format!(
+                    "{name}: {}",
+                    line.trim_start_matches("elements = ")
+                ));
             }
             (Some(_), _) | (None, _) => {}
         }

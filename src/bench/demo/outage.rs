@@ -33,7 +33,11 @@ enum Phase {
 
 impl Outage {
     pub(super) fn after(delay: Duration) -> Self {
-        Self { phase: Phase::Copying, since: Instant::now(), delay }
+        Self {
+            phase: Phase::Copying,
+            since: Instant::now(),
+            delay,
+        }
     }
 
     /// Takes the next step if it is due, and returns a line about what has happened.
@@ -53,15 +57,21 @@ impl Outage {
         let (phase, news) = match self.phase {
             Phase::Copying if would_fail_over(hosts) => (
                 Phase::Ready,
-                format!("{server} would fail over. {host} dies in {delay} s, or when you press Enter"),
+                format!(
+                    "{server} would fail over. {host} dies in {delay} s, or when you press Enter"
+                ),
             ),
-            Phase::Ready if is_due && !would_fail_over(hosts) => {
-                (Phase::Copying, format!("{host} lives on, since {server} would not fail over from it now"))
-            }
+            Phase::Ready if is_due && !would_fail_over(hosts) => (
+                Phase::Copying,
+                format!("{host} lives on, since {server} would not fail over from it now"),
+            ),
             Phase::Ready if is_due => {
                 hosts.switch_off(BANK.host)?;
                 servers.stop_on(BANK.host);
-                (Phase::Silent(traffic.stats(&BANK).rings), format!("{host} is dead, and {server} with it"))
+                (
+                    Phase::Silent(traffic.stats(&BANK).rings),
+                    format!("{host} is dead, and {server} with it"),
+                )
             }
             Phase::Silent(before) if before < traffic.stats(&BANK).rings => (
                 Phase::Ringing,
@@ -73,7 +83,10 @@ impl Outage {
             Phase::Ringing if is_due => {
                 hosts.switch_on(BANK.host)?;
                 let command = hosts.command_line(&["server", "failback", &server]);
-                (Phase::Over, format!("{host} starts again (`{command}` gives it its server back)"))
+                (
+                    Phase::Over,
+                    format!("{host} starts again (`{command}` gives it its server back)"),
+                )
             }
             Phase::Copying | Phase::Ready | Phase::Silent(_) | Phase::Ringing | Phase::Over => {
                 return Ok(None);
@@ -94,10 +107,14 @@ fn would_fail_over(hosts: &Hosts<'_>) -> bool {
 fn is_enter_pressed() -> bool {
     let input = std::io::stdin();
     // A job in the background would be stopped for reading its terminal.
-    let is_behind = rustix::termios::tcgetpgrp(&input).is_ok_and(|group| group != rustix::process::getpgrp());
+    let is_behind =
+        rustix::termios::tcgetpgrp(&input).is_ok_and(|group| group != rustix::process::getpgrp());
     let mut typed = [0; 256];
     !is_behind
-        && poll(&mut [PollFd::new(&input, PollFlags::IN)], Some(&Timespec::default())) == Ok(1)
+        && poll(
+            &mut [PollFd::new(&input, PollFlags::IN)],
+            Some(&Timespec::default()),
+        ) == Ok(1)
         && rustix::io::read(&input, &mut typed).is_ok()
         && typed.contains(&b'\n')
 }

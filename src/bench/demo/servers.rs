@@ -32,13 +32,25 @@ pub(super) struct EngineServices<'a> {
 
 impl<'a> EngineServices<'a> {
     /// Gives each host a bridge to the wire, before the hosts start.
-    pub(super) fn prepare(topology: &'a Topology, template: &'a str) -> anyhow::Result<Option<Self>> {
+    pub(super) fn prepare(
+        topology: &'a Topology,
+        template: &'a str,
+    ) -> anyhow::Result<Option<Self>> {
         let Topology::Wire { namespaces, .. } = topology else {
-            ensure!(template == STAND_IN, "--template {template} needs root; run the demo with sudo");
+            ensure!(
+                template == STAND_IN,
+                "--template {template} needs root; run the demo with sudo"
+            );
             return Ok(None);
         };
-        DemoNamespace::HOSTS.into_iter().try_for_each(|place| namespaces.add_bridge(place))?;
-        Ok(Some(Self { topology, program: std::env::current_exe().context("find this program")?, template }))
+        DemoNamespace::HOSTS
+            .into_iter()
+            .try_for_each(|place| namespaces.add_bridge(place))?;
+        Ok(Some(Self {
+            topology,
+            program: std::env::current_exe().context("find this program")?,
+            template,
+        }))
     }
 
     /// Builds a real telephone system's template for the bank's host. The demo's hosts reach no
@@ -57,11 +69,14 @@ impl<'a> EngineServices<'a> {
         let client = Client::beside(&host.configuration.with_file_name("data"));
         let context = CallContext::default();
         std::thread::scope(|scope| {
-            let fetching =
-                scope.spawn(|| engines::fetch_template(self.template, cache, client.directory(), &context));
+            let fetching = scope.spawn(|| {
+                engines::fetch_template(self.template, cache, client.directory(), &context)
+            });
             while !fetching.is_finished() && !stop.wait(STOP_CHECK_INTERVAL) {}
             context.cancel();
-            let fetched = fetching.join().map_err(|_| anyhow!("the build of the template has failed"))?;
+            let fetched = fetching
+                .join()
+                .map_err(|_| anyhow!("the build of the template has failed"))?;
             fetched.map_err(|problem| anyhow!("{problem}"))
         })
     }
@@ -69,12 +84,24 @@ impl<'a> EngineServices<'a> {
     /// Makes the customers and their servers.
     pub(super) fn make(&self, hosts: &Hosts<'_>) -> anyhow::Result<()> {
         for host in 0..self.topology.hosts().len() {
-            let size = if self.template == STAND_IN { "2G" } else { "4G" };
+            let size = if self.template == STAND_IN {
+                "2G"
+            } else {
+                "4G"
+            };
             run(hosts, host, &format!("storage init --loop {size}"), &[])?;
         }
         run(hosts, 0, "network add LAN 10.77.0.0/24 --bridge br0", &[])?;
         for customer in &CUSTOMERS {
-            add(hosts, customer, if customer.name == BANK.name { self.template } else { STAND_IN })?;
+            add(
+                hosts,
+                customer,
+                if customer.name == BANK.name {
+                    self.template
+                } else {
+                    STAND_IN
+                },
+            )?;
         }
         let shell = hosts.command_line(&["server", "shell", &BANK.server()]);
         println!("                   (`{shell}` leads into a server)");
@@ -83,25 +110,45 @@ impl<'a> EngineServices<'a> {
 
     /// Ends a host's engine service and its servers.
     pub(super) fn stop_on(&self, number: usize) {
-        let Some(host) = self.topology.hosts().get(number) else { return };
+        let Some(host) = self.topology.hosts().get(number) else {
+            return;
+        };
         let client = Client::beside(&host.configuration.with_file_name("data"));
         if Path::exists(client.directory()) {
             let mut stop = self.topology.command(number, &self.program);
-            stop.args(["engines", "--stop-servers", "--directory"]).arg(client.directory());
-            if !stop.stdin(Stdio::null()).output().is_ok_and(|output| output.status.success()) {
-                eprintln!("palisade: the virtual servers of host{} may still run", number + 1);
+            stop.args(["engines", "--stop-servers", "--directory"])
+                .arg(client.directory());
+            if !stop
+                .stdin(Stdio::null())
+                .output()
+                .is_ok_and(|output| output.status.success())
+            {
+                eprintln!(
+                    "palisade: the virtual servers of host{} may still run",
+                    number + 1
+                );
             }
         }
     }
 }
 
 fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Result<()> {
-    let DemoCustomer { name, display_name, phones, .. } = customer;
+    let DemoCustomer {
+        name,
+        display_name,
+        phones,
+        ..
+    } = customer;
     let server = customer.server();
     let host = customer.host_name();
     let address = customer.sip().ip();
     let memory = if template == STAND_IN { "128M" } else { "512M" };
-    run(hosts, 0, &format!("customer add {name}"), &["--display-name", display_name])?;
+    run(
+        hosts,
+        0,
+        &format!("customer add {name}"),
+        &["--display-name", display_name],
+    )?;
     let place = format!("--customer {name} --host {host} --network LAN --address {address}");
     run(
         hosts,
@@ -112,11 +159,25 @@ fn add(hosts: &Hosts<'_>, customer: &DemoCustomer, template: &str) -> anyhow::Re
         &[],
     )?;
     if template != STAND_IN {
-        run(hosts, 0, &format!("server exec {server}"), &["--", "sh", "-ec", &accounts_script(template)])?;
+        run(
+            hosts,
+            0,
+            &format!("server exec {server}"),
+            &["--", "sh", "-ec", &accounts_script(template)],
+        )?;
     }
     // Copies are switched on only now, so that the first copy has the accounts.
-    run(hosts, 0, &format!("server set {server} --copy-every default"), &[])?;
-    let wifi = if customer.loss_percent == 0 { "" } else { "; half of them lose audio, as on bad Wi-Fi" };
+    run(
+        hosts,
+        0,
+        &format!("server set {server} --copy-every default"),
+        &[],
+    )?;
+    let wifi = if customer.loss_percent == 0 {
+        ""
+    } else {
+        "; half of them lose audio, as on bad Wi-Fi"
+    };
     println!("{display_name:<18} {server} on {host} at {address}, with {phones} phones{wifi}");
     Ok(())
 }
@@ -126,14 +187,20 @@ fn run(hosts: &Hosts<'_>, host: usize, line: &str, last: &[&str]) -> anyhow::Res
     let mut command = hosts.palisade(host, &line.split(' ').collect::<Vec<_>>());
     let output = command.args(last).output().context("run a command")?;
     let said = String::from_utf8_lossy(&output.stderr);
-    ensure!(output.status.success(), "`palisade {line}`: {}", said.trim().trim_start_matches("palisade: "));
+    ensure!(
+        output.status.success(),
+        "`palisade {line}`: {}",
+        said.trim().trim_start_matches("palisade: ")
+    );
     Ok(())
 }
 
 /// The script that gives a real telephone system the accounts of the demo's phones, once it is up.
 fn accounts_script(service: &str) -> String {
     let numbers = (FIRST_ACCOUNT..FIRST_ACCOUNT + BANK.phones).map(|number| number.to_string());
-    let lines: String = numbers.map(|number| format!("{number} {}\n", password_of(&number))).collect();
+    let lines: String = numbers
+        .map(|number| format!("{number} {}\n", password_of(&number)))
+        .collect();
     format!(
         "printf '{lines}' >/etc/{service}/accounts
         for second in $(seq 120); do systemctl -q is-active {service} 2>/dev/null && break; sleep 1; done
@@ -153,17 +220,34 @@ impl Drop for EngineServices<'_> {
 pub(super) fn progress(hosts: &Hosts<'_>, traffic: &Traffic) -> Vec<String> {
     let servers: Vec<Server> = hosts.list(&["server", "list"]);
     let line = |customer: &DemoCustomer| {
-        let Server { name, state, host, .. } = servers.iter().find(|server| server.name == customer.server())?;
+        let Server {
+            name, state, host, ..
+        } = servers
+            .iter()
+            .find(|server| server.name == customer.server())?;
         let phones = traffic.stats(customer).registered;
-        let count = if phones == customer.phones { "all" } else { "not all" };
-        Some(format!("{name} is {state} on {}, {count} {} phones are registered", host.name, customer.phones))
+        let count = if phones == customer.phones {
+            "all"
+        } else {
+            "not all"
+        };
+        Some(format!(
+            "{name} is {state} on {}, {count} {} phones are registered",
+            host.name, customer.phones
+        ))
     };
     CUSTOMERS.iter().filter_map(line).collect()
 }
 
 /// The cluster's report on a bad call of the hotel, once there is one.
 pub(super) fn bad_call(hosts: &Hosts<'_>) -> Option<String> {
-    let CallRecord { from, to, detail, .. } =
-        hosts.list(&["server", "calls", &HOTEL.server(), "--bad"]).pop()?;
-    Some(format!("a call from {from} to {to} at {} sounds bad: {detail}", HOTEL.display_name))
+    let CallRecord {
+        from, to, detail, ..
+    } = hosts
+        .list(&["server", "calls", &HOTEL.server(), "--bad"])
+        .pop()?;
+    Some(format!(
+        "a call from {from} to {to} at {} sounds bad: {detail}",
+        HOTEL.display_name
+    ))
 }

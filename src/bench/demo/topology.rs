@@ -8,7 +8,7 @@ use std::thread::JoinHandle;
 use anyhow::Context;
 use config::provision::{self, FirewallSwitch, NewCluster, NewHost, Provisioned};
 use log_format::ids::ClusterId;
-use traffic::namespaces::{Leftovers, Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Leftovers, Namespaces};
 use traffic::relay;
 use traffic::stop::Stop;
 use traffic::tap::{AddressMap, Tap};
@@ -42,7 +42,11 @@ pub(super) enum Topology {
 
 impl Topology {
     /// Creates the network and the hosts' folders.
-    pub(super) fn set(folder: &Path, console: SocketAddr, unprivileged: bool) -> anyhow::Result<Self> {
+    pub(super) fn set(
+        folder: &Path,
+        console: SocketAddr,
+        unprivileged: bool,
+    ) -> anyhow::Result<Self> {
         if unprivileged || !rustix::process::geteuid().is_root() {
             return Self::set_loopback(folder, console);
         }
@@ -51,22 +55,33 @@ impl Topology {
             eprint!("{leftovers}");
         }
         let namespaces = Namespaces::create().context("make the demo's network namespaces")?;
-        let hosts: Vec<NewHost> =
-            (1..).zip(DemoNamespace::HOSTS).map(|(number, place)| wire_host(number, place)).collect();
+        let hosts: Vec<NewHost> = (1..)
+            .zip(DemoNamespace::HOSTS)
+            .map(|(number, place)| wire_host(number, place))
+            .collect();
         let hosts = provision::provision(&new_cluster(hosts)?, &folder.join("cluster"))?;
-        Ok(Self::Wire { namespaces, console, hosts })
+        Ok(Self::Wire {
+            namespaces,
+            console,
+            hosts,
+        })
     }
 
     fn set_loopback(folder: &Path, console: SocketAddr) -> anyhow::Result<Self> {
-        let recordings: Vec<PathBuf> =
-            (1..=HOSTS).map(|number| folder.join(format!("wire{number}.pcap"))).collect();
+        let recordings: Vec<PathBuf> = (1..=HOSTS)
+            .map(|number| folder.join(format!("wire{number}.pcap")))
+            .collect();
         recordings.iter().try_for_each(|path| make_fifo(path))?;
         let hosts = (1..=HOSTS)
             .zip(&recordings)
             .map(|(number, recording)| loopback_host(number, console, recording))
             .collect::<anyhow::Result<_>>()?;
         let hosts = provision::provision(&new_cluster(hosts)?, &folder.join("cluster"))?;
-        Ok(Self::Loopback { console, hosts, recordings })
+        Ok(Self::Loopback {
+            console,
+            hosts,
+            recordings,
+        })
     }
 
     /// A sentence that describes the kind of demo.
@@ -92,7 +107,9 @@ impl Topology {
     /// URL of the console.
     pub(super) fn console_address(&self) -> String {
         match self {
-            Self::Wire { console, .. } | Self::Loopback { console, .. } => format!("http://{console}/"),
+            Self::Wire { console, .. } | Self::Loopback { console, .. } => {
+                format!("http://{console}/")
+            }
         }
     }
 
@@ -106,8 +123,13 @@ impl Topology {
 
     /// The namespaces, and the one of this host.
     pub(super) fn wire_of(&self, host: usize) -> anyhow::Result<(&Namespaces, DemoNamespace)> {
-        let Self::Wire { namespaces, .. } = self else { anyhow::bail!("a host on loopback has no cable") };
-        Ok((namespaces, *DemoNamespace::HOSTS.get(host).context("find the host")?))
+        let Self::Wire { namespaces, .. } = self else {
+            anyhow::bail!("a host on loopback has no cable")
+        };
+        Ok((
+            namespaces,
+            *DemoNamespace::HOSTS.get(host).context("find the host")?,
+        ))
     }
 
     /// Starts a thread in this namespace.
@@ -124,7 +146,9 @@ impl Topology {
             Ok(()) => run(),
             Err(error) => eprintln!("palisade: {:#}", anyhow::Error::from(error)),
         };
-        Ok(std::thread::Builder::new().name(place.to_string()).spawn(thread)?)
+        Ok(std::thread::Builder::new()
+            .name(place.to_string())
+            .spawn(thread)?)
     }
 
     /// The addresses of the hosts' registrars.
@@ -153,7 +177,8 @@ impl Topology {
             Self::Wire { namespaces, .. } => {
                 let addresses = numbers.iter().map(|number| self.source(*number));
                 let primary = place.ipv4().map(IpAddr::V4);
-                Ok(namespaces.add_addresses(place, addresses.filter(|address| Some(*address) != primary))?)
+                Ok(namespaces
+                    .add_addresses(place, addresses.filter(|address| Some(*address) != primary))?)
             }
             Self::Loopback { .. } => Ok(()),
         }
@@ -161,14 +186,20 @@ impl Topology {
 
     /// Records a registrar's traffic for the host's sensor; `None` where the sensor sees the wire.
     pub(super) fn tap(&self, host: u8) -> anyhow::Result<Option<Tap>> {
-        let Self::Loopback { recordings, .. } = self else { return Ok(None) };
+        let Self::Loopback { recordings, .. } = self else {
+            return Ok(None);
+        };
         let recorded = |number: u8| IpAddr::V4(Ipv4Addr::new(198, 51, 100, number));
-        let mut map = AddressMap::default()
-            .endpoint(self.registrar(host), SocketAddr::new(IpAddr::from([192, 0, 2, 10 + host]), 5060));
+        let mut map = AddressMap::default().endpoint(
+            self.registrar(host),
+            SocketAddr::new(IpAddr::from([192, 0, 2, 10 + host]), 5060),
+        );
         for number in 20..=u8::MAX {
             map = map.address(self.source(number), recorded(number));
         }
-        let path = recordings.get(usize::from(host - 1)).context("a recording for each host")?;
+        let path = recordings
+            .get(usize::from(host - 1))
+            .context("a recording for each host")?;
         Ok(Some(Tap::open(map, std::slice::from_ref(path))?))
     }
 
@@ -179,16 +210,20 @@ impl Topology {
         folder: &Path,
         stop: &Stop,
     ) -> anyhow::Result<Vec<JoinHandle<()>>> {
-        let Self::Wire { .. } = self else { return Ok(Vec::new()) };
-        let listener = TcpListener::bind(console)
-            .with_context(|| format!("show the console on {console} (choose another with --console)"))?;
+        let Self::Wire { .. } = self else {
+            return Ok(Vec::new());
+        };
+        let listener = TcpListener::bind(console).with_context(|| {
+            format!("show the console on {console} (choose another with --console)")
+        })?;
         let path = folder.join("console.sock");
         let target = SocketAddr::from(([127, 0, 0, 1], INNER_CONSOLE_PORT));
         let inner_path = path.clone();
         let inner_stop = stop.clone();
         let outer_stop = stop.clone();
-        let inner =
-            self.spawn(DemoNamespace::Host1, move || report(relay::inner(&inner_path, target, &inner_stop)))?;
+        let inner = self.spawn(DemoNamespace::Host1, move || {
+            report(relay::inner(&inner_path, target, &inner_stop))
+        })?;
         let outer = std::thread::Builder::new()
             .name("console relay".to_owned())
             .spawn(move || report(relay::outer(&listener, &path, &outer_stop)))?;
@@ -205,12 +240,18 @@ pub(super) fn report<T, E: std::error::Error + Send + Sync + 'static>(result: Re
 
 fn new_cluster(hosts: Vec<NewHost>) -> anyhow::Result<NewCluster> {
     let mut id = [0; 16];
-    getrandom::fill(&mut id).map_err(|error| anyhow::anyhow!("choose a random cluster id: {error}"))?;
-    Ok(NewCluster { id: ClusterId::new(id), hosts })
+    getrandom::fill(&mut id)
+        .map_err(|error| anyhow::anyhow!("choose a random cluster id: {error}"))?;
+    Ok(NewCluster {
+        id: ClusterId::new(id),
+        hosts,
+    })
 }
 
 fn wire_host(number: u8, place: DemoNamespace) -> NewHost {
-    let address = place.ipv4().map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V4);
+    let address = place
+        .ipv4()
+        .map_or(IpAddr::V4(Ipv4Addr::UNSPECIFIED), IpAddr::V4);
     NewHost {
         name: format!("host{number}"),
         address: SocketAddr::new(address, PEER_PORT),
@@ -238,7 +279,11 @@ fn loopback_host(number: u8, console: SocketAddr, recording: &Path) -> anyhow::R
 }
 
 fn make_fifo(path: &Path) -> anyhow::Result<()> {
-    let status = Command::new("/usr/bin/mkfifo").arg("-m600").arg(path).stdin(Stdio::null()).status()?;
+    let status = Command::new("/usr/bin/mkfifo")
+        .arg("-m600")
+        .arg(path)
+        .stdin(Stdio::null())
+        .status()?;
     anyhow::ensure!(status.success(), "make the FIFO {}", path.display());
     Ok(())
 }

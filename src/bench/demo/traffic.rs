@@ -10,10 +10,10 @@ use std::time::Duration;
 use traffic::attackers::enumerate::{self, EnumerateOptions, Persistence};
 use traffic::attackers::guess::{self, GuessOptions, Tool, Wordlist};
 use traffic::attackers::scan::{self, ScanOptions};
-use traffic::attackers::{AttackError, AttackStats, AttackOptions};
+use traffic::attackers::{AttackError, AttackOptions, AttackStats};
 use traffic::namespaces::DemoNamespace;
 use traffic::phones::Calls;
-use traffic::phones::office::{Office, OfficeStats, OfficeOptions};
+use traffic::phones::office::{Office, OfficeOptions, OfficeStats};
 use traffic::registrar::server::RegistrarServer;
 use traffic::registrar::{RegistrarOptions, UnknownUser, WrongPassword, numbered_accounts};
 use traffic::stop::Stop;
@@ -46,14 +46,22 @@ pub(super) struct Traffic {
 
 impl Traffic {
     /// Starts everything. Without customers, one office registers beside the first host.
-    pub(super) fn start(topology: &Topology, customers: &[DemoCustomer], stop: &Stop) -> anyhow::Result<Self> {
+    pub(super) fn start(
+        topology: &Topology,
+        customers: &[DemoCustomer],
+        stop: &Stop,
+    ) -> anyhow::Result<Self> {
         let mut threads = Vec::new();
         for (host, place) in (1..=HOSTS).zip(DemoNamespace::HOSTS) {
             threads.push(start_registrar(topology, host, place, stop)?);
         }
         let mut offices = BTreeMap::new();
         for customer in customers {
-            let calls = Calls { talk: TALK, pause: PAUSE, loss_percent: customer.loss_percent };
+            let calls = Calls {
+                talk: TALK,
+                pause: PAUSE,
+                loss_percent: customer.loss_percent,
+            };
             let office = Arc::clone(offices.entry(customer.name).or_default());
             threads.push(start_office(topology, customer, Some(calls), office, stop)?);
         }
@@ -85,7 +93,12 @@ impl Traffic {
     }
 }
 
-fn start_registrar(topology: &Topology, host: u8, place: DemoNamespace, stop: &Stop) -> anyhow::Result<JoinHandle<()>> {
+fn start_registrar(
+    topology: &Topology,
+    host: u8,
+    place: DemoNamespace,
+    stop: &Stop,
+) -> anyhow::Result<JoinHandle<()>> {
     let listen = topology.registrar(host);
     let tap = topology.tap(host)?;
     let stop = stop.clone();
@@ -95,15 +108,18 @@ fn start_registrar(topology: &Topology, host: u8, place: DemoNamespace, stop: &S
         unknown_user: UnknownUser::AsWrongPassword,
         ..RegistrarOptions::default()
     };
-    topology.spawn(place, move || match RegistrarServer::bind(&[listen], options, tap) {
-        Ok(server) => report(server.run(&stop, |_| {})),
-        Err(error) => report::<(), _>(Err(error)),
+    topology.spawn(place, move || {
+        match RegistrarServer::bind(&[listen], options, tap) {
+            Ok(server) => report(server.run(&stop, |_| {})),
+            Err(error) => report::<(), _>(Err(error)),
+        }
     })
 }
 
 fn start_office(
     topology: &Topology,
-    customer: &DemoCustomer, calls: Option<Calls>,
+    customer: &DemoCustomer,
+    calls: Option<Calls>,
     office: Arc<OnceLock<Office>>,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
@@ -124,7 +140,8 @@ fn start_office(
     let stop = stop.clone();
     topology.spawn(DemoNamespace::Office, move || {
         report(
-            Office::open(&options, calls).and_then(|opened| office.get_or_init(|| opened).run(&stop, drop)),
+            Office::open(&options, calls)
+                .and_then(|opened| office.get_or_init(|| opened).run(&stop, drop)),
         );
     })
 }
@@ -132,11 +149,14 @@ fn start_office(
 fn start_attacker(
     topology: &Topology,
     server: Option<SocketAddr>,
-    order: u32, number: u8,
+    order: u32,
+    number: u8,
     stop: &Stop,
 ) -> anyhow::Result<JoinHandle<()>> {
-    let targets: Vec<SocketAddr> =
-        server.into_iter().chain((1..=HOSTS).map(|host| topology.registrar(host))).collect();
+    let targets: Vec<SocketAddr> = server
+        .into_iter()
+        .chain((1..=HOSTS).map(|host| topology.registrar(host)))
+        .collect();
     let source = topology.source(number);
     let stop = stop.clone();
     topology.spawn(DemoNamespace::Attacker, move || {
@@ -153,7 +173,8 @@ fn start_attacker(
 fn attack(
     number: u8,
     source: IpAddr,
-    target: SocketAddr, targets: &[SocketAddr],
+    target: SocketAddr,
+    targets: &[SocketAddr],
     stop: &Stop,
 ) -> Result<AttackStats, AttackError> {
     let attack = AttackOptions {
@@ -162,16 +183,47 @@ fn attack(
         requests: 200,
         give_up: Duration::from_secs(2),
     };
-    let words = Wordlist::Numbers { first: 1_000, digits: 4 };
+    let words = Wordlist::Numbers {
+        first: 1_000,
+        digits: 4,
+    };
     match number {
         66 | 67 => {
-            let manner = if number == 66 { Tool::Svcrack } else { Tool::Fpbx };
-            guess::run(&GuessOptions { attack, target, account: "100".to_owned(), wordlist: words, tool: manner }, stop)
+            let manner = if number == 66 {
+                Tool::Svcrack
+            } else {
+                Tool::Fpbx
+            };
+            guess::run(
+                &GuessOptions {
+                    attack,
+                    target,
+                    account: "100".to_owned(),
+                    wordlist: words,
+                    tool: manner,
+                },
+                stop,
+            )
         }
         68 => {
             let persistence = Persistence::Force;
-            enumerate::run(&EnumerateOptions { attack, target, first: 100, persistence }, stop)
+            enumerate::run(
+                &EnumerateOptions {
+                    attack,
+                    target,
+                    first: 100,
+                    persistence,
+                },
+                stop,
+            )
         }
-        _ => scan::run(&ScanOptions { attack, targets: targets.to_vec(), rounds: 3 }, stop),
+        _ => scan::run(
+            &ScanOptions {
+                attack,
+                targets: targets.to_vec(),
+                rounds: 3,
+            },
+            stop,
+        ),
     }
 }

@@ -3,11 +3,15 @@
 //!
 //! Each system begins a call every five minutes. It lasts two, and every third one is foreign.
 
-#![expect(clippy::disallowed_methods, clippy::print_stdout, reason = "it measures time, and prints it")]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::print_stdout,
+    reason = "it measures time, and prints it"
+)]
 
 use std::time::{Duration, Instant};
 
-use calls::{Ledger, TollPolicy, TollFraudDetector};
+use calls::{Ledger, TollFraudDetector, TollPolicy};
 use log_format::time::Timestamp;
 use sensors::signalling::{Hop, Signal, Transport};
 
@@ -35,14 +39,29 @@ impl System {
             );
             let system = ([10, 0, 0, 1], 5060).into();
             let peer = ([10, 0, 0, 2], 5060).into();
-            let hop = Hop { at: now, system, peer, is_sent, transport: Transport::Udp };
-            if let Some(signal) = Signal::read(text.as_bytes(), hop) { self.ledger.take(signal); }
+            let hop = Hop {
+                at: now,
+                system,
+                peer,
+                is_sent,
+                transport: Transport::Udp,
+            };
+            if let Some(signal) = Signal::read(text.as_bytes(), hop) {
+                self.ledger.take(signal);
+            }
         }
     }
 
     fn telephone(&mut self, second: u64, now: Timestamp) {
         let iteration = second / 300;
-        let number = format!("{}{iteration:04}", if iteration.is_multiple_of(3) { "0090532555" } else { "040555" });
+        let number = format!(
+            "{}{iteration:04}",
+            if iteration.is_multiple_of(3) {
+                "0090532555"
+            } else {
+                "040555"
+            }
+        );
         match second % 300 {
             0 => self.exchange("INVITE", &number, now),
             120 => self.exchange("BYE", &number, now),
@@ -52,10 +71,18 @@ impl System {
 
     /// Judges the calls as a host does: with a copy of the policy from the log's state.
     fn judge(&mut self, now: Timestamp) {
-        let policy = TollPolicy { is_judged: true, may_stop: true, ..self.policy.clone() };
+        let policy = TollPolicy {
+            is_judged: true,
+            may_stop: true,
+            ..self.policy.clone()
+        };
         let actions = self.toll_fraud.step(&mut self.ledger, &policy, now);
-        if let Some(baseline) = actions.baseline { self.policy.baseline = baseline; }
-        if let Some(dialling) = actions.dialling { self.policy.dialling = dialling; }
+        if let Some(baseline) = actions.baseline {
+            self.policy.baseline = baseline;
+        }
+        if let Some(dialling) = actions.dialling {
+            self.policy.dialling = dialling;
+        }
     }
 }
 
@@ -64,16 +91,22 @@ fn main() {
     let mut spent = Duration::ZERO;
     for second in 0..WARMING_SECONDS + MEASURED_SECONDS {
         let now = START.after(Duration::from_secs(second));
-        for (place, system) in (0..).zip(&mut systems) { system.telephone(second + place, now); }
+        for (place, system) in (0..).zip(&mut systems) {
+            system.telephone(second + place, now);
+        }
         if second < WARMING_SECONDS && !second.is_multiple_of(60) {
             continue;
         }
         let began = Instant::now();
-        for system in systems.iter_mut() { system.judge(now); }
+        for system in systems.iter_mut() {
+            system.judge(now);
+        }
         if second >= WARMING_SECONDS {
             spent += began.elapsed();
         }
-        for system in systems.iter_mut() { system.ledger.pending_records(now); }
+        for system in systems.iter_mut() {
+            system.ledger.pending_records(now);
+        }
     }
     println!(
         "{SYSTEMS} systems take {:.2} % of a core",

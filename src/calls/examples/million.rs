@@ -3,7 +3,11 @@
 //!
 //! `cargo run --release -p calls --example million -- FOLDER [CALLS]`
 
-#![expect(clippy::disallowed_methods, clippy::print_stdout, reason = "a benchmark is a shell")]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::print_stdout,
+    reason = "a benchmark is a shell"
+)]
 
 use std::error::Error;
 use std::fs::File;
@@ -27,14 +31,23 @@ const STEPS: [(&str, &str); 5] = [
 
 fn main() -> Result<(), Box<dyn Error>> {
     let root = PathBuf::from(std::env::args().nth(1).ok_or("name a new folder")?);
-    let count: u32 = std::env::args().nth(2).map_or(Ok(1_000_000), |typed| typed.parse())?;
+    let count: u32 = std::env::args()
+        .nth(2)
+        .map_or(Ok(1_000_000), |typed| typed.parse())?;
     std::fs::create_dir(&root)?;
     let mut capture = BufWriter::new(File::create(root.join("calls.pcap"))?);
-    capture.write_all(&[0xa1b2_3c4d, 0x0004_0002, 0, 0, 65_535, 101].map(u32::to_le_bytes).concat())?;
+    capture.write_all(
+        &[0xa1b2_3c4d, 0x0004_0002, 0, 0, 65_535, 101]
+            .map(u32::to_le_bytes)
+            .concat(),
+    )?;
     let mut store = Store::open(root.join("calls"));
     let mut ledger = Ledger::default();
     let mut now = Timestamp::from_seconds(1_800_000_000);
-    let folder = Folder { customer: "acme".to_owned(), system: "pbx".to_owned() };
+    let folder = Folder {
+        customer: "acme".to_owned(),
+        system: "pbx".to_owned(),
+    };
     for number in 0..count {
         for (start, cseq) in STEPS {
             now = now.after(Duration::from_secs(6 * 86_400 / 5) / count);
@@ -44,8 +57,13 @@ fn main() -> Result<(), Box<dyn Error>> {
                 100 + number % 500
             );
             let [system, peer] = [1, 2].map(|host| ([10, 0, 0, host], 5060).into());
-            let hop =
-                Hop { at: now, system, peer, is_sent: start.starts_with("SIP"), transport: Transport::Udp };
+            let hop = Hop {
+                at: now,
+                system,
+                peer,
+                is_sent: start.starts_with("SIP"),
+                transport: Transport::Udp,
+            };
             capture.write_all(&record(hop, &text))?;
             ledger.take(Signal::read(text.as_bytes(), hop).ok_or("no message")?);
         }
@@ -61,19 +79,26 @@ fn main() -> Result<(), Box<dyn Error>> {
         limit: 50,
         ..CallFilter::default()
     };
-    for (name, filter) in
-        [("number", filter(Some("03010000000"), None)), ("Call-ID", filter(None, Some("call-0")))]
-    {
+    for (name, filter) in [
+        ("number", filter(Some("03010000000"), None)),
+        ("Call-ID", filter(None, Some("call-0"))),
+    ] {
         let mut times = Vec::new();
         for _ in 0..9 {
             let began = Instant::now();
             let search = Search::new(&store, &folder, CallRetention::USUAL, now);
-            let call = search.calls(&filter, Vec::new()).pop().ok_or("the call was not found")?;
+            let call = search
+                .calls(&filter, Vec::new())
+                .pop()
+                .ok_or("the call was not found")?;
             assert_eq!(search.messages_of_call(&call, 0).0.len(), STEPS.len());
             times.push(began.elapsed());
         }
         times.sort();
-        println!("by its {name}: median {:.0?}", times.get(4).ok_or("no time")?);
+        println!(
+            "by its {name}: median {:.0?}",
+            times.get(4).ok_or("no time")?
+        );
     }
     Ok(())
 }
@@ -88,6 +113,26 @@ fn record(hop: Hop, text: &str) -> Vec<u8> {
         length.into(),
         length.into(),
     ];
-    let headers = [0x4500, length, 0, 0, 0x4011, 0, 0x0a00, from, 0x0a00, to, 5060, 5060, length - 20, 0];
-    [head.map(u32::to_le_bytes).concat(), headers.map(u16::to_be_bytes).concat(), text.into()].concat()
+    let headers = [
+        0x4500,
+        length,
+        0,
+        0,
+        0x4011,
+        0,
+        0x0a00,
+        from,
+        0x0a00,
+        to,
+        5060,
+        5060,
+        length - 20,
+        0,
+    ];
+    [
+        head.map(u32::to_le_bytes).concat(),
+        headers.map(u16::to_be_bytes).concat(),
+        text.into(),
+    ]
+    .concat()
 }

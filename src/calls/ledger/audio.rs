@@ -6,7 +6,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
 use api_types::compute::AudioState;
-use engine_protocol::audio::{ServerAudio, ResourcePressure, StreamCounts, StreamId};
+use engine_protocol::audio::{ResourcePressure, ServerAudio, StreamCounts, StreamId};
 use log_format::time::Timestamp;
 
 use super::Ledger;
@@ -52,16 +52,23 @@ impl Ledger {
         // What the system sends shows where its peers really are, so that comes first.
         for is_inbound in [false, true] {
             for (id, counts) in &audio.streams {
-                let before =
-                    former.get(id).filter(|before| before.first == counts.first).copied().unwrap_or_default();
+                let before = former
+                    .get(id)
+                    .filter(|before| before.first == counts.first)
+                    .copied()
+                    .unwrap_or_default();
                 let span = (time(counts.first.max(before.last)), time(counts.last));
-                let leg_index =
-                    (before.packets < counts.packets).then(|| self.leg_index_of(&ports, id, is_inbound, span));
-                let leg = leg_index.flatten().and_then(|leg_index| self.leg(leg_index, span.1)).filter(|leg| {
-                    !is_inbound
-                        || leg.is_peer(id.source)
-                        || (counts.packets >= UNNAMED_PACKETS && leg.leg_audio.arriving.packets == 0)
-                });
+                let leg_index = (before.packets < counts.packets)
+                    .then(|| self.leg_index_of(&ports, id, is_inbound, span));
+                let leg = leg_index
+                    .flatten()
+                    .and_then(|leg_index| self.leg(leg_index, span.1))
+                    .filter(|leg| {
+                        !is_inbound
+                            || leg.is_peer(id.source)
+                            || (counts.packets >= UNNAMED_PACKETS
+                                && leg.leg_audio.arriving.packets == 0)
+                    });
                 if let Some(leg) = leg {
                     leg.count(*id, is_inbound, reading, [&before, counts]);
                     self.readings.counts.insert(*id, *counts);
@@ -76,15 +83,31 @@ impl Ledger {
         self.end_reading(audio, addresses, now);
     }
 
-    fn record_reports(&mut self, audio: &ServerAudio, ports: &Ports<'_>, is_inbound: bool, now: Timestamp) {
+    fn record_reports(
+        &mut self,
+        audio: &ServerAudio,
+        ports: &Ports<'_>,
+        is_inbound: bool,
+        now: Timestamp,
+    ) {
         for (id, head) in &audio.reports {
             let at = now.before(Duration::from_micros(audio.now.saturating_sub(head.at)));
             // RTCP uses the ports of its RTP stream, or the next higher ones.
             let below = |end: SocketAddr| SocketAddr::new(end.ip(), end.port().wrapping_sub(1));
-            let ways =
-                [*id, StreamId { source: below(id.source), destination: below(id.destination), ..*id }];
-            let leg_index = ways.iter().find_map(|way| self.leg_index_of(ports, way, is_inbound, (at, at)));
-            let Some(leg) = leg_index.and_then(|leg_index| self.leg(leg_index, at)) else { continue };
+            let ways = [
+                *id,
+                StreamId {
+                    source: below(id.source),
+                    destination: below(id.destination),
+                    ..*id
+                },
+            ];
+            let leg_index = ways
+                .iter()
+                .find_map(|way| self.leg_index_of(ports, way, is_inbound, (at, at)));
+            let Some(leg) = leg_index.and_then(|leg_index| self.leg(leg_index, at)) else {
+                continue;
+            };
             if !is_inbound {
                 leg.leg_audio.reports.sent(head);
             } else if leg.is_peer(id.source) {
@@ -105,36 +128,53 @@ impl Ledger {
                     leg.leg_audio.arriving.unsettle();
                     leg.leg_audio.leaving.unsettle();
                 }
-                for address in leg.own
-                    .addresses
-                    .iter() { ports.entry(address.port()).or_default().push((*number, position)); }
+                for address in leg.own.addresses.iter() {
+                    ports
+                        .entry(address.port())
+                        .or_default()
+                        .push((*number, position));
+                }
             }
         }
         Ports(ports, addresses)
     }
 
     /// The leg that has used this stream's addresses between two times.
-    fn leg_index_of(&self, Ports(ports, addresses): &Ports<'_>, id: &StreamId, is_inbound: bool, span: Span) -> Option<LegIndex> {
+    fn leg_index_of(
+        &self,
+        Ports(ports, addresses): &Ports<'_>,
+        id: &StreamId,
+        is_inbound: bool,
+        span: Span,
+    ) -> Option<LegIndex> {
         let (from, until) = span;
-        let (near, far) = if is_inbound { (id.destination, id.source) } else { (id.source, id.destination) };
-        let fitting = ports.get(&near.port())?.iter().take(MAX_LEGS_OF_A_PORT).filter_map(|leg_index| {
-            let leg = self.calls.get(&leg_index.0)?.legs.get(leg_index.1)?;
-            let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
-            // With direct media, SDP names a peer, whose last packets still come to the system.
-            let is_named = leg.own.addresses.contains(&near) && !addresses.contains(&far.ip());
-            // A phone that has missed or refused the BYE goes on with its stream.
-            let fits = (addresses.contains(&near.ip()) || is_named)
-                && leg.hop.at <= until.after(SLACK)
-                && (is_in_time || leg.leg_audio.streams.iter().any(|known| known.id == *id));
-            fits.then(|| {
-                (
-                    (is_in_time, leg.hop.at <= until),
-                    leg.far.addresses.contains(&far),
-                    leg.answered.is_some(),
-                    *leg_index,
-                )
-            })
-        });
+        let (near, far) = if is_inbound {
+            (id.destination, id.source)
+        } else {
+            (id.source, id.destination)
+        };
+        let fitting = ports
+            .get(&near.port())?
+            .iter()
+            .take(MAX_LEGS_OF_A_PORT)
+            .filter_map(|leg_index| {
+                let leg = self.calls.get(&leg_index.0)?.legs.get(leg_index.1)?;
+                let is_in_time = leg.ended.is_none_or(|(end, _)| from <= end.after(SLACK));
+                // With direct media, SDP names a peer, whose last packets still come to the system.
+                let is_named = leg.own.addresses.contains(&near) && !addresses.contains(&far.ip());
+                // A phone that has missed or refused the BYE goes on with its stream.
+                let fits = (addresses.contains(&near.ip()) || is_named)
+                    && leg.hop.at <= until.after(SLACK)
+                    && (is_in_time || leg.leg_audio.streams.iter().any(|known| known.id == *id));
+                fits.then(|| {
+                    (
+                        (is_in_time, leg.hop.at <= until),
+                        leg.far.addresses.contains(&far),
+                        leg.answered.is_some(),
+                        *leg_index,
+                    )
+                })
+            });
         Some(fitting.max()?.3)
     }
 
@@ -148,12 +188,20 @@ impl Ledger {
 
     fn end_reading(&mut self, audio: &ServerAudio, addresses: &[IpAddr], now: Timestamp) {
         let since = std::mem::replace(&mut self.readings.at, now);
-        let strains = std::mem::replace(&mut self.readings.pressure, audio.pressure).zip(audio.pressure);
-        for call in self.calls.values_mut() { extend_timelines(call, (since, now), addresses, !audio.is_partial); }
-        let is_troubled = |call: &Call| call.legs.iter().any(|leg| leg.leg_audio.arrives_troubled());
+        let strains =
+            std::mem::replace(&mut self.readings.pressure, audio.pressure).zip(audio.pressure);
+        for call in self.calls.values_mut() {
+            extend_timelines(call, (since, now), addresses, !audio.is_partial);
+        }
+        let is_troubled =
+            |call: &Call| call.legs.iter().any(|leg| leg.leg_audio.arrives_troubled());
         let troubled = self.calls.values().filter(|call| is_troubled(call)).count();
         for call in self.calls.values_mut() {
-            if call.legs.iter().any(|leg| leg.leg_audio.arriving.has_flowed || leg.leg_audio.leaving.has_flowed) {
+            if call
+                .legs
+                .iter()
+                .any(|leg| leg.leg_audio.arriving.has_flowed || leg.leg_audio.leaving.has_flowed)
+            {
                 call.has_troubled_neighbours |= usize::from(is_troubled(call)) < troubled;
                 call.pressure = strains
                     .map(|(before, after)| grown(call.pressure.unwrap_or_default(), before, after))
@@ -165,43 +213,77 @@ impl Ledger {
 
 /// Adds the time since the last reading to the timelines of a call.
 fn extend_timelines(call: &mut Call, span: Span, addresses: &[IpAddr], is_whole: bool) {
-    let expected = Vec::from_iter(call.legs.iter().map(|leg| leg.expects(span, addresses, is_whole)));
+    let expected = Vec::from_iter(
+        call.legs
+            .iter()
+            .map(|leg| leg.expects(span, addresses, is_whole)),
+    );
     for (leg, (span, silence)) in call.legs.iter_mut().zip(&expected) {
         leg.leg_audio.end_arriving(*span, silence.clone());
     }
     let talking = expected.iter().zip(call.legs.iter().enumerate());
-    let talking =
-        Vec::from_iter(talking.filter(|((span, silence), _)| span.0 < span.1 && silence.is_some()).map(
-            |((_, silence), (leg_index, leg))| {
+    let talking = Vec::from_iter(
+        talking
+            .filter(|((span, silence), _)| span.0 < span.1 && silence.is_some())
+            .map(|((_, silence), (leg_index, leg))| {
                 let arriving = &leg.leg_audio.arriving;
                 let speaks = *silence == Some(AudioState::Missing) && arriving.has_speech;
                 (leg_index, speaks, arriving.degradation())
-            },
-        ));
-    let is_anchored = call.answered().map(|(_, leg)| leg.is_anchored(addresses)).max();
+            }),
+    );
+    let is_anchored = call
+        .answered()
+        .map(|(_, leg)| leg.is_anchored(addresses))
+        .max();
     call.is_bypassed = is_anchored == Some(false);
-    if (call.is_bypassed || !is_whole) && call.legs.iter().all(|leg| !leg.leg_audio.arriving.has_flowed) {
+    if (call.is_bypassed || !is_whole)
+        && call
+            .legs
+            .iter()
+            .all(|leg| !leg.leg_audio.arriving.has_flowed)
+    {
         let talked = expected.iter().filter(|(_, silence)| silence.is_some());
-        call.unmeasured += talked.map(|((from, until), _)| until.since(*from)).max().unwrap_or_default();
+        call.unmeasured += talked
+            .map(|((from, until), _)| until.since(*from))
+            .max()
+            .unwrap_or_default();
     }
     for ((leg_index, leg), (span, silence)) in call.legs.iter_mut().enumerate().zip(expected) {
-        // A leg that is alone may get its own audio back, or a prompt, and then just be listened to.
-        let sources = || talking.iter().filter(|(other, ..)| *other != leg_index || talking.len() == 1);
-        let is_owed = sources()
-            .any(|(other, speaks, _)| *speaks && (*other != leg_index || leg.leg_audio.leaving.packets == 0));
-        let silence =
-            silence.map(|state| if state == AudioState::Missing && !is_owed { AudioState::Quiet } else { state });
+        // A leg that is alone may get its own audio back, or a prompt, and then just be listened
+        // to.
+        let sources = || {
+            talking
+                .iter()
+                .filter(|(other, ..)| *other != leg_index || talking.len() == 1)
+        };
+        let is_owed = sources().any(|(other, speaks, _)| {
+            *speaks && (*other != leg_index || leg.leg_audio.leaving.packets == 0)
+        });
+        let silence = silence.map(|state| {
+            if state == AudioState::Missing && !is_owed {
+                AudioState::Quiet
+            } else {
+                state
+            }
+        });
         let source = sources().max_by(|one, other| one.2.percent().total_cmp(&other.2.percent()));
         leg.leg_audio.end_leaving(
-            span, silence,
+            span,
+            silence,
             source.map(|(leg_index, _, degradation)| (*leg_index, *degradation)),
             leg.is_phone,
         );
     }
 }
 
-fn grown(sum: ResourcePressure, before: ResourcePressure, after: ResourcePressure) -> ResourcePressure {
-    let add = |of: fn(&ResourcePressure) -> u64| of(&sum).saturating_add(of(&after).saturating_sub(of(&before)));
+fn grown(
+    sum: ResourcePressure,
+    before: ResourcePressure,
+    after: ResourcePressure,
+) -> ResourcePressure {
+    let add = |of: fn(&ResourcePressure) -> u64| {
+        of(&sum).saturating_add(of(&after).saturating_sub(of(&before)))
+    };
     ResourcePressure {
         throttled: add(|pressure| pressure.throttled),
         cpu_pressure: add(|pressure| pressure.cpu_pressure),
@@ -239,14 +321,20 @@ pub fn mark_bad_uplink<'a>(ledgers: impl Iterator<Item = &'a mut Ledger>) {
         && 2 * legs <= 3 * troubled.len()
         && systems.len() < 2 * bad_systems.len()
     {
-        for leg in troubled { leg.leg_audio.troubled_with_others += 1; }
+        for leg in troubled {
+            leg.leg_audio.troubled_with_others += 1;
+        }
     }
 }
 
 /// The /24 or /48 of an address. A carrier's addresses are mostly in one such network.
 const fn network_of(address: IpAddr) -> IpAddr {
     match address {
-        IpAddr::V4(other_address) => IpAddr::V4(Ipv4Addr::from_bits(other_address.to_bits() >> 8 << 8)),
-        IpAddr::V6(other_address) => IpAddr::V6(Ipv6Addr::from_bits(other_address.to_bits() >> 80 << 80)),
+        IpAddr::V4(other_address) => {
+            IpAddr::V4(Ipv4Addr::from_bits(other_address.to_bits() >> 8 << 8))
+        }
+        IpAddr::V6(other_address) => {
+            IpAddr::V6(Ipv6Addr::from_bits(other_address.to_bits() >> 80 << 80))
+        }
     }
 }

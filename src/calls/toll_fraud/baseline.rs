@@ -44,7 +44,12 @@ pub(super) struct Charge {
 impl Charge {
     /// The call's seconds of talk in the last `span`.
     pub(super) fn seconds(&self, span: Duration, now: Timestamp) -> u64 {
-        self.answered.map_or(0, |at| self.ended.unwrap_or(now).since(at.max(now.before(span))).as_secs())
+        self.answered.map_or(0, |at| {
+            self.ended
+                .unwrap_or(now)
+                .since(at.max(now.before(span)))
+                .as_secs()
+        })
     }
 }
 
@@ -69,13 +74,26 @@ impl BaselineLearner {
     /// Whether a destination is costly, and not a usual one.
     pub(super) fn is_new(&self, toll: Toll) -> bool {
         !numbering::is_cheap(toll)
-            && self.known.usual.binary_search_by_key(&toll, |usual| usual.toll).is_err()
+            && self
+                .known
+                .usual
+                .binary_search_by_key(&toll, |usual| usual.toll)
+                .is_err()
     }
 
     /// The usual destinations, and those that were first called before this time.
     pub(super) fn called_before(&self, time: Timestamp) -> impl Iterator<Item = Toll> {
-        let lately = self.called.iter().filter(move |(_, (first, _))| *first < time).map(|(toll, _)| *toll);
-        let all = self.known.usual.iter().map(|usual| usual.toll).chain(lately);
+        let lately = self
+            .called
+            .iter()
+            .filter(move |(_, (first, _))| *first < time)
+            .map(|(toll, _)| *toll);
+        let all = self
+            .known
+            .usual
+            .iter()
+            .map(|usual| usual.toll)
+            .chain(lately);
         all.filter(|toll| !numbering::is_cheap(*toll))
     }
 
@@ -86,11 +104,17 @@ impl BaselineLearner {
         for call in calls.iter().filter(|call| now.since(call.began) < MINUTE) {
             *of_callers.entry(call.caller).or_default() += 1;
         }
-        let is_rapid =
-            of_callers.values().any(|count| CALLS_A_MINUTE + self.known.peak.at_once / 4 <= *count);
-        let limits = LIMITS.into_iter().zip(of_log(self.known.peak)).map(|(base, peak)| base + peak / 4);
+        let is_rapid = of_callers
+            .values()
+            .any(|count| CALLS_A_MINUTE + self.known.peak.at_once / 4 <= *count);
+        let limits = LIMITS
+            .into_iter()
+            .zip(of_log(self.known.peak))
+            .map(|(base, peak)| base + peak / 4);
         let loads = load(calls.iter(), now).into_iter().zip(limits).zip(SPANS);
-        let exceeded = loads.filter(|((load, limit), _)| limit <= load).map(|(_, span)| span);
+        let exceeded = loads
+            .filter(|((load, limit), _)| limit <= load)
+            .map(|(_, span)| span);
         exceeded.chain(is_rapid.then_some(MINUTE)).min()
     }
 
@@ -98,19 +122,37 @@ impl BaselineLearner {
     /// they are within.
     pub(super) fn weigh(&mut self, calls: &[Charge], now: Timestamp) -> Option<Excess> {
         let all = load(calls.iter(), now);
-        let is_learning = self.known.since == Timestamp::ZERO || now.since(self.known.since) < LEARNING;
+        let is_learning =
+            self.known.since == Timestamp::ZERO || now.since(self.known.since) < LEARNING;
         let limit_of_all = |(base, peak): (u32, u32)| {
-            FACTOR.saturating_mul(base.saturating_add(if is_learning { UNKNOWN_PEAK * base } else { peak }))
+            FACTOR.saturating_mul(base.saturating_add(if is_learning {
+                UNKNOWN_PEAK * base
+            } else {
+                peak
+            }))
         };
-        let limits = LIMITS.into_iter().zip(of_log(self.known.peak)).map(limit_of_all);
-        let is_too_much = all.into_iter().zip(limits).any(|(load, limit)| limit <= load);
+        let limits = LIMITS
+            .into_iter()
+            .zip(of_log(self.known.peak))
+            .map(limit_of_all);
+        let is_too_much = all
+            .into_iter()
+            .zip(limits)
+            .any(|(load, limit)| limit <= load);
         let new = Vec::from_iter(calls.iter().copied().filter(|call| self.is_new(call.toll)));
-        let excess = self.excess_of_new(&new, now).map(|_| Excess::ToNewDestinations);
+        let excess = self
+            .excess_of_new(&new, now)
+            .map(|_| Excess::ToNewDestinations);
         let excess = excess.or(is_too_much.then_some(Excess::InAll));
         if excess.is_none() {
-            for (peak, candidate) in self.peak.iter_mut().zip(all) { *peak = candidate.max(*peak); }
+            for (peak, candidate) in self.peak.iter_mut().zip(all) {
+                *peak = candidate.max(*peak);
+            }
             for call in calls.iter().filter(|call| call.answered.is_some()) {
-                let times = self.called.entry(call.toll).or_insert((call.began, call.began));
+                let times = self
+                    .called
+                    .entry(call.toll)
+                    .or_insert((call.began, call.began));
                 times.1 = times.1.max(call.began);
             }
         }
@@ -121,7 +163,9 @@ impl BaselineLearner {
     pub(super) fn distrust(&mut self, now: Timestamp) {
         self.called.retain(|_, (first, _)| now.since(*first) >= DAY);
         // Otherwise one earlier call and a fraudulent one would make a destination usual.
-        for (first, last) in self.called.values_mut() { *last = *first; }
+        for (first, last) in self.called.values_mut() {
+            *last = *first;
+        }
         self.peak = Load::default();
     }
 
@@ -149,8 +193,13 @@ impl BaselineLearner {
             .iter()
             .filter(|(toll, times)| is_usual(toll, times))
             .map(|(toll, (_, last))| (*toll, *last));
-        let mut usual =
-            BTreeMap::from_iter(self.known.usual.iter().map(|toll| (toll.toll, toll.at)).chain(confirmed));
+        let mut usual = BTreeMap::from_iter(
+            self.known
+                .usual
+                .iter()
+                .map(|toll| (toll.toll, toll.at))
+                .chain(confirmed),
+        );
         usual.retain(|_, at| now.since(*at) < FORGOTTEN_AFTER);
         let has_grown = self
             .peak
@@ -160,22 +209,51 @@ impl BaselineLearner {
             .any(|((candidate, before), base)| before + before / 4 + base / 2 < candidate);
         let is_faded = is_due && (before != [0; 5] || !self.called.is_empty());
         if has_grown || is_faded || usual.keys().any(|toll| self.is_new(*toll)) {
-            let mut peak = before.map(|candidate| if is_due { candidate - candidate.div_ceil(4) } else { candidate });
-            for (peak, candidate) in peak.iter_mut()
-                .zip(std::mem::take(&mut self.peak)) { *peak = candidate.max(*peak); }
+            let mut peak = before.map(|candidate| {
+                if is_due {
+                    candidate - candidate.div_ceil(4)
+                } else {
+                    candidate
+                }
+            });
+            for (peak, candidate) in peak.iter_mut().zip(std::mem::take(&mut self.peak)) {
+                *peak = candidate.max(*peak);
+            }
             let [calls, minutes, at_once, calls_a_day, minutes_a_day] = peak;
-            let mut usual = Vec::from_iter(usual.into_iter().map(|(toll, at)| UsualToll { toll, at }));
+            let mut usual =
+                Vec::from_iter(usual.into_iter().map(|(toll, at)| UsualToll { toll, at }));
             usual.sort_by_key(|toll| std::cmp::Reverse(toll.at));
             usual.truncate(CallBaseline::MAX_USUAL);
             usual.sort_by_key(|toll| toll.toll);
-            let peak = TollLoad { calls, minutes, at_once, calls_a_day, minutes_a_day };
-            self.known = CallBaseline { home: None, at: now, usual, peak, ..self.known };
+            let peak = TollLoad {
+                calls,
+                minutes,
+                at_once,
+                calls_a_day,
+                minutes_a_day,
+            };
+            self.known = CallBaseline {
+                home: None,
+                at: now,
+                usual,
+                peak,
+                ..self.known
+            };
         }
-        self.called.retain(|_, (_, last)| now.since(*last) < RENEWAL);
+        self.called
+            .retain(|_, (_, last)| now.since(*last) < RENEWAL);
     }
 }
 
-const fn of_log(TollLoad { calls, minutes, at_once, calls_a_day, minutes_a_day }: TollLoad) -> Load {
+const fn of_log(
+    TollLoad {
+        calls,
+        minutes,
+        at_once,
+        calls_a_day,
+        minutes_a_day,
+    }: TollLoad,
+) -> Load {
     [calls, minutes, at_once, calls_a_day, minutes_a_day]
 }
 
@@ -184,11 +262,24 @@ fn load<'a>(calls: impl Iterator<Item = &'a Charge>, now: Timestamp) -> Load {
     for call in calls {
         let began_within = |span| u64::from(now.since(call.began) < span);
         let is_up = u64::from(call.answered.is_some() && call.ended.is_none());
-        let of_call =
-            [began_within(HOUR), call.seconds(HOUR, now), is_up, began_within(DAY), call.seconds(DAY, now)];
-        for (sum, amount) in sums.iter_mut().zip(of_call) { *sum += amount; }
+        let of_call = [
+            began_within(HOUR),
+            call.seconds(HOUR, now),
+            is_up,
+            began_within(DAY),
+            call.seconds(DAY, now),
+        ];
+        for (sum, amount) in sums.iter_mut().zip(of_call) {
+            *sum += amount;
+        }
     }
     let [calls, seconds, at_once, calls_a_day, seconds_a_day] = sums;
-    [calls, seconds / 60, at_once, calls_a_day, seconds_a_day / 60]
-        .map(|candidate| u32::try_from(candidate).unwrap_or(u32::MAX))
+    [
+        calls,
+        seconds / 60,
+        at_once,
+        calls_a_day,
+        seconds_a_day / 60,
+    ]
+    .map(|candidate| u32::try_from(candidate).unwrap_or(u32::MAX))
 }

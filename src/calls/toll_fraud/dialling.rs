@@ -55,8 +55,9 @@ impl Reader {
         }
         let home = policy.home.or(self.known.home).or(policy.cluster_home);
         let made_of = &self.plan_inputs;
-        let is_same =
-            made_of.home == home && made_of.always == policy.always && made_of.set_prefixes == policy.prefixes;
+        let is_same = made_of.home == home
+            && made_of.always == policy.always
+            && made_of.set_prefixes == policy.prefixes;
         if is_same && self.plan.is_some() {
             return;
         }
@@ -64,11 +65,15 @@ impl Reader {
             self.guesses.clear();
             self.carriers.clear();
         }
-        self.plan_inputs =
-            PlanInputs { home, always: policy.always.clone(), set_prefixes: policy.prefixes.clone() };
+        self.plan_inputs = PlanInputs {
+            home,
+            always: policy.always.clone(),
+            set_prefixes: policy.prefixes.clone(),
+        };
         let plan = Plan::new(home, &policy.always, self.format());
         let count = self.unreadable.len();
-        self.unreadable.retain(|(_, number)| plan.read(number) == Reading::Unreadable);
+        self.unreadable
+            .retain(|(_, number)| plan.read(number) == Reading::Unreadable);
         if self.unreadable.len() < count && self.known.unreadable != 0 {
             self.count_unreadable(now);
         }
@@ -78,9 +83,20 @@ impl Reader {
 
     fn format(&self) -> TrunkFormat {
         let is_confirmed = self.is_confirmed();
-        let learned = self.known.prefixes.iter().filter(|prefix| is_confirmed && !prefix.is_empty());
-        let prefixes = learned.chain(&self.plan_inputs.set_prefixes).cloned().collect();
-        TrunkFormat { prefixes, is_e164: is_confirmed && self.known.is_e164, is_confirmed }
+        let learned = self
+            .known
+            .prefixes
+            .iter()
+            .filter(|prefix| is_confirmed && !prefix.is_empty());
+        let prefixes = learned
+            .chain(&self.plan_inputs.set_prefixes)
+            .cloned()
+            .collect();
+        TrunkFormat {
+            prefixes,
+            is_e164: is_confirmed && self.known.is_e164,
+            is_confirmed,
+        }
     }
 
     pub(super) const fn has_home(&self) -> bool {
@@ -97,9 +113,15 @@ impl Reader {
 
     /// Reads a dialled number. `own_number` is the one that the system shows in this call.
     pub(super) fn read(&self, dialled: &str, own_number: &str, carrier: IpAddr) -> Reading {
-        let reading = self.plan.as_ref().map_or(Reading::Unreadable, |plan| plan.read(dialled));
-        let Reading::Costly(costly) = &reading else { return reading };
-        let may_be_home = |country| !self.has_home() && numbering::may_be_at_home(own_number, country);
+        let reading = self
+            .plan
+            .as_ref()
+            .map_or(Reading::Unreadable, |plan| plan.read(dialled));
+        let Reading::Costly(costly) = &reading else {
+            return reading;
+        };
+        let may_be_home =
+            |country| !self.has_home() && numbering::may_be_at_home(own_number, country);
         // Another carrier may want another prefix.
         let may_have_prefix = costly.is_doubtful && !self.has_confirmed(carrier);
         if may_have_prefix || costly.toll.country.is_some_and(may_be_home) {
@@ -121,7 +143,10 @@ impl Reader {
         if self.known.home.is_some() || self.is_confirmed() {
             return;
         }
-        if let Some(home) = own_numbers.into_iter().find_map(|number| numbering::home_of(number, dialled)) {
+        if let Some(home) = own_numbers
+            .into_iter()
+            .find_map(|number| numbering::home_of(number, dialled))
+        {
             self.known.home = Some(home);
             self.touch(now);
             self.follow(policy, now);
@@ -129,9 +154,18 @@ impl Reader {
     }
 
     /// Learns from a call that this carrier has answered.
-    pub(super) fn learn_format(&mut self, dialled: &str, carrier: IpAddr, policy: &TollPolicy, now: Timestamp) {
-        let Some(written) = self.plan.as_ref().and_then(|plan| plan.examine(dialled).1) else { return };
-        let is_known = written.prefix.is_empty() || self.format().prefixes.contains(&written.prefix);
+    pub(super) fn learn_format(
+        &mut self,
+        dialled: &str,
+        carrier: IpAddr,
+        policy: &TollPolicy,
+        now: Timestamp,
+    ) {
+        let Some(written) = self.plan.as_ref().and_then(|plan| plan.examine(dialled).1) else {
+            return;
+        };
+        let is_known =
+            written.prefix.is_empty() || self.format().prefixes.contains(&written.prefix);
         if !is_known && !self.is_guess_confirmed(&written.prefix, dialled) {
             return;
         }
@@ -171,7 +205,9 @@ impl Reader {
         }
         if prefix.is_empty() {
             // A thief who called before the office may have passed an exit code off as a prefix.
-            self.known.prefixes.retain(|earlier| !earlier.starts_with(['0', '+']));
+            self.known
+                .prefixes
+                .retain(|earlier| !earlier.starts_with(['0', '+']));
         }
         if self.known.prefixes.len() >= TrunkPrefixes::MAX {
             self.known.prefixes.remove(0);
@@ -197,7 +233,11 @@ impl Reader {
 
     /// Counts again after a day, so that a burst ends.
     pub(super) fn forget_old(&mut self, now: Timestamp) {
-        while self.unreadable.front().is_some_and(|(at, _)| now.since(*at) >= DAY) {
+        while self
+            .unreadable
+            .front()
+            .is_some_and(|(at, _)| now.since(*at) >= DAY)
+        {
             self.unreadable.pop_front();
         }
         if self.known.unreadable != 0 && now.since(self.known.at) >= DAY {
@@ -212,7 +252,10 @@ impl Reader {
     }
 
     fn has_burst(&self) -> bool {
-        let mut spans = self.unreadable.iter().zip(self.unreadable.iter().skip(BURST - 1));
+        let mut spans = self
+            .unreadable
+            .iter()
+            .zip(self.unreadable.iter().skip(BURST - 1));
         spans.any(|((first, _), (last, _))| last.since(*first) < HOUR)
     }
 

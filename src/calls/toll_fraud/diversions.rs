@@ -26,7 +26,12 @@ impl Diversions {
             self.seen.pop_front();
         }
         self.seen.push_back(transaction);
-        self.waiting.extend(signal.diverted_to.iter().map(|number| (signal.hop, number.clone())));
+        self.waiting.extend(
+            signal
+                .diverted_to
+                .iter()
+                .map(|number| (signal.hop, number.clone())),
+        );
         self.waiting.truncate(MAX_DIVERSIONS);
     }
 

@@ -25,21 +25,32 @@ pub(super) struct Ending {
 impl Ending {
     /// Orders the next attempt to end the call, if it is due.
     pub(super) fn go_on(&mut self, orders: &mut TollOrders, now: Timestamp) {
-        if now < self.due || orders.for_carriers.len().max(orders.for_hook.len()) >= TollOrders::MAX {
+        if now < self.due || orders.for_carriers.len().max(orders.for_hook.len()) >= TollOrders::MAX
+        {
             return;
         }
-        orders.for_carriers.extend(self.request(&self.dialog.for_peer));
+        orders
+            .for_carriers
+            .extend(self.request(&self.dialog.for_peer));
         if self.dialog.for_peer.is_empty() || self.tries >= TRIES_WITHOUT_HOOK {
             orders.for_hook.push(self.hooked.clone());
         }
         self.tries += 1;
-        self.due = now.after(if self.tries < QUICK_TRIES { PAUSES[0] } else { PAUSES[1] });
+        self.due = now.after(if self.tries < QUICK_TRIES {
+            PAUSES[0]
+        } else {
+            PAUSES[1]
+        });
     }
 
     /// Ends the call at the server too, once the carrier has confirmed the end, so that the caller
     /// is released.
     pub(super) fn finish(&self, orders: &mut TollOrders) {
-        if self.tries != 0 { orders.for_server.extend(self.request(&self.dialog.for_system)); }
+        if self.tries != 0 {
+            orders
+                .for_server
+                .extend(self.request(&self.dialog.for_system));
+        }
     }
 
     /// Whether the quick tries have failed to end the call.

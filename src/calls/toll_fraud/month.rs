@@ -40,7 +40,9 @@ struct Outcome {
 
 /// A number below `most`, from a linear congruential generator.
 fn draw(state: &mut u64, most: u64) -> u64 {
-    *state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+    *state = state
+        .wrapping_mul(6_364_136_223_846_793_005)
+        .wrapping_add(1_442_695_040_888_963_407);
     (*state >> 33) % most
 }
 
@@ -48,20 +50,32 @@ impl Office {
     /// The start in seconds, the length and the number of each call, and whether it is domestic.
     /// The calls are generated within office hours, and one in fifty is a long conference.
     fn calls(&self, state: &mut u64) -> Vec<(u64, u64, String, bool)> {
-        let starts =
-            BTreeMap::from_iter(COUNTRIES.split_whitespace().filter_map(|entry| entry.split_once(':')));
+        let starts = BTreeMap::from_iter(
+            COUNTRIES
+                .split_whitespace()
+                .filter_map(|entry| entry.split_once(':')),
+        );
         let countries = Vec::from_iter(self.countries.split(' '));
         let mut all = Vec::new();
         for day in (0..30).filter(|day| day % 7 < 5) {
             for (usual, is_domestic) in [(self.domestic_a_day, true), (self.foreign_a_day, false)] {
                 for _ in 0..usual / 2 + draw(state, usual + 1) {
-                    let place = draw(state, countries.len() as u64).min(draw(state, countries.len() as u64));
+                    let place = draw(state, countries.len() as u64)
+                        .min(draw(state, countries.len() as u64));
                     let abroad = format!("{}{}", self.exit, starts[countries[place as usize]]);
                     let start = if is_domestic { self.domestic } else { &abroad };
                     let began = day * DAY_SECONDS + draw(state, 9 * 3_600);
-                    let seconds =
-                        if draw(state, 50) == 0 { 1_800 + draw(state, 2_400) } else { 20 + draw(state, 400) };
-                    all.push((began, seconds, format!("{start}{:04}", draw(state, 10_000)), is_domestic));
+                    let seconds = if draw(state, 50) == 0 {
+                        1_800 + draw(state, 2_400)
+                    } else {
+                        20 + draw(state, 400)
+                    };
+                    all.push((
+                        began,
+                        seconds,
+                        format!("{start}{:04}", draw(state, 10_000)),
+                        is_domestic,
+                    ));
                 }
             }
         }
@@ -70,7 +84,10 @@ impl Office {
     }
 
     fn live_a_month(&self, seed: u64) -> (Outcome, System) {
-        let mut system = System { own_number: self.own_number, ..System::new() };
+        let mut system = System {
+            own_number: self.own_number,
+            ..System::new()
+        };
         system.policy.cluster_home = Country::read("DE");
         let mut outcome = Outcome::default();
         let mut ends = BTreeMap::<(u64, String), bool>::new();
@@ -82,15 +99,21 @@ impl Office {
             }
             system.now = began;
             outcome.stops += usize::from(allow_if_due(&mut system));
-            *if is_domestic { &mut outcome.domestic } else { &mut outcome.foreign } += 1;
+            *if is_domestic {
+                &mut outcome.domestic
+            } else {
+                &mut outcome.foreign
+            } += 1;
             let mut stopped = vec![is_domestic; system.is_closed(&number).into()];
             if stopped.is_empty() {
                 system.begin(&number);
                 ends.insert((began + seconds, number), is_domestic);
             }
             let requests = system.wait(0).orders.for_carriers;
-            let is_ended = |number: &str| requests.iter().any(|request| request.text.contains(number));
-            for ((_, number), is_domestic) in ends.extract_if(.., |(_, number), _| is_ended(number)) {
+            let is_ended =
+                |number: &str| requests.iter().any(|request| request.text.contains(number));
+            for ((_, number), is_domestic) in ends.extract_if(.., |(_, number), _| is_ended(number))
+            {
                 system.hang_up(&number);
                 stopped.push(is_domestic);
             }
@@ -106,9 +129,15 @@ impl Office {
 fn allow_if_due(system: &mut System) -> bool {
     let now = at(system.now);
     let is_due = |stop: &mut TollStop| now.since(stop.since).as_secs() >= REACTION_SECONDS;
-    let Some(stop) = system.policy.stop.take_if(is_due) else { return false };
+    let Some(stop) = system.policy.stop.take_if(is_due) else {
+        return false;
+    };
     let baseline = &mut system.policy.baseline;
-    baseline.usual.extend(stop.burst.into_iter().map(|toll| UsualToll { toll, at: now }));
+    baseline.usual.extend(
+        stop.burst
+            .into_iter()
+            .map(|toll| UsualToll { toll, at: now }),
+    );
     baseline.usual.sort_by_key(|usual| usual.toll);
     baseline.at = now;
     system.policy.dismissed_at = now.before(Duration::from_secs(1));
@@ -128,10 +157,27 @@ const PLAIN: Office = Office {
 #[test]
 fn a_month_of_honest_offices_stops_no_domestic_call() {
     let small = [
-        Office { countries: "TR PL RS", ..PLAIN },
-        Office { countries: "GB IN UA SO", foreign_a_day: 7, ..PLAIN },
-        Office { own_number: "0305550100", domestic: "+4940555", exit: "+", ..PLAIN },
-        Office { domestic: "0023454940555", exit: "002345", countries: "TR AT", ..PLAIN },
+        Office {
+            countries: "TR PL RS",
+            ..PLAIN
+        },
+        Office {
+            countries: "GB IN UA SO",
+            foreign_a_day: 7,
+            ..PLAIN
+        },
+        Office {
+            own_number: "0305550100",
+            domestic: "+4940555",
+            exit: "+",
+            ..PLAIN
+        },
+        Office {
+            domestic: "0023454940555",
+            exit: "002345",
+            countries: "TR AT",
+            ..PLAIN
+        },
         Office {
             own_number: "+555133334444",
             domestic: "5198765",
@@ -139,14 +185,37 @@ fn a_month_of_honest_offices_stops_no_domestic_call() {
             countries: "US CO",
             ..PLAIN
         },
-        Office { own_number: "+902125550100", domestic: "90532555", exit: "", countries: "FR AE", ..PLAIN },
-        Office { own_number: "2125550100", domestic: "+90532555", exit: "+", domestic_a_day: 30, ..PLAIN },
-        Office { own_number: "+12125550100", domestic: "1312555", exit: "011", countries: "GB DO", ..PLAIN },
+        Office {
+            own_number: "+902125550100",
+            domestic: "90532555",
+            exit: "",
+            countries: "FR AE",
+            ..PLAIN
+        },
+        Office {
+            own_number: "2125550100",
+            domestic: "+90532555",
+            exit: "+",
+            domestic_a_day: 30,
+            ..PLAIN
+        },
+        Office {
+            own_number: "+12125550100",
+            domestic: "1312555",
+            exit: "011",
+            countries: "GB DO",
+            ..PLAIN
+        },
     ];
     let exporter = "FR CN TR US NG IN EG AE VN UA ZA KE MA SA ID TH CO KZ PK GH LV BG RS";
     let holidays = "ES TR GR EG HR TN TH MA AE MV DO LK KE TZ MU CU ID VN ZA";
     let large = [
-        Office { name: "an exporter", foreign_a_day: 60, countries: exporter, ..PLAIN },
+        Office {
+            name: "an exporter",
+            foreign_a_day: 60,
+            countries: exporter,
+            ..PLAIN
+        },
         Office {
             name: "a travel agency",
             domestic_a_day: 20,
@@ -154,14 +223,39 @@ fn a_month_of_honest_offices_stops_no_domestic_call() {
             countries: holidays,
             ..PLAIN
         },
-        Office { name: "a new call centre", foreign_a_day: 400, countries: "AT CH NL FR TR", ..PLAIN },
+        Office {
+            name: "a new call centre",
+            foreign_a_day: 400,
+            countries: "AT CH NL FR TR",
+            ..PLAIN
+        },
     ];
     for (seed, office) in (1..).zip(small.iter().chain(&large)) {
         let (outcome, system) = office.live_a_month(seed);
-        println!("{}, {}: {outcome:?}, {} events", office.name, office.domestic, system.events);
-        assert_eq!(outcome.domestic_stopped, 0, "{}: {outcome:?}", office.domestic);
-        let most = if office.name == PLAIN.name { 0 } else { outcome.foreign / 100 };
-        assert!(outcome.foreign_stopped <= most, "{}: {outcome:?}", office.name);
-        assert!(system.events < 40, "{} has {} events", office.name, system.events);
+        println!(
+            "{}, {}: {outcome:?}, {} events",
+            office.name, office.domestic, system.events
+        );
+        assert_eq!(
+            outcome.domestic_stopped, 0,
+            "{}: {outcome:?}",
+            office.domestic
+        );
+        let most = if office.name == PLAIN.name {
+            0
+        } else {
+            outcome.foreign / 100
+        };
+        assert!(
+            outcome.foreign_stopped <= most,
+            "{}: {outcome:?}",
+            office.name
+        );
+        assert!(
+            system.events < 40,
+            "{} has {} events",
+            office.name,
+            system.events
+        );
     }
 }

@@ -8,7 +8,7 @@ use log_format::event::{AttackKind, NoteKind, NoteObserved, Rule, Text, Toll};
 use log_format::time::Timestamp;
 
 use super::baseline::{DAY, Excess, HOUR};
-use super::{Origin, TollCall, TollPolicy, TollFraudDetector};
+use super::{Origin, TollCall, TollFraudDetector, TollPolicy};
 
 /// The first and the longest pause between two notes about one fraud.
 const NOTE_PAUSES: [Duration; 2] = [Duration::from_secs(4), Duration::from_secs(600)];
@@ -28,18 +28,27 @@ pub(super) struct ReportedFraud {
 impl TollFraudDetector {
     /// The note that first reports a fraud, or updates its state.
     pub(super) fn report(&mut self, policy: &TollPolicy, now: Timestamp) -> Option<NoteObserved> {
-        let is_stuck = self.calls.values().any(|call| self.is_to_end(call, policy) && call.cannot_be_ended());
+        let is_stuck = self
+            .calls
+            .values()
+            .any(|call| self.is_to_end(call, policy) && call.cannot_be_ended());
         if self.reported.is_none() {
             let excess = self.excess.or(is_stuck.then_some(Excess::InAll))?;
             let since = now.before(if excess == Excess::InAll { HOUR } else { DAY });
-            self.reported =
-                Some(ReportedFraud { excess, since, at: Timestamp::ZERO, pause: Duration::ZERO, said: (0, "") });
+            self.reported = Some(ReportedFraud {
+                excess,
+                since,
+                at: Timestamp::ZERO,
+                pause: Duration::ZERO,
+                said: (0, ""),
+            });
         }
         let reported = self.reported.as_ref()?;
         let counts = |call: &&TollCall| {
             let is_recent = reported.since <= call.charge.began || call.charge.ended.is_none();
             let is_new = self.baseline.is_new(call.charge.toll);
-            self.is_to_end(call, policy) || (is_recent && (reported.excess == Excess::InAll || is_new))
+            self.is_to_end(call, policy)
+                || (is_recent && (reported.excess == Excess::InAll || is_new))
         };
         let calls = Vec::from_iter(self.calls.values().filter(counts));
         let is_any_open = calls.iter().any(|call| call.charge.ended.is_none());
@@ -55,17 +64,27 @@ impl TollFraudDetector {
             "none is in progress"
         };
         let is_news = reported.said.1 != state || reported.said.0 < calls.len();
-        let is_reminder_due = self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(reported.at);
+        let is_reminder_due =
+            self.excess.is_some() && is_any_open && NOTE_PAUSES[1] <= now.since(reported.at);
         let is_due = reported.pause <= now.since(reported.at) && (is_news || is_reminder_due);
         // The effect of a new stop is reported quickly again.
-        let is_stop_new = policy.closed().has_any() && reported.said.1 == GOING_ON && state != GOING_ON;
+        let is_stop_new =
+            policy.closed().has_any() && reported.said.1 == GOING_ON && state != GOING_ON;
         if !is_due && !is_stop_new {
             return None;
         }
-        let pause =
-            if is_stop_new { NOTE_PAUSES[0] } else { (2 * reported.pause).clamp(NOTE_PAUSES[0], NOTE_PAUSES[1]) };
+        let pause = if is_stop_new {
+            NOTE_PAUSES[0]
+        } else {
+            (2 * reported.pause).clamp(NOTE_PAUSES[0], NOTE_PAUSES[1])
+        };
         let note = note(&calls, state, now);
-        self.reported = Some(ReportedFraud { at: now, pause, said: (calls.len(), state), ..*reported });
+        self.reported = Some(ReportedFraud {
+            at: now,
+            pause,
+            said: (calls.len(), state),
+            ..*reported
+        });
         note
     }
 }
@@ -73,7 +92,9 @@ impl TollFraudDetector {
 /// The distinct values, most frequent first.
 fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
     let mut counts = BTreeMap::<T, usize>::new();
-    for one in all { *counts.entry(one).or_default() += 1; }
+    for one in all {
+        *counts.entry(one).or_default() += 1;
+    }
     let mut counts = Vec::from_iter(counts);
     counts.sort_by_key(|(_, count)| Reverse(*count));
     counts.into_iter().map(|(one, _)| one).collect()
@@ -83,16 +104,33 @@ fn ranked<T: Ord>(all: impl Iterator<Item = T>) -> Vec<T> {
 fn note(calls: &[&TollCall], state: &str, now: Timestamp) -> Option<NoteObserved> {
     let destinations = ranked(calls.iter().map(|call| call.charge.toll));
     let names = Toll::describe(&destinations);
-    let minutes = calls.iter().map(|call| call.charge.seconds(DAY, now)).sum::<u64>().div_ceil(60);
+    let minutes = calls
+        .iter()
+        .map(|call| call.charge.seconds(DAY, now))
+        .sum::<u64>()
+        .div_ceil(60);
     let plural = |count: u64| if count == 1 { "" } else { "s" };
     let count = calls.len() as u64;
     let system = calls.first()?.hop.system;
-    let line =
-        format!("{count} call{} with {minutes} minute{} to {names}; {state}", plural(count), plural(minutes));
-    let commonest =
-        *ranked(calls.iter().map(|call| (&call.origin.account, call.origin.address.ip()))).first()?;
-    let Origin { address, account, user_agent } =
-        &calls.iter().rfind(|call| (&call.origin.account, call.origin.address.ip()) == commonest)?.origin;
+    let line = format!(
+        "{count} call{} with {minutes} minute{} to {names}; {state}",
+        plural(count),
+        plural(minutes)
+    );
+    let commonest = *ranked(
+        calls
+            .iter()
+            .map(|call| (&call.origin.account, call.origin.address.ip())),
+    )
+    .first()?;
+    let Origin {
+        address,
+        account,
+        user_agent,
+    } = &calls
+        .iter()
+        .rfind(|call| (&call.origin.account, call.origin.address.ip()) == commonest)?
+        .origin;
     Some(NoteObserved {
         kind: NoteKind::RuleObserved,
         source: address.ip(),

@@ -26,8 +26,16 @@ pub(super) struct System {
 
 impl System {
     pub(super) fn new() -> Self {
-        let policy = TollPolicy { is_judged: true, may_stop: true, ..TollPolicy::default() };
-        Self { policy, own_number: "+49305550100", ..Self::default() }
+        let policy = TollPolicy {
+            is_judged: true,
+            may_stop: true,
+            ..TollPolicy::default()
+        };
+        Self {
+            policy,
+            own_number: "+49305550100",
+            ..Self::default()
+        }
     }
 
     /// A system that has made a domestic call.
@@ -50,8 +58,15 @@ impl System {
         );
         let system = ([10, 0, 0, 1], 5060).into();
         let peer = (CARRIER, 5060).into();
-        let hop = Hop { at: at(self.now), system, peer, is_sent, transport: Transport::Udp };
-        self.ledger.take(Signal::read(text.as_bytes(), hop).unwrap());
+        let hop = Hop {
+            at: at(self.now),
+            system,
+            peer,
+            is_sent,
+            transport: Transport::Udp,
+        };
+        self.ledger
+            .take(Signal::read(text.as_bytes(), hop).unwrap());
     }
 
     pub(super) fn begin(&mut self, number: &str) {
@@ -77,10 +92,17 @@ impl System {
 
     pub(super) fn wait(&mut self, seconds: u64) -> TollActions {
         self.now += seconds;
-        let actions = self.toll_fraud.step(&mut self.ledger, &self.policy, at(self.now));
-        self.events += usize::from(actions.baseline.is_some()) + usize::from(actions.dialling.is_some());
-        if let Some(baseline) = &actions.baseline { self.policy.baseline.clone_from(baseline); }
-        if let Some(dialling) = &actions.dialling { self.policy.dialling.clone_from(dialling); }
+        let actions = self
+            .toll_fraud
+            .step(&mut self.ledger, &self.policy, at(self.now));
+        self.events +=
+            usize::from(actions.baseline.is_some()) + usize::from(actions.dialling.is_some());
+        if let Some(baseline) = &actions.baseline {
+            self.policy.baseline.clone_from(baseline);
+        }
+        if let Some(dialling) = &actions.dialling {
+            self.policy.dialling.clone_from(dialling);
+        }
         self.policy.stop = actions.stop.clone().or(self.policy.stop.take());
         actions
     }
@@ -92,12 +114,18 @@ impl System {
     /// Makes the calls that are not closed, and counts them.
     fn steal(&mut self, numbers: impl Iterator<Item = String>) -> usize {
         numbers
-            .filter(|number| !self.is_closed(number) && self.short_call(number).orders.for_hook.is_empty())
+            .filter(|number| {
+                !self.is_closed(number) && self.short_call(number).orders.for_hook.is_empty()
+            })
             .count()
     }
 
     fn burst(&self) -> String {
-        self.policy.stop.as_ref().map(|stop| Toll::describe(&stop.burst)).unwrap_or_default()
+        self.policy
+            .stop
+            .as_ref()
+            .map(|stop| Toll::describe(&stop.burst))
+            .unwrap_or_default()
     }
 }
 
@@ -106,7 +134,11 @@ fn numbered(start: &str, count: usize) -> impl Iterator<Item = String> {
 }
 
 fn line(actions: &TollActions) -> String {
-    actions.note.as_ref().map(|note| note.line.visible()).unwrap_or_default()
+    actions
+        .note
+        .as_ref()
+        .map(|note| note.line.visible())
+        .unwrap_or_default()
 }
 
 #[test]
@@ -125,24 +157,52 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
         assert!(!system.call(number).is_fraud);
     }
     let actions = system.call("0025290123404");
-    assert_eq!(line(&actions), "5 calls with 1 minute to +252 SO, +53 CU; some are in progress");
+    assert_eq!(
+        line(&actions),
+        "5 calls with 1 minute to +252 SO, +53 CU; some are in progress"
+    );
     assert_eq!(system.policy.dialling.home, Country::read("DE"));
     system.policy.is_restricted = true;
     let orders = system.wait(1).orders;
-    assert_eq!((orders.for_carriers.len(), orders.for_hook.len(), orders.spared.len()), (5, 0, 2));
-    for number in ["0025290123401", "0025290123402", "0025290123403", "0025290123404", "+5352345678"] {
+    assert_eq!(
+        (
+            orders.for_carriers.len(),
+            orders.for_hook.len(),
+            orders.spared.len()
+        ),
+        (5, 0, 2)
+    );
+    for number in [
+        "0025290123401",
+        "0025290123402",
+        "0025290123403",
+        "0025290123404",
+        "+5352345678",
+    ] {
         system.pass("BYE sip:b SIP/2.0", "BYE", number);
         system.pass(
-            if number.starts_with('+') { "SIP/2.0 407 Who" } else { "SIP/2.0 200 OK" },
+            if number.starts_with('+') {
+                "SIP/2.0 407 Who"
+            } else {
+                "SIP/2.0 200 OK"
+            },
             "BYE",
             number,
         );
     }
     assert_eq!(system.wait(1).orders.for_server.len(), 4);
     let later = [0; 6].map(|_| system.wait(2));
-    assert!(later.iter().any(|actions| line(actions).ends_with("could not be ended")));
     assert!(
-        later.iter().flat_map(|actions| &actions.orders.for_hook).map(|call| &call.number).eq(["+5352345678"; 3])
+        later
+            .iter()
+            .any(|actions| line(actions).ends_with("could not be ended"))
+    );
+    assert!(
+        later
+            .iter()
+            .flat_map(|actions| &actions.orders.for_hook)
+            .map(|call| &call.number)
+            .eq(["+5352345678"; 3])
     );
     system.policy.is_restricted = false;
     let actions = system.wait(1);
@@ -153,7 +213,9 @@ fn a_restriction_ends_only_the_foreign_calls_and_says_what_the_carrier_confirms(
 fn two_long_calls_are_fraud_and_one_is_not() {
     for (calls, is_fraud) in [(1, false), (2, true)] {
         let mut system = System::new();
-        for call in 0..calls { system.call(&format!("002529012340{call}")); }
+        for call in 0..calls {
+            system.call(&format!("002529012340{call}"));
+        }
         assert_eq!(system.wait(3_500).is_fraud, is_fraud);
     }
 }
@@ -163,29 +225,58 @@ const PARTNER: &str = "00905325550101";
 #[test]
 fn a_burst_closes_its_own_and_new_destinations_and_spares_a_partner_of_a_moment_ago() {
     let mut system = System::confirmed();
-    for number in numbered("009053255501", 3) { system.short_call(&number); }
+    for number in numbered("009053255501", 3) {
+        system.short_call(&number);
+    }
     assert_eq!(system.steal(numbered("002526123456", 60)), 2);
     assert_eq!(system.burst(), "+252 SO");
-    let closed = ["005352345678", PARTNER, "0033142685300", "0405550101", "112"]
-        .map(|number| system.is_closed(number));
+    let closed = [
+        "005352345678",
+        PARTNER,
+        "0033142685300",
+        "0405550101",
+        "112",
+    ]
+    .map(|number| system.is_closed(number));
     assert_eq!(closed, [true, false, false, false, false]);
     assert!(system.call(PARTNER).orders.for_carriers.is_empty());
 
     system.policy.dismissed_at = at(system.now);
     system.wait(1);
-    assert!(system.wait(1).orders.is_lifted, "the hook lets the other new destinations pass again");
-    assert_eq!(["005352345678", "00252612345678"].map(|number| system.is_closed(number)), [false, true]);
+    assert!(
+        system.wait(1).orders.is_lifted,
+        "the hook lets the other new destinations pass again"
+    );
+    assert_eq!(
+        ["005352345678", "00252612345678"].map(|number| system.is_closed(number)),
+        [false, true]
+    );
 }
 
 #[test]
 fn a_thief_gains_little_by_changing_countries_or_forms() {
-    let countries = ["00252612345", "005352345", "0037120123", "00224621234", "00235631234", "0021620123"];
+    let countries = [
+        "00252612345",
+        "005352345",
+        "0037120123",
+        "00224621234",
+        "00235631234",
+        "0021620123",
+    ];
     for repeats in 1..=4 {
         let mut system = System::confirmed();
-        let numbers =
-            (0..60).map(|call| format!("{}{}", countries[call / repeats % countries.len()], 620 + call));
+        let numbers = (0..60).map(|call| {
+            format!(
+                "{}{}",
+                countries[call / repeats % countries.len()],
+                620 + call
+            )
+        });
         let stolen = system.steal(numbers);
-        assert!(stolen <= 12, "{stolen} calls with {repeats} to each country");
+        assert!(
+            stolen <= 12,
+            "{stolen} calls with {repeats} to each country"
+        );
     }
     let mut system = System::confirmed();
     system.steal(numbered("*67002526123456", 60));
@@ -195,25 +286,54 @@ fn a_thief_gains_little_by_changing_countries_or_forms() {
 #[test]
 fn without_a_domestic_call_a_burst_is_told_and_closes_nothing() {
     let mut system = System::new();
-    let actions = Vec::from_iter(numbered("002526123456", 12).map(|number| system.short_call(&number)));
-    assert!(actions.iter().any(|actions| line(actions).contains("+252 SO")));
+    let actions =
+        Vec::from_iter(numbered("002526123456", 12).map(|number| system.short_call(&number)));
+    assert!(
+        actions
+            .iter()
+            .any(|actions| line(actions).contains("+252 SO"))
+    );
     assert_eq!(system.policy.stop, None);
-    assert!(actions.last().unwrap().is_fraud, "no prefix would make these numbers domestic, so `enforce` acts");
+    assert!(
+        actions.last().unwrap().is_fraud,
+        "no prefix would make these numbers domestic, so `enforce` acts"
+    );
 }
 
 #[test]
 fn a_prefix_is_learned_from_answered_calls_and_raises_nothing() {
-    for (mut system, prefix) in
-        [(System::new(), "002345"), (System::confirmed(), "002345"), (System::new(), "77*")]
-    {
+    for (mut system, prefix) in [
+        (System::new(), "002345"),
+        (System::confirmed(), "002345"),
+        (System::new(), "77*"),
+    ] {
         for number in numbered(&format!("{prefix}49405550"), 30) {
             let actions = system.short_call(&number);
-            assert!(actions.note.is_none() && !actions.is_fraud && !system.policy.dialling.is_burst);
+            assert!(
+                actions.note.is_none() && !actions.is_fraud && !system.policy.dialling.is_burst
+            );
         }
-        let Dialling { prefixes, is_e164, unreadable, .. } = system.policy.dialling.clone();
-        assert_eq!((prefixes.last().unwrap().as_str(), is_e164, unreadable), (prefix, true, 0));
-        assert_eq!(system.steal(numbered(&format!("{prefix}2526123456"), 60)), 5);
-        assert!(system.call(&format!("{prefix}112")).orders.for_carriers.is_empty());
+        let Dialling {
+            prefixes,
+            is_e164,
+            unreadable,
+            ..
+        } = system.policy.dialling.clone();
+        assert_eq!(
+            (prefixes.last().unwrap().as_str(), is_e164, unreadable),
+            (prefix, true, 0)
+        );
+        assert_eq!(
+            system.steal(numbered(&format!("{prefix}2526123456"), 60)),
+            5
+        );
+        assert!(
+            system
+                .call(&format!("{prefix}112"))
+                .orders
+                .for_carriers
+                .is_empty()
+        );
     }
 }
 
@@ -221,7 +341,10 @@ fn a_prefix_is_learned_from_answered_calls_and_raises_nothing() {
 fn a_whole_foreign_number_that_ends_like_an_emergency_one_is_ended_only_at_a_confirmed_carrier() {
     for (mut system, ended) in [(System::new(), 0), (System::confirmed(), 1)] {
         system.policy.is_restricted = true;
-        assert_eq!(system.call("00252612345112").orders.for_carriers.len(), ended);
+        assert_eq!(
+            system.call("00252612345112").orders.for_carriers.len(),
+            ended
+        );
         assert!(system.call("0023456789112").orders.for_carriers.len() <= ended);
         assert!(system.call("002345112").orders.for_carriers.len() <= ended);
     }
@@ -229,16 +352,28 @@ fn a_whole_foreign_number_that_ends_like_an_emergency_one_is_ended_only_at_a_con
 
 #[test]
 fn unreadable_numbers_are_a_burst_until_a_home_reads_them() {
-    let mut system = System { own_number: "2125550100", ..System::new() };
+    let mut system = System {
+        own_number: "2125550100",
+        ..System::new()
+    };
     for number in numbered("+9053255501", 5).chain(numbered("053255501", 5)) {
         assert!(!system.policy.dialling.is_burst);
         assert!(system.short_call(&number).note.is_none());
     }
     let dialling = &system.policy.dialling;
-    assert_eq!((dialling.home, dialling.unreadable, dialling.is_burst), (None, 10, true));
+    assert_eq!(
+        (dialling.home, dialling.unreadable, dialling.is_burst),
+        (None, 10, true)
+    );
     system.policy.cluster_home = Country::read("TR");
     system.wait(1);
-    assert_eq!((system.policy.dialling.unreadable, system.policy.dialling.is_burst), (0, false));
+    assert_eq!(
+        (
+            system.policy.dialling.unreadable,
+            system.policy.dialling.is_burst
+        ),
+        (0, false)
+    );
 }
 
 #[test]
@@ -261,6 +396,9 @@ fn redirects_and_transfers_count_once_each() {
             }
         }
         let first = lines.iter().find(|line| !line.is_empty()).unwrap();
-        assert!(first.starts_with("5 calls with 0 minutes to +252 SO; the carrier makes them"), "{first}");
+        assert!(
+            first.starts_with("5 calls with 0 minutes to +252 SO; the carrier makes them"),
+            "{first}"
+        );
     }
 }

@@ -61,10 +61,20 @@ impl Endpoint {
     /// The host at a URL. Its certificate must be from a CA in the file `ca`, or else in the
     /// system's store.
     pub fn remote(server: &str, ca: Option<&Path>) -> Result<Self, Failure> {
-        let Url { is_plain, authority, name, port } = Url::parse(server).map_err(Failure::Usage)?;
-        let tls = (!is_plain).then(|| trust::authorities(ca)).transpose().map_err(Failure::Usage)?;
+        let Url {
+            is_plain,
+            authority,
+            name,
+            port,
+        } = Url::parse(server).map_err(Failure::Usage)?;
+        let tls = (!is_plain)
+            .then(|| trust::authorities(ca))
+            .transpose()
+            .map_err(Failure::Usage)?;
         let unknown = || format!("find the address of {}", name.to_str());
-        let addresses = (name.to_str().as_ref(), port).to_socket_addrs().with_context(unknown)?;
+        let addresses = (name.to_str().as_ref(), port)
+            .to_socket_addrs()
+            .with_context(unknown)?;
         let mut addresses = addresses.filter(|address| !is_plain || is_loopback(address.ip()));
         Ok(Self {
             address: addresses.next().with_context(unknown)?,
@@ -89,10 +99,17 @@ impl Endpoint {
             }
         }
         for _ in 0..RENEWAL_ATTEMPTS {
-            let (Err(ClientError::Handshake { .. }), Some(file)) = (&opened, &self.pinned) else { break };
+            let (Err(ClientError::Handshake { .. }), Some(file)) = (&opened, &self.pinned) else {
+                break;
+            };
             sleep(RENEWAL_RETRY_INTERVAL).await;
             let tls = Some((Arc::new(trust::pinned(file)?), self.address.ip().into()));
-            opened = Self { tls, ..self.clone() }.open_at(self.address, from).await;
+            opened = Self {
+                tls,
+                ..self.clone()
+            }
+            .open_at(self.address, from)
+            .await;
         }
         opened
     }
@@ -103,16 +120,30 @@ impl Endpoint {
         from: Option<IpAddr>,
     ) -> Result<Box<dyn Stream>, ClientError> {
         let opened = timeout(CONNECT_TIME, self.connect(address, from)).await;
-        opened.unwrap_or_else(|_| Err(ErrorKind::TimedOut.into())).map_err(|source| {
-            match source.get_ref().and_then(|inner| inner.downcast_ref()) {
-                Some(error) => ClientError::Handshake { address, advice: trust::advice(error), source },
-                None => ClientError::Connect { address, source },
-            }
-        })
+        opened
+            .unwrap_or_else(|_| Err(ErrorKind::TimedOut.into()))
+            .map_err(
+                |source| match source.get_ref().and_then(|inner| inner.downcast_ref()) {
+                    Some(error) => ClientError::Handshake {
+                        address,
+                        advice: trust::advice(error),
+                        source,
+                    },
+                    None => ClientError::Connect { address, source },
+                },
+            )
     }
 
-    async fn connect(&self, address: SocketAddr, from: Option<IpAddr>) -> io::Result<Box<dyn Stream>> {
-        let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    async fn connect(
+        &self,
+        address: SocketAddr,
+        from: Option<IpAddr>,
+    ) -> io::Result<Box<dyn Stream>> {
+        let socket = if address.is_ipv4() {
+            TcpSocket::new_v4()
+        } else {
+            TcpSocket::new_v6()
+        }?;
         if let Some(from) = from {
             socket.bind(SocketAddr::new(from, 0))?;
         }
@@ -120,9 +151,11 @@ impl Endpoint {
         tcp.set_nodelay(true)?;
         Ok(match &self.tls {
             None => Box::new(tcp),
-            Some((tls, name)) => {
-                Box::new(TlsConnector::from(Arc::clone(tls)).connect(name.clone(), tcp).await?)
-            }
+            Some((tls, name)) => Box::new(
+                TlsConnector::from(Arc::clone(tls))
+                    .connect(name.clone(), tcp)
+                    .await?,
+            ),
         })
     }
 }
@@ -139,7 +172,9 @@ struct Url {
 impl Url {
     fn parse(text: &str) -> Result<Self, String> {
         if text.contains('@') {
-            return Err("the server's address takes no user and no password; use --token-file".to_owned());
+            return Err(
+                "the server's address takes no user and no password; use --token-file".to_owned(),
+            );
         }
         let shown = text.escape_debug();
         let url = Self::split(text).ok_or_else(|| {
@@ -147,7 +182,10 @@ impl Url {
         })?;
         let name = url.name.to_str().into_owned();
         if url.is_plain && name != "localhost" && !name.parse().is_ok_and(is_loopback) {
-            return Err(format!("'{shown}' would send the token unencrypted; use https://{}", url.authority));
+            return Err(format!(
+                "'{shown}' would send the token unencrypted; use https://{}",
+                url.authority
+            ));
         }
         Ok(url)
     }
@@ -161,10 +199,20 @@ impl Url {
         };
         let authority = uri.authority()?.to_string();
         let host = uri.host()?;
-        let port = if authority == host { usual_port } else { uri.port_u16()? };
+        let port = if authority == host {
+            usual_port
+        } else {
+            uri.port_u16()?
+        };
         let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).ok()?;
-        let is_root = matches!(uri.path().trim_end_matches('/'), "" | "/api/v1") && uri.query().is_none();
-        is_root.then_some(Self { is_plain, authority, name, port })
+        let is_root =
+            matches!(uri.path().trim_end_matches('/'), "" | "/api/v1") && uri.query().is_none();
+        is_root.then_some(Self {
+            is_plain,
+            authority,
+            name,
+            port,
+        })
     }
 }
 
@@ -175,8 +223,12 @@ fn is_loopback(address: IpAddr) -> bool {
 /// The address on which this machine reaches a listener on `listen`.
 fn reachable(listen: SocketAddr) -> SocketAddr {
     match listen.ip() {
-        IpAddr::V4(address) if address.is_unspecified() => (Ipv4Addr::LOCALHOST, listen.port()).into(),
-        IpAddr::V6(address) if address.is_unspecified() => (Ipv6Addr::LOCALHOST, listen.port()).into(),
+        IpAddr::V4(address) if address.is_unspecified() => {
+            (Ipv4Addr::LOCALHOST, listen.port()).into()
+        }
+        IpAddr::V6(address) if address.is_unspecified() => {
+            (Ipv6Addr::LOCALHOST, listen.port()).into()
+        }
         IpAddr::V4(_) | IpAddr::V6(_) => listen,
     }
 }
@@ -197,18 +249,39 @@ mod tests {
             let url = Url::parse(text).unwrap();
             assert_eq!((url.name.to_str().as_ref(), url.port), (name, port));
         }
-        for text in
-            ["", "192.0.2.1:8443", "ftp://a", "https://", "https://a:99999", "https://a/b", "https://a?b"]
-        {
-            assert!(Url::parse(text).unwrap_err().contains("such as https://"), "{text}");
+        for text in [
+            "",
+            "192.0.2.1:8443",
+            "ftp://a",
+            "https://",
+            "https://a:99999",
+            "https://a/b",
+            "https://a?b",
+        ] {
+            assert!(
+                Url::parse(text).unwrap_err().contains("such as https://"),
+                "{text}"
+            );
         }
-        assert!(!Url::parse("https://ada:hunter2@a.example").unwrap_err().contains("hunter2"));
+        assert!(
+            !Url::parse("https://ada:hunter2@a.example")
+                .unwrap_err()
+                .contains("hunter2")
+        );
     }
 
     #[test]
     fn plain_http_is_for_loopback_only() {
-        for text in ["http://192.0.2.1:8443", "HTTP://a.example", "http://localhost.example", "http://[::]"] {
-            assert!(Url::parse(text).unwrap_err().contains("unencrypted"), "{text}");
+        for text in [
+            "http://192.0.2.1:8443",
+            "HTTP://a.example",
+            "http://localhost.example",
+            "http://[::]",
+        ] {
+            assert!(
+                Url::parse(text).unwrap_err().contains("unencrypted"),
+                "{text}"
+            );
         }
     }
 }

@@ -10,7 +10,8 @@ use hyper::StatusCode;
 use hyper::body::{Bytes, Frame};
 use hyper::client::conn::http1::handshake;
 use hyper::header::{
-    CONNECTION, CONTENT_TYPE, EXPECT, HeaderValue, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION, UPGRADE,
+    CONNECTION, CONTENT_TYPE, EXPECT, HeaderValue, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_VERSION,
+    UPGRADE,
 };
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
@@ -38,7 +39,9 @@ impl Client {
             (SEC_WEBSOCKET_VERSION, "13"),
             (SEC_WEBSOCKET_KEY, WEBSOCKET_KEY),
         ];
-        request.headers_mut().extend(headers.map(|(name, value)| (name, HeaderValue::from_static(value))));
+        request
+            .headers_mut()
+            .extend(headers.map(|(name, value)| (name, HeaderValue::from_static(value))));
         let (mut sender, connection) = handshake(TokioIo::new(self.open(None).await?)).await?;
         tokio::spawn(connection.with_upgrades());
         let response = sender.send_request(request).await?;
@@ -46,7 +49,9 @@ impl Client {
             return read_answer(response).await.map(Err);
         }
         let upgraded = TokioIo::new(hyper::upgrade::on(response).await?);
-        Ok(Ok(Socket::from_raw_socket(upgraded, Role::Client, None).await))
+        Ok(Ok(
+            Socket::from_raw_socket(upgraded, Role::Client, None).await
+        ))
     }
 
     /// Uploads the chunks from a channel. An error in the channel aborts the upload, so that the
@@ -54,7 +59,8 @@ impl Client {
     /// is never lost.
     pub async fn upload(
         &self,
-        method: &str, path: &str,
+        method: &str,
+        path: &str,
         mut parts: mpsc::Receiver<io::Result<Vec<u8>>>,
     ) -> Result<Answer, ClientError> {
         let agreed = Arc::new(Notify::new());
@@ -63,10 +69,20 @@ impl Client {
             drop(tokio::time::timeout(CONTINUE_TIMEOUT, agreed.notified()).await);
             stream::poll_fn(move |context| parts.poll_recv(context))
         });
-        let frames = frames.flatten().map(|part| part.map(|bytes| Frame::data(Bytes::from(bytes)))).boxed();
-        let mut request = self.request(method, path, None)?.map(|_| StreamBody::new(frames));
-        request.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
-        request.headers_mut().insert(EXPECT, HeaderValue::from_static("100-continue"));
+        let frames = frames
+            .flatten()
+            .map(|part| part.map(|bytes| Frame::data(Bytes::from(bytes))))
+            .boxed();
+        let mut request = self
+            .request(method, path, None)?
+            .map(|_| StreamBody::new(frames));
+        request.headers_mut().insert(
+            CONTENT_TYPE,
+            HeaderValue::from_static("application/octet-stream"),
+        );
+        request
+            .headers_mut()
+            .insert(EXPECT, HeaderValue::from_static("100-continue"));
         hyper::ext::on_informational(&mut request, move |_| notify.notify_one());
         let (mut sender, connection) = handshake(TokioIo::new(self.open(None).await?)).await?;
         tokio::spawn(connection);

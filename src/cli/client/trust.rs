@@ -6,7 +6,9 @@ use std::sync::Arc;
 use actuators::fetch::system_authorities;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls13_signature};
-use rustls::{CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme};
+use rustls::{
+    CertificateError, ClientConfig, DigitallySignedStruct, RootCertStore, SignatureScheme,
+};
 use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 
@@ -20,19 +22,30 @@ pub(super) fn authorities(file: Option<&Path>) -> Result<ClientConfig, String> {
     let pem = config::text_file::read_pem(path)
         .map_err(|error| format!("read {}: {error}; {GIVE_CA}", path.display()))?;
     let mut roots = RootCertStore::empty();
-    roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok));
+    roots.add_parsable_certificates(
+        CertificateDer::pem_slice_iter(pem.as_bytes()).map_while(Result::ok),
+    );
     if roots.is_empty() {
-        return Err(format!("{} holds no certificate; {GIVE_CA}", path.display()));
+        return Err(format!(
+            "{} holds no certificate; {GIVE_CA}",
+            path.display()
+        ));
     }
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let builder = builder.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
+    let builder =
+        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let builder = builder
+        .with_safe_default_protocol_versions()
+        .map_err(|error| error.to_string())?;
     Ok(builder.with_root_certificates(roots).with_no_client_auth())
 }
 
 /// What to do about a failed handshake.
 pub(super) fn advice(error: &rustls::Error) -> &'static str {
     use CertificateError::{BadSignature, UnknownIssuer};
-    if matches!(error, rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature)) {
+    if matches!(
+        error,
+        rustls::Error::InvalidCertificate(UnknownIssuer | BadSignature)
+    ) {
         GIVE_CA
     } else if matches!(error, rustls::Error::InvalidCertificate(_)) {
         "use a name or an address that its certificate has, and check the clock"
@@ -46,9 +59,15 @@ pub(super) fn pinned(path: &Path) -> Result<ClientConfig, ClientError> {
     let certificate = config::text_file::read_pem(path)
         .map_err(rustls_pki_types::pem::Error::Io)
         .and_then(|pem| CertificateDer::from_pem_slice(pem.as_bytes()))
-        .map_err(|source| ClientError::Certificate { path: path.to_owned(), source })?;
+        .map_err(|source| ClientError::Certificate {
+            path: path.to_owned(),
+            source,
+        })?;
     let provider = Arc::new(rustls::crypto::ring::default_provider());
-    let verifier = Pinned { certificate, provider: Arc::clone(&provider) };
+    let verifier = Pinned {
+        certificate,
+        provider: Arc::clone(&provider),
+    };
     Ok(ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[&rustls::version::TLS13])?
         .dangerous()
@@ -87,7 +106,9 @@ impl ServerCertVerifier for Pinned {
         _: &CertificateDer<'_>,
         _: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        Err(rustls::Error::General("TLS 1.2 is not supported".to_owned()))
+        Err(rustls::Error::General(
+            "TLS 1.2 is not supported".to_owned(),
+        ))
     }
 
     fn verify_tls13_signature(
@@ -101,6 +122,8 @@ impl ServerCertVerifier for Pinned {
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.provider.signature_verification_algorithms.supported_schemes()
+        self.provider
+            .signature_verification_algorithms
+            .supported_schemes()
     }
 }

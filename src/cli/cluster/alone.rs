@@ -1,7 +1,10 @@
 //! `palisade host run-alone`: starts this host's servers while the cluster has no quorum. It talks
 //! only to the engine service, so it also works while `palisade serve` does not.
 
-#![expect(clippy::disallowed_methods, reason = "a shell: waits for a dead host to fall silent")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a shell: waits for a dead host to fall silent"
+)]
 
 use std::io::IsTerminal;
 use std::path::PathBuf;
@@ -47,35 +50,59 @@ struct Started<'a> {
 
 pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Failure> {
     let client = Client::at(config::engines_folder(config)?);
-    let runtime =
-        tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(anyhow::Error::from)?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(anyhow::Error::from)?;
     let ask = |is_trial| {
-        let request = EngineRequest::Alone(AloneRequest::Run { with_copies: *all, is_trial });
+        let request = EngineRequest::Alone(AloneRequest::Run {
+            with_copies: *all,
+            is_trial,
+        });
         match runtime.block_on(client.execute(request)) {
             Ok(EngineResponse::Alone(mut results)) => {
                 results.sort_by(|one, other| one.name.cmp(&other.name));
                 Ok(results)
             }
-            Ok(_) => Err(anyhow!("the engine service gave another answer than was asked for")),
+            Ok(_) => Err(anyhow!(
+                "the engine service gave another answer than was asked for"
+            )),
             Err(problem) => Err(anyhow!("{}", problem.detail)),
         }
     };
     let mut planned = ask(true)?;
     for _ in 0..QUORUM_WAIT_SECONDS {
-        if planned.iter().all(|result| result.problem.as_ref().is_none_or(|why| why.code != ProblemCode::Fenced)) {
+        if planned.iter().all(|result| {
+            result
+                .problem
+                .as_ref()
+                .is_none_or(|why| why.code != ProblemCode::Fenced)
+        }) {
             break;
         }
         std::thread::sleep(Duration::from_secs(1));
         planned = ask(true)?;
     }
-    let names = Vec::from_iter(planned.iter().filter(|result| result.problem.is_none()).map(describe));
+    let names = Vec::from_iter(
+        planned
+            .iter()
+            .filter(|result| result.problem.is_none())
+            .map(describe),
+    );
     if !names.is_empty() {
-        eprintln!("This starts {}, or plugs them in, without a majority. {RISK}", names.join(", "));
+        eprintln!(
+            "This starts {}, or plugs them in, without a majority. {RISK}",
+            names.join(", ")
+        );
         if !yes {
             confirm()?;
         }
     }
-    let results = if names.is_empty() { planned } else { ask(false)? };
+    let results = if names.is_empty() {
+        planned
+    } else {
+        ask(false)?
+    };
     output::set("servers", &Vec::from_iter(results.iter().map(as_json)));
     for result in &results {
         match &result.problem {
@@ -83,7 +110,11 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
             Some(problem) => println!("{} was not started: {}", result.name, problem.detail),
         }
     }
-    match results.iter().filter(|result| result.problem.is_some()).count() {
+    match results
+        .iter()
+        .filter(|result| result.problem.is_some())
+        .count()
+    {
         0 if results.is_empty() && *all => {
             println!("this host has no server that should run, and no recovery point")
         }
@@ -91,7 +122,9 @@ pub(super) fn run(Arguments { all, yes, config }: &Arguments) -> Result<(), Fail
             println!("this host has no server that should run; --all starts those of other hosts")
         }
         0 => {}
-        failed => return Err(anyhow!("{failed} of {} servers were not started", results.len()).into()),
+        failed => {
+            return Err(anyhow!("{failed} of {} servers were not started", results.len()).into());
+        }
     }
     Ok(())
 }
@@ -101,22 +134,44 @@ const fn is_copy(result: &AloneResult) -> bool {
 }
 
 fn describe(result: &AloneResult) -> String {
-    format!("{}{}", result.name, if is_copy(result) { " (from its recovery point)" } else { "" })
+    format!(
+        "{}{}",
+        result.name,
+        if is_copy(result) {
+            " (from its recovery point)"
+        } else {
+            ""
+        }
+    )
 }
 
 fn as_json(result: &AloneResult) -> Started<'_> {
-    let problem = result.problem.as_ref().map(|problem| problem.detail.as_str());
-    Started { name: &result.name, from_recovery_point: is_copy(result), running: problem.is_none(), problem }
+    let problem = result
+        .problem
+        .as_ref()
+        .map(|problem| problem.detail.as_str());
+    Started {
+        name: &result.name,
+        from_recovery_point: is_copy(result),
+        running: problem.is_none(),
+        problem,
+    }
 }
 
 /// Asks the user for confirmation. Without a terminal the answer is no.
 fn confirm() -> Result<(), Failure> {
     if !std::io::stdin().is_terminal() {
-        return Err(Failure::Refused("nothing was started; add --yes if the other hosts are off".to_owned()));
+        return Err(Failure::Refused(
+            "nothing was started; add --yes if the other hosts are off".to_owned(),
+        ));
     }
     eprint!("Are the other hosts off? [y/N] ");
     let mut typed = String::new();
-    std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
+    std::io::stdin()
+        .read_line(&mut typed)
+        .map_err(anyhow::Error::from)?;
     let is_yes = matches!(typed.trim().to_ascii_lowercase().as_str(), "y" | "yes");
-    is_yes.then_some(()).ok_or_else(|| Failure::Refused("nothing was started".to_owned()))
+    is_yes
+        .then_some(())
+        .ok_or_else(|| Failure::Refused("nothing was started".to_owned()))
 }

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use serde::Serialize;
 use serde::de::IgnoredAny;
 
-use crate::{Failure, Host, requests, output};
+use crate::{Failure, Host, output, requests};
 
 #[derive(Subcommand)]
 pub enum Authority {
@@ -48,13 +48,24 @@ fn list(host: &Host) -> Result<(), Failure> {
     if output::is_json() {
         for authority in authorities {
             let signs = authorities.last() == Some(authority);
-            output::item(&Listed { authority, signs, hosts: signed_by(&cluster, Some(authority)) });
+            output::item(&Listed {
+                authority,
+                signs,
+                hosts: signed_by(&cluster, Some(authority)),
+            });
         }
         return Ok(());
     }
     for (place, authority) in authorities.iter().enumerate() {
-        let part = if place + 1 == authorities.len() { "signs" } else { "to be retired" };
-        println!("{authority}  {part:<13}  certificates: {}", names(&cluster, Some(authority)));
+        let part = if place + 1 == authorities.len() {
+            "signs"
+        } else {
+            "to be retired"
+        };
+        println!(
+            "{authority}  {part:<13}  certificates: {}",
+            names(&cluster, Some(authority))
+        );
     }
     let silent = names(&cluster, None);
     if silent != "none" {
@@ -75,8 +86,9 @@ fn rotate(host: &Host) -> Result<(), Failure> {
 
 fn retire(host: &Host) -> Result<(), Failure> {
     let Cluster { authorities, .. } = requests::get(host, "/cluster")?;
-    let (_, older) =
-        authorities.split_last().ok_or_else(|| anyhow!("the host has just started; try again"))?;
+    let (_, older) = authorities
+        .split_last()
+        .ok_or_else(|| anyhow!("the host has just started; try again"))?;
     if older.is_empty() {
         output::set("retired", &older);
         println!("there is only one authority, and none to retire");
@@ -92,13 +104,20 @@ fn retire(host: &Host) -> Result<(), Failure> {
 /// The hosts with a certificate from this CA; with `None`, the hosts that have not reported their
 /// CA.
 fn signed_by<'a>(cluster: &'a Cluster, authority: Option<&str>) -> Vec<&'a str> {
-    let signed = cluster.hosts.iter().filter(|host| host.authority.as_deref() == authority);
+    let signed = cluster
+        .hosts
+        .iter()
+        .filter(|host| host.authority.as_deref() == authority);
     signed.map(|host| host.name.as_str()).collect()
 }
 
 fn names(cluster: &Cluster, authority: Option<&str>) -> String {
     let names = signed_by(cluster, authority);
-    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+    if names.is_empty() {
+        "none".to_owned()
+    } else {
+        names.join(", ")
+    }
 }
 
 #[cfg(test)]
@@ -118,7 +137,10 @@ mod tests {
             host("six", Some("aa")),
             host("off", None),
         ];
-        let cluster = Cluster { hosts, ..Cluster::default() };
+        let cluster = Cluster {
+            hosts,
+            ..Cluster::default()
+        };
         let of = |authority| names(&cluster, authority);
         assert_eq!(
             [of(Some("aa")), of(Some("bb")), of(Some("cc")), of(None)],

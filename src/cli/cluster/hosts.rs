@@ -4,7 +4,7 @@ use clap::Subcommand;
 
 use super::{alone, membership};
 use crate::Failure;
-use crate::compute::{List, balance, drain, metrics, host_usage};
+use crate::compute::{List, balance, drain, host_usage, metrics};
 
 #[derive(Subcommand)]
 pub enum Command {

@@ -25,7 +25,7 @@ use crate::host::USUAL_CONFIG;
 use crate::print::{self, or_never, plain};
 use crate::setup::Invitation;
 use crate::table::Table;
-use crate::{Failure, Format, Host, requests, block_on, output, secret, setup};
+use crate::{Failure, Format, Host, block_on, output, requests, secret, setup};
 
 /// How many hosts a join may be redirected to: leadership can move meanwhile.
 const MAX_HOPS: usize = 4;
@@ -182,7 +182,10 @@ struct Issued {
 
 fn issue(arguments: &Issue) -> Result<(), Failure> {
     match arguments.hosts {
-        Some(hosts) => output::set("join", &output::aside(|| print_line(arguments, hosts))?.to_string()),
+        Some(hosts) => output::set(
+            "join",
+            &output::aside(|| print_line(arguments, hosts))?.to_string(),
+        ),
         None => print::secret(format_args!("{}", new_token(arguments)?)),
     }
     Ok(())
@@ -191,38 +194,77 @@ fn issue(arguments: &Issue) -> Result<(), Failure> {
 /// Prints the `palisade setup` command with which this many hosts can join.
 pub(crate) fn invite(host: &Host, hosts: u8) -> Result<Invitation, Failure> {
     print_line(
-        &Issue { minutes: MAX_MINUTES, role: Role::VoterCapable, hosts: None, host: host.clone() },
+        &Issue {
+            minutes: MAX_MINUTES,
+            role: Role::VoterCapable,
+            hosts: None,
+            host: host.clone(),
+        },
         hosts,
     )
 }
 
 fn print_line(arguments: &Issue, hosts: u8) -> Result<Invitation, Failure> {
     let Issue { minutes, host, .. } = arguments;
-    let this_host = requests::get::<Cluster>(host, "/cluster")?.hosts.into_iter().find(|row| row.this);
-    let via = this_host.and_then(|row| row.address?.parse().ok()).context("the host does not name its address")?;
-    let options = if host.is_remote() { String::new() } else { shared_options(&host.load()?) };
-    let invitation =
-        Invitation { via, tokens: (0..hosts).map(|_| new_token(arguments)).collect::<Result<_, _>>()? };
+    let this_host = requests::get::<Cluster>(host, "/cluster")?
+        .hosts
+        .into_iter()
+        .find(|row| row.this);
+    let via = this_host
+        .and_then(|row| row.address?.parse().ok())
+        .context("the host does not name its address")?;
+    let options = if host.is_remote() {
+        String::new()
+    } else {
+        shared_options(&host.load()?)
+    };
+    let invitation = Invitation {
+        via,
+        tokens: (0..hosts)
+            .map(|_| new_token(arguments))
+            .collect::<Result<_, _>>()?,
+    };
     if !output::is_json() {
         let hosts = print::counted(hosts.into(), "new host", "new hosts");
         let time = print::counted(*minutes, "minute", "minutes");
         eprintln!("Paste this line on {hosts} within {time}, and keep it secret:");
     }
-    print::secret(format_args!("palisade setup{options} --join '{invitation}'"));
+    print::secret(format_args!(
+        "palisade setup{options} --join '{invitation}'"
+    ));
     Ok(invitation)
 }
 
 /// The options that give a new host the networks of this one.
 fn shared_options(config: &config::Config) -> String {
-    let never_block = Vec::from_iter(config.firewall.never_block.iter().map(ToString::to_string)).join(",");
+    let never_block =
+        Vec::from_iter(config.firewall.never_block.iter().map(ToString::to_string)).join(",");
     let outside = Vec::from_iter(config.outside.allow.iter().map(ToString::to_string)).join(",");
-    let option = format!(" --own-networks {}", if never_block.is_empty() { "none" } else { &never_block });
-    if outside.is_empty() { option } else { format!("{option} --outside-allow {outside}") }
+    let option = format!(
+        " --own-networks {}",
+        if never_block.is_empty() {
+            "none"
+        } else {
+            &never_block
+        }
+    );
+    if outside.is_empty() {
+        option
+    } else {
+        format!("{option} --outside-allow {outside}")
+    }
 }
 
 /// Creates a join token. Its secret is generated here and printed once; the cluster gets only a key
 /// that verifies it.
-fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToken, Failure> {
+fn new_token(
+    Issue {
+        minutes,
+        role,
+        host,
+        hosts: _,
+    }: &Issue,
+) -> Result<JoinToken, Failure> {
     let authority = oldest_authority(host)?;
     let mut id = [0; 16];
     let mut secret = [0; 32];
@@ -230,16 +272,27 @@ fn new_token(Issue { minutes, role, host, hosts: _ }: &Issue) -> Result<JoinToke
         getrandom::fill(bytes).map_err(|error| anyhow!("make a random token: {error}"))?;
     }
     let token = JoinToken::new(authority, id, secret);
-    let verifier = token.verifier().ok_or_else(|| anyhow!("make a key from the token"))?;
+    let verifier = token
+        .verifier()
+        .ok_or_else(|| anyhow!("make a key from the token"))?;
     let role = match role {
         Role::VoterCapable => HostRole::VoterCapable,
         Role::SensorOnly => HostRole::SensorOnly,
     };
     let verifier = HEXLOWER.encode(&verifier);
     let id = JoinTokenId::new(id).to_string();
-    let body = PostJoinToken { id, verifier, role, seconds: minutes.saturating_mul(60) };
+    let body = PostJoinToken {
+        id,
+        verifier,
+        role,
+        seconds: minutes.saturating_mul(60),
+    };
     requests::send::<IgnoredAny>(host, "POST", "/join-tokens", &body)?;
-    output::merge(&Issued { token: token.to_string(), id: body.id, role: body.role });
+    output::merge(&Issued {
+        token: token.to_string(),
+        id: body.id,
+        role: body.role,
+    });
     Ok(token)
 }
 
@@ -248,7 +301,10 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
     if host.is_remote() {
         let cluster: Cluster = requests::get(host, "/cluster")?;
         let digits = cluster.authorities.first().map_or("", String::as_str);
-        let hash = HEXLOWER.decode(digits.as_bytes()).ok().and_then(|bytes| bytes.try_into().ok());
+        let hash = HEXLOWER
+            .decode(digits.as_bytes())
+            .ok()
+            .and_then(|bytes| bytes.try_into().ok());
         return Ok(hash.context("the host names no authority yet; try again in a moment")?);
     }
     let ca = host.load()?.cluster.ca;
@@ -259,16 +315,30 @@ fn oldest_authority(host: &Host) -> Result<[u8; 32], Failure> {
 fn list(arguments: &List) -> Result<(), Failure> {
     let tokens: api_types::List<_> = requests::get(&arguments.host, "/join-tokens")?;
     let row = |token: &cluster::JoinToken| {
-        [token.id.clone(), token.role.to_string(), or_never(Some(&token.expires))]
+        [
+            token.id.clone(),
+            token.role.to_string(),
+            or_never(Some(&token.expires)),
+        ]
     };
     let empty = "no join tokens; `palisade cluster token add` makes one";
-    Table { headings: ["ID", "ROLE", "EXPIRES"], row, empty }.print(&tokens.items, arguments.format);
+    Table {
+        headings: ["ID", "ROLE", "EXPIRES"],
+        row,
+        empty,
+    }
+    .print(&tokens.items, arguments.format);
     Ok(())
 }
 
 pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
     let to = host_id(&arguments.host, &arguments.to)?;
-    requests::send::<IgnoredAny>(&arguments.host, "POST", "/cluster/transfer", &PostTransfer { to: to.clone() })?;
+    requests::send::<IgnoredAny>(
+        &arguments.host,
+        "POST",
+        "/cluster/transfer",
+        &PostTransfer { to: to.clone() },
+    )?;
     println!("host {to} is the leader");
     Ok(())
 }
@@ -276,8 +346,13 @@ pub(super) fn transfer(arguments: &Transfer) -> Result<(), Failure> {
 pub(super) fn remove(arguments: &Remove) -> Result<(), Failure> {
     let id = host_id(&arguments.host, &arguments.id)?;
     // This request fails for a caller who may remove hosts but not list their servers.
-    let ties = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers")).map(|servers| servers.ties);
-    let ties = String::from_iter(ties.iter().flatten().map(|tie| format!("  {}\n", plain(&tie.detail))));
+    let ties = requests::get::<HostServers>(&arguments.host, &format!("/hosts/{id}/servers"))
+        .map(|servers| servers.ties);
+    let ties = String::from_iter(
+        ties.iter()
+            .flatten()
+            .map(|tie| format!("  {}\n", plain(&tie.detail))),
+    );
     if !arguments.confirm && io::stdin().is_terminal() {
         confirm_removal(&arguments.host, &id, &ties)?;
     }
@@ -298,13 +373,19 @@ fn confirm_removal(host: &Host, id: &str, ties: &str) -> Result<(), Failure> {
     let row = cluster.hosts.iter().find(|row| row.id == id);
     let cells = row.map(|row| [row.name.as_str(), row.role.as_str(), row.status.as_str()]);
     let [name, role, status] = cells.unwrap_or(["unknown"; 3]).map(plain);
-    let lost = if ties.is_empty() { String::new() } else { format!("With it the cluster loses:\n{ties}") };
+    let lost = if ties.is_empty() {
+        String::new()
+    } else {
+        format!("With it the cluster loses:\n{ties}")
+    };
     eprint!(
         "Host {id} is {name} ({role}, {status}). Removing it cannot be undone: the machine would have to join as a new host.\n\
          {lost}Remove it? [y/N] "
     );
     let mut answer = String::new();
-    io::stdin().read_line(&mut answer).context("read the answer")?;
+    io::stdin()
+        .read_line(&mut answer)
+        .context("read the answer")?;
     match answer.trim().to_lowercase().as_str() {
         "y" | "yes" => Ok(()),
         _ => Err(anyhow!("host {id} is not removed").into()),
@@ -325,13 +406,19 @@ pub(super) fn include(arguments: &SetMode) -> Result<(), Failure> {
 }
 
 /// Sets a host's enforcement mode, and returns the host's id.
-fn set_mode(SetMode { id, note, host }: &SetMode, mode: EnforcementMode) -> Result<String, Failure> {
+fn set_mode(
+    SetMode { id, note, host }: &SetMode,
+    mode: EnforcementMode,
+) -> Result<String, Failure> {
     let id = host_id(host, id)?;
     requests::send::<IgnoredAny>(
         host,
         "PUT",
         &format!("/hosts/{id}/mode"),
-        &PutHostMode { mode, note: note.clone() },
+        &PutHostMode {
+            mode,
+            note: note.clone(),
+        },
     )?;
     Ok(id)
 }
@@ -342,11 +429,16 @@ fn host_id(host: &Host, named: &str) -> Result<String, Failure> {
         return Ok(named.to_owned());
     }
     let cluster: Cluster = requests::get(host, "/cluster")?;
-    cluster.hosts.into_iter().find(|row| row.name == named).map(|row| row.id).ok_or_else(|| {
-        Failure::Usage(format!(
-            "'{named}' is not the id or name of a host; `palisade cluster status` lists them"
-        ))
-    })
+    cluster
+        .hosts
+        .into_iter()
+        .find(|row| row.name == named)
+        .map(|row| row.id)
+        .ok_or_else(|| {
+            Failure::Usage(format!(
+                "'{named}' is not the id or name of a host; `palisade cluster status` lists them"
+            ))
+        })
 }
 
 pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
@@ -371,7 +463,8 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
             &host,
             arguments.witness,
             &arguments.own_addresses,
-            arguments.via, &read_token(arguments)?,
+            arguments.via,
+            &read_token(arguments)?,
             folder,
         )
     };
@@ -381,7 +474,10 @@ pub(super) fn join(arguments: &Join) -> Result<(), Failure> {
         join_into(&staging)?;
         return setup::install(&installation, &staging);
     };
-    let Provisioned { host: id, configuration } = join_into(folder)?;
+    let Provisioned {
+        host: id,
+        configuration,
+    } = join_into(folder)?;
     output::set("host", &id.to_string());
     output::set("configuration", &configuration.to_string_lossy());
     println!("host {id}: {}", configuration.display());
@@ -394,25 +490,47 @@ pub fn enrol(
     host: &NewHost,
     is_witness: bool,
     own_addresses: &[IpAddr],
-    via: SocketAddr, token: &JoinToken,
+    via: SocketAddr,
+    token: &JoinToken,
     folder: &Path,
 ) -> Result<Provisioned, Failure> {
     let name = host.name.clone();
     let own_addresses = own_addresses.to_vec();
-    let details = JoinDetails { name, address: host.address, own_addresses, level: LEVEL, is_witness };
+    let details = JoinDetails {
+        name,
+        address: host.address,
+        own_addresses,
+        level: LEVEL,
+        is_witness,
+    };
     let key = HostKey::generate().map_err(anyhow::Error::from)?;
     let (credentials, answer) = block_on(certified(&details, via, token, &key))?;
-    let JoinAnswer { cluster, host: id, members, first_members, unproven } = answer;
-    let joined = Joined { cluster, host: id, members, first_members: Some(first_members) };
-    let configuration = provision::provision_joined(&joined, host, &credentials, folder)
-        .context("set up this host; its token is used, so remove the host's id and issue a new token")?;
+    let JoinAnswer {
+        cluster,
+        host: id,
+        members,
+        first_members,
+        unproven,
+    } = answer;
+    let joined = Joined {
+        cluster,
+        host: id,
+        members,
+        first_members: Some(first_members),
+    };
+    let configuration = provision::provision_joined(&joined, host, &credentials, folder).context(
+        "set up this host; its token is used, so remove the host's id and issue a new token",
+    )?;
     for address in unproven {
         eprintln!(
             "warning: this host could not show that {address} is its address, so its certificate lacks it and it can be blocked; \
              `palisade allow {address}` on a voter-capable host prevents that"
         );
     }
-    Ok(Provisioned { host: id, configuration })
+    Ok(Provisioned {
+        host: id,
+        configuration,
+    })
 }
 
 fn read_token(arguments: &Join) -> Result<JoinToken, Failure> {
@@ -432,7 +550,12 @@ fn read_token(arguments: &Join) -> Result<JoinToken, Failure> {
 /// seen. These requests carry no join details, so they add no host. The answer to the real request
 /// names the addresses that failed.
 async fn show_addresses(details: &JoinDetails, token: &JoinToken, via: SocketAddr, key: &HostKey) {
-    for source in details.own_addresses.iter().copied().chain([details.address.ip()]) {
+    for source in details
+        .own_addresses
+        .iter()
+        .copied()
+        .chain([details.address.ip()])
+    {
         drop(join::join_from(Some(source), token, via, key, Vec::new().into()).await);
     }
 }
@@ -449,10 +572,22 @@ async fn certified(
         match answer.map_err(anyhow::Error::from)? {
             Certified::Elsewhere { address } => via = address,
             Certified::Refused { reason } => return Err(Failure::Refused(reason)),
-            Certified::Issued { certificate_pem, ca_pem, details } => {
+            Certified::Issued {
+                certificate_pem,
+                ca_pem,
+                details,
+            } => {
                 let answer = JoinAnswer::decode(&details);
-                let answer = answer.ok_or_else(|| anyhow!("read the leader's answer: it is damaged"))?;
-                return Ok((Credentials { certificate_pem, key_pem: key.pem(), ca_pem }, answer));
+                let answer =
+                    answer.ok_or_else(|| anyhow!("read the leader's answer: it is damaged"))?;
+                return Ok((
+                    Credentials {
+                        certificate_pem,
+                        key_pem: key.pem(),
+                        ca_pem,
+                    },
+                    answer,
+                ));
             }
         }
     }

@@ -5,10 +5,10 @@ use std::net::IpAddr;
 use api_types::compute::{EngineKind, PostServerAddress, PutServerAddress, Server};
 use clap::Subcommand;
 
-use super::{NameArguments, resource_path, display, submit, submit_empty};
+use super::{NameArguments, display, resource_path, submit, submit_empty};
 use crate::Failure;
-use crate::requests::get;
 use crate::print::plain;
+use crate::requests::get;
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -52,22 +52,40 @@ pub enum Command {
 }
 
 fn parse_ip_address(typed: &str) -> Result<IpAddr, &'static str> {
-    typed.trim().parse().map_err(|_| "write an address without a prefix, such as 10.1.0.5 or 2001:db8::5")
+    typed
+        .trim()
+        .parse()
+        .map_err(|_| "write an address without a prefix, such as 10.1.0.5 or 2001:db8::5")
 }
 
 pub(crate) fn run(command: &Command) -> Result<(), Failure> {
-    let (Command::Add { server, .. } | Command::Set { server, .. } | Command::Remove { server, .. }) = command;
+    let (Command::Add { server, .. }
+    | Command::Set { server, .. }
+    | Command::Remove { server, .. }) = command;
     let NameArguments { name, host } = server;
     let path = resource_path("vps", &server.name);
     let before: Server = get(host, &format!("{path}?usage=false"))?;
     match command {
-        Command::Add { network, address, mac, .. } => {
-            let form =
-                PostServerAddress { network: network.clone(), address: address.clone(), mac: mac.clone() };
+        Command::Add {
+            network,
+            address,
+            mac,
+            ..
+        } => {
+            let form = PostServerAddress {
+                network: network.clone(),
+                address: address.clone(),
+                mac: mac.clone(),
+            };
             submit(host, "POST", &format!("{path}/addresses"), &form)?;
         }
-        Command::Set { old, new, network, .. } => {
-            let form = PutServerAddress { network: network.clone(), address: new.clone() };
+        Command::Set {
+            old, new, network, ..
+        } => {
+            let form = PutServerAddress {
+                network: network.clone(),
+                address: new.clone(),
+            };
             submit(host, "PUT", &format!("{path}/addresses/{old}"), &form)?;
         }
         Command::Remove { address, .. } => {
@@ -75,7 +93,11 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
         }
     }
     let (after, is_applied) = display::wait_until_changes_applied(host, name)?;
-    let when = if is_applied { "" } else { " from its next start" };
+    let when = if is_applied {
+        ""
+    } else {
+        " from its next start"
+    };
     for (nic, address) in addresses_only_in_first(&before, &after) {
         println!("{name} no longer has {address} on {nic}{when}");
     }
@@ -92,9 +114,18 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 
 /// The addresses that `one` has and `other` lacks, as pairs of interface name and IP address.
 fn addresses_only_in_first(one: &Server, other: &Server) -> Vec<(String, String)> {
-    let has =
-        |address: &str| other.nics.iter().flat_map(|nic| &nic.addresses).any(|server_address| server_address.address == address);
-    let all = one.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |address| (nic, &address.address)));
+    let has = |address: &str| {
+        other
+            .nics
+            .iter()
+            .flat_map(|nic| &nic.addresses)
+            .any(|server_address| server_address.address == address)
+    };
+    let all = one.nics.iter().flat_map(|nic| {
+        nic.addresses
+            .iter()
+            .map(move |address| (nic, &address.address))
+    });
     all.filter(|(_, address)| !has(address))
         .map(|(nic, address)| (plain(&nic.name), plain(address)))
         .collect()

@@ -11,10 +11,10 @@ use serde::Serialize;
 
 use super::storage::ensure_engine_service_runs;
 use super::tasks::wait_until_task_ends;
-use super::{get_items, parse_size, query_string, resource_path, short_id, display};
-use crate::requests::send;
+use super::{display, get_items, parse_size, query_string, resource_path, short_id};
 use crate::client::{escaped, named};
 use crate::print::{counted, plain};
+use crate::requests::send;
 use crate::{Failure, Host, output};
 
 /// The answer that gives a server no network interface.
@@ -40,8 +40,8 @@ pub struct Adopt {
     /// With one server in --servers, its new name [default: its former name]
     #[arg(long = "as", value_name = "NAME", requires = "vps")]
     new_name: Option<String>,
-    /// The memory of the servers that the pool does not describe, or of those in --servers [default:
-    /// 512M]
+    /// The memory of the servers that the pool does not describe, or of those in --servers
+    /// [default: 512M]
     #[arg(long, value_name = "SIZE", value_parser = parse_size)]
     memory: Option<u64>,
     /// The servers' network [default: the network that each had]
@@ -71,12 +71,17 @@ struct LeftOut<'a> {
 
 pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     if arguments.new_name.is_some() && arguments.servers.len() > 1 {
-        return Err(Failure::Usage("--as names one server, as in --servers pbx1 --as reception".to_owned()));
+        return Err(Failure::Usage(
+            "--as names one server, as in --servers pbx1 --as reception".to_owned(),
+        ));
     }
     let host = &arguments.host;
     let pool = adopt_pool(arguments)?;
     let path = format!("{}/holdings", resource_path("storage/pools", &pool.pool));
-    let listed = get_items(host, &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])))?;
+    let listed = get_items(
+        host,
+        &format!("{path}?{}", query_string(&[("host", Some(&pool.host.id))])),
+    )?;
     let mut new = select_servers(listed, &arguments.servers)?;
     new.retain(|held| is_new_server(held) || held.has_old_volume || held.new_copies > 0);
     if new.is_empty() {
@@ -86,9 +91,17 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     let mut started = Vec::new();
     for held in &new {
         let adopted = arguments.form_for(held).and_then(|form| {
-            let form = PostHolding { host: Some(pool.host.id.clone()), ..form };
+            let form = PostHolding {
+                host: Some(pool.host.id.clone()),
+                ..form
+            };
             output::aside(|| {
-                send::<HoldingAdopted>(host, "POST", &format!("{path}/{}", escaped(&held.id)), &form)
+                send::<HoldingAdopted>(
+                    host,
+                    "POST",
+                    &format!("{path}/{}", escaped(&held.id)),
+                    &form,
+                )
             })
         });
         match adopted {
@@ -96,11 +109,25 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
                 output::push("adopted", &adopted);
                 println!("{}", format_adopted(&adopted, held));
                 super::archives::print_dropped(&adopted.dropped);
-                if adopted.server { started.push(held); }
+                if adopted.server {
+                    started.push(held);
+                }
             }
             Err(Failure::Refused(why) | Failure::Usage(why)) => {
-                println!("{} ({}) is left out: {}", plain(&held.name), short_id(&held.id), plain(&why));
-                output::push("left_out", &LeftOut { id: &held.id, name: &held.name, detail: &why });
+                println!(
+                    "{} ({}) is left out: {}",
+                    plain(&held.name),
+                    short_id(&held.id),
+                    plain(&why)
+                );
+                output::push(
+                    "left_out",
+                    &LeftOut {
+                        id: &held.id,
+                        name: &held.name,
+                        detail: &why,
+                    },
+                );
                 left_out.push(held);
             }
             Err(failure) => return Err(failure),
@@ -114,14 +141,18 @@ pub(super) fn run(arguments: &Adopt) -> Result<(), Failure> {
     };
     let mut failures = Vec::from_iter(started.iter().filter_map(|held| settle(held).err()));
     if !left_out.is_empty() {
-        for command in &missing_networks(&left_out) { println!("{command}"); }
+        for command in &missing_networks(&left_out) {
+            println!("{command}");
+        }
         let count = counted(left_out.len() as u64, "server is", "servers are");
         failures.push(Failure::Refused(format!(
             "{count} left out; nothing is lost, and this command can be repeated"
         )));
     }
     let last = failures.pop();
-    for failure in failures.iter() { failure.print(); }
+    for failure in failures.iter() {
+        failure.print();
+    }
     last.map_or(Ok(()), Err)
 }
 
@@ -142,7 +173,15 @@ pub(crate) fn adopt_again(host: &Host, path: &str) -> Result<(), Failure> {
     })
 }
 
-fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption, Failure> {
+fn adopt_pool(
+    Adopt {
+        path,
+        name,
+        on,
+        host,
+        ..
+    }: &Adopt,
+) -> Result<PoolAdoption, Failure> {
     let mut path = path.clone();
     if on.is_none() && !host.is_remote() {
         ensure_engine_service_runs(&host.load()?)?;
@@ -151,7 +190,11 @@ fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption
             path = found.to_string_lossy().into_owned();
         }
     }
-    let form = PostAdoption { path, name: name.clone(), host: on.clone() };
+    let form = PostAdoption {
+        path,
+        name: name.clone(),
+        host: on.clone(),
+    };
     let pool: PoolAdoption = send(host, "POST", "/storage/adoptions", &form)?;
     let name = plain(&pool.pool);
     let on = plain(&pool.host.name);
@@ -166,20 +209,41 @@ fn adopt_pool(Adopt { path, name, on, host, .. }: &Adopt) -> Result<PoolAdoption
 
 /// The servers that `--servers` names, or else all.
 fn select_servers(all: Vec<Holding>, typed: &[String]) -> Result<Vec<Holding>, Failure> {
-    let ids = typed.iter().map(|typed| id_of(&all, typed)).collect::<Result<Vec<_>, _>>()?;
-    Ok(all.into_iter().filter(|held| ids.is_empty() || ids.contains(&held.id)).collect())
+    let ids = typed
+        .iter()
+        .map(|typed| id_of(&all, typed))
+        .collect::<Result<Vec<_>, _>>()?;
+    Ok(all
+        .into_iter()
+        .filter(|held| ids.is_empty() || ids.contains(&held.id))
+        .collect())
 }
 
 fn id_of(all: &[Holding], typed: &str) -> Result<String, Failure> {
     let has_name = all.iter().any(|held| held.name == typed);
-    let is_meant = |held: &&Holding| if has_name { held.name == typed } else { held.id.starts_with(typed) };
+    let is_meant = |held: &&Holding| {
+        if has_name {
+            held.name == typed
+        } else {
+            held.id.starts_with(typed)
+        }
+    };
     if let [found] = Vec::from_iter(all.iter().filter(is_meant)).as_slice() {
         return Ok(found.id.clone());
     }
-    let names =
-        Vec::from_iter(all.iter().map(|held| format!("{} ({})", plain(&held.name), short_id(&held.id))));
-    let names = if names.is_empty() { "none".to_owned() } else { names.join(", ") };
-    Err(Failure::Refused(format!("'{}' names no single server of this pool; it has {names}", plain(typed))))
+    let names = Vec::from_iter(
+        all.iter()
+            .map(|held| format!("{} ({})", plain(&held.name), short_id(&held.id))),
+    );
+    let names = if names.is_empty() {
+        "none".to_owned()
+    } else {
+        names.join(", ")
+    };
+    Err(Failure::Refused(format!(
+        "'{}' names no single server of this pool; it has {names}",
+        plain(typed)
+    )))
 }
 
 const fn is_new_server(held: &Holding) -> bool {
@@ -197,7 +261,11 @@ impl Adopt {
             isolated: self.isolated,
             start: !self.no_start,
             keep_settings: self.keep_settings,
-            memory_bytes: if !held.described || !self.servers.is_empty() { self.memory } else { None },
+            memory_bytes: if !held.described || !self.servers.is_empty() {
+                self.memory
+            } else {
+                None
+            },
         };
         if held.described || self.network.is_some() || self.isolated {
             return Ok(form);
@@ -207,18 +275,33 @@ impl Adopt {
                 "the pool does not describe it; add `--servers {} --as NAME --memory SIZE`, and `--network NAME` or `--isolated`",
                 short_id(&held.id)
             );
-            return if is_new_server(held) { Err(Failure::Refused(advice)) } else { Ok(form) };
+            return if is_new_server(held) {
+                Err(Failure::Refused(advice))
+            } else {
+                Ok(form)
+            };
         }
-        eprintln!("The pool does not describe {} ({}).", plain(&held.name), short_id(&held.id));
+        eprintln!(
+            "The pool does not describe {} ({}).",
+            plain(&held.name),
+            short_id(&held.id)
+        );
         if self.new_name.is_none() {
-            form.name = Some(question("Its name", Some(&held.name), |name| Ok(name.to_owned()))?);
+            form.name = Some(question("Its name", Some(&held.name), |name| {
+                Ok(name.to_owned())
+            })?);
         }
         if self.memory.is_none() {
-            form.memory_bytes =
-                Some(question("Its memory", Some(&format_bytes(held.memory_bytes)), parse_size)?);
+            form.memory_bytes = Some(question(
+                "Its memory",
+                Some(&format_bytes(held.memory_bytes)),
+                parse_size,
+            )?);
         }
         if is_new_server(held) {
-            match question(&format!("Its network, or {NO_NETWORK}"), None, |name| Ok(named(name)?))? {
+            match question(&format!("Its network, or {NO_NETWORK}"), None, |name| {
+                Ok(named(name)?)
+            })? {
                 none if none == NO_NETWORK => form.isolated = true,
                 network => form.network = Some(network),
             }
@@ -233,39 +316,74 @@ fn question<T>(
     parse: impl Fn(&str) -> Result<T, String>,
 ) -> Result<T, Failure> {
     for _ in 0..MAX_TRIES {
-        eprint!("{text}{}: ", usual.map(|usual| format!(" [{}]", plain(usual))).unwrap_or_default());
+        eprint!(
+            "{text}{}: ",
+            usual
+                .map(|usual| format!(" [{}]", plain(usual)))
+                .unwrap_or_default()
+        );
         let mut typed = String::new();
-        if std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)? == 0 {
+        if std::io::stdin()
+            .read_line(&mut typed)
+            .map_err(anyhow::Error::from)?
+            == 0
+        {
             break;
         }
-        let answer = Some(typed.trim()).filter(|typed| !typed.is_empty()).or(usual).unwrap_or_default();
+        let answer = Some(typed.trim())
+            .filter(|typed| !typed.is_empty())
+            .or(usual)
+            .unwrap_or_default();
         match parse(answer) {
             Ok(value) => return Ok(value),
             Err(why) => eprintln!("'{}': {why}", plain(answer)),
         }
     }
-    Err(Failure::Refused("a question about it has no answer".to_owned()))
+    Err(Failure::Refused(
+        "a question about it has no answer".to_owned(),
+    ))
 }
 
 fn format_adopted(adopted: &HoldingAdopted, held: &Holding) -> String {
     let dataset = plain(adopted.dataset.as_deref().unwrap_or_default());
     let parts = [
         adopted.server.then(|| "the server".to_owned()),
-        adopted.left_behind.then(|| "its old volume as data left behind".to_owned()),
+        adopted
+            .left_behind
+            .then(|| "its old volume as data left behind".to_owned()),
         (adopted.snapshots > 0).then(|| counted(adopted.snapshots as u64, "snapshot", "snapshots")),
-        (adopted.backups > 0)
-            .then(|| format!("{} in {dataset}", counted(adopted.backups as u64, "backup", "backups"))),
+        (adopted.backups > 0).then(|| {
+            format!(
+                "{} in {dataset}",
+                counted(adopted.backups as u64, "backup", "backups")
+            )
+        }),
     ];
-    let restore = if adopted.server || held.known { None } else { adopted.newest_backup.as_ref() };
-    let restore = restore
-        .map(|id| format!("; `palisade backup restore {}` makes a server of the newest", short_id(id)));
+    let restore = if adopted.server || held.known {
+        None
+    } else {
+        adopted.newest_backup.as_ref()
+    };
+    let restore = restore.map(|id| {
+        format!(
+            "; `palisade backup restore {}` makes a server of the newest",
+            short_id(id)
+        )
+    });
     let parts = Vec::from_iter(parts.into_iter().flatten()).join(", ");
-    format!("{}: adopted {parts}{}", plain(&adopted.name), restore.unwrap_or_default())
+    format!(
+        "{}: adopted {parts}{}",
+        plain(&adopted.name),
+        restore.unwrap_or_default()
+    )
 }
 
 /// The commands that add the networks which these servers had.
 fn missing_networks(servers: &[&Holding]) -> BTreeSet<String> {
-    let networks = servers.iter().flat_map(|held| &held.networks).filter(|network| !network.exists);
+    let networks = servers
+        .iter()
+        .flat_map(|held| &held.networks)
+        .filter(|network| !network.exists);
     let command = networks.filter_map(|network| {
         let [name, range, gateway] =
             [&network.name, &network.range, network.gateway.as_ref()?].map(|text| plain(text));
@@ -288,10 +406,20 @@ mod tests {
             ..Holding::default()
         };
         let all = Vec::from([("ab01", "pbx1"), ("ab02", "pbx1"), ("cd03", "ab")].map(held));
-        let choose = |typed: &str| select_servers(all.clone(), &[typed.to_owned()]).map(|found| found[0].id.clone());
-        assert_eq!([choose("ab02").unwrap(), choose("ab").unwrap()], ["ab02", "cd03"]);
+        let choose = |typed: &str| {
+            select_servers(all.clone(), &[typed.to_owned()]).map(|found| found[0].id.clone())
+        };
+        assert_eq!(
+            [choose("ab02").unwrap(), choose("ab").unwrap()],
+            ["ab02", "cd03"]
+        );
         for typed in ["pbx1", "ab0", "other"] {
-            assert!(choose(typed).unwrap_err().to_string().ends_with("pbx1 (ab01), pbx1 (ab02), ab (cd03)"));
+            assert!(
+                choose(typed)
+                    .unwrap_err()
+                    .to_string()
+                    .ends_with("pbx1 (ab01), pbx1 (ab02), ab (cd03)")
+            );
         }
     }
 }

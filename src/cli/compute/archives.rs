@@ -8,7 +8,10 @@
 //! server on *trial*. Meanwhile the *guard*, a script on the old machine, restarts its services if
 //! the switch fails.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads and writes files"
+)]
 
 mod facts;
 mod files;
@@ -41,7 +44,7 @@ use self::old_machine::OldMachine;
 use self::passes::FirstPass;
 use super::copy::{STANDARD_STREAM, interrupted, refuse_copied_link, send_stream, until_signal};
 use super::tasks::Wait;
-use super::{NameArguments, parse_size, query_string, resource_path, display};
+use super::{NameArguments, display, parse_size, query_string, resource_path};
 use crate::client::{ClientError, named};
 use crate::print::plain;
 use crate::progress::{ProgressWriter, clear_status_line};
@@ -51,8 +54,8 @@ use crate::{Failure, Host, block_on, checked, output};
 pub enum Command {
     /// Write a virtual server with its settings into one .tar.zst, while it runs
     ///
-    /// `palisade server export pbx1 --out pbx1.tar.zst` writes a file that `tar` unpacks too. It holds
-    /// the server's passwords, and is not encrypted.
+    /// `palisade server export pbx1 --out pbx1.tar.zst` writes a file that `tar` unpacks too. It
+    /// holds the server's passwords, and is not encrypted.
     Export {
         #[command(flatten)]
         server: NameArguments,
@@ -155,7 +158,8 @@ pub struct Import {
     /// The storage pool for the server's volume [default: the host's first]
     #[arg(long, value_name = "NAME")]
     pool: Option<String>,
-    /// The customer that owns the server [default: that of the exported server, if this cluster knows it]
+    /// The customer that owns the server [default: that of the exported server, if this cluster
+    /// knows it]
     #[arg(id = "partition", long = "customer", value_name = "NAME")]
     customer: Option<String>,
     /// Do not start the server after importing it
@@ -167,9 +171,17 @@ pub struct Import {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Export { server: NameArguments { name, host }, out, from } => {
+        Command::Export {
+            server: NameArguments { name, host },
+            out,
+            from,
+        } => {
             let query = query_string(&[("point", from.as_deref())]);
-            out.export(host, &format!("{}/export?{query}", resource_path("vps", name)), name)
+            out.export(
+                host,
+                &format!("{}/export?{query}", resource_path("vps", name)),
+                name,
+            )
         }
         Command::Import(arguments) => import(arguments),
     }
@@ -194,9 +206,18 @@ impl TemporaryFile {
     fn beside(typed: &Path) -> io::Result<Self> {
         refuse_copied_link(typed)?;
         let destination = fs::canonicalize(typed).or_else(|_| std::path::absolute(typed))?;
-        let path = destination.with_file_name(format!(".palisade-export-{}.part", std::process::id()));
-        let file = File::options().write(true).create_new(true).mode(0o600).open(&path)?;
-        Ok(Self { file, path, destination })
+        let path =
+            destination.with_file_name(format!(".palisade-export-{}.part", std::process::id()));
+        let file = File::options()
+            .write(true)
+            .create_new(true)
+            .mode(0o600)
+            .open(&path)?;
+        Ok(Self {
+            file,
+            path,
+            destination,
+        })
     }
 
     fn commit(self) -> io::Result<()> {
@@ -219,28 +240,44 @@ impl ExportTarget {
             // pipeline.
             return block_on(self.fetch(host, url, &stream)).map(|bytes| self.note(bytes));
         }
-        let draft = TemporaryFile::beside(Path::new(&self.out)).map_err(|error| self.unwritable(&error))?;
+        let draft =
+            TemporaryFile::beside(Path::new(&self.out)).map_err(|error| self.unwritable(&error))?;
         let bytes = until_signal(self.fetch(host, url, &draft.file))??;
         draft.commit().map_err(|error| self.unwritable(&error))?;
         self.note(bytes);
-        println!("exported {} to {}: {}", plain(what), plain(&self.out), format_bytes(bytes));
+        println!(
+            "exported {} to {}: {}",
+            plain(what),
+            plain(&self.out),
+            format_bytes(bytes)
+        );
         Ok(())
     }
 
     fn note(&self, bytes: u64) {
-        output::merge(&Exported { file: &self.out, bytes });
+        output::merge(&Exported {
+            file: &self.out,
+            bytes,
+        });
     }
 
     /// Opens standard output, a named pipe or a device; `None` for a regular file.
     fn stream(&self) -> Result<Option<File>, Failure> {
-        let usage =
-            |why: &str| Err(Failure::Usage(format!("{why}; name a file, such as --out pbx1.tar.zst")));
+        let usage = |why: &str| {
+            Err(Failure::Usage(format!(
+                "{why}; name a file, such as --out pbx1.tar.zst"
+            )))
+        };
         let opened = match fs::metadata(&self.out) {
             _ if self.out == STANDARD_STREAM && output::is_json() => {
                 return usage("standard output cannot hold both the export and JSON");
             }
-            _ if self.out == STANDARD_STREAM => io::stdout().as_fd().try_clone_to_owned().map(File::from),
-            Ok(found) if found.is_dir() => return usage(&format!("'{}' is a folder", plain(&self.out))),
+            _ if self.out == STANDARD_STREAM => {
+                io::stdout().as_fd().try_clone_to_owned().map(File::from)
+            }
+            Ok(found) if found.is_dir() => {
+                return usage(&format!("'{}' is a folder", plain(&self.out)));
+            }
             Ok(found) if !found.is_file() => File::options().write(true).open(&self.out),
             Ok(_) | Err(_) => return Ok(None),
         };
@@ -258,7 +295,9 @@ impl ExportTarget {
         if let Err(ClientError::Body(cause)) = &answer {
             return Err(self.unwritable(cause));
         }
-        checked(answer.map_err(|error| interrupted(error, "the export was interrupted, and is not whole"))?)?;
+        checked(answer.map_err(|error| {
+            interrupted(error, "the export was interrupted, and is not whole")
+        })?)?;
         Ok(out.bytes())
     }
 
@@ -281,13 +320,25 @@ impl Import {
         let query = query_string(&[
             ("name", self.name.as_deref()),
             ("network", self.network.as_deref()),
-            ("address", self.address.as_deref().or(former.address.as_deref())),
+            (
+                "address",
+                self.address.as_deref().or(former.address.as_deref()),
+            ),
             ("mac", self.mac.as_deref().or(former.mac.as_deref())),
             ("isolated", self.isolated.then_some("true")),
             ("with_trunks", self.with_trunks.then_some("true")),
             ("keep_settings", self.keep_settings.then_some("true")),
-            ("disk_bytes", self.disk.map(|bytes| bytes.to_string()).as_deref()),
-            ("memory_bytes", self.memory.or(former.memory_bytes).map(|bytes| bytes.to_string()).as_deref()),
+            (
+                "disk_bytes",
+                self.disk.map(|bytes| bytes.to_string()).as_deref(),
+            ),
+            (
+                "memory_bytes",
+                self.memory
+                    .or(former.memory_bytes)
+                    .map(|bytes| bytes.to_string())
+                    .as_deref(),
+            ),
             ("check", former.check.as_deref()),
             ("host", self.on.as_deref()),
             ("pool", self.pool.as_deref()),
@@ -311,11 +362,25 @@ fn import(arguments: &Import) -> Result<(), Failure> {
         }
         (Some(old), false) => passes::first_over_ssh(arguments, old)?,
         (None, false) => {
-            let started = send_file(host, "POST", &arguments.url(&OldMachineDefaults::default()), file)?;
-            Some(FirstPass { started, serves_sip: false })
+            let started = send_file(
+                host,
+                "POST",
+                &arguments.url(&OldMachineDefaults::default()),
+                file,
+            )?;
+            Some(FirstPass {
+                started,
+                serves_sip: false,
+            })
         }
     };
-    let Some(FirstPass { started, serves_sip }) = first else { return Ok(()) };
+    let Some(FirstPass {
+        started,
+        serves_sip,
+    }) = first
+    else {
+        return Ok(());
+    };
     print_dropped(&started.dropped);
     super::forwards::print_lost(started.lost.as_ref());
     let task = Wait { no_wait: false }.wait_for_task(host, &started)?;
@@ -338,19 +403,35 @@ fn update_over_ssh(arguments: &Import, name: &str, old: &OldMachine) -> Result<(
     }
 }
 
-fn send_file<T: DeserializeOwned>(host: &Host, method: &str, url: &str, file: &str) -> Result<T, Failure> {
+fn send_file<T: DeserializeOwned>(
+    host: &Host,
+    method: &str,
+    url: &str,
+    file: &str,
+) -> Result<T, Failure> {
     let opened = if file == STANDARD_STREAM {
         io::stdin().as_fd().try_clone_to_owned().map(File::from)
     } else {
         File::open(file)
     };
-    let mut input = opened.map_err(|error| Failure::Usage(format!("read '{}': {error}", plain(file))))?;
+    let mut input =
+        opened.map_err(|error| Failure::Usage(format!("read '{}': {error}", plain(file))))?;
     if input.is_terminal() {
-        return Err(Failure::Usage("an archive cannot be typed; name its file, or pipe it in".to_owned()));
+        return Err(Failure::Usage(
+            "an archive cannot be typed; name its file, or pipe it in".to_owned(),
+        ));
     }
-    let total = input.metadata().ok().filter(fs::Metadata::is_file).map(|file| file.len());
+    let total = input
+        .metadata()
+        .ok()
+        .filter(fs::Metadata::is_file)
+        .map(|file| file.len());
     let copy = move |inner: &mut dyn Write| {
-        io::copy(&mut input, &mut ProgressWriter::new(inner, "importing", total)).map(drop)
+        io::copy(
+            &mut input,
+            &mut ProgressWriter::new(inner, "importing", total),
+        )
+        .map(drop)
     };
     let answer = block_on(send_stream(host, method, url, file, copy));
     clear_status_line();

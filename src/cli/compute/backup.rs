@@ -1,7 +1,7 @@
 //! `palisade backup`: datasets, the jobs that fill them, and restoring from them.
 
 use api_types::compute::{
-    CheckState, Point, PostRestore, PostSchedule, ScheduleKind, Task, StartedTask,
+    CheckState, Point, PostRestore, PostSchedule, ScheduleKind, StartedTask, Task,
 };
 use clap::{Args, Subcommand};
 
@@ -9,11 +9,11 @@ use super::archives::ExportTarget;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, datasets, format_time, query_string, resource_path, short_id, display, snapshots,
-    submit, submit_empty, switch,
+    List, NameArguments, datasets, display, format_time, query_string, resource_path, short_id,
+    snapshots, submit, submit_empty, switch,
 };
-use crate::requests::{send, send_empty};
 use crate::client::{escaped, named};
+use crate::requests::{send, send_empty};
 use crate::table::all_pages;
 use crate::{Failure, Host};
 
@@ -32,7 +32,12 @@ pub enum Command {
         #[arg(long, value_name = "NAME")]
         dataset: Option<String>,
         /// List only the backups of these virtual servers
-        #[arg(id = "vps", long = "servers", value_name = "A,B", value_delimiter = ',')]
+        #[arg(
+            id = "vps",
+            long = "servers",
+            value_name = "A,B",
+            value_delimiter = ','
+        )]
         servers: Vec<String>,
         #[command(flatten)]
         list: List,
@@ -62,7 +67,12 @@ pub enum Command {
         #[arg(long, conflicts_with = "replace")]
         keep_settings: bool,
         /// The customer that owns the server [default: that of the backup]
-        #[arg(id = "partition", long = "customer", value_name = "NAME", conflicts_with = "replace")]
+        #[arg(
+            id = "partition",
+            long = "customer",
+            value_name = "NAME",
+            conflicts_with = "replace"
+        )]
         customer: Option<String>,
         /// Instead of creating a server, stop the backup's own server and replace its data. Its
         /// present data is kept as a snapshot
@@ -137,7 +147,12 @@ pub enum Job {
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Dataset(command) => datasets::run(command)?,
-        Command::Job(Job::Add { job, dataset, every, options }) => {
+        Command::Job(Job::Add {
+            job,
+            dataset,
+            every,
+            options,
+        }) => {
             let form = PostSchedule {
                 name: Some(job.name.clone()),
                 dataset: Some(dataset.clone()),
@@ -147,14 +162,32 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             schedule::print_next_run(job, "added")?;
         }
         Command::Job(Job::Other(command)) => schedule::run(command, &ScheduleKind::Backup)?,
-        Command::List { dataset, servers, list: List { format, host } } => {
-            display::POINT_TABLE.print_lists(host, &list_paths(dataset.as_deref(), servers), *format)?;
+        Command::List {
+            dataset,
+            servers,
+            list: List { format, host },
+        } => {
+            display::POINT_TABLE.print_lists(
+                host,
+                &list_paths(dataset.as_deref(), servers),
+                *format,
+            )?;
         }
-        Command::Restore { backup, replace: true, yes, wait, .. } => {
+        Command::Restore {
+            backup,
+            replace: true,
+            yes,
+            wait,
+            ..
+        } => {
             snapshots::confirm_rollback("the backup's server", "the backup", *yes)?;
-            if let Some(task) =
-                backup.restore(&PostRestore { replace: true, ..PostRestore::default() }, *wait)?
-            {
+            if let Some(task) = backup.restore(
+                &PostRestore {
+                    replace: true,
+                    ..PostRestore::default()
+                },
+                *wait,
+            )? {
                 snapshots::print_rollback(&backup.host, &task)?;
             }
         }
@@ -180,12 +213,14 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 customer: customer.clone(),
                 replace: false,
             };
-            backup
-                .restore(&form, *wait)?
-                .map_or(Ok(()), |task| display::wait_and_print_location(&backup.host, &task))?;
+            backup.restore(&form, *wait)?.map_or(Ok(()), |task| {
+                display::wait_and_print_location(&backup.host, &task)
+            })?;
         }
         Command::Check { backup, wait } => {
-            if let Some(task) = &backup.check(*wait)? { switch::print_test_boot_result(task); }
+            if let Some(task) = &backup.check(*wait)? {
+                switch::print_test_boot_result(task);
+            }
         }
         Command::Export { backup, out } => {
             // Print notes to standard error, since the export may go to standard output.
@@ -212,17 +247,24 @@ impl Backup {
 
     fn check(&self, wait: Wait) -> Result<Option<Task>, Failure> {
         let point = resource_path("points", &self.find(false, |note| println!("{note}"))?);
-        wait.wait_for_task(&self.host, &send_empty(&self.host, "POST", &format!("{point}/check"))?)
+        wait.wait_for_task(
+            &self.host,
+            &send_empty(&self.host, "POST", &format!("{point}/check"))?,
+        )
     }
 
     /// Resolves the argument to a backup's id. For a server's name, `note` is called with a text
     /// that says which backup was chosen.
     fn find(&self, is_for_restore: bool, note: fn(String)) -> Result<String, Failure> {
         let Self { backup, host } = self;
-        let of_server: Vec<Point> = all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
+        let of_server: Vec<Point> =
+            all_pages(host, "/backups", &format!("&vps={}", escaped(backup)))?;
         let newest = of_server.first();
         if let Some(newest) = newest {
-            if of_server.iter().any(|other| other.original_server_id != newest.original_server_id) {
+            if of_server
+                .iter()
+                .any(|other| other.original_server_id != newest.original_server_id)
+            {
                 return Err(Failure::Refused(format!(
                     "several deleted servers were called {backup}; give the id of a backup from `palisade backup list --servers {backup}`"
                 )));
@@ -233,10 +275,15 @@ impl Backup {
                 format_time(&newest.taken_at)
             ));
             if is_for_restore && has_check_state(newest, &CheckState::Failed) {
-                let passed = of_server.iter().find(|other| has_check_state(other, &CheckState::Passed));
-                let other =
-                    passed.map(|passed| format!("; the newest that passed is {}", short_id(&passed.id)));
-                note(format!("it has failed its restore test{}", other.unwrap_or_default()));
+                let passed = of_server
+                    .iter()
+                    .find(|other| has_check_state(other, &CheckState::Passed));
+                let other = passed
+                    .map(|passed| format!("; the newest that passed is {}", short_id(&passed.id)));
+                note(format!(
+                    "it has failed its restore test{}",
+                    other.unwrap_or_default()
+                ));
             }
         } else if !backup.bytes().all(|digit| digit.is_ascii_hexdigit()) {
             return Err(Failure::Refused(format!(
@@ -248,14 +295,21 @@ impl Backup {
 }
 
 fn has_check_state(point: &Point, state: &CheckState) -> bool {
-    point.check.as_ref().is_some_and(|check| check.state == *state)
+    point
+        .check
+        .as_ref()
+        .is_some_and(|check| check.state == *state)
 }
 
 /// The API paths that list the backups of these servers, or the one path for all servers.
 fn list_paths(dataset: Option<&str>, servers: &[String]) -> Vec<String> {
     let path = |server: Option<&str>| {
         let filter = query_string(&[("dataset", dataset), ("vps", server)]);
-        if filter.is_empty() { "/backups?".to_owned() } else { format!("/backups?{filter}&") }
+        if filter.is_empty() {
+            "/backups?".to_owned()
+        } else {
+            format!("/backups?{filter}&")
+        }
     };
     if servers.is_empty() {
         return vec![path(None)];

@@ -7,8 +7,8 @@ use clap::Args;
 use super::idle::parse_deadline;
 use super::tasks::Wait;
 use super::whole_host;
-use crate::requests::{Received, get, send};
 use crate::print::plain;
+use crate::requests::{Received, get, send};
 use crate::table::Table;
 use crate::{Failure, Host, output};
 
@@ -23,7 +23,13 @@ const MOVES: Table<BalanceMove, 4> = Table {
             MoveReason::Load => "its host is fuller",
             MoveReason::Other(word) => word,
         };
-        [&balance_move.name, &balance_move.from.name, &balance_move.to.name, why].map(plain)
+        [
+            &balance_move.name,
+            &balance_move.from.name,
+            &balance_move.to.name,
+            why,
+        ]
+        .map(plain)
     },
     empty: NO_MOVES,
 };
@@ -42,7 +48,14 @@ pub struct Arguments {
     host: Host,
 }
 
-pub fn run(Arguments { apply, deadline, wait, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        apply,
+        deadline,
+        wait,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     if !apply {
         let balance: Received<Balance> = get(host, "/balance")?;
         output::merge(&balance);
@@ -52,8 +65,14 @@ pub fn run(Arguments { apply, deadline, wait, host }: &Arguments) -> Result<(), 
         }
         return Ok(());
     }
-    let HostTasksStarted { mut tasks, skipped } =
-        send(host, "POST", "/balance", &PostBalance { deadline_seconds: *deadline })?;
+    let HostTasksStarted { mut tasks, skipped } = send(
+        host,
+        "POST",
+        "/balance",
+        &PostBalance {
+            deadline_seconds: *deadline,
+        },
+    )?;
     if tasks.is_empty() && skipped.is_empty() {
         println!("{NO_MOVES}");
     }

@@ -5,17 +5,20 @@ mod trace;
 use std::io::Write;
 
 use api_types::compute::{
-    CallGap, CallList, CallQuality, CallRecord, CallSettings, Home, HomeSource, PatchCallSettings, PeerSide,
-    PutHome, PutTollSettings, QualitySeries, TollSettings, Server, TollFraudProtection,
+    CallGap, CallList, CallQuality, CallRecord, CallSettings, Home, HomeSource, PatchCallSettings,
+    PeerSide, PutHome, PutTollSettings, QualitySeries, Server, TollFraudProtection, TollSettings,
 };
 use clap::{Args, Subcommand, ValueEnum};
 use log_format::time::Timestamp;
 
 pub(super) use self::trace::{TraceOptions, trace};
-use super::{NameArguments, WithItems, format_optional_bytes, format_time, parse_size, query_string, resource_path};
-use crate::requests::{Received, get, send};
+use super::{
+    NameArguments, WithItems, format_optional_bytes, format_time, parse_size, query_string,
+    resource_path,
+};
 use crate::client::named;
 use crate::print::{counted, or_dash, plain};
+use crate::requests::{Received, get, send};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output, when};
 
@@ -24,9 +27,14 @@ const PER_PAGE: usize = 200;
 
 /// How calls look as text.
 pub const CALL_TABLE: Table<CallRecord, 10> = Table {
-    headings: ["ID", "TIME", "FROM", "TO", "TRUNK", "RESULT", "SECONDS", "ENDED BY", "MOS", "WHY"],
+    headings: [
+        "ID", "TIME", "FROM", "TO", "TRUNK", "RESULT", "SECONDS", "ENDED BY", "MOS", "WHY",
+    ],
     row: |call| {
-        let status = call.status.filter(|status| *status >= 300).map(|status| format!(" {status}"));
+        let status = call
+            .status
+            .filter(|status| *status >= 300)
+            .map(|status| format!(" {status}"));
         [
             plain(&call.id),
             format_time(&call.at),
@@ -46,12 +54,23 @@ pub const CALL_TABLE: Table<CallRecord, 10> = Table {
 const QUALITY_TABLE: Table<QualitySeries, 6> = Table {
     headings: ["WHO", "CALLS", "FAILED", "BAD", "MOS", "WORST"],
     row: |series| {
-        let side = series.side.as_ref().map(|side| if *side == PeerSide::Phone { "office" } else { "trunk" });
-        let measured = series.points.iter().filter_map(|point| Some((point.mos?, &point.at)));
+        let side = series.side.as_ref().map(|side| {
+            if *side == PeerSide::Phone {
+                "office"
+            } else {
+                "trunk"
+            }
+        });
+        let measured = series
+            .points
+            .iter()
+            .filter_map(|point| Some((point.mos?, &point.at)));
         let total = series.total();
         let worst = measured.min_by(|one, other| one.0.total_cmp(&other.0));
         [
-            side.map_or("all".to_owned(), |side| format!("{side} {}", plain(&series.address))),
+            side.map_or("all".to_owned(), |side| {
+                format!("{side} {}", plain(&series.address))
+            }),
             total.calls.to_string(),
             total.failed.to_string(),
             total.bad.to_string(),
@@ -202,8 +221,16 @@ pub(super) fn of_server(server: &NameArguments) -> Scope<'_> {
 
 pub fn run(arguments: &Arguments) -> Result<(), Failure> {
     match &arguments.command {
-        Command::List { system, options, host } => list((host, ("system", system.as_deref())), options),
-        Command::Trace { system, options, host } => trace((host, ("system", Some(system))), options),
+        Command::List {
+            system,
+            options,
+            host,
+        } => list((host, ("system", system.as_deref())), options),
+        Command::Trace {
+            system,
+            options,
+            host,
+        } => trace((host, ("system", Some(system))), options),
         Command::Keep(arguments) => keep(arguments),
         Command::Fraud(arguments) => fraud(arguments),
         Command::Allow(server) => allow(server),
@@ -223,7 +250,9 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
             // nothing.
             let mut text = CallRecord::CSV_HEADING.to_owned();
             each_page(scope, options, |calls| {
-                for call in calls.iter() { call.push_csv(&mut text); }
+                for call in calls.iter() {
+                    call.push_csv(&mut text);
+                }
                 crate::print::end_if_failed(crate::print::Output.write_all(text.as_bytes()));
                 text.clear();
             })?
@@ -238,9 +267,17 @@ pub(super) fn list(scope: Scope<'_>, options: &ListOptions) -> Result<(), Failur
 
 /// Passes the calls to a callback page by page, the newest first. Returns the other fields of the
 /// last page.
-fn each_page(scope: Scope<'_>, options: &ListOptions, mut take: impl FnMut(&[Received<CallRecord>])) -> Result<CallList, Failure> {
+fn each_page(
+    scope: Scope<'_>,
+    options: &ListOptions,
+    mut take: impl FnMut(&[Received<CallRecord>]),
+) -> Result<CallList, Failure> {
     let (host, system) = scope;
-    let usual_limit = if options.format == ListFormat::Text { 50 } else { 10_000 };
+    let usual_limit = if options.format == ListFormat::Text {
+        50
+    } else {
+        10_000
+    };
     let mut left = options.limit.unwrap_or(usual_limit) as usize;
     let since = options.since.map(when::exact);
     let until = options.until.map(when::exact);
@@ -257,7 +294,8 @@ fn each_page(scope: Scope<'_>, options: &ListOptions, mut take: impl FnMut(&[Rec
             ("before", before.as_deref()),
             ("limit", Some(&PER_PAGE.min(left).to_string())),
         ]);
-        let WithItems::<CallRecord, CallList> { items, rest } = get(host, &format!("/calls?{query}"))?;
+        let WithItems::<CallRecord, CallList> { items, rest } =
+            get(host, &format!("/calls?{query}"))?;
         take(&items);
         left = left.saturating_sub(items.len());
         before = items.last().map(|call| call.id.clone());
@@ -273,8 +311,9 @@ fn print_table<const N: usize>(
     options: &ListOptions,
 ) -> Result<CallList, Failure> {
     let mut printer = table.printer();
-    let last =
-        each_page(scope, options, |calls| calls.iter().for_each(|call| printer.add((table.row)(call))))?;
+    let last = each_page(scope, options, |calls| {
+        calls.iter().for_each(|call| printer.add((table.row)(call)))
+    })?;
     printer.finish();
     Ok(last)
 }
@@ -285,26 +324,62 @@ fn table_with_systems() -> Table<CallRecord, 11> {
         std::array::from_fn(|_| cells.next().unwrap_or_default())
     }
     let row = |call: &CallRecord| {
-        before(plain(call.server.as_ref().map_or(&call.system, |server| &server.name)), (CALL_TABLE.row)(call))
+        before(
+            plain(
+                call.server
+                    .as_ref()
+                    .map_or(&call.system, |server| &server.name),
+            ),
+            (CALL_TABLE.row)(call),
+        )
     };
-    Table { headings: before("SYSTEM", CALL_TABLE.headings), row, empty: CALL_TABLE.empty }
+    Table {
+        headings: before("SYSTEM", CALL_TABLE.headings),
+        row,
+        empty: CALL_TABLE.empty,
+    }
 }
 
-pub(super) fn quality(scope: Scope<'_>, QualityOptions { step, format }: &QualityOptions) -> Result<(), Failure> {
+pub(super) fn quality(
+    scope: Scope<'_>,
+    QualityOptions { step, format }: &QualityOptions,
+) -> Result<(), Failure> {
     let (host, system) = scope;
-    let CallQuality { series, gaps } =
-        get(host, &format!("/calls/quality?{}", query_string(&[system, ("step", Some(step))])))?;
-    QUALITY_TABLE.print(&Vec::from_iter(series.into_iter().map(Received::from)), *format);
+    let CallQuality { series, gaps } = get(
+        host,
+        &format!(
+            "/calls/quality?{}",
+            query_string(&[system, ("step", Some(step))])
+        ),
+    )?;
+    QUALITY_TABLE.print(
+        &Vec::from_iter(series.into_iter().map(Received::from)),
+        *format,
+    );
     print_gaps(&gaps);
     Ok(())
 }
 
-fn keep(Keep { customer, message_days, summary_days, size, format, host }: &Keep) -> Result<(), Failure> {
+fn keep(
+    Keep {
+        customer,
+        message_days,
+        summary_days,
+        size,
+        format,
+        host,
+    }: &Keep,
+) -> Result<(), Failure> {
     let path = customer
         .as_ref()
-        .map_or("/calls/settings".to_owned(), |name| resource_path("partitions", name) + "/calls");
-    let form =
-        PatchCallSettings { message_days: *message_days, summary_days: *summary_days, size_bytes: *size };
+        .map_or("/calls/settings".to_owned(), |name| {
+            resource_path("partitions", name) + "/calls"
+        });
+    let form = PatchCallSettings {
+        message_days: *message_days,
+        summary_days: *summary_days,
+        size_bytes: *size,
+    };
     let kept: Received<CallSettings> = if form == PatchCallSettings::default() {
         get(host, &path)
     } else {
@@ -314,11 +389,23 @@ fn keep(Keep { customer, message_days, summary_days, size, format, host }: &Keep
         output::document(&kept);
         return Ok(());
     }
-    let days =
-        |days: u16| if days == 0 { "not kept".to_owned() } else { counted(days.into(), "day", "days") };
-    println!("summaries  {}\nmessages   {}", days(kept.summary_days), days(kept.message_days));
+    let days = |days: u16| {
+        if days == 0 {
+            "not kept".to_owned()
+        } else {
+            counted(days.into(), "day", "days")
+        }
+    };
+    println!(
+        "summaries  {}\nmessages   {}",
+        days(kept.summary_days),
+        days(kept.message_days)
+    );
     if kept.size_bytes.is_some() {
-        println!("size       {} on each host", format_optional_bytes(kept.size_bytes));
+        println!(
+            "size       {} on each host",
+            format_optional_bytes(kept.size_bytes)
+        );
     }
     Ok(())
 }
@@ -332,20 +419,44 @@ struct FraudSettings {
 }
 
 fn fraud(arguments: &Fraud) -> Result<(), Failure> {
-    let Fraud { customer, home_country, format, host, .. } = arguments;
-    let owner = customer.as_ref().map(|name| resource_path("partitions", name));
-    let of_customer = owner.as_ref().map(|owner| toll_fraud_settings_of(owner, arguments)).transpose()?;
+    let Fraud {
+        customer,
+        home_country,
+        format,
+        host,
+        ..
+    } = arguments;
+    let owner = customer
+        .as_ref()
+        .map(|name| resource_path("partitions", name));
+    let of_customer = owner
+        .as_ref()
+        .map(|owner| toll_fraud_settings_of(owner, arguments))
+        .transpose()?;
     let path = format!("{}/home", owner.as_deref().unwrap_or("/calls"));
     let home: Home = match home_country {
-        Some(country) => send(host, "PUT", &path, &PutHome { country: country.clone() })?,
+        Some(country) => send(
+            host,
+            "PUT",
+            &path,
+            &PutHome {
+                country: country.clone(),
+            },
+        )?,
         None => get(host, &path)?,
     };
     if *format == Format::Json {
-        output::document(&FraudSettings { of_customer, home_country: home.country });
+        output::document(&FraudSettings {
+            of_customer,
+            home_country: home.country,
+        });
         return Ok(());
     }
     if let Some(chosen) = of_customer {
-        let mode = chosen.mode.as_ref().map_or("that of the cluster", |mode| mode.as_str());
+        let mode = chosen
+            .mode
+            .as_ref()
+            .map_or("that of the cluster", |mode| mode.as_str());
         let countries = Some(chosen.always_call.join(", ")).filter(|all| !all.is_empty());
         println!("mode         {}", plain(mode));
         println!("always call  {}", plain(&or_dash(countries)));
@@ -356,7 +467,12 @@ fn fraud(arguments: &Fraud) -> Result<(), Failure> {
 
 fn toll_fraud_settings_of(
     owner: &str,
-    Fraud { mode, always_call, host, .. }: &Fraud,
+    Fraud {
+        mode,
+        always_call,
+        host,
+        ..
+    }: &Fraud,
 ) -> Result<Received<TollSettings>, Failure> {
     let path = format!("{owner}/tolls");
     if mode.is_none() && always_call.is_none() {
@@ -364,7 +480,9 @@ fn toll_fraud_settings_of(
     }
     crate::requests::edit(host, &path, "PUT", &path, |before: TollSettings| {
         Ok(PutTollSettings {
-            mode: mode.as_deref().map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
+            mode: mode
+                .as_deref()
+                .map_or(before.mode, |mode| (mode != "cluster").then(|| mode.into())),
             always_call: always_call.as_deref().map_or(before.always_call, members),
         })
     })
@@ -372,8 +490,14 @@ fn toll_fraud_settings_of(
 
 fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = resource_path("vps", name);
-    let stopped = get::<Server>(host, &format!("{path}?usage=false"))?.toll_fraud.stopped;
-    crate::requests::send_empty::<serde::de::IgnoredAny>(host, "POST", &format!("{path}/allow-calls"))?;
+    let stopped = get::<Server>(host, &format!("{path}?usage=false"))?
+        .toll_fraud
+        .stopped;
+    crate::requests::send_empty::<serde::de::IgnoredAny>(
+        host,
+        "POST",
+        &format!("{path}/allow-calls"),
+    )?;
     super::display::wait_until_changes_applied(host, name)?;
     let usual = if stopped.is_empty() {
         String::new()
@@ -388,36 +512,64 @@ fn allow(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 pub(super) fn toll_rows(server: &Server) -> Vec<(&'static str, String)> {
     let toll_fraud = &server.toll_fraud;
     let mut rows = Vec::new();
-    let home = server.home_country.as_ref().map(|country| match &toll_fraud.home_source {
-        Some(HomeSource::Learned) => format!("{country} (learned)"),
-        Some(source @ (HomeSource::Customer | HomeSource::Cluster)) => {
-            format!("{country} (that of the {source})")
-        }
-        _ => country.clone(),
-    });
+    let home = server
+        .home_country
+        .as_ref()
+        .map(|country| match &toll_fraud.home_source {
+            Some(HomeSource::Learned) => format!("{country} (learned)"),
+            Some(source @ (HomeSource::Customer | HomeSource::Cluster)) => {
+                format!("{country} (that of the {source})")
+            }
+            _ => country.clone(),
+        });
     let countries = Vec::from_iter(home.iter().chain(&server.always_call).cloned());
-    if !countries.is_empty() { rows.push(("at home in", countries.join(", "))); }
-    let learned = toll_fraud.learned_prefixes.iter().map(|prefix| format!("{prefix} (learned)"));
+    if !countries.is_empty() {
+        rows.push(("at home in", countries.join(", ")));
+    }
+    let learned = toll_fraud
+        .learned_prefixes
+        .iter()
+        .map(|prefix| format!("{prefix} (learned)"));
     let prefixes = Vec::from_iter(toll_fraud.trunk_prefixes.iter().cloned().chain(learned));
-    if !prefixes.is_empty() { rows.push(("trunk prefix", prefixes.join(", "))); }
+    if !prefixes.is_empty() {
+        rows.push(("trunk prefix", prefixes.join(", ")));
+    }
     // A host of version 0.3.0 reports none of these fields.
     if *toll_fraud != TollFraudProtection::default() && !server.nics.is_empty() {
-        let gap = toll_fraud.detail.as_ref().map(|detail| format!("would not be stopped: {detail}"));
+        let gap = toll_fraud
+            .detail
+            .as_ref()
+            .map(|detail| format!("would not be stopped: {detail}"));
         let stopped = "would be stopped on UDP trunks, and on others if the guest has a trunk hook";
         rows.push(("toll fraud", gap.unwrap_or_else(|| stopped.to_owned())));
     }
     if !toll_fraud.stopped.is_empty() {
-        let others = if toll_fraud.stops_new { " and other new costly destinations" } else { "" };
-        rows.push(("stopped", format!("calls to {}{others}", toll_fraud.stopped.join(", "))));
+        let others = if toll_fraud.stops_new {
+            " and other new costly destinations"
+        } else {
+            ""
+        };
+        rows.push((
+            "stopped",
+            format!("calls to {}{others}", toll_fraud.stopped.join(", ")),
+        ));
     }
     let unreadable = counted(toll_fraud.unreadable_calls.into(), "number", "numbers");
-    if toll_fraud.unreadable_calls > 0 { rows.push(("unreadable", format!("at least {unreadable} in a day"))); }
-    rows.into_iter().map(|(name, text)| (name, plain(&text))).collect()
+    if toll_fraud.unreadable_calls > 0 {
+        rows.push(("unreadable", format!("at least {unreadable} in a day")));
+    }
+    rows.into_iter()
+        .map(|(name, text)| (name, plain(&text)))
+        .collect()
 }
 
 /// The members of a list such as `FR,AT`.
 pub(super) fn members(typed: &str) -> Vec<String> {
-    typed.split([',', ' ']).filter(|one| !one.is_empty()).map(str::to_owned).collect()
+    typed
+        .split([',', ' '])
+        .filter(|one| !one.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 fn mos_cell(mos: Option<f64>) -> String {
@@ -425,5 +577,7 @@ fn mos_cell(mos: Option<f64>) -> String {
 }
 
 fn print_gaps(gaps: &[CallGap]) {
-    for gap in gaps.iter() { eprintln!("{}", plain(&gap.detail)); }
+    for gap in gaps.iter() {
+        eprintln!("{}", plain(&gap.detail));
+    }
 }

@@ -37,7 +37,12 @@ pub(super) struct CephFiles {
     )]
     keyring: Option<PathBuf>,
     /// For rbd: Ceph's user [default: the only one in the keyring]
-    #[arg(long = "ceph-user", id = "ceph_user", value_name = "NAME", requires = "kind")]
+    #[arg(
+        long = "ceph-user",
+        id = "ceph_user",
+        value_name = "NAME",
+        requires = "kind"
+    )]
     user: Option<String>,
 }
 
@@ -47,13 +52,18 @@ impl CephFiles {
         let read = |path: &PathBuf| {
             let flaw = match config::text_file::read(path) {
                 Ok(text) if text.len() <= MAX_FILE_BYTES => return Ok(text),
-                Ok(_) => "it has more than 24 KiB; leave out what this user does not need".to_owned(),
+                Ok(_) => {
+                    "it has more than 24 KiB; leave out what this user does not need".to_owned()
+                }
                 Err(error) => error.to_string(),
             };
             Err(Failure::Usage(format!("read {}: {flaw}", path.display())))
         };
-        if let Some(keyring) = &self.keyring { crate::secret::warn_if_readable_by_others(keyring); }
-        let [config, keyring] = [&self.config, &self.keyring].map(|path| path.as_ref().map(read).transpose());
+        if let Some(keyring) = &self.keyring {
+            crate::secret::warn_if_readable_by_others(keyring);
+        }
+        let [config, keyring] =
+            [&self.config, &self.keyring].map(|path| path.as_ref().map(read).transpose());
         Ok(PostPool {
             ceph_config: config?,
             ceph_keyring: keyring?,
@@ -66,7 +76,9 @@ impl CephFiles {
 /// The state of each shared pool of this host; nothing if it has none.
 pub fn findings(config: &Config) -> Vec<Finding> {
     let client = Client::at(config.engines.clone());
-    let pools = super::storage::query_capabilities(&client).into_iter().flat_map(|capabilities| capabilities.pools);
+    let pools = super::storage::query_capabilities(&client)
+        .into_iter()
+        .flat_map(|capabilities| capabilities.pools);
     let examine = |pool: String| {
         let finding = |health, text: &str| Finding {
             subject: "ceph",
@@ -81,12 +93,19 @@ pub fn findings(config: &Config) -> Vec<Finding> {
                     "the key can write and fence, and Ceph notices a dead disk quickly",
                 )]
             }
-            Ok(Ok(EngineResponse::Advice(all))) => {
-                all.iter().map(|prerequisite| finding(Health::Limited, &prerequisite.to_string())).collect()
-            }
+            Ok(Ok(EngineResponse::Advice(all))) => all
+                .iter()
+                .map(|prerequisite| finding(Health::Limited, &prerequisite.to_string()))
+                .collect(),
             Ok(Err(problem)) => vec![finding(Health::Limited, &problem.detail)],
-            Ok(Ok(_)) | Err(_) => vec![finding(Health::Limited, "the engine service does not answer")],
+            Ok(Ok(_)) | Err(_) => vec![finding(
+                Health::Limited,
+                "the engine service does not answer",
+            )],
         }
     };
-    pools.filter(|pool| pool.kind == StoreKind::Rbd).flat_map(|pool| examine(pool.name)).collect()
+    pools
+        .filter(|pool| pool.kind == StoreKind::Rbd)
+        .flat_map(|pool| examine(pool.name))
+        .collect()
 }

@@ -1,13 +1,17 @@
 //! `palisade certificate`: certificates by ACME, for the console and for servers.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it waits for an order")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it waits for an order"
+)]
 
 use std::path::PathBuf;
 use std::time::Duration;
 
 use anyhow::anyhow;
 use api_types::compute::{
-    Acme, Certificate, CertificateNames, CertificateState, PostCertificate, PutAcme, PutCertificateNames,
+    Acme, Certificate, CertificateNames, CertificateState, PostCertificate, PutAcme,
+    PutCertificateNames,
 };
 use clap::{ArgGroup, Args, Subcommand};
 
@@ -15,10 +19,10 @@ use super::{
     List, format_time, print_name_value_rows, resource_path, submit, submit_empty, text_or_empty,
     underscores_to_spaces,
 };
-use crate::requests::{Received, get};
 use crate::client::named;
 use crate::print::{or_dash, plain};
 use crate::progress::{clear_status_line, show_status_line};
+use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Host, output, secret};
 
@@ -28,11 +32,18 @@ const POLLS: (Duration, usize) = (Duration::from_millis(500), 1_200);
 const TABLE: Table<Certificate, 6> = Table {
     headings: ["NAMES", "FOR", "STATE", "EXPIRES", "NEXT ORDER", "PROBLEM"],
     row: |certificate| {
-        let [expires, next] =
-            [&certificate.expires_at, &certificate.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
+        let [expires, next] = [&certificate.expires_at, &certificate.next_order_at]
+            .map(|at| or_dash(at.as_ref().map(format_time)));
         let names = plain(&certificate.names.join(","));
         let owner = plain(certificate.server.as_deref().unwrap_or("console"));
-        [names, owner, underscores_to_spaces(&certificate.state), expires, next, text_or_empty(certificate.problem.as_ref())]
+        [
+            names,
+            owner,
+            underscores_to_spaces(&certificate.state),
+            expires,
+            next,
+            text_or_empty(certificate.problem.as_ref()),
+        ]
     },
     empty: "no certificates; `palisade certificate add DNS-NAME --for SERVER` adds one",
 };
@@ -128,11 +139,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 &order.of.host,
                 "POST",
                 "/certificates",
-                &PostCertificate { name: order.of.name.clone(), server: server.clone() },
+                &PostCertificate {
+                    name: order.of.name.clone(),
+                    server: server.clone(),
+                },
             )?;
             follow(order)?;
         }
-        Command::List(List { format, host }) => TABLE.print(&all_pages(host, "/certificates", "")?, *format),
+        Command::List(List { format, host }) => {
+            TABLE.print(&all_pages(host, "/certificates", "")?, *format)
+        }
         Command::Renew(order) => {
             submit_empty(
                 &order.of.host,
@@ -147,16 +163,27 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 "{name} is renewed no more; a server keeps its certificate, and no alert tells when that expires"
             );
         }
-        Command::Names { customer, set, host } => {
+        Command::Names {
+            customer,
+            set,
+            host,
+        } => {
             let path = resource_path("partitions", customer) + "/certificate-names";
             if let Some(typed) = set {
-                let names = typed.iter().filter(|name| !name.is_empty()).cloned().collect();
+                let names = typed
+                    .iter()
+                    .filter(|name| !name.is_empty())
+                    .cloned()
+                    .collect();
                 submit(host, "PUT", &path, &PutCertificateNames { names })?;
             }
             let given: Received<CertificateNames> = get(host, &path)?;
             output::merge(&given);
-            let names =
-                if given.names.is_empty() { "no name".to_owned() } else { plain(&given.names.join(", ")) };
+            let names = if given.names.is_empty() {
+                "no name".to_owned()
+            } else {
+                plain(&given.names.join(", "))
+            };
             println!("{customer} may get certificates for {names}");
         }
     }
@@ -164,7 +191,15 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn acme(
-    Authority { directory, email, directory_ca, dns_hook, eab_key_id, eab_key_stdin, host }: &Authority,
+    Authority {
+        directory,
+        email,
+        directory_ca,
+        dns_hook,
+        eab_key_id,
+        eab_key_stdin,
+        host,
+    }: &Authority,
 ) -> Result<(), Failure> {
     if let Some((directory, email)) = directory.clone().zip(email.clone()) {
         let read = |path: &PathBuf| {
@@ -172,7 +207,9 @@ fn acme(
                 .map_err(|error| Failure::Usage(format!("read {}: {error}", path.display())))
         };
         let directory_ca = directory_ca.as_ref().map(read).transpose()?;
-        let eab_hmac_key = eab_key_stdin.then(|| secret::read("HMAC key", None)).transpose()?;
+        let eab_hmac_key = eab_key_stdin
+            .then(|| secret::read("HMAC key", None))
+            .transpose()?;
         submit(
             host,
             "PUT",
@@ -206,7 +243,12 @@ fn acme(
 }
 
 /// Waits until an ACME order has finished, and prints its outcome.
-fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Failure> {
+fn follow(
+    Order {
+        of: Name { name, host },
+        no_wait,
+    }: &Order,
+) -> Result<(), Failure> {
     use CertificateState as State;
     let poll = || get::<Received<Certificate>>(host, &resource_path("certificates", name));
     let mut certificate = poll()?;
@@ -220,7 +262,8 @@ fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Fail
     }
     clear_status_line();
     output::merge(&certificate);
-    let [until, next] = [&certificate.expires_at, &certificate.next_order_at].map(|at| or_dash(at.as_ref().map(format_time)));
+    let [until, next] = [&certificate.expires_at, &certificate.next_order_at]
+        .map(|at| or_dash(at.as_ref().map(format_time)));
     let server = text_or_empty(certificate.server.as_ref());
     let what = format!("a certificate for {name}, valid until {until}");
     let sentence = match &certificate.state {
@@ -231,13 +274,17 @@ fn follow(Order { of: Name { name, host }, no_wait }: &Order) -> Result<(), Fail
         }
         State::Waiting => format!("{server} gets its certificate once it runs"),
         State::Failed | State::Expired => {
-            return Err(
-                anyhow!("{}; the next order is at {next}", text_or_empty(certificate.problem.as_ref())).into()
-            );
+            return Err(anyhow!(
+                "{}; the next order is at {next}",
+                text_or_empty(certificate.problem.as_ref())
+            )
+            .into());
         }
         State::Ordering | State::Installing | State::Other(_) => {
             let sentence = "the order goes on; see `palisade certificate list`";
-            no_wait.then(|| sentence.to_owned()).ok_or_else(|| anyhow!(sentence))?
+            no_wait
+                .then(|| sentence.to_owned())
+                .ok_or_else(|| anyhow!(sentence))?
         }
     };
     println!("{sentence}");

@@ -2,7 +2,10 @@
 //! snapshots. The data is streamed as a tar archive, and gets its final name only once it is
 //! complete.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads and writes files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads and writes files"
+)]
 
 mod staging;
 
@@ -21,10 +24,10 @@ use tokio::sync::mpsc;
 use self::staging::Staging;
 pub(super) use self::staging::refuse_copied_link;
 use super::resource_path;
-use crate::requests::read_change;
 use crate::client::{ClientError, escaped};
 use crate::print::plain;
 use crate::progress::ProgressWriter;
+use crate::requests::read_change;
 use crate::{Failure, Host, block_on, checked, output};
 
 /// The bytes of one part of an upload.
@@ -70,11 +73,21 @@ impl<'a> ServerPath<'a> {
     fn url(&self, local: &str) -> String {
         let server = resource_path("vps", self.server);
         let is_archive = local != STANDARD_STREAM;
-        format!("{server}/files?path={}&archive={is_archive}", escaped(self.path))
+        format!(
+            "{server}/files?path={}&archive={is_archive}",
+            escaped(self.path)
+        )
     }
 }
 
-pub(super) fn run(Arguments { source, destination, from, host }: &Arguments) -> Result<(), Failure> {
+pub(super) fn run(
+    Arguments {
+        source,
+        destination,
+        from,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     if destination == STANDARD_STREAM && output::is_json() {
         let advice = "standard output cannot hold both the file and JSON; name a file, or leave --format out";
         return Err(Failure::Usage(advice.to_owned()));
@@ -95,7 +108,10 @@ pub(super) fn run(Arguments { source, destination, from, host }: &Arguments) -> 
             plain(destination)
         ))),
     }?;
-    output::merge(&Copied { source, destination });
+    output::merge(&Copied {
+        source,
+        destination,
+    });
     Ok(())
 }
 
@@ -127,7 +143,9 @@ struct UploadWriter(mpsc::Sender<io::Result<Vec<u8>>>);
 
 impl Write for UploadWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.blocking_send(Ok(bytes.to_vec())).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        self.0
+            .blocking_send(Ok(bytes.to_vec()))
+            .map_err(|_| io::ErrorKind::BrokenPipe)?;
         Ok(bytes.len())
     }
 
@@ -141,7 +159,9 @@ fn unreadable(source: &str, error: &io::Error) -> Failure {
 }
 
 fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Failure> {
-    let found = (source != STANDARD_STREAM).then(|| fs::canonicalize(source)).transpose();
+    let found = (source != STANDARD_STREAM)
+        .then(|| fs::canonicalize(source))
+        .transpose();
     let found = found.map_err(|error| unreadable(source, &error))?;
     let mut typed = PathBuf::from(source);
     let mut url = target.url(source);
@@ -149,9 +169,16 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
     // As with `cp`, `conf/.` means the contents: they arrive as the target itself, in its parent.
     if source.ends_with("/.") {
         let advice = "the contents of a folder cannot be copied to /; copy each of its entries";
-        let path = folder.file_name().and(folder.parent()).and_then(Path::to_str);
+        let path = folder
+            .file_name()
+            .and(folder.parent())
+            .and_then(Path::to_str);
         let path = path.ok_or_else(|| Failure::Usage(advice.to_owned()))?;
-        url = ServerPath { path: &format!("{}/.", path.trim_end_matches('/')), ..*target }.url(source);
+        url = ServerPath {
+            path: &format!("{}/.", path.trim_end_matches('/')),
+            ..*target
+        }
+        .url(source);
         typed = folder.to_owned();
     }
     url.push_str("&list_replaced=true");
@@ -166,10 +193,18 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
     });
     // Ctrl-C also ends the program that feeds standard input. If this process outlived the signal,
     // it could mistake that for the end of the file, and save half of it.
-    let uploaded: Option<Uploaded> =
-        if source == STANDARD_STREAM { block_on(sending) } else { until_signal(sending)? }?;
-    let Uploaded { replaced, replaced_count } = uploaded.unwrap_or_default();
-    for path in replaced.iter() { eprintln!("replaced {}", plain(path)); }
+    let uploaded: Option<Uploaded> = if source == STANDARD_STREAM {
+        block_on(sending)
+    } else {
+        until_signal(sending)?
+    }?;
+    let Uploaded {
+        replaced,
+        replaced_count,
+    } = uploaded.unwrap_or_default();
+    for path in replaced.iter() {
+        eprintln!("replaced {}", plain(path));
+    }
     if replaced.len() < replaced_count {
         eprintln!("replaced {replaced_count} files in all");
     }
@@ -179,7 +214,8 @@ fn upload(host: &Host, source: &str, target: &ServerPath<'_>) -> Result<(), Fail
 /// Sends what `write` reads from `source` as the body of a request, and returns the answer.
 pub(super) async fn send_stream<T: DeserializeOwned>(
     host: &Host,
-    method: &str, url: &str,
+    method: &str,
+    url: &str,
     source: &str,
     write: impl FnOnce(&mut dyn Write) -> io::Result<()> + Send + 'static,
 ) -> Result<T, Failure> {
@@ -193,16 +229,27 @@ pub(super) async fn send_stream<T: DeserializeOwned>(
             drop(sender.blocking_send(Err(io::ErrorKind::ConnectionAborted.into())));
         }
     });
-    let answer = client.upload(method, url, parts).await.map_err(|error| match read_error.try_recv() {
-        Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => unreadable(source, &cause),
-        Ok(_) | Err(_) => interrupted(error, INTERRUPTED),
-    });
+    let answer =
+        client
+            .upload(method, url, parts)
+            .await
+            .map_err(|error| match read_error.try_recv() {
+                Ok(cause) if cause.kind() != io::ErrorKind::BrokenPipe => {
+                    unreadable(source, &cause)
+                }
+                Ok(_) | Err(_) => interrupted(error, INTERRUPTED),
+            });
     read_change(answer?)
 }
 
 /// Writes an archive whose one top entry has the name that was typed. Links inside stay links.
 fn pack(found: &Path, typed: &Path, out: impl Write) -> io::Result<()> {
-    let name = Path::new(typed.file_name().or(found.file_name()).unwrap_or("root".as_ref()));
+    let name = Path::new(
+        typed
+            .file_name()
+            .or(found.file_name())
+            .unwrap_or("root".as_ref()),
+    );
     let mut archive = tar::Builder::new(out);
     archive.follow_symlinks(false);
     archive.sparse(false);
@@ -228,9 +275,15 @@ fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Resu
         return fetch(&mut crate::print::Output)
             .and_then(|()| Ok(io::stdout().flush().context("print the file")?));
     }
-    let unwritable =
-        |error: io::Error| anyhow!("write '{}': {}", plain(destination), plain(&error.to_string()));
-    let staging = Staging::beside(Path::new(destination), Path::new(guest_path)).map_err(unwritable)?;
+    let unwritable = |error: io::Error| {
+        anyhow!(
+            "write '{}': {}",
+            plain(destination),
+            plain(&error.to_string())
+        )
+    };
+    let staging =
+        Staging::beside(Path::new(destination), Path::new(guest_path)).map_err(unwritable)?;
     let (reader, mut writer) = io::pipe().map_err(unwritable)?;
     let (fetched, unpacked) = thread::scope(|scope| {
         let unpacking = scope.spawn(|| staging.unpack(reader));
@@ -238,9 +291,20 @@ fn download(host: &Host, url: &str, guest_path: &str, destination: &str) -> Resu
         // If unpacking has failed first, report its error, since it also ended the download.
         let has_failed_first = writer.write(&[0]).is_err();
         drop(writer);
-        let unpacked = unpacking.join().unwrap_or_else(|_| Err(io::ErrorKind::Other.into()));
-        (if has_failed_first && unpacked.is_err() { Ok(()) } else { fetched }, unpacked)
+        let unpacked = unpacking
+            .join()
+            .unwrap_or_else(|_| Err(io::ErrorKind::Other.into()));
+        (
+            if has_failed_first && unpacked.is_err() {
+                Ok(())
+            } else {
+                fetched
+            },
+            unpacked,
+        )
     });
     fetched?;
-    Ok(unpacked.and_then(|()| staging.commit()).map_err(unwritable)?)
+    Ok(unpacked
+        .and_then(|()| staging.commit())
+        .map_err(unwritable)?)
 }

@@ -31,7 +31,9 @@ const TABLE: Table<Customer, 10> = Table {
             known.map(health::troubles).unwrap_or_default(),
             phones,
             calls,
-            known.map_or("", |health| if health.safe { "yes" } else { "no" }).to_owned(),
+            known
+                .map_or("", |health| if health.safe { "yes" } else { "no" })
+                .to_owned(),
             customer.display_name.clone().unwrap_or_default(),
             customer.contact.clone().unwrap_or_default(),
         ]
@@ -39,7 +41,9 @@ const TABLE: Table<Customer, 10> = Table {
     empty: "no customers match",
 };
 
-const SORT_KEYS: [&str; 8] = ["name", "trouble", "state", "servers", "phones", "calls", "alerts", "users"];
+const SORT_KEYS: [&str; 8] = [
+    "name", "trouble", "state", "servers", "phones", "calls", "alerts", "users",
+];
 
 #[derive(Args)]
 pub struct Arguments {
@@ -66,13 +70,24 @@ pub struct Arguments {
 }
 
 pub fn run(
-    Arguments { search, state, only, sort, reverse, deleted, list }: &Arguments,
+    Arguments {
+        search,
+        state,
+        only,
+        sort,
+        reverse,
+        deleted,
+        list,
+    }: &Arguments,
 ) -> Result<(), Failure> {
     if *deleted {
         return super::deleted::list_customers(list);
     }
-    let filter =
-        more_parameters(&[("q", search.as_deref()), ("state", state.as_deref()), ("only", only.as_deref())]);
+    let filter = more_parameters(&[
+        ("q", search.as_deref()),
+        ("state", state.as_deref()),
+        ("only", only.as_deref()),
+    ]);
     let query = filter + &sort_order(sort.as_deref(), *reverse);
     let customers = get_items(&list.host, &format!("/partitions?health=true{query}"))?;
     TABLE.print(&customers, list.format);

@@ -5,29 +5,40 @@ use std::net::IpAddr;
 
 use api_types::access::Written;
 use api_types::compute::{
-    CountryPolicy, ForgottenLine, CustomerAddress, CustomerBlock, CustomerCountries, CustomerListEntry,
-    PostCustomerEntries, PostCustomerRemoval, PostCustomerUnblock, PutCustomerCountries,
+    CountryPolicy, CustomerAddress, CustomerBlock, CustomerCountries, CustomerListEntry,
+    ForgottenLine, PostCustomerEntries, PostCustomerRemoval, PostCustomerUnblock,
+    PutCustomerCountries,
 };
 use clap::Args;
 use ipnet::IpNet;
 use log_format::event::AddressList;
 
 use super::{format_time, resource_path, submit, text_or_empty};
-use crate::requests::{Received, get, send};
 use crate::client::named;
 use crate::print::{blocked_part, plain};
+use crate::requests::{Received, get, send};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
 
 const BLOCK_TABLE: Table<CustomerBlock, 6> = Table {
-    headings: ["ADDRESS", "COUNTRY", "OWN PHONES", "HERE", "UNTIL", "REASON"],
+    headings: [
+        "ADDRESS",
+        "COUNTRY",
+        "OWN PHONES",
+        "HERE",
+        "UNTIL",
+        "REASON",
+    ],
     row: |block| {
         [
             blocked_part(&block.address, block.port, block.system.as_deref()),
             text_or_empty(block.country.as_ref()),
             if block.has_phones { "yes" } else { "no" }.to_owned(),
             block.outcome.to_string(),
-            block.until.as_ref().map_or("removed".to_owned(), format_time),
+            block
+                .until
+                .as_ref()
+                .map_or("removed".to_owned(), format_time),
             block.cause.sentence.clone(),
         ]
     },
@@ -37,8 +48,20 @@ const BLOCK_TABLE: Table<CustomerBlock, 6> = Table {
 const LINE_TABLE: Table<ForgottenLine, 5> = Table {
     headings: ["ACCOUNT", "SYSTEM", "FROM", "USER AGENT", "LAST NOTED"],
     row: |line| {
-        let ForgottenLine { account, system, source, user_agent, at } = line;
-        [account.clone(), system.clone(), source.clone(), user_agent.clone(), format_time(at)]
+        let ForgottenLine {
+            account,
+            system,
+            source,
+            user_agent,
+            at,
+        } = line;
+        [
+            account.clone(),
+            system.clone(),
+            source.clone(),
+            user_agent.clone(),
+            format_time(at),
+        ]
     },
     empty: "no account has kept failing in the last day",
 };
@@ -48,7 +71,10 @@ const ENTRY_TABLE: Table<CustomerListEntry, 3> = Table {
     row: |entry| {
         [
             entry.network.clone(),
-            entry.until.as_ref().map_or("removed".to_owned(), format_time),
+            entry
+                .until
+                .as_ref()
+                .map_or("removed".to_owned(), format_time),
             entry.note.clone(),
         ]
     },
@@ -67,7 +93,9 @@ pub struct CustomerScope {
 impl CustomerScope {
     /// The customer, if one is named.
     pub fn at<'a>(&'a self, host: &'a Host) -> Option<CustomerClient<'a>> {
-        self.customer.as_deref().map(|name| CustomerClient { host, name })
+        self.customer
+            .as_deref()
+            .map(|name| CustomerClient { host, name })
     }
 
     /// The customer as a query parameter followed by `&`, or an empty string.
@@ -108,13 +136,20 @@ impl CustomerClient<'_> {
 
     pub fn blocks(self, limit: Option<u64>, format: Format) -> Result<(), Failure> {
         let mut blocks = all_pages(self.host, &self.path("blocks"), "")?;
-        blocks.truncate(limit.and_then(|limit| usize::try_from(limit).ok()).unwrap_or(usize::MAX));
+        blocks.truncate(
+            limit
+                .and_then(|limit| usize::try_from(limit).ok())
+                .unwrap_or(usize::MAX),
+        );
         BLOCK_TABLE.print(&blocks, format);
         Ok(())
     }
 
     pub fn forgotten_lines(self, format: Format) -> Result<(), Failure> {
-        LINE_TABLE.print(&all_pages(self.host, &self.path("forgotten-lines"), "")?, format);
+        LINE_TABLE.print(
+            &all_pages(self.host, &self.path("forgotten-lines"), "")?,
+            format,
+        );
         Ok(())
     }
 
@@ -129,17 +164,27 @@ impl CustomerClient<'_> {
                 send(self.host, "POST", &self.path("lists/allow"), &form)?
             }
             None => {
-                let form = PostCustomerUnblock { addresses: texts(addresses) };
+                let form = PostCustomerUnblock {
+                    addresses: texts(addresses),
+                };
                 send(self.host, "POST", &self.path("blocks/remove"), &form)?
             }
         };
-        for address in addresses.iter() { self.say_what_applies(*address); }
+        for address in addresses.iter() {
+            self.say_what_applies(*address);
+        }
         Ok(())
     }
 
     pub fn explain(self, address: IpAddr, format: Format) -> Result<(), Failure> {
-        let answer: Received<CustomerAddress> = get(self.host, &self.path(&format!("ip/{address}")))?;
-        let CustomerAddress { sentence, can_unblock, customer, .. } = &*answer;
+        let answer: Received<CustomerAddress> =
+            get(self.host, &self.path(&format!("ip/{address}")))?;
+        let CustomerAddress {
+            sentence,
+            can_unblock,
+            customer,
+            ..
+        } = &*answer;
         match format {
             Format::Json => output::document(&answer),
             Format::Text if *can_unblock => {
@@ -160,12 +205,26 @@ impl CustomerClient<'_> {
         seconds: Option<u64>,
         note: &str,
     ) -> Result<(), Failure> {
-        let form = PostCustomerEntries { networks: texts(networks), seconds, note: note.to_owned() };
-        send::<Written>(self.host, "POST", &self.path(&format!("lists/{}", list.name())), &form)?;
+        let form = PostCustomerEntries {
+            networks: texts(networks),
+            seconds,
+            note: note.to_owned(),
+        };
+        send::<Written>(
+            self.host,
+            "POST",
+            &self.path(&format!("lists/{}", list.name())),
+            &form,
+        )?;
         for network in networks {
             match network.prefix_len() == network.max_prefix_len() {
                 true => self.say_what_applies(network.addr()),
-                false => println!("{} is on the {}list of {}", network.trunc(), list.name(), self.name),
+                false => println!(
+                    "{} is on the {}list of {}",
+                    network.trunc(),
+                    list.name(),
+                    self.name
+                ),
             }
         }
         Ok(())
@@ -173,14 +232,25 @@ impl CustomerClient<'_> {
 
     pub fn remove(self, list: AddressList, networks: &[IpNet]) -> Result<(), Failure> {
         let path = self.path(&format!("lists/{}/remove", list.name()));
-        let form = PostCustomerRemoval { networks: texts(networks) };
+        let form = PostCustomerRemoval {
+            networks: texts(networks),
+        };
         send::<Written>(self.host, "POST", &path, &form)?;
-        for network in networks.iter() { println!("removed {network} from the {}list of {}", list.name(), self.name); }
+        for network in networks.iter() {
+            println!(
+                "removed {network} from the {}list of {}",
+                list.name(),
+                self.name
+            );
+        }
         Ok(())
     }
 
     pub fn show(self, list: AddressList, format: Format) -> Result<(), Failure> {
-        ENTRY_TABLE.print(&all_pages(self.host, &self.path(&format!("lists/{}", list.name())), "")?, format);
+        ENTRY_TABLE.print(
+            &all_pages(self.host, &self.path(&format!("lists/{}", list.name())), "")?,
+            format,
+        );
         Ok(())
     }
 
@@ -191,17 +261,25 @@ impl CustomerClient<'_> {
             (CountryPolicy::Off, off.then(Vec::new)),
         ];
         let given = |(policy, countries): (_, Option<_>)| {
-            Some(PutCustomerCountries { policy, countries: countries? })
+            Some(PutCustomerCountries {
+                policy,
+                countries: countries?,
+            })
         };
         if let Some(form) = wanted.into_iter().find_map(given) {
             submit(self.host, "PUT", &self.path("countries"), &form)?;
         }
-        let CustomerCountries { policy, countries, has_database } =
-            get(self.host, &self.path("countries")).inspect(output::merge)?;
+        let CustomerCountries {
+            policy,
+            countries,
+            has_database,
+        } = get(self.host, &self.path("countries")).inspect(output::merge)?;
         let name = self.name;
         let countries = plain(&countries.join(", "));
         match policy {
-            CountryPolicy::Allow => println!("only {countries} may connect to the systems of {name}"),
+            CountryPolicy::Allow => {
+                println!("only {countries} may connect to the systems of {name}")
+            }
             CountryPolicy::Deny => println!("{countries} may not connect to the systems of {name}"),
             CountryPolicy::Off | CountryPolicy::Other(_) => println!("{name} blocks no country"),
         }

@@ -6,19 +6,19 @@ use std::path::PathBuf;
 use api_types::access::Written;
 use api_types::compute::{
     CustomerAdded, CustomerChanged, CustomerContents, CustomerQuotas, CustomerState, PatchCustomer,
-    PostFirstServer, PostFirstUser, PostCustomer, PostSuspension,
+    PostCustomer, PostFirstServer, PostFirstUser, PostSuspension,
 };
 use clap::Args;
 use log_format::event::Cpus;
 
 use super::quotas::Quotas;
 use super::{
-    deleted, health, parse_size, print_name_value_rows, resource_path, display, submit, tasks, text_or_empty,
-    server,
+    deleted, display, health, parse_size, print_name_value_rows, resource_path, server, submit,
+    tasks, text_or_empty,
 };
-use crate::requests::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::{counted, plain};
+use crate::requests::{Received, get, send, send_empty};
 use crate::{Failure, Format, Host, output};
 
 /// How long a command waits for the servers of a customer: the longest grace period, and a margin.
@@ -86,9 +86,22 @@ pub struct Description {
 }
 
 pub fn add(arguments: &Add) -> Result<(), Failure> {
-    let Add { name, admin, template, image, quotas, format, host, description, .. } = arguments;
-    let keys: Vec<_> =
-        arguments.ssh_key.iter().map(|file| server::read_ssh_keys(file)).collect::<Result<_, _>>()?;
+    let Add {
+        name,
+        admin,
+        template,
+        image,
+        quotas,
+        format,
+        host,
+        description,
+        ..
+    } = arguments;
+    let keys: Vec<_> = arguments
+        .ssh_key
+        .iter()
+        .map(|file| server::read_ssh_keys(file))
+        .collect::<Result<_, _>>()?;
     let server = (template.is_some() || image.is_some()).then(|| PostFirstServer {
         template: template.clone().unwrap_or_default(),
         image: image.clone(),
@@ -102,18 +115,40 @@ pub fn add(arguments: &Add) -> Result<(), Failure> {
         jobs: Some(!arguments.no_jobs),
     });
     let quota = Some(quotas.form()?).filter(|form| *form != PatchCustomer::default());
-    let admin =
-        admin.as_ref().map(|email| PostFirstUser { email: email.clone(), ..PostFirstUser::default() });
-    let Description { display_name, contact, note } = description.clone();
-    let form = PostCustomer { name: name.clone(), quota, admin, server, display_name, contact, note };
+    let admin = admin.as_ref().map(|email| PostFirstUser {
+        email: email.clone(),
+        ..PostFirstUser::default()
+    });
+    let Description {
+        display_name,
+        contact,
+        note,
+    } = description.clone();
+    let form = PostCustomer {
+        name: name.clone(),
+        quota,
+        admin,
+        server,
+        display_name,
+        contact,
+        note,
+    };
     let added: Received<CustomerAdded> = send(host, "POST", "/partitions", &form)?;
-    let task = added.server.as_ref().and_then(|server| server.started.task.as_deref());
+    let task = added
+        .server
+        .as_ref()
+        .and_then(|server| server.started.task.as_deref());
     // Print the secrets before waiting, since the wait may fail.
     match format {
         Format::Json => output::indented(&added),
         Format::Text => print_added(&added, host)?,
     }
-    let Some(task) = task.map(|id| tasks::wait_until_task_ends(host, id)).transpose()? else { return Ok(()) };
+    let Some(task) = task
+        .map(|id| tasks::wait_until_task_ends(host, id))
+        .transpose()?
+    else {
+        return Ok(());
+    };
     match format {
         Format::Json => display::wait_until_settled(host, &tasks::server_name(&task)).map(drop),
         Format::Text => display::wait_and_print_location(host, &task),
@@ -124,8 +159,15 @@ fn print_added(added: &CustomerAdded, host: &Host) -> Result<(), Failure> {
     let name = &added.name;
     println!("added customer {name}");
     if let Some(admin) = &added.admin {
-        let mailed = if admin.mailed { ", which is also in a mail" } else { "" };
-        println!("{} sets a password within 24 hours at this link{mailed}:", plain(&admin.email));
+        let mailed = if admin.mailed {
+            ", which is also in a mail"
+        } else {
+            ""
+        };
+        println!(
+            "{} sets a password within 24 hours at this link{mailed}:",
+            plain(&admin.email)
+        );
         println!(
             "  {}{}",
             host.client()?.console_url().trim_end_matches('/'),
@@ -133,9 +175,14 @@ fn print_added(added: &CustomerAdded, host: &Host) -> Result<(), Failure> {
         );
     }
     if !added.jobs.is_empty() {
-        println!("its server is covered by {}", plain(&added.jobs.join(" and ")));
+        println!(
+            "its server is covered by {}",
+            plain(&added.jobs.join(" and "))
+        );
     }
-    for note in &added.notes { println!("{}", plain(note)); }
+    for note in &added.notes {
+        println!("{}", plain(note));
+    }
     if let Some(server) = &added.server {
         println!("making its server");
         server::print_accounts(server);
@@ -143,9 +190,23 @@ fn print_added(added: &CustomerAdded, host: &Host) -> Result<(), Failure> {
     Ok(())
 }
 
-pub fn set(host: &Host, name: &str, description: &Description, quotas: &Quotas) -> Result<(), Failure> {
-    let Description { display_name, contact, note } = description.clone();
-    let form = PatchCustomer { display_name, contact, note, ..quotas.form()? };
+pub fn set(
+    host: &Host,
+    name: &str,
+    description: &Description,
+    quotas: &Quotas,
+) -> Result<(), Failure> {
+    let Description {
+        display_name,
+        contact,
+        note,
+    } = description.clone();
+    let form = PatchCustomer {
+        display_name,
+        contact,
+        note,
+        ..quotas.form()?
+    };
     submit(host, "PATCH", &resource_path("partitions", name), &form)?;
     println!("changed {name}");
     Ok(())
@@ -155,17 +216,28 @@ pub fn set(host: &Host, name: &str, description: &Description, quotas: &Quotas) 
 pub(super) fn print_description(customer: &CustomerQuotas) {
     let mut rows = vec![
         ("customer", plain(&customer.name)),
-        ("display name", text_or_empty(customer.display_name.as_ref())),
+        (
+            "display name",
+            text_or_empty(customer.display_name.as_ref()),
+        ),
         ("contact", text_or_empty(customer.contact.as_ref())),
     ];
-    rows.extend(customer.note.iter().flat_map(|note| note.lines()).map(|line| ("note", plain(line))));
+    rows.extend(
+        customer
+            .note
+            .iter()
+            .flat_map(|note| note.lines())
+            .map(|line| ("note", plain(line))),
+    );
     rows.extend(health::rows(&customer.health));
     print_name_value_rows(&rows);
     println!("");
 }
 
 pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Failure> {
-    let form = PostSuspension { reason: reason.unwrap_or_default().to_owned() };
+    let form = PostSuspension {
+        reason: reason.unwrap_or_default().to_owned(),
+    };
     let changed: CustomerChanged = send(host, "POST", &waiting_path(name, "suspend"), &form)?;
     println!("suspended {name}: its users and tokens open nothing");
     require_settled(&changed, "stopped")
@@ -173,13 +245,20 @@ pub fn suspend(host: &Host, name: &str, reason: Option<&str>) -> Result<(), Fail
 
 pub fn resume(host: &Host, name: &str) -> Result<(), Failure> {
     let changed: CustomerChanged = send_empty(host, "POST", &waiting_path(name, "resume"))?;
-    let running = if changed.running.is_empty() { "none".to_owned() } else { changed.running.join(", ") };
+    let running = if changed.running.is_empty() {
+        "none".to_owned()
+    } else {
+        changed.running.join(", ")
+    };
     println!("resumed {name}; servers that run: {}", plain(&running));
     require_settled(&changed, "started")
 }
 
 fn waiting_path(name: &str, verb: &str) -> String {
-    format!("{}/{verb}?wait={WAIT_SECONDS}", resource_path("partitions", name))
+    format!(
+        "{}/{verb}?wait={WAIT_SECONDS}",
+        resource_path("partitions", name)
+    )
 }
 
 fn require_settled(changed: &CustomerChanged, wanted: &str) -> Result<(), Failure> {
@@ -203,14 +282,22 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, is_purged: bool) -> Result
         shown if is_purged => Some(shown?),
         shown => shown.ok(),
     };
-    let lines =
-        shown.as_ref().and_then(|shown| shown.contents.as_ref()).map(contents_text).unwrap_or_default();
+    let lines = shown
+        .as_ref()
+        .and_then(|shown| shown.contents.as_ref())
+        .map(contents_text)
+        .unwrap_or_default();
     let stored = shown.map_or(name.to_owned(), |shown| shown.name);
     let is_contents = !lines.is_empty() && stored != projections::decide::SYSTEM;
     let is_agreed = is_sure || std::io::stdin().is_terminal();
     if is_contents {
-        eprintln!("With {stored} all this goes{}:", if is_purged { ", for good" } else { "" });
-        for line in lines.iter() { eprintln!("  {line}"); }
+        eprintln!(
+            "With {stored} all this goes{}:",
+            if is_purged { ", for good" } else { "" }
+        );
+        for line in lines.iter() {
+            eprintln!("  {line}");
+        }
     }
     if is_contents && !is_agreed {
         eprintln!("To remove it without a question, add --yes.");
@@ -221,11 +308,17 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, is_purged: bool) -> Result
         println!("removed customer {name}");
         return Ok(());
     }
-    let (rest, option) =
-        if is_purged { ("", "&purge=true") } else { (" You can undo this for seven days.", "") };
+    let (rest, option) = if is_purged {
+        ("", "&purge=true")
+    } else {
+        (" You can undo this for seven days.", "")
+    };
     deleted::confirm(&format!("Its usage stays.{rest}"), &stored, is_sure)?;
-    let changed: CustomerChanged =
-        send_empty(host, "DELETE", &format!("{path}?contents=true{option}&wait={WAIT_SECONDS}"))?;
+    let changed: CustomerChanged = send_empty(
+        host,
+        "DELETE",
+        &format!("{path}?contents=true{option}&wait={WAIT_SECONDS}"),
+    )?;
     if changed.state != CustomerState::Removed {
         return Err(anyhow::anyhow!(
             "{stored} is still being removed; `palisade customer show {stored}` lists what is left"
@@ -241,7 +334,15 @@ pub fn remove(host: &Host, name: &str, is_sure: bool, is_purged: bool) -> Result
 
 /// A line for each kind of thing that a customer has.
 pub(super) fn contents_text(contents: &CustomerContents) -> Vec<String> {
-    let CustomerContents { servers, copies, jobs, networks, users, roles, tokens } = contents;
+    let CustomerContents {
+        servers,
+        copies,
+        jobs,
+        networks,
+        users,
+        roles,
+        tokens,
+    } = contents;
     let line = |(what, names): (&str, &Vec<String>)| {
         (!names.is_empty()).then(|| format!("{what}: {}", plain(&names.join(", "))))
     };
@@ -253,7 +354,12 @@ pub(super) fn contents_text(contents: &CustomerContents) -> Vec<String> {
         ("roles", roles),
         ("tokens", tokens),
     ];
-    let copies =
-        (*copies > 0).then(|| counted(*copies as u64, "snapshot or backup", "snapshots and backups"));
+    let copies = (*copies > 0).then(|| {
+        counted(
+            *copies as u64,
+            "snapshot or backup",
+            "snapshots and backups",
+        )
+    });
     named.into_iter().filter_map(line).chain(copies).collect()
 }

@@ -9,14 +9,23 @@ use api_types::compute::{Dataset, DatasetWritten, PatchDataset, PostDataset, Sta
 use clap::{Args, Subcommand};
 
 use super::tasks::wait_until_task_ends;
-use super::{List, NameArguments, format_time, get_items, is_on, problem_text, resource_path, submit_empty};
-use crate::requests::{Received, send, send_empty};
+use super::{
+    List, NameArguments, format_time, get_items, is_on, problem_text, resource_path, submit_empty,
+};
 use crate::print::{counted, plain};
+use crate::requests::{Received, send, send_empty};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output, secret};
 
 const TABLE: Table<Dataset, 6> = Table {
-    headings: ["DATASET", "HOST", "POOL", "BACKUPS", "KEEPS", "RESTORE TESTS"],
+    headings: [
+        "DATASET",
+        "HOST",
+        "POOL",
+        "BACKUPS",
+        "KEEPS",
+        "RESTORE TESTS",
+    ],
     row: |dataset| {
         let counts = [
             (dataset.keep_last, "last"),
@@ -24,15 +33,21 @@ const TABLE: Table<Dataset, 6> = Table {
             (dataset.keep_weekly, "weekly"),
             (dataset.keep_monthly, "monthly"),
         ];
-        let keeps =
-            counts.iter().filter(|(count, _)| *count > 0).map(|(count, name)| format!("{count} {name}"));
+        let keeps = counts
+            .iter()
+            .filter(|(count, _)| *count > 0)
+            .map(|(count, name)| format!("{count} {name}"));
         let recent = dataset.keep_recent.then(|| "all of 2 days".to_owned());
         [
             plain(&dataset.name),
             plain(&dataset.host.name),
             plain(&dataset.pool),
             dataset.backups.to_string(),
-            recent.into_iter().chain(keeps).collect::<Vec<_>>().join(", "),
+            recent
+                .into_iter()
+                .chain(keeps)
+                .collect::<Vec<_>>()
+                .join(", "),
             if dataset.check { "yes" } else { "no" }.to_owned(),
         ]
     },
@@ -55,18 +70,30 @@ const REPOSITORY_TABLE: Table<Dataset, 9> = Table {
     row: |dataset| {
         let [name, host, pool, backups, keeps, checked] = (TABLE.row)(dataset);
         let repository = dataset.repository.as_ref();
-        let location = repository.map(|dataset_repository| plain(&dataset_repository.location)).unwrap_or_default();
+        let location = repository
+            .map(|dataset_repository| plain(&dataset_repository.location))
+            .unwrap_or_default();
         let state = repository
             .filter(|dataset_repository| dataset_repository.with_state)
-            .map(|dataset_repository| dataset_repository.state_backed_up_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time));
+            .map(|dataset_repository| {
+                dataset_repository
+                    .state_backed_up_at
+                    .as_ref()
+                    .map_or_else(|| "not yet".to_owned(), format_time)
+            });
         let keeps = match repository {
             Some(dataset_repository) if dataset_repository.never_delete => "all".to_owned(),
-            Some(dataset_repository) if dataset_repository.refuses_removal => "all (its server deletes nothing)".to_owned(),
+            Some(dataset_repository) if dataset_repository.refuses_removal => {
+                "all (its server deletes nothing)".to_owned()
+            }
             Some(_) | None => keeps,
         };
         let verified = repository.map(|repository| match repository.damage {
             Some(_) => "damaged".to_owned(),
-            None => repository.verified_at.as_ref().map_or_else(|| "not yet".to_owned(), format_time),
+            None => repository
+                .verified_at
+                .as_ref()
+                .map_or_else(|| "not yet".to_owned(), format_time),
         });
         [
             name,
@@ -122,8 +149,8 @@ pub enum Command {
         restic: Option<String>,
         #[command(flatten)]
         keys: Keys,
-        /// Also back up the cluster's users, settings, lists and jobs in the repository. This is the
-        /// default for a caller with the privilege host.members
+        /// Also back up the cluster's users, settings, lists and jobs in the repository. This is
+        /// the default for a caller with the privilege host.members
         #[arg(long, requires = "restic")]
         with_state: bool,
         /// Leave the cluster's state out of the repository
@@ -228,7 +255,10 @@ impl Keys {
     fn read(&self) -> Result<(Option<String>, Option<Variables>), Failure> {
         let mut variables = self.env_file.as_deref().map(env_file::read).transpose()?;
         let in_file = variables.as_mut().and_then(env_file::take_password);
-        let typed = self.password_stdin.then(|| secret::read("repository's password", None)).transpose()?;
+        let typed = self
+            .password_stdin
+            .then(|| secret::read("repository's password", None))
+            .transpose()?;
         Ok((typed.or(in_file), variables))
     }
 }
@@ -297,7 +327,10 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::Check(dataset) => check(dataset)?,
         Command::List(List { format, host }) => list(host, *format)?,
         Command::Show(dataset) => show(dataset)?,
-        Command::Remove { dataset, with_backups } => remove(dataset, *with_backups)?,
+        Command::Remove {
+            dataset,
+            with_backups,
+        } => remove(dataset, *with_backups)?,
     }
     Ok(())
 }
@@ -318,7 +351,9 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
     if let Some(task) = &written.task {
         wait_until_task_ends(host, task).inspect_err(|_| {
             if written.password.is_some() {
-                eprintln!("a repository that exists already needs its own password: add --password-stdin");
+                eprintln!(
+                    "a repository that exists already needs its own password: add --password-stdin"
+                );
             }
         })?;
         if let found @ 1.. = count_backups(host, name)? {
@@ -329,10 +364,14 @@ fn add(NameArguments { name, host }: &NameArguments, form: &PostDataset) -> Resu
         }
     }
     let all: Vec<Dataset> = get_items(host, "/datasets")?;
-    let repository =
-        all.into_iter().find(|dataset| dataset.name == *name).and_then(|dataset| dataset.repository);
+    let repository = all
+        .into_iter()
+        .find(|dataset| dataset.name == *name)
+        .and_then(|dataset| dataset.repository);
     if repository.is_some_and(|repository| repository.with_state) {
-        println!("the repository also gets the cluster's state, with the keys of all users' passwords");
+        println!(
+            "the repository also gets the cluster's state, with the keys of all users' passwords"
+        );
         print_what_a_state_lacks();
     }
     println!("added the dataset {name}; `palisade backup job add JOB --dataset {name}` fills it");
@@ -356,19 +395,33 @@ fn change(host: &Host, name: &str, form: &PatchDataset) -> Result<(), Failure> {
 }
 
 fn print_what_a_state_lacks() {
-    println!("a backup of the cluster's state lacks: {}", projections::plan::state::LACKS.join("; "));
+    println!(
+        "a backup of the cluster's state lacks: {}",
+        projections::plan::state::LACKS.join("; ")
+    );
 }
 
 fn check(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
-    let started: StartedTask =
-        send_empty(host, "POST", &format!("{}/check", resource_path("datasets", name)))?;
-    started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
+    let started: StartedTask = send_empty(
+        host,
+        "POST",
+        &format!("{}/check", resource_path("datasets", name)),
+    )?;
+    started
+        .task
+        .iter()
+        .try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
     let all: Vec<Dataset> = get_items(host, "/datasets")?;
-    if let Some(damage) = all.into_iter().find(|dataset| dataset.name == *name).and_then(|dataset| dataset.repository?.damage)
+    if let Some(damage) = all
+        .into_iter()
+        .find(|dataset| dataset.name == *name)
+        .and_then(|dataset| dataset.repository?.damage)
     {
-        return Err(
-            anyhow::anyhow!("{}; `palisade alerts` says what to do", problem_text(Some(&damage))).into()
-        );
+        return Err(anyhow::anyhow!(
+            "{}; `palisade alerts` says what to do",
+            problem_text(Some(&damage))
+        )
+        .into());
     }
     println!("read all data in the repository of {name}: it is whole");
     Ok(())
@@ -376,7 +429,11 @@ fn check(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 
 fn count_backups(host: &Host, name: &str) -> Result<u64, Failure> {
     let all: Vec<Dataset> = get_items(host, "/datasets")?;
-    Ok(all.iter().filter(|dataset| dataset.name == name).map(|dataset| dataset.backups as u64).sum())
+    Ok(all
+        .iter()
+        .filter(|dataset| dataset.name == name)
+        .map(|dataset| dataset.backups as u64)
+        .sum())
 }
 
 fn list(host: &Host, format: Format) -> Result<(), Failure> {
@@ -386,26 +443,41 @@ fn list(host: &Host, format: Format) -> Result<(), Failure> {
         return Ok(());
     }
     REPOSITORY_TABLE.print(&all, format);
-    for dataset in all.iter() { print_problem(dataset); }
+    for dataset in all.iter() {
+        print_problem(dataset);
+    }
     Ok(())
 }
 
 fn remove(NameArguments { name, host }: &NameArguments, with_backups: bool) -> Result<(), Failure> {
-    let path = format!("{}?with_backups={with_backups}", resource_path("datasets", name));
+    let path = format!(
+        "{}?with_backups={with_backups}",
+        resource_path("datasets", name)
+    );
     submit_empty(host, "DELETE", &path)?;
     println!("removed the dataset {name}");
     Ok(())
 }
 
 fn show(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
-    print_problem(&REPOSITORY_TABLE.print_named(get_items(host, "/datasets")?, "backup dataset", name)?);
+    print_problem(&REPOSITORY_TABLE.print_named(
+        get_items(host, "/datasets")?,
+        "backup dataset",
+        name,
+    )?);
     Ok(())
 }
 
 fn print_problem(dataset: &Dataset) {
-    if let Some(problem) =
-        dataset.repository.as_ref().and_then(|repository| repository.damage.as_ref().or(repository.problem.as_ref()))
+    if let Some(problem) = dataset
+        .repository
+        .as_ref()
+        .and_then(|repository| repository.damage.as_ref().or(repository.problem.as_ref()))
     {
-        println!("the repository of {} has a problem: {}", plain(&dataset.name), problem_text(Some(problem)));
+        println!(
+            "the repository of {} has a problem: {}",
+            plain(&dataset.name),
+            problem_text(Some(problem))
+        );
     }
 }

@@ -3,26 +3,42 @@
 use std::io::IsTerminal;
 
 use api_types::access::Written;
-use api_types::compute::{DeletedServer, CustomerUndeleted, PostUndelete, RemovedCustomer, Server};
+use api_types::compute::{CustomerUndeleted, DeletedServer, PostUndelete, RemovedCustomer, Server};
 
 use super::customers::WAIT_SECONDS;
 use super::server::ServerWaitArguments;
-use super::{List, NameArguments, format_time, resource_path, short_id, display};
-use crate::requests::{get, send, send_empty};
+use super::{List, NameArguments, display, format_time, resource_path, short_id};
 use crate::print::plain;
+use crate::requests::{get, send, send_empty};
 use crate::table::{Table, all_pages, joined};
 use crate::{Failure, Host};
 
 const SERVER_TABLE: Table<DeletedServer, 7> = Table {
-    headings: ["SERVER", "ID", "CUSTOMER", "HOST", "DELETED", "DATA FROM", "KEPT UNTIL"],
+    headings: [
+        "SERVER",
+        "ID",
+        "CUSTOMER",
+        "HOST",
+        "DELETED",
+        "DATA FROM",
+        "KEPT UNTIL",
+    ],
     row: |server| {
         [
             plain(&server.name),
             short_id(&server.id).to_string(),
-            plain(&server.customer) + if server.customer_removed { " (removed)" } else { "" },
+            plain(&server.customer)
+                + if server.customer_removed {
+                    " (removed)"
+                } else {
+                    ""
+                },
             plain(&server.host.name),
             format_time(&server.deleted_at),
-            server.data_from.as_ref().map_or_else(|| "when its host is back".to_owned(), format_time),
+            server
+                .data_from
+                .as_ref()
+                .map_or_else(|| "when its host is back".to_owned(), format_time),
             format_time(&server.until),
         ]
     },
@@ -33,7 +49,13 @@ const CUSTOMER_TABLE: Table<RemovedCustomer, 5> = Table {
     headings: ["CUSTOMER", "ID", "REMOVED", "KEPT UNTIL", "SERVERS"],
     row: |customer| {
         let [removed, until] = [&customer.removed_at, &customer.until].map(format_time);
-        [plain(&customer.name), plain(&customer.id), removed, until, plain(&joined(&customer.servers, "none"))]
+        [
+            plain(&customer.name),
+            plain(&customer.id),
+            removed,
+            until,
+            plain(&joined(&customer.servers, "none")),
+        ]
     },
     empty: "no removed customers are kept",
 };
@@ -53,14 +75,20 @@ pub(super) fn confirm(warning: &str, name: &str, is_sure: bool) -> Result<(), Fa
     }
     eprint!("{warning} Type its name to go on: ");
     let mut typed = String::new();
-    std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
+    std::io::stdin()
+        .read_line(&mut typed)
+        .map_err(anyhow::Error::from)?;
     let refusal = || Failure::Refused(format!("that is not {name}, so nothing was deleted"));
     (typed.trim() == name).then_some(()).ok_or_else(refusal)
 }
 
 pub(super) fn delete_server(
-    ServerWaitArguments { server: NameArguments { name, host }, wait }: &ServerWaitArguments,
-    is_sure: bool, is_purged: bool,
+    ServerWaitArguments {
+        server: NameArguments { name, host },
+        wait,
+    }: &ServerWaitArguments,
+    is_sure: bool,
+    is_purged: bool,
 ) -> Result<(), Failure> {
     let mut path = resource_path("vps", name);
     if is_purged || (!is_sure && std::io::stdin().is_terminal()) {
@@ -73,14 +101,18 @@ pub(super) fn delete_server(
         let known = plain(&server.name);
         let warning = match is_purged {
             true => {
-                format!("This erases {known} with all its data, snapshots and recovery points, for good.")
+                format!(
+                    "This erases {known} with all its data, snapshots and recovery points, for good."
+                )
             }
             false => format!("This stops and deletes {known}. You can undo that for seven days."),
         };
         confirm(&warning, &known, is_sure)?;
         path += if is_purged { "?purge=true" } else { "" };
     }
-    let Some(task) = wait.wait_for_task(host, &send_empty(host, "DELETE", &path)?)? else { return Ok(()) };
+    let Some(task) = wait.wait_for_task(host, &send_empty(host, "DELETE", &path)?)? else {
+        return Ok(());
+    };
     println!("deleted {name}");
     if task.leaves_volume {
         println!(
@@ -90,7 +122,10 @@ pub(super) fn delete_server(
     // Scripts rely on reading one line from standard output.
     match &task.kept_until {
         Some(until) => {
-            eprintln!("`palisade server undelete {name}` brings it back until {}", format_time(until))
+            eprintln!(
+                "`palisade server undelete {name}` brings it back until {}",
+                format_time(until)
+            )
         }
         None if is_purged => {}
         None => eprintln!("none of its data could be kept, so this cannot be undone"),
@@ -100,24 +135,46 @@ pub(super) fn delete_server(
 
 /// Erases a deleted server. Fails with `no_live_one` if there is no deleted server of that name
 /// either.
-fn purge_server(host: &Host, typed: &str, is_sure: bool, no_live_one: Failure) -> Result<(), Failure> {
+fn purge_server(
+    host: &Host,
+    typed: &str,
+    is_sure: bool,
+    no_live_one: Failure,
+) -> Result<(), Failure> {
     let all: Vec<DeletedServer> = all_pages(host, "/deleted-vps", "")?;
     let by_id = || all.iter().find(|server| server.id.starts_with(typed));
-    let name = plain(&all.iter().find(|server| server.name == typed).or_else(by_id).ok_or(no_live_one)?.name);
-    confirm(&format!("This erases the data of the deleted server {name}, for good."), &name, is_sure)?;
+    let name = plain(
+        &all.iter()
+            .find(|server| server.name == typed)
+            .or_else(by_id)
+            .ok_or(no_live_one)?
+            .name,
+    );
+    confirm(
+        &format!("This erases the data of the deleted server {name}, for good."),
+        &name,
+        is_sure,
+    )?;
     send_empty::<Written>(host, "DELETE", &resource_path("deleted-vps", typed))?;
     println!("erased the data of the deleted server {name}");
     Ok(())
 }
 
-pub(super) fn undelete_server(target: &ServerWaitArguments, new: Option<&String>) -> Result<(), Failure> {
+pub(super) fn undelete_server(
+    target: &ServerWaitArguments,
+    new: Option<&String>,
+) -> Result<(), Failure> {
     let NameArguments { name, host } = &target.server;
     let form = PostUndelete { name: new.cloned() };
     let path = format!("{}/undelete", resource_path("deleted-vps", name));
-    let Some(task) = target.wait.wait_for_task(host, &send(host, "POST", &path, &form)?)? else {
+    let Some(task) = target
+        .wait
+        .wait_for_task(host, &send(host, "POST", &path, &form)?)?
+    else {
         return Ok(());
     };
-    let server = display::wait_until_settled(host, task.server.as_ref().map_or("-", |server| &server.id))?;
+    let server =
+        display::wait_until_settled(host, task.server.as_ref().map_or("-", |server| &server.id))?;
     println!("{}", display::format_location(&server));
     super::forwards::print_lost(server.lost.as_ref());
     Ok(())
@@ -132,28 +189,42 @@ pub(super) fn purge_customer(
     no_live_one: Failure,
 ) -> Result<(), Failure> {
     let all: Vec<RemovedCustomer> = all_pages(host, "/removed-partitions", "")?;
-    let found = all.iter().find(|customer| customer.name == typed || customer.id == typed).ok_or(no_live_one)?;
+    let found = all
+        .iter()
+        .find(|customer| customer.name == typed || customer.id == typed)
+        .ok_or(no_live_one)?;
     let name = plain(&found.name);
     confirm(
         &format!("This erases the data and the backups of the removed customer {name}, for good."),
         &name,
         is_sure,
     )?;
-    send_empty::<Written>(host, "DELETE", &resource_path("removed-partitions", &found.id))?;
+    send_empty::<Written>(
+        host,
+        "DELETE",
+        &resource_path("removed-partitions", &found.id),
+    )?;
     println!("erased the data of the removed customer {name}");
     Ok(())
 }
 
 pub fn undelete_customer(host: &Host, name: &str, new: Option<&String>) -> Result<(), Failure> {
-    let path = format!("{}/undelete?wait={WAIT_SECONDS}", resource_path("removed-partitions", name));
+    let path = format!(
+        "{}/undelete?wait={WAIT_SECONDS}",
+        resource_path("removed-partitions", name)
+    );
     let back: CustomerUndeleted = send(host, "POST", &path, &PostUndelete { name: new.cloned() })?;
     let name = plain(&back.name);
     if !back.complete {
-        return Err(
-            anyhow::anyhow!("{name} is still on its way back; see `palisade customer show {name}`").into()
-        );
+        return Err(anyhow::anyhow!(
+            "{name} is still on its way back; see `palisade customer show {name}`"
+        )
+        .into());
     }
-    println!("customer {name} is back; its servers: {}", plain(&joined(&back.servers, "none")));
+    println!(
+        "customer {name} is back; its servers: {}",
+        plain(&joined(&back.servers, "none"))
+    );
     if back.suspended {
         println!(
             "it is suspended as before, so its servers stay stopped until `palisade customer resume {name}`"

@@ -4,18 +4,19 @@ use std::cell::OnceCell;
 use std::time::{Duration, Instant};
 
 use api_types::compute::{
-    BackupExclusion, CheckState, EngineKind, Lack, Point, PointKind, ServerState, TaskKind, Trunks, Server,
-    ServerNic, ServerPortVisits, ServerProcess, ServerRecovery, ServerStop, Task, ServerWithUsage, WantedState,
+    BackupExclusion, CheckState, EngineKind, Lack, Point, PointKind, Server, ServerNic,
+    ServerPortVisits, ServerProcess, ServerRecovery, ServerState, ServerStop, ServerWithUsage,
+    Task, TaskKind, Trunks, WantedState,
 };
 use engine_protocol::format_bytes;
 
 use super::tasks::poll;
 use super::{
-    format_optional_bytes, format_millis, format_missing_prerequisite, format_seconds, format_time,
+    format_millis, format_missing_prerequisite, format_optional_bytes, format_seconds, format_time,
     print_name_value_rows, problem_text, resource_path, short_id, text_or_empty,
 };
-use crate::requests::{Received, get};
 use crate::print::plain;
+use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
@@ -40,16 +41,21 @@ pub(super) const SERVER_TABLE: Table<Server, 12> = Table {
     row: |server| {
         [
             plain(&server.name),
-            server.taken_over_by
-                .as_ref()
-                .map_or_else(|| plain(server.state.as_str()), |site| format!("{}, at site {site}", server.state)),
+            server.taken_over_by.as_ref().map_or_else(
+                || plain(server.state.as_str()),
+                |site| format!("{}, at site {site}", server.state),
+            ),
             plain(&server.host.name),
             plain(server.engine.as_str()),
             format_addresses(all_addresses(server)),
             text_or_empty(server.mac.as_ref()),
             format_bytes(server.memory_bytes),
             super::service::phones_cell(&server.service),
-            server.service.calls.map(|count| count.to_string()).unwrap_or_default(),
+            server
+                .service
+                .calls
+                .map(|count| count.to_string())
+                .unwrap_or_default(),
             plain(&server.customer),
             recovery_cell(server),
             text_or_empty(server.service.pbx.as_ref()),
@@ -59,37 +65,76 @@ pub(super) const SERVER_TABLE: Table<Server, 12> = Table {
 };
 
 pub(super) const POINT_TABLE: Table<Point, 9> = Table {
-    headings: ["POINT", "SERVER", "TAKEN", "AGE", "HOST", "POOL", "KEPT AS", "SIZE", "RESTORE TEST"],
+    headings: [
+        "POINT",
+        "SERVER",
+        "TAKEN",
+        "AGE",
+        "HOST",
+        "POOL",
+        "KEPT AS",
+        "SIZE",
+        "RESTORE TEST",
+    ],
     row: |point| {
         let kept = match point.kind {
-            PointKind::Replica => format!("recovery point of {}", text_or_empty(point.keeper.as_ref())),
+            PointKind::Replica => {
+                format!("recovery point of {}", text_or_empty(point.keeper.as_ref()))
+            }
             PointKind::Backup => format!("backup in {}", text_or_empty(point.keeper.as_ref())),
             PointKind::Snapshot => format!("snapshot {}", text_or_empty(point.keeper.as_ref())),
             PointKind::SentToSite => {
-                format!("base of the next transfer to {}", text_or_empty(point.keeper.as_ref()))
+                format!(
+                    "base of the next transfer to {}",
+                    text_or_empty(point.keeper.as_ref())
+                )
             }
-            PointKind::FromSite => format!("recovery point from {}", text_or_empty(point.keeper.as_ref())),
+            PointKind::FromSite => format!(
+                "recovery point from {}",
+                text_or_empty(point.keeper.as_ref())
+            ),
             PointKind::Base => "base of the next transfer".to_owned(),
             PointKind::Deleted => "its state at its deletion".to_owned(),
-            PointKind::Diverged | PointKind::Other(_) => "data left behind on a former host".to_owned(),
+            PointKind::Diverged | PointKind::Other(_) => {
+                "data left behind on a former host".to_owned()
+            }
         };
-        let kept = if point.outdated { format!("{kept} (outdated)") } else { kept };
+        let kept = if point.outdated {
+            format!("{kept} (outdated)")
+        } else {
+            kept
+        };
         let name = plain(&point.server.name);
         [
             short_id(&point.id),
-            if point.server_exists { name } else { format!("{name} (deleted)") },
+            if point.server_exists {
+                name
+            } else {
+                format!("{name} (deleted)")
+            },
             format_time(&point.taken_at),
-            if point.age_unknown { "unknown".to_owned() } else { format_seconds(point.age_seconds) },
+            if point.age_unknown {
+                "unknown".to_owned()
+            } else {
+                format_seconds(point.age_seconds)
+            },
             plain(&point.host.name),
-            if point.repository.is_some() { "(repository)".to_owned() } else { plain(&point.pool) },
+            if point.repository.is_some() {
+                "(repository)".to_owned()
+            } else {
+                plain(&point.pool)
+            },
             kept,
             format_optional_bytes(point.size_bytes),
-            point.check.as_ref().map_or_else(String::new, |check| {
-                match &check.at {
-                Some(at) if check.state == CheckState::Passed => format!("passed {}", format_time(at)),
-                Some(_) | None => text_or_empty(Some(&check.state)),
-                }
-            }),
+            point
+                .check
+                .as_ref()
+                .map_or_else(String::new, |check| match &check.at {
+                    Some(at) if check.state == CheckState::Passed => {
+                        format!("passed {}", format_time(at))
+                    }
+                    Some(_) | None => text_or_empty(Some(&check.state)),
+                }),
         ]
     },
     empty: "none yet",
@@ -99,13 +144,22 @@ const PROCESS_TABLE: Table<ServerProcess, 4> = Table {
     headings: ["PID", "CPU", "MEMORY", "PROCESS"],
     row: |process| {
         let cpu = format!("{:.1} %", process.cpu_percent);
-        [process.id.to_string(), cpu, format_bytes(process.memory_bytes), plain(&process.name)]
+        [
+            process.id.to_string(),
+            cpu,
+            format_bytes(process.memory_bytes),
+            plain(&process.name),
+        ]
     },
     empty: "",
 };
 
 fn all_addresses(server: &Server) -> impl Iterator<Item = &String> {
-    server.nics.iter().flat_map(|nic| &nic.addresses).map(|address| &address.address)
+    server
+        .nics
+        .iter()
+        .flat_map(|nic| &nic.addresses)
+        .map(|address| &address.address)
 }
 
 /// Joins a server's addresses for one table cell.
@@ -124,12 +178,22 @@ fn network_rows(server: &Server) -> Vec<(&str, String)> {
         ];
     }
     let row = |(place, nic): (usize, &ServerNic)| {
-        let addresses =
-            nic.addresses.iter().map(|address| format!("{} ({})", plain(&address.address), plain(&address.network)));
-        let mac = if place == 0 { format_mac(server) } else { plain(&nic.mac) };
+        let addresses = nic
+            .addresses
+            .iter()
+            .map(|address| format!("{} ({})", plain(&address.address), plain(&address.network)));
+        let mac = if place == 0 {
+            format_mac(server)
+        } else {
+            plain(&nic.mac)
+        };
         (
             "interface",
-            format!("{}: {}, MAC {mac}", plain(&nic.name), addresses.collect::<Vec<_>>().join(", ")),
+            format!(
+                "{}: {}, MAC {mac}",
+                plain(&nic.name),
+                addresses.collect::<Vec<_>>().join(", ")
+            ),
         )
     };
     server.nics.iter().enumerate().map(row).collect()
@@ -139,30 +203,60 @@ fn network_rows(server: &Server) -> Vec<(&str, String)> {
 /// may have one too.
 fn recovery_cell(server: &Server) -> String {
     let shared = server.shared_with.as_ref().map(|hosts| {
-        if hosts.is_empty() { "shared pool, on no other host" } else { "shared pool" }.to_owned()
+        if hosts.is_empty() {
+            "shared pool, on no other host"
+        } else {
+            "shared pool"
+        }
+        .to_owned()
     });
-    Vec::from_iter(shared.into_iter().chain(server.recovery.as_ref().map(format_recovery_age))).join("; ")
+    Vec::from_iter(
+        shared
+            .into_iter()
+            .chain(server.recovery.as_ref().map(format_recovery_age)),
+    )
+    .join("; ")
 }
 
 /// Formats the age of a server's newest recovery point.
 fn format_recovery_age(recovery: &ServerRecovery) -> String {
     match recovery.age_seconds {
-        Some(age) => format!("{} old{}", format_seconds(age), if recovery.late { ", late" } else { "" }),
+        Some(age) => format!(
+            "{} old{}",
+            format_seconds(age),
+            if recovery.late { ", late" } else { "" }
+        ),
         None => "none yet".to_owned(),
     }
 }
 
 /// Formats the age of a server's newest recovery point, with the highest acceptable age.
 pub(super) fn format_recovery_status(recovery: &ServerRecovery) -> String {
-    let goal = recovery.goal_seconds.map(|goal| format!(" (goal: {})", format_seconds(goal)));
-    let site =
-        recovery.site.as_ref().map(|site| format!(", at the site {}", plain(site))).unwrap_or_default();
-    format!("{}{site}{}", format_recovery_age(recovery), goal.unwrap_or_default())
+    let goal = recovery
+        .goal_seconds
+        .map(|goal| format!(" (goal: {})", format_seconds(goal)));
+    let site = recovery
+        .site
+        .as_ref()
+        .map(|site| format!(", at the site {}", plain(site)))
+        .unwrap_or_default();
+    format!(
+        "{}{site}{}",
+        format_recovery_age(recovery),
+        goal.unwrap_or_default()
+    )
 }
 
 /// The hosts that get a server's next copies; `None` if no job replicates it.
 pub(super) fn format_copy_hosts(server: &Server) -> Option<String> {
-    let hosts = Vec::from_iter(server.recovery.as_ref()?.copied_to.iter().map(|host| plain(&host.name)));
+    let hosts = Vec::from_iter(
+        server
+            .recovery
+            .as_ref()?
+            .copied_to
+            .iter()
+            .map(|host| plain(&host.name)),
+    );
     (!hosts.is_empty()).then(|| hosts.join(", "))
 }
 
@@ -170,7 +264,10 @@ pub(super) fn format_copy_hosts(server: &Server) -> Option<String> {
 fn format_takeover(server: &Server) -> String {
     plain(&match (&server.taken_over_by, &server.from_site) {
         (Some(site), _) => {
-            format!("by the site {site}; to go back: palisade site failback {site} {}", server.name)
+            format!(
+                "by the site {site}; to go back: palisade site failback {site} {}",
+                server.name
+            )
         }
         (None, Some(source)) => format!("from the source {source}"),
         (None, None) => String::new(),
@@ -197,16 +294,38 @@ pub(super) fn format_mac(server: &Server) -> String {
 }
 
 fn copy_rows(server: &Server) -> Vec<(&str, String)> {
-    let excluded = Some(&server.exclude_from_backup).filter(|when| **when != BackupExclusion::Never);
+    let excluded =
+        Some(&server.exclude_from_backup).filter(|when| **when != BackupExclusion::Never);
     vec![
         ("replication", server.replication_jobs.join(",")),
-        ("replicated to", format_copy_hosts(server).unwrap_or_default()),
+        (
+            "replicated to",
+            format_copy_hosts(server).unwrap_or_default(),
+        ),
         (
             "replica at sites",
-            server.recovery.as_ref().map(|recovery| plain(&recovery.copied_to_sites.join(", "))).unwrap_or_default(),
+            server
+                .recovery
+                .as_ref()
+                .map(|recovery| plain(&recovery.copied_to_sites.join(", ")))
+                .unwrap_or_default(),
         ),
-        ("recovery point", server.recovery.as_ref().map(format_recovery_status).unwrap_or_default()),
-        ("replica tested", server.drilled_at.as_ref().map(format_time).unwrap_or_default()),
+        (
+            "recovery point",
+            server
+                .recovery
+                .as_ref()
+                .map(format_recovery_status)
+                .unwrap_or_default(),
+        ),
+        (
+            "replica tested",
+            server
+                .drilled_at
+                .as_ref()
+                .map(format_time)
+                .unwrap_or_default(),
+        ),
         ("backup", server.backup_jobs.join(",")),
         ("left out of backups", text_or_empty(excluded)),
     ]
@@ -217,42 +336,94 @@ pub(super) fn print_server_details(
     visits: Option<&ServerPortVisits>,
     test_calls: Vec<(&'static str, String)>,
 ) {
-    let ServerWithUsage { server, storage, load, survival } = display;
+    let ServerWithUsage {
+        server,
+        storage,
+        load,
+        survival,
+    } = display;
     let some = |count: Option<u64>, after: &str| {
-        count.map(|count| format!(", {} {after}", format_bytes(count))).unwrap_or_default()
+        count
+            .map(|count| format!(", {} {after}", format_bytes(count)))
+            .unwrap_or_default()
     };
     let used = some(storage.referenced_bytes, "used")
         + &some(storage.exclusive_bytes, "not shared")
         + &some(storage.provisioned_bytes, "at most");
     let in_use = some(load.as_ref().and_then(|load| load.memory_bytes), "in use");
-    let modes = server.rules.iter().map(|(rule, mode)| format!("{rule}={}", plain(mode.as_str())));
-    let limit = server.bad_registrations_per_minute.map(|limit| format!("{limit} bad registrations a minute"));
+    let modes = server
+        .rules
+        .iter()
+        .map(|(rule, mode)| format!("{rule}={}", plain(mode.as_str())));
+    let limit = server
+        .bad_registrations_per_minute
+        .map(|limit| format!("{limit} bad registrations a minute"));
 
     let first = vec![
         ("name", plain(&server.name)),
         ("id", plain(&server.id)),
-        ("state", format!("{} since {}", plain(server.state.as_str()), format_time(&server.since))),
+        (
+            "state",
+            format!(
+                "{} since {}",
+                plain(server.state.as_str()),
+                format_time(&server.since)
+            ),
+        ),
         ("problem", problem_text(server.problem.as_ref())),
         ("taken over", format_takeover(server)),
     ];
     let place = vec![
-        ("attention", text_or_empty(server.exposure.as_ref().map(|exposure| &exposure.detail))),
+        (
+            "attention",
+            text_or_empty(server.exposure.as_ref().map(|exposure| &exposure.detail)),
+        ),
         (
             "failover",
-            server.failover
+            server
+                .failover
                 .as_ref()
-                .map(|failover| format!("{}: {}", plain(failover.state.as_str()), plain(&failover.detail)))
+                .map(|failover| {
+                    format!(
+                        "{}: {}",
+                        plain(failover.state.as_str()),
+                        plain(&failover.detail)
+                    )
+                })
                 .unwrap_or_default(),
         ),
-        ("task", server.task.as_deref().map(short_id).unwrap_or_default()),
+        (
+            "task",
+            server.task.as_deref().map(short_id).unwrap_or_default(),
+        ),
         ("host", plain(&server.host.name)),
         ("customer", plain(&server.customer)),
-        ("engine", format!("{}, from {}", plain(server.engine.as_str()), plain(&server.template))),
-        ("memory", format!("{}{in_use}", format_bytes(server.memory_bytes))),
-        ("processors", server.cpus.map(|cpus| format!("{cpus} at most")).unwrap_or_default()),
+        (
+            "engine",
+            format!(
+                "{}, from {}",
+                plain(server.engine.as_str()),
+                plain(&server.template)
+            ),
+        ),
+        (
+            "memory",
+            format!("{}{in_use}", format_bytes(server.memory_bytes)),
+        ),
+        (
+            "processors",
+            server
+                .cpus
+                .map(|cpus| format!("{cpus} at most"))
+                .unwrap_or_default(),
+        ),
         (
             "storage",
-            format!("pool {} ({}){used}", plain(&storage.pool), text_or_empty(storage.kind.as_ref())),
+            format!(
+                "pool {} ({}){used}",
+                plain(&storage.pool),
+                text_or_empty(storage.kind.as_ref())
+            ),
         ),
     ];
     let last = vec![
@@ -261,9 +432,26 @@ pub(super) fn print_server_details(
         ("ISO", server.iso.as_deref().map(plain).unwrap_or_default()),
         ("time zone", text_or_empty(server.time_zone.as_ref())),
         ("grace period", format!("{} s", server.grace_seconds)),
-        ("priority", if server.priority == 0 { String::new() } else { server.priority.to_string() }),
-        ("last stop", server.last_stop.as_ref().map(format_stop).unwrap_or_default()),
-        ("own rules", modes.chain(limit).collect::<Vec<_>>().join(", ")),
+        (
+            "priority",
+            if server.priority == 0 {
+                String::new()
+            } else {
+                server.priority.to_string()
+            },
+        ),
+        (
+            "last stop",
+            server
+                .last_stop
+                .as_ref()
+                .map(format_stop)
+                .unwrap_or_default(),
+        ),
+        (
+            "own rules",
+            modes.chain(limit).collect::<Vec<_>>().join(", "),
+        ),
     ];
     print_name_value_rows(
         &[
@@ -282,14 +470,19 @@ pub(super) fn print_server_details(
     );
     if let Some(load) = load.as_ref().filter(|load| !load.processes.is_empty()) {
         println!("");
-        if let Some(since) = &load.stale_since { println!("stale since {}:", format_time(since)); }
+        if let Some(since) = &load.stale_since {
+            println!("stale since {}:", format_time(since));
+        }
         PROCESS_TABLE.print_text(&load.processes);
     }
 }
 
 /// Waits until a server's host has carried out the last start, stop or change, and a little longer
 /// for the first answer of a server that is checked.
-#[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell, and waits by its own clock"
+)]
 pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Failure> {
     let booted_at = OnceCell::new();
     let waiting = |server: &Server| {
@@ -312,14 +505,26 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
             | ServerState::Unknown
             | ServerState::Other(_) => true,
         };
-        ((is_open || !server.settled) && server.state != ServerState::Unknown)
-            .then(|| format!("{} is {}", plain(&server.name), plain(server.state.as_str())).into())
+        ((is_open || !server.settled) && server.state != ServerState::Unknown).then(|| {
+            format!(
+                "{} is {}",
+                plain(&server.name),
+                plain(server.state.as_str())
+            )
+            .into()
+        })
     };
-    let server = poll(host, &format!("{}?usage=false", resource_path("vps", server)), waiting)?;
+    let server = poll(
+        host,
+        &format!("{}?usage=false", resource_path("vps", server)),
+        waiting,
+    )?;
     output::push("servers", &server);
     let name = plain(&server.name);
-    let has_failed =
-        matches!(server.state, ServerState::Failed | ServerState::Paused | ServerState::KeepsEnding);
+    let has_failed = matches!(
+        server.state,
+        ServerState::Failed | ServerState::Paused | ServerState::KeepsEnding
+    );
     if has_failed && server.problem.is_some() {
         return Err(anyhow::anyhow!("{name}: {}", problem_text(server.problem.as_ref())).into());
     }
@@ -335,10 +540,16 @@ pub(super) fn wait_until_settled(host: &Host, server: &str) -> Result<Server, Fa
 
 /// Waits until a running container has its new addresses and options. The returned flag is false
 /// for a running virtual machine, which gets them at its next start.
-pub(super) fn wait_until_changes_applied(host: &Host, name: &str) -> Result<(Server, bool), Failure> {
+pub(super) fn wait_until_changes_applied(
+    host: &Host,
+    name: &str,
+) -> Result<(Server, bool), Failure> {
     let server: Server = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
     output::push("servers", &server);
-    match (server.wanted == WantedState::Running, server.engine == EngineKind::Lxc) {
+    match (
+        server.wanted == WantedState::Running,
+        server.engine == EngineKind::Lxc,
+    ) {
         (true, true) => Ok((wait_until_settled(host, name)?, true)),
         (is_on, _) => Ok((server, !is_on)),
     }
@@ -349,9 +560,14 @@ pub(super) fn wait_until_changes_applied(host: &Host, name: &str) -> Result<(Ser
 pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Failure> {
     let server = wait_until_settled(host, task.server.as_ref().map_or("-", |server| &server.id))?;
     println!("{}", format_location(&server));
-    if let Some(unreachable) = &server.unreachable { println!("{}", plain(&unreachable.detail)); }
+    if let Some(unreachable) = &server.unreachable {
+        println!("{}", plain(&unreachable.detail));
+    }
     if task.kind == TaskKind::Restore && server.network.is_some() {
-        match [&server.replication_jobs[..], &server.backup_jobs].concat().join(",") {
+        match [&server.replication_jobs[..], &server.backup_jobs]
+            .concat()
+            .join(",")
+        {
             none if none.is_empty() => {
                 println!(
                     "no job replicates it or backs it up; it takes the place of its original in jobs once \
@@ -362,7 +578,10 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
         }
     }
     if server.trunks == Trunks::Off
-        && matches!(task.kind, TaskKind::Create | TaskKind::Clone | TaskKind::Restore | TaskKind::Import)
+        && matches!(
+            task.kind,
+            TaskKind::Create | TaskKind::Clone | TaskKind::Restore | TaskKind::Import
+        )
     {
         println!(
             "its trunks are off, so that it takes no call of its original; once that is off, run `palisade server set {} --trunks on`",
@@ -372,8 +591,18 @@ pub(super) fn wait_and_print_location(host: &Host, task: &Task) -> Result<(), Fa
     if task.kind == TaskKind::Create {
         super::ports::print_if_all_closed(&server);
     }
-    if task.awaits_phones && server.service.phones.or(server.service.at_least_phones).unwrap_or(0) > 0 {
-        println!("`palisade tasks show {}` says when its phones are back", short_id(&task.id));
+    if task.awaits_phones
+        && server
+            .service
+            .phones
+            .or(server.service.at_least_phones)
+            .unwrap_or(0)
+            > 0
+    {
+        println!(
+            "`palisade tasks show {}` says when its phones are back",
+            short_id(&task.id)
+        );
     }
     if let Some(exposure) = &server.exposure {
         println!("attention: {}", plain(&exposure.detail));
@@ -388,7 +617,10 @@ pub(super) fn format_location(server: &Server) -> String {
         ServerState::NotAnswering => ("runs", "; it does not answer"),
         ServerState::OffNetwork => ("runs", "; it is off the network"),
         ServerState::Paused => ("is paused", ""),
-        ServerState::KeepsEnding => ("keeps crashing", "; `palisade server logs` shows its output"),
+        ServerState::KeepsEnding => (
+            "keeps crashing",
+            "; `palisade server logs` shows its output",
+        ),
         ServerState::Creating
         | ServerState::Stopping
         | ServerState::Stopped
@@ -401,15 +633,30 @@ pub(super) fn format_location(server: &Server) -> String {
     let nic = match &server.address {
         None => "without a network".to_owned(),
         Some(_) => {
-            format!("at {}, MAC {}", format_addresses(all_addresses(server)).replace(',', ", "), format_mac(server))
+            format!(
+                "at {}, MAC {}",
+                format_addresses(all_addresses(server)).replace(',', ", "),
+                format_mac(server)
+            )
         }
     };
-    format!("{} {does} on {} {nic}{but}", plain(&server.name), plain(&server.host.name))
+    format!(
+        "{} {does} on {} {nic}{but}",
+        plain(&server.name),
+        plain(&server.host.name)
+    )
 }
 
 /// Prints the list of servers. If it is empty, prints the host's missing prerequisite, if any.
-pub(super) fn print_server_list(servers: &[Received<Server>], missing: Option<&Lack>, format: Format) {
-    if let Some(missing) = missing && servers.is_empty() && format == Format::Text {
+pub(super) fn print_server_list(
+    servers: &[Received<Server>],
+    missing: Option<&Lack>,
+    format: Format,
+) {
+    if let Some(missing) = missing
+        && servers.is_empty()
+        && format == Format::Text
+    {
         println!(
             "no virtual servers, and this host is not ready for one: {}",
             format_missing_prerequisite(missing)
@@ -427,11 +674,26 @@ mod tests {
 
     #[test]
     fn a_shared_pool_stands_where_others_have_their_recovery_point() {
-        let cell = |shared_with, recovery| recovery_cell(&Server { shared_with, recovery, ..Server::default() });
-        let copy = ServerRecovery { age_seconds: Some(5), ..ServerRecovery::default() };
+        let cell = |shared_with, recovery| {
+            recovery_cell(&Server {
+                shared_with,
+                recovery,
+                ..Server::default()
+            })
+        };
+        let copy = ServerRecovery {
+            age_seconds: Some(5),
+            ..ServerRecovery::default()
+        };
         assert_eq!(cell(None, None), "");
         assert_eq!(cell(Some(vec![HostName::default()]), None), "shared pool");
-        assert_eq!(cell(Some(vec![HostName::default()]), Some(copy)), "shared pool; 5 s old");
-        assert_eq!(cell(Some(Vec::new()), None), "shared pool, on no other host");
+        assert_eq!(
+            cell(Some(vec![HostName::default()]), Some(copy)),
+            "shared pool; 5 s old"
+        );
+        assert_eq!(
+            cell(Some(Vec::new()), None),
+            "shared pool, on no other host"
+        );
     }
 }

@@ -10,10 +10,10 @@ use clap::Args;
 use super::idle::{OVERDUE, format_calls, format_wait, parse_deadline};
 use super::tasks::{PrintedWaits, Wait, poll};
 use super::{move_warnings, resource_path, text_or_empty};
-use crate::requests::send;
 use crate::client::named;
 use crate::print::{counted, plain};
 use crate::progress::clear_status_line;
+use crate::requests::send;
 use crate::{Failure, Host, output};
 
 /// How long `undrain` waits for free capacity on its host, which may have started a moment ago.
@@ -37,10 +37,14 @@ pub struct Arguments {
 
 pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
     move_warnings::confirm_host(&arguments.host, &arguments.id)?;
-    let Some(ended) = run(arguments, "drain", Duration::ZERO)? else { return Ok(()) };
+    let Some(ended) = run(arguments, "drain", Duration::ZERO)? else {
+        return Ok(());
+    };
     let name = plain(&ended.name);
     if !ended.dependents.is_empty() {
-        for dependent in &ended.dependents { println!("{}; {}", plain(&dependent.detail), plain(&dependent.remedy)); }
+        for dependent in &ended.dependents {
+            println!("{}; {}", plain(&dependent.detail), plain(&dependent.remedy));
+        }
         let count = servers(ended.dependents.len());
         return Err(anyhow!(
             "{name} has no servers, but is not drained: phones need it to reach {count}; keep it on until \
@@ -48,9 +52,16 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
         )
         .into());
     }
-    println!("{name} is drained and takes no new servers; `palisade host undrain {name}` ends that");
-    let waiting =
-        Vec::from_iter(ended.drain.iter().filter(|server| server.awaits_copy).map(|server| plain(&server.name)));
+    println!(
+        "{name} is drained and takes no new servers; `palisade host undrain {name}` ends that"
+    );
+    let waiting = Vec::from_iter(
+        ended
+            .drain
+            .iter()
+            .filter(|server| server.awaits_copy)
+            .map(|server| plain(&server.name)),
+    );
     if !waiting.is_empty() {
         println!(
             "only {name} has a recovery point of {}; keep it on until the same command no longer says so",
@@ -61,22 +72,47 @@ pub fn drain(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 pub fn undrain(arguments: &Arguments) -> Result<(), Failure> {
-    let Some(ended) = run(arguments, "undrain", WAIT_FOR_ROOM)? else { return Ok(()) };
-    println!("{} takes new servers, and has {}", plain(&ended.name), servers(ended.here));
+    let Some(ended) = run(arguments, "undrain", WAIT_FOR_ROOM)? else {
+        return Ok(());
+    };
+    println!(
+        "{} takes new servers, and has {}",
+        plain(&ended.name),
+        servers(ended.here)
+    );
     Ok(())
 }
 
 /// Drains or undrains a host, and returns it once all its servers have moved; `None` with
 /// `--no-wait`.
-fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Option<HostServers>, Failure> {
-    let Arguments { id, deadline, wait, host } = arguments;
+fn run(
+    arguments: &Arguments,
+    verb: &str,
+    wait_for_room: Duration,
+) -> Result<Option<HostServers>, Failure> {
+    let Arguments {
+        id,
+        deadline,
+        wait,
+        host,
+    } = arguments;
     let path = resource_path("hosts", id);
-    let form = PostHostDrain { deadline_seconds: *deadline };
+    let form = PostHostDrain {
+        deadline_seconds: *deadline,
+    };
     let begun: HostServers = send(host, "POST", &format!("{path}/{verb}"), &form)?;
     let name = plain(&begun.name);
     if wait.no_wait {
-        let count = servers(begun.drain.iter().filter(|server| server.state != MoveState::Done).count());
-        println!("started the {verb} of {name}, with {count} to move; `palisade tasks` shows the moves");
+        let count = servers(
+            begun
+                .drain
+                .iter()
+                .filter(|server| server.state != MoveState::Done)
+                .count(),
+        );
+        println!(
+            "started the {verb} of {name}, with {count} to move; `palisade tasks` shows the moves"
+        );
         return Ok(None);
     }
     let ended = follow(host, &format!("{path}/servers"), &begun, wait_for_room)?;
@@ -84,12 +120,21 @@ fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Opt
     if ended.draining != begun.draining {
         return Err(anyhow!("another command has reversed the {verb} of {name}").into());
     }
-    let stuck = Vec::from_iter(ended.drain.iter().filter(|server| server.state != MoveState::Done));
+    let stuck = Vec::from_iter(
+        ended
+            .drain
+            .iter()
+            .filter(|server| server.state != MoveState::Done),
+    );
     if stuck.is_empty() {
         return Ok(Some(ended));
     }
     for server in &stuck {
-        println!("{} has not moved: {}", plain(&server.name), text_or_empty(server.problem.as_ref()));
+        println!(
+            "{} has not moved: {}",
+            plain(&server.name),
+            text_or_empty(server.problem.as_ref())
+        );
     }
     let names = Vec::from_iter(stuck.iter().map(|server| plain(&server.name))).join(", ");
     Err(anyhow!(
@@ -100,7 +145,10 @@ fn run(arguments: &Arguments, verb: &str, wait_for_room: Duration) -> Result<Opt
 }
 
 /// Prints each server that has moved, and then its phones, until no move can make further progress.
-#[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell, and waits by its own clock"
+)]
 fn follow(
     host: &Host,
     path: &str,
@@ -108,7 +156,13 @@ fn follow(
     wait_for_room: Duration,
 ) -> Result<HostServers, Failure> {
     let is_done = |server: &&DrainedServer| server.state == MoveState::Done;
-    let mut printed = BTreeSet::from_iter(begun.drain.iter().filter(is_done).map(|server| server.server.clone()));
+    let mut printed = BTreeSet::from_iter(
+        begun
+            .drain
+            .iter()
+            .filter(is_done)
+            .map(|server| server.server.clone()),
+    );
     let mut reported = printed.clone();
     let mut notes = PrintedWaits::default();
     let start = Instant::now();
@@ -117,51 +171,100 @@ fn follow(
         if now.draining != begun.draining {
             return None;
         }
-        for server in now.drain.iter().filter(is_done).filter(|server| printed.insert(server.server.clone())) {
-            let cut = if server.overdue { format!("; {OVERDUE}") } else { String::new() };
+        for server in now
+            .drain
+            .iter()
+            .filter(is_done)
+            .filter(|server| printed.insert(server.server.clone()))
+        {
+            let cut = if server.overdue {
+                format!("; {OVERDUE}")
+            } else {
+                String::new()
+            };
             clear_status_line();
-            println!("{} has moved to {}{cut}", plain(&server.name), text_or_empty(server.to.as_ref()));
+            println!(
+                "{} has moved to {}{cut}",
+                plain(&server.name),
+                text_or_empty(server.to.as_ref())
+            );
         }
         let is_over = |server: &&DrainedServer| is_done(server) && !server.awaits_phones;
-        for server in now.drain.iter().filter(is_over).filter(|server| reported.insert(server.server.clone())) {
+        for server in now
+            .drain
+            .iter()
+            .filter(is_over)
+            .filter(|server| reported.insert(server.server.clone()))
+        {
             clear_status_line();
-            if let Some(count) = &server.phones_back { println!("{}: {}", plain(&server.name), plain(&count.detail)); }
+            if let Some(count) = &server.phones_back {
+                println!("{}: {}", plain(&server.name), plain(&count.detail));
+            }
         }
-        for (server, deadline) in waiting(now).filter_map(|server| Some((server, now.deadline.as_ref()?))) {
-            notes.print_once(&server.server, &format_wait(&format_calls(&plain(&server.name), server.calls), deadline));
+        for (server, deadline) in
+            waiting(now).filter_map(|server| Some((server, now.deadline.as_ref()?)))
+        {
+            notes.print_once(
+                &server.server,
+                &format_wait(&format_calls(&plain(&server.name), server.calls), deadline),
+            );
         }
         let goes_on = |server: &DrainedServer| match server.state {
             MoveState::Done => server.awaits_phones,
             MoveState::Failed => false,
             MoveState::NoRoom => start.elapsed() < wait_for_room,
-            MoveState::Queued | MoveState::Moving | MoveState::WaitingForCalls | MoveState::Other(_) => true,
+            MoveState::Queued
+            | MoveState::Moving
+            | MoveState::WaitingForCalls
+            | MoveState::Other(_) => true,
         };
         if now.drain.iter().any(goes_on) {
             return Some(progress(now).into());
         }
-        let switching =
-            now.dependents.iter().find(|dependent| now.draining && dependent.code == DependenceCode::HookPending)?;
+        let switching = now
+            .dependents
+            .iter()
+            .find(|dependent| now.draining && dependent.code == DependenceCode::HookPending)?;
         (moved_at.get_or_insert_with(Instant::now).elapsed() < WAIT_FOR_HOOKS)
             .then(|| plain(&switching.detail).into())
     })
 }
 
 fn waiting(host: &HostServers) -> impl Iterator<Item = &DrainedServer> {
-    host.drain.iter().filter(|server| server.state == MoveState::WaitingForCalls)
+    host.drain
+        .iter()
+        .filter(|server| server.state == MoveState::WaitingForCalls)
 }
 
 fn progress(host: &HostServers) -> String {
-    let done = host.drain.iter().filter(|server| server.state == MoveState::Done).count();
-    let awaited =
-        || host.drain.iter().filter(|server| server.awaits_phones).filter_map(|server| server.phones_back.as_ref());
-    let (back, phones) =
-        awaited().fold((0, 0), |(back, phones), count| (back + count.back, phones + count.phones));
-    let phones = if phones > 0 { format!("; {back} of {phones} phones are back") } else { String::new() };
+    let done = host
+        .drain
+        .iter()
+        .filter(|server| server.state == MoveState::Done)
+        .count();
+    let awaited = || {
+        host.drain
+            .iter()
+            .filter(|server| server.awaits_phones)
+            .filter_map(|server| server.phones_back.as_ref())
+    };
+    let (back, phones) = awaited().fold((0, 0), |(back, phones), count| {
+        (back + count.back, phones + count.phones)
+    });
+    let phones = if phones > 0 {
+        format!("; {back} of {phones} phones are back")
+    } else {
+        String::new()
+    };
     let line = format!("{done} of {} moved{phones}", host.drain.len());
-    let calls = Vec::from_iter(waiting(host).map(|server| format_calls(&plain(&server.name), server.calls)));
+    let calls = Vec::from_iter(
+        waiting(host).map(|server| format_calls(&plain(&server.name), server.calls)),
+    );
     match &host.deadline {
-    Some(deadline) if !calls.is_empty() => format!("{line}; {}", format_wait(&calls.join(", "), deadline)),
-    Some(_) | None => line,
+        Some(deadline) if !calls.is_empty() => {
+            format!("{line}; {}", format_wait(&calls.join(", "), deadline))
+        }
+        Some(_) | None => line,
     }
 }
 

@@ -1,7 +1,10 @@
 //! `palisade server exec` and `server shell`: a command in a container, with this program's input,
 //! output and exit code.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads its input in a thread")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads its input in a thread"
+)]
 
 use std::future::pending;
 use std::io::{self, ErrorKind, IsTerminal, Read, Write};
@@ -40,8 +43,19 @@ pub struct Arguments {
 }
 
 /// Runs a command, or without one the user's shell. It gets a terminal if this program has one.
-pub(super) fn run(Arguments { server, user, env }: &Arguments, command: &[String]) -> Result<(), Failure> {
-    open(server, Exec { command: command.to_vec(), user: user.clone(), env: env.clone(), terminal: None })
+pub(super) fn run(
+    Arguments { server, user, env }: &Arguments,
+    command: &[String],
+) -> Result<(), Failure> {
+    open(
+        server,
+        Exec {
+            command: command.to_vec(),
+            user: user.clone(),
+            env: env.clone(),
+            terminal: None,
+        },
+    )
 }
 
 pub(super) fn open(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
@@ -49,7 +63,10 @@ pub(super) fn open(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
     let exec = Exec { terminal, ..exec };
     block_on(async {
         let socket = begin(&server.host, &server.name, &exec).await?;
-        let _raw_mode = terminal.map(|_| RawMode::enter()).transpose().context("set up the terminal")?;
+        let _raw_mode = terminal
+            .map(|_| RawMode::enter())
+            .transpose()
+            .context("set up the terminal")?;
         let (to_host, from_host) = socket.split();
         tokio::select! {
             result = print_output(from_host) => result,
@@ -62,8 +79,17 @@ pub(super) fn open(server: &NameArguments, exec: Exec) -> Result<(), Failure> {
 pub(super) fn run_script(host: &Host, name: &str, script: &str) -> Result<(), Failure> {
     let command = ["/bin/sh", "-c", script].map(str::to_owned).to_vec();
     block_on(async {
-        let socket =
-            begin(host, name, &Exec { command, user: None, env: Vec::new(), terminal: None }).await?;
+        let socket = begin(
+            host,
+            name,
+            &Exec {
+                command,
+                user: None,
+                env: Vec::new(),
+                terminal: None,
+            },
+        )
+        .await?;
         let (_to_host, from_host) = socket.split();
         print_output(from_host).await
     })
@@ -73,19 +99,32 @@ async fn begin(host: &Host, name: &str, exec: &Exec) -> Result<Socket, Failure> 
     let path = format!("{}/exec", resource_path("vps", name));
     let mut socket = match host.client()?.open_websocket(&path).await? {
         Ok(socket) => socket,
-        Err(refusal) => return checked(refusal).and(Err(anyhow!("the host has opened no session").into())),
+        Err(refusal) => {
+            return checked(refusal).and(Err(anyhow!("the host has opened no session").into()));
+        }
     };
     let json = serde_json::to_string(exec).context("write the command")?;
-    socket.send(Message::text(json)).await.context("send the command")?;
+    socket
+        .send(Message::text(json))
+        .await
+        .context("send the command")?;
     Ok(socket)
 }
 
 fn terminal_size() -> TerminalSize {
-    let known = termios::tcgetwinsize(io::stdout()).ok().filter(|size| size.ws_col != 0 && size.ws_row != 0);
-    known.map_or(TerminalSize { columns: 80, rows: 24 }, |size| TerminalSize {
-        columns: size.ws_col,
-        rows: size.ws_row,
-    })
+    let known = termios::tcgetwinsize(io::stdout())
+        .ok()
+        .filter(|size| size.ws_col != 0 && size.ws_row != 0);
+    known.map_or(
+        TerminalSize {
+            columns: 80,
+            rows: 24,
+        },
+        |size| TerminalSize {
+            columns: size.ws_col,
+            rows: size.ws_row,
+        },
+    )
 }
 
 /// Keeps the terminal from acting on keys such as Ctrl-C, which belong to the guest, until it is
@@ -115,14 +154,17 @@ async fn send_input(mut to_host: SplitSink<Socket, Message>, has_terminal: bool)
     if has_terminal && let Ok(mut resized) = signal(SignalKind::window_change()) {
         let frames = frames.clone();
         tokio::spawn(async move {
-            while resized.recv().await.is_some() && frames.send(Frame::Resize(terminal_size())).await.is_ok()
-            {
-            }
+            while resized.recv().await.is_some()
+                && frames.send(Frame::Resize(terminal_size())).await.is_ok()
+            {}
         });
     }
     std::thread::spawn(move || read_input(&frames));
     while let Some(frame) = queue.recv().await
-        && to_host.send(Message::binary(frame.into_message())).await.is_ok()
+        && to_host
+            .send(Message::binary(frame.into_message()))
+            .await
+            .is_ok()
     {}
     pending().await
 }
@@ -144,19 +186,25 @@ fn read_input(frames: &mpsc::Sender<Frame>) {
 /// Prints the command's output up to its exit code.
 async fn print_output(mut from_host: SplitStream<Socket>) -> Result<(), Failure> {
     while let Some(Ok(message)) = from_host.next().await {
-        let Message::Binary(bytes) = message else { continue };
+        let Message::Binary(bytes) = message else {
+            continue;
+        };
         if let Some((&Frame::FAILED, text)) = bytes.split_first() {
             return Err(failure_of(&String::from_utf8_lossy(text)));
         }
         let written = match Frame::from_message(&bytes) {
-            Some(Frame::Data(part)) => io::stdout().write_all(&part).and_then(|()| io::stdout().flush()),
+            Some(Frame::Data(part)) => io::stdout()
+                .write_all(&part)
+                .and_then(|()| io::stdout().flush()),
             Some(Frame::Errors(part)) => io::stderr().write_all(&part),
             Some(Frame::Exit(0)) => return Ok(()),
             Some(Frame::Exit(code)) => return Err(Failure::Command(code)),
             _ => Ok(()),
         };
         match written {
-            Err(error) if error.kind() == ErrorKind::BrokenPipe => return Err(Failure::Command(BROKEN_PIPE)),
+            Err(error) if error.kind() == ErrorKind::BrokenPipe => {
+                return Err(Failure::Command(BROKEN_PIPE));
+            }
             written => written.context("print the command's output")?,
         }
     }

@@ -46,7 +46,8 @@ fn parse_max_age(typed: &str) -> Result<Amount<u32>, String> {
 /// Describes a job's failover mode, and how much data a failover can lose; `None` for a backup job.
 pub(super) fn describe(job: &Schedule) -> Option<String> {
     let cycle = format_seconds(u64::from(job.every_minutes) * 60);
-    let loss = format!("it loses what was written since the last recovery point, usually up to {cycle}");
+    let loss =
+        format!("it loses what was written since the last recovery point, usually up to {cycle}");
     let limit = format_seconds(job.effective_max_age_seconds?);
     Some(match job.failover.as_ref()? {
         FailoverMode::Automatic => {

@@ -4,10 +4,10 @@ use api_types::compute::{LostReachability, PostForwardsMove, PostServerForward, 
 use clap::{Args, Subcommand};
 use serde::Deserialize;
 
-use super::{List, NameArguments, resource_path, display, submit, submit_empty};
-use crate::requests::{Received, get};
+use super::{List, NameArguments, display, resource_path, submit, submit_empty};
 use crate::client::named;
 use crate::print::plain;
+use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Host};
 
@@ -16,7 +16,15 @@ const TABLE: Table<ServerForward, 6> = Table {
     row: |forward| {
         let host = forward.host.as_ref().map_or("", |host| &host.name);
         let follows = if forward.follows { "yes" } else { "no" };
-        [forward.protocol.as_str(), &forward.at, &forward.ports, &forward.to_ports, host, follows].map(plain)
+        [
+            forward.protocol.as_str(),
+            &forward.at,
+            &forward.ports,
+            &forward.to_ports,
+            host,
+            follows,
+        ]
+        .map(plain)
     },
     empty: "no forwards; `palisade server forward add NAME udp 5060` adds one",
 };
@@ -81,7 +89,12 @@ pub struct Ports {
 pub(crate) fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add {
-            forward: Ports { server: NameArguments { name, host }, protocol, ports },
+            forward:
+                Ports {
+                    server: NameArguments { name, host },
+                    protocol,
+                    ports,
+                },
             to_port,
             at,
         } => {
@@ -91,10 +104,18 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
                 to_port: *to_port,
                 at: at.clone(),
             };
-            submit(host, "POST", &format!("{}/forwards", resource_path("vps", name)), &form)?;
+            submit(
+                host,
+                "POST",
+                &format!("{}/forwards", resource_path("vps", name)),
+                &form,
+            )?;
             print_applied(host, name)?;
         }
-        Command::Move { server: NameArguments { name, host }, at } => {
+        Command::Move {
+            server: NameArguments { name, host },
+            at,
+        } => {
             submit(
                 host,
                 "POST",
@@ -103,13 +124,21 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
             )?;
             print_applied(host, name)?;
         }
-        Command::List { name, list: List { format, host } } => {
-            let server: WithForwards = get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
+        Command::List {
+            name,
+            list: List { format, host },
+        } => {
+            let server: WithForwards =
+                get(host, &format!("{}?usage=false", resource_path("vps", name)))?;
             TABLE.print(&server.forwards, *format);
         }
-        Command::Remove(Ports { server: NameArguments { name, host }, protocol, ports }) => {
-            let path =
-                resource_path("vps", name) + &resource_path("forwards", &format!("{protocol}:{ports}"));
+        Command::Remove(Ports {
+            server: NameArguments { name, host },
+            protocol,
+            ports,
+        }) => {
+            let path = resource_path("vps", name)
+                + &resource_path("forwards", &format!("{protocol}:{ports}"));
             submit_empty(host, "DELETE", &path)?;
             println!("removed the forward {protocol} {ports} of {name}");
         }
@@ -120,34 +149,60 @@ pub(crate) fn run(command: &Command) -> Result<(), Failure> {
 fn print_applied(host: &Host, name: &str) -> Result<(), Failure> {
     let (after, _) = display::wait_until_changes_applied(host, name)?;
     println!("{name} has the forwards {}", describe(&after.forwards));
-    if let [ServerForward { follows: false, host: Some(owner), at, .. }] = after.forwards.as_slice() {
+    if let [
+        ServerForward {
+            follows: false,
+            host: Some(owner),
+            at,
+            ..
+        },
+    ] = after.forwards.as_slice()
+    {
         println!(
             "{} belongs to {}, so forwards there do not survive that host",
             plain(at),
             plain(&owner.name)
         );
     }
-    for ServerForward { protocol, to_ports, .. } in after.forwards.iter().filter(|forward| forward.closed) {
+    for ServerForward {
+        protocol, to_ports, ..
+    } in after.forwards.iter().filter(|forward| forward.closed)
+    {
         let ports = plain(&format!("{to_ports}/{protocol}"));
         println!(
             "{ports} is closed at {name}; to open: palisade server ports {name} --open {ports} --from NETWORK"
         );
     }
-    if let Some(unreachable) = &after.unreachable { println!("{}", plain(&unreachable.detail)); }
+    if let Some(unreachable) = &after.unreachable {
+        println!("{}", plain(&unreachable.detail));
+    }
     Ok(())
 }
 
 /// Prints the forwards and names that a server lost, for example in a restore or an import.
 pub(super) fn print_lost(lost: Option<&LostReachability>) {
-    for detail in lost.into_iter().flat_map(|reachability| &reachability.details) { println!("{}", plain(detail)); }
+    for detail in lost
+        .into_iter()
+        .flat_map(|reachability| &reachability.details)
+    {
+        println!("{}", plain(detail));
+    }
 }
 
 /// The forwards of one server, such as `udp 5070 to 5060, udp 10000-10199 at 203.0.113.7`.
 pub(super) fn describe(forwards: &[ServerForward]) -> String {
-    let one = |ServerForward { protocol, ports, to_ports, .. }: &ServerForward| match ports == to_ports {
+    let one = |ServerForward {
+                   protocol,
+                   ports,
+                   to_ports,
+                   ..
+               }: &ServerForward| match ports == to_ports {
         true => format!("{protocol} {ports}"),
         false => format!("{protocol} {ports} to {to_ports}"),
     };
     let at = forwards.first().map_or("", |first| &first.at);
-    plain(&format!("{} at {at}", Vec::from_iter(forwards.iter().map(one)).join(", ")))
+    plain(&format!(
+        "{} at {at}",
+        Vec::from_iter(forwards.iter().map(one)).join(", ")
+    ))
 }

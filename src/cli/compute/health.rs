@@ -18,7 +18,11 @@ pub(super) fn troubles(health: &Health) -> String {
         (health.alerts as u64, "alert", "alerts"),
         (health.bad_calls, "bad call", "bad calls"),
     ]);
-    if wrong.is_empty() { health.state.to_string() } else { wrong }
+    if wrong.is_empty() {
+        health.state.to_string()
+    } else {
+        wrong
+    }
 }
 
 /// The numbers of phones and calls. Servers whose numbers are unknown may have more.
@@ -33,7 +37,11 @@ pub(super) fn phones_and_calls(health: &Health) -> [String; 2] {
 fn safety(health: &Health) -> String {
     let gaps = listed(&[
         (health.no_copy as u64, "has no replica", "have no replica"),
-        (health.not_failing_over as u64, "does not fail over", "do not fail over"),
+        (
+            health.not_failing_over as u64,
+            "does not fail over",
+            "do not fail over",
+        ),
         (health.no_backup as u64, "has no backup", "have no backup"),
     ]);
     match (health.safe, gaps.is_empty()) {
@@ -51,9 +59,19 @@ pub(super) fn rows(health: &Health) -> Vec<(&'static str, String)> {
     let [phones, calls] = phones_and_calls(health);
     vec![
         ("health", troubles(health)),
-        ("running", format!("{} of {}", health.running, counted(health.servers as u64, "server", "servers"))),
+        (
+            "running",
+            format!(
+                "{} of {}",
+                health.running,
+                counted(health.servers as u64, "server", "servers")
+            ),
+        ),
         ("phones", phones),
-        ("cannot register", listed(&[(health.failing_accounts, "account", "accounts")])),
+        (
+            "cannot register",
+            listed(&[(health.failing_accounts, "account", "accounts")]),
+        ),
         ("calls", calls),
         ("safe", safety(health)),
     ]
@@ -67,11 +85,26 @@ mod tests {
 
     #[test]
     fn trouble_takes_the_place_of_the_state_and_unknown_is_not_zero() {
-        let well = Health { state: HealthState::Ok, phones: 3, safe: true, ..Health::default() };
+        let well = Health {
+            state: HealthState::Ok,
+            phones: 3,
+            safe: true,
+            ..Health::default()
+        };
         assert_eq!([troubles(&well), safety(&well)], ["ok", "yes"]);
         assert_eq!(phones_and_calls(&well), ["3", "0"]);
-        let ill = Health { down: 1, alerts: 2, unknown: 1, no_copy: 2, safe: false, ..well };
-        assert_eq!([troubles(&ill), safety(&ill)], ["1 down, 2 alerts", "no: 2 have no replica"]);
+        let ill = Health {
+            down: 1,
+            alerts: 2,
+            unknown: 1,
+            no_copy: 2,
+            safe: false,
+            ..well
+        };
+        assert_eq!(
+            [troubles(&ill), safety(&ill)],
+            ["1 down, 2 alerts", "no: 2 have no replica"]
+        );
         assert_eq!(phones_and_calls(&ill), ["at least 3", "unknown"]);
     }
 }

@@ -5,18 +5,34 @@ use api_types::compute::{HostOutlook, HostUsage, Pool};
 use engine_protocol::format_bytes;
 
 use super::metrics::{OfHost, format_percent, or_unknown};
-use super::{List, format_missing_prerequisite, format_seconds, get_items, health, print_name_value_rows};
-use crate::requests::Received;
+use super::{
+    List, format_missing_prerequisite, format_seconds, get_items, health, print_name_value_rows,
+};
 use crate::print::plain;
+use crate::requests::Received;
 use crate::table::Table;
 use crate::{Failure, Format, output};
 
 const PATH: &str = "/host-usage";
 
 const TABLE: Table<HostUsage, 8> = Table {
-    headings: ["HOST", "STATE", "SERVERS", "CPU", "MEMORY", "ROOM TO BOOK", "FULLEST POOL", "IF IT DIES"],
+    headings: [
+        "HOST",
+        "STATE",
+        "SERVERS",
+        "CPU",
+        "MEMORY",
+        "ROOM TO BOOK",
+        "FULLEST POOL",
+        "IF IT DIES",
+    ],
     row: |usage| {
-        let fullest = usage.pools.iter().filter_map(percent_used).max().map(|percent| format!("{percent} %"));
+        let fullest = usage
+            .pools
+            .iter()
+            .filter_map(percent_used)
+            .max()
+            .map(|percent| format!("{percent} %"));
         [
             usage.host.name.clone(),
             state(usage),
@@ -27,7 +43,11 @@ const TABLE: Table<HostUsage, 8> = Table {
             or_unknown(usage.cpu_percent.map(format_percent)),
             part_of(usage.memory_used_bytes, usage.memory_bytes),
             free_memory(usage).unwrap_or_default(),
-            if usage.pools.is_empty() { String::new() } else { or_unknown(fullest) },
+            if usage.pools.is_empty() {
+                String::new()
+            } else {
+                or_unknown(fullest)
+            },
             outlook(usage),
         ]
     },
@@ -41,9 +61,14 @@ pub fn list(List { format, host }: &List) -> Result<(), Failure> {
 
 pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
     let all: Vec<Received<HostUsage>> = get_items(host, PATH)?;
-    let found = all.iter().find(|received| received.host.name.eq_ignore_ascii_case(name) || received.host.id == *name);
+    let found = all.iter().find(|received| {
+        received.host.name.eq_ignore_ascii_case(name) || received.host.id == *name
+    });
     let usage = found.ok_or_else(|| {
-        Failure::Refused(format!("there is no host '{}'; `palisade host list` shows the names", plain(name)))
+        Failure::Refused(format!(
+            "there is no host '{}'; `palisade host list` shows the names",
+            plain(name)
+        ))
     })?;
     match format {
         Format::Json => output::indented(usage),
@@ -55,22 +80,37 @@ pub fn show(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
 fn print_host(usage: &HostUsage) {
     let name = plain(&usage.host.name);
     let booked = format_bytes(usage.booked_memory_bytes);
-    let mut rows = vec![("name", name.clone()), ("id", plain(&usage.host.id)), ("state", state(usage))];
+    let mut rows = vec![
+        ("name", name.clone()),
+        ("id", plain(&usage.host.id)),
+        ("state", state(usage)),
+    ];
     rows.extend(health::rows(&usage.health));
     rows.extend([
-        ("processors", or_unknown(usage.processors.map(|count| count.to_string()))),
+        (
+            "processors",
+            or_unknown(usage.processors.map(|count| count.to_string())),
+        ),
         ("in use", or_unknown(usage.cpu_percent.map(format_percent))),
-        ("memory", part_of(usage.memory_used_bytes, usage.memory_bytes)),
+        (
+            "memory",
+            part_of(usage.memory_used_bytes, usage.memory_bytes),
+        ),
         (
             "room",
-            free_memory(usage).map(|free| format!("{free} of memory can be booked, {booked} are")).unwrap_or_default(),
+            free_memory(usage)
+                .map(|free| format!("{free} of memory can be booked, {booked} are"))
+                .unwrap_or_default(),
         ),
     ]);
     rows.extend(usage.pools.iter().map(|pool| ("pool", pool_text(pool))));
     let oldest = usage.if_it_dies.loss_seconds.filter(|seconds| *seconds > 0);
     rows.extend([
         ("if it dies", outlook(usage)),
-        ("oldest replica", oldest.map(format_seconds).unwrap_or_default()),
+        (
+            "oldest replica",
+            oldest.map(format_seconds).unwrap_or_default(),
+        ),
     ]);
     print_name_value_rows(&rows);
     if usage.health.servers > 0 {
@@ -89,12 +129,19 @@ fn state(usage: &HostUsage) -> String {
 }
 
 fn part_of(part: Option<u64>, all: Option<u64>) -> String {
-    or_unknown(part.zip(all).map(|(part, all)| [part, all].map(format_bytes).join(" of ")))
+    or_unknown(
+        part.zip(all)
+            .map(|(part, all)| [part, all].map(format_bytes).join(" of ")),
+    )
 }
 
 /// The memory that further servers may have.
 fn free_memory(usage: &HostUsage) -> Option<String> {
-    Some(format_bytes(usage.bookable_memory_bytes?.saturating_sub(usage.booked_memory_bytes)))
+    Some(format_bytes(
+        usage
+            .bookable_memory_bytes?
+            .saturating_sub(usage.booked_memory_bytes),
+    ))
 }
 
 fn used_bytes(pool: &Pool) -> Option<u64> {
@@ -102,20 +149,36 @@ fn used_bytes(pool: &Pool) -> Option<u64> {
 }
 
 fn percent_used(pool: &Pool) -> Option<u64> {
-    used_bytes(pool)?.saturating_mul(100).checked_div(pool.total_bytes?)
+    used_bytes(pool)?
+        .saturating_mul(100)
+        .checked_div(pool.total_bytes?)
 }
 
 fn pool_text(pool: &Pool) -> String {
-    let space = pool
-        .missing
-        .as_ref()
-        .map_or_else(|| part_of(used_bytes(pool), pool.total_bytes), format_missing_prerequisite);
-    let warning = if pool.nearly_full { ", nearly full" } else { "" };
-    format!("{} ({}): {space}{warning}", plain(&pool.name), plain(pool.kind.as_str()))
+    let space = pool.missing.as_ref().map_or_else(
+        || part_of(used_bytes(pool), pool.total_bytes),
+        format_missing_prerequisite,
+    );
+    let warning = if pool.nearly_full {
+        ", nearly full"
+    } else {
+        ""
+    };
+    format!(
+        "{} ({}): {space}{warning}",
+        plain(&pool.name),
+        plain(pool.kind.as_str())
+    )
 }
 
 fn outlook(usage: &HostUsage) -> String {
-    let HostOutlook { keeps_majority, fail_over, require_person, no_copy, .. } = usage.if_it_dies;
+    let HostOutlook {
+        keeps_majority,
+        fail_over,
+        require_person,
+        no_copy,
+        ..
+    } = usage.if_it_dies;
     let servers = health::listed(&[
         (fail_over as u64, "fails over", "fail over"),
         (require_person as u64, "needs a person", "need a person"),
@@ -135,14 +198,31 @@ mod tests {
 
     #[test]
     fn a_row_has_the_room_the_fullest_pool_and_the_fate_of_the_servers() {
-        let pool = |free_bytes| Pool { total_bytes: Some(200), free_bytes, ..Pool::default() };
-        let mut usage = HostUsage { pools: vec![pool(None)], ..HostUsage::default() };
-        assert_eq!((TABLE.row)(&usage).join("|"), "|no answer|0|unknown|unknown||unknown|no majority is left");
+        let pool = |free_bytes| Pool {
+            total_bytes: Some(200),
+            free_bytes,
+            ..Pool::default()
+        };
+        let mut usage = HostUsage {
+            pools: vec![pool(None)],
+            ..HostUsage::default()
+        };
+        assert_eq!(
+            (TABLE.row)(&usage).join("|"),
+            "|no answer|0|unknown|unknown||unknown|no majority is left"
+        );
         usage.pools = vec![pool(Some(150)), pool(Some(20))];
         usage.booked_memory_bytes = 1 << 30;
         usage.bookable_memory_bytes = Some(4 << 30);
-        usage.if_it_dies =
-            HostOutlook { keeps_majority: true, fail_over: 27, no_copy: 1, ..HostOutlook::default() };
-        assert_eq!((TABLE.row)(&usage)[5..], ["3 GiB", "90 %", "27 fail over, 1 has no replica"]);
+        usage.if_it_dies = HostOutlook {
+            keeps_majority: true,
+            fail_over: 27,
+            no_copy: 1,
+            ..HostOutlook::default()
+        };
+        assert_eq!(
+            (TABLE.row)(&usage)[5..],
+            ["3 GiB", "90 %", "27 fail over, 1 has no replica"]
+        );
     }
 }

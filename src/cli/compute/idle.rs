@@ -1,7 +1,7 @@
 //! The options and the output of commands that wait for a moment without a call.
 
 use api_types::Time;
-use api_types::compute::{PostWhenIdle, TaskStep, Task};
+use api_types::compute::{PostWhenIdle, Task, TaskStep};
 use clap::Args;
 use projections::decide::MAX_DEADLINE_SECONDS;
 
@@ -44,13 +44,22 @@ impl IdleArguments {
     /// Builds the request, which always states the choice, since a host of version 0.3.0 has
     /// another default.
     pub(super) const fn form(self) -> PostWhenIdle {
-        PostWhenIdle { when_idle: Some(!self.now), deadline_seconds: self.deadline }
+        PostWhenIdle {
+            when_idle: Some(!self.now),
+            deadline_seconds: self.deadline,
+        }
     }
 }
 
 pub(super) fn parse_deadline(typed: &str) -> Result<u32, String> {
-    let seconds = if matches!(typed.trim(), "0" | "0s" | "0m") { 0 } else { seconds(typed)? };
-    let allowed = u32::try_from(seconds).ok().filter(|seconds| *seconds <= MAX_DEADLINE_SECONDS);
+    let seconds = if matches!(typed.trim(), "0" | "0s" | "0m") {
+        0
+    } else {
+        seconds(typed)?
+    };
+    let allowed = u32::try_from(seconds)
+        .ok()
+        .filter(|seconds| *seconds <= MAX_DEADLINE_SECONDS);
     allowed.ok_or_else(|| "it is more than a day; use a time up to 24h, such as 30m".to_owned())
 }
 
@@ -67,13 +76,19 @@ pub(super) fn format_calls(name: &str, calls: Option<u32>) -> String {
 /// away.
 pub(super) fn format_wait(calls: &str, deadline: &Time) -> String {
     let time = format_time(deadline);
-    format!("waits for {calls}, until {} at the latest", time.split_once(' ').map_or("", |(_, time)| time))
+    format!(
+        "waits for {calls}, until {} at the latest",
+        time.split_once(' ').map_or("", |(_, time)| time)
+    )
 }
 
 /// What a task waits for; `None` unless it waits for calls.
 pub(super) fn format_task_wait(task: &Task) -> Option<String> {
     let wait = task.idle.as_ref()?;
-    Some(format_wait(&format_calls(&tasks::server_name(task), wait.calls), &wait.deadline))
+    Some(format_wait(
+        &format_calls(&tasks::server_name(task), wait.calls),
+        &wait.deadline,
+    ))
 }
 
 /// Says how a completed task's wait for calls has ended, if it had one.
@@ -91,9 +106,20 @@ mod tests {
 
     #[test]
     fn a_deadline_has_a_unit_and_is_a_day_at_most() {
-        assert_eq!(["0", "90s", "30m", "24h"].map(parse_deadline), [0, 90, 1_800, 86_400].map(Ok));
-        for (wrong, right) in [("30", "30m"), ("25h", "30m"), ("-1m", "15m"), ("soon", "15m")] {
-            assert!(parse_deadline(wrong).unwrap_err().contains(right), "{wrong}");
+        assert_eq!(
+            ["0", "90s", "30m", "24h"].map(parse_deadline),
+            [0, 90, 1_800, 86_400].map(Ok)
+        );
+        for (wrong, right) in [
+            ("30", "30m"),
+            ("25h", "30m"),
+            ("-1m", "15m"),
+            ("soon", "15m"),
+        ] {
+            assert!(
+                parse_deadline(wrong).unwrap_err().contains(right),
+                "{wrong}"
+            );
         }
     }
 
@@ -101,7 +127,13 @@ mod tests {
     fn a_wait_names_its_calls_and_its_deadline() {
         let deadline = Time("2026-01-02T14:30:05.000000Z".to_owned());
         let said = format_wait(&format_calls("pbx1", Some(2)), &deadline);
-        assert_eq!(said, "waits for 2 calls of pbx1, until 14:30:05 UTC at the latest");
-        assert_eq!(format_calls("pbx1", None), "an unknown number of calls of pbx1");
+        assert_eq!(
+            said,
+            "waits for 2 calls of pbx1, until 14:30:05 UTC at the latest"
+        );
+        assert_eq!(
+            format_calls("pbx1", None),
+            "an unknown number of calls of pbx1"
+        );
     }
 }

@@ -9,19 +9,26 @@ use engine_protocol::format_bytes;
 use super::tasks::Wait;
 use super::{List, NameArguments, resource_path, submit, submit_empty, text_or_empty};
 use crate::Failure;
-use crate::requests::send;
 use crate::client::named;
 use crate::print::plain;
+use crate::requests::send;
 use crate::table::{Table, all_pages};
 
 const TABLE: Table<Image, 5> = Table {
     headings: ["NAME", "SIZE", "OFFERED TO", "POOLS", "SOURCE"],
     row: |image| {
-        let pools = image.places.iter().map(|place| format!("{}/{}", place.host.name, place.pool));
+        let pools = image
+            .places
+            .iter()
+            .map(|place| format!("{}/{}", place.host.name, place.pool));
         [
             plain(&image.name),
             format_bytes(image.size_bytes),
-            if image.offered_to_all { "all".to_owned() } else { plain(&image.offered_to.join(",")) },
+            if image.offered_to_all {
+                "all".to_owned()
+            } else {
+                plain(&image.offered_to.join(","))
+            },
             plain(&pools.collect::<Vec<_>>().join(",")),
             text_or_empty(image.source.as_ref()),
         ]
@@ -72,26 +79,50 @@ pub enum Command {
 #[derive(Args)]
 pub struct OfferArguments {
     /// Let these customers make servers from the image
-    #[arg(id = "partitions", long = "customers", value_name = "A,B", value_delimiter = ',')]
+    #[arg(
+        id = "partitions",
+        long = "customers",
+        value_name = "A,B",
+        value_delimiter = ','
+    )]
     customers: Vec<String>,
     /// Let every customer make servers from the image
-    #[arg(id = "all_partitions", long = "all-customers", conflicts_with = "partitions")]
+    #[arg(
+        id = "all_partitions",
+        long = "all-customers",
+        conflicts_with = "partitions"
+    )]
     all_customers: bool,
 }
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add { image: NameArguments { name, host }, source, from_server, on, pool, offer, wait } => {
+        Command::Add {
+            image: NameArguments { name, host },
+            source,
+            from_server,
+            on,
+            pool,
+            offer,
+            wait,
+        } => {
             let form = PostImage {
                 name: name.clone(),
-                source: source.as_deref().map(full_source).transpose()?.unwrap_or_default(),
+                source: source
+                    .as_deref()
+                    .map(full_source)
+                    .transpose()?
+                    .unwrap_or_default(),
                 from_server: from_server.clone(),
                 host: on.clone(),
                 pool: pool.clone(),
                 offered_to_all: offer.all_customers,
                 offered_to: offer.customers.clone(),
             };
-            if wait.wait_for_task(host, &send(host, "POST", "/images", &form)?)?.is_some() {
+            if wait
+                .wait_for_task(host, &send(host, "POST", "/images", &form)?)?
+                .is_some()
+            {
                 let usage = match log_format::event::Image::is_iso(&form.source) {
                     true => format!("--iso {name} --disk 20G"),
                     false => format!("--image {name} --ssh-key FILE"),
@@ -99,11 +130,16 @@ pub fn run(command: &Command) -> Result<(), Failure> {
                 println!("added the image {name}; `palisade server add NAME {usage}` uses it");
             }
         }
-        Command::List(List { format, host }) => TABLE.print(&all_pages(host, "/images", "")?, *format),
+        Command::List(List { format, host }) => {
+            TABLE.print(&all_pages(host, "/images", "")?, *format)
+        }
         Command::Show(NameArguments { name, host }) => {
             TABLE.print_named(all_pages(host, "/images", "")?, "image", name)?;
         }
-        Command::Offer { image: NameArguments { name, host }, offer } => {
+        Command::Offer {
+            image: NameArguments { name, host },
+            offer,
+        } => {
             let form = PatchImage {
                 offered_to_all: Some(offer.all_customers),
                 offered_to: Some(offer.customers.clone()),
@@ -128,12 +164,19 @@ fn full_source(typed: &str) -> Result<String, Failure> {
     if typed.contains("://") {
         return Ok(typed.to_owned());
     }
-    Ok(std::path::absolute(typed).map_err(anyhow::Error::from)?.to_string_lossy().into_owned())
+    Ok(std::path::absolute(typed)
+        .map_err(anyhow::Error::from)?
+        .to_string_lossy()
+        .into_owned())
 }
 
 /// Resolves the `--image` of a new server. A bare word names an added image, unless a local file
 /// has that name.
 pub(super) fn name_or_source(typed: &str) -> Result<String, Failure> {
     let is_name = !typed.contains(['/', '.', ':']) && !Path::new(typed).exists();
-    if is_name { Ok(typed.to_owned()) } else { full_source(typed) }
+    if is_name {
+        Ok(typed.to_owned())
+    } else {
+        full_source(typed)
+    }
 }

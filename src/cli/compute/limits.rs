@@ -10,8 +10,15 @@ use crate::Failure;
 use crate::print::plain;
 
 /// The ids of the options in [`Limits`].
-pub(super) const OPTIONS: [&str; 7] =
-    ["disk", "processes", "swap", "io_mbps", "bandwidth_mbps", "address_filter", "allow_address"];
+pub(super) const OPTIONS: [&str; 7] = [
+    "disk",
+    "processes",
+    "swap",
+    "io_mbps",
+    "bandwidth_mbps",
+    "address_filter",
+    "allow_address",
+];
 
 #[derive(Args, Default, PartialEq)]
 #[group(skip)]
@@ -71,9 +78,17 @@ impl Limits {
         }
         let mut allowed = had()?;
         for address in removed.iter().map(ToString::to_string) {
-            let unknown =
-                || Failure::Refused(format!("'{address}' is not among the server's allowed addresses"));
-            allowed.remove(allowed.iter().position(|known| *known == address).ok_or_else(unknown)?);
+            let unknown = || {
+                Failure::Refused(format!(
+                    "'{address}' is not among the server's allowed addresses"
+                ))
+            };
+            allowed.remove(
+                allowed
+                    .iter()
+                    .position(|known| *known == address)
+                    .ok_or_else(unknown)?,
+            );
         }
         allowed.extend(self.allow_address.iter().map(ToString::to_string));
         Ok(Some(allowed))
@@ -83,20 +98,38 @@ impl Limits {
 /// The rows of `server show` for a server's limits and its filter.
 pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
     let limits = [
-        server.disk_bytes.map(|bytes| format!("{} of disk", format_bytes(bytes))),
+        server
+            .disk_bytes
+            .map(|bytes| format!("{} of disk", format_bytes(bytes))),
         server.processes.map(|count| format!("{count} processes")),
-        server.swap_bytes.map(|bytes| format!("{} of swap", format_bytes(bytes))),
-        server.io_mbps.map(|rate| format!("{rate} MB/s of disk I/O")),
-        server.bandwidth_mbps.map(|rate| format!("{rate} Mbps on each interface")),
+        server
+            .swap_bytes
+            .map(|bytes| format!("{} of swap", format_bytes(bytes))),
+        server
+            .io_mbps
+            .map(|rate| format!("{rate} MB/s of disk I/O")),
+        server
+            .bandwidth_mbps
+            .map(|rate| format!("{rate} Mbps on each interface")),
     ];
     let mut rows = vec![
-        ("limits", Vec::from_iter(limits.into_iter().flatten()).join(", ")),
+        (
+            "limits",
+            Vec::from_iter(limits.into_iter().flatten()).join(", "),
+        ),
         ("address filter", plain(server.address_filter.as_str())),
         ("also sends as", plain(&server.allowed_addresses.join(", "))),
     ];
     rows.extend(server.filtered.iter().map(|packets| {
-        let remedy = packets.remedy.as_ref().map(|command| format!("; `{command}` allows them"));
-        let name = if packets.dropped { "dropped" } else { "would drop" };
+        let remedy = packets
+            .remedy
+            .as_ref()
+            .map(|command| format!("; `{command}` allows them"));
+        let name = if packets.dropped {
+            "dropped"
+        } else {
+            "would drop"
+        };
         (name, plain(&packets.what) + &text_or_empty(remedy.as_ref()))
     }));
     rows

@@ -4,15 +4,15 @@ use api_types::compute::{ServerState, TemplateList};
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 
-use super::{List, more_parameters, display, sort_order};
-use crate::requests::get;
+use super::{List, display, more_parameters, sort_order};
 use crate::client::named;
+use crate::requests::get;
 use crate::table::all_pages;
 use crate::{Failure, Format};
 
 const SORT_KEYS: [&str; 12] = [
-    "name", "trouble", "state", "customer", "host", "address", "phones", "calls", "pbx", "memory", "copy",
-    "backup",
+    "name", "trouble", "state", "customer", "host", "address", "phones", "calls", "pbx", "memory",
+    "copy", "backup",
 ];
 
 #[derive(Args)]
@@ -51,7 +51,18 @@ pub struct Arguments {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let Arguments { customer, on, search, pbx, state, only, sort, reverse, deleted, list } = arguments;
+    let Arguments {
+        customer,
+        on,
+        search,
+        pbx,
+        state,
+        only,
+        sort,
+        reverse,
+        deleted,
+        list,
+    } = arguments;
     if *deleted {
         return super::deleted::list_servers(list);
     }
@@ -62,15 +73,28 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         ("q", search.as_deref()),
         ("pbx", pbx.as_deref()),
         ("state", state.as_deref()),
-        ("only", only.as_ref().map(|only| only.replace('-', "_")).as_deref()),
+        (
+            "only",
+            only.as_ref().map(|only| only.replace('-', "_")).as_deref(),
+        ),
     ]);
-    let key = sort.as_deref().map(|key| if key == "customer" { "partition" } else { key });
-    let servers = all_pages(host, "/vps", &format!("{filter}{}", sort_order(key, *reverse)))?;
+    let key = sort
+        .as_deref()
+        .map(|key| if key == "customer" { "partition" } else { key });
+    let servers = all_pages(
+        host,
+        "/vps",
+        &format!("{filter}{}", sort_order(key, *reverse)),
+    )?;
     if servers.is_empty() && !filter.is_empty() && *format == Format::Text {
         println!("no virtual servers match");
         return Ok(());
     }
-    let missing = if servers.is_empty() { get::<TemplateList>(host, "/templates")?.missing } else { None };
+    let missing = if servers.is_empty() {
+        get::<TemplateList>(host, "/templates")?.missing
+    } else {
+        None
+    };
     display::print_server_list(&servers, missing.as_ref(), *format);
     Ok(())
 }

@@ -13,13 +13,20 @@ use crate::{Failure, block_on, checked, output};
 const LONGEST_LINE: usize = 16 << 10;
 const ESCAPE: char = '\x1b';
 
-pub(super) fn run(NameArguments { name, host }: &NameArguments, follows: bool) -> Result<(), Failure> {
+pub(super) fn run(
+    NameArguments { name, host }: &NameArguments,
+    follows: bool,
+) -> Result<(), Failure> {
     let client = host.client()?;
     let path = format!("{}/logs?follow={follows}", resource_path("vps", name));
-    let mut lines = PlainLines { out: output::Lines, line: Vec::new() };
+    let mut lines = PlainLines {
+        out: output::Lines,
+        line: Vec::new(),
+    };
     let answer = block_on(async { Ok::<_, Failure>(client.fetch_file(&path, &mut lines).await) })?;
     lines.end_line().context("print the output")?;
-    checked(answer.map_err(|error| super::copy::interrupted(error, "the output was interrupted"))?).map(drop)
+    checked(answer.map_err(|error| super::copy::interrupted(error, "the output was interrupted"))?)
+        .map(drop)
 }
 
 /// One line of the output in JSON.
@@ -41,7 +48,11 @@ impl<W: Write> PlainLines<W> {
             return Ok(());
         }
         let text = as_text(&String::from_utf8_lossy(&line));
-        let text = if output::is_json() { serde_json::to_string(&Line { line: text })? } else { text };
+        let text = if output::is_json() {
+            serde_json::to_string(&Line { line: text })?
+        } else {
+            text
+        };
         writeln!(self.out, "{text}")
     }
 }
@@ -70,7 +81,9 @@ fn as_text(line: &str) -> String {
         match character {
             // A control sequence ends with the first character in the range `@` to `~` (ECMA-48,
             // 5.4).
-            ESCAPE if characters.next_if_eq(&'[').is_some() => drop(characters.find(|next| *next >= '@')),
+            ESCAPE if characters.next_if_eq(&'[').is_some() => {
+                drop(characters.find(|next| *next >= '@'))
+            }
             '\r' | '\n' => {}
             '\t' | ' '..='~' => text.push(character),
             other => text.push_str(&plain(other.encode_utf8(&mut [0; 4]))),
@@ -85,13 +98,26 @@ mod tests {
 
     #[test]
     fn colours_go_and_no_control_character_reaches_the_terminal() {
-        let mut lines = PlainLines { out: Vec::new(), line: Vec::new() };
-        for part in "[\x1b[0;32m OK \x1b[0m] Grüße\r\n\n\x1b]0;title\x07\u{9b}2J".as_bytes().chunks(3) {
+        let mut lines = PlainLines {
+            out: Vec::new(),
+            line: Vec::new(),
+        };
+        for part in "[\x1b[0;32m OK \x1b[0m] Grüße\r\n\n\x1b]0;title\x07\u{9b}2J"
+            .as_bytes()
+            .chunks(3)
+        {
             lines.write_all(part).unwrap();
         }
         lines.end_line().unwrap();
         let text = String::from_utf8(lines.out).unwrap();
-        assert!(text.starts_with("[ OK ] Grüße\n\n") && text.contains("title"), "{text}");
-        assert!(text.chars().all(|character| character == '\n' || !character.is_control()), "{text:?}");
+        assert!(
+            text.starts_with("[ OK ] Grüße\n\n") && text.contains("title"),
+            "{text}"
+        );
+        assert!(
+            text.chars()
+                .all(|character| character == '\n' || !character.is_control()),
+            "{text:?}"
+        );
     }
 }

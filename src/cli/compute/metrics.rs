@@ -5,14 +5,16 @@ use clap::Args;
 use engine_protocol::format_bytes;
 
 use super::{NameArguments, WithItems, format_time, print_name_value_rows, resource_path};
-use crate::requests::{Received, get};
 use crate::client::named;
 use crate::print::plain;
+use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
 const HISTORY_TABLE: Table<ServerFigures, 8> = Table {
-    headings: ["TIME", "CPU", "MEMORY", "DISK", "RECEIVED", "SENT", "PHONES", "CALLS"],
+    headings: [
+        "TIME", "CPU", "MEMORY", "DISK", "RECEIVED", "SENT", "PHONES", "CALLS",
+    ],
     row: |metrics| {
         [
             Some(format_time(&metrics.at)),
@@ -32,10 +34,20 @@ const HISTORY_TABLE: Table<ServerFigures, 8> = Table {
 const PROCESS_TABLE: Table<HostProcess, 5> = Table {
     headings: ["PID", "CPU", "MEMORY", "SERVER", "PROCESS"],
     row: |process| {
-        let server = process.server.as_ref().map(|server| plain(&server.name)).unwrap_or_default();
+        let server = process
+            .server
+            .as_ref()
+            .map(|server| plain(&server.name))
+            .unwrap_or_default();
         let cpu = format_percent(process.cpu_percent);
         let memory = format_bytes(process.memory_bytes);
-        [process.id.to_string(), cpu, memory, server, plain(&process.name)]
+        [
+            process.id.to_string(),
+            cpu,
+            memory,
+            server,
+            plain(&process.name),
+        ]
     },
     empty: "the processes are unknown: they come from the host's engine service",
 };
@@ -64,7 +76,13 @@ pub struct OfHost {
     pub(super) host: Host,
 }
 
-pub(super) fn history(History { server, step, format }: &History) -> Result<(), Failure> {
+pub(super) fn history(
+    History {
+        server,
+        step,
+        format,
+    }: &History,
+) -> Result<(), Failure> {
     let path = format!("{}/history?step={step}", resource_path("vps", &server.name));
     let history: WithItems<ServerFigures, ServerHistory> = get(&server.host, &path)?;
     if !history.rest.complete {
@@ -89,14 +107,27 @@ pub fn load(OfHost { name, format, host }: &OfHost) -> Result<(), Failure> {
 
 fn print_load(load: &HostLoad) {
     let memory = load.memory_used_bytes.zip(load.memory_bytes);
-    let averages =
-        load.load_average.map(|averages| averages.map(|average| format!("{average:.2}")).join(" "));
+    let averages = load
+        .load_average
+        .map(|averages| averages.map(|average| format!("{average:.2}")).join(" "));
     print_name_value_rows(&[
-        ("stale since", load.stale_since.as_ref().map(format_time).unwrap_or_default()),
-        ("processors", or_unknown(load.processors.map(|count| count.to_string()))),
+        (
+            "stale since",
+            load.stale_since
+                .as_ref()
+                .map(format_time)
+                .unwrap_or_default(),
+        ),
+        (
+            "processors",
+            or_unknown(load.processors.map(|count| count.to_string())),
+        ),
         ("in use", or_unknown(load.cpu_percent.map(format_percent))),
         ("load average", or_unknown(averages)),
-        ("memory", or_unknown(memory.map(|(used, all)| [used, all].map(format_bytes).join(" of ")))),
+        (
+            "memory",
+            or_unknown(memory.map(|(used, all)| [used, all].map(format_bytes).join(" of "))),
+        ),
     ]);
     println!("");
     PROCESS_TABLE.print_text(&load.processes);

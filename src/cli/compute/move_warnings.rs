@@ -8,8 +8,8 @@ use api_types::compute::{Follows, MoveWarningCode, PostServer, Server, ServerNet
 
 use super::resource_path;
 use super::snapshots::confirm;
-use crate::requests::get;
 use crate::print::plain;
+use crate::requests::get;
 use crate::table::all_pages;
 use crate::{Failure, Host};
 
@@ -28,17 +28,29 @@ pub(super) fn confirm_host(host: &Host, of: &str) -> Result<(), Failure> {
 /// Warns and asks before a server is created. If no host is named, the cluster chooses the host of
 /// the server's network.
 pub(super) fn confirm_new(host: &Host, form: &PostServer) -> Result<(), Failure> {
-    let Some(chosen) = &form.host else { return Ok(()) };
+    let Some(chosen) = &form.host else {
+        return Ok(());
+    };
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").unwrap_or_default();
     let is_meant = |network: &&ServerNetwork| {
-        form.network.as_ref().map_or(networks.len() == 1, |name| name.eq_ignore_ascii_case(&network.name))
+        form.network.as_ref().map_or(networks.len() == 1, |name| {
+            name.eq_ignore_ascii_case(&network.name)
+        })
     };
-    let Some(ServerNetwork { name, follows: Follows::No, routed: false, .. }) = networks.iter().find(is_meant)
+    let Some(ServerNetwork {
+        name,
+        follows: Follows::No,
+        routed: false,
+        ..
+    }) = networks.iter().find(is_meant)
     else {
         return Ok(());
     };
     let all: Vec<Server> = all_pages(host, "/vps", "").unwrap_or_default();
-    let Some(other) = all.iter().find(|server| server.network.as_ref() == Some(name) && !is_on(server, chosen)) else {
+    let Some(other) = all
+        .iter()
+        .find(|server| server.network.as_ref() == Some(name) && !is_on(server, chosen))
+    else {
         return Ok(());
     };
     let [name, server, there] = [name, &other.name, &other.host.name].map(|text| plain(text));
@@ -58,10 +70,20 @@ fn warn<'a>(servers: impl Iterator<Item = &'a Server>) -> Result<(), Failure> {
     let mut said = BTreeSet::new();
     let mut cuts_off = false;
     let warnings = servers.flat_map(|server| &server.move_warnings);
-    for warning in warnings.filter(|move_warning| said.insert((move_warning.code.as_str(), &move_warning.network))) {
+    for warning in warnings
+        .filter(|move_warning| said.insert((move_warning.code.as_str(), &move_warning.network)))
+    {
         let is_note = warning.code == MoveWarningCode::NatChanges;
-        eprintln!("{}: {}", if is_note { "note" } else { "attention" }, plain(&warning.detail));
+        eprintln!(
+            "{}: {}",
+            if is_note { "note" } else { "attention" },
+            plain(&warning.detail)
+        );
         cuts_off |= !is_note;
     }
-    if cuts_off { confirm("This can cut a server off.") } else { Ok(()) }
+    if cuts_off {
+        confirm("This can cut a server off.")
+    } else {
+        Ok(())
+    }
 }

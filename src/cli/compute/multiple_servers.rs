@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use clap::Args;
 
-use super::tasks::Wait;
 use super::server::ServerWaitArguments;
+use super::tasks::Wait;
 use super::{NameArguments, resource_path};
 use crate::client::named;
 use crate::print::plain;
@@ -25,10 +25,19 @@ pub struct ServerListArguments {
 impl ServerListArguments {
     /// Runs `act` for each server. With several names, the JSON is a list of their results, and the
     /// exit code is that of the first failure.
-    pub(super) fn each(&self, act: impl Fn(&ServerWaitArguments) -> Result<(), Failure>) -> Result<(), Failure> {
+    pub(super) fn each(
+        &self,
+        act: impl Fn(&ServerWaitArguments) -> Result<(), Failure>,
+    ) -> Result<(), Failure> {
         let act_on = |name: &String| {
-            let server = NameArguments { name: name.clone(), host: self.host.clone() };
-            act(&ServerWaitArguments { server, wait: self.wait })
+            let server = NameArguments {
+                name: name.clone(),
+                host: self.host.clone(),
+            };
+            act(&ServerWaitArguments {
+                server,
+                wait: self.wait,
+            })
         };
         if let [name] = self.names.as_slice() {
             return act_on(name);
@@ -37,10 +46,17 @@ impl ServerListArguments {
         let mut seen = BTreeSet::new();
         let mut failed = Vec::new();
         let mut code = None;
-        for name in self.names.iter().filter(|name| seen.insert(name.to_lowercase())) {
+        for name in self
+            .names
+            .iter()
+            .filter(|name| seen.insert(name.to_lowercase()))
+        {
             let failure = act_on(name).err();
             output::set("name", name);
-            output::set("error", &failure.as_ref().map(|failure| format!("{failure:#}")));
+            output::set(
+                "error",
+                &failure.as_ref().map(|failure| format!("{failure:#}")),
+            );
             output::print_result_as_item();
             if let Some(failure) = failure {
                 eprintln!("palisade: {}: {failure:#}", plain(name));
@@ -49,7 +65,12 @@ impl ServerListArguments {
             }
         }
         let Some(code) = code else { return Ok(()) };
-        eprintln!("palisade: failed for {} of {}: {}", failed.len(), seen.len(), failed.join(" "));
+        eprintln!(
+            "palisade: failed for {} of {}: {}",
+            failed.len(),
+            seen.len(),
+            failed.join(" ")
+        );
         Err(Failure::Command(code))
     }
 

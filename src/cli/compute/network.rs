@@ -1,14 +1,15 @@
 //! `palisade network`: the ranges from which servers get their addresses.
 
 use api_types::compute::{
-    Encrypt, Fence, Follows, PatchTunnels, PatchServerNetwork, PostServerNetwork, Tunnel, Tunnels, ServerNetwork,
+    Encrypt, Fence, Follows, PatchServerNetwork, PatchTunnels, PostServerNetwork, ServerNetwork,
+    Tunnel, Tunnels,
 };
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::ReachRule;
 
 use super::{List, NameArguments, is_on, resource_path, submit, submit_empty, text_or_empty, word};
-use crate::requests::{Received, get};
 use crate::print::plain;
+use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format, Host, output};
 
@@ -43,7 +44,10 @@ const TABLE: Table<ServerNetwork, 16> = Table {
             if network.decoys { "on" } else { "off" }.to_owned(),
             if network.nat { "on" } else { "off" }.to_owned(),
             plain(&network.dns.join(",")),
-            network.vlan.map(|vlan| vlan.to_string()).unwrap_or_default(),
+            network
+                .vlan
+                .map(|vlan| vlan.to_string())
+                .unwrap_or_default(),
             text_or_empty(network.give.as_ref()),
             plain(&network.open_to.join(",")),
             plain(&network.offered_to.join(",")),
@@ -58,7 +62,11 @@ const TUNNEL_TABLE: Table<Tunnel, 3> = Table {
     headings: ["BETWEEN", "STATE", "DETAIL"],
     row: |tunnel| {
         let names = Vec::from_iter(tunnel.hosts.iter().map(|host| host.name.as_str()));
-        [plain(&names.join(" and ")), plain(tunnel.state.as_str()), text_or_empty(tunnel.detail.as_ref())]
+        [
+            plain(&names.join(" and ")),
+            plain(tunnel.state.as_str()),
+            text_or_empty(tunnel.detail.as_ref()),
+        ]
     },
     empty: "no tunnels; they come with a second host and a network of the cluster's own",
 };
@@ -205,7 +213,13 @@ impl Policy {
 
 /// A list option without its empty entries, so that '' is an empty list.
 fn without_empty(typed: Option<&Vec<String>>) -> Option<Vec<String>> {
-    typed.map(|typed| typed.iter().filter(|entry| !entry.is_empty()).cloned().collect())
+    typed.map(|typed| {
+        typed
+            .iter()
+            .filter(|entry| !entry.is_empty())
+            .cloned()
+            .collect()
+    })
 }
 
 pub fn run(command: &Command) -> Result<(), Failure> {
@@ -215,7 +229,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             let networks = all_pages(host, "/networks", "")?;
             TABLE.print(&networks, *format);
             if *format == Format::Text {
-                for network in networks.iter() { print_troubles(network); }
+                for network in networks.iter() {
+                    print_troubles(network);
+                }
             }
         }
         Command::Show(NameArguments { name, host }) => {
@@ -244,16 +260,30 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             };
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("changed the network {name}");
-            if (span.is_some() || policy.on_move.is_some()) && let Some(network) = &find_network(host, name) {
-print_following(network);
+            if (span.is_some() || policy.on_move.is_some())
+                && let Some(network) = &find_network(host, name)
+            {
+                print_following(network);
             }
-            if form.reaches.is_some() && let Some(network) = &find_network(host, name) {
-print_reach(network); }
-            if fence.is_some() && let Some(network) = &find_network(host, name) {
-print_fence(network); }
+            if form.reaches.is_some()
+                && let Some(network) = &find_network(host, name)
+            {
+                print_reach(network);
+            }
+            if fence.is_some()
+                && let Some(network) = &find_network(host, name)
+            {
+                print_fence(network);
+            }
         }
-        Command::Decoys { network: NameArguments { name, host }, state } => {
-            let form = PatchServerNetwork { decoys: Some(state == "on"), ..PatchServerNetwork::default() };
+        Command::Decoys {
+            network: NameArguments { name, host },
+            state,
+        } => {
+            let form = PatchServerNetwork {
+                decoys: Some(state == "on"),
+                ..PatchServerNetwork::default()
+            };
             submit(host, "PATCH", &resource_path("networks", name), &form)?;
             println!("the decoys of {name} are {state}");
         }
@@ -261,8 +291,18 @@ print_fence(network); }
             submit_empty(host, "DELETE", &resource_path("networks", name))?;
             println!("removed the network {name}");
         }
-        Command::Tunnels { encrypt, rotate, list } => {
-            tunnels(&PatchTunnels { encrypt: word(encrypt), rotate: *rotate }, list)?;
+        Command::Tunnels {
+            encrypt,
+            rotate,
+            list,
+        } => {
+            tunnels(
+                &PatchTunnels {
+                    encrypt: word(encrypt),
+                    rotate: *rotate,
+                },
+                list,
+            )?;
         }
     }
     Ok(())
@@ -272,7 +312,9 @@ fn tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Fail
     if *form != PatchTunnels::default() {
         submit(host, "PATCH", "/tunnels", form)?;
         if *format == Format::Text {
-            println!("the hosts follow within seconds; `palisade network tunnels` shows what they see");
+            println!(
+                "the hosts follow within seconds; `palisade network tunnels` shows what they see"
+            );
             return Ok(());
         }
     }
@@ -280,7 +322,12 @@ fn tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Fail
         output::indented(&get::<Received<Tunnels>>(host, "/tunnels")?);
         return Ok(());
     }
-    let Tunnels { encrypt, tunnels, keys, generation } = get(host, "/tunnels")?;
+    let Tunnels {
+        encrypt,
+        tunnels,
+        keys,
+        generation,
+    } = get(host, "/tunnels")?;
     TUNNEL_TABLE.print_text(&tunnels);
     match encrypt {
         Encrypt::Public => println!("tunnels over public addresses are to be encrypted"),
@@ -289,8 +336,16 @@ fn tunnels(form: &PatchTunnels, List { format, host }: &List) -> Result<(), Fail
         Encrypt::Other(_) => {}
     }
     for key in keys {
-        let waits = if key.generation < generation { ", and is to get new ones" } else { "" };
-        println!("{} has its keys since {}{waits}", plain(&key.host.name), plain(&key.since.0));
+        let waits = if key.generation < generation {
+            ", and is to get new ones"
+        } else {
+            ""
+        };
+        println!(
+            "{} has its keys since {}{waits}",
+            plain(&key.host.name),
+            plain(&key.since.0)
+        );
     }
     Ok(())
 }
@@ -309,7 +364,14 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         routed,
         policy,
     } = arguments;
-    let PatchServerNetwork { give, open_to, offered_to, reaches_console, on_move, .. } = policy.form();
+    let PatchServerNetwork {
+        give,
+        open_to,
+        offered_to,
+        reaches_console,
+        on_move,
+        ..
+    } = policy.form();
     let form = PostServerNetwork {
         name: name.clone(),
         range: range.clone(),
@@ -334,10 +396,15 @@ fn add(arguments: &Add) -> Result<(), Failure> {
         output::set("network", added);
         let bridge = plain(&added.bridge);
         if added.own == Some(true) {
-            println!("each host makes the bridge {bridge} and is the gateway {}", plain(&added.gateway));
+            println!(
+                "each host makes the bridge {bridge} and is the gateway {}",
+                plain(&added.gateway)
+            );
         }
         if *nat && !added.nat {
-            println!("it gets no NAT: the bridge {bridge} is yours, so that is the work of its router");
+            println!(
+                "it gets no NAT: the bridge {bridge} is yours, so that is the work of its router"
+            );
         }
         if added.nat {
             print_reach(added);
@@ -352,7 +419,9 @@ fn add(arguments: &Add) -> Result<(), Failure> {
 /// without being allowed to list them.
 fn find_network(host: &Host, name: &str) -> Option<ServerNetwork> {
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "").ok()?;
-    networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name))
+    networks
+        .into_iter()
+        .find(|network| network.name.eq_ignore_ascii_case(name))
 }
 
 /// The whole new list of `--reach` entries, as the API expects it; `None` if no change is
@@ -366,10 +435,16 @@ fn changed_reaches(
     if opened.is_empty() && closed.is_empty() {
         return Ok(None);
     }
-    let unknown =
-        || Failure::Usage(format!("there is no network {}; see `palisade network list`", plain(name)));
+    let unknown = || {
+        Failure::Usage(format!(
+            "there is no network {}; see `palisade network list`",
+            plain(name)
+        ))
+    };
     let networks: Vec<ServerNetwork> = all_pages(host, "/networks", "")?;
-    let network = networks.into_iter().find(|network| network.name.eq_ignore_ascii_case(name));
+    let network = networks
+        .into_iter()
+        .find(|network| network.name.eq_ignore_ascii_case(name));
     let mut reaches = network.ok_or_else(unknown)?.reaches;
     for opening in closed.iter().map(ReachRule::to_string) {
         if !reaches.contains(&opening) {
@@ -385,7 +460,11 @@ fn changed_reaches(
 
 fn print_reach(network: &ServerNetwork) {
     let name = plain(&network.name);
-    let closed = if network.nat { "the hosts and private networks" } else { "the hosts" };
+    let closed = if network.nat {
+        "the hosts and private networks"
+    } else {
+        "the hosts"
+    };
     if network.reaches.is_empty() {
         println!(
             "{closed} are closed to its servers; `palisade network set {name} --reach ADDRESS` opens one"
@@ -401,7 +480,10 @@ fn print_reach(network: &ServerNetwork) {
 fn print_following(network: &ServerNetwork) {
     let name = plain(&network.name);
     if let Some(hook) = &network.on_move {
-        println!("an address follows its server once the hook {} has succeeded on its new host", plain(hook));
+        println!(
+            "an address follows its server once the hook {} has succeeded on its new host",
+            plain(hook)
+        );
     } else if network.routed {
         println!(
             "an address follows its server if BIRD or FRR announces the kernel's table 7100 on each host"
@@ -411,8 +493,11 @@ fn print_following(network: &ServerNetwork) {
             "it spans the hosts by tunnels on the UDP ports 4787 to 4789; see `palisade network tunnels`"
         );
     } else if network.follows == Follows::No {
-        let when =
-            if network.own == Some(true) { "to join the hosts" } else { "if the hosts share a switch" };
+        let when = if network.own == Some(true) {
+            "to join the hosts"
+        } else {
+            "if the hosts share a switch"
+        };
         println!(
             "its addresses do not follow their servers; {when}, run `palisade network set {name} --span on`"
         );
@@ -423,13 +508,19 @@ fn print_fence(network: &ServerNetwork) {
     if network.fence == Fence::Gateway {
         println!("a replicated server stays on the network while its host hears the gateway");
     } else if network.fence == Fence::Majority {
-        let why = if network.single_gateway { "" } else { "it has no single gateway, so " };
+        let why = if network.single_gateway {
+            ""
+        } else {
+            "it has no single gateway, so "
+        };
         println!(
             "{why}a replicated server leaves the network when its host loses the majority and its standbys"
         );
     }
-    for (reached, words) in [(Some(true), "the gateway answers at"), (None, "not known whether phones reach")]
-    {
+    for (reached, words) in [
+        (Some(true), "the gateway answers at"),
+        (None, "not known whether phones reach"),
+    ] {
         let paths = network.paths.iter().filter(|path| path.reached == reached);
         let hosts = Vec::from_iter(paths.map(|path| path.host.name.as_str()));
         if !hosts.is_empty() {
@@ -439,25 +530,51 @@ fn print_fence(network: &ServerNetwork) {
 }
 
 fn print_troubles(network: &ServerNetwork) {
-    for error in &network.hook_errors { println!("{}", plain(error)); }
-    let reason = network.on_move.as_ref().map_or("a BGP session".to_owned(), |hook| format!("the hook {hook}"));
-    for host in &network.not_routing {
-        println!("{}", plain(&format!("host {} lacks {reason} for the network {}", host.name, network.name)));
+    for error in &network.hook_errors {
+        println!("{}", plain(error));
     }
-    for missing in &network.bridge_missing { println!("{}", plain(&missing.detail)); }
+    let reason = network
+        .on_move
+        .as_ref()
+        .map_or("a BGP session".to_owned(), |hook| {
+            format!("the hook {hook}")
+        });
+    for host in &network.not_routing {
+        println!(
+            "{}",
+            plain(&format!(
+                "host {} lacks {reason} for the network {}",
+                host.name, network.name
+            ))
+        );
+    }
+    for missing in &network.bridge_missing {
+        println!("{}", plain(&missing.detail));
+    }
     let name = &network.name;
     let cable = format!("check the cable at its bridge {}", network.bridge);
     for host in &network.without_uplink {
         let path = network.paths.iter().find(|path| path.host == *host);
         let advice = path.and_then(|path| path.detail.as_ref()).unwrap_or(&cable);
-        println!("{}", plain(&format!("host {} does not reach the network {name}; {advice}", host.name)));
+        println!(
+            "{}",
+            plain(&format!(
+                "host {} does not reach the network {name}; {advice}",
+                host.name
+            ))
+        );
     }
     let is_lost = |host| network.without_uplink.contains(host);
     for path in network.paths.iter().filter(|path| !is_lost(&path.host)) {
         for peer in path.unheard.iter().filter(|peer| !is_lost(peer)) {
             let host = &path.host.name;
             let peer = &peer.name;
-            println!("{}", plain(&format!("host {host} does not hear {peer} on the network {name}")));
+            println!(
+                "{}",
+                plain(&format!(
+                    "host {host} does not hear {peer} on the network {name}"
+                ))
+            );
         }
     }
 }

@@ -12,9 +12,22 @@ use crate::table::Table;
 use crate::when::{Period, exact};
 
 const TABLE: Table<Outage, 8> = Table {
-    headings: ["SERVER", "CUSTOMER", "FROM", "DOWN FOR", "CAUSE", "WRITES LOST", "CALLS CUT", "PHONES BACK"],
+    headings: [
+        "SERVER",
+        "CUSTOMER",
+        "FROM",
+        "DOWN FOR",
+        "CAUSE",
+        "WRITES LOST",
+        "CALLS CUT",
+        "PHONES BACK",
+    ],
     row: |outage| {
-        let lasts = if outage.until.is_none() { " so far" } else { "" };
+        let lasts = if outage.until.is_none() {
+            " so far"
+        } else {
+            ""
+        };
         let planned = if outage.planned { " (planned)" } else { "" };
         [
             plain(&outage.server),
@@ -23,7 +36,10 @@ const TABLE: Table<Outage, 8> = Table {
             format!("{}{lasts}", format_seconds(outage.seconds)),
             format!("{}{planned}", underscores_to_spaces(&outage.cause)),
             outage.lost_seconds.map(format_seconds).unwrap_or_default(),
-            outage.calls_cut.map(|calls| calls.to_string()).unwrap_or_default(),
+            outage
+                .calls_cut
+                .map(|calls| calls.to_string())
+                .unwrap_or_default(),
             outage
                 .phones_back
                 .zip(outage.phones)
@@ -48,11 +64,27 @@ pub struct Arguments {
     list: List,
 }
 
-pub fn run(Arguments { of, customer, period, list }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        of,
+        customer,
+        period,
+        list,
+    }: &Arguments,
+) -> Result<(), Failure> {
     period.check()?;
     let [since, until] = [period.since, period.until].map(|time| time.map(exact));
-    let wanted = [("vps", of), ("partition", customer), ("since", &since), ("until", &until)];
+    let wanted = [
+        ("vps", of),
+        ("partition", customer),
+        ("since", &since),
+        ("until", &until),
+    ];
     let query = query_string(&wanted.map(|(name, value)| (name, value.as_deref())));
     let separator = if query.is_empty() { "" } else { "&" };
-    TABLE.print_lists(&list.host, &[format!("/outages?{query}{separator}")], list.format)
+    TABLE.print_lists(
+        &list.host,
+        &[format!("/outages?{query}{separator}")],
+        list.format,
+    )
 }

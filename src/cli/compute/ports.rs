@@ -1,14 +1,14 @@
 //! `palisade server ports`: who may reach which port of a server, and who has done so.
 
 use api_types::compute::{
-    OtherPorts, PatchServerPorts, PortVisitors, VisitedPort, Server, ServerPortRule, ServerPortVisits, ServerPorts,
-    WantedState,
+    OtherPorts, PatchServerPorts, PortVisitors, Server, ServerPortRule, ServerPortVisits,
+    ServerPorts, VisitedPort, WantedState,
 };
 use clap::{ArgGroup, Args};
 
-use super::{NameArguments, format_seconds, resource_path, display, submit};
-use crate::requests::{Received, get};
+use super::{NameArguments, display, format_seconds, resource_path, submit};
 use crate::print::plain;
+use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Host, output};
 
@@ -18,7 +18,11 @@ const MAX_NAMED: usize = 3;
 const RULES: Table<ServerPortRule, 2> = Table {
     headings: ["PORTS", "OPEN TO"],
     row: |rule| {
-        let from = if rule.from.is_empty() { "(closed)".to_owned() } else { rule.from.join(", ") };
+        let from = if rule.from.is_empty() {
+            "(closed)".to_owned()
+        } else {
+            rule.from.join(", ")
+        };
         [plain(&rule.ports), plain(&from)]
     },
     empty: "",
@@ -26,7 +30,13 @@ const RULES: Table<ServerPortRule, 2> = Table {
 
 const VISITS: Table<VisitedPort, 3> = Table {
     headings: ["PORT", "ANSWERED", "REFUSED"],
-    row: |port| [plain(&port.port), visitors_cell(&port.answered), visitors_cell(&port.refused)],
+    row: |port| {
+        [
+            plain(&port.port),
+            visitors_cell(&port.answered),
+            visitors_cell(&port.refused),
+        ]
+    },
     empty: "",
 };
 
@@ -46,7 +56,12 @@ pub struct Arguments {
     /// Networks such as 198.51.100.0/24, addresses, or `phones` for those from which a phone of
     /// this server is registered. `phones` does not admit an office whose first phone is still to
     /// be provisioned [default: everybody]
-    #[arg(long, value_name = "SOURCES", value_delimiter = ',', requires = "named")]
+    #[arg(
+        long,
+        value_name = "SOURCES",
+        value_delimiter = ',',
+        requires = "named"
+    )]
     from: Option<Vec<String>>,
     /// Remove the rules of these ports, so that --open-others or --close-others applies to them
     #[arg(long, value_name = "PORTS", value_delimiter = ',')]
@@ -102,18 +117,29 @@ fn show(host: &Host, name: &str) -> Result<(), Failure> {
     println!("");
     match &ports.visits {
         Some(visits) => print_visits(name, visits),
-        None => println!("who has reached its ports is unknown: it does not run, or its host does not say"),
+        None => println!(
+            "who has reached its ports is unknown: it does not run, or its host does not say"
+        ),
     }
     Ok(())
 }
 
 fn print_rules(rules: &[ServerPortRule], others: &OtherPorts) {
-    let from = if *others == OtherPorts::Closed { Vec::new() } else { vec!["everybody".to_owned()] };
+    let from = if *others == OtherPorts::Closed {
+        Vec::new()
+    } else {
+        vec!["everybody".to_owned()]
+    };
     let ports = if rules.is_empty() { "all" } else { "others" };
     let mut rows = rules.to_vec();
-    rows.push(ServerPortRule { ports: ports.to_owned(), from });
+    rows.push(ServerPortRule {
+        ports: ports.to_owned(),
+        from,
+    });
     RULES.print_text(&rows);
-    println!("SIP, RTP, ICMP, answers to its own connections and what its certificate needs always pass");
+    println!(
+        "SIP, RTP, ICMP, answers to its own connections and what its certificate needs always pass"
+    );
 }
 
 fn print_visits(name: &str, visits: &ServerPortVisits) {
@@ -137,7 +163,11 @@ fn print_visits(name: &str, visits: &ServerPortVisits) {
 
 fn visitors_cell(visitors: &PortVisitors) -> String {
     let named = Vec::from_iter(visitors.latest.iter().take(MAX_NAMED).map(|visitor| {
-        format!("{} ({} ago)", plain(&visitor.address), format_seconds(visitor.seconds_ago.into()))
+        format!(
+            "{} ({} ago)",
+            plain(&visitor.address),
+            format_seconds(visitor.seconds_ago.into())
+        )
     }));
     match visitors.count.saturating_sub(named.len()) {
         0 => named.join(", "),
@@ -147,9 +177,19 @@ fn visitors_cell(visitors: &PortVisitors) -> String {
 
 /// The ports at which the server answers everybody, with the command that closes them.
 fn exposed_text(name: &str, visits: &ServerPortVisits) -> Option<String> {
-    let ports = Vec::from_iter(visits.ports.iter().filter(|port| port.exposed).map(|port| plain(&port.port)));
+    let ports = Vec::from_iter(
+        visits
+            .ports
+            .iter()
+            .filter(|port| port.exposed)
+            .map(|port| plain(&port.port)),
+    );
     (!ports.is_empty()).then(|| {
-        let command = format!("palisade server ports {} --close {}", plain(name), ports.join(","));
+        let command = format!(
+            "palisade server ports {} --close {}",
+            plain(name),
+            ports.join(",")
+        );
         format!("{}; to close: {command}", ports.join(", "))
     })
 }
@@ -160,11 +200,16 @@ pub(super) fn visits_of(host: &Host, server: &Server) -> Option<ServerPortVisits
 }
 
 /// The rows of `server show`.
-pub(super) fn rows(server: &Server, visits: Option<&ServerPortVisits>) -> Vec<(&'static str, String)> {
-    let mut parts = Vec::from_iter(server.ports.rules.iter().map(|rule| match rule.from.as_slice() {
-        [] => format!("{} closed", plain(&rule.ports)),
-        from => format!("{} open to {}", plain(&rule.ports), plain(&from.join(", "))),
-    }));
+pub(super) fn rows(
+    server: &Server,
+    visits: Option<&ServerPortVisits>,
+) -> Vec<(&'static str, String)> {
+    let mut parts = Vec::from_iter(server.ports.rules.iter().map(
+        |rule| match rule.from.as_slice() {
+            [] => format!("{} closed", plain(&rule.ports)),
+            from => format!("{} open to {}", plain(&rule.ports), plain(&from.join(", "))),
+        },
+    ));
     let rest = if parts.is_empty() { "all" } else { "others" };
     match server.ports.others {
         OtherPorts::Closed => parts.push(format!("{rest} closed, except for calls")),
@@ -175,13 +220,18 @@ pub(super) fn rows(server: &Server, visits: Option<&ServerPortVisits>) -> Vec<(&
         OtherPorts::Other(_) => {}
     }
     let exposed = visits.and_then(|visits| exposed_text(&server.name, visits));
-    vec![("ports", parts.join("; ")), ("anyone reaches", exposed.unwrap_or_default())]
+    vec![
+        ("ports", parts.join("; ")),
+        ("anyone reaches", exposed.unwrap_or_default()),
+    ]
 }
 
 /// Warns that a new server has no open port, before its owner looks for the fault elsewhere.
 pub(super) fn print_if_all_closed(server: &Server) {
     if server.ports.others == OtherPorts::Closed && server.ports.rules.is_empty() {
         let name = plain(&server.name);
-        println!("only calls reach it; for SSH: palisade server ports {name} --open 22 --from NETWORK");
+        println!(
+            "only calls reach it; for SSH: palisade server ports {name} --open 22 --from NETWORK"
+        );
     }
 }

@@ -14,14 +14,23 @@ pub(super) fn start(target: &ServerWaitArguments) -> Result<(), Failure> {
 }
 
 /// Stops a server. This creates a task only if the stop waits for calls to end.
-pub(super) fn stop(target: &ServerWaitArguments, grace: Option<u32>, idle: WhenIdle) -> Result<(), Failure> {
-    let form =
-        PostServerStop { grace_seconds: grace, when_idle: idle.when_idle, deadline_seconds: idle.deadline };
+pub(super) fn stop(
+    target: &ServerWaitArguments,
+    grace: Option<u32>,
+    idle: WhenIdle,
+) -> Result<(), Failure> {
+    let form = PostServerStop {
+        grace_seconds: grace,
+        when_idle: idle.when_idle,
+        deadline_seconds: idle.deadline,
+    };
     let answer: StartedTask = send(&target.server.host, "POST", &target.path("stop"), &form)?;
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "stop");
     }
-    let Some(task) = target.wait.wait_for_task(&target.server.host, &answer)? else { return Ok(()) };
+    let Some(task) = target.wait.wait_for_task(&target.server.host, &answer)? else {
+        return Ok(());
+    };
     wait_for_start_or_stop(target, "stop")?;
     idle::print_outcome(&task);
     Ok(())
@@ -34,14 +43,19 @@ pub(super) fn restart(target: &ServerWaitArguments, idle: IdleArguments) -> Resu
     if answer.task.is_none() {
         return wait_for_start_or_stop(target, "start");
     }
-    let Some(task) = target.wait.wait_for_task(host, &answer)? else { return Ok(()) };
+    let Some(task) = target.wait.wait_for_task(host, &answer)? else {
+        return Ok(());
+    };
     display::wait_and_print_location(host, &task)?;
     idle::print_outcome(&task);
     Ok(())
 }
 
 fn wait_for_start_or_stop(
-    ServerWaitArguments { server: NameArguments { name, host }, wait }: &ServerWaitArguments,
+    ServerWaitArguments {
+        server: NameArguments { name, host },
+        wait,
+    }: &ServerWaitArguments,
     verb: &str,
 ) -> Result<(), Failure> {
     if wait.no_wait {

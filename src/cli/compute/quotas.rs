@@ -2,29 +2,36 @@
 //! can give.
 
 use api_types::compute::{
-    Amounts, ClusterCapacity, HostCapacity, CustomerLimits, CustomerQuotas, CustomerState, PatchCustomer,
-    PutCapacity,
+    Amounts, ClusterCapacity, CustomerLimits, CustomerQuotas, CustomerState, HostCapacity,
+    PatchCustomer, PutCapacity,
 };
 use clap::{Args, Subcommand};
 use engine_protocol::format_bytes;
 
 use super::{Amount, format_optional_bytes, resource_path, submit};
-use crate::requests::{Received, get};
 use crate::print::plain;
+use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
-const QUOTA_TABLE: Table<[String; 3], 3> =
-    Table { headings: ["RESOURCE", "USED", "QUOTA"], row: Clone::clone, empty: "" };
+const QUOTA_TABLE: Table<[String; 3], 3> = Table {
+    headings: ["RESOURCE", "USED", "QUOTA"],
+    row: Clone::clone,
+    empty: "",
+};
 
 const HOST_TABLE: Table<HostCapacity, 6> = Table {
     headings: ["HOST", "SERVERS", "PROCESSORS", "MEMORY", "BOOKED", "LEFT"],
     row: |row| {
-        let left = row.bookable_memory_bytes.map(|bookable| bookable.saturating_sub(row.booked_memory_bytes));
+        let left = row
+            .bookable_memory_bytes
+            .map(|bookable| bookable.saturating_sub(row.booked_memory_bytes));
         [
             plain(&row.host.name),
             row.servers.to_string(),
-            row.processors.map(|count| count.to_string()).unwrap_or_default(),
+            row.processors
+                .map(|count| count.to_string())
+                .unwrap_or_default(),
             row.memory_bytes.map_or("unknown".to_owned(), format_bytes),
             format_bytes(row.booked_memory_bytes),
             format_optional_bytes(left),
@@ -46,7 +53,8 @@ pub struct Quotas {
     /// The CPUs of all servers together. A new server without --cpus then gets 1
     #[arg(long, value_name = "N", value_parser = Amount::<f64>::number)]
     cpus: Option<Amount<f64>>,
-    /// The disks and snapshots of all servers together, such as 200G. A new server without --disk gets 10G
+    /// The disks and snapshots of all servers together, such as 200G. A new server without --disk
+    /// gets 10G
     #[arg(long, value_name = "SIZE", value_parser = Amount::size)]
     disk: Option<Amount<u64>>,
     /// The maximum number of IP addresses of all servers together
@@ -97,8 +105,9 @@ impl Quotas {
     /// The request for the quotas that are given.
     pub(super) fn form(&self) -> Result<PatchCustomer, Failure> {
         let given = |amount: Option<Amount<u64>>| amount.map(|Amount(amount)| amount);
-        if let Some(Amount(Some(cpus))) =
-            self.cpus.filter(|cpus| cpus.0.is_some_and(|cpus| !cpus.is_finite()))
+        if let Some(Amount(Some(cpus))) = self
+            .cpus
+            .filter(|cpus| cpus.0.is_some_and(|cpus| !cpus.is_finite()))
         {
             return Err(Failure::Usage(format!(
                 "'{cpus}' is no number of processors; use one such as 8 or 1.5"
@@ -133,7 +142,12 @@ pub fn show(host: &Host, customer: &str, format: Format) -> Result<(), Failure> 
 fn print_customer(customer: &CustomerQuotas) {
     super::customers::print_description(customer);
     QUOTA_TABLE.print_text(&quota_rows(customer));
-    let CustomerLimits { processes, swap_bytes, io_mbps, bandwidth_mbps } = customer.limits;
+    let CustomerLimits {
+        processes,
+        swap_bytes,
+        io_mbps,
+        bandwidth_mbps,
+    } = customer.limits;
     let limits = [
         processes.map(|most| format!("{most} processes")),
         swap_bytes.map(|most| format!("{} of swap", format_bytes(most))),
@@ -142,11 +156,19 @@ fn print_customer(customer: &CustomerQuotas) {
     ];
     let limits = Vec::from_iter(limits.into_iter().flatten());
     if !limits.is_empty() {
-        println!("\neach server that the customer makes gets at most {}", limits.join(", "));
+        println!(
+            "\neach server that the customer makes gets at most {}",
+            limits.join(", ")
+        );
     }
     if let Some(since) = &customer.suspended_since {
-        let reason = customer.reason.as_deref().filter(|reason| !reason.is_empty());
-        let reason = reason.map(|reason| format!(": {}", plain(reason))).unwrap_or_default();
+        let reason = customer
+            .reason
+            .as_deref()
+            .filter(|reason| !reason.is_empty());
+        let reason = reason
+            .map(|reason| format!(": {}", plain(reason)))
+            .unwrap_or_default();
         let state = if customer.state == CustomerState::Removing {
             "being removed, and suspended"
         } else {
@@ -154,21 +176,40 @@ fn print_customer(customer: &CustomerQuotas) {
         };
         println!("\n{state} since {}{reason}", super::format_time(since));
     }
-    let contents = customer.contents.as_ref().map(super::customers::contents_text).unwrap_or_default();
+    let contents = customer
+        .contents
+        .as_ref()
+        .map(super::customers::contents_text)
+        .unwrap_or_default();
     if !contents.is_empty() {
         println!("\n{}", contents.join("\n"));
     }
 }
 
-fn quota_rows(CustomerQuotas { quota, used, set, .. }: &CustomerQuotas) -> Vec<[String; 3]> {
+fn quota_rows(
+    CustomerQuotas {
+        quota, used, set, ..
+    }: &CustomerQuotas,
+) -> Vec<[String; 3]> {
     let quotas = quota.as_ref().map(amounts_text);
     let row = |(place, (name, used)): (usize, (&str, String))| {
-        let quota = quotas.as_ref().and_then(|all| all.get(place)).map(|(_, quota)| {
-            if set.iter().any(|candidate| candidate == name) { quota.clone() } else { format!("{quota} (default)") }
-        });
+        let quota = quotas
+            .as_ref()
+            .and_then(|all| all.get(place))
+            .map(|(_, quota)| {
+                if set.iter().any(|candidate| candidate == name) {
+                    quota.clone()
+                } else {
+                    format!("{quota} (default)")
+                }
+            });
         [name.to_owned(), used, quota.unwrap_or("none".to_owned())]
     };
-    amounts_text(used).into_iter().enumerate().map(row).collect()
+    amounts_text(used)
+        .into_iter()
+        .enumerate()
+        .map(row)
+        .collect()
 }
 
 fn amounts_text(amounts: &Amounts) -> [(&'static str, String); 7] {
@@ -185,16 +226,35 @@ fn amounts_text(amounts: &Amounts) -> [(&'static str, String); 7] {
 
 pub fn capacity(command: &Capacity) -> Result<(), Failure> {
     match command {
-        Capacity::Show { format: Format::Json, host } => {
+        Capacity::Show {
+            format: Format::Json,
+            host,
+        } => {
             output::indented(&get::<Received<ClusterCapacity>>(host, "/capacity")?);
         }
-        Capacity::Show { format: Format::Text, host } => {
-            let ClusterCapacity { memory_percent, hosts } = get(host, "/capacity")?;
+        Capacity::Show {
+            format: Format::Text,
+            host,
+        } => {
+            let ClusterCapacity {
+                memory_percent,
+                hosts,
+            } = get(host, "/capacity")?;
             HOST_TABLE.print_text(&hosts);
             println!("the servers of a host may have {memory_percent} % of its memory");
         }
-        Capacity::Set { memory_percent, host } => {
-            submit(host, "PUT", "/capacity", &PutCapacity { memory_percent: *memory_percent })?;
+        Capacity::Set {
+            memory_percent,
+            host,
+        } => {
+            submit(
+                host,
+                "PUT",
+                "/capacity",
+                &PutCapacity {
+                    memory_percent: *memory_percent,
+                },
+            )?;
             println!("the servers of a host may have {memory_percent} % of its memory");
         }
     }

@@ -1,14 +1,14 @@
 //! `palisade readiness`: whether the cluster would survive a failure, and its defaults.
 
 use api_types::compute::{
-    AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, PutDefaults, Readiness, SafetyDefaults,
-    format_seconds,
+    AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, PutDefaults, Readiness,
+    SafetyDefaults, format_seconds,
 };
 use clap::{Args, Subcommand};
 
 use super::{List, format_time, print_name_value_rows, query_string, word};
-use crate::requests::{Received, get, send};
 use crate::print::{counted, plain};
+use crate::requests::{Received, get, send};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
@@ -16,15 +16,21 @@ use crate::{Failure, Format, Host, output};
 const MAX_NAMED: usize = 8;
 
 const HOSTS: Table<HostReadiness, 5> = Table {
-    headings: ["IF IT DIES", "FAIL OVER", "NEED A PERSON", "NO REPLICA", "LOST AT MOST"],
+    headings: [
+        "IF IT DIES",
+        "FAIL OVER",
+        "NEED A PERSON",
+        "NO REPLICA",
+        "LOST AT MOST",
+    ],
     row: |host| {
         let lost = match host.loss_seconds {
             _ if !host.no_copy.is_empty() => "all since the last backup".to_owned(),
             None | Some(0) => "nothing".to_owned(),
             Some(seconds) => format!("the last {}", format_seconds(seconds)),
         };
-        let [back, waiting, without] =
-            [&host.fail_over, &host.require_person, &host.no_copy].map(|names| names.len().to_string());
+        let [back, waiting, without] = [&host.fail_over, &host.require_person, &host.no_copy]
+            .map(|names| names.len().to_string());
         [plain(&host.name), back, waiting, without, lost]
     },
     empty: "no host runs servers",
@@ -80,11 +86,21 @@ pub fn run(Arguments { command, list }: &Arguments) -> Result<(), Failure> {
         Format::Json => output::indented(&answer),
         Format::Text => print_answer(&answer),
     }
-    if answer.ok { Ok(()) } else { Err(Failure::Command(1)) }
+    if answer.ok {
+        Ok(())
+    } else {
+        Err(Failure::Command(1))
+    }
 }
 
 fn named(names: &[String]) -> String {
-    let first = plain(&names.chunks(MAX_NAMED).next().unwrap_or_default().join(", "));
+    let first = plain(
+        &names
+            .chunks(MAX_NAMED)
+            .next()
+            .unwrap_or_default()
+            .join(", "),
+    );
     match names.len().saturating_sub(MAX_NAMED) {
         0 => first,
         more => format!("{first} and {more} more"),
@@ -101,17 +117,24 @@ fn print_answer(answer: &Readiness) {
         ("defaults", defaults_text(&answer.defaults)),
     ]);
     if !answer.left_to_majority.is_empty() {
-        println!("\nthese servers leave the network when their host loses the majority and its standbys:");
+        println!(
+            "\nthese servers leave the network when their host loses the majority and its standbys:"
+        );
     }
     for left in &answer.left_to_majority {
         println!("  {}: {}", named(&left.servers), plain(&left.detail));
-        if let Some(command) = &left.command { println!("    {}", plain(command)); }
+        if let Some(command) = &left.command {
+            println!("    {}", plain(command));
+        }
     }
     if !answer.long_registrations.is_empty() {
         println!(
             "\nthese servers grant long registrations, so some phones would not ring for a while after a failover:"
         );
-        println!("  {}\n    let them grant 120 s at most", named(&answer.long_registrations));
+        println!(
+            "  {}\n    let them grant 120 s at most",
+            named(&answer.long_registrations)
+        );
     }
     if !answer.open_to_fraud.is_empty() {
         println!("\ntoll fraud would not be stopped at these servers:");
@@ -125,21 +148,44 @@ fn print_answer(answer: &Readiness) {
     }
     println!("\n{}:", counted(answer.gaps.len() as u64, "gap", "gaps"));
     for gap in &answer.gaps {
-        let servers =
-            if gap.servers.is_empty() { String::new() } else { format!("{}: ", named(&gap.servers)) };
-        println!("  {servers}{}\n    {}", plain(&gap.reason), plain(&gap.command));
+        let servers = if gap.servers.is_empty() {
+            String::new()
+        } else {
+            format!("{}: ", named(&gap.servers))
+        };
+        println!(
+            "  {servers}{}\n    {}",
+            plain(&gap.reason),
+            plain(&gap.command)
+        );
     }
 }
 
-fn backups_text(BackupReadiness { fresh, late, no_backup, outside, .. }: &BackupReadiness) -> String {
+fn backups_text(
+    BackupReadiness {
+        fresh,
+        late,
+        no_backup,
+        outside,
+        ..
+    }: &BackupReadiness,
+) -> String {
     match fresh.len() + late.len() + no_backup.len() {
         0 => "no server needs one".to_owned(),
-        all => format!("{} of {all} fresh, {} outside the cluster", fresh.len(), outside.len()),
+        all => format!(
+            "{} of {all} fresh, {} outside the cluster",
+            fresh.len(),
+            outside.len()
+        ),
     }
 }
 
 fn restore_tests_text(BackupReadiness { proofs, .. }: &BackupReadiness) -> String {
-    let proven = Vec::from_iter(proofs.iter().filter_map(|proof| Some((proof.proven_at.as_ref()?, &proof.name))));
+    let proven = Vec::from_iter(
+        proofs
+            .iter()
+            .filter_map(|proof| Some((proof.proven_at.as_ref()?, &proof.name))),
+    );
     match proven.iter().min_by_key(|(at, _)| &at.0) {
         _ if proofs.is_empty() => String::new(),
         None => "no backup has had a restore test yet".to_owned(),
@@ -157,12 +203,22 @@ fn alerts_text(alerts: &AlertReadiness) -> String {
     let proof = alerts
         .mail_accepted_at
         .as_ref()
-        .map_or("none accepted yet".to_owned(), |at| format!("last accepted {}", format_time(at)));
+        .map_or("none accepted yet".to_owned(), |at| {
+            format!("last accepted {}", format_time(at))
+        });
     let mail = (alerts.has_mail_server && !alerts.addresses.is_empty())
         .then(|| format!("mailed to {} ({proof})", named(&alerts.addresses)));
-    let proof = if alerts.webhook_accepted_at.is_some() { "" } else { " (none accepted yet)" };
+    let proof = if alerts.webhook_accepted_at.is_some() {
+        ""
+    } else {
+        " (none accepted yet)"
+    };
     let ways = Vec::from_iter(
-        mail.into_iter().chain(alerts.has_webhook.then(|| format!("sent to the webhook{proof}"))),
+        mail.into_iter().chain(
+            alerts
+                .has_webhook
+                .then(|| format!("sent to the webhook{proof}")),
+        ),
     );
     match (ways.is_empty(), alerts.ok) {
         (true, true) => "mailed".to_owned(),
@@ -180,14 +236,21 @@ fn defaults_text(defaults: &SafetyDefaults) -> String {
     } else {
         format!("replication every {}", defaults.copy_every)
     };
-    let backups =
-        defaults.backup.as_ref().map_or("no backups".to_owned(), |name| format!("a daily backup in {name}"));
+    let backups = defaults
+        .backup
+        .as_ref()
+        .map_or("no backups".to_owned(), |name| {
+            format!("a daily backup in {name}")
+        });
     let proofs = if defaults.prove_every == "off" {
         "no restore tests".to_owned()
     } else {
         format!("a restore test every {}", defaults.prove_every)
     };
-    plain(&format!("{copies}, {} failover, {backups}, {proofs}", defaults.failover))
+    plain(&format!(
+        "{copies}, {} failover, {backups}, {proofs}",
+        defaults.failover
+    ))
 }
 
 fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, Failure> {
@@ -198,11 +261,21 @@ fn preview(host: &Host, form: &PutDefaults) -> Result<Received<DefaultsEffect>, 
         ("backup", form.backup.as_deref()),
         ("prove_every", form.prove_every.as_deref()),
     ];
-    get(host, &format!("/readiness/defaults?{}", query_string(&given)))
+    get(
+        host,
+        &format!("/readiness/defaults?{}", query_string(&given)),
+    )
 }
 
 fn defaults(
-    Defaults { copy_every, failover, backup, prove_every, dry_run, host }: &Defaults,
+    Defaults {
+        copy_every,
+        failover,
+        backup,
+        prove_every,
+        dry_run,
+        host,
+    }: &Defaults,
 ) -> Result<(), Failure> {
     let form = PutDefaults {
         copy_every: copy_every.clone(),
@@ -223,7 +296,11 @@ fn defaults(
     });
     println!(
         "{}: {shown}",
-        if *dry_run && !only_shows { "the defaults would be" } else { "the defaults are" }
+        if *dry_run && !only_shows {
+            "the defaults would be"
+        } else {
+            "the defaults are"
+        }
     );
     if !only_shows {
         print_effect(&effect, if *dry_run { "would" } else { "will" });
@@ -238,10 +315,16 @@ fn print_effect(effect: &DefaultsEffect, verb: &str) {
             "be replicated to another host, and with three hosts leave the network while their own is cut \
              off from the others",
         ),
-        (&effect.failing_over, "fail over where there are three hosts"),
+        (
+            &effect.failing_over,
+            "fail over where there are three hosts",
+        ),
         (&effect.backed_up, "be backed up"),
         (&effect.proven, "get regular restore tests of their backups"),
-        (&effect.no_longer_copied, "lose their replicas on other hosts"),
+        (
+            &effect.no_longer_copied,
+            "lose their replicas on other hosts",
+        ),
         (&effect.no_longer_failing_over, "no longer fail over"),
         (&effect.no_longer_backed_up, "no longer be backed up"),
         (&effect.no_longer_proven, "no longer get restore tests"),

@@ -6,8 +6,8 @@ use clap::{Args, Subcommand};
 use super::failover::Failover;
 use super::schedule::{self, Options, parse_interval_minutes};
 use super::{NameArguments, format_optional_bytes, format_seconds, submit};
-use crate::requests::send;
 use crate::print::plain;
+use crate::requests::send;
 use crate::{Failure, Host, output};
 
 #[derive(Subcommand)]
@@ -71,7 +71,15 @@ impl Target {
 
 pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Add { job, to, every, keep, failover, options, no_measure } => {
+        Command::Add {
+            job,
+            to,
+            every,
+            keep,
+            failover,
+            options,
+            no_measure,
+        } => {
             let form = PostSchedule {
                 name: Some(job.name.clone()),
                 to: to.to.clone(),
@@ -106,10 +114,20 @@ fn print_link_rate(link: &LinkMeasured, cycle_seconds: Option<u64>) {
     let from = plain(&link.from.name);
     let to = plain(&link.to.name);
     let rate = &link.rate;
-    let to = if link.to_site.is_some() { format!("the site {to}") } else { to };
-    let low =
-        if rate.warning.is_none() { "" } else { ", less than the 25 Mbps that replication should have" };
-    println!("the link from {from} to {to} carries {:.1} Mbps{low}", rate.link_mbps);
+    let to = if link.to_site.is_some() {
+        format!("the site {to}")
+    } else {
+        to
+    };
+    let low = if rate.warning.is_none() {
+        ""
+    } else {
+        ", less than the 25 Mbps that replication should have"
+    };
+    println!(
+        "the link from {from} to {to} carries {:.1} Mbps{low}",
+        rate.link_mbps
+    );
     if let Some(seconds) = link.first_copy_seconds {
         let longer = cycle_seconds
             .filter(|cycle| *cycle < seconds)

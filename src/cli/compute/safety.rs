@@ -1,17 +1,25 @@
 //! A server's safety: the options of `server add` and `server set`, its rows in `server show`, and
 //! `server copy` and `server backup`.
 
-use api_types::compute::{Fence, PatchServer, RunsStarted, ServerSurvival, SurvivalFate, Server, format_seconds};
+use api_types::compute::{
+    Fence, PatchServer, RunsStarted, Server, ServerSurvival, SurvivalFate, format_seconds,
+};
 use clap::Args;
 
 use super::server::ServerWaitArguments;
 use super::{resource_path, schedule, short_id, text_or_empty, word};
 use crate::Failure;
-use crate::requests::send_empty;
 use crate::print::plain;
+use crate::requests::send_empty;
 
 /// The ids of the options in [`Safety`].
-pub(super) const OPTIONS: [&str; 5] = ["copy_every", "failover", "backup", "apart_from", "together_with"];
+pub(super) const OPTIONS: [&str; 5] = [
+    "copy_every",
+    "failover",
+    "backup",
+    "apart_from",
+    "together_with",
+];
 
 #[derive(Args)]
 #[group(skip)]
@@ -38,7 +46,11 @@ impl Safety {
     pub(super) fn add_to(&self, form: PatchServer) -> PatchServer {
         let names = |typed: &Option<Vec<String>>| {
             let all = typed.as_ref()?.iter().map(|name| name.trim());
-            Some(all.filter(|name| !["", "none"].contains(name)).map(str::to_owned).collect())
+            Some(
+                all.filter(|name| !["", "none"].contains(name))
+                    .map(str::to_owned)
+                    .collect(),
+            )
         };
         PatchServer {
             copy_every: self.copy_every.clone(),
@@ -64,7 +76,12 @@ pub(super) fn copy_now(target: &ServerWaitArguments, verb: &str) -> Result<(), F
             println!("started run {} of {}", short_id(&run.run), plain(&run.job));
             return Ok(());
         }
-        schedule::await_run(host, &resource_path("schedules", &run.job), &run.job, &run.run)
+        schedule::await_run(
+            host,
+            &resource_path("schedules", &run.job),
+            &run.job,
+            &run.run,
+        )
     });
     Vec::from_iter(ends).into_iter().collect()
 }
@@ -76,7 +93,9 @@ fn outcome_text(survival: &ServerSurvival) -> String {
     let age = format_seconds(survival.loss_seconds.unwrap_or_default());
     let is_shared = survival.loss_seconds == Some(0);
     match survival.fate {
-        SurvivalFate::FailsOver if is_shared => format!("it fails over to {to}, and loses no write"),
+        SurvivalFate::FailsOver if is_shared => {
+            format!("it fails over to {to}, and loses no write")
+        }
         SurvivalFate::NeedsPerson if is_shared => {
             format!("a person can start it on {to}, with every write ({reason})")
         }
@@ -105,28 +124,49 @@ fn fence_text(server: &Server) -> String {
 }
 
 /// The rows of `server show`.
-pub(super) fn rows(server: &Server, survival: Option<&ServerSurvival>) -> Vec<(&'static str, String)> {
+pub(super) fn rows(
+    server: &Server,
+    survival: Option<&ServerSurvival>,
+) -> Vec<(&'static str, String)> {
     let safety = &server.safety;
     let settings = [
         ("replication every", safety.copy_every.as_str()),
         ("failover", safety.failover.as_str()),
         ("backup", &safety.backup),
     ];
-    let settings = settings.into_iter().filter(|(_, value)| !["", "default"].contains(value));
+    let settings = settings
+        .into_iter()
+        .filter(|(_, value)| !["", "default"].contains(value));
     let copied = safety
         .copied_every_minutes
         .map(|minutes| format!("every {}", format_seconds(u64::from(minutes) * 60)));
     let asked = server.answers_standbys.map(|answers| {
-        format!("it {} on the phones' network", if answers { "answers" } else { "is silent" })
+        format!(
+            "it {} on the phones' network",
+            if answers { "answers" } else { "is silent" }
+        )
     });
     vec![
-        ("if its host dies", survival.map(outcome_text).unwrap_or_default()),
+        (
+            "if its host dies",
+            survival.map(outcome_text).unwrap_or_default(),
+        ),
         ("fence", fence_text(server)),
         ("standbys find", asked.unwrap_or_default()),
-        ("backup tested", server.safety.backup_proven_at.as_ref().map(super::format_time).unwrap_or_default()),
+        (
+            "backup tested",
+            server
+                .safety
+                .backup_proven_at
+                .as_ref()
+                .map(super::format_time)
+                .unwrap_or_default(),
+        ),
         (
             "own safety",
-            plain(&Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", ")),
+            plain(
+                &Vec::from_iter(settings.map(|(name, value)| format!("{name} {value}"))).join(", "),
+            ),
         ),
         ("apart from", plain(&safety.apart_from.join(", "))),
         ("together with", plain(&safety.together_with.join(", "))),

@@ -2,8 +2,8 @@
 
 use anyhow::anyhow;
 use api_types::compute::{
-    CheckState, PatchSchedule, PostSchedule, Run, RunStarted, RunState, RunWithTasks, Schedule, ScheduleKind,
-    SyncKind, TaskState, Task,
+    CheckState, PatchSchedule, PostSchedule, Run, RunStarted, RunState, RunWithTasks, Schedule,
+    ScheduleKind, SyncKind, Task, TaskState,
 };
 use clap::{Args, Subcommand};
 use engine_protocol::format_bytes;
@@ -12,13 +12,13 @@ use serde::{Deserialize, Serialize};
 use super::failover::{self, Failover};
 use super::tasks::{self, Wait, poll};
 use super::{
-    List, NameArguments, format_optional_bytes, format_millis, format_seconds, format_time, get_items,
-    print_name_value_rows, problem_text, resource_path, short_id, submit, submit_empty, text_or_empty,
-    underscores_to_spaces,
+    List, NameArguments, format_millis, format_optional_bytes, format_seconds, format_time,
+    get_items, print_name_value_rows, problem_text, resource_path, short_id, submit, submit_empty,
+    text_or_empty, underscores_to_spaces,
 };
 use crate::address::seconds;
-use crate::requests::{Received, get, send_empty};
 use crate::print::{counted, plain};
+use crate::requests::{Received, get, send_empty};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
@@ -26,9 +26,15 @@ use crate::{Failure, Format, Host, output};
 const MAX_RUNS_SHOWN: usize = 10;
 
 const BACKUP_JOB_TABLE: Table<Schedule, 7> = Table {
-    headings: ["JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "WARNING"],
+    headings: [
+        "JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "WARNING",
+    ],
     row: |job| {
-        let last = job.last_run.as_ref().map(|run| underscores_to_spaces(&run.state)).unwrap_or_default();
+        let last = job
+            .last_run
+            .as_ref()
+            .map(|run| underscores_to_spaces(&run.state))
+            .unwrap_or_default();
         [
             plain(&job.name),
             format_target(job),
@@ -43,10 +49,21 @@ const BACKUP_JOB_TABLE: Table<Schedule, 7> = Table {
 };
 
 const REPLICATION_JOB_TABLE: Table<Schedule, 8> = Table {
-    headings: ["JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "FAILOVER", "WARNING"],
+    headings: [
+        "JOB", "TO", "EVERY", "SERVERS", "NEXT RUN", "LAST RUN", "FAILOVER", "WARNING",
+    ],
     row: |job| {
         let [name, to, every, servers, next, last, warning] = (BACKUP_JOB_TABLE.row)(job);
-        [name, to, every, servers, next, last, text_or_empty(job.failover.as_ref()), warning]
+        [
+            name,
+            to,
+            every,
+            servers,
+            next,
+            last,
+            text_or_empty(job.failover.as_ref()),
+            warning,
+        ]
     },
     empty: BACKUP_JOB_TABLE.empty,
 };
@@ -62,14 +79,20 @@ const RUN_TABLE: Table<Run, 7> = Table {
             format_millis(run.duration_ms),
             format_bytes(run.bytes),
             tasks::format_rate(run.rate.as_ref()),
-            run.skipped_because.as_ref().map(underscores_to_spaces).or(missed).unwrap_or_default(),
+            run.skipped_because
+                .as_ref()
+                .map(underscores_to_spaces)
+                .or(missed)
+                .unwrap_or_default(),
         ]
     },
     empty: "no runs yet",
 };
 
 const COPY_TASK_TABLE: Table<Task, 9> = Table {
-    headings: ["SERVER", "SYNC", "STATE", "ADDRESS", "MEMORY", "TEMPLATE", "DATA", "RATE", "TOOK"],
+    headings: [
+        "SERVER", "SYNC", "STATE", "ADDRESS", "MEMORY", "TEMPLATE", "DATA", "RATE", "TOOK",
+    ],
     row: |task| {
         let sync = match task.sync {
             Some(SyncKind::Incremental) => "INCR",
@@ -83,7 +106,10 @@ const COPY_TASK_TABLE: Table<Task, 9> = Table {
             super::display::format_addresses(task.addresses.iter()),
             format_optional_bytes(task.memory_bytes),
             text_or_empty(task.template.as_ref()),
-            format_optional_bytes(task.done_bytes.or(task.rate.as_ref().map(|rate| rate.bytes))),
+            format_optional_bytes(
+                task.done_bytes
+                    .or(task.rate.as_ref().map(|rate| rate.bytes)),
+            ),
             tasks::format_rate(task.rate.as_ref()),
             format_millis(task.duration_ms),
         ]
@@ -190,7 +216,12 @@ pub enum Command {
 /// Runs a subcommand for jobs of one `kind`.
 pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure> {
     let change = |job: &NameArguments, form| {
-        submit(&job.host, "PATCH", &job_path(job, kind)?, &PatchSchedule(form))?;
+        submit(
+            &job.host,
+            "PATCH",
+            &job_path(job, kind)?,
+            &PatchSchedule(form),
+        )?;
         print_next_run(job, "changed")
     };
     match command {
@@ -202,7 +233,9 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
                 false => BACKUP_JOB_TABLE.print(&jobs, *format),
             }
             if *format == Format::Text {
-                for job in jobs.iter() { print_overlapping_jobs(job); }
+                for job in jobs.iter() {
+                    print_overlapping_jobs(job);
+                }
             }
             Ok(())
         }
@@ -210,13 +243,41 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
             show_job(&job.host, &job_path(job, kind)?, run.as_deref(), *format)
         }
         Command::Run { job, wait } => run_now(job, &job_path(job, kind)?, *wait),
-        Command::Set { job, every, to, dataset, keep, failover, options } => {
+        Command::Set {
+            job,
+            every,
+            to,
+            dataset,
+            keep,
+            failover,
+            options,
+        } => {
             let to = to.clone();
             let dataset = dataset.clone();
-            change(job, failover.add_to(PostSchedule { keep: *keep, to, dataset, ..options.form(*every) }))
+            change(
+                job,
+                failover.add_to(PostSchedule {
+                    keep: *keep,
+                    to,
+                    dataset,
+                    ..options.form(*every)
+                }),
+            )
         }
-        Command::Pause(job) => change(job, PostSchedule { enabled: Some(false), ..PostSchedule::default() }),
-        Command::Resume(job) => change(job, PostSchedule { enabled: Some(true), ..PostSchedule::default() }),
+        Command::Pause(job) => change(
+            job,
+            PostSchedule {
+                enabled: Some(false),
+                ..PostSchedule::default()
+            },
+        ),
+        Command::Resume(job) => change(
+            job,
+            PostSchedule {
+                enabled: Some(true),
+                ..PostSchedule::default()
+            },
+        ),
         Command::Remove(job) => {
             submit_empty(&job.host, "DELETE", &job_path(job, kind)?)?;
             println!("removed the job {}", job.name);
@@ -226,16 +287,19 @@ pub(super) fn run(command: &Command, kind: &ScheduleKind) -> Result<(), Failure>
 }
 
 /// The API path of the named job. Fails if the job is not of this `kind` (replication or backup).
-fn job_path(NameArguments { name, host }: &NameArguments, kind: &ScheduleKind) -> Result<String, Failure> {
+fn job_path(
+    NameArguments { name, host }: &NameArguments,
+    kind: &ScheduleKind,
+) -> Result<String, Failure> {
     let path = resource_path("schedules", name);
     match get::<Schedule>(host, &path)?.kind {
         found if found == *kind => Ok(path),
-        ScheduleKind::Backup => {
-            Err(Failure::Refused(format!("{name} is a backup job; use `palisade backup job`")))
-        }
-        ScheduleKind::Replication | ScheduleKind::Other(_) => {
-            Err(Failure::Refused(format!("{name} is a replication job; use `palisade replication`")))
-        }
+        ScheduleKind::Backup => Err(Failure::Refused(format!(
+            "{name} is a backup job; use `palisade backup job`"
+        ))),
+        ScheduleKind::Replication | ScheduleKind::Other(_) => Err(Failure::Refused(format!(
+            "{name} is a replication job; use `palisade replication`"
+        ))),
     }
 }
 
@@ -251,18 +315,33 @@ pub(super) fn print_next_run(
         format_target(&job),
         format_next_run(&job)
     );
-    if let Some(words) = &failover::describe(&job) { println!("failover: {words}"); }
+    if let Some(words) = &failover::describe(&job) {
+        println!("failover: {words}");
+    }
     print_overlapping_jobs(&job);
     Ok(())
 }
 
 fn print_overlapping_jobs(job: &Schedule) {
-    if let Some(slot) = job.next_24_hours.iter().find(|slot| !slot.overlaps.is_empty()) {
-        println!("{} overlaps {} at {}", plain(&job.name), slot.overlaps.join(","), format_time(&slot.at));
+    if let Some(slot) = job
+        .next_24_hours
+        .iter()
+        .find(|slot| !slot.overlaps.is_empty())
+    {
+        println!(
+            "{} overlaps {} at {}",
+            plain(&job.name),
+            slot.overlaps.join(","),
+            format_time(&slot.at)
+        );
     }
 }
 
-fn run_now(NameArguments { name, host }: &NameArguments, path: &str, wait: Wait) -> Result<(), Failure> {
+fn run_now(
+    NameArguments { name, host }: &NameArguments,
+    path: &str,
+    wait: Wait,
+) -> Result<(), Failure> {
     let started: RunStarted = send_empty(host, "POST", &format!("{path}/runs"))?;
     let id = started.run.as_deref().unwrap_or("-");
     if wait.no_wait {
@@ -278,11 +357,19 @@ pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result
         if run.state != RunState::Running {
             return (run.checking > 0).then(|| "checking the backups".to_owned().into());
         }
-        let line = tasks.iter().find(|task| task.state == TaskState::Running).or(tasks.last()).map(|task| {
-            let warning = text_or_empty(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
-            let status = tasks::Status::of(&tasks::server_name(task), task);
-            tasks::Status { line: format!("{} {warning}", status.line), ..status }
-        });
+        let line = tasks
+            .iter()
+            .find(|task| task.state == TaskState::Running)
+            .or(tasks.last())
+            .map(|task| {
+                let warning =
+                    text_or_empty(task.rate.as_ref().and_then(|rate| rate.warning.as_ref()));
+                let status = tasks::Status::of(&tasks::server_name(task), task);
+                tasks::Status {
+                    line: format!("{} {warning}", status.line),
+                    ..status
+                }
+            });
         Some(line.unwrap_or_default())
     };
     let ended = poll(host, &format!("{path}/runs/{id}"), waiting)?;
@@ -290,12 +377,19 @@ pub(super) fn await_run(host: &Host, path: &str, name: &str, id: &str) -> Result
     output::set("tasks", &ended.tasks);
     print_run(&ended.run, &ended.tasks);
     for server in get::<Schedule>(host, path)?.at_site {
-        println!("{} is left out: a site runs it, so its data here is outdated", plain(&server));
+        println!(
+            "{} is left out: a site runs it, so its data here is outdated",
+            plain(&server)
+        );
     }
     if ended.run.state == RunState::Completed {
         return Ok(());
     }
-    Err(anyhow!("the run of {name} ended as {}", underscores_to_spaces(&ended.run.state)).into())
+    Err(anyhow!(
+        "the run of {name} ended as {}",
+        underscores_to_spaces(&ended.run.state)
+    )
+    .into())
 }
 
 /// A `RunWithTasks` whose tasks are printed as JSON.
@@ -316,32 +410,73 @@ struct ShownJob<'a> {
 fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Result<(), Failure> {
     let job: Received<Schedule> = get(host, path)?;
     let runs: Vec<Received<Run>> = get_items(host, &format!("{path}/runs"))?;
-    let newest = runs.iter().find(|run| run.state != RunState::Skipped).map(|run| run.id.as_str());
+    let newest = runs
+        .iter()
+        .find(|run| run.state != RunState::Skipped)
+        .map(|run| run.id.as_str());
     let fetch = |run| get::<ChosenRun>(host, &format!("{path}{}", resource_path("runs", run)));
     let chosen = run.or(newest).map(fetch).transpose()?;
     if format == Format::Json {
         let tasks = chosen.map(|chosen| chosen.tasks).unwrap_or_default();
-        output::indented(&ShownJob { job: &job, runs: &runs, tasks: &tasks });
+        output::indented(&ShownJob {
+            job: &job,
+            runs: &runs,
+            tasks: &tasks,
+        });
         return Ok(());
     }
-    let servers: Vec<String> = job.servers.iter().map(|server| plain(&server.name)).collect();
+    let servers: Vec<String> = job
+        .servers
+        .iter()
+        .map(|server| plain(&server.name))
+        .collect();
     print_name_value_rows(&[
         ("job", plain(&job.name)),
         ("to", format_target(&job)),
         ("every", format_interval(&job)),
-        ("follows", if job.follows_defaults { "the defaults".to_owned() } else { String::new() }),
+        (
+            "follows",
+            if job.follows_defaults {
+                "the defaults".to_owned()
+            } else {
+                String::new()
+            },
+        ),
         ("next run", format_next_run(&job)),
-        ("keeps", job.keep.map(|keep| format!("{keep} recovery points")).unwrap_or_default()),
+        (
+            "keeps",
+            job.keep
+                .map(|keep| format!("{keep} recovery points"))
+                .unwrap_or_default(),
+        ),
         ("failover", failover::describe(&job).unwrap_or_default()),
-        ("limit", job.limit_mbps.map(|limit| format!("{limit} Mbps")).unwrap_or_default()),
-        ("servers", if servers.is_empty() { "none".to_owned() } else { servers.join(", ") }),
+        (
+            "limit",
+            job.limit_mbps
+                .map(|limit| format!("{limit} Mbps"))
+                .unwrap_or_default(),
+        ),
+        (
+            "servers",
+            if servers.is_empty() {
+                "none".to_owned()
+            } else {
+                servers.join(", ")
+            },
+        ),
         ("warning", format_warnings(&job)),
     ]);
     println!("");
-    RUN_TABLE.print(runs.chunks(MAX_RUNS_SHOWN).next().unwrap_or_default(), format);
+    RUN_TABLE.print(
+        runs.chunks(MAX_RUNS_SHOWN).next().unwrap_or_default(),
+        format,
+    );
     if let Some(ChosenRun { run, tasks }) = chosen {
         println!("");
-        print_run(&run, &Vec::from_iter(tasks.into_iter().map(|task| task.typed)));
+        print_run(
+            &run,
+            &Vec::from_iter(tasks.into_iter().map(|task| task.typed)),
+        );
     }
     Ok(())
 }
@@ -349,11 +484,22 @@ fn show_job(host: &Host, path: &str, run: Option<&str>, format: Format) -> Resul
 fn print_run(run: &Run, tasks: &[Task]) {
     let id = short_id(&run.id);
     let state = underscores_to_spaces(&run.state);
-    println!("run {id}: {state}, {} in {}", format_bytes(run.bytes), format_millis(run.duration_ms));
-    let routine =
-        run.completed.saturating_sub(tasks.iter().filter(|task| task.state == TaskState::Completed).count());
+    println!(
+        "run {id}: {state}, {} in {}",
+        format_bytes(run.bytes),
+        format_millis(run.duration_ms)
+    );
+    let routine = run.completed.saturating_sub(
+        tasks
+            .iter()
+            .filter(|task| task.state == TaskState::Completed)
+            .count(),
+    );
     if routine > 0 {
-        println!("{} sent without a listed task", counted(routine as u64, "server was", "servers were"));
+        println!(
+            "{} sent without a listed task",
+            counted(routine as u64, "server was", "servers were")
+        );
     }
     if routine == 0 || !tasks.is_empty() {
         COPY_TASK_TABLE.print_text(tasks);
@@ -362,7 +508,10 @@ fn print_run(run: &Run, tasks: &[Task]) {
         let check = task.check.as_ref().map(|check| match check.state {
             CheckState::Passed => "its restore test passed".to_owned(),
             CheckState::Failed => {
-                format!("its restore test failed: {}", problem_text(check.problem.as_ref()))
+                format!(
+                    "its restore test failed: {}",
+                    problem_text(check.problem.as_ref())
+                )
             }
             CheckState::Running | CheckState::Other(_) => String::new(),
         });
@@ -377,7 +526,11 @@ fn print_run(run: &Run, tasks: &[Task]) {
         }
     }
     if let Some(rate) = run.rate.as_ref().filter(|rate| rate.warning.is_some()) {
-        println!("{} {}", text_or_empty(rate.warning.as_ref()), text_or_empty(rate.cause.as_ref()));
+        println!(
+            "{} {}",
+            text_or_empty(rate.warning.as_ref()),
+            text_or_empty(rate.cause.as_ref())
+        );
     }
 }
 
@@ -392,8 +545,12 @@ fn format_target(job: &Schedule) -> String {
 }
 
 fn format_interval(job: &Schedule) -> String {
-    let at = job.at.as_ref().map(|at| format!(" from {at} {}", plain(&job.time_zone)));
-    format_seconds(u64::from(job.every_minutes) * 60).replace("1 d", "24 h") + &at.unwrap_or_default()
+    let at = job
+        .at
+        .as_ref()
+        .map(|at| format!(" from {at} {}", plain(&job.time_zone)));
+    format_seconds(u64::from(job.every_minutes) * 60).replace("1 d", "24 h")
+        + &at.unwrap_or_default()
 }
 
 fn format_next_run(job: &Schedule) -> String {
@@ -406,10 +563,19 @@ fn format_next_run(job: &Schedule) -> String {
 
 fn format_warnings(job: &Schedule) -> String {
     let all = [
-        (job.without_servers && job.at_site.is_empty() && !job.follows_defaults, "it has no servers"),
-        (!job.at_site.is_empty(), "it leaves out the servers that a site runs"),
+        (
+            job.without_servers && job.at_site.is_empty() && !job.follows_defaults,
+            "it has no servers",
+        ),
+        (
+            !job.at_site.is_empty(),
+            "it leaves out the servers that a site runs",
+        ),
         (job.slow_link, "the link is under 25 Mbps"),
         (job.cycle_too_short, "the interval is shorter than a run"),
     ];
-    all.into_iter().filter_map(|(applies, words)| applies.then_some(words)).collect::<Vec<_>>().join(", ")
+    all.into_iter()
+        .filter_map(|(applies, words)| applies.then_some(words))
+        .collect::<Vec<_>>()
+        .join(", ")
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use api_types::compute::{
-    PatchServer, PostServer, PostServerClone, PutServerMac, PutServerRootPassword, Server, ServerCreated, ServerProtection, Task,
-    ServerWithUsage,
+    PatchServer, PostServer, PostServerClone, PutServerMac, PutServerRootPassword, Server,
+    ServerCreated, ServerProtection, ServerWithUsage, Task,
 };
 use clap::{ArgGroup, Args, Subcommand};
 use log_format::event::{AllowedAddress, Cpus};
@@ -13,19 +13,19 @@ use serde::Serialize;
 
 use super::idle::{IdleArguments, WhenIdle};
 use super::limits::{self, Limits};
+use super::multiple_servers::ServerListArguments;
 use super::safety::{self, Safety};
 use super::service::{self, Checks};
-use super::multiple_servers::ServerListArguments;
 use super::tasks::Wait;
 use super::{
-    NameArguments, addresses, archives, calls, copy, deleted, exec, metrics, forwards, image, listing, logs,
-    parse_size, move_warnings, ports, power, resource_path, display, snapshots, submit, submit_empty, switch,
-    test_call, word,
+    NameArguments, addresses, archives, calls, copy, deleted, display, exec, forwards, image,
+    listing, logs, metrics, move_warnings, parse_size, ports, power, resource_path, snapshots,
+    submit, submit_empty, switch, test_call, word,
 };
 use crate::address::seconds;
-use crate::requests::{Received, get, send};
 use crate::client::named;
 use crate::print::plain;
+use crate::requests::{Received, get, send};
 use crate::{Failure, Format, output, secret};
 
 const BACKUP_EXCLUSION_VALUES: [&str; 3] = ["never", "next", "always"];
@@ -291,8 +291,8 @@ pub struct Create {
     #[arg(long, value_name = "N", value_parser = parse_priority, allow_negative_numbers = true)]
     priority: Option<u32>,
     /// The host that runs the server, or `auto` for the one that spreads servers best [default: the
-    /// host that receives this command while it has memory and room to spare, and else the host with
-    /// the most]
+    /// host that receives this command while it has memory and room to spare, and else the host
+    /// with the most]
     #[arg(long = "host", visible_alias = "on", value_name = "HOST")]
     on: Option<String>,
     /// The storage pool for the server's volume [default: the host's first]
@@ -434,15 +434,23 @@ struct Changes {
 
 fn parse_grace_seconds(typed: &str) -> Result<u32, String> {
     // Set no upper limit here: the host refuses a time that is too long, and names the maximum.
-    typed.parse().or_else(|_| seconds(typed)).map(|seconds: u64| seconds.try_into().unwrap_or(u32::MAX))
+    typed
+        .parse()
+        .or_else(|_| seconds(typed))
+        .map(|seconds: u64| seconds.try_into().unwrap_or(u32::MAX))
 }
 
 fn parse_priority(typed: &str) -> Result<u32, &'static str> {
-    typed.trim().parse().map_err(|_| "not a priority; use a number from 0 to 1000")
+    typed
+        .trim()
+        .parse()
+        .map_err(|_| "not a priority; use a number from 0 to 1000")
 }
 
 fn parse_rule_and_mode(typed: &str) -> Result<(String, String), &'static str> {
-    let (rule, mode) = typed.split_once('=').ok_or("write a rule and its mode, such as sweep=observe")?;
+    let (rule, mode) = typed
+        .split_once('=')
+        .ok_or("write a rule and its mode, such as sweep=observe")?;
     Ok((rule.to_owned(), mode.to_owned()))
 }
 
@@ -450,7 +458,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Add(arguments) => create(arguments),
         Command::List(arguments) => listing::run(arguments),
-        Command::Show { format, server: NameArguments { name, host } } => {
+        Command::Show {
+            format,
+            server: NameArguments { name, host },
+        } => {
             let server: Received<ServerWithUsage> = get(host, &resource_path("vps", name))?;
             match format {
                 Format::Text => display::print_server_details(
@@ -463,9 +474,19 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             Ok(())
         }
         Command::Start(servers) => servers.each(power::start),
-        Command::Stop { grace, idle, servers } => servers.each(|target| power::stop(target, *grace, *idle)),
-        Command::Rename { server: NameArguments { name, host }, new } => {
-            let form = PatchServer { name: Some(new.clone()), ..PatchServer::default() };
+        Command::Stop {
+            grace,
+            idle,
+            servers,
+        } => servers.each(|target| power::stop(target, *grace, *idle)),
+        Command::Rename {
+            server: NameArguments { name, host },
+            new,
+        } => {
+            let form = PatchServer {
+                name: Some(new.clone()),
+                ..PatchServer::default()
+            };
             submit(host, "PATCH", &resource_path("vps", name), &form)?;
             println!("{name} is now called {new}");
             Ok(())
@@ -475,16 +496,31 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Forward(command) => forwards::run(command),
         Command::Ports(arguments) => ports::run(arguments),
         Command::TestCall(arguments) => test_call::run(arguments),
-        Command::Mac { server: NameArguments { name, host }, mac, live } => {
-            let form = PutServerMac { mac: mac.clone(), live: *live };
-            submit(host, "PUT", &format!("{}/mac", resource_path("vps", name)), &form)?;
+        Command::Mac {
+            server: NameArguments { name, host },
+            mac,
+            live,
+        } => {
+            let form = PutServerMac {
+                mac: mac.clone(),
+                live: *live,
+            };
+            submit(
+                host,
+                "PUT",
+                &format!("{}/mac", resource_path("vps", name)),
+                &form,
+            )?;
             let server = if *live {
                 display::wait_until_settled(host, name)?
             } else {
                 get(host, &resource_path("vps", name))?
             };
             output::push("servers", &server);
-            println!("{name} has the MAC address {}", display::format_mac(&server));
+            println!(
+                "{name} has the MAC address {}",
+                display::format_mac(&server)
+            );
             Ok(())
         }
         Command::Clone(arguments) => clone(arguments),
@@ -499,7 +535,11 @@ pub fn run(command: &Command) -> Result<(), Failure> {
         Command::Copy(servers) => servers.each(|target| safety::copy_now(target, "replicate")),
         Command::Backup(servers) => servers.each(|target| safety::copy_now(target, "backup")),
         Command::Logs { server, follow } => logs::run(server, *follow),
-        Command::Phones { server, failing, format } => service::list_phones(server, *failing, *format),
+        Command::Phones {
+            server,
+            failing,
+            format,
+        } => service::list_phones(server, *failing, *format),
         Command::Calls { server, options } => calls::list(calls::of_server(server), options),
         Command::Trace { server, options } => calls::trace(calls::of_server(server), options),
         Command::Quality { server, options } => calls::quality(calls::of_server(server), options),
@@ -520,28 +560,54 @@ impl ServerWaitArguments {
     }
 
     /// Starts a task for this server and returns it once it is done; `None` with `--no-wait`.
-    pub(super) fn start_task(&self, verb: &str, form: &impl Serialize) -> Result<Option<Task>, Failure> {
-        self.wait.wait_for_task(&self.server.host, &send(&self.server.host, "POST", &self.path(verb), form)?)
+    pub(super) fn start_task(
+        &self,
+        verb: &str,
+        form: &impl Serialize,
+    ) -> Result<Option<Task>, Failure> {
+        self.wait.wait_for_task(
+            &self.server.host,
+            &send(&self.server.host, "POST", &self.path(verb), form)?,
+        )
     }
 }
 
 impl Create {
     fn form(&self) -> Result<PostServer, Failure> {
-        let keys: Vec<_> = self.ssh_key.iter().map(|file| read_ssh_keys(file)).collect::<Result<_, _>>()?;
-        let shared = self.checks.add_to(self.limits.form(self.limits.allowed_after(|| Ok(Vec::new()), &[])?));
+        let keys: Vec<_> = self
+            .ssh_key
+            .iter()
+            .map(|file| read_ssh_keys(file))
+            .collect::<Result<_, _>>()?;
+        let shared = self.checks.add_to(
+            self.limits
+                .form(self.limits.allowed_after(|| Ok(Vec::new()), &[])?),
+        );
         let shared = self.safety.add_to(shared);
         Ok(PostServer {
             name: self.target.server.name.clone(),
             template: self.template.clone(),
-            image: self.image.as_deref().map(image::name_or_source).transpose()?,
+            image: self
+                .image
+                .as_deref()
+                .map(image::name_or_source)
+                .transpose()?,
             iso: self.iso.as_deref().map(image::name_or_source).transpose()?,
             ssh_keys: keys.concat(),
             env: self.env.clone(),
-            user_data: self.user_data.as_deref().map(read_user_data).transpose()?.unwrap_or_default(),
+            user_data: self
+                .user_data
+                .as_deref()
+                .map(read_user_data)
+                .transpose()?
+                .unwrap_or_default(),
             firmware: word(&self.firmware),
             cpu_model: self.cpu_model.clone(),
             time_zone: self.time_zone.clone(),
-            root_password: self.root_password_stdin.then(secret::password).transpose()?,
+            root_password: self
+                .root_password_stdin
+                .then(secret::password)
+                .transpose()?,
             network: self.nic.network.clone(),
             address: self.nic.address.clone(),
             mac: self.nic.mac.clone(),
@@ -574,7 +640,10 @@ impl Create {
 }
 
 fn create(arguments: &Create) -> Result<(), Failure> {
-    let ServerWaitArguments { server: NameArguments { name, host }, wait } = &arguments.target;
+    let ServerWaitArguments {
+        server: NameArguments { name, host },
+        wait,
+    } = &arguments.target;
     let form = arguments.form()?;
     move_warnings::confirm_new(host, &form)?;
     let created: ServerCreated = send(host, "POST", "/vps", &form)?;
@@ -593,7 +662,14 @@ fn create(arguments: &Create) -> Result<(), Failure> {
 
 fn set_password(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
     let path = format!("{}/root-password", resource_path("vps", name));
-    submit(host, "PUT", &path, &PutServerRootPassword { root_password: secret::password()? })?;
+    submit(
+        host,
+        "PUT",
+        &path,
+        &PutServerRootPassword {
+            root_password: secret::password()?,
+        },
+    )?;
     output::set("name", name);
     println!("root of {name} has the new password");
     Ok(())
@@ -615,41 +691,70 @@ fn eject(NameArguments { name, host }: &NameArguments) -> Result<(), Failure> {
 
 /// The text of a file for cloud-init. A script with the line ends of Windows would not run.
 fn read_user_data(file: &Path) -> Result<String, Failure> {
-    let unusable = |why: String| Failure::Usage(format!("read the user data '{}': {why}", file.display()));
+    let unusable =
+        |why: String| Failure::Usage(format!("read the user data '{}': {why}", file.display()));
     config::text_file::read_unpacked(file).map_err(|error| unusable(error.to_string()))
 }
 
 /// The lines of a file of public keys, without empty ones and comments.
 pub(super) fn read_ssh_keys(file: &Path) -> Result<Vec<String>, Failure> {
-    let unusable = |why: String| Failure::Usage(format!("read the SSH key '{}': {why}", file.display()));
+    let unusable =
+        |why: String| Failure::Usage(format!("read the SSH key '{}': {why}", file.display()));
     let text = config::text_file::read(file).map_err(|error| unusable(error.to_string()))?;
     if text.contains("PRIVATE KEY") || text.starts_with("PuTTY-User-Key-File") {
         return Err(unusable(
             "it is a private key; give its public one, such as ~/.ssh/id_ed25519.pub".to_owned(),
         ));
     }
-    let lines = text.lines().map(str::trim).filter(|line| !line.is_empty() && !line.starts_with('#'));
+    let lines = text
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.is_empty() && !line.starts_with('#'));
     let keys = Vec::from_iter(lines.map(str::to_owned));
     if keys.is_empty() {
-        Err(unusable("it holds no key; `ssh-keygen` makes one".to_owned()))
+        Err(unusable(
+            "it holds no key; `ssh-keygen` makes one".to_owned(),
+        ))
     } else {
         Ok(keys)
     }
 }
 
-pub(super) fn print_accounts(ServerCreated { accounts, echo_number, .. }: &ServerCreated) {
+pub(super) fn print_accounts(
+    ServerCreated {
+        accounts,
+        echo_number,
+        ..
+    }: &ServerCreated,
+) {
     // The JSON result already has the passwords, and standard error often goes to a log.
-    if output::is_json() { return; }
+    if output::is_json() {
+        return;
+    }
     let Some(echo) = echo_number else { return };
     println!("its SIP accounts, whose passwords are shown only now:");
-    for account in accounts { println!("  {}  {}", plain(&account.number), plain(&account.password)); }
+    for account in accounts {
+        println!("  {}  {}", plain(&account.number), plain(&account.password));
+    }
     println!("call {} to hear your echo", plain(echo));
 }
 
 fn clone(
-    CloneServer { target, new, nic, replicate, exclude_from_backup, no_start, with_trunks }: &CloneServer,
+    CloneServer {
+        target,
+        new,
+        nic,
+        replicate,
+        exclude_from_backup,
+        no_start,
+        with_trunks,
+    }: &CloneServer,
 ) -> Result<(), Failure> {
-    let NicArguments { network, address, mac } = nic;
+    let NicArguments {
+        network,
+        address,
+        mac,
+    } = nic;
     let form = PostServerClone {
         name: new.clone(),
         network: network.clone(),
@@ -661,7 +766,9 @@ fn clone(
         with_trunks: *with_trunks,
     };
     let task = target.start_task("clone", &form)?;
-    task.map_or(Ok(()), |task| display::wait_and_print_location(&target.server.host, &task))
+    task.map_or(Ok(()), |task| {
+        display::wait_and_print_location(&target.server.host, &task)
+    })
 }
 
 impl Changes {
@@ -674,17 +781,30 @@ impl Changes {
                 mode => rules.insert(rule.clone(), mode.into()),
             };
         }
-        let limit = self.bad_registrations_per_minute.or(server.bad_registrations_per_minute);
-        ServerProtection { rules, bad_registrations_per_minute: limit.filter(|limit| *limit > 0) }
+        let limit = self
+            .bad_registrations_per_minute
+            .or(server.bad_registrations_per_minute);
+        ServerProtection {
+            rules,
+            bad_registrations_per_minute: limit.filter(|limit| *limit > 0),
+        }
     }
 }
 
 /// Builds the request for `server set`. Rules and allowed addresses are sent as whole lists, so
 /// their current values come from `present`.
 fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
-    let Set { changes, limits, checks, safety, .. } = set;
-    let allowed =
-        limits.allowed_after(|| Ok(present.allowed_addresses.clone()), &changes.disallow_address)?;
+    let Set {
+        changes,
+        limits,
+        checks,
+        safety,
+        ..
+    } = set;
+    let allowed = limits.allowed_after(
+        || Ok(present.allowed_addresses.clone()),
+        &changes.disallow_address,
+    )?;
     let changes_rules = !changes.rule.is_empty() || changes.bad_registrations_per_minute.is_some();
     Ok(PatchServer {
         customer: changes.customer.clone(),
@@ -706,11 +826,19 @@ fn settings_form(set: &Set, present: Server) -> Result<PatchServer, Failure> {
 }
 
 fn change_settings(set: &Set) -> Result<(), Failure> {
-    let Set { server: NameArguments { name, host }, changes, limits, safety, .. } = set;
+    let Set {
+        server: NameArguments { name, host },
+        changes,
+        limits,
+        safety,
+        ..
+    } = set;
     let path = resource_path("vps", name);
     let read_path = format!("{path}?usage=false");
     let _: serde::de::IgnoredAny =
-        crate::requests::edit(host, &read_path, "PATCH", &path, |present| settings_form(set, present))?;
+        crate::requests::edit(host, &read_path, "PATCH", &path, |present| {
+            settings_form(set, present)
+        })?;
     let is_for_engine = [
         changes.memory.is_some(),
         changes.cpus.is_some(),
@@ -729,7 +857,9 @@ fn change_settings(set: &Set) -> Result<(), Failure> {
             (changes.memory.is_some(), "the memory applies"),
             (changes.cpus.is_some(), "the processors apply"),
         ];
-        let parts = parts.into_iter().filter(|(is_changed, _)| *is_changed && !is_applied);
+        let parts = parts
+            .into_iter()
+            .filter(|(is_changed, _)| *is_changed && !is_applied);
         later.extend(parts.map(|(_, what)| format!("; {what} at its next start")));
     }
     if safety.names_other_servers() {

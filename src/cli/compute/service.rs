@@ -2,14 +2,15 @@
 //! `server phones`.
 
 use api_types::compute::{
-    FailingAccount, PatchServer, Phone, PhoneList, Service, Trunks, Server, WantedState, format_seconds,
+    FailingAccount, PatchServer, Phone, PhoneList, Server, Service, Trunks, WantedState,
+    format_seconds,
 };
 use clap::Args;
 use log_format::event::HealthCheckSetting;
 
 use super::{NameArguments, format_time, is_on, resource_path};
-use crate::requests::{Received, get};
 use crate::print::{counted, or_dash, plain};
+use crate::requests::{Received, get};
 use crate::table::{Table, all_pages};
 use crate::{Failure, Format};
 
@@ -31,8 +32,11 @@ const PHONE_TABLE: Table<Phone, 5> = Table {
             (false, true) => "registered",
             (false, false) => "lapsed",
         };
-        let address =
-            if phone.address.contains(':') { format!("[{}]", phone.address) } else { phone.address.clone() };
+        let address = if phone.address.contains(':') {
+            format!("[{}]", phone.address)
+        } else {
+            phone.address.clone()
+        };
         let address = plain(&format!("{address}:{}", phone.port));
         [
             plain(&phone.account),
@@ -46,11 +50,26 @@ const PHONE_TABLE: Table<Phone, 5> = Table {
 };
 
 const FAILING_TABLE: Table<FailingAccount, 6> = Table {
-    headings: ["FAILING ACCOUNT", "ADDRESS", "STATUS", "TIMES", "SINCE", "LIKELY CAUSE"],
+    headings: [
+        "FAILING ACCOUNT",
+        "ADDRESS",
+        "STATUS",
+        "TIMES",
+        "SINCE",
+        "LIKELY CAUSE",
+    ],
     row: |account| {
         let cause = plain(&account.detail)
-            + if account.blocked { "; it is blocked by now" } else { "" }
-            + if account.stranger { " (no phone works at this address)" } else { "" };
+            + if account.blocked {
+                "; it is blocked by now"
+            } else {
+                ""
+            }
+            + if account.stranger {
+                " (no phone works at this address)"
+            } else {
+                ""
+            };
         [
             plain(&account.account),
             plain(&account.address),
@@ -94,7 +113,10 @@ pub(super) fn list_phones(
     let path = format!("{}/phones", resource_path("vps", name));
     let first = get::<PhoneList>(host, &format!("{path}?per=1"))?;
     if only_failing {
-        FAILING_TABLE.print(&Vec::from_iter(first.failing.into_iter().map(Received::from)), format);
+        FAILING_TABLE.print(
+            &Vec::from_iter(first.failing.into_iter().map(Received::from)),
+            format,
+        );
         if !first.complete {
             eprintln!("further accounts may fail: {UNSEEN}");
         }
@@ -109,7 +131,11 @@ pub(super) fn list_phones(
         FAILING_TABLE.print_text(&first.failing);
     }
     if !first.complete {
-        let which = if phones.is_empty() { "its phones are" } else { "further phones are" };
+        let which = if phones.is_empty() {
+            "its phones are"
+        } else {
+            "further phones are"
+        };
         eprintln!("{which} unknown: {UNSEEN}");
     }
     Ok(())
@@ -117,92 +143,168 @@ pub(super) fn list_phones(
 
 /// The rows of `server show` about a server's service, and about how its runs have ended.
 pub(super) fn rows(server: &Server) -> Vec<(&'static str, String)> {
-    let restarts = if server.restart_when_silent { ", restarted when silent" } else { "" };
+    let restarts = if server.restart_when_silent {
+        ", restarted when silent"
+    } else {
+        ""
+    };
     let check = format!("{}{restarts}", plain(&server.check));
-    let mut rows =
-        Vec::from_iter((server.wanted == WantedState::Running).then(|| ("service", describe(&server.service))));
+    let mut rows = Vec::from_iter(
+        (server.wanted == WantedState::Running).then(|| ("service", describe(&server.service))),
+    );
     rows.extend(
-        server.off_network.as_ref().map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
+        server
+            .off_network
+            .as_ref()
+            .map(|cause| ("off the network", plain(&cause.as_str().replace('_', " ")))),
     );
     rows.extend(server.service.pbx.as_ref().map(|name| ("PBX", plain(name))));
-    rows.extend(server.unreachable.as_ref().map(|unreachable| ("unreachable", plain(&unreachable.detail))));
-    if !server.forwards.is_empty() { rows.push(("forwards", super::forwards::describe(&server.forwards))); }
-    if !server.certificate_names.is_empty() { rows.push(("certificate", plain(&server.certificate_names.join(", ")))); }
-    rows.extend(server.lost.iter().flat_map(|reachability| &reachability.details).map(|detail| ("lacks", plain(detail))));
+    rows.extend(
+        server
+            .unreachable
+            .as_ref()
+            .map(|unreachable| ("unreachable", plain(&unreachable.detail))),
+    );
+    if !server.forwards.is_empty() {
+        rows.push(("forwards", super::forwards::describe(&server.forwards)));
+    }
+    if !server.certificate_names.is_empty() {
+        rows.push(("certificate", plain(&server.certificate_names.join(", "))));
+    }
+    rows.extend(
+        server
+            .lost
+            .iter()
+            .flat_map(|reachability| &reachability.details)
+            .map(|detail| ("lacks", plain(detail))),
+    );
     let name = plain(&server.name);
     let failing = server.service.failing_accounts;
     if failing > 0 {
-    rows.push(("accounts", format!("{failing} cannot register; see `palisade server phones {name} --failing`")));
+        rows.push((
+            "accounts",
+            format!("{failing} cannot register; see `palisade server phones {name} --failing`"),
+        ));
     }
-    rows.extend(server.service.recent_calls.iter().filter(|recent| recent.calls > 0).map(|recent| {
-        let calls = counted(recent.calls.into(), "call", "calls");
-        (
-            "last hour",
-            format!(
-                "{calls}, {} failed, {} bad; see `palisade server calls {name}`",
-                recent.failed, recent.bad
-            ),
-        )
-    }));
-    rows.extend(server.service.phones_back.as_ref().map(|count| ("since its start", plain(&count.detail))));
-    rows.extend(server.service.longest_registration_seconds.map(|seconds| ("phones away", time_away(seconds))));
+    rows.extend(
+        server
+            .service
+            .recent_calls
+            .iter()
+            .filter(|recent| recent.calls > 0)
+            .map(|recent| {
+                let calls = counted(recent.calls.into(), "call", "calls");
+                (
+                    "last hour",
+                    format!(
+                        "{calls}, {} failed, {} bad; see `palisade server calls {name}`",
+                        recent.failed, recent.bad
+                    ),
+                )
+            }),
+    );
+    rows.extend(
+        server
+            .service
+            .phones_back
+            .as_ref()
+            .map(|count| ("since its start", plain(&count.detail))),
+    );
+    rows.extend(
+        server
+            .service
+            .longest_registration_seconds
+            .map(|seconds| ("phones away", time_away(seconds))),
+    );
     rows.extend(server.service.trunks.iter().map(|trunk| {
-        let status = trunk.status.map(|status| format!(" with {status}")).unwrap_or_default();
+        let status = trunk
+            .status
+            .map(|status| format!(" with {status}"))
+            .unwrap_or_default();
         (
             "trunk",
             plain(&format!(
                 "{}: {}{status} since {}",
-                [trunk.account.as_str(), &trunk.registrar].join("@").trim_start_matches('@'),
+                [trunk.account.as_str(), &trunk.registrar]
+                    .join("@")
+                    .trim_start_matches('@'),
                 trunk.state,
                 format_time(&trunk.since)
             )),
         )
     }));
-    if server.trunks != Trunks::On { rows.push(("trunks", plain(server.trunks.as_str()))); }
+    if server.trunks != Trunks::On {
+        rows.push(("trunks", plain(server.trunks.as_str())));
+    }
     rows.extend(super::calls::toll_rows(server));
-    if check != "auto" { rows.push(("check", check)); }
+    if check != "auto" {
+        rows.push(("check", check));
+    }
     if let Some(endings) = &server.endings {
         let count = counted(endings.count.into(), "time", "times");
         let at = format_time(&endings.at);
-        rows.push(("ended", format!("{count} by itself, last at {at}: {}", plain(&endings.cause))));
-        rows.extend(endings.last_output.iter().map(|line| ("last output", plain(line))));
+        rows.push((
+            "ended",
+            format!("{count} by itself, last at {at}: {}", plain(&endings.cause)),
+        ));
+        rows.extend(
+            endings
+                .last_output
+                .iter()
+                .map(|line| ("last output", plain(line))),
+        );
     }
     rows
 }
 
 /// Says how long phones could take to register again, and how to shorten that.
 fn time_away(seconds: u32) -> String {
-    let time = format!("up to {} after a restart or a move", format_seconds(seconds.into()));
+    let time = format!(
+        "up to {} after a restart or a move",
+        format_seconds(seconds.into())
+    );
     if seconds <= SHORT_REGISTRATION_SECONDS {
         return time;
     }
-    format!("{time}; to shorten that, set `maximum_expiration` (Asterisk) or `max_expires` (Kamailio) to 120")
+    format!(
+        "{time}; to shorten that, set `maximum_expiration` (Asterisk) or `max_expires` (Kamailio) to 120"
+    )
 }
 
 /// The table cell with the number of phones, such as `6+` if there may be more.
 pub(super) fn phones_cell(service: &Service) -> String {
     let known = service.phones.map(|count| count.to_string());
-    known.or(service.at_least_phones.map(|count| format!("{count}+"))).unwrap_or_default()
+    known
+        .or(service.at_least_phones.map(|count| format!("{count}+")))
+        .unwrap_or_default()
 }
 
 fn describe(service: &Service) -> String {
     let count = |count: Option<u32>, one, many| {
-        count.map_or(format!("{many} unknown"), |count| counted(count.into(), one, many))
+        count.map_or(format!("{many} unknown"), |count| {
+            counted(count.into(), one, many)
+        })
     };
     let addresses = service.addresses.filter(|count| *count > 0);
-    let at = addresses.map(|count| format!(" at {}", counted(count.into(), "address", "addresses")));
+    let at =
+        addresses.map(|count| format!(" at {}", counted(count.into(), "address", "addresses")));
     let blocked = service.blocked_addresses.filter(|count| *count > 0);
     let sides = Vec::from_iter(service.failing.iter().map(ToString::to_string)).join(", ");
-    let at_least =
-        service.at_least_phones.map(|known| format!("at least {}", count(Some(known), "phone", "phones")));
+    let at_least = service
+        .at_least_phones
+        .map(|known| format!("at least {}", count(Some(known), "phone", "phones")));
     let parts = [
         Some(plain(&if sides.is_empty() {
             service.state.to_string()
         } else {
             format!("{} ({sides})", service.state)
         })),
-        Some(at_least.unwrap_or_else(|| count(service.phones, "phone", "phones")) + &at.unwrap_or_default()),
-        (service.unreachable_phones > 0).then(|| format!("{} unreachable", service.unreachable_phones)),
+        Some(
+            at_least.unwrap_or_else(|| count(service.phones, "phone", "phones"))
+                + &at.unwrap_or_default(),
+        ),
+        (service.unreachable_phones > 0)
+            .then(|| format!("{} unreachable", service.unreachable_phones)),
         Some(count(service.calls, "call", "calls")),
         service
             .failed_percent

@@ -1,7 +1,7 @@
 //! `palisade site`: pairs this cluster with another one, which keeps its copies or sends its own.
 
-mod servers;
 mod display;
+mod servers;
 
 use api_types::compute::{
     PatchSite, PostSite, PostSiteInvitation, PutSiteNetwork, Site, SiteInvitation, SiteRemoval,
@@ -9,9 +9,9 @@ use api_types::compute::{
 use clap::{ArgGroup, Args, Subcommand};
 
 use super::{List, format_time, parse_size_or_zero, resource_path, submit, submit_empty};
-use crate::requests::{Received, get, send, send_empty};
 use crate::client::named;
 use crate::print::{counted, plain};
+use crate::requests::{Received, get, send, send_empty};
 use crate::{Failure, Format, Host, output, secret};
 
 #[derive(Subcommand)]
@@ -123,8 +123,8 @@ pub struct Invite {
     /// receives this command]
     #[arg(long = "host", value_name = "HOST")]
     on: Option<String>,
-    /// Where the source reaches that host's cluster port, if that is behind NAT [default: the host's
-    /// cluster address]
+    /// Where the source reaches that host's cluster port, if that is behind NAT [default: the
+    /// host's cluster address]
     #[arg(long, value_name = "HOST:PORT")]
     address: Option<String>,
 }
@@ -133,7 +133,10 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Invite(arguments) => invite(arguments)?,
         Command::Add(SiteArguments { name, host }) => {
-            let form = PostSite { name: name.clone(), invitation: secret::read("invitation", None)? };
+            let form = PostSite {
+                name: name.clone(),
+                invitation: secret::read("invitation", None)?,
+            };
             submit(host, "POST", "/sites", &form)?;
             println!(
                 "paired with the site {name}; `palisade replication add JOB --to-site {name} --every 4h` \
@@ -149,18 +152,27 @@ pub fn run(command: &Command) -> Result<(), Failure> {
             }
         }
         Command::Set { site, policy } => {
-            let form = PatchSite { quota_bytes: policy.quota, keep_days: policy.keep_days };
+            let form = PatchSite {
+                quota_bytes: policy.quota,
+                keep_days: policy.keep_days,
+            };
             submit(&site.host, "PATCH", &site.path(), &form)?;
             let changed: Site = get(&site.host, &site.path())?;
             output::set("site", &changed);
             let used = display::format_use(changed.used_bytes, changed.quota_bytes);
             let keeps = display::format_keeps(&changed);
-            println!("changed the source {}: it uses {used}; it keeps {keeps}", site.name);
+            println!(
+                "changed the source {}: it uses {used}; it keeps {keeps}",
+                site.name
+            );
         }
-        Command::Map { site, network, to, .. } => map(site, network, to.as_deref())?,
-        Command::Points { site, list: List { format, host } } => {
-            display::print_points(host, site.as_deref(), *format)?
-        }
+        Command::Map {
+            site, network, to, ..
+        } => map(site, network, to.as_deref())?,
+        Command::Points {
+            site,
+            list: List { format, host },
+        } => display::print_points(host, site.as_deref(), *format)?,
         Command::Servers(command) => servers::run(command)?,
         Command::Remove { site, with_points } => {
             let name = &site.name;
@@ -179,7 +191,13 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 }
 
 fn invite(
-    Invite { site: SiteArguments { name, host }, policy, customer, on, address }: &Invite,
+    Invite {
+        site: SiteArguments { name, host },
+        policy,
+        customer,
+        on,
+        address,
+    }: &Invite,
 ) -> Result<(), Failure> {
     let form = PostSiteInvitation {
         name: name.clone(),
@@ -191,8 +209,11 @@ fn invite(
     };
     let made: SiteInvitation = send(host, "POST", "/site-invitations", &form)?;
     crate::print::secret(format_args!("{}", plain(&made.invitation)));
-    let until =
-        made.valid_until.as_ref().map(|end| format!(", until {}", format_time(end))).unwrap_or_default();
+    let until = made
+        .valid_until
+        .as_ref()
+        .map(|end| format!(", until {}", format_time(end)))
+        .unwrap_or_default();
     eprintln!(
         "this invitation is a secret, and works once{until}; give it to `palisade site add NAME` at {name}"
     );
@@ -204,7 +225,12 @@ fn map(site: &SiteArguments, network: &str, to: Option<&str>) -> Result<(), Fail
     let path = site.path() + &resource_path("networks", network);
     match to {
         Some(to) => {
-            submit(&site.host, "PUT", &path, &PutSiteNetwork { to: to.to_owned() })?;
+            submit(
+                &site.host,
+                "PUT",
+                &path,
+                &PutSiteNetwork { to: to.to_owned() },
+            )?;
             println!("after a takeover, the servers in {network} of {name} run in {to}");
         }
         None => {

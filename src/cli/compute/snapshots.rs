@@ -2,7 +2,7 @@
 
 use std::io::IsTerminal;
 
-use api_types::compute::{PostServerRollback, PostServerSnapshot, TaskStep, Task};
+use api_types::compute::{PostServerRollback, PostServerSnapshot, Task, TaskStep};
 use clap::Subcommand;
 
 use super::server::ServerWaitArguments;
@@ -42,19 +42,41 @@ pub enum Command {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Snapshot { target, label, remove: true } => {
+        Command::Snapshot {
+            target,
+            label,
+            remove: true,
+        } => {
             let NameArguments { name, host } = &target.server;
-            submit_empty(host, "DELETE", &target.path(&format!("snapshots/{}", escaped(label))))?;
+            submit_empty(
+                host,
+                "DELETE",
+                &target.path(&format!("snapshots/{}", escaped(label))),
+            )?;
             println!("removed the snapshot {label} of {name}");
         }
-        Command::Snapshot { target, label, remove: false } => {
-            if target.start_task("snapshots", &PostServerSnapshot { label: label.clone() })?.is_some() {
+        Command::Snapshot {
+            target,
+            label,
+            remove: false,
+        } => {
+            if target
+                .start_task(
+                    "snapshots",
+                    &PostServerSnapshot {
+                        label: label.clone(),
+                    },
+                )?
+                .is_some()
+            {
                 println!("took the snapshot {label} of {}", target.server.name);
             }
         }
         Command::Rollback { target, label, yes } => {
             confirm_rollback(&target.server.name, label, *yes)?;
-            if let Some(task) = target.start_task("rollback", &PostServerRollback { to: label.clone() })? {
+            if let Some(task) =
+                target.start_task("rollback", &PostServerRollback { to: label.clone() })?
+            {
                 print_rollback(&target.server.host, &task)?;
             }
         }
@@ -64,7 +86,8 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 
 /// On a terminal, asks before a server is stopped and its data is replaced.
 pub(super) fn confirm_rollback(server: &str, point: &str, is_sure: bool) -> Result<(), Failure> {
-    let warning = format!("This stops {server}, which ends its calls, and gives it the data of {point}.");
+    let warning =
+        format!("This stops {server}, which ends its calls, and gives it the data of {point}.");
     if is_sure { Ok(()) } else { confirm(&warning) }
 }
 
@@ -75,9 +98,13 @@ pub(super) fn confirm(warning: &str) -> Result<(), Failure> {
     }
     eprint!("{warning} Go on? [y/N] ");
     let mut typed = String::new();
-    std::io::stdin().read_line(&mut typed).map_err(anyhow::Error::from)?;
+    std::io::stdin()
+        .read_line(&mut typed)
+        .map_err(anyhow::Error::from)?;
     let is_yes = matches!(typed.trim().to_ascii_lowercase().as_str(), "y" | "yes");
-    is_yes.then_some(()).ok_or_else(|| Failure::Refused("nothing was changed".to_owned()))
+    is_yes
+        .then_some(())
+        .ok_or_else(|| Failure::Refused("nothing was changed".to_owned()))
 }
 
 pub(super) fn print_rollback(host: &Host, task: &Task) -> Result<(), Failure> {

@@ -1,6 +1,9 @@
 //! `palisade storage` and `palisade template`: what a host needs before its first server.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it starts the engine service")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it starts the engine service"
+)]
 
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
@@ -9,8 +12,8 @@ use std::time::Duration;
 use anyhow::{Context, anyhow};
 use api_types::cluster::HostName;
 use api_types::compute::{
-    HostStorage, PatchPool, Pool, PoolKind, PostPool, PostPoolReplace, PostPoolScrub, Template, TemplateList,
-    StartedTask,
+    HostStorage, PatchPool, Pool, PoolKind, PostPool, PostPoolReplace, PostPoolScrub, StartedTask,
+    Template, TemplateList,
 };
 use clap::{Args, Subcommand};
 use config::Config;
@@ -22,17 +25,18 @@ use serde::{Deserialize, Serialize};
 use super::adoption::{self, Adopt};
 use super::tasks::Wait;
 use super::{
-    List, NameArguments, WithItems, format_optional_bytes, format_missing_prerequisite, get_items, parse_size,
-    resource_path, word,
+    List, NameArguments, WithItems, format_missing_prerequisite, format_optional_bytes, get_items,
+    parse_size, resource_path, word,
 };
-use crate::requests::{Received, get, send, send_empty};
 use crate::client::{escaped, named};
 use crate::print::plain;
+use crate::requests::{Received, get, send, send_empty};
 use crate::table::Table;
 use crate::{Failure, Format, Host, block_on, output};
 
 /// The engine service's systemd unit from the package, and the directory that the unit uses.
-const ENGINE_UNIT_AND_DIRECTORY: (&str, &str) = ("palisade-engines.service", "/var/lib/palisade-engines");
+const ENGINE_UNIT_AND_DIRECTORY: (&str, &str) =
+    ("palisade-engines.service", "/var/lib/palisade-engines");
 /// How many times, and at what interval, a newly started engine service is polled.
 const STARTUP_POLL_COUNT_AND_INTERVAL: (u32, Duration) = (150, Duration::from_millis(200));
 /// Always waits. The commands that use this are quick, and have no `--no-wait`.
@@ -55,14 +59,33 @@ struct HostWithPools {
 }
 
 const POOL_TABLE: Table<PoolOfHost, 7> = Table {
-    headings: ["HOST", "POOL", "KIND", "SIZE", "FREE", "LOCATION", "PROBLEM"],
+    headings: [
+        "HOST", "POOL", "KIND", "SIZE", "FREE", "LOCATION", "PROBLEM",
+    ],
     row: |PoolOfHost { host, pool }| {
-        let [host, name, kind, location] =
-            [host.name.as_str(), &pool.name, pool.kind.as_str(), &pool.location].map(plain);
+        let [host, name, kind, location] = [
+            host.name.as_str(),
+            &pool.name,
+            pool.kind.as_str(),
+            &pool.location,
+        ]
+        .map(plain);
         let nearly_full = pool.nearly_full.then(|| "nearly full".to_owned());
-        let problem =
-            pool.missing.as_ref().map(format_missing_prerequisite).or(nearly_full).unwrap_or_default();
-        [host, name, kind, format_optional_bytes(pool.total_bytes), format_optional_bytes(pool.free_bytes), location, problem]
+        let problem = pool
+            .missing
+            .as_ref()
+            .map(format_missing_prerequisite)
+            .or(nearly_full)
+            .unwrap_or_default();
+        [
+            host,
+            name,
+            kind,
+            format_optional_bytes(pool.total_bytes),
+            format_optional_bytes(pool.free_bytes),
+            location,
+            problem,
+        ]
     },
     empty: "no pools",
 };
@@ -90,10 +113,11 @@ pub enum Command {
     /// Adopt a pool that another cluster has used, with its servers, snapshots and backups
     ///
     /// `palisade storage adopt --path /mnt/old/pool` starts the servers with the settings that lie
-    /// beside their data. For a pool of an earlier version it asks for them. It can be repeated, and
-    /// then adopts what was left out. The other cluster must not use the pool any more.
+    /// beside their data. For a pool of an earlier version it asks for them. It can be repeated,
+    /// and then adopts what was left out. The other cluster must not use the pool any more.
     ///
-    /// For a shared pool, run `palisade storage init --kind rbd` first, and give the same --path here.
+    /// For a shared pool, run `palisade storage init --kind rbd` first, and give the same --path
+    /// here.
     Adopt(Adopt),
     /// List the pools of all hosts, and what each host lacks to run virtual servers
     List(List),
@@ -180,36 +204,82 @@ pub fn run(command: &Command) -> Result<(), Failure> {
     match command {
         Command::Init(arguments) => init(arguments),
         Command::Adopt(arguments) => adoption::run(arguments),
-        Command::Grow { pool: PoolArguments { pool, on, host }, to } => {
-            let form = PatchPool { host: on.clone(), loop_bytes: *to };
+        Command::Grow {
+            pool: PoolArguments { pool, on, host },
+            to,
+        } => {
+            let form = PatchPool {
+                host: on.clone(),
+                loop_bytes: *to,
+            };
             let started = send(host, "PATCH", &resource_path("storage/pools", pool), &form)?;
-            wait_and_print(&WAIT, host, &started, &format!("grew the pool {pool} to {}", format_bytes(*to)))
+            wait_and_print(
+                &WAIT,
+                host,
+                &started,
+                &format!("grew the pool {pool} to {}", format_bytes(*to)),
+            )
         }
-        Command::Scrub { pool: PoolArguments { pool, on, host }, wait } => {
+        Command::Scrub {
+            pool: PoolArguments { pool, on, host },
+            wait,
+        } => {
             let path = resource_path("storage/pools", pool) + "/scrub";
             let started = send(host, "POST", &path, &PostPoolScrub { host: on.clone() })?;
             wait_and_print(wait, host, &started, &format!("scrubbed the pool {pool}"))
         }
-        Command::Replace { pool: PoolArguments { pool, on, host }, old, new, wait } => {
-            let form = PostPoolReplace { host: on.clone(), old_disk: old.clone(), new_disk: new.clone() };
-            let started = send(host, "POST", &(resource_path("storage/pools", pool) + "/replace"), &form)?;
-            wait_and_print(wait, host, &started, &format!("put {new} into the pool {pool}"))
+        Command::Replace {
+            pool: PoolArguments { pool, on, host },
+            old,
+            new,
+            wait,
+        } => {
+            let form = PostPoolReplace {
+                host: on.clone(),
+                old_disk: old.clone(),
+                new_disk: new.clone(),
+            };
+            let started = send(
+                host,
+                "POST",
+                &(resource_path("storage/pools", pool) + "/replace"),
+                &form,
+            )?;
+            wait_and_print(
+                wait,
+                host,
+                &started,
+                &format!("put {new} into the pool {pool}"),
+            )
         }
         Command::Remove(PoolArguments { pool, on, host }) => {
-            let query = on.as_ref().map(|name| format!("?host={}", escaped(name))).unwrap_or_default();
-            let started = send_empty(host, "DELETE", &(resource_path("storage/pools", pool) + &query))?;
+            let query = on
+                .as_ref()
+                .map(|name| format!("?host={}", escaped(name)))
+                .unwrap_or_default();
+            let started = send_empty(
+                host,
+                "DELETE",
+                &(resource_path("storage/pools", pool) + &query),
+            )?;
             wait_and_print(&WAIT, host, &started, &format!("removed the pool {pool}"))
         }
         Command::List(List { format, host }) => {
             let hosts: Vec<HostWithPools> = get_items(host, "/storage")?;
             let pools = hosts.iter().flat_map(|row| {
-                row.pools
-                    .iter()
-                    .map(|pool| PoolOfHost { pool: pool.clone(), host: row.rest.host.clone() }.into())
+                row.pools.iter().map(|pool| {
+                    PoolOfHost {
+                        pool: pool.clone(),
+                        host: row.rest.host.clone(),
+                    }
+                    .into()
+                })
             });
             POOL_TABLE.print(&Vec::from_iter(pools), *format);
             if *format == Format::Text {
-                for row in hosts.iter() { print_host_warnings(&row.rest); }
+                for row in hosts.iter() {
+                    print_host_warnings(&row.rest);
+                }
             }
             Ok(())
         }
@@ -219,9 +289,9 @@ pub fn run(command: &Command) -> Result<(), Failure> {
 pub fn templates(command: &Templates) -> Result<(), Failure> {
     match command {
         Templates::List(list) => list_templates(list),
-        Templates::Show(NameArguments { name, host }) => {
-            TEMPLATE_TABLE.print_named(get_items(host, "/templates")?, "template", name).map(drop)
-        }
+        Templates::Show(NameArguments { name, host }) => TEMPLATE_TABLE
+            .print_named(get_items(host, "/templates")?, "template", name)
+            .map(drop),
     }
 }
 
@@ -231,33 +301,62 @@ fn list_templates(List { format, host }: &List) -> Result<(), Failure> {
     if *format == Format::Text
         && let Some(missing) = catalogue.rest.missing
     {
-        println!("this host is not ready: {}", format_missing_prerequisite(&missing));
+        println!(
+            "this host is not ready: {}",
+            format_missing_prerequisite(&missing)
+        );
     }
     Ok(())
 }
 
 /// Waits for a task on a pool, and prints what it has `done` on which host.
-fn wait_and_print(wait: &Wait, host: &Host, started: &StartedTask, done: &str) -> Result<(), Failure> {
+fn wait_and_print(
+    wait: &Wait,
+    host: &Host,
+    started: &StartedTask,
+    done: &str,
+) -> Result<(), Failure> {
     let task = wait.wait_for_task(host, started)?;
-    if let Some(task) = &task { println!("{done} on {}", plain(&task.host.name)); }
+    if let Some(task) = &task {
+        println!("{done} on {}", plain(&task.host.name));
+    }
     Ok(())
 }
 
 fn print_host_warnings(row: &HostStorage) {
     if let Some(missing) = &row.missing {
-        println!("host {} is not ready: {} there", plain(&row.host.name), format_missing_prerequisite(missing));
+        println!(
+            "host {} is not ready: {} there",
+            plain(&row.host.name),
+            format_missing_prerequisite(missing)
+        );
     }
     if let Some(warning) = &row.virtualization_warning {
         println!("{}", plain(warning));
     }
 }
 
-fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<(), Failure> {
+fn init(
+    Init {
+        loop_bytes,
+        path,
+        kind,
+        name,
+        ceph,
+        on,
+        host,
+    }: &Init,
+) -> Result<(), Failure> {
     if on.is_none() && !host.is_remote() {
         let capabilities = ensure_engine_service_runs(&host.load()?)?;
-        let is_bare = loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
+        let is_bare =
+            loop_bytes.is_none() && [path, kind, name].iter().all(|given| given.is_none());
         if is_bare && !capabilities.pools.is_empty() {
-            let pools: Vec<_> = capabilities.pools.iter().map(|pool| plain(&pool.name)).collect();
+            let pools: Vec<_> = capabilities
+                .pools
+                .iter()
+                .map(|pool| plain(&pool.name))
+                .collect();
             output::set("pools", &pools);
             println!("the engine service runs; its pools: {}", pools.join(", "));
             return Ok(());
@@ -271,34 +370,60 @@ fn init(Init { loop_bytes, path, kind, name, ceph, on, host }: &Init) -> Result<
         host: on.clone(),
         ..ceph.form()?
     };
-    let Some(task) = WAIT.wait_for_task(host, &send(host, "POST", "/storage/pools", &form)?)? else {
+    let Some(task) = WAIT.wait_for_task(host, &send(host, "POST", "/storage/pools", &form)?)?
+    else {
         return Ok(());
     };
-    println!("made the pool {} on {}", plain(&task.pool), plain(&task.host.name));
+    println!(
+        "made the pool {} on {}",
+        plain(&task.pool),
+        plain(&task.host.name)
+    );
     let hosts: Vec<HostStorage> = get_items(host, "/storage")?;
-    let row = hosts.into_iter().find(|row| row.host == task.host).unwrap_or_default();
+    let row = hosts
+        .into_iter()
+        .find(|row| row.host == task.host)
+        .unwrap_or_default();
     if form.kind == Some(PoolKind::Rbd) {
         println!(
             "repeat this for each host; `palisade doctor --config FILE` checks the key and Ceph's settings"
         );
     }
     if form.kind == Some(PoolKind::Qcow2) {
-        if let Some(line) = &row.virtualization_warning { println!("{line}"); }
+        if let Some(line) = &row.virtualization_warning {
+            println!("{line}");
+        }
     } else if let Some(missing) = &row.missing {
-        println!("before its first virtual server: {}", format_missing_prerequisite(missing));
+        println!(
+            "before its first virtual server: {}",
+            format_missing_prerequisite(missing)
+        );
     }
     Ok(())
 }
 
 pub(super) fn query_capabilities(client: &Client) -> Option<HostCapabilities> {
-    let answer = block_on(async { client.execute(EngineRequest::Capabilities).await.map_err(anyhow::Error::from) });
-    if let Ok(EngineResponse::Capabilities(capabilities)) = answer { Some(capabilities) } else { None }
+    let answer = block_on(async {
+        client
+            .execute(EngineRequest::Capabilities)
+            .await
+            .map_err(anyhow::Error::from)
+    });
+    if let Ok(EngineResponse::Capabilities(capabilities)) = answer {
+        Some(capabilities)
+    } else {
+        None
+    }
 }
 
 /// Starts the engine service if it is not running, through systemd if the package's unit applies
 /// and otherwise directly. Returns the capabilities that the service reports.
 pub(crate) fn ensure_engine_service_runs(
-    Config { data, engines: engines_folder, .. }: &Config,
+    Config {
+        data,
+        engines: engines_folder,
+        ..
+    }: &Config,
 ) -> Result<HostCapabilities, Failure> {
     let client = Client::at(engines_folder.clone());
     let (unit, folder) = ENGINE_UNIT_AND_DIRECTORY;
@@ -306,15 +431,15 @@ pub(crate) fn ensure_engine_service_runs(
         return Ok(capabilities);
     }
     if !rustix::process::geteuid().is_root() {
-        let advice =
-            "virtual servers need the engine service, which only root can start; run this command with sudo";
+        let advice = "virtual servers need the engine service, which only root can start; run this command with sudo";
         return Err(Failure::Refused(advice.to_owned()));
     }
-    let has_unit =
-        Path::new("/run/systemd/system").exists() && Path::new("/usr/lib/systemd/system").join(unit).exists();
+    let has_unit = Path::new("/run/systemd/system").exists()
+        && Path::new("/usr/lib/systemd/system").join(unit).exists();
     if has_unit && client.directory() == Path::new(folder) {
-        let status =
-            std::process::Command::new("systemctl").args(["enable", "--now", "--quiet", unit]).status();
+        let status = std::process::Command::new("systemctl")
+            .args(["enable", "--now", "--quiet", unit])
+            .status();
         if !status.context("run systemctl")?.success() {
             return Err(anyhow!("{unit} does not start; see `journalctl -u {unit}`").into());
         }

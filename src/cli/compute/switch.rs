@@ -2,19 +2,22 @@
 //! host.
 
 use api_types::compute::{
-    PostHostTakeover, PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle, Server, Task, StartedTask,
+    PostHostTakeover, PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle, Server,
+    StartedTask, Task,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use super::idle::{self, IdleArguments};
 use super::multiple_servers::ServerListArguments;
-use super::tasks::Wait;
 use super::server::ServerWaitArguments;
-use super::{List, move_warnings, resource_path, display, submit_empty, tasks, text_or_empty, whole_host};
-use crate::requests::{get, send};
+use super::tasks::Wait;
+use super::{
+    List, display, move_warnings, resource_path, submit_empty, tasks, text_or_empty, whole_host,
+};
 use crate::client::named;
 use crate::print::plain;
+use crate::requests::{get, send};
 use crate::table::all_pages;
 use crate::{Failure, Format, Host};
 
@@ -114,14 +117,20 @@ pub struct HostAndWait {
 
 pub(super) fn run(command: &Command) -> Result<(), Failure> {
     match command {
-        Command::Points { name, remove, list: List { format, host } } => {
+        Command::Points {
+            name,
+            remove,
+            list: List { format, host },
+        } => {
             let path = resource_path("vps", name);
-            remove
-                .iter()
-                .try_for_each(|point| submit_empty(host, "DELETE", &resource_path("points", point)))?;
+            remove.iter().try_for_each(|point| {
+                submit_empty(host, "DELETE", &resource_path("points", point))
+            })?;
             display::POINT_TABLE.print(&all_pages(host, &format!("{path}/points"), "")?, *format);
             let server: Server = get(host, &format!("{path}?usage=false"))?;
-            if *format == Format::Text && let Some(recovery) = &server.recovery {
+            if *format == Format::Text
+                && let Some(recovery) = &server.recovery
+            {
                 println!(
                     "\nnewest recovery point on another host: {}",
                     display::format_recovery_status(recovery)
@@ -129,8 +138,17 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             }
             Ok(())
         }
-        Command::Move { servers, to, pool, live, idle } => {
-            let PostWhenIdle { when_idle, deadline_seconds } = idle.form();
+        Command::Move {
+            servers,
+            to,
+            pool,
+            live,
+            idle,
+        } => {
+            let PostWhenIdle {
+                when_idle,
+                deadline_seconds,
+            } = idle.form();
             let form = PostServerMove {
                 to: to.clone().unwrap_or_default(),
                 pool: pool.clone(),
@@ -142,14 +160,29 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 move_to_other_host(&server.host, &server.name, "move", &form, *wait)
             })
         }
-        Command::Failback { all_of: Some(of), idle, caller: HostAndWait { host, wait }, .. } => {
-            whole_host::run(host, of, "failback", &idle.form(), *wait)
-        }
-        Command::Failback { name, idle, caller: HostAndWait { host, wait }, .. } => {
+        Command::Failback {
+            all_of: Some(of),
+            idle,
+            caller: HostAndWait { host, wait },
+            ..
+        } => whole_host::run(host, of, "failback", &idle.form(), *wait),
+        Command::Failback {
+            name,
+            idle,
+            caller: HostAndWait { host, wait },
+            ..
+        } => {
             let name = name.as_deref().unwrap_or_default();
             move_to_other_host(host, name, "failback", &idle.form(), *wait)
         }
-        Command::Takeover { all_of: Some(of), to, reason, force, caller: HostAndWait { host, wait }, .. } => {
+        Command::Takeover {
+            all_of: Some(of),
+            to,
+            reason,
+            force,
+            caller: HostAndWait { host, wait },
+            ..
+        } => {
             let form = PostHostTakeover {
                 to: to.clone(),
                 force: *force,
@@ -158,7 +191,15 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             move_warnings::confirm_host(host, of)?;
             whole_host::run(host, of, "takeover", &form, *wait)
         }
-        Command::Takeover { name, to, point, reason, force, caller: HostAndWait { host, wait }, .. } => {
+        Command::Takeover {
+            name,
+            to,
+            point,
+            reason,
+            force,
+            caller: HostAndWait { host, wait },
+            ..
+        } => {
             let form = PostServerTakeover {
                 to: to.clone(),
                 point: point.clone(),
@@ -168,7 +209,9 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
             take_over(host, name.as_deref().unwrap_or_default(), &form, *wait)
         }
         Command::Drill { target, on } => {
-            if let Some(task) = &target.start_task("drill", &PostServerTarget { to: on.clone() })? { print_test_boot_result(task); }
+            if let Some(task) = &target.start_task("drill", &PostServerTarget { to: on.clone() })? {
+                print_test_boot_result(task);
+            }
             Ok(())
         }
     }
@@ -182,8 +225,15 @@ fn move_to_other_host(
     wait: Wait,
 ) -> Result<(), Failure> {
     move_warnings::confirm_server(host, name)?;
-    let started = send(host, "POST", &format!("{}/{verb}", resource_path("vps", name)), form)?;
-    let Some(task) = wait.wait_for_task(host, &started)? else { return Ok(()) };
+    let started = send(
+        host,
+        "POST",
+        &format!("{}/{verb}", resource_path("vps", name)),
+        form,
+    )?;
+    let Some(task) = wait.wait_for_task(host, &started)? else {
+        return Ok(());
+    };
     display::wait_and_print_location(host, &task)?;
     match task.pause_ms {
         Some(millis) => println!("it ran on, and stood still for {millis} ms"),
@@ -195,20 +245,33 @@ fn move_to_other_host(
     Ok(())
 }
 
-fn take_over(host: &Host, name: &str, form: &PostServerTakeover, wait: Wait) -> Result<(), Failure> {
+fn take_over(
+    host: &Host,
+    name: &str,
+    form: &PostServerTakeover,
+    wait: Wait,
+) -> Result<(), Failure> {
     move_warnings::confirm_server(host, name)?;
-    let started: StartedTask =
-        send(host, "POST", &format!("{}/takeover", resource_path("vps", name)), form)?;
+    let started: StartedTask = send(
+        host,
+        "POST",
+        &format!("{}/takeover", resource_path("vps", name)),
+        form,
+    )?;
     let Some(task) = wait.wait_for_task(host, &started)? else {
         let id = started.task.unwrap_or_default();
         let task = get(host, &resource_path("vps-tasks", &id)).ok();
-        if let Some(wait) = &task.as_ref().and_then(tasks::format_long_wait) { eprintln!("{wait}"); }
+        if let Some(wait) = &task.as_ref().and_then(tasks::format_long_wait) {
+            eprintln!("{wait}");
+        }
         return Ok(());
     };
     display::wait_and_print_location(host, &task)?;
     if task.keeps_volume {
         println!("it has every write, since its pool is shared");
-        for client in &task.fenced { println!("fenced in Ceph: {}", plain(client)); }
+        for client in &task.fenced {
+            println!("fenced in Ceph: {}", plain(client));
+        }
         return Ok(());
     }
     match text_or_empty(task.mac_held_by.as_ref()) {

@@ -1,13 +1,16 @@
 //! `palisade tasks`, and waiting for a task that a command has started.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it pauses between questions")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it pauses between questions"
+)]
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::{Context, anyhow};
 use api_types::compute::{
-    TaskKind, TaskState, TransferRate, ServerProblem, ServerProblemCode, Task, StartedTask,
+    ServerProblem, ServerProblemCode, StartedTask, Task, TaskKind, TaskState, TransferRate,
 };
 use clap::{Args, Subcommand};
 use serde::de::DeserializeOwned;
@@ -15,25 +18,32 @@ use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
 use super::{
-    List, format_optional_bytes, format_millis, format_time, get_items, idle, of_servers, print_name_value_rows,
-    problem_text, resource_path, short_id, submit_empty, text_or_empty, underscores_to_spaces,
+    List, format_millis, format_optional_bytes, format_time, get_items, idle, of_servers,
+    print_name_value_rows, problem_text, resource_path, short_id, submit_empty, text_or_empty,
+    underscores_to_spaces,
 };
-use crate::requests::get;
 use crate::client::named;
 use crate::print::plain;
 use crate::progress::{Extent, Progress, Unit, clear_status_line, show_status_line};
+use crate::requests::get;
 use crate::table::Table;
 use crate::{Failure, Host, output};
 
 /// The first and the longest pause between two polls of the API.
-const POLL_INTERVAL_RANGE: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(500));
+const POLL_INTERVAL_RANGE: (Duration, Duration) =
+    (Duration::from_millis(20), Duration::from_millis(500));
 /// How many polls in a row may fail before a command stops waiting. The host may be restarting.
 const MAX_FAILED_POLLS: u32 = 60;
 
 const TABLE: Table<Task, 7> = Table {
     headings: ["TASK", "KIND", "OF", "STATE", "STARTED", "TOOK", "DETAIL"],
     row: |task| {
-        let of = task.server.as_ref().map(|server| &server.name).or(task.image.as_ref()).or(task.repository.as_ref());
+        let of = task
+            .server
+            .as_ref()
+            .map(|server| &server.name)
+            .or(task.image.as_ref())
+            .or(task.repository.as_ref());
         let of = plain(of.unwrap_or(&task.pool));
 
         [
@@ -57,7 +67,12 @@ pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
     /// List only the tasks of these virtual servers
-    #[arg(id = "vps", long = "servers", value_name = "A,B", value_delimiter = ',')]
+    #[arg(
+        id = "vps",
+        long = "servers",
+        value_name = "A,B",
+        value_delimiter = ','
+    )]
     servers: Vec<String>,
     /// List at most N tasks, or N for each of --servers: running ones first, then the newest
     #[arg(long, value_name = "N", default_value = "20", value_parser = clap::value_parser!(u8).range(1..=200))]
@@ -93,23 +108,41 @@ pub struct Wait {
     pub(super) no_wait: bool,
 }
 
-pub fn run(Arguments { command, servers, limit, list }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        command,
+        servers,
+        limit,
+        list,
+    }: &Arguments,
+) -> Result<(), Failure> {
     match command {
         None => {
-            let tasks = of_servers(servers, |of| get_items(&list.host, &format!("/vps-tasks?per={limit}{of}")))?;
+            let tasks = of_servers(servers, |of| {
+                get_items(&list.host, &format!("/vps-tasks?per={limit}{of}"))
+            })?;
             TABLE.print(&tasks, list.format);
         }
-        Some(Command::Show(TaskArguments { id, host })) => show(&get(host, &resource_path("vps-tasks", id))?),
+        Some(Command::Show(TaskArguments { id, host })) => {
+            show(&get(host, &resource_path("vps-tasks", id))?)
+        }
         Some(Command::Wait(TaskArguments { id, host })) => {
             let ended = output::aside(|| wait_until_task_ends(host, id));
             // Print the task as JSON even if it has failed, so that scripts can inspect it.
-            if ended.is_err() && output::is_json() && let Ok(task) = &get(host, &resource_path("vps-tasks", id)) {
- show(task);
+            if ended.is_err()
+                && output::is_json()
+                && let Ok(task) = &get(host, &resource_path("vps-tasks", id))
+            {
+                show(task);
             }
             show(&ended?);
         }
         Some(Command::Cancel(TaskArguments { id, host })) => {
-            submit_empty(host, "POST", &format!("{}/cancel", resource_path("vps-tasks", id)))?;
+            submit_empty(
+                host,
+                "POST",
+                &format!("{}/cancel", resource_path("vps-tasks", id)),
+            )?;
             println!("cancelled task {id}; what it has made is being removed");
         }
     }
@@ -121,7 +154,15 @@ fn show(task: &Task) {
         return output::indented(task);
     }
     let steps = task.steps.iter().enumerate().map(|(place, step)| {
-        format!("{}{}", underscores_to_spaces(step), if place < task.steps_done { " (done)" } else { "" })
+        format!(
+            "{}{}",
+            underscores_to_spaces(step),
+            if place < task.steps_done {
+                " (done)"
+            } else {
+                ""
+            }
+        )
     });
     print_name_value_rows(&[
         ("task", plain(&task.id)),
@@ -144,7 +185,10 @@ fn show(task: &Task) {
 /// Says how many phones have registered again; empty if the task has interrupted none.
 fn format_phones(task: &Task) -> String {
     let so_far = if task.awaits_phones { "so far, " } else { "" };
-    task.phones_back.as_ref().map(|count| format!("{so_far}{}", plain(&count.detail))).unwrap_or_default()
+    task.phones_back
+        .as_ref()
+        .map(|count| format!("{so_far}{}", plain(&count.detail)))
+        .unwrap_or_default()
 }
 
 /// The name of a task's server; empty if it has none.
@@ -154,7 +198,8 @@ pub(super) fn server_name(task: &Task) -> String {
 
 /// Formats a transfer rate in Mbps; `None` gives an empty string.
 pub(super) fn format_rate(rate: Option<&TransferRate>) -> String {
-    rate.map(|rate| format!("{:.1} Mbps", rate.mbps)).unwrap_or_default()
+    rate.map(|rate| format!("{:.1} Mbps", rate.mbps))
+        .unwrap_or_default()
 }
 
 /// Formats a task's details on one line: its current step, bytes copied, rate and any problem.
@@ -166,11 +211,23 @@ pub(super) fn format_task_detail(task: &Task) -> String {
     let data = match (task.done_bytes, task.total_bytes) {
         (None, _) => format_optional_bytes(task.rate.as_ref().map(|rate| rate.bytes)),
         (done, None) => format_optional_bytes(done),
-        (done, total) => format!("{} of {}", format_optional_bytes(done), format_optional_bytes(total)),
+        (done, total) => format!(
+            "{} of {}",
+            format_optional_bytes(done),
+            format_optional_bytes(total)
+        ),
     };
-    let step = if is_open { task.steps.get(task.steps_done) } else { None };
+    let step = if is_open {
+        task.steps.get(task.steps_done)
+    } else {
+        None
+    };
     let parts = [
-        if task.automatic { "automatic failover".to_owned() } else { String::new() },
+        if task.automatic {
+            "automatic failover".to_owned()
+        } else {
+            String::new()
+        },
         text_or_empty(step).replace('_', " "),
         text_or_empty(task.sync.as_ref()),
         data,
@@ -181,17 +238,36 @@ pub(super) fn format_task_detail(task: &Task) -> String {
             Some(false) | None => String::new(),
         },
         text_or_empty(task.waits_for.as_ref()),
-        if task.overdue { "stopped at its deadline".to_owned() } else { String::new() },
+        if task.overdue {
+            "stopped at its deadline".to_owned()
+        } else {
+            String::new()
+        },
         problem_text(task.problem.as_ref()),
-        if is_open && task.attempt > 1 { format!("attempt {}", task.attempt) } else { String::new() },
-        task.cancelled_by.as_ref().map(|by| format!("by {}", plain(by))).unwrap_or_default(),
+        if is_open && task.attempt > 1 {
+            format!("attempt {}", task.attempt)
+        } else {
+            String::new()
+        },
+        task.cancelled_by
+            .as_ref()
+            .map(|by| format!("by {}", plain(by)))
+            .unwrap_or_default(),
     ];
-    parts.into_iter().filter(|part| !part.is_empty()).collect::<Vec<_>>().join(", ")
+    parts
+        .into_iter()
+        .filter(|part| !part.is_empty())
+        .collect::<Vec<_>>()
+        .join(", ")
 }
 
 /// What a task waits for, if that may take long: calls, or the end of a lease.
 pub(super) fn format_long_wait(task: &Task) -> Option<String> {
-    let lease = if task.kind == TaskKind::Takeover { task.waits_for.as_ref().map(|wait| plain(wait)) } else { None };
+    let lease = if task.kind == TaskKind::Takeover {
+        task.waits_for.as_ref().map(|wait| plain(wait))
+    } else {
+        None
+    };
     idle::format_task_wait(task).or(lease)
 }
 
@@ -234,10 +310,25 @@ impl Status {
             && task.idle.is_none()
             && task.waits_for.is_none()
             && task.problem.is_none();
-        let slow = if warning.is_some() { " (slow link)" } else { "" };
+        let slow = if warning.is_some() {
+            " (slow link)"
+        } else {
+            ""
+        };
         let done_bytes = if is_plain { task.done_bytes } else { None };
-        let copy = done_bytes.map(|done| (format!("{what}: {step}{slow}"), Extent { done, total: task.total_bytes }));
-        Self { line: format!("{what}: {}", format_task_detail(task)), copy }
+        let copy = done_bytes.map(|done| {
+            (
+                format!("{what}: {step}{slow}"),
+                Extent {
+                    done,
+                    total: task.total_bytes,
+                },
+            )
+        });
+        Self {
+            line: format!("{what}: {}", format_task_detail(task)),
+            copy,
+        }
     }
 }
 
@@ -257,7 +348,10 @@ pub(super) fn poll<T: DeserializeOwned>(
                 // Do not retry if the answer cannot be parsed.
                 let answer = T::deserialize(answer).context("read the host's answer")?;
                 match waiting(&answer) {
-                    Some(Status { copy: Some((what, extent)), .. }) => progress.show(&what, extent),
+                    Some(Status {
+                        copy: Some((what, extent)),
+                        ..
+                    }) => progress.show(&what, extent),
                     Some(Status { line, copy: None }) => {
                         progress.restart();
                         show_status_line(&line);
@@ -281,8 +375,11 @@ pub(super) fn poll<T: DeserializeOwned>(
 pub(crate) fn wait_until_task_ends(host: &Host, id: &str) -> Result<Task, Failure> {
     let mut notes = PrintedWaits::default();
     let waiting = |task: &Task| {
-        if let Some(wait) = &format_long_wait(task) { notes.print_once(&task.id, wait); }
-        (task.state == TaskState::Running).then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
+        if let Some(wait) = &format_long_wait(task) {
+            notes.print_once(&task.id, wait);
+        }
+        (task.state == TaskState::Running)
+            .then(|| Status::of(&format!("task {}", short_id(&task.id)), task))
     };
     let task = poll(host, &resource_path("vps-tasks", id), waiting)?;
     output::push("tasks", &task);
@@ -303,9 +400,14 @@ fn update_started(task: &Task) {
         problem: Option<&'a ServerProblem>,
     }
     let mut is_started = false;
-    output::update(|result| is_started = Started::deserialize(&*result).is_ok_and(|started| started.task == task.id));
+    output::update(|result| {
+        is_started = Started::deserialize(&*result).is_ok_and(|started| started.task == task.id)
+    });
     if is_started {
-        output::merge(&Ended { state: &task.state, problem: task.problem.as_ref() });
+        output::merge(&Ended {
+            state: &task.state,
+            problem: task.problem.as_ref(),
+        });
     }
 }
 
@@ -313,14 +415,21 @@ fn update_started(task: &Task) {
 pub(super) fn require_success(task: &Task) -> Result<(), Failure> {
     let problem = problem_text(task.problem.as_ref());
     let id = short_id(&task.id);
-    match (&task.state, task.problem.as_ref().map(|problem| &problem.code)) {
+    match (
+        &task.state,
+        task.problem.as_ref().map(|problem| &problem.code),
+    ) {
         (TaskState::Completed, _) => Ok(()),
-        (TaskState::Cancelled, _) => {
-            Err(anyhow!("task {id} was cancelled by {}", text_or_empty(task.cancelled_by.as_ref())).into())
-        }
-        _ if task.kind == TaskKind::Drill => {
-            Err(anyhow!("the restore test of {} failed: {problem}", server_name(task)).into())
-        }
+        (TaskState::Cancelled, _) => Err(anyhow!(
+            "task {id} was cancelled by {}",
+            text_or_empty(task.cancelled_by.as_ref())
+        )
+        .into()),
+        _ if task.kind == TaskKind::Drill => Err(anyhow!(
+            "the restore test of {} failed: {problem}",
+            server_name(task)
+        )
+        .into()),
         _ if task.kind == TaskKind::Rollback => Err(anyhow!("task {id} failed: {problem}").into()),
         (_, Some(ServerProblemCode::Invalid)) => Err(Failure::Usage(problem)),
         (_, Some(ServerProblemCode::Missing)) => Err(Failure::Refused(problem)),

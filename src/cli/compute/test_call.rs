@@ -1,18 +1,19 @@
 //! `palisade server test-call`: calls a server's echo, or chooses the account for that.
 
-use api_types::compute::{PutServerTestCall, TestCall, TestCallMode, Server, ServerTestCalls};
+use api_types::compute::{PutServerTestCall, Server, ServerTestCalls, TestCall, TestCallMode};
 use clap::Args;
 
 use super::{NameArguments, format_time, print_name_value_rows, resource_path, submit};
-use crate::requests::{Received, get, send_empty};
 use crate::print::plain;
+use crate::requests::{Received, get, send_empty};
 use crate::{Failure, Host, output, secret};
 
 #[derive(Args)]
 pub struct Arguments {
     #[command(flatten)]
     server: NameArguments,
-    /// Use this account from now on, such as 199 or 199@pbx.example.com. Give it no right to call out
+    /// Use this account from now on, such as 199 or 199@pbx.example.com. Give it no right to call
+    /// out
     #[arg(long, value_name = "ACCOUNT", requires_all = ["echo", "password_stdin"])]
     account: Option<String>,
     /// The number at which that account hears its echo, such as 600 or *43
@@ -69,43 +70,82 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     output::merge(&call);
     print_name_value_rows(&stat_rows(&call));
     if !call.works {
-        return Err(anyhow::anyhow!("the test call of {name} has failed: {}", plain(&call.detail)).into());
+        return Err(anyhow::anyhow!(
+            "the test call of {name} has failed: {}",
+            plain(&call.detail)
+        )
+        .into());
     }
     println!("the test call of {name} has worked");
     Ok(())
 }
 
 fn stat_rows(call: &TestCall) -> Vec<(&'static str, String)> {
-    let TestCall { packets_sent: sent, packets_received: received, packets_echoed: echoed, .. } = call;
-    let Some(setup) = call.setup_ms else { return Vec::new() };
+    let TestCall {
+        packets_sent: sent,
+        packets_received: received,
+        packets_echoed: echoed,
+        ..
+    } = call;
+    let Some(setup) = call.setup_ms else {
+        return Vec::new();
+    };
     let to_server = match echoed {
         0 => format!("unknown: {sent} packets sent, and none came back"),
         _ => format!("{sent} packets sent, and {echoed} came back"),
     };
-    let jitter = call.jitter_ms.map(|millis| format!(", jitter {millis:.1} ms")).unwrap_or_default();
+    let jitter = call
+        .jitter_ms
+        .map(|millis| format!(", jitter {millis:.1} ms"))
+        .unwrap_or_default();
     vec![
         ("set-up time", format!("{setup} ms")),
         ("audio to the server", to_server),
-        ("audio from the server", format!("{received} packets{jitter}")),
-        ("MOS", call.mos.map_or_else(|| "unknown".to_owned(), |mos| format!("{mos:.1}"))),
+        (
+            "audio from the server",
+            format!("{received} packets{jitter}"),
+        ),
+        (
+            "MOS",
+            call.mos
+                .map_or_else(|| "unknown".to_owned(), |mos| format!("{mos:.1}")),
+        ),
     ]
 }
 
 /// The rows of `server show` about test calls; none if the host is too old to have them.
 pub(super) fn rows(host: &Host, server: &Server) -> Vec<(&'static str, String)> {
-    let Ok(calls) = get::<ServerTestCalls>(host, &path_of(&server.id)) else { return Vec::new() };
+    let Ok(calls) = get::<ServerTestCalls>(host, &path_of(&server.id)) else {
+        return Vec::new();
+    };
     let describe = |call: TestCall| {
         let verdict = if call.works { "worked" } else { "failed" };
-        format!("{verdict} at {}: {}", format_time(&call.at), plain(&call.detail))
+        format!(
+            "{verdict} at {}: {}",
+            format_time(&call.at),
+            plain(&call.detail)
+        )
     };
-    let without_call = if calls.mode == TestCallMode::Off { "off" } else { "" };
+    let without_call = if calls.mode == TestCallMode::Off {
+        "off"
+    } else {
+        ""
+    };
     let account = calls.account.zip(calls.echo_number);
     vec![
         (
             "test account",
-            account.map(|(name, echo)| plain(&format!("{name}, echo at {echo}"))).unwrap_or_default(),
+            account
+                .map(|(name, echo)| plain(&format!("{name}, echo at {echo}")))
+                .unwrap_or_default(),
         ),
-        ("test call", calls.last.map_or_else(|| without_call.to_owned(), describe)),
-        ("call in restore test", calls.last_of_copy.map(describe).unwrap_or_default()),
+        (
+            "test call",
+            calls.last.map_or_else(|| without_call.to_owned(), describe),
+        ),
+        (
+            "call in restore test",
+            calls.last_of_copy.map(describe).unwrap_or_default(),
+        ),
     ]
 }

@@ -6,7 +6,8 @@ use std::collections::BTreeSet;
 use anyhow::anyhow;
 use api_types::List;
 use api_types::compute::{
-    Batch, BatchAction, BatchRow, BatchRowState, PostServerBatch, TaskState, UpdateOutput, ServerName,
+    Batch, BatchAction, BatchRow, BatchRowState, PostServerBatch, ServerName, TaskState,
+    UpdateOutput,
 };
 use clap::{ArgGroup, Args};
 use projections::decide::{MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
@@ -17,10 +18,10 @@ use super::{
     format_time, get_items, more_parameters, problem_text, resource_path, short_id, submit_empty,
     text_or_empty, underscores_to_spaces,
 };
-use crate::requests::{get, send};
 use crate::client::{escaped, named};
 use crate::print::{counted, plain};
 use crate::progress::clear_status_line;
+use crate::requests::{get, send};
 use crate::table::Table;
 use crate::{Failure, Format, Host, Received, output};
 
@@ -30,7 +31,9 @@ const ROWS_PER_PAGE: usize = 200;
 const FAILURE_LINES: usize = 10;
 
 const TABLE: Table<Batch, 7> = Table {
-    headings: ["BATCH", "PROGRAM", "STATE", "STARTED", "BY", "UPDATED", "FAILED"],
+    headings: [
+        "BATCH", "PROGRAM", "STATE", "STARTED", "BY", "UPDATED", "FAILED",
+    ],
     row: |batch| {
         [
             short_id(&batch.id),
@@ -99,16 +102,30 @@ pub struct Show {
 }
 
 fn parse_timeout(typed: &str) -> Result<u32, String> {
-    let allowed =
-        u32::try_from(crate::address::seconds(typed)?).ok().filter(|candidate| *candidate <= MAX_TIMEOUT_SECONDS);
+    let allowed = u32::try_from(crate::address::seconds(typed)?)
+        .ok()
+        .filter(|candidate| *candidate <= MAX_TIMEOUT_SECONDS);
     allowed.ok_or_else(|| "it is more than six hours; use a time up to 6h, such as 30m".to_owned())
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let Arguments { names, at_once, deadline, timeout, no_wait, host, command, .. } = arguments;
+    let Arguments {
+        names,
+        at_once,
+        deadline,
+        timeout,
+        no_wait,
+        host,
+        command,
+        ..
+    } = arguments;
     let form = PostServerBatch {
         action: BatchAction::Update,
-        servers: if names.is_empty() { switched_on(arguments)? } else { names.clone() },
+        servers: if names.is_empty() {
+            switched_on(arguments)?
+        } else {
+            names.clone()
+        },
         deadline_seconds: *deadline,
         command: command.clone(),
         packages: arguments.packages,
@@ -122,10 +139,21 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
     println!(
         "the cluster updates {servers}, also without this terminal; `palisade server updates {id}` follows it"
     );
-    if *no_wait { Ok(()) } else { follow(host, &batch.id) }
+    if *no_wait {
+        Ok(())
+    } else {
+        follow(host, &batch.id)
+    }
 }
 
-fn switched_on(Arguments { customer, pbx, host, .. }: &Arguments) -> Result<Vec<String>, Failure> {
+fn switched_on(
+    Arguments {
+        customer,
+        pbx,
+        host,
+        ..
+    }: &Arguments,
+) -> Result<Vec<String>, Failure> {
     let filter = more_parameters(&[("partition", customer.as_deref()), ("pbx", pbx.as_deref())]);
     let ids = |which: &str| {
         let names: List<ServerName> = get(host, &format!("/vps-names?{which}{filter}"))?;
@@ -135,15 +163,27 @@ fn switched_on(Arguments { customer, pbx, host, .. }: &Arguments) -> Result<Vec<
     let stopped = BTreeSet::from_iter(ids("only=stopped")?);
     servers.retain(|id| !stopped.contains(id));
     if servers.is_empty() {
-        return Err(Failure::Refused("no such server is switched on; see `palisade server list`".to_owned()));
+        return Err(Failure::Refused(
+            "no such server is switched on; see `palisade server list`".to_owned(),
+        ));
     }
     if !stopped.is_empty() {
-        println!("left out, since switched off: {}", counted(stopped.len() as u64, "server", "servers"));
+        println!(
+            "left out, since switched off: {}",
+            counted(stopped.len() as u64, "server", "servers")
+        );
     }
     Ok(servers)
 }
 
-pub(super) fn show(Show { id, output: name, cancel, list }: &Show) -> Result<(), Failure> {
+pub(super) fn show(
+    Show {
+        id,
+        output: name,
+        cancel,
+        list,
+    }: &Show,
+) -> Result<(), Failure> {
     let Some(id) = id else {
         let mut batches: Vec<Received<Batch>> = get_items(&list.host, "/vps-batches")?;
         batches.retain(|batch| batch.action == BatchAction::Update);
@@ -153,13 +193,21 @@ pub(super) fn show(Show { id, output: name, cancel, list }: &Show) -> Result<(),
     if let Some(name) = name {
         let printed = output_of(&list.host, id, name)?;
         match list.format == Format::Text {
-            true => { for line in &printed.lines { println!("{}", plain(line)); } }
+            true => {
+                for line in &printed.lines {
+                    println!("{}", plain(line));
+                }
+            }
             false => output::document(&printed),
         }
         return Ok(());
     }
     if *cancel {
-        submit_empty(&list.host, "POST", &format!("{}/cancel", resource_path("vps-batches", id)))?;
+        submit_empty(
+            &list.host,
+            "POST",
+            &format!("{}/cancel", resource_path("vps-batches", id)),
+        )?;
         println!("no further server is updated; those at work finish");
         return Ok(());
     }
@@ -167,7 +215,14 @@ pub(super) fn show(Show { id, output: name, cancel, list }: &Show) -> Result<(),
 }
 
 fn output_of(host: &Host, batch: &str, server: &str) -> Result<UpdateOutput, Failure> {
-    get(host, &format!("{}/outputs/{}", resource_path("vps-batches", batch), escaped(server)))
+    get(
+        host,
+        &format!(
+            "{}/outputs/{}",
+            resource_path("vps-batches", batch),
+            escaped(server)
+        ),
+    )
 }
 
 /// Prints each server as its update ends. Fails unless all are updated.
@@ -177,24 +232,48 @@ fn follow(host: &Host, id: &str) -> Result<(), Failure> {
     let rows_of = |batch: &Batch| {
         let further = (2..=batch.total.div_ceil(ROWS_PER_PAGE))
             .filter_map(|page| get::<Batch>(host, &format!("{path}&page={page}")).ok());
-        Vec::from_iter(batch.rows.iter().cloned().chain(further.flat_map(|page| page.rows)))
+        Vec::from_iter(
+            batch
+                .rows
+                .iter()
+                .cloned()
+                .chain(further.flat_map(|page| page.rows)),
+        )
     };
     let batch = poll(host, &path, |batch: &Batch| {
         if told.len() < batch.done + batch.failed {
             let has_ended =
                 |row: &&BatchRow| matches!(row.state, BatchRowState::Done | BatchRowState::Failed);
             let rows = rows_of(batch);
-            for row in rows.iter().filter(has_ended).filter(|row| told.insert(row.server.id.clone())) { print_item(host, id, row); }
+            for row in rows
+                .iter()
+                .filter(has_ended)
+                .filter(|row| told.insert(row.server.id.clone()))
+            {
+                print_item(host, id, row);
+            }
         }
         (batch.state == TaskState::Running).then(|| Status::from(progress_of(batch)))
     })?;
-    output::merge(&Batch { rows: rows_of(&batch), ..batch.clone() });
-    let tally = format!("{} of {} updated", batch.done, counted(batch.total as u64, "server", "servers"));
+    output::merge(&Batch {
+        rows: rows_of(&batch),
+        ..batch.clone()
+    });
+    let tally = format!(
+        "{} of {} updated",
+        batch.done,
+        counted(batch.total as u64, "server", "servers")
+    );
     if batch.state == TaskState::Completed {
         println!("{tally}");
         return Ok(());
     }
-    Err(anyhow!("{tally}, {} failed, {} left as they were", batch.failed, batch.cancelled).into())
+    Err(anyhow!(
+        "{tally}, {} failed, {} left as they were",
+        batch.failed,
+        batch.cancelled
+    )
+    .into())
 }
 
 fn progress_of(batch: &Batch) -> String {
@@ -205,7 +284,12 @@ fn progress_of(batch: &Batch) -> String {
             underscores_to_spaces(row.update.as_ref()?.step.as_ref()?)
         ))
     });
-    format!("{} of {} updated{}", batch.done, batch.total, String::from_iter(at_work))
+    format!(
+        "{} of {} updated{}",
+        batch.done,
+        batch.total,
+        String::from_iter(at_work)
+    )
 }
 
 fn print_item(host: &Host, batch: &str, row: &BatchRow) {
@@ -215,12 +299,17 @@ fn print_item(host: &Host, batch: &str, row: &BatchRow) {
         return println!("{name}: updated");
     }
     let refusal = row.refusal.as_ref().map(|refusal| plain(&refusal.detail));
-    eprintln!("{name}: {}", refusal.unwrap_or_else(|| problem_text(row.problem.as_ref())));
+    eprintln!(
+        "{name}: {}",
+        refusal.unwrap_or_else(|| problem_text(row.problem.as_ref()))
+    );
     let printed = row
         .update
         .as_ref()
         .filter(|update| update.has_output)
         .and_then(|_| output_of(host, batch, &row.server.id).ok());
     let lines = printed.map(|output| output.lines).unwrap_or_default();
-    for line in lines.iter().skip(lines.len().saturating_sub(FAILURE_LINES)) { eprintln!("  | {}", plain(line)); }
+    for line in lines.iter().skip(lines.len().saturating_sub(FAILURE_LINES)) {
+        eprintln!("  | {}", plain(line));
+    }
 }

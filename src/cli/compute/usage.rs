@@ -6,9 +6,9 @@ use engine_protocol::format_bytes;
 use serde::{Deserialize, Serialize};
 
 use super::{query_string, submit};
-use crate::requests::{Received, get};
 use crate::client::named;
 use crate::print::plain;
+use crate::requests::{Received, get};
 use crate::table::Table;
 use crate::{Failure, Host, output};
 
@@ -30,7 +30,11 @@ const TABLE: Table<UsageRow, 12> = Table {
     row: |row| {
         let most = |most: Option<u32>| most.map(|most| most.to_string()).unwrap_or_default();
         [
-            if row.removed { format!("{} (removed)", row.customer) } else { row.customer.clone() },
+            if row.removed {
+                format!("{} (removed)", row.customer)
+            } else {
+                row.customer.clone()
+            },
             row.server.clone().unwrap_or("(all)".to_owned()),
             format!("{:.2}", row.running_hours),
             format!("{:.2}", row.cpu_seconds / 3_600.0),
@@ -97,21 +101,46 @@ struct RowOfMonth<'a> {
     closed: bool,
 }
 
-pub fn run(Arguments { customer, month, set_time_zone, format, host }: &Arguments) -> Result<(), Failure> {
+pub fn run(
+    Arguments {
+        customer,
+        month,
+        set_time_zone,
+        format,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     if let Some(time_zone) = set_time_zone.clone() {
-        output::aside(|| submit(host, "PUT", "/usage/time-zone", &PutUsageTimeZone { time_zone }))?;
+        output::aside(|| {
+            submit(
+                host,
+                "PUT",
+                "/usage/time-zone",
+                &PutUsageTimeZone { time_zone },
+            )
+        })?;
     }
-    let query = query_string(&[("partition", customer.as_deref()), ("month", month.as_deref())]);
+    let query = query_string(&[
+        ("partition", customer.as_deref()),
+        ("month", month.as_deref()),
+    ]);
     let answer: Received<WithServers> = get(host, &format!("/usage?{query}"))?;
     let servers = answer.servers.iter().map(|row| row.typed.clone()).collect();
-    let usage = MonthUsage { servers, ..answer.rest.clone() };
+    let usage = MonthUsage {
+        servers,
+        ..answer.rest.clone()
+    };
     match format {
         Format::Text => print_table(&usage),
         Format::Csv => println!("{}", usage.to_csv().trim_end()),
         Format::Json => output::indented(&answer),
         Format::Jsonl => {
             for row in &answer.servers {
-                output::item(&RowOfMonth { row, month: &usage.month, closed: usage.closed });
+                output::item(&RowOfMonth {
+                    row,
+                    month: &usage.month,
+                    closed: usage.closed,
+                });
             }
         }
     }
@@ -123,13 +152,26 @@ pub fn run(Arguments { customer, month, set_time_zone, format, host }: &Argument
 
 fn print_table(usage: &MonthUsage) {
     let of_customer = |sums: &UsageRow| {
-        let mut rows =
-            Vec::from_iter(usage.servers.iter().filter(|row| row.customer_id == sums.customer_id).cloned());
-        if rows.len() > 1 { rows.push(sums.clone()); }
+        let mut rows = Vec::from_iter(
+            usage
+                .servers
+                .iter()
+                .filter(|row| row.customer_id == sums.customer_id)
+                .cloned(),
+        );
+        if rows.len() > 1 {
+            rows.push(sums.clone());
+        }
         rows
     };
-    TABLE.print_text(&Vec::from_iter(usage.customers.iter().flat_map(of_customer)));
-    let state = if usage.closed { "is closed" } else { "is open, and can still grow" };
+    TABLE.print_text(&Vec::from_iter(
+        usage.customers.iter().flat_map(of_customer),
+    ));
+    let state = if usage.closed {
+        "is closed"
+    } else {
+        "is open, and can still grow"
+    };
     println!(
         "{} ({}) {state}. Memory, disk and backups are in GiB hours; phones and calls are the most at once",
         usage.month,

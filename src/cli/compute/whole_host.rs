@@ -6,14 +6,14 @@ use std::time::Duration;
 use anyhow::anyhow;
 use api_types::List;
 use api_types::access::ProblemCode;
-use api_types::compute::{HostTasksStarted, SkippedServer, TaskState, Task};
+use api_types::compute::{HostTasksStarted, SkippedServer, Task, TaskState};
 use serde::Serialize;
 
 use super::idle::OVERDUE;
 use super::tasks::{self, PrintedWaits, Wait, poll};
-use super::{resource_path, short_id, display};
-use crate::requests::{get, send};
+use super::{display, resource_path, short_id};
 use crate::print::plain;
+use crate::requests::{get, send};
 use crate::{Failure, Host, output};
 
 /// The path of the task list, in which running tasks come first. A task that is not on this page is
@@ -37,7 +37,11 @@ pub(super) fn run(
     let path = format!("{}/{verb}", resource_path("hosts", of));
     let of = plain(of);
     let is_takeover = verb == "takeover";
-    let repeats = if is_takeover || wait.no_wait { 0 } else { FAILBACK_REPEATS };
+    let repeats = if is_takeover || wait.no_wait {
+        0
+    } else {
+        FAILBACK_REPEATS
+    };
     let HostTasksStarted { mut tasks, skipped } = start(host, &path, form, repeats)?;
     output::set("tasks", &tasks);
     if tasks.is_empty() && skipped.is_empty() {
@@ -59,7 +63,11 @@ pub(super) fn run(
         Ok(())
     } else {
         let again = format!("; run it again once `palisade cluster status` shows {of} as active");
-        let again = if !is_takeover && skipped.iter().any(is_not_back_yet) { again.as_str() } else { "" };
+        let again = if !is_takeover && skipped.iter().any(is_not_back_yet) {
+            again.as_str()
+        } else {
+            ""
+        };
         Err(anyhow!("the {verb} has failed for {}{again}", failed.join(", ")).into())
     }
 }
@@ -72,19 +80,36 @@ pub(super) fn follow(
     wait: Wait,
 ) -> Result<Vec<String>, Failure> {
     for server in skipped {
-        println!("{} is left out: {}", plain(&server.name), plain(&server.detail));
+        println!(
+            "{} is left out: {}",
+            plain(&server.name),
+            plain(&server.detail)
+        );
     }
-    let should_run = skipped.iter().filter(|server| server.code != SkippedServer::SWITCHED_OFF);
+    let should_run = skipped
+        .iter()
+        .filter(|server| server.code != SkippedServer::SWITCHED_OFF);
     let mut failed = Vec::from_iter(should_run.map(|server| plain(&server.name)));
     if wait.no_wait {
         for task in &*tasks {
-            let wait = tasks::format_long_wait(task).map(|wait| format!("; {wait}")).unwrap_or_default();
-            println!("{}: started task {}{wait}", tasks::server_name(task), short_id(&task.id));
+            let wait = tasks::format_long_wait(task)
+                .map(|wait| format!("; {wait}"))
+                .unwrap_or_default();
+            println!(
+                "{}: started task {}{wait}",
+                tasks::server_name(task),
+                short_id(&task.id)
+            );
         }
     } else {
         wait_for_all(host, tasks)?;
         output::set("tasks", &&*tasks);
-        failed.extend(tasks.iter().filter(|task| !print_result(host, task)).map(tasks::server_name));
+        failed.extend(
+            tasks
+                .iter()
+                .filter(|task| !print_result(host, task))
+                .map(tasks::server_name),
+        );
     }
     Ok(failed)
 }
@@ -94,13 +119,23 @@ fn is_not_back_yet(server: &SkippedServer) -> bool {
 }
 
 /// Starts the tasks. While a host is not back yet, the request is repeated up to `repeats` times.
-#[expect(clippy::disallowed_methods, reason = "the command line is a shell, and waits by its own clock")]
-fn start(host: &Host, path: &str, form: &impl Serialize, repeats: u32) -> Result<HostTasksStarted, Failure> {
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell, and waits by its own clock"
+)]
+fn start(
+    host: &Host,
+    path: &str,
+    form: &impl Serialize,
+    repeats: u32,
+) -> Result<HostTasksStarted, Failure> {
     let request = || send::<HostTasksStarted>(host, "POST", path, form);
     let mut all = request()?;
     let mut notes = PrintedWaits::default();
     for _ in 0..repeats {
-        let Some(early) = all.skipped.iter().find(|server| is_not_back_yet(server)) else { break };
+        let Some(early) = all.skipped.iter().find(|server| is_not_back_yet(server)) else {
+            break;
+        };
         let cause = plain(early.detail.split("; ").next().unwrap_or_default());
         let seconds = (FAILBACK_PAUSE * repeats).as_secs();
         notes.print_once(path, &format!("{cause}; waiting up to {seconds} s for it"));
@@ -119,8 +154,15 @@ fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
     let mut notes = PrintedWaits::default();
     let mut lost = None;
     poll(host, TASK_LIST, |page: &List<Task>| {
-        for task in all.iter_mut().filter(|task| task.state == TaskState::Running) {
-            let listed = page.items.iter().find(|listed| listed.id == task.id).cloned();
+        for task in all
+            .iter_mut()
+            .filter(|task| task.state == TaskState::Running)
+        {
+            let listed = page
+                .items
+                .iter()
+                .find(|listed| listed.id == task.id)
+                .cloned();
             match listed.map_or_else(|| get(host, &resource_path("vps-tasks", &task.id)), Ok) {
                 Ok(newer) => *task = newer,
                 Err(Failure::Failed(_) | Failure::NoLeader) => {}
@@ -130,13 +172,17 @@ fn wait_for_all(host: &Host, all: &mut [Task]) -> Result<(), Failure> {
                 notes.print_once(&task.id, &format!("{}: {wait}", tasks::server_name(task)));
             }
         }
-        if lost.is_some() { return None; }
+        if lost.is_some() {
+            return None;
+        }
         let open = || all.iter().filter(|task| task.state == TaskState::Running);
-        let shown =
-            open().min_by_key(|task| tasks::format_long_wait(task).is_none())?;
+        let shown = open().min_by_key(|task| tasks::format_long_wait(task).is_none())?;
         let ended = all.len() - open().count();
         let name = tasks::server_name(shown);
-        Some(tasks::Status::of(&format!("{ended} of {} done; {name}", all.len()), shown))
+        Some(tasks::Status::of(
+            &format!("{ended} of {} done; {name}", all.len()),
+            shown,
+        ))
     })?;
     lost.map_or(Ok(()), Err)
 }

@@ -58,16 +58,30 @@ struct Issued<'a> {
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
-    let Arguments { customer, hosts, expires, not_before, key, authority, out } = arguments;
+    let Arguments {
+        customer,
+        hosts,
+        expires,
+        not_before,
+        key,
+        authority,
+        out,
+    } = arguments;
     if let Some(start) = not_before.filter(|start| expires <= start) {
         let start = moment(start);
         let end = moment(*expires);
-        return Err(Failure::Usage(format!("--not-before ({start}) must be earlier than --expires ({end})")));
+        return Err(Failure::Usage(format!(
+            "--not-before ({start}) must be earlier than --expires ({end})"
+        )));
     }
     let signer = load_or_create(authority)?;
     let terms = LicenseTerms {
         key: key.clone().map_or_else(new_key, Ok)?,
-        authority: signer.public_key().as_ref().try_into().context("read the authority's public key")?,
+        authority: signer
+            .public_key()
+            .as_ref()
+            .try_into()
+            .context("read the authority's public key")?,
         customer: customer.clone(),
         host_limit: *hosts,
         issued_at: actuators::system::now(),
@@ -81,12 +95,18 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         .and_then(|()| whole_file::replace(&path, file.as_bytes(), whole_file::USUAL))
         .with_context(|| format!("write {}", path.display()))?;
     if terms.expires_at <= terms.issued_at {
-        eprintln!("warning: {} is in the past, so no cluster accepts this licence", moment(*expires));
+        eprintln!(
+            "warning: {} is in the past, so no cluster accepts this licence",
+            moment(*expires)
+        );
     }
     if fs::canonicalize(authority)
         .is_ok_and(|key| fs::canonicalize(out).is_ok_and(|out| key.starts_with(out)))
     {
-        eprintln!("warning: the private key is in {}; move it before you publish that folder", out.display());
+        eprintln!(
+            "warning: the private key is in {}; move it before you publish that folder",
+            out.display()
+        );
     }
     let end = moment(*expires);
     let signer = fingerprint(&terms.authority);
@@ -98,8 +118,14 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         authority: &signer,
         file: &path.to_string_lossy(),
     });
-    println!("issued licence {}: host limit {hosts}, expires {end}, authority {signer}", terms.key);
-    println!("apply it with: palisade update-license --file {}", path.display());
+    println!(
+        "issued licence {}: host limit {hosts}, expires {end}, authority {signer}",
+        terms.key
+    );
+    println!(
+        "apply it with: palisade update-license --file {}",
+        path.display()
+    );
     Ok(())
 }
 
@@ -110,7 +136,8 @@ fn load_or_create(path: &Path) -> Result<Ed25519KeyPair, Failure> {
         Err(error) => return Err(Failure::Usage(format!("read {}: {error}", path.display()))),
     };
     let der = PrivatePkcs8KeyDer::from_pem_slice(&pem).ok();
-    let pair = der.and_then(|der| Ed25519KeyPair::from_pkcs8_maybe_unchecked(der.secret_pkcs8_der()).ok());
+    let pair =
+        der.and_then(|der| Ed25519KeyPair::from_pkcs8_maybe_unchecked(der.secret_pkcs8_der()).ok());
     pair.ok_or_else(|| {
         Failure::Usage(format!(
             "{} is not an Ed25519 private key in PEM; name a file that does not exist to create an authority",
@@ -120,21 +147,41 @@ fn load_or_create(path: &Path) -> Result<Ed25519KeyPair, Failure> {
 }
 
 fn create(path: &Path) -> anyhow::Result<Vec<u8>> {
-    let pem = rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519).context("make a key")?.serialize_pem();
-    let file = OpenOptions::new().write(true).create_new(true).mode(0o600).open(path);
-    file.and_then(|mut file| file.write_all(pem.as_bytes()).and_then(|()| file.sync_all()))
-        .with_context(|| format!("create {}", path.display()))?;
-    eprintln!("created a new authority in {}; keep it secret, and keep it for renewals", path.display());
+    let pem = rcgen::KeyPair::generate_for(&rcgen::PKCS_ED25519)
+        .context("make a key")?
+        .serialize_pem();
+    let file = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o600)
+        .open(path);
+    file.and_then(|mut file| {
+        file.write_all(pem.as_bytes())
+            .and_then(|()| file.sync_all())
+    })
+    .with_context(|| format!("create {}", path.display()))?;
+    eprintln!(
+        "created a new authority in {}; keep it secret, and keep it for renewals",
+        path.display()
+    );
     Ok(pem.into_bytes())
 }
 
 fn new_key() -> anyhow::Result<String> {
-    Ok(format!("{:08X}", getrandom::u32().map_err(|error| anyhow!("draw a key: {error}"))?))
+    Ok(format!(
+        "{:08X}",
+        getrandom::u32().map_err(|error| anyhow!("draw a key: {error}"))?
+    ))
 }
 
 fn host_limit(text: &str) -> Result<u32, String> {
     let limit = text.trim().parse().ok().filter(|limit| *limit > 0);
-    limit.ok_or_else(|| format!("'{}' is not a number of hosts; use 1 or more, such as 4", plain(text)))
+    limit.ok_or_else(|| {
+        format!(
+            "'{}' is not a number of hosts; use 1 or more, such as 4",
+            plain(text)
+        )
+    })
 }
 
 fn first_moment(text: &str) -> Result<Timestamp, String> {
@@ -143,12 +190,17 @@ fn first_moment(text: &str) -> Result<Timestamp, String> {
 
 /// Parses the end of a licence, cut to whole seconds as the file stores it.
 fn last_moment(text: &str) -> Result<Timestamp, String> {
-    Ok(Timestamp::from_seconds(date_or_time(text)?.last.since(Timestamp::ZERO).as_secs()))
+    Ok(Timestamp::from_seconds(
+        date_or_time(text)?.last.since(Timestamp::ZERO).as_secs(),
+    ))
 }
 
 fn date_or_time(text: &str) -> Result<Span, String> {
     times::read(text).map_err(|_| {
-        format!("'{}' is not a date from 1970 to 2261; use year-month-day, such as 2030-12-31", plain(text))
+        format!(
+            "'{}' is not a date from 1970 to 2261; use year-month-day, such as 2030-12-31",
+            plain(text)
+        )
     })
 }
 
@@ -161,15 +213,26 @@ mod tests {
         let at = |text| Timestamp::parse(text).unwrap();
         assert_eq!(first_moment("2030-12-31"), Ok(at("2030-12-31T00:00:00Z")));
         assert_eq!(last_moment(" 2030-12-31"), Ok(at("2030-12-31T23:59:59Z")));
-        assert_eq!(last_moment("2030-12-31T12:00:00+01:00"), Ok(at("2030-12-31T11:00:00Z")));
+        assert_eq!(
+            last_moment("2030-12-31T12:00:00+01:00"),
+            Ok(at("2030-12-31T11:00:00Z"))
+        );
         for wrong in ["31.12.2030", "2030-02-30", "9999-12-31", "1y", ""] {
-            assert!(last_moment(wrong).unwrap_err().starts_with(&format!("'{wrong}' is not a date")));
+            assert!(
+                last_moment(wrong)
+                    .unwrap_err()
+                    .starts_with(&format!("'{wrong}' is not a date"))
+            );
         }
     }
 
     #[test]
     fn a_licence_is_for_one_host_or_more() {
         assert_eq!(host_limit("4"), Ok(4));
-        assert!(["0", "-1", "four", "4294967296"].iter().all(|wrong| host_limit(wrong).is_err()));
+        assert!(
+            ["0", "-1", "four", "4294967296"]
+                .iter()
+                .all(|wrong| host_limit(wrong).is_err())
+        );
     }
 }

@@ -30,22 +30,40 @@ pub(super) fn run(Arguments { key, value, host }: &Arguments) -> Result<(), Fail
     let refuse = |reason: String| Failure::Usage(format!("{key}: {reason}"));
     let name = key.replace('-', "_");
     let whole = value.join(" ");
-    let wrong = |reason: String| refuse(format!("'{}' cannot be used; {reason}", whole.escape_debug()));
-    let of_rule = key.strip_prefix("rules.").or_else(|| key.strip_prefix("rule "));
+    let wrong = |reason: String| {
+        refuse(format!(
+            "'{}' cannot be used; {reason}",
+            whole.escape_debug()
+        ))
+    };
+    let of_rule = key
+        .strip_prefix("rules.")
+        .or_else(|| key.strip_prefix("rule "));
     if of_rule.is_some() || Rule::from_name(&key.replace('_', "-")).is_some() {
         let rule = rule(&of_rule.unwrap_or(key).replace('_', "-")).map_err(refuse)?;
         return to_rule_mode(host, rule, mode(&whole).map_err(wrong)?);
     }
     match name.as_str() {
         "preset" => to_preset(host, preset(&whole).map_err(wrong)?),
-        "webhook" => to_webhook(host, if whole == "none" || whole.is_empty() { "off" } else { &whole }),
-        "geo" => match words(&whole).map(str::to_owned).collect::<Vec<_>>().split_first() {
+        "webhook" => to_webhook(
+            host,
+            if whole == "none" || whole.is_empty() {
+                "off"
+            } else {
+                &whole
+            },
+        ),
+        "geo" => match words(&whole)
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+            .split_first()
+        {
             Some((policy, countries)) if ["off", "allow", "deny"].contains(&policy.as_str()) => {
                 to_countries(host, PATH, policy, countries)
             }
-            Some(_) | None => {
-                Err(wrong("write off, or allow or deny with countries, as in deny CN RU".to_owned()))
-            }
+            Some(_) | None => Err(wrong(
+                "write off, or allow or deny with countries, as in deny CN RU".to_owned(),
+            )),
         },
         _ => {
             let (patch, shown) = read(&name, value).map_err(refuse)?;
@@ -62,11 +80,19 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
     let whole = arguments.join(" ");
     let number = || {
         let number = whole.trim().parse::<u64>();
-        number.map_err(|_| format!("'{}' is not a whole number, such as 3", whole.escape_debug()))
+        number.map_err(|_| {
+            format!(
+                "'{}' is not a whole number, such as 3",
+                whole.escape_debug()
+            )
+        })
     };
     let mut patch = FirewallSettingsPatch::default();
     let shown = match name {
-        "bad_registrations_per_minute" => patch.bad_registrations_per_minute.insert(number()?).to_string(),
+        "bad_registrations_per_minute" => patch
+            .bad_registrations_per_minute
+            .insert(number()?)
+            .to_string(),
         "block_threshold" => patch.block_threshold.insert(number()?).to_string(),
         "feed_quorum" => patch.feed_quorum.insert(number()?).to_string(),
         "mode" => patch.mode.insert(whole.as_str().into()).to_string(),
@@ -78,14 +104,25 @@ fn read(name: &str, arguments: &[String]) -> Result<(FirewallSettingsPatch, Stri
         "block_seconds" => {
             // The setting's name gives the unit of a bare number.
             let length = |word: &str| {
-                word.parse().or_else(|_| seconds(word)).map_err(|why| format!("'{word}': {why}"))
+                word.parse()
+                    .or_else(|_| seconds(word))
+                    .map_err(|why| format!("'{word}': {why}"))
             };
-            listed(patch.block_seconds.insert(words(&whole).map(length).collect::<Result<_, _>>()?))
+            listed(
+                patch
+                    .block_seconds
+                    .insert(words(&whole).map(length).collect::<Result<_, _>>()?),
+            )
         }
         "blocked_user_agents" => {
             // A name may contain spaces, so split only at commas and between arguments.
-            let names = arguments.iter().flat_map(|argument| argument.split(',')).map(str::trim);
-            let names = names.filter(|name| !name.is_empty() && whole != "none").map(str::to_owned);
+            let names = arguments
+                .iter()
+                .flat_map(|argument| argument.split(','))
+                .map(str::trim);
+            let names = names
+                .filter(|name| !name.is_empty() && whole != "none")
+                .map(str::to_owned);
             listed(patch.blocked_user_agents.insert(names.collect()))
         }
         _ => return Err(format!("no such setting can be changed; use {KEYS}")),
@@ -101,7 +138,10 @@ fn ports(word: &str) -> Result<Ports, String> {
     let (first, last) = word.split_once('-').unwrap_or((word, word));
     match (first.parse::<u16>(), last.parse::<u16>()) {
         (Ok(first), Ok(last)) => Ok(Ports { first, last }),
-        _ => Err(format!("'{}' is not a port or a range, such as 5060 or 5070-5079", word.escape_debug())),
+        _ => Err(format!(
+            "'{}' is not a port or a range, such as 5060 or 5070-5079",
+            word.escape_debug()
+        )),
     }
 }
 
@@ -122,14 +162,23 @@ mod tests {
             assert_eq!(read(name, &[shown.to_owned()]).unwrap().1, shown);
         }
         let (patch, _) = read("block_seconds", &["1h,".to_owned(), "1d".to_owned()]).unwrap();
-        assert_eq!(serde_json::to_string(&patch).unwrap(), r#"{"block_seconds":[3600,86400]}"#);
+        assert_eq!(
+            serde_json::to_string(&patch).unwrap(),
+            r#"{"block_seconds":[3600,86400]}"#
+        );
     }
 
     #[test]
     fn a_wrong_value_is_quoted() {
-        for (name, wrong) in [("sip_ports", "70000"), ("block_seconds", "1y"), ("feed_quorum", "-1")] {
+        for (name, wrong) in [
+            ("sip_ports", "70000"),
+            ("block_seconds", "1y"),
+            ("feed_quorum", "-1"),
+        ] {
             assert!(
-                read(name, &[wrong.to_owned()]).unwrap_err().starts_with(&format!("'{wrong}'")),
+                read(name, &[wrong.to_owned()])
+                    .unwrap_err()
+                    .starts_with(&format!("'{wrong}'")),
                 "{name}"
             );
         }
@@ -138,9 +187,14 @@ mod tests {
 
     #[test]
     fn every_setting_of_the_api_is_named() {
-        let settings = serde_json::to_value(api_types::protection::FirewallSettings::default()).unwrap();
+        let settings =
+            serde_json::to_value(api_types::protection::FirewallSettings::default()).unwrap();
         let without_key = ["rules", "version", "chosen"];
-        for name in settings.as_object().unwrap().keys().filter(|name| !without_key.contains(&name.as_str()))
+        for name in settings
+            .as_object()
+            .unwrap()
+            .keys()
+            .filter(|name| !without_key.contains(&name.as_str()))
         {
             assert!(words(KEYS).any(|key| key == name), "{name}");
         }

@@ -116,10 +116,27 @@ pub(super) struct SetupOptions {
 impl SetupOptions {
     /// Whether the options ask for more than writing the host's files.
     pub(super) fn needs_service(&self) -> bool {
-        let Self { bridge_on, erase_disks, server_addresses, admin, mail_server, backup, invite, .. } = self;
-        let parts =
-            [bridge_on, erase_disks, server_addresses, admin, mail_server, backup, &self.home_country];
-        parts.into_iter().any(|part| wanted(part).is_some()) || invite.is_some_and(|hosts| hosts > 0)
+        let Self {
+            bridge_on,
+            erase_disks,
+            server_addresses,
+            admin,
+            mail_server,
+            backup,
+            invite,
+            ..
+        } = self;
+        let parts = [
+            bridge_on,
+            erase_disks,
+            server_addresses,
+            admin,
+            mail_server,
+            backup,
+            &self.home_country,
+        ];
+        parts.into_iter().any(|part| wanted(part).is_some())
+            || invite.is_some_and(|hosts| hosts > 0)
     }
 }
 

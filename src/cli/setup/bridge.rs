@@ -24,8 +24,7 @@ use super::{Outcome, machine};
 use crate::Failure;
 
 const BRIDGE: &str = "br0";
-const BY_HAND: &str =
-    "make the bridge yourself, as /usr/share/doc/palisade/docs/networks.md says under \"One switch\"";
+const BY_HAND: &str = "make the bridge yourself, as /usr/share/doc/palisade/docs/networks.md says under \"One switch\"";
 /// How long the bridge may take to work: a switch with spanning tree blocks a port for 30 s.
 const SETTLE_TIME: Duration = Duration::from_secs(45);
 const CONFIRM_TIME: Duration = Duration::from_secs(60);
@@ -71,37 +70,65 @@ pub(super) fn choose(
     if given.bridge_on.is_none() && !(machine::can_run_servers() && machine::has("ip")) {
         return Ok(None);
     }
-    let read = |answer: &str| Bridge::on(answer, given, prompter).map_err(|error| format!("{error:#}"));
+    let read =
+        |answer: &str| Bridge::on(answer, given, prompter).map_err(|error| format!("{error:#}"));
     let mut usual = "none".to_owned();
     if given.bridge_on.is_none() {
         let network = Network::read()?;
-        if let Some(bridge) =
-            [network.link(BRIDGE), network.uplink()].into_iter().flatten().find(|link| link.is_bridge())
+        if let Some(bridge) = [network.link(BRIDGE), network.uplink()]
+            .into_iter()
+            .flatten()
+            .find(|link| link.is_bridge())
         {
             return Ok(Some(Bridge::on(&bridge.ifname, given, prompter)?));
         }
-        if let (Some(uplink), Prompter::Terminal, Proposal::Uplink) = (network.uplink(), prompter, proposal) {
+        if let (Some(uplink), Prompter::Terminal, Proposal::Uplink) =
+            (network.uplink(), prompter, proposal)
+        {
             match read(&uplink.ifname) {
                 Ok(_) => usual.clone_from(&uplink.ifname),
                 Err(reason) => eprintln!("{}", crate::print::plain(&reason)),
             }
         }
     }
-    let question = format!("Interface that servers share with this host, through the bridge {BRIDGE}");
-    prompter.answer(("--bridge-on", &given.bridge_on), &question, &usual, answers::optional(read))
+    let question =
+        format!("Interface that servers share with this host, through the bridge {BRIDGE}");
+    prompter.answer(
+        ("--bridge-on", &given.bridge_on),
+        &question,
+        &usual,
+        answers::optional(read),
+    )
 }
 
 impl Bridge {
     fn on(device: &str, given: &SetupOptions, prompter: Prompter) -> anyhow::Result<Self> {
         machine::need("ip", "iproute2")?;
         let network = Network::read()?;
-        let link = if device == "auto" { network.uplink() } else { network.link(device) };
-        let link = link.filter(|link| config::is_device(&link.ifname)).with_context(|| {
-            format!("'{device}' names no interface of this machine; choose from {}, none", network.names())
-        })?;
+        let link = if device == "auto" {
+            network.uplink()
+        } else {
+            network.link(device)
+        };
+        let link = link
+            .filter(|link| config::is_device(&link.ifname))
+            .with_context(|| {
+                format!(
+                    "'{device}' names no interface of this machine; choose from {}, none",
+                    network.names()
+                )
+            })?;
         let master = link.master.as_deref().and_then(|name| network.link(name));
-        if let Some(bridge) = [Some(link), master].into_iter().flatten().find(|link| link.is_bridge()) {
-            return Ok(Self { name: bridge.ifname.clone(), subnets: network.subnets(bridge), plan: None });
+        if let Some(bridge) = [Some(link), master]
+            .into_iter()
+            .flatten()
+            .find(|link| link.is_bridge())
+        {
+            return Ok(Self {
+                name: bridge.ifname.clone(),
+                subnets: network.subnets(bridge),
+                plan: None,
+            });
         }
         let change = change(link, &network).map_err(|error| anyhow!("{error:#}; {BY_HAND}"))?;
         let ping_targets = ping_targets(link, &network, given.reach)?;
@@ -114,7 +141,12 @@ impl Bridge {
         Ok(Self {
             name: BRIDGE.to_owned(),
             subnets,
-            plan: Some(Plan { port, before: network, change, ping_targets }),
+            plan: Some(Plan {
+                port,
+                before: network,
+                change,
+                ping_targets,
+            }),
         })
     }
 
@@ -123,17 +155,20 @@ impl Bridge {
     }
 
     pub(super) fn make(&self, prompter: Prompter, outcome: &mut Outcome) -> Result<(), Failure> {
-        let Some(plan) = &self.plan else { return Ok(()) };
+        let Some(plan) = &self.plan else {
+            return Ok(());
+        };
         let port = &plan.port.ifname;
         let seconds = trial::SECONDS;
         eprintln!(
             "Making {BRIDGE}. If that cuts you off, {port} is back as it was within {seconds} seconds."
         );
         trial::prepare(&plan.change, &plan.before.commands_to_restore(&plan.port))?;
-        let tried =
-            trial::apply().and_then(|()| machine::retry(SETTLE_TIME, || plan.check())).and_then(|()| {
-                let is_kept =
-                    prompter != Prompter::Terminal || is_confirmed("Keep the bridge?", CONFIRM_TIME);
+        let tried = trial::apply()
+            .and_then(|()| machine::retry(SETTLE_TIME, || plan.check()))
+            .and_then(|()| {
+                let is_kept = prompter != Prompter::Terminal
+                    || is_confirmed("Keep the bridge?", CONFIRM_TIME);
                 ensure!(is_kept, "you did not confirm it");
                 trial::keep()
             });
@@ -141,15 +176,19 @@ impl Bridge {
             trial::undo().with_context(|| format!("take the bridge back ({error:#})"))?;
             return Err(error.context("the bridge is taken back").into());
         }
-        outcome.changed(format!("made the bridge {BRIDGE} on {port}, with {}", plan.change.tool));
+        outcome.changed(format!(
+            "made the bridge {BRIDGE} on {port}, with {}",
+            plan.change.tool
+        ));
         Ok(())
     }
 
     pub(super) fn warn_if_unwatched(&self, config: &Config) {
-        let is_watched =
-            matches!(&config.sensor, SensorConfig::Devices(devices) if devices.contains(&self.name));
+        let is_watched = matches!(&config.sensor, SensorConfig::Devices(devices) if devices.contains(&self.name));
         if self.plan.is_some() && !is_watched {
-            eprintln!("warning: name {BRIDGE} in sensor.devices and firewall.devices, and restart the host");
+            eprintln!(
+                "warning: name {BRIDGE} in sensor.devices and firewall.devices, and restart the host"
+            );
         }
     }
 }
@@ -157,7 +196,11 @@ impl Bridge {
 impl Plan {
     fn check(&self) -> anyhow::Result<()> {
         self.before.check_moved(&self.port, &Network::read()?)?;
-        match self.ping_targets.iter().find(|witness| !answers_ping(witness, BRIDGE)) {
+        match self
+            .ping_targets
+            .iter()
+            .find(|witness| !answers_ping(witness, BRIDGE))
+        {
             Some(silent) => bail!("{silent} no longer answered ping"),
             None => Ok(()),
         }
@@ -173,11 +216,18 @@ const LEGACY_FIREWALLS: [(&str, &str); 2] = [
 
 fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     let name = &port.ifname;
-    ensure!(network.link(BRIDGE).is_none(), "{BRIDGE} exists already, without '{name}'");
-    ensure!(network.is_plain(port), "'{name}' is not plain Ethernet, or has a bond or VLANs");
+    ensure!(
+        network.link(BRIDGE).is_none(),
+        "{BRIDGE} exists already, without '{name}'"
+    );
+    ensure!(
+        network.is_plain(port),
+        "'{name}' is not plain Ethernet, or has a bond or VLANs"
+    );
     // Refuse rules that name the interface: they would block new connections, while ping and this
     // session would keep working.
-    if let Some(table) = links::table_that_names(&machine::run("nft", &["--terse", "list", "ruleset"])?, name)
+    if let Some(table) =
+        links::table_that_names(&machine::run("nft", &["--terse", "list", "ruleset"])?, name)
     {
         bail!("the firewall's {table} names '{name}', and would not apply to {BRIDGE}");
     }
@@ -194,17 +244,36 @@ fn change(port: &Link, network: &Network) -> anyhow::Result<Change> {
     }
 }
 
-fn ping_targets(port: &Link, network: &Network, named: Option<IpAddr>) -> anyhow::Result<Vec<String>> {
+fn ping_targets(
+    port: &Link,
+    network: &Network,
+    named: Option<IpAddr>,
+) -> anyhow::Result<Vec<String>> {
     machine::need("ping", "iputils-ping")?;
     if let Some(named) = named.map(|address| address.to_string()) {
-        ensure!(!network.has_address(&named), "--reach '{named}' is this machine; name another");
-        ensure!(answers_ping(&named, &port.ifname), "--reach '{named}' answers no ping on {}", port.ifname);
+        ensure!(
+            !network.has_address(&named),
+            "--reach '{named}' is this machine; name another"
+        );
+        ensure!(
+            answers_ping(&named, &port.ifname),
+            "--reach '{named}' answers no ping on {}",
+            port.ifname
+        );
         return Ok(vec![named]);
     }
     let session = std::env::var("SSH_CONNECTION").unwrap_or_default();
-    let client = session.split(' ').next().and_then(|address| address.parse().ok());
-    let all = network.gateways(port).chain(client).map(|address| address.to_string());
-    Ok(all.filter(|address| !network.has_address(address) && answers_ping(address, &port.ifname)).collect())
+    let client = session
+        .split(' ')
+        .next()
+        .and_then(|address| address.parse().ok());
+    let all = network
+        .gateways(port)
+        .chain(client)
+        .map(|address| address.to_string());
+    Ok(all
+        .filter(|address| !network.has_address(address) && answers_ping(address, &port.ifname))
+        .collect())
 }
 
 fn answers_ping(address: &str, device: &str) -> bool {
@@ -214,7 +283,9 @@ fn answers_ping(address: &str, device: &str) -> bool {
 /// Refuses a file that another program would write again at the next boot.
 fn check_not_generated(path: &Path, text: &str) -> anyhow::Result<()> {
     let file = path.display().to_string();
-    let by = ["netplan", "cloud-init"].into_iter().find(|tool| file.contains(tool) || text.contains(tool));
+    let by = ["netplan", "cloud-init"]
+        .into_iter()
+        .find(|tool| file.contains(tool) || text.contains(tool));
     match by.or(path.starts_with("/run").then_some("another program")) {
         Some(tool) => bail!("{tool} writes {file}"),
         None => Ok(()),

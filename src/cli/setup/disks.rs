@@ -26,18 +26,31 @@ pub(super) struct Disk {
 impl Disk {
     /// Finds a disk by a name such as `sdb` or `/dev/sdb`, or by a link to it.
     pub(super) fn named(name: &str) -> anyhow::Result<Self> {
-        let path = Path::new("/dev").join(name).canonicalize().unwrap_or_default();
-        let found = path.metadata().ok().filter(|found| found.file_type().is_block_device());
+        let path = Path::new("/dev")
+            .join(name)
+            .canonicalize()
+            .unwrap_or_default();
+        let found = path
+            .metadata()
+            .ok()
+            .filter(|found| found.file_type().is_block_device());
         let number = found
-            .with_context(|| format!("'{name}' is not a disk, such as /dev/sdb; `lsblk` lists them"))?
+            .with_context(|| {
+                format!("'{name}' is not a disk, such as /dev/sdb; `lsblk` lists them")
+            })?
             .rdev();
         let in_sysfs = format!("/sys/dev/block/{}:{}", major(number), minor(number)).into();
-        Ok(Self { path: path.display().to_string(), in_sysfs })
+        Ok(Self {
+            path: path.display().to_string(),
+            in_sysfs,
+        })
     }
 
     /// All block devices.
     pub(super) fn all() -> impl Iterator<Item = Self> {
-        let nodes = machine::entries(Path::new("/dev")).into_iter().filter(|path| !path.is_symlink());
+        let nodes = machine::entries(Path::new("/dev"))
+            .into_iter()
+            .filter(|path| !path.is_symlink());
         nodes.filter_map(|path| Self::named(path.to_str()?).ok())
     }
 
@@ -57,17 +70,25 @@ impl Disk {
             }
             opened => drop(opened.with_context(|| format!("open '{path}'"))?),
         }
-        let found = machine::run("wipefs", &["--no-act", "--noheadings", "--output", "TYPE", path])?;
+        let found = machine::run(
+            "wipefs",
+            &["--no-act", "--noheadings", "--output", "TYPE", path],
+        )?;
         ensure!(
             !self.has_pool(),
             "'{path}' holds a pool of Palisade; name all its disks and no other, to mount it"
         );
         if let Some(kind) = found.split_whitespace().next() {
-            bail!("'{path}' holds data ({kind}); if you need none of it, run `wipefs --all {path}` first");
+            bail!(
+                "'{path}' holds data ({kind}); if you need none of it, run `wipefs --all {path}` first"
+            );
         }
         ensure!(self.fact("ro") != "1", "'{path}' is read-only");
         let [size, least] = [self.bytes(), MIN_BYTES].map(format_bytes);
-        ensure!(self.bytes() >= MIN_BYTES, "'{path}' has {size}, and a pool needs {least}");
+        ensure!(
+            self.bytes() >= MIN_BYTES,
+            "'{path}' has {size}, and a pool needs {least}"
+        );
         Ok(())
     }
 
@@ -94,23 +115,50 @@ impl Disk {
     /// Opens the disk exclusively. The kernel refuses that while the disk or one of its partitions
     /// is mounted, used as swap, or in an array.
     fn open_alone(&self) -> std::io::Result<File> {
-        File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(&self.path)
+        File::options()
+            .read(true)
+            .custom_flags(OFlags::EXCL.bits().cast_signed())
+            .open(&self.path)
     }
 
     fn tag(&self, name: &str) -> Option<String> {
-        let found = machine::run("blkid", &["--probe", "--match-tag", name, "--output", "value", &self.path]);
-        found.ok().map(|found| found.trim().to_owned()).filter(|found| !found.is_empty())
+        let found = machine::run(
+            "blkid",
+            &[
+                "--probe",
+                "--match-tag",
+                name,
+                "--output",
+                "value",
+                &self.path,
+            ],
+        );
+        found
+            .ok()
+            .map(|found| found.trim().to_owned())
+            .filter(|found| !found.is_empty())
     }
 
     pub(super) fn description(&self) -> String {
-        format!("{}  {}  {}", self.path, format_bytes(self.bytes()), self.fact("device/model"))
+        format!(
+            "{}  {}  {}",
+            self.path,
+            format_bytes(self.bytes()),
+            self.fact("device/model")
+        )
     }
 
     fn bytes(&self) -> u64 {
-        self.fact("size").parse().unwrap_or(0_u64).saturating_mul(SECTOR_BYTES)
+        self.fact("size")
+            .parse()
+            .unwrap_or(0_u64)
+            .saturating_mul(SECTOR_BYTES)
     }
 
     fn fact(&self, name: &str) -> String {
-        machine::read(&self.in_sysfs.join(name)).unwrap_or_default().trim().to_owned()
+        machine::read(&self.in_sysfs.join(name))
+            .unwrap_or_default()
+            .trim()
+            .to_owned()
     }
 }

@@ -5,7 +5,9 @@ use std::collections::BTreeMap;
 
 use anyhow::anyhow;
 use api_types::access::{OneTimePassword, PostUser, User, UserWritten};
-use api_types::cluster::{Encryption, Notifications, PostMailTest, PutMailServer, PutNotifications, Trial};
+use api_types::cluster::{
+    Encryption, Notifications, PostMailTest, PutMailServer, PutNotifications, Trial,
+};
 use api_types::compute::{
     Dataset, DatasetWritten, PostDataset, PostServerNetwork, PutDefaults, Readiness, ServerNetwork,
 };
@@ -14,13 +16,13 @@ use serde::de::IgnoredAny;
 
 use super::arguments::{SetupOptions, wanted};
 use super::bridge::Bridge;
-use super::prompter::{Prompter, INPUT_ENDED, MAX_TRIES, ask, too_many, wrong};
+use super::prompter::{INPUT_ENDED, MAX_TRIES, Prompter, ask, too_many, wrong};
 use super::{Outcome, answers, machine};
-use crate::requests::{get, send, send_empty};
 use crate::compute::datasets::env_file;
 use crate::compute::get_items;
 use crate::compute::tasks::wait_until_task_ends;
 use crate::print::{or_dash, plain};
+use crate::requests::{get, send, send_empty};
 use crate::table::all_pages;
 use crate::{Failure, Host, secret};
 
@@ -44,14 +46,21 @@ pub(super) fn check(given: &SetupOptions, bridge: Option<&Bridge>) -> Result<(),
             .map_err(|reason| wrong("--server-addresses", &reason))?;
     }
     for (name, value) in [("--admin", &given.admin), ("--mail-from", &given.mail_from)] {
-        wanted(value).map(answers::email).transpose().map_err(|reason| wrong(name, &reason))?;
+        wanted(value)
+            .map(answers::email)
+            .transpose()
+            .map_err(|reason| wrong(name, &reason))?;
     }
     wanted(&given.home_country)
         .map(super::home::country)
         .transpose()
         .map_err(|reason| wrong("--home-country", &reason))?;
-    let server = wanted(&given.mail_server).map(answers::mail_server).transpose();
-    server.map(drop).map_err(|reason| wrong("--mail-server", &reason))
+    let server = wanted(&given.mail_server)
+        .map(answers::mail_server)
+        .transpose();
+    server
+        .map(drop)
+        .map_err(|reason| wrong("--mail-server", &reason))
 }
 
 impl Steps<'_> {
@@ -72,7 +81,11 @@ impl Steps<'_> {
         step: impl Fn(&mut Self) -> Result<(), Failure>,
     ) -> Result<(), Failure> {
         if !self.prompter.asks(option) {
-            return if wanted(option).is_some() { step(self) } else { Ok(()) };
+            return if wanted(option).is_some() {
+                step(self)
+            } else {
+                Ok(())
+            };
         }
         for _ in 0..MAX_TRIES {
             match step(self) {
@@ -87,7 +100,11 @@ impl Steps<'_> {
     fn network(&mut self, bridge: &Bridge) -> Result<(), Failure> {
         let option = ("--server-addresses", &self.given.server_addresses);
         if let Some(network) = all_pages::<ServerNetwork>(self.host, "/networks", "")?.first() {
-            return kept(option.1, &format!("the network {}", network.name), "network");
+            return kept(
+                option.1,
+                &format!("the network {}", network.name),
+                "network",
+            );
         }
         if bridge.subnets.is_empty() {
             println!(
@@ -96,8 +113,10 @@ impl Steps<'_> {
             );
             return Ok(());
         }
-        let question =
-            format!("Free addresses for servers in {} (FIRST-LAST)", answers::ranges(&bridge.subnets));
+        let question = format!(
+            "Free addresses for servers in {} (FIRST-LAST)",
+            answers::ranges(&bridge.subnets)
+        );
         let read = answers::optional(|answer| answers::server_addresses(answer, &bridge.subnets));
         let Some((subnet, give)) = self.prompter.answer(option, &question, "none", read)? else {
             return Ok(());
@@ -111,17 +130,26 @@ impl Steps<'_> {
             ..PostServerNetwork::default()
         };
         send::<IgnoredAny>(self.host, "POST", "/networks", &form)?;
-        self.outcome.changed(format!("added the network {NETWORK}, with the gateway {}", subnet.gateway));
+        self.outcome.changed(format!(
+            "added the network {NETWORK}, with the gateway {}",
+            subnet.gateway
+        ));
         Ok(())
     }
 
     fn administrator(&mut self) -> Result<(), Failure> {
         if let Some(user) = first_administrator(self.host)? {
-            return kept(&self.given.admin, &format!("the administrator {}", user.email), "user");
+            return kept(
+                &self.given.admin,
+                &format!("the administrator {}", user.email),
+                "user",
+            );
         }
         let question = "Your e-mail address, to sign in and to get alerts";
         let read = answers::optional(answers::email);
-        let Some(email) = self.prompter.answer(("--admin", &self.given.admin), question, "none", read)?
+        let Some(email) =
+            self.prompter
+                .answer(("--admin", &self.given.admin), question, "none", read)?
         else {
             return Ok(());
         };
@@ -133,7 +161,8 @@ impl Steps<'_> {
             ..PostUser::default()
         };
         let written: UserWritten = send(self.host, "POST", "/users", &form)?;
-        self.outcome.changed(format!("added the administrator {email}"));
+        self.outcome
+            .changed(format!("added the administrator {email}"));
         if let Some(link) = written.link {
             let url = format!("{}{}", self.host.client()?.console_url(), link.path);
             self.outcome.secret(
@@ -146,21 +175,34 @@ impl Steps<'_> {
     }
 
     fn mail(&mut self) -> Result<(), Failure> {
-        let Self { given, prompter, host, .. } = *self;
+        let Self {
+            given,
+            prompter,
+            host,
+            ..
+        } = *self;
         let alerts = get::<Readiness>(host, "/readiness")?.alerts;
         if alerts.has_mail_server && alerts.mail_accepted_at.is_some() {
             return kept(&given.mail_server, "its mail server", "mail");
         }
         let question = "Mail server for alerts (NAME or NAME:PORT)";
         let read = answers::optional(answers::mail_server);
-        let Some((name, port)) =
-            prompter.answer(("--mail-server", &given.mail_server), question, "none", read)?
+        let Some((name, port)) = prompter.answer(
+            ("--mail-server", &given.mail_server),
+            question,
+            "none",
+            read,
+        )?
         else {
             return Ok(());
         };
         let read = answers::optional(answers::text);
-        let user =
-            prompter.answer(("--mail-user", &given.mail_user), "Account at the mail server", "none", read)?;
+        let user = prompter.answer(
+            ("--mail-user", &given.mail_user),
+            "Account at the mail server",
+            "none",
+            read,
+        )?;
         let password = match (&user, given.mail_password_file.as_deref()) {
             (None, _) => None,
             (Some(_), None) if prompter == Prompter::Silent => {
@@ -169,14 +211,22 @@ impl Steps<'_> {
             (Some(_), file) => Some(secret::read("mail password", file)?),
         };
         let to = first_administrator(host)?.map(|user| user.email);
-        let usual = user.iter().chain(&to).find(|address| address.contains('@')).map_or("", String::as_str);
+        let usual = user
+            .iter()
+            .chain(&to)
+            .find(|address| address.contains('@'))
+            .map_or("", String::as_str);
         let from = prompter.answer(
             ("--mail-from", &given.mail_from),
             "Sender of the mails",
             usual,
             answers::email,
         )?;
-        let encryption = if port == SUBMISSIONS_PORT { Encryption::Tls } else { Encryption::StartTls };
+        let encryption = if port == SUBMISSIONS_PORT {
+            Encryption::Tls
+        } else {
+            Encryption::StartTls
+        };
         let user = user.unwrap_or_default();
         let form = PutMailServer {
             host: name,
@@ -189,8 +239,14 @@ impl Steps<'_> {
             oauth: None,
         };
         send::<IgnoredAny>(host, "PUT", "/mail/server", &form)?;
-        self.outcome.changed(format!("set the mail server {}", form.host));
-        let trial: Trial = send(host, "POST", "/mail/test", &PostMailTest { to, example: None })?;
+        self.outcome
+            .changed(format!("set the mail server {}", form.host));
+        let trial: Trial = send(
+            host,
+            "POST",
+            "/mail/test",
+            &PostMailTest { to, example: None },
+        )?;
         if !trial.accepted {
             return Err(anyhow!("the test mail failed: {}", plain(&or_dash(trial.error))).into());
         }
@@ -199,32 +255,59 @@ impl Steps<'_> {
     }
 
     fn backups(&mut self) -> Result<(), Failure> {
-        let Self { given, prompter, host, .. } = *self;
+        let Self {
+            given,
+            prompter,
+            host,
+            ..
+        } = *self;
         let defaults = get::<Readiness>(host, "/readiness")?.defaults;
         if let Some(dataset) = defaults.backup {
-            return kept(&given.backup, &format!("its backups in {dataset}"), "readiness defaults");
+            return kept(
+                &given.backup,
+                &format!("its backups in {dataset}"),
+                "readiness defaults",
+            );
         }
         // Naming a dataset now would count as a choice against the safe defaults.
         if !defaults.chosen {
-            return kept(&given.backup, "its jobs and has no defaults", "readiness defaults");
+            return kept(
+                &given.backup,
+                "its jobs and has no defaults",
+                "readiness defaults",
+            );
         }
         if given.backup.is_none() && !(machine::has("restic") && super::pool::of(host)?.is_some()) {
             return Ok(());
         }
         let question = "Repository for backups (s3:URL/BUCKET or rest:URL)";
         let read = answers::optional(answers::text);
-        let Some(location) = prompter.answer(("--backup", &given.backup), question, "none", read)? else {
+        let Some(location) =
+            prompter.answer(("--backup", &given.backup), question, "none", read)?
+        else {
             return Ok(());
         };
-        let is_there =
-            |dataset: &Dataset| dataset.repository.as_ref().is_some_and(|repository| repository.location == location);
-        let name = match get_items::<Dataset>(host, "/datasets")?.into_iter().find(is_there) {
+        let is_there = |dataset: &Dataset| {
+            dataset
+                .repository
+                .as_ref()
+                .is_some_and(|repository| repository.location == location)
+        };
+        let name = match get_items::<Dataset>(host, "/datasets")?
+            .into_iter()
+            .find(is_there)
+        {
             Some(dataset) => dataset.name,
             None => self.add_dataset(&location).map(|()| DATASET.to_owned())?,
         };
-        let form = PutDefaults { backup: Some(name.clone()), ..PutDefaults::default() };
+        let form = PutDefaults {
+            backup: Some(name.clone()),
+            ..PutDefaults::default()
+        };
         send::<IgnoredAny>(host, "PUT", "/readiness/defaults", &form)?;
-        self.outcome.changed(format!("each server is backed up daily, in the dataset {name}"));
+        self.outcome.changed(format!(
+            "each server is backed up daily, in the dataset {name}"
+        ));
         Ok(())
     }
 
@@ -244,28 +327,43 @@ impl Steps<'_> {
         let written: DatasetWritten = send(self.host, "POST", "/datasets", &form)?;
         // The task goes on if setup is interrupted, so the password is printed first.
         if let Some(password) = &written.password {
-            let heading = "The password of the backups is shown only now. Keep it outside the cluster:";
+            let heading =
+                "The password of the backups is shown only now. Keep it outside the cluster:";
             self.outcome.secret("backup_password", heading, password);
         }
-        written.task.iter().try_for_each(|task| wait_until_task_ends(self.host, task).map(drop)).inspect_err(
-            |_| {
-                eprintln!("A repository that exists needs its RESTIC_PASSWORD, in --backup-env-file.");
-            },
-        )
+        written
+            .task
+            .iter()
+            .try_for_each(|task| wait_until_task_ends(self.host, task).map(drop))
+            .inspect_err(|_| {
+                eprintln!(
+                    "A repository that exists needs its RESTIC_PASSWORD, in --backup-env-file."
+                );
+            })
     }
 }
 
 /// Gives a new cluster the time zone of its first host, so that its backups run at night.
 pub(super) fn take_time_zone(host: &Host, outcome: &mut Outcome) -> Result<(), Failure> {
-    let Some(zone) = engines::host_time_zone().as_deref().and_then(Calendar::named) else { return Ok(()) };
+    let Some(zone) = engines::host_time_zone()
+        .as_deref()
+        .and_then(Calendar::named)
+    else {
+        return Ok(());
+    };
     let name = zone.name();
     let utc = Calendar::UTC.name();
     if name.ends_with(utc) || get::<Notifications>(host, "/notifications")?.time_zone != utc {
         return Ok(());
     }
-    let form = PutNotifications { time_zone: Some(name.to_owned()), ..PutNotifications::default() };
+    let form = PutNotifications {
+        time_zone: Some(name.to_owned()),
+        ..PutNotifications::default()
+    };
     send::<IgnoredAny>(host, "PUT", "/notifications", &form)?;
-    outcome.changed(format!("set the cluster's time zone to {name}, that of this host"));
+    outcome.changed(format!(
+        "set the cluster's time zone to {name}, that of this host"
+    ));
     Ok(())
 }
 
@@ -284,30 +382,42 @@ pub(super) fn print_first_sign_in(host: &Host, outcome: &mut Outcome) -> Result<
 }
 
 fn first_administrator(host: &Host) -> Result<Option<User>, Failure> {
-    Ok(all_pages::<User>(host, "/users", "")?.into_iter().find(|user| user.role == "administrator"))
+    Ok(all_pages::<User>(host, "/users", "")?
+        .into_iter()
+        .find(|user| user.role == "administrator"))
 }
 
 fn ask_for_keys(location: &str) -> Result<BTreeMap<String, String>, Failure> {
     let [(account, question), (key, name)] = match location.split(':').next() {
-        Some("s3") => {
-            [("AWS_ACCESS_KEY_ID", "Access key of the bucket"), ("AWS_SECRET_ACCESS_KEY", "secret key")]
-        }
+        Some("s3") => [
+            ("AWS_ACCESS_KEY_ID", "Access key of the bucket"),
+            ("AWS_SECRET_ACCESS_KEY", "secret key"),
+        ],
         Some("rest") => [
             ("RESTIC_REST_USERNAME", "Account at the backup server"),
             ("RESTIC_REST_PASSWORD", "backup server's password"),
         ],
         _ => return Ok(BTreeMap::new()),
     };
-    Ok(match ask(question, "none", answers::optional(answers::text))? {
-        Some(user) => [(account.to_owned(), user), (key.to_owned(), secret::read(name, None)?)].into(),
-        None => BTreeMap::new(),
-    })
+    Ok(
+        match ask(question, "none", answers::optional(answers::text))? {
+            Some(user) => [
+                (account.to_owned(), user),
+                (key.to_owned(), secret::read(name, None)?),
+            ]
+            .into(),
+            None => BTreeMap::new(),
+        },
+    )
 }
 
 /// Tells the user that an option has no effect, since the cluster keeps its existing setting.
 pub(super) fn kept(option: &Option<String>, what: &str, command: &str) -> Result<(), Failure> {
     if option.is_some() {
-        println!("the cluster keeps {}; `palisade {command}` changes that", plain(what));
+        println!(
+            "the cluster keeps {}; `palisade {command}` changes that",
+            plain(what)
+        );
     }
     Ok(())
 }

@@ -1,6 +1,9 @@
 //! Sets a new cluster's home country, and proposes the country of the host's time zone.
 
-#![expect(clippy::disallowed_methods, reason = "a shell: it reads the table of time zones")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a shell: it reads the table of time zones"
+)]
 
 use api_types::compute::{Home, PutHome};
 use log_format::event::Country;
@@ -23,9 +26,19 @@ pub(super) fn take(
     host: &Host,
     outcome: &mut Outcome,
 ) -> Result<(), Failure> {
-    let of_zone = || country_of(&engines::host_time_zone()?, &std::fs::read_to_string(ZONES).ok()?);
-    let proposal = is_new.then(of_zone).flatten().map(|country| country.to_string());
-    let Some(usual) = given.home_country.as_ref().or(proposal.as_ref()) else { return Ok(()) };
+    let of_zone = || {
+        country_of(
+            &engines::host_time_zone()?,
+            &std::fs::read_to_string(ZONES).ok()?,
+        )
+    };
+    let proposal = is_new
+        .then(of_zone)
+        .flatten()
+        .map(|country| country.to_string());
+    let Some(usual) = given.home_country.as_ref().or(proposal.as_ref()) else {
+        return Ok(());
+    };
     if let Some(country) = get::<Home>(host, "/calls/home")?.country {
         return super::first_host::kept(
             &given.home_country,
@@ -34,25 +47,40 @@ pub(super) fn take(
         );
     }
     // A script for 0.1.0 does not expect this question.
-    let prompter = if prompter == Prompter::Piped { Prompter::Silent } else { prompter };
+    let prompter = if prompter == Prompter::Piped {
+        Prompter::Silent
+    } else {
+        prompter
+    };
     let option = ("--home-country", &given.home_country);
     let question = "Country in which calls are domestic, against toll fraud";
-    let Some(country) = prompter.answer(option, question, usual, answers::optional(country))? else {
+    let Some(country) = prompter.answer(option, question, usual, answers::optional(country))?
+    else {
         return Ok(());
     };
-    send::<Home>(host, "PUT", "/calls/home", &PutHome { country: country.to_string() })?;
+    send::<Home>(
+        host,
+        "PUT",
+        "/calls/home",
+        &PutHome {
+            country: country.to_string(),
+        },
+    )?;
     outcome.changed(format!("set the cluster's home country to {country}"));
     Ok(())
 }
 
 /// Parses a country code, and refuses one that has no telephone numbers.
 pub(super) fn country(answer: &str) -> Result<Country, String> {
-    let country = Country::read(&answer.to_ascii_uppercase()).filter(|country| numbering::has_plan(*country));
+    let country =
+        Country::read(&answer.to_ascii_uppercase()).filter(|country| numbering::has_plan(*country));
     country.ok_or_else(|| format!("'{answer}' is no country; use a code such as DE, GB or US"))
 }
 
 fn country_of(zone: &str, table: &str) -> Option<Country> {
-    let row = table.lines().find(|row| !row.starts_with('#') && row.split('\t').nth(2) == Some(zone))?;
+    let row = table
+        .lines()
+        .find(|row| !row.starts_with('#') && row.split('\t').nth(2) == Some(zone))?;
     country(row.split('\t').next()?).ok()
 }
 
@@ -62,10 +90,9 @@ mod tests {
 
     #[test]
     fn a_zone_proposes_its_country_if_that_has_telephone_numbers() {
-        let table =
-            "#code\tcoordinates\tTZ\nAQ\t-7750+16636\tAntarctica/McMurdo\nNO\t+5955+01045\tEurope/Oslo\n";
-        let proposals =
-            ["Europe/Oslo", "Antarctica/McMurdo", "Etc/UTC", "TZ"].map(|zone| country_of(zone, table));
+        let table = "#code\tcoordinates\tTZ\nAQ\t-7750+16636\tAntarctica/McMurdo\nNO\t+5955+01045\tEurope/Oslo\n";
+        let proposals = ["Europe/Oslo", "Antarctica/McMurdo", "Etc/UTC", "TZ"]
+            .map(|zone| country_of(zone, table));
         assert_eq!(proposals, [Country::read("NO"), None, None, None]);
         assert!(country("UK").unwrap_err().contains("'UK'"));
     }

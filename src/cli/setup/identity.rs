@@ -16,8 +16,8 @@ use log_format::ids::ClusterId;
 
 use super::answers::{self, Cluster, Invitation};
 use super::arguments::{Arguments, SetupOptions};
-use super::prompter::{Prompter, MAX_TRIES, ask, too_many, wrong};
 use super::machine;
+use super::prompter::{MAX_TRIES, Prompter, ask, too_many, wrong};
 use crate::cluster::enrol;
 use crate::{Failure, secret};
 
@@ -37,7 +37,11 @@ impl Identity {
     /// Asks the questions about the new host. `choose_bridge` returns the servers' bridge, which
     /// then becomes the device to watch.
     pub(super) fn ask(
-        Arguments { given, console_port, .. }: &Arguments,
+        Arguments {
+            given,
+            console_port,
+            ..
+        }: &Arguments,
         prompter: Prompter,
         choose_bridge: impl FnOnce() -> Result<Option<String>, Failure>,
     ) -> Result<Self, Failure> {
@@ -47,31 +51,58 @@ impl Identity {
             _ if given.new => Cluster::New,
             Prompter::Terminal if given.witness => Cluster::Join,
             _ if given.witness => {
-                return Err(Failure::Usage("a witness joins a cluster; add --join".to_owned()));
+                return Err(Failure::Usage(
+                    "a witness joins a cluster; add --join".to_owned(),
+                ));
             }
             Prompter::Silent => {
-                return Err(Failure::Usage("add --new on the first host, or --join on another".to_owned()));
+                return Err(Failure::Usage(
+                    "add --new on the first host, or --join on another".to_owned(),
+                ));
             }
-            Prompter::Terminal | Prompter::Piped => {
-                ask("Start a new cluster, or join one? (new, join)", "new", answers::cluster)?
-            }
+            Prompter::Terminal | Prompter::Piped => ask(
+                "Start a new cluster, or join one? (new, join)",
+                "new",
+                answers::cluster,
+            )?,
         };
         let mut present = firewall::devices().context("list the network devices")?;
         present.sort_by_key(|device| device.name == LXC_BRIDGE);
         let machine = system::machine_name().to_ascii_lowercase();
-        let usual = machine.split('.').next().filter(|name| config::is_name(name)).unwrap_or_default();
-        let name = prompter.answer(("--name", &given.name), "Name of this host", usual, answers::name)?;
+        let usual = machine
+            .split('.')
+            .next()
+            .filter(|name| config::is_name(name))
+            .unwrap_or_default();
+        let name = prompter.answer(
+            ("--name", &given.name),
+            "Name of this host",
+            usual,
+            answers::name,
+        )?;
         let first = present.iter().find_map(|device| device.addresses.first());
         let usual = first.map(ToString::to_string).unwrap_or_default();
         let question = "Address on which other hosts and browsers reach this host";
         let read = |answer: &str| answers::own_address(answer, &present, *console_port);
         let address = prompter.answer(("--address", &given.address), question, &usual, read)?;
         // A witness has no servers and protects nothing.
-        let (bridge, prompter) =
-            if given.witness { (None, Prompter::Silent) } else { (choose_bridge()?, prompter) };
-        let holder = present.iter().find(|device| !given.witness && device.addresses.contains(&address.ip()));
-        let usual = bridge.clone().or(holder.map(|device| device.name.clone())).unwrap_or("none".to_owned());
-        let about_devices = if bridge.is_some() { Prompter::Silent } else { prompter };
+        let (bridge, prompter) = if given.witness {
+            (None, Prompter::Silent)
+        } else {
+            (choose_bridge()?, prompter)
+        };
+        let holder = present
+            .iter()
+            .find(|device| !given.witness && device.addresses.contains(&address.ip()));
+        let usual = bridge
+            .clone()
+            .or(holder.map(|device| device.name.clone()))
+            .unwrap_or("none".to_owned());
+        let about_devices = if bridge.is_some() {
+            Prompter::Silent
+        } else {
+            prompter
+        };
         present.extend(bridge.map(|name| firewall::Device {
             name,
             addresses: Vec::new(),
@@ -79,12 +110,19 @@ impl Identity {
         }));
         let question = "Devices on which SIP arrives (on a hypervisor: the bridge of the guests)";
         let read = |answer: &str| answers::devices(answer, &present);
-        let devices = about_devices.answer(("--devices", &given.devices), question, &usual, read)?;
-        let question = "Your own networks, which this host never blocks (offices, carriers, monitoring)";
-        let own_networks =
-            prompter.answer(("--own-networks", &given.own_networks), question, "none", answers::networks)?;
+        let devices =
+            about_devices.answer(("--devices", &given.devices), question, &usual, read)?;
+        let question =
+            "Your own networks, which this host never blocks (offices, carriers, monitoring)";
+        let own_networks = prompter.answer(
+            ("--own-networks", &given.own_networks),
+            question,
+            "none",
+            answers::networks,
+        )?;
         // Other hosts get this answer through the join command that the first host prints.
-        let is_asked = prompter == Prompter::Terminal && cluster == Cluster::New && machine::has("restic");
+        let is_asked =
+            prompter == Prompter::Terminal && cluster == Cluster::New && machine::has("restic");
         let about_backups = if is_asked { prompter } else { Prompter::Silent };
         let option = ("--outside-allow", &given.outside_allow);
         let question = "Backup server's IP address, if it is a private one";
@@ -96,18 +134,35 @@ impl Identity {
             plain_console: false,
             devices,
             playback: None,
-            firewall: if given.witness { FirewallSwitch::Off } else { FirewallSwitch::On },
+            firewall: if given.witness {
+                FirewallSwitch::Off
+            } else {
+                FirewallSwitch::On
+            },
         };
-        Ok(Self { cluster, invitation, host, is_witness: given.witness, own_networks, outside_allow })
+        Ok(Self {
+            cluster,
+            invitation,
+            host,
+            is_witness: given.witness,
+            own_networks,
+            outside_allow,
+        })
     }
 
     pub(super) fn write(self, folder: &Path) -> Result<(), Failure> {
         match (self.cluster, &self.invitation) {
             (Cluster::New, _) => found(self.host, folder)?,
-            (Cluster::Join, Some(invitation)) => accept(&self.host, self.is_witness, invitation, folder)?,
+            (Cluster::Join, Some(invitation)) => {
+                accept(&self.host, self.is_witness, invitation, folder)?
+            }
             (Cluster::Join, None) => join(self.host, self.is_witness, folder)?,
         }
-        Ok(add_networks(&self.own_networks, &self.outside_allow, &folder.join(CONFIGURATION))?)
+        Ok(add_networks(
+            &self.own_networks,
+            &self.outside_allow,
+            &folder.join(CONFIGURATION),
+        )?)
     }
 }
 
@@ -115,20 +170,30 @@ impl Identity {
 pub(super) fn compare(given: &SetupOptions, config: &Config) -> Result<(), Failure> {
     let refuse = |what: String| {
         let advice = "to begin again, remove it from its cluster and purge the package";
-        Err(Failure::Refused(format!("this machine is the host {} already, {what}; {advice}", config.name)))
+        Err(Failure::Refused(format!(
+            "this machine is the host {} already, {what}; {advice}",
+            config.name
+        )))
     };
     if let Some(name) = given.name.as_ref().filter(|name| **name != config.name) {
         return refuse(format!("not '{name}'"));
     }
     let listen = config.cluster.listen;
-    if let Some(address) = given.address.as_ref().filter(|address| answers::address(address) != Ok(listen)) {
+    if let Some(address) = given
+        .address
+        .as_ref()
+        .filter(|address| answers::address(address) != Ok(listen))
+    {
         return refuse(format!("at {listen} and not at '{address}'"));
     }
     if let Some(line) = &given.join {
         let invitation = answers::invitation(line).map_err(|reason| wrong("--join", &reason))?;
-        let pem = config::text_file::read_pem(&config.cluster.ca).context("read the cluster's authority")?;
+        let pem = config::text_file::read_pem(&config.cluster.ca)
+            .context("read the cluster's authority")?;
         if !authority_hash(pem.as_bytes()).is_ok_and(|authority| invitation.is_from(authority)) {
-            return refuse("and the tokens of --join are not from its cluster's authority".to_owned());
+            return refuse(
+                "and the tokens of --join are not from its cluster's authority".to_owned(),
+            );
         }
     }
     for (option, value, key, present) in [
@@ -138,20 +203,31 @@ pub(super) fn compare(given: &SetupOptions, config: &Config) -> Result<(), Failu
             "firewall.never_block",
             Vec::from_iter(&config.firewall.never_block),
         ),
-        ("--outside-allow", &given.outside_allow, "outside.allow", Vec::from_iter(&config.outside.allow)),
+        (
+            "--outside-allow",
+            &given.outside_allow,
+            "outside.allow",
+            Vec::from_iter(&config.outside.allow),
+        ),
     ] {
         let networks = Prompter::Silent.answer((option, value), "", "none", answers::networks)?;
         if !networks.iter().all(|network| present.contains(&network)) {
-            eprintln!("warning: {option} is for a new host; change {key} in this one's configuration");
+            eprintln!(
+                "warning: {option} is for a new host; change {key} in this one's configuration"
+            );
         }
     }
     Ok(())
 }
 
 fn invitation(given: &SetupOptions) -> Result<Option<Invitation>, Failure> {
-    let in_file = given.join_file.as_deref().map(|file| secret::read("value of --join", Some(file)));
+    let in_file = given
+        .join_file
+        .as_deref()
+        .map(|file| secret::read("value of --join", Some(file)));
     let line = in_file.transpose()?.or_else(|| given.join.clone());
-    line.map(|line| answers::invitation(&line).map_err(|reason| wrong("--join", &reason))).transpose()
+    line.map(|line| answers::invitation(&line).map_err(|reason| wrong("--join", &reason)))
+        .transpose()
 }
 
 /// Joins with the first token that no other host has used.
@@ -178,7 +254,10 @@ fn accept(
 fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
     let all = folder.with_extension("cluster");
     let name = host.name.clone();
-    let cluster = NewCluster { id: ClusterId::new(system::random()?), hosts: vec![host] };
+    let cluster = NewCluster {
+        id: ClusterId::new(system::random()?),
+        hosts: vec![host],
+    };
     provision::provision(&cluster, &all)?;
     let moved = fs::rename(all.join(name), folder).and_then(|()| fs::remove_dir_all(&all));
     Ok(moved.with_context(|| format!("write {}", folder.display()))?)
@@ -189,7 +268,11 @@ fn found(host: NewHost, folder: &Path) -> Result<(), Failure> {
 fn join(mut host: NewHost, is_witness: bool, folder: &Path) -> Result<(), Failure> {
     let mut usual = String::new();
     for _ in 0..MAX_TRIES {
-        let via = ask("Address of any host of the cluster", &usual, answers::address)?;
+        let via = ask(
+            "Address of any host of the cluster",
+            &usual,
+            answers::address,
+        )?;
         match enrol(&host, is_witness, &[], via, &ask_for_token()?, folder) {
             Ok(_) => return Ok(()),
             // The cluster has admitted the host, so another try would leave a dead member.
@@ -214,10 +297,12 @@ fn ask_for_token() -> Result<JoinToken, Failure> {
 }
 
 fn add_networks(never_block: &[IpNet], outside: &[IpNet], file: &Path) -> anyhow::Result<()> {
-    let [never_block, outside] =
-        [never_block, outside].map(|networks| Vec::from_iter(networks.iter().map(ToString::to_string)));
-    let mut text =
-        machine::read(file)?.replace("[firewall]\n", &format!("[firewall]\nnever_block = {never_block:?}\n"));
+    let [never_block, outside] = [never_block, outside]
+        .map(|networks| Vec::from_iter(networks.iter().map(ToString::to_string)));
+    let mut text = machine::read(file)?.replace(
+        "[firewall]\n",
+        &format!("[firewall]\nnever_block = {never_block:?}\n"),
+    );
     if !outside.is_empty() {
         text += &format!("\n[outside]\nallow = {outside:?}\n");
     }

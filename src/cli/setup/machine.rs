@@ -31,8 +31,17 @@ pub(super) fn output(program: &str, words: &[&str]) -> anyhow::Result<Output> {
 
 /// Runs a tool and returns its output, or fails with its error message.
 pub(super) fn run(program: &str, words: &[&str]) -> anyhow::Result<String> {
-    let Output { status, stdout, stderr } = output(program, words)?;
-    ensure!(status.success(), "{program} {}: {}", words.join(" "), String::from_utf8_lossy(&stderr).trim());
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = output(program, words)?;
+    ensure!(
+        status.success(),
+        "{program} {}: {}",
+        words.join(" "),
+        String::from_utf8_lossy(&stderr).trim()
+    );
     Ok(String::from_utf8_lossy(&stdout).into_owned())
 }
 
@@ -41,11 +50,15 @@ pub(super) fn succeeds(program: &str, words: &[&str]) -> bool {
 }
 
 pub(super) fn has(program: &str) -> bool {
-    PATH.split(':').any(|folder| Path::new(folder).join(program).exists())
+    PATH.split(':')
+        .any(|folder| Path::new(folder).join(program).exists())
 }
 
 pub(super) fn need(program: &str, package: &str) -> anyhow::Result<()> {
-    ensure!(has(program), "{program} is missing; run `apt-get install {package}`");
+    ensure!(
+        has(program),
+        "{program} is missing; run `apt-get install {package}`"
+    );
     Ok(())
 }
 
@@ -60,8 +73,13 @@ pub(super) fn read(path: &Path) -> anyhow::Result<String> {
 
 /// The entries of a folder in order; none if it is missing.
 pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
-    let mut paths =
-        Vec::from_iter(fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path()));
+    let mut paths = Vec::from_iter(
+        fs::read_dir(folder)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path()),
+    );
     paths.sort();
     paths
 }
@@ -70,8 +88,14 @@ pub(super) fn entries(folder: &Path) -> Vec<PathBuf> {
 pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
     let write = || {
         // The leading dot hides the temporary file from tools that read a whole folder.
-        let draft = Draft::at(&path.with_file_name(".palisade-new"), path, whole_file::PRIVATE)?;
-        let mode = path.metadata().map_or(Permissions::from_mode(0o644), |old| old.permissions());
+        let draft = Draft::at(
+            &path.with_file_name(".palisade-new"),
+            path,
+            whole_file::PRIVATE,
+        )?;
+        let mode = path
+            .metadata()
+            .map_or(Permissions::from_mode(0o644), |old| old.permissions());
         draft.file().set_permissions(mode)?;
         draft.commit(text.as_bytes())
     };
@@ -80,10 +104,15 @@ pub(super) fn write(path: &Path, text: &str) -> anyhow::Result<()> {
 
 /// Takes the lock that keeps a second setup from running while the returned file is open.
 pub(super) fn lock() -> Result<File, Failure> {
-    let file = File::options().append(true).create(true).mode(0o600).open(LOCK);
+    let file = File::options()
+        .append(true)
+        .create(true)
+        .mode(0o600)
+        .open(LOCK);
     let file = file.with_context(|| format!("open {LOCK}"))?;
     let advice = "another `palisade setup` runs on this machine; finish or end it first";
-    file.try_lock().map_err(|_| Failure::Refused(advice.to_owned()))?;
+    file.try_lock()
+        .map_err(|_| Failure::Refused(advice.to_owned()))?;
     Ok(file)
 }
 

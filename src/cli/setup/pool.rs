@@ -13,8 +13,8 @@ use api_types::compute::{HostStorage, Pool, PostPool, StartedTask};
 use engine_protocol::POOL_LABEL;
 
 use super::arguments::{SetupOptions, wanted};
-use super::prompter::Prompter;
 use super::disks::Disk;
+use super::prompter::Prompter;
 use super::{Outcome, answers, machine};
 use crate::compute::adoption::adopt_again;
 use crate::compute::get_items;
@@ -49,21 +49,33 @@ pub(super) fn choose(given: &SetupOptions, prompter: Prompter) -> Result<Disks, 
         }
         let unused = Vec::from_iter(Disk::all().filter(Disk::is_proposed));
         match unused.is_empty() {
-            true => eprintln!("No whole disk is unused. An empty partition or logical volume does too."),
+            true => {
+                eprintln!("No whole disk is unused. An empty partition or logical volume does too.")
+            }
             false => eprintln!("These disks are unused. Two make a mirror."),
         }
-        for disk in unused.iter() { eprintln!("  {}", plain(disk.description().trim_end())); }
+        for disk in unused.iter() {
+            eprintln!("  {}", plain(disk.description().trim_end()));
+        }
     }
     let read = |answer: &str| read(answer, &ours).map_err(|error| format!("{error:#}"));
     let question = "Disks to ERASE for the servers (type their names)";
-    prompter.answer(("--erase-disks", &given.erase_disks), question, "none", read)
+    prompter.answer(
+        ("--erase-disks", &given.erase_disks),
+        question,
+        "none",
+        read,
+    )
 }
 
 fn read(answer: &str, ours: &[Disk]) -> anyhow::Result<Disks> {
     let mut disks = Vec::new();
     for name in answers::items(answer) {
         let disk = Disk::named(name)?;
-        ensure!(!disks.contains(&disk), "'{name}' is named twice; a mirror needs two disks");
+        ensure!(
+            !disks.contains(&disk),
+            "'{name}' is named twice; a mirror needs two disks"
+        );
         disks.push(disk);
     }
     if disks.is_empty() {
@@ -72,25 +84,40 @@ fn read(answer: &str, ours: &[Disk]) -> anyhow::Result<Disks> {
     if disks.iter().all(|disk| ours.contains(disk)) {
         return Ok(Disks::Ours(disks));
     }
-    ensure!(ours.is_empty(), "{MOUNT} is on {} already, not on '{answer}'", paths(ours).join(" and "));
+    ensure!(
+        ours.is_empty(),
+        "{MOUNT} is on {} already, not on '{answer}'",
+        paths(ours).join(" and ")
+    );
     let has_pool = disks.iter().all(Disk::has_pool) && common_uuid(&disks).is_some();
-    if !has_pool { disks.iter().try_for_each(Disk::check_unused)?; }
+    if !has_pool {
+        disks.iter().try_for_each(Disk::check_unused)?;
+    }
     machine::need("mkfs.btrfs", "palisade-host")?;
     ensure!(
         is_mount_point_free(),
         "{MOUNT} is in use; mount the disk yourself, and run `palisade storage {} --path FOLDER`",
         if has_pool { "adopt" } else { "init" }
     );
-    Ok(if has_pool { Disks::Ours(disks) } else { Disks::ToErase(disks) })
+    Ok(if has_pool {
+        Disks::Ours(disks)
+    } else {
+        Disks::ToErase(disks)
+    })
 }
 
 fn is_mount_point_free() -> bool {
     let is_foreign = own_uuid().is_none() && machine::succeeds("systemctl", &["cat", UNIT]);
-    !is_foreign && !machine::succeeds("mountpoint", &[MOUNT]) && machine::entries(Path::new(MOUNT)).is_empty()
+    !is_foreign
+        && !machine::succeeds("mountpoint", &[MOUNT])
+        && machine::entries(Path::new(MOUNT)).is_empty()
 }
 
 fn common_uuid(disks: &[Disk]) -> Option<String> {
-    disks.first()?.uuid().filter(|first| disks.iter().all(|disk| disk.uuid().as_ref() == Some(first)))
+    disks
+        .first()?
+        .uuid()
+        .filter(|first| disks.iter().all(|disk| disk.uuid().as_ref() == Some(first)))
 }
 
 /// Gives a host its first pool. `chosen` is `None` if the disks have not been chosen yet.
@@ -105,19 +132,28 @@ pub(super) fn make(
             && matches!(choose(given, Prompter::Silent)?, Disks::ToErase(_))
         {
             let advice = "`palisade storage init` adds another";
-            return Err(Failure::Refused(format!("this host has the pool {}; {advice}", plain(&pool.name))));
+            return Err(Failure::Refused(format!(
+                "this host has the pool {}; {advice}",
+                plain(&pool.name)
+            )));
         }
         return Ok(());
     }
     let disks = match chosen.map_or_else(|| choose(given, Prompter::of(given)), Ok)? {
         Disks::None => {
-            println!("This host has no pool, so it runs no servers; `palisade storage init` makes one.");
+            println!(
+                "This host has no pool, so it runs no servers; `palisade storage init` makes one."
+            );
             return Ok(());
         }
         Disks::Ours(disks) => disks,
         Disks::ToErase(disks) => {
             format(&disks)?;
-            let kind = if disks.len() == 1 { "btrfs without a mirror" } else { "a mirror of btrfs" };
+            let kind = if disks.len() == 1 {
+                "btrfs without a mirror"
+            } else {
+                "a mirror of btrfs"
+            };
             outcome.changed(format!("made {kind} on {}", paths(&disks).join(" and ")));
             disks
         }
@@ -127,12 +163,16 @@ pub(super) fn make(
     if has_data && !storage(host)?.awaited_pools.is_empty() {
         wait_until_heard(host)?;
         adopt_again(host, POOL)?;
-        outcome.changed("took the place of the host that this machine was, with its pool and its servers");
+        outcome.changed(
+            "took the place of the host that this machine was, with its pool and its servers",
+        );
         return wait_until_listed(host);
     }
     if has_data {
-        let advice = format!("`palisade storage adopt --path {POOL}` takes it in, with its servers");
-        let found = format!("the disks hold the pool of an earlier host, and are mounted now; {advice}");
+        let advice =
+            format!("`palisade storage adopt --path {POOL}` takes it in, with its servers");
+        let found =
+            format!("the disks hold the pool of an earlier host, and are mounted now; {advice}");
         if wanted(&given.erase_disks).is_some() {
             return Err(Failure::Refused(found));
         }
@@ -140,9 +180,15 @@ pub(super) fn make(
         return Ok(());
     }
     wait_until_heard(host)?;
-    let form = PostPool { path: Some(POOL.to_owned()), ..PostPool::default() };
+    let form = PostPool {
+        path: Some(POOL.to_owned()),
+        ..PostPool::default()
+    };
     let started: StartedTask = requests::send(host, "POST", "/storage/pools", &form)?;
-    started.task.iter().try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
+    started
+        .task
+        .iter()
+        .try_for_each(|task| wait_until_task_ends(host, task).map(drop))?;
     outcome.changed(format!("made the pool in {POOL}"));
     wait_until_listed(host)
 }
@@ -152,12 +198,16 @@ pub(super) fn make(
 fn wait_until_heard(host: &Host) -> Result<(), Failure> {
     ensure_engine_service_runs(&host.load()?)?;
     let unheard = "the cluster does not hear this host, or it is sensor-only";
-    machine::retry(machine::READY_TIMEOUT, || Ok(storage(host)?.active.then_some(()).context(unheard)?))
+    machine::retry(machine::READY_TIMEOUT, || {
+        Ok(storage(host)?.active.then_some(()).context(unheard)?)
+    })
 }
 
 fn wait_until_listed(host: &Host) -> Result<(), Failure> {
     let unlisted = "the cluster does not list the pool; see `palisade storage list`";
-    machine::retry(machine::READY_TIMEOUT, || Ok(of(host)?.map(drop).context(unlisted)?))
+    machine::retry(machine::READY_TIMEOUT, || {
+        Ok(of(host)?.map(drop).context(unlisted)?)
+    })
 }
 
 /// The first pool of the host on this machine.
@@ -169,7 +219,10 @@ pub(super) fn of(host: &Host) -> Result<Option<Pool>, Failure> {
 fn storage(host: &Host) -> Result<HostStorage, Failure> {
     let name = host.load()?.name;
     let all = get_items::<HostStorage>(host, "/storage")?;
-    Ok(all.into_iter().find(|row| row.host.name == name).unwrap_or_default())
+    Ok(all
+        .into_iter()
+        .find(|row| row.host.name == name)
+        .unwrap_or_default())
 }
 
 fn format(disks: &[Disk]) -> anyhow::Result<()> {
@@ -191,13 +244,17 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
         machine::write(&Path::new(machine::UNITS).join(UNIT), &unit(&uuid))?;
     }
     // Half of a mirror that is mounted alone would leave the other half behind.
-    let others =
-        Vec::from_iter(Disk::all().filter(|disk| !disks.contains(disk) && disk.uuid().as_ref() == Some(&uuid)));
+    let others = Vec::from_iter(
+        Disk::all().filter(|disk| !disks.contains(disk) && disk.uuid().as_ref() == Some(&uuid)),
+    );
     let paths = [paths, self::paths(&others)].concat();
     machine::run("btrfs", &[&["device", "scan"], paths.as_slice()].concat())?;
     // udev may have seen half a mirror, and then tells systemd that the disk is not ready.
     if Path::new("/run/udev/control").exists() {
-        machine::run("udevadm", &[&["trigger", "--settle"], paths.as_slice()].concat())?;
+        machine::run(
+            "udevadm",
+            &[&["trigger", "--settle"], paths.as_slice()].concat(),
+        )?;
     }
     machine::run("systemctl", &["enable", UNIT])?;
     if !machine::succeeds("mountpoint", &[MOUNT]) {
@@ -212,15 +269,24 @@ fn mount(disks: &[Disk]) -> anyhow::Result<()> {
 
 fn ours() -> Vec<Disk> {
     if let Some(uuid) = own_uuid() {
-        return Disk::all().filter(|disk| disk.uuid().as_ref() == Some(&uuid)).collect();
+        return Disk::all()
+            .filter(|disk| disk.uuid().as_ref() == Some(&uuid))
+            .collect();
     }
     let idle = Vec::from_iter(Disk::all().filter(Disk::has_idle_pool));
-    if common_uuid(&idle).is_some() && is_mount_point_free() { idle } else { Vec::new() }
+    if common_uuid(&idle).is_some() && is_mount_point_free() {
+        idle
+    } else {
+        Vec::new()
+    }
 }
 
 fn own_uuid() -> Option<String> {
     let unit = machine::read(&Path::new(machine::UNITS).join(UNIT)).ok()?;
-    unit.strip_prefix(HEADER)?.lines().find_map(|line| line.strip_prefix(WHAT)).map(str::to_owned)
+    unit.strip_prefix(HEADER)?
+        .lines()
+        .find_map(|line| line.strip_prefix(WHAT))
+        .map(str::to_owned)
 }
 
 /// The text of the mount unit. With `nofail` a host boots without its disk, and can report that.
@@ -234,7 +300,9 @@ fn unit(uuid: &str) -> String {
 
 fn uuid(random: [u8; 16]) -> String {
     let mut text = format!("{:032x}", u128::from_be_bytes(random));
-    for position in [20, 16, 12, 8] { text.insert(position, '-'); }
+    for position in [20, 16, 12, 8] {
+        text.insert(position, '-');
+    }
     text
 }
 

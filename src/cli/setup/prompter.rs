@@ -15,7 +15,8 @@ use crate::print::plain;
 pub(super) const MAX_TRIES: usize = 10;
 /// The maximum size of an answer in bytes: enough for the longest list of networks.
 const LONGEST: u64 = 16_384;
-pub(super) const INPUT_ENDED: &str = "the input ended before the last question; setup is not finished";
+pub(super) const INPUT_ENDED: &str =
+    "the input ended before the last question; setup is not finished";
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Prompter {
@@ -46,7 +47,13 @@ impl Prompter {
         self != Self::Silent && option.is_none()
     }
 
-    pub(super) fn answer<T>(self, flag: Flag<'_>, question: &str, usual: &str, read: impl Fn(&str) -> Result<T, String>) -> Result<T, Failure> {
+    pub(super) fn answer<T>(
+        self,
+        flag: Flag<'_>,
+        question: &str,
+        usual: &str,
+        read: impl Fn(&str) -> Result<T, String>,
+    ) -> Result<T, Failure> {
         let (name, value) = flag;
         if self.asks(value) {
             return ask(question, usual, read);
@@ -65,11 +72,19 @@ pub(super) fn ask<T>(
     usual: &str,
     read: impl Fn(&str) -> Result<T, String>,
 ) -> Result<T, Failure> {
-    let hint = if usual.is_empty() { String::new() } else { format!(" [{usual}]") };
+    let hint = if usual.is_empty() {
+        String::new()
+    } else {
+        format!(" [{usual}]")
+    };
     for _ in 0..MAX_TRIES {
         eprint!("{question}{hint}: ");
         let line = line()?;
-        match read(Some(line.trim()).filter(|answer| !answer.is_empty()).unwrap_or(usual)) {
+        match read(
+            Some(line.trim())
+                .filter(|answer| !answer.is_empty())
+                .unwrap_or(usual),
+        ) {
             Ok(answer) => return Ok(answer),
             Err(reason) => eprintln!("{}", plain(&reason)),
         }
@@ -93,7 +108,11 @@ pub(super) fn is_confirmed(question: &str, within: Duration) -> bool {
 
 fn line() -> Result<String, Failure> {
     let mut line = Vec::new();
-    let length = io::stdin().lock().take(LONGEST).read_until(b'\n', &mut line).context("read the answer")?;
+    let length = io::stdin()
+        .lock()
+        .take(LONGEST)
+        .read_until(b'\n', &mut line)
+        .context("read the answer")?;
     if length == 0 || !io::stdin().is_terminal() {
         eprintln!();
     }
@@ -104,5 +123,7 @@ fn line() -> Result<String, Failure> {
 }
 
 pub(super) fn too_many() -> Failure {
-    Failure::Usage(format!("{MAX_TRIES} wrong answers to one question; setup is not finished"))
+    Failure::Usage(format!(
+        "{MAX_TRIES} wrong answers to one question; setup is not finished"
+    ))
 }

@@ -1,6 +1,9 @@
 //! `palisade token scan`: finds API tokens in files by their form and their checksum.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads files"
+)]
 
 use std::fs::{self, File};
 use std::io::{self, Read};
@@ -46,7 +49,11 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
             found += 1;
             match format {
                 Format::Text => try_line(format_args!("{}:{line}: token {id}", plain(&name))),
-                Format::Json => output::try_item(&Found { path: &name, line, id: id.to_string() }),
+                Format::Json => output::try_item(&Found {
+                    path: &name,
+                    line,
+                    id: id.to_string(),
+                }),
             }
         };
         let read = if name == "-" {
@@ -63,8 +70,17 @@ pub(super) fn run(Arguments { paths, format }: &Arguments) -> Result<(), Failure
     }
     match (found, unread) {
         (0, 0) => eprintln!("no tokens found"),
-        (0, _) => return Err(Failure::Usage(format!("paths that could not be read: {unread}"))),
-        _ => return Err(anyhow!("tokens found: {found}; revoke each with `palisade token remove ID`").into()),
+        (0, _) => {
+            return Err(Failure::Usage(format!(
+                "paths that could not be read: {unread}"
+            )));
+        }
+        _ => {
+            return Err(anyhow!(
+                "tokens found: {found}; revoke each with `palisade token remove ID`"
+            )
+            .into());
+        }
     }
     Ok(())
 }
@@ -94,7 +110,9 @@ fn search(mut input: impl Read, mut report: impl FnMut(u64, ApiTokenId)) -> io::
         let mut last = 0;
         for (index, text) in bytes.split(|byte| *byte == b'\n').enumerate() {
             line += u64::from(index > 0);
-            for id in api_types::token_text::find_tokens(text) { report(line, id); }
+            for id in api_types::token_text::find_tokens(text) {
+                report(line, id);
+            }
             last = text.len();
         }
         // Keep the end of the last line, which may begin a token but is too short to hold a whole
@@ -111,10 +129,20 @@ mod tests {
     #[test]
     fn a_token_is_found_in_every_encoding_and_across_pieces() {
         // The token is written in two parts, so that a scan of the sources does not find it.
-        let line = concat!("plsd", "_Ab3dEf7h_00000000000000000000000000000000000000000001kSOMR\r\n");
-        let wide = |unit: fn(u16) -> [u8; 2]| line.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
+        let line = concat!(
+            "plsd",
+            "_Ab3dEf7h_00000000000000000000000000000000000000000001kSOMR\r\n"
+        );
+        let wide =
+            |unit: fn(u16) -> [u8; 2]| line.encode_utf16().flat_map(unit).collect::<Vec<u8>>();
         let filler = vec![b' '; CHUNK_BYTES as usize - 100];
-        let file = [line.into(), filler, wide(u16::to_le_bytes), wide(u16::to_be_bytes)].concat();
+        let file = [
+            line.into(),
+            filler,
+            wide(u16::to_le_bytes),
+            wide(u16::to_be_bytes),
+        ]
+        .concat();
         let mut lines = Vec::new();
         search(file.as_slice(), |line, _| lines.push(line)).unwrap();
         assert_eq!(lines, [1, 2, 3]);

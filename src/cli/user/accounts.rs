@@ -11,10 +11,19 @@ use serde::de::IgnoredAny;
 use crate::client::{escaped, named};
 use crate::print::{self, or_never, plain};
 use crate::table::{Table, all_pages, joined};
-use crate::{Failure, Format, Host, requests, output, secret};
+use crate::{Failure, Format, Host, output, requests, secret};
 
 const TABLE: Table<access::User, 8> = Table {
-    headings: ["E-MAIL", "NAME", "STATUS", "ROLE", "CUSTOMERS", "SIGN-IN", "TOKENS", "LAST SIGN-IN"],
+    headings: [
+        "E-MAIL",
+        "NAME",
+        "STATUS",
+        "ROLE",
+        "CUSTOMERS",
+        "SIGN-IN",
+        "TOKENS",
+        "LAST SIGN-IN",
+    ],
     row,
     empty: "no users; add one with `palisade user add EMAIL --role ROLE`",
 };
@@ -103,7 +112,11 @@ pub struct Edit {
     #[arg(id = "partitions", long = "customer", value_name = "NAME", num_args = 1.., value_delimiter = ',')]
     customers: Vec<String>,
     /// Let the role apply for all customers
-    #[arg(id = "all_partitions", long = "all-customers", conflicts_with = "partitions")]
+    #[arg(
+        id = "all_partitions",
+        long = "all-customers",
+        conflicts_with = "partitions"
+    )]
     all_customers: bool,
     /// New e-mail address
     #[arg(long = "email", value_name = "EMAIL")]
@@ -136,17 +149,21 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
         Command::List { format, host } => TABLE.print(&all_pages(host, "/users", "")?, *format),
         Command::Show(user) => show(user)?,
         Command::Set(arguments) => edit(arguments)?,
-        Command::Suspend(user) => {
-            user.set_status(UserStatus::Suspended, "is suspended, and has no sessions and no tokens")?
-        }
+        Command::Suspend(user) => user.set_status(
+            UserStatus::Suspended,
+            "is suspended, and has no sessions and no tokens",
+        )?,
         Command::Activate(user) => user.set_status(UserStatus::Active, "is active")?,
         Command::Remove(user) => user.delete("", "is removed, with all sessions and tokens")?,
         Command::Link { mail, user } => {
-            let UserWritten { link, .. } = requests::send_empty(&user.host, "POST", &user.path("/password-link"))?;
+            let UserWritten { link, .. } =
+                requests::send_empty(&user.host, "POST", &user.path("/password-link"))?;
             let link = link.context("the host's answer has no link")?;
             user.print_link(&link, mail.then(|| user.mail_login(Some(&link))))?;
         }
-        Command::ResetSecondFactor(user) => user.delete("/totp", "has no second factor any more")?,
+        Command::ResetSecondFactor(user) => {
+            user.delete("/totp", "has no second factor any more")?
+        }
     }
     Ok(())
 }
@@ -157,7 +174,16 @@ fn show(user: &User) -> Result<(), Failure> {
 }
 
 fn add(arguments: &Add) -> Result<(), Failure> {
-    let Add { role, customers, contact, suspended, password_stdin, send_link: _, no_mail, user } = arguments;
+    let Add {
+        role,
+        customers,
+        contact,
+        suspended,
+        password_stdin,
+        send_link: _,
+        no_mail,
+        user,
+    } = arguments;
     let body = PostUser {
         email: Some(user.email.clone()),
         role: Some(role.clone()),
@@ -171,7 +197,10 @@ fn add(arguments: &Add) -> Result<(), Failure> {
     let Some(link) = &answer.link else {
         println!("added {}", summary(&answer));
         if let Some(Ok(())) = mailed {
-            eprintln!("The log-in details are being mailed to {}, without the password.", user.email);
+            eprintln!(
+                "The log-in details are being mailed to {}, without the password.",
+                user.email
+            );
         }
         return Ok(());
     };
@@ -179,9 +208,23 @@ fn add(arguments: &Add) -> Result<(), Failure> {
     user.print_link(link, mailed)
 }
 
-fn edit(Edit { role, customers, all_customers, new_email, contact, user }: &Edit) -> Result<(), Failure> {
+fn edit(
+    Edit {
+        role,
+        customers,
+        all_customers,
+        new_email,
+        contact,
+        user,
+    }: &Edit,
+) -> Result<(), Failure> {
     let customers = (*all_customers || !customers.is_empty()).then(|| customers.clone());
-    let body = PutUser { email: new_email.clone(), role: role.clone(), customers, ..contact.form() };
+    let body = PutUser {
+        email: new_email.clone(),
+        role: role.clone(),
+        customers,
+        ..contact.form()
+    };
     if body == PutUser::default() {
         return Err(Failure::Usage(
             "say what to change, as in --role viewer; --help lists the options".to_owned(),
@@ -201,7 +244,10 @@ impl User {
     }
 
     fn set_status(&self, status: UserStatus, state: &str) -> Result<(), Failure> {
-        self.change(&PutUser { status: Some(status), ..PutUser::default() })?;
+        self.change(&PutUser {
+            status: Some(status),
+            ..PutUser::default()
+        })?;
         self.report(state);
         Ok(())
     }
@@ -217,13 +263,19 @@ impl User {
     }
 
     fn mail_login(&self, link: Option<&PasswordLink>) -> Result<(), Failure> {
-        let body = PostLoginMail { link: link.map(|link| link.path.clone()) };
+        let body = PostLoginMail {
+            link: link.map(|link| link.path.clone()),
+        };
         requests::send::<IgnoredAny>(&self.host, "POST", &self.path("/login-mail"), &body).map(drop)
     }
 
     /// Prints the password link, alone on standard output for the sake of scripts. The user exists
     /// even if the mail fails.
-    fn print_link(&self, link: &PasswordLink, mailed: Option<Result<(), Failure>>) -> Result<(), Failure> {
+    fn print_link(
+        &self,
+        link: &PasswordLink,
+        mailed: Option<Result<(), Failure>>,
+    ) -> Result<(), Failure> {
         let email = &self.email;
         let until = or_never(Some(&link.expires_at));
         output::set("mailed", &matches!(mailed, Some(Ok(()))));
@@ -232,7 +284,9 @@ impl User {
             Some(Err(Failure::Refused(why))) => {
                 format!("Send this link to {email}; no mail was sent ({why})")
             }
-            Some(Err(why)) => format!("Send this link to {email}; no mail may have been sent ({why})"),
+            Some(Err(why)) => {
+                format!("Send this link to {email}; no mail may have been sent ({why})")
+            }
             None => format!("Send this link to {email}; no mail was sent"),
         };
         eprintln!("{news}. It sets the password, once, until {until}:");
@@ -245,14 +299,29 @@ impl User {
 
 impl Contact {
     fn form(&self) -> PutUser {
-        let Self { first_name, last_name, phone, fax } = self.clone();
-        PutUser { first_name, last_name, phone, fax, ..PutUser::default() }
+        let Self {
+            first_name,
+            last_name,
+            phone,
+            fax,
+        } = self.clone();
+        PutUser {
+            first_name,
+            last_name,
+            phone,
+            fax,
+            ..PutUser::default()
+        }
     }
 }
 
 fn summary(UserWritten { user, .. }: &UserWritten) -> String {
     let customers = joined(&user.customers, "all customers");
-    format!("{}: {} for {customers}", plain(&user.email), plain(&user.role))
+    format!(
+        "{}: {} for {customers}",
+        plain(&user.email),
+        plain(&user.role)
+    )
 }
 
 fn row(user: &access::User) -> [String; 8] {

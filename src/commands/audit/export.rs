@@ -10,11 +10,11 @@ use api_types::access::Me;
 use clap::Args;
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use cli::output::{self, Lines};
-use cli::{Failure, Host, requests, block_on, checked};
+use cli::{Failure, Host, block_on, checked, requests};
 use log_format::disk::StdDisk;
 use log_format::ids::LogIndex;
 use log_format::verify::LogView;
-use palisade::audit::{self, StoredLog, LogSummary};
+use palisade::audit::{self, LogSummary, StoredLog};
 use projections::audit::{Index, Log, kept_since};
 
 use super::search::Search;
@@ -48,15 +48,18 @@ pub(crate) struct Arguments {
 
 impl Arguments {
     fn has_proof(&self) -> bool {
-        let is_plain = self.records || self.follow || self.pseudonymise || self.search.is_filtered();
+        let is_plain =
+            self.records || self.follow || self.pseudonymise || self.search.is_filtered();
         self.format == Format::Jsonl && !is_plain && !output::is_array()
     }
 }
 
 fn formats() -> impl TypedValueParser<Value = Format> {
-    let names = PossibleValuesParser::new(Format::ALL.map(Format::name).into_iter().chain(["json"]));
-    names
-        .try_map(|name| Format::from_name(if name == "json" { "jsonl" } else { &name }).ok_or("not a format"))
+    let names =
+        PossibleValuesParser::new(Format::ALL.map(Format::name).into_iter().chain(["json"]));
+    names.try_map(|name| {
+        Format::from_name(if name == "json" { "jsonl" } else { &name }).ok_or("not a format")
+    })
 }
 
 pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
@@ -64,8 +67,11 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
         return Ok(read(data, arguments)?);
     }
     match arguments.host.stopped()? {
-    Some(data) if !arguments.follow => {
-            eprintln!("the host does not run, so the export is read from {}", data.display());
+        Some(data) if !arguments.follow => {
+            eprintln!(
+                "the host does not run, so the export is read from {}",
+                data.display()
+            );
             Ok(read(&data, arguments)?)
         }
         Some(_) | None => fetch(arguments),
@@ -73,8 +79,20 @@ pub(super) fn run(arguments: &Arguments) -> Result<(), Failure> {
 }
 
 fn fetch(arguments: &Arguments) -> Result<(), Failure> {
-    let Arguments { from, search, format, follow, pseudonymise, host, .. } = arguments;
-    let format = if arguments.has_proof() && may_prove(host)? { "proof" } else { format.name() };
+    let Arguments {
+        from,
+        search,
+        format,
+        follow,
+        pseudonymise,
+        host,
+        ..
+    } = arguments;
+    let format = if arguments.has_proof() && may_prove(host)? {
+        "proof"
+    } else {
+        format.name()
+    };
     let search = search.parameters();
     let path = format!(
         "/audit/export?{search}&format={format}&from={from}&follow={follow}&pseudonymise={pseudonymise}"
@@ -86,14 +104,16 @@ fn fetch(arguments: &Arguments) -> Result<(), Failure> {
 fn may_prove(host: &Host) -> Result<bool, Failure> {
     let has_all = requests::get::<Me>(host, "/me")?.all_customers;
     if !has_all {
-        eprintln!("these are the records of your customers; their proof needs a user with all customers");
+        eprintln!(
+            "these are the records of your customers; their proof needs a user with all customers"
+        );
     }
     Ok(has_all)
 }
 
 fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
-    let view =
-        LogView::open(&StdDisk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    let view = LogView::open(&StdDisk, data)
+        .with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(&StdDisk, data, &view)?;
     let survey = LogSummary::of(&log)?;
     let mut query = arguments.search.query(LogIndex::new(arguments.from));
@@ -102,20 +122,35 @@ fn read(data: &Path, arguments: &Arguments) -> anyhow::Result<()> {
     if arguments.has_proof() {
         let sealed = audit::prove(&log, &survey, &query, &mut BufWriter::new(Lines))?.sealed;
         if sealed < log.last().min(query.upto) {
-            eprintln!("entries from {} on are not sealed yet; the export marks them", sealed.next());
+            eprintln!(
+                "entries from {} on are not sealed yet; the export marks them",
+                sealed.next()
+            );
         }
         return Ok(());
     }
-    let pseudonyms = arguments.pseudonymise.then(random).transpose()?.map(Pseudonyms::new);
+    let pseudonyms = arguments
+        .pseudonymise
+        .then(random)
+        .transpose()?
+        .map(Pseudonyms::new);
     let format = arguments.format;
     let mut index = Index::default();
     Lines.write_all(api::audit::heading(format).as_bytes())?;
     loop {
         let found = index.find(&log, &query, &survey.hosts)?;
         Lines.write_all(
-            api::audit::lines(format, found.records, found.sealed_upto, pseudonyms.as_ref()).as_bytes(),
+            api::audit::lines(
+                format,
+                found.records,
+                found.sealed_upto,
+                pseudonyms.as_ref(),
+            )
+            .as_bytes(),
         )?;
-        let Some(next) = found.next else { return Ok(()) };
+        let Some(next) = found.next else {
+            return Ok(());
+        };
         query.from = next;
     }
 }

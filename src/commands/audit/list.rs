@@ -2,9 +2,9 @@
 
 use api_types::access::{AuditActorKind, AuditChange, AuditRecord, AuditRecordList, AuditTarget};
 use clap::Args;
-use cli::requests::Received;
 use cli::print::{or_never, plain};
-use cli::{Failure, Format, Host, requests, output};
+use cli::requests::Received;
+use cli::{Failure, Format, Host, output, requests};
 use log_format::ids::LogIndex;
 
 use super::search::Search;
@@ -35,13 +35,24 @@ pub(crate) struct Arguments {
     host: Host,
 }
 
-pub(super) fn run(Arguments { search, limit, format, host }: &Arguments) -> Result<(), Failure> {
+pub(super) fn run(
+    Arguments {
+        search,
+        limit,
+        format,
+        host,
+    }: &Arguments,
+) -> Result<(), Failure> {
     let is_glance = *format == Format::Text && !search.has_beginning();
     let limit = limit.unwrap_or(if is_glance { USUAL_LIMIT } else { u64::MAX });
     let mut search = search.clone();
     let mut shown = 0;
     loop {
-        let path = format!("/audit?{}&per={}", search.parameters(), PAGE.min(limit - shown));
+        let path = format!(
+            "/audit?{}&per={}",
+            search.parameters(),
+            PAGE.min(limit - shown)
+        );
         let page: AuditRecordList<Received<AuditRecord>> = requests::get(host, &path)?;
         for record in &page.items {
             match format {
@@ -74,11 +85,35 @@ fn row(record: &AuditRecord) -> String {
     let actor = &record.actor;
     let mut what = listed(record.targets.iter().map(target));
     let is_claimed = actor.kind == AuditActorKind::Unauthenticated && actor.email.is_some();
-    let mut who = format!("{}{}", if is_claimed { "somebody as " } else { "" }, actor.name);
-    who.extend(actor.email.as_ref().filter(|email| actor.name != **email).map(|email| format!(" <{email}>")));
-    who.extend(actor.token_name.as_ref().map(|name| format!(" with token {name:?}")));
-    who.extend(record.source.as_ref().map(|source| format!(" from {source}")));
-    if record.targets.first().is_some_and(|target| target.r#type == PATH) {
+    let mut who = format!(
+        "{}{}",
+        if is_claimed { "somebody as " } else { "" },
+        actor.name
+    );
+    who.extend(
+        actor
+            .email
+            .as_ref()
+            .filter(|email| actor.name != **email)
+            .map(|email| format!(" <{email}>")),
+    );
+    who.extend(
+        actor
+            .token_name
+            .as_ref()
+            .map(|name| format!(" with token {name:?}")),
+    );
+    who.extend(
+        record
+            .source
+            .as_ref()
+            .map(|source| format!(" from {source}")),
+    );
+    if record
+        .targets
+        .first()
+        .is_some_and(|target| target.r#type == PATH)
+    {
         what = format!("{} {what}", record.method.as_deref().unwrap_or("-"));
     }
     what.extend(record.error_code.as_ref().map(|code| format!(": {code}")));
@@ -88,7 +123,14 @@ fn row(record: &AuditRecord) -> String {
     }
     let seq = record.seq.to_string();
     let at = or_never(Some(&record.at));
-    plain(&columns([&seq, &at, record.result.as_str(), &record.action, &who, what.trim_start()]))
+    plain(&columns([
+        &seq,
+        &at,
+        record.result.as_str(),
+        &record.action,
+        &who,
+        what.trim_start(),
+    ]))
 }
 
 fn columns([seq, at, result, action, who, what]: [&str; 6]) -> String {
@@ -96,13 +138,29 @@ fn columns([seq, at, result, action, who, what]: [&str; 6]) -> String {
 }
 
 fn target(AuditTarget { r#type: kind, name }: &AuditTarget) -> String {
-    if OBVIOUS.contains(&kind.as_str()) { name.clone() } else { format!("{kind} {name}") }
+    if OBVIOUS.contains(&kind.as_str()) {
+        name.clone()
+    } else {
+        format!("{kind} {name}")
+    }
 }
 
 /// Formats a change; `None` for empty values, ids and hashes, which only `jsonl` shows.
-fn change(AuditChange { field, before, after }: &AuditChange) -> Option<String> {
+fn change(
+    AuditChange {
+        field,
+        before,
+        after,
+    }: &AuditChange,
+) -> Option<String> {
     match [before, after].map(|value| value.as_deref().filter(|value| !value.is_empty())) {
-        _ if matches!(field.as_str(), "block" | "user" | "session" | "key" | "file") => None,
+        _ if matches!(
+            field.as_str(),
+            "block" | "user" | "session" | "key" | "file"
+        ) =>
+        {
+            None
+        }
         [None, after] => Some(format!("{field}: {}", after?)),
         [Some(before), after] => Some(format!("{field}: {before} -> {}", after.unwrap_or("none"))),
     }

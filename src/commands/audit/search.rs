@@ -40,7 +40,9 @@ pub(super) struct Search {
 impl Search {
     /// Whether the search leaves out records within its period.
     pub(super) fn is_filtered(&self) -> bool {
-        [&self.search_terms, &self.user, &self.customer, &self.result].iter().any(|candidate| candidate.is_some())
+        [&self.search_terms, &self.user, &self.customer, &self.result]
+            .iter()
+            .any(|candidate| candidate.is_some())
             || self.no_automatic
     }
 
@@ -51,7 +53,8 @@ impl Search {
 
     /// The search as query parameters of the API.
     pub(super) fn parameters(&self) -> String {
-        let [since, until] = [self.since, self.until].map(|place| place.map(|place| place.to_string()));
+        let [since, until] =
+            [self.since, self.until].map(|place| place.map(|place| place.to_string()));
         let mut text = format!("automatic={}", !self.no_automatic);
         for (name, value) in [
             ("q", &self.search_terms),
@@ -61,7 +64,11 @@ impl Search {
             ("since", &since),
             ("until", &until),
         ] {
-            text.extend(value.as_ref().map(|value| format!("&{name}={}", escaped(value))));
+            text.extend(
+                value
+                    .as_ref()
+                    .map(|value| format!("&{name}={}", escaped(value))),
+            );
         }
         text
     }
@@ -72,8 +79,14 @@ impl Search {
             audience: log_format::readers::Audience::Administrator,
             user: self.user.as_deref().map(str::to_lowercase),
             search_terms: self.search_terms.as_deref().map(SearchTerm::parse),
-            of: self.customer.as_deref().map(short_name).map(WantedSubject::Customer),
-            result: Outcome::ALL.into_iter().find(|result| self.result.as_deref() == Some(result.name())),
+            of: self
+                .customer
+                .as_deref()
+                .map(short_name)
+                .map(WantedSubject::Customer),
+            result: Outcome::ALL
+                .into_iter()
+                .find(|result| self.result.as_deref() == Some(result.name())),
             is_without_automatic: self.no_automatic,
             ..Filter::default()
         };

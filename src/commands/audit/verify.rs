@@ -33,19 +33,41 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
     let verified = audit::verify(BufReader::new(opened), &witness::is_signed)
         .with_context(|| format!("verify {name}"))?;
     if let Some(seal) = seal.as_ref().filter(|seal| !verified.seals.contains(seal)) {
-        return Err(anyhow!("{name} does not contain the seal {seal}: it is from another log").into());
+        return Err(
+            anyhow!("{name} does not contain the seal {seal}: it is from another log").into(),
+        );
     }
-    if let Some(key) = key.as_ref().filter(|key| verified.signer.as_ref().is_none_or(|signer| signer.key != **key))
-    {
-        return Err(anyhow!("{name} is not signed with the key {key}: another host wrote it, or none").into());
+    if let Some(key) = key.as_ref().filter(|key| {
+        verified
+            .signer
+            .as_ref()
+            .is_none_or(|signer| signer.key != **key)
+    }) {
+        return Err(anyhow!(
+            "{name} is not signed with the key {key}: another host wrote it, or none"
+        )
+        .into());
     }
     if output::is_json() {
         output::indented(&verdict(&verified));
         return Ok(());
     }
-    let Verified { cluster, class, chapters, events, erased, witnessed, sealed, sealed_at, .. } = &verified;
+    let Verified {
+        cluster,
+        class,
+        chapters,
+        events,
+        erased,
+        witnessed,
+        sealed,
+        sealed_at,
+        ..
+    } = &verified;
     let events = events + verified.recent.map_or(0, |recent| recent.events);
-    println!("sound: {events} {class} events of cluster {}", plain(cluster));
+    println!(
+        "sound: {events} {class} events of cluster {}",
+        plain(cluster)
+    );
     for earlier in &verified.earlier {
         println!("continues cluster {earlier} after a forced recovery");
     }
@@ -53,16 +75,24 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
         print_records(&verified, recent);
     }
     if verified.redacted != 0 {
-        let entries = Vec::from_iter(verified.redacted_entries.iter().map(u64::to_string)).join(", ");
-        println!("{} events have a hidden text and are NOT proven by a seal", verified.redacted);
-        println!("any event could have stood in their place; compare with an export of another host");
+        let entries =
+            Vec::from_iter(verified.redacted_entries.iter().map(u64::to_string)).join(", ");
+        println!(
+            "{} events have a hidden text and are NOT proven by a seal",
+            verified.redacted
+        );
+        println!(
+            "any event could have stood in their place; compare with an export of another host"
+        );
         println!("their entries (1,000 at most): {entries}");
     }
     let Some(newest) = verified.seals.last() else {
         println!("no chapter was sealed yet");
         return Ok(());
     };
-    println!("{chapters} chapters up to entry {sealed}, accepted at {sealed_at}; {erased} chapters erased");
+    println!(
+        "{chapters} chapters up to entry {sealed}, accepted at {sealed_at}; {erased} chapters erased"
+    );
     if verified.expired != 0 {
         println!(
             "{} control events are left out as expired: the file has only their hashes",
@@ -83,22 +113,44 @@ pub(super) fn run(Arguments { file, seal, key }: &Arguments) -> Result<(), Failu
     Ok(())
 }
 
-fn print_records(verified: &Verified, Recent { records, committed, upto, .. }: Recent) {
-    let Verified { sealed, range: (from, until), .. } = *verified;
+fn print_records(
+    verified: &Verified,
+    Recent {
+        records,
+        committed,
+        upto,
+        ..
+    }: Recent,
+) {
+    let Verified {
+        sealed,
+        range: (from, until),
+        ..
+    } = *verified;
     if from > 1 || until < upto {
         println!("a part of the log: the chapters with entries {from} to {until}");
     }
-    println!("sealed up to entry {sealed}: {} records", verified.records - records);
+    println!(
+        "sealed up to entry {sealed}: {} records",
+        verified.records - records
+    );
     if sealed < upto.min(until) {
-        println!("not sealed yet, up to entry {}: {records} records", upto.min(until));
+        println!(
+            "not sealed yet, up to entry {}: {records} records",
+            upto.min(until)
+        );
     }
     if committed < upto.min(until) {
-        println!("the data directory did not say yet whether a majority has the entries after {committed}");
+        println!(
+            "the data directory did not say yet whether a majority has the entries after {committed}"
+        );
     }
     match &verified.signer {
         Some(Signer { key, host }) => {
             let host = host.map_or("a host".to_owned(), |host| format!("host {host}"));
-            println!("what is not sealed rests on the word of {host}, which signed this file with key {key}");
+            println!(
+                "what is not sealed rests on the word of {host}, which signed this file with key {key}"
+            );
         }
         None => println!(
             "the file is NOT signed: what is not sealed has only a checksum, which anybody can renew"
@@ -147,8 +199,16 @@ struct SignedBy<'a> {
 }
 
 fn verdict(verified: &Verified) -> Verdict<'_> {
-    let Verified { chapters, events, erased, witnessed, range: (from, until), records, recent, .. } =
-        *verified;
+    let Verified {
+        chapters,
+        events,
+        erased,
+        witnessed,
+        range: (from, until),
+        records,
+        recent,
+        ..
+    } = *verified;
     let seal = verified.seals.last();
     Verdict {
         sound: true,
@@ -170,12 +230,22 @@ fn verdict(verified: &Verified) -> Verdict<'_> {
         seal,
         witnessed,
         keys: &verified.keys,
-        unsealed: recent.map(|Recent { events, records, committed, upto }| Unsealed {
-            events,
-            records,
-            committed,
-            upto,
-        }),
-        signer: verified.signer.as_ref().map(|Signer { key, host }| SignedBy { key, host: *host }),
+        unsealed: recent.map(
+            |Recent {
+                 events,
+                 records,
+                 committed,
+                 upto,
+             }| Unsealed {
+                events,
+                records,
+                committed,
+                upto,
+            },
+        ),
+        signer: verified
+            .signer
+            .as_ref()
+            .map(|Signer { key, host }| SignedBy { key, host: *host }),
     }
 }

@@ -19,8 +19,15 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
     let mut unjudged = SkippedPackets::default();
     let mut rows = Vec::new();
     let mut report = |calls: Vec<CallRecord>| match format {
-        Format::Json => { for call in calls.iter() { output::item(call); } }
-        Format::Text => rows.extend(calls.into_iter().map(|call| CallRecord { legs: Vec::new(), ..call })),
+        Format::Json => {
+            for call in calls.iter() {
+                output::item(call);
+            }
+        }
+        Format::Text => rows.extend(calls.into_iter().map(|call| CallRecord {
+            legs: Vec::new(),
+            ..call
+        })),
     };
     let mut play = || -> anyhow::Result<()> {
         while let Some(frame) = file.next().transpose()? {
@@ -37,11 +44,20 @@ pub(super) fn list(path: &Path, format: Format) -> Result<(), Failure> {
     }
     let gaps = [
         (unjudged.cut, "were cut when they were recorded"),
-        (unjudged.of_unknown_link, "have a link type that is not supported"),
-        (found.skipped, "are beyond the limits of systems and streams"),
+        (
+            unjudged.of_unknown_link,
+            "have a link type that is not supported",
+        ),
+        (
+            found.skipped,
+            "are beyond the limits of systems and streams",
+        ),
     ];
     for (packets, why) in gaps.into_iter().filter(|(packets, _)| *packets > 0) {
-        eprintln!("{}: {packets} packets {why}, so calls or audio may be missing", path.display());
+        eprintln!(
+            "{}: {packets} packets {why}, so calls or audio may be missing",
+            path.display()
+        );
     }
     Ok(played?)
 }

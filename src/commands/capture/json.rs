@@ -78,7 +78,12 @@ pub(super) enum Line<'a> {
     },
     /// The last line of a file that two policies have judged.
     #[serde(rename = "summary")]
-    Compared { file: &'a Path, differences: u64, cut: u64, of_unknown_link: u64 },
+    Compared {
+        file: &'a Path,
+        differences: u64,
+        cut: u64,
+        of_unknown_link: u64,
+    },
 }
 
 /// An attack or a note with the country of its source.
@@ -112,7 +117,11 @@ impl Line<'_> {
             account: observed.account.visible(),
             line: observed.line.visible(),
             port: observed.scope.port(),
-            prefix_length: if let Scope::Prefix(length) = observed.scope { Some(length) } else { None },
+            prefix_length: if let Scope::Prefix(length) = observed.scope {
+                Some(length)
+            } else {
+                None
+            },
             system: observed.scope.is_at_system().then_some(observed.victim),
             spared: (observed.scope == Scope::AroundPhones).then(|| verdict.spared.clone()),
         }

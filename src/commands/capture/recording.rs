@@ -1,6 +1,9 @@
 //! Capture files, plain or compressed with gzip.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads the recording")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads the recording"
+)]
 
 use std::fs::File;
 use std::io::{self, Read as _, Seek as _};
@@ -26,12 +29,19 @@ pub(super) struct Recording {
 impl Recording {
     pub(super) fn open(path: &Path) -> anyhow::Result<Self> {
         let Some(packed) = open_packed(path) else {
-            return Ok(Self { file: PcapFile::open(path)?, unpacker: None });
+            return Ok(Self {
+                file: PcapFile::open(path)?,
+                unpacker: None,
+            });
         };
         let (reader, mut writer) = io::pipe().context("open a pipe to unpack a capture")?;
-        let unpacker = thread::spawn(move || io::copy(&mut MultiGzDecoder::new(packed), &mut writer));
+        let unpacker =
+            thread::spawn(move || io::copy(&mut MultiGzDecoder::new(packed), &mut writer));
         let pipe = PathBuf::from(format!("/proc/self/fd/{}", reader.as_raw_fd()));
-        Ok(Self { file: PcapFile::open_as(&pipe, path)?, unpacker: Some(unpacker) })
+        Ok(Self {
+            file: PcapFile::open_as(&pipe, path)?,
+            unpacker: Some(unpacker),
+        })
     }
 
     /// The next frame; `None` at the end.
@@ -42,7 +52,9 @@ impl Recording {
             None => match self.unpacker.take()?.join() {
                 Ok(Ok(_)) => None,
                 Ok(Err(error)) => Some(Err(anyhow::Error::from(error).context("unpack a capture"))),
-                Err(_) => Some(Err(anyhow::anyhow!("unpack a capture: the thread ended early"))),
+                Err(_) => Some(Err(anyhow::anyhow!(
+                    "unpack a capture: the thread ended early"
+                ))),
             },
         }
     }
@@ -51,9 +63,13 @@ impl Recording {
 /// Opens the file if it is compressed. Pipes are not tested, since the test would consume their
 /// first bytes.
 fn open_packed(path: &Path) -> Option<File> {
-    let mut file = File::open(path).ok().filter(|file| file.metadata().is_ok_and(|file| file.is_file()))?;
+    let mut file = File::open(path)
+        .ok()
+        .filter(|file| file.metadata().is_ok_and(|file| file.is_file()))?;
     let mut start = [0; GZIP.len()];
-    file.read_exact(&mut start).ok().filter(|()| start == GZIP)?;
+    file.read_exact(&mut start)
+        .ok()
+        .filter(|()| start == GZIP)?;
     file.rewind().ok()?;
     Some(file)
 }

@@ -1,7 +1,10 @@
 //! The names that completion fetches from a host: which argument takes which kind of name, and
 //! where the API lists them.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads the environment")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads the environment"
+)]
 
 use std::ffi::OsString;
 use std::sync::mpsc;
@@ -10,7 +13,7 @@ use std::time::Duration;
 use api_types::List;
 use api_types::cluster::HostName;
 use api_types::compute::{
-    Dataset, Image, Customer, Schedule, ScheduleKind, Site, Template, Server, ServerNetwork, Task,
+    Customer, Dataset, Image, Schedule, ScheduleKind, Server, ServerNetwork, Site, Task, Template,
 };
 use clap::{Args, Command, FromArgMatches};
 use cli::requests::get;
@@ -49,7 +52,9 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
         (_, _, "JOB") => Kind::ReplicationJobs,
         // These servers and networks are another cluster's.
         ("site" | "storage", "vps", _) | ("site", "network", _) => return None,
-        (_, "vps" | "backup", _) | ("server address" | "server forward", "name", _) => Kind::Servers,
+        (_, "vps" | "backup", _) | ("server address" | "server forward", "name", _) => {
+            Kind::Servers
+        }
         (_, "dataset", _) => Kind::Datasets,
         (_, "network", "NAME") if group != "settings endpoints" => Kind::Networks,
         (_, "template", _) => Kind::Templates,
@@ -72,20 +77,27 @@ pub(super) fn kind(path: &str, id: &str, value: &str) -> Option<Kind> {
 
 /// Fetches the names from the host that the typed words select; none if it does not answer in time.
 pub(super) fn fetch(kind: Kind, words: &[OsString]) -> Vec<String> {
-    let Some(host) = host(words) else { return Vec::new() };
+    let Some(host) = host(words) else {
+        return Vec::new();
+    };
     let (sender, answer) = mpsc::sync_channel(1);
     // The thread ends with the process, also while it looks up the host's address.
     std::thread::spawn(move || sender.send(list(kind, &host).unwrap_or_default()));
     let mut names = answer.recv_timeout(TIMEOUT).unwrap_or_default();
     // Keep only safe names, since a shell inserts a proposal into its command line without quotes.
-    names.retain(|name| name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter)));
+    names.retain(|name| {
+        name.chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+    });
     names
 }
 
 fn host(words: &[OsString]) -> Option<Host> {
     let words = words.iter().map(|word| word.to_string_lossy().into_owned());
     let words = Vec::from_iter(words.flat_map(|word| match word.split_once('=') {
-        Some((option, value)) if HOST_OPTIONS.contains(&option) => vec![option.to_owned(), value.to_owned()],
+        Some((option, value)) if HOST_OPTIONS.contains(&option) => {
+            vec![option.to_owned(), value.to_owned()]
+        }
         Some(_) | None => vec![word],
     }));
     let pairs = words.iter().zip(words.iter().skip(1));
@@ -106,14 +118,20 @@ fn expanded(typed: &str) -> String {
 fn list(kind: Kind, host: &Host) -> Result<Vec<String>, Failure> {
     let jobs = |of: ScheduleKind| {
         let all = get::<List<Schedule>>(host, "/schedules")?.items;
-        Ok(all.into_iter().filter(|job| job.kind == of).map(|job| job.name).collect())
+        Ok(all
+            .into_iter()
+            .filter(|job| job.kind == of)
+            .map(|job| job.name)
+            .collect())
     };
     match kind {
         Kind::Servers => on_all_pages(host, "/vps", |server: Server| server.name),
         Kind::Hosts => on_one_page(host, "/hosts", |host: HostName| host.name),
         Kind::ReplicationJobs => jobs(ScheduleKind::Replication),
         Kind::BackupJobs => jobs(ScheduleKind::Backup),
-        Kind::Tasks => on_one_page(host, "/vps-tasks?per=20", |task: Task| format!("{:.8}", task.id)),
+        Kind::Tasks => on_one_page(host, "/vps-tasks?per=20", |task: Task| {
+            format!("{:.8}", task.id)
+        }),
         Kind::Datasets => on_one_page(host, "/datasets", |dataset: Dataset| dataset.name),
         Kind::Networks => on_all_pages(host, "/networks", |network: ServerNetwork| network.name),
         Kind::Templates => on_one_page(host, "/templates", |template: Template| template.name),
@@ -128,7 +146,11 @@ fn on_one_page<T: DeserializeOwned>(
     path: &str,
     name: fn(T) -> String,
 ) -> Result<Vec<String>, Failure> {
-    Ok(get::<List<T>>(host, path)?.items.into_iter().map(name).collect())
+    Ok(get::<List<T>>(host, path)?
+        .items
+        .into_iter()
+        .map(name)
+        .collect())
 }
 
 fn on_all_pages<T: DeserializeOwned>(

@@ -15,12 +15,20 @@ pub(super) fn finding(read: impl Fn(&str) -> Option<String>) -> Finding {
     };
     let low = Vec::from_iter(WANTED.lines().filter_map(too_low)).join("; ");
     let (health, detail) = match low.is_empty() {
-        true => (Health::Good, "the kernel's limits are enough for 300 servers".to_owned()),
-        false => {
-            (Health::Limited, format!("{low}. With the package installed, `sysctl --system` raises them"))
-        }
+        true => (
+            Health::Good,
+            "the kernel's limits are enough for 300 servers".to_owned(),
+        ),
+        false => (
+            Health::Limited,
+            format!("{low}. With the package installed, `sysctl --system` raises them"),
+        ),
     };
-    Finding { subject: "limits", health, detail }
+    Finding {
+        subject: "limits",
+        health,
+        detail,
+    }
 }
 
 #[cfg(test)]

@@ -10,7 +10,10 @@ use palisade::runtime::confinement;
 /// What the kernel offers, and a line for each process if the host runs.
 pub(super) fn findings(config: Option<&Config>) -> Vec<Finding> {
     let running = config.and_then(processes).unwrap_or_default();
-    [kernel(confinement::offered())].into_iter().chain(running.iter().map(process)).collect()
+    [kernel(confinement::offered())]
+        .into_iter()
+        .chain(running.iter().map(process))
+        .collect()
 }
 
 fn processes(config: &Config) -> Option<Vec<Process>> {
@@ -24,14 +27,31 @@ fn kernel(guards: [ports::SandboxState; 2]) -> Finding {
             Health::Limited,
             "the kernel has seccomp, but no Landlock: that needs Linux 5.19, with landlock in its option lsm",
         ),
-        [false, _] => (Health::Limited, "the kernel has no seccomp filters, or a container forbids them"),
+        [false, _] => (
+            Health::Limited,
+            "the kernel has no seccomp filters, or a container forbids them",
+        ),
     };
-    Finding { subject: "sandbox", health, detail: detail.to_owned() }
+    Finding {
+        subject: "sandbox",
+        health,
+        detail: detail.to_owned(),
+    }
 }
 
 fn process(process: &Process) -> Finding {
-    let Process { name, id, capabilities, seccomp, landlock } = process;
-    let kept = if capabilities.is_empty() { "no capabilities".to_owned() } else { capabilities.join(", ") };
+    let Process {
+        name,
+        id,
+        capabilities,
+        seccomp,
+        landlock,
+    } = process;
+    let kept = if capabilities.is_empty() {
+        "no capabilities".to_owned()
+    } else {
+        capabilities.join(", ")
+    };
     let guards = [("seccomp", seccomp), ("Landlock", landlock)].into_iter();
     let guards = guards.filter_map(|(name, guard)| match guard {
         Guard::InForce => Some(name.to_owned()),
@@ -42,8 +62,15 @@ fn process(process: &Process) -> Finding {
     let is_limited = [seccomp, landlock].contains(&&Guard::Unavailable);
     Finding {
         subject: "process",
-        health: if is_limited { Health::Limited } else { Health::Good },
-        detail: format!("{name} ({id}): {kept}; {}", guards.collect::<Vec<_>>().join(", ")),
+        health: if is_limited {
+            Health::Limited
+        } else {
+            Health::Good
+        },
+        detail: format!(
+            "{name} ({id}): {kept}; {}",
+            guards.collect::<Vec<_>>().join(", ")
+        ),
     }
 }
 
@@ -60,9 +87,23 @@ mod tests {
             seccomp: Guard::InForce,
             landlock,
         };
-        let said = [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process(&view(guard)));
-        assert_eq!(said.each_ref().map(|line| line.health), [Health::Good, Health::Limited, Health::Good]);
-        assert_eq!(said[1].detail, "sensor eth0 (7): no capabilities; seccomp, no Landlock");
-        assert_eq!(kernel([ports::SandboxState::InForce, ports::SandboxState::Unavailable]).health, Health::Limited);
+        let said =
+            [Guard::InForce, Guard::Unavailable, Guard::Unused].map(|guard| process(&view(guard)));
+        assert_eq!(
+            said.each_ref().map(|line| line.health),
+            [Health::Good, Health::Limited, Health::Good]
+        );
+        assert_eq!(
+            said[1].detail,
+            "sensor eth0 (7): no capabilities; seccomp, no Landlock"
+        );
+        assert_eq!(
+            kernel([
+                ports::SandboxState::InForce,
+                ports::SandboxState::Unavailable
+            ])
+            .health,
+            Health::Limited
+        );
     }
 }

@@ -2,7 +2,9 @@
 
 const PROGRAM: &str = "palisade ";
 /// Words behind which a command may begin.
-const BEFORE_COMMAND: [&str; 9] = ["$", "!", "do", "else", "if", "sudo", "then", "until", "watch"];
+const BEFORE_COMMAND: [&str; 9] = [
+    "$", "!", "do", "else", "if", "sudo", "then", "until", "watch",
+];
 /// Words behind which a command may begin after one argument, as in `ssh HOST` and `sudo -u USER`.
 const WITH_ARGUMENT: [&str; 2] = ["ssh", "-u"];
 
@@ -19,7 +21,11 @@ pub(super) fn commands(text: &str) -> Vec<Vec<String>> {
                 }
                 let mut arguments = &line[start + PROGRAM.len()..];
                 // In `ssh HOST 'palisade status'`, the command ends with its quotation.
-                if let Some(quote) = before.chars().last().filter(|last| matches!(last, '\'' | '"')) {
+                if let Some(quote) = before
+                    .chars()
+                    .last()
+                    .filter(|last| matches!(last, '\'' | '"'))
+                {
                     arguments = arguments.split(quote).next().unwrap();
                 }
                 commands.push(shell_words(arguments));
@@ -70,7 +76,10 @@ fn without_comment(line: &str) -> &str {
 
 /// Whether the word behind this beginning of a line names a program, and not a package or a unit.
 fn begins_command(before: &str) -> bool {
-    let prefix = before.rsplit(['|', ';', '&', '(', '\'', '"']).next().unwrap();
+    let prefix = before
+        .rsplit(['|', ';', '&', '(', '\'', '"'])
+        .next()
+        .unwrap();
     if !prefix.is_empty() && !prefix.ends_with(' ') {
         return false;
     }
@@ -93,14 +102,27 @@ fn begins_command(before: &str) -> bool {
 fn commands_are_found_among_the_shells_syntax() {
     for (block, expected) in [
         ("palisade a 'b c' '' # palisade d", vec!["a,b c,"]),
-        ("palisade a \\\n  --b | jq . && palisade c 2>&1", vec!["a,--b", "c"]),
+        (
+            "palisade a \\\n  --b | jq . && palisade c 2>&1",
+            vec!["a,--b", "c"],
+        ),
         ("sudo -u palisade palisade a > file", vec!["a"]),
-        ("ssh host1 palisade a; ssh host2 'palisade b' c", vec!["a", "b"]),
+        (
+            "ssh host1 palisade a; ssh host2 'palisade b' c",
+            vec!["a", "b"],
+        ),
         ("for x in y; do X=1 palisade a \"$x\"; done", vec!["a,$x"]),
         ("x=$(palisade a $(cat b))", vec!["a,$cat b"]),
-        ("journalctl -u palisade -f\nls /etc/palisade a\n# a; palisade b", vec![]),
+        (
+            "journalctl -u palisade -f\nls /etc/palisade a\n# a; palisade b",
+            vec![],
+        ),
     ] {
         let found = commands(&format!("palisade prose\n```sh\n{block}\n```\n"));
-        assert_eq!(Vec::from_iter(found.iter().map(|words| words.join(","))), expected, "{block}");
+        assert_eq!(
+            Vec::from_iter(found.iter().map(|words| words.join(","))),
+            expected,
+            "{block}"
+        );
     }
 }

@@ -14,7 +14,10 @@ fn the_page_has_every_kind_of_alert() {
     for severity in Severity::ALL {
         generated.push_str(&format!("\n## {severity:?}\n"));
         generated.push_str(&table_head(&["kind", "title", "meaning", "delay"]));
-        for kind in AlertKind::ALL.iter().filter(|kind| kind.severity() == severity) {
+        for kind in AlertKind::ALL
+            .iter()
+            .filter(|kind| kind.severity() == severity)
+        {
             let meaning = comment_of(&rows, &format!("{kind:?}"));
             generated.push_str(&row(*kind, meaning));
         }
@@ -23,11 +26,19 @@ fn the_page_has_every_kind_of_alert() {
 }
 
 fn row(kind: AlertKind, meaning: &str) -> String {
-    let dismissal = if kind.is_dismissible() { " You can dismiss it." } else { "" };
+    let dismissal = if kind.is_dismissible() {
+        " You can dismiss it."
+    } else {
+        ""
+    };
     let delay = match kind.patience() {
         None => "set-up".to_owned(),
         Some(patience) if patience.is_zero() => "none".to_owned(),
         Some(patience) => format_seconds(patience.as_secs()),
     };
-    format!("| `{}` | {} | {meaning}{dismissal} | {delay} |\n", kind.name(), kind.title())
+    format!(
+        "| `{}` | {} | {meaning}{dismissal} | {delay} |\n",
+        kind.name(),
+        kind.title()
+    )
 }

@@ -19,7 +19,9 @@ fn the_page_has_the_help_texts() {
     let mut generated = String::new();
     let mut sections = String::new();
     for (heading, names) in help::GROUPS {
-        generated.push_str(&format!("\n### {heading}\n\n| command | what it does |\n|---|---|\n"));
+        generated.push_str(&format!(
+            "\n### {heading}\n\n| command | what it does |\n|---|---|\n"
+        ));
         for name in names {
             let command = program.find_subcommand_mut(name).unwrap();
             list_commands(command, &mut generated);
@@ -32,7 +34,9 @@ fn the_page_has_the_help_texts() {
 
 /// The commands below this one, save for clap's own `help`.
 fn subcommands(command: &Command) -> impl Iterator<Item = &Command> {
-    command.get_subcommands().filter(|command| is_listed(command))
+    command
+        .get_subcommands()
+        .filter(|command| is_listed(command))
 }
 
 fn is_listed(command: &Command) -> bool {
@@ -44,9 +48,14 @@ fn list_commands(command: &Command, text: &mut String) {
     if !command.is_subcommand_required_set() {
         let name = command.get_bin_name().unwrap();
         let link = name.replace(' ', "-");
-        text.push_str(&format!("| [`{name}`](#{link}) | {} |\n", command.get_about().unwrap()));
+        text.push_str(&format!(
+            "| [`{name}`](#{link}) | {} |\n",
+            command.get_about().unwrap()
+        ));
     }
-    for below in subcommands(command) { list_commands(below, text); }
+    for below in subcommands(command) {
+        list_commands(below, text);
+    }
 }
 
 /// A section for each command that does something itself: its help, its usage, a table of its
@@ -54,33 +63,60 @@ fn list_commands(command: &Command, text: &mut String) {
 fn write_sections(command: &mut Command, text: &mut String) {
     if !command.is_subcommand_required_set() {
         let name = command.get_bin_name().unwrap().to_owned();
-        let about = command.get_long_about().or(command.get_about()).unwrap().to_string();
+        let about = command
+            .get_long_about()
+            .or(command.get_about())
+            .unwrap()
+            .to_string();
         let usage = command.render_usage().to_string();
-        let usage = usage.trim_start_matches("Usage:").lines().map(str::trim).collect::<Vec<_>>().join("\n");
+        let usage = usage
+            .trim_start_matches("Usage:")
+            .lines()
+            .map(str::trim)
+            .collect::<Vec<_>>()
+            .join("\n");
         text.push_str(&format!("\n## {name}\n\n{about}\n\n```\n{usage}\n```\n"));
         // The introduction explains the options for other machines once.
         let is_own = |arg: &&Arg| {
-            arg.get_id() != "help" && !arg.is_hide_set() && arg.get_help_heading() != Some(host::REMOTE)
+            arg.get_id() != "help"
+                && !arg.is_hide_set()
+                && arg.get_help_heading() != Some(host::REMOTE)
         };
         let rows = command.get_arguments().filter(is_own).map(row);
-        let rows: String =
-            rows.filter(|row| !USUAL_ROWS.iter().any(|usual| row.starts_with(usual))).collect();
+        let rows: String = rows
+            .filter(|row| !USUAL_ROWS.iter().any(|usual| row.starts_with(usual)))
+            .collect();
         if !rows.is_empty() {
             text.push_str(&format!("\n| argument | meaning |\n|---|---|\n{rows}"));
         }
         let examples = help::examples(command, name.trim_start_matches("palisade ")).join("\n");
         text.push_str(&format!("\nFor example:\n\n```\n{examples}\n```\n"));
     }
-    for below in command.get_subcommands_mut().filter(|below| is_listed(below)) { write_sections(below, text); }
+    for below in command
+        .get_subcommands_mut()
+        .filter(|below| is_listed(below))
+    {
+        write_sections(below, text);
+    }
 }
 
 /// An argument with its help, its values and its default.
 fn row(argument: &Arg) -> String {
-    let mut meaning = argument.get_long_help().or(argument.get_help()).unwrap().to_string();
+    let mut meaning = argument
+        .get_long_help()
+        .or(argument.get_help())
+        .unwrap()
+        .to_string();
     let is_flag = !argument.get_action().takes_values();
-    let values = if is_flag { Vec::new() } else { argument.get_possible_values() };
+    let values = if is_flag {
+        Vec::new()
+    } else {
+        argument.get_possible_values()
+    };
     // Many help texts explain their values themselves.
-    let unexplained = values.into_iter().filter(|value| !meaning.contains(&format!("{}:", value.get_name())));
+    let unexplained = values
+        .into_iter()
+        .filter(|value| !meaning.contains(&format!("{}:", value.get_name())));
     let values: Vec<String> = unexplained
         .map(|value| match value.get_help() {
             Some(help) => format!("`{}` ({help})", value.get_name()),
@@ -90,8 +126,16 @@ fn row(argument: &Arg) -> String {
     if !values.is_empty() {
         meaning.push_str(&format!(": {}", values.join(", ")));
     }
-    let defaults = if is_flag { &[][..] } else { argument.get_default_values() };
-    for default in defaults.iter().map(|default| default.to_str().unwrap()).filter(|default| !default.is_empty()) {
+    let defaults = if is_flag {
+        &[][..]
+    } else {
+        argument.get_default_values()
+    };
+    for default in defaults
+        .iter()
+        .map(|default| default.to_str().unwrap())
+        .filter(|default| !default.is_empty())
+    {
         meaning.push_str(&format!(" [default: `{default}`]"));
     }
     format!("| `{argument}` | {meaning} |\n").replace("N|TIME", "N\\|TIME")

@@ -51,12 +51,22 @@ fn setting_a_key_to_its_stated_default_changes_nothing() {
     let minimal = effective(MINIMAL);
     for section in members(SOURCE, "struct File") {
         for key in keys_in(&section) {
-            let (_, Some(default)) = meaning_and_default(&key) else { continue };
+            let (_, Some(default)) = meaning_and_default(&key) else {
+                continue;
+            };
             let text = minimal_with(&section.name, &format!("{} = {default}", key.name));
-            assert_eq!(effective(&text), minimal, "{SOURCE} has a wrong default for {}", key.name);
+            assert_eq!(
+                effective(&text),
+                minimal,
+                "{SOURCE} has a wrong default for {}",
+                key.name
+            );
         }
     }
-    assert_ne!(effective(&minimal_with("vps", "lease_seconds = 777")), minimal);
+    assert_ne!(
+        effective(&minimal_with("vps", "lease_seconds = 777")),
+        minimal
+    );
 }
 
 /// The configuration of a host that sets no optional key.
@@ -68,7 +78,9 @@ fn write_rows(table: &Member, path: &str, text: &mut String) {
     for key in keys_in(table) {
         let path = format!("{path}.{}", key.name);
         let (meaning, default) = meaning_and_default(&key);
-        let default = default.map(|value| format!("`{value}`")).unwrap_or_default();
+        let default = default
+            .map(|value| format!("`{value}`"))
+            .unwrap_or_default();
         text.push_str(&format!("| `{path}` | {default} | {meaning} |\n"));
         write_rows(&key, &path, text);
     }
@@ -76,9 +88,13 @@ fn write_rows(table: &Member, path: &str, text: &mut String) {
 
 /// The keys of a field whose type is a section or a list of sections; none for any other field.
 fn keys_in(field: &Member) -> Vec<Member> {
-    let mut types = field.declaration.split(|character: char| !character.is_alphanumeric());
+    let mut types = field
+        .declaration
+        .split(|character: char| !character.is_alphanumeric());
     let section = types.find(|name| name.ends_with("Section"));
-    section.map(|name| members(SOURCE, &format!("struct {name}"))).unwrap_or_default()
+    section
+        .map(|name| members(SOURCE, &format!("struct {name}")))
+        .unwrap_or_default()
 }
 
 fn meaning_and_default(key: &Member) -> (&str, Option<&str>) {
@@ -98,8 +114,17 @@ fn minimal_with(section: &str, line: &str) -> String {
 fn effective(text: &str) -> Config {
     let mut config = config::parse(Path::new("palisade.toml"), text).unwrap();
     let policy = Policy::default();
-    config.network_hints.tcp_ports.get_or_insert(policy.sip_tcp_ports);
-    config.network_hints.websocket_ports.get_or_insert(policy.websocket_ports);
-    config.network_hints.tls_ports.get_or_insert(policy.tls_ports);
+    config
+        .network_hints
+        .tcp_ports
+        .get_or_insert(policy.sip_tcp_ports);
+    config
+        .network_hints
+        .websocket_ports
+        .get_or_insert(policy.websocket_ports);
+    config
+        .network_hints
+        .tls_ports
+        .get_or_insert(policy.tls_ports);
     config
 }

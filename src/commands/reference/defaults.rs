@@ -1,20 +1,23 @@
 //! `defaults.md`: the defaults that a user decides on. Each value comes from the product.
 
 use log_format::event::{
-    BlockScope, CallRetention, DEFAULT_PROCESSES, Defaults, Notifications, Resource, Retention, Rule,
-    RuleMode, Text,
+    BlockScope, CallRetention, DEFAULT_PROCESSES, Defaults, Notifications, Resource, Retention,
+    Rule, RuleMode, Text,
 };
 use log_format::time::format_seconds;
 use projections::decide::{
-    Compute, DEFAULT_AT_ONCE, DEFAULT_DEADLINE_SECONDS, DEFAULT_GRACE, DEFAULT_KEEP_DAYS, DEFAULT_MEMORY,
-    DEFAULT_POINTS_KEPT, Settings, amount_text, default_quota,
+    Compute, DEFAULT_AT_ONCE, DEFAULT_DEADLINE_SECONDS, DEFAULT_GRACE, DEFAULT_KEEP_DAYS,
+    DEFAULT_MEMORY, DEFAULT_POINTS_KEPT, Settings, amount_text, default_quota,
 };
 
 use super::{check_page, configuration, table_head};
 
 #[test]
 fn the_page_has_the_defaults_of_the_product() {
-    let mut table = Table { text: table_head(&["area", "what", "default", "change it with"]), area: "" };
+    let mut table = Table {
+        text: table_head(&["area", "what", "default", "change it with"]),
+        area: "",
+    };
     firewall(&mut table);
     failover(&mut table);
     backups(&mut table);
@@ -39,11 +42,18 @@ impl Table {
 
     /// A default that a key of each host's configuration changes.
     fn key(&mut self, what: &str, default: impl ToString, key: &str) {
-        self.row(what, &default.to_string(), &format!("`{key}` in `palisade.toml`"));
+        self.row(
+            what,
+            &default.to_string(),
+            &format!("`{key}` in `palisade.toml`"),
+        );
     }
 
     fn row(&mut self, what: &str, default: &str, change: &str) {
-        self.text.push_str(&format!("| {} | {what} | {default} | {change} |\n", self.area));
+        self.text.push_str(&format!(
+            "| {} | {what} | {default} | {change} |\n",
+            self.area
+        ));
     }
 }
 
@@ -54,20 +64,52 @@ fn firewall(table: &mut Table) {
     let agents = listed(settings.blocked_user_agents.iter().map(Text::visible));
     let fraud_mode = RuleMode::standard(Rule::AccountFraud);
     table.area = "Firewall";
-    table.command("Whether to block, or only to watch", settings.mode.name(), "settings mode");
+    table.command(
+        "Whether to block, or only to watch",
+        settings.mode.name(),
+        "settings mode",
+    );
     table.command("SIP ports", ports, "settings set sip_ports");
     table.command(
         "Failed authentications in a minute that cause a block",
         settings.bad_registrations_per_minute,
         "settings set bad_registrations_per_minute",
     );
-    table.command("Lengths of an address's successive blocks", block_times, "settings set block_seconds");
-    table.command("Blocks before a permanent one", settings.block_threshold, "settings set block_threshold");
-    table.command("Ports that a block closes", BlockScope::SAFE.name(), "settings scope");
-    table.command("Blocked User-Agents", agents, "settings set blocked_user_agents");
-    table.command("Blocking by country", on_or_off(settings.geo.is_on), "settings geo");
-    table.command("Feeds that must list an address", settings.feed_quorum, "settings feed-quorum");
-    table.command("Response to toll fraud", fraud_mode.name(), "calls fraud --mode");
+    table.command(
+        "Lengths of an address's successive blocks",
+        block_times,
+        "settings set block_seconds",
+    );
+    table.command(
+        "Blocks before a permanent one",
+        settings.block_threshold,
+        "settings set block_threshold",
+    );
+    table.command(
+        "Ports that a block closes",
+        BlockScope::SAFE.name(),
+        "settings scope",
+    );
+    table.command(
+        "Blocked User-Agents",
+        agents,
+        "settings set blocked_user_agents",
+    );
+    table.command(
+        "Blocking by country",
+        on_or_off(settings.geo.is_on),
+        "settings geo",
+    );
+    table.command(
+        "Feeds that must list an address",
+        settings.feed_quorum,
+        "settings feed-quorum",
+    );
+    table.command(
+        "Response to toll fraud",
+        fraud_mode.name(),
+        "calls fraud --mode",
+    );
 }
 
 fn failover(table: &mut Table) {
@@ -76,12 +118,32 @@ fn failover(table: &mut Table) {
     let lease = format_seconds(config.lease_seconds.into());
     let long_lease = format_seconds(config.long_lease_seconds.into());
     table.area = "Failover";
-    table.command("Replication interval", minutes(defaults.copy_minutes), "readiness defaults --copy-every");
-    table.command("Failover when a host is down", defaults.failover.name(), "readiness defaults --failover");
-    table.command("Recovery points of each server", DEFAULT_POINTS_KEPT, "replication set --keep");
-    table.command("Daily recovery points at a site", days(DEFAULT_KEEP_DAYS), "site set --keep-days");
+    table.command(
+        "Replication interval",
+        minutes(defaults.copy_minutes),
+        "readiness defaults --copy-every",
+    );
+    table.command(
+        "Failover when a host is down",
+        defaults.failover.name(),
+        "readiness defaults --failover",
+    );
+    table.command(
+        "Recovery points of each server",
+        DEFAULT_POINTS_KEPT,
+        "replication set --keep",
+    );
+    table.command(
+        "Daily recovery points at a site",
+        days(DEFAULT_KEEP_DAYS),
+        "site set --keep-days",
+    );
     table.key("Lease of a host without quorum", lease, "vps.lease_seconds");
-    table.key("Lease while Palisade is stopped", long_lease, "vps.long_lease_seconds");
+    table.key(
+        "Lease while Palisade is stopped",
+        long_lease,
+        "vps.long_lease_seconds",
+    );
 }
 
 fn backups(table: &mut Table) {
@@ -91,12 +153,36 @@ fn backups(table: &mut Table) {
     let retention = Retention::BY_TIME;
     let keeps_recent = on_or_off(retention.keeps_recent());
     table.area = "Backups";
-    table.command("Dataset for daily backups", dataset, "readiness defaults --backup");
-    table.command("Interval between restore tests", test_interval, "readiness defaults --prove-every");
-    table.command("Keeping all backups of two days", keeps_recent, "backup dataset set --keep-recent");
-    table.command("Daily backups that are kept", retention.daily, "backup dataset set --keep-daily");
-    table.command("Weekly backups that are kept", retention.weekly, "backup dataset set --keep-weekly");
-    table.command("Monthly backups that are kept", retention.monthly, "backup dataset set --keep-monthly");
+    table.command(
+        "Dataset for daily backups",
+        dataset,
+        "readiness defaults --backup",
+    );
+    table.command(
+        "Interval between restore tests",
+        test_interval,
+        "readiness defaults --prove-every",
+    );
+    table.command(
+        "Keeping all backups of two days",
+        keeps_recent,
+        "backup dataset set --keep-recent",
+    );
+    table.command(
+        "Daily backups that are kept",
+        retention.daily,
+        "backup dataset set --keep-daily",
+    );
+    table.command(
+        "Weekly backups that are kept",
+        retention.weekly,
+        "backup dataset set --keep-weekly",
+    );
+    table.command(
+        "Monthly backups that are kept",
+        retention.monthly,
+        "backup dataset set --keep-monthly",
+    );
 }
 
 fn servers(table: &mut Table) {
@@ -104,12 +190,36 @@ fn servers(table: &mut Table) {
     let deadline = format_seconds(DEFAULT_DEADLINE_SECONDS.into());
     let overcommitment = format!("{} %", Compute::default().memory_percent());
     table.area = "Servers";
-    table.command("Memory of a server", bytes(DEFAULT_MEMORY), "server set --memory");
-    table.command("Processes of a container", DEFAULT_PROCESSES, "server set --processes");
-    table.command("Time to shut down before it is killed", grace, "server set --grace");
-    table.command("Longest wait for calls to end before a move", deadline, "server move --deadline");
-    table.command("Servers that are updated at once", DEFAULT_AT_ONCE, "server update --at-once");
-    table.command("Share of a host's memory for servers", overcommitment, "capacity set --memory-percent");
+    table.command(
+        "Memory of a server",
+        bytes(DEFAULT_MEMORY),
+        "server set --memory",
+    );
+    table.command(
+        "Processes of a container",
+        DEFAULT_PROCESSES,
+        "server set --processes",
+    );
+    table.command(
+        "Time to shut down before it is killed",
+        grace,
+        "server set --grace",
+    );
+    table.command(
+        "Longest wait for calls to end before a move",
+        deadline,
+        "server move --deadline",
+    );
+    table.command(
+        "Servers that are updated at once",
+        DEFAULT_AT_ONCE,
+        "server update --at-once",
+    );
+    table.command(
+        "Share of a host's memory for servers",
+        overcommitment,
+        "capacity set --memory-percent",
+    );
 }
 
 fn quotas(table: &mut Table) {
@@ -133,10 +243,26 @@ fn records(table: &mut Table) {
     let calls = CallRetention::USUAL;
     let attack_retention = format_seconds(configuration::minimal().log.retention.as_secs());
     table.area = "Records";
-    table.command("Retention of SIP messages", days(calls.message_days), "calls keep --message-days");
-    table.command("Retention of call records", days(calls.summary_days), "calls keep --summary-days");
-    table.command("Space for both on each host", bytes(CallRetention::USUAL_BYTES), "calls keep --size");
-    table.key("Retention of attack data", attack_retention, "log.retention_seconds");
+    table.command(
+        "Retention of SIP messages",
+        days(calls.message_days),
+        "calls keep --message-days",
+    );
+    table.command(
+        "Retention of call records",
+        days(calls.summary_days),
+        "calls keep --summary-days",
+    );
+    table.command(
+        "Space for both on each host",
+        bytes(CallRetention::USUAL_BYTES),
+        "calls keep --size",
+    );
+    table.key(
+        "Retention of attack data",
+        attack_retention,
+        "log.retention_seconds",
+    );
 }
 
 fn mail(table: &mut Table) {
@@ -144,9 +270,21 @@ fn mail(table: &mut Table) {
     let each_attack = on_or_off(notifications.each_attack);
     let patience = format_seconds(configuration::minimal().alert_delay.as_secs());
     table.area = "Mail";
-    table.command("A mail for each attack", each_attack, "notifications set --each-attack");
-    table.command("Time of the daily summary", notifications.daily_at(), "notifications set --daily");
-    table.key("Delay of alerts about the set-up", patience, "alerts.patience_seconds");
+    table.command(
+        "A mail for each attack",
+        each_attack,
+        "notifications set --each-attack",
+    );
+    table.command(
+        "Time of the daily summary",
+        notifications.daily_at(),
+        "notifications set --daily",
+    );
+    table.key(
+        "Delay of alerts about the set-up",
+        patience,
+        "alerts.patience_seconds",
+    );
 }
 
 fn listed(values: impl Iterator<Item = String>) -> String {

@@ -15,16 +15,22 @@ pub(super) struct Member {
 /// member and each of its attributes has to fit on one line.
 pub(super) fn members(path: &str, item: &str) -> Vec<Member> {
     let source = read(path);
-    let (_, body) =
-        source.split_once(&format!("{item} {{\n")).unwrap_or_else(|| panic!("{path} lacks {item}"));
+    let (_, body) = source
+        .split_once(&format!("{item} {{\n"))
+        .unwrap_or_else(|| panic!("{path} lacks {item}"));
     let mut members = Vec::new();
     let mut comment_lines = Vec::new();
     for line in body.lines().map(str::trim).take_while(|line| *line != "}") {
         if let Some(text) = line.strip_prefix("/// ") {
             comment_lines.push(text);
         } else if line.starts_with(char::is_alphabetic) {
-            assert!(!comment_lines.is_empty(), "{path}: the reference needs a doc comment above `{line}`");
-            let line = line.trim_start_matches("pub(super) ").trim_start_matches("pub ");
+            assert!(
+                !comment_lines.is_empty(),
+                "{path}: the reference needs a doc comment above `{line}`"
+            );
+            let line = line
+                .trim_start_matches("pub(super) ")
+                .trim_start_matches("pub ");
             let (name, declaration) = line.split_once([':', ' ', ',']).unwrap();
             members.push(Member {
                 name: name.to_owned(),
@@ -40,5 +46,7 @@ pub(super) fn members(path: &str, item: &str) -> Vec<Member> {
 /// The doc comment of the member with this name.
 pub(super) fn comment_of<'a>(members: &'a [Member], name: &str) -> &'a str {
     let member = members.iter().find(|member| member.name == name);
-    &member.unwrap_or_else(|| panic!("no member is named {name}")).comment
+    &member
+        .unwrap_or_else(|| panic!("no member is named {name}"))
+        .comment
 }

@@ -14,14 +14,25 @@ const POLICY_SOURCE: &str = "src/commands/policy.rs";
 
 #[test]
 fn the_page_has_every_setting_rule_preset_and_key_of_a_policy() {
-    let sections = [settings(), rules(), presets(), policy_keys(), policy_limits()];
+    let sections = [
+        settings(),
+        rules(),
+        presets(),
+        policy_keys(),
+        policy_limits(),
+    ];
     check_page("settings.md", &sections.concat());
 }
 
 fn settings() -> String {
     let document: Value = serde_json::from_str(&read("api/golden/openapi.json")).unwrap();
-    let settings = document["components"]["schemas"]["FirewallSettings"]["properties"].as_object().unwrap();
-    let mut text = format!("\n## Settings\n{}", table_head(&["setting", "range", "meaning"]));
+    let settings = document["components"]["schemas"]["FirewallSettings"]["properties"]
+        .as_object()
+        .unwrap();
+    let mut text = format!(
+        "\n## Settings\n{}",
+        table_head(&["setting", "range", "meaning"])
+    );
     for (name, schema) in settings {
         let schema = match schema["$ref"].as_str() {
             Some(target) => document.pointer(target.trim_start_matches('#')).unwrap(),
@@ -38,7 +49,9 @@ fn range(schema: &Value) -> String {
     if let Some(most) = schema.get("maximum") {
         return format!("{} to {most}", schema["minimum"]);
     }
-    let Some(most_items) = schema.get("maxItems") else { return String::new() };
+    let Some(most_items) = schema.get("maxItems") else {
+        return String::new();
+    };
     match range(&schema["items"]).as_str() {
         "" => format!("up to {most_items} values"),
         each => format!("up to {most_items} values of {each}"),
@@ -47,7 +60,10 @@ fn range(schema: &Value) -> String {
 
 fn rules() -> String {
     let variants = members("log-format/src/event/attack.rs", "enum Rule");
-    let mut text = format!("\n## Rules\n{}", table_head(&["rule", "default mode", "what triggers it"]));
+    let mut text = format!(
+        "\n## Rules\n{}",
+        table_head(&["rule", "default mode", "what triggers it"])
+    );
     let mut rules = Rule::ALL;
     rules.sort_by_key(|rule| rule.name());
     for rule in rules {
@@ -59,7 +75,10 @@ fn rules() -> String {
 }
 
 fn presets() -> String {
-    let variants = members("projections/src/decide/protection/presets.rs", "enum Preset");
+    let variants = members(
+        "projections/src/decide/protection/presets.rs",
+        "enum Preset",
+    );
     let mut text = format!("\n## Presets\n{}", table_head(&["preset", "meaning"]));
     for preset in Preset::ALL {
         let meaning = comment_of(&variants, &format!("{preset:?}"));
@@ -83,7 +102,12 @@ fn policy_limits() -> String {
         // Only a preset sets the switches among the limits.
         let default = &defaults[&key.name];
         if !default.is_boolean() {
-            text.push_str(&format!("| `{}` | {} | {} |\n", key.name, limit_text(default), key.comment));
+            text.push_str(&format!(
+                "| `{}` | {} | {} |\n",
+                key.name,
+                limit_text(default),
+                key.comment
+            ));
         }
     }
     text
@@ -91,7 +115,11 @@ fn policy_limits() -> String {
 
 fn limit_text(value: &Value) -> String {
     if let Ok(limit) = Limit::deserialize(value) {
-        return format!("{} in {}", limit.count, format_seconds(limit.within.as_secs()));
+        return format!(
+            "{} in {}",
+            limit.count,
+            format_seconds(limit.within.as_secs())
+        );
     }
     if let Ok(rate) = Rate::deserialize(value) {
         let per_minute = 60_000 / rate.every.as_millis();

@@ -25,7 +25,10 @@ pub(super) enum Output {
 impl Output {
     pub(super) fn open(file: Option<&Path>) -> anyhow::Result<Self> {
         Ok(match file {
-            Some(path) => Self::File { path: path.to_owned(), file: Arc::new(Mutex::new(append(path)?)) },
+            Some(path) => Self::File {
+                path: path.to_owned(),
+                file: Arc::new(Mutex::new(append(path)?)),
+            },
             None if is_journal() => Self::Journal,
             None => Self::StandardError,
         })
@@ -38,10 +41,15 @@ impl Output {
     /// Reopens the log file by its name. Each line goes entirely to either the old file or the new
     /// one.
     pub(super) fn reopen(&self) {
-        let Self::File { path, file } = self else { return };
+        let Self::File { path, file } = self else {
+            return;
+        };
         match append(path) {
             Ok(new) => *file.lock().unwrap_or_else(PoisonError::into_inner) = new,
-            Err(error) => tracing::error!(error = format!("{error:#}"), "the log stays in its old file"),
+            Err(error) => tracing::error!(
+                error = format!("{error:#}"),
+                "the log stays in its old file"
+            ),
         }
     }
 }
@@ -50,11 +58,17 @@ impl<'a> MakeWriter<'a> for Output {
     type Writer = Record<'a>;
 
     fn make_writer(&'a self) -> Record<'a> {
-        Record { output: self, level: Level::INFO }
+        Record {
+            output: self,
+            level: Level::INFO,
+        }
     }
 
     fn make_writer_for(&'a self, metadata: &Metadata<'_>) -> Record<'a> {
-        Record { output: self, level: *metadata.level() }
+        Record {
+            output: self,
+            level: *metadata.level(),
+        }
     }
 }
 
@@ -69,9 +83,10 @@ impl Write for Record<'_> {
         match self.output {
             Output::StandardError => io::stderr().write_all(record)?,
             Output::Journal => io::stderr().write_all(&with_priority(self.level, record))?,
-            Output::File { file, .. } => {
-                file.lock().unwrap_or_else(PoisonError::into_inner).write_all(record)?
-            }
+            Output::File { file, .. } => file
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .write_all(record)?,
         }
         Ok(record.len())
     }
@@ -83,10 +98,15 @@ impl Write for Record<'_> {
 
 /// Whether standard error is the journal. A program that a service starts with other outputs
 /// inherits the variable too, so device and inode must match (systemd.exec(5)).
-#[expect(clippy::disallowed_methods, reason = "systemd names the journal in the environment")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "systemd names the journal in the environment"
+)]
 pub(super) fn is_journal() -> bool {
-    let identity = rustix::fs::fstat(io::stderr()).map(|stat| format!("{}:{}", stat.st_dev, stat.st_ino));
-    identity.is_ok_and(|identity| std::env::var("JOURNAL_STREAM").is_ok_and(|named| named == identity))
+    let identity =
+        rustix::fs::fstat(io::stderr()).map(|stat| format!("{}:{}", stat.st_dev, stat.st_ino));
+    identity
+        .is_ok_and(|identity| std::env::var("JOURNAL_STREAM").is_ok_and(|named| named == identity))
 }
 
 /// The prefix by which the journal knows a line's priority (sd-daemon(3)).
@@ -101,11 +121,19 @@ pub(super) fn priority(level: Level) -> &'static str {
 
 fn with_priority(level: Level, record: &[u8]) -> Vec<u8> {
     let lines = record.split_inclusive(|byte| *byte == b'\n');
-    lines.flat_map(|line| [priority(level).as_bytes(), line]).flatten().copied().collect()
+    lines
+        .flat_map(|line| [priority(level).as_bytes(), line])
+        .flatten()
+        .copied()
+        .collect()
 }
 
 fn append(path: &Path) -> anyhow::Result<File> {
-    let opened = OpenOptions::new().create(true).append(true).mode(0o600).open(path);
+    let opened = OpenOptions::new()
+        .create(true)
+        .append(true)
+        .mode(0o600)
+        .open(path);
     opened.with_context(|| format!("open the log file {}", path.display()))
 }
 
@@ -117,8 +145,14 @@ mod tests {
 
     #[test]
     fn each_line_of_a_record_has_its_priority() {
-        assert_eq!(with_priority(Level::WARN, b"one\ntwo\n"), b"<4>one\n<4>two\n");
-        assert_eq!([Level::ERROR, Level::INFO, Level::TRACE].map(priority), ["<3>", "<6>", "<7>"]);
+        assert_eq!(
+            with_priority(Level::WARN, b"one\ntwo\n"),
+            b"<4>one\n<4>two\n"
+        );
+        assert_eq!(
+            [Level::ERROR, Level::INFO, Level::TRACE].map(priority),
+            ["<3>", "<6>", "<7>"]
+        );
     }
 
     #[test]
@@ -130,18 +164,23 @@ mod tests {
         fs::create_dir_all(&folder).unwrap();
         let name = |number: usize| folder.join(number.to_string());
         let output = Output::open(Some(&name(ROTATIONS))).unwrap();
-        let lines: Vec<String> = (0..LINES).map(|number| format!("line {number}\n")).collect();
+        let lines: Vec<String> = (0..LINES)
+            .map(|number| format!("line {number}\n"))
+            .collect();
         std::thread::scope(|threads| {
             threads.spawn(|| {
-                for line in lines.iter() { output.make_writer().write_all(line.as_bytes()).unwrap(); }
+                for line in lines.iter() {
+                    output.make_writer().write_all(line.as_bytes()).unwrap();
+                }
             });
             for number in 0..ROTATIONS {
                 fs::rename(name(ROTATIONS), name(number)).unwrap();
                 output.reopen();
             }
         });
-        let written: String =
-            (0..=ROTATIONS).map(|number| fs::read_to_string(name(number)).unwrap()).collect();
+        let written: String = (0..=ROTATIONS)
+            .map(|number| fs::read_to_string(name(number)).unwrap())
+            .collect();
         fs::remove_dir_all(&folder).unwrap();
         assert_eq!(written, lines.concat());
     }

@@ -27,7 +27,11 @@ pub(super) fn public_key(text: &str) -> Result<String, &'static str> {
     let lines = text.lines().map(str::trim);
     let mut lines = lines.filter(|line| !line.is_empty() && !line.starts_with('#'));
     let mut words = lines.next().ok_or(FORM)?.split_whitespace();
-    let (kind, key) = words.next().filter(|kind| KEY_TYPES.contains(kind)).zip(words.next()).ok_or(FORM)?;
+    let (kind, key) = words
+        .next()
+        .filter(|kind| KEY_TYPES.contains(kind))
+        .zip(words.next())
+        .ok_or(FORM)?;
     match lines.next() {
         None => Ok(format!("{kind} {key}\n")),
         Some(_) => Err("has several lines; support is opened for one key"),
@@ -37,7 +41,10 @@ pub(super) fn public_key(text: &str) -> Result<String, &'static str> {
 /// Refuses what OpenSSH would read as a pattern or as more than a name.
 pub(super) fn account(name: &str) -> Result<String, String> {
     let is_usable = |byte: u8| byte.is_ascii_alphanumeric() || b"._-".contains(&byte);
-    match (1..=LONGEST_NAME).contains(&name.len()) && !name.starts_with('-') && name.bytes().all(is_usable) {
+    match (1..=LONGEST_NAME).contains(&name.len())
+        && !name.starts_with('-')
+        && name.bytes().all(is_usable)
+    {
         true => Ok(name.to_owned()),
         false => Err("not the name of an account, such as root".to_owned()),
     }
@@ -74,13 +81,22 @@ mod tests {
         for (text, expected) in [
             ("", "is not a public key"),
             ("ssh-ed25519", "is not a public key"),
-            ("---- BEGIN SSH2 PUBLIC KEY ----\nAAAA", "is in the form of PuTTY"),
+            (
+                "---- BEGIN SSH2 PUBLIC KEY ----\nAAAA",
+                "is in the form of PuTTY",
+            ),
             ("PuTTY-User-Key-File-3: ssh-ed25519", "is a private key"),
             ("cert-authority ssh-ed25519 AAAA", "is not a public key"),
             ("ssh-ed25519 AAAA\nssh-rsa BBBB", "has several lines"),
-            (concat!("-----BEGIN OPENSSH PRIVATE", " KEY-----"), "is a private key"),
+            (
+                concat!("-----BEGIN OPENSSH PRIVATE", " KEY-----"),
+                "is a private key",
+            ),
         ] {
-            assert!(public_key(text).unwrap_err().starts_with(expected), "{text}");
+            assert!(
+                public_key(text).unwrap_err().starts_with(expected),
+                "{text}"
+            );
         }
     }
 

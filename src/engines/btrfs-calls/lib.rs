@@ -13,7 +13,10 @@ use std::path::{Path, PathBuf};
 
 use rustix::ioctl::{Opcode, Updater, ioctl, opcode};
 
-const _: () = assert!(size_of::<usize>() == 8, "the offsets are those of a 64-bit kernel");
+const _: () = assert!(
+    size_of::<usize>() == 8,
+    "the offsets are those of a 64-bit kernel"
+);
 
 const GROUP: u8 = 0x94;
 /// The size of most ioctl arguments, in bytes.
@@ -49,7 +52,10 @@ impl<const BYTES: usize> Argument<BYTES> {
         Self(bytes)
     }
 
-    #[expect(unsafe_code, reason = "no maintained library makes these calls without C or bindgen")]
+    #[expect(
+        unsafe_code,
+        reason = "no maintained library makes these calls without C or bindgen"
+    )]
     fn call<const OPCODE: Opcode>(mut self, file: &File) -> io::Result<Self> {
         // SAFETY: each opcode above is built from the size of the array that its caller passes,
         // and the kernel reads and writes no more than that. It follows no pointer in these
@@ -59,7 +65,11 @@ impl<const BYTES: usize> Argument<BYTES> {
     }
 
     fn bytes<const COUNT: usize>(&self, offset: usize) -> [u8; COUNT] {
-        self.0.get(offset..).and_then(<[u8]>::first_chunk).copied().unwrap_or([0; COUNT])
+        self.0
+            .get(offset..)
+            .and_then(<[u8]>::first_chunk)
+            .copied()
+            .unwrap_or([0; COUNT])
     }
 
     fn number(&self, offset: usize) -> u64 {
@@ -111,7 +121,10 @@ pub fn describe(file: &File) -> io::Result<Subvolume> {
 
 /// Opens the parent folder of a path, and returns it with the file name.
 fn split(path: &Path) -> io::Result<(File, &[u8])> {
-    let name = path.file_name().map(OsStr::as_bytes).filter(|name| name.len() <= MAX_NAME);
+    let name = path
+        .file_name()
+        .map(OsStr::as_bytes)
+        .filter(|name| name.len() <= MAX_NAME);
     let (folder, name) = path.parent().zip(name).ok_or(ErrorKind::InvalidFilename)?;
     Ok((File::open(folder)?, name))
 }
@@ -119,7 +132,9 @@ fn split(path: &Path) -> io::Result<(File, &[u8])> {
 /// Makes an empty subvolume.
 pub fn create(path: &Path) -> io::Result<()> {
     let (folder, name) = split(path)?;
-    Argument::<PAGE>::with(&[(8, name)]).call::<SUBVOL_CREATE>(&folder).map(drop)
+    Argument::<PAGE>::with(&[(8, name)])
+        .call::<SUBVOL_CREATE>(&folder)
+        .map(drop)
 }
 
 /// Takes a snapshot of an open subvolume. It is on the disk when this returns.
@@ -127,14 +142,22 @@ pub fn snapshot(source: &File, path: &Path, is_read_only: bool) -> io::Result<()
     let (folder, name) = split(path)?;
     let source = i64::from(source.as_raw_fd());
     let flags = u64::from(is_read_only) << 1;
-    let fields = [(0, &source.to_ne_bytes()[..]), (16, &flags.to_ne_bytes()), (56, name)];
-    Argument::<PAGE>::with(&fields).call::<SNAP_CREATE_V2>(&folder).map(drop)
+    let fields = [
+        (0, &source.to_ne_bytes()[..]),
+        (16, &flags.to_ne_bytes()),
+        (56, name),
+    ];
+    Argument::<PAGE>::with(&fields)
+        .call::<SNAP_CREATE_V2>(&folder)
+        .map(drop)
 }
 
 /// Deletes a subvolume without nested subvolumes. Anything else is refused, even a link to one.
 pub fn delete(path: &Path) -> io::Result<()> {
     let (folder, name) = split(path)?;
-    Argument::<PAGE>::with(&[(8, name)]).call::<SNAP_DESTROY>(&folder).map(drop)
+    Argument::<PAGE>::with(&[(8, name)])
+        .call::<SNAP_DESTROY>(&folder)
+        .map(drop)
 }
 
 /// Lists up to `most` subvolumes that are nested directly in `parent`. `pool` is any file of the
@@ -146,7 +169,8 @@ pub fn children(pool: &File, parent: u64, most: usize) -> io::Result<Vec<Child>>
     let mut found = Vec::<Child>::new();
     while found.len() < most {
         let first = found.last().map_or(0, |last| last.id.saturating_add(1));
-        let bounds = [ROOT_TREE, parent, parent, first, u64::MAX, 0, u64::MAX].map(u64::to_ne_bytes);
+        let bounds =
+            [ROOT_TREE, parent, parent, first, u64::MAX, 0, u64::MAX].map(u64::to_ne_bytes);
         let types = [ROOT_REF, ROOT_REF, u32::MAX].map(u32::to_ne_bytes);
         let fields = [(0, bounds.as_flattened()), (56, types.as_flattened())];
         let answer = Argument::<PAGE>::with(&fields).call::<TREE_SEARCH>(pool)?;
@@ -159,10 +183,17 @@ pub fn children(pool: &File, parent: u64, most: usize) -> io::Result<Vec<Child>>
             // An item has its on-disk layout: the folder's inode, an index, the length of the name.
             let item = head + HEAD;
             let length = u32::from_ne_bytes(answer.bytes(head + 28)) as usize;
-            let name = answer.0.get(item + 18..item + length).ok_or(ErrorKind::InvalidData)?;
+            let name = answer
+                .0
+                .get(item + 18..item + length)
+                .ok_or(ErrorKind::InvalidData)?;
             let id = answer.number(head + 16);
             let folder = u64::from_le_bytes(answer.bytes(item));
-            found.push(Child { id, folder, name: OsStr::from_bytes(name).into() });
+            found.push(Child {
+                id,
+                folder,
+                name: OsStr::from_bytes(name).into(),
+            });
             head = item + length;
         }
     }
@@ -174,7 +205,10 @@ pub fn children(pool: &File, parent: u64, most: usize) -> io::Result<Vec<Child>>
 pub fn path_of(pool: &File, subvolume: u64, folder: u64) -> io::Result<PathBuf> {
     let fields = [subvolume, folder].map(u64::to_ne_bytes);
     let answer = Argument::<PAGE>::with(&[(0, fields.as_flattened())]).call::<INO_LOOKUP>(pool)?;
-    let path = answer.0.get(16..).and_then(|rest| rest.split(|byte| *byte == 0).next());
+    let path = answer
+        .0
+        .get(16..)
+        .and_then(|rest| rest.split(|byte| *byte == 0).next());
     Ok(OsStr::from_bytes(path.unwrap_or_default()).into())
 }
 
@@ -183,10 +217,15 @@ pub fn limit(pool: &File, subvolume: u64, bytes: Option<u64>) -> io::Result<()> 
     /// The flag for the limit on referenced bytes.
     const MAX_REFERENCED: u64 = 1;
     let fields = [subvolume, MAX_REFERENCED, bytes.unwrap_or(u64::MAX)].map(u64::to_ne_bytes);
-    Argument::<48>::with(&[(0, fields.as_flattened())]).call::<QGROUP_LIMIT>(pool).map(drop)
+    Argument::<48>::with(&[(0, fields.as_flattened())])
+        .call::<QGROUP_LIMIT>(pool)
+        .map(drop)
 }
 
 /// Whether a quota rescan is running.
 pub fn is_rescanning(pool: &File) -> io::Result<bool> {
-    Ok(Argument::<64>::with(&[]).call::<QUOTA_RESCAN_STATUS>(pool)?.number(0) != 0)
+    Ok(Argument::<64>::with(&[])
+        .call::<QUOTA_RESCAN_STATUS>(pool)?
+        .number(0)
+        != 0)
 }

@@ -24,7 +24,13 @@ const IPV4_TYPE: [u8; 2] = [0x08, 0x00];
 /// The first EtherType that IEEE 802 reserves for local use.
 const NOTICE_TYPE: [u8; 2] = [0x88, 0xb5];
 const MAGIC: [u8; 4] = *b"PLSD";
-const KINDS: [NoticeKind; 5] = [NoticeKind::Beacon, NoticeKind::Ask, NoticeKind::Here, NoticeKind::Claim, NoticeKind::Replaced];
+const KINDS: [NoticeKind; 5] = [
+    NoticeKind::Beacon,
+    NoticeKind::Ask,
+    NoticeKind::Here,
+    NoticeKind::Claim,
+    NoticeKind::Replaced,
+];
 /// Agents of version 0.3.0 ignore this kind of notice and all higher ones.
 const DOUBT: u8 = 5;
 const REPLY: u8 = 6;
@@ -62,15 +68,23 @@ impl Wire<'_> {
     fn signature(&self, kind: u8, host: u64, server: &[u8; 16], epoch: u64) -> [u8; 8] {
         let mut hasher = SipHasher24::new_with_key(&self.key.0);
         hasher.write(
-            &[&u64::from(kind).to_le_bytes(), &host.to_le_bytes(), &server[..], &epoch.to_le_bytes()]
-                .concat(),
+            &[
+                &u64::from(kind).to_le_bytes(),
+                &host.to_le_bytes(),
+                &server[..],
+                &epoch.to_le_bytes(),
+            ]
+            .concat(),
         );
         hasher.finish().to_le_bytes()
     }
 
     /// The entry of a beacon, which names its network in place of a server.
     fn beacon(&self) -> (ServerId, Epoch) {
-        (ServerId::new([0; 16]), Epoch::new(network_number(&self.network.name)))
+        (
+            ServerId::new([0; 16]),
+            Epoch::new(network_number(&self.network.name)),
+        )
     }
 
     fn ethernet(&self, to: [u8; 6], kind: [u8; 2], payload: &[&[u8]]) -> Vec<u8> {
@@ -85,20 +99,35 @@ impl Wire<'_> {
             Frame::WhoHas(address, to) => self.question(*address, *to, [0; 4]),
             Frame::WhoServes(address, to) => self.question(*address, Some(*to), MAGIC),
             Frame::Doubt(host) => vec![self.notice(DOUBT, *host, &[self.beacon()])],
-            Frame::Reply { doubters, reaches_gateway } => {
-                let kind = if *reaches_gateway { REPLY_WITH_GATEWAY } else { REPLY };
+            Frame::Reply {
+                doubters,
+                reaches_gateway,
+            } => {
+                let kind = if *reaches_gateway {
+                    REPLY_WITH_GATEWAY
+                } else {
+                    REPLY
+                };
                 let (_, network) = self.beacon();
-                let entry = |host: &HostId| (ServerId::new(u128::from(host.get()).to_le_bytes()), network);
+                let entry =
+                    |host: &HostId| (ServerId::new(u128::from(host.get()).to_le_bytes()), network);
                 let entries = Vec::from_iter(doubters.iter().map(entry));
-                entries.chunks(MAX_ENTRIES).map(|some| self.notice(kind, HostId::default(), some)).collect()
+                entries
+                    .chunks(MAX_ENTRIES)
+                    .map(|some| self.notice(kind, HostId::default(), some))
+                    .collect()
             }
-            Frame::Loop => LOOP_PORTS.into_iter().filter_map(|port| self.loop_packet(port)).collect(),
+            Frame::Loop => LOOP_PORTS
+                .into_iter()
+                .filter_map(|port| self.loop_packet(port))
+                .collect(),
             Frame::Notice(NoticeKind::Beacon, host, _) => {
                 vec![self.notice(NoticeKind::Beacon as u8, *host, &[self.beacon()])]
             }
-            Frame::Notice(kind, host, servers) => {
-                servers.chunks(MAX_ENTRIES).map(|some| self.notice(*kind as u8, *host, some)).collect()
-            }
+            Frame::Notice(kind, host, servers) => servers
+                .chunks(MAX_ENTRIES)
+                .map(|some| self.notice(*kind as u8, *host, some))
+                .collect(),
         }
     }
 
@@ -106,8 +135,19 @@ impl Wire<'_> {
     /// address (RFC 5227), so a host without an address sends from a link-local one (RFC 3927).
     fn question(&self, address: IpAddr, to: Option<Mac>, mark: [u8; 4]) -> Vec<Vec<u8>> {
         let [.., high, low] = self.mac.0;
-        let from = self.address.unwrap_or(Ipv4Addr::new(169, 254, high.clamp(1, 254), low));
-        Vec::from_iter(Question { sender: self.mac, from, address, to, mark }.frame())
+        let from = self
+            .address
+            .unwrap_or(Ipv4Addr::new(169, 254, high.clamp(1, 254), low));
+        Vec::from_iter(
+            Question {
+                sender: self.mac,
+                from,
+                address,
+                to,
+                mark,
+            }
+            .frame(),
+        )
     }
 
     fn notice(&self, kind: u8, host: HostId, servers: &[(ServerId, Epoch)]) -> Vec<u8> {
@@ -117,7 +157,12 @@ impl Wire<'_> {
             [&server.get()[..], &epoch.get().to_le_bytes(), &signature].concat()
         };
         let entries = Vec::from_iter(servers.iter().flat_map(entry));
-        let payload = [&MAGIC[..], &[kind, servers.len() as u8, 0, 0], &host.to_le_bytes(), &entries];
+        let payload = [
+            &MAGIC[..],
+            &[kind, servers.len() as u8, 0, 0],
+            &host.to_le_bytes(),
+            &entries,
+        ];
         self.ethernet(BROADCAST, NOTICE_TYPE, &payload)
     }
 
@@ -131,7 +176,11 @@ impl Wire<'_> {
             (IpAddr::V6(from), IpAddr::V6(to)) => link.ipv6(from.octets(), to.octets(), 1),
             (IpAddr::V4(_), IpAddr::V6(_)) | (IpAddr::V6(_), IpAddr::V4(_)) => return None,
         };
-        packet.udp(DISCARD_PORT, port).write(&mut frame, &[]).ok().map(|()| frame)
+        packet
+            .udp(DISCARD_PORT, port)
+            .write(&mut frame, &[])
+            .ok()
+            .map(|()| frame)
     }
 
     /// Decodes a frame, and returns it with its source MAC address; `None` if it is not for the
@@ -161,23 +210,36 @@ impl Wire<'_> {
             (*signature == self.signature(*kind, host, server, epoch))
                 .then(|| (ServerId::new(*server), Epoch::new(epoch)))
         };
-        let entries = entries.chunks_exact(ENTRY_BYTES).take(usize::from(*count).min(MAX_ENTRIES));
-        let servers = entries.map(signed).collect::<Option<Vec<_>>>().filter(|all| !all.is_empty())?;
+        let entries = entries
+            .chunks_exact(ENTRY_BYTES)
+            .take(usize::from(*count).min(MAX_ENTRIES));
+        let servers = entries
+            .map(signed)
+            .collect::<Option<Vec<_>>>()
+            .filter(|all| !all.is_empty())?;
         let host = HostId::new(host);
-        let is_of_network = servers.iter().all(|(_, network)| *network == self.beacon().1);
+        let is_of_network = servers
+            .iter()
+            .all(|(_, network)| *network == self.beacon().1);
         match *kind {
             DOUBT => is_of_network.then_some(Frame::Doubt(host)),
             REPLY | REPLY_WITH_GATEWAY => {
-                let doubter = |(id, _): &(ServerId, Epoch)| HostId::new(u128::from_le_bytes(id.get()) as u64);
+                let doubter =
+                    |(id, _): &(ServerId, Epoch)| HostId::new(u128::from_le_bytes(id.get()) as u64);
                 let doubters = servers.iter().map(doubter).collect();
-                is_of_network
-                    .then_some(Frame::Reply { doubters, reaches_gateway: *kind == REPLY_WITH_GATEWAY })
+                is_of_network.then_some(Frame::Reply {
+                    doubters,
+                    reaches_gateway: *kind == REPLY_WITH_GATEWAY,
+                })
             }
             _ => match *KINDS.get(usize::from(*kind))? {
-                NoticeKind::Beacon => is_of_network.then(|| Frame::Notice(NoticeKind::Beacon, host, Vec::new())),
-                notice @ (NoticeKind::Ask | NoticeKind::Here | NoticeKind::Claim | NoticeKind::Replaced) => {
-                    Some(Frame::Notice(notice, host, servers))
+                NoticeKind::Beacon => {
+                    is_of_network.then(|| Frame::Notice(NoticeKind::Beacon, host, Vec::new()))
                 }
+                notice @ (NoticeKind::Ask
+                | NoticeKind::Here
+                | NoticeKind::Claim
+                | NoticeKind::Replaced) => Some(Frame::Notice(notice, host, servers)),
             },
         }
     }
@@ -209,14 +271,21 @@ mod tests {
 
     fn wire(network: &ProbedNetwork, key: u8, host: u64) -> Wire<'_> {
         let key = FenceKey([key; 16]);
-        Wire { key, mac: probe_mac(key, HostId::new(host), &network.name), address: None, network }
+        Wire {
+            key,
+            mac: probe_mac(key, HostId::new(host), &network.name),
+            address: None,
+            network,
+        }
     }
 
     fn claim(servers: u8) -> Frame {
         Frame::Notice(
             NoticeKind::Claim,
             HostId::new(1),
-            (0..servers).map(|id| (ServerId::new([id; 16]), Epoch::new(7))).collect(),
+            (0..servers)
+                .map(|id| (ServerId::new([id; 16]), Epoch::new(7)))
+                .collect(),
         )
     }
 
@@ -225,11 +294,21 @@ mod tests {
         let lan = network("lan");
         let other = network("other");
         let beacon = Frame::Notice(NoticeKind::Beacon, HostId::new(2), vec![]);
-        let heard =
-            |frame: &Frame, at: Wire<'_>| at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|at| at.0);
+        let heard = |frame: &Frame, at: Wire<'_>| {
+            at.decode(&wire(&lan, 1, 2).encode(frame)[0]).map(|at| at.0)
+        };
         let doubt = Frame::Doubt(HostId::new(2));
-        let reply = |reaches_gateway| Frame::Reply { doubters: vec![HostId::new(1)], reaches_gateway };
-        for frame in [claim(24), beacon.clone(), doubt.clone(), reply(false), reply(true)] {
+        let reply = |reaches_gateway| Frame::Reply {
+            doubters: vec![HostId::new(1)],
+            reaches_gateway,
+        };
+        for frame in [
+            claim(24),
+            beacon.clone(),
+            doubt.clone(),
+            reply(false),
+            reply(true),
+        ] {
             assert_eq!(heard(&frame, wire(&lan, 1, 1)), Some(frame.clone()));
             assert_eq!(heard(&frame, wire(&lan, 9, 1)), None);
         }
@@ -249,7 +328,12 @@ mod tests {
         let lan = network("lan");
         let sender = |address| {
             let question = Frame::WhoHas(lan.gateway, None);
-            let frame = Wire { address, ..wire(&lan, 1, 2) }.encode(&question).remove(0);
+            let frame = Wire {
+                address,
+                ..wire(&lan, 1, 2)
+            }
+            .encode(&question)
+            .remove(0);
             Ipv4Addr::from(<[u8; 4]>::try_from(&frame[28..32]).unwrap())
         };
         let host_address = Ipv4Addr::new(192, 0, 2, 5);

@@ -43,19 +43,35 @@ impl Port {
         };
         let (number, capture) = probes.add(network, mac, &capture_filter(mac))?;
         let own_addresses = interfaces.own_addresses(network);
-        Ok(Self { number, network: network.clone(), mac, own_addresses, capture, host_interface, is_broken: false })
+        Ok(Self {
+            number,
+            network: network.clone(),
+            mac,
+            own_addresses,
+            capture,
+            host_interface,
+            is_broken: false,
+        })
     }
 
     /// Whether the port works, and sends from the interface that would be chosen now.
     pub(super) fn is_current(&self, interfaces: &Interfaces) -> bool {
-        let used = self.host_interface.as_ref().map(|(host_interface, _)| host_interface);
+        let used = self
+            .host_interface
+            .as_ref()
+            .map(|(host_interface, _)| host_interface);
         !self.is_broken && interfaces.host_interface(&self.network).as_ref() == used
     }
 
     /// Registers the port with `poller`, under its interface index.
     pub(super) fn register(&self, poller: &OwnedFd) -> io::Result<()> {
         let data = epoll::EventData::new_u64(self.number.into());
-        for capture in self.host_interface.iter().map(|(_, capture)| capture).chain([&self.capture]) {
+        for capture in self
+            .host_interface
+            .iter()
+            .map(|(_, capture)| capture)
+            .chain([&self.capture])
+        {
             epoll::add(poller, capture, data, epoll::EventFlags::IN)?;
         }
         Ok(())
@@ -63,9 +79,19 @@ impl Port {
 
     /// Reads the waiting frames, each with the MAC address of its sender.
     pub(super) fn receive(&mut self, key: FenceKey, poller: &OwnedFd) -> Vec<(Frame, Mac)> {
-        let wire = Wire { key, mac: self.mac, address: None, network: &self.network };
+        let wire = Wire {
+            key,
+            mac: self.mac,
+            address: None,
+            network: &self.network,
+        };
         let mut frames = Vec::new();
-        for capture in self.host_interface.iter_mut().map(|(_, capture)| capture).chain([&mut self.capture]) {
+        for capture in self
+            .host_interface
+            .iter_mut()
+            .map(|(_, capture)| capture)
+            .chain([&mut self.capture])
+        {
             for _ in 0..MAX_FRAMES {
                 match capture.next_packet().map(|packet| wire.decode(packet.data)) {
                     Ok(heard) => frames.extend(heard),
@@ -84,9 +110,16 @@ impl Port {
     }
 
     pub(super) fn send(&mut self, key: FenceKey, frame: &Frame) {
-        let mut wire = Wire { key, mac: self.mac, address: None, network: &self.network };
+        let mut wire = Wire {
+            key,
+            mac: self.mac,
+            address: None,
+            network: &self.network,
+        };
         let mut capture = &mut self.capture;
-        if *frame != Frame::Loop && let Some((host_interface, other_capture)) = self.host_interface.as_mut() {
+        if *frame != Frame::Loop
+            && let Some((host_interface, other_capture)) = self.host_interface.as_mut()
+        {
             wire.mac = host_interface.mac;
             wire.address = host_interface.address;
             capture = other_capture;

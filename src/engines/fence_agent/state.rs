@@ -5,7 +5,7 @@ use std::os::fd::OwnedFd;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::fencing::agent::{AgentAction, Agent, Frame, LocalServer};
+use engine_protocol::fencing::agent::{Agent, AgentAction, Frame, LocalServer};
 use engine_protocol::fencing::{Findings, Orders, ProbedNetwork};
 use log_format::event::Mac;
 use log_format::ids::{Epoch, ServerId};
@@ -98,7 +98,10 @@ impl State {
     fn pass_orders_on(&mut self, now: Duration) {
         let mut orders = self.orders.clone();
         orders.networks.retain(|network| {
-            let port = self.ports.values_mut().find(|port| has_same_port(&port.network, network));
+            let port = self
+                .ports
+                .values_mut()
+                .find(|port| has_same_port(&port.network, network));
             port.map(|port| port.network.clone_from(network)).is_some()
         });
         self.agent.order(&orders, now);
@@ -112,25 +115,48 @@ impl State {
         interfaces: &Interfaces,
         now: Duration,
     ) -> (Vec<u32>, Vec<(ProbedNetwork, Mac)>) {
-        let Orders { host, key, networks, .. } = &self.orders;
+        let Orders {
+            host,
+            key,
+            networks,
+            ..
+        } = &self.orders;
         let is_surplus = |number: &u32, port: &mut Port| {
             port.own_addresses = interfaces.own_addresses(&port.network);
-            !networks.iter().any(|network| has_same_port(&port.network, network))
+            !networks
+                .iter()
+                .any(|network| has_same_port(&port.network, network))
                 || !interfaces.is_plugged(*number, Some(&port.network.bridge))
                 || !port.is_current(interfaces)
         };
-        let surplus = Vec::from_iter(self.ports.extract_if(.., is_surplus).map(|(number, _)| number));
+        let surplus = Vec::from_iter(
+            self.ports
+                .extract_if(.., is_surplus)
+                .map(|(number, _)| number),
+        );
         let lacks = |network: &&ProbedNetwork| {
             interfaces.has_bridge(network)
-                && !self.ports.values().any(|port| has_same_port(&port.network, network))
+                && !self
+                    .ports
+                    .values()
+                    .any(|port| has_same_port(&port.network, network))
         };
-        let with_mac = |network: &ProbedNetwork| (network.clone(), probe_mac(*key, *host, &network.name));
+        let with_mac =
+            |network: &ProbedNetwork| (network.clone(), probe_mac(*key, *host, &network.name));
         let missing = networks.iter().filter(lacks).map(with_mac).collect();
         if let Some(classifier) = &mut self.classifier {
-            classifier.keep_gateways(|number| networks.iter().any(|network| network_number(&network.name) == number));
-            let live =
-                classifier.fenced_ports().into_iter().filter(|port| interfaces.is_plugged(*port, None));
-            self.servers = live.filter_map(|port| Some((classifier.fenced_port(port)?.server, port))).collect();
+            classifier.keep_gateways(|number| {
+                networks
+                    .iter()
+                    .any(|network| network_number(&network.name) == number)
+            });
+            let live = classifier
+                .fenced_ports()
+                .into_iter()
+                .filter(|port| interfaces.is_plugged(*port, None));
+            self.servers = live
+                .filter_map(|port| Some((classifier.fenced_port(port)?.server, port)))
+                .collect();
         }
         if !surplus.is_empty() {
             self.pass_orders_on(now);
@@ -140,9 +166,15 @@ impl State {
 
     pub(super) fn add_port(&mut self, port: Port) {
         let number = port.number;
-        let guarded = self.classifier.as_ref().map_or(Ok(()), |classifier| classifier.guard_probe(number));
+        let guarded = self
+            .classifier
+            .as_ref()
+            .map_or(Ok(()), |classifier| classifier.guard_probe(number));
         if let Err(error) = guarded.and(port.register(&self.frames)) {
-            tracing::warn!(network = port.network.name, "cannot set a probe port up: {error}");
+            tracing::warn!(
+                network = port.network.name,
+                "cannot set a probe port up: {error}"
+            );
         }
         self.ports.insert(number, port);
         self.pass_orders_on(since_boot());
@@ -165,7 +197,7 @@ impl State {
             self.next_poll = now + POLL_INTERVAL;
             self.poll();
             for server in self.questions.take_answered(now) {
-            self.agent.hear_sip(server, now);
+                self.agent.hear_sip(server, now);
             }
         }
         let mut acts = Vec::new();
@@ -176,35 +208,52 @@ impl State {
             self.next_tick = self.agent.tick(&self.held, now, &mut acts);
         }
         for act in acts {
-        self.execute(act, now);
+            self.execute(act, now);
         }
         self.next_tick
     }
 
     fn poll(&mut self) {
         let names = BTreeMap::from_iter(
-            self.orders.networks.iter().map(|network| (network_number(&network.name), &network.name)),
+            self.orders
+                .networks
+                .iter()
+                .map(|network| (network_number(&network.name), &network.name)),
         );
         let held = |port: &u32| {
             let fenced = self.classifier.as_ref()?.fenced_port(*port)?;
             let network = names.get(&fenced.network)?.to_string();
-            Some(LocalServer { server: fenced.server, network, address: fenced.address, gate: fenced.gate })
+            Some(LocalServer {
+                server: fenced.server,
+                network,
+                address: fenced.address,
+                gate: fenced.gate,
+            })
         };
         self.held = self.servers.values().filter_map(held).collect();
     }
 
     fn read(&mut self, number: u32, now: Duration, acts: &mut Vec<AgentAction>) {
-        let Some(port) = self.ports.get_mut(&number) else { return };
+        let Some(port) = self.ports.get_mut(&number) else {
+            return;
+        };
         let key = self.orders.key;
         for (frame, source) in port.receive(key, &self.frames) {
             let network = &port.network;
             let is_gateway = matches!(frame, Frame::Has(address, _) if address == network.gateway);
-            let classifier = if is_gateway { self.classifier.as_mut() } else { None };
+            let classifier = if is_gateway {
+                self.classifier.as_mut()
+            } else {
+                None
+            };
             // Without the key in the kernel no claim could end a lease, so renew no lease here.
-            if classifier
-                .is_none_or(|classifier| classifier.set_gateway(network_number(&network.name), key, source).is_ok())
-            {
-                self.agent.hear(&network.name, &frame, &self.held, now, acts);
+            if classifier.is_none_or(|classifier| {
+                classifier
+                    .set_gateway(network_number(&network.name), key, source)
+                    .is_ok()
+            }) {
+                self.agent
+                    .hear(&network.name, &frame, &self.held, now, acts);
             }
         }
     }
@@ -212,12 +261,21 @@ impl State {
     fn execute(&mut self, act: AgentAction, now: Duration) {
         match act {
             AgentAction::Send(name, frame) => {
-                if let Some(port) = self.ports.values_mut().find(|port| port.network.name == name) {
+                if let Some(port) = self
+                    .ports
+                    .values_mut()
+                    .find(|port| port.network.name == name)
+                {
                     port.send(self.orders.key, &frame);
                 }
             }
             AgentAction::AskSip(target) => {
-                if let Some(network) = self.orders.networks.iter().find(|probed_network| probed_network.name == target.network) {
+                if let Some(network) = self
+                    .orders
+                    .networks
+                    .iter()
+                    .find(|probed_network| probed_network.name == target.network)
+                {
                     let _counts_as_silence = self.questions.ask(&target, network.guest, now);
                 }
             }

@@ -22,15 +22,20 @@ pub(super) struct Taps(BTreeMap<(String, String), Capture<Active>>);
 impl Taps {
     /// Keeps a tap open for each network, which comes with its probe port's MAC address. Returns
     /// the names of the networks that have had traffic since the last call.
-    pub(super) fn networks_with_traffic(&mut self, networks: &[(ProbedNetwork, Mac)]) -> Vec<String> {
+    pub(super) fn networks_with_traffic(
+        &mut self,
+        networks: &[(ProbedNetwork, Mac)],
+    ) -> Vec<String> {
         let mut before = std::mem::take(&mut self.0);
         let mut names = Vec::new();
         for (network, probe_mac) in networks.iter().take(MAX_TAPS) {
             let key = (network.bridge.clone(), filter(network, *probe_mac));
-            let Some(mut tap) = before.remove(&key).or_else(|| open(&key.0, &key.1).ok()) else { continue };
+            let Some(mut tap) = before.remove(&key).or_else(|| open(&key.0, &key.1).ok()) else {
+                continue;
+            };
             let mut frames = 0;
             while frames < MAX_FRAMES && tap.next_packet().is_ok() {
-            frames += 1;
+                frames += 1;
             }
             if frames > 0 {
                 names.push(network.name.clone());
@@ -45,15 +50,24 @@ impl Taps {
 /// since they also arrive over a link that works in one direction only.
 fn filter(network: &ProbedNetwork, probe_mac: Mac) -> String {
     let range = network.guest.trunc();
-    let routed = format!("dst net {range} and (src host {} or not src net {range})", network.gateway);
-    let tagged = network.vlan.map(|vlan| format!(" or (vlan {vlan} and {routed})")).unwrap_or_default();
+    let routed = format!(
+        "dst net {range} and (src host {} or not src net {range})",
+        network.gateway
+    );
+    let tagged = network
+        .vlan
+        .map(|vlan| format!(" or (vlan {vlan} and {routed})"))
+        .unwrap_or_default();
     format!("not ether multicast and not ether src {probe_mac} and (({routed}){tagged})")
 }
 
 /// Opens a promiscuous capture on a bridge. It sees the frames that the bridge's VLAN filter and
 /// spanning tree have let through.
 fn open(bridge: &str, filter: &str) -> Result<Capture<Active>, pcap::Error> {
-    let wanted = Capture::from_device(bridge)?.promisc(true).immediate_mode(true).snaplen(FRAME_BYTES);
+    let wanted = Capture::from_device(bridge)?
+        .promisc(true)
+        .immediate_mode(true)
+        .snaplen(FRAME_BYTES);
     let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
     capture.direction(Direction::In)?;
     capture.filter(filter, true)?;

@@ -4,9 +4,9 @@
 //! To *set aside* a file or a line is to disable it and keep its original in the guest.
 
 mod adapted;
-mod nics;
 mod mounts;
 mod names;
+mod nics;
 mod units;
 
 use std::io::{self, ErrorKind};
@@ -35,8 +35,11 @@ const MAX_CHANGE_CHARACTERS: usize = 300;
 pub(crate) const PROXMOX_SETTINGS: &str = "etc/vzdump/pct.conf";
 const CLOUD_INIT_SWITCH: &str = "etc/cloud/cloud-init.disabled";
 /// The errors of a write to a path at which the guest has something unusual.
-const ODD_FILE_ERRORS: [ErrorKind; 3] =
-    [ErrorKind::AlreadyExists, ErrorKind::IsADirectory, ErrorKind::NotADirectory];
+const ODD_FILE_ERRORS: [ErrorKind; 3] = [
+    ErrorKind::AlreadyExists,
+    ErrorKind::IsADirectory,
+    ErrorKind::NotADirectory,
+];
 
 struct Adaptation<'a> {
     files: &'a ConfigFiles,
@@ -47,7 +50,11 @@ struct Adaptation<'a> {
 
 /// Adapts the files of a new server from an image.
 pub(super) fn adapt_image(files: &ConfigFiles) -> io::Result<()> {
-    let mut adaptation = Adaptation { files, changes: Vec::new(), unlisted: 0 };
+    let mut adaptation = Adaptation {
+        files,
+        changes: Vec::new(),
+        unlisted: 0,
+    };
     adaptation.adapt()?;
     adaptation.finish().map(drop)
 }
@@ -56,29 +63,55 @@ pub(super) fn adapt_image(files: &ConfigFiles) -> io::Result<()> {
 pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
     const ACTION: &str = "adapt the machine's files to a container";
     let mut managed = ManagedFiles::open(volume)?;
-    let mut adaptation = Adaptation { files: &managed.files, changes: Vec::new(), unlisted: 0 };
-    adaptation.attempt("interfaces", names::keep).failed_to(ACTION)?;
+    let mut adaptation = Adaptation {
+        files: &managed.files,
+        changes: Vec::new(),
+        unlisted: 0,
+    };
+    adaptation
+        .attempt("interfaces", names::keep)
+        .failed_to(ACTION)?;
     let found = adaptation.adapt().failed_to(ACTION)?;
     if adaptation.files.entry("etc/cloud/cloud.cfg") != Entry::Missing {
-        adaptation.files.write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644).failed_to(ACTION)?;
-        adaptation.note(CLOUD_INIT_SWITCH, "added, so that cloud-init makes no new identity");
+        adaptation
+            .files
+            .write(CLOUD_INIT_SWITCH, &Entry::text(String::new()), 0o644)
+            .failed_to(ACTION)?;
+        adaptation.note(
+            CLOUD_INIT_SWITCH,
+            "added, so that cloud-init makes no new identity",
+        );
     }
     // A link here leads to a file that a program generated from the settings of the NICs.
     let is_link = matches!(adaptation.files.entry(name_servers::FILE), Entry::Link(_));
     let lacks_servers = is_link && adaptation.files.read(name_servers::FILE).is_none();
     let is_kept = lacks_servers && !found.name_servers.is_empty();
     if is_kept {
-        let lines = found.name_servers.iter().map(|server| format!("nameserver {server}\n"));
-        let search = (!found.domains.is_empty()).then(|| format!("search {}\n", found.domains.join(" ")));
+        let lines = found
+            .name_servers
+            .iter()
+            .map(|server| format!("nameserver {server}\n"));
+        let search =
+            (!found.domains.is_empty()).then(|| format!("search {}\n", found.domains.join(" ")));
         let text = lines.chain(search).collect();
         adaptation
-            .replace(name_servers::FILE, text, "was a link, and now has the name servers of the interfaces")
+            .replace(
+                name_servers::FILE,
+                text,
+                "was a link, and now has the name servers of the interfaces",
+            )
             .failed_to(ACTION)?;
     } else if lacks_servers {
-        adaptation.note(name_servers::FILE, "was a link, and gets the name servers of the network");
+        adaptation.note(
+            name_servers::FILE,
+            "was a link, and gets the name servers of the network",
+        );
     }
-    let arrival =
-        ImportResult { changes: adaptation.finish().failed_to(ACTION)?, address: found.address, ..ImportResult::default() };
+    let arrival = ImportResult {
+        changes: adaptation.finish().failed_to(ACTION)?,
+        address: found.address,
+        ..ImportResult::default()
+    };
     let arrival = with_proxmox_settings(arrival, &managed.files.read_text(PROXMOX_SETTINGS));
     if lacks_servers && !is_kept {
         managed.allow_replacing(&[name_servers::FILE]);
@@ -90,10 +123,21 @@ pub(crate) fn adapt_machine(volume: &Path) -> Result<ImportResult, Problem> {
 /// describe snapshots, and are skipped.
 fn with_proxmox_settings(arrival: ImportResult, settings: &str) -> ImportResult {
     let lines = settings.lines().take_while(|line| !line.starts_with('['));
-    let value = |key: &str| lines.clone().find_map(|line| line.strip_prefix(key)).map(str::trim);
-    let of_nic = |key: &str| value("net0:")?.split(',').find_map(|part| part.strip_prefix(key));
+    let value = |key: &str| {
+        lines
+            .clone()
+            .find_map(|line| line.strip_prefix(key))
+            .map(str::trim)
+    };
+    let of_nic = |key: &str| {
+        value("net0:")?
+            .split(',')
+            .find_map(|part| part.strip_prefix(key))
+    };
     ImportResult {
-        address: of_nic("ip=").and_then(|range| range.split('/').next()?.parse().ok()).or(arrival.address),
+        address: of_nic("ip=")
+            .and_then(|range| range.split('/').next()?.parse().ok())
+            .or(arrival.address),
         mac: of_nic("hwaddr=").and_then(|mac| mac.parse::<Mac>().ok()),
         memory_bytes: value("memory:")
             .and_then(|mebibytes| mebibytes.parse::<u64>().ok()?.checked_mul(1 << 20)),
@@ -135,7 +179,10 @@ impl Adaptation<'_> {
     ) -> io::Result<T> {
         match step(self) {
             Err(error) if ODD_FILE_ERRORS.contains(&error.kind()) => {
-                self.note("etc", &format!("the settings of its {subject} are NOT ALL ADAPTED: {error}"));
+                self.note(
+                    "etc",
+                    &format!("the settings of its {subject} are NOT ALL ADAPTED: {error}"),
+                );
                 Ok(T::default())
             }
             outcome => outcome,
@@ -148,7 +195,8 @@ impl Adaptation<'_> {
             return;
         }
         let line = format!("/{path}: {what}").replace(char::is_control, " ");
-        self.changes.push(line.chars().take(MAX_CHANGE_CHARACTERS).collect());
+        self.changes
+            .push(line.chars().take(MAX_CHANGE_CHARACTERS).collect());
     }
 
     /// Saves the original of a file. Only root may read it, since network settings may hold
@@ -157,7 +205,8 @@ impl Adaptation<'_> {
         match self.files.entry(path) {
             Entry::Missing | Entry::Other => Ok(()),
             original @ (Entry::File(_) | Entry::Link(_)) => {
-                self.files.write(&format!("{ORIGINALS}/{path}"), &original, 0o600)
+                self.files
+                    .write(&format!("{ORIGINALS}/{path}"), &original, 0o600)
             }
         }
     }
@@ -173,23 +222,29 @@ impl Adaptation<'_> {
 
     fn set_aside(&mut self, path: &str, why: &str) -> io::Result<()> {
         self.keep_original(path)?;
-        self.files.remove(path).map(|()| self.note(path, &format!("set aside, since {why}")))
+        self.files
+            .remove(path)
+            .map(|()| self.note(path, &format!("set aside, since {why}")))
     }
 
     /// Whether a file contains more than comments. False for a link to /dev/null, which masks a
     /// file.
     fn has_settings(&self, path: &str) -> bool {
-        self.files.read_text(path).lines().any(|line| !words_of(line).is_empty())
+        self.files
+            .read_text(path)
+            .lines()
+            .any(|line| !words_of(line).is_empty())
     }
 
     fn finish(mut self) -> io::Result<Vec<String>> {
         if self.unlisted != 0 {
-        self.changes.push(format!("and {} more", self.unlisted));
+            self.changes.push(format!("and {} more", self.unlisted));
         }
         self.changes.extend(adapted::summary(self.files));
         if !self.changes.is_empty() {
             let text = Entry::text(self.changes.join("\n") + "\n");
-            self.files.write(&format!("{ORIGINALS}/{CHANGES_FILE}"), &text, 0o644)?;
+            self.files
+                .write(&format!("{ORIGINALS}/{CHANGES_FILE}"), &text, 0o644)?;
         }
         Ok(self.changes)
     }
@@ -198,7 +253,11 @@ impl Adaptation<'_> {
 /// The words of a line; none if it is a comment.
 fn words_of(line: &str) -> Vec<&str> {
     let line = line.trim_start_matches('\u{feff}').trim_start();
-    if line.starts_with(['#', ';']) { Vec::new() } else { line.split_whitespace().collect() }
+    if line.starts_with(['#', ';']) {
+        Vec::new()
+    } else {
+        line.split_whitespace().collect()
+    }
 }
 
 fn commented(line: &str) -> String {
@@ -207,7 +266,9 @@ fn commented(line: &str) -> String {
 
 /// The key and the value of each line of a unit. The last line of a key wins.
 fn unit_settings(text: &str) -> impl Iterator<Item = (&str, &str)> {
-    text.lines().filter_map(|line| line.split_once('=')).map(|(key, value)| (key.trim(), value.trim()))
+    text.lines()
+        .filter_map(|line| line.split_once('='))
+        .map(|(key, value)| (key.trim(), value.trim()))
 }
 
 #[cfg(test)]
@@ -216,10 +277,12 @@ mod tests {
 
     #[test]
     fn the_settings_of_proxmox_count_without_those_of_its_snapshots() {
-        let settings =
-            "memory: 2048\nnet0: name=eth0,hwaddr=BC:24:11:5E:7A:01,ip=192.0.2.25/24\n[old]\nmemory: 1\n";
+        let settings = "memory: 2048\nnet0: name=eth0,hwaddr=BC:24:11:5E:7A:01,ip=192.0.2.25/24\n[old]\nmemory: 1\n";
         let found = with_proxmox_settings(ImportResult::default(), settings);
-        assert_eq!((found.address, found.memory_bytes), ("192.0.2.25".parse().ok(), Some(2 << 30)));
+        assert_eq!(
+            (found.address, found.memory_bytes),
+            ("192.0.2.25".parse().ok(), Some(2 << 30))
+        );
         assert_eq!(found.mac, "bc:24:11:5e:7a:01".parse().ok());
         assert_eq!(
             with_proxmox_settings(ImportResult::default(), "net0: ip=dhcp\n[a]\nmemory: 1"),

@@ -57,9 +57,16 @@ impl ConfigFiles {
     pub(super) fn entry(&self, path: &str) -> Entry {
         let read = |found: OwnedFd| match rustix::fs::readlinkat(&found, "", Vec::new()) {
             Ok(target) => Ok(Entry::Link(OsString::from_vec(target.into_bytes()).into())),
-            Err(_) => records::contents(self.0.describe(found.into())?.open_file()?).map(Entry::File),
+            Err(_) => {
+                records::contents(self.0.describe(found.into())?.open_file()?).map(Entry::File)
+            }
         };
-        match self.0.root.find(Path::new(path), OFlags::NOFOLLOW).and_then(read) {
+        match self
+            .0
+            .root
+            .find(Path::new(path), OFlags::NOFOLLOW)
+            .and_then(read)
+        {
             Ok(entry) => entry,
             Err(error) if error.kind() == ErrorKind::NotFound => Entry::Missing,
             Err(_) => Entry::Other,
@@ -88,28 +95,43 @@ impl ConfigFiles {
 
     /// The paths of those entries of a folder whose names `is_wanted` accepts, in sorted order.
     pub(super) fn list(&self, folder: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
-        let Ok(open) = self.0.root.find(Path::new(folder), OFlags::DIRECTORY) else { return Vec::new() };
-        let entries =
-            fs::read_dir(records::path_of(&open)).into_iter().flatten().take(MAX_FOLDER_ENTRIES).flatten();
+        let Ok(open) = self.0.root.find(Path::new(folder), OFlags::DIRECTORY) else {
+            return Vec::new();
+        };
+        let entries = fs::read_dir(records::path_of(&open))
+            .into_iter()
+            .flatten()
+            .take(MAX_FOLDER_ENTRIES)
+            .flatten();
         let names = entries.filter_map(|entry| entry.file_name().into_string().ok());
-        let mut paths: Vec<_> =
-            names.filter(|name| is_wanted(name)).map(|name| format!("{folder}/{name}")).collect();
+        let mut paths: Vec<_> = names
+            .filter(|name| is_wanted(name))
+            .map(|name| format!("{folder}/{name}"))
+            .collect();
         paths.sort();
         paths
     }
 
     /// The paths of the small regular files below a folder whose names `is_wanted` accepts, the
     /// nearest first. No link below the folder is followed.
-    pub(super) fn small_files_below(&self, top: &str, is_wanted: impl Fn(&str) -> bool) -> Vec<String> {
+    pub(super) fn small_files_below(
+        &self,
+        top: &str,
+        is_wanted: impl Fn(&str) -> bool,
+    ) -> Vec<String> {
         let mut folders = VecDeque::from([top.to_owned()]);
         let mut found = Vec::new();
         let mut entries_left = MAX_SEARCHED_ENTRIES;
         while let Some(folder) = folders.pop_front() {
-            let Ok(open) = self.0.root.find(Path::new(&folder), OFlags::DIRECTORY) else { continue };
+            let Ok(open) = self.0.root.find(Path::new(&folder), OFlags::DIRECTORY) else {
+                continue;
+            };
             let entries = fs::read_dir(records::path_of(&open)).into_iter().flatten();
             for entry in entries.take(entries_left).flatten() {
                 entries_left -= 1;
-                let Ok(name) = entry.file_name().into_string() else { continue };
+                let Ok(name) = entry.file_name().into_string() else {
+                    continue;
+                };
                 let is_small = |file: fs::Metadata| file.is_file() && file.len() <= MAX_FOUND_BYTES;
                 if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
                     folders.push_back(format!("{folder}/{name}"));
@@ -142,7 +164,9 @@ impl ConfigFiles {
     /// Removes a file or a link, if there is one at the path.
     pub(super) fn remove(&self, path: &str) -> io::Result<()> {
         let (parent, name) = split(path)?;
-        let Ok(folder) = self.0.root.find(parent, OFlags::DIRECTORY) else { return Ok(()) };
+        let Ok(folder) = self.0.root.find(parent, OFlags::DIRECTORY) else {
+            return Ok(());
+        };
         match rustix::fs::unlinkat(folder, name, AtFlags::empty()) {
             Ok(()) | Err(Errno::NOENT | Errno::ISDIR) => Ok(()),
             Err(error) => Err(error.into()),
@@ -157,7 +181,9 @@ impl ConfigFiles {
 
 fn split(path: &str) -> io::Result<(&Path, &OsStr)> {
     let path = Path::new(path);
-    path.parent().zip(path.file_name()).ok_or_else(|| io::Error::other("the path names no file"))
+    path.parent()
+        .zip(path.file_name())
+        .ok_or_else(|| io::Error::other("the path names no file"))
 }
 
 fn write_draft(folder: &OwnedFd, entry: &Entry, mode: u32) -> io::Result<()> {
@@ -170,7 +196,13 @@ fn write_draft(folder: &OwnedFd, entry: &Entry, mode: u32) -> io::Result<()> {
         }
         Entry::Link(target) => {
             rustix::fs::symlinkat(target, folder, DRAFT_NAME)?;
-            Ok(rustix::fs::chownat(folder, DRAFT_NAME, ROOT_USER, ROOT_GROUP, AtFlags::SYMLINK_NOFOLLOW)?)
+            Ok(rustix::fs::chownat(
+                folder,
+                DRAFT_NAME,
+                ROOT_USER,
+                ROOT_GROUP,
+                AtFlags::SYMLINK_NOFOLLOW,
+            )?)
         }
         Entry::Missing | Entry::Other => Err(ErrorKind::InvalidInput.into()),
     }
@@ -179,5 +211,8 @@ fn write_draft(folder: &OwnedFd, entry: &Entry, mode: u32) -> io::Result<()> {
 /// Sets the owner and the mode of an open file or folder.
 fn give_to_root(open: &OwnedFd, mode: u32) -> io::Result<()> {
     rustix::fs::chown(records::path_of(open), ROOT_USER, ROOT_GROUP)?;
-    Ok(rustix::fs::chmod(records::path_of(open), Mode::from_raw_mode(mode))?)
+    Ok(rustix::fs::chmod(
+        records::path_of(open),
+        Mode::from_raw_mode(mode),
+    )?)
 }

@@ -19,17 +19,28 @@ pub(super) fn prepare(files: &ConfigFiles, launch: &mut Launch) -> io::Result<()
     }
     files.write(DUE, &Entry::text(String::new()), 0o644)?;
     let run = format!("chmod u+x {SCRIPT}; {SCRIPT} && rm {DUE}");
-    let starts_systemd =
-        launch.command.first().is_some_and(|first| files.is_same_file(first, "/lib/systemd/systemd"));
+    let starts_systemd = launch
+        .command
+        .first()
+        .is_some_and(|first| files.is_same_file(first, "/lib/systemd/systemd"));
     if !starts_systemd {
         let line = format!("if [ -e {DUE} ]; then {run}; fi; exec \"$@\"");
         if launch.command.get(2) != Some(&line) {
-            launch.command.splice(..0, ["/bin/sh", "-c", &line, "sh"].map(str::to_owned));
+            launch
+                .command
+                .splice(..0, ["/bin/sh", "-c", &line, "sh"].map(str::to_owned));
         }
         return Ok(());
     }
-    let is_plain = |name: &&str| name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-    let names = launch.environment.iter().filter_map(|variable| variable.split('=').next()).filter(is_plain);
+    let is_plain = |name: &&str| {
+        name.bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+    };
+    let names = launch
+        .environment
+        .iter()
+        .filter_map(|variable| variable.split('=').next())
+        .filter(is_plain);
     let unit = format!(
         "[Unit]\nDescription=The first-boot script of the image\nConditionPathExists={DUE}\n\
          After=mariadb.service mysql.service postgresql.service\n\
@@ -40,5 +51,9 @@ pub(super) fn prepare(files: &ConfigFiles, launch: &mut Launch) -> io::Result<()
     );
     let path = format!("{UNIT_FOLDER}/{UNIT}");
     files.write(&path, &Entry::text(unit), 0o644)?;
-    files.write(&format!("{UNIT_FOLDER}/multi-user.target.wants/{UNIT}"), &Entry::Link(path.into()), 0o777)
+    files.write(
+        &format!("{UNIT_FOLDER}/multi-user.target.wants/{UNIT}"),
+        &Entry::Link(path.into()),
+        0o777,
+    )
 }

@@ -37,15 +37,22 @@ struct HostKey {
 /// Whether the keys look like those that [`renew`] writes. `ssh-keygen` gives a key a comment, and
 /// Dropbear's packages make more than one.
 pub(super) fn are_generated(files: &ConfigFiles) -> bool {
-    let has_no_comment = |path| files.read_text(&format!("{path}.pub")).split_whitespace().count() == 2;
+    let has_no_comment = |path| {
+        files
+            .read_text(&format!("{path}.pub"))
+            .split_whitespace()
+            .count()
+            == 2
+    };
     let of_dropbear = files.list("etc/dropbear", |name| name.ends_with("_host_key"));
     DEFAULT_KEY_FILES.into_iter().any(has_no_comment) || of_dropbear == [DROPBEAR_KEY]
 }
 
 pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     let ed25519 = HostKey::ed25519()?;
-    let of_dropbear =
-        files.list("etc/dropbear", |name| name.starts_with("dropbear_") && name.contains("_host_key"));
+    let of_dropbear = files.list("etc/dropbear", |name| {
+        name.starts_with("dropbear_") && name.contains("_host_key")
+    });
     if !of_dropbear.is_empty() {
         of_dropbear.iter().try_for_each(|path| files.remove(path))?;
         let key = [field(ed25519.algorithm.as_bytes()), ed25519.secret.clone()].concat();
@@ -59,10 +66,21 @@ pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     old.iter().try_for_each(|path| files.remove(path))?;
     let ecdsa = HostKey::ecdsa()?;
     // sshd reads a key's algorithm from the file, so a file named for RSA can hold an Ed25519 key.
-    for path in DEFAULT_KEY_FILES.into_iter().chain(named.iter().map(String::as_str)) {
-        let key = if path.contains("ecdsa") { &ecdsa } else { &ed25519 };
+    for path in DEFAULT_KEY_FILES
+        .into_iter()
+        .chain(named.iter().map(String::as_str))
+    {
+        let key = if path.contains("ecdsa") {
+            &ecdsa
+        } else {
+            &ed25519
+        };
         files.write(path, &Entry::text(key.private_file()?), 0o600)?;
-        files.write(&format!("{path}.pub"), &Entry::text(key.public_file()), 0o644)?;
+        files.write(
+            &format!("{path}.pub"),
+            &Entry::text(key.public_file()),
+            0o644,
+        )?;
         files.remove(&format!("{path}-cert.pub"))?;
     }
     Ok(())
@@ -81,11 +99,22 @@ fn configured_key_files(files: &ConfigFiles) -> Vec<String> {
         (is_key && files.entry(path) != Entry::Other).then(|| path.to_owned())
     };
     let more = files.list("etc/ssh/sshd_config.d", |name| name.ends_with(".conf"));
-    let paths = [SETTINGS].into_iter().chain(more.iter().map(String::as_str)).take(MAX_SETTINGS_FILES);
+    let paths = [SETTINGS]
+        .into_iter()
+        .chain(more.iter().map(String::as_str))
+        .take(MAX_SETTINGS_FILES);
     let keys_in = |path| {
-        files.read_text(path).lines().filter_map(key_in).take(MAX_CONFIGURED_KEY_FILES).collect::<Vec<_>>()
+        files
+            .read_text(path)
+            .lines()
+            .filter_map(key_in)
+            .take(MAX_CONFIGURED_KEY_FILES)
+            .collect::<Vec<_>>()
     };
-    paths.flat_map(keys_in).take(MAX_CONFIGURED_KEY_FILES).collect()
+    paths
+        .flat_map(keys_in)
+        .take(MAX_CONFIGURED_KEY_FILES)
+        .collect()
 }
 
 impl HostKey {
@@ -95,28 +124,43 @@ impl HostKey {
         let pair = Ed25519KeyPair::from_seed_unchecked(&seed).map_err(key_generation_error)?;
         let point = pair.public_key().as_ref();
         let public = [algorithm.as_bytes(), point].map(field).concat();
-        Ok(Self { algorithm, public, secret: field(&[&seed, point].concat()) })
+        Ok(Self {
+            algorithm,
+            public,
+            secret: field(&[&seed, point].concat()),
+        })
     }
 
     fn ecdsa() -> io::Result<Self> {
         let algorithm = "ecdsa-sha2-nistp256";
         let curve = &ECDSA_P256_SHA256_ASN1_SIGNING;
         let source = SystemRandom::new();
-        let document = EcdsaKeyPair::generate_pkcs8(curve, &source).map_err(key_generation_error)?;
-        let pair =
-            EcdsaKeyPair::from_pkcs8(curve, document.as_ref(), &source).map_err(key_generation_error)?;
+        let document =
+            EcdsaKeyPair::generate_pkcs8(curve, &source).map_err(key_generation_error)?;
+        let pair = EcdsaKeyPair::from_pkcs8(curve, document.as_ref(), &source)
+            .map_err(key_generation_error)?;
         let number = document.as_ref().get(P256_SECRET_BYTES).unwrap_or_default();
         let point = pair.public_key().as_ref();
         // This check fails if a later version of `ring` stores the private key at another offset.
         EcdsaKeyPair::from_private_key_and_public_key(curve, number, point, &source)
             .map_err(key_generation_error)?;
         // SSH writes a number without leading zeros, except for one that keeps the sign bit clear.
-        let mut digits: Vec<u8> = number.iter().copied().skip_while(|byte| *byte == 0).collect();
+        let mut digits: Vec<u8> = number
+            .iter()
+            .copied()
+            .skip_while(|byte| *byte == 0)
+            .collect();
         if digits.first().is_some_and(|first| *first >= 0x80) {
             digits.insert(0, 0);
         }
-        let public = [algorithm.as_bytes(), b"nistp256", point].map(field).concat();
-        Ok(Self { algorithm, public, secret: field(&digits) })
+        let public = [algorithm.as_bytes(), b"nistp256", point]
+            .map(field)
+            .concat();
+        Ok(Self {
+            algorithm,
+            public,
+            secret: field(&digits),
+        })
     }
 
     fn public_file(&self) -> String {
@@ -129,14 +173,30 @@ impl HostKey {
         let empty = field(b"");
         let none = field(b"none");
         let mut private = [&check[..], &check, &self.public, &self.secret, &empty].concat();
-        private.extend((1..=u8::MAX).take(private.len().next_multiple_of(BLOCK_BYTES) - private.len()));
+        private.extend(
+            (1..=u8::MAX).take(private.len().next_multiple_of(BLOCK_BYTES) - private.len()),
+        );
         // After the format's name come the cipher, the key derivation with its options, and the
         // number of keys.
-        let head = [&b"openssh-key-v1\0"[..], &none, &none, &empty, &1_u32.to_be_bytes()].concat();
+        let head = [
+            &b"openssh-key-v1\0"[..],
+            &none,
+            &none,
+            &empty,
+            &1_u32.to_be_bytes(),
+        ]
+        .concat();
         let encoded = BASE64.encode(&[head, field(&self.public), field(&private)].concat());
-        let lines: Vec<_> = encoded.as_bytes().chunks(PEM_LINE_LENGTH).map(String::from_utf8_lossy).collect();
+        let lines: Vec<_> = encoded
+            .as_bytes()
+            .chunks(PEM_LINE_LENGTH)
+            .map(String::from_utf8_lossy)
+            .collect();
         let label = "OPENSSH PRIVATE KEY";
-        Ok(format!("-----BEGIN {label}-----\n{}\n-----END {label}-----\n", lines.join("\n")))
+        Ok(format!(
+            "-----BEGIN {label}-----\n{}\n-----END {label}-----\n",
+            lines.join("\n")
+        ))
     }
 }
 

@@ -21,10 +21,15 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
     let is_inherited = managed.is_replaceable(FILE, &found);
     let old = match &found {
         Entry::File(bytes) => bytes.clone(),
-        Entry::Missing | Entry::Link(_) if is_inherited => managed.files.read(FILE).unwrap_or_default(),
+        Entry::Missing | Entry::Link(_) if is_inherited => {
+            managed.files.read(FILE).unwrap_or_default()
+        }
         Entry::Missing | Entry::Link(_) | Entry::Other => return Ok(()),
     };
-    let address = definition.addresses().next().map_or(HOST_NAME_ADDRESS, |config| config.address.addr());
+    let address = definition
+        .addresses()
+        .next()
+        .map_or(HOST_NAME_ADDRESS, |config| config.address.addr());
     let mut kept = without_lines(&old, &managed.record.host_lines);
     if is_inherited {
         kept = without_former_names(&kept, &definition.name);
@@ -39,8 +44,14 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
         if wanted != found {
             // Record both the old and the new lines, so that neither looks hand-written after a
             // crash.
-            managed.record.host_lines.retain(|line| has_lines(&old, std::slice::from_ref(line)));
-            managed.record.host_lines.retain(|line| !lines.contains(line));
+            managed
+                .record
+                .host_lines
+                .retain(|line| has_lines(&old, std::slice::from_ref(line)));
+            managed
+                .record
+                .host_lines
+                .retain(|line| !lines.contains(line));
             managed.record.host_lines.extend(lines.iter().cloned());
             managed.save_and_write(FILE, &wanted)?;
         }
@@ -52,10 +63,17 @@ pub(super) fn update(managed: &mut ManagedFiles, definition: &RunConfig) -> Resu
 
 /// Removes the lines that the service has added for the server from which an image was made.
 pub(super) fn remove_added_lines(files: &ConfigFiles) -> std::io::Result<()> {
-    let Entry::File(old) = files.entry(FILE) else { return Ok(()) };
-    let kept = lines_of(&old).filter(|line| !line.trim_ascii_end().ends_with(LINE_MARKER.as_bytes()));
+    let Entry::File(old) = files.entry(FILE) else {
+        return Ok(());
+    };
+    let kept =
+        lines_of(&old).filter(|line| !line.trim_ascii_end().ends_with(LINE_MARKER.as_bytes()));
     let kept: Vec<u8> = kept.flatten().copied().collect();
-    if kept == old { Ok(()) } else { files.write(FILE, &Entry::File(kept), 0o644) }
+    if kept == old {
+        Ok(())
+    } else {
+        files.write(FILE, &Entry::File(kept), 0o644)
+    }
 }
 
 fn lines_of(file: &[u8]) -> impl Iterator<Item = &[u8]> {
@@ -63,12 +81,22 @@ fn lines_of(file: &[u8]) -> impl Iterator<Item = &[u8]> {
 }
 
 fn has_lines(file: &[u8], wanted: &[String]) -> bool {
-    wanted.iter().all(|wanted| lines_of(file).any(|line| line.trim_ascii_end() == wanted.as_bytes()))
+    wanted
+        .iter()
+        .all(|wanted| lines_of(file).any(|line| line.trim_ascii_end() == wanted.as_bytes()))
 }
 
 fn without_lines(file: &[u8], unwanted: &[String]) -> Vec<u8> {
-    let is_unwanted = |line: &[u8]| unwanted.iter().any(|other| other.as_bytes() == line.trim_ascii_end());
-    lines_of(file).filter(|line| !is_unwanted(line)).flatten().copied().collect()
+    let is_unwanted = |line: &[u8]| {
+        unwanted
+            .iter()
+            .any(|other| other.as_bytes() == line.trim_ascii_end())
+    };
+    lines_of(file)
+        .filter(|line| !is_unwanted(line))
+        .flatten()
+        .copied()
+        .collect()
 }
 
 /// The address and the names in a line of /etc/hosts.
@@ -82,7 +110,9 @@ fn parse(line: &str) -> Option<(IpAddr, Vec<&str>)> {
 fn without_former_names(file: &[u8], name: &str) -> Vec<u8> {
     let is_own = |other: &&str| other.eq_ignore_ascii_case(name);
     let rewrite = |line: &[u8]| match parse(&String::from_utf8_lossy(line)) {
-        Some((address, names)) if address == HOST_NAME_ADDRESS || names.iter().all(is_own) => Vec::new(),
+        Some((address, names)) if address == HOST_NAME_ADDRESS || names.iter().all(is_own) => {
+            Vec::new()
+        }
         Some((address, mut names)) if names.iter().any(is_own) => {
             names.retain(|other| !is_own(other));
             format!("{address} {}\n", names.join(" ")).into_bytes()
@@ -96,12 +126,22 @@ fn without_former_names(file: &[u8], name: &str) -> Vec<u8> {
 fn missing_lines(text: &str, name: &str, address: IpAddr) -> Vec<String> {
     let addresses_of = |wanted: &str| -> Vec<IpAddr> {
         let has_name = |names: &[&str]| names.iter().any(|name| name.eq_ignore_ascii_case(wanted));
-        text.lines().filter_map(parse).filter(|(_, names)| has_name(names)).map(|(at, _)| at).collect()
+        text.lines()
+            .filter_map(parse)
+            .filter(|(_, names)| has_name(names))
+            .map(|(at, _)| at)
+            .collect()
     };
     let local = addresses_of(LOCALHOST);
     let mut lines = Vec::new();
-    for loopback in [IpAddr::from(Ipv4Addr::LOCALHOST), Ipv6Addr::LOCALHOST.into()] {
-        if local.iter().all(|other| other.is_ipv4() != loopback.is_ipv4()) {
+    for loopback in [
+        IpAddr::from(Ipv4Addr::LOCALHOST),
+        Ipv6Addr::LOCALHOST.into(),
+    ] {
+        if local
+            .iter()
+            .all(|other| other.is_ipv4() != loopback.is_ipv4())
+        {
             lines.push(format!("{loopback} {LOCALHOST} {LINE_MARKER}"));
         }
     }

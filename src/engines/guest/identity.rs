@@ -35,7 +35,9 @@ pub(super) fn renew(files: &ConfigFiles) -> io::Result<()> {
     if matches!(files.entry(DBUS_MACHINE_ID), Entry::File(_)) {
         files.write(DBUS_MACHINE_ID, &id, 0o444)?;
     }
-    RANDOM_SEED_FILES.iter().try_for_each(|path| files.remove(path))
+    RANDOM_SEED_FILES
+        .iter()
+        .try_for_each(|path| files.remove(path))
 }
 
 /// Adds public keys to root's `authorized_keys`, with the modes that sshd demands.

@@ -39,7 +39,10 @@ pub(super) struct ManagedFiles {
 impl ManagedFiles {
     /// Opens a volume. Without a readable record, all of its files count as written by hand.
     pub(super) fn open(volume: &Path) -> Result<Self, Problem> {
-        let mut record: Record = records::read(&volume.join(RECORD_FILE)).ok().flatten().unwrap_or_default();
+        let mut record: Record = records::read(&volume.join(RECORD_FILE))
+            .ok()
+            .flatten()
+            .unwrap_or_default();
         record.host_lines.truncate(MAX_HOST_LINES);
         Ok(Self {
             files: ConfigFiles::open(volume)?,
@@ -60,7 +63,9 @@ impl ManagedFiles {
     pub(super) fn set_replaceable(&mut self, path: &str, entries: &[&Entry]) {
         let hashes = entries.iter().copied().filter_map(hash_of).collect();
         self.record.replaceable.insert(path.to_owned(), hashes);
-        self.record.replaceable.retain(|_, hashes| !hashes.is_empty());
+        self.record
+            .replaceable
+            .retain(|_, hashes| !hashes.is_empty());
     }
 
     /// Whether the file may be replaced: it is missing, or still has contents that the service
@@ -90,7 +95,9 @@ impl ManagedFiles {
     /// Saves the record, and then writes a file that all users of the container may read.
     pub(super) fn save_and_write(&mut self, path: &str, entry: &Entry) -> Result<(), Problem> {
         self.save()?;
-        self.files.write(path, entry, 0o644).failed_to(format_args!("write /{path}"))
+        self.files
+            .write(path, entry, 0o644)
+            .failed_to(format_args!("write /{path}"))
     }
 
     /// Writes the record if it has changed. It does not wait for the disk.
@@ -107,7 +114,10 @@ impl ManagedFiles {
 fn hash_of(entry: &Entry) -> Option<String> {
     match entry {
         Entry::File(bytes) => Some(format!("file {}", blake3::hash(bytes))),
-        Entry::Link(target) => Some(format!("link {}", blake3::hash(target.as_os_str().as_encoded_bytes()))),
+        Entry::Link(target) => Some(format!(
+            "link {}",
+            blake3::hash(target.as_os_str().as_encoded_bytes())
+        )),
         Entry::Missing | Entry::Other => None,
     }
 }

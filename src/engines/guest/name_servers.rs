@@ -16,11 +16,20 @@ const HEADING: &str = "# Palisade keeps this file up to date until it is changed
 
 pub(super) fn update(managed: &mut ManagedFiles, of_networks: &[IpAddr]) -> Result<(), Problem> {
     let servers = of_guest(of_networks);
-    let lines: String = servers.iter().map(|server| format!("nameserver {server}\n")).collect();
+    let lines: String = servers
+        .iter()
+        .map(|server| format!("nameserver {server}\n"))
+        .collect();
     managed.provide(FILE, &Entry::text(format!("{HEADING}{lines}")))?;
     if needs_drop_in(managed) {
-        let lines: String = servers.iter().map(|server| format!("DNS={server}\n")).collect();
-        managed.provide(RESOLVED_DROP_IN, &Entry::text(format!("{HEADING}[Resolve]\n{lines}")))?;
+        let lines: String = servers
+            .iter()
+            .map(|server| format!("DNS={server}\n"))
+            .collect();
+        managed.provide(
+            RESOLVED_DROP_IN,
+            &Entry::text(format!("{HEADING}[Resolve]\n{lines}")),
+        )?;
     }
     Ok(())
 }
@@ -28,9 +37,19 @@ pub(super) fn update(managed: &mut ManagedFiles, of_networks: &[IpAddr]) -> Resu
 /// Whether systemd-resolved manages /etc/resolv.conf but has no name server configured. Installing
 /// that package has this effect, and no DHCP server would supply a name server.
 fn needs_drop_in(managed: &ManagedFiles) -> bool {
-    let Entry::Link(target) = managed.files.entry(FILE) else { return false };
-    let names_server = |line: &str| line.trim().strip_prefix("DNS=").is_some_and(|rest| !rest.is_empty());
+    let Entry::Link(target) = managed.files.entry(FILE) else {
+        return false;
+    };
+    let names_server = |line: &str| {
+        line.trim()
+            .strip_prefix("DNS=")
+            .is_some_and(|rest| !rest.is_empty())
+    };
     target.to_string_lossy().contains("systemd/resolv")
         && (managed.files.entry(RESOLVED_DROP_IN) != Entry::Missing
-            || !managed.files.read_text(RESOLVED_SETTINGS).lines().any(names_server))
+            || !managed
+                .files
+                .read_text(RESOLVED_SETTINGS)
+                .lines()
+                .any(names_server))
 }

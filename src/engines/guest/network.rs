@@ -7,13 +7,14 @@ use engine_protocol::RunConfig;
 use log_format::event::Nic;
 
 use super::config_files::{ConfigFiles, Entry};
-use crate::nic_names::{NicNames, FormerNic};
+use crate::nic_names::{FormerNic, NicNames};
 
 const FORWARDS_FILE: &str = "etc/palisade/forwards";
 const FORWARDS_HEADING: &str =
     "# Palisade writes this file. A forward is: protocol, ports here, ports outside.\n";
 const NETWORK_MANAGER_FILE: &str = "etc/NetworkManager/conf.d/90-palisade.conf";
-const NETWORK_MANAGER_HEADING: &str = "# Palisade sets the addresses and routes of these cards.\n[keyfile]\n";
+const NETWORK_MANAGER_HEADING: &str =
+    "# Palisade sets the addresses and routes of these cards.\n[keyfile]\n";
 const DHCPCD_FILE: &str = "etc/dhcpcd.conf";
 /// This name sorts before the image's files, and systemd-networkd uses the first that matches.
 pub(crate) const NETWORKD_FILE: &str = "etc/systemd/network/00-palisade.network";
@@ -35,7 +36,9 @@ case $IFACE in
 /// Writes the file that lists the server's port forwards. Without forwards the file is removed,
 /// since a clone may have inherited it.
 pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io::Result<()> {
-    let inside = definition.addresses().find(|config| config.gateway.is_ipv4());
+    let inside = definition
+        .addresses()
+        .find(|config| config.gateway.is_ipv4());
     let Some((outside, inside)) = definition.outside.as_ref().zip(inside) else {
         return if files.entry(FORWARDS_FILE) == Entry::Missing {
             Ok(())
@@ -49,14 +52,20 @@ pub(super) fn update_forwards(files: &ConfigFiles, definition: &RunConfig) -> io
         inside.address.addr(),
         inside.address.trunc()
     );
-    text.extend(
-        outside
-            .forwards
-            .iter()
-            .map(|forward| format!("{} {} {}\n", forward.protocol.name(), forward.to_ports(), forward.ports)),
-    );
+    text.extend(outside.forwards.iter().map(|forward| {
+        format!(
+            "{} {} {}\n",
+            forward.protocol.name(),
+            forward.to_ports(),
+            forward.ports
+        )
+    }));
     let wanted = Entry::text(text);
-    if files.entry(FORWARDS_FILE) == wanted { Ok(()) } else { files.write(FORWARDS_FILE, &wanted, 0o644) }
+    if files.entry(FORWARDS_FILE) == wanted {
+        Ok(())
+    } else {
+        files.write(FORWARDS_FILE, &wanted, 0o644)
+    }
 }
 
 /// Makes `ifup` give each NIC its present addresses and default routes.
@@ -72,18 +81,42 @@ pub(super) fn update_ifupdown_hook(
     for nic in definition.nics() {
         let name = names.name_of(nic.number);
         script += &format!("{name})\n    ip link set dev {name} up\n");
-        for given in definition.addresses().filter(|given| given.number == nic.number) {
-            let options = if given.gateway.is_ipv4() { "broadcast +" } else { "nodad" };
-            script += &format!("    ip address add {} {options} dev {name}\n", given.address);
+        for given in definition
+            .addresses()
+            .filter(|given| given.number == nic.number)
+        {
+            let options = if given.gateway.is_ipv4() {
+                "broadcast +"
+            } else {
+                "nodad"
+            };
+            script += &format!(
+                "    ip address add {} {options} dev {name}\n",
+                given.address
+            );
         }
-        for given in definition.default_routes().filter(|given| given.number == nic.number) {
-            let on_link = if given.address.contains(&given.gateway) { "" } else { " onlink" };
-            script += &format!("    ip route add default via {} dev {name}{on_link}\n", given.gateway);
+        for given in definition
+            .default_routes()
+            .filter(|given| given.number == nic.number)
+        {
+            let on_link = if given.address.contains(&given.gateway) {
+                ""
+            } else {
+                " onlink"
+            };
+            script += &format!(
+                "    ip route add default via {} dev {name}{on_link}\n",
+                given.gateway
+            );
         }
         script += "    ;;\n";
     }
     let wanted = Entry::text(script + "esac\nexit 0\n");
-    if files.entry(IFUPDOWN_HOOK) == wanted { Ok(()) } else { files.write(IFUPDOWN_HOOK, &wanted, 0o755) }
+    if files.entry(IFUPDOWN_HOOK) == wanted {
+        Ok(())
+    } else {
+        files.write(IFUPDOWN_HOOK, &wanted, 0o755)
+    }
 }
 
 /// Keeps NetworkManager, dhcpcd and systemd-networkd from clearing the NICs of a new container.
@@ -93,13 +126,16 @@ pub(super) fn keep_managers_off_nics(
     files: &ConfigFiles,
     former: &[FormerNic],
 ) -> io::Result<Vec<&'static str>> {
-    let former_names =
-        former.iter().map(|nic| nic.name.as_str()).filter(|name| !name.starts_with(Nic::PREFIX));
+    let former_names = former
+        .iter()
+        .map(|nic| nic.name.as_str())
+        .filter(|name| !name.starts_with(Nic::PREFIX));
     let names = Vec::from_iter([USUAL_NAMES].into_iter().chain(former_names));
     let mut wanted = Vec::new();
     if files.entry("etc/NetworkManager") != Entry::Missing {
         let devices = names.join(";interface-name:");
-        let text = format!("{NETWORK_MANAGER_HEADING}unmanaged-devices+=interface-name:{devices}\n");
+        let text =
+            format!("{NETWORK_MANAGER_HEADING}unmanaged-devices+=interface-name:{devices}\n");
         wanted.push((NETWORK_MANAGER_FILE, text));
     }
     let dhcpcd = files.read_text(DHCPCD_FILE);
@@ -108,8 +144,10 @@ pub(super) fn keep_managers_off_nics(
         wanted.push((DHCPCD_FILE, denial + &dhcpcd));
     }
     let networkd = files.read_text(NETWORKD_FILE);
-    let with_names =
-        networkd.replace(&format!("Name={USUAL_NAMES}\n"), &format!("Name={}\n", names.join(" ")));
+    let with_names = networkd.replace(
+        &format!("Name={USUAL_NAMES}\n"),
+        &format!("Name={}\n", names.join(" ")),
+    );
     if with_names != networkd {
         wanted.push((NETWORKD_FILE, with_names));
     }

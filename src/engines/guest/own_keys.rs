@@ -24,7 +24,15 @@ const NEXT_KEY: &str = "etc/palisade/tls/key.new";
 /// Where the services of the templates make a self-signed certificate if they lack one.
 const TEMPLATE_FOLDERS: [&str; 2] = ["etc/asterisk/tls", "etc/kamailio/tls"];
 /// The folders besides `/etc` into which a server's reload program may have copied the key.
-const DATA_FOLDERS: [&str; 7] = ["usr/local", "opt", "srv", "root", "home", "var/lib", "var/www"];
+const DATA_FOLDERS: [&str; 7] = [
+    "usr/local",
+    "opt",
+    "srv",
+    "root",
+    "home",
+    "var/lib",
+    "var/www",
+];
 /// In [`DATA_FOLDERS`], only files with one of these words in their names are read.
 const NAME_PARTS: [&str; 5] = ["pem", "key", "crt", "cer", "tls"];
 
@@ -42,7 +50,9 @@ pub(crate) fn withhold_keys(volume: &Path) -> Result<(), Problem> {
 pub(super) fn withhold_tls_keys(files: &ConfigFiles) -> Result<(), Problem> {
     let withhold = || {
         files.remove(NEXT_KEY)?;
-        TEMPLATE_FOLDERS.into_iter().try_for_each(|folder| reset_template(files, folder))?;
+        TEMPLATE_FOLDERS
+            .into_iter()
+            .try_for_each(|folder| reset_template(files, folder))?;
         replace_issued_key(files)
     };
     withhold().failed_to("take the TLS key out of the server's copy")
@@ -51,7 +61,9 @@ pub(super) fn withhold_tls_keys(files: &ConfigFiles) -> Result<(), Problem> {
 /// Removes a template's self-signed certificate with its key, and its links to the cluster's.
 fn reset_template(files: &ConfigFiles, folder: &str) -> io::Result<()> {
     let record = files.read_text(&format!("{folder}/self-signed.sha256"));
-    let Some(self_signed) = record.split_whitespace().next() else { return Ok(()) };
+    let Some(self_signed) = record.split_whitespace().next() else {
+        return Ok(());
+    };
     // Installing a certificate keeps the previous one under a longer name, so match by prefix.
     for path in files.list(folder, |name| name.starts_with("certificate.pem")) {
         let is_ours = match files.entry(&path) {
@@ -71,20 +83,35 @@ fn reset_template(files: &ConfigFiles, folder: &str) -> io::Result<()> {
 /// either. A combined file thus stays complete, and no certificate is paired with the wrong key.
 fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
     let key_file = files.read_text(KEY);
-    let Some(key) = first_block(&key_file, "PRIVATE KEY") else { return Ok(()) };
+    let Some(key) = first_block(&key_file, "PRIVATE KEY") else {
+        return Ok(());
+    };
     let chain = files.read_text(CERTIFICATE);
     let placeholder_key = placeholder_key();
-    let mut replacements = vec![(key, first_block(&placeholder_key, "PRIVATE KEY").unwrap_or_default())];
-    replacements.extend(first_block(&chain, "CERTIFICATE").zip(first_block(&placeholder_key, "CERTIFICATE")));
+    let mut replacements = vec![(
+        key,
+        first_block(&placeholder_key, "PRIVATE KEY").unwrap_or_default(),
+    )];
+    replacements.extend(
+        first_block(&chain, "CERTIFICATE").zip(first_block(&placeholder_key, "CERTIFICATE")),
+    );
 
     let may_be_copy = |name: &str| NAME_PARTS.iter().any(|part| name.contains(part));
     let mut paths = vec![KEY.to_owned(), CERTIFICATE.to_owned()];
     paths.extend(files.small_files_below("etc", |_| true));
-    paths.extend(DATA_FOLDERS.iter().flat_map(|folder| files.small_files_below(folder, may_be_copy)));
+    paths.extend(
+        DATA_FOLDERS
+            .iter()
+            .flat_map(|folder| files.small_files_below(folder, may_be_copy)),
+    );
     for path in paths {
-        let Some(Ok(text)) = files.read(&path).map(String::from_utf8) else { continue };
+        let Some(Ok(text)) = files.read(&path).map(String::from_utf8) else {
+            continue;
+        };
         if replacements.iter().any(|(old, _)| text.contains(old)) {
-            let replaced = replacements.iter().fold(text, |text, (old, new)| text.replace(old, new));
+            let replaced = replacements
+                .iter()
+                .fold(text, |text, (old, new)| text.replace(old, new));
             files.overwrite(&path, &replaced)?;
         }
     }
@@ -96,7 +123,9 @@ fn replace_issued_key(files: &ConfigFiles) -> io::Result<()> {
 fn placeholder_key() -> String {
     let mut command = program::command("openssl");
     // Many desk phones accept only RSA.
-    command.args(["req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "3650", "-keyout", "-"]);
+    command.args([
+        "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-days", "3650", "-keyout", "-",
+    ]);
     command.args(["-subj", "/CN=no-certificate.invalid"]);
     program::run(&mut command, &CallContext::default()).unwrap_or_else(|problem| {
         tracing::warn!("a server's copy gets no TLS key in place of the original's: {problem}");

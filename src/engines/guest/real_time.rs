@@ -21,8 +21,11 @@ const PROGRAMS: [&str; 2] = ["usr/lib/systemd/systemd", "lib/systemd/systemd"];
 
 /// Writes the override for all services. Returns whether the file was written.
 pub(super) fn set_aside(files: &ConfigFiles) -> io::Result<bool> {
-    if !PROGRAMS.iter().any(|program| files.exists(program)) || files.entry(FILE) != Entry::Missing {
+    if !PROGRAMS.iter().any(|program| files.exists(program)) || files.entry(FILE) != Entry::Missing
+    {
         return Ok(false);
     }
-    files.write(FILE, &Entry::text(SETTINGS.to_owned()), 0o644).map(|()| true)
+    files
+        .write(FILE, &Entry::text(SETTINGS.to_owned()), 0o644)
+        .map(|()| true)
 }

@@ -20,23 +20,37 @@ const MAGIC: &[u8] = b"TZif";
 const MAX_NAME_BYTES: usize = 64;
 
 pub(crate) fn of_options(options: &[ServerOption]) -> Option<&str> {
-    options
-        .iter()
-        .find_map(|option| if let ServerOption::TimeZone(zone) = option { Some(&**zone) } else { None })
+    options.iter().find_map(|option| {
+        if let ServerOption::TimeZone(zone) = option {
+            Some(&**zone)
+        } else {
+            None
+        }
+    })
 }
 
 /// Whether a text has the form of a zone's name, so that it is safe as a path below [`ZONES`].
 pub(crate) fn is_valid_name(zone: &str) -> bool {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || b"_+-".contains(&byte);
     zone.len() <= MAX_NAME_BYTES
-        && zone.split('/').all(|part| !part.is_empty() && part.bytes().all(is_allowed))
+        && zone
+            .split('/')
+            .all(|part| !part.is_empty() && part.bytes().all(is_allowed))
 }
 
 /// The name of the host's own zone.
 pub fn of_host() -> Option<String> {
     let linked = fs::read_link(Path::new("/").join(RULES_FILE)).ok();
-    let linked = linked.and_then(|target| Some(target.to_str()?.split_once("zoneinfo/")?.1.to_owned()));
-    let named = || Some(fs::read_to_string(Path::new("/").join(NAME_FILE)).ok()?.trim().to_owned());
+    let linked =
+        linked.and_then(|target| Some(target.to_str()?.split_once("zoneinfo/")?.1.to_owned()));
+    let named = || {
+        Some(
+            fs::read_to_string(Path::new("/").join(NAME_FILE))
+                .ok()?
+                .trim()
+                .to_owned(),
+        )
+    };
     linked.or_else(named).filter(|zone| is_valid_name(zone))
 }
 
@@ -48,7 +62,12 @@ pub(super) fn update(managed: &mut ManagedFiles, zone: &str) -> Result<(), Probl
     // name from it.
     let wanted = match managed.files.read(&path).filter(has_magic) {
         Some(_) => link.clone(),
-        None => Entry::File(fs::read(&path).ok().filter(has_magic).ok_or_else(|| unknown_zone(zone))?),
+        None => Entry::File(
+            fs::read(&path)
+                .ok()
+                .filter(has_magic)
+                .ok_or_else(|| unknown_zone(zone))?,
+        ),
     };
     if managed.provide(RULES_FILE, &wanted)? {
         // Installing tzdata in the guest replaces the copy with the link. That is no manual edit.

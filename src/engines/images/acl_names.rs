@@ -45,5 +45,7 @@ impl AclNames {
 }
 
 fn fixed_id(table: &str, name: &str) -> Option<u32> {
-    table.split(' ').find_map(|account| account.strip_prefix(name)?.strip_prefix(':')?.parse().ok())
+    table
+        .split(' ')
+        .find_map(|account| account.strip_prefix(name)?.strip_prefix(':')?.parse().ok())
 }

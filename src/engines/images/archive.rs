@@ -17,8 +17,16 @@ use crate::volume::{CLOUD_INIT_RECORD, IDENTITY, INITRD, KERNEL, UEFI_VARIABLES,
 /// The files of a container's volume beside its root folder.
 const CONTAINER_FILES: [&str; 2] = [launch::FILE, guest::RECORD_FILE];
 /// The files of a virtual machine. It has one of the two disks, which come last.
-const MACHINE_FILES: [&str; 8] =
-    [IDENTITY, KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO, RAW_DISK, DISK];
+const MACHINE_FILES: [&str; 8] = [
+    IDENTITY,
+    KERNEL,
+    INITRD,
+    CLOUD_INIT_RECORD,
+    UEFI_VARIABLES,
+    ISO,
+    RAW_DISK,
+    DISK,
+];
 const BUFFER_BYTES: usize = 256 << 10;
 
 /// Rewords a problem from the code for images, so that it names `subject` instead of an image.

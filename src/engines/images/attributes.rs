@@ -57,17 +57,24 @@ pub(super) fn set(path: &Path, name: &str, value: &[u8], role: Role) -> io::Resu
         Ok(()) => Ok(true),
         Err(Errno::OPNOTSUPP) => Ok(false),
         // btrfs reports a value that is larger than its tree nodes as a full disk.
-        Err(Errno::NOSPC | Errno::TOOBIG | Errno::RANGE) => {
-            Err(bad_data(format!("the pool has no room for its attribute {}", quoted(name))))
-        }
-        Err(error) => Err(bad_data(format!("its attribute {} is refused: {error}", quoted(name)))),
+        Err(Errno::NOSPC | Errno::TOOBIG | Errno::RANGE) => Err(bad_data(format!(
+            "the pool has no room for its attribute {}",
+            quoted(name)
+        ))),
+        Err(error) => Err(bad_data(format!(
+            "its attribute {} is refused: {error}",
+            quoted(name)
+        ))),
     }
 }
 
 /// Reads the attributes of a file whose ids on the disk begin at `first_id`.
 pub(super) fn read(path: &Path, first_id: u32) -> io::Result<Vec<(String, Vec<u8>)>> {
     // Most files have no attributes, so first ask with a tiny buffer whether there are any.
-    if matches!(llistxattr(path, &mut [0_u8; 1]), Ok(0) | Err(Errno::OPNOTSUPP)) {
+    if matches!(
+        llistxattr(path, &mut [0_u8; 1]),
+        Ok(0) | Err(Errno::OPNOTSUPP)
+    ) {
         return Ok(Vec::new());
     }
     let mut names = vec![0; MAX_VALUE_BYTES];
@@ -85,7 +92,11 @@ pub(super) fn read(path: &Path, first_id: u32) -> io::Result<Vec<(String, Vec<u8
         }
         Ok((name.to_owned(), value))
     };
-    String::from_utf8_lossy(&names).split('\0').filter(|name| is_kept(name)).map(read_one).collect()
+    String::from_utf8_lossy(&names)
+        .split('\0')
+        .filter(|name| is_kept(name))
+        .map(read_one)
+        .collect()
 }
 
 /// Converts a capability to the container's view. There, a capability of the container's own root
@@ -98,7 +109,12 @@ fn capability_as_inside(value: Vec<u8>, first_id: u32) -> Vec<u8> {
     };
     match u32::from_le_bytes([a, b, c, d]).checked_sub(first_id) {
         Some(0) => [&[flags, 0, 0, 2], sets].concat(),
-        Some(root) => [&[flags, 0, 0, CAPABILITY_REVISION], sets, &root.to_le_bytes()].concat(),
+        Some(root) => [
+            &[flags, 0, 0, CAPABILITY_REVISION],
+            sets,
+            &root.to_le_bytes(),
+        ]
+        .concat(),
         None => value,
     }
 }
@@ -115,8 +131,13 @@ fn capability_for_container(value: &[u8], role: Role) -> io::Result<Vec<u8>> {
     rewritten.resize(20, 0);
     // Any user of a server can set capabilities for a user namespace of their own. Such
     // capabilities must not become valid in the whole container.
-    let named = value.get(20..).and_then(|root| root.try_into().ok()).map(u32::from_le_bytes);
-    let root = named.filter(|root| role.is_whole_server() && *root < IDS).unwrap_or(0);
+    let named = value
+        .get(20..)
+        .and_then(|root| root.try_into().ok())
+        .map(u32::from_le_bytes);
+    let root = named
+        .filter(|root| role.is_whole_server() && *root < IDS)
+        .unwrap_or(0);
     rewritten.extend((FIRST_ID + root).to_le_bytes());
     Ok(rewritten)
 }
@@ -126,11 +147,22 @@ fn map_acl_ids(acl: &[u8], map: impl Fn(u32) -> Option<u32>) -> io::Result<Vec<u
         return Err(bad_data("its ACL is damaged"));
     };
     let mut mapped = ACL_VERSION.to_vec();
-    for &[tag_low, tag_high, permissions_low, permissions_high, a, b, c, d] in rules {
+    for &[
+        tag_low,
+        tag_high,
+        permissions_low,
+        permissions_high,
+        a,
+        b,
+        c,
+        d,
+    ] in rules
+    {
         let mut id = u32::from_le_bytes([a, b, c, d]);
         if [TAG_NAMED_USER, TAG_NAMED_GROUP].contains(&u16::from_le_bytes([tag_low, tag_high])) {
-            id = map(id)
-                .ok_or_else(|| bad_data(format!("its ACL names the id {id}, which no container has")))?;
+            id = map(id).ok_or_else(|| {
+                bad_data(format!("its ACL names the id {id}, which no container has"))
+            })?;
         }
         mapped.extend([tag_low, tag_high, permissions_low, permissions_high]);
         mapped.extend(id.to_le_bytes());
@@ -150,15 +182,32 @@ pub(super) fn acls_as_text(attributes: &[(String, Vec<u8>)]) -> Vec<(&'static st
             TAG_MASK => "mask:".to_owned(),
             _ => "other:".to_owned(),
         };
-        let letters =
-            PERMISSIONS.map(|(letter, bit)| if u16::from(permissions) & bit == 0 { '-' } else { letter });
+        let letters = PERMISSIONS.map(|(letter, bit)| {
+            if u16::from(permissions) & bit == 0 {
+                '-'
+            } else {
+                letter
+            }
+        });
         format!("{holder}:{}\n", String::from_iter(letters))
     };
     let text = |name| {
         let (_, value) = attributes.iter().find(|(attribute, _)| attribute == name)?;
-        Some((name, value.strip_prefix(&ACL_VERSION)?.as_chunks().0.iter().map(rule).collect()))
+        Some((
+            name,
+            value
+                .strip_prefix(&ACL_VERSION)?
+                .as_chunks()
+                .0
+                .iter()
+                .map(rule)
+                .collect(),
+        ))
     };
-    [ACCESS_ACL, DEFAULT_ACL].into_iter().filter_map(text).collect()
+    [ACCESS_ACL, DEFAULT_ACL]
+        .into_iter()
+        .filter_map(text)
+        .collect()
 }
 
 /// The value of an ACL's attribute, and the rules that were dropped because they match no account.
@@ -174,7 +223,9 @@ impl AdaptedAcl {
     pub(super) fn of_text(text: &str, names: &AclNames) -> Self {
         let mut rules = Vec::new();
         let mut lost_rules = Vec::new();
-        let lines = text.split([',', '\n']).map(|line| line.split('#').next().unwrap_or_default().trim());
+        let lines = text
+            .split([',', '\n'])
+            .map(|line| line.split('#').next().unwrap_or_default().trim());
         for line in lines.filter(|line| !line.is_empty()) {
             let why = match parse_rule(line, names) {
                 Some((TAG_NAMED_USER | TAG_NAMED_GROUP, IDS.., _)) => "whose id no container has",
@@ -186,21 +237,36 @@ impl AdaptedAcl {
             };
             lost_rules.push(format!("its ACL has the rule {}, {why}", quoted(line)));
         }
-        Self { value: acl_of(rules), lost_rules }
+        Self {
+            value: acl_of(rules),
+            lost_rules,
+        }
     }
 
     /// Adapts the value of an attribute. A damaged value is kept, and refused later when it is set.
     pub(super) fn of_value(value: Vec<u8>, names: &AclNames) -> Self {
         let attribute = [(ACCESS_ACL.to_owned(), value)];
-        let text = acls_as_text(&attribute).pop().map(|(_, text)| text).unwrap_or_default();
+        let text = acls_as_text(&attribute)
+            .pop()
+            .map(|(_, text)| text)
+            .unwrap_or_default();
         let adapted = Self::of_text(&text, names);
         let [(_, value)] = attribute;
-        if adapted.lost_rules.is_empty() { Self { value, ..adapted } } else { adapted }
+        if adapted.lost_rules.is_empty() {
+            Self { value, ..adapted }
+        } else {
+            adapted
+        }
     }
 
     /// The bits of a mode that the ACL gives to the file's own group.
     pub(super) fn group_bits(&self) -> u32 {
-        let rules = self.value.strip_prefix(&ACL_VERSION).unwrap_or_default().as_chunks::<8>().0;
+        let rules = self
+            .value
+            .strip_prefix(&ACL_VERSION)
+            .unwrap_or_default()
+            .as_chunks::<8>()
+            .0;
         let of_group = |&[tag_low, tag_high, permissions, ..]: &[u8; 8]| {
             (u16::from_le_bytes([tag_low, tag_high]) == TAG_OWNING_GROUP)
                 .then_some(u32::from(permissions & 7) << 3)
@@ -215,7 +281,12 @@ fn acl_of(mut rules: Vec<(u16, u32, u16)>) -> Vec<u8> {
     rules.sort_unstable();
     let mut acl = ACL_VERSION.to_vec();
     for (tag, id, permissions) in rules {
-        acl.extend(tag.to_le_bytes().into_iter().chain(permissions.to_le_bytes()).chain(id.to_le_bytes()));
+        acl.extend(
+            tag.to_le_bytes()
+                .into_iter()
+                .chain(permissions.to_le_bytes())
+                .chain(id.to_le_bytes()),
+        );
     }
     acl
 }
@@ -236,7 +307,9 @@ fn parse_rule(line: &str, names: &AclNames) -> Option<(u16, u32, u16)> {
         ("other", _) => (TAG_OTHERS, u32::MAX),
         _ => return None,
     };
-    let bits = PERMISSIONS.into_iter().filter(|(letter, _)| letters.contains(*letter));
+    let bits = PERMISSIONS
+        .into_iter()
+        .filter(|(letter, _)| letters.contains(*letter));
     Some((tag, id, bits.map(|(_, bit)| bit).sum()))
 }
 
@@ -245,8 +318,7 @@ mod tests {
     use super::*;
     use crate::volume::accounts::Accounts;
 
-    const RULES: &str =
-        "user::rw-,user:anna:r--,user:70000:rw-,user:33:r--,group::r--,group:adm:r--,mask::rw-,other::---";
+    const RULES: &str = "user::rw-,user:anna:r--,user:70000:rw-,user:33:r--,group::r--,group:adm:r--,mask::rw-,other::---";
 
     fn named_rules(acl: &AdaptedAcl) -> String {
         let (_, text) = acls_as_text(&[(ACCESS_ACL.to_owned(), acl.value.clone())]).remove(0);
@@ -255,11 +327,23 @@ mod tests {
 
     #[test]
     fn a_name_of_the_proxmox_host_gives_no_right_to_its_namesake_in_the_container() {
-        let table =
-            |path: &str| if path == "etc/passwd" { "anna:x:1001:1::/:" } else { "adm:x:9:" }.to_owned();
+        let table = |path: &str| {
+            if path == "etc/passwd" {
+                "anna:x:1001:1::/:"
+            } else {
+                "adm:x:9:"
+            }
+            .to_owned()
+        };
         let adapted = AdaptedAcl::of_text(RULES, &AclNames::Own(Accounts::read(table)));
-        assert_eq!(named_rules(&adapted), "user:33:r--,user:1001:r--,group:9:r--");
-        assert_eq!(adapted.lost_rules, ["its ACL has the rule 'user:70000:rw-', whose id no container has"]);
+        assert_eq!(
+            named_rules(&adapted),
+            "user:33:r--,user:1001:r--,group:9:r--"
+        );
+        assert_eq!(
+            adapted.lost_rules,
+            ["its ACL has the rule 'user:70000:rw-', whose id no container has"]
+        );
 
         let dumped = AdaptedAcl::of_text(RULES, &AclNames::ProxmoxHost);
         assert_eq!(named_rules(&dumped), "user:33:r--,group:4:r--");
@@ -268,8 +352,15 @@ mod tests {
 
     #[test]
     fn an_attribute_loses_only_the_rules_whose_ids_no_container_has() {
-        let value = acl_of(vec![(TAG_OWNER, u32::MAX, 6), (TAG_NAMED_USER, 7, 4), (TAG_NAMED_GROUP, IDS, 4)]);
+        let value = acl_of(vec![
+            (TAG_OWNER, u32::MAX, 6),
+            (TAG_NAMED_USER, 7, 4),
+            (TAG_NAMED_GROUP, IDS, 4),
+        ]);
         let adapted = AdaptedAcl::of_value(value, &AclNames::ProxmoxHost);
-        assert_eq!((named_rules(&adapted).as_str(), adapted.lost_rules.len()), ("user:7:r--", 1));
+        assert_eq!(
+            (named_rules(&adapted).as_str(), adapted.lost_rules.len()),
+            ("user:7:r--", 1)
+        );
     }
 }

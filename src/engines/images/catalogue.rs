@@ -68,10 +68,16 @@ static RECIPES: [Recipe; 5] = [
 
 impl Recipe {
     fn named(name: &str) -> Result<&'static Self, Problem> {
-        RECIPES.iter().find(|recipe| recipe.name == name).ok_or_else(|| {
-            let names = RECIPES.each_ref().map(|recipe| recipe.name).join(", ");
-            invalid(format!("{} is not a template; the catalogue has {names}", quoted(name)))
-        })
+        RECIPES
+            .iter()
+            .find(|recipe| recipe.name == name)
+            .ok_or_else(|| {
+                let names = RECIPES.each_ref().map(|recipe| recipe.name).join(", ");
+                invalid(format!(
+                    "{} is not a template; the catalogue has {names}",
+                    quoted(name)
+                ))
+            })
     }
 
     /// The program that this host lacks to build the template.
@@ -83,7 +89,8 @@ impl Recipe {
     }
 
     fn usable_source(&self) -> Result<&Source, Problem> {
-        self.missing_prerequisite().map_or(Ok(&self.source), |prerequisite| Err(missing(prerequisite)))
+        self.missing_prerequisite()
+            .map_or(Ok(&self.source), |prerequisite| Err(missing(prerequisite)))
     }
 }
 
@@ -93,25 +100,35 @@ pub(crate) fn templates(missing_for_engine: Option<&MissingPrerequisite>) -> Vec
         name: recipe.name.to_owned(),
         engine: EngineKind::Lxc,
         about: recipe.about.to_owned(),
-        missing_prerequisite: missing_for_engine.cloned().or_else(|| recipe.missing_prerequisite()),
+        missing_prerequisite: missing_for_engine
+            .cloned()
+            .or_else(|| recipe.missing_prerequisite()),
     };
     RECIPES.iter().map(describe).collect()
 }
 
 /// Refuses a setup that does not suit the template. Call it before the download, which is slow.
 pub(super) fn check_setup(name: &str, setup: &GuestSetup) -> Result<(), Problem> {
-    if matches!(Recipe::named(name)?.source, Source::Packages(system) if system.is_telephone_system) {
+    if matches!(Recipe::named(name)?.source, Source::Packages(system) if system.is_telephone_system)
+    {
         return telephone::check_accounts(name, &setup.accounts);
     }
     if setup.accounts.is_empty() {
         return Ok(());
     }
-    Err(invalid(format!("the template {} is no telephone system, so it takes no accounts", quoted(name))))
+    Err(invalid(format!(
+        "the template {} is no telephone system, so it takes no accounts",
+        quoted(name)
+    )))
 }
 
 /// Opens the template's archive, and first builds it if it is missing or old. Returns `None` if the
 /// template is small and has no archive, so [`build`] makes it for each server.
-pub(crate) fn archive(name: &str, cache: &Path, context: &CallContext) -> Result<Option<Archive>, Problem> {
+pub(crate) fn archive(
+    name: &str,
+    cache: &Path,
+    context: &CallContext,
+) -> Result<Option<Archive>, Problem> {
     match Recipe::named(name)?.usable_source()? {
         Source::Host(_) => Ok(None),
         Source::Packages(system) => Archive::provide(system, cache, context).map(Some),
@@ -119,7 +136,12 @@ pub(crate) fn archive(name: &str, cache: &Path, context: &CallContext) -> Result
 }
 
 /// Writes all files that are the same for each server from the template.
-pub(super) fn build(name: &str, root: &Root, cache: &Path, context: &CallContext) -> Result<Launch, Problem> {
+pub(super) fn build(
+    name: &str,
+    root: &Root,
+    cache: &Path,
+    context: &CallContext,
+) -> Result<Launch, Problem> {
     match Recipe::named(name)?.usable_source()? {
         Source::Host(build) => build(root, context),
         Source::Packages(system) => Archive::provide(system, cache, context)?.unpack(root, context),
@@ -129,7 +151,9 @@ pub(super) fn build(name: &str, root: &Root, cache: &Path, context: &CallContext
 /// Writes what belongs to one new server, after [`build`] or [`Archive::unpack`].
 pub(super) fn personalise(name: &str, root: &Root, setup: &GuestSetup) -> Result<(), Problem> {
     check_setup(name, setup)?;
-    let Source::Packages(system) = Recipe::named(name)?.source else { return Ok(()) };
+    let Source::Packages(system) = Recipe::named(name)?.source else {
+        return Ok(());
+    };
     if system.is_telephone_system {
         telephone::write_accounts(name, root, &setup.accounts)?;
     }
@@ -137,21 +161,41 @@ pub(super) fn personalise(name: &str, root: &Root, setup: &GuestSetup) -> Result
 }
 
 fn build_busybox(root: &Root, context: &CallContext) -> Result<Launch, Problem> {
-    let path = program::run(program::command("sh").args(["-c", "command -v busybox"]), context)?;
+    let path = program::run(
+        program::command("sh").args(["-c", "command -v busybox"]),
+        context,
+    )?;
     programs::install(root, Path::new(path.trim()), "bin/busybox", context)?;
     let tools = program::run(program::command("busybox").arg("--list"), context)?;
     for tool in tools.lines().filter(|tool| *tool != "busybox") {
         let link = Path::new("bin").join(tool);
-        root.link(&link, Access::root(0o777), Path::new("busybox")).failed_to("link the tools of busybox")?;
+        root.link(&link, Access::root(0o777), Path::new("busybox"))
+            .failed_to("link the tools of busybox")?;
     }
-    for (folder, mode) in [("etc/services.d", 0o755), ("root", 0o700), ("tmp", 0o1777), ("var/log", 0o755)] {
-        let made = root.folder(Path::new(folder)).and_then(|_| root.resolve(Path::new(folder)));
-        made.and_then(|spot| Access::root(mode).apply(&spot.path)).failed_to(format_args!("make /{folder}"))?;
+    for (folder, mode) in [
+        ("etc/services.d", 0o755),
+        ("root", 0o700),
+        ("tmp", 0o1777),
+        ("var/log", 0o755),
+    ] {
+        let made = root
+            .folder(Path::new(folder))
+            .and_then(|_| root.resolve(Path::new(folder)));
+        made.and_then(|spot| Access::root(mode).apply(&spot.path))
+            .failed_to(format_args!("make /{folder}"))?;
     }
-    root.write_text("etc/passwd", Access::root(0o644), "root:x:0:0:root:/root:/bin/sh\n")?;
+    root.write_text(
+        "etc/passwd",
+        Access::root(0o644),
+        "root:x:0:0:root:/root:/bin/sh\n",
+    )?;
     root.write_text("etc/group", Access::root(0o644), "root:x:0:\n")?;
     root.write_text("etc/shadow", Access::root(0o600), "root:*:::::::\n")?;
-    root.write_text("etc/hosts", Access::root(0o644), "127.0.0.1 localhost\n::1 localhost\n")?;
+    root.write_text(
+        "etc/hosts",
+        Access::root(0o644),
+        "127.0.0.1 localhost\n::1 localhost\n",
+    )?;
     root.write_text("sbin/init", Access::root(0o755), include_str!("init.sh"))?;
     Ok(Launch::of_init(SIGTERM))
 }

@@ -17,8 +17,16 @@ const START_BYTES: u64 = 33 << 10;
 const XZ_MEMORY_LIMIT: &str = "--memlimit-decompress=512MiB";
 /// Formats that cannot be a container's image, as (offset, signature, advice for the user).
 const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 8] = [
-    (0, b"hsqs", "a squashfs; convert it: `sqfs2tar FILE >rootfs.tar`, from the package squashfs-tools-ng"),
-    (0, b"QFI\xfb", "the qcow2 disk of a virtual machine; create the server in a pool of the store qcow2"),
+    (
+        0,
+        b"hsqs",
+        "a squashfs; convert it: `sqfs2tar FILE >rootfs.tar`, from the package squashfs-tools-ng",
+    ),
+    (
+        0,
+        b"QFI\xfb",
+        "the qcow2 disk of a virtual machine; create the server in a pool of the store qcow2",
+    ),
     (
         0x8001,
         b"CD001",
@@ -34,9 +42,21 @@ const UNSUPPORTED_FORMATS: [(usize, &[u8], &str); 8] = [
         b"VMA\0",
         "a virtual machine of Proxmox; run `vma extract FILE FOLDER` there, and give its raw disk with --engine qemu",
     ),
-    (0, b"BZh", "compressed with bzip2; unpack it with `bunzip2`, or use gzip, xz or zstd"),
-    (0, b"\x89LZO", "compressed with LZO; unpack it with `lzop -d`, or use gzip, xz or zstd"),
-    (0, b"PK\x03\x04", "a zip file; give a tar archive, such as rootfs.tar.gz"),
+    (
+        0,
+        b"BZh",
+        "compressed with bzip2; unpack it with `bunzip2`, or use gzip, xz or zstd",
+    ),
+    (
+        0,
+        b"\x89LZO",
+        "compressed with LZO; unpack it with `lzop -d`, or use gzip, xz or zstd",
+    ),
+    (
+        0,
+        b"PK\x03\x04",
+        "a zip file; give a tar archive, such as rootfs.tar.gz",
+    ),
 ];
 /// The offset and the bytes of the signature of a tar archive.
 const TAR_SIGNATURE: (usize, &[u8]) = (257, b"ustar");
@@ -54,14 +74,17 @@ pub(super) fn with_decompressed<T>(
     let read = |plain: &mut dyn Read| {
         let start = read_start(plain)?;
         refuse_unsupported_formats(&start)?;
-        read(&mut BufReader::with_capacity(BUFFER_BYTES, start.as_slice().chain(plain)))
+        read(&mut BufReader::with_capacity(
+            BUFFER_BYTES,
+            start.as_slice().chain(plain),
+        ))
     };
     match start[..] {
         [0x1f, 0x8b, ..] => read(&mut Decoder(flate2::bufread::MultiGzDecoder::new(whole))),
         // `pzstd` begins a file with a frame that decoders skip.
-        [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => {
-            read(&mut Decoder(zstd::Decoder::with_buffer(whole).failed_to("start zstd")?))
-        }
+        [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..] => read(&mut Decoder(
+            zstd::Decoder::with_buffer(whole).failed_to("start zstd")?,
+        )),
         [0xfd, b'7', b'z', b'X', b'Z', 0, ..] => through_xz(whole, user, context, read),
         _ => read(&mut whole),
     }
@@ -77,10 +100,18 @@ fn read_start(source: &mut (impl Read + ?Sized)) -> Result<Vec<u8>, Problem> {
 }
 
 fn refuse_unsupported_formats(start: &[u8]) -> Result<(), Problem> {
-    let has =
-        |(offset, bytes): (usize, &[u8])| start.get(offset..).is_some_and(|rest| rest.starts_with(bytes));
-    match UNSUPPORTED_FORMATS.iter().find(|(offset, bytes, _)| has((*offset, bytes))) {
-        Some((_, _, advice)) if !has(TAR_SIGNATURE) => Err(invalid(format!("the image is {advice}"))),
+    let has = |(offset, bytes): (usize, &[u8])| {
+        start
+            .get(offset..)
+            .is_some_and(|rest| rest.starts_with(bytes))
+    };
+    match UNSUPPORTED_FORMATS
+        .iter()
+        .find(|(offset, bytes, _)| has((*offset, bytes)))
+    {
+        Some((_, _, advice)) if !has(TAR_SIGNATURE) => {
+            Err(invalid(format!("the image is {advice}")))
+        }
         Some(_) | None => Ok(()),
     }
 }
@@ -98,9 +129,12 @@ fn through_xz<T>(
     thread::scope(|scope| {
         // A read error is ignored here: it truncates the input, which `xz` then reports.
         let feeding = move || drop(io::copy(&mut source, &mut feed));
-        thread::Builder::new().spawn_scoped(scope, feeding).failed_to("start a thread")?;
+        thread::Builder::new()
+            .spawn_scoped(scope, feeding)
+            .failed_to("start a thread")?;
         let mut xz = user.command("xz");
-        xz.args(["--decompress", "--stdout", XZ_MEMORY_LIMIT]).stdin(input);
+        xz.args(["--decompress", "--stdout", XZ_MEMORY_LIMIT])
+            .stdin(input);
         let mut early_problem = None;
         let ended = program::read_from(&mut xz, context, |pipe| match read(pipe) {
             // If `xz` still has output, it did not cause the error, and must be killed.
@@ -114,7 +148,9 @@ fn through_xz<T>(
         context.check()?;
         ended.map_err(|problem| {
             let reason = problem.detail.rsplit(": ").next().unwrap_or_default();
-            invalid(format!("cannot read the image: the archive is damaged or cut short: {reason}"))
+            invalid(format!(
+                "cannot read the image: the archive is damaged or cut short: {reason}"
+            ))
         })?
     })
 }
@@ -131,7 +167,10 @@ impl<R: Read> Read for Decoder<R> {
             if is_from_source || error.kind() == io::ErrorKind::UnexpectedEof {
                 return error;
             }
-            io::Error::new(io::ErrorKind::InvalidData, format!("the archive is damaged: {error}"))
+            io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("the archive is damaged: {error}"),
+            )
         })
     }
 }

@@ -41,7 +41,10 @@ pub(crate) struct Import<R> {
 
 /// Writes the image that is in this volume.
 pub(crate) fn export(volume: &Path, out: impl Write, context: &CallContext) -> Result<(), Problem> {
-    let preamble = Preamble { bytes: measure(volume, context)?, launch: Launch::read(volume)? };
+    let preamble = Preamble {
+        bytes: measure(volume, context)?,
+        launch: Launch::read(volume)?,
+    };
     let rootfs = folder::open(&volume.join(ROOTFS)).failed_to("open the image")?;
     let begin = || {
         let mut out = BufWriter::with_capacity(MAX_BODY, out);
@@ -51,7 +54,10 @@ pub(crate) fn export(volume: &Path, out: impl Write, context: &CallContext) -> R
     };
     let mut archive = begin().failed_to("send the image")?;
     folder::pack(&rootfs, &mut archive, context)?;
-    archive.finish().and_then(|encoder| encoder.finish()?.flush()).failed_to("send the image")
+    archive
+        .finish()
+        .and_then(|encoder| encoder.finish()?.flush())
+        .failed_to("send the image")
 }
 
 impl<R: Read> Import<R> {
@@ -60,14 +66,24 @@ impl<R: Read> Import<R> {
         let mut read_line = |most_bytes| {
             let mut line = Vec::new();
             let read = input.by_ref().take(most_bytes).read_until(b'\n', &mut line);
-            read.map(|_| line).map_err(|error| image_problem("receive the image", error))
+            read.map(|_| line)
+                .map_err(|error| image_problem("receive the image", error))
         };
         if read_line(SIGNATURE.len() as u64)? != SIGNATURE {
-            return Err(invalid("the data is not an image that this version of Palisade has exported"));
+            return Err(invalid(
+                "the data is not an image that this version of Palisade has exported",
+            ));
         }
-        let preamble = serde_json::from_slice(&read_line(MAX_PREAMBLE_BYTES)?)
-            .map_err(|error| invalid(format!("the start of the exported image is damaged: {error}")))?;
-        Ok(Self { preamble, archive: input })
+        let preamble =
+            serde_json::from_slice(&read_line(MAX_PREAMBLE_BYTES)?).map_err(|error| {
+                invalid(format!(
+                    "the start of the exported image is damaged: {error}"
+                ))
+            })?;
+        Ok(Self {
+            preamble,
+            archive: input,
+        })
     }
 
     pub(crate) const fn announced_bytes(&self) -> u64 {
@@ -81,6 +97,13 @@ impl<R: Read> Import<R> {
         let archive = zstd::Decoder::with_buffer(self.archive).failed_to("start zstd")?;
         layer::apply(BufReader::with_capacity(MAX_BODY, archive), &root, context)?;
         // Only the catalogue's telephone systems may report SIP messages, never an image.
-        finish_volume(draft, &root, &Launch { reports_sip: false, ..self.preamble.launch })
+        finish_volume(
+            draft,
+            &root,
+            &Launch {
+                reports_sip: false,
+                ..self.preamble.launch
+            },
+        )
     }
 }

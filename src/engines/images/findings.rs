@@ -68,35 +68,68 @@ impl Findings {
         }
         let other = other.err();
         let sentence = |named| {
-            let refusals = self.causes.iter().map(|(cause, entries)| entries.refusal(cause, named));
-            Vec::from_iter(other.iter().map(|problem| problem.detail.clone()).chain(refusals)).join("; ")
+            let refusals = self
+                .causes
+                .iter()
+                .map(|(cause, entries)| entries.refusal(cause, named));
+            Vec::from_iter(
+                other
+                    .iter()
+                    .map(|problem| problem.detail.clone())
+                    .chain(refusals),
+            )
+            .join("; ")
         };
         let whole = sentence(MAX_NAMED_ENTRIES);
-        let detail = if whole.chars().count() <= Problem::MAX_DETAIL { whole } else { sentence(1) };
-        Err(other.as_ref().map_or_else(|| invalid(&detail), |problem| Problem::new(problem.code, &detail)))
+        let detail = if whole.chars().count() <= Problem::MAX_DETAIL {
+            whole
+        } else {
+            sentence(1)
+        };
+        Err(other.as_ref().map_or_else(
+            || invalid(&detail),
+            |problem| Problem::new(problem.code, &detail),
+        ))
     }
 
     /// One line for each change.
     pub(super) fn lines(&self) -> Vec<String> {
         let line = |((path, change), reaches_below): (&(PathBuf, String), &bool)| {
-            let path: String = path.to_string_lossy().chars().take(MAX_PATH_CHARACTERS).collect();
-            let below = if *reaches_below { " and files in it" } else { "" };
+            let path: String = path
+                .to_string_lossy()
+                .chars()
+                .take(MAX_PATH_CHARACTERS)
+                .collect();
+            let below = if *reaches_below {
+                " and files in it"
+            } else {
+                ""
+            };
             format!("{path}{below}: {change}").replace(char::is_control, " ")
         };
         let unlisted = self.unlisted_changes;
-        let rest = (unlisted != 0).then(|| format!("{unlisted} further files were changed in such ways"));
+        let rest =
+            (unlisted != 0).then(|| format!("{unlisted} further files were changed in such ways"));
         self.changes.iter().map(line).chain(rest).collect()
     }
 }
 
 impl Entries {
     fn refusal(&self, cause: &str, most_named: usize) -> String {
-        let named = Vec::from_iter(self.first.iter().take(most_named).map(|path| quoted(path.display())));
+        let named = Vec::from_iter(
+            self.first
+                .iter()
+                .take(most_named)
+                .map(|path| quoted(path.display())),
+        );
         let more = match self.count - named.len() {
             0 => String::new(),
             count => format!(" and {count} more"),
         };
-        format!("cannot unpack {}{more} of the image: {cause}", named.join(", "))
+        format!(
+            "cannot unpack {}{more} of the image: {cause}",
+            named.join(", ")
+        )
     }
 }
 
@@ -107,16 +140,29 @@ mod tests {
     #[test]
     fn a_folder_stands_for_the_entries_with_its_change_and_the_list_has_a_bound() {
         let mut findings = Findings::default();
-        for (path, change) in
-            [("./home/a", "one"), ("home/a/x/y", "one"), ("home/a/z", "two"), ("home/ab", "one")]
-        {
+        for (path, change) in [
+            ("./home/a", "one"),
+            ("home/a/x/y", "one"),
+            ("home/a/z", "two"),
+            ("home/ab", "one"),
+        ] {
             findings.note_change(Path::new(path), change.to_owned());
         }
-        assert_eq!(findings.lines(), ["/home/a and files in it: one", "/home/a/z: two", "/home/ab: one"]);
+        assert_eq!(
+            findings.lines(),
+            [
+                "/home/a and files in it: one",
+                "/home/a/z: two",
+                "/home/ab: one"
+            ]
+        );
         for number in 0..MAX_CHANGES {
             findings.note_change(Path::new("x"), number.to_string());
         }
-        assert_eq!(findings.lines().last().unwrap(), "3 further files were changed in such ways");
+        assert_eq!(
+            findings.lines().last().unwrap(),
+            "3 further files were changed in such ways"
+        );
     }
 
     #[test]
@@ -128,7 +174,10 @@ mod tests {
         }
         findings.note_refusal(Path::new("e"), "two".to_owned());
         assert_eq!(
-            findings.join::<()>(Err(invalid("no init"))).unwrap_err().detail,
+            findings
+                .join::<()>(Err(invalid("no init")))
+                .unwrap_err()
+                .detail,
             "no init; cannot unpack 'a', 'b', 'c' and 1 more of the image: one; cannot unpack 'e' of the image: two"
         );
     }

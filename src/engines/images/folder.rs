@@ -54,9 +54,16 @@ pub(super) fn pack(
     archive: &mut Writer<impl Write>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let owner = rustix::fs::fstat(top).map_err(|error| image_problem("read the image", error.into()))?.st_uid;
+    let owner = rustix::fs::fstat(top)
+        .map_err(|error| image_problem("read the image", error.into()))?
+        .st_uid;
     let first_id = if owner < IDS { 0 } else { owner };
-    walk(top, Path::new(""), context, &mut packer(archive, Path::new(""), first_id))
+    walk(
+        top,
+        Path::new(""),
+        context,
+        &mut packer(archive, Path::new(""), first_id),
+    )
 }
 
 /// Writes a container's root folder and everything below it into an archive, under this name.
@@ -70,8 +77,17 @@ pub(super) fn pack_root(
     let place = &records::path_of(top).join(".");
     let metadata = &fs::metadata(place).map_err(|error| unreadable(path, error))?;
     // The guest may have given its root folder to any of its users.
-    let mut visit = packer(archive, name, if metadata.uid() < IDS { 0 } else { FIRST_ID });
-    visit(&Found { path, place, metadata }).map_err(|error| unreadable(path, error))?;
+    let mut visit = packer(
+        archive,
+        name,
+        if metadata.uid() < IDS { 0 } else { FIRST_ID },
+    );
+    visit(&Found {
+        path,
+        place,
+        metadata,
+    })
+    .map_err(|error| unreadable(path, error))?;
     walk(top, path, context, &mut visit)
 }
 
@@ -83,7 +99,11 @@ fn packer(
 ) -> impl FnMut(&Found<'_>) -> io::Result<()> {
     let mut first_names = BTreeMap::<_, PathBuf>::new();
     let mut linked_bytes = 0;
-    move |&Found { path, place, metadata }| {
+    move |&Found {
+              path,
+              place,
+              metadata,
+          }| {
         let path = prefix.join(path);
         let file_type = metadata.file_type();
         let inode = (metadata.dev(), metadata.ino());
@@ -100,7 +120,10 @@ fn packer(
             Kind::Whiteout
         } else if file_type.is_file() {
             let file = contents.insert(records::open_regular_file(place)?);
-            Kind::File { size: metadata.len(), extents: extents(file, metadata)? }
+            Kind::File {
+                size: metadata.len(),
+                extents: extents(file, metadata)?,
+            }
         } else {
             return Ok(());
         };
@@ -131,22 +154,31 @@ fn packer(
 
 /// A file's modification time since 1970; zero for an earlier time.
 pub(super) fn modified(metadata: &Metadata) -> Duration {
-    metadata.modified().ok().and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default()
+    metadata
+        .modified()
+        .ok()
+        .and_then(|time| time.duration_since(UNIX_EPOCH).ok())
+        .unwrap_or_default()
 }
 
 /// The total size of the regular files below `top`. A hard-linked file counts once.
 pub(super) fn measure(top: &OwnedFd, context: &CallContext) -> Result<u64, Problem> {
     let mut bytes = 0_u64;
     let mut counted = BTreeSet::new();
-    walk(top, Path::new(""), context, &mut |&Found { metadata, .. }| {
-        if metadata.is_file() && !counted.contains(&metadata.ino()) {
-            bytes = bytes.saturating_add(metadata.len());
-            if metadata.nlink() > 1 && counted.len() < MAX_HARD_LINKED_FILES {
-                counted.insert(metadata.ino());
+    walk(
+        top,
+        Path::new(""),
+        context,
+        &mut |&Found { metadata, .. }| {
+            if metadata.is_file() && !counted.contains(&metadata.ino()) {
+                bytes = bytes.saturating_add(metadata.len());
+                if metadata.nlink() > 1 && counted.len() < MAX_HARD_LINKED_FILES {
+                    counted.insert(metadata.ino());
+                }
             }
-        }
-        Ok(())
-    })?;
+            Ok(())
+        },
+    )?;
     Ok(bytes)
 }
 
@@ -156,7 +188,9 @@ pub(super) fn visit_all(
     context: &CallContext,
     mut visit: impl FnMut(&Path, &Metadata) -> io::Result<()>,
 ) -> Result<(), Problem> {
-    walk(top, Path::new(""), context, &mut |found| visit(found.path, found.metadata))
+    walk(top, Path::new(""), context, &mut |found| {
+        visit(found.path, found.metadata)
+    })
 }
 
 /// Hashes the name and the metadata of everything below `top`.
@@ -165,18 +199,35 @@ pub(super) fn hash_tree(
     hasher: &mut blake3::Hasher,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    walk(top, Path::new(""), context, &mut |&Found { path, metadata, .. }| {
-        hash_state(metadata, hasher.update(path.as_os_str().as_bytes()).update(b"\0"));
-        Ok(())
-    })
+    walk(
+        top,
+        Path::new(""),
+        context,
+        &mut |&Found { path, metadata, .. }| {
+            hash_state(
+                metadata,
+                hasher.update(path.as_os_str().as_bytes()).update(b"\0"),
+            );
+            Ok(())
+        },
+    )
 }
 
 /// Hashes a file's identity and its inode's change time. The kernel sets that time at every change
 /// of contents, owner, mode or attributes, and no user can set it back.
 pub(super) fn hash_state(metadata: &Metadata, hasher: &mut blake3::Hasher) {
-    let changed = [metadata.ctime(), metadata.ctime_nsec(), metadata.mtime(), metadata.mtime_nsec()];
+    let changed = [
+        metadata.ctime(),
+        metadata.ctime_nsec(),
+        metadata.mtime(),
+        metadata.mtime_nsec(),
+    ];
     hasher.update(changed.map(i64::to_le_bytes).as_flattened());
-    hasher.update([metadata.dev(), metadata.ino(), metadata.len()].map(u64::to_le_bytes).as_flattened());
+    hasher.update(
+        [metadata.dev(), metadata.ino(), metadata.len()]
+            .map(u64::to_le_bytes)
+            .as_flattened(),
+    );
 }
 
 /// Opens a folder. Fails if the path is a symbolic link.
@@ -186,7 +237,12 @@ pub(super) fn open(path: &Path) -> io::Result<OwnedFd> {
 }
 
 /// Visits everything below `folder`, each folder before its contents. `path` is the folder's name.
-fn walk(folder: &OwnedFd, path: &Path, context: &CallContext, visit: Visit<'_>) -> Result<(), Problem> {
+fn walk(
+    folder: &OwnedFd,
+    path: &Path,
+    context: &CallContext,
+    visit: Visit<'_>,
+) -> Result<(), Problem> {
     if path.components().count() > MAX_DEPTH {
         return Err(unreadable(path, bad_data("its path is too deep")));
     }
@@ -198,10 +254,16 @@ fn walk(folder: &OwnedFd, path: &Path, context: &CallContext, visit: Visit<'_>) 
         let place = folder_path.join(&name);
         let mut visit_and_open = || {
             let metadata = fs::symlink_metadata(&place)?;
-            visit(&Found { path: &path, place: &place, metadata: &metadata })?;
+            visit(&Found {
+                path: &path,
+                place: &place,
+                metadata: &metadata,
+            })?;
             let is_kernel_folder = KERNEL_FOLDERS.iter().any(|name| path == Path::new(name))
                 && metadata.dev() != fs::metadata(&folder_path)?.dev();
-            (metadata.is_dir() && !is_kernel_folder).then(|| open(&place)).transpose()
+            (metadata.is_dir() && !is_kernel_folder)
+                .then(|| open(&place))
+                .transpose()
         };
         if let Some(inner) = visit_and_open().map_err(|error| unreadable(&path, error))? {
             walk(&inner, &path, context, visit)?;
@@ -216,7 +278,10 @@ pub(super) fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent
     let mut extents = Vec::new();
     let mut end = 0;
     let has_holes = metadata.blocks() * 512 < size;
-    if has_holes && size > HOLE_BYTES as u64 && rustix::fs::fstatfs(file)?.f_type as u32 == FUSE_MAGIC {
+    if has_holes
+        && size > HOLE_BYTES as u64
+        && rustix::fs::fstatfs(file)?.f_type as u32 == FUSE_MAGIC
+    {
         return extents_by_reading(file, size);
     }
     while has_holes && end < size && extents.len() + 1 < MAX_EXTENTS {
@@ -226,10 +291,16 @@ pub(super) fn extents(file: &File, metadata: &Metadata) -> io::Result<Vec<Extent
             Err(error) => return Err(error.into()),
         };
         end = seek(file, SeekFrom::Hole(offset))?.clamp(offset, size);
-        extents.push(Extent { offset, length: end - offset });
+        extents.push(Extent {
+            offset,
+            length: end - offset,
+        });
     }
     if end < size {
-    extents.push(Extent { offset: end, length: size - end });
+        extents.push(Extent {
+            offset: end,
+            length: size - end,
+        });
     }
     Ok(extents)
 }

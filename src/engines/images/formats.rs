@@ -15,8 +15,8 @@ use rustix::fs::OFlags;
 use super::compression::with_decompressed;
 use super::layer::{Role, Unpacker, is_folder};
 use super::layout::Layout;
-use super::space_guard::SpaceGuard;
 use super::source::{ImageLocation, Source};
+use super::space_guard::SpaceGuard;
 use super::tar::Writer;
 use super::{catalogue, folder, image_problem, registry};
 use crate::context::CallContext;
@@ -55,12 +55,20 @@ struct ReportingFile<'a> {
 }
 
 /// Makes the draft's root folder from the source. After an error the draft is unusable.
-pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -> Result<Launch, Problem> {
+pub(super) fn unpack(
+    source: &Source<'_>,
+    draft: &Path,
+    context: &CallContext,
+) -> Result<Launch, Problem> {
     let scratch = draft.join(SCRATCH_FOLDER);
     let launch = match &source.location {
         ImageLocation::File(file) => unpack_archive(source, file, draft, context)?,
         ImageLocation::Folder(top, path) => {
-            match source.reader.run(|| recognise(&records::path_of(top))).failed_to("examine the image")?? {
+            match source
+                .reader
+                .run(|| recognise(&records::path_of(top)))
+                .failed_to("examine the image")??
+            {
                 ImageFormat::RootFileSystem(inner) => {
                     refuse_tag(source)?;
                     let root = Root::create(&draft.join(ROOTFS))?;
@@ -74,15 +82,33 @@ pub(super) fn unpack(source: &Source<'_>, draft: &Path, context: &CallContext) -
                     ));
                 }
                 ImageFormat::Layout(inner) => {
-                    let open = |name: &Path| source.reader.open_image(&path.join(&inner).join(name));
-                    Layout { open: &open, source, context }.unpack(&Root::create(&draft.join(ROOTFS))?)?
+                    let open =
+                        |name: &Path| source.reader.open_image(&path.join(&inner).join(name));
+                    Layout {
+                        open: &open,
+                        source,
+                        context,
+                    }
+                    .unpack(&Root::create(&draft.join(ROOTFS))?)?
                 }
             }
         }
         ImageLocation::Registry(reference) => {
             let downloads = Root::create(&scratch)?;
-            registry::download(reference, &scratch, source.reader, &mut SpaceGuard::around(&downloads)?, context)?;
-            unpack_layout_in(&downloads, Path::new(registry::LAYOUT), source, draft, context)?
+            registry::download(
+                reference,
+                &scratch,
+                source.reader,
+                &mut SpaceGuard::around(&downloads)?,
+                context,
+            )?;
+            unpack_layout_in(
+                &downloads,
+                Path::new(registry::LAYOUT),
+                source,
+                draft,
+                context,
+            )?
         }
     };
     records::remove(&scratch).failed_to("remove the image's scratch files")?;
@@ -97,11 +123,14 @@ pub(super) fn hash_folder(
 ) -> Result<(), Problem> {
     let path = records::path_of(top);
     match recognise(&path)? {
-        ImageFormat::RootFileSystem(_) | ImageFormat::Export(_) => folder::hash_tree(top, hasher, context),
+        ImageFormat::RootFileSystem(_) | ImageFormat::Export(_) => {
+            folder::hash_tree(top, hasher, context)
+        }
         ImageFormat::Layout(inner) => {
             // Hashing the index files is enough, since they contain the digests of all other files.
-            let lists =
-                IMAGE_INDEX_FILES.iter().filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
+            let lists = IMAGE_INDEX_FILES
+                .iter()
+                .filter_map(|name| fs::metadata(path.join(&inner).join(name)).ok());
             for list in lists {
                 folder::hash_state(&list, hasher);
             }
@@ -120,16 +149,27 @@ fn unpack_archive(
     let files = Root::create(&scratch)?;
     let mut space_guard = SpaceGuard::around(&files)?;
     let total_bytes = file.metadata().failed_to("examine the image")?.len();
-    let archive = ReportingFile { file, done_bytes: 0, total_bytes, context };
+    let archive = ReportingFile {
+        file,
+        done_bytes: 0,
+        total_bytes,
+        context,
+    };
     let unpacker = with_decompressed(archive, source.reader, context, |plain| {
         Unpacker::run(plain, Role::Whole, &files, &mut space_guard, context)
     })?;
     let (inner, launch) = match unpacker.with_refusals(recognise(&scratch))? {
-        ImageFormat::Layout(inner) => return unpack_layout_in(&files, &inner, source, draft, context),
-        ImageFormat::RootFileSystem(inner) => (inner, None),
-        ImageFormat::Export(inner) => {
-            (inner.join(ROOTFS), Some(Launch { is_from_export: true, ..Launch::read(&scratch.join(inner))? }))
+        ImageFormat::Layout(inner) => {
+            return unpack_layout_in(&files, &inner, source, draft, context);
         }
+        ImageFormat::RootFileSystem(inner) => (inner, None),
+        ImageFormat::Export(inner) => (
+            inner.join(ROOTFS),
+            Some(Launch {
+                is_from_export: true,
+                ..Launch::read(&scratch.join(inner))?
+            }),
+        ),
     };
     refuse_tag(source)?;
     let unpacked = scratch.join(inner);
@@ -139,16 +179,26 @@ fn unpack_archive(
     let moved = fs::rename(&unpacked, &rootfs).and_then(|()| Access::root(0o755).apply(&rootfs));
     moved.failed_to("move the image's files into the volume")?;
     guest::list_adapted_files(draft, adapted)?;
-    launch.map_or_else(|| prepare_system(&root), |launch| launch_as_image(launch, &root))
+    launch.map_or_else(
+        || prepare_system(&root),
+        |launch| launch_as_image(launch, &root),
+    )
 }
 
 /// The launch settings for an image that is made from a server. If that server had the socket for
 /// SIP reports from its template, the image asks for the socket as any other image would.
 pub(super) fn launch_as_image(launch: Launch, root: &Root) -> Result<Launch, Problem> {
     if launch.reports_sip {
-        root.write_text(REPORTS_MARKER.trim_start_matches('/'), Access::root(0o644), "")?;
+        root.write_text(
+            REPORTS_MARKER.trim_start_matches('/'),
+            Access::root(0o644),
+            "",
+        )?;
     }
-    Ok(Launch { reports_sip: false, ..launch })
+    Ok(Launch {
+        reports_sip: false,
+        ..launch
+    })
 }
 
 /// The subfolder of an unpacked archive that is the root of a machine.
@@ -159,9 +209,9 @@ pub(super) fn root_of_machine(top: &Path) -> Result<PathBuf, Problem> {
             "the archive is an export in another form; pack it as in \
              `tar --zstd -cf pbx.tar.zst manifest.json launch.json written.json rootfs`",
         )),
-        Ok(ImageFormat::Layout(_)) => {
-            Err(invalid("the archive is an OCI or Docker image; give it to `palisade image add`"))
-        }
+        Ok(ImageFormat::Layout(_)) => Err(invalid(
+            "the archive is an OCI or Docker image; give it to `palisade image add`",
+        )),
         Err(problem) if problem.detail == NO_KNOWN_FORM => Err(invalid(
             "the archive is no export, and has no /sbin/init; pack a machine's whole root, as in \
              `tar -C / --one-file-system --numeric-owner --xattrs --acls -c .`",
@@ -180,11 +230,21 @@ fn unpack_layout_in(
 ) -> Result<Launch, Problem> {
     let open = |name: &Path| {
         let found = files.find(&inner.join(name), OFlags::empty());
-        found.and_then(|found| records::reopen_regular_file(&found)).map_err(|error| {
-            image_problem(format_args!("read {} of the image", quoted(name.display())), error)
-        })
+        found
+            .and_then(|found| records::reopen_regular_file(&found))
+            .map_err(|error| {
+                image_problem(
+                    format_args!("read {} of the image", quoted(name.display())),
+                    error,
+                )
+            })
     };
-    Layout { open: &open, source, context }.unpack(&Root::create(&draft.join(ROOTFS))?)
+    Layout {
+        open: &open,
+        source,
+        context,
+    }
+    .unpack(&Root::create(&draft.join(ROOTFS))?)
 }
 
 /// Copies the subfolder `inner` of `top`. One thread packs it with the rights of the source's
@@ -198,9 +258,18 @@ fn copy_folder(
 ) -> Result<Vec<String>, Problem> {
     let pack = |archive: &mut PipedArchive| {
         let system = folder::open(&records::path_of(top).join(inner).join("."));
-        folder::pack(&system.map_err(|error| image_problem("read the image", error))?, archive, context)
+        folder::pack(
+            &system.map_err(|error| image_problem("read the image", error))?,
+            archive,
+            context,
+        )
     };
-    copy_files(root, context, |archive| source.reader.run(|| pack(archive)).failed_to("read the image")?)
+    copy_files(root, context, |archive| {
+        source
+            .reader
+            .run(|| pack(archive))
+            .failed_to("read the image")?
+    })
 }
 
 type PipedArchive = Writer<BufWriter<PipeWriter>>;
@@ -221,14 +290,18 @@ pub(super) fn copy_files(
             .map_err(|error| image_problem("read the image", error))
     };
     thread::scope(|scope| {
-        let packer = thread::Builder::new().spawn_scoped(scope, pack).failed_to("start a thread")?;
+        let packer = thread::Builder::new()
+            .spawn_scoped(scope, pack)
+            .failed_to("start a thread")?;
         let mut input = BufReader::with_capacity(BUFFER_BYTES, input);
         let unpacked = super::layer::apply(&mut input, root, context);
         // If the packing thread is still writing, unpacking has failed first, so report that error.
         if unpacked.is_err() && !matches!(input.read(&mut [0]), Ok(0)) {
             return unpacked;
         }
-        let packed = packer.join().map_err(|_| failed("the thread that reads the image has failed"))?;
+        let packed = packer
+            .join()
+            .map_err(|_| failed("the thread that reads the image has failed"))?;
         packed.and(unpacked)
     })
 }
@@ -236,12 +309,19 @@ pub(super) fn copy_files(
 /// Recognises the kind of image in `top`, or in its only subfolder if the archive was made one
 /// level higher.
 fn recognise(top: &Path) -> Result<ImageFormat, Problem> {
-    let names: Vec<_> = fs::read_dir(top).failed_to("examine the image")?.flatten().take(2).collect();
+    let names: Vec<_> = fs::read_dir(top)
+        .failed_to("examine the image")?
+        .flatten()
+        .take(2)
+        .collect();
     let only_name = match names.as_slice() {
-    [entry] => Some(PathBuf::from(entry.file_name())),
-    _ => None,
+        [entry] => Some(PathBuf::from(entry.file_name())),
+        _ => None,
     };
-    for inner in [PathBuf::new()].into_iter().chain(only_name.filter(|name| is_folder(&top.join(name)))) {
+    for inner in [PathBuf::new()]
+        .into_iter()
+        .chain(only_name.filter(|name| is_folder(&top.join(name))))
+    {
         let folder = top.join(&inner);
         let has = |name: &str| fs::symlink_metadata(folder.join(name)).is_ok();
         if has_init(&folder) {
@@ -257,10 +337,14 @@ fn recognise(top: &Path) -> Result<ImageFormat, Problem> {
                 "the image is a folder of `skopeo copy … dir:`; convert it: `skopeo copy dir:FOLDER oci:NEW`",
             ));
         } else if has("index.yaml") {
-            return root_of_incus_export(&folder).map(|root| ImageFormat::RootFileSystem(inner.join(root)));
+            return root_of_incus_export(&folder)
+                .map(|root| ImageFormat::RootFileSystem(inner.join(root)));
         } else if IMAGE_INDEX_FILES.into_iter().any(has) {
             return Ok(ImageFormat::Layout(inner));
-        } else if has("metadata.yaml") && is_folder(&folder.join(ROOTFS)) && has_init(&folder.join(ROOTFS)) {
+        } else if has("metadata.yaml")
+            && is_folder(&folder.join(ROOTFS))
+            && has_init(&folder.join(ROOTFS))
+        {
             return Ok(ImageFormat::RootFileSystem(inner.join(ROOTFS)));
         } else if has("metadata.yaml") && has("rootfs.img") {
             return Err(invalid(
@@ -279,7 +363,11 @@ fn recognise(top: &Path) -> Result<ImageFormat, Problem> {
 /// The root file system in the folder `backup` of `incus export` or `lxc export`.
 fn root_of_incus_export(backup: &Path) -> Result<PathBuf, Problem> {
     let root = Path::new("container").join(ROOTFS);
-    if root.ancestors().all(|folder| is_folder(&backup.join(folder))) && has_init(&backup.join(&root)) {
+    if root
+        .ancestors()
+        .all(|folder| is_folder(&backup.join(folder)))
+        && has_init(&backup.join(&root))
+    {
         return Ok(root);
     }
     Err(invalid(if backup.join("virtual-machine.img").exists() {
@@ -292,8 +380,9 @@ fn root_of_incus_export(backup: &Path) -> Result<PathBuf, Problem> {
 
 /// Refuses a system whose systemd would hang at its start, since this host has only cgroup v2.
 pub(super) fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
-    let found =
-        root.find(Path::new(INIT), OFlags::empty()).and_then(|found| records::reopen_regular_file(&found));
+    let found = root
+        .find(Path::new(INIT), OFlags::empty())
+        .and_then(|found| records::reopen_regular_file(&found));
     let version = systemd::version_of(&found.and_then(records::contents).unwrap_or_default());
     let has_cgroup_v1 =
         || fs::read_to_string("/proc/self/cgroup").is_ok_and(|text| text.contains("name=systemd"));
@@ -307,7 +396,8 @@ pub(super) fn refuse_old_systemd(root: &Root) -> Result<(), Problem> {
 
 /// Whether a folder has a `/sbin/init`, with links resolved as in a container.
 fn has_init(folder: &Path) -> bool {
-    Root::open(&folder.join(".")).is_ok_and(|root| root.find(Path::new(INIT), OFlags::empty()).is_ok())
+    Root::open(&folder.join("."))
+        .is_ok_and(|root| root.find(Path::new(INIT), OFlags::empty()).is_ok())
 }
 
 fn refuse_tag(source: &Source<'_>) -> Result<(), Problem> {
@@ -324,7 +414,10 @@ pub(super) fn prepare_system(root: &Root) -> Result<Launch, Problem> {
     refuse_old_systemd(root)?;
     catalogue::mask_units(root)?;
     catalogue::keep_addresses(root)?;
-    Ok(Launch { command: vec![format!("/{INIT}")], ..Launch::default() })
+    Ok(Launch {
+        command: vec![format!("/{INIT}")],
+        ..Launch::default()
+    })
 }
 
 impl Read for ReportingFile<'_> {

@@ -104,12 +104,28 @@ enum Acl {
 }
 
 /// Unpacks an uncompressed archive of a root file system. Returns a line for each changed entry.
-pub(super) fn apply(source: impl Read, root: &Root, context: &CallContext) -> Result<Vec<String>, Problem> {
-    Unpacker::run(source, Role::Whole, root, &mut SpaceGuard::around(root)?, context)?.finish(root)
+pub(super) fn apply(
+    source: impl Read,
+    root: &Root,
+    context: &CallContext,
+) -> Result<Vec<String>, Problem> {
+    Unpacker::run(
+        source,
+        Role::Whole,
+        root,
+        &mut SpaceGuard::around(root)?,
+        context,
+    )?
+    .finish(root)
 }
 
 impl<'a> Unpacker<'a> {
-    pub(super) fn new(role: Role, root: &'a Root, space_guard: &'a mut SpaceGuard, context: &'a CallContext) -> Self {
+    pub(super) fn new(
+        role: Role,
+        root: &'a Root,
+        space_guard: &'a mut SpaceGuard,
+        context: &'a CallContext,
+    ) -> Self {
         Self {
             root,
             role,
@@ -135,8 +151,14 @@ impl<'a> Unpacker<'a> {
         context: &'a CallContext,
     ) -> Result<Self, Problem> {
         let mut unpacker = Self::new(role, root, space_guard, context);
-        let mut archive =
-            Reader::new(source, if role == Role::Layer { EndProof::Verified } else { EndProof::Marked });
+        let mut archive = Reader::new(
+            source,
+            if role == Role::Layer {
+                EndProof::Verified
+            } else {
+                EndProof::Marked
+            },
+        );
         let outcome = unpacker.add_all(&mut archive);
         if outcome.is_err() {
             unpacker.with_refusals(outcome)?;
@@ -145,11 +167,13 @@ impl<'a> Unpacker<'a> {
     }
 
     fn add_all(&mut self, archive: &mut Reader<impl Read>) -> Result<(), Problem> {
-        while let Some(entry) =
-            archive.next_entry().map_err(|error| image_problem("read the image", error))?
+        while let Some(entry) = archive
+            .next_entry()
+            .map_err(|error| image_problem("read the image", error))?
         {
             self.context.check()?;
-            self.add(&entry, archive).map_err(|error| entry_problem(&entry.path, error))?;
+            self.add(&entry, archive)
+                .map_err(|error| entry_problem(&entry.path, error))?;
         }
         Ok(())
     }
@@ -173,19 +197,27 @@ impl<'a> Unpacker<'a> {
                 Acl::Text(text) => AdaptedAcl::of_text(&text, &names),
                 Acl::Attribute(value) => AdaptedAcl::of_value(value, &names),
             };
-            self.set_acl(&path, &name, &acl).map_err(|error| entry_problem(&path, error))?;
+            self.set_acl(&path, &name, &acl)
+                .map_err(|error| entry_problem(&path, error))?;
         }
         for (path, time) in &self.times {
             self.context.check()?;
             // A later entry may have replaced this entry's parent folder.
             let outcome = self.set_time(path, *time);
             outcome.or_else(|error| {
-                if is_fault_of_entry(&error) { Ok(()) } else { Err(entry_problem(path, error)) }
+                if is_fault_of_entry(&error) {
+                    Ok(())
+                } else {
+                    Err(entry_problem(path, error))
+                }
             })?;
         }
         if self.lost_attributes != 0 {
             let count = self.lost_attributes;
-            tracing::warn!(count, "left out extended attributes or ACLs that the pool cannot store");
+            tracing::warn!(
+                count,
+                "left out extended attributes or ACLs that the pool cannot store"
+            );
         }
         self.with_refusals(Ok(self.findings.lines()))
     }
@@ -215,12 +247,17 @@ impl<'a> Unpacker<'a> {
     fn create(&mut self, entry: &Entry) -> io::Result<Option<Created>> {
         let path = safe_relative_path(&entry.path)?;
         if self.role.is_whole_server()
-            && matches!(entry.kind, Kind::Folder | Kind::Symlink(_) | Kind::Fifo | Kind::Whiteout)
+            && matches!(
+                entry.kind,
+                Kind::Folder | Kind::Symlink(_) | Kind::Fifo | Kind::Whiteout
+            )
         {
             self.charge_memory(path.as_os_str().len())?;
             self.times.push((path.clone(), entry.modified));
         }
-        let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else { return Ok(None) };
+        let (Some(folder), Some(name)) = (path.parent(), path.file_name()) else {
+            return Ok(None);
+        };
         self.space_guard.take_entry()?;
         if self.role == Role::Layer {
             match name.as_bytes().strip_prefix(WHITEOUT) {
@@ -230,9 +267,13 @@ impl<'a> Unpacker<'a> {
                         .and_then(|()| self.hide_all_in(folder))
                         .map(|()| None);
                 }
-                Some(b"" | b"." | b"..") => return Err(bad_data("it is a whiteout without a name")),
+                Some(b"" | b"." | b"..") => {
+                    return Err(bad_data("it is a whiteout without a name"));
+                }
                 Some(hidden) => {
-                    return self.apply_whiteout(&folder.join(OsStr::from_bytes(hidden))).map(|()| None);
+                    return self
+                        .apply_whiteout(&folder.join(OsStr::from_bytes(hidden)))
+                        .map(|()| None);
                 }
                 None => self.record_own_path(&path)?,
             }
@@ -246,8 +287,11 @@ impl<'a> Unpacker<'a> {
             Kind::Symlink(target) => return self.root.link(&path, access, target).map(|()| None),
             Kind::HardLink(target) => return self.make_hard_link(&path, target).map(|()| None),
             Kind::Fifo | Kind::Whiteout => {
-                let kind =
-                    if matches!(entry.kind, Kind::Fifo) { FileType::Fifo } else { FileType::CharacterDevice };
+                let kind = if matches!(entry.kind, Kind::Fifo) {
+                    FileType::Fifo
+                } else {
+                    FileType::CharacterDevice
+                };
                 let spot = self.root.resolve_and_remove(&path)?;
                 mknodat(CWD, &spot.path, kind, Mode::empty(), 0)?;
                 access.apply(&spot.path)?;
@@ -255,7 +299,11 @@ impl<'a> Unpacker<'a> {
             Kind::Folder => self.make_folder(&path, access)?,
             Kind::File { .. } => file = Some(self.root.write(&path, access, io::empty())?),
         }
-        Ok(Some(Created { path, file, mode: access.mode }))
+        Ok(Some(Created {
+            path,
+            file,
+            mode: access.mode,
+        }))
     }
 
     fn make_hard_link(&self, path: &Path, target: &Path) -> io::Result<()> {
@@ -277,9 +325,21 @@ impl<'a> Unpacker<'a> {
             return entry.access;
         }
         let inside = |id| if id < IDS { id } else { NOBODY };
-        let lost_bits = if matches!(entry.kind, Kind::Folder) { SET_USER_ID_BIT } else { SET_ID_BITS };
-        let access = Access { uid: inside(uid), gid: inside(gid), mode: mode & !lost_bits };
-        let without = if access.mode == mode { "" } else { ", without set-id bits" };
+        let lost_bits = if matches!(entry.kind, Kind::Folder) {
+            SET_USER_ID_BIT
+        } else {
+            SET_ID_BITS
+        };
+        let access = Access {
+            uid: inside(uid),
+            gid: inside(gid),
+            mode: mode & !lost_bits,
+        };
+        let without = if access.mode == mode {
+            ""
+        } else {
+            ", without set-id bits"
+        };
         self.record_unsupported(
             path,
             format!("its owner {uid}:{gid} is not below {IDS}"),
@@ -310,7 +370,8 @@ impl<'a> Unpacker<'a> {
     /// refusing the archive.
     fn record_unsupported(&mut self, path: &Path, cause: String, remedy: &str) {
         if self.role.adapts() {
-            self.findings.note_change(path, format!("{cause}; {remedy}"));
+            self.findings
+                .note_change(path, format!("{cause}; {remedy}"));
         } else {
             self.findings.note_refusal(path, cause);
         }
@@ -324,8 +385,13 @@ impl<'a> Unpacker<'a> {
         extents: &[Extent],
         data: &mut impl Read,
     ) -> io::Result<()> {
-        extents.iter().try_for_each(|extent| self.write_extent(file, *extent, data))?;
-        if extents.last().is_none_or(|last| last.length == 0 || last.offset + last.length < size) {
+        extents
+            .iter()
+            .try_for_each(|extent| self.write_extent(file, *extent, data))?;
+        if extents
+            .last()
+            .is_none_or(|last| last.length == 0 || last.offset + last.length < size)
+        {
             file.set_len(size)?;
         }
         Ok(())
@@ -341,15 +407,30 @@ impl<'a> Unpacker<'a> {
 
     fn set_time(&self, path: &Path, time: Duration) -> io::Result<()> {
         let time = Timespec::try_from(time).unwrap_or_default();
-        let times = Timestamps { last_access: time, last_modification: time };
+        let times = Timestamps {
+            last_access: time,
+            last_modification: time,
+        };
         let found = self.root.find(path, OFlags::NOFOLLOW)?;
-        Ok(utimensat(CWD, records::path_of(&found), &times, AtFlags::empty())?)
+        Ok(utimensat(
+            CWD,
+            records::path_of(&found),
+            &times,
+            AtFlags::empty(),
+        )?)
     }
 
-    fn write_extent(&mut self, file: &File, extent: Extent, data: &mut impl Read) -> io::Result<()> {
+    fn write_extent(
+        &mut self,
+        file: &File,
+        extent: Extent,
+        data: &mut impl Read,
+    ) -> io::Result<()> {
         for done in (0..extent.length).step_by(CHUNK_BYTES) {
             self.context.check().map_err(io::Error::other)?;
-            let (chunk, _) = self.chunk.split_at_mut((extent.length - done).min(CHUNK_BYTES as u64) as usize);
+            let (chunk, _) = self
+                .chunk
+                .split_at_mut((extent.length - done).min(CHUNK_BYTES as u64) as usize);
             data.read_exact(chunk)?;
             self.space_guard.take_data(chunk.len())?;
             file.write_all_at(chunk, extent.offset + done)?;
@@ -362,28 +443,34 @@ impl<'a> Unpacker<'a> {
             self.space_guard.take(value.len() as u64)?;
             if attributes::is_acl(name) {
                 self.charge_memory(path.as_os_str().len() + name.len() + value.len())?;
-                self.acls.push((path.to_owned(), name.clone(), Acl::Attribute(value.clone())));
+                self.acls
+                    .push((path.to_owned(), name.clone(), Acl::Attribute(value.clone())));
             } else {
                 self.set_attribute(path, name, value)?;
             }
         }
         for (name, text) in &entry.text_acls {
             self.charge_memory(path.as_os_str().len() + name.len() + text.len())?;
-            self.acls.push((path.to_owned(), (*name).to_owned(), Acl::Text(text.clone())));
+            self.acls
+                .push((path.to_owned(), (*name).to_owned(), Acl::Text(text.clone())));
         }
         Ok(())
     }
 
     /// Sets an extended attribute, and returns whether it was stored.
     fn set_attribute(&mut self, path: &Path, name: &str, value: &[u8]) -> io::Result<bool> {
-        let outcome =
-            self.root.resolve(path).and_then(|spot| attributes::set(&spot.path, name, value, self.role));
+        let outcome = self
+            .root
+            .resolve(path)
+            .and_then(|spot| attributes::set(&spot.path, name, value, self.role));
         match outcome {
             Ok(true) => return Ok(true),
             Ok(false) => {
                 self.lost_attributes += 1;
-                self.findings
-                    .note_change(path, format!("the pool cannot store its attribute {}", quoted(name)));
+                self.findings.note_change(
+                    path,
+                    format!("the pool cannot store its attribute {}", quoted(name)),
+                );
             }
             Err(error) if is_fault_of_entry(&error) => {
                 self.record_unsupported(path, error.to_string(), "it comes without that")
@@ -397,12 +484,15 @@ impl<'a> Unpacker<'a> {
         for rule in &acl.lost_rules {
             self.record_unsupported(path, rule.clone(), "it comes without that rule");
         }
-        if self.set_attribute(path, name, &acl.value)? || name != ACCESS_ACL || !self.role.adapts() {
+        if self.set_attribute(path, name, &acl.value)? || name != ACCESS_ACL || !self.role.adapts()
+        {
             return Ok(());
         }
         // With an ACL, the group's bits of a mode are only an upper limit. Without the ACL they
         // would give the file's group the rights of every account that the ACL names.
-        let Ok(found) = self.root.find(path, OFlags::NOFOLLOW) else { return Ok(()) };
+        let Ok(found) = self.root.find(path, OFlags::NOFOLLOW) else {
+            return Ok(());
+        };
         let found = File::from(found);
         let state = found.metadata()?;
         if state.is_symlink() {
@@ -467,18 +557,31 @@ pub(super) fn safe_relative_path(path: &Path) -> io::Result<PathBuf> {
         return Err(bad_data("a path with '..' could lead out of the image"));
     }
     if path.components().count() > MAX_DEPTH {
-        return Err(io::Error::new(ErrorKind::InvalidFilename, "its path is too deep"));
+        return Err(io::Error::new(
+            ErrorKind::InvalidFilename,
+            "its path is too deep",
+        ));
     }
-    Ok(path.components().filter(|part| matches!(part, Component::Normal(_))).collect())
+    Ok(path
+        .components()
+        .filter(|part| matches!(part, Component::Normal(_)))
+        .collect())
 }
 
 /// Whether an error comes from one entry, and not from the pool or a limit for the archive.
 fn is_fault_of_entry(error: &io::Error) -> bool {
     use ErrorKind::{
-        AlreadyExists, InvalidData, InvalidFilename, InvalidInput, IsADirectory, NotADirectory, NotFound,
-        PermissionDenied, TooManyLinks,
+        AlreadyExists, InvalidData, InvalidFilename, InvalidInput, IsADirectory, NotADirectory,
+        NotFound, PermissionDenied, TooManyLinks,
     };
-    let of_paths = [AlreadyExists, InvalidFilename, IsADirectory, NotADirectory, NotFound, TooManyLinks];
+    let of_paths = [
+        AlreadyExists,
+        InvalidFilename,
+        IsADirectory,
+        NotADirectory,
+        NotFound,
+        TooManyLinks,
+    ];
     of_paths.contains(&error.kind())
         || [InvalidData, InvalidInput, PermissionDenied].contains(&error.kind())
         || Errno::from_io_error(error) == Some(Errno::LOOP)
@@ -490,5 +593,8 @@ pub(super) fn is_folder(path: &Path) -> bool {
 }
 
 pub(super) fn entry_problem(path: &Path, error: io::Error) -> Problem {
-    image_problem(format_args!("unpack {} of the image", quoted(path.display())), error)
+    image_problem(
+        format_args!("unpack {} of the image", quoted(path.display())),
+        error,
+    )
 }

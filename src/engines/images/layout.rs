@@ -17,8 +17,8 @@ use serde::de::DeserializeOwned;
 use super::compression::with_decompressed;
 use super::image_problem;
 use super::layer::{Role, Unpacker};
-use super::space_guard::SpaceGuard;
 use super::source::Source;
+use super::space_guard::SpaceGuard;
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, quoted};
 use crate::records;
@@ -67,10 +67,18 @@ impl Layout<'_> {
         };
         image.check_platform()?;
         if layers.len() > MAX_LAYERS {
-            return Err(invalid(format!("the image has more than {MAX_LAYERS} layers")));
+            return Err(invalid(format!(
+                "the image has more than {MAX_LAYERS} layers"
+            )));
         }
-        let files = layers.iter().map(|layer| (self.open)(&layer.path)).collect::<Result<Vec<_>, _>>()?;
-        let sizes = files.iter().filter_map(|file| file.metadata().ok()).map(|found| found.len());
+        let files = layers
+            .iter()
+            .map(|layer| (self.open)(&layer.path))
+            .collect::<Result<Vec<_>, _>>()?;
+        let sizes = files
+            .iter()
+            .filter_map(|file| file.metadata().ok())
+            .map(|found| found.len());
         let mut done = 0;
         let total = sizes.fold(0, u64::saturating_add);
         let mut space_guard = SpaceGuard::around(root)?;
@@ -81,7 +89,12 @@ impl Layout<'_> {
                 context.report(done, Some(total));
                 context.check()
             };
-            self.apply_layer(layer, ProgressReader { file, watch }, root, &mut space_guard)?;
+            self.apply_layer(
+                layer,
+                ProgressReader { file, watch },
+                root,
+                &mut space_guard,
+            )?;
         }
         image.launch(root)
     }
@@ -96,7 +109,9 @@ impl Layout<'_> {
         let reader = self.source.reader;
         let context = self.context;
         let mut unpack = |archive: &mut dyn Read| {
-            Unpacker::run(archive, Role::Layer, root, space_guard, context)?.finish(root).map(drop)
+            Unpacker::run(archive, Role::Layer, root, space_guard, context)?
+                .finish(root)
+                .map(drop)
         };
         if layer.is_digest_of_archive {
             return with_decompressed(file, reader, context, |archive| {
@@ -121,8 +136,16 @@ impl Layout<'_> {
 
 impl<'a, R: Read> HashingReader<'a, R> {
     fn new(source: R, digest: &'a str) -> Result<Self, Problem> {
-        let algorithm = if split_digest(digest)?.0 == "sha256" { &SHA256 } else { &SHA512 };
-        Ok(Self { source, digest, hash: Context::new(algorithm) })
+        let algorithm = if split_digest(digest)?.0 == "sha256" {
+            &SHA256
+        } else {
+            &SHA512
+        };
+        Ok(Self {
+            source,
+            digest,
+            hash: Context::new(algorithm),
+        })
     }
 
     fn verify(mut self) -> Result<(), Problem> {
@@ -131,7 +154,9 @@ impl<'a, R: Read> HashingReader<'a, R> {
         if digest.ends_with(&HEXLOWER.encode(self.hash.finish().as_ref())) {
             return Ok(());
         }
-        Err(invalid(format!("the blob {digest} does not match its digest; copy the image again")))
+        Err(invalid(format!(
+            "the blob {digest} does not match its digest; copy the image again"
+        )))
     }
 }
 
@@ -154,9 +179,15 @@ impl<F: FnMut(u64) -> Result<(), Problem>> Read for ProgressReader<F> {
 /// The algorithm and the digits of a valid digest.
 fn split_digest(digest: &str) -> Result<(&str, &str), Problem> {
     let (name, digits) = digest.split_once(':').unwrap_or_default();
-    match (name, HEXLOWER.decode(digits.as_bytes()).map(|bytes| bytes.len())) {
+    match (
+        name,
+        HEXLOWER.decode(digits.as_bytes()).map(|bytes| bytes.len()),
+    ) {
         ("sha256", Ok(32)) | ("sha512", Ok(64)) => Ok((name, digits)),
-        _ => Err(invalid(format!("{} is not a digest like sha256:…", quoted(digest)))),
+        _ => Err(invalid(format!(
+            "{} is not a digest like sha256:…",
+            quoted(digest)
+        ))),
     }
 }
 
@@ -165,8 +196,13 @@ fn read_document(file: impl Read, name: &str) -> Result<Vec<u8>, Problem> {
 }
 
 fn parse<T: DeserializeOwned>(bytes: &[u8], name: &str) -> Result<T, Problem> {
-    let damaged =
-        |why: String| invalid(format!("{name} of the image is damaged, or is not JSON in UTF-8: {why}"));
-    let text = user_text::decode(bytes).whole().map_err(|line| damaged(line.to_string()))?;
+    let damaged = |why: String| {
+        invalid(format!(
+            "{name} of the image is damaged, or is not JSON in UTF-8: {why}"
+        ))
+    };
+    let text = user_text::decode(bytes)
+        .whole()
+        .map_err(|line| damaged(line.to_string()))?;
     serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))
 }

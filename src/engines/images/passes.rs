@@ -58,8 +58,12 @@ impl<R: Read + Send> Incoming<R> {
     /// Unpacks the pass beside the server's files, which stay unchanged. It succeeds only after the
     /// input has ended.
     pub(crate) fn stage(self, volume: &Path, context: &CallContext) -> Result<Staged, Problem> {
-        self.unpack(volume, context)
-            .map_err(|problem| Problem::new(problem.code, problem.detail.replace("the image", "the archive")))
+        self.unpack(volume, context).map_err(|problem| {
+            Problem::new(
+                problem.code,
+                problem.detail.replace("the image", "the archive"),
+            )
+        })
     }
 
     fn unpack(self, volume: &Path, context: &CallContext) -> Result<Staged, Problem> {
@@ -67,9 +71,17 @@ impl<R: Read + Send> Incoming<R> {
         let stage = volume.join(STAGE);
         let mut input = BufReader::with_capacity(MAX_BODY, self.input);
         records::remove(&stage).failed_to("remove an earlier pass")?;
-        let removed = self.has_changes.then(|| read_removed(&mut input)).transpose();
+        let removed = self
+            .has_changes
+            .then(|| read_removed(&mut input))
+            .transpose();
         let removed = removed.map_err(|error| image_problem("read the paths to remove", error))?;
-        let mut staged = Staged { top: stage.clone(), stage, removed, adapted: Vec::new() };
+        let mut staged = Staged {
+            top: stage.clone(),
+            stage,
+            removed,
+            adapted: Vec::new(),
+        };
         let files = Root::create(&staged.stage)?;
         let mut space_guard = SpaceGuard::around(&files)?.within(self.disk_bytes);
         let unpacker = with_decompressed(input, self.reader, context, |plain| {
@@ -83,8 +95,13 @@ impl<R: Read + Send> Incoming<R> {
             staged.top = unpacker.with_refusals(top)?;
         }
         // ACLs name the machine's accounts, but an incremental pass may lack /etc/passwd.
-        let has_accounts = !self.has_changes || files.find(Path::new("etc/passwd"), OFlags::empty()).is_ok();
-        let system = if has_accounts { staged.top.join(".") } else { volume.join(ROOTFS) };
+        let has_accounts =
+            !self.has_changes || files.find(Path::new("etc/passwd"), OFlags::empty()).is_ok();
+        let system = if has_accounts {
+            staged.top.join(".")
+        } else {
+            volume.join(ROOTFS)
+        };
         staged.adapted = unpacker.finish(&Root::open(&system)?)?;
         Ok(staged)
     }
@@ -111,7 +128,11 @@ impl Staged {
     pub(crate) fn apply(self, volume: &Path) -> Result<ImportResult, Problem> {
         let rootfs = volume.join(ROOTFS);
         // An incremental pass contains only some of the files, so keep the earlier list.
-        let mut adapted = if self.removed.is_some() { guest::adapted_files(volume)? } else { Vec::new() };
+        let mut adapted = if self.removed.is_some() {
+            guest::adapted_files(volume)?
+        } else {
+            Vec::new()
+        };
         adapted.extend_from_slice(&self.adapted);
         match &self.removed {
             Some(removed) => apply_changes(&self.top, removed, &rootfs),
@@ -144,7 +165,9 @@ fn read_removed(input: &mut impl BufRead) -> io::Result<Vec<PathBuf>> {
         match path.strip_suffix(b"\0") {
             Some([]) => return Ok(paths),
             Some(path) => match safe_relative_path(Path::new(OsStr::from_bytes(path)))? {
-                path if path.file_name().is_none() => return Err(bad_data("one is the root folder")),
+                path if path.file_name().is_none() => {
+                    return Err(bad_data("one is the root folder"));
+                }
                 path => paths.push(path),
             },
             None if left == 0 => return Err(bad_data("they are too many")),
@@ -165,7 +188,10 @@ fn replace_root(top: &Path, rootfs: &Path) -> io::Result<()> {
 
 fn apply_changes(top: &Path, removed: &[PathBuf], rootfs: &Path) -> io::Result<()> {
     let root = Root::open(rootfs).map_err(io::Error::other)?;
-    for path in removed.iter().filter(|path| root.find(path, OFlags::NOFOLLOW).is_ok()) {
+    for path in removed
+        .iter()
+        .filter(|path| root.find(path, OFlags::NOFOLLOW).is_ok())
+    {
         root.resolve_and_remove(path)?;
     }
     merge(&folder::open(top)?, &folder::open(rootfs)?, 0)
@@ -204,7 +230,11 @@ fn merge(from: &OwnedFd, into: &OwnedFd, depth: usize) -> io::Result<()> {
 
 fn access_of(state: &Metadata) -> Access {
     let [uid, gid] = [state.uid(), state.gid()].map(|id| id.saturating_sub(FIRST_ID));
-    Access { uid, gid, mode: state.mode() & 0o7777 }
+    Access {
+        uid,
+        gid,
+        mode: state.mode() & 0o7777,
+    }
 }
 
 /// Writes the [`Listing`] of a container's files.
@@ -212,16 +242,27 @@ pub(crate) fn list(volume: &Path, out: impl Write, context: &CallContext) -> Res
     const ACTION: &str = "list the server's files";
     let top = folder::open(&volume.join(ROOTFS)).failed_to(ACTION)?;
     let mut out = BufWriter::with_capacity(MAX_BODY, out);
-    let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-    out.write_all(&Listing::first_record(now)).failed_to(ACTION)?;
+    let now = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or_default();
+    out.write_all(&Listing::first_record(now))
+        .failed_to(ACTION)?;
     folder::visit_all(&top, context, |path, state| {
         let kind = state.file_type();
         let Access { uid, gid, mode } = access_of(state);
-        let kinds =
-            [(kind.is_file(), 'f'), (kind.is_dir(), 'd'), (kind.is_symlink(), 'l'), (kind.is_fifo(), 'p')];
-        let Some((_, kind)) = kinds.into_iter().find(|(is_so, _)| *is_so) else { return Ok(()) };
-        let touched =
-            Duration::new(state.ctime().try_into().unwrap_or(0), state.ctime_nsec().try_into().unwrap_or(0));
+        let kinds = [
+            (kind.is_file(), 'f'),
+            (kind.is_dir(), 'd'),
+            (kind.is_symlink(), 'l'),
+            (kind.is_fifo(), 'p'),
+        ];
+        let Some((_, kind)) = kinds.into_iter().find(|(is_so, _)| *is_so) else {
+            return Ok(());
+        };
+        let touched = Duration::new(
+            state.ctime().try_into().unwrap_or(0),
+            state.ctime_nsec().try_into().unwrap_or(0),
+        );
         let listed = Listed {
             kind,
             mode,
@@ -242,7 +283,10 @@ mod tests {
     #[test]
     fn the_paths_to_remove_are_whole_and_lie_below_the_root() {
         let mut input = &b"./a b\0/c/d\0\0rest"[..];
-        assert_eq!(read_removed(&mut input).unwrap(), ["a b", "c/d"].map(PathBuf::from));
+        assert_eq!(
+            read_removed(&mut input).unwrap(),
+            ["a b", "c/d"].map(PathBuf::from)
+        );
         assert_eq!(input, b"rest");
         for wrong in ["", "a\0", "a\0b", "../a\0\0", "/\0\0"] {
             assert!(read_removed(&mut wrong.as_bytes()).is_err(), "{wrong}");

@@ -15,12 +15,20 @@ use crate::volume::root::{Access, Root};
 /// The first bytes of a 64-bit little-endian ELF file.
 const ELF64: &[u8] = b"\x7fELF\x02\x01";
 
-pub(super) fn install(root: &Root, from: &Path, to: &str, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn install(
+    root: &Root,
+    from: &Path,
+    to: &str,
+    context: &CallContext,
+) -> Result<(), Problem> {
     copy(root, from, Path::new(to))?;
     // `ldd` fails for a static program, which needs no libraries.
     let listed = program::run(program::command("ldd").arg(from), context).unwrap_or_default();
     context.check()?;
-    let mut libraries = listed.split_whitespace().filter(|word| word.starts_with('/')).map(Path::new);
+    let mut libraries = listed
+        .split_whitespace()
+        .filter(|word| word.starts_with('/'))
+        .map(Path::new);
     libraries.try_for_each(|library| copy(root, library, library))
 }
 
@@ -55,5 +63,7 @@ fn loaded_length(file: &File) -> Option<u64> {
     let entries = number(0x38, 2)?;
     (0..entries)
         .map(|entry| table + entry * entry_bytes)
-        .try_fold(0, |end: u64, entry| Some(end.max(number(entry + 0x08, 8)? + number(entry + 0x20, 8)?)))
+        .try_fold(0, |end: u64, entry| {
+            Some(end.max(number(entry + 0x08, 8)? + number(entry + 0x20, 8)?))
+        })
 }

@@ -28,19 +28,32 @@ const MAX_REASON_CHARACTERS: usize = 300;
 
 pub(super) fn check(reference: &str) -> Result<(), Problem> {
     let name = reference.strip_prefix(PREFIX).unwrap_or_default();
-    if name.is_empty() || !name.chars().all(|character| character.is_ascii_alphanumeric() || "._-/:@[]".contains(character)) {
+    if name.is_empty()
+        || !name
+            .chars()
+            .all(|character| character.is_ascii_alphanumeric() || "._-/:@[]".contains(character))
+    {
         let reference = quoted(reference);
         return Err(invalid(format!(
             "{reference} is not an image in a registry, such as docker://debian:12"
         )));
     }
-    first_missing_program(&[("skopeo", "skopeo")]).map_or(Ok(()), |prerequisite| Err(missing(prerequisite)))
+    first_missing_program(&[("skopeo", "skopeo")])
+        .map_or(Ok(()), |prerequisite| Err(missing(prerequisite)))
 }
 
 /// Fetches the manifest that the image's reference points to now.
-pub(super) fn manifest(reference: &str, user: User, context: &CallContext) -> Result<String, Problem> {
+pub(super) fn manifest(
+    reference: &str,
+    user: User,
+    context: &CallContext,
+) -> Result<String, Problem> {
     let mut skopeo = user.command("skopeo");
-    set_environment(skopeo.args([MANIFEST_TIMEOUT, "inspect", "--raw", reference]), user, context);
+    set_environment(
+        skopeo.args([MANIFEST_TIMEOUT, "inspect", "--raw", reference]),
+        user,
+        context,
+    );
     let result = program::run(&mut skopeo, context);
     context.check()?;
     result.map_err(|problem| explain(reference, problem))
@@ -54,16 +67,35 @@ pub(super) fn download(
     space_guard: &mut SpaceGuard,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    std::os::unix::fs::chown(folder, Some(user.uid), Some(user.gid)).failed_to("prepare the download")?;
+    std::os::unix::fs::chown(folder, Some(user.uid), Some(user.gid))
+        .failed_to("prepare the download")?;
     let mut skopeo = user.command("skopeo");
-    skopeo.args([DOWNLOAD_TIMEOUT, "copy", "--quiet", "--remove-signatures", "--retry-times=2", reference]);
+    skopeo.args([
+        DOWNLOAD_TIMEOUT,
+        "copy",
+        "--quiet",
+        "--remove-signatures",
+        "--retry-times=2",
+        reference,
+    ]);
     skopeo.arg(format!("oci:{MOUNT_POINT}/{LAYOUT}:image"));
     let mut command = program::command("unshare");
     command
-        .args(["--mount", "--propagation", "slave", "sh", "-c", MOUNT_SCRIPT])
+        .args([
+            "--mount",
+            "--propagation",
+            "slave",
+            "sh",
+            "-c",
+            MOUNT_SCRIPT,
+        ])
         .arg(folder)
         .arg(MOUNT_POINT);
-    set_environment(command.arg(skopeo.get_program()).args(skopeo.get_args()), user, context);
+    set_environment(
+        command.arg(skopeo.get_program()).args(skopeo.get_args()),
+        user,
+        context,
+    );
     command.env("XDG_DATA_HOME", MOUNT_POINT);
     let downloads = folder::open(folder).failed_to("prepare the download")?;
     let download = CallContext::default();
@@ -71,24 +103,36 @@ pub(super) fn download(
     let mut counted_bytes = 0;
     let result = program::run_watched(&mut command, &download, || {
         // Measuring fails if skopeo renames a file meanwhile. The next measurement makes up for it.
-        let bytes = folder::measure(&downloads, context).unwrap_or_default().max(counted_bytes);
+        let bytes = folder::measure(&downloads, context)
+            .unwrap_or_default()
+            .max(counted_bytes);
         let taken = space_guard.take(bytes - std::mem::replace(&mut counted_bytes, bytes));
-        if let Err(problem) =
-            context.check().and(taken.map_err(|error| image_problem("measure the pool", error)))
+        if let Err(problem) = context
+            .check()
+            .and(taken.map_err(|error| image_problem("measure the pool", error)))
         {
             interruption = Err(problem);
             download.cancel();
         }
     });
-    interruption.and(result.map(drop).map_err(|problem| explain(reference, problem)))
+    interruption.and(
+        result
+            .map(drop)
+            .map_err(|problem| explain(reference, problem)),
+    )
 }
 
 /// Replaces the service's environment. skopeo finds the user's logins below `HOME`.
 fn set_environment(command: &mut Command, user: User, context: &CallContext) {
-    let account = program::run(program::command("getent").args(["passwd", &user.uid.to_string()]), context);
+    let account = program::run(
+        program::command("getent").args(["passwd", &user.uid.to_string()]),
+        context,
+    );
     let account = account.unwrap_or_default();
     command.env_clear().envs(program::proxy_variables());
-    command.env("PATH", program::search_path()).env("HOME", account.split(':').nth(5).unwrap_or("/"));
+    command
+        .env("PATH", program::search_path())
+        .env("HOME", account.split(':').nth(5).unwrap_or("/"));
     // Without this variable skopeo looks for logins in /run/containers, and fails if root has
     // closed that folder.
     command.env("XDG_RUNTIME_DIR", format!("/run/user/{}", user.uid));
@@ -98,7 +142,12 @@ fn explain(reference: &str, problem: Problem) -> Problem {
     if problem.code == ProblemCode::NoSpace {
         return problem;
     }
-    let reason = problem.detail.rsplit("msg=").next().unwrap_or_default().replace(['"', '\\'], "");
+    let reason = problem
+        .detail
+        .rsplit("msg=")
+        .next()
+        .unwrap_or_default()
+        .replace(['"', '\\'], "");
     let skipped = reason.chars().count().saturating_sub(MAX_REASON_CHARACTERS);
     failed(format!(
         "cannot fetch {}: {}",

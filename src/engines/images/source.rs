@@ -39,10 +39,17 @@ impl<'a> Source<'a> {
     /// the path, and the rest is the tag.
     pub(crate) fn find(text: &'a str, reader: User) -> Result<Self, Problem> {
         if text.len() > MAX_TEXT_BYTES {
-            return Err(invalid(format!("the image's name {} is longer than 4 KiB", quoted(text))));
+            return Err(invalid(format!(
+                "the image's name {} is longer than 4 KiB",
+                quoted(text)
+            )));
         }
         if text.starts_with(registry::PREFIX) {
-            return registry::check(text).map(|()| Self { location: ImageLocation::Registry(text), tag: None, reader });
+            return registry::check(text).map(|()| Self {
+                location: ImageLocation::Registry(text),
+                tag: None,
+                reader,
+            });
         }
         if !text.starts_with('/') {
             return Err(invalid(format!(
@@ -50,17 +57,27 @@ impl<'a> Source<'a> {
                 quoted(text)
             )));
         }
-        let splits =
-            text.rmatch_indices(':').filter_map(|(at, _)| Some((text.get(..at)?, text.get(at + 1..))));
+        let splits = text
+            .rmatch_indices(':')
+            .filter_map(|(at, _)| Some((text.get(..at)?, text.get(at + 1..))));
         for (path, tag) in [(text, None)].into_iter().chain(splits) {
             let path = Path::new(path);
             match reader.run(|| open(path)).and_then(|opened| opened) {
-                Ok(location) => return Ok(Self { location, tag, reader }),
+                Ok(location) => {
+                    return Ok(Self {
+                        location,
+                        tag,
+                        reader,
+                    });
+                }
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {}
                 Err(error) => return Err(reader.unreadable_image(path, &error)),
             }
         }
-        Err(invalid(format!("the image {} does not exist on this host", quoted(text))))
+        Err(invalid(format!(
+            "the image {} does not exist on this host",
+            quoted(text)
+        )))
     }
 
     /// A hash that changes whenever the source does. No file's contents are read for it.
@@ -69,9 +86,10 @@ impl<'a> Source<'a> {
         // Another version of the program may unpack the same source differently.
         hasher.update(format!("{} {:?}\n", env!("CARGO_PKG_VERSION"), self.tag).as_bytes());
         match &self.location {
-            ImageLocation::File(file) => {
-                folder::hash_state(&file.metadata().failed_to("examine the image")?, &mut hasher)
-            }
+            ImageLocation::File(file) => folder::hash_state(
+                &file.metadata().failed_to("examine the image")?,
+                &mut hasher,
+            ),
             ImageLocation::Folder(top, _) => {
                 self.reader
                     .run(|| formats::hash_folder(top, &mut hasher, context))
@@ -87,8 +105,13 @@ impl<'a> Source<'a> {
 
 fn open(path: &Path) -> io::Result<ImageLocation<'_>> {
     // Refuse the magic links in /proc/self, which would lead to the service's own files.
-    let found =
-        openat2(CWD, path, OFlags::PATH | OFlags::CLOEXEC, Mode::empty(), ResolveFlags::NO_MAGICLINKS)?;
+    let found = openat2(
+        CWD,
+        path,
+        OFlags::PATH | OFlags::CLOEXEC,
+        Mode::empty(),
+        ResolveFlags::NO_MAGICLINKS,
+    )?;
     if fs::metadata(records::path_of(&found))?.is_dir() {
         return fs::read_dir(records::path_of(&found)).map(|_| ImageLocation::Folder(found, path));
     }

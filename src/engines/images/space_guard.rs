@@ -36,22 +36,41 @@ pub(crate) struct SpaceGuard {
 
 impl SpaceGuard {
     pub(crate) fn around(root: &Root) -> Result<Self, Problem> {
-        let folder = root.folder(Path::new("")).and_then(|top| File::open(records::path_of(&top)));
+        let folder = root
+            .folder(Path::new(""))
+            .and_then(|top| File::open(records::path_of(&top)));
         let folder = folder.failed_to("measure the pool")?;
         let at_start = Capacity::of(&records::path_of(&folder))?;
-        Ok(Self { folder, at_start, written: 0, written_at_last_sync: 0, next_measurement: 0, disk: None })
+        Ok(Self {
+            folder,
+            at_start,
+            written: 0,
+            written_at_last_sync: 0,
+            next_measurement: 0,
+            disk: None,
+        })
     }
 
     /// Also limits the bytes to the size of a server's disk.
     pub(super) fn within(self, disk_bytes: Option<u64>) -> Self {
-        Self { disk: disk_bytes.map(|bytes| (bytes, 0)), ..self }
+        Self {
+            disk: disk_bytes.map(|bytes| (bytes, 0)),
+            ..self
+        }
     }
 
     /// Counts the data of a file, or a chunk of it. File systems store small files inline, so the
     /// server's quota has charged less than a whole block for them.
     pub(super) fn take_data(&mut self, bytes: usize) -> io::Result<()> {
         let blocks = bytes.next_multiple_of(DISK_BLOCK_BYTES) as u64;
-        self.count(blocks, if bytes <= DISK_BLOCK_BYTES / 2 { bytes as u64 } else { blocks })
+        self.count(
+            blocks,
+            if bytes <= DISK_BLOCK_BYTES / 2 {
+                bytes as u64
+            } else {
+                blocks
+            },
+        )
     }
 
     /// Counts the name and the inode of an entry.
@@ -84,8 +103,13 @@ impl SpaceGuard {
             rustix::fs::syncfs(&self.folder)?;
             self.written_at_last_sync = self.written;
         }
-        let taken = self.at_start.free_bytes.saturating_sub(free_bytes(&self.folder)?);
-        self.at_start.admit("the image", taken.max(self.written)).map_err(io::Error::other)
+        let taken = self
+            .at_start
+            .free_bytes
+            .saturating_sub(free_bytes(&self.folder)?);
+        self.at_start
+            .admit("the image", taken.max(self.written))
+            .map_err(io::Error::other)
     }
 }
 

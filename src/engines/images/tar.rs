@@ -22,7 +22,10 @@ const BLOCK_BYTES: u64 = 512;
 /// The maximum number of extents of one sparse file.
 pub(super) const MAX_EXTENTS: usize = 1 << 20;
 /// The extended attribute of each kind of ACL, and the key of the PAX record with its text.
-const ACL_KEYS: [(&str, &str); 2] = [(ACCESS_ACL, "SCHILY.acl.access"), (DEFAULT_ACL, "SCHILY.acl.default")];
+const ACL_KEYS: [(&str, &str); 2] = [
+    (ACCESS_ACL, "SCHILY.acl.access"),
+    (DEFAULT_ACL, "SCHILY.acl.default"),
+];
 /// The start of the key of a PAX record that holds an extended attribute.
 const ATTRIBUTE_PREFIX: &str = "SCHILY.xattr.";
 
@@ -43,7 +46,14 @@ impl Entry {
     /// An entry without attributes that only root may read.
     pub(super) fn of_root(name: &str, kind: Kind, modified: Duration) -> Self {
         let (attributes, text_acls) = Default::default();
-        Self { path: name.into(), kind, access: Access::root(0o600), modified, attributes, text_acls }
+        Self {
+            path: name.into(),
+            kind,
+            access: Access::root(0o600),
+            modified,
+            attributes,
+            text_acls,
+        }
     }
 }
 

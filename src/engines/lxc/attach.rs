@@ -71,22 +71,39 @@ impl RunningContainer {
     /// Finds a running container. Fails while LXC sets the container up, also after a reboot from
     /// inside: until then, the root folder of the first process is still the host's.
     pub(crate) fn find(server_dir: &ServerDir) -> Result<Option<Self>, Problem> {
-        let Some(container) = Container::find(server_dir) else { return Ok(None) };
-        let init = container.init().filter(|init| init.stat().is_some_and(|stat| stat.has_called_exec));
-        let init = init.ok_or_else(|| failed("the server is starting or stopping; try again in a moment"))?;
+        let Some(container) = Container::find(server_dir) else {
+            return Ok(None);
+        };
+        let init = container
+            .init()
+            .filter(|init| init.stat().is_some_and(|stat| stat.has_called_exec));
+        let init = init
+            .ok_or_else(|| failed("the server is starting or stopping; try again in a moment"))?;
         Ok(Some(Self { container, init }))
     }
 
     /// The files as the container sees them, with its own mounts.
     pub(crate) fn files(&self) -> Result<GuestFiles, Problem> {
-        GuestFiles::open(&self.init.path("root/."), &self.container.monitor.path("root/run/rootfs"))
+        GuestFiles::open(
+            &self.init.path("root/."),
+            &self.container.monitor.path("root/run/rootfs"),
+        )
     }
 
-    pub(crate) fn attach(self, invocation: &Invocation, streams: Streams<'_>) -> Result<Attached, Problem> {
-        let log = File::from(memfd_create("attach", MemfdFlags::CLOEXEC).failed_to("make a log for LXC")?);
+    pub(crate) fn attach(
+        self,
+        invocation: &Invocation,
+        streams: Streams<'_>,
+    ) -> Result<Attached, Problem> {
+        let log = File::from(
+            memfd_create("attach", MemfdFlags::CLOEXEC).failed_to("make a log for LXC")?,
+        );
         let Self { container, .. } = self;
         let mut command = shell_without_inherited_state();
-        command.env_clear().env("PATH", program::search_path()).env(OWNER_VARIABLE, &container.server_dir.name);
+        command
+            .env_clear()
+            .env("PATH", program::search_path())
+            .env(OWNER_VARIABLE, &container.server_dir.name);
         command.args(program::without_oom_protection());
         // `setsid` keeps the command away from any terminal that the service has.
         command.arg("setsid");
@@ -103,22 +120,45 @@ impl RunningContainer {
         command.args(["env", "--default-signal"]);
         command.args([
             "nsenter".to_owned(),
-            format!("--mount={}", path_for_child(&container.monitor.path("ns/mnt"))),
-            format!("--net={}", path_for_child(&container.monitor.path("ns/net"))),
+            format!(
+                "--mount={}",
+                path_for_child(&container.monitor.path("ns/mnt"))
+            ),
+            format!(
+                "--net={}",
+                path_for_child(&container.monitor.path("ns/net"))
+            ),
         ]);
-        command.args(["lxc-attach", "--lxcpath=/run/vps", "--clear-env", "--quiet", "--logpriority=ERROR"]);
+        command.args([
+            "lxc-attach",
+            "--lxcpath=/run/vps",
+            "--clear-env",
+            "--quiet",
+            "--logpriority=ERROR",
+        ]);
         command.args([
             format!("--logfile={}", path_for_child(&records::path_of(&log))),
             format!("--name={}", container.server_dir.name),
             format!("--uid={}", invocation.uid),
             format!("--gid={}", invocation.gid),
         ]);
-        command.args(invocation.variables.iter().map(|variable| format!("--set-var={variable}")));
-        command.arg("--").args(&invocation.words).stdin(input).stdout(output).stderr(errors);
+        command.args(
+            invocation
+                .variables
+                .iter()
+                .map(|variable| format!("--set-var={variable}")),
+        );
+        command
+            .arg("--")
+            .args(&invocation.words)
+            .stdin(input)
+            .stdout(output)
+            .stderr(errors);
         let mut lxc_attach = command.spawn().failed_to("start lxc-attach")?;
-        let pidfd = pidfd_open(Pid::from_child(&lxc_attach), PidfdFlags::empty()).inspect_err(|_| {
-            let _ended = lxc_attach.kill().and_then(|()| lxc_attach.wait());
-        });
+        let pidfd =
+            pidfd_open(Pid::from_child(&lxc_attach), PidfdFlags::empty()).inspect_err(|_| {
+                let _ended = lxc_attach.kill().and_then(|()| lxc_attach.wait());
+            });
         let pidfd = pidfd.failed_to("watch lxc-attach")?;
         let program = invocation.words.first().cloned();
         Ok(Attached {
@@ -136,7 +176,11 @@ impl RunningContainer {
 /// command's user, so that the command can open it again as `/dev/stdout`.
 pub(crate) fn pipe(invocation: &Invocation) -> io::Result<(OwnedFd, OwnedFd)> {
     let (reader, writer) = io::pipe()?;
-    fchown(&reader, Some(FIRST_ID + invocation.final_uid), Some(FIRST_ID))?;
+    fchown(
+        &reader,
+        Some(FIRST_ID + invocation.final_uid),
+        Some(FIRST_ID),
+    )?;
     Ok((reader.into(), writer.into()))
 }
 
@@ -144,10 +188,21 @@ pub(crate) fn pipe(invocation: &Invocation) -> io::Result<(OwnedFd, OwnedFd)> {
 /// service's 077. It closes the service's inherited descriptors, so that the guest gets none.
 fn shell_without_inherited_state() -> Command {
     static INHERITED: LazyLock<Vec<u32>> = LazyLock::new(inherited_descriptors);
-    let closings: String = INHERITED.iter().map(|number| format!(" {number}>&-")).collect();
+    let closings: String = INHERITED
+        .iter()
+        .map(|number| format!(" {number}>&-"))
+        .collect();
     // `sh` starts faster, but cannot close a descriptor above 9.
-    let mut command = Command::new(if INHERITED.is_empty() { "/bin/sh" } else { "/bin/bash" });
-    command.args(["-c", &format!(r#"umask 022; exec{closings}; exec "$@""#), "sh"]);
+    let mut command = Command::new(if INHERITED.is_empty() {
+        "/bin/sh"
+    } else {
+        "/bin/bash"
+    });
+    command.args([
+        "-c",
+        &format!(r#"umask 022; exec{closings}; exec "$@""#),
+        "sh",
+    ]);
     command
 }
 
@@ -156,16 +211,23 @@ fn inherited_descriptors() -> Vec<u32> {
     let inherited = |entry: fs::DirEntry| {
         let number = entry.file_name().to_str()?.parse().ok()?;
         let info = fs::read_to_string(entry.path()).ok()?;
-        let flags =
-            info.lines().find_map(|line| u32::from_str_radix(line.strip_prefix("flags:")?.trim(), 8).ok())?;
+        let flags = info
+            .lines()
+            .find_map(|line| u32::from_str_radix(line.strip_prefix("flags:")?.trim(), 8).ok())?;
         (number > 2 && flags & OFlags::CLOEXEC.bits() == 0).then_some(number)
     };
-    fs::read_dir("/proc/self/fdinfo").into_iter().flatten().flatten().filter_map(inherited).collect()
+    fs::read_dir("/proc/self/fdinfo")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(inherited)
+        .collect()
 }
 
 /// Turns a path below `/proc/self` into one that another process can open.
 fn path_for_child(path: &Path) -> String {
-    path.to_string_lossy().replacen("self", &std::process::id().to_string(), 1)
+    path.to_string_lossy()
+        .replacen("self", &std::process::id().to_string(), 1)
 }
 
 impl Attached {
@@ -178,7 +240,11 @@ impl Attached {
     pub(crate) fn command_exit_descriptor(&self) -> Option<OwnedFd> {
         let children = Process::open(self.lxc_attach.id())?.children();
         let command = children.into_iter().find(|child| child.ids().len() > 1)?;
-        pidfd_open(Pid::from_raw(command.id().try_into().ok()?)?, PidfdFlags::empty()).ok()
+        pidfd_open(
+            Pid::from_raw(command.id().try_into().ok()?)?,
+            PidfdFlags::empty(),
+        )
+        .ok()
     }
 
     /// Makes `lxc-attach` close the terminal. It would otherwise relay until all processes close
@@ -192,12 +258,15 @@ impl Attached {
         let status = self.lxc_attach.wait().failed_to("wait for lxc-attach")?;
         self.is_reaped = true;
         let code = status.code().or(status.signal().map(|signal| 128 + signal));
-        let code = code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX);
+        let code = code
+            .and_then(|code| u8::try_from(code).ok())
+            .unwrap_or(u8::MAX);
         let log = self.read_log().unwrap_or_default();
         // A line is `lxc-attach NAME TIME ERROR part - source - message`.
         let mut messages = log.lines().filter_map(|line| line.splitn(3, " - ").nth(2));
-        if let Some((reason, _)) =
-            messages.clone().find_map(|message| message.split_once(" - Failed to exec"))
+        if let Some((reason, _)) = messages
+            .clone()
+            .find_map(|message| message.split_once(" - Failed to exec"))
         {
             let program = quoted(&self.program);
             let error_message = if code == 127 {
@@ -205,14 +274,20 @@ impl Attached {
             } else {
                 format!("the server cannot run {program}: {reason}")
             };
-            return Ok(CommandExit { code: if code == 127 { code } else { 126 }, error_message: Some(error_message) });
+            return Ok(CommandExit {
+                code: if code == 127 { code } else { 126 },
+                error_message: Some(error_message),
+            });
         }
         match messages.next() {
             // `lxc-attach` ends with one of these codes after a failure of its own.
             Some(cause) if matches!(code, 1 | 255) => {
                 Err(failed(format!("LXC cannot enter the container: {cause}")))
             }
-            Some(_) | None => Ok(CommandExit { code, error_message: None }),
+            Some(_) | None => Ok(CommandExit {
+                code,
+                error_message: None,
+            }),
         }
     }
 

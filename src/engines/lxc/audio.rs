@@ -24,7 +24,12 @@ impl AudioDetector {
     /// short wait. The wait is skipped if the counters have not changed since an earlier silent
     /// sample.
     pub(super) fn has_traffic(&self, init: &Process) -> bool {
-        let count = || Some(datagrams(&init.read("net/snmp")?, &init.read("net/snmp6").unwrap_or_default()));
+        let count = || {
+            Some(datagrams(
+                &init.read("net/snmp")?,
+                &init.read("net/snmp6").unwrap_or_default(),
+            ))
+        };
         self.counter_advances(count, || thread::sleep(SAMPLE_TIME))
     }
 
@@ -42,15 +47,21 @@ impl AudioDetector {
 
 fn datagrams(snmp: &str, snmp6: &str) -> u64 {
     let of_ipv4 = |protocol: &'static str| {
-        let mut lines = snmp.lines().filter_map(move |line| line.strip_prefix(protocol));
+        let mut lines = snmp
+            .lines()
+            .filter_map(move |line| line.strip_prefix(protocol));
         let names = lines.next().unwrap_or_default();
         let counts = lines.next().unwrap_or_default();
         names.split_whitespace().zip(counts.split_whitespace())
     };
-    let of_ipv6 = snmp6.lines().filter_map(|line| line.split_once(char::is_whitespace));
+    let of_ipv6 = snmp6
+        .lines()
+        .filter_map(|line| line.split_once(char::is_whitespace));
     let all = of_ipv4("Udp: ").chain(of_ipv4("Ip: ")).chain(of_ipv6);
     let counts = all.filter(|(name, _)| name.ends_with("Datagrams"));
-    counts.filter_map(|(_, count)| count.trim().parse().ok()).fold(0, u64::wrapping_add)
+    counts
+        .filter_map(|(_, count)| count.trim().parse().ok())
+        .fold(0, u64::wrapping_add)
 }
 
 #[cfg(test)]
@@ -69,12 +80,23 @@ mod tests {
                 has_waited = true;
                 count.set(count.get() + passing);
             };
-            (listener.counter_advances(|| Some(count.get()), wait), has_waited)
+            (
+                listener.counter_advances(|| Some(count.get()), wait),
+                has_waited,
+            )
         };
         assert_eq!([listen(0), listen(0)], [(false, true), (false, false)]);
         count.set(8);
-        assert_eq!([listen(3), listen(3)], [(true, true); 2], "a call has begun");
-        assert_eq!([listen(0), listen(0)], [(false, true), (false, false)], "it has ended");
+        assert_eq!(
+            [listen(3), listen(3)],
+            [(true, true); 2],
+            "a call has begun"
+        );
+        assert_eq!(
+            [listen(0), listen(0)],
+            [(false, true), (false, false)],
+            "it has ended"
+        );
     }
 
     #[test]

@@ -48,8 +48,17 @@ struct Freezer {
 /// The cgroup file and the value that limit CPU time. Both cgroup versions count microseconds per
 /// period of 100 ms.
 pub(super) fn cpu_limit(cpus: Option<Cpus>, is_v1: bool) -> (&'static str, String) {
-    let (file, none) = if is_v1 { ("cpu.cfs_quota_us", "-1") } else { ("cpu.max", "max") };
-    (file, cpus.map_or(none.to_owned(), |Cpus(hundredths)| (u64::from(hundredths) * 1_000).to_string()))
+    let (file, none) = if is_v1 {
+        ("cpu.cfs_quota_us", "-1")
+    } else {
+        ("cpu.max", "max")
+    };
+    (
+        file,
+        cpus.map_or(none.to_owned(), |Cpus(hundredths)| {
+            (u64::from(hundredths) * 1_000).to_string()
+        }),
+    )
 }
 
 /// Limits the CPU time of a container's monitor; `None` if the monitor has no cgroup of its own.
@@ -57,9 +66,18 @@ pub(super) fn limit_monitor(monitor: &Process, cpus: Option<Cpus>) -> Option<std
     let membership = monitor.read("cgroup")?;
     let (hierarchy, path) =
         find_controller(&membership, "cpu").or_else(|| find_controller(&membership, ""))?;
-    let path = path.strip_prefix('/').filter(|path| path.contains("lxc.monitor.palisade-"))?;
+    let path = path
+        .strip_prefix('/')
+        .filter(|path| path.contains("lxc.monitor.palisade-"))?;
     let (file, value) = cpu_limit(cpus, !hierarchy.is_empty());
-    Some(fs::write(monitor.path("root/sys/fs/cgroup").join(hierarchy).join(path).join(file), value))
+    Some(fs::write(
+        monitor
+            .path("root/sys/fs/cgroup")
+            .join(hierarchy)
+            .join(path)
+            .join(file),
+        value,
+    ))
 }
 
 /// Whether one of a container's [`Cgroups::freezer_files`] says that it is frozen.
@@ -73,27 +91,47 @@ pub(crate) fn is_frozen(files: &[PathBuf]) -> bool {
 
 impl<'a> Cgroups<'a> {
     pub(super) fn of(monitor: &'a Process, init: &Process) -> Option<Self> {
-        Some(Self { monitor, membership: init.read("cgroup")?, depth: init.ids().len().checked_sub(1)? })
+        Some(Self {
+            monitor,
+            membership: init.read("cgroup")?,
+            depth: init.ids().len().checked_sub(1)?,
+        })
     }
 
     /// The folder of the container's topmost cgroup. systemd moves itself into a cgroup below it.
     pub(super) fn folder(&self, controller: &str) -> Option<PathBuf> {
         let (hierarchy, path) = find_controller(&self.membership, controller)?;
         let start = path.find("/lxc.payload.palisade-")?;
-        let end = path.get(start + 1..)?.find('/').map_or(path.len(), |length| start + 1 + length);
+        let end = path
+            .get(start + 1..)?
+            .find('/')
+            .map_or(path.len(), |length| start + 1 + length);
         let root = self.monitor.path("root/sys/fs/cgroup");
         let is_beside_v1 = hierarchy.is_empty() && !root.join("cgroup.procs").exists();
-        Some(root.join(if is_beside_v1 { "unified" } else { hierarchy }).join(path.get(1..end)?))
+        Some(
+            root.join(if is_beside_v1 { "unified" } else { hierarchy })
+                .join(path.get(1..end)?),
+        )
     }
 
     fn freezer(&self) -> Option<Freezer> {
         if let Some(folder) = self.folder("") {
             let switch = folder.join("cgroup.freeze");
             let frozen_state = (folder.join("cgroup.events"), "frozen 1");
-            return Some(Freezer { switch, frozen: "1", thawed: "0", frozen_state });
+            return Some(Freezer {
+                switch,
+                frozen: "1",
+                thawed: "0",
+                frozen_state,
+            });
         }
         let switch = self.folder("freezer")?.join("freezer.state");
-        Some(Freezer { frozen_state: (switch.clone(), "FROZEN"), switch, frozen: "FROZEN", thawed: "THAWED" })
+        Some(Freezer {
+            frozen_state: (switch.clone(), "FROZEN"),
+            switch,
+            frozen: "FROZEN",
+            thawed: "THAWED",
+        })
     }
 
     /// The files that show a freeze in cgroup v1 and v2. The paths are valid while the monitor
@@ -101,24 +139,52 @@ impl<'a> Cgroups<'a> {
     pub(super) fn freezer_files(&self) -> Vec<PathBuf> {
         let monitor = Path::new("/proc").join(self.monitor.id().to_string());
         let path = |(controller, file)| {
-            Some(monitor.join(self.folder(controller)?.strip_prefix(self.monitor.path("")).ok()?).join(file))
+            Some(
+                monitor
+                    .join(
+                        self.folder(controller)?
+                            .strip_prefix(self.monitor.path(""))
+                            .ok()?,
+                    )
+                    .join(file),
+            )
         };
-        [("", "cgroup.events"), ("freezer", "freezer.state")].into_iter().filter_map(path).collect()
+        [("", "cgroup.events"), ("freezer", "freezer.state")]
+            .into_iter()
+            .filter_map(path)
+            .collect()
     }
 
     /// Runs `work` while the container is frozen. The container is thawed after ten seconds at
     /// most.
-    pub(super) fn while_frozen(&self, work: impl FnOnce() -> Result<(), Problem>) -> Result<(), Problem> {
-        let opened =
-            |freezer: Freezer| Some((File::options().write(true).open(&freezer.switch).ok()?, freezer));
+    pub(super) fn while_frozen(
+        &self,
+        work: impl FnOnce() -> Result<(), Problem>,
+    ) -> Result<(), Problem> {
+        let opened = |freezer: Freezer| {
+            Some((
+                File::options().write(true).open(&freezer.switch).ok()?,
+                freezer,
+            ))
+        };
         let Some((switch, freezer)) = self.freezer().and_then(opened) else {
             tracing::warn!("a container has no freezer; its snapshot is crash-consistent");
             return work();
         };
         // This shell thaws the container when its stdin closes, so also if the service is killed.
         let mut command = Command::new("/bin/sh");
-        command.args(["-c", "trap '' HUP INT TERM; read -r _; echo $0", freezer.thawed]).process_group(0);
-        let mut thawer = command.stdin(Stdio::piped()).stdout(switch).spawn().failed_to("prepare a freeze")?;
+        command
+            .args([
+                "-c",
+                "trap '' HUP INT TERM; read -r _; echo $0",
+                freezer.thawed,
+            ])
+            .process_group(0);
+        let mut thawer = command
+            .stdin(Stdio::piped())
+            .stdout(switch)
+            .spawn()
+            .failed_to("prepare a freeze")?;
         let (done, is_done) = mpsc::channel::<()>();
         thread::scope(|scope| {
             let is_asked = fs::write(&freezer.switch, freezer.frozen).is_ok();
@@ -128,9 +194,15 @@ impl<'a> Cgroups<'a> {
                 let _thawed = thawer.wait();
             });
             let (file, frozen_state) = &freezer.frozen_state;
-            let is_frozen = || fs::read_to_string(file).ok().is_none_or(|text| text.contains(frozen_state));
+            let is_frozen = || {
+                fs::read_to_string(file)
+                    .ok()
+                    .is_none_or(|text| text.contains(frozen_state))
+            };
             if !(is_asked && wait_for(MAX_FREEZE_TIME, is_frozen)) {
-                tracing::warn!("could not freeze a container in 10 s; its snapshot is crash-consistent");
+                tracing::warn!(
+                    "could not freeze a container in 10 s; its snapshot is crash-consistent"
+                );
             }
             let result = work();
             drop(done);
@@ -163,26 +235,41 @@ impl<'a> Cgroups<'a> {
 
     pub(super) fn processor_time(&self) -> Option<Duration> {
         let read = |controller, file| fs::read_to_string(self.folder(controller)?.join(file)).ok();
-        let v2 =
-            || read("", "cpu.stat")?.lines().find_map(|line| line.strip_prefix("usage_usec ")?.parse().ok());
+        let v2 = || {
+            read("", "cpu.stat")?
+                .lines()
+                .find_map(|line| line.strip_prefix("usage_usec ")?.parse().ok())
+        };
         let v1 = || read("cpuacct", "cpuacct.usage")?.trim().parse().ok();
-        v2().map(Duration::from_micros).or_else(|| v1().map(Duration::from_nanos))
+        v2().map(Duration::from_micros)
+            .or_else(|| v1().map(Duration::from_nanos))
     }
 
     /// The cgroup that counts memory, and its file with that count.
     fn memory_counter(&self) -> Option<(PathBuf, &'static str)> {
-        let v1 = self.folder("memory").map(|folder| (folder, "memory.usage_in_bytes"));
+        let v1 = self
+            .folder("memory")
+            .map(|folder| (folder, "memory.usage_in_bytes"));
         v1.or_else(|| Some((self.folder("")?, "memory.current")))
     }
 
     pub(super) fn memory_bytes(&self) -> Option<u64> {
         let (folder, file) = self.memory_counter()?;
-        fs::read_to_string(folder.join(file)).ok()?.trim().parse().ok()
+        fs::read_to_string(folder.join(file))
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
     }
 
     pub(super) fn load(&self) -> Load {
-        let Some((folder, _)) = self.memory_counter() else { return Load::default() };
-        Load { memory_bytes: self.memory_bytes(), processes: self.busiest_processes(member_pids(&folder)) }
+        let Some((folder, _)) = self.memory_counter() else {
+            return Load::default();
+        };
+        Load {
+            memory_bytes: self.memory_bytes(),
+            processes: self.busiest_processes(member_pids(&folder)),
+        }
     }
 
     fn busiest_processes(&self, members: Vec<u32>) -> Vec<engine_protocol::Process> {
@@ -196,7 +283,9 @@ impl<'a> Cgroups<'a> {
             let stat = process.stat()?;
             let busy_millis = stat.cpu_ticks.saturating_sub(ticks) * TICK_MILLIS;
             Some(engine_protocol::Process {
-                cpu_permille: (busy_millis * 1_000 / millis(since.elapsed()).max(1)).try_into().ok()?,
+                cpu_permille: (busy_millis * 1_000 / millis(since.elapsed()).max(1))
+                    .try_into()
+                    .ok()?,
                 id: *process.ids().get(self.depth)?,
                 name: stat.name,
                 memory_bytes: process.resident_bytes().unwrap_or(0),
@@ -216,11 +305,19 @@ fn member_pids(top: &Path) -> Vec<u32> {
     for _ in 0..MAX_CGROUPS {
         let Some(folder) = waiting.pop() else { break };
         let listed = fs::read_to_string(folder.join("cgroup.procs")).unwrap_or_default();
-        found
-            .extend(listed.lines().filter_map(|id| id.parse::<u32>().ok()).take(MAX_PROCESSES - found.len()));
+        found.extend(
+            listed
+                .lines()
+                .filter_map(|id| id.parse::<u32>().ok())
+                .take(MAX_PROCESSES - found.len()),
+        );
         let entries = fs::read_dir(&folder).into_iter().flatten().flatten();
         let below = entries.filter(|entry| entry.file_type().is_ok_and(|kind| kind.is_dir()));
-        waiting.extend(below.map(|entry| entry.path()).take(MAX_CGROUPS - waiting.len()));
+        waiting.extend(
+            below
+                .map(|entry| entry.path())
+                .take(MAX_CGROUPS - waiting.len()),
+        );
     }
     found
 }

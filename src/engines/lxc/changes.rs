@@ -52,8 +52,14 @@ pub(crate) struct Watch {
 impl Watch {
     pub(crate) fn begin(server_dir: ServerDir) -> Result<Self, Problem> {
         let services = services_of(&server_dir).ok_or_else(|| failed("the server does not run"))?;
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
-        Ok(Self { server_dir, began_at: now.saturating_sub(CLOCK_TICK), services })
+        let now = SystemTime::now()
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default();
+        Ok(Self {
+            server_dir,
+            began_at: now.saturating_sub(CLOCK_TICK),
+            services,
+        })
     }
 
     /// Describes the first change since the watch began; `None` if nothing has changed.
@@ -75,8 +81,16 @@ impl Watch {
 /// The PIDs of a container's first process and of its children, which include all daemons.
 fn services_of(server_dir: &ServerDir) -> Option<BTreeSet<u32>> {
     let init = Container::find(server_dir)?.init()?;
-    let children = init.children().into_iter().filter(|child| !child.has_ended());
-    Some(children.map(|child| child.id()).chain([init.id()]).collect())
+    let children = init
+        .children()
+        .into_iter()
+        .filter(|child| !child.has_ended());
+    Some(
+        children
+            .map(|child| child.id())
+            .chain([init.id()])
+            .collect(),
+    )
 }
 
 /// Finds the first file at or below `place` whose ctime is after a given time. No program can set a
@@ -87,13 +101,17 @@ fn changed_file(
     since: Duration,
     context: &CallContext,
 ) -> io::Result<Option<PathBuf>> {
-    if TRANSIENT_PATHS.iter().any(|passing| path == Path::new(passing)) {
+    if TRANSIENT_PATHS
+        .iter()
+        .any(|passing| path == Path::new(passing))
+    {
         return Ok(None);
     }
     context.check().map_err(io::Error::other)?;
     let state = fs::symlink_metadata(server_dir)?;
     let seconds = Duration::from_secs(state.ctime().try_into().unwrap_or_default());
-    let changed_at = seconds + Duration::from_nanos(state.ctime_nsec().try_into().unwrap_or_default());
+    let changed_at =
+        seconds + Duration::from_nanos(state.ctime_nsec().try_into().unwrap_or_default());
     if since <= changed_at || path.components().count() > MAX_DEPTH {
         return Ok(Some(path.to_owned()));
     }
@@ -105,7 +123,9 @@ fn changed_file(
     let folder: OwnedFd = rustix::fs::open(server_dir, flags, Mode::empty())?;
     for entry in fs::read_dir(records::path_of(&folder))? {
         let entry = entry?;
-        if let Some(changed) = changed_file(&entry.path(), &path.join(entry.file_name()), since, context)? {
+        if let Some(changed) =
+            changed_file(&entry.path(), &path.join(entry.file_name()), since, context)?
+        {
             return Ok(Some(changed));
         }
     }

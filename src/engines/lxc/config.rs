@@ -12,9 +12,9 @@ use log_format::event::{Cpus, ServerOption};
 use serde::{Deserialize, Serialize};
 
 use super::cgroup;
-use crate::nic_names::NicNames;
 use crate::cgroups::find_controller;
 use crate::engine::{FIRST_ID, IDS};
+use crate::nic_names::NicNames;
 use crate::program;
 use crate::volume::launch::Launch;
 
@@ -30,7 +30,8 @@ pub(super) struct Machine {
 impl Machine {
     pub(super) fn probe() -> Self {
         let cgroups = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
-        let apparmor = fs::read_to_string("/sys/module/apparmor/parameters/enabled").unwrap_or_default();
+        let apparmor =
+            fs::read_to_string("/sys/module/apparmor/parameters/enabled").unwrap_or_default();
         Self {
             has_memory_in_cgroup_v1: find_controller(&cgroups, "memory").is_some(),
             has_cpu_in_cgroup_v1: find_controller(&cgroups, "cpu").is_some(),
@@ -47,8 +48,11 @@ pub(super) fn render(
     launch: &Launch,
     machine: &Machine,
 ) -> String {
-    let memory =
-        if machine.has_memory_in_cgroup_v1 { "cgroup.memory.limit_in_bytes" } else { "cgroup2.memory.max" };
+    let memory = if machine.has_memory_in_cgroup_v1 {
+        "cgroup.memory.limit_in_bytes"
+    } else {
+        "cgroup2.memory.max"
+    };
     let mut lines = vec![
         format!("idmap = u 0 {FIRST_ID} {IDS}"),
         format!("idmap = g 0 {FIRST_ID} {IDS}"),
@@ -73,11 +77,18 @@ pub(super) fn render(
         format!("environment = {PATH}"),
     ];
     // LXC trims a value and then removes one pair of quotes, so the quotes keep trailing spaces.
-    lines.extend(launch.environment.iter().map(|variable| format!("environment = \"{variable}\"")));
+    lines.extend(
+        launch
+            .environment
+            .iter()
+            .map(|variable| format!("environment = \"{variable}\"")),
+    );
     if machine.has_apparmor {
         // Allow nesting, since AppArmor would otherwise refuse the mount namespaces of systemd's
         // services.
-        lines.extend(["apparmor.profile = generated", "apparmor.allow_nesting = 1"].map(str::to_owned));
+        lines.extend(
+            ["apparmor.profile = generated", "apparmor.allow_nesting = 1"].map(str::to_owned),
+        );
     } else {
         lines.push("apparmor.profile = unconfined".to_owned());
     }
@@ -87,7 +98,9 @@ pub(super) fn render(
 
 /// The host name in a configuration that [`render`] wrote.
 pub(super) fn host_name_in(config: &str) -> Option<&str> {
-    config.lines().find_map(|line| line.strip_prefix("lxc.uts.name = "))
+    config
+        .lines()
+        .find_map(|line| line.strip_prefix("lxc.uts.name = "))
 }
 
 pub(super) fn text_of(lines: &[String]) -> String {
@@ -102,14 +115,25 @@ fn changeable_lines(definition: &RunConfig, names: &NicNames, machine: &Machine)
         lines.extend(["net.0.type = empty", "net.0.flags = up"].map(str::to_owned));
     }
     for (index, nic) in definition.nics().enumerate() {
-        lines.extend(nic_lines(definition, names, nic).iter().map(|line| format!("net.{index}.{line}")));
+        lines.extend(
+            nic_lines(definition, names, nic)
+                .iter()
+                .map(|line| format!("net.{index}.{line}")),
+        );
     }
     lines
 }
 
 fn cpu_line(cpus: Cpus, machine: &Machine) -> String {
     let (file, value) = cgroup::cpu_limit(Some(cpus), machine.has_cpu_in_cgroup_v1);
-    format!("{}.{file} = {value}", if machine.has_cpu_in_cgroup_v1 { "cgroup" } else { "cgroup2" })
+    format!(
+        "{}.{file} = {value}",
+        if machine.has_cpu_in_cgroup_v1 {
+            "cgroup"
+        } else {
+            "cgroup2"
+        }
+    )
 }
 
 fn nic_lines(definition: &RunConfig, names: &NicNames, nic: &NicConfig) -> Vec<String> {
@@ -119,9 +143,14 @@ fn nic_lines(definition: &RunConfig, names: &NicNames, nic: &NicConfig) -> Vec<S
         "flags = up".to_owned(),
         format!("hwaddr = {}", nic.mac),
     ];
-    for config in definition.addresses().filter(|config| config.number == nic.number) {
+    for config in definition
+        .addresses()
+        .filter(|config| config.number == nic.number)
+    {
         let (family, address) = match config.address {
-            IpNet::V4(address) if address.prefix_len() >= 31 => ("ipv4", format!("{address} 0.0.0.0")),
+            IpNet::V4(address) if address.prefix_len() >= 31 => {
+                ("ipv4", format!("{address} 0.0.0.0"))
+            }
             IpNet::V4(address) => ("ipv4", format!("{address} {}", address.broadcast())),
             IpNet::V6(address) => ("ipv6", address.to_string()),
         };
@@ -152,17 +181,26 @@ pub(super) struct LxcNic {
 
 impl LiveSettings {
     pub(super) fn from_definition(definition: &RunConfig, names: &NicNames) -> Self {
-        Self::of(&text_of(&changeable_lines(definition, names, &Machine::probe())))
+        Self::of(&text_of(&changeable_lines(
+            definition,
+            names,
+            &Machine::probe(),
+        )))
     }
 
     /// Parses an LXC configuration that this module wrote, in this or an earlier version.
     pub(super) fn of(config: &str) -> Self {
         let mut given = Self::default();
         for (key, value) in config.lines().filter_map(|line| line.split_once(" = ")) {
-            let of_nic = key.strip_prefix("lxc.net.").and_then(|key| Some(key.split_once('.')?.1));
+            let of_nic = key
+                .strip_prefix("lxc.net.")
+                .and_then(|key| Some(key.split_once('.')?.1));
             let first_word = value.split(' ').next().unwrap_or_default();
             match (of_nic, given.nics.last_mut()) {
-                (Some("name"), _) => given.nics.push(LxcNic { name: value.to_owned(), ..LxcNic::default() }),
+                (Some("name"), _) => given.nics.push(LxcNic {
+                    name: value.to_owned(),
+                    ..LxcNic::default()
+                }),
                 (Some("link"), Some(nic)) => value.clone_into(&mut nic.bridge),
                 (Some("ipv4.address" | "ipv6.address"), Some(nic)) => {
                     nic.addresses.extend(first_word.parse::<IpNet>())

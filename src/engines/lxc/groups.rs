@@ -36,33 +36,59 @@ impl FirstProcess {
         // Root may use every file of the container, whatever its groups are.
         if launch.groups.is_empty() || launch.uid == 0 {
             let arguments = [vec!["--".to_owned()], launch.command.clone()].concat();
-            return Ok(Self { launch: launch.clone(), config_lines: Vec::new(), arguments });
+            return Ok(Self {
+                launch: launch.clone(),
+                config_lines: Vec::new(),
+                arguments,
+            });
         }
         if !Path::new(PERL).exists() {
-            return Err(missing("the groups of the image's user need Perl; run `apt-get install perl-base`"));
+            return Err(missing(
+                "the groups of the image's user need Perl; run `apt-get install perl-base`",
+            ));
         }
         // A line is `NAME => PATH (ADDRESS)` for a library, and `PATH (ADDRESS)` for the loader.
         let listed = program::run(program::command("ldd").arg(PERL), &CallContext::default())?;
         let mut config_lines = vec![mount_line(PERL, "perl")];
         for line in listed.lines() {
             match line.split_whitespace().collect::<Vec<_>>()[..] {
-                [name, "=>", path, _] if !name.starts_with('/') => config_lines.push(mount_line(path, name)),
-                [path, ..] if path.starts_with('/') => config_lines.push(mount_line(path, "loader")),
+                [name, "=>", path, _] if !name.starts_with('/') => {
+                    config_lines.push(mount_line(path, name))
+                }
+                [path, ..] if path.starts_with('/') => {
+                    config_lines.push(mount_line(path, "loader"))
+                }
                 _ => {}
             }
         }
-        let launch_as_root = Launch { uid: 0, gid: 0, ..launch.clone() };
-        Ok(Self { launch: launch_as_root, config_lines, arguments: arguments_with_perl(launch) })
+        let launch_as_root = Launch {
+            uid: 0,
+            gid: 0,
+            ..launch.clone()
+        };
+        Ok(Self {
+            launch: launch_as_root,
+            config_lines,
+            arguments: arguments_with_perl(launch),
+        })
     }
 }
 
 fn arguments_with_perl(launch: &Launch) -> Vec<String> {
-    let is_late = |variable: &&String| PERL_VARIABLE_PREFIXES.iter().any(|start| variable.starts_with(start));
+    let is_late = |variable: &&String| {
+        PERL_VARIABLE_PREFIXES
+            .iter()
+            .any(|start| variable.starts_with(start))
+    };
     let late: Vec<String> = launch.environment.iter().filter(is_late).cloned().collect();
     // The variables that would affect Perl are emptied only for this start. They stay in LXC's
     // configuration, so that later commands in the container get them.
-    let names = late.iter().filter_map(|variable| variable.split('=').next());
-    let mut arguments: Vec<String> = names.map(|name| format!("--define=lxc.environment={name}=")).collect();
+    let names = late
+        .iter()
+        .filter_map(|variable| variable.split('=').next());
+    let mut arguments: Vec<String> = names
+        .map(|name| format!("--define=lxc.environment={name}="))
+        .collect();
     let folder = format!("/{FOLDER}");
     let loader = format!("/{FOLDER}/loader");
     let perl = format!("/{FOLDER}/perl");

@@ -66,18 +66,29 @@ impl AbandonedCommand {
     /// command.
     pub(crate) fn all() -> Vec<Self> {
         let is_lxc_attach = |process: &Process| {
-            process.status("Uid").is_some_and(|ids| ids.starts_with("0\t"))
+            process
+                .status("Uid")
+                .is_some_and(|ids| ids.starts_with("0\t"))
                 && process.ids().len() == 1
-                && process.read("cmdline").is_some_and(|words| words.contains("lxc-attach\0--lxcpath="))
+                && process
+                    .read("cmdline")
+                    .is_some_and(|words| words.contains("lxc-attach\0--lxcpath="))
         };
         let abandoned = |lxc_attach: Process| {
             let variables = lxc_attach.read("environ")?;
             let name = variables
                 .split('\0')
                 .find_map(|text| text.strip_prefix(OWNER_VARIABLE)?.strip_prefix('='))?;
-            Some(Self { container_name: name.to_owned(), lxc_attach })
+            Some(Self {
+                container_name: name.to_owned(),
+                lxc_attach,
+            })
         };
-        all_pids().filter_map(Process::open).filter(is_lxc_attach).filter_map(abandoned).collect()
+        all_pids()
+            .filter_map(Process::open)
+            .filter(is_lxc_attach)
+            .filter_map(abandoned)
+            .collect()
     }
 
     pub(crate) fn runs_in(&self, server_dir: &ServerDir) -> bool {
@@ -96,9 +107,15 @@ impl CommandProcesses {
     fn signal(&mut self, signals: &[Signal]) -> bool {
         let mut is_any_left = false;
         for (id, started_ticks) in self.search() {
-            let Some(process) = Process::open(id) else { continue };
-            let is_same = process.stat().is_some_and(|stat| stat.started_ticks == started_ticks);
-            let is_inside = process.read("cgroup").is_some_and(|paths| paths.contains(&self.cgroup));
+            let Some(process) = Process::open(id) else {
+                continue;
+            };
+            let is_same = process
+                .stat()
+                .is_some_and(|stat| stat.started_ticks == started_ticks);
+            let is_inside = process
+                .read("cgroup")
+                .is_some_and(|paths| paths.contains(&self.cgroup));
             if is_same && is_inside && !process.has_ended() {
                 is_any_left = true;
                 for signal in signals.iter() {
@@ -111,14 +128,19 @@ impl CommandProcesses {
 
     /// Adds the processes that have started since the last search, and forgets those that are gone.
     fn search(&mut self) -> BTreeSet<(u32, u64)> {
-        let mut all: Vec<(u32, Stat)> = all_pids().filter_map(|id| Some((id, Stat::of(id)?))).collect();
+        let mut all: Vec<(u32, Stat)> = all_pids()
+            .filter_map(|id| Some((id, Stat::of(id)?)))
+            .collect();
         // Sort by start time, so that a parent comes before its children.
         all.sort_by_key(|(id, stat)| (stat.started_ticks, *id));
         let known = std::mem::take(&mut self.ids_and_start_times);
         let mut ids = BTreeSet::new();
         for (id, stat) in all {
             let key = (id, stat.started_ticks);
-            if known.contains(&key) || ids.contains(&stat.parent) || self.sessions.contains(&stat.session) {
+            if known.contains(&key)
+                || ids.contains(&stat.parent)
+                || self.sessions.contains(&stat.session)
+            {
                 ids.insert(id);
                 self.ids_and_start_times.insert(key);
                 if stat.session == id {

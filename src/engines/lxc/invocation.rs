@@ -37,22 +37,45 @@ impl Invocation {
         check(exec)?;
         let accounts = Accounts::read(|path| files.read_text(path));
         let account = find_account(exec.user.as_deref().unwrap_or("0"), &accounts)?;
-        let is_usable = !NO_LOGIN_SHELLS.iter().any(|name| account.shell.ends_with(name));
-        let shell = if is_usable && files.is_program(account.shell) { account.shell } else { FALLBACK_SHELL };
-        let home = if account.home.is_empty() { "/" } else { account.home };
-        let of_account =
-            [("HOME", home), ("USER", account.name), ("LOGNAME", account.name), ("SHELL", shell)];
+        let is_usable = !NO_LOGIN_SHELLS
+            .iter()
+            .any(|name| account.shell.ends_with(name));
+        let shell = if is_usable && files.is_program(account.shell) {
+            account.shell
+        } else {
+            FALLBACK_SHELL
+        };
+        let home = if account.home.is_empty() {
+            "/"
+        } else {
+            account.home
+        };
+        let of_account = [
+            ("HOME", home),
+            ("USER", account.name),
+            ("LOGNAME", account.name),
+            ("SHELL", shell),
+        ];
         // The image's own values of these variables are meant for the image's user.
         let is_set_by_image = |name: &str| {
             account.uid == launch.uid
-                && launch.environment.iter().any(|text| text.split('=').next() == Some(name))
+                && launch
+                    .environment
+                    .iter()
+                    .any(|text| text.split('=').next() == Some(name))
         };
-        let usual = of_account.into_iter().filter(|(name, _)| !is_set_by_image(name));
+        let usual = of_account
+            .into_iter()
+            .filter(|(name, _)| !is_set_by_image(name));
         let usual = usual.chain(exec.terminal.map(|_| ("TERM", "xterm-256color")));
-        let variables =
-            usual.map(|(name, value)| format!("{name}={value}")).chain(exec.env.clone()).collect();
+        let variables = usual
+            .map(|(name, value)| format!("{name}={value}"))
+            .chain(exec.env.clone())
+            .collect();
         let words = match exec.command.as_slice() {
-            [] if files.is_program(FALLBACK_SHELL) => owned(&[FALLBACK_SHELL, "-c", LOGIN_SCRIPT, shell]),
+            [] if files.is_program(FALLBACK_SHELL) => {
+                owned(&[FALLBACK_SHELL, "-c", LOGIN_SCRIPT, shell])
+            }
             [] => owned(&[shell, "-l"]),
             command => command.to_vec(),
         };
@@ -79,16 +102,30 @@ impl Invocation {
         if groups.is_empty() {
             return;
         }
-        let is_busybox = |path: &str| files.is_same_file(Path::new(path), Path::new("/bin/busybox"));
+        let is_busybox =
+            |path: &str| files.is_same_file(Path::new(path), Path::new("/bin/busybox"));
         // The `setpriv` of busybox cannot change users.
         let setpriv = ["/usr/bin/setpriv", "/bin/setpriv"]
             .into_iter()
             .find(|path| files.is_program(path) && !is_busybox(path));
         let prefix = if let Some(setpriv) = setpriv {
-            let groups: Vec<String> = [account.gid].iter().chain(&groups).map(u32::to_string).collect();
+            let groups: Vec<String> = [account.gid]
+                .iter()
+                .chain(&groups)
+                .map(u32::to_string)
+                .collect();
             let uid = account.uid.to_string();
             let gid = account.gid.to_string();
-            owned(&[setpriv, "--reuid", &uid, "--regid", &gid, "--groups", &groups.join(","), "--"])
+            owned(&[
+                setpriv,
+                "--reuid",
+                &uid,
+                "--regid",
+                &gid,
+                "--groups",
+                &groups.join(","),
+                "--",
+            ])
         } else if files.is_program("/bin/busybox") && files.is_program(FALLBACK_SHELL) {
             owned(&[
                 "/bin/busybox",
@@ -123,16 +160,29 @@ fn owned(words: &[&str]) -> Vec<String> {
 fn check(exec: &Exec) -> Result<(), Problem> {
     let mut texts = exec.command.iter().chain(&exec.env);
     if texts.clone().map(|text| text.len() + 1).sum::<usize>() > MAX_BYTES {
-        return Err(invalid("the command and its variables are longer than 100 KiB; put them into a file"));
+        return Err(invalid(
+            "the command and its variables are longer than 100 KiB; put them into a file",
+        ));
     }
     if texts.any(|text| text.contains('\0')) {
-        return Err(invalid("a word or a variable of the command contains a zero byte"));
+        return Err(invalid(
+            "a word or a variable of the command contains a zero byte",
+        ));
     }
     if exec.command.first().is_some_and(String::is_empty) {
-        return Err(invalid("the command's first word is empty; name a program, such as ls"));
+        return Err(invalid(
+            "the command's first word is empty; name a program, such as ls",
+        ));
     }
-    match exec.env.iter().find(|text| text.find('=').is_none_or(|at| at == 0)) {
-        Some(text) => Err(invalid(format!("{} is not a variable; write it as NAME=value", quoted(text)))),
+    match exec
+        .env
+        .iter()
+        .find(|text| text.find('=').is_none_or(|at| at == 0))
+    {
+        Some(text) => Err(invalid(format!(
+            "{} is not a variable; write it as NAME=value",
+            quoted(text)
+        ))),
         None => Ok(()),
     }
 }
@@ -140,10 +190,23 @@ fn check(exec: &Exec) -> Result<(), Problem> {
 /// Finds a user whose ids exist in a container. Root and numbers need no line in `/etc/passwd`.
 fn find_account<'a>(user: &'a str, accounts: &'a Accounts) -> Result<Account<'a>, Problem> {
     let unlisted = |uid: u32| {
-        let (name, home) = if uid == 0 { ("root", "/root") } else { (user, "/") };
-        Account { name, uid, gid: uid, home, shell: "" }
+        let (name, home) = if uid == 0 {
+            ("root", "/root")
+        } else {
+            (user, "/")
+        };
+        Account {
+            name,
+            uid,
+            gid: uid,
+            home,
+            shell: "",
+        }
     };
-    let mut candidates = accounts.user(user).into_iter().chain(uid_of(user).map(unlisted));
+    let mut candidates = accounts
+        .user(user)
+        .into_iter()
+        .chain(uid_of(user).map(unlisted));
     candidates.find(|account| account.uid.max(account.gid) < IDS).ok_or_else(|| {
         missing(format!(
             "the server has no user {}; give a name from its /etc/passwd, or a number below {IDS}",
@@ -160,7 +223,11 @@ mod tests {
     fn a_user_is_found_by_name_or_number_and_never_outside_the_container() {
         let passwd = "broken\n0:x:5:5::/:\nbig:x:70000:1::/:\npbx:x:101:102::/var/pbx:/bin/ash\n";
         let accounts = Accounts::read(|_| passwd.to_owned());
-        let ids = |user: &str| find_account(user, &accounts).ok().map(|account| (account.uid, account.gid));
+        let ids = |user: &str| {
+            find_account(user, &accounts)
+                .ok()
+                .map(|account| (account.uid, account.gid))
+        };
         assert_eq!(
             ["pbx", "101", "7", "0", "root"].map(ids),
             [(101, 102), (101, 102), (7, 7), (0, 0), (0, 0)].map(Some)

@@ -33,7 +33,10 @@ const PROTECTED_MEMORY_DIVISOR: u64 = 4;
 /// The cgroup v1 file for swap, which limits the sum of memory and swap.
 const SWAP_FILE_V1: &str = "memory.memsw.limit_in_bytes";
 const SWAP_FILE_V2: &str = "memory.swap.max";
-const IO_FILES_V1: [&str; 2] = ["blkio.throttle.read_bps_device", "blkio.throttle.write_bps_device"];
+const IO_FILES_V1: [&str; 2] = [
+    "blkio.throttle.read_bps_device",
+    "blkio.throttle.write_bps_device",
+];
 const IO_FILE_V2: &str = "io.max";
 
 /// The files that the service has written in some container's cgroup, which shows that the kernel
@@ -53,13 +56,18 @@ struct Cgroup {
 /// runs, also at a reboot from inside. LXC fails at a file that the kernel lacks, so a limit is
 /// left to [`apply`] unless its file is known to exist.
 pub(super) fn config_lines(server_dir: &ServerDir) -> Vec<String> {
-    let Some(limits) = Limits::read(server_dir) else { return Vec::new() };
+    let Some(limits) = Limits::read(server_dir) else {
+        return Vec::new();
+    };
     let membership = fs::read_to_string("/proc/self/cgroup").unwrap_or_default();
     let [pids, memory, blkio] = ["pids", "memory", "blkio"]
         .map(|controller| find_controller(&membership, controller).map(|(hierarchy, _)| hierarchy));
     let mut settings = vec![
         (pids, (PROCESS_FILE, limits.processes.to_string())),
-        (memory, swap_setting(limits.memory_bytes, limits.swap_bytes, memory.is_some())),
+        (
+            memory,
+            swap_setting(limits.memory_bytes, limits.swap_bytes, memory.is_some()),
+        ),
     ];
     for device in &limits.devices {
         let of_device = io_settings(device, limits.io_rate, blkio.is_some());
@@ -67,7 +75,11 @@ pub(super) fn config_lines(server_dir: &ServerDir) -> Vec<String> {
     }
     let line = |(hierarchy, (file, value)): (Option<&str>, Setting)| {
         let is_certain = hierarchy.is_some() && file == PROCESS_FILE;
-        let version = if hierarchy.is_some() { "cgroup" } else { "cgroup2" };
+        let version = if hierarchy.is_some() {
+            "cgroup"
+        } else {
+            "cgroup2"
+        };
         (is_certain || has_file(hierarchy.unwrap_or_default(), file))
             .then(|| format!("{version}.{file} = {value}"))
     };
@@ -77,21 +89,30 @@ pub(super) fn config_lines(server_dir: &ServerDir) -> Vec<String> {
 /// Whether a cgroup of this hierarchy has the file. The top cgroup lacks most files for limits.
 fn has_file(hierarchy: &str, file: &str) -> bool {
     let top = Path::new(MOUNT).join(hierarchy);
-    let mut below = fs::read_dir(&top).into_iter().flatten().flatten().take(MAX_SEARCHED_ENTRIES);
+    let mut below = fs::read_dir(&top)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .take(MAX_SEARCHED_ENTRIES);
     let is_known = held(&WRITTEN_FILES).contains(file);
     is_known || top.join(file).exists() || below.any(|entry| entry.path().join(file).exists())
 }
 
 fn swap_setting(memory_bytes: u64, swap_bytes: u64, is_v1: bool) -> Setting {
     match is_v1 {
-        true => (SWAP_FILE_V1, memory_bytes.saturating_add(swap_bytes).to_string()),
+        true => (
+            SWAP_FILE_V1,
+            memory_bytes.saturating_add(swap_bytes).to_string(),
+        ),
         false => (SWAP_FILE_V2, swap_bytes.to_string()),
     }
 }
 
 fn io_settings(device: &str, rate: Option<u64>, is_v1: bool) -> Vec<Setting> {
     if is_v1 {
-        return IO_FILES_V1.map(|file| (file, format!("{device} {}", rate.unwrap_or(0)))).into();
+        return IO_FILES_V1
+            .map(|file| (file, format!("{device} {}", rate.unwrap_or(0))))
+            .into();
     }
     let rate = rate.map_or("max".to_owned(), |rate| rate.to_string());
     vec![(IO_FILE_V2, format!("{device} rbps={rate} wbps={rate}"))]
@@ -101,29 +122,50 @@ fn io_settings(device: &str, rate: Option<u64>, is_v1: bool) -> Vec<Setting> {
 pub(crate) fn processes(server_dir: &ServerDir) -> Option<LimitUsage> {
     let container = Container::find(server_dir)?;
     let pids = Cgroup::of(&container.cgroups()?, "pids").ok()?;
-    Some(LimitUsage { used: pids.number("pids.current")?, limit: pids.number(PROCESS_FILE)? })
+    Some(LimitUsage {
+        used: pids.number("pids.current")?,
+        limit: pids.number(PROCESS_FILE)?,
+    })
 }
 
 /// Gives a running container its recorded limits.
 pub(crate) fn apply(server_dir: &ServerDir) -> Result<(), Problem> {
-    let Some(limits) = Limits::read(server_dir) else { return Ok(()) };
+    let Some(limits) = Limits::read(server_dir) else {
+        return Ok(());
+    };
     let container = Container::find(server_dir);
-    let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else { return Ok(()) };
+    let Some(cgroups) = container.as_ref().and_then(Container::cgroups) else {
+        return Ok(());
+    };
     let pids = Cgroup::of(&cgroups, "pids")?;
     let memory = Cgroup::of(&cgroups, "memory")?;
     let processes = pids.write(&(PROCESS_FILE, limits.processes.to_string()));
     let protected = limits.memory_bytes / PROTECTED_MEMORY_DIVISOR;
     set_if_present(&memory.folder.join("memory.low"), &protected.to_string());
     let io = Cgroup::of(&cgroups, "blkio").and_then(|blkio| blkio.limit_io(&limits));
-    processes.and(memory.limit_memory(server_dir, &limits)).and(io)
+    processes
+        .and(memory.limit_memory(server_dir, &limits))
+        .and(io)
 }
 
 impl Cgroup {
     /// Finds the cgroup for a controller, which is given by its name in cgroup v1.
     fn of(cgroups: &Cgroups<'_>, controller: &str) -> Result<Self, Problem> {
-        let v1 = cgroups.folder(controller).map(|folder| Self { folder, is_v1: true });
-        let found = v1.or_else(|| Some(Self { folder: cgroups.folder("")?, is_v1: false }));
-        found.ok_or_else(|| failed(format!("the container has no cgroup of the controller {controller}")))
+        let v1 = cgroups.folder(controller).map(|folder| Self {
+            folder,
+            is_v1: true,
+        });
+        let found = v1.or_else(|| {
+            Some(Self {
+                folder: cgroups.folder("")?,
+                is_v1: false,
+            })
+        });
+        found.ok_or_else(|| {
+            failed(format!(
+                "the container has no cgroup of the controller {controller}"
+            ))
+        })
     }
 
     fn read(&self, file: &str) -> String {
@@ -143,7 +185,11 @@ impl Cgroup {
     }
 
     const fn memory_file(&self) -> &'static str {
-        if self.is_v1 { MEMORY_FILE_V1 } else { MEMORY_FILE_V2 }
+        if self.is_v1 {
+            MEMORY_FILE_V1
+        } else {
+            MEMORY_FILE_V2
+        }
     }
 
     fn memory_limit(&self) -> u64 {
@@ -155,12 +201,24 @@ impl Cgroup {
         let table = self.read("memory.stat");
         let prefix = if self.is_v1 { "total_" } else { "" };
         let number_of = |name: &str| -> u64 {
-            let value = |line: &str| line.strip_prefix(prefix)?.strip_prefix(name)?.trim().parse().ok();
+            let value = |line: &str| {
+                line.strip_prefix(prefix)?
+                    .strip_prefix(name)?
+                    .trim()
+                    .parse()
+                    .ok()
+            };
             table.lines().find_map(value).unwrap_or(0)
         };
         let (used, swap) = match self.is_v1 {
-            true => (self.number("memory.usage_in_bytes"), Some(number_of("swap "))),
-            false => (self.number("memory.current"), self.number("memory.swap.current")),
+            true => (
+                self.number("memory.usage_in_bytes"),
+                Some(number_of("swap ")),
+            ),
+            false => (
+                self.number("memory.current"),
+                self.number("memory.swap.current"),
+            ),
         };
         let cache = number_of("active_file ") + number_of("inactive_file ");
         (used.unwrap_or(0).saturating_sub(cache), swap.unwrap_or(0))
@@ -175,7 +233,8 @@ impl Cgroup {
         let present = self.memory_limit();
         // Swapped pages above the new swap limit would have to fit into memory.
         let returning = swapped.saturating_sub(limits.swap_bytes);
-        if (limits.memory_bytes < present || returning > 0) && is_tight(limits.memory_bytes, used + returning)
+        if (limits.memory_bytes < present || returning > 0)
+            && is_tight(limits.memory_bytes, used + returning)
         {
             tracing::warn!("vps" = %server_dir.server, "the lower limits for memory and swap apply at the next start");
             return Ok(());
@@ -187,15 +246,24 @@ impl Cgroup {
             return self.write(&memory);
         }
         // Order the writes so that cgroup v1's memory+swap limit is never below the memory limit.
-        let in_order = if present < limits.memory_bytes { [swap, memory] } else { [memory, swap] };
+        let in_order = if present < limits.memory_bytes {
+            [swap, memory]
+        } else {
+            [memory, swap]
+        };
         in_order.iter().try_for_each(|setting| self.write(setting))
     }
 
     fn limit_io(&self, limits: &Limits) -> Result<(), Problem> {
-        let present = self.read(if self.is_v1 { IO_FILES_V1[0] } else { IO_FILE_V2 });
+        let present = self.read(if self.is_v1 {
+            IO_FILES_V1[0]
+        } else {
+            IO_FILE_V2
+        });
         let former = present.lines().filter_map(|line| line.split(' ').next());
         let mut settings = Vec::new();
-        for device in former.filter(|device| !limits.devices.iter().any(|wanted| wanted == device)) {
+        for device in former.filter(|device| !limits.devices.iter().any(|wanted| wanted == device))
+        {
             settings.extend(io_settings(device, None, self.is_v1));
         }
         for device in &limits.devices {

@@ -10,7 +10,7 @@ use log_format::event::{Problem, ServerOption};
 use serde::{Deserialize, Serialize};
 
 use super::Container;
-use super::config::{LxcNic, LiveSettings};
+use super::config::{LiveSettings, LxcNic};
 use super::network_losses::Losses;
 use crate::engine::Guest;
 use crate::network::filter::PortFiles;
@@ -35,24 +35,30 @@ struct AppliedChange {
 impl Container {
     /// Whether the container has rebooted since its settings were last changed.
     pub(super) fn is_outdated(&self) -> bool {
-        self.last_change().is_some_and(|changed| self.init().is_some_and(|init| init.id() != changed.init))
+        self.last_change()
+            .is_some_and(|changed| self.init().is_some_and(|init| init.id() != changed.init))
     }
 
     pub(super) fn needs_reconfiguration(&self, definition: &RunConfig) -> bool {
         self.is_outdated()
             || self.last_change().is_some_and(|changed| !changed.is_done)
-            || self
-                .current_settings()
-                .is_some_and(|given| given != LiveSettings::from_definition(definition, &self.nic_names()))
+            || self.current_settings().is_some_and(|given| {
+                given != LiveSettings::from_definition(definition, &self.nic_names())
+            })
     }
 
     /// Makes sure that the next reboot shows as [`Self::is_outdated`].
     pub(super) fn watch_for_reboot(&self) -> Result<(), Problem> {
-        let (None, Some(init), Some(given)) = (self.last_change(), self.init(), self.current_settings())
+        let (None, Some(init), Some(given)) =
+            (self.last_change(), self.init(), self.current_settings())
         else {
             return Ok(());
         };
-        let unchanged = AppliedChange { init: init.id(), is_done: true, given };
+        let unchanged = AppliedChange {
+            init: init.id(),
+            is_done: true,
+            given,
+        };
         records::replace_without_sync(&self.server_dir.folder.join(FILE), &unchanged)
     }
 
@@ -61,10 +67,14 @@ impl Container {
     }
 
     fn current_settings(&self) -> Option<LiveSettings> {
-        let at_start = || Some(LiveSettings::of(&fs::read_to_string(self.server_dir.folder.join("config")).ok()?));
+        let at_start = || {
+            Some(LiveSettings::of(
+                &fs::read_to_string(self.server_dir.folder.join("config")).ok()?,
+            ))
+        };
         match self.last_change() {
-        Some(change) if !self.is_outdated() => Some(change.given),
-        _ => at_start(),
+            Some(change) if !self.is_outdated() => Some(change.given),
+            _ => at_start(),
         }
     }
 
@@ -74,7 +84,11 @@ impl Container {
         let init = self.init().ok_or_else(ended)?;
         let wanted = LiveSettings::from_definition(definition, &self.nic_names());
         let note = |given: &LiveSettings, is_done| {
-            let changed = AppliedChange { init: init.id(), is_done, given: given.clone() };
+            let changed = AppliedChange {
+                init: init.id(),
+                is_done,
+                given: given.clone(),
+            };
             records::replace_without_sync(&self.server_dir.folder.join(FILE), &changed)
         };
         let mut then = self.current_settings().unwrap_or_default();
@@ -82,7 +96,8 @@ impl Container {
         then.nics.resize_with(wanted.nics.len(), LxcNic::default);
         for (old, nic) in then.nics.iter_mut().zip(&wanted.nics) {
             old.name.clone_from(&nic.name);
-            old.addresses.retain(|address| !nic.addresses.contains(address));
+            old.addresses
+                .retain(|address| !nic.addresses.contains(address));
             old.addresses.extend(&nic.addresses);
         }
         // Record the NICs now, or each retry of a refused address would replace all NICs again.
@@ -95,7 +110,9 @@ impl Container {
             nics().try_for_each(|(old, nic)| add_default_routes(old, nic))
         })?;
         if then.cpu_limit != wanted.cpu_limit {
-            self.cgroups().ok_or_else(ended)?.limit_cpus(ServerOption::cpus(&definition.options).copied())?;
+            self.cgroups()
+                .ok_or_else(ended)?
+                .limit_cpus(ServerOption::cpus(&definition.options).copied())?;
         }
         note(&wanted, true)
     }
@@ -103,19 +120,29 @@ impl Container {
     /// Adds the addresses and default routes that the NICs have lost. A default route that the
     /// guest has set stays.
     pub(super) fn restore_addresses_and_routes(&self) -> Result<(), Problem> {
-        let init = self.init().ok_or_else(|| failed("the container has ended"))?;
+        let init = self
+            .init()
+            .ok_or_else(|| failed("the container has ended"))?;
         let nics = self.current_settings().unwrap_or_default().nics;
         let addresses = Vec::from_iter(nics.iter().flat_map(|nic| nic.addresses.iter().copied()));
         let losses = Losses::of(init.id(), &addresses, &self.nic_names()).unwrap_or_default();
         init.in_network(|| {
             let mut outcome = Ok(());
             for nic in &nics {
-                for address in nic.addresses.iter().filter(|network| losses.addresses.contains(&network.addr())) {
+                for address in nic
+                    .addresses
+                    .iter()
+                    .filter(|network| losses.addresses.contains(&network.addr()))
+                {
                     let _only_a_duplicate_is_there =
                         ip(&format!("address delete {address} dev {}", nic.name));
                     outcome = outcome.and(add_address(&nic.name, *address));
                 }
-                for gateway in nic.gateways.iter().filter(|address| losses.lacks_route_via(**address)) {
+                for gateway in nic
+                    .gateways
+                    .iter()
+                    .filter(|address| losses.lacks_route_via(**address))
+                {
                     outcome = outcome.and(set_default_route("add", nic, *gateway));
                 }
             }
@@ -141,8 +168,10 @@ impl Container {
         moved.retain(|port| found.iter().all(|link| link.number != port.number));
         for port in moved {
             // After a reboot, the kernel may be removing the port at this moment.
-            let has_gone = || links().is_ok_and(|now| now.iter().all(|link| link.number != port.number));
-            ports::remove(port).or_else(|problem| if has_gone() { Ok(()) } else { Err(problem) })?;
+            let has_gone =
+                || links().is_ok_and(|now| now.iter().all(|link| link.number != port.number));
+            ports::remove(port)
+                .or_else(|problem| if has_gone() { Ok(()) } else { Err(problem) })?;
         }
         let names = self.nic_names();
         let is_matched = found.len() == given.len();
@@ -151,17 +180,27 @@ impl Container {
         let mut kept = Vec::new();
         for port in found {
             match given.next().filter(|nic| {
-                is_matched && wanted.next_if(|next| names.name_of(next.number) == nic.name).is_some()
+                is_matched
+                    && wanted
+                        .next_if(|next| names.name_of(next.number) == nic.name)
+                        .is_some()
             }) {
                 Some(nic) => kept.push(nic),
                 None => ports::remove(port)?,
             }
         }
         for (nic, bridge) in wanted.filter_map(|nic| Some((nic, nic.bridge.as_ref()?))) {
-            ports::add_nic(init.id(), &names.name_of(nic.number), nic, ports::mtu_of(&before, bridge)?)?;
+            ports::add_nic(
+                init.id(),
+                &names.name_of(nic.number),
+                nic,
+                ports::mtu_of(&before, bridge)?,
+            )?;
         }
         let after = links()?;
-        let bridges = definition.nics().filter_map(|nic| Some((nic.number, nic.bridge.as_ref()?)));
+        let bridges = definition
+            .nics()
+            .filter_map(|nic| Some((nic.number, nic.bridge.as_ref()?)));
         for (port, (number, bridge)) in self.ports(&after)?.into_iter().zip(bridges) {
             if !ports::is_plugged(&after, port, Some(bridge)) {
                 files.attach(number, &after, port, bridge)?;
@@ -181,15 +220,26 @@ fn update_addresses(old: &LxcNic, nic: &LxcNic, config: &NicConfig) -> Result<()
     for address in &nic.addresses {
         add_address(name, *address)?;
     }
-    for address in old.addresses.iter().filter(|address| !nic.addresses.contains(address)) {
+    for address in old
+        .addresses
+        .iter()
+        .filter(|address| !nic.addresses.contains(address))
+    {
         // Without this setting, deleting a subnet's primary address also deletes its secondaries.
-        fs::write(format!("/proc/sys/net/ipv4/conf/{name}/promote_secondaries"), "1")
-            .failed_to("keep the other addresses")?;
+        fs::write(
+            format!("/proc/sys/net/ipv4/conf/{name}/promote_secondaries"),
+            "1",
+        )
+        .failed_to("keep the other addresses")?;
         if netlink::has_address(*address).failed_to("list the server's addresses")? {
             ip(&format!("address delete {address} dev {name}"))?;
         }
     }
-    for gateway in old.gateways.iter().filter(|gateway| !nic.gateways.contains(gateway)) {
+    for gateway in old
+        .gateways
+        .iter()
+        .filter(|gateway| !nic.gateways.contains(gateway))
+    {
         let _gone_with_its_address = ip(&format!("route delete default via {gateway} dev {name}"));
     }
     Ok(())
@@ -197,18 +247,43 @@ fn update_addresses(old: &LxcNic, nic: &LxcNic, config: &NicConfig) -> Result<()
 
 /// Adds a default route for each gateway that the NIC did not have before.
 fn add_default_routes(old: &LxcNic, nic: &LxcNic) -> Result<(), Problem> {
-    let mut new = nic.gateways.iter().filter(|gateway| !old.gateways.contains(gateway));
+    let mut new = nic
+        .gateways
+        .iter()
+        .filter(|gateway| !old.gateways.contains(gateway));
     new.try_for_each(|gateway| set_default_route("replace", nic, *gateway))
 }
 
 fn add_address(nic_name: &str, address: IpNet) -> Result<(), Problem> {
-    let more = if matches!(address, IpNet::V4(_)) { "broadcast +" } else { "nodad" };
-    let refused = |problem| failed(format!("the server does not take the address {address}: {problem}"));
-    ip(&format!("address replace {address} {more} dev {nic_name}")).map(drop).map_err(refused)
+    let more = if matches!(address, IpNet::V4(_)) {
+        "broadcast +"
+    } else {
+        "nodad"
+    };
+    let refused = |problem| {
+        failed(format!(
+            "the server does not take the address {address}: {problem}"
+        ))
+    };
+    ip(&format!("address replace {address} {more} dev {nic_name}"))
+        .map(drop)
+        .map_err(refused)
 }
 
 /// Sets a default route. `verb` is the subcommand of `ip route`.
 fn set_default_route(verb: &str, nic: &LxcNic, gateway: IpAddr) -> Result<(), Problem> {
-    let on_link = if nic.addresses.iter().any(|network| network.contains(&gateway)) { "" } else { " onlink" };
-    ip(&format!("route {verb} default via {gateway} dev {}{on_link}", nic.name)).map(drop)
+    let on_link = if nic
+        .addresses
+        .iter()
+        .any(|network| network.contains(&gateway))
+    {
+        ""
+    } else {
+        " onlink"
+    };
+    ip(&format!(
+        "route {verb} default via {gateway} dev {}{on_link}",
+        nic.name
+    ))
+    .map(drop)
 }

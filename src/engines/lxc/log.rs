@@ -23,12 +23,19 @@ fn read(folder: &Path) -> String {
 
 /// The level and the message of each line.
 fn messages(log: &str) -> impl DoubleEndedIterator<Item = (&str, &str)> {
-    log.lines().filter_map(|line| Some((line.split_whitespace().nth(3)?, line.splitn(3, " - ").nth(2)?)))
+    log.lines().filter_map(|line| {
+        Some((
+            line.split_whitespace().nth(3)?,
+            line.splitn(3, " - ").nth(2)?,
+        ))
+    })
 }
 
 /// The first error, which names the cause of a failed start.
 pub(super) fn first_error(folder: &Path) -> Option<String> {
-    messages(&read(folder)).find(|(level, _)| *level == "ERROR").map(|(_, message)| message.to_owned())
+    messages(&read(folder))
+        .find(|(level, _)| *level == "ERROR")
+        .map(|(_, message)| message.to_owned())
 }
 
 /// The PID of the container's most recent init process that managed to start its program.
@@ -38,7 +45,13 @@ pub(crate) fn first_process(folder: &Path) -> Option<u32> {
 
 fn first_process_in(log: &str) -> Option<u32> {
     messages(log).rev().find_map(|(_, message)| {
-        message.strip_prefix("Started \"")?.rsplit_once("\" with pid \"")?.1.strip_suffix('"')?.parse().ok()
+        message
+            .strip_prefix("Started \"")?
+            .rsplit_once("\" with pid \"")?
+            .1
+            .strip_suffix('"')?
+            .parse()
+            .ok()
     })
 }
 
@@ -50,13 +63,22 @@ pub(crate) fn cause_of_end(folder: &Path, id: u32) -> ExitCause {
 
 fn cause_in(log: &str, id: u32, is_complete: bool) -> ExitCause {
     let start = format!("Child <{id}> ended on ");
-    let how = messages(log).rev().find_map(|(_, message)| message.strip_prefix(&start));
+    let how = messages(log)
+        .rev()
+        .find_map(|(_, message)| message.strip_prefix(&start));
     let Some(how) = how else {
         // LXC does not log the exit code 0.
         let is_success = is_complete && first_process_in(log) == Some(id);
-        return if is_success { ExitCause::Exit(0) } else { ExitCause::Unknown };
+        return if is_success {
+            ExitCause::Exit(0)
+        } else {
+            ExitCause::Unknown
+        };
     };
-    match how.rsplit_once('(').and_then(|(_, number)| number.strip_suffix(')')?.parse().ok()) {
+    match how
+        .rsplit_once('(')
+        .and_then(|(_, number)| number.strip_suffix(')')?.parse().ok())
+    {
         Some(code) if how.starts_with("error") => ExitCause::Exit(code),
         Some(SIGHUP) => ExitCause::Reboot,
         Some(SIGINT) => ExitCause::Exit(0),
@@ -79,14 +101,24 @@ mod tests {
 
     #[test]
     fn silence_means_success_only_in_the_whole_log_of_that_process() {
-        let line =
-            |message: &str| format!("lxc-start a 20261228040000.000 INFO     start - a.c:f:1 - {message}\n");
+        let line = |message: &str| {
+            format!("lxc-start a 20261228040000.000 INFO     start - a.c:f:1 - {message}\n")
+        };
         let started = line("Started \"/sbin/a - b\" with pid \"40\"");
         let cause = |last: &str| cause_in(&(started.clone() + &line(last)), 40, true);
         assert_eq!(cause("Child <40> ended on error (3)"), ExitCause::Exit(3));
-        assert_eq!(cause("Child <40> ended on signal Killed(9)"), ExitCause::Signal(9));
+        assert_eq!(
+            cause("Child <40> ended on signal Killed(9)"),
+            ExitCause::Signal(9)
+        );
         assert_eq!(cause("Child <40> ended on signal (2)"), ExitCause::Exit(0));
-        assert_eq!(cause("Child <39> ended on signal Hangup(1)"), ExitCause::Exit(0));
-        assert_eq!([cause_in(&started, 40, false), cause_in("", 40, true)], [ExitCause::Unknown; 2]);
+        assert_eq!(
+            cause("Child <39> ended on signal Hangup(1)"),
+            ExitCause::Exit(0)
+        );
+        assert_eq!(
+            [cause_in(&started, 40, false), cause_in("", 40, true)],
+            [ExitCause::Unknown; 2]
+        );
     }
 }

@@ -17,7 +17,11 @@ const MAX_WAITING_THREADS: usize = 64;
 pub(super) fn config_lines() -> Vec<String> {
     // The mounts are optional, since a reboot from inside repeats them when lxcfs may be gone.
     let line = |name| format!("mount.entry = {FOLDER}/{name} proc/{name} none bind,optional 0 0");
-    if is_answering() { FILES.map(line).into() } else { Vec::new() }
+    if is_answering() {
+        FILES.map(line).into()
+    } else {
+        Vec::new()
+    }
 }
 
 /// Reads one file of lxcfs in another thread, since the read blocks for as long as lxcfs hangs.

@@ -36,13 +36,21 @@ impl Machine {
         let is_cgroup = |entry: DirEntry| {
             entry.file_name() == "cgroup.procs" || entry.path().join("cgroup.procs").exists()
         };
-        let helpers = ["newuidmap", "newgidmap"].into_iter().filter_map(program::find);
+        let helpers = ["newuidmap", "newgidmap"]
+            .into_iter()
+            .filter_map(program::find);
         Self {
-            shows_cgroups: fs::read_dir(cgroups::MOUNT).into_iter().flatten().flatten().any(is_cgroup),
+            shows_cgroups: fs::read_dir(cgroups::MOUNT)
+                .into_iter()
+                .flatten()
+                .flatten()
+                .any(is_cgroup),
             first_mounts: read("/proc/1/mounts"),
             membership: read("/proc/self/cgroup"),
             has_apparmor: read("/sys/module/apparmor/parameters/enabled").starts_with('Y'),
-            id_helpers: helpers.filter_map(|path| path.canonicalize().ok()).collect(),
+            id_helpers: helpers
+                .filter_map(|path| path.canonicalize().ok())
+                .collect(),
         }
     }
 }
@@ -61,12 +69,21 @@ pub(super) fn render(name: &str, machine: &Machine) -> String {
     ];
     lines.extend(cgroups(machine));
     if machine.has_apparmor {
-        lines.push(format!("palisade {SYS}/kernel/security securityfs defaults"));
+        lines.push(format!(
+            "palisade {SYS}/kernel/security securityfs defaults"
+        ));
     }
     lines.push(format!("{SYS} /sys none rbind"));
     for helper in &machine.id_helpers {
-        let escaped = helper.as_os_str().as_encoded_bytes().iter().map(|byte| format!("\\{byte:03o}"));
-        lines.push(format!("/dev/null {} none bind", escaped.collect::<String>()));
+        let escaped = helper
+            .as_os_str()
+            .as_encoded_bytes()
+            .iter()
+            .map(|byte| format!("\\{byte:03o}"));
+        lines.push(format!(
+            "/dev/null {} none bind",
+            escaped.collect::<String>()
+        ));
     }
     lines.iter().map(|line| format!("{line}\n")).collect()
 }
@@ -79,10 +96,17 @@ fn cgroups(machine: &Machine) -> Vec<String> {
     // Mounting cgroup2 sets its options for the whole machine, so reuse the options of PID 1.
     let first = machine.first_mounts.lines().find_map(|line| {
         let mut words = line.split(' ').skip(2);
-        words.next().filter(|kind| *kind == "cgroup2").and(words.next())
+        words
+            .next()
+            .filter(|kind| *kind == "cgroup2")
+            .and(words.next())
     });
     let options = first.unwrap_or("defaults");
-    let hierarchies: Vec<_> = machine.membership.lines().filter_map(|line| line.split(':').nth(1)).collect();
+    let hierarchies: Vec<_> = machine
+        .membership
+        .lines()
+        .filter_map(|line| line.split(':').nth(1))
+        .collect();
     if hierarchies.iter().all(|controllers| controllers.is_empty()) {
         return vec![format!("palisade {top} cgroup2 {options},rw")];
     }
@@ -112,7 +136,10 @@ mod tests {
                 ..Machine::default()
             })
         };
-        assert_eq!(hidden("0::/a\n"), ["palisade /run/sys/fs/cgroup cgroup2 ro,nsdelegate,rw"]);
+        assert_eq!(
+            hidden("0::/a\n"),
+            ["palisade /run/sys/fs/cgroup cgroup2 ro,nsdelegate,rw"]
+        );
         assert_eq!(
             hidden("2:name=systemd:/\n1:cpu,cpuacct:/a\n0::/\n"),
             [
@@ -126,7 +153,16 @@ mod tests {
 
     #[test]
     fn a_path_stays_one_field() {
-        let table = render("x", &Machine { id_helpers: vec!["/a b".into()], ..Machine::default() });
-        assert!(table.ends_with("/dev/null \\057\\141\\040\\142 none bind\n"), "{table}");
+        let table = render(
+            "x",
+            &Machine {
+                id_helpers: vec!["/a b".into()],
+                ..Machine::default()
+            },
+        );
+        assert!(
+            table.ends_with("/dev/null \\057\\141\\040\\142 none bind\n"),
+            "{table}"
+        );
     }
 }

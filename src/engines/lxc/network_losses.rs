@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 
-use crate::nic_names::NicNames;
 use crate::engine::{Guest, ServerDir};
+use crate::nic_names::NicNames;
 
 /// The maximum size of a container's routing table. With a larger one, its losses are unknown.
 const MAX_TABLE_BYTES: u64 = 256 << 10;
@@ -41,7 +41,13 @@ impl Losses {
     pub(crate) fn of(init: u32, given: &[IpNet], names: &NicNames) -> Option<Self> {
         let read = |name| read_table(init, name);
         let has_v6 = given.iter().any(|network| network.addr().is_ipv6());
-        let read_v6 = |name| if has_v6 { read(name) } else { Some(String::new()) };
+        let read_v6 = |name| {
+            if has_v6 {
+                read(name)
+            } else {
+                Some(String::new())
+            }
+        };
         let tables = Tables {
             fib_trie: read("fib_trie")?,
             route: read("route")?,
@@ -55,20 +61,35 @@ impl Losses {
         let present = local_addresses(&tables.fib_trie, &tables.if_inet6);
         let has_v4 = given.iter().any(|network| network.addr().is_ipv4());
         // A guest that has disabled IPv6 lacks even a link-local address on its NICs.
-        let is_nic =
-            |line: &str| line.split_whitespace().last().is_some_and(|name| names.number_of(name).is_some());
+        let is_nic = |line: &str| {
+            line.split_whitespace()
+                .last()
+                .is_some_and(|name| names.number_of(name).is_some())
+        };
         let wants_v6 = !has_v4 || tables.if_inet6.lines().any(is_nic);
-        let wanted = Vec::from_iter(given.iter().map(IpNet::addr).filter(|address| address.is_ipv4() || wants_v6));
+        let wanted = Vec::from_iter(
+            given
+                .iter()
+                .map(IpNet::addr)
+                .filter(|address| address.is_ipv4() || wants_v6),
+        );
         Self {
             lacks_route_v4: has_v4 && !tables.route.lines().any(is_default_v4),
             lacks_route_v6: wanted.iter().any(IpAddr::is_ipv6)
                 && !tables.ipv6_route.lines().any(is_default_v6),
-            addresses: wanted.into_iter().filter(|address| !present.contains(address)).collect(),
+            addresses: wanted
+                .into_iter()
+                .filter(|address| !present.contains(address))
+                .collect(),
         }
     }
 
     pub(super) const fn lacks_route_via(&self, gateway: IpAddr) -> bool {
-        if gateway.is_ipv4() { self.lacks_route_v4 } else { self.lacks_route_v6 }
+        if gateway.is_ipv4() {
+            self.lacks_route_v4
+        } else {
+            self.lacks_route_v6
+        }
     }
 }
 
@@ -100,7 +121,9 @@ impl NetworkRepairer {
 
 pub(crate) fn restore(server_dir: &ServerDir, guest: &dyn Guest) {
     match guest.restore_network() {
-        Ok(()) => tracing::info!("vps" = %server_dir.server, "gave a server its lost address or default route back"),
+        Ok(()) => {
+            tracing::info!("vps" = %server_dir.server, "gave a server its lost address or default route back")
+        }
         Err(problem) => {
             tracing::warn!("vps" = %server_dir.server, "cannot give a server its address or route back: {problem}")
         }
@@ -111,7 +134,8 @@ fn read_table(process: u32, name: &str) -> Option<String> {
     let file = File::open(format!("/proc/{process}/net/{name}")).ok()?;
     let mut bytes = Vec::new();
     let length = file.take(MAX_TABLE_BYTES).read_to_end(&mut bytes).ok()?;
-    (u64::try_from(length).ok()? < MAX_TABLE_BYTES).then(|| String::from_utf8_lossy(&bytes).into_owned())
+    (u64::try_from(length).ok()? < MAX_TABLE_BYTES)
+        .then(|| String::from_utf8_lossy(&bytes).into_owned())
 }
 
 /// The addresses of a network namespace, from its files `fib_trie` and `if_inet6`.
@@ -135,7 +159,10 @@ fn local_addresses(routes: &str, v6: &str) -> BTreeSet<IpAddr> {
 /// address. A router's proxy causes that after a move. The flags are in column 5 of `if_inet6`.
 fn is_duplicate(line: &str) -> bool {
     const IFA_F_DADFAILED: u32 = 0x08;
-    let flags = line.split_whitespace().nth(4).and_then(|flags| u32::from_str_radix(flags, 16).ok());
+    let flags = line
+        .split_whitespace()
+        .nth(4)
+        .and_then(|flags| u32::from_str_radix(flags, 16).ok());
     flags.is_some_and(|flags| flags & IFA_F_DADFAILED != 0)
 }
 
@@ -164,25 +191,45 @@ mod tests {
 
     #[test]
     fn only_local_routes_are_addresses() {
-        let found = local_addresses(TRIE, "20010db8000000000000000000000007 02 40 00 80     eth0\n");
-        assert_eq!(Vec::from_iter(found.iter().map(IpAddr::to_string)), ["10.0.0.7", "2001:db8::7"]);
+        let found = local_addresses(
+            TRIE,
+            "20010db8000000000000000000000007 02 40 00 80     eth0\n",
+        );
+        assert_eq!(
+            Vec::from_iter(found.iter().map(IpAddr::to_string)),
+            ["10.0.0.7", "2001:db8::7"]
+        );
     }
 
     #[test]
     fn an_address_that_was_found_to_be_a_duplicate_is_lost_and_one_under_test_is_not() {
-        let found =
-            |flags| local_addresses("", &format!("20010db8000000000000000000000007 02 40 00 {flags} eth0"));
+        let found = |flags| {
+            local_addresses(
+                "",
+                &format!("20010db8000000000000000000000007 02 40 00 {flags} eth0"),
+            )
+        };
         assert_eq!([found("c0").len(), found("c8").len()], [1, 0]);
     }
 
     #[test]
     fn a_default_route_of_the_guest_and_ipv6_that_it_has_switched_off_are_no_losses() {
         assert_eq!(losses(THROUGH_VPN, ""), Losses::default());
-        assert_eq!(losses(SUBNET, ""), Losses { lacks_route_v4: true, ..Losses::default() });
+        assert_eq!(
+            losses(SUBNET, ""),
+            Losses {
+                lacks_route_v4: true,
+                ..Losses::default()
+            }
+        );
         let addresses = ["2001:db8::7".parse().unwrap()].into();
         assert_eq!(
             losses(THROUGH_VPN, LINK_LOCAL),
-            Losses { addresses, lacks_route_v4: false, lacks_route_v6: true }
+            Losses {
+                addresses,
+                lacks_route_v4: false,
+                lacks_route_v6: true
+            }
         );
     }
 

@@ -35,10 +35,16 @@ impl ReportSocket {
         let container = Container::find(server_dir)?;
         wants_reports(server_dir).then_some(())?;
         let process = container.init()?;
-        let init = pidfd_open(Pid::from_raw(process.id().try_into().ok()?)?, PidfdFlags::empty()).ok()?;
+        let init = pidfd_open(
+            Pid::from_raw(process.id().try_into().ok()?)?,
+            PidfdFlags::empty(),
+        )
+        .ok()?;
         // Entering the network fails if the process has ended, so the pidfd cannot be that of
         // another process with the same id.
-        let socket = process.in_network(|| bind(&container.monitor).failed_to("listen for reports")).ok()?;
+        let socket = process
+            .in_network(|| bind(&container.monitor).failed_to("listen for reports"))
+            .ok()?;
         Some(Self { socket, init })
     }
 }
@@ -46,7 +52,15 @@ impl ReportSocket {
 /// Whether a container comes from a template, or asks for the socket. Other containers may use that
 /// port themselves.
 pub(crate) fn wants_reports(server_dir: &ServerDir) -> bool {
-    let asks = || Some(RunningContainer::find(server_dir).ok()??.files().ok()?.exists(REPORTS_MARKER));
+    let asks = || {
+        Some(
+            RunningContainer::find(server_dir)
+                .ok()??
+                .files()
+                .ok()?
+                .exists(REPORTS_MARKER),
+        )
+    };
     Launch::read(&server_dir.folder).is_ok_and(|launch| launch.reports_sip) || asks() == Some(true)
 }
 

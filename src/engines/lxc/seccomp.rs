@@ -36,7 +36,12 @@ pub(super) fn write(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem
         tracing::warn!("vps" = %server_dir.server, "the server has subvolumes; a new one is limited only once noticed");
     } else {
         // The kernel ignores the upper half of the argument, so the filter must too.
-        let rule = |code| format!("ioctl errno {NOT_SUPPORTED} [1,{code},SCMP_CMP_MASKED_EQ,{}]\n", u32::MAX);
+        let rule = |code| {
+            format!(
+                "ioctl errno {NOT_SUPPORTED} [1,{code},SCMP_CMP_MASKED_EQ,{}]\n",
+                u32::MAX
+            )
+        };
         filter.extend(SUBVOLUME_IOCTLS.map(rule));
     }
     records::provide(&server_dir.folder.join(FILE), filter.as_bytes())

@@ -29,12 +29,17 @@ const LIMITS: [&str; 13] = [
 pub(crate) fn lift() {
     for limit in LIMITS {
         let file = Path::new("/proc/sys").join(limit);
-        let present = fs::read_to_string(&file).ok().and_then(|text| text.trim().parse::<u64>().ok());
+        let present = fs::read_to_string(&file)
+            .ok()
+            .and_then(|text| text.trim().parse::<u64>().ok());
         // An older kernel lacks some of the files. A value of 0 means that an administrator has
         // switched a feature or its limit off.
         let is_too_low = present.is_some_and(|present| (1..HIGHEST).contains(&present));
         if is_too_low && let Err(error) = fs::write(&file, HIGHEST.to_string()) {
-            tracing::info!(limit, "containers share a limit of the kernel that cannot be lifted: {error}");
+            tracing::info!(
+                limit,
+                "containers share a limit of the kernel that cannot be lifted: {error}"
+            );
         }
     }
 }

@@ -13,7 +13,7 @@ use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture};
 
 use super::neighbours::{ARP_START, BROADCAST, Question, SHORTEST_FRAME, await_budget};
-use super::{nics, ip, netlink};
+use super::{ip, netlink, nics};
 use crate::nic_names::NicNames;
 use crate::problem::{IoContext, failed};
 
@@ -45,7 +45,9 @@ pub(crate) fn announce_macs(nics: &[(String, Mac)]) -> Result<(), Problem> {
         }
         for (name, mac, sender) in &mut senders {
             ip(&format!("link set dev {name} address {mac}"))?;
-            let _counts_as_lost = sender.as_mut().map(|sender| sender.sendpacket(reverse_request(**mac)));
+            let _counts_as_lost = sender
+                .as_mut()
+                .map(|sender| sender.sendpacket(reverse_request(**mac)));
         }
     }
     // The kernel takes tens of milliseconds to close a capture, so the captures are closed in the
@@ -62,10 +64,24 @@ pub(crate) fn announce_addresses(names: &NicNames) -> Result<(), Problem> {
     let addresses = netlink::addresses().failed_to("list the server's addresses")?;
     let mut frames = Vec::new();
     for (name, sender) in nics(names)? {
-        let number = links.iter().find(|link| link.name == name && link.is_up).map(|link| link.number);
-        for prefix in addresses.iter().filter(|prefix| number.is_some() && prefix.link == number) {
-            let IpAddr::V4(from) = prefix.net.addr() else { continue };
-            let question = Question { sender, from, address: from.into(), to: None, mark: [0; 4] };
+        let number = links
+            .iter()
+            .find(|link| link.name == name && link.is_up)
+            .map(|link| link.number);
+        for prefix in addresses
+            .iter()
+            .filter(|prefix| number.is_some() && prefix.link == number)
+        {
+            let IpAddr::V4(from) = prefix.net.addr() else {
+                continue;
+            };
+            let question = Question {
+                sender,
+                from,
+                address: from.into(),
+                to: None,
+                mark: [0; 4],
+            };
             frames.extend(question.frame().map(|frame| (name.clone(), frame)));
         }
     }
@@ -73,7 +89,8 @@ pub(crate) fn announce_addresses(names: &NicNames) -> Result<(), Problem> {
         if index > 0 {
             await_budget();
         }
-        let mut sender = open(&name).map_err(|error| failed(format!("cannot send on {name}: {error}")))?;
+        let mut sender =
+            open(&name).map_err(|error| failed(format!("cannot send on {name}: {error}")))?;
         // The port drops the frame while the server has no lease.
         let _counts_as_lost = sender.sendpacket(frame);
     }
@@ -81,12 +98,23 @@ pub(crate) fn announce_addresses(names: &NicNames) -> Result<(), Problem> {
 }
 
 fn open(nic: &str) -> Result<Capture<Active>, pcap::Error> {
-    Capture::from_device(nic)?.immediate_mode(true).snaplen(FRAME_BYTES).buffer_size(BUFFER_BYTES).open()
+    Capture::from_device(nic)?
+        .immediate_mode(true)
+        .snaplen(FRAME_BYTES)
+        .buffer_size(BUFFER_BYTES)
+        .open()
 }
 
 /// Builds a RARP request, the frame with which QEMU also announces a machine.
 fn reverse_request(Mac(mac): Mac) -> Vec<u8> {
-    let header = [&BROADCAST[..], &mac, &RARP_TYPE, &ARP_START, &[RARP_REQUEST]].concat();
+    let header = [
+        &BROADCAST[..],
+        &mac,
+        &RARP_TYPE,
+        &ARP_START,
+        &[RARP_REQUEST],
+    ]
+    .concat();
     let mut frame = [&header[..], &mac, &[0; 4], &mac].concat();
     frame.resize(SHORTEST_FRAME, 0);
     frame

@@ -18,7 +18,10 @@ use crate::problem::{failed, missing};
 const OBJECT: &[u8] = include_bytes_aligned!(concat!(env!("OUT_DIR"), "/palisade_audio.o"));
 /// This classifier runs after the one for leases, and after the filters that divert the host's own
 /// packets.
-const SLOT: Slot = Slot { name: "palisade_audio", priority: 4 };
+const SLOT: Slot = Slot {
+    name: "palisade_audio",
+    priority: 4,
+};
 /// The maximum number of entries of the map `streams`. A bridged call has eight: four of RTP, and
 /// four of RTCP.
 const MAX_ENTRIES: u32 = 131_072;
@@ -44,10 +47,14 @@ pub(crate) struct AudioCounters {
 impl AudioCounters {
     pub(crate) fn load() -> Result<Self, Problem> {
         if OBJECT.is_empty() {
-            return Err(missing("this binary was built without clang, and so counts no audio"));
+            return Err(missing(
+                "this binary was built without clang, and so counts no audio",
+            ));
         }
         let loaded = classifier::with_locked_memory(|| {
-            let mut object = EbpfLoader::new().map_max_entries("streams", MAX_ENTRIES).load(OBJECT)?;
+            let mut object = EbpfLoader::new()
+                .map_max_entries("streams", MAX_ENTRIES)
+                .load(OBJECT)?;
             let mut program = |name| classifier::load_program(&mut object, name);
             let programs = [program("palisade_sent")?, program("palisade_received")?];
             let mut map = |name: &'static str| object.take_map(name).ok_or(name);
@@ -86,11 +93,20 @@ impl AudioCounters {
             let mut idle = Vec::new();
             // The steps are limited, since the iteration restarts whenever a flood evicts its
             // current entry.
-            let steps = if is_budgeted { MAX_ENTRIES } else { MAX_OF_A_PORT };
-            for (key, value) in BTreeMap::from_iter(map.iter().take(steps as usize).map_while(Result::ok)) {
+            let steps = if is_budgeted {
+                MAX_ENTRIES
+            } else {
+                MAX_OF_A_PORT
+            };
+            for (key, value) in
+                BTreeMap::from_iter(map.iter().take(steps as usize).map_while(Result::ok))
+            {
                 let port = word(&key, 0);
                 let last = long(&value, 8);
-                match ports.get(&port).and_then(|position| servers.get_mut(*position)) {
+                match ports
+                    .get(&port)
+                    .and_then(|position| servers.get_mut(*position))
+                {
                     // The kernel is counting the stream's first packet at this moment.
                     Some(_) if last == 0 => {}
                     Some(server) if now < last + IDLE_MICROS => {
@@ -106,13 +122,21 @@ impl AudioCounters {
         }
         let is_crowded = held.values().sum() >= MAX_ENTRIES / 2;
         let share = MAX_ENTRIES / 2 / u32::try_from(ports.len().max(1)).unwrap_or(u32::MAX);
-        let limit = if is_crowded { share.min(MAX_OF_A_PORT) } else { MAX_OF_A_PORT };
+        let limit = if is_crowded {
+            share.min(MAX_OF_A_PORT)
+        } else {
+            MAX_OF_A_PORT
+        };
         for (port, position) in ports {
-            let Some(server) = servers.get_mut(*position) else { continue };
+            let Some(server) = servers.get_mut(*position) else {
+                continue;
+            };
             let is_whole = matches!(self.budgets.get(port, 0), Ok([_, 0]));
             // Grant only half of a port's entries at a time, so that a few ports cannot fill the
             // map between two reads.
-            let room = limit.saturating_sub(held.get(port).copied().unwrap_or(0)).min(MAX_OF_A_PORT / 2);
+            let room = limit
+                .saturating_sub(held.get(port).copied().unwrap_or(0))
+                .min(MAX_OF_A_PORT / 2);
             server.is_partial |= self.budgets.insert(port, [room, 0], 0).is_err() || !is_whole;
             server.now = now;
         }
@@ -121,19 +145,34 @@ impl AudioCounters {
     /// The kernel's monotonic clock, in microseconds.
     fn now(&self) -> u64 {
         let time = clock_gettime(ClockId::Monotonic);
-        let nanos = i128::from(time.tv_sec) * 1_000_000_000 + i128::from(time.tv_nsec) - self.clock_offset;
+        let nanos =
+            i128::from(time.tv_sec) * 1_000_000_000 + i128::from(time.tv_nsec) - self.clock_offset;
         u64::try_from(nanos / 1_000).unwrap_or_default()
     }
 }
 
 fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
     let half = |offset| u16::from_ne_bytes(bytes(key, offset));
-    let end =
-        |address, port| SocketAddr::new(Ipv6Addr::from(bytes::<16>(key, address)).to_canonical(), half(port));
-    let id = StreamId { source: end(4, 40), destination: end(20, 42), ssrc: word(key, 36) };
+    let end = |address, port| {
+        SocketAddr::new(
+            Ipv6Addr::from(bytes::<16>(key, address)).to_canonical(),
+            half(port),
+        )
+    };
+    let id = StreamId {
+        source: end(4, 40),
+        destination: end(20, 42),
+        ssrc: word(key, 36),
+    };
     if half(46) != 0 {
         let words = std::array::from_fn(|index| u32::from_be_bytes(bytes(value, 16 + 4 * index)));
-        return server.reports.push((id, ReportHead { at: long(value, 8), words }));
+        return server.reports.push((
+            id,
+            ReportHead {
+                at: long(value, 8),
+                words,
+            },
+        ));
     }
     let timing = |at| Timing {
         variation: long(value, at),
@@ -156,7 +195,11 @@ fn add(server: &mut ServerAudio, key: &[u8], value: &[u8]) {
 }
 
 fn bytes<const N: usize>(entry: &[u8], offset: usize) -> [u8; N] {
-    entry.get(offset..).and_then(<[u8]>::first_chunk).copied().unwrap_or([0; N])
+    entry
+        .get(offset..)
+        .and_then(<[u8]>::first_chunk)
+        .copied()
+        .unwrap_or([0; N])
 }
 
 fn word(entry: &[u8], offset: usize) -> u32 {

@@ -72,12 +72,16 @@ pub fn inspect_bridge(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result
 /// Whether a bridge is Palisade's own, and has the address of this network's gateway.
 pub(super) fn is_own_gateway(bridge: &str, range: IpNet, gateway: IpAddr) -> io::Result<bool> {
     let network = HostNetwork::read(bridge, range, gateway)?;
-    Ok(network.link_named(bridge).is_some_and(|link| network.is_own(link) && network.has_gateway(link)))
+    Ok(network
+        .link_named(bridge)
+        .is_some_and(|link| network.is_own(link) && network.has_gateway(link)))
 }
 
 /// Whether a bridge has Palisade's alias, and no ports but its tunnel and those of servers.
 pub(super) fn is_marked_as_own(bridge: &Link, links: &[Link]) -> bool {
-    let mut attached = links.iter().filter(|link| link.master == Some(bridge.number));
+    let mut attached = links
+        .iter()
+        .filter(|link| link.master == Some(bridge.number));
     bridge.alias == MARK && attached.all(ports::is_own)
 }
 
@@ -89,7 +93,9 @@ pub(crate) fn check_all(definition: &RunConfig) -> Result<(), Problem> {
         .try_for_each(|(bridge, nic)| HostNetwork::of(bridge, nic)?.required_action(nic).map(drop))
 }
 
-pub(crate) fn ensure_all<'a>(addresses: impl Iterator<Item = &'a NicConfig>) -> Result<(), Problem> {
+pub(crate) fn ensure_all<'a>(
+    addresses: impl Iterator<Item = &'a NicConfig>,
+) -> Result<(), Problem> {
     with_bridge_names(addresses).try_for_each(|(bridge, nic)| ensure_bridge(bridge, nic))
 }
 
@@ -107,15 +113,23 @@ fn ensure_bridge(bridge: &str, nic: &NicConfig) -> Result<(), Problem> {
     let network = HostNetwork::of(bridge, nic)?;
     match network.required_action(nic)? {
         BridgeAction::Nothing => Ok(()),
-        BridgeAction::Bridge => network.remove_old_gateways().and_then(|()| network.create_bridge(nic)),
+        BridgeAction::Bridge => network
+            .remove_old_gateways()
+            .and_then(|()| network.create_bridge(nic)),
         BridgeAction::Repair(link) => {
             if link.alias.is_empty() {
                 ip(&format!("link set dev {bridge} alias {MARK}"))?;
             }
             if !network.has_gateway(link) {
-                network.remove_old_gateways().and_then(|()| add_gateway_address(bridge, nic))?;
+                network
+                    .remove_old_gateways()
+                    .and_then(|()| add_gateway_address(bridge, nic))?;
             }
-            if link.is_up { Ok(()) } else { ip(&format!("link set dev {bridge} up")).map(drop) }
+            if link.is_up {
+                Ok(())
+            } else {
+                ip(&format!("link set dev {bridge} up")).map(drop)
+            }
         }
     }
 }
@@ -143,12 +157,23 @@ impl<'a> HostNetwork<'a> {
     fn read(bridge: &'a str, range: IpNet, gateway: IpAddr) -> io::Result<Self> {
         let links = netlink::links()?;
         let addresses = netlink::addresses()?;
-        Ok(Self { bridge, range: range.trunc(), gateway, is_routed: false, links, addresses })
+        Ok(Self {
+            bridge,
+            range: range.trunc(),
+            gateway,
+            is_routed: false,
+            links,
+            addresses,
+        })
     }
 
     fn of(bridge: &'a str, nic: &NicConfig) -> Result<Self, Problem> {
-        let network = Self::read(bridge, gateway_address(nic), nic.gateway).failed_to("look for the bridge")?;
-        Ok(Self { is_routed: !nic.address.contains(&nic.gateway), ..network })
+        let network = Self::read(bridge, gateway_address(nic), nic.gateway)
+            .failed_to("look for the bridge")?;
+        Ok(Self {
+            is_routed: !nic.address.contains(&nic.gateway),
+            ..network
+        })
     }
 
     fn link_named(&self, name: &str) -> Option<&Link> {
@@ -156,23 +181,34 @@ impl<'a> HostNetwork<'a> {
     }
 
     fn link_of(&self, prefix: &Prefix) -> Option<&Link> {
-        self.links.iter().find(|link| Some(link.number) == prefix.link)
+        self.links
+            .iter()
+            .find(|link| Some(link.number) == prefix.link)
     }
 
     fn ports(&self, bridge: &Link) -> impl Iterator<Item = &Link> {
-        self.links.iter().filter(move |link| link.master == Some(bridge.number))
+        self.links
+            .iter()
+            .filter(move |link| link.master == Some(bridge.number))
     }
 
     /// An interface's addresses, without the IPv6 link-local one that the kernel adds.
     fn addresses_of(&self, link: &Link) -> impl Iterator<Item = IpNet> {
-        let held = self.addresses.iter().filter(move |address| address.link == Some(link.number));
-        let is_automatic = |net: &IpNet| matches!(net, IpNet::V6(net) if net.addr().is_unicast_link_local());
-        held.map(|address| address.net).filter(move |net| !is_automatic(net))
+        let held = self
+            .addresses
+            .iter()
+            .filter(move |address| address.link == Some(link.number));
+        let is_automatic =
+            |net: &IpNet| matches!(net, IpNet::V6(net) if net.addr().is_unicast_link_local());
+        held.map(|address| address.net)
+            .filter(move |net| !is_automatic(net))
     }
 
     fn has_gateway(&self, link: &Link) -> bool {
         self.addresses.iter().any(|prefix| {
-            prefix.link == Some(link.number) && prefix.net.addr() == self.gateway && prefix.net.trunc() == self.range
+            prefix.link == Some(link.number)
+                && prefix.net.addr() == self.gateway
+                && prefix.net.trunc() == self.range
         })
     }
 
@@ -181,9 +217,13 @@ impl<'a> HostNetwork<'a> {
     fn is_own(&self, link: &Link) -> bool {
         // Earlier versions set no alias, so their bridges are recognised by their settings.
         let has_own_shape = || {
-            link.mac.is_some_and(|Mac([first, ..])| first == LOCAL_MAC_FIRST_BYTE)
+            link.mac
+                .is_some_and(|Mac([first, ..])| first == LOCAL_MAC_FIRST_BYTE)
                 && link.forward_delay == Some(0)
-                && self.addresses_of(link).map(|net| net.addr()).eq([self.gateway])
+                && self
+                    .addresses_of(link)
+                    .map(|net| net.addr())
+                    .eq([self.gateway])
         };
         link.kind == "bridge"
             && (link.alias == MARK || link.name.starts_with(DEFAULT_NAME_PREFIX) || has_own_shape())
@@ -200,21 +240,32 @@ impl<'a> HostNetwork<'a> {
     }
 
     fn uplink(&self) -> Option<Uplink> {
-        let bridge = self.link_named(self.bridge).filter(|link| link.kind == "bridge")?;
+        let bridge = self
+            .link_named(self.bridge)
+            .filter(|link| link.kind == "bridge")?;
         // The bridge of a routed network may have the same link-local gateway as a provider's
         // router.
-        let is_elsewhere =
-            |prefix: &Prefix| prefix.link != Some(bridge.number) && !self.range.contains(&self.gateway);
-        if self.addresses.iter().any(|prefix| prefix.net.addr() == self.gateway && !is_elsewhere(prefix)) {
+        let is_elsewhere = |prefix: &Prefix| {
+            prefix.link != Some(bridge.number) && !self.range.contains(&self.gateway)
+        };
+        if self
+            .addresses
+            .iter()
+            .any(|prefix| prefix.net.addr() == self.gateway && !is_elsewhere(prefix))
+        {
             return Some(Uplink::Up);
         }
-        let others =
-            self.ports(bridge).filter(|port| !ports::is_server_port(port) && !ports::is_probe_port(port));
+        let others = self
+            .ports(bridge)
+            .filter(|port| !ports::is_server_port(port) && !ports::is_probe_port(port));
         Some(
             others
                 .map(|port| port.has_carrier)
                 .max()
-                .map_or(Uplink::NoPort, |has| if has { Uplink::Up } else { Uplink::Down }),
+                .map_or(
+                    Uplink::NoPort,
+                    |has| if has { Uplink::Up } else { Uplink::Down },
+                ),
         )
     }
 
@@ -236,20 +287,32 @@ impl<'a> HostNetwork<'a> {
         if let Some(way) = inside.find_map(|address| describe("the address", address)) {
             return Ok(Some(way));
         }
-        let routes =
-            netlink::routes(|net| net.prefix_len() > VPN_DEFAULT_ROUTE_PREFIX_LEN && self.overlaps(net))?;
-        Ok(routes.iter().find_map(|route| describe("the route to", route)))
+        let routes = netlink::routes(|net| {
+            net.prefix_len() > VPN_DEFAULT_ROUTE_PREFIX_LEN && self.overlaps(net)
+        })?;
+        Ok(routes
+            .iter()
+            .find_map(|route| describe("the route to", route)))
     }
 
     fn required_action(&self, nic: &NicConfig) -> Result<BridgeAction<'_>, Problem> {
         let bridge = quoted(self.bridge);
         let range = self.range;
-        let waits = |why: &str| Err(missing(format!("the server waits for the bridge {bridge}, {why}")));
-        let way = || self.describe_route_to_range().failed_to("read the host's routes");
+        let waits = |why: &str| {
+            Err(missing(format!(
+                "the server waits for the bridge {bridge}, {why}"
+            )))
+        };
+        let way = || {
+            self.describe_route_to_range()
+                .failed_to("read the host's routes")
+        };
         // A VLAN leads to a real network, so its bridge is always the administrator's.
         let is_awaited = nic.awaits_bridge || nic.vlan.is_some();
         match self.link_named(self.bridge) {
-            None if is_awaited => waits("which this host lacks; make it in the host's network setup"),
+            None if is_awaited => {
+                waits("which this host lacks; make it in the host's network setup")
+            }
             None => match way()? {
                 None => Ok(BridgeAction::Bridge),
                 Some(way) => waits(&format!(
@@ -260,16 +323,19 @@ impl<'a> HostNetwork<'a> {
             Some(link) if link.kind == "openvswitch" => Err(invalid(format!(
                 "{bridge} is a bridge of Open vSwitch, which Palisade cannot use; name a Linux bridge, such as br0"
             ))),
-            Some(link) if link.kind != "bridge" => {
-                Err(invalid(format!("the interface {bridge} is not a bridge; name one, such as br0")))
-            }
+            Some(link) if link.kind != "bridge" => Err(invalid(format!(
+                "the interface {bridge} is not a bridge; name one, such as br0"
+            ))),
             Some(link) if nic.vlan.is_some() && !link.filters_vlans => waits(&format!(
                 "which does not keep VLANs apart; run `ip link set {} type bridge vlan_filtering 1`",
                 self.bridge
             )),
             Some(link) if is_awaited || !self.is_own(link) => match link.is_up {
                 true => Ok(BridgeAction::Nothing),
-                false => waits(&format!("which is down; run `ip link set {} up`", self.bridge)),
+                false => waits(&format!(
+                    "which is down; run `ip link set {} up`",
+                    self.bridge
+                )),
             },
             Some(link) if self.has_gateway(link) => Ok(BridgeAction::Repair(link)),
             Some(link) => match way()? {
@@ -287,7 +353,10 @@ impl<'a> HostNetwork<'a> {
     fn remove_old_gateways(&self) -> Result<(), Problem> {
         // Delete in reverse order: deleting a primary address also deletes its secondaries.
         for link in self.links.iter().filter(|link| self.is_own(link)) {
-            let old: Vec<_> = self.addresses_of(link).filter(|net| self.overlaps(*net)).collect();
+            let old: Vec<_> = self
+                .addresses_of(link)
+                .filter(|net| self.overlaps(*net))
+                .collect();
             for net in old.iter().rev() {
                 ip(&format!("address delete {net} dev {}", link.name))?;
             }
@@ -302,11 +371,21 @@ impl<'a> HostNetwork<'a> {
             .map_err(|error| failed(format!("cannot draw a MAC address: {error}")))?;
         address[0] = LOCAL_MAC_FIRST_BYTE;
         // A killed service may have left a half-made bridge, which is down and has no port.
-        if self.link_named(DRAFT).is_some_and(|draft| !draft.is_up && self.ports(draft).next().is_none()) {
+        if self
+            .link_named(DRAFT)
+            .is_some_and(|draft| !draft.is_up && self.ports(draft).next().is_none())
+        {
             ip(&format!("link delete dev {DRAFT} type bridge"))?;
         }
-        ip(&format!("link add name {DRAFT} address {} type bridge forward_delay 0", Mac(address)))?;
+        ip(&format!(
+            "link add name {DRAFT} address {} type bridge forward_delay 0",
+            Mac(address)
+        ))?;
         add_gateway_address(DRAFT, nic)?;
-        ip(&format!("link set dev {DRAFT} name {} alias {MARK} up", self.bridge)).map(drop)
+        ip(&format!(
+            "link set dev {DRAFT} name {} alias {MARK} up",
+            self.bridge
+        ))
+        .map(drop)
     }
 }

@@ -7,8 +7,8 @@ use data_encoding::HEXLOWER;
 pub(super) const SIP_RESPONSE: &str = "SIP/";
 /// The first four bytes of each SIP request method.
 const SIP_REQUESTS: [&str; 14] = [
-    "ACK ", "BYE ", "CANC", "INFO", "INVI", "MESS", "NOTI", "OPTI", "PRAC", "PUBL", "REFE", "REGI", "SUBS",
-    "UPDA",
+    "ACK ", "BYE ", "CANC", "INFO", "INVI", "MESS", "NOTI", "OPTI", "PRAC", "PUBL", "REFE", "REGI",
+    "SUBS", "UPDA",
 ];
 /// How the other datagrams of a call begin (RFC 7983): RTP and RTCP, STUN, ZRTP, DTLS, and the
 /// first 256 packets of T.38, each with the length of its data.
@@ -22,7 +22,9 @@ const MEDIA_STARTS: [&str; 5] = [
 
 /// The rules that apply `verdict` to the media packets of a call.
 pub(super) fn media_rules(verdict: &str) -> String {
-    MEDIA_STARTS.map(|start| format!("{start} {verdict}")).join("\n")
+    MEDIA_STARTS
+        .map(|start| format!("{start} {verdict}"))
+        .join("\n")
 }
 
 /// The rule that applies `verdict` to SIP messages.

@@ -45,7 +45,8 @@ impl Responder {
     /// rules. `bridges` are the bridges that a request from a neighbouring machine would cross.
     pub(crate) fn begin(
         table: &str,
-        addresses: Vec<IpNet>, bridges: &[String],
+        addresses: Vec<IpNet>,
+        bridges: &[String],
         answers: Vec<String>,
     ) -> Result<Self, Problem> {
         let mut links = netlink::links().failed_to("list the host's interfaces")?;
@@ -55,8 +56,11 @@ impl Responder {
         });
         links.sort_by_key(|link| (link.kind == "bridge", !bridges.contains(&link.name)));
         let open = |link: &Link| listen(&link.name, bridges.contains(&link.name));
-        let (captures, errors): (Vec<_>, Vec<_>) =
-            links.iter().take(MAX_DEVICES).map(open).partition(Result::is_ok);
+        let (captures, errors): (Vec<_>, Vec<_>) = links
+            .iter()
+            .take(MAX_DEVICES)
+            .map(open)
+            .partition(Result::is_ok);
         if captures.is_empty() {
             let error = errors.into_iter().find_map(Result::err);
             return Err(error.map_or_else(
@@ -67,7 +71,11 @@ impl Responder {
         nftables::run(&(removal(table) + &script(table, &addresses, &answers)))?;
         let captures = captures.into_iter().flatten().collect();
         let answers = Answers::new(addresses, answers);
-        Ok(Self { captures, answers, began: Instant::now() })
+        Ok(Self {
+            captures,
+            answers,
+            began: Instant::now(),
+        })
     }
 
     /// Answers the frames that have arrived, without blocking.
@@ -75,8 +83,13 @@ impl Responder {
         for capture in &mut self.captures {
             let has_ethernet = capture.get_datalink() == Linktype::ETHERNET;
             for _ in 0..MAX_FRAMES {
-                let Ok(frame) = capture.next_packet() else { break };
-                if let Some(reply) = self.answers.reply(&frame, has_ethernet, self.began.elapsed()) {
+                let Ok(frame) = capture.next_packet() else {
+                    break;
+                };
+                if let Some(reply) = self
+                    .answers
+                    .reply(&frame, has_ethernet, self.began.elapsed())
+                {
                     let _the_client_repeats_its_segment = capture.sendpacket(reply);
                 }
             }
@@ -86,7 +99,11 @@ impl Responder {
 
 pub(crate) fn own_addresses() -> Result<Vec<IpAddr>, Problem> {
     let all = netlink::addresses().failed_to("list the host's addresses")?;
-    Ok(all.into_iter().map(|prefix| prefix.net.addr()).filter(|address| !address.is_loopback()).collect())
+    Ok(all
+        .into_iter()
+        .map(|prefix| prefix.net.addr())
+        .filter(|address| !address.is_loopback())
+        .collect())
 }
 
 /// Removes the rules of an ACME order.
@@ -95,9 +112,18 @@ pub(crate) fn end(table: &str) -> Result<(), Problem> {
 }
 
 fn listen(device: &str, is_promiscuous: bool) -> Result<Capture<Active>, pcap::Error> {
-    let wanted = Capture::from_device(device)?.immediate_mode(true).promisc(is_promiscuous);
-    let mut capture = wanted.snaplen(FRAME_BYTES).buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
-    capture.direction(Direction::In).and_then(|()| capture.filter("tcp dst port 80", true)).map(|()| capture)
+    let wanted = Capture::from_device(device)?
+        .immediate_mode(true)
+        .promisc(is_promiscuous);
+    let mut capture = wanted
+        .snaplen(FRAME_BYTES)
+        .buffer_size(BUFFER_BYTES)
+        .open()?
+        .setnonblock()?;
+    capture
+        .direction(Direction::In)
+        .and_then(|()| capture.filter("tcp dst port 80", true))
+        .map(|()| capture)
 }
 
 fn removal(table: &str) -> String {
@@ -110,8 +136,13 @@ fn removal(table: &str) -> String {
 /// 80 is closed.
 fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
     let mut requests = String::new();
-    for token in answers.iter().filter_map(|answer| answer.split('.').next()).filter(|answer| !answer.is_empty()) {
-        let start = data_encoding::HEXLOWER.encode(&Vec::from_iter(token.bytes().take(COMPARED_BYTES)));
+    for token in answers
+        .iter()
+        .filter_map(|answer| answer.split('.').next())
+        .filter(|answer| !answer.is_empty())
+    {
+        let start =
+            data_encoding::HEXLOWER.encode(&Vec::from_iter(token.bytes().take(COMPARED_BYTES)));
         requests.extend(HEADER_WORDS.map(|words| {
             let offset = 32 * words + 8 * PATH.len();
             let bits = 4 * start.len();
@@ -126,12 +157,24 @@ fn script(table: &str, addresses: &[IpNet], answers: &[String]) -> String {
         format!("set at{version} {{ type ipv{version}_addr; flags interval, timeout; timeout {seconds}s; {elements} }}\n")
     });
     let table_of = |(family, of_requests, of_refusals)| {
-        let words =
-            [("$FAMILY", family), ("$TABLE", table), ("$SETS", &sets.concat()), ("$TOKENS", &requests)];
-        let words = words.into_iter().chain([("$REQUESTS", of_requests), ("$REFUSALS", of_refusals)]);
-        words.fold(include_str!("challenges/rules.nft").to_owned(), |text, (word, value)| {
-            text.replace(word, value)
-        })
+        let words = [
+            ("$FAMILY", family),
+            ("$TABLE", table),
+            ("$SETS", &sets.concat()),
+            ("$TOKENS", &requests),
+        ];
+        let words = words
+            .into_iter()
+            .chain([("$REQUESTS", of_requests), ("$REFUSALS", of_refusals)]);
+        words.fold(
+            include_str!("challenges/rules.nft").to_owned(),
+            |text, (word, value)| text.replace(word, value),
+        )
     };
-    [("bridge", "forward", "prerouting"), ("inet", "prerouting", "postrouting")].map(table_of).concat()
+    [
+        ("bridge", "forward", "prerouting"),
+        ("inet", "prerouting", "postrouting"),
+    ]
+    .map(table_of)
+    .concat()
 }

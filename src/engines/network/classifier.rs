@@ -52,21 +52,37 @@ pub(super) struct Slot {
 
 impl Slot {
     /// Attaches a program for what the server sends, and one for what it receives.
-    pub(super) fn attach(self, port: u32, programs: [&ProgramFd; 2], existing: Existing) -> io::Result<()> {
+    pub(super) fn attach(
+        self,
+        port: u32,
+        programs: [&ProgramFd; 2],
+        existing: Existing,
+    ) -> io::Result<()> {
         provide_clsact(port)?;
-        let flags = if existing == Existing::Keep { NLM_F_CREATE | NLM_F_EXCL } else { NLM_F_CREATE };
-        INGRESS_AND_EGRESS.into_iter().zip(programs).try_for_each(|(direction, program)| {
-            let options = [
-                new_attribute(TCA_BPF_FD, &program.as_fd().as_raw_fd().to_ne_bytes()),
-                text_attribute(TCA_BPF_NAME, self.name),
-                new_attribute(TCA_BPF_FLAGS, &TCA_BPF_FLAG_ACT_DIRECT.to_ne_bytes()),
-            ];
-            let body = [self.filter(port, direction), new_attribute(TCA_OPTIONS, &options.concat())].concat();
-            match change(RTM_NEWTFILTER, flags, &body) {
-                Err(error) if existing == Existing::Keep && is(&error, Errno::EXIST) => Ok(()),
-                outcome => outcome,
-            }
-        })
+        let flags = if existing == Existing::Keep {
+            NLM_F_CREATE | NLM_F_EXCL
+        } else {
+            NLM_F_CREATE
+        };
+        INGRESS_AND_EGRESS
+            .into_iter()
+            .zip(programs)
+            .try_for_each(|(direction, program)| {
+                let options = [
+                    new_attribute(TCA_BPF_FD, &program.as_fd().as_raw_fd().to_ne_bytes()),
+                    text_attribute(TCA_BPF_NAME, self.name),
+                    new_attribute(TCA_BPF_FLAGS, &TCA_BPF_FLAG_ACT_DIRECT.to_ne_bytes()),
+                ];
+                let body = [
+                    self.filter(port, direction),
+                    new_attribute(TCA_OPTIONS, &options.concat()),
+                ]
+                .concat();
+                match change(RTM_NEWTFILTER, flags, &body) {
+                    Err(error) if existing == Existing::Keep && is(&error, Errno::EXIST) => Ok(()),
+                    outcome => outcome,
+                }
+            })
     }
 
     /// Removes the programs from a port, whichever process has attached them.
@@ -80,15 +96,28 @@ impl Slot {
     }
 
     fn filter(self, port: u32, direction: u32) -> Vec<u8> {
-        message(port, [HANDLE, direction, self.priority << 16 | u32::from(ETH_P_ALL.to_be())], "bpf")
+        message(
+            port,
+            [
+                HANDLE,
+                direction,
+                self.priority << 16 | u32::from(ETH_P_ALL.to_be()),
+            ],
+            "bpf",
+        )
     }
 }
 
 /// Runs `load` with enough locked memory. The limit is restored, since servers inherit it.
-pub(super) fn with_locked_memory<T>(load: impl FnOnce() -> Result<T, LoadError>) -> Result<T, LoadError> {
+pub(super) fn with_locked_memory<T>(
+    load: impl FnOnce() -> Result<T, LoadError>,
+) -> Result<T, LoadError> {
     let limit = getrlimit(Resource::Memlock);
     let at_least = |bytes: Option<u64>| bytes.map(|bytes| bytes.max(LOCKED_BYTES));
-    let raised = Rlimit { current: at_least(limit.current), maximum: at_least(limit.maximum) };
+    let raised = Rlimit {
+        current: at_least(limit.current),
+        maximum: at_least(limit.maximum),
+    };
     let _needless_since_5_11 = setrlimit(Resource::Memlock, raised);
     let loaded = load();
     let _was_not_raised = setrlimit(Resource::Memlock, limit);
@@ -127,7 +156,13 @@ fn change(kind: u16, flags: u16, body: &[u8]) -> io::Result<()> {
 
 /// A `tcmsg`, followed by the kind of its qdisc or filter.
 fn message(port: u32, [handle, parent, info]: [u32; 3], kind: &str) -> Vec<u8> {
-    [[0, port, handle, parent, info].map(u32::to_ne_bytes).concat(), text_attribute(TCA_KIND, kind)].concat()
+    [
+        [0, port, handle, parent, info]
+            .map(u32::to_ne_bytes)
+            .concat(),
+        text_attribute(TCA_KIND, kind),
+    ]
+    .concat()
 }
 
 /// The nanoseconds by which a time namespace puts this process's clock ahead of the kernel's.
@@ -138,7 +173,9 @@ pub(super) fn clock_offset(clock: &str) -> i128 {
 
 fn read_offset(offsets: &str, clock: &str) -> Option<i128> {
     let line = offsets.lines().find_map(|line| line.strip_prefix(clock))?;
-    let mut numbers = line.split_whitespace().map(|number| number.parse::<i128>().ok());
+    let mut numbers = line
+        .split_whitespace()
+        .map(|number| number.parse::<i128>().ok());
     Some(numbers.next()?? * 1_000_000_000 + numbers.next()??)
 }
 
@@ -148,7 +185,10 @@ mod tests {
 
     #[test]
     fn the_offset_of_a_time_namespace_has_a_sign() {
-        assert_eq!(read_offset("monotonic  7  0\nboottime   -2   500\n", "boottime"), Some(-1_999_999_500));
+        assert_eq!(
+            read_offset("monotonic  7  0\nboottime   -2   500\n", "boottime"),
+            Some(-1_999_999_500)
+        );
         assert_eq!(read_offset("", "boottime"), None);
     }
 }

@@ -29,8 +29,14 @@ const MAPS: [&str; 5] = ["deadlines", "fences", "gateways", "kept", "seen"];
 /// The interface index of `lo` in every network namespace.
 const LOOPBACK: u32 = 1;
 /// The classifier runs before the filters for a machine's health checks.
-const SLOT: Slot = Slot { name: PROGRAMS[0], priority: 1 };
-const PROBE_SLOT: Slot = Slot { name: PROGRAMS[1], priority: 1 };
+const SLOT: Slot = Slot {
+    name: PROGRAMS[0],
+    priority: 1,
+};
+const PROBE_SLOT: Slot = Slot {
+    name: PROGRAMS[1],
+    priority: 1,
+};
 /// The flag of linux/bpf.h with which an entry that exists stays as it is.
 const BPF_NOEXIST: u64 = 1;
 
@@ -77,21 +83,29 @@ fn map_with<K: Pod, V: Pod>(id: u32) -> Result<HashMap<MapData, K, V>, LoadError
 impl Classifier {
     pub(crate) fn load(max_ports: u32) -> Result<Self, Problem> {
         if OBJECT.is_empty() {
-            return Err(missing("this binary was built without clang, and so has no classifier for leases"));
+            return Err(missing(
+                "this binary was built without clang, and so has no classifier for leases",
+            ));
         }
         let loaded = classifier::with_locked_memory(|| {
             let mut loader = EbpfLoader::new();
             for name in MAPS {
-            loader.map_max_entries(name, max_ports);
+                loader.map_max_entries(name, max_ports);
             }
             let mut loaded = loader.load(OBJECT)?;
             let [lease, probe] = PROGRAMS.map(|name| classifier::load_program(&mut loaded, name));
-            let mut ids = KernelIds { object: object_hash(), programs: [0; 2], maps: [0; 5] };
+            let mut ids = KernelIds {
+                object: object_hash(),
+                programs: [0; 2],
+                maps: [0; 5],
+            };
             for (id, name) in ids.programs.iter_mut().zip(PROGRAMS) {
                 *id = loaded.program(name).ok_or(name)?.info()?.id();
             }
             for (id, name) in ids.maps.iter_mut().zip(MAPS) {
-                let Some(Map::HashMap(map)) = loaded.map(name) else { return Err(name.into()) };
+                let Some(Map::HashMap(map)) = loaded.map(name) else {
+                    return Err(name.into());
+                };
                 *id = map.info()?.id();
             }
             Self::with(ids, [lease?, probe?])
@@ -102,10 +116,16 @@ impl Classifier {
     /// Finds the classifier that another process of this version has loaded, if the kernel still
     /// has it.
     pub(crate) fn find(ids: &KernelIds) -> Option<Self> {
-        let program = |id| loaded_programs().flatten().find(|info| info.id() == id)?.fd().ok();
+        let program = |id| {
+            loaded_programs()
+                .flatten()
+                .find(|info| info.id() == id)?
+                .fd()
+                .ok()
+        };
         let [lease, probe] = ids.programs.map(program);
         if ids.object != object_hash() {
-        return None;
+            return None;
         }
         let lease = lease?;
         // Only a probe port keeps the second program in the kernel.
@@ -137,23 +157,34 @@ impl Classifier {
         let inside = || {
             move_into_link_name_space(network.as_fd(), Some(LinkNameSpaceType::Network))
                 .failed_to("enter a network")?;
-            self.attach(LOOPBACK, Existing::Replace).failed_to("attach the classifier for leases")
+            self.attach(LOOPBACK, Existing::Replace)
+                .failed_to("attach the classifier for leases")
         };
-        thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
+        thread::scope(|scope| scope.spawn(inside).join())
+            .unwrap_or_else(|_| Err(failed("a thread failed")))
     }
 
     fn kernel_time(&self, time: Duration) -> u64 {
-        u64::try_from(time.as_nanos().cast_signed().saturating_sub(self.clock_offset)).unwrap_or_default()
+        u64::try_from(
+            time.as_nanos()
+                .cast_signed()
+                .saturating_sub(self.clock_offset),
+        )
+        .unwrap_or_default()
     }
 
     /// Sets a port's deadline. After a failure the port passes nothing.
     pub(crate) fn set(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
         // Write the end first, since it applies as soon as the entry for fencing is removed.
-        let outcome =
-            self.deadlines.insert(port, self.kernel_time(deadline.end), 0).map_err(io::Error::other);
+        let outcome = self
+            .deadlines
+            .insert(port, self.kernel_time(deadline.end), 0)
+            .map_err(io::Error::other);
         let outcome = outcome.and_then(|()| match &deadline.fenced_server {
             Some(fenced_server) => self.set_fence(port, fenced_server, 0),
-            None if self.fences.get(&port, 0).is_ok() => self.fences.remove(&port).map_err(io::Error::other),
+            None if self.fences.get(&port, 0).is_ok() => {
+                self.fences.remove(&port).map_err(io::Error::other)
+            }
             None => Ok(()),
         });
         outcome.inspect_err(|_| self.forget(port))
@@ -162,9 +193,19 @@ impl Classifier {
     /// Sets a port's deadline unless it has one. Processes other than the service use this, since a
     /// deadline that the service has set is newer.
     pub(crate) fn set_first(&mut self, port: u32, deadline: &Deadline) -> io::Result<()> {
-        match (self.deadlines.insert(port, self.kernel_time(deadline.end), BPF_NOEXIST), &deadline.fenced_server) {
-            (Err(error), _) => self.deadlines.get(&port, 0).map(drop).map_err(|_| io::Error::other(error)),
-            (Ok(()), Some(fenced_server)) => self.set_fence(port, fenced_server, BPF_NOEXIST).or(Ok(())),
+        match (
+            self.deadlines
+                .insert(port, self.kernel_time(deadline.end), BPF_NOEXIST),
+            &deadline.fenced_server,
+        ) {
+            (Err(error), _) => self
+                .deadlines
+                .get(&port, 0)
+                .map(drop)
+                .map_err(|_| io::Error::other(error)),
+            (Ok(()), Some(fenced_server)) => {
+                self.set_fence(port, fenced_server, BPF_NOEXIST).or(Ok(()))
+            }
             (Ok(()), None) => Ok(()),
         }
     }

@@ -28,39 +28,55 @@ const PID_FILE: &str = "dnsmasq.pid";
 /// The user ids of root, and of the unprivileged user that dnsmasq switches to.
 const OWNERS: [u32; 2] = [0, 65_534];
 const END_TIMEOUT: Duration = Duration::from_secs(10);
-const COMMON_SETTINGS: &str =
-    "port=0\nbind-dynamic\nexcept-interface=lo\ndhcp-authoritative\nleasefile-ro\nno-ping\nquiet-dhcp\n";
+const COMMON_SETTINGS: &str = "port=0\nbind-dynamic\nexcept-interface=lo\ndhcp-authoritative\nleasefile-ro\nno-ping\nquiet-dhcp\n";
 
 /// The first IPv4 address of each NIC that is on a bridge of Palisade's own, or on one that it
 /// would make.
 fn served(definition: &RunConfig) -> impl Iterator<Item = (&str, &NicConfig)> {
     let first = |nic: &NicConfig| {
-        definition.addresses().find(|config| config.number == nic.number && config.gateway.is_ipv4())
+        definition
+            .addresses()
+            .find(|config| config.number == nic.number && config.gateway.is_ipv4())
     };
-    let candidates = definition.nics().filter_map(first).filter(|nic| !nic.awaits_bridge && nic.vlan.is_none());
-    candidates.filter_map(|config| Some((config.bridge.as_deref()?, config))).filter(|(bridge, config)| {
-        let view = bridges::inspect_bridge(bridge, config.address, config.gateway);
-        view.is_ok_and(|view| {
-            matches!(view.interface, bridges::Interface::OwnBridge | bridges::Interface::Missing)
+    let candidates = definition
+        .nics()
+        .filter_map(first)
+        .filter(|nic| !nic.awaits_bridge && nic.vlan.is_none());
+    candidates
+        .filter_map(|config| Some((config.bridge.as_deref()?, config)))
+        .filter(|(bridge, config)| {
+            let view = bridges::inspect_bridge(bridge, config.address, config.gateway);
+            view.is_ok_and(|view| {
+                matches!(
+                    view.interface,
+                    bridges::Interface::OwnBridge | bridges::Interface::Missing
+                )
+            })
         })
-    })
 }
 
 fn require_dnsmasq() -> Result<(), Problem> {
     let prerequisite = first_missing_program(&[("dnsmasq", "dnsmasq-base")]);
     prerequisite.map_or(Ok(()), |prerequisite| {
-        Err(missing(format!("a virtual machine gets its address by DHCP, but {prerequisite}")))
+        Err(missing(format!(
+            "a virtual machine gets its address by DHCP, but {prerequisite}"
+        )))
     })
 }
 
 /// Fails if this machine needs DHCP and the host cannot provide it.
 pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
-    served(definition).next().map_or(Ok(()), |_| require_dnsmasq())
+    served(definition)
+        .next()
+        .map_or(Ok(()), |_| require_dnsmasq())
 }
 
 /// Serves DHCP to exactly the machines that `running` returns. Like the machines, dnsmasq outlives
 /// the service.
-pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>) -> Result<(), Problem> {
+pub(crate) fn follow(
+    directory: &Path,
+    running: impl FnOnce() -> Vec<RunConfig>,
+) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _guard = held(&ONE_AT_A_TIME);
     let home = directory.join(FOLDER);
@@ -74,8 +90,11 @@ pub(crate) fn follow(directory: &Path, running: impl FnOnce() -> Vec<RunConfig>)
                 &(settings_of(&definition, config) + &link_settings(bridge, config));
         }
     }
-    let outcomes =
-        Vec::from_iter(wanted.iter().map(|(bridge, hosts)| serve(&home.join(bridge), bridge, hosts)));
+    let outcomes = Vec::from_iter(
+        wanted
+            .iter()
+            .map(|(bridge, hosts)| serve(&home.join(bridge), bridge, hosts)),
+    );
     outcomes.into_iter().collect()
 }
 
@@ -85,9 +104,14 @@ fn settings_of(definition: &RunConfig, nic: &NicConfig) -> String {
     let mac = nic.mac;
     let tag = nic.mac.to_string().replace(':', "");
     let is_default = definition.default_routes().any(|route| route == nic);
-    let router = if is_default { format!(",{}", nic.gateway) } else { String::new() };
-    let servers =
-        name_servers::of_guest(&definition.name_servers).into_iter().filter(|server| server.is_ipv4());
+    let router = if is_default {
+        format!(",{}", nic.gateway)
+    } else {
+        String::new()
+    };
+    let servers = name_servers::of_guest(&definition.name_servers)
+        .into_iter()
+        .filter(|server| server.is_ipv4());
     let servers: String = servers.map(|server| format!(",{server}")).collect();
     let address = nic.address;
     let name = &definition.name;
@@ -118,7 +142,9 @@ fn serve(folder: &Path, bridge: &str, hosts: &str) -> Result<(), Problem> {
     let file = folder.join(SETTINGS);
     let text = format!("{COMMON_SETTINGS}interface={bridge}\n{hosts}");
     if let Some(server) =
-        Process::of_file(&folder.join(PID_FILE), &file.to_string_lossy(), |user| OWNERS.contains(&user))
+        Process::of_file(&folder.join(PID_FILE), &file.to_string_lossy(), |user| {
+            OWNERS.contains(&user)
+        })
     {
         if fs::read_to_string(&file).is_ok_and(|found| found == text) {
             return Ok(());

@@ -46,24 +46,36 @@ const UNGUARDED: &str = "unguarded";
 /// Fails if a server must not run without its rules, and this host cannot load them.
 pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
     match first_missing_program(&[("nft", "nftables")]) {
-        Some(prerequisite) if Settings::of(definition).needs_rules() => {
-            Err(missing(format!("the server has an address filter or a bandwidth limit, but {prerequisite}")))
-        }
+        Some(prerequisite) if Settings::of(definition).needs_rules() => Err(missing(format!(
+            "the server has an address filter or a bandwidth limit, but {prerequisite}"
+        ))),
         Some(_) | None => Ok(()),
     }
 }
 
 /// The lines of LXC's configuration that run the script for each NIC with a bridge.
 pub(crate) fn lxc_lines(name: &str, definition: &RunConfig) -> Vec<String> {
-    let bridged = definition.nics().enumerate().filter(|(_, nic)| nic.bridge.is_some());
+    let bridged = definition
+        .nics()
+        .enumerate()
+        .filter(|(_, nic)| nic.bridge.is_some());
     bridged
-        .map(|(at, nic)| format!("net.{at}.script.up = /bin/sh /run/vps/{name}/{SCRIPT} {}", nic.number))
+        .map(|(at, nic)| {
+            format!(
+                "net.{at}.script.up = /bin/sh /run/vps/{name}/{SCRIPT} {}",
+                nic.number
+            )
+        })
         .collect()
 }
 
 /// Whether LXC makes ports for this configuration without the script, as for an earlier version's.
 pub(crate) fn lacks_script(config: &str) -> bool {
-    let has = |key| config.lines().any(|line| line.starts_with("lxc.net.") && line.contains(key));
+    let has = |key| {
+        config
+            .lines()
+            .any(|line| line.starts_with("lxc.net.") && line.contains(key))
+    };
     has(".link = ") && !has(".script.up = ")
 }
 
@@ -102,21 +114,30 @@ impl PortFiles<'_> {
 
     fn note(self, name: &str, is_true: bool) {
         let path = self.path(name);
-        let _noted_at_the_next_repair = if is_true { fs::write(path, "") } else { records::remove(&path) };
+        let _noted_at_the_next_repair = if is_true {
+            fs::write(path, "")
+        } else {
+            records::remove(&path)
+        };
     }
 
     /// Writes the settings, and the script of each NIC. Unchanged files are left alone.
     pub(crate) fn save(self, settings: &Settings, nics: &[PortRules]) -> Result<(), Problem> {
         if !self.0.join(FOLDER).exists() {
-            fs::create_dir(self.0.join(FOLDER)).failed_to("make the folder of the server's ports")?;
+            fs::create_dir(self.0.join(FOLDER))
+                .failed_to("make the folder of the server's ports")?;
         }
         records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT)?;
         for rules in nics {
-            records::provide(&self.path(&format!("{}.sh", rules.nic.number)), script(rules).as_bytes())?;
+            records::provide(
+                &self.path(&format!("{}.sh", rules.nic.number)),
+                script(rules).as_bytes(),
+            )?;
         }
         for number in self.numbers("sh") {
             if nics.iter().all(|rules| rules.nic.number != number) {
-                records::remove(&self.path(&format!("{number}.sh"))).failed_to("remove a card's script")?;
+                records::remove(&self.path(&format!("{number}.sh")))
+                    .failed_to("remove a card's script")?;
             }
         }
         let json = serde_json::to_vec(settings).failed_to("describe the server's filter")?;
@@ -125,7 +146,11 @@ impl PortFiles<'_> {
 
     /// Replaces the script of an earlier version.
     pub(crate) fn update_script(self) -> Result<(), Problem> {
-        if self.has_old_script() { records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT) } else { Ok(()) }
+        if self.has_old_script() {
+            records::provide(&self.0.join(SCRIPT), SCRIPT_TEXT)
+        } else {
+            Ok(())
+        }
     }
 
     pub(crate) fn has_old_script(self) -> bool {
@@ -139,19 +164,38 @@ impl PortFiles<'_> {
     /// The numbers of the NICs that have a file with this extension.
     fn numbers(self, extension: &str) -> Vec<u8> {
         let number = |entry: fs::DirEntry| {
-            entry.file_name().to_str()?.strip_suffix(extension)?.strip_suffix('.')?.parse().ok()
+            entry
+                .file_name()
+                .to_str()?
+                .strip_suffix(extension)?
+                .strip_suffix('.')?
+                .parse()
+                .ok()
         };
-        fs::read_dir(self.0.join(FOLDER)).into_iter().flatten().flatten().filter_map(number).collect()
+        fs::read_dir(self.0.join(FOLDER))
+            .into_iter()
+            .flatten()
+            .flatten()
+            .filter_map(number)
+            .collect()
     }
 
     /// The port that was last set up for a NIC, if it still exists.
     pub(crate) fn port(self, number: u8, links: &[Link]) -> Option<&Link> {
-        ports::named(links, fs::read_to_string(self.path(&format!("{number}.port"))).ok()?.trim())
+        ports::named(
+            links,
+            fs::read_to_string(self.path(&format!("{number}.port")))
+                .ok()?
+                .trim(),
+        )
     }
 
     /// All ports of this run, wherever the guest has moved their other ends.
     pub(crate) fn ports(self, links: &[Link]) -> Vec<&Link> {
-        self.numbers("port").into_iter().filter_map(|number| self.port(number, links)).collect()
+        self.numbers("port")
+            .into_iter()
+            .filter_map(|number| self.port(number, links))
+            .collect()
     }
 
     /// Forgets the ports of the last run. Their files stay, since their rules may still be loaded.
@@ -162,7 +206,13 @@ impl PortFiles<'_> {
     }
 
     /// Puts the port of a NIC into a bridge. The port is down until it has its VLAN and its rules.
-    pub(crate) fn attach(self, number: u8, links: &[Link], port: &Link, bridge: &str) -> Result<(), Problem> {
+    pub(crate) fn attach(
+        self,
+        number: u8,
+        links: &[Link],
+        port: &Link,
+        bridge: &str,
+    ) -> Result<(), Problem> {
         if !self.path(&format!("{number}.sh")).exists() {
             return Err(failed(format!(
                 "the server's interface {number} has no filter; stop it and start it again"
@@ -170,8 +220,12 @@ impl PortFiles<'_> {
         }
         ports::join(links, port, bridge, "down")?;
         let mut command = program::command("sh");
-        command.arg(self.0.join(SCRIPT)).arg(number.to_string()).arg(&port.name);
-        program::run(&mut command, &CallContext::default()).map_err(|problem| self.explain(problem))?;
+        command
+            .arg(self.0.join(SCRIPT))
+            .arg(number.to_string())
+            .arg(&port.name);
+        program::run(&mut command, &CallContext::default())
+            .map_err(|problem| self.explain(problem))?;
         ip(&format!("link set dev {} up", port.name)).map(drop)
     }
 
@@ -179,7 +233,10 @@ impl PortFiles<'_> {
     pub(crate) fn explain(self, problem: Problem) -> Problem {
         let printed = fs::read_to_string(self.path(ERRORS)).unwrap_or_default();
         match printed.lines().next() {
-            Some(cause) => Problem::new(problem.code, format!("{}; its port: {cause}", problem.detail)),
+            Some(cause) => Problem::new(
+                problem.code,
+                format!("{}; its port: {cause}", problem.detail),
+            ),
             None => problem,
         }
     }
@@ -191,17 +248,30 @@ fn script(rules: &PortRules) -> String {
     if let Some(vlan) = rules.nic.vlan {
         // A new port is a member of the bridge's default VLAN, whichever that is.
         lines.push("bridge vlan delete dev $port vid 1-4094".to_owned());
-        lines.push(format!("bridge vlan add dev $port vid {vlan} pvid untagged"));
+        lines.push(format!(
+            "bridge vlan add dev $port vid {vlan} pvid untagged"
+        ));
     }
     lines.extend(bandwidth::commands(rules, "$port"));
     // A deletion makes `nft` wait for the kernel, so it is skipped for a NIC's first port.
-    lines.push(format!("detach=; [ ! -e ports/$card.port ] || detach='{}'", rules.detach()));
-    let or_go_on = if rules.is_needed { "" } else { " 2>/dev/null || true" };
+    lines.push(format!(
+        "detach=; [ ! -e ports/$card.port ] || detach='{}'",
+        rules.detach()
+    ));
+    let or_go_on = if rules.is_needed {
+        ""
+    } else {
+        " 2>/dev/null || true"
+    };
     // A failure of the inbound rules must not cut the server off from its phones. The service
     // notices the failure later.
     let load = rules.load("$port");
-    lines.push(format!("nft --file - <<END 2>/dev/null && return\n$detach\n{load}END"));
+    lines.push(format!(
+        "nft --file - <<END 2>/dev/null && return\n$detach\n{load}END"
+    ));
     let load = rules.without_inbound().load("$port");
-    lines.push(format!("nft --file - <<END{or_go_on}\n$detach\n{load}END\n"));
+    lines.push(format!(
+        "nft --file - <<END{or_go_on}\n$detach\n{load}END\n"
+    ));
     lines.join("\n")
 }

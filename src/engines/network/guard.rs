@@ -11,7 +11,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Mutex;
 
 use engine_protocol::{FilterReport, Guard, with_usual_sip_ports};
-use log_format::event::{Filtered, ReachRule, PacketsFiltered, Problem, Protocol};
+use log_format::event::{Filtered, PacketsFiltered, Problem, Protocol, ReachRule};
 use log_format::ids::ServerId;
 
 use super::nftables::{self, Family};
@@ -56,8 +56,15 @@ impl GuardTables {
         let guard = records::read(&record).inspect_err(|problem| {
             tracing::warn!("the hosts are closed again when the host asks: {problem}")
         });
-        let state = State { guard: guard.ok().flatten().unwrap_or_default(), ..State::default() };
-        Self { record, table: format!("palisade_guard_{tag}"), state: Mutex::new(state) }
+        let state = State {
+            guard: guard.ok().flatten().unwrap_or_default(),
+            ..State::default()
+        };
+        Self {
+            record,
+            table: format!("palisade_guard_{tag}"),
+            state: Mutex::new(state),
+        }
     }
 
     /// Stores and applies a guard, and returns what it has dropped in the last hour.
@@ -68,23 +75,36 @@ impl GuardTables {
             return self.remove().map(|()| Vec::new());
         }
         let is_stored = state.guard == guard && self.record.exists();
-        let stored = if is_stored { Ok(()) } else { records::write(&self.record, &guard) };
+        let stored = if is_stored {
+            Ok(())
+        } else {
+            records::write(&self.record, &guard)
+        };
         state.must_forget |= openings(&state.guard) != openings(&guard);
         state.guard = guard;
         // Load the rules even if storing them has failed, for example on a full disk.
         self.load(&mut state).and(stored)?;
-        self.reports(&state.guard).failed_to("read what guests have sent to hosts and private networks")
+        self.reports(&state.guard)
+            .failed_to("read what guests have sent to hosts and private networks")
     }
 
     /// Restores the tables after a boot or a flush. Does nothing while the cluster has no guest.
     pub(crate) fn repair(&self) -> Result<(), Problem> {
         let mut state = held(&self.state);
-        if state.guard.servers.is_empty() { Ok(()) } else { self.load(&mut state) }
+        if state.guard.servers.is_empty() {
+            Ok(())
+        } else {
+            self.load(&mut state)
+        }
     }
 
     pub(crate) fn remove(&self) -> Result<(), Problem> {
         if FAMILIES.into_iter().any(|family| self.is_loaded(family)) {
-            nftables::run(&FAMILIES.map(|family| rules::removal(family, &self.table)).concat())?;
+            nftables::run(
+                &FAMILIES
+                    .map(|family| rules::removal(family, &self.table))
+                    .concat(),
+            )?;
         }
         records::remove(&self.record).failed_to("remove the record of what guests may reach")
     }
@@ -94,15 +114,25 @@ impl GuardTables {
     }
 
     fn load(&self, state: &mut State) -> Result<(), Problem> {
-        let resolvers = [name_servers::of_guest(&[]), state.guard.name_servers.clone()].concat();
-        let script =
-            FAMILIES.map(|family| rules::script(family, &self.table, &state.guard, &resolvers)).concat();
-        let is_current = script == state.loaded && FAMILIES.into_iter().all(|family| self.is_loaded(family));
+        let resolvers = [
+            name_servers::of_guest(&[]),
+            state.guard.name_servers.clone(),
+        ]
+        .concat();
+        let script = FAMILIES
+            .map(|family| rules::script(family, &self.table, &state.guard, &resolvers))
+            .concat();
+        let is_current =
+            script == state.loaded && FAMILIES.into_iter().all(|family| self.is_loaded(family));
         if is_current && !state.must_forget {
             return Ok(());
         }
         let removals = FAMILIES.map(|family| rules::removal(family, &self.table));
-        let removal = if state.must_forget { removals.concat() } else { String::new() };
+        let removal = if state.must_forget {
+            removals.concat()
+        } else {
+            String::new()
+        };
         nftables::run(&format!("{removal}{script}"))?;
         state.loaded = script;
         state.must_forget = false;
@@ -111,8 +141,10 @@ impl GuardTables {
 
     fn reports(&self, guard: &Guard) -> io::Result<Vec<FilterReport>> {
         let servers = BTreeMap::from_iter(guard.servers.iter().copied());
-        let kinds: [(&str, Describe); 2] =
-            [("dropped_hosts", Filtered::Host), ("dropped_private", Filtered::PrivateNetwork)];
+        let kinds: [(&str, Describe); 2] = [
+            ("dropped_hosts", Filtered::Host),
+            ("dropped_private", Filtered::PrivateNetwork),
+        ];
         let mut reports = BTreeMap::<ServerId, Vec<Filtered>>::new();
         for (set, kind) in kinds {
             let mut met = BTreeMap::<ServerId, BTreeSet<Filtered>>::new();
@@ -125,10 +157,16 @@ impl GuardTables {
                 }
             }
             for (server, packets) in met {
-                reports.entry(server).or_default().extend(packets.into_iter().take(MAX_REPORTED));
+                reports
+                    .entry(server)
+                    .or_default()
+                    .extend(packets.into_iter().take(MAX_REPORTED));
             }
         }
-        Ok(reports.into_iter().map(|(server, packets)| FilterReport { server, packets }).collect())
+        Ok(reports
+            .into_iter()
+            .map(|(server, packets)| FilterReport { server, packets })
+            .collect())
     }
 }
 
@@ -138,7 +176,10 @@ impl GuardTables {
 pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
     let guests = BTreeSet::from_iter(guard.servers.iter().map(|(address, _)| *address));
     let is_forwarded = |to: &SocketAddr| {
-        let at_address = guard.forwards.iter().filter(|(_, outside)| outside.address == to.ip());
+        let at_address = guard
+            .forwards
+            .iter()
+            .filter(|(_, outside)| outside.address == to.ip());
         let mut forwards = at_address.flat_map(|(_, outside)| &outside.forwards);
         forwards.any(|forward| forward.protocol == Protocol::Tcp && forward.ports.has(to.port()))
     };
@@ -151,11 +192,17 @@ pub(crate) fn services_in_use(guard: &Guard) -> Vec<(IpAddr, SocketAddr)> {
         let is_sip = sip_ports.iter().any(|ports| ports.has(to.port()));
         guests.contains(from) && !is_sip && !guard.console_ports.contains(&to.port())
     });
-    BTreeSet::from_iter(connections).into_iter().take(MAX_IN_USE).collect()
+    BTreeSet::from_iter(connections)
+        .into_iter()
+        .take(MAX_IN_USE)
+        .collect()
 }
 
 fn openings(guard: &Guard) -> Vec<&[ReachRule]> {
-    let all = guard.networks.iter().map(|network| network.reaches.as_slice());
+    let all = guard
+        .networks
+        .iter()
+        .map(|network| network.reaches.as_slice());
     all.filter(|reaches| !reaches.is_empty()).collect()
 }
 
@@ -165,7 +212,12 @@ fn dropped(key: &[u8]) -> Option<(IpAddr, IpAddr, u16)> {
     let (source, target) = addresses.split_at_checked(addresses.len() / 2)?;
     let address = |bytes: &[u8]| {
         let ipv4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-        ipv4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+        ipv4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+            .ok()
     };
-    Some((address(source)?, address(target)?, u16::from_be_bytes(*port.first_chunk()?)))
+    Some((
+        address(source)?,
+        address(target)?,
+        u16::from_be_bytes(*port.first_chunk()?),
+    ))
 }

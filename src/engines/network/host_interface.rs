@@ -63,11 +63,18 @@ pub(crate) struct HostInterface {
 impl HostInterface {
     /// Chooses the interface for a network; `None` if the host is not known to be in the network's
     /// VLAN.
-    pub(super) fn choose(links: &[Link], addresses: &[Prefix], network: &ProbedNetwork) -> Option<Self> {
+    pub(super) fn choose(
+        links: &[Link],
+        addresses: &[Prefix],
+        network: &ProbedNetwork,
+    ) -> Option<Self> {
         let bridge = ports::named(links, &network.bridge)?;
         let on = |link: &Link| {
             let number = link.number;
-            addresses.iter().filter(move |prefix| prefix.link == Some(number)).map(|prefix| prefix.net)
+            addresses
+                .iter()
+                .filter(move |prefix| prefix.link == Some(number))
+                .map(|prefix| prefix.net)
         };
         let near = |link: &Link| on(link).find(|subnet| subnet.contains(&network.gateway));
         let link = match network.vlan {
@@ -80,27 +87,41 @@ impl HostInterface {
             None if !bridge.filters_vlans || near(bridge).is_some() => bridge,
             None => return None,
         };
-        let address = near(link).into_iter().chain(on(link)).find_map(|subnet| match subnet.addr() {
-            IpAddr::V4(address) => Some(address),
-            IpAddr::V6(_) => None,
-        });
-        Some(Self { name: link.name.clone(), mac: link.mac?, address })
+        let address =
+            near(link)
+                .into_iter()
+                .chain(on(link))
+                .find_map(|subnet| match subnet.addr() {
+                    IpAddr::V4(address) => Some(address),
+                    IpAddr::V6(_) => None,
+                });
+        Some(Self {
+            name: link.name.clone(),
+            mac: link.mac?,
+            address,
+        })
     }
 
     /// Opens the interface for sending, and for receiving the answers to probes.
     pub(crate) fn listen(&self) -> Result<Capture<Active>, Problem> {
         let open = || {
             let wanted = Capture::from_device(self.name.as_str())?.immediate_mode(true);
-            wanted.snaplen(FRAME_BYTES.into()).buffer_size(BUFFER_BYTES).open()?.setnonblock()
+            wanted
+                .snaplen(FRAME_BYTES.into())
+                .buffer_size(BUFFER_BYTES)
+                .open()?
+                .setnonblock()
         };
         let mut capture =
             open().map_err(|error| failed(format!("cannot listen on {}: {error}", self.name)))?;
-        SockRef::from(&capture).attach_filter(&ANSWERS).failed_to("filter the answers to probes")?;
+        SockRef::from(&capture)
+            .attach_filter(&ANSWERS)
+            .failed_to("filter the answers to probes")?;
         // Discard the frames that arrived before the filter was attached.
         for _ in 0..MAX_BUFFERED_FRAMES {
-        if capture.next_packet().is_err() {
-        break;
-        }
+            if capture.next_packet().is_err() {
+                break;
+            }
         }
         Ok(capture)
     }

@@ -13,16 +13,29 @@ use super::ports::{is_probe_port, is_server_port};
 /// priority.
 pub(crate) fn taken(gateways: &[IpAddr]) -> io::Result<Vec<Mac>> {
     let gateways: BTreeSet<_> = gateways.iter().collect();
-    let neighbours = if gateways.is_empty() { Vec::new() } else { netlink::neighbours()? };
-    let routers =
-        neighbours.into_iter().filter(|(address, _)| gateways.contains(address)).map(|(_, mac)| mac);
-    let (ports, host_links): (Vec<_>, Vec<_>) =
-        netlink::links()?.into_iter().partition(|link| is_server_port(link) || is_probe_port(link));
+    let neighbours = if gateways.is_empty() {
+        Vec::new()
+    } else {
+        netlink::neighbours()?
+    };
+    let routers = neighbours
+        .into_iter()
+        .filter(|(address, _)| gateways.contains(address))
+        .map(|(_, mac)| mac);
+    let (ports, host_links): (Vec<_>, Vec<_>) = netlink::links()?
+        .into_iter()
+        .partition(|link| is_server_port(link) || is_probe_port(link));
     // A bridge without an address of its own borrows that of a port, which changes at each start.
     let borrowed: BTreeSet<_> = ports.iter().filter_map(|port| port.mac).collect();
-    let host_macs = host_links.iter().filter_map(|link| link.mac).filter(|mac| !borrowed.contains(mac));
+    let host_macs = host_links
+        .iter()
+        .filter_map(|link| link.mac)
+        .filter(|mac| !borrowed.contains(mac));
     let mut macs = BTreeSet::new();
-    for mac in routers.chain(host_macs).filter(|mac| mac.validation_error().is_none()) {
+    for mac in routers
+        .chain(host_macs)
+        .filter(|mac| mac.validation_error().is_none())
+    {
         if macs.len() < Capacity::MAX_MACS {
             macs.insert(mac);
         }

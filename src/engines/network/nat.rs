@@ -55,14 +55,22 @@ pub(crate) fn check(definition: &RunConfig) -> Result<(), Problem> {
         .addresses()
         .find_map(Network::of)
         .and_then(|_| first_missing_program(&[("nft", "nftables")]));
-    prerequisite.map_or(Ok(()), |prerequisite| Err(missing(format!("the server's network has NAT, but {prerequisite}"))))
+    prerequisite.map_or(Ok(()), |prerequisite| {
+        Err(missing(format!(
+            "the server's network has NAT, but {prerequisite}"
+        )))
+    })
 }
 
 impl Nat {
     /// `tag` distinguishes this service's table from those of other services on the machine.
     pub(crate) fn new(directory: &Path, tag: &str) -> Self {
         let table = format!("inet palisade_nat_{tag}");
-        Self { directory: directory.to_owned(), table, applied: Mutex::default() }
+        Self {
+            directory: directory.to_owned(),
+            table,
+            applied: Mutex::default(),
+        }
     }
 
     /// Turns NAT on or off for each network of a server. The server's bridges exist already.
@@ -73,7 +81,10 @@ impl Nat {
         let mut networks = before.clone();
         let mut has_nat = false;
         // Skip isolated NICs, as in a test boot: they do not carry their network's NAT setting.
-        for config in definition.addresses().filter(|config| config.bridge.is_some()) {
+        for config in definition
+            .addresses()
+            .filter(|config| config.bridge.is_some())
+        {
             let range = config.address.trunc();
             networks.retain(|other| !range.contains(&other.range) && !other.range.contains(&range));
             if let Some(network) = Network::of(config)
@@ -85,7 +96,9 @@ impl Nat {
         }
         networks.sort_by_key(|network| network.range);
         if networks.len() > MAX_NETWORKS {
-            return Err(invalid(format!("a host has at most {MAX_NETWORKS} networks with NAT")));
+            return Err(invalid(format!(
+                "a host has at most {MAX_NETWORKS} networks with NAT"
+            )));
         }
         if networks != before {
             records::replace_without_sync(&self.directory.join(RECORD_FILE), &networks)?;
@@ -122,29 +135,46 @@ impl Nat {
 
     /// The recorded networks. A record that a power cut has damaged counts as empty.
     fn recorded(&self) -> Vec<Network> {
-        records::read(&self.directory.join(RECORD_FILE)).ok().flatten().unwrap_or_default()
+        records::read(&self.directory.join(RECORD_FILE))
+            .ok()
+            .flatten()
+            .unwrap_or_default()
     }
 
-    fn write_table(&self, networks: &[Network], applied: &mut Option<Applied>) -> Result<(), Problem> {
+    fn write_table(
+        &self,
+        networks: &[Network],
+        applied: &mut Option<Applied>,
+    ) -> Result<(), Problem> {
         let mut ranges = Vec::new();
         for network in networks {
             if network.is_on_own_bridge()? {
-            ranges.push(network.range);
+                ranges.push(network.range);
             }
         }
         let script = script(&self.table, &ranges);
         let path = self.directory.join(SCRIPT_FILE);
         let run = |command: &mut _| program::run(command, &CallContext::default());
-        let list = || run(program::command("nft").args(["list", "table"]).args(self.table.split(' ')));
-        let is_current = |last: &Applied| last.script == script && list().unwrap_or_default() == last.listing;
+        let list = || {
+            run(program::command("nft")
+                .args(["list", "table"])
+                .args(self.table.split(' ')))
+        };
+        let is_current =
+            |last: &Applied| last.script == script && list().unwrap_or_default() == last.listing;
         if !applied.as_ref().is_some_and(is_current) {
             records::provide(&path, script.as_bytes())?;
             run(program::command("nft").arg("--file").arg(&path))?;
-            *applied = Some(Applied { script, listing: list().unwrap_or_default() });
+            *applied = Some(Applied {
+                script,
+                listing: list().unwrap_or_default(),
+            });
         }
         if networks.is_empty() {
             let remove = |name| records::remove(&self.directory.join(name));
-            return remove(SCRIPT_FILE).and_then(|()| remove(RECORD_FILE)).failed_to("remove the record of NAT");
+            return remove(SCRIPT_FILE)
+                .and_then(|()| remove(RECORD_FILE))
+                .failed_to("remove the record of NAT");
         }
         turn_on_forwarding(&ranges)
     }
@@ -155,34 +185,52 @@ pub(super) fn turn_on_forwarding(ranges: &[IpNet]) -> Result<(), Problem> {
     if ranges.iter().any(|range| range.addr().is_ipv4()) && !is_set(IPV4_FORWARDING, "1") {
         fs::write(IPV4_FORWARDING, "1").failed_to("turn on forwarding for IPv4")?;
     }
-    if ranges.iter().any(|range| range.addr().is_ipv6()) { forward_ipv6() } else { Ok(()) }
+    if ranges.iter().any(|range| range.addr().is_ipv6()) {
+        forward_ipv6()
+    } else {
+        Ok(())
+    }
 }
 
 impl Network {
     /// The network of an address, if the address asks for NAT on a bridge that Palisade may make.
     fn of(nic: &NicConfig) -> Option<Self> {
-    if !nic.has_nat || nic.awaits_bridge {
-    return None;
-    }
-    let bridge = nic.bridge.clone()?;
-    Some(Self { bridge, range: nic.address.trunc(), gateway: nic.gateway })
+        if !nic.has_nat || nic.awaits_bridge {
+            return None;
+        }
+        let bridge = nic.bridge.clone()?;
+        Some(Self {
+            bridge,
+            range: nic.address.trunc(),
+            gateway: nic.gateway,
+        })
     }
 
     fn is_on_own_bridge(&self) -> Result<bool, Problem> {
-        bridges::is_own_gateway(&self.bridge, self.range, self.gateway).failed_to("look for the bridge")
+        bridges::is_own_gateway(&self.bridge, self.range, self.gateway)
+            .failed_to("look for the bridge")
     }
 }
 
 /// The commands that replace the table in one transaction. Without ranges they only remove it.
 fn script(table: &str, ranges: &[IpNet]) -> String {
     // Adding the table first lets the deletion succeed if there is none.
-    let mut lines = vec![format!("add table {table}"), format!("delete table {table}")];
+    let mut lines = vec![
+        format!("add table {table}"),
+        format!("delete table {table}"),
+    ];
     if !ranges.is_empty() {
         lines.push(format!("add table {table}"));
-        lines.push(format!("add chain {table} postrouting {{ type nat hook postrouting priority 100; }}"));
+        lines.push(format!(
+            "add chain {table} postrouting {{ type nat hook postrouting priority 100; }}"
+        ));
         // With br_netfilter, multicasts and broadcasts inside a bridge pass this chain too.
-        lines.push(format!("add rule {table} postrouting ip daddr 224.0.0.0/3 return"));
-        lines.push(format!("add rule {table} postrouting ip6 daddr ff00::/8 return"));
+        lines.push(format!(
+            "add rule {table} postrouting ip daddr 224.0.0.0/3 return"
+        ));
+        lines.push(format!(
+            "add rule {table} postrouting ip6 daddr ff00::/8 return"
+        ));
     }
     for range in ranges {
         let family = if range.addr().is_ipv4() { "ip" } else { "ip6" };
@@ -206,8 +254,9 @@ fn forward_ipv6() -> Result<(), Problem> {
         return Ok(());
     }
     let links = netlink::links().failed_to("list the host's interfaces")?;
-    for link in
-        links.iter().filter(|link| !ports::is_server_port(link) && !bridges::is_marked_as_own(link, &links))
+    for link in links
+        .iter()
+        .filter(|link| !ports::is_server_port(link) && !bridges::is_marked_as_own(link, &links))
     {
         let setting = |name| format!("{IPV6_SETTINGS}/{}/{name}", link.name);
         if is_set(&setting("accept_ra"), "1") && is_set(&setting("forwarding"), "0") {

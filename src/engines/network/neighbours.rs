@@ -76,7 +76,8 @@ impl Question {
                 let to = self.to.map_or(BROADCAST, |to| to.0);
                 let header = [&to[..], &self.sender.0, &ARP_TYPE, &ARP_START, &[1]].concat();
                 let target = [&self.mark[..], &[0; 2], &address.octets()].concat();
-                let mut frame = [&header[..], &self.sender.0, &self.from.octets(), &target].concat();
+                let mut frame =
+                    [&header[..], &self.sender.0, &self.from.octets(), &target].concat();
                 frame.resize(SHORTEST_FRAME, 0);
                 Some(frame)
             }
@@ -87,13 +88,35 @@ impl Question {
     fn solicitation(&self, address: Ipv6Addr) -> Option<Vec<u8>> {
         let [a, b, c, d, e, f] = self.sender.0;
         let [.., x, y, z] = address.octets();
-        let link_local = [0xfe, 0x80, 0, 0, 0, 0, 0, 0, a ^ 2, b, c, 0xff, 0xfe, d, e, f];
+        let link_local = [
+            0xfe,
+            0x80,
+            0,
+            0,
+            0,
+            0,
+            0,
+            0,
+            a ^ 2,
+            b,
+            c,
+            0xff,
+            0xfe,
+            d,
+            e,
+            f,
+        ];
         let group = [0xff, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 0xff, x, y, z];
         let to = self.to.map_or([0x33, 0x33, 0xff, x, y, z], |to| to.0);
-        let kind = Icmpv6Type::Unknown { type_u8: SOLICITATION, code_u8: 0, bytes5to8: self.mark };
+        let kind = Icmpv6Type::Unknown {
+            type_u8: SOLICITATION,
+            code_u8: 0,
+            bytes5to8: self.mark,
+        };
         let body = [&address.octets()[..], &[1, 1], &self.sender.0].concat();
-        let packet =
-            PacketBuilder::ethernet2(self.sender.0, to).ipv6(link_local, group, u8::MAX).icmpv6(kind);
+        let packet = PacketBuilder::ethernet2(self.sender.0, to)
+            .ipv6(link_local, group, u8::MAX)
+            .icmpv6(kind);
         let mut frame = Vec::new();
         packet.write(&mut frame, &body).ok()?;
         Some(frame)
@@ -113,12 +136,17 @@ pub(crate) fn answer_in(frame: &[u8]) -> Option<(IpAddr, Mac)> {
     let (kind, payload) = rest.split_first_chunk::<2>()?;
     match *kind {
         ARP_TYPE => {
-            let (mac, rest) =
-                payload.strip_prefix(&ARP_START)?.strip_prefix(&[2])?.split_first_chunk::<6>()?;
+            let (mac, rest) = payload
+                .strip_prefix(&ARP_START)?
+                .strip_prefix(&[2])?
+                .split_first_chunk::<6>()?;
             Some((Ipv4Addr::from(*rest.first_chunk::<4>()?).into(), Mac(*mac)))
         }
         IPV6_TYPE if payload.get(6) == Some(&ICMPV6) && payload.get(40) == Some(&ADVERTISEMENT) => {
-            Some((Ipv6Addr::from(*payload.get(48..)?.first_chunk::<16>()?).into(), Mac(*source)))
+            Some((
+                Ipv6Addr::from(*payload.get(48..)?.first_chunk::<16>()?).into(),
+                Mac(*source),
+            ))
         }
         _ => None,
     }
@@ -132,14 +160,22 @@ fn with_tag(frame: Vec<u8>, vlan: Option<u16>) -> Option<Vec<u8>> {
 
 fn without_tag(frame: &[u8]) -> Option<Vec<u8>> {
     let (macs, rest) = frame.split_at_checked(12)?;
-    let rest = if rest.starts_with(&VLAN_TYPE) { rest.get(4..)? } else { rest };
+    let rest = if rest.starts_with(&VLAN_TYPE) {
+        rest.get(4..)?
+    } else {
+        rest
+    };
     Some([macs, rest].concat())
 }
 
 fn listen(device: &Link, vlan: Option<u16>) -> Result<Capture<Active>, pcap::Error> {
-    let wanted = Capture::from_device(device.name.as_str())?.immediate_mode(true).snaplen(FRAME_BYTES);
+    let wanted = Capture::from_device(device.name.as_str())?
+        .immediate_mode(true)
+        .snaplen(FRAME_BYTES);
     let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
-    let tag = vlan.map(|vlan| format!("vlan {vlan} and ")).unwrap_or_default();
+    let tag = vlan
+        .map(|vlan| format!("vlan {vlan} and "))
+        .unwrap_or_default();
     capture.direction(Direction::In)?;
     capture.filter(&format!("{tag}(arp or icmp6)"), true)?;
     Ok(capture)
@@ -151,8 +187,9 @@ fn devices_for<'a>(links: &'a [Link], bridge: &'a Link, vlan: Option<u16>) -> Ve
     if vlan.is_none() {
         return vec![bridge];
     }
-    let is_uplink =
-        |link: &&Link| link.master == Some(bridge.number) && link.has_carrier && !ports::is_own(link);
+    let is_uplink = |link: &&Link| {
+        link.master == Some(bridge.number) && link.has_carrier && !ports::is_own(link)
+    };
     links.iter().filter(is_uplink).collect()
 }
 
@@ -163,15 +200,33 @@ pub(crate) fn ask(probe: &AddressProbe) -> Result<Vec<(IpAddr, Mac)>, Problem> {
     let mut results = held(&RESULTS);
     results.retain(|_, outcome| arrived_at < outcome.ended_at);
     let mut rest = probe.clone();
-    rest.addresses.retain(|address| !results.contains_key(&key(address)));
-    let answers = if rest.addresses.is_empty() { BTreeSet::new() } else { ask_network(&rest)? };
+    rest.addresses
+        .retain(|address| !results.contains_key(&key(address)));
+    let answers = if rest.addresses.is_empty() {
+        BTreeSet::new()
+    } else {
+        ask_network(&rest)?
+    };
     for address in &rest.addresses {
-        let holders = answers.iter().filter(|(other_address, _)| other_address == address).map(|(_, mac)| *mac).collect();
-        results.insert(key(address), Outcome { ended_at: since_boot(), holders });
+        let holders = answers
+            .iter()
+            .filter(|(other_address, _)| other_address == address)
+            .map(|(_, mac)| *mac)
+            .collect();
+        results.insert(
+            key(address),
+            Outcome {
+                ended_at: since_boot(),
+                holders,
+            },
+        );
     }
     let mut found = BTreeSet::new();
     for address in &probe.addresses {
-        let holders = results.get(&key(address)).into_iter().flat_map(|outcome| &outcome.holders);
+        let holders = results
+            .get(&key(address))
+            .into_iter()
+            .flat_map(|outcome| &outcome.holders);
         found.extend(holders.map(|mac| (*address, *mac)));
     }
     Ok(Vec::from_iter(found))
@@ -191,18 +246,40 @@ fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem>
     bridge_addresses.retain(|prefix| prefix.link == Some(bridge.number));
     let frame_for = |address: IpAddr| {
         // An ordinary request claims nothing, and passes the switches that drop probes.
-        let near = bridge_addresses.iter().find(|prefix| probe.vlan.is_none() && prefix.net.contains(&address));
+        let near = bridge_addresses
+            .iter()
+            .find(|prefix| probe.vlan.is_none() && prefix.net.contains(&address));
         let from = match near.map(|prefix| prefix.net.addr()) {
             Some(IpAddr::V4(from)) => from,
             Some(IpAddr::V6(_)) | None => Ipv4Addr::UNSPECIFIED,
         };
-        with_tag(Question { sender, from, address, to: None, mark: [0; 4] }.frame()?, probe.vlan)
+        with_tag(
+            Question {
+                sender,
+                from,
+                address,
+                to: None,
+                mark: [0; 4],
+            }
+            .frame()?,
+            probe.vlan,
+        )
     };
     // A host does not receive its own requests, so its addresses are added here.
-    let mut answers = BTreeSet::from_iter(bridge_addresses.iter().map(|prefix| (prefix.net.addr(), sender)));
+    let mut answers = BTreeSet::from_iter(
+        bridge_addresses
+            .iter()
+            .map(|prefix| (prefix.net.addr(), sender)),
+    );
     for _ in 0..ROUNDS {
         let is_open = |address: &IpAddr| answers.iter().all(|(answered, _)| answered != address);
-        for frame in probe.addresses.iter().copied().filter(is_open).filter_map(frame_for) {
+        for frame in probe
+            .addresses
+            .iter()
+            .copied()
+            .filter(is_open)
+            .filter_map(frame_for)
+        {
             await_budget();
             captures
                 .iter_mut()
@@ -212,7 +289,9 @@ fn ask_network(probe: &AddressProbe) -> Result<BTreeSet<(IpAddr, Mac)>, Problem>
         thread::sleep(ANSWER_WAIT);
         for capture in &mut captures {
             for _ in 0..MAX_FRAMES {
-                let Ok(packet) = capture.next_packet() else { break };
+                let Ok(packet) = capture.next_packet() else {
+                    break;
+                };
                 answers.extend(without_tag(packet.data).and_then(|frame| answer_in(&frame)));
             }
         }
@@ -233,13 +312,22 @@ mod tests {
     fn a_question_has_its_mark_where_the_classifier_reads_it_and_is_no_answer() {
         let from = Ipv4Addr::new(192, 0, 2, 5);
         let frame = |address: &str| {
-            Question { sender: SENDER, from, address: address.parse().unwrap(), to: None, mark: *b"mark" }
-                .frame()
-                .unwrap()
+            Question {
+                sender: SENDER,
+                from,
+                address: address.parse().unwrap(),
+                to: None,
+                mark: *b"mark",
+            }
+            .frame()
+            .unwrap()
         };
         let request = frame("192.0.2.20");
         assert_eq!(request[6..12], SENDER.0);
-        assert_eq!(request[28..42], [&from.octets()[..], b"mark\0\0", &[192, 0, 2, 20]].concat());
+        assert_eq!(
+            request[28..42],
+            [&from.octets()[..], b"mark\0\0", &[192, 0, 2, 20]].concat()
+        );
         assert_eq!(answer_in(&request), None);
         let solicitation = frame("2001:db8::20");
         assert_eq!(solicitation[58..62], *b"mark");
@@ -249,11 +337,22 @@ mod tests {
     #[test]
     fn an_answer_is_read_with_and_without_a_tag() {
         let header = [&SENDER.0[..], &HOLDER.0, &ARP_TYPE].concat();
-        let reply = [&header[..], &ARP_START, &[2], &HOLDER.0, &[192, 0, 2, 20], &[0; 10]].concat();
+        let reply = [
+            &header[..],
+            &ARP_START,
+            &[2],
+            &HOLDER.0,
+            &[192, 0, 2, 20],
+            &[0; 10],
+        ]
+        .concat();
         let address = IpAddr::from([192, 0, 2, 20]);
         for vlan in [None, Some(7)] {
             let frame = with_tag(reply.clone(), vlan).unwrap();
-            assert_eq!(answer_in(&without_tag(&frame).unwrap()), Some((address, HOLDER)));
+            assert_eq!(
+                answer_in(&without_tag(&frame).unwrap()),
+                Some((address, HOLDER))
+            );
         }
     }
 }

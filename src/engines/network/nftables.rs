@@ -82,8 +82,11 @@ pub(super) fn run(script: &str) -> Result<(), Problem> {
         file.rewind().map(|()| file)
     };
     let input = write().failed_to("write rules for nftables")?;
-    program::run(program::command("nft").args(["--file", "-"]).stdin(input), &CallContext::default())
-        .map(drop)
+    program::run(
+        program::command("nft").args(["--file", "-"]).stdin(input),
+        &CallContext::default(),
+    )
+    .map(drop)
 }
 
 /// The chains of a table of the family `netdev`, by name.
@@ -94,24 +97,36 @@ pub(super) fn chains(table: &str) -> io::Result<BTreeMap<String, Chain>> {
             return None;
         }
         let chain = Chain {
-            device: read_string(of_chain(NFTA_CHAIN_HOOK).and_then(|hook| attribute(hook, NFTA_HOOK_DEV))),
+            device: read_string(
+                of_chain(NFTA_CHAIN_HOOK).and_then(|hook| attribute(hook, NFTA_HOOK_DEV)),
+            ),
             rules: u32::from_be_bytes(*of_chain(NFTA_CHAIN_USE)?.first_chunk()?),
             notes: read_string(of_chain(NFTA_CHAIN_USERDATA)),
         };
         Some((read_string(of_chain(NFTA_CHAIN_NAME)), chain))
     };
-    Ok(query(Some(NETFILTER), NFT_MSG_GETCHAIN, NLM_F_DUMP, &NETDEV, read)?.into_iter().collect())
+    Ok(
+        query(Some(NETFILTER), NFT_MSG_GETCHAIN, NLM_F_DUMP, &NETDEV, read)?
+            .into_iter()
+            .collect(),
+    )
 }
 
 /// The keys in a set of the family `netdev`; none if there is no such set.
 pub(super) fn elements(table: &str, set: &str) -> io::Result<Vec<Vec<u8>>> {
-    Ok(timed_elements(table, set)?.into_iter().map(|(key, _)| key).collect())
+    Ok(timed_elements(table, set)?
+        .into_iter()
+        .map(|(key, _)| key)
+        .collect())
 }
 
 /// The keys in a set of this family; none if there is no such set.
 pub(super) fn elements_in(family: Family, table: &str, set: &str) -> io::Result<Vec<Vec<u8>>> {
     let header = [family as u8, 0, 0, 0];
-    Ok(read_elements(header, table, set)?.into_iter().map(|(key, _)| key).collect())
+    Ok(read_elements(header, table, set)?
+        .into_iter()
+        .map(|(key, _)| key)
+        .collect())
 }
 
 /// The keys in a set of the family `netdev`, each with the time until it expires.
@@ -126,10 +141,21 @@ fn read_elements(header: [u8; 4], table: &str, set: &str) -> io::Result<Vec<(Vec
         text_attribute(NFTA_SET_ELEM_LIST_SET, set),
     ];
     let read = |body: &[u8]| {
-        let listed = Attributes::of(attribute(body.get(NETDEV.len()..)?, NFTA_SET_ELEM_LIST_ELEMENTS)?);
-        Some(Vec::from_iter(listed.filter_map(|(_, element)| timed_element(element))))
+        let listed = Attributes::of(attribute(
+            body.get(NETDEV.len()..)?,
+            NFTA_SET_ELEM_LIST_ELEMENTS,
+        )?);
+        Some(Vec::from_iter(
+            listed.filter_map(|(_, element)| timed_element(element)),
+        ))
     };
-    match query(Some(NETFILTER), NFT_MSG_GETSETELEM, NLM_F_DUMP, &request.concat(), read) {
+    match query(
+        Some(NETFILTER),
+        NFT_MSG_GETSETELEM,
+        NLM_F_DUMP,
+        &request.concat(),
+        read,
+    ) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
         found => found.map(|lists| lists.concat()),
     }
@@ -137,6 +163,10 @@ fn read_elements(header: [u8; 4], table: &str, set: &str) -> io::Result<Vec<(Vec
 
 fn timed_element(element: &[u8]) -> Option<(Vec<u8>, Duration)> {
     let key = attribute(attribute(element, NFTA_SET_ELEM_KEY)?, NFTA_DATA_VALUE)?;
-    let millis = attribute(element, NFTA_SET_ELEM_EXPIRATION).and_then(|bytes| bytes.first_chunk().copied());
-    Some((key.to_vec(), Duration::from_millis(millis.map_or(0, u64::from_be_bytes))))
+    let millis =
+        attribute(element, NFTA_SET_ELEM_EXPIRATION).and_then(|bytes| bytes.first_chunk().copied());
+    Some((
+        key.to_vec(),
+        Duration::from_millis(millis.map_or(0, u64::from_be_bytes)),
+    ))
 }

@@ -24,15 +24,25 @@ pub(super) const TUNNEL_GROUP: u32 = NetworkRouting::DEVICE_GROUP + 1;
 /// The name of the tap interface for the NIC of a virtual machine with this index.
 pub(crate) fn tap_name(machine: &str, index: usize) -> String {
     // The first NIC hashes the bare name, to match machines that an earlier version started.
-    let nic = if index == 0 { machine.to_owned() } else { format!("{machine}/{index}") };
+    let nic = if index == 0 {
+        machine.to_owned()
+    } else {
+        format!("{machine}/{index}")
+    };
     let hash = ring::digest::digest(&ring::digest::SHA256, nic.as_bytes());
-    format!("{}{:.*}", TAP_NAME_FORMAT.0, TAP_NAME_FORMAT.1, HEXLOWER.encode(hash.as_ref()))
+    format!(
+        "{}{:.*}",
+        TAP_NAME_FORMAT.0,
+        TAP_NAME_FORMAT.1,
+        HEXLOWER.encode(hash.as_ref())
+    )
 }
 
 /// Gives the container of this process another NIC, which is down and in no bridge.
 pub(crate) fn add_nic(process: u32, name: &str, nic: &NicConfig, mtu: u32) -> Result<(), Problem> {
     let mut random = [0; VETH_NAME_FORMAT.1 / 2];
-    getrandom::fill(&mut random).map_err(|error| failed(format!("cannot draw a port's name: {error}")))?;
+    getrandom::fill(&mut random)
+        .map_err(|error| failed(format!("cannot draw a port's name: {error}")))?;
     let port = format!("{}{}", VETH_NAME_FORMAT.0, HEXLOWER.encode(&random));
     let inside = format!("name {name} address {} mtu {mtu} netns {process}", nic.mac);
     ip(&format!("link add name {port} type veth peer {inside}")).map(drop)
@@ -44,14 +54,22 @@ pub(crate) fn remove(port: &Link) -> Result<(), Problem> {
 }
 
 pub(crate) fn is_server_port(link: &Link) -> bool {
-    let is_named = |(start, more)| link.name.strip_prefix(start).is_some_and(|rest| rest.len() == more);
-    (link.kind == "tun" && is_named(TAP_NAME_FORMAT)) || (link.kind == "veth" && is_named(VETH_NAME_FORMAT))
+    let is_named = |(start, more)| {
+        link.name
+            .strip_prefix(start)
+            .is_some_and(|rest| rest.len() == more)
+    };
+    (link.kind == "tun" && is_named(TAP_NAME_FORMAT))
+        || (link.kind == "veth" && is_named(VETH_NAME_FORMAT))
 }
 
 /// Whether this is the port from which the fence agent probes a network.
 pub(super) fn is_probe_port(link: &Link) -> bool {
     link.kind == "veth"
-        && link.name.strip_prefix(PROBE_NAME_FORMAT.0).is_some_and(|rest| rest.len() == PROBE_NAME_FORMAT.1)
+        && link
+            .name
+            .strip_prefix(PROBE_NAME_FORMAT.0)
+            .is_some_and(|rest| rest.len() == PROBE_NAME_FORMAT.1)
 }
 
 /// Whether this is the VXLAN device that joins a bridge with those of the other hosts.
@@ -70,7 +88,10 @@ pub(crate) fn named<'a>(links: &'a [Link], name: &str) -> Option<&'a Link> {
 
 /// The ports of the container with this network namespace, oldest first. Only the host's side is
 /// read: the container's root could name any host interface as a NIC's peer.
-pub(crate) fn of_namespace<'a>(links: &'a [Link], namespace: &File) -> Result<Vec<&'a Link>, Problem> {
+pub(crate) fn of_namespace<'a>(
+    links: &'a [Link],
+    namespace: &File,
+) -> Result<Vec<&'a Link>, Problem> {
     let number = netlink::namespace_number(namespace).failed_to("look for the server's port")?;
     let leads_there =
         |link: &&Link| number.is_some() && link.peer_namespace == number && is_server_port(link);
@@ -80,14 +101,21 @@ pub(crate) fn of_namespace<'a>(links: &'a [Link], namespace: &File) -> Result<Ve
 }
 
 pub(crate) fn mtu_of(links: &[Link], bridge: &str) -> Result<u32, Problem> {
-    let gone = || missing(format!("the server waits for the bridge {}, which has just gone", quoted(bridge)));
+    let gone = || {
+        missing(format!(
+            "the server waits for the bridge {}, which has just gone",
+            quoted(bridge)
+        ))
+    };
     Ok(named(links, bridge).ok_or_else(gone)?.mtu)
 }
 
 /// Whether a port is up and in a bridge that is up; `bridge` is that bridge's name, if it is known.
 pub(crate) fn is_plugged(links: &[Link], port: &Link, bridge: Option<&str>) -> bool {
     let master = links.iter().find(|link| Some(link.number) == port.master);
-    port.is_up && master.is_some_and(|master| master.is_up && bridge.is_none_or(|name| master.name == name))
+    port.is_up
+        && master
+            .is_some_and(|master| master.is_up && bridge.is_none_or(|name| master.name == name))
 }
 
 /// Takes a port out of its bridge, and sets it down.
@@ -103,8 +131,15 @@ pub(crate) fn join(links: &[Link], port: &Link, bridge: &str, state: &str) -> Re
     if let Some(Mac([first, _, _, d, e, f])) = port.mac
         && (first != HIGHEST_UNICAST_MAC_BYTE || port.master.is_none())
     {
-        settings += &format!(" address {}", Mac([HIGHEST_UNICAST_MAC_BYTE, 0xff, 0xff, d, e, f]));
+        settings += &format!(
+            " address {}",
+            Mac([HIGHEST_UNICAST_MAC_BYTE, 0xff, 0xff, d, e, f])
+        );
     }
     // One command is enough: the kernel applies `master` after the MTU and the address.
-    ip(&format!("link set dev {} {settings} master {bridge} {state}", port.name)).map(drop)
+    ip(&format!(
+        "link set dev {} {settings} master {bridge} {state}",
+        port.name
+    ))
+    .map(drop)
 }

@@ -8,8 +8,8 @@ use engine_protocol::fencing::ProbedNetwork;
 use log_format::event::{Mac, Problem};
 use pcap::{Active, Capture, Direction};
 
-use super::netlink::{self, Link};
 use super::host_interface::HostInterface;
+use super::netlink::{self, Link};
 use super::sip::private_link::new_namespace;
 use super::wake::inside;
 use super::{batch, ip, ports};
@@ -39,12 +39,17 @@ pub(crate) struct Interfaces {
 
 impl Interfaces {
     pub(crate) fn read() -> std::io::Result<Self> {
-        Ok(Self { links: netlink::links()?, addresses: netlink::addresses()? })
+        Ok(Self {
+            links: netlink::links()?,
+            addresses: netlink::addresses()?,
+        })
     }
 
     /// Whether a port is up, and in a bridge that is up.
     pub(crate) fn is_plugged(&self, port: u32, bridge: Option<&str>) -> bool {
-        self.links.iter().any(|link| link.number == port && ports::is_plugged(&self.links, link, bridge))
+        self.links
+            .iter()
+            .any(|link| link.number == port && ports::is_plugged(&self.links, link, bridge))
     }
 
     /// Whether a guest could get a port in a network.
@@ -56,7 +61,7 @@ impl Interfaces {
 
     pub(crate) fn host_interface(&self, network: &ProbedNetwork) -> Option<HostInterface> {
         if network.is_unshared || self.own_addresses(network).is_gateway {
-        return None;
+            return None;
         }
         HostInterface::choose(&self.links, &self.addresses, network)
     }
@@ -87,9 +92,15 @@ impl Probes {
         mac: Mac,
         filter: &str,
     ) -> Result<(u32, Capture<Active>), Problem> {
-        let name = format!("{}{:08x}", ports::PROBE_NAME_FORMAT.0, getrandom::u32().map_err(failed)?);
+        let name = format!(
+            "{}{:08x}",
+            ports::PROBE_NAME_FORMAT.0,
+            getrandom::u32().map_err(failed)?
+        );
         let namespace = format!("/proc/{}/fd/{}", std::process::id(), self.0.as_raw_fd());
-        ip(&format!("link add name {name} type veth peer name {name} address {mac} netns {namespace}"))?;
+        ip(&format!(
+            "link add name {name} type veth peer name {name} address {mac} netns {namespace}"
+        ))?;
         let made = self.plug_in(&name, network, filter);
         if made.is_err() {
             let _goes_with_the_namespace = ip(&format!("link delete dev {name}"));
@@ -104,7 +115,8 @@ impl Probes {
         filter: &str,
     ) -> Result<(u32, Capture<Active>), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        let port = ports::named(&links, name).ok_or_else(|| missing("a new probe port has gone"))?;
+        let port =
+            ports::named(&links, name).ok_or_else(|| missing("a new probe port has gone"))?;
         let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{name}/disable_ipv6"), "1");
         ports::join(&links, port, &network.bridge, "down")?;
         // With hairpin mode, the bridge forwards a packet back to this port as to any guest's.
@@ -117,12 +129,18 @@ impl Probes {
         let up = || ip(&format!("link set dev {name} up"));
         up()?;
         let capture = || {
-            let wanted = Capture::from_device(name)?.immediate_mode(true).snaplen(FRAME_BYTES);
+            let wanted = Capture::from_device(name)?
+                .immediate_mode(true)
+                .snaplen(FRAME_BYTES);
             let mut capture = wanted.buffer_size(BUFFER_BYTES).open()?.setnonblock()?;
-            capture.direction(Direction::In).and_then(|()| capture.filter(filter, true)).map(|()| capture)
+            capture
+                .direction(Direction::In)
+                .and_then(|()| capture.filter(filter, true))
+                .map(|()| capture)
         };
-        let opened =
-            || up().and_then(|_| capture().map_err(|error| failed(format!("cannot listen: {error}"))));
+        let opened = || {
+            up().and_then(|_| capture().map_err(|error| failed(format!("cannot listen: {error}"))))
+        };
         inside(&self.0, opened).map(|capture| (port.number, capture))
     }
 }
@@ -130,6 +148,8 @@ impl Probes {
 /// Removes the probe port with this interface index, if it is there.
 pub(crate) fn remove(port: u32) {
     let links = netlink::links().unwrap_or_default();
-    let found = links.iter().find(|link| link.number == port && ports::is_probe_port(link));
+    let found = links
+        .iter()
+        .find(|link| link.number == port && ports::is_probe_port(link));
     let _goes_with_the_namespace = found.map(ports::remove);
 }

@@ -23,7 +23,13 @@ fn nft(script: &str) -> Result<(), Problem> {
 }
 
 /// Builds one transaction, which also creates the table if it is missing.
-fn script(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> String {
+fn script(
+    HiddenResets {
+        macs,
+        closing_ports,
+        seconds,
+    }: &HiddenResets,
+) -> String {
     let set = |name, key| format!("add set {TABLE} {name} {{ type {key}; flags timeout; }}");
     let mut lines = vec![
         format!("add table {TABLE}"),
@@ -40,9 +46,13 @@ fn script(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> Strin
     // Adding an existing element would not renew its timeout, and only an existing one can be
     // deleted.
     let mut replace = |set: &str, key: String, is_wanted: bool| {
-        lines.extend(["add", "delete"].map(|verb| format!("{verb} element {TABLE} {set} {{ {key} }}")));
+        lines.extend(
+            ["add", "delete"].map(|verb| format!("{verb} element {TABLE} {set} {{ {key} }}")),
+        );
         if is_wanted && *seconds > 0 {
-            lines.push(format!("add element {TABLE} {set} {{ {key} timeout {seconds}s }}"));
+            lines.push(format!(
+                "add element {TABLE} {set} {{ {key} timeout {seconds}s }}"
+            ));
         }
     };
     for mac in macs {

@@ -88,28 +88,41 @@ impl Kernel {
     pub(crate) fn follow(&mut self, routing: &Routing) -> Result<(), Problem> {
         let present = links()?;
         let underlay = Underlay::of(routing, &present)?;
-        let (key_slots, encryption) = self.encryptor.plan(routing.encryption.as_ref(), &underlay, &present);
-        let seen =
-            KernelInputs { routing: routing.clone(), links: present, taken_ports: taken_ports(routing), key_slots };
+        let (key_slots, encryption) =
+            self.encryptor
+                .plan(routing.encryption.as_ref(), &underlay, &present);
+        let seen = KernelInputs {
+            routing: routing.clone(),
+            links: present,
+            taken_ports: taken_ports(routing),
+            key_slots,
+        };
         let has_tables = nftables::chains(&self.table).is_ok_and(|chains| !chains.is_empty());
         let is_flushed = !has_tables && !self.listing.is_empty();
-        let last = self.applied.take().filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);
+        let last = self
+            .applied
+            .take()
+            .filter(|(_, at)| at.elapsed() < REPAIR_INTERVAL && !is_flushed);
         if last.as_ref().is_some_and(|(last, _)| *last == seen) {
             self.applied = last;
             self.encryption = Some(encryption);
             return Ok(());
         }
         let mut outcome = tunnels::shape_bridges(routing, &underlay, &seen.links);
-        let routed = routing
-            .networks
-            .iter()
-            .filter(|network| network.is_routed || (network.range.addr().is_ipv4() && !routing.forwarded.is_empty()));
+        let routed = routing.networks.iter().filter(|network| {
+            network.is_routed || (network.range.addr().is_ipv4() && !routing.forwarded.is_empty())
+        });
         let routed = Vec::from_iter(routed.map(|network| network.range));
         let is_needed = !underlay.peers.is_empty() || !routed.is_empty();
         if is_needed {
             // Load the rules first, so that no tunnel opens its port unguarded.
-            let script = rules::script(&self.table, routing, &underlay, &seen.links, &seen.taken_ports)
-                + &rules::of_key_slots(&self.table, &seen.key_slots, &underlay);
+            let script = rules::script(
+                &self.table,
+                routing,
+                &underlay,
+                &seen.links,
+                &seen.taken_ports,
+            ) + &rules::of_key_slots(&self.table, &seen.key_slots, &underlay);
             self.load(script, last.is_none(), routing)?;
         }
         let encrypted = wireguard::follow(&seen.key_slots, &underlay, &seen.links);
@@ -119,12 +132,18 @@ impl Kernel {
             outcome = outcome
                 .and(tunnels::follow(routing, &underlay, &seen.links))
                 .and(nat::turn_on_forwarding(&routed));
-            outcome = outcome.and(self.routes.follow(is_needed.then_some(routing), &underlay, &links()?));
+            outcome = outcome.and(self.routes.follow(
+                is_needed.then_some(routing),
+                &underlay,
+                &links()?,
+            ));
         }
         if !is_needed && has_tables && outcome.is_ok() {
             self.load(rules::removal(&self.table), true, routing)?;
         }
-        self.applied = outcome.is_ok().then(|| (seen, last.map_or_else(Instant::now, |(_, at)| at)));
+        self.applied = outcome
+            .is_ok()
+            .then(|| (seen, last.map_or_else(Instant::now, |(_, at)| at)));
         outcome
     }
 
@@ -133,7 +152,8 @@ impl Kernel {
         let all = rules::FAMILIES.map(|family| format!("list table {family} {}", self.table));
         let list = || {
             String::from_iter(
-                all.iter().flat_map(|line| program::run(program::command("nft").arg(line), &context)),
+                all.iter()
+                    .flat_map(|line| program::run(program::command("nft").arg(line), &context)),
             )
         };
         if script == self.script && (!is_checked || list() == self.listing) {
@@ -158,13 +178,19 @@ pub(crate) fn taken_ports(routing: &Routing) -> Vec<(Protocol, u16)> {
     let at_host = routing.held().filter(|server| server.is_at_host);
     let forwards = Vec::from_iter(at_host.flat_map(|server| &server.outside.forwards));
     if forwards.is_empty() {
-    return Vec::new();
+        return Vec::new();
     }
-    let all = [Protocol::Udp, Protocol::Tcp].into_iter().flat_map(|protocol| {
-        sockets::listening_ports(protocol).into_iter().map(move |port| (protocol, port))
-    });
+    let all = [Protocol::Udp, Protocol::Tcp]
+        .into_iter()
+        .flat_map(|protocol| {
+            sockets::listening_ports(protocol)
+                .into_iter()
+                .map(move |port| (protocol, port))
+        });
     all.filter(|(protocol, port)| {
-        forwards.iter().any(|forward| forward.protocol == *protocol && forward.ports.has(*port))
+        forwards
+            .iter()
+            .any(|forward| forward.protocol == *protocol && forward.ports.has(*port))
     })
     .take(MAX_TAKEN_PORTS)
     .collect()

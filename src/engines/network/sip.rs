@@ -5,8 +5,8 @@
 
 pub(crate) mod private_link;
 pub(crate) mod round;
-pub(crate) mod standby;
 pub(crate) mod route;
+pub(crate) mod standby;
 
 use std::net::SocketAddr;
 
@@ -26,11 +26,20 @@ fn options_request(from: SocketAddr, to: SocketAddr, transport: &str, id: &str) 
 /// The name of the software that sent a response. FreeSWITCH puts it in `User-Agent`.
 fn software_of(response: &[u8]) -> Option<String> {
     let text = String::from_utf8_lossy(response);
-    let headers = || text.lines().take_while(|line| !line.is_empty()).filter_map(|line| line.split_once(':'));
+    let headers = || {
+        text.lines()
+            .take_while(|line| !line.is_empty())
+            .filter_map(|line| line.split_once(':'))
+    };
     let value = |wanted| headers().find(|(name, _)| name.trim_end().eq_ignore_ascii_case(wanted));
     let (_, name) = value("Server").or_else(|| value("User-Agent"))?;
     let is_plain = |candidate: &char| candidate.is_ascii_graphic() || *candidate == ' ';
-    let name = String::from_iter(name.trim().chars().filter(is_plain).take(MAX_NAME_CHARACTERS));
+    let name = String::from_iter(
+        name.trim()
+            .chars()
+            .filter(is_plain)
+            .take(MAX_NAME_CHARACTERS),
+    );
     Some(name).filter(|name| !name.is_empty())
 }
 
@@ -43,12 +52,18 @@ mod tests {
         let of = |headers: &str| {
             software_of(format!("SIP/2.0 200 OK\r\n{headers}\r\n\r\nServer: body").as_bytes())
         };
-        assert_eq!(of("User-Agent: a\r\nserver : Asterisk PBX 22.1.0").unwrap(), "Asterisk PBX 22.1.0");
+        assert_eq!(
+            of("User-Agent: a\r\nserver : Asterisk PBX 22.1.0").unwrap(),
+            "Asterisk PBX 22.1.0"
+        );
         assert_eq!(
             of("User-Agent: FreeSWITCH-mod_sofia/1.10\x1b\u{202e}").unwrap(),
             "FreeSWITCH-mod_sofia/1.10"
         );
-        assert_eq!(of(&format!("Server: {}", "x".repeat(999))).unwrap().len(), MAX_NAME_CHARACTERS);
+        assert_eq!(
+            of(&format!("Server: {}", "x".repeat(999))).unwrap().len(),
+            MAX_NAME_CHARACTERS
+        );
         assert_eq!([of("Server:"), of("CSeq: 1 OPTIONS")], [None, None]);
     }
 }

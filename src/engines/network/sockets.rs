@@ -10,7 +10,10 @@ const BGP_PORT: u16 = 179;
 
 /// The ports on which this machine's programs listen at an address other than loopback.
 pub fn listening_ports(protocol: Protocol) -> BTreeSet<u16> {
-    beyond_loopback(protocol).filter(|socket| socket.is_listening).map(|socket| socket.local.port()).collect()
+    beyond_loopback(protocol)
+        .filter(|socket| socket.is_listening)
+        .map(|socket| socket.local.port())
+        .collect()
 }
 
 pub(crate) fn has_bgp_session() -> bool {
@@ -22,7 +25,9 @@ pub(crate) fn has_bgp_session() -> bool {
 pub(super) fn accepted_connections() -> Vec<(IpAddr, SocketAddr)> {
     let listening = listening_ports(Protocol::Tcp);
     let accepted = connections().filter(|socket| listening.contains(&socket.local.port()));
-    accepted.map(|socket| (socket.remote.ip(), socket.local)).collect()
+    accepted
+        .map(|socket| (socket.remote.ip(), socket.local))
+        .collect()
 }
 
 fn connections() -> impl Iterator<Item = Socket> {

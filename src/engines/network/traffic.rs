@@ -23,13 +23,25 @@ pub(crate) struct Traffic {
 
 /// The traffic of each interface, by its index.
 pub(crate) fn of_links() -> io::Result<BTreeMap<u32, Traffic>> {
-    let request = [0, 0, 1_u32 << (IFLA_STATS_LINK_64 - 1)].map(u32::to_ne_bytes).concat();
+    let request = [0, 0, 1_u32 << (IFLA_STATS_LINK_64 - 1)]
+        .map(u32::to_ne_bytes)
+        .concat();
     let links = query(None, RTM_GETSTATS, NLM_F_DUMP, &request, |body| {
         let number = u32::from_ne_bytes(*body.get(4..)?.first_chunk()?);
         let counters = attribute(body.get(MESSAGE_BYTES..)?, IFLA_STATS_LINK_64)?;
         // `rtnl_link_stats64` begins with the two counts of packets, then those of bytes.
-        let counter = |index: usize| Some(u64::from_ne_bytes(*counters.get(index * 8..)?.first_chunk()?));
-        Some((number, Traffic { received_bytes: counter(2)?, sent_bytes: counter(3)? }))
+        let counter = |index: usize| {
+            Some(u64::from_ne_bytes(
+                *counters.get(index * 8..)?.first_chunk()?,
+            ))
+        };
+        Some((
+            number,
+            Traffic {
+                received_bytes: counter(2)?,
+                sent_bytes: counter(3)?,
+            },
+        ))
     })?;
     Ok(links.into_iter().collect())
 }

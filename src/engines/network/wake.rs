@@ -39,8 +39,13 @@ pub(crate) fn from_container(process: &OwnedFd, packets: &[Packet]) -> Result<()
 }
 
 /// Sends packets through a VM's port, with the VM's addresses as their source.
-pub(crate) fn from_port(port: &str, nic: &NicConfig, mac: Mac, packets: &[Packet]) -> Result<(), Problem> {
-as_guest(port, nic, mac, || {
+pub(crate) fn from_port(
+    port: &str,
+    nic: &NicConfig,
+    mac: Mac,
+    packets: &[Packet],
+) -> Result<(), Problem> {
+    as_guest(port, nic, mac, || {
         let sent = send(packets);
         thread::sleep(LINGER);
         sent
@@ -67,7 +72,11 @@ pub(crate) fn as_guest<T: Send>(
             &link,
             port,
         ]);
-        command.args([nic.gateway.to_string(), nic.address.to_string(), mac.to_string()]);
+        command.args([
+            nic.gateway.to_string(),
+            nic.address.to_string(),
+            mac.to_string(),
+        ]);
         program::run(&mut command, &CallContext::default()).map(drop)
     };
     inside(&new_namespace()?.into(), || {
@@ -87,12 +96,14 @@ pub(super) fn inside<T: Send>(
             .failed_to("enter a network")?;
         work()
     };
-    thread::scope(|scope| scope.spawn(entered).join()).unwrap_or_else(|_| Err(failed("a thread failed")))
+    thread::scope(|scope| scope.spawn(entered).join())
+        .unwrap_or_else(|_| Err(failed("a thread failed")))
 }
 
 fn send(packets: &[Packet]) -> Result<(), Problem> {
     for (family, is_ipv4) in [(AddressFamily::INET, true), (AddressFamily::INET6, false)] {
-        let of_family = Vec::from_iter(packets.iter().filter(|(_, peer)| peer.is_ipv4() == is_ipv4));
+        let of_family =
+            Vec::from_iter(packets.iter().filter(|(_, peer)| peer.is_ipv4() == is_ipv4));
         if of_family.is_empty() {
             continue;
         }
@@ -102,8 +113,12 @@ fn send(packets: &[Packet]) -> Result<(), Problem> {
         for burst in of_family.chunks(BURST) {
             for (packet, peer) in burst {
                 // The guest may have no route to one peer, or drop the packet itself.
-                let _repeated_later =
-                    net::sendto(&socket, packet, SendFlags::empty(), &SocketAddr::new(*peer, 0));
+                let _repeated_later = net::sendto(
+                    &socket,
+                    packet,
+                    SendFlags::empty(),
+                    &SocketAddr::new(*peer, 0),
+                );
             }
             thread::sleep(PAUSE);
         }
@@ -112,7 +127,12 @@ fn send(packets: &[Packet]) -> Result<(), Problem> {
 }
 
 pub(crate) fn bare_ack(
-    DeadConnection { own: local, peer, sequence, acknowledged }: &DeadConnection,
+    DeadConnection {
+        own: local,
+        peer,
+        sequence,
+        acknowledged,
+    }: &DeadConnection,
 ) -> Option<Packet> {
     let segment = header(local.ip(), peer.ip())?.tcp(local.port(), peer.port(), *sequence, WINDOW);
     let mut packet = Vec::new();
@@ -122,7 +142,10 @@ pub(crate) fn bare_ack(
 
 pub(crate) fn datagram(from: SocketAddr, to: SocketAddr, text: &str) -> Option<Packet> {
     let mut packet = Vec::new();
-    header(from.ip(), to.ip())?.udp(from.port(), to.port()).write(&mut packet, text.as_bytes()).ok()?;
+    header(from.ip(), to.ip())?
+        .udp(from.port(), to.port())
+        .write(&mut packet, text.as_bytes())
+        .ok()?;
     Some((packet, to.ip()))
 }
 

@@ -34,7 +34,15 @@ const DELIMITER: u8 = 0xff;
 pub(super) fn arguments() -> [String; 6] {
     let socket = format!("socket,id=agent,path={SOCKET},server=on,wait=off");
     let port = "virtserialport,chardev=agent,name=org.qemu.guest_agent.0";
-    ["-chardev", &socket, "-device", "virtio-serial-pci,addr=0x1d", "-device", port].map(str::to_owned)
+    [
+        "-chardev",
+        &socket,
+        "-device",
+        "virtio-serial-pci,addr=0x1d",
+        "-device",
+        port,
+    ]
+    .map(str::to_owned)
 }
 
 /// The agent of one run of a machine.
@@ -42,8 +50,8 @@ pub(crate) struct Agent(Machine);
 
 impl Agent {
     pub(crate) fn find(server_dir: &ServerDir) -> Result<Self, Problem> {
-        let machine =
-            Machine::find(server_dir).ok_or_else(|| invalid("the server does not run; start it first"))?;
+        let machine = Machine::find(server_dir)
+            .ok_or_else(|| invalid("the server does not run; start it first"))?;
         if !is_listening(&machine)? {
             return Err(invalid(
                 "no guest agent runs in the machine; install qemu-guest-agent there, or use SSH or the serial console",
@@ -54,10 +62,14 @@ impl Agent {
 
     /// Sends a command. The inner error is the agent's refusal. The port accepts one connection at
     /// a time, so each command opens its own.
-    pub(crate) fn ask(&self, command: &str, arguments: Value) -> Result<Result<Value, String>, Problem> {
+    pub(crate) fn ask(
+        &self,
+        command: &str,
+        arguments: Value,
+    ) -> Result<Result<Value, String>, Problem> {
         let ask = || {
-            let answer =
-                Line::open(&self.0, TIMEOUT).and_then(|mut line| line.ask(command, arguments.clone()));
+            let answer = Line::open(&self.0, TIMEOUT)
+                .and_then(|mut line| line.ask(command, arguments.clone()));
             answer.failed_to("reach the guest agent")
         };
         let is_thawed = || !self.0.server_dir.folder.join(FROZEN_MARKER).exists();
@@ -75,7 +87,8 @@ impl Agent {
 }
 
 pub(crate) fn refusal(why: &str) -> Problem {
-    let is_forbidden = (why.contains("disabled") || why.contains("not allowed")) && !why.contains("frozen");
+    let is_forbidden =
+        (why.contains("disabled") || why.contains("not allowed")) && !why.contains("frozen");
     let advice = "; on Rocky, Alma and their kin, allow guest-exec and guest-file-* in /etc/sysconfig/qemu-ga, and restart the agent";
     invalid(format!(
         "the guest agent refuses: {}{}",
@@ -97,11 +110,18 @@ struct Timed(UnixStream, Instant);
 impl Read for Timed {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let late = || io::Error::new(io::ErrorKind::TimedOut, "it does not answer in time");
-        let left = self.1.checked_duration_since(Instant::now()).filter(|left| !left.is_zero());
+        let left = self
+            .1
+            .checked_duration_since(Instant::now())
+            .filter(|left| !left.is_zero());
         self.0.set_read_timeout(Some(left.ok_or_else(late)?))?;
-        self.0
-            .read(buffer)
-            .map_err(|error| if error.kind() == io::ErrorKind::WouldBlock { late() } else { error })
+        self.0.read(buffer).map_err(|error| {
+            if error.kind() == io::ErrorKind::WouldBlock {
+                late()
+            } else {
+                error
+            }
+        })
     }
 }
 
@@ -118,7 +138,10 @@ impl Line {
         }
         let socket = qmp::open(&machine.server_dir.folder.join(SOCKET), timeout)?;
         (&socket).write_all(&[DELIMITER])?;
-        let mut line = Self { stream: BufReader::new(Timed(socket, Instant::now())), timeout };
+        let mut line = Self {
+            stream: BufReader::new(Timed(socket, Instant::now())),
+            timeout,
+        };
         let id = getrandom::u32().map_err(|error| io::Error::other(error.to_string()))?;
         line.send("guest-sync-delimited", json!({"id": id}))?;
         // The deadline of the reads ends this loop.
@@ -133,7 +156,9 @@ impl Line {
     fn send(&mut self, command: &str, arguments: Value) -> io::Result<()> {
         let Timed(socket, deadline) = self.stream.get_mut();
         *deadline = Instant::now() + self.timeout;
-        socket.write_all(format!("{}\n", json!({"execute": command, "arguments": arguments})).as_bytes())
+        socket.write_all(
+            format!("{}\n", json!({"execute": command, "arguments": arguments})).as_bytes(),
+        )
     }
 
     fn ask(&mut self, command: &str, arguments: Value) -> io::Result<Result<Value, String>> {
@@ -149,14 +174,22 @@ fn read_line(stream: &mut impl BufRead) -> io::Result<Value> {
     if line.last() != Some(&b'\n') {
         return Err(io::Error::other("its answer is cut off"));
     }
-    Ok(serde_json::from_slice(line.rsplit(|byte| *byte == DELIMITER).next().unwrap_or_default())
-        .unwrap_or_default())
+    Ok(serde_json::from_slice(
+        line.rsplit(|byte| *byte == DELIMITER)
+            .next()
+            .unwrap_or_default(),
+    )
+    .unwrap_or_default())
 }
 
 /// Reads the answer to a command. The inner error is the agent's refusal.
 pub(crate) fn read_answer(stream: &mut impl BufRead) -> io::Result<Result<Value, String>> {
     let mut answer = read_line(stream)?;
-    let refusal = answer.pointer("/error/desc").and_then(Value::as_str).unwrap_or("no answer").to_owned();
+    let refusal = answer
+        .pointer("/error/desc")
+        .and_then(Value::as_str)
+        .unwrap_or("no answer")
+        .to_owned();
     Ok(answer.get_mut("return").map(Value::take).ok_or(refusal))
 }
 
@@ -180,7 +213,9 @@ impl CommandExit {
         let number = |name| response.get(name).and_then(Value::as_u64);
         let code = number("exitcode").or(number("signal").map(|signal| signal.saturating_add(128)));
         Ok(Some(Self {
-            code: code.and_then(|code| code.try_into().ok()).unwrap_or(u8::MAX),
+            code: code
+                .and_then(|code| code.try_into().ok())
+                .unwrap_or(u8::MAX),
             output: decoded(response, "out-data")?,
             errors: decoded(response, "err-data")?,
             is_cut: is_set("out-truncated") || is_set("err-truncated"),
@@ -191,7 +226,9 @@ impl CommandExit {
 /// Decodes the base64 field `name` of an answer.
 pub(crate) fn decoded(answer: &Value, name: &str) -> Result<Vec<u8>, Problem> {
     let text = answer.get(name).and_then(Value::as_str).unwrap_or_default();
-    BASE64.decode(text.as_bytes()).map_err(|_| failed("the guest agent sends no base64"))
+    BASE64
+        .decode(text.as_bytes())
+        .map_err(|_| failed("the guest agent sends no base64"))
 }
 
 /// Runs `work` while the guest's file systems are flushed and frozen. If no agent freezes them,
@@ -213,7 +250,9 @@ pub(super) fn while_frozen(
         // An agent that refuses has frozen nothing.
         line.ask("guest-fsfreeze-freeze", json!({}))?
             .map(drop)
-            .or_else(|why| fs::remove_file(&marker).and(Err(io::Error::other(quoted(why.escape_debug())))))
+            .or_else(|why| {
+                fs::remove_file(&marker).and(Err(io::Error::other(quoted(why.escape_debug()))))
+            })
     };
     let not_frozen = machine.server_dir.folder.join(NOT_FROZEN_MARKER);
     let _the_snapshot_matters_more = match freeze() {
@@ -235,7 +274,8 @@ pub(super) fn thaw(machine: &Machine) -> Result<(), Problem> {
     // A freeze persists even if the agent that made it has exited.
     let answer = match is_listening(machine) {
         Ok(false) => Err(io::Error::other("it does not run")),
-        _ => Line::open(machine, TIMEOUT).and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({}))),
+        _ => Line::open(machine, TIMEOUT)
+            .and_then(|mut line| line.ask("guest-fsfreeze-thaw", json!({}))),
     };
     answer.and_then(|answer| answer.map_err(|why| io::Error::other(quoted(why.escape_debug())))).map_err(|error| {
         failed(format!("the guest agent has not thawed the machine's file systems yet: {error}; its host keeps trying"))
@@ -250,9 +290,14 @@ pub(crate) fn thaw_at(server_dir: &ServerDir) -> Result<(), Problem> {
 
 /// What went wrong with the last freeze: it did not happen, or has not ended yet.
 pub(crate) fn trouble(server_dir: &ServerDir) -> Option<SnapshotTrouble> {
-    let markers =
-        [(FROZEN_MARKER, SnapshotTrouble::StillFrozen), (NOT_FROZEN_MARKER, SnapshotTrouble::NotFrozen)];
-    markers.into_iter().find(|(name, _)| server_dir.folder.join(name).exists()).map(|(_, trouble)| trouble)
+    let markers = [
+        (FROZEN_MARKER, SnapshotTrouble::StillFrozen),
+        (NOT_FROZEN_MARKER, SnapshotTrouble::NotFrozen),
+    ];
+    markers
+        .into_iter()
+        .find(|(name, _)| server_dir.folder.join(name).exists())
+        .map(|(_, trouble)| trouble)
 }
 
 /// Removes the freeze markers of an earlier run.

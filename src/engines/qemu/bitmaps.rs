@@ -23,20 +23,26 @@ const GRANULARITY: u64 = 64 << 10;
 /// Removes unusable bitmaps. Returns the newest of `snapshots` that has a bitmap, and the number of
 /// bytes written since that snapshot.
 pub(super) fn choose(qmp: &mut Qmp, snapshots: &[Guid]) -> Result<Option<(Guid, u64)>, Problem> {
-    let all =
-        jobs::node(qmp, DISK_NODE)?.and_then(|node| node.get("dirty-bitmaps").cloned()).unwrap_or_default();
+    let all = jobs::node(qmp, DISK_NODE)?
+        .and_then(|node| node.get("dirty-bitmaps").cloned())
+        .unwrap_or_default();
     let written_since = |guid: &Guid| {
-        let bitmap = items(&all).find(|bitmap| bitmap.get("name") == Some(&json!(bitmap_name(*guid))))?;
-        let is_valid = bitmap.get("recording") == Some(&json!(true)) && bitmap.get("inconsistent") != Some(&json!(true));
+        let bitmap =
+            items(&all).find(|bitmap| bitmap.get("name") == Some(&json!(bitmap_name(*guid))))?;
+        let is_valid = bitmap.get("recording") == Some(&json!(true))
+            && bitmap.get("inconsistent") != Some(&json!(true));
         if !is_valid {
-        return None;
+            return None;
         }
         Some((*guid, bitmap.get("count")?.as_u64()?))
     };
     let kept = Vec::from_iter(snapshots.iter().filter_map(written_since).take(MAX_KEPT));
     for name in items(&all).filter_map(|bitmap| bitmap.get("name")?.as_str()) {
         if kept.iter().all(|(guid, _)| bitmap_name(*guid) != name) {
-            qmp.ask("block-dirty-bitmap-remove", json!({"node": DISK_NODE, "name": name}))?;
+            qmp.ask(
+                "block-dirty-bitmap-remove",
+                json!({"node": DISK_NODE, "name": name}),
+            )?;
         }
     }
     Ok(kept.first().copied())
@@ -53,13 +59,29 @@ pub(super) fn addition(guid: Guid, is_stored: bool) -> Value {
 pub(super) fn remove_invalid(disk: &Path) -> Result<(), Problem> {
     let run = |words: &[&str], name: Option<&str>| {
         let mut command = program::command("qemu-img");
-        program::run(command.args(words).args(["-f", "qcow2"]).arg(disk).args(name), &CallContext::default())
+        program::run(
+            command
+                .args(words)
+                .args(["-f", "qcow2"])
+                .arg(disk)
+                .args(name),
+            &CallContext::default(),
+        )
     };
-    let response: Value =
-        serde_json::from_str(&run(&["info", "--output=json"], None)?).failed_to("read what qemu-img says")?;
-    let is_invalid =
-        |bitmap: &&Value| bitmap.get("flags").into_iter().flat_map(items).any(|flag| flag == "in-use");
-    let invalid = response.pointer("/format-specific/data/bitmaps").into_iter().flat_map(items).filter(is_invalid);
+    let response: Value = serde_json::from_str(&run(&["info", "--output=json"], None)?)
+        .failed_to("read what qemu-img says")?;
+    let is_invalid = |bitmap: &&Value| {
+        bitmap
+            .get("flags")
+            .into_iter()
+            .flat_map(items)
+            .any(|flag| flag == "in-use")
+    };
+    let invalid = response
+        .pointer("/format-specific/data/bitmaps")
+        .into_iter()
+        .flat_map(items)
+        .filter(is_invalid);
     let mut names = invalid.filter_map(|bitmap| bitmap.get("name")?.as_str());
     names.try_for_each(|name| run(&["bitmap", "--remove"], Some(name)).map(drop))
 }

@@ -36,12 +36,23 @@ struct Record {
     user_data: String,
 }
 
-pub(super) fn record(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn record(
+    draft: &Path,
+    source: &VolumeSource<'_>,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let hash = |word| password::check(word).and_then(|()| password::hash(word, context));
     let password_hash = source.password.map(hash).transpose()?;
     let ssh_keys = source.setup.ssh_keys.clone();
     let user_data = source.setup.user_data.clone();
-    records::write(&draft.join(CLOUD_INIT_RECORD), &Record { ssh_keys, password_hash, user_data })
+    records::write(
+        &draft.join(CLOUD_INIT_RECORD),
+        &Record {
+            ssh_keys,
+            password_hash,
+            user_data,
+        },
+    )
 }
 
 /// Builds the NoCloud disk, and returns QEMU's arguments for it. They must follow the arguments for
@@ -57,24 +68,42 @@ pub(super) fn arguments(
     };
     let folder = server_dir.folder.join(FOLDER);
     let files = folder.join("files");
-    DirBuilder::new().recursive(true).mode(0o700).create(&files).failed_to("make the disk for cloud-init")?;
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(&files)
+        .failed_to("make the disk for cloud-init")?;
     let meta_data = json!({ "instance-id": identity.id.to_string(), "local-hostname": definition.name, "public-keys": record.ssh_keys });
-    let network = network_config(definition, &name_servers::of_guest(&definition.name_servers));
+    let network = network_config(
+        definition,
+        &name_servers::of_guest(&definition.name_servers),
+    );
     // JSON is valid YAML, and its escaping keeps any text inside its string.
     for (name, text) in [
         ("meta-data", meta_data.to_string()),
         ("network-config", network.to_string()),
-        ("vendor-data", with_machine_id(format!("#cloud-config\n{}", vendor_data(&record)), identity)),
+        (
+            "vendor-data",
+            with_machine_id(format!("#cloud-config\n{}", vendor_data(&record)), identity),
+        ),
         ("user-data", record.user_data),
     ] {
         records::provide(&files.join(name), text.as_bytes())?;
     }
     let fat = "driver=vvfat,dir=files,label=CIDATA,floppy=on,fat-type=12";
     let mut make = program::command("qemu-img");
-    make.current_dir(&folder).args(["convert", "--image-opts", "-O", "raw", fat, SEED]);
+    make.current_dir(&folder)
+        .args(["convert", "--image-opts", "-O", "raw", fat, SEED]);
     program::run(&mut make, &CallContext::default())?;
-    let device = ["-device".to_owned(), format!("virtio-blk-pci,drive={FOLDER}")];
-    Ok([raw_file_arguments(FOLDER, &folder.join(SEED), true)?, device].concat())
+    let device = [
+        "-device".to_owned(),
+        format!("virtio-blk-pci,drive={FOLDER}"),
+    ];
+    Ok([
+        raw_file_arguments(FOLDER, &folder.join(SEED), true)?,
+        device,
+    ]
+    .concat())
 }
 
 /// Adds a script to a clone's vendor data that renews the machine id, which cloud-init does not do.
@@ -85,13 +114,19 @@ fn with_machine_id(config: String, Identity { id, is_clone }: &Identity) -> Stri
          do [ ! -f $file ] || echo {id} >$file; done; systemctl --no-block try-restart systemd-journald || :'\n"
     );
     let parts = json!([{ "type": "text/cloud-config", "content": config }, { "type": "text/cloud-boothook", "content": hook }]);
-    if *is_clone { format!("#cloud-config-archive\n{parts}") } else { config }
+    if *is_clone {
+        format!("#cloud-config-archive\n{parts}")
+    } else {
+        config
+    }
 }
 
 /// The settings that the user's own data can override.
 fn vendor_data(record: &Record) -> Value {
-    let users =
-        record.password_hash.iter().map(|hash| json!({ "name": "root", "password": hash, "type": "hash" }));
+    let users = record
+        .password_hash
+        .iter()
+        .map(|hash| json!({ "name": "root", "password": hash, "type": "hash" }));
     let mut data = BTreeMap::from([
         ("disable_root", json!(false)),
         ("manage_etc_hosts", json!("localhost")),
@@ -99,7 +134,7 @@ fn vendor_data(record: &Record) -> Value {
     ]);
     let users = Vec::from_iter(users);
     if !users.is_empty() {
-    data.insert("chpasswd", json!({ "expire": false, "users": users }));
+        data.insert("chpasswd", json!({ "expire": false, "users": users }));
     }
     json!(data)
 }
@@ -107,7 +142,12 @@ fn vendor_data(record: &Record) -> Value {
 fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
     let of_nic = |nic: &NicConfig| {
         let is_own = |config: &&NicConfig| config.number == nic.number;
-        let addresses = Vec::from_iter(definition.addresses().filter(is_own).map(|config| config.address));
+        let addresses = Vec::from_iter(
+            definition
+                .addresses()
+                .filter(is_own)
+                .map(|config| config.address),
+        );
         let mut settings = json!({
             "match": { "macaddress": nic.mac.to_string() },
             "set-name": nic.nic_name(),
@@ -115,8 +155,9 @@ fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
             "routes": Vec::from_iter(definition.default_routes().filter(is_own).map(default_route)),
             "nameservers": { "addresses": name_servers },
         });
-        if let Some((settings, mtu)) =
-            settings.as_object_mut().zip(nic.bridge.as_deref().and_then(tunnels::mtu_of))
+        if let Some((settings, mtu)) = settings
+            .as_object_mut()
+            .zip(nic.bridge.as_deref().and_then(tunnels::mtu_of))
         {
             settings.insert("mtu".to_owned(), mtu.into());
         }
@@ -126,10 +167,14 @@ fn network_config(definition: &RunConfig, name_servers: &[IpAddr]) -> Value {
 }
 
 fn default_route(nic: &NicConfig) -> Value {
-let to = if nic.gateway.is_ipv4() { "0.0.0.0/0" } else { "::/0" };
-if nic.has_distant_gateway() {
-json!({ "to": to, "via": nic.gateway, "on-link": true })
-} else {
-json!({ "to": to, "via": nic.gateway })
-}
+    let to = if nic.gateway.is_ipv4() {
+        "0.0.0.0/0"
+    } else {
+        "::/0"
+    };
+    if nic.has_distant_gateway() {
+        json!({ "to": to, "via": nic.gateway, "on-link": true })
+    } else {
+        json!({ "to": to, "via": nic.gateway })
+    }
 }

@@ -39,8 +39,10 @@ enum DiskFormat {
     Refused(&'static str, &'static str),
 }
 
-const DESCRIPTOR: DiskFormat =
-    DiskFormat::Refused("is only the descriptor of an OVF", "give the disk that lies beside it, or the whole OVA");
+const DESCRIPTOR: DiskFormat = DiskFormat::Refused(
+    "is only the descriptor of an OVF",
+    "give the disk that lies beside it, or the whole OVA",
+);
 
 /// Signatures as (offset, bytes, meaning). The first match decides.
 const SIGNATURES: [(u64, &[u8], DiskFormat); 19] = [
@@ -48,8 +50,16 @@ const SIGNATURES: [(u64, &[u8], DiskFormat); 19] = [
     (0, b"KDMV", DiskFormat::Disk("vmdk")),
     (0, b"vhdxfile", DiskFormat::Disk("vhdx")),
     (257, b"ustar", DiskFormat::Ova),
-    (0, b"# Disk DescriptorFile", DiskFormat::Refused("only names other files", ADVICE)),
-    (0, b"COWD", DiskFormat::Refused("is a VMDK of an old kind", ADVICE)),
+    (
+        0,
+        b"# Disk DescriptorFile",
+        DiskFormat::Refused("only names other files", ADVICE),
+    ),
+    (
+        0,
+        b"COWD",
+        DiskFormat::Refused("is a VMDK of an old kind", ADVICE),
+    ),
     (
         0,
         b"VMA\0",
@@ -61,13 +71,44 @@ const SIGNATURES: [(u64, &[u8], DiskFormat); 19] = [
     (0, b"<?xml", DESCRIPTOR),
     (3, b"<?xml", DESCRIPTOR),
     (0, b"conectix", DiskFormat::Refused("is a VHD", ADVICE)),
-    (0, b"QED\0", DiskFormat::Refused("is in the format QED", ADVICE)),
-    (64, b"\x7f\x10\xda\xbe", DiskFormat::Refused("is a VDI", ADVICE)),
-    (0, b"\x1f\x8b", DiskFormat::Refused("is packed with gzip", "unpack it first")),
-    (0, b"\xfd7zXZ", DiskFormat::Refused("is packed with xz", "unpack it first")),
-    (0, b"\x28\xb5\x2f\xfd", DiskFormat::Refused("is packed with zstd", "unpack it first")),
-    (0, b"PK\x03\x04", DiskFormat::Refused("is packed with zip", "unpack it first")),
-    (0x8001, b"CD001", DiskFormat::Refused("is an ISO", "let its name end in .iso, and give it with --iso")),
+    (
+        0,
+        b"QED\0",
+        DiskFormat::Refused("is in the format QED", ADVICE),
+    ),
+    (
+        64,
+        b"\x7f\x10\xda\xbe",
+        DiskFormat::Refused("is a VDI", ADVICE),
+    ),
+    (
+        0,
+        b"\x1f\x8b",
+        DiskFormat::Refused("is packed with gzip", "unpack it first"),
+    ),
+    (
+        0,
+        b"\xfd7zXZ",
+        DiskFormat::Refused("is packed with xz", "unpack it first"),
+    ),
+    (
+        0,
+        b"\x28\xb5\x2f\xfd",
+        DiskFormat::Refused("is packed with zstd", "unpack it first"),
+    ),
+    (
+        0,
+        b"PK\x03\x04",
+        DiskFormat::Refused("is packed with zip", "unpack it first"),
+    ),
+    (
+        0x8001,
+        b"CD001",
+        DiskFormat::Refused(
+            "is an ISO",
+            "let its name end in .iso, and give it with --iso",
+        ),
+    ),
     (510, b"\x55\xaa", DiskFormat::Disk("raw")),
     // A file system of ext4 without partitions, for a machine that has its kernel beside it.
     (0x438, b"\x53\xef", DiskFormat::Disk("raw")),
@@ -78,8 +119,13 @@ fn detect_format(file: &File) -> DiskFormat {
         let mut found = vec![0; signature.len()];
         file.read_exact_at(&mut found, offset).is_ok() && found == signature
     };
-    let known = SIGNATURES.iter().find(|(offset, signature, _)| fits(*offset, signature));
-    known.map_or(DiskFormat::Refused("has no known format and no partitions", FORMATS), |(.., form)| *form)
+    let known = SIGNATURES
+        .iter()
+        .find(|(offset, signature, _)| fits(*offset, signature));
+    known.map_or(
+        DiskFormat::Refused("has no known format and no partitions", FORMATS),
+        |(.., form)| *form,
+    )
 }
 
 /// Makes the disk of a draft from a user's file.
@@ -90,8 +136,8 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
     if !matches!(form, DiskFormat::Ova) {
         format_of(form)?;
     }
-    let allocated =
-        std::os::unix::fs::MetadataExt::blocks(&given.metadata().failed_to(what)?).saturating_mul(512);
+    let allocated = std::os::unix::fs::MetadataExt::blocks(&given.metadata().failed_to(what)?)
+        .saturating_mul(512);
     Capacity::of(draft)?.admit("the machine's disk", allocated)?;
     fs::create_dir(&folder).failed_to(what)?;
     let copy = File::create_new(folder.join(SOURCE)).failed_to(what)?;
@@ -106,7 +152,9 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
             };
             ova::unpack(given, write, context)?
         }
-        DiskFormat::Disk(_) | DiskFormat::Refused(..) => copy_with_holes(given, &copy, context).failed_to(what)?,
+        DiskFormat::Disk(_) | DiskFormat::Refused(..) => {
+            copy_with_holes(given, &copy, context).failed_to(what)?
+        }
     }
     // The user's file may have changed meanwhile, so check the format of the copy.
     let format = format_of(detect_format(&copy))?;
@@ -119,19 +167,26 @@ pub(super) fn disk(given: &File, draft: &Path, context: &CallContext) -> Result<
 /// Converts the disk file that an archive or a backup has put into a draft, given its name and
 /// format. Refuses a disk that is larger than `disk_bytes`.
 pub(crate) fn in_draft(
-    name: &str, format: &str,
+    name: &str,
+    format: &str,
     draft: &Path,
     disk_bytes: Option<u64>,
     context: &CallContext,
 ) -> Result<(), Problem> {
     let folder = draft.join(FOLDER);
-    let moved = fs::create_dir(&folder).and_then(|()| fs::rename(draft.join(name), folder.join(SOURCE)));
+    let moved =
+        fs::create_dir(&folder).and_then(|()| fs::rename(draft.join(name), folder.join(SOURCE)));
     moved.failed_to("move the machine's disk")?;
     finish(draft, format, disk_bytes, context)
 }
 
 /// Checks and converts the file [`SOURCE`], and removes it.
-fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+fn finish(
+    draft: &Path,
+    format: &str,
+    disk_bytes: Option<u64>,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let what = "convert the machine's disk";
     let folder = draft.join(FOLDER);
     let copy = records::open_regular_file(&folder.join(SOURCE)).failed_to(what)?;
@@ -142,12 +197,19 @@ fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallCon
     }
     // Root keeps owning the folder, so `qemu-img` can write these two files but create none.
     let output = File::create_new(folder.join(DISK)).failed_to(what)?;
-    [&copy, &output].into_iter().try_for_each(|file| fchown(file, Some(USER), Some(USER))).failed_to(what)?;
-    fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711)).failed_to(what)?;
+    [&copy, &output]
+        .into_iter()
+        .try_for_each(|file| fchown(file, Some(USER), Some(USER)))
+        .failed_to(what)?;
+    fs::set_permissions(&folder, std::os::unix::fs::PermissionsExt::from_mode(0o711))
+        .failed_to(what)?;
 
     let response = query_qemu_img(&folder, &["info", "-f", format], context)?;
     check_is_one_file(&response)?;
-    let size = response.get("virtual-size").and_then(Value::as_u64).unwrap_or(u64::MAX);
+    let size = response
+        .get("virtual-size")
+        .and_then(Value::as_u64)
+        .unwrap_or(u64::MAX);
     if let Some(most) = disk_bytes.filter(|most| *most < size) {
         return Err(too_large_for(most));
     }
@@ -157,14 +219,19 @@ fn finish(draft: &Path, format: &str, disk_bytes: Option<u64>, context: &CallCon
     }
     let measured = query_qemu_img(&folder, &["measure", "-f", format, "-O", "qcow2"], context)?;
     let total = measured.get("required").and_then(Value::as_u64);
-    Capacity::of(draft)?
-        .admit("the machine's disk, which needs twice its room for a moment,", total.unwrap_or(0))?;
+    Capacity::of(draft)?.admit(
+        "the machine's disk, which needs twice its room for a moment,",
+        total.unwrap_or(0),
+    )?;
     let mut convert = confined(&folder, &[]);
     convert.args(["convert", "-f", format, "-O", "qcow2", SOURCE, DISK]);
     let report = || context.report(output.metadata().map_or(0, |found| found.len()), total);
-    program::run_watched(&mut convert, context, report).map_err(|problem| unreadable(problem, context))?;
+    program::run_watched(&mut convert, context, report)
+        .map_err(|problem| unreadable(problem, context))?;
     chown(folder.join(DISK), Some(0), Some(0)).failed_to(what)?;
-    fs::rename(folder.join(DISK), draft.join(DISK)).and_then(|()| records::remove(&folder)).failed_to(what)
+    fs::rename(folder.join(DISK), draft.join(DISK))
+        .and_then(|()| records::remove(&folder))
+        .failed_to(what)
 }
 
 fn format_of(form: DiskFormat) -> Result<&'static str, Problem> {
@@ -178,9 +245,13 @@ fn format_of(form: DiskFormat) -> Result<&'static str, Problem> {
 /// Refuses a disk that keeps part of its data in another file.
 fn check_is_one_file(response: &Value) -> Result<(), Problem> {
     let data = |name: &str| response.pointer(&format!("/format-specific/data/{name}"));
-    let mut extents = data("extents").and_then(Value::as_array).into_iter().flatten();
+    let mut extents = data("extents")
+        .and_then(Value::as_array)
+        .into_iter()
+        .flatten();
     let is_one_file = extents.all(|extent| extent.get("filename") == Some(&json!(SOURCE)))
-        && data("create-type").is_none_or(|kind| kind == "monolithicSparse" || kind == "streamOptimized");
+        && data("create-type")
+            .is_none_or(|kind| kind == "monolithicSparse" || kind == "streamOptimized");
     let flaw = if response.get("backing-filename").is_some() {
         "has a backing file"
     } else if !is_one_file || data("data-file").is_some() {
@@ -197,9 +268,11 @@ fn check_is_one_file(response: &Value) -> Result<(), Problem> {
 fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<(), Problem> {
     let mut command = confined(folder, &HEADER_LIMITS);
     match program::run(command.args(["check", "-q", "-f", format, SOURCE]), context) {
-        Err(problem) if context.check().is_ok() && !problem.detail.contains(ONLY_LEAKS) => Err(invalid(
-            "the disk is cut short or damaged, as `qemu-img check` shows; copy or download it again",
-        )),
+        Err(problem) if context.check().is_ok() && !problem.detail.contains(ONLY_LEAKS) => {
+            Err(invalid(
+                "the disk is cut short or damaged, as `qemu-img check` shows; copy or download it again",
+            ))
+        }
         _ => context.check(),
     }
 }
@@ -208,20 +281,29 @@ fn check_tables(folder: &Path, format: &str, context: &CallContext) -> Result<()
 /// truncation inside the last cluster.
 fn end_of_data(folder: &Path, format: &str, context: &CallContext) -> Result<Option<u64>, Problem> {
     let mut command = confined(folder, &HEADER_LIMITS);
-    let ended =
-        program::read_from(command.args(["map", "--output=json", "-f", format, SOURCE]), context, |pipe| {
+    let ended = program::read_from(
+        command.args(["map", "--output=json", "-f", format, SOURCE]),
+        context,
+        |pipe| {
             BufReader::new(pipe).lines().try_fold(None, |end, line| {
                 let range: Value =
                     serde_json::from_str(line?.trim_matches(['[', ']', ','])).unwrap_or_default();
                 let has_data = range.get("data") == Some(&json!(true));
-                let number = |name| if has_data { range.get(name).and_then(Value::as_u64) } else { None };
+                let number = |name| {
+                    if has_data {
+                        range.get(name).and_then(Value::as_u64)
+                    } else {
+                        None
+                    }
+                };
                 Ok(end.max(
                     number("offset")
                         .zip(number("length"))
                         .map(|(offset, length)| offset.saturating_add(length)),
                 ))
             })
-        });
+        },
+    );
     ended.map_err(|problem| unreadable(problem, context))
 }
 
@@ -237,7 +319,9 @@ fn unreadable(problem: Problem, context: &CallContext) -> Problem {
     if context.check().is_err() || problem.code == log_format::event::ProblemCode::NoSpace {
         return problem;
     }
-    invalid(format!("the disk is damaged, or needs other files: {problem}"))
+    invalid(format!(
+        "the disk is damaged, or needs other files: {problem}"
+    ))
 }
 
 /// A confined `qemu-img`, run through the programs in `wrapper`. It enters the folder while it is
@@ -251,7 +335,13 @@ fn confined(folder: &Path, wrapper: &[&str]) -> Command {
         &format!("--regid={USER}"),
     ]);
     command
-        .args(["--clear-groups", "--no-new-privs", "--pdeathsig", "KILL", "--"])
+        .args([
+            "--clear-groups",
+            "--no-new-privs",
+            "--pdeathsig",
+            "KILL",
+            "--",
+        ])
         .args(wrapper)
         .arg("qemu-img");
     command

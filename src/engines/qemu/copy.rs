@@ -53,7 +53,9 @@ pub(super) fn disk(
             return copied;
         }
     }
-    Err(failed("the machine started and stopped too often during the snapshot"))
+    Err(failed(
+        "the machine started and stopped too often during the snapshot",
+    ))
 }
 
 fn copy(
@@ -81,7 +83,13 @@ fn copy(
         INDEX,
     ]);
     program::run(create.arg(length.to_string()), context)?;
-    let open = |path: &Path| File::options().read(true).write(true).open(path).failed_to("open the copy");
+    let open = |path: &Path| {
+        File::options()
+            .read(true)
+            .write(true)
+            .open(path)
+            .failed_to("open the copy")
+    };
     let index = open(&folder.join(INDEX))?;
     let data = open(request.target)?;
     let run = || {
@@ -90,12 +98,16 @@ fn copy(
             image::stores_bitmaps(disk)? && CephDisk::of(disk.parent().unwrap_or(disk))?.is_none();
         let actions = actions(request.guid, base.map(|(guid, _)| guid), is_stored);
         agent::while_frozen(machine, || {
-            connect()?.ask("transaction", json!({"actions": actions})).map(drop)
+            connect()?
+                .ask("transaction", json!({"actions": actions}))
+                .map(drop)
         })?;
         wait_for_job(&connect, context)
     };
     run().and(jobs::end(&connect, JOB))?;
-    data.set_len(length).and_then(|()| data.sync_all()).failed_to("write the copy")?;
+    data.set_len(length)
+        .and_then(|()| data.sync_all())
+        .failed_to("write the copy")?;
     let copied = match base {
         Some((guid, _)) => Copied::Changes(guid, written_ranges(folder, context)?),
         None if request.earlier.is_empty() => Copied::Whole(None),
@@ -104,15 +116,20 @@ fn copy(
             Copied::Whole(Some(LOST_BITMAP.to_owned()))
         }
     };
-    records::remove(&folder.join(INDEX)).failed_to("remove the index of the copy").map(|()| copied)
+    records::remove(&folder.join(INDEX))
+        .failed_to("remove the index of the copy")
+        .map(|()| copied)
 }
 
 fn add_target(qmp: &mut Qmp, index: &File, data: &File) -> Result<(), Problem> {
     let mut options = qcow2_options(JOB, &qmp.pass_file(index)?);
     let data = json!({"driver": "file", "filename": qmp.pass_file(data)?});
-    let more = [("data-file".to_owned(), data), ("detect-zeroes".to_owned(), json!("on"))];
+    let more = [
+        ("data-file".to_owned(), data),
+        ("detect-zeroes".to_owned(), json!("on")),
+    ];
     if let Some(options) = options.as_object_mut() {
-    options.extend(more);
+        options.extend(more);
     }
     qmp.ask("blockdev-add", options).map(drop)
 }
@@ -131,7 +148,10 @@ fn actions(guid: Guid, base: Option<Guid>, is_stored: bool) -> Value {
     json!([bitmaps::addition(guid, is_stored), {"type": "blockdev-backup", "data": job}])
 }
 
-fn wait_for_job(connect: &impl Fn() -> Result<Qmp, Problem>, context: &CallContext) -> Result<(), Problem> {
+fn wait_for_job(
+    connect: &impl Fn() -> Result<Qmp, Problem>,
+    context: &CallContext,
+) -> Result<(), Problem> {
     loop {
         context.check()?;
         let job = Job::require_healthy(&mut connect()?, JOB)?;
@@ -155,12 +175,17 @@ struct Mapped {
 
 fn written_ranges(folder: &Path, context: &CallContext) -> Result<Vec<Extent<bool>>, Problem> {
     let mut map = program::command("qemu-img");
-    map.current_dir(folder).args(["map", "--output=json", "-f", "qcow2", INDEX]);
+    map.current_dir(folder)
+        .args(["map", "--output=json", "-f", "qcow2", INDEX]);
     program::read_from(&mut map, context, |pipe| {
         let mut written = Vec::new();
         for line in BufReader::new(pipe).lines() {
-            let Mapped { start, length, present, zero } =
-                serde_json::from_str(line?.trim_matches(['[', ']', ',']))?;
+            let Mapped {
+                start,
+                length,
+                present,
+                zero,
+            } = serde_json::from_str(line?.trim_matches(['[', ']', ',']))?;
             if present {
                 extents::push(&mut written, (start..start + length, !zero));
             }

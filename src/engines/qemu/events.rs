@@ -44,9 +44,15 @@ pub(crate) struct Events {
 
 impl Events {
     pub(crate) fn connect(folder: &Path) -> Result<Self, Problem> {
-        let stream = BufReader::new(qmp::open(&folder.join(SOCKET), CONSOLE_INTERVAL).failed_to("reach QEMU")?);
-        let events =
-            Self { stream, line: Vec::new(), next_read: Some(Instant::now()), ready: VecDeque::new() };
+        let stream = BufReader::new(
+            qmp::open(&folder.join(SOCKET), CONSOLE_INTERVAL).failed_to("reach QEMU")?,
+        );
+        let events = Self {
+            stream,
+            line: Vec::new(),
+            next_read: Some(Instant::now()),
+            ready: VecDeque::new(),
+        };
         events.send("qmp_capabilities", "", json!({}));
         events.ask_for_state();
         Ok(events)
@@ -54,7 +60,10 @@ impl Events {
 
     /// Sends a command, whose answer will have this id. If QEMU has gone, the next read fails.
     fn send(&self, command: &str, id: &str, arguments: Value) {
-        let line = format!("{}\n", json!({"execute": command, "id": id, "arguments": arguments}));
+        let line = format!(
+            "{}\n",
+            json!({"execute": command, "id": id, "arguments": arguments})
+        );
         let _ended = self.stream.get_ref().write_all(line.as_bytes());
     }
 
@@ -71,15 +80,28 @@ impl Events {
     }
 
     fn handle_message(&mut self, message: &Value) {
-        let text = |pointer| message.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
-        let output = || Event::Output(BASE64.decode(text("/return").as_bytes()).unwrap_or_default());
+        let text = |pointer| {
+            message
+                .pointer(pointer)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+        };
+        let output = || {
+            Event::Output(
+                BASE64
+                    .decode(text("/return").as_bytes())
+                    .unwrap_or_default(),
+            )
+        };
         match (text("/event"), text("/id")) {
             ("STOP" | "RESUME" | "SUSPEND" | "WAKEUP", _) => self.ask_for_state(),
             ("RESET", _) => self.ask_for_output("reset"),
             ("SHUTDOWN", _) if text("/data/reason") == "guest-shutdown" => {
                 self.ready.push_back(Event::PowerOff)
             }
-            (_, "state") => self.ready.push_back(Event::State(pause_of(text("/return/status")))),
+            (_, "state") => self
+                .ready
+                .push_back(Event::State(pause_of(text("/return/status")))),
             (_, "reset") => self.ready.extend([output(), Event::Reset]),
             (_, "output") => {
                 self.next_read = Some(Instant::now() + CONSOLE_INTERVAL);
@@ -95,11 +117,18 @@ impl Iterator for Events {
 
     fn next(&mut self) -> Option<Event> {
         while self.ready.is_empty() {
-            if self.next_read.take_if(|next| *next <= Instant::now()).is_some() {
+            if self
+                .next_read
+                .take_if(|next| *next <= Instant::now())
+                .is_some()
+            {
                 self.ask_for_output("output");
             }
             let room = MAX_LINE.saturating_sub(self.line.len() as u64);
-            match (&mut self.stream).take(room).read_until(b'\n', &mut self.line) {
+            match (&mut self.stream)
+                .take(room)
+                .read_until(b'\n', &mut self.line)
+            {
                 Err(error) if error.kind() == ErrorKind::WouldBlock => {}
                 Ok(0) | Err(_) => return None,
                 Ok(_) => {

@@ -27,7 +27,14 @@ const FILE: &str = "machine.json";
 /// The file in a machine's folder with the [`Build`] of its last start. Version 0.1.0 wrote none.
 const BUILD_FILE: &str = "build.json";
 /// The files that a volume may have beside its disk.
-pub(crate) const FILES: [&str; 6] = [IDENTITY, KERNEL, INITRD, CLOUD_INIT_RECORD, UEFI_VARIABLES, ISO];
+pub(crate) const FILES: [&str; 6] = [
+    IDENTITY,
+    KERNEL,
+    INITRD,
+    CLOUD_INIT_RECORD,
+    UEFI_VARIABLES,
+    ISO,
+];
 /// How many missing features of a processor a refusal names.
 const NAMED_FEATURES: usize = 5;
 
@@ -49,25 +56,45 @@ impl Build {
         accelerator: Accelerator,
     ) -> Result<Self, Problem> {
         let chosen = ServerOption::cpu_model(&definition.options).copied();
-        let Settled { machine_type, cpu_model, hides_nesting } =
-            identity::settle(server_dir, volume, chosen, accelerator)?;
+        let Settled {
+            machine_type,
+            cpu_model,
+            hides_nesting,
+        } = identity::settle(server_dir, volume, chosen, accelerator)?;
         admit_model(cpu_model, accelerator)?;
         // Under KVM only the host's own model has these features.
-        let hidden: &[&str] = if hides_nesting && cpu_model == CpuModel::Host { &NESTING_FEATURES } else { &[] };
+        let hidden: &[&str] = if hides_nesting && cpu_model == CpuModel::Host {
+            &NESTING_FEATURES
+        } else {
+            &[]
+        };
         Ok(Self {
             machine_type,
-            devices: Devices { cpu_model, has_tablet: true, has_vhost: has_vhost(accelerator) },
+            devices: Devices {
+                cpu_model,
+                has_tablet: true,
+                has_vhost: has_vhost(accelerator),
+            },
             hidden_features: hidden.iter().map(ToString::to_string).collect(),
-            address_bits: processor::first_address_bits(cpu_model, definition.memory_bytes, accelerator),
+            address_bits: processor::first_address_bits(
+                cpu_model,
+                definition.memory_bytes,
+                accelerator,
+            ),
         })
     }
 
     /// The build for a machine that arrives by a live move. It matches the machine's current
     /// hardware exactly, so that the machine can also move back.
-    pub(super) fn for_arrival(hardware: &Hardware, accelerator: Accelerator) -> Result<Self, Problem> {
+    pub(super) fn for_arrival(
+        hardware: &Hardware,
+        accelerator: Accelerator,
+    ) -> Result<Self, Problem> {
         let mut hidden_features = Vec::new();
         if processor::resolved(hardware.devices.cpu_model, hardware.is_emulated) == CpuModel::Host {
-            hidden_features = capabilities(accelerator, &CallContext::default())?.processor.features;
+            hidden_features = capabilities(accelerator, &CallContext::default())?
+                .processor
+                .features;
             hidden_features.retain(|feature| !hardware.features.contains(feature));
         }
         Ok(Self {
@@ -95,7 +122,11 @@ impl Build {
 /// Whether NICs use vhost. Under emulation the packets pass through QEMU in any case.
 fn has_vhost(accelerator: Accelerator) -> bool {
     !accelerator.is_emulated()
-        && std::fs::File::options().read(true).write(true).open("/dev/vhost-net").is_ok()
+        && std::fs::File::options()
+            .read(true)
+            .write(true)
+            .open("/dev/vhost-net")
+            .is_ok()
 }
 
 /// This host's CPU as QEMU offers it, which changes only with a reboot or another QEMU version.
@@ -112,7 +143,9 @@ fn own_processor(accelerator: Accelerator) -> Result<Arc<Processor>, Problem> {
 /// The newest named model that this host can give a machine with KVM.
 pub(super) fn newest_model() -> Result<CpuModel, Problem> {
     let host_processor = own_processor(Accelerator::Kvm)?;
-    let offered = [CpuModel::V3, CpuModel::V2].into_iter().find(|model| host_processor.lacking_for(*model).is_empty());
+    let offered = [CpuModel::V3, CpuModel::V2]
+        .into_iter()
+        .find(|model| host_processor.lacking_for(*model).is_empty());
     Ok(offered.unwrap_or(CpuModel::Qemu64))
 }
 
@@ -132,7 +165,11 @@ pub(super) fn admit_model(model: CpuModel, accelerator: Accelerator) -> Result<(
     )))
 }
 
-pub(super) fn record(server_dir: &ServerDir, definition: &RunConfig, build: &Build) -> Result<(), Problem> {
+pub(super) fn record(
+    server_dir: &ServerDir,
+    definition: &RunConfig,
+    build: &Build,
+) -> Result<(), Problem> {
     records::replace_without_sync(&server_dir.folder.join(BUILD_FILE), build)?;
     records::replace_without_sync(&server_dir.folder.join(FILE), definition)
 }
@@ -155,19 +192,29 @@ pub(crate) fn describe(server_dir: &ServerDir, volume: &Path) -> Result<Hardware
         invalid("an earlier version has started the machine, which can move live after a restart")
     })?;
     let mut qmp = Qmp::connect(&machine.server_dir.folder, super::jobs::TIMEOUT)?;
-    let Build { devices, hidden_features, .. } =
-        records::read(&server_dir.folder.join(BUILD_FILE))?.unwrap_or_default();
+    let Build {
+        devices,
+        hidden_features,
+        ..
+    } = records::read(&server_dir.folder.join(BUILD_FILE))?.unwrap_or_default();
     let machine_type = machine_type(&mut qmp)?;
     let address_bits = address_bits(&mut qmp)?;
     let is_emulated = qmp.ask("query-kvm", json!({}))?.get("enabled") != Some(&json!(true));
     let question = processor::question(devices.cpu_model, &hidden_features, is_emulated);
     let mut processor = Processor::of(&qmp.ask("query-cpu-model-expansion", question)?);
-    processor.features.retain(|feature| !hidden_features.contains(feature));
+    processor
+        .features
+        .retain(|feature| !hidden_features.contains(feature));
     let version = version_of(&qmp.ask("query-version", json!({}))?);
     let memory = qmp.ask("query-memory-size-summary", json!({}))?;
-    definition.memory_bytes = memory.get("base-memory").and_then(Value::as_u64).unwrap_or_default();
+    definition.memory_bytes = memory
+        .get("base-memory")
+        .and_then(Value::as_u64)
+        .unwrap_or_default();
     drop(qmp);
-    let files = FILES.iter().filter_map(|name| Some(volume.join(name).metadata().ok()?.len()));
+    let files = FILES
+        .iter()
+        .filter_map(|name| Some(volume.join(name).metadata().ok()?.len()));
     Ok(Hardware {
         definition,
         machine_type,
@@ -184,13 +231,19 @@ pub(crate) fn describe(server_dir: &ServerDir, volume: &Path) -> Result<Hardware
 
 pub(super) fn machine_type(qmp: &mut Qmp) -> Result<String, Problem> {
     let kind = qmp.ask("qom-get", json!({"path": "/machine", "property": "type"}))?;
-    Ok(kind.as_str().unwrap_or_default().trim_end_matches("-machine").to_owned())
+    Ok(kind
+        .as_str()
+        .unwrap_or_default()
+        .trim_end_matches("-machine")
+        .to_owned())
 }
 
 fn address_bits(qmp: &mut Qmp) -> Result<Option<u8>, Problem> {
     let processors = qmp.ask("query-cpus-fast", json!({}))?;
-    let bits =
-        qmp.ask("qom-get", json!({"path": processors.pointer("/0/qom-path"), "property": "phys-bits"}))?;
+    let bits = qmp.ask(
+        "qom-get",
+        json!({"path": processors.pointer("/0/qom-path"), "property": "phys-bits"}),
+    )?;
     Ok(bits.as_u64().and_then(|bits| bits.try_into().ok()))
 }
 
@@ -210,8 +263,11 @@ struct Capabilities {
 
 /// Refuses a running machine that could not continue on this host.
 pub(crate) fn admit(hardware: &Hardware, context: &CallContext) -> Result<(), Problem> {
-    incompatibility(hardware, &capabilities(Accelerator::of(&hardware.definition)?, context)?)
-        .map_or(Ok(()), |why| Err(invalid(why)))
+    incompatibility(
+        hardware,
+        &capabilities(Accelerator::of(&hardware.definition)?, context)?,
+    )
+    .map_or(Ok(()), |why| Err(invalid(why)))
 }
 
 fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capabilities, Problem> {
@@ -221,19 +277,45 @@ fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capab
         ("qmp_capabilities", json!({})),
         ("query-version", json!({})),
         ("query-machines", json!({})),
-        ("query-cpu-model-expansion", processor::question(CpuModel::Host, &[], is_emulated)),
+        (
+            "query-cpu-model-expansion",
+            processor::question(CpuModel::Host, &[], is_emulated),
+        ),
         ("quit", json!({})),
     ] {
-        writeln!(commands, "{}", json!({"execute": name, "id": name, "arguments": arguments}))
-            .failed_to("ask QEMU")?;
+        writeln!(
+            commands,
+            "{}",
+            json!({"execute": name, "id": name, "arguments": arguments})
+        )
+        .failed_to("ask QEMU")?;
     }
     let mut command = program::command(PROGRAM);
-    command.args(["-nodefaults", "-no-user-config", "-display", "none", "-machine", "none", "-qmp", "stdio"]);
-    let said = program::run(command.args(["-accel", accelerator.name()]).stdin(input), context)?;
-    let answers = Vec::from_iter(said.lines().filter_map(|line| serde_json::from_str::<Value>(line).ok()));
+    command.args([
+        "-nodefaults",
+        "-no-user-config",
+        "-display",
+        "none",
+        "-machine",
+        "none",
+        "-qmp",
+        "stdio",
+    ]);
+    let said = program::run(
+        command.args(["-accel", accelerator.name()]).stdin(input),
+        context,
+    )?;
+    let answers = Vec::from_iter(
+        said.lines()
+            .filter_map(|line| serde_json::from_str::<Value>(line).ok()),
+    );
     let answer = |name: &str| {
-        let found = answers.iter().find(|answer| answer.get("id") == Some(&json!(name)));
-        found.and_then(|answer| answer.get("return")).ok_or_else(|| failed(format!("QEMU does not answer {name}")))
+        let found = answers
+            .iter()
+            .find(|answer| answer.get("id") == Some(&json!(name)));
+        found
+            .and_then(|answer| answer.get("return"))
+            .ok_or_else(|| failed(format!("QEMU does not answer {name}")))
     };
     let name = |kind: &Value| Some(kind.get("name")?.as_str()?.to_owned());
     Ok(Capabilities {
@@ -248,13 +330,25 @@ fn capabilities(accelerator: Accelerator, context: &CallContext) -> Result<Capab
 fn incompatibility(hardware: &Hardware, capabilities: &Capabilities) -> Option<String> {
     let (major, minor) = hardware.version;
     let (own_major, own_minor) = capabilities.version;
-    let kind = |is_emulated| if is_emulated { "under emulation" } else { "with KVM" };
-    let lacking = hardware.features.iter().filter(|name| capabilities.processor.lacks.contains(name));
+    let kind = |is_emulated| {
+        if is_emulated {
+            "under emulation"
+        } else {
+            "with KVM"
+        }
+    };
+    let lacking = hardware
+        .features
+        .iter()
+        .filter(|name| capabilities.processor.lacks.contains(name));
     let lacking = Vec::from_iter(lacking.take(NAMED_FEATURES).map(String::as_str));
     Some(if capabilities.version < hardware.version {
         format!("its QEMU {own_major}.{own_minor} is older than the machine's, {major}.{minor}")
     } else if !capabilities.machine_types.contains(&hardware.machine_type) {
-        format!("its QEMU no longer has the machine type {}", quoted(&hardware.machine_type))
+        format!(
+            "its QEMU no longer has the machine type {}",
+            quoted(&hardware.machine_type)
+        )
     } else if capabilities.is_emulated != hardware.is_emulated {
         format!(
             "the machine runs {}, and would run {} there",
@@ -268,11 +362,18 @@ fn incompatibility(hardware: &Hardware, capabilities: &Capabilities) -> Option<S
             quoted(&hardware.vendor)
         )
     } else if !lacking.is_empty() {
-        format!("its processor lacks {}, which the machine may use", lacking.join(", "))
-    } else if let Some((candidate, needed)) =
-        capabilities.address_bits.zip(hardware.address_bits).filter(|(address_bit, needed)| address_bit < needed)
+        format!(
+            "its processor lacks {}, which the machine may use",
+            lacking.join(", ")
+        )
+    } else if let Some((candidate, needed)) = capabilities
+        .address_bits
+        .zip(hardware.address_bits)
+        .filter(|(address_bit, needed)| address_bit < needed)
     {
-        format!("its processor has physical addresses of {candidate} bits, and the machine's have {needed}")
+        format!(
+            "its processor has physical addresses of {candidate} bits, and the machine's have {needed}"
+        )
     } else {
         return None;
     })

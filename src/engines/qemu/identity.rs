@@ -50,8 +50,14 @@ pub(super) struct Identity {
 
 impl Record {
     fn read(volume: &Path) -> Result<Self, Problem> {
-        let record: Self = records::read(&volume.join(IDENTITY)).map_err(invalid)?.unwrap_or_default();
-        match record.id.as_deref().filter(|id| ServerId::parse(id).is_none()) {
+        let record: Self = records::read(&volume.join(IDENTITY))
+            .map_err(invalid)?
+            .unwrap_or_default();
+        match record
+            .id
+            .as_deref()
+            .filter(|id| ServerId::parse(id).is_none())
+        {
             Some(id) => Err(invalid(format!(
                 "the id {} in {IDENTITY} is not 32 hexadecimal digits",
                 quoted(id.escape_debug())
@@ -64,21 +70,31 @@ impl Record {
         let before = Self::read(volume)?;
         let mut after = before.clone();
         change(&mut after);
-        if after == before { Ok(()) } else { records::write(&volume.join(IDENTITY), &after) }
+        if after == before {
+            Ok(())
+        } else {
+            records::write(&volume.join(IDENTITY), &after)
+        }
     }
 }
 
 impl Identity {
     pub(super) fn of(server_dir: &ServerDir, volume: &Path) -> Result<Self, Problem> {
         let Record { id, is_clone, .. } = Record::read(volume)?;
-        Ok(Self { id: id.as_deref().and_then(ServerId::parse).unwrap_or(server_dir.server), is_clone })
+        Ok(Self {
+            id: id
+                .as_deref()
+                .and_then(ServerId::parse)
+                .unwrap_or(server_dir.server),
+            is_clone,
+        })
     }
 
     /// The machine's UUID, to which software licences are bound.
     pub(super) fn uuid(&self) -> String {
         let mut digits = self.id.to_string();
         for index in [20, 16, 12, 8] {
-        digits.insert(index, '-');
+            digits.insert(index, '-');
         }
         digits
     }
@@ -86,7 +102,11 @@ impl Identity {
 
 /// Gives the draft of a new machine its hardware.
 pub(super) fn begin(draft: &Path) -> Result<(), Problem> {
-    let model = if virtualization::current().is_active() { CpuModel::Host } else { CpuModel::V2 };
+    let model = if virtualization::current().is_active() {
+        CpuModel::Host
+    } else {
+        CpuModel::V2
+    };
     Record::edit(draft, |record| {
         record.machine_type = Some(FIRST_MACHINE_TYPE.to_owned());
         record.cpu_model = Some(model.to_string());
@@ -97,7 +117,7 @@ pub(super) fn begin(draft: &Path) -> Result<(), Problem> {
 /// Gives a draft without an id the id of the server whose data it holds.
 pub(crate) fn inherit(draft: &Path, original: ServerId) -> Result<(), Problem> {
     Record::edit(draft, |record| {
-    record.id.get_or_insert_with(|| original.to_string());
+        record.id.get_or_insert_with(|| original.to_string());
     })
 }
 
@@ -109,8 +129,11 @@ pub(super) fn renew(draft: &Path) -> Result<(), Problem> {
 /// Records a machine's present identity, if its volume has no record yet.
 pub(crate) fn note(server_dir: &ServerDir, volume: &Path) -> Result<(), Problem> {
     Record::edit(volume, |record| {
-        record.id.get_or_insert_with(|| server_dir.server.to_string());
-        let running = || hardware::machine_type(&mut Machine::find(server_dir)?.connect().ok()?).ok();
+        record
+            .id
+            .get_or_insert_with(|| server_dir.server.to_string());
+        let running =
+            || hardware::machine_type(&mut Machine::find(server_dir)?.connect().ok()?).ok();
         record.machine_type = record.machine_type.take().or_else(running);
     })
 }
@@ -123,20 +146,33 @@ pub(super) fn settle(
     chosen: Option<CpuModel>,
     accelerator: Accelerator,
 ) -> Result<Settled, Problem> {
-    let listed =
-        program::run(program::command(super::PROGRAM).args(["-machine", "help"]), &CallContext::default())?;
-    let types =
-        listed.lines().filter_map(|line| line.split(' ').next().filter(|name| name.starts_with("pc-q35-")));
-    let alias = listed
-        .lines()
-        .find_map(|line| line.strip_prefix("q35 ")?.split_once("(alias of ")?.1.split(')').next());
+    let listed = program::run(
+        program::command(super::PROGRAM).args(["-machine", "help"]),
+        &CallContext::default(),
+    )?;
+    let types = listed.lines().filter_map(|line| {
+        line.split(' ')
+            .next()
+            .filter(|name| name.starts_with("pc-q35-"))
+    });
+    let alias = listed.lines().find_map(|line| {
+        line.strip_prefix("q35 ")?
+            .split_once("(alias of ")?
+            .1
+            .split(')')
+            .next()
+    });
     let record = Record::read(volume)?;
     let newest = alias.unwrap_or("q35");
     let wanted = record.machine_type.as_deref().unwrap_or(newest);
-    let model = chosen.or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?)).unwrap_or_default();
+    let model = chosen
+        .or_else(|| CpuModel::from_name(record.cpu_model.as_deref()?))
+        .unwrap_or_default();
     let model = processor::resolved(model, accelerator.is_emulated());
     let written = Record::edit(volume, |record| {
-        record.id.get_or_insert_with(|| server_dir.server.to_string());
+        record
+            .id
+            .get_or_insert_with(|| server_dir.server.to_string());
         record.machine_type = Some(wanted.to_owned());
         record.cpu_model = Some(model.to_string());
     });
@@ -147,5 +183,9 @@ pub(super) fn settle(
         tracing::warn!("vps" = %server_dir.server, ?wanted, "this QEMU lacks a machine's type, and gives it {newest}");
         newest
     });
-    Ok(Settled { machine_type: machine_type.to_owned(), cpu_model: model, hides_nesting: record.hides_nesting })
+    Ok(Settled {
+        machine_type: machine_type.to_owned(),
+        cpu_model: model,
+        hides_nesting: record.hides_nesting,
+    })
 }

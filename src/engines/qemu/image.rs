@@ -24,9 +24,16 @@ const MAGIC: u64 = u32::from_be_bytes(*b"QFI\xfb") as u64;
 /// The bit for an external data file in the `incompatible_features` of a qcow2 version 3 header.
 const EXTERNAL_DATA_FILE: u64 = 1 << 2;
 
-pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn fill(
+    draft: &Path,
+    source: &VolumeSource<'_>,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let setup = source.setup;
-    for (count, what) in [(setup.environment.len(), "variables"), (setup.accounts.len(), "accounts")] {
+    for (count, what) in [
+        (setup.environment.len(), "variables"),
+        (setup.accounts.len(), "accounts"),
+    ] {
         if count > 0 {
             return Err(invalid(format!(
                 "a virtual machine cannot be given {what} from outside; leave them out"
@@ -59,7 +66,8 @@ pub(super) fn fill(draft: &Path, source: &VolumeSource<'_>, context: &CallContex
         return Ok(());
     }
     let size = disk_bytes(&draft.join(DISK))?;
-    if let Some(wanted) = ServerOption::disk_bytes(&setup.options).filter(|wanted| **wanted < size) {
+    if let Some(wanted) = ServerOption::disk_bytes(&setup.options).filter(|wanted| **wanted < size)
+    {
         let wanted = format_bytes(*wanted);
         let size = format_bytes(size);
         return Err(invalid(format!(
@@ -82,12 +90,18 @@ fn prepare_installation(
     make_disk(&draft.join(DISK), empty_disk_bytes(source), context)?;
     // Add cloud-init's disk only on request, since an installer would offer it as a target.
     let setup = source.setup;
-    let is_wanted = source.password.is_some() || !setup.ssh_keys.is_empty() || !setup.user_data.is_empty();
-    if is_wanted { cloud_init::record(draft, source, context) } else { Ok(()) }
+    let is_wanted =
+        source.password.is_some() || !setup.ssh_keys.is_empty() || !setup.user_data.is_empty();
+    if is_wanted {
+        cloud_init::record(draft, source, context)
+    } else {
+        Ok(())
+    }
 }
 
 fn empty_disk_bytes(source: &VolumeSource<'_>) -> u64 {
-    ServerOption::disk_bytes(&source.setup.options).map_or(EMPTY_DISK_BYTES, |bytes| bytes / 512 * 512)
+    ServerOption::disk_bytes(&source.setup.options)
+        .map_or(EMPTY_DISK_BYTES, |bytes| bytes / 512 * 512)
 }
 
 /// Grows the disk of a stopped machine to the size in its options. It never shrinks the disk.
@@ -98,7 +112,10 @@ pub(super) fn grow(volume: &Path, options: &[ServerOption]) -> Result<(), Proble
         bitmaps::remove_invalid(&disk)?;
         let mut resize = program::command("qemu-img");
         program::run(
-            resize.args(["resize", "-q", "-f", "qcow2"]).arg(disk).arg(wanted.to_string()),
+            resize
+                .args(["resize", "-q", "-f", "qcow2"])
+                .arg(disk)
+                .arg(wanted.to_string()),
             &CallContext::default(),
         )?;
     }
@@ -111,12 +128,21 @@ fn import(
     source: &VolumeSource<'_>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let is_absent = |path: &Path, kind| source.reader.open(path).is_err_and(|error| error.kind() == kind);
+    let is_absent = |path: &Path, kind| {
+        source
+            .reader
+            .open(path)
+            .is_err_and(|error| error.kind() == kind)
+    };
     if is_absent(&path.join(KERNEL), io::ErrorKind::NotADirectory) {
         return convert::disk(&source.reader.open_image(path)?, draft, context);
     }
     for name in [KERNEL, INITRD] {
-        copy(source.reader.open_image(&path.join(name))?, &draft.join(name), context)?;
+        copy(
+            source.reader.open_image(&path.join(name))?,
+            &draft.join(name),
+            context,
+        )?;
     }
     if is_absent(&path.join(DISK), io::ErrorKind::NotFound) {
         return make_disk(&draft.join(DISK), empty_disk_bytes(source), context);
@@ -126,8 +152,14 @@ fn import(
 
 pub(crate) fn make_disk(path: &Path, bytes: u64, context: &CallContext) -> Result<(), Problem> {
     let mut command = program::command("qemu-img");
-    program::run(command.args(["create", "-q", "-f", "qcow2"]).arg(path).arg(bytes.to_string()), context)
-        .map(drop)
+    program::run(
+        command
+            .args(["create", "-q", "-f", "qcow2"])
+            .arg(path)
+            .arg(bytes.to_string()),
+        context,
+    )
+    .map(drop)
 }
 
 pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result<(), Problem> {
@@ -138,8 +170,11 @@ pub(super) fn copy(source: File, target: &Path, context: &CallContext) -> Result
     let mut done = 0;
     while done < total {
         context.check()?;
-        match io::copy(&mut (&source).take(BYTES_BETWEEN_REPORTS.min(total - done)), &mut target)
-            .failed_to(what)?
+        match io::copy(
+            &mut (&source).take(BYTES_BETWEEN_REPORTS.min(total - done)),
+            &mut target,
+        )
+        .failed_to(what)?
         {
             0 => break,
             bytes => done += bytes,
@@ -166,12 +201,12 @@ pub(super) fn check_snapshot(folder: &Path) -> Result<(), Problem> {
 fn check_kernel(volume: &Path) -> Result<bool, Problem> {
     let has_kernel = fs::symlink_metadata(volume.join(KERNEL)).is_ok();
     if !has_kernel {
-    return Ok(false);
+        return Ok(false);
     }
     for name in [KERNEL, INITRD] {
-    records::open_regular_file(&volume.join(name))
-    .failed_to(format_args!("read the volume's {name}"))
-    .map_err(invalid)?;
+        records::open_regular_file(&volume.join(name))
+            .failed_to(format_args!("read the volume's {name}"))
+            .map_err(invalid)?;
     }
     Ok(true)
 }
@@ -179,16 +214,21 @@ fn check_kernel(volume: &Path) -> Result<bool, Problem> {
 /// Whether a qcow2 disk has the version 3, which can store dirty bitmaps.
 pub(super) fn stores_bitmaps(path: &Path) -> Result<bool, Problem> {
     let mut version = [0; 4];
-    let read = records::open_regular_file(path).and_then(|file| file.read_exact_at(&mut version, 4));
-    read.failed_to("read the machine's disk").map(|()| u32::from_be_bytes(version) >= 3)
+    let read =
+        records::open_regular_file(path).and_then(|file| file.read_exact_at(&mut version, 4));
+    read.failed_to("read the machine's disk")
+        .map(|()| u32::from_be_bytes(version) >= 3)
 }
 
 /// The virtual size of a qcow2 disk. Refuses a disk with a backing file or an external data file.
 pub(super) fn disk_bytes(path: &Path) -> Result<u64, Problem> {
-    let file = records::open_regular_file(path).failed_to("read the machine's disk").map_err(invalid)?;
+    let file = records::open_regular_file(path)
+        .failed_to("read the machine's disk")
+        .map_err(invalid)?;
     let field = |offset| {
         let mut bytes = [0; 8];
-        file.read_exact_at(&mut bytes, offset).map_or(0, |()| u64::from_be_bytes(bytes))
+        file.read_exact_at(&mut bytes, offset)
+            .map_or(0, |()| u64::from_be_bytes(bytes))
     };
     let magic = field(0) >> 32;
     let version = field(0) & 0xffff_ffff;
@@ -201,5 +241,7 @@ pub(super) fn disk_bytes(path: &Path) -> Result<u64, Problem> {
     } else {
         return Ok(field(24));
     };
-    Err(invalid(format!("the disk {flaw}; make a plain one with `qemu-img convert -O qcow2 OLD NEW`")))
+    Err(invalid(format!(
+        "the disk {flaw}; make a plain one with `qemu-img convert -O qcow2 OLD NEW`"
+    )))
 }

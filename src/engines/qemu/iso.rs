@@ -28,8 +28,14 @@ const SIGNATURES: [[u8; 5]; 2] = [*b"CD001", *b"BEA01"];
 pub(crate) fn import(file: File, draft: &Path, context: &CallContext) -> Result<u64, Problem> {
     let mut signature = [0; 5];
     let bytes = file.metadata().failed_to("read the ISO")?.len();
-    if file.read_exact_at(&mut signature, SIGNATURE_OFFSET).is_err() || !SIGNATURES.contains(&signature) {
-        return Err(invalid("the file is no ISO; give the image of a CD or a DVD, unpacked"));
+    if file
+        .read_exact_at(&mut signature, SIGNATURE_OFFSET)
+        .is_err()
+        || !SIGNATURES.contains(&signature)
+    {
+        return Err(invalid(
+            "the file is no ISO; give the image of a CD or a DVD, unpacked",
+        ));
     }
     super::length::check_iso(&file)?;
     image::copy(file, &draft.join(ISO), context).map(|()| bytes)
@@ -40,7 +46,10 @@ pub(crate) fn receive(mut input: impl Read, draft: &Path) -> Result<(), Problem>
     let pool = Capacity::of(draft)?;
     let what = "receive the ISO";
     let mut file = File::create_new(draft.join(ISO)).failed_to(what)?;
-    pool.admit("the ISO", io::copy(&mut (&mut input).take(pool.spare_bytes()), &mut file).failed_to(what)?)
+    pool.admit(
+        "the ISO",
+        io::copy(&mut (&mut input).take(pool.spare_bytes()), &mut file).failed_to(what)?,
+    )
 }
 
 pub(super) fn is_inserted(definition: &RunConfig) -> bool {
@@ -65,12 +74,19 @@ pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<Str
 }
 
 pub(crate) fn remove_if_ejected(volume: &Path, definition: &RunConfig) -> Result<(), Problem> {
-    if is_inserted(definition) { Ok(()) } else { records::remove(&volume.join(ISO)).failed_to("remove the ISO") }
+    if is_inserted(definition) {
+        Ok(())
+    } else {
+        records::remove(&volume.join(ISO)).failed_to("remove the ISO")
+    }
 }
 
 /// Whether QEMU has the ISO open, in the drive or after the guest has ejected it.
 pub(super) fn is_open(machine: &Machine) -> bool {
-    machine.connect().and_then(|mut qmp| jobs::node(&mut qmp, NODE)).is_ok_and(|node| node.is_some())
+    machine
+        .connect()
+        .and_then(|mut qmp| jobs::node(&mut qmp, NODE))
+        .is_ok_and(|node| node.is_some())
 }
 
 /// Ejects the ISO, even if the guest has locked the drive.
@@ -80,5 +96,6 @@ pub(super) fn eject(machine: &Machine) -> Result<(), Problem> {
     if items(&drives).any(|drive| drive.pointer("/inserted/node-name") == Some(&json!(NODE))) {
         qmp.ask("eject", json!({"id": DRIVE, "force": true}))?;
     }
-    qmp.ask("blockdev-del", json!({"node-name": NODE})).map(drop)
+    qmp.ask("blockdev-del", json!({"node-name": NODE}))
+        .map(drop)
 }

@@ -45,10 +45,15 @@ pub(super) fn arguments(server_dir: &ServerDir, help: &str) -> Result<Vec<String
     let made = fs::create_dir_all(&root)
         .and_then(|()| fs::set_permissions(&root, fs::Permissions::from_mode(0o555)));
     made.failed_to("make the root folder of QEMU")?;
-    let root = root.to_str().ok_or_else(|| invalid("the path of the service's folder is not UTF-8"))?;
+    let root = root
+        .to_str()
+        .ok_or_else(|| invalid("the path of the service's folder is not UTF-8"))?;
     let mut arguments = Vec::new();
     let mut run_with = Vec::new();
-    for (flag, key, value) in [("-chroot", "chroot", root), ("-runas", "user", &format!("{user}:{user}"))] {
+    for (flag, key, value) in [
+        ("-chroot", "chroot", root),
+        ("-runas", "user", &format!("{user}:{user}")),
+    ] {
         if help.contains(&format!("\n{flag} ")) && !help.contains(&format!("[,{key}=")) {
             arguments.extend([flag, value].map(str::to_owned));
         } else {
@@ -67,17 +72,22 @@ fn user_of(folder: &Path, name: &str) -> Result<u32, Problem> {
     static CHOOSING: Mutex<()> = Mutex::new(());
     let read = |folder: &Path| {
         let user = records::read::<u32>(&folder.join(USER_FILE)).ok()??;
-        (FIRST_USER..FIRST_USER + USERS).contains(&user).then_some(user)
+        (FIRST_USER..FIRST_USER + USERS)
+            .contains(&user)
+            .then_some(user)
     };
     if let Some(user) = read(folder) {
         return Ok(user);
     }
     let _guard = held(&CHOOSING);
-    let neighbours = fs::read_dir(folder.parent().unwrap_or(folder)).failed_to("look for a free user")?;
+    let neighbours =
+        fs::read_dir(folder.parent().unwrap_or(folder)).failed_to("look for a free user")?;
     let taken = BTreeSet::from_iter(neighbours.flatten().filter_map(|entry| read(&entry.path())));
     let first = crc32c::crc32c(name.as_bytes()) % USERS;
     let mut users = (first..first + USERS).map(|number| FIRST_USER + number % USERS);
-    let user = users.find(|user| !taken.contains(user)).ok_or_else(|| failed("no user is free for QEMU"))?;
+    let user = users
+        .find(|user| !taken.contains(user))
+        .ok_or_else(|| failed("no user is free for QEMU"))?;
     records::replace_without_sync(&folder.join(USER_FILE), &user).map(|()| user)
 }
 
@@ -109,10 +119,17 @@ mod tests {
         for folder in folders.iter() {
             fs::create_dir_all(folder).unwrap();
         }
-        let users = |name| folders.each_ref().map(|folder| user_of(folder, name).unwrap());
+        let users = |name| {
+            folders
+                .each_ref()
+                .map(|folder| user_of(folder, name).unwrap())
+        };
         let first = users("same");
         let again = users("renamed");
         fs::remove_dir_all(servers).unwrap();
-        assert!(first[0] != first[1] && first == again && first.into_iter().all(is_owner), "{first:?}");
+        assert!(
+            first[0] != first[1] && first == again && first.into_iter().all(is_owner),
+            "{first:?}"
+        );
     }
 }

@@ -18,12 +18,16 @@ pub(super) struct Job(Value);
 impl Job {
     pub(super) fn find(qmp: &mut Qmp, name: &str) -> Result<Option<Self>, Problem> {
         let all = qmp.ask("query-jobs", json!({}))?;
-        Ok(items(&all).find(|job| job.get("id") == Some(&json!(name))).cloned().map(Self))
+        Ok(items(&all)
+            .find(|job| job.get("id") == Some(&json!(name)))
+            .cloned()
+            .map(Self))
     }
 
     /// Finds a job that must exist, and must not have failed.
     pub(super) fn require_healthy(qmp: &mut Qmp, name: &str) -> Result<Self, Problem> {
-        let job = Self::find(qmp, name)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;
+        let job =
+            Self::find(qmp, name)?.ok_or_else(|| failed("QEMU has lost the copy of the disk"))?;
         match job.0.get("error") {
             Some(error) => Err(failed(format!("QEMU cannot copy the disk: {error}"))),
             None => Ok(job),
@@ -46,7 +50,12 @@ pub(super) fn end(connect: &impl Fn() -> Result<Qmp, Problem>, name: &str) -> Re
     let ask = |command, arguments| connect()?.ask(command, arguments);
     if Job::find(&mut connect()?, name)?.is_some() {
         let _concluded_already = ask("job-cancel", json!({"id": name}));
-        let found = || connect().and_then(|mut qmp| Job::find(&mut qmp, name)).ok().flatten();
+        let found = || {
+            connect()
+                .and_then(|mut qmp| Job::find(&mut qmp, name))
+                .ok()
+                .flatten()
+        };
         wait_for(TIMEOUT, || found().is_none_or(|job| job.is("concluded")));
         ask("job-dismiss", json!({"id": name}))?;
     }
@@ -58,5 +67,7 @@ pub(super) fn end(connect: &impl Fn() -> Result<Qmp, Problem>, name: &str) -> Re
 
 pub(super) fn node(qmp: &mut Qmp, name: &str) -> Result<Option<Value>, Problem> {
     let nodes = qmp.ask("query-named-block-nodes", json!({"flat": true}))?;
-    Ok(items(&nodes).find(|node| node.get("node-name") == Some(&json!(name))).cloned())
+    Ok(items(&nodes)
+        .find(|node| node.get("node-name") == Some(&json!(name)))
+        .cloned())
 }

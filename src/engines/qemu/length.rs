@@ -17,18 +17,28 @@ const EXT4_SUPERBLOCK: u64 = 1_024;
 const ISO_DESCRIPTOR: u64 = 0x8000;
 
 pub(super) fn check_raw(file: &File) -> Result<(), Problem> {
-    check(file, "disk", end_by_gpt(file).or_else(|| end_by_mbr(file)).or_else(|| end_by_ext4(file)))
+    check(
+        file,
+        "disk",
+        end_by_gpt(file)
+            .or_else(|| end_by_mbr(file))
+            .or_else(|| end_by_ext4(file)),
+    )
 }
 
 pub(super) fn check_iso(file: &File) -> Result<(), Problem> {
     let is_primary = number(file, ISO_DESCRIPTOR, 1) == Some(1);
-    let end = || Some(number(file, ISO_DESCRIPTOR + 80, 4)? * number(file, ISO_DESCRIPTOR + 128, 2)?);
+    let end =
+        || Some(number(file, ISO_DESCRIPTOR + 80, 4)? * number(file, ISO_DESCRIPTOR + 128, 2)?);
     check(file, "ISO", if is_primary { end() } else { None })
 }
 
 /// Refuses a file that ends before `end`.
 pub(super) fn check(file: &File, what: &str, end: Option<u64>) -> Result<(), Problem> {
-    let length = file.metadata().failed_to(format_args!("measure the {what}"))?.len();
+    let length = file
+        .metadata()
+        .failed_to(format_args!("measure the {what}"))?
+        .len();
     end.filter(|end| length < *end).map_or(Ok(()), |end| {
         Err(invalid(format!("the {what} is cut short: it has {length} bytes, and its tables need {end}; copy or download it again")))
     })
@@ -37,7 +47,9 @@ pub(super) fn check(file: &File, what: &str, end: Option<u64>) -> Result<(), Pro
 /// A little-endian number of up to eight bytes.
 fn number(file: &File, offset: u64, width: usize) -> Option<u64> {
     let mut bytes = [0; 8];
-    file.read_exact_at(bytes.get_mut(..width)?, offset).ok().map(|()| u64::from_le_bytes(bytes))
+    file.read_exact_at(bytes.get_mut(..width)?, offset)
+        .ok()
+        .map(|()| u64::from_le_bytes(bytes))
 }
 
 /// The end of the disk according to its GPT. The backup copy of the table does not count, since
@@ -48,22 +60,29 @@ fn end_by_gpt(file: &File) -> Option<u64> {
         .find(|at| number(file, *at, 8) == Some(u64::from_le_bytes(*b"EFI PART")))?;
     let table = number(file, sector + 72, 4)? * sector;
     let size = number(file, sector + 84, 4)?;
-    let entries = (0..number(file, sector + 80, 4)?.min(MAX_GPT_ENTRIES)).map(|index| table + index * size);
+    let entries =
+        (0..number(file, sector + 80, 4)?.min(MAX_GPT_ENTRIES)).map(|index| table + index * size);
     let last_sectors = entries
         .filter(|entry| number(file, *entry, 8) != Some(0))
         .filter_map(|entry| number(file, entry + 40, 8));
-    last_sectors.max().map(|last| last.saturating_add(1).saturating_mul(sector))
+    last_sectors
+        .max()
+        .map(|last| last.saturating_add(1).saturating_mul(sector))
 }
 
 fn end_by_mbr(file: &File) -> Option<u64> {
     // A boot sector without partitions has code in their place.
     let is_table = number(file, 510, 2) == Some(0xaa55)
-        && MBR_ENTRIES.iter().all(|entry| matches!(number(file, *entry, 1), Some(0 | 0x80)));
-    let used = MBR_ENTRIES
-        .iter()
-        .filter(|entry| is_table && !matches!(number(file, *entry + 4, 1), Some(0 | MBR_PROTECTIVE)));
-    used.filter_map(|entry| Some((number(file, entry + 8, 4)? + number(file, entry + 12, 4)?) * SECTOR_BYTES))
-        .max()
+        && MBR_ENTRIES
+            .iter()
+            .all(|entry| matches!(number(file, *entry, 1), Some(0 | 0x80)));
+    let used = MBR_ENTRIES.iter().filter(|entry| {
+        is_table && !matches!(number(file, *entry + 4, 1), Some(0 | MBR_PROTECTIVE))
+    });
+    used.filter_map(|entry| {
+        Some((number(file, entry + 8, 4)? + number(file, entry + 12, 4)?) * SECTOR_BYTES)
+    })
+    .max()
 }
 
 fn end_by_ext4(file: &File) -> Option<u64> {

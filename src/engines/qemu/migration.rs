@@ -64,7 +64,9 @@ impl Mark {
 
 /// Whether a paused machine must stay paused, since the other host of its move may be running it.
 pub(super) fn is_held(server_dir: &ServerDir) -> bool {
-    [Mark::HandedOver, Mark::Arriving].iter().any(|mark| mark.path(server_dir).exists())
+    [Mark::HandedOver, Mark::Arriving]
+        .iter()
+        .any(|mark| mark.path(server_dir).exists())
 }
 
 /// The source or the target QEMU of a live move.
@@ -80,11 +82,20 @@ pub(crate) type Check<'a> = &'a dyn Fn() -> Result<(), Problem>;
 
 impl Side {
     fn open(server_dir: &ServerDir, capabilities: &[&str]) -> Result<Self, Problem> {
-        let machine = Machine::find(server_dir).ok_or_else(|| invalid("the machine does not run"))?;
+        let machine =
+            Machine::find(server_dir).ok_or_else(|| invalid("the machine does not run"))?;
         let mut qmp = Qmp::connect_to(&server_dir.folder.join(SOCKET), jobs::TIMEOUT)?;
-        let all = Vec::from_iter(capabilities.iter().map(|name| json!({"capability": name, "state": true})));
+        let all = Vec::from_iter(
+            capabilities
+                .iter()
+                .map(|name| json!({"capability": name, "state": true})),
+        );
         qmp.ask("migrate-set-capabilities", json!({"capabilities": all}))?;
-        Ok(Self { machine, qmp, has_mirror: false })
+        Ok(Self {
+            machine,
+            qmp,
+            has_mirror: false,
+        })
     }
 
     pub(crate) fn source(server_dir: &ServerDir) -> Result<Self, Problem> {
@@ -106,10 +117,16 @@ impl Side {
     /// The connection through which the mirror writes the target's disk.
     pub(crate) fn open_disk(&mut self) -> Result<UnixStream, Problem> {
         let what = "open the disk for the mirror";
-        let path = ShortPath::to(&self.machine.server_dir.folder.join(DISK_SOCKET)).failed_to(what)?;
-        let listener = records::remove(path.as_ref()).and_then(|()| UnixListener::bind(&path)).failed_to(what)?;
+        let path =
+            ShortPath::to(&self.machine.server_dir.folder.join(DISK_SOCKET)).failed_to(what)?;
+        let listener = records::remove(path.as_ref())
+            .and_then(|()| UnixListener::bind(&path))
+            .failed_to(what)?;
         self.qmp.name_file(JOB, &listener)?;
-        self.qmp.ask("nbd-server-start", json!({"addr": {"type": "fd", "data": {"str": JOB}}}))?;
+        self.qmp.ask(
+            "nbd-server-start",
+            json!({"addr": {"type": "fd", "data": {"str": JOB}}}),
+        )?;
         self.qmp.ask(
             "block-export-add",
             json!({"type": "nbd", "id": JOB, "node-name": DISK_NODE, "writable": true}),
@@ -122,7 +139,9 @@ impl Side {
     pub(crate) fn expect_memory(&mut self, socket: UnixStream) -> Result<(), Problem> {
         self.qmp.name_file("memory", &socket)?;
         drop(socket);
-        self.qmp.ask("migrate-incoming", json!({"uri": "fd:memory"})).map(drop)
+        self.qmp
+            .ask("migrate-incoming", json!({"uri": "fd:memory"}))
+            .map(drop)
     }
 
     /// Copies the disk, and returns once the target is in sync. New writes are then mirrored too.
@@ -139,14 +158,15 @@ impl Side {
             "blockdev-add",
             json!({"driver": "nbd", "node-name": JOB, "server": server, "export": DISK_NODE}),
         )?;
-        let job =
-            json!({"job-id": JOB, "device": DISK_NODE, "target": JOB, "sync": "full", "auto-dismiss": false});
+        let job = json!({"job-id": JOB, "device": DISK_NODE, "target": JOB, "sync": "full", "auto-dismiss": false});
         self.qmp.ask("blockdev-mirror", job)?;
         self.has_mirror = true;
         self.until(check, |qmp| {
             let job = Job::require_healthy(qmp, JOB)?;
             if MAX_DISK_COPIES * disk_bytes + (1 << 30) < job.progress().0 {
-                return Err(failed("the machine writes to its disk faster than that can be copied"));
+                return Err(failed(
+                    "the machine writes to its disk faster than that can be copied",
+                ));
             }
             Ok(job.is("ready"))
         })
@@ -154,35 +174,57 @@ impl Side {
 
     /// Copies the memory, and returns the time at which the machine was paused. By then its whole
     /// state has been sent.
-    pub(crate) fn send_memory(&mut self, socket: UnixStream, check: Check<'_>) -> Result<Instant, Problem> {
+    pub(crate) fn send_memory(
+        &mut self,
+        socket: UnixStream,
+        check: Check<'_>,
+    ) -> Result<Instant, Problem> {
         self.qmp.name_file("memory", &socket)?;
         drop(socket);
         let mut aim = PAUSE_MILLIS.0;
         let has_mirror = self.has_mirror;
-        self.qmp.ask("migrate-set-parameters", json!({"max-bandwidth": NO_LIMIT, "downtime-limit": aim}))?;
+        self.qmp.ask(
+            "migrate-set-parameters",
+            json!({"max-bandwidth": NO_LIMIT, "downtime-limit": aim}),
+        )?;
         self.qmp.ask("migrate", json!({"uri": "fd:memory"}))?;
         self.until(check, |qmp| {
             let response = progress(qmp)?;
-            let passes = response.pointer("/ram/dirty-sync-count").and_then(Value::as_u64).unwrap_or(0);
-            let wanted = PAUSE_MILLIS.1.min(PAUSE_MILLIS.0 << (passes.min(MAX_PASSES) / PASSES_PER_DOUBLING));
+            let passes = response
+                .pointer("/ram/dirty-sync-count")
+                .and_then(Value::as_u64)
+                .unwrap_or(0);
+            let wanted = PAUSE_MILLIS
+                .1
+                .min(PAUSE_MILLIS.0 << (passes.min(MAX_PASSES) / PASSES_PER_DOUBLING));
             if has_status(&response, "pre-switchover") {
                 return Ok(true);
             } else if passes > MAX_PASSES {
-                return Err(failed("the machine changes its memory faster than that can be copied"));
+                return Err(failed(
+                    "the machine changes its memory faster than that can be copied",
+                ));
             } else if std::mem::replace(&mut aim, wanted) != wanted {
                 qmp.ask("migrate-set-parameters", json!({"downtime-limit": aim}))?;
             }
-            if has_mirror { Job::require_healthy(qmp, JOB).map(|_| false) } else { Ok(false) }
+            if has_mirror {
+                Job::require_healthy(qmp, JOB).map(|_| false)
+            } else {
+                Ok(false)
+            }
         })?;
         let paused = Instant::now();
         let check = || check().and(check_pause(paused));
         if has_mirror {
             // Cancelling a mirror that is ready completes it, with all writes at its target.
             self.qmp.ask("block-job-cancel", json!({"device": JOB}))?;
-            self.until(&check, |qmp| Ok(Job::require_healthy(qmp, JOB)?.is("concluded")))?;
+            self.until(&check, |qmp| {
+                Ok(Job::require_healthy(qmp, JOB)?.is("concluded"))
+            })?;
         }
-        self.qmp.ask("migrate-continue", json!({"state": "pre-switchover"}))?;
-        self.until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed"))).map(|()| paused)
+        self.qmp
+            .ask("migrate-continue", json!({"state": "pre-switchover"}))?;
+        self.until(&check, |qmp| Ok(has_status(&progress(qmp)?, "completed")))
+            .map(|()| paused)
     }
 
     /// Waits until the target has the whole machine, which is paused.
@@ -191,7 +233,11 @@ impl Side {
     }
 
     pub(crate) fn close_mirror(&mut self) -> Result<(), Problem> {
-        if self.has_mirror { self.qmp.ask("nbd-server-stop", json!({})).map(drop) } else { Ok(()) }
+        if self.has_mirror {
+            self.qmp.ask("nbd-server-stop", json!({})).map(drop)
+        } else {
+            Ok(())
+        }
     }
 
     /// Resumes the machine on the target.
@@ -223,7 +269,10 @@ impl Side {
 pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
     let is_long = since.elapsed() > MAX_PAUSE;
     if is_long {
-        Err(failed(format!("the machine stood still for {} ms", millis(since.elapsed()))))
+        Err(failed(format!(
+            "the machine stood still for {} ms",
+            millis(since.elapsed())
+        )))
     } else {
         Ok(())
     }
@@ -233,7 +282,10 @@ pub(crate) fn check_pause(since: Instant) -> Result<(), Problem> {
 fn progress(qmp: &mut Qmp) -> Result<Value, Problem> {
     let response = qmp.ask("query-migrate", json!({}))?;
     if has_status(&response, "failed") || has_status(&response, "cancelled") {
-        let why = response.get("error-desc").and_then(Value::as_str).unwrap_or("it names no cause");
+        let why = response
+            .get("error-desc")
+            .and_then(Value::as_str)
+            .unwrap_or("it names no cause");
         return Err(failed(format!("QEMU cannot copy the memory: {why}")));
     }
     Ok(response)
@@ -245,9 +297,14 @@ fn has_status(response: &Value, status: &str) -> bool {
 
 /// Whether the QEMU of an incoming machine is still alive, and has resumed the machine.
 pub(crate) fn has_run(server_dir: &ServerDir) -> Result<bool, Problem> {
-    let Some(machine) = Machine::find(server_dir) else { return Ok(false) };
+    let Some(machine) = Machine::find(server_dir) else {
+        return Ok(false);
+    };
     match Qmp::connect(&server_dir.folder, jobs::TIMEOUT).and_then(|mut qmp| status(&mut qmp)) {
-        Ok(status) => Ok(!matches!(status.as_str(), "inmigrate" | "paused" | "prelaunch")),
+        Ok(status) => Ok(!matches!(
+            status.as_str(),
+            "inmigrate" | "paused" | "prelaunch"
+        )),
         // QEMU ends by itself when its migration fails.
         Err(_) if wait_for(MAX_PAUSE, || machine.has_ended()) => Ok(false),
         Err(problem) => Err(problem),
@@ -256,16 +313,22 @@ pub(crate) fn has_run(server_dir: &ServerDir) -> Result<bool, Problem> {
 
 /// Aborts and cleans up a move at its source. The machine continues unless it was handed over.
 pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
-    let Some(machine) = Machine::find(server_dir) else { return Ok(()) };
+    let Some(machine) = Machine::find(server_dir) else {
+        return Ok(());
+    };
     let connect = || Qmp::connect(&server_dir.folder, jobs::TIMEOUT);
     connect()?.ask("migrate_cancel", json!({}))?;
     let response = || connect().and_then(|mut qmp| qmp.ask("query-migrate", json!({})));
-    wait_for(jobs::TIMEOUT, || !response().is_ok_and(|response| has_status(&response, "cancelling")));
+    wait_for(jobs::TIMEOUT, || {
+        !response().is_ok_and(|response| has_status(&response, "cancelling"))
+    });
     let ended = jobs::end(&connect, JOB);
     if !is_held(server_dir) {
         // QEMU continues the machine by itself a moment later, unless all of it was sent.
         wait_for(MAX_PAUSE, || {
-            !connect().and_then(|mut qmp| status(&mut qmp)).is_ok_and(|now| now == "finish-migrate")
+            !connect()
+                .and_then(|mut qmp| status(&mut qmp))
+                .is_ok_and(|now| now == "finish-migrate")
         });
         machine.resume()?;
         machine.announce()?;
@@ -276,7 +339,13 @@ pub(crate) fn give_up(server_dir: &ServerDir) -> Result<(), Problem> {
 /// Aborts a move that a killed service has left unfinished.
 pub(super) fn recover(machine: &Machine) -> Result<(), Problem> {
     let has_mirror = jobs::node(&mut machine.connect()?, JOB)?.is_some();
-    let is_stuck = matches!(status(&mut machine.connect()?)?.as_str(), "postmigrate" | "finish-migrate")
-        && !is_held(&machine.server_dir);
-    if has_mirror || is_stuck { give_up(&machine.server_dir) } else { Ok(()) }
+    let is_stuck = matches!(
+        status(&mut machine.connect()?)?.as_str(),
+        "postmigrate" | "finish-migrate"
+    ) && !is_held(&machine.server_dir);
+    if has_mirror || is_stuck {
+        give_up(&machine.server_dir)
+    } else {
+        Ok(())
+    }
 }

@@ -39,17 +39,27 @@ pub(crate) fn unpack(
     write: impl FnMut(&[u8]) -> Result<(), Problem>,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let mut ova = Ova { members: members_of(&mut archive).map_err(unreadable)?, archive, context };
+    let mut ova = Ova {
+        members: members_of(&mut archive).map_err(unreadable)?,
+        archive,
+        context,
+    };
     let mut disks = ova.described_disks()?;
     if disks.is_empty() {
         let is_disk = |name: &&String| {
-            DISK_EXTENSIONS.iter().any(|end| name.to_lowercase().trim_end_matches(".gz").ends_with(end))
+            DISK_EXTENSIONS
+                .iter()
+                .any(|end| name.to_lowercase().trim_end_matches(".gz").ends_with(end))
         };
         disks.extend(ova.members.keys().filter(is_disk).cloned());
     }
     let disk = match disks.as_slice() {
         [only] => only,
-        [] => return Err(invalid("the OVA holds no disk; give a disk as qcow2, raw, VMDK, VHDX or OVA")),
+        [] => {
+            return Err(invalid(
+                "the OVA holds no disk; give a disk as qcow2, raw, VMDK, VHDX or OVA",
+            ));
+        }
         [first, second, ..] => {
             let first = quoted(first);
             let second = quoted(second);
@@ -78,9 +88,14 @@ fn members_of(archive: &mut (impl Read + Seek)) -> io::Result<BTreeMap<String, R
         // Members that begin with `._` are what macOS adds to an archive.
         let is_file = member.header().entry_type().is_file() && !name.starts_with("._");
         if count >= MAX_MEMBERS {
-            return Err(io::Error::other(format!("it has more than {MAX_MEMBERS} members")));
+            return Err(io::Error::other(format!(
+                "it has more than {MAX_MEMBERS} members"
+            )));
         } else if is_file && length < range.0.saturating_add(range.1) {
-            return Err(io::Error::other(format!("it is cut short in {}", quoted(name))));
+            return Err(io::Error::other(format!(
+                "it is cut short in {}",
+                quoted(name)
+            )));
         } else if is_file && members.insert(name.clone(), range).is_some() {
             return Err(io::Error::other(format!("it has {} twice", quoted(name))));
         }
@@ -92,10 +107,16 @@ impl<R: Read + Seek> Ova<'_, R> {
     /// Opens a member, or its numbered pieces as one file.
     fn open(&mut self, name: &str) -> Result<Joined<'_, R>, Problem> {
         let prefix = format!("{name}.0");
-        let chunks = self.members.range(prefix.clone()..).take_while(|(range, _)| range.starts_with(&prefix));
+        let chunks = self
+            .members
+            .range(prefix.clone()..)
+            .take_while(|(range, _)| range.starts_with(&prefix));
         let names = match chunks.count() {
             0 => vec![name.to_owned()],
-            count => (0..count).rev().map(|number| format!("{name}.{number:09}")).collect(),
+            count => (0..count)
+                .rev()
+                .map(|number| format!("{name}.{number:09}"))
+                .collect(),
         };
         let range = |name: &String| {
             self.members
@@ -109,7 +130,11 @@ impl<R: Read + Seek> Ova<'_, R> {
 
     /// The name and the text of the member with this file extension.
     fn text(&mut self, extension: &str) -> Result<Option<(String, String)>, Problem> {
-        let Some(name) = self.members.keys().find(|name| name.to_lowercase().ends_with(extension)).cloned()
+        let Some(name) = self
+            .members
+            .keys()
+            .find(|name| name.to_lowercase().ends_with(extension))
+            .cloned()
         else {
             return Ok(None);
         };
@@ -118,7 +143,9 @@ impl<R: Read + Seek> Ova<'_, R> {
         let decoded = user_text::decode(&bytes);
         let text = decoded.text.trim_end_matches(['\0', '\u{1a}']);
         match decoded.bad_line {
-            Some(line) if text.contains('\0') => Err(invalid(format!("the OVA's {}, {line}", quoted(name)))),
+            Some(line) if text.contains('\0') => {
+                Err(invalid(format!("the OVA's {}, {line}", quoted(name))))
+            }
             Some(_) | None => Ok(Some((quoted(name), text.to_owned()))),
         }
     }
@@ -126,19 +153,28 @@ impl<R: Read + Seek> Ova<'_, R> {
     /// The names of the disk files in the descriptor. Fails unless every file that the descriptor
     /// lists is in the archive, with the listed size.
     fn described_disks(&mut self) -> Result<Vec<String>, Problem> {
-        let Some((shown, text)) = self.text(".ovf")? else { return Ok(Vec::new()) };
+        let Some((shown, text)) = self.text(".ovf")? else {
+            return Ok(Vec::new());
+        };
         let damaged = |why: &dyn std::fmt::Display| {
-            invalid(format!("the OVA's descriptor {shown} is damaged: {why}; {AGAIN}"))
+            invalid(format!(
+                "the OVA's descriptor {shown} is damaged: {why}; {AGAIN}"
+            ))
         };
         let named = |name| elements(&text, name).map_err(|why| damaged(&why));
         let listed = named("File")?;
         let disks = named("Disk")?;
         let mut files = BTreeMap::new();
-        for (file, href) in listed.iter().filter_map(|file| Some((file, file_name(file.get("href")?)))) {
+        for (file, href) in listed
+            .iter()
+            .filter_map(|file| Some((file, file_name(file.get("href")?))))
+        {
             let name = if self.members.contains_key(href) {
                 href.to_owned()
             } else {
-                percent_encoding::percent_decode_str(href).decode_utf8_lossy().into_owned()
+                percent_encoding::percent_decode_str(href)
+                    .decode_utf8_lossy()
+                    .into_owned()
             };
             let bytes: u64 = self.open(&name)?.1.iter().map(|(_, length)| length).sum();
             // Some programs write 0 for a size that they do not know.
@@ -152,13 +188,22 @@ impl<R: Read + Seek> Ova<'_, R> {
             files.insert(file.get("id"), name);
         }
         let file_of = |id| {
-            files.get(&Some(id)).cloned().ok_or_else(|| damaged(&format!("it lists no file {}", quoted(id))))
+            files
+                .get(&Some(id))
+                .cloned()
+                .ok_or_else(|| damaged(&format!("it lists no file {}", quoted(id))))
         };
-        disks.iter().filter_map(|disk| disk.get("fileRef")).map(file_of).collect()
+        disks
+            .iter()
+            .filter_map(|disk| disk.get("fileRef"))
+            .map(file_of)
+            .collect()
     }
 
     fn verify_checksums(&mut self) -> Result<(), Problem> {
-        let Some((shown, text)) = self.text(".mf")? else { return Ok(()) };
+        let Some((shown, text)) = self.text(".mf")? else {
+            return Ok(());
+        };
         let mut verified = BTreeSet::new();
         let context = self.context;
         for (number, line) in (1..)
@@ -166,8 +211,10 @@ impl<R: Read + Seek> Ova<'_, R> {
             .filter(|(_, line)| !line.is_empty() && !line.starts_with('#'))
         {
             let tagged = || line.split_once('(')?.1.rsplit_once(')');
-            let as_sha256sum =
-                || line.split_once(' ').map(|(digits, name)| (name.trim_start_matches([' ', '*']), digits));
+            let as_sha256sum = || {
+                line.split_once(' ')
+                    .map(|(digits, name)| (name.trim_start_matches([' ', '*']), digits))
+            };
             let (name, digits) = tagged().or_else(as_sha256sum).unwrap_or_default();
             let name = file_name(name);
             let digits = digits.trim().trim_start_matches('=').trim().to_lowercase();
@@ -201,9 +248,13 @@ impl<R: Read + Seek> Ova<'_, R> {
 impl<R: Read + Seek> Read for Joined<'_, R> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         while self.1.pop_if(|(_, left)| *left == 0).is_some() {}
-        let Some((offset, left)) = self.1.last_mut() else { return Ok(0) };
+        let Some((offset, left)) = self.1.last_mut() else {
+            return Ok(0);
+        };
         let (part, _) = buffer.split_at_mut((*left).min(buffer.len() as u64) as usize);
-        self.0.seek(SeekFrom::Start(*offset)).and_then(|_| self.0.read_exact(part))?;
+        self.0
+            .seek(SeekFrom::Start(*offset))
+            .and_then(|_| self.0.read_exact(part))?;
         *offset += part.len() as u64;
         *left -= part.len() as u64;
         Ok(part.len())
@@ -217,7 +268,13 @@ fn for_each_chunk(
 ) -> Result<(), Problem> {
     let mut chunk = Vec::new();
     let mut done = 0;
-    while file.by_ref().take(CHUNK_BYTES).read_to_end(&mut chunk).map_err(unreadable)? != 0 {
+    while file
+        .by_ref()
+        .take(CHUNK_BYTES)
+        .read_to_end(&mut chunk)
+        .map_err(unreadable)?
+        != 0
+    {
         context.check().and_then(|()| take(&chunk))?;
         done += chunk.len() as u64;
         context.report(done, None);
@@ -238,13 +295,22 @@ fn elements(xml: &str, name: &str) -> Result<Vec<BTreeMap<String, String>>, Stri
         let with_line = |error: &dyn std::fmt::Display| {
             format!(
                 "line {}: {error}",
-                xml.bytes().take(start as usize).filter(|byte| *byte == b'\n').count() + 1
+                xml.bytes()
+                    .take(start as usize)
+                    .filter(|byte| *byte == b'\n')
+                    .count()
+                    + 1
             )
         };
         let event = event.map_err(|error| with_line(&error))?;
-        open += i64::from(matches!(event, Event::Start(_))) - i64::from(matches!(event, Event::End(_)));
+        open +=
+            i64::from(matches!(event, Event::Start(_))) - i64::from(matches!(event, Event::End(_)));
         if event == Event::Eof {
-            return if open == 0 { Ok(found) } else { Err(with_line(&"it ends too early")) };
+            return if open == 0 {
+                Ok(found)
+            } else {
+                Err(with_line(&"it ends too early"))
+            };
         } else if let Event::Start(element) | Event::Empty(element) = event
             && element.local_name().as_ref() == name.as_bytes()
             && found.len() < MAX_MEMBERS
@@ -253,8 +319,12 @@ fn elements(xml: &str, name: &str) -> Result<Vec<BTreeMap<String, String>>, Stri
             for attribute in element.attributes().with_checks(false) {
                 let attribute = attribute.map_err(|error| with_line(&error))?;
                 let value = text(&attribute.value);
-                let value = quick_xml::escape::unescape(&value).map_err(|error| with_line(&error))?;
-                attributes.insert(text(attribute.key.local_name().as_ref()), value.into_owned());
+                let value =
+                    quick_xml::escape::unescape(&value).map_err(|error| with_line(&error))?;
+                attributes.insert(
+                    text(attribute.key.local_name().as_ref()),
+                    value.into_owned(),
+                );
             }
             found.push(attributes);
         }

@@ -13,7 +13,9 @@ use crate::problem::missing;
 /// The features that the x86-64 levels add to `qemu64`. AES is for SRTP and TLS. With AES, Linux
 /// uses `pclmulqdq` without checking for it, and would crash if it were missing.
 const V2_FEATURES: [&str; 6] = ["aes", "pclmulqdq", "popcnt", "sse4.1", "sse4.2", "ssse3"];
-const V3_FEATURES: [&str; 9] = ["abm", "avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "movbe", "xsave"];
+const V3_FEATURES: [&str; 9] = [
+    "abm", "avx", "avx2", "bmi1", "bmi2", "f16c", "fma", "movbe", "xsave",
+];
 /// The features for nested virtualization. They expose more of the host's kernel to a guest.
 pub(super) const NESTING_FEATURES: [&str; 2] = ["svm", "vmx"];
 const EMULATED_ADDRESS_BITS: u8 = 40;
@@ -33,8 +35,11 @@ pub(super) struct Processor {
 impl Processor {
     /// Reads the answer to [`question`].
     pub(super) fn of(expansion: &Value) -> Self {
-        let properties =
-            expansion.pointer("/model/props").and_then(Value::as_object).cloned().unwrap_or_default();
+        let properties = expansion
+            .pointer("/model/props")
+            .and_then(Value::as_object)
+            .cloned()
+            .unwrap_or_default();
         let named = |is_on| {
             properties
                 .iter()
@@ -42,8 +47,16 @@ impl Processor {
                 .map(|(name, _)| name.clone())
                 .collect()
         };
-        let vendor = properties.get("vendor").and_then(Value::as_str).unwrap_or_default().to_owned();
-        Self { vendor, features: named(true), lacks: named(false) }
+        let vendor = properties
+            .get("vendor")
+            .and_then(Value::as_str)
+            .unwrap_or_default()
+            .to_owned();
+        Self {
+            vendor,
+            features: named(true),
+            lacks: named(false),
+        }
     }
 
     /// The features of a named model that this processor lacks. QEMU would only warn of them.
@@ -138,18 +151,31 @@ pub(super) fn address_bits(accelerator: Accelerator) -> Option<u8> {
         return Some(EMULATED_ADDRESS_BITS);
     }
     let text = fs::read_to_string("/proc/cpuinfo").ok()?;
-    text.split_once(" bits physical")?.0.rsplit(' ').next()?.parse().ok()
+    text.split_once(" bits physical")?
+        .0
+        .rsplit(' ')
+        .next()?
+        .parse()
+        .ok()
 }
 
 /// The physical address width for a start; `None` leaves the choice to QEMU. A named model gets a
 /// width that fits every host.
-pub(super) fn first_address_bits(model: CpuModel, memory_bytes: u64, accelerator: Accelerator) -> Option<u8> {
+pub(super) fn first_address_bits(
+    model: CpuModel,
+    memory_bytes: u64,
+    accelerator: Accelerator,
+) -> Option<u8> {
     let (common, max_memory) = COMMON_ADDRESS_BITS;
     if model == CpuModel::Host || accelerator.is_emulated() {
-    return None;
+        return None;
     }
     let host_bits = address_bits(accelerator)?;
-    Some(if memory_bytes <= max_memory { host_bits.min(common) } else { host_bits })
+    Some(if memory_bytes <= max_memory {
+        host_bits.min(common)
+    } else {
+        host_bits
+    })
 }
 
 #[cfg(test)]
@@ -162,6 +188,11 @@ mod tests {
             json!({"model": {"props": {"aes": true, "sse4.2": true, "avx": false, "avx2": false}}});
         let lacking = |model| Processor::of(&westmere).lacking_for(model);
         assert_eq!(lacking(CpuModel::V3), ["avx", "avx2"]);
-        assert!([CpuModel::V2, CpuModel::Qemu64, CpuModel::Host].map(lacking).iter().all(Vec::is_empty));
+        assert!(
+            [CpuModel::V2, CpuModel::Qemu64, CpuModel::Host]
+                .map(lacking)
+                .iter()
+                .all(Vec::is_empty)
+        );
     }
 }

@@ -12,8 +12,8 @@ use std::time::Duration;
 use log_format::event::Problem;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::net::{
-    self, AddressFamily, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketAddrUnix, SocketFlags,
-    SocketType,
+    self, AddressFamily, SendAncillaryBuffer, SendAncillaryMessage, SendFlags, SocketAddrUnix,
+    SocketFlags, SocketType,
 };
 use serde_json::{Value, json};
 
@@ -39,7 +39,12 @@ pub(super) fn items(list: &Value) -> impl Iterator<Item = &Value> {
 
 /// Connects to a socket of QEMU. `timeout` applies to each read and write.
 pub(super) fn open(path: &Path, timeout: Duration) -> io::Result<UnixStream> {
-    let socket = net::socket_with(AddressFamily::UNIX, SocketType::STREAM, SocketFlags::CLOEXEC, None)?;
+    let socket = net::socket_with(
+        AddressFamily::UNIX,
+        SocketType::STREAM,
+        SocketFlags::CLOEXEC,
+        None,
+    )?;
     let stream = UnixStream::from(socket);
     stream.set_read_timeout(Some(timeout))?;
     // The write timeout also limits how long `connect` waits.
@@ -72,7 +77,10 @@ impl Qmp {
     pub(super) fn wait_for_event(&mut self, limit: Duration) {
         if !std::mem::take(&mut self.has_skipped_event) && self.stream.buffer().is_empty() {
             let limit = Timespec::try_from(limit).unwrap_or_default();
-            let _event_or_late = poll(&mut [PollFd::new(self.stream.get_ref(), PollFlags::IN)], Some(&limit));
+            let _event_or_late = poll(
+                &mut [PollFd::new(self.stream.get_ref(), PollFlags::IN)],
+                Some(&limit),
+            );
         }
     }
 
@@ -80,12 +88,16 @@ impl Qmp {
     /// which QEMU can use it.
     pub(super) fn pass_file(&mut self, file: &File) -> Result<String, Problem> {
         let set = self.exchange("add-fd", json!({}), Some(file.as_fd()))?;
-        Ok(format!("/dev/fdset/{}", set.get("fdset-id").unwrap_or(&Value::Null)))
+        Ok(format!(
+            "/dev/fdset/{}",
+            set.get("fdset-id").unwrap_or(&Value::Null)
+        ))
     }
 
     /// Passes a descriptor to QEMU under a name, by which a later command refers to it.
     pub(super) fn name_file(&mut self, name: &str, file: &impl AsFd) -> Result<(), Problem> {
-        self.exchange("getfd", json!({"fdname": name}), Some(file.as_fd())).map(drop)
+        self.exchange("getfd", json!({"fdname": name}), Some(file.as_fd()))
+            .map(drop)
     }
 
     /// Closes all descriptors that were passed to QEMU. Since version 9.1 it keeps them until it
@@ -105,10 +117,14 @@ impl Qmp {
         file: Option<BorrowedFd<'_>>,
     ) -> Result<Value, Problem> {
         let what = format!("ask QEMU for {command}");
-        self.send(&json!({"execute": command, "arguments": arguments}), file).failed_to(&what)?;
+        self.send(&json!({"execute": command, "arguments": arguments}), file)
+            .failed_to(&what)?;
         for _ in 0..MAX_EVENTS {
             let mut line = Vec::new();
-            (&mut self.stream).take(MAX_LINE).read_until(b'\n', &mut line).failed_to(&what)?;
+            (&mut self.stream)
+                .take(MAX_LINE)
+                .read_until(b'\n', &mut line)
+                .failed_to(&what)?;
             let mut message: Value = serde_json::from_slice(&line).failed_to(&what)?;
             if let Some(answer) = message.get_mut("return") {
                 return Ok(answer.take());
@@ -135,6 +151,10 @@ impl Qmp {
             &mut control,
             SendFlags::NOSIGNAL,
         )?;
-        if sent == line.len() { Ok(()) } else { Err(io::ErrorKind::WriteZero.into()) }
+        if sent == line.len() {
+            Ok(())
+        } else {
+            Err(io::ErrorKind::WriteZero.into())
+        }
     }
 }

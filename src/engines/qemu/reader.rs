@@ -8,7 +8,7 @@ use log_format::event::Problem;
 
 use super::{Machine, PROGRAM, basic_arguments, disk_arguments, help, image, jail};
 use crate::context::CallContext;
-use crate::engine::{Guest, ServerDir, KILL_TIMEOUT};
+use crate::engine::{Guest, KILL_TIMEOUT, ServerDir};
 use crate::problem::{IoContext, failed};
 use crate::program;
 
@@ -25,8 +25,10 @@ fn server_dir_beside(machine: &ServerDir) -> ServerDir {
 
 /// The lock that is held while a QEMU opens the machine's disk or a reader closes it.
 fn lock(server_dir: &ServerDir) -> Result<File, Problem> {
-    let file = fs::create_dir_all(&server_dir.folder).and_then(|()| File::create(server_dir.folder.join(LOCK_FILE)));
-    file.and_then(|file| file.lock().map(|()| file)).failed_to("lock the machine's disk")
+    let file = fs::create_dir_all(&server_dir.folder)
+        .and_then(|()| File::create(server_dir.folder.join(LOCK_FILE)));
+    file.and_then(|file| file.lock().map(|()| file))
+        .failed_to("lock the machine's disk")
 }
 
 /// Returns the QEMU that has the disk open: the running machine, or else a new reader.
@@ -39,7 +41,10 @@ pub(super) fn find_or_start(server_dir: &ServerDir, disk: &Path) -> Result<Machi
     image::disk_bytes(disk)?;
     fs::create_dir_all(&reader_dir.folder).failed_to("make a folder for QEMU")?;
     let mut command = program::command(PROGRAM);
-    command.current_dir(&reader_dir.folder).args(basic_arguments(&reader_dir)).args(["-machine", "none"]);
+    command
+        .current_dir(&reader_dir.folder)
+        .args(basic_arguments(&reader_dir))
+        .args(["-machine", "none"]);
     command.args(jail::arguments(server_dir, &help()?)?);
     program::run(command.args(disk_arguments(disk)?), &CallContext::default())?;
     Machine::find(&reader_dir).ok_or_else(|| failed("QEMU ended at once"))

@@ -17,12 +17,22 @@ const TIMEOUT: Duration = Duration::from_secs(30);
 pub(super) const TABLET: [&str; 4] = ["-device", "qemu-xhci,addr=0x1b", "-device", "usb-tablet"];
 
 pub(super) fn arguments() -> [String; 4] {
-    ["-device", "VGA,addr=0x1c", "-vnc", &format!("unix:{SOCKET},share=force-shared")].map(str::to_owned)
+    [
+        "-device",
+        "VGA,addr=0x1c",
+        "-vnc",
+        &format!("unix:{SOCKET},share=force-shared"),
+    ]
+    .map(str::to_owned)
 }
 
 /// Opens a VNC connection to the machine's screen. It needs no password.
 pub(crate) fn open(server_dir: &ServerDir) -> Result<UnixStream, Problem> {
     Machine::find(server_dir).ok_or_else(|| invalid("the server does not run; start it first"))?;
-    let socket = qmp::open(&server_dir.folder.join(SOCKET), TIMEOUT).failed_to("open the screen")?;
-    socket.set_read_timeout(None).failed_to("open the screen").map(|()| socket)
+    let socket =
+        qmp::open(&server_dir.folder.join(SOCKET), TIMEOUT).failed_to("open the screen")?;
+    socket
+        .set_read_timeout(None)
+        .failed_to("open the screen")
+        .map(|()| socket)
 }

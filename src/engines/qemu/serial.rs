@@ -22,16 +22,24 @@ pub(crate) struct Line {
 
 impl Line {
     pub(crate) fn open(server_dir: &ServerDir) -> Result<Self, Problem> {
-        let machine =
-            Machine::find(server_dir).ok_or_else(|| invalid("the server does not run; start it first"))?;
-        let lock = lock(server_dir)
-            .ok_or_else(|| invalid("another session has the serial console; leave that one first"))?;
+        let machine = Machine::find(server_dir)
+            .ok_or_else(|| invalid("the server does not run; start it first"))?;
+        let lock = lock(server_dir).ok_or_else(|| {
+            invalid("another session has the serial console; leave that one first")
+        })?;
         let (socket, far) = UnixStream::pair().failed_to("open the serial console")?;
         let mut qmp = machine.connect()?;
         qmp.name_file("serial", &far)?;
         let address = json!({"type": "fd", "data": {"str": "serial"}});
-        qmp.ask("chardev-change", backend("socket", json!({"addr": address, "server": false})))?;
-        Ok(Self { socket, machine, _lock: lock })
+        qmp.ask(
+            "chardev-change",
+            backend("socket", json!({"addr": address, "server": false})),
+        )?;
+        Ok(Self {
+            socket,
+            machine,
+            _lock: lock,
+        })
     }
 }
 
@@ -43,18 +51,25 @@ impl Drop for Line {
 
 /// Switches the console back to its ring buffer, if a killed service has left a socket attached.
 pub(super) fn recover(machine: &Machine) {
-    let Some(_lock) = lock(&machine.server_dir) else { return };
+    let Some(_lock) = lock(&machine.server_dir) else {
+        return;
+    };
     let all = machine.ask("query-chardev", json!({})).unwrap_or_default();
     let is_ring = |one: &Value| one.get("filename").is_some_and(|name| name == "ringbuf");
-    let mut consoles =
-        all.as_array().into_iter().flatten().filter(|device| device.get("label") == Some(&json!("console")));
+    let mut consoles = all
+        .as_array()
+        .into_iter()
+        .flatten()
+        .filter(|device| device.get("label") == Some(&json!("console")));
     if consoles.any(|console| !is_ring(console)) {
         let _left_for_the_next_session = machine.ask("chardev-change", ring_buffer());
     }
 }
 
 fn lock(server_dir: &ServerDir) -> Option<File> {
-    File::create(server_dir.folder.join(LOCK_FILE)).ok().filter(|file| file.try_lock().is_ok())
+    File::create(server_dir.folder.join(LOCK_FILE))
+        .ok()
+        .filter(|file| file.try_lock().is_ok())
 }
 
 fn ring_buffer() -> Value {

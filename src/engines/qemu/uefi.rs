@@ -17,11 +17,15 @@ const CODE: &str = "/usr/share/OVMF/OVMF_CODE_4M.fd";
 const FIRST_VARIABLES: &str = "/usr/share/OVMF/OVMF_VARS_4M.fd";
 
 pub(super) fn admit(definition: &RunConfig) -> Result<(), Problem> {
-    let is_installed = [CODE, FIRST_VARIABLES].iter().all(|file| Path::new(file).is_file());
+    let is_installed = [CODE, FIRST_VARIABLES]
+        .iter()
+        .all(|file| Path::new(file).is_file());
     if is_installed || ServerOption::uefi(&definition.options).is_none() {
         return Ok(());
     }
-    Err(missing("this host has no UEFI for virtual machines; run `apt-get install ovmf`"))
+    Err(missing(
+        "this host has no UEFI for virtual machines; run `apt-get install ovmf`",
+    ))
 }
 
 /// QEMU's arguments for the firmware; none for a BIOS.
@@ -32,13 +36,21 @@ pub(super) fn arguments(volume: &Path, definition: &RunConfig) -> Result<Vec<Str
     admit(definition)?;
     let variables = volume.join(UEFI_VARIABLES);
     if fs::symlink_metadata(&variables).is_err() {
-        records::write_bytes(&variables, &fs::read(FIRST_VARIABLES).failed_to("read the variables of OVMF")?)?;
+        records::write_bytes(
+            &variables,
+            &fs::read(FIRST_VARIABLES).failed_to("read the variables of OVMF")?,
+        )?;
     }
-    records::open_regular_file(&variables).failed_to("read the machine's UEFI variables").map_err(invalid)?;
+    records::open_regular_file(&variables)
+        .failed_to("read the machine's UEFI variables")
+        .map_err(invalid)?;
     Ok([
         raw_file_arguments("uefi-code", Path::new(CODE), true)?,
         raw_file_arguments(UEFI_VARIABLES, &variables, false)?,
-        ["-machine".to_owned(), format!("pflash0=uefi-code,pflash1={UEFI_VARIABLES}")],
+        [
+            "-machine".to_owned(),
+            format!("pflash0=uefi-code,pflash1={UEFI_VARIABLES}"),
+        ],
     ]
     .concat())
 }

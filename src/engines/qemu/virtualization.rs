@@ -47,18 +47,27 @@ pub struct Facts {
 impl Facts {
     /// Decides whether hardware virtualization is active, or returns the first reason why not.
     pub fn judge(&self) -> Virtualization {
-        let has_hardware_module = self.modules.iter().any(|name| HARDWARE_MODULES.contains(&name.as_str()));
+        let has_hardware_module = self
+            .modules
+            .iter()
+            .any(|name| HARDWARE_MODULES.contains(&name.as_str()));
         let other_module = self.modules.iter().find(|name| name.starts_with("kvm_"));
         if !has_hardware_module && let Some(module) = other_module {
             return Virtualization::SoftwareKvm(module.clone());
         }
-        if !self.cpu_flags.split_whitespace().any(|flag| flag == "vmx" || flag == "svm") {
+        if !self
+            .cpu_flags
+            .split_whitespace()
+            .any(|flag| flag == "vmx" || flag == "svm")
+        {
             return Virtualization::CpuFlagMissing;
         }
         match (self.device.map_err(Errno::from_raw_os_error), self.guest) {
             (Err(Errno::ACCESS | Errno::PERM), _) => Virtualization::KvmPermissionDenied,
             (Err(_), _) => Virtualization::KvmDeviceMissing,
-            (Ok(()), _) if !has_hardware_module => Virtualization::SoftwareKvm("unknown".to_owned()),
+            (Ok(()), _) if !has_hardware_module => {
+                Virtualization::SoftwareKvm("unknown".to_owned())
+            }
             (Ok(()), Some(Err(number))) => Virtualization::KvmRunFailed(number),
             (Ok(()), Some(Ok(())) | None) => Virtualization::Active,
         }
@@ -74,9 +83,16 @@ impl Facts {
         let mut modules: Vec<_> = names.filter(|name| name.starts_with("kvm")).collect();
         modules.sort();
         let mut facts = Self {
-            cpu_flags: lines.find(|line| line.starts_with("flags")).unwrap_or_default(),
+            cpu_flags: lines
+                .find(|line| line.starts_with("flags"))
+                .unwrap_or_default(),
             modules,
-            device: File::options().read(true).write(true).open("/dev/kvm").map(drop).map_err(errno_of),
+            device: File::options()
+                .read(true)
+                .write(true)
+                .open("/dev/kvm")
+                .map(drop)
+                .map_err(errno_of),
             guest: None,
         };
         if facts.judge() == Virtualization::Active && program::is_installed(PROGRAM) {
@@ -124,20 +140,50 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
     let mut firmware = vec![0; 0xfff0];
     firmware.extend(TEST_GUEST_CODE);
     firmware.resize(0x1_0000, 0);
-    let mut file = File::from(memfd_create("firmware", MemfdFlags::CLOEXEC).map_err(Errno::raw_os_error)?);
+    let mut file =
+        File::from(memfd_create("firmware", MemfdFlags::CLOEXEC).map_err(Errno::raw_os_error)?);
     file.write_all(&firmware).map_err(errno_of)?;
     let mut command = program::command(PROGRAM);
-    command.args(["-nodefaults", "-no-user-config", "-display", "none", "-no-reboot", "-m", "16"]);
-    command.args(["-accel", accelerator, "-device", "isa-debug-exit,iobase=0xf4", "-bios"]);
-    command.arg(format!("/proc/{}/fd/{}", std::process::id(), file.as_raw_fd()));
-    let mut child = command.stdout(Stdio::null()).stderr(Stdio::piped()).spawn().map_err(errno_of)?;
+    command.args([
+        "-nodefaults",
+        "-no-user-config",
+        "-display",
+        "none",
+        "-no-reboot",
+        "-m",
+        "16",
+    ]);
+    command.args([
+        "-accel",
+        accelerator,
+        "-device",
+        "isa-debug-exit,iobase=0xf4",
+        "-bios",
+    ]);
+    command.arg(format!(
+        "/proc/{}/fd/{}",
+        std::process::id(),
+        file.as_raw_fd()
+    ));
+    let mut child = command
+        .stdout(Stdio::null())
+        .stderr(Stdio::piped())
+        .spawn()
+        .map_err(errno_of)?;
     let is_in_time = wait_for(TEST_GUEST_TIMEOUT, || !matches!(child.try_wait(), Ok(None)));
     let _ended = child.kill();
     if child.wait().map_err(errno_of)?.code() == Some(GUEST_EXIT) {
         return Ok(());
     }
-    let said = child.stderr.and_then(|pipe| records::contents(pipe).ok()).unwrap_or_default();
-    let fallback = if is_in_time { Errno::IO } else { Errno::TIMEDOUT };
+    let said = child
+        .stderr
+        .and_then(|pipe| records::contents(pipe).ok())
+        .unwrap_or_default();
+    let fallback = if is_in_time {
+        Errno::IO
+    } else {
+        Errno::TIMEDOUT
+    };
     Err(errno_in_output(&String::from_utf8_lossy(&said)).unwrap_or(fallback.raw_os_error()))
 }
 
@@ -145,7 +191,8 @@ pub fn run_guest(accelerator: &str) -> Result<(), i32> {
 fn errno_in_output(said: &str) -> Option<i32> {
     (1..=Errno::HWPOISON.raw_os_error()).find(|number| {
         let text = io::Error::from_raw_os_error(*number).to_string();
-        text.split_once(" (").is_some_and(|(text, _)| said.lines().any(|line| line.ends_with(text)))
+        text.split_once(" (")
+            .is_some_and(|(text, _)| said.lines().any(|line| line.ends_with(text)))
     })
 }
 

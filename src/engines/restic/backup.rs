@@ -40,22 +40,38 @@ impl Repository<'_> {
         manifest: &Manifest,
         limit_mbps: Option<u32>,
     ) -> Result<u64, Problem> {
-        let point = manifest.point.ok_or_else(|| invalid("the manifest of a backup must name its id"))?;
+        let point = manifest
+            .point
+            .ok_or_else(|| invalid("the manifest of a backup must name its id"))?;
         let json = serde_json::to_vec(manifest).failed_to("write the manifest")?;
         if json.len() > Manifest::MAX_BYTES || manifest.name.contains(char::is_control) {
-            return Err(invalid("the manifest is larger than 64 KiB, or its server's name is not plain"));
+            return Err(invalid(
+                "the manifest is larger than 64 KiB, or its server's name is not plain",
+            ));
         }
-        holes::check(copy, ServerOption::disk_bytes(&manifest.options).copied(), self.context)?;
+        holes::check(
+            copy,
+            ServerOption::disk_bytes(&manifest.options).copied(),
+            self.context,
+        )?;
         prepare(copy, manifest)?;
-        let mut call = Call { folder: Some(copy), ..Call::writing(&["backup", "--json", "."]) };
-        call.arguments.extend(snapshots::labels(manifest, point, &json));
+        let mut call = Call {
+            folder: Some(copy),
+            ..Call::writing(&["backup", "--json", "."])
+        };
+        call.arguments
+            .extend(snapshots::labels(manifest, point, &json));
         call.arguments.extend(
-            limit_mbps.map(|mbps| format!("--limit-upload={}", u64::from(mbps) * 1_000_000 / 8 / 1_024)),
+            limit_mbps
+                .map(|mbps| format!("--limit-upload={}", u64::from(mbps) * 1_000_000 / 8 / 1_024)),
         );
         match self.save(&call, point) {
             // Retry and read every file again, which stores the data that the repository has lost.
             // restic 0.14 does not say in JSON why a file has failed.
-            Err(Failure { cause: Cause::BadParent | Cause::Incomplete, .. }) => {
+            Err(Failure {
+                cause: Cause::BadParent | Cause::Incomplete,
+                ..
+            }) => {
                 call.arguments.push("--force".to_owned());
                 Ok(self.save(&call, point)?)
             }
@@ -66,8 +82,17 @@ impl Repository<'_> {
     fn save(&self, call: &Call<'_>, point: RecoveryPointId) -> Result<u64, Failure> {
         let mut summary = Report::default();
         let saved = self.run_when_unlocked(call, &mut |line| match serde_json::from_slice(line) {
-            Ok(Report { bytes_done: Some(done), total_bytes, .. }) => self.context.report(done, total_bytes),
-            Ok(report @ Report { snapshot_id: Some(_), .. }) => summary = report,
+            Ok(Report {
+                bytes_done: Some(done),
+                total_bytes,
+                ..
+            }) => self.context.report(done, total_bytes),
+            Ok(
+                report @ Report {
+                    snapshot_id: Some(_),
+                    ..
+                },
+            ) => summary = report,
             Ok(_) | Err(_) => {}
         });
         match (saved, summary.snapshot_id.filter(|id| snapshots::is_id(id))) {
@@ -83,7 +108,13 @@ impl Repository<'_> {
         // Mark it as void by adding an empty snapshot. Removing it would need an exclusive lock and
         // the right to delete, and adding needs neither.
         let tags = format!("--tag={TAG},{},{VOIDS}{id}", snapshots::point_tag(point));
-        let call = Call::writing(&["backup", "--force", "--host=palisade-incomplete", &tags, "/etc/passwd"]);
+        let call = Call::writing(&[
+            "backup",
+            "--force",
+            "--host=palisade-incomplete",
+            &tags,
+            "/etc/passwd",
+        ]);
         self.run_when_unlocked(&call, &mut |_| {})
     }
 }
@@ -92,7 +123,10 @@ impl Repository<'_> {
 fn prepare(copy: &Path, manifest: &Manifest) -> Result<(), Problem> {
     let steps = || {
         records::remove(&copy.join(Manifest::FILE))?;
-        fs::write(copy.join(Manifest::FILE), serde_json::to_string_pretty(manifest)? + "\n")?;
+        fs::write(
+            copy.join(Manifest::FILE),
+            serde_json::to_string_pretty(manifest)? + "\n",
+        )?;
         for entry in fs::read_dir(copy)? {
             let entry = entry?;
             if entry.file_name() != ROOTFS {

@@ -23,7 +23,10 @@ use crate::process::{Process, wait_for};
 /// The longest line of output. A list of snapshots is one line, with about 2 KiB for each. This is
 /// enough for the maximum number of servers, each with the maximum number of backups.
 const MAX_LINE_BYTES: usize = 512 << 20;
-const POLL_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+const POLL_INTERVAL: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 100_000_000,
+};
 /// How often restic's progress is measured.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// How long restic gets to remove its lock before it is killed.
@@ -75,11 +78,17 @@ struct Work {
 
 impl Call<'_> {
     pub(super) fn reading(arguments: &[&str]) -> Self {
-        Self { arguments: arguments.iter().map(|word| (*word).to_owned()).collect(), ..Self::default() }
+        Self {
+            arguments: arguments.iter().map(|word| (*word).to_owned()).collect(),
+            ..Self::default()
+        }
     }
 
     pub(super) fn writing(arguments: &[&str]) -> Self {
-        Self { writes: true, ..Self::reading(arguments) }
+        Self {
+            writes: true,
+            ..Self::reading(arguments)
+        }
     }
 }
 
@@ -91,8 +100,15 @@ impl Repository<'_> {
         let mut output = Lines::of(running.0.stdout.take()).failed_to("read from restic")?;
         let mut errors = Lines::of(running.0.stderr.take()).failed_to("read from restic")?;
         let began = Instant::now();
-        let mut messages = Messages::new(&self.location, call.arguments.first().map_or("", String::as_str));
-        let mut work = Work { at: began, bytes: 0, ticks: 0 };
+        let mut messages = Messages::new(
+            &self.location,
+            call.arguments.first().map_or("", String::as_str),
+        );
+        let mut work = Work {
+            at: began,
+            bytes: 0,
+            ticks: 0,
+        };
         let mut checked_at = began;
         let mut is_released = false;
         loop {
@@ -103,8 +119,13 @@ impl Repository<'_> {
                 if is_released {
                     read(&line);
                 } else if line == sandbox::READY {
-                    let files = self.location.files.iter().map(|(path, text)| (*path, text.as_bytes()));
-                    let input = sandbox::release(&mut running.0, files).failed_to("start restic")?;
+                    let files = self
+                        .location
+                        .files
+                        .iter()
+                        .map(|(path, text)| (*path, text.as_bytes()));
+                    let input =
+                        sandbox::release(&mut running.0, files).failed_to("start restic")?;
                     let _unwanted = call.input.as_ref().map(|taker| taker.send(input));
                     is_released = true;
                 }
@@ -138,7 +159,9 @@ impl Repository<'_> {
     /// Whether the repository's folder is full. restic 0.14 can then hang or crash without a
     /// message.
     fn is_folder_full(&self) -> bool {
-        let Backend::Folder(folder) = &self.location.backend else { return false };
+        let Backend::Folder(folder) = &self.location.backend else {
+            return false;
+        };
         rustix::fs::statvfs(folder)
             .is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < FULL_BELOW_BYTES)
     }
@@ -149,13 +172,21 @@ impl Repository<'_> {
             program: &self.program,
             cache: &self.home.join(super::CACHE_FOLDER),
             server: call.folder,
-            repository: if let Backend::Folder(folder) = &self.location.backend { Some(folder) } else { None },
+            repository: if let Backend::Folder(folder) = &self.location.backend {
+                Some(folder)
+            } else {
+                None
+            },
             may_write_repository: call.writes,
             host_name: call.unlocks_as.unwrap_or(&self.locks.host_name),
             has_own_pids: call.unlocks_as.is_some(),
         });
-        command.envs(self.location.environment.iter().cloned()).env("RESTIC_PROGRESS_FPS", "2");
-        command.args(&call.arguments).args((!call.writes).then_some("--no-lock"));
+        command
+            .envs(self.location.environment.iter().cloned())
+            .env("RESTIC_PROGRESS_FPS", "2");
+        command
+            .args(&call.arguments)
+            .args((!call.writes).then_some("--no-lock"));
         command.spawn().map(Running).failed_to("start restic")
     }
 }
@@ -174,14 +205,22 @@ impl Lines {
     fn of(pipe: Option<impl Into<OwnedFd>>) -> io::Result<Self> {
         let pipe = File::from(pipe.ok_or(io::ErrorKind::BrokenPipe)?.into());
         rustix::fs::fcntl_setfl(&pipe, OFlags::NONBLOCK)?;
-        Ok(Self { pipe: Some(pipe), unfinished: Vec::new(), total_bytes: 0 })
+        Ok(Self {
+            pipe: Some(pipe),
+            unfinished: Vec::new(),
+            total_bytes: 0,
+        })
     }
 
     /// Returns the lines that have arrived. Once restic has exited, the last one needs no line
     /// break.
     fn take(&mut self, has_ended: bool) -> io::Result<Vec<Vec<u8>>> {
         let mut new = Vec::new();
-        match self.pipe.as_ref().map(|pipe| pipe.take(MAX_LINE_BYTES as u64).read_to_end(&mut new)) {
+        match self
+            .pipe
+            .as_ref()
+            .map(|pipe| pipe.take(MAX_LINE_BYTES as u64).read_to_end(&mut new))
+        {
             Some(Err(error)) if error.kind() != io::ErrorKind::WouldBlock => return Err(error),
             Some(Ok(_)) => self.pipe = None,
             Some(Err(_)) | None => {}
@@ -189,16 +228,19 @@ impl Lines {
         self.total_bytes += new.len() as u64;
         let mut lines = Vec::new();
         for chunk in new.split_inclusive(|byte| *byte == b'\n') {
-            self.unfinished.extend(chunk.strip_suffix(b"\n").unwrap_or(chunk));
+            self.unfinished
+                .extend(chunk.strip_suffix(b"\n").unwrap_or(chunk));
             if self.unfinished.len() >= MAX_LINE_BYTES {
-                return Err(io::Error::other("a line of its output is longer than 512 MiB"));
+                return Err(io::Error::other(
+                    "a line of its output is longer than 512 MiB",
+                ));
             }
             if chunk.ends_with(b"\n") {
-            lines.push(std::mem::take(&mut self.unfinished));
+                lines.push(std::mem::take(&mut self.unfinished));
             }
         }
         if has_ended && !self.unfinished.is_empty() {
-        lines.push(std::mem::take(&mut self.unfinished));
+            lines.push(std::mem::take(&mut self.unfinished));
         }
         Ok(lines)
     }
@@ -209,16 +251,25 @@ impl Work {
     /// uses the kernel's counters, which unlike restic's reports work for every command and
     /// version.
     fn measure(&mut self, process: u32, printed_bytes: u64) -> u64 {
-        let Some(process) = Process::open(process) else { return 0 };
+        let Some(process) = Process::open(process) else {
+            return 0;
+        };
         let counters = process.read("io").unwrap_or_default();
         let counter = |name: &str| {
-            counters.lines().find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok()).unwrap_or(0)
+            counters
+                .lines()
+                .find_map(|line| line.strip_prefix(name)?.trim().parse::<u64>().ok())
+                .unwrap_or(0)
         };
         let written = counter("wchar:").saturating_sub(printed_bytes);
         let bytes = counter("rchar:") + written;
         let ticks = process.stat().map_or(0, |stat| stat.cpu_ticks);
         if bytes >= self.bytes + PROGRESS_BYTES || ticks >= self.ticks + PROGRESS_TICKS {
-            *self = Self { at: Instant::now(), bytes, ticks };
+            *self = Self {
+                at: Instant::now(),
+                bytes,
+                ticks,
+            };
         }
         written
     }

@@ -31,7 +31,12 @@ const MAX_CHANGED_FILES: usize = 64;
 /// The subfolder of a repository for the corrupt files that restic cannot remove.
 const DAMAGED_FOLDER: &str = "damaged";
 /// The messages of a check about files that the index should no longer name.
-const STALE_INDEX: [&str; 4] = ["does not exist", "unexpected file size", "error loading index", "Load(<"];
+const STALE_INDEX: [&str; 4] = [
+    "does not exist",
+    "unexpected file size",
+    "error loading index",
+    "Load(<",
+];
 
 /// A file whose contents do not match its name.
 #[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -52,15 +57,22 @@ struct Damage {
 impl Damage {
     fn note(&mut self, line: &str) {
         let id = |rest: &str| {
-            rest.split(|one: char| !one.is_ascii_hexdigit()).next().filter(|id| is_id(id)).map(str::to_owned)
+            rest.split(|one: char| !one.is_ascii_hexdigit())
+                .next()
+                .filter(|id| is_id(id))
+                .map(str::to_owned)
         };
-        let pack = (line.strip_prefix("Pack ID does not match, want "))
-            .or_else(|| line.strip_prefix("pack ").filter(|rest| rest.contains(" errors: [")));
-        let snapshot = line.split_once("<snapshot/").filter(|(_, rest)| rest.contains("invalid data"));
-        let changed =
-            (pack.and_then(id).map(Changed::Pack)).or_else(|| id(snapshot?.1).map(Changed::Snapshot));
+        let pack = (line.strip_prefix("Pack ID does not match, want ")).or_else(|| {
+            line.strip_prefix("pack ")
+                .filter(|rest| rest.contains(" errors: ["))
+        });
+        let snapshot = line
+            .split_once("<snapshot/")
+            .filter(|(_, rest)| rest.contains("invalid data"));
+        let changed = (pack.and_then(id).map(Changed::Pack))
+            .or_else(|| id(snapshot?.1).map(Changed::Snapshot));
         if self.changed.len() < MAX_CHANGED_FILES {
-        self.changed.extend(changed);
+            self.changed.extend(changed);
         }
         // Ignore indented lines, which may contain the name of a guest's file.
         self.has_stale_index |=
@@ -84,7 +96,9 @@ impl Repository<'_> {
     ) -> Result<Integrity, Failure> {
         let mut repairs = 0;
         loop {
-            let Some((damage, problem)) = self.find_damage(share)? else { return Ok(Integrity::Whole) };
+            let Some((damage, problem)) = self.find_damage(share)? else {
+                return Ok(Integrity::Whole);
+            };
             if !damage.can_corrupt_backups() && (repairs > 0 || !may_repair) {
                 return Ok(Integrity::LacksData(problem));
             }
@@ -93,7 +107,10 @@ impl Repository<'_> {
             }
             tracing::warn!("repairing a repository: {problem}");
             if let Err(failure) = self.repair(&damage) {
-                let detail = format!("{}; its repair has failed: {}", problem.detail, failure.problem.detail);
+                let detail = format!(
+                    "{}; its repair has failed: {}",
+                    problem.detail, failure.problem.detail
+                );
                 return Ok(Integrity::Damaged(Problem::new(problem.code, detail)));
             }
             // Only reading the packs shows which of them holds the unreadable tree.
@@ -108,13 +125,19 @@ impl Repository<'_> {
     fn find_damage(&self, share: Option<DataShare>) -> Result<Option<(Damage, Problem)>, Failure> {
         let damage = RefCell::new(Damage::default());
         let note = |line: &str| damage.borrow_mut().note(line);
-        let extent = share.map_or("--with-cache".to_owned(), |share| format!("--read-data-subset={share}"));
+        let extent = share.map_or("--with-cache".to_owned(), |share| {
+            format!("--read-data-subset={share}")
+        });
         // Without this option, version 0.14 puts its temporary cache into the sandbox's memory.
-        let call = Call { errors: Some(&note), ..Call::reading(&["check", "--cache-dir=/cache", &extent]) };
+        let call = Call {
+            errors: Some(&note),
+            ..Call::reading(&["check", "--cache-dir=/cache", &extent])
+        };
         match self.run(&call, &mut |_| {}) {
-            Err(Failure { cause: Cause::Damaged | Cause::BadParent, problem }) => {
-                Ok(Some((damage.take(), problem)))
-            }
+            Err(Failure {
+                cause: Cause::Damaged | Cause::BadParent,
+                problem,
+            }) => Ok(Some((damage.take(), problem))),
             ended => ended.map(|()| None),
         }
     }
@@ -130,7 +153,9 @@ impl Repository<'_> {
                     salvage.arguments.push(id.clone());
                     has_packs = true;
                 }
-                (_, Backend::Folder(folder)) => set_aside(folder, file).failed_to("set a damaged file aside")?,
+                (_, Backend::Folder(folder)) => {
+                    set_aside(folder, file).failed_to("set a damaged file aside")?
+                }
                 (_, Backend::Web(_) | Backend::Ssh(_)) => {
                     let (folder, id) = file.place();
                     let advice = format!(
@@ -140,9 +165,20 @@ impl Repository<'_> {
                 }
             }
         }
-        let index: &[&str] = if can_salvage { &["repair", "index"] } else { &["rebuild-index"] };
-        self.run_when_unlocked(&Call::writing(&[index, &["--no-cache"]].concat()), &mut |_| {})?;
-        if has_packs { self.run_when_unlocked(&salvage, &mut |_| {}) } else { Ok(()) }
+        let index: &[&str] = if can_salvage {
+            &["repair", "index"]
+        } else {
+            &["rebuild-index"]
+        };
+        self.run_when_unlocked(
+            &Call::writing(&[index, &["--no-cache"]].concat()),
+            &mut |_| {},
+        )?;
+        if has_packs {
+            self.run_when_unlocked(&salvage, &mut |_| {})
+        } else {
+            Ok(())
+        }
     }
 }
 

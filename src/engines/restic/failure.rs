@@ -28,8 +28,15 @@ const RETRY: &str = " returned error, retrying";
 const SKIPPED_FILE: [&str; 2] = ["ignoring error for", r#""during":"restore""#];
 
 /// restic's messages for a repository file that is missing or truncated.
-const LOST_FILE: [&str; 7] =
-    ["no such file", "does not exist", "eof", "too short", "(404)", "(416)", "not satisfiable"];
+const LOST_FILE: [&str; 7] = [
+    "no such file",
+    "does not exist",
+    "eof",
+    "too short",
+    "(404)",
+    "(416)",
+    "not satisfiable",
+];
 /// The commands that remove files, and the additional messages with which a removal is refused.
 const REMOVERS: [&str; 2] = ["unlock", "forget"];
 const NO_REMOVAL: [&str; 6] = [
@@ -46,7 +53,13 @@ const SIGNS: [(Cause, &[&str]); 10] = [
     (Cause::WrongPassword, &["wrong password or no key found"]),
     (
         Cause::Full,
-        &["no space left", "quota exceeded", "insufficient storage", "(507)", "storage backend has reached"],
+        &[
+            "no space left",
+            "quota exceeded",
+            "insufficient storage",
+            "(507)",
+            "storage backend has reached",
+        ],
     ),
     (Cause::Locked, &["repository is already locked"]),
     (Cause::Untrusted, &["host key verification failed", "x509:"]),
@@ -91,7 +104,11 @@ const SIGNS: [(Cause, &[&str]); 10] = [
     (Cause::NoSession, &["unable to start the sftp session"]),
     (
         Cause::BadParent,
-        &["not found in the repository index", "is not known; the repo", "error loading snapshot"],
+        &[
+            "not found in the repository index",
+            "is not known; the repo",
+            "error loading snapshot",
+        ],
     ),
     (
         Cause::Damaged,
@@ -143,7 +160,10 @@ pub(super) struct Failure {
 
 impl From<Problem> for Failure {
     fn from(problem: Problem) -> Self {
-        Self { cause: Cause::Other, problem }
+        Self {
+            cause: Cause::Other,
+            problem,
+        }
     }
 }
 
@@ -164,27 +184,42 @@ pub(super) struct Messages<'a> {
 
 impl<'a> Messages<'a> {
     pub(super) const fn new(location: &'a Location, command: &'a str) -> Self {
-        Self { location, command, lines: VecDeque::new(), retried: BTreeMap::new() }
+        Self {
+            location,
+            command,
+            lines: VecDeque::new(),
+            retried: BTreeMap::new(),
+        }
     }
 
     /// Records a line of error output. Returns whether it is pointless to keep waiting for restic.
     pub(super) fn add(&mut self, line: &str, now: Duration) -> bool {
         // Cut out the name of a guest's file, which a check quotes. It could be a word such as
         // "timeout".
-        let around_name =
-            if self.command == "check" { line.split_once(": file \"").zip(line.rsplit_once('"')) } else { None };
+        let around_name = if self.command == "check" {
+            line.split_once(": file \"").zip(line.rsplit_once('"'))
+        } else {
+            None
+        };
         let line = &around_name.map_or_else(
             || line.to_owned(),
             |((before, _), (_, after))| format!("{}:{after}", before.trim()),
         );
         let cause = self.cause_in(&line.to_lowercase());
-        let secrets = self.location.secrets.iter().filter(|secret| secret.len() >= MIN_HIDDEN_BYTES);
+        let secrets = self
+            .location
+            .secrets
+            .iter()
+            .filter(|secret| secret.len() >= MIN_HIDDEN_BYTES);
         let text = secrets.fold(text_of(line), |text, secret| text.replace(secret, "***"));
         if self.lines.len() >= MAX_LINES {
             self.lines.pop_front();
         }
         if !text.trim().is_empty() {
-            self.lines.push_back((cause, text.trim().chars().take(MAX_LINE_CHARACTERS).collect()));
+            self.lines.push_back((
+                cause,
+                text.trim().chars().take(MAX_LINE_CHARACTERS).collect(),
+            ));
         }
         let Some((request, _)) = line.split_once(RETRY) else {
             return SKIPPED_FILE.iter().any(|words| line.contains(words));
@@ -203,54 +238,81 @@ impl<'a> Messages<'a> {
     fn cause_in(&self, line: &str) -> Option<Cause> {
         let has = |signs: &[&str]| signs.iter().any(|words| line.contains(words));
         let is_lost = has(&["(<data/", "(<index/"]) && !has(&["save(<"]) && has(&LOST_FILE);
-        (SIGNS.iter().find(|(_, signs)| has(signs)).map(|(cause, _)| *cause))
-            .or((REMOVERS.contains(&self.command) && has(&NO_REMOVAL)).then_some(Cause::Refused))
-            .or(is_lost.then_some(Cause::Damaged))
+        (SIGNS
+            .iter()
+            .find(|(_, signs)| has(signs))
+            .map(|(cause, _)| *cause))
+        .or((REMOVERS.contains(&self.command) && has(&NO_REMOVAL)).then_some(Cause::Refused))
+        .or(is_lost.then_some(Cause::Damaged))
     }
 
     /// Whether a removal was refused. Before restic 0.19, `forget` exits with 0 even then.
     pub(super) fn has_refused_removal(&self) -> bool {
-        REMOVERS.contains(&self.command) && self.lines.iter().any(|(cause, _)| *cause == Some(Cause::Refused))
+        REMOVERS.contains(&self.command)
+            && self
+                .lines
+                .iter()
+                .any(|(cause, _)| *cause == Some(Cause::Refused))
     }
 
     /// The failure of a call that has exited with this code, or was killed. `is_full` says that it
     /// wrote into a full folder.
     pub(super) fn failure(&self, exit_code: Option<i32>, is_full: bool) -> Failure {
-        let line_of = |cause| self.lines.iter().rev().find(|(other_cause, _)| *other_cause == Some(cause));
+        let line_of = |cause| {
+            self.lines
+                .iter()
+                .rev()
+                .find(|(other_cause, _)| *other_cause == Some(cause))
+        };
         match SIGNS.iter().find_map(|(cause, _)| line_of(*cause)) {
             // Quote the first line, which names a file. The last line is only a summary.
             Some((Some(cause @ (Cause::Damaged | Cause::BadParent)), line)) => {
-                let first =
-                    self.lines.iter().find(|(other_cause, text)| *other_cause == Some(*cause) || text.starts_with("pack "));
+                let first = self.lines.iter().find(|(other_cause, text)| {
+                    *other_cause == Some(*cause) || text.starts_with("pack ")
+                });
                 self.explain(*cause, first.map_or(line, |(_, text)| text))
             }
             _ if exit_code == Some(INCOMPLETE) && self.command == "backup" => {
                 self.explain(Cause::Incomplete, &self.last_lines())
             }
             Some((Some(cause), line)) => self.explain(*cause, line),
-            _ if exit_code == Some(CRASHED) && is_full => self.explain(Cause::Full, &self.last_lines()),
+            _ if exit_code == Some(CRASHED) && is_full => {
+                self.explain(Cause::Full, &self.last_lines())
+            }
             Some(_) | None => self.explain(Cause::Other, &self.last_lines()),
         }
     }
 
     pub(super) fn stall(&self, is_full: bool) -> Failure {
-        self.explain(if is_full { Cause::Full } else { Cause::Stalled }, &self.last_lines())
+        self.explain(
+            if is_full { Cause::Full } else { Cause::Stalled },
+            &self.last_lines(),
+        )
     }
 
     fn last_lines(&self) -> String {
         // A stack trace may follow the message that matters.
         let is_fatal = |(_, line): &&(_, String)| line.starts_with("Fatal:");
-        let last = self.lines.iter().rev().find(is_fatal).or(self.lines.front());
+        let last = self
+            .lines
+            .iter()
+            .rev()
+            .find(is_fatal)
+            .or(self.lines.front());
         last.map_or_else(|| "no message".to_owned(), |(_, line)| line.clone())
     }
 
     fn explain(&self, cause: Cause, said: &str) -> Failure {
         let location = quoted(&self.location.shown);
         let (code, detail) = match cause {
-            Cause::WrongPassword => {
-                (ProblemCode::Invalid, format!("the password does not open the repository {location}"))
-            }
-            Cause::Full => (ProblemCode::NoSpace, format!("the repository {location} is full; make room there")),
+            Cause::WrongPassword => (
+                ProblemCode::Invalid,
+                format!("the password does not open the repository {location}"),
+            ),
+            Cause::Full => (
+                ProblemCode::NoSpace,
+                format!("the repository {location} is full; make room there"),
+            ),
             Cause::Locked => (
                 ProblemCode::EngineFailed,
                 format!(
@@ -268,36 +330,53 @@ impl<'a> Messages<'a> {
                 ProblemCode::Invalid,
                 format!("the server of {location} refuses the keys or the request: {said}"),
             ),
-            Cause::Unreachable => {
-                (ProblemCode::TargetUnreachable, format!("cannot reach the repository {location}: {said}"))
-            }
+            Cause::Unreachable => (
+                ProblemCode::TargetUnreachable,
+                format!("cannot reach the repository {location}: {said}"),
+            ),
             Cause::NoSession => (
                 ProblemCode::Invalid,
                 format!(
                     "ssh cannot sign in at {location}; check the address, SFTP_HOST_KEY and SFTP_PRIVATE_KEY"
                 ),
             ),
-            Cause::Absent => (ProblemCode::Missing, format!("there is no repository at {location}")),
+            Cause::Absent => (
+                ProblemCode::Missing,
+                format!("there is no repository at {location}"),
+            ),
             Cause::Stalled => (
                 ProblemCode::CopyTimeout,
-                format!("the repository {location} has been silent for {} s: {said}", TIMEOUT.as_secs()),
+                format!(
+                    "the repository {location} has been silent for {} s: {said}",
+                    TIMEOUT.as_secs()
+                ),
             ),
-            Cause::Incomplete => {
-                (ProblemCode::EngineFailed, format!("restic could not read all files of the server: {said}"))
-            }
-            Cause::Damaged | Cause::BadParent => {
-                (ProblemCode::EngineFailed, format!("{DAMAGE_PREFIX} {location}: {said}"))
-            }
-            Cause::Other => (ProblemCode::EngineFailed, format!("restic failed in {location}: {said}")),
+            Cause::Incomplete => (
+                ProblemCode::EngineFailed,
+                format!("restic could not read all files of the server: {said}"),
+            ),
+            Cause::Damaged | Cause::BadParent => (
+                ProblemCode::EngineFailed,
+                format!("{DAMAGE_PREFIX} {location}: {said}"),
+            ),
+            Cause::Other => (
+                ProblemCode::EngineFailed,
+                format!("restic failed in {location}: {said}"),
+            ),
         };
-        Failure { cause, problem: Problem::new(code, detail) }
+        Failure {
+            cause,
+            problem: Problem::new(code, detail),
+        }
     }
 }
 
 /// The message in a line, which newer versions wrap in JSON.
 fn text_of(line: &str) -> String {
     let json: serde_json::Value = serde_json::from_str(line).unwrap_or_default();
-    let message = ["/message", "/error/message"].iter().find_map(|path| json.pointer(path)?.as_str());
+    let message = ["/message", "/error/message"]
+        .iter()
+        .find_map(|path| json.pointer(path)?.as_str());
     message.unwrap_or(line).to_owned()
 }
 
@@ -309,13 +388,31 @@ mod tests {
 
     #[test]
     fn a_crash_is_blamed_on_the_folder_only_if_that_is_full() {
-        let secrets = RepositorySecrets { password: Password("sesame".to_owned()), variables: Vec::new() };
-        let access = RepositoryAccess { location: "/srv/repository".to_owned(), secrets };
+        let secrets = RepositorySecrets {
+            password: Password("sesame".to_owned()),
+            variables: Vec::new(),
+        };
+        let access = RepositoryAccess {
+            location: "/srv/repository".to_owned(),
+            secrets,
+        };
         let location = Location::parse(&access).unwrap();
         let mut messages = Messages::new(&location, "backup");
-        messages.add("[signal SIGSEGV: segmentation violation code=0x1 addr=0x10]", Duration::ZERO);
-        assert_eq!(messages.failure(Some(CRASHED), true).problem.code, ProblemCode::NoSpace);
-        assert!(messages.failure(Some(CRASHED), false).problem.detail.contains("SIGSEGV"));
+        messages.add(
+            "[signal SIGSEGV: segmentation violation code=0x1 addr=0x10]",
+            Duration::ZERO,
+        );
+        assert_eq!(
+            messages.failure(Some(CRASHED), true).problem.code,
+            ProblemCode::NoSpace
+        );
+        assert!(
+            messages
+                .failure(Some(CRASHED), false)
+                .problem
+                .detail
+                .contains("SIGSEGV")
+        );
         assert_eq!(messages.failure(Some(1), true).cause, Cause::Other);
     }
 }

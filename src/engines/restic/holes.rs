@@ -18,7 +18,11 @@ const FACTOR: u64 = 8;
 const SPARE_BYTES: u64 = 8 << 30;
 
 /// Checks the files of a container. `disk_bytes` is the size of its disk, if it has one.
-pub(super) fn check(volume: &Path, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+pub(super) fn check(
+    volume: &Path,
+    disk_bytes: Option<u64>,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let top = volume.join(ROOTFS);
     let mut folders = vec![top.clone()];
     let mut read = 0_u64;
@@ -47,7 +51,11 @@ pub(super) fn check(volume: &Path, disk_bytes: Option<u64>, context: &CallContex
     if read <= held.saturating_mul(FACTOR).saturating_add(SPARE_BYTES) {
         return Ok(());
     }
-    let name = quoted(Path::new("/").join(largest.1.strip_prefix(&top).unwrap_or(&largest.1)).display());
+    let name = quoted(
+        Path::new("/")
+            .join(largest.1.strip_prefix(&top).unwrap_or(&largest.1))
+            .display(),
+    );
     let [read, held, size] = [read, held, largest.0].map(format_bytes);
     Err(invalid(format!(
         "restic would read {read} from a volume of {held}; remove or shorten the sparse file {name}, which has {size}"

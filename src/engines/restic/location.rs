@@ -65,26 +65,37 @@ impl Location {
         let text = access.location.as_str();
         let password = &access.secrets.password.0;
         if text.len() > MAX_LOCATION_BYTES || text.contains(char::is_control) {
-            return Err(invalid("the repository's address must be one line of at most 1,024 bytes"));
+            return Err(invalid(
+                "the repository's address must be one line of at most 1,024 bytes",
+            ));
         }
         if !is_usable(password) {
-            return Err(invalid("the repository's password must be text of 1 to 32,768 bytes"));
+            return Err(invalid(
+                "the repository's password must be text of 1 to 32,768 bytes",
+            ));
         }
-        let given = access.secrets.variables.iter().map(|(name, value)| (name.as_str(), value.0.as_str()));
+        let given = access
+            .secrets
+            .variables
+            .iter()
+            .map(|(name, value)| (name.as_str(), value.0.as_str()));
         let variables: Variables<'_> = given.collect();
-        let hidden = variables.iter().filter(|(name, _)| !PUBLIC_VARIABLES.contains(name));
+        let hidden = variables
+            .iter()
+            .filter(|(name, _)| !PUBLIC_VARIABLES.contains(name));
         let hidden = hidden.map(|(_, value)| *value).chain([password.as_str()]);
         let mut location = Self {
             shown: text.to_owned(),
             backend: Backend::Folder(text.into()),
             environment: vec![("RESTIC_PASSWORD", password.clone())],
             files: Vec::new(),
-            secrets: hidden.flat_map(|value| [percent_encoded(value), value.to_owned()]).collect(),
+            secrets: hidden
+                .flat_map(|value| [percent_encoded(value), value.to_owned()])
+                .collect(),
         };
         let address = match text.split_once(':') {
-            _ if text.starts_with('/') => {
-                check_variables(&variables, "a folder", &[]).map(|()| sandbox::REPOSITORY.to_owned())?
-            }
+            _ if text.starts_with('/') => check_variables(&variables, "a folder", &[])
+                .map(|()| sandbox::REPOSITORY.to_owned())?,
             Some(("s3", rest)) => location.use_s3(rest, &variables)?,
             Some(("rest", url)) => location.use_rest(url, &variables)?,
             Some(("sftp", rest)) => location.use_sftp(rest, &variables)?,
@@ -92,7 +103,9 @@ impl Location {
         };
         location.environment.push(("RESTIC_REPOSITORY", address));
         if let Some(certificate) = variables.get(CERTIFICATE) {
-            location.files.push((sandbox::CERTIFICATES, pem(CERTIFICATE, certificate)?));
+            location
+                .files
+                .push((sandbox::CERTIFICATES, pem(CERTIFICATE, certificate)?));
         }
         Ok(location)
     }
@@ -102,11 +115,16 @@ impl Location {
         if bucket.is_empty() {
             return Err(self.malformed());
         }
-        check_variables(variables, "S3", &[S3_KEY, S3_SECRET, S3_TOKEN, S3_REGION, CERTIFICATE])?;
+        check_variables(
+            variables,
+            "S3",
+            &[S3_KEY, S3_SECRET, S3_TOKEN, S3_REGION, CERTIFICATE],
+        )?;
         // Without keys, restic would ask the cloud's metadata service for those of the host.
         require(variables, "S3", [S3_KEY, S3_SECRET])?;
         for name in [S3_KEY, S3_SECRET, S3_TOKEN, S3_REGION] {
-            self.environment.extend(variables.get(name).map(|value| (name, (*value).to_owned())));
+            self.environment
+                .extend(variables.get(name).map(|value| (name, (*value).to_owned())));
         }
         self.backend = Backend::Web(host);
         Ok(self.shown.clone())
@@ -115,22 +133,30 @@ impl Location {
     fn use_rest(&mut self, url: &str, variables: &Variables<'_>) -> Result<String, Problem> {
         let rest = without_web_scheme(url).ok_or_else(|| self.malformed())?;
         self.backend = Backend::Web(self.split_url(rest)?.0);
-        check_variables(variables, "a REST server", &[REST_USER, REST_PASSWORD, CERTIFICATE])?;
+        check_variables(
+            variables,
+            "a REST server",
+            &[REST_USER, REST_PASSWORD, CERTIFICATE],
+        )?;
         if !variables.contains_key(REST_USER) && !variables.contains_key(REST_PASSWORD) {
             return Ok(self.shown.clone());
         }
         // restic reads these variables only from 0.16.1 on, but every version reads the URL.
         let [user, password] =
             require(variables, "a REST server", [REST_USER, REST_PASSWORD])?.map(percent_encoded);
-        Ok(self.shown.replacen("://", &format!("://{user}:{password}@"), 1))
+        Ok(self
+            .shown
+            .replacen("://", &format!("://{user}:{password}@"), 1))
     }
 
     fn use_sftp(&mut self, rest: &str, variables: &Variables<'_>) -> Result<String, Problem> {
-        let parts = rest.strip_prefix("//").map_or(rest.split_once(':'), |url| url.split_once('/'));
+        let parts = rest
+            .strip_prefix("//")
+            .map_or(rest.split_once(':'), |url| url.split_once('/'));
         let (account, path) = parts.ok_or_else(|| self.malformed())?;
         let (user, server) = account.split_once('@').ok_or_else(|| self.malformed())?;
         if !is_plain_name(user) || path.is_empty() {
-        return Err(self.malformed());
+            return Err(self.malformed());
         }
         self.backend = Backend::Ssh(host_of(server).ok_or_else(|| self.malformed())?);
         check_variables(variables, "SFTP", &[SFTP_KEY, SFTP_HOST_KEY])?;
@@ -151,7 +177,10 @@ impl Location {
 
     fn malformed(&self) -> Problem {
         // Hide the text before an `@`, which may contain a password.
-        let shown = self.shown.rsplit_once('@').map_or(self.shown.clone(), |(_, rest)| format!("…@{rest}"));
+        let shown = self
+            .shown
+            .rsplit_once('@')
+            .map_or(self.shown.clone(), |(_, rest)| format!("…@{rest}"));
         invalid(format!(
             "{} is no repository; use a full path, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or \
              rest:https://HOST/PATH, without a password",
@@ -174,15 +203,24 @@ pub(super) fn is_forbidden(address: IpAddr) -> bool {
 }
 
 fn without_web_scheme(url: &str) -> Option<&str> {
-    url.strip_prefix("https://").or_else(|| url.strip_prefix("http://"))
+    url.strip_prefix("https://")
+        .or_else(|| url.strip_prefix("http://"))
 }
 
 /// The host in `HOST`, `HOST:PORT` or `[ADDRESS]:PORT`.
 fn host_of(server: &str) -> Option<String> {
-    let with_port = server.rsplit_once(':').filter(|(_, port)| port.parse::<u16>().is_ok());
+    let with_port = server
+        .rsplit_once(':')
+        .filter(|(_, port)| port.parse::<u16>().is_ok());
     let host = with_port.map_or(server, |(host, _)| host);
-    match host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']')) {
-        Some(address) => address.parse::<Ipv6Addr>().ok().map(|address| address.to_string()),
+    match host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'))
+    {
+        Some(address) => address
+            .parse::<Ipv6Addr>()
+            .ok()
+            .map(|address| address.to_string()),
         None => is_plain_name(host).then(|| host.to_owned()),
     }
 }
@@ -190,7 +228,9 @@ fn host_of(server: &str) -> Option<String> {
 /// Whether `ssh` reads a host or user name literally, and never as an option.
 fn is_plain_name(name: &str) -> bool {
     name.starts_with(|first: char| first.is_ascii_alphanumeric() || first == '_')
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
 
 fn is_usable(value: &str) -> bool {
@@ -200,20 +240,36 @@ fn is_usable(value: &str) -> bool {
 fn check_variables(variables: &Variables<'_>, kind: &str, allowed: &[&str]) -> Result<(), Problem> {
     for (name, value) in variables {
         if !allowed.contains(name) {
-            let list = if allowed.is_empty() { "none".to_owned() } else { allowed.join(", ") };
-            return Err(invalid(format!("{} is no variable for {kind}, which takes {list}", quoted(name))));
+            let list = if allowed.is_empty() {
+                "none".to_owned()
+            } else {
+                allowed.join(", ")
+            };
+            return Err(invalid(format!(
+                "{} is no variable for {kind}, which takes {list}",
+                quoted(name)
+            )));
         }
         if !is_usable(value) {
-            return Err(invalid(format!("the value of {name} must be text of 1 to 32,768 bytes")));
+            return Err(invalid(format!(
+                "the value of {name} must be text of 1 to 32,768 bytes"
+            )));
         }
     }
     Ok(())
 }
 
-fn require<'a>(variables: &Variables<'a>, kind: &str, names: [&str; 2]) -> Result<[&'a str; 2], Problem> {
+fn require<'a>(
+    variables: &Variables<'a>,
+    kind: &str,
+    names: [&str; 2],
+) -> Result<[&'a str; 2], Problem> {
     match names.map(|name| variables.get(name).copied()) {
         [Some(first), Some(second)] => Ok([first, second]),
-        _ => Err(invalid(format!("{kind} needs both {} in the file for --env-file", names.join(" and ")))),
+        _ => Err(invalid(format!(
+            "{kind} needs both {} in the file for --env-file",
+            names.join(" and ")
+        ))),
     }
 }
 
@@ -223,10 +279,15 @@ fn percent_encoded(text: &str) -> String {
 
 /// The text of a key or a certificate. A variable has one line, so it may hold the file in Base64.
 fn pem(name: &str, value: &str) -> Result<String, Problem> {
-    let decoded = BASE64.decode(value.as_bytes()).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let decoded = BASE64
+        .decode(value.as_bytes())
+        .ok()
+        .and_then(|bytes| String::from_utf8(bytes).ok());
     let text = decoded.unwrap_or_else(|| value.replace("\\n", "\n"));
     if !text.contains("-----BEGIN ") {
-        return Err(invalid(format!("{name} holds no PEM file; give it the output of `base64 -w0 FILE`")));
+        return Err(invalid(format!(
+            "{name} holds no PEM file; give it the output of `base64 -w0 FILE`"
+        )));
     }
     Ok(text + "\n")
 }
@@ -235,10 +296,15 @@ fn pem(name: &str, value: &str) -> Result<String, Problem> {
 fn known_host(value: &str) -> Result<String, Problem> {
     let words: Vec<_> = value.split_whitespace().collect();
     let is_key = |kind: &str, key: &str| {
-        ["ssh-", "ecdsa-"].iter().any(|start| kind.starts_with(start))
+        ["ssh-", "ecdsa-"]
+            .iter()
+            .any(|start| kind.starts_with(start))
             && BASE64.decode(key.as_bytes()).is_ok()
     };
-    let found = words.iter().zip(words.iter().skip(1)).find(|(kind, key)| is_key(kind, key));
+    let found = words
+        .iter()
+        .zip(words.iter().skip(1))
+        .find(|(kind, key)| is_key(kind, key));
     found.map(|(kind, key)| format!("repository {kind} {key}\n")).ok_or_else(|| {
         invalid(format!(
             "{} is no host key; set {SFTP_HOST_KEY} to the server's public key, such as ssh-ed25519 AAAAC3…",
@@ -258,8 +324,14 @@ mod tests {
             .iter()
             .map(|(name, value)| ((*name).to_owned(), Password((*value).to_owned())))
             .collect();
-        let secrets = RepositorySecrets { password: Password("sesame".to_owned()), variables };
-        Location::parse(&RepositoryAccess { location: location.to_owned(), secrets })
+        let secrets = RepositorySecrets {
+            password: Password("sesame".to_owned()),
+            variables,
+        };
+        Location::parse(&RepositoryAccess {
+            location: location.to_owned(),
+            secrets,
+        })
     }
 
     #[test]
@@ -277,28 +349,61 @@ mod tests {
             "sftp://me:hunter2@example.org/x",
         ] {
             let detail = parse(bad, &[]).err().unwrap().detail;
-            assert!(detail.contains("is no repository") && !detail.contains("hunter2"), "{bad}: {detail}");
+            assert!(
+                detail.contains("is no repository") && !detail.contains("hunter2"),
+                "{bad}: {detail}"
+            );
         }
-        let keys = [(SFTP_KEY, "-----BEGIN KEY-----\\nAA"), (SFTP_HOST_KEY, "name ssh-ed25519 AAAA note")];
+        let keys = [
+            (SFTP_KEY, "-----BEGIN KEY-----\\nAA"),
+            (SFTP_HOST_KEY, "name ssh-ed25519 AAAA note"),
+        ];
         let sftp = parse("sftp://me@[2001:db8::1]:2222//srv", &keys).unwrap();
         assert_eq!(sftp.backend, Backend::Ssh("2001:db8::1".to_owned()));
-        assert_eq!(sftp.files.last().unwrap().1, "repository ssh-ed25519 AAAA\n");
+        assert_eq!(
+            sftp.files.last().unwrap().1,
+            "repository ssh-ed25519 AAAA\n"
+        );
     }
 
     #[test]
     fn variables_must_suit_the_kind_of_repository() {
         let refusal = |location, variables| parse(location, variables).err().unwrap().detail;
-        assert!(refusal("s3:example.org/bucket", &[(S3_KEY, "id")]).contains("needs both AWS_ACCESS_KEY_ID"));
-        let listed = refusal("rest:https://example.org", &[("RESTIC_PASSWORD_COMMAND", "id")]);
-        assert!(listed.contains("which takes RESTIC_REST_USERNAME, RESTIC_REST_PASSWORD"), "{listed}");
-        let rest = parse("rest:https://example.org/a", &[(REST_USER, "me"), (REST_PASSWORD, "p@/")]).unwrap();
-        assert_eq!(rest.environment.last().unwrap().1, "rest:https://me:p%40%2F@example.org/a");
+        assert!(
+            refusal("s3:example.org/bucket", &[(S3_KEY, "id")])
+                .contains("needs both AWS_ACCESS_KEY_ID")
+        );
+        let listed = refusal(
+            "rest:https://example.org",
+            &[("RESTIC_PASSWORD_COMMAND", "id")],
+        );
+        assert!(
+            listed.contains("which takes RESTIC_REST_USERNAME, RESTIC_REST_PASSWORD"),
+            "{listed}"
+        );
+        let rest = parse(
+            "rest:https://example.org/a",
+            &[(REST_USER, "me"), (REST_PASSWORD, "p@/")],
+        )
+        .unwrap();
+        assert_eq!(
+            rest.environment.last().unwrap().1,
+            "rest:https://me:p%40%2F@example.org/a"
+        );
     }
 
     #[test]
     fn link_local_addresses_are_forbidden_in_every_spelling() {
         let forbids = |text: &str| is_forbidden(text.parse().unwrap());
-        assert!(["169.254.0.1", "::ffff:169.254.0.1", "fe80::1", "0.0.0.0"].into_iter().all(forbids));
-        assert!(!["127.0.0.1", "10.0.0.1", "2001:db8::1"].into_iter().any(forbids));
+        assert!(
+            ["169.254.0.1", "::ffff:169.254.0.1", "fe80::1", "0.0.0.0"]
+                .into_iter()
+                .all(forbids)
+        );
+        assert!(
+            !["127.0.0.1", "10.0.0.1", "2001:db8::1"]
+                .into_iter()
+                .any(forbids)
+        );
     }
 }

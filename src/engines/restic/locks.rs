@@ -50,7 +50,10 @@ impl Locks {
                 records::write(&file, &name).map(|()| name)?
             }
         };
-        Ok(Self { host_name, writers: Arc::clone(open.entry(location.to_owned()).or_default()) })
+        Ok(Self {
+            host_name,
+            writers: Arc::clone(open.entry(location.to_owned()).or_default()),
+        })
     }
 
     pub(super) fn count_writer(&self) -> RwLockReadGuard<'_, ()> {
@@ -61,8 +64,18 @@ impl Locks {
 impl Repository<'_> {
     pub(super) fn unlock(&self) -> Result<(), Failure> {
         let alone = self.locks.writers.try_write();
-        let unlocks_as = Some(if alone.is_ok() { self.locks.host_name.as_str() } else { OTHER_NAME });
-        self.run(&Call { unlocks_as, ..Call::writing(&["unlock", "--cleanup-cache"]) }, &mut |_| {})
+        let unlocks_as = Some(if alone.is_ok() {
+            self.locks.host_name.as_str()
+        } else {
+            OTHER_NAME
+        });
+        self.run(
+            &Call {
+                unlocks_as,
+                ..Call::writing(&["unlock", "--cleanup-cache"])
+            },
+            &mut |_| {},
+        )
     }
 
     /// Runs restic, removing stale locks that block it and waiting for live ones.
@@ -74,14 +87,20 @@ impl Repository<'_> {
         let began = Instant::now();
         loop {
             match self.run(call, read) {
-                Err(Failure { cause: Cause::Locked, .. }) if began.elapsed() < TIMEOUT => {
+                Err(Failure {
+                    cause: Cause::Locked,
+                    ..
+                }) if began.elapsed() < TIMEOUT => {
                     self.unlock()?;
                     wait_for(RETRY_DELAY, || self.context.check().is_err());
                 }
                 // This restic was killed during its retries, and its leftover lock would block the
                 // other hosts.
                 Err(failure)
-                    if matches!(failure.cause, Cause::Refused | Cause::Damaged | Cause::BadParent) =>
+                    if matches!(
+                        failure.cause,
+                        Cause::Refused | Cause::Damaged | Cause::BadParent
+                    ) =>
                 {
                     let _the_first_failure_says_more = self.unlock();
                     return Err(failure);

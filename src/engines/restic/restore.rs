@@ -50,14 +50,21 @@ impl Repository<'_> {
         // The only owner outside the container that the sandbox can give a file is the host's root.
         let mut find = program::command("find");
         let unknown = (FIRST_ID + UNKNOWN_ID).to_string();
-        find.current_dir(draft).args([ROOTFS, "-uid", "0", "-exec", "chown", "-h", &unknown, "{}", "+", ","]);
+        find.current_dir(draft).args([
+            ROOTFS, "-uid", "0", "-exec", "chown", "-h", &unknown, "{}", "+", ",",
+        ]);
         find.args(["-gid", "0", "-exec", "chgrp", "-h", &unknown, "{}", "+"]);
         program::run(&mut find, self.context).map(drop)
     }
 
     /// Fetches one file or folder of a container, and the links that lead to it. The draft lacks
     /// the path afterwards if the backup does.
-    pub(crate) fn restore_path(&self, backup: &Backup, draft: &Path, path: &Path) -> Result<(), Problem> {
+    pub(crate) fn restore_path(
+        &self,
+        backup: &Backup,
+        draft: &Path,
+        path: &Path,
+    ) -> Result<(), Problem> {
         let top = Path::new("/").join(ROOTFS);
         fs::create_dir(draft.join(ROOTFS)).failed_to("make the root folder")?;
         let mut wanted = resolved(Path::new(""), path);
@@ -68,18 +75,26 @@ impl Repository<'_> {
             self.fetch(backup, draft, Some(&link))?;
             let link = link.strip_prefix(&top).unwrap_or(&link);
             let spot = Root::open(&draft.join(ROOTFS))?.resolve(link);
-            let target =
-                spot.and_then(|spot| fs::read_link(&spot.path)).failed_to("read a link in the backup")?;
+            let target = spot
+                .and_then(|spot| fs::read_link(&spot.path))
+                .failed_to("read a link in the backup")?;
             let rest = wanted.strip_prefix(link).unwrap_or(Path::new(""));
             wanted = resolved(link.parent().unwrap_or(link), &target.join(rest));
         }
-        Err(invalid(format!("{} leads through more than {MAX_LINKS} links", quoted(path.display()))))
+        Err(invalid(format!(
+            "{} leads through more than {MAX_LINKS} links",
+            quoted(path.display())
+        )))
     }
 
     /// The first prefix of `path` that is a link in the backup.
     fn first_link(&self, backup: &Backup, path: &Path) -> Result<Option<PathBuf>, Problem> {
         let mut call = Call::reading(&["ls", "--json", &backup.id]);
-        call.arguments.extend(path.ancestors().skip(1).map(|folder| folder.display().to_string()));
+        call.arguments.extend(
+            path.ancestors()
+                .skip(1)
+                .map(|folder| folder.display().to_string()),
+        );
         let mut link = None;
         self.run(&call, &mut |line| {
             let node = serde_json::from_slice::<Node>(line).ok();
@@ -95,23 +110,35 @@ impl Repository<'_> {
             fs::set_permissions(draft, Permissions::from_mode(0o700))
         };
         close().failed_to("close the volume")?;
-        let total = if only.is_none() { backup.stored.bytes } else { None };
+        let total = if only.is_none() {
+            backup.stored.bytes
+        } else {
+            None
+        };
         let watch = |written: u64| {
-            self.context.report(written.min(total.unwrap_or(written)), total);
+            self.context
+                .report(written.min(total.unwrap_or(written)), total);
             Capacity::of(draft)?.admit("the backup", 0)
         };
         let arguments = ["restore", &backup.id, "--target", sandbox::SERVER];
-        let mut call = Call { folder: Some(draft), watch: Some(&watch), ..Call::reading(&arguments) };
-        call.arguments.extend(only.map(|path| format!("--include={}", pattern(path))));
+        let mut call = Call {
+            folder: Some(draft),
+            watch: Some(&watch),
+            ..Call::reading(&arguments)
+        };
+        call.arguments
+            .extend(only.map(|path| format!("--include={}", pattern(path))));
         if self.help("restore")?.contains("--sparse") {
-        call.arguments.push("--sparse".to_owned());
+            call.arguments.push("--sparse".to_owned());
         }
         let fetched = self.run(&call, &mut |_| {});
         // Restrict the draft's permissions again, since a link in the backup may have led restic to
         // change the draft's own folder.
         close().failed_to("close the volume")?;
         match fetched {
-            Err(Failure { cause: Cause::Full, .. }) => Err(Problem::new(
+            Err(Failure {
+                cause: Cause::Full, ..
+            }) => Err(Problem::new(
                 ProblemCode::NoSpace,
                 "the backup does not fit into the pool; make room in the pool, or choose a larger one",
             )),
@@ -138,7 +165,9 @@ fn take_top_files(draft: &Path, is_container: bool) -> Result<(), Problem> {
             || name == RAW_DISK
         {
             let name = quoted(name.to_string_lossy().escape_debug());
-            return Err(invalid(format!("the backup holds {name}, which no volume has")));
+            return Err(invalid(format!(
+                "the backup holds {name}, which no volume has"
+            )));
         }
         lchown(entry.path(), Some(0), Some(0)).failed_to(what)?;
         fs::set_permissions(entry.path(), Permissions::from_mode(0o600)).failed_to(what)?;
@@ -163,6 +192,15 @@ fn resolved(folder: &Path, path: &Path) -> PathBuf {
 /// The pattern of restic that matches only this path.
 fn pattern(path: &Path) -> String {
     let text = path.to_string_lossy();
-    let escaped = |letter| r"\*?[]".contains(letter).then_some('\\').into_iter().chain([letter]);
-    text.trim_end_matches('/').chars().flat_map(escaped).collect()
+    let escaped = |letter| {
+        r"\*?[]"
+            .contains(letter)
+            .then_some('\\')
+            .into_iter()
+            .chain([letter])
+    };
+    text.trim_end_matches('/')
+        .chars()
+        .flat_map(escaped)
+        .collect()
 }

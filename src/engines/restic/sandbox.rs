@@ -70,20 +70,35 @@ pub(super) struct Mounts<'a> {
 /// The command that makes a sandbox. Further arguments are restic's.
 pub(super) fn command(mounts: &Mounts<'_>) -> Command {
     let mut command = program::command("unshare");
-    command.env_clear().envs(program::proxy_variables()).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
-    command.envs([("LC_ALL", "C"), ("TZ", "UTC"), ("HOME", "/"), ("RESTIC_CACHE_DIR", "/cache")]);
-    command.args(["--mount", "--uts", "sh", "-c", SCRIPT, "sh"]).args([
-        mounts.root,
-        mounts.program,
-        mounts.cache,
+    command
+        .env_clear()
+        .envs(program::proxy_variables())
+        .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin");
+    command.envs([
+        ("LC_ALL", "C"),
+        ("TZ", "UTC"),
+        ("HOME", "/"),
+        ("RESTIC_CACHE_DIR", "/cache"),
     ]);
+    command
+        .args(["--mount", "--uts", "sh", "-c", SCRIPT, "sh"])
+        .args([mounts.root, mounts.program, mounts.cache]);
     command.args([mounts.server, mounts.repository].map(|folder| folder.unwrap_or(Path::new(""))));
-    command.arg(if mounts.may_write_repository { "rw" } else { "ro" }).arg(mounts.host_name);
+    command
+        .arg(if mounts.may_write_repository {
+            "rw"
+        } else {
+            "ro"
+        })
+        .arg(mounts.host_name);
     if mounts.has_own_pids {
         command.args(["unshare", "--pid", "--kill-child"]);
     }
     command.arg("/restic");
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     command
 }
 
@@ -97,15 +112,23 @@ pub(super) fn release<'a>(
     // Map the host's root, which owns the repository, to the first id after the container's range.
     // restic runs as that user.
     for map in ["uid_map", "gid_map"] {
-        fs::write(process.join(map), format!("0 {FIRST_ID} {IDS}\n{IDS} 0 1\n"))?;
+        fs::write(
+            process.join(map),
+            format!("0 {FIRST_ID} {IDS}\n{IDS} 0 1\n"),
+        )?;
     }
     let write = |path: &str, contents: &[u8]| {
         let mut options = File::options();
         options.write(true).create(true).truncate(true).mode(0o600);
-        options.open(process.join(format!("root{path}")))?.write_all(contents)
+        options
+            .open(process.join(format!("root{path}")))?
+            .write_all(contents)
     };
     // `ssh` refuses to run as a user without a name.
-    write("/etc/passwd", format!("palisade:x:{IDS}:{IDS}::/:/bin/sh\n").as_bytes())?;
+    write(
+        "/etc/passwd",
+        format!("palisade:x:{IDS}:{IDS}::/:/bin/sh\n").as_bytes(),
+    )?;
     for path in NETWORK_FILES {
         fs::read(path).map_or(Ok(()), |contents| write(path, &contents))?;
     }

@@ -51,12 +51,21 @@ pub(super) fn point_tag(point: RecoveryPointId) -> String {
 
 /// The arguments with which `restic backup` labels a backup. `json` is the serialised manifest.
 pub(super) fn labels(manifest: &Manifest, point: RecoveryPointId, json: &[u8]) -> Vec<String> {
-    let time: String = manifest.taken_at.to_string().replace('T', " ").chars().take(19).collect();
+    let time: String = manifest
+        .taken_at
+        .to_string()
+        .replace('T', " ")
+        .chars()
+        .take(19)
+        .collect();
     vec![
         format!("--host={}", manifest.name),
         format!("--time={time}"),
         format!("--tag={TAG},server={},{}", manifest.id, point_tag(point)),
-        format!("--exclude={MANIFEST_PATTERN}{}", BASE64URL_NOPAD.encode(json)),
+        format!(
+            "--exclude={MANIFEST_PATTERN}{}",
+            BASE64URL_NOPAD.encode(json)
+        ),
     ]
 }
 
@@ -66,17 +75,25 @@ impl Snapshot {
     }
 
     fn voided(&self) -> Option<&str> {
-        self.tags().find_map(|tag| tag.strip_prefix(VOIDS)).filter(|id| is_id(id))
+        self.tags()
+            .find_map(|tag| tag.strip_prefix(VOIDS))
+            .filter(|id| is_id(id))
     }
 
     fn manifest(&self) -> Option<Manifest> {
-        let text =
-            self.excludes.iter().flatten().find_map(|pattern| pattern.strip_prefix(MANIFEST_PATTERN))?;
-        let json =
-            BASE64URL_NOPAD.decode(text.as_bytes()).ok().filter(|json| json.len() <= Manifest::MAX_BYTES)?;
+        let text = self
+            .excludes
+            .iter()
+            .flatten()
+            .find_map(|pattern| pattern.strip_prefix(MANIFEST_PATTERN))?;
+        let json = BASE64URL_NOPAD
+            .decode(text.as_bytes())
+            .ok()
+            .filter(|json| json.len() <= Manifest::MAX_BYTES)?;
         let manifest: Manifest = serde_json::from_slice(&json).ok()?;
         let tag = point_tag(manifest.point?);
-        (manifest.format <= Manifest::FORMAT && self.tags().any(|other_tag| other_tag == tag)).then_some(manifest)
+        (manifest.format <= Manifest::FORMAT && self.tags().any(|other_tag| other_tag == tag))
+            .then_some(manifest)
     }
 }
 
@@ -87,7 +104,9 @@ pub(super) fn is_id(text: &str) -> bool {
 
 impl Listing {
     pub(super) fn of(snapshots: &[Snapshot]) -> Self {
-        let tagged = snapshots.iter().filter(|snapshot| is_id(&snapshot.id) && snapshot.tags().any(|tag| tag == TAG));
+        let tagged = snapshots
+            .iter()
+            .filter(|snapshot| is_id(&snapshot.id) && snapshot.tags().any(|tag| tag == TAG));
         let voided: Vec<_> = tagged.clone().filter_map(Snapshot::voided).collect();
         let mut listing = Self::default();
         let mut seen = BTreeSet::new();
@@ -96,9 +115,15 @@ impl Listing {
             if voided.iter().any(|start| id.starts_with(start)) || snapshot.voided().is_some() {
                 listing.garbage.push(id);
             } else if let Some(manifest) = snapshot.manifest() {
-                let bytes = snapshot.summary.as_ref().and_then(|summary| summary.total_bytes_processed);
+                let bytes = snapshot
+                    .summary
+                    .as_ref()
+                    .and_then(|summary| summary.total_bytes_processed);
                 match seen.insert((manifest.id, manifest.point)) {
-                    true => listing.backups.push(Backup { id, stored: StoredBackup { manifest, bytes } }),
+                    true => listing.backups.push(Backup {
+                        id,
+                        stored: StoredBackup { manifest, bytes },
+                    }),
                     false => listing.garbage.push(id),
                 }
             }

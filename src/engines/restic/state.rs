@@ -34,10 +34,17 @@ impl Repository<'_> {
     ) -> Result<(), Problem> {
         let mut state = BufReader::with_capacity(MAX_BODY, state);
         let mut heading = String::new();
-        state.by_ref().take(MAX_HEADING_BYTES).read_line(&mut heading).failed_to("receive the state")?;
-        let cluster = heading.split_whitespace().next_back().and_then(ClusterId::parse);
-        let cluster =
-            cluster.ok_or_else(|| invalid("the first line of a state must end with a cluster's id"))?;
+        state
+            .by_ref()
+            .take(MAX_HEADING_BYTES)
+            .read_line(&mut heading)
+            .failed_to("receive the state")?;
+        let cluster = heading
+            .split_whitespace()
+            .next_back()
+            .and_then(ClusterId::parse);
+        let cluster = cluster
+            .ok_or_else(|| invalid("the first line of a state must end with a cluster's id"))?;
         let host = format!("--host={STATE_TAG}");
         let tags = format!("--tag={STATE_TAG},cluster={cluster}");
         let (sender, started) = mpsc::channel::<ChildStdin>();
@@ -45,16 +52,30 @@ impl Repository<'_> {
         // input open until restic is terminated.
         let feed = move || {
             let mut input = started.recv().ok()?;
-            let fed = input.write_all(heading.as_bytes()).and_then(|()| io::copy(&mut state, &mut input));
-            if fed.as_ref().is_err_and(|error| error.kind() != io::ErrorKind::BrokenPipe) {
+            let fed = input
+                .write_all(heading.as_bytes())
+                .and_then(|()| io::copy(&mut state, &mut input));
+            if fed
+                .as_ref()
+                .is_err_and(|error| error.kind() != io::ErrorKind::BrokenPipe)
+            {
                 self.context.cancel();
             }
             fed.err().map(|_| input)
         };
         thread::scope(|scope| {
-            let feeder = thread::Builder::new().spawn_scoped(scope, feed).failed_to("start a thread")?;
-            let call = Call::writing(&["backup", "--stdin", "--stdin-filename=state", &host, &tags]);
-            let saved = self.run(&Call { input: Some(sender), ..call }, &mut |_| {});
+            let feeder = thread::Builder::new()
+                .spawn_scoped(scope, feed)
+                .failed_to("start a thread")?;
+            let call =
+                Call::writing(&["backup", "--stdin", "--stdin-filename=state", &host, &tags]);
+            let saved = self.run(
+                &Call {
+                    input: Some(sender),
+                    ..call
+                },
+                &mut |_| {},
+            );
             interrupt();
             let _open_until_now = feeder.join();
             saved

@@ -1,6 +1,6 @@
 //! Lists a repository's backups, and removes the expired ones. Listing needs no write access.
 
-use engine_protocol::{RepositoryMaintenance, RepositoryFindings, StoredBackup};
+use engine_protocol::{RepositoryFindings, RepositoryMaintenance, StoredBackup};
 use log_format::event::{Integrity, Problem};
 use log_format::ids::RecoveryPointId;
 
@@ -22,7 +22,10 @@ impl Repository<'_> {
         maintenance: RepositoryMaintenance,
     ) -> Result<(Vec<StoredBackup>, RepositoryFindings), Problem> {
         let mut listing = match self.list(TAG) {
-            Err(Failure { cause: Cause::Absent, .. }) if may_create => {
+            Err(Failure {
+                cause: Cause::Absent,
+                ..
+            }) if may_create => {
                 self.run(&Call::writing(&["init"]), &mut |_| {})?;
                 return Ok(Default::default());
             }
@@ -30,14 +33,20 @@ impl Repository<'_> {
         };
         let mut findings = RepositoryFindings::default();
         let removed = match self.forget(&mut listing, expired, maintenance) {
-            Err(Failure { cause: Cause::Refused, .. }) => {
+            Err(Failure {
+                cause: Cause::Refused,
+                ..
+            }) => {
                 findings.refuses_removal = true;
                 Ok(false)
             }
             other => other,
         };
         let may_repair = !maintenance.keeps_all && !findings.refuses_removal;
-        let checked = maintenance.is_checked.then(|| self.check(maintenance.share, may_repair, &mut listing)).transpose();
+        let checked = maintenance
+            .is_checked
+            .then(|| self.check(maintenance.share, may_repair, &mut listing))
+            .transpose();
         // Do not prune with a damaged index: data that it no longer lists would be deleted for
         // good.
         let pruned = match (&removed, &checked) {
@@ -49,7 +58,14 @@ impl Repository<'_> {
         let checked = checked.map(|integrity| findings.integrity = integrity);
         findings.problem = removed.and(checked).and(pruned).err().map(Problem::from);
         self.context.check()?;
-        Ok((listing.backups.into_iter().map(|backup| backup.stored).collect(), findings))
+        Ok((
+            listing
+                .backups
+                .into_iter()
+                .map(|backup| backup.stored)
+                .collect(),
+            findings,
+        ))
     }
 
     /// Removes stale locks and unwanted snapshots, but no data: on a server that deletes nothing,
@@ -62,8 +78,12 @@ impl Repository<'_> {
     ) -> Result<bool, Failure> {
         self.unlock()?;
         let unwanted = |listing: &Listing| {
-            let is_expired =
-                |old: &&Backup| old.stored.manifest.point.is_some_and(|id| expired.contains(&id));
+            let is_expired = |old: &&Backup| {
+                old.stored
+                    .manifest
+                    .point
+                    .is_some_and(|id| expired.contains(&id))
+            };
             let old = listing.backups.iter().filter(is_expired).map(|old| &old.id);
             Vec::from_iter(listing.garbage.iter().chain(old).cloned())
         };

@@ -26,7 +26,11 @@ const POLL_INTERVAL: Duration = Duration::from_millis(100);
 /// The exit code of a shell for a program that it cannot find.
 const NOT_FOUND: u8 = 127;
 
-pub(super) fn exec(server_dir: &ServerDir, exec: &Exec, mut session: &Session) -> Result<u8, Problem> {
+pub(super) fn exec(
+    server_dir: &ServerDir,
+    exec: &Exec,
+    mut session: &Session,
+) -> Result<u8, Problem> {
     let agent = Agent::find(server_dir)?;
     session.accept()?;
     let input = if exec.terminal.is_none() && session.has_input(INPUT_TIMEOUT) {
@@ -35,14 +39,27 @@ pub(super) fn exec(server_dir: &ServerDir, exec: &Exec, mut session: &Session) -
         None
     };
     let mut words = Vec::new();
-    words.extend(exec.user.iter().flat_map(|user| ["runuser", "-u", user, "--"]));
+    words.extend(
+        exec.user
+            .iter()
+            .flat_map(|user| ["runuser", "-u", user, "--"]),
+    );
     if !exec.env.is_empty() {
         words.push("env");
         words.extend(exec.env.iter().map(String::as_str));
     }
     words.extend(exec.command.iter().map(String::as_str));
-    let CommandExit { code, output, errors, is_cut } =
-        run(&agent, &words, input.as_deref().unwrap_or_default(), session)?;
+    let CommandExit {
+        code,
+        output,
+        errors,
+        is_cut,
+    } = run(
+        &agent,
+        &words,
+        input.as_deref().unwrap_or_default(),
+        session,
+    )?;
     let what = "send the command's output";
     if exec.terminal.is_some() {
         let lines = [output, errors].concat();
@@ -76,11 +93,19 @@ fn read_input(session: &Session) -> Result<Vec<u8>, Problem> {
     let mut input = Vec::new();
     loop {
         match session.receive().failed_to("read the command's input")? {
-            Frame::Data(bytes) if input.len() + bytes.len() <= MAX_INPUT_BYTES => input.extend(bytes),
-            Frame::Data(_) => {
-                return Err(invalid("a virtual machine takes 16 MiB of input; copy a file in first"));
+            Frame::Data(bytes) if input.len() + bytes.len() <= MAX_INPUT_BYTES => {
+                input.extend(bytes)
             }
-            Frame::End | Frame::Errors(_) | Frame::Resize(_) | Frame::Exit(_) | Frame::Failed(_) => {
+            Frame::Data(_) => {
+                return Err(invalid(
+                    "a virtual machine takes 16 MiB of input; copy a file in first",
+                ));
+            }
+            Frame::End
+            | Frame::Errors(_)
+            | Frame::Resize(_)
+            | Frame::Exit(_)
+            | Frame::Failed(_) => {
                 return Ok(input);
             }
         }
@@ -88,24 +113,42 @@ fn read_input(session: &Session) -> Result<Vec<u8>, Problem> {
 }
 
 /// Runs a program to completion. The program is sent a signal if the session disconnects.
-fn run(agent: &Agent, words: &[&str], input: &[u8], session: &Session) -> Result<CommandExit, Problem> {
-    let (program, arguments) = words.split_first().ok_or_else(|| invalid("no program is named"))?;
+fn run(
+    agent: &Agent,
+    words: &[&str],
+    input: &[u8],
+    session: &Session,
+) -> Result<CommandExit, Problem> {
+    let (program, arguments) = words
+        .split_first()
+        .ok_or_else(|| invalid("no program is named"))?;
     let mut command = json!({"path": program, "arg": arguments, "capture-output": true});
-    if !input.is_empty() && let Some(members) = command.as_object_mut() {
+    if !input.is_empty()
+        && let Some(members) = command.as_object_mut()
+    {
         members.insert("input-data".to_owned(), BASE64.encode(input).into());
     }
     let process = match agent.ask("guest-exec", command)? {
-        Ok(started) => started.get("pid").and_then(Value::as_u64).unwrap_or_default(),
+        Ok(started) => started
+            .get("pid")
+            .and_then(Value::as_u64)
+            .unwrap_or_default(),
         Err(why) if why.contains("No such file") => {
             let errors = format!("palisade: {program} is not found in the machine\n").into();
-            return Ok(CommandExit { code: NOT_FOUND, errors, ..CommandExit::default() });
+            return Ok(CommandExit {
+                code: NOT_FOUND,
+                errors,
+                ..CommandExit::default()
+            });
         }
         Err(why) => return Err(refusal(&why)),
     };
     loop {
         if session.wait_for_cut(POLL_INTERVAL) {
             let kill = json!({"path": "sh", "arg": ["-c", format!("kill {process}")]});
-            return agent.execute("guest-exec", kill).and(Err(failed("the session was cut")));
+            return agent
+                .execute("guest-exec", kill)
+                .and(Err(failed("the session was cut")));
         }
         // The agent refuses this command while a snapshot has frozen the file systems.
         let response = match agent.ask("guest-exec-status", json!({"pid": process}))? {
@@ -122,5 +165,7 @@ pub(super) fn set_password(server_dir: &ServerDir, word: &Password) -> Result<()
     password::check(word)?;
     let arguments =
         json!({"username": "root", "password": BASE64.encode(word.0.as_bytes()), "crypted": false});
-    Agent::find(server_dir)?.execute("guest-set-user-password", arguments).map(drop)
+    Agent::find(server_dir)?
+        .execute("guest-set-user-password", arguments)
+        .map(drop)
 }

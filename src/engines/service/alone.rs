@@ -11,7 +11,8 @@ use std::thread;
 use std::time::Duration;
 
 use engine_protocol::{
-    AloneRequest, AloneResult, Contents, EngineRequest, EngineResponse, GuestSetup, Startable, Exclusivity,
+    AloneRequest, AloneResult, Contents, EngineRequest, EngineResponse, Exclusivity, GuestSetup,
+    Startable,
 };
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{HostId, ServerId};
@@ -54,7 +55,11 @@ impl Alone {
     pub(super) fn open(directory: &Path) -> Self {
         let path = directory.join(FILE);
         let saved = records::read(&path).inspect_err(|problem| tracing::warn!("{problem}"));
-        Self { path, saved: Mutex::new(saved.ok().flatten().unwrap_or_default()), host: Mutex::default() }
+        Self {
+            path,
+            saved: Mutex::new(saved.ok().flatten().unwrap_or_default()),
+            host: Mutex::default(),
+        }
     }
 
     /// Records that the host is up. A host of any version asks for the capabilities once it follows
@@ -75,7 +80,10 @@ impl Alone {
     }
 
     fn is_borrowed(&self, server: ServerId) -> bool {
-        held(&self.saved).borrowed.iter().any(|startable| startable.epoch_token.server == server)
+        held(&self.saved)
+            .borrowed
+            .iter()
+            .any(|startable| startable.epoch_token.server == server)
     }
 
     /// Refuses to wipe a volume that has the only copy of what a server wrote on a lone host.
@@ -95,23 +103,48 @@ impl Service {
         request: AloneRequest,
     ) -> Result<EngineResponse, Problem> {
         match request {
-            AloneRequest::Prepare { changed, all, heard, settled } => {
+            AloneRequest::Prepare {
+                changed,
+                all,
+                heard,
+                settled,
+            } => {
                 *held(&self.alone.host) = Some((since_boot(), heard));
                 self.alone.change(|saved| {
                     let known = saved.startable.drain(..).chain(changed);
-                    let mut by_id = BTreeMap::from_iter(known.map(|startable| (startable.epoch_token.server, startable)));
+                    let mut by_id = BTreeMap::from_iter(
+                        known.map(|startable| (startable.epoch_token.server, startable)),
+                    );
                     by_id.retain(|id, _| all.as_ref().is_none_or(|all| all.contains(id)));
                     saved.startable = by_id.into_values().take(MAX_SERVERS).collect();
-                    saved.borrowed.retain(|startable| !settled.contains(&startable.epoch_token.server));
+                    saved
+                        .borrowed
+                        .retain(|startable| !settled.contains(&startable.epoch_token.server));
                 })?;
-                Ok(EngineResponse::Borrowed(held(&self.alone.saved).borrowed.clone()))
+                Ok(EngineResponse::Borrowed(
+                    held(&self.alone.saved).borrowed.clone(),
+                ))
             }
-            AloneRequest::Borrowed => Ok(EngineResponse::Borrowed(held(&self.alone.saved).borrowed.clone())),
-            AloneRequest::Run { with_copies, is_trial } => {
-                let Saved { mut startable, borrowed } = held(&self.alone.saved).clone();
+            AloneRequest::Borrowed => Ok(EngineResponse::Borrowed(
+                held(&self.alone.saved).borrowed.clone(),
+            )),
+            AloneRequest::Run {
+                with_copies,
+                is_trial,
+            } => {
+                let Saved {
+                    mut startable,
+                    borrowed,
+                } = held(&self.alone.saved).clone();
                 // A server that was borrowed before keeps using its existing volume here.
-                startable.retain(|candidate| borrowed.iter().all(|borrowed_server| borrowed_server.epoch_token.server != candidate.epoch_token.server));
-                startable.retain(|candidate| with_copies || !matches!(candidate.exclusivity, Exclusivity::Standby(..)));
+                startable.retain(|candidate| {
+                    borrowed.iter().all(|borrowed_server| {
+                        borrowed_server.epoch_token.server != candidate.epoch_token.server
+                    })
+                });
+                startable.retain(|candidate| {
+                    with_copies || !matches!(candidate.exclusivity, Exclusivity::Standby(..))
+                });
                 startable.extend(borrowed);
                 Ok(EngineResponse::Alone(self.start_all(&startable, is_trial)))
             }
@@ -120,9 +153,13 @@ impl Service {
 
     fn start_all(self: &Arc<Self>, servers: &[Startable], is_trial: bool) -> Vec<AloneResult> {
         let start = |server: &Startable| {
-            let started = self
-                .check_holder(server)
-                .and_then(|()| if is_trial { Ok(()) } else { self.start_alone(server) });
+            let started = self.check_holder(server).and_then(|()| {
+                if is_trial {
+                    Ok(())
+                } else {
+                    self.start_alone(server)
+                }
+            });
             AloneResult {
                 name: server.definition.name.clone(),
                 exclusivity: server.exclusivity,
@@ -131,16 +168,26 @@ impl Service {
         };
         let shares = servers.chunks(servers.len().div_ceil(MAX_STARTS).max(1));
         thread::scope(|scope| {
-            let starts =
-                Vec::from_iter(shares.map(|share| scope.spawn(|| Vec::from_iter(share.iter().map(start)))));
-            starts.into_iter().filter_map(|share| share.join().ok()).flatten().collect()
+            let starts = Vec::from_iter(
+                shares.map(|share| scope.spawn(|| Vec::from_iter(share.iter().map(start)))),
+            );
+            starts
+                .into_iter()
+                .filter_map(|share| share.join().ok())
+                .flatten()
+                .collect()
         })
     }
 
     fn check_holder(&self, server: &Startable) -> Result<(), Problem> {
-        let Exclusivity::Standby(holder, _) = server.exclusivity else { return Ok(()) };
-        let host = held(&self.alone.host).clone().filter(|(at, _)| since_boot() < *at + PEER_REPORT_VALIDITY);
-        if host.is_some_and(|(_, heard)| heard.contains(&holder)) && !self.alone.is_borrowed(server.epoch_token.server)
+        let Exclusivity::Standby(holder, _) = server.exclusivity else {
+            return Ok(());
+        };
+        let host = held(&self.alone.host)
+            .clone()
+            .filter(|(at, _)| since_boot() < *at + PEER_REPORT_VALIDITY);
+        if host.is_some_and(|(_, heard)| heard.contains(&holder))
+            && !self.alone.is_borrowed(server.epoch_token.server)
         {
             return Err(Problem::new(ProblemCode::Fenced, "its own host answers"));
         }
@@ -148,21 +195,41 @@ impl Service {
     }
 
     fn start_alone(self: &Arc<Self>, server: &Startable) -> Result<(), Problem> {
-        let Startable { epoch_token, definition, exclusivity } = server.clone();
-        let execute = |request| self.execute_request(request, &CallContext::default()).map(drop);
+        let Startable {
+            epoch_token,
+            definition,
+            exclusivity,
+        } = server.clone();
+        let execute = |request| {
+            self.execute_request(request, &CallContext::default())
+                .map(drop)
+        };
         if let Exclusivity::Standby(_, point) = exclusivity {
             // An existing volume dates from an earlier time on this host, and must not be started.
-            if !self.alone.is_borrowed(epoch_token.server) && self.find_volume(epoch_token.server)?.is_some() {
+            if !self.alone.is_borrowed(epoch_token.server)
+                && self.find_volume(epoch_token.server)?.is_some()
+            {
                 return Err(invalid("this host still has an earlier volume of it"));
             }
             let pool = definition.pool.clone();
-            let contents = Contents::Point { of: epoch_token.server, point };
+            let contents = Contents::Point {
+                of: epoch_token.server,
+                point,
+            };
             if self.find_volume(epoch_token.server)?.is_none() {
                 let setup = GuestSetup::default();
-                execute(EngineRequest::MakeVolume { epoch_token, pool, contents, password: None, setup })?;
+                execute(EngineRequest::MakeVolume {
+                    epoch_token,
+                    pool,
+                    contents,
+                    password: None,
+                    setup,
+                })?;
             }
             self.alone.change(|saved| {
-                saved.borrowed.retain(|startable| startable.epoch_token.server != epoch_token.server);
+                saved
+                    .borrowed
+                    .retain(|startable| startable.epoch_token.server != epoch_token.server);
                 saved.borrowed.push(server.clone());
             })?;
         }
@@ -177,10 +244,17 @@ impl Service {
         thread::sleep(HOST_WAIT);
         while held(&self.alone.host).is_none() {
             let mut due = held(&self.alone.saved).startable.clone();
-            due.retain(|Startable { epoch_token, exclusivity, .. }| {
-                let is_sole = *exclusivity == Exclusivity::Sole && self.leases.end(epoch_token.server).is_none();
-                is_sole && guest(&self.server_dirs.of(epoch_token.server)).is_none()
-            });
+            due.retain(
+                |Startable {
+                     epoch_token,
+                     exclusivity,
+                     ..
+                 }| {
+                    let is_sole = *exclusivity == Exclusivity::Sole
+                        && self.leases.end(epoch_token.server).is_none();
+                    is_sole && guest(&self.server_dirs.of(epoch_token.server)).is_none()
+                },
+            );
             for AloneResult { name, problem, .. } in self.start_all(&due, false) {
                 match problem {
                     None => tracing::warn!(

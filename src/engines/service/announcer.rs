@@ -45,7 +45,13 @@ impl Announcer {
     }
 
     pub(super) fn enqueue(&self, server: ServerId) {
-        held(&self.rounds).insert(server, Round { number: 0, due_at: since_boot() });
+        held(&self.rounds).insert(
+            server,
+            Round {
+                number: 0,
+                due_at: since_boot(),
+            },
+        );
         self.changed.notify_one();
     }
 
@@ -53,16 +59,31 @@ impl Announcer {
         let mut rounds = held(&self.rounds);
         loop {
             let now = since_boot();
-            let due = rounds.iter().filter(|(_, round)| round.due_at <= now).min_by_key(|(_, round)| **round);
-            if let Some(next) = due.map(|(server, _)| *server).and_then(|server| rounds.remove_entry(&server)) {
+            let due = rounds
+                .iter()
+                .filter(|(_, round)| round.due_at <= now)
+                .min_by_key(|(_, round)| **round);
+            if let Some(next) = due
+                .map(|(server, _)| *server)
+                .and_then(|server| rounds.remove_entry(&server))
+            {
                 return next;
             }
-            let pause = rounds.values().map(|round| round.due_at.saturating_sub(now)).min();
+            let pause = rounds
+                .values()
+                .map(|round| round.due_at.saturating_sub(now))
+                .min();
             rounds = match pause {
                 Some(pause) => {
-                    self.changed.wait_timeout(rounds, pause).unwrap_or_else(PoisonError::into_inner).0
+                    self.changed
+                        .wait_timeout(rounds, pause)
+                        .unwrap_or_else(PoisonError::into_inner)
+                        .0
                 }
-                None => self.changed.wait(rounds).unwrap_or_else(PoisonError::into_inner),
+                None => self
+                    .changed
+                    .wait(rounds)
+                    .unwrap_or_else(PoisonError::into_inner),
             };
         }
     }
@@ -73,15 +94,23 @@ impl Service {
         loop {
             let (server, round) = self.announcer.await_round();
             let server_dir = self.server_dirs.of(server);
-            let Some(guest) = guest(&server_dir) else { continue };
+            let Some(guest) = guest(&server_dir) else {
+                continue;
+            };
             await_budget();
             if let Err(problem) = guest.announce() {
                 tracing::debug!("vps" = %server, "cannot announce a server, which may have stopped: {problem}");
             }
-            let pauses = if qemu::hardware::is_recorded(&server_dir) { MACHINE_PAUSES } else { CONTAINER_PAUSES };
+            let pauses = if qemu::hardware::is_recorded(&server_dir) {
+                MACHINE_PAUSES
+            } else {
+                CONTAINER_PAUSES
+            };
             if let Some(seconds) = pauses.get(round.number) {
-                let next =
-                    Round { number: round.number + 1, due_at: since_boot() + Duration::from_secs(*seconds) };
+                let next = Round {
+                    number: round.number + 1,
+                    due_at: since_boot() + Duration::from_secs(*seconds),
+                };
                 held(&self.announcer.rounds).entry(server).or_insert(next);
             }
         }

@@ -1,10 +1,10 @@
 //! Serves the requests about manifests, archives and adopted pools.
 
 mod export;
-mod stored_servers;
 mod import;
 mod leftovers;
 mod passes;
+mod stored_servers;
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -12,8 +12,8 @@ use std::path::Path;
 use engine_protocol::{ArchiveRequest, ArchiveSession, EngineResponse, Manifest};
 use log_format::event::{EngineKind, Problem};
 
-pub(super) use self::import::Imports;
 use self::import::ArchiveContents;
+pub(super) use self::import::Imports;
 use super::Service;
 use super::session::Session;
 use crate::context::CallContext;
@@ -28,31 +28,48 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         match request {
-            ArchiveRequest::Describe(manifests) => self.describe(&manifests).map(|()| EngineResponse::Done),
-            ArchiveRequest::AdoptPool { name, path } => {
-                self.pools.adopt(&name, &path, context).map(|()| EngineResponse::Capabilities(self.capabilities()))
+            ArchiveRequest::Describe(manifests) => {
+                self.describe(&manifests).map(|()| EngineResponse::Done)
             }
-            ArchiveRequest::StoredServers(pool) => self.stored_servers(&pool, context).map(EngineResponse::StoredServers),
-            ArchiveRequest::AwaitImport(epoch_token) => {
-                self.await_import(epoch_token, context).map(|()| EngineResponse::Done)
-            }
+            ArchiveRequest::AdoptPool { name, path } => self
+                .pools
+                .adopt(&name, &path, context)
+                .map(|()| EngineResponse::Capabilities(self.capabilities())),
+            ArchiveRequest::StoredServers(pool) => self
+                .stored_servers(&pool, context)
+                .map(EngineResponse::StoredServers),
+            ArchiveRequest::AwaitImport(epoch_token) => self
+                .await_import(epoch_token, context)
+                .map(|()| EngineResponse::Done),
         }
     }
 
-    pub(super) fn serve_archive(&self, request: ArchiveSession, session: &Session) -> Result<(), Problem> {
+    pub(super) fn serve_archive(
+        &self,
+        request: ArchiveSession,
+        session: &Session,
+    ) -> Result<(), Problem> {
         match request {
             ArchiveSession::Export(pool, manifest) => self.export(&pool, &manifest, session),
-            ArchiveSession::Import(pool, epoch_token) => self.import(&pool, None, epoch_token, ArchiveContents::Export, session),
-            ArchiveSession::ImportWithin(pool, epoch_token, bytes) => {
-                self.import(&pool, Some(bytes), epoch_token, ArchiveContents::Export, session)
+            ArchiveSession::Import(pool, epoch_token) => {
+                self.import(&pool, None, epoch_token, ArchiveContents::Export, session)
             }
+            ArchiveSession::ImportWithin(pool, epoch_token, bytes) => self.import(
+                &pool,
+                Some(bytes),
+                epoch_token,
+                ArchiveContents::Export,
+                session,
+            ),
             ArchiveSession::MoveIn(pool, epoch_token, bytes) => {
                 self.import(&pool, bytes, epoch_token, ArchiveContents::Root, session)
             }
             ArchiveSession::List(server) => self.list_files(server, session),
-            ArchiveSession::Pass { server, has_changes, disk_bytes } => {
-                self.receive_pass(server, has_changes, disk_bytes, session)
-            }
+            ArchiveSession::Pass {
+                server,
+                has_changes,
+                disk_bytes,
+            } => self.receive_pass(server, has_changes, disk_bytes, session),
         }
     }
 
@@ -81,7 +98,10 @@ impl Service {
                 self.manifests.add(pool, manifest);
                 return Ok(());
             }
-            let store = stores.entry(pool.clone()).or_insert_with(|| self.pools.get(pool)).clone()?;
+            let store = stores
+                .entry(pool.clone())
+                .or_insert_with(|| self.pools.get(pool))
+                .clone()?;
             manifests::write(&store.home(), manifest)
         };
         let mut result = Ok(());

@@ -30,25 +30,46 @@ struct State {
 impl Service {
     pub(super) fn audio(&self, wanted: &[ServerId]) -> Result<Vec<ServerAudio>, Problem> {
         let runs = self.runs.live();
-        let running = Vec::from_iter(wanted.iter().copied().filter(|server_id| runs.contains_key(server_id)));
-        let State { counters, attached, matched } = &mut *held(&self.audio.0);
+        let running = Vec::from_iter(
+            wanted
+                .iter()
+                .copied()
+                .filter(|server_id| runs.contains_key(server_id)),
+        );
+        let State {
+            counters,
+            attached,
+            matched,
+        } = &mut *held(&self.audio.0);
         if running.is_empty() && attached.is_empty() {
             return Ok(Vec::new());
         }
-        let counters =
-            counters.get_or_insert_with(AudioCounters::load).as_mut().map_err(|problem| problem.clone())?;
+        let counters = counters
+            .get_or_insert_with(AudioCounters::load)
+            .as_mut()
+            .map_err(|problem| problem.clone())?;
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        let plugged = links.iter().filter(|link| ports::is_server_port(link) && link.is_up);
+        let plugged = links
+            .iter()
+            .filter(|link| ports::is_server_port(link) && link.is_up);
         let present = (running, Vec::from_iter(plugged.map(|link| link.number)));
-        let mut servers =
-            Vec::from_iter(present.0.iter().map(|&server_id| ServerAudio { server: server_id, ..ServerAudio::default() }));
+        let mut servers = Vec::from_iter(present.0.iter().map(|&server_id| ServerAudio {
+            server: server_id,
+            ..ServerAudio::default()
+        }));
         if present != *matched {
             let mut found = BTreeMap::new();
             let mut is_whole = true;
             for (position, server_id) in present.0.iter().enumerate() {
-                let server_ports = guest(&self.server_dirs.of(*server_id)).and_then(|guest| guest.ports(&links).ok());
+                let server_ports = guest(&self.server_dirs.of(*server_id))
+                    .and_then(|guest| guest.ports(&links).ok());
                 is_whole &= server_ports.is_some();
-                found.extend(server_ports.into_iter().flatten().map(|port| (port.number, position)));
+                found.extend(
+                    server_ports
+                        .into_iter()
+                        .flatten()
+                        .map(|port| (port.number, position)),
+                );
             }
             for port in found.keys().filter(|port| !attached.contains_key(port)) {
                 let outcome = counters
@@ -60,12 +81,20 @@ impl Service {
                 counters.detach(*port);
             }
             *attached = found;
-            *matched = if is_whole { present } else { Default::default() };
+            *matched = if is_whole {
+                present
+            } else {
+                Default::default()
+            };
         }
         counters.read(attached, &mut servers);
         servers.retain(|server| server.now != 0);
-        for server in servers.iter_mut().filter(|server| !server.streams.is_empty()) {
-            server.pressure = guest(&self.server_dirs.of(server.server)).and_then(|guest| guest.pressure());
+        for server in servers
+            .iter_mut()
+            .filter(|server| !server.streams.is_empty())
+        {
+            server.pressure =
+                guest(&self.server_dirs.of(server.server)).and_then(|guest| guest.pressure());
         }
         Ok(servers)
     }

@@ -49,39 +49,63 @@ impl Service {
         if !last.is_fresh() && !last.is_running {
             spawn_background(self, |service| {
                 let processes = scan(&service.server_dirs.all());
-                *held(&service.busiest.0) =
-                    Scan { processes, finished: Some(Instant::now()), is_running: false };
+                *held(&service.busiest.0) = Scan {
+                    processes,
+                    finished: Some(Instant::now()),
+                    is_running: false,
+                };
             })?;
             last.is_running = true;
         }
         drop(last);
         let is_in_time = wait_for(SCAN_TIMEOUT, || !held(&self.busiest.0).is_running);
         let last = held(&self.busiest.0);
-        let stale_millis = if is_in_time { None } else { last.finished.map(|at| millis(at.elapsed())) };
-        Ok(BusiestProcesses { processes: last.processes.clone(), stale_millis })
+        let stale_millis = if is_in_time {
+            None
+        } else {
+            last.finished.map(|at| millis(at.elapsed()))
+        };
+        Ok(BusiestProcesses {
+            processes: last.processes.clone(),
+            stale_millis,
+        })
     }
 }
 
 fn scan(server_dirs: &[ServerDir]) -> Vec<(engine_protocol::Process, Option<ServerId>)> {
     let entries = fs::read_dir("/proc").into_iter().flatten().flatten();
     let ids = entries.filter_map(|entry| entry.file_name().to_str()?.parse::<u32>().ok());
-    let before =
-        Vec::from_iter(ids.take(MAX_PROCESSES).filter_map(|id| Some((id, Stat::of(id)?, Instant::now()))));
+    let before = Vec::from_iter(
+        ids.take(MAX_PROCESSES)
+            .filter_map(|id| Some((id, Stat::of(id)?, Instant::now()))),
+    );
     thread::sleep(CPU_SAMPLE_TIME);
     let mut busy = Vec::from_iter(before.into_iter().filter_map(|(id, earlier, since)| {
         let later = Stat::of(id).filter(|later| later.started_ticks == earlier.started_ticks)?;
         let busy_millis = later.cpu_ticks.saturating_sub(earlier.cpu_ticks) * TICK_MILLIS;
-        Some((u32::try_from(busy_millis * 1_000 / millis(since.elapsed()).max(1)).ok()?, id, later))
+        Some((
+            u32::try_from(busy_millis * 1_000 / millis(since.elapsed()).max(1)).ok()?,
+            id,
+            later,
+        ))
     }));
     // Break ties, as among idle processes, by the total CPU time.
     busy.sort_by_key(|(cpu_permille, _, stat)| Reverse((*cpu_permille, stat.cpu_ticks)));
     let describe = |(cpu_permille, id, stat): (u32, u32, Stat)| {
         let process = Process::open(id)?;
         let memory_bytes = process.resident_bytes().unwrap_or(0);
-        let shown = engine_protocol::Process { id, name: stat.name, cpu_permille, memory_bytes };
+        let shown = engine_protocol::Process {
+            id,
+            name: stat.name,
+            cpu_permille,
+            memory_bytes,
+        };
         Some((shown, server_of(&process, server_dirs)))
     };
-    busy.into_iter().filter_map(describe).take(TOP_PROCESSES).collect()
+    busy.into_iter()
+        .filter_map(describe)
+        .take(TOP_PROCESSES)
+        .collect()
 }
 
 /// Finds the server to which a process belongs. A container's process is identified by its cgroup,
@@ -91,11 +115,15 @@ fn server_of(process: &Process, server_dirs: &[ServerDir]) -> Option<ServerId> {
     let found = match cgroups.split_once(&format!("{CONTAINER_CGROUP}palisade-")) {
         Some((_, rest)) => {
             let name = format!("palisade-{rest}");
-            server_dirs.iter().find(|server_dir| name.starts_with(&server_dir.name))
+            server_dirs
+                .iter()
+                .find(|server_dir| name.starts_with(&server_dir.name))
         }
         None => {
             let command_line = process.read("cmdline")?;
-            server_dirs.iter().find(|server_dir| command_line.contains(&server_dir.name))
+            server_dirs
+                .iter()
+                .find(|server_dir| command_line.contains(&server_dir.name))
         }
     };
     found.map(|server_dir| server_dir.server)

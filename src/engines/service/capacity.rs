@@ -15,8 +15,17 @@ use crate::problem::IoContext;
 impl Service {
     pub(super) fn capacity(&self, gateways: &[IpAddr]) -> Result<Capacity, Problem> {
         let memory = plumbing::proc::memory().failed_to("read the host's memory")?;
-        let processors = thread::available_parallelism().failed_to("count the host's processors")?;
-        let room = |Space { pool, total_bytes, free_bytes }| PoolRoom { pool, total_bytes, free_bytes };
+        let processors =
+            thread::available_parallelism().failed_to("count the host's processors")?;
+        let room = |Space {
+                        pool,
+                        total_bytes,
+                        free_bytes,
+                    }| PoolRoom {
+            pool,
+            total_bytes,
+            free_bytes,
+        };
         Ok(Capacity {
             memory_bytes: memory.total_bytes,
             processors: processors.get().try_into().unwrap_or(u32::MAX),
@@ -46,7 +55,8 @@ impl Service {
                 self.pools.remove(name)
             }
             PoolChange::Scrub => {
-                let ended = background::run(Priority::Background, || self.pools.scrub(name, context));
+                let ended =
+                    background::run(Priority::Background, || self.pools.scrub(name, context));
                 self.check_disks_soon(name);
                 ended
             }

@@ -38,7 +38,9 @@ impl Service {
     ) -> Result<(), Problem> {
         match request {
             CertificateSession::Key => send_key(session),
-            CertificateSession::Http(server, answers) => self.answer_http_challenges(server, answers, session),
+            CertificateSession::Http(server, answers) => {
+                self.answer_http_challenges(server, answers, session)
+            }
             CertificateSession::Dns { hook, name, value } => {
                 session.accept()?;
                 let set = self.run_dns_hook(&hook, "present", &name, &value);
@@ -63,28 +65,47 @@ impl Service {
         session: &Session,
     ) -> Result<(), Problem> {
         if answers.len() > MAX_ANSWERS
-            || !answers.iter().all(|answer| answer.len() <= MAX_ANSWER_BYTES && is_plain(answer))
+            || !answers
+                .iter()
+                .all(|answer| answer.len() <= MAX_ANSWER_BYTES && is_plain(answer))
         {
-            return Err(invalid("an order has up to 20 answers of letters, digits, dots, - and _"));
+            return Err(invalid(
+                "an order has up to 20 answers of letters, digits, dots, - and _",
+            ));
         }
         // Only the host that runs the guest may send frames with the guest's MAC address.
         let is_running = || server.is_none_or(|server| self.runs.is_live(server));
         let (addresses, bridges) = match server {
             Some(server) => {
                 let nics = match PortFiles(&self.server_dirs.of(server).folder).settings() {
-                Some(settings) if is_running() => settings.nics,
-                _ => return Err(missing("the server does not run")),
+                    Some(settings) if is_running() => settings.nics,
+                    _ => return Err(missing("the server does not run")),
                 };
-                let addresses = nics.iter().flat_map(|nic| &nic.addresses).map(|network| network.addr().into());
-                (addresses.collect(), Vec::from_iter(nics.iter().map(|nic| nic.bridge.clone())))
+                let addresses = nics
+                    .iter()
+                    .flat_map(|nic| &nic.addresses)
+                    .map(|network| network.addr().into());
+                (
+                    addresses.collect(),
+                    Vec::from_iter(nics.iter().map(|nic| nic.bridge.clone())),
+                )
             }
             None => {
                 let host_addresses = challenges::own_addresses()?.into_iter().map(IpNet::from);
-                (host_addresses.chain(self.router.passed_addresses()).collect(), Vec::new())
+                (
+                    host_addresses
+                        .chain(self.router.passed_addresses())
+                        .collect(),
+                    Vec::new(),
+                )
             }
         };
         // A new order takes the table over from one whose leader has died.
-        let table = format!("palisade_acme{}_{}", u8::from(server.is_some()), self.server_dirs.tag);
+        let table = format!(
+            "palisade_acme{}_{}",
+            u8::from(server.is_some()),
+            self.server_dirs.tag
+        );
         let began = Instant::now();
         let mut responder = {
             let mut orders = held(&ORDERS);
@@ -100,44 +121,65 @@ impl Service {
             responder.answer();
         }
         let orders = held(&ORDERS);
-        if orders.get(&table) == Some(&began) { outcome.and(challenges::end(&table)) } else { outcome }
+        if orders.get(&table) == Some(&began) {
+            outcome.and(challenges::end(&table))
+        } else {
+            outcome
+        }
     }
 
     fn run_dns_hook(&self, hook: &str, verb: &str, name: &str, value: &str) -> Result<(), Problem> {
         if !(is_hook_name(hook) && is_plain(name) && is_plain(value)) {
-            return Err(invalid("a hook for DNS takes only letters, digits, dots, - and _"));
+            return Err(invalid(
+                "a hook for DNS takes only letters, digits, dots, - and _",
+            ));
         }
-        let mut command = Hooks::new(self.server_dirs.directory.join(folder::HOOKS)).command(hook)?;
+        let mut command =
+            Hooks::new(self.server_dirs.directory.join(folder::HOOKS)).command(hook)?;
         command.args([verb, &format!("_acme-challenge.{name}."), value]);
         let context = CallContext::default();
         let began = Instant::now();
         let watch = || {
-        if began.elapsed() > HOOK_TIMEOUT {
-        context.cancel();
-        }
-        };
-        program::run_watched(&mut command, &context, watch).map(drop).map_err(|problem| {
-            match context.check() {
-                Ok(()) => failed(problem.detail.replacen("unshare", hook, 1)),
-                Err(_) => failed(format!("{hook} has not ended within {} s", HOOK_TIMEOUT.as_secs())),
+            if began.elapsed() > HOOK_TIMEOUT {
+                context.cancel();
             }
-        })
+        };
+        program::run_watched(&mut command, &context, watch)
+            .map(drop)
+            .map_err(|problem| match context.check() {
+                Ok(()) => failed(problem.detail.replacen("unshare", hook, 1)),
+                Err(_) => failed(format!(
+                    "{hook} has not ended within {} s",
+                    HOOK_TIMEOUT.as_secs()
+                )),
+            })
     }
 }
 
 fn is_plain(word: &str) -> bool {
-    word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
+    word.bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
 }
 
 /// Generates and sends an RSA key. Many desk phones accept only RSA, for which `ring` makes no
 /// keys.
 fn send_key(session: &Session) -> Result<(), Problem> {
     if !program::is_installed("openssl") {
-        return Err(missing("a host lacks openssl; run `apt-get install openssl` on each"));
+        return Err(missing(
+            "a host lacks openssl; run `apt-get install openssl` on each",
+        ));
     }
     let mut command = program::command("openssl");
-    command.args(["genpkey", "-algorithm", "RSA", "-pkeyopt", "rsa_keygen_bits:2048"]);
+    command.args([
+        "genpkey",
+        "-algorithm",
+        "RSA",
+        "-pkeyopt",
+        "rsa_keygen_bits:2048",
+    ]);
     let key = session.cancelling(|context| program::run(&mut command, context))?;
     session.accept()?;
-    session.send(Frame::Data(key.into_bytes())).failed_to("send the key")
+    session
+        .send(Frame::Data(key.into_bytes()))
+        .failed_to("send the key")
 }

@@ -11,11 +11,16 @@ use crate::lxc::changes::Watch;
 use crate::problem::IoContext;
 
 impl Service {
-    pub(super) fn watch_for_changes(&self, server: ServerId, session: &Session) -> Result<u8, Problem> {
+    pub(super) fn watch_for_changes(
+        &self,
+        server: ServerId,
+        session: &Session,
+    ) -> Result<u8, Problem> {
         let (_, volume) = self.container_volume(server)?;
         let watch = Watch::begin(self.server_dirs.of(server))?;
         session.accept()?;
-        io::copy(&mut session.input(), &mut io::sink()).failed_to("wait for the end of the watch")?;
+        io::copy(&mut session.input(), &mut io::sink())
+            .failed_to("wait for the end of the watch")?;
         let change = session.cancelling(|context| watch.first_change(&volume, context))?;
         if let Some(change) = &change {
             tracing::info!("vps" = %server, "a server has changed during a command: {change}");

@@ -10,10 +10,10 @@ use std::net::{IpAddr, SocketAddr};
 use engine_protocol::AloneRequest;
 use engine_protocol::fencing::{MAX_PROBED_NETWORKS, MAX_WATCHED_SERVERS, Orders};
 use engine_protocol::{
-    AddressProbe, HealthProbe, Contents, DeadConnection, EchoAccount, EngineRequest, HiddenResets, LeaseGrant,
-    NicConfig, HealthCheck, RunConfig, ServerSource, TestCallOrder,
+    AddressProbe, Contents, DeadConnection, EchoAccount, EngineRequest, HealthCheck, HealthProbe,
+    HiddenResets, LeaseGrant, NicConfig, RunConfig, ServerSource, TestCallOrder,
 };
-use log_format::event::{EngineKind, Mac, Problem, TestAccount, ServerSpec};
+use log_format::event::{EngineKind, Mac, Problem, ServerSpec, TestAccount};
 
 use crate::guest::time_zone;
 use crate::problem::{invalid, quoted};
@@ -43,29 +43,33 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
         EngineRequest::Probe(probe) => check_probe(probe),
         EngineRequest::HideResets(wanted) => check_hidden_resets(wanted),
         EngineRequest::Isolate(isolation) => ports::check_isolation(isolation),
-        EngineRequest::Guard(guard) | EngineRequest::ServicesInUse(guard) => ports::check_guard(guard),
+        EngineRequest::Guard(guard) | EngineRequest::ServicesInUse(guard) => {
+            ports::check_guard(guard)
+        }
         EngineRequest::Route(wanted) => routing::check(wanted),
         EngineRequest::Watch(orders) => check_orders(orders),
-        EngineRequest::Alone(AloneRequest::Prepare { changed, .. }) => {
-            changed.iter().try_for_each(|startable| check_definition(&startable.definition))
-        }
+        EngineRequest::Alone(AloneRequest::Prepare { changed, .. }) => changed
+            .iter()
+            .try_for_each(|startable| check_definition(&startable.definition)),
         EngineRequest::Stop(_, seconds) => check_grace_period(*seconds),
         EngineRequest::SetMac(_, given) => check_mac(*given),
-        EngineRequest::MakeVolume { contents: Contents::Image(path), .. }
-            if !path.starts_with('/') && !path.starts_with("docker://") =>
-        {
-            Err(invalid(format!("the image {} needs a full path, such as /srv/images/pbx", quoted(path))))
-        }
+        EngineRequest::MakeVolume {
+            contents: Contents::Image(path),
+            ..
+        } if !path.starts_with('/') && !path.starts_with("docker://") => Err(invalid(format!(
+            "the image {} needs a full path, such as /srv/images/pbx",
+            quoted(path)
+        ))),
         EngineRequest::MakeVolume { setup, .. } => setup::check(setup),
         EngineRequest::AddImage { source, .. } if ServerSource::parse(source).is_some() => Ok(()),
         EngineRequest::AddImage { source, .. } => check_image_source(source),
         EngineRequest::LeaseFrom(LeaseGrant { renewed, .. }) => check_renewed(renewed),
-        EngineRequest::Counters(servers) if servers.len() > MAX_HEALTH_CHECKS => {
-            Err(invalid(format!("a host asks about at most {MAX_HEALTH_CHECKS} servers at once")))
-        }
-        EngineRequest::Capacity(gateways) if gateways.len() > MAX_GATEWAYS => {
-            Err(invalid(format!("a host looks for at most {MAX_GATEWAYS} gateways")))
-        }
+        EngineRequest::Counters(servers) if servers.len() > MAX_HEALTH_CHECKS => Err(invalid(
+            format!("a host asks about at most {MAX_HEALTH_CHECKS} servers at once"),
+        )),
+        EngineRequest::Capacity(gateways) if gateways.len() > MAX_GATEWAYS => Err(invalid(
+            format!("a host looks for at most {MAX_GATEWAYS} gateways"),
+        )),
         // Pools, archives, repositories and moves check their own values; the others are numbers.
         EngineRequest::Version
         | EngineRequest::Alone(AloneRequest::Run { .. } | AloneRequest::Borrowed)
@@ -99,7 +103,9 @@ pub(super) fn request(request: &EngineRequest) -> Result<(), Problem> {
 }
 
 fn check_renewed<Server>(renewed: &[(Server, u32)]) -> Result<(), Problem> {
-    renewed.iter().try_for_each(|(_, seconds)| check_grace_period(*seconds))
+    renewed
+        .iter()
+        .try_for_each(|(_, seconds)| check_grace_period(*seconds))
 }
 
 pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
@@ -118,67 +124,116 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     definition.addresses().try_for_each(check_nic)?;
     check_name_servers(&definition.name_servers)?;
     check_time_zone(definition)?;
-    definition.test_call.as_deref().map_or(Ok(()), check_test_call)?;
+    definition
+        .test_call
+        .as_deref()
+        .map_or(Ok(()), check_test_call)?;
     ports::check_definition(definition)?;
     check_nics(definition)
 }
 
 fn check_test_call(order: &TestCallOrder) -> Result<(), Problem> {
-    let is_valid =
-        |account: &EchoAccount| TestAccount::is_name(&account.name) && TestAccount::is_number(&account.echo_number);
+    let is_valid = |account: &EchoAccount| {
+        TestAccount::is_name(&account.name) && TestAccount::is_number(&account.echo_number)
+    };
     if order.port == 0 || !order.account.as_ref().is_none_or(is_valid) {
-        return Err(invalid("a test call needs a port, an account such as 199, and a number such as 600"));
+        return Err(invalid(
+            "a test call needs a port, an account such as 199, and a number such as 600",
+        ));
     }
     Ok(())
 }
 
-fn check_orders(Orders { networks, watched, sip_targets, .. }: &Orders) -> Result<(), Problem> {
-    if networks.len() > MAX_PROBED_NETWORKS || watched.len().max(sip_targets.len()) > MAX_WATCHED_SERVERS {
+fn check_orders(
+    Orders {
+        networks,
+        watched,
+        sip_targets,
+        ..
+    }: &Orders,
+) -> Result<(), Problem> {
+    if networks.len() > MAX_PROBED_NETWORKS
+        || watched.len().max(sip_targets.len()) > MAX_WATCHED_SERVERS
+    {
         let most = format!("{MAX_PROBED_NETWORKS} networks and {MAX_WATCHED_SERVERS} servers");
         return Err(invalid(format!("a fence agent watches at most {most}")));
     }
-    match networks.iter().find(|network| !is_valid_name(&network.bridge, MAX_INTERFACE_NAME, "-_.")) {
-        Some(network) => {
-            Err(invalid(format!("{} is not the name of a bridge, such as br0", quoted(&network.bridge))))
-        }
+    match networks
+        .iter()
+        .find(|network| !is_valid_name(&network.bridge, MAX_INTERFACE_NAME, "-_."))
+    {
+        Some(network) => Err(invalid(format!(
+            "{} is not the name of a bridge, such as br0",
+            quoted(&network.bridge)
+        ))),
         None => Ok(()),
     }
 }
 
 fn check_probe(probe: &AddressProbe) -> Result<(), Problem> {
     if probe.addresses.len() > AddressProbe::MAX_ADDRESSES {
-        return Err(invalid(format!("a probe asks for at most {} addresses", AddressProbe::MAX_ADDRESSES)));
+        return Err(invalid(format!(
+            "a probe asks for at most {} addresses",
+            AddressProbe::MAX_ADDRESSES
+        )));
     }
     if !is_valid_name(&probe.bridge, MAX_INTERFACE_NAME, "-_.") {
-        return Err(invalid(format!("{} is not the name of a bridge, such as br0", quoted(&probe.bridge))));
+        return Err(invalid(format!(
+            "{} is not the name of a bridge, such as br0",
+            quoted(&probe.bridge)
+        )));
     }
     Ok(())
 }
 
 fn validate_health_checks(health_checks: &[HealthCheck]) -> Result<(), Problem> {
     if health_checks.len() > MAX_HEALTH_CHECKS {
-        return Err(invalid(format!("a host asks at most {MAX_HEALTH_CHECKS} servers at once")));
+        return Err(invalid(format!(
+            "a host asks at most {MAX_HEALTH_CHECKS} servers at once"
+        )));
     }
     // A command is validated where it runs, so that a bad one does not fail the whole request.
-    health_checks.iter().try_for_each(|health_check| match &health_check.probe {
-        HealthProbe::Sip { nic, .. } => nic.as_ref().map_or(Ok(()), check_nic),
-        HealthProbe::Gateway(nic) => check_nic(nic),
-        HealthProbe::Command(_) => Ok(()),
-    })
+    health_checks
+        .iter()
+        .try_for_each(|health_check| match &health_check.probe {
+            HealthProbe::Sip { nic, .. } => nic.as_ref().map_or(Ok(()), check_nic),
+            HealthProbe::Gateway(nic) => check_nic(nic),
+            HealthProbe::Command(_) => Ok(()),
+        })
 }
 
 fn check_wake(definition: &RunConfig, connections: &[DeadConnection]) -> Result<(), Problem> {
     if connections.len() > DeadConnection::MAX {
-        return Err(invalid(format!("a host wakes at most {} connections at once", DeadConnection::MAX)));
+        return Err(invalid(format!(
+            "a host wakes at most {} connections at once",
+            DeadConnection::MAX
+        )));
     }
-    let is_own = |address: SocketAddr| definition.addresses().any(|nic| nic.address.addr() == address.ip());
-    match connections.iter().find(|connection| !is_own(connection.own)) {
-        Some(foreign) => Err(invalid(format!("{} is no address of {}", foreign.own.ip(), definition.name))),
+    let is_own = |address: SocketAddr| {
+        definition
+            .addresses()
+            .any(|nic| nic.address.addr() == address.ip())
+    };
+    match connections
+        .iter()
+        .find(|connection| !is_own(connection.own))
+    {
+        Some(foreign) => Err(invalid(format!(
+            "{} is no address of {}",
+            foreign.own.ip(),
+            definition.name
+        ))),
         None => Ok(()),
     }
 }
 
-fn check_hidden_resets(HiddenResets { macs, closing_ports, seconds }: &HiddenResets) -> Result<(), Problem> {
+fn check_hidden_resets(
+    HiddenResets {
+        macs,
+        closing_ports,
+        seconds,
+    }: &HiddenResets,
+) -> Result<(), Problem> {
     let most = HiddenResets::MAX;
     let longest = HiddenResets::MAX_SECONDS;
     if most < macs.len().max(closing_ports.len()) || longest < *seconds {
@@ -202,22 +257,30 @@ fn check_image_source(source: &str) -> Result<(), Problem> {
 
 fn check_name_servers(servers: &[IpAddr]) -> Result<(), Problem> {
     if servers.len() > MAX_NAME_SERVERS {
-        return Err(invalid(format!("a server has at most {MAX_NAME_SERVERS} name servers")));
+        return Err(invalid(format!(
+            "a server has at most {MAX_NAME_SERVERS} name servers"
+        )));
     }
-    match servers.iter().find(|server| server.is_unspecified() || server.is_multicast()) {
-        Some(odd) => Err(invalid(format!("'{odd}' is not a name server's address, such as 10.0.0.53"))),
+    match servers
+        .iter()
+        .find(|server| server.is_unspecified() || server.is_multicast())
+    {
+        Some(odd) => Err(invalid(format!(
+            "'{odd}' is not a name server's address, such as 10.0.0.53"
+        ))),
         None => Ok(()),
     }
 }
 
 fn check_time_zone(definition: &RunConfig) -> Result<(), Problem> {
     match time_zone::of_options(&definition.options) {
-        Some(zone) if !time_zone::is_valid_name(zone) => {
-            Err(invalid(format!("{} is not a time zone; use a name such as Europe/Berlin", quoted(zone))))
-        }
-        Some(_) if definition.engine == EngineKind::Qemu => {
-            Err(invalid("the time zone of a virtual machine cannot be set from outside; leave it out"))
-        }
+        Some(zone) if !time_zone::is_valid_name(zone) => Err(invalid(format!(
+            "{} is not a time zone; use a name such as Europe/Berlin",
+            quoted(zone)
+        ))),
+        Some(_) if definition.engine == EngineKind::Qemu => Err(invalid(
+            "the time zone of a virtual machine cannot be set from outside; leave it out",
+        )),
         Some(_) | None => Ok(()),
     }
 }
@@ -234,14 +297,23 @@ fn check_nics(definition: &RunConfig) -> Result<(), Problem> {
         true => (one.mac, &one.bridge) == (next.mac, &next.bridge),
         false => one.number < next.number && one.bridge.is_some() == next.bridge.is_some(),
     };
-    if definition.addresses().zip(definition.addresses().skip(1)).all(follows) {
+    if definition
+        .addresses()
+        .zip(definition.addresses().skip(1))
+        .all(follows)
+    {
         return Ok(());
     }
-    Err(invalid("the cards must be in order, each with one MAC address and one bridge"))
+    Err(invalid(
+        "the cards must be in order, each with one MAC address and one bridge",
+    ))
 }
 
 fn check_nic(nic: &NicConfig) -> Result<(), Problem> {
-    if let Some(bridge) = nic.bridge.as_ref().filter(|name| !is_valid_name(name, MAX_INTERFACE_NAME, "-_."))
+    if let Some(bridge) = nic
+        .bridge
+        .as_ref()
+        .filter(|name| !is_valid_name(name, MAX_INTERFACE_NAME, "-_."))
     {
         let bridge = quoted(bridge);
         return Err(invalid(format!(
@@ -252,12 +324,16 @@ fn check_nic(nic: &NicConfig) -> Result<(), Problem> {
     let gateway = nic.gateway;
     let is_odd = address.is_unspecified() || address.is_loopback() || address.is_multicast();
     if is_odd || nic.address.prefix_len() == 0 {
-        return Err(invalid(format!("'{}' is not a server's address, such as 10.0.0.2/24", nic.address)));
+        return Err(invalid(format!(
+            "'{}' is not a server's address, such as 10.0.0.2/24",
+            nic.address
+        )));
     }
     // On a bridge that the host creates, only a routed address may have an off-subnet gateway.
     let may_be_outside = nic.awaits_bridge || nic.address == address.into();
-    let is_usable =
-        gateway.is_ipv4() == address.is_ipv4() && !gateway.is_unspecified() && !gateway.is_loopback();
+    let is_usable = gateway.is_ipv4() == address.is_ipv4()
+        && !gateway.is_unspecified()
+        && !gateway.is_loopback();
     if gateway == address || !is_usable || !(may_be_outside || nic.address.contains(&gateway)) {
         return Err(invalid(format!(
             "the gateway '{gateway}' is not another address of {}",
@@ -268,12 +344,16 @@ fn check_nic(nic: &NicConfig) -> Result<(), Problem> {
 }
 
 fn check_mac(mac: Mac) -> Result<(), Problem> {
-    mac.validation_error().map_or(Ok(()), |flaw| Err(invalid(format!("the MAC address '{mac}' {flaw}"))))
+    mac.validation_error().map_or(Ok(()), |flaw| {
+        Err(invalid(format!("the MAC address '{mac}' {flaw}")))
+    })
 }
 
 fn check_grace_period(seconds: u32) -> Result<(), Problem> {
     if seconds > MAX_GRACE_SECONDS {
-        return Err(invalid(format!("a grace period of {seconds} s is not from 0 to {MAX_GRACE_SECONDS} s")));
+        return Err(invalid(format!(
+            "a grace period of {seconds} s is not from 0 to {MAX_GRACE_SECONDS} s"
+        )));
     }
     Ok(())
 }
@@ -283,5 +363,7 @@ fn check_grace_period(seconds: u32) -> Result<(), Problem> {
 fn is_valid_name(text: &str, longest: usize, marks: &str) -> bool {
     text.len() <= longest
         && text.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && text.chars().all(|character| character.is_ascii_alphanumeric() || marks.contains(character))
+        && text
+            .chars()
+            .all(|character| character.is_ascii_alphanumeric() || marks.contains(character))
 }

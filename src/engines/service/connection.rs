@@ -27,28 +27,39 @@ const REPORT_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether the client runs as root or as `user`, according to the socket's peer credentials.
 pub(super) fn is_from(stream: &UnixStream, user: User) -> bool {
-    rustix::net::sockopt::socket_peercred(stream).is_ok_and(|peer| [0, user.uid].contains(&peer.uid.as_raw()))
+    rustix::net::sockopt::socket_peercred(stream)
+        .is_ok_and(|peer| [0, user.uid].contains(&peer.uid.as_raw()))
 }
 
 pub(super) fn reject_as_overloaded(stream: &UnixStream) {
-    let problem = Problem::new(ProblemCode::EnginesUnreachable, "the engine service has too many orders");
+    let problem = Problem::new(
+        ProblemCode::EnginesUnreachable,
+        "the engine service has too many orders",
+    );
     let _gone = send(stream, &Reply::Result(Err(problem)));
 }
 
 pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
     let mut reader = BufReader::new(stream);
     let result = match read_request(&mut reader) {
-        Ok(Request::Execute(engine_request)) => execute_request(service, engine_request, Priority::Usual, reader.get_ref()),
-        Ok(Request::BackgroundExecute(engine_request)) => {
-            execute_request(service, engine_request, Priority::Background, reader.get_ref())
+        Ok(Request::Execute(engine_request)) => {
+            execute_request(service, engine_request, Priority::Usual, reader.get_ref())
         }
+        Ok(Request::BackgroundExecute(engine_request)) => execute_request(
+            service,
+            engine_request,
+            Priority::Background,
+            reader.get_ref(),
+        ),
         Ok(Request::Stream(side, transfer)) => {
             return serve_stream(service, reader, side, &transfer, Priority::Usual);
         }
         Ok(Request::BackgroundStream(side, transfer)) => {
             return serve_stream(service, reader, side, &transfer, Priority::Background);
         }
-        Ok(Request::Session(request)) => return super::session::serve(service, reader.into_inner(), request),
+        Ok(Request::Session(request)) => {
+            return super::session::serve(service, reader.into_inner(), request);
+        }
         Err(error) => Err(invalid(format!("{UNKNOWN_REQUEST}: {error}"))),
     };
     let _gone = send(reader.get_ref(), &Reply::Result(result));
@@ -57,13 +68,18 @@ pub(super) fn serve(service: &Arc<Service>, stream: UnixStream) {
 fn serve_stream(
     service: &Service,
     reader: BufReader<UnixStream>,
-    side: Side, transfer: &TransferRequest,
+    side: Side,
+    transfer: &TransferRequest,
     priority: Priority,
 ) {
     let is_spare = priority == Priority::Background && side == Side::Target;
     let options = streams::TransferOptions {
         priority,
-        promised_bytes: if is_spare { service.promised_bytes(&transfer.to_pool) } else { 0 },
+        promised_bytes: if is_spare {
+            service.promised_bytes(&transfer.to_pool)
+        } else {
+            0
+        },
         check_epoch: &|epoch_token| service.epochs.admit_stream(epoch_token),
     };
     // The client sends nothing before it has an answer, so no buffered bytes are lost.
@@ -81,7 +97,8 @@ fn read_request(reader: &mut BufReader<UnixStream>) -> io::Result<Request> {
 /// Runs the request on a thread of its own, and cancels it if the client hangs up.
 fn execute_request(
     service: &Arc<Service>,
-    engine_request: EngineRequest, priority: Priority,
+    engine_request: EngineRequest,
+    priority: Priority,
     stream: &UnixStream,
 ) -> Result<EngineResponse, Problem> {
     let latest = Arc::new(Mutex::new(None));
@@ -89,17 +106,26 @@ fn execute_request(
     let context = &CallContext::new(move |progress| *held(&reported) = Some(progress));
     let (finish, finished) = mpsc::channel();
     thread::scope(|scope| {
-        let work = move || background::run(priority, || service.execute_request(engine_request, context));
+        let work = move || {
+            background::run(priority, || {
+                service.execute_request(engine_request, context)
+            })
+        };
         let started = thread::Builder::new().spawn_scoped(scope, move || finish.send(work()));
         started.map_err(|error| failed(format!("cannot start a thread: {error}")))?;
         loop {
             let waited = finished.recv_timeout(REPORT_INTERVAL);
             let progress = held(&latest).take();
-            let is_sent = progress.is_none_or(|progress| send(stream, &Reply::Progress(progress)).is_ok());
+            let is_sent =
+                progress.is_none_or(|progress| send(stream, &Reply::Progress(progress)).is_ok());
             match waited {
                 Ok(result) => return result,
-                Err(RecvTimeoutError::Disconnected) => return Err(failed("the order's thread failed")),
-                Err(RecvTimeoutError::Timeout) if !is_sent || has_hung_up(stream) => context.cancel(),
+                Err(RecvTimeoutError::Disconnected) => {
+                    return Err(failed("the order's thread failed"));
+                }
+                Err(RecvTimeoutError::Timeout) if !is_sent || has_hung_up(stream) => {
+                    context.cancel()
+                }
                 Err(RecvTimeoutError::Timeout) => {}
             }
         }
@@ -107,7 +133,10 @@ fn execute_request(
 }
 
 pub(super) fn has_hung_up(stream: &UnixStream) -> bool {
-    poll(&mut [PollFd::new(stream, PollFlags::HUP)], Some(&Timespec::default())) == Ok(1)
+    poll(
+        &mut [PollFd::new(stream, PollFlags::HUP)],
+        Some(&Timespec::default()),
+    ) == Ok(1)
 }
 
 pub(super) fn send(mut stream: &UnixStream, reply: &Reply) -> io::Result<()> {

@@ -30,30 +30,47 @@ impl Service {
         let traffic = traffic::of_links().unwrap_or_default();
         let read = |server: &ServerId| {
             let server_dir = self.server_dirs.of(*server);
-            let running = guest(&server_dir).map(|guest| self.of_guest(&server_dir, guest.as_ref(), &links, &traffic));
-            let volume = self.meters.last_size(*server).and_then(|(_, volume)| volume);
+            let running = guest(&server_dir)
+                .map(|guest| self.of_guest(&server_dir, guest.as_ref(), &links, &traffic));
+            let volume = self
+                .meters
+                .last_size(*server)
+                .and_then(|(_, volume)| volume);
             let disk_bytes = volume.and_then(|measured| measured.size.referenced_bytes);
             let volume_bytes = volume.map(|measured| measured.for_quota);
-            (*server, Counters { disk_bytes, volume_bytes, ..running.unwrap_or_default() })
+            (
+                *server,
+                Counters {
+                    disk_bytes,
+                    volume_bytes,
+                    ..running.unwrap_or_default()
+                },
+            )
         };
         let counters = servers.iter().map(read).collect();
-        let _left_for_the_next_request = spawn_background(self, move |service| service.count_disks(&servers));
+        let _left_for_the_next_request =
+            spawn_background(self, move |service| service.count_disks(&servers));
         counters
     }
 
     /// Measures the volumes that are due, starting with the least recently measured.
     fn count_disks(&self, servers: &[ServerId]) {
-        let Ok(_counting) = self.disk_counts.0.try_lock() else { return };
+        let Ok(_counting) = self.disk_counts.0.try_lock() else {
+            return;
+        };
         let began = Instant::now();
-        let mut due =
-            Vec::from_iter(servers.iter().map(|server| (self.meters.last_size(*server).map(|(at, _)| at), *server)));
+        let mut due = Vec::from_iter(
+            servers
+                .iter()
+                .map(|server| (self.meters.last_size(*server).map(|(at, _)| at), *server)),
+        );
         due.retain(|(counted, _)| counted.is_none_or(|at| at.elapsed() >= RECOUNT_AFTER));
         due.sort();
         for (_, server) in due {
-        if began.elapsed() >= LONGEST_ROUND {
-        break;
-        }
-        self.count_size(server);
+            if began.elapsed() >= LONGEST_ROUND {
+                break;
+            }
+            self.count_size(server);
         }
     }
 
@@ -64,17 +81,29 @@ impl Service {
         links: &[Link],
         traffic: &BTreeMap<u32, Traffic>,
     ) -> Counters {
-        let ports = if links.is_empty() { None } else { guest.ports(links).ok() };
+        let ports = if links.is_empty() {
+            None
+        } else {
+            guest.ports(links).ok()
+        };
         let count = |(at, port): (usize, &&Link)| match at {
-            0 => self.check_traffic.subtract_from(server_dir, port, links, traffic),
+            0 => self
+                .check_traffic
+                .subtract_from(server_dir, port, links, traffic),
             _ => traffic.get(&port.number).copied(),
         };
-        let counts: Option<Vec<_>> = ports.and_then(|ports| ports.iter().enumerate().map(count).collect());
+        let counts: Option<Vec<_>> =
+            ports.and_then(|ports| ports.iter().enumerate().map(count).collect());
         let sum = |bytes: fn(&Traffic) -> u64| {
-            counts.as_ref()?.iter().try_fold(0_u64, |sum, port| sum.checked_add(bytes(port)))
+            counts
+                .as_ref()?
+                .iter()
+                .try_fold(0_u64, |sum, port| sum.checked_add(bytes(port)))
         };
         Counters {
-            cpu_micros: guest.processor_time().and_then(|time| time.as_micros().try_into().ok()),
+            cpu_micros: guest
+                .processor_time()
+                .and_then(|time| time.as_micros().try_into().ok()),
             memory_bytes: guest.memory_bytes(),
             disk_bytes: None,
             volume_bytes: None,

@@ -64,18 +64,31 @@ struct State {
 /// Gives a new port the deadline of its server's lease, as the service in `directory` has saved it.
 /// The script `port-up` calls this, so it must work while no service runs.
 pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(), Problem> {
-    let not_an_id = || invalid(format!("{} is not a server's id, which has 32 hex digits", quoted(server)));
+    let not_an_id = || {
+        invalid(format!(
+            "{} is not a server's id, which has 32 hex digits",
+            quoted(server)
+        ))
+    };
     let server_id = ServerId::parse(server).ok_or_else(not_an_id)?;
-    let Some(deadline) = leases::saved_deadline(directory, server_id)? else { return Ok(()) };
+    let Some(deadline) = leases::saved_deadline(directory, server_id)? else {
+        return Ok(());
+    };
     let links = netlink::links().failed_to("list the host's interfaces")?;
     let found = ports::named(&links, port).filter(|link| ports::is_server_port(link));
-    let port = found.ok_or_else(|| missing(format!("{} is not a server's port", quoted(port))))?.number;
+    let port = found
+        .ok_or_else(|| missing(format!("{} is not a server's port", quoted(port))))?
+        .number;
     // Only the service's classifier knows what the gateway has renewed.
-    let shared = deadline.fenced_server.as_ref().and_then(|_| saved_classifier(directory));
+    let shared = deadline
+        .fenced_server
+        .as_ref()
+        .and_then(|_| saved_classifier(directory));
     let mut classifier = shared.map_or_else(|| Classifier::load(1), Ok)?;
     // A classifier that the service has attached meanwhile has the newer deadline.
-    let attached =
-        classifier.set_first(port, &deadline).and_then(|()| classifier.attach(port, Existing::Keep));
+    let attached = classifier
+        .set_first(port, &deadline)
+        .and_then(|()| classifier.attach(port, Existing::Keep));
     attached.failed_to("give the port the deadline of its lease")?;
     // The service may have released the lease before the classifier was there.
     if leases::saved_deadline(directory, server_id)?.is_none() {
@@ -85,9 +98,10 @@ pub fn set_port_deadline(directory: &Path, server: &str, port: &str) -> Result<(
 }
 
 fn saved_classifier(directory: &Path) -> Option<Classifier> {
-    let (boot, ids): (String, KernelIds) = records::read(&directory.join(CLASSIFIER_FILE)).ok()??;
+    let (boot, ids): (String, KernelIds) =
+        records::read(&directory.join(CLASSIFIER_FILE)).ok()??;
     if leases::boot_id() != Ok(boot) {
-    return None;
+        return None;
     }
     Classifier::find(&ids)
 }
@@ -117,35 +131,51 @@ impl Deadlines {
     pub(super) fn expiry(&self) -> Expiry {
         let mut state = held(&self.state);
         state.without_script.retain(runs_without_script);
-        if state.without_script.is_empty() && state.load() { Expiry::Unplug } else { Expiry::Stop }
+        if state.without_script.is_empty() && state.load() {
+            Expiry::Unplug
+        } else {
+            Expiry::Stop
+        }
     }
 
     /// The kernel ids by which the fence agent finds the classifier.
     pub(super) fn classifier_ids(&self) -> Option<KernelIds> {
         let mut state = held(&self.state);
         state.load();
-        state.classifier.as_ref().map(|classifier| classifier.ids().clone())
+        state
+            .classifier
+            .as_ref()
+            .map(|classifier| classifier.ids().clone())
     }
 
     /// Whether any port is fenced by its gateway.
     pub(super) fn has_fenced_ports(&self) -> bool {
-        held(&self.state).classifier.as_ref().is_some_and(|classifier| !classifier.fenced_ports().is_empty())
+        held(&self.state)
+            .classifier
+            .as_ref()
+            .is_some_and(|classifier| !classifier.fenced_ports().is_empty())
     }
 
     /// Whether a server's gateway keeps it on the network.
     pub(super) fn is_kept_by_gateway(&self, server: ServerId) -> bool {
         let state = held(&self.state);
-        let Some(classifier) = &state.classifier else { return false };
+        let Some(classifier) = &state.classifier else {
+            return false;
+        };
         if !self.leases.is_fenced(server) {
-        return false;
+            return false;
         }
         // A new service attaches nothing before the first grant.
-        let known = state.attached.iter().find(|(_, server_id)| **server_id == server).map(|(port, _)| vec![*port]);
+        let known = state
+            .attached
+            .iter()
+            .find(|(_, server_id)| **server_id == server)
+            .map(|(port, _)| vec![*port]);
         let ports = known.unwrap_or_else(|| classifier.fenced_ports());
         ports
-        .into_iter()
-        .filter_map(|port| classifier.fenced_port(port))
-        .any(|port| port.server == server && port.gate.is_open(since_boot()))
+            .into_iter()
+            .filter_map(|port| classifier.fenced_port(port))
+            .any(|port| port.server == server && port.gate.is_open(since_boot()))
     }
 
     /// Updates the deadlines in the kernel from the leases. It writes no file.
@@ -156,18 +186,28 @@ impl Deadlines {
             return Ok(());
         }
         state.load();
-        let State { classifier: Some(classifier), attached, .. } = &mut *state else {
+        let State {
+            classifier: Some(classifier),
+            attached,
+            ..
+        } = &mut *state
+        else {
             return self.set_expired_ports_down(&wanted);
         };
         // Update the known ports first, since listing the interfaces can block on a busy kernel.
-        attached.retain(|port, server| wanted.get(server).is_none_or(|end| classifier.set(*port, end).is_ok()));
+        attached.retain(|port, server| {
+            wanted
+                .get(server)
+                .is_none_or(|end| classifier.set(*port, end).is_ok())
+        });
         // Read the known ports first, so that one which `port-up` adds meanwhile is not mistaken
         // for one that has gone.
         let known = classifier.ports();
         let links = netlink::links().failed_to("list the host's interfaces")?;
         let present: BTreeSet<_> = links.iter().map(|link| link.number).collect();
         let is_done = |port: &u32, server: &mut ServerId| {
-            !present.contains(port) || (!wanted.contains_key(server) && deadline::detach(*port).is_ok())
+            !present.contains(port)
+                || (!wanted.contains_key(server) && deadline::detach(*port).is_ok())
         };
         for (port, _) in attached.extract_if(.., is_done) {
             classifier.forget(port);
@@ -175,7 +215,11 @@ impl Deadlines {
         for port in known.into_iter().filter(|port| !present.contains(port)) {
             classifier.forget(port);
         }
-        classifier.keep_fenced(|server| wanted.get(&server).is_some_and(|deadline| deadline.fenced_server.is_some()));
+        classifier.keep_fenced(|server| {
+            wanted
+                .get(&server)
+                .is_some_and(|deadline| deadline.fenced_server.is_some())
+        });
         let mut outcome = Ok(());
         for (server, end) in wanted {
             for port in ports_of(&self.server_dirs.of(server), &links) {
@@ -199,7 +243,9 @@ impl Deadlines {
     /// could load the classifier and this one cannot.
     fn set_expired_ports_down(&self, wanted: &BTreeMap<ServerId, Deadline>) -> Result<(), Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        let expired = wanted.iter().filter(|(_, deadline)| deadline.end <= since_boot());
+        let expired = wanted
+            .iter()
+            .filter(|(_, deadline)| deadline.end <= since_boot());
         let found = expired.flat_map(|(server, _)| ports_of(&self.server_dirs.of(*server), &links));
         found.filter(|port| port.is_up).try_for_each(ports::unplug)
     }
@@ -215,24 +261,44 @@ impl Deadlines {
         if !self.leases.has_deadline(server_dir.server) {
             return records::remove(&path).failed_to("remove the note of a lease");
         }
-        let paths = [&self.program, &self.server_dirs.directory].map(|path| path.as_os_str().as_encoded_bytes());
-        let text = [paths.join(&b'\n'), format!("\n{}\n", server_dir.server).into_bytes()].concat();
+        let paths = [&self.program, &self.server_dirs.directory]
+            .map(|path| path.as_os_str().as_encoded_bytes());
+        let text = [
+            paths.join(&b'\n'),
+            format!("\n{}\n", server_dir.server).into_bytes(),
+        ]
+        .concat();
         let written = records::provide(&path, &text);
         // The server may have been wiped meanwhile.
-        written.or_else(|problem| if server_dir.folder.exists() { Err(problem) } else { Ok(()) })
+        written.or_else(|problem| {
+            if server_dir.folder.exists() {
+                Err(problem)
+            } else {
+                Ok(())
+            }
+        })
     }
 
     /// Brings the files and ports of all servers in line with the saved leases.
     pub(super) fn settle(&self) -> Result<(), Problem> {
         let server_dirs = self.server_dirs.all();
-        let prepared = server_dirs.iter().try_for_each(|server_dir| self.prepare(server_dir));
-        self.follow().and(self.detach_released(&server_dirs)).and(prepared).and(self.save_classifier())
+        let prepared = server_dirs
+            .iter()
+            .try_for_each(|server_dir| self.prepare(server_dir));
+        self.follow()
+            .and(self.detach_released(&server_dirs))
+            .and(prepared)
+            .and(self.save_classifier())
     }
 
     fn save_classifier(&self) -> Result<(), Problem> {
-        let ids = held(&self.state).classifier.as_ref().map(|classifier| classifier.ids().clone());
+        let ids = held(&self.state)
+            .classifier
+            .as_ref()
+            .map(|classifier| classifier.ids().clone());
         let Some(ids) = ids else { return Ok(()) };
-        let text = serde_json::to_vec(&(leases::boot_id()?, ids)).failed_to("note the classifier")?;
+        let text =
+            serde_json::to_vec(&(leases::boot_id()?, ids)).failed_to("note the classifier")?;
         records::provide(&self.server_dirs.directory.join(CLASSIFIER_FILE), &text)
     }
 
@@ -259,12 +325,15 @@ impl Deadlines {
 impl State {
     /// Loads the classifier if necessary, and returns whether it is loaded.
     fn load(&mut self) -> bool {
-        if self.classifier.is_none() && self.failed_at.is_none_or(|at| at.elapsed() >= RETRY_DELAY) {
+        if self.classifier.is_none() && self.failed_at.is_none_or(|at| at.elapsed() >= RETRY_DELAY)
+        {
             match Classifier::load(MAX_PORTS).and_then(|loaded| loaded.check().map(|()| loaded)) {
                 Ok(classifier) => self.classifier = Some(classifier),
                 Err(problem) => {
                     if self.failed_at.replace(Instant::now()).is_none() {
-                        tracing::warn!("a server is stopped, not unplugged, when its lease ends: {problem}");
+                        tracing::warn!(
+                            "a server is stopped, not unplugged, when its lease ends: {problem}"
+                        );
                     }
                 }
             }
@@ -288,10 +357,13 @@ fn ports_of<'a>(server_dir: &ServerDir, links: &'a [Link]) -> Vec<&'a Link> {
         return noted;
     }
     // Ask the engine, since earlier versions did not record the ports.
-    guest(server_dir).and_then(|guest| guest.ports(links).ok()).unwrap_or_default()
+    guest(server_dir)
+        .and_then(|guest| guest.ports(links).ok())
+        .unwrap_or_default()
 }
 
 fn runs_without_script(server_dir: &ServerDir) -> bool {
     let config = std::fs::read_to_string(server_dir.folder.join("config")).unwrap_or_default();
-    (filter::lacks_script(&config) || PortFiles(&server_dir.folder).has_old_script()) && guest(server_dir).is_some()
+    (filter::lacks_script(&config) || PortFiles(&server_dir.folder).has_old_script())
+        && guest(server_dir).is_some()
 }

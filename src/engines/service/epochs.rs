@@ -39,7 +39,10 @@ pub(super) struct Record {
 
 impl Epochs {
     pub(super) fn new(folder: PathBuf) -> Self {
-        Self { folder, locks: ServerLocks::default() }
+        Self {
+            folder,
+            locks: ServerLocks::default(),
+        }
     }
 
     /// Refuses a request of an earlier epoch, or of the epoch in which the server was wiped. A
@@ -65,7 +68,9 @@ impl Epochs {
 
     /// The latest epoch of a server that this service has seen.
     pub(super) fn epoch(&self, server: ServerId) -> Result<Epoch, Problem> {
-        Ok(records::read::<Record>(&self.path(server))?.unwrap_or_default().epoch)
+        Ok(records::read::<Record>(&self.path(server))?
+            .unwrap_or_default()
+            .epoch)
     }
 
     pub(super) fn is_wiped(&self, server: ServerId) -> bool {
@@ -78,11 +83,18 @@ impl Epochs {
     }
 
     pub(super) fn record(&self, server: ServerId) -> Record {
-        records::read(&self.path(server)).ok().flatten().unwrap_or_default()
+        records::read(&self.path(server))
+            .ok()
+            .flatten()
+            .unwrap_or_default()
     }
 
     /// Records a server's new volume, or that it has none left.
-    pub(super) fn record_volume(&self, epoch_token: EpochToken, pool: Option<&str>) -> Result<(), Problem> {
+    pub(super) fn record_volume(
+        &self,
+        epoch_token: EpochToken,
+        pool: Option<&str>,
+    ) -> Result<(), Problem> {
         let second = pool.and(self.record(epoch_token.server).second);
         self.record_volumes(epoch_token, pool, second)
     }
@@ -106,7 +118,10 @@ impl Epochs {
     pub(super) fn record_use(&self, epoch_token: EpochToken, pool: &str) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             if record.volume.is_none() || record.second.as_deref() == Some(pool) {
-                record.second = record.volume.replace((pool.to_owned(), epoch_token.epoch)).map(|(pool, _)| pool);
+                record.second = record
+                    .volume
+                    .replace((pool.to_owned(), epoch_token.epoch))
+                    .map(|(pool, _)| pool);
             }
             record.refuse_if_wiped(epoch_token)
         };
@@ -114,7 +129,11 @@ impl Epochs {
     }
 
     /// Records a volume of an unknown epoch, which no task may mistake for one that it has made.
-    pub(super) fn record_found(&self, epoch_token: EpochToken, pool: String) -> Result<(), Problem> {
+    pub(super) fn record_found(
+        &self,
+        epoch_token: EpochToken,
+        pool: String,
+    ) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             record.volume.get_or_insert((pool, Epoch::default()));
             Ok(())
@@ -132,7 +151,9 @@ impl Epochs {
     pub(super) fn record_drop(&self, epoch_token: EpochToken, pool: &str) -> Result<(), Problem> {
         let note = |record: &mut Record| {
             let kept = record.second.take().filter(|second| second != pool);
-            record.volume = kept.map(|kept| (kept, epoch_token.epoch)).or(record.volume.take());
+            record.volume = kept
+                .map(|kept| (kept, epoch_token.epoch))
+                .or(record.volume.take());
             record.dropped = Some(epoch_token.epoch);
             Ok(())
         };
@@ -141,7 +162,12 @@ impl Epochs {
 
     /// The epoch token of a server once the task with this token has ended.
     fn after(&self, epoch_token: EpochToken) -> Result<EpochToken, Problem> {
-        Ok(EpochToken { epoch: self.epoch(epoch_token.server)?.max(epoch_token.epoch.next()), ..epoch_token })
+        Ok(EpochToken {
+            epoch: self
+                .epoch(epoch_token.server)?
+                .max(epoch_token.epoch.next()),
+            ..epoch_token
+        })
     }
 
     fn change(
@@ -149,18 +175,27 @@ impl Epochs {
         epoch_token: EpochToken,
         edit: impl FnOnce(&mut Record) -> Result<(), Problem>,
     ) -> Result<Record, Problem> {
-        let _guard = self.locks.take(epoch_token.server, LockKind::Volume, &CallContext::default())?;
+        let _guard = self.locks.take(
+            epoch_token.server,
+            LockKind::Volume,
+            &CallContext::default(),
+        )?;
         let path = self.path(epoch_token.server);
         let before: Record = records::read(&path)?.unwrap_or_default();
         if epoch_token.epoch < before.epoch {
             let server = epoch_token.server;
             let given = epoch_token.epoch;
             let seen = before.epoch;
-            let detail = format!("this host is no longer owner of {server} (epoch {given} < {seen})");
+            let detail =
+                format!("this host is no longer owner of {server} (epoch {given} < {seen})");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         let is_wiped = before.is_wiped && epoch_token.epoch == before.epoch;
-        let mut after = Record { epoch: epoch_token.epoch, is_wiped, ..before.clone() };
+        let mut after = Record {
+            epoch: epoch_token.epoch,
+            is_wiped,
+            ..before.clone()
+        };
         edit(&mut after)?;
         if after != before {
             records::write(&path, &after)?;
@@ -176,12 +211,20 @@ impl Epochs {
 impl Record {
     /// The pools of the server's volumes.
     pub(super) fn pools(&self) -> Vec<String> {
-        self.volume.iter().map(|(pool, _)| pool).chain(&self.second).cloned().collect()
+        self.volume
+            .iter()
+            .map(|(pool, _)| pool)
+            .chain(&self.second)
+            .cloned()
+            .collect()
     }
 
     fn refuse_if_wiped(&self, epoch_token: EpochToken) -> Result<(), Problem> {
         if self.is_wiped {
-            let detail = format!("{} was removed from this host in epoch {}", epoch_token.server, epoch_token.epoch);
+            let detail = format!(
+                "{} was removed from this host in epoch {}",
+                epoch_token.server, epoch_token.epoch
+            );
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         Ok(())

@@ -31,21 +31,30 @@ use crate::volume::launch::Launch;
 
 impl Service {
     pub(super) fn is_machine(&self, server: ServerId) -> Result<bool, Problem> {
-        Ok(self.find_volume(server)?.is_some_and(|(store, _)| store.kind().engine() == EngineKind::Qemu))
+        Ok(self
+            .find_volume(server)?
+            .is_some_and(|(store, _)| store.kind().engine() == EngineKind::Qemu))
     }
 
     /// The folder of a virtual machine that a user may enter.
     pub(super) fn machine(&self, server: ServerId) -> Result<ServerDir, Problem> {
         match self.server_dirs.of(server) {
-            _ if !self.is_machine(server)? => Err(invalid("the server is no virtual machine of this host")),
-            server_dir if is_test_boot(&server_dir) => {
-                Err(invalid("the server runs only for a restore test, which cannot be entered"))
+            _ if !self.is_machine(server)? => {
+                Err(invalid("the server is no virtual machine of this host"))
             }
+            server_dir if is_test_boot(&server_dir) => Err(invalid(
+                "the server runs only for a restore test, which cannot be entered",
+            )),
             server_dir => Ok(server_dir),
         }
     }
 
-    pub(super) fn exec(&self, server: ServerId, exec: &Exec, session: &Session) -> Result<u8, Problem> {
+    pub(super) fn exec(
+        &self,
+        server: ServerId,
+        exec: &Exec,
+        session: &Session,
+    ) -> Result<u8, Problem> {
         let server_dir = self.server_dirs.of(server);
         let Some(container) = RunningContainer::find(&server_dir)? else {
             if self.is_machine(server)? {
@@ -58,9 +67,15 @@ impl Service {
             return Err(invalid("the server does not run; start it first"));
         };
         if is_test_boot(&server_dir) {
-            return Err(invalid("the server runs only for a restore test, which takes no commands"));
+            return Err(invalid(
+                "the server runs only for a restore test, which takes no commands",
+            ));
         }
-        let invocation = Invocation::new(exec, &Launch::read(&server_dir.folder)?, &container.files()?)?;
+        let invocation = Invocation::new(
+            exec,
+            &Launch::read(&server_dir.folder)?,
+            &container.files()?,
+        )?;
         session.accept()?;
         if let Some(warning) = &invocation.warning {
             send_message(session, exec, warning);
@@ -93,12 +108,17 @@ fn run_with_pipes(
     let (its_input, input) = pipe()?;
     let (output, its_output) = pipe()?;
     let (errors, its_errors) = pipe()?;
-    let command = container.attach(invocation, Streams::Pipes([its_input, its_output, its_errors]))?;
+    let command = container.attach(
+        invocation,
+        Streams::Pipes([its_input, its_output, its_errors]),
+    )?;
     let outputs = [output.into(), errors.into()];
     let is_over = AtomicBool::new(false);
     let pass_input = || input::to_pipe(session, input.into(), &is_over);
     thread::scope(|scope| {
-        thread::Builder::new().spawn_scoped(scope, pass_input).failed_to("start a thread")?;
+        thread::Builder::new()
+            .spawn_scoped(scope, pass_input)
+            .failed_to("start a thread")?;
         let relayed = relay::from_pipes(&command, &outputs, session);
         end(command, relayed, session, &is_over)
     })
@@ -118,7 +138,9 @@ fn run_with_terminal(
     release_output(slave).failed_to("set up the terminal")?;
     let pass_input = || input::to_terminal(session, &master, &is_over);
     thread::scope(|scope| {
-        thread::Builder::new().spawn_scoped(scope, pass_input).failed_to("start a thread")?;
+        thread::Builder::new()
+            .spawn_scoped(scope, pass_input)
+            .failed_to("start a thread")?;
         let relayed = relay::from_terminal(&command, command_end, &master, session);
         end(command, relayed, session, &is_over)
     })
@@ -155,6 +177,8 @@ fn end(
 ) -> Result<CommandExit, Problem> {
     is_over.store(true, Ordering::SeqCst);
     session.shut_down(Shutdown::Read);
-    relayed.inspect_err(|_| command.hang_up(HANG_UP_GRACE)).failed_to("relay the command's output")?;
+    relayed
+        .inspect_err(|_| command.hang_up(HANG_UP_GRACE))
+        .failed_to("relay the command's output")?;
     command.finish()
 }

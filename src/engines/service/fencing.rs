@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use std::{fs, io, thread};
 
-use engine_protocol::fencing::{WatchMode, Findings, Orders};
+use engine_protocol::fencing::{Findings, Orders, WatchMode};
 use log_format::event::{BridgeFilter, Problem};
 
 use super::Service;
@@ -41,10 +41,15 @@ pub(super) struct FenceAgent {
 
 impl FenceAgent {
     pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
-        let saved = records::read::<(String, Orders)>(&directory.join(FILE)).ok().flatten();
+        let saved = records::read::<(String, Orders)>(&directory.join(FILE))
+            .ok()
+            .flatten();
         let saved = saved.filter(|(boot, _)| boot_id().as_ref() == Ok(boot));
         Ok(Self {
-            program: (std::env::current_exe().failed_to("find this program")?, ProgramFile::own()?),
+            program: (
+                std::env::current_exe().failed_to("find this program")?,
+                ProgramFile::own()?,
+            ),
             orders: Mutex::new(saved.map(|(_, orders)| (orders, Duration::ZERO))),
             timeouts: Mutex::default(),
         })
@@ -53,11 +58,23 @@ impl FenceAgent {
     /// Starts a new agent, which terminates the previous one.
     fn start(&self, directory: &Path) -> Result<(), Problem> {
         let mut command = Command::new(&self.program.0);
-        command.args(["engines", "--fence-agent", "--directory"]).arg(directory).current_dir("/");
-        command.env_clear().env("PATH", program::search_path()).process_group(0);
-        let mut child =
-            command.stdin(Stdio::null()).stdout(Stdio::null()).spawn().failed_to("start the fence agent")?;
-        thread::Builder::new().spawn(move || child.wait()).map(drop).failed_to("start a thread")
+        command
+            .args(["engines", "--fence-agent", "--directory"])
+            .arg(directory)
+            .current_dir("/");
+        command
+            .env_clear()
+            .env("PATH", program::search_path())
+            .process_group(0);
+        let mut child = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .spawn()
+            .failed_to("start the fence agent")?;
+        thread::Builder::new()
+            .spawn(move || child.wait())
+            .map(drop)
+            .failed_to("start a thread")
     }
 }
 
@@ -66,7 +83,11 @@ impl Service {
     pub(super) fn watch(&self, orders: Orders) -> Result<Findings, Problem> {
         *held(&self.fence_agent.orders) = Some((orders.clone(), since_boot()));
         let mut findings = self.instruct(orders)?;
-        for filter in findings.paths.iter_mut().filter_map(|(_, path)| path.filter.as_mut()) {
+        for filter in findings
+            .paths
+            .iter_mut()
+            .filter_map(|(_, path)| path.filter.as_mut())
+        {
             *filter = bridge_filter();
         }
         Ok(findings)
@@ -75,21 +96,34 @@ impl Service {
     fn instruct(&self, orders: Orders) -> Result<Findings, Problem> {
         let directory = &self.server_dirs.directory;
         let agent = &self.fence_agent;
-        let instruction = Instruction { orders, classifier: self.deadlines.classifier_ids() };
+        let instruction = Instruction {
+            orders,
+            classifier: self.deadlines.classifier_ids(),
+        };
         let mut timeouts = held(&agent.timeouts);
         let mut answer = fence_agent::instruct(directory, &instruction);
-        let is_slow = answer.as_ref().is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
-        *timeouts = if is_slow { timeouts.saturating_add(1) } else { 0 };
+        let is_slow = answer
+            .as_ref()
+            .is_err_and(|error| error.kind() == io::ErrorKind::WouldBlock);
+        *timeouts = if is_slow {
+            timeouts.saturating_add(1)
+        } else {
+            0
+        };
         // After an upgrade, a service that was not restarted can only start the new program.
-        let is_current =
-            fs::metadata(&agent.program.0).is_ok_and(|file| ProgramFile::of(&file) == agent.program.1);
-        let is_outdated = answer.as_ref().is_ok_and(|answer| is_current && answer.program != agent.program.1);
+        let is_current = fs::metadata(&agent.program.0)
+            .is_ok_and(|file| ProgramFile::of(&file) == agent.program.1);
+        let is_outdated = answer
+            .as_ref()
+            .is_ok_and(|answer| is_current && answer.program != agent.program.1);
         if is_outdated || (answer.is_err() && !is_slow) || *timeouts >= MAX_TIMEOUTS {
             *timeouts = 0;
             agent.start(directory)?;
             wait_for(START_TIMEOUT, || {
                 answer = fence_agent::instruct(directory, &instruction);
-                answer.as_ref().is_ok_and(|answer| !is_outdated || answer.program == agent.program.1)
+                answer
+                    .as_ref()
+                    .is_ok_and(|answer| !is_outdated || answer.program == agent.program.1)
             });
         }
         answer
@@ -102,19 +136,23 @@ impl Service {
     pub(super) fn keep_fence_agent(self: &Arc<Self>) {
         loop {
             thread::sleep(POLL_INTERVAL);
-            let Some((mut orders, at)) = held(&self.fence_agent.orders).clone() else { continue };
+            let Some((mut orders, at)) = held(&self.fence_agent.orders).clone() else {
+                continue;
+            };
             // Only a host that follows the log knows whether a takeover is still in progress.
-            orders.watched.retain(|watched| watched.mode == WatchMode::Replace);
+            orders
+                .watched
+                .retain(|watched| watched.mode == WatchMode::Replace);
             if at + REPEAT_AFTER <= since_boot()
                 && self.deadlines.has_fenced_ports()
                 && let Err(problem) = self.instruct(orders.clone())
             {
                 tracing::warn!("{problem}");
             }
-            let text =
-                boot_id().and_then(|boot| serde_json::to_vec(&(boot, orders)).failed_to("note the orders"));
-            let _saved_later =
-                text.and_then(|text| records::provide(&self.server_dirs.directory.join(FILE), &text));
+            let text = boot_id()
+                .and_then(|boot| serde_json::to_vec(&(boot, orders)).failed_to("note the orders"));
+            let _saved_later = text
+                .and_then(|text| records::provide(&self.server_dirs.directory.join(FILE), &text));
         }
     }
 }

@@ -52,8 +52,8 @@ impl Service {
             if self.pools.get(&pool)?.kind().engine() != EngineKind::Lxc {
                 return Err(invalid(MACHINES_NOT_SUPPORTED));
             }
-            let snapshot =
-                session.cancelling(|context| self.open_snapshot(&pool, (file.server, point), context))?;
+            let snapshot = session
+                .cancelling(|context| self.open_snapshot(&pool, (file.server, point), context))?;
             return download::send(&GuestFiles::of_volume(snapshot.path())?, file, session);
         }
         if self.is_machine(file.server)? {
@@ -65,16 +65,23 @@ impl Service {
         // A wipe or a rollback during a download removes files, which leaves the download
         // incomplete.
         let root = |files: &GuestFiles| files.find(Path::new("/")).ok().map(|root| root.identity());
-        if self.guest_files(&server_dir).is_ok_and(|now| root(&now) == root(&files)) {
+        if self
+            .guest_files(&server_dir)
+            .is_ok_and(|now| root(&now) == root(&files))
+        {
             return Ok(());
         }
-        Err(failed(format!("the server changed while {} was copied; try again", quoted(path.display()))))
+        Err(failed(format!(
+            "the server changed while {} was copied; try again",
+            quoted(path.display())
+        )))
     }
 
     /// Sends a file or a folder of a backup. `fetch` restores the path into an empty draft.
     pub(super) fn download_fetched(
         &self,
-        pool: &str, file: &GuestPath,
+        pool: &str,
+        file: &GuestPath,
         session: &Session,
         fetch: impl FnOnce(&Path, &Path, &CallContext) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
@@ -83,7 +90,8 @@ impl Service {
             return Err(invalid(MACHINES_NOT_SUPPORTED));
         }
         let draft = session.cancelling(|context| {
-            let draft = self.temporary_draft(pool, None, |store, id| store.draft(id, None, context))?;
+            let draft =
+                self.temporary_draft(pool, None, |store, id| store.draft(id, None, context))?;
             fetch(draft.path(), path, context).map(|()| draft)
         })?;
         download::send(&GuestFiles::of_volume(draft.path())?, file, session)
@@ -91,17 +99,23 @@ impl Service {
 
     /// Receives an upload, and returns what it has replaced. Returns `None` for a virtual machine,
     /// where the guest's own programs install the files.
-    pub(super) fn upload(&self, file: &GuestPath, session: &Session) -> Result<Option<Replaced>, Problem> {
+    pub(super) fn upload(
+        &self,
+        file: &GuestPath,
+        session: &Session,
+    ) -> Result<Option<Replaced>, Problem> {
         checked_path(&file.path)?;
         if self.is_machine(file.server)? {
-            return super::agent::files::upload(&self.machine(file.server)?, file, session).map(|()| None);
+            return super::agent::files::upload(&self.machine(file.server)?, file, session)
+                .map(|()| None);
         }
         let server_dir = self.server_dirs.of(file.server);
         let (pool, _) = self.container_volume(file.server)?;
         let epoch = self.epochs.epoch(file.server)?;
         plan::check_target(&self.guest_files(&server_dir)?, file)?;
         session.cancelling(|context| {
-            let folder = self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
+            let folder =
+                self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
             let headroom = self.headroom(file.server, &pool).unwrap_or(u64::MAX);
             session.accept()?;
             let spool = Spool::receive(folder.path(), file, session.input(), headroom)?;
@@ -112,7 +126,9 @@ impl Service {
             // A move or a rollback stops the server in a new epoch. It may have taken its last
             // snapshot already, and would then remove the upload with this volume.
             if self.epochs.epoch(file.server)? != epoch {
-                return Err(failed("the server was moved or rolled back during the copy; try again"));
+                return Err(failed(
+                    "the server was moved or rolled back during the copy; try again",
+                ));
             }
             let plan = Plan::new(&files, file, &spool)?;
             install::run(&server_dir, &files, &plan, context).map(|()| Some(plan.replaced()))
@@ -122,7 +138,9 @@ impl Service {
     /// The pool and the folder of a container's volume. Refuses a virtual machine.
     pub(super) fn container_volume(&self, server: ServerId) -> Result<(String, PathBuf), Problem> {
         match self.find_pool(server)? {
-            Some((pool, (store, folder))) if store.kind().engine() == EngineKind::Lxc => Ok((pool, folder)),
+            Some((pool, (store, folder))) if store.kind().engine() == EngineKind::Lxc => {
+                Ok((pool, folder))
+            }
             Some(_) => Err(invalid(MACHINES_NOT_SUPPORTED)),
             None => Err(missing(format!("{server} has no volume on this host"))),
         }
@@ -140,15 +158,18 @@ impl Service {
     /// The files of a running container as it sees them, or else the files of its volume.
     fn guest_files(&self, server_dir: &ServerDir) -> Result<GuestFiles, Problem> {
         match RunningContainer::find(server_dir)? {
-        Some(container) if !is_test_boot(server_dir) => container.files(),
-        _ => GuestFiles::of_volume(&self.container_volume(server_dir.server)?.1),
+            Some(container) if !is_test_boot(server_dir) => container.files(),
+            _ => GuestFiles::of_volume(&self.container_volume(server_dir.server)?.1),
         }
     }
 }
 
 fn checked_path(text: &str) -> Result<&Path, Problem> {
     if !text.starts_with('/') || text.contains('\0') || text.len() > MAX_PATH_BYTES {
-        return Err(invalid(format!("{} is not an absolute path, such as /etc/hosts", quoted(text))));
+        return Err(invalid(format!(
+            "{} is not an absolute path, such as /etc/hosts",
+            quoted(text)
+        )));
     }
     Ok(Path::new(text))
 }
@@ -164,9 +185,9 @@ fn lookup_problem(path: &Path, error: io::Error) -> Problem {
     match Errno::from_io_error(&error) {
         Some(Errno::NOENT) => missing(format!("the server has no file or folder {path}")),
         Some(Errno::NOTDIR) => invalid(format!("a part of {path} is a file, not a folder")),
-        Some(Errno::LOOP | Errno::XDEV) => {
-            invalid(format!("{path} leads through a loop of links, or through a link of /proc"))
-        }
+        Some(Errno::LOOP | Errno::XDEV) => invalid(format!(
+            "{path} leads through a loop of links, or through a link of /proc"
+        )),
         Some(Errno::NAMETOOLONG) => invalid(format!("{path} is too long for a path")),
         _ => failed(format!("cannot look up {path}: {error}")),
     }

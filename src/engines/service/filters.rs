@@ -63,11 +63,19 @@ struct FilteredServer {
 
 impl Filters {
     pub(super) fn new(server_dirs: &ServerDirs) -> Self {
-        let isolation = records::read(&server_dirs.directory.join(ISOLATION_FILE))
-            .inspect_err(|problem| tracing::warn!("guests are isolated again when the host asks: {problem}"));
-        let state =
-            State { isolation: isolation.ok().flatten().unwrap_or_default(), starting: BTreeSet::new() };
-        Self { server_dirs: server_dirs.clone(), table: kernel::table(&server_dirs.tag), state: Mutex::new(state) }
+        let isolation =
+            records::read(&server_dirs.directory.join(ISOLATION_FILE)).inspect_err(|problem| {
+                tracing::warn!("guests are isolated again when the host asks: {problem}")
+            });
+        let state = State {
+            isolation: isolation.ok().flatten().unwrap_or_default(),
+            starting: BTreeSet::new(),
+        };
+        Self {
+            server_dirs: server_dirs.clone(),
+            table: kernel::table(&server_dirs.tag),
+            state: Mutex::new(state),
+        }
     }
 
     /// Prepares the rules that a server's ports get as soon as its engine creates them.
@@ -84,7 +92,11 @@ impl Filters {
     }
 
     /// Gives a running server the filter of a definition; see [`Settings::following`].
-    pub(super) fn follow(&self, server_dir: &ServerDir, definition: &RunConfig) -> Result<(), Problem> {
+    pub(super) fn follow(
+        &self,
+        server_dir: &ServerDir,
+        definition: &RunConfig,
+    ) -> Result<(), Problem> {
         filter::check(definition)?;
         let state = held(&self.state);
         let files = PortFiles(&server_dir.folder);
@@ -94,7 +106,10 @@ impl Filters {
         // Unplug each port whose VLAN has changed. The caller then attaches every port that has no
         // bridge, which gives it the new VLAN.
         for nic in &new.nics {
-            let has_moved = old.nics.iter().any(|old| old.number == nic.number && old.vlan != nic.vlan);
+            let has_moved = old
+                .nics
+                .iter()
+                .any(|old| old.number == nic.number && old.vlan != nic.vlan);
             if has_moved && let Some(port) = files.port(nic.number, &links) {
                 ports::unplug(port)?;
             }
@@ -104,24 +119,41 @@ impl Filters {
 
     /// Changes the MAC address of a running server. During the change its filter allows both
     /// addresses.
-    pub(super) fn set_mac(&self, server_dir: &ServerDir, guest: &dyn Guest, mac: Mac) -> Result<(), Problem> {
-        let Some(old) = PortFiles(&server_dir.folder).settings() else { return guest.set_mac(mac) };
+    pub(super) fn set_mac(
+        &self,
+        server_dir: &ServerDir,
+        guest: &dyn Guest,
+        mac: Mac,
+    ) -> Result<(), Problem> {
+        let Some(old) = PortFiles(&server_dir.folder).settings() else {
+            return guest.set_mac(mac);
+        };
         let apply = |settings| self.apply(&held(&self.state).isolation, server_dir, settings);
         apply(old.clone().with_mac(mac, false))?;
         let changed = guest.set_mac(mac);
-        let applied = apply(if changed.is_ok() { old.with_mac(mac, true) } else { old });
+        let applied = apply(if changed.is_ok() {
+            old.with_mac(mac, true)
+        } else {
+            old
+        });
         changed.and(applied)
     }
 
     /// Exempts INVITEs to these URIs from a server's blocked destinations for one minute.
     pub(super) fn spare(&self, server_dir: &ServerDir, uris: &[String]) -> Result<(), Problem> {
         if uris.is_empty() {
-        return Ok(());
+            return Ok(());
         }
-        let Some(settings) = PortFiles(&server_dir.folder).settings() else { return Ok(()) };
+        let Some(settings) = PortFiles(&server_dir.folder).settings() else {
+            return Ok(());
+        };
         for nic in &settings.nics {
-        let script = rules::sparing(&self.table, &NicId::of(&server_dir.folder, nic.number), uris);
-        program::run(program::command("nft").arg(script), &CallContext::default())?;
+            let script = rules::sparing(
+                &self.table,
+                &NicId::of(&server_dir.folder, nic.number),
+                uris,
+            );
+            program::run(program::command("nft").arg(script), &CallContext::default())?;
         }
         Ok(())
     }
@@ -135,7 +167,8 @@ impl Filters {
             self.repair(&state)?;
         }
         drop(state);
-        self.reports(isolation).failed_to("read what the filters have met")
+        self.reports(isolation)
+            .failed_to("read what the filters have met")
     }
 
     fn reports(&self, isolation: &Isolation) -> std::io::Result<Vec<FilterReport>> {
@@ -145,11 +178,19 @@ impl Filters {
             return Ok(reports);
         }
         for server_dir in self.server_dirs.all() {
-            let Some(settings) = PortFiles(&server_dir.folder).settings() else { continue };
-            let packets =
-                noticed.packets(&server_dir.folder, &settings, &Access::of(isolation, server_dir.server, &settings))?;
+            let Some(settings) = PortFiles(&server_dir.folder).settings() else {
+                continue;
+            };
+            let packets = noticed.packets(
+                &server_dir.folder,
+                &settings,
+                &Access::of(isolation, server_dir.server, &settings),
+            )?;
             if !packets.is_empty() && guest(&server_dir).is_some() {
-                reports.push(FilterReport { server: server_dir.server, packets });
+                reports.push(FilterReport {
+                    server: server_dir.server,
+                    packets,
+                });
             }
         }
         Ok(reports)
@@ -160,12 +201,17 @@ impl Filters {
     pub(super) fn visits(&self, server: ServerId) -> Result<Option<PortVisits>, Problem> {
         let server_dir = self.server_dirs.of(server);
         let files = PortFiles(&server_dir.folder);
-        let Some(settings) = files.settings() else { return Ok(None) };
+        let Some(settings) = files.settings() else {
+            return Ok(None);
+        };
         if guest(&server_dir).is_none() || files.is_unguarded() {
             return Ok(None);
         }
-        let found = visits::read(&self.table, &server_dir.folder, &settings).failed_to("read a server's visitors")?;
-        let phones = Access::of(&held(&self.state).isolation, server, &settings).phones.to_vec();
+        let found = visits::read(&self.table, &server_dir.folder, &settings)
+            .failed_to("read a server's visitors")?;
+        let phones = Access::of(&held(&self.state).isolation, server, &settings)
+            .phones
+            .to_vec();
         Ok(found.map(|found| PortVisits { phones, ..found }))
     }
 
@@ -175,8 +221,9 @@ impl Filters {
         let mut repaired = Instant::now();
         loop {
             let now = Kernel::read(&self.table).ok();
-            let has_changed =
-                now.as_ref().is_some_and(|now| seen.as_ref().is_none_or(|seen| !now.is_like(seen)));
+            let has_changed = now
+                .as_ref()
+                .is_some_and(|now| seen.as_ref().is_none_or(|seen| !now.is_like(seen)));
             if has_changed || repaired.elapsed() >= REPAIR_INTERVAL {
                 if let Err(problem) = self.repair(&held(&self.state)) {
                     tracing::warn!("cannot restore the filters of the ports: {problem}");
@@ -203,12 +250,19 @@ impl Filters {
         let mut wanted = BTreeSet::new();
         let mut outcome = Ok(());
         for server_dir in self.server_dirs.all() {
-            let Some(settings) = PortFiles(&server_dir.folder).settings() else { continue };
+            let Some(settings) = PortFiles(&server_dir.folder).settings() else {
+                continue;
+            };
             if !state.starting.contains(&server_dir.server) && guest(&server_dir).is_none() {
                 ended.push(server_dir);
                 continue;
             }
-            wanted.extend(settings.nics.iter().map(|nic| NicId::of(&server_dir.folder, nic.number)));
+            wanted.extend(
+                settings
+                    .nics
+                    .iter()
+                    .map(|nic| NicId::of(&server_dir.folder, nic.number)),
+            );
             // The rules are loaded even if saving them fails, for example on a full disk.
             let server = self.build_rules(&state.isolation, &server_dir, settings);
             outcome = outcome.and(server.save());
@@ -232,7 +286,12 @@ impl Filters {
 
     /// Saves and loads the filter of one server. If the server may run without its rules, as when
     /// it is only observed, a failure to load them is only logged.
-    fn apply(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> Result<(), Problem> {
+    fn apply(
+        &self,
+        isolation: &Isolation,
+        server_dir: &ServerDir,
+        settings: Settings,
+    ) -> Result<(), Problem> {
         let needs_rules = settings.needs_rules();
         let server = self.build_and_save_rules(isolation, server_dir, settings)?;
         match self.load(isolation, &[server]) {
@@ -244,13 +303,28 @@ impl Filters {
         }
     }
 
-    fn build_rules(&self, isolation: &Isolation, server_dir: &ServerDir, settings: Settings) -> FilteredServer {
+    fn build_rules(
+        &self,
+        isolation: &Isolation,
+        server_dir: &ServerDir,
+        settings: Settings,
+    ) -> FilteredServer {
         let access = Access::of(isolation, server_dir.server, &settings);
         let nics = settings.nics.iter().map(|nic| {
-            PortRules::new(&self.table, NicId::of(&server_dir.folder, nic.number), nic, &settings, &access)
+            PortRules::new(
+                &self.table,
+                NicId::of(&server_dir.folder, nic.number),
+                nic,
+                &settings,
+                &access,
+            )
         });
         let nics = nics.collect();
-        FilteredServer { server_dir: server_dir.clone(), settings, nics }
+        FilteredServer {
+            server_dir: server_dir.clone(),
+            settings,
+            nics,
+        }
     }
 
     fn build_and_save_rules(
@@ -276,8 +350,12 @@ impl Filters {
             outcome = self.install_in_kernel(isolation, servers, PortRules::without_inbound);
         }
         for server in servers {
-            server.files().note_failure(outcome.is_err() && server.settings.needs_rules());
-            server.files().note_unguarded(!has_inbound && server.settings.has_port_rules());
+            server
+                .files()
+                .note_failure(outcome.is_err() && server.settings.needs_rules());
+            server
+                .files()
+                .note_unguarded(!has_inbound && server.settings.has_port_rules());
         }
         outcome
     }
@@ -296,7 +374,12 @@ impl Filters {
         let mut wanted = Vec::new();
         for server in servers {
             let port = |rules: &PortRules| server.files().port(rules.nic.number, &kernel.links);
-            wanted.extend(server.nics.iter().filter_map(|rules| Some((choose(rules), port(rules)?))));
+            wanted.extend(
+                server
+                    .nics
+                    .iter()
+                    .filter_map(|rules| Some((choose(rules), port(rules)?))),
+            );
         }
         kernel.provide(isolation, &wanted)
     }

@@ -22,7 +22,10 @@ use crate::{console, lxc};
 
 /// A monitor's throttle is lifted when it has not filled a log file for this long.
 const CALM_AFTER: Duration = Duration::from_secs(5);
-const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 1, tv_nsec: 0 };
+const CHECK_INTERVAL: Timespec = Timespec {
+    tv_sec: 1,
+    tv_nsec: 0,
+};
 
 pub(super) struct Floods {
     renames: OwnedFd,
@@ -42,13 +45,18 @@ impl Floods {
     pub(super) fn watch(&self, server_dir: &ServerDir) {
         match inotify::add_watch(&self.renames, &server_dir.folder, WatchFlags::MOVED_TO) {
             Ok(watch) => drop(held(&self.watched).insert(watch, server_dir.server)),
-            Err(error) => tracing::warn!("vps" = %server_dir.server, "a server's output is not limited: {error}"),
+            Err(error) => {
+                tracing::warn!("vps" = %server_dir.server, "a server's output is not limited: {error}")
+            }
         }
     }
 
     /// Waits briefly, and returns the servers that have filled a log file.
     fn next(&self) -> Vec<ServerId> {
-        let _ready_or_late = poll(&mut [PollFd::new(&self.renames, PollFlags::IN)], Some(&CHECK_INTERVAL));
+        let _ready_or_late = poll(
+            &mut [PollFd::new(&self.renames, PollFlags::IN)],
+            Some(&CHECK_INTERVAL),
+        );
         let mut buffer = [MaybeUninit::uninit(); 4_096];
         let mut filled = Vec::new();
         let mut events = inotify::Reader::new(&self.renames, &mut buffer);
@@ -56,7 +64,9 @@ impl Floods {
             let mut watched = held(&self.watched);
             if event.events().contains(ReadFlags::IGNORED) {
                 watched.remove(&event.wd());
-            } else if event.file_name().is_some_and(|name| name.to_bytes() == console::OLDER_FILE.as_bytes())
+            } else if event
+                .file_name()
+                .is_some_and(|name| name.to_bytes() == console::OLDER_FILE.as_bytes())
             {
                 filled.extend(watched.get(&event.wd()));
             }

@@ -5,18 +5,18 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::Duration;
 
-use engine_protocol::{Connection, LimitUsage, Gauges};
+use engine_protocol::{Connection, Gauges, LimitUsage};
 use log_format::event::EngineKind;
 use log_format::ids::ServerId;
 
 use super::locks::LockKind;
 use super::runs::LiveRun;
 use super::{Service, guest, health};
-use crate::nic_names::NicNames;
 use crate::engine::ServerDir;
 use crate::lxc::network_losses::{self, Losses, NetworkRepairer};
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
+use crate::nic_names::NicNames;
 use crate::records::held;
 use crate::{console, lxc};
 
@@ -40,16 +40,28 @@ struct Reading {
 
 impl Readings {
     pub(super) fn note_disk(&self, server: ServerId, fill: Option<LimitUsage>) {
-        held(&self.0).entry(server).and_modify(|reading| reading.gauges.disk = fill);
+        held(&self.0)
+            .entry(server)
+            .and_modify(|reading| reading.gauges.disk = fill);
     }
 }
 
 impl Service {
     pub(super) fn gauges_of(&self, server: ServerId, run: &LiveRun) -> Gauges {
-        let last = held(&self.readings.0).get(&server).filter(|last| last.run == run.id).map(|last| last.gauges);
+        let last = held(&self.readings.0)
+            .get(&server)
+            .filter(|last| last.run == run.id)
+            .map(|last| last.gauges);
         let gauges = last.unwrap_or_default();
-        let ended = self.require_lease(server).err().map(|_| Connection::LeaseEnded);
-        Gauges { connection: ended.or(gauges.connection), snapshot: self.pending_undos.of(server), ..gauges }
+        let ended = self
+            .require_lease(server)
+            .err()
+            .map(|_| Connection::LeaseEnded);
+        Gauges {
+            connection: ended.or(gauges.connection),
+            snapshot: self.pending_undos.of(server),
+            ..gauges
+        }
     }
 
     pub(super) fn watch_gauges(self: &Arc<Self>) {
@@ -57,13 +69,21 @@ impl Service {
         loop {
             let runs = self.runs.live();
             repairers.retain(|(server, id), _| runs.get(server).is_some_and(|run| run.id == *id));
-            held(&self.readings.0).retain(|server, last| runs.get(server).is_some_and(|run| run.id == last.run));
-            let links = if runs.is_empty() { None } else { netlink::links().ok() };
+            held(&self.readings.0)
+                .retain(|server, last| runs.get(server).is_some_and(|run| run.id == last.run));
+            let links = if runs.is_empty() {
+                None
+            } else {
+                netlink::links().ok()
+            };
             for (server, run) in runs {
                 let server_dir = self.server_dirs.of(server);
                 let repairer = repairers.entry((server, run.id)).or_default();
-                let found = links.as_ref().and_then(|links| connection(self, &server_dir, &run, links, repairer));
-                let processes = (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&server_dir));
+                let found = links
+                    .as_ref()
+                    .and_then(|links| connection(self, &server_dir, &run, links, repairer));
+                let processes =
+                    (run.engine == EngineKind::Lxc).then(|| lxc::limits::processes(&server_dir));
                 let last = held(&self.readings.0).get(&server).map(|last| last.printed);
                 let printed = console::length(&server_dir.folder);
                 let is_in_emergency =
@@ -77,8 +97,10 @@ impl Service {
                 reading.run = run.id;
                 reading.found = found;
                 reading.gauges.processes = processes.flatten();
-                reading.gauges.is_in_emergency =
-                    is_in_emergency.flatten().or(reading.gauges.is_in_emergency).or(Some(false));
+                reading.gauges.is_in_emergency = is_in_emergency
+                    .flatten()
+                    .or(reading.gauges.is_in_emergency)
+                    .or(Some(false));
                 reading.gauges.lacks_port_rules = Some(lacks_port_rules);
                 reading.printed = printed;
             }
@@ -102,7 +124,10 @@ fn connection(
         *repairer = NetworkRepairer::default();
         return Some(Connection::PortUnplugged);
     }
-    let nics = PortFiles(&server_dir.folder).settings().map(|settings| settings.nics).unwrap_or_default();
+    let nics = PortFiles(&server_dir.folder)
+        .settings()
+        .map(|settings| settings.nics)
+        .unwrap_or_default();
     if run.engine != EngineKind::Lxc || nics.is_empty() {
         return Some(Connection::Connected);
     }
@@ -111,7 +136,10 @@ fn connection(
     // A guest that has IPv4 counts as connected even without its IPv6.
     let is_whole = nics.iter().all(|nic| {
         let has_v4 = nic.addresses.iter().any(|network| network.addr().is_ipv4());
-        let mut needed = nic.addresses.iter().filter(|network| network.addr().is_ipv4() == has_v4);
+        let mut needed = nic
+            .addresses
+            .iter()
+            .filter(|network| network.addr().is_ipv4() == has_v4);
         needed.all(|network| !losses.addresses.contains(&network.addr()))
     });
     // A request that changes the server's addresses holds this lock.
@@ -120,5 +148,9 @@ fn connection(
     {
         network_losses::restore(server_dir, guest.as_ref());
     }
-    Some(if is_whole || !repairer.has_tried() { Connection::Connected } else { Connection::AddressMissing })
+    Some(if is_whole || !repairer.has_tried() {
+        Connection::Connected
+    } else {
+        Connection::AddressMissing
+    })
 }

@@ -9,7 +9,7 @@ use log_format::event::{EngineKind, Problem, ProblemCode};
 
 use super::test_boot::is_test_boot;
 use super::{Service, guest};
-use crate::engine::{Guest, ServerDir, Pause};
+use crate::engine::{Guest, Pause, ServerDir};
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::{bridges, ports};
@@ -23,13 +23,22 @@ use crate::{lxc, records};
 /// file.
 const BRIDGES_FILE: &str = "bridge";
 
-pub(super) fn record_bridges(server_dir: &ServerDir, definition: Option<&RunConfig>) -> Result<(), Problem> {
+pub(super) fn record_bridges(
+    server_dir: &ServerDir,
+    definition: Option<&RunConfig>,
+) -> Result<(), Problem> {
     let bridges = definition.map(bridges_of).unwrap_or_default();
-    records::provide(&server_dir.folder.join(BRIDGES_FILE), bridges.join("\n").as_bytes())
+    records::provide(
+        &server_dir.folder.join(BRIDGES_FILE),
+        bridges.join("\n").as_bytes(),
+    )
 }
 
 fn bridges_of(definition: &RunConfig) -> Vec<String> {
-    definition.nics().filter_map(|nic| nic.bridge.clone()).collect()
+    definition
+        .nics()
+        .filter_map(|nic| nic.bridge.clone())
+        .collect()
 }
 
 /// Removes an empty bridge file, since a killed service may have started the server without
@@ -41,7 +50,13 @@ pub(super) fn recover(server_dir: &ServerDir) {
 }
 
 fn recorded_bridges(server_dir: &ServerDir) -> Option<Vec<String>> {
-    Some(fs::read_to_string(server_dir.folder.join(BRIDGES_FILE)).ok()?.lines().map(str::to_owned).collect())
+    Some(
+        fs::read_to_string(server_dir.folder.join(BRIDGES_FILE))
+            .ok()?
+            .lines()
+            .map(str::to_owned)
+            .collect(),
+    )
 }
 
 /// The current state of a running server, including whether it is impaired.
@@ -49,7 +64,11 @@ pub(super) fn running_state(server_dir: &ServerDir, guest: &dyn Guest) -> Runnin
     running_state_with_links(server_dir, guest, netlink::links().ok().as_deref())
 }
 
-fn running_state_with_links(server_dir: &ServerDir, guest: &dyn Guest, links: Option<&[Link]>) -> Running {
+fn running_state_with_links(
+    server_dir: &ServerDir,
+    guest: &dyn Guest,
+    links: Option<&[Link]>,
+) -> Running {
     // The list of links may predate a start that has just finished, so confirm with a fresh list.
     let is_cut = links.is_some_and(|links| is_unplugged(server_dir, guest, links))
         && netlink::links().is_ok_and(|links| is_unplugged(server_dir, guest, &links));
@@ -65,10 +84,13 @@ fn running_state_with_links(server_dir: &ServerDir, guest: &dyn Guest, links: Op
 pub(super) fn is_unplugged(server_dir: &ServerDir, guest: &dyn Guest, links: &[Link]) -> bool {
     match (recorded_bridges(server_dir), guest.ports(links)) {
         (Some(bridges), Ok(found)) if found.len() < bridges.len() => true,
-        (Some(bridges), Ok(found)) => {
-            found.iter().zip(&bridges).any(|(port, bridge)| !ports::is_plugged(links, port, Some(bridge)))
-        }
-        (None, Ok(found)) => found.iter().any(|port| !ports::is_plugged(links, port, None)),
+        (Some(bridges), Ok(found)) => found
+            .iter()
+            .zip(&bridges)
+            .any(|(port, bridge)| !ports::is_plugged(links, port, Some(bridge))),
+        (None, Ok(found)) => found
+            .iter()
+            .any(|port| !ports::is_plugged(links, port, None)),
         // The server is shutting down.
         (_, Err(_)) => false,
     }
@@ -79,25 +101,41 @@ impl Service {
     /// the list by one timeout at most.
     pub(super) fn observe(&self) -> Vec<Running> {
         let found = |server_dir: ServerDir| {
-        let guest = guest(&server_dir)?;
-        if is_test_boot(&server_dir) {
-        return None;
-        }
-        Some((guest, server_dir))
+            let guest = guest(&server_dir)?;
+            if is_test_boot(&server_dir) {
+                return None;
+            }
+            Some((guest, server_dir))
         };
-        let guests: Vec<_> = self.server_dirs.all().into_iter().filter_map(found).collect();
-        let links = if guests.is_empty() { None } else { netlink::links().ok() };
+        let guests: Vec<_> = self
+            .server_dirs
+            .all()
+            .into_iter()
+            .filter_map(found)
+            .collect();
+        let links = if guests.is_empty() {
+            None
+        } else {
+            netlink::links().ok()
+        };
         let running_state = |(guest, server_dir): &(Box<dyn Guest>, ServerDir)| {
             running_state_with_links(server_dir, guest.as_ref(), links.as_deref())
         };
         let runs = self.runs.live();
-        let may_hang =
-            |server_dir: &ServerDir| runs.get(&server_dir.server).is_none_or(|run| run.engine == EngineKind::Qemu);
+        let may_hang = |server_dir: &ServerDir| {
+            runs.get(&server_dir.server)
+                .is_none_or(|run| run.engine == EngineKind::Qemu)
+        };
         thread::scope(|scope| {
-            let begin =
-                |server| thread::Builder::new().spawn_scoped(scope, move || running_state(server)).ok();
-            let threads: Vec<_> =
-                guests.iter().map(|server| may_hang(&server.1).then(|| begin(server))?).collect();
+            let begin = |server| {
+                thread::Builder::new()
+                    .spawn_scoped(scope, move || running_state(server))
+                    .ok()
+            };
+            let threads: Vec<_> = guests
+                .iter()
+                .map(|server| may_hang(&server.1).then(|| begin(server))?)
+                .collect();
             let results = threads.into_iter().map(|thread| thread?.join().ok());
             results
                 .zip(&guests)
@@ -113,10 +151,13 @@ impl Service {
         guest: &dyn Guest,
         definition: &RunConfig,
     ) -> Result<(), Problem> {
-        let plugged =
-            self.apply_changes(server_dir, guest, definition).and_then(|()| plug_in(server_dir, guest, definition));
+        let plugged = self
+            .apply_changes(server_dir, guest, definition)
+            .and_then(|()| plug_in(server_dir, guest, definition));
         self.update_files(server_dir, definition);
-        self.resume(guest, &definition.pool).and(plugged).and(self.nat.apply(definition))
+        self.resume(guest, &definition.pool)
+            .and(plugged)
+            .and(self.nat.apply(definition))
     }
 
     fn apply_changes(
@@ -154,8 +195,11 @@ impl Service {
             }
             (None, _) => Ok(()),
         };
-        if let Err(problem) =
-            self.pools.get(&definition.pool).and_then(|store| store.volume(server_dir.server)).and_then(update)
+        if let Err(problem) = self
+            .pools
+            .get(&definition.pool)
+            .and_then(|store| store.volume(server_dir.server))
+            .and_then(update)
         {
             tracing::warn!("vps" = %server_dir.server, "cannot update a server's files: {problem}");
         }
@@ -163,14 +207,17 @@ impl Service {
 
     /// Resumes a paused server, unless a full pool has paused it and is still full.
     pub(super) fn resume(&self, guest: &dyn Guest, pool: &str) -> Result<(), Problem> {
-        let Some(pause) = guest.state().pause else { return Ok(()) };
+        let Some(pause) = guest.state().pause else {
+            return Ok(());
+        };
         if pause == Pause::Write {
             let free = self.free_bytes(pool)?;
             if free < SPARE_BYTES {
                 let pool = quoted(pool);
                 let need = format_bytes(SPARE_BYTES);
-                let detail =
-                    format!("paused: the pool is full; the server goes on once {pool} has {need} free");
+                let detail = format!(
+                    "paused: the pool is full; the server goes on once {pool} has {need} free"
+                );
                 return Err(Problem::new(ProblemCode::NoSpace, detail));
             }
         }
@@ -184,14 +231,20 @@ fn restore_mac(server_dir: &ServerDir, guest: &dyn Guest) -> Result<(), Problem>
     let state = guest.state();
     let settings = PortFiles(&server_dir.folder).settings();
     match settings.and_then(|settings| Some(settings.nics.first()?.mac)) {
-        Some(given) if state.is_outdated && state.mac.is_some_and(|mac| mac != given) => guest.set_mac(given),
+        Some(given) if state.is_outdated && state.mac.is_some_and(|mac| mac != given) => {
+            guest.set_mac(given)
+        }
         Some(_) | None => Ok(()),
     }
 }
 
 /// Reattaches a server's ports to their bridges. The recorded bridges are used, not those of
 /// `definition`, since a virtual machine keeps the NICs that it was started with.
-fn plug_in(server_dir: &ServerDir, guest: &dyn Guest, definition: &RunConfig) -> Result<(), Problem> {
+fn plug_in(
+    server_dir: &ServerDir,
+    guest: &dyn Guest,
+    definition: &RunConfig,
+) -> Result<(), Problem> {
     let links = || netlink::links().failed_to("list the host's interfaces");
     let before = links()?;
     if !is_unplugged(server_dir, guest, &before) {
@@ -201,13 +254,22 @@ fn plug_in(server_dir: &ServerDir, guest: &dyn Guest, definition: &RunConfig) ->
     let found = guest.ports(&before)?;
     let wanted = noted.clone().unwrap_or_else(|| bridges_of(definition));
     let files = PortFiles(&server_dir.folder);
-    let nics = files.settings().map(|settings| settings.nics).unwrap_or_default();
+    let nics = files
+        .settings()
+        .map(|settings| settings.nics)
+        .unwrap_or_default();
     if found.len() != wanted.len() || nics.len() < found.len() {
-        return Err(failed("the server has lost its network interface; stop it and start it again"));
+        return Err(failed(
+            "the server has lost its network interface; stop it and start it again",
+        ));
     }
     for ((port, bridge), nic) in found.into_iter().zip(&wanted).zip(nics) {
         if noted.is_none() || !ports::is_plugged(&before, port, Some(bridge)) {
-            bridges::ensure_all(definition.addresses().filter(|config| config.bridge.as_ref() == Some(bridge)))?;
+            bridges::ensure_all(
+                definition
+                    .addresses()
+                    .filter(|config| config.bridge.as_ref() == Some(bridge)),
+            )?;
             files.attach(nic.number, &links()?, port, bridge)?;
             tracing::info!("vps" = %server_dir.server, %bridge, "plugged a server in again");
         }

@@ -13,7 +13,7 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use engine_protocol::session::Exec;
-use engine_protocol::{HealthProbe, NicConfig, HealthCheck, HealthCheckResult};
+use engine_protocol::{HealthCheck, HealthCheckResult, HealthProbe, NicConfig};
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::ServerId;
 use rustix::event::{PollFd, PollFlags, Timespec, poll};
@@ -23,13 +23,13 @@ pub(super) use self::links::PrivateLinks;
 pub(super) use self::traffic::CheckTraffic;
 use super::runs::LiveRun;
 use super::{Service, guest, spawn_background};
-use crate::nic_names::NicNames;
 use crate::engine::{Guest, ServerDir};
 use crate::lxc::attach::{Attached, RunningContainer, Streams};
 use crate::lxc::invocation::Invocation;
 use crate::network::sip::round::{self, Answer, Leg, Target};
 use crate::network::sip::route::SipRoute;
 use crate::network::{self, netlink, ports, wake};
+use crate::nic_names::NicNames;
 use crate::problem::{IoContext, missing};
 use crate::process::wait_for;
 use crate::records::held;
@@ -43,7 +43,10 @@ const LINK_TIMEOUT: Duration = Duration::from_millis(600);
 /// How long a gateway has to answer: the time of three ARP requests.
 const GATEWAY_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// How long a command may take.
-const COMMAND_TIMEOUT: Timespec = Timespec { tv_sec: 3, tv_nsec: 0 };
+const COMMAND_TIMEOUT: Timespec = Timespec {
+    tv_sec: 3,
+    tv_nsec: 0,
+};
 /// The maximum number of commands that run at once.
 const MAX_COMMANDS: usize = 128;
 
@@ -55,22 +58,37 @@ pub(super) struct RunningChecks(Mutex<BTreeSet<ServerId>>);
 type Replies = Sender<(usize, Answer)>;
 
 impl Service {
-    pub(super) fn check_health(self: &Arc<Self>, health_checks: Vec<HealthCheck>) -> Vec<(ServerId, HealthCheckResult)> {
+    pub(super) fn check_health(
+        self: &Arc<Self>,
+        health_checks: Vec<HealthCheck>,
+    ) -> Vec<(ServerId, HealthCheckResult)> {
         let deadline = Instant::now() + REQUEST_TIMEOUT;
         let runs = self.runs.live();
-        let mut replies = Vec::from_iter(health_checks.iter().map(|health_check| (health_check.server, HealthCheckResult::Unknown)));
+        let mut replies = Vec::from_iter(
+            health_checks
+                .iter()
+                .map(|health_check| (health_check.server, HealthCheckResult::Unknown)),
+        );
         let (sender, received) = mpsc::channel();
         let mut by_sip = Vec::new();
         let mut nics = BTreeMap::new();
         for (number, HealthCheck { server, probe }) in health_checks.into_iter().enumerate() {
-            let Some(run) = runs.get(&server) else { continue };
+            let Some(run) = runs.get(&server) else {
+                continue;
+            };
             let sender = sender.clone();
             match (run.engine, probe) {
                 (_, HealthProbe::Sip { port: 0, .. }) => {}
                 // Skip a machine without a lease, since the kernel lets no request through its
                 // port.
                 (EngineKind::Qemu, _) if self.require_lease(server).is_err() => {}
-                (_, HealthProbe::Sip { nic: Some(nic), port }) if nic.bridge.is_some() => {
+                (
+                    _,
+                    HealthProbe::Sip {
+                        nic: Some(nic),
+                        port,
+                    },
+                ) if nic.bridge.is_some() => {
                     nics.insert(number, nic.clone());
                     let target = self.target_or_ask_later(server, run, nic, port, number, sender);
                     by_sip.extend(target.map(|target| (number, target)));
@@ -78,9 +96,15 @@ impl Service {
                 (EngineKind::Lxc, HealthProbe::Sip { nic, port }) => {
                     by_sip.push((number, target_without_port(&run.pidfd, nic.as_ref(), port)));
                 }
-                (EngineKind::Lxc, HealthProbe::Command(line)) => self.ask_by_command(server, run, line, number, sender),
-                (EngineKind::Lxc, HealthProbe::Gateway(nic)) => self.ask_gateway(server, run, nic, number, sender),
-                (EngineKind::Qemu, HealthProbe::Gateway(nic)) => self.ask_gateway_of_machine(server, nic, number, sender),
+                (EngineKind::Lxc, HealthProbe::Command(line)) => {
+                    self.ask_by_command(server, run, line, number, sender)
+                }
+                (EngineKind::Lxc, HealthProbe::Gateway(nic)) => {
+                    self.ask_gateway(server, run, nic, number, sender)
+                }
+                (EngineKind::Qemu, HealthProbe::Gateway(nic)) => {
+                    self.ask_gateway_of_machine(server, nic, number, sender)
+                }
                 (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) => {}
             }
         }
@@ -90,7 +114,9 @@ impl Service {
         {
             if let Some((server, result)) = replies.get_mut(number) {
                 *result = reply;
-                if reply.is_alive() && let Some(run) = runs.get(server) {
+                if reply.is_alive()
+                    && let Some(run) = runs.get(server)
+                {
                     self.runs.set_pbx(*server, run.id, software);
                 }
             }
@@ -113,9 +139,12 @@ impl Service {
     /// that waits for the link and then runs the check.
     fn target_or_ask_later(
         self: &Arc<Self>,
-        server: ServerId, run: &LiveRun,
-        nic: NicConfig, port: u16,
-        number: usize, replies: Replies,
+        server: ServerId,
+        run: &LiveRun,
+        nic: NicConfig,
+        port: u16,
+        number: usize,
+        replies: Replies,
     ) -> Option<Target> {
         let link = self.private_links.of(server, run.engine, run.id, &nic);
         if link.is_settled() {
@@ -128,8 +157,10 @@ impl Service {
                 let _is_asked_from_nearby =
                     thread::Builder::new().spawn_scoped(scope, || link.open(&server_dir, &nic));
                 wait_for(LINK_TIMEOUT, || link.is_settled());
-                let targets =
-                    Vec::from_iter(link.target(&process, &nic, port).map(|target| (number, target)));
+                let targets = Vec::from_iter(
+                    link.target(&process, &nic, port)
+                        .map(|target| (number, target)),
+                );
                 ask_by_sip(targets, &replies);
                 drop(replies);
             });
@@ -142,12 +173,15 @@ impl Service {
         server: ServerId,
         run: &LiveRun,
         nic: NicConfig,
-        number: usize, replies: Replies,
+        number: usize,
+        replies: Replies,
     ) {
         let route = route_inside(&run.pidfd, Some(&nic));
         let _stays_unknown = spawn_background(self, move |service| {
             let name = NicNames::read(&service.server_dirs.of(server).folder).name_of(nic.number);
-            let reply = route.enter(|| resolve_gateway(&nic, &name)).unwrap_or(HealthCheckResult::Unknown);
+            let reply = route
+                .enter(|| resolve_gateway(&nic, &name))
+                .unwrap_or(HealthCheckResult::Unknown);
             let _too_late = replies.send((number, reply.into()));
         });
     }
@@ -158,16 +192,21 @@ impl Service {
         self: &Arc<Self>,
         server: ServerId,
         nic: NicConfig,
-        number: usize, replies: Replies,
+        number: usize,
+        replies: Replies,
     ) {
         let _stays_unknown = spawn_background(self, move |service| {
             let server_dir = service.server_dirs.of(server);
             // A machine gets a new MAC address only at its next start.
-            let mac = guest(&server_dir).and_then(|guest| guest.state().mac).unwrap_or(nic.mac);
+            let mac = guest(&server_dir)
+                .and_then(|guest| guest.state().mac)
+                .unwrap_or(nic.mac);
             let port = ports::tap_name(&server_dir.name, 0);
-            let reply =
-                wake::as_guest(&port, &nic, mac, || Ok(resolve_gateway(&nic, wake::STAND_IN_NIC)));
-            let _too_late = replies.send((number, reply.unwrap_or(HealthCheckResult::Unknown).into()));
+            let reply = wake::as_guest(&port, &nic, mac, || {
+                Ok(resolve_gateway(&nic, wake::STAND_IN_NIC))
+            });
+            let _too_late =
+                replies.send((number, reply.unwrap_or(HealthCheckResult::Unknown).into()));
         });
     }
 
@@ -179,13 +218,27 @@ impl Service {
         guest: &dyn Guest,
         probe: &HealthProbe,
     ) -> Result<HealthCheckResult, Problem> {
-        let Some(main) = guest.main_process() else { return Ok(HealthCheckResult::Unknown) };
+        let Some(main) = guest.main_process() else {
+            return Ok(HealthCheckResult::Unknown);
+        };
         let process = Arc::new(main.pidfd);
         let target = match (main.engine, probe) {
-            (_, HealthProbe::Sip { nic: Some(nic), port }) => {
+            (
+                _,
+                HealthProbe::Sip {
+                    nic: Some(nic),
+                    port,
+                },
+            ) => {
                 match self.route_to(server_dir.server, nic) {
                     // The server has begun to reboot, or has ended.
-                    Err(_) if guest.main_process().is_none_or(|now| now.identity != main.identity) => None,
+                    Err(_)
+                        if guest
+                            .main_process()
+                            .is_none_or(|now| now.identity != main.identity) =>
+                    {
+                        None
+                    }
                     Err(problem) => return Err(problem),
                     Ok(_) => self
                         .private_links
@@ -197,23 +250,33 @@ impl Service {
                 Some(target_without_port(&process, None, *port))
             }
             (EngineKind::Lxc, HealthProbe::Command(line)) => {
-                return Ok(
-                    start_command(server_dir, line.clone()).map_or(HealthCheckResult::Unknown, |attached| await_command(attached).0)
-                );
+                return Ok(start_command(server_dir, line.clone())
+                    .map_or(HealthCheckResult::Unknown, |attached| {
+                        await_command(attached).0
+                    }));
             }
-            (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_)) | (_, HealthProbe::Gateway(_)) => None,
+            (EngineKind::Qemu, HealthProbe::Sip { .. } | HealthProbe::Command(_))
+            | (_, HealthProbe::Gateway(_)) => None,
         };
-        let round = || round::ask_all(target.as_slice(), getrandom::u64().unwrap_or_default()).pop();
-        let answer =
-            thread::scope(|scope| thread::Builder::new().spawn_scoped(scope, round).ok()?.join().ok()?);
+        let round =
+            || round::ask_all(target.as_slice(), getrandom::u64().unwrap_or_default()).pop();
+        let answer = thread::scope(|scope| {
+            thread::Builder::new()
+                .spawn_scoped(scope, round)
+                .ok()?
+                .join()
+                .ok()?
+        });
         Ok(answer.map_or(HealthCheckResult::Unknown, |answer| answer.reply))
     }
 
     fn ask_by_command(
         self: &Arc<Self>,
-        server: ServerId, run: &LiveRun,
+        server: ServerId,
+        run: &LiveRun,
         line: String,
-        number: usize, replies: Replies,
+        number: usize,
+        replies: Replies,
     ) {
         let mut running = held(&self.checks.0);
         // Start no command if the container is frozen, or if the previous command has survived
@@ -249,13 +312,20 @@ impl Service {
 fn ask_by_sip(targets: Vec<(usize, Target)>, replies: &Replies) {
     let (numbers, targets): (Vec<_>, Vec<_>) = targets.into_iter().unzip();
     let found = round::ask_all(&targets, getrandom::u64().unwrap_or_default());
-    let _too_late = numbers.into_iter().zip(found).try_for_each(|reply| replies.send(reply));
+    let _too_late = numbers
+        .into_iter()
+        .zip(found)
+        .try_for_each(|reply| replies.send(reply));
 }
 
 /// The target for a container that is on no network, which can be reached only from inside.
 fn target_without_port(process: &Arc<OwnedFd>, nic: Option<&NicConfig>, port: u16) -> Target {
     Target {
-        outside: Some(Leg { route: route_inside(process, nic), from_port: 0, to_port: port }),
+        outside: Some(Leg {
+            route: route_inside(process, nic),
+            from_port: 0,
+            to_port: port,
+        }),
         nearby: None,
     }
 }
@@ -264,7 +334,11 @@ fn target_without_port(process: &Arc<OwnedFd>, nic: Option<&NicConfig>, port: u1
 /// port.
 pub(super) fn route_inside(process: &Arc<OwnedFd>, nic: Option<&NicConfig>) -> SipRoute {
     let address = nic.map_or(Ipv4Addr::LOCALHOST.into(), |nic| nic.address.addr());
-    SipRoute { network: Arc::clone(process), from: address, to: address }
+    SipRoute {
+        network: Arc::clone(process),
+        from: address,
+        to: address,
+    }
 }
 
 /// Whether a container has tried and failed to resolve the MAC address of a NIC's gateway.
@@ -275,32 +349,65 @@ pub(super) fn misses_gateway(process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
 
 /// Whether the calling thread's namespace knows the MAC address of a NIC's gateway, or learns it.
 fn resolve_gateway(nic: &NicConfig, interface: &str) -> HealthCheckResult {
-    let is_known = || netlink::neighbours().is_ok_and(|all| all.iter().any(|(address, _)| *address == nic.gateway));
-    let resolve = format!("neighbour replace {} dev {interface} nud none use", nic.gateway);
+    let is_known = || {
+        netlink::neighbours()
+            .is_ok_and(|all| all.iter().any(|(address, _)| *address == nic.gateway))
+    };
+    let resolve = format!(
+        "neighbour replace {} dev {interface} nud none use",
+        nic.gateway
+    );
     if !is_known() && network::ip(&resolve).is_err() {
         return HealthCheckResult::Unknown;
     }
-    if wait_for(GATEWAY_TIMEOUT, is_known) { HealthCheckResult::Answered } else { HealthCheckResult::Silent }
+    if wait_for(GATEWAY_TIMEOUT, is_known) {
+        HealthCheckResult::Answered
+    } else {
+        HealthCheckResult::Silent
+    }
 }
 
 /// Starts a command line as the container's root, without input or output.
 fn start_command(server_dir: &ServerDir, line: String) -> Result<Attached, Problem> {
-    let container = RunningContainer::find(server_dir)?.ok_or_else(|| missing("the server has ended"))?;
-    let exec = Exec { command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line], ..Exec::default() };
-    let invocation = Invocation::new(&exec, &Launch::read(&server_dir.folder)?, &container.files()?)?;
+    let container =
+        RunningContainer::find(server_dir)?.ok_or_else(|| missing("the server has ended"))?;
+    let exec = Exec {
+        command: vec!["/bin/sh".to_owned(), "-c".to_owned(), line],
+        ..Exec::default()
+    };
+    let invocation = Invocation::new(
+        &exec,
+        &Launch::read(&server_dir.folder)?,
+        &container.files()?,
+    )?;
     let null = || {
-        File::options().read(true).write(true).open("/dev/null").map(OwnedFd::from).failed_to("open /dev/null")
+        File::options()
+            .read(true)
+            .write(true)
+            .open("/dev/null")
+            .map(OwnedFd::from)
+            .failed_to("open /dev/null")
     };
     container.attach(&invocation, Streams::Pipes([null()?, null()?, null()?]))
 }
 
 /// Returns the reply, and the command if it still runs. Dropping the command kills it.
 fn await_command(command: Attached) -> (HealthCheckResult, Option<Attached>) {
-    let mut end = [PollFd::from_borrowed_fd(command.exit_descriptor(), PollFlags::IN)];
+    let mut end = [PollFd::from_borrowed_fd(
+        command.exit_descriptor(),
+        PollFlags::IN,
+    )];
     if retry_on_intr(|| poll(&mut end, Some(&COMMAND_TIMEOUT))) != Ok(1) {
         // A busy host may not even have started the command.
         let has_started = command.command_exit_descriptor().is_some();
-        return (if has_started { HealthCheckResult::Silent } else { HealthCheckResult::Unknown }, Some(command));
+        return (
+            if has_started {
+                HealthCheckResult::Silent
+            } else {
+                HealthCheckResult::Unknown
+            },
+            Some(command),
+        );
     }
     match command.finish() {
         Ok(exit) if exit.code == 0 => (HealthCheckResult::Answered, None),

@@ -18,7 +18,10 @@ use crate::problem::{IoContext, failed};
 use crate::volume::launch::Launch;
 use crate::{console, records};
 
-const HOOK: Hook = Hook { name: "snapshot hook", path: "/etc/palisade/snapshot-hook" };
+const HOOK: Hook = Hook {
+    name: "snapshot hook",
+    path: "/etc/palisade/snapshot-hook",
+};
 /// The marker in a server's folder that exists from the start of the hook's `before` run until an
 /// `after` run has succeeded. The file is empty unless a run has failed.
 const HOOK_STARTED_MARKER: &str = "snapshot-hook-started";
@@ -31,7 +34,10 @@ const KEPT_BYTES: usize = 4_096;
 /// The maximum number of bytes that are read from a hook's output at once.
 const CHUNK_BYTES: u64 = 1 << 20;
 /// How often a running hook is checked for a cancelled request and for its time limit.
-const CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+const CHECK_INTERVAL: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 100_000_000,
+};
 
 /// A hook: an optional program in a container that the service runs.
 #[derive(Clone, Copy)]
@@ -44,7 +50,11 @@ impl Hook {
     /// The running container, if it has this hook.
     pub(super) fn container(self, server_dir: &ServerDir) -> Option<RunningContainer> {
         let container = RunningContainer::find(server_dir).ok()??;
-        container.files().ok()?.is_program(self.path).then_some(container)
+        container
+            .files()
+            .ok()?
+            .is_program(self.path)
+            .then_some(container)
     }
 }
 
@@ -63,7 +73,9 @@ impl Service {
         context: &CallContext,
         take_snapshot: impl FnOnce() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let Some(container) = container_with_hook(server_dir) else { return take_snapshot() };
+        let Some(container) = container_with_hook(server_dir) else {
+            return take_snapshot();
+        };
         File::options()
             .create(true)
             .append(true)
@@ -71,7 +83,10 @@ impl Service {
             .failed_to("record the start of the snapshot hook")?;
         // The pipe stays open until `after` has run, since a background process may write to it.
         let before = self.run_hook(server_dir, container, HOOK, &["before".to_owned()], context);
-        let taken = before.as_ref().map_err(Problem::clone).and_then(|_| take_snapshot());
+        let taken = before
+            .as_ref()
+            .map_err(Problem::clone)
+            .and_then(|_| take_snapshot());
         let after = self.run_due_hook(server_dir);
         taken.and(after)
     }
@@ -82,11 +97,21 @@ impl Service {
             return Ok(());
         }
         let run = |container| {
-            self.run_hook(server_dir, container, HOOK, &["after".to_owned()], &CallContext::default())
+            self.run_hook(
+                server_dir,
+                container,
+                HOOK,
+                &["after".to_owned()],
+                &CallContext::default(),
+            )
         };
         let ended = container_with_hook(server_dir).map(run).transpose();
         let marker = server_dir.folder.join(HOOK_STARTED_MARKER);
-        let noted = if ended.is_ok() { records::remove(&marker) } else { fs::write(marker, "failed") };
+        let noted = if ended.is_ok() {
+            records::remove(&marker)
+        } else {
+            fs::write(marker, "failed")
+        };
         ended.and(noted.failed_to("record the end of the snapshot hook"))
     }
 
@@ -94,36 +119,55 @@ impl Service {
         &self,
         server_dir: &ServerDir,
         container: RunningContainer,
-        Hook { name, path }: Hook, arguments: &[String],
+        Hook { name, path }: Hook,
+        arguments: &[String],
         context: &CallContext,
     ) -> Result<HookOutput, Problem> {
-        let seconds =
-            records::read(&self.server_dirs.directory.join(LIMIT_FILE))?.unwrap_or(DEFAULT_LIMIT_SECONDS);
-        let exec = Exec { command: [&[path.to_owned()], arguments].concat(), ..Exec::default() };
+        let seconds = records::read(&self.server_dirs.directory.join(LIMIT_FILE))?
+            .unwrap_or(DEFAULT_LIMIT_SECONDS);
+        let exec = Exec {
+            command: [&[path.to_owned()], arguments].concat(),
+            ..Exec::default()
+        };
         let called = format!("{path} {}", arguments.first().map_or("", String::as_str));
-        let invocation = Invocation::new(&exec, &Launch::read(&server_dir.folder)?, &container.files()?)?;
+        let invocation = Invocation::new(
+            &exec,
+            &Launch::read(&server_dir.folder)?,
+            &container.files()?,
+        )?;
         let (mut output, streams) = HookOutput::new(&invocation).failed_to("make a pipe")?;
         let hook = container.attach(&invocation, streams)?;
         let start = Instant::now();
         let failure = |what: String, output: &HookOutput| {
-            failed(format!("the {name} `{called}` {what}{}", output.keep(server_dir, &called)))
+            failed(format!(
+                "the {name} `{called}` {what}{}",
+                output.keep(server_dir, &called)
+            ))
         };
         // An early return drops `hook`, which kills its processes.
         let mut is_open = true;
         loop {
-            let mut entries = vec![PollFd::from_borrowed_fd(hook.exit_descriptor(), PollFlags::IN)];
+            let mut entries = vec![PollFd::from_borrowed_fd(
+                hook.exit_descriptor(),
+                PollFlags::IN,
+            )];
             if is_open {
-            entries.push(PollFd::new(&output.pipe, PollFlags::IN));
+                entries.push(PollFd::new(&output.pipe, PollFlags::IN));
             }
             let _ready_or_late = poll(&mut entries, Some(&CHECK_INTERVAL));
-            let has_ended = entries.first().is_some_and(|entry| !entry.revents().is_empty());
+            let has_ended = entries
+                .first()
+                .is_some_and(|entry| !entry.revents().is_empty());
             is_open = output.read();
             if has_ended {
                 break;
             }
             context.check()?;
             if start.elapsed() >= Duration::from_secs(seconds.into()) {
-                return Err(failure(format!("did not end within {seconds} s, and was killed"), &output));
+                return Err(failure(
+                    format!("did not end within {seconds} s, and was killed"),
+                    &output,
+                ));
             }
         }
         let exit = hook
@@ -131,9 +175,10 @@ impl Service {
             .map_err(|problem| failure(format!("did not start: {}", problem.detail), &output))?;
         match (exit.code, exit.error_message) {
             (0, _) => Ok(output),
-            (_, Some(_)) => {
-                Err(failure("cannot be run; check its first line, such as #!/bin/sh".to_owned(), &output))
-            }
+            (_, Some(_)) => Err(failure(
+                "cannot be run; check its first line, such as #!/bin/sh".to_owned(),
+                &output,
+            )),
             (code, None) => Err(failure(format!("ended with code {code}"), &output)),
         }
     }
@@ -160,13 +205,20 @@ impl HookOutput {
         let (reader, writer) = attach::pipe(invocation)?;
         rustix::io::ioctl_fionbio(&reader, true)?;
         let streams = Streams::Pipes([empty_input, writer.try_clone()?, writer]);
-        Ok((Self { pipe: reader.into(), tail: Vec::new() }, streams))
+        Ok((
+            Self {
+                pipe: reader.into(),
+                tail: Vec::new(),
+            },
+            streams,
+        ))
     }
 
     /// Reads what is in the pipe, and returns whether more can come.
     fn read(&mut self) -> bool {
         let result = (&self.pipe).take(CHUNK_BYTES).read_to_end(&mut self.tail);
-        self.tail.drain(..self.tail.len().saturating_sub(KEPT_BYTES));
+        self.tail
+            .drain(..self.tail.len().saturating_sub(KEPT_BYTES));
         !matches!(result, Ok(0))
     }
 
@@ -175,8 +227,16 @@ impl HookOutput {
     /// server can read it.
     fn keep(&self, server_dir: &ServerDir, called: &str) -> &'static str {
         let text = String::from_utf8_lossy(&self.tail);
-        let lines = format!("\n--- `{called}` has failed, and printed: ---\n{}\n", text.trim_end());
-        let is_kept = !text.trim().is_empty() && console::append(&server_dir.folder, lines.as_bytes()).is_ok();
-        if is_kept { "; `palisade server logs` shows what it has printed" } else { "" }
+        let lines = format!(
+            "\n--- `{called}` has failed, and printed: ---\n{}\n",
+            text.trim_end()
+        );
+        let is_kept = !text.trim().is_empty()
+            && console::append(&server_dir.folder, lines.as_bytes()).is_ok();
+        if is_kept {
+            "; `palisade server logs` shows what it has printed"
+        } else {
+            ""
+        }
     }
 }

@@ -38,17 +38,31 @@ impl Service {
         context: &CallContext,
     ) -> Result<PathBuf, Problem> {
         let store = self.pools.get(pool)?;
-        let image = ImageId::new(base.fingerprint.as_bytes().first_chunk().copied().unwrap_or_default());
+        let image = ImageId::new(
+            base.fingerprint
+                .as_bytes()
+                .first_chunk()
+                .copied()
+                .unwrap_or_default(),
+        );
         let record = self.cache_records(pool).join(image.to_string());
-        let _lock = self.locks.take(image.snapshot().0, LockKind::Volume, context)?;
+        let _lock = self
+            .locks
+            .take(image.snapshot().0, LockKind::Volume, context)?;
         match store.draft_from_image(server, image.snapshot(), context) {
             Err(problem) if problem.code == ProblemCode::Missing => {}
             Err(problem) => return Err(problem),
-            Ok(draft) => return record_use(&record).map(|_| draft).failed_to("record the use of an image"),
+            Ok(draft) => {
+                return record_use(&record)
+                    .map(|_| draft)
+                    .failed_to("record the use of an image");
+            }
         }
         self.store_image(image, pool, context, |draft| {
             base.unpack(draft, context)?;
-            record_use(&record).and_then(|file| file.sync_all()).failed_to("record the use of an image")
+            record_use(&record)
+                .and_then(|file| file.sync_all())
+                .failed_to("record the use of an image")
         })?;
         self.evict_cached_images(pool, MAX_ENTRIES);
         store.draft_from_image(server, image.snapshot(), context)
@@ -64,7 +78,9 @@ impl Service {
     ) -> Result<T, Problem> {
         let store = self.pools.get(pool)?;
         let lacks_space = |result: &Result<T, Problem>| {
-            result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace)
+            result
+                .as_ref()
+                .is_err_and(|problem| problem.code == ProblemCode::NoSpace)
         };
         let mut result = create();
         if lacks_space(&result) && self.evict_cached_images(pool, 0) {
@@ -78,7 +94,12 @@ impl Service {
     }
 
     /// Empties the pool's cache if files of this many bytes might not fit otherwise.
-    pub(super) fn make_space_for(&self, pool: &str, bytes: u64, context: &CallContext) -> Result<(), Problem> {
+    pub(super) fn make_space_for(
+        &self,
+        pool: &str,
+        bytes: u64,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         // Add 50% for partly filled blocks and for metadata.
         let needed = bytes.saturating_add(bytes / 2);
         let store = self.pools.get(pool)?;
@@ -100,9 +121,18 @@ impl Service {
     /// Evicts idle entries, and all but the `kept` most recently used ones. An entry that is in use
     /// right now stays. Returns whether any entry was evicted.
     pub(super) fn evict_cached_images(&self, pool: &str, kept: usize) -> bool {
-        let records = fs::read_dir(self.cache_records(pool)).into_iter().flatten().flatten();
+        let records = fs::read_dir(self.cache_records(pool))
+            .into_iter()
+            .flatten()
+            .flatten();
         let describe = |record: fs::DirEntry| {
-            let idle_time = record.metadata().ok()?.modified().ok()?.elapsed().unwrap_or_default();
+            let idle_time = record
+                .metadata()
+                .ok()?
+                .modified()
+                .ok()?
+                .elapsed()
+                .unwrap_or_default();
             Some((idle_time, ImageId::parse(record.file_name().to_str()?)?))
         };
         let mut entries: Vec<_> = records.filter_map(describe).collect();
@@ -121,16 +151,23 @@ impl Service {
 
     fn evict(&self, pool: &str, image: ImageId) -> Result<bool, Problem> {
         let (id, point) = image.snapshot();
-        let Some(_lock) = self.locks.try_take(id, LockKind::Volume) else { return Ok(false) };
+        let Some(_lock) = self.locks.try_take(id, LockKind::Volume) else {
+            return Ok(false);
+        };
         // Fail if the pool is no longer mounted, since the snapshot would then seem to be gone.
         self.free_bytes(pool)?;
         self.pools.get(pool)?.remove_snapshot(id, point)?;
-        fs::remove_file(self.cache_records(pool).join(image.to_string())).failed_to("remove a record")?;
+        fs::remove_file(self.cache_records(pool).join(image.to_string()))
+            .failed_to("remove a record")?;
         Ok(true)
     }
 
     fn cache_records(&self, pool: &str) -> PathBuf {
-        self.server_dirs.directory.join(folder::CACHE).join(RECORDS_FOLDER).join(pool)
+        self.server_dirs
+            .directory
+            .join(folder::CACHE)
+            .join(RECORDS_FOLDER)
+            .join(pool)
     }
 }
 

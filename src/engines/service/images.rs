@@ -59,20 +59,31 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         let store = self.pools.get(pool)?;
-        let _lock = self.locks.take(image.snapshot().0, LockKind::Volume, context)?;
+        let _lock = self
+            .locks
+            .take(image.snapshot().0, LockKind::Volume, context)?;
         if store.kind().engine() == EngineKind::Qemu {
             if !has_image(store.as_ref(), image)? {
                 let file = self.user.open_image(Path::new(source))?;
-                self.store_image(image, pool, context, |draft| iso::import(file, draft, context))?;
+                self.store_image(image, pool, context, |draft| {
+                    iso::import(file, draft, context)
+                })?;
             }
             return Ok(EngineResponse::Bytes(
-                open_iso(store.as_ref(), image)?.metadata().failed_to("read the ISO")?.len(),
+                open_iso(store.as_ref(), image)?
+                    .metadata()
+                    .failed_to("read the ISO")?
+                    .len(),
             ));
         }
         let server = ServerSource::parse(source);
         let measure = |volume: &Path| {
             let is_export = server.is_none() && Launch::read(volume)?.is_from_export;
-            let answer = if is_export { EngineResponse::BytesOfExport } else { EngineResponse::Bytes };
+            let answer = if is_export {
+                EngineResponse::BytesOfExport
+            } else {
+                EngineResponse::Bytes
+            };
             images::measure(volume, context).map(answer)
         };
         if has_image(store.as_ref(), image)? {
@@ -95,13 +106,20 @@ impl Service {
         })
     }
 
-    pub(super) fn export_image(&self, image: ImageId, pool: &str, session: &Session) -> Result<(), Problem> {
+    pub(super) fn export_image(
+        &self,
+        image: ImageId,
+        pool: &str,
+        session: &Session,
+    ) -> Result<(), Problem> {
         let store = self.pools.get(pool)?;
         let context = CallContext::default();
         if store.kind().engine() == EngineKind::Qemu {
             let mut file = io::BufReader::with_capacity(MAX_BODY, open_iso(store.as_ref(), image)?);
             session.accept()?;
-            return io::copy(&mut file, &mut { session }).map(drop).failed_to("send the ISO");
+            return io::copy(&mut file, &mut { session })
+                .map(drop)
+                .failed_to("send the ISO");
         }
         let copy = self.open_image(image, pool, &context)?;
         session.accept()?;
@@ -109,23 +127,39 @@ impl Service {
     }
 
     /// Receives an image. A second import of the same image waits for the first one.
-    pub(super) fn import_image(&self, image: ImageId, pool: &str, session: &Session) -> Result<(), Problem> {
+    pub(super) fn import_image(
+        &self,
+        image: ImageId,
+        pool: &str,
+        session: &Session,
+    ) -> Result<(), Problem> {
         let store = self.pools.get(pool)?;
         let context = CallContext::default();
         session.accept()?;
-        let lock = self.locks.take(image.snapshot().0, LockKind::Volume, &context)?;
+        let lock = self
+            .locks
+            .take(image.snapshot().0, LockKind::Volume, &context)?;
         if has_image(store.as_ref(), image)? {
             drop(lock);
             // Drain the input, so that the sender sees no broken connection.
-            return io::copy(&mut session.input(), &mut io::sink()).map(drop).failed_to("receive the image");
+            return io::copy(&mut session.input(), &mut io::sink())
+                .map(drop)
+                .failed_to("receive the image");
         }
         if store.kind().engine() == EngineKind::Qemu {
-            return self.store_image(image, pool, &context, |draft| iso::receive(session.input(), draft));
+            return self.store_image(image, pool, &context, |draft| {
+                iso::receive(session.input(), draft)
+            });
         }
         let import = Import::begin(session.input())?;
         self.make_space_for(pool, import.announced_bytes(), &context)?;
-        let stored = self.store_image(image, pool, &context, |draft| import.unpack(draft, &context));
-        if stored.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
+        let stored = self.store_image(image, pool, &context, |draft| {
+            import.unpack(draft, &context)
+        });
+        if stored
+            .as_ref()
+            .is_err_and(|problem| problem.code == ProblemCode::NoSpace)
+        {
             store.await_freed_space(&context);
         }
         stored
@@ -143,7 +177,10 @@ impl Service {
         let store = self.pools.get(pool)?;
         // In a shared pool each server has its own Ceph image, which caches nothing for others.
         let shared = parts_of(pool).map(|(shared, _)| shared);
-        let from_image = |folder| Draft { folder, is_from_image: true };
+        let from_image = |folder| Draft {
+            folder,
+            is_from_image: true,
+        };
         if store.kind().engine() == EngineKind::Lxc {
             images::check(source)?;
         }
@@ -152,30 +189,46 @@ impl Service {
             if shared.is_some() {
                 store.remove_snapshot(image.snapshot().0, image.snapshot().1)?;
             }
-            return folder.map(from_image).map_err(|problem| missing_image_problem(problem, *image, pool));
+            return folder
+                .map(from_image)
+                .map_err(|problem| missing_image_problem(problem, *image, pool));
         }
         if store.kind().engine() == EngineKind::Lxc
             && let Some(base) = Base::of_volume(source, context)?
         {
             if shared.is_some() {
                 let folder = store.draft(server, None, context)?;
-                return base.unpack(&folder, context).map(|()| Draft { folder, is_from_image: false });
+                return base.unpack(&folder, context).map(|()| Draft {
+                    folder,
+                    is_from_image: false,
+                });
             }
-            return self.draft_from_cache(server, pool, base, context).map(from_image);
+            return self
+                .draft_from_cache(server, pool, base, context)
+                .map(from_image);
         }
-        let from =
-            if let Contents::Point { of, point } = source.contents { Some((*of, *point)) } else { None };
+        let from = if let Contents::Point { of, point } = source.contents {
+            Some((*of, *point))
+        } else {
+            None
+        };
         let foreign = shared.zip(from).filter(|(_, (of, _))| *of != server);
         if let Some((shared, key)) = foreign {
             copy_snapshot(
-                [self.pools.get(&image_pool(shared, key.0))?.as_ref(), store.as_ref()],
+                [
+                    self.pools.get(&image_pool(shared, key.0))?.as_ref(),
+                    store.as_ref(),
+                ],
                 key,
                 context,
             )?;
         }
         let folder = store.draft(server, from, context)?;
         foreign.map_or(Ok(()), |(_, (of, point))| store.remove_snapshot(of, point))?;
-        Ok(Draft { folder, is_from_image: false })
+        Ok(Draft {
+            folder,
+            is_from_image: false,
+        })
     }
 
     /// Calls `fill` with an empty draft, and keeps the result as the image's snapshot. Nothing else
@@ -191,9 +244,12 @@ impl Service {
         let (id, point) = image.snapshot();
         // If a server had this id, removing the temporary volume would remove that server's volume.
         if store.volume(id)?.is_some() {
-            return Err(invalid(format!("the pool has a volume with the id of the image {image}")));
+            return Err(invalid(format!(
+                "the pool has a volume with the id of the image {image}"
+            )));
         }
-        let draft = self.temporary_draft(pool, Some(id), |store, id| store.draft(id, None, context))?;
+        let draft =
+            self.temporary_draft(pool, Some(id), |store, id| store.draft(id, None, context))?;
         let filled = fill(draft.path())?;
         context.check()?;
         store.finish(id)?;
@@ -207,8 +263,10 @@ impl Service {
         pool: &str,
         context: &CallContext,
     ) -> Result<SnapshotFolder, Problem> {
-        self.temporary_draft(pool, None, |store, id| store.draft_from_image(id, image.snapshot(), context))
-            .map_err(|problem| missing_image_problem(problem, image, pool))
+        self.temporary_draft(pool, None, |store, id| {
+            store.draft_from_image(id, image.snapshot(), context)
+        })
+        .map_err(|problem| missing_image_problem(problem, image, pool))
     }
 }
 
@@ -216,21 +274,30 @@ fn open_iso(store: &dyn VolumeStore, image: ImageId) -> Result<File, Problem> {
     let (id, point) = image.snapshot();
     let file = OnceCell::new();
     store.read_snapshot(id, point, &|folder| {
-        file.get_or_init(|| records::open_regular_file(&folder.join(ISO)).failed_to("read the ISO"));
+        file.get_or_init(|| {
+            records::open_regular_file(&folder.join(ISO)).failed_to("read the ISO")
+        });
         Ok(())
     })?;
-    file.into_inner().unwrap_or_else(|| Err(missing("the pool does not have the ISO")))
+    file.into_inner()
+        .unwrap_or_else(|| Err(missing("the pool does not have the ISO")))
 }
 
 fn has_image(store: &dyn VolumeStore, image: ImageId) -> Result<bool, Problem> {
     let (id, point) = image.snapshot();
-    Ok(store.snapshots(id)?.iter().any(|snapshot| snapshot.point == point))
+    Ok(store
+        .snapshots(id)?
+        .iter()
+        .any(|snapshot| snapshot.point == point))
 }
 
 /// Rewords a store's error about a missing recovery point so that it names the image.
 fn missing_image_problem(problem: Problem, image: ImageId, pool: &str) -> Problem {
     if problem.code == ProblemCode::Missing {
-        return missing(format!("the pool {} does not have the image {image}", quoted(pool)));
+        return missing(format!(
+            "the pool {} does not have the image {image}",
+            quoted(pool)
+        ));
     }
     problem
 }

@@ -95,12 +95,21 @@ pub(super) fn boot_id() -> Result<String, Problem> {
 }
 
 /// The deadline of a server's ports as it is on disk; `None` if they have none.
-pub(super) fn saved_deadline(directory: &Path, server: ServerId) -> Result<Option<Deadline>, Problem> {
+pub(super) fn saved_deadline(
+    directory: &Path,
+    server: ServerId,
+) -> Result<Option<Deadline>, Problem> {
     let times = ExpiryTimes::read(directory, &boot_id()?)?;
-    let end = times.ends.iter().find_map(|(leased, end)| (*leased == server).then_some(*end));
-    let fenced_server = times.fenced.into_iter().find(|fenced| fenced.server == server);
+    let end = times
+        .ends
+        .iter()
+        .find_map(|(leased, end)| (*leased == server).then_some(*end));
+    let fenced_server = times
+        .fenced
+        .into_iter()
+        .find(|fenced| fenced.server == server);
     if !times.unplugs.contains(&server) {
-    return Ok(None);
+        return Ok(None);
     }
     Ok(end.map(|end| Deadline { end, fenced_server }))
 }
@@ -117,12 +126,20 @@ impl Table {
         let mut fenced = self.fenced.clone();
         let renewed = BTreeSet::from_iter(change.renewed.iter().map(|entry| entry.0));
         for server in change.released.iter().chain(&renewed) {
-        fenced.remove(server);
+            fenced.remove(server);
         }
-        let is_kept = |server: &&FencedServer| change.expiry == Expiry::Unplug && renewed.contains(&server.server);
-        fenced.extend(change.fenced.iter().filter(is_kept).map(|server| (server.server, server.clone())));
+        let is_kept = |server: &&FencedServer| {
+            change.expiry == Expiry::Unplug && renewed.contains(&server.server)
+        };
+        fenced.extend(
+            change
+                .fenced
+                .iter()
+                .filter(is_kept)
+                .map(|server| (server.server, server.clone())),
+        );
         for server in change.revoked {
-        fenced.remove(server);
+            fenced.remove(server);
         }
         fenced
     }
@@ -131,34 +148,59 @@ impl Table {
         if let Some(late) = change.sequence.filter(|sequence| *sequence < self.sequence) {
             let late = late.as_nanos();
             let last = self.sequence.as_nanos();
-            let detail = format!("a later request has changed the leases (sequence {late} < {last})");
+            let detail =
+                format!("a later request has changed the leases (sequence {late} < {last})");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
         let mut leases = self.leases.clone();
         let end = change.end;
         let expiry = change.expiry;
         for server in change.released {
-        leases.remove(server);
+            leases.remove(server);
         }
         for (server, seconds) in change.renewed {
-            leases.insert(*server, Lease { end, grace: Duration::from_secs((*seconds).into()), expiry });
+            leases.insert(
+                *server,
+                Lease {
+                    end,
+                    grace: Duration::from_secs((*seconds).into()),
+                    expiry,
+                },
+            );
         }
         for server in change.revoked {
-            let lease = leases.entry(*server).or_insert(Lease { end: now, grace: DEFAULT_GRACE_PERIOD, expiry });
+            let lease = leases.entry(*server).or_insert(Lease {
+                end: now,
+                grace: DEFAULT_GRACE_PERIOD,
+                expiry,
+            });
             // A server that the kernel has unplugged must not return to the network for its stop.
-            let expiry = if lease.expiry == Expiry::Unplug { Expiry::Unplug } else { expiry };
-            *lease = Lease { end: lease.end.min(now), expiry, ..*lease };
+            let expiry = if lease.expiry == Expiry::Unplug {
+                Expiry::Unplug
+            } else {
+                expiry
+            };
+            *lease = Lease {
+                end: lease.end.min(now),
+                expiry,
+                ..*lease
+            };
         }
         if leases.len() > MAX_LEASES {
             return Err(invalid(format!("a host keeps at most {MAX_LEASES} leases")));
         }
         let is_extended = |(server, old): (&ServerId, &Lease)| {
             let new = leases.get(server);
-            new.is_some_and(|new| new.end >= old.end && (new.grace, new.expiry) == (old.grace, old.expiry))
+            new.is_some_and(|new| {
+                new.end >= old.end && (new.grace, new.expiry) == (old.grace, old.expiry)
+            })
         };
         let fenced = self.fenced_after(change);
         let ways = |all: &BTreeMap<ServerId, FencedServer>| {
-            Vec::from_iter(all.values().map(|server| (server.server, server.network.clone(), server.address)))
+            Vec::from_iter(
+                all.values()
+                    .map(|server| (server.server, server.network.clone(), server.address)),
+            )
         };
         let is_extension = leases.len() == self.leases.len()
             && self.leases.iter().all(is_extended)
@@ -179,13 +221,31 @@ impl Leases {
         let times = ExpiryTimes::read(directory, &boot).unwrap_or_default();
         let ends = BTreeMap::from_iter(times.ends);
         let lease = |&(server, grace)| {
-            let expiry = times.unplugs.binary_search(&server).map_or(Expiry::Stop, |_| Expiry::Unplug);
-            (server, Lease { end: ends.get(&server).copied().unwrap_or_default(), grace, expiry })
+            let expiry = times
+                .unplugs
+                .binary_search(&server)
+                .map_or(Expiry::Stop, |_| Expiry::Unplug);
+            (
+                server,
+                Lease {
+                    end: ends.get(&server).copied().unwrap_or_default(),
+                    grace,
+                    expiry,
+                },
+            )
         };
         let leases = BTreeMap::from_iter(saved.iter().map(lease));
-        let fenced = times.fenced.into_iter().filter(|server| leases.contains_key(&server.server));
+        let fenced = times
+            .fenced
+            .into_iter()
+            .filter(|server| leases.contains_key(&server.server));
         let fenced = fenced.map(|server| (server.server, server)).collect();
-        let table = Table { leases, fenced, sequence: times.sequence, revision: 0 };
+        let table = Table {
+            leases,
+            fenced,
+            sequence: times.sequence,
+            revision: 0,
+        };
         Ok(Self {
             directory: directory.to_owned(),
             boot,
@@ -215,7 +275,11 @@ impl Leases {
     /// be for the server's next epoch here, which would otherwise run without a lease.
     pub(super) fn forget_if_expired(&self, server: ServerId) {
         let mut table = held(&self.current);
-        if table.leases.get(&server).is_some_and(|lease| lease.end <= since_boot()) {
+        if table
+            .leases
+            .get(&server)
+            .is_some_and(|lease| lease.end <= since_boot())
+        {
             table.leases.remove(&server);
             table.fenced.remove(&server);
             table.revision += 1;
@@ -229,9 +293,19 @@ impl Leases {
 
     pub(super) fn save(&self) -> Result<(), Problem> {
         let mut saved = held(&self.saved);
-        let Table { leases, fenced, sequence, .. } = held(&self.current).clone();
-        let ends = leases.iter().map(|(server, lease)| (*server, lease.end)).collect();
-        let unplugs = leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
+        let Table {
+            leases,
+            fenced,
+            sequence,
+            ..
+        } = held(&self.current).clone();
+        let ends = leases
+            .iter()
+            .map(|(server, lease)| (*server, lease.end))
+            .collect();
+        let unplugs = leases
+            .iter()
+            .filter(|(_, lease)| lease.expiry == Expiry::Unplug);
         let unplugs = unplugs.map(|(server, _)| *server).collect();
         records::replace_without_sync(
             &self.directory.join(EXPIRY_TIMES_FILE),
@@ -243,7 +317,10 @@ impl Leases {
                 fenced: fenced.into_values().collect(),
             },
         )?;
-        let graces: Vec<_> = leases.iter().map(|(server, lease)| (*server, lease.grace)).collect();
+        let graces: Vec<_> = leases
+            .iter()
+            .map(|(server, lease)| (*server, lease.grace))
+            .collect();
         if graces != *saved {
             records::write(&self.directory.join(GRACE_PERIODS_FILE), &graces)?;
             *saved = graces;
@@ -252,7 +329,11 @@ impl Leases {
     }
 
     pub(super) fn allow_start(&self, server: ServerId) -> Result<(), Problem> {
-        if held(&self.current).leases.get(&server).is_some_and(|lease| lease.end <= since_boot()) {
+        if held(&self.current)
+            .leases
+            .get(&server)
+            .is_some_and(|lease| lease.end <= since_boot())
+        {
             let detail = format!("the lease of {server} has run out; another host may run it now");
             return Err(Problem::new(ProblemCode::Fenced, detail));
         }
@@ -262,7 +343,12 @@ impl Leases {
     pub(super) fn expired(&self) -> Vec<ServerId> {
         let table = held(&self.current);
         let now = since_boot();
-        table.leases.iter().filter(|(_, lease)| lease.end <= now).map(|(server, _)| *server).collect()
+        table
+            .leases
+            .iter()
+            .filter(|(_, lease)| lease.end <= now)
+            .map(|(server, _)| *server)
+            .collect()
     }
 
     /// The servers that the watchdog must stop, each with what is left of its grace period. That
@@ -270,16 +356,31 @@ impl Leases {
     pub(super) fn to_stop(&self) -> Vec<(ServerId, Duration)> {
         let table = held(&self.current);
         let now = since_boot();
-        let due = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Stop && lease.end <= now);
-        due.map(|(server, lease)| (*server, (lease.end + lease.grace).saturating_sub(now))).collect()
+        let due = table
+            .leases
+            .iter()
+            .filter(|(_, lease)| lease.expiry == Expiry::Stop && lease.end <= now);
+        due.map(|(server, lease)| (*server, (lease.end + lease.grace).saturating_sub(now)))
+            .collect()
     }
 
     /// The servers that the kernel must unplug when their lease ends, each with its deadline.
     pub(super) fn deadlines(&self) -> BTreeMap<ServerId, Deadline> {
         let table = held(&self.current);
-        let unplugs = table.leases.iter().filter(|(_, lease)| lease.expiry == Expiry::Unplug);
+        let unplugs = table
+            .leases
+            .iter()
+            .filter(|(_, lease)| lease.expiry == Expiry::Unplug);
         unplugs
-            .map(|(server, lease)| (*server, Deadline { end: lease.end, fenced_server: table.fenced.get(server).cloned() }))
+            .map(|(server, lease)| {
+                (
+                    *server,
+                    Deadline {
+                        end: lease.end,
+                        fenced_server: table.fenced.get(server).cloned(),
+                    },
+                )
+            })
             .collect()
     }
 
@@ -289,16 +390,25 @@ impl Leases {
     }
 
     pub(super) fn has_deadline(&self, server: ServerId) -> bool {
-        held(&self.current).leases.get(&server).is_some_and(|lease| lease.expiry == Expiry::Unplug)
+        held(&self.current)
+            .leases
+            .get(&server)
+            .is_some_and(|lease| lease.expiry == Expiry::Unplug)
     }
 
     /// When a server's lease ends, by the boot clock; `None` if it needs none.
     pub(super) fn end(&self, server: ServerId) -> Option<Duration> {
-        held(&self.current).leases.get(&server).map(|lease| lease.end)
+        held(&self.current)
+            .leases
+            .get(&server)
+            .map(|lease| lease.end)
     }
 
     pub(super) fn grace(&self, server: ServerId) -> Option<Duration> {
-        held(&self.current).leases.get(&server).map(|lease| lease.grace)
+        held(&self.current)
+            .leases
+            .get(&server)
+            .map(|lease| lease.grace)
     }
 
     pub(super) fn all(&self) -> Vec<ServerId> {
@@ -329,13 +439,27 @@ mod tests {
     #[test]
     fn only_an_extension_keeps_the_revision() {
         let mut table = Table::default();
-        let revoked = |sequence| Change { renewed: &[], revoked: &[ONE], ..renewal(sequence, 0) };
-        let released = |sequence| Change { renewed: &[], released: &[ONE], ..renewal(sequence, 0) };
+        let revoked = |sequence| Change {
+            renewed: &[],
+            revoked: &[ONE],
+            ..renewal(sequence, 0)
+        };
+        let released = |sequence| Change {
+            renewed: &[],
+            released: &[ONE],
+            ..renewal(sequence, 0)
+        };
         let changes = [
             (renewal(1, 20), 1),
             (renewal(2, 3_600), 1),
             (renewal(3, 20), 2),
-            (Change { expiry: Expiry::Stop, ..renewal(4, 30) }, 3),
+            (
+                Change {
+                    expiry: Expiry::Stop,
+                    ..renewal(4, 30)
+                },
+                3,
+            ),
             (revoked(5), 4),
             (revoked(6), 4),
             (released(7), 5),
@@ -351,11 +475,22 @@ mod tests {
     fn a_refused_request_changes_nothing() {
         let mut table = Table::default();
         table.apply(&renewal(5, 20), Duration::ZERO).unwrap();
-        let crowd = Vec::from_iter((0..=MAX_LEASES as u128).map(|id| ServerId::new(id.to_be_bytes())));
-        for change in [renewal(4, 99), Change { revoked: &crowd, ..renewal(6, 99) }] {
+        let crowd =
+            Vec::from_iter((0..=MAX_LEASES as u128).map(|id| ServerId::new(id.to_be_bytes())));
+        for change in [
+            renewal(4, 99),
+            Change {
+                revoked: &crowd,
+                ..renewal(6, 99)
+            },
+        ] {
             table.apply(&change, Duration::ZERO).unwrap_err();
             assert_eq!(
-                (table.leases.len(), table.leases[&ONE].end.as_secs(), table.sequence.as_secs()),
+                (
+                    table.leases.len(),
+                    table.leases[&ONE].end.as_secs(),
+                    table.sequence.as_secs()
+                ),
                 (1, 20, 5)
             );
         }

@@ -20,15 +20,22 @@ impl Service {
     pub(super) fn clean_up_leftovers(self: &Arc<Self>) -> Result<(), Problem> {
         let mut all_commands = AbandonedCommand::all();
         for server_dir in self.server_dirs.all() {
-            let commands: Vec<_> = all_commands.extract_if(.., |command| command.runs_in(&server_dir)).collect();
+            let commands: Vec<_> = all_commands
+                .extract_if(.., |command| command.runs_in(&server_dir))
+                .collect();
             if commands.is_empty() && !is_hook_due(&server_dir) && !has_staged_files(&server_dir) {
                 continue;
             }
             spawn_background(self, move |service| {
-                let _lock = service.locks.take(server_dir.server, LockKind::Volume, &CallContext::default());
+                let _lock = service.locks.take(
+                    server_dir.server,
+                    LockKind::Volume,
+                    &CallContext::default(),
+                );
                 thread::scope(|scope| {
                     for command in &commands {
-                        let _started = thread::Builder::new().spawn_scoped(scope, || command.end(&server_dir));
+                        let _started =
+                            thread::Builder::new().spawn_scoped(scope, || command.end(&server_dir));
                     }
                 });
                 service.finish_interrupted_work(&server_dir);
@@ -40,8 +47,12 @@ impl Service {
     /// Removes the staged files of an interrupted upload, and runs a snapshot hook that is due with
     /// `after`. The caller holds the lock of the server's volume.
     pub(super) fn finish_interrupted_work(&self, server_dir: &ServerDir) {
-        for problem in
-            [self.remove_staged_files(server_dir), self.run_due_hook(server_dir)].into_iter().filter_map(Result::err)
+        for problem in [
+            self.remove_staged_files(server_dir),
+            self.run_due_hook(server_dir),
+        ]
+        .into_iter()
+        .filter_map(Result::err)
         {
             tracing::warn!("vps" = %server_dir.server, "cannot finish what an earlier service began: {problem}");
         }

@@ -20,12 +20,22 @@ const REBOOT_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 impl Service {
     /// Records the limits of a definition, and limits the server's disk. The caller holds the lock
     /// `Power`, and calls [`apply`] once the server runs.
-    pub(super) fn record_limits(&self, server_dir: &ServerDir, definition: &RunConfig) -> Result<(), Problem> {
+    pub(super) fn record_limits(
+        &self,
+        server_dir: &ServerDir,
+        definition: &RunConfig,
+    ) -> Result<(), Problem> {
         let mut limits = Limits::of(definition);
         if limits.io_rate.is_some() && definition.engine == EngineKind::Lxc {
-            match self.pools.get(&definition.pool).and_then(|store| store.devices()) {
+            match self
+                .pools
+                .get(&definition.pool)
+                .and_then(|store| store.devices())
+            {
                 Ok(devices) => limits.devices = devices,
-                Err(problem) => tracing::warn!("vps" = %server_dir.server, "disk I/O is not limited: {problem}"),
+                Err(problem) => {
+                    tracing::warn!("vps" = %server_dir.server, "disk I/O is not limited: {problem}")
+                }
             }
         }
         limits.write(server_dir)?;
@@ -34,8 +44,13 @@ impl Service {
     }
 
     /// Gives a running server the limits of a definition.
-    pub(super) fn change_limits(&self, server_dir: &ServerDir, definition: &RunConfig) -> Result<(), Problem> {
-        self.record_limits(server_dir, definition).and_then(|()| apply(server_dir))
+    pub(super) fn change_limits(
+        &self,
+        server_dir: &ServerDir,
+        definition: &RunConfig,
+    ) -> Result<(), Problem> {
+        self.record_limits(server_dir, definition)
+            .and_then(|()| apply(server_dir))
     }
 
     /// Applies the limits of every running server once, and again whenever a container reboots,
@@ -46,7 +61,9 @@ impl Service {
             let former = std::mem::take(&mut boots);
             for (server, run) in self.runs.live() {
                 if former.get(&server) != Some(&run.id) {
-                    let Some(_lock) = self.locks.try_take(server, LockKind::Power) else { continue };
+                    let Some(_lock) = self.locks.try_take(server, LockKind::Power) else {
+                        continue;
+                    };
                     let server_dir = self.server_dirs.of(server);
                     warn_of(&server_dir, apply(&server_dir));
                 }

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{PauseReason, PoolFault, PoolFlaw, PoolLiveness, SnapshotTrouble, Liveness};
+use engine_protocol::{Liveness, PauseReason, PoolFault, PoolFlaw, PoolLiveness, SnapshotTrouble};
 use log_format::event::{ProblemCode, StoreKind};
 use log_format::ids::ServerId;
 
@@ -47,26 +47,42 @@ impl Service {
         let pools = self.pools.kinds();
         let runs = self.runs.live();
         for liveness in &mut servers {
-            liveness.gauges = runs.get(&liveness.server).map(|run| self.gauges_of(liveness.server, run)).unwrap_or_default();
-            liveness.memory_kills =
-                liveness.run_millis.and_then(|run| self.runs.memory_kills(&self.server_dirs.of(liveness.server), run));
-            liveness.pause = liveness
-                .pause
-                .or((liveness.gauges.snapshot == Some(SnapshotTrouble::StillFrozen)).then_some(PauseReason::Other));
+            liveness.gauges = runs
+                .get(&liveness.server)
+                .map(|run| self.gauges_of(liveness.server, run))
+                .unwrap_or_default();
+            liveness.memory_kills = liveness.run_millis.and_then(|run| {
+                self.runs
+                    .memory_kills(&self.server_dirs.of(liveness.server), run)
+            });
+            liveness.pause = liveness.pause.or((liveness.gauges.snapshot
+                == Some(SnapshotTrouble::StillFrozen))
+            .then_some(PauseReason::Other));
         }
         let checks = held(&self.pool_checks.0);
         let liveness = |(pool, _)| {
             let check = checks.get(&pool);
-            PoolLiveness::new(pool, check.and_then(|pool_check| pool_check.fault), check.and_then(|check| check.flaws.clone()))
+            PoolLiveness::new(
+                pool,
+                check.and_then(|pool_check| pool_check.fault),
+                check.and_then(|check| check.flaws.clone()),
+            )
         };
-        Liveness { servers, pools: pools.into_iter().map(liveness).collect() }
+        Liveness {
+            servers,
+            pools: pools.into_iter().map(liveness).collect(),
+        }
     }
 
     /// Finds the running servers and existing faults, so that the first answer includes them.
     pub(super) fn take_first_liveness(self: &Arc<Self>) {
         self.check_pools();
         self.record_unwatched_runs();
-        wait_for(CHECK_INTERVAL, || held(&self.pool_checks.0).values().all(|check| !check.is_running));
+        wait_for(CHECK_INTERVAL, || {
+            held(&self.pool_checks.0)
+                .values()
+                .all(|check| !check.is_running)
+        });
     }
 
     pub(super) fn watch_runs(self: &Arc<Self>) {
@@ -74,7 +90,7 @@ impl Service {
         let mut next_search = Instant::now() + SEARCH_INTERVAL;
         loop {
             for server in self.runs.due() {
-            self.record_run(server);
+                self.record_run(server);
             }
             let now = Instant::now();
             if next_check <= now {
@@ -91,7 +107,11 @@ impl Service {
                 next_search = now + SEARCH_INTERVAL;
             }
             let is_quiet = self.runs.due().is_empty();
-            self.runs.wait_for_ends(if is_quiet { next_check - now } else { RETRY_INTERVAL });
+            self.runs.wait_for_ends(if is_quiet {
+                next_check - now
+            } else {
+                RETRY_INTERVAL
+            });
         }
     }
 
@@ -103,7 +123,11 @@ impl Service {
 
     fn record_unwatched_runs(&self) {
         let live = self.runs.live();
-        let unwatched = self.server_dirs.all().into_iter().filter(|server_dir| !live.contains_key(&server_dir.server));
+        let unwatched = self
+            .server_dirs
+            .all()
+            .into_iter()
+            .filter(|server_dir| !live.contains_key(&server_dir.server));
         for server_dir in unwatched {
             self.record_run(server_dir.server);
         }
@@ -116,7 +140,8 @@ impl Service {
         }
         // A snapshot holds this lock while it keeps the container frozen.
         let lock = self.locks.try_take(server, LockKind::Volume);
-        self.runs.set_pause(server, run.id, lock.as_ref().and_then(|_| pause()));
+        self.runs
+            .set_pause(server, run.id, lock.as_ref().and_then(|_| pause()));
     }
 
     pub(super) fn watch_pool_faults(self: &Arc<Self>) {
@@ -135,14 +160,15 @@ impl Service {
         for (pool, kind) in pools {
             let check = checks.entry(pool.clone()).or_default();
             if !check.is_running && check.next.is_none_or(|next| next <= now) {
-                check.next =
-                    matches!(kind, StoreKind::Zfs | StoreKind::Rbd).then(|| now + SLOW_CHECK_INTERVAL);
+                check.next = matches!(kind, StoreKind::Zfs | StoreKind::Rbd)
+                    .then(|| now + SLOW_CHECK_INTERVAL);
                 let with_disks = check.next_for_disks.is_none_or(|next| next <= now);
                 if with_disks {
                     check.next_for_disks = Some(now + DISK_CHECK_INTERVAL);
                 }
                 check.is_running =
-                    spawn_background(self, move |service| service.check_pool(&pool, with_disks)).is_ok();
+                    spawn_background(self, move |service| service.check_pool(&pool, with_disks))
+                        .is_ok();
             }
         }
     }
@@ -164,14 +190,17 @@ impl Service {
             self.pools.mount_degraded(pool);
         }
         let disks = (with_disks && found == Ok(None)).then(|| self.pools.examine(pool).unzip());
-        let maintenance_work = disks.as_ref().and_then(|(_, maintenance_work)| maintenance_work.flatten());
+        let maintenance_work = disks
+            .as_ref()
+            .and_then(|(_, maintenance_work)| maintenance_work.flatten());
         if let Some(check) = held(&self.pool_checks.0).get_mut(pool) {
             check.flaws = disks.map_or(check.flaws.take(), |(flaws, _)| flaws);
             // If the check itself has failed, keep the previous result.
             check.fault = found.unwrap_or(check.fault);
             check.is_running = false;
         }
-        if let Some(maintenance_work) = maintenance_work && self.shutdown.allow_start().is_ok()
+        if let Some(maintenance_work) = maintenance_work
+            && self.shutdown.allow_start().is_ok()
             && self.pools.do_maintenance(pool, maintenance_work)
         {
             self.check_disks_soon(pool);
@@ -181,14 +210,31 @@ impl Service {
     /// Resumes the machines that were paused because this pool was full, if it has free space
     /// again.
     fn resume_machines(&self, pool: &str) {
-        let paused = self.runs.live().into_iter().filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
-        for (server, _) in paused.filter(|(server, _)| self.epochs.pool_of(*server).as_deref() == Some(pool)) {
-            let Some(_lock) = self.locks.try_take(server, LockKind::Power) else { continue };
-            let Some(guest) = guest(&self.server_dirs.of(server)) else { continue };
-            match self.require_lease(server).and_then(|()| self.resume(guest.as_ref(), pool)) {
-                Ok(()) => tracing::info!("vps" = %server, "continued a machine whose pool has room again"),
+        let paused = self
+            .runs
+            .live()
+            .into_iter()
+            .filter(|(_, run)| run.pause == Some(PauseReason::PoolFull));
+        for (server, _) in
+            paused.filter(|(server, _)| self.epochs.pool_of(*server).as_deref() == Some(pool))
+        {
+            let Some(_lock) = self.locks.try_take(server, LockKind::Power) else {
+                continue;
+            };
+            let Some(guest) = guest(&self.server_dirs.of(server)) else {
+                continue;
+            };
+            match self
+                .require_lease(server)
+                .and_then(|()| self.resume(guest.as_ref(), pool))
+            {
+                Ok(()) => {
+                    tracing::info!("vps" = %server, "continued a machine whose pool has room again")
+                }
                 Err(problem) if problem.code == ProblemCode::NoSpace => {}
-                Err(problem) => tracing::warn!("vps" = %server, "cannot continue a paused machine: {problem}"),
+                Err(problem) => {
+                    tracing::warn!("vps" = %server, "cannot continue a paused machine: {problem}")
+                }
             }
         }
     }

@@ -37,7 +37,12 @@ pub(super) struct ServerLock<'a> {
 impl ServerLocks {
     /// Takes a lock if it is free.
     pub(super) fn try_take(&self, server: ServerId, kind: LockKind) -> Option<ServerLock<'_>> {
-        held(&self.taken).insert((server, kind)).then(|| ServerLock { locks: self, key: (server, kind) })
+        held(&self.taken)
+            .insert((server, kind))
+            .then(|| ServerLock {
+                locks: self,
+                key: (server, kind),
+            })
     }
 
     pub(super) fn take(
@@ -50,7 +55,10 @@ impl ServerLocks {
         loop {
             context.check()?;
             if taken.insert((server, kind)) {
-                return Ok(ServerLock { locks: self, key: (server, kind) });
+                return Ok(ServerLock {
+                    locks: self,
+                    key: (server, kind),
+                });
             }
             taken = self
                 .freed

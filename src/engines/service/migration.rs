@@ -31,10 +31,12 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         match request {
-            MigrationRequest::Check(pool, hardware) => {
-                self.admit_machine(&pool, *hardware, context).map(|_| EngineResponse::Done)
-            }
-            MigrationRequest::Conclude(epoch_token) => self.conclude(epoch_token, context).map(EngineResponse::Arrived),
+            MigrationRequest::Check(pool, hardware) => self
+                .admit_machine(&pool, *hardware, context)
+                .map(|_| EngineResponse::Done),
+            MigrationRequest::Conclude(epoch_token) => self
+                .conclude(epoch_token, context)
+                .map(EngineResponse::Arrived),
         }
     }
 
@@ -45,19 +47,30 @@ impl Service {
     ) -> Result<(), Problem> {
         match request {
             MigrationSession::Describe(server) => {
-                let json =
-                    serde_json::to_vec(&self.describe_machine(server)?.0).failed_to("describe the machine")?;
-                session.accept().and_then(|()| session.write_all(&json).failed_to("describe the machine"))
+                let json = serde_json::to_vec(&self.describe_machine(server)?.0)
+                    .failed_to("describe the machine")?;
+                session
+                    .accept()
+                    .and_then(|()| session.write_all(&json).failed_to("describe the machine"))
             }
             MigrationSession::Send(epoch_token) => self.send_machine(epoch_token, session),
-            MigrationSession::Receive(epoch_token, definition) => self.receive_machine(epoch_token, &definition, session),
+            MigrationSession::Receive(epoch_token, definition) => {
+                self.receive_machine(epoch_token, &definition, session)
+            }
         }
     }
 
     /// Returns a running machine's hardware, and the folder of its volume.
-    fn describe_machine(&self, server: ServerId) -> Result<(Hardware, std::path::PathBuf), Problem> {
-        let (_, volume) =
-            self.find_volume(server)?.ok_or_else(|| missing(format!("{server} has no volume here")))?;
-        Ok((hardware::describe(&self.server_dirs.of(server), &volume)?, volume))
+    fn describe_machine(
+        &self,
+        server: ServerId,
+    ) -> Result<(Hardware, std::path::PathBuf), Problem> {
+        let (_, volume) = self
+            .find_volume(server)?
+            .ok_or_else(|| missing(format!("{server} has no volume here")))?;
+        Ok((
+            hardware::describe(&self.server_dirs.of(server), &volume)?,
+            volume,
+        ))
     }
 }

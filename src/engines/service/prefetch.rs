@@ -22,10 +22,19 @@ pub fn fetch_template(
 ) -> Result<(), Problem> {
     let service_cache = folder::prepare(directory, User::ROOT)?.join(folder::CACHE);
     let made = DirBuilder::new().recursive(true).mode(0o700).create(cache);
-    let cache = made.and_then(|()| fs::canonicalize(cache)).failed_to("make the folder for templates")?;
+    let cache = made
+        .and_then(|()| fs::canonicalize(cache))
+        .failed_to("make the folder for templates")?;
     catalogue::archive(name, &cache, context)?;
-    for entry in fs::read_dir(&cache).failed_to("list the templates' archives")?.flatten() {
-        if entry.file_name().to_string_lossy().starts_with(&format!("{name}-")) {
+    for entry in fs::read_dir(&cache)
+        .failed_to("list the templates' archives")?
+        .flatten()
+    {
+        if entry
+            .file_name()
+            .to_string_lossy()
+            .starts_with(&format!("{name}-"))
+        {
             fs::copy(entry.path(), service_cache.join(entry.file_name()))
                 .failed_to("copy the template's archive")?;
         }

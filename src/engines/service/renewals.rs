@@ -35,12 +35,27 @@ pub(super) struct Renewals {
 }
 
 impl Service {
-    pub(super) fn lease_from(self: &Arc<Self>, grant: &LeaseGrant) -> Result<EngineResponse, Problem> {
-        let LeaseGrant { sequence, until_millis, renewed, released, revoked, fenced } = grant;
+    pub(super) fn lease_from(
+        self: &Arc<Self>,
+        grant: &LeaseGrant,
+    ) -> Result<EngineResponse, Problem> {
+        let LeaseGrant {
+            sequence,
+            until_millis,
+            renewed,
+            released,
+            revoked,
+            fenced,
+        } = grant;
         let made = Duration::from_nanos(*sequence);
         let end = Duration::from_millis(*until_millis);
         let now = since_boot();
-        if fenced.iter().map(|server| server.confirmed_at).chain([made]).any(|time| time > now) {
+        if fenced
+            .iter()
+            .map(|server| server.confirmed_at)
+            .chain([made])
+            .any(|time| time > now)
+        {
             let now = now.as_nanos();
             return Err(invalid(format!(
                 "the sequence {sequence} is in the future; the boot clock shows {now} ns"
@@ -62,7 +77,9 @@ impl Service {
             revoked,
             fenced,
         })?;
-        Ok(EngineResponse::Leased { unplugs: expiry == Expiry::Unplug })
+        Ok(EngineResponse::Leased {
+            unplugs: expiry == Expiry::Unplug,
+        })
     }
 
     /// Lets these servers run without a lease, until the next grant.
@@ -82,9 +99,12 @@ impl Service {
 
     /// Fails if a running server is off the network because its lease has expired.
     pub(super) fn require_lease(&self, server: ServerId) -> Result<(), Problem> {
-        self.leases
-            .allow_start(server)
-            .or_else(|ended| self.deadlines.is_kept_by_gateway(server).then_some(()).ok_or(ended))
+        self.leases.allow_start(server).or_else(|ended| {
+            self.deadlines
+                .is_kept_by_gateway(server)
+                .then_some(())
+                .ok_or(ended)
+        })
     }
 
     fn change_leases(self: &Arc<Self>, change: &Change<'_>) -> Result<(), Problem> {
@@ -104,9 +124,14 @@ impl Service {
     /// Forgets the expired leases of wiped servers once the host no longer names them.
     fn forget_leases_of_wiped_servers(&self, change: &Change<'_>) {
         let is_named = |server: &ServerId| {
-            change.revoked.contains(server) || change.renewed.iter().any(|(named, _)| named == server)
+            change.revoked.contains(server)
+                || change.renewed.iter().any(|(named, _)| named == server)
         };
-        let unnamed = self.leases.expired().into_iter().filter(|server| !is_named(server));
+        let unnamed = self
+            .leases
+            .expired()
+            .into_iter()
+            .filter(|server| !is_named(server));
         for server in unnamed.filter(|server| self.epochs.is_wiped(*server)) {
             self.leases.forget_if_expired(server);
         }
@@ -118,7 +143,10 @@ impl Service {
         }
         let saves = &self.renewals.saves;
         let one_more = |count| (count < MAX_SAVES).then_some(count + 1);
-        if saves.fetch_update(Ordering::SeqCst, Ordering::SeqCst, one_more).is_err() {
+        if saves
+            .fetch_update(Ordering::SeqCst, Ordering::SeqCst, one_more)
+            .is_err()
+        {
             return Ok(());
         }
         let (done, outcome) = mpsc::channel();
@@ -128,7 +156,7 @@ impl Service {
             let _too_late = done.send(saved);
         });
         if started.is_err() {
-        saves.fetch_sub(1, Ordering::SeqCst);
+            saves.fetch_sub(1, Ordering::SeqCst);
         }
         started?;
         outcome.recv_timeout(SAVE_TIMEOUT).unwrap_or(Ok(()))
@@ -139,16 +167,21 @@ impl Service {
         let _guard = held(&self.renewals.settling);
         let revision = self.leases.revision();
         self.leases.save().and(self.deadlines.settle())?;
-        self.renewals.unsettled.store(revision + 1, Ordering::SeqCst);
+        self.renewals
+            .unsettled
+            .store(revision + 1, Ordering::SeqCst);
         Ok(())
     }
 
     /// Announces the addresses of servers that are plugged in again, in the background.
     fn announce_all(self: &Arc<Self>, servers: &[ServerId]) {
-        for share in servers.chunks(servers.len().div_ceil(MAX_ANNOUNCERS).max(1)).map(<[_]>::to_vec) {
+        for share in servers
+            .chunks(servers.len().div_ceil(MAX_ANNOUNCERS).max(1))
+            .map(<[_]>::to_vec)
+        {
             let _found_by_arp_later = spawn_background(self, move |service| {
                 for server in share {
-                service.announce(server);
+                    service.announce(server);
                 }
             });
         }
@@ -156,8 +189,12 @@ impl Service {
 
     fn announce(&self, server: ServerId) {
         // A request that holds the lock either announces the server itself, or stops it.
-        let Some(_lock) = self.locks.try_take(server, LockKind::Power) else { return };
-        let Some(guest) = guest(&self.server_dirs.of(server)) else { return };
+        let Some(_lock) = self.locks.try_take(server, LockKind::Power) else {
+            return;
+        };
+        let Some(guest) = guest(&self.server_dirs.of(server)) else {
+            return;
+        };
         tracing::info!("vps" = %server, "plugged in a server whose lease had run out");
         self.announcer.begin(server, guest.as_ref());
     }

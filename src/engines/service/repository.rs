@@ -3,7 +3,8 @@
 use std::net::Shutdown;
 
 use engine_protocol::{
-    Contents, EngineResponse, EpochToken, GuestSetup, RepositoryAccess, RepositoryRequest, RepositorySession,
+    Contents, EngineResponse, EpochToken, GuestSetup, RepositoryAccess, RepositoryRequest,
+    RepositorySession,
 };
 use log_format::event::{EngineKind, Problem};
 use log_format::ids::RecoveryPointId;
@@ -24,29 +25,64 @@ impl Service {
         request: RepositoryRequest,
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
-        let may_create = matches!(request, RepositoryRequest::Tidy { may_create: true, .. });
-        let pools = may_create.then(|| self.pools.survey().into_iter().map(|pool| pool.location).collect());
+        let may_create = matches!(
+            request,
+            RepositoryRequest::Tidy {
+                may_create: true,
+                ..
+            }
+        );
+        let pools = may_create.then(|| {
+            self.pools
+                .survey()
+                .into_iter()
+                .map(|pool| pool.location)
+                .collect()
+        });
         let repository = Repository::open(access, &self.server_dirs.directory, pools, context)?;
         match request {
-            RepositoryRequest::Tidy { expired, may_create, maintenance } => {
-                Ok(match repository.tidy(&expired, may_create, maintenance)? {
-                    (backups, findings) if findings == Default::default() => EngineResponse::Backups(backups),
-                    (backups, findings) => EngineResponse::Tidied(backups, findings),
-                })
-            }
-            RepositoryRequest::Upload { pool, snapshot, manifest, limit_mbps } => {
+            RepositoryRequest::Tidy {
+                expired,
+                may_create,
+                maintenance,
+            } => Ok(match repository.tidy(&expired, may_create, maintenance)? {
+                (backups, findings) if findings == Default::default() => {
+                    EngineResponse::Backups(backups)
+                }
+                (backups, findings) => EngineResponse::Tidied(backups, findings),
+            }),
+            RepositoryRequest::Upload {
+                pool,
+                snapshot,
+                manifest,
+                limit_mbps,
+            } => {
                 let copy = self.open_snapshot(&pool, (manifest.id, snapshot), context)?;
-                repository.back_up(copy.path(), &manifest, limit_mbps).map(EngineResponse::Bytes)
+                repository
+                    .back_up(copy.path(), &manifest, limit_mbps)
+                    .map(EngineResponse::Bytes)
             }
-            RepositoryRequest::Restore { epoch_token, pool, point, has_new_owner } => {
-                let setup = GuestSetup { has_new_owner, ..GuestSetup::default() };
+            RepositoryRequest::Restore {
+                epoch_token,
+                pool,
+                point,
+                has_new_owner,
+            } => {
+                let setup = GuestSetup {
+                    has_new_owner,
+                    ..GuestSetup::default()
+                };
                 self.restore(&repository, epoch_token, &pool, point, &setup, context)?;
                 Ok(EngineResponse::Done)
             }
-            RepositoryRequest::Find { pool, point, .. } => {
-                self.replacing_backup(&repository, point, &pool).map(|_| EngineResponse::Done)
-            }
-            RepositoryRequest::Replace { epoch_token, pool, point } => {
+            RepositoryRequest::Find { pool, point, .. } => self
+                .replacing_backup(&repository, point, &pool)
+                .map(|_| EngineResponse::Done),
+            RepositoryRequest::Replace {
+                epoch_token,
+                pool,
+                point,
+            } => {
                 let find = || self.replacing_backup(&repository, point, &pool);
                 let fetch = |store: &dyn VolumeStore, backup: Backup| {
                     let draft = store.draft(epoch_token.server, None, context)?;
@@ -69,45 +105,66 @@ impl Service {
             RepositorySession::Download(pool, file, point) => {
                 self.download_fetched(&pool, &file, session, |draft, path, context| {
                     let repository = Repository::open(access, directory, None, context)?;
-                    repository.restore_path(&self.backup_for(&repository, point, &pool)?, draft, path)
+                    repository.restore_path(
+                        &self.backup_for(&repository, point, &pool)?,
+                        draft,
+                        path,
+                    )
                 })
             }
             RepositorySession::Export(pool, manifest) => {
-                let point = manifest.point.ok_or_else(|| invalid("the manifest names no backup"))?;
+                let point = manifest
+                    .point
+                    .ok_or_else(|| invalid("the manifest names no backup"))?;
                 let draft = session.cancelling(|context| {
                     let repository = Repository::open(access, directory, None, context)?;
                     let backup = self.backup_for(&repository, point, &pool)?;
-                    let draft =
-                        self.temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
+                    let draft = self
+                        .temporary_draft(&pool, None, |store, id| store.draft(id, None, context))?;
                     repository.restore(&backup, draft.path()).map(|()| draft)
                 })?;
                 self.send_archive(draft.path(), &manifest, session)
             }
-            RepositorySession::StoreState | RepositorySession::AppendState => session.cancelling(|context| {
-                let repository = Repository::open(access, directory, None, context)?;
-                session.accept()?;
-                repository.store_state(session.input(), request == RepositorySession::AppendState, || {
-                    session.shut_down(Shutdown::Read)
+            RepositorySession::StoreState | RepositorySession::AppendState => {
+                session.cancelling(|context| {
+                    let repository = Repository::open(access, directory, None, context)?;
+                    session.accept()?;
+                    repository.store_state(
+                        session.input(),
+                        request == RepositorySession::AppendState,
+                        || session.shut_down(Shutdown::Read),
+                    )
                 })
-            }),
+            }
         }
     }
 
     fn restore(
         &self,
         repository: &Repository<'_>,
-        epoch_token: EpochToken, pool: &str,
-        point: RecoveryPointId, setup: &GuestSetup,
+        epoch_token: EpochToken,
+        pool: &str,
+        point: RecoveryPointId,
+        setup: &GuestSetup,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let draft = || {
             let backup = self.backup_for(repository, point, pool)?;
-            let folder = self.pools.get(pool)?.draft(epoch_token.server, None, context)?;
-            repository.restore(&backup, &folder).map(|()| Draft { folder, is_from_image: false })
+            let folder = self
+                .pools
+                .get(pool)?
+                .draft(epoch_token.server, None, context)?;
+            repository.restore(&backup, &folder).map(|()| Draft {
+                folder,
+                is_from_image: false,
+            })
         };
         // The engine checks the restored files as it checks those of a snapshot from another host.
         let source = VolumeSource {
-            contents: &Contents::Point { of: epoch_token.server, point },
+            contents: &Contents::Point {
+                of: epoch_token.server,
+                point,
+            },
             password: None,
             setup,
             reader: self.user,
@@ -130,12 +187,20 @@ impl Service {
             EngineKind::Lxc => backup.stored.bytes.unwrap_or(0),
             EngineKind::Qemu => 0,
         };
-        self.pools.get(pool)?.capacity()?.admit("the backup", need)?;
+        self.pools
+            .get(pool)?
+            .capacity()?
+            .admit("the backup", need)?;
         Ok(backup)
     }
 
     /// Finds a backup, and refuses it if this pool cannot hold its kind of server.
-    fn backup_for(&self, repository: &Repository<'_>, point: RecoveryPointId, pool: &str) -> Result<Backup, Problem> {
+    fn backup_for(
+        &self,
+        repository: &Repository<'_>,
+        point: RecoveryPointId,
+        pool: &str,
+    ) -> Result<Backup, Problem> {
         let store = self.pools.get(pool)?;
         let backup = repository.find(point)?;
         let need = match backup.stored.manifest.engine {
@@ -143,6 +208,9 @@ impl Service {
             EngineKind::Lxc => "a container, which needs a pool of btrfs or ZFS",
             EngineKind::Qemu => "a virtual machine, which needs a pool of qcow2",
         };
-        Err(invalid(format!("the backup does not suit the pool {}: it is of {need}", quoted(pool))))
+        Err(invalid(format!(
+            "the backup does not suit the pool {}: it is of {need}",
+            quoted(pool)
+        )))
     }
 }

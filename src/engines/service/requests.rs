@@ -4,7 +4,9 @@ use std::fs;
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse, EpochToken, Priority, RunConfig, Running, VERSION};
+use engine_protocol::{
+    EngineRequest, EngineResponse, EpochToken, Priority, RunConfig, Running, VERSION,
+};
 use log_format::event::{EngineKind, HostCapabilities, Mac, Problem, ProblemCode, Stop};
 use log_format::ids::{RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
@@ -13,7 +15,8 @@ use super::images::Draft;
 use super::locks::{LockKind, ServerLock};
 use super::test_boot::{end_test_boot, is_test_boot};
 use super::{
-    ENGINES, Service, checks, clean_up, engine, folder, guest, health, hooks, limits, migration, runs,
+    ENGINES, Service, checks, clean_up, engine, folder, guest, health, hooks, limits, migration,
+    runs,
 };
 use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir, VolumeSource};
@@ -61,56 +64,130 @@ impl Service {
             EngineRequest::Observe => Ok(EngineResponse::Running(self.observe())),
             EngineRequest::Liveness => Ok(EngineResponse::Liveness(self.liveness())),
             EngineRequest::Audio(servers) => Ok(EngineResponse::Audio(self.audio(&servers))),
-            EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(self.check_health(health_checks))),
-            EngineRequest::Wake(server, definition, dead) => self.wake(server, &definition, &dead).map(done),
-            EngineRequest::TollFraud(server, given, orders) => self.end_toll_calls(server, &given, &orders).map(done),
-            EngineRequest::TestCall(server, nic, order) => self.test_call(server, &nic, order).map(called),
+            EngineRequest::CheckHealth(health_checks) => Ok(EngineResponse::HealthCheckResults(
+                self.check_health(health_checks),
+            )),
+            EngineRequest::Wake(server, definition, dead) => {
+                self.wake(server, &definition, &dead).map(done)
+            }
+            EngineRequest::TollFraud(server, given, orders) => {
+                self.end_toll_calls(server, &given, &orders).map(done)
+            }
+            EngineRequest::TestCall(server, nic, order) => {
+                self.test_call(server, &nic, order).map(called)
+            }
             EngineRequest::HideResets(wanted) => resets::hide(&wanted).map(done),
             EngineRequest::Probe(probe) => neighbours::ask(&probe).map(EngineResponse::Neighbours),
             EngineRequest::Space => Ok(EngineResponse::Space(self.pools.space())),
-            EngineRequest::Capacity(gateways) => self.capacity(&gateways).map(EngineResponse::Capacity),
-            EngineRequest::ChangePool(name, change) => self.change_pool(&name, change, context).map(capabilities),
+            EngineRequest::Capacity(gateways) => {
+                self.capacity(&gateways).map(EngineResponse::Capacity)
+            }
+            EngineRequest::ChangePool(name, change) => {
+                self.change_pool(&name, change, context).map(capabilities)
+            }
             EngineRequest::Inspect(server) => self.inspect(server).map(EngineResponse::Usage),
-            EngineRequest::Counters(servers) => Ok(EngineResponse::Counters(self.counters(servers))),
-            EngineRequest::BusiestProcesses => self.busiest_processes().map(EngineResponse::BusiestProcesses),
-            EngineRequest::Points { server, pool } => self.points(server, &pool).map(EngineResponse::Points),
-            EngineRequest::Measure { server, pool, point } => self.measure_point(server, &pool, point, context),
+            EngineRequest::Counters(servers) => {
+                Ok(EngineResponse::Counters(self.counters(servers)))
+            }
+            EngineRequest::BusiestProcesses => self
+                .busiest_processes()
+                .map(EngineResponse::BusiestProcesses),
+            EngineRequest::Points { server, pool } => {
+                self.points(server, &pool).map(EngineResponse::Points)
+            }
+            EngineRequest::Measure {
+                server,
+                pool,
+                point,
+            } => self.measure_point(server, &pool, point, context),
             EngineRequest::MeasureVolume(server) => self.bytes_for_quota(server, context),
             EngineRequest::CheckRequirements(needs) => self.check(&needs, context).map(done),
-            EngineRequest::MakePool { name, kind, site } => make_pool(&name, kind, &site).map(capabilities),
-            EngineRequest::MakeVolume { epoch_token, pool, ref contents, password, ref setup } => {
+            EngineRequest::MakePool { name, kind, site } => {
+                make_pool(&name, kind, &site).map(capabilities)
+            }
+            EngineRequest::MakeVolume {
+                epoch_token,
+                pool,
+                ref contents,
+                password,
+                ref setup,
+            } => {
                 let cache = &self.server_dirs.directory.join(folder::CACHE);
                 let password = password.as_ref();
-                let source = VolumeSource { contents, password, setup, reader: self.user, cache };
+                let source = VolumeSource {
+                    contents,
+                    password,
+                    setup,
+                    reader: self.user,
+                    cache,
+                };
                 let draft = || self.make_draft(epoch_token.server, &pool, &source, context);
                 self.make_volume(epoch_token, &pool, &draft, &source, context)?;
                 self.describe_new_volume(epoch_token.server, contents, context)
             }
-            EngineRequest::ReplaceVolume { epoch_token, pool, point } => {
-                self.replace_volume(epoch_token, &pool, point, context).map(done)
+            EngineRequest::ReplaceVolume {
+                epoch_token,
+                pool,
+                point,
+            } => self
+                .replace_volume(epoch_token, &pool, point, context)
+                .map(done),
+            EngineRequest::AddImage {
+                image,
+                pool,
+                source,
+            } => self.add_image(image, &pool, &source, context),
+            EngineRequest::Start(epoch_token, definition) => {
+                self.start(epoch_token, &definition, context).map(started)
             }
-            EngineRequest::AddImage { image, pool, source } => self.add_image(image, &pool, &source, context),
-            EngineRequest::Start(epoch_token, definition) => self.start(epoch_token, &definition, context).map(started),
-            EngineRequest::Reconfigure(epoch_token, new) => self.reconfigure(epoch_token, &new, context).map(started),
-            EngineRequest::TestBoot(epoch_token, definition) => self.run_test_boot(epoch_token, definition, context),
-            EngineRequest::Stop(epoch_token, seconds) => self.stop(epoch_token, Duration::from_secs(seconds.into())),
-            EngineRequest::SetMac(epoch_token, mac) => self.set_mac(epoch_token, mac, context).map(started),
-            EngineRequest::Isolate(rules) => self.filters.isolate(&rules).map(EngineResponse::Filtered),
-            EngineRequest::Visits(server) => self.filters.visits(server).map(EngineResponse::Visits),
+            EngineRequest::Reconfigure(epoch_token, new) => {
+                self.reconfigure(epoch_token, &new, context).map(started)
+            }
+            EngineRequest::TestBoot(epoch_token, definition) => {
+                self.run_test_boot(epoch_token, definition, context)
+            }
+            EngineRequest::Stop(epoch_token, seconds) => {
+                self.stop(epoch_token, Duration::from_secs(seconds.into()))
+            }
+            EngineRequest::SetMac(epoch_token, mac) => {
+                self.set_mac(epoch_token, mac, context).map(started)
+            }
+            EngineRequest::Isolate(rules) => {
+                self.filters.isolate(&rules).map(EngineResponse::Filtered)
+            }
+            EngineRequest::Visits(server) => {
+                self.filters.visits(server).map(EngineResponse::Visits)
+            }
             EngineRequest::Guard(guard) => self.guard.follow(guard).map(EngineResponse::Filtered),
-            EngineRequest::ServicesInUse(guard) => Ok(EngineResponse::ServicesInUse(services_in_use(&guard))),
-            EngineRequest::Route(wanted) => Ok(EngineResponse::Routed(self.router.route(wanted)?.into())),
+            EngineRequest::ServicesInUse(guard) => {
+                Ok(EngineResponse::ServicesInUse(services_in_use(&guard)))
+            }
+            EngineRequest::Route(wanted) => {
+                Ok(EngineResponse::Routed(self.router.route(wanted)?.into()))
+            }
             EngineRequest::Wipe(epoch_token) => self.wipe(epoch_token, context).map(done),
-            EngineRequest::Snapshot(epoch_token, point) => self.snapshot(epoch_token, point, context).map(done),
-            EngineRequest::IsUnchanged(epoch_token, point, round) => self.is_unchanged(epoch_token, point, round),
-            EngineRequest::DropSnapshot { server, pool, point } => self.drop_point(server, &pool, point).map(done),
+            EngineRequest::Snapshot(epoch_token, point) => {
+                self.snapshot(epoch_token, point, context).map(done)
+            }
+            EngineRequest::IsUnchanged(epoch_token, point, round) => {
+                self.is_unchanged(epoch_token, point, round)
+            }
+            EngineRequest::DropSnapshot {
+                server,
+                pool,
+                point,
+            } => self.drop_point(server, &pool, point).map(done),
             EngineRequest::LeaseFrom(grant) => self.lease_from(&grant),
             EngineRequest::ShutDown => self.shut_down(),
             EngineRequest::Archive(request) => self.execute_archive_request(request, context),
-            EngineRequest::Repository(access, request) => self.execute_in(&access, request, context),
+            EngineRequest::Repository(access, request) => {
+                self.execute_in(&access, request, context)
+            }
             EngineRequest::Migration(request) => self.execute_migration_request(request, context),
             EngineRequest::Shared(request) => self.execute_shared_request(request, context),
-            EngineRequest::DropVolume(epoch_token, pool) => self.drop_volume(epoch_token, &pool, context).map(done),
+            EngineRequest::DropVolume(epoch_token, pool) => {
+                self.drop_volume(epoch_token, &pool, context).map(done)
+            }
         }
     }
 
@@ -125,16 +202,26 @@ impl Service {
         background::run(Priority::Background, measure).map(EngineResponse::Bytes)
     }
 
-    fn bytes_for_quota(&self, server: ServerId, context: &CallContext) -> Result<EngineResponse, Problem> {
-        self.measure_volume(server, context).map(|size| EngineResponse::Bytes(size.for_quota))
+    fn bytes_for_quota(
+        &self,
+        server: ServerId,
+        context: &CallContext,
+    ) -> Result<EngineResponse, Problem> {
+        self.measure_volume(server, context)
+            .map(|size| EngineResponse::Bytes(size.for_quota))
     }
 
     pub(super) fn capabilities(&self) -> HostCapabilities {
         HostCapabilities {
-            engines: ENGINES.iter().map(|(kind, engine)| (*kind, engine.missing_prerequisite())).collect(),
+            engines: ENGINES
+                .iter()
+                .map(|(kind, engine)| (*kind, engine.missing_prerequisite()))
+                .collect(),
             stores: Pools::stores(),
             virtualization: virtualization::for_capabilities(),
-            templates: catalogue::templates(engine(EngineKind::Lxc).missing_prerequisite().as_ref()),
+            templates: catalogue::templates(
+                engine(EngineKind::Lxc).missing_prerequisite().as_ref(),
+            ),
             pools: self.pools.survey(),
         }
     }
@@ -155,7 +242,8 @@ impl Service {
     /// Creates a server's volume from the result of `draft`, unless it was created in this epoch.
     pub(super) fn make_volume(
         &self,
-        epoch_token: EpochToken, pool: &str,
+        epoch_token: EpochToken,
+        pool: &str,
         draft: &dyn Fn() -> Result<Draft, Problem>,
         source: &VolumeSource<'_>,
         context: &CallContext,
@@ -166,9 +254,14 @@ impl Service {
         let is_second = source.setup.is_second_volume;
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         let present = self.find_pool(server)?;
-        let elsewhere = if is_second { None } else { present.as_ref().map(|(_, (_, folder))| folder.clone()) };
+        let elsewhere = if is_second {
+            None
+        } else {
+            present.as_ref().map(|(_, (_, folder))| folder.clone())
+        };
         if let Some(folder) = store.volume(server)?.or(elsewhere) {
-            if self.epochs.admit(epoch_token)?.volume == Some((pool.to_owned(), epoch_token.epoch)) {
+            if self.epochs.admit(epoch_token)?.volume == Some((pool.to_owned(), epoch_token.epoch))
+            {
                 return Ok(());
             }
             return Err(invalid(format!(
@@ -177,14 +270,18 @@ impl Service {
                 folder.display()
             )));
         }
-        self.epochs.record_volumes(epoch_token, Some(pool), present.map(|(pool, _)| pool))?;
-        self.with_space(pool, context, || self.fill_and_finish_volume(epoch_token, pool, draft(), source, context))
+        self.epochs
+            .record_volumes(epoch_token, Some(pool), present.map(|(pool, _)| pool))?;
+        self.with_space(pool, context, || {
+            self.fill_and_finish_volume(epoch_token, pool, draft(), source, context)
+        })
     }
 
     /// Makes a server's volume. After a failure no draft is left.
     fn fill_and_finish_volume(
         &self,
-        epoch_token: EpochToken, pool: &str,
+        epoch_token: EpochToken,
+        pool: &str,
         draft: Result<Draft, Problem>,
         source: &VolumeSource<'_>,
         context: &CallContext,
@@ -198,7 +295,11 @@ impl Service {
             engine(store.kind().engine()).fill(&draft.folder, source, context)?;
             context.check()?;
             self.epochs.admit(epoch_token)?;
-            if draft.is_from_image { store.finish_from_image(server) } else { store.finish(server) }
+            if draft.is_from_image {
+                store.finish_from_image(server)
+            } else {
+                store.finish(server)
+            }
         });
         if made.is_err()
             && is_own
@@ -209,9 +310,16 @@ impl Service {
         made.map(drop)
     }
 
-    fn start(&self, epoch_token: EpochToken, definition: &RunConfig, context: &CallContext) -> Result<Running, Problem> {
+    fn start(
+        &self,
+        epoch_token: EpochToken,
+        definition: &RunConfig,
+        context: &CallContext,
+    ) -> Result<Running, Problem> {
         let _lock = self.lock(epoch_token, LockKind::Power, context)?;
-        self.shutdown.allow_start().and(self.leases.allow_start(epoch_token.server))?;
+        self.shutdown
+            .allow_start()
+            .and(self.leases.allow_start(epoch_token.server))?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         migration::take_back(&server_dir, epoch_token)?;
         if is_test_boot(&server_dir) {
@@ -221,7 +329,8 @@ impl Service {
         let guest = match guest(&server_dir) {
             Some(guest) => {
                 limits::warn_of(&server_dir, self.change_limits(&server_dir, definition));
-                self.repair(&server_dir, guest.as_ref(), definition).map(|()| guest)?
+                self.repair(&server_dir, guest.as_ref(), definition)
+                    .map(|()| guest)?
             }
             None => self.boot(epoch_token, definition)?,
         };
@@ -250,17 +359,22 @@ impl Service {
         let _lock = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         let guest = match guest(&server_dir) {
-        Some(guest) if !is_test_boot(&server_dir) => guest,
-        _ => return Err(missing(format!("{} does not run here", epoch_token.server))),
+            Some(guest) if !is_test_boot(&server_dir) => guest,
+            _ => return Err(missing(format!("{} does not run here", epoch_token.server))),
         };
         migration::take_back(&server_dir, epoch_token)?;
         let limited = self.change_limits(&server_dir, definition);
-        self.repair(&server_dir, guest.as_ref(), definition).and(limited)?;
+        self.repair(&server_dir, guest.as_ref(), definition)
+            .and(limited)?;
         self.take_over_deadlines(epoch_token.server);
         Ok(self.announce_and_get_state(&server_dir, guest.as_ref(), definition))
     }
 
-    pub(super) fn boot(&self, epoch_token: EpochToken, definition: &RunConfig) -> Result<Box<dyn Guest>, Problem> {
+    pub(super) fn boot(
+        &self,
+        epoch_token: EpochToken,
+        definition: &RunConfig,
+    ) -> Result<Box<dyn Guest>, Problem> {
         let server_dir = self.server_dirs.of(epoch_token.server);
         let store = self.store_for(definition)?;
         // Record how the last run has ended, before the start removes its log.
@@ -268,12 +382,19 @@ impl Service {
         // Check the bridges first: a host retries while one is missing, and a store call is costly.
         bridges::check_all(definition)?;
         let pool = quoted(&definition.pool);
-        let no_volume = || missing(format!("{} has no volume in the pool {pool}", server_dir.server));
+        let no_volume = || {
+            missing(format!(
+                "{} has no volume in the pool {pool}",
+                server_dir.server
+            ))
+        };
         let volume = store.volume(server_dir.server)?.ok_or_else(no_volume)?;
         // Record the volume again in case root has deleted the epoch's file: a wipe removes only a
         // recorded volume.
         self.epochs.record_use(epoch_token, &definition.pool)?;
-        self.boot_with(epoch_token, definition, || engine(definition.engine).start(&server_dir, definition, &volume))
+        self.boot_with(epoch_token, definition, || {
+            engine(definition.engine).start(&server_dir, definition, &volume)
+        })
     }
 
     /// Prepares the host for a server, and calls `start`.
@@ -295,7 +416,8 @@ impl Service {
         health::record_bridges(&server_dir, None)?;
         let _starting = self.filters.prepare(&server_dir, definition)?;
         let began = since_boot();
-        records::remove(&server_dir.folder.join(lxc::log::FILE)).failed_to("remove the log of the last run")?;
+        records::remove(&server_dir.folder.join(lxc::log::FILE))
+            .failed_to("remove the log of the last run")?;
         let started = start();
         if !is_test_boot(&server_dir) {
             self.runs.record_start(&server_dir, began);
@@ -316,22 +438,30 @@ impl Service {
         // An earlier stop with a longer grace period may have signalled the server, and hold the
         // lock.
         let hastened = match guest(&server_dir) {
-        Some(guest) if self.runs.is_stopping(epoch_token.server) => Some(guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended()))?),
-        _ => None,
+            Some(guest) if self.runs.is_stopping(epoch_token.server) => {
+                Some(guest.kill_after(grace, &|| wait_for(grace, || guest.has_ended()))?)
+            }
+            _ => None,
         };
         let _lock = self.lock(epoch_token, LockKind::Power, &CallContext::default())?;
         migration::take_back(&server_dir, epoch_token)?;
         if guest(&server_dir).is_none() {
             self.record_found_volume(epoch_token)?;
         }
-        self.stop_locked(&server_dir, grace).map(|stop| EngineResponse::Stopped(stop.or(hastened)))
+        self.stop_locked(&server_dir, grace)
+            .map(|stop| EngineResponse::Stopped(stop.or(hastened)))
     }
 
     /// Stops a server whose power lock the caller holds; `None` if it was not running.
-    pub(super) fn stop_locked(&self, server_dir: &ServerDir, grace: Duration) -> Result<Option<Stop>, Problem> {
+    pub(super) fn stop_locked(
+        &self,
+        server_dir: &ServerDir,
+        grace: Duration,
+    ) -> Result<Option<Stop>, Problem> {
         self.runs.expect_end(server_dir.server);
         runs::remove_record(server_dir);
-        let stop = guest(server_dir).map(|guest| self.stop_despite_full_ceph(server_dir, grace, || guest.stop(grace)));
+        let stop = guest(server_dir)
+            .map(|guest| self.stop_despite_full_ceph(server_dir, grace, || guest.stop(grace)));
         let stop = stop.transpose()?;
         self.runs.forget(server_dir);
         clean_up(server_dir);
@@ -340,10 +470,16 @@ impl Service {
         Ok(stop)
     }
 
-    fn set_mac(&self, epoch_token: EpochToken, mac: Mac, context: &CallContext) -> Result<Running, Problem> {
+    fn set_mac(
+        &self,
+        epoch_token: EpochToken,
+        mac: Mac,
+        context: &CallContext,
+    ) -> Result<Running, Problem> {
         let _lock = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
-        let guest = guest(&server_dir).ok_or_else(|| missing(format!("{} does not run here", epoch_token.server)))?;
+        let guest = guest(&server_dir)
+            .ok_or_else(|| missing(format!("{} does not run here", epoch_token.server)))?;
         self.filters.set_mac(&server_dir, guest.as_ref(), mac)?;
         self.announcer.enqueue(epoch_token.server);
         Ok(health::running_state(&server_dir, guest.as_ref()))
@@ -359,27 +495,44 @@ impl Service {
     ) -> Result<EngineResponse, Problem> {
         self.epochs.admit(epoch_token)?;
         let found = self.find_volume(epoch_token.server)?;
-        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", epoch_token.server)))?;
-        let has_hook = hooks::container_with_hook(&self.server_dirs.of(epoch_token.server)).is_some();
-        Ok(EngineResponse::Unchanged(!has_hook && store.is_unchanged(epoch_token.server, point, round)?))
+        let (store, _) =
+            found.ok_or_else(|| missing(format!("{} has no volume here", epoch_token.server)))?;
+        let has_hook =
+            hooks::container_with_hook(&self.server_dirs.of(epoch_token.server)).is_some();
+        Ok(EngineResponse::Unchanged(
+            !has_hook && store.is_unchanged(epoch_token.server, point, round)?,
+        ))
     }
 
     /// Takes a snapshot of a server's volume. After a takeover, the host wipes a volume if this
     /// fails with `Missing`. So that code is returned only if a readable pool lacks the volume,
     /// never for a pool that is not mounted.
-    fn snapshot(&self, epoch_token: EpochToken, point: RecoveryPointId, context: &CallContext) -> Result<(), Problem> {
+    fn snapshot(
+        &self,
+        epoch_token: EpochToken,
+        point: RecoveryPointId,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
-        let unproven =
-            |problem: Problem| if problem.code == ProblemCode::Missing { failed(problem) } else { problem };
+        let unproven = |problem: Problem| {
+            if problem.code == ProblemCode::Missing {
+                failed(problem)
+            } else {
+                problem
+            }
+        };
         if let Some((pool, _)) = self.epochs.admit(epoch_token)?.volume {
             self.free_bytes(&pool).map_err(unproven)?;
         }
         let found = self.find_volume(epoch_token.server).map_err(unproven)?;
-        let (store, _) = found.ok_or_else(|| missing(format!("{} has no volume here", epoch_token.server)))?;
+        let (store, _) =
+            found.ok_or_else(|| missing(format!("{} has no volume here", epoch_token.server)))?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         self.finish_interrupted_work(&server_dir);
-        let take = || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
-        self.with_snapshot_hook(&server_dir, context, take).map_err(unproven)
+        let take =
+            || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
+        self.with_snapshot_hook(&server_dir, context, take)
+            .map_err(unproven)
     }
 
     fn announce_and_get_state(

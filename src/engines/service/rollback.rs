@@ -29,12 +29,18 @@ impl Service {
             self.check_point((server, point), pool, self.free_bytes(pool)?, context)?;
             let store = self.pools.get(pool)?;
             store.read_snapshot(server, point, &|folder| {
-                let unusable =
-                    |problem| invalid(format!("the snapshot {point} holds no usable server: {problem}"));
-                engine(store.kind().engine()).check_snapshot(folder).map_err(unusable)
+                let unusable = |problem| {
+                    invalid(format!(
+                        "the snapshot {point} holds no usable server: {problem}"
+                    ))
+                };
+                engine(store.kind().engine())
+                    .check_snapshot(folder)
+                    .map_err(unusable)
             })
         };
-        let copy = |store: &dyn VolumeStore, ()| store.draft(server, Some((server, point)), context);
+        let copy =
+            |store: &dyn VolumeStore, ()| store.draft(server, Some((server, point)), context);
         self.replace_volume_by(epoch_token, pool, point, check, copy, context)
     }
 
@@ -42,7 +48,9 @@ impl Service {
     /// `draft` receives the result of `check`, and returns the folder with the new data.
     pub(super) fn replace_volume_by<T>(
         &self,
-        epoch_token: EpochToken, pool: &str, point: RecoveryPointId,
+        epoch_token: EpochToken,
+        pool: &str,
+        point: RecoveryPointId,
         check: impl FnOnce() -> Result<T, Problem>,
         draft: impl FnOnce(&dyn VolumeStore, T) -> Result<PathBuf, Problem>,
         context: &CallContext,
@@ -55,7 +63,12 @@ impl Service {
         self.free_bytes(pool)?;
         if let Some((_, folder)) = self.find_volume(server)? {
             let is_in_pool = store.volume(server)?.is_some();
-            match self.epochs.admit(epoch_token)?.volume.filter(|(recorded, _)| is_in_pool && recorded == pool) {
+            match self
+                .epochs
+                .admit(epoch_token)?
+                .volume
+                .filter(|(recorded, _)| is_in_pool && recorded == pool)
+            {
                 Some((_, epoch)) if epoch == epoch_token.epoch => return Ok(()),
                 Some(_) => {}
                 None => {
@@ -69,7 +82,9 @@ impl Service {
             }
         }
         if guest(&self.server_dirs.of(server)).is_some() {
-            return Err(invalid(format!("{server} runs, so its volume cannot be replaced; stop it first")));
+            return Err(invalid(format!(
+                "{server} runs, so its volume cannot be replaced; stop it first"
+            )));
         }
         let checked = check()?;
         context.check()?;
@@ -77,8 +92,9 @@ impl Service {
         store.wipe(server)?;
         self.epochs.record_volume(epoch_token, Some(pool))?;
         self.meters.forget(server);
-        let made = draft(store.as_ref(), checked)
-            .and_then(|folder| self.finish_replacement(epoch_token, store.as_ref(), point, &folder, context));
+        let made = draft(store.as_ref(), checked).and_then(|folder| {
+            self.finish_replacement(epoch_token, store.as_ref(), point, &folder, context)
+        });
         made.inspect_err(|_| {
             if let Err(problem) = store.wipe(server) {
                 tracing::warn!("vps" = %server, "cannot remove a draft: {problem}");
@@ -93,11 +109,15 @@ impl Service {
         &self,
         epoch_token: EpochToken,
         store: &dyn VolumeStore,
-        point: RecoveryPointId, draft: &Path,
+        point: RecoveryPointId,
+        draft: &Path,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let source = VolumeSource {
-            contents: &Contents::Point { of: epoch_token.server, point },
+            contents: &Contents::Point {
+                of: epoch_token.server,
+                point,
+            },
             password: None,
             setup: &GuestSetup::default(),
             reader: self.user,

@@ -48,7 +48,10 @@ impl Router {
             // If a power cut has damaged the record, the host sends the routing again.
             wanted: Mutex::new(records::read(&path).ok().flatten().map(Arc::new)),
             path,
-            kernel: Mutex::new(Kernel::new(&server_dirs.tag, server_dirs.directory.join(KEY_FILE))),
+            kernel: Mutex::new(Kernel::new(
+                &server_dirs.tag,
+                server_dirs.directory.join(KEY_FILE),
+            )),
             hooks: Mutex::new(Hooks::new(server_dirs.directory.join(folder::HOOKS))),
             unannounced: Mutex::default(),
         }
@@ -61,35 +64,61 @@ impl Router {
     /// The server addresses whose packets may pass through this host: the routed ranges, and the
     /// addresses of servers whose forwards this host holds.
     pub(super) fn passed_addresses(&self) -> Vec<ipnet::IpNet> {
-        let Some(routing) = self.wanted() else { return Vec::new() };
-        let routed = routing.networks.iter().filter(|network| network.is_routed).map(|network| network.range);
-        routing.held().map(|server| server.outside.address.into()).chain(routed).collect()
+        let Some(routing) = self.wanted() else {
+            return Vec::new();
+        };
+        let routed = routing
+            .networks
+            .iter()
+            .filter(|network| network.is_routed)
+            .map(|network| network.range);
+        routing
+            .held()
+            .map(|server| server.outside.address.into())
+            .chain(routed)
+            .collect()
     }
 
     /// Stores and applies a routing, and returns a report of its state on this host.
     pub(super) fn route(&self, routing: Routing) -> Result<RoutingReport, Problem> {
         let routing = Arc::new(routing);
         let mut outcome = Ok(());
-        if self.wanted().map_or(!routing.is_empty(), |known| known != routing) {
+        if self
+            .wanted()
+            .map_or(!routing.is_empty(), |known| known != routing)
+        {
             *held(&self.wanted) = Some(Arc::clone(&routing));
             outcome = records::replace_without_sync(&self.path, &*routing);
         }
-        let problem = outcome.and(self.follow()).err().or_else(|| held(&self.unannounced).clone());
+        let problem = outcome
+            .and(self.follow())
+            .err()
+            .or_else(|| held(&self.unannounced).clone());
         let problem = problem.or_else(|| held(&self.kernel).problem_with_keys());
         let encryption = held(&self.kernel).encryption();
         let (results, missing_hooks, hook_limits) = {
             let hooks = held(&self.hooks);
             (
                 hooks.results(),
-                routing.hooks.iter().filter(|name| hooks.find(name).is_err()).cloned().collect(),
-                routing.hooks.iter().filter_map(|name| Some((name.clone(), hooks.limit_of(name)?))).collect(),
+                routing
+                    .hooks
+                    .iter()
+                    .filter(|name| hooks.find(name).is_err())
+                    .cloned()
+                    .collect(),
+                routing
+                    .hooks
+                    .iter()
+                    .filter_map(|name| Some((name.clone(), hooks.limit_of(name)?)))
+                    .collect(),
             )
         };
         Ok(RoutingReport {
             results,
             missing_hooks,
             hook_limits,
-            has_bgp: routing.networks.iter().any(|network| network.is_routed) && sockets::has_bgp_session(),
+            has_bgp: routing.networks.iter().any(|network| network.is_routed)
+                && sockets::has_bgp_session(),
             silent: tunnels::silent_hosts(&routing)?,
             taken_ports: routing::taken_ports(&routing),
             encryption,
@@ -101,14 +130,23 @@ impl Router {
     /// `Route`.
     pub(super) fn follow(&self) -> Result<(), Problem> {
         let mut kernel = held(&self.kernel);
-        self.wanted().map_or(Ok(()), |routing| kernel.follow(&routing))
+        self.wanted()
+            .map_or(Ok(()), |routing| kernel.follow(&routing))
     }
 
     /// Removes tunnels, routes and rules, once no server runs.
     pub(super) fn remove(&self) -> Result<(), Problem> {
-        let Some(last) = self.wanted() else { return Ok(()) };
-        let nothing = Routing { networks: Vec::new(), forwarded: Vec::new(), ..Routing::clone(&last) };
-        Announced::default().follow(BTreeMap::new()).and(held(&self.kernel).follow(&nothing))
+        let Some(last) = self.wanted() else {
+            return Ok(());
+        };
+        let nothing = Routing {
+            networks: Vec::new(),
+            forwarded: Vec::new(),
+            ..Routing::clone(&last)
+        };
+        Announced::default()
+            .follow(BTreeMap::new())
+            .and(held(&self.kernel).follow(&nothing))
     }
 }
 
@@ -126,11 +164,18 @@ impl Service {
 
     fn follow_mtus(&self) -> Result<(), Problem> {
         let links = routing::links()?;
-        if links.iter().all(|port| tunnels::missed_mtu(port, &links).is_none()) {
+        if links
+            .iter()
+            .all(|port| tunnels::missed_mtu(port, &links).is_none())
+        {
             return Ok(());
         }
         self.runs.live().into_iter().try_for_each(|(server, run)| {
-            tunnels::follow_mtu(PortFiles(&self.server_dirs.of(server).folder), &run.pidfd, &links)
+            tunnels::follow_mtu(
+                PortFiles(&self.server_dirs.of(server).folder),
+                &run.pidfd,
+                &links,
+            )
         })
     }
 
@@ -143,20 +188,34 @@ impl Service {
                 thread::sleep(WATCH_INTERVAL);
                 continue;
             };
-            let valid =
-                Vec::from_iter(routing.claims.iter().filter_map(|claim| Some((claim, self.end_of(claim)?))));
+            let valid = Vec::from_iter(
+                routing
+                    .claims
+                    .iter()
+                    .filter_map(|claim| Some((claim, self.end_of(claim)?))),
+            );
             let routes = valid.iter().filter_map(|(claim, end)| {
                 let bridge = claim.bridge.clone()?;
                 Some((
                     claim.address,
-                    if *end == Duration::MAX { Validity::Open(bridge) } else { Validity::Until(*end) },
+                    if *end == Duration::MAX {
+                        Validity::Open(bridge)
+                    } else {
+                        Validity::Until(*end)
+                    },
                 ))
             });
             let problem = announced.follow(routes.collect()).err();
-            let pause = if problem.is_some() { WATCH_INTERVAL } else { CLAIM_INTERVAL };
+            let pause = if problem.is_some() {
+                WATCH_INTERVAL
+            } else {
+                CLAIM_INTERVAL
+            };
             *held(&self.router.unannounced) = problem;
-            held(&self.router.hooks)
-                .follow(&routing, &Vec::from_iter(valid.into_iter().map(|(claim, _)| claim)));
+            held(&self.router.hooks).follow(
+                &routing,
+                &Vec::from_iter(valid.into_iter().map(|(claim, _)| claim)),
+            );
             thread::sleep(pause);
         }
     }
@@ -164,7 +223,10 @@ impl Service {
     /// The time until which a claim's running server may be on the network; `None` if no server
     /// may.
     fn end_of(&self, claim: &Claim) -> Option<Duration> {
-        let running = claim.servers.iter().filter(|server| self.runs.is_live(**server));
+        let running = claim
+            .servers
+            .iter()
+            .filter(|server| self.runs.is_live(**server));
         running
             .map(|server| self.leases.end(*server).unwrap_or(Duration::MAX))
             .max()

@@ -26,7 +26,7 @@ use self::machines::Follower;
 use self::oom::OomKills;
 use super::test_boot::is_test_boot;
 use super::{ServerDirs, guest};
-use crate::engine::{Guest, ServerDir, MainProcess};
+use crate::engine::{Guest, MainProcess, ServerDir};
 use crate::problem::IoContext;
 use crate::process::{since_boot, wait_for};
 use crate::records::{self, held};
@@ -88,12 +88,27 @@ impl Runs {
     pub(super) fn open(server_dirs: &ServerDirs) -> Result<Self, Problem> {
         let boot = super::leases::boot_id()?;
         let saved = |server_dir: ServerDir| {
-            let (its_boot, history): (String, History) = records::read(&server_dir.folder.join(FILE)).ok()??;
-            (its_boot == boot).then(|| (server_dir.server, Entry { history, ..Entry::default() }))
+            let (its_boot, history): (String, History) =
+                records::read(&server_dir.folder.join(FILE)).ok()??;
+            (its_boot == boot).then(|| {
+                (
+                    server_dir.server,
+                    Entry {
+                        history,
+                        ..Entry::default()
+                    },
+                )
+            })
         };
         let table = Mutex::new(server_dirs.all().into_iter().filter_map(saved).collect());
-        let ends = epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("prepare to watch the servers")?;
-        Ok(Self { boot, table, ends, oom_kills: Mutex::new(OomKills::open()) })
+        let ends =
+            epoll::create(epoll::CreateFlags::CLOEXEC).failed_to("prepare to watch the servers")?;
+        Ok(Self {
+            boot,
+            table,
+            ends,
+            oom_kills: Mutex::new(OomKills::open()),
+        })
     }
 
     pub(super) fn liveness(&self) -> Vec<ServerLiveness> {
@@ -101,45 +116,70 @@ impl Runs {
         let now = since_boot();
         let liveness = |(server, entry): (&ServerId, &Entry)| {
             let pause = entry.live.as_ref().and_then(|live| live.pause);
-            let pbx =
-                entry.pbx.clone().filter(|(id, _)| entry.live.as_ref().is_some_and(|live| live.id == *id));
+            let pbx = entry
+                .pbx
+                .clone()
+                .filter(|(id, _)| entry.live.as_ref().is_some_and(|live| live.id == *id));
             let pbx = pbx.map(|(_, name)| name);
-            Some(ServerLiveness { pause, pbx, ..entry.history.liveness(*server, entry.live.is_some(), now)? })
+            Some(ServerLiveness {
+                pause,
+                pbx,
+                ..entry.history.liveness(*server, entry.live.is_some(), now)?
+            })
         };
         table.iter().filter_map(liveness).collect()
     }
 
     /// The servers whose main process is alive, except those in a test boot.
     pub(super) fn live(&self) -> BTreeMap<ServerId, LiveRun> {
-        held(&self.table).iter().filter_map(|(server, entry)| Some((*server, entry.live.clone()?))).collect()
+        held(&self.table)
+            .iter()
+            .filter_map(|(server, entry)| Some((*server, entry.live.clone()?)))
+            .collect()
     }
 
     pub(super) fn is_live(&self, server: ServerId) -> bool {
-        held(&self.table).get(&server).is_some_and(|entry| entry.live.is_some())
+        held(&self.table)
+            .get(&server)
+            .is_some_and(|entry| entry.live.is_some())
     }
 
     /// The servers for which [`Self::record`] has something to do.
     pub(super) fn due(&self) -> Vec<ServerId> {
-        held(&self.table).iter().filter(|(_, entry)| entry.is_due).map(|(server, _)| *server).collect()
+        held(&self.table)
+            .iter()
+            .filter(|(_, entry)| entry.is_due)
+            .map(|(server, _)| *server)
+            .collect()
     }
 
     /// Sets the pause of the run whose process has this PID.
     pub(super) fn set_pause(&self, server: ServerId, id: u32, pause: Option<PauseReason>) {
         let mut table = held(&self.table);
-        if let Some(live) =
-            table.get_mut(&server).and_then(|entry| entry.live.as_mut()).filter(|live| live.id == id)
+        if let Some(live) = table
+            .get_mut(&server)
+            .and_then(|entry| entry.live.as_mut())
+            .filter(|live| live.id == id)
         {
             live.pause = pause;
         }
     }
 
     pub(super) fn set_pbx(&self, server: ServerId, id: u32, name: Option<String>) {
-        held(&self.table).entry(server).and_modify(|entry| entry.pbx = name.map(|name| (id, name)));
+        held(&self.table)
+            .entry(server)
+            .and_modify(|entry| entry.pbx = name.map(|name| (id, name)));
     }
 
     /// The last program that was killed for lack of memory in a run of this length.
-    pub(super) fn memory_kills(&self, server_dir: &ServerDir, run_millis: u64) -> Option<MemoryKills> {
-        held(&self.oom_kills).last_in(&server_dir.name).filter(|kills| kills.ago_millis < run_millis)
+    pub(super) fn memory_kills(
+        &self,
+        server_dir: &ServerDir,
+        run_millis: u64,
+    ) -> Option<MemoryKills> {
+        held(&self.oom_kills)
+            .last_in(&server_dir.name)
+            .filter(|kills| kills.ago_millis < run_millis)
     }
 
     /// Waits until the process of a run exits, or the timeout expires.
@@ -149,7 +189,11 @@ impl Runs {
         let _interrupted = epoll::wait(&self.ends, spare_capacity(&mut events), Some(&timeout));
         for id in events.iter().map(|event| event.data.u64()) {
             for entry in held(&self.table).values_mut() {
-                if entry.live.take_if(|live| u64::from(live.id) == id).is_some() {
+                if entry
+                    .live
+                    .take_if(|live| u64::from(live.id) == id)
+                    .is_some()
+                {
                     entry.ended = Some(since_boot());
                     entry.is_due = true;
                 }
@@ -161,12 +205,16 @@ impl Runs {
     /// Notes that the service is stopping a server, so that the exit is not recorded as an ending.
     /// The caller needs no lock of the server.
     pub(super) fn expect_end(&self, server: ServerId) {
-        held(&self.table).entry(server).and_modify(|entry| entry.is_stopping = entry.history.run.is_some());
+        held(&self.table)
+            .entry(server)
+            .and_modify(|entry| entry.is_stopping = entry.history.run.is_some());
     }
 
     /// Whether the service is ending a server's run.
     pub(super) fn is_stopping(&self, server: ServerId) -> bool {
-        held(&self.table).get(&server).is_some_and(|entry| entry.is_stopping)
+        held(&self.table)
+            .get(&server)
+            .is_some_and(|entry| entry.is_stopping)
     }
 
     /// Forgets a server that was stopped or wiped.
@@ -179,7 +227,7 @@ impl Runs {
     pub(super) fn record(self: &Arc<Self>, server_dir: &ServerDir) {
         let mut guest = guest(server_dir);
         if guest.is_some() && is_test_boot(server_dir) {
-        guest = None;
+            guest = None;
         }
         let main = guest.as_ref().map(|guest| guest.main_process());
         // LXC is starting, rebooting or tearing down the container.
@@ -206,9 +254,19 @@ impl Runs {
     /// Records the outcome of a start. A container may have exited before it was seen running.
     pub(super) fn record_start(self: &Arc<Self>, server_dir: &ServerDir, began: Duration) {
         self.record(server_dir);
-        let has_run = held(&self.table).get(&server_dir.server).is_some_and(|entry| entry.history.run.is_some());
-        if let Some(id) = (!has_run).then(|| lxc::log::first_process(&server_dir.folder)).flatten() {
-            let run = Run { engine: EngineKind::Lxc, process: (id, began), began, is_reboot: false };
+        let has_run = held(&self.table)
+            .get(&server_dir.server)
+            .is_some_and(|entry| entry.history.run.is_some());
+        if let Some(id) = (!has_run)
+            .then(|| lxc::log::first_process(&server_dir.folder))
+            .flatten()
+        {
+            let run = Run {
+                engine: EngineKind::Lxc,
+                process: (id, began),
+                began,
+                is_reboot: false,
+            };
             self.edit(server_dir.server, |entry| entry.history.run = Some(run));
             self.record(server_dir);
         }
@@ -221,8 +279,18 @@ impl Runs {
         main: MainProcess,
         known: Option<Run>,
     ) {
-        let MainProcess { engine, identity: (id, began), pidfd, freezer_files } = main;
-        let run = Run { engine, process: (id, began), began, is_reboot: false };
+        let MainProcess {
+            engine,
+            identity: (id, began),
+            pidfd,
+            freezer_files,
+        } = main;
+        let run = Run {
+            engine,
+            process: (id, began),
+            began,
+            is_reboot: false,
+        };
         // A start records the end of the last run first, so another process means a reboot.
         let has_rebooted = known.is_some_and(|known| known.process.0 != id);
         let last_output = has_rebooted.then(|| {
@@ -240,31 +308,47 @@ impl Runs {
         self.edit(server_dir.server, |entry| {
             match last_output {
                 Some(last_output) => entry.history.reboot(run, last_output),
-                None => entry.history.run = known.filter(|known| known.process == run.process).or(Some(run)),
+                None => {
+                    entry.history.run = known
+                        .filter(|known| known.process == run.process)
+                        .or(Some(run))
+                }
             }
             entry.live = Some(live);
             entry.ended = None;
         });
         let once = epoll::EventFlags::IN | epoll::EventFlags::ONESHOT;
-        let mut watched = epoll::add(&self.ends, &pidfd, epoll::EventData::new_u64(id.into()), once)
-            .failed_to("watch a process");
+        let mut watched = epoll::add(
+            &self.ends,
+            &pidfd,
+            epoll::EventData::new_u64(id.into()),
+            once,
+        )
+        .failed_to("watch a process");
         if watched.is_ok() && engine == EngineKind::Qemu {
             let follower = machines::follow(Arc::clone(self), server_dir.clone(), guest, run);
-            watched = follower.map(|follower| self.edit(server_dir.server, |entry| entry.follower = Some(follower)));
+            watched = follower.map(|follower| {
+                self.edit(server_dir.server, |entry| entry.follower = Some(follower))
+            });
         }
         if let Err(problem) = watched {
             tracing::warn!("vps" = %server_dir.server, "cannot follow a server's run: {problem}");
-            self.edit(server_dir.server, |entry| (entry.live, entry.is_due) = (None, true));
+            self.edit(server_dir.server, |entry| {
+                (entry.live, entry.is_due) = (None, true)
+            });
         }
     }
 
     fn record_end(&self, server_dir: &ServerDir, run: Run) {
         let id = run.process.0;
-        let (ended, follower) = self.edit(server_dir.server, |entry| (entry.ended.take(), entry.follower.take()));
+        let (ended, follower) = self.edit(server_dir.server, |entry| {
+            (entry.ended.take(), entry.follower.take())
+        });
         let (mut cause, last_output) = match run.engine {
-            EngineKind::Lxc => {
-                (lxc::log::cause_of_end(&server_dir.folder, id), console::last_lines(&server_dir.folder))
-            }
+            EngineKind::Lxc => (
+                lxc::log::cause_of_end(&server_dir.folder, id),
+                console::last_lines(&server_dir.folder),
+            ),
             EngineKind::Qemu => follower
                 .filter(|follower| wait_for(LAST_EVENTS_TIMEOUT, || follower.is_finished()))
                 .and_then(|follower| follower.join().ok())
@@ -295,7 +379,12 @@ impl Runs {
     /// Changes a server's entry, unless the entry now refers to another process than that of `run`.
     fn edit_run(&self, server: ServerId, run: Run, change: impl FnOnce(&mut Entry)) {
         let mut table = held(&self.table);
-        let is_same = |entry: &&mut Entry| entry.history.run.is_some_and(|recorded| recorded.process == run.process);
+        let is_same = |entry: &&mut Entry| {
+            entry
+                .history
+                .run
+                .is_some_and(|recorded| recorded.process == run.process)
+        };
         if let Some(entry) = table.get_mut(&server).filter(is_same) {
             change(entry);
         }
@@ -303,7 +392,8 @@ impl Runs {
 
     fn save(&self, server_dir: &ServerDir) {
         let history = self.edit(server_dir.server, |entry| entry.history.clone());
-        if let Err(problem) = records::replace_without_sync(&server_dir.folder.join(FILE), &(&self.boot, history))
+        if let Err(problem) =
+            records::replace_without_sync(&server_dir.folder.join(FILE), &(&self.boot, history))
         {
             tracing::warn!("vps" = %server_dir.server, "a server's endings will not outlive this service: {problem}");
         }

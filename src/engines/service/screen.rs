@@ -22,7 +22,9 @@ pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Pro
         drop(socket.shutdown(Shutdown::Both));
     };
     thread::scope(|scope| {
-        thread::Builder::new().spawn_scoped(scope, pass_input).failed_to("start a thread")?;
+        thread::Builder::new()
+            .spawn_scoped(scope, pass_input)
+            .failed_to("start a thread")?;
         let _one_side_has_left = io::copy(&mut &socket, &mut { session });
         session.shut_down(Shutdown::Read);
         Ok(())

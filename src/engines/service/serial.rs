@@ -17,7 +17,8 @@ use crate::qemu::serial::Line;
 
 /// Ctrl-], the key that ends the session.
 const ESCAPE: u8 = 0x1d;
-const GREETING: &[u8] = b"This is the serial console. Press Enter for a prompt, and Ctrl-] to leave.\r\n";
+const GREETING: &[u8] =
+    b"This is the serial console. Press Enter for a prompt, and Ctrl-] to leave.\r\n";
 /// After its input has ended, a session continues until the machine has been silent for this long.
 const SILENCE: Duration = Duration::from_secs(2);
 /// How long a write waits for a guest that reads nothing. The session ends then.
@@ -25,17 +26,26 @@ const WRITE_TIMEOUT: Duration = Duration::from_secs(30);
 
 pub(super) fn serve(server_dir: &ServerDir, session: &Session) -> Result<(), Problem> {
     let line = Line::open(server_dir)?;
-    line.socket.set_write_timeout(Some(WRITE_TIMEOUT)).failed_to("open the serial console")?;
-    line.socket.set_read_timeout(Some(SILENCE)).failed_to("open the serial console")?;
+    line.socket
+        .set_write_timeout(Some(WRITE_TIMEOUT))
+        .failed_to("open the serial console")?;
+    line.socket
+        .set_read_timeout(Some(SILENCE))
+        .failed_to("open the serial console")?;
     session.accept()?;
-    session.send(Frame::Errors(GREETING.to_vec())).failed_to("send the console's output")?;
+    session
+        .send(Frame::Errors(GREETING.to_vec()))
+        .failed_to("send the console's output")?;
     thread::scope(|scope| {
-        let typing = thread::Builder::new().spawn_scoped(scope, || pass_input(session, &line.socket));
+        let typing =
+            thread::Builder::new().spawn_scoped(scope, || pass_input(session, &line.socket));
         let typing = typing.failed_to("start a thread")?;
         let mut part = [0; 4_096];
         loop {
             let count = match (&line.socket).read(&mut part) {
-                Err(error) if error.kind() == ErrorKind::WouldBlock && !typing.is_finished() => continue,
+                Err(error) if error.kind() == ErrorKind::WouldBlock && !typing.is_finished() => {
+                    continue;
+                }
                 read => read.unwrap_or(0),
             };
             let output = part.split_at(count).0;
@@ -52,7 +62,10 @@ fn pass_input(session: &Session, mut socket: &UnixStream) {
     loop {
         match session.receive() {
             Ok(Frame::Data(bytes)) => {
-                let typed = bytes.split(|byte| *byte == ESCAPE).next().unwrap_or_default();
+                let typed = bytes
+                    .split(|byte| *byte == ESCAPE)
+                    .next()
+                    .unwrap_or_default();
                 if socket.write_all(typed).is_err() || typed.len() < bytes.len() {
                     break;
                 }

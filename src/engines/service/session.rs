@@ -38,38 +38,60 @@ pub(crate) struct Input<'a> {
 }
 
 pub(super) fn serve(service: &Arc<Service>, socket: UnixStream, request: SessionRequest) {
-    let session = Session { socket, is_accepted: Mutex::new(false) };
-    let result = service.sessions.admit(&request).and_then(|_slot| run(service, request, &session));
+    let session = Session {
+        socket,
+        is_accepted: Mutex::new(false),
+    };
+    let result = service
+        .sessions
+        .admit(&request)
+        .and_then(|_slot| run(service, request, &session));
     session.end(result);
 }
 
-fn run(service: &Arc<Service>, mut request: SessionRequest, session: &Session) -> Result<u8, Problem> {
+fn run(
+    service: &Arc<Service>,
+    mut request: SessionRequest,
+    session: &Session,
+) -> Result<u8, Problem> {
     service.name_image_of_session(&mut request);
     let done = |()| 0;
     match request {
         SessionRequest::Exec(server, exec) => service.exec(server, &exec, session),
         SessionRequest::Changes(server) => service.watch_for_changes(server, session),
-        SessionRequest::Output { server, follows } => service.send_output(server, follows, session).map(done),
+        SessionRequest::Output { server, follows } => {
+            service.send_output(server, follows, session).map(done)
+        }
         SessionRequest::Download(file, from) => service.download(&file, from, session).map(done),
         SessionRequest::Upload(file) => service.upload(&file, session).map(|_| 0),
         SessionRequest::ListedUpload(file) => {
-            let json = service.upload(&file, session)?.and_then(|replaced| serde_json::to_vec(&replaced).ok());
+            let json = service
+                .upload(&file, session)?
+                .and_then(|replaced| serde_json::to_vec(&replaced).ok());
             let _gone = json.map(|json| session.send(Frame::Data(json)));
             Ok(0)
         }
-        SessionRequest::ExportImage(image, pool) => service.export_image(image, &pool, session).map(done),
-        SessionRequest::ImportImage(image, pool) => service.import_image(image, &pool, session).map(done),
+        SessionRequest::ExportImage(image, pool) => {
+            service.export_image(image, &pool, session).map(done)
+        }
+        SessionRequest::ImportImage(image, pool) => {
+            service.import_image(image, &pool, session).map(done)
+        }
         SessionRequest::SipReports => service.relay_sip_reports(session).map(done),
-        SessionRequest::Screen(server) => super::screen::serve(&service.machine(server)?, session).map(done),
+        SessionRequest::Screen(server) => {
+            super::screen::serve(&service.machine(server)?, session).map(done)
+        }
         SessionRequest::SetPassword(server, word) => {
             super::agent::set_password(&service.machine(server)?, &word).map(done)
         }
         SessionRequest::Migration(request) => service.serve_migration(request, session).map(done),
-        SessionRequest::Certificate(request) => service.serve_certificate(request, session).map(done),
-        SessionRequest::Archive(request) => service.serve_archive(request, session).map(done),
-        SessionRequest::Repository(access, request) => {
-            service.serve_repository(&access, request, session).map(done)
+        SessionRequest::Certificate(request) => {
+            service.serve_certificate(request, session).map(done)
         }
+        SessionRequest::Archive(request) => service.serve_archive(request, session).map(done),
+        SessionRequest::Repository(access, request) => service
+            .serve_repository(&access, request, session)
+            .map(done),
     }
 }
 
@@ -103,18 +125,26 @@ impl Session {
     }
 
     pub(crate) fn input(&self) -> Input<'_> {
-        Input { session: self, unread: io::Cursor::default(), has_ended: false }
+        Input {
+            session: self,
+            unread: io::Cursor::default(),
+            has_ended: false,
+        }
     }
 
     /// Whether a frame can be read now, or arrives within `limit`.
     pub(super) fn has_input(&self, limit: Duration) -> bool {
-        poll(&mut [PollFd::new(&self.socket, PollFlags::IN)], Timespec::try_from(limit).ok().as_ref())
-            == Ok(1)
+        poll(
+            &mut [PollFd::new(&self.socket, PollFlags::IN)],
+            Timespec::try_from(limit).ok().as_ref(),
+        ) == Ok(1)
     }
 
     /// Makes a read or a write of an accepted session fail after this time.
     pub(super) fn set_timeout(&self, limit: Duration) -> io::Result<()> {
-        self.socket.set_read_timeout(Some(limit)).and(self.socket.set_write_timeout(Some(limit)))
+        self.socket
+            .set_read_timeout(Some(limit))
+            .and(self.socket.set_write_timeout(Some(limit)))
     }
 
     pub(crate) fn is_cut(&self) -> bool {
@@ -123,7 +153,10 @@ impl Session {
 
     /// Waits until the connection is cut, but no longer than `limit`. Returns whether it is cut.
     pub(crate) fn wait_for_cut(&self, limit: Duration) -> bool {
-        poll(&mut [self.disconnect_poll_entry()], Timespec::try_from(limit).ok().as_ref()) == Ok(1)
+        poll(
+            &mut [self.disconnect_poll_entry()],
+            Timespec::try_from(limit).ok().as_ref(),
+        ) == Ok(1)
     }
 
     /// An entry for `poll` that is ready once the connection is cut.
@@ -151,7 +184,9 @@ impl Session {
             }
         };
         thread::scope(|scope| {
-            thread::Builder::new().spawn_scoped(scope, watch).failed_to("start a thread")?;
+            thread::Builder::new()
+                .spawn_scoped(scope, watch)
+                .failed_to("start a thread")?;
             let _ends_the_watch = done;
             work(context)
         })
@@ -160,9 +195,14 @@ impl Session {
     fn end(&self, result: Result<u8, Problem>) {
         let is_accepted = *held(&self.is_accepted);
         let _gone = match result {
-            Err(problem) if !is_accepted => connection::send(&self.socket, &Reply::Result(Err(problem))),
+            Err(problem) if !is_accepted => {
+                connection::send(&self.socket, &Reply::Result(Err(problem)))
+            }
             Err(problem) => self.send(Frame::Failed(problem)),
-            Ok(code) => self.accept().map_err(io::Error::other).and_then(|()| self.send(Frame::Exit(code))),
+            Ok(code) => self
+                .accept()
+                .map_err(io::Error::other)
+                .and_then(|()| self.send(Frame::Exit(code))),
         };
         let _gone = self.socket.shutdown(Shutdown::Both);
     }
@@ -191,7 +231,10 @@ impl Read for Input<'_> {
                 Ok(Frame::Data(bytes)) => self.unread = io::Cursor::new(bytes),
                 Ok(Frame::End) => self.has_ended = true,
                 Ok(_) | Err(_) => {
-                    return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the copy was interrupted"));
+                    return Err(io::Error::new(
+                        io::ErrorKind::ConnectionAborted,
+                        "the copy was interrupted",
+                    ));
                 }
             }
         }

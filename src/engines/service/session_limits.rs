@@ -45,18 +45,29 @@ impl OpenSessions {
                 MAX_SESSIONS_PER_SERVER,
                 "commands, shells, logs and copies in this server",
             ),
-            None if *request == SessionRequest::SipReports => {
-                (Purpose::SipReports, MAX_SIP_REPORT_SESSIONS, "readers of SIP reports")
-            }
-            None => (Purpose::ImageCopy, MAX_IMAGE_COPIES, "copies of images on this host"),
+            None if *request == SessionRequest::SipReports => (
+                Purpose::SipReports,
+                MAX_SIP_REPORT_SESSIONS,
+                "readers of SIP reports",
+            ),
+            None => (
+                Purpose::ImageCopy,
+                MAX_IMAGE_COPIES,
+                "copies of images on this host",
+            ),
         };
-        let too_many =
-            |limit, what| failed(format!("there are {limit} open {what} already; end one and try again"));
+        let too_many = |limit, what| {
+            failed(format!(
+                "there are {limit} open {what} already; end one and try again"
+            ))
+        };
         let mut counts = held(&self.0);
         if counts.get(&purpose).is_some_and(|count| *count >= limit) {
             return Err(too_many(limit, what));
         }
-        let in_servers = counts.iter().filter(|(purpose, _)| matches!(purpose, Purpose::Server(_)));
+        let in_servers = counts
+            .iter()
+            .filter(|(purpose, _)| matches!(purpose, Purpose::Server(_)));
         if request.server().is_some()
             && in_servers.map(|(_, count)| count).sum::<usize>() >= MAX_SESSIONS_IN_ALL_SERVERS
         {
@@ -66,13 +77,19 @@ impl OpenSessions {
             ));
         }
         *counts.entry(purpose).or_default() += 1;
-        Ok(Slot { sessions: self, purpose })
+        Ok(Slot {
+            sessions: self,
+            purpose,
+        })
     }
 
     /// The number of sessions for SIP reports. They are always open, so they do not count as
     /// activity.
     pub(super) fn sip_report_count(&self) -> usize {
-        held(&self.0).get(&Purpose::SipReports).copied().unwrap_or(0)
+        held(&self.0)
+            .get(&Purpose::SipReports)
+            .copied()
+            .unwrap_or(0)
     }
 }
 
@@ -92,8 +109,12 @@ mod tests {
     #[test]
     fn sessions_are_bounded_for_each_server_and_for_the_host() {
         let sessions = OpenSessions::default();
-        let admit =
-            |number| sessions.admit(&SessionRequest::Output { server: ServerId::new([number; 16]), follows: true });
+        let admit = |number| {
+            sessions.admit(&SessionRequest::Output {
+                server: ServerId::new([number; 16]),
+                follows: true,
+            })
+        };
         let mut slots: Vec<_> = (0..100).filter_map(|_| admit(0).ok()).collect();
         assert_eq!(slots.len(), MAX_SESSIONS_PER_SERVER);
         slots.extend((1..100).filter_map(|number| admit(number).ok()));

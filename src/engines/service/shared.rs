@@ -1,14 +1,16 @@
 //! Serves the requests about shared pools, and maintains the Ceph images that this host has
 //! attached.
 
-mod orphans;
 mod naming;
+mod orphans;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use engine_protocol::{Attachment, EngineResponse, EpochToken, Manifest, RunConfig, SharedRequest, image_pool};
+use engine_protocol::{
+    Attachment, EngineResponse, EpochToken, Manifest, RunConfig, SharedRequest, image_pool,
+};
 use log_format::event::{Problem, ServerOption};
 use log_format::ids::{RecoveryPointId, ServerId};
 
@@ -38,7 +40,10 @@ impl WaitingManifests {
         if all.len() >= MAX_WAITING_MANIFESTS {
             all.clear();
         }
-        all.insert((image_pool(pool, manifest.id), manifest.point), manifest.clone());
+        all.insert(
+            (image_pool(pool, manifest.id), manifest.point),
+            manifest.clone(),
+        );
     }
 }
 
@@ -49,14 +54,24 @@ impl Service {
         context: &CallContext,
     ) -> Result<EngineResponse, Problem> {
         match request {
-            SharedRequest::MakePool(name, access, key) => {
-                self.pools.make_shared(&name, &access, &key).map(|()| EngineResponse::Capabilities(self.capabilities()))
-            }
-            SharedRequest::Examine(pool) => self.pools.shared(&pool)?.examine().map(EngineResponse::Advice),
-            SharedRequest::Inherit(wanted) => self.inherit(&wanted, context).map(|()| EngineResponse::Done),
+            SharedRequest::MakePool(name, access, key) => self
+                .pools
+                .make_shared(&name, &access, &key)
+                .map(|()| EngineResponse::Capabilities(self.capabilities())),
+            SharedRequest::Examine(pool) => self
+                .pools
+                .shared(&pool)?
+                .examine()
+                .map(EngineResponse::Advice),
+            SharedRequest::Inherit(wanted) => self
+                .inherit(&wanted, context)
+                .map(|()| EngineResponse::Done),
             SharedRequest::Fence(epoch_token, pool) => {
                 let _lock = self.lock(epoch_token, LockKind::Power, context)?;
-                self.pools.shared(&pool)?.fence(epoch_token).map(EngineResponse::Fenced)
+                self.pools
+                    .shared(&pool)?
+                    .fence(epoch_token)
+                    .map(EngineResponse::Fenced)
             }
             SharedRequest::Attach(wanted) => {
                 let _lock = self.lock(wanted.epoch_token, LockKind::Power, context)?;
@@ -64,7 +79,8 @@ impl Service {
             }
             SharedRequest::Detach(epoch_token, pool) => {
                 let pool = self.pools.shared(&pool)?;
-                self.vacate(epoch_token, context, |_| pool.detach(epoch_token.server)).map(|()| EngineResponse::Done)
+                self.vacate(epoch_token, context, |_| pool.detach(epoch_token.server))
+                    .map(|()| EngineResponse::Done)
             }
         }
     }
@@ -74,18 +90,29 @@ impl Service {
         let server = wanted.epoch_token.server;
         let pool = self.pools.shared(&wanted.pool)?;
         if !wanted.is_new {
-            self.epochs.record_use(wanted.epoch_token, &image_pool(&wanted.pool, server))?;
+            self.epochs
+                .record_use(wanted.epoch_token, &image_pool(&wanted.pool, server))?;
         }
         // A server that is new in the pool may run from another one.
-        let running = if wanted.is_new { None } else { guest(&self.server_dirs.of(server)) };
+        let running = if wanted.is_new {
+            None
+        } else {
+            guest(&self.server_dirs.of(server))
+        };
         let end = running.map(|guest| move || guest.kill());
         pool.attach(wanted, end.as_ref().map(|end| end as EndGuest<'_>))?;
         self.keep_uefi_variables(&pool, server)
     }
 
     /// Claims and connects the image of a server that is to start, if it has one.
-    pub(super) fn attach_for_start(&self, epoch_token: EpochToken, definition: &RunConfig) -> Result<(), Problem> {
-        let Some((pool, _)) = parts_of(&definition.pool) else { return Ok(()) };
+    pub(super) fn attach_for_start(
+        &self,
+        epoch_token: EpochToken,
+        definition: &RunConfig,
+    ) -> Result<(), Problem> {
+        let Some((pool, _)) = parts_of(&definition.pool) else {
+            return Ok(());
+        };
         let engine = definition.engine;
         let disk_bytes = ServerOption::disk_bytes(&definition.options).map_or(0, |bytes| *bytes);
         self.attach(&Attachment {
@@ -107,9 +134,15 @@ impl Service {
     ) -> T {
         let server = server_dir.server;
         std::thread::scope(|scope| {
-            for (_, pool) in self.pools.all_shared().into_iter().filter(|(_, pool)| pool.is_mounted(server)) {
+            for (_, pool) in self
+                .pools
+                .all_shared()
+                .into_iter()
+                .filter(|(_, pool)| pool.is_mounted(server))
+            {
                 scope.spawn(move || {
-                    wait_for(grace + ENDS_WITHIN, || guest(server_dir).is_none()) || pool.drop_if_full(server)
+                    wait_for(grace + ENDS_WITHIN, || guest(server_dir).is_none())
+                        || pool.drop_if_full(server)
                 });
             }
             stop()
@@ -118,7 +151,12 @@ impl Service {
 
     /// Writes a server's cached data to Ceph, since another host may start it without a wait.
     pub(super) fn flush_image(&self, server: ServerId) {
-        for (_, pool) in self.pools.all_shared().iter().filter(|(_, pool)| pool.is_mounted(server)) {
+        for (_, pool) in self
+            .pools
+            .all_shared()
+            .iter()
+            .filter(|(_, pool)| pool.is_mounted(server))
+        {
             pool.notice_if_full();
             if let Err(problem) = pool
                 .store(server)
@@ -140,16 +178,28 @@ impl Service {
         }
         let has_ended = has_ended();
         let variables = files::read_or_empty(&folder.join(UEFI_VARIABLES))?;
-        if let Some(file) = pool.store(server)?.volume(server)?.map(|volume| volume.join(UEFI_VARIABLES))
+        if let Some(file) = pool
+            .store(server)?
+            .volume(server)?
+            .map(|volume| volume.join(UEFI_VARIABLES))
             && !variables.is_empty()
             && files::read_or_empty(&file)? != variables
         {
             records::write_bytes(&file, &variables)?;
         }
-        if has_ended { files::remove(&folder) } else { Ok(()) }
+        if has_ended {
+            files::remove(&folder)
+        } else {
+            Ok(())
+        }
     }
 
-    pub(super) fn drop_point(&self, server: ServerId, pool: &str, point: RecoveryPointId) -> Result<(), Problem> {
+    pub(super) fn drop_point(
+        &self,
+        server: ServerId,
+        pool: &str,
+        point: RecoveryPointId,
+    ) -> Result<(), Problem> {
         let Ok(shared) = self.pools.shared(pool) else {
             return self.pools.get(pool)?.drop_snapshot(server, point);
         };
@@ -164,8 +214,14 @@ impl Service {
     pub(super) fn watch_images(self: &Arc<Self>) {
         loop {
             for (name, pool) in self.pools.all_shared() {
-                for server in pool.servers().into_iter().filter(|server| pool.is_mounted(*server)) {
-                    if let Err(problem) = self.maintain_image(&image_pool(&name, server), &pool, server) {
+                for server in pool
+                    .servers()
+                    .into_iter()
+                    .filter(|server| pool.is_mounted(*server))
+                {
+                    if let Err(problem) =
+                        self.maintain_image(&image_pool(&name, server), &pool, server)
+                    {
                         tracing::debug!("vps" = %server, "cannot look after an image: {problem}");
                     }
                 }
@@ -174,8 +230,15 @@ impl Service {
         }
     }
 
-    fn maintain_image(&self, name: &str, pool: &SharedPool, server: ServerId) -> Result<(), Problem> {
-        let Some(lock) = self.locks.try_take(server, LockKind::Power) else { return Ok(()) };
+    fn maintain_image(
+        &self,
+        name: &str,
+        pool: &SharedPool,
+        server: ServerId,
+    ) -> Result<(), Problem> {
+        let Some(lock) = self.locks.try_take(server, LockKind::Power) else {
+            return Ok(());
+        };
         pool.drop_if_dead(server, &|| {
             tracing::warn!("vps" = %server, "a server's image takes no more writes: it was fenced, or its client has failed");
             match guest(&self.server_dirs.of(server)) {
@@ -189,7 +252,9 @@ impl Service {
         self.keep_uefi_variables(pool, server)?;
         drop(lock);
         let home = pool.store(server)?.home();
-        let due = Vec::from_iter(held(&self.manifests.0).extract_if(.., |(held, _), _| held == name));
-        due.iter().try_for_each(|(_, manifest)| manifests::write_synced(&home, manifest))
+        let due =
+            Vec::from_iter(held(&self.manifests.0).extract_if(.., |(held, _), _| held == name));
+        due.iter()
+            .try_for_each(|(_, manifest)| manifests::write_synced(&home, manifest))
     }
 }

@@ -48,7 +48,11 @@ impl Service {
     /// Watches the local pools, or the images of shared ones, which may wait for Ceph.
     pub(super) fn watch_pools(&self, of_images: bool) {
         loop {
-            let pools = if of_images { self.pools.open_images() } else { self.pools.open_names() };
+            let pools = if of_images {
+                self.pools.open_images()
+            } else {
+                self.pools.open_names()
+            };
             held(&self.shares.0)
                 .retain(|pool, _| parts_of(pool).is_some() != of_images || pools.contains(pool));
             for pool in pools {
@@ -63,7 +67,9 @@ impl Service {
 
     /// Brings the quotas of a pool up to date. A failure is logged, and tried again later.
     pub(super) fn share_space(&self, pool: &str) {
-        let Ok(store) = self.pools.get(pool) else { return };
+        let Ok(store) = self.pools.get(pool) else {
+            return;
+        };
         let round = self.shares.of(pool);
         let mut round = held(&round);
         let changed = self.set_quotas(pool, store.as_ref(), &mut round.promised_bytes);
@@ -80,34 +86,66 @@ impl Service {
     }
 
     /// Sets the quotas of the servers that were started here, and returns whether any has changed.
-    fn set_quotas(&self, pool: &str, store: &dyn VolumeStore, promised: &mut u64) -> Result<bool, Problem> {
-        let server_dirs = parts_of(pool).map_or_else(|| self.server_dirs.all(), |(_, server)| vec![self.server_dirs.of(server)]);
-        let servers =
-            Vec::from_iter(server_dirs.iter().filter(|server_dir| server_dir.folder.exists()).map(|server_dir| server_dir.server));
-        let quotas = if servers.is_empty() { Vec::new() } else { store.quotas(&servers)? };
+    fn set_quotas(
+        &self,
+        pool: &str,
+        store: &dyn VolumeStore,
+        promised: &mut u64,
+    ) -> Result<bool, Problem> {
+        let server_dirs = parts_of(pool).map_or_else(
+            || self.server_dirs.all(),
+            |(_, server)| vec![self.server_dirs.of(server)],
+        );
+        let servers = Vec::from_iter(
+            server_dirs
+                .iter()
+                .filter(|server_dir| server_dir.folder.exists())
+                .map(|server_dir| server_dir.server),
+        );
+        let quotas = if servers.is_empty() {
+            Vec::new()
+        } else {
+            store.quotas(&servers)?
+        };
         if quotas.is_empty() {
             *promised = 0;
             return Ok(false);
         }
-        let claim = |quota: Quota| Claim { quota, disk_bytes: self.disk_limit(quota.server) };
+        let claim = |quota: Quota| Claim {
+            quota,
+            disk_bytes: self.disk_limit(quota.server),
+        };
         let claims = Vec::from_iter(quotas.into_iter().map(claim));
         for Claim { quota, disk_bytes } in &claims {
             let limit = disk_bytes.iter().chain(&quota.limit_bytes).min();
-            self.readings
-                .note_disk(quota.server, limit.map(|limit| LimitUsage { used: quota.used_bytes, limit: *limit }));
+            self.readings.note_disk(
+                quota.server,
+                limit.map(|limit| LimitUsage {
+                    used: quota.used_bytes,
+                    limit: *limit,
+                }),
+            );
         }
         let capacity = store.capacity()?;
         *promised = shares::promised_bytes(capacity, &claims);
         let changes = shares::changes(capacity, &claims);
         // One volume's failure must not leave the others without their quotas.
-        let results: Vec<_> = changes.iter().map(|(server, bytes)| store.set_quota(*server, *bytes)).collect();
-        results.into_iter().collect::<Result<(), _>>().map(|()| !changes.is_empty())
+        let results: Vec<_> = changes
+            .iter()
+            .map(|(server, bytes)| store.set_quota(*server, *bytes))
+            .collect();
+        results
+            .into_iter()
+            .collect::<Result<(), _>>()
+            .map(|()| !changes.is_empty())
     }
 
     /// The free bytes of a local pool that are promised to its servers, and that a spare copy must
     /// not use.
     pub(super) fn promised_bytes(&self, pool: &str) -> u64 {
-        let Ok(store) = self.pools.get(pool) else { return 0 };
+        let Ok(store) = self.pools.get(pool) else {
+            return 0;
+        };
         if store.kind() != StoreKind::Qcow2 {
             return held(&self.shares.of(pool)).promised_bytes;
         }
@@ -115,11 +153,27 @@ impl Service {
         let claim = |server| {
             let size = store.size(server, &CallContext::default()).ok()?;
             let used_bytes = size.referenced_bytes?;
-            let quota = Quota { server, used_bytes, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
-            Some(Claim { quota, disk_bytes: Some(size.provisioned_bytes) })
+            let quota = Quota {
+                server,
+                used_bytes,
+                unwritten_bytes: 0,
+                limit_bytes: None,
+                is_uneven: false,
+            };
+            Some(Claim {
+                quota,
+                disk_bytes: Some(size.provisioned_bytes),
+            })
         };
-        let claims = Vec::from_iter(self.server_dirs.all().into_iter().filter_map(|server_dir| claim(server_dir.server)));
-        store.capacity().map_or(0, |capacity| shares::promised_bytes(capacity, &claims))
+        let claims = Vec::from_iter(
+            self.server_dirs
+                .all()
+                .into_iter()
+                .filter_map(|server_dir| claim(server_dir.server)),
+        );
+        store
+            .capacity()
+            .map_or(0, |capacity| shares::promised_bytes(capacity, &claims))
     }
 
     /// The limit that a server's definition gives its disk.
@@ -129,6 +183,11 @@ impl Service {
 
     /// How many more bytes a server's quota lets it write; `None` if no quota is known.
     pub(super) fn headroom(&self, server: ServerId, pool: &str) -> Option<u64> {
-        self.pools.get(pool).and_then(|store| store.quotas(&[server])).ok()?.pop()?.headroom()
+        self.pools
+            .get(pool)
+            .and_then(|store| store.quotas(&[server]))
+            .ok()?
+            .pop()?
+            .headroom()
     }
 }

@@ -30,16 +30,23 @@ impl Shutdown {
     pub(super) fn open(directory: &Path) -> Result<Self, Problem> {
         let path = directory.join(FILE);
         let boot = boot_id()?;
-        let has_begun = fs::read_to_string(&path).is_ok_and(|noted| noted == boot) && is_system_stopping();
+        let has_begun =
+            fs::read_to_string(&path).is_ok_and(|noted| noted == boot) && is_system_stopping();
         if !has_begun {
             records::remove(&path).failed_to("remove the note of a shutdown")?;
         }
-        Ok(Self { path, has_begun: AtomicBool::new(has_begun) })
+        Ok(Self {
+            path,
+            has_begun: AtomicBool::new(has_begun),
+        })
     }
 
     pub(super) fn allow_start(&self) -> Result<(), Problem> {
         if self.has_begun.load(Ordering::SeqCst) {
-            return Err(Problem::new(ProblemCode::Fenced, "this machine shuts down, and starts no server"));
+            return Err(Problem::new(
+                ProblemCode::Fenced,
+                "this machine shuts down, and starts no server",
+            ));
         }
         Ok(())
     }
@@ -54,7 +61,11 @@ fn is_system_stopping() -> bool {
     // The exit code of `systemctl` is not 0 for any state but `running`.
     let script = r#"[ "$(timeout --signal KILL "$0" systemctl is-system-running)" = stopping ]"#;
     let mut command = program::command("sh");
-    program::run(command.args(["-c", script, SYSTEMCTL_SECONDS]), &CallContext::default()).is_ok()
+    program::run(
+        command.args(["-c", script, SYSTEMCTL_SECONDS]),
+        &CallContext::default(),
+    )
+    .is_ok()
 }
 
 impl Service {
@@ -70,19 +81,31 @@ impl Service {
         let server_dirs = self.server_dirs.all();
         thread::scope(|scope| {
             for server_dir in &server_dirs {
-                if thread::Builder::new().spawn_scoped(scope, || self.stop_for_shutdown(server_dir)).is_err() {
+                if thread::Builder::new()
+                    .spawn_scoped(scope, || self.stop_for_shutdown(server_dir))
+                    .is_err()
+                {
                     self.stop_for_shutdown(server_dir);
                 }
             }
         });
         self.leases.end_all();
         self.settle_leases().and(noted)?;
-        Ok(EngineResponse::ShutDown { has_stopped: server_dirs.iter().all(|server_dir| guest(server_dir).is_none()) })
+        Ok(EngineResponse::ShutDown {
+            has_stopped: server_dirs
+                .iter()
+                .all(|server_dir| guest(server_dir).is_none()),
+        })
     }
 
     fn stop_for_shutdown(&self, server_dir: &ServerDir) {
-        let grace = self.leases.grace(server_dir.server).unwrap_or(DEFAULT_GRACE_PERIOD);
-        let lock = self.locks.take(server_dir.server, LockKind::Power, &CallContext::default());
+        let grace = self
+            .leases
+            .grace(server_dir.server)
+            .unwrap_or(DEFAULT_GRACE_PERIOD);
+        let lock = self
+            .locks
+            .take(server_dir.server, LockKind::Power, &CallContext::default());
         if let Err(problem) = lock.and_then(|_lock| self.stop_locked(server_dir, grace)) {
             tracing::warn!("vps" = %server_dir.server, "cannot stop a server for the shutdown: {problem}");
         }

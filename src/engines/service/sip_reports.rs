@@ -65,9 +65,17 @@ impl Service {
         thread::scope(|scope| {
             // Sending has its own thread, so that a host that does not read keeps no socket open.
             let send = move || waiting.iter().try_for_each(|frame| session.send(frame));
-            thread::Builder::new().spawn_scoped(scope, send).failed_to("start a thread")?;
+            thread::Builder::new()
+                .spawn_scoped(scope, send)
+                .failed_to("start a thread")?;
             let buffer = vec![0; MAX_DATAGRAM];
-            Relay { listeners: BTreeMap::new(), to_host, buffer, mute: BTreeMap::new() }.run(self, session)
+            Relay {
+                listeners: BTreeMap::new(),
+                to_host,
+                buffer,
+                mute: BTreeMap::new(),
+            }
+            .run(self, session)
         })
     }
 }
@@ -92,7 +100,11 @@ impl Relay {
                 next_budget = now + BUDGET_INTERVAL;
             }
             let is_limited = self.listeners.values().any(|listener| listener.budget == 0);
-            let until = if is_limited { next_budget.min(next_scan) } else { next_scan };
+            let until = if is_limited {
+                next_budget.min(next_scan)
+            } else {
+                next_scan
+            };
             self.relay_once(until.saturating_duration_since(Instant::now()))?;
         }
     }
@@ -100,22 +112,49 @@ impl Relay {
     /// Listens in the containers that have no listener yet, and sends the reminders that are due.
     fn scan(&mut self, service: &Service, now: Instant) {
         let runs = service.runs.live();
-        self.mute.retain(|server, (id, until)| now < *until && runs.get(server).is_some_and(|run| run.id == *id));
+        self.mute.retain(|server, (id, until)| {
+            now < *until && runs.get(server).is_some_and(|run| run.id == *id)
+        });
         for server_dir in service.server_dirs.all() {
-            if self.listeners.contains_key(&server_dir.server) || self.mute.contains_key(&server_dir.server) {
+            if self.listeners.contains_key(&server_dir.server)
+                || self.mute.contains_key(&server_dir.server)
+            {
                 continue;
             }
-            let is_mute = |run: &&LiveRun| run.engine != EngineKind::Lxc || !wants_reports(&server_dir);
+            let is_mute =
+                |run: &&LiveRun| run.engine != EngineKind::Lxc || !wants_reports(&server_dir);
             if let Some(run) = runs.get(&server_dir.server).filter(is_mute) {
-                self.mute.insert(server_dir.server, (run.id, now + REMINDER_INTERVAL));
+                self.mute
+                    .insert(server_dir.server, (run.id, now + REMINDER_INTERVAL));
             } else if !is_test_boot(&server_dir)
                 && let Some(open) = ReportSocket::open(&server_dir)
             {
-                self.listeners.insert(server_dir.server, Listener { open, budget: BUDGET_BYTES, next_reminder: now });
+                self.listeners.insert(
+                    server_dir.server,
+                    Listener {
+                        open,
+                        budget: BUDGET_BYTES,
+                        next_reminder: now,
+                    },
+                );
             }
         }
-        for (&server, listener) in self.listeners.iter_mut().filter(|(_, it)| it.next_reminder <= now) {
-            if self.to_host.try_send(SipReport { server, datagram: &[] }.into_frame()).is_ok() {
+        for (&server, listener) in self
+            .listeners
+            .iter_mut()
+            .filter(|(_, it)| it.next_reminder <= now)
+        {
+            if self
+                .to_host
+                .try_send(
+                    SipReport {
+                        server,
+                        datagram: &[],
+                    }
+                    .into_frame(),
+                )
+                .is_ok()
+            {
                 listener.next_reminder = now + REMINDER_INTERVAL;
             }
         }
@@ -125,19 +164,34 @@ impl Relay {
     fn relay_once(&mut self, timeout: Duration) -> Result<(), Problem> {
         let mut watched = Vec::with_capacity(2 * self.listeners.len());
         for Listener { open, budget, .. } in self.listeners.values() {
-            let wanted = if *budget == 0 { PollFlags::empty() } else { PollFlags::IN };
-            watched.extend([PollFd::new(&open.init, PollFlags::IN), PollFd::new(&open.socket, wanted)]);
+            let wanted = if *budget == 0 {
+                PollFlags::empty()
+            } else {
+                PollFlags::IN
+            };
+            watched.extend([
+                PollFd::new(&open.init, PollFlags::IN),
+                PollFd::new(&open.socket, wanted),
+            ]);
         }
-        match poll(&mut watched, Some(&Timespec::try_from(timeout).unwrap_or_default())) {
+        match poll(
+            &mut watched,
+            Some(&Timespec::try_from(timeout).unwrap_or_default()),
+        ) {
             Ok(0) | Err(Errno::INTR) => return Ok(()),
             other => other.failed_to("wait for reports")?,
         };
-        let ready: Vec<bool> = watched.iter().map(|file| !file.revents().is_empty()).collect();
+        let ready: Vec<bool> = watched
+            .iter()
+            .map(|file| !file.revents().is_empty())
+            .collect();
         let mut ready = ready.as_chunks().0.iter();
         self.listeners.retain(|&server, listener| {
             let [has_ended, has_datagram] = ready.next().copied().unwrap_or_default();
             if has_datagram && let Some(datagram) = listener.receive(&mut self.buffer) {
-                let _overloaded = self.to_host.try_send(SipReport { server, datagram }.into_frame());
+                let _overloaded = self
+                    .to_host
+                    .try_send(SipReport { server, datagram }.into_frame());
             }
             !has_ended
         });
@@ -152,9 +206,17 @@ impl Listener {
         let (offset, chunk) = HEP_UDP_CHUNK;
         // Skip reports of SIP over UDP: the sensors see it on the wire, and a flood of it must not
         // use up the budget for TLS.
-        let is_udp = |datagram: &[u8]| datagram.get(offset..).is_some_and(|rest| rest.starts_with(&chunk));
-        let datagram = buffer.get(..length).filter(|datagram| !datagram.is_empty() && !is_udp(datagram));
-        let cost = datagram.map_or(SKIPPED_DATAGRAM_COST, |datagram| datagram.len().max(MIN_REPORT_COST));
+        let is_udp = |datagram: &[u8]| {
+            datagram
+                .get(offset..)
+                .is_some_and(|rest| rest.starts_with(&chunk))
+        };
+        let datagram = buffer
+            .get(..length)
+            .filter(|datagram| !datagram.is_empty() && !is_udp(datagram));
+        let cost = datagram.map_or(SKIPPED_DATAGRAM_COST, |datagram| {
+            datagram.len().max(MIN_REPORT_COST)
+        });
         self.budget = self.budget.saturating_sub(cost);
         datagram
     }

@@ -31,10 +31,17 @@ pub(crate) struct SnapshotFolder {
 
 impl Service {
     /// Makes a temporary copy of a snapshot in this pool. The snapshot's server need not exist.
-    pub(super) fn open_snapshot(&self, pool: &str, snapshot: PointKey, context: &CallContext) -> Result<SnapshotFolder, Problem> {
+    pub(super) fn open_snapshot(
+        &self,
+        pool: &str,
+        snapshot: PointKey,
+        context: &CallContext,
+    ) -> Result<SnapshotFolder, Problem> {
         // Use `draft_from_image`, which shares the snapshot's blocks. `draft` would copy them on
         // ZFS.
-        self.temporary_draft(pool, None, |store, id| store.draft_from_image(id, snapshot, context))
+        self.temporary_draft(pool, None, |store, id| {
+            store.draft_from_image(id, snapshot, context)
+        })
     }
 
     /// Calls `make` to make a draft with this id, or with a random one. The draft is wiped when the
@@ -47,25 +54,37 @@ impl Service {
     ) -> Result<SnapshotFolder, Problem> {
         let store = self.pools.get(pool)?;
         let mut random = [0; 16];
-        getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
+        getrandom::fill(&mut random)
+            .map_err(|error| failed(format!("cannot make a random id: {error}")))?;
         let draft_id = id.unwrap_or(ServerId::new(random));
         let folder = self.server_dirs.directory.join(RECORDS_FOLDER);
         let record = folder.join(format!("{draft_id}.json"));
-        fs::create_dir_all(&folder).failed_to("make the folder for the records of temporary drafts")?;
+        fs::create_dir_all(&folder)
+            .failed_to("make the folder for the records of temporary drafts")?;
         records::write(&record, &pool)?;
         // The guard exists before the draft, so that a half-made draft is wiped too.
-        let mut copy = SnapshotFolder { store, draft_id, record, path: PathBuf::new() };
+        let mut copy = SnapshotFolder {
+            store,
+            draft_id,
+            record,
+            path: PathBuf::new(),
+        };
         copy.path = make(copy.store.as_ref(), draft_id)?;
         Ok(copy)
     }
 
     /// Wipes the temporary drafts that a killed service left. Call it before any request is served.
     pub(super) fn wipe_temporary_drafts(&self) {
-        for entry in fs::read_dir(self.server_dirs.directory.join(RECORDS_FOLDER)).into_iter().flatten().flatten()
+        for entry in fs::read_dir(self.server_dirs.directory.join(RECORDS_FOLDER))
+            .into_iter()
+            .flatten()
+            .flatten()
         {
             let record = entry.path();
-            let draft_id =
-                entry.file_name().to_str().and_then(|name| ServerId::parse(name.strip_suffix(".json")?));
+            let draft_id = entry
+                .file_name()
+                .to_str()
+                .and_then(|name| ServerId::parse(name.strip_suffix(".json")?));
             let Some(draft_id) = draft_id else {
                 // The service was killed while it wrote this record, so no draft exists.
                 let _removed = fs::remove_file(&record);
@@ -74,7 +93,9 @@ impl Service {
             let pool = records::read::<String>(&record).map(Option::unwrap_or_default);
             match pool.and_then(|pool| self.pools.get(&pool)) {
                 Ok(store) => wipe_draft(store.as_ref(), draft_id, &record),
-                Err(problem) => tracing::warn!("cannot wipe a temporary copy of a snapshot: {problem}"),
+                Err(problem) => {
+                    tracing::warn!("cannot wipe a temporary copy of a snapshot: {problem}")
+                }
             }
         }
     }
@@ -95,7 +116,9 @@ impl Drop for SnapshotFolder {
 
 /// Wipes a draft, and then removes its record. After a failure the next service tries again.
 fn wipe_draft(store: &dyn VolumeStore, draft_id: ServerId, record: &Path) {
-    if let Err(problem) = store.wipe(draft_id).and_then(|()| records::remove(record).failed_to("remove a record"))
+    if let Err(problem) = store
+        .wipe(draft_id)
+        .and_then(|()| records::remove(record).failed_to("remove a record"))
     {
         tracing::warn!("cannot wipe a temporary copy of a snapshot: {problem}");
     }

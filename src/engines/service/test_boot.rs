@@ -4,15 +4,15 @@ use std::fs;
 use std::thread;
 use std::time::{Duration, Instant};
 
-use engine_protocol::{HealthProbe, EngineResponse, EpochToken, HealthCheckResult, RunConfig};
-use log_format::event::{DEFAULT_SIP_PORT, EngineKind, Problem, HealthCheckSetting};
+use engine_protocol::{EngineResponse, EpochToken, HealthCheckResult, HealthProbe, RunConfig};
+use log_format::event::{DEFAULT_SIP_PORT, EngineKind, HealthCheckSetting, Problem};
 
 use super::locks::LockKind;
 use super::{Service, engine, guest};
-use crate::nic_names::NicNames;
 use crate::context::CallContext;
 use crate::engine::{Guest, ServerDir};
 use crate::lxc::network_losses::{self, Losses, NetworkRepairer};
+use crate::nic_names::NicNames;
 use crate::problem::{IoContext, failed, invalid};
 use crate::process::Process;
 use crate::{console, records};
@@ -58,7 +58,10 @@ impl Service {
         let power = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
         if guest(&server_dir).is_some() {
-            return Err(invalid(format!("{} runs here, so it cannot be tried", epoch_token.server)));
+            return Err(invalid(format!(
+                "{} runs here, so it cannot be tried",
+                epoch_token.server
+            )));
         }
         definition.isolate();
         // Take out the test call, since the definition is written to disk and the password must not
@@ -66,23 +69,35 @@ impl Service {
         let order = definition.test_call.take();
         let marked = fs::create_dir_all(&server_dir.folder)
             .and_then(|()| fs::write(server_dir.folder.join(TEST_BOOT_MARKER), ""));
-        let booted = marked.failed_to("mark a trial").and_then(|()| self.boot(epoch_token, &definition));
+        let booted = marked
+            .failed_to("mark a trial")
+            .and_then(|()| self.boot(epoch_token, &definition));
         if let Ok(guest) = &booted {
             guest.lower_priority();
         }
         drop(power);
-        let reply = booted.and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
+        let reply = booted
+            .and_then(|guest| self.wait_for_sip(&server_dir, guest.as_ref(), &definition, context));
         let call = match order {
-        Some(order) if reply == Ok(HealthCheckResult::Answered) => self.call_copy(epoch_token.server, &definition, &order, context),
-        _ => None,
+            Some(order) if reply == Ok(HealthCheckResult::Answered) => {
+                self.call_copy(epoch_token.server, &definition, &order, context)
+            }
+            _ => None,
         };
         self.private_links.forget_isolated(epoch_token.server);
-        let _power = self.locks.take(epoch_token.server, LockKind::Power, &CallContext::default())?;
+        let _power =
+            self.locks
+                .take(epoch_token.server, LockKind::Power, &CallContext::default())?;
         // If the marker is gone, a real start has replaced the test boot and must keep running.
         if is_test_boot(&server_dir) {
             end_test_boot(&server_dir)?;
         }
-        reply.map(|reply| call.map_or(EngineResponse::of_health_check(reply), EngineResponse::Called))
+        reply.map(|reply| {
+            call.map_or(
+                EngineResponse::of_health_check(reply),
+                EngineResponse::Called,
+            )
+        })
     }
 
     /// Waits for a server in a test boot to answer SIP, and returns its best reply. Fails if it
@@ -95,11 +110,19 @@ impl Service {
         context: &CallContext,
     ) -> Result<HealthCheckResult, Problem> {
         let start = Instant::now();
-        let check = definition.test_health_check.clone().unwrap_or(HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
+        let check = definition
+            .test_health_check
+            .clone()
+            .unwrap_or(HealthCheckSetting::Sip(DEFAULT_SIP_PORT));
         let can_be_asked = definition.engine == EngineKind::Lxc || definition.nic.is_some();
-        let ask = if can_be_asked { HealthProbe::of(check, definition.nic.clone()) } else { None };
+        let ask = if can_be_asked {
+            HealthProbe::of(check, definition.nic.clone())
+        } else {
+            None
+        };
         let boot_limit = engine(definition.engine).boot_limit();
-        let mut deadline = (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
+        let mut deadline =
+            (definition.expects_sip && ask.is_some()).then(|| BootDeadline::new(boot_limit));
         let mut repairer = NetworkRepairer::default();
         let mut next_poll = Duration::ZERO;
         let mut best = HealthCheckResult::Silent;
@@ -111,7 +134,9 @@ impl Service {
                 return Err(failed(format!("the server did not stay up. {last_words}")));
             }
             let waited = start.elapsed();
-            let process = guest.main_process().and_then(|main| Process::open(main.identity.0));
+            let process = guest
+                .main_process()
+                .and_then(|main| Process::open(main.identity.0));
             let is_over = match (alive_at, &mut deadline) {
                 _ if best == HealthCheckResult::Answered => waited >= MIN_TEST_BOOT_TIME,
                 (Some(at), _) => at + OUTSIDE_TIMEOUT <= waited,
@@ -125,7 +150,9 @@ impl Service {
                 return Ok(best);
             }
             // Restore a lost address or route, as the service would for the real server.
-            if definition.engine == EngineKind::Lxc && next_poll <= waited && let Some(init) = process
+            if definition.engine == EngineKind::Lxc
+                && next_poll <= waited
+                && let Some(init) = process
             {
                 next_poll = waited + NetworkRepairer::POLL_INTERVAL;
                 let given = Vec::from_iter(definition.addresses().map(|config| config.address));
@@ -136,13 +163,17 @@ impl Service {
                     alive_at = None;
                 }
             }
-            if best != HealthCheckResult::Answered && let Some(ask) = &ask {
+            if best != HealthCheckResult::Answered
+                && let Some(ask) = &ask
+            {
                 let reply = self.ask_isolated(server_dir, guest, ask)?;
                 if reply.is_alive() {
                     best = reply;
                 }
                 // A guest that is starved meanwhile has had no chance to answer from outside.
-                alive_at = reply.is_alive().then(|| alive_at.unwrap_or_else(|| start.elapsed()));
+                alive_at = reply
+                    .is_alive()
+                    .then(|| alive_at.unwrap_or_else(|| start.elapsed()));
             }
             thread::sleep(PROBE_INTERVAL);
         }
@@ -168,7 +199,10 @@ struct BootDeadline {
 
 impl BootDeadline {
     fn new(boot_limit: Duration) -> Self {
-        Self { step: boot_limit / STEPS_IN_BOOT_LIMIT, ..Self::default() }
+        Self {
+            step: boot_limit / STEPS_IN_BOOT_LIMIT,
+            ..Self::default()
+        }
     }
 
     fn note(&mut self, is_active: bool) {
@@ -189,8 +223,10 @@ impl BootDeadline {
         let used = used();
         let gained = used.map(|used| used.saturating_sub(self.used));
         let has_work = self.polls <= 2 * self.active_polls;
-        let is_idle = !has_work && gained.is_some_and(|gained| gained <= self.step / IDLE_CPU_DIVISOR);
-        let is_starved = has_work && gained.is_some_and(|gained| gained <= self.step / STARVED_CPU_DIVISOR);
+        let is_idle =
+            !has_work && gained.is_some_and(|gained| gained <= self.step / IDLE_CPU_DIVISOR);
+        let is_starved =
+            has_work && gained.is_some_and(|gained| gained <= self.step / STARVED_CPU_DIVISOR);
         self.steps += 1;
         self.starved_steps += u32::from(is_starved);
         self.used = used.unwrap_or(self.used);
@@ -202,7 +238,11 @@ impl BootDeadline {
                 "the host was too busy to boot the copy within {seconds} s; repeat the test"
             )));
         }
-        let allowed = if is_idle { MIN_AND_MAX_WAIT_STEPS.0 } else { MIN_AND_MAX_WAIT_STEPS.1 };
+        let allowed = if is_idle {
+            MIN_AND_MAX_WAIT_STEPS.0
+        } else {
+            MIN_AND_MAX_WAIT_STEPS.1
+        };
         Ok(allowed <= self.steps - self.starved_steps)
     }
 }
@@ -214,10 +254,18 @@ mod tests {
     #[test]
     fn an_expected_answer_is_waited_for_while_the_guest_is_busy_but_not_for_ever() {
         let busy_until = |boot_limit, end: u64| {
-            seconds_waited(boot_limit, |second| (second < end, second.min(end) * 900 + second))
+            seconds_waited(boot_limit, |second| {
+                (second < end, second.min(end) * 900 + second)
+            })
         };
-        assert_eq!([0, 3, 38, u64::MAX].map(|end| busy_until(10, end)), [25, 25, 45, 120].map(Ok));
-        assert_eq!([0, u64::MAX].map(|end| busy_until(90, end)), [225, 1_080].map(Ok));
+        assert_eq!(
+            [0, 3, 38, u64::MAX].map(|end| busy_until(10, end)),
+            [25, 25, 45, 120].map(Ok)
+        );
+        assert_eq!(
+            [0, u64::MAX].map(|end| busy_until(90, end)),
+            [225, 1_080].map(Ok)
+        );
     }
 
     #[test]
@@ -235,7 +283,9 @@ mod tests {
         let poll = |second| {
             let (is_active, used) = guest(second);
             deadline.note(is_active);
-            match deadline.is_over(Duration::from_secs(second), || Some(Duration::from_millis(used))) {
+            match deadline.is_over(Duration::from_secs(second), || {
+                Some(Duration::from_millis(used))
+            }) {
                 Ok(is_over) => is_over.then_some(Ok(second)),
                 Err(_) => Some(Err(second)),
             }

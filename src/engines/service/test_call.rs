@@ -36,12 +36,18 @@ impl Service {
         nic: &NicConfig,
         order: TestCallOrder,
     ) -> Result<TestCall, Problem> {
-        let account = order.account.map_or_else(|| self.account_of_template(server), Ok)?;
-        let route = self.route_to(server, nic).map_err(|problem| failed(problem.detail))?;
+        let account = order
+            .account
+            .map_or_else(|| self.account_of_template(server), Ok)?;
+        let route = self
+            .route_to(server, nic)
+            .map_err(|problem| failed(problem.detail))?;
         {
             let mut running = held(&self.test_calls.0);
             if running.len() >= MAX_CALLS || !running.insert(server) {
-                return Err(failed("another test call is in progress; try again in half a minute"));
+                return Err(failed(
+                    "another test call is in progress; try again in half a minute",
+                ));
             }
         }
         let call_by = |route: &SipRoute| call_echo(route, order.port, &account);
@@ -50,7 +56,11 @@ impl Service {
             None => call_by(&route).and_then(|first| {
                 // The guest may have tried to resolve its gateway only during this call.
                 let is_unanswered = first.fault == Some(TestCallFault::RegistrationUnanswered);
-                let inside = if is_unanswered { self.route_without_gateway(server, nic) } else { None };
+                let inside = if is_unanswered {
+                    self.route_without_gateway(server, nic)
+                } else {
+                    None
+                };
                 inside.as_ref().map_or(Ok(first), call_by)
             }),
         };
@@ -61,8 +71,9 @@ impl Service {
     /// The route from a container to its own address, if its gateway does not answer ARP. Such a
     /// container can answer nothing outside its subnet, which is fine if all its phones are inside.
     fn route_without_gateway(&self, server: ServerId, nic: &NicConfig) -> Option<SipRoute> {
-        let main =
-            guest(&self.server_dirs.of(server))?.main_process().filter(|main| main.engine == EngineKind::Lxc)?;
+        let main = guest(&self.server_dirs.of(server))?
+            .main_process()
+            .filter(|main| main.engine == EngineKind::Lxc)?;
         let process = Arc::new(main.pidfd);
         misses_gateway(&process, nic).then(|| route_inside(&process, Some(nic)))
     }
@@ -90,7 +101,9 @@ impl Service {
     /// goes into a digest and back to that guest.
     fn account_of_template(&self, server: ServerId) -> Result<EchoAccount, Problem> {
         let container = RunningContainer::find(&self.server_dirs.of(server))?;
-        let files = container.ok_or_else(|| failed("the server does not run"))?.files()?;
+        let files = container
+            .ok_or_else(|| failed("the server does not run"))?
+            .files()?;
         let password = files.read_text(TEST_PASSWORD_FILE).trim().to_owned();
         if password.is_empty() {
             return Err(missing("the server has no account for test calls"));
@@ -111,5 +124,7 @@ fn call_echo(route: &SipRoute, port: u16, account: &EchoAccount) -> Result<TestC
         password: &account.password.0,
         echo_number: &account.echo_number,
     };
-    route.enter(|| call(&caller))?.failed_to("make the test call")
+    route
+        .enter(|| call(&caller))?
+        .failed_to("make the test call")
 }

@@ -12,7 +12,10 @@ use crate::network::filter::PortFiles;
 use crate::network::{netlink, wake};
 use crate::problem::{IoContext, invalid, missing};
 
-const HOOK: Hook = Hook { name: "trunk hook", path: "/etc/palisade/trunk-hook" };
+const HOOK: Hook = Hook {
+    name: "trunk hook",
+    path: "/etc/palisade/trunk-hook",
+};
 
 impl Service {
     /// Ends the calls. A step that fails does not keep the others from running.
@@ -22,35 +25,75 @@ impl Service {
         definition: &RunConfig,
         orders: &TollOrders,
     ) -> Result<(), Problem> {
-        let TollOrders { spared, for_carriers, for_server, for_hook, is_lifted } = orders;
-        if [spared.len(), for_carriers.len(), for_server.len(), for_hook.len()]
-            .iter()
-            .any(|length| *length > TollOrders::MAX)
+        let TollOrders {
+            spared,
+            for_carriers,
+            for_server,
+            for_hook,
+            is_lifted,
+        } = orders;
+        if [
+            spared.len(),
+            for_carriers.len(),
+            for_server.len(),
+            for_hook.len(),
+        ]
+        .iter()
+        .any(|length| *length > TollOrders::MAX)
         {
-            return Err(invalid(format!("a request has at most {} calls", TollOrders::MAX)));
+            return Err(invalid(format!(
+                "a request has at most {} calls",
+                TollOrders::MAX
+            )));
         }
-        let run = self.runs.live().remove(&server).ok_or_else(|| missing("the server does not run"))?;
+        let run = self
+            .runs
+            .live()
+            .remove(&server)
+            .ok_or_else(|| missing("the server does not run"))?;
         let server_dir = self.server_dirs.of(server);
-        let mut outcome =
-            notify_carriers(&server_dir, definition, for_carriers).and(self.filters.spare(&server_dir, spared));
-        let is_own =
-            |request: &&EndingRequest| definition.addresses().any(|nic| nic.address.addr() == request.own.ip());
-        let inward =
-            for_server.iter().filter(is_own).filter_map(|request| wake::datagram(request.peer, request.own, &request.text));
+        let mut outcome = notify_carriers(&server_dir, definition, for_carriers)
+            .and(self.filters.spare(&server_dir, spared));
+        let is_own = |request: &&EndingRequest| {
+            definition
+                .addresses()
+                .any(|nic| nic.address.addr() == request.own.ip())
+        };
+        let inward = for_server
+            .iter()
+            .filter(is_own)
+            .filter_map(|request| wake::datagram(request.peer, request.own, &request.text));
         let inward = Vec::from_iter(inward);
         if run.engine == EngineKind::Lxc && !inward.is_empty() {
             outcome = outcome.and(wake::from_container(&run.pidfd, &inward));
         }
-        let words = |HookedCall { call_id, number, rest }: &HookedCall| {
-            [call_id.clone(), number.clone(), rest.to_string()]
-        };
-        let ending = ["end".to_owned()].into_iter().chain(for_hook.iter().flat_map(words));
-        let runs =
-            [(!for_hook.is_empty()).then(|| ending.collect()), is_lifted.then(|| vec!["on".to_owned()])];
+        let words =
+            |HookedCall {
+                 call_id,
+                 number,
+                 rest,
+             }: &HookedCall| { [call_id.clone(), number.clone(), rest.to_string()] };
+        let ending = ["end".to_owned()]
+            .into_iter()
+            .chain(for_hook.iter().flat_map(words));
+        let runs = [
+            (!for_hook.is_empty()).then(|| ending.collect()),
+            is_lifted.then(|| vec!["on".to_owned()]),
+        ];
         for arguments in runs.into_iter().flatten() {
-            let Some(container) = HOOK.container(&server_dir) else { break };
-            outcome = outcome
-                .and(self.run_hook(&server_dir, container, HOOK, &arguments, &CallContext::default()).map(drop));
+            let Some(container) = HOOK.container(&server_dir) else {
+                break;
+            };
+            outcome = outcome.and(
+                self.run_hook(
+                    &server_dir,
+                    container,
+                    HOOK,
+                    &arguments,
+                    &CallContext::default(),
+                )
+                .map(drop),
+            );
         }
         outcome
     }
@@ -65,14 +108,24 @@ fn notify_carriers(
 ) -> Result<(), Problem> {
     let files = PortFiles(&server_dir.folder);
     if requests.is_empty() {
-    return Ok(());
+        return Ok(());
     }
-    let Some(settings) = files.settings() else { return Ok(()) };
+    let Some(settings) = files.settings() else {
+        return Ok(());
+    };
     let links = netlink::links().failed_to("list the host's interfaces")?;
     for address in definition.addresses() {
-        let from_address = requests.iter().filter(|request| request.own.ip() == address.address.addr());
-        let packets = Vec::from_iter(from_address.filter_map(|request| wake::datagram(request.own, request.peer, &request.text)));
-        let nic = settings.nics.iter().find(|nic| nic.number == address.number && !packets.is_empty());
+        let from_address = requests
+            .iter()
+            .filter(|request| request.own.ip() == address.address.addr());
+        let packets = Vec::from_iter(
+            from_address
+                .filter_map(|request| wake::datagram(request.own, request.peer, &request.text)),
+        );
+        let nic = settings
+            .nics
+            .iter()
+            .find(|nic| nic.number == address.number && !packets.is_empty());
         if let Some((nic, port)) = nic.zip(files.port(address.number, &links)) {
             wake::from_port(&port.name, address, nic.mac, &packets)?;
         }

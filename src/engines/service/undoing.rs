@@ -37,7 +37,10 @@ impl PendingUndos {
         let is_shown = |entry: &&Entry| {
             entry.trouble != SnapshotTrouble::StillFrozen || entry.since.elapsed() >= USUAL_FREEZE
         };
-        held(&self.0).get(&server).filter(is_shown).map(|entry| entry.trouble)
+        held(&self.0)
+            .get(&server)
+            .filter(is_shown)
+            .map(|entry| entry.trouble)
     }
 }
 
@@ -46,7 +49,8 @@ impl Service {
         loop {
             let trouble = |server| {
                 let server_dir = self.server_dirs.of(server);
-                let hook = hooks::has_hook_failed(&server_dir).then_some(SnapshotTrouble::HookFails);
+                let hook =
+                    hooks::has_hook_failed(&server_dir).then_some(SnapshotTrouble::HookFails);
                 Some((server, hook.or_else(|| agent::trouble(&server_dir))?))
             };
             let found = BTreeMap::from_iter(self.runs.live().into_keys().filter_map(trouble));
@@ -54,10 +58,13 @@ impl Service {
             let mut known = held(&self.pending_undos.0);
             known.retain(|server, entry| found.get(server) == Some(&entry.trouble));
             for (server, trouble) in found {
-                let entry =
-                    known.entry(server).or_insert(Entry { trouble, since: now, next_attempt: Some(now) });
-                let is_due =
-                    trouble != SnapshotTrouble::NotFrozen && entry.next_attempt.is_some_and(|at| at <= now);
+                let entry = known.entry(server).or_insert(Entry {
+                    trouble,
+                    since: now,
+                    next_attempt: Some(now),
+                });
+                let is_due = trouble != SnapshotTrouble::NotFrozen
+                    && entry.next_attempt.is_some_and(|at| at <= now);
                 // A guest can make an attempt slow, so each has a thread.
                 if is_due && spawn_background(self, move |service| service.undo(server)).is_ok() {
                     entry.next_attempt = None;
@@ -77,7 +84,8 @@ impl Service {
             tracing::warn!("vps" = %server, "cannot undo what a snapshot has done: {problem}");
         }
         if let Some(entry) = held(&self.pending_undos.0).get_mut(&server) {
-            entry.next_attempt = Some(Instant::now() + MAX_RETRY_DELAY.min(entry.since.elapsed() / 10));
+            entry.next_attempt =
+                Some(Instant::now() + MAX_RETRY_DELAY.min(entry.since.elapsed() / 10));
         }
     }
 }

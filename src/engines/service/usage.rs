@@ -63,7 +63,12 @@ impl Meters {
     pub(super) fn last_size(&self, server: ServerId) -> Option<(Instant, Option<Measured>)> {
         let meter = self.of(server);
         let size = held(&meter.size);
-        Some((size.measured?, size.value.as_ref().and_then(|size| size.as_ref().ok().copied())))
+        Some((
+            size.measured?,
+            size.value
+                .as_ref()
+                .and_then(|size| size.as_ref().ok().copied()),
+        ))
     }
 
     pub(super) fn forget(&self, server: ServerId) {
@@ -78,7 +83,11 @@ impl Service {
         self.measure(
             &meter,
             |meter| &meter.load,
-            move |service| guest(&service.server_dirs.of(server)).map(|guest| guest.load()).unwrap_or_default(),
+            move |service| {
+                guest(&service.server_dirs.of(server))
+                    .map(|guest| guest.load())
+                    .unwrap_or_default()
+            },
         )?;
         self.measure(
             &meter,
@@ -91,7 +100,9 @@ impl Service {
         });
         let load = held(&meter.load);
         let size = held(&meter.size);
-        let stale = [load.measured, size.measured].into_iter().filter(|measured| !is_fresh(*measured));
+        let stale = [load.measured, size.measured]
+            .into_iter()
+            .filter(|measured| !is_fresh(*measured));
         let volume = match size.value.clone() {
             Some(Err(problem)) if is_fresh(size.measured) => return Err(problem),
             other => other.and_then(Result::ok).unwrap_or_default().size,
@@ -102,7 +113,9 @@ impl Service {
             exclusive_bytes: volume.exclusive_bytes,
             memory_bytes: load.value.memory_bytes,
             processes: load.value.processes.clone(),
-            stale_millis: stale.map(|measured| millis(measured.unwrap_or(start).elapsed())).max(),
+            stale_millis: stale
+                .map(|measured| millis(measured.unwrap_or(start).elapsed()))
+                .max(),
         })
     }
 
@@ -110,7 +123,10 @@ impl Service {
     /// time.
     pub(super) fn count_size(&self, server: ServerId) {
         let size = self.measure_volume(server, &CallContext::default());
-        if !size.as_ref().is_err_and(|problem| problem.code == ProblemCode::Missing) {
+        if !size
+            .as_ref()
+            .is_err_and(|problem| problem.code == ProblemCode::Missing)
+        {
             let meter = self.meters.of(server);
             let mut gauge = held(&meter.size);
             gauge.value = Some(size);
@@ -118,13 +134,21 @@ impl Service {
         }
     }
 
-    pub(super) fn measure_volume(&self, server: ServerId, context: &CallContext) -> Result<Measured, Problem> {
-        let (store, folder) =
-            self.find_volume(server)?.ok_or_else(|| missing(format!("{server} has no volume here")))?;
+    pub(super) fn measure_volume(
+        &self,
+        server: ServerId,
+        context: &CallContext,
+    ) -> Result<Measured, Problem> {
+        let (store, folder) = self
+            .find_volume(server)?
+            .ok_or_else(|| missing(format!("{server} has no volume here")))?;
         let size = store.size(server, context)?;
         if store.kind().engine() == EngineKind::Qemu {
-            let beside =
-                fs::read_dir(folder).into_iter().flatten().flatten().filter(|file| file.file_name() != DISK);
+            let beside = fs::read_dir(folder)
+                .into_iter()
+                .flatten()
+                .flatten()
+                .filter(|file| file.file_name() != DISK);
             let beside = beside.filter_map(|file| Some(file.metadata().ok()?.len()));
             return Ok(Measured {
                 size,
@@ -133,7 +157,10 @@ impl Service {
         }
         let provisioned_bytes = self.disk_limit(server).unwrap_or(size.provisioned_bytes);
         Ok(Measured {
-            size: VolumeSize { provisioned_bytes, ..size },
+            size: VolumeSize {
+                provisioned_bytes,
+                ..size
+            },
             for_quota: size.referenced_bytes.unwrap_or(0),
         })
     }
@@ -150,8 +177,11 @@ impl Service {
             let meter = Arc::clone(meter);
             spawn_background(self, move |service| {
                 let value = measure(service);
-                *held(gauge_of(&meter)) =
-                    Measurement { value, measured: Some(Instant::now()), is_measuring: false };
+                *held(gauge_of(&meter)) = Measurement {
+                    value,
+                    measured: Some(Instant::now()),
+                    is_measuring: false,
+                };
             })?;
             gauge.is_measuring = true;
         }

@@ -26,10 +26,16 @@ impl Service {
     /// Finds a server's volume, and returns it with the name of its pool. The volume that the
     /// server has last used is preferred.
     pub(super) fn find_pool(&self, server: ServerId) -> Result<Option<(String, Volume)>, Problem> {
-        let recorded = self.epochs.record(server).pools().into_iter().map(|pool| (self.pools.get(&pool), pool));
+        let recorded = self
+            .epochs
+            .record(server)
+            .pools()
+            .into_iter()
+            .map(|pool| (self.pools.get(&pool), pool));
         let recorded = recorded.filter(|(store, pool)| store.is_ok() || parts_of(pool).is_some());
-        let others =
-            std::iter::once_with(|| self.pools.usable()).flatten().map(|(pool, store)| (Ok(store), pool));
+        let others = std::iter::once_with(|| self.pools.usable())
+            .flatten()
+            .map(|(pool, store)| (Ok(store), pool));
         for (store, pool) in recorded.chain(others) {
             let store = store?;
             if let Some(folder) = store.volume(server)? {
@@ -41,18 +47,34 @@ impl Service {
 
     /// The local pool that has a volume of a server, whichever system has made it.
     pub(super) fn local_pool_with(&self, server: ServerId) -> Option<String> {
-        let has_it = |(_, store): &(String, Arc<dyn VolumeStore>)| matches!(store.volume(server), Ok(Some(_)));
-        self.pools.usable().into_iter().find(has_it).map(|(pool, _)| pool)
+        let has_it = |(_, store): &(String, Arc<dyn VolumeStore>)| {
+            matches!(store.volume(server), Ok(Some(_)))
+        };
+        self.pools
+            .usable()
+            .into_iter()
+            .find(has_it)
+            .map(|(pool, _)| pool)
     }
 
     /// Records a volume that came with an adopted pool, once the cluster has assigned it to this
     /// host.
     pub(super) fn record_found_volume(&self, epoch_token: EpochToken) -> Result<(), Problem> {
-        let found = self.epochs.pool_of(epoch_token.server).is_none().then(|| self.local_pool_with(epoch_token.server));
-        found.flatten().map_or(Ok(()), |pool| self.epochs.record_found(epoch_token, pool))
+        let found = self
+            .epochs
+            .pool_of(epoch_token.server)
+            .is_none()
+            .then(|| self.local_pool_with(epoch_token.server));
+        found
+            .flatten()
+            .map_or(Ok(()), |pool| self.epochs.record_found(epoch_token, pool))
     }
 
-    pub(super) fn wipe(&self, epoch_token: EpochToken, context: &CallContext) -> Result<(), Problem> {
+    pub(super) fn wipe(
+        &self,
+        epoch_token: EpochToken,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let server = epoch_token.server;
         self.vacate(epoch_token, context, |record| {
             // Remove only the volume that this service has made or started: a pool from another
@@ -68,26 +90,42 @@ impl Service {
     fn wipe_in(&self, pool: &str, server: ServerId) -> Result<(), Problem> {
         if let Some((shared, _)) = parts_of(pool) {
             let shared = self.pools.shared(shared)?;
-            if shared.remove_if_empty(server, true).map(|()| !shared.has(server))? {
+            if shared
+                .remove_if_empty(server, true)
+                .map(|()| !shared.has(server))?
+            {
                 return Ok(());
             }
         }
         // Fail if the pool is unavailable, or the volume would stay in it unnoticed.
         self.free_bytes(pool)?;
         let store = self.pools.get(pool)?;
-        store.wipe(server).inspect(|()| manifests::remove(&store.home(), server, None))
+        store
+            .wipe(server)
+            .inspect(|()| manifests::remove(&store.home(), server, None))
     }
 
     /// Removes the volume that a move within this host has left. The server may have a later epoch.
-    pub(super) fn drop_volume(&self, epoch_token: EpochToken, pool: &str, context: &CallContext) -> Result<(), Problem> {
+    pub(super) fn drop_volume(
+        &self,
+        epoch_token: EpochToken,
+        pool: &str,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let server = epoch_token.server;
-        let _lock = self.locks.take(epoch_token.server, LockKind::Volume, context)?;
+        let _lock = self
+            .locks
+            .take(epoch_token.server, LockKind::Volume, context)?;
         let pool_name = self.pools.name_for(pool, server);
-        let Some(record) = self.epochs.admit_drop(epoch_token)? else { return Ok(()) };
+        let Some(record) = self.epochs.admit_drop(epoch_token)? else {
+            return Ok(());
+        };
         if record.pools().len() == 2 && record.pools().contains(&pool_name) {
             self.wipe_in(&pool_name, server)?;
         }
-        self.pools.shared(pool).map_or(Ok(()), |shared| shared.remove_if_empty(server, true))?;
+        self.pools
+            .shared(pool)
+            .map_or(Ok(()), |shared| shared.remove_if_empty(server, true))?;
         self.meters.forget(server);
         self.epochs.record_drop(epoch_token, &pool_name)
     }
@@ -121,6 +159,8 @@ impl Service {
         self.meters.forget(server);
         self.leases.forget_if_expired(server);
         let _removed_at_the_next_renewal = self.deadlines.follow();
-        self.epochs.record_volume(epoch_token, None).and(self.leases.save())
+        self.epochs
+            .record_volume(epoch_token, None)
+            .and(self.leases.save())
     }
 }

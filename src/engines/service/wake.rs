@@ -16,7 +16,11 @@ impl Service {
         definition: &RunConfig,
         connections: &[DeadConnection],
     ) -> Result<(), Problem> {
-        let run = self.runs.live().remove(&server).ok_or_else(|| missing("the server does not run"))?;
+        let run = self
+            .runs
+            .live()
+            .remove(&server)
+            .ok_or_else(|| missing("the server does not run"))?;
         if run.engine == EngineKind::Lxc {
             return wake::from_container(
                 &run.pidfd,
@@ -26,14 +30,32 @@ impl Service {
         let server_dir = self.server_dirs.of(server);
         // A machine gets a new MAC address only at its next start.
         let first_mac = guest(&server_dir).and_then(|guest| guest.state().mac);
-        for config in definition.addresses().filter(|config| config.bridge.is_some()) {
+        for config in definition
+            .addresses()
+            .filter(|config| config.bridge.is_some())
+        {
             let packets = Vec::from_iter(
-                connections.iter().filter(|connection| connection.own.ip() == config.address.addr()).filter_map(wake::bare_ack),
+                connections
+                    .iter()
+                    .filter(|connection| connection.own.ip() == config.address.addr())
+                    .filter_map(wake::bare_ack),
             );
-            let nic = definition.nics().position(|nic| nic.number == config.number).unwrap_or(0);
+            let nic = definition
+                .nics()
+                .position(|nic| nic.number == config.number)
+                .unwrap_or(0);
             if !packets.is_empty() {
-                let mac = if nic == 0 { first_mac.unwrap_or(config.mac) } else { config.mac };
-                wake::from_port(&ports::tap_name(&server_dir.name, nic), config, mac, &packets)?;
+                let mac = if nic == 0 {
+                    first_mac.unwrap_or(config.mac)
+                } else {
+                    config.mac
+                };
+                wake::from_port(
+                    &ports::tap_name(&server_dir.name, nic),
+                    config,
+                    mac,
+                    &packets,
+                )?;
             }
         }
         Ok(())

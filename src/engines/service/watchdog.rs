@@ -19,8 +19,15 @@ use crate::problem::IoContext;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
-pub(super) fn start(server_dirs: ServerDirs, leases: Arc<Leases>, runs: Arc<Runs>) -> Result<(), Problem> {
-    Builder::new().spawn(move || watch(&server_dirs, &leases, &runs)).map(drop).failed_to("start the watchdog")
+pub(super) fn start(
+    server_dirs: ServerDirs,
+    leases: Arc<Leases>,
+    runs: Arc<Runs>,
+) -> Result<(), Problem> {
+    Builder::new()
+        .spawn(move || watch(&server_dirs, &leases, &runs))
+        .map(drop)
+        .failed_to("start the watchdog")
 }
 
 fn watch(server_dirs: &ServerDirs, leases: &Leases, runs: &Runs) {
@@ -29,7 +36,7 @@ fn watch(server_dirs: &ServerDirs, leases: &Leases, runs: &Runs) {
         stopping.retain(|_, stop| !stop.is_finished());
         for (server, grace) in leases.to_stop() {
             if stopping.contains_key(&server) {
-            continue;
+                continue;
             }
             let Some(guest) = guest(&server_dirs.of(server)) else {
                 continue;

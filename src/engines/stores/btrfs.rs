@@ -23,8 +23,8 @@ use self::quota::Quotas;
 use self::subvolumes::{describe, snapshot_read_only};
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    Capacity, Content, CopyDisk, Guid, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot, StreamHeader,
-    VolumeSize, VolumeStore,
+    Capacity, Content, CopyDisk, Guid, Inbox, Incoming, Pause, Quota, ReadFolder, Snapshot,
+    StreamHeader, VolumeSize, VolumeStore,
 };
 use crate::context::CallContext;
 use crate::files::{self, failed};
@@ -37,10 +37,12 @@ const MAGIC: u32 = 0x9123_683e;
 /// nothing else by a path, a link or a device.
 const CONFINED_RECEIVE_SCRIPT: &str = r#"mount --bind -o nosuid,nodev,noexec,nosymfollow "$1" "$1" && exec btrfs -q receive -e -C -m "$1" "$1""#;
 /// The script that lifts the limit of the subvolume `$1` by the folder `$0`: see [`Quotas::lift`].
-const LIFT_LIMIT_SCRIPT: &str = r#"btrfs qgroup limit none "0/$(btrfs inspect-internal rootid "$1")" "$0""#;
+const LIFT_LIMIT_SCRIPT: &str =
+    r#"btrfs qgroup limit none "0/$(btrfs inspect-internal rootid "$1")" "$0""#;
 /// Actions of `find`: make a subvolume writable, and delete it.
-const MAKE_WRITABLE_ACTION: [&str; 10] =
-    ["-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";"];
+const MAKE_WRITABLE_ACTION: [&str; 10] = [
+    "-exec", "btrfs", "property", "set", "-f", "-ts", "{}", "ro", "false", ";",
+];
 const DELETE_ACTION: [&str; 6] = ["-exec", "btrfs", "subvolume", "delete", "{}", "+"];
 
 pub(super) struct Btrfs {
@@ -64,25 +66,38 @@ impl Btrfs {
     pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
         let tree = Tree::open(home, records, delete)?;
         let quotas = Quotas::new(home, records);
-        Ok(Self { tree, quotas, flushed_for: Mutex::default() })
+        Ok(Self {
+            tree,
+            quotas,
+            flushed_for: Mutex::default(),
+        })
     }
 
     fn send_command(&self, header: &StreamHeader, options: &[&str]) -> Result<Command, Problem> {
         let mut send = command("btrfs");
         send.args(["send", "-q"]).args(options);
         if let Some(base) = header.base {
-            send.arg("-p").arg(self.tree.existing_point((header.server, base.point))?);
+            send.arg("-p")
+                .arg(self.tree.existing_point((header.server, base.point))?);
         }
-        send.arg(self.tree.existing_point((header.server, header.snapshot.point))?);
+        send.arg(
+            self.tree
+                .existing_point((header.server, header.snapshot.point))?,
+        );
         Ok(send)
     }
 
     /// Copies the base into the receiver's folder, so that the receiver needs nothing outside it,
     /// and the base can be dropped meanwhile. Returns the copy's UUID.
     fn copy_base(&self, header: &StreamHeader, folder: &Path) -> Result<Option<Guid>, Problem> {
-        let Some(base) = header.base else { return Ok(None) };
+        let Some(base) = header.base else {
+            return Ok(None);
+        };
         let copy = folder.join(stream::BASE_NAME);
-        snapshot_read_only(&self.tree.existing_point((header.server, base.point))?, &copy)?;
+        snapshot_read_only(
+            &self.tree.existing_point((header.server, base.point))?,
+            &copy,
+        )?;
         self.quotas.lift(&copy);
         Ok(Some(describe(&copy)?.uuid))
     }
@@ -92,7 +107,9 @@ impl Btrfs {
         let mut flushed_for = held(&self.flushed_for);
         if *flushed_for != Some(round) {
             let flushed = rustix::fs::syncfs(subvolumes::open(&self.tree.home)?);
-            flushed.map_err(io::Error::from).map_err(failed("flush the pool"))?;
+            flushed
+                .map_err(io::Error::from)
+                .map_err(failed("flush the pool"))?;
             *flushed_for = Some(round);
         }
         Ok(())
@@ -113,7 +130,9 @@ impl VolumeStore for Btrfs {
     }
 
     fn made_at(&self, server: ServerId, point: RecoveryPointId) -> Result<Timestamp, Problem> {
-        Ok(Timestamp::from_seconds(describe(&self.tree.existing_point((server, point))?)?.made_at))
+        Ok(Timestamp::from_seconds(
+            describe(&self.tree.existing_point((server, point))?)?.made_at,
+        ))
     }
 
     fn capacity(&self) -> Result<Capacity, Problem> {
@@ -125,7 +144,12 @@ impl VolumeStore for Btrfs {
     }
 
     fn quotas(&self, servers: &[ServerId]) -> Result<Vec<Quota>, Problem> {
-        self.quotas.read(servers.iter().filter_map(|server| Some((*server, self.tree.volume(*server)?))).collect())
+        self.quotas.read(
+            servers
+                .iter()
+                .filter_map(|server| Some((*server, self.tree.volume(*server)?)))
+                .collect(),
+        )
     }
 
     fn set_quota(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
@@ -136,7 +160,12 @@ impl VolumeStore for Btrfs {
         Ok(self.tree.volume(server))
     }
 
-    fn draft(&self, server: ServerId, from: Option<(ServerId, RecoveryPointId)>, _: &CallContext) -> Result<PathBuf, Problem> {
+    fn draft(
+        &self,
+        server: ServerId,
+        from: Option<(ServerId, RecoveryPointId)>,
+        _: &CallContext,
+    ) -> Result<PathBuf, Problem> {
         let draft = self.tree.clear_draft(server)?;
         if let Some(key) = from {
             subvolumes::snapshot_writable(&self.tree.existing_point(key)?, &draft)?;
@@ -160,14 +189,21 @@ impl VolumeStore for Btrfs {
         let key = (server, RecoveryPointId::default());
         let context = CallContext::default();
         let _guard = self.inbox().locks().wait(key, &context)?;
-        self.tree.with_staging_path(key, |path| snapshot_read_only(&self.tree.draft(server), path))?;
+        self.tree.with_staging_path(key, |path| {
+            snapshot_read_only(&self.tree.draft(server), path)
+        })?;
         self.tree.finish(server, |_| Ok(()))
     }
 
     fn await_freed_space(&self, context: &CallContext) {
         // The first commit starts the kernel's cleaner, and the second releases what it has freed.
-        let steps = [["filesystem", "sync"], ["subvolume", "sync"], ["filesystem", "sync"]];
-        let run_step = |step| run(command("btrfs").args(step).arg(&self.tree.home), context).map(drop);
+        let steps = [
+            ["filesystem", "sync"],
+            ["subvolume", "sync"],
+            ["filesystem", "sync"],
+        ];
+        let run_step =
+            |step| run(command("btrfs").args(step).arg(&self.tree.home), context).map(drop);
         if let Err(problem) = steps.into_iter().try_for_each(run_step) {
             tracing::info!(%problem, "did not wait for the pool's free space");
         }
@@ -213,18 +249,26 @@ impl VolumeStore for Btrfs {
                 return Ok(());
             }
             self.quotas.lift(&folder.join(nested::VOLUME_SNAPSHOT_NAME));
-            self.quotas.with_slack(server, || nested::reserve_inode_numbers(&volume, folder, context))?;
+            self.quotas.with_slack(server, || {
+                nested::reserve_inode_numbers(&volume, folder, context)
+            })?;
             nested::copy_into_snapshot(folder, &parts, context)?;
             snapshot_read_only(&folder.join(nested::VOLUME_SNAPSHOT_NAME), &path)
         })
     }
 
-    fn is_unchanged(&self, server: ServerId, point: RecoveryPointId, round: Timestamp) -> Result<bool, Problem> {
+    fn is_unchanged(
+        &self,
+        server: ServerId,
+        point: RecoveryPointId,
+        round: Timestamp,
+    ) -> Result<bool, Problem> {
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
         let snapshot = describe(&self.tree.existing_point((server, point))?)?;
         let is_same = || {
-            describe(&volume)
-                .map(|now| (Some(now.uuid), now.changed_in) == (snapshot.parent_uuid, snapshot.changed_in))
+            describe(&volume).map(|now| {
+                (Some(now.uuid), now.changed_in) == (snapshot.parent_uuid, snapshot.changed_in)
+            })
         };
         // Changes in the guest's own subvolumes do not show in the volume's change counter.
         if !is_same()? || subvolumes::has_children(&volume)? {
@@ -233,14 +277,23 @@ impl VolumeStore for Btrfs {
         self.flush_for(round).and_then(|()| is_same())
     }
 
-    fn read_snapshot(&self, server: ServerId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+    fn read_snapshot(
+        &self,
+        server: ServerId,
+        point: RecoveryPointId,
+        read: ReadFolder<'_>,
+    ) -> Result<(), Problem> {
         read(&self.tree.existing_point((server, point))?)
     }
 
     fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let volume = self.tree.volume(server).ok_or_else(|| no_volume(server))?;
         let (referenced_bytes, exclusive_bytes) = self.quotas.use_of(volume).unzip();
-        Ok(VolumeSize { provisioned_bytes: self.capacity()?.total_bytes, referenced_bytes, exclusive_bytes })
+        Ok(VolumeSize {
+            provisioned_bytes: self.capacity()?.total_bytes,
+            referenced_bytes,
+            exclusive_bytes,
+        })
     }
 
     fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
@@ -248,9 +301,13 @@ impl VolumeStore for Btrfs {
         for point in self.tree.points(server)? {
             let path = self.tree.point((server, point));
             match describe(&path) {
-                Ok(subvolume) if subvolume.is_read_only => {
-                    found.push((subvolume.id, Snapshot { point, guid: subvolume.received_uuid.unwrap_or(subvolume.uuid) }))
-                }
+                Ok(subvolume) if subvolume.is_read_only => found.push((
+                    subvolume.id,
+                    Snapshot {
+                        point,
+                        guid: subvolume.received_uuid.unwrap_or(subvolume.uuid),
+                    },
+                )),
                 Err(problem) if path.exists() => return Err(problem),
                 // The snapshot was made writable by hand, or dropped just now.
                 Ok(_) | Err(_) => {}
@@ -270,21 +327,36 @@ impl VolumeStore for Btrfs {
     }
 
     fn rough_estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
-        let point = self.tree.existing_point((header.server, header.snapshot.point))?;
-        let counted = header.base.is_none().then(|| self.quotas.referenced_by(&point)).flatten();
+        let point = self
+            .tree
+            .existing_point((header.server, header.snapshot.point))?;
+        let counted = header
+            .base
+            .is_none()
+            .then(|| self.quotas.referenced_by(&point))
+            .flatten();
         counted.map_or_else(|| self.estimate(header, context), Ok)
     }
 
-    fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
+    fn send(
+        &self,
+        header: &StreamHeader,
+        out: &mut dyn Write,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let mut send = self.send_command(header, &[])?;
         let point = File::open(self.tree.point((header.server, header.snapshot.point)));
-        let result = cache::with_advisor(&point.map_err(failed("open the snapshot"))?, ".", |advisor| {
-            program::copy_output(
-                &mut send,
-                &mut stream::ChunkReporter::new(out, |chunk| advisor.note(chunk)),
-                context,
-            )
-        });
+        let result = cache::with_advisor(
+            &point.map_err(failed("open the snapshot"))?,
+            ".",
+            |advisor| {
+                program::copy_output(
+                    &mut send,
+                    &mut stream::ChunkReporter::new(out, |chunk| advisor.note(chunk)),
+                    context,
+                )
+            },
+        );
         self.tree.remove_dropped_snapshots();
         result
     }
@@ -301,11 +373,21 @@ impl VolumeStore for Btrfs {
             let base_copy = self.copy_base(header, folder)?;
             let mut receive = command("unshare");
             receive
-                .args(["--mount", "--propagation", "slave", "sh", "-c", CONFINED_RECEIVE_SCRIPT, "sh"])
+                .args([
+                    "--mount",
+                    "--propagation",
+                    "slave",
+                    "sh",
+                    "-c",
+                    CONFINED_RECEIVE_SCRIPT,
+                    "sh",
+                ])
                 .arg(folder);
             program::write_to("btrfs receive", &mut receive, context, |pipe| {
                 cache::with_advisor(&File::open(folder)?, stream::NAME, |advisor| {
-                    stream::validate_and_forward(input, pipe, header, base_copy, |chunk| advisor.note(chunk))
+                    stream::validate_and_forward(input, pipe, header, base_copy, |chunk| {
+                        advisor.note(chunk)
+                    })
                 })
             })?;
             let arrived = folder.join(stream::NAME);
@@ -318,7 +400,10 @@ impl VolumeStore for Btrfs {
             snapshot_read_only(&arrived, &self.tree.point(key))?;
             // Delete the subvolumes that are known to be there. After a failure, `delete` searches
             // for the rest.
-            let parts = base_copy.map(|_| folder.join(stream::BASE_NAME)).into_iter().chain([arrived]);
+            let parts = base_copy
+                .map(|_| folder.join(stream::BASE_NAME))
+                .into_iter()
+                .chain([arrived]);
             for part in parts {
                 let _best_effort = btrfs_calls::delete(&part);
             }
@@ -356,23 +441,35 @@ fn delete(path: &Path) -> Result<(), Problem> {
     }
     files::refuse_mounts(path)?;
     // The store's own subvolumes are direct children, so try without a walk through all files.
-    if run(find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE_ACTION), &context).is_ok() {
+    if run(
+        find_subvolumes(path, &["-maxdepth", "1"]).args(DELETE_ACTION),
+        &context,
+    )
+    .is_ok()
+    {
         return Ok(());
     }
     // Lift the quotas first, since a subvolume cannot be deleted from a parent that has reached its
     // limit.
     let mut lift = find_subvolumes(path, &[]);
-    lift.args(["-exec", "sh", "-c", LIFT_LIMIT_SCRIPT]).arg(path.join("..")).args(["{}", ";"]);
+    lift.args(["-exec", "sh", "-c", LIFT_LIMIT_SCRIPT])
+        .arg(path.join(".."))
+        .args(["{}", ";"]);
     run(&mut lift, &context)?;
     // Nothing can be deleted in a read-only subvolume, so all are made writable first.
-    run(find_subvolumes(path, &[]).args(MAKE_WRITABLE_ACTION), &context)?;
+    run(
+        find_subvolumes(path, &[]).args(MAKE_WRITABLE_ACTION),
+        &context,
+    )?;
     run(find_subvolumes(path, &[]).args(DELETE_ACTION), &context).map(drop)
 }
 
 /// `find` for the subvolumes at and below a path, the innermost first. It follows no link.
 fn find_subvolumes(path: &Path, options: &[&str]) -> Command {
     let mut find = command("find");
-    find.arg(path).args(options).args(["-depth", "-type", "d", "-inum", "256"]);
+    find.arg(path)
+        .args(options)
+        .args(["-depth", "-type", "d", "-inum", "256"]);
     find
 }
 

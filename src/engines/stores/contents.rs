@@ -20,14 +20,19 @@ pub enum Content {
 
 impl Content {
     /// The first entry of a folder whose name is not one of the store's own.
-    pub(super) fn foreign_content_in(folder: &Path, is_own: impl Fn(&str) -> bool) -> Result<Option<Self>, Problem> {
+    pub(super) fn foreign_content_in(
+        folder: &Path,
+        is_own: impl Fn(&str) -> bool,
+    ) -> Result<Option<Self>, Problem> {
         let found = files::names(folder)?.into_iter().find(|name| !is_own(name));
         Ok(found.map(|name| Self::Foreign(folder.join(name).display().to_string())))
     }
 
     pub(super) fn refusal(&self) -> Problem {
         let reason = match self {
-            Self::Volume(server) => format!("the disk of the server {server}; move or delete that server first"),
+            Self::Volume(server) => {
+                format!("the disk of the server {server}; move or delete that server first")
+            }
             Self::Snapshot(server, point) if server.get() == point.get() => {
                 format!("the image {server}; remove that image first")
             }
@@ -35,7 +40,10 @@ impl Content {
                 "the recovery point {point} of the server {server}; remove that snapshot, backup or replica first"
             ),
             Self::Foreign(name) => {
-                format!("{}, which Palisade did not make; move it away first", quoted(name))
+                format!(
+                    "{}, which Palisade did not make; move it away first",
+                    quoted(name)
+                )
             }
         };
         invalid(format!("the pool is not removed, since it holds {reason}"))

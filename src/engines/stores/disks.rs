@@ -93,7 +93,8 @@ impl Disk {
     /// Whether a name that a user has typed refers to this disk.
     pub(super) fn is(&self, word: &str) -> bool {
         let real = |name: &str| Path::new("/dev").join(name).canonicalize().ok();
-        let is_same = |name: &str| name == word || real(name).is_some_and(|path| Some(path) == real(word));
+        let is_same =
+            |name: &str| name == word || real(name).is_some_and(|path| Some(path) == real(word));
         self.name.as_deref().map_or(word == MISSING_DISK, is_same)
     }
 }
@@ -110,12 +111,17 @@ impl Condition {
     }
 
     pub(super) fn errors(&self) -> u64 {
-        self.disks.iter().fold(0, |sum, disk| sum.saturating_add(disk.errors))
+        self.disks
+            .iter()
+            .fold(0, |sum, disk| sum.saturating_add(disk.errors))
     }
 
     /// The disk that should be replaced first.
     pub(super) fn worst(&self) -> Option<&Disk> {
-        let failing = self.disks.iter().filter(|disk| disk.name.is_none() || disk.errors > 0);
+        let failing = self
+            .disks
+            .iter()
+            .filter(|disk| disk.name.is_none() || disk.errors > 0);
         failing.max_by_key(|disk| (disk.name.is_none(), disk.errors))
     }
 }
@@ -123,12 +129,21 @@ impl Condition {
 /// Fails unless this is a block device that nothing uses and that has no signature.
 pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
     let name = quoted(path);
-    if !Path::new(path).metadata().is_ok_and(|found| found.file_type().is_block_device()) {
-        return Err(invalid(format!("{name} is not a disk, such as /dev/sdc; `lsblk` lists them")));
+    if !Path::new(path)
+        .metadata()
+        .is_ok_and(|found| found.file_type().is_block_device())
+    {
+        return Err(invalid(format!(
+            "{name} is not a disk, such as /dev/sdc; `lsblk` lists them"
+        )));
     }
     // An exclusive open fails while the disk or one of its partitions is mounted, used as swap, or
     // in an array.
-    match File::options().read(true).custom_flags(OFlags::EXCL.bits().cast_signed()).open(path) {
+    match File::options()
+        .read(true)
+        .custom_flags(OFlags::EXCL.bits().cast_signed())
+        .open(path)
+    {
         Err(error) if error.kind() == std::io::ErrorKind::ResourceBusy => {
             return Err(invalid(format!("{name} is in use; `lsblk` shows by what")));
         }
@@ -136,15 +151,22 @@ pub(super) fn check_blank(path: &str) -> Result<(), Problem> {
     }
     let mut list = command("wipefs");
     list.args(["--no-act", "--noheadings", "--output", "TYPE", path]);
-    match run(&mut list, &CallContext::default())?.split_whitespace().next() {
-        Some(kind) => Err(invalid(format!("{name} holds data ({kind}); name an empty disk"))),
+    match run(&mut list, &CallContext::default())?
+        .split_whitespace()
+        .next()
+    {
+        Some(kind) => Err(invalid(format!(
+            "{name} holds data ({kind}); name an empty disk"
+        ))),
         None => Ok(()),
     }
 }
 
 /// Reports progress as the share of `bytes` that a text such as `12.5% done` gives.
 fn report_share(status: &str, bytes: u64, context: &CallContext) {
-    let number = status.split_once("% done").and_then(|(before, _)| before.split_whitespace().next_back());
+    let number = status
+        .split_once("% done")
+        .and_then(|(before, _)| before.split_whitespace().next_back());
     if let Some(percent) = number.and_then(|number| number.parse::<f64>().ok()) {
         context.report((bytes as f64 * percent / 100.0) as u64, Some(bytes));
     }

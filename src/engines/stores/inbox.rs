@@ -11,8 +11,8 @@ use std::time::Duration;
 use log_format::event::{Problem, ProblemCode};
 use log_format::ids::{RecoveryPointId, ServerId};
 
-use super::PointKey;
 use super::Content;
+use super::PointKey;
 use super::locks::{Guard, Locks};
 use crate::context::CallContext;
 use crate::files;
@@ -70,8 +70,14 @@ impl Inbox {
         is_return: bool,
         context: &CallContext,
     ) -> Result<Guard<'_, PointKey>, Problem> {
-        let guard = self.locks.cancel_holder_and_acquire((server, point), context)?;
-        if is_return { Ok(guard) } else { self.refuse_dropped(server, point).map(|()| guard) }
+        let guard = self
+            .locks
+            .cancel_holder_and_acquire((server, point), context)?;
+        if is_return {
+            Ok(guard)
+        } else {
+            self.refuse_dropped(server, point).map(|()| guard)
+        }
     }
 
     /// Takes the lock for making a snapshot. A dropped one is refused, so that a late request
@@ -87,9 +93,12 @@ impl Inbox {
     }
 
     fn refuse_dropped(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
-        let dropped = files::read_or_empty(&self.dropped.lock().unwrap_or_else(PoisonError::into_inner))?;
+        let dropped =
+            files::read_or_empty(&self.dropped.lock().unwrap_or_else(PoisonError::into_inner))?;
         if dropped.as_chunks().0.contains(&key_hash((server, point))) {
-            let detail = format!("recovery point {point} was removed from this pool, and is not taken again");
+            let detail = format!(
+                "recovery point {point} was removed from this pool, and is not taken again"
+            );
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
         Ok(())
@@ -115,7 +124,9 @@ impl Inbox {
     /// Refuses a snapshot from now on, ends its transfer and removes its spool.
     pub(super) fn close(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
         self.record_dropped(key_hash((server, point)))?;
-        let _guard = self.locks.cancel_holder_and_acquire((server, point), &CallContext::default())?;
+        let _guard = self
+            .locks
+            .cancel_holder_and_acquire((server, point), &CallContext::default())?;
         files::remove(&self.spool(server, point))
     }
 
@@ -126,10 +137,15 @@ impl Inbox {
     /// Removes the spools that no attempt has touched for [`SPOOL_LIFETIME`].
     pub(super) fn sweep(&self) -> Result<(), Problem> {
         for name in files::names(&self.spools)? {
-            let Some(_guard) = key_of(&name).and_then(|key| self.locks.try_acquire(key)) else { continue };
+            let Some(_guard) = key_of(&name).and_then(|key| self.locks.try_acquire(key)) else {
+                continue;
+            };
             let path = self.spools.join(name);
             let changed = fs::metadata(&path).and_then(|found| found.modified()).ok();
-            if changed.and_then(|time| time.elapsed().ok()).is_some_and(|age| age > SPOOL_LIFETIME) {
+            if changed
+                .and_then(|time| time.elapsed().ok())
+                .is_some_and(|age| age > SPOOL_LIFETIME)
+            {
                 files::remove(&path)?;
             }
         }
@@ -143,7 +159,9 @@ impl Inbox {
 
     /// Removes all spools, and their folder.
     pub(super) fn clear(&self) -> Result<(), Problem> {
-        let mut spools = files::names(&self.spools)?.into_iter().filter(|name| key_of(name).is_some());
+        let mut spools = files::names(&self.spools)?
+            .into_iter()
+            .filter(|name| key_of(name).is_some());
         spools.try_for_each(|name| files::remove(&self.spools.join(name)))?;
         files::remove_empty(&self.spools)
     }
@@ -163,7 +181,9 @@ impl Inbox {
                 .and_then(|mut file| file.write_all(&mark).and_then(|()| file.sync_data()));
             appended.map_err(files::failed("note a dropped snapshot"))
         } else {
-            let kept = marks.split_at(marks.len().saturating_sub(MAX_DROPPED_SNAPSHOTS)).1;
+            let kept = marks
+                .split_at(marks.len().saturating_sub(MAX_DROPPED_SNAPSHOTS))
+                .1;
             files::replace(&path, &[kept.as_flattened(), &mark].concat())
         };
         match written {
@@ -176,6 +196,9 @@ impl Inbox {
 
 fn key_hash(key: PointKey) -> [u8; 16] {
     let mut mark = [0; 16];
-    blake3::Hasher::new().update(name_of(key).as_bytes()).finalize_xof().fill(&mut mark);
+    blake3::Hasher::new()
+        .update(name_of(key).as_bytes())
+        .finalize_xof()
+        .fill(&mut mark);
     mark
 }

@@ -25,7 +25,10 @@ pub(crate) struct Guard<'a, K: Ord> {
 
 impl<K: Ord + Copy> Locks<K> {
     pub(super) const fn new() -> Self {
-        Self { taken: Mutex::new(BTreeMap::new()), released: Condvar::new() }
+        Self {
+            taken: Mutex::new(BTreeMap::new()),
+            released: Condvar::new(),
+        }
     }
 
     /// Takes the lock, after waiting for its holder.

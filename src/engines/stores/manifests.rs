@@ -27,7 +27,8 @@ fn folder_of(home: &Path, server: ServerId) -> PathBuf {
 }
 
 fn file_of(home: &Path, server: ServerId, point: Option<RecoveryPointId>) -> PathBuf {
-    folder_of(home, server).join(point.map_or_else(|| VOLUME_FILE.to_owned(), |point| format!("{point}.json")))
+    folder_of(home, server)
+        .join(point.map_or_else(|| VOLUME_FILE.to_owned(), |point| format!("{point}.json")))
 }
 
 /// Encodes a manifest in a form that people can read.
@@ -35,7 +36,10 @@ pub(crate) fn encode(manifest: &Manifest) -> Result<Vec<u8>, Problem> {
     let mut bytes = serde_json::to_vec_pretty(manifest).failed_to("write a manifest")?;
     bytes.push(b'\n');
     if bytes.len() > Manifest::MAX_BYTES {
-        return Err(invalid(format!("the manifest of {} is larger than 64 KiB", manifest.id)));
+        return Err(invalid(format!(
+            "the manifest of {} is larger than 64 KiB",
+            manifest.id
+        )));
     }
     Ok(bytes)
 }
@@ -56,17 +60,25 @@ fn write_with(
     provide: fn(&Path, &[u8]) -> Result<(), Problem>,
 ) -> Result<(), Problem> {
     // The pool's disk may not be mounted. Do not create a pool in the bare mount point.
-    fs::metadata(home.join("spools")).failed_to(format_args!("find the pool in {}", home.display()))?;
+    fs::metadata(home.join("spools"))
+        .failed_to(format_args!("find the pool in {}", home.display()))?;
     let file = file_of(home, manifest.id, manifest.point);
     files::make_folder(&folder_of(home, manifest.id))?;
     provide(&file, &encode(manifest)?)?;
-    File::open(&file).and_then(|file| file.set_modified(SystemTime::now())).failed_to("touch a manifest")
+    File::open(&file)
+        .and_then(|file| file.set_modified(SystemTime::now()))
+        .failed_to("touch a manifest")
 }
 
 /// The manifest of a volume or a snapshot, if it can be read and describes that data.
-pub(crate) fn read(home: &Path, server: ServerId, point: Option<RecoveryPointId>) -> Option<Manifest> {
+pub(crate) fn read(
+    home: &Path,
+    server: ServerId,
+    point: Option<RecoveryPointId>,
+) -> Option<Manifest> {
     let manifest: Manifest = records::read(&file_of(home, server, point)).ok()??;
-    (manifest.format <= Manifest::FORMAT && (manifest.id, manifest.point) == (server, point)).then_some(manifest)
+    (manifest.format <= Manifest::FORMAT && (manifest.id, manifest.point) == (server, point))
+        .then_some(manifest)
 }
 
 /// Removes a manifest after its data. If that fails, a later sweep removes it.
@@ -82,15 +94,26 @@ pub(super) fn sweep(store: &dyn VolumeStore) -> Result<(), Problem> {
         let modified = fs::metadata(file).and_then(|found| found.modified());
         modified.is_ok_and(|time| time.elapsed().is_ok_and(|age| age > MAX_IDLE_TIME))
     };
-    for server in
-        files::names(&home.join(FOLDER)).unwrap_or_default().iter().filter_map(|name| ServerId::parse(name))
+    for server in files::names(&home.join(FOLDER))
+        .unwrap_or_default()
+        .iter()
+        .filter_map(|name| ServerId::parse(name))
     {
         let mut old = files::names(&folder_of(&home, server))?;
         old.retain(|name| is_old(&folder_of(&home, server).join(name)));
-        let points =
-            Vec::from_iter(old.iter().filter_map(|name| RecoveryPointId::parse(name.strip_suffix(".json")?)));
-        let held = if points.is_empty() { Vec::new() } else { store.snapshots(server)? };
-        for point in points.into_iter().filter(|point| held.iter().all(|other| other.point != *point)) {
+        let points = Vec::from_iter(
+            old.iter()
+                .filter_map(|name| RecoveryPointId::parse(name.strip_suffix(".json")?)),
+        );
+        let held = if points.is_empty() {
+            Vec::new()
+        } else {
+            store.snapshots(server)?
+        };
+        for point in points
+            .into_iter()
+            .filter(|point| held.iter().all(|other| other.point != *point))
+        {
             remove(&home, server, Some(point));
         }
         if old.iter().any(|name| name == VOLUME_FILE) && store.volume(server)?.is_none() {

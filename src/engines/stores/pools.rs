@@ -5,13 +5,13 @@
 //! is its top folder.
 
 mod adoption;
-mod maintenance;
+mod backing;
 mod damage;
 mod faults;
 mod growth;
+mod maintenance;
 mod removal;
 pub(super) mod shared;
-mod backing;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -22,10 +22,10 @@ use log_format::event::{MissingPrerequisite, Pool, PoolSite, Problem, ProblemCod
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
-use self::maintenance::Maintenance;
-pub use self::maintenance::MaintenanceWork;
 use self::backing::Backing;
 pub(crate) use self::backing::folder_flaw;
+use self::maintenance::Maintenance;
+pub use self::maintenance::MaintenanceWork;
 use super::{SharedPool, VolumeStore, manifests, rbd, zfs};
 use crate::context::CallContext;
 use crate::files::{self, failed};
@@ -69,7 +69,9 @@ impl Pools {
     /// Opens the pools of the service in `folder`, and removes leftovers of killed transfers.
     pub fn open(folder: &Path) -> Result<Self, Problem> {
         files::make_folder(&folder.join("pools"))?;
-        let folder = folder.canonicalize().map_err(failed("find the service's folder"))?;
+        let folder = folder
+            .canonicalize()
+            .map_err(failed("find the service's folder"))?;
         let records = match files::read_or_empty(&folder.join(POOL_LIST_FILE))?.as_slice() {
             [] => Vec::new(),
             text => serde_json::from_slice(text)
@@ -94,7 +96,9 @@ impl Pools {
 
     /// Every kind of local store, with what the host is missing to use it.
     pub fn stores() -> Vec<(StoreKind, Option<MissingPrerequisite>)> {
-        [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2].map(|kind| (kind, missing_prerequisite(kind))).into()
+        [StoreKind::Btrfs, StoreKind::Zfs, StoreKind::Qcow2]
+            .map(|kind| (kind, missing_prerequisite(kind)))
+            .into()
     }
 
     /// Creates a pool. Succeeds without a change if one with the same name, kind and backing
@@ -108,22 +112,37 @@ impl Pools {
     ) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         self.finish_removal(name)?;
-        let record =
-            Record { name: name.to_owned(), kind, backing: backing.clone(), is_made: false, is_removed: false };
+        let record = Record {
+            name: name.to_owned(),
+            kind,
+            backing: backing.clone(),
+            is_made: false,
+            is_removed: false,
+        };
         let mut others = held(&self.records).clone();
-        let earlier = others.iter().position(|other| other.name == name).map(|index| others.remove(index));
+        let earlier = others
+            .iter()
+            .position(|other| other.name == name)
+            .map(|index| others.remove(index));
         let is_repeated = earlier.is_some();
         match earlier {
-            Some(earlier) if earlier.is_made && (earlier.kind, &earlier.backing) == (kind, backing) => {
+            Some(earlier)
+                if earlier.is_made && (earlier.kind, &earlier.backing) == (kind, backing) =>
+            {
                 return Ok(());
             }
             Some(earlier) if earlier.is_made => {
-                return Err(Problem::new(ProblemCode::Invalid, FailureSentence::PoolExists.with(&[&name])));
+                return Err(Problem::new(
+                    ProblemCode::Invalid,
+                    FailureSentence::PoolExists.with(&[&name]),
+                ));
             }
             // The backing was checked before the interrupted attempt, and may not be empty any
             // more.
             Some(earlier) if earlier == record => {}
-            Some(earlier) => self.check(&record, &others).and_then(|()| self.backing(&earlier).clear())?,
+            Some(earlier) => self
+                .check(&record, &others)
+                .and_then(|()| self.backing(&earlier).clear())?,
             None => self.check(&record, &others)?,
         }
         let backing = self.backing(&record);
@@ -134,12 +153,24 @@ impl Pools {
         match backing.prepare(context).and_then(|()| backing.open()) {
             Ok(store) => {
                 held(&self.opened).insert(name.to_owned(), store);
-                self.save([others, vec![Record { is_made: true, ..record.clone() }]].concat())?;
+                self.save(
+                    [
+                        others,
+                        vec![Record {
+                            is_made: true,
+                            ..record.clone()
+                        }],
+                    ]
+                    .concat(),
+                )?;
                 backing.finish()
             }
             // An existing folder or dataset may hold the pool's files by now, so the record stays.
             Err(problem) if matches!(record.backing, PoolSite::Existing(_)) => Err(problem),
-            Err(problem) => backing.clear().and_then(|()| self.save(others)).and(Err(problem)),
+            Err(problem) => backing
+                .clear()
+                .and_then(|()| self.save(others))
+                .and(Err(problem)),
         }
     }
 
@@ -149,10 +180,17 @@ impl Pools {
             return self.shared(pool)?.store(server);
         }
         let missing = |detail: String| Problem::new(ProblemCode::Missing, detail);
-        let record = self.finished_records().into_iter().find(|record| record.name == name);
-        let record = record
-            .ok_or_else(|| missing(format!("this host has no pool {name:?}; run `palisade storage init`")))?;
-        self.store(&record).map_err(|prerequisite| missing(prerequisite.to_string()))
+        let record = self
+            .finished_records()
+            .into_iter()
+            .find(|record| record.name == name);
+        let record = record.ok_or_else(|| {
+            missing(format!(
+                "this host has no pool {name:?}; run `palisade storage init`"
+            ))
+        })?;
+        self.store(&record)
+            .map_err(|prerequisite| missing(prerequisite.to_string()))
     }
 
     /// The local pools that can be used now, with their names.
@@ -170,7 +208,10 @@ impl Pools {
 
     /// The usable pool that has the volume of a server, and its folder.
     #[expect(clippy::type_complexity, reason = "a pair")]
-    pub fn find_volume(&self, server: ServerId) -> Result<Option<(Arc<dyn VolumeStore>, PathBuf)>, Problem> {
+    pub fn find_volume(
+        &self,
+        server: ServerId,
+    ) -> Result<Option<(Arc<dyn VolumeStore>, PathBuf)>, Problem> {
         for (_, store) in self.usable() {
             if let Some(folder) = store.volume(server)? {
                 return Ok(Some((store, folder)));
@@ -183,7 +224,11 @@ impl Pools {
     pub fn survey(&self) -> Vec<Pool> {
         let describe = |record: Record| Pool {
             location: self.backing(&record).location(),
-            missing_prerequisite: if record.kind == StoreKind::Rbd { missing_prerequisite(record.kind) } else { self.store(&record).err() },
+            missing_prerequisite: if record.kind == StoreKind::Rbd {
+                missing_prerequisite(record.kind)
+            } else {
+                self.store(&record).err()
+            },
             kind: record.kind,
             name: record.name,
         };
@@ -192,31 +237,54 @@ impl Pools {
 
     /// The size of each usable pool.
     pub fn space(&self) -> Vec<Space> {
-        let local = self.usable().into_iter().map(|(pool, store)| (pool, store.capacity().ok()));
-        let all = local.chain(self.all_shared().into_iter().map(|(name, pool)| (name, pool.capacity())));
+        let local = self
+            .usable()
+            .into_iter()
+            .map(|(pool, store)| (pool, store.capacity().ok()));
+        let all = local.chain(
+            self.all_shared()
+                .into_iter()
+                .map(|(name, pool)| (name, pool.capacity())),
+        );
         all.filter_map(|(pool, capacity)| {
-            Some(Space { pool, total_bytes: capacity?.total_bytes, free_bytes: capacity?.free_bytes })
+            Some(Space {
+                pool,
+                total_bytes: capacity?.total_bytes,
+                free_bytes: capacity?.free_bytes,
+            })
         })
         .collect()
     }
 
     /// Removes what killed transfers left. Call it every hour.
     pub fn sweep(&self) {
-        let images =
-            self.open_images().into_iter().filter_map(|name| self.get(&name).ok().map(|store| (name, store)));
+        let images = self
+            .open_images()
+            .into_iter()
+            .filter_map(|name| self.get(&name).ok().map(|store| (name, store)));
         for (pool, store) in self.usable().into_iter().chain(images) {
-            if let Err(problem) = store.sweep().and_then(|()| manifests::sweep(store.as_ref())) {
+            if let Err(problem) = store
+                .sweep()
+                .and_then(|()| manifests::sweep(store.as_ref()))
+            {
                 tracing::warn!(%pool, %problem, "cannot sweep a pool");
             }
         }
     }
 
     fn finished_records(&self) -> Vec<Record> {
-        held(&self.records).iter().filter(|record| record.is_made).cloned().collect()
+        held(&self.records)
+            .iter()
+            .filter(|record| record.is_made)
+            .cloned()
+            .collect()
     }
 
     fn backing<'a>(&self, record: &'a Record) -> Backing<'a> {
-        Backing { record, records: self.folder.join("pools").join(&record.name) }
+        Backing {
+            record,
+            records: self.folder.join("pools").join(&record.name),
+        }
     }
 
     fn store(&self, record: &Record) -> Result<Arc<dyn VolumeStore>, MissingPrerequisite> {
@@ -225,7 +293,10 @@ impl Pools {
                 "the pool {} is shared and holds only servers, so this needs a local pool",
                 record.name
             );
-            return Err(MissingPrerequisite { what, remedy: "palisade storage init".to_owned() });
+            return Err(MissingPrerequisite {
+                what,
+                remedy: "palisade storage init".to_owned(),
+            });
         }
         let opened = || held(&self.opened).get(&record.name).cloned();
         if let Some(store) = opened() {
@@ -235,9 +306,16 @@ impl Pools {
         if let Some(store) = opened() {
             return Ok(store);
         }
-        if !self.finished_records().iter().any(|listed| listed.name == record.name) {
+        if !self
+            .finished_records()
+            .iter()
+            .any(|listed| listed.name == record.name)
+        {
             let what = format!("pool {} has just been removed", record.name);
-            return Err(MissingPrerequisite { what, remedy: "palisade storage init".to_owned() });
+            return Err(MissingPrerequisite {
+                what,
+                remedy: "palisade storage init".to_owned(),
+            });
         }
         missing_prerequisite(record.kind).map_or(Ok(()), Err)?;
         let backing = self.backing(record);
@@ -257,31 +335,42 @@ impl Pools {
 
     fn check(&self, record: &Record, others: &[Record]) -> Result<(), Problem> {
         Self::check_name_and_kind(record, others)?;
-        self.backing(record).check(&self.folder, &self.taken_locations(others))
+        self.backing(record)
+            .check(&self.folder, &self.taken_locations(others))
     }
 
     /// The locations of these pools and of the service.
     fn taken_locations(&self, pools: &[Record]) -> Vec<String> {
         let locations = pools.iter().map(|other| self.backing(other).location());
-        locations.chain([self.folder.display().to_string()]).collect()
+        locations
+            .chain([self.folder.display().to_string()])
+            .collect()
     }
 
     fn check_name_and_kind(record: &Record, others: &[Record]) -> Result<(), Problem> {
         let name = &record.name;
-        let is_plain = name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
+        let is_plain = name
+            .bytes()
+            .all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'));
         if !is_plain || name.starts_with('-') || !(1..=MAX_NAME).contains(&name.len()) {
             let detail = FailureSentence::NotPoolName.with(&[&format!("{name:?}")]);
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
         if others.len() >= MAX_POOLS {
-            return Err(Problem::new(ProblemCode::Invalid, format!("a host has at most {MAX_POOLS} pools")));
+            return Err(Problem::new(
+                ProblemCode::Invalid,
+                format!("a host has at most {MAX_POOLS} pools"),
+            ));
         }
-        missing_prerequisite(record.kind).map_or(Ok(()), |prerequisite| Err(Problem::new(ProblemCode::Missing, prerequisite)))
+        missing_prerequisite(record.kind).map_or(Ok(()), |prerequisite| {
+            Err(Problem::new(ProblemCode::Missing, prerequisite))
+        })
     }
 
     fn save(&self, records: Vec<Record>) -> Result<(), Problem> {
-        let text =
-            serde_json::to_vec(&records).map_err(std::io::Error::from).map_err(failed("write pools.json"))?;
+        let text = serde_json::to_vec(&records)
+            .map_err(std::io::Error::from)
+            .map_err(failed("write pools.json"))?;
         files::replace(&self.folder.join(POOL_LIST_FILE), &text)?;
         *held(&self.records) = records;
         Ok(())
@@ -290,15 +379,20 @@ impl Pools {
 
 fn missing_prerequisite(kind: StoreKind) -> Option<MissingPrerequisite> {
     let (what, remedy) = match kind {
-        StoreKind::Btrfs if !is_installed("btrfs") => {
-            (PrerequisiteSentence::NoBtrfsTools.with(&[]), "apt-get install btrfs-progs")
-        }
-        StoreKind::Qcow2 if !is_installed("qemu-img") => {
-            (PrerequisiteSentence::NotInstalled.with(&[&"qemu-img"]), "apt-get install qemu-utils")
-        }
+        StoreKind::Btrfs if !is_installed("btrfs") => (
+            PrerequisiteSentence::NoBtrfsTools.with(&[]),
+            "apt-get install btrfs-progs",
+        ),
+        StoreKind::Qcow2 if !is_installed("qemu-img") => (
+            PrerequisiteSentence::NotInstalled.with(&[&"qemu-img"]),
+            "apt-get install qemu-utils",
+        ),
         StoreKind::Zfs => return zfs::missing_prerequisite(),
         StoreKind::Rbd => return rbd::missing_prerequisite(),
         StoreKind::Btrfs | StoreKind::Qcow2 => return None,
     };
-    Some(MissingPrerequisite { what, remedy: remedy.to_owned() })
+    Some(MissingPrerequisite {
+        what,
+        remedy: remedy.to_owned(),
+    })
 }

@@ -22,8 +22,8 @@ use self::layers::Disk;
 use super::PointKey;
 use super::tree::{Tree, bad_stream, no_volume};
 use super::{
-    Capacity, CephDisk, Content, Copied, CopyDisk, DISK, DiskCopyRequest, Guid, ISO, Inbox, Incoming, RAW_DISK,
-    ReadFolder, Snapshot, StreamHeader, VolumeSize, VolumeStore,
+    Capacity, CephDisk, Content, Copied, CopyDisk, DISK, DiskCopyRequest, Guid, ISO, Inbox,
+    Incoming, RAW_DISK, ReadFolder, Snapshot, StreamHeader, VolumeSize, VolumeStore,
 };
 use crate::context::CallContext;
 use crate::files::{self, failed};
@@ -44,15 +44,23 @@ pub(super) struct Qcow2 {
 
 impl Qcow2 {
     pub(super) fn open(home: &Path, records: &Path) -> Result<Self, Problem> {
-        Ok(Self { tree: Tree::open(home, records, files::remove)? })
+        Ok(Self {
+            tree: Tree::open(home, records, files::remove)?,
+        })
     }
 
     fn files(&self, server: ServerId, snapshot: Snapshot) -> Result<PathBuf, Problem> {
-        Ok(self.tree.existing_point((server, snapshot.point))?.join(FILES_DIR))
+        Ok(self
+            .tree
+            .existing_point((server, snapshot.point))?
+            .join(FILES_DIR))
     }
 
     fn base(&self, header: &StreamHeader) -> Result<Option<PathBuf>, Problem> {
-        header.base.map(|base| self.files(header.server, base)).transpose()
+        header
+            .base
+            .map(|base| self.files(header.server, base))
+            .transpose()
     }
 
     fn numbered_snapshots(&self, server: ServerId) -> Result<Vec<(u128, Snapshot)>, Problem> {
@@ -69,7 +77,12 @@ impl Qcow2 {
 
     /// Refuses a snapshot that would fill the pool, since QEMU pauses a machine that cannot write.
     /// `bytes` are those of the changes; `None` means the whole disk.
-    fn check_space(&self, disk: &Path, bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+    fn check_space(
+        &self,
+        disk: &Path,
+        bytes: Option<u64>,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let copied = bytes.unwrap_or_else(|| data_bytes(disk, context));
         let pool = self.capacity()?;
         let need = copied.saturating_add(pool.reserve_bytes());
@@ -89,8 +102,10 @@ impl Qcow2 {
     /// Lets the engine copy the volume's disk into the snapshot that is being made in `folder`.
     fn copy_disk(
         &self,
-        server: ServerId, guid: Guid,
-        disk: &Path, folder: &Path,
+        server: ServerId,
+        guid: Guid,
+        disk: &Path,
+        folder: &Path,
         copy: CopyDisk<'_>,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -101,17 +116,24 @@ impl Qcow2 {
         // The loop repeats only if one of the earlier snapshots was removed meanwhile.
         loop {
             let guids = Vec::from_iter(earlier.iter().map(|snapshot| snapshot.guid));
-            let (since, changes) =
-                match copy(&DiskCopyRequest { target: &target, guid, earlier: &guids, admit: &admit })? {
-                    Copied::Changes(since, changes) => (since, changes),
-                    Copied::Whole(reason) => {
-                        reason.map_or(Ok(()), |text| {
-                            files::replace(&folder.join(FULL_READ_REASON_FILE), text.as_bytes())
-                        })?;
-                        return files::rename(&target, &files.join(RAW_DISK));
-                    }
-                };
-            let base = earlier.iter().find(|snapshot| snapshot.guid == since).map(|base| (server, base.point));
+            let (since, changes) = match copy(&DiskCopyRequest {
+                target: &target,
+                guid,
+                earlier: &guids,
+                admit: &admit,
+            })? {
+                Copied::Changes(since, changes) => (since, changes),
+                Copied::Whole(reason) => {
+                    reason.map_or(Ok(()), |text| {
+                        files::replace(&folder.join(FULL_READ_REASON_FILE), text.as_bytes())
+                    })?;
+                    return files::rename(&target, &files.join(RAW_DISK));
+                }
+            };
+            let base = earlier
+                .iter()
+                .find(|snapshot| snapshot.guid == since)
+                .map(|base| (server, base.point));
             let base = self.tree.point(base.ok_or_else(|| no_volume(server))?);
             let extend = || {
                 let length = fs::metadata(&target)?.len();
@@ -128,8 +150,14 @@ impl Qcow2 {
 
     fn commit(&self, folder: &Path, key: PointKey, guid: Guid) -> Result<(), Problem> {
         sync(&folder.join(FILES_DIR))?;
-        let number = self.numbered_snapshots(key.0)?.last().map_or(0, |(number, _)| number + 1);
-        files::replace(&folder.join(LABEL_FILE), [guid, number.to_be_bytes()].as_flattened())?;
+        let number = self
+            .numbered_snapshots(key.0)?
+            .last()
+            .map_or(0, |(number, _)| number + 1);
+        files::replace(
+            &folder.join(LABEL_FILE),
+            [guid, number.to_be_bytes()].as_flattened(),
+        )?;
         files::rename(folder, &self.tree.point(key))
     }
 }
@@ -171,15 +199,30 @@ impl VolumeStore for Qcow2 {
         if let Some(source) = point.map(|point| point.join(FILES_DIR)) {
             copy_small_files(&source, &draft, context)?;
             if layers::is_layered(&source) {
-                nbd::write(&Disk::open(&source).map_err(failed("read the snapshot"))?, &draft, context)?;
+                nbd::write(
+                    &Disk::open(&source).map_err(failed("read the snapshot"))?,
+                    &draft,
+                    context,
+                )?;
             } else if source.join(RAW_DISK).exists() {
-                convert("raw", &source.join(RAW_DISK), "qcow2", &draft.join(DISK), context)?;
+                convert(
+                    "raw",
+                    &source.join(RAW_DISK),
+                    "qcow2",
+                    &draft.join(DISK),
+                    context,
+                )?;
             }
             let snapshots = self.snapshots(server)?;
-            let origin = snapshots.iter().find(|snapshot| Some((server, snapshot.point)) == from);
-            if let Some(snapshot) = origin && draft.join(DISK).exists() {
+            let origin = snapshots
+                .iter()
+                .find(|snapshot| Some((server, snapshot.point)) == from);
+            if let Some(snapshot) = origin
+                && draft.join(DISK).exists()
+            {
                 let mut add = command("qemu-img");
-                add.args(["bitmap", "--add", "-f", "qcow2"]).arg(draft.join(DISK));
+                add.args(["bitmap", "--add", "-f", "qcow2"])
+                    .arg(draft.join(DISK));
                 program::run(add.arg(bitmap_name(snapshot.guid)), context)?;
             }
             // Check that the snapshot still exists: if it was dropped meanwhile, files may be
@@ -192,7 +235,10 @@ impl VolumeStore for Qcow2 {
     fn finish(&self, server: ServerId) -> Result<PathBuf, Problem> {
         self.tree.finish(server, |draft| {
             if let Some(disk) = CephDisk::of(draft)? {
-                disk.import(&draft.join(DISK), virtual_bytes(draft).map_err(failed("read the disk"))?)?;
+                disk.import(
+                    &draft.join(DISK),
+                    virtual_bytes(draft).map_err(failed("read the disk"))?,
+                )?;
             }
             sync(draft)
         })
@@ -242,7 +288,12 @@ impl VolumeStore for Qcow2 {
         fs::read_to_string(self.tree.point((server, point)).join(FULL_READ_REASON_FILE)).ok()
     }
 
-    fn read_snapshot(&self, server: ServerId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+    fn read_snapshot(
+        &self,
+        server: ServerId,
+        point: RecoveryPointId,
+        read: ReadFolder<'_>,
+    ) -> Result<(), Problem> {
         read(&self.tree.existing_point((server, point))?.join(FILES_DIR))
     }
 
@@ -252,11 +303,19 @@ impl VolumeStore for Qcow2 {
         let provisioned_bytes = virtual_bytes(&volume).unwrap_or(used);
         // Ceph would have to visit each object of the disk to count it.
         let used = CephDisk::of(&volume)?.is_none().then_some(used);
-        Ok(VolumeSize { provisioned_bytes, referenced_bytes: used, exclusive_bytes: used })
+        Ok(VolumeSize {
+            provisioned_bytes,
+            referenced_bytes: used,
+            exclusive_bytes: used,
+        })
     }
 
     fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
-        Ok(self.numbered_snapshots(server)?.into_iter().map(|(_, snapshot)| snapshot).collect())
+        Ok(self
+            .numbered_snapshots(server)?
+            .into_iter()
+            .map(|(_, snapshot)| snapshot)
+            .collect())
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
@@ -265,11 +324,17 @@ impl VolumeStore for Qcow2 {
         stream::estimate(&folder, base.as_deref(), context).map_err(failed("read the snapshot"))
     }
 
-    fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
+    fn send(
+        &self,
+        header: &StreamHeader,
+        out: &mut dyn Write,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let folder = self.files(header.server, header.snapshot)?;
         let base = self.base(header)?;
         let mut out = BufWriter::with_capacity(CHUNK_BYTES, out);
-        stream::write(&folder, base.as_deref(), &mut out, context).map_err(failed("read the snapshot"))
+        stream::write(&folder, base.as_deref(), &mut out, context)
+            .map_err(failed("read the snapshot"))
     }
 
     fn receive(
@@ -283,7 +348,8 @@ impl VolumeStore for Qcow2 {
         self.tree.with_staging_path(key, |folder| {
             let target = folder.join(FILES_DIR);
             files::make_folder(&target)?;
-            stream::read(input, &target, base.as_deref(), context).map_err(failed("write the snapshot"))?;
+            stream::read(input, &target, base.as_deref(), context)
+                .map_err(failed("write the snapshot"))?;
             if target.join(DISK).exists() {
                 return Err(bad_stream("it holds a disk image"));
             }
@@ -322,9 +388,13 @@ pub(crate) fn bitmap_name(guid: Guid) -> String {
 /// compressed or preallocated.
 pub(crate) fn data_bytes(disk: &Path, context: &CallContext) -> u64 {
     let mut measure = command("qemu-img");
-    measure.args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"]).arg(disk);
+    measure
+        .args(["measure", "--force-share", "-f", "qcow2", "-O", "qcow2"])
+        .arg(disk);
     let said = program::run(&mut measure, context).unwrap_or_default();
-    let data = said.lines().find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
+    let data = said
+        .lines()
+        .find_map(|line| line.strip_prefix("required size: ")?.parse().ok());
     data.unwrap_or_else(|| files::allocated(disk))
 }
 
@@ -333,15 +403,25 @@ pub(crate) fn flatten(from: &Path, to: &Path, context: &CallContext) -> Result<(
     let disk = Disk::open(from).map_err(failed("read the snapshot"))?;
     Capacity::of(to)?.admit("a copy of the disk", extents::bytes(&disk.extents))?;
     copy_small_files(from, to, context)?;
-    let copied = File::create_new(to.join(RAW_DISK)).and_then(|file| disk.copy_to(&file, |_| true, context));
+    let copied =
+        File::create_new(to.join(RAW_DISK)).and_then(|file| disk.copy_to(&file, |_| true, context));
     copied.map_err(failed("copy the disk"))
 }
 
 /// Converts a disk; each side is a format and a path.
-pub(crate) fn convert(from_format: &str, from: &Path, to_format: &str, to: &Path, context: &CallContext) -> Result<(), Problem> {
+pub(crate) fn convert(
+    from_format: &str,
+    from: &Path,
+    to_format: &str,
+    to: &Path,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let total = files::allocated(from);
     let mut convert = command("qemu-img");
-    convert.args(["convert", "-f", from_format, "-O", to_format]).arg(from).arg(to);
+    convert
+        .args(["convert", "-f", from_format, "-O", to_format])
+        .arg(from)
+        .arg(to);
     program::run_watched(&mut convert, context, || {
         context.report(files::allocated(to).min(total), Some(total))
     })
@@ -350,10 +430,15 @@ pub(crate) fn convert(from_format: &str, from: &Path, to_format: &str, to: &Path
 
 /// Copies the plain files beside the disk that `to` lacks.
 fn copy_small_files(from: &Path, to: &Path, context: &CallContext) -> Result<(), Problem> {
-    let is_wanted = |name: &&String| ![DISK, RAW_DISK].contains(&name.as_str()) && !to.join(name).exists();
+    let is_wanted =
+        |name: &&String| ![DISK, RAW_DISK].contains(&name.as_str()) && !to.join(name).exists();
     for name in files::names(from)?.iter().filter(is_wanted) {
         let copy = || match fs::symlink_metadata(from.join(name))?.is_file() {
-            true => stream::copy(&File::open(from.join(name))?, &File::create(to.join(name))?, context),
+            true => stream::copy(
+                &File::open(from.join(name))?,
+                &File::create(to.join(name))?,
+                context,
+            ),
             false => Ok(()),
         };
         copy().map_err(failed(format_args!("copy {name}")))?;
@@ -370,11 +455,22 @@ fn virtual_bytes(volume: &Path) -> std::io::Result<u64> {
 }
 
 fn sync(folder: &Path) -> Result<(), Problem> {
-    let files = files::names(folder)?.into_iter().map(|name| folder.join(name)).filter(|path| path.is_file());
-    let synced = files.chain([folder.to_owned()]).try_for_each(|path| File::open(path)?.sync_all());
-    synced.map_err(failed(format_args!("write {} to the disk", folder.display())))
+    let files = files::names(folder)?
+        .into_iter()
+        .map(|name| folder.join(name))
+        .filter(|path| path.is_file());
+    let synced = files
+        .chain([folder.to_owned()])
+        .try_for_each(|path| File::open(path)?.sync_all());
+    synced.map_err(failed(format_args!(
+        "write {} to the disk",
+        folder.display()
+    )))
 }
 
 fn allocated(folder: &Path) -> Result<u64, Problem> {
-    Ok(files::names(folder)?.iter().map(|name| files::allocated(&folder.join(name))).sum())
+    Ok(files::names(folder)?
+        .iter()
+        .map(|name| files::allocated(&folder.join(name)))
+        .sum())
 }

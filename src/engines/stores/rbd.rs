@@ -91,13 +91,16 @@ impl SharedPool {
     /// location. An existing pool gets the new monitors and key.
     pub(super) fn make(
         folder: &Path,
-        access: &CephPool, key: &Password,
+        access: &CephPool,
+        key: &Password,
         admit: impl FnOnce(&str) -> Result<(), Problem>,
     ) -> Result<String, Problem> {
         let trial = folder.with_extension("trial");
         let proved = Ceph::set_up(&trial, access, key).and_then(|ceph| {
             let refused = |problem| ceph.refusal(key, "an image of ", problem);
-            device::try_image(&ceph).map_err(refused).map(|()| ceph.clone())
+            device::try_image(&ceph)
+                .map_err(refused)
+                .map(|()| ceph.clone())
         });
         let mut ceph = files::remove(&trial).and(proved)?;
         admit(&ceph.location())?;
@@ -138,11 +141,18 @@ impl SharedPool {
     }
 
     fn device(&self, server: ServerId) -> Device<'_> {
-        Device { ceph: &self.ceph, image: format!("palisade-{server}"), folder: self.folder(server) }
+        Device {
+            ceph: &self.ceph,
+            image: format!("palisade-{server}"),
+            folder: self.folder(server),
+        }
     }
 
     const fn claims(&self, server: ServerId) -> Claims<'_> {
-        Claims { ceph: &self.ceph, server }
+        Claims {
+            ceph: &self.ceph,
+            server,
+        }
     }
 
     fn lock(&self, server: ServerId) -> Result<Guard<'_, ServerId>, Problem> {
@@ -185,10 +195,16 @@ impl SharedPool {
     pub fn store(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
         // Each call into a stalled file system would cost a thread until Ceph is back.
         if let Some(code) = held(&self.health).refusal {
-            return Err(Problem::new(code, "Ceph takes no writes; see `palisade alerts`"));
+            return Err(Problem::new(
+                code,
+                "Ceph takes no writes; see `palisade alerts`",
+            ));
         }
         let open = held(&self.stores).get(&server).cloned();
-        open.map_or_else(|| self.lock(server).and_then(|_lock| self.connect(server)), Ok)
+        open.map_or_else(
+            || self.lock(server).and_then(|_lock| self.connect(server)),
+            Ok,
+        )
     }
 
     /// Claims a server's images, and returns the clients that are fenced.
@@ -201,7 +217,14 @@ impl SharedPool {
     /// Claims an image for this host, and connects it. A running guest is stopped if another host
     /// may have written meanwhile. If no guest runs, the image is grown as needed.
     pub fn attach(&self, wanted: &Attachment, guest: Option<EndGuest<'_>>) -> Result<(), Problem> {
-        let Attachment { epoch_token: EpochToken { server, epoch }, engine, disk_bytes, is_new, is_restore_test, .. } = *wanted;
+        let Attachment {
+            epoch_token: EpochToken { server, epoch },
+            engine,
+            disk_bytes,
+            is_new,
+            is_restore_test,
+            ..
+        } = *wanted;
         let _lock = self.lock(server)?;
         let claims = self.claims(server);
         let device = self.device(server);
@@ -209,7 +232,14 @@ impl SharedPool {
         let bytes = BASE_BYTES + 2 * disk_bytes.min(MAX_DISK_BYTES).next_multiple_of(1 << 30);
         let stage = if is_new { Stage::New } else { Stage::Used };
         let opened_in = self.record(server)?.map_or(epoch, |old| old.opened_in);
-        let mut record = Record { epoch, opened_in, engine, bytes, is_restore_test, stage };
+        let mut record = Record {
+            epoch,
+            opened_in,
+            engine,
+            bytes,
+            is_restore_test,
+            stage,
+        };
         self.save(server, record)?;
         if device.mounted().is_some() {
             let entries = claims.claim(epoch)?;
@@ -217,12 +247,22 @@ impl SharedPool {
             // notice that it was fenced.
             let is_fenced = !claims.has_client(&entries, &device.image);
             if is_fenced || claims.is_taken(&entries, opened_in) || device.is_dead() {
-                guest.map_or(Ok(()), |end| end()).and_then(|()| self.disconnect(server, Duration::ZERO))?;
+                guest
+                    .map_or(Ok(()), |end| end())
+                    .and_then(|()| self.disconnect(server, Duration::ZERO))?;
             } else if guest.is_none() {
-                let Capacity { total_bytes, free_bytes } = Capacity::of(&device.mount_point())?;
-                record.bytes = bytes.max(if free_bytes < total_bytes / 2 { 2 * total_bytes } else { 0 });
+                let Capacity {
+                    total_bytes,
+                    free_bytes,
+                } = Capacity::of(&device.mount_point())?;
+                record.bytes = bytes.max(if free_bytes < total_bytes / 2 {
+                    2 * total_bytes
+                } else {
+                    0
+                });
                 if total_bytes < record.bytes {
-                    self.save(server, record).and_then(|()| self.disconnect(server, FLUSH_TIMEOUT))?;
+                    self.save(server, record)
+                        .and_then(|()| self.disconnect(server, FLUSH_TIMEOUT))?;
                 }
             }
             claims.fence_others(epoch, entries)?;
@@ -239,42 +279,84 @@ impl SharedPool {
             return self.discard(wanted.epoch_token).map(|()| None);
         }
         let epoch = self.claims(server).inherit(wanted.epoch_token.epoch)?;
-        let kept = wanted.engine.zip(self.ceph.size(&self.device(server).image)?);
+        let kept = wanted
+            .engine
+            .zip(self.ceph.size(&self.device(server).image)?);
         let (engine, bytes) = kept.unwrap_or((EngineKind::Lxc, 0));
-        let stage = if kept.is_some() { Stage::Left } else { Stage::Removed };
-        self.save(server, Record { epoch, opened_in: epoch, engine, bytes, is_restore_test: false, stage })?;
-        self.finish_removal(server).and_then(|()| kept.map(|_| self.connect(server)).transpose())
+        let stage = if kept.is_some() {
+            Stage::Left
+        } else {
+            Stage::Removed
+        };
+        self.save(
+            server,
+            Record {
+                epoch,
+                opened_in: epoch,
+                engine,
+                bytes,
+                is_restore_test: false,
+                stage,
+            },
+        )?;
+        self.finish_removal(server)
+            .and_then(|()| kept.map(|_| self.connect(server)).transpose())
     }
 
     /// Removes a server's images without writing anything, since a full Ceph would block a write
     /// for ever.
     fn discard(&self, EpochToken { server, epoch }: EpochToken) -> Result<(), Problem> {
         let claims = self.claims(server);
-        claims.newest_up_to(&claims.read()?, epoch).and_then(|_| self.disconnect(server, Duration::ZERO))?;
+        claims
+            .newest_up_to(&claims.read()?, epoch)
+            .and_then(|_| self.disconnect(server, Duration::ZERO))?;
         for image in [disk::name_of(server), self.device(server).image] {
             // A client that was killed counts as a user of the image until it is fenced.
-            let lockers = self.ceph.locks(&image)?.into_iter().map(|lock| lock.address);
+            let lockers = self
+                .ceph
+                .locks(&image)?
+                .into_iter()
+                .map(|lock| lock.address);
             for client in self.ceph.watchers(&image)?.into_iter().chain(lockers) {
-                self.ceph.call("ceph", &["osd", "blocklist", "add", &client, ceph::FENCE_SECONDS])?;
+                self.ceph.call(
+                    "ceph",
+                    &["osd", "blocklist", "add", &client, ceph::FENCE_SECONDS],
+                )?;
             }
-            self.ceph.remove_with(&image, &["--rbd_blocklist_on_break_lock=false"])?;
+            self.ceph
+                .remove_with(&image, &["--rbd_blocklist_on_break_lock=false"])?;
         }
-        claims.remove().and_then(|()| files::remove(&self.folder(server)))
+        claims
+            .remove()
+            .and_then(|()| files::remove(&self.folder(server)))
     }
 
     /// Connects a server's image. The caller holds the server's lock.
     fn connect(&self, server: ServerId) -> Result<Arc<dyn VolumeStore>, Problem> {
         let device = self.device(server);
-        let record = self.record(server)?.filter(|record| record.stage != Stage::Removed);
-        let mut record =
-            record.ok_or_else(|| failed(format!("the image of {server} is not attached to this host")))?;
+        let record = self
+            .record(server)?
+            .filter(|record| record.stage != Stage::Removed);
+        let mut record = record.ok_or_else(|| {
+            failed(format!(
+                "the image of {server} is not attached to this host"
+            ))
+        })?;
         if device.mounted().is_none() {
             record.opened_in = record.epoch;
-            self.disconnect(server, Duration::ZERO).and_then(|()| self.save(server, record))?;
-            self.mount(server, record).inspect_err(|_| drop(device.close(Duration::from_secs(10))))?;
+            self.disconnect(server, Duration::ZERO)
+                .and_then(|()| self.save(server, record))?;
+            self.mount(server, record)
+                .inspect_err(|_| drop(device.close(Duration::from_secs(10))))?;
         }
         if record.stage == Stage::New {
-            self.save(server, Record { stage: Stage::Used, ..record })?;
+            self.save(
+                server,
+                Record {
+                    stage: Stage::Used,
+                    ..record
+                },
+            )?;
         }
         if let Some(open) = held(&self.stores).get(&server) {
             return Ok(Arc::clone(open));
@@ -294,21 +376,38 @@ impl SharedPool {
         Ok(store)
     }
 
-    fn mount(&self, server: ServerId, Record { epoch, bytes, stage, .. }: Record) -> Result<(), Problem> {
+    fn mount(
+        &self,
+        server: ServerId,
+        Record {
+            epoch,
+            bytes,
+            stage,
+            ..
+        }: Record,
+    ) -> Result<(), Problem> {
         let claims = self.claims(server);
         let device = self.device(server);
         let image = &device.image;
         let size = self.ceph.size(&device.image)?;
         if size.is_none() && stage != Stage::New {
-            return Err(failed(format!("Ceph's pool {} has no image {image}", self.ceph.access.pool)));
+            return Err(failed(format!(
+                "Ceph's pool {} has no image {image}",
+                self.ceph.access.pool
+            )));
         }
-        claims.fence_others(epoch, claims.claim(epoch)?).and_then(|_| claims.forget_own(image))?;
+        claims
+            .fence_others(epoch, claims.claim(epoch)?)
+            .and_then(|_| claims.forget_own(image))?;
         match size {
             None => self.ceph.create(image, bytes)?,
             Some(size) if size < bytes => self.ceph.grow(image, bytes)?,
             Some(_) => {}
         }
-        device.mount(&claims.admit(image, epoch, || device.map())?, stage == Stage::New)
+        device.mount(
+            &claims.admit(image, epoch, || device.map())?,
+            stage == Stage::New,
+        )
     }
 
     fn disconnect(&self, server: ServerId, timeout: Duration) -> Result<(), Problem> {
@@ -319,15 +418,26 @@ impl SharedPool {
     /// Disconnects all images, which stay this host's. Call it before the network goes down.
     pub(super) fn disconnect_all(&self) -> Result<(), Problem> {
         let all = self.servers();
-        let timeout = if all.is_empty() || self.probe().is_ok() { FLUSH_TIMEOUT } else { Duration::ZERO };
-        Vec::from_iter(all.into_iter().map(|server| self.disconnect(server, timeout))).into_iter().collect()
+        let timeout = if all.is_empty() || self.probe().is_ok() {
+            FLUSH_TIMEOUT
+        } else {
+            Duration::ZERO
+        };
+        Vec::from_iter(
+            all.into_iter()
+                .map(|server| self.disconnect(server, timeout)),
+        )
+        .into_iter()
+        .collect()
     }
 
     /// Ends a guest whose image can never write again. Its next start connects the image again.
     pub(crate) fn drop_if_dead(&self, server: ServerId, end: EndGuest<'_>) -> Result<(), Problem> {
-        let Some(_lock) = self.locks.try_acquire(server) else { return Ok(()) };
+        let Some(_lock) = self.locks.try_acquire(server) else {
+            return Ok(());
+        };
         if !self.device(server).is_dead() {
-        return Ok(());
+            return Ok(());
         }
         end()?;
         self.disconnect(server, Duration::ZERO)
@@ -336,7 +446,11 @@ impl SharedPool {
     /// Discards the writes that a full Ceph has not accepted, as a power cut would. Returns whether
     /// it did.
     pub(crate) fn drop_if_full(&self, server: ServerId) -> bool {
-        self.is_full() && self.lock(server).and_then(|_lock| self.disconnect(server, Duration::ZERO)).is_ok()
+        self.is_full()
+            && self
+                .lock(server)
+                .and_then(|_lock| self.disconnect(server, Duration::ZERO))
+                .is_ok()
     }
 
     pub(crate) fn flush(&self, server: ServerId) -> Result<(), Problem> {
@@ -346,15 +460,25 @@ impl SharedPool {
     /// Gives up the image of a server that does not run. Its data stays.
     pub fn detach(&self, server: ServerId) -> Result<(), Problem> {
         let _lock = self.lock(server)?;
-        self.release(server).and_then(|()| files::remove(&self.folder(server)))
+        self.release(server)
+            .and_then(|()| files::remove(&self.folder(server)))
     }
 
     fn release(&self, server: ServerId) -> Result<(), Problem> {
         let claims = self.claims(server);
         let opened_in = self.record(server)?.map(|record| record.opened_in);
         let is_taken = claims.is_taken(&claims.read()?, opened_in.unwrap_or_default());
-        self.disconnect(server, if is_taken { Duration::ZERO } else { FLUSH_TIMEOUT })?;
-        [self.device(server).image, disk::name_of(server)].iter().try_for_each(|image| claims.forget_own(image))?;
+        self.disconnect(
+            server,
+            if is_taken {
+                Duration::ZERO
+            } else {
+                FLUSH_TIMEOUT
+            },
+        )?;
+        [self.device(server).image, disk::name_of(server)]
+            .iter()
+            .try_for_each(|image| claims.forget_own(image))?;
         claims.release()
     }
 
@@ -362,20 +486,41 @@ impl SharedPool {
     /// has left the pool now or before.
     pub fn remove_if_empty(&self, server: ServerId, has_left: bool) -> Result<(), Problem> {
         let _lock = self.lock(server)?;
-        if let Some(record) = self
-            .record(server)?
-            .filter(|record| record.stage == Stage::Left || (has_left && record.stage != Stage::Removed))
-        {
-            let store = self.ceph.size(&self.device(server).image)?.map(|_| self.connect(server)).transpose()?;
-            let has_data = store.map(|store| store.servers()).transpose()?.is_some_and(|all| all.contains(&server));
-            let stage = if has_data { Stage::Left } else { Stage::Removed };
-            self.save(server, Record { stage, ..self.record(server)?.unwrap_or(record) })?;
+        if let Some(record) = self.record(server)?.filter(|record| {
+            record.stage == Stage::Left || (has_left && record.stage != Stage::Removed)
+        }) {
+            let store = self
+                .ceph
+                .size(&self.device(server).image)?
+                .map(|_| self.connect(server))
+                .transpose()?;
+            let has_data = store
+                .map(|store| store.servers())
+                .transpose()?
+                .is_some_and(|all| all.contains(&server));
+            let stage = if has_data {
+                Stage::Left
+            } else {
+                Stage::Removed
+            };
+            self.save(
+                server,
+                Record {
+                    stage,
+                    ..self.record(server)?.unwrap_or(record)
+                },
+            )?;
         }
         self.finish_removal(server)
     }
 
     fn finish_removal(&self, server: ServerId) -> Result<(), Problem> {
-        let Some(record) = self.record(server)?.filter(|record| record.stage == Stage::Removed) else { return Ok(()) };
+        let Some(record) = self
+            .record(server)?
+            .filter(|record| record.stage == Stage::Removed)
+        else {
+            return Ok(());
+        };
         let claims = self.claims(server);
         self.release(server)?;
         if !claims.is_taken(&claims.read()?, record.opened_in) {

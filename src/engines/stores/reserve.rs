@@ -20,7 +20,10 @@ impl Capacity {
     pub(crate) fn of(folder: &Path) -> Result<Self, Problem> {
         let found = rustix::fs::statvfs(folder).map_err(io::Error::from);
         let found = found.map_err(failed(format_args!("measure {}", folder.display())))?;
-        Ok(Self { total_bytes: found.f_blocks * found.f_frsize, free_bytes: found.f_bavail * found.f_frsize })
+        Ok(Self {
+            total_bytes: found.f_blocks * found.f_frsize,
+            free_bytes: found.f_bavail * found.f_frsize,
+        })
     }
 
     /// The bytes that the pool keeps free for metadata, snapshots and removals.

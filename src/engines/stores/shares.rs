@@ -36,7 +36,8 @@ pub struct Quota {
 impl Quota {
     /// The bytes that the server may still write; `None` without a limit.
     pub fn headroom(&self) -> Option<u64> {
-        self.limit_bytes.map(|limit| limit.saturating_sub(self.used_bytes))
+        self.limit_bytes
+            .map(|limit| limit.saturating_sub(self.used_bytes))
     }
 }
 
@@ -51,13 +52,15 @@ pub struct Claim {
 impl Claim {
     /// The largest headroom that the server may have.
     fn wanted(&self) -> u64 {
-        self.disk_bytes.map_or(u64::MAX, |disk| disk.saturating_sub(self.quota.used_bytes))
+        self.disk_bytes
+            .map_or(u64::MAX, |disk| disk.saturating_sub(self.quota.used_bytes))
     }
 }
 
 /// The quotas that must change, each with its new limit. No limit is below the volume's use.
 pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
-    let margin = (pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64).max(MIN_MARGIN_BYTES);
+    let margin =
+        (pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64).max(MIN_MARGIN_BYTES);
     let change = |(claim, headroom): (&Claim, u64)| {
         // `headrooms` holds an eighth back, which covers this tolerance.
         let tolerance = (headroom.saturating_sub(margin) / 8).max(MIN_CHANGE_BYTES);
@@ -66,16 +69,25 @@ pub fn changes(pool: Capacity, claims: &[Claim]) -> Vec<(ServerId, u64)> {
             false => present <= claim.wanted() && present.abs_diff(headroom) <= tolerance,
         };
         let stays = claim.quota.headroom().is_some_and(is_close) && !claim.quota.is_uneven;
-        (!stays).then_some((claim.quota.server, claim.quota.used_bytes.saturating_add(headroom)))
+        (!stays).then_some((
+            claim.quota.server,
+            claim.quota.used_bytes.saturating_add(headroom),
+        ))
     };
-    claims.iter().zip(headrooms(pool, claims, margin)).filter_map(change).collect()
+    claims
+        .iter()
+        .zip(headrooms(pool, claims, margin))
+        .filter_map(change)
+        .collect()
 }
 
 /// The free bytes that spare copies must leave to a pool's servers: their margins, and all that
 /// their disks can still take. Disks that are larger together than the pool promise nothing.
 pub fn promised_bytes(pool: Capacity, claims: &[Claim]) -> u64 {
     let fixed = || claims.iter().filter(|claim| claim.disk_bytes.is_some());
-    let sizes = fixed().filter_map(|claim| claim.disk_bytes).fold(pool.reserve_bytes(), u64::saturating_add);
+    let sizes = fixed()
+        .filter_map(|claim| claim.disk_bytes)
+        .fold(pool.reserve_bytes(), u64::saturating_add);
     let margin = pool.total_bytes / MARGINS_DIVISOR / claims.len().max(1) as u64;
     let promise = |claim: &Claim| match claim.disk_bytes {
         Some(_) if sizes <= pool.total_bytes => claim.wanted(),
@@ -89,15 +101,26 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     let free = pool.free_bytes.saturating_sub(unwritten);
     let reserve = pool.reserve_bytes();
     let full_margin = |claim: &Claim| margin.min(claim.wanted());
-    let kept = |claim: &Claim| claim.quota.headroom().unwrap_or(margin).min(full_margin(claim));
+    let kept = |claim: &Claim| {
+        claim
+            .quota
+            .headroom()
+            .unwrap_or(margin)
+            .min(full_margin(claim))
+    };
     let mut shares: Vec<_> = claims.iter().map(|claim| (claim, 0)).collect();
     let left = |shares: &[(&Claim, u64)]| {
-        free.saturating_sub(reserve).saturating_sub(shares.iter().map(|(_, given)| given).sum())
+        free.saturating_sub(reserve)
+            .saturating_sub(shares.iter().map(|(_, given)| given).sum())
     };
 
     // What is left of the margins stays, even if that takes half of the reserve. Unwritten bytes do
     // not count here: they came from headrooms, and the pool may have counted them already.
-    divide(&mut shares, pool.free_bytes - pool.free_bytes.min(reserve) / 2, kept);
+    divide(
+        &mut shares,
+        pool.free_bytes - pool.free_bytes.min(reserve) / 2,
+        kept,
+    );
     // Refill the margins. A server that has used up its own margin comes last.
     let mut amount = left(&shares);
     let mut waiting = Vec::from_iter(&mut shares);
@@ -109,7 +132,9 @@ fn headrooms(pool: Capacity, claims: &[Claim], margin: u64) -> Vec<u64> {
     }
     // Servers with a disk of a fixed size were promised that size, so they get most of the rest.
     let rest = left(&shares) / 8 * 7;
-    let unused = divide(&mut shares, rest / 4 * 3, |claim| claim.disk_bytes.map_or(0, |_| claim.wanted()));
+    let unused = divide(&mut shares, rest / 4 * 3, |claim| {
+        claim.disk_bytes.map_or(0, |_| claim.wanted())
+    });
     divide(&mut shares, rest / 4 + unused, Claim::wanted);
     shares.into_iter().map(|(_, given)| given).collect()
 }
@@ -120,7 +145,9 @@ fn divide(shares: &mut [(&Claim, u64)], mut amount: u64, most: impl Fn(&Claim) -
     waiting.sort_by_key(|(claim, given)| Reverse(most(claim).saturating_sub(*given)));
     // The share that can take least comes first, so that the others get what it leaves.
     for (others, (claim, given)) in waiting.into_iter().enumerate().rev() {
-        let more = most(claim).saturating_sub(*given).min(amount / (others as u64 + 1));
+        let more = most(claim)
+            .saturating_sub(*given)
+            .min(amount / (others as u64 + 1));
         *given += more;
         amount -= more;
     }

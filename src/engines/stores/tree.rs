@@ -31,15 +31,24 @@ pub(super) struct Tree {
 }
 
 pub(super) fn no_volume(server: ServerId) -> Problem {
-    Problem::new(ProblemCode::Missing, format!("the pool has no volume of virtual server {server}"))
+    Problem::new(
+        ProblemCode::Missing,
+        format!("the pool has no volume of virtual server {server}"),
+    )
 }
 
 pub(super) fn volume_exists_error(server: ServerId) -> Problem {
-    Problem::new(ProblemCode::Invalid, format!("the pool has a volume of virtual server {server} already"))
+    Problem::new(
+        ProblemCode::Invalid,
+        format!("the pool has a volume of virtual server {server} already"),
+    )
 }
 
 pub(crate) fn no_snapshot(point: RecoveryPointId) -> Problem {
-    Problem::new(ProblemCode::Missing, format!("the pool has no recovery point {point}"))
+    Problem::new(
+        ProblemCode::Missing,
+        format!("the pool has no recovery point {point}"),
+    )
 }
 
 pub(crate) fn bad_stream(what: impl std::fmt::Display) -> Problem {
@@ -48,7 +57,8 @@ pub(crate) fn bad_stream(what: impl std::fmt::Display) -> Problem {
 
 /// Whether this is the name of a snapshot that is dropped and not yet removed.
 fn is_dropped(name: &str) -> bool {
-    name.split_once('.').is_some_and(|(key, end)| end == DROPPED_EXTENSION && key_of(key).is_some())
+    name.split_once('.')
+        .is_some_and(|(key, end)| end == DROPPED_EXTENSION && key_of(key).is_some())
 }
 
 /// Whether an entry of one of the [`FOLDERS`] is only what an interrupted call has left.
@@ -97,7 +107,9 @@ impl Tree {
 
     pub(super) fn finish(&self, server: ServerId, sync: Remove) -> Result<PathBuf, Problem> {
         if self.volume(server).is_none() {
-            let draft = Some(self.draft(server)).filter(|path| path.exists()).ok_or_else(|| no_volume(server))?;
+            let draft = Some(self.draft(server))
+                .filter(|path| path.exists())
+                .ok_or_else(|| no_volume(server))?;
             sync(&draft)?;
             files::rename(&draft, &self.volume_path(server))?;
         }
@@ -119,19 +131,31 @@ impl Tree {
     }
 
     pub(super) fn existing_point(&self, key: PointKey) -> Result<PathBuf, Problem> {
-        Some(self.point(key)).filter(|path| path.exists()).ok_or_else(|| no_snapshot(key.1))
+        Some(self.point(key))
+            .filter(|path| path.exists())
+            .ok_or_else(|| no_snapshot(key.1))
     }
 
     pub(super) fn points(&self, server: ServerId) -> Result<Vec<RecoveryPointId>, Problem> {
         let names = files::names(&self.home.join("points"))?;
         let keys = names.iter().filter_map(|name| key_of(name));
-        Ok(keys.filter(|key| key.0 == server).map(|key| key.1).collect())
+        Ok(keys
+            .filter(|key| key.0 == server)
+            .map(|key| key.1)
+            .collect())
     }
 
     pub(super) fn servers(&self) -> Result<BTreeSet<ServerId>, Problem> {
-        let [volumes, points] = ["volumes", "points"].map(|folder| files::names(&self.home.join(folder)));
-        let with_points = points?.into_iter().filter_map(|name| Some(key_of(&name)?.0));
-        Ok(volumes?.iter().filter_map(|name| ServerId::parse(name)).chain(with_points).collect())
+        let [volumes, points] =
+            ["volumes", "points"].map(|folder| files::names(&self.home.join(folder)));
+        let with_points = points?
+            .into_iter()
+            .filter_map(|name| Some(key_of(&name)?.0));
+        Ok(volumes?
+            .iter()
+            .filter_map(|name| ServerId::parse(name))
+            .chain(with_points)
+            .collect())
     }
 
     /// Calls `fill` with an unused path, and then removes what it has left there. The caller holds
@@ -149,7 +173,10 @@ impl Tree {
     }
 
     pub(super) fn remove_point(&self, key: PointKey) -> Result<(), Problem> {
-        let _guard = self.inbox.locks().cancel_holder_and_acquire(key, &super::CallContext::default())?;
+        let _guard = self
+            .inbox
+            .locks()
+            .cancel_holder_and_acquire(key, &super::CallContext::default())?;
         (self.remove)(&self.home.join("incoming").join(name_of(key)))?;
         let point = self.point(key);
         let gone = self.point(key).with_extension(DROPPED_EXTENSION);
@@ -164,7 +191,11 @@ impl Tree {
     /// Removes the dropped snapshots that were still in use when they were dropped.
     pub(super) fn remove_dropped_snapshots(&self) {
         let folder = self.home.join("points");
-        for name in files::names(&folder).unwrap_or_default().iter().filter(|name| is_dropped(name)) {
+        for name in files::names(&folder)
+            .unwrap_or_default()
+            .iter()
+            .filter(|name| is_dropped(name))
+        {
             self.remove_or_leave(&folder.join(name));
         }
     }
@@ -173,7 +204,8 @@ impl Tree {
         self.remove_dropped_snapshots();
         let folder = self.home.join("incoming");
         for name in files::names(&folder)? {
-            if let Some(_guard) = key_of(&name).and_then(|key| self.inbox.locks().try_acquire(key)) {
+            if let Some(_guard) = key_of(&name).and_then(|key| self.inbox.locks().try_acquire(key))
+            {
                 (self.remove)(&folder.join(name))?;
             }
         }
@@ -182,12 +214,17 @@ impl Tree {
 
     pub(super) fn first_content(&self) -> Result<Option<Content>, Problem> {
         let names = |folder| files::names(&self.home.join(folder));
-        let volume = names("volumes")?.iter().find_map(|name| ServerId::parse(name)).map(Content::Volume);
+        let volume = names("volumes")?
+            .iter()
+            .find_map(|name| ServerId::parse(name))
+            .map(Content::Volume);
         let point = names("points")?.iter().find_map(|name| key_of(name));
         let mut found = volume.or(point.map(|(server, point)| Content::Snapshot(server, point)));
         for folder in FOLDERS {
-            found =
-                found.or(Content::foreign_content_in(&self.home.join(folder), |name| is_leftover(folder, name))?);
+            found = found.or(Content::foreign_content_in(
+                &self.home.join(folder),
+                |name| is_leftover(folder, name),
+            )?);
         }
         let beside = Content::foreign_content_in(&self.home, |name| {
             ["spools", manifests::FOLDER].contains(&name) || FOLDERS.contains(&name)
@@ -198,7 +235,9 @@ impl Tree {
     pub(super) fn clear(&self) -> Result<(), Problem> {
         for folder in FOLDERS {
             let path = self.home.join(folder);
-            let mut leftovers = files::names(&path)?.into_iter().filter(|name| is_leftover(folder, name));
+            let mut leftovers = files::names(&path)?
+                .into_iter()
+                .filter(|name| is_leftover(folder, name));
             leftovers.try_for_each(|name| (self.remove)(&path.join(name)))?;
             files::remove_empty(&path)?;
         }

@@ -32,7 +32,9 @@ use self::call::zfs;
 pub(super) use self::call::{call, call_on};
 pub(super) use self::contents::names_below;
 use self::family::{PROPERTIES, ROLE, Role, ServerDatasets, ZfsSnapshot, dropped_label};
-pub(super) use self::pool::{add_file, destroy, fault, missing_prerequisite, make, remedy, tune_zpool};
+pub(super) use self::pool::{
+    add_file, destroy, fault, make, missing_prerequisite, remedy, tune_zpool,
+};
 use super::locks::Locks;
 use super::tree::{bad_stream, no_snapshot, no_volume, volume_exists_error};
 use super::{
@@ -115,12 +117,18 @@ fn mount(dataset: &str, folder: &Path) -> Result<(), Problem> {
     Err(Problem::new(ProblemCode::EngineFailed, detail))
 }
 
-fn numeric_properties<const N: usize>(dataset: &str, properties: [&str; N]) -> Result<[u64; N], Problem> {
+fn numeric_properties<const N: usize>(
+    dataset: &str,
+    properties: [&str; N],
+) -> Result<[u64; N], Problem> {
     let text = zfs(&["get", "-Hp", "-o", "value", &properties.join(","), dataset])?;
     let found: Vec<u64> = text.lines().filter_map(|line| line.parse().ok()).collect();
-    found
-        .try_into()
-        .map_err(|_| Problem::new(ProblemCode::EngineFailed, format!("ZFS names no sizes: {text}")))
+    found.try_into().map_err(|_| {
+        Problem::new(
+            ProblemCode::EngineFailed,
+            format!("ZFS names no sizes: {text}"),
+        )
+    })
 }
 
 impl Zfs {
@@ -161,8 +169,17 @@ impl Zfs {
 
     fn read_datasets(&self, server: ServerId) -> Result<ServerDatasets, Problem> {
         let parent = self.parent(server);
-        let table = if_exists(zfs(&["get", "-Hpr", "-o", "name,property,value", PROPERTIES, &parent]))?;
-        Ok(table.map(|table| ServerDatasets::parse(&parent, &table)).unwrap_or_default())
+        let table = if_exists(zfs(&[
+            "get",
+            "-Hpr",
+            "-o",
+            "name,property,value",
+            PROPERTIES,
+            &parent,
+        ]))?;
+        Ok(table
+            .map(|table| ServerDatasets::parse(&parent, &table))
+            .unwrap_or_default())
     }
 
     /// Calls `change` with the datasets of a server, which no other call changes meanwhile.
@@ -176,16 +193,28 @@ impl Zfs {
     }
 
     /// A name for a new dataset of the server. Creates the parent dataset, unmounted, if needed.
-    fn new_dataset_name(&self, server: ServerId, family: &ServerDatasets) -> Result<String, Problem> {
+    fn new_dataset_name(
+        &self,
+        server: ServerId,
+        family: &ServerDatasets,
+    ) -> Result<String, Problem> {
         if family.parent.is_none() {
             zfs(&["create", "-o", "mountpoint=none", &self.parent(server)])?;
         }
-        Ok(format!("{}/{:08x}", self.parent(server), u128::from_be_bytes(files::random()?) as u32))
+        Ok(format!(
+            "{}/{:08x}",
+            self.parent(server),
+            u128::from_be_bytes(files::random()?) as u32
+        ))
     }
 
     /// Turns the draft and the volume into datasets that only hold snapshots, and frees the data
     /// that is in no snapshot.
-    fn retire_draft_and_volume(&self, server: ServerId, family: &ServerDatasets) -> Result<(), Problem> {
+    fn retire_draft_and_volume(
+        &self,
+        server: ServerId,
+        family: &ServerDatasets,
+    ) -> Result<(), Problem> {
         for line in family.lines.iter().filter(|line| line.is_writable()) {
             zfs(&["set", &format!("{ROLE}=draft"), &line.name])?;
             cleanup::unmount(&line.name, &self.folder(server))?;
@@ -194,8 +223,9 @@ impl Zfs {
             zfs(&["set", "refquota=none", &line.name])?;
             // Another program's later bookmark prevents the rollback. The data is then freed when
             // the dataset is destroyed.
-            if let Some(Err(problem)) =
-                family.last_snapshot_of(&line.name).map(|last| zfs(&["rollback", &last.name]))
+            if let Some(Err(problem)) = family
+                .last_snapshot_of(&line.name)
+                .map(|last| zfs(&["rollback", &last.name]))
             {
                 self.warn(server, problem.detail);
             }
@@ -206,12 +236,19 @@ impl Zfs {
 
     /// Mounts the volume after a rename of a snapshot has left it unmounted. Returns `problem` if
     /// the rename itself failed.
-    fn mount_again(&self, server: ServerId, point: RecoveryPointId, problem: Problem) -> Result<(), Problem> {
+    fn mount_again(
+        &self,
+        server: ServerId,
+        point: RecoveryPointId,
+        problem: Problem,
+    ) -> Result<(), Problem> {
         let family = self.read_datasets(server)?;
         if family.find_point(point).is_some() {
             return Err(problem);
         }
-        let Some(line) = family.lines.iter().find(|line| line.is_writable()) else { return Ok(()) };
+        let Some(line) = family.lines.iter().find(|line| line.is_writable()) else {
+            return Ok(());
+        };
         for _ in 1..MAX_TRIES {
             if mount(&line.name, &self.folder(server)).is_ok() {
                 return Ok(());
@@ -225,10 +262,17 @@ impl Zfs {
     fn names_of(&self, header: &StreamHeader) -> Result<Vec<String>, Problem> {
         self.with_datasets(header.server, |family| {
             let name = |point| {
-                family.find_point(point).map(|mark| mark.name.clone()).ok_or_else(|| no_snapshot(point))
+                family
+                    .find_point(point)
+                    .map(|mark| mark.name.clone())
+                    .ok_or_else(|| no_snapshot(point))
             };
             Ok(match header.base {
-                Some(base) => vec!["-i".to_owned(), name(base.point)?, name(header.snapshot.point)?],
+                Some(base) => vec![
+                    "-i".to_owned(),
+                    name(base.point)?,
+                    name(header.snapshot.point)?,
+                ],
                 None => vec![name(header.snapshot.point)?],
             })
         })
@@ -242,14 +286,17 @@ impl Zfs {
         family: &ServerDatasets,
         refused: Option<&str>,
     ) -> Result<String, Problem> {
-        let Some(base) = header.base else { return self.new_dataset_name(header.server, family) };
-        let mark = family.find_point(base.point).ok_or_else(|| no_snapshot(base.point))?;
+        let Some(base) = header.base else {
+            return self.new_dataset_name(header.server, family);
+        };
+        let mark = family
+            .find_point(base.point)
+            .ok_or_else(|| no_snapshot(base.point))?;
         if family.can_receive_after(mark) && refused != Some(&mark.line) {
             return Ok(mark.line.clone());
         }
         if self.is_sending(header.server) {
-            let detail =
-                "the target is sending a recovery point of the same server; try again when it is done";
+            let detail = "the target is sending a recovery point of the same server; try again when it is done";
             return Err(Problem::new(ProblemCode::EngineFailed, detail));
         }
         let line = self.new_dataset_name(header.server, family)?;
@@ -285,7 +332,9 @@ impl Zfs {
                 }
                 offered = Some(line.clone());
                 let mut receive = command("zfs");
-                receive.args(["receive", "-u"]).arg(partial_snapshot_name(&line, header));
+                receive
+                    .args(["receive", "-u"])
+                    .arg(partial_snapshot_name(&line, header));
                 let fed = program::write_to("zfs receive", &mut receive, context, |pipe| {
                     pipe.write_all(&start)?;
                     while let chunk @ [_, ..] = input.fill_buf()? {
@@ -298,7 +347,11 @@ impl Zfs {
                 fed.map(|()| line)
             });
             tries += 1;
-            let says = |words: &&str| result.as_ref().is_err_and(|problem| problem.detail.contains(words));
+            let says = |words: &&str| {
+                result
+                    .as_ref()
+                    .is_err_and(|problem| problem.detail.contains(words))
+            };
             if can_repeat && refused.is_none() && TARGET_CHANGED_ERRORS.iter().any(says) {
                 refused = offered;
             } else if can_repeat && tries < MAX_TRIES && says(&"is busy") {
@@ -321,25 +374,48 @@ impl Zfs {
         let part = partial_snapshot_name(&line, header);
         input.approve()?;
         self.with_datasets(header.server, |_| {
-            zfs(&["rename", &part, &format!("{line}@{}", header.snapshot.point)]).map(drop)
+            zfs(&[
+                "rename",
+                &part,
+                &format!("{line}@{}", header.snapshot.point),
+            ])
+            .map(drop)
         })
     }
 
     /// Copies a snapshot of another server into a new dataset, and returns its name.
-    fn copy(&self, server: ServerId, key: PointKey, context: &CallContext) -> Result<String, Problem> {
+    fn copy(
+        &self,
+        server: ServerId,
+        key: PointKey,
+        context: &CallContext,
+    ) -> Result<String, Problem> {
         let (of, point) = key;
-        let snapshot = self.snapshots(of)?.into_iter().find(|snapshot| snapshot.point == point);
-        let header =
-            StreamHeader { server: of, snapshot: snapshot.ok_or_else(|| no_snapshot(point))?, base: None };
+        let snapshot = self
+            .snapshots(of)?
+            .into_iter()
+            .find(|snapshot| snapshot.point == point);
+        let header = StreamHeader {
+            server: of,
+            snapshot: snapshot.ok_or_else(|| no_snapshot(point))?,
+            base: None,
+        };
         let total = self.estimate(&header, context)?;
-        self.capacity()?.admit("a copy of the recovery point", total)?;
+        self.capacity()?
+            .admit("a copy of the recovery point", total)?;
         let line = self.with_datasets(server, |family| self.new_dataset_name(server, family))?;
         program::write_to(
             "zfs receive",
             command("zfs").args(["receive", "-u", &format!("{line}@part-copy")]),
             context,
             |pipe| {
-                let mut out = ProgressWriter { pipe, done: 0, total, context, is_broken: false };
+                let mut out = ProgressWriter {
+                    pipe,
+                    done: 0,
+                    total,
+                    context,
+                    is_broken: false,
+                };
                 let sent = self.send(&header, &mut out, context);
                 if out.is_broken {
                     Err(io::ErrorKind::BrokenPipe.into())
@@ -351,17 +427,29 @@ impl Zfs {
         Ok(line)
     }
 
-    fn replace_draft(&self, server: ServerId, origin: Origin, context: &CallContext) -> Result<PathBuf, Problem> {
-        self.with_datasets(server, |family| match family.dataset_with_role(Role::Volume) {
-            Some(_) => Err(volume_exists_error(server)),
-            None => self.retire_draft_and_volume(server, family),
+    fn replace_draft(
+        &self,
+        server: ServerId,
+        origin: Origin,
+        context: &CallContext,
+    ) -> Result<PathBuf, Problem> {
+        self.with_datasets(server, |family| {
+            match family.dataset_with_role(Role::Volume) {
+                Some(_) => Err(volume_exists_error(server)),
+                None => self.retire_draft_and_volume(server, family),
+            }
         })?;
         let result = self.create_draft_dataset(server, origin, context);
         self.clean_up(server);
         result.map(|()| self.folder(server))
     }
 
-    fn create_draft_dataset(&self, server: ServerId, origin: Origin, context: &CallContext) -> Result<(), Problem> {
+    fn create_draft_dataset(
+        &self,
+        server: ServerId,
+        origin: Origin,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let role = format!("{ROLE}=draft");
         let mountpoint = format!("mountpoint={}", self.folder(server).display());
         let properties = [role.as_str(), "canmount=noauto", mountpoint.as_str()];
@@ -375,14 +463,19 @@ impl Zfs {
             return mount(&line, &self.folder(server));
         }
         // An empty draft gets a limit, since `statfs` there does not show the size of the pool.
-        let pool = matches!(origin, Origin::Empty).then(|| self.capacity()).transpose()?;
+        let pool = matches!(origin, Origin::Empty)
+            .then(|| self.capacity())
+            .transpose()?;
         pool.map_or(Ok(()), |pool| pool.admit("a new volume", MIN_DRAFT_BYTES))?;
         let limit = pool.map(|pool| format!("refquota={}", pool.spare_bytes()));
         self.with_datasets(server, |family| {
             let origin = match &origin {
-                Origin::OwnSnapshot(point) => {
-                    Some(&family.find_point(*point).ok_or_else(|| no_snapshot(*point))?.name)
-                }
+                Origin::OwnSnapshot(point) => Some(
+                    &family
+                        .find_point(*point)
+                        .ok_or_else(|| no_snapshot(*point))?
+                        .name,
+                ),
                 Origin::Image(name) => Some(name),
                 Origin::Empty | Origin::CopyOf(_) => None,
             };
@@ -390,7 +483,12 @@ impl Zfs {
             let mut make = vec![if origin.is_some() { "clone" } else { "create" }];
             make.extend(options.as_flattened());
             make.extend(limit.iter().flat_map(|limit| ["-o", limit.as_str()]));
-            make.extend(origin.map(String::as_str).into_iter().chain([line.as_str()]));
+            make.extend(
+                origin
+                    .map(String::as_str)
+                    .into_iter()
+                    .chain([line.as_str()]),
+            );
             call("zfs", &make, context)?;
             mount(&line, &self.folder(server))
         })
@@ -408,7 +506,9 @@ impl VolumeStore for Zfs {
 
     fn servers(&self) -> Result<BTreeSet<ServerId>, Problem> {
         let datasets = zfs(&["list", "-Hr", "-t", "filesystem", "-o", "name", &self.root])?;
-        let children = datasets.lines().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
+        let children = datasets
+            .lines()
+            .filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
         Ok(children.filter_map(ServerId::parse).collect())
     }
 
@@ -419,7 +519,11 @@ impl VolumeStore for Zfs {
 
     fn capacity(&self) -> Result<Capacity, Problem> {
         let [used, free_bytes] = numeric_properties(&self.root, ["used", "available"])?;
-        Capacity { total_bytes: used + free_bytes, free_bytes }.within_disk(&self.records)
+        Capacity {
+            total_bytes: used + free_bytes,
+            free_bytes,
+        }
+        .within_disk(&self.records)
     }
 
     fn quotas(&self, servers: &[ServerId]) -> Result<Vec<Quota>, Problem> {
@@ -432,7 +536,9 @@ impl VolumeStore for Zfs {
 
     fn volume(&self, server: ServerId) -> Result<Option<PathBuf>, Problem> {
         self.with_datasets(server, |family| {
-            let Some(line) = family.dataset_with_role(Role::Volume) else { return Ok(None) };
+            let Some(line) = family.dataset_with_role(Role::Volume) else {
+                return Ok(None);
+            };
             mount(&line.name, &self.folder(server)).map(|()| Some(self.folder(server)))
         })
     }
@@ -473,7 +579,9 @@ impl VolumeStore for Zfs {
     }
 
     fn wipe(&self, server: ServerId) -> Result<(), Problem> {
-        self.with_datasets(server, |family| self.retire_draft_and_volume(server, family))?;
+        self.with_datasets(server, |family| {
+            self.retire_draft_and_volume(server, family)
+        })?;
         self.clean_up(server);
         Ok(())
     }
@@ -500,24 +608,48 @@ impl VolumeStore for Zfs {
             if family.find_point(point).is_some() {
                 return Ok(());
             }
-            let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(server))?;
-            pause(&mut || call("zfs", &["snapshot", &format!("{}@{point}", line.name)], context).map(drop))
+            let line = family
+                .dataset_with_role(Role::Volume)
+                .ok_or_else(|| no_volume(server))?;
+            pause(&mut || {
+                call(
+                    "zfs",
+                    &["snapshot", &format!("{}@{point}", line.name)],
+                    context,
+                )
+                .map(drop)
+            })
         })
     }
 
-    fn read_snapshot(&self, server: ServerId, point: RecoveryPointId, read: ReadFolder<'_>) -> Result<(), Problem> {
+    fn read_snapshot(
+        &self,
+        server: ServerId,
+        point: RecoveryPointId,
+        read: ReadFolder<'_>,
+    ) -> Result<(), Problem> {
         self.read_through_clone(server, point, read)
     }
 
     fn size(&self, server: ServerId, _: &CallContext) -> Result<VolumeSize, Problem> {
         let family = self.read_datasets(server)?;
-        let line = family.dataset_with_role(Role::Volume).ok_or_else(|| no_volume(server))?;
+        let line = family
+            .dataset_with_role(Role::Volume)
+            .ok_or_else(|| no_volume(server))?;
         let [referenced] = numeric_properties(&line.name, ["referenced"])?;
         let free = self.capacity()?.free_bytes;
         // Only OpenZFS knows what was written since the last snapshot.
         let is_alone = line.origin.is_none() && family.last_snapshot_of(&line.name).is_none();
-        let written = || numeric_properties(&line.name, ["written"]).ok().map(|[written]| written);
-        let exclusive_bytes = if is_alone { Some(referenced) } else { written() };
+        let written = || {
+            numeric_properties(&line.name, ["written"])
+                .ok()
+                .map(|[written]| written)
+        };
+        let exclusive_bytes = if is_alone {
+            Some(referenced)
+        } else {
+            written()
+        };
         Ok(VolumeSize {
             provisioned_bytes: referenced + free,
             referenced_bytes: Some(referenced),
@@ -526,17 +658,26 @@ impl VolumeStore for Zfs {
     }
 
     fn snapshots(&self, server: ServerId) -> Result<Vec<Snapshot>, Problem> {
-        self.with_datasets(server, |family| Ok(family.marks.iter().filter_map(ZfsSnapshot::snapshot).collect()))
+        self.with_datasets(server, |family| {
+            Ok(family
+                .marks
+                .iter()
+                .filter_map(ZfsSnapshot::snapshot)
+                .collect())
+        })
     }
 
     /// A base must be an earlier snapshot of the same dataset. So a clone is promoted first, which
     /// moves its origin's snapshots into it.
     fn bases(&self, server: ServerId, point: RecoveryPointId) -> Result<Vec<Snapshot>, Problem> {
         let promote = |family: &ServerDatasets| {
-            let line = family.find_point(point).and_then(|mark| family.dataset_of(mark));
+            let line = family
+                .find_point(point)
+                .and_then(|mark| family.dataset_of(mark));
             let is_own = |origin: &str| self.owner_of(origin) == Some(server);
-            let clone =
-                line.filter(|line| line.origin.as_deref().is_some_and(is_own) && !self.is_sending(server));
+            let clone = line.filter(|line| {
+                line.origin.as_deref().is_some_and(is_own) && !self.is_sending(server)
+            });
             Ok(clone.is_some_and(|line| zfs(&["promote", &line.name]).is_ok()))
         };
         if let Some(_guard) = self.receiving.try_acquire(server) {
@@ -548,31 +689,53 @@ impl VolumeStore for Zfs {
         }
         self.with_datasets(server, |family| {
             let wanted = family.find_point(point).ok_or_else(|| no_snapshot(point))?;
-            let earlier = family.marks.iter().rev().skip_while(|mark| mark.name != wanted.name).skip(1);
-            Ok(earlier.filter(|mark| mark.line == wanted.line).filter_map(ZfsSnapshot::snapshot).collect())
+            let earlier = family
+                .marks
+                .iter()
+                .rev()
+                .skip_while(|mark| mark.name != wanted.name)
+                .skip(1);
+            Ok(earlier
+                .filter(|mark| mark.line == wanted.line)
+                .filter_map(ZfsSnapshot::snapshot)
+                .collect())
         })
     }
 
     fn estimate(&self, header: &StreamHeader, context: &CallContext) -> Result<u64, Problem> {
         let names = self.names_of(header)?;
-        let arguments: Vec<_> =
-            ["send", "-nvP"].into_iter().chain(names.iter().map(String::as_str)).collect();
+        let arguments: Vec<_> = ["send", "-nvP"]
+            .into_iter()
+            .chain(names.iter().map(String::as_str))
+            .collect();
         let dry_run = call("zfs", &arguments, context).unwrap_or_default();
-        if let Some(size) = dry_run.lines().find_map(|line| line.strip_prefix("size")?.trim().parse().ok()) {
+        if let Some(size) = dry_run
+            .lines()
+            .find_map(|line| line.strip_prefix("size")?.trim().parse().ok())
+        {
             return Ok(size);
         }
         // zfs-fuse has no dry run, so use the growth since the base, which is a lower bound.
         self.with_datasets(header.server, |family| {
-            let size = |of: Snapshot| family.find_point(of.point).map_or(0, |mark| mark.referenced_bytes);
+            let size = |of: Snapshot| {
+                family
+                    .find_point(of.point)
+                    .map_or(0, |mark| mark.referenced_bytes)
+            };
             Ok(size(header.snapshot).saturating_sub(header.base.map_or(0, size)))
         })
     }
 
-    fn send(&self, header: &StreamHeader, out: &mut dyn Write, context: &CallContext) -> Result<(), Problem> {
+    fn send(
+        &self,
+        header: &StreamHeader,
+        out: &mut dyn Write,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         self.sending().push(header.server);
-        let result = self
-            .names_of(header)
-            .and_then(|names| program::copy_output(command("zfs").arg("send").args(names), out, context));
+        let result = self.names_of(header).and_then(|names| {
+            program::copy_output(command("zfs").arg("send").args(names), out, context)
+        });
         let mut sending = self.sending();
         if let Some(index) = sending.iter().position(|server| *server == header.server) {
             sending.swap_remove(index);
@@ -596,14 +759,20 @@ impl VolumeStore for Zfs {
 
     fn remove_snapshot(&self, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
         self.with_datasets(server, |family| {
-            let Some(mark) = family.find_point(point) else { return Ok(()) };
+            let Some(mark) = family.find_point(point) else {
+                return Ok(());
+            };
             // Do not rename a held snapshot, since the program that holds it releases it by name.
             // Do not rename an image in use either, since zfs-fuse would unmount its servers'
             // volumes.
             if mark.is_held || self.is_image_in_use(server, point, mark)? {
                 return zfs(&["destroy", "-d", &mark.name]).map(drop);
             }
-            match zfs(&["rename", &mark.name, &format!("{}@{}", mark.line, dropped_label(mark.guid))]) {
+            match zfs(&[
+                "rename",
+                &mark.name,
+                &format!("{}@{}", mark.line, dropped_label(mark.guid)),
+            ]) {
                 // zfs-fuse unmounts the snapshot's clones, renames it, and may mount them too soon.
                 Err(problem) if problem.detail.contains("cannot mount") => {
                     self.mount_again(server, point, problem)
@@ -618,7 +787,7 @@ impl VolumeStore for Zfs {
     fn sweep(&self) -> Result<(), Problem> {
         held(&self.warned).clear();
         for server in self.servers()? {
-        self.clean_up(server);
+            self.clean_up(server);
         }
         self.inbox.sweep()
     }
@@ -644,7 +813,13 @@ fn partial_snapshot_name(line: &str, header: &StreamHeader) -> String {
 /// Accepts only the plain stream of the announced file system. Other kinds carry properties, such
 /// as a mount point, or make several datasets.
 fn check_start(start: &[u8], header: &StreamHeader) -> Result<(), Problem> {
-    let words: Vec<u64> = start.as_chunks().0.iter().take(7).map(|word| u64::from_le_bytes(*word)).collect();
+    let words: Vec<u64> = start
+        .as_chunks()
+        .0
+        .iter()
+        .take(7)
+        .map(|word| u64::from_le_bytes(*word))
+        .collect();
     let guid = |snapshot: Snapshot| u128::from_be_bytes(snapshot.guid) as u64;
     let [0, STREAM_MAGIC, version, _, kind_and_flags, to, from] = words[..] else {
         return Err(bad_stream("it is not from `zfs send`, or has properties"));
@@ -677,7 +852,8 @@ impl Write for ProgressWriter<'_> {
             .write(bytes)
             .inspect_err(|error| self.is_broken = error.kind() == io::ErrorKind::BrokenPipe)?;
         self.done += count as u64;
-        self.context.report(self.done, Some(self.total.max(self.done)));
+        self.context
+            .report(self.done, Some(self.total.max(self.done)));
         Ok(count)
     }
 

@@ -18,7 +18,9 @@ const MAX_REASON: usize = 300;
 /// Hosts of earlier versions report some of these with the same code, so the text decides.
 pub(super) fn is_store_failure(problem: &Problem) -> bool {
     let begins = |words| problem.detail.starts_with(words);
-    (problem.code == ProblemCode::EngineFailed && !begins(CANCELLED_BY_TARGET) && !begins(CANCELLED))
+    (problem.code == ProblemCode::EngineFailed
+        && !begins(CANCELLED_BY_TARGET)
+        && !begins(CANCELLED))
         || (problem.code == ProblemCode::CorruptStream && begins(REFUSED))
         || problem.code == ProblemCode::Missing
 }
@@ -47,18 +49,46 @@ mod tests {
     #[test]
     fn the_words_of_released_versions_are_understood() {
         for (code, detail, expected) in [
-            (EngineFailed, "`btrfs receive` failed (exit status: 1): ERROR: clone: did not find", true),
-            (CorruptStream, "the stream is refused: it builds on another snapshot than was announced", true),
+            (
+                EngineFailed,
+                "`btrfs receive` failed (exit status: 1): ERROR: clone: did not find",
+                true,
+            ),
+            (
+                CorruptStream,
+                "the stream is refused: it builds on another snapshot than was announced",
+                true,
+            ),
             (Missing, "the pool has no recovery point 01", true),
-            (EngineFailed, "the target gave the transfer up: its recovery point was removed", false),
+            (
+                EngineFailed,
+                "the target gave the transfer up: its recovery point was removed",
+                false,
+            ),
             (EngineFailed, "the order was cancelled", false),
-            (CorruptStream, "stream hash mismatch at 9; discarded, will restart", false),
-            (NoSpace, "`btrfs receive` failed (exit status: 1): No space left on device", false),
-            (TargetUnreachable, "source unreachable: the connection was closed", false),
+            (
+                CorruptStream,
+                "stream hash mismatch at 9; discarded, will restart",
+                false,
+            ),
+            (
+                NoSpace,
+                "`btrfs receive` failed (exit status: 1): No space left on device",
+                false,
+            ),
+            (
+                TargetUnreachable,
+                "source unreachable: the connection was closed",
+                false,
+            ),
             (CopyTimeout, "replication copy timeout", false),
             (Fenced, "epoch 1 < 2", false),
         ] {
-            assert_eq!(is_store_failure(&Problem::new(code, detail)), expected, "{detail}");
+            assert_eq!(
+                is_store_failure(&Problem::new(code, detail)),
+                expected,
+                "{detail}"
+            );
         }
     }
 }

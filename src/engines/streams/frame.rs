@@ -74,7 +74,9 @@ pub(super) fn corrupt(detail: impl std::fmt::Display) -> io::Error {
 }
 
 pub(super) fn mismatch(offset: u64) -> io::Error {
-    corrupt(format_args!("stream hash mismatch at {offset}; discarded, will restart"))
+    corrupt(format_args!(
+        "stream hash mismatch at {offset}; discarded, will restart"
+    ))
 }
 
 pub(super) fn unexpected_message() -> io::Error {
@@ -84,15 +86,27 @@ pub(super) fn unexpected_message() -> io::Error {
 impl Head {
     pub(super) fn encode(self) -> Vec<u8> {
         let length = self.length as u32;
-        [&[self.kind as u8][..], &length.to_le_bytes(), &(!length).to_le_bytes(), &self.hash].concat()
+        [
+            &[self.kind as u8][..],
+            &length.to_le_bytes(),
+            &(!length).to_le_bytes(),
+            &self.hash,
+        ]
+        .concat()
     }
 
     pub(super) fn decode(bytes: [u8; HEAD_BYTES]) -> io::Result<Self> {
         let [kind, a, b, c, d, e, f, g, h, hash @ ..] = bytes;
         let length = u32::from_le_bytes([a, b, c, d]);
         let is_valid = length == !u32::from_le_bytes([e, f, g, h]) && length as usize <= MAX_BODY;
-        let kind = [Kind::Message, Kind::Data].into_iter().find(|known| is_valid && *known as u8 == kind);
-        Ok(Self { kind: kind.ok_or_else(damaged)?, length: length as usize, hash })
+        let kind = [Kind::Message, Kind::Data]
+            .into_iter()
+            .find(|known| is_valid && *known as u8 == kind);
+        Ok(Self {
+            kind: kind.ok_or_else(damaged)?,
+            length: length as usize,
+            hash,
+        })
     }
 
     /// Verifies and parses the message in a frame's body; `None` for a data frame.
@@ -110,7 +124,8 @@ impl Head {
             }
             Ok(message) => Ok(Some(message)),
             Err(error) => {
-                let detail = format!("the two hosts do not understand each other; upgrade both ({error})");
+                let detail =
+                    format!("the two hosts do not understand each other; upgrade both ({error})");
                 Err(io::Error::other(Problem::new(ProblemCode::Invalid, detail)))
             }
         }
@@ -124,7 +139,11 @@ fn damaged() -> io::Error {
 impl Message {
     pub(super) fn encode(&self) -> io::Result<Vec<u8>> {
         let body = serde_json::to_vec(self)?;
-        let head = Head { kind: Kind::Message, length: body.len(), hash: blake3::hash(&body).into() };
+        let head = Head {
+            kind: Kind::Message,
+            length: body.len(),
+            hash: blake3::hash(&body).into(),
+        };
         Ok([head.encode(), body].concat())
     }
 
@@ -165,11 +184,17 @@ mod tests {
     #[tokio::test]
     async fn no_changed_bit_and_no_cut_of_a_message_is_read_as_a_message() {
         let frame = Message::End(7, [9; 32]).encode().unwrap();
-        assert_eq!(read(&mut &frame[..], &mut Vec::new()).await.unwrap(), Some(Message::End(7, [9; 32])));
+        assert_eq!(
+            read(&mut &frame[..], &mut Vec::new()).await.unwrap(),
+            Some(Message::End(7, [9; 32]))
+        );
         for bit in 0..frame.len() * 8 {
             let mut changed = frame.clone();
             changed[bit / 8] ^= 1 << (bit % 8);
-            assert!(read(&mut &changed[..], &mut Vec::new()).await.is_err(), "bit {bit}");
+            assert!(
+                read(&mut &changed[..], &mut Vec::new()).await.is_err(),
+                "bit {bit}"
+            );
             assert!(read(&mut &frame[..bit / 8], &mut Vec::new()).await.is_err());
         }
     }

@@ -35,7 +35,10 @@ pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Resu
         .map_err(|_| timed_out(ANSWER_TIMEOUT))?
         .map_err(connection_lost)?;
     let measuring = async {
-        tokio::try_join!(read_acks(&mut input, &meter, TEST_DATA_BYTES), send_test_data(&mut output))
+        tokio::try_join!(
+            read_acks(&mut input, &meter, TEST_DATA_BYTES),
+            send_test_data(&mut output)
+        )
     };
     if let Ok(Err(error)) = timeout(MAX_MEASURING_TIME, measuring).await {
         return Err(connection_lost(error));
@@ -45,7 +48,11 @@ pub async fn measure(stream: impl AsyncRead + AsyncWrite + AsFd + Unpin) -> Resu
         .ok_or_else(|| timed_out(MAX_MEASURING_TIME))
 }
 
-async fn read_acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u64) -> io::Result<()> {
+async fn read_acks(
+    input: &mut (impl AsyncRead + Unpin),
+    meter: &Meter,
+    until: u64,
+) -> io::Result<()> {
     let mut bytes = Vec::new();
     loop {
         match frame::read(input, &mut bytes).await? {
@@ -61,7 +68,12 @@ async fn read_acks(input: &mut (impl AsyncRead + Unpin), meter: &Meter, until: u
 
 async fn send_test_data(output: &mut (impl AsyncWrite + Unpin)) -> io::Result<()> {
     let mut test_data = blake3::Hasher::new().finalize_xof();
-    let mut bytes = Head { kind: Kind::Data, length: CHUNK_BYTES, hash: [0; 32] }.encode();
+    let mut bytes = Head {
+        kind: Kind::Data,
+        length: CHUNK_BYTES,
+        hash: [0; 32],
+    }
+    .encode();
     bytes.resize(HEAD_BYTES + CHUNK_BYTES, 0);
     for _ in 0..TEST_DATA_BYTES / CHUNK_BYTES as u64 {
         test_data.fill(bytes.split_at_mut(HEAD_BYTES).1);

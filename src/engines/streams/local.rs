@@ -16,7 +16,10 @@ pub(super) fn unreachable(error: io::Error) -> Problem {
     error.downcast().unwrap_or_else(|error| {
         Problem::new(
             ProblemCode::EnginesUnreachable,
-            format!("the engine service does not answer: {}", describe_error(&error)),
+            format!(
+                "the engine service does not answer: {}",
+                describe_error(&error)
+            ),
         )
     })
 }
@@ -49,7 +52,11 @@ pub(super) async fn open(
         Priority::Usual => Request::Stream(side, request.clone()),
         Priority::Background => Request::BackgroundStream(side, request.clone()),
     };
-    client.open_stream(&request).await.map_err(unreachable)?.map_err(advise_restart)
+    client
+        .open_stream(&request)
+        .await
+        .map_err(unreachable)?
+        .map_err(advise_restart)
 }
 
 /// Notices a transfer that has stalled.
@@ -67,7 +74,8 @@ impl Watchdog {
         limit: Duration,
         transfer: impl Future<Output = Result<T, Problem>>,
     ) -> Result<T, Problem> {
-        let stalled = async { while tokio::time::timeout(limit, self.0.notified()).await.is_ok() {} };
+        let stalled =
+            async { while tokio::time::timeout(limit, self.0.notified()).await.is_ok() {} };
         tokio::select! {
             biased;
             result = transfer => result,

@@ -44,15 +44,20 @@ fn millis(time: Duration) -> u64 {
 
 impl Meter {
     pub(super) fn new(probe: Probe) -> Self {
-        Self { probe, state: Mutex::default() }
+        Self {
+            probe,
+            state: Mutex::default(),
+        }
     }
 
     /// Records an acknowledgement from the target. The rate is measured from the first one on.
     pub(super) fn ack(&self, offset: u64) {
         let mut state = self.lock();
         if state.start.is_none() {
-            *state =
-                State { start: Some((Instant::now(), offset, self.probe.busy_millis())), ..State::default() };
+            *state = State {
+                start: Some((Instant::now(), offset, self.probe.busy_millis())),
+                ..State::default()
+            };
         }
         state.offset = offset;
         state.at_last_ack = self.read(&state);
@@ -79,8 +84,14 @@ impl Meter {
         let mut state = self.lock();
         state.start?;
         let now = self.read(&state);
-        state.window.retain(|reading| now.millis - reading.millis <= WINDOW_MILLIS);
-        let earlier = if now.millis > WINDOW_MILLIS { state.window.front().copied() } else { None };
+        state
+            .window
+            .retain(|reading| now.millis - reading.millis <= WINDOW_MILLIS);
+        let earlier = if now.millis > WINDOW_MILLIS {
+            state.window.front().copied()
+        } else {
+            None
+        };
         if state.window.len() < MAX_READINGS {
             state.window.push_back(now);
         }
@@ -93,12 +104,18 @@ impl Meter {
     }
 
     fn read(&self, state: &State) -> Reading {
-        let Some((started, offset, busy)) = state.start else { return Reading::default() };
+        let Some((started, offset, busy)) = state.start else {
+            return Reading::default();
+        };
         let (starved, paced) = state.waits();
         Reading {
             bytes: state.offset.saturating_sub(offset),
             millis: millis(started.elapsed()),
-            busy_millis: self.probe.busy_millis().zip(busy).map(|(now, before)| now.saturating_sub(before)),
+            busy_millis: self
+                .probe
+                .busy_millis()
+                .zip(busy)
+                .map(|(now, before)| now.saturating_sub(before)),
             starved_millis: millis(starved),
             paced_millis: millis(paced),
         }

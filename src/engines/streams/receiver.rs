@@ -13,8 +13,8 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::unix::{ReadHalf, WriteHalf};
 
 use super::frame::{self, Message};
-use super::local::{self, Watchdog};
 use super::link_test;
+use super::local::{self, Watchdog};
 use crate::client::Client;
 use crate::wire::Side;
 
@@ -54,9 +54,17 @@ pub async fn receive<F: Future<Output = Result<Priority, Problem>>>(
 ) -> Result<(), Problem> {
     let admit = |request: TransferRequest| {
         let admitted = admit(&request);
-        async { admitted.await.map(|priority| Admission { request, limit: None, priority }) }
+        async {
+            admitted.await.map(|priority| Admission {
+                request,
+                limit: None,
+                priority,
+            })
+        }
     };
-    receive_snapshot(client, stream, admit, |_| async { Ok(()) }).await.map(drop)
+    receive_snapshot(client, stream, admit, |_| async { Ok(()) })
+        .await
+        .map(drop)
 }
 
 /// Receives a snapshot from a sender in another cluster. Unlike with [`receive`], the sender cannot
@@ -68,11 +76,19 @@ pub async fn receive_admitted<K: Future<Output = Result<(), Problem>>>(
     keep: impl FnOnce(Arrival) -> K,
 ) -> Result<Arrival, Problem> {
     let admit = |offered: TransferRequest| async move {
-        let other =
-            || Problem::new(ProblemCode::Invalid, "another snapshot was announced than the one that came");
-        (offered.point == admission.request.point).then_some(admission).ok_or_else(other)
+        let other = || {
+            Problem::new(
+                ProblemCode::Invalid,
+                "another snapshot was announced than the one that came",
+            )
+        };
+        (offered.point == admission.request.point)
+            .then_some(admission)
+            .ok_or_else(other)
     };
-    receive_snapshot(client, stream, admit, keep).await?.ok_or_else(|| connection_lost(frame::unexpected_message()))
+    receive_snapshot(client, stream, admit, keep)
+        .await?
+        .ok_or_else(|| connection_lost(frame::unexpected_message()))
 }
 
 /// Returns `None` if the sender has only measured the link.
@@ -89,7 +105,10 @@ where
     let (mut input, mut output) = tokio::io::split(stream);
     let watchdog = Watchdog::default();
     let transfer = async {
-        let offered = match frame::read(&mut input, &mut Vec::new()).await.map_err(connection_lost)? {
+        let offered = match frame::read(&mut input, &mut Vec::new())
+            .await
+            .map_err(connection_lost)?
+        {
             Some(Message::Ship(request)) => request,
             Some(Message::Measure) => {
                 let measured = link_test::acknowledge_test_data(&mut input, &mut output).await;
@@ -97,8 +116,13 @@ where
             }
             Some(_) | None => return Err(connection_lost(frame::unexpected_message())),
         };
-        let Admission { request, limit, priority } = admit(offered).await?;
-        let mut service = local::open(&client.with_priority(priority), Side::Target, &request).await?;
+        let Admission {
+            request,
+            limit,
+            priority,
+        } = admit(offered).await?;
+        let mut service =
+            local::open(&client.with_priority(priority), Side::Target, &request).await?;
         let (from_service, to_service) = service.split();
         let base = OnceLock::new();
         let bytes = tokio::select! {
@@ -106,12 +130,19 @@ where
             result = forward_to_source(from_service, &mut output, &watchdog, limit) => result,
             error = forward_to_service(&mut input, to_service, &watchdog, &base) => Err(connection_lost(error)),
         }?;
-        let arrival = Arrival { bytes, base: base.get().copied().flatten() };
+        let arrival = Arrival {
+            bytes,
+            base: base.get().copied().flatten(),
+        };
         keep(arrival.clone()).await.map(|()| Some(arrival))
     };
     let result = watchdog.guard(client.copy_timeout, transfer).await;
     let close_connection = async {
-        result.clone().map_or_else(Message::Failed, |_| Message::Committed).write(&mut output).await?;
+        result
+            .clone()
+            .map_or_else(Message::Failed, |_| Message::Committed)
+            .write(&mut output)
+            .await?;
         tokio::io::copy(&mut input, &mut tokio::io::sink()).await
     };
     // An error is ignored: a source that misses the last message repeats the transfer.
@@ -133,7 +164,9 @@ async fn forward_to_source(
     let mut bytes = Vec::new();
     let mut length = 0;
     loop {
-        let message = frame::read(&mut service, &mut bytes).await.map_err(local::unreachable)?;
+        let message = frame::read(&mut service, &mut bytes)
+            .await
+            .map_err(local::unreachable)?;
         if let Some(Message::Ack(offset)) = message {
             length = offset;
         }
@@ -143,7 +176,9 @@ async fn forward_to_source(
         match message {
             Some(Message::Committed) => return Ok(length),
             Some(Message::Failed(problem)) => return Err(problem),
-            Some(_) | None => frame::write(source, &bytes).await.map_err(connection_lost)?,
+            Some(_) | None => frame::write(source, &bytes)
+                .await
+                .map_err(connection_lost)?,
         }
         watchdog.progress();
     }

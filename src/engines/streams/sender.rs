@@ -13,10 +13,10 @@ use tokio::net::unix::{ReadHalf, WriteHalf};
 use tokio::sync::Notify;
 use tokio::time::{Instant, MissedTickBehavior};
 
+use super::fallback;
 use super::frame::{self, HEAD_BYTES, Message, Plan};
 use super::local::{self, Watchdog};
 use super::meter::{Meter, Wait};
-use super::fallback;
 use super::tcp::{self, Probe};
 use crate::client::Client;
 use crate::wire::Side;
@@ -48,19 +48,28 @@ struct Failure {
 /// Copies a snapshot to the host that `connect` reaches, which calls [`super::receive`]. If a store
 /// fails at an incremental stream, a full one follows on a second connection. Dropping the future
 /// cancels it, and the next attempt continues where this one ended.
-pub async fn ship<S: AsyncRead + AsyncWrite + AsFd + Unpin, F: Future<Output = Result<S, Problem>>>(
+pub async fn ship<
+    S: AsyncRead + AsyncWrite + AsFd + Unpin,
+    F: Future<Output = Result<S, Problem>>,
+>(
     client: &Client,
     mut connect: impl FnMut() -> F,
     request: &TransferRequest,
     mut report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
     let first = match send_once(client, connect().await?, request, false, &mut report).await {
-        Err(Failure { problem, was_incremental: true }) if fallback::is_store_failure(&problem) => problem,
+        Err(Failure {
+            problem,
+            was_incremental: true,
+        }) if fallback::is_store_failure(&problem) => problem,
         result => return result.map_err(|failure| failure.problem),
     };
     tracing::warn!("vps" = %request.epoch_token.server, problem = %first, "an incremental copy failed; a full one follows");
     match send_once(client, connect().await?, request, true, report).await {
-        Ok(transfer) => Ok(Transfer { fallback: Some(fallback::reason(&first)), ..transfer }),
+        Ok(transfer) => Ok(Transfer {
+            fallback: Some(fallback::reason(&first)),
+            ..transfer
+        }),
         Err(failure) => Err(fallback::combine_errors(&failure.problem, &first)),
     }
 }
@@ -72,7 +81,9 @@ pub async fn send(
     request: &TransferRequest,
     report: impl FnMut(Progress),
 ) -> Result<Transfer, Problem> {
-    send_once(client, stream, request, false, report).await.map_err(|failure| failure.problem)
+    send_once(client, stream, request, false, report)
+        .await
+        .map_err(|failure| failure.problem)
 }
 
 async fn send_once(
@@ -98,7 +109,10 @@ async fn send_once(
         let mut service = local::open(client, Side::Source, request).await?;
         let (from_service, to_service) = service.split();
         let (from_target, mut to_target) = tokio::io::split(stream);
-        Message::Ship(request.clone()).write(&mut to_target).await.map_err(connection_lost)?;
+        Message::Ship(request.clone())
+            .write(&mut to_target)
+            .await
+            .map_err(connection_lost)?;
         tokio::select! {
             biased;
             result = sender.read_target_messages(from_target, to_service) => result,
@@ -106,10 +120,14 @@ async fn send_once(
             problem = sender.keep_reporting(&mut report) => Err(problem),
         }
     };
-    let transfer = sender.watchdog.guard(client.copy_timeout, transfer).await.map_err(|problem| Failure {
-        problem,
-        was_incremental: sender.plan.get().is_some_and(|plan| plan.base.is_some()),
-    })?;
+    let transfer = sender
+        .watchdog
+        .guard(client.copy_timeout, transfer)
+        .await
+        .map_err(|problem| Failure {
+            problem,
+            was_incremental: sender.plan.get().is_some_and(|plan| plan.base.is_some()),
+        })?;
     let done_bytes = sender.meter.offsets().1;
     report(Progress {
         done_bytes,
@@ -133,7 +151,12 @@ impl Sender<'_> {
     ) -> Result<Transfer, Problem> {
         let mut bytes = Vec::new();
         loop {
-            match (frame::read(&mut target, &mut bytes).await.map_err(connection_lost)?, self.plan.get()) {
+            match (
+                frame::read(&mut target, &mut bytes)
+                    .await
+                    .map_err(connection_lost)?,
+                self.plan.get(),
+            ) {
                 (Some(Message::Ack(offset)), _) => {
                     self.meter.ack(offset);
                     self.acked.notify_one();
@@ -171,16 +194,22 @@ impl Sender<'_> {
         let mut bytes = Vec::new();
         let mut due = Instant::now();
         loop {
-            let message =
-                match self.meter.measure_wait(Wait::Starved, frame::read(&mut service, &mut bytes)).await {
-                    Ok(Some(Message::Failed(problem))) => return problem,
-                    Ok(message) => message,
-                    Err(error) => return local::unreachable(error),
-                };
+            let message = match self
+                .meter
+                .measure_wait(Wait::Starved, frame::read(&mut service, &mut bytes))
+                .await
+            {
+                Ok(Some(Message::Failed(problem))) => return problem,
+                Ok(message) => message,
+                Err(error) => return local::unreachable(error),
+            };
             let mut is_last = matches!(message, Some(Message::End(..)));
             if let Some(Message::Plan(plan)) = &message {
-                is_last =
-                    self.plan.get_or_init(|| plan.clone()).base.is_some_and(|(_, guid)| guid == plan.guid);
+                is_last = self
+                    .plan
+                    .get_or_init(|| plan.clone())
+                    .base
+                    .is_some_and(|(_, guid)| guid == plan.guid);
             }
             if self.write(&mut target, &bytes, &mut due).await.is_err() || is_last {
                 // The task that reads from the target ends the transfer, when the answer arrives or
@@ -207,15 +236,23 @@ impl Sender<'_> {
             // The header is written apart, so that the data fills whole TLS records. That also
             // avoids a copy to an offset of 5 bytes in a page, which is 15 times slower on some AMD
             // processors.
-            let (head, rest) = bytes.split_at(if bytes.len() > BURST_BYTES { HEAD_BYTES } else { 0 });
+            let (head, rest) = bytes.split_at(if bytes.len() > BURST_BYTES {
+                HEAD_BYTES
+            } else {
+                0
+            });
             target.write_all(head).await?;
             return frame::write(target, rest).await;
         };
         for burst in bytes.chunks(BURST_BYTES) {
-            let earliest = Instant::now().checked_sub(MAX_CATCH_UP_TIME).unwrap_or(*due);
+            let earliest = Instant::now()
+                .checked_sub(MAX_CATCH_UP_TIME)
+                .unwrap_or(*due);
             *due = earliest.max(*due) + Duration::from_micros(8 * burst.len() as u64) / mbps.max(1);
             if Instant::now() < *due {
-                self.meter.measure_wait(Wait::Paced, tokio::time::sleep_until(*due)).await;
+                self.meter
+                    .measure_wait(Wait::Paced, tokio::time::sleep_until(*due))
+                    .await;
             }
             frame::write(target, burst).await?;
         }
@@ -228,7 +265,9 @@ impl Sender<'_> {
         ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
             ticks.tick().await;
-            let Some(plan) = self.plan.get() else { continue };
+            let Some(plan) = self.plan.get() else {
+                continue;
+            };
             let done_bytes = self.meter.offsets().1;
             let total_bytes = Some(plan.estimate.max(done_bytes));
             report(Progress {

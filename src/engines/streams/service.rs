@@ -22,7 +22,10 @@ use crate::wire::{Reply, SOCKET_BYTES, Side};
 /// How often a side that works without sending data sends `Busy`.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(250);
 /// How soon a cancelled transfer stops reading.
-const CANCEL_CHECK_INTERVAL: Timespec = Timespec { tv_sec: 0, tv_nsec: 100_000_000 };
+const CANCEL_CHECK_INTERVAL: Timespec = Timespec {
+    tv_sec: 0,
+    tv_nsec: 100_000_000,
+};
 
 /// The state that the engine service needs for its side of one transfer, as source or target.
 pub(super) struct TransferContext<'a> {
@@ -48,7 +51,9 @@ impl TransferContext<'_> {
     /// Fails if the transfer is cancelled, or the service has seen a later epoch by now. That keeps
     /// a transfer from being committed after the server has changed hosts.
     pub(super) fn check(&self) -> Result<(), Problem> {
-        self.context.check().and_then(|()| (self.options.check_epoch)(self.request.epoch_token))
+        self.context
+            .check()
+            .and_then(|()| (self.options.check_epoch)(self.request.epoch_token))
     }
 }
 
@@ -60,17 +65,30 @@ pub(super) struct HostConnection {
 /// Serves a transfer whose request was read.
 pub(crate) fn serve(
     socket: UnixStream,
-    side: Side, request: &TransferRequest,
+    side: Side,
+    request: &TransferRequest,
     pools: &Pools,
     options: TransferOptions<'_>,
 ) {
-    let pool = if side == Side::Source { &request.from_pool } else { &request.to_pool };
+    let pool = if side == Side::Source {
+        &request.from_pool
+    } else {
+        &request.to_pool
+    };
     let store = pools
         .get(&pools.name_for(pool, request.epoch_token.server))
         .and_then(|store| (options.check_epoch)(request.epoch_token).map(|()| store));
-    let verdict = store.as_ref().map(|_| EngineResponse::Done).map_err(Problem::clone);
-    let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else { return };
-    let line = Arc::new(HostConnection { socket, last_sent: Mutex::new(Instant::now()) });
+    let verdict = store
+        .as_ref()
+        .map(|_| EngineResponse::Done)
+        .map_err(Problem::clone);
+    let (Ok(()), Ok(store)) = (send_reply(&socket, verdict), store) else {
+        return;
+    };
+    let line = Arc::new(HostConnection {
+        socket,
+        last_sent: Mutex::new(Instant::now()),
+    });
     let reporter = Arc::clone(&line);
     let context = CallContext::new(move |_| reporter.send_keep_alive());
     std::thread::scope(|scope| {
@@ -78,11 +96,21 @@ pub(crate) fn serve(
         // Closes the socket even after a panic, or the scope would wait for the watching thread for
         // ever.
         let _closing = ShutdownOnDrop(&line.socket);
-        let part = TransferContext { line: &line, request, store: &*store, context: &context, options };
-        let run = if side == Side::Source { source::run } else { target::run };
-        if let Err(problem) =
-            background::run(options.priority, || run(&part).map_err(failed("copy the snapshot")))
-        {
+        let part = TransferContext {
+            line: &line,
+            request,
+            store: &*store,
+            context: &context,
+            options,
+        };
+        let run = if side == Side::Source {
+            source::run
+        } else {
+            target::run
+        };
+        if let Err(problem) = background::run(options.priority, || {
+            run(&part).map_err(failed("copy the snapshot"))
+        }) {
             tracing::info!("vps" = %request.epoch_token.server, ?side, %problem, "a transfer failed");
             let _ = line.send_message(&Message::Failed(problem));
         }
@@ -109,13 +137,26 @@ fn send_reply(mut socket: &UnixStream, verdict: Result<EngineResponse, Problem>)
 
 impl HostConnection {
     pub(super) fn send_message(&self, message: &Message) -> io::Result<()> {
-        *self.last_sent.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        *self
+            .last_sent
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = Instant::now();
         (&self.socket).write_all(&message.encode()?)
     }
 
     pub(super) fn send_data(&self, data: &[u8], hash: Hash) -> io::Result<()> {
-        *self.last_sent.lock().unwrap_or_else(PoisonError::into_inner) = Instant::now();
-        (&self.socket).write_all(&Head { kind: Kind::Data, length: data.len(), hash }.encode())?;
+        *self
+            .last_sent
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner) = Instant::now();
+        (&self.socket).write_all(
+            &Head {
+                kind: Kind::Data,
+                length: data.len(),
+                hash,
+            }
+            .encode(),
+        )?;
         (&self.socket).write_all(data)
     }
 
@@ -135,13 +176,21 @@ impl HostConnection {
     }
 
     pub(super) fn read_message(&self) -> io::Result<Message> {
-        self.read(&mut Vec::new())?.1.ok_or_else(frame::unexpected_message)
+        self.read(&mut Vec::new())?
+            .1
+            .ok_or_else(frame::unexpected_message)
     }
 
     /// Sends `Busy` if nothing was sent lately. Stores report progress from the thread that writes
     /// the frames, so this never splits one.
     fn send_keep_alive(&self) {
-        if self.last_sent.lock().unwrap_or_else(PoisonError::into_inner).elapsed() >= KEEP_ALIVE_INTERVAL {
+        if self
+            .last_sent
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .elapsed()
+            >= KEEP_ALIVE_INTERVAL
+        {
             // An error is ignored, since `watch` notices a closed connection.
             let _ = self.send_message(&Message::Busy);
         }

@@ -16,7 +16,9 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     if header.base == Some(header.snapshot) {
         return Ok(());
     }
-    let Message::Resume(offset, hash) = part.line.read_message()? else { return Err(frame::unexpected_message()) };
+    let Message::Resume(offset, hash) = part.line.read_message()? else {
+        return Err(frame::unexpected_message());
+    };
     if offset == 0 || !send_stream(part, &header, Some((offset, hash)))? {
         part.line.send_message(&Message::Start(0))?;
         send_stream(part, &header, None)?;
@@ -27,8 +29,12 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
 fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     let server = part.request.epoch_token.server;
     let point = part.request.point;
-    let snapshot =
-        part.store.snapshots(server).map_err(io::Error::other)?.into_iter().find(|snapshot| snapshot.point == point);
+    let snapshot = part
+        .store
+        .snapshots(server)
+        .map_err(io::Error::other)?
+        .into_iter()
+        .find(|snapshot| snapshot.point == point);
     let snapshot = snapshot.ok_or_else(|| io::Error::other(no_snapshot(point)))?;
     let Message::Inventory(kind, inventory) = part.line.read_message()? else {
         return Err(frame::unexpected_message());
@@ -43,9 +49,10 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
         ));
     }
     let (base, mut fallback) = match inventory.iter().find(|(theirs, _)| *theirs == point) {
-        Some((_, guid)) if *guid == snapshot.guid => {
-            (Some(snapshot), Some(FallbackSentence::AtTarget.with(&[&point])))
-        }
+        Some((_, guid)) if *guid == snapshot.guid => (
+            Some(snapshot),
+            Some(FallbackSentence::AtTarget.with(&[&point])),
+        ),
         Some(_) => {
             return refuse(format!(
                 "the target has a recovery point {point} with other contents, and keeps it"
@@ -56,7 +63,11 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
             base::choose(&candidates, &inventory, part.request.expected_base)
         }
     };
-    let mut header = StreamHeader { server, snapshot, base };
+    let mut header = StreamHeader {
+        server,
+        snapshot,
+        base,
+    };
     let estimate = match base == Some(snapshot) {
         true => Ok(0),
         false => part.store.rough_estimate(&header, part.context),
@@ -71,8 +82,17 @@ fn plan(part: &TransferContext<'_>) -> io::Result<(StreamHeader, Plan)> {
     });
     let base = header.base.map(|base| (base.point, base.guid));
     let estimate = estimate.map_err(io::Error::other)?;
-    let fallback = fallback.or_else(|| base.and_then(|_| part.store.full_read_reason(server, point)));
-    Ok((header, Plan { guid: snapshot.guid, base, fallback, estimate }))
+    let fallback =
+        fallback.or_else(|| base.and_then(|_| part.store.full_read_reason(server, point)));
+    Ok((
+        header,
+        Plan {
+            guid: snapshot.guid,
+            base,
+            fallback,
+            estimate,
+        },
+    ))
 }
 
 /// Generates the stream, and sends what follows `prefix`, the part that the target already has.
@@ -82,13 +102,25 @@ fn send_stream(
     header: &StreamHeader,
     prefix: Option<(u64, Hash)>,
 ) -> io::Result<bool> {
-    let mut out = OutgoingStream { part, hasher: blake3::Hasher::new(), prefix, differs: false };
+    let mut out = OutgoingStream {
+        part,
+        hasher: blake3::Hasher::new(),
+        prefix,
+        differs: false,
+    };
     let result = part.store.send(header, &mut out, part.context);
     if out.differs || (result.is_ok() && out.prefix.is_some()) {
         return Ok(false);
     }
-    result.and_then(|()| part.check()).map_err(io::Error::other)?;
-    part.line.send_message(&Message::End(out.hasher.count(), out.hasher.finalize().into())).map(|()| true)
+    result
+        .and_then(|()| part.check())
+        .map_err(io::Error::other)?;
+    part.line
+        .send_message(&Message::End(
+            out.hasher.count(),
+            out.hasher.finalize().into(),
+        ))
+        .map(|()| true)
 }
 
 struct OutgoingStream<'a> {
@@ -106,10 +138,15 @@ impl Write for OutgoingStream<'_> {
             return Err(differs());
         }
         let to_skip = self.prefix.map(|(length, _)| length - self.hasher.count());
-        let chunk = bytes.split_at(to_skip.unwrap_or(MAX_BODY as u64).min(bytes.len() as u64) as usize).0;
+        let chunk = bytes
+            .split_at(to_skip.unwrap_or(MAX_BODY as u64).min(bytes.len() as u64) as usize)
+            .0;
         self.hasher.update(chunk);
         match self.prefix {
-            None => self.part.line.send_data(chunk, self.hasher.finalize().into())?,
+            None => self
+                .part
+                .line
+                .send_data(chunk, self.hasher.finalize().into())?,
             Some((length, _)) if self.hasher.count() < length => {
                 self.part.context.report(self.hasher.count(), None)
             }

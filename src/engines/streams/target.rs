@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 use engine_protocol::format_bytes;
 use log_format::event::{Problem, ProblemCode, StoreKind};
 
-use super::frame::{self, Message, Plan};
 use super::fallback::{self, CANCELLED_BY_TARGET};
+use super::frame::{self, Message, Plan};
 use super::service::TransferContext;
 use crate::files::failed;
 use crate::stores::{Capacity, Incoming, Snapshot, StreamHeader, bad_stream};
@@ -46,15 +46,29 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     }
     part.line.send_message(&Message::Inventory(
         part.store.kind(),
-        present.iter().map(|snapshot| (snapshot.point, snapshot.guid)).collect(),
+        present
+            .iter()
+            .map(|snapshot| (snapshot.point, snapshot.guid))
+            .collect(),
     ))?;
-    let Message::Plan(plan) = part.line.read_message()? else { return Err(frame::unexpected_message()) };
+    let Message::Plan(plan) = part.line.read_message()? else {
+        return Err(frame::unexpected_message());
+    };
     let base = plan.base.map(|(point, guid)| Snapshot { point, guid });
-    let header = StreamHeader { server, snapshot: Snapshot { point, guid: plan.guid }, base };
+    let header = StreamHeader {
+        server,
+        snapshot: Snapshot {
+            point,
+            guid: plan.guid,
+        },
+        base,
+    };
     let spool = part.store.inbox().spool(server, point);
     let mut result = Ok(());
     if !present.contains(&header.snapshot) {
-        if base.is_some_and(|base| !present.contains(&base)) || present.iter().any(|snapshot| snapshot.point == point) {
+        if base.is_some_and(|base| !present.contains(&base))
+            || present.iter().any(|snapshot| snapshot.point == point)
+        {
             return Err(frame::unexpected_message());
         }
         result = receive_stream(part, &header, &plan, &spool);
@@ -62,8 +76,12 @@ pub(super) fn run(part: &TransferContext<'_>) -> io::Result<()> {
     match result {
         // Only an interrupted transfer keeps its spool for the next attempt.
         Err(_) if part.context.check().is_err() => {
-            let detail = format!("{CANCELLED_BY_TARGET}: its recovery point was removed, or is sent again");
-            Err(io::Error::other(Problem::new(ProblemCode::EngineFailed, detail)))
+            let detail =
+                format!("{CANCELLED_BY_TARGET}: its recovery point was removed, or is sent again");
+            Err(io::Error::other(Problem::new(
+                ProblemCode::EngineFailed,
+                detail,
+            )))
         }
         result => {
             // Closing a removed file frees its pages, which is slow. It stays open until the source
@@ -82,9 +100,17 @@ fn receive_stream(
     path: &Path,
 ) -> io::Result<()> {
     let pool = part.store.capacity().map_err(io::Error::other)?;
-    let spare = spare_bytes(pool, plan.estimate, part.options.promised_bytes).map_err(io::Error::other)?;
-    let pool = Capacity { free_bytes: pool.free_bytes.saturating_sub(part.options.promised_bytes), ..pool };
-    let mut spool = OpenOptions::new().read(true).append(true).create(true).open(path)?;
+    let spare =
+        spare_bytes(pool, plan.estimate, part.options.promised_bytes).map_err(io::Error::other)?;
+    let pool = Capacity {
+        free_bytes: pool.free_bytes.saturating_sub(part.options.promised_bytes),
+        ..pool
+    };
+    let mut spool = OpenOptions::new()
+        .read(true)
+        .append(true)
+        .create(true)
+        .open(path)?;
     let mut hasher = blake3::Hasher::new();
     let mut chunk = vec![0; CHUNK_BYTES];
     while let count @ 1.. = spool.read(&mut chunk)? {
@@ -92,8 +118,12 @@ fn receive_stream(
         part.context.check().map_err(io::Error::other)?;
         part.context.report(hasher.count(), None);
     }
-    part.line.send_message(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
-    let start = part.line.read_message().inspect_err(|error| cancel_if_disconnected(part, error))?;
+    part.line
+        .send_message(&Message::Resume(hasher.count(), hasher.finalize().into()))?;
+    let start = part
+        .line
+        .read_message()
+        .inspect_err(|error| cancel_if_disconnected(part, error))?;
     if start == Message::Start(0) {
         hasher.reset();
         spool.set_len(0)?;
@@ -126,12 +156,25 @@ fn receive_stream(
 /// The error for a stream that the store failed at. A source of an earlier version does not fall
 /// back to a full stream by itself, but it retries after a corrupt stream, and is then offered no
 /// base.
-fn store_failure_error(part: &TransferContext<'_>, header: &StreamHeader, problem: Problem) -> io::Error {
-    if header.base.is_none() || part.context.check().is_err() || !fallback::is_store_failure(&problem) {
+fn store_failure_error(
+    part: &TransferContext<'_>,
+    header: &StreamHeader,
+    problem: Problem,
+) -> io::Error {
+    if header.base.is_none()
+        || part.context.check().is_err()
+        || !fallback::is_store_failure(&problem)
+    {
         return io::Error::other(problem);
     }
-    part.store.inbox().record_refusal(header.server, header.snapshot.point);
-    io::Error::other(if problem.code == ProblemCode::CorruptStream { problem } else { bad_stream(problem) })
+    part.store
+        .inbox()
+        .record_refusal(header.server, header.snapshot.point);
+    io::Error::other(if problem.code == ProblemCode::CorruptStream {
+        problem
+    } else {
+        bad_stream(problem)
+    })
 }
 
 /// Cancels the call if the error is a closed connection, even before `HostConnection::watch` does.
@@ -145,16 +188,19 @@ fn cancel_if_disconnected(part: &TransferContext<'_>, error: &io::Error) {
 /// promised to its servers. Fails if the snapshot does not fit.
 fn spare_bytes(pool: Capacity, estimate: u64, promised: u64) -> Result<u64, Problem> {
     let need = estimate.saturating_add(estimate / 5);
-    pool.spare_bytes().checked_sub(need.saturating_add(promised)).ok_or_else(|| {
-        let [free, need, reserve, kept] =
-            [pool.free_bytes, need, pool.reserve_bytes(), promised].map(format_bytes);
-        let mut detail =
-            format!("the target has {free} free, about {need} needed beside its reserve of {reserve}");
-        if promised > 0 {
-            detail += &format!(" and {kept} that its own servers may still write");
-        }
-        Problem::new(ProblemCode::NoSpace, detail)
-    })
+    pool.spare_bytes()
+        .checked_sub(need.saturating_add(promised))
+        .ok_or_else(|| {
+            let [free, need, reserve, kept] =
+                [pool.free_bytes, need, pool.reserve_bytes(), promised].map(format_bytes);
+            let mut detail = format!(
+                "the target has {free} free, about {need} needed beside its reserve of {reserve}"
+            );
+            if promised > 0 {
+                detail += &format!(" and {kept} that its own servers may still write");
+            }
+            Problem::new(ProblemCode::NoSpace, detail)
+        })
 }
 
 /// Whether the link is so fast that a spool saves no time. A spool writes every byte a second time,
@@ -187,27 +233,40 @@ struct IncomingStream<'a> {
 
 impl IncomingStream<'_> {
     fn replay(&mut self) -> io::Result<()> {
-        self.chunk.resize(self.to_replay.min(CHUNK_BYTES as u64) as usize, 0);
+        self.chunk
+            .resize(self.to_replay.min(CHUNK_BYTES as u64) as usize, 0);
         self.spool.read_exact(&mut self.chunk)?;
         self.to_replay -= self.chunk.len() as u64;
-        self.part.context.report(self.hasher.count() - self.to_replay, None);
+        self.part
+            .context
+            .report(self.hasher.count() - self.to_replay, None);
         Ok(())
     }
 
     fn ack(&mut self) -> io::Result<()> {
         self.acked = Some((self.hasher.count(), Instant::now()));
-        self.part.line.send_message(&Message::Ack(self.hasher.count()))
+        self.part
+            .line
+            .send_message(&Message::Ack(self.hasher.count()))
     }
 
     fn fetch(&mut self) -> io::Result<()> {
         let offset = self.hasher.count();
-        self.pool.admit("the stream", offset).map_err(io::Error::other)?;
-        if self.acked.is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || at.elapsed() >= ACK_INTERVAL) {
+        self.pool
+            .admit("the stream", offset)
+            .map_err(io::Error::other)?;
+        if self
+            .acked
+            .is_none_or(|(acked, at)| acked + ACK_BYTES <= offset || at.elapsed() >= ACK_INTERVAL)
+        {
             self.ack()?;
         }
         let asked = Instant::now();
         let frame = self.part.line.read(&mut self.chunk)?;
-        self.fetched = (self.fetched.0 + self.chunk.len() as u64, self.fetched.1 + asked.elapsed());
+        self.fetched = (
+            self.fetched.0 + self.chunk.len() as u64,
+            self.fetched.1 + asked.elapsed(),
+        );
         if is_fast(self.fetched) {
             self.to_spool = 0;
         }
@@ -215,12 +274,14 @@ impl IncomingStream<'_> {
             (head, None) if self.hasher.update(&self.chunk).finalize() == head.hash => {
                 let left = self.to_spool.checked_sub(self.chunk.len() as u64);
                 self.to_spool = match left {
-                Some(left) if self.spool.write_all(&self.chunk).is_ok() => left,
-                _ => 0,
+                    Some(left) if self.spool.write_all(&self.chunk).is_ok() => left,
+                    _ => 0,
                 };
                 Ok(())
             }
-            (_, Some(Message::End(length, hash))) if length == offset && self.hasher.finalize() == hash => {
+            (_, Some(Message::End(length, hash)))
+                if length == offset && self.hasher.finalize() == hash =>
+            {
                 self.chunk.clear();
                 self.has_ended = true;
                 self.ack()
@@ -236,7 +297,9 @@ impl BufRead for IncomingStream<'_> {
         while self.chunk.len() <= self.taken && !self.has_ended {
             self.taken = 0;
             let result = match self.to_replay {
-                0 => self.fetch().inspect_err(|error| cancel_if_disconnected(self.part, error)),
+                0 => self
+                    .fetch()
+                    .inspect_err(|error| cancel_if_disconnected(self.part, error)),
                 _ => self.replay(),
             };
             // The error is wrapped in a `Problem`, so that no store mistakes it for the end of the
@@ -264,7 +327,11 @@ impl Read for IncomingStream<'_> {
 
 impl Incoming for IncomingStream<'_> {
     fn approve(&mut self) -> Result<(), Problem> {
-        if !self.fill_buf().map_err(failed("read the stream"))?.is_empty() {
+        if !self
+            .fill_buf()
+            .map_err(failed("read the stream"))?
+            .is_empty()
+        {
             return Err(bad_stream("it goes on after its snapshot"));
         }
         self.part.check()
@@ -277,8 +344,17 @@ mod tests {
 
     #[test]
     fn only_a_link_that_has_proved_faster_than_a_gigabit_gets_no_spool() {
-        for (mib, millis, expected) in [(4, 0, false), (64, 5_400, false), (64, 540, false), (64, 54, true)] {
-            assert_eq!(is_fast((mib << 20, Duration::from_millis(millis))), expected, "{mib} in {millis}");
+        for (mib, millis, expected) in [
+            (4, 0, false),
+            (64, 5_400, false),
+            (64, 540, false),
+            (64, 54, true),
+        ] {
+            assert_eq!(
+                is_fast((mib << 20, Duration::from_millis(millis))),
+                expected,
+                "{mib} in {millis}"
+            );
         }
     }
 }

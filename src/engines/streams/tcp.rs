@@ -35,35 +35,63 @@ pub(super) enum Probe {
 
 impl Probe {
     pub(super) fn of(socket: impl AsFd) -> Self {
-        let near = net::getsockname(&socket).ok().and_then(|address| SocketAddr::try_from(address).ok());
-        let far =
-            net::getpeername(&socket).ok().flatten().and_then(|address| SocketAddr::try_from(address).ok());
-        let (Some(near), Some(far)) = (near, far) else { return Self::Local };
-        Self::Tcp { request: request(near, far) }
+        let near = net::getsockname(&socket)
+            .ok()
+            .and_then(|address| SocketAddr::try_from(address).ok());
+        let far = net::getpeername(&socket)
+            .ok()
+            .flatten()
+            .and_then(|address| SocketAddr::try_from(address).ok());
+        let (Some(near), Some(far)) = (near, far) else {
+            return Self::Local;
+        };
+        Self::Tcp {
+            request: request(near, far),
+        }
     }
 
     /// The milliseconds so far with data in flight and no limit by receive window or send buffer.
     pub(super) fn busy_millis(&self) -> Option<u64> {
-        let Self::Tcp { request } = self else { return Some(0) };
-        let times =
-            netlink::query(Some(net::netlink::SOCK_DIAG), SOCK_DIAG_BY_FAMILY, 0, request, |body| {
+        let Self::Tcp { request } = self else {
+            return Some(0);
+        };
+        let times = netlink::query(
+            Some(net::netlink::SOCK_DIAG),
+            SOCK_DIAG_BY_FAMILY,
+            0,
+            request,
+            |body| {
                 let tcp_info = netlink::attribute(body.get(MESSAGE_BYTES..)?, INET_DIAG_INFO)?;
-                let times: &[[u8; 8]; 3] = tcp_info.get(BUSY_TIME_OFFSET..)?.as_chunks().0.first_chunk()?;
+                let times: &[[u8; 8]; 3] = tcp_info
+                    .get(BUSY_TIME_OFFSET..)?
+                    .as_chunks()
+                    .0
+                    .first_chunk()?;
                 Some(times.map(u64::from_ne_bytes))
-            });
+            },
+        );
         let [busy, window, buffer] = times.ok()?.pop()?;
         Some(busy.saturating_sub(window + buffer) / 1_000)
     }
 }
 
 fn request(near: SocketAddr, far: SocketAddr) -> Vec<u8> {
-    let family = if near.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
+    let family = if near.is_ipv4() {
+        AddressFamily::INET
+    } else {
+        AddressFamily::INET6
+    };
     let padded = |address: IpAddr| match address {
         IpAddr::V4(address) => (u128::from(address.to_bits()) << 96).to_be_bytes(),
         IpAddr::V6(address) => address.octets(),
     };
     let parts: [&[u8]; 8] = [
-        &[family.as_raw() as u8, IPPROTO_TCP, 1 << (INET_DIAG_INFO - 1), 0],
+        &[
+            family.as_raw() as u8,
+            IPPROTO_TCP,
+            1 << (INET_DIAG_INFO - 1),
+            0,
+        ],
         // Match a socket in any TCP state.
         &[0xff; 4],
         &near.port().to_be_bytes(),

@@ -23,11 +23,20 @@ pub(crate) struct Account<'a> {
 impl Accounts {
     /// Reads both files with `read_text`, which returns an empty text for an unreadable file.
     pub(crate) fn read(read_text: impl Fn(&str) -> String) -> Self {
-        Self { users: read_text("etc/passwd"), groups: read_text("etc/group") }
+        Self {
+            users: read_text("etc/passwd"),
+            groups: read_text("etc/group"),
+        }
     }
 
     pub(crate) fn of_image(root: &Root) -> Self {
-        Self::read(|path| root.read_text(path).ok().flatten().map(|(text, _)| text).unwrap_or_default())
+        Self::read(|path| {
+            root.read_text(path)
+                .ok()
+                .flatten()
+                .map(|(text, _)| text)
+                .unwrap_or_default()
+        })
     }
 
     /// Finds a user by name, or else by number.
@@ -39,13 +48,19 @@ impl Accounts {
     }
 
     pub(crate) fn group_id(&self, wanted: &str) -> Option<u32> {
-        rows(&self.groups).find(|row| row.first() == Some(&wanted))?.get(2)?.parse().ok()
+        rows(&self.groups)
+            .find(|row| row.first() == Some(&wanted))?
+            .get(2)?
+            .parse()
+            .ok()
     }
 
     /// The ids of the groups that list this user as a member.
     pub(crate) fn groups_of(&self, user: &str) -> Vec<u32> {
         let id_if_member = |row: Vec<&str>| match row[..] {
-            [_, _, id, members, ..] if members.split(',').any(|member| member == user) => id.parse().ok(),
+            [_, _, id, members, ..] if members.split(',').any(|member| member == user) => {
+                id.parse().ok()
+            }
             _ => None,
         };
         rows(&self.groups).filter_map(id_if_member).collect()
@@ -58,15 +73,27 @@ impl<'a> Account<'a> {
             return None;
         }
         let fields: Vec<&str> = line.split(':').collect();
-        let [name, _, uid, gid, _, home, ..] = fields[..] else { return None };
+        let [name, _, uid, gid, _, home, ..] = fields[..] else {
+            return None;
+        };
         let shell = fields.get(6).copied().unwrap_or_default();
-        Some(Self { name, uid: uid.parse().ok()?, gid: gid.parse().ok()?, home, shell })
+        Some(Self {
+            name,
+            uid: uid.parse().ok()?,
+            gid: gid.parse().ok()?,
+            home,
+            shell,
+        })
     }
 }
 
 /// The id of a user that needs no line in `/etc/passwd`: root, or a number.
 pub(crate) fn uid_of(user: &str) -> Option<u32> {
-    if user == "root" { Some(0) } else { user.parse().ok() }
+    if user == "root" {
+        Some(0)
+    } else {
+        user.parse().ok()
+    }
 }
 
 fn rows(table: &str) -> impl Iterator<Item = Vec<&str>> {

@@ -55,8 +55,13 @@ impl GuestFiles {
 
     /// Opens a root folder. `on_volume` is any path on the file system of the container's volume.
     pub(crate) fn open(root: &Path, on_volume: &Path) -> Result<Self, Problem> {
-        let volume_device = fs::metadata(on_volume).failed_to("find the server's volume")?.dev();
-        Ok(Self { root: Root::open(root)?, volume_device })
+        let volume_device = fs::metadata(on_volume)
+            .failed_to("find the server's volume")?
+            .dev();
+        Ok(Self {
+            root: Root::open(root)?,
+            volume_device,
+        })
     }
 
     /// Looks up a path, and follows a link at its end.
@@ -75,12 +80,18 @@ impl GuestFiles {
         } else {
             Storage::Special
         };
-        Ok(Found { handle, metadata, storage })
+        Ok(Found {
+            handle,
+            metadata,
+            storage,
+        })
     }
 
     /// The bytes of a small file; `None` if the file cannot be read.
     pub(crate) fn read(&self, path: &str) -> Option<Vec<u8>> {
-        self.find(Path::new(path)).and_then(|found| records::contents(found.open_file()?)).ok()
+        self.find(Path::new(path))
+            .and_then(|found| records::contents(found.open_file()?))
+            .ok()
     }
 
     /// The text of a small file; empty if the file cannot be read.
@@ -107,16 +118,26 @@ impl Found {
     /// Opens a regular file for reading.
     pub(crate) fn open_file(&self) -> io::Result<File> {
         if !self.metadata.is_file() || self.storage == Storage::Special {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "it is not a regular file"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "it is not a regular file",
+            ));
         }
         // Without `O_NONBLOCK`, a lease that the guest holds on the file would delay the call.
         let flags = OFlags::NONBLOCK.bits().cast_signed();
-        File::options().read(true).custom_flags(flags).open(records::path_of(&self.handle))
+        File::options()
+            .read(true)
+            .custom_flags(flags)
+            .open(records::path_of(&self.handle))
     }
 
     /// The user and the group of the file, as the container sees them.
     pub(crate) fn owner(&self) -> (u32, u32) {
-        let inside = |id: u32| id.checked_sub(FIRST_ID).filter(|id| *id < IDS).unwrap_or(NOBODY);
+        let inside = |id: u32| {
+            id.checked_sub(FIRST_ID)
+                .filter(|id| *id < IDS)
+                .unwrap_or(NOBODY)
+        };
         (inside(self.metadata.uid()), inside(self.metadata.gid()))
     }
 

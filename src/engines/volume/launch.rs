@@ -52,27 +52,39 @@ pub(crate) struct Launch {
 
 impl Launch {
     pub(crate) fn of_init(stop_signal: i32) -> Self {
-        Self { command: vec!["/sbin/init".to_owned()], stop_signal: Some(stop_signal), ..Self::default() }
+        Self {
+            command: vec!["/sbin/init".to_owned()],
+            stop_signal: Some(stop_signal),
+            ..Self::default()
+        }
     }
 
     pub(crate) fn read(folder: &Path) -> Result<Self, Problem> {
         let launch: Option<Self> = records::read(&folder.join(FILE)).map_err(invalid)?;
-        let launch =
-            launch.ok_or_else(|| invalid(format!("the volume holds no container: it has no {FILE}")))?;
+        let launch = launch
+            .ok_or_else(|| invalid(format!("the volume holds no container: it has no {FILE}")))?;
         launch.check()?;
         Ok(launch)
     }
 
     /// Refuses values that are out of range or could inject lines into LXC's configuration.
     pub(crate) fn check(&self) -> Result<(), Problem> {
-        let texts = self.command.iter().chain(&self.environment).chain(&self.directory);
+        let texts = self
+            .command
+            .iter()
+            .chain(&self.environment)
+            .chain(&self.directory);
         if texts.map(|text| text.len() + 1).sum::<usize>() > MAX_BYTES {
-            return Err(invalid("the image's command and environment are longer than 64 KiB"));
+            return Err(invalid(
+                "the image's command and environment are longer than 64 KiB",
+            ));
         }
         if self.command.first().is_none_or(String::is_empty)
             || self.command.iter().any(|word| word.contains('\0'))
         {
-            return Err(invalid("the image has no usable command; give it an Entrypoint or a Cmd"));
+            return Err(invalid(
+                "the image has no usable command; give it an Entrypoint or a Cmd",
+            ));
         }
         let is_line = |text: &str| !text.contains(['\n', '\r', '\0']);
         // For a name without `=`, LXC would pass the host's own value into the container.
@@ -83,23 +95,36 @@ impl Launch {
                 quoted(variable)
             )));
         }
-        if let Some(path) = self.directory.as_ref().filter(|path| !is_line(path) || !path.starts_with('/')) {
+        if let Some(path) = self
+            .directory
+            .as_ref()
+            .filter(|path| !is_line(path) || !path.starts_with('/'))
+        {
             return Err(invalid(format!(
                 "the image's working directory {} is not a path like /srv",
                 quoted(path)
             )));
         }
         if self.uid.max(self.gid) >= IDS {
-            return Err(invalid(format!("the image's user {}:{} is not below {IDS}", self.uid, self.gid)));
+            return Err(invalid(format!(
+                "the image's user {}:{} is not below {IDS}",
+                self.uid, self.gid
+            )));
         }
         if self.groups.len() > MAX_GROUPS {
-            return Err(invalid(format!("the image's user is in more than {MAX_GROUPS} groups")));
+            return Err(invalid(format!(
+                "the image's user is in more than {MAX_GROUPS} groups"
+            )));
         }
         if let Some(group) = self.groups.iter().find(|group| **group >= IDS) {
-            return Err(invalid(format!("the image's group {group} is not below {IDS}")));
+            return Err(invalid(format!(
+                "the image's group {group} is not below {IDS}"
+            )));
         }
         match self.stop_signal {
-            Some(number) if !(1..=SIGRTMAX).contains(&number) => Err(invalid_signal(&number.to_string())),
+            Some(number) if !(1..=SIGRTMAX).contains(&number) => {
+                Err(invalid_signal(&number.to_string()))
+            }
             Some(_) | None => Ok(()),
         }
     }
@@ -122,11 +147,21 @@ pub(crate) fn parse_signal(text: &str) -> Result<i32, Problem> {
         "" => Some(base),
         offset => base.checked_add(offset.parse().ok()?),
     };
-    let named = SIGNALS.split(' ').zip(1..).find_map(|(known, number)| (known == name).then_some(number));
-    let number = named.or_else(|| from(SIGRTMIN, "RTMIN")).or_else(|| from(SIGRTMAX, "RTMAX"));
-    number.or_else(|| name.parse().ok()).ok_or_else(|| invalid_signal(text))
+    let named = SIGNALS
+        .split(' ')
+        .zip(1..)
+        .find_map(|(known, number)| (known == name).then_some(number));
+    let number = named
+        .or_else(|| from(SIGRTMIN, "RTMIN"))
+        .or_else(|| from(SIGRTMAX, "RTMAX"));
+    number
+        .or_else(|| name.parse().ok())
+        .ok_or_else(|| invalid_signal(text))
 }
 
 fn invalid_signal(text: &str) -> Problem {
-    invalid(format!("the image's stop signal {} is not a signal, such as SIGTERM", quoted(text)))
+    invalid(format!(
+        "the image's stop signal {} is not a signal, such as SIGTERM",
+        quoted(text)
+    ))
 }

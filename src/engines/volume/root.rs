@@ -41,13 +41,20 @@ pub(crate) struct ResolvedPath {
 
 impl Access {
     pub(crate) const fn root(mode: u32) -> Self {
-        Self { uid: 0, gid: 0, mode }
+        Self {
+            uid: 0,
+            gid: 0,
+            mode,
+        }
     }
 
     /// Sets this owner and mode on a file that was just made.
     pub(crate) fn apply(self, path: &Path) -> io::Result<()> {
         if self.uid.max(self.gid) >= IDS {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, format!("its owner is not below {IDS}")));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                format!("its owner is not below {IDS}"),
+            ));
         }
         lchown(path, Some(FIRST_ID + self.uid), Some(FIRST_ID + self.gid))?;
         if fs::symlink_metadata(path)?.is_symlink() {
@@ -59,21 +66,28 @@ impl Access {
 
 impl Root {
     pub(crate) fn create(path: &Path) -> Result<Self, Problem> {
-        fs::create_dir(path).and_then(|()| Access::root(0o755).apply(path)).failed_to("make the root folder")?;
+        fs::create_dir(path)
+            .and_then(|()| Access::root(0o755).apply(path))
+            .failed_to("make the root folder")?;
         Self::open(path)
     }
 
     pub(crate) fn open(path: &Path) -> Result<Self, Problem> {
         let flags = OFlags::PATH | OFlags::DIRECTORY | OFlags::NOFOLLOW | OFlags::CLOEXEC;
-        rustix::fs::open(path, flags, Mode::empty()).map(Self).failed_to("open the volume's root folder")
+        rustix::fs::open(path, flags, Mode::empty())
+            .map(Self)
+            .failed_to("open the volume's root folder")
     }
 
     pub(crate) fn find(&self, path: &Path, flags: OFlags) -> io::Result<OwnedFd> {
         let path = Path::new("./").join(path);
         let flags = flags | OFlags::PATH | OFlags::CLOEXEC;
         let inside = ResolveFlags::IN_ROOT | ResolveFlags::NO_MAGICLINKS;
-        let mut lookups = (0..MAX_LOOKUPS).map(|_| openat2(&self.0, &path, flags, Mode::empty(), inside));
-        Ok(lookups.find(|found| !matches!(found, Err(Errno::AGAIN))).unwrap_or(Err(Errno::AGAIN))?)
+        let mut lookups =
+            (0..MAX_LOOKUPS).map(|_| openat2(&self.0, &path, flags, Mode::empty(), inside));
+        Ok(lookups
+            .find(|found| !matches!(found, Err(Errno::AGAIN)))
+            .unwrap_or(Err(Errno::AGAIN))?)
     }
 
     /// Opens a folder, and first makes it and its parents if they are missing. This is also safe
@@ -88,16 +102,18 @@ impl Root {
             walked.push(part);
             folder = match self.find(&walked, OFlags::DIRECTORY) {
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                    rustix::fs::mkdirat(&folder, part, Mode::RWXU).map_err(|error| match error {
-                        Errno::EXIST => {
-                            let why = format!(
-                                "{} is a link to nothing",
-                                quoted(Path::new("/").join(&walked).display())
-                            );
-                            io::Error::new(io::ErrorKind::AlreadyExists, why)
-                        }
-                        other => other.into(),
-                    })?;
+                    rustix::fs::mkdirat(&folder, part, Mode::RWXU).map_err(
+                        |error| match error {
+                            Errno::EXIST => {
+                                let why = format!(
+                                    "{} is a link to nothing",
+                                    quoted(Path::new("/").join(&walked).display())
+                                );
+                                io::Error::new(io::ErrorKind::AlreadyExists, why)
+                            }
+                            other => other.into(),
+                        },
+                    )?;
                     let made = self.find(&walked, OFlags::DIRECTORY | OFlags::NOFOLLOW)?;
                     Access::root(0o755).apply(&records::path_of(&made).join("."))?;
                     made
@@ -114,12 +130,19 @@ impl Root {
         let flags = OFlags::PATH | OFlags::CLOEXEC;
         let plain = ResolveFlags::IN_ROOT | ResolveFlags::NO_SYMLINKS;
         if !matches!(
-            openat2(&self.0, Path::new("./").join(path), flags, Mode::empty(), plain),
+            openat2(
+                &self.0,
+                Path::new("./").join(path),
+                flags,
+                Mode::empty(),
+                plain
+            ),
             Err(Errno::LOOP)
         ) {
             return Ok(false);
         }
-        let identity = |folder: &OwnedFd| rustix::fs::fstat(folder).map(|found| (found.st_dev, found.st_ino));
+        let identity =
+            |folder: &OwnedFd| rustix::fs::fstat(folder).map(|found| (found.st_dev, found.st_ino));
         let top = identity(&self.0)?;
         let mut folder = self.folder(path)?;
         for _ in 0..levels {
@@ -134,10 +157,16 @@ impl Root {
     /// Resolves a path to a name in an open folder. The folder is made if needed.
     pub(crate) fn resolve(&self, path: &Path) -> io::Result<ResolvedPath> {
         let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "it names no file"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "it names no file",
+            ));
         };
         let folder = self.folder(parent)?;
-        Ok(ResolvedPath { path: records::path_of(&folder).join(name), _folder: folder })
+        Ok(ResolvedPath {
+            path: records::path_of(&folder).join(name),
+            _folder: folder,
+        })
     }
 
     /// Resolves a path to a name in an open folder, and removes whatever has that name.
@@ -147,7 +176,12 @@ impl Root {
         Ok(spot)
     }
 
-    pub(crate) fn write(&self, path: &Path, access: Access, mut contents: impl Read) -> io::Result<File> {
+    pub(crate) fn write(
+        &self,
+        path: &Path,
+        access: Access,
+        mut contents: impl Read,
+    ) -> io::Result<File> {
         let spot = self.resolve_and_remove(path)?;
         let mut file = File::create_new(&spot.path)?;
         io::copy(&mut contents, &mut file)?;
@@ -163,7 +197,9 @@ impl Root {
 
     /// Writes a text file whose contents come from the service, not from the image.
     pub(crate) fn write_text(&self, path: &str, access: Access, text: &str) -> Result<(), Problem> {
-        self.write(Path::new(path), access, text.as_bytes()).map(drop).failed_to(format_args!("write /{path}"))
+        self.write(Path::new(path), access, text.as_bytes())
+            .map(drop)
+            .failed_to(format_args!("write /{path}"))
     }
 
     /// Reads a small text file, with its owner and mode; `None` if there is no such file.
@@ -172,12 +208,21 @@ impl Root {
             let file = records::reopen_regular_file(&self.find(Path::new(path), OFlags::empty())?)?;
             let found = file.metadata()?;
             let inside = |id: u32| id.checked_sub(FIRST_ID).filter(|id| *id < IDS).unwrap_or(0);
-            let access = Access { uid: inside(found.uid()), gid: inside(found.gid()), mode: found.mode() };
-            io::Result::Ok((String::from_utf8_lossy(&records::contents(file)?).into_owned(), access))
+            let access = Access {
+                uid: inside(found.uid()),
+                gid: inside(found.gid()),
+                mode: found.mode(),
+            };
+            io::Result::Ok((
+                String::from_utf8_lossy(&records::contents(file)?).into_owned(),
+                access,
+            ))
         };
         match read() {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
-            other => other.map(Some).failed_to(format_args!("read /{path} of the image")),
+            other => other
+                .map(Some)
+                .failed_to(format_args!("read /{path} of the image")),
         }
     }
 }

@@ -28,7 +28,12 @@ pub(super) struct Entries {
 
 impl Entries {
     pub(super) fn new(values: Values) -> Self {
-        Self { open: None, closed: LogIndex::new(0), values, keys: BTreeMap::new() }
+        Self {
+            open: None,
+            closed: LogIndex::new(0),
+            values,
+            keys: BTreeMap::new(),
+        }
     }
 
     /// Adds the next event to the open entry. `seals` are the hashes of the file's seals so far.
@@ -47,8 +52,12 @@ impl Entries {
             return Err("the event stands behind its record");
         }
         if let Event::Chapter(ChapterEvent::Sealed(agreed)) = &event {
-            let position = usize::try_from(agreed.chapter.get().wrapping_sub(1)).unwrap_or(usize::MAX);
-            if seals.get(position).is_some_and(|seal| *seal != hex(&agreed.seal)) {
+            let position =
+                usize::try_from(agreed.chapter.get().wrapping_sub(1)).unwrap_or(usize::MAX);
+            if seals
+                .get(position)
+                .is_some_and(|seal| *seal != hex(&agreed.seal))
+            {
                 return Err("the cluster agreed on another seal than the file has");
             }
         }
@@ -59,20 +68,51 @@ impl Entries {
         }
         let (_, envelope) = self.open.get_or_insert_with(|| {
             let (host, incarnation, sequence) = Default::default();
-            let origin = Origin { host, incarnation, sequence };
-            (index, Envelope { command: CommandId::default(), origin, accepted_at, events: Vec::new() })
+            let origin = Origin {
+                host,
+                incarnation,
+                sequence,
+            };
+            (
+                index,
+                Envelope {
+                    command: CommandId::default(),
+                    origin,
+                    accepted_at,
+                    events: Vec::new(),
+                },
+            )
         });
-        envelope.events.push(Recorded { observed_at: accepted_at, salt: Salt::default(), event });
+        envelope.events.push(Recorded {
+            observed_at: accepted_at,
+            salt: Salt::default(),
+            event,
+        });
         Ok(())
     }
 
     /// Checks the open entry against its record, and closes the entry. No event names the host that
     /// received a request, so only the file's digest covers that column.
-    pub(super) fn take_record(&mut self, given: Value, sealed: LogIndex) -> Result<(), &'static str> {
-        let record = self.close().ok_or("the record has no events: some were removed")?;
-        let text = |pointer| given.pointer(pointer).and_then(Value::as_str).unwrap_or_default();
+    pub(super) fn take_record(
+        &mut self,
+        given: Value,
+        sealed: LogIndex,
+    ) -> Result<(), &'static str> {
+        let record = self
+            .close()
+            .ok_or("the record has no events: some were removed")?;
+        let text = |pointer| {
+            given
+                .pointer(pointer)
+                .and_then(Value::as_str)
+                .unwrap_or_default()
+        };
         let host = HostId::new(text("/host/id").parse().unwrap_or_default());
-        let record = Record { host, host_name: text("/host/name").to_owned(), ..record };
+        let record = Record {
+            host,
+            host_name: text("/host/name").to_owned(),
+            ..record
+        };
         let given = Line::Record(given);
         if Line::record(&record, sealed) != given
             && Line::record(&record.of_earlier_version(), sealed) != given
@@ -84,7 +124,9 @@ impl Entries {
 
     /// Ends the open entry without a record.
     pub(super) fn finish(&mut self) -> Result<(), &'static str> {
-        self.close().map_or(Ok(()), |_| Err("the record of the events before it is missing"))
+        self.close().map_or(Ok(()), |_| {
+            Err("the record of the events before it is missing")
+        })
     }
 
     /// The host that announced a key.
@@ -94,7 +136,13 @@ impl Entries {
 
     fn close(&mut self) -> Option<Record> {
         let (index, mut envelope) = self.open.take()?;
-        rewrite_entry(envelope.events.iter_mut().map(|recorded| &mut recorded.event), &url_in_record);
+        rewrite_entry(
+            envelope
+                .events
+                .iter_mut()
+                .map(|recorded| &mut recorded.event),
+            &url_in_record,
+        );
         self.closed = index;
         self.values.note(index, &envelope);
         Record::of(index, &envelope, &self.values, &HostsView::default())
@@ -111,8 +159,10 @@ fn url_in_record(position: TextLocation, url: &[u8]) -> Option<String> {
     };
     let text = Text::new(url).visible();
     let (scheme, rest) = text.split_once("://")?;
-    let rest =
-        rest.split_once('@').filter(|(user, _)| !user.contains(['/', '?'])).map_or(rest, |(_, rest)| rest);
+    let rest = rest
+        .split_once('@')
+        .filter(|(user, _)| !user.contains(['/', '?']))
+        .map_or(rest, |(_, rest)| rest);
     let kept = rest.split_inclusive(marks).next().unwrap_or_default();
     let hidden = if kept == rest { "" } else { HIDDEN };
     Some(format!("{scheme}://{kept}{hidden}"))
@@ -124,11 +174,25 @@ mod tests {
 
     #[test]
     fn the_records_of_earlier_exports_are_made_again_as_they_were() {
-        let feed = TextLocation { owner: "FeedSubscribed", variant: "", field: "url" };
-        let webhook = TextLocation { owner: "SettingChange", variant: "Webhook", field: "" };
+        let feed = TextLocation {
+            owner: "FeedSubscribed",
+            variant: "",
+            field: "url",
+        };
+        let webhook = TextLocation {
+            owner: "SettingChange",
+            variant: "Webhook",
+            field: "",
+        };
         let url = b"https://example.net/list?key=1";
-        assert_eq!(url_in_record(feed, url).as_deref(), Some("https://example.net/list?***"));
-        assert_eq!(url_in_record(webhook, url).as_deref(), Some("https://example.net/***"));
+        assert_eq!(
+            url_in_record(feed, url).as_deref(),
+            Some("https://example.net/list?***")
+        );
+        assert_eq!(
+            url_in_record(webhook, url).as_deref(),
+            Some("https://example.net/***")
+        );
         assert_eq!(
             url_in_record(feed, b"https://example.net/***").as_deref(),
             Some("https://example.net/***")

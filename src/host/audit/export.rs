@@ -14,8 +14,10 @@ use log_format::seal::{Seal, hex};
 use log_format::verify::LogView;
 use projections::audit::{Log, Query, Record, Span, Values};
 
-use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, ExportOptions, class_name};
-use super::stored::{StoredLog, EventFilter};
+use super::line::{
+    EventLine, ExportOptions, Line, LineDigest, ONE_CLASS, WITH_RECORDS, class_name,
+};
+use super::stored::{EventFilter, StoredLog};
 use super::summary::LogSummary;
 
 /// The totals of an export.
@@ -35,11 +37,14 @@ pub fn export<D: Disk + Clone>(
     wanted: ExportOptions,
     out: &mut impl Write,
 ) -> anyhow::Result<Exported> {
-    let view = LogView::open(disk, data).with_context(|| format!("read the log in {}", data.display()))?;
+    let view =
+        LogView::open(disk, data).with_context(|| format!("read the log in {}", data.display()))?;
     let log = StoredLog::written(disk, data, &view)?;
     let summary = LogSummary::of(&log)?;
     let mut file = File::new(&log, &summary, wanted, Audience::Administrator, out);
-    file.chapters(ONE_CLASS, |file, seal| file.class(ChapterReader::open(disk, data, seal)?))?;
+    file.chapters(ONE_CLASS, |file, seal| {
+        file.class(ChapterReader::open(disk, data, seal)?)
+    })?;
     file.end()
 }
 
@@ -54,7 +59,9 @@ pub fn prove<D: Disk>(
     let wanted = range(log, query);
     let mut file = File::new(log, summary, wanted, query.filter.audience, out);
     let mut values = wanted.first_values();
-    file.chapters(WITH_RECORDS, |file, seal| file.records(&Span::of(seal), &mut values))?;
+    file.chapters(WITH_RECORDS, |file, seal| {
+        file.records(&Span::of(seal), &mut values)
+    })?;
     let sealed = file.totals.sealed;
     file.line(&Line::Unsealed {
         after: sealed.get(),
@@ -64,10 +71,21 @@ pub fn prove<D: Disk>(
     for span in Span::all(log, wanted.from.max(sealed.next()), wanted.until) {
         file.records(&span, &mut values)?;
     }
-    let key = log.key().filter(|key| summary.keys.values().any(|announced| *announced == key.public()));
+    let key = log.key().filter(|key| {
+        summary
+            .keys
+            .values()
+            .any(|announced| *announced == key.public())
+    });
     let hash = file.digest.hash();
-    let (key, signature) = key.map(|key| (hex(&key.public()), hex(&key.sign(&hash)))).unzip();
-    file.line(&Line::Digest { sha256: hex(&hash), key, signature })?;
+    let (key, signature) = key
+        .map(|key| (hex(&key.public()), hex(&key.sign(&hash))))
+        .unzip();
+    file.line(&Line::Digest {
+        sha256: hex(&hash),
+        key,
+        signature,
+    })?;
     file.end()
 }
 
@@ -75,15 +93,26 @@ pub fn prove<D: Disk>(
 fn range(log: &impl Log, query: &Query) -> ExportOptions {
     let end = |seal: Option<&Seal>| seal.map(|seal| seal.last.index).unwrap_or_default();
     let seals = log.seals().iter();
-    let over = end(seals.clone().take_while(|seal| seal.last_accepted < query.filter.since).last());
+    let over = end(seals
+        .clone()
+        .take_while(|seal| seal.last_accepted < query.filter.since)
+        .last());
     // The records of a lost cluster are stored in the entries before the recovery.
-    let until = match query.filter.until.map(|time| time.max(query.filter.recovered_at)) {
+    let until = match query
+        .filter
+        .until
+        .map(|time| time.max(query.filter.recovered_at))
+    {
         Some(time) if seals.clone().any(|seal| time <= seal.last_accepted) => {
             end(seals.take_while(|seal| seal.first_accepted <= time).last())
         }
         Some(_) | None => log.last(),
     };
-    ExportOptions { class: Class::Audit, from: query.from.max(over.next()), until: query.upto.min(until) }
+    ExportOptions {
+        class: Class::Audit,
+        from: query.from.max(over.next()),
+        until: query.upto.min(until),
+    }
 }
 
 struct File<'a, D: Disk, W> {
@@ -104,7 +133,15 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         audience: Audience,
         out: W,
     ) -> Self {
-        Self { log, summary, wanted, audience, out, digest: LineDigest::new(), totals: Exported::default() }
+        Self {
+            log,
+            summary,
+            wanted,
+            audience,
+            out,
+            digest: LineDigest::new(),
+            totals: Exported::default(),
+        }
     }
 
     /// Writes the first line and all seals; `fill` writes the contents of a wanted chapter.
@@ -113,7 +150,12 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         format: u32,
         mut fill: impl FnMut(&mut Self, &Seal) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
-        let Self { log, summary, wanted, .. } = *self;
+        let Self {
+            log,
+            summary,
+            wanted,
+            ..
+        } = *self;
         let cluster = log.cluster.to_string();
         let class = class_name(wanted.class).to_owned();
         self.line(&Line::Export {
@@ -126,19 +168,28 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
         for seal in log.seals() {
             let chapter = seal.chapter.get();
             let bytes = hex(&seal.encode());
-            self.line(&Line::Seal { chapter, hash: hex(&seal.hash()), bytes })?;
+            self.line(&Line::Seal {
+                chapter,
+                hash: hex(&seal.hash()),
+                bytes,
+            })?;
             self.totals.chapters += 1;
             self.totals.sealed = seal.last.index;
             if wanted.touches(seal) {
                 fill(self, seal)?;
             }
-            summary.witnesses.get(&seal.chapter).into_iter().flatten().try_for_each(|line| self.line(line))?;
+            summary
+                .witnesses
+                .get(&seal.chapter)
+                .into_iter()
+                .flatten()
+                .try_for_each(|line| self.line(line))?;
         }
         Ok(())
     }
 
-    /// Writes a chapter's events of the wanted class. Control events that expire are sealed with the
-    /// attacks, and are listed without proof.
+    /// Writes a chapter's events of the wanted class. Control events that expire are sealed with
+    /// the attacks, and are listed without proof.
     fn class(&mut self, mut reader: ChapterReader<D>) -> anyhow::Result<()> {
         let class = self.wanted.class;
         while let Some(split) = reader.next_split()? {
@@ -151,7 +202,9 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
                 match (line, event.class == class) {
                     (Some(line), true) => self.event(line)?,
                     (None, true) if class.is_erasable() => {
-                        return self.line(&Line::Erased { chapter: reader.seal().chapter.get() });
+                        return self.line(&Line::Erased {
+                            chapter: reader.seal().chapter.get(),
+                        });
                     }
                     (None, true) => self.expired(split.subtree_at(event.ordinal))?,
                     (Some(line), false) => self.event(line.unproven())?,
@@ -165,30 +218,42 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     /// Writes a span's events. Each entry's audit record follows its events.
     fn records(&mut self, span: &Span<'_>, values: &mut Values) -> anyhow::Result<()> {
         let log = self.log;
-        log.each(span, EventFilter::Permanent, |split, (index, mut envelope)| {
-            let lines = EventLine::all(split, self.audience, |_| true)?;
-            for (event, line) in Split::events(&split.record).iter().flatten().zip(lines) {
-                match line {
-                    Some(line) => self.event(line)?,
-                    None => self.expired(split.subtree_at(event.ordinal))?,
+        log.each(
+            span,
+            EventFilter::Permanent,
+            |split, (index, mut envelope)| {
+                let lines = EventLine::all(split, self.audience, |_| true)?;
+                for (event, line) in Split::events(&split.record).iter().flatten().zip(lines) {
+                    match line {
+                        Some(line) => self.event(line)?,
+                        None => self.expired(split.subtree_at(event.ordinal))?,
+                    }
                 }
-            }
-            self.audience.hide(&mut envelope);
-            values.note(index, &envelope);
-            let record = Record::of(index, &envelope, values, &self.summary.hosts);
-            record.map_or(Ok(()), |record| self.line(&Line::record(&record, self.totals.sealed)))
-        })
+                self.audience.hide(&mut envelope);
+                values.note(index, &envelope);
+                let record = Record::of(index, &envelope, values, &self.summary.hosts);
+                record.map_or(Ok(()), |record| {
+                    self.line(&Line::record(&record, self.totals.sealed))
+                })
+            },
+        )
     }
 
     /// Writes the hash that replaces a run of erased events of class `Control`, at the start of
     /// that run.
     fn expired(&mut self, subtree: Option<Subtree>) -> anyhow::Result<()> {
-        subtree
-            .map_or(Ok(()), |Subtree { height, root }| self.line(&Line::Expired { height, root: hex(&root) }))
+        subtree.map_or(Ok(()), |Subtree { height, root }| {
+            self.line(&Line::Expired {
+                height,
+                root: hex(&root),
+            })
+        })
     }
 
     fn event(&mut self, mut line: EventLine) -> anyhow::Result<()> {
-        line.sealed = line.sealed.or((self.totals.sealed.get() < line.index).then_some(false));
+        line.sealed = line
+            .sealed
+            .or((self.totals.sealed.get() < line.index).then_some(false));
         self.totals.events += 1;
         self.line(&Line::Event(Box::new(line)))
     }
@@ -200,7 +265,9 @@ impl<'a, D: Disk, W: Write> File<'a, D, W> {
     }
 
     fn end(mut self) -> anyhow::Result<Exported> {
-        let Exported { chapters, events, .. } = self.totals;
+        let Exported {
+            chapters, events, ..
+        } = self.totals;
         self.line(&Line::End { chapters, events })?;
         self.out.flush()?;
         Ok(self.totals)

@@ -25,9 +25,19 @@ const SALT: usize = 16;
 #[serde(tag = "type", rename_all = "lowercase", deny_unknown_fields)]
 pub(super) enum Line {
     /// The first line, which describes what the file contains.
-    Export { format: u32, cluster: String, class: String, from: u64, until: u64 },
+    Export {
+        format: u32,
+        cluster: String,
+        class: String,
+        from: u64,
+        until: u64,
+    },
     /// The seal of a chapter. Seals appear in order, beginning with the first chapter.
-    Seal { chapter: u64, hash: String, bytes: String },
+    Seal {
+        chapter: u64,
+        hash: String,
+        bytes: String,
+    },
     /// An event of the chapter whose seal came last.
     Event(Box<EventLine>),
     /// The chapter's events of this class are erased.
@@ -35,14 +45,27 @@ pub(super) enum Line {
     /// Replaces erased events of class `Control` with the root of their hash subtree.
     Expired { height: u8, root: String },
     /// A host's signature of a seal, and the key that the host announced in the log.
-    Witness { chapter: u64, host: u64, key: String, signature: String },
+    Witness {
+        chapter: u64,
+        host: u64,
+        key: String,
+        signature: String,
+    },
     /// The audit record of the events before it.
     Record(Value),
     /// No seal covers the events that follow. The log is sealed up to `after` and ends at `upto`.
     /// The host knows that a majority has stored it up to `committed`.
-    Unsealed { after: u64, committed: u64, upto: u64 },
+    Unsealed {
+        after: u64,
+        committed: u64,
+        upto: u64,
+    },
     /// The hash of all earlier lines, signed if the host's key was available.
-    Digest { sha256: String, key: Option<String>, signature: Option<String> },
+    Digest {
+        sha256: String,
+        key: Option<String>,
+        signature: Option<String>,
+    },
     /// The last line, with the totals.
     End { chapters: u64, events: u64 },
 }
@@ -120,7 +143,11 @@ impl ExportOptions {
 
     /// The values before the file's first record: only what the file itself proves.
     pub(super) fn first_values(&self) -> Values {
-        if self.from.get() <= 1 { Values::of_new_cluster() } else { Values::default() }
+        if self.from.get() <= 1 {
+            Values::of_new_cluster()
+        } else {
+            Values::default()
+        }
     }
 }
 
@@ -139,12 +166,20 @@ impl EventLine {
                 Some(payload) if is_wanted(part) => Some(payload),
                 _ => None,
             };
-            stored.push(payload.map(|payload| Self::new(part, payload)).transpose()?);
+            stored.push(
+                payload
+                    .map(|payload| Self::new(part, payload))
+                    .transpose()?,
+            );
         }
         let mut shown = stored.clone();
         audience.hide_in(shown.iter_mut().flatten().map(|(_, event)| event));
         let mut lines = Vec::new();
-        for ((part, payload), pair) in parts.iter().zip(&split.payloads).zip(stored.into_iter().zip(shown)) {
+        for ((part, payload), pair) in parts
+            .iter()
+            .zip(&split.payloads)
+            .zip(stored.into_iter().zip(shown))
+        {
             lines.push(match (payload, pair) {
                 (Some(payload), (Some((_, whole)), Some((line, event)))) if whole != event => {
                     Some(line.redacted(part, payload, &event)?)
@@ -158,7 +193,14 @@ impl EventLine {
     fn new(part: &EventPart<'_>, payload: &[u8]) -> anyhow::Result<(Self, Event)> {
         let (line, event) = Self::of(part.header, part.accepted_at, payload)
             .with_context(|| format!("decode event {}.{}", part.index, part.ordinal))?;
-        Ok((Self { index: part.index.get(), ordinal: part.ordinal, ..line }, event))
+        Ok((
+            Self {
+                index: part.index.get(),
+                ordinal: part.ordinal,
+                ..line
+            },
+            event,
+        ))
     }
 
     /// Replaces the stored event with `shown`. The line keeps the stored event's hash, so that the
@@ -185,7 +227,11 @@ impl EventLine {
     /// if it were stored in the class of its kind.
     pub(super) fn unproven(self) -> Self {
         let unsalted = self.payload.get(2 * SALT..).unwrap_or_default().to_owned();
-        Self { payload: unsalted, sealed: Some(false), ..self }
+        Self {
+            payload: unsalted,
+            sealed: Some(false),
+            ..self
+        }
     }
 
     /// Decodes a header and a payload. The caller sets index and ordinal.
@@ -215,18 +261,33 @@ impl EventLine {
     /// Returns the event, its class and its leaf in the hash tree, if all columns agree with the
     /// payload. `is_erasable` says whether the exported class is erasable.
     pub(super) fn checked(&self, is_erasable: bool) -> Option<(Event, Class, Hash)> {
-        let kind = Kind::ALL.into_iter().find(|kind| kind.name() == self.kind)?;
+        let kind = Kind::ALL
+            .into_iter()
+            .find(|kind| kind.name() == self.kind)?;
         let payload = unhex(&self.payload)?;
         let mut header = Vec::with_capacity(13);
         header.extend(kind.code().to_le_bytes());
         header.extend(self.schema.to_le_bytes());
-        let class = if is_erasable && kind.may_expire() { Class::Attack } else { kind.class() };
+        let class = if is_erasable && kind.may_expire() {
+            Class::Attack
+        } else {
+            kind.class()
+        };
         header.push(class.code());
         header.extend(self.observed_nanos.to_le_bytes());
         let accepted_at = Timestamp::from_nanos(self.accepted_nanos);
         let (decoded, event) = Self::of(&header, accepted_at, &payload)?;
-        let decoded = Self { index: self.index, ordinal: self.ordinal, sealed: self.sealed, ..decoded };
-        if (Self { leaf: self.leaf.clone(), ..decoded }) != *self {
+        let decoded = Self {
+            index: self.index,
+            ordinal: self.ordinal,
+            sealed: self.sealed,
+            ..decoded
+        };
+        if (Self {
+            leaf: self.leaf.clone(),
+            ..decoded
+        }) != *self
+        {
             return None;
         }
         if let Some(leaf) = &self.leaf {

@@ -36,13 +36,18 @@ impl EventFilter {
         match (self, event.kind()) {
             (Self::Permanent, _) | (_, None) => is_permanent,
             (Self::Kinds(is_wanted), Some(kind)) => is_permanent && is_wanted(kind),
-            (Self::Records, Some(kind)) => !kind.is_routine() && (is_permanent || is_of_block(kind)),
+            (Self::Records, Some(kind)) => {
+                !kind.is_routine() && (is_permanent || is_of_block(kind))
+            }
         }
     }
 }
 
 const fn is_of_block(kind: Kind) -> bool {
-    matches!(kind, Kind::AddressBlocked | Kind::AddressReleased | Kind::AddressDenied | Kind::AddressDelisted)
+    matches!(
+        kind,
+        Kind::AddressBlocked | Kind::AddressReleased | Kind::AddressDenied | Kind::AddressDelisted
+    )
 }
 
 /// A position within a long chapter, so that the next read need not decompress it from its start.
@@ -79,17 +84,33 @@ impl<'a, D: Disk + Clone> StoredLog<'a, D> {
         let mut seals = history.seals().context("read the seals of the chapters")?;
         seals.retain(|seal| seal.last.index <= last);
         let cluster = seals.last().map_or(cluster, |seal| seal.cluster);
-        Ok(Self { disk, data, history, bookmark: Cell::new(None), seals, last, cluster, committed: last })
+        Ok(Self {
+            disk,
+            data,
+            history,
+            bookmark: Cell::new(None),
+            seals,
+            last,
+            cluster,
+            committed: last,
+        })
     }
 
     /// The log with all entries in its files. The files record a commit only with the next write,
     /// so ending at their commit index would leave out the newest change.
     pub fn written(disk: &'a D, data: &'a Path, view: &'a LogView<D>) -> anyhow::Result<Self> {
         let history = view.history();
-        let sealed = history.seals()?.last().map(|seal| seal.last.index).unwrap_or_default();
+        let sealed = history
+            .seals()?
+            .last()
+            .map(|seal| seal.last.index)
+            .unwrap_or_default();
         let last = history.wal().last().index.max(sealed);
         let log = Self::applied(disk, data, history, view.identity().cluster, last)?;
-        Ok(Self { committed: view.hard_state().commit.max(sealed), ..log })
+        Ok(Self {
+            committed: view.hard_state().commit.max(sealed),
+            ..log
+        })
     }
 }
 
@@ -97,7 +118,11 @@ impl<D: Disk> StoredLog<'_, D> {
     /// Loads the host's key for signing seals. A copy of the data directory may lack the key.
     pub(super) fn key(&self) -> Option<WitnessKey> {
         let mut seed = [0; 32];
-        self.disk.open(&self.data.join(WITNESS_KEY), Access::Read).ok()?.read_at(0, &mut seed).ok()?;
+        self.disk
+            .open(&self.data.join(WITNESS_KEY), Access::Read)
+            .ok()?
+            .read_at(0, &mut seed)
+            .ok()?;
         WitnessKey::from_seed(&seed)
     }
 
@@ -107,12 +132,18 @@ impl<D: Disk> StoredLog<'_, D> {
         is_wanted: fn(Kind) -> bool,
         mut take: impl FnMut(LogIndex, Envelope),
     ) -> anyhow::Result<()> {
-        Span::all(self, LogIndex::new(1), self.last).iter().try_for_each(|span| {
-            self.each(span, EventFilter::Kinds(is_wanted), |_, (index, envelope)| {
-                take(index, envelope);
-                Ok(())
+        Span::all(self, LogIndex::new(1), self.last)
+            .iter()
+            .try_for_each(|span| {
+                self.each(
+                    span,
+                    EventFilter::Kinds(is_wanted),
+                    |_, (index, envelope)| {
+                        take(index, envelope);
+                        Ok(())
+                    },
+                )
             })
-        })
     }
 
     pub const fn history(&self) -> &History<D> {
@@ -122,52 +153,75 @@ impl<D: Disk> StoredLog<'_, D> {
     /// The entries of a span, with only their events that never expire.
     pub fn permanent(&self, span: &Span<'_>) -> anyhow::Result<Vec<Entry>> {
         let mut entries = Vec::new();
-        self.each(span, EventFilter::Kinds(|_| true), |_, (index, mut envelope)| {
-            envelope.events.retain(|recorded| !matches!(recorded.event, log_format::event::Event::Erased(_)));
-            entries.push((index, envelope));
-            Ok(())
-        })?;
+        self.each(
+            span,
+            EventFilter::Kinds(|_| true),
+            |_, (index, mut envelope)| {
+                envelope.events.retain(|recorded| {
+                    !matches!(recorded.event, log_format::event::Event::Erased(_))
+                });
+                entries.push((index, envelope));
+                Ok(())
+            },
+        )?;
         Ok(entries)
     }
 
     /// Visits the entries of a span that have wanted events, both as bytes and decoded.
     pub(super) fn each(
         &self,
-        span: &Span<'_>, event_filter: EventFilter,
+        span: &Span<'_>,
+        event_filter: EventFilter,
         mut take: impl FnMut(&Split, Entry) -> anyhow::Result<()>,
     ) -> anyhow::Result<()> {
         let mut pass = |mut split: Split| {
-            for (event, payload) in Split::events(&split.record).iter().flatten().zip(&mut split.payloads) {
+            for (event, payload) in Split::events(&split.record)
+                .iter()
+                .flatten()
+                .zip(&mut split.payloads)
+            {
                 payload.take_if(|_| !event_filter.covers(event));
             }
-            let proves_erased = matches!(event_filter, EventFilter::Permanent) && !split.subtrees.is_empty();
+            let proves_erased =
+                matches!(event_filter, EventFilter::Permanent) && !split.subtrees.is_empty();
             if split.payloads.iter().all(Option::is_none) && !proves_erased {
                 return Ok(());
             }
             let entry = split.entry().context("join an entry with its events")?;
-            let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+            let envelope =
+                verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
             envelope.map_or(Ok(()), |envelope| take(&split, (entry.index, envelope)))
         };
         if let Some(seal) = span.seal {
-            let is_before = |mark: &Bookmark<D>| (seal.first.index..=span.first).contains(&mark.next);
+            let is_before =
+                |mark: &Bookmark<D>| (seal.first.index..=span.first).contains(&mark.next);
             let mut mark = match self.bookmark.take().filter(is_before) {
                 Some(mark) => mark,
                 None => {
                     let open = match event_filter {
                         EventFilter::Records => ChapterReader::open,
-                        EventFilter::Permanent | EventFilter::Kinds(_) => ChapterReader::open_without_attacks,
+                        EventFilter::Permanent | EventFilter::Kinds(_) => {
+                            ChapterReader::open_without_attacks
+                        }
                     };
-                    Bookmark { reader: open(self.disk, self.data, seal)?, next: seal.first.index }
+                    Bookmark {
+                        reader: open(self.disk, self.data, seal)?,
+                        next: seal.first.index,
+                    }
                 }
             };
             while mark.next <= span.last {
-                let split = mark.reader.next_split()?.context("a chapter ends before its last entry")?;
+                let split = mark
+                    .reader
+                    .next_split()?
+                    .context("a chapter ends before its last entry")?;
                 if span.first <= mark.next {
                     pass(split)?;
                 }
                 mark.next = mark.next.next();
             }
-            self.bookmark.set((span.last < seal.last.index).then_some(mark));
+            self.bookmark
+                .set((span.last < seal.last.index).then_some(mark));
             return Ok(());
         }
         for entry in self.history.iter(span.first, span.last.next()) {

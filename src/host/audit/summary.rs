@@ -42,16 +42,27 @@ impl LogSummary {
             )
         };
         log.each_of_kinds(is_needed, |index, mut envelope| {
-            for recorded in envelope.events.iter() { summary.note(&recorded.event); }
-            if envelope.events.iter().any(|recorded| recorded.event.kind() == Kind::StateRestored) {
+            for recorded in envelope.events.iter() {
+                summary.note(&recorded.event);
+            }
+            if envelope
+                .events
+                .iter()
+                .any(|recorded| recorded.event.kind() == Kind::StateRestored)
+            {
                 summary.recovered_at = envelope.accepted_at;
             }
-            envelope.events.retain(|recorded| recorded.event.kind() == Kind::HostEnrolled);
+            envelope
+                .events
+                .retain(|recorded| recorded.event.kind() == Kind::HostEnrolled);
             if !envelope.events.is_empty() {
                 views.evolve(index, &envelope);
             }
         })?;
-        Ok(Self { hosts: views.hosts, ..summary })
+        Ok(Self {
+            hosts: views.hosts,
+            ..summary
+        })
     }
 
     fn note(&mut self, event: &Event) {
@@ -61,12 +72,15 @@ impl LogSummary {
         if let Event::Chapter(ChapterEvent::Witnessed(witnessed)) = event
             && let Some(key) = self.keys.get(&witnessed.host)
         {
-            self.witnesses.entry(witnessed.chapter).or_default().push(Line::Witness {
-                chapter: witnessed.chapter.get(),
-                host: witnessed.host.get(),
-                key: hex(key),
-                signature: hex(&witnessed.signature),
-            });
+            self.witnesses
+                .entry(witnessed.chapter)
+                .or_default()
+                .push(Line::Witness {
+                    chapter: witnessed.chapter.get(),
+                    host: witnessed.host.get(),
+                    key: hex(key),
+                    signature: hex(&witnessed.signature),
+                });
         }
         if let Event::Account(event) = event
             && let AccountEvent::AuditRetentionSet(set) = &**event

@@ -7,19 +7,20 @@ use log_format::chapter::{self, ChapterPlan};
 use log_format::disk::MemoryDisk;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, AddressReleased, AttackEvent, ChapterEvent, ChapterSealed, Class, ClusterForced, EnforcementMode,
-    Event, HostEvent, HostKeyAnnounced, MembershipEvent, ReleaseCause, SealWitnessed, SettingChange,
-    SettingsChanged, SettingsEvent, AuthFailuresCounted, Text,
+    Actor, AddressReleased, AttackEvent, AuthFailuresCounted, ChapterEvent, ChapterSealed, Class,
+    ClusterForced, EnforcementMode, Event, HostEvent, HostKeyAnnounced, MembershipEvent,
+    ReleaseCause, SealWitnessed, SettingChange, SettingsChanged, SettingsEvent, Text,
 };
 use log_format::ids::{
-    ChapterNumber, ClusterId, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, Term,
+    ChapterNumber, ClusterId, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence,
+    Salt, Term,
 };
 use log_format::seal::Seal;
 use log_format::time::Timestamp;
 use log_format::verify as log;
 use log_format::wal::{
-    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
-    WalSetup,
+    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity,
+    WalOptions, WalSetup,
 };
 use node::witness::{self, WitnessKey};
 
@@ -34,17 +35,27 @@ fn an_export_is_valid_and_each_changed_byte_is_detected() {
     let disk = disk();
     let file = exported(&disk, Class::Audit, 1);
     let verified = verify(file.as_slice(), &witness::is_signed).unwrap();
-    assert_eq!((verified.chapters, verified.events, verified.witnessed), (2, 6, 1));
+    assert_eq!(
+        (verified.chapters, verified.events, verified.witnessed),
+        (2, 6, 1)
+    );
     assert_eq!((verified.seals.len(), verified.sealed), (2, 12));
     // Nothing proves the requested range, nor which host a key belongs to. Everything else is
     // proven.
     let proven = file.iter().position(|byte| *byte == b'\n').unwrap();
     let host = b"\"host\":";
-    let host = file.windows(host.len()).position(|bytes| bytes == host).unwrap() + host.len();
+    let host = file
+        .windows(host.len())
+        .position(|bytes| bytes == host)
+        .unwrap()
+        + host.len();
     for at in (proven..file.len() - 1).filter(|at| *at != host) {
         let mut changed = file.clone();
         changed[at] ^= 1;
-        assert!(verify(changed.as_slice(), &witness::is_signed).is_err(), "byte {at}");
+        assert!(
+            verify(changed.as_slice(), &witness::is_signed).is_err(),
+            "byte {at}"
+        );
     }
 }
 
@@ -54,8 +65,10 @@ fn no_line_can_be_removed_or_repeated() {
     let lines: Vec<&str> = file.lines().collect();
     for at in 0..lines.len() {
         let is_witness = lines[at].contains("\"witness\"");
-        let without: Vec<&str> =
-            (0..lines.len()).filter(|line| *line != at).map(|line| lines[line]).collect();
+        let without: Vec<&str> = (0..lines.len())
+            .filter(|line| *line != at)
+            .map(|line| lines[line])
+            .collect();
         let without = verify(without.join("\n").as_bytes(), &witness::is_signed);
         assert_eq!(without.is_err(), !is_witness, "without line {at}");
         let mut twice = lines.clone();
@@ -67,7 +80,11 @@ fn no_line_can_be_removed_or_repeated() {
 
 #[test]
 fn a_range_has_whole_chapters_and_the_chain_of_seals() {
-    let verified = verify(exported(&disk(), Class::Audit, 7).as_slice(), &witness::is_signed).unwrap();
+    let verified = verify(
+        exported(&disk(), Class::Audit, 7).as_slice(),
+        &witness::is_signed,
+    )
+    .unwrap();
     assert_eq!((verified.chapters, verified.events), (2, 3));
 }
 
@@ -75,23 +92,44 @@ fn a_range_has_whole_chapters_and_the_chain_of_seals() {
 fn erased_attack_data_is_marked_and_the_audit_export_stays_valid() {
     let disk = disk();
     chapter::erase(&disk, Path::new(DATA), ChapterNumber::new(1)).unwrap();
-    let attack = verify(exported(&disk, Class::Attack, 1).as_slice(), &witness::is_signed).unwrap();
+    let attack = verify(
+        exported(&disk, Class::Attack, 1).as_slice(),
+        &witness::is_signed,
+    )
+    .unwrap();
     assert_eq!((attack.events, attack.erased), (3, 1));
-    let audit = verify(exported(&disk, Class::Audit, 1).as_slice(), &witness::is_signed).unwrap();
+    let audit = verify(
+        exported(&disk, Class::Audit, 1).as_slice(),
+        &witness::is_signed,
+    )
+    .unwrap();
     assert_eq!((audit.events, audit.erased), (6, 0));
 }
 
 #[test]
 fn the_control_export_lists_automatic_blocks_without_proof_until_they_are_erased() {
-    let ended = AddressReleased { source: [192, 0, 2, 7].into(), cause: ReleaseCause::Expired };
+    let ended = AddressReleased {
+        source: [192, 0, 2, 7].into(),
+        cause: ReleaseCause::Expired,
+    };
     let disk = disk_of([OURS, OURS], ended.into());
     let file = String::from_utf8(exported(&disk, Class::Control, 1)).unwrap();
     let verified = verify(file.as_bytes(), &witness::is_signed).unwrap();
     assert_eq!((verified.events, verified.unproven), (0, 1));
     assert!(file.contains("192.0.2.7"), "{file}");
-    assert!(verify(file.replace(r#","sealed":false"#, "").as_bytes(), &witness::is_signed).is_err());
+    assert!(
+        verify(
+            file.replace(r#","sealed":false"#, "").as_bytes(),
+            &witness::is_signed
+        )
+        .is_err()
+    );
     chapter::erase(&disk, Path::new(DATA), ChapterNumber::new(2)).unwrap();
-    let verified = verify(exported(&disk, Class::Control, 1).as_slice(), &witness::is_signed).unwrap();
+    let verified = verify(
+        exported(&disk, Class::Control, 1).as_slice(),
+        &witness::is_signed,
+    )
+    .unwrap();
     assert_eq!(verified.unproven, 0);
 }
 
@@ -111,13 +149,31 @@ fn another_cluster_continues_only_after_a_forced_recovery() {
         }))
     };
     let sound = disk_of([OURS, other], ordered(OURS));
-    let verified = verify(exported(&sound, Class::Audit, 1).as_slice(), &witness::is_signed).unwrap();
-    assert_eq!((verified.cluster, verified.earlier), (other.to_string(), vec![OURS.to_string()]));
-    assert!(log::verify(&sound, Path::new(DATA), &witness::is_signed).unwrap().is_sound());
+    let verified = verify(
+        exported(&sound, Class::Audit, 1).as_slice(),
+        &witness::is_signed,
+    )
+    .unwrap();
+    assert_eq!(
+        (verified.cluster, verified.earlier),
+        (other.to_string(), vec![OURS.to_string()])
+    );
+    assert!(
+        log::verify(&sound, Path::new(DATA), &witness::is_signed)
+            .unwrap()
+            .is_sound()
+    );
     for event in [changed(), ordered(other)] {
         let disk = disk_of([OURS, other], event);
-        let wrong = verify(exported(&disk, Class::Audit, 1).as_slice(), &witness::is_signed).unwrap_err();
-        assert!(wrong.to_string().contains("without a forced recovery"), "{wrong}");
+        let wrong = verify(
+            exported(&disk, Class::Audit, 1).as_slice(),
+            &witness::is_signed,
+        )
+        .unwrap_err();
+        assert!(
+            wrong.to_string().contains("without a forced recovery"),
+            "{wrong}"
+        );
         let report = log::verify(&disk, Path::new(DATA), &witness::is_signed).unwrap();
         assert!(
             matches!(report.problems.as_slice(), [log::Problem::Foreign { .. }]),
@@ -129,7 +185,11 @@ fn another_cluster_continues_only_after_a_forced_recovery() {
 
 fn exported(disk: &MemoryDisk, class: Class, from: u64) -> Vec<u8> {
     let mut file = Vec::new();
-    let wanted = ExportOptions { class, from: LogIndex::new(from), until: LogIndex::new(u64::MAX) };
+    let wanted = ExportOptions {
+        class,
+        from: LogIndex::new(from),
+        until: LogIndex::new(u64::MAX),
+    };
     export(disk, Path::new(DATA), wanted, &mut file).unwrap();
     file
 }
@@ -143,14 +203,29 @@ fn disk() -> MemoryDisk {
 /// `second` as the first event of the second chapter.
 fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     let disk = MemoryDisk::new();
-    let identity = WalIdentity { cluster: clusters[1], host: HOST, incarnation: Incarnation::new(1) };
+    let identity = WalIdentity {
+        cluster: clusters[1],
+        host: HOST,
+        incarnation: Incarnation::new(1),
+    };
     let setup = WalSetup {
         identity,
-        options: WalOptions { file_bytes: 1 << 20 },
-        stamps: Box::new(|| FileStamp { nonce: 9, created_at: Timestamp::ZERO }),
+        options: WalOptions {
+            file_bytes: 1 << 20,
+        },
+        stamps: Box::new(|| FileStamp {
+            nonce: 9,
+            created_at: Timestamp::ZERO,
+        }),
     };
     let members = ConfState::new([HOST], []);
-    let mut wal = Wal::create(Arc::new(disk.clone()), Path::new(DATA), setup, members.clone()).unwrap();
+    let mut wal = Wal::create(
+        Arc::new(disk.clone()),
+        Path::new(DATA),
+        setup,
+        members.clone(),
+    )
+    .unwrap();
     // Changes by users alternate with reports of sensors.
     let event = |index| match index {
         7 => second.clone(),
@@ -176,7 +251,10 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
     let chapter = ChapterNumber::new(1);
     let seal = seals[0].hash();
     let said = [
-        Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced { host: HOST, key: key.public() })),
+        Event::Host(HostEvent::KeyAnnounced(HostKeyAnnounced {
+            host: HOST,
+            key: key.public(),
+        })),
         Event::Chapter(ChapterEvent::Sealed(ChapterSealed { chapter, seal })),
         Event::Chapter(ChapterEvent::Witnessed(SealWitnessed {
             chapter,
@@ -186,28 +264,58 @@ fn disk_of(clusters: [ClusterId; 2], second: Event) -> MemoryDisk {
         unblocked("eve"),
         changed(),
     ];
-    let said: Vec<LogEntry> = (13..).zip(said).map(|(index, event)| entry(index, event)).collect();
+    let said: Vec<LogEntry> = (13..)
+        .zip(said)
+        .map(|(index, event)| entry(index, event))
+        .collect();
     append(&mut wal, &said);
     disk
 }
 
 fn append(wal: &mut Wal<MemoryDisk>, entries: &[LogEntry]) {
     let commit = entries.last().unwrap().index;
-    let hard_state = HardState { term: Term::new(1), vote: None, commit };
-    wal.append(&Batch { hard_state, entries, conf_state: None, durability: Durability::Sync }).unwrap();
+    let hard_state = HardState {
+        term: Term::new(1),
+        vote: None,
+        commit,
+    };
+    wal.append(&Batch {
+        hard_state,
+        entries,
+        conf_state: None,
+        durability: Durability::Sync,
+    })
+    .unwrap();
 }
 
 fn entry(index: u64, event: Event) -> LogEntry {
     let is_erasable = event.kind().class().is_erasable() || event.expires();
-    let salt = if is_erasable { Salt::new([5; 16]) } else { Salt::default() };
+    let salt = if is_erasable {
+        Salt::new([5; 16])
+    } else {
+        Salt::default()
+    };
     let envelope = Envelope {
         command: CommandId::new([1; 16]),
-        origin: Origin { host: HOST, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) },
+        origin: Origin {
+            host: HOST,
+            incarnation: Incarnation::new(1),
+            sequence: OriginSequence::new(0),
+        },
         accepted_at: Timestamp::from_nanos(1_767_323_045_000_000_000 + index),
-        events: vec![Recorded { observed_at: Timestamp::from_seconds(1), salt, event }],
+        events: vec![Recorded {
+            observed_at: Timestamp::from_seconds(1),
+            salt,
+            event,
+        }],
     };
     let data = envelope.encode().unwrap();
-    LogEntry { index: LogIndex::new(index), term: Term::new(1), kind: EntryKind::Normal, data }
+    LogEntry {
+        index: LogIndex::new(index),
+        term: Term::new(1),
+        kind: EntryKind::Normal,
+        data,
+    }
 }
 
 fn changed() -> Event {
@@ -218,9 +326,15 @@ fn changed() -> Event {
 
 fn unblocked(name: &str) -> Event {
     let by = Actor::Administrator(Text::new(name.as_bytes()));
-    AddressReleased { source: [192, 0, 2, 1].into(), cause: ReleaseCause::Manual { by } }.into()
+    AddressReleased {
+        source: [192, 0, 2, 1].into(),
+        cause: ReleaseCause::Manual { by },
+    }
+    .into()
 }
 
 fn auth_failures() -> Event {
-    Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas: Vec::new() }))
+    Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
+        deltas: Vec::new(),
+    }))
 }

@@ -15,7 +15,9 @@ use serde_json::Value;
 use thiserror::Error;
 
 use super::entries::Entries;
-use super::line::{EventLine, Line, LineDigest, ONE_CLASS, WITH_RECORDS, ExportOptions, class_name, unhex};
+use super::line::{
+    EventLine, ExportOptions, Line, LineDigest, ONE_CLASS, WITH_RECORDS, class_name, unhex,
+};
 
 /// Maximum length of a line: the record of an import with a thousand different notes has 2 MiB.
 const MAX_LINE: u64 = 8 << 20;
@@ -102,10 +104,7 @@ pub enum AuditError {
         source: std::io::Error,
     },
     #[error("line {line}: {what}")]
-    Wrong {
-        line: u64,
-        what: String,
-    },
+    Wrong { line: u64, what: String },
     /// The file is truncated.
     #[error("the file ends after line {line} without its last line: a part is missing")]
     Cut {
@@ -121,12 +120,22 @@ pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified,
     loop {
         let mut bytes = Vec::new();
         let read = std::io::Read::take(&mut file, MAX_LINE).read_until(b'\n', &mut bytes);
-        let length = read.map_err(|source| AuditError::Read { line: number + 1, source })?;
+        let length = read.map_err(|source| AuditError::Read {
+            line: number + 1,
+            source,
+        })?;
         if length == 0 && number == 0 {
-            return Err(AuditError::Wrong { line: 1, what: "the file is empty".to_owned() });
+            return Err(AuditError::Wrong {
+                line: 1,
+                what: "the file is empty".to_owned(),
+            });
         }
         if length == 0 {
-            return if reader.is_ended { Ok(reader.verified) } else { Err(AuditError::Cut { line: number }) };
+            return if reader.is_ended {
+                Ok(reader.verified)
+            } else {
+                Err(AuditError::Cut { line: number })
+            };
         }
         number += 1;
         let wrong = |what: String| AuditError::Wrong { line: number, what };
@@ -134,7 +143,9 @@ pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified,
             0 => wrong("its fields are not in the format of an export".to_owned()),
             column => wrong(format!("column {column} is not in the format of an export")),
         };
-        let text = text_file::decode(&bytes).whole().map_err(|line| wrong(line.advice.to_owned()))?;
+        let text = text_file::decode(&bytes)
+            .whole()
+            .map_err(|line| wrong(line.advice.to_owned()))?;
         let text = text.trim_ascii();
         // Editors add empty lines; they prove nothing and hide nothing.
         if text.is_empty() {
@@ -144,7 +155,9 @@ pub fn verify(file: impl BufRead, check: CheckSignature<'_>) -> Result<Verified,
             return Err(wrong(NO_PROOF.to_owned()));
         }
         let line = serde_json::from_str(text).map_err(not_ours)?;
-        reader.take_text(line, text).map_err(|what| wrong(what.to_owned()))?;
+        reader
+            .take_text(line, text)
+            .map_err(|what| wrong(what.to_owned()))?;
     }
 }
 
@@ -186,16 +199,23 @@ impl<'a> Reader<'a> {
 
     fn take_text(&mut self, line: Line, text: &str) -> Result<(), &'static str> {
         // A duplicate JSON key would show one value to this reader and another to the next.
-        if matches!(line, Line::Record(_)) && !serde_json::to_string(&line).is_ok_and(|serde_json| serde_json == text) {
+        if matches!(line, Line::Record(_))
+            && !serde_json::to_string(&line).is_ok_and(|serde_json| serde_json == text)
+        {
             return Err("the record is not written as an export writes it");
         }
         self.take(line)?;
-        if let Some(digest) = &mut self.digest { digest.push(text); }
+        if let Some(digest) = &mut self.digest {
+            digest.push(text);
+        }
         Ok(())
     }
 
     fn take(&mut self, line: Line) -> Result<(), &'static str> {
-        let continues_entry = matches!(line, Line::Event(_) | Line::Record(_) | Line::Expired { .. });
+        let continues_entry = matches!(
+            line,
+            Line::Event(_) | Line::Record(_) | Line::Expired { .. }
+        );
         if !continues_entry && let Some(entries) = self.entries.as_mut() {
             entries.finish()?;
         }
@@ -203,24 +223,56 @@ impl<'a> Reader<'a> {
             _ if self.is_ended => Err("a line follows the last line"),
             Line::End { chapters, events } => self.take_end(chapters, events),
             _ if self.digest.is_none() => Err("a line follows the digest"),
-            Line::Export { format, cluster, class, from, until } => {
-                self.begin(format, cluster, class, LogIndex::new(from), LogIndex::new(until))
-            }
+            Line::Export {
+                format,
+                cluster,
+                class,
+                from,
+                until,
+            } => self.begin(
+                format,
+                cluster,
+                class,
+                LogIndex::new(from),
+                LogIndex::new(until),
+            ),
             Line::Event(event) => self.take_event(&event),
             Line::Record(record) => self.take_record(record),
-            Line::Digest { sha256, key, signature } => self.take_digest(&sha256, key, signature),
-            _ if self.verified.recent.is_some() => Err("only events and records can follow the last seal"),
-            Line::Seal { chapter, hash, bytes } => self.take_seal(chapter, &hash, &bytes),
+            Line::Digest {
+                sha256,
+                key,
+                signature,
+            } => self.take_digest(&sha256, key, signature),
+            _ if self.verified.recent.is_some() => {
+                Err("only events and records can follow the last seal")
+            }
+            Line::Seal {
+                chapter,
+                hash,
+                bytes,
+            } => self.take_seal(chapter, &hash, &bytes),
             Line::Erased { chapter } => self.take_erased(chapter),
             Line::Expired { height, root } => self.take_expired(height, &root),
-            Line::Witness { chapter, host, key, signature } => {
-                self.take_witness(chapter, host, &key, &signature)
-            }
-            Line::Unsealed { after, .. } if self.entries.is_none() || after != self.verified.sealed => {
+            Line::Witness {
+                chapter,
+                host,
+                key,
+                signature,
+            } => self.take_witness(chapter, host, &key, &signature),
+            Line::Unsealed { after, .. }
+                if self.entries.is_none() || after != self.verified.sealed =>
+            {
                 Err("the unsealed part does not follow the last seal: a chapter is missing")
             }
-            Line::Unsealed { committed, upto, .. } => {
-                self.verified.recent = Some(Recent { events: 0, records: 0, committed, upto });
+            Line::Unsealed {
+                committed, upto, ..
+            } => {
+                self.verified.recent = Some(Recent {
+                    events: 0,
+                    records: 0,
+                    committed,
+                    upto,
+                });
                 self.finish_chapter()
             }
         }
@@ -229,7 +281,8 @@ impl<'a> Reader<'a> {
     fn begin(
         &mut self,
         format: u32,
-        cluster: String, class: String,
+        cluster: String,
+        class: String,
         from: LogIndex,
         until: LogIndex,
     ) -> Result<(), &'static str> {
@@ -240,7 +293,11 @@ impl<'a> Reader<'a> {
             .into_iter()
             .find(|known| class_name(*known) == class)
             .ok_or("the class is unknown")?;
-        let wanted = ExportOptions { class: class_found, from, until };
+        let wanted = ExportOptions {
+            class: class_found,
+            from,
+            until,
+        };
         self.trees.insert(class_found, Tree::default());
         match (format, class_found) {
             (ONE_CLASS, _) => {}
@@ -259,16 +316,22 @@ impl<'a> Reader<'a> {
 
     fn take_seal(&mut self, chapter: u64, hash: &str, bytes: &str) -> Result<(), &'static str> {
         self.finish_chapter()?;
-        let seal = unhex(bytes).and_then(|bytes| Seal::decode(&bytes).ok()).ok_or("the seal is damaged")?;
+        let seal = unhex(bytes)
+            .and_then(|bytes| Seal::decode(&bytes).ok())
+            .ok_or("the seal is damaged")?;
         if !seal.follows(self.seal.as_ref()) {
-            return Err("the seal does not follow the one before it: a chapter is missing or was replaced");
+            return Err(
+                "the seal does not follow the one before it: a chapter is missing or was replaced",
+            );
         }
         if seal.chapter.get() != chapter || hex(&seal.hash()) != hash {
             return Err("the seal has another hash or number");
         }
         let before = self.seal.as_ref().map(|before| before.cluster);
         self.passed = before.filter(|before| *before != seal.cluster);
-        self.verified.earlier.extend(self.passed.iter().map(ToString::to_string));
+        self.verified
+            .earlier
+            .extend(self.passed.iter().map(ToString::to_string));
         self.verified.chapters += 1;
         self.verified.seals.push(hash.to_owned());
         self.verified.sealed = seal.last.index.get();
@@ -276,7 +339,9 @@ impl<'a> Reader<'a> {
         self.seal = Some(seal);
         self.is_erased = false;
         self.last = None;
-        for tree in self.trees.values_mut() { *tree = Tree::default(); }
+        for tree in self.trees.values_mut() {
+            *tree = Tree::default();
+        }
         Ok(())
     }
 
@@ -294,7 +359,11 @@ impl<'a> Reader<'a> {
             return Err("another cluster begins before this chapter, without a forced recovery");
         }
         let is_sealed = |(class, tree): (&Class, &Tree)| {
-            let sealed = seal.parts.get(Part::Class(*class).place()).copied().unwrap_or_default();
+            let sealed = seal
+                .parts
+                .get(Part::Class(*class).place())
+                .copied()
+                .unwrap_or_default();
             (tree.leaves(), tree.root()) == (sealed.leaves, sealed.root)
         };
         if self.is_erased || self.trees.iter().all(is_sealed) {
@@ -305,9 +374,14 @@ impl<'a> Reader<'a> {
 
     fn take_event(&mut self, line: &EventLine) -> Result<(), &'static str> {
         let (range, mark) = match (self.verified.recent, &self.seal) {
-            (Some(recent), _) => (self.verified.sealed.saturating_add(1)..=recent.upto, Some(false)),
+            (Some(recent), _) => (
+                self.verified.sealed.saturating_add(1)..=recent.upto,
+                Some(false),
+            ),
             (None, Some(seal)) => {
-                let lists_unproven = self.wanted.is_some_and(|wanted| wanted.class == Class::Control);
+                let lists_unproven = self
+                    .wanted
+                    .is_some_and(|wanted| wanted.class == Class::Control);
                 let mark = line.sealed.filter(|is_sealed| lists_unproven && !is_sealed);
                 (seal.first.index.get()..=seal.last.index.get(), mark)
             }
@@ -320,13 +394,20 @@ impl<'a> Reader<'a> {
         }
         // An event that expires is stored with the attacks, whatever its kind.
         let is_erasable = self.wanted.is_some_and(|wanted| wanted.class.is_erasable());
-        let (event, class, leaf) =
-            line.checked(is_erasable).ok_or("the event's columns do not match its payload")?;
-        let tree = self.trees.get_mut(&class).ok_or("the event is of another class")?;
+        let (event, class, leaf) = line
+            .checked(is_erasable)
+            .ok_or("the event's columns do not match its payload")?;
+        let tree = self
+            .trees
+            .get_mut(&class)
+            .ok_or("the event is of another class")?;
         if let Some(recent) = &mut self.verified.recent {
             recent.events += 1;
         } else if mark.is_some() {
-            event.expires().then_some(()).ok_or("only an event that expires can be without proof")?;
+            event
+                .expires()
+                .then_some(())
+                .ok_or("only an event that expires can be without proof")?;
             self.verified.unproven += 1;
         } else {
             tree.push(leaf);
@@ -342,19 +423,29 @@ impl<'a> Reader<'a> {
             self.passed.take_if(|passed| *passed == forced.previous);
         }
         self.last = Some(place);
-        self.entries.as_mut().map_or(Ok(()), |entries| entries.take_event(line, event, &self.verified.seals))
+        self.entries.as_mut().map_or(Ok(()), |entries| {
+            entries.take_event(line, event, &self.verified.seals)
+        })
     }
 
     fn take_record(&mut self, record: Value) -> Result<(), &'static str> {
-        let entries = self.entries.as_mut().ok_or("an export of one class has no records")?;
+        let entries = self
+            .entries
+            .as_mut()
+            .ok_or("an export of one class has no records")?;
         entries.take_record(record, LogIndex::new(self.verified.sealed))?;
         self.verified.records += 1;
-        if let Some(recent) = &mut self.verified.recent { recent.records += 1; }
+        if let Some(recent) = &mut self.verified.recent {
+            recent.records += 1;
+        }
         Ok(())
     }
 
     fn take_erased(&mut self, chapter: u64) -> Result<(), &'static str> {
-        let is_here = self.seal.as_ref().is_some_and(|seal| seal.chapter.get() == chapter);
+        let is_here = self
+            .seal
+            .as_ref()
+            .is_some_and(|seal| seal.chapter.get() == chapter);
         let may_be = self.wanted.is_some_and(|wanted| wanted.class.is_erasable());
         if !is_here || !may_be || self.last.is_some() {
             return Err("events of this class cannot be erased, or not here");
@@ -365,21 +456,32 @@ impl<'a> Reader<'a> {
     }
 
     fn take_expired(&mut self, height: u8, root: &str) -> Result<(), &'static str> {
-        let root = unhex(root).and_then(|root| root.try_into().ok()).ok_or("the hash is damaged")?;
-        let tree = if self.seal.is_some() { self.trees.get_mut(&Class::Control) } else { None };
+        let root = unhex(root)
+            .and_then(|root| root.try_into().ok())
+            .ok_or("the hash is damaged")?;
+        let tree = if self.seal.is_some() {
+            self.trees.get_mut(&Class::Control)
+        } else {
+            None
+        };
         let subtree = log_format::merkle::Subtree { height, root };
-        tree.ok_or("events of this class cannot be erased, or not here")?.push_subtree(subtree);
+        tree.ok_or("events of this class cannot be erased, or not here")?
+            .push_subtree(subtree);
         self.verified.expired = self.verified.expired.saturating_add(subtree.leaves());
         Ok(())
     }
 
     fn take_witness(
         &mut self,
-        chapter: u64, host: u64,
+        chapter: u64,
+        host: u64,
         key: &str,
         signature: &str,
     ) -> Result<(), &'static str> {
-        let seal = self.seal.as_ref().filter(|seal| seal.chapter.get() == chapter);
+        let seal = self
+            .seal
+            .as_ref()
+            .filter(|seal| seal.chapter.get() == chapter);
         let seal = seal.ok_or("a signature of another chapter")?;
         self.check_signature(key, &seal.hash(), signature)?;
         self.verified.witnessed += 1;
@@ -402,10 +504,14 @@ impl<'a> Reader<'a> {
             return Err("the digest is out of place");
         };
         if hex(&digest.hash()) != sha256 {
-            return Err("the lines before it have another digest: some were changed, removed or added");
+            return Err(
+                "the lines before it have another digest: some were changed, removed or added",
+            );
         }
         match (&key, signature) {
-            (Some(key), Some(signature)) => self.check_signature(key, &digest.hash(), &signature)?,
+            (Some(key), Some(signature)) => {
+                self.check_signature(key, &digest.hash(), &signature)?
+            }
             (None, None) => {}
             _ => return Err("the signature is damaged"),
         }
@@ -415,20 +521,32 @@ impl<'a> Reader<'a> {
         if from <= 1 && recent.upto <= until && used.any(|key| entries.host_of(key).is_none()) {
             return Err("a signature is by a key that no host has announced");
         }
-        self.verified.signer = key.map(|key| Signer { host: entries.host_of(&key), key });
+        self.verified.signer = key.map(|key| Signer {
+            host: entries.host_of(&key),
+            key,
+        });
         Ok(())
     }
 
     fn take_end(&mut self, chapters: u64, events: u64) -> Result<(), &'static str> {
         self.finish_chapter()?;
-        if self.seal.as_ref().is_some_and(|seal| seal.cluster.to_string() != self.verified.cluster) {
+        if self
+            .seal
+            .as_ref()
+            .is_some_and(|seal| seal.cluster.to_string() != self.verified.cluster)
+        {
             return Err("the last seal is not from the cluster in the first line");
         }
         if self.entries.is_some() && self.digest.is_some() {
             return Err("the digest is missing: the end was cut off");
         }
         self.is_ended = true;
-        let Verified { events: proven, unproven, recent, .. } = self.verified;
+        let Verified {
+            events: proven,
+            unproven,
+            recent,
+            ..
+        } = self.verified;
         let counted = proven + unproven + recent.map_or(0, |recent| recent.events);
         if (self.verified.chapters, counted) != (chapters, events) {
             return Err("the totals do not match: lines are missing or added");
@@ -437,8 +555,14 @@ impl<'a> Reader<'a> {
     }
 
     fn check_signature(&self, key: &str, hash: &Hash, signature: &str) -> Result<(), &'static str> {
-        let key = unhex(key).and_then(|key| <[u8; 32]>::try_from(key).ok()).ok_or("the key is damaged")?;
+        let key = unhex(key)
+            .and_then(|key| <[u8; 32]>::try_from(key).ok())
+            .ok_or("the key is damaged")?;
         let signature = unhex(signature).ok_or("the signature is damaged")?;
-        if (self.check)(&key, hash, &signature) { Ok(()) } else { Err("the signature is wrong") }
+        if (self.check)(&key, hash, &signature) {
+            Ok(())
+        } else {
+            Err("the signature is wrong")
+        }
     }
 }

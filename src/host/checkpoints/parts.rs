@@ -2,7 +2,10 @@
 //! because the database would copy it again and again. A file is used only if its checksum and its
 //! name are right.
 
-#![expect(clippy::disallowed_methods, reason = "this shell owns the directory of checkpoints")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell owns the directory of checkpoints"
+)]
 
 use std::path::{Path, PathBuf};
 use std::{fs, io};
@@ -36,12 +39,17 @@ impl Parts {
         if missing.is_empty() {
             return Ok(());
         }
-        let failed = |source| CheckpointsError::Part { path: self.0.clone(), source };
+        let failed = |source| CheckpointsError::Part {
+            path: self.0.clone(),
+            source,
+        };
         fs::create_dir_all(&self.0).map_err(failed)?;
         for (path, part) in missing {
             self.write(&path, &part.to_bytes()?).map_err(failed)?;
         }
-        fs::File::open(&self.0).and_then(|directory| directory.sync_all()).map_err(failed)
+        fs::File::open(&self.0)
+            .and_then(|directory| directory.sync_all())
+            .map_err(failed)
     }
 
     fn write(&self, path: &Path, bytes: &[u8]) -> io::Result<()> {
@@ -68,7 +76,9 @@ impl Parts {
             tracing::warn!(path = %path.display(), %error, "a part of a checkpoint cannot be read");
         };
         let bytes = fs::read(&path).inspect_err(|error| warn(error)).ok()?;
-        let part = Part::from_bytes(name, &bytes).inspect_err(|error| warn(error)).ok();
+        let part = Part::from_bytes(name, &bytes)
+            .inspect_err(|error| warn(error))
+            .ok();
         if part.is_none()
             && let Err(error) = fs::remove_file(&path)
         {

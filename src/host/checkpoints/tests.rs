@@ -2,8 +2,8 @@ use std::net::IpAddr;
 
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{
-    Actor, AttackEvent, AttackKind, AttackObserved, ChapterEvent, Event, Evidence, RetentionCut, Rule,
-    Sanction, Scope, Text,
+    Actor, AttackEvent, AttackKind, AttackObserved, ChapterEvent, Event, Evidence, RetentionCut,
+    Rule, Sanction, Scope, Text,
 };
 use log_format::ids::{
     ChapterNumber, CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt,
@@ -18,14 +18,30 @@ fn folded(blocks: u32) -> Folded {
     let mut folded = Folded::default();
     for number in 1..=blocks {
         let source = IpAddr::from((0x5000_0000 + number).to_be_bytes());
-        let body = CommandBody::BlockAddress { source, seconds: Some(3_600), note: Text::default() };
+        let body = CommandBody::BlockAddress {
+            source,
+            seconds: Some(3_600),
+            note: Text::default(),
+        };
         let sequence = OriginSequence::new(0);
-        let origin = Origin { host: HostId::new(1), incarnation: Incarnation::new(1), sequence };
+        let origin = Origin {
+            host: HostId::new(1),
+            incarnation: Incarnation::new(1),
+            sequence,
+        };
         let mut id = [0; 16];
         id[..4].copy_from_slice(&number.to_be_bytes());
         let at = Timestamp::from_seconds(1_000);
-        let command = Command { id: CommandId::new(id), origin, observed_at: at, by: Caller::SYSTEM, body };
-        let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else { panic!("refused") };
+        let command = Command {
+            id: CommandId::new(id),
+            origin,
+            observed_at: at,
+            by: Caller::SYSTEM,
+            body,
+        };
+        let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else {
+            panic!("refused")
+        };
         let envelope = command.envelope(events, &folded.model, at, &mut Salt::default);
         folded.fold(folded.model.applied().next(), &envelope);
     }
@@ -33,7 +49,8 @@ fn folded(blocks: u32) -> Folded {
 }
 
 fn same(one: &Folded, other: &Folded) -> bool {
-    projections::state_hash(&one.model, &one.views) == projections::state_hash(&other.model, &other.views)
+    projections::state_hash(&one.model, &one.views)
+        == projections::state_hash(&other.model, &other.views)
 }
 
 #[test]
@@ -71,14 +88,22 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
     let data = Scratch::new("damaged");
     let path = data.0.join(DIRECTORY);
     let state = folded(3);
-    let save = || Checkpoints::open(&data.0).0.save(&state).expect("it is written");
+    let save = || {
+        Checkpoints::open(&data.0)
+            .0
+            .save(&state)
+            .expect("it is written")
+    };
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
     assert!(same(&Checkpoints::open(&data.0).1, &Folded::default()));
     save();
     let length = fs::metadata(path.join("db")).expect("sled's file").len();
-    fs::write(path.join("db"), vec![0x5a; usize::try_from(length).expect("a small file")])
-        .expect("it is damaged");
+    fs::write(
+        path.join("db"),
+        vec![0x5a; usize::try_from(length).expect("a small file")],
+    )
+    .expect("it is damaged");
     assert!(same(&Checkpoints::open(&data.0).1, &Folded::default()));
     save();
     fs::remove_dir_all(&path).expect("it is deleted");
@@ -92,7 +117,10 @@ fn a_missing_or_damaged_directory_is_replaced_by_an_empty_one() {
 fn a_start_that_died_while_opening_is_not_repeated() {
     let data = Scratch::new("died");
     let state = folded(3);
-    Checkpoints::open(&data.0).0.save(&state).expect("it is written");
+    Checkpoints::open(&data.0)
+        .0
+        .save(&state)
+        .expect("it is written");
     fs::write(data.0.join(MARK), b"").expect("the mark stands");
     assert!(same(&Checkpoints::open(&data.0).1, &Folded::default()));
     assert!(!data.0.join(MARK).exists());
@@ -137,14 +165,21 @@ fn see_attacks(folded: &mut Folded, entries: u32) {
             line: Text::new(format!("canary {index};").as_bytes()),
             country: None,
         };
-        fold_events(folded, vec![Event::Attack(AttackEvent::Observed(attack)); 1_000]);
+        fold_events(
+            folded,
+            vec![Event::Attack(AttackEvent::Observed(attack)); 1_000],
+        );
     }
 }
 
 fn fold_events(folded: &mut Folded, events: Vec<Event>) {
     let index = folded.views.applied().next();
     let at = Timestamp::from_seconds(1_000 + index.get());
-    let recorded = |event| Recorded { observed_at: at, salt: Salt::default(), event };
+    let recorded = |event| Recorded {
+        observed_at: at,
+        salt: Salt::default(),
+        event,
+    };
     let envelope = Envelope {
         command: CommandId::new([7; 16]),
         origin: Origin {
@@ -159,9 +194,14 @@ fn fold_events(folded: &mut Folded, events: Vec<Event>) {
 }
 
 fn part_files(data: &Path) -> Vec<PathBuf> {
-    let parts = data.join(DIRECTORY).join("parts").join(tree_of(ReadModels::NAME, ReadModels::VERSION));
-    let mut files: Vec<PathBuf> =
-        fs::read_dir(parts).expect("parts").map(|file| file.expect("a file").path()).collect();
+    let parts = data
+        .join(DIRECTORY)
+        .join("parts")
+        .join(tree_of(ReadModels::NAME, ReadModels::VERSION));
+    let mut files: Vec<PathBuf> = fs::read_dir(parts)
+        .expect("parts")
+        .map(|file| file.expect("a file").path())
+        .collect();
     files.sort();
     files
 }
@@ -173,7 +213,11 @@ fn most_attacks_are_written_once_and_read_again() {
     see_attacks(&mut folded, 66);
     checkpoints.save(&folded).expect("it is written");
     let files = part_files(&data.0);
-    let written = |file: &PathBuf| fs::metadata(file).and_then(|file| file.modified()).expect("a file");
+    let written = |file: &PathBuf| {
+        fs::metadata(file)
+            .and_then(|file| file.modified())
+            .expect("a file")
+    };
     let first = files.first().expect("a part");
     let at = files.first().map(written);
     see_attacks(&mut folded, 66);
@@ -184,10 +228,17 @@ fn most_attacks_are_written_once_and_read_again() {
     assert!(same(&Checkpoints::open(&data.0).1, &folded));
     fs::write(first, b"damaged").expect("it is damaged");
     let (mut checkpoints, begun) = Checkpoints::open(&data.0);
-    assert_eq!(begun.views.applied(), LogIndex::default(), "replayed from the log instead");
+    assert_eq!(
+        begun.views.applied(),
+        LogIndex::default(),
+        "replayed from the log instead"
+    );
     checkpoints.save(&folded).expect("it is written");
     drop(checkpoints);
-    assert!(same(&Checkpoints::open(&data.0).1, &folded), "damaged parts are written again");
+    assert!(
+        same(&Checkpoints::open(&data.0).1, &folded),
+        "damaged parts are written again"
+    );
 }
 
 #[test]
@@ -197,7 +248,11 @@ fn erased_attacks_are_in_no_file() {
     see_attacks(&mut folded, 70);
     checkpoints.save(&folded).expect("it is written");
     assert!(contains_text(&data.0, "canary 20;") && contains_text(&data.0, "canary 60;"));
-    let cut = RetentionCut { chapter: ChapterNumber::new(1), last: LogIndex::new(20), by: Actor::System };
+    let cut = RetentionCut {
+        chapter: ChapterNumber::new(1),
+        last: LogIndex::new(20),
+        by: Actor::System,
+    };
     fold_events(&mut folded, vec![Event::Chapter(ChapterEvent::Erased(cut))]);
     checkpoints.save(&folded).expect("it is written");
     assert!(!contains_text(&data.0, "canary 20;") && contains_text(&data.0, "canary 60;"));
@@ -207,12 +262,15 @@ fn erased_attacks_are_in_no_file() {
 
 /// Whether any file below the directory contains this text.
 fn contains_text(directory: &Path, text: &str) -> bool {
-    fs::read_dir(directory).expect("a directory").map(|file| file.expect("a file").path()).any(|path| {
-        if path.is_dir() {
-            return contains_text(&path, text);
-        }
-        memchr::memmem::find(&fs::read(path).expect("a file"), text.as_bytes()).is_some()
-    })
+    fs::read_dir(directory)
+        .expect("a directory")
+        .map(|file| file.expect("a file").path())
+        .any(|path| {
+            if path.is_dir() {
+                return contains_text(&path, text);
+            }
+            memchr::memmem::find(&fs::read(path).expect("a file"), text.as_bytes()).is_some()
+        })
 }
 
 /// Whether the checkpoints' file names the address of this block.
@@ -227,7 +285,10 @@ struct Scratch(PathBuf);
 
 impl Scratch {
     fn new(name: &str) -> Self {
-        let path = std::env::temp_dir().join(format!("palisade-checkpoints-{}-{name}", std::process::id()));
+        let path = std::env::temp_dir().join(format!(
+            "palisade-checkpoints-{}-{name}",
+            std::process::id()
+        ));
         fs::create_dir_all(&path).expect("a directory");
         Self(path)
     }

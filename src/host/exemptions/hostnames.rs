@@ -44,8 +44,15 @@ impl Names {
     /// Serialises the answers in the format that [`read`](Self::read) parses.
     pub(crate) fn write(&self) -> String {
         let line = |(name, answer): (&String, &Answer)| {
-            let addresses: String = answer.addresses.iter().map(|address| format!(" {address}")).collect();
-            format!("{name} {}{addresses}\n", answer.at.since(Timestamp::ZERO).as_secs())
+            let addresses: String = answer
+                .addresses
+                .iter()
+                .map(|address| format!(" {address}"))
+                .collect();
+            format!(
+                "{name} {}{addresses}\n",
+                answer.at.since(Timestamp::ZERO).as_secs()
+            )
         };
         self.0.iter().map(line).collect()
     }
@@ -60,15 +67,24 @@ impl Names {
         let addresses = usable_addresses(addresses);
         let is_good = !addresses.is_empty();
         if is_good {
-            self.0.insert(name.to_owned(), Answer { addresses, at: now });
+            self.0
+                .insert(name.to_owned(), Answer { addresses, at: now });
         }
         is_good
     }
 
     /// The addresses that are still valid, each with its name.
     pub(crate) fn addresses(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, &str)> {
-        let holding = self.0.iter().filter(move |(_, answer)| now.since(answer.at) < ANSWER_LIFETIME);
-        holding.flat_map(|(name, answer)| answer.addresses.iter().map(|address| (*address, name.as_str())))
+        let holding = self
+            .0
+            .iter()
+            .filter(move |(_, answer)| now.since(answer.at) < ANSWER_LIFETIME);
+        holding.flat_map(|(name, answer)| {
+            answer
+                .addresses
+                .iter()
+                .map(|address| (*address, name.as_str()))
+        })
     }
 }
 
@@ -77,7 +93,9 @@ impl Names {
 fn usable_addresses(addresses: impl Iterator<Item = IpAddr>) -> BTreeSet<IpAddr> {
     addresses
         .map(projections::canonical)
-        .filter(|address| !(address.is_unspecified() || address.is_loopback() || address.is_multicast()))
+        .filter(|address| {
+            !(address.is_unspecified() || address.is_loopback() || address.is_multicast())
+        })
         .take(MAX_ADDRESSES)
         .collect()
 }
@@ -98,7 +116,10 @@ mod tests {
     }
 
     fn held(names: &Names, now: Timestamp) -> Vec<String> {
-        names.addresses(now).map(|(address, name)| format!("{name} {address}")).collect()
+        names
+            .addresses(now)
+            .map(|(address, name)| format!("{name} {address}"))
+            .collect()
     }
 
     #[test]
@@ -107,9 +128,15 @@ mod tests {
         assert!(names.answered(NAME, addresses(&["192.0.2.1", "2001:db8::1"]), at(0)));
         assert!(names.answered(NAME, addresses(&["192.0.2.2"]), at(60)));
         for no_answer in [&[][..], &["0.0.0.0", "::"], &["127.0.0.1"], &["224.0.0.1"]] {
-            assert!(!names.answered(NAME, addresses(no_answer), at(120)), "{no_answer:?}");
+            assert!(
+                !names.answered(NAME, addresses(no_answer), at(120)),
+                "{no_answer:?}"
+            );
         }
-        assert_eq!(held(&names, at(60 + 86_399)), ["trunk.example.net 192.0.2.2"]);
+        assert_eq!(
+            held(&names, at(60 + 86_399)),
+            ["trunk.example.net 192.0.2.2"]
+        );
         assert_eq!(held(&names, at(60 + 86_400)), [""; 0]);
         // Setting the clock back does not expire an answer.
         assert_eq!(held(&names, at(0)).len(), 1);
@@ -118,9 +145,16 @@ mod tests {
     #[test]
     fn what_was_known_outlives_a_restart_for_names_that_are_still_named() {
         let mut names = Names::default();
-        names.answered(NAME, addresses(&["192.0.2.1", "::ffff:192.0.2.7", "2001:db8::1"]), at(0));
+        names.answered(
+            NAME,
+            addresses(&["192.0.2.1", "::ffff:192.0.2.7", "2001:db8::1"]),
+            at(0),
+        );
         names.answered("gone.example.net", addresses(&["192.0.2.9"]), at(0));
-        let written = format!("{}{NAME}\nnonsense\n{NAME} x 192.0.2.8\n{NAME} 7 nobody\n", names.write());
+        let written = format!(
+            "{}{NAME}\nnonsense\n{NAME} x 192.0.2.8\n{NAME} 7 nobody\n",
+            names.write()
+        );
         let read = Names::read(&written, &BTreeSet::from([NAME.to_owned()]));
         assert_eq!(
             held(&read, at(10)),

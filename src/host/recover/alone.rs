@@ -13,7 +13,10 @@
 //! after the old cluster's chapters. New hosts must fetch those chapters, because sealing them from
 //! entries would give them the new cluster's id.
 
-#![expect(clippy::disallowed_methods, reason = "offline work on a host's own files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "offline work on a host's own files"
+)]
 
 use std::fs::{self, File};
 use std::os::unix::fs::{MetadataExt, OpenOptionsExt, fchown};
@@ -35,7 +38,8 @@ use log_format::ids::{ChapterNumber, ClusterId, HostId, LogIndex, OriginSequence
 use log_format::reserve::SpaceLimits;
 use log_format::spool::{Spool, SpoolItem, SpoolOptions, SpoolRecord, SpoolSetup};
 use log_format::wal::{
-    self, Batch, ConfState, Durability, HardState, LogEntry, LogPosition, Recovered, Wal, WalIdentity,
+    self, Batch, ConfState, Durability, HardState, LogEntry, LogPosition, Recovered, Wal,
+    WalIdentity,
 };
 use node::{SealOrder, panic_open, seal};
 use plumbing::whole_file::{self, Draft};
@@ -101,11 +105,20 @@ pub fn force_new_cluster(configuration: &Path) -> Result<Forced, RecoverError> {
     let new_text = text_for(&config, &text, cluster, &mark)?;
     let new = config::parse(configuration, &new_text).map_err(anyhow::Error::from)?;
     // The data is kept, so the host keeps the incarnation that the log has recorded.
-    let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
-    let identity =
-        |config: &Config| WalIdentity { cluster: config.cluster.id, host: config.host, incarnation };
+    let incarnation = DataDirectory::open(&config.data)
+        .incarnation()
+        .map_err(anyhow::Error::from)?;
+    let identity = |config: &Config| WalIdentity {
+        cluster: config.cluster.id,
+        host: config.host,
+        incarnation,
+    };
     // The open WAL keeps the directory locked until the new configuration is in place.
-    let (wal, found) = Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity(&config)))?;
+    let (wal, found) = Wal::open(
+        Arc::new(StdDisk),
+        &config.data,
+        replayed::setup(identity(&config)),
+    )?;
     let replayed = ReplayedLog::fold(&config.data, &wal.reader())?;
     let making = beside(&config.data, MAKING);
     remove(&making)?;
@@ -149,8 +162,12 @@ fn text_for(old: &Config, text: &str, cluster: ClusterId, mark: &str) -> anyhow:
         return Ok(text);
     }
     let folder = std::path::absolute(&old.engines)?;
-    let advice =
-        || format!("add `engines = {folder:?}` to `vps` in {}, and run this again", old.file.display());
+    let advice = || {
+        format!(
+            "add `engines = {folder:?}` to `vps` in {}, and run this again",
+            old.file.display()
+        )
+    };
     rewrite::with_engines(&text, &folder).with_context(advice)
 }
 
@@ -164,15 +181,30 @@ struct NewDataDirectory<'a> {
 }
 
 impl NewDataDirectory<'_> {
-    fn make(&self, old: &Wal<StdDisk>, found: &Recovered) -> anyhow::Result<(LogIndex, Vec<HostId>)> {
+    fn make(
+        &self,
+        old: &Wal<StdDisk>,
+        found: &Recovered,
+    ) -> anyhow::Result<(LogIndex, Vec<HostId>)> {
         StdDisk.create_dir(self.data)?;
         self.link_chapters(found.last.index)?;
         self.link_states(found.last.index)?;
-        let (_, founders) = wal::beginning(&StdDisk, self.old)?.context("the log has no beginning")?;
-        let mut wal = Wal::create(Arc::new(StdDisk), self.data, replayed::setup(self.identity.1), founders)?;
+        let (_, founders) =
+            wal::beginning(&StdDisk, self.old)?.context("the log has no beginning")?;
+        let mut wal = Wal::create(
+            Arc::new(StdDisk),
+            self.data,
+            replayed::setup(self.identity.1),
+            founders,
+        )?;
         self.leave_to_chapters(&mut wal, found)?;
         // A chapter that was cut and not sealed yet is sealed from its entries.
-        let cut = self.replayed.model.chapters().last_cut().map_or(LogIndex::default(), |(_, last)| last);
+        let cut = self
+            .replayed
+            .model
+            .chapters()
+            .last_cut()
+            .map_or(LogIndex::default(), |(_, last)| last);
         copy_entries(old, &mut wal, found, cut)?;
         self.seal_what_is_cut(&wal)?;
         self.leave_to_chapters(&mut wal, found)?;
@@ -194,7 +226,12 @@ impl NewDataDirectory<'_> {
         let host = self.identity.0.host;
         let ConfState { voters, learners } = &self.replayed.members;
         let members = self.replayed.model.members().map(|member| member.host);
-        let mut others: Vec<HostId> = voters.iter().chain(learners).copied().chain(members).collect();
+        let mut others: Vec<HostId> = voters
+            .iter()
+            .chain(learners)
+            .copied()
+            .chain(members)
+            .collect();
         others.retain(|other| *other != host);
         others.sort_unstable();
         others.dedup();
@@ -207,8 +244,12 @@ impl NewDataDirectory<'_> {
     fn link_chapters(&self, last: LogIndex) -> anyhow::Result<()> {
         let chapters = chapter::directory(self.data);
         StdDisk.create_dir(&chapters)?;
-        for seal in chapter::seals(&StdDisk, self.old)?.iter().take_while(|seal| seal.last.index <= last) {
-            let [from, to] = [self.old, self.data].map(|data| chapter::directory_of(data, seal.chapter));
+        for seal in chapter::seals(&StdDisk, self.old)?
+            .iter()
+            .take_while(|seal| seal.last.index <= last)
+        {
+            let [from, to] =
+                [self.old, self.data].map(|data| chapter::directory_of(data, seal.chapter));
             StdDisk.create_dir(&to)?;
             for file in chapter::file_names() {
                 link_or_copy(&from.join(file), &to.join(file))?;
@@ -223,8 +264,9 @@ impl NewDataDirectory<'_> {
     fn link_states(&self, last: LogIndex) -> anyhow::Result<()> {
         let states = log_format::state::directory(self.data);
         StdDisk.create_dir(&states)?;
-        for header in
-            node::state::headers((&StdDisk, self.old)).into_iter().filter(|header| header.last <= last)
+        for header in node::state::headers((&StdDisk, self.old))
+            .into_iter()
+            .filter(|header| header.last <= last)
         {
             link_or_copy(&header.name.path(self.old), &header.name.path(self.data))?;
         }
@@ -234,7 +276,9 @@ impl NewDataDirectory<'_> {
     /// Saves the older state from which the replay had to begin. A normal start would not accept
     /// that state, because the newest seal still names other voters.
     fn save_older_state(&self, wal: &Wal<StdDisk>) -> anyhow::Result<()> {
-        let Some(upto) = self.replayed.attacks_lost_upto else { return Ok(()) };
+        let Some(upto) = self.replayed.attacks_lost_upto else {
+            return Ok(());
+        };
         let history = History::new(Arc::new(StdDisk), self.data, wal.reader());
         let older = node::state::newest_of_the_past(&history, upto);
         let (header, replayed) = older.context("the state of the past cannot be read again")?;
@@ -261,20 +305,39 @@ impl NewDataDirectory<'_> {
         let mut seals = history.seals()?;
         loop {
             let previous = seals.pop();
-            let chapter = ChapterNumber::new(previous.as_ref().map_or(0, |seal| seal.chapter.get()) + 1);
-            let first = previous.as_ref().map_or(LogIndex::default(), |seal| seal.last.index).next();
+            let chapter =
+                ChapterNumber::new(previous.as_ref().map_or(0, |seal| seal.chapter.get()) + 1);
+            let first = previous
+                .as_ref()
+                .map_or(LogIndex::default(), |seal| seal.last.index)
+                .next();
             let Some(cut) = self.replayed.model.chapters().get(chapter) else {
                 return Ok(());
             };
-            let order = SealOrder { chapter, first, last: cut.last, previous };
-            seals.push(seal::seal(&StdDisk, self.data, self.identity.0.cluster, &history, &order, &mut || {})?);
+            let order = SealOrder {
+                chapter,
+                first,
+                last: cut.last,
+                previous,
+            };
+            seals.push(seal::seal(
+                &StdDisk,
+                self.data,
+                self.identity.0.cluster,
+                &history,
+                &order,
+                &mut || {},
+            )?);
         }
     }
 
     /// Makes the log begin after the existing chapters, which belong to the old cluster.
     fn leave_to_chapters(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<()> {
         let seals = chapter::seals(&StdDisk, self.data)?;
-        if let Some(seal) = seals.last().filter(|seal| wal.reader().base().index < seal.last.index) {
+        if let Some(seal) = seals
+            .last()
+            .filter(|seal| wal.reader().base().index < seal.last.index)
+        {
             wal.reset(seal.last, &seal.members, committed(found, seal.last.index))?;
         }
         Ok(())
@@ -282,39 +345,88 @@ impl NewDataDirectory<'_> {
 
     /// Appends the record of the recovery and each membership change, so that a replay arrives at
     /// the same members.
-    fn append_recovery(&self, wal: &mut Wal<StdDisk>, found: &Recovered) -> anyhow::Result<LogIndex> {
+    fn append_recovery(
+        &self,
+        wal: &mut Wal<StdDisk>,
+        found: &Recovered,
+    ) -> anyhow::Result<LogIndex> {
         let WalIdentity { cluster, host, .. } = self.identity.0;
         let last = found.last.index;
-        let term = Term::new(found.hard_state.term.max(found.last.term).get().saturating_add(1));
+        let term = Term::new(
+            found
+                .hard_state
+                .term
+                .max(found.last.term)
+                .get()
+                .saturating_add(1),
+        );
         let others = self.others();
         let mut members: Vec<HostId> = others.iter().copied().chain([host]).collect();
         members.sort_unstable();
         let by = replayed::operator();
-        let forced = ClusterForced { host, previous: cluster, members, last, by: by.clone() };
-        let removed = self.replayed.model.members().map(|member| member.host).filter(|other| *other != host);
-        let removed =
-            removed.map(|host| Event::Host(HostEvent::Removed(HostRemoved { host, by: by.clone() })));
+        let forced = ClusterForced {
+            host,
+            previous: cluster,
+            members,
+            last,
+            by: by.clone(),
+        };
+        let removed = self
+            .replayed
+            .model
+            .members()
+            .map(|member| member.host)
+            .filter(|other| *other != host);
+        let removed = removed.map(|host| {
+            Event::Host(HostEvent::Removed(HostRemoved {
+                host,
+                by: by.clone(),
+            }))
+        });
         let order = Event::Membership(MembershipEvent::ClusterForced(forced));
         let events = std::iter::once(order).chain(removed).collect();
-        let first = LogPosition { term, index: last.next() };
-        let mut entries = vec![replayed::entry(first, host, self.replayed.model.last_accepted_at(), events)?];
+        let first = LogPosition {
+            term,
+            index: last.next(),
+        };
+        let mut entries = vec![replayed::entry(
+            first,
+            host,
+            self.replayed.model.last_accepted_at(),
+            events,
+        )?];
         let conf_state = self.change_members(host, term, &mut entries)?;
         replayed::commit(wal, host, term, &entries, Some(&conf_state))
     }
 
     fn change_members(
         &self,
-        host: HostId, term: Term,
+        host: HostId,
+        term: Term,
         entries: &mut Vec<LogEntry>,
     ) -> anyhow::Result<ConfState> {
         let mut members = self.replayed.members.clone();
-        let promoted = members.learners.contains(&host).then_some(Change::Promote(host));
-        let leave = members.voters.iter().chain(&members.learners).filter(|other| **other != host);
-        let changes: Vec<Change> =
-            promoted.into_iter().chain(leave.map(|other| Change::Remove(*other))).collect();
+        let promoted = members
+            .learners
+            .contains(&host)
+            .then_some(Change::Promote(host));
+        let leave = members
+            .voters
+            .iter()
+            .chain(&members.learners)
+            .filter(|other| **other != host);
+        let changes: Vec<Change> = promoted
+            .into_iter()
+            .chain(leave.map(|other| Change::Remove(*other)))
+            .collect();
         for change in changes {
-            let index = entries.last().map_or(LogIndex::default(), |entry| entry.index).next();
-            let entry = change.entry(LogPosition { term, index }).context("encode a change of members")?;
+            let index = entries
+                .last()
+                .map_or(LogIndex::default(), |entry| entry.index)
+                .next();
+            let entry = change
+                .entry(LogPosition { term, index })
+                .context("encode a change of members")?;
             members = members_after(members, &entry);
             entries.push(entry);
         }
@@ -335,12 +447,21 @@ impl NewDataDirectory<'_> {
             let given_upto = OriginSequence::default();
             let options = SpoolOptions::default();
             let limits = SpaceLimits::NONE;
-            let setup = SpoolSetup { identity, options, given_upto, limits, stamps: replayed::stamps() };
+            let setup = SpoolSetup {
+                identity,
+                options,
+                given_upto,
+                limits,
+                stamps: replayed::stamps(),
+            };
             Spool::open(Arc::new(StdDisk), data, setup).map(|(spool, _)| spool)
         };
         let old = open(self.old, before)?;
         let mut new = open(self.data, after)?;
-        let taken = self.replayed.model.acknowledged(before.host, before.incarnation);
+        let taken = self
+            .replayed
+            .model
+            .acknowledged(before.host, before.incarnation);
         let mut records: Vec<SpoolRecord> = Vec::new();
         for item in old.pending(taken.next()) {
             match item? {
@@ -376,13 +497,17 @@ impl NewDataDirectory<'_> {
 fn copy_entries(
     old: &Wal<StdDisk>,
     new: &mut Wal<StdDisk>,
-    found: &Recovered, last: LogIndex,
+    found: &Recovered,
+    last: LogIndex,
 ) -> anyhow::Result<()> {
     let reader = old.reader();
     let mut next = new.reader().last().index.next();
     while next <= last {
         let entries = reader.entries(next, last.next(), CHUNK)?;
-        let upto = entries.last().ok_or_else(|| anyhow!("entry {next} is not in the log"))?.index;
+        let upto = entries
+            .last()
+            .ok_or_else(|| anyhow!("entry {next} is not in the log"))?
+            .index;
         new.append(&Batch {
             hard_state: committed(found, upto),
             entries: &entries,
@@ -396,12 +521,20 @@ fn copy_entries(
 
 /// Builds the Raft state in which all copied entries count as committed.
 fn committed(found: &Recovered, commit: LogIndex) -> HardState {
-    HardState { term: found.hard_state.term, vote: None, commit }
+    HardState {
+        term: found.hard_state.term,
+        vote: None,
+        commit,
+    }
 }
 
 /// Creates a new CA and this host's certificate. The old cluster's certificates are not trusted.
 fn make_identity(config: &Config) -> anyhow::Result<()> {
-    let this_host = config.cluster.hosts.get(&config.host).context("the configuration does not name this host")?;
+    let this_host = config
+        .cluster
+        .hosts
+        .get(&config.host)
+        .context("the configuration does not name this host")?;
     let host = NewHost {
         name: config.name.clone(),
         address: this_host.address,
@@ -411,7 +544,10 @@ fn make_identity(config: &Config) -> anyhow::Result<()> {
         playback: None,
         firewall: FirewallSwitch::On,
     };
-    let cluster = NewCluster { id: config.cluster.id, hosts: vec![host] };
+    let cluster = NewCluster {
+        id: config.cluster.id,
+        hosts: vec![host],
+    };
     provision::provision_alone(&cluster, config.host, &config.cluster)?;
     let files = &config.cluster;
     for path in [&files.ca, &files.certificate, &files.key, &files.ca_key] {
@@ -423,8 +559,12 @@ fn make_identity(config: &Config) -> anyhow::Result<()> {
 /// Syncs a new file, and gives it to the owner of its folder: root may recover a host that runs as
 /// another user.
 pub(super) fn give_to_host(path: &Path) -> anyhow::Result<()> {
-    let file = File::options().read(true).custom_flags(NO_LINK).open(path)?;
-    leave_to_owner(&file, path).with_context(|| format!("change the owner of {}", path.display()))?;
+    let file = File::options()
+        .read(true)
+        .custom_flags(NO_LINK)
+        .open(path)?;
+    leave_to_owner(&file, path)
+        .with_context(|| format!("change the owner of {}", path.display()))?;
     Ok(file.sync_all()?)
 }
 
@@ -452,7 +592,11 @@ fn link_or_copy(from: &Path, to: &Path) -> anyhow::Result<()> {
 }
 
 fn remove(path: &Path) -> anyhow::Result<()> {
-    let removed = if path.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) };
+    let removed = if path.is_dir() {
+        fs::remove_dir_all(path)
+    } else {
+        fs::remove_file(path)
+    };
     match removed {
         Err(error) if error.kind() != std::io::ErrorKind::NotFound => {
             Err(error).with_context(|| format!("remove {}", path.display()))
@@ -462,6 +606,9 @@ fn remove(path: &Path) -> anyhow::Result<()> {
 }
 
 fn sync_parent(path: &Path) -> anyhow::Result<()> {
-    let folder = path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
     Ok(File::open(folder)?.sync_all()?)
 }

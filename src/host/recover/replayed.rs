@@ -9,11 +9,13 @@ use log_format::disk::StdDisk;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{Actor, Event, Text};
 use log_format::history::History;
-use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, Term};
+use log_format::ids::{
+    CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, Term,
+};
 use log_format::time::Timestamp;
 use log_format::wal::{
-    self, Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, LogPosition, Stamps, Wal,
-    WalIdentity, WalOptions, WalReader, WalSetup,
+    self, Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, LogPosition,
+    Stamps, Wal, WalIdentity, WalOptions, WalReader, WalSetup,
 };
 use log_format::{chapter, verify};
 use node::state;
@@ -43,12 +45,17 @@ impl ReplayedLog {
             Some(seal) => (seal.last.index, seal.members.clone()),
             None => {
                 let founders = wal::beginning(&StdDisk, data)?;
-                (LogIndex::default(), founders.map(|(_, founders)| founders).unwrap_or_default())
+                (
+                    LogIndex::default(),
+                    founders.map(|(_, founders)| founders).unwrap_or_default(),
+                )
             }
         };
         let last = log.last().index;
-        let advice = "read the log; if another host has the damaged part, start this host to repair it";
-        let mut folded = state::ahead_of(&history, &Folded::default(), last, &[]).unwrap_or_default();
+        let advice =
+            "read the log; if another host has the damaged part, start this host to repair it";
+        let mut folded =
+            state::ahead_of(&history, &Folded::default(), last, &[]).unwrap_or_default();
         let mut result = state::fold(&history, &mut folded, last, &mut |_| {});
         let mut attacks_lost_upto = None;
         if result.as_ref().err().and_then(state::expired_at).is_some()
@@ -62,13 +69,22 @@ impl ReplayedLog {
         for entry in history.iter(sealed.next(), last.next()) {
             members = members_after(members, &entry.context(advice)?);
         }
-        Ok(Self { model: folded.model, members, attacks_lost_upto })
+        Ok(Self {
+            model: folded.model,
+            members,
+            attacks_lost_upto,
+        })
     }
 }
 
 /// When the last command in the log was accepted.
-pub(super) fn last_accepted(data: &std::path::Path, log: &WalReader<StdDisk>) -> anyhow::Result<Timestamp> {
-    let mut last = chapter::seals(&StdDisk, data)?.last().map_or(Timestamp::ZERO, |seal| seal.last_accepted);
+pub(super) fn last_accepted(
+    data: &std::path::Path,
+    log: &WalReader<StdDisk>,
+) -> anyhow::Result<Timestamp> {
+    let mut last = chapter::seals(&StdDisk, data)?
+        .last()
+        .map_or(Timestamp::ZERO, |seal| seal.last_accepted);
     for entry in log.iter(log.first_index(), log.last().index.next()) {
         if let Some(envelope) = verify::decode(&entry?)? {
             last = last.max(envelope.accepted_at);
@@ -79,39 +95,73 @@ pub(super) fn last_accepted(data: &std::path::Path, log: &WalReader<StdDisk>) ->
 
 /// Builds a log entry with these events. Its time is later than that of all accepted commands.
 pub(super) fn entry(
-    at: LogPosition, host: HostId,
+    at: LogPosition,
+    host: HostId,
     after: Timestamp,
     events: Vec<Event>,
 ) -> anyhow::Result<LogEntry> {
     let observed_at = system::now();
-    let recorded = |event| Recorded { observed_at, salt: Salt::default(), event };
-    entry_of(at, &envelope(host, after, events.into_iter().map(recorded).collect())?)
+    let recorded = |event| Recorded {
+        observed_at,
+        salt: Salt::default(),
+        event,
+    };
+    entry_of(
+        at,
+        &envelope(host, after, events.into_iter().map(recorded).collect())?,
+    )
 }
 
 /// Builds the envelope of a command of this host, accepted now and later than `after`.
-pub(super) fn envelope(host: HostId, after: Timestamp, events: Vec<Recorded>) -> anyhow::Result<Envelope> {
+pub(super) fn envelope(
+    host: HostId,
+    after: Timestamp,
+    events: Vec<Recorded>,
+) -> anyhow::Result<Envelope> {
     Ok(Envelope {
         command: CommandId::new(system::random()?),
-        origin: Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) },
+        origin: Origin {
+            host,
+            incarnation: Incarnation::new(1),
+            sequence: OriginSequence::new(0),
+        },
         accepted_at: system::now().max(Timestamp::from_nanos(after.nanos().saturating_add(1))),
         events,
     })
 }
 
 pub(super) fn entry_of(at: LogPosition, envelope: &Envelope) -> anyhow::Result<LogEntry> {
-    Ok(LogEntry { index: at.index, term: at.term, kind: EntryKind::Normal, data: envelope.encode()? })
+    Ok(LogEntry {
+        index: at.index,
+        term: at.term,
+        kind: EntryKind::Normal,
+        data: envelope.encode()?,
+    })
 }
 
 /// Appends entries as committed, because this host is alone. `conf_state` sets new members.
 pub(super) fn commit(
     wal: &mut Wal<StdDisk>,
-    host: HostId, term: Term,
+    host: HostId,
+    term: Term,
     entries: &[LogEntry],
     conf_state: Option<&ConfState>,
 ) -> anyhow::Result<LogIndex> {
-    let last = entries.last().ok_or_else(|| anyhow!("nothing to write"))?.index;
-    let hard_state = HardState { term, vote: Some(host), commit: last };
-    wal.append(&Batch { hard_state, entries, conf_state, durability: Durability::Sync })?;
+    let last = entries
+        .last()
+        .ok_or_else(|| anyhow!("nothing to write"))?
+        .index;
+    let hard_state = HardState {
+        term,
+        vote: Some(host),
+        commit: last,
+    };
+    wal.append(&Batch {
+        hard_state,
+        entries,
+        conf_state,
+        durability: Durability::Sync,
+    })?;
     Ok(last)
 }
 
@@ -120,7 +170,11 @@ pub(super) fn operator() -> Actor {
 }
 
 pub(super) fn setup(identity: WalIdentity) -> WalSetup {
-    WalSetup { identity, options: WalOptions::default(), stamps: stamps() }
+    WalSetup {
+        identity,
+        options: WalOptions::default(),
+        stamps: stamps(),
+    }
 }
 
 pub(super) fn stamps() -> Stamps {

@@ -48,48 +48,86 @@ pub struct Restored {
 /// cluster, and must have nothing that could collide with the state.
 pub fn from_state(config: &Config, bytes: &[u8]) -> Result<Restored, RecoverError> {
     let refused = |why: String| RecoverError::from(Refusal::Unfit(why));
-    let mut state = State::decode(bytes).map_err(|why| refused(format!("cannot use the state: {why:#}")))?;
+    let mut state =
+        State::decode(bytes).map_err(|why| refused(format!("cannot use the state: {why:#}")))?;
     if !config.data.join("wal").exists() {
-        return Err(refused("this host has never run: start it once, and stop it again".to_owned()));
+        return Err(refused(
+            "this host has never run: start it once, and stop it again".to_owned(),
+        ));
     }
-    let incarnation = DataDirectory::open(&config.data).incarnation().map_err(anyhow::Error::from)?;
+    let incarnation = DataDirectory::open(&config.data)
+        .incarnation()
+        .map_err(anyhow::Error::from)?;
     let host = config.host;
     let cluster = config.cluster.id;
-    let identity = WalIdentity { cluster, host, incarnation };
+    let identity = WalIdentity {
+        cluster,
+        host,
+        incarnation,
+    };
     let (mut wal, found) = Wal::open(Arc::new(StdDisk), &config.data, replayed::setup(identity))?;
-    let ReplayedLog { mut model, members, .. } = ReplayedLog::fold(&config.data, &wal.reader())?;
+    let ReplayedLog {
+        mut model, members, ..
+    } = ReplayedLog::fold(&config.data, &wal.reader())?;
     check_is_new(&model, members == ConfState::new([host], [])).map_err(refused)?;
     let left_out = adapt_to_host(&mut state.events, config, &model).map_err(refused)?;
     store_beside_log(config, &state)?;
 
     let previous = state.cluster;
     let saved_at = state.saved_at;
-    let (lists, others): (Vec<_>, Vec<_>) =
-        state.events.into_iter().partition(|recorded| matches!(recorded.event, Event::Denylist(_)));
-    let (records, others): (Vec<_>, Vec<_>) =
-        others.into_iter().partition(|recorded| recorded.event.kind() == Kind::RecordCarried);
+    let (lists, others): (Vec<_>, Vec<_>) = state
+        .events
+        .into_iter()
+        .partition(|recorded| matches!(recorded.event, Event::Denylist(_)));
+    let (records, others): (Vec<_>, Vec<_>) = others
+        .into_iter()
+        .partition(|recorded| recorded.event.kind() == Kind::RecordCarried);
     let term = found.hard_state.term.max(found.last.term).max(Term::new(1));
     for events in [records, lists] {
         let entries = state::entries(events, model.next_accepted_at(system::now()));
         append(&mut wal, &mut model, host, term, entries)?;
     }
     let mut entries = state::entries(others, model.next_accepted_at(system::now()));
-    let event = StateRestored { previous, saved_at, by: replayed::operator() }.into();
-    let last = entries.last().map_or(model.last_accepted_at(), |(at, _)| *at);
+    let event = StateRestored {
+        previous,
+        saved_at,
+        by: replayed::operator(),
+    }
+    .into();
+    let last = entries
+        .last()
+        .map_or(model.last_accepted_at(), |(at, _)| *at);
     let at = last.after(Duration::from_nanos(1));
-    entries.push((at, vec![Recorded { observed_at: system::now(), salt: Salt::default(), event }]));
+    entries.push((
+        at,
+        vec![Recorded {
+            observed_at: system::now(),
+            salt: Salt::default(),
+            event,
+        }],
+    ));
     append(&mut wal, &mut model, host, term, entries)?;
 
-    let off = model.compute().plans().filter(|plan| !plan.schedule.is_enabled);
+    let off = model
+        .compute()
+        .plans()
+        .filter(|plan| !plan.schedule.is_enabled);
     let jobs_off = off.map(|plan| plan.schedule.name.clone()).collect();
-    Ok(Restored { previous, saved_at, users: model.accounts().users().count(), jobs_off, left_out })
+    Ok(Restored {
+        previous,
+        saved_at,
+        users: model.accounts().users().count(),
+        jobs_off,
+        left_out,
+    })
 }
 
 /// Writes entries, each with its time, and folds them.
 fn append(
     wal: &mut Wal<StdDisk>,
     model: &mut Model,
-    host: HostId, term: Term,
+    host: HostId,
+    term: Term,
     entries: Vec<(Timestamp, Vec<Recorded>)>,
 ) -> anyhow::Result<()> {
     let mut index = wal.reader().last().index;
@@ -99,7 +137,10 @@ fn append(
     while let Some((accepted_at, events)) = entries.next() {
         index = index.next();
         let events = with_salts(&events, model.level())?;
-        let envelope = Envelope { accepted_at, ..replayed::envelope(host, accepted_at, events)? };
+        let envelope = Envelope {
+            accepted_at,
+            ..replayed::envelope(host, accepted_at, events)?
+        };
         model.evolve(index, &envelope);
         let entry = replayed::entry_of(LogPosition { term, index }, &envelope)?;
         bytes += entry.data.len();
@@ -117,9 +158,17 @@ fn append(
 /// a running cluster.
 fn with_salts(events: &[Recorded], level: Level) -> anyhow::Result<Vec<Recorded>> {
     let mut stored = Vec::new();
-    for Recorded { observed_at, event, .. } in events {
+    for Recorded {
+        observed_at, event, ..
+    } in events
+    {
         let salt = Salt::new(system::random()?);
-        stored.extend(Recorded::all(vec![event.clone()], level, *observed_at, &mut || salt));
+        stored.extend(Recorded::all(
+            vec![event.clone()],
+            level,
+            *observed_at,
+            &mut || salt,
+        ));
     }
     Ok(stored)
 }
@@ -134,31 +183,43 @@ fn check_is_new(model: &Model, is_alone: bool) -> Result<(), String> {
         (compute.datasets().next().is_some(), "datasets"),
     ];
     if let Some((_, what)) = has.into_iter().find(|(has, _)| *has) {
-        return Err(format!("this cluster has {what} already; a state goes into a new cluster of one host"));
+        return Err(format!(
+            "this cluster has {what} already; a state goes into a new cluster of one host"
+        ));
     }
     if !Feature::WholeState.is_in(model.level()) {
         return Err(
-            "this host has not run with this version yet: start it once, and stop it again".to_owned()
+            "this host has not run with this version yet: start it once, and stop it again"
+                .to_owned(),
         );
     }
     Ok(())
 }
 
 /// Adapts the events to this host. Returns the jobs that are left out, each with its site.
-fn adapt_to_host(events: &mut Vec<Recorded>, config: &Config, model: &Model) -> Result<Vec<(String, String)>, String> {
-    let pools = model.compute().host(config.host).map_or(&[][..], |host| &host.capabilities.pools);
+fn adapt_to_host(
+    events: &mut Vec<Recorded>,
+    config: &Config,
+    model: &Model,
+) -> Result<Vec<(String, String)>, String> {
+    let pools = model
+        .compute()
+        .host(config.host)
+        .map_or(&[][..], |host| &host.capabilities.pools);
     let mut left_out = Vec::new();
     let mut homeless = None;
-    events.retain_mut(|recorded| match state::fit(&mut recorded.event, config.host, pools) {
-        Ok(()) => true,
-        Err(unfit) => {
-            match unfit {
-                NotRestorable::NoPool(dataset) => homeless = Some(dataset),
-                NotRestorable::ToSite(job, site) => left_out.push((job, site)),
+    events.retain_mut(
+        |recorded| match state::fit(&mut recorded.event, config.host, pools) {
+            Ok(()) => true,
+            Err(unfit) => {
+                match unfit {
+                    NotRestorable::NoPool(dataset) => homeless = Some(dataset),
+                    NotRestorable::ToSite(job, site) => left_out.push((job, site)),
+                }
+                false
             }
-            false
-        }
-    });
+        },
+    );
     homeless.map_or(Ok(left_out), |dataset| {
         Err(format!(
             "the dataset {dataset} needs a pool: start the host, run `palisade storage init`, and stop it again"
@@ -172,7 +233,10 @@ fn store_beside_log(config: &Config, state: &State) -> anyhow::Result<()> {
     let files = SharedFiles::open(&config.data);
     for bytes in &state.files {
         let path = files.path(files.put(bytes)?.digest);
-        path.parent().into_iter().chain([path.as_path()]).try_for_each(give_to_host)?;
+        path.parent()
+            .into_iter()
+            .chain([path.as_path()])
+            .try_for_each(give_to_host)?;
     }
     Ok(())
 }

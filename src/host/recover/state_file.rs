@@ -8,7 +8,9 @@
 use anyhow::{Context, bail, ensure};
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::SharedFile;
-use log_format::ids::{ClusterId, CommandId, HostId, Incarnation, Origin, OriginSequence, SecretId};
+use log_format::ids::{
+    ClusterId, CommandId, HostId, Incarnation, Origin, OriginSequence, SecretId,
+};
 use log_format::time::Timestamp;
 use projections::plan::state::EVENTS_AT_ONCE;
 
@@ -39,7 +41,10 @@ impl State {
             out.push(kind);
             out.extend(u32::try_from(body.len())?.to_le_bytes());
             out.extend(body);
-            ensure!(out.len() + DIGEST_BYTES <= MAX_STATE_BYTES, "the state is larger than 1 GiB");
+            ensure!(
+                out.len() + DIGEST_BYTES <= MAX_STATE_BYTES,
+                "the state is larger than 1 GiB"
+            );
             Ok(())
         };
         let origin = Origin {
@@ -48,11 +53,17 @@ impl State {
             sequence: OriginSequence::new(0),
         };
         for events in self.events.chunks(EVENTS_AT_ONCE).map(<[_]>::to_vec) {
-            let envelope =
-                Envelope { command: CommandId::new([0; 16]), origin, accepted_at: self.saved_at, events };
+            let envelope = Envelope {
+                command: CommandId::new([0; 16]),
+                origin,
+                accepted_at: self.saved_at,
+                events,
+            };
             put(EVENTS, &envelope.encode()?)?;
         }
-        self.keys.iter().try_for_each(|(id, key)| put(KEY, &[&id.get()[..], key].concat()))?;
+        self.keys
+            .iter()
+            .try_for_each(|(id, key)| put(KEY, &[&id.get()[..], key].concat()))?;
         self.files.iter().try_for_each(|file| put(FILE, file))?;
         let digest = SharedFile::of(&out).digest.get();
         out.extend(digest);
@@ -65,16 +76,24 @@ impl State {
                 !bytes.starts_with(b"palisade state "),
                 "it is from a later version of Palisade; upgrade first"
             );
-            bail!("it is no state of a cluster; `restic dump --tag palisade-state latest state` prints one");
+            bail!(
+                "it is no state of a cluster; `restic dump --tag palisade-state latest state` prints one"
+            );
         };
         let is_whole = bytes
             .split_last_chunk::<DIGEST_BYTES>()
             .is_some_and(|(content, digest)| SharedFile::of(content).digest.get() == *digest);
-        ensure!(is_whole, "it is cut or changed; fetch it from the repository again");
-        let content =
-            after_heading.split_last_chunk::<DIGEST_BYTES>().map_or(&[][..], |(content, _)| content);
+        ensure!(
+            is_whole,
+            "it is cut or changed; fetch it from the repository again"
+        );
+        let content = after_heading
+            .split_last_chunk::<DIGEST_BYTES>()
+            .map_or(&[][..], |(content, _)| content);
         let mut lines = content.splitn(2, |byte| *byte == b'\n');
-        let cluster = lines.next().and_then(|id| ClusterId::parse(std::str::from_utf8(id).ok()?));
+        let cluster = lines
+            .next()
+            .and_then(|id| ClusterId::parse(std::str::from_utf8(id).ok()?));
         let cluster = cluster.context("its first line names no cluster")?;
         let mut state = Self {
             cluster,
@@ -98,8 +117,8 @@ impl State {
     fn add(&mut self, kind: u8, body: &[u8]) -> anyhow::Result<()> {
         match kind {
             EVENTS => {
-                let envelope =
-                    Envelope::decode(body).context("this version of Palisade cannot read its events")?;
+                let envelope = Envelope::decode(body)
+                    .context("this version of Palisade cannot read its events")?;
                 self.saved_at = envelope.accepted_at;
                 self.events.extend(envelope.events);
             }
@@ -147,11 +166,17 @@ mod tests {
     fn a_state_reads_back_whole_and_no_cut_or_changed_one_does() {
         let bytes = sample();
         let state = State::decode(&bytes).unwrap();
-        assert_eq!((state.events.len(), state.encode().unwrap()), (70, bytes.clone()));
+        assert_eq!(
+            (state.events.len(), state.encode().unwrap()),
+            (70, bytes.clone())
+        );
         for at in (0..bytes.len()).step_by(13) {
             let mut changed = bytes.clone();
             changed[at] ^= 1;
-            assert!(State::decode(&bytes[..at]).is_err() && State::decode(&changed).is_err(), "{at}");
+            assert!(
+                State::decode(&bytes[..at]).is_err() && State::decode(&changed).is_err(),
+                "{at}"
+            );
         }
     }
 

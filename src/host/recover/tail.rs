@@ -6,7 +6,10 @@
 //!
 //! A host does not start while the mark exists. To finish an interrupted recovery, run it again.
 
-#![expect(clippy::disallowed_methods, reason = "offline work on a host's own files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "offline work on a host's own files"
+)]
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -68,7 +71,9 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
         return Err(Refusal::NotAlone { members }.into());
     }
     refuse_running(data)?;
-    if !must_finish(data) && repair::find(&StdDisk, data, &identity).is_ok_and(|order| order.is_none()) {
+    if !must_finish(data)
+        && repair::find(&StdDisk, data, &identity).is_ok_and(|order| order.is_none())
+    {
         return Err(Refusal::NotDamaged.into());
     }
     set_mark(data)?;
@@ -85,27 +90,50 @@ pub fn accept_tail_loss(data: &Path, others: Others) -> Result<Accepted, Recover
     let (mut wal, found) = Wal::open(Arc::new(StdDisk), data, replayed::setup(identity))?;
     let kept = found.last.index;
     let host = identity.host;
-    for header in node::state::headers((&StdDisk, data)).into_iter().filter(|header| kept < header.last) {
+    for header in node::state::headers((&StdDisk, data))
+        .into_iter()
+        .filter(|header| kept < header.last)
+    {
         log_format::state::remove(&StdDisk, data, header.name)?;
     }
-    let event = TailLossAccepted { host, last: kept, bytes, by: replayed::operator() };
-    let written = append_recovery(&mut wal, data, host, found.hard_state.term.max(found.last.term), event)?;
+    let event = TailLossAccepted {
+        host,
+        last: kept,
+        bytes,
+        by: replayed::operator(),
+    };
+    let written = append_recovery(
+        &mut wal,
+        data,
+        host,
+        found.hard_state.term.max(found.last.term),
+        event,
+    )?;
     drop(wal);
     fs::remove_file(data.join(MARK)).context("remove the mark of the recovery")?;
     StdDisk.sync_dir(data)?;
-    Ok(Accepted { identity, loss, kept, written })
+    Ok(Accepted {
+        identity,
+        loss,
+        kept,
+        written,
+    })
 }
 
 fn append_recovery(
     wal: &mut Wal<StdDisk>,
     data: &Path,
-    host: HostId, term: Term,
+    host: HostId,
+    term: Term,
     event: TailLossAccepted,
 ) -> anyhow::Result<LogIndex> {
     let after = replayed::last_accepted(data, &wal.reader())?;
     // A log without a committed entry has no term yet.
     let term = term.max(Term::new(1));
-    let at = LogPosition { term, index: event.last.next() };
+    let at = LogPosition {
+        term,
+        index: event.last.next(),
+    };
     let events = vec![Event::Membership(MembershipEvent::TailLossAccepted(event))];
     let entry = replayed::entry(at, host, after, events)?;
     replayed::commit(wal, host, term, &[entry], None)
@@ -132,7 +160,11 @@ fn set_mark(data: &Path) -> anyhow::Result<()> {
 fn cut_before(data: &Path) -> anyhow::Result<u64> {
     let directory: PathBuf = data.join("wal");
     let mut bytes = 0;
-    for name in StdDisk.list(&directory)?.iter().filter(|name| name.ends_with(CUT)) {
+    for name in StdDisk
+        .list(&directory)?
+        .iter()
+        .filter(|name| name.ends_with(CUT))
+    {
         bytes += fs::metadata(directory.join(name))?.len();
     }
     Ok(bytes)

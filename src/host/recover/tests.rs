@@ -25,11 +25,19 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
     let before = host.log_lines();
     let local_files = ["switch", "names", "metrics-token", "files/a-list"];
     fs::create_dir(host.config.data.join("files")).unwrap();
-    for name in local_files { fs::write(host.config.data.join(name), name).unwrap(); }
+    for name in local_files {
+        fs::write(host.config.data.join(name), name).unwrap();
+    }
     fs::create_dir(host.folder.join("data.recovering")).unwrap(); // Left by an interrupted attempt.
     let forced = force_new_cluster(&host.configuration).unwrap();
-    assert_eq!((forced.host, forced.kept.get(), forced.committed.get()), (HostId::new(2), LAST, LAST - 1));
-    assert_eq!((forced.previous, forced.removed), (OLD, vec![HostId::new(1)]));
+    assert_eq!(
+        (forced.host, forced.kept.get(), forced.committed.get()),
+        (HostId::new(2), LAST, LAST - 1)
+    );
+    assert_eq!(
+        (forced.previous, forced.removed),
+        (OLD, vec![HostId::new(1)])
+    );
     assert!(!host.folder.join("data.recovering").exists());
 
     let new = config::load(&host.configuration).unwrap();
@@ -37,23 +45,54 @@ fn a_learner_with_chapters_continues_alone_with_all_its_data() {
         (new.cluster.id, &new.data, &new.cluster.ca_key),
         (forced.cluster, &forced.data, &forced.ca_key)
     );
-    for file in [&new.cluster.ca, &new.cluster.ca_key, &new.cluster.certificate, &new.cluster.key] {
-        assert!(fs::read_to_string(file).unwrap().contains("-----BEGIN"), "{}", file.display());
+    for file in [
+        &new.cluster.ca,
+        &new.cluster.ca_key,
+        &new.cluster.certificate,
+        &new.cluster.key,
+    ] {
+        assert!(
+            fs::read_to_string(file).unwrap().contains("-----BEGIN"),
+            "{}",
+            file.display()
+        );
     }
     for name in local_files {
-        assert_eq!(fs::read_to_string(new.data.join(name)).unwrap(), name, "no other host has it");
+        assert_eq!(
+            fs::read_to_string(new.data.join(name)).unwrap(),
+            name,
+            "no other host has it"
+        );
     }
     let report = verify::verify(&StdDisk, &new.data, &witness::is_signed).unwrap();
     assert!(report.is_sound(), "{:?}", report.problems);
     assert_eq!(report.chapters, 2, "the one that was cut is sealed too");
-    assert!(chapter::seals(&StdDisk, &new.data).unwrap().iter().all(|seal| seal.cluster == OLD));
+    assert!(
+        chapter::seals(&StdDisk, &new.data)
+            .unwrap()
+            .iter()
+            .all(|seal| seal.cluster == OLD)
+    );
     let after = log_lines(&new.data);
     assert_eq!(after[..before.len()], before);
-    assert!(after[before.len()].contains("ClusterForced"), "{}", after[before.len()]);
-    let (wal, found) = Wal::open(Arc::new(StdDisk), &new.data, replayed::setup(identity(&new))).unwrap();
+    assert!(
+        after[before.len()].contains("ClusterForced"),
+        "{}",
+        after[before.len()]
+    );
+    let (wal, found) = Wal::open(
+        Arc::new(StdDisk),
+        &new.data,
+        replayed::setup(identity(&new)),
+    )
+    .unwrap();
     assert_eq!(found.conf_state, ConfState::new([HostId::new(2)], []));
     assert_eq!(found.hard_state.commit, found.last.index);
-    assert_eq!(wal.reader().base().index, LogIndex::new(5), "new hosts fetch the old cluster's chapters");
+    assert_eq!(
+        wal.reader().base().index,
+        LogIndex::new(5),
+        "new hosts fetch the old cluster's chapters"
+    );
     // The old cluster's files are unchanged, and the host can return to them.
     fs::rename(&forced.old_configuration, &host.configuration).unwrap();
     assert_eq!(host.log_lines(), before);
@@ -68,7 +107,10 @@ fn a_running_host_is_never_recovered() {
         force_new_cluster(&host.configuration).unwrap_err(),
         accept_tail_loss(&host.config.data, Others::Count).unwrap_err(),
     ] {
-        assert!(matches!(error, RecoverError::Refused(Refusal::Running(_))), "{error}");
+        assert!(
+            matches!(error, RecoverError::Refused(Refusal::Running(_))),
+            "{error}"
+        );
     }
     assert!(!must_finish(&host.config.data));
 }
@@ -78,11 +120,23 @@ fn a_damaged_end_is_cut_off_only_if_no_other_host_may_have_it() {
     let host = Stopped::new("several", 3, 1);
     host.damage();
     let refused = accept_tail_loss(&host.config.data, Others::Count).unwrap_err();
-    assert!(matches!(refused, RecoverError::Refused(Refusal::NotAlone { members: 3 })), "{refused}");
+    assert!(
+        matches!(
+            refused,
+            RecoverError::Refused(Refusal::NotAlone { members: 3 })
+        ),
+        "{refused}"
+    );
     let damaged = force_new_cluster(&host.configuration).unwrap_err();
-    assert!(matches!(damaged, RecoverError::Refused(Refusal::Damaged(_))), "{damaged}");
+    assert!(
+        matches!(damaged, RecoverError::Refused(Refusal::Damaged(_))),
+        "{damaged}"
+    );
     let accepted = accept_tail_loss(&host.config.data, Others::GivenUp).unwrap();
-    assert_eq!((accepted.kept.get(), accepted.written.get()), (LAST - 2, LAST - 1));
+    assert_eq!(
+        (accepted.kept.get(), accepted.written.get()),
+        (LAST - 2, LAST - 1)
+    );
     assert_eq!(accepted.loss.unwrap().lost_upto, LogIndex::new(LAST));
     let forced = force_new_cluster(&host.configuration).unwrap();
     assert_eq!(forced.removed, [2, 3].map(HostId::new));
@@ -93,14 +147,20 @@ fn the_next_attempt_records_an_interrupted_cut() {
     let host = Stopped::new("unfinished", 1, 1);
     let data = &host.config.data;
     let sound = accept_tail_loss(data, Others::Count).unwrap_err();
-    assert!(matches!(sound, RecoverError::Refused(Refusal::NotDamaged)), "{sound}");
+    assert!(
+        matches!(sound, RecoverError::Refused(Refusal::NotDamaged)),
+        "{sound}"
+    );
     fs::write(data.join("recovering"), b"").unwrap();
     fs::write(data.join("wal/0000000000000001.wal.1.cut"), [1; 4_096]).unwrap();
     assert!(must_finish(data));
     let accepted = accept_tail_loss(data, Others::Count).unwrap();
     assert!(accepted.loss.is_none() && !must_finish(data));
     let last = host.log_lines().pop().unwrap();
-    assert!(last.contains("TailLossAccepted") && last.contains("4096"), "{last}");
+    assert!(
+        last.contains("TailLossAccepted") && last.contains("4096"),
+        "{last}"
+    );
 }
 
 /// A stopped host of a cluster. It has one sealed chapter and one that is cut but not sealed. Its
@@ -113,13 +173,24 @@ struct Stopped {
 
 impl Stopped {
     fn new(name: &str, hosts: u16, host_number: usize) -> Self {
-        let folder = std::env::temp_dir().join(format!("palisade-recover-{}-{name}", std::process::id()));
+        let folder =
+            std::env::temp_dir().join(format!("palisade-recover-{}-{name}", std::process::id()));
         let _ = fs::remove_dir_all(&folder); // It is mostly not there.
-        let cluster = NewCluster { id: OLD, hosts: (1..=hosts).map(new_host).collect() };
-        let configuration = provision(&cluster, &folder).unwrap().swap_remove(host_number - 1).configuration;
+        let cluster = NewCluster {
+            id: OLD,
+            hosts: (1..=hosts).map(new_host).collect(),
+        };
+        let configuration = provision(&cluster, &folder)
+            .unwrap()
+            .swap_remove(host_number - 1)
+            .configuration;
         let config = config::load(&configuration).unwrap();
         fill(&config);
-        Self { folder: configuration.parent().unwrap().to_owned(), configuration, config }
+        Self {
+            folder: configuration.parent().unwrap().to_owned(),
+            configuration,
+            config,
+        }
     }
 
     fn log_lines(&self) -> Vec<String> {
@@ -132,8 +203,10 @@ impl Stopped {
         let newest = files.iter().rfind(|name| name.ends_with(".wal")).unwrap();
         let path = self.config.data.join("wal").join(newest);
         let mut bytes = fs::read(&path).unwrap();
-        let batches: Vec<usize> =
-            (0..bytes.len()).step_by(4_096).filter(|at| bytes[*at..].starts_with(b"WBAT")).collect();
+        let batches: Vec<usize> = (0..bytes.len())
+            .step_by(4_096)
+            .filter(|at| bytes[*at..].starts_with(b"WBAT"))
+            .collect();
         bytes[batches[batches.len() - 2] + 150] ^= 0x10;
         fs::write(&path, bytes).unwrap();
     }
@@ -149,7 +222,13 @@ fn fill(config: &Config) {
     let host = config.host;
     let data = &config.data;
     let setup = replayed::setup(identity(config));
-    let mut wal = Wal::create(Arc::new(StdDisk), data, setup, config.cluster.first_members()).unwrap();
+    let mut wal = Wal::create(
+        Arc::new(StdDisk),
+        data,
+        setup,
+        config.cluster.first_members(),
+    )
+    .unwrap();
     let mut after = log_format::time::Timestamp::ZERO;
     for index in 1..=LAST {
         let cut = |chapter, last| {
@@ -162,7 +241,10 @@ fn fill(config: &Config) {
             6 => cut(2, 5),
             _ => Event::Host(HostEvent::Active(HostActive { host })),
         };
-        let at = LogPosition { term: Term::new(1), index: LogIndex::new(index) };
+        let at = LogPosition {
+            term: Term::new(1),
+            index: LogIndex::new(index),
+        };
         let entry = replayed::entry(at, host, after, vec![event]).unwrap();
         after = verify::decode(&entry).unwrap().unwrap().accepted_at;
         append(&mut wal, entry, index);
@@ -171,7 +253,12 @@ fn fill(config: &Config) {
             let chapter = ChapterNumber::new(1);
             let first = LogIndex::new(1);
             let last = LogIndex::new(2);
-            let order = SealOrder { chapter, first, last, previous: None };
+            let order = SealOrder {
+                chapter,
+                first,
+                last,
+                previous: None,
+            };
             seal::seal(&StdDisk, data, OLD, &history, &order, &mut || {}).unwrap();
             wal.leave_behind(LogIndex::new(2)).unwrap();
         }
@@ -182,18 +269,33 @@ fn fill(config: &Config) {
 fn append(wal: &mut Wal<StdDisk>, entry: log_format::wal::LogEntry, index: u64) {
     use log_format::wal::{Batch, Durability, HardState};
     let commit = LogIndex::new(index.min(LAST - 1));
-    let hard_state = HardState { term: Term::new(1), vote: None, commit };
-    wal.append(&Batch { hard_state, entries: &[entry], conf_state: None, durability: Durability::Sync })
-        .unwrap();
+    let hard_state = HardState {
+        term: Term::new(1),
+        vote: None,
+        commit,
+    };
+    wal.append(&Batch {
+        hard_state,
+        entries: &[entry],
+        conf_state: None,
+        durability: Durability::Sync,
+    })
+    .unwrap();
 }
 
 fn identity(config: &Config) -> WalIdentity {
-    WalIdentity { cluster: config.cluster.id, host: config.host, incarnation: Incarnation::new(1) }
+    WalIdentity {
+        cluster: config.cluster.id,
+        host: config.host,
+        incarnation: Incarnation::new(1),
+    }
 }
 
 fn log_lines(data: &Path) -> Vec<String> {
     let view = LogView::open(&StdDisk, data).unwrap();
-    let entries = view.entries(LogIndex::new(1)).map(|entry| render::entry_lines(&entry.unwrap()).join(" "));
+    let entries = view
+        .entries(LogIndex::new(1))
+        .map(|entry| render::entry_lines(&entry.unwrap()).join(" "));
     entries.collect()
 }
 

@@ -6,9 +6,10 @@ use std::sync::{Arc, PoisonError, RwLockReadGuard};
 use std::time::Duration;
 
 use api::ports::{
-    Accepted, IndexOrTime, Backtested, ClusterView, EntriesFound, EntryQuery, ExemptNetwork, GeoDatabase, GeoSource,
-    LicenseFetchError, MachineView, MonitoringCounters, FeedListing, OnSuspiciousDatabase, Past, PastError, ProcessView, ProjectionView,
-    Reads, RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, BackgroundTaskView, TestStep,
+    Accepted, BackgroundTaskView, Backtested, ClusterView, EntriesFound, EntryQuery, ExemptNetwork,
+    FeedListing, GeoDatabase, GeoSource, IndexOrTime, LicenseFetchError, MachineView,
+    MonitoringCounters, OnSuspiciousDatabase, Past, PastError, ProcessView, ProjectionView, Reads,
+    RebuildEnd, RebuildView, StateHash, Submit, SubmitError, Tail, TestStep,
 };
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
@@ -24,8 +25,8 @@ use projections::projection::Progress;
 use projections::read::{PanicOpened, ReadModels};
 use tokio::sync::watch;
 
+use super::background_tasks::geoip::DatabaseValidator;
 use super::compute::host::EngineHost;
-use super::resource_metrics::reports::MetricsReports;
 use super::handle::HostHandle;
 use super::health::reports::HealthReports;
 use super::license_server::LicenseServer;
@@ -33,13 +34,13 @@ use super::machine::{Machine, Survey};
 use super::notify::notifier::Notifier;
 use super::peers::bulk;
 use super::peers::enrolment::EnrolmentService;
+use super::resource_metrics::reports::MetricsReports;
 use super::secrets::vault::Vault;
 use super::selftest::SelfTest;
 use super::state::{CheckpointStatus, EndedRebuild, naming};
 use super::storage::checkpoints;
 use super::storage::history::HistoryCache;
 use super::storage::log_search::LogSearch;
-use super::background_tasks::geoip::DatabaseValidator;
 use super::workers::Workers;
 use crate::exemptions::exemption_of;
 
@@ -99,7 +100,9 @@ impl Submit for ApiBackend {
             match (host == self.host.identity.host, step) {
                 (true, TestStep::Start) => self.selftest.start(),
                 (true, TestStep::Show) => Ok(self.selftest.show()),
-                (false, TestStep::Start) => self.selftest.elsewhere(host, &TestRequest::Start).await,
+                (false, TestStep::Start) => {
+                    self.selftest.elsewhere(host, &TestRequest::Start).await
+                }
                 (false, TestStep::Show) => self.selftest.elsewhere(host, &TestRequest::Show).await,
             }
         }
@@ -112,7 +115,10 @@ impl Submit for ApiBackend {
 
     fn rotate_authority(&self, by: Caller) -> BoxFuture<'_, Result<[u8; 32], SubmitError>> {
         async move {
-            let leader = self.host.leader().ok_or(SubmitError::NoLeader { hint: None })?;
+            let leader = self
+                .host
+                .leader()
+                .ok_or(SubmitError::NoLeader { hint: None })?;
             let refused = |detail| {
                 let code = "authority_not_rotated".to_owned();
                 // The protocol of joining, which carries this refusal, has a text alone.
@@ -142,12 +148,19 @@ impl Reads for ApiBackend {
         self.log_search.find(query).boxed()
     }
 
-    fn backtest(&self, tests: [Backtest; 2], since: IndexOrTime) -> BoxFuture<'_, Result<Backtested, PastError>> {
+    fn backtest(
+        &self,
+        tests: [Backtest; 2],
+        since: IndexOrTime,
+    ) -> BoxFuture<'_, Result<Backtested, PastError>> {
         self.log_search.backtest(tests, since).boxed()
     }
 
     fn has_registered(&self, address: IpAddr) -> bool {
-        self.host.state.registered.has(projections::canonical(address), self.now())
+        self.host
+            .state
+            .registered
+            .has(projections::canonical(address), self.now())
     }
 
     fn listening_port(
@@ -155,7 +168,9 @@ impl Reads for ApiBackend {
         protocol: log_format::event::Protocol,
         ports: log_format::event::PortRange,
     ) -> Option<u16> {
-        engines::listening_ports(protocol).into_iter().find(|port| ports.has(*port))
+        engines::listening_ports(protocol)
+            .into_iter()
+            .find(|port| ports.has(*port))
     }
 
     fn is_own_address(&self, address: IpAddr) -> bool {
@@ -167,9 +182,17 @@ impl Reads for ApiBackend {
     }
 
     fn exemption_of(&self, address: IpAddr) -> Option<ExemptNetwork> {
-        let exempt = self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner);
+        let exempt = self
+            .host
+            .state
+            .exempt_networks
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
         let (network, by) = exemption_of(&exempt, projections::canonical(address))?;
-        Some(ExemptNetwork { network, by: by.clone() })
+        Some(ExemptNetwork {
+            network,
+            by: by.clone(),
+        })
     }
 
     fn panic_opened(&self) -> Option<PanicOpened> {
@@ -177,7 +200,15 @@ impl Reads for ApiBackend {
     }
 
     fn feeds_listing(&self, address: IpAddr) -> Vec<FeedListing> {
-        naming(&self.host.state.feeds.read().unwrap_or_else(PoisonError::into_inner), address)
+        naming(
+            &self
+                .host
+                .state
+                .feeds
+                .read()
+                .unwrap_or_else(PoisonError::into_inner),
+            address,
+        )
     }
 
     fn country_of(&self, address: IpAddr) -> Option<Country> {
@@ -212,18 +243,35 @@ impl Reads for ApiBackend {
                 self.host.state.forget(ticket);
                 return None;
             }
-            let progress = tokio::time::timeout(HASH_WITHIN, progress).await.ok()?.ok()?;
+            let progress = tokio::time::timeout(HASH_WITHIN, progress)
+                .await
+                .ok()?
+                .ok()?;
             let cluster = self.cluster();
             let lag = cluster.commit.get().saturating_sub(cluster.applied.get());
-            let frame = self.host.state.checkpoint_status.lock().unwrap_or_else(PoisonError::into_inner);
+            let frame = self
+                .host
+                .state
+                .checkpoint_status
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner);
             let places = progress.into_iter().zip(frame.saved);
-            Some(places.map(|(progress, saved)| projection_view(progress, saved, lag, &frame)).collect())
+            Some(
+                places
+                    .map(|(progress, saved)| projection_view(progress, saved, lag, &frame))
+                    .collect(),
+            )
         }
         .boxed()
     }
 
     fn diverged(&self) -> Vec<String> {
-        let frame = self.host.state.checkpoint_status.lock().unwrap_or_else(PoisonError::into_inner);
+        let frame = self
+            .host
+            .state
+            .checkpoint_status
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         frame.diverged.keys().cloned().collect()
     }
 
@@ -232,11 +280,19 @@ impl Reads for ApiBackend {
     }
 
     fn monitoring_counters(&self) -> MonitoringCounters {
-        self.host.state.monitoring_counters.read(self.host.clocks.now())
+        self.host
+            .state
+            .monitoring_counters
+            .read(self.host.clocks.now())
     }
 
     fn background_tasks(&self) -> Vec<BackgroundTaskView> {
-        let background_tasks = self.host.state.background_tasks.lock().unwrap_or_else(PoisonError::into_inner);
+        let background_tasks = self
+            .host
+            .state
+            .background_tasks
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         background_tasks.values().cloned().collect()
     }
 
@@ -272,18 +328,34 @@ fn projection_view(
         progress,
         lag,
         checkpoint: (saved != LogIndex::default()).then_some(saved),
-        rebuild: frame.rebuild.map(|folded| RebuildView { number: frame.rebuilds, folded }),
-        last_rebuild: frame.last.as_ref().map(|ended| (ended.number, rebuild_end(ended, &name))),
+        rebuild: frame.rebuild.map(|folded| RebuildView {
+            number: frame.rebuilds,
+            folded,
+        }),
+        last_rebuild: frame
+            .last
+            .as_ref()
+            .map(|ended| (ended.number, rebuild_end(ended, &name))),
         diverged_at: frame.diverged.get(&name).copied(),
     }
 }
 
 fn rebuild_end(
-    EndedRebuild { number: _, index, differed, failure }: &EndedRebuild,
+    EndedRebuild {
+        number: _,
+        index,
+        differed,
+        failure,
+    }: &EndedRebuild,
     name: &str,
 ) -> RebuildEnd {
-    match (failure.is_empty(), differed.iter().any(|other| other == name)) {
-        (false, _) => RebuildEnd::Failed { detail: failure.clone() },
+    match (
+        failure.is_empty(),
+        differed.iter().any(|other| other == name),
+    ) {
+        (false, _) => RebuildEnd::Failed {
+            detail: failure.clone(),
+        },
         (true, true) => RebuildEnd::Differed { index: *index },
         (true, false) => RebuildEnd::Equal { index: *index },
     }

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use actuators::system::machine_name;
 use anyhow::Context;
 use api::ports::{NoRandomness, Ports, Random};
-use api::{Limits, LocalToken, HttpServer, Transport};
+use api::{HttpServer, Limits, LocalToken, Transport};
 use config::{Config, LOCAL_TOKEN, console_certificate, text_file};
 use tokio::sync::watch;
 
@@ -28,7 +28,8 @@ pub(crate) fn start(
     let data = DataDirectory::open(&config.data);
     let draw: Random = Arc::new(|bytes| getrandom::fill(bytes).map_err(|_| NoRandomness));
     let (local_token, text) = LocalToken::generate(&draw)?;
-    data.replace(LOCAL_TOKEN, &text).context("leave the local token for the command line")?;
+    data.replace(LOCAL_TOKEN, &text)
+        .context("leave the local token for the command line")?;
     let metrics_token = metrics_token(&data, &draw).context("keep the token of /metrics")?;
     let version = env!("CARGO_PKG_VERSION").to_owned();
     let server = api::Config {
@@ -61,13 +62,21 @@ pub(crate) fn start(
 
 /// The names under which the server answers, beside those in its certificate.
 pub(crate) fn names(config: &Config) -> Vec<String> {
-    config.console.names.iter().cloned().chain([config.name.clone(), machine_name()]).collect()
+    config
+        .console
+        .names
+        .iter()
+        .cloned()
+        .chain([config.name.clone(), machine_name()])
+        .collect()
 }
 
 /// Reads the console's certificate and key.
 pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
     let read = |path: &Path| {
-        text_file::read_pem(path).map(String::into_bytes).with_context(|| format!("read {}", path.display()))
+        text_file::read_pem(path)
+            .map(String::into_bytes)
+            .with_context(|| format!("read {}", path.display()))
     };
     let Some((certificate, key)) = console_certificate::files(config) else {
         return Ok(Transport::PlainOnLoopback);
@@ -78,20 +87,26 @@ pub(crate) fn transport(config: &Config) -> anyhow::Result<Transport> {
              host's certificate; give console.key a key of its own"
         );
     }
-    Ok(Transport::Tls { certificates_pem: read(certificate)?, key_pem: read(key)? })
+    Ok(Transport::Tls {
+        certificates_pem: read(certificate)?,
+        key_pem: read(key)?,
+    })
 }
 
 /// Loads the token for `/metrics`, or generates it at the first start. A damaged token is replaced,
 /// since a problem with monitoring must not keep a host from starting its protection.
 fn metrics_token(data: &DataDirectory, draw: &Random) -> anyhow::Result<LocalToken> {
     let kept = data.text(METRICS_TOKEN).ok();
-    if let Some(token) =
-        kept.as_deref().and_then(|text| LocalToken::from_text(&text_file::decode(text.as_bytes()).text).ok())
+    if let Some(token) = kept
+        .as_deref()
+        .and_then(|text| LocalToken::from_text(&text_file::decode(text.as_bytes()).text).ok())
     {
         return Ok(token);
     }
     if kept.as_deref() != Some("") {
-        tracing::warn!("{METRICS_TOKEN} was damaged and is replaced; give the new one to your monitoring");
+        tracing::warn!(
+            "{METRICS_TOKEN} was damaged and is replaced; give the new one to your monitoring"
+        );
     }
     let (token, text) = LocalToken::generate(draw)?;
     data.replace(METRICS_TOKEN, &text)?;

@@ -4,7 +4,7 @@ use std::io::{self, BufWriter, Write};
 use std::sync::Arc;
 
 use anyhow::Context;
-use api::ports::{AuditLog, PastError, ChunkStream};
+use api::ports::{AuditLog, ChunkStream, PastError};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::disk::StdDisk;
@@ -14,7 +14,7 @@ use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::task::spawn_blocking;
 
 use super::handle::HostHandle;
-use crate::audit::{self, Bookmark, StoredLog, LogSummary};
+use crate::audit::{self, Bookmark, LogSummary, StoredLog};
 
 /// The maximum number of proofs that are written at once. Each reads the whole log on one core.
 const PROOFS: usize = 2;
@@ -42,12 +42,23 @@ impl AuditReader {
     pub(crate) fn new(host: Arc<HostHandle>) -> Self {
         let history = Arc::new(host.history());
         let proofs = Arc::new(Semaphore::new(PROOFS));
-        Self { host, history, searches: Arc::default(), proofs }
+        Self {
+            host,
+            history,
+            searches: Arc::default(),
+            proofs,
+        }
     }
 
     fn log(&self) -> anyhow::Result<StoredLog<'_, StdDisk>> {
         let applied = *self.host.state.applied.borrow();
-        StoredLog::applied(&StdDisk, &self.host.data, &self.history, self.host.identity.cluster, applied)
+        StoredLog::applied(
+            &StdDisk,
+            &self.host.data,
+            &self.history,
+            self.host.identity.cluster,
+            applied,
+        )
     }
 }
 
@@ -64,20 +75,30 @@ impl AuditLog for AuditReader {
                 searches.bookmark = log.bookmark.take();
                 found
             });
-            found.await.context("the thread that reads the log panicked").flatten().map_err(unreadable)
+            found
+                .await
+                .context("the thread that reads the log panicked")
+                .flatten()
+                .map_err(unreadable)
         }
         .boxed()
     }
 
     fn proof(&self, query: Query) -> Result<ChunkStream, PastError> {
-        let permit = Arc::clone(&self.proofs).try_acquire_owned().map_err(|_| PastError::Busy)?;
+        let permit = Arc::clone(&self.proofs)
+            .try_acquire_owned()
+            .map_err(|_| PastError::Busy)?;
         let reader = self.clone();
         let (sender, chunks) = mpsc::channel(1);
         spawn_blocking(move || {
             let mut out = BufWriter::with_capacity(CHUNK, Sink(&sender));
-            let written = reader.log().and_then(|log| audit::prove(&log, &LogSummary::of(&log)?, &query, &mut out));
+            let written = reader
+                .log()
+                .and_then(|log| audit::prove(&log, &LogSummary::of(&log)?, &query, &mut out));
             drop((out, permit));
-            if let Err(error) = written && !sender.is_closed() {
+            if let Err(error) = written
+                && !sender.is_closed()
+            {
                 let _ = sender.blocking_send(Err(unreadable(error))); // The client may have left.
             }
         });
@@ -90,7 +111,9 @@ struct Sink<'a>(&'a mpsc::Sender<Result<Vec<u8>, PastError>>);
 
 impl Write for Sink<'_> {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        self.0.blocking_send(Ok(bytes.to_vec())).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        self.0
+            .blocking_send(Ok(bytes.to_vec()))
+            .map_err(|_| io::ErrorKind::BrokenPipe)?;
         Ok(bytes.len())
     }
 

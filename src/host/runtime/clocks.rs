@@ -26,13 +26,21 @@ pub(crate) struct Clocks {
 impl Clocks {
     /// Starts both clocks at the system's time.
     pub(crate) fn start() -> Self {
-        Self::start_at(Timestamp::from_nanos(u64::try_from(system_nanos()).unwrap_or_default()))
+        Self::start_at(Timestamp::from_nanos(
+            u64::try_from(system_nanos()).unwrap_or_default(),
+        ))
     }
 
     /// Starts both clocks, with the wall clock set to that of another process.
     pub(crate) fn start_at(now: Timestamp) -> Self {
-        let wall = Arc::new(Mutex::new(Wall { read_at: Duration::ZERO, nanos: now.nanos().into() }));
-        Self { started: Instant::now(), wall }
+        let wall = Arc::new(Mutex::new(Wall {
+            read_at: Duration::ZERO,
+            nanos: now.nanos().into(),
+        }));
+        Self {
+            started: Instant::now(),
+            wall,
+        }
     }
 
     pub(crate) fn now(&self) -> Now {
@@ -40,7 +48,10 @@ impl Clocks {
         let mut wall = self.wall.lock().unwrap_or_else(PoisonError::into_inner);
         let monotonic = self.started.elapsed();
         let nanos = wall.read(monotonic, system_nanos());
-        Now { wall: Timestamp::from_nanos(u64::try_from(nanos).unwrap_or_default()), monotonic }
+        Now {
+            wall: Timestamp::from_nanos(u64::try_from(nanos).unwrap_or_default()),
+            monotonic,
+        }
     }
 }
 
@@ -61,12 +72,16 @@ impl Clocks {
     /// The monotonic time of a packet's time stamp, which the kernel takes from the system's clock.
     pub(crate) fn monotonic_of(&self, stamp: Timestamp) -> Duration {
         let passed = system_nanos() - i128::from(stamp.nanos());
-        self.started.elapsed().saturating_sub(Duration::from_nanos(u64::try_from(passed).unwrap_or_default()))
+        self.started.elapsed().saturating_sub(Duration::from_nanos(
+            u64::try_from(passed).unwrap_or_default(),
+        ))
     }
 }
 
 fn system_nanos() -> i128 {
-    let since = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
+    let since = SystemTime::now()
+        .duration_since(SystemTime::UNIX_EPOCH)
+        .unwrap_or_default();
     i128::try_from(since.as_nanos()).unwrap_or_default()
 }
 
@@ -79,7 +94,8 @@ struct Wall {
 
 impl Wall {
     fn read(&mut self, monotonic: Duration, system: i128) -> i128 {
-        let passed = i128::try_from(monotonic.saturating_sub(self.read_at).as_nanos()).unwrap_or_default();
+        let passed =
+            i128::try_from(monotonic.saturating_sub(self.read_at).as_nanos()).unwrap_or_default();
         let carried_on = self.nanos + passed;
         let most = passed / FOLLOW;
         self.read_at = self.read_at.max(monotonic);
@@ -108,16 +124,26 @@ mod tests {
     #[test]
     fn a_step_of_the_systems_clock_is_followed_slowly() {
         for step in [86_400, -3_600] {
-            let mut wall = Wall { read_at: Duration::ZERO, nanos: 0 };
+            let mut wall = Wall {
+                read_at: Duration::ZERO,
+                nanos: 0,
+            };
             assert_eq!(run(&mut wall, 0, 60, 0), 60 * SECOND);
             let after = run(&mut wall, 60, 100, step * SECOND);
-            assert_eq!(after, (160 + step.signum()) * SECOND, "one second in a hundred");
+            assert_eq!(
+                after,
+                (160 + step.signum()) * SECOND,
+                "one second in a hundred"
+            );
         }
     }
 
     #[test]
     fn a_small_correction_is_taken_over_and_the_clock_never_goes_back() {
-        let mut wall = Wall { read_at: Duration::ZERO, nanos: 0 };
+        let mut wall = Wall {
+            read_at: Duration::ZERO,
+            nanos: 0,
+        };
         let corrected = run(&mut wall, 0, 20, -SECOND / 10);
         assert_eq!(corrected, 20 * SECOND - SECOND / 10);
         // Simulate a thread that read the monotonic clock earlier, but got the lock later.

@@ -17,8 +17,12 @@ pub(crate) fn cluster_view(
     addresses: &Addresses,
     trusted: Vec<[u8; 32]>,
 ) -> ClusterView {
-    let this_host = overview.hosts.iter().find(|host| host.host == overview.host);
-    let provisional = this_host.map_or(0, |host_overview| host_overview.status.firewall.provisional);
+    let this_host = overview
+        .hosts
+        .iter()
+        .find(|host| host.host == overview.host);
+    let provisional =
+        this_host.map_or(0, |host_overview| host_overview.status.firewall.provisional);
     ClusterView {
         is_from_log: false,
         cluster: overview.cluster,
@@ -32,15 +36,28 @@ pub(crate) fn cluster_view(
         authorities: trusted,
         voters: overview.voters.clone(),
         provisional_blocks: u32::try_from(provisional).unwrap_or(u32::MAX),
-        hosts: overview.hosts.iter().map(|host| host_view(host, views, addresses)).collect(),
+        hosts: overview
+            .hosts
+            .iter()
+            .map(|host| host_view(host, views, addresses))
+            .collect(),
     }
 }
 
 /// A host's name and address from the log, or else from the start-up configuration.
-fn name_and_address(host: HostId, views: &ReadModels, addresses: &Addresses) -> (String, Option<SocketAddr>) {
+fn name_and_address(
+    host: HostId,
+    views: &ReadModels,
+    addresses: &Addresses,
+) -> (String, Option<SocketAddr>) {
     let row = views.hosts.get(host);
-    let name = row.map(|row| row.name.visible()).or_else(|| addresses.names.get(&host).cloned());
-    (name.unwrap_or_else(|| host.to_string()), addresses.of(host, row.and_then(|row| row.peer)))
+    let name = row
+        .map(|row| row.name.visible())
+        .or_else(|| addresses.names.get(&host).cloned());
+    (
+        name.unwrap_or_else(|| host.to_string()),
+        addresses.of(host, row.and_then(|row| row.peer)),
+    )
 }
 
 fn host_view(overview: &HostOverview, views: &ReadModels, addresses: &Addresses) -> HostView {

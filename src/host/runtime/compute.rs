@@ -8,9 +8,11 @@
 
 mod actions;
 pub(crate) mod alone;
+pub(crate) mod background_tasks;
 pub(crate) mod bridges;
 pub(crate) mod certificates;
 mod customer_sessions;
+mod foreign_machines;
 pub(crate) mod host;
 mod images;
 mod inbound;
@@ -29,8 +31,6 @@ pub(crate) mod sip_reports;
 pub(crate) mod sites;
 mod standbys;
 pub(crate) mod state_backup;
-mod foreign_machines;
-pub(crate) mod background_tasks;
 pub(crate) mod test_calls;
 mod updates;
 pub(crate) mod watch;

@@ -7,7 +7,7 @@ mod files;
 pub(super) mod host;
 
 use anyhow::Context;
-use api::ports::{SandboxState, ProcessView};
+use api::ports::{ProcessView, SandboxState};
 use rustix::fs::Mode;
 use rustix::process::{self, DumpableBehavior, Resource, Rlimit};
 use rustix::thread::{self, CapabilitySet, CapabilitySets};
@@ -30,8 +30,14 @@ pub(crate) struct Rights {
 /// this.
 pub(crate) fn prepare() -> anyhow::Result<()> {
     process::umask(Mode::RWXG | Mode::RWXO);
-    process::setrlimit(Resource::Core, Rlimit { current: Some(0), maximum: Some(0) })
-        .context("forbid core dumps")?;
+    process::setrlimit(
+        Resource::Core,
+        Rlimit {
+            current: Some(0),
+            maximum: Some(0),
+        },
+    )
+    .context("forbid core dumps")?;
     // The limit does not apply where `core_pattern` names a program.
     process::set_dumpable_behavior(DumpableBehavior::NotDumpable).context("forbid core dumps")?;
     let Rlimit { current, maximum } = process::getrlimit(Resource::Nofile);
@@ -48,15 +54,25 @@ pub(crate) fn confine(name: String, rights: &Rights) -> anyhow::Result<ProcessVi
     let landlock = files::restrict(&rights.files).context("restrict access to files (Landlock)")?;
     let kept = keep_only(rights.capabilities).context("drop capabilities")?;
     let seccomp = calls::restrict(rights.calls).context("restrict system calls (seccomp)")?;
-    let capabilities = kept.iter_names().map(|(name, _)| format!("CAP_{name}")).collect();
-    Ok(ProcessView { name, id: std::process::id(), capabilities, seccomp, landlock })
+    let capabilities = kept
+        .iter_names()
+        .map(|(name, _)| format!("CAP_{name}"))
+        .collect();
+    Ok(ProcessView {
+        name,
+        id: std::process::id(),
+        capabilities,
+        seccomp,
+        landlock,
+    })
 }
 
 /// Whether this kernel offers seccomp and Landlock. They are tried on a temporary thread.
 pub fn offered() -> [SandboxState; 2] {
     let tried = std::thread::spawn(|| {
         let landlock = files::restrict(&Files::None);
-        [calls::restrict(Calls::Launcher), landlock].map(|guard| guard.unwrap_or(SandboxState::Unavailable))
+        [calls::restrict(Calls::Launcher), landlock]
+            .map(|guard| guard.unwrap_or(SandboxState::Unavailable))
     });
     tried.join().unwrap_or([SandboxState::Unavailable; 2])
 }
@@ -64,13 +80,26 @@ pub fn offered() -> [SandboxState; 2] {
 /// Drops all capabilities except `needed`. With `no_new_privs`, a program that the process runs,
 /// such as `nft`, gets no others either.
 fn keep_only(mut needed: CapabilitySet) -> rustix::io::Result<CapabilitySet> {
-    let CapabilitySets { effective, permitted, inheritable } = thread::capabilities(None)?;
+    let CapabilitySets {
+        effective,
+        permitted,
+        inheritable,
+    } = thread::capabilities(None)?;
     // Some containers grant only the wider `CAP_SYS_ADMIN` for loading the XDP program.
-    if needed.contains(CapabilitySet::BPF) && !permitted.contains(CapabilitySet::BPF | CapabilitySet::PERFMON)
+    if needed.contains(CapabilitySet::BPF)
+        && !permitted.contains(CapabilitySet::BPF | CapabilitySet::PERFMON)
     {
         needed |= CapabilitySet::SYS_ADMIN;
     }
-    let [effective, permitted, inheritable] = [effective, permitted, inheritable].map(|held| held & needed);
-    thread::set_capabilities(None, CapabilitySets { effective, permitted, inheritable })?;
+    let [effective, permitted, inheritable] =
+        [effective, permitted, inheritable].map(|held| held & needed);
+    thread::set_capabilities(
+        None,
+        CapabilitySets {
+            effective,
+            permitted,
+            inheritable,
+        },
+    )?;
     Ok(permitted)
 }

@@ -82,7 +82,9 @@ pub(crate) fn start(
         applied,
         unreachable: BTreeSet::new(),
     };
-    std::thread::Builder::new().name("driver".to_owned()).spawn(move || driver.run())
+    std::thread::Builder::new()
+        .name("driver".to_owned())
+        .spawn(move || driver.run())
 }
 
 impl Driver {
@@ -99,15 +101,24 @@ impl Driver {
             let now = self.sinks.host.clocks.now();
             let mut outputs = Vec::new();
             inputs.extend(
-                std::mem::take(&mut self.unreachable).into_iter().map(|host| Input::Unreachable { host }),
+                std::mem::take(&mut self.unreachable)
+                    .into_iter()
+                    .map(|host| Input::Unreachable { host }),
             );
             self.add_ticks(now, &mut inputs);
             self.node.begin_iteration(inputs, now, &mut outputs);
-            outputs.drain(..).try_for_each(|output| self.execute(output, now))?;
+            outputs
+                .drain(..)
+                .try_for_each(|output| self.execute(output, now))?;
             self.node.end_iteration(now, &mut outputs);
-            outputs.drain(..).try_for_each(|output| self.execute(output, now))?;
+            outputs
+                .drain(..)
+                .try_for_each(|output| self.execute(output, now))?;
             self.gathers_until = self.node.gathers_until(now);
-            if let Some(request) = self.held.take_due(if stop { Duration::MAX } else { now.monotonic }) {
+            if let Some(request) =
+                self.held
+                    .take_due(if stop { Duration::MAX } else { now.monotonic })
+            {
                 self.sinks.writer.submit(request);
             }
             // Publish the applied index last, so that woken tasks already see the members and CAs
@@ -116,7 +127,11 @@ impl Driver {
             let advance = |shown: &mut LogIndex| std::mem::replace(shown, applied) != applied;
             self.sinks.host.state.applied.send_if_modified(advance);
             self.reply();
-            self.sinks.host.state.has_iterated.store(true, Ordering::Relaxed);
+            self.sinks
+                .host
+                .state
+                .has_iterated
+                .store(true, Ordering::Relaxed);
             if stop {
                 return Ok(());
             }
@@ -144,8 +159,16 @@ impl Driver {
     /// Waits for a message or the next timer, then collects the queued messages. It does not wait
     /// while the node folds a snapshot.
     fn wait(&mut self) -> (Vec<Input>, bool) {
-        let due = self.gathers_until.into_iter().chain(self.held.due()).fold(self.next_tick, Duration::min);
-        let commands = if self.gathers_until.is_some() { Commands::Wait } else { Commands::Wake };
+        let due = self
+            .gathers_until
+            .into_iter()
+            .chain(self.held.due())
+            .fold(self.next_tick, Duration::min);
+        let commands = if self.gathers_until.is_some() {
+            Commands::Wait
+        } else {
+            Commands::Wake
+        };
         let within = match self.node.is_folding() {
             true => Duration::ZERO,
             false => due.saturating_sub(self.sinks.host.clocks.now().monotonic),
@@ -192,23 +215,35 @@ impl Driver {
             Output::LiftProvisional { source } => self.sinks.actuator.lift(source),
             Output::Plan { plan, upto } => self.sinks.actuator.plan(plan, upto),
             Output::Cluster(overview) => {
-                *shared.cluster.write().unwrap_or_else(PoisonError::into_inner) = Some(overview);
+                *shared
+                    .cluster
+                    .write()
+                    .unwrap_or_else(PoisonError::into_inner) = Some(overview);
             }
-            Output::StateHash { ticket, index, hash } => {
-                SharedState::deliver(&shared.hashes, ticket, (index, hash))
-            }
+            Output::StateHash {
+                ticket,
+                index,
+                hash,
+            } => SharedState::deliver(&shared.hashes, ticket, (index, hash)),
             Output::Progress { ticket, progress } => {
                 SharedState::deliver(&shared.progress, ticket, progress)
             }
             Output::Handover(handover) => self.sinks.checkpoints.hand_back(handover),
-            Output::ReadReady { ticket, index } => SharedState::deliver(&shared.reads, ticket, index),
+            Output::ReadReady { ticket, index } => {
+                SharedState::deliver(&shared.reads, ticket, index)
+            }
             Output::ReadRefused { ticket } => shared.forget(ticket),
             Output::Members(members) => {
-                self.sinks.peers.set_peers(self.sinks.host.addresses.peers(&members));
+                self.sinks
+                    .peers
+                    .set_peers(self.sinks.host.addresses.peers(&members));
                 shared.members.send_replace(members);
             }
             Output::Trust(trust) => drop(shared.trust.send_replace(trust)),
-            Output::Seal(order) => self.sinks.chapters.submit(ChapterRequest::Seal(Box::new(order))),
+            Output::Seal(order) => self
+                .sinks
+                .chapters
+                .submit(ChapterRequest::Seal(Box::new(order))),
             Output::Count(order) => self.sinks.chapters.submit(ChapterRequest::Count(order)),
             Output::Erase(order) => {
                 shared.erased.send_replace(self.applied);
@@ -216,7 +251,10 @@ impl Driver {
                 self.sinks.chapters.submit(ChapterRequest::Erase(order));
             }
             Output::Fetch(order) => self.sinks.chapters.submit(ChapterRequest::Fetch(order)),
-            Output::Housekeeping(housekeeping) => self.sinks.chapters.submit(ChapterRequest::Housekeeping(housekeeping)),
+            Output::Housekeeping(housekeeping) => self
+                .sinks
+                .chapters
+                .submit(ChapterRequest::Housekeeping(housekeeping)),
             Output::Disputed(chapter) => shared.note_dispute(chapter),
             Output::Retire { below, erased } => {
                 self.sinks.writer.leave_behind(erased);
@@ -249,7 +287,11 @@ fn from_peer(event: PeerEvent, host: &HostHandle) -> Option<Input> {
         PeerInput::Twin(sign) => Some(Input::Twin { by: from, sign }),
         PeerInput::TwinRefused { source } => {
             let seen = (source, host.clocks.now().monotonic);
-            host.state.twins.lock().unwrap_or_else(PoisonError::into_inner).insert(from, seen);
+            host.state
+                .twins
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .insert(from, seen);
             None
         }
         PeerInput::Disconnected => {

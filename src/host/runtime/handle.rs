@@ -50,9 +50,16 @@ impl HostHandle {
     /// The state of `palisade panic-open`, if it is in force on this host.
     pub(crate) fn opened(&self) -> Option<PanicOpened> {
         let overview = self.overview();
-        let switch =
-            overview.as_ref()?.panic_open.as_ref().filter(|switch| switch.mode == EnforcementMode::Watch)?;
-        Some(PanicOpened { since: switch.open_since(), by: switch.by.clone(), note: switch.note.clone() })
+        let switch = overview
+            .as_ref()?
+            .panic_open
+            .as_ref()
+            .filter(|switch| switch.mode == EnforcementMode::Watch)?;
+        Some(PanicOpened {
+            since: switch.open_since(),
+            by: switch.by.clone(),
+            note: switch.note.clone(),
+        })
     }
 
     /// The read models, up to the last applied entry. They cannot change while the guard is held.
@@ -62,12 +69,17 @@ impl HostHandle {
 
     /// The cluster as this host saw it last; `None` before the first tick.
     pub(crate) fn overview(&self) -> RwLockReadGuard<'_, Option<ClusterOverview>> {
-        self.state.cluster.read().unwrap_or_else(PoisonError::into_inner)
+        self.state
+            .cluster
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     /// The current leader, as far as this host knows.
     pub(crate) fn leader(&self) -> Option<HostId> {
-        self.overview().as_ref().and_then(|overview| overview.leader)
+        self.overview()
+            .as_ref()
+            .and_then(|overview| overview.leader)
     }
 
     pub(crate) fn is_leader(&self) -> bool {
@@ -117,18 +129,35 @@ impl HostHandle {
     ) -> Result<Accepted, SubmitError> {
         // Refuse at once: a removed host never gets an outcome, and "outcome unknown" would
         // mislead.
-        if self.overview().as_ref().is_some_and(|overview| overview.is_removed) {
+        if self
+            .overview()
+            .as_ref()
+            .is_some_and(|overview| overview.is_removed)
+        {
             return Err(SubmitError::NoLeader { hint: None });
         }
         let (ticket, outcome) = self.state.expect_reply();
-        if self.inbox.offer(Input::Submit { ticket, id, by, body }).is_err() {
+        if self
+            .inbox
+            .offer(Input::Submit {
+                ticket,
+                id,
+                by,
+                body,
+            })
+            .is_err()
+        {
             self.state.forget(ticket);
             return Err(SubmitError::Busy);
         }
         match outcome.await {
             Ok(Outcome::Committed { index }) => Ok(Accepted { index }),
-            Ok(Outcome::Rejected(refusal)) => Err(SubmitError::Rejected(self.explain_refusal(refusal))),
-            Ok(Outcome::Busy) if self.leader().is_none() => Err(SubmitError::NoLeader { hint: None }),
+            Ok(Outcome::Rejected(refusal)) => {
+                Err(SubmitError::Rejected(self.explain_refusal(refusal)))
+            }
+            Ok(Outcome::Busy) if self.leader().is_none() => {
+                Err(SubmitError::NoLeader { hint: None })
+            }
             Ok(Outcome::Busy) => Err(SubmitError::Busy),
             Ok(Outcome::Unknown) | Err(_) => Err(SubmitError::Unknown),
         }
@@ -137,9 +166,14 @@ impl HostHandle {
     /// Explains a refusal by an older leader, which calls a command malformed if it does not know
     /// its kind.
     fn explain_refusal(&self, refusal: Refusal) -> Refusal {
-        if refusal.code != "malformed" { return refusal; }
+        if refusal.code != "malformed" {
+            return refusal;
+        }
         let older = self.overview().as_ref().and_then(|overview| {
-            let leader = overview.hosts.iter().find(|host| Some(host.host) == overview.leader)?;
+            let leader = overview
+                .hosts
+                .iter()
+                .find(|host| Some(host.host) == overview.leader)?;
             (leader.status.level < LEVEL).then_some(leader.host)
         });
         older.map_or(refusal, |host| Refusal {
@@ -199,19 +233,31 @@ impl HostHandle {
     /// The addresses of all hosts in the log, also of those that joined since the start.
     pub(crate) fn hosts_addresses(&self) -> Vec<IpAddr> {
         let views = self.views();
-        let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
+        let members = views
+            .hosts
+            .rows()
+            .filter(|row| row.state != HostState::Removed);
         members.flat_map(|row| row.addresses.clone()).collect()
     }
 
     /// Where a member is reached.
     pub(crate) fn address_of(&self, host: HostId) -> Option<SocketAddr> {
-        let said = self.state.members.borrow().get(&host).and_then(|known| known.peer);
+        let said = self
+            .state
+            .members
+            .borrow()
+            .get(&host)
+            .and_then(|known| known.peer);
         self.addresses.of(host, said)
     }
 
     /// Opens a bulk connection to another host. While `address` does not work, it uses one of the
     /// host's other addresses.
-    pub(crate) async fn connect(&self, host: HostId, address: SocketAddr) -> anyhow::Result<BulkClient> {
+    pub(crate) async fn connect(
+        &self,
+        host: HostId,
+        address: SocketAddr,
+    ) -> anyhow::Result<BulkClient> {
         let tls = self.certificate.tls()?;
         Ok(BulkClient::connect(&tls, self.identity, host, self.paths.route(host, address)).await?)
     }

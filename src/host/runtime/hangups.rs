@@ -22,12 +22,19 @@ impl Hangups {
         let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
         let ends_with_terminal = has_terminal() && !is_ignored(&status);
         let _inside = tokio.enter();
-        Ok(Self { signal: signal(SignalKind::hangup())?, ends_with_terminal })
+        Ok(Self {
+            signal: signal(SignalKind::hangup())?,
+            ends_with_terminal,
+        })
     }
 
     pub(crate) async fn next(&mut self) -> Hangup {
         self.signal.recv().await;
-        if self.ends_with_terminal && !has_terminal() { Hangup::TerminalClosed } else { Hangup::Reload }
+        if self.ends_with_terminal && !has_terminal() {
+            Hangup::TerminalClosed
+        } else {
+            Hangup::Reload
+        }
     }
 }
 
@@ -39,7 +46,8 @@ fn has_terminal() -> bool {
 /// (proc(5)).
 fn is_ignored(status: &str) -> bool {
     let mask = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
-    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok()).is_some_and(|mask| mask & 1 == 1)
+    mask.and_then(|mask| u64::from_str_radix(mask.trim(), 16).ok())
+        .is_some_and(|mask| mask & 1 == 1)
 }
 
 #[cfg(test)]
@@ -48,7 +56,11 @@ mod tests {
 
     #[test]
     fn nohup_is_recognised() {
-        let masks = ["SigIgn:\t0000000000001001\n", "SigBlk:\t01\nSigIgn:\t0000000000001000\n", ""];
+        let masks = [
+            "SigIgn:\t0000000000001001\n",
+            "SigBlk:\t01\nSigIgn:\t0000000000001000\n",
+            "",
+        ];
         assert_eq!(masks.map(is_ignored), [true, false, false]);
     }
 }

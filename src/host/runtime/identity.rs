@@ -1,6 +1,9 @@
 //! Addresses of the hosts, and this host's certificate files.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads and replaces the host's certificate")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads and replaces the host's certificate"
+)]
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
@@ -26,7 +29,10 @@ impl Addresses {
         Self {
             this_host: config.host,
             configured: hosts.iter().map(|(id, host)| (*id, host.address)).collect(),
-            names: hosts.iter().map(|(id, host)| (*id, host.name.clone())).collect(),
+            names: hosts
+                .iter()
+                .map(|(id, host)| (*id, host.name.clone()))
+                .collect(),
         }
     }
 
@@ -38,21 +44,42 @@ impl Addresses {
     /// The other members with their addresses.
     pub(crate) fn resolve(&self, members: &Members) -> BTreeMap<HostId, SocketAddr> {
         let others = members.iter().filter(|(host, _)| **host != self.this_host);
-        others.filter_map(|(host, known)| Some((*host, self.of(*host, known.peer)?))).collect()
+        others
+            .filter_map(|(host, known)| Some((*host, self.of(*host, known.peer)?)))
+            .collect()
     }
 
     /// The other members with their addresses and incarnations, for the transport.
     pub(crate) fn peers(&self, members: &Members) -> Peers {
         let incarnation = |host| members.get(&host).and_then(|known| known.incarnation);
         let reached = self.resolve(members).into_iter();
-        reached.map(|(host, address)| (host, Peer { address, incarnation: incarnation(host) })).collect()
+        reached
+            .map(|(host, address)| {
+                (
+                    host,
+                    Peer {
+                        address,
+                        incarnation: incarnation(host),
+                    },
+                )
+            })
+            .collect()
     }
 
     /// Hosts to ask when the log cannot be read: the last known members, then those of the
     /// configuration.
-    pub(crate) fn with(&self, remembered: &BTreeMap<HostId, SocketAddr>) -> Vec<(HostId, SocketAddr)> {
-        let configured = self.configured.iter().filter(|(host, _)| !remembered.contains_key(host));
-        let all = remembered.iter().chain(configured).filter(|(host, _)| **host != self.this_host);
+    pub(crate) fn with(
+        &self,
+        remembered: &BTreeMap<HostId, SocketAddr>,
+    ) -> Vec<(HostId, SocketAddr)> {
+        let configured = self
+            .configured
+            .iter()
+            .filter(|(host, _)| !remembered.contains_key(host));
+        let all = remembered
+            .iter()
+            .chain(configured)
+            .filter(|(host, _)| **host != self.this_host);
         all.map(|(host, address)| (*host, *address)).collect()
     }
 }
@@ -72,8 +99,17 @@ pub(crate) struct CertificateFiles {
 
 impl CertificateFiles {
     pub(crate) fn new(cluster: &ClusterConfig) -> Self {
-        let ClusterConfig { ca, certificate, key, .. } = cluster;
-        Self { ca: ca.clone(), certificate: certificate.clone(), key: key.clone() }
+        let ClusterConfig {
+            ca,
+            certificate,
+            key,
+            ..
+        } = cluster;
+        Self {
+            ca: ca.clone(),
+            certificate: certificate.clone(),
+            key: key.clone(),
+        }
     }
 
     pub(crate) fn tls(&self) -> anyhow::Result<PeerTls> {
@@ -82,7 +118,11 @@ impl CertificateFiles {
                 .map(String::into_bytes)
                 .with_context(|| format!("read {}", path.display()))
         };
-        Ok(PeerTls { ca_pem: read(&self.ca)?, cert_pem: read(&self.certificate)?, key_pem: read(&self.key)? })
+        Ok(PeerTls {
+            ca_pem: read(&self.ca)?,
+            cert_pem: read(&self.certificate)?,
+            key_pem: read(&self.key)?,
+        })
     }
 
     /// Replaces only the file of trusted CAs.
@@ -101,14 +141,26 @@ impl CertificateFiles {
             remove(&new_certificate)?;
             return remove(&new_key);
         }
-        if new_certificate.exists() { rename(&new_certificate, &self.certificate) } else { Ok(()) }
+        if new_certificate.exists() {
+            rename(&new_certificate, &self.certificate)
+        } else {
+            Ok(())
+        }
     }
 
     /// Replaces key and certificate, so that a crash leaves the old pair or the new one.
     pub(crate) fn replace(&self, tls: &PeerTls) -> anyhow::Result<()> {
-        let PeerTls { ca_pem, cert_pem, key_pem } = tls;
+        let PeerTls {
+            ca_pem,
+            cert_pem,
+            key_pem,
+        } = tls;
         remove(&fresh(&self.certificate))?;
-        let files = [(&self.ca, ca_pem), (&self.key, key_pem), (&self.certificate, cert_pem)];
+        let files = [
+            (&self.ca, ca_pem),
+            (&self.key, key_pem),
+            (&self.certificate, cert_pem),
+        ];
         for (path, pem) in files {
             write_fresh(path, pem)?;
         }
@@ -121,7 +173,10 @@ impl CertificateFiles {
 
 fn write_fresh(path: &Path, pem: &[u8]) -> anyhow::Result<()> {
     remove(&fresh(path))?; // A failed attempt may have left one.
-    Ok(config::provision::write_new(&fresh(path), std::str::from_utf8(pem)?)?)
+    Ok(config::provision::write_new(
+        &fresh(path),
+        std::str::from_utf8(pem)?,
+    )?)
 }
 
 /// Removes a file, if there is one.
@@ -143,7 +198,10 @@ fn fresh(path: &Path) -> PathBuf {
 
 pub(crate) fn rename(from: &Path, to: &Path) -> anyhow::Result<()> {
     std::fs::rename(from, to).with_context(|| format!("replace {}", to.display()))?;
-    let folder = to.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
+    let folder = to
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
     Ok(std::fs::File::open(folder)?.sync_all()?)
 }
 
@@ -154,13 +212,21 @@ mod tests {
     #[test]
     fn with_a_damaged_log_the_last_members_are_asked_before_the_configured_hosts() {
         let at = |port| SocketAddr::from(([10, 0, 0, 1], port));
-        let hosts = |hosts: [(u64, u16); 3]| hosts.map(|(host, port)| (HostId::new(host), at(port)));
+        let hosts =
+            |hosts: [(u64, u16); 3]| hosts.map(|(host, port)| (HostId::new(host), at(port)));
         let configured = hosts([(1, 1), (2, 2), (3, 3)]).into();
-        let addresses = Addresses { this_host: HostId::new(1), configured, names: BTreeMap::new() };
+        let addresses = Addresses {
+            this_host: HostId::new(1),
+            configured,
+            names: BTreeMap::new(),
+        };
         // Host 2 moved, 3 was replaced by 4 and 5.
         let remembered = hosts([(2, 22), (4, 4), (5, 5)]).into();
-        let asked: Vec<_> =
-            addresses.with(&remembered).into_iter().map(|(host, at)| (host.get(), at.port())).collect();
+        let asked: Vec<_> = addresses
+            .with(&remembered)
+            .into_iter()
+            .map(|(host, at)| (host.get(), at.port()))
+            .collect();
         assert_eq!(asked, [(2, 22), (4, 4), (5, 5), (3, 3)]);
     }
 
@@ -169,9 +235,14 @@ mod tests {
         let folder = std::env::temp_dir().join(format!("palisade-renewal-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         let path = |name: &str| folder.join(name);
-        let files = CertificateFiles { ca: path("ca"), certificate: path("cert"), key: path("key") };
+        let files = CertificateFiles {
+            ca: path("ca"),
+            certificate: path("cert"),
+            key: path("key"),
+        };
         let write = |name: &str, text: &str| std::fs::write(path(name), text).unwrap();
-        let pair = || [path("key"), path("cert")].map(|path| std::fs::read_to_string(path).unwrap());
+        let pair =
+            || [path("key"), path("cert")].map(|path| std::fs::read_to_string(path).unwrap());
         write("key", "old");
         write("cert", "old");
         write("key.new", "new");
@@ -180,14 +251,22 @@ mod tests {
         assert_eq!(pair(), ["old", "old"]);
         write("key.new", "half of it");
         files.finish_replacement().unwrap();
-        assert_eq!(pair(), ["old", "old"], "the certificate was not written yet");
+        assert_eq!(
+            pair(),
+            ["old", "old"],
+            "the certificate was not written yet"
+        );
         assert!(!path("key.new").exists() && !path("cert.new").exists());
         write("key", "new");
         write("cert.new", "new");
         files.finish_replacement().unwrap();
         assert_eq!(pair(), ["new", "new"]);
         let pem = |text: &str| text.as_bytes().to_vec();
-        let next = PeerTls { ca_pem: pem("ca"), cert_pem: pem("next"), key_pem: pem("next") };
+        let next = PeerTls {
+            ca_pem: pem("ca"),
+            cert_pem: pem("next"),
+            key_pem: pem("next"),
+        };
         files.replace(&next).unwrap();
         files.finish_replacement().unwrap();
         assert_eq!(pair(), ["next", "next"]);

@@ -86,7 +86,11 @@ impl Inbox {
             return Err(InboxError::Gone);
         }
         let is_observation = matches!(input, Input::Observe(_));
-        let capacity = if is_observation { CAPACITY_FOR_OBSERVATIONS } else { CAPACITY };
+        let capacity = if is_observation {
+            CAPACITY_FOR_OBSERVATIONS
+        } else {
+            CAPACITY
+        };
         if capacity <= queue.messages.len() {
             return Err(InboxError::Full);
         }
@@ -176,8 +180,8 @@ impl Shared {
     }
 
     fn put(&self, mut queue: MutexGuard<'_, Queue>, message: Message) {
-        let waits =
-            queue.commands == Commands::Wait && matches!(message, Message::Input(Input::Submit { .. }));
+        let waits = queue.commands == Commands::Wait
+            && matches!(message, Message::Input(Input::Submit { .. }));
         queue.messages.push_back(message);
         if !waits {
             self.wake_receiver(queue);
@@ -204,7 +208,10 @@ mod tests {
     use super::*;
 
     fn event() -> PeerEvent {
-        PeerEvent { from: HostId::new(2), input: PeerInput::Disconnected }
+        PeerEvent {
+            from: HostId::new(2),
+            input: PeerInput::Disconnected,
+        }
     }
 
     #[test]
@@ -214,8 +221,14 @@ mod tests {
         inbox.deliver(event()).now_or_never().unwrap();
         inbox.stop();
         let batch = receiver.take(Duration::MAX, Commands::Wake, 2);
-        assert!(matches!(batch[..], [Message::Input(Input::Tick), Message::Peer(_)]), "{batch:?}");
-        assert!(matches!(receiver.take(Duration::MAX, Commands::Wake, 2)[..], [Message::Stop]));
+        assert!(
+            matches!(batch[..], [Message::Input(Input::Tick), Message::Peer(_)]),
+            "{batch:?}"
+        );
+        assert!(matches!(
+            receiver.take(Duration::MAX, Commands::Wake, 2)[..],
+            [Message::Stop]
+        ));
         inbox.wake();
         assert!(
             receiver.take(Duration::MAX, Commands::Wake, 2).is_empty(),
@@ -242,8 +255,11 @@ mod tests {
     #[test]
     fn a_sleeping_driver_is_woken() {
         let (inbox, receiver) = Inbox::new();
-        let driver =
-            std::thread::spawn(move || receiver.take(Duration::from_secs(60), Commands::Wake, 1).len());
+        let driver = std::thread::spawn(move || {
+            receiver
+                .take(Duration::from_secs(60), Commands::Wake, 1)
+                .len()
+        });
         inbox.offer(Input::Tick).unwrap();
         assert_eq!(driver.join().unwrap(), 1);
     }
@@ -259,7 +275,12 @@ mod tests {
             let ticket = Ticket::new(1);
             let id = CommandId::new([1; 16]);
             inbox
-                .offer(Input::Submit { ticket, id, by: Caller::SYSTEM, body: CommandBody::ExpireBlocks })
+                .offer(Input::Submit {
+                    ticket,
+                    id,
+                    by: Caller::SYSTEM,
+                    body: CommandBody::ExpireBlocks,
+                })
                 .unwrap();
             assert_eq!(inbox.0.lock().is_awaited, commands == Commands::Wait);
             inbox.deliver(event()).now_or_never().unwrap();

@@ -24,10 +24,27 @@ pub(crate) struct LicenseServer {
 impl LicenseServer {
     /// Downloads the file for a key that the caller has validated. The file's contents are not
     /// checked here.
-    pub(crate) async fn fetch(&self, host: &HostHandle, key: String) -> Result<Vec<u8>, LicenseFetchError> {
-        let url = file_url(self.url.as_deref().ok_or(LicenseFetchError::NoServer)?, &key);
-        let wanted = Wanted { url: &url, max_bytes: MAX_FILE_BYTES, within: WITHIN, known: None };
-        match self.fetcher.with_hosts(host.hosts_addresses()).fetch(wanted).await {
+    pub(crate) async fn fetch(
+        &self,
+        host: &HostHandle,
+        key: String,
+    ) -> Result<Vec<u8>, LicenseFetchError> {
+        let url = file_url(
+            self.url.as_deref().ok_or(LicenseFetchError::NoServer)?,
+            &key,
+        );
+        let wanted = Wanted {
+            url: &url,
+            max_bytes: MAX_FILE_BYTES,
+            within: WITHIN,
+            known: None,
+        };
+        match self
+            .fetcher
+            .with_hosts(host.hosts_addresses())
+            .fetch(wanted)
+            .await
+        {
             Ok(Fetched::File { bytes, version: _ }) => Ok(bytes),
             Ok(Fetched::Unchanged) => Ok(Vec::new()), // Only a request with an ETag gets this answer.
             Err(error) => Err(LicenseFetchError::Failed(explained(&error, &key))),
@@ -37,11 +54,20 @@ impl LicenseServer {
 
 fn explained(error: &FetchError, key: &str) -> String {
     if matches!(error.reason, Reason::Status(StatusCode::NOT_FOUND)) {
-        return format!("the licence server has no licence {key} at {}; check the key", error.url);
+        return format!(
+            "the licence server has no licence {key} at {}; check the key",
+            error.url
+        );
     }
-    let is_silent =
-        matches!(error.reason, Reason::Name(_) | Reason::Connect { .. } | Reason::Http(_) | Reason::Late(_));
-    let what = if is_silent { "does not answer" } else { "cannot be used" };
+    let is_silent = matches!(
+        error.reason,
+        Reason::Name(_) | Reason::Connect { .. } | Reason::Http(_) | Reason::Late(_)
+    );
+    let what = if is_silent {
+        "does not answer"
+    } else {
+        "cannot be used"
+    };
     format!("the licence server {what}: {error}")
 }
 
@@ -60,10 +86,22 @@ mod tests {
     #[test]
     fn a_url_names_a_folder_or_the_place_of_the_key() {
         for (url, file) in [
-            ("https://example.net", "https://example.net/D14D7D0E.license"),
-            ("https://example.net/a/", "https://example.net/a/D14D7D0E.license"),
-            ("https://example.net/a?token=b/", "https://example.net/a/D14D7D0E.license?token=b/"),
-            ("https://example.net/get?id={key}", "https://example.net/get?id=D14D7D0E"),
+            (
+                "https://example.net",
+                "https://example.net/D14D7D0E.license",
+            ),
+            (
+                "https://example.net/a/",
+                "https://example.net/a/D14D7D0E.license",
+            ),
+            (
+                "https://example.net/a?token=b/",
+                "https://example.net/a/D14D7D0E.license?token=b/",
+            ),
+            (
+                "https://example.net/get?id={key}",
+                "https://example.net/get?id=D14D7D0E",
+            ),
         ] {
             assert_eq!(file_url(url, "D14D7D0E"), file);
         }

@@ -31,7 +31,8 @@ impl Listeners {
     pub(crate) fn bind(config: &Config) -> anyhow::Result<Self> {
         await_address("cluster.listen", config.cluster.listen, ADDRESS_TIMEOUT)?;
         await_address("console.listen", config.console.listen, ADDRESS_TIMEOUT)?;
-        let tcp = |service, key, address| bind(service, key, address, BIND_TIMEOUT, TcpListener::bind);
+        let tcp =
+            |service, key, address| bind(service, key, address, BIND_TIMEOUT, TcpListener::bind);
         let udp = |address| bind("reports", "sensor.hep", address, BIND_TIMEOUT, hep::bind);
         Ok(Self {
             peers: tcp("peers", "cluster.listen", config.cluster.listen)?,
@@ -79,9 +80,13 @@ fn bind<T>(
         };
         let is_taken = error.kind() == ErrorKind::AddrInUse;
         if !is_taken || timeout <= started.elapsed() {
-            let advice =
-                if is_taken { ": another process has it; stop that one or change the port" } else { "" };
-            return Err(error).with_context(|| format!("listen for {service} on {address} ({key}){advice}"));
+            let advice = if is_taken {
+                ": another process has it; stop that one or change the port"
+            } else {
+                ""
+            };
+            return Err(error)
+                .with_context(|| format!("listen for {service} on {address} ({key}){advice}"));
         }
         if !has_waited {
             tracing::warn!(%address, key, "another process listens there; waits a moment for it to end");
@@ -99,10 +104,22 @@ mod tests {
     fn an_error_names_the_taken_port_and_what_to_do() {
         let taken = TcpListener::bind("127.0.0.1:0").unwrap();
         let address = taken.local_addr().unwrap();
-        let error = bind("peers", "cluster.listen", address, Duration::ZERO, TcpListener::bind)
-            .unwrap_err()
-            .to_string();
-        assert!(error.contains(&format!("for peers on {address} (cluster.listen)")), "{error}");
-        assert!(error.contains("stop that one or change the port"), "{error}");
+        let error = bind(
+            "peers",
+            "cluster.listen",
+            address,
+            Duration::ZERO,
+            TcpListener::bind,
+        )
+        .unwrap_err()
+        .to_string();
+        assert!(
+            error.contains(&format!("for peers on {address} (cluster.listen)")),
+            "{error}"
+        );
+        assert!(
+            error.contains("stop that one or change the port"),
+            "{error}"
+        );
     }
 }

@@ -1,7 +1,10 @@
 //! Asks the kernel for this machine's network devices, and for the programs that listen on SIP
 //! ports.
 
-#![expect(clippy::disallowed_methods, reason = "a shell: reads the kernel's tables below /proc")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a shell: reads the kernel's tables below /proc"
+)]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -11,7 +14,7 @@ use std::time::Duration;
 
 use actuators::firewall;
 use api::ports::{DeviceView, ListenerProtocol, MachineView, SipListener};
-use config::{Config, SensorConfig, NetworkHints};
+use config::{Config, NetworkHints, SensorConfig};
 use log_format::event::{PortRange, Protocol};
 use plumbing::proc;
 
@@ -20,7 +23,10 @@ use super::workers::role::WorkerRole;
 use super::workers::worker::Starting;
 
 /// Where telephone systems usually listen.
-const USUAL_PORTS: PortRange = PortRange { first: 5060, last: 5070 };
+const USUAL_PORTS: PortRange = PortRange {
+    first: 5060,
+    last: 5070,
+};
 /// The maximum number of devices shown. A hypervisor has one or two for each of its guests.
 const MAX_DEVICES: usize = 1_024;
 /// The maximum number of listeners shown.
@@ -46,9 +52,20 @@ impl Machine {
             SensorConfig::Devices(devices) => devices.clone(),
             SensorConfig::Playback(_) | SensorConfig::Off => Vec::new(),
         };
-        let NetworkHints { tcp_ports, websocket_ports, tls_ports, .. } = &config.network_hints;
-        let configured = [tcp_ports, websocket_ports, tls_ports].into_iter().flatten().flatten();
-        Self { watched, ports: configured.copied().chain([USUAL_PORTS]).collect() }
+        let NetworkHints {
+            tcp_ports,
+            websocket_ports,
+            tls_ports,
+            ..
+        } = &config.network_hints;
+        let configured = [tcp_ports, websocket_ports, tls_ports]
+            .into_iter()
+            .flatten()
+            .flatten();
+        Self {
+            watched,
+            ports: configured.copied().chain([USUAL_PORTS]).collect(),
+        }
     }
 
     /// Lists the devices and the SIP listeners. `sip_ports` are those of the cluster. `programs`
@@ -65,19 +82,35 @@ impl Machine {
         let device = |device: firewall::Device| {
             let is_watched =
                 self.watched.contains(&device.name) || device.covered_by(&self.watched).is_some();
-            let firewall::Device { name, addresses, seen_on } = device;
-            DeviceView { name, addresses, is_watched, seen_on }
+            let firewall::Device {
+                name,
+                addresses,
+                seen_on,
+            } = device;
+            DeviceView {
+                name,
+                addresses,
+                is_watched,
+                seen_on,
+            }
         };
         let ports = [self.ports.as_slice(), sip_ports].concat();
         let mut sockets = BTreeMap::new();
-        let is_sip = |port| ports.iter().any(|range| (range.first..=range.last).contains(&port));
-        for (protocol, shown) in
-            [(Protocol::Udp, ListenerProtocol::Udp), (Protocol::Tcp, ListenerProtocol::Tcp)]
-        {
-            let listening =
-                proc::sockets(protocol).filter(|socket| socket.is_listening && is_sip(socket.local.port()));
+        let is_sip = |port| {
+            ports
+                .iter()
+                .any(|range| (range.first..=range.last).contains(&port))
+        };
+        for (protocol, shown) in [
+            (Protocol::Udp, ListenerProtocol::Udp),
+            (Protocol::Tcp, ListenerProtocol::Tcp),
+        ] {
+            let listening = proc::sockets(protocol)
+                .filter(|socket| socket.is_listening && is_sip(socket.local.port()));
             sockets.extend(
-                listening.take(MAX_LISTENERS).map(|socket| (socket.inode, (socket.local.port(), shown))),
+                listening
+                    .take(MAX_LISTENERS)
+                    .map(|socket| (socket.inode, (socket.local.port(), shown))),
             );
         }
         MachineView {
@@ -123,7 +156,10 @@ impl Survey {
             return BTreeMap::new();
         }
         ask().unwrap_or_else(|error| {
-            tracing::warn!(error = format!("{error:#}"), "cannot name the programs on SIP ports");
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "cannot name the programs on SIP ports"
+            );
             BTreeMap::new()
         })
     }
@@ -139,16 +175,26 @@ pub(crate) fn survey() -> anyhow::Result<()> {
 /// same user.
 fn programs(mut wanted: BTreeSet<u64>) -> BTreeMap<u64, String> {
     let mut programs = BTreeMap::new();
-    let entries = |path: &Path| fs::read_dir(path).into_iter().flatten().flatten().map(|entry| entry.path());
+    let entries = |path: &Path| {
+        fs::read_dir(path)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path())
+    };
     let open_files = entries(Path::new("/proc")).flat_map(|process| {
-        entries(&process.join("fd")).map(move |file| (process.clone(), file)).collect::<Vec<_>>()
+        entries(&process.join("fd"))
+            .map(move |file| (process.clone(), file))
+            .collect::<Vec<_>>()
     });
     for (process, file) in open_files.take(MAX_OPEN_FILES) {
         if wanted.is_empty() {
             break;
         }
         let target = fs::read_link(file).unwrap_or_default();
-        let Some(inode) = socket_inode(&target).filter(|inode| wanted.remove(inode)) else { continue };
+        let Some(inode) = socket_inode(&target).filter(|inode| wanted.remove(inode)) else {
+            continue;
+        };
         if let Ok(name) = fs::read_to_string(process.join("comm")) {
             programs.insert(inode, name.trim_end().to_owned());
         }
@@ -158,7 +204,12 @@ fn programs(mut wanted: BTreeSet<u64>) -> BTreeMap<u64, String> {
 
 /// Parses the inode from a link target such as `socket:[4711]`.
 fn socket_inode(target: &Path) -> Option<u64> {
-    target.to_str()?.strip_prefix("socket:[")?.strip_suffix(']')?.parse().ok()
+    target
+        .to_str()?
+        .strip_prefix("socket:[")?
+        .strip_suffix(']')?
+        .parse()
+        .ok()
 }
 
 #[cfg(test)]
@@ -173,23 +224,50 @@ mod tests {
         let sockets = BTreeMap::from([(1, udp), (2, udp), (3, (5_060, ListenerProtocol::Tcp))]);
         let programs = BTreeMap::from([(1, "asterisk".to_owned()), (2, "asterisk".to_owned())]);
         let found = listeners(&sockets, &programs);
-        let found: Vec<_> =
-            found.iter().map(|row| (row.port, row.protocol.name(), row.program.as_deref())).collect();
-        assert_eq!(found, [(5_060, "udp", Some("asterisk")), (5_060, "tcp", None)]);
+        let found: Vec<_> = found
+            .iter()
+            .map(|row| (row.port, row.protocol.name(), row.program.as_deref()))
+            .collect();
+        assert_eq!(
+            found,
+            [(5_060, "udp", Some("asterisk")), (5_060, "tcp", None)]
+        );
     }
 
     #[test]
     fn this_test_finds_its_own_sockets() {
         let udp = UdpSocket::bind("127.0.0.1:0").unwrap();
         let tcp = TcpListener::bind("127.0.0.1:0").unwrap();
-        let ports = [udp.local_addr().unwrap().port(), tcp.local_addr().unwrap().port()];
-        let sip_ports = ports.map(|port| PortRange { first: port, last: port });
-        let machine = Machine { watched: vec!["any".to_owned()], ports: Vec::new() };
+        let ports = [
+            udp.local_addr().unwrap().port(),
+            tcp.local_addr().unwrap().port(),
+        ];
+        let sip_ports = ports.map(|port| PortRange {
+            first: port,
+            last: port,
+        });
+        let machine = Machine {
+            watched: vec!["any".to_owned()],
+            ports: Vec::new(),
+        };
         let MachineView { devices, listeners } = machine.inspect(&sip_ports, programs);
-        assert!(devices.iter().all(|device| device.is_watched && device.name != "lo"), "{devices:?}");
-        for (port, protocol) in ports.into_iter().zip([ListenerProtocol::Udp, ListenerProtocol::Tcp]) {
-            let listener = listeners.iter().find(|row| (row.port, row.protocol) == (port, protocol));
-            assert!(listener.is_some_and(|row| row.program.is_some()), "{port}: {listeners:?}");
+        assert!(
+            devices
+                .iter()
+                .all(|device| device.is_watched && device.name != "lo"),
+            "{devices:?}"
+        );
+        for (port, protocol) in ports
+            .into_iter()
+            .zip([ListenerProtocol::Udp, ListenerProtocol::Tcp])
+        {
+            let listener = listeners
+                .iter()
+                .find(|row| (row.port, row.protocol) == (port, protocol));
+            assert!(
+                listener.is_some_and(|row| row.program.is_some()),
+                "{port}: {listeners:?}"
+            );
         }
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
-use api::ports::{DriftCounters, DropDelays, DropCounters, RuleCounters, TableCounters};
+use api::ports::{DriftCounters, DropCounters, DropDelays, RuleCounters, TableCounters};
 use log_format::event::Rule;
 use node::Now;
 use projections::host_status::DropDelay;
@@ -16,8 +16,9 @@ use crate::runtime::locks::lock;
 
 /// Upper bounds of the delay histogram, in microseconds. The goals are 2 ms for the median and 10
 /// ms for the 99th percentile.
-const BOUNDS_US: [u64; 13] =
-    [100, 250, 500, 1_000, 2_000, 3_500, 5_000, 10_000, 25_000, 50_000, 100_000, 500_000, 2_500_000];
+const BOUNDS_US: [u64; 13] = [
+    100, 250, 500, 1_000, 2_000, 3_500, 5_000, 10_000, 25_000, 50_000, 100_000, 500_000, 2_500_000,
+];
 
 #[derive(Default)]
 pub(crate) struct MonitoringCounters {
@@ -75,7 +76,10 @@ impl MonitoringCounters {
     /// How soon this host drops attackers that its own sensors find.
     pub(crate) fn drop_delay(&self) -> Option<DropDelay> {
         let delays = lock(&self.delays);
-        Some(DropDelay { p50: delays.percentile(50)?, p99: delays.percentile(99)? })
+        Some(DropDelay {
+            p50: delays.percentile(50)?,
+            p99: delays.percentile(99)?,
+        })
     }
 
     /// All values for monitoring.
@@ -89,7 +93,10 @@ impl MonitoringCounters {
         let FirewallCounters { sets, drops, drift } = self.firewall().clone();
         api::ports::MonitoringCounters {
             started: now.wall.before(now.monotonic),
-            rules: Rule::ALL.into_iter().map(|rule| snapshot(rule, rules.get(&rule), now)).collect(),
+            rules: Rule::ALL
+                .into_iter()
+                .map(|rule| snapshot(rule, rules.get(&rule), now))
+                .collect(),
             evicted: self.evicted.load(Ordering::Relaxed),
             panics: self.panics.load(Ordering::Relaxed),
             tables: sum_by_name(tables.into_values()),
@@ -106,7 +113,11 @@ fn snapshot(rule: Rule, counted: Option<&(u64, Duration)>, now: Now) -> RuleCoun
         Some((verdicts, last)) => (*verdicts, Some(now.monotonic.saturating_sub(*last))),
         None => (0, None),
     };
-    RuleCounters { name: rule.name(), verdicts, idle }
+    RuleCounters {
+        name: rule.name(),
+        verdicts,
+        idle,
+    }
 }
 
 /// Sums the tables of all sensors by name.
@@ -119,8 +130,12 @@ fn sum_by_name(sensors: impl Iterator<Item = Tables>) -> Vec<TableCounters> {
     }
     let count = |number: usize| u64::try_from(number).unwrap_or(u64::MAX);
     let sums = sums.into_iter();
-    sums.map(|(name, (held, capacity))| TableCounters { name, held: count(held), capacity: count(capacity) })
-        .collect()
+    sums.map(|(name, (held, capacity))| TableCounters {
+        name,
+        held: count(held),
+        capacity: count(capacity),
+    })
+    .collect()
 }
 
 /// A histogram of the delays from a triggering packet to the drop of its source.
@@ -133,7 +148,9 @@ struct Delays {
 
 impl Delays {
     fn note(&mut self, delay: Duration) {
-        let index = BOUNDS_US.iter().position(|bound| delay <= Duration::from_micros(*bound));
+        let index = BOUNDS_US
+            .iter()
+            .position(|bound| delay <= Duration::from_micros(*bound));
         if let Some(count) = self.counts.get_mut(index.unwrap_or(BOUNDS_US.len())) {
             *count = count.saturating_add(1);
         }
@@ -150,9 +167,15 @@ impl Delays {
             upto = upto.saturating_add(*count);
             wanted <= upto
         };
-        if all == 0 { return None; }
+        if all == 0 {
+            return None;
+        }
         let index = self.counts.iter().position(is_reached)?;
-        BOUNDS_US.get(index).or(BOUNDS_US.last()).copied().map(Duration::from_micros)
+        BOUNDS_US
+            .get(index)
+            .or(BOUNDS_US.last())
+            .copied()
+            .map(Duration::from_micros)
     }
 
     fn read(&self) -> DropDelays {
@@ -177,16 +200,30 @@ mod tests {
             delays.note(Duration::from_micros(micros));
         }
         for (percent, expected) in [(1, 100), (40, 100), (50, 250), (80, 1_000), (99, 2_500_000)] {
-            assert_eq!(delays.percentile(percent), Some(Duration::from_micros(expected)), "{percent}");
+            assert_eq!(
+                delays.percentile(percent),
+                Some(Duration::from_micros(expected)),
+                "{percent}"
+            );
         }
         let read = delays.read();
-        assert_eq!((read.buckets[0].1, read.buckets[1].1, read.longer), (2, 1, 1));
+        assert_eq!(
+            (read.buckets[0].1, read.buckets[1].1, read.longer),
+            (2, 1, 1)
+        );
     }
 
     #[test]
     fn tables_of_several_sensors_count_as_one() {
         let tables = |held| vec![("sources".to_owned(), Fill { held, capacity: 10 })];
         let sum = sum_by_name([tables(1), tables(2)].into_iter());
-        assert_eq!(sum, [TableCounters { name: "sources".to_owned(), held: 3, capacity: 20 }]);
+        assert_eq!(
+            sum,
+            [TableCounters {
+                name: "sources".to_owned(),
+                held: 3,
+                capacity: 20
+            }]
+        );
     }
 }

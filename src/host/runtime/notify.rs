@@ -2,8 +2,8 @@
 //! claims a message in the log before it sends it, and records the result there. Only the alert
 //! that no host leads bypasses the log (`direct`). See docs/internals/log.md.
 
+pub(crate) mod background_tasks;
 pub(crate) mod direct;
 pub(crate) mod notifier;
 mod outbox_worker;
-pub(crate) mod background_tasks;
 pub mod webhook;

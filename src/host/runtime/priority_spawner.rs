@@ -15,12 +15,16 @@ pub(crate) struct PrioritySpawner(SyncSender<Box<dyn FnOnce() + Send>>);
 impl PrioritySpawner {
     /// Runs `confine` on the calling thread, and starts the high-priority thread under that
     /// confinement.
-    pub(crate) fn across<T>(confine: impl FnOnce() -> anyhow::Result<T>) -> anyhow::Result<(Self, T)> {
+    pub(crate) fn across<T>(
+        confine: impl FnOnce() -> anyhow::Result<T>,
+    ) -> anyhow::Result<(Self, T)> {
         let before = getpriority_process(None)?;
         system::raise_priority();
         let confined = confine()?;
         let (starts, wanted) = sync_channel::<Box<dyn FnOnce() + Send>>(1);
-        Builder::new().name("urgent".to_owned()).spawn(move || wanted.iter().for_each(|start| start()))?;
+        Builder::new()
+            .name("urgent".to_owned())
+            .spawn(move || wanted.iter().for_each(|start| start()))?;
         setpriority_process(None, before)?;
         Ok((Self(starts), confined))
     }

@@ -40,7 +40,10 @@ impl RecentRegistrations {
     /// All addresses, each with its expiry.
     pub(crate) fn all(&self, now: Timestamp) -> Vec<(IpAddr, Timestamp)> {
         let held = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        held.iter().filter(|(_, until)| now < **until).map(|(source, until)| (*source, *until)).collect()
+        held.iter()
+            .filter(|(_, until)| now < **until)
+            .map(|(source, until)| (*source, *until))
+            .collect()
     }
 
     /// The number of addresses in each country.
@@ -51,7 +54,10 @@ impl RecentRegistrations {
             held.keys().copied().collect()
         };
         let mut counts: BTreeMap<Country, u32> = BTreeMap::new();
-        for country in sources.into_iter().filter_map(|source| geo.country_of(source)) {
+        for country in sources
+            .into_iter()
+            .filter_map(|source| geo.country_of(source))
+        {
             let count = counts.entry(country).or_default();
             *count = count.saturating_add(1);
         }

@@ -25,8 +25,15 @@ impl<'a> Reloader<'a> {
     pub(crate) fn new(started: &'a Config) -> Self {
         // A pipe cannot be read twice; a reload then reports that.
         let is_file = started.file.is_file();
-        let text = if is_file { text_file::read_toml(&started.file).ok() } else { None };
-        Self { started, text: text.unwrap_or_default() }
+        let text = if is_file {
+            text_file::read_toml(&started.file).ok()
+        } else {
+            None
+        };
+        Self {
+            started,
+            text: text.unwrap_or_default(),
+        }
     }
 
     /// Reloads the certificate and the configuration independently, so that a mistake in the
@@ -36,10 +43,16 @@ impl<'a> Reloader<'a> {
         let transport = self.reload_certificate(host);
         let configured = self.reload_configuration(host, transport.as_ref().ok());
         if let Err(error) = &transport {
-            tracing::error!(error = format!("{error:#}"), "the console keeps its certificate and names");
+            tracing::error!(
+                error = format!("{error:#}"),
+                "the console keeps its certificate and names"
+            );
         }
         match configured {
-            Err(error) => tracing::error!(error = format!("{error:#}"), "the host keeps its configuration"),
+            Err(error) => tracing::error!(
+                error = format!("{error:#}"),
+                "the host keeps its configuration"
+            ),
             Ok(()) if transport.is_ok() => tracing::info!("reloaded"),
             Ok(()) => {}
         }
@@ -49,29 +62,46 @@ impl<'a> Reloader<'a> {
     /// renewal.
     fn reload_certificate(&self, host: &Host) -> anyhow::Result<Transport> {
         let transport = api_server::transport(self.started)?;
-        if let (ConsoleSecurity::Files { .. }, Transport::Tls { certificates_pem, key_pem }) =
-            (&self.started.console.security, &transport)
+        if let (
+            ConsoleSecurity::Files { .. },
+            Transport::Tls {
+                certificates_pem,
+                key_pem,
+            },
+        ) = (&self.started.console.security, &transport)
         {
-            let set = host.http_server.certificate_setter().set(certificates_pem, key_pem);
+            let set = host
+                .http_server
+                .certificate_setter()
+                .set(certificates_pem, key_pem);
             set.context("use console.certificate with console.key")?;
         }
         Ok(transport)
     }
 
-    fn reload_configuration(&self, host: &Host, transport: Option<&Transport>) -> anyhow::Result<()> {
+    fn reload_configuration(
+        &self,
+        host: &Host,
+        transport: Option<&Transport>,
+    ) -> anyhow::Result<()> {
         let file = &self.started.file;
         anyhow::ensure!(file.is_file(), "{} is not a file", file.display());
-        let text = text_file::read_toml(file).with_context(|| format!("read {}", file.display()))?;
+        let text =
+            text_file::read_toml(file).with_context(|| format!("read {}", file.display()))?;
         let config = config::parse(file, &text)?;
         if let Some(transport) = transport {
-            host.http_server.set_names(api_server::names(&config), transport);
+            host.http_server
+                .set_names(api_server::names(&config), transport);
         }
         if let Some(resolve) = host.exemptions.reload(&config.firewall, &self.started.data) {
             tokio::spawn(super::runner::run(resolve, host.handle.clone()));
         }
         host.handle.wake_background_tasks();
         for key in needing_a_restart(&self.text, &text) {
-            tracing::warn!(key, "a changed key needs a restart: run `systemctl restart palisade`");
+            tracing::warn!(
+                key,
+                "a changed key needs a restart: run `systemctl restart palisade`"
+            );
         }
         Ok(())
     }
@@ -81,16 +111,28 @@ impl<'a> Reloader<'a> {
 /// be secret.
 fn needing_a_restart(before: &str, after: &str) -> BTreeSet<String> {
     let [before, after] = [before, after].map(keys);
-    let changed = before.keys().chain(after.keys()).filter(|key| before.get(*key) != after.get(*key));
-    changed.filter(|key| !RELOADED.contains(&key.as_str())).cloned().collect()
+    let changed = before
+        .keys()
+        .chain(after.keys())
+        .filter(|key| before.get(*key) != after.get(*key));
+    changed
+        .filter(|key| !RELOADED.contains(&key.as_str()))
+        .cloned()
+        .collect()
 }
 
 /// Flattens a configuration into values named `section.key`.
 fn keys(text: &str) -> Table {
     let mut keys = Table::new();
     for (section, values) in toml::from_str::<Table>(text).unwrap_or_default() {
-        let Value::Table(values) = values else { continue };
-        keys.extend(values.into_iter().map(|(key, value)| (format!("{section}.{key}"), value)));
+        let Value::Table(values) = values else {
+            continue;
+        };
+        keys.extend(
+            values
+                .into_iter()
+                .map(|(key, value)| (format!("{section}.{key}"), value)),
+        );
     }
     keys
 }
@@ -102,8 +144,7 @@ mod tests {
     #[test]
     fn added_removed_and_changed_keys_need_a_restart_unless_they_are_reloaded() {
         let before = "[console]\nlisten = 'a'\n[sensor]\ndevices = ['eth0']\nselftest = true\n";
-        let after =
-            "[console]\nlisten = \"a\" # same\nnames = ['b']\n[sensor]\ndevices = []\n[geo]\nurl = ''\n";
+        let after = "[console]\nlisten = \"a\" # same\nnames = ['b']\n[sensor]\ndevices = []\n[geo]\nurl = ''\n";
         assert_eq!(
             Vec::from_iter(needing_a_restart(before, after)),
             ["geo.url", "sensor.devices", "sensor.selftest"]

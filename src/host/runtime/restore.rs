@@ -1,7 +1,10 @@
 //! Restores the host's node from the disk. It opens the log and the spool of observations, and
 //! replays what was committed since the last checkpoint or saved state.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads the witness key")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads the witness key"
+)]
 use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
@@ -58,23 +61,52 @@ impl RestoredHost {
         let data = DataDirectory::open(&config.data);
         let identity = identity(config, &data)?;
         let start = data.count_start().context("count this start")?;
-        let (spool, spooled) = open_spool(config, identity, start, clocks).context("open the spool")?;
+        let (spool, spooled) =
+            open_spool(config, identity, start, clocks).context("open the spool")?;
         let known = config.cluster.hosts.iter().map(|(id, host)| KnownHost {
             host: *id,
             name: host.name.clone(),
             addresses: host.addresses().collect(),
         });
-        let WalIdentity { cluster, host, incarnation } = identity;
-        let node_identity = Identity { cluster, host, incarnation, spooled, start, hosts: known.collect() };
+        let WalIdentity {
+            cluster,
+            host,
+            incarnation,
+        } = identity;
+        let node_identity = Identity {
+            cluster,
+            host,
+            incarnation,
+            spooled,
+            start,
+            hosts: known.collect(),
+        };
         let mut node = compose(config, node_identity, restored, &wal.reader(), clocks)?;
         let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
-        let (checkpoints, saved) = restore_state(config, &mut node, &wal.reader(), &mut repair_sources, clocks)?;
-        Ok(Self { identity, wal, spool, node, checkpoints, saved })
+        let (checkpoints, saved) = restore_state(
+            config,
+            &mut node,
+            &wal.reader(),
+            &mut repair_sources,
+            clocks,
+        )?;
+        Ok(Self {
+            identity,
+            wal,
+            spool,
+            node,
+            checkpoints,
+            saved,
+        })
     }
 }
 
 /// Opens the log and checks the chapters; damage is repaired if other hosts have the data.
-fn open_log(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result<(Wal<StdDisk>, Restored)> {
+fn open_log(
+    config: &Config,
+    clocks: &Clocks,
+    tokio: &Runtime,
+) -> anyhow::Result<(Wal<StdDisk>, Restored)> {
     if crate::recover::must_finish(&config.data) {
         bail!(
             "`palisade recover --accept-tail-loss` did not finish in {}: run it again",
@@ -82,16 +114,30 @@ fn open_log(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result
         );
     }
     let setup = |incarnation| WalSetup {
-        identity: WalIdentity { cluster: config.cluster.id, host: config.host, incarnation },
+        identity: WalIdentity {
+            cluster: config.cluster.id,
+            host: config.host,
+            incarnation,
+        },
         options: WalOptions::default(),
         stamps: stamps(clocks),
     };
     // A host without a log gets its incarnation later, and needs no repair sources.
     let identity = identity(config, &DataDirectory::open(&config.data))?;
     let mut repair_sources = PeerRepairSources::new(config, identity, tokio);
-    let opened = log::open(&config.data, setup, config.cluster.first_members(), &mut repair_sources)?;
+    let opened = log::open(
+        &config.data,
+        setup,
+        config.cluster.first_members(),
+        &mut repair_sources,
+    )?;
     let place = (&StdDisk, config.data.as_path());
-    repair(place, &opened.0.reader(), first_checked(place, opened.1.hard_state.commit), &mut repair_sources)?;
+    repair(
+        place,
+        &opened.0.reader(),
+        first_checked(place, opened.1.hard_state.commit),
+        &mut repair_sources,
+    )?;
     Ok(opened)
 }
 
@@ -99,7 +145,11 @@ fn open_log(config: &Config, clocks: &Clocks, tokio: &Runtime) -> anyhow::Result
 /// data directory.
 fn identity(config: &Config, data: &DataDirectory) -> anyhow::Result<WalIdentity> {
     let incarnation = data.incarnation().context("read the incarnation")?;
-    Ok(WalIdentity { cluster: config.cluster.id, host: config.host, incarnation })
+    Ok(WalIdentity {
+        cluster: config.cluster.id,
+        host: config.host,
+        incarnation,
+    })
 }
 
 /// Stamps for new files of log and spool.
@@ -146,8 +196,13 @@ fn compose(
     restored.snapshot = snapshot_of(seals.get(..committed).unwrap_or_default());
     let base = restored.base;
     let seed = u64::from_le_bytes(random()?);
-    let core = Core::new(&CoreConfig::new(config.host), restored, Box::new(history), seed)
-        .context("restore consensus from the log")?;
+    let core = Core::new(
+        &CoreConfig::new(config.host),
+        restored,
+        Box::new(history),
+        seed,
+    )
+    .context("restore consensus from the log")?;
     let node = Node::new(identity, core, random()?, clocks.now());
     Ok(node.with_chapters(config.log, seals, base, witness_key(&config.data)?))
 }
@@ -173,9 +228,14 @@ fn witness_key(data: &Path) -> anyhow::Result<WitnessKey> {
         Err(error) => return Err(error).with_context(|| format!("read {}", path.display())),
     };
     let wrong = || {
-        format!("{} is not a key of 32 bytes; remove it, and the next start makes another", path.display())
+        format!(
+            "{} is not a key of 32 bytes; remove it, and the next start makes another",
+            path.display()
+        )
     };
-    seed.as_ref().and_then(WitnessKey::from_seed).with_context(wrong)
+    seed.as_ref()
+        .and_then(WitnessKey::from_seed)
+        .with_context(wrong)
 }
 
 /// Restores the projections from their checkpoint if the log reaches that far, or else from a saved
@@ -198,8 +258,10 @@ fn restore_state(
     }
     let saved = [folded.model.applied(), folded.views.applied()];
     let history = history(&config.data, log);
-    let fold = |folded: &mut Folded, origin| fold_and_save(&history, commit, folded, origin, clocks);
-    let (folded, seen) = state::restore(&history, commit, folded, repair_sources, fold).context("fold the log")?;
+    let fold =
+        |folded: &mut Folded, origin| fold_and_save(&history, commit, folded, origin, clocks);
+    let (folded, seen) =
+        state::restore(&history, commit, folded, repair_sources, fold).context("fold the log")?;
     node.restore(folded, seen.open_bytes);
     begin(node)?;
     tracing::info!(%commit, "folded the log");
@@ -223,7 +285,10 @@ fn fold_and_save(
     let mut save_at = now() + SAVE_AFTER.0;
     let mut report = |index: LogIndex| {
         let percent = 100 * (index.get() - from.get()) / (commit.get() - from.get());
-        progress.note(now(), format_args!("reading the log: entry {index} of {commit}, {percent} %"));
+        progress.note(
+            now(),
+            format_args!("reading the log: entry {index} of {commit}, {percent} %"),
+        );
         if next_report <= now() {
             next_report = now() + PROGRESS_INTERVAL;
             tracing::info!(entry = %index, %commit, percent, "reading the log");
@@ -232,10 +297,20 @@ fn fold_and_save(
     loop {
         let may_stop = || origin == Origin::Log && save_at <= now();
         let seen = fold::at_start(history, folded, commit, &may_stop, &mut report)?;
-        let Some((chapter, last)) = seen.stopped_at else { return Ok(seen) };
+        let Some((chapter, last)) = seen.stopped_at else {
+            return Ok(seen);
+        };
         let began = now();
-        let saved = state::write(history, folded, Name { chapter, is_past: false }, last)
-            .and_then(|_| state::tidy(history, chapter, &folded.views.forgotten(), Rewrite::Whole));
+        let saved = state::write(
+            history,
+            folded,
+            Name {
+                chapter,
+                is_past: false,
+            },
+            last,
+        )
+        .and_then(|_| state::tidy(history, chapter, &folded.views.forgotten(), Rewrite::Whole));
         if let Err(error) = saved {
             tracing::warn!(%chapter, error = format!("{error:#}"), "cannot save the state on the way");
         }

@@ -6,7 +6,7 @@
 use std::sync::{Arc, LazyLock, PoisonError};
 use std::time::Duration;
 
-use api::ports::{RunsOn, BackgroundTaskActivity, BackgroundTaskView};
+use api::ports::{BackgroundTaskActivity, BackgroundTaskView, RunsOn};
 use log_format::ids::LogIndex;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep_until, timeout_at};
@@ -79,12 +79,20 @@ pub(crate) struct BackgroundTaskOutcome {
 impl BackgroundTaskOutcome {
     /// Everything that was due is done.
     pub(crate) fn ok(next: Next) -> Self {
-        Self { next, problem: None, progress: None }
+        Self {
+            next,
+            problem: None,
+            progress: None,
+        }
     }
 
     /// The run has failed. `problem` is shown to users.
     pub(crate) fn failed(next: Next, problem: String) -> Self {
-        Self { next, problem: Some(problem), progress: None }
+        Self {
+            next,
+            problem: Some(problem),
+            progress: None,
+        }
     }
 
     /// Adds a description of long work that is still in progress.
@@ -110,8 +118,16 @@ pub(crate) trait BackgroundTask: Send + 'static {
 pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
     let mut applied = host.state.applied.subscribe();
     let note = |change: &dyn Fn(&mut BackgroundTaskView)| {
-        let mut background_tasks = host.state.background_tasks.lock().unwrap_or_else(PoisonError::into_inner);
-        change(background_tasks.entry(T::NAME).or_insert_with(|| BackgroundTaskView::new(T::NAME, T::RUNS_ON)));
+        let mut background_tasks = host
+            .state
+            .background_tasks
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
+        change(
+            background_tasks
+                .entry(T::NAME)
+                .or_insert_with(|| BackgroundTaskView::new(T::NAME, T::RUNS_ON)),
+        );
     };
     loop {
         applied.mark_unchanged();
@@ -120,7 +136,11 @@ pub(crate) async fn run<T: BackgroundTask>(mut task: T, host: Arc<HostHandle>) {
             Next::After(LEADER_POLL_INTERVAL)
         } else {
             note(&|view| view.activity = BackgroundTaskActivity::Runs);
-            let BackgroundTaskOutcome { next, problem, progress } = task.run_once().await;
+            let BackgroundTaskOutcome {
+                next,
+                problem,
+                progress,
+            } = task.run_once().await;
             let ended = host.clocks.now().wall;
             note(&|view| {
                 view.end_run(ended, problem.clone());
@@ -142,7 +162,11 @@ mod tests {
     async fn a_task_runs_again_when_the_log_advances_or_its_time_is_over() {
         let log = watch::Sender::new(LogIndex::new(1));
         let mut applied = log.subscribe();
-        let mut is_over = |next: Next| next.wait(Duration::ZERO, &mut applied).now_or_never().is_some();
+        let mut is_over = |next: Next| {
+            next.wait(Duration::ZERO, &mut applied)
+                .now_or_never()
+                .is_some()
+        };
         let hour = Duration::from_secs(3_600);
         for next in [Next::OnLog, Next::After(hour), Next::OnLogOrAfter(hour)] {
             assert!(!is_over(next), "{next:?}");
@@ -153,8 +177,16 @@ mod tests {
         log.send_replace(LogIndex::new(3));
         assert!(is_over(Next::OnLog));
         log.send_replace(LogIndex::new(4));
-        assert!(Next::OnLog.wait(hour, &mut applied).now_or_never().is_none(), "it pauses first");
-        Next::OnLogOrAfter(Duration::ZERO).wait(hour, &mut applied).await;
+        assert!(
+            Next::OnLog
+                .wait(hour, &mut applied)
+                .now_or_never()
+                .is_none(),
+            "it pauses first"
+        );
+        Next::OnLogOrAfter(Duration::ZERO)
+            .wait(hour, &mut applied)
+            .await;
     }
 
     #[test]
@@ -162,9 +194,14 @@ mod tests {
         let start = Instant::now();
         let end = |now, after| {
             let now = start + Duration::from_millis(now);
-            end_of_wait(start, now, Duration::from_millis(after)).duration_since(start).as_millis()
+            end_of_wait(start, now, Duration::from_millis(after))
+                .duration_since(start)
+                .as_millis()
         };
-        assert_eq!([end(10, 1_000), end(90, 1_000), end(10, 3_900)], [1_100, 1_100, 4_000]);
+        assert_eq!(
+            [end(10, 1_000), end(90, 1_000), end(10, 3_900)],
+            [1_100, 1_100, 4_000]
+        );
         assert_eq!(end(10, 250), 260);
     }
 }

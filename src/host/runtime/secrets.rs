@@ -7,8 +7,8 @@
 
 mod cipher;
 mod exchange;
-mod store;
 pub(crate) mod maintenance;
+mod store;
 pub(crate) mod vault;
 
 use config::Config;
@@ -20,5 +20,6 @@ use self::store::{KeyStore, Stage};
 /// Gives a stopped host the keys of another cluster's secrets.
 pub(crate) fn store_keys(config: &Config, keys: &[(SecretId, [u8; 32])]) -> anyhow::Result<()> {
     let mut store = KeyStore::new(config);
-    keys.iter().try_for_each(|(id, key)| store.put(*id, Key(*key), Stage::Committed))
+    keys.iter()
+        .try_for_each(|(id, key)| store.put(*id, Key(*key), Stage::Committed))
 }

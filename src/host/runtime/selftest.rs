@@ -11,10 +11,13 @@
 //!
 //! If the host crashes in between, the drop in the kernel ends by itself ([`DROPPED_FOR`]).
 
-#![expect(clippy::disallowed_methods, reason = "this shell draws the token of a test and starts its task")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell draws the token of a test and starts its task"
+)]
 
-pub(crate) mod options_sender;
 mod candidates;
+pub(crate) mod options_sender;
 mod rounds;
 pub(super) mod watch;
 use std::collections::{BTreeMap, BTreeSet};
@@ -38,13 +41,13 @@ use projections::decide::{Caller, CommandBody, Refusal, RefusalText};
 use projections::host_status::{Presence, ProtectionTest, TestedSystem};
 use tokio::time::Instant;
 
-use self::options_sender::OptionsSender;
 use self::candidates::{Candidate, Known};
+use self::options_sender::OptionsSender;
 use self::rounds::TestActions;
 use self::watch::Watch;
 use super::firewall::commands::FirewallHandle;
 use super::handle::HostHandle;
-use super::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use super::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use super::sensing::sensor;
 use super::workers::Workers;
 use super::workers::role::tested_devices;
@@ -88,7 +91,9 @@ impl SelfTest {
         let host_config = config.cluster.hosts.get(&config.host);
         Arc::new(Self {
             config: config.selftest.clone(),
-            own_addresses: host_config.map(|host_config| host_config.addresses().collect()).unwrap_or_default(),
+            own_addresses: host_config
+                .map(|host_config| host_config.addresses().collect())
+                .unwrap_or_default(),
             devices: tested_devices(config).to_vec(),
             host,
             workers,
@@ -114,7 +119,11 @@ impl SelfTest {
                 return Err(refused("selftest_running", detail));
             }
             let started = Some(self.host.clocks.now().wall);
-            *report = ProtectionTest { is_running: true, started, ..ProtectionTest::default() };
+            *report = ProtectionTest {
+                is_running: true,
+                started,
+                ..ProtectionTest::default()
+            };
         }
         tokio::spawn(Arc::clone(self).run(testers));
         Ok(self.show())
@@ -132,7 +141,10 @@ impl SelfTest {
         request: &TestRequest,
     ) -> Result<ProtectionTest, Refusal> {
         let Some(address) = self.host.peers().get(&host).copied() else {
-            return Err(refused("unknown_host", format!("{host} is no host of the cluster")));
+            return Err(refused(
+                "unknown_host",
+                format!("{host} is no host of the cluster"),
+            ));
         };
         let asked = async {
             let mut client = self.host.connect(host, address).await?;
@@ -140,7 +152,10 @@ impl SelfTest {
             decode_report(&answer).context("its answer does not make sense")
         };
         asked.await.unwrap_or_else(|error: anyhow::Error| {
-            Err(refused("host_not_reached", format!("host {host} does not answer: {error:#}")))
+            Err(refused(
+                "host_not_reached",
+                format!("host {host} does not answer: {error:#}"),
+            ))
         })
     }
 
@@ -156,7 +171,10 @@ impl SelfTest {
             Some(TestRequest::Start) => Ok(encode_report(&self.start()).into()),
             Some(TestRequest::Show) => Ok(encode_report(&Ok(self.show())).into()),
             Some(TestRequest::Ask(question)) => {
-                let heard = self.options_sender.ask(from, &question, &self.sip_ports()).await;
+                let heard = self
+                    .options_sender
+                    .ask(from, &question, &self.sip_ports())
+                    .await;
                 heard.map(|heard| encode_answers(&heard).into())
             }
         })
@@ -174,9 +192,13 @@ impl SelfTest {
         }
         let overview = self.host.overview();
         let is_active = |host: &&HostOverview| host.presence == Presence::Active;
-        let active = overview.iter().flat_map(|overview| &overview.hosts).filter(is_active);
-        let testers: Vec<_> =
-            active.filter_map(|host| Some((host.host, *members.get(&host.host)?))).collect();
+        let active = overview
+            .iter()
+            .flat_map(|overview| &overview.hosts)
+            .filter(is_active);
+        let testers: Vec<_> = active
+            .filter_map(|host| Some((host.host, *members.get(&host.host)?)))
+            .collect();
         if testers.is_empty() {
             let detail = RefusalText::advised(
                 "another host must ask the telephone systems, and none answers",
@@ -207,13 +229,23 @@ impl SelfTest {
         let ports = watched(&sip_ports, &candidates);
         let workers = Arc::clone(&self.workers);
         let watch =
-            tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token)).await?;
-        let mut hands = LiveActions { client, token, watch, firewall_handle: self.firewall_handle.clone() };
-        let numbered: Vec<_> =
-            (0_u32..).zip(&candidates).map(|(number, known)| (number, known.system)).collect();
+            tokio::task::spawn_blocking(move || Watch::open(&workers, &devices, ports, token))
+                .await?;
+        let mut hands = LiveActions {
+            client,
+            token,
+            watch,
+            firewall_handle: self.firewall_handle.clone(),
+        };
+        let numbered: Vec<_> = (0_u32..)
+            .zip(&candidates)
+            .map(|(number, known)| (number, known.system))
+            .collect();
         for (systems, known) in numbered.chunks(MAX_ASKED).zip(candidates.chunks(MAX_ASKED)) {
             for tested in rounds::test(&mut hands, systems).await? {
-                let is_expected = known.iter().any(|one| one.system == tested.system && one.is_expected);
+                let is_expected = known
+                    .iter()
+                    .any(|one| one.system == tested.system && one.is_expected);
                 if is_expected || tested.outcome != Some(TestOutcome::Unanswered) {
                     self.record(tester, tested).await;
                 }
@@ -223,7 +255,10 @@ impl SelfTest {
     }
 
     /// Connects to the first host that answers.
-    async fn first_of(&self, testers: Vec<(HostId, SocketAddr)>) -> anyhow::Result<(HostId, BulkClient)> {
+    async fn first_of(
+        &self,
+        testers: Vec<(HostId, SocketAddr)>,
+    ) -> anyhow::Result<(HostId, BulkClient)> {
         let mut failed = anyhow::anyhow!("no other host can ask");
         for (tester, address) in testers {
             match self.host.connect(tester, address).await {
@@ -240,10 +275,20 @@ impl SelfTest {
             let host = self.host.identity.host;
             let system = tested.system;
             let detail = Text::new(tested.detail.as_bytes());
-            let fact = ProtectionTested { host, tester, system, outcome, detail };
+            let fact = ProtectionTested {
+                host,
+                tester,
+                system,
+                outcome,
+                detail,
+            };
             match system::random().map(CommandId::new) {
                 Ok(id)
-                    if self.host.submit(id, Caller::SYSTEM, CommandBody::RecordTest(fact)).await.is_ok() => {}
+                    if self
+                        .host
+                        .submit(id, Caller::SYSTEM, CommandBody::RecordTest(fact))
+                        .await
+                        .is_ok() => {}
                 Ok(_) | Err(_) => {
                     tracing::warn!(%system, outcome = outcome.name(), "a test is not in the log")
                 }
@@ -255,15 +300,32 @@ impl SelfTest {
     fn candidates(&self, sip_ports: &[PortRange]) -> Vec<Candidate> {
         let now = self.host.clocks.now().wall;
         let views = self.host.views();
-        let tests = views.hosts.get(self.host.identity.host).into_iter().flat_map(|row| &row.tests);
+        let tests = views
+            .hosts
+            .get(self.host.identity.host)
+            .into_iter()
+            .flat_map(|row| &row.tests);
         let is_fresh = |passed| now.since(passed) < REMEMBERED_FOR;
-        let passed = tests.filter(|(_, test)| test.passed.is_some_and(is_fresh)).map(|(system, _)| *system);
-        let seen = self.sensors.get().map(|sensors| sensors.systems().into_iter().collect());
+        let passed = tests
+            .filter(|(_, test)| test.passed.is_some_and(is_fresh))
+            .map(|(system, _)| *system);
+        let seen = self
+            .sensors
+            .get()
+            .map(|sensors| sensors.systems().into_iter().collect());
         let own_addresses = self.own_addresses.clone();
         let seen = seen.unwrap_or_default();
         let connected = exemptions::connected();
         let passed = passed.collect();
-        Known { config: &self.config, own_addresses, connected, seen, passed, sip_ports }.candidates()
+        Known {
+            config: &self.config,
+            own_addresses,
+            connected,
+            seen,
+            passed,
+            sip_ports,
+        }
+        .candidates()
     }
 
     fn sip_ports(&self) -> Vec<PortRange> {
@@ -310,10 +372,20 @@ impl Drop for Ended<'_> {
 
 /// The port ranges to capture, which cover all requests of the test.
 fn watched(sip_ports: &[PortRange], candidates: &[Candidate]) -> Vec<PortRange> {
-    let is_sip = |port: &u16| sip_ports.iter().any(|range| (range.first..=range.last).contains(port));
-    let others: BTreeSet<u16> =
-        candidates.iter().map(|known| known.system.port()).filter(|port| !is_sip(port)).collect();
-    let others = others.into_iter().map(|port| PortRange { first: port, last: port });
+    let is_sip = |port: &u16| {
+        sip_ports
+            .iter()
+            .any(|range| (range.first..=range.last).contains(port))
+    };
+    let others: BTreeSet<u16> = candidates
+        .iter()
+        .map(|known| known.system.port())
+        .filter(|port| !is_sip(port))
+        .collect();
+    let others = others.into_iter().map(|port| PortRange {
+        first: port,
+        last: port,
+    });
     sip_ports.iter().copied().chain(others).collect()
 }
 
@@ -334,24 +406,43 @@ struct LiveActions {
 }
 
 impl TestActions for LiveActions {
-    async fn ask(&mut self, round: u32, systems: &[(u32, SocketAddr)]) -> anyhow::Result<Vec<SystemAnswer>> {
-        let question = Question { token: self.token, round, systems: systems.to_vec() };
-        let answer = self.client.owner(travelling(&TestRequest::Ask(question))).await?;
+    async fn ask(
+        &mut self,
+        round: u32,
+        systems: &[(u32, SocketAddr)],
+    ) -> anyhow::Result<Vec<SystemAnswer>> {
+        let question = Question {
+            token: self.token,
+            round,
+            systems: systems.to_vec(),
+        };
+        let answer = self
+            .client
+            .owner(travelling(&TestRequest::Ask(question)))
+            .await?;
         decode_answers(&answer).context("what the other host heard does not make sense")
     }
 
     async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
         if !self.watch.is_open() {
             // Without a capture only the tester knows its source address.
-            let told = answered.iter().filter_map(|heard| Some((heard.number, heard.source?)));
-            return told.map(|(number, source)| (number, [source].into())).collect();
+            let told = answered
+                .iter()
+                .filter_map(|heard| Some((heard.number, heard.source?)));
+            return told
+                .map(|(number, source)| (number, [source].into()))
+                .collect();
         }
         let until = Instant::now() + SEEN_WITHIN;
         let mut every = tokio::time::interval(POLL_INTERVAL);
         loop {
             let now = every.tick().await;
             let mut seen = self.watch.seen();
-            if until <= now || answered.iter().all(|heard| seen.contains_key(&heard.number)) {
+            if until <= now
+                || answered
+                    .iter()
+                    .all(|heard| seen.contains_key(&heard.number))
+            {
                 seen.retain(|number, _| answered.iter().any(|heard| heard.number == *number));
                 return seen;
             }
@@ -369,6 +460,10 @@ impl TestActions for LiveActions {
     }
 }
 
-fn done<E: ToString>(answered: Result<Result<(), E>, tokio::task::JoinError>) -> Result<(), String> {
-    answered.map_err(|error| error.to_string())?.map_err(|error| error.to_string())
+fn done<E: ToString>(
+    answered: Result<Result<(), E>, tokio::task::JoinError>,
+) -> Result<(), String> {
+    answered
+        .map_err(|error| error.to_string())?
+        .map_err(|error| error.to_string())
 }

@@ -26,8 +26,26 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 
 use super::api_backend::ApiBackend;
+use super::background_tasks::addresses::AddressReporter;
+use super::background_tasks::alerts::AlertTask;
+use super::background_tasks::country_blocks::CountryBlocks;
+use super::background_tasks::earlier_choices::EarlierChoices;
+use super::background_tasks::feed_downloads::FeedDownloadTask;
+use super::background_tasks::feeds::FeedTask;
+use super::background_tasks::geoip::{DatabaseValidator, GeoIpTask};
+use super::background_tasks::host_status::StatusReporter;
+use super::background_tasks::log_maintenance::LogMaintenance;
+use super::background_tasks::members::MemberList;
+use super::background_tasks::sensor_policy::SensorPolicy;
+use super::background_tasks::sign_ins::SignInTask;
+use super::background_tasks::support::SupportNotes;
+use super::background_tasks::syslog::Syslog;
+use super::background_tasks::time_zone::DefaultTimeZone;
+use super::background_tasks::url_sealing::UrlSealingTask;
+use super::background_tasks::versions::VersionReporter;
 use super::clocks::Clocks;
 use super::compute::alone::AloneTask;
+use super::compute::background_tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::compute::bridges::BridgeTask;
 use super::compute::certificates::console::ConsoleCertificateTask;
 use super::compute::certificates::guests::GuestCertificateTask;
@@ -43,13 +61,9 @@ use super::compute::routing::RoutingTask;
 use super::compute::sip_reports::SipReportTask;
 use super::compute::sites::{SiteHandler, SiteTask};
 use super::compute::state_backup::StateBackupTask;
-use super::compute::background_tasks::{CapabilityReportTask, LeaseTask, ScheduleTask};
 use super::compute::test_calls::TestCallTask;
 use super::compute::watch::WatchTask;
 use super::driver::{self, OutputSinks};
-use super::resource_metrics::reports::MetricsReports;
-use super::resource_metrics::sampler::SamplerTask;
-use super::resource_metrics::usage::UsageTask;
 use super::firewall::commands::FirewallHandle;
 use super::firewall::enforced::BlockFeed;
 use super::firewall::exemptions::Exemptions;
@@ -69,9 +83,9 @@ use super::inbox::Inbox;
 use super::license_server::LicenseServer;
 use super::listeners::Listeners;
 use super::machine::{Machine, Survey};
+use super::notify::background_tasks::{MailTask, WebhookTask};
 use super::notify::direct::DirectAlertTask;
 use super::notify::notifier::Notifier;
-use super::notify::background_tasks::{MailTask, WebhookTask};
 use super::peers::authority::KeyFile;
 use super::peers::bulk;
 use super::peers::ca_key::CaKeyTask;
@@ -80,6 +94,10 @@ use super::peers::enrolment::EnrolmentService;
 use super::peers::file_sync::FileSyncTask;
 use super::peers::paths::PathTracker;
 use super::peers::temporary_signer::{EnrolmentHandler, TemporarySigner};
+use super::priority_spawner::PrioritySpawner;
+use super::resource_metrics::reports::MetricsReports;
+use super::resource_metrics::sampler::SamplerTask;
+use super::resource_metrics::usage::UsageTask;
 use super::restore::RestoredHost;
 use super::runner::{self, BackgroundTask};
 use super::secrets::maintenance::SecretKeyTask;
@@ -90,24 +108,6 @@ use super::sensing::{relay, sensor};
 use super::state::SharedState;
 use super::storage::log_search::LogSearch;
 use super::storage::{chapters, checkpoints, disk_space, history, spool};
-use super::background_tasks::addresses::AddressReporter;
-use super::background_tasks::alerts::AlertTask;
-use super::background_tasks::country_blocks::CountryBlocks;
-use super::background_tasks::earlier_choices::EarlierChoices;
-use super::background_tasks::feed_downloads::FeedDownloadTask;
-use super::background_tasks::feeds::FeedTask;
-use super::background_tasks::geoip::{DatabaseValidator, GeoIpTask};
-use super::background_tasks::host_status::StatusReporter;
-use super::background_tasks::log_maintenance::LogMaintenance;
-use super::background_tasks::members::MemberList;
-use super::background_tasks::sensor_policy::SensorPolicy;
-use super::background_tasks::sign_ins::SignInTask;
-use super::background_tasks::support::SupportNotes;
-use super::background_tasks::syslog::Syslog;
-use super::background_tasks::time_zone::DefaultTimeZone;
-use super::background_tasks::url_sealing::UrlSealingTask;
-use super::background_tasks::versions::VersionReporter;
-use super::priority_spawner::PrioritySpawner;
 use super::workers::Workers;
 use super::{api_server, twin};
 use crate::exemptions::networks;
@@ -145,7 +145,14 @@ impl Host {
         let clocks = Clocks::start();
         let layout = layout(&config.firewall).context("firewall configuration")?;
         let restored = RestoredHost::open(config, &clocks, tokio)?;
-        let RestoredHost { identity, wal, spool, node, checkpoints, saved } = restored;
+        let RestoredHost {
+            identity,
+            wal,
+            spool,
+            node,
+            checkpoints,
+            saved,
+        } = restored;
         let instance = twin::instance(config)?;
         let (inbox, messages) = Inbox::new();
         let host = Arc::new(HostHandle {
@@ -160,9 +167,20 @@ impl Host {
             log: wal.reader(),
             clocks,
         });
-        let startup = Startup { config, tokio, host: &host, workers, priority_spawner };
-        let Listeners { peers, console, reports } = Listeners::bind(config)?;
-        let (firewall, firewall_thread) = startup.start_firewall(layout, node.consensus().commit)?;
+        let startup = Startup {
+            config,
+            tokio,
+            host: &host,
+            workers,
+            priority_spawner,
+        };
+        let Listeners {
+            peers,
+            console,
+            reports,
+        } = Listeners::bind(config)?;
+        let (firewall, firewall_thread) =
+            startup.start_firewall(layout, node.consensus().commit)?;
         let firewall_handle = firewall.firewall_handle.clone();
         let exemptions = firewall.exemptions.clone();
         let services = startup.start_services(&firewall_handle);
@@ -175,12 +193,21 @@ impl Host {
             spool: spool::start(spool, host.inbox.clone()).context("start the spool's thread")?,
             peers: transport.sender(),
             actuator: firewall_handle.clone(),
-            chapters: chapters::start(Arc::clone(&host), checkpoint_commands.clone(), tokio.handle().clone())?,
+            chapters: chapters::start(
+                Arc::clone(&host),
+                checkpoint_commands.clone(),
+                tokio.handle().clone(),
+            )?,
             checkpoints: checkpoint_commands.clone(),
             host: Arc::clone(&host),
             tokio: tokio.handle().clone(),
         };
-        let checkpoint_setup = checkpoints::CheckpointSetup { checkpoints, saved, host: Arc::clone(&host), durable };
+        let checkpoint_setup = checkpoints::CheckpointSetup {
+            checkpoints,
+            saved,
+            host: Arc::clone(&host),
+            durable,
+        };
         checkpoints::start(checkpoint_handle, checkpoint_setup)?;
         let driver = driver::start(node, messages, sinks)?;
         let backend = startup.api_backend(&services, checkpoint_commands)?;
@@ -188,7 +215,8 @@ impl Host {
         startup.start_compute(&services);
         let (stop, stopped) = watch::channel(false);
         let signals = StopSignals::listen(tokio).context("listen for signals")?;
-        let http_server = startup.inside_tokio(|| api_server::start(config, console, files, backend, stopped))?;
+        let http_server =
+            startup.inside_tokio(|| api_server::start(config, console, files, backend, stopped))?;
         startup.start_renewal(&services, &transport, &http_server)?;
         let warnings = Warnings::start(tokio, transport.sender());
         let sensors = startup.start_sensors(&firewall, &services.geo, warnings, reports)?;
@@ -249,7 +277,12 @@ impl Startup<'_> {
         decided: LogIndex,
     ) -> anyhow::Result<(Firewall, JoinHandle<()>)> {
         let exemptions = Exemptions::new(self.config, self.host.clocks.clone());
-        *self.host.state.exempt_networks.write().unwrap_or_else(PoisonError::into_inner) = exemptions.now([]);
+        *self
+            .host
+            .state
+            .exempt_networks
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = exemptions.now([]);
         if let Some(resolve) = exemptions.resolve(&self.config.data) {
             self.start_background_task(resolve);
         }
@@ -260,10 +293,24 @@ impl Startup<'_> {
             never_block: networks(&exemptions.now([])),
         };
         let block_feed = BlockFeed::default();
-        let started =
-            worker::start(self.config, Arc::clone(self.host), setup, block_feed.clone(), &self.priority_spawner);
+        let started = worker::start(
+            self.config,
+            Arc::clone(self.host),
+            setup,
+            block_feed.clone(),
+            &self.priority_spawner,
+        );
         let (firewall_handle, status, thread) = started.context("start the firewall's thread")?;
-        Ok((Firewall { firewall_handle, status, decided, block_feed, exemptions }, thread))
+        Ok((
+            Firewall {
+                firewall_handle,
+                status,
+                decided,
+                block_feed,
+                exemptions,
+            },
+            thread,
+        ))
     }
 
     /// Starts the services that other hosts and users call.
@@ -279,12 +326,26 @@ impl Startup<'_> {
         HostServices {
             enrolment: Arc::new(EnrolmentService::new(&self.config.cluster, host())),
             files,
-            selftest: SelfTest::new(self.config, host(), Arc::clone(self.workers), firewall_handle.clone()),
+            selftest: SelfTest::new(
+                self.config,
+                host(),
+                Arc::clone(self.workers),
+                firewall_handle.clone(),
+            ),
             health: Arc::new(HealthReports::new(host(), geo.clone())),
             geo,
             metrics: Arc::new(MetricsReports::new(self.config, host())),
-            notifier: Arc::new(Notifier::new(self.config, host(), self.fetcher(), vault.clone())),
-            engines: Arc::new(EngineHost::new(self.config, host(), Arc::new(vault.clone()))),
+            notifier: Arc::new(Notifier::new(
+                self.config,
+                host(),
+                self.fetcher(),
+                vault.clone(),
+            )),
+            engines: Arc::new(EngineHost::new(
+                self.config,
+                host(),
+                Arc::new(vault.clone()),
+            )),
             vault,
         }
     }
@@ -311,7 +372,10 @@ impl Startup<'_> {
             metrics: Arc::clone(&services.metrics),
             tokio: self.tokio.handle().clone(),
         };
-        self.host.certificate.finish_replacement().context("finish a renewal of the certificate")?;
+        self.host
+            .certificate
+            .finish_replacement()
+            .context("finish a renewal of the certificate")?;
         let setup = TransportConfig {
             identity: self.host.identity,
             instance,
@@ -322,7 +386,10 @@ impl Startup<'_> {
                 bulk: Some(Arc::new(source)),
                 join_handler: Some(Arc::new(EnrolmentHandler {
                     enrolment: Arc::clone(&services.enrolment),
-                    temporary_signer: TemporarySigner { host: host(), ca_key: ca_key.clone() },
+                    temporary_signer: TemporarySigner {
+                        host: host(),
+                        ca_key: ca_key.clone(),
+                    },
                 })),
                 paths: Arc::clone(&self.host.paths),
                 datagrams: Some(Arc::new(WarningReceiver(firewall_handle.clone()))),
@@ -333,9 +400,21 @@ impl Startup<'_> {
             },
         };
         let paths = PathTracker::start(&self.config.cluster, host());
-        self.start_background_task(MemberList { host: host(), written: None, paths });
-        self.start_background_task(CaKeyTask { host: host(), ca_key });
-        let started = Transport::start(self.tokio.handle(), setup, listener, self.host.inbox.clone());
+        self.start_background_task(MemberList {
+            host: host(),
+            written: None,
+            paths,
+        });
+        self.start_background_task(CaKeyTask {
+            host: host(),
+            ca_key,
+        });
+        let started = Transport::start(
+            self.tokio.handle(),
+            setup,
+            listener,
+            self.host.inbox.clone(),
+        );
         started.context("speak with peers (cluster.ca, cluster.certificate, cluster.key)")
     }
 
@@ -357,7 +436,10 @@ impl Startup<'_> {
                 url: self.config.geo.url.clone(),
                 host: host(),
             },
-            license_server: LicenseServer { fetcher: self.fetcher(), url: self.config.license_url.clone() },
+            license_server: LicenseServer {
+                fetcher: self.fetcher(),
+                url: self.config.license_url.clone(),
+            },
             past: past.context("start the thread that folds the past")?,
             log_search: LogSearch::new(host()),
             selftest: Arc::clone(&services.selftest),
@@ -382,21 +464,39 @@ impl Startup<'_> {
             applied: None,
         });
         let vault = || services.vault.clone();
-        self.start_background_task(FeedDownloadTask::new(host(), Arc::clone(&services.files), vault(), self.config));
-        self.start_background_task(UrlSealingTask { host: host(), vault: vault() });
+        self.start_background_task(FeedDownloadTask::new(
+            host(),
+            Arc::clone(&services.files),
+            vault(),
+            self.config,
+        ));
+        self.start_background_task(UrlSealingTask {
+            host: host(),
+            vault: vault(),
+        });
         self.start_background_task(MailTask::new(Arc::clone(&services.notifier)));
         self.start_background_task(WebhookTask::new(Arc::clone(&services.notifier)));
-        self.start_background_task(DirectAlertTask::new(Arc::clone(&services.notifier), self.config.alert_delay));
+        self.start_background_task(DirectAlertTask::new(
+            Arc::clone(&services.notifier),
+            self.config.alert_delay,
+        ));
         self.start_background_task(AlertListTask::new(host(), self.config.alert_delay));
         if let Some(syslog) = &self.config.syslog {
-            self.start_background_task(Syslog::new(host(), syslog.clone(), self.config.name.clone()));
+            self.start_background_task(Syslog::new(
+                host(),
+                syslog.clone(),
+                self.config.name.clone(),
+            ));
         }
     }
 
     /// Starts the background tasks for servers. They are idle on a host without an engine service.
     fn start_compute(&self, services: &HostServices) {
         let engines = || Arc::clone(&services.engines);
-        self.start_background_task(CapabilityReportTask { engines: engines(), misses: 0 });
+        self.start_background_task(CapabilityReportTask {
+            engines: engines(),
+            misses: 0,
+        });
         self.start_background_task(LeaseTask(engines()));
         self.start_background_task(ReconcilerTask::new(engines()));
         self.start_background_task(BridgeTask(engines()));
@@ -414,7 +514,11 @@ impl Startup<'_> {
         self.start_background_task(GuestCertificateTask::new(engines()));
         let vault = services.vault.clone();
         let files = Arc::clone(&services.files);
-        self.start_background_task(StateBackupTask { engines: engines(), vault, files });
+        self.start_background_task(StateBackupTask {
+            engines: engines(),
+            vault,
+            files,
+        });
         self.start_background_task(ScheduleTask {
             engines: engines(),
             asked: (0, Duration::ZERO),
@@ -424,16 +528,42 @@ impl Startup<'_> {
 
     /// Starts the tasks that watch servers, which need the sensors. Returns the client of
     /// the engine service, which counts calls from now on.
-    fn start_watching(&self, services: &HostServices, sensors: &Arc<sensor::SensorState>) -> Arc<EngineHost> {
+    fn start_watching(
+        &self,
+        services: &HostServices,
+        sensors: &Arc<sensor::SensorState>,
+    ) -> Arc<EngineHost> {
         services.engines.sensors.get_or_init(|| Arc::clone(sensors));
         self.start_background_task(SipReportTask::new(&services.engines, sensors));
         self.start_background_task(TestCallTask::new(&services.engines));
-        self.start_background_task(ServiceMonitor::new(self.config, Arc::clone(&services.health), Arc::clone(sensors)));
-        self.start_background_task(ConflictTask::new(Arc::clone(&services.health), services.engines.clone()));
-        self.start_background_task(CallTask::new(self.config, Arc::clone(self.host), Arc::clone(sensors)));
-        self.start_background_task(SamplerTask::new(Arc::clone(&services.metrics), services.health.clone()));
-        self.start_background_task(HandoverTask::new(&services.health, sensors, &services.metrics));
-        self.start_background_task(UsageTask::new(self.config, Arc::clone(&services.metrics), services.health.clone()));
+        self.start_background_task(ServiceMonitor::new(
+            self.config,
+            Arc::clone(&services.health),
+            Arc::clone(sensors),
+        ));
+        self.start_background_task(ConflictTask::new(
+            Arc::clone(&services.health),
+            services.engines.clone(),
+        ));
+        self.start_background_task(CallTask::new(
+            self.config,
+            Arc::clone(self.host),
+            Arc::clone(sensors),
+        ));
+        self.start_background_task(SamplerTask::new(
+            Arc::clone(&services.metrics),
+            services.health.clone(),
+        ));
+        self.start_background_task(HandoverTask::new(
+            &services.health,
+            sensors,
+            &services.metrics,
+        ));
+        self.start_background_task(UsageTask::new(
+            self.config,
+            Arc::clone(&services.metrics),
+            services.health.clone(),
+        ));
         Arc::clone(&services.engines)
     }
 
@@ -452,7 +582,12 @@ impl Startup<'_> {
 
     /// Every address of the configured hosts.
     fn hosts_addresses(&self) -> Vec<IpAddr> {
-        self.config.cluster.hosts.values().flat_map(HostConfig::addresses).collect()
+        self.config
+            .cluster
+            .hosts
+            .values()
+            .flat_map(HostConfig::addresses)
+            .collect()
     }
 
     fn start_renewal(
@@ -474,7 +609,9 @@ impl Startup<'_> {
         };
         // Update the trusted CAs now: the log may have other CAs than the files, and browsers and
         // peers must see the right ones.
-        renewal.follow_the_log().context("trust the authorities that the log names")?;
+        renewal
+            .follow_the_log()
+            .context("trust the authorities that the log names")?;
         self.start_background_task(renewal);
         self.start_background_task(ConsoleCertificateTask::new(
             Arc::clone(&services.engines),
@@ -498,8 +635,14 @@ impl Startup<'_> {
         let settings = self.host.views().settings.current().clone();
         let never_block = networks(&firewall.exemptions.now([]));
         let network_hints = &self.config.network_hints;
-        let policy = policy_of(&settings, &self.hosts_addresses(), &never_block, network_hints);
-        let policy = SensorServers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
+        let policy = policy_of(
+            &settings,
+            &self.hosts_addresses(),
+            &never_block,
+            network_hints,
+        );
+        let policy =
+            SensorServers::of(&self.host.views().compute, &self.hosts_addresses()).added_to(policy);
         let sensors = Arc::new(sensor::SensorState::new(policy));
         let tools = relay::SensorTools {
             workers: Arc::clone(self.workers),
@@ -511,7 +654,8 @@ impl Startup<'_> {
             geo: geo.clone(),
             secret: random()?,
         };
-        relay::start(self.config, reports, &tools, &self.priority_spawner).context("start the sensors")?;
+        relay::start(self.config, reports, &tools, &self.priority_spawner)
+            .context("start the sensors")?;
         Ok(sensors)
     }
 
@@ -523,10 +667,19 @@ impl Startup<'_> {
         sensors: &Arc<sensor::SensorState>,
         http_server: &HttpServer,
     ) -> anyhow::Result<()> {
-        let Firewall { firewall_handle, status, exemptions, .. } = firewall;
+        let Firewall {
+            firewall_handle,
+            status,
+            exemptions,
+            ..
+        } = firewall;
         let HostServices { geo, selftest, .. } = services;
         let host = || Arc::clone(self.host);
-        self.start_background_task(CountryBlocks::new(host(), geo.clone(), firewall_handle.clone()));
+        self.start_background_task(CountryBlocks::new(
+            host(),
+            geo.clone(),
+            firewall_handle.clone(),
+        ));
         self.start_background_task(SensorPolicy {
             host: host(),
             sensors: Arc::clone(sensors),
@@ -548,12 +701,16 @@ impl Startup<'_> {
             firewall_handle,
             source: sensor::source(self.config),
             kernel: kernel_release(),
-            space: disk_space::watch(&self.config.data).context("start the thread that watches the disk")?,
+            space: disk_space::watch(&self.config.data)
+                .context("start the thread that watches the disk")?,
             geo,
             exemptions,
             signed_in: http_server.session_sources(),
         });
-        self.start_background_task(VersionReporter { host: host(), kernel: kernel_release() });
+        self.start_background_task(VersionReporter {
+            host: host(),
+            kernel: kernel_release(),
+        });
         if let Some(config) = self.config.cluster.hosts.get(&self.config.host) {
             self.start_background_task(AddressReporter::new(host(), config.clone()));
         }
@@ -561,7 +718,10 @@ impl Startup<'_> {
         self.start_background_task(EarlierChoices::new(host()));
         self.start_background_task(DefaultTimeZone { host: host() });
         self.start_background_task(SupportNotes { host: host() });
-        self.start_background_task(SignInTask { host: host(), reporter: http_server.sign_in_reporter() });
+        self.start_background_task(SignInTask {
+            host: host(),
+            reporter: http_server.sign_in_reporter(),
+        });
         self.start_background_task(AlertTask {
             host: host(),
             secrets: SecretFiles::of(self.config),
@@ -572,7 +732,10 @@ impl Startup<'_> {
         });
         selftest.use_sensors(Arc::clone(sensors));
         if self.config.selftest.is_daily {
-            self.start_background_task(DailySelfTest { selftest, is_due: false });
+            self.start_background_task(DailySelfTest {
+                selftest,
+                is_due: false,
+            });
         }
         Ok(())
     }

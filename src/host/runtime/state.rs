@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
-use api::ports::{FeedListing, BackgroundTaskView};
+use api::ports::{BackgroundTaskView, FeedListing};
 use consensus::core::Ticket;
 use log_format::event::{Country, FileDigest, RuleMode, Text};
 use log_format::ids::{HostId, LogIndex};
@@ -119,24 +119,45 @@ impl SharedState {
 
     /// Drops the sender of a ticket that gets no answer.
     pub(crate) fn forget(&self, ticket: Ticket) {
-        self.replies.lock().unwrap_or_else(PoisonError::into_inner).remove(&ticket);
-        self.hashes.lock().unwrap_or_else(PoisonError::into_inner).remove(&ticket);
-        self.progress.lock().unwrap_or_else(PoisonError::into_inner).remove(&ticket);
-        self.reads.lock().unwrap_or_else(PoisonError::into_inner).remove(&ticket);
+        self.replies
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&ticket);
+        self.hashes
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&ticket);
+        self.progress
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&ticket);
+        self.reads
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&ticket);
     }
 
     fn expect<T>(&self, table: &Expected<T>) -> (Ticket, oneshot::Receiver<T>) {
         let (sender, receiver) = oneshot::channel();
-        let mut next = self.next_ticket.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut next = self
+            .next_ticket
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         *next += 1;
         let ticket = Ticket::new(*next);
-        table.lock().unwrap_or_else(PoisonError::into_inner).insert(ticket, sender);
+        table
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .insert(ticket, sender);
         (ticket, receiver)
     }
 
     /// Hands a ticket's answer to its receiver.
     pub(crate) fn deliver<T>(table: &Expected<T>, ticket: Ticket, value: T) {
-        let waiting = table.lock().unwrap_or_else(PoisonError::into_inner).remove(&ticket);
+        let waiting = table
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .remove(&ticket);
         if let Some(waiting) = waiting {
             let _ = waiting.send(value); // The receiver may have timed out.
         }
@@ -168,8 +189,16 @@ pub(crate) struct LoadedFeed {
 
 /// The feeds that list an address.
 pub(crate) fn naming(feeds: &[LoadedFeed], address: IpAddr) -> Vec<FeedListing> {
-    let naming = feeds.iter().filter_map(|feed| Some((feed, feed.named.naming(address)?)));
-    naming.map(|(feed, network)| FeedListing { feed: feed.name.clone(), network, mode: feed.mode }).collect()
+    let naming = feeds
+        .iter()
+        .filter_map(|feed| Some((feed, feed.named.naming(address)?)));
+    naming
+        .map(|(feed, network)| FeedListing {
+            feed: feed.name.clone(),
+            network,
+            mode: feed.mode,
+        })
+        .collect()
 }
 
 #[derive(Debug, Default)]

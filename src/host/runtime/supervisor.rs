@@ -20,7 +20,10 @@ impl Progress {
     pub(crate) fn note(&mut self, now: Duration, status: std::fmt::Arguments<'_>) {
         if self.next <= now {
             self.next = now + PROGRESS_INTERVAL;
-            notify(&format!("EXTEND_TIMEOUT_USEC={}\nSTATUS={status}", START_TIMEOUT.as_micros()));
+            notify(&format!(
+                "EXTEND_TIMEOUT_USEC={}\nSTATUS={status}",
+                START_TIMEOUT.as_micros()
+            ));
         }
     }
 }

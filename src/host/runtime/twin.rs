@@ -38,12 +38,17 @@ pub(crate) fn instance(config: &Config) -> anyhow::Result<Instance> {
         Some(_) => {}
     }
     let moved_to = home.is_some_and(|home| home != address).then_some(address);
-    Ok(Instance { run: u64::from_le_bytes(random()?).max(1), moved_to })
+    Ok(Instance {
+        run: u64::from_le_bytes(random()?).max(1),
+        moved_to,
+    })
 }
 
 /// Builds the error with which the process ends. For a clone it includes the remedy.
 pub(crate) fn halted(reason: HaltReason, data: &Path) -> anyhow::Error {
-    let HaltReason::Twin { sign, .. } = reason else { return reason.into() };
+    let HaltReason::Twin { sign, .. } = reason else {
+        return reason.into();
+    };
     match sign {
         TwinSign::KnownAt(_) => anyhow!(
             "{reason}. {FOR_A_COPY}. If it is the host itself, at a new address, delete {} and start it again",
@@ -70,7 +75,9 @@ fn running_twice(found: &str, data: &Path) -> String {
 fn own_address(config: &Config) -> SocketAddr {
     let listen = config.cluster.listen;
     match config.cluster.hosts.get(&config.host) {
-        Some(host_config) if listen.ip().is_unspecified() => SocketAddr::new(host_config.address.ip(), listen.port()),
+        Some(host_config) if listen.ip().is_unspecified() => {
+            SocketAddr::new(host_config.address.ip(), listen.port())
+        }
         _ => listen,
     }
 }

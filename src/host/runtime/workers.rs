@@ -9,8 +9,8 @@
 //! configuration needs. It starts no others. Every worker ends with the host.
 
 pub(super) mod channel;
-pub(super) mod role;
 pub(super) mod launcher;
+pub(super) mod role;
 pub(super) mod worker;
 
 use std::collections::BTreeMap;
@@ -63,14 +63,21 @@ impl Workers {
         let roles = WorkerRole::all_of(config);
         let (requests, theirs) = UnixStream::pair()?;
         let mut command = worker::command(theirs.into());
-        command.arg(launcher::NAME).args(roles.iter().map(WorkerRole::argument));
+        command
+            .arg(launcher::NAME)
+            .args(roles.iter().map(WorkerRole::argument));
         // Put the workers into their own process group, to shield them from Ctrl-C. Ctrl-C stops
         // the host, which still needs its firewall while it stops.
         let launcher = command.process_group(0).spawn()?;
         drop(command);
         let process = hello(&mut Receiver::of_worker(requests.try_clone()?))?;
         let running = Mutex::new(BTreeMap::from([(process.id, process)]));
-        Ok(Arc::new(Self { roles, launcher: Mutex::new(launcher), requests: Mutex::new(requests), running }))
+        Ok(Arc::new(Self {
+            roles,
+            launcher: Mutex::new(launcher),
+            requests: Mutex::new(requests),
+            running,
+        }))
     }
 
     /// Starts a worker with these settings and this open file, and waits until it has confined
@@ -81,20 +88,38 @@ impl Workers {
         settings: &impl Serialize,
         file: Option<BorrowedFd<'_>>,
     ) -> anyhow::Result<Worker> {
-        let number = role.number_among(&self.roles).context("the launcher lacks this job")?;
+        let number = role
+            .number_among(&self.roles)
+            .context("the launcher lacks this job")?;
         let (ours, theirs) = UnixStream::pair()?;
-        channel::send_file(&lock(&self.requests), u16::try_from(number)?, Some(theirs.as_fd()))
-            .context("ask the launcher")?;
+        channel::send_file(
+            &lock(&self.requests),
+            u16::try_from(number)?,
+            Some(theirs.as_fd()),
+        )
+        .context("ask the launcher")?;
         drop(OwnedFd::from(theirs));
         let mut commands = Sender::new(ours.try_clone()?);
         let mut reports = Receiver::of_worker(ours);
-        let sent = commands.send_file(file).and_then(|()| commands.send(settings));
+        let sent = commands
+            .send_file(file)
+            .and_then(|()| commands.send(settings));
         // If the worker has ended, its last message says why.
-        let process = ProcessView { name: role.to_string(), ..hello(&mut reports)? };
+        let process = ProcessView {
+            name: role.to_string(),
+            ..hello(&mut reports)?
+        };
         sent?;
-        let listed = Listed { workers: Arc::clone(self), id: process.id };
+        let listed = Listed {
+            workers: Arc::clone(self),
+            id: process.id,
+        };
         self.note(process);
-        Ok(Worker { commands, reports, listed })
+        Ok(Worker {
+            commands,
+            reports,
+            listed,
+        })
     }
 
     /// Adds a process to the list.

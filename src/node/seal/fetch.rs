@@ -8,6 +8,7 @@ mod states;
 
 use std::path::Path;
 
+use crate::state::DataPlace;
 use bytes::Bytes;
 use consensus::rt::bulk::{BulkError, FilePart};
 use log_format::chapter::{self, ChapterError, Part};
@@ -17,7 +18,6 @@ use log_format::merkle::Hash;
 use log_format::seal::{Seal, SealError};
 use log_format::state::{Name, list};
 use thiserror::Error;
-use crate::state::DataPlace;
 
 pub use self::snapshot::{FetchOrder, Fetcher};
 pub(crate) use self::states::{past_states, state, state_of_a_voter, voters};
@@ -35,7 +35,12 @@ pub trait RepairSource {
     fn host(&self) -> HostId;
 
     /// Fetches a part of a chapter's file, beginning at `offset`.
-    fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError>;
+    fn file(
+        &mut self,
+        chapter: ChapterNumber,
+        name: &str,
+        offset: u64,
+    ) -> Result<FilePart, BulkError>;
 }
 
 /// Why a chapter, or a file of it, could not be fetched.
@@ -57,9 +62,7 @@ pub enum FetchError {
     },
     /// The other host has a different seal for the chapter.
     #[error("the other host has another seal of chapter {chapter}")]
-    OtherSeal {
-        chapter: ChapterNumber,
-    },
+    OtherSeal { chapter: ChapterNumber },
     /// The file is larger than its seal allows.
     #[error("{file} of chapter {chapter} is too large")]
     TooLarge {
@@ -76,12 +79,20 @@ pub enum FetchError {
 
 /// Fetches the chapter whose seal has `hash`, if it is missing. The previous chapter must be on
 /// this host. If `may_wait` allows it, only the seal is fetched now.
-fn chapter<D: Disk>(place: DataPlace<'_, D>, repair_source: &mut dyn RepairSource, hash: Hash, before: Option<&Seal>, may_wait: impl Fn(&Seal) -> bool) -> Result<Seal, FetchError> {
+fn chapter<D: Disk>(
+    place: DataPlace<'_, D>,
+    repair_source: &mut dyn RepairSource,
+    hash: Hash,
+    before: Option<&Seal>,
+    may_wait: impl Fn(&Seal) -> bool,
+) -> Result<Seal, FetchError> {
     let (disk, data) = place;
     let here = chapter::next_seal(disk, data, before)?;
     let number = ChapterNumber::new(before.map_or(0, |before| before.chapter.get()) + 1);
     let seal = match here.filter(|seal| seal.hash() == hash) {
-        Some(seal) if may_wait(&seal) || !chapter::is_awaited(disk, data, number)? => return Ok(seal),
+        Some(seal) if may_wait(&seal) || !chapter::is_awaited(disk, data, number)? => {
+            return Ok(seal);
+        }
         Some(seal) => seal,
         None => seal(repair_source, number, hash)?,
     };
@@ -97,9 +108,15 @@ fn chapter<D: Disk>(place: DataPlace<'_, D>, repair_source: &mut dyn RepairSourc
 }
 
 /// Fetches the seal of a chapter, which must have this hash.
-pub fn seal(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, hash: Hash) -> Result<Seal, FetchError> {
+pub fn seal(
+    repair_source: &mut dyn RepairSource,
+    chapter: ChapterNumber,
+    hash: Hash,
+) -> Result<Seal, FetchError> {
     let asked = repair_source.file(chapter, chapter::SEAL, 0);
-    let bytes = asked.map_err(|source| FetchError::Ask { chapter, source })?.data;
+    let bytes = asked
+        .map_err(|source| FetchError::Ask { chapter, source })?
+        .data;
     let seal = Seal::decode(&bytes).map_err(|source| FetchError::Seal { chapter, source })?;
     if seal.hash() != hash || seal.chapter != chapter {
         return Err(FetchError::OtherSeal { chapter });
@@ -110,18 +127,28 @@ pub fn seal(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, hash: 
 /// Fetches one file of a chapter into a staging file, where it is verified, unless the other host
 /// has erased it.
 pub fn part<D: Disk>(
-    disk: &D, data: &Path,
+    disk: &D,
+    data: &Path,
     repair_source: &mut dyn RepairSource,
-    seal: &Seal, part: Part,
+    seal: &Seal,
+    part: Part,
 ) -> Result<(), FetchError> {
-    let raw = seal.parts.get(part.place()).map_or(0, |summary| summary.raw);
+    let raw = seal
+        .parts
+        .get(part.place())
+        .map_or(0, |summary| summary.raw);
     let chapter = seal.chapter;
     let file = part.file_name();
     let mut staged = None;
     let mut offset = 0;
     loop {
-        let FilePart { data: bytes, length } = match repair_source.file(chapter, file, offset) {
-            Err(BulkError::Refused { .. }) if staged.is_none() && is_erased(repair_source, chapter, part) => {
+        let FilePart {
+            data: bytes,
+            length,
+        } = match repair_source.file(chapter, file, offset) {
+            Err(BulkError::Refused { .. })
+                if staged.is_none() && is_erased(repair_source, chapter, part) =>
+            {
                 return Ok(chapter::unstage(disk, data, chapter, part)?);
             }
             asked => asked.map_err(|source| FetchError::Ask { chapter, source })?,
@@ -145,16 +172,28 @@ pub fn part<D: Disk>(
 /// without it. A lost file must not be mistaken for an erased one.
 fn is_erased(repair_source: &mut dyn RepairSource, chapter: ChapterNumber, part: Part) -> bool {
     part.is_erasable()
-        && repair_source.file(chapter, chapter::FILES, 0).is_ok_and(|note| chapter::is_erased_in_sidecar(&note.data, part))
+        && repair_source
+            .file(chapter, chapter::FILES, 0)
+            .is_ok_and(|note| chapter::is_erased_in_sidecar(&note.data, part))
 }
 
 /// Reads a part of a chapter's file for another host. That host chooses the name, so only the names
 /// of a chapter's files and the extensions of its saved states are accepted.
-pub fn file_part<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber, name: &str, offset: u64, max_bytes: usize) -> Result<FilePart, String> {
+pub fn file_part<D: Disk>(
+    disk: &D,
+    data: &Path,
+    chapter: ChapterNumber,
+    name: &str,
+    offset: u64,
+    max_bytes: usize,
+) -> Result<FilePart, String> {
     if name == STATES {
         let names = list(disk, data).map_err(|error| error.to_string())?;
         let text = Vec::from_iter(names.iter().map(Name::to_string)).join("\n");
-        return Ok(FilePart { length: text.len() as u64, data: Bytes::from(text) });
+        return Ok(FilePart {
+            length: text.len() as u64,
+            data: Bytes::from(text),
+        });
     }
     let state = [false, true]
         .map(|is_past| Name { chapter, is_past })
@@ -163,14 +202,21 @@ pub fn file_part<D: Disk>(disk: &D, data: &Path, chapter: ChapterNumber, name: &
     let file = chapter::file_names()
         .find(|known| *known == name)
         .map(|name| chapter::directory_of(data, chapter).join(name));
-    let path = file.or_else(|| state.map(|state| state.path(data))).ok_or("a chapter has no such file")?;
+    let path = file
+        .or_else(|| state.map(|state| state.path(data)))
+        .ok_or("a chapter has no such file")?;
     let read = || {
         let file = disk.open(&path, Access::Read)?;
         let length = file.length()?;
-        let count = usize::try_from(length.saturating_sub(offset)).unwrap_or(usize::MAX).min(max_bytes);
+        let count = usize::try_from(length.saturating_sub(offset))
+            .unwrap_or(usize::MAX)
+            .min(max_bytes);
         let mut bytes = vec![0; count];
         file.read_at(offset, &mut bytes)?;
-        Ok(FilePart { data: Bytes::from(bytes), length })
+        Ok(FilePart {
+            data: Bytes::from(bytes),
+            length,
+        })
     };
     read().map_err(|error: DiskError| match error.is_missing() {
         true => format!("{name} of chapter {chapter} is not here"),

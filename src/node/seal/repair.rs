@@ -46,7 +46,9 @@ pub(super) fn first_needed(state: ChapterNumber) -> ChapterNumber {
 pub fn first_checked<D: Disk>(place: DataPlace<'_, D>, commit: LogIndex) -> ChapterNumber {
     let fits = |header: &Header| !header.name.is_past && header.last <= commit;
     let newest = crate::state::headers(place).into_iter().rfind(fits);
-    newest.map(|header| first_needed(header.name.chapter)).unwrap_or_default()
+    newest
+        .map(|header| first_needed(header.name.chapter))
+        .unwrap_or_default()
 }
 
 /// The result of a check in the background.
@@ -79,8 +81,13 @@ struct Damaged {
 fn concerns_checksum_list(why: &ChapterError) -> bool {
     matches!(
         why,
-        ChapterError::Damaged { file: chapter::FILES, .. }
-            | ChapterError::Missing { file: chapter::FILES, .. }
+        ChapterError::Damaged {
+            file: chapter::FILES,
+            ..
+        } | ChapterError::Missing {
+            file: chapter::FILES,
+            ..
+        }
     )
 }
 
@@ -98,11 +105,25 @@ struct Repair<'a, D: Disk> {
 }
 
 /// Repairs the chapters from `first` on. The error names the chapter that cannot be repaired.
-pub fn repair<D: Disk>(place: DataPlace<'_, D>, log: &WalReader<D>, first: ChapterNumber, repair_sources: &mut dyn RepairSources) -> anyhow::Result<()> {
+pub fn repair<D: Disk>(
+    place: DataPlace<'_, D>,
+    log: &WalReader<D>,
+    first: ChapterNumber,
+    repair_sources: &mut dyn RepairSources,
+) -> anyhow::Result<()> {
     let (disk, data) = place;
-    let mut repair = Repair { disk, data, log, first, before: None, named: None };
+    let mut repair = Repair {
+        disk,
+        data,
+        log,
+        first,
+        before: None,
+        named: None,
+    };
     for _ in 0..MAX_REPAIRS {
-        let Some(damaged) = repair.next_damaged()? else { return Ok(()) };
+        let Some(damaged) = repair.next_damaged()? else {
+            return Ok(());
+        };
         tracing::warn!(chapter = %damaged.chapter, damage = %damaged.why, "a chapter is damaged");
         repair.mend(&damaged, repair_sources)?;
     }
@@ -116,7 +137,10 @@ pub(crate) fn mend<D: Disk>(
     only: Option<&[ChapterNumber]>,
     repair_sources: &mut dyn RepairSources,
 ) -> (Mended, anyhow::Result<()>) {
-    let mut mended = Mended { lacking: None, has_changed: false };
+    let mut mended = Mended {
+        lacking: None,
+        has_changed: false,
+    };
     let result = mend_all(history, only, repair_sources, &mut mended);
     (mended, result)
 }
@@ -130,9 +154,13 @@ fn mend_all<D: Disk>(
     let (disk, data) = history.place();
     let seals = history.seals()?;
     let mut states_to_check = state::list(disk, data)?;
-    if only.is_some() { states_to_check.clear(); }
+    if only.is_some() {
+        states_to_check.clear();
+    }
     for name in states_to_check {
-        if let Err(error @ SavedError::Damaged(..)) = Reader::open(disk, data, name).and_then(Reader::check) {
+        if let Err(error @ SavedError::Damaged(..)) =
+            Reader::open(disk, data, name).and_then(Reader::check)
+        {
             tracing::warn!(%error, "removing a damaged state");
             state::remove(disk, data, name)?;
             mended.has_changed = true;
@@ -144,16 +172,19 @@ fn mend_all<D: Disk>(
         if only.is_none_or(|only| only.binary_search(&seal.chapter).is_ok())
             && let Some(damage) = chapter::damage(disk, data, seal)?
         {
-            let is_noted = concerns_checksum_list(&damage.why) && chapter::rebuild_sidecar(disk, data, seal, before)?;
+            let is_noted = concerns_checksum_list(&damage.why)
+                && chapter::rebuild_sidecar(disk, data, seal, before)?;
             mended.has_changed |= is_noted;
-            if !is_noted { damaged.push((seal, before, damage)); }
+            if !is_noted {
+                damaged.push((seal, before, damage));
+            }
         }
     }
     if damaged.is_empty() {
-mended.lacking = Some(Vec::new());
-return Ok(());
-}
-let mut others = repair_sources.each();
+        mended.lacking = Some(Vec::new());
+        return Ok(());
+    }
+    let mut others = repair_sources.each();
     while !damaged.is_empty()
         && let Some(mut repair_source) = others.next()
     {
@@ -183,18 +214,35 @@ impl<D: Disk> Repair<'_, D> {
     fn next_damaged(&mut self) -> Result<Option<Damaged>, ChapterError> {
         loop {
             let chapter = self.due();
-            let unusable = |why| Some(Damaged { chapter, seal: None, parts: Vec::new(), why });
+            let unusable = |why| {
+                Some(Damaged {
+                    chapter,
+                    seal: None,
+                    parts: Vec::new(),
+                    why,
+                })
+            };
             match chapter::next_seal(self.disk, self.data, self.before.as_ref()) {
                 // The entries after the last chapter are in the log.
                 Ok(None) if self.log.base().index <= self.sealed() => return Ok(None),
-                Ok(None) => return Ok(unusable(ChapterError::Missing { chapter, file: chapter::SEAL })),
+                Ok(None) => {
+                    return Ok(unusable(ChapterError::Missing {
+                        chapter,
+                        file: chapter::SEAL,
+                    }));
+                }
                 Ok(Some(seal)) if self.may_wait(&seal)? => self.before = Some(seal),
                 Ok(Some(seal)) => match chapter::damage(self.disk, self.data, &seal)? {
                     None => self.before = Some(seal),
                     Some(damage) => {
                         let why = damage.why;
                         let parts = damage.parts;
-                        return Ok(Some(Damaged { chapter, seal: Some(seal), parts, why }));
+                        return Ok(Some(Damaged {
+                            chapter,
+                            seal: Some(seal),
+                            parts,
+                            why,
+                        }));
                     }
                 },
                 Err(why) if why.is_damage() => return Ok(unusable(why)),
@@ -207,8 +255,10 @@ impl<D: Disk> Repair<'_, D> {
     /// belongs to a snapshot that was never installed.
     fn may_wait(&self, seal: &Seal) -> Result<bool, ChapterError> {
         let is_ahead = self.log.last().index < seal.first.index;
-        Ok((seal.chapter < self.first && seal.last.index <= self.log.base().index)
-            || (is_ahead && chapter::is_awaited(self.disk, self.data, seal.chapter)?))
+        Ok(
+            (seal.chapter < self.first && seal.last.index <= self.log.base().index)
+                || (is_ahead && chapter::is_awaited(self.disk, self.data, seal.chapter)?),
+        )
     }
 
     fn due(&self) -> ChapterNumber {
@@ -217,12 +267,19 @@ impl<D: Disk> Repair<'_, D> {
 
     /// The last entry of the last sound chapter.
     fn sealed(&self) -> LogIndex {
-        self.before.as_ref().map_or(LogIndex::default(), |seal| seal.last.index)
+        self.before
+            .as_ref()
+            .map_or(LogIndex::default(), |seal| seal.last.index)
     }
 
-    fn mend(&mut self, damaged: &Damaged, repair_sources: &mut dyn RepairSources) -> anyhow::Result<()> {
+    fn mend(
+        &mut self,
+        damaged: &Damaged,
+        repair_sources: &mut dyn RepairSources,
+    ) -> anyhow::Result<()> {
         let chapter = damaged.chapter;
-        if let Some(seal) = damaged.seal.as_ref() && concerns_checksum_list(&damaged.why)
+        if let Some(seal) = damaged.seal.as_ref()
+            && concerns_checksum_list(&damaged.why)
             && chapter::rebuild_sidecar(self.disk, self.data, seal, self.before.as_ref())?
         {
             tracing::warn!(%chapter, "the chapter's checksums are noted again; nothing was lost");
@@ -251,7 +308,11 @@ impl<D: Disk> Repair<'_, D> {
         )
     }
 
-    fn fetch(&mut self, damaged: &Damaged, repair_source: &mut dyn RepairSource) -> anyhow::Result<()> {
+    fn fetch(
+        &mut self,
+        damaged: &Damaged,
+        repair_source: &mut dyn RepairSource,
+    ) -> anyhow::Result<()> {
         let (seal, parts) = match &damaged.seal {
             Some(seal) => (seal.clone(), damaged.parts.clone()),
             None => {
@@ -264,21 +325,36 @@ impl<D: Disk> Repair<'_, D> {
         for part in parts {
             fetch::part(self.disk, self.data, repair_source, &seal, part)?;
         }
-        Ok(chapter::install(self.disk, self.data, &seal, self.before.as_ref())?)
+        Ok(chapter::install(
+            self.disk,
+            self.data,
+            &seal,
+            self.before.as_ref(),
+        )?)
     }
 
     /// The hash that the chapter's seal must have. The log names it, or it follows from the nearest
     /// later seal that is here: each seal names its predecessor.
-    fn hash_of(&mut self, repair_source: &mut dyn RepairSource, chapter: ChapterNumber) -> anyhow::Result<Hash> {
+    fn hash_of(
+        &mut self,
+        repair_source: &mut dyn RepairSource,
+        chapter: ChapterNumber,
+    ) -> anyhow::Result<Hash> {
         let named = self.named()?;
-        let newest = named.keys().next_back().copied().unwrap_or_default().max(next(chapter));
+        let newest = named
+            .keys()
+            .next_back()
+            .copied()
+            .unwrap_or_default()
+            .max(next(chapter));
         let mut at = chapter;
         let mut hash = loop {
             if let Some(hash) = named.get(&at) {
                 break *hash;
             }
             // The chapter's own seal is damaged, so it is not read from the disk.
-            let here = (chapter < at).then(|| chapter::seal(self.disk, self.data, at).unwrap_or_default());
+            let here =
+                (chapter < at).then(|| chapter::seal(self.disk, self.data, at).unwrap_or_default());
             if let Some(seal) = here.flatten() {
                 at = previous(at);
                 break seal.previous;
@@ -301,7 +377,10 @@ impl<D: Disk> Repair<'_, D> {
             return Ok(named.clone());
         }
         let mut named = BTreeMap::new();
-        for entry in self.log.iter(self.log.first_index(), self.log.last().index.next()) {
+        for entry in self
+            .log
+            .iter(self.log.first_index(), self.log.last().index.next())
+        {
             let envelope = verify::decode(&entry?)?;
             for recorded in envelope.into_iter().flat_map(|envelope| envelope.events) {
                 if let Event::Chapter(ChapterEvent::Sealed(sealed)) = recorded.event {

@@ -30,12 +30,14 @@ pub enum Origin {
 
 /// Returns the state at `commit`, and what `fold` has returned on the way there.
 pub fn restore<D: Disk, T>(
-    history: &History<D>, commit: LogIndex,
+    history: &History<D>,
+    commit: LogIndex,
     checkpoint: Folded,
     repair_sources: &mut dyn RepairSources,
     mut fold: impl FnMut(&mut Folded, Origin) -> anyhow::Result<T>,
 ) -> anyhow::Result<(Folded, T)> {
-    let mut from = |mut folded: Folded, origin| fold(&mut folded, origin).map(|seen| (folded, seen));
+    let mut from =
+        |mut folded: Folded, origin| fold(&mut folded, origin).map(|seen| (folded, seen));
     let newest_local = || ahead_of(history, &Folded::default(), commit, &[]).unwrap_or_default();
     let first = match ahead_of(history, &checkpoint, commit, &[]) {
         Some(saved) => from(saved, Origin::Log),
@@ -46,18 +48,30 @@ pub fn restore<D: Disk, T>(
     if matches!(error.downcast_ref(), Some(HaltReason::Undecodable { .. })) {
         return Err(error);
     }
-    tracing::warn!(error = format!("{error:#}"), "asking the other hosts for a saved state");
+    tracing::warn!(
+        error = format!("{error:#}"),
+        "asking the other hosts for a saved state"
+    );
     fetch::state_of_a_voter(history, repair_sources, commit);
     if let Ok(restored) = from(newest_local(), Origin::Log) {
         return Ok(restored);
     }
-    repair(history.place(), history.wal(), ChapterNumber::default(), repair_sources)?;
+    repair(
+        history.place(),
+        history.wal(),
+        ChapterNumber::default(),
+        repair_sources,
+    )?;
     let whole = from(newest_local(), Origin::Log);
     if whole.as_ref().err().and_then(expired_at).is_none() {
         return whole;
     }
     let is_alone = fetch::voters(history).len() <= 1;
-    let past = if is_alone { newest_of_the_past(history, commit) } else { None };
+    let past = if is_alone {
+        newest_of_the_past(history, commit)
+    } else {
+        None
+    };
     let Some((header, past)) = past else {
         return whole.context(
             "no saved state behind that entry is sound, here or on a host that answers: start again when the \
@@ -71,13 +85,31 @@ pub fn restore<D: Disk, T>(
 }
 
 /// The last resort of a host whose newer states are lost, and that has no other voter to ask.
-pub fn newest_of_the_past<D: Disk>(history: &History<D>, upto: LogIndex) -> Option<(Header, Folded)> {
-    newest(history, &[], |header| header.name.is_past && header.last <= upto)
+pub fn newest_of_the_past<D: Disk>(
+    history: &History<D>,
+    upto: LogIndex,
+) -> Option<(Header, Folded)> {
+    newest(history, &[], |header| {
+        header.name.is_past && header.last <= upto
+    })
 }
 
 /// Saves a state of the past (one without the attack log) as a whole state, so that every later
 /// fold can begin there.
-pub fn go_on_from<D: Disk>(history: &History<D>, header: &Header, past: &Folded) -> anyhow::Result<()> {
+pub fn go_on_from<D: Disk>(
+    history: &History<D>,
+    header: &Header,
+    past: &Folded,
+) -> anyhow::Result<()> {
     tracing::error!(state = %header.name, "the newest saved states are lost; the attacks before this one are gone");
-    write(history, past, Name { is_past: false, ..header.name }, header.last).map(drop)
+    write(
+        history,
+        past,
+        Name {
+            is_past: false,
+            ..header.name
+        },
+        header.last,
+    )
+    .map(drop)
 }

@@ -31,22 +31,29 @@ pub fn tidy<D: Disk>(
     rewrite: Rewrite,
 ) -> anyhow::Result<()> {
     let (disk, data) = history.place();
-    let older = Vec::from_iter(state::list(disk, data)?.into_iter().filter(|name| name.chapter < newest));
+    let older = Vec::from_iter(
+        state::list(disk, data)?
+            .into_iter()
+            .filter(|name| name.chapter < newest),
+    );
     let spare = older.iter().rfind(|name| !name.is_past).copied();
     for name in older {
-        let due =
-            |header: &Header| name.is_past && rewrite == Rewrite::All && header.erased < forgotten.upto();
-        let tidied = Header::read(disk, data, name).map_err(anyhow::Error::new).and_then(|header| {
-            // A fold from that state could not get past the expired events.
-            let may_lack = forgotten.covers_old_events || Feature::Expiry.is_in(header.level);
-            if may_lack && header.last < forgotten.upto() {
-                Ok(state::remove(disk, data, name)?)
-            } else if due(&header) || !(name.is_past || Some(name) == spare) {
-                make_past(history, name, forgotten)
-            } else {
-                Ok(())
-            }
-        });
+        let due = |header: &Header| {
+            name.is_past && rewrite == Rewrite::All && header.erased < forgotten.upto()
+        };
+        let tidied = Header::read(disk, data, name)
+            .map_err(anyhow::Error::new)
+            .and_then(|header| {
+                // A fold from that state could not get past the expired events.
+                let may_lack = forgotten.covers_old_events || Feature::Expiry.is_in(header.level);
+                if may_lack && header.last < forgotten.upto() {
+                    Ok(state::remove(disk, data, name)?)
+                } else if due(&header) || !(name.is_past || Some(name) == spare) {
+                    make_past(history, name, forgotten)
+                } else {
+                    Ok(())
+                }
+            });
         match tidied {
             Err(error) if matches!(error.downcast_ref(), Some(SavedError::Damaged(..))) => {
                 tracing::warn!(%error, "removing a damaged state");
@@ -56,17 +63,39 @@ pub fn tidy<D: Disk>(
         }
     }
     let mut past = Vec::new();
-    for header in super::headers(history.place()).into_iter().filter(|header| header.name.is_past) {
-        past.push((header.last, disk.open(&header.name.path(data), Access::Read)?.length()?, header.name));
+    for header in super::headers(history.place())
+        .into_iter()
+        .filter(|header| header.name.is_past)
+    {
+        past.push((
+            header.last,
+            disk.open(&header.name.path(data), Access::Read)?.length()?,
+            header.name,
+        ));
     }
-    Ok(surplus(past).into_iter().try_for_each(|name| state::remove(disk, data, name))?)
+    Ok(surplus(past)
+        .into_iter()
+        .try_for_each(|name| state::remove(disk, data, name))?)
 }
 
-fn make_past<D: Disk>(history: &History<D>, name: Name, forgotten: &Forgotten) -> anyhow::Result<()> {
+fn make_past<D: Disk>(
+    history: &History<D>,
+    name: Name,
+    forgotten: &Forgotten,
+) -> anyhow::Result<()> {
     let (disk, data) = history.place();
     let (header, mut folded) = load(Reader::open(disk, data, name)?, &[])?;
     folded.forget(forgotten);
-    write_as(history, &folded, Name { is_past: true, ..name }, header.last, forgotten.upto())?;
+    write_as(
+        history,
+        &folded,
+        Name {
+            is_past: true,
+            ..name
+        },
+        header.last,
+        forgotten.upto(),
+    )?;
     if !name.is_past {
         state::remove(disk, data, name)?;
     }
@@ -78,8 +107,13 @@ fn make_past<D: Disk>(history: &History<D>, name: Name, forgotten: &Forgotten) -
 fn surplus<T>(mut kept: Vec<(LogIndex, u64, T)>) -> Vec<T> {
     let mut removed = Vec::new();
     while kept.len() > MAX_FILES || kept.iter().map(|(_, bytes, _)| bytes).sum() > MAX_BYTES {
-        let gaps = kept.iter().zip(kept.iter().skip(2)).map(|(before, after)| after.0.get() - before.0.get());
-        let Some((_, place)) = gaps.zip(1..).min() else { break };
+        let gaps = kept
+            .iter()
+            .zip(kept.iter().skip(2))
+            .map(|(before, after)| after.0.get() - before.0.get());
+        let Some((_, place)) = gaps.zip(1..).min() else {
+            break;
+        };
         removed.push(kept.remove(place).2);
     }
     removed

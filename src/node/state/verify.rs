@@ -29,27 +29,35 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
     let mut folded = Folded::default();
     let mut is_whole = true;
     for name in state::list(disk, data)? {
-        let (header, saved) = match Reader::open(disk, data, name).and_then(|reader| load(reader, &[])) {
-            Ok((header, _)) if commit < header.last => break,
-            Ok(loaded) => loaded,
-            // A running host has removed the file meanwhile, when it tidied its states.
-            Err(SavedError::Disk(error)) if error.is_missing() => continue,
-            Err(error) => {
-                verified.problems.push(format!("{:#}", anyhow::Error::new(error)));
-                continue;
-            }
-        };
+        let (header, saved) =
+            match Reader::open(disk, data, name).and_then(|reader| load(reader, &[])) {
+                Ok((header, _)) if commit < header.last => break,
+                Ok(loaded) => loaded,
+                // A running host has removed the file meanwhile, when it tidied its states.
+                Err(SavedError::Disk(error)) if error.is_missing() => continue,
+                Err(error) => {
+                    verified
+                        .problems
+                        .push(format!("{:#}", anyhow::Error::new(error)));
+                    continue;
+                }
+            };
         verified.states += 1;
         let mut see = |envelope: &Envelope| {
-            is_whole &= !envelope.events.iter().any(|recorded| matches!(recorded.event, Event::Erased(_)));
+            is_whole &= !envelope
+                .events
+                .iter()
+                .any(|recorded| matches!(recorded.event, Event::Erased(_)));
         };
         match fold(history, &mut folded, header.last, &mut see) {
             Ok(()) if is_same(folded, &saved, is_whole && has_all(&header)) => verified.folded += 1,
-            Ok(()) => verified.problems.push(format!("the saved state {name} is not the fold of the log")),
+            Ok(()) => verified
+                .problems
+                .push(format!("the saved state {name} is not the fold of the log")),
             Err(error) if expired_at(&error).is_some() => {}
-            Err(error) => {
-                verified.problems.push(format!("the saved state {name} cannot be checked: {error:#}"))
-            }
+            Err(error) => verified.problems.push(format!(
+                "the saved state {name} cannot be checked: {error:#}"
+            )),
         }
         folded = saved;
         is_whole = has_all(&header);
@@ -58,11 +66,24 @@ pub fn verify<D: Disk>(history: &History<D>, commit: LogIndex) -> anyhow::Result
     if verified.states != 0
         && let Err(error) = fold(history, &mut folded, commit, &mut |_| {})
     {
-        verified.problems.push(format!("no host can start from the newest saved state: {error:#}"));
+        verified.problems.push(format!(
+            "no host can start from the newest saved state: {error:#}"
+        ));
     }
-    for Header { name, form, hash, .. } in whole {
-        if folded.model.chapters().states.agreed(name.chapter, form, 1).is_some_and(|agreed| agreed != hash) {
-            verified.problems.push(format!("the saved state {name} has another hash than the log names"));
+    for Header {
+        name, form, hash, ..
+    } in whole
+    {
+        if folded
+            .model
+            .chapters()
+            .states
+            .agreed(name.chapter, form, 1)
+            .is_some_and(|agreed| agreed != hash)
+        {
+            verified.problems.push(format!(
+                "the saved state {name} has another hash than the log names"
+            ));
         }
     }
     Ok(verified)
@@ -75,7 +96,8 @@ fn has_all(header: &Header) -> bool {
 }
 
 fn is_same(folded: Folded, saved: &Folded, with_attacks: bool) -> bool {
-    let hash = |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
+    let hash =
+        |other_folded: &Folded| projections::state_hash(&other_folded.model, &other_folded.views);
     if with_attacks {
         hash(&folded) == hash(saved)
     } else {

@@ -12,23 +12,43 @@ fn a_leader_has_old_attacks_counted_elsewhere_and_asks_once() {
     // Runs until long after the host has become leader.
     for _ in 0..50 {
         now += TICK;
-        asked += iteration(&mut host, Input::Tick, now).iter().filter(|output| is_count(output)).count();
+        asked += iteration(&mut host, Input::Tick, now)
+            .iter()
+            .filter(|output| is_count(output))
+            .count();
     }
     assert_eq!(asked, 1);
     assert_eq!(rolled_up(&host), Some(false));
     // A chapter that could not be read is requested again later.
-    iteration(&mut host, Input::Counted { chapter: CHAPTER, counts: None }, now);
+    iteration(
+        &mut host,
+        Input::Counted {
+            chapter: CHAPTER,
+            counts: None,
+        },
+        now,
+    );
     let mut again = |seconds: u64| {
         let end = now + Duration::from_secs(seconds);
         let mut asked = 0;
         while now < end {
             now += TICK;
-            asked += iteration(&mut host, Input::Tick, now).iter().filter(|output| is_count(output)).count();
+            asked += iteration(&mut host, Input::Tick, now)
+                .iter()
+                .filter(|output| is_count(output))
+                .count();
         }
         asked
     };
     assert_eq!((again(5), again(10)), (0, 1));
-    iteration(&mut host, Input::Counted { chapter: CHAPTER, counts: Some(Vec::new()) }, now);
+    iteration(
+        &mut host,
+        Input::Counted {
+            chapter: CHAPTER,
+            counts: Some(Vec::new()),
+        },
+        now,
+    );
     iteration(&mut host, Input::Tick, now + TICK);
     let erased = host.node.model().chapters().erased_upto();
     assert!(rolled_up(&host) == Some(true) || erased.is_some());
@@ -43,7 +63,9 @@ fn what_a_snapshot_brought_is_folded_a_piece_a_iteration() {
         let enrolled = (0..DATA / 64).map(|_| note.clone());
         let changed = log_format::event::SettingsChanged {
             by: Actor::System,
-            changes: vec![log_format::event::SettingChange::BlockedUserAgents(enrolled.collect())],
+            changes: vec![log_format::event::SettingChange::BlockedUserAgents(
+                enrolled.collect(),
+            )],
         };
         let event = Event::Settings(log_format::event::SettingsEvent::Changed(changed));
         for index in 1..=ENTRIES {
@@ -53,12 +75,19 @@ fn what_a_snapshot_brought_is_folded_a_piece_a_iteration() {
                 kind: EntryKind::Normal,
                 data: envelope(1, event.clone()),
             };
-            let hard_state = HardState { term: Term::new(1), vote: Some(ONE), commit: entry.index };
+            let hard_state = HardState {
+                term: Term::new(1),
+                vote: Some(ONE),
+                commit: entry.index,
+            };
             append(wal, hard_state, &[entry]);
         }
     });
     let mut node = host.node;
-    let at_end = LogPosition { index: LogIndex::new(ENTRIES), term: Term::new(1) };
+    let at_end = LogPosition {
+        index: LogIndex::new(ENTRIES),
+        term: Term::new(1),
+    };
     node.begin_after(at_end);
     let mut iterations = 0;
     while node.applied() < at_end.index {
@@ -67,8 +96,14 @@ fn what_a_snapshot_brought_is_folded_a_piece_a_iteration() {
         let mut outputs = Vec::new();
         node.handle_all([Input::Plan], at(Duration::ZERO), &mut outputs);
         assert!(before < node.applied(), "every turn folds");
-        let tells = outputs.iter().any(|output| matches!(output, Output::Members(_)));
-        assert_eq!(tells, node.applied() == at_end.index, "who once were members is told to nobody");
+        let tells = outputs
+            .iter()
+            .any(|output| matches!(output, Output::Members(_)));
+        assert_eq!(
+            tells,
+            node.applied() == at_end.index,
+            "who once were members is told to nobody"
+        );
         iterations += 1;
     }
     assert!(1 < iterations && iterations < 10, "{iterations} turns");
@@ -81,7 +116,11 @@ fn is_count(output: &Output) -> bool {
 }
 
 fn rolled_up(host: &Host) -> Option<bool> {
-    host.node.model().chapters().get(CHAPTER).map(|held| held.is_rolled_up)
+    host.node
+        .model()
+        .chapters()
+        .get(CHAPTER)
+        .map(|held| held.is_rolled_up)
 }
 
 /// Handles an input and the writer's answers to it, and returns the outputs that remain.
@@ -98,7 +137,9 @@ fn iteration(host: &mut Host, input: Input, now: Duration) -> Vec<Output> {
             };
             host.hard_state = request.hard_state.unwrap_or(host.hard_state);
             append(&mut host.wal, host.hard_state, &request.entries);
-            inputs.push_back(Input::Persisted { number: request.number });
+            inputs.push_back(Input::Persisted {
+                number: request.number,
+            });
         }
     }
     done

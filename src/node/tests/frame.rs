@@ -12,7 +12,10 @@ fn rebuilt_projections_are_served_and_equal_the_old_ones_at_the_same_entry() {
     assert_eq!((at, old.applied()), (index, index));
     let progress = cluster.progress(ONE);
     assert_eq!(progress, old.progress());
-    assert!(matches!(cluster.submit(ONE, id(2), block("192.0.2.2")), Outcome::Committed { .. }));
+    assert!(matches!(
+        cluster.submit(ONE, id(2), block("192.0.2.2")),
+        Outcome::Committed { .. }
+    ));
     assert_ne!(cluster.progress(ONE), progress);
 }
 
@@ -35,13 +38,24 @@ fn a_state_that_is_not_the_fold_of_the_log_is_given_back_and_a_leader_decides_by
     let event = Event::Denylist(log_format::event::DenylistEvent::AddressReleased(released));
     let envelope = Envelope {
         command: id(9),
-        origin: Origin { host: ONE, incarnation: INCARNATION, sequence: OriginSequence::default() },
+        origin: Origin {
+            host: ONE,
+            incarnation: INCARNATION,
+            sequence: OriginSequence::default(),
+        },
         accepted_at: wrong.model.last_accepted_at(),
-        events: vec![Recorded { observed_at: Timestamp::ZERO, salt: Salt::default(), event }],
+        events: vec![Recorded {
+            observed_at: Timestamp::ZERO,
+            salt: Salt::default(),
+            event,
+        }],
     };
     wrong.model.evolve(wrong.model.applied(), &envelope);
     cluster.hand_over(ONE, wrong);
-    assert!(matches!(cluster.verdict(ONE, "192.0.2.1"), Verdict::Free), "the wrong state is served");
+    assert!(
+        matches!(cluster.verdict(ONE, "192.0.2.1"), Verdict::Free),
+        "the wrong state is served"
+    );
 
     let (_, found) = cluster.hand_over(ONE, Folded::default());
     let [decisions, views] = cluster.progress(ONE);
@@ -64,14 +78,21 @@ fn projections_that_are_far_behind_are_given_back_to_be_folded_on() {
         let [high, low] = number.to_be_bytes();
         let mut id = [0; 16];
         id[..2].copy_from_slice(&[high + 1, low]);
-        let outcome = cluster.submit(ONE, CommandId::new(id), block(&format!("198.51.{high}.{low}")));
+        let outcome = cluster.submit(
+            ONE,
+            CommandId::new(id),
+            block(&format!("198.51.{high}.{low}")),
+        );
         assert!(matches!(outcome, Outcome::Committed { .. }), "{outcome:?}");
     }
     let outputs = cluster.outputs(ONE, Input::Folded(Box::default()));
     let [Output::Handover(Handover::TooFarBehind { applied, green })] = &outputs[..] else {
         panic!("{outputs:?}")
     };
-    assert_eq!((*applied, green.applied()), (cluster.node(ONE).applied(), LogIndex::default()));
+    assert_eq!(
+        (*applied, green.applied()),
+        (cluster.node(ONE).applied(), LogIndex::default())
+    );
 }
 
 impl Cluster {
@@ -79,7 +100,11 @@ impl Cluster {
     fn outputs(&mut self, host: HostId, input: Input) -> Vec<Output> {
         let now = at(self.now);
         let mut outputs = Vec::new();
-        self.hosts.get_mut(&host).expect("the host exists").node.handle_all([input], now, &mut outputs);
+        self.hosts
+            .get_mut(&host)
+            .expect("the host exists")
+            .node
+            .handle_all([input], now, &mut outputs);
         outputs
     }
 
@@ -92,7 +117,15 @@ impl Cluster {
     }
 
     fn progress(&mut self, host: HostId) -> [Progress; 2] {
-        match self.outputs(host, Input::Progress { ticket: Ticket::new(1) }).pop() {
+        match self
+            .outputs(
+                host,
+                Input::Progress {
+                    ticket: Ticket::new(1),
+                },
+            )
+            .pop()
+        {
             Some(Output::Progress { progress, .. }) => progress,
             other => panic!("{other:?}"),
         }

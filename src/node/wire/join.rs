@@ -39,7 +39,13 @@ pub struct JoinAnswer {
 
 impl JoinDetails {
     pub fn encode(&self) -> Vec<u8> {
-        let Self { name, address, own_addresses, level, is_witness } = self;
+        let Self {
+            name,
+            address,
+            own_addresses,
+            level,
+            is_witness,
+        } = self;
         let mut message = proto::JoinDetails::new();
         match is_witness {
             true => message.set_witness_name(name.clone()),
@@ -56,7 +62,12 @@ impl JoinDetails {
         let message = proto::JoinDetails::parse_from_bytes(bytes).ok()?;
         let is_witness = !message.get_witness_name().is_empty();
         Some(Self {
-            name: if is_witness { message.get_witness_name() } else { message.get_name() }.to_owned(),
+            name: if is_witness {
+                message.get_witness_name()
+            } else {
+                message.get_name()
+            }
+            .to_owned(),
             is_witness,
             level: Level::new(message.get_level()),
             address: message.get_address().parse().ok()?,
@@ -71,7 +82,13 @@ impl JoinDetails {
 
 impl JoinAnswer {
     pub fn encode(&self) -> Vec<u8> {
-        let Self { cluster, host, members, first_members, unproven } = self;
+        let Self {
+            cluster,
+            host,
+            members,
+            first_members,
+            unproven,
+        } = self;
         let ids = |hosts: &[HostId]| hosts.iter().map(|host| host.get()).collect::<Vec<_>>();
         let mut message = proto::JoinAnswer::new();
         message.set_cluster(cluster.get().to_vec());
@@ -95,13 +112,25 @@ impl JoinAnswer {
         let hosts = |ids: &[u64]| ids.iter().copied().map(HostId::new).collect::<Vec<_>>();
         let member = |member: &proto::JoinMember| {
             let address = member.get_address().parse().ok()?;
-            Some((HostId::new(member.get_host()), member.get_name().to_owned(), address))
+            Some((
+                HostId::new(member.get_host()),
+                member.get_name().to_owned(),
+                address,
+            ))
         };
         Some(Self {
             cluster: ClusterId::new(message.get_cluster().try_into().ok()?),
             host: HostId::new(message.get_host()),
-            unproven: message.get_unproven().iter().filter_map(|text| text.parse().ok()).collect(),
-            members: message.get_members().iter().map(member).collect::<Option<_>>()?,
+            unproven: message
+                .get_unproven()
+                .iter()
+                .filter_map(|text| text.parse().ok())
+                .collect(),
+            members: message
+                .get_members()
+                .iter()
+                .map(member)
+                .collect::<Option<_>>()?,
             first_members: ConfState::new(
                 hosts(message.get_first_voters()),
                 hosts(message.get_first_learners()),
@@ -125,7 +154,10 @@ mod tests {
             level: Level::new(1),
             is_witness: false,
         };
-        let witness = JoinDetails { is_witness: true, ..details.clone() };
+        let witness = JoinDetails {
+            is_witness: true,
+            ..details.clone()
+        };
         let for_older_leaders = proto::JoinDetails::parse_from_bytes(&witness.encode()).unwrap();
         assert_eq!(for_older_leaders.get_name(), "");
         assert_eq!(JoinDetails::decode(&witness.encode()), Some(witness));

@@ -8,17 +8,27 @@ use projections::decide::{CommandBody, Expiry, ListItem};
 use super::proto::ListedNetwork_oneof_time as Time;
 use super::{WireError, actor_bytes, address_bytes, network, proto};
 
-pub(super) fn list_message(list: AddressList, items: &[ListItem], by: &Actor) -> proto::ListNetworks {
-    let listed = items.iter().map(|ListItem { network, expiry, note }| {
-        let mut listed = network_message(*network);
-        listed.time = match expiry {
-            Expiry::Never => None,
-            Expiry::After(seconds) => Some(Time::seconds(*seconds)),
-            Expiry::At(until) => Some(Time::until(until.nanos())),
-        };
-        listed.set_note(note.as_bytes().to_vec());
-        listed
-    });
+pub(super) fn list_message(
+    list: AddressList,
+    items: &[ListItem],
+    by: &Actor,
+) -> proto::ListNetworks {
+    let listed = items.iter().map(
+        |ListItem {
+             network,
+             expiry,
+             note,
+         }| {
+            let mut listed = network_message(*network);
+            listed.time = match expiry {
+                Expiry::Never => None,
+                Expiry::After(seconds) => Some(Time::seconds(*seconds)),
+                Expiry::At(until) => Some(Time::until(until.nanos())),
+            };
+            listed.set_note(note.as_bytes().to_vec());
+            listed
+        },
+    );
     let mut message = proto::ListNetworks::new();
     message.set_list(list_name(list));
     message.set_items(listed.collect());
@@ -34,30 +44,54 @@ pub(super) fn list(message: &proto::ListNetworks) -> Result<CommandBody, WireErr
             Some(Time::until(until)) => Expiry::At(Timestamp::from_nanos(until)),
         };
         let network = network(listed.get_network(), listed.get_prefix_length())?;
-        Ok(ListItem { network, expiry, note: Text::new(listed.get_note()) })
+        Ok(ListItem {
+            network,
+            expiry,
+            note: Text::new(listed.get_note()),
+        })
     };
     Ok(CommandBody::ListNetworks {
         list: list_of(message.get_list())?,
-        items: message.get_items().iter().map(item).collect::<Result<_, WireError>>()?,
+        items: message
+            .get_items()
+            .iter()
+            .map(item)
+            .collect::<Result<_, WireError>>()?,
     })
 }
 
-pub(super) fn delist_message(list: AddressList, networks: &[IpNet], by: &Actor) -> proto::DelistNetworks {
+pub(super) fn delist_message(
+    list: AddressList,
+    networks: &[IpNet],
+    by: &Actor,
+) -> proto::DelistNetworks {
     let mut message = proto::DelistNetworks::new();
     message.set_list(list_name(list));
-    message.set_networks(networks.iter().map(|network| network_message(*network)).collect());
+    message.set_networks(
+        networks
+            .iter()
+            .map(|network| network_message(*network))
+            .collect(),
+    );
     message.set_by(actor_bytes(by));
     message
 }
 
 pub(super) fn unblock_all_message(networks: &[IpNet]) -> proto::UnblockAddresses {
     let mut message = proto::UnblockAddresses::new();
-    message.set_networks(networks.iter().map(|network| network_message(*network)).collect());
+    message.set_networks(
+        networks
+            .iter()
+            .map(|network| network_message(*network))
+            .collect(),
+    );
     message
 }
 
 pub(super) fn unblock_all(message: &proto::UnblockAddresses) -> Result<CommandBody, WireError> {
-    Ok(CommandBody::UnblockAddresses { networks: networks(message.get_networks())? })
+    Ok(CommandBody::UnblockAddresses {
+        networks: networks(message.get_networks())?,
+    })
 }
 
 pub(super) fn delist(message: &proto::DelistNetworks) -> Result<CommandBody, WireError> {
@@ -68,7 +102,10 @@ pub(super) fn delist(message: &proto::DelistNetworks) -> Result<CommandBody, Wir
 }
 
 fn networks(listed: &[proto::ListedNetwork]) -> Result<Vec<IpNet>, WireError> {
-    listed.iter().map(|listed| network(listed.get_network(), listed.get_prefix_length())).collect()
+    listed
+        .iter()
+        .map(|listed| network(listed.get_network(), listed.get_prefix_length()))
+        .collect()
 }
 
 fn network_message(network: IpNet) -> proto::ListedNetwork {

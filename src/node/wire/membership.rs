@@ -10,7 +10,8 @@ use protobuf::RepeatedField;
 use super::{WireError, actor_bytes, address, address_bytes, proto};
 
 pub(super) fn issue_token_message(
-    token: JoinTokenId, verifier: &[u8; 32],
+    token: JoinTokenId,
+    verifier: &[u8; 32],
     role: HostRole,
     seconds: Option<u64>,
     by: &Actor,
@@ -33,7 +34,10 @@ pub(super) fn issue_token_message(
 pub(super) fn issue_token(issue: &proto::IssueJoinToken) -> Result<CommandBody, WireError> {
     Ok(CommandBody::IssueJoinToken {
         token: token_of(issue.get_token())?,
-        verifier: issue.get_verifier().try_into().map_err(|_| WireError::Field("verifier"))?,
+        verifier: issue
+            .get_verifier()
+            .try_into()
+            .map_err(|_| WireError::Field("verifier"))?,
         role: match issue.get_role() {
             proto::IssueJoinToken_Role::UNSAID => return Err(WireError::Field("role")),
             proto::IssueJoinToken_Role::VOTER_CAPABLE => HostRole::VoterCapable,
@@ -52,7 +56,9 @@ pub(super) fn revoke_token_message(token: JoinTokenId, by: &Actor) -> proto::Rev
 }
 
 pub(super) fn revoke_token(revoke: &proto::RevokeJoinToken) -> Result<CommandBody, WireError> {
-    Ok(CommandBody::RevokeJoinToken { token: token_of(revoke.get_token())? })
+    Ok(CommandBody::RevokeJoinToken {
+        token: token_of(revoke.get_token())?,
+    })
 }
 
 pub(super) fn join_message(
@@ -68,7 +74,9 @@ pub(super) fn join_message(
         true => join.set_witness_name(name.as_bytes().to_vec()),
         false => join.set_name(name.as_bytes().to_vec()),
     }
-    join.set_addresses(RepeatedField::from_vec(addresses.iter().copied().map(address_bytes).collect()));
+    join.set_addresses(RepeatedField::from_vec(
+        addresses.iter().copied().map(address_bytes).collect(),
+    ));
     join.set_peer_address(address_bytes(peer.ip()));
     join.set_peer_port(u32::from(peer.port()));
     join
@@ -76,11 +84,19 @@ pub(super) fn join_message(
 
 pub(super) fn join(join: &proto::JoinHost) -> Result<CommandBody, WireError> {
     let port = u16::try_from(join.get_peer_port()).map_err(|_| WireError::Field("peer port"))?;
-    let addresses: Result<_, _> = join.get_addresses().iter().map(|bytes| address(bytes)).collect();
+    let addresses: Result<_, _> = join
+        .get_addresses()
+        .iter()
+        .map(|bytes| address(bytes))
+        .collect();
     let is_witness = !join.get_witness_name().is_empty();
     Ok(CommandBody::JoinHost {
         token: token_of(join.get_token())?,
-        name: Text::new(if is_witness { join.get_witness_name() } else { join.get_name() }),
+        name: Text::new(if is_witness {
+            join.get_witness_name()
+        } else {
+            join.get_name()
+        }),
         addresses: addresses?,
         peer: SocketAddr::new(address(join.get_peer_address())?, port),
         is_witness,
@@ -116,10 +132,16 @@ pub(super) fn retire_authority_message(key_hash: &[u8; 32], by: &Actor) -> proto
 }
 
 pub(super) fn retire_authority(retire: &proto::RetireAuthority) -> Result<CommandBody, WireError> {
-    let key_hash = retire.get_key_hash().try_into().map_err(|_| WireError::Field("key hash"))?;
+    let key_hash = retire
+        .get_key_hash()
+        .try_into()
+        .map_err(|_| WireError::Field("key hash"))?;
     Ok(CommandBody::RetireAuthority { key_hash })
 }
 
 fn token_of(bytes: &[u8]) -> Result<JoinTokenId, WireError> {
-    bytes.try_into().map(JoinTokenId::new).map_err(|_| WireError::Field("token"))
+    bytes
+        .try_into()
+        .map(JoinTokenId::new)
+        .map_err(|_| WireError::Field("token"))
 }

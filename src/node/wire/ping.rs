@@ -8,8 +8,8 @@ use log_format::ids::{HostId, Level, LogIndex};
 use log_format::time::Timestamp;
 use projections::alerts::AlertKind;
 use projections::host_status::{
-    Danger, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus, ReportsStatus,
-    SensorStatus,
+    Danger, DiskState, DropDelay, FirewallMode, FirewallStatus, GeoStatus, HostStatus,
+    ReportsStatus, SensorStatus,
 };
 use protobuf::Message;
 
@@ -29,16 +29,38 @@ pub struct Ping {
 
 impl Ping {
     pub fn encode(self) -> Vec<u8> {
-        let Self { applied, commit, lacks_chapters, status } = self;
+        let Self {
+            applied,
+            commit,
+            lacks_chapters,
+            status,
+        } = self;
         let HostStatus {
             version,
             kernel,
             enforced,
-            firewall: FirewallStatus { mode, reason, provisional },
-            sensor: SensorStatus { source, packets, sip_messages, malformed, dropped },
+            firewall:
+                FirewallStatus {
+                    mode,
+                    reason,
+                    provisional,
+                },
+            sensor:
+                SensorStatus {
+                    source,
+                    packets,
+                    sip_messages,
+                    malformed,
+                    dropped,
+                },
             reports,
             drop_delay,
-            geo: GeoStatus { database, problem, registered },
+            geo:
+                GeoStatus {
+                    database,
+                    problem,
+                    registered,
+                },
             disk,
             authority,
             level,
@@ -66,7 +88,13 @@ impl Ping {
         message.set_sip_messages(sip_messages);
         message.set_malformed(malformed);
         message.set_dropped(dropped);
-        if let Some(ReportsStatus { listen, received, last_at, systems }) = reports {
+        if let Some(ReportsStatus {
+            listen,
+            received,
+            last_at,
+            systems,
+        }) = reports
+        {
             message.set_reports_listen(listen.to_string());
             message.set_reports_received(received);
             message.set_last_report_at(last_at.map_or(0, Timestamp::nanos));
@@ -81,10 +109,16 @@ impl Ping {
             message.set_geo_built_at(built_at.nanos());
         }
         message.set_geo_problem(problem);
-        let registered = registered.into_iter().map(|(country, count)| (country.to_string(), count));
+        let registered = registered
+            .into_iter()
+            .map(|(country, count)| (country.to_string(), count));
         message.set_registered(registered.collect());
         message.set_is_disk_low(disk == DiskState::Low);
-        message.set_authority(authority.map(|authority| authority.to_vec()).unwrap_or_default());
+        message.set_authority(
+            authority
+                .map(|authority| authority.to_vec())
+                .unwrap_or_default(),
+        );
         message.set_level(level.get());
         message.set_is_disk_filling(is_disk_filling);
         message.set_misses_renewals(misses_renewals);
@@ -119,34 +153,72 @@ impl Ping {
             reports: reports(&message),
             drop_delay: drop_delay(&message),
             geo: geo(&mut message),
-            disk: if message.get_is_disk_low() { DiskState::Low } else { DiskState::Ample },
+            disk: if message.get_is_disk_low() {
+                DiskState::Low
+            } else {
+                DiskState::Ample
+            },
             authority: message.get_authority().try_into().ok(),
             level: Level::new(message.get_level()),
             is_disk_filling: message.get_is_disk_filling(),
             misses_renewals: message.get_misses_renewals(),
-            dangers: message.take_alerts().into_iter().take(Danger::MOST).filter_map(danger).collect(),
+            dangers: message
+                .take_alerts()
+                .into_iter()
+                .take(Danger::MOST)
+                .filter_map(danger)
+                .collect(),
         };
         let applied = LogIndex::new(message.get_applied());
         let commit = LogIndex::new(message.get_commit());
-        Some(Self { applied, commit, lacks_chapters: message.get_lacks_chapters(), status })
+        Some(Self {
+            applied,
+            commit,
+            lacks_chapters: message.get_lacks_chapters(),
+            status,
+        })
     }
 }
 
 fn danger_message(danger: Danger) -> proto::Alert {
-    let Danger { host, kind, trouble, remedy } = danger;
-    proto::Alert { host: host.get(), kind: kind.name().to_owned(), trouble, remedy, ..proto::Alert::new() }
+    let Danger {
+        host,
+        kind,
+        trouble,
+        remedy,
+    } = danger;
+    proto::Alert {
+        host: host.get(),
+        kind: kind.name().to_owned(),
+        trouble,
+        remedy,
+        ..proto::Alert::new()
+    }
 }
 
 /// Decodes an alert; `None` if this version does not know its kind. Another host's text reaches
 /// terminals and logs, so it is truncated and cleared of control characters.
 fn danger(message: proto::Alert) -> Option<Danger> {
     const LONGEST: usize = 1_000;
-    let plain = |text: &str| text.chars().filter(|character| !character.is_control()).take(LONGEST).collect();
+    let plain = |text: &str| {
+        text.chars()
+            .filter(|character| !character.is_control())
+            .take(LONGEST)
+            .collect()
+    };
     // A host of 0.3.0 appends the remedy to the description of the problem.
-    let trouble = message.trouble.strip_suffix(&format!(". {}", message.remedy)).unwrap_or(&message.trouble);
+    let trouble = message
+        .trouble
+        .strip_suffix(&format!(". {}", message.remedy))
+        .unwrap_or(&message.trouble);
     let host = HostId::new(message.host);
     let kind = AlertKind::from_name(&message.kind)?;
-    Some(Danger { host, kind, trouble: plain(trouble), remedy: plain(&message.remedy) })
+    Some(Danger {
+        host,
+        kind,
+        trouble: plain(trouble),
+        remedy: plain(&message.remedy),
+    })
 }
 
 fn octets(address: IpAddr) -> Vec<u8> {
@@ -159,13 +231,19 @@ fn octets(address: IpAddr) -> Vec<u8> {
 fn reports(message: &proto::HostStatus) -> Option<ReportsStatus> {
     let address = |bytes: &Vec<u8>| {
         let v4 = <[u8; 4]>::try_from(bytes.as_slice()).map(IpAddr::from);
-        v4.or_else(|_| <[u8; 16]>::try_from(bytes.as_slice()).map(IpAddr::from)).ok()
+        v4.or_else(|_| <[u8; 16]>::try_from(bytes.as_slice()).map(IpAddr::from))
+            .ok()
     };
-    let systems = message.get_reported_systems().iter().take(ReportsStatus::MAX_SYSTEMS);
+    let systems = message
+        .get_reported_systems()
+        .iter()
+        .take(ReportsStatus::MAX_SYSTEMS);
     Some(ReportsStatus {
         listen: message.get_reports_listen().parse().ok()?,
         received: message.get_reports_received(),
-        last_at: Some(message.get_last_report_at()).filter(|nanos| *nanos != 0).map(Timestamp::from_nanos),
+        last_at: Some(message.get_last_report_at())
+            .filter(|nanos| *nanos != 0)
+            .map(Timestamp::from_nanos),
         systems: systems.filter_map(address).collect(),
     })
 }
@@ -173,7 +251,10 @@ fn reports(message: &proto::HostStatus) -> Option<ReportsStatus> {
 fn drop_delay(message: &proto::HostStatus) -> Option<DropDelay> {
     let [p50, p99] = [message.get_drop_delay_p50(), message.get_drop_delay_p99()];
     let is_known = (p50, p99) != (0, 0);
-    is_known.then(|| DropDelay { p50: Duration::from_micros(p50), p99: Duration::from_micros(p99) })
+    is_known.then(|| DropDelay {
+        p50: Duration::from_micros(p50),
+        p99: Duration::from_micros(p99),
+    })
 }
 
 fn geo(message: &mut proto::HostStatus) -> GeoStatus {
@@ -221,11 +302,17 @@ mod tests {
                 last_at: Some(Timestamp::from_seconds(2)),
                 systems: vec![[192, 0, 2, 1].into(), [1; 16].into()],
             }),
-            drop_delay: Some(DropDelay { p50: Duration::from_micros(5), p99: Duration::from_micros(9) }),
+            drop_delay: Some(DropDelay {
+                p50: Duration::from_micros(5),
+                p99: Duration::from_micros(9),
+            }),
             geo: GeoStatus {
                 database: Some((FileDigest::new([4; 32]), Timestamp::from_seconds(3))),
                 problem: "old".to_owned(),
-                registered: Country::read("PL").map(|country| (country, 3)).into_iter().collect(),
+                registered: Country::read("PL")
+                    .map(|country| (country, 3))
+                    .into_iter()
+                    .collect(),
             },
             disk: DiskState::Low,
             authority: Some([7; 32]),
@@ -239,9 +326,17 @@ mod tests {
                 remedy: "Do".to_owned(),
             }],
         };
-        let ping = Ping { applied: LogIndex::new(8), commit: LogIndex::new(9), lacks_chapters: true, status };
+        let ping = Ping {
+            applied: LogIndex::new(8),
+            commit: LogIndex::new(9),
+            lacks_chapters: true,
+            status,
+        };
         assert_eq!(Ping::decode(&ping.clone().encode()), Some(ping));
-        assert_eq!(Ping::decode(&Ping::default().encode()), Some(Ping::default()));
+        assert_eq!(
+            Ping::decode(&Ping::default().encode()),
+            Some(Ping::default())
+        );
     }
 
     #[test]
@@ -252,7 +347,10 @@ mod tests {
             trouble: "why".to_owned(),
             remedy: "Do".to_owned(),
         };
-        let message = proto::Alert { trouble: "why. Do".to_owned(), ..danger_message(expected.clone()) };
+        let message = proto::Alert {
+            trouble: "why. Do".to_owned(),
+            ..danger_message(expected.clone())
+        };
         assert_eq!(danger(message), Some(expected));
     }
 }

@@ -57,7 +57,11 @@ impl TestRequest {
         match self {
             Self::Start => message.set_start(true),
             Self::Show => message.set_show(true),
-            Self::Ask(Question { token, round, systems }) => {
+            Self::Ask(Question {
+                token,
+                round,
+                systems,
+            }) => {
                 let mut ask = proto::AskSystems::new();
                 ask.set_token(token.to_vec());
                 ask.set_round(*round);
@@ -81,8 +85,9 @@ impl TestRequest {
             Body::start(_) => Some(Self::Start),
             Body::show(_) => Some(Self::Show),
             Body::ask(ask) => {
-                let system =
-                    |asked: &proto::AskedSystem| Some((asked.number, socket(&asked.address, asked.port)?));
+                let system = |asked: &proto::AskedSystem| {
+                    Some((asked.number, socket(&asked.address, asked.port)?))
+                };
                 let systems = ask.systems.iter().map(system).collect::<Option<Vec<_>>>()?;
                 let token = ask.token.as_slice().try_into().ok()?;
                 (systems.len() <= MAX_ASKED).then_some(Self::Ask(Question {
@@ -97,7 +102,13 @@ impl TestRequest {
 
 pub fn encode_answers(heard: &[SystemAnswer]) -> Vec<u8> {
     let mut message = proto::SystemsAsked::new();
-    for SystemAnswer { number, has_answered, source, refusal } in heard {
+    for SystemAnswer {
+        number,
+        has_answered,
+        source,
+        refusal,
+    } in heard
+    {
         let mut asked = proto::AskedSystem::new();
         asked.set_number(*number);
         asked.set_has_answered(*has_answered);
@@ -127,12 +138,23 @@ pub fn decode_answers(bytes: &[u8]) -> Option<Vec<SystemAnswer>> {
 pub fn encode_report(report: &Result<ProtectionTest, Refusal>) -> Vec<u8> {
     let mut message = proto::TestReport::new();
     match report {
-        Err(Refusal { code, detail, remedy, .. }) => {
+        Err(Refusal {
+            code,
+            detail,
+            remedy,
+            ..
+        }) => {
             message.set_refusal_code(code.clone());
             message.set_refusal(detail.clone());
             message.set_refusal_remedy(remedy.clone().unwrap_or_default());
         }
-        Ok(ProtectionTest { is_running, started, tester, failure, systems }) => {
+        Ok(ProtectionTest {
+            is_running,
+            started,
+            tester,
+            failure,
+            systems,
+        }) => {
             message.set_is_running(*is_running);
             message.set_started(started.map_or(0, Timestamp::nanos));
             message.set_tester(tester.map_or(0, HostId::get));
@@ -150,18 +172,36 @@ pub fn decode_report(bytes: &[u8]) -> Option<Result<ProtectionTest, Refusal>> {
         let code = message.refusal_code;
         let detail = message.refusal;
         let remedy = Some(message.refusal_remedy).filter(|remedy| !remedy.is_empty());
-        return Some(Err(Refusal { remedy, ..Refusal::new(code, detail) }));
+        return Some(Err(Refusal {
+            remedy,
+            ..Refusal::new(code, detail)
+        }));
     }
     Some(Ok(ProtectionTest {
         is_running: message.is_running,
-        started: Some(message.started).filter(|at| *at != 0).map(Timestamp::from_nanos),
-        tester: Some(message.tester).filter(|host| *host != 0).map(HostId::new),
+        started: Some(message.started)
+            .filter(|at| *at != 0)
+            .map(Timestamp::from_nanos),
+        tester: Some(message.tester)
+            .filter(|host| *host != 0)
+            .map(HostId::new),
         failure: message.failure,
-        systems: message.systems.iter().take(MAX_REPORTED).map(tested).collect::<Option<_>>()?,
+        systems: message
+            .systems
+            .iter()
+            .take(MAX_REPORTED)
+            .map(tested)
+            .collect::<Option<_>>()?,
     }))
 }
 
-fn tested_message(TestedSystem { system, outcome, detail }: &TestedSystem) -> proto::TestedSystem {
+fn tested_message(
+    TestedSystem {
+        system,
+        outcome,
+        detail,
+    }: &TestedSystem,
+) -> proto::TestedSystem {
     let mut tested = proto::TestedSystem::new();
     tested.set_address(address_bytes(system.ip()));
     tested.set_port(u32::from(system.port()));
@@ -173,13 +213,18 @@ fn tested_message(TestedSystem { system, outcome, detail }: &TestedSystem) -> pr
 fn tested(message: &proto::TestedSystem) -> Option<TestedSystem> {
     Some(TestedSystem {
         system: socket(&message.address, message.port)?,
-        outcome: TestOutcome::ALL.into_iter().find(|outcome| outcome.name() == message.outcome),
+        outcome: TestOutcome::ALL
+            .into_iter()
+            .find(|outcome| outcome.name() == message.outcome),
         detail: message.detail.clone(),
     })
 }
 
 fn socket(bytes: &[u8], port: u32) -> Option<SocketAddr> {
-    Some(SocketAddr::new(address(bytes).ok()?, u16::try_from(port).ok()?))
+    Some(SocketAddr::new(
+        address(bytes).ok()?,
+        u16::try_from(port).ok()?,
+    ))
 }
 
 #[cfg(test)]
@@ -189,13 +234,23 @@ mod tests {
     #[test]
     fn what_hosts_say_about_a_test_arrives_as_it_was_sent() {
         let systems = [(3, "192.0.2.1:5060"), (4, "[2001:db8::1]:5062")];
-        let systems = systems.map(|(number, system)| (number, system.parse().unwrap())).to_vec();
-        let ask = TestRequest::Ask(Question { token: [7; 16], round: 2, systems: systems.clone() });
+        let systems = systems
+            .map(|(number, system)| (number, system.parse().unwrap()))
+            .to_vec();
+        let ask = TestRequest::Ask(Question {
+            token: [7; 16],
+            round: 2,
+            systems: systems.clone(),
+        });
         for request in [ask, TestRequest::Start, TestRequest::Show] {
             assert_eq!(TestRequest::decode(&request.encode()), Some(request));
         }
         let many = (0..).zip([systems[0].1; MAX_ASKED + 1]).collect();
-        let many = TestRequest::Ask(Question { token: [7; 16], round: 1, systems: many });
+        let many = TestRequest::Ask(Question {
+            token: [7; 16],
+            round: 1,
+            systems: many,
+        });
         assert_eq!(TestRequest::decode(&many.encode()), None);
 
         let asked = SystemAnswer {
@@ -204,7 +259,12 @@ mod tests {
             source: Some(systems[0].1),
             refusal: String::new(),
         };
-        let refused = SystemAnswer { number: 4, has_answered: false, source: None, refusal: "no".to_owned() };
+        let refused = SystemAnswer {
+            number: 4,
+            has_answered: false,
+            source: None,
+            refusal: "no".to_owned(),
+        };
         let heard = vec![asked, refused];
         assert_eq!(decode_answers(&encode_answers(&heard)), Some(heard));
     }
@@ -213,7 +273,11 @@ mod tests {
     fn a_report_arrives_with_every_outcome() {
         let outcomes = TestOutcome::ALL.into_iter().map(Some).chain([None]);
         let system = "192.0.2.1:5060".parse().unwrap();
-        let tested = |outcome| TestedSystem { system, outcome, detail: "why".to_owned() };
+        let tested = |outcome| TestedSystem {
+            system,
+            outcome,
+            detail: "why".to_owned(),
+        };
         let test = ProtectionTest {
             is_running: true,
             started: Some(Timestamp::from_seconds(9)),
@@ -221,7 +285,10 @@ mod tests {
             failure: "broke off".to_owned(),
             systems: outcomes.map(tested).collect(),
         };
-        let refusal = Refusal { remedy: Some("add --force".to_owned()), ..Refusal::new("code", "text") };
+        let refusal = Refusal {
+            remedy: Some("add --force".to_owned()),
+            ..Refusal::new("code", "text")
+        };
         for report in [Ok(test), Ok(ProtectionTest::default()), Err(refusal)] {
             assert_eq!(decode_report(&encode_report(&report)), Some(report));
         }

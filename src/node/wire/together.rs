@@ -20,7 +20,11 @@ pub(super) fn message(parts: &[Part], by: &Actor) -> proto::Together {
 }
 
 pub(super) fn command(together: &proto::Together) -> Result<CommandBody, WireError> {
-    let parts = together.get_parts().iter().map(part).collect::<Result<_, _>>()?;
+    let parts = together
+        .get_parts()
+        .iter()
+        .map(part)
+        .collect::<Result<_, _>>()?;
     Ok(CommandBody::Together(parts))
 }
 
@@ -33,7 +37,10 @@ fn part(message: &proto::Part) -> Result<Part, WireError> {
     let expected_version = command.get_expected_version();
     let body = command.body.ok_or(WireError::Field("part"))?;
     let (body, _) = decode_body(body, expected_version)?;
-    Ok(Part { member: message.get_member().to_owned(), body })
+    Ok(Part {
+        member: message.get_member().to_owned(),
+        body,
+    })
 }
 
 #[cfg(test)]
@@ -45,10 +52,18 @@ mod tests {
 
     #[test]
     fn parts_arrive_as_they_were_sent_unless_they_have_parts() {
-        let created = CommandBody::account(CustomerCreated { customer: "acme".to_owned() });
+        let created = CommandBody::account(CustomerCreated {
+            customer: "acme".to_owned(),
+        });
         let overbooking = CommandBody::compute(ComputeCommand::SetOverbooking { percent: 150 });
-        let settings = CommandBody::ChangeSettings { expected_version: 4, changes: Vec::new() };
-        let server = Part { member: "server".to_owned(), body: overbooking };
+        let settings = CommandBody::ChangeSettings {
+            expected_version: 4,
+            changes: Vec::new(),
+        };
+        let server = Part {
+            member: "server".to_owned(),
+            body: overbooking,
+        };
         let parts = vec![Part::from(created), server, Part::from(settings)];
         let arrived = command(&message(&parts, &Actor::System)).unwrap();
         assert_eq!(arrived, CommandBody::Together(parts));

@@ -22,7 +22,12 @@ pub struct Warning {
 /// Encodes warnings for a datagram.
 pub fn encode_warnings(warnings: &[Warning]) -> Vec<u8> {
     let mut message = proto::Warnings::new();
-    for Warning { source: (source, port), sanction, lasts } in warnings {
+    for Warning {
+        source: (source, port),
+        sanction,
+        lasts,
+    } in warnings
+    {
         let mut item = proto::Warning::new();
         item.set_source(address_bytes(*source));
         item.set_port(port.map_or(0, u32::from));
@@ -40,8 +45,15 @@ pub fn decode_warnings(bytes: &[u8]) -> Vec<Warning> {
     let read = |item: &proto::Warning| {
         let port = u16::try_from(item.get_port()).ok()?;
         Some(Warning {
-            source: (address(item.get_source()).ok()?, Some(port).filter(|port| *port != 0)),
-            sanction: if item.get_is_proven() { Sanction::Block } else { Sanction::SoftBlock },
+            source: (
+                address(item.get_source()).ok()?,
+                Some(port).filter(|port| *port != 0),
+            ),
+            sanction: if item.get_is_proven() {
+                Sanction::Block
+            } else {
+                Sanction::SoftBlock
+            },
             lasts: Duration::from_secs(item.get_seconds().into()),
         })
     };

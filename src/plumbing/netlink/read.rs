@@ -71,7 +71,9 @@ fn split_message(datagram: &[u8]) -> Result<(Message<'_>, &[u8]), Malformed> {
     let length = native_u32(datagram).ok_or(Malformed)?;
     let length = usize::try_from(length).map_err(|_| Malformed)?;
     let message = datagram.get(..length).ok_or(Malformed)?;
-    let rest = datagram.get(length.next_multiple_of(ALIGNMENT)..).unwrap_or_default();
+    let rest = datagram
+        .get(length.next_multiple_of(ALIGNMENT)..)
+        .unwrap_or_default();
     let kind = message.get(4..).and_then(native_u16).ok_or(Malformed)?;
     let flags = message.get(6..).and_then(native_u16).ok_or(Malformed)?;
     let sequence = message.get(8..).and_then(native_u32).ok_or(Malformed)?;
@@ -85,7 +87,15 @@ fn split_message(datagram: &[u8]) -> Result<(Message<'_>, &[u8]), Malformed> {
         _ => Body::Payload(payload),
     };
     let interrupted = flags & DUMP_INTERRUPTED != 0;
-    Ok((Message { kind, sequence, body, interrupted }, rest))
+    Ok((
+        Message {
+            kind,
+            sequence,
+            body,
+            interrupted,
+        },
+        rest,
+    ))
 }
 
 /// An iterator over attributes. It ends at the first truncated one.
@@ -99,7 +109,10 @@ impl<'a> Iterator for Attributes<'a> {
         let length = usize::from(native_u16(self.0)?);
         let kind = native_u16(self.0.get(2..)?)? & TYPE_MASK;
         let value = self.0.get(4..length)?;
-        self.0 = self.0.get(length.next_multiple_of(ALIGNMENT)..).unwrap_or_default();
+        self.0 = self
+            .0
+            .get(length.next_multiple_of(ALIGNMENT)..)
+            .unwrap_or_default();
         Some((kind, value))
     }
 }
@@ -107,7 +120,8 @@ impl<'a> Iterator for Attributes<'a> {
 impl<'a> Attributes<'a> {
     /// The value of the first attribute of a type.
     pub fn value(mut self, kind: u16) -> Option<&'a [u8]> {
-        self.find(|(other, _)| *other == kind).map(|(_, value)| value)
+        self.find(|(other, _)| *other == kind)
+            .map(|(_, value)| value)
     }
 
     pub const fn of(bytes: &'a [u8]) -> Self {
@@ -144,7 +158,8 @@ impl<'a> Attributes<'a> {
     pub fn address(self, kind: u16) -> Option<IpAddr> {
         let value = self.value(kind)?;
         let v4 = <[u8; 4]>::try_from(value).map(IpAddr::from);
-        v4.or_else(|_| <[u8; 16]>::try_from(value).map(IpAddr::from)).ok()
+        v4.or_else(|_| <[u8; 16]>::try_from(value).map(IpAddr::from))
+            .ok()
     }
 }
 
@@ -156,7 +171,9 @@ pub fn attribute(bytes: &[u8], kind: u16) -> Option<&[u8]> {
 /// Converts a string attribute without its terminating NUL. The attribute may be missing, and need
 /// not be UTF-8.
 pub fn read_string(bytes: Option<&[u8]>) -> String {
-    String::from_utf8_lossy(bytes.unwrap_or_default()).trim_end_matches('\0').to_owned()
+    String::from_utf8_lossy(bytes.unwrap_or_default())
+        .trim_end_matches('\0')
+        .to_owned()
 }
 
 pub(super) fn native_u16(bytes: &[u8]) -> Option<u16> {
@@ -188,7 +205,11 @@ mod tests {
     fn an_error_of_zero_is_an_acknowledgement() {
         let datagram = [answer(0), answer(-17)].concat();
         let bodies: Vec<(u32, Body<'_>)> = Messages(&datagram)
-            .map(|message| message.map(|message| (message.sequence, message.body)).unwrap())
+            .map(|message| {
+                message
+                    .map(|message| (message.sequence, message.body))
+                    .unwrap()
+            })
             .collect();
         assert_eq!(bodies, [(7, Body::Acknowledged), (7, Body::Refused(17))]);
     }

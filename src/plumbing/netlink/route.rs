@@ -114,13 +114,16 @@ pub fn links() -> io::Result<Vec<Link>> {
         let of_kind = |wanted| attribute(info?, wanted);
         let of_bridge = |wanted| attribute(of_kind(IFLA_INFO_DATA)?, wanted);
         let families = Attributes::of(attributes).inside(IFLA_AF_SPEC);
-        let forwarding = FAMILY_SETTINGS.map(|(family, settings)| families.inside(family).native(settings));
+        let forwarding =
+            FAMILY_SETTINGS.map(|(family, settings)| families.inside(family).native(settings));
         Some(Link {
             number: read_u32(body.get(4..))?,
             name: read_string(of_link(IFLA_IFNAME)),
             kind: read_string(of_kind(IFLA_INFO_KIND)),
             alias: read_string(of_link(IFLA_IFALIAS)),
-            mac: of_link(IFLA_ADDRESS).and_then(|bytes| bytes.try_into().ok()).map(Mac),
+            mac: of_link(IFLA_ADDRESS)
+                .and_then(|bytes| bytes.try_into().ok())
+                .map(Mac),
             mtu: read_u32(of_link(IFLA_MTU))?,
             group: read_u32(of_link(IFLA_GROUP)).unwrap_or_default(),
             is_up: read_u32(body.get(8..))? & IFF_UP != 0,
@@ -154,7 +157,10 @@ pub fn addresses_beyond_links() -> io::Result<Vec<(u32, IpAddr)>> {
 fn own_address(body: &[u8]) -> Option<Prefix> {
     let attributes = body.get(ADDRESS_BYTES..)?;
     let local = attribute(attributes, IFA_LOCAL).or_else(|| attribute(attributes, IFA_ADDRESS))?;
-    Some(Prefix { net: parse_prefix(local, *body.get(1)?)?, link: read_u32(body.get(4..)) })
+    Some(Prefix {
+        net: parse_prefix(local, *body.get(1)?)?,
+        link: read_u32(body.get(4..)),
+    })
 }
 
 /// Whether an interface has this address with this prefix.
@@ -167,9 +173,12 @@ pub fn routes(is_wanted: impl Fn(IpNet) -> bool) -> io::Result<Vec<Prefix>> {
     query_kernel(RTM_GETROUTE, NLM_F_DUMP, &[0; ROUTE_BYTES], |body| {
         let attributes = body.get(ROUTE_BYTES..)?;
         let net = parse_prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)?;
-        let leads_somewhere = *body.get(7)? == RTN_UNICAST && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
-        (leads_somewhere && is_wanted(net))
-            .then(|| Prefix { net, link: read_u32(attribute(attributes, RTA_OIF)) })
+        let leads_somewhere =
+            *body.get(7)? == RTN_UNICAST && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
+        (leads_somewhere && is_wanted(net)).then(|| Prefix {
+            net,
+            link: read_u32(attribute(attributes, RTA_OIF)),
+        })
     })
 }
 
@@ -179,7 +188,9 @@ pub fn destinations(table: u32) -> io::Result<Vec<IpNet>> {
         let attributes = body.get(ROUTE_BYTES..)?;
         let is_meant = read_u32(attribute(attributes, RTA_TABLE))? == table
             && read_u32(body.get(8..))? & RTM_F_CLONED == 0;
-        if !is_meant { return None; }
+        if !is_meant {
+            return None;
+        }
         parse_prefix(attribute(attributes, RTA_DST)?, *body.get(1)?)
     })
 }
@@ -188,8 +199,14 @@ pub fn destinations(table: u32) -> io::Result<Vec<IpNet>> {
 pub fn neighbours() -> io::Result<Vec<(IpAddr, Mac)>> {
     query_kernel(RTM_GETNEIGH, NLM_F_DUMP, &[0; NEIGHBOUR_BYTES], |body| {
         let attributes = body.get(NEIGHBOUR_BYTES..)?;
-        let mac = attribute(attributes, NDA_LLADDR)?.try_into().ok().map(Mac)?;
-        Some((parse_prefix(attribute(attributes, NDA_DST)?, 0)?.addr(), mac))
+        let mac = attribute(attributes, NDA_LLADDR)?
+            .try_into()
+            .ok()
+            .map(Mac)?;
+        Some((
+            parse_prefix(attribute(attributes, NDA_DST)?, 0)?.addr(),
+            mac,
+        ))
     })
 }
 
@@ -215,9 +232,15 @@ pub fn neighbours_on(link: u32) -> io::Result<Vec<(IpAddr, bool)>> {
 
 /// The id (nsid) that this network namespace has for another one; `None` if none is assigned.
 pub fn namespace_number(namespace: &File) -> io::Result<Option<u32>> {
-    let request = request(FAMILY_BYTES, NETNSA_FD, namespace.as_raw_fd().cast_unsigned());
+    let request = request(
+        FAMILY_BYTES,
+        NETNSA_FD,
+        namespace.as_raw_fd().cast_unsigned(),
+    );
     let read = |body: &[u8]| read_u32(attribute(body.get(FAMILY_BYTES..)?, NETNSA_NSID));
-    Ok(query_kernel(RTM_GETNSID, 0, &request, read)?.pop().filter(|found| found.cast_signed() >= 0))
+    Ok(query_kernel(RTM_GETNSID, 0, &request, read)?
+        .pop()
+        .filter(|found| found.cast_signed() >= 0))
 }
 
 /// Builds a request body: a zeroed structure of `bytes` bytes, followed by one `u32` attribute.
@@ -226,7 +249,12 @@ fn request(bytes: usize, name: u16, value: u32) -> Vec<u8> {
 }
 
 /// Asks the kernel about its interfaces, addresses or routes.
-fn query_kernel<T>(kind: u16, flags: u16, body: &[u8], read: impl Fn(&[u8]) -> Option<T>) -> io::Result<Vec<T>> {
+fn query_kernel<T>(
+    kind: u16,
+    flags: u16,
+    body: &[u8],
+    read: impl Fn(&[u8]) -> Option<T>,
+) -> io::Result<Vec<T>> {
     query(None, kind, flags, body, read)
 }
 
@@ -236,7 +264,12 @@ fn read_u32(bytes: Option<&[u8]>) -> Option<u32> {
 
 fn parse_prefix(bytes: &[u8], length: u8) -> Option<IpNet> {
     let v4 = <[u8; 4]>::try_from(bytes).map(IpAddr::from);
-    IpNet::new(v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()?, length).ok()
+    IpNet::new(
+        v4.or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+            .ok()?,
+        length,
+    )
+    .ok()
 }
 
 #[cfg(test)]
@@ -245,10 +278,18 @@ mod tests {
 
     #[test]
     fn the_loopback_interface_is_listed_and_its_address_is_not_valid_beyond_it() {
-        let loopback = links().unwrap().into_iter().find(|link| link.name == "lo").unwrap();
+        let loopback = links()
+            .unwrap()
+            .into_iter()
+            .find(|link| link.name == "lo")
+            .unwrap();
         assert_eq!((loopback.number, loopback.hardware), (1, 772));
         let address: IpNet = "127.0.0.1/8".parse().unwrap();
         assert!(has_address(address).unwrap());
-        assert!(!addresses_beyond_links().unwrap().contains(&(1, address.addr())));
+        assert!(
+            !addresses_beyond_links()
+                .unwrap()
+                .contains(&(1, address.addr()))
+        );
     }
 }

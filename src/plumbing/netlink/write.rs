@@ -77,7 +77,8 @@ impl Writer {
     pub fn end_attribute(&mut self, begun: Begun) {
         let length = u16::try_from(self.bytes.len().saturating_sub(begun.0)).unwrap_or(u16::MAX);
         self.patch(begun, &length.to_ne_bytes());
-        self.bytes.resize(self.bytes.len().next_multiple_of(ALIGNMENT), 0);
+        self.bytes
+            .resize(self.bytes.len().next_multiple_of(ALIGNMENT), 0);
     }
 
     fn patch(&mut self, begun: Begun, value: &[u8]) {

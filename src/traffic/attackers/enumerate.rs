@@ -10,7 +10,7 @@ use super::super::stop::Stop;
 use super::super::wire;
 use super::exchange::Exchange;
 use super::layout::{self, Ends};
-use super::{AttackError, AttackStats, AttackOptions, Ended};
+use super::{AttackError, AttackOptions, AttackStats, Ended};
 
 /// Requests whose account is remembered until the answer comes; the oldest are forgotten first.
 const OPEN_REQUESTS: usize = 8_192;
@@ -45,11 +45,16 @@ pub struct EnumerateOptions {
 /// When the source cannot be used or the socket breaks.
 pub fn run(options: &EnumerateOptions, stop: &Stop) -> Result<AttackStats, AttackError> {
     let mut exchange = Exchange::start(&options.attack, stop)?;
-    let ends = Ends { source: exchange.source, target: options.target };
+    let ends = Ends {
+        source: exchange.source,
+        target: options.target,
+    };
     let mut search = Search::default();
     let unknown_account = exchange.prng.next_u32().to_string();
     let ended = search.run(&mut exchange, ends, options, unknown_account)?;
-    exchange.finish(ended, |exchange, answer, _| search.receive(exchange, answer))
+    exchange.finish(ended, |exchange, answer, _| {
+        search.receive(exchange, answer)
+    })
 }
 
 #[derive(Default)]
@@ -74,7 +79,9 @@ impl Search {
             if let Some(ended) = exchange.over() {
                 return Ok(ended);
             }
-            exchange.wait_for_answer(REFERENCE_WAIT, |exchange, answer, _| self.receive(exchange, answer))?;
+            exchange.wait_for_answer(REFERENCE_WAIT, |exchange, answer, _| {
+                self.receive(exchange, answer)
+            })?;
         }
         if self.unknown == Some(401) && options.persistence == Persistence::Stop {
             return Ok(Ended::Hopeless);

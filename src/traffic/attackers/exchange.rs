@@ -1,6 +1,9 @@
 //! The socket of an attacker: sends at a pace, listens in between, counts what is answered.
 
-#![expect(clippy::disallowed_methods, reason = "this shell reads the clock that paces the attack")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell reads the clock that paces the attack"
+)]
 
 use std::collections::{BTreeSet, VecDeque};
 use std::net::{SocketAddr, UdpSocket};
@@ -11,7 +14,7 @@ use sip::Message;
 use super::super::clock;
 use super::super::prng::Prng;
 use super::super::stop::Stop;
-use super::{AttackError, AttackStats, AttackOptions, Ended, FOUND};
+use super::{AttackError, AttackOptions, AttackStats, Ended, FOUND};
 
 /// The maximum number of requests that wait for an answer: some seconds of the fastest tool. Older
 /// ones count as unanswered.
@@ -141,7 +144,8 @@ impl Exchange {
         mut receive: impl FnMut(&mut Self, &Message<'_>, SocketAddr),
     ) -> Result<AttackStats, AttackError> {
         let last = Instant::now() + LINGER;
-        while !self.open.is_empty() && (Instant::now() < last || !(self.stop.ended() || self.has_given_up()))
+        while !self.open.is_empty()
+            && (Instant::now() < last || !(self.stop.ended() || self.has_given_up()))
         {
             self.wait_for_answer(clock::STOP_CHECK_INTERVAL, &mut receive)?;
         }
@@ -163,7 +167,9 @@ impl Exchange {
         receive: &mut impl FnMut(&mut Self, &Message<'_>, SocketAddr),
     ) -> Result<(), AttackError> {
         let mut buffer = [0; DATAGRAM_BYTES];
-        let wait = until.saturating_duration_since(Instant::now()).min(clock::STOP_CHECK_INTERVAL);
+        let wait = until
+            .saturating_duration_since(Instant::now())
+            .min(clock::STOP_CHECK_INTERVAL);
         if !clock::readable(&self.socket, wait).map_err(AttackError::Receive)? {
             return Ok(());
         }
@@ -181,7 +187,10 @@ impl Exchange {
 
     fn receive(&mut self, message: &Message<'_>) {
         self.last_heard = Instant::now();
-        let branch = message.via().and_then(|via| via.branch).map(String::from_utf8_lossy);
+        let branch = message
+            .via()
+            .and_then(|via| via.branch)
+            .map(String::from_utf8_lossy);
         if branch.is_some_and(|branch| self.open.remove(&*branch)) {
             self.answered += 1;
         }

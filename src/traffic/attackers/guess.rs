@@ -9,7 +9,7 @@ use sip::Message;
 use super::super::stop::Stop;
 use super::exchange::{Attempt, Exchange};
 use super::layout::{self, Ends, Guess, SavedChallenge};
-use super::{AttackError, AttackStats, AttackOptions, Ended};
+use super::{AttackError, AttackOptions, AttackStats, Ended};
 
 /// The maximum number of kept challenges, and of guesses that wait for their answer. svcrack rarely
 /// has more than a few.
@@ -44,9 +44,9 @@ impl Wordlist {
     fn word(&self, index: u32) -> Option<String> {
         match self {
             Self::List(wordlist) => wordlist.get(index as usize).cloned(),
-            Self::Numbers { first, digits } => {
-                first.checked_add(index).map(|number| format!("{number:0width$}", width = *digits))
-            }
+            Self::Numbers { first, digits } => first
+                .checked_add(index)
+                .map(|number| format!("{number:0width$}", width = *digits)),
         }
     }
 }
@@ -69,7 +69,10 @@ pub struct GuessOptions {
 pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackStats, AttackError> {
     let mut exchange = Exchange::start(&options.attack, stop)?;
     let call_id = exchange.prng.next_u32().to_string();
-    let ends = Ends { source: exchange.source, target: options.target };
+    let ends = Ends {
+        source: exchange.source,
+        target: options.target,
+    };
     let mut guesser = Guesser {
         options,
         ends,
@@ -93,12 +96,23 @@ pub fn run(options: &GuessOptions, stop: &Stop) -> Result<AttackStats, AttackErr
         exchange.send(attempt, options.target);
         exchange.listen(|exchange, answer, _| guesser.receive(exchange, answer))?;
         if guesser.kept.is_empty() {
-            exchange.wait_for_answer(IDLE, |exchange, answer, _| guesser.receive(exchange, answer))?;
+            exchange.wait_for_answer(IDLE, |exchange, answer, _| {
+                guesser.receive(exchange, answer)
+            })?;
         }
     };
-    let stats = exchange.finish(ended, |exchange, answer, _| guesser.receive(exchange, answer))?;
+    let stats = exchange.finish(ended, |exchange, answer, _| {
+        guesser.receive(exchange, answer)
+    })?;
     let found_late = guesser.found.is_some() && stats.ended == Ended::Done;
-    Ok(AttackStats { ended: if found_late { Ended::Found } else { stats.ended }, ..stats })
+    Ok(AttackStats {
+        ended: if found_late {
+            Ended::Found
+        } else {
+            stats.ended
+        },
+        ..stats
+    })
 }
 
 struct Guesser<'a> {
@@ -136,14 +150,19 @@ impl Guesser<'_> {
             });
         };
         let password = self.options.wordlist.word(self.guesses)?;
-        let guess = Guess { kept: &kept, password: &password, count: self.guesses + 1 };
+        let guess = Guess {
+            kept: &kept,
+            password: &password,
+            count: self.guesses + 1,
+        };
         let attempt = match self.options.tool {
             Tool::Svcrack | Tool::SvcrackOneNonce => {
                 layout::svcrack_guess(self.ends, account, &self.call_id, guess, prng)
             }
             Tool::Fpbx => layout::fpbx(self.ends, account, self.serial, Some(guess), prng),
         };
-        self.recent.push_back((attempt.branch.clone(), self.guesses));
+        self.recent
+            .push_back((attempt.branch.clone(), self.guesses));
         if self.recent.len() > KEPT {
             self.recent.pop_front();
         }
@@ -160,7 +179,10 @@ impl Guesser<'_> {
         match status {
             200..=299 if is_guess => {
                 let branch = answer.via().and_then(|via| via.branch).unwrap_or_default();
-                let guess = self.recent.iter().find(|(sent, _)| sent.as_bytes() == branch);
+                let guess = self
+                    .recent
+                    .iter()
+                    .find(|(sent, _)| sent.as_bytes() == branch);
                 let password = guess.and_then(|(_, index)| self.options.wordlist.word(*index));
                 let finding = format!("{}:{}", self.options.account, password.unwrap_or_default());
                 exchange.note(finding.clone());

@@ -32,7 +32,12 @@ impl SavedChallenge {
     }
 
     fn challenge(&self) -> Challenge<'_> {
-        Challenge { realm: &self.realm, nonce: &self.nonce, qop: self.qop.as_deref(), ..Challenge::default() }
+        Challenge {
+            realm: &self.realm,
+            nonce: &self.nonce,
+            qop: self.qop.as_deref(),
+            ..Challenge::default()
+        }
     }
 }
 
@@ -124,11 +129,15 @@ pub(super) fn svwar(ends: Ends, extension: &str, prng: &mut Prng) -> Attempt {
 /// svmap's OPTIONS: the From tag is the target's own address in hexadecimal.
 pub(super) fn svmap(ends: Ends, prng: &mut Prng) -> Attempt {
     let victim = match ends.target.ip() {
-        IpAddr::V4(address) => address.octets().map(|octet| format!("{octet:02x}")).concat(),
+        IpAddr::V4(address) => address
+            .octets()
+            .map(|octet| format!("{octet:02x}"))
+            .concat(),
         IpAddr::V6(address) => address.to_string().replace(':', ""),
     };
     let tag = hex_tag(&format!("{victim}{:04x}", ends.target.port()), prng);
-    let call_id = ((u128::from(prng.next_u64()) << 16) | u128::from(prng.next_u32() >> 16)).to_string();
+    let call_id =
+        ((u128::from(prng.next_u64()) << 16) | u128::from(prng.next_u32() >> 16)).to_string();
     sipvicious(
         ends,
         "OPTIONS",
@@ -138,7 +147,10 @@ pub(super) fn svmap(ends: Ends, prng: &mut Prng) -> Attempt {
             ("From", format!("\"sipvicious\"<sip:100@1.1.1.1>;tag={tag}")),
             ("User-Agent", FRIENDLY_SCANNER.to_owned()),
             ("Call-ID", call_id),
-            ("Contact", format!("sip:100@127.0.0.1:{}", ends.source.port())),
+            (
+                "Contact",
+                format!("sip:100@127.0.0.1:{}", ends.source.port()),
+            ),
             ("CSeq", "1 OPTIONS".to_owned()),
             ("Accept", "application/sdp".to_owned()),
         ],
@@ -161,15 +173,26 @@ pub(super) fn fpbx(
     let branch = format!("z9hG4bK-{:08x}-{serial}-{cseq}", prng.next_u32());
     let mut request = Request::new("REGISTER", &uri)
         .header("Via", format!("SIP/2.0/UDP {source};branch={branch};rport"))
-        .header("From", format!("<{address}>;tag={serial}x{}", source.port()))
+        .header(
+            "From",
+            format!("<{address}>;tag={serial}x{}", source.port()),
+        )
         .header("To", format!("<{address}>"))
-        .header("Call-ID", format!("{serial}-{}@{}", source.port(), source.ip()))
+        .header(
+            "Call-ID",
+            format!("{serial}-{}@{}", source.port(), source.ip()),
+        )
         .header("CSeq", format!("{cseq} REGISTER"))
         .header("Contact", format!("<sip:{account}@{source};transport=UDP>"))
         .header("Max-Forwards", "70")
         .header("User-Agent", "FPBX")
         .header("Expires", "60");
-    if let Some(Guess { kept, password, count: _ }) = guess {
+    if let Some(Guess {
+        kept,
+        password,
+        count: _,
+    }) = guess
+    {
         let cnonce = format!("{:08x}", prng.next_u32());
         let answer = digest::Answer {
             username: account,
@@ -179,28 +202,46 @@ pub(super) fn fpbx(
             nc: 1,
             cnonce: &cnonce,
         };
-        request = request.header("Authorization", digest::authorization(&kept.challenge(), &answer));
+        request = request.header(
+            "Authorization",
+            digest::authorization(&kept.challenge(), &answer),
+        );
     }
-    Attempt { datagram: request.build(), branch }
+    Attempt {
+        datagram: request.build(),
+        branch,
+    }
 }
 
 /// What all requests of SIPVicious share: a Via that names loopback, a decimal branch,
 /// Content-Length before the credentials.
 fn sipvicious(ends: Ends, method: &str, prng: &mut Prng, headers: &[(&str, String)]) -> Attempt {
     let host = host(ends.target.ip());
-    let uri = if method == "REGISTER" { format!("sip:{host}") } else { format!("sip:100@{host}") };
+    let uri = if method == "REGISTER" {
+        format!("sip:{host}")
+    } else {
+        format!("sip:100@{host}")
+    };
     let branch = format!("z9hG4bK-{}", prng.next_u32());
     let port = ends.source.port();
     let mut text = format!(
         "{method} {uri} SIP/2.0\r\nVia: SIP/2.0/UDP 127.0.0.1:{port};branch={branch};rport\r\nMax-Forwards: 70\r\n"
     );
-    let (credentials, plain): (Vec<_>, Vec<_>) =
-        headers.iter().partition(|(name, _)| *name == "Authorization");
-    for (name, value) in plain.into_iter().chain([&("Content-Length", "0".to_owned())]).chain(credentials) {
+    let (credentials, plain): (Vec<_>, Vec<_>) = headers
+        .iter()
+        .partition(|(name, _)| *name == "Authorization");
+    for (name, value) in plain
+        .into_iter()
+        .chain([&("Content-Length", "0".to_owned())])
+        .chain(credentials)
+    {
         text.push_str(&format!("{name}: {value}\r\n"));
     }
     text.push_str("\r\n");
-    Attempt { datagram: text.into_bytes(), branch }
+    Attempt {
+        datagram: text.into_bytes(),
+        branch,
+    }
 }
 
 fn svcrack_credentials(ends: Ends, account: &str, guess: Guess<'_>, prng: &mut Prng) -> String {
@@ -221,7 +262,9 @@ fn svcrack_credentials(ends: Ends, account: &str, guess: Guess<'_>, prng: &mut P
         cnonce: &cnonce,
     };
     let response = digest::response(&challenge, &answer);
-    let counted = challenge.qop.map_or(String::new(), |_| format!(",cnonce=\"{cnonce}\",nc={nc:08x}"));
+    let counted = challenge.qop.map_or(String::new(), |_| {
+        format!(",cnonce=\"{cnonce}\",nc={nc:08x}")
+    });
     format!(
         "Digest username=\"{account}\",realm=\"{realm}\",nonce=\"{nonce}\",uri=\"{uri}\"{counted},\
          algorithm=MD5,qop=auth,response=\"{response}\""

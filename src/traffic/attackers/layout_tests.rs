@@ -2,29 +2,48 @@ use super::super::super::wire::text;
 use super::*;
 
 fn ends() -> Ends {
-    Ends { source: "192.0.2.66:5071".parse().unwrap(), target: "198.51.100.10:5060".parse().unwrap() }
+    Ends {
+        source: "192.0.2.66:5071".parse().unwrap(),
+        target: "198.51.100.10:5060".parse().unwrap(),
+    }
 }
 
 fn kept() -> SavedChallenge {
-    SavedChallenge { realm: b"pbx.example.net".to_vec(), nonce: b"n1".to_vec(), qop: Some(b"auth".to_vec()) }
+    SavedChallenge {
+        realm: b"pbx.example.net".to_vec(),
+        nonce: b"n1".to_vec(),
+        qop: Some(b"auth".to_vec()),
+    }
 }
 
 fn lines(attempt: &Attempt) -> Vec<String> {
-    text(Some(&attempt.datagram)).split("\r\n").map(str::to_owned).collect()
+    text(Some(&attempt.datagram))
+        .split("\r\n")
+        .map(str::to_owned)
+        .collect()
 }
 
 fn line(attempt: &Attempt, name: &str) -> String {
-    lines(attempt).into_iter().find(|line| line.starts_with(name)).unwrap_or_default()
+    lines(attempt)
+        .into_iter()
+        .find(|line| line.starts_with(name))
+        .unwrap_or_default()
 }
 
 fn unhex(attempt: &Attempt) -> String {
     let from = line(attempt, "From: ");
     let digits = from.split("tag=").nth(1).unwrap().as_bytes().chunks(2);
-    digits.map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap() as char).collect()
+    digits
+        .map(|pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap() as char)
+        .collect()
 }
 
 fn guess<'a>(kept: &'a SavedChallenge, password: &'a str, count: u32) -> Guess<'a> {
-    Guess { kept, password, count }
+    Guess {
+        kept,
+        password,
+        count,
+    }
 }
 
 #[test]
@@ -32,12 +51,23 @@ fn svcrack_keeps_its_call_id_and_counts_in_decimal_across_nonces() {
     let kept = kept();
     let first = svcrack_first(ends(), "1002", "585362028", &mut Prng::new(1));
     assert_eq!(line(&first, "CSeq"), "CSeq: 1 REGISTER");
-    assert_eq!(line(&first, "From"), "From: \"1002\" <sip:1002@198.51.100.10>;tag=3206210844");
-    let twelfth = svcrack_guess(ends(), "1002", "585362028", guess(&kept, "123456", 12), &mut Prng::new(2));
+    assert_eq!(
+        line(&first, "From"),
+        "From: \"1002\" <sip:1002@198.51.100.10>;tag=3206210844"
+    );
+    let twelfth = svcrack_guess(
+        ends(),
+        "1002",
+        "585362028",
+        guess(&kept, "123456", 12),
+        &mut Prng::new(2),
+    );
     assert_eq!(line(&twelfth, "CSeq"), "CSeq: 2 REGISTER");
     assert_eq!(line(&first, "Call-ID"), line(&twelfth, "Call-ID"));
     assert!(unhex(&twelfth).starts_with("1002:123456\u{1}"));
-    assert!(line(&twelfth, "Authorization").contains(",nc=00000012,algorithm=MD5,qop=auth,response="));
+    assert!(
+        line(&twelfth, "Authorization").contains(",nc=00000012,algorithm=MD5,qop=auth,response=")
+    );
     assert_ne!(first.branch, twelfth.branch);
 }
 
@@ -70,8 +100,20 @@ fn every_guess_is_right_if_its_password_is() {
     let kept = kept();
     for count in [1, 9, 10, 118] {
         let attempts = [
-            svcrack_guess(ends(), "1002", "5", guess(&kept, "x7", count), &mut Prng::new(2)),
-            fpbx(ends(), "1002", count, Some(guess(&kept, "x7", count)), &mut Prng::new(2)),
+            svcrack_guess(
+                ends(),
+                "1002",
+                "5",
+                guess(&kept, "x7", count),
+                &mut Prng::new(2),
+            ),
+            fpbx(
+                ends(),
+                "1002",
+                count,
+                Some(guess(&kept, "x7", count)),
+                &mut Prng::new(2),
+            ),
         ];
         for attempt in attempts {
             let message = sip::parse(&attempt.datagram).unwrap();
@@ -79,7 +121,10 @@ fn every_guess_is_right_if_its_password_is() {
             let credentials = message.credentials().unwrap();
             assert!(digest::is_right(&credentials, "x7", "REGISTER"));
             assert!(!digest::is_right(&credentials, "x8", "REGISTER"));
-            assert_eq!(message.via().unwrap().branch.unwrap(), attempt.branch.as_bytes());
+            assert_eq!(
+                message.via().unwrap().branch.unwrap(),
+                attempt.branch.as_bytes()
+            );
         }
     }
 }
@@ -99,7 +144,11 @@ fn svmaps_tag_is_the_targets_address() {
     let attempt = svmap(ends(), &mut Prng::new(1));
     assert_eq!(lines(&attempt)[0], "OPTIONS sip:100@198.51.100.10 SIP/2.0");
     assert_eq!(line(&attempt, "User-Agent"), "User-Agent: friendly-scanner");
-    assert!(unhex(&attempt).starts_with("c633640a13c4\u{1}"), "{}", unhex(&attempt));
+    assert!(
+        unhex(&attempt).starts_with("c633640a13c4\u{1}"),
+        "{}",
+        unhex(&attempt)
+    );
     let call_id = line(&attempt, "Call-ID: ")["Call-ID: ".len()..].to_owned();
     assert!(call_id.len() <= 25 && call_id.bytes().all(|byte| byte.is_ascii_digit()));
     let six = Ends {
@@ -108,14 +157,24 @@ fn svmaps_tag_is_the_targets_address() {
     };
     let attempt = svmap(six, &mut Prng::new(1));
     assert_eq!(lines(&attempt)[0], "OPTIONS sip:100@[2001:db8::10] SIP/2.0");
-    assert!(unhex(&attempt).starts_with("2001db81013c4\u{1}"), "{}", unhex(&attempt));
+    assert!(
+        unhex(&attempt).starts_with("2001db81013c4\u{1}"),
+        "{}",
+        unhex(&attempt)
+    );
 }
 
 #[test]
 fn the_fpbx_agent_keeps_the_rules_of_transactions() {
     let kept = kept();
     let first = fpbx(ends(), "1001", 4, None, &mut Prng::new(1));
-    let second = fpbx(ends(), "1001", 4, Some(guess(&kept, "x", 9)), &mut Prng::new(1));
+    let second = fpbx(
+        ends(),
+        "1001",
+        4,
+        Some(guess(&kept, "x", 9)),
+        &mut Prng::new(1),
+    );
     assert_eq!(
         (line(&first, "CSeq"), line(&second, "CSeq")),
         ("CSeq: 1 REGISTER".into(), "CSeq: 2 REGISTER".into())

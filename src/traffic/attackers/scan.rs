@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use super::super::stop::Stop;
 use super::exchange::Exchange;
 use super::layout::{self, Ends};
-use super::{AttackError, AttackStats, AttackOptions, Ended};
+use super::{AttackError, AttackOptions, AttackStats, Ended};
 
 /// What to scan.
 #[derive(Debug, Clone)]
@@ -24,8 +24,9 @@ pub struct ScanOptions {
 /// When the source cannot be used or the socket breaks.
 pub fn run(options: &ScanOptions, stop: &Stop) -> Result<AttackStats, AttackError> {
     let mut exchange = Exchange::start(&options.attack, stop)?;
-    let receive =
-        |exchange: &mut Exchange, _: &sip::Message<'_>, from: SocketAddr| exchange.note(from.to_string());
+    let receive = |exchange: &mut Exchange, _: &sip::Message<'_>, from: SocketAddr| {
+        exchange.note(from.to_string())
+    };
     let targets = (0..options.rounds).flat_map(|_| options.targets.iter().copied());
     let mut ended = Ended::Done;
     for target in targets {
@@ -36,7 +37,10 @@ pub fn run(options: &ScanOptions, stop: &Stop) -> Result<AttackStats, AttackErro
             }
             Some(Ended::Silence) | None => {}
         }
-        let ends = Ends { source: exchange.source, target };
+        let ends = Ends {
+            source: exchange.source,
+            target,
+        };
         let attempt = layout::svmap(ends, &mut exchange.prng);
         exchange.send(attempt, target);
         exchange.listen(receive)?;

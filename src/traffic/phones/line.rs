@@ -115,27 +115,44 @@ impl Line {
     /// Does the next thing that is due.
     pub(super) fn poll(&mut self, now: Timestamp) -> Option<Outgoing> {
         if self.pending.is_none() && self.voice.is_none() {
-            return if self.next_call <= now { self.dial(now) } else { None };
+            return if self.next_call <= now {
+                self.dial(now)
+            } else {
+                None
+            };
         }
         self.next_call = now.after(self.plan.pause);
         if let Some(mut pending) = self.pending.take_if(|pending| pending.again_at <= now) {
             pending.again_at = now.after(FIRST_WAIT * pending.sent);
             pending.sent += 1;
             self.pending = (pending.sent <= TRANSMISSIONS).then_some(pending);
-            return self.pending.as_ref().map(|pending| Outgoing::Sip(pending.datagram.clone()));
+            return self
+                .pending
+                .as_ref()
+                .map(|pending| Outgoing::Sip(pending.datagram.clone()));
         }
-        if self.voice.take_if(|voice| voice.until <= voice.next).is_some() {
+        if self
+            .voice
+            .take_if(|voice| voice.until <= voice.next)
+            .is_some()
+        {
             let is_caller = self.dialog.cseq > 0;
             return is_caller.then(|| self.ask("BYE", None, now));
         }
-        let packet = self.voice.as_mut().filter(|voice| voice.next <= now)?.speak();
+        let packet = self
+            .voice
+            .as_mut()
+            .filter(|voice| voice.next <= now)?
+            .speak();
         (self.plan.loss_percent <= self.prng.next_u32() % 100).then_some(packet)
     }
 
     /// Processes a datagram and returns those to send; `None` if it is not about a call.
     pub(super) fn receive(&mut self, datagram: &[u8], now: Timestamp) -> Option<Vec<Outgoing>> {
         let message = sip::parse(datagram).ok()?;
-        let cseq = message.cseq().filter(|cseq| matches!(cseq.method, b"INVITE" | b"ACK" | b"BYE"))?;
+        let cseq = message
+            .cseq()
+            .filter(|cseq| matches!(cseq.method, b"INVITE" | b"ACK" | b"BYE"))?;
         let is_own = message.call_id()? == self.dialog.id.as_bytes();
         Some(match (message.status(), cseq.method) {
             (None, b"INVITE") => self.answer(&message, now),
@@ -145,7 +162,11 @@ impl Line {
             }
             (Some(200..), method) if is_own && cseq.number == self.dialog.cseq => {
                 self.pending = None;
-                if method == b"INVITE" { self.acknowledge(&message, now) } else { Vec::new() }
+                if method == b"INVITE" {
+                    self.acknowledge(&message, now)
+                } else {
+                    Vec::new()
+                }
             }
             _ => Vec::new(),
         })
@@ -153,15 +174,22 @@ impl Line {
 
     fn dial(&mut self, now: Timestamp) -> Option<Outgoing> {
         let target = format!("sip:{}@{}", self.numbers.next()?, self.phone.domain);
-        self.dialog =
-            Dialog { id: self.prng.hex_32(), to: format!("<{target}>"), target, ..Dialog::default() };
+        self.dialog = Dialog {
+            id: self.prng.hex_32(),
+            to: format!("<{target}>"),
+            target,
+            ..Dialog::default()
+        };
         Some(self.ask("INVITE", None, now))
     }
 
     fn answer(&mut self, invite: &Message<'_>, now: Timestamp) -> Vec<Outgoing> {
         let id = text(invite.call_id());
         if id != self.dialog.id {
-            self.dialog = Dialog { id, ..Dialog::default() };
+            self.dialog = Dialog {
+                id,
+                ..Dialog::default()
+            };
             self.pending = None;
             self.rings += 1;
             self.talk(invite, now, self.plan.talk + OVERTIME);
@@ -174,9 +202,12 @@ impl Line {
                     all.header("Record-Route", route)
                 })
         };
-        let taken =
-            respond(200, "OK").header("Content-Type", "application/sdp").body(sdp::describe(self.audio));
-        [respond(180, "Ringing"), taken].map(|response| Outgoing::Sip(response.build())).into()
+        let taken = respond(200, "OK")
+            .header("Content-Type", "application/sdp")
+            .body(sdp::describe(self.audio));
+        [respond(180, "Ringing"), taken]
+            .map(|response| Outgoing::Sip(response.build()))
+            .into()
     }
 
     fn acknowledge(&mut self, response: &Message<'_>, now: Timestamp) -> Vec<Outgoing> {
@@ -189,10 +220,20 @@ impl Line {
             self.talk(response, now, self.plan.talk);
         }
         let mut out = vec![Outgoing::Sip(self.request("ACK").build())];
-        if self.dialog.cseq == 1 && let Some(challenge) = response.challenge() {
-            let name = if response.status() == Some(407) { "Proxy-Authorization" } else { "Authorization" };
-            let proof =
-                Nonce::of(&challenge).answer(&self.phone, "INVITE", &self.dialog.target, &mut self.prng);
+        if self.dialog.cseq == 1
+            && let Some(challenge) = response.challenge()
+        {
+            let name = if response.status() == Some(407) {
+                "Proxy-Authorization"
+            } else {
+                "Authorization"
+            };
+            let proof = Nonce::of(&challenge).answer(
+                &self.phone,
+                "INVITE",
+                &self.dialog.target,
+                &mut self.prng,
+            );
             self.dialog.to = format!("<{}>", self.dialog.target);
             out.push(self.ask("INVITE", Some((name, proof)), now));
         }
@@ -203,10 +244,21 @@ impl Line {
         let source = self.prng.next_u32();
         let until = now.after(time);
         let next = now.after(PACKET_TIME);
-        self.voice = sdp::audio_port(other).map(|port| Voice { port, source, packets: 0, next, until });
+        self.voice = sdp::audio_port(other).map(|port| Voice {
+            port,
+            source,
+            packets: 0,
+            next,
+            until,
+        });
     }
 
-    fn ask(&mut self, method: &str, credentials: Option<(&str, String)>, now: Timestamp) -> Outgoing {
+    fn ask(
+        &mut self,
+        method: &str,
+        credentials: Option<(&str, String)>,
+        now: Timestamp,
+    ) -> Outgoing {
         self.dialog.cseq += 1;
         self.dialog.branch = self.prng.next_u64();
         let mut request = self.request(method);
@@ -220,23 +272,43 @@ impl Line {
                 .body(sdp::describe(self.audio));
         }
         let datagram = request.build();
-        self.pending =
-            Some(PendingRequest { datagram: datagram.clone(), sent: 1, again_at: now.after(FIRST_WAIT) });
+        self.pending = Some(PendingRequest {
+            datagram: datagram.clone(),
+            sent: 1,
+            again_at: now.after(FIRST_WAIT),
+        });
         Outgoing::Sip(datagram)
     }
 
     fn request(&self, method: &str) -> Request {
-        let Dialog { id, to, target, routes, cseq, branch } = &self.dialog;
-        let PhoneOptions { account, domain, contact, .. } = &self.phone;
+        let Dialog {
+            id,
+            to,
+            target,
+            routes,
+            cseq,
+            branch,
+        } = &self.dialog;
+        let PhoneOptions {
+            account,
+            domain,
+            contact,
+            ..
+        } = &self.phone;
         let request = Request::new(method, target)
-            .header("Via", format!("SIP/2.0/UDP {contact};branch=z9hG4bK{branch:x};rport"))
+            .header(
+                "Via",
+                format!("SIP/2.0/UDP {contact};branch=z9hG4bK{branch:x};rport"),
+            )
             .header("From", format!("<sip:{account}@{domain}>;tag={id:.8}"))
             .header("To", to)
             .header("Call-ID", id)
             .header("CSeq", format!("{cseq} {method}"))
             .header("Max-Forwards", "70")
             .header("User-Agent", USER_AGENT);
-        routes.iter().fold(request, |request, route| request.header("Route", route))
+        routes
+            .iter()
+            .fold(request, |request, route| request.header("Route", route))
     }
 
     fn contact(&self) -> String {

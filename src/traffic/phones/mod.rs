@@ -179,7 +179,11 @@ impl Phone {
         match message.method() {
             Some(b"OPTIONS") => {
                 self.stats.options += 1;
-                Some(Response::to(&message, 200, "OK").header("User-Agent", USER_AGENT).build())
+                Some(
+                    Response::to(&message, 200, "OK")
+                        .header("User-Agent", USER_AGENT)
+                        .build(),
+                )
             }
             Some(_) => Some(Response::to(&message, 405, "Method Not Allowed").build()),
             None => self.take_answer(&message, now),
@@ -218,17 +222,28 @@ impl Phone {
 
     fn rest(&mut self, registered: bool, now: Timestamp) {
         self.registered = registered;
-        self.state = State::Waiting { until: now.after(self.options.interval) };
+        self.state = State::Waiting {
+            until: now.after(self.options.interval),
+        };
     }
 
     fn ask(&mut self, proof: Proof, now: Timestamp) -> Vec<u8> {
         self.cseq += 1;
-        let PhoneOptions { account, domain, contact, interval, .. } = &self.options;
+        let PhoneOptions {
+            account,
+            domain,
+            contact,
+            interval,
+            ..
+        } = &self.options;
         let branch = format!("z9hG4bK{:08x}", self.prng.next_u32());
         let uri = format!("sip:{domain}");
         let aor = format!("<sip:{account}@{domain}>");
         let mut request = Request::new("REGISTER", &uri)
-            .header("Via", format!("SIP/2.0/UDP {contact};branch={branch};rport"))
+            .header(
+                "Via",
+                format!("SIP/2.0/UDP {contact};branch={branch};rport"),
+            )
             .header("From", format!("{aor};tag={:08x}", self.prng.next_u32()))
             .header("To", &aor)
             .header("Call-ID", &self.call_id)
@@ -239,12 +254,20 @@ impl Phone {
             // Twice the interval, so that one lost renewal costs nothing.
             .header("Expires", (interval.as_secs() * 2).max(60).to_string());
         if let Some(nonce) = &mut self.nonce {
-            request = request
-                .header("Authorization", nonce.answer(&self.options, "REGISTER", &uri, &mut self.prng));
+            request = request.header(
+                "Authorization",
+                nonce.answer(&self.options, "REGISTER", &uri, &mut self.prng),
+            );
         }
         let datagram = request.build();
         let again_at = now.after(FIRST_WAIT);
-        self.state = State::Asking(PendingRequest { datagram: datagram.clone(), branch, proof, sent: 1, again_at });
+        self.state = State::Asking(PendingRequest {
+            datagram: datagram.clone(),
+            branch,
+            proof,
+            sent: 1,
+            again_at,
+        });
         datagram
     }
 }
@@ -259,7 +282,13 @@ impl Nonce {
         }
     }
 
-    fn answer(&mut self, options: &PhoneOptions, method: &str, uri: &str, prng: &mut Prng) -> String {
+    fn answer(
+        &mut self,
+        options: &PhoneOptions,
+        method: &str,
+        uri: &str,
+        prng: &mut Prng,
+    ) -> String {
         self.used += 1;
         let challenge = Challenge {
             realm: &self.realm,
@@ -282,7 +311,15 @@ impl Nonce {
 impl PhoneStats {
     /// Adds another phone's statistics.
     pub(super) fn add(&mut self, other: Self) {
-        let Self { successes, refusals, silences, challenges, stale, options, keep_alives } = other;
+        let Self {
+            successes,
+            refusals,
+            silences,
+            challenges,
+            stale,
+            options,
+            keep_alives,
+        } = other;
         self.successes += successes;
         self.refusals += refusals;
         self.silences += silences;
@@ -316,7 +353,14 @@ mod tests {
 
     fn registrar(nonce_lifetime: Duration) -> Registrar {
         let accounts = numbered_accounts(1001, 1);
-        Registrar::new(RegistrarOptions { accounts, nonce_lifetime, ..Default::default() }, Prng::new(4))
+        Registrar::new(
+            RegistrarOptions {
+                accounts,
+                nonce_lifetime,
+                ..Default::default()
+            },
+            Prng::new(4),
+        )
     }
 
     /// Exchanges messages until the phone has nothing to send, and returns the responses' first
@@ -368,7 +412,10 @@ mod tests {
     fn a_wrong_password_is_tried_once_an_interval() {
         let mut phone = phone("secret");
         let mut registrar = registrar(Duration::from_secs(300));
-        assert_eq!(talk(&mut phone, &mut registrar, START), [CHALLENGE, CHALLENGE]);
+        assert_eq!(
+            talk(&mut phone, &mut registrar, START),
+            [CHALLENGE, CHALLENGE]
+        );
         assert!(!phone.is_registered());
         assert_eq!(phone.stats().refusals, 1);
         assert_eq!(phone.next_wake(), START.after(Duration::from_secs(60)));
@@ -383,7 +430,11 @@ mod tests {
             assert_eq!(phone.next_wake(), now);
             assert_eq!(phone.poll(now), first);
         }
-        assert!(phone.poll(START.after(Duration::from_millis(7_500))).is_empty());
+        assert!(
+            phone
+                .poll(START.after(Duration::from_millis(7_500)))
+                .is_empty()
+        );
         assert_eq!(phone.stats().silences, 1);
     }
 
@@ -394,8 +445,14 @@ mod tests {
         let stranger = b"SIP/2.0 200 OK\r\nVia: SIP/2.0/UDP a;branch=z9hG4bKx\r\n\r\n";
         assert_eq!(phone.receive(stranger, START), None);
         assert!(!phone.is_registered());
-        let ping = b"OPTIONS sip:a SIP/2.0\r\nVia: SIP/2.0/UDP a;branch=z9hG4bKy\r\nTo: <sip:a>\r\n\r\n";
-        assert!(phone.receive(ping, START).unwrap().starts_with(OK.as_bytes()));
+        let ping =
+            b"OPTIONS sip:a SIP/2.0\r\nVia: SIP/2.0/UDP a;branch=z9hG4bKy\r\nTo: <sip:a>\r\n\r\n";
+        assert!(
+            phone
+                .receive(ping, START)
+                .unwrap()
+                .starts_with(OK.as_bytes())
+        );
         assert_eq!(phone.receive(b"\r\n", START), None);
     }
 

@@ -14,7 +14,7 @@ use super::super::prng::Prng;
 use super::super::registrar::password_of;
 use super::super::stop::Stop;
 use super::line::{Calls, Line, Outgoing};
-use super::{Phone, PhoneStats, PhoneOptions};
+use super::{Phone, PhoneOptions, PhoneStats};
 
 /// The maximum number of phones in an office. Each has a thread that mostly sleeps.
 pub const PHONES: u32 = 500;
@@ -111,7 +111,10 @@ impl Office {
     /// # Errors
     /// When there are too many phones, or a port cannot be used.
     pub fn open(options: &OfficeOptions, calls: Option<Calls>) -> Result<Self, OfficeError> {
-        Ok(Self { registrar: options.registrar, seats: seats(options, calls)? })
+        Ok(Self {
+            registrar: options.registrar,
+            seats: seats(options, calls)?,
+        })
     }
 
     /// Runs the phones until stopped, like [`run`].
@@ -129,16 +132,22 @@ impl Office {
                 .iter()
                 .map(|seat| {
                     let sit = || seat.sit(self.registrar, stop).inspect_err(|_| stop.end());
-                    thread::Builder::new().stack_size(STACK_BYTES).spawn_scoped(scope, sit)
+                    thread::Builder::new()
+                        .stack_size(STACK_BYTES)
+                        .spawn_scoped(scope, sit)
                 })
                 .collect();
-            let threads = started.inspect_err(|_| stop.end()).map_err(OfficeError::Start)?;
+            let threads = started
+                .inspect_err(|_| stop.end())
+                .map_err(OfficeError::Start)?;
             while !stop.wait(clock::STOP_CHECK_INTERVAL) {
                 if stop.report_wanted() {
                     report(self.stats());
                 }
             }
-            threads.into_iter().try_for_each(|thread| thread.join().unwrap_or(Ok(())))
+            threads
+                .into_iter()
+                .try_for_each(|thread| thread.join().unwrap_or(Ok(())))
         });
         let stats = self.stats();
         report(stats);
@@ -147,7 +156,10 @@ impl Office {
 
     /// What the phones have done so far.
     pub fn stats(&self) -> OfficeStats {
-        let mut stats = OfficeStats { phones: self.seats.len() as u32, ..OfficeStats::default() };
+        let mut stats = OfficeStats {
+            phones: self.seats.len() as u32,
+            ..OfficeStats::default()
+        };
         for seat in &self.seats {
             seat.with_phone(|phone| {
                 stats.registered += u32::from(phone.is_registered());
@@ -186,7 +198,11 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocke
     let mut prng = clock::prng().map_err(OfficeError::Seed)?;
     let now = clock::now();
     let seat = |index: u32| {
-        let port = if options.first_port == 0 { 0 } else { options.first_port.saturating_add(index as u16) };
+        let port = if options.first_port == 0 {
+            0
+        } else {
+            options.first_port.saturating_add(index as u16)
+        };
         let asked = SocketAddr::new(options.address, port);
         let bind = |error| OfficeError::Bind(asked, error);
         let socket = UdpSocket::bind(asked).map_err(bind)?;
@@ -200,16 +216,34 @@ fn seats(options: &OfficeOptions, calls: Option<Calls>) -> Result<Vec<PhoneSocke
             interval: options.interval,
             keep_alive: options.keep_alive,
         };
-        let first = now.after(options.spread.mul_f64(f64::from(index) / f64::from(options.phones)));
-        let calls_of_phone = calls.map(|calls| Calls { loss_percent: calls.loss_percent * (index % 2), ..calls });
-        let mut handset =
-            calls_of_phone.map(|calls| Handset::open(&settings, calls, prng.fork())).transpose().map_err(bind)?;
-        if index == 0 && let Some(handset) = handset.as_mut() {
+        let first = now.after(
+            options
+                .spread
+                .mul_f64(f64::from(index) / f64::from(options.phones)),
+        );
+        let calls_of_phone = calls.map(|calls| Calls {
+            loss_percent: calls.loss_percent * (index % 2),
+            ..calls
+        });
+        let mut handset = calls_of_phone
+            .map(|calls| Handset::open(&settings, calls, prng.fork()))
+            .transpose()
+            .map_err(bind)?;
+        if index == 0
+            && let Some(handset) = handset.as_mut()
+        {
             let number = |index| options.first_account.saturating_add(index);
-            handset.line.call(number(1)..number(options.phones), now.after(options.spread));
+            handset
+                .line
+                .call(number(1)..number(options.phones), now.after(options.spread));
         }
         let phone = Mutex::new(Phone::new(settings, prng.fork(), first));
-        Ok(PhoneSocket { local, socket, phone, handset: handset.map(Mutex::new) })
+        Ok(PhoneSocket {
+            local,
+            socket,
+            phone,
+            handset: handset.map(Mutex::new),
+        })
     };
     (0..options.phones).map(seat).collect()
 }
@@ -218,7 +252,11 @@ impl Handset {
     fn open(phone: &PhoneOptions, calls: Calls, prng: Prng) -> io::Result<Self> {
         let audio = UdpSocket::bind((phone.contact.ip(), 0))?;
         audio.set_nonblocking(true)?;
-        Ok(Self { line: Line::new(phone.clone(), calls, audio.local_addr()?, prng), audio, heard: 0 })
+        Ok(Self {
+            line: Line::new(phone.clone(), calls, audio.local_addr()?, prng),
+            audio,
+            heard: 0,
+        })
     }
 
     /// Sends a packet. One that the kernel refuses is lost, as on the wire.
@@ -233,13 +271,19 @@ impl Handset {
 impl PhoneSocket {
     fn sit(&self, registrar: SocketAddr, stop: &Stop) -> Result<(), OfficeError> {
         let broken = |error| OfficeError::Socket(self.local, error);
-        self.socket.set_read_timeout(Some(STOP_CHECK_INTERVAL)).map_err(broken)?;
+        self.socket
+            .set_read_timeout(Some(STOP_CHECK_INTERVAL))
+            .map_err(broken)?;
         let mut buffer = vec![0; DATAGRAM_BYTES];
         while !stop.ended() {
             let now = clock::now();
             let (out, wake) = self.with_phone(|phone| (phone.poll(now), phone.next_wake()));
-            for datagram in out.iter() { self.send(datagram, registrar); }
-            let wake = self.talk(registrar, now).map_or(wake, |packet| packet.min(wake));
+            for datagram in out.iter() {
+                self.send(datagram, registrar);
+            }
+            let wake = self
+                .talk(registrar, now)
+                .map_or(wake, |packet| packet.min(wake));
             if !clock::readable(&self.socket, sleep_time(now, wake)).map_err(broken)? {
                 continue;
             }
@@ -252,8 +296,12 @@ impl PhoneSocket {
             if let Some(mut handset) = self.handset()
                 && let Some(out) = handset.line.receive(received, clock::now())
             {
-                for outgoing in out { handset.send(outgoing, &self.socket, registrar); }
-            } else if let Some(answer) = self.with_phone(|phone| phone.receive(received, clock::now())) {
+                for outgoing in out {
+                    handset.send(outgoing, &self.socket, registrar);
+                }
+            } else if let Some(answer) =
+                self.with_phone(|phone| phone.receive(received, clock::now()))
+            {
                 self.send(&answer, registrar);
             }
         }
@@ -268,14 +316,18 @@ impl PhoneSocket {
             handset.send(outgoing, &self.socket, registrar);
         }
         for _ in 0..MAX_AUDIO_PACKETS_AT_ONCE {
-            if handset.audio.recv(&mut [0]).is_err() { break; }
+            if handset.audio.recv(&mut [0]).is_err() {
+                break;
+            }
             handset.heard += 1;
         }
         handset.line.next_packet()
     }
 
     fn handset(&self) -> Option<MutexGuard<'_, Handset>> {
-        self.handset.as_ref().map(|handset| handset.lock().unwrap_or_else(PoisonError::into_inner))
+        self.handset
+            .as_ref()
+            .map(|handset| handset.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     fn send(&self, datagram: &[u8], registrar: SocketAddr) {

@@ -54,10 +54,16 @@ pub enum ProberError {
 /// # Errors
 /// When the source address cannot be used.
 pub fn run(options: &ProberOptions, stop: &Stop) -> Result<Vec<SentTimes>, ProberError> {
-    let socket = clock::udp(options.source).map_err(|error| ProberError::Bind(options.source, error))?;
-    let source = socket.local_addr().map_err(|error| ProberError::Bind(options.source, error))?;
-    let mut sent: Vec<SentTimes> =
-        options.targets.iter().map(|target| SentTimes::new(options.run, *target)).collect();
+    let socket =
+        clock::udp(options.source).map_err(|error| ProberError::Bind(options.source, error))?;
+    let source = socket
+        .local_addr()
+        .map_err(|error| ProberError::Bind(options.source, error))?;
+    let mut sent: Vec<SentTimes> = options
+        .targets
+        .iter()
+        .map(|target| SentTimes::new(options.run, *target))
+        .collect();
     let mut next_send = Instant::now();
     for number in (0..options.numbers.min(NUMBERS)).map(ProbeNumber) {
         // One more number is sent after the stop, and so meets every block that the caller has

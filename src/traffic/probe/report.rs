@@ -21,7 +21,11 @@ pub struct SentTimes {
 
 impl SentTimes {
     pub(super) const fn new(run: RunId, target: SocketAddr) -> Self {
-        Self { run, target, at: Vec::new() }
+        Self {
+            run,
+            target,
+            at: Vec::new(),
+        }
     }
 }
 
@@ -71,7 +75,9 @@ impl ArrivalFlags {
         for (from, to) in &arrived.stretches {
             let from = from.0 as usize;
             let to = to.0 as usize;
-            for flag in flags.iter_mut().take(to.saturating_add(1)).skip(from) { *flag = true; }
+            for flag in flags.iter_mut().take(to.saturating_add(1)).skip(from) {
+                *flag = true;
+            }
         }
         Self(flags)
     }
@@ -86,18 +92,34 @@ mod tests {
     use super::*;
 
     fn sent(count: u64) -> SentTimes {
-        let at = (0..count).map(|number| Timestamp::from_nanos(number * 200)).collect();
-        SentTimes { at, ..SentTimes::new(RunId(1), "192.0.2.1:5060".parse().unwrap()) }
+        let at = (0..count)
+            .map(|number| Timestamp::from_nanos(number * 200))
+            .collect();
+        SentTimes {
+            at,
+            ..SentTimes::new(RunId(1), "192.0.2.1:5060".parse().unwrap())
+        }
     }
 
     fn arrived(stretches: &[(u32, u32)]) -> Arrived {
-        let stretches = stretches.iter().map(|(from, to)| (ProbeNumber(*from), ProbeNumber(*to))).collect();
-        Arrived { run: RunId(1), sink: "192.0.2.1:5060".parse().unwrap(), stretches }
+        let stretches = stretches
+            .iter()
+            .map(|(from, to)| (ProbeNumber(*from), ProbeNumber(*to)))
+            .collect();
+        Arrived {
+            run: RunId(1),
+            sink: "192.0.2.1:5060".parse().unwrap(),
+            stretches,
+        }
     }
 
     #[test]
     fn the_first_drop_is_the_first_number_after_the_tip_behind_which_none_came() {
-        let drop = first_drop_after(&sent(100), &arrived(&[(0, 49)]), Timestamp::from_nanos(41 * 200 + 1));
+        let drop = first_drop_after(
+            &sent(100),
+            &arrived(&[(0, 49)]),
+            Timestamp::from_nanos(41 * 200 + 1),
+        );
         let expected = FirstDrop {
             number: ProbeNumber(50),
             delay: Duration::from_nanos(50 * 200 - 41 * 200 - 1),
@@ -115,16 +137,31 @@ mod tests {
 
     #[test]
     fn without_a_loss_there_is_no_drop() {
-        assert_eq!(first_drop_after(&sent(10), &arrived(&[(0, 9)]), Timestamp::ZERO), None);
-        assert_eq!(first_drop_after(&sent(10), &arrived(&[]), Timestamp::from_nanos(2_000)), None);
-        assert_eq!(first_drop_after(&sent(0), &arrived(&[(4, 5)]), Timestamp::ZERO), None);
+        assert_eq!(
+            first_drop_after(&sent(10), &arrived(&[(0, 9)]), Timestamp::ZERO),
+            None
+        );
+        assert_eq!(
+            first_drop_after(&sent(10), &arrived(&[]), Timestamp::from_nanos(2_000)),
+            None
+        );
+        assert_eq!(
+            first_drop_after(&sent(0), &arrived(&[(4, 5)]), Timestamp::ZERO),
+            None
+        );
     }
 
     #[test]
     fn json_lines_read_back() {
         let line = serde_json::to_string(&arrived(&[(0, 9)])).unwrap();
-        assert_eq!(line, r#"{"run":1,"sink":"192.0.2.1:5060","stretches":[[0,9]]}"#);
-        assert_eq!(serde_json::from_str::<Arrived>(&line).unwrap(), arrived(&[(0, 9)]));
+        assert_eq!(
+            line,
+            r#"{"run":1,"sink":"192.0.2.1:5060","stretches":[[0,9]]}"#
+        );
+        assert_eq!(
+            serde_json::from_str::<Arrived>(&line).unwrap(),
+            arrived(&[(0, 9)])
+        );
         let line = serde_json::to_string(&sent(2)).unwrap();
         assert_eq!(line, r#"{"run":1,"target":"192.0.2.1:5060","at":[0,200]}"#);
         assert_eq!(serde_json::from_str::<SentTimes>(&line).unwrap(), sent(2));

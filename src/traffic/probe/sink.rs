@@ -48,7 +48,10 @@ impl Arrivals {
         if let Some(last) = stretches.last_mut().filter(follows) {
             last.to = number;
         } else if stretches.len() < STRETCHES {
-            stretches.push(Stretch { from: number, to: number });
+            stretches.push(Stretch {
+                from: number,
+                to: number,
+            });
         } else {
             self.not_recorded += 1;
         }
@@ -61,7 +64,9 @@ impl Arrivals {
         socket.set_nonblocking(true)?;
         let mut buffer = [0; DATAGRAM_BYTES];
         for _ in 0..MOST_WAITING {
-            let Ok(length) = socket.recv(&mut buffer) else { break };
+            let Ok(length) = socket.recv(&mut buffer) else {
+                break;
+            };
             self.observe(buffer.get(..length).unwrap_or_default());
         }
         Ok(())
@@ -74,7 +79,10 @@ impl Arrivals {
             .map(|(run, stretches)| Arrived {
                 run: *run,
                 sink,
-                stretches: stretches.iter().map(|stretch| (stretch.from, stretch.to)).collect(),
+                stretches: stretches
+                    .iter()
+                    .map(|stretch| (stretch.from, stretch.to))
+                    .collect(),
             })
             .collect()
     }
@@ -101,9 +109,15 @@ pub enum SinkError {
 ///
 /// # Errors
 /// When the address cannot be used or the socket breaks.
-pub fn run(listen: SocketAddr, stop: &Stop, mut report: impl FnMut(&[Arrived])) -> Result<(), SinkError> {
+pub fn run(
+    listen: SocketAddr,
+    stop: &Stop,
+    mut report: impl FnMut(&[Arrived]),
+) -> Result<(), SinkError> {
     let socket = clock::udp(listen).map_err(|error| SinkError::Listen(listen, error))?;
-    let address = socket.local_addr().map_err(|error| SinkError::Listen(listen, error))?;
+    let address = socket
+        .local_addr()
+        .map_err(|error| SinkError::Listen(listen, error))?;
     let mut arrivals = Arrivals::default();
     let mut buffer = vec![0; DATAGRAM_BYTES];
     report(&arrivals.report(address));
@@ -119,7 +133,9 @@ pub fn run(listen: SocketAddr, stop: &Stop, mut report: impl FnMut(&[Arrived])) 
             report(&arrivals.report(address));
         }
     }
-    arrivals.observe_waiting(&socket).map_err(SinkError::Receive)?;
+    arrivals
+        .observe_waiting(&socket)
+        .map_err(SinkError::Receive)?;
     report(&arrivals.report(address));
     Ok(())
 }
@@ -132,7 +148,9 @@ mod tests {
     fn arrive(arrivals: &mut Arrivals, run: u32, numbers: impl IntoIterator<Item = u32>) {
         let end: SocketAddr = "192.0.2.1:1".parse().unwrap();
         for number in numbers {
-            assert!(arrivals.observe(datagram(RunId(run), ProbeNumber(number), end, end).as_bytes()));
+            assert!(
+                arrivals.observe(datagram(RunId(run), ProbeNumber(number), end, end).as_bytes())
+            );
         }
     }
 
@@ -144,11 +162,17 @@ mod tests {
         assert!(!arrivals.observe(b"\r\n\r\n"));
         let sink = "192.0.2.1:5060".parse().unwrap();
         let report = arrivals.report(sink);
-        let stretches: Vec<_> = report.iter().map(|run| (run.run.0, run.stretches.clone())).collect();
+        let stretches: Vec<_> = report
+            .iter()
+            .map(|run| (run.run.0, run.stretches.clone()))
+            .collect();
         let number = ProbeNumber;
         assert_eq!(
             stretches,
-            [(1, vec![(number(0), number(2)), (number(5), number(6))]), (2, vec![(number(9), number(9))])]
+            [
+                (1, vec![(number(0), number(2)), (number(5), number(6))]),
+                (2, vec![(number(9), number(9))])
+            ]
         );
     }
 
@@ -156,7 +180,11 @@ mod tests {
     fn what_finds_no_room_is_counted() {
         let mut arrivals = Arrivals::default();
         let stretches = u32::try_from(STRETCHES).unwrap();
-        arrive(&mut arrivals, 0, (0..stretches + 3).map(|number| number * 2));
+        arrive(
+            &mut arrivals,
+            0,
+            (0..stretches + 3).map(|number| number * 2),
+        );
         assert_eq!(arrivals.not_recorded(), 3);
         arrive(&mut arrivals, 1, [0]);
         for run in 2..u32::try_from(RUNS).unwrap() + 5 {

@@ -25,7 +25,7 @@ use sip::{Credentials, Message, digest};
 use super::super::prng::Prng;
 use super::super::{sdp, wire};
 use super::nonces::{NonceState, Nonces};
-use super::{ACCOUNTS, Incident, RegistrarStats, RegistrarOptions, UnknownUser, WrongPassword};
+use super::{ACCOUNTS, Incident, RegistrarOptions, RegistrarStats, UnknownUser, WrongPassword};
 
 /// The maximum number of sources whose rejections are counted; later ones are not. A demo has a few
 /// dozen.
@@ -122,13 +122,20 @@ impl Registrar {
 
     /// How many contacts are bound at this time.
     pub fn bound(&self, now: Timestamp) -> usize {
-        self.bindings.values().flat_map(BTreeMap::values).filter(|binding| now < binding.until).count()
+        self.bindings
+            .values()
+            .flat_map(BTreeMap::values)
+            .filter(|binding| now < binding.until)
+            .count()
     }
 
     /// Handles one datagram.
     pub fn handle(&mut self, arrival: Arrival, datagram: &[u8]) -> Handled {
         self.stats.received += 1;
-        if datagram.iter().all(|byte| matches!(byte, b'\r' | b'\n' | 0)) {
+        if datagram
+            .iter()
+            .all(|byte| matches!(byte, b'\r' | b'\n' | 0))
+        {
             self.stats.keep_alives += 1;
             return Handled::default();
         }
@@ -150,9 +157,13 @@ impl Registrar {
             b"OPTIONS" => self.options(&message),
             b"ACK" => Handled::default(),
             b"BYE" | b"CANCEL" => plain(&message, 481, "Call/Transaction Does Not Exist"),
-            _ => Handled::answer(Response::to(&message, 405, "Method Not Allowed").header("Allow", ALLOW)),
+            _ => Handled::answer(
+                Response::to(&message, 405, "Method Not Allowed").header("Allow", ALLOW),
+            ),
         };
-        handled.answer = handled.answer.map(|answer| wire::with_return_path(answer, arrival.source));
+        handled.answer = handled
+            .answer
+            .map(|answer| wire::with_return_path(answer, arrival.source));
         handled
     }
 
@@ -171,12 +182,18 @@ impl Registrar {
         self.next_qualify = now.after(every);
         let prng = &mut self.prng;
         let bound = self.bindings.values().flatten();
-        bound.map(|(contact, binding)| qualify(contact, *binding, prng)).collect()
+        bound
+            .map(|(contact, binding)| qualify(contact, *binding, prng))
+            .collect()
     }
 
     fn options(&mut self, message: &Message<'_>) -> Handled {
         self.stats.options += 1;
-        Handled::answer(Response::to(message, 200, "OK").header("Allow", ALLOW).header("Server", SERVER))
+        Handled::answer(
+            Response::to(message, 200, "OK")
+                .header("Allow", ALLOW)
+                .header("Server", SERVER),
+        )
     }
 
     fn register(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
@@ -198,12 +215,21 @@ impl Registrar {
         let callee = wire::text(message.to().map(|to| to.parts().user));
         match self.judge(message, arrival.at) {
             Verdict::Right(_) if self.bindings.contains_key(&callee) => {
-                let phones = self.bindings.get(&callee).into_iter().flat_map(BTreeMap::values);
+                let phones = self
+                    .bindings
+                    .get(&callee)
+                    .into_iter()
+                    .flat_map(BTreeMap::values);
                 let newest = phones
                     .filter(|phone| phone.local == arrival.local && phone.source != arrival.source)
                     .max_by_key(|phone| phone.until);
-                let callee = sdp::audio_port(message).and(newest).map(|phone| phone.source);
-                Handled { callee, ..plain(message, 480, "Temporarily Unavailable") }
+                let callee = sdp::audio_port(message)
+                    .and(newest)
+                    .map(|phone| phone.source);
+                Handled {
+                    callee,
+                    ..plain(message, 480, "Temporarily Unavailable")
+                }
             }
             Verdict::Right(_) => {
                 self.stats.not_found += 1;
@@ -238,11 +264,18 @@ impl Registrar {
         }
     }
 
-    fn is_right(&self, credentials: &Credentials<'_>, account: &str, method: Option<&[u8]>) -> bool {
+    fn is_right(
+        &self,
+        credentials: &Credentials<'_>,
+        account: &str,
+        method: Option<&[u8]>,
+    ) -> bool {
         let realm_is_ours = credentials.realm == Some(self.options.realm.as_bytes());
         let password = self.options.accounts.get(account);
         realm_is_ours
-            && password.is_some_and(|password| digest::is_right(credentials, password, &wire::text(method)))
+            && password.is_some_and(|password| {
+                digest::is_right(credentials, password, &wire::text(method))
+            })
     }
 
     fn bind(&mut self, arrival: Arrival, message: &Message<'_>, account: String) -> Handled {
@@ -250,13 +283,22 @@ impl Registrar {
         let contacts = self.bindings.entry(account.clone()).or_default();
         contacts.retain(|_, binding| arrival.at < binding.until);
         let asked = wire::validity(message).min(LONGEST_BINDING);
-        let contact = message.contact().map(|contact| wire::text(Some(contact.uri)));
+        let contact = message
+            .contact()
+            .map(|contact| wire::text(Some(contact.uri)));
         match contact {
             Some(all) if all == "*" => contacts.clear(),
             Some(uri) if asked.is_zero() => drop(contacts.remove(&uri)),
             Some(uri) if contacts.len() < CONTACTS || contacts.contains_key(&uri) => {
                 let Arrival { source, local, at } = arrival;
-                contacts.insert(uri, Binding { source, local, until: at.after(asked) });
+                contacts.insert(
+                    uri,
+                    Binding {
+                        source,
+                        local,
+                        until: at.after(asked),
+                    },
+                );
             }
             // A request without a contact asks for the list; a phone beyond the limit is not bound.
             Some(_) | None => {}
@@ -266,8 +308,15 @@ impl Registrar {
             let left = binding.until.since(arrival.at).as_secs();
             answer = answer.header("Contact", format!("<{uri}>;expires={left}"));
         }
-        let incident = Incident::Registered { source: arrival.source.ip(), account, at: arrival.at };
-        Handled { incident: Some(incident), ..Handled::answer(answer) }
+        let incident = Incident::Registered {
+            source: arrival.source.ip(),
+            account,
+            at: arrival.at,
+        };
+        Handled {
+            incident: Some(incident),
+            ..Handled::answer(answer)
+        }
     }
 
     fn first_challenge(&mut self, arrival: Arrival, message: &Message<'_>) -> Handled {
@@ -282,8 +331,13 @@ impl Registrar {
 
     fn not_found(&mut self, arrival: Arrival, message: &Message<'_>, account: String) -> Handled {
         self.stats.not_found += 1;
-        let incident = message.has_credentials().then(|| self.count_rejection(arrival, account, 404));
-        Handled { incident, ..plain(message, 404, "Not Found") }
+        let incident = message
+            .has_credentials()
+            .then(|| self.count_rejection(arrival, account, 404));
+        Handled {
+            incident,
+            ..plain(message, 404, "Not Found")
+        }
     }
 
     fn reject(&mut self, arrival: Arrival, message: &Message<'_>, account: String) -> Handled {
@@ -292,10 +346,16 @@ impl Registrar {
                 (407, self.challenge(message, "", arrival.at))
             }
             WrongPassword::Challenge => (401, self.challenge(message, "", arrival.at)),
-            WrongPassword::Forbid => (403, Response::to(message, 403, "Forbidden").header("Server", SERVER)),
+            WrongPassword::Forbid => (
+                403,
+                Response::to(message, 403, "Forbidden").header("Server", SERVER),
+            ),
         };
         let incident = self.count_rejection(arrival, account, status);
-        Handled { incident: Some(incident), ..Handled::answer(answer) }
+        Handled {
+            incident: Some(incident),
+            ..Handled::answer(answer)
+        }
     }
 
     fn count_rejection(&mut self, arrival: Arrival, account: String, status: u16) -> Incident {
@@ -309,26 +369,38 @@ impl Registrar {
         } else {
             0
         };
-        Incident::Rejected { source, account, status, count, at: arrival.at }
+        Incident::Rejected {
+            source,
+            account,
+            status,
+            count,
+            at: arrival.at,
+        }
     }
 
     fn challenge(&mut self, message: &Message<'_>, extra: &str, now: Timestamp) -> Response {
         let realm = &self.options.realm;
         let nonce = self.nonces.give(&mut self.prng, now);
-        let value =
-            format!("Digest realm=\"{realm}\", nonce=\"{nonce}\", qop=\"auth\", algorithm=MD5{extra}");
+        let value = format!(
+            "Digest realm=\"{realm}\", nonce=\"{nonce}\", qop=\"auth\", algorithm=MD5{extra}"
+        );
         let (status, reason, header) = if message.method() == Some(b"INVITE") {
             (407, "Proxy Authentication Required", "Proxy-Authenticate")
         } else {
             (401, "Unauthorized", "WWW-Authenticate")
         };
-        Response::to(message, status, reason).header(header, value).header("Server", SERVER)
+        Response::to(message, status, reason)
+            .header(header, value)
+            .header("Server", SERVER)
     }
 }
 
 impl Handled {
     fn answer(answer: Response) -> Self {
-        Self { answer: Some(answer.build()), ..Self::default() }
+        Self {
+            answer: Some(answer.build()),
+            ..Self::default()
+        }
     }
 }
 
@@ -338,17 +410,34 @@ fn plain(message: &Message<'_>, status: u16, reason: &str) -> Handled {
 
 /// Asks a phone whether it is alive, as PBXs do to keep a NAT binding open.
 fn qualify(contact: &str, binding: Binding, prng: &mut Prng) -> OwnRequest {
-    let Binding { source: target, local, until: _ } = binding;
+    let Binding {
+        source: target,
+        local,
+        until: _,
+    } = binding;
     let datagram = Request::new("OPTIONS", contact)
-        .header("Via", format!("SIP/2.0/UDP {local};branch=z9hG4bK{:016x};rport", prng.next_u64()))
+        .header(
+            "Via",
+            format!(
+                "SIP/2.0/UDP {local};branch=z9hG4bK{:016x};rport",
+                prng.next_u64()
+            ),
+        )
         .header("Max-Forwards", "70")
-        .header("From", format!("<sip:ping@{local}>;tag={:08x}", prng.next_u32()))
+        .header(
+            "From",
+            format!("<sip:ping@{local}>;tag={:08x}", prng.next_u32()),
+        )
         .header("To", format!("<{contact}>"))
         .header("Call-ID", prng.hex_32())
         .header("CSeq", "1 OPTIONS")
         .header("User-Agent", SERVER)
         .build();
-    OwnRequest { local, target, datagram }
+    OwnRequest {
+        local,
+        target,
+        datagram,
+    }
 }
 
 #[cfg(test)]

@@ -27,9 +27,16 @@ impl Fixture {
     }
 
     fn send(&mut self, datagram: &[u8]) -> (Option<Vec<u8>>, Option<Incident>) {
-        let arrival =
-            Arrival { source: PHONE.parse().unwrap(), local: REGISTRAR.parse().unwrap(), at: self.now };
-        let Handled { answer, incident, callee } = self.registrar.handle(arrival, datagram);
+        let arrival = Arrival {
+            source: PHONE.parse().unwrap(),
+            local: REGISTRAR.parse().unwrap(),
+            at: self.now,
+        };
+        let Handled {
+            answer,
+            incident,
+            callee,
+        } = self.registrar.handle(arrival, datagram);
         assert_eq!(callee, None);
         (answer, incident)
     }
@@ -42,7 +49,10 @@ impl Fixture {
     ) -> (Vec<u8>, Option<Incident>) {
         self.cseq += 1;
         let mut request = Request::new(method, "sip:pbx.example.net")
-            .header("Via", format!("SIP/2.0/UDP {PHONE};branch=z9hG4bK{};rport", self.cseq))
+            .header(
+                "Via",
+                format!("SIP/2.0/UDP {PHONE};branch=z9hG4bK{};rport", self.cseq),
+            )
             .header("From", format!("<sip:{account}@pbx.example.net>;tag=1"))
             .header("To", format!("<sip:{account}@pbx.example.net>"))
             .header("Call-ID", "c")
@@ -56,13 +66,19 @@ impl Fixture {
 
     fn nonce(&mut self) -> String {
         let (answer, _) = self.request("REGISTER", "1001", &[]);
-        wire::text(Some(sip::parse(&answer).unwrap().challenge().unwrap().nonce))
+        wire::text(Some(
+            sip::parse(&answer).unwrap().challenge().unwrap().nonce,
+        ))
     }
 
     fn with_credentials(&mut self, who: Login<'_>, nonce: &str) -> (Vec<u8>, Option<Incident>) {
         let (account, password) = who;
         let value = authorization("REGISTER", (account, password), nonce);
-        self.request("REGISTER", account, &[("Contact", &contact(account)), ("Authorization", &value)])
+        self.request(
+            "REGISTER",
+            account,
+            &[("Contact", &contact(account)), ("Authorization", &value)],
+        )
     }
 }
 
@@ -78,8 +94,14 @@ fn authorization(method: &str, login: Login<'_>, nonce: &str) -> String {
         qop: Some(b"auth"),
         ..Default::default()
     };
-    let answer =
-        digest::Answer { username, password, method, uri: "sip:pbx.example.net", nc: 1, cnonce: "c" };
+    let answer = digest::Answer {
+        username,
+        password,
+        method,
+        uri: "sip:pbx.example.net",
+        nc: 1,
+        cnonce: "c",
+    };
     digest::authorization(&challenge, &answer)
 }
 
@@ -100,10 +122,17 @@ fn a_challenge_is_answered_and_the_phone_is_bound_until_its_time_is_over() {
     assert_eq!(status(&answer), 200);
     assert!(matches!(told, Some(Incident::Registered { account, .. }) if account == "1001"));
     assert!(
-        String::from_utf8(answer).unwrap().contains("Contact: <sip:1001@192.0.2.50:40001>;expires=60\r\n")
+        String::from_utf8(answer)
+            .unwrap()
+            .contains("Contact: <sip:1001@192.0.2.50:40001>;expires=60\r\n")
     );
     assert_eq!(fixture.registrar.bound(fixture.now), 1);
-    assert_eq!(fixture.registrar.bound(fixture.now.after(Duration::from_secs(60))), 0);
+    assert_eq!(
+        fixture
+            .registrar
+            .bound(fixture.now.after(Duration::from_secs(60))),
+        0
+    );
 }
 
 #[test]
@@ -113,11 +142,23 @@ fn a_wrong_password_is_rejected_counted_and_challenged_again() {
         let nonce = fixture.nonce();
         let (answer, told) = fixture.with_credentials(("1001", "secret"), &nonce);
         let answer = sip::parse(&answer).unwrap();
-        assert_eq!((answer.status(), answer.challenge().unwrap().stale), (Some(401), false));
+        assert_eq!(
+            (answer.status(), answer.challenge().unwrap().stale),
+            (Some(401), false)
+        );
         assert_ne!(answer.challenge().unwrap().nonce, nonce.as_bytes());
         let source = "192.0.2.50".parse().unwrap();
         let account = "1001".to_owned();
-        assert_eq!(told, Some(Incident::Rejected { source, account, status: 401, count, at: fixture.now }));
+        assert_eq!(
+            told,
+            Some(Incident::Rejected {
+                source,
+                account,
+                status: 401,
+                count,
+                at: fixture.now
+            })
+        );
     }
     assert_eq!(fixture.registrar.stats().rejected, 3);
 }
@@ -129,7 +170,10 @@ fn an_old_nonce_is_stale_only_if_the_password_was_right() {
     fixture.now = fixture.now.after(Duration::from_secs(300));
     for (who, stale) in [(RIGHT, true), (("1001", "secret"), false)] {
         let (answer, told) = fixture.with_credentials(who, &nonce);
-        assert_eq!(sip::parse(&answer).unwrap().challenge().unwrap().stale, stale);
+        assert_eq!(
+            sip::parse(&answer).unwrap().challenge().unwrap().stale,
+            stale
+        );
         assert_eq!(told.is_some(), !stale);
     }
     assert_eq!(fixture.registrar.stats().stale, 1);
@@ -159,7 +203,14 @@ fn the_policy_chooses_what_wrong_passwords_and_unknown_users_get() {
     assert_eq!((status(&answer), told), (404, None));
     let (answer, told) = fixture.with_credentials(("2000", "secret"), &nonce);
     assert_eq!(status(&answer), 404);
-    assert!(matches!(told, Some(Incident::Rejected { status: 404, count: 2, .. })));
+    assert!(matches!(
+        told,
+        Some(Incident::Rejected {
+            status: 404,
+            count: 2,
+            ..
+        })
+    ));
 
     let mut silent = Fixture::new(|_| {});
     assert_eq!(status(&silent.request("REGISTER", "2000", &[]).0), 401);
@@ -174,7 +225,11 @@ fn a_contact_can_be_taken_back_alone_or_with_all_others() {
         let (answer, _) = fixture.request(
             "REGISTER",
             "1001",
-            &[("Contact", contact), ("Authorization", &value), ("Expires", "0")],
+            &[
+                ("Contact", contact),
+                ("Authorization", &value),
+                ("Expires", "0"),
+            ],
         );
         assert_eq!(status(&answer), 200);
         fixture.registrar.bound(fixture.now)
@@ -221,13 +276,20 @@ fn a_call_without_audio_is_not_connected() {
 #[test]
 fn keep_alives_and_junk_are_counted_and_never_answered() {
     let mut fixture = Fixture::new(|_| {});
-    for datagram in
-        [&b"\r\n\r\n"[..], b"\0\0\0\0", b"", b"GET / HTTP/1.1\r\n\r\n", b"REGISTER sip:a SIP/2.0\r\n\r\n"]
-    {
+    for datagram in [
+        &b"\r\n\r\n"[..],
+        b"\0\0\0\0",
+        b"",
+        b"GET / HTTP/1.1\r\n\r\n",
+        b"REGISTER sip:a SIP/2.0\r\n\r\n",
+    ] {
         assert_eq!(fixture.send(datagram), (None, None));
     }
     let stats = fixture.registrar.stats();
-    assert_eq!((stats.received, stats.keep_alives, stats.unreadable), (5, 3, 2));
+    assert_eq!(
+        (stats.received, stats.keep_alives, stats.unreadable),
+        (5, 3, 2)
+    );
 }
 
 #[test]
@@ -236,14 +298,36 @@ fn bound_phones_are_asked_whether_they_are_alive() {
     let nonce = fixture.nonce();
     fixture.with_credentials(RIGHT, &nonce);
     let asked = fixture.registrar.due(fixture.now);
-    let [request] = &asked[..] else { panic!("{asked:?}") };
-    assert_eq!((request.target.to_string(), request.local.to_string()), (PHONE.into(), REGISTRAR.into()));
+    let [request] = &asked[..] else {
+        panic!("{asked:?}")
+    };
+    assert_eq!(
+        (request.target.to_string(), request.local.to_string()),
+        (PHONE.into(), REGISTRAR.into())
+    );
     let message = sip::parse(&request.datagram).unwrap();
     assert_eq!(message.method(), Some(&b"OPTIONS"[..]));
     let answer = Response::to(&message, 200, "OK").build();
     assert_eq!(fixture.send(&answer), (None, None));
     assert_eq!(fixture.registrar.stats().alive, 1);
-    assert!(fixture.registrar.due(fixture.now.after(Duration::from_secs(29))).is_empty());
-    assert_eq!(fixture.registrar.due(fixture.now.after(Duration::from_secs(30))).len(), 1);
-    assert!(fixture.registrar.due(fixture.now.after(Duration::from_secs(90))).is_empty(), "its time is over");
+    assert!(
+        fixture
+            .registrar
+            .due(fixture.now.after(Duration::from_secs(29)))
+            .is_empty()
+    );
+    assert_eq!(
+        fixture
+            .registrar
+            .due(fixture.now.after(Duration::from_secs(30)))
+            .len(),
+        1
+    );
+    assert!(
+        fixture
+            .registrar
+            .due(fixture.now.after(Duration::from_secs(90)))
+            .is_empty(),
+        "its time is over"
+    );
 }

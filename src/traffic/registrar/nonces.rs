@@ -30,7 +30,11 @@ pub(super) struct Nonces {
 
 impl Nonces {
     pub(super) const fn new(lifetime: Duration) -> Self {
-        Self { lifetime, expiry: BTreeMap::new(), order: VecDeque::new() }
+        Self {
+            lifetime,
+            expiry: BTreeMap::new(),
+            order: VecDeque::new(),
+        }
     }
 
     /// Issues a new nonce.
@@ -65,8 +69,14 @@ mod tests {
         let start = Timestamp::from_seconds(100);
         let nonce = nonces.give(&mut prng, start);
         assert_ne!(nonce, nonces.give(&mut prng, start));
-        assert_eq!(nonces.state_of(&nonce, start.after(Duration::from_secs(4))), NonceState::Fresh);
-        assert_eq!(nonces.state_of(&nonce, start.after(Duration::from_secs(5))), NonceState::Stale);
+        assert_eq!(
+            nonces.state_of(&nonce, start.after(Duration::from_secs(4))),
+            NonceState::Fresh
+        );
+        assert_eq!(
+            nonces.state_of(&nonce, start.after(Duration::from_secs(5))),
+            NonceState::Stale
+        );
         assert_eq!(nonces.state_of("stranger", start), NonceState::Stale);
     }
 

@@ -15,7 +15,7 @@ use super::super::stop::Stop;
 use super::super::tap::{Ends, Tap};
 use super::core::{Arrival, Registrar};
 use super::switchboard::Switchboard;
-use super::{Incident, RegistrarStats, RegistrarOptions};
+use super::{Incident, RegistrarOptions, RegistrarStats};
 
 /// The maximum number of addresses that one registrar listens on: IPv4 and IPv6 of a few
 /// interfaces.
@@ -89,7 +89,10 @@ impl RegistrarServer {
         if let Some(address) = listen.iter().find(|address| address.ip().is_unspecified()) {
             return Err(ServerError::Unspecified(*address));
         }
-        let ports = listen.iter().map(|address| Port::bind(*address)).collect::<Result<_, _>>()?;
+        let ports = listen
+            .iter()
+            .map(|address| Port::bind(*address))
+            .collect::<Result<_, _>>()?;
         Self::new(ports, options, tap)
     }
 
@@ -101,12 +104,27 @@ impl RegistrarServer {
     pub fn bind_everywhere(port: u16, options: RegistrarOptions) -> Result<Self, ServerError> {
         let mut ports = vec![Port::bind((Ipv4Addr::UNSPECIFIED, port).into())?];
         ports.extend(Port::bind((Ipv6Addr::UNSPECIFIED, port).into()));
-        Self::new(ports, RegistrarOptions { qualify: None, ..options }, None)
+        Self::new(
+            ports,
+            RegistrarOptions {
+                qualify: None,
+                ..options
+            },
+            None,
+        )
     }
 
-    fn new(ports: Vec<Port>, options: RegistrarOptions, tap: Option<Tap>) -> Result<Self, ServerError> {
+    fn new(
+        ports: Vec<Port>,
+        options: RegistrarOptions,
+        tap: Option<Tap>,
+    ) -> Result<Self, ServerError> {
         let registrar = Registrar::new(options, clock::prng().map_err(ServerError::Seed)?);
-        Ok(Self { ports, registrar: Mutex::new(registrar), tap })
+        Ok(Self {
+            ports,
+            registrar: Mutex::new(registrar),
+            tap,
+        })
     }
 
     /// The addresses on which the registrar listens, in the order in which they were given.
@@ -123,7 +141,9 @@ impl RegistrarServer {
             let receivers: Vec<_> = self
                 .ports
                 .iter()
-                .map(|port| scope.spawn(|| self.serve(port, stop, &tell).inspect_err(|_| stop.end())))
+                .map(|port| {
+                    scope.spawn(|| self.serve(port, stop, &tell).inspect_err(|_| stop.end()))
+                })
                 .collect();
             while !stop.wait(HOUSEKEEPING) {
                 self.send_due();
@@ -131,7 +151,9 @@ impl RegistrarServer {
                     self.report(&tell);
                 }
             }
-            receivers.into_iter().try_for_each(|receiver| receiver.join().unwrap_or(Ok(())))
+            receivers
+                .into_iter()
+                .try_for_each(|receiver| receiver.join().unwrap_or(Ok(())))
         });
         self.report(&tell);
         if let Some(tap) = &self.tap {
@@ -150,7 +172,12 @@ impl RegistrarServer {
         held(&self.registrar).stats()
     }
 
-    fn serve(&self, port: &Port, stop: &Stop, tell: &(impl Fn(Report) + Sync)) -> Result<(), ServerError> {
+    fn serve(
+        &self,
+        port: &Port,
+        stop: &Stop,
+        tell: &(impl Fn(Report) + Sync),
+    ) -> Result<(), ServerError> {
         let mut buffer = vec![0; DATAGRAM_BYTES];
         while !stop.ended() {
             let (length, source) = match port.socket.recv_from(&mut buffer) {
@@ -159,7 +186,11 @@ impl RegistrarServer {
                 Err(error) => return Err(ServerError::Receive(port.local, error)),
             };
             let datagram = buffer.get(..length).unwrap_or_default();
-            let arrival = Arrival { source, local: port.local, at: clock::now() };
+            let arrival = Arrival {
+                source,
+                local: port.local,
+                at: clock::now(),
+            };
             self.record(arrival.at, (source, port.local), datagram);
             if !held(&port.probes).observe(datagram) && !self.pass(port, arrival, datagram) {
                 self.answer(port, arrival, datagram, tell);
@@ -173,13 +204,21 @@ impl RegistrarServer {
     /// Forwards a message of a call to the call's other phone. Returns false if it belongs to no
     /// call.
     fn pass(&self, port: &Port, arrival: Arrival, datagram: &[u8]) -> bool {
-        let Some((message, phone)) = held(&port.calls).pass(arrival, datagram) else { return false };
+        let Some((message, phone)) = held(&port.calls).pass(arrival, datagram) else {
+            return false;
+        };
         self.record(clock::now(), (port.local, phone), &message);
         let _sent = port.socket.send_to(&message, phone); // Its sender repeats what is lost.
         true
     }
 
-    fn answer(&self, port: &Port, arrival: Arrival, datagram: &[u8], tell: &(impl Fn(Report) + Sync)) {
+    fn answer(
+        &self,
+        port: &Port,
+        arrival: Arrival,
+        datagram: &[u8],
+        tell: &(impl Fn(Report) + Sync),
+    ) {
         let handled = held(&self.registrar).handle(arrival, datagram);
         let connect = |callee| held(&port.calls).connect(datagram, arrival.source, callee);
         if handled.callee.and_then(connect).is_some() && self.pass(port, arrival, datagram) {
@@ -219,7 +258,9 @@ impl RegistrarServer {
     fn report(&self, tell: &impl Fn(Report)) {
         tell(Report::Stats(self.stats()));
         for port in &self.ports {
-            for arrived in held(&port.probes).report(port.local) { tell(Report::Arrived(arrived)); }
+            for arrived in held(&port.probes).report(port.local) {
+                tell(Report::Arrived(arrived));
+            }
         }
     }
 }
@@ -227,8 +268,15 @@ impl RegistrarServer {
 impl Port {
     fn bind(address: SocketAddr) -> Result<Self, ServerError> {
         let socket = clock::udp(address).map_err(|error| ServerError::Listen(address, error))?;
-        let local = socket.local_addr().map_err(|error| ServerError::Listen(address, error))?;
-        Ok(Self { local, socket, probes: Mutex::default(), calls: Mutex::default() })
+        let local = socket
+            .local_addr()
+            .map_err(|error| ServerError::Listen(address, error))?;
+        Ok(Self {
+            local,
+            socket,
+            probes: Mutex::default(),
+            calls: Mutex::default(),
+        })
     }
 }
 

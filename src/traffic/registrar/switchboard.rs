@@ -47,8 +47,15 @@ struct Leg {
 impl Switchboard {
     /// Sets up the call of an INVITE, which [`Self::pass`] then forwards. Returns `None` if there
     /// are too many calls.
-    pub(super) fn connect(&mut self, invite: &[u8], caller: SocketAddr, callee: SocketAddr) -> Option<()> {
-        self.0.retain(|_, call| !call.stop.ended() && !call.carriers.iter().all(JoinHandle::is_finished));
+    pub(super) fn connect(
+        &mut self,
+        invite: &[u8],
+        caller: SocketAddr,
+        callee: SocketAddr,
+    ) -> Option<()> {
+        self.0.retain(|_, call| {
+            !call.stop.ended() && !call.carriers.iter().all(JoinHandle::is_finished)
+        });
         let id = sip::parse(invite).ok()?.call_id()?;
         if self.0.len() >= MAX_CALLS || self.0.contains_key(id) {
             return None;
@@ -75,7 +82,10 @@ impl Switchboard {
         if is_refused || message.method() == Some(b"BYE") {
             call.stop.end();
         }
-        Some((to.rewrite(&message, arrival.local.port())?.into_bytes(), to.phone))
+        Some((
+            to.rewrite(&message, arrival.local.port())?.into_bytes(),
+            to.phone,
+        ))
     }
 }
 
@@ -91,7 +101,11 @@ impl Call {
             thread::Builder::new().spawn(move || carry(&from, &to, &stop))
         };
         let carriers = [start(&caller, &callee)?, start(&callee, &caller)?];
-        Ok(Self { legs: [caller, callee], carriers, stop })
+        Ok(Self {
+            legs: [caller, callee],
+            carriers,
+            stop,
+        })
     }
 }
 
@@ -104,11 +118,17 @@ impl Drop for Call {
 impl Leg {
     fn open(phone: SocketAddr) -> io::Result<Self> {
         // A registrar that listens everywhere learns its address from the route to the phone.
-        let any: IpAddr =
-            if phone.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let any: IpAddr = if phone.is_ipv4() {
+            Ipv4Addr::UNSPECIFIED.into()
+        } else {
+            Ipv6Addr::UNSPECIFIED.into()
+        };
         let route = UdpSocket::bind((any, 0))?;
         route.connect(phone)?;
-        Ok(Self { phone, audio: Arc::new(clock::udp((route.local_addr()?.ip(), 0).into())?) })
+        Ok(Self {
+            phone,
+            audio: Arc::new(clock::udp((route.local_addr()?.ip(), 0).into())?),
+        })
     }
 
     /// Rewrites a message of the other phone for this one.
@@ -123,7 +143,10 @@ impl Leg {
                     text(Some(message.to()?.user())),
                     self.phone
                 ),
-                format!("Via: SIP/2.0/UDP {own_address};branch={}.1", text(message.branch())),
+                format!(
+                    "Via: SIP/2.0/UDP {own_address};branch={}.1",
+                    text(message.branch())
+                ),
             ],
             StartLine::Response { status, reason, .. } => {
                 vec![format!("SIP/2.0 {status} {}", text(Some(reason)))]
@@ -134,19 +157,29 @@ impl Leg {
             let name = HeaderName::read(header.name);
             let value = text(Some(header.value));
             if name == HeaderName::Via && std::mem::take(&mut has_own_via) {
-                lines.extend(value.split_once(',').map(|(_, others)| format!("Via: {others}")));
+                lines.extend(
+                    value
+                        .split_once(',')
+                        .map(|(_, others)| format!("Via: {others}")),
+                );
             } else if name == HeaderName::Contact {
                 lines.push(format!("Contact: <sip:{own_address}>"));
             } else if !matches!(
                 name,
-                HeaderName::ContentLength | HeaderName::Authorization | HeaderName::ProxyAuthorization
+                HeaderName::ContentLength
+                    | HeaderName::Authorization
+                    | HeaderName::ProxyAuthorization
             ) {
                 lines.push(format!("{}: {value}", text(Some(header.name))));
             }
         }
-        let body =
-            sdp::audio_port(message).map_or_else(|| text(Some(message.body())), |_| sdp::describe(audio));
-        Some(format!("{}\r\nContent-Length: {}\r\n\r\n{body}", lines.join("\r\n"), body.len()))
+        let body = sdp::audio_port(message)
+            .map_or_else(|| text(Some(message.body())), |_| sdp::describe(audio));
+        Some(format!(
+            "{}\r\nContent-Length: {}\r\n\r\n{body}",
+            lines.join("\r\n"),
+            body.len()
+        ))
     }
 }
 

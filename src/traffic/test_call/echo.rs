@@ -51,8 +51,10 @@ impl Echo {
         if !packet.has_tone() {
             return;
         }
-        let Some((last_arrival, last_timestamp)) = self.last.replace((arrival, packet.timestamp)) else {
-            // A server drops the first packets while it learns their source, or plays an announcement.
+        let Some((last_arrival, last_timestamp)) = self.last.replace((arrival, packet.timestamp))
+        else {
+            // A server drops the first packets while it learns their source, or plays an
+            // announcement.
             self.sent = 0;
             self.received = 0;
             return;
@@ -61,7 +63,10 @@ impl Echo {
         self.tone_packets = self.tone_packets.saturating_add(1);
         self.tone_samples = self.tone_samples.saturating_add(samples);
         let expected = SAMPLE_TIME * packet.timestamp.wrapping_sub(last_timestamp);
-        self.variation += arrival.saturating_sub(last_arrival).abs_diff(expected).min(MAX_VARIATION);
+        self.variation += arrival
+            .saturating_sub(last_arrival)
+            .abs_diff(expected)
+            .min(MAX_VARIATION);
     }
 
     fn echoed(&self) -> u32 {
@@ -114,19 +119,40 @@ mod tests {
     #[test]
     fn loss_and_jitter_count_from_the_first_echo() {
         let stats = |call: TestCall| (call.fault, call.sent, call.echoed, call.jitter_micros);
-        assert_eq!(stats(heard(|number| (number > 30).then_some(3))), (None, 100, 100, 0));
-        assert_eq!(stats(heard(|number| (number % 10 != 5).then_some(3))), (None, 100, 90, 0));
-        assert_eq!(stats(heard(|number| Some(u64::from(number % 2) * 8))), (None, 100, 100, 8_000));
+        assert_eq!(
+            stats(heard(|number| (number > 30).then_some(3))),
+            (None, 100, 100, 0)
+        );
+        assert_eq!(
+            stats(heard(|number| (number % 10 != 5).then_some(3))),
+            (None, 100, 90, 0)
+        );
+        assert_eq!(
+            stats(heard(|number| Some(u64::from(number % 2) * 8))),
+            (None, 100, 100, 8_000)
+        );
         let choppy = heard(|number| (number % 4 == 0).then_some(3));
         assert_eq!(stats(choppy), (Some(TestCallFault::AudioLost), 100, 25, 0));
-        assert_eq!(stats(heard(|_| None)), (Some(TestCallFault::NoAudio), 250, 0, 0));
+        assert_eq!(
+            stats(heard(|_| None)),
+            (Some(TestCallFault::NoAudio), 250, 0, 0)
+        );
     }
 
     #[test]
     fn audio_of_the_server_alone_is_no_echo() {
         let mut echo = Echo::default();
         echo.note_sent();
-        echo.note_received(&Packet { timestamp: 0, samples: &[0xff; 160] }, Duration::ZERO);
-        assert_eq!((echo.result().fault, echo.result().received), (Some(TestCallFault::NoEcho), 1));
+        echo.note_received(
+            &Packet {
+                timestamp: 0,
+                samples: &[0xff; 160],
+            },
+            Duration::ZERO,
+        );
+        assert_eq!(
+            (echo.result().fault, echo.result().received),
+            (Some(TestCallFault::NoEcho), 1)
+        );
     }
 }

@@ -35,13 +35,26 @@ fn each_fault_is_named_and_a_wrong_password_is_tried_once() {
         let (result, accepted) = call_server(flaw, password);
         (result.fault.unwrap(), result.status, accepted.join(", "))
     };
-    let wrong = (TestCallFault::RegistrationRefused, Some(401), "wrong password".to_owned());
+    let wrong = (
+        TestCallFault::RegistrationRefused,
+        Some(401),
+        "wrong password".to_owned(),
+    );
     assert_eq!(fault(Flaw::None, "another"), wrong);
     let without_bye = || "REGISTER 60, INVITE, REGISTER 0".to_owned();
-    assert_eq!(fault(Flaw::NoEchoNumber, PASSWORD), (TestCallFault::CallRefused, Some(404), without_bye()));
-    assert_eq!(fault(Flaw::HangsUp, PASSWORD), (TestCallFault::HungUp, None, without_bye()));
+    assert_eq!(
+        fault(Flaw::NoEchoNumber, PASSWORD),
+        (TestCallFault::CallRefused, Some(404), without_bye())
+    );
+    assert_eq!(
+        fault(Flaw::HangsUp, PASSWORD),
+        (TestCallFault::HungUp, None, without_bye())
+    );
     let with_bye = "REGISTER 60, INVITE, BYE, REGISTER 0".to_owned();
-    assert_eq!(fault(Flaw::OnlyOpus, PASSWORD), (TestCallFault::UnusableSdp, None, with_bye));
+    assert_eq!(
+        fault(Flaw::OnlyOpus, PASSWORD),
+        (TestCallFault::UnusableSdp, None, with_bye)
+    );
 }
 
 /// The result, and the requests with credentials that the server has seen.
@@ -51,7 +64,9 @@ fn call_server(flaw: Flaw, password: &str) -> (TestCall, Vec<String>) {
     let datagrams = |socket: &UdpSocket, take: &mut dyn FnMut(&[u8]) -> Vec<Vec<u8>>| {
         let mut buffer = [0; 2_048];
         while !is_over.load(Ordering::Relaxed) {
-            let Ok((length, peer)) = socket.recv_from(&mut buffer) else { continue };
+            let Ok((length, peer)) = socket.recv_from(&mut buffer) else {
+                continue;
+            };
             for reply in take(&buffer[..length]) {
                 socket.send_to(&reply, peer).unwrap();
             }
@@ -67,31 +82,58 @@ fn call_server(flaw: Flaw, password: &str) -> (TestCall, Vec<String>) {
             });
         });
         let server = signalling.local_addr().unwrap();
-        let result = call(&Caller { from: HERE, server, account: "199", password, echo_number: "600" });
+        let result = call(&Caller {
+            from: HERE,
+            server,
+            account: "199",
+            password,
+            echo_number: "600",
+        });
         is_over.store(true, Ordering::Relaxed);
         result.unwrap()
     });
     // A busy machine repeats a request.
     seen.dedup_by(|one, other| one == other);
-    (result, seen.into_iter().map(|(_, request)| request).collect())
+    (
+        result,
+        seen.into_iter().map(|(_, request)| request).collect(),
+    )
 }
 
-fn answer(request: &Message<'_>, flaw: Flaw, port: u16, seen: &mut Vec<(String, String)>) -> Vec<Vec<u8>> {
+fn answer(
+    request: &Message<'_>,
+    flaw: Flaw,
+    port: u16,
+    seen: &mut Vec<(String, String)>,
+) -> Vec<Vec<u8>> {
     let method = text(request.method());
     if method.is_empty() || method == "ACK" {
         return Vec::new();
     }
     let challenge = Response::to(request, 401, "Unauthorized")
-        .header("WWW-Authenticate", r#"Digest realm="pbx", nonce="1", algorithm=SHA-256"#)
-        .header("WWW-Authenticate", r#"Digest realm="pbx", nonce="2", qop="auth""#)
+        .header(
+            "WWW-Authenticate",
+            r#"Digest realm="pbx", nonce="1", algorithm=SHA-256"#,
+        )
+        .header(
+            "WWW-Authenticate",
+            r#"Digest realm="pbx", nonce="2", qop="auth""#,
+        )
         .build();
-    let Some(credentials) = request.credentials() else { return vec![challenge] };
+    let Some(credentials) = request.credentials() else {
+        return vec![challenge];
+    };
     let branch = text(request.branch());
     if credentials.nonce != Some(b"2") || !digest::is_right(&credentials, PASSWORD, &method) {
         seen.push((branch, "wrong password".to_owned()));
         return vec![challenge];
     }
-    seen.push((branch, request.expires().map_or(method.clone(), |seconds| format!("{method} {seconds}"))));
+    seen.push((
+        branch,
+        request
+            .expires()
+            .map_or(method.clone(), |seconds| format!("{method} {seconds}")),
+    ));
     if method != "INVITE" {
         return vec![Response::to(request, 200, "OK").build()];
     }
@@ -101,7 +143,11 @@ fn answer(request: &Message<'_>, flaw: Flaw, port: u16, seen: &mut Vec<(String, 
     };
     let bye = Request::new("BYE", "sip:199@phone").header("Call-ID", request.call_id().unwrap());
     match flaw {
-        Flaw::None => vec![b"\0 no SIP".to_vec(), Response::to(request, 100, "Trying").build(), accept(8)],
+        Flaw::None => vec![
+            b"\0 no SIP".to_vec(),
+            Response::to(request, 100, "Trying").build(),
+            accept(8),
+        ],
         Flaw::NoEchoNumber => vec![Response::to(request, 404, "Not Found").build()],
         Flaw::OnlyOpus => vec![accept(111)],
         Flaw::HangsUp => vec![accept(0), bye.build()],

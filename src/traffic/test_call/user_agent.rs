@@ -73,7 +73,16 @@ impl<'a> UserAgent<'a> {
             target: format!("sip:{domain}"),
             ..Dialog::default()
         };
-        Ok(Self { caller, socket, own_address, audio, user, domain, prng, registration })
+        Ok(Self {
+            caller,
+            socket,
+            own_address,
+            audio,
+            user,
+            domain,
+            prng,
+            registration,
+        })
     }
 
     pub(super) const fn server(&self) -> SocketAddr {
@@ -84,23 +93,42 @@ impl<'a> UserAgent<'a> {
     pub(super) fn register(&mut self, seconds: u32, limit: Duration) -> io::Result<Option<u16>> {
         let mut dialog = self.registration.clone();
         let contact = self.contact();
-        let complete =
-            |request: Request| request.header("Contact", &contact).header("Expires", seconds.to_string());
+        let complete = |request: Request| {
+            request
+                .header("Contact", &contact)
+                .header("Expires", seconds.to_string())
+        };
         let answer = self.ask(&mut dialog, "REGISTER", &complete, limit)?;
         self.registration = dialog;
         Ok(answer.map(|answer| answer.status))
     }
 
     pub(super) fn dialog_with_echo(&mut self) -> Dialog {
-        let target = format!("sip:{}@{}", self.caller.echo_number.replace('#', "%23"), self.domain);
-        Dialog { id: self.prng.hex_32(), to: format!("<{target}>"), target, ..Dialog::default() }
+        let target = format!(
+            "sip:{}@{}",
+            self.caller.echo_number.replace('#', "%23"),
+            self.domain
+        );
+        Dialog {
+            id: self.prng.hex_32(),
+            to: format!("<{target}>"),
+            target,
+            ..Dialog::default()
+        }
     }
 
-    pub(super) fn invite(&mut self, dialog: &mut Dialog, limit: Duration) -> io::Result<Option<Answer>> {
+    pub(super) fn invite(
+        &mut self,
+        dialog: &mut Dialog,
+        limit: Duration,
+    ) -> io::Result<Option<Answer>> {
         let contact = self.contact();
         let offer = sdp::offer_g711(self.audio);
         let complete = |request: Request| {
-            request.header("Contact", &contact).header("Content-Type", "application/sdp").body(&offer)
+            request
+                .header("Contact", &contact)
+                .header("Content-Type", "application/sdp")
+                .body(&offer)
         };
         let answer = self.ask(dialog, "INVITE", &complete, limit)?;
         if answer.is_none() {
@@ -120,7 +148,12 @@ impl<'a> UserAgent<'a> {
     /// Answers a message that has come during the call. It does not wait for one.
     pub(super) fn serve(&self, dialog: &mut Dialog) -> io::Result<()> {
         let mut buffer = [0; MAX_MESSAGE_BYTES];
-        let datagram = receive(&self.socket, &mut buffer, self.server().ip(), Duration::ZERO)?;
+        let datagram = receive(
+            &self.socket,
+            &mut buffer,
+            self.server().ip(),
+            Duration::ZERO,
+        )?;
         let message = datagram.and_then(|datagram| sip::parse(datagram).ok());
         message.map_or(Ok(()), |message| self.take_unasked(dialog, &message))
     }
@@ -142,10 +175,16 @@ impl<'a> UserAgent<'a> {
             if let Some((name, value)) = &credentials {
                 request = request.header(name, value);
             }
-            let Some(datagram) = self.transact(dialog, &request.build(), deadline)? else { return Ok(None) };
-            let Ok(response) = sip::parse(&datagram) else { return Ok(None) };
-            let answer =
-                Answer { status: response.status().unwrap_or_default(), body: text(Some(response.body())) };
+            let Some(datagram) = self.transact(dialog, &request.build(), deadline)? else {
+                return Ok(None);
+            };
+            let Ok(response) = sip::parse(&datagram) else {
+                return Ok(None);
+            };
+            let answer = Answer {
+                status: response.status().unwrap_or_default(),
+                body: text(Some(response.body())),
+            };
             if method == "INVITE" {
                 self.acknowledge(dialog, &response, answer.is_success())?;
             }
@@ -181,10 +220,13 @@ impl<'a> UserAgent<'a> {
                 wait *= 2;
             }
             let patience = again_at.min(deadline).saturating_duration_since(now);
-            let Some(datagram) = receive(&self.socket, &mut buffer, self.server().ip(), patience)? else {
+            let Some(datagram) = receive(&self.socket, &mut buffer, self.server().ip(), patience)?
+            else {
                 continue;
             };
-            let Ok(message) = sip::parse(datagram) else { continue };
+            let Ok(message) = sip::parse(datagram) else {
+                continue;
+            };
             if message.status().is_some_and(|status| status >= 200)
                 && message.branch() == Some(branch.as_bytes())
             {
@@ -202,9 +244,21 @@ impl<'a> UserAgent<'a> {
         response: &Message<'_>,
         is_success: bool,
     ) -> io::Result<()> {
-        let to = [values(response, "To"), values(response, "t")].concat().concat();
+        let to = [values(response, "To"), values(response, "t")]
+            .concat()
+            .concat();
         if !is_success {
-            return self.send(&self.request(&Dialog { to, ..dialog.clone() }, "ACK").build());
+            return self.send(
+                &self
+                    .request(
+                        &Dialog {
+                            to,
+                            ..dialog.clone()
+                        },
+                        "ACK",
+                    )
+                    .build(),
+            );
         }
         dialog.to = to;
         if let Some(contact) = response.contact() {
@@ -221,7 +275,8 @@ impl<'a> UserAgent<'a> {
     fn take_unasked(&self, dialog: &mut Dialog, message: &Message<'_>) -> io::Result<()> {
         let is_of_dialog = message.call_id() == Some(dialog.id.as_bytes());
         let Some(method) = message.method() else {
-            let is_answer = is_of_dialog && message.cseq().is_some_and(|cseq| cseq.method == b"INVITE");
+            let is_answer =
+                is_of_dialog && message.cseq().is_some_and(|cseq| cseq.method == b"INVITE");
             return match &dialog.ack {
                 Some(ack) if is_answer => self.send(ack),
                 _ => Ok(()),
@@ -247,27 +302,59 @@ impl<'a> UserAgent<'a> {
         method: &str,
         uri: &str,
     ) -> Option<(&'static str, String)> {
-        let challenge = response
-            .all_challenges()
-            .find(|challenge| challenge.algorithm.is_none_or(|name| name.eq_ignore_ascii_case(b"MD5")))?;
+        let challenge = response.all_challenges().find(|challenge| {
+            challenge
+                .algorithm
+                .is_none_or(|name| name.eq_ignore_ascii_case(b"MD5"))
+        })?;
         let cnonce = self.prng.hex_32();
         let password = self.caller.password;
-        let answer = digest::Answer { username: self.user, password, method, uri, nc: 1, cnonce: &cnonce };
-        let name = if response.status() == Some(407) { "Proxy-Authorization" } else { "Authorization" };
+        let answer = digest::Answer {
+            username: self.user,
+            password,
+            method,
+            uri,
+            nc: 1,
+            cnonce: &cnonce,
+        };
+        let name = if response.status() == Some(407) {
+            "Proxy-Authorization"
+        } else {
+            "Authorization"
+        };
         Some((name, digest::authorization(&challenge, &answer)))
     }
 
     fn request(&self, dialog: &Dialog, method: &str) -> Request {
-        let Dialog { id, to, target, routes, cseq, branch, .. } = dialog;
+        let Dialog {
+            id,
+            to,
+            target,
+            routes,
+            cseq,
+            branch,
+            ..
+        } = dialog;
         let request = Request::new(method, target)
-            .header("Via", format!("SIP/2.0/UDP {};branch=z9hG4bK{branch:x};rport", self.own_address))
-            .header("From", format!("<sip:{}@{}>;tag={id:.8}", self.user, self.domain))
+            .header(
+                "Via",
+                format!(
+                    "SIP/2.0/UDP {};branch=z9hG4bK{branch:x};rport",
+                    self.own_address
+                ),
+            )
+            .header(
+                "From",
+                format!("<sip:{}@{}>;tag={id:.8}", self.user, self.domain),
+            )
             .header("To", to)
             .header("Call-ID", id)
             .header("CSeq", format!("{cseq} {method}"))
             .header("Max-Forwards", "70")
             .header("User-Agent", USER_AGENT);
-        routes.iter().fold(request, |request, route| request.header("Route", route))
+        routes
+            .iter()
+            .fold(request, |request, route| request.header("Route", route))
     }
 
     fn contact(&self) -> String {
@@ -281,5 +368,9 @@ impl<'a> UserAgent<'a> {
 
 /// Formats the address for a URI.
 fn host_of(server: SocketAddr) -> String {
-    if server.is_ipv4() { server.ip().to_string() } else { format!("[{}]", server.ip()) }
+    if server.is_ipv4() {
+        server.ip().to_string()
+    } else {
+        format!("[{}]", server.ip())
+    }
 }

@@ -18,12 +18,22 @@ pub(crate) fn run(bytes: &[u8]) {
     let destination = here.join("copy");
     fs::create_dir_all(&beside).unwrap();
     fs::write(beside.join("file"), "untouched").unwrap();
-    for typed in [destination.clone(), here.clone(), destination.join("out"), destination.join("out/file")] {
+    for typed in [
+        destination.clone(),
+        here.clone(),
+        destination.join("out"),
+        destination.join("out/file"),
+    ] {
         let copy = |staging: Staging| staging.unpack(bytes).and_then(|()| staging.commit());
         let _refused_or_whole = Staging::beside(&typed, Path::new("/copy")).and_then(copy);
     }
-    assert_eq!(fs::read_to_string(beside.join("file")).unwrap(), "untouched");
-    assert!(fs::read_dir(&beside).unwrap().count() == 1 && fs::read_dir(&here).unwrap().count() <= 2);
+    assert_eq!(
+        fs::read_to_string(beside.join("file")).unwrap(),
+        "untouched"
+    );
+    assert!(
+        fs::read_dir(&beside).unwrap().count() == 1 && fs::read_dir(&here).unwrap().count() <= 2
+    );
     remove(&here);
 }
 

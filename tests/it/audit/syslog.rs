@@ -25,17 +25,26 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
     let address = listener.local_addr().unwrap();
     let pem = folder.path().join("both.pem");
     let mut cluster = Cluster::make(1);
-    let section =
-        format!("\n[syslog]\nserver = \"{address}\"\nca = {pem:?}\ncertificate = {pem:?}\nkey = {pem:?}\n");
+    let section = format!(
+        "\n[syslog]\nserver = \"{address}\"\nca = {pem:?}\ncertificate = {pem:?}\nkey = {pem:?}\n"
+    );
     cluster.configure(0, |text| text + &section);
     cluster.restart(0);
     cluster.wait_until_whole();
-    assert!(batch(&mut accept(&listener, &stranger)).is_err(), "an unknown server gets nothing");
-    wait_until("the host says why", || cluster.log(0).contains("invalid peer certificate"));
+    assert!(
+        batch(&mut accept(&listener, &stranger)).is_err(),
+        "an unknown server gets nothing"
+    );
+    wait_until("the host says why", || {
+        cluster.log(0).contains("invalid peer certificate")
+    });
 
     let mut received = Vec::new();
     let mut receive = |address: &str| {
-        while !received.iter().any(|record: &Value| record["targets"][0]["name"] == address) {
+        while !received
+            .iter()
+            .any(|record: &Value| record["targets"][0]["name"] == address)
+        {
             received.extend(batch(&mut accept(&listener, &tls)).unwrap());
         }
     };
@@ -62,25 +71,44 @@ fn every_record_arrives_in_order_through_failures_and_a_restart() {
     cluster.block(0, 4);
     receive("203.0.113.4");
 
-    let sent: Vec<Value> = received.iter().map(|record| record["seq"].clone()).collect();
-    let all = run(&cluster, &format!("audit export --records --until {}", sent.last().unwrap()));
-    let all = all.lines().map(|line| serde_json::from_str::<Value>(line).unwrap()["seq"].clone());
+    let sent: Vec<Value> = received
+        .iter()
+        .map(|record| record["seq"].clone())
+        .collect();
+    let all = run(
+        &cluster,
+        &format!("audit export --records --until {}", sent.last().unwrap()),
+    );
+    let all = all
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap()["seq"].clone());
     assert_eq!(sent, all.collect::<Vec<_>>());
 }
 
 /// Makes one certificate for both sides, and a server that asks clients for it.
 fn certify(folder: &Path) -> Arc<ServerConfig> {
     let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()]).unwrap();
-    fs::write(folder.join("both.pem"), made.cert.pem() + &made.signing_key.serialize_pem()).unwrap();
+    fs::write(
+        folder.join("both.pem"),
+        made.cert.pem() + &made.signing_key.serialize_pem(),
+    )
+    .unwrap();
     let mut roots = RootCertStore::empty();
     roots.add(made.cert.der().clone()).unwrap();
     let server = ServerConfig::builder()
         .with_client_cert_verifier(WebPkiClientVerifier::builder(roots.into()).build().unwrap());
     let key = PrivateKeyDer::Pkcs8(made.signing_key.serialize_der().into());
-    Arc::new(server.with_single_cert(vec![made.cert.der().clone()], key).unwrap())
+    Arc::new(
+        server
+            .with_single_cert(vec![made.cert.der().clone()], key)
+            .unwrap(),
+    )
 }
 
-fn accept(listener: &TcpListener, tls: &Arc<ServerConfig>) -> StreamOwned<ServerConnection, TcpStream> {
+fn accept(
+    listener: &TcpListener,
+    tls: &Arc<ServerConfig>,
+) -> StreamOwned<ServerConnection, TcpStream> {
     let mut accepted = None;
     wait_until("the host connects", || {
         accepted = listener.accept().ok();
@@ -102,8 +130,15 @@ fn batch(stream: &mut impl Read) -> io::Result<Vec<Value>> {
         let fields: Vec<&str> = message.splitn(8, ' ').collect();
         let record: Value = serde_json::from_str(fields[7]).unwrap();
         let [at, action] = ["at", "action"].map(|key| record[key].as_str().unwrap());
-        let priority = if record["result"] == "success" { "<109>1" } else { "<108>1" };
-        assert_eq!(fields[..7], [priority, at, "host1", "palisade", "-", action, "-"]);
+        let priority = if record["result"] == "success" {
+            "<109>1"
+        } else {
+            "<108>1"
+        };
+        assert_eq!(
+            fields[..7],
+            [priority, at, "host1", "palisade", "-", action, "-"]
+        );
         records.push(record);
     }
     Ok(records)

@@ -32,7 +32,10 @@ pub(crate) struct Request<'a> {
 impl ApiClient {
     /// A client of the host with this API address and data directory.
     pub(crate) fn new(address: SocketAddr, data: &Path) -> Self {
-        Self { address, token: data.join(LOCAL_TOKEN) }
+        Self {
+            address,
+            token: data.join(LOCAL_TOKEN),
+        }
     }
 
     /// The URL that all paths start with.
@@ -42,12 +45,20 @@ impl ApiClient {
 
     /// The body of a successful read; `None` if the host refuses it or does not respond.
     pub(crate) fn get(&self, path: &str) -> Option<Value> {
-        self.call("GET", path).ok().filter(|answer| answer.status == 200).map(|answer| answer.body)
+        self.call("GET", path)
+            .ok()
+            .filter(|answer| answer.status == 200)
+            .map(|answer| answer.body)
     }
 
     /// Sends a request without a body.
     pub(crate) fn call(&self, method: &str, path: &str) -> io::Result<Answer> {
-        self.send(&Request { method, path, key: "", body: &Value::Null })
+        self.send(&Request {
+            method,
+            path,
+            key: "",
+            body: &Value::Null,
+        })
     }
 
     /// Sends a request once. The token is read each time, because each start of a host creates a
@@ -59,14 +70,28 @@ impl ApiClient {
         stream.write_all(self.text(request, token.trim()).as_bytes())?;
         let mut response = Vec::new();
         stream.read_to_end(&mut response)?;
-        parse(&response).ok_or_else(|| io::Error::new(ErrorKind::UnexpectedEof, "incomplete response"))
+        parse(&response)
+            .ok_or_else(|| io::Error::new(ErrorKind::UnexpectedEof, "incomplete response"))
     }
 
     fn text(&self, request: &Request<'_>, token: &str) -> String {
-        let Request { method, path, key, body } = request;
+        let Request {
+            method,
+            path,
+            key,
+            body,
+        } = request;
         let address = self.address;
-        let key = if key.is_empty() { String::new() } else { format!("idempotency-key: {key}\r\n") };
-        let body = if body.is_null() { String::new() } else { body.to_string() };
+        let key = if key.is_empty() {
+            String::new()
+        } else {
+            format!("idempotency-key: {key}\r\n")
+        };
+        let body = if body.is_null() {
+            String::new()
+        } else {
+            body.to_string()
+        };
         let length = body.len();
         format!(
             "{method} /api/v1{path} HTTP/1.1\r\nhost: {address}\r\nauthorization: Bearer {token}\r\n{key}\

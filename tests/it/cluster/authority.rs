@@ -16,7 +16,10 @@ fn of_concurrent_rotations_only_one_succeeds() {
         let asked = [0, 1, 2, 0].map(|host| scope.spawn(move || rotate(host)));
         asked.map(|asked| asked.join().unwrap())
     });
-    let made = done.iter().filter(|rotated| rotated.status.success()).count();
+    let made = done
+        .iter()
+        .filter(|rotated| rotated.status.success())
+        .count();
     assert_eq!(made, 1, "{done:?}");
     let second = second_authority(&cluster, 0);
     wait_until("every host has a certificate of the new authority", || {
@@ -30,7 +33,10 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     let leader = cluster.wait_for_leader(0);
     let [one, off] = [1, 2].map(|step| (leader + step) % 3);
     let early = cluster.palisade(one, &["cluster", "authority", "retire"]);
-    assert!(String::from_utf8_lossy(&early.stdout).contains("one authority"), "{early:?}");
+    assert!(
+        String::from_utf8_lossy(&early.stdout).contains("one authority"),
+        "{early:?}"
+    );
 
     // One host is down while the others change to the new CA.
     cluster.wait_for_own_key(off);
@@ -43,32 +49,49 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     let second = second_authority(&cluster, one);
     wait_until("two hosts have certificates of the new authority", || {
         // The leader decides by its own view, which lags a moment behind that of each host.
-        [leader, one].iter().all(|host| authority_of(&cluster, leader, *host) == second)
+        [leader, one]
+            .iter()
+            .all(|host| authority_of(&cluster, leader, *host) == second)
     });
     let early = cluster.palisade(one, &["cluster", "authority", "retire"]);
     assert_eq!(early.status.code(), Some(3), "{early:?}");
     let said = String::from_utf8_lossy(&early.stderr).into_owned();
-    assert!(said.contains(&format!("host{}", off + 1)), "the lagging host is named: {said}");
-    assert!(!said.contains(&format!("host{}", one + 1)), "no other host is named: {said}");
+    assert!(
+        said.contains(&format!("host{}", off + 1)),
+        "the lagging host is named: {said}"
+    );
+    assert!(
+        !said.contains(&format!("host{}", one + 1)),
+        "no other host is named: {said}"
+    );
 
     // The host returns, trusts the others through the old CA, and gets a new certificate.
     let before = cluster.folder(off).with_file_name("before");
-    let copied =
-        Command::new("/usr/bin/cp").arg("-r").arg(cluster.folder(off)).arg(&before).status().unwrap();
+    let copied = Command::new("/usr/bin/cp")
+        .arg("-r")
+        .arg(cluster.folder(off))
+        .arg(&before)
+        .status()
+        .unwrap();
     assert!(copied.success());
     cluster.restart(off);
-    wait_until("the third host has a new certificate", || authority_of(&cluster, leader, off) == second);
+    wait_until("the third host has a new certificate", || {
+        authority_of(&cluster, leader, off) == second
+    });
     assert_ne!(fs::read(cluster.folder(off).join("host.pem")).unwrap(), old);
     wait_until("hosts with a vote have the new authority's key", || {
-        let keys: Vec<_> =
-            (0..3).map(|host| fs::read(cluster.folder(host).join("ca.key")).unwrap()).collect();
+        let keys: Vec<_> = (0..3)
+            .map(|host| fs::read(cluster.folder(host).join("ca.key")).unwrap())
+            .collect();
         keys.iter().all(|key| *key == keys[leader])
     });
     let retired = cluster.palisade(one, &["cluster", "authority", "retire"]);
     assert!(retired.status.success(), "{retired:?}");
     wait_until("every host trusts only the new authority", || {
         (0..3).all(|host| {
-            cluster.status(host).is_some_and(|status| status["authorities"] == serde_json::json!([second]))
+            cluster
+                .status(host)
+                .is_some_and(|status| status["authorities"] == serde_json::json!([second]))
         })
     });
     cluster.wait_until_whole();
@@ -83,17 +106,27 @@ fn the_authority_is_replaced_and_certificates_of_the_old_one_are_refused() {
     let count = |host: usize| cluster.log(host).matches(&arrival).count();
     let connected = [count(leader), count(one)];
     wait_until("the refused host knows no leader", || {
-        cluster.status(off).is_some_and(|status| status["leader"].is_null())
+        cluster
+            .status(off)
+            .is_some_and(|status| status["leader"].is_null())
     });
-    wait_until("the others see it as inactive", || cluster.status_of(one, off)["status"] == "inactive");
-    assert_eq!([count(leader), count(one)], connected, "no host accepted its connection");
+    wait_until("the others see it as inactive", || {
+        cluster.status_of(one, off)["status"] == "inactive"
+    });
+    assert_eq!(
+        [count(leader), count(one)],
+        connected,
+        "no host accepted its connection"
+    );
 
     // A new host joins under the new CA.
     let token = issue_token(&cluster, one);
     let joined = cluster.join(&token, leader, "host4");
     assert!(joined.status.success(), "{joined:?}");
     cluster.restart(3);
-    wait_until("the new host is a member", || authority_of(&cluster, one, 3) == second);
+    wait_until("the new host is a member", || {
+        authority_of(&cluster, one, 3) == second
+    });
 }
 
 #[test]
@@ -110,8 +143,16 @@ fn old_certificates_are_renewed_without_a_restart() {
     for (host, before) in before.into_iter().enumerate() {
         let now = certificate(&cluster, host);
         assert_ne!(now, before);
-        assert_eq!(certificate_on_peer_port(&cluster, host), now, "host {host} uses it without a restart");
-        assert!(cluster.log(host).matches("serves").count() == 1, "{}", cluster.log(host));
+        assert_eq!(
+            certificate_on_peer_port(&cluster, host),
+            now,
+            "host {host} uses it without a restart"
+        );
+        assert!(
+            cluster.log(host).matches("serves").count() == 1,
+            "{}",
+            cluster.log(host)
+        );
     }
     cluster.wait_until_whole();
 }
@@ -121,7 +162,10 @@ fn second_authority(cluster: &Cluster, host: usize) -> String {
     let mut second = String::new();
     wait_until("two authorities are trusted", || {
         let status = cluster.status(host).unwrap_or_default();
-        second = status["authorities"][1].as_str().unwrap_or_default().to_owned();
+        second = status["authorities"][1]
+            .as_str()
+            .unwrap_or_default()
+            .to_owned();
         !second.is_empty()
     });
     second
@@ -129,7 +173,10 @@ fn second_authority(cluster: &Cluster, host: usize) -> String {
 
 /// The CA that signed a host's certificate, according to another host.
 fn authority_of(cluster: &Cluster, asked: usize, host: usize) -> String {
-    cluster.status_of(asked, host)["authority"].as_str().unwrap_or_default().to_owned()
+    cluster.status_of(asked, host)["authority"]
+        .as_str()
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// The first certificate in a host's file.
@@ -141,14 +188,23 @@ fn certificate(cluster: &Cluster, host: usize) -> String {
 fn certificate_on_peer_port(cluster: &Cluster, host: usize) -> String {
     let address = cluster.hosts[host].config.cluster.listen.to_string();
     let mut ask = Command::new("/usr/bin/openssl");
-    ask.args(["s_client", "-connect", &address, "-alpn", "palisade-join", "-showcerts"]);
+    ask.args([
+        "s_client",
+        "-connect",
+        &address,
+        "-alpn",
+        "palisade-join",
+        "-showcerts",
+    ]);
     let answer = ask.stdin(std::process::Stdio::null()).output().unwrap();
     first_certificate(&String::from_utf8_lossy(&answer.stdout))
 }
 
 fn first_certificate(pem: &str) -> String {
     const END: &str = "-----END CERTIFICATE-----";
-    let begin = pem.find("-----BEGIN CERTIFICATE-----").unwrap_or_else(|| panic!("no certificate: {pem}"));
+    let begin = pem
+        .find("-----BEGIN CERTIFICATE-----")
+        .unwrap_or_else(|| panic!("no certificate: {pem}"));
     let length = pem[begin..].find(END).unwrap() + END.len();
     pem[begin..begin + length].replace('\r', "")
 }

@@ -17,23 +17,39 @@ fn a_new_host_takes_at_most_64_mb_with_its_spares_and_its_reserve() {
     assert_eq!(cluster.block(0, 1), 201);
     let data = cluster.data(0).to_owned();
     wait_until("the host has its spare files and its reserve", || {
-        ["wal", "spool"].iter().all(|folder| spares(&data.join(folder)) == SPARES)
+        ["wal", "spool"]
+            .iter()
+            .all(|folder| spares(&data.join(folder)) == SPARES)
             && data.join("reserve").exists()
     });
     assert!(cluster.term(0).success());
     let bytes = bytes_of(&data);
-    assert!(bytes <= MOST_BYTES, "the data directory takes {bytes} bytes");
+    assert!(
+        bytes <= MOST_BYTES,
+        "the data directory takes {bytes} bytes"
+    );
 }
 
 fn spares(folder: &Path) -> usize {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    paths.filter(|path| path.extension().is_some_and(|extension| extension == "zero")).count()
+    let paths = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    paths
+        .filter(|path| {
+            path.extension()
+                .is_some_and(|extension| extension == "zero")
+        })
+        .count()
 }
 
 /// Counts each file by its length or by its blocks, whichever is more.
 fn bytes_of(path: &Path) -> u64 {
     let found = fs::symlink_metadata(path).unwrap();
-    let entries = found.is_dir().then(|| fs::read_dir(path).unwrap()).into_iter().flatten();
+    let entries = found
+        .is_dir()
+        .then(|| fs::read_dir(path).unwrap())
+        .into_iter()
+        .flatten();
     let inside: u64 = entries.map(|entry| bytes_of(&entry.unwrap().path())).sum();
     inside + found.len().max(found.blocks() * 512)
 }

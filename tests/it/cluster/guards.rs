@@ -17,9 +17,13 @@ fn a_sensor_only_host_reports_and_changes_nothing() {
     let mut cluster = Cluster::start(1);
     let token = cluster.says(0, &["cluster", "token", "add", "--role", "sensor-only"]);
     assert!(cluster.join(token.trim(), 0, "sensor").status.success());
-    cluster.configure(1, |text| text.replace("[console]\n", "[console]\nplain = true\n"));
+    cluster.configure(1, |text| {
+        text.replace("[console]\n", "[console]\nplain = true\n")
+    });
     cluster.restart(1);
-    wait_until("its own reports are taken", || cluster.dump(0).matches("HostKeyAnnounced").count() == 2);
+    wait_until("its own reports are taken", || {
+        cluster.dump(0).matches("HostKeyAnnounced").count() == 2
+    });
     wait_until("it knows the leader", || cluster.leader(1).is_some());
     for words in [
         "cluster token add",
@@ -32,40 +36,70 @@ fn a_sensor_only_host_reports_and_changes_nothing() {
     ] {
         let refused = cluster.palisade(1, &Vec::from_iter(words.split(' ')));
         assert_eq!(refused.status.code(), Some(3), "{words}: {refused:?}");
-        assert!(String::from_utf8_lossy(&refused.stderr).contains("host 2 is sensor-only"), "{refused:?}");
+        assert!(
+            String::from_utf8_lossy(&refused.stderr).contains("host 2 is sensor-only"),
+            "{refused:?}"
+        );
     }
     assert!(!cluster.folder(1).join("ca.key").exists());
 
     let sessions = [0, 1].map(|host| super::sessions::sign_in(&cluster, host));
-    wait_until("both sign-ins are in the log", || cluster.dump(1).matches("SignedIn").count() == 2);
+    wait_until("both sign-ins are in the log", || {
+        cluster.dump(1).matches("SignedIn").count() == 2
+    });
     for (session, host) in [(0, 0), (1, 1), (0, 1), (1, 0)] {
-        let answer = super::sessions::send(&cluster, host, "GET /api/v1/session", &sessions[session], "");
-        assert_eq!(answer.starts_with("HTTP/1.1 200"), session == host, "{session} at {host}: {answer}");
+        let answer = super::sessions::send(
+            &cluster,
+            host,
+            "GET /api/v1/session",
+            &sessions[session],
+            "",
+        );
+        assert_eq!(
+            answer.starts_with("HTTP/1.1 200"),
+            session == host,
+            "{session} at {host}: {answer}"
+        );
     }
 }
 
 #[test]
 fn a_witness_is_the_third_vote_and_never_has_the_authoritys_key() {
     let mut cluster = Cluster::start(1);
-    wait_until("the log knows witnesses", || cluster.dump(0).contains(&format!("level={LEVEL}")));
+    wait_until("the log knows witnesses", || {
+        cluster.dump(0).contains(&format!("level={LEVEL}"))
+    });
     for (host, name, options) in [(1, "witness", &["--witness"][..]), (2, "second", &[])] {
         let mut join = join(&cluster, name);
-        let joined = join.args(["--token", &issue_token(&cluster, 0)]).args(options).output().unwrap();
+        let joined = join
+            .args(["--token", &issue_token(&cluster, 0)])
+            .args(options)
+            .output()
+            .unwrap();
         assert!(joined.status.success(), "{joined:?}");
         cluster.adopt(name);
-        cluster.configure(host, |text| text.replace("[console]\n", "[console]\nplain = true\n"));
+        cluster.configure(host, |text| {
+            text.replace("[console]\n", "[console]\nplain = true\n")
+        });
         cluster.restart(host);
     }
     wait_until("all vote", || {
         cluster.folder(2).join("ca.key").exists()
-            && cluster.says(0, &["cluster", "status"]).contains("follower (witness)")
+            && cluster
+                .says(0, &["cluster", "status"])
+                .contains("follower (witness)")
     });
     let pools = cluster.says(0, &["storage", "list"]);
-    assert!(pools.contains("second") && !pools.contains("witness"), "{pools}");
+    assert!(
+        pools.contains("second") && !pools.contains("witness"),
+        "{pools}"
+    );
     assert!(cluster.says(1, &["doctor"]).contains("needs no pool"));
 
     cluster.kill9(0);
-    wait_until("the other host leads", || cluster.leader(1) == Some(2) && cluster.leader(2) == Some(2));
+    wait_until("the other host leads", || {
+        cluster.leader(1) == Some(2) && cluster.leader(2) == Some(2)
+    });
     let joined = cluster.join(&issue_token(&cluster, 2), 1, "third");
     assert!(joined.status.success(), "{joined:?}");
     assert!(!cluster.folder(1).join("ca.key").exists());
@@ -87,7 +121,11 @@ fn a_join_token_comes_from_standard_input_or_a_file_and_an_argument_is_warned_of
         };
         let joined = join.output().unwrap();
         assert!(joined.status.success(), "{joined:?}");
-        assert_eq!(joined.stderr.starts_with(b"warning"), way == "argument", "{joined:?}");
+        assert_eq!(
+            joined.stderr.starts_with(b"warning"),
+            way == "argument",
+            "{joined:?}"
+        );
     }
 }
 
@@ -106,12 +144,20 @@ fn a_joiner_gets_only_the_addresses_that_it_shows() {
     let said = String::from_utf8(join.output().unwrap().stderr).unwrap();
     let file = cluster._folder.path().join("host2/host.pem");
     let names = output_of(
-        Command::new("openssl").args(["x509", "-noout", "-ext", "subjectAltName", "-in"]).arg(file),
+        Command::new("openssl")
+            .args(["x509", "-noout", "-ext", "subjectAltName", "-in"])
+            .arg(file),
     );
     for foreign in ["203.0.113.8", "127.0.0.9"] {
-        assert!(said.contains(foreign) && !names.contains(foreign), "{said}{names}");
+        assert!(
+            said.contains(foreign) && !names.contains(foreign),
+            "{said}{names}"
+        );
     }
-    assert!(!said.contains("127.0.0.1"), "its main address is proven: {said}");
+    assert!(
+        !said.contains("127.0.0.1"),
+        "its main address is proven: {said}"
+    );
     assert_eq!(cluster.block(0, 8), 201);
 }
 
@@ -120,7 +166,9 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     let mut cluster = Cluster::start(1);
     cluster.wait_for_own_key(0);
     assert!(cluster.term(0).success());
-    cluster.configure(0, |text| text + "\n[outside]\nwebhook_key = \"0123456789abcdef0123456789abcdef\"\n");
+    cluster.configure(0, |text| {
+        text + "\n[outside]\nwebhook_key = \"0123456789abcdef0123456789abcdef\"\n"
+    });
     let checkpoints = cluster.data(0).join("projections.sled");
     let log = File::create(&cluster.hosts[0].log).unwrap();
     // The folder is as an older version left it. The files in it are recreated.
@@ -128,10 +176,17 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     fs::create_dir_all(&checkpoints).unwrap();
     chmod(&checkpoints, 0o755);
     let mut serve = Command::new("/bin/sh");
-    serve.args(["-c", "umask 0; exec \"$@\" 2>&1", "sh"]).arg(binary()).args(cluster.serve(0).get_args());
+    serve
+        .args(["-c", "umask 0; exec \"$@\" 2>&1", "sh"])
+        .arg(binary())
+        .args(cluster.serve(0).get_args());
     let _host = KilledOnDrop(serve.stdout(log).spawn().unwrap());
     wait_until("the host serves", || cluster.log(0).contains("serves"));
-    assert!(!cluster.log(0).contains("one-time password:"), "{}", cluster.log(0));
+    assert!(
+        !cluster.log(0).contains("one-time password:"),
+        "{}",
+        cluster.log(0)
+    );
     assert_eq!(
         output_of(Command::new("find").arg(cluster.data(0)).args([
             "-ignore_readdir_race",
@@ -150,7 +205,9 @@ fn a_service_prints_no_password_keeps_its_files_private_and_names_open_ones() {
     }
     let doctor = cluster.says(0, &["doctor"]);
     assert!(open.iter().all(|name| doctor.contains(name)), "{doctor}");
-    wait_until("the host names them too", || cluster.log(0).contains("chmod go= "));
+    wait_until("the host names them too", || {
+        cluster.log(0).contains("chmod go= ")
+    });
 }
 
 #[test]
@@ -167,17 +224,25 @@ fn no_thread_can_dump_its_core_or_gain_privileges() {
             .join(" ")
     };
     assert_eq!(
-        values(&fs::read_to_string(format!("{process}/limits")).unwrap(), "Max core file size"),
+        values(
+            &fs::read_to_string(format!("{process}/limits")).unwrap(),
+            "Max core file size"
+        ),
         "0 0 bytes"
     );
     let threads = fs::read_dir(format!("{process}/task")).unwrap();
-    let threads: Vec<_> =
-        threads.filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("status")).ok()).collect();
+    let threads: Vec<_> = threads
+        .filter_map(|thread| fs::read_to_string(thread.ok()?.path().join("status")).ok())
+        .collect();
     assert!(threads.len() > 3);
     for status in threads {
         assert_eq!(values(&status, "NoNewPrivs:"), "1");
         let held = u64::from_str_radix(&values(&status, "CapPrm:"), 16).unwrap();
-        assert_eq!(held & NET_ADMIN_RAW_MODULES_AND_SYS_ADMIN, 0, "this host neither captures nor drops");
+        assert_eq!(
+            held & NET_ADMIN_RAW_MODULES_AND_SYS_ADMIN,
+            0,
+            "this host neither captures nor drops"
+        );
     }
 }
 
@@ -186,15 +251,27 @@ fn a_url_with_a_password_enters_no_log_and_an_inside_webhook_is_warned_of() {
     let cluster = Cluster::start(1);
     let unused = free_address();
     let url = format!("https://user:hunter2@{unused}/list");
-    for words in [&["feeds", "add", "t1", &url][..], &["settings", "webhook", &url]] {
+    for words in [
+        &["feeds", "add", "t1", &url][..],
+        &["settings", "webhook", &url],
+    ] {
         let said = cluster.says(0, words);
-        assert!(said.contains("must not hold a user or password") && !said.contains("hunter2"), "{said}");
+        assert!(
+            said.contains("must not hold a user or password") && !said.contains("hunter2"),
+            "{said}"
+        );
     }
     assert!(!(cluster.dump(0) + &cluster.log(0)).contains("hunter2"));
     assert!(
-        cluster.says(0, &["settings", "webhook", &format!("https://{unused}/")]).contains("outside.allow")
+        cluster
+            .says(0, &["settings", "webhook", &format!("https://{unused}/")])
+            .contains("outside.allow")
     );
-    wait_until("the status says so", || cluster.says(0, &["cluster", "status"]).contains("outside.allow"));
+    wait_until("the status says so", || {
+        cluster
+            .says(0, &["cluster", "status"])
+            .contains("outside.allow")
+    });
 }
 
 #[test]
@@ -203,14 +280,23 @@ fn panic_open_leaves_the_table_of_a_neighbour_alone() {
         return;
     }
     let cluster = Cluster::start(1);
-    let script = "nft add table inet palisade && \"$0\" panic-open --config \"$1\" && nft list tables";
+    let script =
+        "nft add table inet palisade && \"$0\" panic-open --config \"$1\" && nft list tables";
     let mut alone = Command::new("unshare");
-    alone.args(["--net", "sh", "-c", script]).arg(binary()).arg(&cluster.hosts[0].configuration);
+    alone
+        .args(["--net", "sh", "-c", script])
+        .arg(binary())
+        .arg(&cluster.hosts[0].configuration);
     assert!(output_of(&mut alone).contains("table inet palisade"));
 }
 
 fn join(cluster: &Cluster, name: &str) -> Command {
-    cluster.join_command(0, name, cluster._folder.path().join(name), &free_address().to_string())
+    cluster.join_command(
+        0,
+        name,
+        cluster._folder.path().join(name),
+        &free_address().to_string(),
+    )
 }
 
 fn chmod(path: &Path, mode: u32) {

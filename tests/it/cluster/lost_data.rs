@@ -34,9 +34,23 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     // give it.
     cluster.kill9(leader);
     cluster.restart(lost);
-    wait_until("the host is refused and exits", || cluster.ended(lost).is_some_and(|ended| !ended.success()));
-    assert!(cluster.log(lost).contains("was created again under its old id"), "{}", cluster.log(lost));
-    assert!(cluster.log(other).contains("was recreated under its old id"), "{}", cluster.log(other));
+    wait_until("the host is refused and exits", || {
+        cluster.ended(lost).is_some_and(|ended| !ended.success())
+    });
+    assert!(
+        cluster
+            .log(lost)
+            .contains("was created again under its old id"),
+        "{}",
+        cluster.log(lost)
+    );
+    assert!(
+        cluster
+            .log(other)
+            .contains("was recreated under its old id"),
+        "{}",
+        cluster.log(other)
+    );
     assert!(!cluster.log(lost).contains("leadership") && cluster.leader(other) != Some(other));
 
     // The leader returns. The host without data is refused again.
@@ -44,8 +58,14 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     cluster.wait_for_leader(other);
     let heard = cluster.log(lost).len();
     cluster.restart(lost);
-    wait_until("the host is refused again", || cluster.ended(lost).is_some());
-    assert!(cluster.log(lost)[heard..].contains("was created again"), "{}", cluster.log(lost));
+    wait_until("the host is refused again", || {
+        cluster.ended(lost).is_some()
+    });
+    assert!(
+        cluster.log(lost)[heard..].contains("was created again"),
+        "{}",
+        cluster.log(lost)
+    );
     assert_eq!(cluster.block(other, 2), 201);
 
     // The remedy that the message names: remove the host and join again.
@@ -53,9 +73,13 @@ fn a_voter_that_lost_its_data_does_not_vote_and_can_be_replaced() {
     assert!(removed.status.success(), "{removed:?}");
     let token = issue_token(&cluster, other);
     // Only one of the two hosts has a vote. A join fails while leadership moves to it.
-    wait_until("a new host joins", || cluster.join(&token, other, "host4").status.success());
+    wait_until("a new host joins", || {
+        cluster.join(&token, other, "host4").status.success()
+    });
     cluster.restart(3);
-    wait_until("the new host has its vote", || cluster.status_of(other, 3)["role"] == "follower");
+    wait_until("the new host has its vote", || {
+        cluster.status_of(other, 3)["role"] == "follower"
+    });
     let list = cluster.api(other).call("GET", "/blocks").unwrap().body;
     assert_eq!(list["total"], 2, "{list}");
 }
@@ -75,11 +99,16 @@ fn a_host_with_a_truncated_log_refuses_to_start() {
 
     for _ in 0..2 {
         cluster.restart(0);
-        wait_until("the host exits", || cluster.ended(0).is_some_and(|ended| !ended.success()));
+        wait_until("the host exits", || {
+            cluster.ended(0).is_some_and(|ended| !ended.success())
+        });
     }
     let said = cluster.log(0);
     for words in [
-        format!("ends with entry {last}, but this host had applied entry {}", last.next()),
+        format!(
+            "ends with entry {last}, but this host had applied entry {}",
+            last.next()
+        ),
         "the newest files of the log are missing".to_owned(),
         format!("delete {}/projections.sled", data.display()),
     ] {

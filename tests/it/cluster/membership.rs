@@ -20,21 +20,29 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
     let joined = cluster.join(&token, other, "host4");
     assert!(joined.status.success(), "{joined:?}");
     let again = cluster.join(&token, leader, "host5");
-    assert_eq!(again.status.code(), Some(3), "a token works only once: {again:?}");
+    assert_eq!(
+        again.status.code(),
+        Some(3),
+        "a token works only once: {again:?}"
+    );
     let new = 3;
     cluster.restart(new);
     wait_until("the new host is a learner and has caught up", || {
         let row = cluster.status_of(leader, 3);
         row["role"] == "learner"
             && row["status"] == "active"
-            && cluster.status(leader).is_some_and(|status| status["applied"] == row["applied"])
+            && cluster
+                .status(leader)
+                .is_some_and(|status| status["applied"] == row["applied"])
     });
 
     // A dead host is removed, and the learner gets its vote.
     cluster.kill9(dead);
     let removed = remove(&cluster, other, dead);
     assert!(removed.status.success(), "{removed:?}");
-    wait_until("the new host has its vote", || cluster.status_of(leader, 3)["role"] == "follower");
+    wait_until("the new host has its vote", || {
+        cluster.status_of(leader, 3)["role"] == "follower"
+    });
     let key = cluster.folder(new).join("ca.key");
     wait_until("the new host has the authority's key", || key.exists());
     assert_eq!(cluster.block(other, 2), 201);
@@ -47,34 +55,52 @@ fn a_host_joins_a_dead_one_is_replaced_and_the_leader_is_removed() {
     std::fs::remove_file(&key).unwrap();
     let removed = remove(&cluster, other, leader);
     assert!(removed.status.success(), "{removed:?}");
-    wait_until("the old leader learns of its removal", || reports_its_removal(&cluster, leader));
+    wait_until("the old leader learns of its removal", || {
+        reports_its_removal(&cluster, leader)
+    });
     let refused = cluster.palisade(leader, &["unblock", "203.0.113.1"]);
     assert_eq!(refused.status.code(), Some(4), "{refused:?}");
     assert!(cluster.term(leader).success());
     assert_eq!(cluster.block(other, 3), 201);
     wait_until("two hosts are left", || {
-        cluster.status(other).is_some_and(|status| status["hosts"].as_array().map(Vec::len) == Some(2))
+        cluster
+            .status(other)
+            .is_some_and(|status| status["hosts"].as_array().map(Vec::len) == Some(2))
     });
 
     // Removed hosts stay out and report it, and the new leader accepts other hosts.
     for gone in [leader, dead] {
         cluster.restart(gone);
-        wait_until("a removed host reports it", || reports_its_removal(&cluster, gone));
-        assert!(cluster.log(gone).contains("was removed from the cluster"), "{}", cluster.log(gone));
+        wait_until("a removed host reports it", || {
+            reports_its_removal(&cluster, gone)
+        });
+        assert!(
+            cluster.log(gone).contains("was removed from the cluster"),
+            "{}",
+            cluster.log(gone)
+        );
         let refused = cluster.palisade(gone, &["unblock", "203.0.113.1"]);
         assert_eq!(refused.status.code(), Some(4), "{refused:?}");
-        assert!(String::from_utf8_lossy(&refused.stderr).contains("join again"), "{refused:?}");
+        assert!(
+            String::from_utf8_lossy(&refused.stderr).contains("join again"),
+            "{refused:?}"
+        );
     }
     let token = issue_token(&cluster, other);
     let joined = cluster.join(&token, other, "host5");
     assert!(joined.status.success(), "{joined:?}");
     cluster.restart(4);
-    wait_until("the new host has an unused id", || cluster.status_of(other, 4)["status"] == "active");
+    wait_until("the new host has an unused id", || {
+        cluster.status_of(other, 4)["status"] == "active"
+    });
     let list = cluster.api(other).call("GET", "/blocks").unwrap().body;
     assert_eq!(list["total"], 3, "{list}");
     wait_until("the members are saved for a repair of the log", || {
         let kept = std::fs::read_to_string(cluster.data(other).join("members")).unwrap_or_default();
-        let ids: Vec<&str> = kept.lines().filter_map(|line| line.split(' ').next()).collect();
+        let ids: Vec<&str> = kept
+            .lines()
+            .filter_map(|line| line.split(' ').next())
+            .collect();
         ids == ["4", "5"]
     });
 }
@@ -87,7 +113,9 @@ fn leadership_is_transferred_from_any_host_or_refused_with_a_reason() {
     for (asked, to) in [(one, other), (leader, one), (one, one)] {
         let done = transfer(&cluster, asked, &(to + 1).to_string());
         assert!(done.status.success(), "{done:?}");
-        wait_until("the host leads", || (0..4).all(|host| cluster.leader(host) == Some(to)));
+        wait_until("the host leads", || {
+            (0..4).all(|host| cluster.leader(host) == Some(to))
+        });
     }
     cluster.kill9(leader);
     wait_until("the others notice that a host is silent", || {
@@ -102,7 +130,10 @@ fn leadership_is_transferred_from_any_host_or_refused_with_a_reason() {
     ] {
         let refused = transfer(&cluster, other, to);
         assert_ne!(refused.status.code(), Some(0), "{refused:?}");
-        assert!(String::from_utf8_lossy(&refused.stderr).contains(said), "{refused:?}");
+        assert!(
+            String::from_utf8_lossy(&refused.stderr).contains(said),
+            "{refused:?}"
+        );
     }
     assert_eq!(cluster.leader(other), Some(one), "leadership stays");
 }
@@ -113,27 +144,48 @@ fn join_tokens_are_revoked_and_survive_refused_joins() {
     let token = issue_token(&cluster, 0);
     let listed = cluster.palisade(0, &["cluster", "token", "list"]);
     let listed = String::from_utf8(listed.stdout).unwrap();
-    let id = listed.lines().nth(1).unwrap().split_whitespace().next().unwrap();
-    assert!(!listed.contains(token.rsplit('.').next().unwrap()), "the secret is not listed: {listed}");
-    assert!(cluster.palisade(0, &["cluster", "token", "remove", id]).status.success());
+    let id = listed
+        .lines()
+        .nth(1)
+        .unwrap()
+        .split_whitespace()
+        .next()
+        .unwrap();
+    assert!(
+        !listed.contains(token.rsplit('.').next().unwrap()),
+        "the secret is not listed: {listed}"
+    );
+    assert!(
+        cluster
+            .palisade(0, &["cluster", "token", "remove", id])
+            .status
+            .success()
+    );
     let refused = cluster.join(&token, 0, "host2");
     assert_eq!(refused.status.code(), Some(3), "{refused:?}");
     let damaged = cluster.join(&token[..token.len() - 1], 0, "host2");
     assert_eq!(damaged.status.code(), Some(2), "{damaged:?}");
     let used = cluster.join_in(&issue_token(&cluster, 0), 0, "host2", cluster.folder(0));
     assert_eq!(used.status.code(), Some(3), "{used:?}");
-    assert!(String::from_utf8_lossy(&used.stderr).contains("empty folder"), "{used:?}");
+    assert!(
+        String::from_utf8_lossy(&used.stderr).contains("empty folder"),
+        "{used:?}"
+    );
 
     // A wrong address is refused, and the token stays valid.
     let token = issue_token(&cluster, 0);
     let folder = cluster._folder.path().join("host2");
     let founder = cluster.hosts[0].config.cluster.listen.to_string();
-    for (address, code, said) in
-        [("0.0.0.0:7100", 2, "cannot be reached"), (&founder, 3, "peers reach host 1 (host1)")]
-    {
+    for (address, code, said) in [
+        ("0.0.0.0:7100", 2, "cannot be reached"),
+        (&founder, 3, "peers reach host 1 (host1)"),
+    ] {
         let refused = cluster.join_at(&token, 0, "host2", folder.clone(), address);
         assert_eq!(refused.status.code(), Some(code), "{refused:?}");
-        assert!(String::from_utf8_lossy(&refused.stderr).contains(said), "{refused:?}");
+        assert!(
+            String::from_utf8_lossy(&refused.stderr).contains(said),
+            "{refused:?}"
+        );
     }
     let joined = cluster.join(&token, 0, "host2");
     assert!(joined.status.success(), "{joined:?}");
@@ -155,24 +207,53 @@ impl Cluster {
         let configuration = self._folder.path().join(name).join("palisade.toml");
         let config = config::load(&configuration).unwrap();
         let log = self._folder.path().join(format!("{name}.log"));
-        self.hosts.push(Host { configuration, config, log, process: None });
+        self.hosts.push(Host {
+            configuration,
+            config,
+            log,
+            process: None,
+        });
     }
 
     fn join_in(&self, token: &str, via: usize, name: &str, folder: PathBuf) -> Output {
         self.join_at(token, via, name, folder, &free_address().to_string())
     }
 
-    fn join_at(&self, token: &str, via: usize, name: &str, folder: PathBuf, address: &str) -> Output {
-        self.join_command(via, name, folder, address).args(["--token", token]).output().unwrap()
+    fn join_at(
+        &self,
+        token: &str,
+        via: usize,
+        name: &str,
+        folder: PathBuf,
+        address: &str,
+    ) -> Output {
+        self.join_command(via, name, folder, address)
+            .args(["--token", token])
+            .output()
+            .unwrap()
     }
 
     /// The command that joins, without a token.
-    pub(super) fn join_command(&self, via: usize, name: &str, folder: PathBuf, address: &str) -> Command {
+    pub(super) fn join_command(
+        &self,
+        via: usize,
+        name: &str,
+        folder: PathBuf,
+        address: &str,
+    ) -> Command {
         let via = self.hosts[via].config.cluster.listen.to_string();
         let console = free_address().port().to_string();
         let mut join = Command::new(binary());
         join.args(["cluster", "join", "--watch-only", "--via", &via]);
-        join.args(["--name", name, "--address", address, "--console-port", &console, "--data"]);
+        join.args([
+            "--name",
+            name,
+            "--address",
+            address,
+            "--console-port",
+            &console,
+            "--data",
+        ]);
         join.arg(folder);
         join
     }
@@ -194,7 +275,8 @@ pub(super) fn remove(cluster: &Cluster, host: usize, gone: usize) -> Output {
 
 fn reports_its_removal(cluster: &Cluster, host: usize) -> bool {
     let status = cluster.palisade(host, &["cluster", "status"]);
-    status.status.code() == Some(4) && String::from_utf8_lossy(&status.stderr).contains("was removed")
+    status.status.code() == Some(4)
+        && String::from_utf8_lossy(&status.stderr).contains("was removed")
 }
 
 fn transfer(cluster: &Cluster, host: usize, to: &str) -> Output {

@@ -20,12 +20,23 @@ fn sigterm_stops_a_host_cleanly_and_a_restart_keeps_its_state() {
     let leader = cluster.wait_for_leader(0);
     for host in (0..3).map(|step| (leader + step) % 3) {
         let ended = cluster.term(host);
-        assert!(ended.success(), "host {host}: {ended}\n{}", cluster.log(host));
-        assert!(!cluster.data(host).join(LOCAL_TOKEN).exists(), "a stopped host leaves no valid token");
+        assert!(
+            ended.success(),
+            "host {host}: {ended}\n{}",
+            cluster.log(host)
+        );
+        assert!(
+            !cluster.data(host).join(LOCAL_TOKEN).exists(),
+            "a stopped host leaves no valid token"
+        );
         let verified = cluster.log_command(host, &["verify"]);
         assert!(verified.status.success(), "{verified:?}");
         // A leader transfers leadership before it exits, unless no other host can lead.
-        assert!(host != leader || cluster.log(host).contains("no longer leads"), "{}", cluster.log(host));
+        assert!(
+            host != leader || cluster.log(host).contains("no longer leads"),
+            "{}",
+            cluster.log(host)
+        );
     }
     for host in 0..3 {
         cluster.restart(host);
@@ -46,7 +57,10 @@ fn a_second_process_on_a_data_directory_is_refused() {
     let said = String::from_utf8_lossy(&second.stderr).into_owned();
     assert_eq!(second.status.code(), Some(1), "{said}");
     let data = cluster.data(0).display().to_string();
-    assert!(said.contains(&data) && said.contains("another process"), "{said}");
+    assert!(
+        said.contains(&data) && said.contains("another process"),
+        "{said}"
+    );
     assert_eq!(cluster.block(0, 1), 201);
 }
 
@@ -80,11 +94,31 @@ fn without_a_majority_writes_fail_and_reads_work() {
         cluster.palisade(left, &["cluster", "status"]).status.code() == Some(4)
     });
     let body = block_body(1);
-    let request = Request { method: "POST", path: "/blocks", key: "alone", body: &body };
+    let request = Request {
+        method: "POST",
+        path: "/blocks",
+        key: "alone",
+        body: &body,
+    };
     let answer = cluster.api(left).send(&request).unwrap();
-    assert_eq!((answer.status, &answer.body["code"]), (503, &json!("no_leader")), "{:?}", answer.body);
-    assert_eq!(cluster.palisade(left, &["block", "203.0.113.8"]).status.code(), Some(4));
-    assert_eq!(cluster.api(left).call("GET", "/blocks").unwrap().status, 200, "reads still work");
+    assert_eq!(
+        (answer.status, &answer.body["code"]),
+        (503, &json!("no_leader")),
+        "{:?}",
+        answer.body
+    );
+    assert_eq!(
+        cluster
+            .palisade(left, &["block", "203.0.113.8"])
+            .status
+            .code(),
+        Some(4)
+    );
+    assert_eq!(
+        cluster.api(left).call("GET", "/blocks").unwrap().status,
+        200,
+        "reads still work"
+    );
 
     // The refused command, repeated with its key, takes effect exactly once.
     cluster.restart(leader);
@@ -109,15 +143,25 @@ fn dead_hosts_are_shown_as_unknown_since_a_time() {
         cluster.kill9(*host);
     }
     for host in dead {
-        wait_until("the remaining host no longer vouches for the dead one", || {
-            !cluster.status_of(left, host)["unknown_since"].is_null()
-        });
+        wait_until(
+            "the remaining host no longer vouches for the dead one",
+            || !cluster.status_of(left, host)["unknown_since"].is_null(),
+        );
         let row = cluster.status_of(left, host);
-        assert!(row["last_heard_ms"].is_u64() && row["status"] != "active", "{row}");
+        assert!(
+            row["last_heard_ms"].is_u64() && row["status"] != "active",
+            "{row}"
+        );
         let status = cluster.palisade(left, &["cluster", "status"]);
         let said = String::from_utf8(status.stdout).unwrap();
-        let line = said.lines().find(|line| line.starts_with(&format!("host{}: ", host + 1))).unwrap();
-        assert!(line.contains(": unknown since 20") && line.contains(" UTC, last heard "), "{said}");
+        let line = said
+            .lines()
+            .find(|line| line.starts_with(&format!("host{}: ", host + 1)))
+            .unwrap();
+        assert!(
+            line.contains(": unknown since 20") && line.contains(" UTC, last heard "),
+            "{said}"
+        );
     }
     assert_eq!(cluster.status_of(left, left)["unknown_since"], Value::Null);
 }
@@ -125,15 +169,27 @@ fn dead_hosts_are_shown_as_unknown_since_a_time() {
 #[test]
 fn a_wrong_configuration_is_refused_and_the_key_is_named() {
     let mut cluster = Cluster::make(2);
-    fs::copy(cluster.folder(1).join("host.key"), cluster.folder(0).join("host.key")).unwrap();
-    cluster.configure(1, |text| text.replace("[sensor]\ndevices = []", "[sensor]\nplayback = \"gone.pcap\""));
+    fs::copy(
+        cluster.folder(1).join("host.key"),
+        cluster.folder(0).join("host.key"),
+    )
+    .unwrap();
+    cluster.configure(1, |text| {
+        text.replace(
+            "[sensor]\ndevices = []",
+            "[sensor]\nplayback = \"gone.pcap\"",
+        )
+    });
     for (host, said) in [
         (0, ["cluster.key", "key does not belong to the certificate"]),
         (1, ["sensor.playback", "gone.pcap is not there"]),
     ] {
         let refused = cluster.serve(host).output().unwrap();
         let log = String::from_utf8_lossy(&refused.stderr).into_owned();
-        assert!(refused.status.code() == Some(1) && said.iter().all(|said| log.contains(said)), "{log}");
+        assert!(
+            refused.status.code() == Some(1) && said.iter().all(|said| log.contains(said)),
+            "{log}"
+        );
     }
 }
 
@@ -145,19 +201,40 @@ fn the_command_line_reports_what_a_block_does_and_shortens_an_allowance() {
         let text = String::from_utf8_lossy(&[done.stdout, done.stderr].concat()).into_owned();
         (done.status.code().unwrap(), text)
     };
-    let (code, said) = run(&["block", "203.0.113.9", "--for", "1h", "--note", "called twice"]);
-    assert!(code == 0 && said.contains("is blocked until") && !said.contains("only watches"), "{said}");
+    let (code, said) = run(&[
+        "block",
+        "203.0.113.9",
+        "--for",
+        "1h",
+        "--note",
+        "called twice",
+    ]);
+    assert!(
+        code == 0 && said.contains("is blocked until") && !said.contains("only watches"),
+        "{said}"
+    );
     let (_, listed) = run(&["blocks"]);
-    assert!(listed.starts_with("ADDRESS ") && listed.contains(": called twice"), "{listed}");
+    assert!(
+        listed.starts_with("ADDRESS ") && listed.contains(": called twice"),
+        "{listed}"
+    );
     assert_eq!(run(&["settings", "mode", "watch"]).0, 0);
     let (code, said) = run(&["block", "203.0.113.10"]);
-    assert!(code == 0 && said.contains("The cluster only watches: nothing is dropped"), "{said}");
+    assert!(
+        code == 0 && said.contains("The cluster only watches: nothing is dropped"),
+        "{said}"
+    );
 
     assert_eq!(run(&["unblock", "203.0.113.9", "--allow-for", "1h"]).0, 0);
     let (code, said) = run(&["block", "203.0.113.9"]);
-    assert!(code == 3 && said.contains("palisade allow remove"), "{said}");
+    assert!(
+        code == 3 && said.contains("palisade allow remove"),
+        "{said}"
+    );
     assert_eq!(run(&["unblock", "203.0.113.9", "--allow-for", "1s"]).0, 0);
-    wait_until("the allowance is over", || run(&["block", "203.0.113.9"]).0 == 0);
+    wait_until("the allowance is over", || {
+        run(&["block", "203.0.113.9"]).0 == 0
+    });
 }
 
 #[test]
@@ -168,12 +245,24 @@ fn a_closed_pipe_ends_a_command_without_an_error() {
     for words in [
         &["log", "dump", "--data", data][..],
         &["audit", "export", "--data", data],
-        &["settings", "show", "--config", configuration.to_str().unwrap()],
+        &[
+            "settings",
+            "show",
+            "--config",
+            configuration.to_str().unwrap(),
+        ],
     ] {
         let (reader, nobody_reads) = std::io::pipe().unwrap();
         drop(reader);
-        let ended =
-            Command::new(binary()).args(words).stdout(nobody_reads).stderr(Stdio::piped()).output().unwrap();
-        assert!(ended.status.success() && ended.stderr.is_empty(), "{words:?}: {ended:?}");
+        let ended = Command::new(binary())
+            .args(words)
+            .stdout(nobody_reads)
+            .stderr(Stdio::piped())
+            .output()
+            .unwrap();
+        assert!(
+            ended.status.success() && ended.stderr.is_empty(),
+            "{words:?}: {ended:?}"
+        );
     }
 }

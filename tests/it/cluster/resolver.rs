@@ -13,24 +13,41 @@ const SERVER: &str = "127.0.0.78";
 
 #[test]
 fn a_server_is_found_without_the_name_server_and_a_reload_asks_again() {
-    const TEST: &str = "cluster::resolver::a_server_is_found_without_the_name_server_and_a_reload_asks_again";
+    const TEST: &str =
+        "cluster::resolver::a_server_is_found_without_the_name_server_and_a_reload_asks_again";
     if !may_make_namespaces(TEST) {
         return;
     }
-    if !["/usr/sbin/dnsmasq", "/usr/bin/dnsmasq"].iter().any(|path| Path::new(path).exists()) {
+    if !["/usr/sbin/dnsmasq", "/usr/bin/dnsmasq"]
+        .iter()
+        .any(|path| Path::new(path).exists())
+    {
         return not_run(TEST, "it needs dnsmasq: apt-get install dnsmasq-base");
     }
     let scratch = Scratch::new("resolver");
-    fs::write(scratch.path().join("resolv.conf"), format!("nameserver {SERVER}\n")).unwrap();
+    fs::write(
+        scratch.path().join("resolv.conf"),
+        format!("nameserver {SERVER}\n"),
+    )
+    .unwrap();
     let name_server = |address: &str| {
-        let arguments =
-            [format!("--listen-address={SERVER}"), format!("--host-record=files.example.net,{address}")];
-        start_dnsmasq(Command::new("dnsmasq"), scratch.path(), &arguments, "started")
+        let arguments = [
+            format!("--listen-address={SERVER}"),
+            format!("--host-record=files.example.net,{address}"),
+        ];
+        start_dnsmasq(
+            Command::new("dnsmasq"),
+            scratch.path(),
+            &arguments,
+            "started",
+        )
     };
     let mut cluster = Cluster::make(1);
     // Nothing listens on this port, and the error names the address that was tried.
     let url = format!("http://files.example.net:{}/", super::free_address().port());
-    cluster.configure(0, |text| format!("{text}[geo]\nurl = '{url}'\n[outside]\nallow = ['127.0.0.0/24']\n"));
+    cluster.configure(0, |text| {
+        format!("{text}[geo]\nurl = '{url}'\n[outside]\nallow = ['127.0.0.0/24']\n")
+    });
     let serve = with_resolver(scratch.path(), &cluster.serve(0));
     cluster.restart_as(0, serve);
     cluster.wait_until_whole();
@@ -48,5 +65,7 @@ fn a_server_is_found_without_the_name_server_and_a_reload_asks_again() {
     check("connect to 127.0.0.91:");
     let _server = name_server("127.0.0.92");
     // On a busy machine the first request may still use the old answer.
-    crate::support::wait_until("the new address is used", || check("connect to").contains("127.0.0.92:"));
+    crate::support::wait_until("the new address is used", || {
+        check("connect to").contains("127.0.0.92:")
+    });
 }

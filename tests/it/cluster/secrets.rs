@@ -35,7 +35,11 @@ fn no_byte_of_any_host_holds_a_secret() {
     });
     let root = cluster._folder.path().to_owned();
     for format in ["jsonl", "csv", "cef", "ocsf"] {
-        fs::write(root.join(format), cluster.run(0, &format!("audit export --format {format}"))).unwrap();
+        fs::write(
+            root.join(format),
+            cluster.run(0, &format!("audit export --format {format}")),
+        )
+        .unwrap();
     }
     fs::write(root.join("proof"), cluster.run(0, "audit export")).unwrap();
     for host in 0..3 {
@@ -63,9 +67,17 @@ fn keys_reach_the_hosts_that_may_vote_and_leave_with_their_user() {
     let leader = cluster.wait_for_leader(0);
     let down = (leader + 1) % 3;
     cluster.add_user(leader, ADA);
-    wait_until("all have the key", || (0..3).all(|host| has_one_key(&cluster, host)));
+    wait_until("all have the key", || {
+        (0..3).all(|host| has_one_key(&cluster, host))
+    });
     let of_ada = keys(&cluster, leader);
-    let mode = cluster.folder(down).join("secrets.key").metadata().unwrap().permissions().mode();
+    let mode = cluster
+        .folder(down)
+        .join("secrets.key")
+        .metadata()
+        .unwrap()
+        .permissions()
+        .mode();
     assert_eq!(mode & 0o777, 0o400);
 
     cluster.kill9(down);
@@ -78,9 +90,13 @@ fn keys_reach_the_hosts_that_may_vote_and_leave_with_their_user() {
         cluster.restart(host);
     }
     wait_until("those that may vote have only the other key", || {
-        [0, 1, 2, 4].into_iter().all(|host| has_one_key(&cluster, host) && keys(&cluster, host) != of_ada)
+        [0, 1, 2, 4]
+            .into_iter()
+            .all(|host| has_one_key(&cluster, host) && keys(&cluster, host) != of_ada)
     });
-    wait_until("the sensor knows the user", || cluster.says(3, &["user", "list"]).contains("bob@"));
+    wait_until("the sensor knows the user", || {
+        cluster.says(3, &["user", "list"]).contains("bob@")
+    });
     assert!(keys(&cluster, 3).is_empty() && !cluster.folder(3).join("secrets.key").exists());
     cluster.sign_in(down, "bob@example.com", None).unwrap();
 }
@@ -95,7 +111,9 @@ fn passwords_survive_a_forced_recovery_and_a_lost_key_is_reported() {
     let [key, backup] = ["secrets.key", "backup"].map(|name| cluster.folder(0).join(name));
     fs::rename(&key, &backup).unwrap();
     cluster.restart(0);
-    wait_until("the doctor reports it", || cluster.says(0, &["doctor"]).contains("restore secrets.key"));
+    wait_until("the doctor reports it", || {
+        cluster.says(0, &["doctor"]).contains("restore secrets.key")
+    });
     cluster.sign_in(0, ADA, None).unwrap_err();
     fs::rename(&backup, &key).unwrap();
     cluster.sign_in(0, ADA, None).unwrap();
@@ -108,12 +126,18 @@ fn password_second_factor_and_token_of_format_4_still_work() {
     fs::create_dir(&folder).unwrap();
     unpack("format-4.tar.gz", &folder);
     cluster.adopt("stored");
-    cluster.configure(0, |text| text.replace("[console]", "[console]\nplain = true"));
+    cluster.configure(0, |text| {
+        text.replace("[console]", "[console]\nplain = true")
+    });
     cluster.restart(0);
     cluster.wait_until_whole();
-    let [code, token] =
-        ["ada.recovery-code", "ada.token"].map(|name| fs::read_to_string(folder.join(name)).unwrap());
-    assert_eq!(cluster.sign_in(0, ADA, Some("0")).unwrap_err(), "wrong_code", "the seed opens");
+    let [code, token] = ["ada.recovery-code", "ada.token"]
+        .map(|name| fs::read_to_string(folder.join(name)).unwrap());
+    assert_eq!(
+        cluster.sign_in(0, ADA, Some("0")).unwrap_err(),
+        "wrong_code",
+        "the seed opens"
+    );
     cluster.sign_in(0, ADA, Some(code.trim())).unwrap();
     assert!(Caller::with_token(0, token.trim()).is_known(&cluster));
 }
@@ -122,17 +146,40 @@ fn password_second_factor_and_token_of_format_4_still_work() {
 fn use_secrets(cluster: &Cluster) -> Vec<Vec<u8>> {
     let link = cluster.run(0, &format!("user add {ADA} --role operator --send-link"));
     let link = link.split_once('#').unwrap().1;
-    Caller::default().ask(cluster, "POST /password", &json!({ "link": link, "password": PASSWORD })).unwrap();
+    Caller::default()
+        .ask(
+            cluster,
+            "POST /password",
+            &json!({ "link": link, "password": PASSWORD }),
+        )
+        .unwrap();
     let authenticator = cluster.sign_in(1, ADA, None).unwrap().enrol(cluster);
-    let session = cluster.sign_in(2, ADA, Some(&authenticator.recovery_codes[0])).unwrap();
-    let created = session.ask(cluster, "POST /me/tokens", &json!({ "name": "script" })).unwrap();
+    let session = cluster
+        .sign_in(2, ADA, Some(&authenticator.recovery_codes[0]))
+        .unwrap();
+    let created = session
+        .ask(cluster, "POST /me/tokens", &json!({ "name": "script" }))
+        .unwrap();
     let token = created["token"].as_str().unwrap();
-    Caller::with_token(2, token).ask(cluster, "POST /blocks", &block_body(1)).unwrap();
-    session.ask(cluster, &format!("DELETE /me/tokens/{token}"), &json!(null)).unwrap_err();
+    Caller::with_token(2, token)
+        .ask(cluster, "POST /blocks", &block_body(1))
+        .unwrap();
+    session
+        .ask(cluster, &format!("DELETE /me/tokens/{token}"), &json!(null))
+        .unwrap_err();
     cluster.sign_in(0, PASSWORD, None).unwrap_err();
 
     let mut secrets = vec![authenticator.seed()];
-    secrets.extend([PASSWORD.trim(), "$argon2", link, &token[14..57], &authenticator.secret].map(Vec::from));
+    secrets.extend(
+        [
+            PASSWORD.trim(),
+            "$argon2",
+            link,
+            &token[14..57],
+            &authenticator.secret,
+        ]
+        .map(Vec::from),
+    );
     for code in &authenticator.recovery_codes {
         secrets.extend([code.clone(), code.replace('-', "")].map(String::into_bytes));
     }
@@ -144,11 +191,20 @@ pub(super) fn files_with(folder: &Path, secrets: &[Vec<u8>]) -> String {
     let mut grep = Command::new("grep");
     for secret in secrets {
         // A random seed may hold the bytes at which grep ends a line.
-        let part = secret.split(|byte| b"\n\0".contains(byte)).max_by_key(|part| part.len()).unwrap();
+        let part = secret
+            .split(|byte| b"\n\0".contains(byte))
+            .max_by_key(|part| part.len())
+            .unwrap();
         let digits: String = secret.iter().map(|byte| format!("{byte:02x}")).collect();
-        grep.args(["-e", &digits, "-e"]).arg(OsStr::from_bytes(part));
+        grep.args(["-e", &digits, "-e"])
+            .arg(OsStr::from_bytes(part));
     }
-    let found = grep.env("LC_ALL", "C").arg("-rlF").arg(folder).output().unwrap();
+    let found = grep
+        .env("LC_ALL", "C")
+        .arg("-rlF")
+        .arg(folder)
+        .output()
+        .unwrap();
     assert!(matches!(found.status.code(), Some(0 | 1)), "{found:?}");
     String::from_utf8(found.stdout).unwrap()
 }
@@ -158,6 +214,10 @@ fn has_one_key(cluster: &Cluster, host: usize) -> bool {
 }
 
 pub(super) fn keys(cluster: &Cluster, host: usize) -> Vec<String> {
-    let files = fs::read_dir(cluster.data(host).join("secrets")).into_iter().flatten();
-    files.map(|file| file.unwrap().file_name().into_string().unwrap()).collect()
+    let files = fs::read_dir(cluster.data(host).join("secrets"))
+        .into_iter()
+        .flatten();
+    files
+        .map(|file| file.unwrap().file_name().into_string().unwrap())
+        .collect()
 }

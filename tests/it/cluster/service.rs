@@ -30,10 +30,18 @@ impl Cluster {
     /// The status line of the answer to a request for this name.
     fn answer_as(&self, name: &str) -> String {
         let mut stream = TcpStream::connect(self.hosts[0].config.console.listen).unwrap();
-        write!(stream, "GET / HTTP/1.1\r\nHost: {name}\r\nConnection: close\r\n\r\n").unwrap();
+        write!(
+            stream,
+            "GET / HTTP/1.1\r\nHost: {name}\r\nConnection: close\r\n\r\n"
+        )
+        .unwrap();
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).unwrap();
-        String::from_utf8_lossy(&answer).lines().next().unwrap().to_owned()
+        String::from_utf8_lossy(&answer)
+            .lines()
+            .next()
+            .unwrap()
+            .to_owned()
     }
 }
 
@@ -43,16 +51,28 @@ fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart(
     assert!(!cluster.answer_as("console.example.net").contains("200"));
     cluster.configure(0, |text| {
         text.replace("[console]", "[console]\nnames = ['console.example.net']")
-            .replace("[firewall]", "[firewall]\nnever_block = ['198.51.100.0/24']\non_stop = 'open'")
+            .replace(
+                "[firewall]",
+                "[firewall]\nnever_block = ['198.51.100.0/24']\non_stop = 'open'",
+            )
     });
     cluster.reload(0, "reloaded");
     assert_eq!(cluster.answer_as("console.example.net"), "HTTP/1.1 200 OK");
-    let is_exempt =
-        || cluster.says(0, &["explain", "198.51.100.7", "--format", "json"]).contains("198.51.100.0/24");
+    let is_exempt = || {
+        cluster
+            .says(0, &["explain", "198.51.100.7", "--format", "json"])
+            .contains("198.51.100.0/24")
+    };
     wait_until("the network is exempt", is_exempt);
     let log = cluster.log(0);
-    let named: Vec<_> = log.lines().filter(|line| line.contains("needs a restart")).collect();
-    assert!(matches!(named[..], [line] if line.contains("firewall.on_stop")), "{named:?}");
+    let named: Vec<_> = log
+        .lines()
+        .filter(|line| line.contains("needs a restart"))
+        .collect();
+    assert!(
+        matches!(named[..], [line] if line.contains("firewall.on_stop")),
+        "{named:?}"
+    );
 
     fs::write(&cluster.hosts[0].configuration, "[console\n").unwrap();
     cluster.reload(0, "the host keeps its configuration");
@@ -63,7 +83,8 @@ fn a_reload_applies_names_and_exemptions_and_names_the_keys_that_need_a_restart(
 #[test]
 fn a_reload_shows_a_new_certificate_and_keeps_the_old_one_if_the_key_does_not_fit() {
     let mut cluster = Cluster::make(1);
-    let [certificate, key] = ["console.pem", "console.key"].map(|name| cluster.folder(0).join(name));
+    let [certificate, key] =
+        ["console.pem", "console.key"].map(|name| cluster.folder(0).join(name));
     let renew = || {
         let made = rcgen::generate_simple_self_signed(["localhost".to_owned()]).unwrap();
         fs::write(&certificate, made.cert.pem()).unwrap();
@@ -71,7 +92,10 @@ fn a_reload_shows_a_new_certificate_and_keeps_the_old_one_if_the_key_does_not_fi
     };
     renew();
     cluster.configure(0, |text| {
-        text.replace("plain = true", "certificate = 'console.pem'\nkey = 'console.key'")
+        text.replace(
+            "plain = true",
+            "certificate = 'console.pem'\nkey = 'console.key'",
+        )
     });
     cluster.restart(0);
     // The command line accepts only the certificate that is in the file.
@@ -84,7 +108,11 @@ fn a_reload_shows_a_new_certificate_and_keeps_the_old_one_if_the_key_does_not_fi
     fs::copy(cluster.folder(0).join("host.key"), &key).unwrap();
     cluster.reload(0, "the console keeps its certificate");
     assert!(is_shown());
-    assert!(cluster.says(0, &["check"]).contains("the key does not fit the certificate"));
+    assert!(
+        cluster
+            .says(0, &["check"])
+            .contains("the key does not fit the certificate")
+    );
 }
 
 #[test]
@@ -92,16 +120,28 @@ fn a_host_starts_although_it_has_renewed_the_key_of_the_consoles_certificate() {
     let mut cluster = Cluster::make(1);
     let [original, copy] = ["host.pem", "console.pem"].map(|name| cluster.folder(0).join(name));
     fs::copy(&original, &copy).unwrap();
-    cluster
-        .configure(0, |text| text.replace("plain = true", "certificate = 'console.pem'\nkey = 'host.key'"));
+    cluster.configure(0, |text| {
+        text.replace(
+            "plain = true",
+            "certificate = 'console.pem'\nkey = 'host.key'",
+        )
+    });
     cluster.restart(0);
-    wait_until("the key is renewed", || cluster.log(0).contains("certificate renewed"));
+    wait_until("the key is renewed", || {
+        cluster.log(0).contains("certificate renewed")
+    });
     assert!(cluster.palisade(0, &["cluster", "status"]).status.success());
     assert!(cluster.term(0).success());
     cluster.restart(0);
-    wait_until("the host leads", || cluster.palisade(0, &["cluster", "status"]).status.success());
+    wait_until("the host leads", || {
+        cluster.palisade(0, &["cluster", "status"]).status.success()
+    });
     assert!(cluster.log(0).contains("give console.key a key of its own"));
-    assert!(cluster.says(0, &["check"]).contains("the key does not fit the certificate"));
+    assert!(
+        cluster
+            .says(0, &["check"])
+            .contains("the key does not fit the certificate")
+    );
 }
 
 #[test]
@@ -127,8 +167,13 @@ fn a_host_stops_in_order_when_its_terminal_closes() {
     let file = cluster.folder(0).join("host.log");
     let serve = "exec env --default-signal=HUP \"$PROGRAM\" serve --config palisade.toml --log-file host.log";
     let mut terminal = Command::new("script");
-    terminal.args(["--quiet", "--command", serve, "/dev/null"]).current_dir(cluster.folder(0));
-    terminal.env("SHELL", "/bin/sh").env("PROGRAM", binary()).stdin(Stdio::piped());
+    terminal
+        .args(["--quiet", "--command", serve, "/dev/null"])
+        .current_dir(cluster.folder(0));
+    terminal
+        .env("SHELL", "/bin/sh")
+        .env("PROGRAM", binary())
+        .stdin(Stdio::piped());
     cluster.restart_as(0, terminal);
     let has = |text| fs::read_to_string(&file).is_ok_and(|log| log.contains(text));
     wait_until("the host serves", || has("serves"));
@@ -145,7 +190,11 @@ fn only_the_journal_gets_priorities() {
     let first_line = |is_journal: bool| {
         let stream = File::create(&log).unwrap();
         let found = stream.metadata().unwrap();
-        let named = format!("{}:{}", found.dev(), if is_journal { found.ino() } else { 0 });
+        let named = format!(
+            "{}:{}",
+            found.dev(),
+            if is_journal { found.ino() } else { 0 }
+        );
         let mut serve = cluster.serve(0);
         assert!(
             !serve
@@ -164,34 +213,56 @@ fn only_the_journal_gets_priorities() {
 
 #[test]
 fn a_late_address_is_awaited_and_a_missing_optional_one_is_named() {
-    if !may_make_namespaces("cluster::service::a_late_address_is_awaited_and_a_missing_optional_one_is_named")
-    {
+    if !may_make_namespaces(
+        "cluster::service::a_late_address_is_awaited_and_a_missing_optional_one_is_named",
+    ) {
         return;
     }
     let mut cluster = Cluster::make(1);
     cluster.configure(0, |text| {
         text.replace("[cluster]", "[cluster]\nlisten = '192.0.2.1:7100'")
-            .replace("[sensor]", "[sensor]\nhep = '192.0.2.2:9060'\nhep_key = 'twelve-letters'")
+            .replace(
+                "[sensor]",
+                "[sensor]\nhep = '192.0.2.2:9060'\nhep_key = 'twelve-letters'",
+            )
     });
     let socket = cluster.folder(0).join("notify");
     let supervisor = UnixDatagram::bind(&socket).unwrap();
     supervisor.set_read_timeout(Some(DEADLINE)).unwrap();
     let next = || notification(&supervisor);
     let mut serve = Command::new("unshare");
-    serve.args(["--net", "sh", "-c", "ip link set lo up && exec \"$0\" \"$@\""]).arg(binary());
-    serve.args(cluster.serve(0).get_args()).env("NOTIFY_SOCKET", &socket);
+    serve
+        .args([
+            "--net",
+            "sh",
+            "-c",
+            "ip link set lo up && exec \"$0\" \"$@\"",
+        ])
+        .arg(binary());
+    serve
+        .args(cluster.serve(0).get_args())
+        .env("NOTIFY_SOCKET", &socket);
     cluster.restart_as(0, serve);
     assert_eq!(
         [next(), next()],
-        ["STATUS=reading the log", "STATUS=waiting for the address 192.0.2.1 (cluster.listen)"]
+        [
+            "STATUS=reading the log",
+            "STATUS=waiting for the address 192.0.2.1 (cluster.listen)"
+        ]
     );
     // SIGHUP must not end a host that is still starting.
     cluster.hang_up(0);
     let add = ["ip", "address", "add", "192.0.2.1/32", "dev", "lo"];
-    output_of(Command::new("nsenter").args(["--net", "--target", &cluster.pid(0)]).args(add));
+    output_of(
+        Command::new("nsenter")
+            .args(["--net", "--target", &cluster.pid(0)])
+            .args(add),
+    );
     assert!(next().starts_with("READY=1\n"));
     let reason = "HEP mirroring is off until this host has the address 192.0.2.2";
-    wait_until("the host names what is off", || cluster.log(0).contains(reason));
+    wait_until("the host names what is off", || {
+        cluster.log(0).contains(reason)
+    });
     assert!(cluster.term(0).success());
     assert!(next().starts_with("STOPPING=1\n"));
 }
@@ -209,12 +280,20 @@ fn a_start_that_folds_the_log_asks_systemd_for_more_time() {
     let supervisor = UnixDatagram::bind(&socket).unwrap();
     supervisor.set_read_timeout(Some(DEADLINE)).unwrap();
     let mut serve = cluster.serve(0);
-    serve.env("NOTIFY_SOCKET", &socket).env("WATCHDOG_USEC", "400000");
+    serve
+        .env("NOTIFY_SOCKET", &socket)
+        .env("WATCHDOG_USEC", "400000");
     cluster.restart_as(0, serve);
-    let next_news =
-        || std::iter::repeat_with(|| notification(&supervisor)).find(|said| said != ALIVE).unwrap();
+    let next_news = || {
+        std::iter::repeat_with(|| notification(&supervisor))
+            .find(|said| said != ALIVE)
+            .unwrap()
+    };
     let [_, second] = [(); 2].map(|()| next_news());
-    assert!(second.starts_with("EXTEND_TIMEOUT_USEC=1800000000\nSTATUS=reading the log: entry "), "{second}");
+    assert!(
+        second.starts_with("EXTEND_TIMEOUT_USEC=1800000000\nSTATUS=reading the log: entry "),
+        "{second}"
+    );
     while !next_news().starts_with("READY=1") {}
     // Only the first notifications can be those of the start; the others need iterations of the
     // node.
@@ -232,9 +311,16 @@ fn a_check_names_each_wrong_key_and_starts_nothing() {
     let mut cluster = Cluster::make(1);
     let checked = cluster.palisade(0, &["check"]);
     assert!(checked.status.success(), "{checked:?}");
-    assert!(cluster.says(0, &["check"]).contains("off      syslog     the audit log is not sent"));
+    assert!(
+        cluster
+            .says(0, &["check"])
+            .contains("off      syslog     the audit log is not sent")
+    );
     let doctor = cluster.says(0, &["doctor"]);
-    assert!(doctor.contains("made at the first start") && !doctor.contains("bad      disk"), "{doctor}");
+    assert!(
+        doctor.contains("made at the first start") && !doctor.contains("bad      disk"),
+        "{doctor}"
+    );
 
     cluster.configure(0, |text| {
         let text = text
@@ -263,7 +349,11 @@ fn a_feature_without_its_address_is_off_and_says_why() {
     cluster.configure(0, |text| text + "[geo]\nurl = ''\n");
     cluster.restart(0);
     cluster.wait_until_whole();
-    assert!(cluster.says(0, &["geo", "update"]).contains("are off: geo.url is empty"));
+    assert!(
+        cluster
+            .says(0, &["geo", "update"])
+            .contains("are off: geo.url is empty")
+    );
     let doctor = cluster.says(0, &["doctor"]);
     for feature in ["geo-update", "webhook", "mail", "licence"] {
         assert!(doctor.contains(&format!("off      {feature}")), "{doctor}");

@@ -25,29 +25,55 @@ impl Machine {
 
     fn ask(&self, answers: &str) -> (Option<i32>, String) {
         let port = free_address().port().to_string();
-        self.setup(&self.path("etc/palisade.toml"), &["--console-port", &port], answers)
+        self.setup(
+            &self.path("etc/palisade.toml"),
+            &["--console-port", &port],
+            answers,
+        )
     }
 
     fn with(&self, options: &[&str]) -> (Option<i32>, String) {
-        self.setup(&self.path("etc/palisade.toml"), &[options, &["--format", "json"]].concat(), "")
+        self.setup(
+            &self.path("etc/palisade.toml"),
+            &[options, &["--format", "json"]].concat(),
+            "",
+        )
     }
 
     fn setup(&self, config: &Path, arguments: &[&str], answers: &str) -> (Option<i32>, String) {
         let mut setup = Command::new(binary());
-        setup.arg("setup").arg("--config").arg(config).arg("--state").arg(self.path("var")).args(arguments);
-        let mut setup =
-            setup.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        setup
+            .arg("setup")
+            .arg("--config")
+            .arg(config)
+            .arg("--state")
+            .arg(self.path("var"))
+            .args(arguments);
+        let mut setup = setup
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
         // A refusal comes before the first question.
         let _unread = setup.stdin.take().unwrap().write_all(answers.as_bytes());
         let output = setup.wait_with_output().unwrap();
-        (output.status.code(), String::from_utf8([output.stderr, output.stdout].concat()).unwrap())
+        (
+            output.status.code(),
+            String::from_utf8([output.stderr, output.stdout].concat()).unwrap(),
+        )
     }
 
     /// Starts the host that was set up as another host of `cluster`, without TLS and firewall.
     fn start_in(&self, cluster: &mut Cluster) {
         let configuration = self.path("etc/palisade.toml");
         let config = config::load(&configuration).unwrap();
-        cluster.hosts.push(Host { configuration, config, log: self.path("log"), process: None });
+        cluster.hosts.push(Host {
+            configuration,
+            config,
+            log: self.path("log"),
+            process: None,
+        });
         let host = cluster.len() - 1;
         cluster.configure(host, |text| {
             text.replace("[console]", "[console]\nplain = true")
@@ -72,29 +98,52 @@ fn wrong_answers_are_asked_again_and_the_new_cluster_runs() {
     let machine = Machine::new();
     let address = free_address();
     let (code, said) = machine.ask("new\nproc1\n");
-    assert!(code == Some(2) && said.contains("the input ended"), "{said}");
+    assert!(
+        code == Some(2) && said.contains("the input ended"),
+        "{said}"
+    );
     let (code, said) = machine.ask(&"maybe\n".repeat(20));
-    assert!(code == Some(2) && said.contains("10 wrong answers"), "{said}");
+    assert!(
+        code == Some(2) && said.contains("10 wrong answers"),
+        "{said}"
+    );
 
-    let (code, said) =
-        machine.ask(&format!("maybe\n\nProc 1\nproc1\nhere\n{address}\neth99\n\noffice\n192.0.2.0/24\n"));
+    let (code, said) = machine.ask(&format!(
+        "maybe\n\nProc 1\nproc1\nhere\n{address}\neth99\n\noffice\n192.0.2.0/24\n"
+    ));
     assert_eq!(code, Some(0), "{said}");
-    for wrong in ["'maybe' is not", "'Proc 1' is not", "'here' is not", "'eth99' is not", "'office' is not"] {
+    for wrong in [
+        "'maybe' is not",
+        "'Proc 1' is not",
+        "'here' is not",
+        "'eth99' is not",
+        "'office' is not",
+    ] {
         assert!(said.contains(wrong), "{wrong}: {said}");
     }
     assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"]);
     let (code, said) = machine.ask("");
-    assert!(code == Some(3) && said.contains("palisade.toml exists already"), "{said}");
+    assert!(
+        code == Some(3) && said.contains("palisade.toml exists already"),
+        "{said}"
+    );
 
     let mut cluster = Cluster::make(0);
     machine.start_in(&mut cluster);
-    assert_eq!(format!("{:?}", cluster.hosts[0].config.firewall.never_block), "{192.0.2.0/24}");
+    assert_eq!(
+        format!("{:?}", cluster.hosts[0].config.firewall.never_block),
+        "{192.0.2.0/24}"
+    );
     cluster.add_user(0, ADA);
     assert_eq!(
         names_in(&machine.path("var/keys")),
         ["ca.key", "ca.pem", "host.key", "host.pem", "secrets.key"]
     );
-    assert_eq!(names_in(&machine.path("etc")), ["palisade.toml"], "the host writes nothing there");
+    assert_eq!(
+        names_in(&machine.path("etc")),
+        ["palisade.toml"],
+        "the host writes nothing there"
+    );
 }
 
 #[test]
@@ -105,10 +154,14 @@ fn a_host_joins_after_a_wrong_address_and_a_wrong_token() {
     let via = cluster.hosts[0].config.cluster.listen;
     let address = free_address();
     let nobody = free_address();
-    let (code, said) =
-        machine.ask(&format!("join\nhost2\n{address}\n\n\n{nobody}\n{token}\n\n{via}\nJ1.x\n{token}\n"));
+    let (code, said) = machine.ask(&format!(
+        "join\nhost2\n{address}\n\n\n{nobody}\n{token}\n\n{via}\nJ1.x\n{token}\n"
+    ));
     assert!(code == Some(0) && said.contains("host 2: "), "{said}");
-    assert!(said.contains(&format!("[{nobody}]")) && !said.contains(&token), "{said}");
+    assert!(
+        said.contains(&format!("[{nobody}]")) && !said.contains(&token),
+        "{said}"
+    );
     machine.start_in(&mut cluster);
 }
 
@@ -120,23 +173,48 @@ fn one_line_admits_two_hosts_and_a_second_run_changes_nothing() {
     let join = |machine: &Machine, name: &str| {
         let address = free_address().to_string();
         let port = free_address().port().to_string();
-        machine.with(&["--join", line, "--name", name, "--address", &address, "--console-port", &port])
+        machine.with(&[
+            "--join",
+            line,
+            "--name",
+            name,
+            "--address",
+            &address,
+            "--console-port",
+            &port,
+        ])
     };
     let machines = [Machine::new(), Machine::new()];
     for (machine, name) in machines.iter().zip(["host2", "host3"]) {
         let (code, said) = join(machine, name);
-        assert!(code == Some(0) && said.contains(r#""changed": true"#), "{said}");
+        assert!(
+            code == Some(0) && said.contains(r#""changed": true"#),
+            "{said}"
+        );
         machine.start_in(&mut cluster);
         let (code, said) = machine.with(&["--join", line, "--name", name]);
-        assert!(code == Some(0) && said.contains(r#""changed": false"#), "{said}");
+        assert!(
+            code == Some(0) && said.contains(r#""changed": false"#),
+            "{said}"
+        );
         assert_eq!(machine.with(&["--name", "another"]).0, Some(3));
     }
     let late = Machine::new();
     let (code, said) = join(&late, "host4");
-    assert!(code == Some(3) && said.contains("prints a new line"), "{said}");
-    assert_eq!(late.with(&["--new", "--name", "host4", "--address", "127.0.0.1"]).0, Some(0));
+    assert!(
+        code == Some(3) && said.contains("prints a new line"),
+        "{said}"
+    );
+    assert_eq!(
+        late.with(&["--new", "--name", "host4", "--address", "127.0.0.1"])
+            .0,
+        Some(0)
+    );
     let (code, said) = late.with(&["--join", line]);
-    assert!(code == Some(3) && said.contains("not from its cluster"), "{said}");
+    assert!(
+        code == Some(3) && said.contains("not from its cluster"),
+        "{said}"
+    );
 }
 
 #[test]
@@ -144,8 +222,8 @@ fn a_move_that_was_interrupted_is_finished_and_foreign_keys_stay() {
     let machine = Machine::new();
     let cluster = Cluster::make(1);
     for folder in ["etc", "var/keys", "var/data"] {
- fs::create_dir_all(machine.path(folder)).unwrap();
-}
+        fs::create_dir_all(machine.path(folder)).unwrap();
+    }
     fs::rename(cluster.folder(0), machine.path("etc/new-host")).unwrap();
     let key = machine.path("var/keys/host.key");
     fs::write(&key, "of another host").unwrap();
@@ -167,7 +245,10 @@ fn a_host_that_has_run_moves_with_its_blocks_and_passwords() {
     let config = cluster.hosts[0].configuration.clone();
     let adopt = || machine.setup(&config, &["--from", folder.to_str().unwrap()], "");
     let (code, said) = adopt();
-    assert!(code == Some(3) && said.contains("stop the host first"), "{said}");
+    assert!(
+        code == Some(3) && said.contains("stop the host first"),
+        "{said}"
+    );
 
     assert!(cluster.term(0).success());
     let (code, said) = adopt();
@@ -191,10 +272,20 @@ fn a_copied_folder_brings_the_files_that_it_names_and_leaves_others() {
     for name in ["company.pem", "notes.txt"] {
         fs::copy(folder.join("ca.pem"), folder.join(name)).unwrap();
     }
-    let (code, said) =
-        machine.setup(&machine.path("etc/palisade.toml"), &["--from", folder.to_str().unwrap()], "");
+    let (code, said) = machine.setup(
+        &machine.path("etc/palisade.toml"),
+        &["--from", folder.to_str().unwrap()],
+        "",
+    );
     assert_eq!(code, Some(0), "{said}");
-    assert_eq!(names_in(&machine.path("etc")), ["company.pem", "palisade.toml"]);
+    assert_eq!(
+        names_in(&machine.path("etc")),
+        ["company.pem", "palisade.toml"]
+    );
     assert_eq!(names_in(&folder), ["notes.txt"]);
-    assert!(fs::read_to_string(machine.path("etc/palisade.toml")).unwrap().contains("'company.pem' # ours"));
+    assert!(
+        fs::read_to_string(machine.path("etc/palisade.toml"))
+            .unwrap()
+            .contains("'company.pem' # ours")
+    );
 }

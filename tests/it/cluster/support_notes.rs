@@ -20,13 +20,26 @@ fn a_note_from_before_the_start_is_recorded_once_and_a_damaged_one_holds_up_noth
         fs::write(folder.join(name), note.to_string()).unwrap();
     }
     cluster.restart(0);
-    wait_until("the notes are submitted", || !folder.join("3.json").exists());
-    let listed = cluster.palisade(0, &["audit", "list", "support", "--format", "jsonl"]).stdout;
+    wait_until("the notes are submitted", || {
+        !folder.join("3.json").exists()
+    });
+    let listed = cluster
+        .palisade(0, &["audit", "list", "support", "--format", "jsonl"])
+        .stdout;
     let record: Value = serde_json::from_slice(&listed).expect("one record");
-    assert_eq!([&record["action"], &record["actor"]["name"]], ["support.open", "ada"]);
+    assert_eq!(
+        [&record["action"], &record["actor"]["name"]],
+        ["support.open", "ada"]
+    );
     assert_eq!(record["path"], "support/open key=SHA256:abc");
     wait_until("the damaged note is named", || {
-        cluster.api(0).call("GET", "/tasks").unwrap().body.to_string().contains("1.json")
+        cluster
+            .api(0)
+            .call("GET", "/tasks")
+            .unwrap()
+            .body
+            .to_string()
+            .contains("1.json")
     });
 }
 
@@ -41,8 +54,19 @@ fn wrong_keys_times_and_accounts_open_nothing() {
         (["4h", "*"], "not the name of an account"),
     ] {
         let [time, user] = arguments;
-        let said = cluster
-            .says(0, &["support", "open", "--key", key.to_str().unwrap(), "--for", time, "--user", user]);
+        let said = cluster.says(
+            0,
+            &[
+                "support",
+                "open",
+                "--key",
+                key.to_str().unwrap(),
+                "--for",
+                time,
+                "--user",
+                user,
+            ],
+        );
         assert!(said.contains(expected), "{said}");
     }
     assert!(!cluster.data(0).exists());

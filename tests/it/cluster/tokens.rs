@@ -28,20 +28,36 @@ fn of_200_concurrent_creates_10_succeed_also_when_the_leader_dies() {
         for answer in answers {
             match answer["code"].as_str() {
                 None => {
-                    assert!(Caller::with_token(1, answer["token"].as_str().unwrap()).is_known(&cluster));
+                    assert!(
+                        Caller::with_token(1, answer["token"].as_str().unwrap()).is_known(&cluster)
+                    );
                     assert!(created.insert(answer["id"].to_string()));
                 }
                 Some("already_created_secret_not_recoverable") => {
                     assert!(created.insert(answer["token"].to_string()))
                 }
-                Some(code) => assert_eq!((code, &answer["active"]), ("token_limit_reached", &json!(10))),
+                Some(code) => assert_eq!(
+                    (code, &answer["active"]),
+                    ("token_limit_reached", &json!(10))
+                ),
             }
         }
-        assert_eq!(created.len(), 10, "victim {victim:?}: {}", cluster.run(0, "token list"));
+        assert_eq!(
+            created.len(),
+            10,
+            "victim {victim:?}: {}",
+            cluster.run(0, "token list")
+        );
         for host in 0..3 {
             let list = cluster.run(host, "token list --format jsonl");
-            let ids = list.lines().map(|line| line.parse::<Value>().unwrap()["id"].to_string());
-            assert_eq!(ids.collect::<BTreeSet<_>>(), created, "the clients know of every token");
+            let ids = list
+                .lines()
+                .map(|line| line.parse::<Value>().unwrap()["id"].to_string());
+            assert_eq!(
+                ids.collect::<BTreeSet<_>>(),
+                created,
+                "the clients know of every token"
+            );
         }
         cluster.wait_for_leader(0);
         cluster.run(0, &format!("token remove --all --user {ADA}"));
@@ -57,7 +73,9 @@ fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
     cluster.run(stale, &format!("user add {ADA} --role operator"));
     let token = cluster.run(stale, &format!("token create script --user {ADA}"));
     let script = Caller::with_token(stale, &token);
-    script.ask(&cluster, "POST /blocks", &block_body(1)).unwrap();
+    script
+        .ask(&cluster, "POST /blocks", &block_body(1))
+        .unwrap();
     assert!(cluster.term(stale).success());
     cluster.run(leader, &format!("token remove {}", &token[5..13]));
     for host in [leader, other] {
@@ -68,15 +86,24 @@ fn a_host_that_is_cut_off_cannot_write_with_a_revoked_token() {
     wait_until("the host still believes in the token", || {
         cluster.status(stale).is_some() && script.is_known(&cluster)
     });
-    let write = |cluster: &Cluster| script.ask(cluster, "POST /blocks", &block_body(2)).unwrap_err();
+    let write = |cluster: &Cluster| {
+        script
+            .ask(cluster, "POST /blocks", &block_body(2))
+            .unwrap_err()
+    };
     assert_eq!(write(&cluster), "no_leader");
     // Writes that wait for a leader reach it as soon as there is one.
     for host in [leader, other] {
         cluster.restart(host);
     }
-    wait_until("the host learns of the revocation", || write(&cluster) == "unauthenticated");
+    wait_until("the host learns of the revocation", || {
+        write(&cluster) == "unauthenticated"
+    });
     cluster.wait_for_one_state();
-    assert_eq!(cluster.run(stale, "blocks --format jsonl").lines().count(), 1);
+    assert_eq!(
+        cluster.run(stale, "blocks --format jsonl").lines().count(),
+        1
+    );
 }
 
 /// Creates tokens at all hosts at once, and kills the victim after the first answer.
@@ -88,7 +115,13 @@ fn race(cluster: &mut Cluster, victim: Option<usize>) -> Vec<Value> {
         for (number, answered) in vec![answered; CREATES].into_iter().enumerate() {
             scope.spawn(move || {
                 start.wait();
-                answered.send(create(hosts, number, &format!("{}-{number}", victim.is_some()))).unwrap();
+                answered
+                    .send(create(
+                        hosts,
+                        number,
+                        &format!("{}-{number}", victim.is_some()),
+                    ))
+                    .unwrap();
             });
         }
         let first = answers.recv().unwrap();
@@ -106,8 +139,15 @@ fn create(hosts: &[ApiClient; 3], mut turn: usize, key: &str) -> Value {
     let mut outcome = None;
     wait_until("a create has an outcome", || {
         turn += 1;
-        let answer = hosts[turn % 3].send(&Request { method: "POST", path, key, body });
-        outcome = answer.ok().filter(|answer| !matches!(answer.status, 503 | 504));
+        let answer = hosts[turn % 3].send(&Request {
+            method: "POST",
+            path,
+            key,
+            body,
+        });
+        outcome = answer
+            .ok()
+            .filter(|answer| !matches!(answer.status, 503 | 504));
         outcome.is_some()
     });
     outcome.unwrap().body

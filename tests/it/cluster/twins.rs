@@ -56,32 +56,50 @@ fn with_a_copy_of(original: usize) -> Cluster {
     block(&cluster, original, 1);
     assert!(cluster.term(original).success());
     output_of(
-        Command::new("cp").arg("-a").arg(cluster.folder(original)).arg(cluster._folder.path().join("copy")),
+        Command::new("cp")
+            .arg("-a")
+            .arg(cluster.folder(original))
+            .arg(cluster._folder.path().join("copy")),
     );
     cluster.adopt("copy");
     let config = cluster.hosts[COPY].config.clone();
     for old in [config.cluster.listen, config.console.listen] {
-        cluster.configure(COPY, |text| text.replace(&old.to_string(), &free_address().to_string()));
+        cluster.configure(COPY, |text| {
+            text.replace(&old.to_string(), &free_address().to_string())
+        });
     }
     cluster
 }
 
 fn block(cluster: &Cluster, host: usize, number: u8) {
-    wait_until("a block is acknowledged", || cluster.block(host, number) == 201);
+    wait_until("a block is acknowledged", || {
+        cluster.block(host, number) == 201
+    });
 }
 
 fn is_refused(cluster: &mut Cluster, why: &str) {
     let before = cluster.log(COPY).len();
     cluster.restart(COPY);
-    wait_until("the copy exits", || cluster.ended(COPY).is_some_and(|ended| !ended.success()));
+    wait_until("the copy exits", || {
+        cluster.ended(COPY).is_some_and(|ended| !ended.success())
+    });
     let said = &cluster.log(COPY)[before..];
     assert!(said.contains(TWO_MACHINES) && said.contains(why), "{said}");
 }
 
 fn goes_on(cluster: &Cluster, original: usize) {
-    wait_until("the original names the copy", || cluster.log(original).contains(TWO_MACHINES));
-    wait_until("other hosts show it", || cluster.says(1, &["cluster", "status"]).contains(TWO_MACHINES));
+    wait_until("the original names the copy", || {
+        cluster.log(original).contains(TWO_MACHINES)
+    });
+    wait_until("other hosts show it", || {
+        cluster
+            .says(1, &["cluster", "status"])
+            .contains(TWO_MACHINES)
+    });
     block(cluster, original, 3);
     cluster.wait_for_one_state_of(&[0, 1, 2]);
-    assert_eq!(cluster.api(original).call("GET", "/blocks").unwrap().body["total"], 3);
+    assert_eq!(
+        cluster.api(original).call("GET", "/blocks").unwrap().body["total"],
+        3
+    );
 }

@@ -12,7 +12,10 @@ use super::world::{HERE, WIRE, isolated, nft, on_devices};
 use super::{HOUR, NOW, ip, open, open_with};
 
 const fn only(address: IpAddr) -> AddressRange {
-    AddressRange { first: address, last: address }
+    AddressRange {
+        first: address,
+        last: address,
+    }
 }
 
 fn rules(customer: &str, systems: &[&str]) -> CustomerRules {
@@ -33,11 +36,13 @@ fn load(firewall: &mut Firewall, desired: &Desired) {
 
 #[test]
 fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
-    const TEST: &str = "firewall::customers::own_lists_hold_at_own_systems_only_and_yield_to_the_provider";
+    const TEST: &str =
+        "firewall::customers::own_lists_hold_at_own_systems_only_and_yield_to_the_provider";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open_with(on_devices(&[WIRE]).with_fast_path(UseFastPath::Auto));
-        for (blocked, denied, family) in [("10.77.0.2", "10.77.0.3", 4), ("fd77::2", "fd77::3", 6)] {
+        for (blocked, denied, family) in [("10.77.0.2", "10.77.0.3", 4), ("fd77::2", "fd77::3", 6)]
+        {
             let with_systems = |systems: &[&str]| Desired {
                 blocked: [(ip(blocked), NOW.after(HOUR))].into(),
                 customers: vec![CustomerRules {
@@ -48,20 +53,42 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
                 ..Desired::default()
             };
             load(&mut firewall, &with_systems(&["10.77.0.9", "fd77::9"]));
-            world.is_dropped(&mut firewall, blocked, 5060, &format!("partly_blocked{family}"));
+            world.is_dropped(
+                &mut firewall,
+                blocked,
+                5060,
+                &format!("partly_blocked{family}"),
+            );
             world.passes(denied, 5060);
 
             let mut desired = with_systems(&HERE);
             load(&mut firewall, &desired);
-            nft(&["flush", "chain", "netdev", "palisade", "partition_city_bank"]);
+            nft(&[
+                "flush",
+                "chain",
+                "netdev",
+                "palisade",
+                "partition_city_bank",
+            ]);
             load(&mut firewall, &desired);
             world.passes(blocked, 5060);
-            world.is_dropped(&mut firewall, denied, 12_000, &format!("partition_denied{family}"));
+            world.is_dropped(
+                &mut firewall,
+                denied,
+                12_000,
+                &format!("partition_denied{family}"),
+            );
 
             desired.denied.insert(ip(blocked).into());
             load(&mut firewall, &desired);
             world.is_dropped(&mut firewall, blocked, 5060, &format!("denied{family}"));
-            load(&mut firewall, &Desired { blocked: desired.blocked, ..Desired::default() });
+            load(
+                &mut firewall,
+                &Desired {
+                    blocked: desired.blocked,
+                    ..Desired::default()
+                },
+            );
             world.is_dropped(&mut firewall, blocked, 5060, &format!("blocked{family}"));
             world.passes(denied, 5060);
         }
@@ -70,7 +97,8 @@ fn own_lists_hold_at_own_systems_only_and_yield_to_the_provider() {
 
 #[test]
 fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
-    const TEST: &str = "firewall::customers::own_countries_spare_the_own_allowlist_and_unknown_addresses";
+    const TEST: &str =
+        "firewall::customers::own_countries_spare_the_own_allowlist_and_unknown_addresses";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
@@ -78,12 +106,27 @@ fn own_countries_spare_the_own_allowlist_and_unknown_addresses() {
         let networks = [(Some(home), "10.77.0.2"), (None, "10.77.0.4")];
         let networks = networks.map(|(country, last)| (country, vec![(ip("10.77.0.2"), ip(last))]));
         firewall.set_customer_countries(networks.into()).unwrap();
-        for (policy, passing, dropped) in
-            [(GeoPolicy::Allow, "10.77.0.2", "10.77.0.3"), (GeoPolicy::Deny, "10.77.0.3", "10.77.0.2")]
-        {
-            let geo = GeoProtection { is_on: true, policy, countries: [home].into() };
-            let acme = CustomerRules { geo, allowed: vec![only(ip("10.77.0.4"))], ..rules("acme", &HERE) };
-            load(&mut firewall, &Desired { customers: vec![acme], ..Desired::default() });
+        for (policy, passing, dropped) in [
+            (GeoPolicy::Allow, "10.77.0.2", "10.77.0.3"),
+            (GeoPolicy::Deny, "10.77.0.3", "10.77.0.2"),
+        ] {
+            let geo = GeoProtection {
+                is_on: true,
+                policy,
+                countries: [home].into(),
+            };
+            let acme = CustomerRules {
+                geo,
+                allowed: vec![only(ip("10.77.0.4"))],
+                ..rules("acme", &HERE)
+            };
+            load(
+                &mut firewall,
+                &Desired {
+                    customers: vec![acme],
+                    ..Desired::default()
+                },
+            );
             world.is_dropped(&mut firewall, dropped, 5060, "partition_countries4");
             for source in [passing, "10.77.0.4", "10.77.1.2"] {
                 world.passes(source, 5060);
@@ -102,7 +145,9 @@ fn a_thousand_customers_are_loaded_and_then_left_alone() {
         let address = |first: u32, number: u32| IpAddr::from(Ipv4Addr::from_bits(first + number));
         let sources = |number| address(0xac10_0000, number);
         let ten = |first, number: u32| {
-            Vec::from_iter((0..10).map(|candidate| only(address(first, 20 * number + 2 * candidate))))
+            Vec::from_iter(
+                (0..10).map(|candidate| only(address(first, 20 * number + 2 * candidate))),
+            )
         };
         let thousand = Vec::from_iter((0..1_000).map(|number| CustomerRules {
             systems: vec![only(address(0x0a00_0001, 2 * number))],
@@ -111,25 +156,45 @@ fn a_thousand_customers_are_loaded_and_then_left_alone() {
             ..rules(&format!("customer-{number}"), &[])
         }));
         let none = Desired {
-            blocked: (0..10_000).map(|number| (sources(number), NOW.after(HOUR))).collect(),
+            blocked: (0..10_000)
+                .map(|number| (sources(number), NOW.after(HOUR)))
+                .collect(),
             ..Desired::default()
         };
-        let lists = Desired { customers: thousand, ..none.clone() };
+        let lists = Desired {
+            customers: thousand,
+            ..none.clone()
+        };
         let mut elsewhere = lists.clone();
-        let mut own_denylist = Desired { blocked: [].into(), ..lists.clone() };
-        let all = AddressRange { first: sources(0), last: sources(9_999) };
+        let mut own_denylist = Desired {
+            blocked: [].into(),
+            ..lists.clone()
+        };
+        let all = AddressRange {
+            first: sources(0),
+            last: sources(9_999),
+        };
         elsewhere.customers[1].allowed.push(all);
         own_denylist.customers[0].denied.push(all);
 
         let mut firewall = open();
-        for (name, desired) in
-            [("none", none), ("lists", lists), ("allowed-elsewhere", elsewhere), ("own-denylist", own_denylist)]
-        {
+        for (name, desired) in [
+            ("none", none),
+            ("lists", lists),
+            ("allowed-elsewhere", elsewhere),
+            ("own-denylist", own_denylist),
+        ] {
             load(&mut firewall, &desired);
             let handles = || nft(&["--terse", "--handle", "--stateless", "list", "ruleset"]);
             let loaded = handles();
-            assert_eq!(loaded.matches("chain partition_customer_").count(), desired.customers.len());
-            assert!(firewall.converge(&desired, NOW).unwrap().is_none() && handles() == loaded, "{name}");
+            assert_eq!(
+                loaded.matches("chain partition_customer_").count(),
+                desired.customers.len()
+            );
+            assert!(
+                firewall.converge(&desired, NOW).unwrap().is_none() && handles() == loaded,
+                "{name}"
+            );
             if let Some(folder) = std::env::var_os("PALISADE_RULE_SETS") {
                 std::fs::write(Path::new(&folder).join(name), nft(&["list", "ruleset"])).unwrap();
             }

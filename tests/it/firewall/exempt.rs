@@ -19,7 +19,14 @@ fn one_of<'a>(prng: &mut Prng, of: &[&'a str]) -> &'a str {
 }
 
 fn random_change(prng: &mut Prng) -> Change {
-    let networks = ["10.77.0.0/16", "10.77.0.0/30", "0.0.0.0/0", "fd77::/64", "fd77::2/127", "::/0"];
+    let networks = [
+        "10.77.0.0/16",
+        "10.77.0.0/30",
+        "0.0.0.0/0",
+        "fd77::/64",
+        "fd77::2/127",
+        "::/0",
+    ];
     let address: IpAddr = one_of(prng, &THERE).parse().unwrap();
     let network = one_of(prng, &networks);
     let lasts = HOUR;
@@ -27,7 +34,11 @@ fn random_change(prng: &mut Prng) -> Change {
         0 => Change::Block { address, lasts },
         1 => Change::SoftBlock { address, lasts },
         2 => Change::Provisional { address, lasts },
-        3 => Change::BlockPort { address, port: 5060, lasts },
+        3 => Change::BlockPort {
+            address,
+            port: 5060,
+            lasts,
+        },
         4 => Change::Deny(IpNet::from(address)),
         5 => deny(network),
         6 => Change::Undeny(network.parse().unwrap()),
@@ -45,16 +56,30 @@ fn exempt_addresses_get_through_after_any_changes() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
-        let everywhere = [("0.0.0.0", "255.255.255.255"), ("::", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff")];
+        let everywhere = [
+            ("0.0.0.0", "255.255.255.255"),
+            ("::", "ffff:ffff:ffff:ffff:ffff:ffff:ffff:ffff"),
+        ];
         firewall.set_countries(
-            everywhere.iter().map(|(first, last)| (first.parse().unwrap(), last.parse().unwrap())),
+            everywhere
+                .iter()
+                .map(|(first, last)| (first.parse().unwrap(), last.parse().unwrap())),
         );
         for seed in 0..HISTORIES {
             let mut prng = Prng::new(seed);
             let exempt = [one_of(&mut prng, &THERE), one_of(&mut prng, &THERE)];
-            let never_block: BTreeSet<IpNet> =
-                exempt.map(|address| IpNet::from(address.parse::<IpAddr>().unwrap())).into();
-            firewall.converge(&Desired { never_block, ..Desired::default() }, NOW).unwrap();
+            let never_block: BTreeSet<IpNet> = exempt
+                .map(|address| IpNet::from(address.parse::<IpAddr>().unwrap()))
+                .into();
+            firewall
+                .converge(
+                    &Desired {
+                        never_block,
+                        ..Desired::default()
+                    },
+                    NOW,
+                )
+                .unwrap();
             while firewall.step_countries().unwrap() != 0 {}
             let changes: Vec<Change> = (0..CHANGES).map(|_| random_change(&mut prng)).collect();
             for some in changes.chunks(1 + prng.next_u64() as usize % CHANGES) {

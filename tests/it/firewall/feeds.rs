@@ -10,7 +10,10 @@ use super::world::{WIRE, elements, isolated, nft, on_devices};
 use super::{NOW, everything, open, until};
 
 fn dropped(files: &[&str], quorum: usize) -> Option<Arc<Dropped>> {
-    let feeds: Vec<_> = files.iter().map(|file| read(file.as_bytes(), &[]).unwrap().named).collect();
+    let feeds: Vec<_> = files
+        .iter()
+        .map(|file| read(file.as_bytes(), &[]).unwrap().named)
+        .collect();
     Some(Arc::new(union(feeds.iter(), quorum)))
 }
 
@@ -24,19 +27,35 @@ fn converge(firewall: &mut Firewall, desired: &Desired) {
 /// by hand here.
 #[test]
 fn feed_addresses_are_dropped_on_blocked_ports_unless_allowed() {
-    const TEST: &str = "firewall::feeds::feed_addresses_are_dropped_on_blocked_ports_unless_allowed";
+    const TEST: &str =
+        "firewall::feeds::feed_addresses_are_dropped_on_blocked_ports_unless_allowed";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let ports = vec![PortRange { first: 5060, last: 5060 }];
+        let ports = vec![PortRange {
+            first: 5060,
+            last: 5060,
+        }];
         let layout = on_devices(&[WIRE]);
-        let traffic = Traffic { block_ports: ports, ..layout.traffic().clone() };
+        let traffic = Traffic {
+            block_ports: ports,
+            ..layout.traffic().clone()
+        };
         let mut firewall = Firewall::open(layout.with_traffic(traffic).unwrap()).unwrap();
         let v4 = |last: u32| 0x0a4d_0000 + last;
         let named = |singles: Vec<u32>| {
-            let spans = dropped(&["198.51.100.0/24"], 1).map(|other| other.spans_v4.clone()).unwrap();
-            Some(Arc::new(Dropped { v4: singles, spans_v4: spans, ..Dropped::default() }))
+            let spans = dropped(&["198.51.100.0/24"], 1)
+                .map(|other| other.spans_v4.clone())
+                .unwrap();
+            Some(Arc::new(Dropped {
+                v4: singles,
+                spans_v4: spans,
+                ..Dropped::default()
+            }))
         };
-        let mut desired = Desired { feeds: named(vec![v4(1), v4(2), v4(3)]), ..Desired::default() };
+        let mut desired = Desired {
+            feeds: named(vec![v4(1), v4(2), v4(3)]),
+            ..Desired::default()
+        };
         desired.allowed.insert("10.77.0.2/32".parse().unwrap());
         desired.never_block.insert("10.77.0.1/32".parse().unwrap());
         converge(&mut firewall, &desired);
@@ -60,8 +79,14 @@ fn foreign_changes_to_the_feed_sets_are_repaired() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        let feeds = dropped(&["198.51.100.7\n198.51.100.9\n2001:db8::7\n203.0.113.0/25\n2001:db8:1::/48"], 1);
-        let desired = Desired { feeds, ..everything() };
+        let feeds = dropped(
+            &["198.51.100.7\n198.51.100.9\n2001:db8::7\n203.0.113.0/25\n2001:db8:1::/48"],
+            1,
+        );
+        let desired = Desired {
+            feeds,
+            ..everything()
+        };
         let sets = ["feeds4", "feeds6", "feed_nets4", "feed_nets6"];
         let all = || sets.map(|set| elements(set).len());
         converge(&mut firewall, &desired);
@@ -79,9 +104,22 @@ fn foreign_changes_to_the_feed_sets_are_repaired() {
         drop(firewall);
         let mut firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
         converge(&mut firewall, &everything());
-        assert_eq!(all(), [2, 1, 1, 1], "elements stay until the feeds are read again");
-        converge(&mut firewall, &Desired { feeds: dropped(&["198.51.100.8"], 1), ..everything() });
-        assert_eq!((elements("feeds4"), elements("feeds6").len()), (vec!["198.51.100.8".to_owned()], 0));
+        assert_eq!(
+            all(),
+            [2, 1, 1, 1],
+            "elements stay until the feeds are read again"
+        );
+        converge(
+            &mut firewall,
+            &Desired {
+                feeds: dropped(&["198.51.100.8"], 1),
+                ..everything()
+            },
+        );
+        assert_eq!(
+            (elements("feeds4"), elements("feeds6").len()),
+            (vec!["198.51.100.8".to_owned()], 0)
+        );
     });
 }
 
@@ -92,10 +130,21 @@ fn a_million_feed_addresses_are_loaded_in_batches() {
         world.connect_peer(TEST);
         let mut firewall = open();
         let million = |step: u32| -> Vec<u32> {
-            (0..1_000_000).map(|at| 0x0a4e_0000 + at * step).chain([u32::MAX]).collect()
+            (0..1_000_000)
+                .map(|at| 0x0a4e_0000 + at * step)
+                .chain([u32::MAX])
+                .collect()
         };
-        let feeds = |v4| Some(Arc::new(Dropped { v4, ..Dropped::default() }));
-        let mut desired = Desired { feeds: feeds(million(1)), ..everything() };
+        let feeds = |v4| {
+            Some(Arc::new(Dropped {
+                v4,
+                ..Dropped::default()
+            }))
+        };
+        let mut desired = Desired {
+            feeds: feeds(million(1)),
+            ..everything()
+        };
         let mut pieces = 0;
         firewall.converge(&desired, NOW).unwrap();
         while firewall.load_feeds().unwrap() {
@@ -111,7 +160,13 @@ fn a_million_feed_addresses_are_loaded_in_batches() {
         firewall.converge(&desired, NOW).unwrap();
         assert!(firewall.load_feeds().unwrap());
         assert!(!firewall.load_feeds().unwrap());
-        converge(&mut firewall, &Desired { feeds: feeds(vec![0x0a4d_0003]), ..Desired::default() });
+        converge(
+            &mut firewall,
+            &Desired {
+                feeds: feeds(vec![0x0a4d_0003]),
+                ..Desired::default()
+            },
+        );
         world.is_dropped(&mut firewall, "10.77.0.3", 5060, "feeds4");
     });
 }

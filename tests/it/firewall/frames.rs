@@ -56,7 +56,11 @@ impl Packet {
                 frame.extend(vec![1; 4 * usize::from(self.options)]);
             }
             IpAddr::V6(source) => {
-                let mut next = self.extensions.iter().map(|(kind, _)| *kind).chain([self.protocol]);
+                let mut next = self
+                    .extensions
+                    .iter()
+                    .map(|(kind, _)| *kind)
+                    .chain([self.protocol]);
                 frame.extend([0x86, 0xdd, 0x60, 0, 0, 0, 0, 40, next.next().unwrap(), 64]);
                 frame.extend(source.octets());
                 frame.extend([0xfd; 16]);

@@ -14,8 +14,10 @@ use crate::support::{output_of, wait_until};
 
 const GUEST_MAC: &str = "02:00:00:00:77:09";
 /// For each address family: a sender, the guest's address, and the set that blocks the sender.
-const GUESTS: [(&str, &str, &str); 2] =
-    [("10.77.0.2", "10.77.0.9:5060", "blocked4"), ("fd77::2", "[fd77::9]:5060", "blocked6")];
+const GUESTS: [(&str, &str, &str); 2] = [
+    ("10.77.0.2", "10.77.0.9:5060", "blocked4"),
+    ("fd77::2", "[fd77::9]:5060", "blocked6"),
+];
 
 fn ip(words: &str) {
     output_of(Command::new("ip").args(words.split(' ')));
@@ -24,14 +26,26 @@ fn ip(words: &str) {
 /// Packets from a source that arrived at the guest's end of its wire.
 fn received(source: &str) -> u64 {
     let rules = nft(&["list", "chain", "netdev", "guest", "arrivals"]);
-    let line = rules.lines().find(|line| line.contains(&format!("saddr {source} "))).unwrap();
-    line.split("packets ").nth(1).unwrap().split(' ').next().unwrap().parse().unwrap()
+    let line = rules
+        .lines()
+        .find(|line| line.contains(&format!("saddr {source} ")))
+        .unwrap();
+    line.split("packets ")
+        .nth(1)
+        .unwrap()
+        .split(' ')
+        .next()
+        .unwrap()
+        .parse()
+        .unwrap()
 }
 
 /// Connects a guest and counts what arrives there. The guest's end is in the same namespace, so its
 /// packets are dropped after counting.
 fn connect_guest() {
-    ip(&format!("link add vps0 type veth peer name vps1 address {GUEST_MAC}"));
+    ip(&format!(
+        "link add vps0 type veth peer name vps1 address {GUEST_MAC}"
+    ));
     ip("link set vps0 up");
     ip("link set vps1 up");
     nft(&["add", "table", "netdev", "guest"]);
@@ -46,8 +60,8 @@ fn connect_guest() {
     for (source, ..) in GUESTS {
         let family = if source.contains(':') { "ip6" } else { "ip" };
         nft(&[
-            "add", "rule", "netdev", "guest", "arrivals", family, "saddr", source, "udp", "dport", "5060",
-            "counter", "drop",
+            "add", "rule", "netdev", "guest", "arrivals", family, "saddr", source, "udp", "dport",
+            "5060", "counter", "drop",
         ]);
     }
 }
@@ -58,15 +72,18 @@ fn check_protection(world: &mut World, mac: &str, mut firewall: Firewall) {
         let guest: SocketAddr = guest.parse().unwrap();
         let arrives = |world: &mut World, expected| {
             world.send(source, guest, mac);
-            wait_until(&format!("the guest has {expected} packets of {source}"), || {
-                received(source) == expected
-            });
+            wait_until(
+                &format!("the guest has {expected} packets of {source}"),
+                || received(source) == expected,
+            );
         };
         arrives(world, 1);
         firewall.apply(&[block(source)], NOW).unwrap();
         let before = super::drops(&mut firewall, set);
         world.send(source, guest, mac);
-        wait_until("the host drops the packet", || before < super::drops(&mut firewall, set));
+        wait_until("the host drops the packet", || {
+            before < super::drops(&mut firewall, set)
+        });
         firewall.apply(&[unblock(source)], NOW).unwrap();
         arrives(world, 2);
     }
@@ -98,7 +115,10 @@ fn a_guest_is_protected_when_its_bridge_is_configured() {
     isolated(TEST, |world| {
         create_bridge(world, TEST, &[WIRE, "vps0"]);
         let firewall = open_with(on_devices(&["br0"]));
-        assert_eq!(firewall.mode().to_string(), format!("enforcing on br0 and its ports vps0, {WIRE}"));
+        assert_eq!(
+            firewall.mode().to_string(),
+            format!("enforcing on br0 and its ports vps0, {WIRE}")
+        );
         check_protection(world, GUEST_MAC, firewall);
     });
 }
@@ -111,7 +131,10 @@ fn a_guest_is_protected_when_no_device_is_configured() {
         let layout = suited(on_devices(&[]), &["br0".to_owned()]).unwrap();
         check_protection(world, GUEST_MAC, open_with(layout.clone()));
         Firewall::take_out(&on_devices(&[])).unwrap();
-        assert!(!nft(&["list", "tables"]).contains("palisade"), "removed on all devices");
+        assert!(
+            !nft(&["list", "tables"]).contains("palisade"),
+            "removed on all devices"
+        );
     });
 }
 
@@ -139,8 +162,22 @@ fn a_guest_in_a_vlan_is_protected() {
     const TEST: &str = "firewall::guests::a_guest_in_a_vlan_is_protected";
     isolated(TEST, |world| {
         create_bridge(world, TEST, &[WIRE, "vps0"]);
-        let filters = ["link", "set", "br0", "type", "bridge", "vlan_filtering", "1"];
-        if Command::new("ip").args(filters).output().unwrap().status.success() {
+        let filters = [
+            "link",
+            "set",
+            "br0",
+            "type",
+            "bridge",
+            "vlan_filtering",
+            "1",
+        ];
+        if Command::new("ip")
+            .args(filters)
+            .output()
+            .unwrap()
+            .status
+            .success()
+        {
             for port in [WIRE, "vps0"] {
                 output_of(Command::new("bridge").args(["vlan", "add", "dev", port, "vid", "7"]));
             }
@@ -154,7 +191,9 @@ fn a_guest_in_a_vlan_is_protected() {
         firewall.apply(&[block(source)], NOW).unwrap();
         let before = super::drops(&mut firewall, "blocked4");
         world.send_tagged(source);
-        wait_until("the host drops the packet", || before < super::drops(&mut firewall, "blocked4"));
+        wait_until("the host drops the packet", || {
+            before < super::drops(&mut firewall, "blocked4")
+        });
         assert_eq!(received(source), 1);
     });
 }
@@ -170,7 +209,9 @@ fn a_routed_guest_is_protected() {
         }
         for (family, guest) in [("-4", "10.77.0.9"), ("-6", "fd77::9")] {
             ip(&format!("{family} route add {guest} dev vps0"));
-            ip(&format!("neighbour replace {guest} lladdr {GUEST_MAC} dev vps0 nud permanent"));
+            ip(&format!(
+                "neighbour replace {guest} lladdr {GUEST_MAC} dev vps0 nud permanent"
+            ));
         }
         check_protection(world, MAC, open());
     });
@@ -184,7 +225,9 @@ fn route_to_inner_bridge(world: &mut World, test: &str) {
     }
     for (family, guest) in [("-4", "10.77.0.9"), ("-6", "fd77::9")] {
         ip(&format!("{family} route add {guest} dev br0"));
-        ip(&format!("neighbour replace {guest} lladdr {GUEST_MAC} dev br0 nud permanent"));
+        ip(&format!(
+            "neighbour replace {guest} lladdr {GUEST_MAC} dev br0 nud permanent"
+        ));
     }
 }
 
@@ -197,23 +240,53 @@ fn a_guest_behind_an_inner_bridge_and_nat_is_protected() {
 
         // A block at the guest names its inner address, which no packet on the wire has.
         nft(&["add", "table", "ip", "nat"]);
-        nft(&["add", "chain", "ip", "nat", "before", "{ type nat hook prerouting priority dstnat; }"]);
-        nft(&["add", "rule", "ip", "nat", "before", "udp", "dport", "5060", "dnat", "to", "10.77.0.9"]);
+        nft(&[
+            "add",
+            "chain",
+            "ip",
+            "nat",
+            "before",
+            "{ type nat hook prerouting priority dstnat; }",
+        ]);
+        nft(&[
+            "add",
+            "rule",
+            "ip",
+            "nat",
+            "before",
+            "udp",
+            "dport",
+            "5060",
+            "dnat",
+            "to",
+            "10.77.0.9",
+        ]);
         let mut firewall = open();
         let phone: SocketAddr = "10.77.0.2:6001".parse().unwrap();
         let outer: SocketAddr = "10.77.0.1:5060".parse().unwrap();
         let system = "10.77.0.9".parse().unwrap();
         let at = AtSystem::of(phone.ip(), system, Scope::AroundPhones).unwrap();
-        let around =
-            [Change::Spare { phone, system, lasts: HOUR }, Change::BlockAtSystem { at, lasts: HOUR }];
+        let around = [
+            Change::Spare {
+                phone,
+                system,
+                lasts: HOUR,
+            },
+            Change::BlockAtSystem { at, lasts: HOUR },
+        ];
         firewall.apply(&around, NOW).unwrap();
         world.send("10.77.0.2:6002", outer, MAC);
-        wait_until("the guesser is dropped", || super::drops(&mut firewall, "around_phones4") == 1);
+        wait_until("the guesser is dropped", || {
+            super::drops(&mut firewall, "around_phones4") == 1
+        });
         world.send("10.77.0.2:6001", outer, MAC);
         wait_until("the phone passes", || received("10.77.0.2") == 3);
 
         firewall.converge(&Desired::default(), NOW).unwrap();
-        assert!(!nft(&["list", "chains"]).contains("translated"), "without such a block it costs nothing");
+        assert!(
+            !nft(&["list", "chains"]).contains("translated"),
+            "without such a block it costs nothing"
+        );
         world.send("10.77.0.2:6002", outer, MAC);
         wait_until("the released port passes", || received("10.77.0.2") == 4);
     });

@@ -23,7 +23,12 @@ fn layout_with(traffic: impl FnOnce(Traffic) -> Traffic) -> Layout {
 }
 
 fn all_drops(firewall: &mut Firewall) -> u64 {
-    firewall.drops().unwrap().into_iter().map(|count| count.packets).sum()
+    firewall
+        .drops()
+        .unwrap()
+        .into_iter()
+        .map(|count| count.packets)
+        .sum()
 }
 
 #[test]
@@ -37,15 +42,23 @@ fn a_port_block_spares_other_phones_behind_the_same_address() {
             ("fd77::2", "[fd77::2]:6001", "[fd77::2]:6002", "narrow6"),
         ] {
             let address: IpAddr = address.parse().unwrap();
-            let narrow = Change::BlockPort { address, port: 6001, lasts: HOUR };
+            let narrow = Change::BlockPort {
+                address,
+                port: 6001,
+                lasts: HOUR,
+            };
             assert_eq!(firewall.apply(&[narrow], NOW).unwrap().added, 1);
             world.is_dropped(&mut firewall, stale, 5060, set);
             world.passes(neighbour, 5060);
             world.passes(stale, RTP);
-            let desired =
-                Desired { narrow: [((address, 6001), NOW.after(HOUR))].into(), ..Desired::default() };
+            let desired = Desired {
+                narrow: [((address, 6001), NOW.after(HOUR))].into(),
+                ..Desired::default()
+            };
             assert!(firewall.converge(&desired, NOW).unwrap().is_none());
-            firewall.apply(&[Change::UnblockPorts { address }], NOW).unwrap();
+            firewall
+                .apply(&[Change::UnblockPorts { address }], NOW)
+                .unwrap();
             world.passes(stale, 5060);
         }
     });
@@ -58,25 +71,42 @@ fn the_block_of_a_pair_drops_at_one_destination_and_outlasts_the_process() {
     isolated(TEST, |world| {
         world.connect_peer(TEST);
         let mut firewall = open();
-        for (from, victim, other, family) in
-            [("10.77.0.2:6001", HERE[0], "10.77.0.9", 4), ("[fd77::2]:6001", HERE[1], "fd77::9", 6)]
-        {
+        for (from, victim, other, family) in [
+            ("10.77.0.2:6001", HERE[0], "10.77.0.9", 4),
+            ("[fd77::2]:6001", HERE[1], "fd77::9", 6),
+        ] {
             let source = from.parse::<std::net::SocketAddr>().unwrap().ip();
             for (closed, set) in [
                 (Closed::BlockPorts, "pairs"),
                 (Closed::SipPorts, "soft_pairs"),
                 (Closed::SourcePort(6001), "narrow_pairs"),
             ] {
-                let [pair, elsewhere] =
-                    [victim, other].map(|victim| Pair { source, victim: ip(victim), closed });
-                firewall.apply(&[Change::BlockPair { pair: elsewhere, lasts: HOUR }], NOW).unwrap();
+                let [pair, elsewhere] = [victim, other].map(|victim| Pair {
+                    source,
+                    victim: ip(victim),
+                    closed,
+                });
+                firewall
+                    .apply(
+                        &[Change::BlockPair {
+                            pair: elsewhere,
+                            lasts: HOUR,
+                        }],
+                        NOW,
+                    )
+                    .unwrap();
                 world.passes(from, 5060);
-                firewall.apply(&[Change::BlockPair { pair, lasts: HOUR }], NOW).unwrap();
+                firewall
+                    .apply(&[Change::BlockPair { pair, lasts: HOUR }], NOW)
+                    .unwrap();
                 drop(firewall);
                 firewall = Firewall::open(on_devices(&[WIRE])).unwrap();
                 world.is_dropped(&mut firewall, from, 5060, &format!("{set}{family}"));
                 world.passes(from, 53);
-                let desired = Desired { pairs: [(pair, NOW.after(HOUR))].into(), ..Desired::default() };
+                let desired = Desired {
+                    pairs: [(pair, NOW.after(HOUR))].into(),
+                    ..Desired::default()
+                };
                 let drift = firewall.converge(&desired, NOW).unwrap();
                 assert_eq!((drift.added, drift.removed), (0, 1));
                 firewall.apply(&[Change::UnblockPair(pair)], NOW).unwrap();
@@ -88,13 +118,27 @@ fn the_block_of_a_pair_drops_at_one_destination_and_outlasts_the_process() {
 
 #[test]
 fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
-    const TEST: &str = "firewall::scopes::a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule";
+    const TEST: &str =
+        "firewall::scopes::a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let system_ports = vec![PortRange { first: 5060, last: 5061 }];
-        let layout = layout_with(|traffic| Traffic { system_ports, ..traffic });
+        let system_ports = vec![PortRange {
+            first: 5060,
+            last: 5061,
+        }];
+        let layout = layout_with(|traffic| Traffic {
+            system_ports,
+            ..traffic
+        });
         let mut firewall = open_with(layout.clone());
-        let rules = nft(&["--stateless", "list", "chain", "netdev", "palisade", "ingress"]);
+        let rules = nft(&[
+            "--stateless",
+            "list",
+            "chain",
+            "netdev",
+            "palisade",
+            "ingress",
+        ]);
         for (working, guesser, system, other, family) in [
             ("10.77.0.2:6001", "10.77.0.2:6002", HERE[0], "10.77.0.9", 4),
             ("[fd77::2]:6001", "[fd77::3]:6001", HERE[1], "fd77::9", 6),
@@ -104,20 +148,55 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
             let block = |system, scope| AtSystem::of(phone.ip(), system, scope).unwrap();
             let at = block(system, Scope::AroundPhones);
             let elsewhere = block(ip(other), Scope::AroundPhones);
-            firewall.apply(&[Change::BlockAtSystem { at: elsewhere, lasts: HOUR }], NOW).unwrap();
+            firewall
+                .apply(
+                    &[Change::BlockAtSystem {
+                        at: elsewhere,
+                        lasts: HOUR,
+                    }],
+                    NOW,
+                )
+                .unwrap();
             world.passes(guesser, 5060);
-            let around =
-                [Change::Spare { phone, system, lasts: HOUR }, Change::BlockAtSystem { at, lasts: HOUR }];
+            let around = [
+                Change::Spare {
+                    phone,
+                    system,
+                    lasts: HOUR,
+                },
+                Change::BlockAtSystem { at, lasts: HOUR },
+            ];
             firewall.apply(&around, NOW).unwrap();
-            assert_eq!(nft(&["--stateless", "list", "chain", "netdev", "palisade", "ingress"]), rules);
+            assert_eq!(
+                nft(&[
+                    "--stateless",
+                    "list",
+                    "chain",
+                    "netdev",
+                    "palisade",
+                    "ingress"
+                ]),
+                rules
+            );
             drop(firewall);
             firewall = Firewall::open(layout.clone()).unwrap();
-            let sparing = Sparing { until: NOW.after(HOUR), phones: vec![phone] };
-            let desired = Desired { at_systems: [(at, sparing)].into(), ..Desired::default() };
+            let sparing = Sparing {
+                until: NOW.after(HOUR),
+                phones: vec![phone],
+            };
+            let desired = Desired {
+                at_systems: [(at, sparing)].into(),
+                ..Desired::default()
+            };
             let drift = firewall.converge(&desired, NOW).unwrap();
             assert_eq!((drift.added, drift.removed), (0, 1));
             for port in [5060, 5061] {
-                world.is_dropped(&mut firewall, guesser, port, &format!("around_phones{family}"));
+                world.is_dropped(
+                    &mut firewall,
+                    guesser,
+                    port,
+                    &format!("around_phones{family}"),
+                );
                 world.passes(working, port);
             }
             for port in [53, 69, 80, RTP] {
@@ -125,8 +204,21 @@ fn a_block_at_a_system_goes_around_its_phones_and_needs_no_new_rule() {
             }
 
             let port = block(system, Scope::PortAtSystem(6001));
-            firewall.apply(&[Change::BlockAtSystem { at: port, lasts: HOUR }], NOW).unwrap();
-            world.is_dropped(&mut firewall, working, 5061, &format!("system_ports{family}"));
+            firewall
+                .apply(
+                    &[Change::BlockAtSystem {
+                        at: port,
+                        lasts: HOUR,
+                    }],
+                    NOW,
+                )
+                .unwrap();
+            world.is_dropped(
+                &mut firewall,
+                working,
+                5061,
+                &format!("system_ports{family}"),
+            );
             let ended = [
                 Change::UnblockAtSystem(port),
                 Change::EndSparing { phone, system },
@@ -147,14 +239,26 @@ fn a_source_whose_phones_find_no_room_is_not_dropped() {
         world.connect_peer(TEST);
         let mut firewall = open();
         let system = ip(HERE[0]);
-        let spare =
-            |source, port| Change::Spare { phone: SocketAddr::new(ip(source), port), system, lasts: HOUR };
+        let spare = |source, port| Change::Spare {
+            phone: SocketAddr::new(ip(source), port),
+            system,
+            lasts: HOUR,
+        };
         let at = AtSystem::of(ip("10.77.0.2"), system, Scope::AroundPhones).unwrap();
         let block = Change::BlockAtSystem { at, lasts: HOUR };
-        firewall.apply(&[spare("10.77.0.2", 6001), block], NOW).unwrap();
+        firewall
+            .apply(&[spare("10.77.0.2", 6001), block], NOW)
+            .unwrap();
         world.is_dropped(&mut firewall, "10.77.0.2:6002", 5060, "around_phones4");
-        let others = (0..=u16::MAX).flat_map(|port| [spare("192.0.2.1", port), spare("192.0.2.2", port)]);
-        assert_eq!(firewall.apply(&Vec::from_iter(others.skip(2)), NOW).unwrap().refused, []);
+        let others =
+            (0..=u16::MAX).flat_map(|port| [spare("192.0.2.1", port), spare("192.0.2.2", port)]);
+        assert_eq!(
+            firewall
+                .apply(&Vec::from_iter(others.skip(2)), NOW)
+                .unwrap()
+                .refused,
+            []
+        );
         // One slot is left.
         let longer = [spare("10.77.0.2", 6002), spare("10.77.0.2", 6003), block];
         assert_eq!(firewall.apply(&longer, NOW).unwrap().refused.len(), 1);
@@ -169,20 +273,35 @@ fn a_signalling_block_leaves_voice_open() {
     const TEST: &str = "firewall::scopes::a_signalling_block_leaves_voice_open";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let port = |port| PortRange { first: port, last: port };
-        let of_signalling = |traffic| Traffic { block_ports: vec![port(69), port(5060)], ..traffic };
+        let port = |port| PortRange {
+            first: port,
+            last: port,
+        };
+        let of_signalling = |traffic| Traffic {
+            block_ports: vec![port(69), port(5060)],
+            ..traffic
+        };
         let mut firewall = open_with(layout_with(of_signalling));
         let network = "fd77::/64".parse().unwrap();
-        let changes = [block("10.77.0.2"), provisional("fd77::2"), Change::BlockNet(network)];
+        let changes = [
+            block("10.77.0.2"),
+            provisional("fd77::2"),
+            Change::BlockNet(network),
+        ];
         firewall.apply(&changes, NOW).unwrap();
-        for (source, set) in
-            [("10.77.0.2", "blocked4"), ("fd77::2", "provisional6"), ("fd77::3", "blocked_nets6")]
-        {
+        for (source, set) in [
+            ("10.77.0.2", "blocked4"),
+            ("fd77::2", "provisional6"),
+            ("fd77::3", "blocked_nets6"),
+        ] {
             world.is_dropped(&mut firewall, source, 5060, set);
             world.is_dropped(&mut firewall, source, 69, set);
             world.passes(source, RTP);
         }
-        let of_servers = |traffic| Traffic { closes_servers: true, ..of_signalling(traffic) };
+        let of_servers = |traffic| Traffic {
+            closes_servers: true,
+            ..of_signalling(traffic)
+        };
         firewall.relayout(layout_with(of_servers)).unwrap();
         for (source, server) in [("10.77.0.2", "10.77.0.9"), ("fd77::2", "fd77::9")] {
             let before = all_drops(&mut firewall);
@@ -191,7 +310,10 @@ fn a_signalling_block_leaves_voice_open() {
             world.passes(source, 22);
             assert_eq!(all_drops(&mut firewall), before + 1, "{source}");
         }
-        assert_eq!(firewall.relayout(on_devices(&[WIRE])).unwrap(), TableState::Rebuilt);
+        assert_eq!(
+            firewall.relayout(on_devices(&[WIRE])).unwrap(),
+            TableState::Rebuilt
+        );
         world.is_dropped(&mut firewall, "10.77.0.2", RTP, "blocked4");
         world.is_dropped(&mut firewall, "fd77::3", RTP, "blocked_nets6");
         firewall.apply(&[allow("fd77::3/128")], NOW).unwrap();
@@ -206,8 +328,13 @@ fn tftp_and_dns_are_rate_limited_per_source() {
     const TEST: &str = "firewall::scopes::tftp_and_dns_are_rate_limited_per_source";
     isolated(TEST, |world| {
         world.connect_peer(TEST);
-        let mut firewall =
-            open_with(layout_with(|traffic| Traffic { rate_limited: RateLimited { tftp: true, dns: true }, ..traffic }));
+        let mut firewall = open_with(layout_with(|traffic| Traffic {
+            rate_limited: RateLimited {
+                tftp: true,
+                dns: true,
+            },
+            ..traffic
+        }));
         for (source, other, port, shaped) in [
             ("10.77.0.2", Some("10.77.0.3"), 69, "tftp4"),
             // An IPv6 /64 shares one limit, and all peers are in the same one.
@@ -219,7 +346,10 @@ fn tftp_and_dns_are_rate_limited_per_source() {
                 passed += 1;
                 assert!(passed < 1_000, "{shaped} limits nothing");
             }
-            assert!(passed > 50, "{shaped} passes too few packets of a burst: {passed}");
+            assert!(
+                passed > 50,
+                "{shaped} passes too few packets of a burst: {passed}"
+            );
             assert_ne!(drops(&mut firewall, shaped), 0);
             if let Some(other) = other {
                 world.passes(other, port);
@@ -250,8 +380,20 @@ fn a_country_block_spares_registered_and_allowed_addresses() {
         world.connect_peer(TEST);
         let mut firewall = open();
         check_country_block(world, &mut firewall);
-        let welcome = |text| Change::ExemptRegistered { address: ip(text), lasts: HOUR };
-        firewall.apply(&[welcome("10.77.0.3"), welcome("fd77::3"), allow("10.77.0.4/32")], NOW).unwrap();
+        let welcome = |text| Change::ExemptRegistered {
+            address: ip(text),
+            lasts: HOUR,
+        };
+        firewall
+            .apply(
+                &[
+                    welcome("10.77.0.3"),
+                    welcome("fd77::3"),
+                    allow("10.77.0.4/32"),
+                ],
+                NOW,
+            )
+            .unwrap();
         world.passes("10.77.0.3", 5060);
         world.passes("fd77::3", 5060);
         world.passes("10.77.0.4", 5060);
@@ -259,7 +401,10 @@ fn a_country_block_spares_registered_and_allowed_addresses() {
         world.is_dropped(&mut firewall, "10.77.0.3", 5060, "blocked4");
 
         let allowed = BTreeSet::from(["10.77.0.4/32".parse().unwrap()]);
-        let desired = Desired { allowed, ..Desired::default() };
+        let desired = Desired {
+            allowed,
+            ..Desired::default()
+        };
         firewall.converge(&desired, NOW).unwrap();
         world.passes("10.77.0.3", 5060);
         firewall.set_countries(std::iter::empty());
@@ -276,7 +421,10 @@ fn country_blocks_are_restored_after_a_foreign_flush() {
         world.connect_peer(TEST);
         let mut firewall = open();
         check_country_block(world, &mut firewall);
-        for damage in [&["flush", "set", "netdev", "palisade", "countries4"][..], &["flush", "ruleset"]] {
+        for damage in [
+            &["flush", "set", "netdev", "palisade", "countries4"][..],
+            &["flush", "ruleset"],
+        ] {
             nft(damage);
             firewall.converge(&Desired::default(), NOW).unwrap();
             load_countries(&mut firewall);
@@ -293,7 +441,10 @@ fn fifty_thousand_country_ranges_are_loaded_and_replaced() {
         let mut firewall = open();
         let range = |number: u32| -> (IpAddr, IpAddr) {
             let first = 0x1400_0000 + number * 0x200;
-            (Ipv4Addr::from_bits(first).into(), Ipv4Addr::from_bits(first + 0xff).into())
+            (
+                Ipv4Addr::from_bits(first).into(),
+                Ipv4Addr::from_bits(first + 0xff).into(),
+            )
         };
         for numbers in [0..50_000, 25_000..75_000] {
             let begun = std::time::Instant::now();
@@ -307,9 +458,16 @@ fn fifty_thousand_country_ranges_are_loaded_and_replaced() {
                     break;
                 }
             }
-            println!("{} ranges in {:?}, the longest step {longest:?}", numbers.len(), begun.elapsed());
+            println!(
+                "{} ranges in {:?}, the longest step {longest:?}",
+                numbers.len(),
+                begun.elapsed()
+            );
             let listed = nft(&["-j", "list", "set", "netdev", "palisade", "countries4"]);
-            assert_eq!(listed.matches("\"range\"").count() + listed.matches("\"prefix\"").count(), 50_000);
+            assert_eq!(
+                listed.matches("\"range\"").count() + listed.matches("\"prefix\"").count(),
+                50_000
+            );
         }
         let drift = firewall.converge(&Desired::default(), NOW).unwrap();
         assert!(drift.is_none(), "{drift:?}");

@@ -34,8 +34,16 @@ const PEER_MAC: &str = "02:00:00:00:77:02";
 /// Addresses of the protected side.
 pub(crate) const HERE: [&str; 2] = ["10.77.0.1", "fd77::1"];
 /// Addresses of the peer.
-pub(crate) const THERE: [&str; 8] =
-    ["10.77.0.2", "10.77.0.3", "10.77.0.4", "10.77.1.2", "fd77::2", "fd77::3", "fd77::4", "fd77::1:2"];
+pub(crate) const THERE: [&str; 8] = [
+    "10.77.0.2",
+    "10.77.0.3",
+    "10.77.0.4",
+    "10.77.1.2",
+    "fd77::2",
+    "fd77::3",
+    "fd77::4",
+    "fd77::1:2",
+];
 
 /// Sends a UDP packet in a tagged frame: device, source address.
 const TAGGED: &str = "
@@ -107,11 +115,22 @@ fn peer(test: &str) {
             ["configure"] => configure(PEER_WIRE, &THERE, &HERE, MAC),
             ["udp", source, target] => {
                 let any_port = || SocketAddr::new(source.parse().unwrap(), 0);
-                let socket = UdpSocket::bind(source.parse().unwrap_or_else(|_| any_port())).unwrap();
+                let socket =
+                    UdpSocket::bind(source.parse().unwrap_or_else(|_| any_port())).unwrap();
                 socket.send_to(source.as_bytes(), target).unwrap();
             }
             ["neighbour", address, mac] => {
-                ip(&["neighbour", "replace", address, "lladdr", mac, "dev", PEER_WIRE, "nud", "permanent"]);
+                ip(&[
+                    "neighbour",
+                    "replace",
+                    address,
+                    "lladdr",
+                    mac,
+                    "dev",
+                    PEER_WIRE,
+                    "nud",
+                    "permanent",
+                ]);
             }
             ["tagged", source] => {
                 output_of(Command::new("python3").args(["-c", TAGGED, PEER_WIRE, source]));
@@ -119,7 +138,8 @@ fn peer(test: &str) {
             ["tcp", target] => {
                 let target: SocketAddr = target.parse().unwrap();
                 let connected = TcpStream::connect_timeout(&target, CONNECTING);
-                let refused = connected.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused);
+                let refused =
+                    connected.is_err_and(|error| error.kind() == ErrorKind::ConnectionRefused);
                 println!("{}", if refused { "refused" } else { "silence" });
             }
             other => panic!("{test}: unknown command {other:?}"),
@@ -139,7 +159,17 @@ fn configure(device: &str, addresses: &[&str], others: &[&str], mac: &str) {
         ip(&["address", "add", &address, "dev", device, "nodad"]);
     }
     for other in others {
-        ip(&["neighbour", "replace", other, "lladdr", mac, "dev", device, "nud", "permanent"]);
+        ip(&[
+            "neighbour",
+            "replace",
+            other,
+            "lladdr",
+            mac,
+            "dev",
+            device,
+            "nud",
+            "permanent",
+        ]);
     }
 }
 
@@ -175,11 +205,15 @@ impl World {
         let output = BufReader::new(process.stdout.take().unwrap());
         let input = process.stdin.take();
         let id = process.id().to_string();
-        let mut peer = Peer { process, output, input };
+        let mut peer = Peer {
+            process,
+            output,
+            input,
+        };
         peer.read_until(READY);
         ip(&[
-            "link", "add", WIRE, "address", MAC, "type", "veth", "peer", "name", PEER_WIRE, "address",
-            PEER_MAC, "netns", &id,
+            "link", "add", WIRE, "address", MAC, "type", "veth", "peer", "name", PEER_WIRE,
+            "address", PEER_MAC, "netns", &id,
         ]);
         configure(WIRE, &HERE, &THERE, PEER_MAC);
         peer.command("configure");
@@ -203,14 +237,21 @@ impl World {
 
     /// Checks that a packet from this address to this port is dropped and counted by this set's
     /// rule.
-    pub(crate) fn is_dropped(&mut self, firewall: &mut Firewall, source: &str, port: u16, set: &str) {
+    pub(crate) fn is_dropped(
+        &mut self,
+        firewall: &mut Firewall,
+        source: &str,
+        port: u16,
+        set: &str,
+    ) {
         let receiver = receiver(source, port);
         receiver.set_nonblocking(true).unwrap();
         let before = drops(firewall, set);
         self.command(&format!("udp {source} {}", receiver.local_addr().unwrap()));
-        wait_until(&format!("{set} drops a packet of {source} to port {port}"), || {
-            before < drops(firewall, set)
-        });
+        wait_until(
+            &format!("{set} drops a packet of {source} to port {port}"),
+            || before < drops(firewall, set),
+        );
         assert_eq!(drops(firewall, set), before + 1);
         let nothing = receiver.recv(&mut [0; 64]).unwrap_err();
         assert_eq!(nothing.kind(), ErrorKind::WouldBlock);
@@ -233,14 +274,24 @@ impl World {
     pub(crate) fn receives(&mut self, firewall: &mut Firewall, source: &str, port: u16) -> bool {
         let receiver = receiver(source, port);
         receiver.set_nonblocking(true).unwrap();
-        let mut dropped = || firewall.drops().unwrap().into_iter().map(|count| count.packets).sum::<u64>();
+        let mut dropped = || {
+            firewall
+                .drops()
+                .unwrap()
+                .into_iter()
+                .map(|count| count.packets)
+                .sum::<u64>()
+        };
         let before = dropped();
         self.command(&format!("udp {source} {}", receiver.local_addr().unwrap()));
         let mut has_arrived = false;
-        wait_until(&format!("a packet of {source} to port {port} arrives or is counted"), || {
-            has_arrived = receiver.recv(&mut [0; 64]).is_ok();
-            has_arrived || before < dropped()
-        });
+        wait_until(
+            &format!("a packet of {source} to port {port} arrives or is counted"),
+            || {
+                has_arrived = receiver.recv(&mut [0; 64]).is_ok();
+                has_arrived || before < dropped()
+            },
+        );
         has_arrived
     }
 
@@ -248,7 +299,10 @@ impl World {
     /// the SYN got through.
     pub(crate) fn refuses_connection(&mut self, port: u16) -> bool {
         let peer = self.peer.as_mut().unwrap();
-        let answers = peer.command(&format!("tcp {}", SocketAddr::new(HERE[0].parse().unwrap(), port)));
+        let answers = peer.command(&format!(
+            "tcp {}",
+            SocketAddr::new(HERE[0].parse().unwrap(), port)
+        ));
         answers.iter().any(|answer| answer == "refused")
     }
 
@@ -290,7 +344,10 @@ impl Peer {
         loop {
             let mut line = String::new();
             let length = self.output.read_line(&mut line).unwrap();
-            assert_ne!(length, 0, "the peer exited before {last:?}; it printed {lines:?}");
+            assert_ne!(
+                length, 0,
+                "the peer exited before {last:?}; it printed {lines:?}"
+            );
             if line.trim_end() == last {
                 return lines;
             }
@@ -308,19 +365,29 @@ impl Drop for Peer {
 
 /// A socket on this host for packets of the source's address family.
 fn receiver(source: &str, port: u16) -> UdpSocket {
-    let here = if source.contains("::") { HERE[1] } else { HERE[0] };
+    let here = if source.contains("::") {
+        HERE[1]
+    } else {
+        HERE[0]
+    };
     UdpSocket::bind((here, port)).unwrap()
 }
 
 /// The layout that hooks into devices.
 pub(crate) fn on_devices(devices: &[&str]) -> Layout {
-    let ports = PortRange { first: 5060, last: 5061 };
+    let ports = PortRange {
+        first: 5060,
+        last: 5061,
+    };
     Layout::try_new(devices, TableName::default(), &[ports]).unwrap()
 }
 
 /// The layout with other SIP ports.
 pub(crate) fn on_ports(layout: &Layout, sip_ports: &[PortRange]) -> Result<Layout, LayoutError> {
-    layout.with_traffic(Traffic { sip_ports: sip_ports.to_vec(), ..layout.traffic().clone() })
+    layout.with_traffic(Traffic {
+        sip_ports: sip_ports.to_vec(),
+        ..layout.traffic().clone()
+    })
 }
 
 /// Packets that a set's rule has dropped.
@@ -344,6 +411,12 @@ pub(crate) fn elements(set: &str) -> Vec<String> {
     let elements = elements.split('}').next().unwrap_or_default();
     elements
         .split(',')
-        .map(|element| element.split_whitespace().next().unwrap_or_default().to_owned())
+        .map(|element| {
+            element
+                .split_whitespace()
+                .next()
+                .unwrap_or_default()
+                .to_owned()
+        })
         .collect()
 }

@@ -51,12 +51,25 @@ impl AlertFixture {
         let folder = Scratch::new("alerts");
         // Any country database on this machine is ignored.
         let geo = format!("[geo]\ndatabase = {:?}\n", set_up::write_countries(&folder));
-        let sections = format!("[alerts]\npatience_seconds = {seconds}\n{geo}[outside]\n{ALLOW_OPERATOR}");
+        let sections =
+            format!("[alerts]\npatience_seconds = {seconds}\n{geo}[outside]\n{ALLOW_OPERATOR}");
         let lab = Lab::bare_with(test, &sections)?;
         let (place, address) = OPERATOR;
-        let start = move || (SmtpServer::start_at(address), webhook::WebhookServer::start_at(address));
-        let (mail, webhook) = thread_in(&lab.cluster.network, place, start).join().unwrap();
-        let site = Self { lab, mail, webhook, folder };
+        let start = move || {
+            (
+                SmtpServer::start_at(address),
+                webhook::WebhookServer::start_at(address),
+            )
+        };
+        let (mail, webhook) = thread_in(&lab.cluster.network, place, start)
+            .join()
+            .unwrap();
+        let site = Self {
+            lab,
+            mail,
+            webhook,
+            folder,
+        };
         site.name_operator();
         Some(site)
     }
@@ -68,7 +81,9 @@ impl AlertFixture {
         self.run(&format!(
             "mail set --host {address} --port {port} --encryption none --from pbx@example.net"
         ));
-        self.run(&format!("notifications set --recipients {RECIPIENT} --daily off"));
+        self.run(&format!(
+            "notifications set --recipients {RECIPIENT} --daily off"
+        ));
         self.run(&format!("settings webhook {}", self.webhook.url()));
     }
 
@@ -84,7 +99,13 @@ impl AlertFixture {
 
     /// Runs a line of the shell in a host's namespace.
     fn shell(&self, place: DemoNamespace, line: &str) -> String {
-        output_of(self.lab.cluster.network.run_in(place, "/bin/sh").args(["-c", line]))
+        output_of(
+            self.lab
+                .cluster
+                .network
+                .run_in(place, "/bin/sh")
+                .args(["-c", line]),
+        )
     }
 
     /// Fills a host's pool with the file `big`, beside the volumes of its servers.
@@ -103,7 +124,9 @@ impl AlertFixture {
     }
 
     fn wait_for_state(&self, name: &str, state: &str) {
-        wait_for(DEADLINES, &format!("{name} is {state}"), || self.lab.server(name)["state"] == state);
+        wait_for(DEADLINES, &format!("{name} is {state}"), || {
+            self.lab.server(name)["state"] == state
+        });
     }
 
     /// The alert as the webhook received it, at its beginning or its end.
@@ -114,21 +137,31 @@ impl AlertFixture {
                 && (name.is_empty() || alert["subject"]["name"] == name)
                 && alert["ended_at"].is_string() == has_ended
         };
-        self.webhook.bodies().into_iter().rev().map(|mut body| body["alert"].take()).find(is_it)
+        self.webhook
+            .bodies()
+            .into_iter()
+            .rev()
+            .map(|mut body| body["alert"].take())
+            .find(is_it)
     }
 
     /// The kinds of the alerts about a subject that the webhook has got, without repeats.
     fn kinds_about(&self, name: &str) -> Vec<String> {
         let bodies = self.webhook.bodies();
-        let alerts =
-            bodies.iter().map(|body| &body["alert"]).filter(|alert| alert["subject"]["name"] == name);
+        let alerts = bodies
+            .iter()
+            .map(|body| &body["alert"])
+            .filter(|alert| alert["subject"]["name"] == name);
         let kinds = alerts.map(|alert| alert["kind"].as_str().unwrap().to_owned());
-        std::collections::BTreeSet::from_iter(kinds).into_iter().collect()
+        std::collections::BTreeSet::from_iter(kinds)
+            .into_iter()
+            .collect()
     }
 
     /// The number of mails that report an alert's beginning, or its end.
     fn mails_about(&self, alert: &Value, has_ended: bool) -> usize {
-        let one_line = |text: &Value| Vec::from_iter(text.as_str().unwrap().split_whitespace()).join(" ");
+        let one_line =
+            |text: &Value| Vec::from_iter(text.as_str().unwrap().split_whitespace()).join(" ");
         let sentence = one_line(&alert["text"]);
         let mails = self.mail.mails_to(RECIPIENT, "");
         // An alert about a host's servers has its headline and a table in place of the sentence.
@@ -136,21 +169,33 @@ impl AlertFixture {
             text.contains(&one_line(&alert["headline"])) && text.contains("Age of recovery point")
         };
         let tells = |text: &String| {
-            (text.contains(&sentence) || has_table(text)) && text.contains("This is over") == has_ended
+            (text.contains(&sentence) || has_table(text))
+                && text.contains("This is over") == has_ended
         };
-        mails.iter().map(|mail| one_line(&mail["text"])).filter(tells).count()
+        mails
+            .iter()
+            .map(|mail| one_line(&mail["text"]))
+            .filter(tells)
+            .count()
     }
 
     /// Whether the list, the metrics and `status` all have an alert, or all lack it.
     fn all_show(&self, alert: &Value, is_open: bool) -> bool {
-        let listed =
-            self.lab.cluster.items(Host1, "/alerts").into_iter().find(|row| row["id"] == alert["id"]);
+        let listed = self
+            .lab
+            .cluster
+            .items(Host1, "/alerts")
+            .into_iter()
+            .find(|row| row["id"] == alert["id"]);
         let name = alert["subject"]["name"].as_str().unwrap();
         // Subjects with the same trouble share a line.
         let text = listed.as_ref().unwrap_or(alert)["text"].as_str().unwrap();
-        let trouble = text.strip_prefix(name).filter(|rest| rest.starts_with(": "));
-        let is_its_line =
-            |line: &str| line.contains(trouble.unwrap_or(text)) && (trouble.is_none() || line.contains(name));
+        let trouble = text
+            .strip_prefix(name)
+            .filter(|rest| rest.starts_with(": "));
+        let is_its_line = |line: &str| {
+            line.contains(trouble.unwrap_or(text)) && (trouble.is_none() || line.contains(name))
+        };
         let series = format!("palisade_alert{{id={}", alert["id"]);
         listed.is_some() == is_open
             && metrics::of_first_host(&self.lab.cluster).contains(&series) == is_open
@@ -159,7 +204,11 @@ impl AlertFixture {
 
     /// Waits until each alert has reached all channels, and returns the last one.
     fn tells_of(&self, expected: &[Expected<'_>]) -> Value {
-        expected.iter().map(|expected| self.reaches_all(*expected, false)).reduce(|_, last| last).unwrap()
+        expected
+            .iter()
+            .map(|expected| self.reaches_all(*expected, false))
+            .reduce(|_, last| last)
+            .unwrap()
     }
 
     /// Waits until all channels show that each alert has ended.
@@ -167,21 +216,41 @@ impl AlertFixture {
         for expected in expected {
             let alert = self.reaches_all(*expected, true);
             let all = self.lab.rows("alerts --all");
-            assert!(all.iter().any(|row| row["id"] == alert["id"] && row["ended_at"].is_string()), "{all:?}");
+            assert!(
+                all.iter()
+                    .any(|row| row["id"] == alert["id"] && row["ended_at"].is_string()),
+                "{all:?}"
+            );
         }
     }
 
     fn reaches_all(&self, expected: Expected<'_>, has_ended: bool) -> Value {
         let start = Instant::now();
-        let what = if has_ended { "the end" } else { "the beginning" };
-        let wait = |place: &str, reached: &dyn Fn() -> bool| {
-            wait_for(DEADLINES, &format!("{what} of {expected:?} reaches {place}"), reached);
+        let what = if has_ended {
+            "the end"
+        } else {
+            "the beginning"
         };
-        wait("the webhook", &|| self.posted(expected, has_ended).is_some());
+        let wait = |place: &str, reached: &dyn Fn() -> bool| {
+            wait_for(
+                DEADLINES,
+                &format!("{what} of {expected:?} reaches {place}"),
+                reached,
+            );
+        };
+        wait("the webhook", &|| {
+            self.posted(expected, has_ended).is_some()
+        });
         let alert = self.posted(expected, has_ended).unwrap();
         wait("mail", &|| self.mails_about(&alert, has_ended) > 0);
-        println!("{:6.1} s to the mail about {what}: {}", start.elapsed().as_secs_f32(), alert["text"]);
-        wait("the list, status and the metrics", &|| self.all_show(&alert, !has_ended));
+        println!(
+            "{:6.1} s to the mail about {what}: {}",
+            start.elapsed().as_secs_f32(),
+            alert["text"]
+        );
+        wait("the list, status and the metrics", &|| {
+            self.all_show(&alert, !has_ended)
+        });
         alert
     }
 }

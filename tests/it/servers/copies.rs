@@ -21,7 +21,11 @@ fn set_mark(lab: &Lab, text: &str) {
 
 fn kinds(lab: &Lab) -> Vec<String> {
     let kind = |point: &Value| {
-        format!("{} {}", point["host"]["name"].as_str().unwrap(), point["kind"].as_str().unwrap())
+        format!(
+            "{} {}",
+            point["host"]["name"].as_str().unwrap(),
+            point["kind"].as_str().unwrap()
+        )
     };
     let mut kinds: Vec<String> = lab.rows("server points pbx1").iter().map(kind).collect();
     kinds.sort();
@@ -30,7 +34,9 @@ fn kinds(lab: &Lab) -> Vec<String> {
 
 #[test]
 fn a_server_is_replicated_taken_over_and_brought_back() {
-    let Some(lab) = Lab::start("a_server_is_replicated_taken_over_and_brought_back") else { return };
+    let Some(lab) = Lab::start("a_server_is_replicated_taken_over_and_brought_back") else {
+        return;
+    };
     lab.without_default_copies("The test counts the recovery points of a job of its own.");
     lab.run("server add pbx1 --template registrar --address 10.77.0.19 --cpus 1.5");
     assert!(
@@ -38,11 +44,16 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
             .contains("no longer has 10.77.0.19")
     );
     lab.run("network add SIX fd78::/64");
-    assert_eq!(lab.run("server address add pbx1 --network SIX"), "pbx1 has fd78::2 on eth1\n");
+    assert_eq!(
+        lab.run("server address add pbx1 --network SIX"),
+        "pbx1 has fd78::2 on eth1\n"
+    );
     let reaches_second_nic = |place| {
         let mut ping = lab.cluster.network.run_in(place, "/usr/bin/env");
         ping.args(["busybox", "ping", "-c", "1", "-W", "1", "fd78::2"]);
-        wait_until("the second card answers", || ping.output().unwrap().status.success());
+        wait_until("the second card answers", || {
+            ping.output().unwrap().status.success()
+        });
     };
     reaches_second_nic(Host1);
     lab.refused(
@@ -50,33 +61,67 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
         2,
         "needs an interval of two hours or more",
     );
-    lab.refused("server takeover pbx1 --to host2", 3, "host host2 has no recovery point of pbx1");
+    lab.refused(
+        "server takeover pbx1 --to host2",
+        3,
+        "host host2 has no recovery point of pbx1",
+    );
     // The job is paused, so that no scheduled run falls into the test.
     let added = lab.run("replication add offsite --to host2 --every 4h --at 23:15 --servers pbx1");
-    assert!(added.contains("the link from host1 to host2 carries"), "{added}");
-    assert_eq!(lab.rows("replication pause offsite")[0]["job"]["enabled"], false);
+    assert!(
+        added.contains("the link from host1 to host2 carries"),
+        "{added}"
+    );
+    assert_eq!(
+        lab.rows("replication pause offsite")[0]["job"]["enabled"],
+        false
+    );
     for (text, sync) in [("one", "FULL"), ("two", "INCR"), ("three", "INCR")] {
         set_mark(&lab, text);
         let run = lab.run("replication run offsite");
         assert!(run.contains(sync), "{run}");
     }
     let shown = lab.run("replication show offsite");
-    assert!(!shown.contains("too little") && shown.contains(&format!("{ADDRESS},fd78::2")), "{shown}");
-    assert_eq!(kinds(&lab), ["host1 base", "host1 base", "host2 replica", "host2 replica"]);
-    assert!(lab.run("server drill pbx1 --on host2").contains("in isolation and answered SIP"));
+    assert!(
+        !shown.contains("too little") && shown.contains(&format!("{ADDRESS},fd78::2")),
+        "{shown}"
+    );
+    assert_eq!(
+        kinds(&lab),
+        ["host1 base", "host1 base", "host2 replica", "host2 replica"]
+    );
+    assert!(
+        lab.run("server drill pbx1 --on host2")
+            .contains("in isolation and answered SIP")
+    );
     guess_at(&lab, "10.77.0.66", ADDRESS);
 
     set_mark(&lab, "not replicated");
     let mac = lab.server("pbx1")["mac"].clone();
-    let newest = lab.rows("server points pbx1").into_iter().find(|point| point["kind"] == "replica").unwrap();
-    let takeover = format!("server takeover pbx1 --to host2 --point {}", newest["id"].as_str().unwrap());
-    assert_eq!(lab.rows(&takeover)[0]["servers"][0]["host"]["name"], "host2");
+    let newest = lab
+        .rows("server points pbx1")
+        .into_iter()
+        .find(|point| point["kind"] == "replica")
+        .unwrap();
+    let takeover = format!(
+        "server takeover pbx1 --to host2 --point {}",
+        newest["id"].as_str().unwrap()
+    );
+    assert_eq!(
+        lab.rows(&takeover)[0]["servers"][0]["host"]["name"],
+        "host2"
+    );
     lab.register_at(ADDRESS);
-    assert_eq!((mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]), ("three".to_owned(), &mac));
+    assert_eq!(
+        (mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]),
+        ("three".to_owned(), &mac)
+    );
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [0, 1]);
     reaches_second_nic(Host2);
     assert_eq!(lab.server("pbx1")["cpus"], 1.5);
-    wait_until("the attacker stays out", || lab.cluster.kernel_holds(Host2, [10, 77, 0, 66].into()));
+    wait_until("the attacker stays out", || {
+        lab.cluster.kernel_holds(Host2, [10, 77, 0, 66].into())
+    });
     lab.settle();
     assert!(kinds(&lab).contains(&"host1 diverged".to_owned()));
 
@@ -86,7 +131,10 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
     assert_eq!(mark(&lab, "pbx1"), "written at host2");
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
     let run = lab.rows("replication run offsite").remove(0);
-    assert!(run["ended_run"]["state"] == "completed" && run["tasks"][0]["sync"] == "incremental", "{run}");
+    assert!(
+        run["ended_run"]["state"] == "completed" && run["tasks"][0]["sync"] == "incremental",
+        "{run}"
+    );
 
     only_the_data_left_behind_outlasts_the_deletion(&lab);
 }
@@ -94,8 +142,15 @@ fn a_server_is_replicated_taken_over_and_brought_back() {
 fn only_the_data_left_behind_outlasts_the_deletion(lab: &Lab) {
     lab.run("server remove pbx1 --purge");
     lab.settle();
-    assert_eq!([Host1, Host2].map(|place| lab.subvolumes(place).len()), [1, 0]);
-    let alert = lab.rows("alerts").into_iter().find(|alert| alert["kind"] == "left-behind").unwrap();
+    assert_eq!(
+        [Host1, Host2].map(|place| lab.subvolumes(place).len()),
+        [1, 0]
+    );
+    let alert = lab
+        .rows("alerts")
+        .into_iter()
+        .find(|alert| alert["kind"] == "left-behind")
+        .unwrap();
     let removal = alert["remedy"].as_str().unwrap().split('`').nth(3).unwrap();
     lab.run(removal.strip_prefix("palisade ").unwrap());
     wait_until("the data is removed", || lab.subvolumes(Host1).is_empty());
@@ -103,14 +158,17 @@ fn only_the_data_left_behind_outlasts_the_deletion(lab: &Lab) {
 
 #[test]
 fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
-    let Some(lab) = Lab::start("a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over")
+    let Some(lab) =
+        Lab::start("a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over")
     else {
         return;
     };
     lab.without_default_copies("The test runs a job of its own while the host is cut off.");
     // The server keeps its lease and waits for a user, since a failover finds no memory for it.
     let memory = || lab.cluster.answer(Host1, "/capacity")["hosts"][1]["memory_bytes"].as_u64();
-    wait_until("the second host has reported its memory", || memory().is_some());
+    wait_until("the second host has reported its memory", || {
+        memory().is_some()
+    });
     let mebibytes = (memory().unwrap() >> 20) / 4;
     lab.run(&format!(
         "server add pbx1 --host host1 --template registrar --grace 1 --memory {mebibytes}M --address {ADDRESS}"
@@ -120,17 +178,30 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
     lab.run("replication run offsite");
     let answers_its_host = || {
         let mut ping = lab.cluster.network.run_in(Host1, "/usr/bin/env");
-        ping.args(["busybox", "ping", "-c", "1", "-W", "1", ADDRESS]).output().unwrap().status.success()
+        ping.args(["busybox", "ping", "-c", "1", "-W", "1", ADDRESS])
+            .output()
+            .unwrap()
+            .status
+            .success()
     };
     wait_until("the server answers", answers_its_host);
     lab.set_cable(Host1, "down");
-    wait_until("the others notice", || lab.cluster.items(Host3, "/vps")[0]["state"] == "unknown");
+    wait_until("the others notice", || {
+        lab.cluster.items(Host3, "/vps")[0]["state"] == "unknown"
+    });
     let (code, failed) = lab.attempt(Host3, "replication run offsite");
-    assert!(code == 1 && failed.contains("pbx1: host host1 does not answer"), "{failed}");
+    assert!(
+        code == 1 && failed.contains("pbx1: host host1 does not answer"),
+        "{failed}"
+    );
     lab.run_at(Host3, "server takeover pbx1 --to host2 --no-wait");
     wait_until("the second host runs it", || lab.containers(Host2) == 1);
     assert!(!answers_its_host(), "its lease has run out");
-    assert_eq!(lab.containers(Host1), 1, "it runs on until its host learns of the takeover");
+    assert_eq!(
+        lab.containers(Host1),
+        1,
+        "it runs on until its host learns of the takeover"
+    );
     lab.register_at(ADDRESS);
     lab.set_cable(Host1, "up");
     lab.settle();
@@ -139,29 +210,46 @@ fn a_host_that_is_cut_off_unplugs_its_server_before_another_takes_it_over() {
 
 #[test]
 fn in_a_cluster_of_two_the_loss_of_the_target_does_not_keep_the_source_from_running() {
-    let Some(mut lab) = Lab::start("in_a_cluster_of_two_the_loss_of_the_target") else { return };
-    lab.run(&format!("server add pbx1 --template registrar --address {ADDRESS}"));
+    let Some(mut lab) = Lab::start("in_a_cluster_of_two_the_loss_of_the_target") else {
+        return;
+    };
+    lab.run(&format!(
+        "server add pbx1 --template registrar --address {ADDRESS}"
+    ));
     lab.wait_until_it_is_safe("pbx1");
     lab.run("host remove host3");
     let dump = || output_of(&mut lab.command(Host1, "log dump"));
-    let is_given_up = |line: &str| line.contains("HostSurveyed host=1 ") && line.contains("lease_seconds=0");
-    wait_until("the first host gives up its leases", || dump().lines().any(is_given_up));
-    let leased = lab.cluster.data(Host1).with_file_name("data-engines/leased.json");
-    wait_until("its engine service has none", || fs::read_to_string(&leased).unwrap().trim() == "[]");
+    let is_given_up =
+        |line: &str| line.contains("HostSurveyed host=1 ") && line.contains("lease_seconds=0");
+    wait_until("the first host gives up its leases", || {
+        dump().lines().any(is_given_up)
+    });
+    let leased = lab
+        .cluster
+        .data(Host1)
+        .with_file_name("data-engines/leased.json");
+    wait_until("its engine service has none", || {
+        fs::read_to_string(&leased).unwrap().trim() == "[]"
+    });
     lab.kill(Host2);
     lab.kill(Host1);
     assert!(lab.shut_down(Host1));
     lab.revive(Host1);
-    wait_for(2, "it starts its server without a majority", || lab.containers(Host1) == 1);
+    wait_for(2, "it starts its server without a majority", || {
+        lab.containers(Host1) == 1
+    });
     lab.register_at(ADDRESS);
 }
 
 #[test]
 fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
-    let Some(lab) = Lab::start("a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone") else {
+    let Some(lab) = Lab::start("a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone")
+    else {
         return;
     };
-    lab.run(&format!("server add pbx1 --template registrar --address {ADDRESS}"));
+    lab.run(&format!(
+        "server add pbx1 --template registrar --address {ADDRESS}"
+    ));
     set_mark(&lab, "backed up");
     lab.run("backup dataset add vault --host host2 --keep-last 2 --check");
     a_backup_job_with_a_bad_value_is_refused_with_advice(&lab);
@@ -170,8 +258,16 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
     lab.run("backup dataset add empty");
     // The first scheduled run is up to a minute away.
     let last_run = || lab.rows("backup job list")[0]["last_run"].clone();
-    let is_checked = || lab.items("/vps-tasks").iter().any(|task| task["kind"] == "drill");
-    wait_for(3, "the job runs by itself, and its backup is checked", is_checked);
+    let is_checked = || {
+        lab.items("/vps-tasks")
+            .iter()
+            .any(|task| task["kind"] == "drill")
+    };
+    wait_for(
+        3,
+        "the job runs by itself, and its backup is checked",
+        is_checked,
+    );
     lab.run("backup job pause nightly");
     // A run is claimed some time before its first task starts, so the tasks alone do not show its
     // end.
@@ -184,22 +280,38 @@ fn a_backup_job_runs_on_its_schedule_and_its_restore_answers_a_phone() {
         "{backups:?}"
     );
     assert!(lab.rows("backup list --dataset empty").is_empty());
-    assert!(lab.rows("tasks").iter().any(|task| task["kind"] == "drill" && task["answers_sip"] == true));
+    assert!(
+        lab.rows("tasks")
+            .iter()
+            .any(|task| task["kind"] == "drill" && task["answers_sip"] == true)
+    );
 
     let mac = lab.server("pbx1")["mac"].clone();
     lab.run("server remove pbx1");
     lab.run("backup restore pbx1");
     lab.register_at(ADDRESS);
-    assert_eq!((mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]), ("backed up".to_owned(), &mac));
+    assert_eq!(
+        (mark(&lab, "pbx1"), &lab.server("pbx1")["running_mac"]),
+        ("backed up".to_owned(), &mac)
+    );
     the_list_keeps_its_servers_during_a_move(&lab);
 }
 
 fn a_backup_job_with_a_bad_value_is_refused_with_advice(lab: &Lab) {
     for (options, words) in [
         ("--dataset valut", "dataset: 'valut' is no dataset"),
-        ("--dataset vault --every 5h", "every: '5h' is not a valid interval"),
-        ("--dataset vault --at 25:00", "at: '25:00' is not a time of day such as 23:15"),
-        ("--dataset vault --servers pbx9", "vps: 'pbx9' is no virtual server"),
+        (
+            "--dataset vault --every 5h",
+            "every: '5h' is not a valid interval",
+        ),
+        (
+            "--dataset vault --at 25:00",
+            "at: '25:00' is not a time of day such as 23:15",
+        ),
+        (
+            "--dataset vault --servers pbx9",
+            "vps: 'pbx9' is no virtual server",
+        ),
     ] {
         lab.refused(&format!("backup job add nightly {options}"), 2, words);
     }

@@ -36,7 +36,9 @@ fn answers(lab: &Lab, server: &'static str) -> bool {
                  From: <sip:100@{server}>;tag=1\r\nTo: <sip:100@{server}>\r\nCall-ID: {port}\r\nCSeq: 1 REGISTER\r\n\
                  Contact: <sip:100@{from}:{port}>\r\nContent-Length: 0\r\n\r\n"
             );
-            socket.set_read_timeout(Some(Duration::from_secs(2))).unwrap();
+            socket
+                .set_read_timeout(Some(Duration::from_secs(2)))
+                .unwrap();
             socket.send_to(request.as_bytes(), (server, 5060)).unwrap();
             socket.recv(&mut [0; 1_500]).is_ok()
         };
@@ -56,22 +58,38 @@ fn guess(lab: &Lab, account: u32) {
         give_up: Duration::from_secs(1),
     };
     let target = format!("{OWN}:5060").parse().unwrap();
-    let words = Wordlist::Numbers { first: 1_000, digits: 4 };
-    let options = GuessOptions { attack, target, account: account.to_string(), wordlist: words, tool: Tool::Fpbx };
-    thread_in(&lab.cluster.network, Office, move || guess::run(&options, &Stop::new()).unwrap())
-        .join()
-        .unwrap();
+    let words = Wordlist::Numbers {
+        first: 1_000,
+        digits: 4,
+    };
+    let options = GuessOptions {
+        attack,
+        target,
+        account: account.to_string(),
+        wordlist: words,
+        tool: Tool::Fpbx,
+    };
+    thread_in(&lab.cluster.network, Office, move || {
+        guess::run(&options, &Stop::new()).unwrap()
+    })
+    .join()
+    .unwrap();
 }
 
 fn own_countries_and_lists_hold_at_the_own_server(lab: &Lab) {
     for (line, is_open) in [
         ("customer countries bank --allow DE".to_owned(), false),
         ("customer countries bank --off".to_owned(), true),
-        (format!("deny {} --customer bank --confirm", office()), false),
+        (
+            format!("deny {} --customer bank --confirm", office()),
+            false,
+        ),
         (format!("allow {} --customer bank", office()), true),
     ] {
         lab.run(&line);
-        wait_until(&line, || answers(lab, OWN) == is_open && answers(lab, NEIGHBOUR));
+        wait_until(&line, || {
+            answers(lab, OWN) == is_open && answers(lab, NEIGHBOUR)
+        });
     }
     guess(lab, 199);
     assert!(answers(lab, OWN) && answers(lab, NEIGHBOUR) && lab.cluster.blocks(Host1).is_empty());
@@ -83,38 +101,58 @@ fn guess_until_blocked(lab: &Lab) {
     let mut accounts = 200..;
     wait_until("the office is blocked", || {
         guess(lab, accounts.next().unwrap());
-        let ruling = lab.run(&format!("explain {} --customer bank --format json", office()));
+        let ruling = lab.run(&format!(
+            "explain {} --customer bank --format json",
+            office()
+        ));
         serde_json::from_str::<Value>(&ruling).unwrap()["outcome"] == "blocked"
     });
-    wait_until("both servers are closed to it", || !answers(lab, OWN) && !answers(lab, NEIGHBOUR));
+    wait_until("both servers are closed to it", || {
+        !answers(lab, OWN) && !answers(lab, NEIGHBOUR)
+    });
 }
 
 #[test]
 fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
     let folder = Scratch::new("customers");
-    let sections = format!("[geo]\ndatabase = {:?}\n", super::alerts::set_up::write_countries(&folder));
-    let Some(mut lab) = Lab::bare_with("an_unblock_holds_at_one_customer_of_a_bridge", &sections) else {
+    let sections = format!(
+        "[geo]\ndatabase = {:?}\n",
+        super::alerts::set_up::write_countries(&folder)
+    );
+    let Some(mut lab) = Lab::bare_with("an_unblock_holds_at_one_customer_of_a_bridge", &sections)
+    else {
         return;
     };
     lab.add_pools("1G");
     for (customer, address) in [("bank", OWN), ("shop", NEIGHBOUR)] {
         lab.run(&format!("customer add {customer}"));
         let place = format!("--customer {customer} --host host1 --network LAN --address {address}");
-        lab.run(&format!("server add {customer}1 --template registrar --grace 1 {place}"));
+        lab.run(&format!(
+            "server add {customer}1 --template registrar --grace 1 {place}"
+        ));
     }
-    wait_until("both answer", || answers(&lab, OWN) && answers(&lab, NEIGHBOUR));
+    wait_until("both answer", || {
+        answers(&lab, OWN) && answers(&lab, NEIGHBOUR)
+    });
     own_countries_and_lists_hold_at_the_own_server(&lab);
     guess_until_blocked(&lab);
     for has_xdp in [true, false] {
         let early = |lab: &Lab| {
-            lab.cluster.dropped(Host1).saturating_sub(dropped_by_rules(&lab.cluster.rules(Host1)))
+            lab.cluster
+                .dropped(Host1)
+                .saturating_sub(dropped_by_rules(&lab.cluster.rules(Host1)))
         };
         if has_xdp {
-            wait_until("XDP drops the office", || !answers(&lab, OWN) && early(&lab) > 0);
+            wait_until("XDP drops the office", || {
+                !answers(&lab, OWN) && early(&lab) > 0
+            });
         } else {
-            let without = |text: String| text.replace("[firewall]\n", "[firewall]\nfast_path = \"off\"\n");
+            let without =
+                |text: String| text.replace("[firewall]\n", "[firewall]\nfast_path = \"off\"\n");
             lab.cluster.reboot(Host1, without);
-            wait_until("the host is back", || lab.cluster.is_whole() && !answers(&lab, OWN));
+            wait_until("the host is back", || {
+                lab.cluster.is_whole() && !answers(&lab, OWN)
+            });
             assert_eq!(early(&lab), 0);
         }
         lab.run_at(Host2, &format!("unblock {} --customer bank", office()));
@@ -122,33 +160,64 @@ fn an_unblock_holds_at_one_customer_of_a_bridge_until_the_next_guesses() {
         lab.register_at(OWN);
         assert!(!answers(&lab, NEIGHBOUR));
         let explained = lab.run(&format!("explain {}", office()));
-        assert!(explained.contains("is blocked") && explained.contains("bank"), "{explained}");
+        assert!(
+            explained.contains("is blocked") && explained.contains("bank"),
+            "{explained}"
+        );
         guess_until_blocked(&lab);
     }
     assert!(
-        !lab.rows("attacks --customer bank").is_empty() && lab.rows("attacks --customer shop").is_empty()
+        !lab.rows("attacks --customer bank").is_empty()
+            && lab.rows("attacks --customer shop").is_empty()
     );
 }
 
 #[test]
 fn the_page_about_billing_runs_as_it_is_written() {
-    let Some(lab) = Lab::start("the_page_about_billing_runs_as_it_is_written") else { return };
+    let Some(lab) = Lab::start("the_page_about_billing_runs_as_it_is_written") else {
+        return;
+    };
     let page = include_str!("../../../docs/customers.md");
-    let script =
-        String::from_iter(page.split("```sh\n").skip(1).map(|rest| rest.split("```").next().unwrap()));
+    let script = String::from_iter(
+        page.split("```sh\n")
+            .skip(1)
+            .map(|rest| rest.split("```").next().unwrap()),
+    );
     lab.run("user add ana@example.net --role administrator");
     let token = output_of(&mut lab.command(Host1, "token create billing"));
     let folder = Scratch::new("billing");
     let mut shell = lab.cluster.network.run_in(Host2, "/bin/bash");
-    shell.args(["-euxo", "pipefail", "-c", &script]).current_dir(folder.path());
+    shell
+        .args(["-euxo", "pipefail", "-c", &script])
+        .current_dir(folder.path());
     let template = lab.template();
-    shell.envs([("PALISADE", "http://127.0.0.1:8443"), ("TOKEN", token.trim()), ("TEMPLATE", &template)]);
-    println!("{}", output_of(shell.env("EMAIL", "bo@acme.example").env("no_proxy", "*")));
+    shell.envs([
+        ("PALISADE", "http://127.0.0.1:8443"),
+        ("TOKEN", token.trim()),
+        ("TEMPLATE", &template),
+    ]);
+    println!(
+        "{}",
+        output_of(shell.env("EMAIL", "bo@acme.example").env("no_proxy", "*"))
+    );
 
     let order = fs::read_to_string(folder.path().join("order.json")).unwrap();
-    assert!(order.contains("default_copies") && order.contains("no backup job"), "{order}");
+    assert!(
+        order.contains("default_copies") && order.contains("no backup job"),
+        "{order}"
+    );
     let month = fs::read_to_string(folder.path().join("acme.csv")).unwrap();
-    assert!(month.starts_with("month,closed,partition,server,") && month.contains("acme-pbx"), "{month}");
+    assert!(
+        month.starts_with("month,closed,partition,server,") && month.contains("acme-pbx"),
+        "{month}"
+    );
     lab.settle();
-    assert_eq!((lab.rows("server list").len(), lab.containers(Host1), lab.containers(Host2)), (0, 0, 0));
+    assert_eq!(
+        (
+            lab.rows("server list").len(),
+            lab.containers(Host1),
+            lab.containers(Host2)
+        ),
+        (0, 0, 0)
+    );
 }

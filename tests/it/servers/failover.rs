@@ -17,7 +17,11 @@ const ADDRESS: &str = "10.77.0.20";
 impl Lab {
     /// A server as listed by the third host. No test here stops that host.
     fn listed(&self, name: &str) -> Value {
-        self.cluster.items(Host3, "/vps").into_iter().find(|server| server["name"] == name).unwrap()
+        self.cluster
+            .items(Host3, "/vps")
+            .into_iter()
+            .find(|server| server["name"] == name)
+            .unwrap()
     }
 
     pub(super) fn wait_until_it_runs(&self, name: &str, place: DemoNamespace) {
@@ -32,8 +36,13 @@ impl Lab {
         wait_for(2, &format!("the copy is on {place}"), || {
             let current_host = self.listed("pbx1")["host"].clone();
             let mut points = self.cluster.items(Host3, "/vps/pbx1/points");
-            points.retain(|point| point["kind"] == "replica" && point["host"]["name"] != current_host["name"]);
-            !points.is_empty() && points.iter().all(|point| point["host"]["name"] == place.name())
+            points.retain(|point| {
+                point["kind"] == "replica" && point["host"]["name"] != current_host["name"]
+            });
+            !points.is_empty()
+                && points
+                    .iter()
+                    .all(|point| point["host"]["name"] == place.name())
         });
     }
 
@@ -59,7 +68,9 @@ impl Lab {
 #[test]
 fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut() {
     let test = "a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_cut";
-    let Some(mut lab) = Lab::start(test) else { return };
+    let Some(mut lab) = Lab::start(test) else {
+        return;
+    };
     create_marked(&lab, "registrar");
     lab.run("server copy pbx1");
     stop_palisade_for_longer_than_the_lease(&mut lab);
@@ -68,16 +79,24 @@ fn a_server_outlasts_a_stop_of_palisade_and_fails_over_by_itself_after_a_power_c
 
 #[test]
 fn a_third_host_stands_in_as_the_target_of_a_job_until_the_dead_one_is_back() {
-    let Some(mut lab) = Lab::start("a_third_host_stands_in_as_the_target_of_a_job") else { return };
-    lab.without_default_copies("A job with a fixed target has its own rules for a host that stands in.");
+    let Some(mut lab) = Lab::start("a_third_host_stands_in_as_the_target_of_a_job") else {
+        return;
+    };
+    lab.without_default_copies(
+        "A job with a fixed target has its own rules for a host that stands in.",
+    );
     create_marked(&lab, "busybox");
     lab.run("replication add offsite --to host2 --every 24h --failover automatic --no-measure");
-    wait_until("the job has run", || lab.attempt(Host1, "replication run offsite").0 == 0);
+    wait_until("the job has run", || {
+        lab.attempt(Host1, "replication run offsite").0 == 0
+    });
     fail_over_and_back(&mut lab, Lab::ping, |_, _| ());
 }
 
 fn create_marked(lab: &Lab, template: &str) {
-    lab.run(&format!("server add pbx1 --template {template} --grace 1 --address {ADDRESS}"));
+    lab.run(&format!(
+        "server add pbx1 --template {template} --grace 1 --address {ADDRESS}"
+    ));
     fs::write(lab.file("pbx1", "mark"), "copied").unwrap();
 }
 
@@ -99,15 +118,23 @@ fn fail_over_and_back(lab: &mut Lab, reach: fn(&Lab, &str), cause_copies: fn(&La
     lab.wait_until_copied_to(Host1);
     lab.settle();
     assert_eq!(lab.newest_task("replicate")["sync"], "incremental");
-    assert_eq!(DemoNamespace::HOSTS.map(|place| lab.containers(place)), [0, 1, 0]);
+    assert_eq!(
+        DemoNamespace::HOSTS.map(|place| lab.containers(place)),
+        [0, 1, 0]
+    );
 
     lab.run("server failback --all-of host1");
     lab.wait_until_it_runs("pbx1", Host1);
     reach(lab, ADDRESS);
-    assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "copied");
+    assert_eq!(
+        fs::read_to_string(lab.file("pbx1", "mark")).unwrap(),
+        "copied"
+    );
     cause_copies(lab, Host2);
     lab.wait_until_copied_to(Host2);
-    wait_until("the host that stood in keeps nothing", || lab.subvolumes(Host3).is_empty());
+    wait_until("the host that stood in keeps nothing", || {
+        lab.subvolumes(Host3).is_empty()
+    });
 }
 
 /// The other hosts consider a host silent after 15 s, which is also the length of a lease. The
@@ -116,17 +143,25 @@ fn stop_palisade_for_longer_than_the_lease(lab: &mut Lab) {
     let since = lab.listed("pbx1")["since"].clone();
     lab.cluster.signal(Host1, "TERM");
     wait_until("the process ends", || lab.cluster.has_exited(Host1));
-    wait_until("the others miss the host", || lab.listed("pbx1")["state"] == "unknown");
+    wait_until("the others miss the host", || {
+        lab.listed("pbx1")["state"] == "unknown"
+    });
     let mut ping = lab.cluster.network.run_in(Office, "busybox");
     let pinged = output_of(ping.args(["ping", "-c", "6", ADDRESS]));
     assert!(pinged.contains("6 packets received"), "{pinged}");
     lab.register_at(ADDRESS);
     lab.cluster.restart(Host1);
     lab.wait_until_it_runs("pbx1", Host1);
-    assert_eq!(lab.listed("pbx1")["since"], since, "it has run all the time");
+    assert_eq!(
+        lab.listed("pbx1")["since"],
+        since,
+        "it has run all the time"
+    );
     wait_until("the host has its usual lease again", || {
         let log = lab.run_at(Host3, "log dump");
-        let policy = log.lines().rfind(|line| line.contains("LeaseTermsSet host=1 "));
+        let policy = log
+            .lines()
+            .rfind(|line| line.contains("LeaseTermsSet host=1 "));
         policy.is_some_and(|policy| policy.contains("state=running"))
     });
 }
@@ -134,7 +169,9 @@ fn stop_palisade_for_longer_than_the_lease(lab: &mut Lab) {
 #[test]
 fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
     let test = "a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back";
-    let Some(mut lab) = Lab::bare(test) else { return };
+    let Some(mut lab) = Lab::bare(test) else {
+        return;
+    };
     lab.add_pools("3G");
     create_pbx(&lab);
     let office = lab.cluster.network.handle(Office).unwrap();
@@ -145,9 +182,15 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
             call.hears_its_echo();
             lab.run("host drain host1 --no-wait");
             wait_for(3, "the move waits for the call", || {
-                lab.items("/vps-tasks").iter().any(|task| task["idle"]["calls"] == 1)
+                lab.items("/vps-tasks")
+                    .iter()
+                    .any(|task| task["idle"]["calls"] == 1)
             });
-            lab.refused("server add other --host host1", 3, "palisade host undrain host1");
+            lab.refused(
+                "server add other --host host1",
+                3,
+                "palisade host undrain host1",
+            );
             // This takes longer than the gap between calls for which a move waits.
             for _ in 0..8 {
                 call.hears_its_echo();
@@ -162,7 +205,9 @@ fn a_drain_waits_for_the_end_of_a_call_and_an_undrain_brings_the_server_back() {
     let said = lab.run("host undrain host1");
     assert!(said.contains("pbx has moved to host1\n"), "{said}");
     lab.wait_until_it_runs("pbx", Host1);
-    let talk = thread_in(&lab.cluster.network, Office, || Call::to_the_echo(100).hears_its_echo());
+    let talk = thread_in(&lab.cluster.network, Office, || {
+        Call::to_the_echo(100).hears_its_echo()
+    });
     talk.join().unwrap();
 }
 
@@ -171,8 +216,14 @@ fn idle_connection() -> TcpStream {
     let mut phone = TcpStream::connect((ADDRESS, 5060)).unwrap();
     let headers = "Via: SIP/2.0/TCP phone;branch=z9hG4bK1\r\nFrom: <sip:100@pbx>;tag=1\r\nTo: <sip:pbx>\r\n\
                    Call-ID: idle\r\nCSeq: 1 OPTIONS\r\nMax-Forwards: 70\r\nContent-Length: 0";
-    phone.write_all(format!("OPTIONS sip:pbx SIP/2.0\r\n{headers}\r\n\r\n").as_bytes()).unwrap();
-    assert!(BufReader::new(&phone).lines().any(|line| line.unwrap().is_empty()));
+    phone
+        .write_all(format!("OPTIONS sip:pbx SIP/2.0\r\n{headers}\r\n\r\n").as_bytes())
+        .unwrap();
+    assert!(
+        BufReader::new(&phone)
+            .lines()
+            .any(|line| line.unwrap().is_empty())
+    );
     phone.set_nonblocking(true).unwrap();
     phone
 }
@@ -180,7 +231,9 @@ fn idle_connection() -> TcpStream {
 #[test]
 fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
     let test = "after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted";
-    let Some(mut lab) = Lab::bare(test) else { return };
+    let Some(mut lab) = Lab::bare(test) else {
+        return;
+    };
     lab.add_pools("3G");
     create_pbx(&lab);
     let file = lab.file("pbx", "etc/asterisk/pjsip.conf");
@@ -189,14 +242,23 @@ fn after_a_drain_and_a_restart_connections_are_woken_and_phones_are_counted() {
     lab.run("server set pbx --check sip");
     lab.run("server restart pbx");
     lab.with_phone_at(ADDRESS, || {
-        for (line, kind) in [("host drain host1", "move"), ("server restart pbx", "restart")] {
-            let mut phone = thread_in(&lab.cluster.network, Office, idle_connection).join().unwrap();
+        for (line, kind) in [
+            ("host drain host1", "move"),
+            ("server restart pbx", "restart"),
+        ] {
+            let mut phone = thread_in(&lab.cluster.network, Office, idle_connection)
+                .join()
+                .unwrap();
             wait_until("the phone is known", || {
                 lab.server("pbx")["service"]["longest_registration_seconds"].is_u64()
             });
             let said = lab.run(line);
             let task = lab.newest_task(kind);
-            assert_eq!(said.contains("pbx: 1 of 1 phone is back\n"), kind == "move", "{said:?} {task}");
+            assert_eq!(
+                said.contains("pbx: 1 of 1 phone is back\n"),
+                kind == "move",
+                "{said:?} {task}"
+            );
             wait_until("the connection is reset, and was not closed before", || {
                 let heard = phone.read(&mut [0]).map_err(|error| error.kind());
                 assert!(heard.is_err(), "{heard:?}");

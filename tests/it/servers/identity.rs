@@ -8,9 +8,11 @@ use super::Lab;
 use super::lab::{ELSEWHERE, EMULATION_STARVES_HOSTS, READY};
 use crate::support::wait_for;
 
-const DISK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/cloud-disk/disk.qcow2");
-const USER_DATA: &str =
-    "#cloud-config\nwrite_files: [{path: /etc/pbx.conf, content: \"factory\\n\"}]\nbootcmd: ['true']\n";
+const DISK: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../target/tools/cloud-disk/disk.qcow2"
+);
+const USER_DATA: &str = "#cloud-config\nwrite_files: [{path: /etc/pbx.conf, content: \"factory\\n\"}]\nbootcmd: ['true']\n";
 /// Prints one line for each part of a machine's identity.
 const IDENTITY: &str = "grep ^root: /etc/shadow; cat /etc/pbx.conf /etc/ssh/ssh_host_ed25519_key.pub /sys/class/dmi/id/product_uuid /etc/machine-id";
 
@@ -60,24 +62,44 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     lab.add_pools_at(&READY, "--kind qcow2", false);
     lab.add_other_cluster(false);
     lab.run_at(ELSEWHERE, "storage init --kind qcow2");
-    let [user_data, repository, export] = ["user-data", "repository", "pbx.tar.zst"]
-        .map(|name| lab.cluster.data(Host1).with_file_name(name).display().to_string());
+    let [user_data, repository, export] = ["user-data", "repository", "pbx.tar.zst"].map(|name| {
+        lab.cluster
+            .data(Host1)
+            .with_file_name(name)
+            .display()
+            .to_string()
+    });
     fs::write(&user_data, USER_DATA).unwrap();
     let disk = fs::canonicalize(DISK).expect("`scripts/setup.sh hosting` builds it");
-    let machine =
-        "--engine qemu --allow-emulation --memory 512M --grace 1 --address 10.77.0.20 --root-password-stdin";
+    let machine = "--engine qemu --allow-emulation --memory 512M --grace 1 --address 10.77.0.20 --root-password-stdin";
     with_input(
         &lab,
         Host1,
-        &format!("server add pbx {machine} --image {} --user-data {user_data}", disk.display()),
+        &format!(
+            "server add pbx {machine} --image {} --user-data {user_data}",
+            disk.display()
+        ),
         "the first word",
     );
     let first = lab.identity_at(Host1, "pbx");
-    assert!(!lab.shell_at(Host1, "pbx", "dmesg").contains("invalid opcode"), "the processor model is whole");
+    assert!(
+        !lab.shell_at(Host1, "pbx", "dmesg")
+            .contains("invalid opcode"),
+        "the processor model is whole"
+    );
     with_input(&lab, Host1, "server password pbx", "the second word");
-    let original = lab.shell_at(Host1, "pbx", &format!("echo edited >/etc/pbx.conf; sync; {IDENTITY}"));
-    let differences =
-        |other: &str| original.lines().zip(other.lines()).filter(|(candidate, other)| candidate != other).count();
+    let original = lab.shell_at(
+        Host1,
+        "pbx",
+        &format!("echo edited >/etc/pbx.conf; sync; {IDENTITY}"),
+    );
+    let differences = |other: &str| {
+        original
+            .lines()
+            .zip(other.lines())
+            .filter(|(candidate, other)| candidate != other)
+            .count()
+    };
     assert_eq!(differences(&first), 2, "{first}");
 
     let password = lab.add_repository(&repository);
@@ -96,13 +118,29 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
     ] {
         lab.run(line);
     }
-    assert_eq!(differences(&after(&lab, Host1, "server clone pbx twin", "twin")), 5);
+    assert_eq!(
+        differences(&after(&lab, Host1, "server clone pbx twin", "twin")),
+        5
+    );
     for dataset in ["vault", "cloud"] {
-        let backup = lab.rows(&format!("backup list --dataset {dataset}")).remove(0);
-        let line = format!("backup restore {} --as again", backup["id"].as_str().unwrap());
+        let backup = lab
+            .rows(&format!("backup list --dataset {dataset}"))
+            .remove(0);
+        let line = format!(
+            "backup restore {} --as again",
+            backup["id"].as_str().unwrap()
+        );
         assert_eq!(after(&lab, Host1, &line, "again"), original);
     }
-    assert_eq!(after(&lab, Host1, &format!("server import {export} --as again"), "again"), original);
+    assert_eq!(
+        after(
+            &lab,
+            Host1,
+            &format!("server import {export} --as again"),
+            "again"
+        ),
+        original
+    );
 
     lab.lose_hosts();
     lab.lose_disks(&DemoNamespace::HOSTS);
@@ -112,9 +150,15 @@ fn a_machine_comes_back_as_the_same_system_and_only_its_clone_is_new() {
         &format!("backup dataset add cloud --password-stdin --restic {repository}"),
         &password,
     );
-    assert_eq!(after(&lab, ELSEWHERE, "backup restore pbx --network SPARE", "pbx"), original);
+    assert_eq!(
+        after(&lab, ELSEWHERE, "backup restore pbx --network SPARE", "pbx"),
+        original
+    );
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
-    lab.run_at(ELSEWHERE, "site takeover main pbx --i-know-the-source-is-off");
+    lab.run_at(
+        ELSEWHERE,
+        "site takeover main pbx --i-know-the-source-is-off",
+    );
     lab.run_at(ELSEWHERE, "server start pbx");
     assert_eq!(lab.identity_at(ELSEWHERE, "pbx"), original);
 }

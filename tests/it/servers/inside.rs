@@ -12,7 +12,8 @@ use super::Lab;
 use crate::support::{Scratch, output_of, wait_until};
 
 /// A public key whose private one was never kept.
-const KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcH ada";
+const KEY: &str =
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcHBwcH ada";
 
 impl Lab {
     pub(super) fn shell_line(&self, name: &str, line: &str) -> Command {
@@ -23,14 +24,20 @@ impl Lab {
 
     /// What a line of shell prints in a server.
     pub(super) fn inside(&self, name: &str, line: &str) -> String {
-        output_of(&mut self.shell_line(name, line)).trim_end().to_owned()
+        output_of(&mut self.shell_line(name, line))
+            .trim_end()
+            .to_owned()
     }
 }
 
 /// Runs a command with this input.
 fn with_input(mut command: Command, input: &[u8]) -> Output {
-    let mut child =
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    let mut child = command
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
     let mut stdin = child.stdin.take().unwrap();
     std::thread::scope(|scope| {
         scope.spawn(move || stdin.write_all(input).unwrap());
@@ -64,7 +71,10 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
         "server add pbx1 --image pbx --on host2 --ssh-key {here}/key --env GREETING=hello --grace 2"
     ));
     assert_eq!(
-        lab.rows("image list")[0]["places"].as_array().unwrap().len(),
+        lab.rows("image list")[0]["places"]
+            .as_array()
+            .unwrap()
+            .len(),
         2,
         "the second host has fetched it"
     );
@@ -75,10 +85,18 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
     a_new_password_reaches_root_and_no_record(&lab);
     folders_travel_in_both_directions_and_links_stay_in_the_guest(&lab, scratch.path());
     a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(&lab);
-    assert_eq!(lab.run_at(Host3, "server logs pbx1").matches("up with hello").count(), 4);
+    assert_eq!(
+        lab.run_at(Host3, "server logs pbx1")
+            .matches("up with hello")
+            .count(),
+        4
+    );
     assert!(lab.run("audit list").contains("vps.enter"));
 
-    assert!(lab.run("server clone pbx1 copy --no-start").contains("stopped"));
+    assert!(
+        lab.run("server clone pbx1 copy --no-start")
+            .contains("stopped")
+    );
     assert!(lab.attempt(Host2, "server shell copy").1.contains("run"));
     assert!(lab.run("server restart copy").contains("copy runs on"));
     for line in [
@@ -96,10 +114,19 @@ fn a_server_from_an_image_is_entered_copied_from_and_rolled_back_through_any_hos
 
 fn a_command_passes_its_input_its_output_and_its_exit_code(lab: &Lab) {
     let input: Vec<u8> = (0..=u8::MAX).cycle().take(3 << 20).collect();
-    let output = with_input(lab.shell_line("pbx1", "cat; echo $WORD >&2; exit 7"), &input);
+    let output = with_input(
+        lab.shell_line("pbx1", "cat; echo $WORD >&2; exit 7"),
+        &input,
+    );
     assert!(output.stdout == input);
-    assert_eq!((output.status.code(), output.stderr.as_slice()), (Some(7), &b"given\n"[..]));
-    assert_eq!(with_input(lab.command(Host2, "server shell pbx1"), b"hostname").stdout, b"pbx1\n");
+    assert_eq!(
+        (output.status.code(), output.stderr.as_slice()),
+        (Some(7), &b"given\n"[..])
+    );
+    assert_eq!(
+        with_input(lab.command(Host2, "server shell pbx1"), b"hostname").stdout,
+        b"pbx1\n"
+    );
 
     let mut cut = lab
         .shell_line("pbx1", "echo; exec sleep 777")
@@ -111,18 +138,31 @@ fn a_command_passes_its_input_its_output_and_its_exit_code(lab: &Lab) {
     cut.kill().unwrap();
     cut.wait().unwrap();
     wait_until("the command ends with its session", || {
-        lab.inside("pbx1", "pgrep -f 'sleep 7[7]7' || true").is_empty()
+        lab.inside("pbx1", "pgrep -f 'sleep 7[7]7' || true")
+            .is_empty()
     });
 }
 
 fn a_new_password_reaches_root_and_no_record(lab: &Lab) {
-    let output = with_input(lab.command(Host3, "server password pbx1"), b"Vb7-kq2-Lm9x\r\n");
+    let output = with_input(
+        lab.command(Host3, "server password pbx1"),
+        b"Vb7-kq2-Lm9x\r\n",
+    );
     assert!(output.status.success(), "{output:?}");
     let hash = lab.inside("pbx1", "grep ^root: /etc/shadow | cut -d: -f2");
     let salt = hash.split('$').nth(2).unwrap();
-    assert_eq!(lab.inside("pbx1", &format!("mkpasswd -m sha512 -S '{salt}' Vb7-kq2-Lm9x")), hash);
+    assert_eq!(
+        lab.inside(
+            "pbx1",
+            &format!("mkpasswd -m sha512 -S '{salt}' Vb7-kq2-Lm9x")
+        ),
+        hash
+    );
     let audit = lab.run("audit list");
-    assert!(audit.contains("access: password") && !audit.contains("Vb7"), "{audit}");
+    assert!(
+        audit.contains("access: password") && !audit.contains("Vb7"),
+        "{audit}"
+    );
 }
 
 fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here: &Path) {
@@ -131,19 +171,36 @@ fn folders_travel_in_both_directions_and_links_stay_in_the_guest(lab: &Lab, here
     let conf = here.join("conf");
     let back = here.join("back");
     lab.run_at(Host3, &format!("server cp {} pbx1:/tmp", conf.display()));
-    lab.run_at(Host3, &format!("server cp pbx1:/tmp/conf {}", back.display()));
+    lab.run_at(
+        Host3,
+        &format!("server cp pbx1:/tmp/conf {}", back.display()),
+    );
     assert_eq!(fs::read_to_string(back.join("deep/ä b")).unwrap(), "text");
     lab.run(&format!("server cp {}/. pbx1:/tmp", conf.display()));
     lab.run(&format!("server cp pbx1:/tmp/deep/. {}", back.display()));
-    assert_eq!(fs::read_to_string(back.join("ä b")).unwrap(), "text", "`/.` means what the folder holds");
+    assert_eq!(
+        fs::read_to_string(back.join("ä b")).unwrap(),
+        "text",
+        "`/.` means what the folder holds"
+    );
 
     lab.inside(
         "pbx1",
-        &format!("ln -s /etc/passwd /tmp/own; ln -s {} /tmp/hosts", here.join("key").display()),
+        &format!(
+            "ln -s /etc/passwd /tmp/own; ln -s {} /tmp/hosts",
+            here.join("key").display()
+        ),
     );
-    assert_eq!(lab.run("server cp pbx1:/tmp/own -"), "root:x:0:0::/root:/bin/sh\n");
+    assert_eq!(
+        lab.run("server cp pbx1:/tmp/own -"),
+        "root:x:0:0::/root:/bin/sh\n"
+    );
     let before = fs::read_dir(here).unwrap().count();
-    lab.refused(&format!("server cp pbx1:/tmp/hosts {}/got", here.display()), 3, "/tmp/hosts");
+    lab.refused(
+        &format!("server cp pbx1:/tmp/hosts {}/got", here.display()),
+        3,
+        "/tmp/hosts",
+    );
     assert_eq!(fs::read_dir(here).unwrap().count(), before);
 }
 
@@ -159,19 +216,41 @@ fn a_snapshot_and_a_backup_bring_a_file_and_the_whole_server_back(lab: &Lab) {
     lab.run("server snapshot pbx1 monday");
     lab.inside("pbx1", "echo broken >/mark");
     assert_eq!(lab.run("server cp pbx1:/mark - --from monday"), "third\n");
-    assert!(lab.run("server rollback pbx1 monday --yes").contains("before-rollback-1"));
+    assert!(
+        lab.run("server rollback pbx1 monday --yes")
+            .contains("before-rollback-1")
+    );
     assert_eq!(lab.inside("pbx1", "cat /mark"), "third");
-    assert_eq!(lab.run("server cp pbx1:/mark - --from before-rollback-1"), "broken\n");
+    assert_eq!(
+        lab.run("server cp pbx1:/mark - --from before-rollback-1"),
+        "broken\n"
+    );
 
     // The server's own pool has dropped the oldest backup, which was the base of the second.
-    let oldest = lab.rows("backup list")[2]["id"].as_str().unwrap().to_owned();
-    assert_eq!(lab.run_at(Host3, &format!("server cp pbx1:/mark - --from {oldest}")), "first\n");
+    let oldest = lab.rows("backup list")[2]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
+    assert_eq!(
+        lab.run_at(Host3, &format!("server cp pbx1:/mark - --from {oldest}")),
+        "first\n"
+    );
     lab.run(&format!("backup restore {oldest} --replace"));
     assert_eq!(lab.inside("pbx1", "cat /mark; echo fourth >/mark"), "first");
     let after = lab.server("pbx1");
-    assert!(["id", "address", "mac", "backup_jobs"].iter().all(|member| after[member] == before[member]));
+    assert!(
+        ["id", "address", "mac", "backup_jobs"]
+            .iter()
+            .all(|member| after[member] == before[member])
+    );
     lab.run("backup job run nightly");
-    let newest = lab.rows("backup list")[0]["id"].as_str().unwrap().to_owned();
+    let newest = lab.rows("backup list")[0]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     lab.run("server restart pbx1");
-    assert_eq!(lab.run(&format!("server cp pbx1:/mark - --from {newest}")), "fourth\n");
+    assert_eq!(
+        lab.run(&format!("server cp pbx1:/mark - --from {newest}")),
+        "fourth\n"
+    );
 }

@@ -53,15 +53,20 @@ enum Victim {
 
 #[test]
 fn a_task_whose_host_is_killed_ends_done_or_undone() {
-    let Some(mut lab) = Lab::start("killed_jobs") else { return };
+    let Some(mut lab) = Lab::start("killed_jobs") else {
+        return;
+    };
     // `make kills` runs all rounds.
-    let rounds =
-        std::env::var("PALISADE_KILL_ROUNDS").map_or(2, |rounds| KILLS.len().max(rounds.parse().unwrap()));
+    let rounds = std::env::var("PALISADE_KILL_ROUNDS")
+        .map_or(2, |rounds| KILLS.len().max(rounds.parse().unwrap()));
     lab.run("server add pbx1 --grace 5");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     lab.run("server copy pbx1");
     for (task_name, step, victim) in KILLS.into_iter().cycle().take(rounds) {
-        let owner = READY.into_iter().find(|place| lab.server("pbx1")["host"]["name"] == place.name()).unwrap();
+        let owner = READY
+            .into_iter()
+            .find(|place| lab.server("pbx1")["host"]["name"] == place.name())
+            .unwrap();
         let other = if owner == Host1 { Host2 } else { Host1 };
         let line = prepare(&lab, task_name, owner, other);
         lab.settle();
@@ -69,27 +74,40 @@ fn a_task_whose_host_is_killed_ends_done_or_undone() {
         lab.run_at(Host3, &format!("{line} --no-wait"));
         // The defaults copy a server that is new or has moved, with a task of their own.
         let is_wanted = |task: &Value| {
-            !known.contains(&task["id"]) && (task["kind"] == "replicate") == task_name.starts_with("server copy")
+            !known.contains(&task["id"])
+                && (task["kind"] == "replicate") == task_name.starts_with("server copy")
         };
         let task = |lab: &Lab| tasks(lab).into_iter().find(is_wanted);
         let done = watch(&lab, is_wanted, step);
-        let victim = if matches!(victim, Victim::Owner) { owner } else { other };
+        let victim = if matches!(victim, Victim::Owner) {
+            owner
+        } else {
+            other
+        };
         lab.kill(victim);
         lab.revive(victim);
         wait_until("the job ends", || {
             // A server that switches leaves its owner first, so that host is checked last.
             let running = [other, owner].map(|place| lab.containers(place));
-            assert!(task_name.contains("new") || running != [1, 1], "pbx1 runs twice");
+            assert!(
+                task_name.contains("new") || running != [1, 1],
+                "pbx1 runs twice"
+            );
             task(&lab).is_some_and(|task| task["state"] != "running")
         });
-        println!("{line}: {victim} killed after {done} steps: {}", task(&lab).unwrap()["state"]);
+        println!(
+            "{line}: {victim} killed after {done} steps: {}",
+            task(&lab).unwrap()["state"]
+        );
         check(&lab);
     }
 }
 
 #[test]
 fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing() {
-    let Some(mut lab) = Lab::start("a_host_that_is_killed_inside_a_routine_copy") else { return };
+    let Some(mut lab) = Lab::start("a_host_that_is_killed_inside_a_routine_copy") else {
+        return;
+    };
     lab.run("server add pbx1 --host host1 --grace 1");
     lab.inside("pbx1", "printf kept >/mark; echo first >/noise");
     lab.run("server copy pbx1");
@@ -98,7 +116,10 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
         lab.revive(victim);
         wait_until("the run ends by itself", || !is_copying(&lab));
         check(&lab);
-        assert!(newest_copy_of_noise(&lab) == written, "the copy lacks data after {victim} was killed");
+        assert!(
+            newest_copy_of_noise(&lab) == written,
+            "the copy lacks data after {victim} was killed"
+        );
         assert!(fs::read(lab.file("pbx1", "noise")).unwrap() == written);
     }
 
@@ -110,17 +131,29 @@ fn a_host_that_is_killed_inside_a_routine_copy_loses_nothing_and_leaves_nothing(
     lab.wait_until_it_is_safe("pbx1");
     check(&lab);
     assert!(fs::read(lab.file("pbx1", "noise")).unwrap() == copied);
-    assert!(noise_in(&lab, Host1, "diverged") == written, "the source has not kept what it could not send");
+    assert!(
+        noise_in(&lab, Host1, "diverged") == written,
+        "the source has not kept what it could not send"
+    );
 }
 
 /// Writes new data, and injects a fault once a routine copy has sent a part of it to the second
 /// host. Returns the data of the last complete copy, and the new data.
-fn strike_inside_a_routine_copy(lab: &mut Lab, strike: impl FnOnce(&mut Lab)) -> (Vec<u8>, Vec<u8>) {
+fn strike_inside_a_routine_copy(
+    lab: &mut Lab,
+    strike: impl FnOnce(&mut Lab),
+) -> (Vec<u8>, Vec<u8>) {
     // A scheduled round would copy half of the data.
     lab.run("replication pause default_copies");
     wait_until("no copy is at work", || !is_copying(lab));
-    lab.inside("pbx1", &format!("head -c {NOISE_MIB}m /dev/urandom >/noise; sync -f /noise"));
-    let data = (newest_copy_of_noise(lab), fs::read(lab.file("pbx1", "noise")).unwrap());
+    lab.inside(
+        "pbx1",
+        &format!("head -c {NOISE_MIB}m /dev/urandom >/noise; sync -f /noise"),
+    );
+    let data = (
+        newest_copy_of_noise(lab),
+        fs::read(lab.file("pbx1", "noise")).unwrap(),
+    );
     let known = tasks(lab).len();
     let points = point_ids(lab);
     lab.cluster.network.shape(Host2, SLOW_MBPS).unwrap();
@@ -141,12 +174,20 @@ fn is_copying(lab: &Lab) -> bool {
 }
 
 fn point_ids(lab: &Lab) -> Vec<Value> {
-    lab.cluster.items(Host3, "/vps/pbx1/points").iter().map(|point| point["id"].clone()).collect()
+    lab.cluster
+        .items(Host3, "/vps/pbx1/points")
+        .iter()
+        .map(|point| point["id"].clone())
+        .collect()
 }
 
 /// The id of the newest point of this kind.
 fn newest_point(lab: &Lab, kind: &str) -> String {
-    let point = lab.items("/vps/pbx1/points").into_iter().find(|point| point["kind"] == kind).unwrap();
+    let point = lab
+        .items("/vps/pbx1/points")
+        .into_iter()
+        .find(|point| point["kind"] == kind)
+        .unwrap();
     point["id"].as_str().unwrap().to_owned()
 }
 
@@ -157,13 +198,19 @@ fn newest_copy_of_noise(lab: &Lab) -> Vec<u8> {
 /// The file `/noise` in the newest point of this kind, read from a host's pool.
 fn noise_in(lab: &Lab, place: DemoNamespace, kind: &str) -> Vec<u8> {
     let id = newest_point(lab, kind);
-    let path = lab.subvolumes(place).into_iter().find(|path| path.contains(&id)).unwrap();
+    let path = lab
+        .subvolumes(place)
+        .into_iter()
+        .find(|path| path.contains(&id))
+        .unwrap();
     fs::read(lab.pool(place).join(path).join("rootfs/noise")).unwrap()
 }
 
 /// The sizes of the unfinished streams in a host's pool.
 fn spools(lab: &Lab, place: DemoNamespace) -> impl Iterator<Item = u64> {
-    let files = fs::read_dir(lab.pool(place).join("palisade/spools")).unwrap().flatten();
+    let files = fs::read_dir(lab.pool(place).join("palisade/spools"))
+        .unwrap()
+        .flatten();
     files.filter_map(|file| Some(file.metadata().ok()?.len()))
 }
 
@@ -185,11 +232,16 @@ fn prepare(lab: &Lab, task: &str, owner: DemoNamespace, other: DemoNamespace) ->
         lab.run(&format!("server add new --host {owner}"));
     }
     let mut point = String::new();
-    if ["takeover", "drill", "restore"].iter().any(|word| task.contains(word)) {
+    if ["takeover", "drill", "restore"]
+        .iter()
+        .any(|word| task.contains(word))
+    {
         lab.run("server copy pbx1");
         point = newest_point(lab, "replica");
     }
-    task.replace("OWNER", owner.name()).replace("OTHER", other.name()).replace("POINT", &point)
+    task.replace("OWNER", owner.name())
+        .replace("OTHER", other.name())
+        .replace("POINT", &point)
 }
 
 /// Waits until a task has done this many steps, and returns how many it has.
@@ -197,7 +249,11 @@ pub(super) fn watch(lab: &Lab, is_wanted: impl Fn(&Value) -> bool, steps: u64) -
     let mut done = None;
     wait_until("the job reaches its step", || {
         let tasks = lab.cluster.get(Host3, "/vps-tasks?per=5");
-        let task = tasks["items"].as_array().into_iter().flatten().find(|task| is_wanted(task));
+        let task = tasks["items"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .find(|task| is_wanted(task));
         done = task
             .filter(|task| task["state"] != "running" || Some(steps) <= task["steps_done"].as_u64())
             .cloned();
@@ -212,7 +268,9 @@ fn check(lab: &Lab) {
     lab.settle();
     wait_until("all hosts answer", || lab.cluster.is_whole());
     wait_until("every server runs", || {
-        servers(lab).iter().all(|server| server["state"] == "running" && server["settled"] == true)
+        servers(lab)
+            .iter()
+            .all(|server| server["state"] == "running" && server["settled"] == true)
     });
     for place in READY {
         let is_here = |row: &&Value| row["host"]["name"] == place.name();
@@ -223,8 +281,14 @@ fn check(lab: &Lab) {
         wait_until("no spool is left", || spools(lab, place).next().is_none());
     }
     for kept in lab.items("/deleted-vps") {
-        lab.run(&format!("server remove {} --purge", kept["id"].as_str().unwrap()));
+        lab.run(&format!(
+            "server remove {} --purge",
+            kept["id"].as_str().unwrap()
+        ));
     }
     lab.wait_until_nothing_is_left_over();
-    assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
+    assert_eq!(
+        fs::read_to_string(lab.file("pbx1", "mark")).unwrap(),
+        "kept"
+    );
 }

@@ -11,12 +11,14 @@ use std::process::{Child, Command, Stdio};
 use std::time::Duration;
 
 use serde_json::Value;
-use traffic::namespaces::Namespaces;
 use traffic::namespaces::DemoNamespace::{self, Host1, Host2};
+use traffic::namespaces::Namespaces;
 use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 
-use crate::support::{may_make_namespaces, output_of, print_last_lines, thread_in, wait_for, wait_until};
+use crate::support::{
+    may_make_namespaces, output_of, print_last_lines, thread_in, wait_for, wait_until,
+};
 use crate::wire_cluster::{WireCluster, binary};
 
 const WITH_ZFS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../scripts/with-zfs.sh");
@@ -27,7 +29,8 @@ pub(super) const READY: [DemoNamespace; 2] = [Host1, Host2];
 /// The namespace of the host `spare`, which is a cluster of its own.
 pub(crate) const ELSEWHERE: DemoNamespace = DemoNamespace::Attacker;
 /// The reason for a long lease in the tests that boot Linux under emulation.
-pub(super) const EMULATION_STARVES_HOSTS: &str = "Emulation can starve the hosts for longer than a lease.";
+pub(super) const EMULATION_STARVES_HOSTS: &str =
+    "Emulation can starve the hosts for longer than a lease.";
 /// The section of a configuration that lets a host use servers on the wire.
 pub(super) const OWN_SERVERS: &str = "[outside]\nallow = [\"10.77.0.0/24\"]\n";
 
@@ -72,9 +75,13 @@ impl Lab {
             for place in DemoNamespace::HOSTS {
                 network.add_bridge(place).unwrap();
             }
-            let cluster =
-                WireCluster::start_on(network, |configuration| format!("{configuration}\n{sections}"));
-            Self { cluster, services: Vec::new() }
+            let cluster = WireCluster::start_on(network, |configuration| {
+                format!("{configuration}\n{sections}")
+            });
+            Self {
+                cluster,
+                services: Vec::new(),
+            }
         })
     }
 
@@ -91,7 +98,12 @@ impl Lab {
     }
 
     /// Like [`Self::add_pools`], for any hosts, with these options of `storage init`.
-    pub(super) fn add_pools_at(&mut self, places: &[DemoNamespace], options: &str, needs_zfs_fuse: bool) {
+    pub(super) fn add_pools_at(
+        &mut self,
+        places: &[DemoNamespace],
+        options: &str,
+        needs_zfs_fuse: bool,
+    ) {
         for place in places {
             self.start_engine_service(*place, needs_zfs_fuse);
             self.run_at(*place, &format!("storage init {options}"));
@@ -102,7 +114,9 @@ impl Lab {
     /// The template for a new customer: `registrar`, or the one that `PALISADE_TEMPLATE` names.
     /// That one is built here, because the hosts reach no mirror of Debian.
     pub(crate) fn template(&self) -> String {
-        let Ok(name) = std::env::var("PALISADE_TEMPLATE") else { return "registrar".to_owned() };
+        let Ok(name) = std::env::var("PALISADE_TEMPLATE") else {
+            return "registrar".to_owned();
+        };
         self.fetch_template(&name);
         name
     }
@@ -111,7 +125,8 @@ impl Lab {
     pub(super) fn fetch_template(&self, name: &str) {
         let cache = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/templates").as_ref();
         for place in READY {
-            engines::fetch_template(name, cache, &self.directory(place), &Default::default()).unwrap();
+            engines::fetch_template(name, cache, &self.directory(place), &Default::default())
+                .unwrap();
         }
     }
 
@@ -119,14 +134,18 @@ impl Lab {
     /// `SPARE`.
     pub(crate) fn add_other_cluster(&mut self, with_zfs: bool) {
         self.cluster.network.add_bridge(ELSEWHERE).unwrap();
-        self.cluster.add_other_cluster(ELSEWHERE, "spare", OWN_SERVERS);
+        self.cluster
+            .add_other_cluster(ELSEWHERE, "spare", OWN_SERVERS);
         self.start_engine_service(ELSEWHERE, with_zfs);
         self.run_at(ELSEWHERE, "network add SPARE 10.77.0.0/24 --bridge br0");
     }
 
     /// Plugs a host's cable in with `up`, or pulls it with `down`.
     pub(super) fn set_cable(&self, place: DemoNamespace, state: &str) {
-        let mut ip = self.cluster.network.run_in(DemoNamespace::Wire, "/usr/sbin/ip");
+        let mut ip = self
+            .cluster
+            .network
+            .run_in(DemoNamespace::Wire, "/usr/sbin/ip");
         output_of(ip.args(["link", "set", &format!("to-{place}"), state]));
     }
 
@@ -143,7 +162,9 @@ impl Lab {
 
     /// Deletes the log, the keys and the pools of these hosts, which are off.
     pub(super) fn lose_disks(&self, places: &[DemoNamespace]) {
-        let folders = places.iter().flat_map(|place| [self.cluster.data(*place), self.directory(*place)]);
+        let folders = places
+            .iter()
+            .flat_map(|place| [self.cluster.data(*place), self.directory(*place)]);
         for folder in folders.filter(|folder| folder.exists()) {
             fs::remove_dir_all(folder).unwrap();
         }
@@ -157,13 +178,25 @@ impl Lab {
     /// Starts a host's engine service, as its unit would.
     pub(super) fn start_engine_service(&mut self, place: DemoNamespace, with_zfs: bool) {
         let directory = self.directory(place);
-        let log = File::options().create(true).append(true).open(directory.with_extension("log")).unwrap();
-        let mut command =
-            self.cluster.network.run_in(place, if with_zfs { WITH_ZFS } else { "/usr/bin/env" });
-        command.arg(binary()).args(["engines", "--user", "0", "--directory"]).arg(&directory);
+        let log = File::options()
+            .create(true)
+            .append(true)
+            .open(directory.with_extension("log"))
+            .unwrap();
+        let mut command = self
+            .cluster
+            .network
+            .run_in(place, if with_zfs { WITH_ZFS } else { "/usr/bin/env" });
+        command
+            .arg(binary())
+            .args(["engines", "--user", "0", "--directory"])
+            .arg(&directory);
         let socket = directory.join("orders.sock");
         let _gone = fs::remove_file(&socket);
-        self.services.push((place, command.stdin(Stdio::null()).stderr(log).spawn().unwrap()));
+        self.services.push((
+            place,
+            command.stdin(Stdio::null()).stderr(log).spawn().unwrap(),
+        ));
         wait_until("the engine service listens", || socket.exists());
     }
 
@@ -184,7 +217,8 @@ impl Lab {
     /// worked.
     pub(super) fn shut_down(&self, place: DemoNamespace) -> bool {
         let mut stop = self.cluster.network.run_in(place, binary());
-        stop.args(["engines", "--stop-servers", "--directory"]).arg(self.directory(place));
+        stop.args(["engines", "--stop-servers", "--directory"])
+            .arg(self.directory(place));
         stop.output().is_ok_and(|output| output.status.success())
     }
 
@@ -196,13 +230,17 @@ impl Lab {
 
     /// Builds a command from `line`, which is split at spaces.
     pub(super) fn command(&self, place: DemoNamespace, line: &str) -> Command {
-        self.cluster.palisade(place, &line.split(' ').collect::<Vec<_>>())
+        self.cluster
+            .palisade(place, &line.split(' ').collect::<Vec<_>>())
     }
 
     /// The exit code of a command, and all that it prints.
     pub(super) fn attempt(&self, place: DemoNamespace, line: &str) -> (i32, String) {
         let output = self.command(place, line).output().unwrap();
-        (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+        (
+            output.status.code().unwrap(),
+            String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+        )
     }
 
     /// Runs a command that must succeed. A command that found no leader had no effect, and is
@@ -224,13 +262,19 @@ impl Lab {
     /// Runs a command that must end with this code and these words.
     pub(super) fn refused(&self, line: &str, code: i32, words: &str) {
         let ended = self.attempt(Host1, line);
-        assert!(ended.0 == code && ended.1.contains(words), "`palisade {line}`: {ended:?}");
+        assert!(
+            ended.0 == code && ended.1.contains(words),
+            "`palisade {line}`: {ended:?}"
+        );
     }
 
     /// The rows that a command prints at a host. For polling, use [`Self::items`] instead.
     pub(super) fn rows_at(&self, place: DemoNamespace, line: &str) -> Vec<Value> {
         let output = output_of(&mut self.command(place, &format!("{line} --format jsonl")));
-        output.lines().map(|row| serde_json::from_str(row).unwrap()).collect()
+        output
+            .lines()
+            .map(|row| serde_json::from_str(row).unwrap())
+            .collect()
     }
 
     pub(super) fn rows(&self, line: &str) -> Vec<Value> {
@@ -244,7 +288,8 @@ impl Lab {
 
     /// A server with its metrics.
     pub(super) fn server(&self, name: &str) -> Value {
-        self.cluster.answer(Host1, &format!("/vps/{name}?{UP_TO_DATE}"))
+        self.cluster
+            .answer(Host1, &format!("/vps/{name}?{UP_TO_DATE}"))
     }
 
     /// Waits until a server has a copy from which it would fail over.
@@ -255,7 +300,13 @@ impl Lab {
         // A death before any other host has begun its leases looks like a cold start, which waits.
         wait_until("two hosts have leases", || {
             let cluster = self.cluster.answer(Host1, "/cluster");
-            cluster["hosts"].as_array().unwrap().iter().filter(|candidate| candidate["unplugs"].is_boolean()).count() >= 2
+            cluster["hosts"]
+                .as_array()
+                .unwrap()
+                .iter()
+                .filter(|candidate| candidate["unplugs"].is_boolean())
+                .count()
+                >= 2
         });
     }
 
@@ -270,9 +321,14 @@ impl Lab {
     /// the whole program, so a test that copies a server often and needs no SIP uses `busybox` and
     /// this function.
     pub(super) fn ping(&self, address: &str) {
-        let mut ping = self.cluster.network.run_in(DemoNamespace::Office, "busybox");
+        let mut ping = self
+            .cluster
+            .network
+            .run_in(DemoNamespace::Office, "busybox");
         ping.args(["ping", "-c", "1", "-W", "1", address]);
-        wait_until("the server answers a ping", || ping.output().unwrap().status.success());
+        wait_until("the server answers a ping", || {
+            ping.output().unwrap().status.success()
+        });
     }
 
     /// Waits until a phone of the office has registered at this address.
@@ -297,8 +353,10 @@ impl Lab {
         let (registered, heard) = std::sync::mpsc::channel();
         let inside = stop.clone();
         let phone = thread_in(&self.cluster.network, DemoNamespace::Office, move || {
-            office::run(&options, &inside, |stats| registered.send(stats.registered).unwrap_or_default())
-                .unwrap()
+            office::run(&options, &inside, |stats| {
+                registered.send(stats.registered).unwrap_or_default()
+            })
+            .unwrap()
         });
         wait_until("a phone registers", || {
             stop.ask_for_report();
@@ -312,13 +370,24 @@ impl Lab {
     /// The bytes that a running host has got from the wire.
     pub(super) fn received_bytes(&self, place: DemoNamespace) -> u64 {
         let devices =
-            fs::read_to_string(format!("/proc/{}/net/dev", self.cluster.process_id(place))).unwrap();
-        devices.split_once(" eth0:").unwrap().1.split_whitespace().next().unwrap().parse().unwrap()
+            fs::read_to_string(format!("/proc/{}/net/dev", self.cluster.process_id(place)))
+                .unwrap();
+        devices
+            .split_once(" eth0:")
+            .unwrap()
+            .1
+            .split_whitespace()
+            .next()
+            .unwrap()
+            .parse()
+            .unwrap()
     }
 
     /// The number of containers that are attached to a host's bridge, beside its uplink and probes.
     pub(super) fn containers(&self, place: DemoNamespace) -> usize {
-        let list = || output_of(Command::new("/usr/sbin/ip").args(["-o", "link", "show", "master", "br0"]));
+        let list = || {
+            output_of(Command::new("/usr/sbin/ip").args(["-o", "link", "show", "master", "br0"]))
+        };
         thread_in(&self.cluster.network, place, list)
             .join()
             .unwrap()
@@ -332,9 +401,13 @@ impl Lab {
     pub(super) fn mount(&self, place: DemoNamespace) -> (u32, String) {
         let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
         let mounts = fs::read_to_string(format!("/proc/{}/mountinfo", service.id())).unwrap();
-        let mount =
-            mounts.lines().find(|line| line.contains(" - btrfs ") && line.split(' ').nth(3) == Some("/"));
-        (service.id(), mount.unwrap().split(' ').nth(4).unwrap().to_owned())
+        let mount = mounts
+            .lines()
+            .find(|line| line.contains(" - btrfs ") && line.split(' ').nth(3) == Some("/"));
+        (
+            service.id(),
+            mount.unwrap().split(' ').nth(4).unwrap().to_owned(),
+        )
     }
 
     /// The folder of that pool, as the service sees it.
@@ -346,31 +419,52 @@ impl Lab {
     /// The folder of a pool in a file, as the service sees it.
     pub(super) fn pool_named(&self, place: DemoNamespace, name: &str) -> PathBuf {
         let (_, service) = self.services.iter().find(|(at, ..)| *at == place).unwrap();
-        format!("/proc/{}/root{}/pools/{name}/mount", service.id(), self.directory(place).display()).into()
+        format!(
+            "/proc/{}/root{}/pools/{name}/mount",
+            service.id(),
+            self.directory(place).display()
+        )
+        .into()
     }
 
     /// Deletes the subvolume with this id in its name, as an administrator who needs space would.
     pub(super) fn delete_subvolume(&self, place: DemoNamespace, id: &str) {
         let (service, mount) = self.mount(place);
-        let path = self.subvolumes(place).into_iter().find(|path| path.contains(id)).unwrap();
+        let path = self
+            .subvolumes(place)
+            .into_iter()
+            .find(|path| path.contains(id))
+            .unwrap();
         let line = format!("--target {service} --mount btrfs subvolume delete {mount}/{path}");
         output_of(Command::new("nsenter").args(line.split(' ')));
     }
 
     /// The paths of all subvolumes in a host's pool.
     pub(super) fn subvolumes(&self, place: DemoNamespace) -> BTreeSet<String> {
-        let listed = output_of(Command::new("btrfs").args(["subvolume", "list"]).arg(self.pool(place)));
-        listed.lines().map(|line| line.rsplit(' ').next().unwrap().to_owned()).collect()
+        let listed = output_of(
+            Command::new("btrfs")
+                .args(["subvolume", "list"])
+                .arg(self.pool(place)),
+        );
+        listed
+            .lines()
+            .map(|line| line.rsplit(' ').next().unwrap().to_owned())
+            .collect()
     }
 
     /// A file in the volume of a server, on its present host.
     pub(super) fn file(&self, name: &str, file: &str) -> PathBuf {
         let server = self.server(name);
-        let place = READY.into_iter().find(|place| server["host"]["name"] == place.name()).unwrap();
+        let place = READY
+            .into_iter()
+            .find(|place| server["host"]["name"] == place.name())
+            .unwrap();
         let pool = self.pool(place);
         let id = server["id"].as_str().unwrap();
-        let volume =
-            self.subvolumes(place).into_iter().find(|path| path.contains(id) && path.contains("/volumes/"));
+        let volume = self
+            .subvolumes(place)
+            .into_iter()
+            .find(|path| path.contains(id) && path.contains("/volumes/"));
         pool.join(volume.unwrap()).join("rootfs").join(file)
     }
 
@@ -380,13 +474,20 @@ impl Lab {
         let mut last = String::new();
         let mut is_tidy = |place: DemoNamespace| {
             let servers = self.items("/vps");
-            let points = |server: &Value| self.items(&format!("/vps/{}/points", server["name"].as_str().unwrap()));
+            let points = |server: &Value| {
+                self.items(&format!("/vps/{}/points", server["name"].as_str().unwrap()))
+            };
             let points = Vec::from_iter(servers.iter().flat_map(points));
-            let here = servers.iter().chain(&points).filter(|row| row["host"]["name"] == place.name());
+            let here = servers
+                .iter()
+                .chain(&points)
+                .filter(|row| row["host"]["name"] == place.name());
             let named = BTreeSet::from_iter(here.map(|row| row["id"].as_str().unwrap()));
             let held = self.subvolumes(place);
-            let is_tidy =
-                held.len() == named.len() && named.iter().all(|id| held.iter().any(|path| path.contains(id)));
+            let is_tidy = held.len() == named.len()
+                && named
+                    .iter()
+                    .all(|id| held.iter().any(|path| path.contains(id)));
             let found = format!("{place} holds {held:?}; the log names {named:?}");
             if !is_tidy && found != last {
                 println!("{found}");
@@ -395,7 +496,9 @@ impl Lab {
             is_tidy
         };
         // Routine copies make and remove snapshots without a task.
-        wait_until("the pools hold what the log names", || READY.into_iter().all(&mut is_tidy));
+        wait_until("the pools hold what the log names", || {
+            READY.into_iter().all(&mut is_tidy)
+        });
     }
 
     /// Waits until no task is running, and hosts have removed all leftovers of tasks.
@@ -404,7 +507,10 @@ impl Lab {
         // Commands go to either of these hosts, and the other one may not know of them yet.
         for place in [DemoNamespace::Host3, Host1] {
             wait_until("all tasks have ended", || {
-                self.cluster.items(place, &format!("/vps-tasks?{UP_TO_DATE}")).iter().all(is_over)
+                self.cluster
+                    .items(place, &format!("/vps-tasks?{UP_TO_DATE}"))
+                    .iter()
+                    .all(is_over)
             });
         }
     }
@@ -416,12 +522,20 @@ impl Drop for Lab {
             && let Ok(tasks) = self.command(Host1, "tasks").output()
         {
             // The logs of the hosts do not say which task has failed, or for what it waits.
-            println!("--- palisade tasks\n{}", String::from_utf8_lossy(&tasks.stdout));
+            println!(
+                "--- palisade tasks\n{}",
+                String::from_utf8_lossy(&tasks.stdout)
+            );
         }
         for place in self.cluster.places() {
             self.cluster.kill(place);
         }
-        for place in self.cluster.places().into_iter().filter(|place| self.directory(*place).exists()) {
+        for place in self
+            .cluster
+            .places()
+            .into_iter()
+            .filter(|place| self.directory(*place).exists())
+        {
             self.shut_down(place);
             if std::thread::panicking() {
                 print_last_lines(&self.directory(place).with_extension("log"));
@@ -436,6 +550,9 @@ impl Drop for Lab {
 
 /// Prints why the test deviates from the defaults of a user's cluster.
 fn leave_default(what: &str, why: &str) {
-    assert!(why.starts_with(char::is_uppercase) && why.ends_with('.'), "'{why}' is no sentence");
+    assert!(
+        why.starts_with(char::is_uppercase) && why.ends_with('.'),
+        "'{why}' is no sentence"
+    );
     println!("Without the default {what}: {why}");
 }

@@ -23,17 +23,37 @@ pub(super) fn guess_at(lab: &Lab, source: &str, victim: &str) {
         requests: 200,
         give_up: Duration::from_secs(1),
     };
-    let words = Wordlist::Numbers { first: 1_000, digits: 4 };
-    let options = GuessOptions { attack, target, account: "101".to_owned(), wordlist: words, tool: Tool::Fpbx };
+    let words = Wordlist::Numbers {
+        first: 1_000,
+        digits: 4,
+    };
+    let options = GuessOptions {
+        attack,
+        target,
+        account: "101".to_owned(),
+        wordlist: words,
+        tool: Tool::Fpbx,
+    };
     let guess = move || guess::run(&options, &Stop::new()).unwrap();
-    let stats = thread_in(&lab.cluster.network, DemoNamespace::Attacker, guess).join().unwrap();
-    assert!(stats.rejected >= 10, "the server has not answered enough guesses: {stats:?}");
+    let stats = thread_in(&lab.cluster.network, DemoNamespace::Attacker, guess)
+        .join()
+        .unwrap();
+    assert!(
+        stats.rejected >= 10,
+        "the server has not answered enough guesses: {stats:?}"
+    );
 }
 
 #[test]
 fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
-    let Some(mut lab) = Lab::bare("a_server_lives_its_whole_life_on_btrfs_and_on_zfs") else { return };
-    lab.refused("server add pbx1", 3, "does not run; run `sudo palisade setup`");
+    let Some(mut lab) = Lab::bare("a_server_lives_its_whole_life_on_btrfs_and_on_zfs") else {
+        return;
+    };
+    lab.refused(
+        "server add pbx1",
+        3,
+        "does not run; run `sudo palisade setup`",
+    );
     lab.start_engine_service(Host1, false);
     lab.refused(
         "server add pbx1",
@@ -46,11 +66,14 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
     lab.run("network add LAN 10.77.0.0/24 --bridge br0");
     let pools = lab.run_at(Host3, "storage list");
     assert!(
-        pools.contains("btrfs") && pools.contains("zfs") && pools.contains("host host3 is not ready"),
+        pools.contains("btrfs")
+            && pools.contains("zfs")
+            && pools.contains("host host3 is not ready"),
         "{pools}"
     );
     for (place, address) in [(Host1, "10.77.0.20"), (Host2, "10.77.0.30")] {
-        let create = format!("server add pbx --template registrar --memory 64M --address {address}");
+        let create =
+            format!("server add pbx --template registrar --memory 64M --address {address}");
         a_result_has_the_task_and_the_server(&lab, &lab.rows_at(place, &create)[0], address);
         lab.register_at(address);
         a_server_shows_its_host_and_its_storage(&lab, place);
@@ -60,9 +83,15 @@ fn a_server_lives_its_whole_life_on_btrfs_and_on_zfs() {
         one_command_acts_on_several_servers(&lab, place);
         assert_eq!(lab.containers(place), 2);
         for name in ["main", "copy"] {
-            assert_eq!(lab.rows(&format!("server remove {name}"))[0]["state"], "completed");
+            assert_eq!(
+                lab.rows(&format!("server remove {name}"))[0]["state"],
+                "completed"
+            );
         }
-        assert_eq!((lab.rows("server list").len(), lab.containers(place)), (0, 0));
+        assert_eq!(
+            (lab.rows("server list").len(), lab.containers(place)),
+            (0, 0)
+        );
         a_deleted_server_comes_back_or_is_erased(&lab, address);
     }
     lab.settle();
@@ -81,20 +110,37 @@ fn a_deleted_server_comes_back_or_is_erased(lab: &Lab, address: &str) {
 }
 
 fn a_result_has_the_task_and_the_server(lab: &Lab, result: &Value, address: &str) {
-    assert!(result["state"] == "completed" && result["servers"][0]["address"] == address, "{result}");
+    assert!(
+        result["state"] == "completed" && result["servers"][0]["address"] == address,
+        "{result}"
+    );
     for verb in ["show", "wait"] {
-        let task = lab.rows(&format!("tasks {verb} {}", result["task"].as_str().unwrap())).remove(0);
+        let task = lab
+            .rows(&format!(
+                "tasks {verb} {}",
+                result["task"].as_str().unwrap()
+            ))
+            .remove(0);
         assert_eq!(task["id"], result["tasks"][0]["id"]);
     }
-    assert!(lab.rows("server logs pbx").iter().all(|row| row["line"].is_string()));
+    assert!(
+        lab.rows("server logs pbx")
+            .iter()
+            .all(|row| row["line"].is_string())
+    );
 }
 
 fn a_server_shows_its_host_and_its_storage(lab: &Lab, place: DemoNamespace) {
-    wait_until("the volume is counted", || !lab.server("pbx")["storage"]["referenced_bytes"].is_null());
+    wait_until("the volume is counted", || {
+        !lab.server("pbx")["storage"]["referenced_bytes"].is_null()
+    });
     let server = lab.rows("server show pbx").remove(0);
-    assert_eq!((&server["state"], &server["host"]["name"]), (&"running".into(), &place.name().into()));
-    let [used, room] =
-        ["referenced_bytes", "provisioned_bytes"].map(|key| server["storage"][key].as_u64().unwrap());
+    assert_eq!(
+        (&server["state"], &server["host"]["name"]),
+        (&"running".into(), &place.name().into())
+    );
+    let [used, room] = ["referenced_bytes", "provisioned_bytes"]
+        .map(|key| server["storage"][key].as_u64().unwrap());
     assert!(1 << 20 < used && used < room, "{server}");
 }
 
@@ -121,27 +167,47 @@ fn clones_get_addresses_of_their_own(lab: &Lab, address: &str) {
     );
     let original = lab.server("main");
     let clone = lab.server("copy");
-    assert!(clone["address"] == free && clone["running_mac"] != original["running_mac"], "{clone}");
+    assert!(
+        clone["address"] == free && clone["running_mac"] != original["running_mac"],
+        "{clone}"
+    );
     lab.register_at(free.as_str().unwrap());
 }
 
 fn a_new_mac_address_applies_live_or_at_the_next_start(lab: &Lab, address: &str) {
     let taken = lab.server("copy")["mac"].as_str().unwrap().to_owned();
-    lab.refused(&format!("server mac main {taken}"), 3, "in use by the virtual server copy");
-    lab.refused("server mac main 01:00:5e:00:00:01", 2, "is a multicast address");
+    lab.refused(
+        &format!("server mac main {taken}"),
+        3,
+        "in use by the virtual server copy",
+    );
+    lab.refused(
+        "server mac main 01:00:5e:00:00:01",
+        2,
+        "is a multicast address",
+    );
     lab.run("server mac main 02-AA-00-00-00-01 --live");
     assert_eq!(lab.server("main")["running_mac"], "02:aa:00:00:00:01");
     wait_until("the office has heard of the new address", || {
-        let mut neighbours = lab.cluster.network.run_in(DemoNamespace::Office, "/usr/sbin/ip");
+        let mut neighbours = lab
+            .cluster
+            .network
+            .run_in(DemoNamespace::Office, "/usr/sbin/ip");
         output_of(neighbours.args(["neighbour", "show", address])).contains("02:aa:00:00:00:01")
     });
     assert!(
         lab.run("server mac main 02:aa:00:00:00:02")
             .contains("from its next start; it runs with 02:aa:00:00:00:01")
     );
-    assert!(lab.run("server stop main").contains("has stopped gracefully"));
+    assert!(
+        lab.run("server stop main")
+            .contains("has stopped gracefully")
+    );
     assert_eq!(lab.server("main")["last_stop"]["grace_seconds"], 60);
-    assert_eq!(lab.rows("server start main")[0]["servers"][0]["wanted"], "running");
+    assert_eq!(
+        lab.rows("server start main")[0]["servers"][0]["wanted"],
+        "running"
+    );
     assert_eq!(lab.server("main")["running_mac"], "02:aa:00:00:00:02");
 }
 
@@ -151,28 +217,44 @@ fn one_command_acts_on_several_servers(lab: &Lab, place: DemoNamespace) {
     assert_eq!(lab.server("main")["wanted"], "running");
     assert_eq!(names("server stop main copy main"), ["main", "copy"]);
     assert_eq!(
-        names(&format!("server list --host {} --only stopped --reverse", place.name())),
+        names(&format!(
+            "server list --host {} --only stopped --reverse",
+            place.name()
+        )),
         ["main", "copy"]
     );
-    assert_eq!(lab.run("server list --host host3"), "no virtual servers match\n");
+    assert_eq!(
+        lab.run("server list --host host3"),
+        "no virtual servers match\n"
+    );
     lab.refused("server copy main copy", 3, "failed for 2 of 2: main copy");
     lab.run("server start main copy");
 }
 
 #[test]
 fn protection_knows_a_server_and_a_host_that_restarts_brings_it_back() {
-    let Some(mut lab) = Lab::start("protection_knows_a_server_and_a_host_that_restarts_brings_it_back")
+    let Some(mut lab) =
+        Lab::start("protection_knows_a_server_and_a_host_that_restarts_brings_it_back")
     else {
         return;
     };
-    lab.without_default_copies("The server must wait for its killed host, however long that takes to start.");
+    lab.without_default_copies(
+        "The server must wait for its killed host, however long that takes to start.",
+    );
     lab.run("server add pbx1 --template registrar --address 10.77.0.20");
     lab.register_at("10.77.0.20");
     guess_at(&lab, "10.77.0.66", "10.77.0.20");
-    wait_until("the attack names the server", || lab.run("attacks").contains("pbx1"));
-    wait_until("its host drops the attacker", || lab.cluster.kernel_holds(Host1, [10, 77, 0, 66].into()));
+    wait_until("the attack names the server", || {
+        lab.run("attacks").contains("pbx1")
+    });
+    wait_until("its host drops the attacker", || {
+        lab.cluster.kernel_holds(Host1, [10, 77, 0, 66].into())
+    });
     lab.run("server set pbx1 --rule sweep=observe --bad-registrations-per-minute 30");
-    assert!(lab.run("server show pbx1").contains("sweep=observe, 30 bad registrations a minute"));
+    assert!(
+        lab.run("server show pbx1")
+            .contains("sweep=observe, 30 bad registrations a minute")
+    );
 
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     lab.kill(Host1);
@@ -180,5 +262,8 @@ fn protection_knows_a_server_and_a_host_that_restarts_brings_it_back() {
     assert_eq!(lab.containers(Host1), 0);
     lab.revive(Host1);
     lab.register_at("10.77.0.20");
-    assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
+    assert_eq!(
+        fs::read_to_string(lab.file("pbx1", "mark")).unwrap(),
+        "kept"
+    );
 }

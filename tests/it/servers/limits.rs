@@ -15,7 +15,11 @@ const FOREIGN: &str = "10.77.0.91";
 
 impl Lab {
     fn succeeds_inside(&self, name: &str, line: &str) -> bool {
-        self.shell_line(name, line).output().unwrap().status.success()
+        self.shell_line(name, line)
+            .output()
+            .unwrap()
+            .status
+            .success()
     }
 
     /// Whether the office answers a server that sends from this address.
@@ -34,7 +38,9 @@ impl Lab {
     /// floating address.
     #[track_caller]
     fn assert_is_limited(&self, name: &str) {
-        wait_until("the server runs", || self.server(name)["state"] == "running");
+        wait_until("the server runs", || {
+            self.server(name)["state"] == "running"
+        });
         let line =
             "dd if=/dev/zero of=/root/big bs=1M count=48 conv=fsync 2>/dev/null || echo disk; rm /root/big
                     sh -c 'for n in $(seq 80); do sleep 1 & done' >/dev/null 2>&1 || echo processes";
@@ -50,23 +56,32 @@ impl Lab {
 #[test]
 fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
     let test = "limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot";
-    let Some(mut lab) = Lab::start(test) else { return };
+    let Some(mut lab) = Lab::start(test) else {
+        return;
+    };
     lab.run("server add pbx --address 10.77.0.20 --memory 64M --grace 1");
     assert!(!lab.is_answered_as("pbx", FLOATING));
     let remedy = format!("palisade server set pbx --allow-address {FLOATING}");
-    wait_until("the drop is shown", || lab.run("server show pbx").contains(&remedy));
+    wait_until("the drop is shown", || {
+        lab.run("server show pbx").contains(&remedy)
+    });
     assert!(
         lab.attempt(Host1, "status")
             .1
             .contains("pbx: its anti-spoofing filter drops packets from the address")
     );
-    lab.run(&format!("server set pbx --disk 32M --processes 64 --allow-address {FLOATING}"));
+    lab.run(&format!(
+        "server set pbx --disk 32M --processes 64 --allow-address {FLOATING}"
+    ));
     lab.assert_is_limited("pbx");
 
     lab.run("server copy pbx");
     lab.run("server clone pbx clone --address 10.77.0.21");
     wait_until("the clone runs", || lab.succeeds_inside("clone", "true"));
-    assert!(!lab.is_answered_as("clone", FLOATING), "only the provider shares an address");
+    assert!(
+        !lab.is_answered_as("clone", FLOATING),
+        "only the provider shares an address"
+    );
     lab.run(&format!("server set clone --allow-address {FLOATING}"));
     lab.assert_is_limited("clone");
     lab.run("server move clone --to host2");
@@ -85,50 +100,82 @@ fn limits_and_filter_hold_after_clone_move_takeover_restore_and_reboot() {
     assert!(lab.shut_down(Host2));
     lab.kill(Host2);
     lab.revive(Host2);
-    wait_until("the server has started again", || lab.succeeds_inside("pbx", "true"));
+    wait_until("the server has started again", || {
+        lab.succeeds_inside("pbx", "true")
+    });
     lab.assert_is_limited("pbx");
 }
 
 #[test]
 fn a_quota_is_exact_under_200_requests_at_once_at_three_hosts() {
-    let Some(lab) = Lab::start("a_quota_is_exact_under_200_requests_at_once_at_three_hosts") else { return };
+    let Some(lab) = Lab::start("a_quota_is_exact_under_200_requests_at_once_at_three_hosts") else {
+        return;
+    };
     lab.run("customer add acme");
     lab.run("customer set acme --servers 7");
     let start = Barrier::new(200);
     let create = |number: usize| {
         let place = DemoNamespace::HOSTS[number % 3];
         let name = format!("s{number}");
-        let body = json!({ "name": name, "partition": "acme", "memory_bytes": 16 << 20, "start": false });
-        let request = Request { method: "POST", path: "/vps", key: &name, body: &body };
+        let body =
+            json!({ "name": name, "partition": "acme", "memory_bytes": 16 << 20, "start": false });
+        let request = Request {
+            method: "POST",
+            path: "/vps",
+            key: &name,
+            body: &body,
+        };
         let mut ended = (0, String::new());
         lab.cluster.network.handle(place).unwrap().enter().unwrap();
         start.wait();
         // A host that is busy or has no leader has done nothing, so the request is repeated.
         wait_until("the request is decided", || {
             let answer = lab.cluster.api(place).send(&request);
-            ended = answer.map(|answer| (answer.status, answer.body.to_string())).unwrap_or_default();
+            ended = answer
+                .map(|answer| (answer.status, answer.body.to_string()))
+                .unwrap_or_default();
             (200..500).contains(&ended.0) && ended.0 != 429
         });
         ended
     };
     let ended: Vec<_> = thread::scope(|scope| {
         let requests = Vec::from_iter((0..200).map(|number| scope.spawn(move || create(number))));
-        requests.into_iter().map(|request| request.join().unwrap()).collect()
+        requests
+            .into_iter()
+            .map(|request| request.join().unwrap())
+            .collect()
     });
-    let refused = ended.iter().filter(|(_, said)| said.contains("quota of acme for servers is 7"));
+    let refused = ended
+        .iter()
+        .filter(|(_, said)| said.contains("quota of acme for servers is 7"));
     assert_eq!(refused.count(), 193, "{ended:?}");
     lab.settle();
     assert_eq!(lab.rows("server list").len(), 7);
-    lab.refused("server add more --customer acme --memory 16M", 3, "quota of acme for servers is 7");
+    lab.refused(
+        "server add more --customer acme --memory 16M",
+        3,
+        "quota of acme for servers is 7",
+    );
     let shown = lab.run("customer show acme");
-    assert!(shown.lines().any(|line| line.split_whitespace().eq(["servers", "7", "7"])), "{shown}");
+    assert!(
+        shown
+            .lines()
+            .any(|line| line.split_whitespace().eq(["servers", "7", "7"])),
+        "{shown}"
+    );
 }
 
 #[test]
 fn a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go() {
-    let Some(lab) = Lab::start("a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go") else { return };
+    let Some(lab) = Lab::start("a_host_refuses_what_cannot_fit_and_its_pools_grow_and_go") else {
+        return;
+    };
     lab.without_default_copies("The second pool must be empty, so that it can be removed.");
-    lab.refused("server add huge --memory 15T", 3, "15 TiB of memory do not fit");
+    lab.refused(
+        "server add huge --memory 15T",
+        3,
+        "15 TiB of memory do not fit",
+    );
     lab.run("server add pbx --memory 64M --grace 1");
     lab.refused("server set pbx --disk 2G", 3, "less than a disk of 2 GiB");
     lab.run("storage grow btrfs --to 3G");

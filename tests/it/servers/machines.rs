@@ -46,12 +46,16 @@ impl Machines {
         let [disk, iso] = make_counter(folder.path());
         let wrong = disk.with_file_name("wrong.ISO");
         std::fs::rename(disk, &wrong).unwrap();
-        lab.refused(&format!("image add wrong {}", wrong.display()), 2, "is no ISO");
-        assert!(
-            lab.run(&format!("image add counter {} --host host2", iso.display())).contains("--iso counter")
+        lab.refused(
+            &format!("image add wrong {}", wrong.display()),
+            2,
+            "is no ISO",
         );
-        let create =
-            "server add vm --engine qemu --allow-emulation --iso counter --memory 64M --grace 0 --host host1";
+        assert!(
+            lab.run(&format!("image add counter {} --host host2", iso.display()))
+                .contains("--iso counter")
+        );
+        let create = "server add vm --engine qemu --allow-emulation --iso counter --memory 64M --grace 0 --host host1";
         lab.refused(create, 2, "--disk 20G");
         lab.run(&format!("{create} --disk 64M"));
         let mut machines = Self {
@@ -65,15 +69,25 @@ impl Machines {
     }
 
     fn id(&self, place: DemoNamespace) -> &str {
-        if place == ELSEWHERE { &self.id_at_site } else { &self.id }
+        if place == ELSEWHERE {
+            &self.id_at_site
+        } else {
+            &self.id
+        }
     }
 
     fn folder(&self, place: DemoNamespace) -> PathBuf {
-        self.lab.directory(place).join("servers").join(self.id(place))
+        self.lab
+            .directory(place)
+            .join("servers")
+            .join(self.id(place))
     }
 
     fn volume(&self, place: DemoNamespace) -> PathBuf {
-        self.lab.directory(place).join("pools/qcow2/palisade/volumes").join(self.id(place))
+        self.lab
+            .directory(place)
+            .join("pools/qcow2/palisade/volumes")
+            .join(self.id(place))
     }
 
     /// Fills a block of the disk with this byte, as the guest would.
@@ -86,12 +100,18 @@ impl Machines {
     fn runs_with(&self, place: DemoNamespace, byte: u8) {
         self.counts_on(place);
         let read = ["-r", "-U", "-c", &format!("read -P {byte} 1M 64k")];
-        output_of(Command::new("qemu-io").args(read).arg(self.volume(place).join("disk.qcow2")));
+        output_of(
+            Command::new("qemu-io")
+                .args(read)
+                .arg(self.volume(place).join("disk.qcow2")),
+        );
     }
 
     fn counts_on(&self, place: DemoNamespace) -> u64 {
         let mut last = None;
-        wait_until("the machine counts", || has_counted(&self.folder(place), &mut last));
+        wait_until("the machine counts", || {
+            has_counted(&self.folder(place), &mut last)
+        });
         last.unwrap().1
     }
 
@@ -99,19 +119,35 @@ impl Machines {
     /// rebooted.
     fn hosts(&self) -> [DemoNamespace; 2] {
         self.lab.settle();
-        wait_until("the machine is shown as running", || self.lab.server("vm")["state"] == "running");
-        let hosts = if self.lab.server("vm")["host"]["name"] == "host1" { READY } else { [Host2, Host1] };
-        assert_eq!((self.counts_on(hosts[0]), count(&self.folder(hosts[1]))), (self.boot, None));
+        wait_until("the machine is shown as running", || {
+            self.lab.server("vm")["state"] == "running"
+        });
+        let hosts = if self.lab.server("vm")["host"]["name"] == "host1" {
+            READY
+        } else {
+            [Host2, Host1]
+        };
+        assert_eq!(
+            (self.counts_on(hosts[0]), count(&self.folder(hosts[1]))),
+            (self.boot, None)
+        );
         hosts
     }
 
     /// Disrupts the source or the target once a live move has done this many steps.
     fn suffer(&mut self, steps: u64, side: usize, disruption: Disruption) {
         let hosts = self.hosts();
-        let known =
-            Vec::from_iter(self.lab.cluster.items(Host3, "/vps-tasks").iter().map(|task| task["id"].clone()));
+        let known = Vec::from_iter(
+            self.lab
+                .cluster
+                .items(Host3, "/vps-tasks")
+                .iter()
+                .map(|task| task["id"].clone()),
+        );
         let line = format!("server move vm --to {} --live --no-wait", hosts[1]);
-        wait_until("the host that was struck last is back", || self.lab.attempt(Host3, &line).0 == 0);
+        wait_until("the host that was struck last is back", || {
+            self.lab.attempt(Host3, &line).0 == 0
+        });
         let done = watch(&self.lab, |task| !known.contains(&task["id"]), steps);
         if done == 2 {
             wait_until("the target has a QEMU", || {
@@ -127,8 +163,13 @@ impl Machines {
         }
         wait_for(3, "the task ends", || {
             // A machine that switches leaves its source first, so that host is checked last.
-            let runs_twice = [hosts[1], hosts[0]].iter().all(|place| is_running(&self.folder(*place)));
-            assert!(!runs_twice || (disruption, side) == (Disruption::Cut, 1), "the machine runs twice");
+            let runs_twice = [hosts[1], hosts[0]]
+                .iter()
+                .all(|place| is_running(&self.folder(*place)));
+            assert!(
+                !runs_twice || (disruption, side) == (Disruption::Cut, 1),
+                "the machine runs twice"
+            );
             self.newest_task()["state"] != "running"
         });
         self.lab.set_cable(hosts[side], "up");
@@ -139,7 +180,10 @@ impl Machines {
             task["state"],
             task["problem"]["detail"]
         );
-        assert_eq!(self.hosts()[0], hosts[usize::from(task["state"] == "completed")]);
+        assert_eq!(
+            self.hosts()[0],
+            hosts[usize::from(task["state"] == "completed")]
+        );
     }
 
     fn newest_task(&self) -> Value {
@@ -161,12 +205,17 @@ impl Drop for Machines {
 
 #[test]
 fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
-    let Some(mut machines) = Machines::start("a_machine_boots_from_an_iso_moves_live_and_is_drained") else {
+    let Some(mut machines) =
+        Machines::start("a_machine_boots_from_an_iso_moves_live_and_is_drained")
+    else {
         return;
     };
     let lab = &machines.lab;
     lab.refused("server cp vm:/etc/hosts -", 2, "qemu-guest-agent");
-    assert!(lab.run("server move vm --to host2 --live").contains("it ran on"));
+    assert!(
+        lab.run("server move vm --to host2 --live")
+            .contains("it ran on")
+    );
     assert_eq!(machines.hosts()[0], Host2);
     let drive = |place| monitor(&machines.folder(place), "info block").unwrap();
     assert!(drive(Host2).contains("installer.iso") && lab.server("vm")["iso"] == "counter");
@@ -176,18 +225,30 @@ fn a_machine_boots_from_an_iso_moves_live_and_is_drained() {
     lab.run("image remove counter");
 
     lab.run("host drain host2");
-    assert_eq!((machines.hosts()[0], &machines.newest_task()["live"]), (Host1, &Value::Bool(true)));
+    assert_eq!(
+        (machines.hosts()[0], &machines.newest_task()["live"]),
+        (Host1, &Value::Bool(true))
+    );
     lab.run("host undrain host2");
     machines.suffer(2, 1, Disruption::Kill);
     machines.lab.run("server stop vm");
-    let other = if machines.lab.server("vm")["host"]["name"] == "host1" { Host2 } else { Host1 };
-    machines.lab.refused(&format!("server move vm --to {other} --live"), 3, "without --live");
+    let other = if machines.lab.server("vm")["host"]["name"] == "host1" {
+        Host2
+    } else {
+        Host1
+    };
+    machines.lab.refused(
+        &format!("server move vm --to {other} --live"),
+        3,
+        "without --live",
+    );
 }
 
 #[test]
 #[ignore = "waits for silent hosts sixteen times: make test-hosting"]
 fn either_side_of_a_live_move_is_killed_or_cut_off_at_each_step() {
-    let Some(mut machines) = Machines::start("either_side_of_a_live_move_is_killed_or_cut_off_at_each_step")
+    let Some(mut machines) =
+        Machines::start("either_side_of_a_live_move_is_killed_or_cut_off_at_each_step")
     else {
         return;
     };
@@ -201,7 +262,8 @@ fn either_side_of_a_live_move_is_killed_or_cut_off_at_each_step() {
 #[test]
 #[ignore = "waits for a lease to end: make test-hosting"]
 fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
-    let Some(mut machines) = Machines::start("a_machine_is_billed_taken_over_by_a_site_and_fails_over")
+    let Some(mut machines) =
+        Machines::start("a_machine_is_billed_taken_over_by_a_site_and_fails_over")
     else {
         return;
     };
@@ -217,18 +279,31 @@ fn a_machine_is_billed_taken_over_by_a_site_and_fails_over() {
     }
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
     lab.set_cable(ELSEWHERE, "down");
-    lab.run_at(ELSEWHERE, "site takeover main vm --i-know-the-source-is-off");
-    machines.id_at_site = lab.rows_at(ELSEWHERE, "server list")[0]["id"].as_str().unwrap().to_owned();
+    lab.run_at(
+        ELSEWHERE,
+        "site takeover main vm --i-know-the-source-is-off",
+    );
+    machines.id_at_site = lab.rows_at(ELSEWHERE, "server list")[0]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     machines.runs_with(ELSEWHERE, 2);
     machines.write(ELSEWHERE, 3);
     lab.set_cable(ELSEWHERE, "up");
-    wait_for(2, "the source stops its own copy", || count(&machines.folder(Host1)).is_none());
+    wait_for(2, "the source stops its own copy", || {
+        count(&machines.folder(Host1)).is_none()
+    });
     lab.run("site failback offsite --all");
     machines.runs_with(Host1, 3);
 
-    let is_billed =
-        |row: &Value| ["running_hours", "cpu_seconds"].iter().all(|name| row[name].as_f64() > Some(0.0));
-    wait_for(3, "the machine has usage", || lab.rows("usage").iter().any(is_billed));
+    let is_billed = |row: &Value| {
+        ["running_hours", "cpu_seconds"]
+            .iter()
+            .all(|name| row[name].as_f64() > Some(0.0))
+    };
+    wait_for(3, "the machine has usage", || {
+        lab.rows("usage").iter().any(is_billed)
+    });
     machines.write(Host1, 4);
     lab.run("readiness defaults --copy-every 5m");
     lab.wait_until_it_is_safe("vm");

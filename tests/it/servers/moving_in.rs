@@ -26,7 +26,14 @@ const ACLS: [&str; 2] = ["system.posix_acl_access", "system.posix_acl_default"];
 const NOTE: &str = "user.note";
 /// The folders that the changes are made in: the root's own, a disk, its subvolume, and memory.
 const TOPS: [&str; 4] = ["srv/plain", "srv/disk", "srv/disk/calls", "srv/odd [name]"];
-const NAMES: [&[u8]; 6] = [b"call", b"a b", b"new\nline", b"\xff\xfe", b"-*?\\", b"it's"];
+const NAMES: [&[u8]; 6] = [
+    b"call",
+    b"a b",
+    b"new\nline",
+    b"\xff\xfe",
+    b"-*?\\",
+    b"it's",
+];
 const OWNERS: [u32; 6] = [0, 33, 1000, 65_535, 65_536, 234_401_104];
 /// Makes the machine in its own namespaces, and keeps them until its input ends. It borrows its
 /// programs from this one. Its init ends at once, and so does the test boot.
@@ -44,7 +51,9 @@ const MAKE_MACHINE: &str = r#"
 #[test]
 fn the_files_of_a_changing_machine_arrive_one_by_one_and_a_lost_disk_deletes_none() {
     let test = "the_files_of_a_changing_machine_arrive_one_by_one_and_a_lost_disk_deletes_none";
-    let Some(mut lab) = Lab::bare(test) else { return };
+    let Some(mut lab) = Lab::bare(test) else {
+        return;
+    };
     lab.start_engine_service(Host1, false);
     lab.run("storage init --loop 1G");
     let seed = std::env::var("PROPTEST_RNG_SEED").map_or(20, |typed| typed.parse().unwrap());
@@ -53,10 +62,20 @@ fn the_files_of_a_changing_machine_arrive_one_by_one_and_a_lost_disk_deletes_non
 
     let first = "--memory 64M --isolated --exclude /usr --exclude /srv/backups/";
     let (code, said) = machine.import(&lab, "--exclude /usr --dry-run --disk 4K --network nowhere");
-    assert!(code == 3 && said.contains("no network 'nowhere'") && said.contains("disk has"), "{said}");
+    assert!(
+        code == 3 && said.contains("no network 'nowhere'") && said.contains("disk has"),
+        "{said}"
+    );
     let (code, said) = machine.import(&lab, &format!("{first} --dry-run"));
-    let named = ["/srv/disk/calls: ", "/srv/jail: its file system", "/srv/backups, /usr: --exclude"];
-    assert!(code == 0 && named.iter().all(|words| said.contains(words)), "{said}");
+    let named = [
+        "/srv/disk/calls: ",
+        "/srv/jail: its file system",
+        "/srv/backups, /usr: --exclude",
+    ];
+    assert!(
+        code == 0 && named.iter().all(|words| said.contains(words)),
+        "{said}"
+    );
     assert!(lab.items("/vps").is_empty());
 
     let (_, said) = machine.import(&lab, first);
@@ -74,7 +93,10 @@ fn the_files_of_a_changing_machine_arrive_one_by_one_and_a_lost_disk_deletes_non
     let voicemail = describe_all(&copy.join("srv/disk"), FIRST_ID);
     output_of(Command::new(machine.ssh()).args(["old", "umount /srv/disk"]));
     let (code, said) = machine.import(&lab, "--update --no-start");
-    assert!(code == 3 && said.contains("/srv/disk was a mount"), "{said}");
+    assert!(
+        code == 3 && said.contains("/srv/disk was a mount"),
+        "{said}"
+    );
     let (code, said) = machine.import(&lab, "--update --no-start --exclude /srv/disk");
     assert_eq!(code, 0, "{said}");
     assert_eq!(describe_all(&copy.join("srv/disk"), FIRST_ID), voicemail);
@@ -94,12 +116,30 @@ impl Machine {
     fn new(seed: u64) -> Self {
         let folder = Scratch::new("old-machine");
         let mut shell = Command::new("unshare");
-        shell.args(["--mount", "--net", "sh", "-ec", MAKE_MACHINE]).current_dir(folder.path());
-        let mut shell = KilledOnDrop(shell.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap());
-        let id = BufReader::new(shell.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        shell
+            .args(["--mount", "--net", "sh", "-ec", MAKE_MACHINE])
+            .current_dir(folder.path());
+        let mut shell = KilledOnDrop(
+            shell
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()
+                .unwrap(),
+        );
+        let id = BufReader::new(shell.0.stdout.take().unwrap())
+            .lines()
+            .next()
+            .unwrap()
+            .unwrap();
         let prng = TestRng::from_seed(RngAlgorithm::ChaCha, &seed.to_le_bytes().repeat(4));
         let root = PathBuf::from(format!("/proc/{id}/cwd"));
-        let machine = Self { _namespaces: shell, folder, root, prng, last_number: 0 };
+        let machine = Self {
+            _namespaces: shell,
+            folder,
+            root,
+            prng,
+            last_number: 0,
+        };
         let inside = format!("nsenter --target {id} --mount --net --wd chroot . /bin/sh -c");
         fs::write(machine.ssh(), format!("#!/bin/sh\nexec {inside} \"$2\"\n")).unwrap();
         fs::set_permissions(machine.ssh(), Permissions::from_mode(0o755)).unwrap();
@@ -112,10 +152,20 @@ impl Machine {
 
     /// The exit code of a pass, and all that it prints.
     fn import(&self, lab: &Lab, options: &str) -> (i32, String) {
-        let path = format!("{}:{}", self.folder.path().display(), std::env::var("PATH").unwrap());
-        let mut command = lab.command(Host1, &format!("server import --from-ssh old --as moved {options}"));
+        let path = format!(
+            "{}:{}",
+            self.folder.path().display(),
+            std::env::var("PATH").unwrap()
+        );
+        let mut command = lab.command(
+            Host1,
+            &format!("server import --from-ssh old --as moved {options}"),
+        );
         let output = command.env("PATH", path).output().unwrap();
-        (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+        (
+            output.status.code().unwrap(),
+            String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+        )
     }
 
     fn compare(&self, copy: &Path, when: &str) {
@@ -123,7 +173,12 @@ impl Machine {
             let wanted = describe_all(&self.root.join(top), 0);
             let found = describe_all(&copy.join(top), FIRST_ID);
             for path in wanted.keys().chain(found.keys()) {
-                assert_eq!(found.get(path), wanted.get(path), "{when}: {top}/{}", path.display());
+                assert_eq!(
+                    found.get(path),
+                    wanted.get(path),
+                    "{when}: {top}/{}",
+                    path.display()
+                );
             }
         }
     }
@@ -164,7 +219,10 @@ impl Machine {
             4 => mknodat(CWD, path, FileType::Fifo, Mode::RUSR, 0).unwrap(),
             _ => {
                 let hole = self.one_of(&[0, 0, 70_000]);
-                File::create(path).unwrap().write_all_at(&self.prng.next_u64().to_le_bytes(), hole).unwrap();
+                File::create(path)
+                    .unwrap()
+                    .write_all_at(&self.prng.next_u64().to_le_bytes(), hole)
+                    .unwrap();
             }
         }
     }
@@ -174,28 +232,47 @@ impl Machine {
         let state = path.symlink_metadata().unwrap();
         let has_attributes = state.is_file() || state.is_dir();
         match self.below(10) {
-            0 | 1 if state.is_dir() && !unused.starts_with(path) => fs::rename(path, unused).unwrap(),
+            0 | 1 if state.is_dir() && !unused.starts_with(path) => {
+                fs::rename(path, unused).unwrap()
+            }
             // GNU tar makes a pipe of each name.
             0 | 1 if state.is_file() || state.is_symlink() => fs::hard_link(path, unused).unwrap(),
             2 => {
-                if state.is_dir() { fs::remove_dir_all(path) } else { fs::remove_file(path) }.unwrap();
+                if state.is_dir() {
+                    fs::remove_dir_all(path)
+                } else {
+                    fs::remove_file(path)
+                }
+                .unwrap();
                 if self.below(2) == 0 {
                     self.make(path);
                 }
             }
             3 => lchown(path, Some(self.one_of(&OWNERS)), Some(self.one_of(&OWNERS))).unwrap(),
             4 if !state.is_symlink() => {
-                fs::set_permissions(path, Permissions::from_mode(self.below(0o10_000) as u32)).unwrap();
+                fs::set_permissions(path, Permissions::from_mode(self.below(0o10_000) as u32))
+                    .unwrap();
             }
             // Only the inode's ctime shows this change.
             5 if state.is_file() => {
                 let file = File::options().write(true).open(path).unwrap();
-                file.write_all_at(&self.prng.next_u32().to_le_bytes(), 0).unwrap();
+                file.write_all_at(&self.prng.next_u32().to_le_bytes(), 0)
+                    .unwrap();
                 file.set_modified(state.modified().unwrap()).unwrap();
             }
             6 | 7 if has_attributes => {
-                let name = if state.is_dir() { self.one_of(&ACLS) } else { ACLS[0] };
-                lsetxattr(path, name, &acl_for(self.one_of(&OWNERS[..4])), XattrFlags::empty()).unwrap();
+                let name = if state.is_dir() {
+                    self.one_of(&ACLS)
+                } else {
+                    ACLS[0]
+                };
+                lsetxattr(
+                    path,
+                    name,
+                    &acl_for(self.one_of(&OWNERS[..4])),
+                    XattrFlags::empty(),
+                )
+                .unwrap();
             }
             // An older kernel has no such attributes in memory.
             8 if has_attributes => _ = lsetxattr(path, NOTE, b"heard", XattrFlags::empty()),
@@ -212,7 +289,13 @@ impl Machine {
 /// An ACL that lets one further user read, in the kernel's form.
 fn acl_for(user: u32) -> Vec<u8> {
     let mut acl = 2_u32.to_le_bytes().to_vec();
-    for (tag, id) in [(1_u8, u32::MAX), (2, user), (4, u32::MAX), (0x10, u32::MAX), (0x20, u32::MAX)] {
+    for (tag, id) in [
+        (1_u8, u32::MAX),
+        (2, user),
+        (4, u32::MAX),
+        (0x10, u32::MAX),
+        (0x20, u32::MAX),
+    ] {
         acl.extend([tag, 0, 4, 0]);
         acl.extend(id.to_le_bytes());
     }
@@ -238,21 +321,28 @@ fn describe_all(top: &Path, first_id: u32) -> BTreeMap<PathBuf, String> {
     for path in paths_below(top) {
         let state = path.symlink_metadata().unwrap();
         let name = path.strip_prefix(top).unwrap().to_owned();
-        let first_name = first_names.entry((state.dev(), state.ino())).or_insert_with(|| name.clone());
+        let first_name = first_names
+            .entry((state.dev(), state.ino()))
+            .or_insert_with(|| name.clone());
         let owner = [state.uid(), state.gid()].map(|id| id - first_id);
         let mut mode = state.mode();
         if owner.iter().any(|id| *id > 65_535) {
             mode &= if state.is_dir() { !0o4000 } else { !0o6000 };
         }
         let owner = owner.map(|id| if id > 65_535 { NOBODY } else { id });
-        let contents = if state.is_file() { fs::read(&path).unwrap() } else { Vec::new() };
+        let contents = if state.is_file() {
+            fs::read(&path).unwrap()
+        } else {
+            Vec::new()
+        };
         let data = Vec::from_iter(contents.iter().enumerate().filter(|(_, byte)| **byte != 0));
         let attributes = [ACLS[0], ACLS[1], NOTE].map(|name| attribute(&path, name, first_id));
         let time = state.modified().unwrap();
         let target = fs::read_link(&path).ok();
         let length = contents.len();
-        let text =
-            format!("{mode:o} {owner:?} {time:?} {first_name:?} {target:?} {attributes:?} {length} {data:?}");
+        let text = format!(
+            "{mode:o} {owner:?} {time:?} {first_name:?} {target:?} {attributes:?} {length} {data:?}"
+        );
         described.insert(name, text);
     }
     described
@@ -263,7 +353,9 @@ fn attribute(path: &Path, name: &str, first_id: u32) -> Option<Vec<u8>> {
     let length = lgetxattr(path, name, value.as_mut_slice()).ok()?;
     value.truncate(length);
     // The second rule of each ACL here names a user.
-    if name != NOTE && let Some(id) = value.get_mut(16..20) {
+    if name != NOTE
+        && let Some(id) = value.get_mut(16..20)
+    {
         let inside = u32::from_le_bytes(id.try_into().unwrap()) - first_id;
         id.copy_from_slice(&inside.to_le_bytes());
     }

@@ -11,23 +11,42 @@ use super::Lab;
 use crate::support::{output_of, wait_until};
 
 fn ip(lab: &Lab, place: DemoNamespace, line: &str) -> String {
-    output_of(lab.cluster.network.run_in(place, "/usr/sbin/ip").args(line.split(' ')))
+    output_of(
+        lab.cluster
+            .network
+            .run_in(place, "/usr/sbin/ip")
+            .args(line.split(' ')),
+    )
 }
 
 /// The items that `palisade status` lists as needing attention. Its exit code is about the cluster.
 fn attention(lab: &Lab) -> String {
-    lab.attempt(Host1, "status").1.split("Needs attention").nth(1).unwrap_or_default().to_owned()
+    lab.attempt(Host1, "status")
+        .1
+        .split("Needs attention")
+        .nth(1)
+        .unwrap_or_default()
+        .to_owned()
 }
 
 #[test]
 fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
-    let Some(lab) = Lab::start("a_bridge_of_the_administrator_is_waited_for_and_never_made") else { return };
+    let Some(lab) = Lab::start("a_bridge_of_the_administrator_is_waited_for_and_never_made") else {
+        return;
+    };
     let add_bridge = |place| ip(&lab, place, "link add br1 up type bridge");
     add_bridge(Host1);
     let added = lab.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
-    assert!(added.contains("host host2 has no bridge br1") && !added.contains("each host makes"), "{added}");
+    assert!(
+        added.contains("host host2 has no bridge br1") && !added.contains("each host makes"),
+        "{added}"
+    );
     lab.run("server add pbx1 --network VOICE --grace 1");
-    lab.refused("server move pbx1 --to host2", 3, "host host2 has no bridge br1 for the network VOICE");
+    lab.refused(
+        "server move pbx1 --to host2",
+        3,
+        "host host2 has no bridge br1 for the network VOICE",
+    );
     add_bridge(Host2);
     lab.run("server move pbx1 --to host2");
 
@@ -35,24 +54,44 @@ fn a_bridge_of_the_administrator_is_waited_for_and_never_made() {
     wait_until("the server is reported", || attention(&lab).contains("br1"));
     assert!(!ip(&lab, Host2, "-o link").contains("br1"));
     add_bridge(Host2);
-    wait_until("it is plugged in again", || lab.server("pbx1")["state"] == "running");
+    wait_until("it is plugged in again", || {
+        lab.server("pbx1")["state"] == "running"
+    });
     assert_eq!(
-        ip(&lab, Host2, "-o link show master br1").lines().filter(|line| !line.contains(": probe")).count(),
+        ip(&lab, Host2, "-o link show master br1")
+            .lines()
+            .filter(|line| !line.contains(": probe"))
+            .count(),
         1
     );
-    assert!(lab.server("pbx1")["last_stop"].is_null(), "it ran all the time");
+    assert!(
+        lab.server("pbx1")["last_stop"].is_null(),
+        "it ran all the time"
+    );
 
     ip(&lab, Host1, "route add 10.89.0.0/16 dev br0");
-    assert!(lab.run("network add TYPO 10.89.1.0/24 --bridge vmbr0").contains("reaches 10.89.1.0/24 already"));
-    lab.refused("server add pbx2 --network TYPO --host host2", 3, "has no bridge vmbr0");
-    assert!(lab.run("network add OWN 10.90.0.0/24").contains("each host makes the bridge pal-own"));
+    assert!(
+        lab.run("network add TYPO 10.89.1.0/24 --bridge vmbr0")
+            .contains("reaches 10.89.1.0/24 already")
+    );
+    lab.refused(
+        "server add pbx2 --network TYPO --host host2",
+        3,
+        "has no bridge vmbr0",
+    );
+    assert!(
+        lab.run("network add OWN 10.90.0.0/24")
+            .contains("each host makes the bridge pal-own")
+    );
     lab.run("server add pbx2 --network OWN --grace 1");
     assert!(ip(&lab, Host1, "-o address show pal-own").contains("10.90.0.1/24"));
 }
 
 #[test]
 fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
-    let Some(lab) = Lab::start("a_server_stays_at_its_source_if_the_target_cannot_run_it") else { return };
+    let Some(lab) = Lab::start("a_server_stays_at_its_source_if_the_target_cannot_run_it") else {
+        return;
+    };
     lab.run("server add pbx1 --grace 1");
     fs::write(lab.file("pbx1", "mark"), "kept").unwrap();
     let since = lab.server("pbx1")["since"].clone();
@@ -61,43 +100,73 @@ fn a_server_stays_at_its_source_if_the_target_cannot_run_it() {
     let kib: u64 = memory.split_whitespace().nth(1).unwrap().parse().unwrap();
     lab.run(&format!("server set pbx1 --memory {}M", kib / 1024));
     let (code, said) = lab.attempt(Host1, "server move pbx1 --to host2");
-    assert!(code != 0 && said.contains("host host2 cannot run pbx1, so nothing was stopped"), "{said}");
+    assert!(
+        code != 0 && said.contains("host host2 cannot run pbx1, so nothing was stopped"),
+        "{said}"
+    );
     assert_eq!(lab.server("pbx1")["since"], since);
     lab.run("server set pbx1 --memory 64M");
     lab.settle();
 
     // No check sees that a file is in the way of the server's folder.
-    let folder = lab.cluster.data(Host2).with_file_name("data-engines/servers");
+    let folder = lab
+        .cluster
+        .data(Host2)
+        .with_file_name("data-engines/servers");
     fs::create_dir_all(&folder).unwrap();
     fs::write(folder.join(lab.server("pbx1")["id"].as_str().unwrap()), "").unwrap();
-    lab.refused("server move pbx1 --to host2", 1, "pbx1 does not start on host2, so it goes on at host1");
-    wait_until("it runs at its source", || lab.server("pbx1")["state"] == "running");
+    lab.refused(
+        "server move pbx1 --to host2",
+        1,
+        "pbx1 does not start on host2, so it goes on at host1",
+    );
+    wait_until("it runs at its source", || {
+        lab.server("pbx1")["state"] == "running"
+    });
     assert_eq!([Host1, Host2].map(|place| lab.containers(place)), [1, 0]);
-    assert_eq!(fs::read_to_string(lab.file("pbx1", "mark")).unwrap(), "kept");
+    assert_eq!(
+        fs::read_to_string(lab.file("pbx1", "mark")).unwrap(),
+        "kept"
+    );
 }
 
 #[test]
 fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
-    let Some(lab) = Lab::start("a_move_turns_back_from_a_host") else { return };
-    lab.without_default_copies("On a busy machine, a full copy after the first move holds up the second.");
+    let Some(lab) = Lab::start("a_move_turns_back_from_a_host") else {
+        return;
+    };
+    lab.without_default_copies(
+        "On a busy machine, a full copy after the first move holds up the second.",
+    );
     for place in [Host1, Host2] {
         ip(&lab, place, "link add br1 up type bridge");
         ip(&lab, place, "address add 10.88.0.1/24 dev br1");
     }
     lab.run("network add VOICE 10.88.0.0/24 --bridge br1 --gateway 10.88.0.1");
-    lab.run("server add pbx1 --template registrar --network VOICE --host host1 --grace 1 --check sip");
-    wait_until("it answers", || lab.server("pbx1")["service"]["state"] == "answering");
+    lab.run(
+        "server add pbx1 --template registrar --network VOICE --host host1 --grace 1 --check sip",
+    );
+    wait_until("it answers", || {
+        lab.server("pbx1")["service"]["state"] == "answering"
+    });
     let runs_on = |host: &str| {
         let server = lab.server("pbx1");
         server["state"] == "running" && server["host"]["name"] == host
     };
 
     // From its next start on, the server's answers to unknown sources get lost.
-    let script = "#!/bin/sh\nip route add 192.0.0.0/24 via 10.88.0.99\nexec /usr/bin/palisade registrar\n";
+    let script =
+        "#!/bin/sh\nip route add 192.0.0.0/24 via 10.88.0.99\nexec /usr/bin/palisade registrar\n";
     fs::write(lab.file("pbx1", "etc/services.d/registrar"), script).unwrap();
     let (code, said) = lab.attempt(Host1, "server move pbx1 --to host2 --now");
-    assert!(code == 1 && said.contains("pbx1 is not reached on host2, so it goes on at host1"), "{said}");
-    assert!(said.contains("it answers no SIP from outside its subnet"), "{said}");
+    assert!(
+        code == 1 && said.contains("pbx1 is not reached on host2, so it goes on at host1"),
+        "{said}"
+    );
+    assert!(
+        said.contains("it answers no SIP from outside its subnet"),
+        "{said}"
+    );
     wait_until("it runs at its source", || runs_on("host1"));
 
     // This time the server has dropped unknown sources before the move, too.
@@ -108,15 +177,23 @@ fn a_move_turns_back_from_a_host_on_which_its_server_is_not_reached() {
 
 #[test]
 fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
-    let Some(lab) = Lab::start("a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed") else {
+    let Some(lab) = Lab::start("a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed")
+    else {
         return;
     };
-    lab.without_default_copies("The test deletes recovery points, and no round may make new ones meanwhile.");
+    lab.without_default_copies(
+        "The test deletes recovery points, and no round may make new ones meanwhile.",
+    );
     lab.run("server add pbx1 --grace 1");
     lab.run("replication add offsite --to host2 --every 24h --no-measure");
     let replicas = || {
-        let points = lab.rows("server points pbx1").into_iter().filter(|point| point["kind"] == "replica");
-        points.map(|point| point["id"].as_str().unwrap().to_owned()).collect::<Vec<_>>()
+        let points = lab
+            .rows("server points pbx1")
+            .into_iter()
+            .filter(|point| point["kind"] == "replica");
+        points
+            .map(|point| point["id"].as_str().unwrap().to_owned())
+            .collect::<Vec<_>>()
     };
     let delete_newest = || {
         let newest = replicas().remove(0);
@@ -129,31 +206,48 @@ fn a_point_that_was_deleted_by_hand_is_struck_before_it_is_needed() {
     let oldest = replicas().remove(1);
     delete_newest();
     lab.run("replication run offsite");
-    assert_eq!(replicas()[1..], *std::slice::from_ref(&oldest), "the whole point stays");
+    assert_eq!(
+        replicas()[1..],
+        *std::slice::from_ref(&oldest),
+        "the whole point stays"
+    );
 
     let since = lab.server("pbx1")["since"].clone();
     let lost = delete_newest();
     // The host may also find the loss by itself before the command does.
-    let (code, said) = lab.attempt(Host1, &format!("server takeover pbx1 --to host2 --point {lost}"));
+    let (code, said) = lab.attempt(
+        Host1,
+        &format!("server takeover pbx1 --to host2 --point {lost}"),
+    );
     assert!(code != 0 && lab.server("pbx1")["since"] == since, "{said}");
     assert_eq!(replicas(), *std::slice::from_ref(&oldest));
     lab.run("replication pause offsite");
     let said = lab.run(&format!("server takeover pbx1 --to host2 --point {oldest}"));
-    assert!(said.contains("it has no recovery point until the job offsite runs"), "{said}");
+    assert!(
+        said.contains("it has no recovery point until the job offsite runs"),
+        "{said}"
+    );
     let needs = attention(&lab);
     assert!(needs.contains("pbx1: it has no recovery point"), "{needs}");
     lab.run("replication run offsite");
-    wait_until("it is protected again", || !attention(&lab).contains("recovery point"));
+    wait_until("it is protected again", || {
+        !attention(&lab).contains("recovery point")
+    });
 }
 
 #[test]
 fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays() {
-    let Some(lab) = Lab::start("a_backup_without_its_telephone_system_fails_its_check") else { return };
+    let Some(lab) = Lab::start("a_backup_without_its_telephone_system_fails_its_check") else {
+        return;
+    };
     lab.run("server add pbx1 --template registrar --grace 1 --address 10.77.0.20");
     lab.register_at("10.77.0.20");
     lab.run("backup dataset add vault --keep-last 1 --check");
     lab.run("backup job add nightly --dataset vault --servers pbx1");
-    assert!(lab.run("backup job run nightly").contains("pbx1: its restore test passed"));
+    assert!(
+        lab.run("backup job run nightly")
+            .contains("pbx1: its restore test passed")
+    );
     fs::remove_file(lab.file("pbx1", "usr/bin/palisade")).unwrap();
     lab.refused(
         "backup job run nightly",
@@ -161,15 +255,26 @@ fn a_backup_without_its_telephone_system_fails_its_check_and_the_good_one_stays(
         "answered no SIP on port 5060, which pbx1 did when it was copied",
     );
     let backups = || lab.rows("backup list --servers pbx1");
-    let marks: Vec<Value> = backups().iter().map(|backup| backup["check"]["state"].clone()).collect();
+    let marks: Vec<Value> = backups()
+        .iter()
+        .map(|backup| backup["check"]["state"].clone())
+        .collect();
     assert_eq!(marks, ["failed", "passed"]);
     wait_until("the list has sizes", || {
-        backups().iter().all(|backup| Some(1 << 20) < backup["size_bytes"].as_u64())
+        backups()
+            .iter()
+            .all(|backup| Some(1 << 20) < backup["size_bytes"].as_u64())
     });
     assert!(attention(&lab).contains("failed its restore test"));
 
     lab.run("server remove pbx1");
-    let restored = lab.run(&format!("backup restore {}", backups()[1]["id"].as_str().unwrap()));
-    assert!(restored.contains("its jobs: default_copies,nightly"), "{restored}");
+    let restored = lab.run(&format!(
+        "backup restore {}",
+        backups()[1]["id"].as_str().unwrap()
+    ));
+    assert!(
+        restored.contains("its jobs: default_copies,nightly"),
+        "{restored}"
+    );
     lab.register_at("10.77.0.20");
 }

@@ -15,18 +15,27 @@ const ADDRESS: &str = "10.77.0.20";
 
 impl Lab {
     /// Runs a command that reads this text, and returns its exit code and all that it prints.
-    pub(super) fn attempt_with(&self, place: DemoNamespace, line: &str, input: &str) -> (i32, String) {
+    pub(super) fn attempt_with(
+        &self,
+        place: DemoNamespace,
+        line: &str,
+        input: &str,
+    ) -> (i32, String) {
         let (read, mut written) = std::io::pipe().unwrap();
         written.write_all(input.as_bytes()).unwrap();
         drop(written);
         let output = self.command(place, line).stdin(read).output().unwrap();
-        (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
+        (
+            output.status.code().unwrap(),
+            String::from_utf8([output.stdout, output.stderr].concat()).unwrap(),
+        )
     }
 
     /// Pairs the two clusters, with `policy` as further arguments of the invitation, and returns
     /// the invitation.
     pub(super) fn pair(&self, policy: &str) -> String {
-        let invitation = output_of(&mut self.command(ELSEWHERE, format!("site invite main {policy}").trim()));
+        let invitation =
+            output_of(&mut self.command(ELSEWHERE, format!("site invite main {policy}").trim()));
         let (code, said) = self.attempt_with(Host1, "site add offsite", &invitation);
         assert_eq!(code, 0, "{said}");
         invitation
@@ -34,7 +43,9 @@ impl Lab {
 
     /// A cluster with the server `pbx1`, and a paired site.
     pub(super) fn add_site(&mut self) -> String {
-        self.run(&format!("server add pbx1 --host host1 --template registrar --grace 1 --address {ADDRESS}"));
+        self.run(&format!(
+            "server add pbx1 --host host1 --template registrar --grace 1 --address {ADDRESS}"
+        ));
         self.add_other_cluster(false);
         self.run_at(ELSEWHERE, "storage init --loop 1G");
         self.pair("")
@@ -42,7 +53,10 @@ impl Lab {
 
     /// Runs a line of the shell in a server, in the cluster of this host.
     pub(super) fn shell_at(&self, place: DemoNamespace, name: &str, line: &str) -> String {
-        output_of(self.command(place, &format!("server exec {name}")).args(["--", "sh", "-c", line]))
+        output_of(
+            self.command(place, &format!("server exec {name}"))
+                .args(["--", "sh", "-c", line]),
+        )
     }
 
     fn server_at(&self, place: DemoNamespace) -> Value {
@@ -52,7 +66,8 @@ impl Lab {
 
 #[test]
 fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
-    let Some(mut lab) = Lab::start("a_site_is_paired_drills_takes_over_and_gives_the_server_back") else {
+    let Some(mut lab) = Lab::start("a_site_is_paired_drills_takes_over_and_gives_the_server_back")
+    else {
         return;
     };
     lab.run("deny 203.0.113.9");
@@ -68,7 +83,10 @@ fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
         let run = lab.run("replication run geo");
         assert!(run.contains(sync), "{run}");
     }
-    assert_eq!([Host1, ELSEWHERE].map(|place| lab.rows_at(place, "site points").len()), [2, 2]);
+    assert_eq!(
+        [Host1, ELSEWHERE].map(|place| lab.rows_at(place, "site points").len()),
+        [2, 2]
+    );
     let drill = lab.run_at(ELSEWHERE, "site drill main pbx1");
     assert!(drill.contains("answered SIP"), "{drill}");
 
@@ -78,8 +96,14 @@ fn a_site_is_paired_drills_takes_over_and_gives_the_server_back() {
     take_over(&lab);
     assert_eq!(lab.server_at(ELSEWHERE)["mac"], mac);
     lab.set_cable(ELSEWHERE, "up");
-    wait_for(2, "the source stops its own copy", || lab.containers(Host1) == 0);
-    lab.refused("server start pbx1", 3, "palisade site failback offsite pbx1");
+    wait_for(2, "the source stops its own copy", || {
+        lab.containers(Host1) == 0
+    });
+    lab.refused(
+        "server start pbx1",
+        3,
+        "palisade site failback offsite pbx1",
+    );
     lab.register_at(ADDRESS);
     come_back(&lab);
 }
@@ -88,10 +112,16 @@ fn take_over(lab: &Lab) {
     let line = "site takeover main pbx1 --i-know-the-source-is-off";
     assert_eq!(lab.attempt(ELSEWHERE, "site takeover main pbx1").0, 2);
     let (code, said) = lab.attempt(ELSEWHERE, line);
-    assert!(code == 3 && said.contains("palisade site map main LAN --to"), "{said}");
+    assert!(
+        code == 3 && said.contains("palisade site map main LAN --to"),
+        "{said}"
+    );
     lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
     lab.run_at(ELSEWHERE, line);
-    assert_eq!(lab.shell_at(ELSEWHERE, "pbx1", "cat /mark; echo at the site > /mark"), "two\n");
+    assert_eq!(
+        lab.shell_at(ELSEWHERE, "pbx1", "cat /mark; echo at the site > /mark"),
+        "two\n"
+    );
 }
 
 fn come_back(lab: &Lab) {
@@ -99,13 +129,25 @@ fn come_back(lab: &Lab) {
         lab.cluster.kernel_holds(ELSEWHERE, [203, 0, 113, 9].into())
     });
     lab.run("site failback offsite --all");
-    let failback = lab.rows("tasks").into_iter().find(|task| task["kind"] == "site_failback").unwrap();
+    let failback = lab
+        .rows("tasks")
+        .into_iter()
+        .find(|task| task["kind"] == "site_failback")
+        .unwrap();
     assert_eq!(failback["sync"], "incremental", "{failback}");
     lab.register_at(ADDRESS);
     assert_eq!(lab.shell_at(Host1, "pbx1", "cat /mark"), "at the site\n");
-    wait_until("the site removes its server", || lab.server_at(ELSEWHERE).is_null());
-    wait_until("the next copy is accepted", || lab.attempt(Host1, "replication run geo").0 == 0);
-    let copy = lab.rows("tasks").into_iter().find(|task| task["site"] == "offsite").unwrap();
+    wait_until("the site removes its server", || {
+        lab.server_at(ELSEWHERE).is_null()
+    });
+    wait_until("the next copy is accepted", || {
+        lab.attempt(Host1, "replication run geo").0 == 0
+    });
+    let copy = lab
+        .rows("tasks")
+        .into_iter()
+        .find(|task| task["site"] == "offsite")
+        .unwrap();
     assert_eq!(copy["sync"], "incremental", "{copy}");
     lab.run("server rollback pbx1 left-behind-1");
     assert_eq!(lab.shell_at(Host1, "pbx1", "cat /mark"), "not copied\n");

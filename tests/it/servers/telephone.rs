@@ -37,7 +37,9 @@ const TOOLS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools");
 const PBX: IpAddr = IpAddr::V4(Ipv4Addr::new(10, 77, 0, 20));
 
 fn patience() -> u32 {
-    env::var("PALISADE_PATIENCE").map_or(1, |text| text.parse().expect("PALISADE_PATIENCE is a number"))
+    env::var("PALISADE_PATIENCE").map_or(1, |text| {
+        text.parse().expect("PALISADE_PATIENCE is a number")
+    })
 }
 
 /// Waits as long as the guest may need to boot on a busy machine.
@@ -64,15 +66,28 @@ struct Store {
 
 impl Store {
     fn chosen() -> Self {
-        let btrfs =
-            Self { pool: "--loop 3G", image: "reference-guest", is_machine: false, needs_zfs_fuse: false };
+        let btrfs = Self {
+            pool: "--loop 3G",
+            image: "reference-guest",
+            is_machine: false,
+            needs_zfs_fuse: false,
+        };
         match env::var("PALISADE_STORE").as_deref().unwrap_or("btrfs") {
             "btrfs" => btrfs,
             "zfs" => {
                 let needs_zfs_fuse = !Path::new("/sys/module/zfs").exists();
-                Self { pool: "--loop 3G --kind zfs", needs_zfs_fuse, ..btrfs }
+                Self {
+                    pool: "--loop 3G --kind zfs",
+                    needs_zfs_fuse,
+                    ..btrfs
+                }
             }
-            "qcow2" => Self { pool: "--kind qcow2", image: "reference-machine", is_machine: true, ..btrfs },
+            "qcow2" => Self {
+                pool: "--kind qcow2",
+                image: "reference-machine",
+                is_machine: true,
+                ..btrfs
+            },
             other => panic!("PALISADE_STORE: '{other}' is not btrfs, zfs or qcow2"),
         }
     }
@@ -83,11 +98,14 @@ impl Store {
     }
 
     fn image(&self) -> PathBuf {
-        let path =
-            env::var_os("PALISADE_GUEST").map_or_else(|| Path::new(TOOLS).join(self.image), Into::into);
+        let path = env::var_os("PALISADE_GUEST")
+            .map_or_else(|| Path::new(TOOLS).join(self.image), Into::into);
         path.canonicalize().unwrap_or_else(|error| {
             let goal = if self.is_machine { "hosting" } else { "test" };
-            panic!("{}: {error}; `scripts/setup.sh {goal}` builds it", path.display())
+            panic!(
+                "{}: {error}; `scripts/setup.sh {goal}` builds it",
+                path.display()
+            )
         })
     }
 }
@@ -100,7 +118,9 @@ pub(super) fn create_pbx(lab: &Lab) {
 #[test]
 fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
     let test = "a_telephone_system_is_copied_moved_and_restored_and_loses_nothing";
-    let Some(mut lab) = bare_lab(test, "") else { return };
+    let Some(mut lab) = bare_lab(test, "") else {
+        return;
+    };
     lab.without_default_copies(
         "The test must know which rows the newest copy holds, so no round may make another.",
     );
@@ -114,9 +134,19 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
             let mut customer = CustomerWorkload::arrive();
             replicate(&lab, &mut customer);
             let backup = back_up(&lab, &mut customer);
-            relocate(&lab, &mut customer, "server move pbx --to host3 --now", "full");
+            relocate(
+                &lab,
+                &mut customer,
+                "server move pbx --to host3 --now",
+                "full",
+            );
             take_over(&lab, &mut customer);
-            relocate(&lab, &mut customer, "server failback pbx --now", "incremental");
+            relocate(
+                &lab,
+                &mut customer,
+                "server failback pbx --now",
+                "incremental",
+            );
             act(&lab, "server remove pbx");
             act(&lab, "backup restore pbx");
             customer.continues_from(backup);
@@ -125,10 +155,16 @@ fn a_telephone_system_is_copied_moved_and_restored_and_loses_nothing() {
 }
 
 fn create(lab: &Lab, store: &Store) {
-    let how = if store.is_machine { "--engine qemu --allow-emulation" } else { "--root-password-stdin" };
+    let how = if store.is_machine {
+        "--engine qemu --allow-emulation"
+    } else {
+        "--root-password-stdin"
+    };
     let grace = (120 * patience()).min(600);
-    let mut command =
-        lab.command(Host1, &format!("server add pbx --address {PBX} --memory 512M --grace {grace} {how}"));
+    let mut command = lab.command(
+        Host1,
+        &format!("server add pbx --address {PBX} --memory 512M --grace {grace} {how}"),
+    );
     command.arg("--image").arg(store.image());
     let (password, mut typed) = std::io::pipe().unwrap();
     typed.write_all(b"Vb7-kq2-Lm9x\n").unwrap();
@@ -139,14 +175,21 @@ fn create(lab: &Lab, store: &Store) {
 /// Runs a command, and returns the tasks that it has caused. Checks that none needed a second
 /// attempt, or a base other than the newest.
 fn act(lab: &Lab, line: &str) -> Vec<Value> {
-    let before: Vec<Value> = lab.items("/vps-tasks").iter().map(|task| task["id"].clone()).collect();
+    let before: Vec<Value> = lab
+        .items("/vps-tasks")
+        .iter()
+        .map(|task| task["id"].clone())
+        .collect();
     let start = Instant::now();
     lab.run(line);
     println!("{:6.1} s  {line}", start.elapsed().as_secs_f32());
     let mut tasks = lab.items("/vps-tasks");
     tasks.retain(|task| !before.contains(&task["id"]));
     for task in &tasks {
-        assert!(task["attempt"] == 1 && task["fallback_reason"].is_null(), "`palisade {line}`: {task}");
+        assert!(
+            task["attempt"] == 1 && task["fallback_reason"].is_null(),
+            "`palisade {line}`: {task}"
+        );
     }
     tasks
 }
@@ -163,7 +206,13 @@ fn replicate(lab: &Lab, customer: &mut CustomerWorkload) {
     // The job is paused, so that no scheduled run falls into the test.
     lab.run("replication add offsite --to host2 --every 24h --servers pbx --no-measure");
     lab.run("replication pause offsite");
-    for sync in ["full", "incremental", "incremental", "incremental", "incremental"] {
+    for sync in [
+        "full",
+        "incremental",
+        "incremental",
+        "incremental",
+        "incremental",
+    ] {
         assert_eq!(copy(lab, "replication run offsite")["sync"], sync);
         customer.has_noticed_nothing();
     }
@@ -177,12 +226,21 @@ fn back_up(lab: &Lab, customer: &mut CustomerWorkload) -> ExpectedRows {
     lab.run("backup job pause nightly");
     copy(lab, "backup job run nightly");
     customer.has_noticed_nothing();
-    let point =
-        customer.works_during(|| assert_eq!(copy(lab, "backup job run nightly")["sync"], "incremental"));
+    let point = customer
+        .works_during(|| assert_eq!(copy(lab, "backup job run nightly")["sync"], "incremental"));
     let backups = lab.rows("backup list --dataset vault");
-    let newest = backups.iter().max_by_key(|backup| backup["taken_at"].as_str()).unwrap();
-    let checks = act(lab, &format!("backup check {}", newest["id"].as_str().unwrap()));
-    assert!(checks.iter().any(|task| task["answers_sip"] == true), "{checks:?}");
+    let newest = backups
+        .iter()
+        .max_by_key(|backup| backup["taken_at"].as_str())
+        .unwrap();
+    let checks = act(
+        lab,
+        &format!("backup check {}", newest["id"].as_str().unwrap()),
+    );
+    assert!(
+        checks.iter().any(|task| task["answers_sip"] == true),
+        "{checks:?}"
+    );
     customer.has_noticed_nothing();
     point
 }
@@ -191,15 +249,28 @@ fn back_up(lab: &Lab, customer: &mut CustomerWorkload) -> ExpectedRows {
 fn relocate(lab: &Lab, customer: &mut CustomerWorkload, line: &str, sync: &str) {
     customer.loses_no_row_in(|| {
         let task = copy(lab, line);
-        assert!(task["sync"] == sync && task["stop"]["graceful"] == true, "`palisade {line}`: {task}");
+        assert!(
+            task["sync"] == sync && task["stop"]["graceful"] == true,
+            "`palisade {line}`: {task}"
+        );
     });
     assert_eq!(lab.server("pbx")["host"]["name"], "host3");
 }
 
 fn take_over(lab: &Lab, customer: &mut CustomerWorkload) {
     let point = customer.works_during(|| drop(copy(lab, "replication run offsite")));
-    let newest = lab.rows("server points pbx").into_iter().find(|point| point["kind"] == "replica").unwrap();
-    act(lab, &format!("server takeover pbx --to host2 --point {}", newest["id"].as_str().unwrap()));
+    let newest = lab
+        .rows("server points pbx")
+        .into_iter()
+        .find(|point| point["kind"] == "replica")
+        .unwrap();
+    act(
+        lab,
+        &format!(
+            "server takeover pbx --to host2 --point {}",
+            newest["id"].as_str().unwrap()
+        ),
+    );
     customer.continues_from(point);
     assert_eq!(lab.server("pbx")["host"]["name"], "host2");
 }
@@ -210,6 +281,9 @@ fn the_phone_rings_after_each_operation_and_every_voicemail_is_found() {
     if may_make_namespaces("the_phone_rings_after_each_operation_and_every_voicemail_is_found") {
         let folder = env::temp_dir();
         let steps = "copy kill-host bring-back";
-        real_systems::run(&[&format!("../faults/month.py --customers 1 --dir {} {steps}", folder.display())]);
+        real_systems::run(&[&format!(
+            "../faults/month.py --customers 1 --dir {} {steps}",
+            folder.display()
+        )]);
     }
 }

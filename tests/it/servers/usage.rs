@@ -32,21 +32,35 @@ type UsageValues = BTreeMap<&'static str, f64>;
 /// The folder of a process's cgroup for a controller. The empty name selects cgroup v2.
 fn cgroup(process: &Path, controller: &str) -> Option<PathBuf> {
     let groups = fs::read_to_string(process.join("cgroup")).ok()?;
-    let path = groups.lines().find_map(|line| line.split_once(&format!(":{controller}:/")))?.1;
-    let mounts = [controller, "unified", ""].map(|name| Path::new("/sys/fs/cgroup").join(name).join(path));
+    let path = groups
+        .lines()
+        .find_map(|line| line.split_once(&format!(":{controller}:/")))?
+        .1;
+    let mounts =
+        [controller, "unified", ""].map(|name| Path::new("/sys/fs/cgroup").join(name).join(path));
     mounts.into_iter().find(|folder| folder.exists())
 }
 
 /// The counters of the container to which a process belongs, and its memory in bytes.
 fn read_kernel(process: &Path) -> Option<([f64; 3], f64)> {
     let read = |controller, file| fs::read_to_string(cgroup(process, controller)?.join(file)).ok();
-    let micros: f64 = read("", "cpu.stat")?.split_whitespace().nth(1)?.parse().ok()?;
+    let micros: f64 = read("", "cpu.stat")?
+        .split_whitespace()
+        .nth(1)?
+        .parse()
+        .ok()?;
     let memory = read("memory", "memory.usage_in_bytes").or_else(|| read("", "memory.current"))?;
     let nics = fs::read_to_string(process.join("net/dev")).ok()?;
     let nic = Vec::from_iter(
-        nics.split_once("eth0:")?.1.split_whitespace().map_while(|word| word.parse::<f64>().ok()),
+        nics.split_once("eth0:")?
+            .1
+            .split_whitespace()
+            .map_while(|word| word.parse::<f64>().ok()),
     );
-    Some(([micros / 1e6, *nic.first()?, *nic.get(8)?], memory.trim().parse().ok()?))
+    Some((
+        [micros / 1e6, *nic.first()?, *nic.get(8)?],
+        memory.trim().parse().ok()?,
+    ))
 }
 
 /// The first process of the server's container.
@@ -54,9 +68,15 @@ fn find_init(id: &str) -> Option<PathBuf> {
     let has = |process: &Path, file, text: &dyn Fn(&str) -> bool| {
         fs::read_to_string(process.join(file)).is_ok_and(|read| text(&read))
     };
-    let is_first =
-        |status: &str| status.lines().any(|line| line.starts_with("NSpid:") && line.ends_with("\t1"));
-    let mut all = fs::read_dir("/proc").unwrap().flatten().map(|entry| entry.path());
+    let is_first = |status: &str| {
+        status
+            .lines()
+            .any(|line| line.starts_with("NSpid:") && line.ends_with("\t1"))
+    };
+    let mut all = fs::read_dir("/proc")
+        .unwrap()
+        .flatten()
+        .map(|entry| entry.path());
     all.find(|process| {
         has(process, "cgroup", &|groups| groups.contains(id)) && has(process, "status", &is_first)
     })
@@ -69,34 +89,53 @@ fn watch(id: &str, until: &mpsc::Receiver<()>) -> UsageValues {
     let mut init = None;
     let mut looked = Instant::now();
     while until.recv_timeout(LOOK_EVERY) == Err(RecvTimeoutError::Timeout) {
-        let hours = std::mem::replace(&mut looked, Instant::now()).elapsed().as_secs_f64() / 3_600.0;
+        let hours = std::mem::replace(&mut looked, Instant::now())
+            .elapsed()
+            .as_secs_f64()
+            / 3_600.0;
         init = init.or_else(|| find_init(id)).and_then(|process| {
             let (counters, memory) = read_kernel(&process)?;
             runs.insert(process.clone(), counters);
-            times = [times[0] + hours, times[1] + hours * memory / f64::from(1 << 30)];
+            times = [
+                times[0] + hours,
+                times[1] + hours * memory / f64::from(1 << 30),
+            ];
             Some(process)
         });
     }
     let sums = (0..COUNTED.len()).map(|place| runs.values().map(|run| run[place]).sum());
-    COUNTED.into_iter().zip(sums).chain(TIMED.into_iter().zip(times)).collect()
+    COUNTED
+        .into_iter()
+        .zip(sums)
+        .chain(TIMED.into_iter().zip(times))
+        .collect()
 }
 
 fn usage(lab: &Lab, month: Month) -> Value {
-    lab.cluster.get(Host3, &format!("/usage?partition=acme&month={month}"))
+    lab.cluster
+        .get(Host3, &format!("/usage?partition=acme&month={month}"))
 }
 
 /// The sum of a figure in this month and the next.
 fn billed(lab: &Lab, month: Month, field: &str) -> f64 {
     [month, month.next()]
-        .map(|month| usage(lab, month)["partitions"][0][field].as_f64().unwrap_or(0.0))
+        .map(|month| {
+            usage(lab, month)["partitions"][0][field]
+                .as_f64()
+                .unwrap_or(0.0)
+        })
         .iter()
         .sum()
 }
 
 /// The server computes, talks with the office, and then idles until the cluster has counted that.
 fn work(lab: &Lab, month: Month, minutes: u32) {
-    let listener =
-        thread_in(&lab.cluster.network, Office, || TcpListener::bind("0.0.0.0:0")).join().unwrap().unwrap();
+    let listener = thread_in(&lab.cluster.network, Office, || {
+        TcpListener::bind("0.0.0.0:0")
+    })
+    .join()
+    .unwrap()
+    .unwrap();
     let port = listener.local_addr().unwrap().port();
     let echo = thread::spawn(move || {
         let (stream, _) = listener.accept().unwrap();
@@ -109,9 +148,14 @@ fn work(lab: &Lab, month: Month, minutes: u32) {
         "{compute}; sleep {}; head -c 3000000 /dev/zero | nc {office} {port} >/dev/null",
         60 * minutes
     );
-    output_of(lab.command(Host3, "server exec pbx").args(["--", "sh", "-c", &script]));
+    output_of(
+        lab.command(Host3, "server exec pbx")
+            .args(["--", "sh", "-c", &script]),
+    );
     echo.join().unwrap();
-    wait_until("the work is counted", || before + 3e6 < billed(lab, month, "sent_bytes"));
+    wait_until("the work is counted", || {
+        before + 3e6 < billed(lab, month, "sent_bytes")
+    });
     let counted = billed(lab, month, "running_hours");
     wait_until("two more readings have passed", || {
         counted + 9.0 / 3_600.0 < billed(lab, month, "running_hours")
@@ -126,7 +170,11 @@ fn now() -> Timestamp {
 /// its clock.
 fn restart_ahead(lab: &mut Lab, places: &[DemoNamespace], seconds: u64) {
     let offset = format!("+{seconds}");
-    let faked = [("LD_PRELOAD", FAKETIME), ("FAKETIME", &offset), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")];
+    let faked = [
+        ("LD_PRELOAD", FAKETIME),
+        ("FAKETIME", &offset),
+        ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
+    ];
     for place in places.iter() {
         lab.cluster.restart_with(*place, &faked);
     }
@@ -138,11 +186,18 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     if !Path::new(FAKETIME).exists() {
         return not_run(TEST, "libfaketime is not installed");
     }
-    let Some(mut lab) = Lab::bare(TEST) else { return };
+    let Some(mut lab) = Lab::bare(TEST) else {
+        return;
+    };
     let minutes = std::env::var("PALISADE_MINUTES").map_or(0, |text| text.parse().unwrap());
     // The month ends during the third run, unless the machine is slow.
     let month = Month::at(now());
-    let ahead = month.next().start().since(now()).as_secs().saturating_sub(75 + 150 * u64::from(minutes));
+    let ahead = month
+        .next()
+        .start()
+        .since(now())
+        .as_secs()
+        .saturating_sub(75 + 150 * u64::from(minutes));
     restart_ahead(&mut lab, &DemoNamespace::HOSTS, ahead);
     wait_until("the hosts are back", || lab.cluster.is_whole());
     lab.add_pools("1G");
@@ -164,13 +219,17 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
 
     work(&lab, month, minutes);
     let has_run = |month| usage(&lab, month)["servers"][0]["running_hours"].as_f64() > Some(0.0);
-    wait_for(2 + minutes, "the new month has begun", || has_run(month.next()));
+    wait_for(2 + minutes, "the new month has begun", || {
+        has_run(month.next())
+    });
     lab.run_at(Host3, "server stop pbx");
     drop(watching);
 
     // The first host stays dead, so another one records its last day after ten minutes.
     restart_ahead(&mut lab, &[Host2, Host3], ahead + 660);
-    wait_for(2, "the month is closed", || usage(&lab, month)["closed"] == true);
+    wait_for(2, "the month is closed", || {
+        usage(&lab, month)["closed"] == true
+    });
     let closed = usage(&lab, month)["servers"].take();
     lab.set_cable(Host1, "up");
     lab.start_engine_service(Host1, false);
@@ -179,10 +238,20 @@ fn usage_follows_the_kernel_through_a_move_a_failover_and_a_new_month() {
     lab.settle();
     assert_eq!(usage(&lab, month)["servers"], closed);
     let ratios = UsageValues::from_iter(
-        kernel.join().unwrap().into_iter().map(|(field, sum)| (field, billed(&lab, month, field) / sum)),
+        kernel
+            .join()
+            .unwrap()
+            .into_iter()
+            .map(|(field, sum)| (field, billed(&lab, month, field) / sum)),
     );
-    println!("billed beside the kernel: {ratios:.4?}\n{}", lab.run(&format!("usage --month {month}")));
-    for (field, ratio) in ratios.iter().filter(|(field, _)| COUNTED.contains(field) || minutes > 0) {
+    println!(
+        "billed beside the kernel: {ratios:.4?}\n{}",
+        lab.run(&format!("usage --month {month}"))
+    );
+    for (field, ratio) in ratios
+        .iter()
+        .filter(|(field, _)| COUNTED.contains(field) || minutes > 0)
+    {
         assert!((0.98..=1.02).contains(ratio), "{field}: {ratios:?}");
     }
 }

@@ -3,14 +3,17 @@
 //! The sensor counts IPv6 sources by /64, and names by /28 and /56, so runs must not share those.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: this one runs `ip`")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: this one runs `ip`"
+)]
 
 use std::ffi::OsStr;
 use std::net::IpAddr;
 use std::path::Path;
 use std::process::Command;
 
-use traffic::namespaces::{Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Namespaces};
 
 use crate::support::output_of;
 
@@ -35,15 +38,38 @@ impl Guest {
         // Created first, so that the namespace is deleted even if a later step fails.
         let guest = Self { name, digits };
         let name = &guest.name;
-        ip(&["-n", &wire, "link", "add", &link, "type", "veth", "peer", "name", "eth0", "netns", name]);
+        ip(&[
+            "-n", &wire, "link", "add", &link, "type", "veth", "peer", "name", "eth0", "netns",
+            name,
+        ]);
         ip(&["-n", &wire, "link", "set", &link, "addrgenmode", "none"]);
         ip(&["-n", &wire, "link", "set", &link, "master", "br0", "up"]);
         for step in ["set lo up", "set eth0 addrgenmode none", "set eth0 up"] {
             let words = step.split(' ');
-            ip(&["-n", name, "link"].into_iter().chain(words).collect::<Vec<_>>());
+            ip(&["-n", name, "link"]
+                .into_iter()
+                .chain(words)
+                .collect::<Vec<_>>());
         }
-        ip(&["-n", name, "addr", "add", &format!("{}/16", guest.v4()), "dev", "eth0"]);
-        ip(&["-n", name, "addr", "add", &format!("{}/16", guest.v6()), "dev", "eth0", "nodad"]);
+        ip(&[
+            "-n",
+            name,
+            "addr",
+            "add",
+            &format!("{}/16", guest.v4()),
+            "dev",
+            "eth0",
+        ]);
+        ip(&[
+            "-n",
+            name,
+            "addr",
+            "add",
+            &format!("{}/16", guest.v6()),
+            "dev",
+            "eth0",
+            "nodad",
+        ]);
         guest
     }
 
@@ -60,7 +86,17 @@ impl Guest {
     /// A command that runs `program` inside the namespace, in `folder`, with a time limit.
     pub(super) fn run(&self, program: impl AsRef<OsStr>, folder: &Path) -> Command {
         let mut command = Command::new("ip");
-        command.args(["netns", "exec", &self.name, "timeout", "-k", "5", LONGEST_RUN]).arg(program);
+        command
+            .args([
+                "netns",
+                "exec",
+                &self.name,
+                "timeout",
+                "-k",
+                "5",
+                LONGEST_RUN,
+            ])
+            .arg(program);
         command.current_dir(folder);
         command
     }
@@ -68,7 +104,9 @@ impl Guest {
 
 impl Drop for Guest {
     fn drop(&mut self) {
-        let _gone = Command::new("ip").args(["netns", "del", &self.name]).status();
+        let _gone = Command::new("ip")
+            .args(["netns", "del", &self.name])
+            .status();
     }
 }
 
@@ -76,7 +114,15 @@ impl Drop for Guest {
 pub(super) fn add_routes(network: &Namespaces) {
     for place in DemoNamespace::HOSTS {
         for all in ["10.77.0.0/16", "fd77::/16"] {
-            ip(&["-n", &network.name(place), "route", "add", all, "dev", "eth0"]);
+            ip(&[
+                "-n",
+                &network.name(place),
+                "route",
+                "add",
+                all,
+                "dev",
+                "eth0",
+            ]);
         }
     }
 }

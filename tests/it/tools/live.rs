@@ -2,7 +2,10 @@
 //! the sensor's verdicts on one recording of all packets.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::collections::BTreeSet;
 use std::fmt::Write;
@@ -14,7 +17,7 @@ use std::sync::Mutex;
 use std::thread;
 
 use log_format::event::Sanction;
-use traffic::namespaces::{Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Namespaces};
 use traffic::registrar::password_of;
 
 use super::catalogue::{ATTACKS, Expected, OFFICE, Row, Tool};
@@ -45,16 +48,22 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
     }
     for (program, package) in [("tcpdump", "tcpdump"), ("dnsmasq", "dnsmasq-base")] {
         if !is_installed(program) {
-            return not_run(TEST, format!("{program} is not installed (apt-get install {package})"));
+            return not_run(
+                TEST,
+                format!("{program} is not installed (apt-get install {package})"),
+            );
         }
     }
     let toolbox = Toolbox::open();
     let network = Namespaces::create().unwrap();
     add_routes(&network);
     let office = Guest::connect(&network, OFFICE_DIGITS);
-    let attackers = (OFFICE_DIGITS + 1..).zip(ATTACKS).filter(|(_, row)| toolbox.has(row.tool));
-    let attackers: Vec<(Guest, &Row)> =
-        attackers.map(|(digits, row)| (Guest::connect(&network, digits), row)).collect();
+    let attackers = (OFFICE_DIGITS + 1..)
+        .zip(ATTACKS)
+        .filter(|(_, row)| toolbox.has(row.tool));
+    let attackers: Vec<(Guest, &Row)> = attackers
+        .map(|(digits, row)| (Guest::connect(&network, digits), row))
+        .collect();
     let people: Vec<&Row> = OFFICE.iter().filter(|row| toolbox.has(row.tool)).collect();
 
     let _challenging = Kamailio::start(&network, DemoNamespace::Host1, Policy::ChallengeAsAsterisk);
@@ -63,8 +72,18 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
     let mut recorder = Recorder::start(&network);
     let runs = people.iter().map(|row| (&office, *row));
     toolbox.run_all(runs.chain(attackers.iter().map(|(guest, row)| (guest, *row))));
-    let last = || UdpSocket::bind("10.77.0.13:0").unwrap().send_to(LAST, "10.77.0.12:9").unwrap();
-    assert_eq!(thread_in(&network, DemoNamespace::Host3, last).join().unwrap(), LAST.len());
+    let last = || {
+        UdpSocket::bind("10.77.0.13:0")
+            .unwrap()
+            .send_to(LAST, "10.77.0.12:9")
+            .unwrap()
+    };
+    assert_eq!(
+        thread_in(&network, DemoNamespace::Host3, last)
+            .join()
+            .unwrap(),
+        LAST.len()
+    );
     let recording = recorder.finish(LAST);
 
     let verdicts = Verdicts::of(&recording);
@@ -74,14 +93,25 @@ fn every_attack_tool_is_detected_and_the_office_is_not() {
         println!("{}", verdicts.line(row, &found));
         wrong.extend(disagreement(row, &found));
     }
-    let known: BTreeSet<IpAddr> = attackers.iter().flat_map(|(guest, _)| [guest.v4(), guest.v6()]).collect();
+    let known: BTreeSet<IpAddr> = attackers
+        .iter()
+        .flat_map(|(guest, _)| [guest.v4(), guest.v6()])
+        .collect();
     let blamed = verdicts.found.iter().map(|found| found.source);
-    let honest = blamed.chain(verdicts.noted.iter().copied()).filter(|source| !known.contains(source));
+    let honest = blamed
+        .chain(verdicts.noted.iter().copied())
+        .filter(|source| !known.contains(source));
     wrong.extend(honest.map(|source| format!("{source} belongs to the office, but is reported")));
     assert_eq!(wrong, Vec::<String>::new());
     let sent = verdicts.sent_by([office.v4(), office.v6()], u64::MAX);
-    println!("the office: {} runs, {sent} packets, no verdict and no note", people.len());
-    assert!(people.len() < OFFICE.len() || sent > 100, "the office sent too few packets: {sent}");
+    println!(
+        "the office: {} runs, {sent} packets, no verdict and no note",
+        people.len()
+    );
+    assert!(
+        people.len() < OFFICE.len() || sent > 100,
+        "the office sent too few packets: {sent}"
+    );
 }
 
 /// The installed tools, and a folder with their input files.
@@ -116,7 +146,11 @@ impl Toolbox {
                 not_run(TEST, format!("the runs of {}: {left_out}", tool.name()));
             }
         }
-        let toolbox = Self { folder, sipvicious, found };
+        let toolbox = Self {
+            folder,
+            sipvicious,
+            found,
+        };
         toolbox.fill();
         toolbox
     }
@@ -142,7 +176,10 @@ impl Toolbox {
     }
 
     fn run(&self, guest: &Guest, row: &Row) {
-        let line = row.line.replace("{v4}", &guest.v4().to_string()).replace("{v6}", &guest.v6().to_string());
+        let line = row
+            .line
+            .replace("{v4}", &guest.v4().to_string())
+            .replace("{v6}", &guest.v6().to_string());
         let (first, rest) = line.split_once(' ').unwrap();
         let here = self.folder.path();
         let mut command = match row.tool {
@@ -151,16 +188,22 @@ impl Toolbox {
             Tool::Sipp => {
                 let mut sipp = guest.run("sipp", here);
                 // Some machines allow fewer open files than SIPp's default.
-                sipp.args(["-nostdin", "-max_socket", "1000", "-sf"]).arg(format!("{SCENARIOS}/{first}.xml"));
+                sipp.args(["-nostdin", "-max_socket", "1000", "-sf"])
+                    .arg(format!("{SCENARIOS}/{first}.xml"));
                 sipp
             }
             Tool::TftpClient => {
                 let mut tftp = guest.run("tftp", here);
-                tftp.args(["-m", "binary", first]).stdin(File::open(here.join(rest)).unwrap());
+                tftp.args(["-m", "binary", first])
+                    .stdin(File::open(here.join(rest)).unwrap());
                 tftp
             }
             Tool::Dig | Tool::Dnsperf => {
-                let program = if row.tool == Tool::Dig { "dig" } else { "dnsperf" };
+                let program = if row.tool == Tool::Dig {
+                    "dig"
+                } else {
+                    "dnsperf"
+                };
                 let mut asker = guest.run(program, here);
                 asker.arg(first);
                 asker
@@ -192,38 +235,88 @@ impl Toolbox {
         let write = |name: &str, lines: Vec<String>| {
             fs::write(self.folder.path().join(name), lines.join("\n") + "\n").unwrap();
         };
-        let numbered = |count: u32, line: &dyn Fn(u32) -> String| (0..count).map(line).collect::<Vec<_>>();
-        write("words", [numbered(60, &|number| format!("word{number}")), vec![password_of("1004")]].concat());
+        let numbered =
+            |count: u32, line: &dyn Fn(u32) -> String| (0..count).map(line).collect::<Vec<_>>();
+        write(
+            "words",
+            [
+                numbered(60, &|number| format!("word{number}")),
+                vec![password_of("1004")],
+            ]
+            .concat(),
+        );
         write("users", numbered(2, &|number| format!("{}", 1009 + number)));
-        write("passwords", numbered(12, &|number| format!("secret{number}")));
+        write(
+            "passwords",
+            numbered(12, &|number| format!("secret{number}")),
+        );
 
         let login = |account: &str, password: &str| {
             format!("{account};[authentication username={account} password={password}]")
         };
         let phone = |number: u32| {
             let account = (1001 + number).to_string();
-            format!("{};{}", login(&account, &password_of(&account)), 1001 + (number + 1) % 3)
+            format!(
+                "{};{}",
+                login(&account, &password_of(&account)),
+                1001 + (number + 1) % 3
+            )
         };
         let sequential = |lines: Vec<String>| [vec!["SEQUENTIAL".to_owned()], lines].concat();
         write("phones", sequential(numbered(3, &phone)));
         write("wrong", sequential(vec![login("1006", "nonsense")]));
         write("wrong6", sequential(vec![login("1007", "nonsense")]));
-        write("many", sequential(numbered(20, &|number| format!("{}", 2000 + number))));
+        write(
+            "many",
+            sequential(numbered(20, &|number| format!("{}", 2000 + number))),
+        );
         write("one", sequential(vec!["1008".to_owned()]));
         let prefixes = ["00", "011", "9011", "900", "+", "000"];
-        write("prefixes", sequential(prefixes.map(|prefix| format!("{prefix}442039967796")).to_vec()));
+        write(
+            "prefixes",
+            sequential(
+                prefixes
+                    .map(|prefix| format!("{prefix}442039967796"))
+                    .to_vec(),
+            ),
+        );
 
         let get = |name: String| format!("get {name} /dev/null");
-        write("missing", numbered(40, &|number| get(format!("SEP00112233{number:04x}.cnf.xml"))));
+        write(
+            "missing",
+            numbered(40, &|number| {
+                get(format!("SEP00112233{number:04x}.cnf.xml"))
+            }),
+        );
         // An attacker who tries one phone after another finds a third of the files.
-        write("some", numbered(60, &|number| get(format!("0004f20{}{:04x}.cfg", number % 3, number / 3))));
-        write("site", numbered(40, &|number| get(format!("0004f200{number:04x}.cfg"))));
-        let names = ["0004f2000001.cfg", "0004f2000001-phone.cfg", "0004f2000001-directory.xml", "sip.cfg"];
+        write(
+            "some",
+            numbered(60, &|number| {
+                get(format!("0004f20{}{:04x}.cfg", number % 3, number / 3))
+            }),
+        );
+        write(
+            "site",
+            numbered(40, &|number| get(format!("0004f200{number:04x}.cfg"))),
+        );
+        let names = [
+            "0004f2000001.cfg",
+            "0004f2000001-phone.cfg",
+            "0004f2000001-directory.xml",
+            "sip.cfg",
+        ];
         write("boot", names.map(|name| get(name.to_owned())).to_vec());
         write("any", numbered(60, &|_| "example.net ANY".to_owned()));
-        write("random", numbered(1_000, &|number| format!("x{number}.example.net A")));
-        let asked =
-            ["pbx.example.net A", "pbx.example.net AAAA", "_sip._udp.example.net SRV", "example.net ANY"];
+        write(
+            "random",
+            numbered(1_000, &|number| format!("x{number}.example.net A")),
+        );
+        let asked = [
+            "pbx.example.net A",
+            "pbx.example.net AAAA",
+            "_sip._udp.example.net SRV",
+            "example.net ANY",
+        ];
         write("names", asked.map(str::to_owned).to_vec());
         let files = self.folder.path().join("files");
         fs::create_dir(&files).unwrap();
@@ -242,7 +335,11 @@ impl Toolbox {
         let library = fs::read_to_string(data.join("nselib/sip.lua")).unwrap();
         assert!(library.contains("Nmap NSE"));
         fs::remove_file(data.join("nselib/sip.lua")).unwrap();
-        fs::write(data.join("nselib/sip.lua"), library.replace("Nmap NSE", "Yealink SIP-T46S")).unwrap();
+        fs::write(
+            data.join("nselib/sip.lua"),
+            library.replace("Nmap NSE", "Yealink SIP-T46S"),
+        )
+        .unwrap();
     }
 }
 
@@ -251,36 +348,77 @@ fn nmap(guest: &Guest, tool: Tool, script: &str, here: &Path) -> Command {
     if tool == Tool::RenamedNmap {
         nmap.arg("--datadir").arg(here.join("nmap"));
     }
-    let arguments = "userdb=users,passdb=passwords,sip-enum-users.minext=995,sip-enum-users.maxext=1020";
-    nmap.args(["-n", "-Pn", "-p", "5060", "--script", script, "--script-args", arguments]);
+    let arguments =
+        "userdb=users,passdb=passwords,sip-enum-users.minext=995,sip-enum-users.maxext=1020";
+    nmap.args([
+        "-n",
+        "-Pn",
+        "-p",
+        "5060",
+        "--script",
+        script,
+        "--script-args",
+        arguments,
+    ]);
     nmap
 }
 
 /// Runs a tool to its end. The exit codes of some tools depend on the findings, those of others
 /// show failure.
 fn finish(command: &mut Command, row: &Row) {
-    let Output { status, stdout, stderr } = command.output().unwrap();
-    let tells_findings = matches!(row.tool, Tool::Sipvicious | Tool::RenamedSipvicious | Tool::TftpClient);
-    let is_good = status.success() || tells_findings && status.code().is_some_and(|code| code < 100);
-    let said = [stdout, stderr].map(|said| String::from_utf8_lossy(&said).into_owned()).concat();
-    assert!(is_good && !said.contains("Traceback"), "{} {}: {status}: {said}", row.tool.name(), row.line);
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = command.output().unwrap();
+    let tells_findings = matches!(
+        row.tool,
+        Tool::Sipvicious | Tool::RenamedSipvicious | Tool::TftpClient
+    );
+    let is_good =
+        status.success() || tells_findings && status.code().is_some_and(|code| code < 100);
+    let said = [stdout, stderr]
+        .map(|said| String::from_utf8_lossy(&said).into_owned())
+        .concat();
+    assert!(
+        is_good && !said.contains("Traceback"),
+        "{} {}: {status}: {said}",
+        row.tool.name(),
+        row.line
+    );
 }
 
 fn is_installed(program: &str) -> bool {
-    ["/usr/sbin", "/usr/bin", "/sbin", "/bin"].iter().any(|folder| Path::new(folder).join(program).exists())
+    ["/usr/sbin", "/usr/bin", "/sbin", "/bin"]
+        .iter()
+        .any(|folder| Path::new(folder).join(program).exists())
 }
 
 /// A DNS server that knows `pbx.example.net`, and a TFTP server with the files in `files`.
 fn names_and_files(network: &Namespaces, place: DemoNamespace, folder: &Path) -> KilledOnDrop {
-    let addresses = [IpAddr::from(place.ipv4().unwrap()), place.ipv6().unwrap().into()];
-    let mut arguments: Vec<String> =
-        addresses.iter().map(|address| format!("--listen-address={address}")).collect();
+    let addresses = [
+        IpAddr::from(place.ipv4().unwrap()),
+        place.ipv6().unwrap().into(),
+    ];
+    let mut arguments: Vec<String> = addresses
+        .iter()
+        .map(|address| format!("--listen-address={address}"))
+        .collect();
     arguments.extend(
-        ["--local=/example.net/", "--address=/pbx.example.net/10.77.0.11", "--enable-tftp"]
-            .map(str::to_owned),
+        [
+            "--local=/example.net/",
+            "--address=/pbx.example.net/10.77.0.11",
+            "--enable-tftp",
+        ]
+        .map(str::to_owned),
     );
     arguments.push(format!("--tftp-root={}", folder.join("files").display()));
-    start_dnsmasq(network.run_in(place, "dnsmasq"), folder, &arguments, "TFTP root is")
+    start_dnsmasq(
+        network.run_in(place, "dnsmasq"),
+        folder,
+        &arguments,
+        "TFTP root is",
+    )
 }
 
 /// The sensor's verdicts on a recording.
@@ -294,12 +432,19 @@ struct Verdicts {
 impl Verdicts {
     fn of(recording: &Path) -> Self {
         let (found, noted) = analyse(recording);
-        Self { found, noted, senders: senders(recording) }
+        Self {
+            found,
+            noted,
+            senders: senders(recording),
+        }
     }
 
     /// The verdicts on a source with these addresses, in order.
     fn on(&self, addresses: [IpAddr; 2]) -> Vec<&Verdict> {
-        self.found.iter().filter(|found| addresses.contains(&found.source)).collect()
+        self.found
+            .iter()
+            .filter(|found| addresses.contains(&found.source))
+            .collect()
     }
 
     /// How many of the recording's first `upto` packets came from these addresses.
@@ -312,9 +457,23 @@ impl Verdicts {
     /// A row of a table: the run, the verdicts, and how many packets the source had sent before
     /// each.
     fn line(&self, row: &Row, found: &[&Verdict]) -> String {
-        let sent = found.first().map_or(0, |found| self.sent_by([found.source; 2], u64::MAX));
-        let mut line = format!("| {} | {} | `{}` | {sent} |", row.tool.name(), row.over, row.line);
-        for Verdict { source, rule, evidence, sanction, packet } in found {
+        let sent = found
+            .first()
+            .map_or(0, |found| self.sent_by([found.source; 2], u64::MAX));
+        let mut line = format!(
+            "| {} | {} | `{}` | {sent} |",
+            row.tool.name(),
+            row.over,
+            row.line
+        );
+        for Verdict {
+            source,
+            rule,
+            evidence,
+            sanction,
+            packet,
+        } in found
+        {
             let packets = self.sent_by([*source; 2], *packet);
             write!(line, " {rule}, {evidence}, {sanction} at {packets};").unwrap();
         }
@@ -324,17 +483,32 @@ impl Verdicts {
 
 fn disagreement(row: &Row, found: &[&Verdict]) -> Option<String> {
     let (rule, evidence, most) = match row.expected {
-        Expected::Attack { first: (rule, evidence), most } => (rule, Some(evidence), vec![most]),
+        Expected::Attack {
+            first: (rule, evidence),
+            most,
+        } => (rule, Some(evidence), vec![most]),
         Expected::Guess { first } => (first, None, vec![Sanction::SoftBlock, Sanction::Block]),
         Expected::Honest => return None,
     };
-    let mildest_first =
-        [Sanction::Observe, Sanction::Shape, Sanction::SoftBlock, Sanction::Block, Sanction::Permanent];
+    let mildest_first = [
+        Sanction::Observe,
+        Sanction::Shape,
+        Sanction::SoftBlock,
+        Sanction::Block,
+        Sanction::Permanent,
+    ];
     let was_due = |due: &Sanction| found.iter().any(|found| found.sanction == due.name());
     let strongest = mildest_first.into_iter().rev().find(was_due);
     let agrees = found.first().is_some_and(|first| {
-        first.rule == rule.name() && evidence.is_none_or(|evidence| first.evidence == evidence.name())
+        first.rule == rule.name()
+            && evidence.is_none_or(|evidence| first.evidence == evidence.name())
     }) && strongest.is_some_and(|strongest| most.contains(&strongest));
     let expected = format!("{} ({:?}), at last {most:?}", rule.name(), evidence);
-    (!agrees).then(|| format!("{} {}: expected {expected}: {found:?}", row.tool.name(), row.line))
+    (!agrees).then(|| {
+        format!(
+            "{} {}: expected {expected}: {found:?}",
+            row.tool.name(),
+            row.line
+        )
+    })
 }

@@ -2,7 +2,10 @@
 //! capture`.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -12,7 +15,7 @@ use std::process::{Child, Command, Stdio};
 
 use sensors::{Frame, PcapFile};
 use serde_json::Value;
-use traffic::namespaces::{Namespaces, DemoNamespace};
+use traffic::namespaces::{DemoNamespace, Namespaces};
 
 use crate::support::{Scratch, output_of, wait_until};
 use crate::wire_cluster::binary;
@@ -31,11 +34,20 @@ impl Recorder {
         let log = File::create(folder.path().join("log")).unwrap();
         let mut command = network.run_in(DemoNamespace::Wire, "tcpdump");
         // Written immediately and as root, with a buffer (in KiB) for the floods.
-        command.args(["-i", "br0", "-n", "-s", "0", "-U", "-B", "32768", "-Z", "root", "-w"]);
+        command.args([
+            "-i", "br0", "-n", "-s", "0", "-U", "-B", "32768", "-Z", "root", "-w",
+        ]);
         command.arg(folder.path().join("all.pcap"));
-        let child = command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(log).spawn().unwrap();
+        let child = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::null())
+            .stderr(log)
+            .spawn()
+            .unwrap();
         let recorder = Self { child, folder };
-        wait_until("tcpdump listens", || recorder.log().contains("listening on"));
+        wait_until("tcpdump listens", || {
+            recorder.log().contains("listening on")
+        });
         recorder
     }
 
@@ -48,7 +60,11 @@ impl Recorder {
             bytes.windows(last.len()).any(|part| part == last)
         });
         self.stop();
-        assert!(self.log().contains("\n0 packets dropped by kernel"), "{}", self.log());
+        assert!(
+            self.log().contains("\n0 packets dropped by kernel"),
+            "{}",
+            self.log()
+        );
         file
     }
 
@@ -57,7 +73,9 @@ impl Recorder {
     }
 
     fn stop(&mut self) {
-        let _asked = Command::new("kill").arg(self.child.id().to_string()).status();
+        let _asked = Command::new("kill")
+            .arg(self.child.id().to_string())
+            .status();
         let _ended = self.child.wait();
     }
 }
@@ -83,8 +101,15 @@ pub(super) struct Verdict {
 
 /// All reported attacks in order, and the sources of notes.
 pub(super) fn analyse(file: &Path) -> (Vec<Verdict>, BTreeSet<IpAddr>) {
-    let printed = output_of(Command::new(binary()).args(["capture", "--format", "jsonl"]).arg(file));
-    let lines: Vec<Value> = printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let printed = output_of(
+        Command::new(binary())
+            .args(["capture", "--format", "jsonl"])
+            .arg(file),
+    );
+    let lines: Vec<Value> = printed
+        .lines()
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect();
     let text = |line: &Value, field: &str| line[field].as_str().unwrap().to_owned();
     let attacks = lines.iter().filter(|line| line["type"] == "attack");
     let found = attacks.map(|line| Verdict {
@@ -95,7 +120,12 @@ pub(super) fn analyse(file: &Path) -> (Vec<Verdict>, BTreeSet<IpAddr>) {
         packet: line["packet"].as_u64().unwrap(),
     });
     let notes = lines.iter().filter(|line| line["type"] == "note");
-    (found.collect(), notes.map(|line| text(line, "source").parse().unwrap()).collect())
+    (
+        found.collect(),
+        notes
+            .map(|line| text(line, "source").parse().unwrap())
+            .collect(),
+    )
 }
 
 /// The source address of each packet in a recording.

@@ -17,7 +17,10 @@ impl Modules {
     /// Reads `source/name.rs` and the folder `source/name`.
     pub(super) fn read(source: &Path, name: &str) -> Self {
         let mut modules = Self::default();
-        modules.read_file(&source.join(name).with_extension("rs"), vec![name.to_owned()]);
+        modules.read_file(
+            &source.join(name).with_extension("rs"),
+            vec![name.to_owned()],
+        );
         modules
     }
 
@@ -29,19 +32,35 @@ impl Modules {
     }
 
     fn read_file(&mut self, path: &Path, place: ModulePath) {
-        self.add(&place, &std::fs::read_to_string(path).expect("read a module"));
+        self.add(
+            &place,
+            &std::fs::read_to_string(path).expect("read a module"),
+        );
         let is_in_its_folder = path.ends_with("lib.rs") || path.ends_with("mod.rs");
-        let folder = if is_in_its_folder { path.with_file_name("") } else { path.with_extension("") };
+        let folder = if is_in_its_folder {
+            path.with_file_name("")
+        } else {
+            path.with_extension("")
+        };
         for name in Vec::from_iter(children(&self.0[&place]).into_iter().map(str::to_owned)) {
-            let files = [folder.join(&name).with_extension("rs"), folder.join(&name).join("mod.rs")];
-            let file = files.iter().find(|file| file.exists()).expect("a module has a file");
+            let files = [
+                folder.join(&name).with_extension("rs"),
+                folder.join(&name).join("mod.rs"),
+            ];
+            let file = files
+                .iter()
+                .find(|file| file.exists())
+                .expect("a module has a file");
             self.read_file(file, [place.clone(), vec![name]].concat());
         }
     }
 
     /// Adds a module's text; `place` is its path from the crate's root on.
     pub(super) fn add(&mut self, place: &[impl ToString], text: &str) {
-        self.0.insert(place.iter().map(ToString::to_string).collect(), tokens(text));
+        self.0.insert(
+            place.iter().map(ToString::to_string).collect(),
+            tokens(text),
+        );
     }
 
     /// Circles of imports between files, then between what stands directly below the first module,
@@ -50,9 +69,16 @@ impl Modules {
         let mut files: Graph = BTreeMap::new();
         let mut folders: Graph = BTreeMap::new();
         for (place, tokens) in &self.0 {
-            for import in paths(tokens, place).iter().filter_map(|path| self.module_of(path)) {
-                files.entry(place.join("::")).or_default().insert(import.join("::"));
-                let [from, to] = [place, import].map(|place| place[..place.len().min(2)].join("::"));
+            for import in paths(tokens, place)
+                .iter()
+                .filter_map(|path| self.module_of(path))
+            {
+                files
+                    .entry(place.join("::"))
+                    .or_default()
+                    .insert(import.join("::"));
+                let [from, to] =
+                    [place, import].map(|place| place[..place.len().min(2)].join("::"));
                 folders.entry(from).or_default().insert(to);
             }
         }
@@ -67,14 +93,21 @@ impl Modules {
         let top = ModulePath::from_iter(top.iter().map(ToString::to_string));
         let child = |path: &[String]| path.strip_prefix(top.as_slice())?.first().cloned();
         let passed_on = paths(&self.0[&top], &top).into_iter();
-        let origins =
-            BTreeMap::from_iter(passed_on.filter_map(|path| Some((path.last()?.clone(), child(&path)?))));
+        let origins = BTreeMap::from_iter(
+            passed_on.filter_map(|path| Some((path.last()?.clone(), child(&path)?))),
+        );
         let mut folders: Graph = BTreeMap::new();
         for (place, tokens) in &self.0 {
             let Some(from) = child(place) else { continue };
             for to in paths(tokens, place).iter().filter_map(|path| child(path)) {
-                let is_module = self.0.contains_key(&[top.clone(), vec![to.clone()]].concat());
-                let to = if is_module { Some(to) } else { origins.get(&to).cloned() };
+                let is_module = self
+                    .0
+                    .contains_key(&[top.clone(), vec![to.clone()]].concat());
+                let to = if is_module {
+                    Some(to)
+                } else {
+                    origins.get(&to).cloned()
+                };
                 folders.entry(from.clone()).or_default().extend(to);
             }
         }
@@ -84,7 +117,10 @@ impl Modules {
     /// The module that a path leads to or into.
     fn module_of(&self, path: &[String]) -> Option<&ModulePath> {
         let prefixes = (1..=path.len()).rev().map(|length| &path[..length]);
-        prefixes.into_iter().find_map(|prefix| self.0.get_key_value(prefix)).map(|(place, _)| place)
+        prefixes
+            .into_iter()
+            .find_map(|prefix| self.0.get_key_value(prefix))
+            .map(|(place, _)| place)
     }
 }
 
@@ -93,7 +129,9 @@ type Graph = BTreeMap<String, BTreeSet<String>>;
 /// A circle that is in a graph, if there is one. What imports itself is none.
 fn circle(graph: &Graph) -> Option<String> {
     let mut done = BTreeSet::new();
-    graph.keys().find_map(|start| follow(graph, start, &mut Vec::new(), &mut done))
+    graph
+        .keys()
+        .find_map(|start| follow(graph, start, &mut Vec::new(), &mut done))
 }
 
 fn follow<'a>(
@@ -107,7 +145,12 @@ fn follow<'a>(
     }
     if !done.contains(at) {
         way.push(at);
-        for next in graph.get(at).into_iter().flatten().filter(|next| *next != at) {
+        for next in graph
+            .get(at)
+            .into_iter()
+            .flatten()
+            .filter(|next| *next != at)
+        {
             let found = follow(graph, next, way, done);
             if found.is_some() {
                 return found;
@@ -153,10 +196,14 @@ fn tokens(text: &str) -> Vec<String> {
 fn literal(text: &str) -> Option<usize> {
     let body = text.trim_start_matches(['b', 'c']);
     let prefix = text.len() - body.len();
-    let raw = body.strip_prefix('r').map(|raw| (raw, raw.len() - raw.trim_start_matches('#').len()));
+    let raw = body
+        .strip_prefix('r')
+        .map(|raw| (raw, raw.len() - raw.trim_start_matches('#').len()));
     if let Some((raw, marks)) = raw.filter(|(raw, marks)| raw[*marks..].starts_with('"')) {
         let end = format!("\"{}", "#".repeat(marks));
-        let length = raw[marks + 1..].find(&end).map(|at| marks + 1 + at + end.len());
+        let length = raw[marks + 1..]
+            .find(&end)
+            .map(|at| marks + 1 + at + end.len());
         return Some(prefix + 1 + length.unwrap_or(raw.len()));
     }
     let quote = body.chars().next().filter(|quote| "\"'".contains(*quote))?;
@@ -184,7 +231,9 @@ fn is_name(token: &str) -> bool {
 
 /// The modules that a module declares and that have files of their own.
 fn children(tokens: &[String]) -> BTreeSet<&str> {
-    let declared = tokens.windows(3).filter(|found| found[0] == "mod" && found[2] == ";");
+    let declared = tokens
+        .windows(3)
+        .filter(|found| found[0] == "mod" && found[2] == ";");
     declared.map(|found| found[1].as_str()).collect()
 }
 
@@ -197,7 +246,9 @@ fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
     let mut inline = Vec::new();
     let mut at = 0;
     while let Some(token) = tokens.get(at) {
-        let before = at.checked_sub(1).map_or("", |before| tokens[before].as_str());
+        let before = at
+            .checked_sub(1)
+            .map_or("", |before| tokens[before].as_str());
         match token.as_str() {
             "{" => {
                 depth += 1;
@@ -213,7 +264,10 @@ fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
                 depth -= 1;
             }
             "use" => {
-                let length = tokens[at..].iter().position(|token| token == ";").unwrap_or(tokens.len() - at);
+                let length = tokens[at..]
+                    .iter()
+                    .position(|token| token == ";")
+                    .unwrap_or(tokens.len() - at);
                 let tree = &tokens[at + 1..at + length];
                 let imported = branches(tree).into_iter();
                 found.extend(imported.filter_map(|path| absolute(&path, &here, &children)));
@@ -239,12 +293,22 @@ fn paths(tokens: &[String], place: &ModulePath) -> Vec<ModulePath> {
 /// The paths of a `use` tree: `a::{b, c::{self, d}}` has three.
 fn branches(tree: &[String]) -> Vec<ModulePath> {
     let Some(open) = tree.iter().position(|token| token == "{") else {
-        let names = tree.iter().take_while(|token| *token != "as").filter(|token| is_name(token));
+        let names = tree
+            .iter()
+            .take_while(|token| *token != "as")
+            .filter(|token| is_name(token));
         return vec![names.cloned().collect()];
     };
-    let stem: ModulePath = tree[..open].iter().filter(|token| is_name(token)).cloned().collect();
+    let stem: ModulePath = tree[..open]
+        .iter()
+        .filter(|token| is_name(token))
+        .cloned()
+        .collect();
     let inner = &tree[open + 1..tree.len() - 1];
-    let inner = split(inner).into_iter().filter(|part| !part.is_empty()).flat_map(branches);
+    let inner = split(inner)
+        .into_iter()
+        .filter(|part| !part.is_empty())
+        .flat_map(branches);
     inner
         .map(|mut path| {
             path.retain(|name| name != "self" || stem.is_empty());

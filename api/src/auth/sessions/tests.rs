@@ -32,7 +32,11 @@ fn with_one() -> (Sessions, Instant) {
 #[test]
 fn a_session_has_a_source_as_long_as_it_lives() {
     let (mut sessions, start) = with_one();
-    assert_eq!(sessions.sources(start), BTreeSet::new(), "the session was not used yet");
+    assert_eq!(
+        sessions.sources(start),
+        BTreeSet::new(),
+        "the session was not used yet"
+    );
     let one = IpAddr::from([192, 0, 2, 1]);
     let two = IpAddr::from([192, 0, 2, 2]);
     sessions.used_from(id(0), Some(one));
@@ -46,8 +50,16 @@ fn a_session_ends_after_an_hour_without_use() {
     let (mut sessions, start) = with_one();
     let used = start + LONGEST_IDLE - SECOND;
     assert!(sessions.touch(id(0), DAWN, used).is_some());
-    assert!(sessions.touch(id(0), DAWN, used + LONGEST_IDLE - SECOND).is_some());
-    assert!(sessions.touch(id(0), DAWN, used + LONGEST_IDLE * 2).is_none());
+    assert!(
+        sessions
+            .touch(id(0), DAWN, used + LONGEST_IDLE - SECOND)
+            .is_some()
+    );
+    assert!(
+        sessions
+            .touch(id(0), DAWN, used + LONGEST_IDLE * 2)
+            .is_none()
+    );
 }
 
 #[test]
@@ -55,10 +67,19 @@ fn a_session_ends_after_twelve_hours_of_use_which_is_reported_every_five_minutes
     let (mut sessions, start) = with_one();
     let mut reports = 0;
     for passed in (1..720).map(|minutes| SECOND * 60 * minutes) {
-        assert!(sessions.touch(id(0), DAWN.after(passed), start + passed).is_some(), "{passed:?}");
+        assert!(
+            sessions
+                .touch(id(0), DAWN.after(passed), start + passed)
+                .is_some(),
+            "{passed:?}"
+        );
         reports += sessions.take_used().len();
     }
-    assert!(sessions.touch(id(0), DAWN.after(LONGEST), start + LONGEST).is_none());
+    assert!(
+        sessions
+            .touch(id(0), DAWN.after(LONGEST), start + LONGEST)
+            .is_none()
+    );
     assert_eq!(reports, 143);
 }
 
@@ -67,18 +88,35 @@ fn a_session_of_the_log_has_the_time_that_is_left_of_it_and_stays_ended() {
     let now = Instant::now();
     let resumes = |sessions: &mut Sessions, [used, passed]: [u32; 2]| {
         let [used_at, clock] = [used, passed].map(|minutes| DAWN.after(SECOND * 60 * minutes));
-        let logged =
-            LoginSession::of_log(CredentialKind::Session, record(0, HostId::new(2)), used_at, clock, now);
+        let logged = LoginSession::of_log(
+            CredentialKind::Session,
+            record(0, HostId::new(2)),
+            used_at,
+            clock,
+            now,
+        );
         sessions.resume(logged, &[], THIS, now);
         sessions.is_live(id(0), now)
     };
-    for (minutes, is_live) in [([0, 59], true), ([0, 60], false), ([700, 719], true), ([700, 720], false)] {
-        assert_eq!(resumes(&mut Sessions::default(), minutes), is_live, "{minutes:?}");
+    for (minutes, is_live) in [
+        ([0, 59], true),
+        ([0, 60], false),
+        ([700, 719], true),
+        ([700, 720], false),
+    ] {
+        assert_eq!(
+            resumes(&mut Sessions::default(), minutes),
+            is_live,
+            "{minutes:?}"
+        );
     }
     let mut sessions = Sessions::default();
     assert!(resumes(&mut sessions, [0, 1]));
     sessions.close(|_| true);
-    assert!(!resumes(&mut sessions, [2, 3]), "the log does not have its end yet");
+    assert!(
+        !resumes(&mut sessions, [2, 3]),
+        "the log does not have its end yet"
+    );
 }
 
 #[test]

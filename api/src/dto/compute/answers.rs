@@ -5,7 +5,8 @@
 use std::collections::BTreeSet;
 
 use api_types::compute::{
-    GapKind as Gap, Health, Overview, OverviewAnswer as Answer, OverviewAnswers, Service, ServiceState,
+    GapKind as Gap, Health, Overview, OverviewAnswer as Answer, OverviewAnswers, Service,
+    ServiceState,
 };
 use log_format::event::Privilege;
 use projections::alerts::AlertKind;
@@ -31,20 +32,40 @@ const CUT_OFF: [AlertKind; 5] = [
 
 impl ComputeView<'_> {
     pub(super) fn answers(self, overview: &Overview, rights: &Rights) -> OverviewAnswers {
-        let mut external = self.views.endpoints.iter().map(|(network, _)| network).collect::<Vec<_>>();
-        external.retain(|network| rights.has(Privilege::SipRead) && self.compute.sender_of(network.addr()).is_none());
+        let mut external = self
+            .views
+            .endpoints
+            .iter()
+            .map(|(network, _)| network)
+            .collect::<Vec<_>>();
+        external.retain(|network| {
+            rights.has(Privilege::SipRead) && self.compute.sender_of(network.addr()).is_none()
+        });
         let unseen = Service::default();
         let systems = external.iter().map(|network| {
-            let seen = self.health.iter().filter_map(|(_, report)| report.systems.get(network));
+            let seen = self
+                .health
+                .iter()
+                .filter_map(|(_, report)| report.systems.get(network));
             let rank = |service: &&Service| {
-                (service.state == ServiceState::Failing, service.state == ServiceState::Answering, service.phones)
+                (
+                    service.state == ServiceState::Failing,
+                    service.state == ServiceState::Answering,
+                    service.phones,
+                )
             };
             seen.max_by_key(rank).unwrap_or(&unseen)
         });
-        let open = self.views.mail.alerts.open().map(|open| &open.alert).filter(|alert| {
-            AlertKind::of(alert).is_some_and(|kind| CUT_OFF.contains(&kind))
-                && self.sees_alert(alert, None, rights)
-        });
+        let open = self
+            .views
+            .mail
+            .alerts
+            .open()
+            .map(|open| &open.alert)
+            .filter(|alert| {
+                AlertKind::of(alert).is_some_and(|kind| CUT_OFF.contains(&kind))
+                    && self.sees_alert(alert, None, rights)
+            });
         let cut_off = BTreeSet::from_iter(open.map(|alert| &alert.subject.id)).len();
         OverviewAnswers {
             phones: phones(&overview.health, &Vec::from_iter(systems), cut_off),
@@ -60,12 +81,23 @@ const fn exceeds(part: u64, percent: u64, whole: u64) -> bool {
 }
 
 fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
-    let count = |state: ServiceState| external.iter().filter(|service| service.state == state).count();
-    let sum = |value: fn(&Service) -> u32| external.iter().map(|service| u64::from(value(service))).sum::<u64>();
+    let count = |state: ServiceState| {
+        external
+            .iter()
+            .filter(|service| service.state == state)
+            .count()
+    };
+    let sum = |value: fn(&Service) -> u32| {
+        external
+            .iter()
+            .map(|service| u64::from(value(service)))
+            .sum::<u64>()
+    };
     let systems = health.servers - health.stopped + external.len();
     let down = health.down + count(ServiceState::Silent);
     let failing = health.failing + count(ServiceState::Failing);
-    let registered = health.phones + sum(|service| service.phones.or(service.at_least_phones).unwrap_or(0));
+    let registered =
+        health.phones + sum(|service| service.phones.or(service.at_least_phones).unwrap_or(0));
     let refused = health.failing_accounts + sum(|service| service.failing_accounts);
     let answering = health.answering + count(ServiceState::Answering);
     let unchecked = systems.saturating_sub(answering + down + failing);
@@ -74,17 +106,28 @@ fn phones(health: &Health, external: &[&Service], cut_off: usize) -> Answer {
         || exceeds(refused, REFUSED_PERCENT, registered);
     match () {
         () if systems == 0 => Answer::Nothing,
-        () if (down + failing > 0 && answering + unchecked == 0) || (refused > 0 && registered == 0) => {
+        () if (down + failing > 0 && answering + unchecked == 0)
+            || (refused > 0 && registered == 0) =>
+        {
             Answer::No
         }
         () if down > 0 || is_troubled => Answer::NotAll,
         // Phones that are registered, or calls that they have made, are the evidence.
-        () if answering == 0 || registered + health.calls + health.recent_calls == 0 => Answer::Unknown,
+        () if answering == 0 || registered + health.calls + health.recent_calls == 0 => {
+            Answer::Unknown
+        }
         () => Answer::Yes,
     }
 }
 
-fn hosts(Overview { health, hosts, survives, .. }: &Overview) -> Answer {
+fn hosts(
+    Overview {
+        health,
+        hosts,
+        survives,
+        ..
+    }: &Overview,
+) -> Answer {
     match () {
         () if health.servers == 0 => Answer::Nothing,
         () if *survives => Answer::Yes,
@@ -110,7 +153,10 @@ fn alerts(Overview { alerts, gaps, .. }: &Overview) -> Answer {
         () if alerts.ok && alerts.waiting > 0 => Answer::NotAll,
         () if alerts.ok => Answer::Yes,
         () if alerts.waiting > 0 => Answer::No,
-        () if gaps.iter().any(|gap| matches!(gap.kind, Gap::MailUnproven | Gap::WebhookUnproven)) => {
+        () if gaps
+            .iter()
+            .any(|gap| matches!(gap.kind, Gap::MailUnproven | Gap::WebhookUnproven)) =>
+        {
             Answer::Unknown
         }
         () => Answer::No,
@@ -132,8 +178,15 @@ mod tests {
             (false, 0, Answer::Unknown),
         ] {
             let overview = Overview {
-                alerts: AlertReadiness { ok, waiting, ..AlertReadiness::default() },
-                gaps: Vec::from_iter((!ok).then_some(GapCount { kind: Gap::MailUnproven, servers: 0 })),
+                alerts: AlertReadiness {
+                    ok,
+                    waiting,
+                    ..AlertReadiness::default()
+                },
+                gaps: Vec::from_iter((!ok).then_some(GapCount {
+                    kind: Gap::MailUnproven,
+                    servers: 0,
+                })),
                 ..Overview::default()
             };
             assert_eq!(alerts(&overview), answer, "{ok} {waiting}");
@@ -142,7 +195,12 @@ mod tests {
 
     #[test]
     fn phones_require_evidence_and_troubles_count_as_shares() {
-        let all = |servers, phones| Health { servers, answering: servers, phones, ..Health::default() };
+        let all = |servers, phones| Health {
+            servers,
+            answering: servers,
+            phones,
+            ..Health::default()
+        };
         let large = Health {
             answering: 995,
             failing: 5,
@@ -154,10 +212,25 @@ mod tests {
         for (health, cut_off, answer) in [
             (all(0, 0), 0, Answer::Nothing),
             (all(1, 0), 0, Answer::Unknown),
-            (Health { failing_accounts: 3, ..all(1, 0) }, 0, Answer::No),
+            (
+                Health {
+                    failing_accounts: 3,
+                    ..all(1, 0)
+                },
+                0,
+                Answer::No,
+            ),
             (all(3, 9), 0, Answer::Yes),
             (all(3, 9), 1, Answer::NotAll),
-            (Health { bad_calls: 1, recent_calls: 10, ..all(3, 9) }, 0, Answer::NotAll),
+            (
+                Health {
+                    bad_calls: 1,
+                    recent_calls: 10,
+                    ..all(3, 9)
+                },
+                0,
+                Answer::NotAll,
+            ),
             (large.clone(), 4, Answer::Yes),
             (Health { down: 1, ..large }, 0, Answer::NotAll),
         ] {

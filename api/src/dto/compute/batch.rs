@@ -1,8 +1,10 @@
 //! A batch with its progress.
 
 use api_types::Time;
-use api_types::compute::{Batch, BatchRefusal, BatchRow, BatchRowState, BatchRowUpdate, TaskState, ServerName};
-use log_format::event::{Subject, BatchItemState};
+use api_types::compute::{
+    Batch, BatchRefusal, BatchRow, BatchRowState, BatchRowUpdate, ServerName, TaskState,
+};
+use log_format::event::{BatchItemState, Subject};
 use projections::decide;
 use projections::read::{Page, actor_name};
 
@@ -19,8 +21,14 @@ fn state_of(batch: &decide::Batch, subject: &Subject) -> BatchRowState {
 }
 
 fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchRow {
-    let mut row = BatchRow { server: ServerName::new(subject.id, &subject.name), state, ..BatchRow::default() };
-    let Some(item) = batch.items.get(&subject.id) else { return row };
+    let mut row = BatchRow {
+        server: ServerName::new(subject.id, &subject.name),
+        state,
+        ..BatchRow::default()
+    };
+    let Some(item) = batch.items.get(&subject.id) else {
+        return row;
+    };
     row.task = item.task.map(|task| task.to_string());
     if let BatchItemState::Refused(code, detail) = &item.state {
         let text = decide::RefusalText::from_plain_text(escape_for_display(detail));
@@ -39,33 +47,57 @@ fn row(batch: &decide::Batch, state: BatchRowState, subject: &Subject) -> BatchR
 impl ComputeView<'_> {
     fn update_of(self, batch: &decide::Batch, subject: &Subject) -> Option<BatchRowUpdate> {
         let task = self.compute.update_in(batch, subject.id)?;
-        let at_work = batch.items.get(&subject.id)?.task.and_then(|id| self.compute.task(id));
+        let at_work = batch
+            .items
+            .get(&subject.id)?
+            .task
+            .and_then(|id| self.compute.task(id));
         let at_work = at_work.filter(|task| task.end.is_none());
         let run = task.command_run();
         let is_kept = self.compute.snapshot_before(task).is_some();
         Some(BatchRowUpdate {
             changed_nothing: task.has_changed_nothing(),
             task_kind: at_work.map(|task| task.work.name().into()),
-            step: at_work.and_then(decide::Task::step).map(|step| step.name().into()),
+            step: at_work
+                .and_then(decide::Task::step)
+                .map(|step| step.name().into()),
             exit_code: run.and_then(|run| run.exit_code),
             has_output: is_kept && run.is_some_and(|run| run.output.is_some()),
-            snapshot: if is_kept { task.label().map(str::to_owned) } else { None },
+            snapshot: if is_kept {
+                task.label().map(str::to_owned)
+            } else {
+                None
+            },
         })
     }
 
-    pub(crate) fn batch(self, batch: &decide::Batch, pages: &crate::pages::Pages, page: Page) -> Batch {
-        let mut all =
-            Vec::from_iter(batch.subjects.iter().map(|subject| (state_of(batch, subject), subject)));
+    pub(crate) fn batch(
+        self,
+        batch: &decide::Batch,
+        pages: &crate::pages::Pages,
+        page: Page,
+    ) -> Batch {
+        let mut all = Vec::from_iter(
+            batch
+                .subjects
+                .iter()
+                .map(|subject| (state_of(batch, subject), subject)),
+        );
         all.sort_by(|(one, _), (other, _)| one.cmp(other));
         let count = |wanted| all.iter().filter(|(state, _)| *state == wanted).count();
         let failed = count(BatchRowState::Failed);
         let cancelled = count(BatchRowState::Cancelled);
-        let rows = pages.page(self.views, self.now, all.clone(), page, |(_, subject)| subject.id);
+        let rows = pages.page(self.views, self.now, all.clone(), page, |(_, subject)| {
+            subject.id
+        });
         Batch {
             id: batch.order.batch.to_string(),
             action: batch.order.work.action.name().into(),
             to: batch.order.work.to.map(|host| self.host(host)),
-            program: batch.update.as_ref().map(|update| escape_for_display(&update.program)),
+            program: batch
+                .update
+                .as_ref()
+                .map(|update| escape_for_display(&update.program)),
             state: match (batch.ended_at, failed, cancelled) {
                 (None, ..) => TaskState::Running,
                 (_, 0, 0) => TaskState::Completed,
@@ -82,7 +114,12 @@ impl ComputeView<'_> {
             failed,
             cancelled,
             as_of: rows.as_of,
-            rows: rows.map(|(state, subject)| BatchRow { update: self.update_of(batch, subject), ..row(batch, state, subject) }).items,
+            rows: rows
+                .map(|(state, subject)| BatchRow {
+                    update: self.update_of(batch, subject),
+                    ..row(batch, state, subject)
+                })
+                .items,
         }
     }
 }

@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use api_types::Time;
 use api_types::compute::{
-    BlockCause, CountryPolicy, ForgottenLine, CustomerAddress, CustomerBlock, CustomerContents,
-    CustomerCountries, CustomerListEntry,
+    BlockCause, CountryPolicy, CustomerAddress, CustomerBlock, CustomerContents, CustomerCountries,
+    CustomerListEntry, ForgottenLine,
 };
 use ipnet::IpNet;
 use log_format::event::{GeoProtection, SnapshotPurpose};
@@ -16,16 +16,36 @@ use projections::read::{self, Cause};
 type ListEntry<'a> = (IpNet, &'a CustomerEntry);
 
 pub(super) fn customer_contents(contents: &Contents<'_>) -> CustomerContents {
-    let Contents { servers, copies, schedules: jobs, networks, users, roles, tokens } = contents;
-    let copies = copies
-        .iter()
-        .filter(|point| !matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::Deleted));
+    let Contents {
+        servers,
+        copies,
+        schedules: jobs,
+        networks,
+        users,
+        roles,
+        tokens,
+    } = contents;
+    let copies = copies.iter().filter(|point| {
+        !matches!(
+            point.purpose,
+            SnapshotPurpose::Base(_) | SnapshotPurpose::Deleted
+        )
+    });
     CustomerContents {
-        servers: servers.iter().map(|server| server.profile.name.clone()).collect(),
+        servers: servers
+            .iter()
+            .map(|server| server.profile.name.clone())
+            .collect(),
         copies: copies.count(),
         jobs: jobs.iter().map(|plan| plan.schedule.name.clone()).collect(),
-        networks: networks.iter().map(|network| network.name.clone()).collect(),
-        users: users.iter().map(|user| user.profile.email.clone()).collect(),
+        networks: networks
+            .iter()
+            .map(|network| network.name.clone())
+            .collect(),
+        users: users
+            .iter()
+            .map(|user| user.profile.email.clone())
+            .collect(),
         roles: roles.iter().map(|role| role.name.clone()).collect(),
         tokens: tokens.iter().map(|token| token.name.clone()).collect(),
     }
@@ -57,7 +77,14 @@ fn block_cause(cause: Cause) -> BlockCause {
         sentence: format!("{}.", cause.describe()),
         ..BlockCause::default()
     };
-    let Cause::Attack { rule, count, victim } = cause else { return shown };
+    let Cause::Attack {
+        rule,
+        count,
+        victim,
+    } = cause
+    else {
+        return shown;
+    };
     BlockCause {
         rule: Some(rule.name().to_owned()),
         count: Some(count),
@@ -99,11 +126,20 @@ pub(crate) fn customer_list_entry(listed: ListEntry<'_>) -> CustomerListEntry {
     let (network, entry) = listed;
     let since = entry.since.into();
     let until = entry.until.map(Time::from);
-    CustomerListEntry { network: network_text(network), since, until, note: entry.note.visible() }
+    CustomerListEntry {
+        network: network_text(network),
+        since,
+        until,
+        note: entry.note.visible(),
+    }
 }
 
 pub(crate) fn customer_countries(geo: &GeoProtection, has_database: bool) -> CustomerCountries {
-    let policy = if geo.is_on { geo.policy.name().into() } else { CountryPolicy::Off };
+    let policy = if geo.is_on {
+        geo.policy.name().into()
+    } else {
+        CountryPolicy::Off
+    };
     CustomerCountries {
         policy,
         countries: geo.countries.iter().map(ToString::to_string).collect(),
@@ -112,6 +148,7 @@ pub(crate) fn customer_countries(geo: &GeoProtection, has_database: bool) -> Cus
 }
 
 fn network_text(network: IpNet) -> String {
-    let single: Option<IpAddr> = (network.prefix_len() == network.max_prefix_len()).then(|| network.addr());
+    let single: Option<IpAddr> =
+        (network.prefix_len() == network.max_prefix_len()).then(|| network.addr());
     single.map_or_else(|| network.to_string(), |address| address.to_string())
 }

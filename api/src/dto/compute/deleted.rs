@@ -2,7 +2,7 @@
 
 use api_types::Time;
 use api_types::compute::{DeletedServer, RemovedCustomer};
-use projections::decide::{Task, KeptCustomer, KeptServer};
+use projections::decide::{KeptCustomer, KeptServer, Task};
 
 use super::ComputeView;
 
@@ -13,7 +13,9 @@ impl ComputeView<'_> {
         DeletedServer {
             id: kept.server.id.to_string(),
             name: kept.server.profile.name.clone(),
-            customer: owner.map_or(&kept.server.profile.customer, |owner| &owner.name).clone(),
+            customer: owner
+                .map_or(&kept.server.profile.customer, |owner| &owner.name)
+                .clone(),
             customer_removed: owner.is_some(),
             host: self.host(point.map_or(&kept.server.place, |point| &point.place).host),
             deleted_at: kept.deleted_at.into(),
@@ -23,18 +25,25 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn removed_customer(self, customer: &KeptCustomer) -> RemovedCustomer {
-        let servers = customer.servers.keys().filter_map(|id| self.compute.kept_server(*id));
+        let servers = customer
+            .servers
+            .keys()
+            .filter_map(|id| self.compute.kept_server(*id));
         RemovedCustomer {
             id: customer.removed_at.nanos().to_string(),
             name: customer.name.clone(),
             removed_at: customer.removed_at.into(),
             until: customer.until.into(),
-            servers: servers.map(|kept| kept.server.profile.name.clone()).collect(),
+            servers: servers
+                .map(|kept| kept.server.profile.name.clone())
+                .collect(),
         }
     }
 
     pub(super) fn kept_until(self, task: &Task) -> Option<Time> {
-        if !task.keeps_deleted() { return None; }
+        if !task.keeps_deleted() {
+            return None;
+        }
         let kept = self.compute.kept_server(task.server()?)?;
         Some(kept.until.into())
     }

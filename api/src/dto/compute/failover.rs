@@ -2,10 +2,10 @@
 //! waits for.
 
 use api_types::Time;
-use api_types::compute::{FailoverState, TaskWait, ServerFailover, WaitCode, format_seconds};
-use log_format::event::{TaskKind, Step};
+use api_types::compute::{FailoverState, ServerFailover, TaskWait, WaitCode, format_seconds};
+use log_format::event::{Step, TaskKind};
 use log_format::time::Timestamp;
-use projections::decide::{Task, OutageReason, Server};
+use projections::decide::{OutageReason, Server, Task};
 use projections::plan::servers::takeover_wait;
 use projections::read::moment;
 
@@ -16,12 +16,22 @@ impl ComputeView<'_> {
     pub(super) fn failover(self, server: &Server) -> Option<ServerFailover> {
         let outcome = self.compute.failover_of(server, self.now)?;
         let detail = match outcome {
-            Ok(at) if matches!(self.compute.outage_of(server), Some((OutageReason::Uplink, _))) => {
-                format!("it moves to host {}, which reaches its network", self.host_name(at.host))
+            Ok(at)
+                if matches!(
+                    self.compute.outage_of(server),
+                    Some((OutageReason::Uplink, _))
+                ) =>
+            {
+                format!(
+                    "it moves to host {}, which reaches its network",
+                    self.host_name(at.host)
+                )
             }
             Ok(at)
-                if let Some(end) =
-                    self.compute.awaited_until(server.place.host).filter(|end| self.now < *end) =>
+                if let Some(end) = self
+                    .compute
+                    .awaited_until(server.place.host)
+                    .filter(|end| self.now < *end) =>
             {
                 format!(
                     "the other hosts have just started, so its own may only be late; it fails over to host {} at {}",
@@ -30,7 +40,9 @@ impl ComputeView<'_> {
                 )
             }
             Ok(at) => {
-                let age = at.point.map(|point| format_seconds(self.now.since(point.taken_at).as_secs()));
+                let age = at
+                    .point
+                    .map(|point| format_seconds(self.now.since(point.taken_at).as_secs()));
                 let data = age.map_or_else(
                     || "with every write".to_owned(),
                     |age| format!("from a recovery point that is {age} old"),
@@ -41,7 +53,9 @@ impl ComputeView<'_> {
                         "nobody knows yet whether it answers; if it is silent, it fails over to host {to}, {data}"
                     )
                 } else if self.has_fallen_silent(server) {
-                    format!("it is silent on the phones' network, so it fails over to host {to}, {data}")
+                    format!(
+                        "it is silent on the phones' network, so it fails over to host {to}, {data}"
+                    )
                 } else {
                     format!("it fails over to host {to} once its lease has ended, {data}")
                 }
@@ -49,7 +63,11 @@ impl ComputeView<'_> {
             Err(hold) => escape_for_display(&self.hold_text(server, hold)),
         };
         Some(ServerFailover {
-            state: if outcome.is_ok() { FailoverState::Waiting } else { FailoverState::Held },
+            state: if outcome.is_ok() {
+                FailoverState::Waiting
+            } else {
+                FailoverState::Held
+            },
             reason: outcome.err().map(|hold| hold.name().into()),
             detail,
             not_before: self.failover_time(server).map(Time::from),
@@ -59,7 +77,9 @@ impl ComputeView<'_> {
     /// When a server's lease ends, if its host or the host's engine service is down.
     fn failover_time(self, server: &Server) -> Option<Timestamp> {
         let since = self.compute.down_since(server.place.host)?;
-        if !self.compute.has_lease(server) { return None; }
+        if !self.compute.has_lease(server) {
+            return None;
+        }
         let lease_end = || since.after(self.compute.wait_after_renewal(server));
         let end = match self.compute.is_kept_by_gateway(server) {
             true => self.compute.unanswered_since(server.id)?,
@@ -72,13 +92,22 @@ impl ComputeView<'_> {
     pub(super) fn lease_wait(self, task: &Task) -> Option<(TaskWait, String)> {
         let server = self.compute.server(task.server()?)?;
         let host = task.at.host;
-        let is_waiting = matches!(task.work, TaskKind::Takeover { is_forced: false, .. })
-            && self.compute.has_lease(server)
+        let is_waiting = matches!(
+            task.work,
+            TaskKind::Takeover {
+                is_forced: false,
+                ..
+            }
+        ) && self.compute.has_lease(server)
             && (self.compute.may_lapse(task) || task.is_before(Step::Stop));
         let name = self.host_name(host);
         let end = self.compute.lease_end(server);
         let is_claimed = self.compute.is_armed(server.id) && self.compute.needs_claims(server);
-        let long_lease = if is_claimed { None } else { self.long_lease_until(host) };
+        let long_lease = if is_claimed {
+            None
+        } else {
+            self.long_lease_until(host)
+        };
         let code = match long_lease {
             _ if !is_waiting => return None,
             Some(_) => WaitCode::LongLease,
@@ -88,8 +117,7 @@ impl ComputeView<'_> {
         };
         if is_claimed {
             let (wait, cause) = wait_for_host(code, name);
-            let claims =
-                "the takeover claims the server on the phones' network, and waits until it is silent there";
+            let claims = "the takeover claims the server on the phones' network, and waits until it is silent there";
             return (!task.is_before(Step::Stop)).then(|| (wait, format!("{cause}; {claims}")));
         }
         let until = end.filter(|end| self.now < *end);
@@ -107,12 +135,19 @@ impl ComputeView<'_> {
         let left = format_seconds(seconds);
         let sentence = match until {
             Some(end) => {
-                format!("{cause}; the takeover waits {left} for the end of the lease, until {}", moment(end))
+                format!(
+                    "{cause}; the takeover waits {left} for the end of the lease, until {}",
+                    moment(end)
+                )
             }
             None => format!("{cause}; the takeover waits up to {left} for the end of the lease"),
         };
         Some((
-            TaskWait { lease_seconds: Some(seconds), lease_until: until.map(Time::from), ..wait },
+            TaskWait {
+                lease_seconds: Some(seconds),
+                lease_until: until.map(Time::from),
+                ..wait
+            },
             sentence,
         ))
     }

@@ -28,7 +28,10 @@ impl ComputeView<'_> {
         let customer = &server.profile.customer;
         Some(match packet {
             Filtered::Mac(_) | Filtered::Address(_) => {
-                format!("palisade server set {name} --allow-address {}", packet.value()?)
+                format!(
+                    "palisade server set {name} --allow-address {}",
+                    packet.value()?
+                )
             }
             Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => {
                 format!("palisade server set {name} --address-filter off")
@@ -38,7 +41,9 @@ impl ComputeView<'_> {
                 format!("palisade network set {network} --reach-console on")
             }
             // The other customer's network is not named, since this customer reads the answer.
-            Filtered::ClosedNetwork(_) => format!("palisade network set NETWORK --open-to {customer}"),
+            Filtered::ClosedNetwork(_) => {
+                format!("palisade network set NETWORK --open-to {customer}")
+            }
             Filtered::Host(address, port) => command_that_opens(server, address, port)?,
             // A trunk or a phone needs more than one port.
             Filtered::PrivateNetwork(address, _) => command_that_opens(server, address, 0)?,
@@ -48,9 +53,15 @@ impl ComputeView<'_> {
 }
 
 fn command_that_opens(server: &decide::Server, address: IpAddr, port: u16) -> Option<String> {
-    let network = &server.profile.addresses().find(|from| from.address.is_ipv4() == address.is_ipv4())?.network;
+    let network = &server
+        .profile
+        .addresses()
+        .find(|from| from.address.is_ipv4() == address.is_ipv4())?
+        .network;
     let opening = ReachRule::of(address, port).to_string();
     // A shell would expand the brackets around an address of IPv6.
     let quote = if opening.contains('[') { "'" } else { "" };
-    Some(format!("palisade network set {network} --reach {quote}{opening}{quote}"))
+    Some(format!(
+        "palisade network set {network} --reach {quote}{opening}{quote}"
+    ))
 }

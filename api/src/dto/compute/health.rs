@@ -7,7 +7,7 @@ use log_format::event::{Alert, BackupExclusion, Severity, SnapshotPurpose, Subje
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use projections::alerts::AlertKind;
-use projections::decide::{Survival, Server};
+use projections::decide::{Server, Survival};
 use projections::readiness::{BackupState, backup_state, forecast, gap_of_outcome};
 
 use super::ComputeView;
@@ -31,26 +31,42 @@ impl ServerRow<'_> {
     }
 
     pub(crate) fn phones(&self) -> Option<u32> {
-        self.service.and_then(|service| service.phones.or(service.at_least_phones))
+        self.service
+            .and_then(|service| service.phones.or(service.at_least_phones))
     }
 }
 
 impl<'a> ComputeView<'a> {
     pub(crate) fn rows(self, servers: impl Iterator<Item = &'a Server>) -> Vec<ServerRow<'a>> {
-        let mut found = BTreeMap::from_iter(servers.map(|server| (server.id, (server, Vec::new()))));
+        let mut found =
+            BTreeMap::from_iter(servers.map(|server| (server.id, (server, Vec::new()))));
         // These are the alerts that a customer sees, too.
         let counts = |alert: &&Alert| {
             alert.severity == Severity::Critical
-                || (alert.severity == Severity::Warning && alert.subject.kind == SubjectKind::Server)
+                || (alert.severity == Severity::Warning
+                    && alert.subject.kind == SubjectKind::Server)
         };
-        for alert in self.views.mail.alerts.open().map(|open| &open.alert).filter(counts) {
+        for alert in self
+            .views
+            .mail
+            .alerts
+            .open()
+            .map(|open| &open.alert)
+            .filter(counts)
+        {
             for server in &alert.servers {
                 // Skip an alert that a dead host has reported, since its cause may be over.
                 if let Some((server, alerts)) = found.get_mut(&server.id)
-                && (alert.reporter.is_none() || self.is_active(server.place.host)) { alerts.push(alert); }
+                    && (alert.reporter.is_none() || self.is_active(server.place.host))
+                {
+                    alerts.push(alert);
+                }
             }
         }
-        found.into_values().map(|(server, alerts)| self.row(server, alerts)).collect()
+        found
+            .into_values()
+            .map(|(server, alerts)| self.row(server, alerts))
+            .collect()
     }
 
     fn row(self, server: &'a Server, alerts: Vec<&'a Alert>) -> ServerRow<'a> {
@@ -59,11 +75,16 @@ impl<'a> ComputeView<'a> {
         let copied_at = self.copied_at(server);
         let service = self.health_if_on(server).map(|seen| &seen.service);
         let is_down = server.is_on
-            && (matches!(state, Failed | KeepsEnding | NotAnswering | OffNetwork | Paused | Unknown)
-                || (state == Moving && !self.is_active(server.place.host)));
+            && (matches!(
+                state,
+                Failed | KeepsEnding | NotAnswering | OffNetwork | Paused | Unknown
+            ) || (state == Moving && !self.is_active(server.place.host)));
         let has_no_other_word = |alert: &&Alert| {
             alert.subject.kind == SubjectKind::Server
-                && !matches!(AlertKind::of(alert), Some(AlertKind::NoCopy | AlertKind::LateCopy))
+                && !matches!(
+                    AlertKind::of(alert),
+                    Some(AlertKind::NoCopy | AlertKind::LateCopy)
+                )
         };
         let is_here = self.compute.taken_over_by(server.id).is_none();
         let needs_backups = is_here
@@ -74,36 +95,69 @@ impl<'a> ComputeView<'a> {
             (ServerTrouble::Down, is_down),
             (
                 ServerTrouble::Failing,
-                !is_down && service.is_some_and(|other_service| other_service.state == ServiceState::Failing),
+                !is_down
+                    && service
+                        .is_some_and(|other_service| other_service.state == ServiceState::Failing),
             ),
             (ServerTrouble::Alert, alerts.iter().any(has_no_other_word)),
             (
                 ServerTrouble::BadCalls,
-                service.and_then(|other_service| other_service.recent_calls.as_ref()).is_some_and(|calls| calls.bad > 0),
+                service
+                    .and_then(|other_service| other_service.recent_calls.as_ref())
+                    .is_some_and(|calls| calls.bad > 0),
             ),
             (ServerTrouble::NoCopy, is_here && copied_at.is_none()),
-            (ServerTrouble::LateCopy, self.has_late_recovery_point(server)),
+            (
+                ServerTrouble::LateCopy,
+                self.has_late_recovery_point(server),
+            ),
             (ServerTrouble::NoBackup, backups == Some(BackupState::None)),
-            (ServerTrouble::LateBackup, backups == Some(BackupState::Late)),
+            (
+                ServerTrouble::LateBackup,
+                backups == Some(BackupState::Late),
+            ),
         ];
-        let troubles = troubles.into_iter().filter_map(|(trouble, is_so)| is_so.then_some(trouble)).collect();
-        ServerRow { server, state, service, troubles, copied_at, alerts }
+        let troubles = troubles
+            .into_iter()
+            .filter_map(|(trouble, is_so)| is_so.then_some(trouble))
+            .collect();
+        ServerRow {
+            server,
+            state,
+            service,
+            troubles,
+            copied_at,
+            alerts,
+        }
     }
 
     /// The time of the newest data outside the server's host. A shared pool is always up to date.
     fn copied_at(self, server: &Server) -> Option<Timestamp> {
-        let newest =
-            self.compute.recoveries(server).next().map(|at| at.point.map_or(self.now, |point| point.taken_at));
+        let newest = self
+            .compute
+            .recoveries(server)
+            .next()
+            .map(|at| at.point.map_or(self.now, |point| point.taken_at));
         newest.or_else(|| {
             let mut points = self.compute.points_of(server.id).iter();
-            Some(points.rfind(|point| matches!(point.purpose, SnapshotPurpose::SentToSite(_)))?.taken_at)
+            Some(
+                points
+                    .rfind(|point| matches!(point.purpose, SnapshotPurpose::SentToSite(_)))?
+                    .taken_at,
+            )
         })
     }
 
     /// The servers on these rows' hosts that would fail over automatically and then be reachable.
-    pub(crate) fn failing_over(self, rows: &[ServerRow<'_>], cluster: &ClusterView) -> BTreeSet<ServerId> {
+    pub(crate) fn failing_over(
+        self,
+        rows: &[ServerRow<'_>],
+        cluster: &ClusterView,
+    ) -> BTreeSet<ServerId> {
         let hosts = BTreeSet::from_iter(rows.iter().map(|row| row.server.place.host));
-        let outcomes = hosts.into_iter().flat_map(|host| forecast(self.hosting, cluster, host).outcomes);
+        let outcomes = hosts
+            .into_iter()
+            .flat_map(|host| forecast(self.hosting, cluster, host).outcomes);
         self.surviving(outcomes, cluster)
     }
 
@@ -113,7 +167,8 @@ impl<'a> ComputeView<'a> {
         cluster: &ClusterView,
     ) -> BTreeSet<ServerId> {
         let back = outcomes.filter(|(server, outcome)| {
-            matches!(outcome, Survival::FailsOver(_)) && gap_of_outcome(self.hosting, cluster, server, *outcome).is_none()
+            matches!(outcome, Survival::FailsOver(_))
+                && gap_of_outcome(self.hosting, cluster, server, *outcome).is_none()
         });
         back.map(|(server, _)| server.id).collect()
     }
@@ -123,7 +178,10 @@ pub(crate) fn health_of_rows<'a>(
     rows: impl IntoIterator<Item = &'a ServerRow<'a>>,
     failing_over: &BTreeSet<ServerId>,
 ) -> Health {
-    let mut sum = Health { safe: true, ..Health::default() };
+    let mut sum = Health {
+        safe: true,
+        ..Health::default()
+    };
     let mut alerts = BTreeSet::new();
     for row in rows {
         let is_on = row.server.is_on;
@@ -134,22 +192,36 @@ pub(crate) fn health_of_rows<'a>(
         sum.down += usize::from(is_down);
         sum.failing += usize::from(row.has(&ServerTrouble::Failing));
         sum.stopped += usize::from(!is_on);
-        sum.unknown += usize::from(is_on && row.service.is_none_or(|service| service.phones.is_none()));
+        sum.unknown +=
+            usize::from(is_on && row.service.is_none_or(|service| service.phones.is_none()));
         sum.no_copy += usize::from(row.has(&ServerTrouble::NoCopy));
         sum.no_backup += usize::from(row.has(&ServerTrouble::NoBackup));
         sum.not_failing_over += usize::from(stays_down);
-        sum.safe &= !stays_down && row.troubles.iter().all(|trouble| *trouble < ServerTrouble::NoCopy);
+        sum.safe &= !stays_down
+            && row
+                .troubles
+                .iter()
+                .all(|trouble| *trouble < ServerTrouble::NoCopy);
         alerts.extend(row.alerts.iter().map(|alert| &alert.id));
         let Some(service) = row.service else { continue };
         sum.answering += usize::from(!is_down && service.state == ServiceState::Answering);
         if !is_down {
-        sum.phones += row.phones().map_or(0, u64::from);
-        sum.calls += service.calls.map_or(0, u64::from);
+            sum.phones += row.phones().map_or(0, u64::from);
+            sum.calls += service.calls.map_or(0, u64::from);
         }
         sum.failing_accounts += u64::from(service.failing_accounts);
-        sum.failed_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.failed));
-        sum.bad_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.bad));
-        sum.recent_calls += service.recent_calls.as_ref().map_or(0, |recent| u64::from(recent.calls));
+        sum.failed_calls += service
+            .recent_calls
+            .as_ref()
+            .map_or(0, |recent| u64::from(recent.failed));
+        sum.bad_calls += service
+            .recent_calls
+            .as_ref()
+            .map_or(0, |recent| u64::from(recent.bad));
+        sum.recent_calls += service
+            .recent_calls
+            .as_ref()
+            .map_or(0, |recent| u64::from(recent.calls));
     }
     let state = match sum {
         Health { down: 1.., .. } => HealthState::Down,
@@ -158,5 +230,9 @@ pub(crate) fn health_of_rows<'a>(
         Health { stopped: 1.., .. } => HealthState::Stopped,
         Health { .. } => HealthState::Empty,
     };
-    Health { state, alerts: alerts.len(), ..sum }
+    Health {
+        state,
+        alerts: alerts.len(),
+        ..sum
+    }
 }

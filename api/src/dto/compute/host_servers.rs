@@ -4,7 +4,9 @@
 use std::net::IpAddr;
 
 use api_types::Time;
-use api_types::compute::{DrainedServer, HostDependent, HostLease, HostServers, LeaseState, MoveState};
+use api_types::compute::{
+    DrainedServer, HostDependent, HostLease, HostServers, LeaseState, MoveState,
+};
 use log_format::event::LeaseAbsence;
 use log_format::ids::HostId;
 use projections::decide::{Dependence, DrainState, Rights, Server};
@@ -21,8 +23,16 @@ impl<'a> ComputeView<'a> {
             Some(LeaseAbsence::Stopped(_)) => LeaseState::Stopped,
             Some(LeaseAbsence::ShutDown) => LeaseState::ShutDown,
         };
-        let progress = self.compute.drain_progress(host).into_iter().filter(|(server, _)| is_seen(server));
-        let dependents = self.compute.dependents_of(host).into_iter().filter(|(server, ..)| is_seen(server));
+        let progress = self
+            .compute
+            .drain_progress(host)
+            .into_iter()
+            .filter(|(server, _)| is_seen(server));
+        let dependents = self
+            .compute
+            .dependents_of(host)
+            .into_iter()
+            .filter(|(server, ..)| is_seen(server));
         let dependent = |(server, address, why): (&Server, IpAddr, Dependence)| {
             let (detail, remedy) = self.dependence_text(host, server, address, why);
             let code = why.name().into();
@@ -40,17 +50,37 @@ impl<'a> ComputeView<'a> {
             host: host.to_string(),
             name: self.host_name(host),
             lease: HostLease {
-                seconds: self.compute.host(host).map_or(0, |known| known.lease_seconds),
+                seconds: self
+                    .compute
+                    .host(host)
+                    .map_or(0, |known| known.lease_seconds),
                 unplugs: policy.unplugs,
                 state,
                 long_lease_until: self.long_lease_until(host).map(Time::from),
             },
             draining: self.compute.is_draining(host),
-            deadline: self.compute.drain_of(host).map(|drain| drain.deadline.into()),
-            drain: progress.map(|(server, state)| self.drained_server(host, server, state)).collect(),
-            here: self.compute.servers().filter(|server| server.place.host == host && is_seen(server)).count(),
-            moved_away: self.compute.servers().filter(|server| has_left(server, host) && is_seen(server)).count(),
-            ties: if rights.reaches_all() { self.ties(host) } else { Vec::new() },
+            deadline: self
+                .compute
+                .drain_of(host)
+                .map(|drain| drain.deadline.into()),
+            drain: progress
+                .map(|(server, state)| self.drained_server(host, server, state))
+                .collect(),
+            here: self
+                .compute
+                .servers()
+                .filter(|server| server.place.host == host && is_seen(server))
+                .count(),
+            moved_away: self
+                .compute
+                .servers()
+                .filter(|server| has_left(server, host) && is_seen(server))
+                .count(),
+            ties: if rights.reaches_all() {
+                self.ties(host)
+            } else {
+                Vec::new()
+            },
             dependents: dependents.map(dependent).collect(),
         }
     }
@@ -59,13 +89,21 @@ impl<'a> ComputeView<'a> {
         let (word, task) = match state {
             DrainState::Queued => (MoveState::Queued, None),
             DrainState::NoRoom => (MoveState::NoRoom, None),
-            DrainState::Moving(task) if task.awaits_idle() => (MoveState::WaitingForCalls, Some(task)),
+            DrainState::Moving(task) if task.awaits_idle() => {
+                (MoveState::WaitingForCalls, Some(task))
+            }
             DrainState::Moving(task) => (MoveState::Moving, Some(task)),
             DrainState::Failed(task) => (MoveState::Failed, task),
             DrainState::Done => (MoveState::Done, self.compute.last_move_of(server.id)),
         };
-        let target = task.and_then(|task| task.work.target()).map(|place| place.host);
-        let to = if state == DrainState::Done { Some(server.place.host) } else { target };
+        let target = task
+            .and_then(|task| task.work.target())
+            .map(|place| place.host);
+        let to = if state == DrainState::Done {
+            Some(server.place.host)
+        } else {
+            target
+        };
         DrainedServer {
             server: server.id.to_string(),
             name: server.profile.name.clone(),
@@ -76,8 +114,16 @@ impl<'a> ComputeView<'a> {
             overdue: task.is_some_and(is_overdue),
             awaits_phones: task.is_some_and(|task| self.compute.awaits_phones(task, self.now)),
             phones_back: task.and_then(|task| self.phones_back(task)),
-            awaits_copy: self.compute.replicas(server).map(|point| point.place.host == host).min() == Some(true),
-            problem: self.drain_problem(host, state).as_deref().map(escape_for_display),
+            awaits_copy: self
+                .compute
+                .replicas(server)
+                .map(|point| point.place.host == host)
+                .min()
+                == Some(true),
+            problem: self
+                .drain_problem(host, state)
+                .as_deref()
+                .map(escape_for_display),
         }
     }
 }

@@ -9,8 +9,15 @@ use super::{ComputeView, escape_for_display};
 impl ComputeView<'_> {
     pub(crate) fn image(self, AddedImage { image, places }: &AddedImage, rights: &Rights) -> Image {
         let is_provider = rights.reaches(SYSTEM);
-        let named: &[String] = if let ImageOffer::Customers(names) = &image.offer { names } else { &[] };
-        let place = |at: &PoolRef| ImagePlace { host: self.host(at.host), pool: at.pool.clone() };
+        let named: &[String] = if let ImageOffer::Customers(names) = &image.offer {
+            names
+        } else {
+            &[]
+        };
+        let place = |at: &PoolRef| ImagePlace {
+            host: self.host(at.host),
+            pool: at.pool.clone(),
+        };
         Image {
             id: image.id.to_string(),
             name: image.name.clone(),
@@ -18,8 +25,16 @@ impl ComputeView<'_> {
             source: is_provider.then(|| escape_for_display(&image.source)),
             size_bytes: image.bytes,
             offered_to_all: image.offer == ImageOffer::All,
-            offered_to: named.iter().filter(|name| rights.reaches(name)).cloned().collect(),
-            places: if is_provider { places.iter().map(place).collect() } else { Vec::new() },
+            offered_to: named
+                .iter()
+                .filter(|name| rights.reaches(name))
+                .cloned()
+                .collect(),
+            places: if is_provider {
+                places.iter().map(place).collect()
+            } else {
+                Vec::new()
+            },
         }
     }
 }

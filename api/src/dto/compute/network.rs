@@ -1,16 +1,15 @@
 //! API responses about the IP networks of servers.
 
 use api_types::compute::{
-    Fence, MissingBridge, MoveWarning, NetworkPath, Tunnel, TunnelKey, Tunnels, Unreachable, ServerForward,
-    ServerNetwork,
+    Fence, MissingBridge, MoveWarning, NetworkPath, ServerForward, ServerNetwork, Tunnel,
+    TunnelKey, Tunnels, Unreachable,
 };
 use log_format::event;
 use log_format::ids::HostId;
 use projections::alerts::{
-    exposure_text, forwards_lost_text, move_warning_text, names_lost_text,
-    unreachable_text,
+    exposure_text, forwards_lost_text, move_warning_text, names_lost_text, unreachable_text,
 };
-use projections::decide::{TunnelState, Server};
+use projections::decide::{Server, TunnelState};
 
 use super::{ComputeView, escape_for_display, hosts_for_servers};
 
@@ -24,10 +23,15 @@ impl ComputeView<'_> {
     ) -> ServerNetwork {
         let is_own = |server: &&Server| {
             rights.reaches(&server.profile.customer)
-                && server.profile.addresses().any(|address| network.range.contains(&address.address))
+                && server
+                    .profile
+                    .addresses()
+                    .any(|address| network.range.contains(&address.address))
         };
         let mut shown = self.network(network);
-        shown.offered_to.retain(|name| name == "all" || rights.reaches(name));
+        shown
+            .offered_to
+            .retain(|name| name == "all" || rights.reaches(name));
         let servers = self.compute.servers().filter(is_own).count();
         ServerNetwork {
             servers,
@@ -52,7 +56,11 @@ impl ComputeView<'_> {
         };
         let key = |host| {
             let generation = compute.encryption_of(host)?.generation()?;
-            Some(TunnelKey { host: self.host(host), generation, since: compute.key_since(host)?.into() })
+            Some(TunnelKey {
+                host: self.host(host),
+                generation,
+                since: compute.key_since(host)?.into(),
+            })
         };
         Tunnels {
             encrypt: compute.encrypts().name().into(),
@@ -63,28 +71,49 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn hook_errors(self, network: &event::ServerNetwork) -> Vec<String> {
-        let held = self.compute.holders().filter(|(address, _)| network.range.contains(address));
+        let held = self
+            .compute
+            .holders()
+            .filter(|(address, _)| network.range.contains(address));
         held.filter_map(|(address, holder)| {
             let error = escape_for_display(holder.hook.as_ref()?.as_ref().err()?);
-            Some(format!("{address} has not come to {}: {error}", self.host_name(holder.host)))
+            Some(format!(
+                "{address} has not come to {}: {error}",
+                self.host_name(holder.host)
+            ))
         })
         .collect()
     }
 
     pub(crate) fn paths(self, network: &event::ServerNetwork) -> Vec<NetworkPath> {
-        if !self.compute.is_probed(network) { return Vec::new(); }
+        if !self.compute.is_probed(network) {
+            return Vec::new();
+        }
         let compute = self.compute;
         let fault = event::HostFault::Uplink(network.name.clone());
         let shown = |host| {
             let is_heard = compute.down_since(host).is_none();
-            let path = if is_heard { compute.path_of(host, &network.name) } else { None };
-            let trouble = if is_heard { compute.path_trouble(host, network) } else { None };
-            let is_lost = trouble.is_some() || (is_heard && compute.fault_since(host, &fault).is_some());
+            let path = if is_heard {
+                compute.path_of(host, &network.name)
+            } else {
+                None
+            };
+            let trouble = if is_heard {
+                compute.path_trouble(host, network)
+            } else {
+                None
+            };
+            let is_lost =
+                trouble.is_some() || (is_heard && compute.fault_since(host, &fault).is_some());
             let peers = path.into_iter().flat_map(|path| &path.peers);
             let unheard = peers.filter(|(peer, is_heard)| !is_heard && !compute.is_away(*peer));
             NetworkPath {
                 host: self.host(host),
-                reached: if is_lost { Some(false) } else { path.and_then(|path| path.gateway).map(|_| true) },
+                reached: if is_lost {
+                    Some(false)
+                } else {
+                    path.and_then(|path| path.gateway).map(|_| true)
+                },
                 cause: trouble.map(|trouble| trouble.name().into()),
                 detail: is_lost.then(|| compute.uplink_advice(host, network)),
                 unheard: unheard.map(|(peer, _)| self.host(*peer)).collect(),
@@ -103,13 +132,18 @@ impl ComputeView<'_> {
     }
 
     pub(super) fn forwards(self, server: &Server) -> Vec<ServerForward> {
-        let Some(forwarding) = self.compute.forwards_of(server.id) else { return Vec::new() };
+        let Some(forwarding) = self.compute.forwards_of(server.id) else {
+            return Vec::new();
+        };
         let shown = |forward: &event::Forward| ServerForward {
             protocol: forward.protocol.name().into(),
             ports: forward.ports.to_string(),
             to_ports: forward.to_ports().to_string(),
             at: forwarding.outside.address.to_string(),
-            host: self.compute.forwarding_host(forwarding).map(|host| self.host(host)),
+            host: self
+                .compute
+                .forwarding_host(forwarding)
+                .map(|host| self.host(host)),
             follows: forwarding.host.is_none(),
             closed: self.leads_to_closed_port(server, *forward),
         };
@@ -119,7 +153,11 @@ impl ComputeView<'_> {
     pub(super) fn unreachable(self, server: &Server) -> Option<Unreachable> {
         let (address, cause) = self.compute.unreachable(server)?;
         let detail = unreachable_text(server, address, cause);
-        Some(Unreachable { code: cause.name().into(), address: address.to_string(), detail })
+        Some(Unreachable {
+            code: cause.name().into(),
+            address: address.to_string(),
+            detail,
+        })
     }
 
     pub(super) fn move_warnings(self, server: &Server) -> Vec<MoveWarning> {
@@ -138,15 +176,24 @@ impl ComputeView<'_> {
         let lacking = hosts_for_servers(self.views).filter_map(|host| {
             let trouble = self.compute.bridge_trouble(network, host)?;
             let detail = format!("host {} {trouble}", self.host_name(host));
-            Some(MissingBridge { host: self.host(host), detail })
+            Some(MissingBridge {
+                host: self.host(host),
+                detail,
+            })
         });
         let fault = event::HostFault::Uplink(network.name.clone());
-        let cut_off =
-            hosts_for_servers(self.views).filter(|host| self.compute.fault_since(*host, &fault).is_some());
-        let hosts = self.views.hosts.rows().flat_map(|row| row.addresses.iter().copied());
+        let cut_off = hosts_for_servers(self.views)
+            .filter(|host| self.compute.fault_since(*host, &fault).is_some());
+        let hosts = self
+            .views
+            .hosts
+            .rows()
+            .flat_map(|row| row.addresses.iter().copied());
         let services = self.compute.services_of(network);
         let policy = self.compute.policy_of(network);
-        let next_free = self.compute.free_address(network, hosts, &self.views.endpoints);
+        let next_free = self
+            .compute
+            .free_address(network, hosts, &self.views.endpoints);
         let routing = self.compute.routing_of(network);
         let not_routing =
             hosts_for_servers(self.views).filter(|host| self.compute.lacks_route(*host, network));
@@ -160,13 +207,22 @@ impl ComputeView<'_> {
             without_uplink: cut_off.map(|host| self.host(host)).collect(),
             gateway: network.gateway.to_string(),
             decoys: network.has_decoys,
-            dns: services.name_servers.iter().map(ToString::to_string).collect(),
+            dns: services
+                .name_servers
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             nat: services.has_nat,
             vlan: policy.vlan,
             give: policy.give.map(|give| give.to_string()),
             open_to: policy.open_to,
             reaches_console: policy.reaches_console,
-            reaches: self.compute.reaches_of(network).iter().map(ToString::to_string).collect(),
+            reaches: self
+                .compute
+                .reaches_of(network)
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             offered_to: match self.compute.offer_of(network) {
                 log_format::event::ImageOffer::All => vec!["all".to_owned()],
                 log_format::event::ImageOffer::Customers(names) => names,
@@ -188,11 +244,17 @@ impl ComputeView<'_> {
 
 /// The ways of reaching a server that it lost when it came here; `None` if it lost none.
 pub(crate) fn lost_reachability(server: &Server) -> Option<api_types::compute::LostReachability> {
-    let words =
-        [forwards_lost_text(server), names_lost_text(server, &server.lost.names)].into_iter().flatten();
+    let words = [
+        forwards_lost_text(server),
+        names_lost_text(server, &server.lost.names),
+    ]
+    .into_iter()
+    .flatten();
     (!server.lost.is_empty()).then(|| api_types::compute::LostReachability {
         forwards: server.lost.outside().map(ToString::to_string),
         names: server.lost.names.clone(),
-        details: words.map(|(text, command)| format!("{text}; {command}")).collect(),
+        details: words
+            .map(|(text, command)| format!("{text}; {command}"))
+            .collect(),
     })
 }

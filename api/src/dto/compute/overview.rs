@@ -28,16 +28,34 @@ fn outlook(host: HostReadiness) -> HostOutlook {
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn overview(self, cluster: &ClusterView, memory: &MemoryInUse, rights: &Rights) -> Overview {
-        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| sees(rights, server));
-        let failing_over = self.surviving(found.hosts.iter().flat_map(|host| &host.outcomes).copied(), cluster);
+    pub(crate) fn overview(
+        self,
+        cluster: &ClusterView,
+        memory: &MemoryInUse,
+        rights: &Rights,
+    ) -> Overview {
+        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
+            sees(rights, server)
+        });
+        let failing_over = self.surviving(
+            found.hosts.iter().flat_map(|host| &host.outcomes).copied(),
+            cluster,
+        );
         // `GapKind` is ordered so that the gaps that matter when a host fails come first.
         let survives = found.gaps.iter().all(|gap| GapKind::Misplaced <= gap.kind);
-        let Readiness { hosts, backups, alerts, gaps, defaults, .. } =
-            self.shown_readiness(found, cluster, rights);
+        let Readiness {
+            hosts,
+            backups,
+            alerts,
+            gaps,
+            defaults,
+            ..
+        } = self.shown_readiness(found, cluster, rights);
         let rows = self.rows(self.compute.servers().filter(|server| sees(rights, server)));
-        let down =
-            rows.iter().filter(|row| row.has(&ServerTrouble::Down)).map(|row| &row.server.profile.customer);
+        let down = rows
+            .iter()
+            .filter(|row| row.has(&ServerTrouble::Down))
+            .map(|row| &row.server.profile.customer);
         let overview = Overview {
             answers: Default::default(),
             health: health_of_rows(&rows, &failing_over),
@@ -56,36 +74,59 @@ impl ComputeView<'_> {
                 late: backups.late.len(),
                 no_backup: backups.no_backup.len(),
                 outside: backups.outside.len(),
-                proven: backups.proofs.iter().filter(|proof| proof.proven_at.is_some()).count(),
+                proven: backups
+                    .proofs
+                    .iter()
+                    .filter(|proof| proof.proven_at.is_some())
+                    .count(),
             },
             alerts,
             gaps: gaps
                 .into_iter()
-                .map(|gap| GapCount { kind: gap.kind, servers: gap.servers.len() })
+                .map(|gap| GapCount {
+                    kind: gap.kind,
+                    servers: gap.servers.len(),
+                })
                 .collect(),
             defaults,
         };
-        Overview { answers: self.answers(&overview, rights), ..overview }
+        Overview {
+            answers: self.answers(&overview, rights),
+            ..overview
+        }
     }
 
     pub(crate) fn host_usage(
         self,
-        host: HostId, load: HostLoad, spaces: Vec<Space>,
+        host: HostId,
+        load: HostLoad,
+        spaces: Vec<Space>,
         cluster: &ClusterView,
         rights: &Rights,
     ) -> HostUsage {
         let mut death = forecast(self.hosting, cluster, host);
         let capacity = self.compute.capacity_of(host);
         death.outcomes.retain(|(server, _)| sees(rights, server));
-        let rows = self.rows(self.compute.servers_at(host).filter(|server| sees(rights, server)));
+        let rows = self.rows(
+            self.compute
+                .servers_at(host)
+                .filter(|server| sees(rights, server)),
+        );
         HostUsage {
             host: self.host(host),
             active: self.is_active(host),
             draining: self.compute.is_draining(host),
-            health: health_of_rows(&rows, &self.surviving(death.outcomes.iter().copied(), cluster)),
-            processors: load.processors.or(capacity.map(|other_capacity| other_capacity.processors)),
+            health: health_of_rows(
+                &rows,
+                &self.surviving(death.outcomes.iter().copied(), cluster),
+            ),
+            processors: load
+                .processors
+                .or(capacity.map(|other_capacity| other_capacity.processors)),
             cpu_percent: load.cpu_percent,
-            memory_bytes: load.memory_bytes.or(capacity.map(|capacity| capacity.memory_bytes)),
+            memory_bytes: load
+                .memory_bytes
+                .or(capacity.map(|capacity| capacity.memory_bytes)),
             memory_used_bytes: load.memory_used_bytes,
             booked_memory_bytes: self.compute.booked_memory(host),
             bookable_memory_bytes: self.compute.bookable_memory(host),

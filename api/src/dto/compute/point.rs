@@ -43,7 +43,10 @@ impl ComputeView<'_> {
             id: point.id.to_string(),
             server: ServerName::new(point.server, &self.compute.subject_of(point).name),
             server_exists: self.compute.server(point.server).is_some(),
-            original_server_id: self.compute.original_of(self.original_server_id(point)).to_string(),
+            original_server_id: self
+                .compute
+                .original_of(self.original_server_id(point))
+                .to_string(),
             engine: point.profile.engine.name().into(),
             kind: point.purpose.name().into(),
             keeper: purpose,
@@ -56,7 +59,10 @@ impl ComputeView<'_> {
             size_bytes: self.compute.facts(point).and_then(|facts| facts.bytes),
             check: self.restore_test_result(point),
             outdated: self.compute.is_outdated(point)
-                && matches!(point.purpose, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)),
+                && matches!(
+                    point.purpose,
+                    SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)
+                ),
             unseen: self.compute.is_unseen(point),
         }
     }
@@ -77,14 +83,18 @@ impl ComputeView<'_> {
         Some(PointCheck {
             state,
             at: last.map(|check| check.at.into()),
-            problem: last.and_then(|check| check.problem.as_ref()).map(server_problem),
+            problem: last
+                .and_then(|check| check.problem.as_ref())
+                .map(server_problem),
         })
     }
 
     pub(super) fn newest_backup(self, server: &Server) -> Option<ServerBackup> {
         let newest = self.backups(server).next_back()?;
-        let check =
-            self.backups(server).filter_map(|point| self.compute.restore_test_of(point)).max_by_key(|check| check.at);
+        let check = self
+            .backups(server)
+            .filter_map(|point| self.compute.restore_test_of(point))
+            .max_by_key(|check| check.at);
         Some(ServerBackup {
             taken_at: newest.taken_at.into(),
             checked_at: check.map(|check| check.at.into()),
@@ -94,6 +104,9 @@ impl ComputeView<'_> {
 
     pub(super) fn exposure(self, server: &Server) -> Option<ServerExposure> {
         let gap = self.compute.protection_gap(server)?;
-        Some(ServerExposure { code: gap.name().into(), detail: self.gap_text(&gap) })
+        Some(ServerExposure {
+            code: gap.name().into(),
+            detail: self.gap_text(&gap),
+        })
     }
 }

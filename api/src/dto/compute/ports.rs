@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 
 use api_types::compute::{
-    OtherPorts, PortVisitor, PortVisitors, VisitedPort, ServerPortRule, ServerPortRules, ServerPortVisits, ServerPorts,
+    OtherPorts, PortVisitor, PortVisitors, ServerPortRule, ServerPortRules, ServerPortVisits,
+    ServerPorts, VisitedPort,
 };
 use engine_protocol::{PortVisit, PortVisits};
 use log_format::event::{Forward, InboundPorts, OpenTo, PortRule, Protocol};
@@ -26,7 +27,12 @@ impl ComputeView<'_> {
         let sip = sip_ports(&self.views.settings.current().sip_ports, &server.profile);
         let is_for_calls = (forward.protocol == Protocol::Udp && port >= FIRST_AUDIO_PORT)
             || sip.iter().any(|range| range.has(port));
-        !is_for_calls && server.profile.ports().open_to(forward.protocol, port).is_empty()
+        !is_for_calls
+            && server
+                .profile
+                .ports()
+                .open_to(forward.protocol, port)
+                .is_empty()
     }
 }
 
@@ -34,7 +40,10 @@ impl ComputeView<'_> {
 pub(super) fn port_rules(stored: &InboundPorts) -> ServerPortRules {
     let has_twin = |rule: &PortRule| {
         let is_twin = |other: &PortRule| other.ports == rule.ports && other.from == rule.from;
-        stored.rules.iter().any(|other| other.protocol != rule.protocol && is_twin(other))
+        stored
+            .rules
+            .iter()
+            .any(|other| other.protocol != rule.protocol && is_twin(other))
     };
     let mut sorted = Vec::from_iter(&stored.rules);
     sorted.retain(|rule| rule.protocol == Protocol::Tcp || !has_twin(rule));
@@ -47,23 +56,41 @@ pub(super) fn port_rules(stored: &InboundPorts) -> ServerPortRules {
         },
         from: rule.from.iter().map(OpenTo::to_string).collect(),
     };
-    let others = if stored.closes_others { OtherPorts::Closed } else { OtherPorts::Open };
-    ServerPortRules { rules: sorted.into_iter().map(shown).collect(), others }
+    let others = if stored.closes_others {
+        OtherPorts::Closed
+    } else {
+        OtherPorts::Open
+    };
+    ServerPortRules {
+        rules: sorted.into_iter().map(shown).collect(),
+        others,
+    }
 }
 
 pub(crate) fn server_ports(stored: &InboundPorts, seen: Option<&PortVisits>) -> ServerPorts {
     let ServerPortRules { rules, others } = port_rules(stored);
-    ServerPorts { rules, others, visits: seen.map(|seen| port_visits(stored, seen)) }
+    ServerPorts {
+        rules,
+        others,
+        visits: seen.map(|seen| port_visits(stored, seen)),
+    }
 }
 
 pub(crate) const fn protocol_of_visit(visit: &PortVisit) -> Protocol {
-    if visit.is_udp { Protocol::Udp } else { Protocol::Tcp }
+    if visit.is_udp {
+        Protocol::Udp
+    } else {
+        Protocol::Tcp
+    }
 }
 
 fn port_visits(stored: &InboundPorts, seen: &PortVisits) -> ServerPortVisits {
     let mut by_port: BTreeMap<(u16, Protocol), Vec<&PortVisit>> = BTreeMap::new();
     for visit in &seen.visits {
-        by_port.entry((visit.port, protocol_of_visit(visit))).or_default().push(visit);
+        by_port
+            .entry((visit.port, protocol_of_visit(visit)))
+            .or_default()
+            .push(visit);
     }
     let mut ports = Vec::new();
     for ((port, protocol), visits) in by_port {
@@ -79,15 +106,23 @@ fn port_visits(stored: &InboundPorts, seen: &PortVisits) -> ServerPortVisits {
     let partial = seen.is_partial || ports.len() > MAX_PORTS;
     ports.truncate(MAX_PORTS);
     let phones = seen.phones.iter().map(ToString::to_string).collect();
-    ServerPortVisits { watched_seconds: seen.watched_seconds, ports, partial, phones }
+    ServerPortVisits {
+        watched_seconds: seen.watched_seconds,
+        ports,
+        partial,
+        phones,
+    }
 }
 
 fn visitors(visits: &[&PortVisit], is_refused: bool) -> PortVisitors {
     let mut matching = Vec::from_iter(visits.iter().filter(|visit| visit.is_refused == is_refused));
     matching.sort_by_key(|visit| visit.seconds_ago);
-    let latest = matching
-        .iter()
-        .take(MAX_VISITORS)
-        .map(|visit| PortVisitor { address: visit.from.to_string(), seconds_ago: visit.seconds_ago });
-    PortVisitors { count: matching.len(), latest: latest.collect() }
+    let latest = matching.iter().take(MAX_VISITORS).map(|visit| PortVisitor {
+        address: visit.from.to_string(),
+        seconds_ago: visit.seconds_ago,
+    });
+    PortVisitors {
+        count: matching.len(),
+        latest: latest.collect(),
+    }
 }

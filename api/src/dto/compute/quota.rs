@@ -1,7 +1,7 @@
 //! API responses about the quotas of a customer and the capacity of the hosts.
 
 use api_types::compute::{
-    Amounts, ClusterCapacity, HostCapacity, CustomerLimits, CustomerQuotas, CustomerState,
+    Amounts, ClusterCapacity, CustomerLimits, CustomerQuotas, CustomerState, HostCapacity,
 };
 use log_format::event::{CustomerDescribed, Resource, ServerOption};
 use log_format::ids::HostId;
@@ -24,14 +24,23 @@ fn amounts(amount: impl Fn(Resource) -> Option<u64>) -> Option<Amounts> {
 
 impl ComputeView<'_> {
     pub(crate) fn quotas(self, customer: &str) -> CustomerQuotas {
-        let used = |resource| Some(self.compute.amount_used(&self.views.accounts, customer, resource));
+        let used = |resource| {
+            Some(
+                self.compute
+                    .amount_used(&self.views.accounts, customer, resource),
+            )
+        };
         let set = Resource::ALL
             .into_iter()
             .filter(|resource| self.compute.own_quota(customer, *resource).is_some());
         let limits = self.compute.limits_of(customer);
         CustomerQuotas {
             name: customer.to_owned(),
-            id: self.compute.usage().customer_named(customer).map_or(0, |customer| customer.id),
+            id: self
+                .compute
+                .usage()
+                .customer_named(customer)
+                .map_or(0, |customer| customer.id),
             limits: CustomerLimits {
                 processes: ServerOption::processes(limits.options()).copied(),
                 swap_bytes: ServerOption::swap_bytes(limits.options()).and_then(|swap| swap.0),
@@ -57,8 +66,12 @@ impl ComputeView<'_> {
     pub(crate) fn customer(self, customer: &str) -> CustomerQuotas {
         let accounts = &self.views.accounts;
         CustomerQuotas {
-            reason: accounts.suspension(customer).map(|suspension| suspension.reason.clone()),
-            contents: Some(customer_contents(&self.compute.contents(accounts, customer, self.now))),
+            reason: accounts
+                .suspension(customer)
+                .map(|suspension| suspension.reason.clone()),
+            contents: Some(customer_contents(
+                &self.compute.contents(accounts, customer, self.now),
+            )),
             ..self.quotas(customer)
         }
     }
@@ -69,7 +82,11 @@ impl ComputeView<'_> {
         customer: &str,
         text: fn(&CustomerDescribed) -> &String,
     ) -> Option<String> {
-        self.compute.description_of(customer).map(text).filter(|text| !text.is_empty()).cloned()
+        self.compute
+            .description_of(customer)
+            .map(text)
+            .filter(|text| !text.is_empty())
+            .cloned()
     }
 
     pub(crate) fn display_name(self, customer: &str) -> Option<String> {
@@ -78,12 +95,18 @@ impl ComputeView<'_> {
 
     /// What a customer is sorted by: the name that lists show.
     pub(crate) fn sorting_name(self, customer: &str) -> String {
-        self.display_name(customer).as_deref().unwrap_or(customer).to_lowercase()
+        self.display_name(customer)
+            .as_deref()
+            .unwrap_or(customer)
+            .to_lowercase()
     }
 
     pub(crate) fn finds_customer(self, search: &NameSearch, customer: &str) -> bool {
         search.finds(customer)
-            || self.compute.description_of(customer).is_some_and(|described| search.finds(&described.display_name))
+            || self
+                .compute
+                .description_of(customer)
+                .is_some_and(|described| search.finds(&described.display_name))
     }
 
     pub(crate) fn customer_state(self, customer: &str) -> CustomerState {
@@ -100,7 +123,11 @@ impl ComputeView<'_> {
             let capacity = self.compute.capacity_of(host);
             HostCapacity {
                 host: self.host(host),
-                servers: self.compute.servers().filter(|server| server.place.host == host).count(),
+                servers: self
+                    .compute
+                    .servers()
+                    .filter(|server| server.place.host == host)
+                    .count(),
                 processors: capacity.map(|capacity| capacity.processors),
                 memory_bytes: capacity.map(|capacity| capacity.memory_bytes),
                 booked_memory_bytes: self.compute.booked_memory(host),
@@ -108,6 +135,9 @@ impl ComputeView<'_> {
             }
         };
         let hosts = hosts_for_servers(self.views).map(row).collect();
-        ClusterCapacity { memory_percent: self.compute.memory_percent(), hosts }
+        ClusterCapacity {
+            memory_percent: self.compute.memory_percent(),
+            hosts,
+        }
     }
 }

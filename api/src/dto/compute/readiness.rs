@@ -3,13 +3,15 @@
 
 use api_types::Time;
 use api_types::compute::{
-    AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, LeftToMajority, Readiness, ReadinessGap,
-    SafetyDefaults, ServerProof, ServerSurvival, SurvivalFate, ServerSafety,
+    AlertReadiness, BackupReadiness, DefaultsEffect, HostReadiness, LeftToMajority, Readiness,
+    ReadinessGap, SafetyDefaults, ServerProof, ServerSafety, ServerSurvival, SurvivalFate,
 };
-use log_format::event::{BackupExclusion, Defaults, Destination, FailoverMode, PhonesBack, Privilege};
+use log_format::event::{
+    BackupExclusion, Defaults, Destination, FailoverMode, PhonesBack, Privilege,
+};
 use log_format::ids::ServerId;
 use projections::cluster_view::ClusterView;
-use projections::decide::{DefaultsChange, Rights, EffectiveDefaults, Survival, Server};
+use projections::decide::{DefaultsChange, EffectiveDefaults, Rights, Server, Survival};
 use projections::readiness::{
     self, BackedUp, BackupState, Gap, GapKind, HostForecast, MemoryInUse, forecast, gap_of_outcome,
 };
@@ -38,8 +40,15 @@ fn shown_defaults(defaults: &Defaults, chosen: bool) -> SafetyDefaults {
 }
 
 impl ComputeView<'_> {
-    pub(crate) fn readiness(self, cluster: &ClusterView, memory: &MemoryInUse, rights: &Rights) -> Readiness {
-        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| sees(rights, server));
+    pub(crate) fn readiness(
+        self,
+        cluster: &ClusterView,
+        memory: &MemoryInUse,
+        rights: &Rights,
+    ) -> Readiness {
+        let found = readiness::Readiness::measured(self.hosting, cluster, memory, |server| {
+            sees(rights, server)
+        });
         let left = readiness::left_to_majority(self.hosting, |server| sees(rights, server));
         let left = left.into_iter().map(|(reason, servers)| LeftToMajority {
             reason: reason.name.into(),
@@ -48,7 +57,9 @@ impl ComputeView<'_> {
             command: reason.command,
         });
         let suffers = |server: &&Server| {
-            let longest = self.health_of(server).and_then(|health| health.service.longest_registration_seconds);
+            let longest = self
+                .health_of(server)
+                .and_then(|health| health.service.longest_registration_seconds);
             sees(rights, server)
                 && longest.is_some_and(|seconds| seconds.into() > PhonesBack::WAIT.as_secs())
                 && self.compute.replicas(server).next().is_some()
@@ -68,9 +79,19 @@ impl ComputeView<'_> {
         cluster: &ClusterView,
         rights: &Rights,
     ) -> Readiness {
-        let readiness::Readiness { hosts, backups, alerts, gaps } = found;
+        let readiness::Readiness {
+            hosts,
+            backups,
+            alerts,
+            gaps,
+        } = found;
         let those = |is_so: fn(&BackedUp<'_>) -> bool| {
-            names(backups.iter().filter(|backed_up| is_so(backed_up)).map(|backed_up| backed_up.server))
+            names(
+                backups
+                    .iter()
+                    .filter(|backed_up| is_so(backed_up))
+                    .map(|backed_up| backed_up.server),
+            )
         };
         let gap = |gap: &Gap<'_>| ReadinessGap {
             kind: gap.kind.name().into(),
@@ -84,16 +105,22 @@ impl ComputeView<'_> {
             name: backed_up.server.profile.name.clone(),
             proven_at: backed_up.server.backup_tested_at().map(Time::from),
         };
-        let mut proofs =
-            Vec::from_iter(backups.iter().filter(|backed_up| backed_up.state != BackupState::None).map(proof));
+        let mut proofs = Vec::from_iter(
+            backups
+                .iter()
+                .filter(|backed_up| backed_up.state != BackupState::None)
+                .map(proof),
+        );
         proofs.sort_by(|one, other| one.name.cmp(&other.name));
         Readiness {
             ok: gaps.is_empty(),
             hosts,
             backups: BackupReadiness {
-                ok: backups
-                    .iter()
-                    .all(|backed_up| backed_up.state == BackupState::Fresh && backed_up.is_outside && backed_up.restore_test_gap.is_none()),
+                ok: backups.iter().all(|backed_up| {
+                    backed_up.state == BackupState::Fresh
+                        && backed_up.is_outside
+                        && backed_up.restore_test_gap.is_none()
+                }),
                 fresh: those(|backed_up| backed_up.state == BackupState::Fresh),
                 late: those(|backed_up| backed_up.state == BackupState::Late),
                 no_backup: those(|backed_up| backed_up.state == BackupState::None),
@@ -107,7 +134,11 @@ impl ComputeView<'_> {
                 has_webhook: alerts.has_webhook,
                 waiting: alerts.waiting,
                 webhook_accepted_at: alerts.webhook_accepted_at.map(Time::from),
-                addresses: if rights.has(Privilege::SipRead) { alerts.addresses } else { Vec::new() },
+                addresses: if rights.has(Privilege::SipRead) {
+                    alerts.addresses
+                } else {
+                    Vec::new()
+                },
             },
             gaps: gaps.iter().map(gap).collect(),
             left_to_majority: Vec::new(),
@@ -117,13 +148,24 @@ impl ComputeView<'_> {
         }
     }
 
-    pub(super) fn host_readiness(self, host: &HostForecast<'_>, cluster: &ClusterView) -> HostReadiness {
-        let servers =
-            Vec::from_iter(host.outcomes.iter().map(|(server, outcome)| {
-                self.survival(server, *outcome, host.gap_of(self.hosting, cluster, server, *outcome))
-            }));
+    pub(super) fn host_readiness(
+        self,
+        host: &HostForecast<'_>,
+        cluster: &ClusterView,
+    ) -> HostReadiness {
+        let servers = Vec::from_iter(host.outcomes.iter().map(|(server, outcome)| {
+            self.survival(
+                server,
+                *outcome,
+                host.gap_of(self.hosting, cluster, server, *outcome),
+            )
+        }));
         let those = |outcome: SurvivalFate| {
-            let with_outcome = host.outcomes.iter().zip(&servers).filter(|(_, survival)| survival.fate == outcome);
+            let with_outcome = host
+                .outcomes
+                .iter()
+                .zip(&servers)
+                .filter(|(_, survival)| survival.fate == outcome);
             names(with_outcome.map(|((server, _), _)| *server))
         };
         HostReadiness {
@@ -134,18 +176,36 @@ impl ComputeView<'_> {
             require_person: those(SurvivalFate::NeedsPerson),
             no_copy: those(SurvivalFate::NoCopy),
             switched_off: those(SurvivalFate::SwitchedOff),
-            loss_seconds: servers.iter().filter_map(|server| server.loss_seconds).max(),
+            loss_seconds: servers
+                .iter()
+                .filter_map(|server| server.loss_seconds)
+                .max(),
             servers,
         }
     }
 
-    pub(crate) fn survival_of(self, server: &Server, cluster: &ClusterView) -> Option<ServerSurvival> {
+    pub(crate) fn survival_of(
+        self,
+        server: &Server,
+        cluster: &ClusterView,
+    ) -> Option<ServerSurvival> {
         let outcomes = forecast(self.hosting, cluster, server.place.host).outcomes;
-        let (_, outcome) = outcomes.into_iter().find(|(other, _)| other.id == server.id)?;
-        Some(self.survival(server, outcome, gap_of_outcome(self.hosting, cluster, server, outcome)))
+        let (_, outcome) = outcomes
+            .into_iter()
+            .find(|(other, _)| other.id == server.id)?;
+        Some(self.survival(
+            server,
+            outcome,
+            gap_of_outcome(self.hosting, cluster, server, outcome),
+        ))
     }
 
-    fn survival(self, server: &Server, outcome: Survival<'_>, gap: Option<GapKind>) -> ServerSurvival {
+    fn survival(
+        self,
+        server: &Server,
+        outcome: Survival<'_>,
+        gap: Option<GapKind>,
+    ) -> ServerSurvival {
         ServerSurvival {
             name: server.profile.name.clone(),
             fate: match outcome {
@@ -155,9 +215,10 @@ impl ComputeView<'_> {
                 Survival::SwitchedOff(_) => SurvivalFate::SwitchedOff,
             },
             to: outcome.recovery().map(|at| self.host(at.host)),
-            loss_seconds: outcome
-                .recovery()
-                .map(|at| at.point.map_or(0, |point| self.now.since(point.taken_at).as_secs().max(1))),
+            loss_seconds: outcome.recovery().map(|at| {
+                at.point
+                    .map_or(0, |point| self.now.since(point.taken_at).as_secs().max(1))
+            }),
             gap: gap.map(|gap| gap.name().into()),
             reason: gap.map(|gap| gap.reason().to_owned()),
         }
@@ -165,31 +226,46 @@ impl ComputeView<'_> {
 
     pub(crate) fn defaults(self) -> SafetyDefaults {
         let is_chosen = self.compute.defaults().is_some() || self.compute.awaits_defaults();
-        shown_defaults(&self.compute.defaults_after(&DefaultsChange::default()), is_chosen)
+        shown_defaults(
+            &self.compute.defaults_after(&DefaultsChange::default()),
+            is_chosen,
+        )
     }
 
-    pub(crate) fn defaults_effect(self, change: &DefaultsChange, rights: &Rights) -> DefaultsEffect {
+    pub(crate) fn defaults_effect(
+        self,
+        change: &DefaultsChange,
+        rights: &Rights,
+    ) -> DefaultsEffect {
         let after = self.compute.defaults_after(change);
         let is_chosen = self.defaults().chosen;
         let seen = self.compute.servers().filter(|server| sees(rights, server));
-        let servers = Vec::from_iter(seen.map(|server| (server, self.compute.safety_under(&after, server))));
+        let servers =
+            Vec::from_iter(seen.map(|server| (server, self.compute.safety_under(&after, server))));
         let changes = |has: fn(&Server, &EffectiveDefaults) -> bool, gains: bool| {
-            let changed =
-                servers.iter().filter(|(server, new)| has(server, new) == gains && has(server, &server.safety) != gains);
+            let changed = servers.iter().filter(|(server, new)| {
+                has(server, new) == gains && has(server, &server.safety) != gains
+            });
             names(changed.map(|(server, _)| *server))
         };
         let is_copied = |_: &Server, safety: &EffectiveDefaults| safety.copies.is_some();
         let fails_over = |server: &Server, safety: &EffectiveDefaults| {
             safety.copies.is_some()
-                && server.profile.failover().mode().unwrap_or(safety.failover) == FailoverMode::Automatic
+                && server.profile.failover().mode().unwrap_or(safety.failover)
+                    == FailoverMode::Automatic
         };
         let is_backed_up = |server: &Server, safety: &EffectiveDefaults| {
             safety.backups.is_some() && server.profile.exclusion != BackupExclusion::Always
         };
         let proofs = |gains: bool| {
-            let is_so =
-                after.restore_test_minutes.is_some() == gains && self.compute.restore_test_cycle().is_some() != gains;
-            names(servers.iter().map(|(server, _)| *server).filter(|server| is_so && !server.backup_tests.is_empty()))
+            let is_so = after.restore_test_minutes.is_some() == gains
+                && self.compute.restore_test_cycle().is_some() != gains;
+            names(
+                servers
+                    .iter()
+                    .map(|(server, _)| *server)
+                    .filter(|server| is_so && !server.backup_tests.is_empty()),
+            )
         };
         DefaultsEffect {
             log_index: None,
@@ -208,19 +284,35 @@ impl ComputeView<'_> {
 
     /// A server's safety settings. Other customers' servers are named only if `reaches_all` is set.
     pub(crate) fn safety(self, server: &Server, reaches_all: bool) -> ServerSafety {
-        let is_known = |other: &&Server| reaches_all || other.profile.customer == server.profile.customer;
-        let others =
-            |ids: &[ServerId]| names(ids.iter().filter_map(|id| self.compute.server(*id)).filter(is_known));
+        let is_known =
+            |other: &&Server| reaches_all || other.profile.customer == server.profile.customer;
+        let others = |ids: &[ServerId]| {
+            names(
+                ids.iter()
+                    .filter_map(|id| self.compute.server(*id))
+                    .filter(is_known),
+            )
+        };
         let plans = Vec::from_iter(
             self.compute
                 .plans_of(server)
                 .filter(|plan| plan.schedule.is_enabled && self.compute.copies(plan, server)),
         );
-        let to_hosts = || plans.iter().filter(|plan| plan.schedule.destination.is_host());
-        let mode =
-            to_hosts().map(|plan| plan.failover_of(server)).min_by_key(|mode| *mode != FailoverMode::Automatic);
-        let dataset =
-            |to: &Destination| if let Destination::Dataset(name) = to { Some(name.clone()) } else { None };
+        let to_hosts = || {
+            plans
+                .iter()
+                .filter(|plan| plan.schedule.destination.is_host())
+        };
+        let mode = to_hosts()
+            .map(|plan| plan.failover_of(server))
+            .min_by_key(|mode| *mode != FailoverMode::Automatic);
+        let dataset = |to: &Destination| {
+            if let Destination::Dataset(name) = to {
+                Some(name.clone())
+            } else {
+                None
+            }
+        };
         ServerSafety {
             copy_every: server.profile.copy_every().to_string(),
             failover: server.profile.failover().name().into(),
@@ -234,7 +326,10 @@ impl ComputeView<'_> {
                 .then(|| server.shared_failover())
                 .or(mode)
                 .map(|mode| mode.name().into()),
-            backed_up_in: plans.iter().filter_map(|plan| dataset(&plan.schedule.destination)).collect(),
+            backed_up_in: plans
+                .iter()
+                .filter_map(|plan| dataset(&plan.schedule.destination))
+                .collect(),
             backup_proven_at: server.backup_tested_at().map(Time::from),
         }
     }

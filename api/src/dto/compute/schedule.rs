@@ -4,22 +4,24 @@ use std::time::Duration;
 
 use api_types::Time;
 use api_types::compute::{
-    Dataset, DatasetRepository, Run, Schedule, ScheduleKind, SelectionKind, Slot, ServerName,
+    Dataset, DatasetRepository, Run, Schedule, ScheduleKind, SelectionKind, ServerName, Slot,
 };
-use log_format::event::{self, Destination, TaskKind, Selection, SnapshotPurpose};
+use log_format::event::{self, Destination, Selection, SnapshotPurpose, TaskKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use projections::decide::{self, Task, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState};
+use projections::decide::{self, MIN_CYCLE_WITH_START_TIME, Rights, RunState, ScheduleState, Task};
 
-use super::{ComputeView, escape_for_display, site_of, transfer_rate, server_problem};
+use super::{ComputeView, escape_for_display, server_problem, site_of, transfer_rate};
 
 /// How far into the future a job's upcoming runs are listed.
 const UPCOMING_RUNS_WINDOW: Duration = Duration::from_secs(86_400);
 
 impl ComputeView<'_> {
     fn left_out_at_site(self, plan: &ScheduleState, rights: &Rights) -> Vec<String> {
-        let seen =
-            self.compute.servers().filter(|server| plan.selects(server) && rights.reaches(&server.profile.customer));
+        let seen = self
+            .compute
+            .servers()
+            .filter(|server| plan.selects(server) && rights.reaches(&server.profile.customer));
         seen.filter(|server| self.compute.has_outdated_volume(server.id))
             .map(|server| server.profile.name.clone())
             .collect()
@@ -28,7 +30,9 @@ impl ComputeView<'_> {
     fn only_target(self, plan: &ScheduleState) -> Option<HostId> {
         let selected = self.compute.servers().filter(|server| plan.selects(server));
         let mut hosts = selected.filter_map(|server| self.compute.copy_host(plan, server));
-        hosts.next().filter(|first| hosts.all(|host| host == *first))
+        hosts
+            .next()
+            .filter(|first| hosts.all(|host| host == *first))
     }
 
     /// A job, with those of its servers that the caller may see.
@@ -38,18 +42,25 @@ impl ComputeView<'_> {
             Destination::Host(host, keep) => (Some(*host), Some(*keep), None),
             Destination::AnyHost(keep) => (self.only_target(plan), Some(*keep), None),
             Destination::Site(_, keep) => (None, Some(*keep), None),
-            Destination::Dataset(name) => {
-                (self.compute.dataset(name).map(|dataset| dataset.place.host), None, Some(name.clone()))
-            }
+            Destination::Dataset(name) => (
+                self.compute.dataset(name).map(|dataset| dataset.place.host),
+                None,
+                Some(name.clone()),
+            ),
         };
         let (selection, customer) = match &schedule.selection {
             Selection::All => (SelectionKind::All, None),
-            Selection::Customer(customer) => {
-                (SelectionKind::Customer, rights.reaches(customer).then(|| customer.clone()))
-            }
+            Selection::Customer(customer) => (
+                SelectionKind::Customer,
+                rights.reaches(customer).then(|| customer.clone()),
+            ),
             Selection::Listed(_) => (SelectionKind::Listed, None),
         };
-        let mut servers: Vec<_> = self.compute.servers().filter(|server| plan.selects(server)).collect();
+        let mut servers: Vec<_> = self
+            .compute
+            .servers()
+            .filter(|server| plan.selects(server))
+            .collect();
         servers.retain(|server| rights.reaches(&server.profile.customer));
         servers.sort_by_key(|server| &server.profile.name);
         let took = plan
@@ -57,11 +68,18 @@ impl ComputeView<'_> {
             .iter()
             .rfind(|run| run.state() == RunState::Completed)
             .map(|run| self.run_duration(run));
-        let slots = self.upcoming_runs(plan, took).map(|(at, overlaps)| Slot { at: at.into(), overlaps });
+        let slots = self.upcoming_runs(plan, took).map(|(at, overlaps)| Slot {
+            at: at.into(),
+            overlaps,
+        });
         let fails_over = schedule.destination.is_host();
         Schedule {
             name: schedule.name.clone(),
-            kind: if plan.is_replication() { ScheduleKind::Replication } else { ScheduleKind::Backup },
+            kind: if plan.is_replication() {
+                ScheduleKind::Replication
+            } else {
+                ScheduleKind::Backup
+            },
             to: to.map(|host| self.host(host)),
             to_auto: matches!(schedule.destination, Destination::AnyHost(_)),
             follows_defaults: plan.follows_defaults,
@@ -70,15 +88,24 @@ impl ComputeView<'_> {
             keep,
             failover: fails_over.then(|| plan.failover.mode.name().into()),
             max_age_seconds: plan.failover.max_age_seconds,
-            effective_max_age_seconds: fails_over.then(|| plan.max_age(schedule.cycle_minutes).as_secs()),
+            effective_max_age_seconds: fails_over
+                .then(|| plan.max_age(schedule.cycle_minutes).as_secs()),
             dataset,
             selection,
             customer,
-            servers: servers.iter().map(|server| ServerName::new(server.id, &server.profile.name)).collect(),
+            servers: servers
+                .iter()
+                .map(|server| ServerName::new(server.id, &server.profile.name))
+                .collect(),
             enabled: schedule.is_enabled,
             every_minutes: schedule.cycle_minutes,
-            at: (schedule.cycle_minutes >= MIN_CYCLE_WITH_START_TIME)
-                .then(|| format!("{:02}:{:02}", schedule.start_minute / 60, schedule.start_minute % 60)),
+            at: (schedule.cycle_minutes >= MIN_CYCLE_WITH_START_TIME).then(|| {
+                format!(
+                    "{:02}:{:02}",
+                    schedule.start_minute / 60,
+                    schedule.start_minute % 60
+                )
+            }),
             time_zone: schedule.time_zone.clone(),
             limit_mbps: schedule.limit_mbps,
             next_run_at: plan.next_slot().map(Time::from),
@@ -88,7 +115,10 @@ impl ComputeView<'_> {
             cycle_too_short: plan.is_cycle_too_short(),
             without_servers: self.compute.is_without_servers(plan),
             at_site: self.left_out_at_site(plan, rights),
-            last_run: plan.open_run().or(plan.runs.back()).map(|run| self.run(run)),
+            last_run: plan
+                .open_run()
+                .or(plan.runs.back())
+                .map(|run| self.run(run)),
         }
     }
 
@@ -99,34 +129,51 @@ impl ComputeView<'_> {
         plan: &ScheduleState,
         took: Option<Duration>,
     ) -> impl Iterator<Item = (Timestamp, Vec<String>)> {
-        let is_listed = |plan: &ScheduleState| plan.schedule.is_enabled && plan.schedule.cycle_minutes >= 30;
-        let starts = is_listed(plan).then(|| plan.slots_after(self.now)).into_iter().flatten();
-        let length = move |took: Option<Duration>| took.unwrap_or_default().max(Duration::from_secs(60));
-        let others = self
-            .compute
-            .plans()
-            .filter(|other| is_listed(plan) && is_listed(other) && other.schedule.name != plan.schedule.name);
+        let is_listed =
+            |plan: &ScheduleState| plan.schedule.is_enabled && plan.schedule.cycle_minutes >= 30;
+        let starts = is_listed(plan)
+            .then(|| plan.slots_after(self.now))
+            .into_iter()
+            .flatten();
+        let length =
+            move |took: Option<Duration>| took.unwrap_or_default().max(Duration::from_secs(60));
+        let others = self.compute.plans().filter(|other| {
+            is_listed(plan) && is_listed(other) && other.schedule.name != plan.schedule.name
+        });
         let others: Vec<_> = others
             .map(|other| {
-                let last = other.runs.iter().rfind(|run| run.state() == RunState::Completed);
+                let last = other
+                    .runs
+                    .iter()
+                    .rfind(|run| run.state() == RunState::Completed);
                 let took = length(last.map(|run| self.run_duration(run)));
                 let slots = other.slots_after(self.now.before(took));
                 (
                     other.schedule.name.clone(),
                     took,
-                    Vec::from_iter(slots.take_while(|at| *at <= self.now.after(UPCOMING_RUNS_WINDOW))),
+                    Vec::from_iter(
+                        slots.take_while(|at| *at <= self.now.after(UPCOMING_RUNS_WINDOW)),
+                    ),
                 )
             })
             .collect();
-        starts.take_while(move |at| *at <= self.now.after(UPCOMING_RUNS_WINDOW)).map(move |at| {
-            let meets = |other: &&(String, Duration, Vec<_>)| {
-                other
-                    .2
-                    .iter()
-                    .any(|begin: &Timestamp| *begin < at.after(length(took)) && at < begin.after(other.1))
-            };
-            (at, others.iter().filter(meets).map(|(name, ..)| name.clone()).collect())
-        })
+        starts
+            .take_while(move |at| *at <= self.now.after(UPCOMING_RUNS_WINDOW))
+            .map(move |at| {
+                let meets = |other: &&(String, Duration, Vec<_>)| {
+                    other.2.iter().any(|begin: &Timestamp| {
+                        *begin < at.after(length(took)) && at < begin.after(other.1)
+                    })
+                };
+                (
+                    at,
+                    others
+                        .iter()
+                        .filter(meets)
+                        .map(|(name, ..)| name.clone())
+                        .collect(),
+                )
+            })
     }
 
     fn run_duration(self, run: &decide::Run) -> Duration {
@@ -134,12 +181,20 @@ impl ComputeView<'_> {
     }
 
     pub(crate) fn run(self, run: &decide::Run) -> Run {
-        let is_live =
-            |id| self.compute.task(id).is_some_and(|task| task.end.is_none() && task.run() == Some(run.id));
+        let is_live = |id| {
+            self.compute
+                .task(id)
+                .is_some_and(|task| task.end.is_none() && task.run() == Some(run.id))
+        };
         let live = self.progress.iter().filter(|(task, _)| is_live(*task));
         let live = live.filter_map(|(_, progress)| Some((progress.done_bytes, progress.rate?)));
-        let ended = run.tally.rate.map_or(run.tally.uploaded_bytes, |rate| rate.bytes);
-        let bytes = live.clone().fold(ended, |sum, (bytes, _)| sum.saturating_add(bytes));
+        let ended = run
+            .tally
+            .rate
+            .map_or(run.tally.uploaded_bytes, |rate| rate.bytes);
+        let bytes = live
+            .clone()
+            .fold(ended, |sum, (bytes, _)| sum.saturating_add(bytes));
         // Transfers run in parallel, and the largest one measures the link best.
         let live = live.max_by_key(|(bytes, _)| *bytes);
         let is_check_of_run = |task: &&Task| matches!(task.work, TaskKind::RestoreTest { point } if run.tasks.iter().any(|maker| maker.get() == point.get()));
@@ -153,7 +208,10 @@ impl ComputeView<'_> {
             ended_at: run.ended_at.map(Time::from),
             duration_ms: millis(self.run_duration(run)),
             bytes,
-            rate: live.map(|(_, rate)| rate).or(run.tally.rate).map(transfer_rate),
+            rate: live
+                .map(|(_, rate)| rate)
+                .or(run.tally.rate)
+                .map(transfer_rate),
             completed: run.tally.completed + run.tally.routine,
             failed: run.tally.failed,
             waiting: run.waiting.len(),
@@ -174,18 +232,25 @@ impl ComputeView<'_> {
             keep_weekly: dataset.retention.weekly,
             keep_monthly: dataset.retention.monthly,
             check: dataset.tests_each_backup,
-            backups: self.compute.points().filter(|point| point.purpose == purpose).count(),
-            repository: self.compute.repository(&dataset.name).map(|state| DatasetRepository {
-                location: escape_for_display(&state.repository.location),
-                open: state.is_open,
-                with_state: state.repository.keeps_state,
-                state_backed_up_at: state.state_at.map(Time::from),
-                problem: state.problem.as_ref().map(server_problem),
-                never_delete: state.never_deletes,
-                refuses_removal: state.refuses_removal,
-                verified_at: state.checks.times.passed_at.map(Time::from),
-                damage: state.checks.damage().map(server_problem),
-            }),
+            backups: self
+                .compute
+                .points()
+                .filter(|point| point.purpose == purpose)
+                .count(),
+            repository: self
+                .compute
+                .repository(&dataset.name)
+                .map(|state| DatasetRepository {
+                    location: escape_for_display(&state.repository.location),
+                    open: state.is_open,
+                    with_state: state.repository.keeps_state,
+                    state_backed_up_at: state.state_at.map(Time::from),
+                    problem: state.problem.as_ref().map(server_problem),
+                    never_delete: state.never_deletes,
+                    refuses_removal: state.refuses_removal,
+                    verified_at: state.checks.times.passed_at.map(Time::from),
+                    damage: state.checks.damage().map(server_problem),
+                }),
         }
     }
 }

@@ -6,21 +6,30 @@ use std::time::Duration;
 use api_types::Time;
 use api_types::cluster::HostName;
 use api_types::compute::{
-    Fence, Firmware, RuleMode, ServerState, Service, ServiceState, Server, ServerAddress, ServerEndings, ServerLoad,
-    ServerNic, ServerProcess, ServerRecovery, ServerStop, ServerStorage, ServerWithUsage, WantedState,
+    Fence, Firmware, RuleMode, Server, ServerAddress, ServerEndings, ServerLoad, ServerNic,
+    ServerProcess, ServerRecovery, ServerState, ServerStop, ServerStorage, ServerWithUsage,
+    Service, ServiceState, WantedState,
 };
 use engine_protocol::Usage;
 use log_format::event::{self, Condition, ServerOption};
 use projections::decide::{self, ServerPhase};
 
-use super::{ComputeView, escape_for_display, site_of, server_problem};
+use super::{ComputeView, escape_for_display, server_problem, site_of};
 
 const fn failure(server: &decide::Server) -> Option<&event::Problem> {
-    if let Condition::Failed(problem) = &server.condition.0 { Some(problem) } else { None }
+    if let Condition::Failed(problem) = &server.condition.0 {
+        Some(problem)
+    } else {
+        None
+    }
 }
 
 const fn running_mac(server: &decide::Server) -> Option<event::Mac> {
-    if let Condition::Running(mac) = &server.condition.0 { *mac } else { None }
+    if let Condition::Running(mac) = &server.condition.0 {
+        *mac
+    } else {
+        None
+    }
 }
 
 fn firmware(options: &[ServerOption]) -> Firmware {
@@ -37,14 +46,26 @@ impl ComputeView<'_> {
             fence_detail: reason.map(|reason| reason.detail),
             answers_standbys: self.answers_standbys(server),
             customer_display_name: self.display_name(&server.profile.customer),
-            troubles: self.rows(std::iter::once(server)).into_iter().flat_map(|row| row.troubles).collect(),
+            troubles: self
+                .rows(std::iter::once(server))
+                .into_iter()
+                .flat_map(|row| row.troubles)
+                .collect(),
             safety: self.safety(server, false),
             trunks: match server.profile.trunks() {
                 event::Trunks::On if server.profile.is_home_only() => "home".into(),
                 trunks @ (event::Trunks::On | event::Trunks::Off) => trunks.name().into(),
             },
-            home_country: self.compute.home_country(server).map(|country| country.to_string()),
-            always_call: server.profile.always_call().iter().map(ToString::to_string).collect(),
+            home_country: self
+                .compute
+                .home_country(server)
+                .map(|country| country.to_string()),
+            always_call: server
+                .profile
+                .always_call()
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             toll_fraud: self.toll_fraud(server),
             unreachable: self.unreachable(server),
             forwards: self.forwards(server),
@@ -59,34 +80,55 @@ impl ComputeView<'_> {
         let profile = &server.profile;
         let primary = server.profile.addresses().next();
         let state = self.true_state(server);
-        let off_network = if state == ServerState::OffNetwork { self.off_network(server) } else { None };
+        let off_network = if state == ServerState::OffNetwork {
+            self.off_network(server)
+        } else {
+            None
+        };
         let options = &profile.options;
         let is_container = profile.engine == event::EngineKind::Lxc;
         Server {
             id: server.id.to_string(),
             name: profile.name.clone(),
             customer: profile.customer.clone(),
-            booted: state != ServerState::Unknown && self.compute.state_of(server) == ServerPhase::Running,
+            booted: state != ServerState::Unknown
+                && self.compute.state_of(server) == ServerPhase::Running,
             service: self.service(server, &state),
             off_network: off_network.map(|cause| cause.name().into()),
             move_warnings: self.move_warnings(server),
             state,
             since: server.condition.1.into(),
-            wanted: if server.is_on { WantedState::Running } else { WantedState::Stopped },
+            wanted: if server.is_on {
+                WantedState::Running
+            } else {
+                WantedState::Stopped
+            },
             settled: server.is_reconciled,
             problem: failure(server).map(server_problem),
-            check: ServerOption::check(options).cloned().unwrap_or_default().to_string(),
+            check: ServerOption::check(options)
+                .cloned()
+                .unwrap_or_default()
+                .to_string(),
             restart_when_silent: ServerOption::restart_when_silent(options) == Some(&true),
             priority: profile.priority(),
             iso: ServerOption::iso(options).map(|name| escape_for_display(name)),
             cpu_model: ServerOption::cpu_model(options).map(ToString::to_string),
             firmware: (!is_container).then(|| firmware(options)),
             failover: self.failover(server),
-            taken_over_by: self.compute.taken_over_by(server.id).map(|away| away.site.clone()),
-            from_site: self.compute.source_server(server.id).map(|source_server| source_server.site.clone()),
+            taken_over_by: self
+                .compute
+                .taken_over_by(server.id)
+                .map(|away| away.site.clone()),
+            from_site: self
+                .compute
+                .source_server(server.id)
+                .map(|source_server| source_server.site.clone()),
             endings: self.endings_without_output(server),
             host: self.host(server.place.host),
-            former_host: server.former_place.as_ref().map(|place| self.host(place.host)),
+            former_host: server
+                .former_place
+                .as_ref()
+                .map(|place| self.host(place.host)),
             epoch: server.epoch.get(),
             pool: server.place.pool.clone(),
             shared_with: self.shared_with(server),
@@ -96,11 +138,16 @@ impl ComputeView<'_> {
             cpus: ServerOption::cpus(options).map(|cpus| cpus.number()),
             disk_bytes: ServerOption::disk_bytes(options).copied(),
             processes: is_container.then(|| ServerOption::process_limit(options)),
-            swap_bytes: is_container.then(|| ServerOption::swap_limit(options, profile.memory_bytes)),
+            swap_bytes: is_container
+                .then(|| ServerOption::swap_limit(options, profile.memory_bytes)),
             io_mbps: ServerOption::io_mbps(options).copied(),
             bandwidth_mbps: ServerOption::bandwidth_mbps(options).copied(),
             address_filter: profile.address_filter().name().into(),
-            allowed_addresses: profile.allowed_addresses().iter().map(ToString::to_string).collect(),
+            allowed_addresses: profile
+                .allowed_addresses()
+                .iter()
+                .map(ToString::to_string)
+                .collect(),
             filtered: self.filtered_packets(server),
             time_zone: ServerOption::time_zone(options).cloned(),
             allow_emulation: profile.may_emulate,
@@ -127,18 +174,26 @@ impl ComputeView<'_> {
     }
 
     fn newest_task(self, server: &decide::Server) -> Option<String> {
-        self.compute.open_tasks().rfind(|task| task.server() == Some(server.id)).map(|task| task.id.to_string())
+        self.compute
+            .open_tasks()
+            .rfind(|task| task.server() == Some(server.id))
+            .map(|task| task.id.to_string())
     }
 
     fn endings_without_output(self, server: &decide::Server) -> Option<ServerEndings> {
         let endings = self.health_if_on(server)?.endings.clone()?;
-        Some(ServerEndings { last_output: Vec::new(), ..endings })
+        Some(ServerEndings {
+            last_output: Vec::new(),
+            ..endings
+        })
     }
 
     /// The state of a server's telephone service. Off the network, it answers only its own host.
     fn service(self, server: &decide::Server, state: &ServerState) -> Service {
-        let mut service =
-            self.health_if_on(server).map(|seen| seen.service.clone()).unwrap_or_default();
+        let mut service = self
+            .health_if_on(server)
+            .map(|seen| seen.service.clone())
+            .unwrap_or_default();
         if *state == ServerState::OffNetwork && service.state != ServiceState::Unknown {
             service.state = ServiceState::Silent;
             service.failing = Vec::new();
@@ -147,7 +202,10 @@ impl ComputeView<'_> {
     }
 
     fn nic(self, nic: &event::Nic) -> ServerNic {
-        let network = nic.addresses.first().and_then(|address| self.compute.network(&address.network));
+        let network = nic
+            .addresses
+            .first()
+            .and_then(|address| self.compute.network(&address.network));
         let shown = |address: &event::NicAddress| ServerAddress {
             network: address.network.clone(),
             address: address.address.to_string(),
@@ -161,8 +219,15 @@ impl ComputeView<'_> {
     }
 
     /// The names of the scheduled jobs of one kind (replication or backup) that include a server.
-    fn job_names(self, server: &decide::Server, is_of_kind: fn(&decide::ScheduleState) -> bool) -> Vec<String> {
-        let plans = self.compute.plans_of(server).filter(|plan| is_of_kind(plan));
+    fn job_names(
+        self,
+        server: &decide::Server,
+        is_of_kind: fn(&decide::ScheduleState) -> bool,
+    ) -> Vec<String> {
+        let plans = self
+            .compute
+            .plans_of(server)
+            .filter(|plan| is_of_kind(plan));
         plans.map(|plan| plan.schedule.name.clone()).collect()
     }
 
@@ -176,13 +241,23 @@ impl ComputeView<'_> {
                 .filter(|plan| plan.is_replication() && self.compute.copies(plan, server));
             replicating.filter(move |plan| site_of(plan).is_some() == is_to_site)
         };
-        let targets = BTreeSet::from_iter(plans(false).filter_map(|plan| self.compute.copy_host(plan, server)));
+        let targets = BTreeSet::from_iter(
+            plans(false).filter_map(|plan| self.compute.copy_host(plan, server)),
+        );
         let sites = BTreeSet::from_iter(plans(true).filter_map(site_of));
         let replica = self.compute.replicas(server).next_back();
         let is_only_at_sites = replica.is_none() && plans(false).next().is_none();
-        let sent = sites.iter().filter_map(|site| Some((*site, self.compute.last_sent_to(site, server.id)?)));
-        let sent = if is_only_at_sites { sent.max_by_key(|(_, point)| point.taken_at) } else { None };
-        let goal = plans(is_only_at_sites).map(|plan| plan.goal(server, self.now)).min();
+        let sent = sites
+            .iter()
+            .filter_map(|site| Some((*site, self.compute.last_sent_to(site, server.id)?)));
+        let sent = if is_only_at_sites {
+            sent.max_by_key(|(_, point)| point.taken_at)
+        } else {
+            None
+        };
+        let goal = plans(is_only_at_sites)
+            .map(|plan| plan.goal(server, self.now))
+            .min();
         let newest = replica.or(sent.map(|(_, point)| point));
         (goal.is_some() || newest.is_some()).then(|| ServerRecovery {
             taken_at: newest.map(|point| point.taken_at.into()),
@@ -197,14 +272,26 @@ impl ComputeView<'_> {
     }
 
     fn shared_with(self, server: &decide::Server) -> Option<Vec<HostName>> {
-        let hosts = self.compute.sharing_hosts(server).map(|at| self.host(at.host));
-        self.compute.is_shared(&server.place).then(|| hosts.collect())
+        let hosts = self
+            .compute
+            .sharing_hosts(server)
+            .map(|at| self.host(at.host));
+        self.compute
+            .is_shared(&server.place)
+            .then(|| hosts.collect())
     }
 
-    pub(crate) fn server_with_usage(self, server: &decide::Server, usage: Option<&Usage>) -> ServerWithUsage {
+    pub(crate) fn server_with_usage(
+        self,
+        server: &decide::Server,
+        usage: Option<&Usage>,
+    ) -> ServerWithUsage {
         let storage = ServerStorage {
             pool: server.place.pool.clone(),
-            kind: self.compute.pool(&server.place).map(|pool| pool.kind.name().into()),
+            kind: self
+                .compute
+                .pool(&server.place)
+                .map(|pool| pool.kind.name().into()),
             provisioned_bytes: usage.map(|usage| usage.provisioned_bytes),
             referenced_bytes: usage.and_then(|usage| usage.referenced_bytes),
             exclusive_bytes: usage.and_then(|usage| usage.exclusive_bytes),
@@ -224,7 +311,9 @@ impl ComputeView<'_> {
             cpu_percent: f64::from(process.cpu_permille) / 10.0,
             memory_bytes: process.memory_bytes,
         });
-        let stale = usage.stale_millis.map(|millis| self.now.before(Duration::from_millis(millis)));
+        let stale = usage
+            .stale_millis
+            .map(|millis| self.now.before(Duration::from_millis(millis)));
         ServerLoad {
             memory_bytes: usage.memory_bytes,
             processes: processes.collect(),
@@ -234,9 +323,18 @@ impl ComputeView<'_> {
 }
 
 fn own_rules(profile: &event::ServerSpec) -> Vec<(String, RuleMode)> {
-    profile.rules.modes.iter().map(|(rule, mode)| (rule.name().to_owned(), mode.name().into())).collect()
+    profile
+        .rules
+        .modes
+        .iter()
+        .map(|(rule, mode)| (rule.name().to_owned(), mode.name().into()))
+        .collect()
 }
 
 pub(super) fn server_stop(stop: event::Stop) -> ServerStop {
-    ServerStop { graceful: stop.is_graceful, grace_seconds: stop.grace_seconds, took_ms: stop.took_millis }
+    ServerStop {
+        graceful: stop.is_graceful,
+        grace_seconds: stop.grace_seconds,
+        took_ms: stop.took_millis,
+    }
 }

@@ -2,25 +2,37 @@
 
 use api_types::Time;
 use api_types::compute::{
-    self as dto, CheckState, PairingState, Site, SiteNetwork, SitePoint, SitePoints, SiteServer,
-    TakeoverChange, ServerName,
+    self as dto, CheckState, PairingState, ServerName, Site, SiteNetwork, SitePoint, SitePoints,
+    SiteServer, TakeoverChange,
 };
 use log_format::event::{self, SiteRole, SourcePolicy};
 use log_format::ids::ServerId;
-use projections::decide::{SiteState, Server};
+use projections::decide::{Server, SiteState};
 
-use super::{ComputeView, escape_for_display, site_of, server_problem};
+use super::{ComputeView, escape_for_display, server_problem, site_of};
 use crate::ports::{PointAtSite, SiteInventory};
 
 /// Compares a server with its settings at the source; `None` if it has kept them all.
-pub(crate) fn takeover_change(theirs: &event::ServerSpec, server: &Server) -> Option<TakeoverChange> {
+pub(crate) fn takeover_change(
+    theirs: &event::ServerSpec,
+    server: &Server,
+) -> Option<TakeoverChange> {
     let profile = &server.profile;
     let lost_mac = |nic: &&event::Nic| profile.nics.iter().all(|kept| kept.mac != nic.mac);
-    let lost = theirs.addresses().filter(|old| !profile.has_address(old.address));
-    let unchanged = TakeoverChange { server: ServerName::new(server.id, &profile.name), ..TakeoverChange::default() };
+    let lost = theirs
+        .addresses()
+        .filter(|old| !profile.has_address(old.address));
+    let unchanged = TakeoverChange {
+        server: ServerName::new(server.id, &profile.name),
+        ..TakeoverChange::default()
+    };
     let change = TakeoverChange {
         former_name: (theirs.name != profile.name).then(|| theirs.name.clone()),
-        former_mac: theirs.nics.iter().find(lost_mac).map(|nic| nic.mac.to_string()),
+        former_mac: theirs
+            .nics
+            .iter()
+            .find(lost_mac)
+            .map(|nic| nic.mac.to_string()),
         former_addresses: lost.map(|old| old.address.to_string()).collect(),
         server: unchanged.server.clone(),
     };
@@ -39,35 +51,68 @@ impl<'a> ComputeView<'a> {
 
     fn target(self, state: &SiteState, address: &str) -> Site {
         let name = &state.site.name;
-        let plans = || self.compute.plans().filter(|plan| site_of(plan) == Some(name));
-        let sent_at = |server: &Server| self.compute.last_sent_to(name, server.id).map(|point| point.taken_at);
-        let is_there = |server: &Server| self.compute.taken_over_by(server.id).is_some_and(|away| away.site == *name);
-        let is_concerned = |server: &&Server| {
-            is_there(server) || sent_at(server).is_some() || plans().any(|plan| self.compute.copies(plan, server))
+        let plans = || {
+            self.compute
+                .plans()
+                .filter(|plan| site_of(plan) == Some(name))
         };
-        let servers = self.compute.servers().filter(is_concerned).map(|server| SiteServer {
-            id: server.id.to_string(),
-            name: server.profile.name.clone(),
-            newest_point_at: sent_at(server).map(Time::from),
-            taken_over: is_there(server),
-            ..SiteServer::default()
-        });
+        let sent_at = |server: &Server| {
+            self.compute
+                .last_sent_to(name, server.id)
+                .map(|point| point.taken_at)
+        };
+        let is_there = |server: &Server| {
+            self.compute
+                .taken_over_by(server.id)
+                .is_some_and(|away| away.site == *name)
+        };
+        let is_concerned = |server: &&Server| {
+            is_there(server)
+                || sent_at(server).is_some()
+                || plans().any(|plan| self.compute.copies(plan, server))
+        };
+        let servers = self
+            .compute
+            .servers()
+            .filter(is_concerned)
+            .map(|server| SiteServer {
+                id: server.id.to_string(),
+                name: server.profile.name.clone(),
+                newest_point_at: sent_at(server).map(Time::from),
+                taken_over: is_there(server),
+                ..SiteServer::default()
+            });
         Site {
             name: name.clone(),
             role: dto::SiteRole::Target,
-            state: if state.problem.is_some() { PairingState::Unreachable } else { PairingState::Connected },
-            problem: state.problem.as_ref().map(|(_, problem)| server_problem(problem)),
+            state: if state.problem.is_some() {
+                PairingState::Unreachable
+            } else {
+                PairingState::Connected
+            },
+            problem: state
+                .problem
+                .as_ref()
+                .map(|(_, problem)| server_problem(problem)),
             problem_since: state.problem.as_ref().map(|(since, _)| Time::from(*since)),
             address: Some(escape_for_display(address)),
             jobs: plans().map(|plan| plan.schedule.name.clone()).collect(),
-            newest_point_at: self.compute.servers().filter_map(sent_at).max().map(Time::from),
+            newest_point_at: self
+                .compute
+                .servers()
+                .filter_map(sent_at)
+                .max()
+                .map(Time::from),
             servers: servers.collect(),
             ..Site::default()
         }
     }
 
     fn source(self, site: &event::Site, policy: &SourcePolicy) -> Site {
-        let invited_until = policy.invitation.map(|(_, until)| until).filter(|until| self.now <= *until);
+        let invited_until = policy
+            .invitation
+            .map(|(_, until)| until)
+            .filter(|until| self.now <= *until);
         let state = match (site.pin, invited_until) {
             (Some(_), _) => PairingState::Paired,
             (None, Some(_)) => PairingState::Invited,
@@ -86,7 +131,9 @@ impl<'a> ComputeView<'a> {
             used_bytes: Some(self.compute.bytes_of_source(&site.name)),
             newest_point_at: newest().map(|point| point.taken_at).max().map(Time::from),
             networks: self.networks_of_source(&site.name, policy),
-            servers: newest().map(|point| self.server_of_source(point, policy)).collect(),
+            servers: newest()
+                .map(|point| self.server_of_source(point, policy))
+                .collect(),
             ..Site::default()
         }
     }
@@ -105,21 +152,34 @@ impl<'a> ComputeView<'a> {
             points: Some(points().count()),
             taken_over: here.is_some(),
             running_as: here.map(|server| server.profile.name.clone()),
-            check: points().rev().find_map(|point| self.restore_test_result(point)),
+            check: points()
+                .rev()
+                .find_map(|point| self.restore_test_result(point)),
             at_source: reported.map(|reported| reported.state.name().into()),
-            customer: reported.and_then(|reported| reported.settings.as_ref()).map(|source| source.customer.clone()),
+            customer: reported
+                .and_then(|reported| reported.settings.as_ref())
+                .map(|source| source.customer.clone()),
         }
     }
 
     fn networks_of_source(self, source: &str, policy: &SourcePolicy) -> Vec<SiteNetwork> {
         let mapped = policy.networks.iter().map(|(theirs, network)| SiteNetwork {
             network: theirs.clone(),
-            to: self.compute.network(network).map(|network| network.name.clone()),
+            to: self
+                .compute
+                .network(network)
+                .map(|network| network.name.clone()),
         });
         let mut networks = Vec::from_iter(mapped);
-        for spec in self.newest_points_of(source).map(|point| self.compute.spec_at_source(point)) {
+        for spec in self
+            .newest_points_of(source)
+            .map(|point| self.compute.spec_at_source(point))
+        {
             let unmapped = self.compute.unmapped_networks(&spec, policy).into_iter();
-            networks.extend(unmapped.map(|name| SiteNetwork { network: name.to_owned(), to: None }));
+            networks.extend(unmapped.map(|name| SiteNetwork {
+                network: name.to_owned(),
+                to: None,
+            }));
         }
         networks.sort_by(|one, other| one.network.cmp(&other.network));
         networks.dedup();
@@ -142,12 +202,22 @@ impl<'a> ComputeView<'a> {
         });
         let quota_bytes = policy.quota_bytes;
         let used_bytes = self.compute.bytes_of_source(source);
-        SitePoints { quota_bytes, used_bytes, items: items.collect(), total: held.len(), as_of: 0 }
+        SitePoints {
+            quota_bytes,
+            used_bytes,
+            items: items.collect(),
+            total: held.len(),
+            as_of: 0,
+        }
     }
 
     /// The recovery points of this cluster's servers that a target site reports.
     pub(crate) fn points_at_target(self, target: &str, inventory: SiteInventory) -> SitePoints {
-        let SiteInventory { quota_bytes, used_bytes, mut points } = inventory;
+        let SiteInventory {
+            quota_bytes,
+            used_bytes,
+            mut points,
+        } = inventory;
         points.sort_by_key(|point| point.taken_at);
         let name = |point: &PointAtSite| match self.compute.server(point.server) {
             Some(server) => server.profile.name.clone(),
@@ -160,10 +230,20 @@ impl<'a> ComputeView<'a> {
             taken_at: point.taken_at.into(),
             age_seconds: self.now.since(point.taken_at).as_secs(),
             held_until: point.held_until.into(),
-            check: point
-                .has_passed
-                .map(|has_passed| if has_passed { CheckState::Passed } else { CheckState::Failed }),
+            check: point.has_passed.map(|has_passed| {
+                if has_passed {
+                    CheckState::Passed
+                } else {
+                    CheckState::Failed
+                }
+            }),
         });
-        SitePoints { quota_bytes, used_bytes, items: items.collect(), total: points.len(), as_of: 0 }
+        SitePoints {
+            quota_bytes,
+            used_bytes,
+            items: items.collect(),
+            total: points.len(),
+            as_of: 0,
+        }
     }
 }

@@ -1,6 +1,8 @@
 //! API responses about each host's capabilities, its storage pools, and the server templates.
 
-use api_types::compute::{Ability, HostStorage, Lack, Pool, Template, TemplateList, VirtualizationCode};
+use api_types::compute::{
+    Ability, HostStorage, Lack, Pool, Template, TemplateList, VirtualizationCode,
+};
 use engine_protocol::{PrerequisiteSentence, Space};
 use log_format::event::{self, HostCapabilities, MissingPrerequisite, PoolRef, Virtualization};
 use log_format::ids::HostId;
@@ -10,20 +12,30 @@ use super::{ComputeView, cause, escape_for_display, hosts_for_servers};
 impl ComputeView<'_> {
     pub(crate) fn storage(self, host: HostId, spaces: &[Space]) -> HostStorage {
         let capabilities = self.compute.host(host).map(|known| &known.capabilities);
-        let pools = capabilities.into_iter().flat_map(|capabilities| &capabilities.pools).map(|pool| {
-            let space = spaces.iter().find(|space| space.pool == pool.name);
-            Pool {
-                name: escape_for_display(&pool.name),
-                kind: pool.kind.name().into(),
-                location: escape_for_display(&pool.location),
-                total_bytes: space.map(|space| space.total_bytes),
-                free_bytes: space.map(|space| space.free_bytes),
-                nearly_full: self.compute.is_nearly_full(&PoolRef { host, pool: pool.name.clone() }),
-                missing: pool.missing_prerequisite.as_ref().map(shown_prerequisite),
-            }
-        });
-        let engines = capabilities.into_iter().flat_map(|capabilities| &capabilities.engines);
-        let stores = capabilities.into_iter().flat_map(|capabilities| &capabilities.stores);
+        let pools = capabilities
+            .into_iter()
+            .flat_map(|capabilities| &capabilities.pools)
+            .map(|pool| {
+                let space = spaces.iter().find(|space| space.pool == pool.name);
+                Pool {
+                    name: escape_for_display(&pool.name),
+                    kind: pool.kind.name().into(),
+                    location: escape_for_display(&pool.location),
+                    total_bytes: space.map(|space| space.total_bytes),
+                    free_bytes: space.map(|space| space.free_bytes),
+                    nearly_full: self.compute.is_nearly_full(&PoolRef {
+                        host,
+                        pool: pool.name.clone(),
+                    }),
+                    missing: pool.missing_prerequisite.as_ref().map(shown_prerequisite),
+                }
+            });
+        let engines = capabilities
+            .into_iter()
+            .flat_map(|capabilities| &capabilities.engines);
+        let stores = capabilities
+            .into_iter()
+            .flat_map(|capabilities| &capabilities.stores);
         let ability = |name: &str, missing: &Option<MissingPrerequisite>| Ability {
             name: name.to_owned(),
             missing: missing.as_ref().map(shown_prerequisite),
@@ -31,12 +43,23 @@ impl ComputeView<'_> {
         HostStorage {
             host: self.host(host),
             active: self.is_active(host),
-            missing: self.compute.missing_for_containers(host).as_ref().map(shown_prerequisite),
-            virtualization: capabilities.map(|capabilities| escape_for_display(&capabilities.virtualization.to_string())),
-            virtualization_code: capabilities.map(|capabilities| virtualization_code(&capabilities.virtualization)),
-            virtualization_warning: capabilities.and_then(|capabilities| self.virtualization_warning(host, capabilities)),
-            engines: engines.map(|(kind, missing)| ability(kind.name(), missing)).collect(),
-            stores: stores.map(|(kind, missing)| ability(kind.name(), missing)).collect(),
+            missing: self
+                .compute
+                .missing_for_containers(host)
+                .as_ref()
+                .map(shown_prerequisite),
+            virtualization: capabilities
+                .map(|capabilities| escape_for_display(&capabilities.virtualization.to_string())),
+            virtualization_code: capabilities
+                .map(|capabilities| virtualization_code(&capabilities.virtualization)),
+            virtualization_warning: capabilities
+                .and_then(|capabilities| self.virtualization_warning(host, capabilities)),
+            engines: engines
+                .map(|(kind, missing)| ability(kind.name(), missing))
+                .collect(),
+            stores: stores
+                .map(|(kind, missing)| ability(kind.name(), missing))
+                .collect(),
             pools: pools.collect(),
             awaited_pools: self
                 .compute
@@ -44,11 +67,19 @@ impl ComputeView<'_> {
                 .iter()
                 .map(|pool| escape_for_display(&pool.name))
                 .collect(),
-            servers: self.compute.servers().filter(|server| server.place.host == host).count(),
+            servers: self
+                .compute
+                .servers()
+                .filter(|server| server.place.host == host)
+                .count(),
         }
     }
 
-    fn virtualization_warning(self, host: HostId, capabilities: &HostCapabilities) -> Option<String> {
+    fn virtualization_warning(
+        self,
+        host: HostId,
+        capabilities: &HostCapabilities,
+    ) -> Option<String> {
         (!capabilities.virtualization.is_active()).then(|| {
             let name = self.host_name(host);
             let reason = escape_for_display(&capabilities.virtualization.to_string());
@@ -61,19 +92,35 @@ impl ComputeView<'_> {
 
     /// Lists the templates of all hosts. `this` is the host that handles the request.
     pub(crate) fn templates(self, this: HostId) -> TemplateList {
-        let surveys = hosts_for_servers(self.views).filter_map(|host| self.compute.capabilities_of(host).ok());
-        let mut all: Vec<_> = surveys.flat_map(|capabilities| &capabilities.templates).collect();
+        let surveys = hosts_for_servers(self.views)
+            .filter_map(|host| self.compute.capabilities_of(host).ok());
+        let mut all: Vec<_> = surveys
+            .flat_map(|capabilities| &capabilities.templates)
+            .collect();
         // Report a missing prerequisite only if no host can use the template.
-        all.sort_by_key(|template| (&template.name, template.engine, template.missing_prerequisite.is_some()));
+        all.sort_by_key(|template| {
+            (
+                &template.name,
+                template.engine,
+                template.missing_prerequisite.is_some(),
+            )
+        });
         all.dedup_by_key(|template| (template.name.clone(), template.engine));
-        let is_ready =
-            hosts_for_servers(self.views).any(|host| self.compute.missing_for_containers(host).is_none());
+        let is_ready = hosts_for_servers(self.views)
+            .any(|host| self.compute.missing_for_containers(host).is_none());
         TemplateList {
             total: all.len(),
             items: all.into_iter().map(template).collect(),
             as_of: self.views.applied().get(),
             now: self.now.into(),
-            missing: if is_ready { None } else { self.compute.missing_for_containers(this).as_ref().map(shown_prerequisite) },
+            missing: if is_ready {
+                None
+            } else {
+                self.compute
+                    .missing_for_containers(this)
+                    .as_ref()
+                    .map(shown_prerequisite)
+            },
         }
     }
 }
@@ -83,14 +130,21 @@ fn template(template: &event::Template) -> Template {
         name: escape_for_display(&template.name),
         engine: template.engine.name().into(),
         about: escape_for_display(&template.about),
-        missing: template.missing_prerequisite.as_ref().map(shown_prerequisite),
+        missing: template
+            .missing_prerequisite
+            .as_ref()
+            .map(shown_prerequisite),
     }
 }
 
 fn shown_prerequisite(missing: &MissingPrerequisite) -> Lack {
     let what = escape_for_display(&missing.what);
     let cause = PrerequisiteSentence::recognise(&what).map(cause);
-    Lack { what, remedy: escape_for_display(&missing.remedy), cause }
+    Lack {
+        what,
+        remedy: escape_for_display(&missing.remedy),
+        cause,
+    }
 }
 
 const fn virtualization_code(state: &Virtualization) -> VirtualizationCode {

@@ -2,11 +2,11 @@
 
 use api_types::Time;
 use api_types::compute::{
-    IdleWait, NewSipAccount, PhonesBack, SyncKind, TaskKind, TaskState, TaskWait, TransferRate, ServerCreated,
-    ServerName, ServerStop, Task, StartedTask, WaitCode,
+    IdleWait, NewSipAccount, PhonesBack, ServerCreated, ServerName, ServerStop, StartedTask,
+    SyncKind, Task, TaskKind, TaskState, TaskWait, TransferRate, WaitCode,
 };
 use engine_protocol::{ECHO_NUMBER, FallbackSentence, SipAccount};
-use log_format::event::{self, TaskOutcome, Limiter, Output, PoolChange, Rate, Step};
+use log_format::event::{self, Limiter, Output, PoolChange, Rate, Step, TaskOutcome};
 use projections::decide::{self, SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 use projections::read::actor_name;
 
@@ -20,8 +20,15 @@ const MIN_MILLIS_FOR_RATE_WARNING: u64 = 2_000;
 
 pub(crate) fn server_created(started: StartedTask, accounts: Vec<SipAccount>) -> ServerCreated {
     let echo_number = accounts.first().map(|_| ECHO_NUMBER.to_owned());
-    let shown = |SipAccount { number, password }| NewSipAccount { number, password: password.0 };
-    ServerCreated { started, accounts: accounts.into_iter().map(shown).collect(), echo_number }
+    let shown = |SipAccount { number, password }| NewSipAccount {
+        number,
+        password: password.0,
+    };
+    ServerCreated {
+        started,
+        accounts: accounts.into_iter().map(shown).collect(),
+        echo_number,
+    }
 }
 
 pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
@@ -44,24 +51,42 @@ pub(crate) fn transfer_rate(rate: Rate) -> TransferRate {
 
 impl<'a> ComputeView<'a> {
     pub(crate) fn task(self, task: &decide::Task) -> Task {
-        let progress = self.progress.iter().find(|(id, _)| *id == task.id && task.end.is_none());
+        let progress = self
+            .progress
+            .iter()
+            .find(|(id, _)| *id == task.id && task.end.is_none());
         let progress = progress.map(|(_, progress)| progress);
         let profile = task.profile.as_ref();
         let transfer = task.transfers().max_by_key(|transfer| transfer.rate.bytes);
         let live = progress.and_then(|progress| Some((progress.is_incremental, progress.rate?)));
         let sent = live.or(transfer.map(|transfer| (transfer.base.is_some(), transfer.rate)));
         let (failure, cancelled_by) = failure_and_canceller(task);
-        let addresses =
-            || profile.into_iter().flat_map(|spec| spec.addresses()).map(|address| address.address.to_string());
+        let addresses = || {
+            profile
+                .into_iter()
+                .flat_map(|spec| spec.addresses())
+                .map(|address| address.address.to_string())
+        };
         let leaves_cluster = task.site.is_some() || task.repository.is_some();
         let (wait, waits_for) = self.waiting_reason(task).unzip();
-        let fallback_reason =
-            transfer.and_then(|transfer| transfer.fallback.as_deref()).map(escape_for_display);
+        let fallback_reason = transfer
+            .and_then(|transfer| transfer.fallback.as_deref())
+            .map(escape_for_display);
         Task {
             id: task.id.to_string(),
-            kind: if task.is_failback() { TaskKind::SiteFailback } else { task.work.name().into() },
-            state: task.end.as_ref().map_or(TaskState::Running, |(_, ending)| ending.name().into()),
-            cleaning_up: self.compute.leftovers().any(|(_, left_by)| left_by == Some(task.id)),
+            kind: if task.is_failback() {
+                TaskKind::SiteFailback
+            } else {
+                task.work.name().into()
+            },
+            state: task
+                .end
+                .as_ref()
+                .map_or(TaskState::Running, |(_, ending)| ending.name().into()),
+            cleaning_up: self
+                .compute
+                .leftovers()
+                .any(|(_, left_by)| left_by == Some(task.id)),
             can_cancel: can_cancel(task),
             automatic: task.is_failover(),
             leaves_volume: leaves_volume(task),
@@ -75,7 +100,11 @@ impl<'a> ComputeView<'a> {
             template: profile.map(|profile| escape_for_display(&profile.origin)),
             host: self.host(task.at.host),
             pool: task.at.pool.clone(),
-            to: if leaves_cluster { None } else { task.work.target().map(|place| self.host(place.host)) },
+            to: if leaves_cluster {
+                None
+            } else {
+                task.work.target().map(|place| self.host(place.host))
+            },
             site: task.site.clone(),
             repository: task.repository.clone(),
             run: task.run().map(|run| run.to_string()),
@@ -88,11 +117,22 @@ impl<'a> ComputeView<'a> {
             overdue: is_overdue(task),
             awaits_phones: self.compute.awaits_phones(task, self.now),
             phones_back: self.phones_back(task),
-            done_bytes: progress.map(|progress| progress.done_bytes).or_else(|| uploaded_bytes(task)),
+            done_bytes: progress
+                .map(|progress| progress.done_bytes)
+                .or_else(|| uploaded_bytes(task)),
             total_bytes: progress.and_then(|progress| progress.total_bytes),
-            sync: sent.map(|(has_base, _)| if has_base { SyncKind::Incremental } else { SyncKind::Full }),
+            sync: sent.map(|(has_base, _)| {
+                if has_base {
+                    SyncKind::Incremental
+                } else {
+                    SyncKind::Full
+                }
+            }),
             rate: sent.map(|(_, rate)| transfer_rate(rate)),
-            fallback: fallback_reason.as_deref().and_then(FallbackSentence::recognise).map(cause),
+            fallback: fallback_reason
+                .as_deref()
+                .and_then(FallbackSentence::recognise)
+                .map(cause),
             fallback_reason,
             resumed_from: transfer.map_or(0, |transfer| transfer.resumed_from),
             stop: task.done.iter().find_map(|done| stop_result(&done.output)),
@@ -101,8 +141,14 @@ impl<'a> ComputeView<'a> {
             fenced: fenced_clients(task),
             pause_ms: task.arrival().filter(|millis| *millis != 0),
             answers_sip: task.output_of(Step::Try).map(Output::has_answered),
-            answers_strangers: if self.compute.all_hosts_know_phone_route() { answers_unknown_sources(task) } else { None },
-            check: self.point_made_by(task).and_then(|point| self.restore_test_result(point)),
+            answers_strangers: if self.compute.all_hosts_know_phone_route() {
+                answers_unknown_sources(task)
+            } else {
+                None
+            },
+            check: self
+                .point_made_by(task)
+                .and_then(|point| self.restore_test_result(point)),
             mac_held_by: task.mac_held_by.clone(),
             problem: failure.map(server_problem),
             by: actor_name(&task.by),
@@ -116,15 +162,24 @@ impl<'a> ComputeView<'a> {
     /// The recovery point or backup that a scheduled job's task has made.
     fn point_made_by(self, task: &decide::Task) -> Option<&'a event::RecoveryPoint> {
         task.run().and_then(|_| match task.repository {
-            Some(_) => self.compute.points_of(task.server()?).iter().find(|point| point.id == task.point()),
-            None => self.compute.point(task.server()?, task.point(), task.work.target()?),
+            Some(_) => self
+                .compute
+                .points_of(task.server()?)
+                .iter()
+                .find(|point| point.id == task.point()),
+            None => self
+                .compute
+                .point(task.server()?, task.point(), task.work.target()?),
         })
     }
 
     /// The server that a task works on, under its current name if the server still exists.
     fn task_server(self, task: &decide::Task) -> Option<ServerName> {
         let subject = task.subject.as_ref()?;
-        let name = self.compute.server(subject.id).map_or(&subject.name, |server| &server.profile.name);
+        let name = self
+            .compute
+            .server(subject.id)
+            .map_or(&subject.name, |server| &server.profile.name);
         Some(ServerName::new(subject.id, name))
     }
 
@@ -148,17 +203,34 @@ impl<'a> ComputeView<'a> {
     pub(super) fn phones_back(self, task: &decide::Task) -> Option<PhonesBack> {
         let so_far = || {
             let server = self.compute.server(task.server()?)?;
-            if !self.compute.awaits_phones(task, self.now) { return None; }
-            self.health_of(server).filter(|seen| seen.log_since == server.condition.1)?.service.phones_back.clone()
+            if !self.compute.awaits_phones(task, self.now) {
+                return None;
+            }
+            self.health_of(server)
+                .filter(|seen| seen.log_since == server.condition.1)?
+                .service
+                .phones_back
+                .clone()
         };
-        task.phones.as_ref().map(PhonesBack::from).or_else(so_far).filter(|count| count.phones > 0)
+        task.phones
+            .as_ref()
+            .map(PhonesBack::from)
+            .or_else(so_far)
+            .filter(|count| count.phones > 0)
     }
 
     pub(super) fn idle_wait(self, task: &decide::Task) -> Option<IdleWait> {
-        if !task.awaits_idle() { return None; }
+        if !task.awaits_idle() {
+            return None;
+        }
         let deadline = task.deadline?.into();
-        let seen = task.server().and_then(|id| self.health_of(self.compute.server(id)?));
-        Some(IdleWait { deadline, calls: seen.and_then(|seen| seen.service.calls) })
+        let seen = task
+            .server()
+            .and_then(|id| self.health_of(self.compute.server(id)?));
+        Some(IdleWait {
+            deadline,
+            calls: seen.and_then(|seen| seen.service.calls),
+        })
     }
 }
 
@@ -168,9 +240,18 @@ pub(super) fn wait_for_host(code: WaitCode, host: String) -> (TaskWait, String) 
         WaitCode::OlderCopy => format!("host {host} removes an older recovery point first"),
         WaitCode::HostSilent | WaitCode::Other(_) => format!("host {host} does not answer"),
         WaitCode::EnginesSilent => format!("the engine service of host {host} does not answer"),
-        WaitCode::LongLease => format!("Palisade has stopped on host {host}, which has taken a long lease"),
+        WaitCode::LongLease => {
+            format!("Palisade has stopped on host {host}, which has taken a long lease")
+        }
     };
-    (TaskWait { code, host, ..TaskWait::default() }, sentence)
+    (
+        TaskWait {
+            code,
+            host,
+            ..TaskWait::default()
+        },
+        sentence,
+    )
 }
 
 fn leaves_volume(task: &decide::Task) -> bool {
@@ -201,16 +282,29 @@ fn can_cancel(task: &decide::Task) -> bool {
 }
 
 fn uploaded_bytes(task: &decide::Task) -> Option<u64> {
-    if let Output::Uploaded(bytes) = task.output_of(Step::Upload)? { Some(*bytes) } else { None }
+    if let Output::Uploaded(bytes) = task.output_of(Step::Upload)? {
+        Some(*bytes)
+    } else {
+        None
+    }
 }
 
 fn stop_result(output: &Output) -> Option<ServerStop> {
-    if let Output::Stopped(stop) = output { Some(server_stop(*stop)) } else { None }
+    if let Output::Stopped(stop) = output {
+        Some(server_stop(*stop))
+    } else {
+        None
+    }
 }
 
 fn fenced_clients(task: &decide::Task) -> Vec<String> {
-    let Some(Output::Fenced(clients)) = task.output_of(Step::Fence) else { return Vec::new() };
-    clients.iter().map(|client| escape_for_display(client)).collect()
+    let Some(Output::Fenced(clients)) = task.output_of(Step::Fence) else {
+        return Vec::new();
+    };
+    clients
+        .iter()
+        .map(|client| escape_for_display(client))
+        .collect()
 }
 
 fn failure_and_canceller(task: &decide::Task) -> (Option<&event::Problem>, Option<String>) {
@@ -223,5 +317,7 @@ fn failure_and_canceller(task: &decide::Task) -> (Option<&event::Problem>, Optio
 }
 
 fn answers_unknown_sources(task: &decide::Task) -> Option<bool> {
-    task.output_of(Step::Try).filter(|output| output.has_answered()).map(|output| *output == Output::Reached)
+    task.output_of(Step::Try)
+        .filter(|output| output.has_answered())
+        .map(|output| *output == Output::Reached)
 }

@@ -1,6 +1,6 @@
 //! API responses about test calls.
 
-use api_types::compute::{TestCall, TestCallMode, ServerTestCalls};
+use api_types::compute::{ServerTestCalls, TestCall, TestCallMode};
 use log_format::event::TestCallSetting;
 use projections::decide::{RecordedTestCall, TestCalls};
 

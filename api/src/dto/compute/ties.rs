@@ -10,7 +10,11 @@ use super::ComputeView;
 
 /// The kinds of copies, each with its singular and plural. The rarest data comes first.
 const COPIES: [(TieKind, &str, &str); 4] = [
-    (TieKind::LeftBehind, "volume of data left behind", "volumes of data left behind"),
+    (
+        TieKind::LeftBehind,
+        "volume of data left behind",
+        "volumes of data left behind",
+    ),
     (TieKind::Backups, "backup", "backups"),
     (TieKind::Snapshots, "snapshot", "snapshots"),
     (TieKind::RecoveryPoints, "recovery point", "recovery points"),
@@ -32,32 +36,59 @@ impl ComputeView<'_> {
             };
             (kind, self.compute.subject_of(point).name)
         });
-        let volumes = ties.abandoned.iter().map(|(_, spec)| (TieKind::LeftBehind, spec.name.clone()));
+        let volumes = ties
+            .abandoned
+            .iter()
+            .map(|(_, spec)| (TieKind::LeftBehind, spec.name.clone()));
         let copies = Vec::from_iter(copies.chain(volumes));
         let mut all = Vec::new();
         for (kind, one, many) in COPIES {
             let mut counts: BTreeMap<&String, usize> = BTreeMap::new();
-            for (_, name) in copies.iter().filter(|(tie_kind, _)| *tie_kind == kind) { *counts.entry(name).or_default() += 1; }
+            for (_, name) in copies.iter().filter(|(tie_kind, _)| *tie_kind == kind) {
+                *counts.entry(name).or_default() += 1;
+            }
             all.extend(counts.into_iter().map(|(name, count)| {
                 let detail = format!("{count} {} of {name}", if count == 1 { one } else { many });
-                HostTie { kind: kind.clone(), name: name.clone(), count, detail }
+                HostTie {
+                    kind: kind.clone(),
+                    name: name.clone(),
+                    count,
+                    detail,
+                }
             }));
         }
-        let mut add =
-            |kind, name: &str, detail| all.push(HostTie { kind, name: name.to_owned(), count: 1, detail });
+        let mut add = |kind, name: &str, detail| {
+            all.push(HostTie {
+                kind,
+                name: name.to_owned(),
+                count: 1,
+                detail,
+            })
+        };
         for name in ties.datasets.iter().map(|dataset| &dataset.name) {
             add(
                 TieKind::Dataset,
                 name,
-                format!("the dataset {name}; its jobs need `palisade backup job set JOB --dataset NAME`"),
+                format!(
+                    "the dataset {name}; its jobs need `palisade backup job set JOB --dataset NAME`"
+                ),
             );
         }
         for name in ties.schedules.iter().map(|plan| &plan.schedule.name) {
-            let advice = format!("another host stands in until `palisade replication set {name} --to HOST`");
-            add(TieKind::Job, name, format!("the target of the job {name}; {advice}"));
+            let advice =
+                format!("another host stands in until `palisade replication set {name} --to HOST`");
+            add(
+                TieKind::Job,
+                name,
+                format!("the target of the job {name}; {advice}"),
+            );
         }
         for name in ties.images.iter().map(|added| &added.image.name) {
-            add(TieKind::Image, name, format!("the image {name}, which no other host has"));
+            add(
+                TieKind::Image,
+                name,
+                format!("the image {name}, which no other host has"),
+            );
         }
         for name in ties.sources {
             add(

@@ -4,13 +4,14 @@ use std::collections::BTreeMap;
 
 use api_types::compute::{OpenToFraud, TollFraudProtection};
 use log_format::event::Trunks;
-use projections::decide::{TollGap, Server};
+use projections::decide::{Server, TollGap};
 
 use super::ComputeView;
 
 impl ComputeView<'_> {
     fn toll_gap(self, server: &Server) -> Option<TollGap> {
-        self.compute.toll_gap(server, self.hosting.views.settings.current())
+        self.compute
+            .toll_gap(server, self.hosting.views.settings.current())
     }
 
     pub(super) fn toll_fraud(self, server: &Server) -> TollFraudProtection {
@@ -22,11 +23,21 @@ impl ComputeView<'_> {
         TollFraudProtection {
             gap: gap.map(|gap| gap.name().into()),
             detail: gap.map(|gap| gap.reason().to_owned()),
-            home_source: self.compute.home(server).map(|(_, source)| source.name().into()),
+            home_source: self
+                .compute
+                .home(server)
+                .map(|(_, source)| source.name().into()),
             trunk_prefixes: set.to_vec(),
             learned_prefixes,
-            unreadable_calls: self.compute.dialling(server.id).map_or(0, |dialling| dialling.unreadable),
-            stopped: stop.iter().flat_map(|stop| &stop.burst).map(ToString::to_string).collect(),
+            unreadable_calls: self
+                .compute
+                .dialling(server.id)
+                .map_or(0, |dialling| dialling.unreadable),
+            stopped: stop
+                .iter()
+                .flat_map(|stop| &stop.burst)
+                .map(ToString::to_string)
+                .collect(),
             stops_new: stop.is_some_and(|stop| stop.spared.is_some()),
         }
     }
@@ -35,16 +46,22 @@ impl ComputeView<'_> {
     /// listed.
     pub(super) fn open_to_fraud(self, sees: impl Fn(&Server) -> bool) -> Vec<OpenToFraud> {
         let may_call = |server: &&Server| {
-            let has_trunks = !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::On;
+            let has_trunks =
+                !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::On;
             server.is_on && has_trunks && !server.profile.is_home_only() && sees(server)
         };
         let mut by_gap = BTreeMap::<TollGap, Vec<String>>::new();
         for server in self.compute.servers().filter(may_call) {
             if let Some(gap) = self.toll_gap(server) {
-                by_gap.entry(gap).or_default().push(server.profile.name.clone());
+                by_gap
+                    .entry(gap)
+                    .or_default()
+                    .push(server.profile.name.clone());
             }
         }
-        for servers in by_gap.values_mut() { servers.sort(); }
+        for servers in by_gap.values_mut() {
+            servers.sort();
+        }
         let shown = |(gap, servers): (TollGap, _)| OpenToFraud {
             reason: gap.name().into(),
             servers,

@@ -34,7 +34,9 @@ fn usage_row(book: &UsageBook, of: &Subject, usage: Usage, down: Downtime) -> Us
         planned_down_seconds: down.planned.as_secs(),
         unknown_seconds: down.unknown.as_secs(),
         // Rounding up would turn a short outage into 100.
-        availability_percent: down.availability(served).map(|share| (share * 1e6).floor() / 1e4),
+        availability_percent: down
+            .availability(served)
+            .map(|share| (share * 1e6).floor() / 1e4),
     }
 }
 
@@ -45,14 +47,23 @@ fn row_of_server(
 ) -> UsageRow {
     let server = Some(subject.name.clone());
     let server_id = Some(subject.id.to_string());
-    UsageRow { server, server_id, ..usage_row(book, subject, *usage, down) }
+    UsageRow {
+        server,
+        server_id,
+        ..usage_row(book, subject, *usage, down)
+    }
 }
 
 fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Option<UsageRow> {
     let sum = |most: fn(&Usage) -> Option<u32>| {
-        rows.iter().filter_map(|row| most(&row.usage)).reduce(u32::saturating_add)
+        rows.iter()
+            .filter_map(|row| most(&row.usage))
+            .reduce(u32::saturating_add)
     };
-    let usage = rows.iter().map(|row| row.usage).fold(Usage::default(), Usage::and);
+    let usage = rows
+        .iter()
+        .map(|row| row.usage)
+        .fold(Usage::default(), Usage::and);
     let usage = Usage {
         most_phones: sum(|usage| usage.most_phones),
         most_calls: sum(|usage| usage.most_calls),
@@ -64,21 +75,31 @@ fn row_of_customer(book: &UsageBook, rows: &[ServerUsage], down: Downtime) -> Op
 /// `rows` must be sorted by customer.
 pub(crate) fn with_rows(
     compute: &Compute,
-    of: Month, now: Timestamp,
+    of: Month,
+    now: Timestamp,
     month: MonthUsage,
     rows: &[ServerUsage],
 ) -> MonthUsage {
     let book = compute.usage();
     let down = |row: &ServerUsage| compute.downtime(of, &row.subject.customer, row.subject.id, now);
-    let sum = |rows: &[ServerUsage]| rows.iter().map(down).fold(Downtime::default(), Downtime::and);
+    let sum = |rows: &[ServerUsage]| {
+        rows.iter()
+            .map(down)
+            .fold(Downtime::default(), Downtime::and)
+    };
     let id_of = |row: &ServerUsage| book.customer_of(&row.subject).map(|customer| customer.id);
     let by_customer = rows.chunk_by(|one, other| {
         one.subject.customer == other.subject.customer && id_of(one) == id_of(other)
     });
     MonthUsage {
         time_zone: book.calendar().name().to_owned(),
-        customers: by_customer.filter_map(|rows| row_of_customer(book, rows, sum(rows))).collect(),
-        servers: rows.iter().map(|row| row_of_server(book, row, down(row))).collect(),
+        customers: by_customer
+            .filter_map(|rows| row_of_customer(book, rows, sum(rows)))
+            .collect(),
+        servers: rows
+            .iter()
+            .map(|row| row_of_server(book, row, down(row)))
+            .collect(),
         ..month
     }
 }

@@ -3,9 +3,9 @@
 use api_types::List;
 use api_types::access::{
     AccessExplained, ApiTokenCreated, ApiTokenList, AuditRecordList, AuditRetention, OldEvents,
-    OneTimePassword, OpenSession, PasswordChosen, PostApiToken, PostPassword, PostRole, PostSession,
-    PostTotpRemoval, PostUser, Problem, PutPassword, PutRole, PutTotp, PutUser, RecoveryCodes, Role, Session,
-    SessionsEnded, TotpOffer, User, UserWritten, Written,
+    OneTimePassword, OpenSession, PasswordChosen, PostApiToken, PostPassword, PostRole,
+    PostSession, PostTotpRemoval, PostUser, Problem, PutPassword, PutRole, PutTotp, PutUser,
+    RecoveryCodes, Role, Session, SessionsEnded, TotpOffer, User, UserWritten, Written,
 };
 use schemars::SchemaGenerator;
 

@@ -52,7 +52,9 @@ pub(super) const REQUESTS: &[AddSchema] = &[
 /// A path parameter: the names of the examples belong to the code that writes mails.
 fn mail_example(generator: &mut SchemaGenerator) -> Schema {
     let schema = json_schema!({ "type": "string", "enum": EXAMPLES });
-    generator.definitions_mut().insert("MailExample".to_owned(), schema.clone().into());
+    generator
+        .definitions_mut()
+        .insert("MailExample".to_owned(), schema.clone().into());
     schema
 }
 
@@ -60,6 +62,8 @@ fn mail_example(generator: &mut SchemaGenerator) -> Schema {
 fn event_kind(generator: &mut SchemaGenerator) -> Schema {
     let kinds = Vec::from(log_format::event::Kind::ALL.map(log_format::event::Kind::name));
     let schema = json_schema!({ "type": "string", "enum": kinds });
-    generator.definitions_mut().insert("EventKind".to_owned(), schema.clone().into());
+    generator
+        .definitions_mut()
+        .insert("EventKind".to_owned(), schema.clone().into());
     schema
 }

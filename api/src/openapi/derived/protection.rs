@@ -2,11 +2,11 @@
 
 use api_types::List;
 use api_types::protection::{
-    AddressListPage, Attack, AttackSource, Backtested, BatchBlocked, BlockList, Blocked, BlockedCountry,
-    CountryCount, CustomerCount, Endpoint, EndpointCount, Explanation, Feed, FirewallSettings,
-    FirewallSettingsPatch, Geo, GeoChosen, Imported, PostBatch, PostFeed, PostListed, PostRemoved,
-    PostSelfTest, PostUnblocked, PutEndpoint, PutListed, PutPreset, RateBucket, SelfTest, SettingsChanged,
-    Standing, Unblocked,
+    AddressListPage, Attack, AttackSource, Backtested, BatchBlocked, BlockList, Blocked,
+    BlockedCountry, CountryCount, CustomerCount, Endpoint, EndpointCount, Explanation, Feed,
+    FirewallSettings, FirewallSettingsPatch, Geo, GeoChosen, Imported, PostBatch, PostFeed,
+    PostListed, PostRemoved, PostSelfTest, PostUnblocked, PutEndpoint, PutListed, PutPreset,
+    RateBucket, SelfTest, SettingsChanged, Standing, Unblocked,
 };
 use schemars::SchemaGenerator;
 

@@ -1,7 +1,10 @@
 //! Exports the audit log as a file, as fast as the client reads it. If the file cannot be
 //! completed, the connection is aborted, so that no client mistakes a partial file for a whole one.
 
-#![expect(clippy::disallowed_methods, reason = "this shell starts one task for each export")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell starts one task for each export"
+)]
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -62,8 +65,16 @@ struct ExportAborted;
 pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
     let (context, mut query) = search::take(&mut call).await?;
     let asked: ExportQuery = call.query()?;
-    let resumed = call.request.header(LAST_EVENT_ID).map(parse_last_id).transpose()?;
-    query.from = query.from.max(resumed.or(asked.from.map(LogIndex::new)).unwrap_or_default());
+    let resumed = call
+        .request
+        .header(LAST_EVENT_ID)
+        .map(parse_last_id)
+        .transpose()?;
+    query.from = query.from.max(
+        resumed
+            .or(asked.from.map(LogIndex::new))
+            .unwrap_or_default(),
+    );
     let verified_credential = call.verified_credential()?;
     let slot = call.stream_slot()?;
     let (contents, format) = if asked.format.as_deref() == Some("proof") {
@@ -74,35 +85,57 @@ pub(super) async fn open(mut call: Call) -> Result<Response, ApiError> {
         (Contents::Records(Box::new(records)), format)
     };
     let (out, mut chunks) = mpsc::channel(1);
-    let export = Export { app: Arc::clone(&call.app), verified_credential, out };
+    let export = Export {
+        app: Arc::clone(&call.app),
+        verified_credential,
+        out,
+    };
     tokio::spawn(async move {
         let _slot = slot;
         export.run(contents).await;
     });
     let mut response =
-        warp::reply::stream(stream::poll_fn(move |context| chunks.poll_recv(context))).into_response();
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(audit::media_type(format)));
+        warp::reply::stream(stream::poll_fn(move |context| chunks.poll_recv(context)))
+            .into_response();
+    response.headers_mut().insert(
+        CONTENT_TYPE,
+        HeaderValue::from_static(audit::media_type(format)),
+    );
     Ok(context.stamp(response))
 }
 
 /// The entry after the last record that the client has.
 fn parse_last_id(text: &str) -> Result<LogIndex, ApiError> {
-    text.parse().map(|seq| LogIndex::new(seq).next()).map_err(|_| {
-        let advice = format!("'{text}' is not the seq of a record; send a number such as 4711");
-        ApiError::invalid_parameter(LAST_EVENT_ID, advice)
-    })
+    text.parse()
+        .map(|seq| LogIndex::new(seq).next())
+        .map_err(|_| {
+            let advice = format!("'{text}' is not the seq of a record; send a number such as 4711");
+            ApiError::invalid_parameter(LAST_EVENT_ID, advice)
+        })
 }
 
 fn proof(call: &Call, query: Query, asked: &ExportQuery) -> Result<ChunkStream, ApiError> {
     if !call.rights()?.reaches_all() {
-        let advice = "a proof has the records of all customers; ask for format=jsonl to get those of yours";
+        let advice =
+            "a proof has the records of all customers; ask for format=jsonl to get those of yours";
         return Err(ApiError::new(Code::Forbidden, advice));
     }
-    let Filter { user, search_terms, of, result, is_without_automatic, .. } = &query.filter;
-    let is_filtered =
-        user.is_some() || search_terms.is_some() || of.is_some() || result.is_some() || *is_without_automatic;
+    let Filter {
+        user,
+        search_terms,
+        of,
+        result,
+        is_without_automatic,
+        ..
+    } = &query.filter;
+    let is_filtered = user.is_some()
+        || search_terms.is_some()
+        || of.is_some()
+        || result.is_some()
+        || *is_without_automatic;
     if is_filtered || asked.follow || asked.pseudonymise {
-        let advice = "a proof has whole chapters as they are; send only from, since and until with it";
+        let advice =
+            "a proof has whole chapters as they are; send only from, since and until with it";
         return Err(ApiError::invalid_parameter("format", advice));
     }
     call.app.ports.audit.proof(query).map_err(past::problem)
@@ -117,11 +150,18 @@ fn records(app: &App, mut query: Query, asked: &ExportQuery) -> Result<Records, 
     if !asked.follow {
         query.upto = query.upto.min(*app.ports.reads.subscribe().borrow());
     } else if query.filter.until.is_some() || query.upto.get() != u64::MAX {
-        return Err(ApiError::invalid_parameter("follow", "send either follow or until"));
+        return Err(ApiError::invalid_parameter(
+            "follow",
+            "send either follow or until",
+        ));
     }
     let mut key = [0; 32];
     (app.ports.random)(&mut key).map_err(|_| ApiError::new(Code::Internal, "no random bytes"))?;
-    Ok(Records { query, format, pseudonyms: asked.pseudonymise.then_some(Pseudonyms::new(key)) })
+    Ok(Records {
+        query,
+        format,
+        pseudonyms: asked.pseudonymise.then_some(Pseudonyms::new(key)),
+    })
 }
 
 struct Export {
@@ -159,7 +199,14 @@ impl Export {
         Ok(())
     }
 
-    async fn write_records(&self, Records { mut query, format, pseudonyms }: Records) -> Result<(), ExportAborted> {
+    async fn write_records(
+        &self,
+        Records {
+            mut query,
+            format,
+            pseudonyms,
+        }: Records,
+    ) -> Result<(), ExportAborted> {
         let mut applied = self.app.ports.reads.subscribe();
         self.send(audit::heading(format).into()).await?;
         while query.from <= query.upto {
@@ -168,9 +215,23 @@ impl Export {
             let rights = self.rights()?;
             query.filter.reader = Reader::of(&rights, &self.app.ports.reads.views().accounts);
             query.filter.audience = rights.audience();
-            let found = self.app.ports.audit.records(Query { upto, ..query.clone() }).await;
-            let Found { records, next, sealed_upto, .. } = found.map_err(|_| ExportAborted)?;
-            self.send(audit::lines(format, records, sealed_upto, pseudonyms.as_ref()).into()).await?;
+            let found = self
+                .app
+                .ports
+                .audit
+                .records(Query {
+                    upto,
+                    ..query.clone()
+                })
+                .await;
+            let Found {
+                records,
+                next,
+                sealed_upto,
+                ..
+            } = found.map_err(|_| ExportAborted)?;
+            self.send(audit::lines(format, records, sealed_upto, pseudonyms.as_ref()).into())
+                .await?;
             query.from = next.unwrap_or(upto.next()).max(query.from);
             if next.is_none() && upto < query.upto {
                 sleep(PAUSE).await;
@@ -182,10 +243,17 @@ impl Export {
     }
 
     fn rights(&self) -> Result<Rights, ExportAborted> {
-        self.verified_credential.rights(&self.app).filter(|rights| rights.has(Privilege::AuditExport)).ok_or(ExportAborted)
+        self.verified_credential
+            .rights(&self.app)
+            .filter(|rights| rights.has(Privilege::AuditExport))
+            .ok_or(ExportAborted)
     }
 
     async fn send(&self, chunk: Vec<u8>) -> Result<(), ExportAborted> {
-        if chunk.is_empty() { Ok(()) } else { self.out.send(Ok(chunk)).await.map_err(|_| ExportAborted) }
+        if chunk.is_empty() {
+            Ok(())
+        } else {
+            self.out.send(Ok(chunk)).await.map_err(|_| ExportAborted)
+        }
     }
 }

@@ -33,21 +33,41 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
         .take_parameter("customer")
         .map(|name| format!("customer:{name}"))
         .or_else(|| call.take_parameter("of"));
-    let SearchParameters { user, q, since, until, result, automatic } = call.query()?;
+    let SearchParameters {
+        user,
+        q,
+        since,
+        until,
+        result,
+        automatic,
+    } = call.query()?;
     let is_other = |pair: &&str| !NAMES.contains(&pair.split('=').next().unwrap_or_default());
-    call.request.query = call.request.query.split('&').filter(is_other).collect::<Vec<_>>().join("&");
-    let given =
-        |text: Option<String>| text.map(|text| text.trim().to_owned()).filter(|text| !text.is_empty());
+    call.request.query = call
+        .request
+        .query
+        .split('&')
+        .filter(is_other)
+        .collect::<Vec<_>>()
+        .join("&");
+    let given = |text: Option<String>| {
+        text.map(|text| text.trim().to_owned())
+            .filter(|text| !text.is_empty())
+    };
     let rights = call.rights()?;
     let filter = Filter {
         reader: context.view(|views| Reader::of(rights, &views.accounts)),
         audience: rights.audience(),
         user: given(user).as_deref().map(plain_email),
         search_terms: given(q).as_deref().map(SearchTerm::parse),
-        of: of.map(|typed| context.view(|views| find_subject(views, rights, &typed))).transpose()?,
+        of: of
+            .map(|typed| context.view(|views| find_subject(views, rights, &typed)))
+            .transpose()?,
         result: result.as_deref().map(parse_result).transpose()?,
         is_without_automatic: automatic == Some(false),
-        since: kept_since(context.view(|views| views.accounts.audit_days()), context.now()),
+        since: kept_since(
+            context.view(|views| views.accounts.audit_days()),
+            context.now(),
+        ),
         until: None,
         recovered_at: context.view(|views| views.compute.recovered_at()),
     };
@@ -66,10 +86,13 @@ pub(super) async fn take(call: &mut Call) -> Result<(ReadContext, Query), ApiErr
 }
 
 fn parse_result(text: &str) -> Result<Outcome, ApiError> {
-    Outcome::ALL.into_iter().find(|result| result.name() == text).ok_or_else(|| {
-        ApiError::invalid_parameter(
-            "result",
-            format!("'{text}' is not a result; use success, denied or error"),
-        )
-    })
+    Outcome::ALL
+        .into_iter()
+        .find(|result| result.name() == text)
+        .ok_or_else(|| {
+            ApiError::invalid_parameter(
+                "result",
+                format!("'{text}' is not a result; use success, denied or error"),
+            )
+        })
 }

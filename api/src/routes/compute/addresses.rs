@@ -16,16 +16,25 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/addresses", |call| Box::pin(add_address(call))).may(Privilege::ServerEdit),
-    Route::put("/vps/{vps}/addresses/{address}", |call| Box::pin(change_address(call)))
+    Route::post("/vps/{vps}/addresses", |call| Box::pin(add_address(call)))
         .may(Privilege::ServerEdit),
-    Route::delete("/vps/{vps}/addresses/{address}", |call| Box::pin(remove_address(call)))
-        .may(Privilege::ServerEdit),
+    Route::put("/vps/{vps}/addresses/{address}", |call| {
+        Box::pin(change_address(call))
+    })
+    .may(Privilege::ServerEdit),
+    Route::delete("/vps/{vps}/addresses/{address}", |call| {
+        Box::pin(remove_address(call))
+    })
+    .may(Privilege::ServerEdit),
 ];
 
 async fn add_address(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
-    let PostServerAddress { network, address, mac } = call.json().await?;
+    let PostServerAddress {
+        network,
+        address,
+        mac,
+    } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     give_address(call, ComputeCommand::AddAddress { server, request }).await
 }
@@ -35,21 +44,40 @@ async fn change_address(mut call: Call) -> Result<Response, ApiError> {
     let old = address_from_path(&call)?;
     let PutServerAddress { network, address } = call.json().await?;
     let request = parse_nic_request(network, address.as_deref(), None)?;
-    give_address(call, ComputeCommand::ChangeAddress { server, address: old, request }).await
+    give_address(
+        call,
+        ComputeCommand::ChangeAddress {
+            server,
+            address: old,
+            request,
+        },
+    )
+    .await
 }
 
 async fn remove_address(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let address = address_from_path(&call)?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveAddress { server, address }).await
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::RemoveAddress { server, address },
+    )
+    .await
 }
 
 async fn give_address(call: Call, command: ComputeCommand) -> Result<Response, ApiError> {
     let write = call.write()?;
     let app = call.app.clone();
-    respond::written(StatusCode::OK, probes::submit(&app, &write, CommandBody::compute(command)).await?)
+    respond::written(
+        StatusCode::OK,
+        probes::submit(&app, &write, CommandBody::compute(command)).await?,
+    )
 }
 
 fn address_from_path(call: &Call) -> Result<IpAddr, ApiError> {
-    parse_field("address", call.path_value("address"), "an address such as 10.1.0.5")
+    parse_field(
+        "address",
+        call.path_value("address"),
+        "an address such as 10.1.0.5",
+    )
 }

@@ -3,21 +3,22 @@
 use api_types::compute::{
     self as dto, HoldingAdopted, HoldingNetwork, PoolAdoption, PostAdoption, PostHolding,
 };
-use engine_protocol::{StoredCopy, StoredServer, Manifest, ManifestAddress, image_pool};
+use engine_protocol::{Manifest, ManifestAddress, StoredCopy, StoredServer, image_pool};
 use http::StatusCode;
 use log_format::event::{
-    BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, Privilege, SnapshotPurpose, StoreKind, ServerSpec,
+    BackupExclusion, LeftoverKind, OwnRules, Pool, PoolRef, Privilege, ServerSpec, SnapshotPurpose,
+    StoreKind,
 };
 use log_format::ids::{ClusterId, RecoveryPointId, ServerId};
 use projections::decide::{
-    CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundRecoveryPoint, IncomingServer, NicRequest, Refused,
-    RemoteCommand, SYSTEM, Trusted,
+    CommandBody, Compute, ComputeCommand, DEFAULT_GRACE, FoundRecoveryPoint, IncomingServer,
+    NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
 };
 use projections::plan::manifests::Manifests;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::archives::{nic_for, dropped};
+use super::archives::{dropped, nic_for};
 use super::server_access::api_error;
 use super::{is_name, named_or_local_host, require_all_customers, start_task};
 use crate::dto::compute::{ComputeView, escape_for_display};
@@ -28,11 +29,16 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/storage/adoptions", |call| Box::pin(adopt_pool(call))).may(Privilege::StorageEdit),
-    Route::get("/storage/pools/{name}/holdings", |call| Box::pin(list_holdings(call)))
+    Route::post("/storage/adoptions", |call| Box::pin(adopt_pool(call)))
         .may(Privilege::StorageEdit),
-    Route::post("/storage/pools/{name}/holdings/{id}", |call| Box::pin(adopt_holding(call)))
-        .may(Privilege::StorageEdit),
+    Route::get("/storage/pools/{name}/holdings", |call| {
+        Box::pin(list_holdings(call))
+    })
+    .may(Privilege::StorageEdit),
+    Route::post("/storage/pools/{name}/holdings/{id}", |call| {
+        Box::pin(adopt_holding(call))
+    })
+    .may(Privilege::StorageEdit),
 ];
 
 /// The memory of a server that no manifest describes.
@@ -51,59 +57,114 @@ async fn adopt_pool(mut call: Call) -> Result<Response, ApiError> {
     let (mut answer, pools, awaited) = {
         let views = app.ports.reads.views();
         let shown = ComputeView::new(&views, views.last_accepted_at()).host(host);
-        let pools = views.compute.host(host).map(|known| known.capabilities.pools.clone()).unwrap_or_default();
-        let answer =
-            PoolAdoption { log_index: views.applied().get(), host: shown, ..PoolAdoption::default() };
+        let pools = views
+            .compute
+            .host(host)
+            .map(|known| known.capabilities.pools.clone())
+            .unwrap_or_default();
+        let answer = PoolAdoption {
+            log_index: views.applied().get(),
+            host: shown,
+            ..PoolAdoption::default()
+        };
         (answer, pools, views.compute.awaited_pools(host).to_vec())
     };
     if let Some(pool) = pools.iter().find(|pool| is_at(pool, &path)) {
-        return respond::json(StatusCode::ACCEPTED, &PoolAdoption { pool: pool.name.clone(), ..answer });
+        return respond::json(
+            StatusCode::ACCEPTED,
+            &PoolAdoption {
+                pool: pool.name.clone(),
+                ..answer
+            },
+        );
     }
-    let mut usual =
-        std::iter::once(ADOPTED.to_owned()).chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
+    let mut usual = std::iter::once(ADOPTED.to_owned())
+        .chain((2..=pools.len() + 1).map(|n| format!("{ADOPTED}-{n}")));
     let free = usual.find(|name| pools.iter().all(|pool| pool.name != *name));
     // A reinstalled host gets its servers back only in a pool of the old name.
-    let only = if awaited.len() == 1 { awaited.first() } else { None };
-    let former = awaited.iter().find(|pool| is_at(pool, &path)).or(only).map(|pool| pool.name.clone());
+    let only = if awaited.len() == 1 {
+        awaited.first()
+    } else {
+        None
+    };
+    let former = awaited
+        .iter()
+        .find(|pool| is_at(pool, &path))
+        .or(only)
+        .map(|pool| pool.name.clone());
     answer.pool = name.or(former).or(free).unwrap_or_default();
-    let command = RemoteCommand::AdoptPool { pool: PoolRef { host, pool: answer.pool.clone() }, path };
+    let command = RemoteCommand::AdoptPool {
+        pool: PoolRef {
+            host,
+            pool: answer.pool.clone(),
+        },
+        path,
+    };
     let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
     respond::json(
         StatusCode::ACCEPTED,
-        &PoolAdoption { log_index: started.log_index, task: started.task, ..answer },
+        &PoolAdoption {
+            log_index: started.log_index,
+            task: started.task,
+            ..answer
+        },
     )
 }
 
 /// Whether a pool is at `path`. For a shared pool, `path` names its Ceph pool, as in `storage
 /// init`.
 fn is_at(pool: &Pool, path: &str) -> bool {
-    let in_ceph = if pool.kind == StoreKind::Rbd { pool.location.split_once('/') } else { None };
+    let in_ceph = if pool.kind == StoreKind::Rbd {
+        pool.location.split_once('/')
+    } else {
+        None
+    };
     pool.location.trim_end_matches('/') == path.trim_end_matches('/')
         || in_ceph.is_some_and(|(_, in_ceph)| in_ceph == path)
 }
 
 /// Asks the host of the pool in the path which servers it stores. Data that the cluster keeps for
 /// an image or for a source is left out.
-async fn fetch_stored_servers(call: &mut Call, host: Option<&str>) -> Result<(PoolRef, Vec<StoredServer>), ApiError> {
+async fn fetch_stored_servers(
+    call: &mut Call,
+    host: Option<&str>,
+) -> Result<(PoolRef, Vec<StoredServer>), ApiError> {
     require_all_customers(call.rights()?)?;
     call.catch_up_with_log().await;
     let app = call.app.clone();
     let pool = call.path_value("name").to_owned();
-    let place = PoolRef { host: named_or_local_host(&app, host)?, pool };
+    let place = PoolRef {
+        host: named_or_local_host(&app, host)?,
+        pool,
+    };
     if app.ports.reads.views().compute.pool(&place).is_none() {
         return Err(Refused::NotFound("pool", place.pool).into());
     }
     // Reading an image in Ceph means mounting it, so read only the one that the path names.
     let is_shared = app.ports.reads.views().compute.is_shared(&place);
-    let one = if is_shared { ServerId::parse(call.path_value("id")).map(|id| image_pool(&place.pool, id)) } else { None };
-    let asked = PoolRef { host: place.host, pool: one.unwrap_or_else(|| place.pool.clone()) };
-    let mut holdings = app.ports.engines.stored_servers(asked).await.map_err(api_error)?;
+    let one = if is_shared {
+        ServerId::parse(call.path_value("id")).map(|id| image_pool(&place.pool, id))
+    } else {
+        None
+    };
+    let asked = PoolRef {
+        host: place.host,
+        pool: one.unwrap_or_else(|| place.pool.clone()),
+    };
+    let mut holdings = app
+        .ports
+        .engines
+        .stored_servers(asked)
+        .await
+        .map_err(api_error)?;
     let compute = &app.ports.reads.views().compute;
     let is_ours = |id: ServerId| compute.server(id).is_some() || !compute.points_of(id).is_empty();
     holdings.retain(|held| !(is_shared && is_ours(held.server)));
     holdings.retain(|held| {
         compute.source_server(held.server).is_none()
-            && compute.images().all(|added| added.image.id.snapshot().0 != held.server)
+            && compute
+                .images()
+                .all(|added| added.image.id.snapshot().0 != held.server)
     });
     Ok((place, holdings))
 }
@@ -119,8 +180,18 @@ async fn list_holdings(mut call: Call) -> Result<Response, ApiError> {
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let now = call.app.ports.reads.now();
     let views = call.app.ports.reads.views();
-    let items = holdings.iter().map(|held| AdoptionCandidate { compute: &views.compute, place: &place, held }.shown());
-    respond::json(StatusCode::OK, &List::whole(items.collect(), views.applied(), now))
+    let items = holdings.iter().map(|held| {
+        AdoptionCandidate {
+            compute: &views.compute,
+            place: &place,
+            held,
+        }
+        .shown()
+    });
+    respond::json(
+        StatusCode::OK,
+        &List::whole(items.collect(), views.applied(), now),
+    )
 }
 
 /// A server's data in a pool, beside what the log knows of it.
@@ -134,13 +205,24 @@ struct AdoptionCandidate<'a> {
 impl<'a> AdoptionCandidate<'a> {
     /// The volume's manifest, or else the newest manifest of a copy.
     fn manifest(self) -> Option<&'a Manifest> {
-        self.held.copies.iter().rev().find_map(|copy| copy.manifest.as_ref())
+        self.held
+            .copies
+            .iter()
+            .rev()
+            .find_map(|copy| copy.manifest.as_ref())
     }
 
     /// The server's settings in the log, even if the log has only backups of the server.
     fn spec_in_log(self) -> Option<&'a ServerSpec> {
-        let listed = self.compute.points_of(self.held.server).last().map(|point| &point.profile);
-        self.compute.server(self.held.server).map(|server| &server.profile).or(listed)
+        let listed = self
+            .compute
+            .points_of(self.held.server)
+            .last()
+            .map(|point| &point.profile);
+        self.compute
+            .server(self.held.server)
+            .map(|server| &server.profile)
+            .or(listed)
     }
 
     fn is_known(self) -> bool {
@@ -149,49 +231,79 @@ impl<'a> AdoptionCandidate<'a> {
 
     /// Whether the pool has a volume that the cluster is neither removing nor testing.
     fn has_volume(self) -> bool {
-        let mut left =
-            self.compute.leftovers().map(|(left, _)| left).filter(|left| left.server == self.held.server);
+        let mut left = self
+            .compute
+            .leftovers()
+            .map(|(left, _)| left)
+            .filter(|left| left.server == self.held.server);
         self.held.copies.iter().any(|copy| copy.point.is_none())
             && left.all(|left| matches!(left.remains, LeftoverKind::Snapshot(_)))
-            && self.compute.open_tasks().all(|task| task.id.get() != self.held.server.get())
+            && self
+                .compute
+                .open_tasks()
+                .all(|task| task.id.get() != self.held.server.get())
     }
 
     /// Whether the pool has an old volume of a server that lives on another host.
     fn has_old_volume(self) -> bool {
-        let elsewhere = self.compute.server(self.held.server).filter(|server| server.place.host != self.place.host);
+        let elsewhere = self
+            .compute
+            .server(self.held.server)
+            .filter(|server| server.place.host != self.place.host);
         elsewhere.is_some() && self.has_volume()
     }
 
     /// The snapshots that the cluster does not list, and is neither making nor removing.
     fn new_copies(self) -> impl Iterator<Item = (RecoveryPointId, &'a StoredCopy)> {
         let is_new = move |id: RecoveryPointId| {
-            self.compute.point(self.held.server, id, self.place).is_none()
-                && self.compute.leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(id))
-                && self.compute.open_tasks().all(|task| task.point() != id && task.second_point() != id)
+            self.compute
+                .point(self.held.server, id, self.place)
+                .is_none()
+                && self
+                    .compute
+                    .leftovers()
+                    .all(|(left, _)| left.remains != LeftoverKind::Snapshot(id))
+                && self
+                    .compute
+                    .open_tasks()
+                    .all(|task| task.point() != id && task.second_point() != id)
         };
-        self.held.copies.iter().filter_map(move |copy| Some((copy.point.filter(|id| is_new(*id))?, copy)))
+        self.held
+            .copies
+            .iter()
+            .filter_map(move |copy| Some((copy.point.filter(|id| is_new(*id))?, copy)))
     }
 
     fn spec(self) -> ServerSpec {
-        let described = if self.is_known() { None } else { self.manifest().map(Manifest::spec) };
-        described.or_else(|| self.spec_in_log().cloned()).unwrap_or_else(|| ServerSpec {
-            name: self.proposed_name(),
-            customer: SYSTEM.to_owned(),
-            engine: self.held.engine,
-            origin: ADOPTED.to_owned(),
-            memory_bytes: ASSUMED_MEMORY,
-            may_emulate: false,
-            grace_seconds: DEFAULT_GRACE,
-            nics: Vec::new(),
-            exclusion: BackupExclusion::Never,
-            rules: OwnRules::default(),
-            options: Vec::new(),
-        })
+        let described = if self.is_known() {
+            None
+        } else {
+            self.manifest().map(Manifest::spec)
+        };
+        described
+            .or_else(|| self.spec_in_log().cloned())
+            .unwrap_or_else(|| ServerSpec {
+                name: self.proposed_name(),
+                customer: SYSTEM.to_owned(),
+                engine: self.held.engine,
+                origin: ADOPTED.to_owned(),
+                memory_bytes: ASSUMED_MEMORY,
+                may_emulate: false,
+                grace_seconds: DEFAULT_GRACE,
+                nics: Vec::new(),
+                exclusion: BackupExclusion::Never,
+                rules: OwnRules::default(),
+                options: Vec::new(),
+            })
     }
 
     /// The first label of the guest's host name, if that is a valid and unused server name.
     fn proposed_name(self) -> String {
-        let label = self.held.host_name.as_deref().and_then(|name| name.trim().split('.').next());
+        let label = self
+            .held
+            .host_name
+            .as_deref()
+            .and_then(|name| name.trim().split('.').next());
         let label = label
             .map(str::to_ascii_lowercase)
             .filter(|name| is_name(name) && self.compute.named(name).is_none());
@@ -199,8 +311,10 @@ impl<'a> AdoptionCandidate<'a> {
     }
 
     fn network(self, recorded: &ManifestAddress) -> HoldingNetwork {
-        let holds_address =
-            self.compute.networks().any(|network| network.range.contains(&recorded.address.addr()));
+        let holds_address = self
+            .compute
+            .networks()
+            .any(|network| network.range.contains(&recorded.address.addr()));
         HoldingNetwork {
             // Check the name, since users paste it into a shell.
             name: if is_name(&recorded.network.to_ascii_lowercase()) {
@@ -216,9 +330,14 @@ impl<'a> AdoptionCandidate<'a> {
 
     fn shown(self) -> dto::Holding {
         let spec = self.spec();
-        let nics = self.manifest().into_iter().flat_map(|manifest| &manifest.nics);
-        let mut networks =
-            Vec::from_iter(nics.flat_map(|nic| &nic.addresses).map(|address| self.network(address)));
+        let nics = self
+            .manifest()
+            .into_iter()
+            .flat_map(|manifest| &manifest.nics);
+        let mut networks = Vec::from_iter(
+            nics.flat_map(|nic| &nic.addresses)
+                .map(|address| self.network(address)),
+        );
         networks.dedup();
         dto::Holding {
             id: self.held.server.to_string(),
@@ -236,15 +355,31 @@ impl<'a> AdoptionCandidate<'a> {
 
     /// The new copies, the oldest first. One without a manifest gets the `usual` settings.
     fn copies(self, usual: &ServerSpec, cluster: ClusterId) -> Vec<FoundRecoveryPoint> {
-        let manifests = Manifests { compute: self.compute, cluster };
-        let found = self.new_copies().map(|(point, StoredCopy { made_at, manifest, .. })| FoundRecoveryPoint {
-            server: self.held.server,
-            point,
-            taken_at: manifest.as_ref().map_or(*made_at, |manifest| manifest.taken_at),
-            label: manifest.as_ref().and_then(|manifest| manifest.label.clone()),
-            spec: manifest.as_ref().map_or_else(|| usual.clone(), |manifest| manifests.spec_in(manifest)),
-            bytes: None,
-        });
+        let manifests = Manifests {
+            compute: self.compute,
+            cluster,
+        };
+        let found = self.new_copies().map(
+            |(
+                point,
+                StoredCopy {
+                    made_at, manifest, ..
+                },
+            )| FoundRecoveryPoint {
+                server: self.held.server,
+                point,
+                taken_at: manifest
+                    .as_ref()
+                    .map_or(*made_at, |manifest| manifest.taken_at),
+                label: manifest
+                    .as_ref()
+                    .and_then(|manifest| manifest.label.clone()),
+                spec: manifest
+                    .as_ref()
+                    .map_or_else(|| usual.clone(), |manifest| manifests.spec_in(manifest)),
+                bytes: None,
+            },
+        );
         let mut copies = Vec::from_iter(found);
         copies.sort_by_key(|copy| copy.taken_at);
         copies
@@ -252,27 +387,57 @@ impl<'a> AdoptionCandidate<'a> {
 }
 
 async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
-    let PostHolding { host, name, memory_bytes, network, isolated, start, keep_settings } =
-        call.json().await?;
+    let PostHolding {
+        host,
+        name,
+        memory_bytes,
+        network,
+        isolated,
+        start,
+        keep_settings,
+    } = call.json().await?;
     let (place, holdings) = fetch_stored_servers(&mut call, host.as_deref()).await?;
     let app = call.app.clone();
     let write = call.write()?;
     let typed = call.path_value("id").to_owned();
-    let held = holdings.iter().find(|held| ServerId::parse(&typed) == Some(held.server));
+    let held = holdings
+        .iter()
+        .find(|held| ServerId::parse(&typed) == Some(held.server));
     let held = held.ok_or(Refused::NotFound("virtual server", typed))?;
     let (mut spec, is_new_server, left_behind, mut index) = {
         let views = app.ports.reads.views();
-        let found = AdoptionCandidate { compute: &views.compute, place: &place, held };
-        (found.spec(), found.has_volume() && !found.is_known(), found.has_old_volume(), views.applied())
+        let found = AdoptionCandidate {
+            compute: &views.compute,
+            place: &place,
+            held,
+        };
+        (
+            found.spec(),
+            found.has_volume() && !found.is_known(),
+            found.has_old_volume(),
+            views.applied(),
+        )
     };
     spec.name = name.unwrap_or(spec.name);
     spec.memory_bytes = memory_bytes.unwrap_or(spec.memory_bytes);
     let body = |command| CommandBody::compute(ComputeCommand::Remote(command));
     // The server comes first: its labelled snapshots would become backups without it.
     if is_new_server {
-        let nic =
-            nic_for(!spec.nics.is_empty(), NicRequest { network, ..NicRequest::default() }, isolated)?;
-        let new = IncomingServer { spec: spec.clone(), name: None, customer: None, nic, is_on: start };
+        let nic = nic_for(
+            !spec.nics.is_empty(),
+            NicRequest {
+                network,
+                ..NicRequest::default()
+            },
+            isolated,
+        )?;
+        let new = IncomingServer {
+            spec: spec.clone(),
+            name: None,
+            customer: None,
+            nic,
+            is_on: start,
+        };
         let command = match keep_settings {
             true => RemoteCommand::KeepSettings(Trusted::Adopt(
                 place.clone(),
@@ -280,24 +445,48 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
                 held.epoch,
                 Box::new(new),
             )),
-            false => RemoteCommand::AdoptServer { pool: place.clone(), id: held.server, epoch: held.epoch, server: Box::new(new) },
+            false => RemoteCommand::AdoptServer {
+                pool: place.clone(),
+                id: held.server,
+                epoch: held.epoch,
+                server: Box::new(new),
+            },
         };
         index = write.submit(&app.ports, body(command)).await?;
     }
     if left_behind {
-        let command = CommandBody::compute(ComputeCommand::LeaveBehind { pool: place.clone(), server: held.server });
+        let command = CommandBody::compute(ComputeCommand::LeaveBehind {
+            pool: place.clone(),
+            server: held.server,
+        });
         index = write.submit(&app.ports, command).await?;
     }
     let given = spec.clone();
     let copies = {
         let compute = &app.ports.reads.views().compute;
-        spec = compute.server(held.server).map_or(spec, |server| server.profile.clone());
-        AdoptionCandidate { compute, place: &place, held }.copies(&spec, app.ports.engines.cluster())
+        spec = compute
+            .server(held.server)
+            .map_or(spec, |server| server.profile.clone());
+        AdoptionCandidate {
+            compute,
+            place: &place,
+            held,
+        }
+        .copies(&spec, app.ports.engines.cluster())
     };
     for chunk in copies.chunks(FoundRecoveryPoint::MAX) {
-        let part = write.part_named(&Vec::from_iter(chunk.iter().flat_map(|copy| copy.point.get())));
-        index =
-            part.submit(&app.ports, body(RemoteCommand::AdoptPoints { pool: place.clone(), points: chunk.to_vec() })).await?;
+        let part = write.part_named(&Vec::from_iter(
+            chunk.iter().flat_map(|copy| copy.point.get()),
+        ));
+        index = part
+            .submit(
+                &app.ports,
+                body(RemoteCommand::AdoptPoints {
+                    pool: place.clone(),
+                    points: chunk.to_vec(),
+                }),
+            )
+            .await?;
     }
     let listed = count_listed(&app.ports.reads.views().compute, &place, &copies);
     let name = escape_for_display(&spec.name);
@@ -315,9 +504,16 @@ async fn adopt_holding(mut call: Call) -> Result<Response, ApiError> {
 }
 
 /// Counts how the log has listed these copies.
-fn count_listed(compute: &Compute, place: &PoolRef, copies: &[FoundRecoveryPoint]) -> HoldingAdopted {
+fn count_listed(
+    compute: &Compute,
+    place: &PoolRef,
+    copies: &[FoundRecoveryPoint],
+) -> HoldingAdopted {
     let mut listed = HoldingAdopted::default();
-    for point in copies.iter().filter_map(|copy| compute.point(copy.server, copy.point, place)) {
+    for point in copies
+        .iter()
+        .filter_map(|copy| compute.point(copy.server, copy.point, place))
+    {
         if let SnapshotPurpose::Backup(dataset) = &point.purpose {
             listed.backups += 1;
             listed.dataset = Some(dataset.clone());

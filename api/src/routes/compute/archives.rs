@@ -1,7 +1,10 @@
 //! Routes that export a server or a backup as one `.tar.zst`, and make a server from such a file
 //! or from the root of a machine.
 
-#![expect(clippy::disallowed_methods, reason = "an import goes on in a task of its own")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "an import goes on in a task of its own"
+)]
 
 mod head;
 mod passes;
@@ -9,15 +12,17 @@ mod passes;
 use api_types::compute::StartedTask;
 use bytes::Bytes;
 use engine_protocol::session::SessionRequest;
-use engine_protocol::{ArchiveSession, ImportResult, EpochToken, Manifest, RepositorySession};
+use engine_protocol::{ArchiveSession, EpochToken, ImportResult, Manifest, RepositorySession};
 use futures_util::stream::{self, StreamExt};
 use http::StatusCode;
-use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode, ServerOption, ServerSpec};
+use log_format::event::{
+    GuestAccess, Privilege, Problem, ProblemCode, RecoveryPoint, ServerOption, ServerSpec,
+};
 use log_format::ids::TaskId;
 use projections::decide::RefusalText;
 use projections::decide::{
-    CommandBody, ComputeCommand, NewImport, IncomingServer, NicRequest, Refused, RemoteCommand, SYSTEM, Trusted,
-    dropped_settings, plain_name,
+    CommandBody, ComputeCommand, IncomingServer, NewImport, NicRequest, Refused, RemoteCommand,
+    SYSTEM, Trusted, dropped_settings, plain_name,
 };
 use projections::plan::manifests::Manifests;
 use serde::Deserialize;
@@ -25,10 +30,10 @@ use warp::reply::Response;
 
 use self::head::Head;
 use self::passes::Choices;
-use super::server_access::{ServerAccess, api_error};
 use super::files::{BodyParts, attachment, discard_rest, next_part, readable_point, send_body};
 use super::options::parse_check;
 use super::server::parse_nic_request;
+use super::server_access::{ServerAccess, api_error};
 use super::{find_host, find_point, start_task};
 use crate::app::App;
 use crate::error::{ApiError, Code};
@@ -37,11 +42,19 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/export", |call| Box::pin(export_server(call))).may(Privilege::ServerEnter),
-    Route::get("/points/{point}/export", |call| Box::pin(export_by_id(call))).may(Privilege::ServerEnter),
+    Route::get("/vps/{vps}/export", |call| Box::pin(export_server(call)))
+        .may(Privilege::ServerEnter),
+    Route::get("/points/{point}/export", |call| {
+        Box::pin(export_by_id(call))
+    })
+    .may(Privilege::ServerEnter),
     Route::post("/vps-imports", |call| Box::pin(import(call))).may(Privilege::ServerEdit),
-    Route::get("/vps/{vps}/import", |call| Box::pin(passes::list_files(call))).may(Privilege::ServerEnter),
-    Route::put("/vps/{vps}/import", |call| Box::pin(passes::receive(call))).may(Privilege::ServerEnter),
+    Route::get("/vps/{vps}/import", |call| {
+        Box::pin(passes::list_files(call))
+    })
+    .may(Privilege::ServerEnter),
+    Route::put("/vps/{vps}/import", |call| Box::pin(passes::receive(call)))
+        .may(Privilege::ServerEnter),
 ];
 
 #[derive(Deserialize)]
@@ -53,8 +66,12 @@ struct ExportQuery {
 async fn export_server(mut call: Call) -> Result<Response, ApiError> {
     if let ExportQuery { point: Some(typed) } = call.query()? {
         call.catch_up_with_log().await;
-        let point =
-            readable_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"), &typed)?;
+        let point = readable_point(
+            &call.app.ports.reads.views(),
+            call.rights()?,
+            call.path_value("vps"),
+            &typed,
+        )?;
         return export_point(call, point).await;
     }
     let visit = ServerAccess::of_server(&mut call).await?;
@@ -63,7 +80,14 @@ async fn export_server(mut call: Call) -> Result<Response, ApiError> {
         let views = visit.app.ports.reads.views();
         let gone = || Refused::NotFound("virtual server", visit.server().to_string());
         let server = views.compute.server(visit.server()).ok_or_else(gone)?;
-        (server.place.pool.clone(), Manifests { compute: &views.compute, cluster }.of_server(server))
+        (
+            server.place.pool.clone(),
+            Manifests {
+                compute: &views.compute,
+                cluster,
+            }
+            .of_server(server),
+        )
     };
     let name = format!("{}.tar.zst", manifest.name);
     let request = SessionRequest::Archive(ArchiveSession::Export(pool, Box::new(manifest)));
@@ -78,24 +102,41 @@ async fn export_by_id(mut call: Call) -> Result<Response, ApiError> {
         let rights = call.rights()?;
         let typed = call.path_value("point");
         let id = find_point(&views, rights, typed)?;
-        let server = views.compute.points().find(|point| point.id == id).map(|point| point.server.to_string());
+        let server = views
+            .compute
+            .points()
+            .find(|point| point.id == id)
+            .map(|point| point.server.to_string());
         readable_point(&views, rights, &server.unwrap_or_default(), &id.to_string())?
     };
     export_point(call, point).await
 }
 
 async fn export_point(mut call: Call, point: RecoveryPoint) -> Result<Response, ApiError> {
-    let visit = ServerAccess::new(&mut call, point.server, point.profile.customer.clone(), point.place.host)?;
+    let visit = ServerAccess::new(
+        &mut call,
+        point.server,
+        point.profile.customer.clone(),
+        point.place.host,
+    )?;
     let manifest = {
         let cluster = visit.app.ports.engines.cluster();
         let views = visit.app.ports.reads.views();
-        Box::new(Manifests { compute: &views.compute, cluster }.of_point(&point))
+        Box::new(
+            Manifests {
+                compute: &views.compute,
+                cluster,
+            }
+            .of_point(&point),
+        )
     };
     let name = format!("{}-{:.8}.tar.zst", manifest.name, point.id.to_string());
     let pool = point.place.pool.clone();
     visit.record(GuestAccess::Export(Some(point.id))).await?;
     let request = match visit.repository_of(&point).await? {
-        Some(access) => SessionRequest::Repository(access, RepositorySession::Export(pool, manifest)),
+        Some(access) => {
+            SessionRequest::Repository(access, RepositorySession::Export(pool, manifest))
+        }
         None => SessionRequest::Archive(ArchiveSession::Export(pool, manifest)),
     };
     let session = visit.open(request).await?;
@@ -135,7 +176,10 @@ pub(super) fn nic_for(
 ) -> Result<Option<NicRequest>, ApiError> {
     let is_chosen = wanted != NicRequest::default();
     if isolated && is_chosen {
-        return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
+        return Err(ApiError::invalid_field(
+            "isolated",
+            "an isolated server has no network and no address",
+        ));
     }
     Ok((is_chosen || (had_nic && !isolated)).then_some(wanted))
 }
@@ -155,17 +199,33 @@ async fn import(mut call: Call) -> Result<Response, ApiError> {
         let started = started.map_err(ApiError::closing)?;
         super::accepted(&started, &started)
     };
-    tokio::spawn(work).await.map_err(|_| ApiError::new(Code::Internal, "the import was not completed"))?
+    tokio::spawn(work)
+        .await
+        .map_err(|_| ApiError::new(Code::Internal, "the import was not completed"))?
 }
 
 /// Asks the leader whether it would accept a machine's root file system with these settings.
 async fn try_import(mut call: Call) -> Result<Response, ApiError> {
     discard_rest(call.request.body.take_parts());
     let query: ImportQuery = call.query()?;
-    let wanted = parse_nic_request(query.network.clone(), query.address.as_deref(), query.mac.as_deref())?;
-    let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
+    let wanted = parse_nic_request(
+        query.network.clone(),
+        query.address.as_deref(),
+        query.mac.as_deref(),
+    )?;
+    let host = query
+        .host
+        .as_ref()
+        .map(|typed| find_host(&call.app, "host", typed))
+        .transpose()?;
     let new = incoming_server(&query, None, nic_for(true, wanted, query.isolated)?)?;
-    let import = NewImport { new, host, pool: query.pool, original: None, with_trunks: query.with_trunks };
+    let import = NewImport {
+        new,
+        host,
+        pool: query.pool,
+        original: None,
+        with_trunks: query.with_trunks,
+    };
     let command = ComputeCommand::Remote(RemoteCommand::TryImport(Box::new(import)));
     call.hide_body()?;
     let index = call.submit(CommandBody::compute(command)).await?;
@@ -174,11 +234,25 @@ async fn try_import(mut call: Call) -> Result<Response, ApiError> {
 
 async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTask, ApiError> {
     let query: ImportQuery = call.query()?;
-    let wanted = parse_nic_request(query.network.clone(), query.address.as_deref(), query.mac.as_deref())?;
-    let host = query.host.as_ref().map(|typed| find_host(&call.app, "host", typed)).transpose()?;
+    let wanted = parse_nic_request(
+        query.network.clone(),
+        query.address.as_deref(),
+        query.mac.as_deref(),
+    )?;
+    let host = query
+        .host
+        .as_ref()
+        .map(|typed| find_host(&call.app, "host", typed))
+        .transpose()?;
     let slot = call.stream_slot()?;
     let (manifest, first_bytes) = read_head(parts).await?;
-    let nic = nic_for(manifest.as_ref().is_none_or(|other_manifest| !other_manifest.nics.is_empty()), wanted, query.isolated)?;
+    let nic = nic_for(
+        manifest
+            .as_ref()
+            .is_none_or(|other_manifest| !other_manifest.nics.is_empty()),
+        wanted,
+        query.isolated,
+    )?;
     let new = incoming_server(&query, manifest.as_ref(), nic.clone())?;
     // The body is not known yet, so a repeated request cannot be told from another one.
     call.hide_body()?;
@@ -186,8 +260,13 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     let write = call.write()?;
     let given = new.spec.clone();
     let original = manifest.as_ref().map(|other_manifest| other_manifest.id);
-    let import =
-        Box::new(NewImport { new, host, pool: query.pool, original, with_trunks: query.with_trunks });
+    let import = Box::new(NewImport {
+        new,
+        host,
+        pool: query.pool,
+        original,
+        with_trunks: query.with_trunks,
+    });
     let command = if query.keep_settings {
         RemoteCommand::KeepSettings(Trusted::Import(import))
     } else {
@@ -197,15 +276,21 @@ async fn import_from(call: &mut Call, parts: &mut BodyParts) -> Result<StartedTa
     let is_owner_chosen = query.customer.is_some() || !call.rights()?.reaches(SYSTEM);
     let task = started.task.as_deref().and_then(TaskId::parse);
     let task = task.ok_or_else(|| ApiError::new(Code::Internal, "the import has no task"))?;
-    started.dropped =
-        original.map(|_| dropped_in(&app, &started, &given, is_owner_chosen)).unwrap_or_default();
+    started.dropped = original
+        .map(|_| dropped_in(&app, &started, &given, is_owner_chosen))
+        .unwrap_or_default();
     drop(slot);
     let rest = std::mem::replace(parts, stream::empty().boxed());
-    *parts = stream::iter([Ok(Bytes::from(first_bytes))]).chain(rest).boxed();
+    *parts = stream::iter([Ok(Bytes::from(first_bytes))])
+        .chain(rest)
+        .boxed();
     match fill_volume(call, task, manifest.is_some(), parts).await {
         Ok(_) if manifest.is_some() => Ok(started),
         Ok(arrival) => {
-            let choices = Choices { nic, has_memory: query.memory_bytes.is_some() };
+            let choices = Choices {
+                nic,
+                has_memory: query.memory_bytes.is_some(),
+            };
             Ok(passes::settle(&app, write, started, &arrival, choices).await)
         }
         Err(error) => {
@@ -231,7 +316,9 @@ fn incoming_server(
         (None, Some(name)) => passes::spec_of_machine(name.clone()),
         (None, None) => return Err(ApiError::invalid_field("name", advice)),
     };
-    if let Some(bytes) = query.disk_bytes { spec.set(ServerOption::Disk(bytes)); }
+    if let Some(bytes) = query.disk_bytes {
+        spec.set(ServerOption::Disk(bytes));
+    }
     if let Some(typed) = &query.check {
         spec.set(ServerOption::Check(parse_check(typed)?));
     }
@@ -253,7 +340,11 @@ pub(super) fn dropped_in(
     is_owner_chosen: bool,
 ) -> Vec<String> {
     let compute = &app.ports.reads.views().compute;
-    let task = started.task.as_deref().and_then(TaskId::parse).and_then(|task| compute.task(task));
+    let task = started
+        .task
+        .as_deref()
+        .and_then(TaskId::parse)
+        .and_then(|task| compute.task(task));
     task.and_then(|task| task.profile.as_ref())
         .map(|made| dropped(given, made, is_owner_chosen))
         .unwrap_or_default()
@@ -261,7 +352,11 @@ pub(super) fn dropped_in(
 
 pub(super) fn dropped(given: &ServerSpec, made: &ServerSpec, is_owner_chosen: bool) -> Vec<String> {
     let owner = (!is_owner_chosen && given.customer != made.customer).then_some("partition");
-    owner.into_iter().chain(dropped_settings(given, made)).map(str::to_owned).collect()
+    owner
+        .into_iter()
+        .chain(dropped_settings(given, made))
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Reads the manifest from the start of the body, unless that is the root of a machine. Also
@@ -286,12 +381,22 @@ async fn fill_volume(
     let found = {
         let compute = &call.app.ports.reads.views().compute;
         compute.task(task).and_then(|task| {
-            Some((task.subject.clone()?, task.at.clone(), task.epoch, compute.import_limit(task)))
+            Some((
+                task.subject.clone()?,
+                task.at.clone(),
+                task.epoch,
+                compute.import_limit(task),
+            ))
         })
     };
-    let (subject, at, epoch, limit) = found.ok_or_else(|| Refused::NotFound("task", task.to_string()))?;
-    let visit = ServerAccess::new(call, subject.id, subject.customer, at.host)?.needing(Privilege::ServerEdit);
-    let epoch_token = EpochToken { server: subject.id, epoch };
+    let (subject, at, epoch, limit) =
+        found.ok_or_else(|| Refused::NotFound("task", task.to_string()))?;
+    let visit = ServerAccess::new(call, subject.id, subject.customer, at.host)?
+        .needing(Privilege::ServerEdit);
+    let epoch_token = EpochToken {
+        server: subject.id,
+        epoch,
+    };
     let request = match limit {
         _ if !is_export => ArchiveSession::MoveIn(at.pool, epoch_token, limit),
         Some(bytes) => ArchiveSession::ImportWithin(at.pool, epoch_token, bytes),
@@ -308,10 +413,14 @@ async fn send_archive(
 ) -> Result<ImportResult, ApiError> {
     let session = visit.open(SessionRequest::Archive(request)).await?;
     let said = send_body(visit, session, body).await?;
-    said.map(|json| serde_json::from_slice(&json).unwrap_or_default()).map_err(|problem| {
-        // A damaged file is reported as the caller's error, not the host's.
-        let code =
-            if problem.code == ProblemCode::CorruptStream { ProblemCode::Invalid } else { problem.code };
-        api_error(Problem { code, ..problem })
-    })
+    said.map(|json| serde_json::from_slice(&json).unwrap_or_default())
+        .map_err(|problem| {
+            // A damaged file is reported as the caller's error, not the host's.
+            let code = if problem.code == ProblemCode::CorruptStream {
+                ProblemCode::Invalid
+            } else {
+                problem.code
+            };
+            api_error(Problem { code, ..problem })
+        })
 }

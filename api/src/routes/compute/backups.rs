@@ -4,10 +4,12 @@ use std::cmp::Reverse;
 
 use api_types::compute::{DatasetWritten, PostDataset, PostRestore};
 use http::StatusCode;
-use log_format::event::{Dataset, RecoveryPoint, PoolRef, Privilege, Retention, SnapshotPurpose};
+use log_format::event::{Dataset, PoolRef, Privilege, RecoveryPoint, Retention, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::RefusalText;
-use projections::decide::{CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, plain_name};
+use projections::decide::{
+    CommandBody, ComputeCommand, NewRestore, RemoteCommand, Trusted, plain_name,
+};
 use serde::Deserialize;
 use warp::reply::Response;
 
@@ -33,16 +35,25 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .paged()
         .may(Privilege::ServerRead)
         .by_customer(),
-    Route::post("/points/{point}/restore", |call| Box::pin(restore_point(call)))
+    Route::post("/points/{point}/restore", |call| {
+        Box::pin(restore_point(call))
+    })
+    .may(Privilege::ServerEdit)
+    .waits(),
+    Route::post("/points/{point}/check", |call| Box::pin(check_point(call)))
         .may(Privilege::ServerEdit)
         .waits(),
-    Route::post("/points/{point}/check", |call| Box::pin(check_point(call))).may(Privilege::ServerEdit).waits(),
-    Route::delete("/points/{point}", |call| Box::pin(remove_point(call))).may(Privilege::ReplicationEdit),
+    Route::delete("/points/{point}", |call| Box::pin(remove_point(call)))
+        .may(Privilege::ReplicationEdit),
 ];
 
 /// [`Retention::last`] after a request. If it names only one of `keep_recent` and `keep_last`, that
 /// one replaces the other.
-pub(super) fn last_kept(before: Retention, recent: Option<bool>, last: Option<u16>) -> Result<u16, ApiError> {
+pub(super) fn last_kept(
+    before: Retention,
+    recent: Option<bool>,
+    last: Option<u16>,
+) -> Result<u16, ApiError> {
     let too_many = |_| ApiError::invalid_field("keep_last", "use a number from 0 to 64");
     let last = last.map(u8::try_from).transpose().map_err(too_many)?;
     Ok(match (recent, last) {
@@ -54,11 +65,27 @@ pub(super) fn last_kept(before: Retention, recent: Option<bool>, last: Option<u1
 }
 
 fn retention_in(form: &PostDataset) -> Result<Retention, ApiError> {
-    let counts = [form.keep_last, form.keep_daily, form.keep_weekly, form.keep_monthly];
+    let counts = [
+        form.keep_last,
+        form.keep_daily,
+        form.keep_weekly,
+        form.keep_monthly,
+    ];
     let [_, daily, weekly, monthly] = counts.map(Option::unwrap_or_default);
-    let asked =
-        if counts == [None; 4] { Retention::BY_TIME } else { Retention { last: 0, daily, weekly, monthly } };
-    Ok(Retention { last: last_kept(asked, form.keep_recent, form.keep_last)?, ..asked })
+    let asked = if counts == [None; 4] {
+        Retention::BY_TIME
+    } else {
+        Retention {
+            last: 0,
+            daily,
+            weekly,
+            monthly,
+        }
+    };
+    Ok(Retention {
+        last: last_kept(asked, form.keep_recent, form.keep_last)?,
+        ..asked
+    })
 }
 
 async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
@@ -66,7 +93,8 @@ async fn list_datasets(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     let sees_all = call.rights()?.reaches_all();
     context.json(&context.view(|views| {
-        let is_seen = |dataset: &&Dataset| sees_all || views.compute.repository(&dataset.name).is_none();
+        let is_seen =
+            |dataset: &&Dataset| sees_all || views.compute.repository(&dataset.name).is_none();
         let items = views
             .compute
             .datasets()
@@ -91,9 +119,24 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let host = named_or_local_host(&call.app, form.host.as_deref())?;
     let retention = retention_in(&form)?;
-    let place = PoolRef { host, pool: form.pool.unwrap_or_else(|| first_pool(&call.app, host)) };
-    let dataset = Dataset { name: form.name, place, retention, tests_each_backup: form.check };
-    let PostDataset { restic, password, variables, with_state, never_delete, .. } = form;
+    let place = PoolRef {
+        host,
+        pool: form.pool.unwrap_or_else(|| first_pool(&call.app, host)),
+    };
+    let dataset = Dataset {
+        name: form.name,
+        place,
+        retention,
+        tests_each_backup: form.check,
+    };
+    let PostDataset {
+        restic,
+        password,
+        variables,
+        with_state,
+        never_delete,
+        ..
+    } = form;
     if let Some(location) = restic {
         let variables = variables.unwrap_or_default();
         let new = NewRepository {
@@ -111,10 +154,15 @@ async fn add_dataset(mut call: Call) -> Result<Response, ApiError> {
             "a password, variables, the state and never_delete need a repository",
         ));
     }
-    let index = call.submit(CommandBody::compute(ComputeCommand::AddDataset(dataset))).await?;
+    let index = call
+        .submit(CommandBody::compute(ComputeCommand::AddDataset(dataset)))
+        .await?;
     respond::json(
         StatusCode::CREATED,
-        &DatasetWritten { log_index: index.get(), ..DatasetWritten::default() },
+        &DatasetWritten {
+            log_index: index.get(),
+            ..DatasetWritten::default()
+        },
     )
 }
 
@@ -128,7 +176,11 @@ struct RemoveDatasetQuery {
 async fn remove_dataset(call: Call) -> Result<Response, ApiError> {
     let RemoveDatasetQuery { with_backups } = call.query()?;
     let name = call.path_value("dataset").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveDataset { name, with_backups }).await
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::RemoveDataset { name, with_backups },
+    )
+    .await
 }
 
 #[derive(Deserialize)]
@@ -143,7 +195,12 @@ struct BackupListQuery {
 
 async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let BackupListQuery { dataset, server, page, per } = call.query()?;
+    let BackupListQuery {
+        dataset,
+        server,
+        page,
+        per,
+    } = call.query()?;
     let page = page::parse(page, per)?;
     let rights = call.rights()?;
     let now = context.now();
@@ -173,15 +230,31 @@ async fn list_backups(mut call: Call) -> Result<Response, ApiError> {
 
 async fn point_from_path(call: &mut Call) -> Result<RecoveryPointId, ApiError> {
     call.catch_up_with_log().await;
-    find_point(&call.app.ports.reads.views(), call.rights()?, call.path_value("point"))
+    find_point(
+        &call.app.ports.reads.views(),
+        call.rights()?,
+        call.path_value("point"),
+    )
 }
 
 async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
     let point = point_from_path(&mut call).await?;
-    let PostRestore { name, network, address, isolated, replace, with_trunks, keep_settings, customer } =
-        call.json().await?;
+    let PostRestore {
+        name,
+        network,
+        address,
+        isolated,
+        replace,
+        with_trunks,
+        keep_settings,
+        customer,
+    } = call.json().await?;
     if replace {
-        if isolated || with_trunks || keep_settings || name.or(network).or(address).or(customer).is_some() {
+        if isolated
+            || with_trunks
+            || keep_settings
+            || name.or(network).or(address).or(customer).is_some()
+        {
             return Err(ApiError::invalid_field(
                 "replace",
                 "a replaced server keeps its name and its addresses",
@@ -190,23 +263,54 @@ async fn restore_point(mut call: Call) -> Result<Response, ApiError> {
         return call.submit_task(ComputeCommand::Rollback(point)).await;
     }
     if isolated && (network.is_some() || address.is_some()) {
-        return Err(ApiError::invalid_field("isolated", "an isolated server has no network and no address"));
+        return Err(ApiError::invalid_field(
+            "isolated",
+            "an isolated server has no network and no address",
+        ));
     }
     let nic = parse_nic_request(network, address.as_deref(), None)?;
     let nic = (!isolated).then_some(nic);
     let app = call.app.clone();
     let customer = customer.as_deref().map(plain_name);
-    let given =
-        app.ports.reads.views().compute.points().find(|candidate| candidate.id == point).map(|candidate| candidate.profile.clone());
-    let command = match (keep_settings, NewRestore { point, name, nic, with_trunks, customer }) {
+    let given = app
+        .ports
+        .reads
+        .views()
+        .compute
+        .points()
+        .find(|candidate| candidate.id == point)
+        .map(|candidate| candidate.profile.clone());
+    let command = match (
+        keep_settings,
+        NewRestore {
+            point,
+            name,
+            nic,
+            with_trunks,
+            customer,
+        },
+    ) {
         (true, new) => ComputeCommand::Remote(RemoteCommand::KeepSettings(Trusted::Restore(new))),
-        (false, NewRestore { customer: None, name, nic, .. }) => {
-            ComputeCommand::Restore { point, name, nic, with_trunks }
-        }
+        (
+            false,
+            NewRestore {
+                customer: None,
+                name,
+                nic,
+                ..
+            },
+        ) => ComputeCommand::Restore {
+            point,
+            name,
+            nic,
+            with_trunks,
+        },
         (false, new) => ComputeCommand::Remote(RemoteCommand::RestoreInto(new)),
     };
     let mut started = call.start_task(command).await?;
-    started.dropped = given.map(|given| dropped_in(&app, &started, &given, true)).unwrap_or_default();
+    started.dropped = given
+        .map(|given| dropped_in(&app, &started, &given, true))
+        .unwrap_or_default();
     super::accepted(&started, &started)
 }
 
@@ -217,5 +321,6 @@ async fn check_point(mut call: Call) -> Result<Response, ApiError> {
 
 async fn remove_point(mut call: Call) -> Result<Response, ApiError> {
     let point = point_from_path(&mut call).await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemovePoint(point)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemovePoint(point))
+        .await
 }

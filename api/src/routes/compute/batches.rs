@@ -8,8 +8,8 @@ use log_format::event::{BatchAction, BatchWork, Privilege, UpdateCommand};
 use log_format::ids::{BatchId, ServerId};
 use projections::decide::RefusalText;
 use projections::decide::{
-    BatchCommand, CommandBody, ComputeCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, Task,
-    MAX_BATCH_SERVERS, Refused, SYSTEM,
+    BatchCommand, CommandBody, ComputeCommand, DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS,
+    MAX_BATCH_SERVERS, Refused, SYSTEM, Task,
 };
 use projections::read::{Page, ReadModels};
 use warp::reply::Response;
@@ -35,10 +35,15 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps-batches", |call| Box::pin(list(call))).may(Privilege::ServerRead),
     Route::post("/vps-batches", |call| Box::pin(order(call))).may(Privilege::ServerRead),
-    Route::get("/vps-batches/{id}", |call| Box::pin(show(call))).paged().may(Privilege::ServerRead),
-    Route::get("/vps-batches/{id}/outputs/{vps}", |call| Box::pin(show_output(call)))
-        .may(Privilege::ServerEnter),
-    Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call))).may(Privilege::ServerRead),
+    Route::get("/vps-batches/{id}", |call| Box::pin(show(call)))
+        .paged()
+        .may(Privilege::ServerRead),
+    Route::get("/vps-batches/{id}/outputs/{vps}", |call| {
+        Box::pin(show_output(call))
+    })
+    .may(Privilege::ServerEnter),
+    Route::post("/vps-batches/{id}/cancel", |call| Box::pin(cancel(call)))
+        .may(Privilege::ServerRead),
 ];
 
 /// Enough for the ids of the largest batch, each on a line of its own.
@@ -56,11 +61,19 @@ fn find_servers(call: &Call, typed: &[String]) -> Result<Vec<ServerId>, ApiError
     }
     let rights = call.rights()?;
     let views = call.app.ports.reads.views();
-    let visible = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
+    let visible = views
+        .compute
+        .servers()
+        .filter(|server| rights.reaches(&server.profile.customer));
     let named = BTreeMap::from_iter(visible.map(|server| (&server.profile.name, server.id)));
     typed
         .iter()
-        .map(|typed| named.get(typed).copied().map_or_else(|| find_server(&views, rights, typed), Ok))
+        .map(|typed| {
+            named
+                .get(typed)
+                .copied()
+                .map_or_else(|| find_server(&views, rights, typed), Ok)
+        })
         .collect()
 }
 
@@ -71,34 +84,61 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
         call.hide_body()?;
     }
     call.catch_up_with_log().await;
-    let action = parse_choice("action", form.action.as_str(), &BatchAction::ALL, BatchAction::name)?;
+    let action = parse_choice(
+        "action",
+        form.action.as_str(),
+        &BatchAction::ALL,
+        BatchAction::name,
+    )?;
     let waits_by_default = matches!(action, BatchAction::Move | BatchAction::Restart);
-    let when_idle = Some(form.when_idle.unwrap_or(waits_by_default) || action == BatchAction::Update);
+    let when_idle =
+        Some(form.when_idle.unwrap_or(waits_by_default) || action == BatchAction::Update);
     let to = form.to.take().filter(|typed| !is_auto(&call.app, typed));
     let work = BatchWork {
         action,
-        to: to.map(|typed| find_host(&call.app, "to", &typed)).transpose()?,
-        idle_seconds: idle_deadline(PostWhenIdle { when_idle, deadline_seconds: form.deadline_seconds })?,
+        to: to
+            .map(|typed| find_host(&call.app, "to", &typed))
+            .transpose()?,
+        idle_seconds: idle_deadline(PostWhenIdle {
+            when_idle,
+            deadline_seconds: form.deadline_seconds,
+        })?,
     };
     let servers = find_servers(&call, &form.servers)?;
     let write = call.write()?;
     let app = call.app.clone();
     // A customer's rate limit is charged as for one request per server.
     if !call.rights()?.reaches(SYSTEM) {
-        servers.iter().skip(1).try_for_each(|_| call.charge_audit_record())?;
+        servers
+            .iter()
+            .skip(1)
+            .try_for_each(|_| call.charge_audit_record())?;
     } else if work.action == BatchAction::Move {
         request_missing_bridge_reports(&app).await;
     }
     let may_enter = call.rights()?.has(Privilege::ServerEnter);
     let asked = match update_command(&app, work, may_enter, form).await? {
-        Some(command) => BatchCommand::Update { command, idle_seconds: work.idle_seconds.unwrap_or(0), servers },
+        Some(command) => BatchCommand::Update {
+            command,
+            idle_seconds: work.idle_seconds.unwrap_or(0),
+            servers,
+        },
         None => BatchCommand::Order { work, servers },
     };
-    write.submit(&app.ports, CommandBody::compute(ComputeCommand::Batch(asked))).await?;
+    write
+        .submit(
+            &app.ports,
+            CommandBody::compute(ComputeCommand::Batch(asked)),
+        )
+        .await?;
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
-    let batch = views.compute.batches().rfind(|batch| batch.command == write.id);
-    let batch = batch.ok_or_else(|| Refused::NotFound("batch of the request", write.id.to_string()))?;
+    let batch = views
+        .compute
+        .batches()
+        .rfind(|batch| batch.command == write.id);
+    let batch =
+        batch.ok_or_else(|| Refused::NotFound("batch of the request", write.id.to_string()))?;
     respond::json(
         StatusCode::ACCEPTED,
         &ComputeView::new(&views, now).batch(batch, &Default::default(), page::parse(None, None)?),
@@ -108,8 +148,15 @@ async fn order(mut call: Call) -> Result<Response, ApiError> {
 /// The command of an update, sealed; `None` for another action.
 async fn update_command(
     app: &App,
-    work: BatchWork, may_enter: bool,
-    PostServerBatch { command, packages: is_for_packages, at_once, timeout_seconds, .. }: PostServerBatch,
+    work: BatchWork,
+    may_enter: bool,
+    PostServerBatch {
+        command,
+        packages: is_for_packages,
+        at_once,
+        timeout_seconds,
+        ..
+    }: PostServerBatch,
 ) -> Result<Option<UpdateCommand>, ApiError> {
     let is_update = work.action == BatchAction::Update;
     let given = [
@@ -118,18 +165,39 @@ async fn update_command(
         ("at_once", at_once.is_some()),
         ("timeout_seconds", timeout_seconds.is_some()),
     ];
-    if let Some((field, _)) = given.into_iter().find(|(_, is_given)| *is_given && !is_update) {
-        return Err(ApiError::invalid_field(field, "it is only for an update; leave it out"));
+    if let Some((field, _)) = given
+        .into_iter()
+        .find(|(_, is_given)| *is_given && !is_update)
+    {
+        return Err(ApiError::invalid_field(
+            field,
+            "it is only for an update; leave it out",
+        ));
     }
     if is_for_packages && !command.is_empty() {
-        return Err(ApiError::invalid_field("packages", "it takes the place of the command; leave one out"));
+        return Err(ApiError::invalid_field(
+            "packages",
+            "it takes the place of the command; leave one out",
+        ));
     }
     let timeout_seconds = timeout_seconds.unwrap_or(DEFAULT_TIMEOUT_SECONDS);
-    let program = if is_for_packages { Some(packages::PROGRAM.to_owned()) } else { command.first().cloned() };
-    let command = if is_for_packages { packages::command(timeout_seconds) } else { command };
+    let program = if is_for_packages {
+        Some(packages::PROGRAM.to_owned())
+    } else {
+        command.first().cloned()
+    };
+    let command = if is_for_packages {
+        packages::command(timeout_seconds)
+    } else {
+        command
+    };
     // The leader refuses an update without a command, with a host, or without the privilege.
-    if !may_enter || work.to.is_some() { return Ok(None); }
-    let Some(program) = program else { return Ok(None) };
+    if !may_enter || work.to.is_some() {
+        return Ok(None);
+    }
+    let Some(program) = program else {
+        return Ok(None);
+    };
     let json = serde_json::to_vec(&command).unwrap_or_default();
     if json.len() > MAX_COMMAND_BYTES || command.iter().any(|word| word.contains('\0')) {
         let advice = RefusalText::advised(
@@ -140,7 +208,11 @@ async fn update_command(
     }
     Ok(Some(UpdateCommand {
         program,
-        words: app.ports.secrets.seal(json, UPDATE_COMMAND.to_owned()).await?,
+        words: app
+            .ports
+            .secrets
+            .seal(json, UPDATE_COMMAND.to_owned())
+            .await?,
         at_once: at_once.unwrap_or(DEFAULT_AT_ONCE),
         timeout_seconds,
     }))
@@ -153,24 +225,43 @@ async fn show_output(mut call: Call) -> Result<Response, ApiError> {
     let sealed = context.view(|views| {
         let server = find_server(views, rights, typed)?;
         let compute = &views.compute;
-        let task =
-            compute.batch(batch_from_path(&call, views)?).and_then(|batch| compute.update_in(batch, server));
-        let run = task.filter(|task| compute.snapshot_before(task).is_some()).and_then(Task::command_run);
-        let run = run.ok_or_else(|| Refused::NotFound("output of the update of", typed.to_owned()))?;
+        let task = compute
+            .batch(batch_from_path(&call, views)?)
+            .and_then(|batch| compute.update_in(batch, server));
+        let run = task
+            .filter(|task| compute.snapshot_before(task).is_some())
+            .and_then(Task::command_run);
+        let run =
+            run.ok_or_else(|| Refused::NotFound("output of the update of", typed.to_owned()))?;
         Ok::<_, ApiError>(run.output.clone())
     })?;
     let bytes = match sealed {
-        Some(sealed) => call.app.ports.secrets.open(sealed, UPDATE_OUTPUT.to_owned()).await?,
+        Some(sealed) => {
+            call.app
+                .ports
+                .secrets
+                .open(sealed, UPDATE_OUTPUT.to_owned())
+                .await?
+        }
         None => Vec::new(),
     };
     // A progress bar rewrites its line after each carriage return.
     let text = String::from_utf8_lossy(&bytes);
     let lines = text.lines().map(|line| {
         escape_for_display(
-            &line.rsplit('\r').find(|part| !part.is_empty()).unwrap_or_default().replace('\t', "    "),
+            &line
+                .rsplit('\r')
+                .find(|part| !part.is_empty())
+                .unwrap_or_default()
+                .replace('\t', "    "),
         )
     });
-    respond::json(StatusCode::OK, &UpdateOutput { lines: lines.collect() })
+    respond::json(
+        StatusCode::OK,
+        &UpdateOutput {
+            lines: lines.collect(),
+        },
+    )
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
@@ -178,9 +269,17 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let visible = views.compute.batches().rev().filter(|batch| batch.is_shown_to(rights));
+        let visible = views
+            .compute
+            .batches()
+            .rev()
+            .filter(|batch| batch.is_shown_to(rights));
         let rows = visible.map(|batch| {
-            ComputeView::new(views, now).batch(batch, &Default::default(), Page { skip: 0, take: 0 })
+            ComputeView::new(views, now).batch(
+                batch,
+                &Default::default(),
+                Page { skip: 0, take: 0 },
+            )
         });
         List::whole(rows.collect(), views.applied(), now)
     }))
@@ -188,8 +287,15 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 
 fn batch_from_path(call: &Call, views: &ReadModels) -> Result<BatchId, ApiError> {
     let rights = call.rights()?;
-    let visible = views.compute.batches().filter(|batch| batch.is_shown_to(rights));
-    find_by_prefix("batch", visible.map(|batch| batch.order.batch), call.path_value("id"))
+    let visible = views
+        .compute
+        .batches()
+        .filter(|batch| batch.is_shown_to(rights));
+    find_by_prefix(
+        "batch",
+        visible.map(|batch| batch.order.batch),
+        call.path_value("id"),
+    )
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
@@ -198,12 +304,18 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     context.json(&context.view(|views| {
         let batch = views.compute.batch(batch_from_path(&call, views)?);
-        Ok::<_, ApiError>(batch.map(|batch| ComputeView::new(views, now).batch(batch, &call.pages, page)))
+        Ok::<_, ApiError>(
+            batch.map(|batch| ComputeView::new(views, now).batch(batch, &call.pages, page)),
+        )
     })?)
 }
 
 async fn cancel(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let id = batch_from_path(&call, &call.app.ports.reads.views())?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Batch(BatchCommand::Cancel(id))).await
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Batch(BatchCommand::Cancel(id)),
+    )
+    .await
 }

@@ -28,7 +28,9 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/calls", |call| Box::pin(list(call))).may(Privilege::CallsRead).by_customer(),
+    Route::get("/calls", |call| Box::pin(list(call)))
+        .may(Privilege::CallsRead)
+        .by_customer(),
     Route::get("/calls/trace", |call| Box::pin(show_trace(call))).may(Privilege::CallsRead),
     Route::get("/calls/capture", |call| Box::pin(download_trace(call))).may(Privilege::CallsRead),
     Route::get("/calls/quality", |call| Box::pin(quality(call))).may(Privilege::CallsRead),
@@ -36,23 +38,38 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::patch("/calls/settings", |call| Box::pin(settings::change(call)))
         .may(Privilege::SettingsEdit)
         .names_harm(),
-    Route::get("/partitions/{partition}/calls", |call| Box::pin(settings::show(call)))
-        .may(Privilege::ServerRead),
-    Route::patch("/partitions/{partition}/calls", |call| Box::pin(settings::change(call)))
-        .may(Privilege::ServerEdit)
-        .names_harm(),
-    Route::get("/partitions/{partition}/tolls", |call| Box::pin(settings::show_toll_fraud_settings(call)))
-        .may(Privilege::ServerRead),
-    Route::put("/partitions/{partition}/tolls", |call| Box::pin(settings::set_toll_fraud_settings(call)))
-        .may(Privilege::SettingsEdit),
+    Route::get("/partitions/{partition}/calls", |call| {
+        Box::pin(settings::show(call))
+    })
+    .may(Privilege::ServerRead),
+    Route::patch("/partitions/{partition}/calls", |call| {
+        Box::pin(settings::change(call))
+    })
+    .may(Privilege::ServerEdit)
+    .names_harm(),
+    Route::get("/partitions/{partition}/tolls", |call| {
+        Box::pin(settings::show_toll_fraud_settings(call))
+    })
+    .may(Privilege::ServerRead),
+    Route::put("/partitions/{partition}/tolls", |call| {
+        Box::pin(settings::set_toll_fraud_settings(call))
+    })
+    .may(Privilege::SettingsEdit),
     Route::get("/calls/home", |call| Box::pin(settings::show_home(call))).may(Privilege::HostRead),
-    Route::put("/calls/home", |call| Box::pin(settings::set_home(call))).may(Privilege::SettingsEdit),
-    Route::get("/partitions/{partition}/home", |call| Box::pin(settings::show_home(call)))
-        .may(Privilege::ServerRead),
-    Route::put("/partitions/{partition}/home", |call| Box::pin(settings::set_home(call)))
+    Route::put("/calls/home", |call| Box::pin(settings::set_home(call)))
         .may(Privilege::SettingsEdit),
-    Route::post("/vps/{vps}/allow-calls", |call| Box::pin(settings::allow_calls(call)))
-        .may(Privilege::ServerEdit),
+    Route::get("/partitions/{partition}/home", |call| {
+        Box::pin(settings::show_home(call))
+    })
+    .may(Privilege::ServerRead),
+    Route::put("/partitions/{partition}/home", |call| {
+        Box::pin(settings::set_home(call))
+    })
+    .may(Privilege::SettingsEdit),
+    Route::post("/vps/{vps}/allow-calls", |call| {
+        Box::pin(settings::allow_calls(call))
+    })
+    .may(Privilege::ServerEdit),
 ];
 
 /// The default number of calls on a page.
@@ -84,7 +101,11 @@ struct ListQuery {
 }
 
 fn text(parameter: &str, typed: Option<String>) -> Result<Option<String>, ApiError> {
-    match typed.as_deref().map(str::trim).filter(|text| !text.is_empty()) {
+    match typed
+        .as_deref()
+        .map(str::trim)
+        .filter(|text| !text.is_empty())
+    {
         Some(text) if text.len() > MAX_TEXT_BYTES || text.contains(char::is_control) => {
             Err(ApiError::invalid_parameter(
                 parameter,
@@ -103,18 +124,35 @@ fn micros(parameter: &str, typed: Option<String>) -> Result<Option<u64>, ApiErro
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
-    let ListQuery { server, system, account, number, failed, bad, since, until, before, limit, format } =
-        call.query()?;
+    let ListQuery {
+        server,
+        system,
+        account,
+        number,
+        failed,
+        bad,
+        since,
+        until,
+        before,
+        limit,
+        format,
+    } = call.query()?;
     let (is_csv, usual, most) = match format.as_deref() {
         None | Some("json") => (false, USUAL_CALLS, MAX_CALLS),
         Some("csv") => (true, MAX_EXPORTED, MAX_EXPORTED),
         Some(other) => {
-            return Err(ApiError::invalid_parameter("format", format!("{other:?} is neither json nor csv")));
+            return Err(ApiError::invalid_parameter(
+                "format",
+                format!("{other:?} is neither json nor csv"),
+            ));
         }
     };
     let limit = limit.unwrap_or(usual);
     if !(1..=most).contains(&limit) {
-        return Err(ApiError::invalid_parameter("limit", format!("{limit} is not from 1 to {most}")));
+        return Err(ApiError::invalid_parameter(
+            "limit",
+            format!("{limit} is not from 1 to {most}"),
+        ));
     }
     let after_until = micros("until", until)?.map(|until| CallRecord::id_prefix(until + 1_000));
     let filter = CallFilter {
@@ -127,14 +165,31 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
         before: text("before", before)?.into_iter().chain(after_until).min(),
         limit: limit + 1,
     };
-    let answer = ask(&mut call, Scope { server, system }, CallQuestion::List(filter)).await?;
+    let answer = ask(
+        &mut call,
+        Scope { server, system },
+        CallQuestion::List(filter),
+    )
+    .await?;
     if is_csv {
         let mut text = CallRecord::CSV_HEADING.to_owned();
-        for (_, call) in &answer.calls { call.push_csv(&mut text); }
-        return Ok(named(respond::text_of("text/csv; charset=utf-8", text), "calls.csv"));
+        for (_, call) in &answer.calls {
+            call.push_csv(&mut text);
+        }
+        return Ok(named(
+            respond::text_of("text/csv; charset=utf-8", text),
+            "calls.csv",
+        ));
     }
     let items = answer.calls.into_iter().map(|(_, call)| call).collect();
-    respond::json(StatusCode::OK, &CallList { items, more: answer.more, gaps: answer.gaps })
+    respond::json(
+        StatusCode::OK,
+        &CallList {
+            items,
+            more: answer.more,
+            gaps: answer.gaps,
+        },
+    )
 }
 
 #[derive(Default, Deserialize)]
@@ -149,18 +204,32 @@ struct TraceQuery {
 }
 
 async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
-    let TraceQuery { server, system, call, account, after } = request.query()?;
+    let TraceQuery {
+        server,
+        system,
+        call,
+        account,
+        after,
+    } = request.query()?;
     let id = text("call", call)?;
     let question = match (id.clone(), text("account", account)?) {
         (Some(id), None) => CallQuestion::Call(id, after),
         (None, Some(account)) => CallQuestion::Account(account, after),
-        _ => return Err(ApiError::invalid_parameter("call", "give either the id of a call or an account")),
+        _ => {
+            return Err(ApiError::invalid_parameter(
+                "call",
+                "give either the id of a call or an account",
+            ));
+        }
     };
     let answer = ask(request, Scope { server, system }, question).await?;
     let call = answer.calls.into_iter().next().map(|(_, call)| call);
     let mut messages = answer.messages;
     // With a gap in the records the call may exist, so "not found" would be wrong.
-    if let Some(id) = id && call.is_none() && answer.gaps.is_empty() {
+    if let Some(id) = id
+        && call.is_none()
+        && answer.gaps.is_empty()
+    {
         return Err(Refused::NotFound("call", id).into());
     }
     messages.sort_by_key(|message| message.micros);
@@ -169,7 +238,12 @@ async fn trace(request: &mut Call) -> Result<CallTrace, ApiError> {
         seen.insert((message.inbound, message.text.clone()), message.micros)
             .is_none_or(|at| message.micros - at >= SAME_WITHIN_MICROS)
     });
-    Ok(CallTrace { call, messages, more: answer.more, gaps: answer.gaps })
+    Ok(CallTrace {
+        call,
+        messages,
+        more: answer.more,
+        gaps: answer.gaps,
+    })
 }
 
 async fn show_trace(mut call: Call) -> Result<Response, ApiError> {
@@ -178,8 +252,10 @@ async fn show_trace(mut call: Call) -> Result<Response, ApiError> {
 
 async fn download_trace(mut call: Call) -> Result<Response, ApiError> {
     let CallTrace { call, messages, .. } = trace(&mut call).await?;
-    let name =
-        call.map(|call| call.id).or(messages.first().map(|first| first.account.clone())).unwrap_or_default();
+    let name = call
+        .map(|call| call.id)
+        .or(messages.first().map(|first| first.account.clone()))
+        .unwrap_or_default();
     Ok(named(
         respond::text_of("application/vnd.tcpdump.pcap", pcap::file(&messages)),
         &format!("trace-{name}.pcap"),
@@ -196,32 +272,60 @@ struct QualityQuery {
 }
 
 async fn quality(mut call: Call) -> Result<Response, ApiError> {
-    let QualityQuery { server, system, step } = call.query()?;
+    let QualityQuery {
+        server,
+        system,
+        step,
+    } = call.query()?;
     let (step, steps) = match step.as_deref() {
         None | Some("hour") => (HOUR_MICROS, 48),
         Some("day") => (24 * HOUR_MICROS, 30),
         Some(other) => {
-            return Err(ApiError::invalid_parameter("step", format!("{other:?} is neither hour nor day")));
+            return Err(ApiError::invalid_parameter(
+                "step",
+                format!("{other:?} is neither hour nor day"),
+            ));
         }
     };
-    let since = (call.app.ports.reads.now().nanos() / 1_000 / step + 1).saturating_sub(steps) * step;
-    let answer = ask(&mut call, Scope { server, system }, CallQuestion::Quality { since, step }).await?;
+    let since =
+        (call.app.ports.reads.now().nanos() / 1_000 / step + 1).saturating_sub(steps) * step;
+    let answer = ask(
+        &mut call,
+        Scope { server, system },
+        CallQuestion::Quality { since, step },
+    )
+    .await?;
     let mut peers = BTreeMap::<_, BTreeMap<_, QualityPoint>>::new();
-    for QualitySeries { side, address, points } in answer.series {
+    for QualitySeries {
+        side,
+        address,
+        points,
+    } in answer.series
+    {
         let sums = peers.entry((side, address)).or_default();
-        for point in points.iter() { sums.entry(point.at.0.clone()).or_default().add(point); }
+        for point in points.iter() {
+            sums.entry(point.at.0.clone()).or_default().add(point);
+        }
     }
     let shown = |(at, sum): (_, QualityPoint)| QualityPoint {
         at: api_types::Time(at),
         mos: sum.mos.map(|mos| (mos * 100.0).round() / 100.0),
         ..sum
     };
-    let series = peers.into_iter().map(|((side, address), sums)| QualitySeries {
-        side,
-        address,
-        points: sums.into_iter().map(shown).collect(),
-    });
+    let series = peers
+        .into_iter()
+        .map(|((side, address), sums)| QualitySeries {
+            side,
+            address,
+            points: sums.into_iter().map(shown).collect(),
+        });
     let mut series = Vec::from_iter(series);
     QualitySeries::keep_worst(&mut series);
-    respond::json(StatusCode::OK, &CallQuality { series, gaps: answer.gaps })
+    respond::json(
+        StatusCode::OK,
+        &CallQuality {
+            series,
+            gaps: answer.gaps,
+        },
+    )
 }

@@ -1,19 +1,20 @@
 //! Routes for certificates, their CA, and the names that customers may have.
 
 use api_types::compute::{
-    self as types, Acme, CertificateNames, CertificateState, PostCertificate, PutAcme, PutCertificateNames,
+    self as types, Acme, CertificateNames, CertificateState, PostCertificate, PutAcme,
+    PutCertificateNames,
 };
 use http::StatusCode;
 use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CredentialKind, Privilege};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme, plain_dns_name,
-    plain_email, short_name,
+    Certificate, CertificateCommand, ComputeCommand, Refused, Rights, SYSTEM, check_acme,
+    plain_dns_name, plain_email, short_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_server, require_all_customers, paginate};
+use super::{find_server, paginate, require_all_customers};
 use crate::dto::compute::{ComputeView, escape_for_display};
 use crate::dto::page;
 use crate::error::ApiError;
@@ -24,17 +25,27 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/acme", |call| Box::pin(show_acme(call))).may(Privilege::HostRead),
     Route::put("/acme", |call| Box::pin(set_acme(call))).may(Privilege::SettingsEdit),
-    Route::get("/certificates", |call| Box::pin(list(call))).paged().may(Privilege::ServerRead),
+    Route::get("/certificates", |call| Box::pin(list(call)))
+        .paged()
+        .may(Privilege::ServerRead),
     Route::post("/certificates", |call| Box::pin(add(call))).may(Privilege::ServerEdit),
     Route::get("/certificates/{name}", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::delete("/certificates/{name}", |call| Box::pin(change(call, CertificateCommand::Remove)))
-        .may(Privilege::ServerEdit),
-    Route::post("/certificates/{name}/renew", |call| Box::pin(change(call, CertificateCommand::Renew)))
-        .may(Privilege::ServerEdit),
-    Route::get("/partitions/{partition}/certificate-names", |call| Box::pin(show_names(call)))
-        .may(Privilege::ServerRead),
-    Route::put("/partitions/{partition}/certificate-names", |call| Box::pin(set_names(call)))
-        .may(Privilege::SettingsEdit),
+    Route::delete("/certificates/{name}", |call| {
+        Box::pin(change(call, CertificateCommand::Remove))
+    })
+    .may(Privilege::ServerEdit),
+    Route::post("/certificates/{name}/renew", |call| {
+        Box::pin(change(call, CertificateCommand::Renew))
+    })
+    .may(Privilege::ServerEdit),
+    Route::get("/partitions/{partition}/certificate-names", |call| {
+        Box::pin(show_names(call))
+    })
+    .may(Privilege::ServerRead),
+    Route::put("/partitions/{partition}/certificate-names", |call| {
+        Box::pin(set_names(call))
+    })
+    .may(Privilege::SettingsEdit),
 ];
 
 #[derive(Deserialize)]
@@ -49,10 +60,17 @@ fn state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
     match certificate.installed() {
         _ if !certificate.is_running() => CertificateState::Waiting,
         _ if certificate.next_order() <= now => CertificateState::Ordering,
-        _ if certificate.record.issued.as_ref().is_some_and(|issued| issued.expires_at <= now) => {
+        _ if certificate
+            .record
+            .issued
+            .as_ref()
+            .is_some_and(|issued| issued.expires_at <= now) =>
+        {
             CertificateState::Expired
         }
-        _ if certificate.record.failed.is_some() || certificate.limited_until() > Some(now) => CertificateState::Failed,
+        _ if certificate.record.failed.is_some() || certificate.limited_until() > Some(now) => {
+            CertificateState::Failed
+        }
         _ if certificate.server.is_none() => CertificateState::Issued,
         None => CertificateState::Installing,
         Some(seen) if seen.problem.is_some() => CertificateState::Failed,
@@ -62,28 +80,57 @@ fn state(certificate: Certificate<'_>, now: Timestamp) -> CertificateState {
 }
 
 /// Converts a certificate; `None` if the caller may not see it.
-fn row(certificate: Certificate<'_>, rights: &Rights, now: Timestamp) -> Option<types::Certificate> {
-    let customer =
-        Some(certificate.server.map_or(SYSTEM, |server| &server.profile.customer)).filter(|candidate| rights.reaches(candidate))?;
-    let of_order = certificate.record.failed.as_ref().map(|failed| match &failed.hook_problem {
-        Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
-        Some(_) | None => failed.problem.clone(),
-    });
+fn row(
+    certificate: Certificate<'_>,
+    rights: &Rights,
+    now: Timestamp,
+) -> Option<types::Certificate> {
+    let customer = Some(
+        certificate
+            .server
+            .map_or(SYSTEM, |server| &server.profile.customer),
+    )
+    .filter(|candidate| rights.reaches(candidate))?;
+    let of_order = certificate
+        .record
+        .failed
+        .as_ref()
+        .map(|failed| match &failed.hook_problem {
+            Some(hook) if rights.reaches_all() => format!("{}; {hook}", failed.problem),
+            Some(_) | None => failed.problem.clone(),
+        });
     let is_held = certificate.limited_until() > Some(now);
-    let is_rate_limited =
-        is_held || certificate.record.failed.as_ref().is_some_and(CertificateFailed::is_rate_limited);
-    let of_order = of_order
-        .or_else(|| is_held.then(|| "a rate limit of the CA holds up new names of this domain".to_owned()));
+    let is_rate_limited = is_held
+        || certificate
+            .record
+            .failed
+            .as_ref()
+            .is_some_and(CertificateFailed::is_rate_limited);
+    let of_order = of_order.or_else(|| {
+        is_held.then(|| "a rate limit of the CA holds up new names of this domain".to_owned())
+    });
     Some(types::Certificate {
         rate_limited: is_rate_limited,
         names: certificate.names.to_vec(),
         server: certificate.server.map(|server| server.profile.name.clone()),
         customer: customer.to_owned(),
         state: state(certificate, now),
-        serial: certificate.record.issued.as_ref().map(|issued| issued.serial.clone()),
-        expires_at: certificate.record.issued.as_ref().map(|issued| issued.expires_at.into()),
-        next_order_at: Some(certificate.next_order()).filter(|at| now < *at).map(Into::into),
-        problem: of_order.or_else(|| certificate.installed()?.problem.clone()).map(|text| escape_for_display(&text)),
+        serial: certificate
+            .record
+            .issued
+            .as_ref()
+            .map(|issued| issued.serial.clone()),
+        expires_at: certificate
+            .record
+            .issued
+            .as_ref()
+            .map(|issued| issued.expires_at.into()),
+        next_order_at: Some(certificate.next_order())
+            .filter(|at| now < *at)
+            .map(Into::into),
+        problem: of_order
+            .or_else(|| certificate.installed()?.problem.clone())
+            .map(|text| escape_for_display(&text)),
     })
 }
 
@@ -95,12 +142,30 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     let page = page::parse(page, per)?;
     let part = plain_dns_name(&q.unwrap_or_default());
     context.json(&context.view(|views| {
-        let mut rows = Vec::from_iter(views.compute.certificates().filter_map(|certificate| row(certificate, rights, now)));
+        let mut rows = Vec::from_iter(
+            views
+                .compute
+                .certificates()
+                .filter_map(|certificate| row(certificate, rights, now)),
+        );
         rows.retain(|certificate| {
-            certificate.names.iter().chain(&certificate.server).chain([&certificate.customer]).any(|name| name.contains(&part))
+            certificate
+                .names
+                .iter()
+                .chain(&certificate.server)
+                .chain([&certificate.customer])
+                .any(|name| name.contains(&part))
         });
-        rows.sort_by_cached_key(|certificate| (certificate.problem.is_none(), certificate.server.clone()));
-        paginate(&call.pages, ComputeView::new(views, now), rows, page, |certificate| certificate.server.clone())
+        rows.sort_by_cached_key(|certificate| {
+            (certificate.problem.is_none(), certificate.server.clone())
+        });
+        paginate(
+            &call.pages,
+            ComputeView::new(views, now),
+            rows,
+            page,
+            |certificate| certificate.server.clone(),
+        )
     }))
 }
 
@@ -114,17 +179,23 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn submit(call: Call, command: CertificateCommand) -> Result<Response, ApiError> {
-    call.submit_compute(StatusCode::OK, ComputeCommand::Certificate(command)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Certificate(command))
+        .await
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
     let PostCertificate { name, server } = call.json().await?;
     call.catch_up_with_log().await;
-    let server = server.map(|typed| find_server(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
+    let server = server
+        .map(|typed| find_server(&call.app.ports.reads.views(), call.rights()?, &typed))
+        .transpose()?;
     submit(call, CertificateCommand::Add { name, server }).await
 }
 
-async fn change(call: Call, command: fn(String) -> CertificateCommand) -> Result<Response, ApiError> {
+async fn change(
+    call: Call,
+    command: fn(String) -> CertificateCommand,
+) -> Result<Response, ApiError> {
     let name = call.path_value("name").to_owned();
     submit(call, command(name)).await
 }
@@ -134,7 +205,13 @@ async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
     let settings = context.view(|views| views.compute.acme().map(|acme| acme.settings.clone()));
     context.json(&settings.map_or_else(
         Acme::default,
-        |AcmeSettings { directory, email, directory_ca, dns_hook, .. }| Acme {
+        |AcmeSettings {
+             directory,
+             email,
+             directory_ca,
+             dns_hook,
+             ..
+         }| Acme {
             directory: Some(directory),
             email: Some(email),
             directory_ca,
@@ -145,12 +222,25 @@ async fn show_acme(mut call: Call) -> Result<Response, ApiError> {
 
 async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     require_all_customers(call.rights()?)?;
-    let PutAcme { directory, email, directory_ca, dns_hook, eab_key_id, eab_hmac_key } = call.json().await?;
-    let binding = match [eab_key_id, eab_hmac_key].map(|candidate| candidate.filter(|text| !text.trim().is_empty())) {
+    let PutAcme {
+        directory,
+        email,
+        directory_ca,
+        dns_hook,
+        eab_key_id,
+        eab_hmac_key,
+    } = call.json().await?;
+    let binding = match [eab_key_id, eab_hmac_key]
+        .map(|candidate| candidate.filter(|text| !text.trim().is_empty()))
+    {
         [Some(id), Some(key)] => call.hide_body().map(|()| Some((id, key)))?,
         [None, None] => None,
         [id, _] => {
-            let field = if id.is_none() { "eab_key_id" } else { "eab_hmac_key" };
+            let field = if id.is_none() {
+                "eab_key_id"
+            } else {
+                "eab_hmac_key"
+            };
             return Err(ApiError::invalid_field(
                 field,
                 "an external account needs both its key's id and its HMAC key",
@@ -160,16 +250,41 @@ async fn set_acme(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let directory = directory.trim().to_owned();
     let app = call.app.clone();
-    let was_inside = |acme_set: &AcmeSet| acme_set.settings.directory == directory && acme_set.settings.may_be_inside;
-    let may_be_inside = call.audit_caller()?.credential.is_some_and(|credential| credential.kind == CredentialKind::LocalToken)
-        || app.ports.reads.views().compute.acme().is_some_and(was_inside);
-    let [directory_ca, dns_hook] = [directory_ca, dns_hook].map(|other_dns_hook| other_dns_hook.filter(|text| !text.is_empty()));
-    let settings =
-        AcmeSettings { directory, email: plain_email(&email), directory_ca, dns_hook, may_be_inside };
+    let was_inside = |acme_set: &AcmeSet| {
+        acme_set.settings.directory == directory && acme_set.settings.may_be_inside
+    };
+    let may_be_inside = call
+        .audit_caller()?
+        .credential
+        .is_some_and(|credential| credential.kind == CredentialKind::LocalToken)
+        || app
+            .ports
+            .reads
+            .views()
+            .compute
+            .acme()
+            .is_some_and(was_inside);
+    let [directory_ca, dns_hook] = [directory_ca, dns_hook]
+        .map(|other_dns_hook| other_dns_hook.filter(|text| !text.is_empty()));
+    let settings = AcmeSettings {
+        directory,
+        email: plain_email(&email),
+        directory_ca,
+        dns_hook,
+        may_be_inside,
+    };
     check_acme(&settings)?;
-    let key = app.ports.engines.register_acme(settings.clone(), binding).await;
+    let key = app
+        .ports
+        .engines
+        .register_acme(settings.clone(), binding)
+        .await;
     let key = key.map_err(|why| ApiError::invalid_field("directory", escape_for_display(&why)))?;
-    submit(call, CertificateCommand::SetAccount(AcmeSet { settings, key })).await
+    submit(
+        call,
+        CertificateCommand::SetAccount(AcmeSet { settings, key }),
+    )
+    .await
 }
 
 async fn show_names(mut call: Call) -> Result<Response, ApiError> {
@@ -180,7 +295,9 @@ async fn show_names(mut call: Call) -> Result<Response, ApiError> {
         let is_seen = views.accounts.has_customer(&customer) && rights.reaches(&customer);
         is_seen.then(|| views.compute.certificate_names(&customer).to_vec())
     });
-    context.json(&CertificateNames { names: names.ok_or(Refused::NotFound("customer", customer))? })
+    context.json(&CertificateNames {
+        names: names.ok_or(Refused::NotFound("customer", customer))?,
+    })
 }
 
 async fn set_names(mut call: Call) -> Result<Response, ApiError> {

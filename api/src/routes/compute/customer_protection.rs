@@ -12,8 +12,8 @@ use warp::reply::Response;
 
 use super::{paginate, parse_choice, parse_field, requested_page};
 use crate::dto::compute::{
-    ComputeView, forgotten_line, customer_address, customer_block, customer_countries,
-    customer_list_entry,
+    ComputeView, customer_address, customer_block, customer_countries, customer_list_entry,
+    forgotten_line,
 };
 use crate::dto::page;
 use crate::error::{ApiError, Code};
@@ -24,28 +24,46 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/partitions/{partition}/blocks", |call| Box::pin(list_blocks(call)))
-        .paged()
-        .may_in_own(Privilege::SipRead),
-    Route::post("/partitions/{partition}/blocks/remove", |call| Box::pin(unblock(call)))
-        .may_in_own(Privilege::SipBlock),
-    Route::get("/partitions/{partition}/forgotten-lines", |call| Box::pin(list_forgotten_lines(call)))
-        .paged()
-        .may_in_own(Privilege::SipRead),
-    Route::get("/partitions/{partition}/ip/{address}", |call| Box::pin(explain(call)))
-        .may_in_own(Privilege::SipRead),
-    Route::get("/partitions/{partition}/lists/{list}", |call| Box::pin(show_list(call)))
-        .paged()
-        .may_in_own(Privilege::SipRead),
-    Route::post("/partitions/{partition}/lists/{list}", |call| Box::pin(add_entries(call)))
-        .may_in_own(Privilege::SipLists)
-        .names_harm(),
-    Route::post("/partitions/{partition}/lists/{list}/remove", |call| Box::pin(remove_entries(call)))
-        .may_in_own(Privilege::SipLists),
-    Route::get("/partitions/{partition}/countries", |call| Box::pin(show_countries(call)))
-        .may_in_own(Privilege::SipRead),
-    Route::put("/partitions/{partition}/countries", |call| Box::pin(set_countries(call)))
-        .may_in_own(Privilege::SipLists),
+    Route::get("/partitions/{partition}/blocks", |call| {
+        Box::pin(list_blocks(call))
+    })
+    .paged()
+    .may_in_own(Privilege::SipRead),
+    Route::post("/partitions/{partition}/blocks/remove", |call| {
+        Box::pin(unblock(call))
+    })
+    .may_in_own(Privilege::SipBlock),
+    Route::get("/partitions/{partition}/forgotten-lines", |call| {
+        Box::pin(list_forgotten_lines(call))
+    })
+    .paged()
+    .may_in_own(Privilege::SipRead),
+    Route::get("/partitions/{partition}/ip/{address}", |call| {
+        Box::pin(explain(call))
+    })
+    .may_in_own(Privilege::SipRead),
+    Route::get("/partitions/{partition}/lists/{list}", |call| {
+        Box::pin(show_list(call))
+    })
+    .paged()
+    .may_in_own(Privilege::SipRead),
+    Route::post("/partitions/{partition}/lists/{list}", |call| {
+        Box::pin(add_entries(call))
+    })
+    .may_in_own(Privilege::SipLists)
+    .names_harm(),
+    Route::post("/partitions/{partition}/lists/{list}/remove", |call| {
+        Box::pin(remove_entries(call))
+    })
+    .may_in_own(Privilege::SipLists),
+    Route::get("/partitions/{partition}/countries", |call| {
+        Box::pin(show_countries(call))
+    })
+    .may_in_own(Privilege::SipRead),
+    Route::put("/partitions/{partition}/countries", |call| {
+        Box::pin(set_countries(call))
+    })
+    .may_in_own(Privilege::SipLists),
 ];
 
 const AN_ADDRESS: &str = "an address such as 203.0.113.7";
@@ -53,12 +71,12 @@ const AN_ADDRESS: &str = "an address such as 203.0.113.7";
 /// The customer that the path names.
 fn customer_of(call: &Call) -> Result<String, ApiError> {
     let name = short_name(call.path_value("partition"));
-    if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_customer(&name) {
+    if !call.rights()?.reaches(&name) || !call.app.ports.reads.views().accounts.has_customer(&name)
+    {
         return Err(Refused::NotFound("customer", name).into());
     }
     if name == SYSTEM {
-        let advice =
-            "system is the provider, who has the cluster's own blocks and lists; leave the customer out";
+        let advice = "system is the provider, who has the cluster's own blocks and lists; leave the customer out";
         return Err(ApiError::new(Code::NotFound, advice));
     }
     Ok(name)
@@ -81,7 +99,9 @@ async fn begin_write(call: &mut Call) -> Result<String, ApiError> {
 }
 
 fn list_of(call: &Call) -> Result<AddressList, ApiError> {
-    let found = AddressList::ALL.into_iter().find(|list| list.name() == call.path_value("list"));
+    let found = AddressList::ALL
+        .into_iter()
+        .find(|list| list.name() == call.path_value("list"));
     found.ok_or_else(|| ApiError::new(Code::NotFound, "the lists are allow and deny"))
 }
 
@@ -104,8 +124,14 @@ async fn list_blocks(mut call: Call) -> Result<Response, ApiError> {
         let show = |block: projections::read::CustomerBlock<'_>| {
             customer_block(&block, context.country_of(block.row.address))
         };
-        paginate(&call.pages, ComputeView::new(views, now), blocks, page, |block| block.row.address)
-            .map(show)
+        paginate(
+            &call.pages,
+            ComputeView::new(views, now),
+            blocks,
+            page,
+            |block| block.row.address,
+        )
+        .map(show)
     }))
 }
 
@@ -115,8 +141,10 @@ async fn list_forgotten_lines(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     context.json(&context.view(|views| {
         paginate(
-            &call.pages, ComputeView::new(views, now),
-            views.stale_devices(&customer, now), page,
+            &call.pages,
+            ComputeView::new(views, now),
+            views.stale_devices(&customer, now),
+            page,
             |line| (line.account.as_bytes().to_vec(), line.source, line.system),
         )
         .map(forgotten_line)
@@ -135,7 +163,12 @@ async fn explain(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let view = CustomerView::new(views, &customer, now);
         let ruling = view.ruling(address, &here);
-        customer_address(&customer, &ruling, here.country, view.offices().contains(&ruling.address))
+        customer_address(
+            &customer,
+            &ruling,
+            here.country,
+            view.offices().contains(&ruling.address),
+        )
     }))
 }
 
@@ -148,7 +181,10 @@ async fn unblock(mut call: Call) -> Result<Response, ApiError> {
         .collect::<Result<_, _>>()?;
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Customer { name: customer, command: CustomerCommand::Unblock(sources) },
+        ComputeCommand::Customer {
+            name: customer,
+            command: CustomerCommand::Unblock(sources),
+        },
     )
     .await
 }
@@ -159,10 +195,16 @@ async fn show_list(mut call: Call) -> Result<Response, ApiError> {
     let page = requested_page(&call)?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let entries = views.compute.lists_of(&customer).entries(now).filter(|(_, entry)| entry.list == list);
+        let entries = views
+            .compute
+            .lists_of(&customer)
+            .entries(now)
+            .filter(|(_, entry)| entry.list == list);
         paginate(
-            &call.pages, ComputeView::new(views, now),
-            Vec::from_iter(entries), page,
+            &call.pages,
+            ComputeView::new(views, now),
+            Vec::from_iter(entries),
+            page,
             |(network, _)| network.to_string(),
         )
         .map(customer_list_entry)
@@ -172,7 +214,11 @@ async fn show_list(mut call: Call) -> Result<Response, ApiError> {
 fn parse_networks(typed: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
     let parse = |typed: &String| match typed.trim().parse::<std::net::IpAddr>() {
         Ok(address) => Ok(address.into()),
-        Err(_) => parse_field("networks", typed, "an address or a network such as 203.0.113.0/24"),
+        Err(_) => parse_field(
+            "networks",
+            typed,
+            "an address or a network such as 203.0.113.0/24",
+        ),
     };
     typed.iter().map(parse).collect()
 }
@@ -180,9 +226,16 @@ fn parse_networks(typed: &[String]) -> Result<Vec<ipnet::IpNet>, ApiError> {
 async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
     let customer = begin_write(&mut call).await?;
     let list = list_of(&call)?;
-    let PostCustomerEntries { networks, seconds, note } = call.json().await?;
+    let PostCustomerEntries {
+        networks,
+        seconds,
+        note,
+    } = call.json().await?;
     if note.len() > Text::MAX_LENGTH {
-        return Err(ApiError::invalid_field("note", format!("use at most {} bytes", Text::MAX_LENGTH)));
+        return Err(ApiError::invalid_field(
+            "note",
+            format!("use at most {} bytes", Text::MAX_LENGTH),
+        ));
     }
     let networks = parse_networks(&networks)?;
     if list == AddressList::Deny {
@@ -194,16 +247,38 @@ async fn add_entries(mut call: Call) -> Result<Response, ApiError> {
             call.is_confirmed,
         )?;
     }
-    let listed = CustomerCommand::List { list, networks, seconds, note: Text::new(note.as_bytes()) };
-    call.submit_compute(StatusCode::CREATED, ComputeCommand::Customer { name: customer, command: listed }).await
+    let listed = CustomerCommand::List {
+        list,
+        networks,
+        seconds,
+        note: Text::new(note.as_bytes()),
+    };
+    call.submit_compute(
+        StatusCode::CREATED,
+        ComputeCommand::Customer {
+            name: customer,
+            command: listed,
+        },
+    )
+    .await
 }
 
 async fn remove_entries(mut call: Call) -> Result<Response, ApiError> {
     let customer = begin_write(&mut call).await?;
     let list = list_of(&call)?;
     let PostCustomerRemoval { networks } = call.json().await?;
-    let delisted = CustomerCommand::Delist { list, networks: parse_networks(&networks)? };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Customer { name: customer, command: delisted }).await
+    let delisted = CustomerCommand::Delist {
+        list,
+        networks: parse_networks(&networks)?,
+    };
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Customer {
+            name: customer,
+            command: delisted,
+        },
+    )
+    .await
 }
 
 async fn show_countries(mut call: Call) -> Result<Response, ApiError> {
@@ -220,8 +295,9 @@ async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
     let customer = begin_write(&mut call).await?;
     let PutCustomerCountries { policy, countries } = call.json().await?;
     let policies = [None, Some(GeoPolicy::Allow), Some(GeoPolicy::Deny)];
-    let policy =
-        parse_choice("policy", policy.as_str(), &policies, |policy| policy.map_or("off", GeoPolicy::name))?;
+    let policy = parse_choice("policy", policy.as_str(), &policies, |policy| {
+        policy.map_or("off", GeoPolicy::name)
+    })?;
     let parse = |code: &String| {
         let country = projections::read_country(&code.trim().to_ascii_uppercase());
         country.ok_or_else(|| {
@@ -232,10 +308,17 @@ async fn set_countries(mut call: Call) -> Result<Response, ApiError> {
         })
     };
     let countries = countries.iter().map(parse).collect::<Result<_, _>>()?;
-    let geo = GeoProtection { is_on: policy.is_some(), policy: policy.unwrap_or(GeoPolicy::Deny), countries };
+    let geo = GeoProtection {
+        is_on: policy.is_some(),
+        policy: policy.unwrap_or(GeoPolicy::Deny),
+        countries,
+    };
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Customer { name: customer, command: CustomerCommand::SetCountries(geo) },
+        ComputeCommand::Customer {
+            name: customer,
+            command: CustomerCommand::SetCountries(geo),
+        },
     )
     .await
 }

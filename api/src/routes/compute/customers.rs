@@ -3,7 +3,9 @@
 use api_types::compute::{CustomerChanged, PostSuspension};
 use http::StatusCode;
 use log_format::event::{CustomerRemoved, Privilege};
-use projections::decide::{CommandBody, ComputeCommand, CustomerCommand, SYSTEM, Server, ServerPhase, short_name};
+use projections::decide::{
+    CommandBody, ComputeCommand, CustomerCommand, SYSTEM, Server, ServerPhase, short_name,
+};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -18,13 +20,17 @@ use crate::routes::route::Route;
 use crate::routes::waiting;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/partitions/{partition}/suspend", |call| Box::pin(suspend(call)))
-        .may(Privilege::CustomerEdit)
-        .names_harm()
-        .waits(),
-    Route::post("/partitions/{partition}/resume", |call| Box::pin(change(call, CustomerCommand::Resume)))
-        .may(Privilege::CustomerEdit)
-        .waits(),
+    Route::post("/partitions/{partition}/suspend", |call| {
+        Box::pin(suspend(call))
+    })
+    .may(Privilege::CustomerEdit)
+    .names_harm()
+    .waits(),
+    Route::post("/partitions/{partition}/resume", |call| {
+        Box::pin(change(call, CustomerCommand::Resume))
+    })
+    .may(Privilege::CustomerEdit)
+    .waits(),
     Route::delete("/partitions/{partition}", |call| Box::pin(remove(call)))
         .may(Privilege::CustomerEdit)
         .waits(),
@@ -53,12 +59,24 @@ struct RemovalQuery {
 
 async fn remove(call: Call) -> Result<Response, ApiError> {
     // For compatibility, this route ignores unknown parameters.
-    let has_options = ["contents", "purge"].iter().any(|name| call.request.query.contains(name));
-    match has_options.then(|| call.query::<RemovalQuery>()).transpose()? {
-        Some(RemovalQuery { contents: true, purge }) => {
+    let has_options = ["contents", "purge"]
+        .iter()
+        .any(|name| call.request.query.contains(name));
+    match has_options
+        .then(|| call.query::<RemovalQuery>())
+        .transpose()?
+    {
+        Some(RemovalQuery {
+            contents: true,
+            purge,
+        }) => {
             return change(
                 call,
-                if purge { CustomerCommand::Purge(None) } else { CustomerCommand::Remove },
+                if purge {
+                    CustomerCommand::Purge(None)
+                } else {
+                    CustomerCommand::Remove
+                },
             )
             .await;
         }
@@ -70,8 +88,13 @@ async fn remove(call: Call) -> Result<Response, ApiError> {
         }
         Some(_) | None => {}
     }
-    let removed = CustomerRemoved { customer: short_name(call.path_value("partition")) };
-    respond::written(StatusCode::OK, call.submit(CommandBody::account(removed)).await?)
+    let removed = CustomerRemoved {
+        customer: short_name(call.path_value("partition")),
+    };
+    respond::written(
+        StatusCode::OK,
+        call.submit(CommandBody::account(removed)).await?,
+    )
 }
 
 async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiError> {
@@ -79,7 +102,12 @@ async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiErr
     let app = call.app.clone();
     let within = call.wait();
     let is_removal = matches!(command, CustomerCommand::Remove | CustomerCommand::Purge(_));
-    let index = call.submit(CommandBody::compute(ComputeCommand::Customer { name: name.clone(), command })).await?;
+    let index = call
+        .submit(CommandBody::compute(ComputeCommand::Customer {
+            name: name.clone(),
+            command,
+        }))
+        .await?;
     let is_done = |views: &ReadModels| match is_removal {
         true => !views.accounts.has_customer(&name),
         false => servers_of(views, &name).all(|server| is_settled(views, server)),
@@ -87,7 +115,8 @@ async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiErr
     waiting::until(&app, within, is_done).await;
     let views = app.ports.reads.views();
     let names = |is_meant: &dyn Fn(ServerPhase) -> bool| {
-        let meant = servers_of(&views, &name).filter(|server| is_meant(views.compute.state_of(server)));
+        let meant =
+            servers_of(&views, &name).filter(|server| is_meant(views.compute.state_of(server)));
         meant.map(|server| server.profile.name.clone()).collect()
     };
     let changed = CustomerChanged {
@@ -96,14 +125,25 @@ async fn change(call: Call, command: CustomerCommand) -> Result<Response, ApiErr
         running: names(&|state| state == ServerPhase::Running),
         pending: names(&|state| !matches!(state, ServerPhase::Running | ServerPhase::Stopped)),
     };
-    let mut response =
-        respond::json(if is_removal { StatusCode::ACCEPTED } else { StatusCode::OK }, &changed)?;
+    let mut response = respond::json(
+        if is_removal {
+            StatusCode::ACCEPTED
+        } else {
+            StatusCode::OK
+        },
+        &changed,
+    )?;
     if is_removal && let Ok(location) = format!("/api/v1/partitions/{name}").parse() {
-    response.headers_mut().insert(http::header::LOCATION, location);
+        response
+            .headers_mut()
+            .insert(http::header::LOCATION, location);
     }
     Ok(response)
 }
 
 fn servers_of<'a>(views: &'a ReadModels, customer: &'a str) -> impl Iterator<Item = &'a Server> {
-    views.compute.servers().filter(move |server| server.profile.customer == customer)
+    views
+        .compute
+        .servers()
+        .filter(move |server| server.profile.customer == customer)
 }

@@ -7,13 +7,14 @@ use http::StatusCode;
 use log_format::event::Privilege;
 use log_format::ids::ServerId;
 use projections::decide::{
-    CommandBody, ComputeCommand, CustomerStage, KeptCustomer, CustomerCommand, Refused, Rights, short_name,
+    CommandBody, ComputeCommand, CustomerCommand, CustomerStage, KeptCustomer, Refused, Rights,
+    short_name,
 };
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::{find_by_prefix, is_settled, require_all_customers, paginate, requested_page};
+use super::{find_by_prefix, is_settled, paginate, requested_page, require_all_customers};
 use crate::dto::compute::ComputeView;
 use crate::error::ApiError;
 use crate::routes::call::Call;
@@ -22,19 +23,28 @@ use crate::routes::route::Route;
 use crate::routes::{respond, waiting};
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/deleted-vps", |call| Box::pin(list_servers(call))).paged().may(Privilege::ServerRead),
-    Route::post("/deleted-vps/{vps}/undelete", |call| Box::pin(undelete_server(call)))
-        .may(Privilege::ServerEdit)
-        .waits(),
-    Route::delete("/deleted-vps/{vps}", |call| Box::pin(purge_server(call))).may(Privilege::ServerEdit),
+    Route::get("/deleted-vps", |call| Box::pin(list_servers(call)))
+        .paged()
+        .may(Privilege::ServerRead),
+    Route::post("/deleted-vps/{vps}/undelete", |call| {
+        Box::pin(undelete_server(call))
+    })
+    .may(Privilege::ServerEdit)
+    .waits(),
+    Route::delete("/deleted-vps/{vps}", |call| Box::pin(purge_server(call)))
+        .may(Privilege::ServerEdit),
     Route::get("/removed-partitions", |call| Box::pin(list_customers(call)))
         .paged()
         .may(Privilege::CustomerEdit),
-    Route::post("/removed-partitions/{partition}/undelete", |call| Box::pin(undelete_customer(call)))
-        .may(Privilege::CustomerEdit)
-        .waits(),
-    Route::delete("/removed-partitions/{partition}", |call| Box::pin(purge_customer(call)))
-        .may(Privilege::CustomerEdit),
+    Route::post("/removed-partitions/{partition}/undelete", |call| {
+        Box::pin(undelete_customer(call))
+    })
+    .may(Privilege::CustomerEdit)
+    .waits(),
+    Route::delete("/removed-partitions/{partition}", |call| {
+        Box::pin(purge_customer(call))
+    })
+    .may(Privilege::CustomerEdit),
 ];
 
 /// Whether the request asks to erase the data too. For compatibility, these routes ignore unknown
@@ -50,15 +60,32 @@ pub(super) fn is_purge(call: &Call) -> Result<bool, ApiError> {
 
 /// Finds the last deleted server of a name, or else one by the first digits of its id.
 fn find_server(views: &ReadModels, rights: &Rights, typed: &str) -> Result<ServerId, ApiError> {
-    let visible = || views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
-    let last = visible().filter(|kept| kept.server.profile.name == typed).max_by_key(|kept| kept.deleted_at);
-    let by_id = || find_by_prefix("deleted server", visible().map(|kept| kept.server.id), typed);
+    let visible = || {
+        views
+            .compute
+            .kept_servers()
+            .filter(|kept| rights.reaches(&kept.server.profile.customer))
+    };
+    let last = visible()
+        .filter(|kept| kept.server.profile.name == typed)
+        .max_by_key(|kept| kept.deleted_at);
+    let by_id = || {
+        find_by_prefix(
+            "deleted server",
+            visible().map(|kept| kept.server.id),
+            typed,
+        )
+    };
     last.map_or_else(by_id, |kept| Ok(kept.server.id))
 }
 
 async fn server_in_path(call: &mut Call) -> Result<ServerId, ApiError> {
     call.catch_up_with_log().await;
-    find_server(&call.app.ports.reads.views(), call.rights()?, call.path_value("vps"))
+    find_server(
+        &call.app.ports.reads.views(),
+        call.rights()?,
+        call.path_value("vps"),
+    )
 }
 
 async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
@@ -67,7 +94,10 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let visible = views.compute.kept_servers().filter(|kept| rights.reaches(&kept.server.profile.customer));
+        let visible = views
+            .compute
+            .kept_servers()
+            .filter(|kept| rights.reaches(&kept.server.profile.customer));
         let mut all = Vec::from_iter(visible);
         let shown = ComputeView::new(views, now);
         all.sort_by_key(|kept| Reverse(kept.deleted_at));
@@ -81,24 +111,38 @@ async fn list_servers(mut call: Call) -> Result<Response, ApiError> {
 async fn undelete_server(mut call: Call) -> Result<Response, ApiError> {
     let server = server_in_path(&mut call).await?;
     let PostUndelete { name } = call.optional_json().await?;
-    call.submit_task(ComputeCommand::Undelete { server, new_name: name }).await
+    call.submit_task(ComputeCommand::Undelete {
+        server,
+        new_name: name,
+    })
+    .await
 }
 
 async fn purge_server(mut call: Call) -> Result<Response, ApiError> {
     let server = server_in_path(&mut call).await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Purge(server)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Purge(server))
+        .await
 }
 
 /// The removed customers, the most recent first.
 fn removed_customers(views: &ReadModels) -> impl Iterator<Item = &KeptCustomer> {
-    views.compute.kept_customers().rev().filter(|customer| customer.stage == CustomerStage::Removed)
+    views
+        .compute
+        .kept_customers()
+        .rev()
+        .filter(|customer| customer.stage == CustomerStage::Removed)
 }
 
 /// Finds the last removed customer of a name, or else one by its id.
 fn find_customer(views: &ReadModels, typed: &str) -> Option<KeptCustomer> {
     let name = short_name(typed);
-    let by_id = || removed_customers(views).find(|customer| customer.removed_at.nanos().to_string() == typed);
-    removed_customers(views).find(|customer| customer.name == name).or_else(by_id).cloned()
+    let by_id = || {
+        removed_customers(views).find(|customer| customer.removed_at.nanos().to_string() == typed)
+    };
+    removed_customers(views)
+        .find(|customer| customer.name == name)
+        .or_else(by_id)
+        .cloned()
 }
 
 async fn customer_in_path(call: &mut Call) -> Result<KeptCustomer, ApiError> {
@@ -115,11 +159,17 @@ async fn list_customers(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let all = if rights.reaches_all() { removed_customers(views).collect() } else { Vec::new() };
+        let all = if rights.reaches_all() {
+            removed_customers(views).collect()
+        } else {
+            Vec::new()
+        };
         let shown = ComputeView::new(views, now);
         Ok::<_, ApiError>(
-            paginate(&call.pages, shown, all, page, |customer: &&KeptCustomer| customer.removed_at.nanos())
-                .map(|customer| shown.removed_customer(customer)),
+            paginate(&call.pages, shown, all, page, |customer: &&KeptCustomer| {
+                customer.removed_at.nanos()
+            })
+            .map(|customer| shown.removed_customer(customer)),
         )
     })?)
 }
@@ -130,29 +180,55 @@ async fn undelete_customer(mut call: Call) -> Result<Response, ApiError> {
     let name = name.map_or_else(|| kept.name.clone(), |typed| short_name(&typed));
     let app = call.app.clone();
     let within = call.wait();
-    let undelete = CustomerCommand::Undelete { removed_at: kept.removed_at, new_name: Some(name.clone()) };
-    let index = call.submit(CommandBody::compute(ComputeCommand::Customer { name: kept.name, command: undelete })).await?;
+    let undelete = CustomerCommand::Undelete {
+        removed_at: kept.removed_at,
+        new_name: Some(name.clone()),
+    };
+    let index = call
+        .submit(CommandBody::compute(ComputeCommand::Customer {
+            name: kept.name,
+            command: undelete,
+        }))
+        .await?;
     let is_done = |views: &ReadModels| {
-        views.compute.kept_customers().all(|customer| customer.removed_at != kept.removed_at)
-            && kept.servers.keys().filter_map(|id| views.compute.server(*id)).all(|server| is_settled(views, server))
+        views
+            .compute
+            .kept_customers()
+            .all(|customer| customer.removed_at != kept.removed_at)
+            && kept
+                .servers
+                .keys()
+                .filter_map(|id| views.compute.server(*id))
+                .all(|server| is_settled(views, server))
     };
     waiting::until(&app, within, is_done).await;
     let views = app.ports.reads.views();
-    let back = kept.servers.keys().filter_map(|id| views.compute.server(*id));
-    let left_out = kept.servers.keys().filter_map(|id| views.compute.kept_server(*id));
+    let back = kept
+        .servers
+        .keys()
+        .filter_map(|id| views.compute.server(*id));
+    let left_out = kept
+        .servers
+        .keys()
+        .filter_map(|id| views.compute.kept_server(*id));
     let answer = CustomerUndeleted {
         log_index: index.get(),
         suspended: views.accounts.suspension(&name).is_some(),
         name,
         complete: is_done(&views),
         servers: back.map(|server| server.profile.name.clone()).collect(),
-        left_out: left_out.map(|kept| kept.server.profile.name.clone()).collect(),
+        left_out: left_out
+            .map(|kept| kept.server.profile.name.clone())
+            .collect(),
     };
     respond::json(StatusCode::ACCEPTED, &answer)
 }
 
 fn erase(kept: KeptCustomer) -> CommandBody {
-    CommandBody::compute(ComputeCommand::Customer { name: kept.name, command: CustomerCommand::Purge(Some(kept.removed_at)) })
+    CommandBody::compute(ComputeCommand::Customer {
+        name: kept.name,
+        command: CustomerCommand::Purge(Some(kept.removed_at)),
+    })
 }
 
 async fn purge_customer(mut call: Call) -> Result<Response, ApiError> {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use api_types::compute::{HostTasksStarted, SkippedServer};
 use http::StatusCode;
-use log_format::ids::{TaskId, ServerId};
+use log_format::ids::{ServerId, TaskId};
 use projections::decide::{CommandBody, ComputeCommand, RefusalText};
 
 use super::request_missing_bridge_reports;
@@ -33,19 +33,39 @@ pub(super) struct TaskPerServer {
 impl TaskPerServer {
     pub(super) async fn begin(app: Arc<App>, write: IdempotentWrite) -> Self {
         request_missing_bridge_reports(&app).await;
-        Self { app, write, tasks: Vec::new(), skipped: Vec::new() }
+        Self {
+            app,
+            write,
+            tasks: Vec::new(),
+            skipped: Vec::new(),
+        }
     }
 
     /// Carries out the action for a server, and returns a refusal as an error.
-    pub(super) async fn start(&mut self, id: ServerId, name: &str, next: ServerAction) -> Result<(), ApiError> {
+    pub(super) async fn start(
+        &mut self,
+        id: ServerId,
+        name: &str,
+        next: ServerAction,
+    ) -> Result<(), ApiError> {
         match next {
             ServerAction::Follow(task) => self.tasks.push(task),
-            ServerAction::LeftOut(reason) => self.skip(id, name, SkippedServer::SWITCHED_OFF, &reason.into()),
+            ServerAction::LeftOut(reason) => {
+                self.skip(id, name, SkippedServer::SWITCHED_OFF, &reason.into())
+            }
             ServerAction::Submit(command) => {
                 let write = self.write.part_named(&id.get());
-                write.submit(&self.app.ports, CommandBody::compute(*command)).await?;
+                write
+                    .submit(&self.app.ports, CommandBody::compute(*command))
+                    .await?;
                 let views = self.app.ports.reads.views();
-                self.tasks.extend(views.compute.tasks().find(|task| task.command == write.id).map(|task| task.id));
+                self.tasks.extend(
+                    views
+                        .compute
+                        .tasks()
+                        .find(|task| task.command == write.id)
+                        .map(|task| task.id),
+                );
             }
         }
         Ok(())
@@ -63,7 +83,9 @@ impl TaskPerServer {
             Err(error) => Err(error),
         };
         match started {
-            Err(error) if concerns_one_server(&error) => self.skip(id, name, error.code(), &error.text()),
+            Err(error) if concerns_one_server(&error) => {
+                self.skip(id, name, error.code(), &error.text())
+            }
             other => other?,
         }
         Ok(())
@@ -84,8 +106,13 @@ impl TaskPerServer {
         let now = self.app.ports.reads.now();
         let views = self.app.ports.reads.views();
         let tasks = self.tasks.iter().filter_map(|id| views.compute.task(*id));
-        let tasks = tasks.map(|task| ComputeView::new(&views, now).task(task)).collect();
-        HostTasksStarted { tasks, skipped: self.skipped }
+        let tasks = tasks
+            .map(|task| ComputeView::new(&views, now).task(task))
+            .collect();
+        HostTasksStarted {
+            tasks,
+            skipped: self.skipped,
+        }
     }
 }
 
@@ -94,9 +121,9 @@ impl TaskPerServer {
 fn concerns_one_server(error: &ApiError) -> bool {
     match error.status() {
         StatusCode::CONFLICT | StatusCode::NOT_FOUND => true,
-        StatusCode::UNPROCESSABLE_ENTITY => {
-            error.field().is_some_and(|field| !["reason", "deadline_seconds"].contains(&field))
-        }
+        StatusCode::UNPROCESSABLE_ENTITY => error
+            .field()
+            .is_some_and(|field| !["reason", "deadline_seconds"].contains(&field)),
         _ => false,
     }
 }

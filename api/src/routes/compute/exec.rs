@@ -24,14 +24,19 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/vps/{vps}/exec", |call| Box::pin(open_websocket(call))).may(Privilege::ServerEnter)];
+    &[
+        Route::get("/vps/{vps}/exec", |call| Box::pin(open_websocket(call)))
+            .may(Privilege::ServerEnter),
+    ];
 
 /// The most bytes of the client's first message, which holds the command.
 const MAX_COMMAND_BYTES: usize = 128 << 10;
 
 async fn open_websocket(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
-    websocket::accept(call, "use `palisade server exec`", async move |socket| serve(&visit, socket).await)
+    websocket::accept(call, "use `palisade server exec`", async move |socket| {
+        serve(&visit, socket).await
+    })
 }
 
 async fn serve(visit: &ServerAccess, socket: Socket) {
@@ -50,10 +55,16 @@ async fn serve(visit: &ServerAccess, socket: Socket) {
         result = session => result,
     };
     // The error is sent in the same form as `Frame::Failed`, but with the API's error code.
-    let text = result.err().map(|error| format!("{} {}", error.code(), error.detail()));
+    let text = result
+        .err()
+        .map(|error| format!("{} {}", error.code(), error.detail()));
     let failure = text.map(|text| Message::binary([&[Frame::FAILED], text.as_bytes()].concat()));
-    websocket::close(to_client, from_client, failure.into_iter().chain([Message::Close(None)]).collect())
-        .await;
+    websocket::close(
+        to_client,
+        from_client,
+        failure.into_iter().chain([Message::Close(None)]).collect(),
+    )
+    .await;
 }
 
 async fn start_command(
@@ -62,41 +73,58 @@ async fn start_command(
 ) -> Result<GuestSession, ApiError> {
     let unreadable = |why: &str| {
         let example = r#"{"command": ["ls", "/"]}"#;
-        ApiError::new(Code::InvalidJson, format!("the first message {why}; send a text such as {example}"))
+        ApiError::new(
+            Code::InvalidJson,
+            format!("the first message {why}; send a text such as {example}"),
+        )
     };
-    let Ok(Some(Ok(Message::Text(text)))) = timeout(visit.app.limits.body_time, from_client.next()).await
+    let Ok(Some(Ok(Message::Text(text)))) =
+        timeout(visit.app.limits.body_time, from_client.next()).await
     else {
         return Err(unreadable("is missing"));
     };
     if text.len() > MAX_COMMAND_BYTES {
         return Err(unreadable("is longer than 128 KiB"));
     }
-    let exec: Exec =
-        serde_json::from_str(&text).map_err(|error| unreadable(&format!("cannot be read: {error}")))?;
+    let exec: Exec = serde_json::from_str(&text)
+        .map_err(|error| unreadable(&format!("cannot be read: {error}")))?;
     check_variables(&exec.env)?;
     let user = exec.user.clone().unwrap_or_else(|| "root".to_owned());
     let access = match exec.command.first() {
-        Some(program) => GuestAccess::Command { program: program.clone(), user },
+        Some(program) => GuestAccess::Command {
+            program: program.clone(),
+            user,
+        },
         None => GuestAccess::Shell { user },
     };
-    visit.enter(access, SessionRequest::Exec(visit.server(), exec)).await
+    visit
+        .enter(access, SessionRequest::Exec(visit.server(), exec))
+        .await
 }
 
 /// Forwards the client's frames until the client disconnects or sends an invalid message.
-async fn forward_input(from_client: &mut SplitStream<Socket>, input: mpsc::Sender<Frame>) -> ApiError {
+async fn forward_input(
+    from_client: &mut SplitStream<Socket>,
+    input: mpsc::Sender<Frame>,
+) -> ApiError {
     while let Some(Ok(message)) = from_client.next().await {
         let frame = match message {
             Message::Binary(bytes) => Frame::from_message(&bytes),
             Message::Ping(_) | Message::Pong(_) => continue,
             Message::Text(_) | Message::Close(_) | Message::Frame(_) => None,
         };
-        let Some(frame @ (Frame::Data(_) | Frame::End | Frame::Resize(_))) = frame else { break };
+        let Some(frame @ (Frame::Data(_) | Frame::End | Frame::Resize(_))) = frame else {
+            break;
+        };
         if input.send(frame).await.is_err() {
             // The command has ended, and its exit code is on the way.
             return pending().await;
         }
     }
-    ApiError::new(Code::InvalidParameter, "send binary messages of the kinds 0, 2 and 3, of up to 256 KiB")
+    ApiError::new(
+        Code::InvalidParameter,
+        "send binary messages of the kinds 0, 2 and 3, of up to 256 KiB",
+    )
 }
 
 /// Forwards the command's frames, up to its exit code. Pings keep proxies from closing an idle

@@ -1,7 +1,10 @@
 //! Routes that copy files into and out of a server, and that read its output. They pass
 //! the data on in parts, so a file of any size takes the same memory.
 
-#![expect(clippy::disallowed_methods, reason = "this shell starts one task for each download")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell starts one task for each download"
+)]
 
 use std::future::pending;
 use std::io;
@@ -15,7 +18,7 @@ use engine_protocol::session::{Frame, GuestPath, MAX_BODY, Replaced, SessionRequ
 use futures_util::stream::{self, BoxStream, StreamExt};
 use http::header::{CONTENT_DISPOSITION, CONTENT_TYPE};
 use http::{HeaderValue, StatusCode};
-use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, SnapshotPurpose};
+use log_format::event::{GuestAccess, Privilege, Problem, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::ServerId;
 use percent_encoding::{NON_ALPHANUMERIC, utf8_percent_encode};
 use projections::decide::{Refused, Rights};
@@ -57,9 +60,17 @@ struct OutputQuery {
 async fn read_output(mut call: Call) -> Result<Response, ApiError> {
     let OutputQuery { follow } = call.query()?;
     let visit = ServerAccess::of_server(&mut call).await?;
-    let request = SessionRequest::Output { server: visit.server(), follows: follow };
+    let request = SessionRequest::Output {
+        server: visit.server(),
+        follows: follow,
+    };
     let session = visit.enter(GuestAccess::Output, request).await?;
-    Ok(stream_output(visit, None, session, Arc::clone(&call.request.connection.disconnect)))
+    Ok(stream_output(
+        visit,
+        None,
+        session,
+        Arc::clone(&call.request.connection.disconnect),
+    ))
 }
 
 #[derive(Deserialize)]
@@ -81,11 +92,17 @@ struct UploadQuery {
 }
 
 fn required_path(path: Option<String>) -> Result<String, ApiError> {
-    path.ok_or_else(|| ApiError::invalid_parameter("path", "name a file of the guest, such as /etc/hosts"))
+    path.ok_or_else(|| {
+        ApiError::invalid_parameter("path", "name a file of the guest, such as /etc/hosts")
+    })
 }
 
 async fn download(mut call: Call) -> Result<Response, ApiError> {
-    let FileQuery { path, from, archive } = call.query()?;
+    let FileQuery {
+        path,
+        from,
+        archive,
+    } = call.query()?;
     let (visit, point) = match from {
         None => (ServerAccess::of_server(&mut call).await?, None),
         Some(typed) => {
@@ -97,28 +114,49 @@ async fn download(mut call: Call) -> Result<Response, ApiError> {
                 &typed,
             )?;
             (
-                ServerAccess::new(&mut call, point.server, point.profile.customer.clone(), point.place.host)?,
+                ServerAccess::new(
+                    &mut call,
+                    point.server,
+                    point.profile.customer.clone(),
+                    point.place.host,
+                )?,
                 Some(point),
             )
         }
     };
     let path = required_path(path)?;
-    let name = path.rsplit('/').find(|part| !part.is_empty()).unwrap_or("root");
+    let name = path
+        .rsplit('/')
+        .find(|part| !part.is_empty())
+        .unwrap_or("root");
     let name = format!("{name}{}", if archive { ".tar" } else { "" });
     visit
-        .record(GuestAccess::Download { path: path.clone(), point: point.as_ref().map(|point| point.id) })
+        .record(GuestAccess::Download {
+            path: path.clone(),
+            point: point.as_ref().map(|point| point.id),
+        })
         .await?;
-    let file = GuestPath { server: visit.server(), path, is_archive: archive };
+    let file = GuestPath {
+        server: visit.server(),
+        path,
+        is_archive: archive,
+    };
     let cut = call.request.connection.disconnect;
     if let Some(point) = &point
         && let Some(access) = visit.repository_of(point).await?
     {
         let request = RepositorySession::Download(point.place.pool.clone(), file, point.id);
-        let session = visit.open(SessionRequest::Repository(access, request)).await?;
+        let session = visit
+            .open(SessionRequest::Repository(access, request))
+            .await?;
         return attachment(visit, session, cut, &name).await;
     }
-    let session =
-        visit.open(SessionRequest::Download(file, point.map(|point| (point.place.pool, point.id)))).await?;
+    let session = visit
+        .open(SessionRequest::Download(
+            file,
+            point.map(|point| (point.place.pool, point.id)),
+        ))
+        .await?;
     Ok(named(stream_output(visit, None, session, cut), &name))
 }
 
@@ -128,11 +166,16 @@ pub(super) fn named(mut response: Response, name: &str) -> Response {
         .into_iter()
         .find_map(|ending| Some((name.strip_suffix(ending)?, ending)))
         .unwrap_or((name, ""));
-    let disposition =
-        format!("attachment; filename*=UTF-8''{}{ending}", utf8_percent_encode(stem, NON_ALPHANUMERIC));
-    response
-        .headers_mut()
-        .extend(disposition.parse().ok().map(|value: HeaderValue| (CONTENT_DISPOSITION, value)));
+    let disposition = format!(
+        "attachment; filename*=UTF-8''{}{ending}",
+        utf8_percent_encode(stem, NON_ALPHANUMERIC)
+    );
+    response.headers_mut().extend(
+        disposition
+            .parse()
+            .ok()
+            .map(|value: HeaderValue| (CONTENT_DISPOSITION, value)),
+    );
     response
 }
 
@@ -157,7 +200,10 @@ pub(super) async fn attachment(
 }
 
 fn ended_by_host() -> ApiError {
-    ApiError::new(Code::GuestUnreachable, "the server's host has ended the copy")
+    ApiError::new(
+        Code::GuestUnreachable,
+        "the server's host has ended the copy",
+    )
 }
 
 /// Finds the snapshot to read from, preferring a copy on a host that answers. A backup is also
@@ -168,42 +214,60 @@ pub(super) fn readable_point(
     server: &str,
     typed: &str,
 ) -> Result<RecoveryPoint, ApiError> {
-    let living = find_server(views, rights, server).ok().and_then(|id| views.compute.server(id));
+    let living = find_server(views, rights, server)
+        .ok()
+        .and_then(|id| views.compute.server(id));
     let id = match living.map(|server| find_point_of(views, server.id, typed)) {
         Some(Ok(id)) => id,
-        Some(Err(_)) | None => find_point(views, rights, typed)
-            .map_err(|_| Refused::NotFound("snapshot, recovery point or backup", typed.to_owned()))?,
+        Some(Err(_)) | None => find_point(views, rights, typed).map_err(|_| {
+            Refused::NotFound("snapshot, recovery point or backup", typed.to_owned())
+        })?,
     };
     let is_of_server = |point: &&RecoveryPoint| match living {
         Some(server) => views.compute.belongs_to(point, server),
         None => {
-            views.compute.is_of_deleted_server_named(point, server) || ServerId::parse(server) == Some(point.server)
+            views.compute.is_of_deleted_server_named(point, server)
+                || ServerId::parse(server) == Some(point.server)
         }
     };
     let shown = ComputeView::new(views, views.last_accepted_at());
-    let copies = views.compute.points().filter(|point| point.id == id).filter(is_of_server);
+    let copies = views
+        .compute
+        .points()
+        .filter(|point| point.id == id)
+        .filter(is_of_server);
     // Prefer a copy that is kept: a base snapshot can be dropped as soon as the next transfer ends.
     let best = copies.min_by_key(|point| {
         (
             !shown.is_active(point.place.host),
-            matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)),
+            matches!(
+                point.purpose,
+                SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)
+            ),
         )
     });
-    Ok(best.cloned().ok_or_else(|| Refused::NotFound("snapshot of this server", typed.to_owned()))?)
+    Ok(best
+        .cloned()
+        .ok_or_else(|| Refused::NotFound("snapshot of this server", typed.to_owned()))?)
 }
 
 /// Streams a session's data as the response. If the session fails, the connection is closed before
 /// the body ends, so that the client notices the incomplete data.
 fn stream_output(
     visit: ServerAccess,
-    mut first: Option<Frame>, mut session: GuestSession,
+    mut first: Option<Frame>,
+    mut session: GuestSession,
     cut: Arc<Notify>,
 ) -> Response {
     let (body, mut parts) = mpsc::channel(1);
     tokio::spawn(async move {
         let forward = async {
             loop {
-                let frame = if first.is_some() { first.take() } else { session.output.recv().await };
+                let frame = if first.is_some() {
+                    first.take()
+                } else {
+                    session.output.recv().await
+                };
                 match frame {
                     Some(Frame::Data(bytes)) => drop(body.send(Ok(bytes)).await),
                     Some(Frame::Exit(_)) => return,
@@ -211,7 +275,10 @@ fn stream_output(
                         if let Some(Frame::Failed(problem)) = last {
                             tracing::info!("vps" = %visit.server(), %problem, "a download from a server failed");
                         }
-                        return drop(body.send(Err(io::Error::from(io::ErrorKind::ConnectionAborted))).await);
+                        return drop(
+                            body.send(Err(io::Error::from(io::ErrorKind::ConnectionAborted)))
+                                .await,
+                        );
                     }
                 }
             }
@@ -227,42 +294,71 @@ fn stream_output(
         }
     });
     let mut response =
-        warp::reply::stream(stream::poll_fn(move |context| parts.poll_recv(context))).into_response();
+        warp::reply::stream(stream::poll_fn(move |context| parts.poll_recv(context)))
+            .into_response();
     // A guest has written these bytes, so they get a content type that no browser shows or runs.
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/octet-stream"));
+    response.headers_mut().insert(
+        CONTENT_TYPE,
+        HeaderValue::from_static("application/octet-stream"),
+    );
     response
 }
 
 async fn upload(mut call: Call) -> Result<Response, ApiError> {
-    let UploadQuery { path, from, archive, list_replaced } = call.query()?;
+    let UploadQuery {
+        path,
+        from,
+        archive,
+        list_replaced,
+    } = call.query()?;
     if from.is_some() {
-        return Err(ApiError::invalid_parameter("from", "a snapshot cannot be changed; leave it out"));
+        return Err(ApiError::invalid_parameter(
+            "from",
+            "a snapshot cannot be changed; leave it out",
+        ));
     }
     let visit = ServerAccess::of_server(&mut call).await?;
     let path = required_path(path)?;
-    let file = GuestPath { server: visit.server(), path: path.clone(), is_archive: archive };
-    let request =
-        if list_replaced { SessionRequest::ListedUpload(file) } else { SessionRequest::Upload(file) };
+    let file = GuestPath {
+        server: visit.server(),
+        path: path.clone(),
+        is_archive: archive,
+    };
+    let request = if list_replaced {
+        SessionRequest::ListedUpload(file)
+    } else {
+        SessionRequest::Upload(file)
+    };
     let session = visit.enter(GuestAccess::Upload { path }, request).await?;
     let mut parts = call.request.body.take_parts();
-    let result = send_body(&visit, session, &mut parts).await.and_then(|sent| sent.map_err(api_error));
+    let result = send_body(&visit, session, &mut parts)
+        .await
+        .and_then(|sent| sent.map_err(api_error));
     if result.is_err() {
         discard_rest(parts);
     }
     match serde_json::from_slice(&result.map_err(ApiError::closing)?) {
         Ok(Replaced { paths, count }) => {
-            let replaced = paths.iter().map(|path| crate::escape_for_display(path)).collect();
-            crate::routes::respond::json(StatusCode::OK, &Uploaded { replaced, replaced_count: count })
+            let replaced = paths
+                .iter()
+                .map(|path| crate::escape_for_display(path))
+                .collect();
+            crate::routes::respond::json(
+                StatusCode::OK,
+                &Uploaded {
+                    replaced,
+                    replaced_count: count,
+                },
+            )
         }
         Err(_) => Ok(StatusCode::NO_CONTENT.into_response()),
     }
 }
 
 pub(super) fn discard_rest(mut parts: BodyParts) {
-    tokio::spawn(timeout(
-        FAILED_UPLOAD_DRAIN_TIME,
-        async move { while let Some(Ok(_)) = parts.next().await {} },
-    ));
+    tokio::spawn(timeout(FAILED_UPLOAD_DRAIN_TIME, async move {
+        while let Some(Ok(_)) = parts.next().await {}
+    }));
 }
 
 /// Sends a request's body into a session. The inner result is that of the engine service, with the
@@ -293,9 +389,15 @@ pub(super) async fn send_body(
 
 /// The next part of a request's body; `None` at its end.
 pub(super) async fn next_part(parts: &mut BodyParts) -> Result<Option<Bytes>, ApiError> {
-    let part = timeout(MAX_UPLOAD_PAUSE, parts.next()).await.ok().and_then(|part| part.transpose().ok());
+    let part = timeout(MAX_UPLOAD_PAUSE, parts.next())
+        .await
+        .ok()
+        .and_then(|part| part.transpose().ok());
     part.ok_or_else(|| {
-        ApiError::new(Code::IncompleteBody, "the copy was interrupted, and nothing was changed")
+        ApiError::new(
+            Code::IncompleteBody,
+            "the copy was interrupted, and nothing was changed",
+        )
     })
 }
 
@@ -303,7 +405,10 @@ pub(super) async fn next_part(parts: &mut BodyParts) -> Result<Option<Bytes>, Ap
 async fn forward_body(parts: &mut BodyParts, input: mpsc::Sender<Frame>) -> ApiError {
     loop {
         let frames = match next_part(parts).await {
-            Ok(Some(part)) => Vec::from_iter(part.chunks(MAX_BODY).map(|bytes| Frame::Data(bytes.to_vec()))),
+            Ok(Some(part)) => Vec::from_iter(
+                part.chunks(MAX_BODY)
+                    .map(|bytes| Frame::Data(bytes.to_vec())),
+            ),
             Ok(None) => vec![Frame::End],
             Err(error) => return error,
         };

@@ -12,18 +12,31 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/forwards", |call| Box::pin(add_forward(call))).may(Privilege::StorageEdit),
-    Route::post("/vps/{vps}/move-forwards", |call| Box::pin(move_forwards(call))).may(Privilege::StorageEdit),
-    Route::delete("/vps/{vps}/forwards/{name}", |call| Box::pin(remove_forward(call)))
+    Route::post("/vps/{vps}/forwards", |call| Box::pin(add_forward(call)))
         .may(Privilege::StorageEdit),
+    Route::post("/vps/{vps}/move-forwards", |call| {
+        Box::pin(move_forwards(call))
+    })
+    .may(Privilege::StorageEdit),
+    Route::delete("/vps/{vps}/forwards/{name}", |call| {
+        Box::pin(remove_forward(call))
+    })
+    .may(Privilege::StorageEdit),
 ];
 
 async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
-    let PostServerForward { protocol, ports, to_port, at } = call.json().await?;
+    let PostServerForward {
+        protocol,
+        ports,
+        to_port,
+        at,
+    } = call.json().await?;
     let protocol = parse_protocol(protocol.as_str())?;
     let ports = parse_ports(&ports)?;
-    let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
+    let at = at
+        .map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7"))
+        .transpose()?;
     // Check this host's ports, since hosts are mostly alike. The host with the address checks its
     // own too.
     if call.rights()?.reaches(SYSTEM)
@@ -35,47 +48,84 @@ async fn add_forward(mut call: Call) -> Result<Response, ApiError> {
         );
         return Err(ApiError::invalid_field("ports", advice));
     }
-    let forward = Forward { protocol, ports, to_port: to_port.unwrap_or(ports.first) };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::AddForward { server, forward, address: at }))
-        .await
+    let forward = Forward {
+        protocol,
+        ports,
+        to_port: to_port.unwrap_or(ports.first),
+    };
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Routing(RoutingCommand::AddForward {
+            server,
+            forward,
+            address: at,
+        }),
+    )
+    .await
 }
 
 async fn move_forwards(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PostForwardsMove { at } = call.json().await?;
-    let at = at.map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7")).transpose()?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::MoveForwards { server, address: at })).await
+    let at = at
+        .map(|typed| parse_field("at", &typed, "an address such as 203.0.113.7"))
+        .transpose()?;
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Routing(RoutingCommand::MoveForwards {
+            server,
+            address: at,
+        }),
+    )
+    .await
 }
 
 async fn remove_forward(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let name = call.path_value("name");
     let (protocol, ports) = name.split_once(':').ok_or_else(|| {
-        ApiError::invalid_parameter("name", format!("{} names no forward, such as udp:5060", quoted(name)))
+        ApiError::invalid_parameter(
+            "name",
+            format!("{} names no forward, such as udp:5060", quoted(name)),
+        )
     })?;
     let protocol = parse_protocol(protocol)?;
     let ports = parse_ports(ports)?;
     call.submit_compute(
         StatusCode::OK,
-        ComputeCommand::Routing(RoutingCommand::RemoveForward { server, protocol, ports }),
+        ComputeCommand::Routing(RoutingCommand::RemoveForward {
+            server,
+            protocol,
+            ports,
+        }),
     )
     .await
 }
 
 fn parse_protocol(typed: &str) -> Result<Protocol, ApiError> {
-    let found = [Protocol::Udp, Protocol::Tcp].into_iter().find(|protocol| protocol.name().eq_ignore_ascii_case(typed));
+    let found = [Protocol::Udp, Protocol::Tcp]
+        .into_iter()
+        .find(|protocol| protocol.name().eq_ignore_ascii_case(typed));
     found.ok_or_else(|| {
-        ApiError::invalid_field("protocol", format!("{} is neither udp nor tcp", quoted(typed)))
+        ApiError::invalid_field(
+            "protocol",
+            format!("{} is neither udp nor tcp", quoted(typed)),
+        )
     })
 }
 
 fn parse_ports(typed: &str) -> Result<PortRange, ApiError> {
     let (first, last) = typed.split_once(['-', '–']).unwrap_or((typed, typed));
     let ports = first.trim().parse().ok().zip(last.trim().parse().ok());
-    ports.map(|(first, last)| PortRange { first, last }).ok_or_else(|| {
-        ApiError::invalid_field(
-            "ports",
-            format!("{} is no port or range, such as 5060 or 10000-10199", quoted(typed)),
-        )
-    })
+    ports
+        .map(|(first, last)| PortRange { first, last })
+        .ok_or_else(|| {
+            ApiError::invalid_field(
+                "ports",
+                format!(
+                    "{} is no port or range, such as 5060 or 10000-10199",
+                    quoted(typed)
+                ),
+            )
+        })
 }

@@ -4,12 +4,14 @@ use std::cmp::Reverse;
 
 use api_types::compute::{PostHostDrain, PostHostTakeover};
 use http::StatusCode;
-use log_format::event::{TaskKind, Privilege, Step};
+use log_format::event::{Privilege, Step, TaskKind};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Task, Server};
+use projections::decide::{
+    CommandBody, ComputeCommand, DEFAULT_DEADLINE_SECONDS, IdleWork, Server, Task,
+};
 use warp::reply::Response;
 
-use super::each_server::{TaskPerServer, ServerAction};
+use super::each_server::{ServerAction, TaskPerServer};
 use super::idle::{command_for, fetch_calls, idle_deadline};
 use super::switch::takeover_target;
 use super::{find_host, quoted, request_missing_bridge_reports};
@@ -23,22 +25,30 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/hosts/{host}/servers", |call| Box::pin(show(call))).may(Privilege::HostRead),
-    Route::post("/hosts/{host}/drain", |call| Box::pin(drain(call)))
-        .may(Privilege::ServerTakeover),
+    Route::post("/hosts/{host}/drain", |call| Box::pin(drain(call))).may(Privilege::ServerTakeover),
     Route::post("/hosts/{host}/undrain", |call| Box::pin(undrain(call)))
         .may(Privilege::ServerTakeover),
-    Route::post("/hosts/{host}/takeover", |call| Box::pin(take_over(call))).may(Privilege::ServerTakeover),
+    Route::post("/hosts/{host}/takeover", |call| Box::pin(take_over(call)))
+        .may(Privilege::ServerTakeover),
     Route::post("/hosts/{host}/failback", |call| Box::pin(fail_back(call)))
         .may(Privilege::ServerTakeover)
         .names_harm(),
 ];
 
 async fn drain(call: Call) -> Result<Response, ApiError> {
-    set_drain(call, |host, idle_seconds| ComputeCommand::Drain { host, idle_seconds }).await
+    set_drain(call, |host, idle_seconds| ComputeCommand::Drain {
+        host,
+        idle_seconds,
+    })
+    .await
 }
 
 async fn undrain(call: Call) -> Result<Response, ApiError> {
-    set_drain(call, |host, idle_seconds| ComputeCommand::Undrain { host, idle_seconds }).await
+    set_drain(call, |host, idle_seconds| ComputeCommand::Undrain {
+        host,
+        idle_seconds,
+    })
+    .await
 }
 
 fn host_from_path(call: &Call) -> Result<HostId, ApiError> {
@@ -55,22 +65,35 @@ fn removed_host_with_servers(call: &Call) -> Option<HostId> {
         .hosts
         .rows()
         .filter(|row| row.name.as_bytes() == typed.as_bytes() || row.host.to_string() == typed);
-    named.map(|row| row.host).find(|host| views.compute.servers().any(|server| server.place.host == *host))
+    named.map(|row| row.host).find(|host| {
+        views
+            .compute
+            .servers()
+            .any(|server| server.place.host == *host)
+    })
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let host = host_from_path(&call)?;
     let rights = call.rights()?;
-    let is_of_host = |task: &Task| task.at.host == host || task.work.target().is_some_and(|to| to.host == host);
+    let is_of_host =
+        |task: &Task| task.at.host == host || task.work.target().is_some_and(|to| to.host == host);
     let health = fetch_calls(&call.app, is_of_host).await;
     let now = context.now();
     context.json(&context.view(|views| {
-        ComputeView { health: &health, ..ComputeView::new(views, now) }.host_servers(host, rights)
+        ComputeView {
+            health: &health,
+            ..ComputeView::new(views, now)
+        }
+        .host_servers(host, rights)
     }))
 }
 
-async fn set_drain(mut call: Call, command: fn(HostId, u32) -> ComputeCommand) -> Result<Response, ApiError> {
+async fn set_drain(
+    mut call: Call,
+    command: fn(HostId, u32) -> ComputeCommand,
+) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let host = host_from_path(&call)?;
     let PostHostDrain { deadline_seconds } = call.optional_json().await?;
@@ -85,12 +108,24 @@ async fn set_drain(mut call: Call, command: fn(HostId, u32) -> ComputeCommand) -
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
-    let host = host_from_path(&call).or_else(|error| removed_host_with_servers(&call).ok_or(error))?;
-    let PostHostTakeover { to: typed, force, reason } = call.optional_json().await?;
-    let to = typed.as_deref().map(|typed| find_host(&call.app, "to", typed)).transpose()?;
-    if let Some(typed) = typed && to == Some(host) {
-        let advice =
-            format!("{} is the host whose servers are taken over; choose another one", quoted(&typed));
+    let host =
+        host_from_path(&call).or_else(|error| removed_host_with_servers(&call).ok_or(error))?;
+    let PostHostTakeover {
+        to: typed,
+        force,
+        reason,
+    } = call.optional_json().await?;
+    let to = typed
+        .as_deref()
+        .map(|typed| find_host(&call.app, "to", typed))
+        .transpose()?;
+    if let Some(typed) = typed
+        && to == Some(host)
+    {
+        let advice = format!(
+            "{} is the host whose servers are taken over; choose another one",
+            quoted(&typed)
+        );
         return Err(ApiError::invalid_field("to", advice));
     }
     if force {
@@ -122,7 +157,13 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
 }
 
 const fn is_forced(task: &Task) -> bool {
-    matches!(task.work, TaskKind::Takeover { is_forced: true, .. })
+    matches!(
+        task.work,
+        TaskKind::Takeover {
+            is_forced: true,
+            ..
+        }
+    )
 }
 
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
@@ -133,10 +174,21 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let is_chosen = |server: &Server| has_left(server, host);
     start_for_each(call, is_chosen, |shown, server| {
         let is_on_its_way = |task: &&Task| {
-            task.server() == Some(server.id) && matches!(&task.work, TaskKind::Move { to } if to.host == host)
+            task.server() == Some(server.id)
+                && matches!(&task.work, TaskKind::Move { to } if to.host == host)
         };
-        let command = || ServerAction::Submit(Box::new(command_for(server.id, IdleWork::Move(Some(host)), deadline)));
-        Ok(shown.compute.open_tasks().find(is_on_its_way).map_or_else(command, |task| ServerAction::Follow(task.id)))
+        let command = || {
+            ServerAction::Submit(Box::new(command_for(
+                server.id,
+                IdleWork::Move(Some(host)),
+                deadline,
+            )))
+        };
+        Ok(shown
+            .compute
+            .open_tasks()
+            .find(is_on_its_way)
+            .map_or_else(command, |task| ServerAction::Follow(task.id)))
     })
     .await
 }
@@ -154,8 +206,10 @@ fn check_failback(call: &Call, host: HostId) -> Result<(), ApiError> {
                 && task.changes_host()
         })
     };
-    let away =
-        views.compute.servers().filter(|server| has_left(server, host) && rights.reaches(&server.profile.customer));
+    let away = views
+        .compute
+        .servers()
+        .filter(|server| has_left(server, host) && rights.reaches(&server.profile.customer));
     let harm = harm::of_failback(&views, away.filter(|server| !is_on_its_way(server)));
     harm::check(harm, call.is_confirmed)
 }
@@ -173,16 +227,28 @@ async fn start_for_each(
     let mut each = TaskPerServer::begin(app.clone(), write).await;
     let mut servers: Vec<(Reverse<u32>, String, ServerId)> = {
         let views = app.ports.reads.views();
-        let chosen =
-            views.compute.servers().filter(|server| rights.reaches(&server.profile.customer) && is_chosen(server));
-        chosen.map(|server| (Reverse(server.profile.priority()), server.profile.name.clone(), server.id)).collect()
+        let chosen = views
+            .compute
+            .servers()
+            .filter(|server| rights.reaches(&server.profile.customer) && is_chosen(server));
+        chosen
+            .map(|server| {
+                (
+                    Reverse(server.profile.priority()),
+                    server.profile.name.clone(),
+                    server.id,
+                )
+            })
+            .collect()
     };
     servers.sort();
     for (_, name, id) in servers {
         let next = {
             let now = app.ports.reads.now();
             let views = app.ports.reads.views();
-            let Some(server) = views.compute.server(id).filter(|server| is_chosen(server)) else { continue };
+            let Some(server) = views.compute.server(id).filter(|server| is_chosen(server)) else {
+                continue;
+            };
             next(ComputeView::new(&views, now), server)
         };
         each.start_or_skip(id, &name, next).await?;

@@ -24,11 +24,22 @@ pub(super) fn idle_deadline(form: PostWhenIdle) -> Result<Option<u32>, ApiError>
     }
 }
 
-pub(super) const fn command_for(server: ServerId, work: IdleWork, deadline: Option<u32>) -> ComputeCommand {
+pub(super) const fn command_for(
+    server: ServerId,
+    work: IdleWork,
+    deadline: Option<u32>,
+) -> ComputeCommand {
     match (work, deadline) {
-        (_, Some(seconds)) => ComputeCommand::WhenIdle { server, work, idle_seconds: seconds },
+        (_, Some(seconds)) => ComputeCommand::WhenIdle {
+            server,
+            work,
+            idle_seconds: seconds,
+        },
         (IdleWork::Move(to), None) => ComputeCommand::Move { server, to },
-        (IdleWork::Stop(grace), None) => ComputeCommand::Stop { server, grace_seconds: grace },
+        (IdleWork::Stop(grace), None) => ComputeCommand::Stop {
+            server,
+            grace_seconds: grace,
+        },
         (IdleWork::Restart, None) => ComputeCommand::Restart(server),
     }
 }
@@ -41,7 +52,9 @@ pub(super) async fn fetch_calls(
     let hosts: BTreeSet<HostId> = {
         let now = app.ports.reads.now();
         let compute = &app.ports.reads.views().compute;
-        let waits = |task: &&Task| (task.awaits_idle() || compute.awaits_phones(task, now)) && is_shown(task);
+        let waits = |task: &&Task| {
+            (task.awaits_idle() || compute.awaits_phones(task, now)) && is_shown(task)
+        };
         compute
             .recent_tasks(now)
             .filter(waits)

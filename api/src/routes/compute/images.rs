@@ -4,7 +4,9 @@ use api_types::compute::{PatchImage, PostImage};
 use engine_protocol::ServerSource;
 use http::StatusCode;
 use log_format::event::{ImageOffer, Privilege, Source};
-use projections::decide::{AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, short_name};
+use projections::decide::{
+    AddedImage, ComputeCommand, NewImage, Refused, Rights, SYSTEM, short_name,
+};
 use projections::read::ReadModels;
 use warp::reply::Response;
 
@@ -16,10 +18,15 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/images", |call| Box::pin(list_images(call))).paged().may(Privilege::ServerRead),
-    Route::post("/images", |call| Box::pin(add_image(call))).may(Privilege::StorageEdit).waits(),
+    Route::get("/images", |call| Box::pin(list_images(call)))
+        .paged()
+        .may(Privilege::ServerRead),
+    Route::post("/images", |call| Box::pin(add_image(call)))
+        .may(Privilege::StorageEdit)
+        .waits(),
     Route::patch("/images/{image}", |call| Box::pin(offer_image(call))).may(Privilege::StorageEdit),
-    Route::delete("/images/{image}", |call| Box::pin(remove_image(call))).may(Privilege::StorageEdit),
+    Route::delete("/images/{image}", |call| Box::pin(remove_image(call)))
+        .may(Privilege::StorageEdit),
 ];
 
 fn is_visible(added: &AddedImage, rights: &Rights) -> bool {
@@ -33,12 +40,21 @@ fn is_visible(added: &AddedImage, rights: &Rights) -> bool {
 
 /// Parses the image of a new server. A text with a slash is a path or a registry's address; any
 /// other is the name of an added image.
-pub(super) fn find_source(views: &ReadModels, rights: &Rights, typed: String) -> Result<Source, ApiError> {
+pub(super) fn find_source(
+    views: &ReadModels,
+    rights: &Rights,
+    typed: String,
+) -> Result<Source, ApiError> {
     if typed.contains('/') {
         return Ok(Source::Image(typed));
     }
-    let added = views.compute.image_named(&typed).filter(|added| is_visible(added, rights));
-    Ok(Source::Added(added.ok_or(Refused::NotFound("image", typed))?.image.id))
+    let added = views
+        .compute
+        .image_named(&typed)
+        .filter(|added| is_visible(added, rights));
+    Ok(Source::Added(
+        added.ok_or(Refused::NotFound("image", typed))?.image.id,
+    ))
 }
 
 async fn list_images(mut call: Call) -> Result<Response, ApiError> {
@@ -47,25 +63,41 @@ async fn list_images(mut call: Call) -> Result<Response, ApiError> {
     let page = requested_page(&call)?;
     let now = context.now();
     context.json(&context.view(|views| {
-        let visible = views.compute.images().filter(|added| is_visible(added, rights));
+        let visible = views
+            .compute
+            .images()
+            .filter(|added| is_visible(added, rights));
         let shown = ComputeView::new(views, now);
-        paginate(&call.pages, shown, Vec::from_iter(visible), page, |added| added.image.id)
-            .map(|added| shown.image(added, rights))
+        paginate(&call.pages, shown, Vec::from_iter(visible), page, |added| {
+            added.image.id
+        })
+        .map(|added| shown.image(added, rights))
     }))
 }
 
 fn parse_offer(is_for_all: bool, customers: Vec<String>) -> Result<ImageOffer, ApiError> {
     match (is_for_all, customers.is_empty()) {
         (true, true) => Ok(ImageOffer::All),
-        (true, false) => {
-            Err(ApiError::invalid_field("offered_to", "name customers or offer it to all, not both"))
-        }
-        (false, _) => Ok(ImageOffer::Customers(customers.iter().map(|name| short_name(name)).collect())),
+        (true, false) => Err(ApiError::invalid_field(
+            "offered_to",
+            "name customers or offer it to all, not both",
+        )),
+        (false, _) => Ok(ImageOffer::Customers(
+            customers.iter().map(|name| short_name(name)).collect(),
+        )),
     }
 }
 
 async fn add_image(mut call: Call) -> Result<Response, ApiError> {
-    let PostImage { name, source, from_server, host, pool, offered_to_all, offered_to } = call.json().await?;
+    let PostImage {
+        name,
+        source,
+        from_server,
+        host,
+        pool,
+        offered_to_all,
+        offered_to,
+    } = call.json().await?;
     let source = match from_server {
         None if source.is_empty() => {
             return Err(ApiError::invalid_field(
@@ -80,25 +112,48 @@ async fn add_image(mut call: Call) -> Result<Response, ApiError> {
         }
         Some(typed) => {
             call.catch_up_with_log().await;
-            ServerSource(find_server(&call.app.ports.reads.views(), call.rights()?, &typed)?).named("")
+            ServerSource(find_server(
+                &call.app.ports.reads.views(),
+                call.rights()?,
+                &typed,
+            )?)
+            .named("")
         }
     };
     let host = named_or_local_host(&call.app, host.as_deref())?;
     let offer = parse_offer(offered_to_all, offered_to)?;
-    call.submit_task(ComputeCommand::AddImage(NewImage { name, source, host, pool, offer })).await
+    call.submit_task(ComputeCommand::AddImage(NewImage {
+        name,
+        source,
+        host,
+        pool,
+        offer,
+    }))
+    .await
 }
 
 async fn offer_image(mut call: Call) -> Result<Response, ApiError> {
-    let PatchImage { offered_to_all, offered_to } = call.json().await?;
+    let PatchImage {
+        offered_to_all,
+        offered_to,
+    } = call.json().await?;
     if offered_to_all.is_none() && offered_to.is_none() {
-        return Err(ApiError::invalid_field("offered_to", "send a list of customers, or offered_to_all"));
+        return Err(ApiError::invalid_field(
+            "offered_to",
+            "send a list of customers, or offered_to_all",
+        ));
     }
-    let offer = parse_offer(offered_to_all.unwrap_or_default(), offered_to.unwrap_or_default())?;
+    let offer = parse_offer(
+        offered_to_all.unwrap_or_default(),
+        offered_to.unwrap_or_default(),
+    )?;
     let name = call.path_value("image").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::OfferImage { name, offer }).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::OfferImage { name, offer })
+        .await
 }
 
 async fn remove_image(call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("image").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveImage(name)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveImage(name))
+        .await
 }

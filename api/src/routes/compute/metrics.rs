@@ -16,9 +16,13 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/history", |call| Box::pin(show_history(call))).may(Privilege::ServerRead),
+    Route::get("/vps/{vps}/history", |call| Box::pin(show_history(call)))
+        .may(Privilege::ServerRead),
     Route::get("/hosts/{host}/load", |call| Box::pin(show_load(call))).may(Privilege::HostRead),
-    Route::get("/hosts/{host}/history", |call| Box::pin(show_host_history(call))).may(Privilege::HostRead),
+    Route::get("/hosts/{host}/history", |call| {
+        Box::pin(show_host_history(call))
+    })
+    .may(Privilege::HostRead),
 ];
 
 #[derive(Deserialize)]
@@ -37,11 +41,21 @@ async fn show_history(mut call: Call) -> Result<Response, ApiError> {
         Ok::<_, ApiError>((id, views.compute.server(id).map(|server| server.place.host)))
     })?;
     let items = match host.filter(|host| answering_hosts(&call.app).contains(host)) {
-        Some(host) => call.app.ports.resource_metrics.history(host, id, step).await,
+        Some(host) => {
+            call.app
+                .ports
+                .resource_metrics
+                .history(host, id, step)
+                .await
+        }
         None => None,
     };
     let complete = items.is_some();
-    context.json(&ServerHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
+    context.json(&ServerHistory {
+        step_seconds: step.seconds(),
+        items: items.unwrap_or_default(),
+        complete,
+    })
 }
 
 fn host_from_path(call: &Call) -> Result<HostId, Refused> {
@@ -60,7 +74,19 @@ async fn show_host_history(mut call: Call) -> Result<Response, ApiError> {
     let host = host_from_path(&call)?;
     let HistoryQuery { step } = call.query()?;
     let answers = answering_hosts(&call.app).contains(&host);
-    let items = if answers { call.app.ports.resource_metrics.host_history(host, step).await } else { None };
+    let items = if answers {
+        call.app
+            .ports
+            .resource_metrics
+            .host_history(host, step)
+            .await
+    } else {
+        None
+    };
     let complete = items.is_some();
-    context.json(&ServerHistory { step_seconds: step.seconds(), items: items.unwrap_or_default(), complete })
+    context.json(&ServerHistory {
+        step_seconds: step.seconds(),
+        items: items.unwrap_or_default(),
+        complete,
+    })
 }

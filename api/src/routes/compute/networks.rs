@@ -2,17 +2,18 @@
 
 use std::net::IpAddr;
 
-use api_types::compute::{Fence, PatchTunnels, PatchServerNetwork, PostServerNetwork};
+use api_types::compute::{Fence, PatchServerNetwork, PatchTunnels, PostServerNetwork};
 use http::StatusCode;
 use ipnet::IpNet;
 use log_format::event::ImageOffer;
 use log_format::event::{
-    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, Privilege, ServerNetwork,
+    AddressSpan, Encrypt, NetworkFence, NetworkPolicy, NetworkServices, Privilege, ReachRule,
+    ServerNetwork,
 };
 use projections::decide::RefusalText;
 use projections::decide::{
-    ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM, quoted,
-    short_name,
+    ComputeCommand, NetworkChange, NetworkOffer, NewRouting, PolicyChange, RoutingCommand, SYSTEM,
+    quoted, short_name,
 };
 use warp::reply::Response;
 
@@ -29,8 +30,10 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::ServerRead)
         .by_customer(),
     Route::post("/networks", |call| Box::pin(add_network(call))).may(Privilege::StorageEdit),
-    Route::patch("/networks/{name}", |call| Box::pin(change_network(call))).may(Privilege::StorageEdit),
-    Route::delete("/networks/{name}", |call| Box::pin(remove_network(call))).may(Privilege::StorageEdit),
+    Route::patch("/networks/{name}", |call| Box::pin(change_network(call)))
+        .may(Privilege::StorageEdit),
+    Route::delete("/networks/{name}", |call| Box::pin(remove_network(call)))
+        .may(Privilege::StorageEdit),
     Route::get("/tunnels", |call| Box::pin(show_tunnels(call))).may(Privilege::HostRead),
     Route::patch("/tunnels", |call| Box::pin(change_tunnels(call))).may(Privilege::StorageEdit),
 ];
@@ -53,17 +56,22 @@ async fn list_networks(mut call: Call) -> Result<Response, ApiError> {
             .networks()
             .filter(|network| rights.reaches(&network.customer) || is_offered(network));
         let shown = ComputeView::new(views, now);
-        paginate(&call.pages, shown, Vec::from_iter(visible), page, |network| network.name.clone()).map(
-            |network| match rights.reaches(&network.customer) {
-                true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
-                    hook_errors: shown.hook_errors(network),
-                    paths: shown.paths(network),
-                    ..shown.network(network)
-                },
-                true => shown.network(network),
-                false => shown.offered_network(network, rights),
-            },
+        paginate(
+            &call.pages,
+            shown,
+            Vec::from_iter(visible),
+            page,
+            |network| network.name.clone(),
         )
+        .map(|network| match rights.reaches(&network.customer) {
+            true if rights.reaches(SYSTEM) => api_types::compute::ServerNetwork {
+                hook_errors: shown.hook_errors(network),
+                paths: shown.paths(network),
+                ..shown.network(network)
+            },
+            true => shown.network(network),
+            false => shown.offered_network(network, rights),
+        })
     }))
 }
 
@@ -73,10 +81,19 @@ fn parse_given_addresses(typed: &str) -> Result<Option<AddressSpan>, ApiError> {
         return Ok(None);
     }
     let span = typed.split_once(['-', '–']).and_then(|(first, last)| {
-        Some(AddressSpan { first: first.trim().parse().ok()?, last: last.trim().parse().ok()? })
+        Some(AddressSpan {
+            first: first.trim().parse().ok()?,
+            last: last.trim().parse().ok()?,
+        })
     });
-    let advice = || format!("{} is not a range such as 192.0.2.20-192.0.2.99", quoted(typed));
-    span.map(Some).ok_or_else(|| ApiError::invalid_field("give", advice()))
+    let advice = || {
+        format!(
+            "{} is not a range such as 192.0.2.20-192.0.2.99",
+            quoted(typed)
+        )
+    };
+    span.map(Some)
+        .ok_or_else(|| ApiError::invalid_field("give", advice()))
 }
 
 fn customer_names(typed: Vec<String>) -> Vec<String> {
@@ -84,12 +101,19 @@ fn customer_names(typed: Vec<String>) -> Vec<String> {
 }
 
 fn parse_name_servers(typed: Vec<String>) -> Result<Vec<IpAddr>, ApiError> {
-    typed.iter().map(|typed| parse_field("dns", typed, "an address such as 9.9.9.9")).collect()
+    typed
+        .iter()
+        .map(|typed| parse_field("dns", typed, "an address such as 9.9.9.9"))
+        .collect()
 }
 
 /// Builds the command that offers a network to customers. It makes the leader's checks in advance,
 /// so that no network is added without its offer.
-fn offer_command(call: &Call, network: &ServerNetwork, typed: Vec<String>) -> Result<ComputeCommand, ApiError> {
+fn offer_command(
+    call: &Call,
+    network: &ServerNetwork,
+    typed: Vec<String>,
+) -> Result<ComputeCommand, ApiError> {
     let offer = parse_offer(typed);
     let is_unknown = |name: &&String| !call.app.ports.reads.views().accounts.has_customer(name);
     if let ImageOffer::Customers(names) = &offer
@@ -102,24 +126,40 @@ fn offer_command(call: &Call, network: &ServerNetwork, typed: Vec<String>) -> Re
         return Err(ApiError::invalid_field("offered_to", advice));
     }
     if network.customer != SYSTEM {
-        return Err(ApiError::invalid_field("offered_to", "only networks of the provider are offered"));
+        return Err(ApiError::invalid_field(
+            "offered_to",
+            "only networks of the provider are offered",
+        ));
     }
-    Ok(ComputeCommand::OfferNetwork(NetworkOffer(network.name.clone(), offer)))
+    Ok(ComputeCommand::OfferNetwork(NetworkOffer(
+        network.name.clone(),
+        offer,
+    )))
 }
 
 fn reach_command(network: &str, typed: &[String]) -> Result<ComputeCommand, ApiError> {
     let parse = |typed: &String| {
         typed.parse::<ReachRule>().map_err(|advice| {
-            ApiError::invalid_field("reaches", format!("{} cannot be opened; {advice}", quoted(typed)))
+            ApiError::invalid_field(
+                "reaches",
+                format!("{} cannot be opened; {advice}", quoted(typed)),
+            )
         })
     };
     let reaches = typed.iter().map(parse).collect::<Result<_, _>>()?;
-    Ok(ComputeCommand::Routing(RoutingCommand::SetReach { network: network.to_owned(), rules: reaches }))
+    Ok(ComputeCommand::Routing(RoutingCommand::SetReach {
+        network: network.to_owned(),
+        rules: reaches,
+    }))
 }
 
 fn parse_offer(typed: Vec<String>) -> ImageOffer {
     let names = customer_names(typed);
-    if names == ["all"] { ImageOffer::All } else { ImageOffer::Customers(names) }
+    if names == ["all"] {
+        ImageOffer::All
+    } else {
+        ImageOffer::Customers(names)
+    }
 }
 
 /// The default gateway. For a routed network it is link-local, so that it uses no address of the
@@ -128,9 +168,10 @@ fn usual_gateway(range: IpNet, is_routed: bool) -> IpAddr {
     match range {
         IpNet::V4(_) if is_routed => [169, 254, 1, 1].into(),
         IpNet::V6(_) if is_routed => [0xfe80, 0, 0, 0, 0, 0, 0, 1].into(),
-        IpNet::V4(_) | IpNet::V6(_) => {
-            range.hosts().find(|address| *address != range.network()).unwrap_or(range.addr())
-        }
+        IpNet::V4(_) | IpNet::V6(_) => range
+            .hosts()
+            .find(|address| *address != range.network())
+            .unwrap_or(range.addr()),
     }
 }
 
@@ -154,12 +195,24 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         on_move,
     } = call.json().await?;
     let give = parse_given_addresses(give.as_deref().unwrap_or_default())?;
-    let policy = NetworkPolicy { vlan, give, open_to: customer_names(open_to), reaches_console };
-    let services = NetworkServices { name_servers: parse_name_servers(dns)?, has_nat: nat };
+    let policy = NetworkPolicy {
+        vlan,
+        give,
+        open_to: customer_names(open_to),
+        reaches_console,
+    };
+    let services = NetworkServices {
+        name_servers: parse_name_servers(dns)?,
+        has_nat: nat,
+    };
     let range: IpNet = parse_field("range", &range, "a range such as 10.1.0.0/24")?;
-    let gateway =
-        gateway.map(|typed| parse_field("gateway", &typed, "an address such as 10.1.0.1")).transpose()?;
-    let routing = NewRouting { is_routed: routed || (on_move.is_some() && bridge.is_none()), on_move };
+    let gateway = gateway
+        .map(|typed| parse_field("gateway", &typed, "an address such as 10.1.0.1"))
+        .transpose()?;
+    let routing = NewRouting {
+        is_routed: routed || (on_move.is_some() && bridge.is_none()),
+        on_move,
+    };
     let network = ServerNetwork {
         bridge: bridge.unwrap_or_else(|| ServerNetwork::default_bridge(&name)),
         gateway: gateway.unwrap_or_else(|| usual_gateway(range, routing.is_routed)),
@@ -169,11 +222,24 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
         has_decoys: decoys,
     };
     let app = call.app.clone();
-    let offer = (!offered_to.is_empty()).then(|| offer_command(&call, &network, offered_to)).transpose()?;
-    let reach = (!reaches.is_empty()).then(|| reach_command(&network.name, &reaches)).transpose()?;
+    let offer = (!offered_to.is_empty())
+        .then(|| offer_command(&call, &network, offered_to))
+        .transpose()?;
+    let reach = (!reaches.is_empty())
+        .then(|| reach_command(&network.name, &reaches))
+        .transpose()?;
     let command = match routing == NewRouting::default() {
-        true => ComputeCommand::AddNetwork { network, services, policy },
-        false => ComputeCommand::Routing(RoutingCommand::AddNetwork { network, services, policy, routing }),
+        true => ComputeCommand::AddNetwork {
+            network,
+            services,
+            policy,
+        },
+        false => ComputeCommand::Routing(RoutingCommand::AddNetwork {
+            network,
+            services,
+            policy,
+            routing,
+        }),
     };
     let changes = [command].into_iter().chain(offer).chain(reach).collect();
     let added = call.submit_together(StatusCode::CREATED, changes).await?;
@@ -187,7 +253,8 @@ async fn add_network(mut call: Call) -> Result<Response, ApiError> {
 
 fn parse_fence(typed: &Fence) -> Result<NetworkFence, ApiError> {
     let advice = || format!("{} is not gateway or majority", quoted(typed.as_str()));
-    NetworkFence::from_name(typed.as_str()).ok_or_else(|| ApiError::invalid_field("fence", advice()))
+    NetworkFence::from_name(typed.as_str())
+        .ok_or_else(|| ApiError::invalid_field("fence", advice()))
 }
 
 async fn change_network(mut call: Call) -> Result<Response, ApiError> {
@@ -205,7 +272,11 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
         fence,
     } = call.json().await?;
     let give = give.as_deref().map(parse_given_addresses).transpose()?;
-    let policy = PolicyChange { give, open_to: open_to.map(customer_names), reaches_console };
+    let policy = PolicyChange {
+        give,
+        open_to: open_to.map(customer_names),
+        reaches_console,
+    };
     let change = NetworkChange {
         has_decoys: decoys,
         name_servers: dns.map(parse_name_servers).transpose()?,
@@ -214,23 +285,40 @@ async fn change_network(mut call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("name").to_owned();
     let on_move = on_move.map(|hook| Some(hook).filter(|hook| !hook.is_empty()));
     let routing = (span.is_some() || on_move.is_some()).then(|| {
-        ComputeCommand::Routing(RoutingCommand::Change { name: name.clone(), spans: span, on_move })
+        ComputeCommand::Routing(RoutingCommand::Change {
+            name: name.clone(),
+            spans: span,
+            on_move,
+        })
     });
-    let offer =
-        offered_to.map(|typed| ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed))));
+    let offer = offered_to
+        .map(|typed| ComputeCommand::OfferNetwork(NetworkOffer(name.clone(), parse_offer(typed))));
     let fence = fence.as_ref().map(parse_fence).transpose()?;
-    let fence = fence.map(|fence| ComputeCommand::Routing(RoutingCommand::SetFence { network: name.clone(), fence }));
-    let reach = reaches.map(|typed| reach_command(&name, &typed)).transpose()?;
+    let fence = fence.map(|fence| {
+        ComputeCommand::Routing(RoutingCommand::SetFence {
+            network: name.clone(),
+            fence,
+        })
+    });
+    let reach = reaches
+        .map(|typed| reach_command(&name, &typed))
+        .transpose()?;
     let mut changes = Vec::from_iter(offer.into_iter().chain(routing).chain(fence).chain(reach));
-    if changes.is_empty() || change != NetworkChange::default() || policy != PolicyChange::default() {
-        changes.push(ComputeCommand::ChangeNetwork { name, change, policy });
+    if changes.is_empty() || change != NetworkChange::default() || policy != PolicyChange::default()
+    {
+        changes.push(ComputeCommand::ChangeNetwork {
+            name,
+            change,
+            policy,
+        });
     }
     call.submit_together(StatusCode::OK, changes).await
 }
 
 async fn remove_network(call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("name").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveNetwork(name)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveNetwork(name))
+        .await
 }
 
 async fn show_tunnels(mut call: Call) -> Result<Response, ApiError> {
@@ -246,7 +334,13 @@ fn parse_encrypt(typed: &str) -> Result<Encrypt, ApiError> {
 
 async fn change_tunnels(mut call: Call) -> Result<Response, ApiError> {
     let PatchTunnels { encrypt, rotate } = call.json().await?;
-    let encrypt = encrypt.map(|typed| parse_encrypt(typed.as_str())).transpose()?;
-    let command = RoutingCommand::SetEncryption { encrypt, rotates: rotate };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(command)).await
+    let encrypt = encrypt
+        .map(|typed| parse_encrypt(typed.as_str()))
+        .transpose()?;
+    let command = RoutingCommand::SetEncryption {
+        encrypt,
+        rotates: rotate,
+    };
+    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(command))
+        .await
 }

@@ -7,19 +7,20 @@
 use std::sync::Arc;
 
 use api_types::compute::{
-    Cause, FirstUser, NoteCode, CustomerAdded, PatchCustomer, PostFirstServer, PostFirstUser, PostCustomer,
+    Cause, CustomerAdded, FirstUser, NoteCode, PatchCustomer, PostCustomer, PostFirstServer,
+    PostFirstUser,
 };
 use engine_protocol::GuestSetup;
 use http::StatusCode;
 use log_format::event::{
-    BackupTarget, ReplicationInterval, LoginMailOrdered, CustomerCreated, Privilege, Profile, Source, UserCreated,
-    ServerOption,
+    BackupTarget, CustomerCreated, LoginMailOrdered, Privilege, Profile, ReplicationInterval,
+    ServerOption, Source, UserCreated,
 };
-use log_format::ids::{LogIndex, UserId, ServerId};
+use log_format::ids::{LogIndex, ServerId, UserId};
 use projections::decide::RefusalText;
 use projections::decide::{
-    CommandBody, ComputeCommand, NoCopiesReason, NewServer, NicRequest, Part, CustomerCommand, Rights, SYSTEM,
-    plain_email, plain_name, short_name,
+    CommandBody, ComputeCommand, CustomerCommand, NewServer, NicRequest, NoCopiesReason, Part,
+    Rights, SYSTEM, plain_email, plain_name, short_name,
 };
 use projections::read::ReadModels;
 use warp::reply::Response;
@@ -29,12 +30,14 @@ use super::quotas::{description_command, limits_command, parse_quotas};
 use super::images::find_source;
 use super::options::parse_cpus;
 use super::setup::{new_accounts, seal_random_password, seal_setup};
-use super::{LONGEST_NAME, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by};
+use super::{
+    LONGEST_NAME, await_task, find_host, is_auto, request_missing_bridge_reports, task_started_by,
+};
 use crate::app::App;
+use crate::credentials;
 use crate::dto::compute::server_created;
 use crate::error::ApiError;
 use crate::ports::MAILED_LINK;
-use crate::credentials;
 use crate::routes::call::Call;
 use crate::routes::respond;
 use crate::routes::route::Route;
@@ -42,7 +45,9 @@ use crate::routes::users::INVITATION;
 use crate::write::IdempotentWrite;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::post("/partitions", |call| Box::pin(add(call))).may(Privilege::CustomerEdit).waits()];
+    &[Route::post("/partitions", |call| Box::pin(add(call)))
+        .may(Privilege::CustomerEdit)
+        .waits()];
 
 /// The commands of one request.
 struct CommandSequence {
@@ -67,7 +72,15 @@ impl CommandSequence {
 }
 
 async fn add(mut call: Call) -> Result<Response, ApiError> {
-    let PostCustomer { name, display_name, contact, note, quota, admin, server } = call.json().await?;
+    let PostCustomer {
+        name,
+        display_name,
+        contact,
+        note,
+        quota,
+        admin,
+        server,
+    } = call.json().await?;
     let mut form = quota.unwrap_or_default();
     let short = short_name(&name);
     let typed = (short != plain_name(&name)).then(|| name.clone());
@@ -75,40 +88,66 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     form.contact = contact.or(form.contact);
     form.note = note.or(form.note);
     let mut parts = customer_parts(&short, form)?;
-    let steps = CommandSequence { app: call.app.clone(), write: call.write()?, customer: short };
-    let wants_jobs = server.as_ref().is_some_and(|server| server.jobs != Some(false));
+    let steps = CommandSequence {
+        app: call.app.clone(),
+        write: call.write()?,
+        customer: short,
+    };
+    let wants_jobs = server
+        .as_ref()
+        .is_some_and(|server| server.jobs != Some(false));
     let mut link_secret = None;
     if let Some(admin) = admin {
         let (body, secret) = user_command(&steps, admin)?;
-        parts.push(Part { member: "admin".to_owned(), body });
+        parts.push(Part {
+            member: "admin".to_owned(),
+            body,
+        });
         link_secret = Some(secret);
     }
     let mut accounts = None;
     if let Some(server) = server {
         let made = server_command(&mut call, &steps, server).await;
         let (command, setup) = made.map_err(|error| error.within("server"))?;
-        parts.push(Part { member: "server".to_owned(), body: CommandBody::compute(command) });
-        let equip = ComputeCommand::Customer { name: steps.customer.clone(), command: CustomerCommand::Equip { with_copies: wants_jobs } };
+        parts.push(Part {
+            member: "server".to_owned(),
+            body: CommandBody::compute(command),
+        });
+        let equip = ComputeCommand::Customer {
+            name: steps.customer.clone(),
+            command: CustomerCommand::Equip {
+                with_copies: wants_jobs,
+            },
+        };
         parts.push(Part::from(CommandBody::compute(equip)));
         accounts = Some(setup.accounts);
         request_missing_bridge_reports(&steps.app).await;
     }
     let applied_before = steps.app.ports.reads.views().applied();
-    let index = super::probes::submit(&steps.app, &steps.write, CommandBody::together(parts)).await?;
+    let index =
+        super::probes::submit(&steps.app, &steps.write, CommandBody::together(parts)).await?;
     if index <= applied_before {
         // This request is a repetition, and the server keeps the passwords of the first request.
-        for accounts in accounts.iter_mut() { accounts.clear(); }
+        for accounts in accounts.iter_mut() {
+            accounts.clear();
+        }
     }
     let mut added = CustomerAdded {
         log_index: index.get(),
         name: steps.customer.clone(),
         admin: link_secret.and_then(|secret| first_user(&steps, &secret)),
-        server: accounts
-            .map(|accounts| server_created(task_started_by(&steps.app, &steps.write, index), accounts)),
+        server: accounts.map(|accounts| {
+            server_created(task_started_by(&steps.app, &steps.write, index), accounts)
+        }),
         ..Default::default()
     };
     let within = call.wait();
-    note_what_server_has(&steps.app.ports.reads.views(), call.rights()?, &mut added, wants_jobs);
+    note_what_server_has(
+        &steps.app.ports.reads.views(),
+        call.rights()?,
+        &mut added,
+        wants_jobs,
+    );
     mail_first_user(&steps, &mut added).await;
     if added.admin.is_some() || added.server.is_some() {
         added.log_index = steps.app.ports.reads.views().applied().get();
@@ -118,7 +157,9 @@ async fn add(mut call: Call) -> Result<Response, ApiError> {
     }
     let mut response = respond::json(StatusCode::CREATED, &added)?;
     let location = format!("/api/v1/partitions/{}", added.name).parse().ok();
-    response.headers_mut().extend(location.map(|location| (http::header::LOCATION, location)));
+    response
+        .headers_mut()
+        .extend(location.map(|location| (http::header::LOCATION, location)));
     Ok(response)
 }
 
@@ -127,16 +168,32 @@ fn customer_parts(customer: &str, form: PatchCustomer) -> Result<Vec<Part>, ApiE
     let texts = description_command(customer, &form)?;
     let limits = limits_command(customer, &form);
     let quotas = parse_quotas(form)?;
-    let quotas = (!quotas.is_empty()).then(|| ComputeCommand::SetQuotas { customer: customer.to_owned(), quotas });
-    let created = CommandBody::account(CustomerCreated { customer: customer.to_owned() });
-    let settings = [quotas, limits, texts].into_iter().flatten().map(CommandBody::compute);
-    Ok([created].into_iter().chain(settings).map(Part::from).collect())
+    let quotas = (!quotas.is_empty()).then(|| ComputeCommand::SetQuotas {
+        customer: customer.to_owned(),
+        quotas,
+    });
+    let created = CommandBody::account(CustomerCreated {
+        customer: customer.to_owned(),
+    });
+    let settings = [quotas, limits, texts]
+        .into_iter()
+        .flatten()
+        .map(CommandBody::compute);
+    Ok([created]
+        .into_iter()
+        .chain(settings)
+        .map(Part::from)
+        .collect())
 }
 
 /// The command that adds the first user, and the secret of that user's link.
 fn user_command(
     steps: &CommandSequence,
-    PostFirstUser { email, first_name, last_name }: PostFirstUser,
+    PostFirstUser {
+        email,
+        first_name,
+        last_name,
+    }: PostFirstUser,
 ) -> Result<(CommandBody, String), ApiError> {
     let profile = Profile {
         email: plain_email(&email),
@@ -147,7 +204,12 @@ fn user_command(
         ..Profile::default()
     };
     let (link, secret) = credentials::generate_link(&steps.app, INVITATION)?;
-    let created = UserCreated { user: steps.user_id(), profile, password: None, link: Some(link) };
+    let created = UserCreated {
+        user: steps.user_id(),
+        profile,
+        password: None,
+        link: Some(link),
+    };
     Ok((CommandBody::account(created), secret))
 }
 
@@ -155,9 +217,16 @@ fn user_command(
 fn first_user(steps: &CommandSequence, secret: &str) -> Option<FirstUser> {
     let views = steps.app.ports.reads.views();
     let user = views.accounts.user(steps.user_id())?;
-    let is_first = user.link.as_ref().is_some_and(|link| link.hash == credentials::link_hash(secret));
+    let is_first = user
+        .link
+        .as_ref()
+        .is_some_and(|link| link.hash == credentials::link_hash(secret));
     let link = is_first.then(|| format!("/set-password#{secret}"));
-    Some(FirstUser { email: user.profile.email.clone(), link, mailed: false })
+    Some(FirstUser {
+        email: user.profile.email.clone(),
+        link,
+        mailed: false,
+    })
 }
 
 /// The command that adds the first server, and what it is set up with.
@@ -180,29 +249,55 @@ async fn server_command(
     } = form;
     // An image or a host may just have been added through another host.
     call.catch_up_with_log().await;
-    let source = first_source(&steps.app.ports.reads.views(), call.rights()?, template, image)?;
+    let source = first_source(
+        &steps.app.ports.reads.views(),
+        call.rights()?,
+        template,
+        image,
+    )?;
     let host = host.filter(|typed| !is_auto(&steps.app, typed));
-    let setup = GuestSetup { accounts: new_accounts(call, &source)?, ssh_keys, ..GuestSetup::default() };
-    let sizes = [cpus.map(parse_cpus).transpose()?.map(ServerOption::Cpus), disk_bytes.map(ServerOption::Disk)];
-    let password = if matches!(source, Source::Added(_)) { seal_random_password(call).await? } else { None };
+    let setup = GuestSetup {
+        accounts: new_accounts(call, &source)?,
+        ssh_keys,
+        ..GuestSetup::default()
+    };
+    let sizes = [
+        cpus.map(parse_cpus).transpose()?.map(ServerOption::Cpus),
+        disk_bytes.map(ServerOption::Disk),
+    ];
+    let password = if matches!(source, Source::Added(_)) {
+        seal_random_password(call).await?
+    } else {
+        None
+    };
     let new = NewServer {
         customer: Some(steps.customer.clone()),
-        host: host.as_deref().map(|typed| find_host(&steps.app, "host", typed)).transpose()?,
+        host: host
+            .as_deref()
+            .map(|typed| find_host(&steps.app, "host", typed))
+            .transpose()?,
         memory_bytes,
         password,
-        nic: NicRequest { network, ..NicRequest::default() },
-        ..NewServer::named(&name.unwrap_or_else(|| name_with(&steps.customer, "pbx")), source)
+        nic: NicRequest {
+            network,
+            ..NicRequest::default()
+        },
+        ..NewServer::named(
+            &name.unwrap_or_else(|| name_with(&steps.customer, "pbx")),
+            source,
+        )
     };
     let sealed = seal_setup(call, &setup).await?;
     let mut options = Vec::new();
     let is_off = jobs == Some(false) && steps.app.ports.reads.views().compute.defaults().is_some();
-    if is_off { options.extend([ServerOption::CopyEvery(ReplicationInterval::Off), ServerOption::Backup(BackupTarget::Off)]); }
+    if is_off {
+        options.extend([
+            ServerOption::CopyEvery(ReplicationInterval::Off),
+            ServerOption::Backup(BackupTarget::Off),
+        ]);
+    }
     options.extend(sizes.into_iter().flatten());
-    let command = ComputeCommand::create(
-        new,
-        options,
-        sealed,
-    );
+    let command = ComputeCommand::create(new, options, sealed);
     Ok((command.anywhere(), setup))
 }
 
@@ -216,40 +311,70 @@ fn first_source(
         return check_template(views, &template).map(|()| Source::Template(template));
     };
     let found = find_source(views, rights, typed.clone()).ok();
-    let advice =
-        match found.filter(|source| matches!(source, Source::Added(_)) && !views.compute.is_iso(source)) {
-            _ if !template.is_empty() => "give a template or an image, not both".into(),
-            Some(source) => return Ok(source),
-            None => RefusalText::advised(
-                format!("{} is no image for containers", projections::decide::quoted(&typed)),
-                "`palisade image list` shows them",
+    let advice = match found
+        .filter(|source| matches!(source, Source::Added(_)) && !views.compute.is_iso(source))
+    {
+        _ if !template.is_empty() => "give a template or an image, not both".into(),
+        Some(source) => return Ok(source),
+        None => RefusalText::advised(
+            format!(
+                "{} is no image for containers",
+                projections::decide::quoted(&typed)
             ),
-        };
+            "`palisade image list` shows them",
+        ),
+    };
     Err(ApiError::invalid_field("image", advice))
 }
 
 /// Refuses a template that no host knows as the caller's mistake, not as a host's failure.
 fn check_template(views: &ReadModels, name: &str) -> Result<(), ApiError> {
-    let surveys = views.hosts.rows().filter_map(|row| views.compute.capabilities_of(row.host).ok());
-    let mut known = surveys.flat_map(|capabilities| &capabilities.templates).map(|template| template.name.as_str()).peekable();
+    let surveys = views
+        .hosts
+        .rows()
+        .filter_map(|row| views.compute.capabilities_of(row.host).ok());
+    let mut known = surveys
+        .flat_map(|capabilities| &capabilities.templates)
+        .map(|template| template.name.as_str())
+        .peekable();
     if known.peek().is_none() || known.any(|known| known == name) {
         return Ok(());
     }
-    let advice = format!("{} is no template; GET /templates lists them", projections::decide::quoted(name));
+    let advice = format!(
+        "{} is no template; GET /templates lists them",
+        projections::decide::quoted(name)
+    );
     Err(ApiError::invalid_field("template", advice))
 }
 
 /// Names the jobs that copy the first server, and notes what it lacks.
-fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut CustomerAdded, wants_jobs: bool) {
+fn note_what_server_has(
+    views: &ReadModels,
+    rights: &Rights,
+    added: &mut CustomerAdded,
+    wants_jobs: bool,
+) {
     let compute = &views.compute;
-    let id = added.server.as_ref().and_then(|server| ServerId::parse(server.started.server.as_deref()?));
-    let Some(server) = id.and_then(|id| compute.server(id)) else { return };
+    let id = added
+        .server
+        .as_ref()
+        .and_then(|server| ServerId::parse(server.started.server.as_deref()?));
+    let Some(server) = id.and_then(|id| compute.server(id)) else {
+        return;
+    };
     match compute.networks_of(&server.profile).next() {
         None => {
             let advice = "add a network, and then run `palisade server address add`";
-            add_note(added, NoteCode::NoAddress, "the server has no address", advice);
+            add_note(
+                added,
+                NoteCode::NoAddress,
+                "the server has no address",
+                advice,
+            );
         }
-        Some(network) if network.customer == SYSTEM && !compute.is_offered(network, &added.name) => {
+        Some(network)
+            if network.customer == SYSTEM && !compute.is_offered(network, &added.name) =>
+        {
             let why = why_left_out(rights, Privilege::StorageEdit);
             add_note(added, NoteCode::NoOffer, "no offer of the network", &why);
         }
@@ -270,21 +395,43 @@ fn note_what_server_has(views: &ReadModels, rights: &Rights, added: &mut Custome
     }
 }
 
-fn note_missing_job(missing: Option<NoCopiesReason>, is_backup: bool, rights: &Rights, added: &mut CustomerAdded) {
+fn note_missing_job(
+    missing: Option<NoCopiesReason>,
+    is_backup: bool,
+    rights: &Rights,
+    added: &mut CustomerAdded,
+) {
     let (what, code) = match is_backup {
         true => ("no backup job", NoteCode::NoBackupJob),
         false => ("no replication job", NoteCode::NoReplicationJob),
     };
     match missing {
-        Some(NoCopiesReason::CopiesOff) => {
-            add_note(added, code, what, "the defaults say that replication is off")
+        Some(NoCopiesReason::CopiesOff) => add_note(
+            added,
+            code,
+            what,
+            "the defaults say that replication is off",
+        ),
+        Some(NoCopiesReason::BackupsOff) => {
+            add_note(added, code, what, "the defaults say that backups are off")
         }
-        Some(NoCopiesReason::BackupsOff) => add_note(added, code, what, "the defaults say that backups are off"),
         Some(NoCopiesReason::NoOtherHost) => {
-            add_note(added, NoteCode::NoOtherHost, what, "there is no other host with a pool");
+            add_note(
+                added,
+                NoteCode::NoOtherHost,
+                what,
+                "there is no other host with a pool",
+            );
         }
-        Some(NoCopiesReason::NoDataset) => add_note(added, NoteCode::NoDataset, what, "there is no dataset"),
-        None => add_note(added, code, what, &why_left_out(rights, Privilege::ReplicationEdit)),
+        Some(NoCopiesReason::NoDataset) => {
+            add_note(added, NoteCode::NoDataset, what, "there is no dataset")
+        }
+        None => add_note(
+            added,
+            code,
+            what,
+            &why_left_out(rights, Privilege::ReplicationEdit),
+        ),
     }
 }
 
@@ -301,34 +448,68 @@ async fn mail_first_user(steps: &CommandSequence, added: &mut CustomerAdded) {
     if let Some(admin) = &mut added.admin {
         match mail_link(steps, admin).await {
             Ok(is_mailed) => admin.mailed = is_mailed,
-            Err(error) => add_note(added, NoteCode::NotMailed, "the link was not mailed", error.detail()),
+            Err(error) => add_note(
+                added,
+                NoteCode::NotMailed,
+                "the link was not mailed",
+                error.detail(),
+            ),
         }
     }
 }
 
 /// Notes what could not be set up. For some codes `why` is the refusal of a command.
 fn add_note(added: &mut CustomerAdded, code: NoteCode, what: &str, why: &str) {
-    let is_refusal = !matches!(code, NoteCode::NoAddress | NoteCode::NoOtherHost | NoteCode::NoDataset);
+    let is_refusal = !matches!(
+        code,
+        NoteCode::NoAddress | NoteCode::NoOtherHost | NoteCode::NoDataset
+    );
     added.notes.push(format!("{what}: {why}"));
-    added.note_causes.push(Cause { code, name: None, error: is_refusal.then(|| why.to_owned()) });
+    added.note_causes.push(Cause {
+        code,
+        name: None,
+        error: is_refusal.then(|| why.to_owned()),
+    });
 }
 
 /// Returns whether there was a link, and a mail server to send it.
 async fn mail_link(steps: &CommandSequence, admin: &FirstUser) -> Result<bool, ApiError> {
     let user = {
         let views = steps.app.ports.reads.views();
-        if views.mail.server.is_none() { return Ok(false); }
-        views.accounts.user_by_email(&admin.email).map(|user| user.person())
+        if views.mail.server.is_none() {
+            return Ok(false);
+        }
+        views
+            .accounts
+            .user_by_email(&admin.email)
+            .map(|user| user.person())
     };
-    let Some((user, secret)) = user.zip(admin.link.as_deref().and_then(|link| link.rsplit('#').next()))
-    else {
+    let Some((user, secret)) = user.zip(
+        admin
+            .link
+            .as_deref()
+            .and_then(|link| link.rsplit('#').next()),
+    ) else {
         return Ok(false);
     };
-    let link = Some(steps.app.ports.secrets.seal(secret.into(), MAILED_LINK.to_owned()).await?);
-    steps.submit("mail", CommandBody::mail(LoginMailOrdered { user, link })).await.map(|_| true)
+    let link = Some(
+        steps
+            .app
+            .ports
+            .secrets
+            .seal(secret.into(), MAILED_LINK.to_owned())
+            .await?,
+    );
+    steps
+        .submit("mail", CommandBody::mail(LoginMailOrdered { user, link }))
+        .await
+        .map(|_| true)
 }
 
 /// A name for something that belongs to a customer, such as `acme-pbx`.
 fn name_with(customer: &str, ending: &str) -> String {
-    format!("{customer:.length$}-{ending}", length = LONGEST_NAME - 1 - ending.len())
+    format!(
+        "{customer:.length$}-{ending}",
+        length = LONGEST_NAME - 1 - ending.len()
+    )
 }

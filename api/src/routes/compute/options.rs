@@ -2,8 +2,9 @@
 
 use api_types::compute::{self as dto, Firmware};
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTarget, ReplicationInterval, Country, CpuModel,
-    Cpus, HomeCountry, OtherServers, OwnFailover, HealthCheckSetting, Swap, TrunkPrefixes, Trunks, ServerOption,
+    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, BackupTarget, Country, CpuModel,
+    Cpus, HealthCheckSetting, HomeCountry, OtherServers, OwnFailover, ReplicationInterval,
+    ServerOption, Swap, TrunkPrefixes, Trunks,
 };
 use projections::decide::{RefusalText, quoted};
 
@@ -32,36 +33,63 @@ pub(super) struct TypedOptions {
 impl TypedOptions {
     pub(super) fn parse(self) -> Result<Vec<ServerOption>, ApiError> {
         let filter = |typed: dto::AddressFilter| {
-            parse_choice("address_filter", typed.as_str(), &AddressFilter::ALL, AddressFilter::name)
+            parse_choice(
+                "address_filter",
+                typed.as_str(),
+                &AddressFilter::ALL,
+                AddressFilter::name,
+            )
         };
         let allowed = |typed: Vec<String>| -> Result<_, ApiError> {
             Ok(AllowedAddresses(
-                typed.iter().map(|one| parse_allowed_address(one)).collect::<Result<_, _>>()?,
+                typed
+                    .iter()
+                    .map(|one| parse_allowed_address(one))
+                    .collect::<Result<_, _>>()?,
             ))
         };
-        let firmware =
-            |typed: Firmware| {
-                parse_choice("firmware", typed.as_str(), &[false, true], |is_uefi| {
-                    if is_uefi { "uefi" } else { "bios" }
-                })
-            };
+        let firmware = |typed: Firmware| {
+            parse_choice("firmware", typed.as_str(), &[false, true], |is_uefi| {
+                if is_uefi { "uefi" } else { "bios" }
+            })
+        };
         let models = [CpuModel::Host, CpuModel::V2, CpuModel::V3, CpuModel::Qemu64];
         let model = |typed: String| parse_choice("cpu_model", &typed, &models, CpuModel::name);
         let options = [
-            self.cpus.map(parse_cpus).transpose()?.map(ServerOption::Cpus),
+            self.cpus
+                .map(parse_cpus)
+                .transpose()?
+                .map(ServerOption::Cpus),
             self.time_zone.map(ServerOption::TimeZone),
             self.disk_bytes.map(ServerOption::Disk),
             self.processes.map(ServerOption::Processes),
             self.swap_bytes.map(Swap).map(ServerOption::Swap),
             self.io_mbps.map(ServerOption::Io),
             self.bandwidth_mbps.map(ServerOption::Bandwidth),
-            self.address_filter.map(filter).transpose()?.map(ServerOption::AddressFilter),
-            self.allowed_addresses.map(allowed).transpose()?.map(ServerOption::AllowedAddresses),
-            self.check.as_deref().map(parse_check).transpose()?.map(ServerOption::Check),
-            self.restart_when_silent.map(ServerOption::RestartWhenSilent),
+            self.address_filter
+                .map(filter)
+                .transpose()?
+                .map(ServerOption::AddressFilter),
+            self.allowed_addresses
+                .map(allowed)
+                .transpose()?
+                .map(ServerOption::AllowedAddresses),
+            self.check
+                .as_deref()
+                .map(parse_check)
+                .transpose()?
+                .map(ServerOption::Check),
+            self.restart_when_silent
+                .map(ServerOption::RestartWhenSilent),
             self.priority.map(ServerOption::Priority),
-            self.firmware.map(firmware).transpose()?.map(ServerOption::Uefi),
-            self.cpu_model.map(model).transpose()?.map(ServerOption::CpuModel),
+            self.firmware
+                .map(firmware)
+                .transpose()?
+                .map(ServerOption::Uefi),
+            self.cpu_model
+                .map(model)
+                .transpose()?
+                .map(ServerOption::CpuModel),
         ];
         Ok(options.into_iter().flatten().collect())
     }
@@ -88,17 +116,34 @@ impl TypedSafety {
                 )
             };
             let ids = names.iter().flatten().map(|typed| {
-                find_server(&views, rights, typed).map_err(|_| ApiError::invalid_field(field, advice(typed)))
+                find_server(&views, rights, typed)
+                    .map_err(|_| ApiError::invalid_field(field, advice(typed)))
             });
-            ids.collect::<Result<_, _>>().map(|ids| names.is_some().then_some(OtherServers(ids)))
+            ids.collect::<Result<_, _>>()
+                .map(|ids| names.is_some().then_some(OtherServers(ids)))
         };
         let failover = |typed: dto::OwnFailover| {
-            parse_choice("failover", typed.as_str(), &OwnFailover::ALL, OwnFailover::name)
+            parse_choice(
+                "failover",
+                typed.as_str(),
+                &OwnFailover::ALL,
+                OwnFailover::name,
+            )
         };
         let options = [
-            self.copy_every.as_deref().map(parse_copy_every).transpose()?.map(ServerOption::CopyEvery),
-            self.failover.map(failover).transpose()?.map(ServerOption::Failover),
-            self.backup.as_deref().map(BackupTarget::parse).map(ServerOption::Backup),
+            self.copy_every
+                .as_deref()
+                .map(parse_copy_every)
+                .transpose()?
+                .map(ServerOption::CopyEvery),
+            self.failover
+                .map(failover)
+                .transpose()?
+                .map(ServerOption::Failover),
+            self.backup
+                .as_deref()
+                .map(BackupTarget::parse)
+                .map(ServerOption::Backup),
             others("apart_from", self.apart_from)?.map(ServerOption::ApartFrom),
             others("together_with", self.together_with)?.map(ServerOption::TogetherWith),
         ];
@@ -108,56 +153,97 @@ impl TypedSafety {
 
 /// The members of a change that say which numbers a server may call.
 pub(super) fn parse_trunks(form: &dto::PatchServer) -> Result<Vec<ServerOption>, ApiError> {
-    let choice =
-        |typed: &dto::Trunks| parse_choice("trunks", typed.as_str(), &["on", "home", "off"], |candidate| candidate);
+    let choice = |typed: &dto::Trunks| {
+        parse_choice(
+            "trunks",
+            typed.as_str(),
+            &["on", "home", "off"],
+            |candidate| candidate,
+        )
+    };
     let trunks = form.trunks.as_ref().map(choice).transpose()?;
-    let home = form.home_country.as_deref().map(|typed| parse_home("home_country", typed)).transpose()?;
+    let home = form
+        .home_country
+        .as_deref()
+        .map(|typed| parse_home("home_country", typed))
+        .transpose()?;
     let options = [
-        trunks.map(|trunk| ServerOption::Trunks(if trunk == "off" { Trunks::Off } else { Trunks::On })),
+        trunks.map(|trunk| {
+            ServerOption::Trunks(if trunk == "off" {
+                Trunks::Off
+            } else {
+                Trunks::On
+            })
+        }),
         (trunks == Some("home")).then_some(ServerOption::HomeOnly(true)),
         home.map(HomeCountry).map(ServerOption::HomeCountry),
-        form.always_call.as_deref().map(parse_always_called).transpose()?.map(ServerOption::AlwaysCall),
-        form.trunk_prefixes.clone().map(TrunkPrefixes).map(ServerOption::TrunkPrefixes),
+        form.always_call
+            .as_deref()
+            .map(parse_always_called)
+            .transpose()?
+            .map(ServerOption::AlwaysCall),
+        form.trunk_prefixes
+            .clone()
+            .map(TrunkPrefixes)
+            .map(ServerOption::TrunkPrefixes),
     ];
     Ok(options.into_iter().flatten().collect())
 }
 
 pub(super) fn parse_always_called(typed: &[String]) -> Result<AlwaysCalled, ApiError> {
-    typed.iter().map(|one| parse_country("always_call", one)).collect::<Result<_, _>>().map(AlwaysCalled)
+    typed
+        .iter()
+        .map(|one| parse_country("always_call", one))
+        .collect::<Result<_, _>>()
+        .map(AlwaysCalled)
 }
 
 /// Parses a home country. An empty text means none.
 pub(super) fn parse_home(field: &str, typed: &str) -> Result<Option<Country>, ApiError> {
-    (!typed.is_empty()).then(|| parse_country(field, typed)).transpose()
+    (!typed.is_empty())
+        .then(|| parse_country(field, typed))
+        .transpose()
 }
 
 /// Refuses an unknown country, since a mistyped home country would block calls to the real one.
 fn parse_country(field: &str, typed: &str) -> Result<Country, ApiError> {
-    Country::read(&typed.trim().to_ascii_uppercase()).filter(|country| numbering::has_plan(*country)).ok_or_else(
-        || {
+    Country::read(&typed.trim().to_ascii_uppercase())
+        .filter(|country| numbering::has_plan(*country))
+        .ok_or_else(|| {
             ApiError::invalid_field(
                 field,
-                format!("{} is no country; use a code such as DE, GB or US", quoted(typed)),
+                format!(
+                    "{} is no country; use a code such as DE, GB or US",
+                    quoted(typed)
+                ),
             )
-        },
-    )
+        })
 }
 
 pub(super) fn parse_copy_every(typed: &str) -> Result<ReplicationInterval, ApiError> {
-    let advice = || format!("{} is not a valid interval; use a time such as 5m or 1h, or off", quoted(typed));
-    ReplicationInterval::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("copy_every", advice()))
+    let advice = || {
+        format!(
+            "{} is not a valid interval; use a time such as 5m or 1h, or off",
+            quoted(typed)
+        )
+    };
+    ReplicationInterval::parse(typed.trim())
+        .ok_or_else(|| ApiError::invalid_field("copy_every", advice()))
 }
 
 pub(super) fn parse_cpus(number: f64) -> Result<Cpus, ApiError> {
     let typed = number.to_string();
-    typed
-        .parse()
-        .map_err(|advice| ApiError::invalid_field("cpus", format!("{typed:.20} is no limit; {advice}")))
+    typed.parse().map_err(|advice| {
+        ApiError::invalid_field("cpus", format!("{typed:.20} is no limit; {advice}"))
+    })
 }
 
 fn parse_allowed_address(typed: &str) -> Result<AllowedAddress, ApiError> {
     typed.parse().map_err(|advice| {
-        ApiError::invalid_field("allowed_addresses", format!("{} is no address; {advice}", quoted(typed)))
+        ApiError::invalid_field(
+            "allowed_addresses",
+            format!("{} is no address; {advice}", quoted(typed)),
+        )
     })
 }
 

@@ -18,7 +18,10 @@ use crate::routes::route::Route;
 use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/outages", |call| Box::pin(list(call))).paged().may(Privilege::ServerRead).by_customer()];
+    &[Route::get("/outages", |call| Box::pin(list(call)))
+        .paged()
+        .may(Privilege::ServerRead)
+        .by_customer()];
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -33,15 +36,28 @@ struct Query {
 }
 
 fn time(name: &str, typed: Option<String>) -> Result<Option<Timestamp>, ApiError> {
-    let advice = |typed| format!("{} is not a time such as 2026-01-02T03:04:05Z", quoted(typed));
-    let read =
-        |typed| Timestamp::parse(typed).ok_or_else(|| ApiError::invalid_parameter(name, advice(typed)));
+    let advice = |typed| {
+        format!(
+            "{} is not a time such as 2026-01-02T03:04:05Z",
+            quoted(typed)
+        )
+    };
+    let read = |typed| {
+        Timestamp::parse(typed).ok_or_else(|| ApiError::invalid_parameter(name, advice(typed)))
+    };
     typed.as_deref().map(read).transpose()
 }
 
 async fn list(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { server, since, until, planned, page, per } = call.query()?;
+    let Query {
+        server,
+        since,
+        until,
+        planned,
+        page,
+        per,
+    } = call.query()?;
     let since = time("since", since)?;
     let until = time("until", until)?;
     let page = page::parse(page, per)?;
@@ -50,18 +66,19 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
     context.json(&context.view(|views| {
         let viewer = Viewer { rights, views };
         let shown = ComputeView::new(views, now);
-        let living = server
-            .as_deref()
-            .map(|typed| ServerId::parse(typed).map_or_else(|| find_server(views, rights, typed), Ok));
-        let mut all =
-            Vec::from_iter(views.compute.outages().all().filter(|OutageRecord { outage, .. }| {
+        let living = server.as_deref().map(|typed| {
+            ServerId::parse(typed).map_or_else(|| find_server(views, rights, typed), Ok)
+        });
+        let mut all = Vec::from_iter(views.compute.outages().all().filter(
+            |OutageRecord { outage, .. }| {
                 viewer.sees_customer(&outage.subject.customer, outage.from)
                     && match &living {
                         Some(Ok(id)) => outage.subject.id == *id,
                         Some(Err(_)) => Some(&outage.subject.name) == server.as_ref(),
                         None => true,
                     }
-            }));
+            },
+        ));
         // A removed server can still be found through its outages.
         if all.is_empty() {
             living.transpose()?;
@@ -80,21 +97,36 @@ async fn list(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn row(shown: ComputeView<'_>, record: &OutageRecord) -> Outage {
-    let OutageRecord { outage, until, calls_cut, phones } = record;
+    let OutageRecord {
+        outage,
+        until,
+        calls_cut,
+        phones,
+    } = record;
     let then = outage.subject.customer.as_str();
     Outage {
         server: outage.subject.name.clone(),
         server_id: outage.subject.id.to_string(),
-        customer: shown.compute.returned_as(then, outage.from).unwrap_or(then).to_owned(),
+        customer: shown
+            .compute
+            .returned_as(then, outage.from)
+            .unwrap_or(then)
+            .to_owned(),
         host: shown.host(outage.host),
         from: outage.from.into(),
         until: until.map(Into::into),
         seconds: record.length(shown.now).as_secs().max(1),
-        cause: if outage.is_observed { outage.cause.name().into() } else { OutageCause::Unknown },
+        cause: if outage.is_observed {
+            outage.cause.name().into()
+        } else {
+            OutageCause::Unknown
+        },
         planned: outage.cause.is_planned(),
         task: outage.task.map(|task| task.to_string()),
         lost_since: outage.lost_since.map(Into::into),
-        lost_seconds: outage.lost_since.map(|since| outage.from.since(since).as_secs()),
+        lost_seconds: outage
+            .lost_since
+            .map(|since| outage.from.since(since).as_secs()),
         calls_cut: *calls_cut,
         phones: phones.as_ref().map(|count| count.phones),
         phones_back: phones.as_ref().map(|count| count.back),

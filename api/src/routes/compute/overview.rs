@@ -35,15 +35,31 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
     let answering = answering_hosts(&call.app);
     let ports = &call.app.ports;
     let hosts: Vec<(HostId, bool)> = context.view(|views| {
-        let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
-        members.map(|row| (row.host, views.compute.capabilities_of(row.host).is_ok())).collect()
+        let members = views
+            .hosts
+            .rows()
+            .filter(|row| row.state != HostState::Removed);
+        members
+            .map(|row| (row.host, views.compute.capabilities_of(row.host).is_ok()))
+            .collect()
     });
     let measure = |(host, has_engines): (HostId, bool)| {
         let answers = answering.contains(&host);
         async move {
-            let load = async { if answers { ports.resource_metrics.recent_load(host).await } else { None } };
-            let spaces =
-                async { if answers && has_engines { ports.engines.space(host).await } else { Vec::new() } };
+            let load = async {
+                if answers {
+                    ports.resource_metrics.recent_load(host).await
+                } else {
+                    None
+                }
+            };
+            let spaces = async {
+                if answers && has_engines {
+                    ports.engines.space(host).await
+                } else {
+                    Vec::new()
+                }
+            };
             let (load, spaces) = join(load, spaces).await;
             (host, load.unwrap_or_default(), spaces)
         }
@@ -52,7 +68,9 @@ async fn list_hosts(mut call: Call) -> Result<Response, ApiError> {
     let (seen, measured) = join(seen, join_all(hosts.into_iter().map(measure))).await;
     context.json(&seen.view(&context, |shown| {
         let mut rows =
-            Vec::from_iter(measured.into_iter().map(|(host, load, spaces)| shown.host_usage(host, load, spaces, &cluster, rights)));
+            Vec::from_iter(measured.into_iter().map(|(host, load, spaces)| {
+                shown.host_usage(host, load, spaces, &cluster, rights)
+            }));
         rows.sort_by(|one, other| one.host.name.cmp(&other.host.name));
         List::whole(rows, shown.views.applied(), shown.now)
     }))

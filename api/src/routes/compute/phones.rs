@@ -26,8 +26,11 @@ use crate::routes::route::Route;
 use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call))).may(Privilege::ServerRead),
-    Route::get("/phones", |call| Box::pin(search(call))).may(Privilege::ServerRead).by_customer(),
+    Route::get("/vps/{vps}/phones", |call| Box::pin(list_of_server(call)))
+        .may(Privilege::ServerRead),
+    Route::get("/phones", |call| Box::pin(search(call)))
+        .may(Privilege::ServerRead)
+        .by_customer(),
 ];
 
 /// The maximum number of phones that a search fetches from one host.
@@ -39,9 +42,20 @@ const MAX_SEARCH_BYTES: usize = 256;
 pub(super) fn answering_hosts(app: &App) -> Vec<HostId> {
     let cluster = app.ports.reads.cluster();
     let views = app.ports.reads.views();
-    let is_active = |host| views.hosts.get(host).is_some_and(|row| row.state == HostState::Active);
-    let heard = cluster.hosts.iter().filter(|host| host.unknown_since.is_none());
-    heard.map(|host| host.id).filter(|host| *host == cluster.this || is_active(*host)).collect()
+    let is_active = |host| {
+        views
+            .hosts
+            .get(host)
+            .is_some_and(|row| row.state == HostState::Active)
+    };
+    let heard = cluster
+        .hosts
+        .iter()
+        .filter(|host| host.unknown_since.is_none());
+    heard
+        .map(|host| host.id)
+        .filter(|host| *host == cluster.this || is_active(*host))
+        .collect()
 }
 
 /// Fetches the health reports of the wanted hosts. Hosts that do not answer are left out.
@@ -51,7 +65,11 @@ pub(in crate::routes) async fn fetch_health(
 ) -> Vec<(HostId, Arc<HostHealth>)> {
     let hosts = Vec::from_iter(answering_hosts(app).into_iter().filter(is_wanted));
     let reports = join_all(hosts.iter().map(|host| app.ports.health.report(*host))).await;
-    hosts.into_iter().zip(reports).filter_map(|(host, report)| Some((host, report?))).collect()
+    hosts
+        .into_iter()
+        .zip(reports)
+        .filter_map(|(host, report)| Some((host, report?)))
+        .collect()
 }
 
 /// The health reports of some servers' hosts. A read of the past has none.
@@ -65,7 +83,10 @@ impl FetchedHealth {
     /// Asks all hosts, since any of them may watch a telephone system outside the cluster's
     /// servers.
     pub(in crate::routes) async fn of_all(app: &App) -> Self {
-        Self { health: fetch_health(app, |_| true).await, staleness: app.ports.reads.cluster().staleness }
+        Self {
+            health: fetch_health(app, |_| true).await,
+            staleness: app.ports.reads.cluster().staleness,
+        }
     }
 
     pub(in crate::routes) async fn of(
@@ -74,11 +95,19 @@ impl FetchedHealth {
         is_wanted: impl Fn(&Server) -> bool,
     ) -> Self {
         let hosts: BTreeSet<HostId> = context.view(|views| {
-            views.compute.servers().filter(|server| is_wanted(server)).map(|server| server.place.host).collect()
+            views
+                .compute
+                .servers()
+                .filter(|server| is_wanted(server))
+                .map(|server| server.place.host)
+                .collect()
         });
         let asking = async {
             let health = fetch_health(app, |host| hosts.contains(host)).await;
-            Self { health, staleness: app.ports.reads.cluster().staleness }
+            Self {
+                health,
+                staleness: app.ports.reads.cluster().staleness,
+            }
         };
         context.live(asking).await
     }
@@ -91,8 +120,13 @@ impl FetchedHealth {
     ) -> T {
         let now = context.now();
         let Self { health, staleness } = self;
-        context
-            .view(|views| read(ComputeView { health, staleness: *staleness, ..context.compute(views, now) }))
+        context.view(|views| {
+            read(ComputeView {
+                health,
+                staleness: *staleness,
+                ..context.compute(views, now)
+            })
+        })
     }
 }
 
@@ -104,7 +138,12 @@ async fn list_of_server(mut call: Call) -> Result<Response, ApiError> {
         let id = find_server(views, rights, call.path_value("vps"))?;
         Ok::<_, ApiError>((id, views.compute.server(id).map(|server| server.place.host)))
     })?;
-    let query = PhoneQuery { servers: vec![id], skip, take, ..PhoneQuery::default() };
+    let query = PhoneQuery {
+        servers: vec![id],
+        skip,
+        take,
+        ..PhoneQuery::default()
+    };
     let list = match host.filter(|host| answering_hosts(&call.app).contains(host)) {
         Some(host) => call.app.ports.health.phones(host, query).await,
         None => None,
@@ -124,12 +163,19 @@ struct Search {
 
 async fn search(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let Search { q, system, page, per } = call.query()?;
+    let Search {
+        q,
+        system,
+        page,
+        per,
+    } = call.query()?;
     let Page { skip, take } = page::parse(page, per)?;
     let rights = call.rights()?;
-    let refusal = |typed| format!("{typed:?} is not an address or a network; use one such as 192.0.2.10");
+    let refusal =
+        |typed| format!("{typed:?} is not an address or a network; use one such as 192.0.2.10");
     let read = |typed: String| {
-        parse_network("system", &typed).map_err(|_| ApiError::invalid_parameter("system", refusal(typed)))
+        parse_network("system", &typed)
+            .map_err(|_| ApiError::invalid_parameter("system", refusal(typed)))
     };
     let system = system.map(read).transpose()?;
     if q.len() > MAX_SEARCH_BYTES {
@@ -148,20 +194,37 @@ async fn search(mut call: Call) -> Result<Response, ApiError> {
     let ask = |(host, query)| {
         let health = &call.app.ports.health;
         let answers = hosts.contains(&host);
-        async move { if answers { health.phones(host, query).await } else { None } }
+        async move {
+            if answers {
+                health.phones(host, query).await
+            } else {
+                None
+            }
+        }
     };
     let lists = join_all(queries.into_iter().map(ask)).await;
-    let complete = lists.iter().all(|list| list.as_ref().is_some_and(|list| list.complete));
+    let complete = lists
+        .iter()
+        .all(|list| list.as_ref().is_some_and(|list| list.complete));
     let total: usize = lists.iter().flatten().map(|list| list.total).sum();
     let mut failing = Vec::new();
-    if skip == 0 { failing.extend(lists.iter().flatten().flat_map(|list| list.failing.clone())); }
-    let rank =
-        |account: &FailingAccount| (account.stranger, account.system.clone(), account.account.clone(), account.address.clone());
+    if skip == 0 {
+        failing.extend(lists.iter().flatten().flat_map(|list| list.failing.clone()));
+    }
+    let rank = |account: &FailingAccount| {
+        (
+            account.stranger,
+            account.system.clone(),
+            account.account.clone(),
+            account.address.clone(),
+        )
+    };
     failing.sort_by_cached_key(rank);
     failing.dedup_by_key(|account| rank(account));
     failing.truncate(MAX_PHONES_OF_A_HOST);
     let mut items = Vec::from_iter(lists.into_iter().flatten().flat_map(|list| list.items));
-    // Several hosts may see the traffic of one named system, and a phone may have a lapsed contact too.
+    // Several hosts may see the traffic of one named system, and a phone may have a lapsed contact
+    // too.
     let fetched = items.len();
     items.sort_by_cached_key(|phone: &Phone| (phone.rank(), !phone.registered));
     items.dedup_by(|one, other| one.rank() == other.rank());
@@ -184,18 +247,36 @@ fn queries(
 ) -> BTreeMap<HostId, PhoneQuery> {
     let is_wanted = |server: &&Server| {
         rights.reaches(&server.profile.customer)
-            && system.is_none_or(|system| server.profile.addresses().any(|address| system.contains(&address.address)))
+            && system.is_none_or(|system| {
+                server
+                    .profile
+                    .addresses()
+                    .any(|address| system.contains(&address.address))
+            })
     };
     let mut queries = BTreeMap::new();
     for server in views.compute.servers().filter(is_wanted) {
-        queries.entry(server.place.host).or_insert_with(|| wanted.clone()).servers.push(server.id);
+        queries
+            .entry(server.place.host)
+            .or_insert_with(|| wanted.clone())
+            .servers
+            .push(server.id);
     }
-    if !rights.has(Privilege::SipRead) { return queries; }
+    if !rights.has(Privilege::SipRead) {
+        return queries;
+    }
     let named = views.endpoints.iter().map(|(network, _)| network);
-    let systems = Vec::from_iter(named.filter(|named| system.is_none_or(|system| named.contains(&system))));
-    if systems.is_empty() { return queries; }
+    let systems =
+        Vec::from_iter(named.filter(|named| system.is_none_or(|system| named.contains(&system))));
+    if systems.is_empty() {
+        return queries;
+    }
     for host in hosts {
-        queries.entry(*host).or_insert_with(|| wanted.clone()).systems.clone_from(&systems);
+        queries
+            .entry(*host)
+            .or_insert_with(|| wanted.clone())
+            .systems
+            .clone_from(&systems);
     }
     queries
 }

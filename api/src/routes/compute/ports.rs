@@ -21,13 +21,23 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/vps/{vps}/ports", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::patch("/vps/{vps}/ports", |call| Box::pin(change(call))).may(Privilege::ServerEdit).names_harm(),
+    Route::patch("/vps/{vps}/ports", |call| Box::pin(change(call)))
+        .may(Privilege::ServerEdit)
+        .names_harm(),
 ];
 
 const A_SOURCE: &str = "an address, a network such as 198.51.100.0/24, phones or everybody";
 
 async fn fetch_visits(app: &App, id: ServerId) -> Option<PortVisits> {
-    let host = app.ports.reads.views().compute.server(id).filter(|server| server.is_on)?.place.host;
+    let host = app
+        .ports
+        .reads
+        .views()
+        .compute
+        .server(id)
+        .filter(|server| server.is_on)?
+        .place
+        .host;
     if !answering_hosts(app).contains(&host) {
         return None;
     }
@@ -39,18 +49,32 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let rights = call.rights()?;
     let id = context.view(|views| find_server(views, rights, call.path_value("vps")))?;
     let visits = fetch_visits(&call.app, id).await;
-    let shown = context
-        .view(|views| views.compute.server(id).map(|server| server_ports(server.profile.ports(), visits.as_ref())));
+    let shown = context.view(|views| {
+        views
+            .compute
+            .server(id)
+            .map(|server| server_ports(server.profile.ports(), visits.as_ref()))
+    });
     context.json(&shown.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?)
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
     let change = parse_change(call.json().await?)?;
-    let visits = if call.is_confirmed { None } else { fetch_visits(&call.app, id).await };
-    harm::check(checked_harm(&call.app, id, &change, visits.as_ref())?, call.is_confirmed)?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Routing(RoutingCommand::ChangePorts { server: id, change }))
-        .await
+    let visits = if call.is_confirmed {
+        None
+    } else {
+        fetch_visits(&call.app, id).await
+    };
+    harm::check(
+        checked_harm(&call.app, id, &change, visits.as_ref())?,
+        call.is_confirmed,
+    )?;
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Routing(RoutingCommand::ChangePorts { server: id, change }),
+    )
+    .await
 }
 
 /// Refuses an invalid change, and describes the harm that a valid one would do.
@@ -62,18 +86,30 @@ fn checked_harm(
 ) -> Result<Option<String>, ApiError> {
     let now = app.ports.reads.now();
     let views = app.ports.reads.views();
-    let Some(server) = views.compute.server(id) else { return Ok(None) };
+    let Some(server) = views.compute.server(id) else {
+        return Ok(None);
+    };
     let wanted = change.applied_to(server.profile.ports())?;
-    change.refuse_restricted_sip(&sip_ports(&views.settings.current().sip_ports, &server.profile))?;
+    change.refuse_restricted_sip(&sip_ports(
+        &views.settings.current().sip_ports,
+        &server.profile,
+    ))?;
     Ok(harm::of_closed_ports(&views, server, &wanted, visits, now))
 }
 
 fn parse_change(form: PatchServerPorts) -> Result<PortsChange, ApiError> {
     // A script's empty variable must not open a port to everybody.
     if form.from.as_ref().is_some_and(Vec::is_empty) {
-        return Err(ApiError::invalid_field("from", format!("is empty; name {A_SOURCE}")));
+        return Err(ApiError::invalid_field(
+            "from",
+            format!("is empty; name {A_SOURCE}"),
+        ));
     }
-    let sources = form.from.iter().flatten().map(|typed| parse_field::<OpenTo>("from", typed, A_SOURCE));
+    let sources = form
+        .from
+        .iter()
+        .flatten()
+        .map(|typed| parse_field::<OpenTo>("from", typed, A_SOURCE));
     let closes_others = match form.others {
         None => None,
         Some(OtherPorts::Open) => Some(false),
@@ -96,8 +132,10 @@ fn parse_ports(field: &str, list: &[String]) -> Result<Vec<(Protocol, PortRange)
     let mut all = Vec::new();
     for typed in list {
         all.extend(read_ports(typed).ok_or_else(|| {
-            let advice =
-                format!("{} is no port or range, such as 22, 69/udp or 8000-8099/tcp", quoted(typed));
+            let advice = format!(
+                "{} is no port or range, such as 22, 69/udp or 8000-8099/tcp",
+                quoted(typed)
+            );
             ApiError::invalid_field(field, advice)
         })?);
     }
@@ -112,6 +150,14 @@ fn read_ports(typed: &str) -> Option<Vec<(Protocol, PortRange)>> {
         numbers = front;
     }
     let (first, last) = numbers.split_once(['-', '–']).unwrap_or((numbers, numbers));
-    let range = PortRange { first: first.trim().parse().ok()?, last: last.trim().parse().ok()? };
-    (!protocols.is_empty()).then(|| protocols.iter().map(|protocol| (*protocol, range)).collect())
+    let range = PortRange {
+        first: first.trim().parse().ok()?,
+        last: last.trim().parse().ok()?,
+    };
+    (!protocols.is_empty()).then(|| {
+        protocols
+            .iter()
+            .map(|protocol| (*protocol, range))
+            .collect()
+    })
 }

@@ -5,7 +5,9 @@ use std::net::IpAddr;
 
 use log_format::event::Mac;
 use log_format::ids::LogIndex;
-use projections::decide::{AddressClaim, CommandBody, ComputeCommand, Part, Probed, Refused, Unprobed};
+use projections::decide::{
+    AddressClaim, CommandBody, ComputeCommand, Part, Probed, Refused, Unprobed,
+};
 use projections::read::ReadModels;
 
 use crate::app::App;
@@ -32,35 +34,59 @@ pub(super) async fn submit(
     }
     let mut answers = ProbeResults::new();
     for _ in 0..MAX_PROBES {
-        let unprobed = match write.submit(&app.ports, with_answers(body.clone(), &answers)).await {
+        let unprobed = match write
+            .submit(&app.ports, with_answers(body.clone(), &answers))
+            .await
+        {
             Ok(index) => return Ok(index),
             Err(error) => error.unprobed().cloned().ok_or(error)?,
         };
         let addresses = next_addresses(&app.ports.reads.views(), &unprobed, &answers);
-        let asking = app.ports.engines.find_foreign_machines(unprobed.host, unprobed.network, addresses.clone());
+        let asking = app.ports.engines.find_foreign_machines(
+            unprobed.host,
+            unprobed.network,
+            addresses.clone(),
+        );
         let foreign_machines = asking.await.unwrap_or_default();
         for address in addresses {
-            let holder = foreign_machines.iter().find(|(held, _)| *held == address).map(|(_, mac)| *mac);
+            let holder = foreign_machines
+                .iter()
+                .find(|(held, _)| *held == address)
+                .map(|(_, mac)| *mac);
             answers.push((address, holder));
         }
     }
-    let detail = format!("{} addresses were tried, and are in use; name a free one", answers.len());
+    let detail = format!(
+        "{} addresses were tried, and are in use; name a free one",
+        answers.len()
+    );
     Err(Refused::conflict("address_in_use", detail).into())
 }
 
 fn has_probed_network(views: &ReadModels) -> bool {
-    views.compute.networks().any(|network| views.compute.needs_address_probe(network))
+    views
+        .compute
+        .networks()
+        .any(|network| views.compute.needs_address_probe(network))
 }
 
 fn with_answers(body: CommandBody, answers: &ProbeResults) -> CommandBody {
     if let CommandBody::Compute(command) = &body
         && let Some(claim) = AddressClaim::of(ComputeCommand::clone(command))
     {
-        let probed = Probed { claim, answers: answers.clone() };
+        let probed = Probed {
+            claim,
+            answers: answers.clone(),
+        };
         return CommandBody::compute(ComputeCommand::Probed(Box::new(probed)));
     }
-    let CommandBody::Together(parts) = body else { return body };
-    let probed = |Part { member, body }| Part { member, body: with_answers(body, answers) };
+    let CommandBody::Together(parts) = body else {
+        return body;
+    };
+    let probed = |Part { member, body }| Part {
+        member,
+        body: with_answers(body, answers),
+    };
     CommandBody::Together(parts.into_iter().map(probed).collect())
 }
 
@@ -68,14 +94,18 @@ fn with_answers(body: CommandBody, answers: &ProbeResults) -> CommandBody {
 /// if an earlier address of the network was in use or went to another request.
 fn next_addresses(views: &ReadModels, unprobed: &Unprobed, answers: &ProbeResults) -> Vec<IpAddr> {
     let mut addresses = vec![unprobed.address];
-    let Some(network) = views.compute.network(&unprobed.network) else { return addresses };
+    let Some(network) = views.compute.network(&unprobed.network) else {
+        return addresses;
+    };
     let known = Vec::from_iter(answers.iter().map(|(address, _)| *address));
     if !known.iter().any(|address| network.range.contains(address)) {
         return addresses;
     }
     while addresses.len() < ADDRESSES_AT_ONCE {
         let taken = known.iter().chain(&addresses).copied();
-        let Some(next) = views.compute.free_address(network, taken, &views.endpoints) else { break };
+        let Some(next) = views.compute.free_address(network, taken, &views.endpoints) else {
+            break;
+        };
         addresses.push(next);
     }
     addresses

@@ -2,9 +2,9 @@
 
 use api_types::compute::{CustomerQuotas, PatchCustomer, PutCapacity};
 use http::StatusCode;
-use log_format::event::{Privilege, Resource, Swap, ServerOption};
+use log_format::event::{Privilege, Resource, ServerOption, Swap};
 use projections::decide::{
-    ComputeCommand, DescriptionChange, CustomerCommand, Refused, SYSTEM, Server, short_name,
+    ComputeCommand, CustomerCommand, DescriptionChange, Refused, SYSTEM, Server, short_name,
 };
 use warp::reply::Response;
 
@@ -16,8 +16,12 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/partitions/{partition}", |call| Box::pin(show_quotas(call))).may(Privilege::ServerRead),
-    Route::patch("/partitions/{partition}", |call| Box::pin(set_quotas(call))).may(Privilege::CustomerEdit),
+    Route::get("/partitions/{partition}", |call| {
+        Box::pin(show_quotas(call))
+    })
+    .may(Privilege::ServerRead),
+    Route::patch("/partitions/{partition}", |call| Box::pin(set_quotas(call)))
+        .may(Privilege::CustomerEdit),
     Route::get("/capacity", |call| Box::pin(show_capacity(call))).may(Privilege::HostRead),
     Route::put("/capacity", |call| Box::pin(set_overbooking(call))).may(Privilege::StorageEdit),
 ];
@@ -34,13 +38,21 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
     let seen = FetchedHealth::of(&call.app, &context, is_own).await;
     let shown = seen.view(&context, |shown| {
         (shown.views.accounts.has_customer(&name) && rights.reaches(&name)).then_some(())?;
-        let is_provider =
-            rights.has(Privilege::CustomerEdit) || (rights.reaches_all() && rights.has(Privilege::UserRead));
+        let is_provider = rights.has(Privilege::CustomerEdit)
+            || (rights.reaches_all() && rights.has(Privilege::UserRead));
         let rows = shown.rows(shown.compute.servers().filter(|server| is_own(server)));
         Some(CustomerQuotas {
             health: health_of_rows(&rows, &shown.failing_over(&rows, &cluster)),
-            note: if rights.reaches(SYSTEM) { shown.text_about(&name, |described| &described.note) } else { None },
-            ..if is_provider { shown.customer(&name) } else { shown.quotas(&name) }
+            note: if rights.reaches(SYSTEM) {
+                shown.text_about(&name, |described| &described.note)
+            } else {
+                None
+            },
+            ..if is_provider {
+                shown.customer(&name)
+            } else {
+                shown.quotas(&name)
+            }
         })
     });
     context.json(&shown.ok_or(Refused::NotFound("customer", name))?)
@@ -48,21 +60,40 @@ async fn show_quotas(mut call: Call) -> Result<Response, ApiError> {
 
 /// Parses the quotas that the request sets.
 pub(super) fn parse_quotas(form: PatchCustomer) -> Result<Vec<(Resource, Option<u64>)>, ApiError> {
-    let PatchCustomer { servers, memory_bytes, cpus, disk_bytes, addresses, users, roles, .. } = form;
-    if let Some(Some(cpus)) = cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus))) {
-        let advice = format!("{:.20} is no number of processors; use one such as 8 or 1.5", cpus.to_string());
+    let PatchCustomer {
+        servers,
+        memory_bytes,
+        cpus,
+        disk_bytes,
+        addresses,
+        users,
+        roles,
+        ..
+    } = form;
+    if let Some(Some(cpus)) =
+        cpus.filter(|cpus| cpus.is_some_and(|cpus| !(0.0..=MAX_CPUS).contains(&cpus)))
+    {
+        let advice = format!(
+            "{:.20} is no number of processors; use one such as 8 or 1.5",
+            cpus.to_string()
+        );
         return Err(ApiError::invalid_field("cpus", advice));
     }
     let quotas = [
         (Resource::Servers, servers),
         (Resource::Memory, memory_bytes),
-        (Resource::Cpus, cpus.map(|cpus| cpus.map(|cpus| (cpus * 100.0).round() as u64))),
+        (
+            Resource::Cpus,
+            cpus.map(|cpus| cpus.map(|cpus| (cpus * 100.0).round() as u64)),
+        ),
         (Resource::Disk, disk_bytes),
         (Resource::Addresses, addresses),
         (Resource::Users, users),
         (Resource::Roles, roles),
     ];
-    let given = quotas.into_iter().filter_map(|(resource, amount)| Some((resource, amount?)));
+    let given = quotas
+        .into_iter()
+        .filter_map(|(resource, amount)| Some((resource, amount?)));
     Ok(given.collect())
 }
 
@@ -84,25 +115,40 @@ pub(super) fn description_command(
     customer: &str,
     form: &PatchCustomer,
 ) -> Result<Option<ComputeCommand>, Refused> {
-    let [display_name, contact, note] = [&form.display_name, &form.contact, &form.note]
-        .map(|text| text.as_ref().map(|text| text.trim().replace("\r\n", "\n").replace('\t', " ")));
-    let change = DescriptionChange { display_name, contact, note };
+    let [display_name, contact, note] =
+        [&form.display_name, &form.contact, &form.note].map(|text| {
+            text.as_ref()
+                .map(|text| text.trim().replace("\r\n", "\n").replace('\t', " "))
+        });
+    let change = DescriptionChange {
+        display_name,
+        contact,
+        note,
+    };
     change.check()?;
-    Ok((change != DescriptionChange::default())
-        .then(|| ComputeCommand::Customer { name: customer.to_owned(), command: CustomerCommand::Describe(change) }))
+    Ok(
+        (change != DescriptionChange::default()).then(|| ComputeCommand::Customer {
+            name: customer.to_owned(),
+            command: CustomerCommand::Describe(change),
+        }),
+    )
 }
 
 /// The command for the limits that are given, if any is.
 pub(super) fn limits_command(customer: &str, form: &PatchCustomer) -> Option<ComputeCommand> {
     let limits = [
-        form.processes.map(|most| ServerOption::Processes(most.unwrap_or(0))),
+        form.processes
+            .map(|most| ServerOption::Processes(most.unwrap_or(0))),
         form.swap_bytes.map(|most| ServerOption::Swap(Swap(most))),
         form.io_mbps.map(|most| ServerOption::Io(most.unwrap_or(0))),
-        form.bandwidth_mbps.map(|most| ServerOption::Bandwidth(most.unwrap_or(0))),
+        form.bandwidth_mbps
+            .map(|most| ServerOption::Bandwidth(most.unwrap_or(0))),
     ];
     let limits = Vec::from_iter(limits.into_iter().flatten());
-    (!limits.is_empty())
-        .then(|| ComputeCommand::Customer { name: customer.to_owned(), command: CustomerCommand::SetLimits(limits) })
+    (!limits.is_empty()).then(|| ComputeCommand::Customer {
+        name: customer.to_owned(),
+        command: CustomerCommand::SetLimits(limits),
+    })
 }
 
 async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {
@@ -113,5 +159,11 @@ async fn show_capacity(mut call: Call) -> Result<Response, ApiError> {
 
 async fn set_overbooking(mut call: Call) -> Result<Response, ApiError> {
     let PutCapacity { memory_percent } = call.json().await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::SetOverbooking { percent: memory_percent }).await
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::SetOverbooking {
+            percent: memory_percent,
+        },
+    )
+    .await
 }

@@ -3,7 +3,7 @@
 use api_types::compute::{Balance, BalanceMove, DefaultsEffect, PostBalance, PutDefaults};
 use futures_util::future::{join, join_all};
 use http::StatusCode;
-use log_format::event::{BackupTarget, ReplicationInterval, FailoverMode, Privilege};
+use log_format::event::{BackupTarget, FailoverMode, Privilege, ReplicationInterval};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{
     CommandBody, ComputeCommand, DefaultsChange, IdleWork, MAX_DEADLINE_SECONDS, quoted,
@@ -11,10 +11,10 @@ use projections::decide::{
 use projections::readiness::MemoryInUse;
 use warp::reply::Response;
 
-use super::each_server::{TaskPerServer, ServerAction};
+use super::each_server::{ServerAction, TaskPerServer};
 use super::options::parse_copy_every;
 use super::phones::{FetchedHealth, answering_hosts};
-use super::{require_all_customers, parse_choice};
+use super::{parse_choice, require_all_customers};
 use crate::app::App;
 use crate::dto::compute::{ComputeView, sees};
 use crate::error::ApiError;
@@ -25,8 +25,10 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/readiness", |call| Box::pin(show(call))).may(Privilege::HostRead),
-    Route::get("/readiness/defaults", |call| Box::pin(show_defaults(call))).may(Privilege::HostRead),
-    Route::put("/readiness/defaults", |call| Box::pin(set_defaults(call))).may(Privilege::ReplicationEdit),
+    Route::get("/readiness/defaults", |call| Box::pin(show_defaults(call)))
+        .may(Privilege::HostRead),
+    Route::put("/readiness/defaults", |call| Box::pin(set_defaults(call)))
+        .may(Privilege::ReplicationEdit),
     Route::get("/balance", |call| Box::pin(show_balance(call))).may(Privilege::HostRead),
     Route::post("/balance", |call| Box::pin(apply_balance(call))).may(Privilege::ServerTakeover),
 ];
@@ -35,7 +37,9 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
     let rights = call.rights()?;
     let cluster = context.cluster();
-    let seen = FetchedHealth::of(&call.app, &context, |server| rights.reaches(&server.profile.customer));
+    let seen = FetchedHealth::of(&call.app, &context, |server| {
+        rights.reaches(&server.profile.customer)
+    });
     let (seen, memory) = join(seen, fetch_memory(&call.app)).await;
     context.json(&seen.view(&context, |shown| shown.readiness(&cluster, &memory, rights)))
 }
@@ -43,18 +47,37 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
 /// Fetches the latest memory usage of the hosts that answer.
 pub(super) async fn fetch_memory(app: &App) -> MemoryInUse {
     let hosts = answering_hosts(app);
-    let answers = join_all(hosts.iter().map(|host| app.ports.resource_metrics.memory(*host))).await;
-    hosts.into_iter().zip(answers).filter_map(|(host, memory)| Some((host, memory?))).collect()
+    let answers = join_all(
+        hosts
+            .iter()
+            .map(|host| app.ports.resource_metrics.memory(*host)),
+    )
+    .await;
+    hosts
+        .into_iter()
+        .zip(answers)
+        .filter_map(|(host, memory)| Some((host, memory?)))
+        .collect()
 }
 
 fn parse_change(
-    PutDefaults { copy_every, failover, backup, prove_every }: PutDefaults,
+    PutDefaults {
+        copy_every,
+        failover,
+        backup,
+        prove_every,
+    }: PutDefaults,
 ) -> Result<DefaultsChange, ApiError> {
     let modes = [FailoverMode::Automatic, FailoverMode::Manual];
     let cycle = |typed: &str| {
-        let advice =
-            || format!("{} is not a valid interval; use a time up to 45d, such as 7d, or off", quoted(typed));
-        ReplicationInterval::parse(typed.trim()).ok_or_else(|| ApiError::invalid_field("prove_every", advice()))
+        let advice = || {
+            format!(
+                "{} is not a valid interval; use a time up to 45d, such as 7d, or off",
+                quoted(typed)
+            )
+        };
+        ReplicationInterval::parse(typed.trim())
+            .ok_or_else(|| ApiError::invalid_field("prove_every", advice()))
     };
     Ok(DefaultsChange {
         copy_every: copy_every.as_deref().map(parse_copy_every).transpose()?,
@@ -84,7 +107,8 @@ async fn show_defaults(mut call: Call) -> Result<Response, ApiError> {
     context
         .view(|views| views.compute.check_defaults(&change))
         .map_err(|refused| as_parameter(refused.into()))?;
-    context.json(&context.view(|views| ComputeView::new(views, now).defaults_effect(&change, rights)))
+    context
+        .json(&context.view(|views| ComputeView::new(views, now).defaults_effect(&change, rights)))
 }
 
 async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
@@ -92,10 +116,19 @@ async fn set_defaults(mut call: Call) -> Result<Response, ApiError> {
     let change = parse_change(call.json().await?)?;
     call.catch_up_with_log().await;
     let reads = call.app.ports.reads.clone();
-    let mut effect = ComputeView::new(&reads.views(), reads.now()).defaults_effect(&change, call.rights()?);
-    let index = call.submit(CommandBody::compute(ComputeCommand::SetDefaults(change))).await?;
+    let mut effect =
+        ComputeView::new(&reads.views(), reads.now()).defaults_effect(&change, call.rights()?);
+    let index = call
+        .submit(CommandBody::compute(ComputeCommand::SetDefaults(change)))
+        .await?;
     effect.defaults = ComputeView::new(&reads.views(), reads.now()).defaults();
-    respond::json(StatusCode::OK, &DefaultsEffect { log_index: Some(index.get()), ..effect })
+    respond::json(
+        StatusCode::OK,
+        &DefaultsEffect {
+            log_index: Some(index.get()),
+            ..effect
+        },
+    )
 }
 
 async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
@@ -104,7 +137,11 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     context.json(&context.view(|views| {
         let shown = ComputeView::new(views, now);
-        let moves = views.compute.balance().into_iter().filter(|(server, ..)| sees(rights, server));
+        let moves = views
+            .compute
+            .balance()
+            .into_iter()
+            .filter(|(server, ..)| sees(rights, server));
         let moves = moves.map(|(server, to, reason)| BalanceMove {
             server: server.id.to_string(),
             name: server.profile.name.clone(),
@@ -112,7 +149,9 @@ async fn show_balance(mut call: Call) -> Result<Response, ApiError> {
             to: shown.host(to),
             reason: reason.name().into(),
         });
-        Balance { moves: moves.collect() }
+        Balance {
+            moves: moves.collect(),
+        }
     }))
 }
 
@@ -125,13 +164,24 @@ async fn apply_balance(mut call: Call) -> Result<Response, ApiError> {
     let mut each = TaskPerServer::begin(app.clone(), write).await;
     let moves: Vec<(ServerId, String, HostId)> = {
         let views = app.ports.reads.views();
-        let moves = views.compute.balance().into_iter().filter(|(server, ..)| sees(&rights, server));
-        moves.map(|(server, to, _)| (server.id, server.profile.name.clone(), to)).collect()
+        let moves = views
+            .compute
+            .balance()
+            .into_iter()
+            .filter(|(server, ..)| sees(&rights, server));
+        moves
+            .map(|(server, to, _)| (server.id, server.profile.name.clone(), to))
+            .collect()
     };
     for (id, name, to) in moves {
         let seconds = deadline_seconds.unwrap_or(MAX_DEADLINE_SECONDS);
-        let command = ComputeCommand::WhenIdle { server: id, work: IdleWork::Move(Some(to)), idle_seconds: seconds };
-        each.start_or_skip(id, &name, Ok(ServerAction::Submit(Box::new(command)))).await?;
+        let command = ComputeCommand::WhenIdle {
+            server: id,
+            work: IdleWork::Move(Some(to)),
+            idle_seconds: seconds,
+        };
+        each.start_or_skip(id, &name, Ok(ServerAction::Submit(Box::new(command))))
+            .await?;
     }
     respond::json(StatusCode::ACCEPTED, &each.finish())
 }

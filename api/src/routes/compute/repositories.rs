@@ -29,7 +29,8 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .may(Privilege::ReplicationEdit)
         .names_harm()
         .merges(),
-    Route::post("/datasets/{dataset}/check", |call| Box::pin(check(call))).may(Privilege::ReplicationEdit),
+    Route::post("/datasets/{dataset}/check", |call| Box::pin(check(call)))
+        .may(Privilege::ReplicationEdit),
 ];
 
 /// The most bytes of a password and its keys together. A large SSH key has 4 KiB.
@@ -58,41 +59,96 @@ async fn check_rights(call: &mut Call, keeps_state: bool) -> Result<(), ApiError
     Ok(())
 }
 
-pub(super) async fn add(mut call: Call, dataset: Dataset, new: NewRepository) -> Result<Response, ApiError> {
-    let NewRepository { location, password, variables, keeps_state, never_deletes } = new;
+pub(super) async fn add(
+    mut call: Call,
+    dataset: Dataset,
+    new: NewRepository,
+) -> Result<Response, ApiError> {
+    let NewRepository {
+        location,
+        password,
+        variables,
+        keeps_state,
+        never_deletes,
+    } = new;
     call.hide_body()?;
     check_rights(&mut call, keeps_state == Some(true)).await?;
     let keeps_state = keeps_state.unwrap_or(call.rights()?.require(Privilege::HostMembers).is_ok());
     check_repository_location(&location)?;
     let app = call.app.clone();
     let write = call.write()?;
-    app.ports.engines.check_repository(location.clone()).await.map_err(api_error)?;
-    let made = password.is_none().then(|| auth::generate_password(&app.ports.random)).transpose()?;
+    app.ports
+        .engines
+        .check_repository(location.clone())
+        .await
+        .map_err(api_error)?;
+    let made = password
+        .is_none()
+        .then(|| auth::generate_password(&app.ports.random))
+        .transpose()?;
     let password = checked_password(password.or_else(|| made.clone()).unwrap_or_default())?;
-    let secrets =
-        seal(&app, &RepositorySecrets { password, variables: checked_variables(variables)? }).await?;
-    let repository = Repository { location, secrets, keeps_state };
+    let secrets = seal(
+        &app,
+        &RepositorySecrets {
+            password,
+            variables: checked_variables(variables)?,
+        },
+    )
+    .await?;
+    let repository = Repository {
+        location,
+        secrets,
+        keeps_state,
+    };
     let command = match never_deletes {
-        true => RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes },
-        false => RemoteCommand::AddRepository { dataset, repository },
+        true => RemoteCommand::DefineRepository {
+            dataset,
+            repository,
+            is_new: true,
+            never_deletes,
+        },
+        false => RemoteCommand::AddRepository {
+            dataset,
+            repository,
+        },
     };
     let started = start_task(&app, &write, ComputeCommand::Remote(command)).await?;
-    let answer = DatasetWritten { log_index: started.log_index, task: started.task, password: made };
+    let answer = DatasetWritten {
+        log_index: started.log_index,
+        task: started.task,
+        password: made,
+    };
     respond::json(StatusCode::CREATED, &answer)
 }
 
 fn changed_dataset(form: &PatchDataset, app: &App, before: Dataset) -> Result<Dataset, ApiError> {
-    let host = form.host.as_deref().map(|typed| find_host(app, "host", typed)).transpose()?;
+    let host = form
+        .host
+        .as_deref()
+        .map(|typed| find_host(app, "host", typed))
+        .transpose()?;
     let host = host.unwrap_or(before.place.host);
-    let usual_pool = if host == before.place.host { before.place.pool } else { first_pool(app, host) };
+    let usual_pool = if host == before.place.host {
+        before.place.pool
+    } else {
+        first_pool(app, host)
+    };
     let retention = Retention {
         last: last_kept(before.retention, form.keep_recent, form.keep_last)?,
         daily: form.keep_daily.unwrap_or(before.retention.daily),
         weekly: form.keep_weekly.unwrap_or(before.retention.weekly),
         monthly: form.keep_monthly.unwrap_or(before.retention.monthly),
     };
-    let place = PoolRef { host, pool: form.pool.clone().unwrap_or(usual_pool) };
-    Ok(Dataset { name: before.name, place, retention, tests_each_backup: form.check.unwrap_or(before.tests_each_backup) })
+    let place = PoolRef {
+        host,
+        pool: form.pool.clone().unwrap_or(usual_pool),
+    };
+    Ok(Dataset {
+        name: before.name,
+        place,
+        retention,
+        tests_each_backup: form.check.unwrap_or(before.tests_each_backup),
+    })
 }
 
 async fn change(mut call: Call) -> Result<Response, ApiError> {
@@ -104,11 +160,19 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("dataset").to_owned();
     let (before, repository) = {
         let compute = &app.ports.reads.views().compute;
-        let dataset = compute.dataset(&name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
-        (dataset.clone(), compute.repository(&name).map(|state| state.repository.clone()))
+        let dataset = compute
+            .dataset(&name)
+            .ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
+        (
+            dataset.clone(),
+            compute
+                .repository(&name)
+                .map(|state| state.repository.clone()),
+        )
     };
     let has_keys = form.password.is_some() || form.variables.is_some();
-    if repository.is_none() && (has_keys || form.with_state == Some(true) || form.never_delete == Some(true))
+    if repository.is_none()
+        && (has_keys || form.with_state == Some(true) || form.never_delete == Some(true))
     {
         let detail = format!(
             "{name} has its backups in a pool; a password, variables, the state and never_delete need a repository"
@@ -122,9 +186,16 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
         harm::check(harm, call.is_confirmed)?;
     }
     let Some(mut repository) = repository else {
-        let index =
-            write.submit(&app.ports, CommandBody::compute(ComputeCommand::ChangeDataset(dataset))).await?;
-        let answer = DatasetWritten { log_index: index.get(), ..DatasetWritten::default() };
+        let index = write
+            .submit(
+                &app.ports,
+                CommandBody::compute(ComputeCommand::ChangeDataset(dataset)),
+            )
+            .await?;
+        let answer = DatasetWritten {
+            log_index: index.get(),
+            ..DatasetWritten::default()
+        };
         return respond::json(StatusCode::OK, &answer);
     };
     repository.keeps_state = form.with_state.unwrap_or(repository.keeps_state);
@@ -132,58 +203,91 @@ async fn change(mut call: Call) -> Result<Response, ApiError> {
     let secrets = match (password, form.variables.map(checked_variables).transpose()?) {
         (None, None) => None,
         // The former secrets may be lost with their key.
-        (Some(password), Some(variables)) => Some(RepositorySecrets { password, variables }),
+        (Some(password), Some(variables)) => Some(RepositorySecrets {
+            password,
+            variables,
+        }),
         (password, variables) => {
             let old = open(&app, repository.secrets.clone()).await?;
             let password = password.unwrap_or(old.password);
             let variables = variables.unwrap_or(old.variables);
-            Some(RepositorySecrets { password, variables })
+            Some(RepositorySecrets {
+                password,
+                variables,
+            })
         }
     };
     if let Some(secrets) = secrets {
         repository.secrets = seal(&app, &secrets).await?;
     }
     let command = ComputeCommand::Remote(match form.never_delete {
-        Some(never_deletes) => {
-            RemoteCommand::DefineRepository { dataset, repository, is_new: false, never_deletes }
-        }
-        None => RemoteCommand::ChangeRepository { dataset, repository },
+        Some(never_deletes) => RemoteCommand::DefineRepository {
+            dataset,
+            repository,
+            is_new: false,
+            never_deletes,
+        },
+        None => RemoteCommand::ChangeRepository {
+            dataset,
+            repository,
+        },
     });
     let started = start_task(&app, &write, command).await?;
     respond::json(
         StatusCode::OK,
-        &DatasetWritten { log_index: started.log_index, task: started.task, password: None },
+        &DatasetWritten {
+            log_index: started.log_index,
+            task: started.task,
+            password: None,
+        },
     )
 }
 
 async fn check(call: Call) -> Result<Response, ApiError> {
     require_all_customers(call.rights()?)?;
-    let command =
-        ComputeCommand::Remote(RemoteCommand::CheckRepository(call.path_value("dataset").to_owned()));
+    let command = ComputeCommand::Remote(RemoteCommand::CheckRepository(
+        call.path_value("dataset").to_owned(),
+    ));
     let app = call.app.clone();
     let write = call.write()?;
-    respond::json(StatusCode::ACCEPTED, &start_task(&app, &write, command).await?)
+    respond::json(
+        StatusCode::ACCEPTED,
+        &start_task(&app, &write, command).await?,
+    )
 }
 
 /// Refuses a password with surrounding white space. restic trims a password from a file but not one
 /// from a terminal, so only one of the two would open the repository.
 fn checked_password(password: String) -> Result<Password, ApiError> {
     if password.is_empty() || password.trim() != password || password.contains(char::is_control) {
-        return Err(ApiError::invalid_field("password", "give one line of text, without spaces at its ends"));
+        return Err(ApiError::invalid_field(
+            "password",
+            "give one line of text, without spaces at its ends",
+        ));
     }
     Ok(Password(password))
 }
 
 /// Validates the variables. The error quotes no value, and no invalid name either, since that may
 /// be part of a key.
-fn checked_variables(variables: BTreeMap<String, String>) -> Result<Vec<(String, Password)>, ApiError> {
+fn checked_variables(
+    variables: BTreeMap<String, String>,
+) -> Result<Vec<(String, Password)>, ApiError> {
     let check = |(name, value): (String, String)| {
-        if name.is_empty() || !name.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_') {
-            let advice = "a name has only letters, digits and underscores, such as AWS_ACCESS_KEY_ID";
+        if name.is_empty()
+            || !name
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'_')
+        {
+            let advice =
+                "a name has only letters, digits and underscores, such as AWS_ACCESS_KEY_ID";
             return Err(ApiError::invalid_field("variables", advice));
         }
         if value.contains('\0') {
-            return Err(ApiError::invalid_field("variables", format!("{} has a zero byte", quoted(&name))));
+            return Err(ApiError::invalid_field(
+                "variables",
+                format!("{} has a zero byte", quoted(&name)),
+            ));
         }
         Ok((name, Password(value)))
     };
@@ -194,13 +298,24 @@ async fn seal(app: &App, secrets: &RepositorySecrets) -> Result<Sealed, ApiError
     let json = serde_json::to_vec(secrets);
     let json = json.map_err(|_| ApiError::new(Code::Internal, "the keys could not be written"))?;
     if json.len() > MAX_SECRET_BYTES {
-        return Err(ApiError::invalid_field("variables", "password and keys may have 16 KiB together"));
+        return Err(ApiError::invalid_field(
+            "variables",
+            "password and keys may have 16 KiB together",
+        ));
     }
-    Ok(app.ports.secrets.seal(json, REPOSITORY_SECRETS.to_owned()).await?)
+    Ok(app
+        .ports
+        .secrets
+        .seal(json, REPOSITORY_SECRETS.to_owned())
+        .await?)
 }
 
 async fn open(app: &App, sealed: Sealed) -> Result<RepositorySecrets, ApiError> {
-    let json = app.ports.secrets.open(sealed, REPOSITORY_SECRETS.to_owned()).await?;
+    let json = app
+        .ports
+        .secrets
+        .open(sealed, REPOSITORY_SECRETS.to_owned())
+        .await?;
     let advice = "the former keys cannot be read; give both the password and the variables";
     serde_json::from_slice(&json).map_err(|_| ApiError::new(Code::Refused, advice))
 }

@@ -17,8 +17,10 @@ use crate::ports::GuestSession;
 use crate::routes::call::Call;
 use crate::routes::route::Route;
 
-pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::put("/vps/{vps}/root-password", |call| Box::pin(set_password(call))).may(Privilege::ServerEnter)];
+pub(in crate::routes) const ROUTES: &[Route] = &[Route::put("/vps/{vps}/root-password", |call| {
+    Box::pin(set_password(call))
+})
+.may(Privilege::ServerEnter)];
 
 /// Sets the password in a container. Debian's busybox has no `chpasswd`.
 const SCRIPT: &str = r#"IFS= read -r word; if command -v chpasswd; then printf 'root:%s\n' "$word" | chpasswd
@@ -33,21 +35,41 @@ async fn set_password(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
     let server = visit.server();
     let line = format!("{root_password}\n");
-    let engine = call.app.ports.reads.views().compute.server(server).map(|server| server.profile.engine);
+    let engine = call
+        .app
+        .ports
+        .reads
+        .views()
+        .compute
+        .server(server)
+        .map(|server| server.profile.engine);
     let request = match engine {
         Some(EngineKind::Qemu) => SessionRequest::SetPassword(server, Password(root_password)),
         Some(EngineKind::Lxc) | None => SessionRequest::Exec(
             server,
-            Exec { command: ["sh", "-c", SCRIPT].map(str::to_owned).into(), ..Exec::default() },
+            Exec {
+                command: ["sh", "-c", SCRIPT].map(str::to_owned).into(),
+                ..Exec::default()
+            },
         ),
     };
     let session = visit.enter(GuestAccess::Password, request).await?;
-    let late = |_| ApiError::new(Code::GuestUnreachable, "the server takes too long to set the password");
-    timeout(TIMEOUT, finish(session, line)).await.map_err(late)??;
+    let late = |_| {
+        ApiError::new(
+            Code::GuestUnreachable,
+            "the server takes too long to set the password",
+        )
+    };
+    timeout(TIMEOUT, finish(session, line))
+        .await
+        .map_err(late)??;
     Ok(StatusCode::NO_CONTENT.into_response())
 }
 
-async fn finish(GuestSession { input, mut output }: GuestSession, line: String) -> Result<(), ApiError> {
+async fn finish(
+    GuestSession { input, mut output }: GuestSession,
+    line: String,
+) -> Result<(), ApiError> {
     for frame in [Frame::Data(line.into()), Frame::End] {
         let _a_machine_reads_nothing = input.send(frame).await;
     }

@@ -10,12 +10,14 @@ use api_types::compute::{
 };
 use futures_util::future::join_all;
 use http::StatusCode;
-use log_format::event::{Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection};
+use log_format::event::{
+    Destination, FailoverMode, FailoverPolicy, Privilege, Rate, Schedule, Selection,
+};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::RefusalText;
 use projections::decide::{
-    Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, Task, MIN_CYCLE_WITH_START_TIME, Refused,
-    ScheduleDefinition, ScheduleState, link_mbps, short_name,
+    Calendar, CommandBody, ComputeCommand, DEFAULT_POINTS_KEPT, MIN_CYCLE_WITH_START_TIME, Refused,
+    ScheduleDefinition, ScheduleState, Task, link_mbps, short_name,
 };
 use projections::read::ReadModels;
 use serde::{Deserialize, Serialize};
@@ -23,8 +25,8 @@ use warp::reply::Response;
 
 use super::sites::{find_site, site_error};
 use super::{
-    fetch_task_progress, find_by_prefix, find_host, find_server, is_auto, paginate, parse_choice, quoted,
-    requested_page,
+    fetch_task_progress, find_by_prefix, find_host, find_server, is_auto, paginate, parse_choice,
+    quoted, requested_page,
 };
 use crate::app::App;
 use crate::dto::compute::{ComputeView, transfer_rate};
@@ -37,23 +39,42 @@ use crate::routes::route::{Audit, Route};
 use crate::visibility::Viewer;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/schedules", |call| Box::pin(list_schedules(call))).paged().may(Privilege::HostRead),
-    Route::post("/schedules", |call| Box::pin(add_schedule(call))).may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}", |call| Box::pin(show_schedule(call))).may(Privilege::HostRead),
-    Route::patch("/schedules/{schedule}", |call| Box::pin(change_schedule(call)))
-        .may(Privilege::ReplicationEdit)
-        .merges(),
-    Route::delete("/schedules/{schedule}", |call| Box::pin(remove_schedule(call)))
-        .may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}/runs", |call| Box::pin(list_runs(call)))
+    Route::get("/schedules", |call| Box::pin(list_schedules(call)))
         .paged()
         .may(Privilege::HostRead),
-    Route::post("/schedules/{schedule}/runs", |call| Box::pin(run_now(call))).may(Privilege::ReplicationEdit),
-    Route::get("/schedules/{schedule}/runs/{run}", |call| Box::pin(show_run(call))).may(Privilege::HostRead),
-    Route::post("/vps/{vps}/replicate", |call| Box::pin(copy_server(call, ComputeCommand::Replicate)))
+    Route::post("/schedules", |call| Box::pin(add_schedule(call))).may(Privilege::ReplicationEdit),
+    Route::get("/schedules/{schedule}", |call| {
+        Box::pin(show_schedule(call))
+    })
+    .may(Privilege::HostRead),
+    Route::patch("/schedules/{schedule}", |call| {
+        Box::pin(change_schedule(call))
+    })
+    .may(Privilege::ReplicationEdit)
+    .merges(),
+    Route::delete("/schedules/{schedule}", |call| {
+        Box::pin(remove_schedule(call))
+    })
+    .may(Privilege::ReplicationEdit),
+    Route::get("/schedules/{schedule}/runs", |call| {
+        Box::pin(list_runs(call))
+    })
+    .paged()
+    .may(Privilege::HostRead),
+    Route::post("/schedules/{schedule}/runs", |call| Box::pin(run_now(call)))
         .may(Privilege::ReplicationEdit),
-    Route::post("/vps/{vps}/backup", |call| Box::pin(copy_server(call, ComputeCommand::BackUp)))
-        .may(Privilege::ReplicationEdit),
+    Route::get("/schedules/{schedule}/runs/{run}", |call| {
+        Box::pin(show_run(call))
+    })
+    .may(Privilege::HostRead),
+    Route::post("/vps/{vps}/replicate", |call| {
+        Box::pin(copy_server(call, ComputeCommand::Replicate))
+    })
+    .may(Privilege::ReplicationEdit),
+    Route::post("/vps/{vps}/backup", |call| {
+        Box::pin(copy_server(call, ComputeCommand::BackUp))
+    })
+    .may(Privilege::ReplicationEdit),
     Route::post("/links/measure", |call| Box::pin(measure_link(call)))
         .may(Privilege::ReplicationEdit)
         .audited(Audit::HostLog),
@@ -64,7 +85,10 @@ const MAX_SERVERS_SAMPLED_FOR_SIZE: usize = 32;
 
 fn find_schedule<'a>(views: &'a ReadModels, call: &Call) -> Result<&'a ScheduleState, ApiError> {
     let name = call.path_value("schedule");
-    Ok(views.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?)
+    Ok(views
+        .compute
+        .plan(name)
+        .ok_or_else(|| Refused::NotFound("job", name.to_owned()))?)
 }
 
 /// Fetches the progress of all running copies, then responds with the JSON that `read` builds.
@@ -74,12 +98,19 @@ async fn respond_with_progress<T: Serialize>(
 ) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
     let app = call.app.clone();
-    let progress = context.live(fetch_task_progress(&app, |task| task.run().is_some())).await;
+    let progress = context
+        .live(fetch_task_progress(&app, |task| task.run().is_some()))
+        .await;
     let now = context.now();
-    context.json(
-        &context
-            .view(|views| read(ComputeView { progress: &progress, ..ComputeView::new(views, now) }, &call))?,
-    )
+    context.json(&context.view(|views| {
+        read(
+            ComputeView {
+                progress: &progress,
+                ..ComputeView::new(views, now)
+            },
+            &call,
+        )
+    })?)
 }
 
 /// For compatibility, this route ignores unknown parameters.
@@ -98,20 +129,30 @@ async fn list_schedules(call: Call) -> Result<Response, ApiError> {
         let ListQuery { q, kind, page, per } = call.query()?;
         let search = NameSearch::new(&q);
         let kind = page::parse_word("kind", kind.as_deref(), &["replication", "backup"])?;
-        let servers = shown.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
+        let servers = shown
+            .compute
+            .servers()
+            .filter(|server| rights.reaches(&server.profile.customer));
         let found = servers.filter(|server| {
-            search.finds(&server.profile.name) || shown.finds_customer(&search, &server.profile.customer)
+            search.finds(&server.profile.name)
+                || shown.finds_customer(&search, &server.profile.customer)
         });
         let of_servers = BTreeSet::from_iter(
-            found.flat_map(|server| shown.compute.plans_of(server)).map(|plan| &plan.schedule.name),
+            found
+                .flat_map(|server| shown.compute.plans_of(server))
+                .map(|plan| &plan.schedule.name),
         );
         let plans = shown.compute.plans().filter(|plan| {
             kind.is_none_or(|kind| plan.is_replication() == (kind == "replication"))
                 && (search.finds(&plan.schedule.name) || of_servers.contains(&plan.schedule.name))
         });
-        Ok(paginate(&call.pages, shown, Vec::from_iter(plans), page::parse_or_all(page, per)?, |plan| {
-            plan.schedule.name.clone()
-        })
+        Ok(paginate(
+            &call.pages,
+            shown,
+            Vec::from_iter(plans),
+            page::parse_or_all(page, per)?,
+            |plan| plan.schedule.name.clone(),
+        )
         .map(|plan| shown.schedule(plan, rights)))
     })
     .await
@@ -127,8 +168,12 @@ async fn show_schedule(call: Call) -> Result<Response, ApiError> {
 async fn list_runs(call: Call) -> Result<Response, ApiError> {
     respond_with_progress(call, |shown, call| {
         let runs = Vec::from_iter(find_schedule(shown.views, call)?.runs.iter().rev());
-        Ok(paginate(&call.pages, shown, runs, requested_page(call)?, |run| run.id)
-            .map(|run| shown.run(run)))
+        Ok(
+            paginate(&call.pages, shown, runs, requested_page(call)?, |run| {
+                run.id
+            })
+            .map(|run| shown.run(run)),
+        )
     })
     .await
 }
@@ -138,11 +183,26 @@ async fn show_run(call: Call) -> Result<Response, ApiError> {
         let runs = &find_schedule(shown.views, call)?.runs;
         let rights = call.rights()?;
         let id = find_by_prefix("run", runs.iter().map(|run| run.id), call.path_value("run"))?;
-        let run =
-            runs.iter().find(|run| run.id == id).ok_or_else(|| Refused::NotFound("run", id.to_string()))?;
-        let is_own = |task: &&Task| Viewer { rights, views: shown.views }.sees_task(task);
-        let tasks = run.tasks.iter().filter_map(|task| shown.compute.task(*task)).filter(is_own);
-        Ok(RunWithTasks { run: shown.run(run), tasks: tasks.map(|task| shown.task(task)).collect() })
+        let run = runs
+            .iter()
+            .find(|run| run.id == id)
+            .ok_or_else(|| Refused::NotFound("run", id.to_string()))?;
+        let is_own = |task: &&Task| {
+            Viewer {
+                rights,
+                views: shown.views,
+            }
+            .sees_task(task)
+        };
+        let tasks = run
+            .tasks
+            .iter()
+            .filter_map(|task| shown.compute.task(*task))
+            .filter(is_own);
+        Ok(RunWithTasks {
+            run: shown.run(run),
+            tasks: tasks.map(|task| shown.task(task)).collect(),
+        })
     })
     .await
 }
@@ -160,48 +220,76 @@ fn changed_failover(
     let refusal = match to {
         Destination::Host(..) | Destination::AnyHost(_) => None,
         Destination::Dataset(_) => Some("a backup job takes no server over; leave it out"),
-        Destination::Site(..) => Some("a site takes over only by `palisade site takeover`; leave it out"),
+        Destination::Site(..) => {
+            Some("a site takes over only by `palisade site takeover`; leave it out")
+        }
     };
     if let Some((advice, (field, _))) = refusal.zip(given.iter().find(|(_, is_given)| *is_given)) {
         return Err(ApiError::invalid_field(field, advice));
     }
     let parse = |typed| parse_choice("failover", typed, &FailoverMode::ALL, FailoverMode::name);
     let policy = FailoverPolicy {
-        mode: form.failover.as_ref().map(|mode| mode.as_str()).map(parse).transpose()?.unwrap_or(before.mode),
+        mode: form
+            .failover
+            .as_ref()
+            .map(|mode| mode.as_str())
+            .map(parse)
+            .transpose()?
+            .unwrap_or(before.mode),
         max_age_seconds: form.max_age_seconds.unwrap_or(before.max_age_seconds),
     };
     Ok((policy != before).then_some(policy))
 }
 
-fn changed_schedule(form: PostSchedule, call: &Call, mut schedule: Schedule) -> Result<Schedule, ApiError> {
+fn changed_schedule(
+    form: PostSchedule,
+    call: &Call,
+    mut schedule: Schedule,
+) -> Result<Schedule, ApiError> {
     schedule.selection =
         parse_server_selection(call, form.servers, form.customer)?.unwrap_or(schedule.selection);
     schedule.is_enabled = form.enabled.unwrap_or(schedule.is_enabled);
     schedule.cycle_minutes = form.every_minutes.unwrap_or(schedule.cycle_minutes);
     schedule.time_zone = form.time_zone.unwrap_or(schedule.time_zone);
-    schedule.limit_mbps = form.limit_mbps.map_or(schedule.limit_mbps, |limit| (limit > 0).then_some(limit));
+    schedule.limit_mbps = form
+        .limit_mbps
+        .map_or(schedule.limit_mbps, |limit| (limit > 0).then_some(limit));
     match (&mut schedule.destination, form.keep) {
-        (Destination::Host(_, keep) | Destination::AnyHost(keep) | Destination::Site(_, keep), Some(new)) => {
-            *keep = new
-        }
+        (
+            Destination::Host(_, keep) | Destination::AnyHost(keep) | Destination::Site(_, keep),
+            Some(new),
+        ) => *keep = new,
         (Destination::Dataset(_), Some(_)) => {
-            return Err(ApiError::invalid_field("keep", "the dataset says which backups stay"));
+            return Err(ApiError::invalid_field(
+                "keep",
+                "the dataset says which backups stay",
+            ));
         }
         (_, None) => {}
     }
     if let Some(typed) = form.at {
         if schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME {
             let reason = "a start time needs an interval of two hours or more";
-            return Err(ApiError::invalid_field("at", reason)
-                .with(|problem| problem.rejection = Some(ProblemCode::InitialReplicationNotAllowed)));
+            return Err(ApiError::invalid_field("at", reason).with(|problem| {
+                problem.rejection = Some(ProblemCode::InitialReplicationNotAllowed)
+            }));
         }
         let advice = || {
-            ApiError::invalid_field("at", format!("{} is not a time of day such as 23:15", quoted(&typed)))
+            ApiError::invalid_field(
+                "at",
+                format!("{} is not a time of day such as 23:15", quoted(&typed)),
+            )
         };
-        let (hour, minute) =
-            typed.trim().split_once(':').filter(|(_, minute)| minute.len() == 2).ok_or_else(advice)?;
+        let (hour, minute) = typed
+            .trim()
+            .split_once(':')
+            .filter(|(_, minute)| minute.len() == 2)
+            .ok_or_else(advice)?;
         let below = |text: &str, limit: u16| {
-            text.parse::<u16>().ok().filter(|number| *number < limit).ok_or_else(advice)
+            text.parse::<u16>()
+                .ok()
+                .filter(|number| *number < limit)
+                .ok_or_else(advice)
         };
         schedule.start_minute = below(hour, 24)? * 60 + below(minute, 60)?;
     }
@@ -227,9 +315,14 @@ fn parse_server_selection(
         (None, None) => None,
         (Some([]), None) => Some(Selection::All),
         (None | Some([]), Some(customer)) => Some(Selection::Customer(short_name(&customer))),
-        (Some(names), None) => Some(Selection::Listed(names.iter().map(find).collect::<Result<_, _>>()?)),
+        (Some(names), None) => Some(Selection::Listed(
+            names.iter().map(find).collect::<Result<_, _>>()?,
+        )),
         (Some(_), Some(_)) => {
-            return Err(ApiError::invalid_field("partition", "give servers or a customer, not both"));
+            return Err(ApiError::invalid_field(
+                "partition",
+                "give servers or a customer, not both",
+            ));
         }
     })
 }
@@ -256,16 +349,23 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
             ));
         }
     };
-    let missing =
-        |field, example| ApiError::invalid_field(field, format!("it is missing; give one such as {example}"));
+    let missing = |field, example| {
+        ApiError::invalid_field(field, format!("it is missing; give one such as {example}"))
+    };
     let usual_zone = Calendar::of(&call.app.ports.reads.views().mail.notifications);
-    let zone = form.time_zone.as_deref().and_then(Calendar::named).unwrap_or(usual_zone);
+    let zone = form
+        .time_zone
+        .as_deref()
+        .and_then(Calendar::named)
+        .unwrap_or(usual_zone);
     let schedule = Schedule {
         name: form.name.take().ok_or_else(|| missing("name", "offsite"))?,
         destination,
         selection: Selection::All,
         is_enabled: true,
-        cycle_minutes: form.every_minutes.ok_or_else(|| missing("every_minutes", "240"))?,
+        cycle_minutes: form
+            .every_minutes
+            .ok_or_else(|| missing("every_minutes", "240"))?,
         // A job without a start time counts from now, so that such jobs do not all run at once.
         start_minute: zone.minute_at(call.app.ports.reads.now()),
         time_zone: zone.name().to_owned(),
@@ -284,7 +384,10 @@ async fn add_schedule(mut call: Call) -> Result<Response, ApiError> {
 }
 
 fn fixed_field(field: &str) -> ApiError {
-    ApiError::invalid_field(field, "a job keeps its name, its site and its kind of target; add another job")
+    ApiError::invalid_field(
+        field,
+        "a job keeps its name, its site and its kind of target; add another job",
+    )
 }
 
 async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
@@ -300,8 +403,9 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
         (Destination::Dataset(name), None, Some(typed)) => name.clone_from(typed),
         (_, to, _) => return Err(fixed_field(if to.is_some() { "to" } else { "dataset" })),
     }
-    if let Some((field, _)) =
-        [("name", &form.name), ("to_site", &form.to_site)].iter().find(|(_, given)| given.is_some())
+    if let Some((field, _)) = [("name", &form.name), ("to_site", &form.to_site)]
+        .iter()
+        .find(|(_, given)| given.is_some())
     {
         return Err(fixed_field(field));
     }
@@ -321,62 +425,112 @@ async fn change_schedule(mut call: Call) -> Result<Response, ApiError> {
 
 async fn remove_schedule(call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("schedule").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveSchedule(name)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveSchedule(name))
+        .await
 }
 
 async fn run_now(call: Call) -> Result<Response, ApiError> {
     let write = call.write()?;
     let ports = call.app.ports.clone();
     let name = call.path_value("schedule").to_owned();
-    let index = write.submit(&ports, CommandBody::compute(ComputeCommand::Run(name.clone()))).await?;
+    let index = write
+        .submit(
+            &ports,
+            CommandBody::compute(ComputeCommand::Run(name.clone())),
+        )
+        .await?;
     let views = ports.reads.views();
-    let run =
-        views.compute.plan(&name).and_then(|plan| plan.runs.iter().rfind(|run| run.command == write.id));
+    let run = views
+        .compute
+        .plan(&name)
+        .and_then(|plan| plan.runs.iter().rfind(|run| run.command == write.id));
     respond::json(
         StatusCode::ACCEPTED,
-        &RunStarted { log_index: index.get(), run: run.map(|run| run.id.to_string()) },
+        &RunStarted {
+            log_index: index.get(),
+            run: run.map(|run| run.id.to_string()),
+        },
     )
 }
 
-async fn copy_server(mut call: Call, command: fn(ServerId) -> ComputeCommand) -> Result<Response, ApiError> {
+async fn copy_server(
+    mut call: Call,
+    command: fn(ServerId) -> ComputeCommand,
+) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let write = call.write()?;
     let ports = call.app.ports.clone();
-    let index = write.submit(&ports, CommandBody::compute(command(server))).await?;
+    let index = write
+        .submit(&ports, CommandBody::compute(command(server)))
+        .await?;
     let run_of = |plan: &ScheduleState| {
         let run = plan.runs.iter().rfind(|run| run.command == write.id)?;
-        Some(RunOfJob { job: plan.schedule.name.clone(), run: run.id.to_string() })
+        Some(RunOfJob {
+            job: plan.schedule.name.clone(),
+            run: run.id.to_string(),
+        })
     };
-    let runs = ports.reads.views().compute.plans().filter_map(run_of).collect();
-    respond::json(StatusCode::ACCEPTED, &RunsStarted { log_index: index.get(), runs })
+    let runs = ports
+        .reads
+        .views()
+        .compute
+        .plans()
+        .filter_map(run_of)
+        .collect();
+    respond::json(
+        StatusCode::ACCEPTED,
+        &RunsStarted {
+            log_index: index.get(),
+            runs,
+        },
+    )
 }
 
 /// Measures the transfer rate from the host that has most of the selected servers to the target,
 /// and estimates the size and duration of their first full copy. The link to a site is measured
 /// from the host that handles the request.
 async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
-    let PostLinkMeasure { to, to_site, servers, customer } = call.json().await?;
+    let PostLinkMeasure {
+        to,
+        to_site,
+        servers,
+        customer,
+    } = call.json().await?;
     call.confirm_caller().await?;
     let app = call.app.clone();
     let selection = parse_server_selection(&call, servers, customer)?.unwrap_or(Selection::All);
     let to = to.map(|typed| find_host(&app, "to", &typed)).transpose()?;
     let servers: Vec<(HostId, ServerId)> = {
         let views = app.ports.reads.views();
-        let selected =
-            views.compute.servers().filter(|server| Some(server.place.host) != to && server.is_in(&selection));
-        selected.map(|server| (server.place.host, server.id)).collect()
+        let selected = views
+            .compute
+            .servers()
+            .filter(|server| Some(server.place.host) != to && server.is_in(&selection));
+        selected
+            .map(|server| (server.place.host, server.id))
+            .collect()
     };
     let (from, measured) = match (to, &to_site) {
         (Some(to), None) => measure_to_host(&app, &servers, to).await?,
         (None, Some(site)) => {
-            if find_site(&app.ports.reads.views(), call.rights()?, site)?.site.policy().is_some() {
-                let advice =
-                    format!("{} sends its replicas here and keeps none; measure there", quoted(site));
+            if find_site(&app.ports.reads.views(), call.rights()?, site)?
+                .site
+                .policy()
+                .is_some()
+            {
+                let advice = format!(
+                    "{} sends its replicas here and keeps none; measure there",
+                    quoted(site)
+                );
                 return Err(ApiError::invalid_field("to_site", advice));
             }
             (
                 app.ports.reads.cluster().this,
-                app.ports.engines.measure_site(site.clone()).await.map_err(site_error)?,
+                app.ports
+                    .engines
+                    .measure_site(site.clone())
+                    .await
+                    .map_err(site_error)?,
             )
         }
         _ => return Err(ApiError::invalid_field("to", "give a host or a site")),
@@ -388,15 +542,23 @@ async fn measure_link(mut call: Call) -> Result<Response, ApiError> {
             .map(|(host, server)| app.ports.engines.usage(*host, *server)),
     )
     .await;
-    let sizes: Vec<u64> = sizes.into_iter().filter_map(|usage| usage?.referenced_bytes).collect();
-    let average =
-        sizes.iter().fold(0_u64, |sum, size| sum.saturating_add(*size)).checked_div(sizes.len() as u64);
+    let sizes: Vec<u64> = sizes
+        .into_iter()
+        .filter_map(|usage| usage?.referenced_bytes)
+        .collect();
+    let average = sizes
+        .iter()
+        .fold(0_u64, |sum, size| sum.saturating_add(*size))
+        .checked_div(sizes.len() as u64);
     let bytes = average.map(|average| average.saturating_mul(servers.len() as u64));
-    let seconds =
-        bytes.map(|bytes| (bytes as f64 * 8.0 / 1e6 / link_mbps(&measured).max(0.001)).ceil() as u64);
+    let seconds = bytes
+        .map(|bytes| (bytes as f64 * 8.0 / 1e6 / link_mbps(&measured).max(0.001)).ceil() as u64);
     let views = app.ports.reads.views();
     let shown = ComputeView::new(&views, views.last_accepted_at());
-    let site = || HostName { id: String::new(), name: to_site.clone().unwrap_or_default() };
+    let site = || HostName {
+        id: String::new(),
+        name: to_site.clone().unwrap_or_default(),
+    };
     let answer = LinkMeasured {
         from: shown.host(from),
         to: to.map_or_else(site, |host| shown.host(host)),
@@ -415,7 +577,9 @@ async fn measure_to_host(
     to: HostId,
 ) -> Result<(HostId, Rate), ApiError> {
     let mut counts = BTreeMap::<HostId, usize>::new();
-    for (host, _) in servers.iter() { *counts.entry(*host).or_default() += 1; }
+    for (host, _) in servers.iter() {
+        *counts.entry(*host).or_default() += 1;
+    }
     let from = counts
         .into_iter()
         .max_by_key(|(_, count)| *count)

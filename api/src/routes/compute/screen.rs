@@ -18,29 +18,39 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] =
-    &[Route::get("/vps/{vps}/screen", |call| Box::pin(open_screen(call))).may(Privilege::ServerEnter)];
+    &[
+        Route::get("/vps/{vps}/screen", |call| Box::pin(open_screen(call)))
+            .may(Privilege::ServerEnter),
+    ];
 
 /// The longest reason for closing a WebSocket, by RFC 6455.
 const MAX_REASON_BYTES: usize = 123;
 
 async fn open_screen(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
-    websocket::accept(call, "use the server's tab Screen in the console", async move |socket: Socket| {
-        let (mut to_client, mut from_client) = socket.split();
-        let result = tokio::select! {
-            biased;
-            error = visit.ended() => Err(error),
-            result = relay(&visit, &mut to_client, &mut from_client) => result,
-        };
-        let frame = result.err().map(|error| {
-            let reason = error.detail().chars().scan(0, |bytes, next| {
-                *bytes += next.len_utf8();
-                (*bytes <= MAX_REASON_BYTES).then_some(next)
+    websocket::accept(
+        call,
+        "use the server's tab Screen in the console",
+        async move |socket: Socket| {
+            let (mut to_client, mut from_client) = socket.split();
+            let result = tokio::select! {
+                biased;
+                error = visit.ended() => Err(error),
+                result = relay(&visit, &mut to_client, &mut from_client) => result,
+            };
+            let frame = result.err().map(|error| {
+                let reason = error.detail().chars().scan(0, |bytes, next| {
+                    *bytes += next.len_utf8();
+                    (*bytes <= MAX_REASON_BYTES).then_some(next)
+                });
+                CloseFrame {
+                    code: CloseCode::Policy,
+                    reason: reason.collect::<String>().into(),
+                }
             });
-            CloseFrame { code: CloseCode::Policy, reason: reason.collect::<String>().into() }
-        });
-        websocket::close(to_client, from_client, vec![Message::Close(frame)]).await;
-    })
+            websocket::close(to_client, from_client, vec![Message::Close(frame)]).await;
+        },
+    )
 }
 
 async fn relay(
@@ -48,8 +58,9 @@ async fn relay(
     to_client: &mut SplitSink<Socket, Message>,
     from_client: &mut SplitStream<Socket>,
 ) -> Result<(), ApiError> {
-    let GuestSession { input, mut output } =
-        visit.enter(GuestAccess::Screen, SessionRequest::Screen(visit.server())).await?;
+    let GuestSession { input, mut output } = visit
+        .enter(GuestAccess::Screen, SessionRequest::Screen(visit.server()))
+        .await?;
     let typing = async {
         while let Some(Ok(message)) = from_client.next().await {
             if let Message::Binary(bytes) = message {

@@ -1,17 +1,18 @@
 //! Routes that create, show, change, start, stop, clone and delete a server.
 
 use api_types::compute::{
-    self as dto, PatchServer, PostServer, PostServerClone, PostServerStop, PostWhenIdle, PutServerMac, ServerProtection,
+    self as dto, PatchServer, PostServer, PostServerClone, PostServerStop, PostWhenIdle,
+    PutServerMac, ServerProtection,
 };
 use engine_protocol::{GuestSetup, format_bytes};
 use http::StatusCode;
 use log_format::event::{
-    BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, Source, ServerOption,
+    BackupExclusion, EngineKind, Mac, OwnRules, Privilege, Rule, RuleMode, ServerOption, Source,
 };
 use log_format::ids::{LogIndex, ServerId};
 use projections::decide::{
-    ComputeCommand, IdleWork, NewClone, NewServer, NicRequest, Refused, Rights, Server, ServerChange, quoted,
-    short_name,
+    ComputeCommand, IdleWork, NewClone, NewServer, NicRequest, Refused, Rights, Server,
+    ServerChange, quoted, short_name,
 };
 use serde::Deserialize;
 use warp::reply::Response;
@@ -30,14 +31,26 @@ use crate::routes::respond;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps", |call| Box::pin(create_server(call))).may(Privilege::ServerEdit).waits(),
+    Route::post("/vps", |call| Box::pin(create_server(call)))
+        .may(Privilege::ServerEdit)
+        .waits(),
     Route::get("/vps/{vps}", |call| Box::pin(show_server(call))).may(Privilege::ServerRead),
     Route::patch("/vps/{vps}", |call| Box::pin(change_server(call))).may(Privilege::ServerEdit),
-    Route::delete("/vps/{vps}", |call| Box::pin(delete_server(call))).may(Privilege::ServerEdit).waits(),
-    Route::post("/vps/{vps}/start", |call| Box::pin(start_server(call))).may(Privilege::ServerOperate).waits(),
-    Route::post("/vps/{vps}/stop", |call| Box::pin(stop_server(call))).may(Privilege::ServerOperate).waits(),
-    Route::post("/vps/{vps}/restart", |call| Box::pin(restart_server(call))).may(Privilege::ServerOperate).waits(),
-    Route::post("/vps/{vps}/clone", |call| Box::pin(clone_server(call))).may(Privilege::ServerEdit).waits(),
+    Route::delete("/vps/{vps}", |call| Box::pin(delete_server(call)))
+        .may(Privilege::ServerEdit)
+        .waits(),
+    Route::post("/vps/{vps}/start", |call| Box::pin(start_server(call)))
+        .may(Privilege::ServerOperate)
+        .waits(),
+    Route::post("/vps/{vps}/stop", |call| Box::pin(stop_server(call)))
+        .may(Privilege::ServerOperate)
+        .waits(),
+    Route::post("/vps/{vps}/restart", |call| Box::pin(restart_server(call)))
+        .may(Privilege::ServerOperate)
+        .waits(),
+    Route::post("/vps/{vps}/clone", |call| Box::pin(clone_server(call)))
+        .may(Privilege::ServerEdit)
+        .waits(),
     Route::post("/vps/{vps}/eject", |call| Box::pin(eject_iso(call))).may(Privilege::ServerEdit),
     Route::put("/vps/{vps}/mac", |call| Box::pin(set_mac(call))).may(Privilege::ServerEdit),
 ];
@@ -47,8 +60,14 @@ const DEFAULT_TEMPLATE: &str = "busybox";
 
 /// A server's health check as the caller may see it. A command's line may hold a password.
 pub(super) fn check_for(rights: &Rights, server: &Server) -> String {
-    let check = ServerOption::check(&server.profile.options).cloned().unwrap_or_default();
-    if rights.has(Privilege::ServerEnter) { check.with_line() } else { check.to_string() }
+    let check = ServerOption::check(&server.profile.options)
+        .cloned()
+        .unwrap_or_default();
+    if rights.has(Privilege::ServerEnter) {
+        check.with_line()
+    } else {
+        check.to_string()
+    }
 }
 
 #[derive(Deserialize)]
@@ -66,20 +85,26 @@ async fn show_server(mut call: Call) -> Result<Response, ApiError> {
         let host = views.compute.server(id).map(|server| server.place.host);
         Ok::<_, ApiError>((
             id,
-            host.filter(|host| context.past().is_none() && ComputeView::new(views, now).is_active(*host)),
+            host.filter(|host| {
+                context.past().is_none() && ComputeView::new(views, now).is_active(*host)
+            }),
         ))
     })?;
     let ShowServerQuery { usage: wants_usage } = call.query()?;
     let usage = match host {
-    Some(host) if wants_usage != Some(false) => app.ports.engines.usage(host, id).await,
-    Some(_) | None => None,
+        Some(host) if wants_usage != Some(false) => app.ports.engines.usage(host, id).await,
+        Some(_) | None => None,
     };
     let health = fetch_health(&app, |other| Some(*other) == host).await;
     let rights = call.rights()?;
     let cluster = context.cluster();
     let staleness = context.live(async { cluster.staleness }).await;
     let shown = context.view(|views| {
-        let view = ComputeView { health: &health, staleness, ..context.compute(views, now) };
+        let view = ComputeView {
+            health: &health,
+            staleness,
+            ..context.compute(views, now)
+        };
         let server = views.compute.server(id)?;
         let mut shown = view.server_with_usage(server, usage.as_ref());
         shown.survival = view.survival_of(server, &cluster);
@@ -98,19 +123,31 @@ pub(super) fn parse_nic_request(
     address: Option<&str>,
     mac: Option<&str>,
 ) -> Result<NicRequest, ApiError> {
-    let address =
-        address.map(|typed| parse_field("address", typed, "an address such as 10.1.0.5")).transpose()?;
-    Ok(NicRequest { network, address, mac: mac.map(parse_mac).transpose()? })
+    let address = address
+        .map(|typed| parse_field("address", typed, "an address such as 10.1.0.5"))
+        .transpose()?;
+    Ok(NicRequest {
+        network,
+        address,
+        mac: mac.map(parse_mac).transpose()?,
+    })
 }
 
 fn parse_mac(typed: &str) -> Result<Mac, ApiError> {
     parse_field("mac", typed, "a MAC address such as 02:00:5e:10:00:01")
 }
 
-fn parse_backup_exclusion(typed: Option<dto::BackupExclusion>) -> Result<Option<BackupExclusion>, ApiError> {
+fn parse_backup_exclusion(
+    typed: Option<dto::BackupExclusion>,
+) -> Result<Option<BackupExclusion>, ApiError> {
     typed
         .map(|typed| {
-            parse_choice("exclude_from_backup", typed.as_str(), &BackupExclusion::ALL, BackupExclusion::name)
+            parse_choice(
+                "exclude_from_backup",
+                typed.as_str(),
+                &BackupExclusion::ALL,
+                BackupExclusion::name,
+            )
         })
         .transpose()
 }
@@ -123,21 +160,33 @@ async fn chosen_source(
 ) -> Result<Source, ApiError> {
     let (typed, wants_iso) = match (template, image, iso) {
         (template, None, None) => {
-            return Ok(Source::Template(template.unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned())));
+            return Ok(Source::Template(
+                template.unwrap_or_else(|| DEFAULT_TEMPLATE.to_owned()),
+            ));
         }
         (None, Some(typed), None) => (typed, false),
         (None, None, Some(typed)) => (typed, true),
-        (.., None) => return Err(ApiError::invalid_field("image", "give a template or an image, not both")),
+        (.., None) => {
+            return Err(ApiError::invalid_field(
+                "image",
+                "give a template or an image, not both",
+            ));
+        }
         (.., Some(_)) => {
-            return Err(ApiError::invalid_field("iso", "give an ISO without a template or an image"));
+            return Err(ApiError::invalid_field(
+                "iso",
+                "give an ISO without a template or an image",
+            ));
         }
     };
     call.catch_up_with_log().await;
     let views = call.app.ports.reads.views();
     let source = find_source(&views, call.rights()?, typed.clone())?;
     if wants_iso && !views.compute.is_iso(&source) {
-        let advice =
-            format!("{} is no ISO; give an image from a file whose name ends in .iso", quoted(&typed));
+        let advice = format!(
+            "{} is no ISO; give an image from a file whose name ends in .iso",
+            quoted(&typed)
+        );
         return Err(ApiError::invalid_field("iso", advice));
     }
     Ok(source)
@@ -145,7 +194,9 @@ async fn chosen_source(
 
 async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let form: PostServer = call.json().await?;
-    let engine = form.engine.or_else(|| form.iso.as_ref().map(|_| dto::EngineKind::Qemu));
+    let engine = form
+        .engine
+        .or_else(|| form.iso.as_ref().map(|_| dto::EngineKind::Qemu));
     let source = chosen_source(&mut call, form.template, form.image, form.iso).await?;
     let options = TypedOptions {
         cpus: form.cpus,
@@ -172,16 +223,31 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
         together_with: form.together_with,
     };
     let options = [options, safety.parse(&call)?].concat();
-    let is_anywhere = form.host.as_deref().is_some_and(|typed| is_auto(&call.app, typed));
-    let typed_host = if is_anywhere { None } else { form.host.as_deref() };
+    let is_anywhere = form
+        .host
+        .as_deref()
+        .is_some_and(|typed| is_auto(&call.app, typed));
+    let typed_host = if is_anywhere {
+        None
+    } else {
+        form.host.as_deref()
+    };
     let accounts = new_accounts(&call, &source)?;
     let ssh_keys = form.ssh_keys;
     let environment = form.env;
     let user_data = form.user_data;
-    let setup = GuestSetup { ssh_keys, environment, accounts, user_data, ..GuestSetup::default() };
+    let setup = GuestSetup {
+        ssh_keys,
+        environment,
+        accounts,
+        user_data,
+        ..GuestSetup::default()
+    };
     let new = NewServer {
         customer: form.customer.as_deref().map(short_name),
-        host: typed_host.map(|typed| find_host(&call.app, "host", typed)).transpose()?,
+        host: typed_host
+            .map(|typed| find_host(&call.app, "host", typed))
+            .transpose()?,
         pool: form.pool,
         engine: engine
             .map(|typed| parse_choice("engine", typed.as_str(), &EngineKind::ALL, EngineKind::name))
@@ -199,11 +265,24 @@ async fn create_server(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     // Check the host again: a missing prerequisite may have been installed a moment ago.
     let host = named_or_local_host(&app, typed_host)?;
-    if app.ports.reads.views().compute.missing_for_containers(host).is_some() {
+    if app
+        .ports
+        .reads
+        .views()
+        .compute
+        .missing_for_containers(host)
+        .is_some()
+    {
         app.ports.engines.refresh(host).await;
     }
     let command = ComputeCommand::create(NewServer { password, ..new }, options, sealed_setup);
-    let started = call.start_task(if is_anywhere { command.anywhere() } else { command }).await?;
+    let started = call
+        .start_task(if is_anywhere {
+            command.anywhere()
+        } else {
+            command
+        })
+        .await?;
     super::accepted(&started.clone(), &server_created(started, setup.accounts))
 }
 
@@ -214,33 +293,66 @@ fn parse_own_rules(form: ServerProtection) -> Result<OwnRules, ApiError> {
             parse_choice("rules", mode.as_str(), &RuleMode::ALL, RuleMode::name)?,
         ))
     };
-    let modes = form.rules.into_iter().map(mode).collect::<Result<_, ApiError>>()?;
-    Ok(OwnRules { modes, bad_registrations_per_minute: form.bad_registrations_per_minute })
+    let modes = form
+        .rules
+        .into_iter()
+        .map(mode)
+        .collect::<Result<_, ApiError>>()?;
+    Ok(OwnRules {
+        modes,
+        bad_registrations_per_minute: form.bad_registrations_per_minute,
+    })
 }
 
 /// Refuses a disk limit below the server's current data, since it could then write nothing. Only
 /// its host knows the amount.
-async fn refuse_disk_below_data(call: &mut Call, id: ServerId, wanted: Option<u64>) -> Result<(), ApiError> {
-    let Some(wanted) = wanted.filter(|bytes| *bytes > 0) else { return Ok(()) };
+async fn refuse_disk_below_data(
+    call: &mut Call,
+    id: ServerId,
+    wanted: Option<u64>,
+) -> Result<(), ApiError> {
+    let Some(wanted) = wanted.filter(|bytes| *bytes > 0) else {
+        return Ok(());
+    };
     let shrinks = |server: &&Server| {
         server.profile.engine == EngineKind::Lxc
             && ServerOption::disk_bytes(&server.profile.options).is_none_or(|had| wanted < *had)
     };
-    let host = call.app.ports.reads.views().compute.server(id).filter(shrinks).map(|server| server.place.host);
+    let host = call
+        .app
+        .ports
+        .reads
+        .views()
+        .compute
+        .server(id)
+        .filter(shrinks)
+        .map(|server| server.place.host);
     let Some(host) = host else { return Ok(()) };
     let why = match counted_data(&call.app.clone(), host, id).await {
         Some(data) if data <= wanted => return Ok(()),
-        Some(data) => format!("is less than the server's data, {}; remove files first", format_bytes(data)),
-        None => {
-            "may be less than the server's data, which its host has not counted yet; try again".to_owned()
-        }
+        Some(data) => format!(
+            "is less than the server's data, {}; remove files first",
+            format_bytes(data)
+        ),
+        None => "may be less than the server's data, which its host has not counted yet; try again"
+            .to_owned(),
     };
-    Err(ApiError::invalid_field("disk_bytes", format!("{} {why}", format_bytes(wanted))))
+    Err(ApiError::invalid_field(
+        "disk_bytes",
+        format!("{} {why}", format_bytes(wanted)),
+    ))
 }
 
 /// The size of a server's data in bytes. Its host starts to count in the background when asked.
-#[expect(clippy::disallowed_methods, reason = "it pauses between two questions to a host")]
-async fn counted_data(app: &crate::app::App, host: log_format::ids::HostId, id: ServerId) -> Option<u64> {
+#[expect(
+    clippy::disallowed_methods,
+    reason = "it pauses between two questions to a host"
+)]
+async fn counted_data(
+    app: &crate::app::App,
+    host: log_format::ids::HostId,
+    id: ServerId,
+) -> Option<u64> {
     const QUESTIONS: usize = 20;
     const PAUSE: std::time::Duration = std::time::Duration::from_millis(250);
     for _ in 0..QUESTIONS {
@@ -295,11 +407,18 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
     let mut changes = Vec::new();
     // The settings come first, so that they can make the server fit the new owner's quota.
     if has_settings || form.customer.is_none() {
-        changes.push(ComputeCommand::Change { server, change, options });
+        changes.push(ComputeCommand::Change {
+            server,
+            change,
+            options,
+        });
     }
     if let Some(customer) = form.customer {
         let handover = projections::decide::CustomerCommand::TakeServer(server);
-        changes.push(ComputeCommand::Customer { name: short_name(&customer), command: handover });
+        changes.push(ComputeCommand::Customer {
+            name: short_name(&customer),
+            command: handover,
+        });
     }
     call.submit_together(StatusCode::OK, changes).await
 }
@@ -307,35 +426,78 @@ async fn change_server(mut call: Call) -> Result<Response, ApiError> {
 async fn set_mac(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PutServerMac { mac, live } = call.json().await?;
-    let change = ServerChange { mac: Some(parse_mac(&mac)?), is_live: live, ..ServerChange::default() };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Change { server, change, options: Vec::new() }).await
+    let change = ServerChange {
+        mac: Some(parse_mac(&mac)?),
+        is_live: live,
+        ..ServerChange::default()
+    };
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Change {
+            server,
+            change,
+            options: Vec::new(),
+        },
+    )
+    .await
 }
 
 async fn eject_iso(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let empty = vec![ServerOption::Iso(String::new())];
-    call.submit_compute(StatusCode::OK, ComputeCommand::Change { server, change: ServerChange::default(), options: empty }).await
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::Change {
+            server,
+            change: ServerChange::default(),
+            options: empty,
+        },
+    )
+    .await
 }
 
 async fn delete_server(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let is_purge = super::deleted::is_purge(&call)?;
-    call.submit_task(if is_purge { ComputeCommand::Purge(server) } else { ComputeCommand::Delete(server) }).await
+    call.submit_task(if is_purge {
+        ComputeCommand::Purge(server)
+    } else {
+        ComputeCommand::Delete(server)
+    })
+    .await
 }
 
 async fn start_server(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
-    call.submit_power(server, ComputeCommand::Start(server)).await
+    call.submit_power(server, ComputeCommand::Start(server))
+        .await
 }
 
 async fn stop_server(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
-    let PostServerStop { grace_seconds, when_idle, deadline_seconds } = call.json().await?;
-    let deadline = idle_deadline(PostWhenIdle { when_idle: Some(when_idle), deadline_seconds })?;
+    let PostServerStop {
+        grace_seconds,
+        when_idle,
+        deadline_seconds,
+    } = call.json().await?;
+    let deadline = idle_deadline(PostWhenIdle {
+        when_idle: Some(when_idle),
+        deadline_seconds,
+    })?;
     if deadline.is_none() {
-        return call.submit_power(server, ComputeCommand::Stop { server, grace_seconds }).await;
+        return call
+            .submit_power(
+                server,
+                ComputeCommand::Stop {
+                    server,
+                    grace_seconds,
+                },
+            )
+            .await;
     }
-    let started = call.start_task(command_for(server, IdleWork::Stop(grace_seconds), deadline)).await?;
+    let started = call
+        .start_task(command_for(server, IdleWork::Stop(grace_seconds), deadline))
+        .await?;
     match started.task {
         Some(_) => super::accepted(&started, &started),
         None => respond::written(StatusCode::OK, LogIndex::new(started.log_index)),
@@ -344,17 +506,33 @@ async fn stop_server(mut call: Call) -> Result<Response, ApiError> {
 
 async fn clone_server(mut call: Call) -> Result<Response, ApiError> {
     let original = call.server().await?;
-    let PostServerClone { name, network, address, mac, replicate, exclude_from_backup, start, with_trunks } =
-        call.json().await?;
+    let PostServerClone {
+        name,
+        network,
+        address,
+        mac,
+        replicate,
+        exclude_from_backup,
+        start,
+        with_trunks,
+    } = call.json().await?;
     let nic = parse_nic_request(network, address.as_deref(), mac.as_deref())?;
     let exclusion = parse_backup_exclusion(exclude_from_backup)?.unwrap_or_default();
-    let clone =
-        NewClone { original, name, nic, replicate, exclusion, is_on: start.unwrap_or(true), with_trunks };
+    let clone = NewClone {
+        original,
+        name,
+        nic,
+        replicate,
+        exclusion,
+        is_on: start.unwrap_or(true),
+        with_trunks,
+    };
     call.submit_task(ComputeCommand::Clone(clone)).await
 }
 
 async fn restart_server(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let deadline = idle_deadline(call.optional_json().await?)?;
-    call.submit_task(command_for(server, IdleWork::Restart, deadline)).await
+    call.submit_task(command_for(server, IdleWork::Restart, deadline))
+        .await
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use engine_protocol::RepositoryAccess;
 use engine_protocol::session::SessionRequest;
-use log_format::event::{GuestAccess, RecoveryPoint, Privilege, Problem, ProblemCode};
+use log_format::event::{GuestAccess, Privilege, Problem, ProblemCode, RecoveryPoint};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{CommandBody, ComputeCommand, RefusalText, Refused, SYSTEM};
 
@@ -56,7 +56,8 @@ impl ServerAccess {
             .compute
             .server(id)
             .map(|server| (server.profile.customer.clone(), server.place.host));
-        let (customer, host) = found.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+        let (customer, host) =
+            found.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         Self::new(call, id, customer, host)
     }
 
@@ -81,7 +82,17 @@ impl ServerAccess {
         stall_exemption.set(true);
         let app = Arc::clone(&call.app);
         let privilege = Privilege::ServerEnter;
-        Ok(Self { app, server, customer, host, privilege, verified_credential, write, stall_exemption, _slot })
+        Ok(Self {
+            app,
+            server,
+            customer,
+            host,
+            privilege,
+            verified_credential,
+            write,
+            stall_exemption,
+            _slot,
+        })
     }
 
     /// Sets the required privilege, if it is not `vps.enter`.
@@ -106,21 +117,50 @@ impl ServerAccess {
 
     /// Asks the leader to check the caller's rights and to record the access.
     pub(super) async fn record(&self, access: GuestAccess) -> Result<(), ApiError> {
-        let command = CommandBody::compute(ComputeCommand::Enter { server: self.server, access });
+        let command = CommandBody::compute(ComputeCommand::Enter {
+            server: self.server,
+            access,
+        });
         self.write.submit(&self.app.ports, command).await.map(drop)
     }
 
     /// The credentials of the repository that holds a backup; `None` if a pool holds it.
-    pub(super) async fn repository_of(&self, point: &RecoveryPoint) -> Result<Option<RepositoryAccess>, ApiError> {
-        let dataset = self.app.ports.reads.views().compute.repository_of(point).cloned();
-        let Some(dataset) = dataset else { return Ok(None) };
-        self.app.ports.engines.repository_access(dataset).await.map(Some).map_err(api_error)
+    pub(super) async fn repository_of(
+        &self,
+        point: &RecoveryPoint,
+    ) -> Result<Option<RepositoryAccess>, ApiError> {
+        let dataset = self
+            .app
+            .ports
+            .reads
+            .views()
+            .compute
+            .repository_of(point)
+            .cloned();
+        let Some(dataset) = dataset else {
+            return Ok(None);
+        };
+        self.app
+            .ports
+            .engines
+            .repository_access(dataset)
+            .await
+            .map(Some)
+            .map_err(api_error)
     }
 
     /// Opens a session whose audit record has already been written.
     pub(super) async fn open(&self, request: SessionRequest) -> Result<GuestSession, ApiError> {
-        let is_provider = self.verified_credential.rights(&self.app).is_some_and(|rights| rights.reaches(SYSTEM));
-        self.app.ports.engines.open_session(self.host, request, is_provider).await.map_err(api_error)
+        let is_provider = self
+            .verified_credential
+            .rights(&self.app)
+            .is_some_and(|rights| rights.reaches(SYSTEM));
+        self.app
+            .ports
+            .engines
+            .open_session(self.host, request, is_provider)
+            .await
+            .map_err(api_error)
     }
 
     /// Waits until the session must end, and returns the reason.
@@ -129,8 +169,8 @@ impl ServerAccess {
         let mut stop = self.app.stop.clone();
         loop {
             let rights = self.verified_credential.rights(&self.app);
-            let Some(rights) =
-                rights.filter(|rights| rights.has(self.privilege) && rights.reaches(&self.customer))
+            let Some(rights) = rights
+                .filter(|rights| rights.has(self.privilege) && rights.reaches(&self.customer))
             else {
                 return ApiError::new(
                     Code::Unauthenticated,
@@ -151,7 +191,9 @@ impl ServerAccess {
             if is_handed_over {
                 return ApiError::new(Code::NotFound, "the server is no longer yours");
             }
-            if rights.user.is_some() && self.app.ports.reads.cluster().staleness >= MAX_TIME_WITHOUT_LEADER {
+            if rights.user.is_some()
+                && self.app.ports.reads.cluster().staleness >= MAX_TIME_WITHOUT_LEADER
+            {
                 return ApiError::new(
                     Code::NoLeader,
                     "this host reaches no leader, so it cannot check your rights",
@@ -189,5 +231,8 @@ pub(super) fn api_error(Problem { code, detail }: Problem) -> ApiError {
         | ProblemCode::HostInactive => Code::GuestUnreachable,
     };
     // The detail may quote names that a guest has chosen.
-    ApiError::new(code, RefusalText::from_plain_text(crate::dto::compute::escape_for_display(&detail)))
+    ApiError::new(
+        code,
+        RefusalText::from_plain_text(crate::dto::compute::escape_for_display(&detail)),
+    )
 }

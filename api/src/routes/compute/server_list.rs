@@ -4,7 +4,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
 
-use api_types::compute::{self as dto, ServerCounts, ServerState, ServerTrouble, ServerList, ServerName};
+use api_types::compute::{
+    self as dto, ServerCounts, ServerList, ServerName, ServerState, ServerTrouble,
+};
 use log_format::event::Privilege;
 use log_format::ids::ServerId;
 use projections::alerts;
@@ -31,7 +33,9 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .paged()
         .may(Privilege::ServerRead)
         .by_customer(),
-    Route::get("/vps-names", |call| Box::pin(list(call, all_names))).may(Privilege::ServerRead).by_customer(),
+    Route::get("/vps-names", |call| Box::pin(list(call, all_names)))
+        .may(Privilege::ServerRead)
+        .by_customer(),
 ];
 
 type Filter = fn(&ServerRow<'_>) -> bool;
@@ -39,7 +43,11 @@ type Sort = fn(ComputeView<'_>, &mut [ServerRow<'_>], SortOrder);
 
 /// The values of `only`, in the order of their counts.
 const FILTERS: [(&str, Filter); 5] = [
-    ("trouble", |row| row.troubles.iter().any(|trouble| *trouble < ServerTrouble::NoCopy)),
+    ("trouble", |row| {
+        row.troubles
+            .iter()
+            .any(|trouble| *trouble < ServerTrouble::NoCopy)
+    }),
     ("down", |row| row.has(&ServerTrouble::Down)),
     ("no_copy", |row| row.has(&ServerTrouble::NoCopy)),
     ("no_backup", |row| row.has(&ServerTrouble::NoBackup)),
@@ -47,27 +55,64 @@ const FILTERS: [(&str, Filter); 5] = [
 ];
 
 const SORTS: [(&str, Sort); 12] = [
-    ("name", |_, rows, order| sort_rows(rows, order, |row| &row.server.profile.name)),
+    ("name", |_, rows, order| {
+        sort_rows(rows, order, |row| &row.server.profile.name)
+    }),
     ("trouble", |_, rows, order| {
-        sort_rows(rows, order, |row| (row.troubles.is_empty(), row.troubles.first().cloned(), !row.server.is_on))
+        sort_rows(rows, order, |row| {
+            (
+                row.troubles.is_empty(),
+                row.troubles.first().cloned(),
+                !row.server.is_on,
+            )
+        })
     }),
     ("state", |_, rows, order| {
-        sort_rows(rows, order, |row| (!row.has(&ServerTrouble::Down), row.state.clone()))
+        sort_rows(rows, order, |row| {
+            (!row.has(&ServerTrouble::Down), row.state.clone())
+        })
     }),
     ("partition", |shown, rows, order| {
-        sort_rows(rows, order, |row| shown.sorting_name(&row.server.profile.customer))
+        sort_rows(rows, order, |row| {
+            shown.sorting_name(&row.server.profile.customer)
+        })
     }),
-    ("host", |shown, rows, order| sort_rows(rows, order, |row| shown.host_name(row.server.place.host))),
+    ("host", |shown, rows, order| {
+        sort_rows(rows, order, |row| shown.host_name(row.server.place.host))
+    }),
     ("address", |_, rows, order| {
-        sort_rows(rows, order, |row| row.server.profile.addresses().next().map(|address| address.address))
+        sort_rows(rows, order, |row| {
+            row.server
+                .profile
+                .addresses()
+                .next()
+                .map(|address| address.address)
+        })
     }),
-    ("phones", |_, rows, order| sort_rows(rows, order, ServerRow::phones)),
-    ("calls", |_, rows, order| sort_rows(rows, order, |row| row.service.and_then(|service| service.calls))),
+    ("phones", |_, rows, order| {
+        sort_rows(rows, order, ServerRow::phones)
+    }),
+    ("calls", |_, rows, order| {
+        sort_rows(rows, order, |row| {
+            row.service.and_then(|service| service.calls)
+        })
+    }),
     ("pbx", |_, rows, order| sort_rows(rows, order, pbx_of)),
-    ("memory", |_, rows, order| sort_rows(rows, order, |row| row.server.profile.memory_bytes)),
-    ("copy", |_, rows, order| sort_rows(rows, order, |row| Reverse(row.copied_at))),
+    ("memory", |_, rows, order| {
+        sort_rows(rows, order, |row| row.server.profile.memory_bytes)
+    }),
+    ("copy", |_, rows, order| {
+        sort_rows(rows, order, |row| Reverse(row.copied_at))
+    }),
     ("backup", |shown, rows, order| {
-        sort_rows(rows, order, |row| Reverse(shown.backups(row.server).next_back().map(|point| point.taken_at)))
+        sort_rows(rows, order, |row| {
+            Reverse(
+                shown
+                    .backups(row.server)
+                    .next_back()
+                    .map(|point| point.taken_at),
+            )
+        })
     }),
 ];
 
@@ -99,17 +144,31 @@ async fn list<T: Serialize>(
     answer: fn(MatchingServers<'_>, &Rights) -> T,
 ) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let Query { q, host, state, alert, only, pbx, sort, page, per } = call.query()?;
+    let Query {
+        q,
+        host,
+        state,
+        alert,
+        only,
+        pbx,
+        sort,
+        page,
+        per,
+    } = call.query()?;
     let rights = call.rights()?;
     let page = page::parse(page, per)?;
     let search = NameSearch::new(&q);
     let (sort, order) = page::parse_sort(sort.as_deref(), "name", &SORTS)?;
     let only = page::parse_word("only", only.as_deref(), &FILTERS.map(|(name, _)| name))?;
     let state = page::parse_word("state", state.as_deref(), ServerState::WORDS)?;
-    let host = host.filter(|typed| !typed.is_empty()).map(|typed| find_host(&call.app, "host", &typed));
+    let host = host
+        .filter(|typed| !typed.is_empty())
+        .map(|typed| find_host(&call.app, "host", &typed));
     let host = host.transpose().map_err(as_parameter)?;
-    let alerted =
-        alert.filter(|kind| !kind.is_empty()).map(|kind| with_alert(&context, rights, &kind)).transpose()?;
+    let alerted = alert
+        .filter(|kind| !kind.is_empty())
+        .map(|kind| with_alert(&context, rights, &kind))
+        .transpose()?;
     let is_asked = |server: &Server| {
         rights.reaches(&server.profile.customer)
             && host.is_none_or(|host| server.place.host == host)
@@ -117,18 +176,45 @@ async fn list<T: Serialize>(
     };
     let seen = FetchedHealth::of(&call.app, &context, is_asked).await;
     context.json(&seen.view(&context, |shown| {
-        let mut rows =
-            shown.rows(shown.compute.servers().filter(|server| is_asked(server) && is_found(shown, &search, server)));
+        let mut rows = shown.rows(
+            shown
+                .compute
+                .servers()
+                .filter(|server| is_asked(server) && is_found(shown, &search, server)),
+        );
         rows.retain(|row| state.is_none_or(|state| row.state.as_str() == state));
         let wanted = pbx.trim().to_lowercase();
-        rows.retain(|row| pbx_of(row).unwrap_or_default().to_lowercase().contains(&wanted));
+        rows.retain(|row| {
+            pbx_of(row)
+                .unwrap_or_default()
+                .to_lowercase()
+                .contains(&wanted)
+        });
         let [trouble, down, no_copy, no_backup, stopped] =
             FILTERS.map(|(_, keeps)| rows.iter().filter(|row| keeps(row)).count());
-        let counts = ServerCounts { all: rows.len(), trouble, down, no_copy, no_backup, stopped };
-        for (_, keeps) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) { rows.retain(keeps); }
+        let counts = ServerCounts {
+            all: rows.len(),
+            trouble,
+            down,
+            no_copy,
+            no_backup,
+            stopped,
+        };
+        for (_, keeps) in FILTERS.iter().filter(|(name, _)| only == Some(*name)) {
+            rows.retain(keeps);
+        }
         rows.sort_by_key(|row| &row.server.profile.name);
         sort(shown, &mut rows, order);
-        answer(MatchingServers { shown, rows, counts, page, pages: &call.pages }, rights)
+        answer(
+            MatchingServers {
+                shown,
+                rows,
+                counts,
+                page,
+                pages: &call.pages,
+            },
+            rights,
+        )
     }))
 }
 
@@ -145,35 +231,74 @@ fn is_found(shown: ComputeView<'_>, search: &NameSearch, server: &Server) -> boo
             .is_some_and(|pbx| search.finds(pbx))
         || shown.finds_customer(search, &profile.customer)
         || search.finds(&shown.host_name(place.host))
-        || profile.addresses().any(|address| search.finds(&address.network) || search.finds(&address.address.to_string()))
-        || profile.nics.iter().any(|nic| search.finds(&nic.mac.to_string()))
+        || profile.addresses().any(|address| {
+            search.finds(&address.network) || search.finds(&address.address.to_string())
+        })
+        || profile
+            .nics
+            .iter()
+            .any(|nic| search.finds(&nic.mac.to_string()))
 }
 
 /// The servers that the caller's open alerts of a kind name.
-fn with_alert(context: &ReadContext, rights: &Rights, kind: &str) -> Result<BTreeSet<ServerId>, ApiError> {
+fn with_alert(
+    context: &ReadContext,
+    rights: &Rights,
+    kind: &str,
+) -> Result<BTreeSet<ServerId>, ApiError> {
     check_kind("alert", kind)?;
     let cluster = context.cluster();
     let now = context.now();
     Ok(context.view(|views| {
-        let open = context.past().map_or_else(|| alerts::open(views, &cluster, &[], now), alerts::recorded);
+        let open = context
+            .past()
+            .map_or_else(|| alerts::open(views, &cluster, &[], now), alerts::recorded);
         let seen = open.iter().filter(|alert| {
             alert.kind == kind && context.compute(views, now).sees_alert(alert, None, rights)
         });
-        seen.flat_map(|alert| &alert.servers).map(|server| server.id).collect()
+        seen.flat_map(|alert| &alert.servers)
+            .map(|server| server.id)
+            .collect()
     }))
 }
 
-fn page_of_servers(MatchingServers { shown, rows, counts, page, pages }: MatchingServers<'_>, rights: &Rights) -> ServerList {
-    let List { items, total, as_of, .. } =
-        paginate(pages, shown, rows, page, |row| row.server.id).map(|ServerRow { server, .. }| dto::Server {
+fn page_of_servers(
+    MatchingServers {
+        shown,
+        rows,
+        counts,
+        page,
+        pages,
+    }: MatchingServers<'_>,
+    rights: &Rights,
+) -> ServerList {
+    let List {
+        items,
+        total,
+        as_of,
+        ..
+    } = paginate(pages, shown, rows, page, |row| row.server.id).map(
+        |ServerRow { server, .. }| dto::Server {
             check: check_for(rights, server),
             safety: shown.safety(server, rights.reaches_all()),
             ..shown.server(server)
-        });
-    ServerList { items, total, as_of, now: shown.now.into(), counts }
+        },
+    );
+    ServerList {
+        items,
+        total,
+        as_of,
+        now: shown.now.into(),
+        counts,
+    }
 }
 
-fn all_names(MatchingServers { shown, rows, .. }: MatchingServers<'_>, _: &Rights) -> List<ServerName> {
-    let names = rows.iter().map(|row| ServerName::new(row.server.id, &row.server.profile.name));
+fn all_names(
+    MatchingServers { shown, rows, .. }: MatchingServers<'_>,
+    _: &Rights,
+) -> List<ServerName> {
+    let names = rows
+        .iter()
+        .map(|row| ServerName::new(row.server.id, &row.server.profile.name));
     List::whole(names.collect(), shown.views.applied(), shown.now)
 }

@@ -38,15 +38,25 @@ pub(super) async fn seal_root_password(
     check_root_password(&typed)?;
     call.hide_body()?;
     let secrets = call.app.ports.secrets.clone();
-    Ok(Some(secrets.seal(typed.into_bytes(), ROOT_PASSWORD.to_owned()).await?))
+    Ok(Some(
+        secrets
+            .seal(typed.into_bytes(), ROOT_PASSWORD.to_owned())
+            .await?,
+    ))
 }
 
 /// Validates and encrypts a new guest's SSH keys, variables and SIP accounts; `None`: it has none.
-pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Option<SealedSetup>, ApiError> {
+pub(super) async fn seal_setup(
+    call: &mut Call,
+    setup: &GuestSetup,
+) -> Result<Option<SealedSetup>, ApiError> {
     if *setup == GuestSetup::default() {
         return Ok(None);
     }
-    setup.ssh_keys.iter().try_for_each(|line| check_ssh_key(line))?;
+    setup
+        .ssh_keys
+        .iter()
+        .try_for_each(|line| check_ssh_key(line))?;
     check_variables(&setup.environment)?;
     let json = serde_json::to_vec(setup)
         .map_err(|_| ApiError::new(Code::Internal, "the keys could not be written"))?;
@@ -59,31 +69,46 @@ pub(super) async fn seal_setup(call: &mut Call, setup: &GuestSetup) -> Result<Op
                     "copy the rest in with `palisade server cp`",
                 ),
             ),
-            false => {
-                ("user_data", "keys and user data may have 32 KiB together; fetch the rest with #include".into())
-            }
+            false => (
+                "user_data",
+                "keys and user data may have 32 KiB together; fetch the rest with #include".into(),
+            ),
         };
         return Err(ApiError::invalid_field(field, advice));
     }
     call.hide_body()?;
     let secrets = call.app.ports.secrets.clone();
     let sealed = secrets.seal(json, GUEST_SETUP.to_owned()).await?;
-    Ok(Some(SealedSetup { sealed, has_ssh_key: !setup.ssh_keys.is_empty() }))
+    Ok(Some(SealedSetup {
+        sealed,
+        has_ssh_key: !setup.ssh_keys.is_empty(),
+    }))
 }
 
 /// Refuses settings that this kind of server would ignore.
-pub(super) fn check_for_engine(setup: &GuestSetup, engine: Option<EngineKind>) -> Result<(), ApiError> {
+pub(super) fn check_for_engine(
+    setup: &GuestSetup,
+    engine: Option<EngineKind>,
+) -> Result<(), ApiError> {
     let is_machine = engine == Some(EngineKind::Qemu);
     let (field, advice) = if is_machine && !setup.environment.is_empty() {
-        ("env", "a virtual machine takes no variables; write them in its user data")
-    } else if setup.user_data.is_empty() || (is_machine && setup.user_data.len() > MAX_SETUP_BYTES) {
+        (
+            "env",
+            "a virtual machine takes no variables; write them in its user data",
+        )
+    } else if setup.user_data.is_empty() || (is_machine && setup.user_data.len() > MAX_SETUP_BYTES)
+    {
         // Too long a text is refused when it is sealed.
         return Ok(());
     } else if is_machine {
-        return super::user_data::validation_error(&setup.user_data)
-            .map_or(Ok(()), |flaw| Err(ApiError::invalid_field("user_data", flaw)));
+        return super::user_data::validation_error(&setup.user_data).map_or(Ok(()), |flaw| {
+            Err(ApiError::invalid_field("user_data", flaw))
+        });
     } else {
-        ("user_data", "is for virtual machines; a container takes variables")
+        (
+            "user_data",
+            "is for virtual machines; a container takes variables",
+        )
     };
     Err(ApiError::invalid_field(field, advice))
 }
@@ -92,14 +117,26 @@ pub(super) fn check_for_engine(setup: &GuestSetup, engine: Option<EngineKind>) -
 pub(super) fn new_accounts(call: &Call, source: &Source) -> Result<Vec<SipAccount>, ApiError> {
     let account = |number: &str| {
         let random: [u8; 16] = auth::generate(&call.app.ports.random)?;
-        let character = |byte: &u8| PASSWORD_CHARACTERS.get(usize::from(byte % 32)).copied().map(char::from);
-        let groups: Vec<String> =
-            random.chunks(4).map(|group| group.iter().filter_map(character).collect()).collect();
-        Ok(SipAccount { number: number.to_owned(), password: Password(groups.join("-")) })
+        let character = |byte: &u8| {
+            PASSWORD_CHARACTERS
+                .get(usize::from(byte % 32))
+                .copied()
+                .map(char::from)
+        };
+        let groups: Vec<String> = random
+            .chunks(4)
+            .map(|group| group.iter().filter_map(character).collect())
+            .collect();
+        Ok(SipAccount {
+            number: number.to_owned(),
+            password: Password(groups.join("-")),
+        })
     };
     let is_telephone_system =
         matches!(source, Source::Template(name) if TELEPHONE_TEMPLATES.contains(&name.as_str()));
-    if !is_telephone_system { return Ok(Vec::new()); }
+    if !is_telephone_system {
+        return Ok(Vec::new());
+    }
     SipAccount::NUMBERS.into_iter().map(account).collect()
 }
 
@@ -113,12 +150,18 @@ pub(super) async fn seal_random_password(call: &mut Call) -> Result<Option<Seale
 /// the value may be a secret.
 pub(super) fn check_variables(variables: &[String]) -> Result<(), ApiError> {
     for variable in variables {
-        let (name, value) =
-            variable.split_once('=').map_or((variable.as_str(), None), |(name, value)| (name, Some(value)));
-        let is_name =
-            !name.is_empty() && !name.contains(|letter: char| letter.is_whitespace() || letter.is_control());
+        let (name, value) = variable
+            .split_once('=')
+            .map_or((variable.as_str(), None), |(name, value)| {
+                (name, Some(value))
+            });
+        let is_name = !name.is_empty()
+            && !name.contains(|letter: char| letter.is_whitespace() || letter.is_control());
         if !is_name || value.is_none_or(|value| value.contains(['\n', '\r', '\0'])) {
-            let advice = format!("{} is not one line of NAME=value, such as LANG=C.UTF-8", quoted(name));
+            let advice = format!(
+                "{} is not one line of NAME=value, such as LANG=C.UTF-8",
+                quoted(name)
+            );
             return Err(ApiError::invalid_field("env", advice));
         }
     }
@@ -133,10 +176,14 @@ fn check_ssh_key(line: &str) -> Result<(), ApiError> {
         let [kind, key] = pair else { return false };
         // The decoded key must begin with the length of its type's name, in four bytes, and that
         // name.
-        let start = [&u32::try_from(kind.len()).unwrap_or_default().to_be_bytes(), kind.as_bytes()].concat();
-        STANDARD
-            .decode(key)
-            .is_ok_and(|key| key.starts_with(&start) && start.len() + 32 < key.len() && is_whole(kind, &key))
+        let start = [
+            &u32::try_from(kind.len()).unwrap_or_default().to_be_bytes(),
+            kind.as_bytes(),
+        ]
+        .concat();
+        STANDARD.decode(key).is_ok_and(|key| {
+            key.starts_with(&start) && start.len() + 32 < key.len() && is_whole(kind, &key)
+        })
     };
     let advice = if line.contains("PRIVATE KEY") || line.starts_with("PuTTY-User-Key-File") {
         "this is a private key; give its public one, such as ~/.ssh/id_ed25519.pub".to_owned()
@@ -156,8 +203,9 @@ fn check_ssh_key(line: &str) -> Result<(), ApiError> {
 /// Whether a decoded key ends exactly after its last field. Each field has a length prefix, except
 /// in a certificate.
 fn is_whole(kind: &str, mut key: &[u8]) -> bool {
-    while let Some(rest) =
-        key.split_first_chunk().and_then(|(length, rest)| rest.get(u32::from_be_bytes(*length) as usize..))
+    while let Some(rest) = key
+        .split_first_chunk()
+        .and_then(|(length, rest)| rest.get(u32::from_be_bytes(*length) as usize..))
     {
         key = rest;
     }
@@ -170,22 +218,43 @@ mod tests {
 
     #[test]
     fn only_a_whole_public_key_on_one_line_is_taken() {
-        let key = STANDARD.encode([&[0, 0, 0, 11], &b"ssh-ed25519"[..], &[0, 0, 0, 32], &[7; 32]].concat());
-        for right in
-            [format!("ssh-ed25519 {key}"), format!("from=\"10.0.0.0/8\" ssh-ed25519 {key} ada at home")]
-        {
+        let key = STANDARD.encode(
+            [
+                &[0, 0, 0, 11],
+                &b"ssh-ed25519"[..],
+                &[0, 0, 0, 32],
+                &[7; 32],
+            ]
+            .concat(),
+        );
+        for right in [
+            format!("ssh-ed25519 {key}"),
+            format!("from=\"10.0.0.0/8\" ssh-ed25519 {key} ada at home"),
+        ] {
             assert!(check_ssh_key(&right).is_ok(), "{right}");
         }
         let wrong = [
             (format!("ssh-rsa {key}"), "not a public key"),
             (format!("ssh-ed25519 {key:.40}"), "not a public key"),
             (format!("ssh-ed25519 {key:.64}"), "not a public key"),
-            (format!("ssh-ed25519 {key}\nssh-ed25519 {key}"), "not a public key"),
-            ("-----BEGIN OPENSSH PRIVATE KEY-----".to_owned(), "private key"),
-            ("---- BEGIN SSH2 PUBLIC KEY ----".to_owned(), "ssh-keygen -i"),
+            (
+                format!("ssh-ed25519 {key}\nssh-ed25519 {key}"),
+                "not a public key",
+            ),
+            (
+                "-----BEGIN OPENSSH PRIVATE KEY-----".to_owned(),
+                "private key",
+            ),
+            (
+                "---- BEGIN SSH2 PUBLIC KEY ----".to_owned(),
+                "ssh-keygen -i",
+            ),
         ];
         for (line, advice) in wrong {
-            assert!(check_ssh_key(&line).unwrap_err().detail().contains(advice), "{line}");
+            assert!(
+                check_ssh_key(&line).unwrap_err().detail().contains(advice),
+                "{line}"
+            );
         }
     }
 
@@ -194,7 +263,10 @@ mod tests {
         assert!(check_variables(&["A=".to_owned(), "b.c=d=e ".to_owned()]).is_ok());
         for wrong in ["TOKEN=secret\nmore", "=secret", "A B=secret", "NAME"] {
             assert!(
-                !check_variables(&[wrong.to_owned()]).unwrap_err().detail().contains("secret"),
+                !check_variables(&[wrong.to_owned()])
+                    .unwrap_err()
+                    .detail()
+                    .contains("secret"),
                 "{wrong}"
             );
         }

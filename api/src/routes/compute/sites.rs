@@ -11,15 +11,15 @@ use api_types::compute::{
 use http::StatusCode;
 use log_format::event::{Privilege, Problem, Site};
 use projections::decide::{
-    CommandBody, ComputeCommand, NewInvitation, Refused, RemoteCommand, Rights, SiteState, SourceChange,
-    plain_name,
+    CommandBody, ComputeCommand, NewInvitation, Refused, RemoteCommand, Rights, SiteState,
+    SourceChange, plain_name,
 };
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
 
 use super::server_access::api_error;
-use super::{LONGEST_NAME, is_name, named_or_local_host, require_all_customers, requested_page};
+use super::{LONGEST_NAME, is_name, named_or_local_host, requested_page, require_all_customers};
 use crate::dto::compute::ComputeView;
 use crate::dto::page::List;
 use crate::error::{ApiError, Code};
@@ -36,11 +36,17 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/sites/{site}", |call| Box::pin(show_site(call))).may(Privilege::HostRead),
     Route::patch("/sites/{site}", |call| Box::pin(change_source(call))).may(Privilege::HostMembers),
     Route::delete("/sites/{site}", |call| Box::pin(remove_site(call))).may(Privilege::HostMembers),
-    Route::get("/sites/{site}/points", |call| Box::pin(list_points(call))).paged().may(Privilege::HostRead),
-    Route::put("/sites/{site}/networks/{network}", |call| Box::pin(map_network(call)))
-        .may(Privilege::ReplicationEdit),
-    Route::delete("/sites/{site}/networks/{network}", |call| Box::pin(unmap_network(call)))
-        .may(Privilege::ReplicationEdit),
+    Route::get("/sites/{site}/points", |call| Box::pin(list_points(call)))
+        .paged()
+        .may(Privilege::HostRead),
+    Route::put("/sites/{site}/networks/{network}", |call| {
+        Box::pin(map_network(call))
+    })
+    .may(Privilege::ReplicationEdit),
+    Route::delete("/sites/{site}/networks/{network}", |call| {
+        Box::pin(unmap_network(call))
+    })
+    .may(Privilege::ReplicationEdit),
 ];
 
 pub(super) fn find_site<'a>(
@@ -48,7 +54,11 @@ pub(super) fn find_site<'a>(
     rights: &Rights,
     name: &str,
 ) -> Result<&'a SiteState, ApiError> {
-    let found = if rights.reaches_all() { views.compute.site(name) } else { None };
+    let found = if rights.reaches_all() {
+        views.compute.site(name)
+    } else {
+        None
+    };
     Ok(found.ok_or_else(|| Refused::NotFound("site", name.to_owned()))?)
 }
 
@@ -65,7 +75,15 @@ async fn list_sites(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     let sees_sites = call.rights()?.reaches_all();
     context.json(&context.view(|views| {
-        let sites = if sees_sites { views.compute.sites().map(|site| ComputeView::new(views, now).site(site)).collect() } else { Vec::new() };
+        let sites = if sees_sites {
+            views
+                .compute
+                .sites()
+                .map(|site| ComputeView::new(views, now).site(site))
+                .collect()
+        } else {
+            Vec::new()
+        };
         List::whole(sites, views.applied(), now)
     }))
 }
@@ -75,7 +93,8 @@ async fn show_site(mut call: Call) -> Result<Response, ApiError> {
     let now = context.now();
     let rights = call.rights()?;
     context.json(&context.view(|views| {
-        find_site(views, rights, call.path_value("site")).map(|site| ComputeView::new(views, now).site(site))
+        find_site(views, rights, call.path_value("site"))
+            .map(|site| ComputeView::new(views, now).site(site))
     })?)
 }
 
@@ -88,17 +107,27 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
     let name = call.path_value("site").to_owned();
     let of_source = context.view(|views| {
         let policy = find_site(views, &rights, &name)?.site.policy();
-        Ok::<_, ApiError>(policy.map(|policy| ComputeView::new(views, now).points_of_source(&name, policy)))
+        Ok::<_, ApiError>(
+            policy.map(|policy| ComputeView::new(views, now).points_of_source(&name, policy)),
+        )
     })?;
     let mut points = match of_source {
         Some(points) => points,
         None => {
-            let inventory = app.ports.engines.inventory(name.clone()).await.map_err(site_error)?;
+            let inventory = app
+                .ports
+                .engines
+                .inventory(name.clone())
+                .await
+                .map_err(site_error)?;
             context.view(|views| ComputeView::new(views, now).points_at_target(&name, inventory))
         }
     };
     let rows = std::mem::take(&mut points.items);
-    let list = context.view(|views| call.pages.page(views, now, rows, page, |point| point.id.clone()));
+    let list = context.view(|views| {
+        call.pages
+            .page(views, now, rows, page, |point| point.id.clone())
+    });
     points.items = list.items;
     points.total = list.total;
     points.as_of = list.as_of;
@@ -107,7 +136,11 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
 
 /// Checks what the leader will check, before a key is made or an invitation is used up. Returns the
 /// site that is paired again.
-async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<Option<Site>, ApiError> {
+async fn check_pairing(
+    call: &mut Call,
+    name: &str,
+    is_source: bool,
+) -> Result<Option<Site>, ApiError> {
     call.confirm_caller().await?;
     call.catch_up_with_log().await;
     let rights = call.rights()?;
@@ -115,27 +148,57 @@ async fn check_pairing(call: &mut Call, name: &str, is_source: bool) -> Result<O
     rights.require(Privilege::ReplicationEdit)?;
     require_all_customers(rights)?;
     if !is_name(name) {
-        let advice =
-            format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite");
-        return Err(Refused::Invalid { field: "name", value: name.to_owned(), advice: advice.into() }.into());
+        let advice = format!(
+            "is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in offsite"
+        );
+        return Err(Refused::Invalid {
+            field: "name",
+            value: name.to_owned(),
+            advice: advice.into(),
+        }
+        .into());
     }
-    let known = call.app.ports.reads.views().compute.site(name).map(|state| state.site.clone());
+    let known = call
+        .app
+        .ports
+        .reads
+        .views()
+        .compute
+        .site(name)
+        .map(|state| state.site.clone());
     match known {
-        Some(site) if site.policy().is_some() != is_source => Err(Refused::Exists("site", site.name).into()),
+        Some(site) if site.policy().is_some() != is_source => {
+            Err(Refused::Exists("site", site.name).into())
+        }
         known => Ok(known),
     }
 }
 
 async fn invite(mut call: Call) -> Result<Response, ApiError> {
     // A repeated request makes another secret, so it must be a command of its own.
-    let PostSiteInvitation { name, quota_bytes, keep_days, customer, address, host } =
-        call.secret_json().await?;
+    let PostSiteInvitation {
+        name,
+        quota_bytes,
+        keep_days,
+        customer,
+        address,
+        host,
+    } = call.secret_json().await?;
     let before = check_pairing(&mut call, &name, true).await?;
     let app = call.app.clone();
-    let former_host =
-        if host.is_none() { before.as_ref().and_then(Site::policy).map(|policy| policy.host) } else { None };
+    let former_host = if host.is_none() {
+        before
+            .as_ref()
+            .and_then(Site::policy)
+            .map(|policy| policy.host)
+    } else {
+        None
+    };
     let host = former_host.map_or_else(|| named_or_local_host(&app, host.as_deref()), Ok)?;
-    let draft = app.ports.engines.draft_invitation(before.map(|site| site.id), host, address);
+    let draft = app
+        .ports
+        .engines
+        .draft_invitation(before.map(|site| site.id), host, address);
     let draft = draft.await.map_err(api_error)?;
     let new = NewInvitation {
         name: name.clone(),
@@ -144,13 +207,26 @@ async fn invite(mut call: Call) -> Result<Response, ApiError> {
         secret_hash: draft.secret_hash,
         host,
         customer: customer.as_deref().map(plain_name),
-        policy: SourceChange { quota_bytes, keep_days },
+        policy: SourceChange {
+            quota_bytes,
+            keep_days,
+        },
     };
-    let index = call.submit(CommandBody::compute(ComputeCommand::Remote(RemoteCommand::Invite(new)))).await?;
+    let index = call
+        .submit(CommandBody::compute(ComputeCommand::Remote(
+            RemoteCommand::Invite(new),
+        )))
+        .await?;
     let views = app.ports.reads.views();
-    let valid_until =
-        views.compute.site(&name).and_then(|state| Some(state.site.policy()?.invitation?.1.into()));
-    let answer = SiteInvitation { log_index: index.get(), invitation: draft.text, valid_until };
+    let valid_until = views
+        .compute
+        .site(&name)
+        .and_then(|state| Some(state.site.policy()?.invitation?.1.into()));
+    let answer = SiteInvitation {
+        log_index: index.get(),
+        invitation: draft.text,
+        valid_until,
+    };
     respond::json(StatusCode::CREATED, &answer)
 }
 
@@ -158,16 +234,33 @@ async fn add_site(mut call: Call) -> Result<Response, ApiError> {
     let PostSite { name, invitation } = call.secret_json().await?;
     let before = check_pairing(&mut call, &name, false).await?;
     let app = call.app.clone();
-    let pairing = app.ports.engines.pair(invitation.trim().to_owned(), before.map(|site| site.id));
-    let command = RemoteCommand::AddSite { name, pairing: pairing.await.map_err(site_error)? };
-    call.submit_compute(StatusCode::CREATED, ComputeCommand::Remote(command)).await
+    let pairing = app
+        .ports
+        .engines
+        .pair(invitation.trim().to_owned(), before.map(|site| site.id));
+    let command = RemoteCommand::AddSite {
+        name,
+        pairing: pairing.await.map_err(site_error)?,
+    };
+    call.submit_compute(StatusCode::CREATED, ComputeCommand::Remote(command))
+        .await
 }
 
 async fn change_source(mut call: Call) -> Result<Response, ApiError> {
-    let PatchSite { quota_bytes, keep_days } = call.json().await?;
+    let PatchSite {
+        quota_bytes,
+        keep_days,
+    } = call.json().await?;
     let name = call.path_value("site").to_owned();
-    let command = RemoteCommand::ChangeSource { name, change: SourceChange { quota_bytes, keep_days } };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Remote(command)).await
+    let command = RemoteCommand::ChangeSource {
+        name,
+        change: SourceChange {
+            quota_bytes,
+            keep_days,
+        },
+    };
+    call.submit_compute(StatusCode::OK, ComputeCommand::Remote(command))
+        .await
 }
 
 #[derive(Deserialize)]
@@ -181,11 +274,22 @@ async fn remove_site(call: Call) -> Result<Response, ApiError> {
     let RemoveSiteQuery { with_points } = call.query()?;
     let name = call.path_value("site").to_owned();
     let app = call.app.clone();
-    let command = ComputeCommand::Remote(RemoteCommand::RemoveSite { name: name.clone(), with_points });
+    let command = ComputeCommand::Remote(RemoteCommand::RemoveSite {
+        name: name.clone(),
+        with_points,
+    });
     let index = call.submit(CommandBody::compute(command)).await?;
     let compute = &app.ports.reads.views().compute;
-    let kept = compute.servers_of_source(&name).flat_map(|(id, _)| compute.points_from_site(id));
-    respond::json(StatusCode::OK, &SiteRemoval { log_index: index.get(), points_kept: kept.count() })
+    let kept = compute
+        .servers_of_source(&name)
+        .flat_map(|(id, _)| compute.points_from_site(id));
+    respond::json(
+        StatusCode::OK,
+        &SiteRemoval {
+            log_index: index.get(),
+            points_kept: kept.count(),
+        },
+    )
 }
 
 async fn map_network(mut call: Call) -> Result<Response, ApiError> {
@@ -199,6 +303,11 @@ async fn unmap_network(call: Call) -> Result<Response, ApiError> {
 
 async fn set_mapping(call: Call, to: Option<String>) -> Result<Response, ApiError> {
     let [site, network] = ["site", "network"].map(|name| call.path_value(name).to_owned());
-    let command = RemoteCommand::MapNetwork { source: site, network, local_network: to };
-    call.submit_compute(StatusCode::OK, ComputeCommand::Remote(command)).await
+    let command = RemoteCommand::MapNetwork {
+        source: site,
+        network,
+        local_network: to,
+    };
+    call.submit_compute(StatusCode::OK, ComputeCommand::Remote(command))
+        .await
 }

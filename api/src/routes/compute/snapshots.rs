@@ -12,22 +12,33 @@ use crate::routes::call::Call;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::post("/vps/{vps}/snapshots", |call| Box::pin(take_snapshot(call))).may(Privilege::ServerEdit).waits(),
-    Route::delete("/vps/{vps}/snapshots/{label}", |call| Box::pin(remove_snapshot(call)))
-        .may(Privilege::ServerEdit),
-    Route::post("/vps/{vps}/rollback", |call| Box::pin(roll_back(call))).may(Privilege::ServerEdit).waits(),
+    Route::post("/vps/{vps}/snapshots", |call| Box::pin(take_snapshot(call)))
+        .may(Privilege::ServerEdit)
+        .waits(),
+    Route::delete("/vps/{vps}/snapshots/{label}", |call| {
+        Box::pin(remove_snapshot(call))
+    })
+    .may(Privilege::ServerEdit),
+    Route::post("/vps/{vps}/rollback", |call| Box::pin(roll_back(call)))
+        .may(Privilege::ServerEdit)
+        .waits(),
 ];
 
 async fn take_snapshot(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PostServerSnapshot { label } = call.json().await?;
-    call.submit_task(ComputeCommand::Snapshot { server, label }).await
+    call.submit_task(ComputeCommand::Snapshot { server, label })
+        .await
 }
 
 async fn remove_snapshot(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let label = call.path_value("label").to_owned();
-    call.submit_compute(StatusCode::OK, ComputeCommand::RemoveSnapshot { server, label }).await
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::RemoveSnapshot { server, label },
+    )
+    .await
 }
 
 async fn roll_back(mut call: Call) -> Result<Response, ApiError> {

@@ -23,11 +23,18 @@ use crate::routes::users::present;
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/storage", |call| Box::pin(list_storage(call))).may(Privilege::HostRead),
     Route::post("/storage/pools", |call| Box::pin(make_pool(call))).may(Privilege::StorageEdit),
-    Route::patch("/storage/pools/{name}", |call| Box::pin(grow_pool(call))).may(Privilege::StorageEdit),
-    Route::delete("/storage/pools/{name}", |call| Box::pin(remove_pool(call))).may(Privilege::StorageEdit),
-    Route::post("/storage/pools/{name}/scrub", |call| Box::pin(scrub_pool(call))).may(Privilege::StorageEdit),
-    Route::post("/storage/pools/{name}/replace", |call| Box::pin(replace_disk(call)))
+    Route::patch("/storage/pools/{name}", |call| Box::pin(grow_pool(call)))
         .may(Privilege::StorageEdit),
+    Route::delete("/storage/pools/{name}", |call| Box::pin(remove_pool(call)))
+        .may(Privilege::StorageEdit),
+    Route::post("/storage/pools/{name}/scrub", |call| {
+        Box::pin(scrub_pool(call))
+    })
+    .may(Privilege::StorageEdit),
+    Route::post("/storage/pools/{name}/replace", |call| {
+        Box::pin(replace_disk(call))
+    })
+    .may(Privilege::StorageEdit),
     Route::get("/templates", |call| Box::pin(list_templates(call))).may(Privilege::ServerRead),
 ];
 
@@ -37,25 +44,40 @@ async fn list_storage(mut call: Call) -> Result<Response, ApiError> {
     let app = call.app.clone();
     let asked: Vec<HostId> = context.view(|views| {
         let answers = |host: &HostId| {
-            ComputeView::new(views, now).is_active(*host) && views.compute.capabilities_of(*host).is_ok()
+            ComputeView::new(views, now).is_active(*host)
+                && views.compute.capabilities_of(*host).is_ok()
         };
         hosts_for_servers(views).filter(answers).collect()
     });
-    let spaces =
-        context.live(async { join_all(asked.iter().map(|host| app.ports.engines.space(*host))).await }).await;
+    let spaces = context
+        .live(async { join_all(asked.iter().map(|host| app.ports.engines.space(*host))).await })
+        .await;
     context.json(&context.view(|views| {
         let space = |host| {
-            asked.iter().zip(&spaces).find(|(asked, _)| **asked == host).map(|(_, space)| space.as_slice())
+            asked
+                .iter()
+                .zip(&spaces)
+                .find(|(asked, _)| **asked == host)
+                .map(|(_, space)| space.as_slice())
         };
-        let rows = hosts_for_servers(views)
-            .map(|host| ComputeView::new(views, now).storage(host, space(host).unwrap_or_default()));
+        let rows = hosts_for_servers(views).map(|host| {
+            ComputeView::new(views, now).storage(host, space(host).unwrap_or_default())
+        });
         List::whole(rows.collect(), views.applied(), now)
     }))
 }
 
 async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
-    let PostPool { host, name, kind, loop_bytes, path, ceph_config, ceph_keyring, ceph_user } =
-        call.json().await?;
+    let PostPool {
+        host,
+        name,
+        kind,
+        loop_bytes,
+        path,
+        ceph_config,
+        ceph_keyring,
+        ceph_user,
+    } = call.json().await?;
     let has_ceph = ceph_config.is_some() || ceph_keyring.is_some() || ceph_user.is_some();
     if has_ceph {
         call.hide_body()?;
@@ -66,12 +88,18 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
     let site = match (loop_bytes, path) {
         (None, Some(pool))
             if kind == StoreKind::Rbd
-                && let Some((config, keyring)) = ceph_config.as_ref().zip(ceph_keyring.as_ref()) =>
+                && let Some((config, keyring)) =
+                    ceph_config.as_ref().zip(ceph_keyring.as_ref()) =>
         {
             let read = read_ceph_files(config, keyring, &pool, ceph_user.as_deref());
             let (pool, key) = read.map_err(|(member, why)| ApiError::invalid_field(member, why))?;
             let secrets = call.app.ports.secrets.clone();
-            PoolSite::Ceph(Box::new((pool, secrets.seal(key.0.into_bytes(), CEPH_KEY.to_owned()).await?)))
+            PoolSite::Ceph(Box::new((
+                pool,
+                secrets
+                    .seal(key.0.into_bytes(), CEPH_KEY.to_owned())
+                    .await?,
+            )))
         }
         _ if has_ceph || kind == StoreKind::Rbd => {
             let advice = "a shared pool needs the kind rbd, Ceph's pool as its path, ceph.conf and a keyring";
@@ -81,7 +109,10 @@ async fn make_pool(mut call: Call) -> Result<Response, ApiError> {
         (Some(bytes), None) => PoolSite::Loop(bytes),
         (None, Some(path)) => PoolSite::Existing(path),
         (Some(_), Some(_)) => {
-            return Err(ApiError::invalid_field("path", "give a size for a loop file or a path, not both"));
+            return Err(ApiError::invalid_field(
+                "path",
+                "give a size for a loop file or a path, not both",
+            ));
         }
     };
     let app = call.app.clone();
@@ -107,8 +138,20 @@ async fn scrub_pool(mut call: Call) -> Result<Response, ApiError> {
 }
 
 async fn replace_disk(mut call: Call) -> Result<Response, ApiError> {
-    let PostPoolReplace { host, old_disk, new_disk } = call.json().await?;
-    change_pool(call, host, PoolChange::Replace { old: old_disk, new: new_disk }).await
+    let PostPoolReplace {
+        host,
+        old_disk,
+        new_disk,
+    } = call.json().await?;
+    change_pool(
+        call,
+        host,
+        PoolChange::Replace {
+            old: old_disk,
+            new: new_disk,
+        },
+    )
+    .await
 }
 
 #[derive(Deserialize)]
@@ -122,10 +165,21 @@ async fn remove_pool(call: Call) -> Result<Response, ApiError> {
     change_pool(call, host, PoolChange::Remove).await
 }
 
-async fn change_pool(call: Call, host: Option<String>, change: PoolChange) -> Result<Response, ApiError> {
+async fn change_pool(
+    call: Call,
+    host: Option<String>,
+    change: PoolChange,
+) -> Result<Response, ApiError> {
     let host = named_or_local_host(&call.app, host.as_deref())?;
-    let place = PoolRef { host, pool: call.path_value("name").to_owned() };
-    call.submit_task(ComputeCommand::ChangePool { pool: place, change }).await
+    let place = PoolRef {
+        host,
+        pool: call.path_value("name").to_owned(),
+    };
+    call.submit_task(ComputeCommand::ChangePool {
+        pool: place,
+        change,
+    })
+    .await
 }
 
 async fn list_templates(mut call: Call) -> Result<Response, ApiError> {

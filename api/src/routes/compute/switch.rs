@@ -1,7 +1,7 @@
 //! Routes that list a server's recovery points, test one, and move the server to another host.
 
 use api_types::compute::{PostServerMove, PostServerTakeover, PostServerTarget, PostWhenIdle};
-use log_format::event::{RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
+use log_format::event::{PoolRef, Privilege, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::{HostId, RecoveryPointId};
 use projections::decide::{Compute, ComputeCommand, IdleWork, RefusalText, Refused, Server};
 use warp::reply::Response;
@@ -15,13 +15,23 @@ use crate::routes::read_context::ReadContext;
 use crate::routes::route::Route;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
-    Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call))).paged().may(Privilege::ServerRead),
-    Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call))).may(Privilege::ServerTakeover).waits(),
-    Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call))).may(Privilege::ServerTakeover).waits(),
-    Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call))).may(Privilege::ServerTakeover).waits(),
-    Route::post("/vps/{vps}/drill", |call| Box::pin(test_boot_recovery_point(call)))
+    Route::get("/vps/{vps}/points", |call| Box::pin(list_points(call)))
+        .paged()
+        .may(Privilege::ServerRead),
+    Route::post("/vps/{vps}/move", |call| Box::pin(move_to_host(call)))
         .may(Privilege::ServerTakeover)
         .waits(),
+    Route::post("/vps/{vps}/failback", |call| Box::pin(fail_back(call)))
+        .may(Privilege::ServerTakeover)
+        .waits(),
+    Route::post("/vps/{vps}/takeover", |call| Box::pin(take_over(call)))
+        .may(Privilege::ServerTakeover)
+        .waits(),
+    Route::post("/vps/{vps}/drill", |call| {
+        Box::pin(test_boot_recovery_point(call))
+    })
+    .may(Privilege::ServerTakeover)
+    .waits(),
 ];
 
 async fn list_points(mut call: Call) -> Result<Response, ApiError> {
@@ -47,9 +57,20 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
             .chain(views.compute.points().filter(is_inherited))
             .collect();
         Ok::<_, ApiError>(
-            paginate(&call.pages, shown, points, page, |point: &&log_format::event::RecoveryPoint| {
-                (point.server, point.id, point.place.host, point.place.pool.clone())
-            })
+            paginate(
+                &call.pages,
+                shown,
+                points,
+                page,
+                |point: &&log_format::event::RecoveryPoint| {
+                    (
+                        point.server,
+                        point.id,
+                        point.place.host,
+                        point.place.pool.clone(),
+                    )
+                },
+            )
             .map(|point| shown.point(point)),
         )
     })?)
@@ -57,26 +78,50 @@ async fn list_points(mut call: Call) -> Result<Response, ApiError> {
 
 async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
-    let PostServerMove { to, pool, live, when_idle, deadline_seconds } = call.json().await?;
-    let current_host = call.app.ports.reads.views().compute.server(server).map(|server| server.place.host);
+    let PostServerMove {
+        to,
+        pool,
+        live,
+        when_idle,
+        deadline_seconds,
+    } = call.json().await?;
+    let current_host = call
+        .app
+        .ports
+        .reads
+        .views()
+        .compute
+        .server(server)
+        .map(|server| server.place.host);
     let is_within_host = to.is_empty() && pool.is_some();
     let to = match current_host {
-    Some(host) if is_within_host => host,
-    Some(_) | None => find_host(&call.app, "to", &to)?,
+        Some(host) if is_within_host => host,
+        Some(_) | None => find_host(&call.app, "to", &to)?,
     };
     let when_idle = when_idle.or(Some(!live));
-    let deadline = idle_deadline(PostWhenIdle { when_idle, deadline_seconds })?;
+    let deadline = idle_deadline(PostWhenIdle {
+        when_idle,
+        deadline_seconds,
+    })?;
     let command = match (live, deadline) {
         (true, _) if pool.is_some() => {
-            return Err(ApiError::invalid_field("pool", "a live move chooses its pool itself; leave it out"));
+            return Err(ApiError::invalid_field(
+                "pool",
+                "a live move chooses its pool itself; leave it out",
+            ));
         }
-        (false, _) if let Some(pool) = pool => {
-            ComputeCommand::MoveToPool { server, to: PoolRef { host: to, pool }, idle_seconds: deadline }
-        }
+        (false, _) if let Some(pool) = pool => ComputeCommand::MoveToPool {
+            server,
+            to: PoolRef { host: to, pool },
+            idle_seconds: deadline,
+        },
         (false, _) => command_for(server, IdleWork::Move(Some(to)), deadline),
         (true, None) => ComputeCommand::MoveLive { server, to },
         (true, Some(_)) => {
-            return Err(ApiError::invalid_field("when_idle", "a live move cuts no call; leave it out"));
+            return Err(ApiError::invalid_field(
+                "when_idle",
+                "a live move cuts no call; leave it out",
+            ));
         }
     };
     call.submit_task(command).await
@@ -85,15 +130,24 @@ async fn move_to_host(mut call: Call) -> Result<Response, ApiError> {
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let deadline = idle_deadline(call.optional_json().await?)?;
-    call.submit_task(command_for(server, IdleWork::Move(None), deadline)).await
+    call.submit_task(command_for(server, IdleWork::Move(None), deadline))
+        .await
 }
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
-    let PostServerTakeover { to, point, source_is_off, reason } = call.json().await?;
-    let to = to.map(|typed| find_host(&call.app, "to", &typed)).transpose()?;
-    let point =
-        point.map(|typed| find_point(&call.app.ports.reads.views(), call.rights()?, &typed)).transpose()?;
+    let PostServerTakeover {
+        to,
+        point,
+        source_is_off,
+        reason,
+    } = call.json().await?;
+    let to = to
+        .map(|typed| find_host(&call.app, "to", &typed))
+        .transpose()?;
+    let point = point
+        .map(|typed| find_point(&call.app.ports.reads.views(), call.rights()?, &typed))
+        .transpose()?;
     let to = to.map_or_else(
         || {
             let compute = &call.app.ports.reads.views().compute;
@@ -102,7 +156,14 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
         },
         Ok,
     )?;
-    call.submit_task(ComputeCommand::Takeover { server, to, point, is_forced: source_is_off, reason }).await
+    call.submit_task(ComputeCommand::Takeover {
+        server,
+        to,
+        point,
+        is_forced: source_is_off,
+        reason,
+    })
+    .await
 }
 
 /// The host that takes a server over if the request names none. If no host could, it is the one
@@ -113,22 +174,31 @@ pub(super) fn takeover_target(
     point: Option<RecoveryPointId>,
 ) -> Result<HostId, ApiError> {
     let chosen = match point {
-        Some(id) => compute.replicas(server).find(|point| point.id == id).map(Into::into),
-        None => compute.best_recovery(server).or_else(|| compute.recoveries(server).next()),
+        Some(id) => compute
+            .replicas(server)
+            .find(|point| point.id == id)
+            .map(Into::into),
+        None => compute
+            .best_recovery(server)
+            .or_else(|| compute.recoveries(server).next()),
     };
     let name = &server.profile.name;
     let which = if point.is_some() { "this" } else { "a" };
-    let detail =
-        || RefusalText::advised(
+    let detail = || {
+        RefusalText::advised(
             format!("no other host has {which} recovery point of {name}"),
             format!("see `palisade server points {name}`"),
-        );
-    Ok(chosen.ok_or_else(|| Refused::conflict("no_recovery_point", detail()))?.host)
+        )
+    };
+    Ok(chosen
+        .ok_or_else(|| Refused::conflict("no_recovery_point", detail()))?
+        .host)
 }
 
 async fn test_boot_recovery_point(mut call: Call) -> Result<Response, ApiError> {
     let server = call.server().await?;
     let PostServerTarget { to } = call.json().await?;
     let to = find_host(&call.app, "to", &to)?;
-    call.submit_task(ComputeCommand::RestoreTestOnHost { server, host: to }).await
+    call.submit_task(ComputeCommand::RestoreTestOnHost { server, host: to })
+        .await
 }

@@ -5,7 +5,7 @@ use api_types::compute::TaskState;
 use http::StatusCode;
 use log_format::event::Privilege;
 use log_format::ids::TaskId;
-use projections::decide::{ComputeCommand, Task, Refused, SYSTEM};
+use projections::decide::{ComputeCommand, Refused, SYSTEM, Task};
 use projections::read::ReadModels;
 use serde::Deserialize;
 use warp::reply::Response;
@@ -25,14 +25,22 @@ pub(in crate::routes) const ROUTES: &[Route] = &[
         .paged()
         .may(Privilege::ServerRead)
         .by_customer(),
-    Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call))).may(Privilege::ServerRead).waits(),
+    Route::get("/vps-tasks/{task}", |call| Box::pin(show_task(call)))
+        .may(Privilege::ServerRead)
+        .waits(),
     // The cancel command also checks for the privilege that was needed to start the task.
-    Route::post("/vps-tasks/{task}/cancel", |call| Box::pin(cancel_task(call))).may(Privilege::ServerOperate),
+    Route::post("/vps-tasks/{task}/cancel", |call| {
+        Box::pin(cancel_task(call))
+    })
+    .may(Privilege::ServerOperate),
 ];
 
 fn task_from_path(call: &Call, views: &ReadModels) -> Result<TaskId, ApiError> {
     let rights = call.rights()?;
-    let visible = views.compute.tasks().filter(|task| Viewer { rights, views }.sees_task(task));
+    let visible = views
+        .compute
+        .tasks()
+        .filter(|task| Viewer { rights, views }.sees_task(task));
     find_by_prefix("task", visible.map(|task| task.id), call.path_value("task"))
 }
 
@@ -50,35 +58,62 @@ struct TaskListQuery {
 
 async fn list_tasks(mut call: Call) -> Result<Response, ApiError> {
     let context = ReadContext::of_provider(&mut call).await?;
-    let TaskListQuery { server, q, state, page, per } = call.query()?;
+    let TaskListQuery {
+        server,
+        q,
+        state,
+        page,
+        per,
+    } = call.query()?;
     let search = NameSearch::new(&q);
     let state = page::parse_word("state", state.as_deref(), TaskState::WORDS)?;
     let page = page::parse(page, per)?;
     let rights = call.rights()?.clone();
     let app = call.app.clone();
-    let server = server.map(|typed| context.view(|views| find_server(views, &rights, &typed))).transpose()?;
-    let is_asked = |task: &Task| server.is_none() || [task.server(), task.reads()].contains(&server);
+    let server = server
+        .map(|typed| context.view(|views| find_server(views, &rights, &typed)))
+        .transpose()?;
+    let is_asked =
+        |task: &Task| server.is_none() || [task.server(), task.reads()].contains(&server);
     let is_followed = |task: &Task| {
-        is_asked(task) && rights.reaches(task.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
+        is_asked(task)
+            && rights.reaches(
+                task.subject
+                    .as_ref()
+                    .map_or(SYSTEM, |subject| &subject.customer),
+            )
     };
     let health = context.live(fetch_calls(&app, is_followed)).await;
     let progress = context.live(fetch_task_progress(&app, is_followed)).await;
     let now = context.now();
     context.json(&context.view(|views| {
-        let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
-        let viewer = Viewer { rights: &rights, views };
+        let shown = ComputeView {
+            progress: &progress,
+            health: &health,
+            ..ComputeView::new(views, now)
+        };
+        let viewer = Viewer {
+            rights: &rights,
+            views,
+        };
         let is_found = |task: &Task| match &task.subject {
-            Some(subject) => search.finds(&subject.name) || shown.finds_customer(&search, &subject.customer),
+            Some(subject) => {
+                search.finds(&subject.name) || shown.finds_customer(&search, &subject.customer)
+            }
             None => search.finds(task.image_name().unwrap_or(&task.at.pool)),
         };
         let has_state = |task: &Task| {
-            state.is_none_or(|state| task.end.as_ref().map_or("running", |(_, end)| end.name()) == state)
+            state.is_none_or(|state| {
+                task.end.as_ref().map_or("running", |(_, end)| end.name()) == state
+            })
         };
-        let tasks = views
-            .compute
-            .tasks()
-            .filter(|task| is_asked(task) && viewer.sees_task(task) && has_state(task) && is_found(task));
-        paginate(&call.pages, shown, Vec::from_iter(tasks), page, |task| task.id).map(|task| shown.task(task))
+        let tasks = views.compute.tasks().filter(|task| {
+            is_asked(task) && viewer.sees_task(task) && has_state(task) && is_found(task)
+        });
+        paginate(&call.pages, shown, Vec::from_iter(tasks), page, |task| {
+            task.id
+        })
+        .map(|task| shown.task(task))
     }))
 }
 
@@ -87,13 +122,21 @@ async fn show_task(mut call: Call) -> Result<Response, ApiError> {
     let id = context.view(|views| task_from_path(&call, views))?;
     let app = call.app.clone();
     context
-        .live(crate::routes::waiting::until(&app, call.wait(), |views| super::is_task_done(views, id)))
+        .live(crate::routes::waiting::until(&app, call.wait(), |views| {
+            super::is_task_done(views, id)
+        }))
         .await;
     let health = context.live(fetch_calls(&app, |task| task.id == id)).await;
-    let progress = context.live(fetch_task_progress(&app, |task| task.id == id)).await;
+    let progress = context
+        .live(fetch_task_progress(&app, |task| task.id == id))
+        .await;
     let now = context.now();
     let task = context.view(|views| {
-        let shown = ComputeView { progress: &progress, health: &health, ..ComputeView::new(views, now) };
+        let shown = ComputeView {
+            progress: &progress,
+            health: &health,
+            ..ComputeView::new(views, now)
+        };
         views.compute.task(id).map(|task| shown.task(task))
     });
     context.json(&task.ok_or_else(|| Refused::NotFound("task", id.to_string()))?)
@@ -102,5 +145,6 @@ async fn show_task(mut call: Call) -> Result<Response, ApiError> {
 async fn cancel_task(mut call: Call) -> Result<Response, ApiError> {
     call.catch_up_with_log().await;
     let id = task_from_path(&call, &call.app.ports.reads.views())?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::Cancel(id)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::Cancel(id))
+        .await
 }

@@ -6,15 +6,15 @@ use log_format::event::{Privilege, ProblemCode, TestAccount, TestCallOccasion, T
 use log_format::ids::{HostId, ServerId};
 use projections::decide::RefusalText;
 use projections::decide::{
-    CommandBody, ComputeCommand, RecordedTestCall, Refused, TestCallCommand, ServerPhase, check_test_account,
-    quoted,
+    CommandBody, ComputeCommand, RecordedTestCall, Refused, ServerPhase, TestCallCommand,
+    check_test_account, quoted,
 };
 use warp::reply::Response;
 
-use super::server_access::api_error;
 use super::find_server;
+use super::server_access::api_error;
 use crate::app::App;
-use crate::dto::compute::{test_call, server_test_calls};
+use crate::dto::compute::{server_test_calls, test_call};
 use crate::error::ApiError;
 use crate::ports::TEST_ACCOUNT_PASSWORD;
 use crate::routes::call::Call;
@@ -41,27 +41,46 @@ async fn make(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
     let write = call.write()?;
     let ports = &call.app.ports;
-    let made = ports.engines.test_call(host_to_call_from(&call.app, id)?, id).await.map_err(|problem| {
-        if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) {
-            return Refused::conflict("no_test_call", RefusalText::from_plain_text(problem.detail)).into();
-        }
-        api_error(problem)
-    })?;
-    let record = ComputeCommand::TestCall { server: id, command: TestCallCommand::Record(made) };
+    let made = ports
+        .engines
+        .test_call(host_to_call_from(&call.app, id)?, id)
+        .await
+        .map_err(|problem| {
+            if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) {
+                return Refused::conflict(
+                    "no_test_call",
+                    RefusalText::from_plain_text(problem.detail),
+                )
+                .into();
+            }
+            api_error(problem)
+        })?;
+    let record = ComputeCommand::TestCall {
+        server: id,
+        command: TestCallCommand::Record(made),
+    };
     write.submit(ports, CommandBody::compute(record)).await?;
-    let recorded =
-        RecordedTestCall { at: ports.reads.now(), occasion: TestCallOccasion::Request, call: made };
+    let recorded = RecordedTestCall {
+        at: ports.reads.now(),
+        occasion: TestCallOccasion::Request,
+        call: made,
+    };
     respond::json(StatusCode::OK, &test_call(recorded))
 }
 
 fn host_to_call_from(app: &App, id: ServerId) -> Result<HostId, Refused> {
     let compute = &app.ports.reads.views().compute;
-    let server = compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+    let server = compute
+        .server(id)
+        .ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
     if let Some(missing) = compute.why_no_test_call(server) {
         return Err(Refused::conflict("no_test_call", missing));
     }
     if compute.state_of(server) != ServerPhase::Running {
-        return Err(Refused::conflict("no_test_call", format!("{} does not run", server.profile.name)));
+        return Err(Refused::conflict(
+            "no_test_call",
+            format!("{} does not run", server.profile.name),
+        ));
     }
     Ok(server.place.host)
 }
@@ -70,28 +89,48 @@ async fn set(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
     let form = call.secret_json().await?;
     let setting = setting_of(&call.app, form).await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::TestCall { server: id, command: TestCallCommand::Set(setting) }).await
+    call.submit_compute(
+        StatusCode::OK,
+        ComputeCommand::TestCall {
+            server: id,
+            command: TestCallCommand::Set(setting),
+        },
+    )
+    .await
 }
 
 /// Builds the new setting. Each change needs the password, so that no user can dial another number
 /// with the stored one.
 async fn setting_of(app: &App, form: PutServerTestCall) -> Result<TestCallSetting, ApiError> {
-    let PutServerTestCall { mode, account, password, echo_number } = form;
+    let PutServerTestCall {
+        mode,
+        account,
+        password,
+        echo_number,
+    } = form;
     let without_account = match mode {
         TestCallMode::Template => Some(TestCallSetting::Template),
         TestCallMode::Off => Some(TestCallSetting::Off),
         TestCallMode::Account => None,
         TestCallMode::Other(typed) => {
-            let advice = format!("{} is not known; use template, account or off", quoted(&typed));
+            let advice = format!(
+                "{} is not known; use template, account or off",
+                quoted(&typed)
+            );
             return Err(ApiError::invalid_field("mode", advice));
         }
     };
     if let Some(setting) = without_account {
-        let members = [("account", &account), ("password", &password), ("echo_number", &echo_number)];
+        let members = [
+            ("account", &account),
+            ("password", &password),
+            ("echo_number", &echo_number),
+        ];
         return match members.into_iter().find(|(_, value)| value.is_some()) {
-            Some((field, _)) => {
-                Err(ApiError::invalid_field(field, "it is only for the mode account; leave it out"))
-            }
+            Some((field, _)) => Err(ApiError::invalid_field(
+                field,
+                "it is only for the mode account; leave it out",
+            )),
             None => Ok(setting),
         };
     }
@@ -105,6 +144,14 @@ async fn setting_of(app: &App, form: PutServerTestCall) -> Result<TestCallSettin
             "give the account's password: one line of up to 256 bytes",
         ));
     }
-    let password = app.ports.secrets.seal(password.into_bytes(), TEST_ACCOUNT_PASSWORD.to_owned()).await?;
-    Ok(TestCallSetting::Account(TestAccount { name, password, echo_number }))
+    let password = app
+        .ports
+        .secrets
+        .seal(password.into_bytes(), TEST_ACCOUNT_PASSWORD.to_owned())
+        .await?;
+    Ok(TestCallSetting::Account(TestAccount {
+        name,
+        password,
+        echo_number,
+    }))
 }

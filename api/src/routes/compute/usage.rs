@@ -22,7 +22,8 @@ use crate::routes::users::present;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::get("/usage", |call| Box::pin(show(call))).may(Privilege::ServerRead),
-    Route::put("/usage/time-zone", |call| Box::pin(set_time_zone(call))).may(Privilege::CustomerEdit),
+    Route::put("/usage/time-zone", |call| Box::pin(set_time_zone(call)))
+        .may(Privilege::CustomerEdit),
 ];
 
 #[derive(Deserialize)]
@@ -39,12 +40,17 @@ struct Query {
 async fn set_time_zone(mut call: Call) -> Result<Response, ApiError> {
     super::require_all_customers(call.rights()?)?;
     let PutUsageTimeZone { time_zone } = call.json().await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::SetBillingZone(time_zone)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::SetBillingZone(time_zone))
+        .await
 }
 
 async fn show(mut call: Call) -> Result<Response, ApiError> {
     let context = present(&mut call).await?;
-    let Query { month, customer, format } = call.query()?;
+    let Query {
+        month,
+        customer,
+        format,
+    } = call.query()?;
     if !matches!(format.as_deref(), None | Some("json" | "csv")) {
         return Err(ApiError::invalid_parameter("format", "choose json or csv"));
     }
@@ -61,7 +67,11 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         return Err(crate::authorize::no_leader_error());
     }
     let is_open = context.view(|views| views.compute.usage().first_open(now) <= month);
-    let open = if is_open { fetch_open_days(&app).await } else { BTreeMap::new() };
+    let open = if is_open {
+        fetch_open_days(&app).await
+    } else {
+        BTreeMap::new()
+    };
     let customer = customer.as_deref().map(projections::decide::short_name);
     let shown = context.view(|views| {
         let book = views.compute.usage();
@@ -72,9 +82,12 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
                 "is more than three years ago; only the log has it",
             ));
         }
-        let days = open.iter().flat_map(|(host, days)| days.unrecorded(*host, book));
-        let further =
-            days.filter(|(day, _)| book.month_for(*day, now) == month).flat_map(|(_, rows)| rows.to_vec());
+        let days = open
+            .iter()
+            .flat_map(|(host, days)| days.unrecorded(*host, book));
+        let further = days
+            .filter(|(day, _)| book.month_for(*day, now) == month)
+            .flat_map(|(_, rows)| rows.to_vec());
         let mut rows = book.month_with(month, further);
         // A name refers to the last customer that had it. The provider finds earlier ones in the
         // unfiltered list.
@@ -85,14 +98,17 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
             let is_last = matches!(ids, [other_context, last] if other_context == last);
             match &customer {
                 None if rights.reaches_all() => true,
-                asked => is_last && rights.reaches(name) && asked.as_ref().is_none_or(|asked| asked == name),
+                asked => {
+                    is_last
+                        && rights.reaches(name)
+                        && asked.as_ref().is_none_or(|asked| asked == name)
+                }
             }
         };
         rows.retain(is_seen);
-        if let Some(name) = customer
-            .clone()
-            .filter(|name| rows.is_empty() && !(accounts.has_customer(name) && rights.reaches(name)))
-        {
+        if let Some(name) = customer.clone().filter(|name| {
+            rows.is_empty() && !(accounts.has_customer(name) && rights.reaches(name))
+        }) {
             return Err(projections::decide::Refused::NotFound("customer", name).into());
         }
         let closed = month < book.first_open(now);
@@ -104,13 +120,21 @@ async fn show(mut call: Call) -> Result<Response, ApiError> {
         let complete = closed || hosts.all(|host| open.contains_key(&host));
         Ok(with_rows(
             &views.compute,
-            month, now,
-            MonthUsage { month: month.to_string(), closed, complete, ..MonthUsage::default() },
+            month,
+            now,
+            MonthUsage {
+                month: month.to_string(),
+                closed,
+                complete,
+                ..MonthUsage::default()
+            },
             &rows,
         ))
     })?;
     match format.as_deref() {
-        Some("csv") => Ok(context.stamp(respond::text_of("text/csv; charset=utf-8", shown.to_csv()))),
+        Some("csv") => {
+            Ok(context.stamp(respond::text_of("text/csv; charset=utf-8", shown.to_csv())))
+        }
         _ => context.json(&shown),
     }
 }
@@ -120,10 +144,22 @@ async fn fetch_open_days(app: &App) -> BTreeMap<HostId, OpenDays> {
     let hosts = {
         let views = app.ports.reads.views();
         let shown = ComputeView::new(&views, views.last_accepted_at());
-        let voters = views.hosts.rows().filter(|row| row.role != log_format::event::HostRole::SensorOnly);
-        Vec::from_iter(voters.map(|row| row.host).filter(|host| shown.is_active(*host)))
+        let voters = views
+            .hosts
+            .rows()
+            .filter(|row| row.role != log_format::event::HostRole::SensorOnly);
+        Vec::from_iter(
+            voters
+                .map(|row| row.host)
+                .filter(|host| shown.is_active(*host)),
+        )
     };
-    let answers = join_all(hosts.into_iter().map(|host| app.ports.resource_metrics.open_usage(host))).await;
+    let answers = join_all(
+        hosts
+            .into_iter()
+            .map(|host| app.ports.resource_metrics.open_usage(host)),
+    )
+    .await;
     let mut all = Vec::from_iter(answers.into_iter().flatten().flatten());
     all.sort_by_key(|(_, days)| days.until);
     let mut newest = BTreeMap::new();

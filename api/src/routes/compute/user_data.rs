@@ -6,8 +6,15 @@ use std::collections::BTreeMap;
 use serde::de::IgnoredAny;
 
 /// The prefixes of the forms of user data that cloud-init knows.
-const STARTS: [&str; 7] =
-    ["#cloud-", "#!", "#include", "#part-handler", "## template:", "content-type:", "mime-version:"];
+const STARTS: [&str; 7] = [
+    "#cloud-",
+    "#!",
+    "#include",
+    "#part-handler",
+    "## template:",
+    "content-type:",
+    "mime-version:",
+];
 /// The limit on brackets, since the parser's time grows with the square of the open ones.
 const MAX_BRACKETS: usize = 4_096;
 
@@ -16,26 +23,46 @@ pub(super) fn validation_error(text: &str) -> Option<String> {
     let start = text.trim_start().to_ascii_lowercase();
     if !STARTS.iter().any(|known| start.starts_with(known)) {
         return Some(
-            "cloud-init would ignore it; begin it with a line such as #cloud-config or #!/bin/sh".to_owned(),
+            "cloud-init would ignore it; begin it with a line such as #cloud-config or #!/bin/sh"
+                .to_owned(),
         );
     }
     let is_list = start.strip_prefix("#cloud-config")?.starts_with('-');
     if text.matches(['[', '{']).count() > MAX_BRACKETS {
-        return Some(format!("it has more than {MAX_BRACKETS} brackets; fetch a part with #include"));
+        return Some(format!(
+            "it has more than {MAX_BRACKETS} brackets; fetch a part with #include"
+        ));
     }
     let (line, what) = unusual_whitespace(text).or_else(|| syntax_error(text, is_list))?;
-    Some(format!("line {line} is no YAML that cloud-init reads: {what}"))
+    Some(format!(
+        "line {line} is no YAML that cloud-init reads: {what}"
+    ))
 }
 
 fn syntax_error(text: &str, is_list: bool) -> Option<(usize, String)> {
     let line_of = |error: &serde_norway::Error| error.location().map(|place| place.line());
     if let Err(error) = serde_norway::from_str::<IgnoredAny>(text) {
-        let last_document = || (1..).zip(text.lines()).filter(|(_, line)| line.starts_with("---")).last();
-        return Some((line_of(&error).or_else(|| Some(last_document()?.0)).unwrap_or(1), error.to_string()));
+        let last_document = || {
+            (1..)
+                .zip(text.lines())
+                .filter(|(_, line)| line.starts_with("---"))
+                .last()
+        };
+        return Some((
+            line_of(&error)
+                .or_else(|| Some(last_document()?.0))
+                .unwrap_or(1),
+            error.to_string(),
+        ));
     }
-    if is_list { return None; }
+    if is_list {
+        return None;
+    }
     let error = serde_norway::from_str::<Option<BTreeMap<String, IgnoredAny>>>(text).err()?;
-    Some((line_of(&error).unwrap_or(1), "it needs keys with values, as in `packages: [asterisk]`".to_owned()))
+    Some((
+        line_of(&error).unwrap_or(1),
+        "it needs keys with values, as in `packages: [asterisk]`".to_owned(),
+    ))
 }
 
 /// The first tab or look-alike of a space before a line's value. The parser takes most of them for
@@ -56,11 +83,18 @@ fn unusual_whitespace(text: &str) -> Option<(usize, String)> {
             .ends_with(['|', '>'])
             .then_some(depth);
         let key = line.trim_start_matches([' ', '-']);
-        let rest = key.trim_start_matches(|one: char| one.is_ascii_alphanumeric() || "_-".contains(one));
-        let after_key = rest.strip_prefix(':').or(rest.trim_start().starts_with(':').then_some(rest));
-        let found = [Some(key), after_key]
-            .into_iter()
-            .find_map(|part| part?.trim_start_matches(' ').chars().next().filter(is_false))?;
+        let rest =
+            key.trim_start_matches(|one: char| one.is_ascii_alphanumeric() || "_-".contains(one));
+        let after_key = rest
+            .strip_prefix(':')
+            .or(rest.trim_start().starts_with(':').then_some(rest));
+        let found = [Some(key), after_key].into_iter().find_map(|part| {
+            part?
+                .trim_start_matches(' ')
+                .chars()
+                .next()
+                .filter(is_false)
+        })?;
         let what = if found == '\t' {
             "a tab".to_owned()
         } else {
@@ -87,7 +121,10 @@ mod tests {
             ("password=secret", 2, "keys with values"),
         ] {
             let said = validation_error(&format!("#cloud-config\n{text}\n")).unwrap();
-            assert!(said.starts_with(&format!("line {line} ")) && said.contains(words), "{said}");
+            assert!(
+                said.starts_with(&format!("line {line} ")) && said.contains(words),
+                "{said}"
+            );
             assert!(!said.contains("secret"), "{said}");
         }
     }

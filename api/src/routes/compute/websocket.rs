@@ -1,6 +1,9 @@
 //! The handshake of the WebSockets that lead into a server.
 
-#![expect(clippy::disallowed_methods, reason = "this shell starts one task for each WebSocket")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell starts one task for each WebSocket"
+)]
 
 use std::time::Duration;
 
@@ -36,10 +39,17 @@ pub(super) fn accept<F: Future<Output = ()> + Send>(
     serve: impl FnOnce(Socket) -> F + Send + 'static,
 ) -> Result<Response, ApiError> {
     let request = &mut call.request;
-    let is_websocket = request.header("upgrade").is_some_and(|name| name.eq_ignore_ascii_case("websocket"))
+    let is_websocket = request
+        .header("upgrade")
+        .is_some_and(|name| name.eq_ignore_ascii_case("websocket"))
         && request.header("sec-websocket-version") == Some("13");
-    let accept =
-        if is_websocket { request.header("sec-websocket-key").and_then(websocket_accept_header) } else { None };
+    let accept = if is_websocket {
+        request
+            .header("sec-websocket-key")
+            .and_then(websocket_accept_header)
+    } else {
+        None
+    };
     let (Some(accept), Some(upgrade)) = (accept, request.upgrade.take()) else {
         return Err(ApiError::invalid_parameter(
             "Upgrade",
@@ -47,11 +57,14 @@ pub(super) fn accept<F: Future<Output = ()> + Send>(
         ));
     };
     tokio::spawn(async move {
-        let Ok(connection) = upgrade.await else { return };
+        let Ok(connection) = upgrade.await else {
+            return;
+        };
         let limits = WebSocketConfig::default()
             .max_message_size(Some(1 + MAX_BODY))
             .max_frame_size(Some(1 + MAX_BODY));
-        serve(Socket::from_raw_socket(TokioIo::new(connection), Role::Server, Some(limits)).await).await;
+        serve(Socket::from_raw_socket(TokioIo::new(connection), Role::Server, Some(limits)).await)
+            .await;
     });
     let mut response = Response::default();
     *response.status_mut() = StatusCode::SWITCHING_PROTOCOLS;
@@ -65,7 +78,10 @@ pub(super) fn accept<F: Future<Output = ()> + Send>(
 
 fn websocket_accept_header(key: &str) -> Option<HeaderValue> {
     STANDARD
-        .encode(digest(&SHA1_FOR_LEGACY_USE_ONLY, [key, WEBSOCKET_KEY_SUFFIX].concat().as_bytes()))
+        .encode(digest(
+            &SHA1_FOR_LEGACY_USE_ONLY,
+            [key, WEBSOCKET_KEY_SUFFIX].concat().as_bytes(),
+        ))
         .parse()
         .ok()
 }

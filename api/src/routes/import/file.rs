@@ -17,7 +17,13 @@ use crate::error::{ApiError, Code};
 /// It also limits the networks, counting repeated ones, since a range may become hundreds.
 const MOST_LINES: usize = 1_000_000;
 /// Networks that a host uses for itself and its customers: private, shared and unique local.
-const PRIVATE: [&str; 5] = ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7"];
+const PRIVATE: [&str; 5] = [
+    "10.0.0.0/8",
+    "172.16.0.0/12",
+    "192.168.0.0/16",
+    "100.64.0.0/10",
+    "fc00::/7",
+];
 
 /// One network from the file. Values that its line omits stay as they are in the list.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,16 +66,33 @@ pub(super) const fn capacity(list: AddressList) -> usize {
 impl File {
     /// Parses a file. A file that is not a list yields a single skipped line, with the reason.
     pub(super) fn read(bytes: &[u8], options: &Options) -> Result<Self, ApiError> {
-        let Options { list, set, is_plain, .. } = options;
-        let too_large =
-            |excess: String| ApiError::new(Code::BodyTooLarge, format!("{excess}; nothing was imported"));
+        let Options {
+            list,
+            set,
+            is_plain,
+            ..
+        } = options;
+        let too_large = |excess: String| {
+            ApiError::new(
+                Code::BodyTooLarge,
+                format!("{excess}; nothing was imported"),
+            )
+        };
         let lines = bytes.split_inclusive(|byte| *byte == b'\n').count();
         if lines > MOST_LINES {
-            return Err(too_large(format!("the file has more than {MOST_LINES} lines")));
+            return Err(too_large(format!(
+                "the file has more than {MOST_LINES} lines"
+            )));
         }
         let mut file = Self::new(*list);
-        let wanted = Wanted { list: *list, set: set.as_deref(), is_plain: *is_plain };
-        let summary = lists::read(bytes, wanted, &mut |line, found| file.add(line, found, options));
+        let wanted = Wanted {
+            list: *list,
+            set: set.as_deref(),
+            is_plain: *is_plain,
+        };
+        let summary = lists::read(bytes, wanted, &mut |line, found| {
+            file.add(line, found, options)
+        });
         if file.is_too_long() {
             let most = capacity(*list);
             return Err(too_large(format!(
@@ -78,17 +101,29 @@ impl File {
         }
         match summary {
             Ok(summary) => {
-                let Self { answer, cut_notes, .. } = &mut file;
+                let Self {
+                    answer, cut_notes, ..
+                } = &mut file;
                 answer.form = Some(summary.form);
                 answer.lines = summary.lines;
                 answer.remarks = summary.remarks;
-                let cut = format!("notes are cut to {} characters; {cut_notes} had more", Text::MAX_NOTE);
-                if *cut_notes > 0 { answer.remarks.push(cut); }
+                let cut = format!(
+                    "notes are cut to {} characters; {cut_notes} had more",
+                    Text::MAX_NOTE
+                );
+                if *cut_notes > 0 {
+                    answer.remarks.push(cut);
+                }
             }
             Err(unreadable) => {
                 file = Self::new(*list);
                 file.answer.lines = lines;
-                leave_out(&mut file.answer, 1, LeftOutKind::Invalid, unreadable.to_string());
+                leave_out(
+                    &mut file.answer,
+                    1,
+                    LeftOutKind::Invalid,
+                    unreadable.to_string(),
+                );
             }
         }
         Ok(file)
@@ -101,7 +136,11 @@ impl File {
             entries: Vec::new(),
             answer: Imported::default(),
             seen: BTreeMap::new(),
-            private: if list == AddressList::Deny { private.collect() } else { Vec::new() },
+            private: if list == AddressList::Deny {
+                private.collect()
+            } else {
+                Vec::new()
+            },
             networks: 0,
             cut_notes: 0,
         }
@@ -112,11 +151,20 @@ impl File {
     }
 
     fn add(&mut self, line: usize, found: Found<'_>, options: &Options) {
-        let Entry { range, end, note, is_end_assumed: _ } = match found {
+        let Entry {
+            range,
+            end,
+            note,
+            is_end_assumed: _,
+        } = match found {
             _ if self.is_too_long() => return,
             Ok(entry) => entry,
             Err(skip) => {
-                let kind = if skip.is_unread() { LeftOutKind::Invalid } else { LeftOutKind::Skipped };
+                let kind = if skip.is_unread() {
+                    LeftOutKind::Invalid
+                } else {
+                    LeftOutKind::Skipped
+                };
                 return leave_out(&mut self.answer, line, kind, skip.to_string());
             }
         };
@@ -130,21 +178,40 @@ impl File {
                 return leave_out(&mut self.answer, line, LeftOutKind::Invalid, reason);
             }
         };
-        if let Some((network, shortest)) = range.networks().find_map(|one| Some((one, too_wide(&one)?))) {
+        if let Some((network, shortest)) = range
+            .networks()
+            .find_map(|one| Some((one, too_wide(&one)?)))
+        {
             let reason = format!("{network} is wider than /{shortest}; use smaller networks");
             return leave_out(&mut self.answer, line, LeftOutKind::TooWide, reason);
         }
-        let is_new = range.networks().any(|network| !self.seen.contains_key(&network));
-        if is_new && !options.takes_doubtful && let Some(reason) = self.doubt(range) {
+        let is_new = range
+            .networks()
+            .any(|network| !self.seen.contains_key(&network));
+        if is_new
+            && !options.takes_doubtful
+            && let Some(reason) = self.doubt(range)
+        {
             return leave_out(&mut self.answer, line, LeftOutKind::Doubtful, reason);
         }
-        self.cut_notes += usize::from(note.is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
+        self.cut_notes +=
+            usize::from(note.is_some_and(|note| note.chars().nth(Text::MAX_NOTE).is_some()));
         let note = note.map(Text::note);
         // Many lines have the same note, so share it with the previous entry.
-        let before = self.entries.last().and_then(|(_, before)| before.note.clone());
+        let before = self
+            .entries
+            .last()
+            .and_then(|(_, before)| before.note.clone());
         let note = if before == note { before } else { note };
         for network in range.networks() {
-            self.take(line, FileEntry { network, until, note: note.clone() });
+            self.take(
+                line,
+                FileEntry {
+                    network,
+                    until,
+                    note: note.clone(),
+                },
+            );
         }
     }
 
@@ -152,7 +219,10 @@ impl File {
     /// latest expiry, since an address can be banned in several fail2ban jails.
     fn take(&mut self, line: usize, entry: FileEntry) {
         let network = entry.network;
-        let Some((_, earlier)) = self.seen.get(&network).and_then(|position| self.entries.get_mut(*position))
+        let Some((_, earlier)) = self
+            .seen
+            .get(&network)
+            .and_then(|position| self.entries.get_mut(*position))
         else {
             self.seen.insert(network, self.entries.len());
             return self.entries.push((line, entry));
@@ -171,13 +241,22 @@ impl File {
 
     /// Why the user must confirm a range; `None` if it needs no confirmation.
     fn doubt(&self, range: AddressRange) -> Option<String> {
-        let meets =
-            |network: &IpNet| self.private.iter().any(|other_network| other_network.contains(network) || network.contains(other_network));
+        let meets = |network: &IpNet| {
+            self.private.iter().any(|other_network| {
+                other_network.contains(network) || network.contains(other_network)
+            })
+        };
         if let Some(network) = range.networks().find(meets) {
-            return Some(format!("{} is private, and your own systems may be in it", address_text(network)));
+            return Some(format!(
+                "{} is private, and your own systems may be in it",
+                address_text(network)
+            ));
         }
         let host = range.host()?;
         let network = range.networks().next()?;
-        Some(format!("{host}/{} may mean one address or all of {network}", network.prefix_len()))
+        Some(format!(
+            "{host}/{} may mean one address or all of {network}",
+            network.prefix_len()
+        ))
     }
 }

@@ -10,8 +10,16 @@ fn hosts<T: FromIterator<HostId>>(ids: &[u64]) -> T {
 }
 
 fn desired(capable: &[u64], sensors: &[u64]) -> Desired {
-    let capable = capable.iter().map(|id| (host(*id), Eligibility::VoterCapable));
-    capable.chain(sensors.iter().map(|id| (host(*id), Eligibility::SensorOnly))).collect()
+    let capable = capable
+        .iter()
+        .map(|id| (host(*id), Eligibility::VoterCapable));
+    capable
+        .chain(
+            sensors
+                .iter()
+                .map(|id| (host(*id), Eligibility::SensorOnly)),
+        )
+        .collect()
 }
 
 fn members(voters: &[u64], learners: &[u64]) -> ConfState {
@@ -19,21 +27,42 @@ fn members(voters: &[u64], learners: &[u64]) -> ConfState {
 }
 
 /// Takes steps until there is none. All hosts respond and have caught up, except `asleep`.
-fn run(desired: &Desired, start: ConfState, leader: u64, asleep: &[u64]) -> (ConfState, HostId, Vec<Step>) {
+fn run(
+    desired: &Desired,
+    start: ConfState,
+    leader: u64,
+    asleep: &[u64],
+) -> (ConfState, HostId, Vec<Step>) {
     let mut members = start;
     let mut leader = host(leader);
     let mut steps = Vec::new();
     loop {
         let awake = |host: &HostId| !asleep.contains(&host.get());
-        let active: BTreeSet<_> =
-            members.voters.iter().chain(&members.learners).copied().filter(awake).collect();
+        let active: BTreeSet<_> = members
+            .voters
+            .iter()
+            .chain(&members.learners)
+            .copied()
+            .filter(awake)
+            .collect();
         // There is no progress for the leader itself.
-        let others = members.learners.iter().copied().filter(|host| *host != leader);
+        let others = members
+            .learners
+            .iter()
+            .copied()
+            .filter(|host| *host != leader);
         let caught_up: BTreeSet<_> = others.filter(awake).collect();
         let successors: Vec<_> = members.voters.iter().copied().filter(awake).collect();
-        let input =
-            PlannerInput { leader, members: &members, caught_up: &caught_up, active: &active, successors: &successors };
-        let Some(step) = next_step(desired, &input) else { return (members, leader, steps) };
+        let input = PlannerInput {
+            leader,
+            members: &members,
+            caught_up: &caught_up,
+            active: &active,
+            successors: &successors,
+        };
+        let Some(step) = next_step(desired, &input) else {
+            return (members, leader, steps);
+        };
         assert!(steps.len() < 50, "no end: {steps:?}");
         match step {
             Step::Transfer { to } => leader = to,
@@ -41,10 +70,16 @@ fn run(desired: &Desired, start: ConfState, leader: u64, asleep: &[u64]) -> (Con
             Step::Change(change) => {
                 assert!(change.applies_to(&members), "{change:?} to {members:?}");
                 let takes_vote = matches!(change, Change::Demote(_) | Change::Remove(_));
-                assert!(!(takes_vote && change.host() == leader), "the leader loses its own vote");
+                assert!(
+                    !(takes_vote && change.host() == leader),
+                    "the leader loses its own vote"
+                );
                 members = members_after(members, &entry(change));
                 let awake = members.voters.iter().filter(|host| awake(host)).count();
-                assert!(members.voters.len() < 2 * awake, "{change:?} leaves {members:?} without a majority");
+                assert!(
+                    members.voters.len() < 2 * awake,
+                    "{change:?} leaves {members:?} without a majority"
+                );
             }
         }
         steps.push(step);
@@ -80,7 +115,11 @@ fn the_plan_reaches_the_desired_members_from_any_start() {
             let new: Vec<u64> = (8 - to..=7).collect();
             let (start, _, _) = run(&desired(&old, &[]), members(&[1], &[]), 1, &[]);
             let (end, leader, steps) = run(&desired(&new, &[]), start, 1, &[]);
-            assert_eq!(end.voters.len(), voters_of(new.len()), "{from} to {to}: {steps:?}");
+            assert_eq!(
+                end.voters.len(),
+                voters_of(new.len()),
+                "{from} to {to}: {steps:?}"
+            );
             let all: BTreeSet<_> = end.voters.iter().chain(&end.learners).copied().collect();
             assert_eq!(all, hosts(&new), "{from} to {to}");
             assert!(end.voters.contains(&leader), "{from} to {to}");
@@ -90,7 +129,12 @@ fn the_plan_reaches_the_desired_members_from_any_start() {
 
 #[test]
 fn a_fourth_host_becomes_a_learner_and_stays_one() {
-    let (end, _, steps) = run(&desired(&[1, 2, 3, 4], &[]), members(&[1, 2, 3], &[]), 1, &[]);
+    let (end, _, steps) = run(
+        &desired(&[1, 2, 3, 4], &[]),
+        members(&[1, 2, 3], &[]),
+        1,
+        &[],
+    );
     assert_eq!(steps, [Step::Change(Change::AddLearner(host(4)))]);
     assert_eq!(end, members(&[1, 2, 3], &[4]));
 }
@@ -99,7 +143,12 @@ fn a_fourth_host_becomes_a_learner_and_stays_one() {
 fn a_sensor_only_host_never_gets_a_vote() {
     let (end, _, _) = run(&desired(&[1, 2], &[3, 4, 5]), members(&[1], &[]), 1, &[]);
     assert_eq!(end, members(&[1], &[2, 3, 4, 5]));
-    let (end, _, steps) = run(&desired(&[1, 2, 4], &[3]), members(&[1, 2, 3], &[4]), 3, &[]);
+    let (end, _, steps) = run(
+        &desired(&[1, 2, 4], &[3]),
+        members(&[1, 2, 3], &[4]),
+        3,
+        &[],
+    );
     assert_eq!(end, members(&[1, 2, 4], &[3]));
     assert_eq!(steps[0], Step::Transfer { to: host(1) });
 }
@@ -120,7 +169,10 @@ fn a_removed_leader_hands_over_to_a_responding_voter() {
     assert_eq!(leader, host(3));
     assert_eq!(steps[0], Step::Transfer { to: host(3) });
     // The silent host loses its vote while the other two can still commit that change.
-    assert_eq!(steps[1..], [Change::Demote(host(2)), Change::Remove(host(1))].map(Step::Change));
+    assert_eq!(
+        steps[1..],
+        [Change::Demote(host(2)), Change::Remove(host(1))].map(Step::Change)
+    );
     assert_eq!(end, members(&[3], &[2]));
 }
 
@@ -151,11 +203,28 @@ fn a_removed_leader_hands_over_only_to_a_capable_voter() {
 fn a_leader_without_a_vote_hands_over_to_a_voter() {
     let wanted = desired(&[1, 3, 5], &[7]);
     let (end, leader, steps) = run(&wanted, members(&[1, 3], &[5, 7]), 5, &[]);
-    assert_eq!(steps, [Step::Transfer { to: host(1) }, Step::Change(Change::Promote(host(5)))]);
+    assert_eq!(
+        steps,
+        [
+            Step::Transfer { to: host(1) },
+            Step::Change(Change::Promote(host(5)))
+        ]
+    );
     assert_eq!((end, leader), (members(&[1, 3, 5], &[7]), host(1)));
     // The same is true if the leader is to be removed: a leader does not remove itself.
-    let (end, _, steps) = run(&desired(&[1, 3, 4], &[]), members(&[1, 3, 4], &[5]), 5, &[1]);
-    assert_eq!(steps, [Step::Transfer { to: host(3) }, Step::Change(Change::Remove(host(5)))]);
+    let (end, _, steps) = run(
+        &desired(&[1, 3, 4], &[]),
+        members(&[1, 3, 4], &[5]),
+        5,
+        &[1],
+    );
+    assert_eq!(
+        steps,
+        [
+            Step::Transfer { to: host(3) },
+            Step::Change(Change::Remove(host(5)))
+        ]
+    );
     assert_eq!(end, members(&[1, 3, 4], &[]));
 }
 
@@ -166,16 +235,30 @@ fn a_needed_vote_is_not_taken_away() {
     let step = |active: &BTreeSet<HostId>, successors: &[u64], caught_up: &[u64]| {
         let successors = hosts::<Vec<_>>(successors);
         let caught_up = hosts(caught_up);
-        let input =
-            PlannerInput { leader: host(3), members: &members, caught_up: &caught_up, active, successors: &successors };
+        let input = PlannerInput {
+            leader: host(3),
+            members: &members,
+            caught_up: &caught_up,
+            active,
+            successors: &successors,
+        };
         next_step(&desired(&[2, 3, 4], &[]), &input)
     };
-    assert_eq!(step(&active, &[1, 2], &[]), Some(Step::Change(Change::Remove(host(1)))));
+    assert_eq!(
+        step(&active, &[1, 2], &[]),
+        Some(Step::Change(Change::Remove(host(1))))
+    );
     // Host 2 has just fallen silent and may return soon.
     assert_eq!(step(&active, &[1], &[4]), Some(Step::Wait));
     let active = hosts(&[1, 3, 4]);
-    assert_eq!(step(&active, &[1], &[4]), Some(Step::Change(Change::Promote(host(4)))));
-    assert_eq!(step(&active, &[1], &[]), Some(Step::Change(Change::Demote(host(2)))));
+    assert_eq!(
+        step(&active, &[1], &[4]),
+        Some(Step::Change(Change::Promote(host(4))))
+    );
+    assert_eq!(
+        step(&active, &[1], &[]),
+        Some(Step::Change(Change::Demote(host(2))))
+    );
     // The host that is to be removed is silent too. Whichever host replaces it, a majority would
     // need the votes of two silent hosts.
     let active = hosts(&[3, 4]);
@@ -210,8 +293,13 @@ fn only_learners_that_have_caught_up_get_a_vote() {
     let members = members(&[1, 2], &[3]);
     let none = BTreeSet::new();
     let active = hosts(&[1, 2, 3]);
-    let input =
-        PlannerInput { leader: host(1), members: &members, caught_up: &none, active: &active, successors: &[] };
+    let input = PlannerInput {
+        leader: host(1),
+        members: &members,
+        caught_up: &none,
+        active: &active,
+        successors: &[],
+    };
     assert_eq!(next_step(&desired(&[1, 2, 3], &[]), &input), None);
 }
 
@@ -221,14 +309,21 @@ fn a_learner_has_caught_up_after_five_seconds_close_behind() {
     let learners = [host(4), host(5)];
     let mut ticks = |count, matched| {
         for _ in 0..count {
-            let progress = [(host(4), LogIndex::new(matched)), (host(5), LogIndex::new(0))];
+            let progress = [
+                (host(4), LogIndex::new(matched)),
+                (host(5), LogIndex::new(0)),
+            ];
             catch_up.tick(&learners, &progress, LogIndex::new(5_000));
         }
         catch_up.caught_up()
     };
     assert_eq!(ticks(CATCH_UP_TICKS - 1, 4_000), BTreeSet::new());
     assert_eq!(ticks(1, 4_000), hosts(&[4]));
-    assert_eq!(ticks(1, 3_999), BTreeSet::new(), "one lapse restarts the count");
+    assert_eq!(
+        ticks(1, 3_999),
+        BTreeSet::new(),
+        "one lapse restarts the count"
+    );
     assert_eq!(ticks(CATCH_UP_TICKS - 1, 4_999), BTreeSet::new());
     assert_eq!(ticks(1, 4_999), hosts(&[4]));
 }

@@ -23,7 +23,9 @@ fn acknowledged_entries_survive_random_faults() {
         }
         chaos.heal();
         let told = chaos.cluster.hosts.values().flat_map(|host| &host.told);
-        installed += told.filter(|effect| matches!(effect, Effect::SnapshotInstalled { .. })).count();
+        installed += told
+            .filter(|effect| matches!(effect, Effect::SnapshotInstalled { .. }))
+            .count();
     }
     assert!(installed > 0, "no host ever needed a snapshot");
 }
@@ -43,7 +45,11 @@ struct Chaos {
 impl Chaos {
     fn new(seed: u64) -> Self {
         let mut random = SplitMix64::new(seed);
-        let hosts = if random.next().is_multiple_of(4) { 5 } else { 3 };
+        let hosts = if random.next().is_multiple_of(4) {
+            5
+        } else {
+            3
+        };
         Self {
             cluster: Cluster::configured(hosts, seed, |config| config.max_tail_bytes = 2_000),
             random,
@@ -75,14 +81,26 @@ impl Chaos {
     /// fetch that succeeds or fails.
     fn odd_requests(&mut self, id: HostId) {
         match self.random.next() % 5 {
-            4 => self.cluster.input(id, Input::Unreachable { host: self.hosts[0] }),
-            0 => self.cluster.input(id, Input::Transfer { to: self.hosts[1] }),
+            4 => self.cluster.input(
+                id,
+                Input::Unreachable {
+                    host: self.hosts[0],
+                },
+            ),
+            0 => self
+                .cluster
+                .input(id, Input::Transfer { to: self.hosts[1] }),
             1 => self.retire(id),
             2 => self.finish_fetches(),
             _ => {
                 let fetching = self.cluster.hosts.get_mut(&id).unwrap().fetching.take();
                 if let Some(point) = fetching {
-                    self.cluster.input(id, Input::FetchFailed { index: point.at.index });
+                    self.cluster.input(
+                        id,
+                        Input::FetchFailed {
+                            index: point.at.index,
+                        },
+                    );
                 }
             }
         }
@@ -121,7 +139,11 @@ impl Chaos {
                 return;
             }
             let near = self.random.next() % waiting.min(8);
-            let in_flight = self.cluster.network.remove(usize::try_from(near).unwrap()).unwrap();
+            let in_flight = self
+                .cluster
+                .network
+                .remove(usize::try_from(near).unwrap())
+                .unwrap();
             if self.random.next().is_multiple_of(16) {
                 self.cluster.network.push_back(in_flight.clone());
             }
@@ -151,9 +173,17 @@ impl Chaos {
         let host = &self.cluster.hosts[&id];
         let common = host.read.len().min(self.agreed.len());
         let from = self.compared.insert(id, common).unwrap_or(0);
-        assert_eq!(host.read[from..common], self.agreed[from..common], "seed {}, host {id}", self.seed);
+        assert_eq!(
+            host.read[from..common],
+            self.agreed[from..common],
+            "seed {}, host {id}",
+            self.seed
+        );
         self.agreed.extend_from_slice(&host.read[common..]);
-        let halted = host.told.iter().any(|effect| matches!(effect, Effect::Halt(_)));
+        let halted = host
+            .told
+            .iter()
+            .any(|effect| matches!(effect, Effect::Halt(_)));
         assert!(!halted, "seed {}, host {id} halted", self.seed);
     }
 

@@ -11,13 +11,14 @@ use log_format::disk::MemoryDisk;
 use log_format::ids::{ClusterId, HostId, Incarnation, LogIndex, Term};
 use log_format::time::Timestamp;
 use log_format::wal::{
-    Batch, ConfState, EntryKind, FileStamp, HardState, LogEntry, LogPosition, Wal, WalIdentity, WalOptions,
-    WalSetup,
+    Batch, ConfState, EntryKind, FileStamp, HardState, LogEntry, LogPosition, Wal, WalIdentity,
+    WalOptions, WalSetup,
 };
 use raft::eraftpb::{Message, MessageType};
 
 use crate::core::{
-    Core, CoreConfig, Effect, Input, PersistRequest, Proposal, Restored, Role, SnapshotPoint, Status, Ticket,
+    Core, CoreConfig, Effect, Input, PersistRequest, Proposal, Restored, Role, SnapshotPoint,
+    Status, Ticket,
 };
 
 const DATA: &str = "/data";
@@ -115,13 +116,22 @@ impl Cluster {
     /// Adds a host with an empty log.
     pub(super) fn add(&mut self, id: HostId, first_members: &ConfState) {
         let disk = Arc::new(MemoryDisk::new());
-        let wal = Wal::create(Arc::clone(&disk), Path::new(DATA), setup(id), first_members.clone()).unwrap();
+        let wal = Wal::create(
+            Arc::clone(&disk),
+            Path::new(DATA),
+            setup(id),
+            first_members.clone(),
+        )
+        .unwrap();
         let started = self.start(disk, wal, Restored::empty(first_members.clone()), id, 0);
         self.hosts.insert(id, started);
     }
 
     fn read_chapters(&self, upto: LogIndex) -> Vec<LogEntry> {
-        self.archive.range(..=upto).map(|(_, entry)| entry.clone()).collect()
+        self.archive
+            .range(..=upto)
+            .map(|(_, entry)| entry.clone())
+            .collect()
     }
 
     pub(super) fn members_at(&self, index: LogIndex) -> ConfState {
@@ -134,7 +144,7 @@ impl Cluster {
         wal: Wal<MemoryDisk>,
         restored: Restored,
         id: HostId,
-            lives: u64,
+        lives: u64,
     ) -> Host {
         let base = restored.base.index;
         let snapshot = restored.snapshot.clone();
@@ -164,11 +174,20 @@ impl Cluster {
 
     /// Cuts the host's power and restarts it.
     pub(super) fn crash(&mut self, id: HostId, seed: u64) {
-        let Host { disk, wal, lives, snapshot, .. } = self.hosts.remove(&id).unwrap();
+        let Host {
+            disk,
+            wal,
+            lives,
+            snapshot,
+            ..
+        } = self.hosts.remove(&id).unwrap();
         disk.crash(seed);
         drop(wal);
         let (wal, recovered) = Wal::open(Arc::clone(&disk), Path::new(DATA), setup(id)).unwrap();
-        let restored = Restored { snapshot, ..Restored::from(recovered) };
+        let restored = Restored {
+            snapshot,
+            ..Restored::from(recovered)
+        };
         let started = self.start(disk, wal, restored, id, lives + 1);
         self.hosts.insert(id, started);
     }
@@ -193,28 +212,48 @@ impl Cluster {
                 writeln!(trace, "{id} {effect:?}").unwrap();
             }
             match effect {
-                Effect::Send { to, message } => self.network.push_back(InFlight { from: id, to, message }),
+                Effect::Send { to, message } => self.network.push_back(InFlight {
+                    from: id,
+                    to,
+                    message,
+                }),
                 Effect::Persist(request) => host.requests.push_back(request),
                 Effect::Committed { .. } => {
                     host.told.push(effect);
                     self.archive.extend(host.catch_up());
                 }
-                Effect::Fetch { at, ref manifest, .. } => {
+                Effect::Fetch {
+                    at, ref manifest, ..
+                } => {
                     let manifest = manifest.clone();
                     let conf_state = ConfState::default();
-                    host.fetching = Some(SnapshotPoint { at, conf_state, manifest });
+                    host.fetching = Some(SnapshotPoint {
+                        at,
+                        conf_state,
+                        manifest,
+                    });
                     host.told.push(effect);
                 }
                 Effect::SnapshotInstalled { at, .. } => {
                     host.told.push(effect);
                     assert!(host.cursor < at.index);
                     host.cursor = at.index;
-                    host.read = self.archive.range(..=at.index).map(|(_, entry)| entry.clone()).collect();
+                    host.read = self
+                        .archive
+                        .range(..=at.index)
+                        .map(|(_, entry)| entry.clone())
+                        .collect();
                 }
-                Effect::MembersChanged { index, ref conf_state } => {
+                Effect::MembersChanged {
+                    index,
+                    ref conf_state,
+                } => {
                     // The members are the same on every host, except on a learner that its snapshot
                     // does not list.
-                    let known = self.members.entry(index).or_insert_with(|| conf_state.clone());
+                    let known = self
+                        .members
+                        .entry(index)
+                        .or_insert_with(|| conf_state.clone());
                     assert_eq!(known.voters, conf_state.voters);
                     host.told.push(effect);
                 }
@@ -241,7 +280,11 @@ impl Cluster {
         let at = position(index.get());
         let base = position(base.get());
         let manifest = Bytes::from(format!("chapters up to {index}"));
-        let snapshot = SnapshotPoint { at, conf_state, manifest };
+        let snapshot = SnapshotPoint {
+            at,
+            conf_state,
+            manifest,
+        };
         host.snapshot = Some(snapshot.clone());
         self.input(id, Input::Retired { base, snapshot });
         self.hosts.get_mut(&id).unwrap().retire_below = base.index.next();
@@ -257,10 +300,16 @@ impl Cluster {
     /// Reports that the requested chapters were fetched.
     pub(super) fn fetched(&mut self, id: HostId) {
         let host = self.hosts.get_mut(&id).unwrap();
-        let Some(SnapshotPoint { at, manifest, .. }) = host.fetching.take() else { return };
+        let Some(SnapshotPoint { at, manifest, .. }) = host.fetching.take() else {
+            return;
+        };
         assert_eq!(manifest, format!("chapters up to {}", at.index));
         let conf_state = self.members_at(at.index);
-        self.hosts.get_mut(&id).unwrap().snapshot = Some(SnapshotPoint { at, conf_state, manifest });
+        self.hosts.get_mut(&id).unwrap().snapshot = Some(SnapshotPoint {
+            at,
+            conf_state,
+            manifest,
+        });
         self.input(id, Input::Fetched { index: at.index });
     }
 
@@ -272,11 +321,17 @@ impl Cluster {
     /// Completes one request of the host's writer. Returns whether there was one.
     pub(super) fn write_one(&mut self, id: HostId) -> bool {
         let host = self.hosts.get_mut(&id).unwrap();
-        let Some(request) = host.requests.pop_front() else { return false };
+        let Some(request) = host.requests.pop_front() else {
+            return false;
+        };
         let number = request.number;
         let then = host.write(request);
         self.input(id, Input::Persisted { number });
-        let in_flight = |(to, message)| InFlight { from: id, to, message };
+        let in_flight = |(to, message)| InFlight {
+            from: id,
+            to,
+            message,
+        };
         self.network.extend(then.into_iter().map(in_flight));
         true
     }
@@ -293,7 +348,10 @@ impl Cluster {
     /// Writes and delivers until there is nothing left to do.
     pub(super) fn settle(&mut self) {
         for _ in 0..1_000_000 {
-            let writing = self.hosts.iter().find(|(_, host)| host.writes && !host.requests.is_empty());
+            let writing = self
+                .hosts
+                .iter()
+                .find(|(_, host)| host.writes && !host.requests.is_empty());
             if let Some(id) = writing.map(|(id, _)| *id) {
                 self.write(id);
             } else if let Some(in_flight) = self.network.pop_front() {
@@ -314,7 +372,9 @@ impl Cluster {
     }
 
     pub(super) fn ticks(&mut self, count: usize) {
-        for _ in 0..count { self.tick(); }
+        for _ in 0..count {
+            self.tick();
+        }
     }
 
     pub(super) fn elect(&mut self, id: HostId) {
@@ -330,7 +390,10 @@ impl Cluster {
         let tickets: Vec<_> = (first..self.next_ticket).map(Ticket::new).collect();
         let proposal = |(ticket, data): (&Ticket, &&[u8])| {
             let data = Bytes::copy_from_slice(data);
-            Input::Propose(Proposal { ticket: *ticket, data })
+            Input::Propose(Proposal {
+                ticket: *ticket,
+                data,
+            })
         };
         let inputs = tickets.iter().zip(data).map(proposal).collect();
         self.inputs(id, inputs);
@@ -343,16 +406,27 @@ impl Cluster {
 
     pub(super) fn leader(&self) -> Option<HostId> {
         let leads = |id: &&HostId| self.status(**id).role == Role::Leader;
-        self.hosts.keys().filter(|id| !self.cut.contains(id)).find(leads).copied()
+        self.hosts
+            .keys()
+            .filter(|id| !self.cut.contains(id))
+            .find(leads)
+            .copied()
     }
 
     pub(super) fn count(&self, kind: MessageType) -> usize {
-        self.delivered.get(&(kind as i32)).copied().unwrap_or_default()
+        self.delivered
+            .get(&(kind as i32))
+            .copied()
+            .unwrap_or_default()
     }
 
     /// The data that the host has read as committed.
     pub(super) fn data(&self, id: HostId) -> Vec<Vec<u8>> {
-        self.hosts[&id].read.iter().map(|entry| entry.data.clone()).collect()
+        self.hosts[&id]
+            .read
+            .iter()
+            .map(|entry| entry.data.clone())
+            .collect()
     }
 
     pub(super) fn told(&self, id: HostId) -> &[Effect] {
@@ -363,7 +437,9 @@ impl Cluster {
 impl Host {
     /// Does the writer's work for one request.
     fn write(&mut self, request: PersistRequest) -> Vec<(HostId, Box<Message>)> {
-        let changed = request.hard_state.is_some() || request.conf_state.is_some() || !request.entries.is_empty();
+        let changed = request.hard_state.is_some()
+            || request.conf_state.is_some()
+            || !request.entries.is_empty();
         self.hard_state = request.hard_state.unwrap_or(self.hard_state);
         if let Some((position, members)) = &request.reset {
             self.wal.reset(*position, members, self.hard_state).unwrap();
@@ -386,7 +462,10 @@ impl Host {
         let commit = self.core.status().commit;
         let before = self.read.len();
         while self.cursor < commit {
-            let entries = self.core.entries(self.cursor.next(), commit.next(), 1_000).unwrap();
+            let entries = self
+                .core
+                .entries(self.cursor.next(), commit.next(), 1_000)
+                .unwrap();
             assert!(!entries.is_empty());
             for entry in entries {
                 assert_eq!(entry.index, self.cursor.next());
@@ -396,7 +475,10 @@ impl Host {
                 }
             }
         }
-        self.read[before..].iter().map(|entry| (entry.index, entry.clone())).collect()
+        self.read[before..]
+            .iter()
+            .map(|entry| (entry.index, entry.clone()))
+            .collect()
     }
 }
 
@@ -408,10 +490,15 @@ fn setup(id: HostId) -> WalSetup {
             host: id,
             incarnation: Incarnation::new(1),
         },
-        options: WalOptions { file_bytes: 1 << 20 },
+        options: WalOptions {
+            file_bytes: 1 << 20,
+        },
         stamps: Box::new(move || {
             nonce += 1;
-            FileStamp { nonce, created_at: Timestamp::from_seconds(1) }
+            FileStamp {
+                nonce,
+                created_at: Timestamp::from_seconds(1),
+            }
         }),
     }
 }

@@ -10,7 +10,9 @@ fn change(cluster: &mut Cluster, id: u64, change: Change) -> Ticket {
 
 fn changes(cluster: &Cluster, id: u64) -> Vec<(LogIndex, ConfState)> {
     told(cluster, host(id), |effect| {
-        let Effect::MembersChanged { index, conf_state } = effect else { return None };
+        let Effect::MembersChanged { index, conf_state } = effect else {
+            return None;
+        };
         Some((*index, conf_state.clone()))
     })
 }
@@ -25,9 +27,16 @@ fn every_host_reports_membership_changes_with_their_entry() {
     assert_eq!((found, at.index), (ticket, index(2)));
     let members = ConfState::new([1, 2].map(host), [host(3)]);
     for id in 1..=3 {
-        assert_eq!(changes(&cluster, id), [(index(2), members.clone())], "host {id}");
+        assert_eq!(
+            changes(&cluster, id),
+            [(index(2), members.clone())],
+            "host {id}"
+        );
     }
-    let entries = cluster.hosts[&host(2)].core.entries(index(1), index(9), 1_000).unwrap();
+    let entries = cluster.hosts[&host(2)]
+        .core
+        .entries(index(1), index(9), 1_000)
+        .unwrap();
     let founders = ConfState::new([1, 2, 3].map(host), []);
     let folded = entries.iter().fold(founders, members_after);
     assert_eq!(folded, members, "folding the log gives the same members");
@@ -53,9 +62,16 @@ fn a_second_change_is_refused_while_the_first_is_not_in_force() {
     let mut cluster = Cluster::led_by_first(3);
     change(&mut cluster, 1, Change::AddLearner(host(4)));
     let second = change(&mut cluster, 1, Change::AddLearner(host(5)));
-    assert_eq!(refused(&cluster, host(1)), [(second, Refusal::ChangePending)]);
+    assert_eq!(
+        refused(&cluster, host(1)),
+        [(second, Refusal::ChangePending)]
+    );
     cluster.settle();
-    assert_eq!(cluster.status(host(1)).learners, [host(4)], "no empty entry in its place");
+    assert_eq!(
+        cluster.status(host(1)).learners,
+        [host(4)],
+        "no empty entry in its place"
+    );
     change(&mut cluster, 1, Change::AddLearner(host(5)));
     cluster.settle();
     assert_eq!(cluster.status(host(1)).learners, [4, 5].map(host));
@@ -65,7 +81,13 @@ fn a_second_change_is_refused_while_the_first_is_not_in_force() {
 fn inapplicable_changes_are_refused_without_an_entry() {
     let mut cluster = Cluster::led_by_first(3);
     let cases = [
-        (2, Change::AddLearner(host(4)), Refusal::NotLeader { hint: Some(host(1)) }),
+        (
+            2,
+            Change::AddLearner(host(4)),
+            Refusal::NotLeader {
+                hint: Some(host(1)),
+            },
+        ),
         (1, Change::AddLearner(host(2)), Refusal::ChangeInapplicable),
         (1, Change::Promote(host(2)), Refusal::ChangeInapplicable),
         (1, Change::Promote(host(9)), Refusal::ChangeInapplicable),
@@ -77,7 +99,11 @@ fn inapplicable_changes_are_refused_without_an_entry() {
     let last = cluster.status(host(1)).last;
     for (id, wanted, reason) in cases {
         let ticket = change(&mut cluster, id, wanted);
-        assert_eq!(refused(&cluster, host(id)).last(), Some(&(ticket, reason)), "{wanted:?}");
+        assert_eq!(
+            refused(&cluster, host(id)).last(),
+            Some(&(ticket, reason)),
+            "{wanted:?}"
+        );
     }
     assert_eq!(cluster.status(host(1)).last, last);
     cluster.input(host(1), Input::Transfer { to: host(2) });
@@ -117,7 +143,9 @@ fn a_leader_steps_down_when_a_committed_entry_takes_its_vote() {
         change(&mut cluster, 1, change_made);
         // Both have the entry, and the leader never gets their responses.
         let messages = std::mem::take(&mut cluster.network);
-        for in_flight in messages { cluster.deliver(in_flight); }
+        for in_flight in messages {
+            cluster.deliver(in_flight);
+        }
         cluster.cut.insert(host(1));
         cluster.settle();
         // A voter with a live leader gives no vote, so let its timeout expire first.
@@ -125,8 +153,15 @@ fn a_leader_steps_down_when_a_committed_entry_takes_its_vote() {
         cluster.input(host(2), Input::Campaign);
         cluster.settle();
         cluster.ticks(2);
-        assert_ne!(cluster.status(host(2)).role, Role::Leader, "{change_made:?}");
-        assert!(!cluster.status(host(2)).voters.contains(&host(2)), "{change_made:?} is in force");
+        assert_ne!(
+            cluster.status(host(2)).role,
+            Role::Leader,
+            "{change_made:?}"
+        );
+        assert!(
+            !cluster.status(host(2)).voters.contains(&host(2)),
+            "{change_made:?} is in force"
+        );
         // The remaining hosts continue.
         cluster.cut.clear();
         cluster.ticks(60);
@@ -150,11 +185,18 @@ impl EntryReader for TwoChanges {
         _max_bytes: usize,
     ) -> Result<Vec<LogEntry>, log_format::wal::ReadError> {
         let entry = |at: u64| {
-            let position = LogPosition { term: Term::new(1), index: index(at) };
+            let position = LogPosition {
+                term: Term::new(1),
+                index: index(at),
+            };
             match at {
                 2 => Change::Remove(host(1)).entry(position),
                 4 => Change::Demote(host(3)).entry(position),
-                _ => Some(entry::from_raft(Entry { index: at, term: 1, ..Entry::default() })),
+                _ => Some(entry::from_raft(Entry {
+                    index: at,
+                    term: 1,
+                    ..Entry::default()
+                })),
             }
         };
         Ok((from.get()..until.get()).filter_map(entry).collect())
@@ -174,14 +216,23 @@ fn a_host_with_two_unapplied_changes_applies_the_first() {
     let mut core = Core::new(&CoreConfig::new(host(3)), restored, Box::new(TwoChanges), 7).unwrap();
     let mut effects = Vec::new();
     core.handle(Input::Tick, &mut effects);
-    assert_eq!(core.status().commit, index(2), "and no further: the second may be nowhere else");
+    assert_eq!(
+        core.status().commit,
+        index(2),
+        "and no further: the second may be nowhere else"
+    );
     assert_eq!(core.status().voters, [2, 3].map(host));
     let mut asked = Vec::new();
     for _ in 0..40 {
         core.handle(Input::Tick, &mut effects);
         for effect in std::mem::take(&mut effects) {
             if let Effect::Persist(request) = effect {
-                core.handle(Input::Persisted { number: request.number }, &mut effects);
+                core.handle(
+                    Input::Persisted {
+                        number: request.number,
+                    },
+                    &mut effects,
+                );
             } else if let Effect::Send { to, message } = effect
                 && message.msg_type == MessageType::MsgRequestPreVote
             {
@@ -189,7 +240,10 @@ fn a_host_with_two_unapplied_changes_applies_the_first() {
             }
         }
     }
-    assert!(asked.contains(&host(2)) && !asked.contains(&host(1)), "{asked:?}");
+    assert!(
+        asked.contains(&host(2)) && !asked.contains(&host(1)),
+        "{asked:?}"
+    );
 }
 
 #[test]
@@ -198,7 +252,9 @@ fn a_leader_without_a_vote_answers_no_read() {
     change(&mut cluster, 1, Change::Demote(host(2)));
     // Host 2 has the entry, and neither host knows that it is committed.
     let messages = std::mem::take(&mut cluster.network);
-    for in_flight in messages { cluster.deliver(in_flight); }
+    for in_flight in messages {
+        cluster.deliver(in_flight);
+    }
     cluster.network.clear();
     cluster.input(host(1), Input::Transfer { to: host(2) });
     cluster.settle();

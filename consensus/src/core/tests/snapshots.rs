@@ -22,14 +22,18 @@ fn fill(cluster: &mut Cluster, count: u8) {
 
 fn fetches(cluster: &Cluster, id: u64) -> Vec<(HostId, LogIndex)> {
     told(cluster, host(id), |effect| {
-        let Effect::Fetch { from, at, .. } = effect else { return None };
+        let Effect::Fetch { from, at, .. } = effect else {
+            return None;
+        };
         Some((*from, at.index))
     })
 }
 
 fn installed(cluster: &Cluster, id: u64) -> Vec<LogIndex> {
     told(cluster, host(id), |effect| {
-        let Effect::SnapshotInstalled { at, .. } = effect else { return None };
+        let Effect::SnapshotInstalled { at, .. } = effect else {
+            return None;
+        };
         Some(at.index)
     })
 }
@@ -41,12 +45,22 @@ fn retired_entries_are_read_from_their_chapters() {
     cluster.retire(host(1), index(6));
     let core = &cluster.hosts[&host(1)].core;
     let low = |low| {
-        raft::Storage::entries(core.node.store(), low, 9, None, raft::GetEntriesContext::empty(false))
-            .map(|found| found.len())
+        raft::Storage::entries(
+            core.node.store(),
+            low,
+            9,
+            None,
+            raft::GetEntriesContext::empty(false),
+        )
+        .map(|found| found.len())
     };
     assert!(low(6).is_err());
     assert_eq!(low(7).unwrap(), 2);
-    assert_eq!(core.entries(index(6), index(9), 1_000).unwrap().len(), 3, "this reader still has them");
+    assert_eq!(
+        core.entries(index(6), index(9), 1_000).unwrap().len(),
+        3,
+        "this reader still has them"
+    );
     fill(&mut cluster, 2);
     assert_eq!(cluster.data(host(3)).len(), 12);
 }
@@ -55,7 +69,11 @@ fn retired_entries_are_read_from_their_chapters() {
 fn raft_gets_a_snapshot_only_after_its_chapters_were_fetched() {
     let mut cluster = with_one_left_behind();
     cluster.ticks(6);
-    assert_eq!(fetches(&cluster, 3), [(host(1), index(11))], "it is asked for once");
+    assert_eq!(
+        fetches(&cluster, 3),
+        [(host(1), index(11))],
+        "it is asked for once"
+    );
     assert_eq!(installed(&cluster, 3), []);
     assert_eq!(cluster.status(host(3)).commit, index(1));
     cluster.fetched(host(3));
@@ -73,9 +91,16 @@ fn a_snapshot_is_acknowledged_only_after_the_log_was_reset() {
     cluster.hosts.get_mut(&host(3)).unwrap().writes = false;
     cluster.fetched(host(3));
     cluster.ticks(3);
-    let request = cluster.hosts[&host(3)].requests.iter().find(|request| request.reset.is_some()).unwrap();
+    let request = cluster.hosts[&host(3)]
+        .requests
+        .iter()
+        .find(|request| request.reset.is_some())
+        .unwrap();
     let (at, members) = request.reset.clone().unwrap();
-    assert_eq!((at.index, members), (index(11), ConfState::new([1, 2, 3].map(host), [])));
+    assert_eq!(
+        (at.index, members),
+        (index(11), ConfState::new([1, 2, 3].map(host), []))
+    );
     assert_eq!(request.hard_state.unwrap().commit, index(11));
     assert_eq!(request.durability, Durability::Sync);
     assert_eq!(request.then[0].1.msg_type, MessageType::MsgAppendResponse);
@@ -90,7 +115,9 @@ fn a_lost_snapshot_is_sent_again() {
     let mut cluster = with_one_left_behind();
     let mut lost = 0;
     for _ in 0..SNAPSHOT_TICKS + 20 {
-        for id in [1, 2, 3].map(host) { cluster.input(id, Input::Tick); }
+        for id in [1, 2, 3].map(host) {
+            cluster.input(id, Input::Tick);
+        }
         while let Some(in_flight) = cluster.network.pop_front() {
             let is_snapshot = in_flight.message.msg_type == MessageType::MsgSnapshot;
             if is_snapshot && lost == 0 {
@@ -98,10 +125,15 @@ fn a_lost_snapshot_is_sent_again() {
                 continue;
             }
             cluster.deliver(in_flight);
-            for id in [1, 2, 3].map(host) { cluster.write(id); }
+            for id in [1, 2, 3].map(host) {
+                cluster.write(id);
+            }
         }
     }
-    assert_eq!((lost, fetches(&cluster, 3)), (1, vec![(host(1), index(11))]));
+    assert_eq!(
+        (lost, fetches(&cluster, 3)),
+        (1, vec![(host(1), index(11))])
+    );
 }
 
 #[test]
@@ -114,7 +146,11 @@ fn a_failed_fetch_is_repeated() {
     cluster.ticks(10);
     assert_eq!(fetches(&cluster, 3).len(), 1);
     cluster.ticks(SNAPSHOT_TICKS);
-    assert_eq!(fetches(&cluster, 3).len(), 2, "the leader repeats an unacknowledged snapshot");
+    assert_eq!(
+        fetches(&cluster, 3).len(),
+        2,
+        "the leader repeats an unacknowledged snapshot"
+    );
 }
 
 #[test]
@@ -124,7 +160,10 @@ fn a_newer_snapshot_replaces_the_one_being_fetched() {
     fill(&mut cluster, 5);
     cluster.retire(host(1), index(16));
     cluster.ticks(SNAPSHOT_TICKS + 10);
-    assert_eq!(fetches(&cluster, 3), [(host(1), index(11)), (host(1), index(16))]);
+    assert_eq!(
+        fetches(&cluster, 3),
+        [(host(1), index(11)), (host(1), index(16))]
+    );
     cluster.input(host(3), Input::Fetched { index: index(11) });
     assert_eq!(installed(&cluster, 3), []);
     cluster.fetched(host(3));
@@ -175,18 +214,45 @@ fn a_new_host_gets_chapters_that_do_not_list_it() {
 fn a_snapshot_that_does_not_fit_the_log_is_ignored() {
     let mut cluster = Cluster::led_by_first(3);
     fill(&mut cluster, 3);
-    let position = |term, index| LogPosition { term: Term::new(term), index: LogIndex::new(index) };
+    let position = |term, index| LogPosition {
+        term: Term::new(term),
+        index: LogIndex::new(index),
+    };
     let members = ConfState::new([1, 2, 3].map(host), []);
     let point = |at, conf_state: &ConfState, bytes| {
         let manifest = vec![0; bytes].into();
-        SnapshotPoint { at, conf_state: conf_state.clone(), manifest }
+        SnapshotPoint {
+            at,
+            conf_state: conf_state.clone(),
+            manifest,
+        }
     };
     let cases = [
-        (position(1, 2), point(position(1, 9), &members, 1), "past the commit index"),
-        (position(1, 3), point(position(1, 2), &members, 1), "before the base"),
-        (position(2, 2), point(position(1, 3), &members, 1), "of another term"),
-        (position(1, 2), point(position(1, 3), &ConfState::default(), 1), "without voters"),
-        (position(1, 2), point(position(1, 3), &members, MAX_MANIFEST_BYTES + 1), "too large"),
+        (
+            position(1, 2),
+            point(position(1, 9), &members, 1),
+            "past the commit index",
+        ),
+        (
+            position(1, 3),
+            point(position(1, 2), &members, 1),
+            "before the base",
+        ),
+        (
+            position(2, 2),
+            point(position(1, 3), &members, 1),
+            "of another term",
+        ),
+        (
+            position(1, 2),
+            point(position(1, 3), &ConfState::default(), 1),
+            "without voters",
+        ),
+        (
+            position(1, 2),
+            point(position(1, 3), &members, MAX_MANIFEST_BYTES + 1),
+            "too large",
+        ),
     ];
     for (base, snapshot, name) in cases {
         cluster.input(host(1), Input::Retired { base, snapshot });

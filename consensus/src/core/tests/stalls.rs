@@ -8,7 +8,11 @@ fn a_leader_with_a_stalled_disk_hands_over_to_a_host_that_writes() {
     cluster.hosts.get_mut(&host(1)).unwrap().writes = false;
     cluster.propose(host(1), &[b"x"]);
     cluster.settle();
-    assert_eq!(cluster.status(host(1)).commit, index(1), "its own disk has nothing of it");
+    assert_eq!(
+        cluster.status(host(1)).commit,
+        index(1),
+        "its own disk has nothing of it"
+    );
     cluster.ticks(15);
     assert_eq!(cluster.leader(), Some(host(1)), "a slow disk is no reason");
     cluster.ticks(15);

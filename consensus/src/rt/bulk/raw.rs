@@ -36,20 +36,24 @@ impl StreamRequest {
     }
 
     pub async fn accept(self) -> io::Result<RawStream> {
-        self.answer(peer::BulkResponse_oneof_body::stream(true)).await
+        self.answer(peer::BulkResponse_oneof_body::stream(true))
+            .await
     }
 
     /// Sends the reason, and closes the connection.
     pub async fn refuse(self, reason: &str) {
         // The error is ignored: a member that has disconnected needs no reason.
-        let _ = self.answer(peer::BulkResponse_oneof_body::refusal(reason.to_owned())).await;
+        let _ = self
+            .answer(peer::BulkResponse_oneof_body::refusal(reason.to_owned()))
+            .await;
     }
 
     async fn answer(self, body: peer::BulkResponse_oneof_body) -> io::Result<RawStream> {
         let Self(mut stream) = self;
         let mut response = peer::BulkResponse::new();
         response.body = Some(body);
-        let bytes = frame::encode_extra(&Extra::BulkResponse(response)).ok_or(io::ErrorKind::InvalidInput)?;
+        let bytes = frame::encode_extra(&Extra::BulkResponse(response))
+            .ok_or(io::ErrorKind::InvalidInput)?;
         timeout(ANSWER_TIME, stream.write_all(&bytes)).await??;
         timeout(ANSWER_TIME, stream.flush()).await??;
         Ok(stream)

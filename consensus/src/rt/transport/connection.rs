@@ -118,7 +118,9 @@ impl Ended {
 pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAddr, slot: Slot) {
     let hello = async {
         stream.set_nodelay(true).map_err(Ended::Handshake)?;
-        LazyConfigAcceptor::new(Acceptor::default(), stream).await.map_err(Ended::Handshake)
+        LazyConfigAcceptor::new(Acceptor::default(), stream)
+            .await
+            .map_err(Ended::Handshake)
     };
     let began = Instant::now();
     let start = match before_stop(&shared, hello).await {
@@ -127,7 +129,10 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAdd
     };
     let left = GREETING_TIME.saturating_sub(began.elapsed());
     if offers(&start.client_hello(), pairing::PAIRING_ALPN) {
-        return log(&serve::other_cluster(&shared, start, slot, left).await, None);
+        return log(
+            &serve::other_cluster(&shared, start, slot, left).await,
+            None,
+        );
     }
     accept_host(shared, start, source, slot, left).await;
 }
@@ -137,7 +142,8 @@ pub(super) async fn accept(shared: Arc<Shared>, stream: TcpStream, source: IpAdd
 async fn accept_host(
     shared: Arc<Shared>,
     start: StartHandshake<TcpStream>,
-    source: IpAddr, slot: Slot,
+    source: IpAddr,
+    slot: Slot,
     left: Duration,
 ) {
     let greeting = async {
@@ -165,7 +171,9 @@ async fn accept_host(
         let hello = greet(&shared, &mut stream, host).await?;
         Ok((stream, AcceptedClient::Peer(host, hello)))
     };
-    let greeted = timeout(left, before_stop(&shared, greeting)).await.unwrap_or(Err(Ended::Mute));
+    let greeted = timeout(left, before_stop(&shared, greeting))
+        .await
+        .unwrap_or(Err(Ended::Mute));
     // A joining host keeps its slot for unauthenticated connections.
     let _slot = matches!(greeted, Ok((_, AcceptedClient::Anonymous))).then_some(slot);
     match greeted {
@@ -207,7 +215,9 @@ async fn admit(
 ) {
     let host = hello.identity.host;
     if let Some(sign) = twins::sign(shared, host, hello.instance).await {
-        shared.deliver(host, PeerInput::TwinRefused { source }).await;
+        shared
+            .deliver(host, PeerInput::TwinRefused { source })
+            .await;
         reject_and_close(&mut stream, frame::encode_twin(sign)).await;
         return log(&Ended::Twin { host }, Some(host));
     }
@@ -216,14 +226,27 @@ async fn admit(
         // until it is dialled. Within one machine, the source of a connection says nothing about
         // where the member listens.
         let known = shared.peers.borrow().get(&host).map(|peer| peer.address);
-        if let Some(known) = known && super::is_routable(source.to_canonical()) {
-            shared.services.paths.note_call(host, SocketAddr::new(source.to_canonical(), known.port()));
+        if let Some(known) = known
+            && super::is_routable(source.to_canonical())
+        {
+            shared
+                .services
+                .paths
+                .note_call(host, SocketAddr::new(source.to_canonical(), known.port()));
         }
         return log(&Ended::WrongDirection { host }, Some(host));
     }
     let datagram_keys = DatagramKeys::of(stream.get_ref().1, shared.identity.host, host);
-    let is_detour = stream.get_ref().0.local_addr().is_ok_and(|address| shared.services.paths.is_own(address.ip()));
-    let remote = Remote { run: hello.instance.run, address: source, is_detour };
+    let is_detour = stream
+        .get_ref()
+        .0
+        .local_addr()
+        .is_ok_and(|address| shared.services.paths.is_own(address.ip()));
+    let remote = Remote {
+        run: hello.instance.run,
+        address: source,
+        is_detour,
+    };
     run(shared, stream, datagram_keys, remote, hello).await;
 }
 
@@ -237,7 +260,10 @@ enum Purpose {
 
 impl Purpose {
     fn of(hello: &ClientHello<'_>) -> Self {
-        match (offers(hello, tls::JOIN_ALPN), offers(hello, tls::RENEW_ALPN)) {
+        match (
+            offers(hello, tls::JOIN_ALPN),
+            offers(hello, tls::RENEW_ALPN),
+        ) {
             (true, _) => Self::Join,
             (false, true) => Self::Renew,
             (false, false) => Self::Peer,
@@ -246,7 +272,9 @@ impl Purpose {
 }
 
 fn offers(hello: &ClientHello<'_>, wanted: &[u8]) -> bool {
-    hello.alpn().is_some_and(|mut offered| offered.any(|one| one == wanted))
+    hello
+        .alpn()
+        .is_some_and(|mut offered| offered.any(|one| one == wanted))
 }
 
 /// The client after the handshake.
@@ -266,9 +294,21 @@ pub(super) struct Opened {
 impl Opened {
     /// Serves the connection until it ends. It replaces the host's earlier connection.
     pub(super) async fn serve(self, shared: &Arc<Shared>, is_detour: bool) {
-        let Self { stream, hello, address } = self;
-        let datagram_keys = DatagramKeys::of(stream.get_ref().1, shared.identity.host, hello.identity.host);
-        let remote = Remote { run: hello.instance.run, address: address.ip(), is_detour };
+        let Self {
+            stream,
+            hello,
+            address,
+        } = self;
+        let datagram_keys = DatagramKeys::of(
+            stream.get_ref().1,
+            shared.identity.host,
+            hello.identity.host,
+        );
+        let remote = Remote {
+            run: hello.instance.run,
+            address: address.ip(),
+            is_detour,
+        };
         run(shared, stream, datagram_keys, remote, hello).await;
     }
 }
@@ -276,11 +316,14 @@ impl Opened {
 /// Opens a connection to a host that should have opened one, to learn whether this host is still a
 /// member.
 pub(super) async fn ask(shared: &Arc<Shared>, host: HostId, address: SocketAddr) {
-    let Some(Opened { mut stream, .. }) = open(shared, host, TcpStream::connect(address)).await else {
+    let Some(Opened { mut stream, .. }) = open(shared, host, TcpStream::connect(address)).await
+    else {
         return;
     };
     // The other host closes the connection. If it rejects this host, it first sends the reason.
-    let objection = before_stop(shared, async { Ok(frame::read(&mut stream, MAX_HELLO).await?) });
+    let objection = before_stop(shared, async {
+        Ok(frame::read(&mut stream, MAX_HELLO).await?)
+    });
     if let Ok(Frame::Twin(sign)) = objection.await {
         shared.deliver(host, PeerInput::Twin(sign)).await;
     }
@@ -299,21 +342,33 @@ pub(super) async fn open(
         stream.set_nodelay(true).map_err(Ended::Handshake)?;
         // The name is neither sent nor checked, since the certificate names the host by its id.
         let name = ServerName::IpAddress(address.ip().into());
-        let mut stream = connector.connect(name, stream).await.map_err(Ended::Handshake)?;
+        let mut stream = connector
+            .connect(name, stream)
+            .await
+            .map_err(Ended::Handshake)?;
         let found = named(shared, stream.get_ref().1.peer_certificates())?;
         if found != host {
-            return Err(Ended::OtherHost { wanted: host, found });
+            return Err(Ended::OtherHost {
+                wanted: host,
+                found,
+            });
         }
         let hello = greet(shared, &mut stream, host).await?;
         if hello.channel != Channel::Raft {
             return Err(Ended::Channel);
         }
-        Ok(Opened { stream, hello, address })
+        Ok(Opened {
+            stream,
+            hello,
+            address,
+        })
     };
     let opened = before_stop(shared, greeting).await;
     match opened {
         Err(Ended::Removed) => shared.deliver(host, PeerInput::Removed).await,
-        Err(Ended::IncarnationRejected) => shared.deliver(host, PeerInput::IncarnationMismatch).await,
+        Err(Ended::IncarnationRejected) => {
+            shared.deliver(host, PeerInput::IncarnationMismatch).await
+        }
         Ok(_) | Err(_) => {}
     }
     opened.inspect_err(|ended| log(ended, Some(host))).ok()
@@ -373,7 +428,10 @@ async fn greet(
 }
 
 /// Sends a host the reason why it is rejected, and closes the connection.
-async fn reject_and_close(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), reason: Option<Bytes>) {
+async fn reject_and_close(
+    stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
+    reason: Option<Bytes>,
+) {
     let bytes = reason.unwrap_or_default();
     let say = async {
         stream.write_all(&bytes).await?;
@@ -386,7 +444,14 @@ async fn reject_and_close(stream: &mut (impl AsyncRead + AsyncWrite + Unpin), re
 }
 
 fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
-    let Hello { identity, protocol_min: min, protocol_max: max, build: _, channel, instance: _ } = theirs;
+    let Hello {
+        identity,
+        protocol_min: min,
+        protocol_max: max,
+        build: _,
+        channel,
+        instance: _,
+    } = theirs;
     if identity.cluster != shared.identity.cluster {
         let cluster = identity.cluster;
         return Err(Ended::OtherCluster { cluster });
@@ -396,7 +461,10 @@ fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
         return Err(Ended::ForgedGreeting { host, claimed });
     }
     if !(*min..=*max).contains(&PROTOCOL) {
-        return Err(Ended::Protocol { min: *min, max: *max });
+        return Err(Ended::Protocol {
+            min: *min,
+            max: *max,
+        });
     }
     match channel {
         Channel::Raft => Ok(()),
@@ -409,7 +477,8 @@ fn check(shared: &Shared, theirs: &Hello, host: HostId) -> Result<(), Ended> {
 
 async fn run(
     shared: &Arc<Shared>,
-    stream: impl AsyncRead + AsyncWrite + Unpin, datagram_keys: Option<DatagramKeys>,
+    stream: impl AsyncRead + AsyncWrite + Unpin,
+    datagram_keys: Option<DatagramKeys>,
     remote: Remote,
     hello: Hello,
 ) {
@@ -420,7 +489,10 @@ async fn run(
     }
     tracing::info!(peer = %host, build = ?hello.build, "peer connected");
     let incarnation = hello.identity.incarnation;
-    let connected = PeerInput::Connected { incarnation, build: hello.build };
+    let connected = PeerInput::Connected {
+        incarnation,
+        build: hello.build,
+    };
     shared.deliver(host, connected).await;
     let (reader, mut writer) = tokio::io::split(stream);
     let ended = tokio::select! {
@@ -445,7 +517,12 @@ async fn run(
     }
 }
 
-async fn receive(shared: &Shared, reader: impl AsyncRead + Unpin, host: HostId, link: &Link) -> Ended {
+async fn receive(
+    shared: &Shared,
+    reader: impl AsyncRead + Unpin,
+    host: HostId,
+    link: &Link,
+) -> Ended {
     let mut reader = BufReader::with_capacity(WRITE_BYTES, reader);
     loop {
         let read = timeout(SILENCE_TIME, frame::read(&mut reader, MAX_FRAME)).await;
@@ -494,7 +571,9 @@ async fn transmit(shared: &Shared, link: &Link, writer: &mut (impl AsyncWrite + 
                 for message in messages {
                     match frame::encode(&message) {
                         Some(frame) => buffer.extend_from_slice(&frame),
-                        None => tracing::warn!("dropped a message that exceeds the limit of a frame"),
+                        None => {
+                            tracing::warn!("dropped a message that exceeds the limit of a frame")
+                        }
                     }
                 }
             }
@@ -522,7 +601,11 @@ async fn until_unwanted(shared: &Shared, host: HostId, shown: Option<Incarnation
         // An error means that the transport has ended, and the connection with it.
         _ = peers.wait_for(|peers| !shared.is_among(peers, host) || is_another(peers)) => {}
     }
-    if is_another(&peers.borrow()) { Ended::IncarnationMismatch { host } } else { Ended::NotMember { host } }
+    if is_another(&peers.borrow()) {
+        Ended::IncarnationMismatch { host }
+    } else {
+        Ended::NotMember { host }
+    }
 }
 
 fn log(ended: &Ended, peer: Option<HostId>) {

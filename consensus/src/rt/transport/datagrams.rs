@@ -48,12 +48,17 @@ impl DatagramKeys {
     /// Derives matching keys for both ends of a connection.
     pub(super) fn of<D>(
         connection: &rustls::ConnectionCommon<D>,
-        ours: HostId, theirs: HostId,
+        ours: HostId,
+        theirs: HostId,
     ) -> Option<Self> {
         let key = |sender: HostId| {
             let context = sender.get().to_le_bytes();
-            let secret = connection.export_keying_material([0_u8; 32], EXPORTER, Some(&context)).ok()?;
-            UnboundKey::new(&CHACHA20_POLY1305, &secret).ok().map(LessSafeKey::new)
+            let secret = connection
+                .export_keying_material([0_u8; 32], EXPORTER, Some(&context))
+                .ok()?;
+            UnboundKey::new(&CHACHA20_POLY1305, &secret)
+                .ok()
+                .map(LessSafeKey::new)
         };
         Some(Self {
             outgoing: key(ours)?,
@@ -66,8 +71,17 @@ impl DatagramKeys {
     fn seal(&self, sender: HostId, payload: &[u8]) -> Option<Vec<u8>> {
         let number = self.sent.fetch_add(1, Ordering::Relaxed) + 1;
         let mut sealed = payload.to_vec();
-        self.outgoing.seal_in_place_append_tag(nonce(number), Aad::empty(), &mut sealed).ok()?;
-        Some([&sender.get().to_le_bytes(), &number.to_le_bytes(), sealed.as_slice()].concat())
+        self.outgoing
+            .seal_in_place_append_tag(nonce(number), Aad::empty(), &mut sealed)
+            .ok()?;
+        Some(
+            [
+                &sender.get().to_le_bytes(),
+                &number.to_le_bytes(),
+                sealed.as_slice(),
+            ]
+            .concat(),
+        )
     }
 
     /// Decrypts a datagram; `None` unless the other end encrypted it and its number is higher than
@@ -76,7 +90,10 @@ impl DatagramKeys {
         if number <= self.opened.load(Ordering::Relaxed) {
             return None;
         }
-        let payload = self.incoming.open_in_place(nonce(number), Aad::empty(), sealed).ok()?;
+        let payload = self
+            .incoming
+            .open_in_place(nonce(number), Aad::empty(), sealed)
+            .ok()?;
         self.opened.fetch_max(number, Ordering::Relaxed);
         Some(payload)
     }
@@ -94,12 +111,25 @@ impl PeerSender {
     /// Sends a payload of at most [`MAX_DATAGRAM`] bytes to every connected host at once. There is
     /// no confirmation.
     pub fn broadcast(&self, payload: &[u8]) {
-        let Some(socket) = &self.shared.datagrams else { return };
-        let links: Vec<_> =
-            self.shared.lock_links().iter().map(|(host, link)| (*host, Arc::clone(link))).collect();
+        let Some(socket) = &self.shared.datagrams else {
+            return;
+        };
+        let links: Vec<_> = self
+            .shared
+            .lock_links()
+            .iter()
+            .map(|(host, link)| (*host, Arc::clone(link)))
+            .collect();
         for (host, link) in links {
-            let address = self.shared.peers.borrow().get(&host).map(|peer| peer.address);
-            let sealed = link.datagram_keys().and_then(|datagram_keys| datagram_keys.seal(self.shared.identity.host, payload));
+            let address = self
+                .shared
+                .peers
+                .borrow()
+                .get(&host)
+                .map(|peer| peer.address);
+            let sealed = link
+                .datagram_keys()
+                .and_then(|datagram_keys| datagram_keys.seal(self.shared.identity.host, payload));
             if let (Some(address), Some(sealed)) = (address, sealed) {
                 let _ = socket.send_to(&sealed, address); // Losing one is what datagrams are for.
             }
@@ -120,7 +150,11 @@ pub(super) async fn receive(shared: Arc<Shared>, socket: UdpSocket, taker: Arc<d
             received = socket.recv(&mut buffer) => received,
         };
         match received {
-            Ok(length) => drop(decrypt_and_deliver(&shared, buffer.get_mut(..length).unwrap_or_default(), &*taker)),
+            Ok(length) => drop(decrypt_and_deliver(
+                &shared,
+                buffer.get_mut(..length).unwrap_or_default(),
+                &*taker,
+            )),
             Err(error) => {
                 // This is an ICMP error about an earlier datagram: no service listens on that port.
                 tracing::debug!(%error, "receive a datagram");
@@ -130,12 +164,18 @@ pub(super) async fn receive(shared: Arc<Shared>, socket: UdpSocket, taker: Arc<d
     }
 }
 
-fn decrypt_and_deliver(shared: &Shared, datagram: &mut [u8], taker: &dyn TakeDatagrams) -> Option<()> {
+fn decrypt_and_deliver(
+    shared: &Shared,
+    datagram: &mut [u8],
+    taker: &dyn TakeDatagrams,
+) -> Option<()> {
     let (sender, rest) = datagram.split_first_chunk_mut::<8>()?;
     let (number, sealed) = rest.split_first_chunk_mut::<8>()?;
     let sender = HostId::new(u64::from_le_bytes(*sender));
     let link = shared.lock_links().get(&sender).cloned()?;
-    let payload = link.datagram_keys()?.open(u64::from_le_bytes(*number), sealed)?;
+    let payload = link
+        .datagram_keys()?
+        .open(u64::from_le_bytes(*number), sealed)?;
     taker.take(sender, payload);
     Some(())
 }

@@ -54,7 +54,12 @@ pub(super) async fn keep_asking(shared: Arc<Shared>) {
 pub(super) async fn keep_connected(shared: Arc<Shared>, peer: HostId) {
     let mut peers = shared.peers.clone();
     let mut pauses = Backoff::new(&shared, peer);
-    let mut dialler = Dialler { shared: &shared, peer, first: 0, detour: Duration::ZERO };
+    let mut dialler = Dialler {
+        shared: &shared,
+        peer,
+        first: 0,
+        detour: Duration::ZERO,
+    };
     loop {
         let is_member = peers.borrow_and_update().contains_key(&peer);
         if is_member && dialler.dial().await {
@@ -124,7 +129,11 @@ impl Dialler<'_> {
         let began = Instant::now();
         opened.serve(self.shared, false).await;
         let has_lasted = began.elapsed() >= MAX_DETOUR;
-        self.detour = if has_lasted { MIN_DETOUR } else { (self.detour * 2).clamp(MIN_DETOUR, MAX_DETOUR) };
+        self.detour = if has_lasted {
+            MIN_DETOUR
+        } else {
+            (self.detour * 2).clamp(MIN_DETOUR, MAX_DETOUR)
+        };
         self.first = 1;
     }
 
@@ -132,8 +141,11 @@ impl Dialler<'_> {
         sleep(self.detour.saturating_sub(MIN_DETOUR)).await;
         loop {
             sleep(MIN_DETOUR).await;
-            let Some(address) = self.shared.addresses_of(self.peer).first().copied() else { continue };
-            if let Some(opened) = connection::open(self.shared, self.peer, TcpStream::connect(address)).await
+            let Some(address) = self.shared.addresses_of(self.peer).first().copied() else {
+                continue;
+            };
+            if let Some(opened) =
+                connection::open(self.shared, self.peer, TcpStream::connect(address)).await
             {
                 return opened;
             }
@@ -145,11 +157,19 @@ impl Dialler<'_> {
 /// is greeted, because each greeting replaces the connection before it.
 async fn connect_to_any(addresses: &[SocketAddr], first: usize) -> io::Result<(usize, TcpStream)> {
     let mut tries = JoinSet::new();
-    let in_turn = addresses.iter().copied().enumerate().cycle().skip(first).take(addresses.len());
+    let in_turn = addresses
+        .iter()
+        .copied()
+        .enumerate()
+        .cycle()
+        .skip(first)
+        .take(addresses.len());
     for (turn, (index, address)) in (0..).zip(in_turn) {
         tries.spawn(async move {
             sleep(HEAD_START * turn).await;
-            TcpStream::connect(address).await.map(|stream| (index, stream))
+            TcpStream::connect(address)
+                .await
+                .map(|stream| (index, stream))
         });
     }
     let mut failure = io::ErrorKind::AddrNotAvailable.into();
@@ -171,9 +191,13 @@ struct Backoff {
 impl Backoff {
     fn new(shared: &Shared, peer: HostId) -> Self {
         let identity = shared.identity;
-        let seed =
-            identity.host.get() ^ peer.get().rotate_left(32) ^ u64::from(identity.incarnation.get()) << 16;
-        Self { random: SplitMix64::new(seed), next: MIN_PAUSE }
+        let seed = identity.host.get()
+            ^ peer.get().rotate_left(32)
+            ^ u64::from(identity.incarnation.get()) << 16;
+        Self {
+            random: SplitMix64::new(seed),
+            next: MIN_PAUSE,
+        }
     }
 
     fn reset(&mut self) {

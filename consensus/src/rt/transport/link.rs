@@ -129,7 +129,12 @@ impl Link {
 
 impl Queue {
     fn new(max_bytes: usize, max_messages: usize) -> Self {
-        Self { messages: VecDeque::new(), bytes: 0, max_bytes, max_messages }
+        Self {
+            messages: VecDeque::new(),
+            bytes: 0,
+            max_bytes,
+            max_messages,
+        }
     }
 
     fn push_over_oldest(&mut self, message: PeerMessage) -> Delivery {
@@ -192,7 +197,10 @@ fn size(message: &PeerMessage) -> usize {
 }
 
 fn raft_size(message: &Message) -> usize {
-    let entries = message.entries.iter().map(|entry| entry.data.len() + OVERHEAD);
+    let entries = message
+        .entries
+        .iter()
+        .map(|entry| entry.data.len() + OVERHEAD);
     entries.sum::<usize>() + message.context.len()
 }
 
@@ -208,7 +216,10 @@ mod tests {
         for index in 0..MAX_RAFT_MESSAGES as u64 {
             assert_eq!(link.push(append(index, 1)), Delivery::Queued);
         }
-        assert_eq!(link.push(append(MAX_RAFT_MESSAGES as u64, 1)), Delivery::DroppedOldest);
+        assert_eq!(
+            link.push(append(MAX_RAFT_MESSAGES as u64, 1)),
+            Delivery::DroppedOldest
+        );
         assert_eq!(indexes(&link.lock().raft)[0], 1);
     }
 
@@ -225,7 +236,10 @@ mod tests {
     #[test]
     fn a_full_command_queue_refuses_and_leaves_raft_alone() {
         let link = link();
-        let forward = |ticket| PeerMessage::Forward { ticket, payload: Bytes::from(vec![0; 1 << 20]) };
+        let forward = |ticket| PeerMessage::Forward {
+            ticket,
+            payload: Bytes::from(vec![0; 1 << 20]),
+        };
         let queued = (0..100).take_while(|ticket| link.push(forward(*ticket)) == Delivery::Queued);
         assert_eq!(queued.count(), 7);
         assert_eq!(link.push(append(1, 10)), Delivery::Queued);
@@ -239,18 +253,33 @@ mod tests {
     }
 
     fn link() -> Link {
-        Link::new(None, Remote { run: 1, address: [127, 0, 0, 1].into(), is_detour: false })
+        Link::new(
+            None,
+            Remote {
+                run: 1,
+                address: [127, 0, 0, 1].into(),
+                is_detour: false,
+            },
+        )
     }
 
     fn append(index: u64, bytes: usize) -> PeerMessage {
-        let entry =
-            raft::eraftpb::Entry { data: Bytes::from(vec![0; bytes]), ..raft::eraftpb::Entry::default() };
-        PeerMessage::Raft(Box::new(Message { index, entries: vec![entry].into(), ..Message::default() }))
+        let entry = raft::eraftpb::Entry {
+            data: Bytes::from(vec![0; bytes]),
+            ..raft::eraftpb::Entry::default()
+        };
+        PeerMessage::Raft(Box::new(Message {
+            index,
+            entries: vec![entry].into(),
+            ..Message::default()
+        }))
     }
 
     fn indexes(queue: &Queue) -> Vec<u64> {
         let index = |message: &PeerMessage| {
-            let PeerMessage::Raft(message) = message else { panic!("not raft's: {message:?}") };
+            let PeerMessage::Raft(message) = message else {
+                panic!("not raft's: {message:?}")
+            };
             message.index
         };
         queue.messages.iter().map(index).collect()

@@ -53,7 +53,11 @@ struct Others {
 impl Others {
     /// The addresses to which a host may have moved.
     fn guesses(&self, host: HostId) -> impl Iterator<Item = SocketAddr> {
-        self.named.get(&host).copied().into_iter().chain(self.seen.get(&host).copied())
+        self.named
+            .get(&host)
+            .copied()
+            .into_iter()
+            .chain(self.seen.get(&host).copied())
     }
 }
 
@@ -91,7 +95,10 @@ impl Paths {
 
     /// The addresses other than `known` to which a host may have moved.
     pub(super) fn guesses(&self, host: HostId, known: SocketAddr) -> BTreeSet<SocketAddr> {
-        self.lock().guesses(host).filter(|address| *address != known).collect()
+        self.lock()
+            .guesses(host)
+            .filter(|address| *address != known)
+            .collect()
     }
 
     /// The further addresses that the other hosts have announced.
@@ -103,9 +110,16 @@ impl Paths {
     /// uses.
     pub fn route(&self, host: HostId, configured: SocketAddr) -> SocketAddr {
         let others = self.lock();
-        let mut addresses =
-            others.further.get(&host).into_iter().flatten().copied().chain(others.guesses(host));
-        addresses.find(|address| others.detours.get(&host) == Some(&address.ip())).unwrap_or(configured)
+        let mut addresses = others
+            .further
+            .get(&host)
+            .into_iter()
+            .flatten()
+            .copied()
+            .chain(others.guesses(host));
+        addresses
+            .find(|address| others.detours.get(&host) == Some(&address.ip()))
+            .unwrap_or(configured)
     }
 
     pub(super) fn set_detour(&self, host: HostId, far_end: Option<IpAddr>) {
@@ -124,23 +138,41 @@ impl Paths {
 
     /// Whether this is one of this host's further addresses.
     pub(super) fn is_own(&self, address: IpAddr) -> bool {
-        self.listening.borrow().iter().any(|other_address| other_address.ip() == address.to_canonical())
+        self.listening
+            .borrow()
+            .iter()
+            .any(|other_address| other_address.ip() == address.to_canonical())
     }
 
     /// The further addresses of `host` that no other host has, in the address families (IPv4, IPv6)
     /// of this host's own further addresses.
     pub(super) fn usable(&self, host: HostId, peers: &Peers) -> Vec<SocketAddr> {
-        let Some(configured) = peers.get(&host).map(|peer| peer.address.ip()) else { return Vec::new() };
+        let Some(configured) = peers.get(&host).map(|peer| peer.address.ip()) else {
+            return Vec::new();
+        };
         let own_addresses = self.listening.borrow().clone();
         let further = &self.lock().further;
         let is_usable = |address: &SocketAddr| {
-            let others = further.iter().filter(|(other, _)| **other != host).flat_map(|(_, all)| all);
-            let mut taken = others.chain(&own_addresses).chain(peers.values().map(|peer| &peer.address));
+            let others = further
+                .iter()
+                .filter(|(other, _)| **other != host)
+                .flat_map(|(_, all)| all);
+            let mut taken = others
+                .chain(&own_addresses)
+                .chain(peers.values().map(|peer| &peer.address));
             (is_routable(address.ip()) || address.ip().is_loopback() && configured.is_loopback())
-                && own_addresses.iter().any(|other_address| other_address.is_ipv4() == address.is_ipv4())
+                && own_addresses
+                    .iter()
+                    .any(|other_address| other_address.is_ipv4() == address.is_ipv4())
                 && !taken.any(|other| other.ip() == address.ip())
         };
-        further.get(&host).into_iter().flatten().copied().filter(is_usable).collect()
+        further
+            .get(&host)
+            .into_iter()
+            .flatten()
+            .copied()
+            .filter(is_usable)
+            .collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, Others> {
@@ -154,7 +186,9 @@ impl Paths {
 pub fn is_routable(address: IpAddr) -> bool {
     let is_local = match address {
         IpAddr::V4(address) => address.is_link_local() || address.is_broadcast(),
-        IpAddr::V6(address) => address.is_unicast_link_local() || address.to_ipv4_mapped().is_some(),
+        IpAddr::V6(address) => {
+            address.is_unicast_link_local() || address.to_ipv4_mapped().is_some()
+        }
     };
     !(is_local || address.is_loopback() || address.is_unspecified() || address.is_multicast())
 }
@@ -169,15 +203,15 @@ impl Listeners {
     pub(super) fn follow(&mut self, paths: &Paths, main: SocketAddr) {
         let offered = paths.offered.borrow().clone();
         self.0.retain(|address, _| offered.contains(address));
-        let is_covered =
-            |address: SocketAddr| main.ip().is_unspecified() && (main.is_ipv6() || address.is_ipv4());
+        let is_covered = |address: SocketAddr| {
+            main.ip().is_unspecified() && (main.is_ipv6() || address.is_ipv4())
+        };
         let listen = |address: SocketAddr| {
             if is_covered(address) {
                 return Some(address);
             }
             if let Entry::Vacant(vacant) = self.0.entry(address) {
-                let failed =
-                    |error: &io::Error| tracing::debug!(%address, %error, "listen at a further address");
+                let failed = |error: &io::Error| tracing::debug!(%address, %error, "listen at a further address");
                 vacant.insert(bind(address).inspect_err(failed).ok()?);
             }
             self.0.get(&address)?.local_addr().ok()
@@ -192,7 +226,10 @@ impl Listeners {
     /// Accepts the next connection at any of the listeners.
     pub(super) async fn accept(&self) -> io::Result<(TcpStream, SocketAddr)> {
         poll_fn(|context| {
-            let mut polled = self.0.values().map(|listener| listener.poll_accept(context));
+            let mut polled = self
+                .0
+                .values()
+                .map(|listener| listener.poll_accept(context));
             polled.find(Poll::is_ready).unwrap_or(Poll::Pending)
         })
         .await
@@ -200,7 +237,11 @@ impl Listeners {
 }
 
 fn bind(address: SocketAddr) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4() } else { TcpSocket::new_v6() }?;
+    let socket = if address.is_ipv4() {
+        TcpSocket::new_v4()
+    } else {
+        TcpSocket::new_v6()
+    }?;
     socket.set_reuseaddr(true)?;
     socket.bind(address)?;
     socket.listen(BACKLOG)

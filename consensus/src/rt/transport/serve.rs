@@ -27,9 +27,17 @@ const REQUEST_TIME: Duration = Duration::from_secs(5);
 const WRITE_TIME: Duration = Duration::from_secs(30);
 
 /// Answers a member's requests, one after the other.
-pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, host: HostId) -> Ended {
-    let Some(source) = &shared.services.bulk else { return Ended::Channel };
-    let Ok(slot) = Arc::clone(&shared.fetching).try_acquire_owned() else { return Ended::Busy };
+pub(super) async fn fetches(
+    shared: &Shared,
+    mut stream: TlsStream<TcpStream>,
+    host: HostId,
+) -> Ended {
+    let Some(source) = &shared.services.bulk else {
+        return Ended::Channel;
+    };
+    let Ok(slot) = Arc::clone(&shared.fetching).try_acquire_owned() else {
+        return Ended::Busy;
+    };
     loop {
         let request = match timeout(IDLE_TIME, frame::read(&mut stream, MAX_REQUEST)).await {
             Err(_) => return Ended::Silent,
@@ -50,7 +58,9 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
         let source = Arc::clone(source);
         let answer = tokio::task::spawn_blocking(move || bulk::answer(&*source, host, request));
         // An error means that the source has panicked, which the panic hook has reported.
-        let Ok(answer) = answer.await else { return Ended::Channel };
+        let Ok(answer) = answer.await else {
+            return Ended::Channel;
+        };
         if let Err(ended) = write(&mut stream, &answer).await {
             return ended;
         }
@@ -58,9 +68,17 @@ pub(super) async fn fetches(shared: &Shared, mut stream: TlsStream<TcpStream>, h
 }
 
 /// Answers one request of a host without a certificate.
-pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, source: IpAddr) -> Ended {
-    let Some(handler) = &shared.services.join_handler else { return Ended::Channel };
-    let Ok(_slot) = Arc::clone(&shared.joining).try_acquire_owned() else { return Ended::Busy };
+pub(super) async fn joiner(
+    shared: &Shared,
+    mut stream: TlsStream<TcpStream>,
+    source: IpAddr,
+) -> Ended {
+    let Some(handler) = &shared.services.join_handler else {
+        return Ended::Channel;
+    };
+    let Ok(_slot) = Arc::clone(&shared.joining).try_acquire_owned() else {
+        return Ended::Busy;
+    };
     let request = match timeout(REQUEST_TIME, frame::read(&mut stream, join::MAX_REQUEST)).await {
         Err(_) => return Ended::Silent,
         Ok(Err(error)) => return Ended::Frame(error),
@@ -68,7 +86,8 @@ pub(super) async fn joiner(shared: &Shared, mut stream: TlsStream<TcpStream>, so
         Ok(Ok(_)) => return Ended::Channel,
     };
     let exporter = join::export(stream.get_ref().1);
-    let Some(request) = exporter.and_then(|exporter| join::check_join(request, &exporter, source)) else {
+    let Some(request) = exporter.and_then(|exporter| join::check_join(request, &exporter, source))
+    else {
         return Ended::NotOwnKey;
     };
     answer(&mut stream, handler.join(request)).await
@@ -82,9 +101,13 @@ pub(super) async fn other_cluster(
     slot: Slot,
     left: Duration,
 ) -> Ended {
-    let Some(handler) = &shared.services.pairings else { return Ended::Channel };
+    let Some(handler) = &shared.services.pairings else {
+        return Ended::Channel;
+    };
     let serving = async {
-        let accepted = timeout(left, pairing::accept(&**handler, start)).await.map_err(|_| Ended::Mute)?;
+        let accepted = timeout(left, pairing::accept(&**handler, start))
+            .await
+            .map_err(|_| Ended::Mute)?;
         let (visitor, stream) = accepted.map_err(Ended::Handshake)?;
         let _slot = (!handler.is_paired(visitor)).then_some(slot);
         Arc::clone(handler).serve(visitor, stream).await;
@@ -97,9 +120,17 @@ pub(super) async fn other_cluster(
 }
 
 /// Answers one request of a member whose certificate may have expired.
-pub(super) async fn renewal(shared: &Shared, mut stream: TlsStream<TcpStream>, host: HostId) -> Ended {
-    let Some(handler) = &shared.services.join_handler else { return Ended::Channel };
-    let Ok(_slot) = Arc::clone(&shared.renewing).try_acquire_owned() else { return Ended::Busy };
+pub(super) async fn renewal(
+    shared: &Shared,
+    mut stream: TlsStream<TcpStream>,
+    host: HostId,
+) -> Ended {
+    let Some(handler) = &shared.services.join_handler else {
+        return Ended::Channel;
+    };
+    let Ok(_slot) = Arc::clone(&shared.renewing).try_acquire_owned() else {
+        return Ended::Busy;
+    };
     let request = match timeout(REQUEST_TIME, frame::read(&mut stream, join::MAX_REQUEST)).await {
         Err(_) => return Ended::Silent,
         Ok(Err(error)) => return Ended::Frame(error),
@@ -110,8 +141,18 @@ pub(super) async fn renewal(shared: &Shared, mut stream: TlsStream<TcpStream>, h
     let Some(key) = exporter.and_then(|exporter| join::check_renewal(request, &exporter)) else {
         return Ended::NotOwnKey;
     };
-    let has_expired = shared.tls().has_expired(stream.get_ref().1.peer_certificates().unwrap_or_default());
-    answer(&mut stream, if has_expired { handler.renew_expired(host, key) } else { handler.renew(host, key) }).await
+    let has_expired = shared
+        .tls()
+        .has_expired(stream.get_ref().1.peer_certificates().unwrap_or_default());
+    answer(
+        &mut stream,
+        if has_expired {
+            handler.renew_expired(host, key)
+        } else {
+            handler.renew(host, key)
+        },
+    )
+    .await
 }
 
 /// Informs a removed host that it was removed, whatever its first message is.
@@ -124,7 +165,9 @@ pub(super) async fn notify_removed(stream: &mut TlsStream<TcpStream>) -> Result<
 }
 
 async fn answer(stream: &mut TlsStream<TcpStream>, answer: join::Answer<'_>) -> Ended {
-    let Ok(answer) = timeout(join::ANSWER_TIME, answer).await else { return Ended::Silent };
+    let Ok(answer) = timeout(join::ANSWER_TIME, answer).await else {
+        return Ended::Silent;
+    };
     match write(stream, &join::to_wire(answer)).await {
         Ok(()) => {
             // The answer is on its way, whether closing succeeds or not.
@@ -141,5 +184,8 @@ async fn write(stream: &mut TlsStream<TcpStream>, extra: &Extra) -> Result<(), E
         stream.write_all(&bytes).await?;
         stream.flush().await
     };
-    timeout(WRITE_TIME, written).await.map_err(|_| Ended::Stuck)?.map_err(Ended::Write)
+    timeout(WRITE_TIME, written)
+        .await
+        .map_err(|_| Ended::Stuck)?
+        .map_err(Ended::Write)
 }

@@ -58,12 +58,18 @@ impl Slots {
         match origin {
             Origin::Member => {
                 let permit = Arc::clone(&self.members).try_acquire_owned().ok()?;
-                Some(Slot { _permit: permit, _counted: None })
+                Some(Slot {
+                    _permit: permit,
+                    _counted: None,
+                })
             }
             Origin::Elsewhere => {
                 let counted = self.count(source_of(address))?;
                 let permit = Arc::clone(&self.non_members).try_acquire_owned().ok()?;
-                Some(Slot { _permit: permit, _counted: Some(counted) })
+                Some(Slot {
+                    _permit: permit,
+                    _counted: Some(counted),
+                })
             }
         }
     }
@@ -77,7 +83,10 @@ impl Slots {
             return None;
         }
         sources.insert(source, held + 1);
-        Some(Counted { source, sources: Arc::clone(&self.sources) })
+        Some(Counted {
+            source,
+            sources: Arc::clone(&self.sources),
+        })
     }
 }
 
@@ -131,11 +140,15 @@ mod tests {
     fn non_members_cannot_take_the_members_slots() {
         let slots = Slots::new();
         let all = (0..u8::MAX).map(|last| IpAddr::from([198, 51, 100, last]));
-        let held: Vec<_> = all.filter_map(|source| slots.take(source, Origin::Elsewhere)).collect();
+        let held: Vec<_> = all
+            .filter_map(|source| slots.take(source, Origin::Elsewhere))
+            .collect();
         assert_eq!(held.len(), MAX_NON_MEMBERS);
         let member = address("192.0.2.1");
         assert!(slots.take(member, Origin::Elsewhere).is_none());
-        let members: Vec<_> = (0..=MAX_MEMBERS).filter_map(|_| slots.take(member, Origin::Member)).collect();
+        let members: Vec<_> = (0..=MAX_MEMBERS)
+            .filter_map(|_| slots.take(member, Origin::Member))
+            .collect();
         assert_eq!(members.len(), MAX_MEMBERS);
     }
 }

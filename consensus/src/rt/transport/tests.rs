@@ -35,11 +35,17 @@ async fn two_hosts_exchange_all_kinds_of_messages() {
     let authority = Authority::new();
     let (mut one, mut two) = pair(&authority).await;
     for message in one_of_each(host(1)) {
-        assert_eq!(one.transport.sender().send(host(2), message.clone()), Delivery::Queued);
+        assert_eq!(
+            one.transport.sender().send(host(2), message.clone()),
+            Delivery::Queued
+        );
         assert_eq!(two.message().await, (host(1), message));
     }
     for message in one_of_each(host(2)) {
-        assert_eq!(two.transport.sender().send(host(1), message.clone()), Delivery::Queued);
+        assert_eq!(
+            two.transport.sender().send(host(1), message.clone()),
+            Delivery::Queued
+        );
         assert_eq!(one.message().await, (host(2), message));
     }
     one.transport.shutdown().await;
@@ -52,7 +58,10 @@ async fn many_messages_keep_their_order() {
     let authority = Authority::new();
     let (one, mut two) = pair(&authority).await;
     for index in 0..3_000 {
-        assert_eq!(one.transport.sender().send(host(2), raft(host(1), index)), Delivery::Queued);
+        assert_eq!(
+            one.transport.sender().send(host(2), raft(host(1), index)),
+            Delivery::Queued
+        );
     }
     for index in 0..3_000 {
         assert_eq!(two.message().await, (host(1), raft(host(1), index)));
@@ -66,9 +75,17 @@ async fn a_returning_host_is_connected_again() {
     let address = one.transport.address();
     one.transport.shutdown().await;
     assert_eq!(two.event().await.input, PeerInput::Disconnected);
-    assert_eq!(two.transport.sender().send(host(1), raft(host(2), 1)), Delivery::Lost);
+    assert_eq!(
+        two.transport.sender().send(host(1), raft(host(2), 1)),
+        Delivery::Lost
+    );
     let listener = TcpListener::bind(address).unwrap();
-    let mut again = Node::start_on(listener, host(1), [(host(2), two.transport.address())], authority.tls(1));
+    let mut again = Node::start_on(
+        listener,
+        host(1),
+        [(host(2), two.transport.address())],
+        authority.tls(1),
+    );
     again.connected_to(host(2)).await;
     two.connected_to(host(1)).await;
 }
@@ -91,7 +108,10 @@ async fn a_removed_host_is_disconnected_and_stays_out() {
     let (mut one, two) = pair(&authority).await;
     one.transport.sender().set_peers(BTreeMap::new());
     let event = one.event().await;
-    assert_eq!((event.from, event.input), (host(2), PeerInput::Disconnected));
+    assert_eq!(
+        (event.from, event.input),
+        (host(2), PeerInput::Disconnected)
+    );
     drop(two);
     let mut stranger = dial(&authority.tls(2), 2, &one).await.unwrap();
     greet(&mut stranger, hello(2)).await;
@@ -104,11 +124,19 @@ struct Newer(HostId);
 
 impl JoinHandler for Newer {
     fn join(&self, _: JoinRequest) -> Answer<'_> {
-        Box::pin(async { Certified::Refused { reason: "not here".to_owned() } })
+        Box::pin(async {
+            Certified::Refused {
+                reason: "not here".to_owned(),
+            }
+        })
     }
 
     fn renew(&self, _: HostId, _: Bytes) -> Answer<'_> {
-        Box::pin(async { Certified::Refused { reason: "not here".to_owned() } })
+        Box::pin(async {
+            Certified::Refused {
+                reason: "not here".to_owned(),
+            }
+        })
     }
 
     fn was_removed(&self, _: HostId) -> bool {
@@ -123,14 +151,22 @@ impl JoinHandler for Newer {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_host_is_accepted_before_its_membership_is_known() {
     let authority = Authority::new();
-    let handler = Services { join_handler: Some(Arc::new(Newer(host(1)))), ..Services::default() };
+    let handler = Services {
+        join_handler: Some(Arc::new(Newer(host(1)))),
+        ..Services::default()
+    };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
     let mut one = Node::start_serving(listener, host(1), [], authority.tls(1), handler);
     let two = Node::start(2, [(1, one.transport.address())], authority.tls(2));
     let event = one.event().await;
     assert_eq!(event.from, host(2));
-    assert!(matches!(event.input, PeerInput::Connected { .. }), "{event:?}");
-    one.transport.sender().set_peers(at([(host(2), two.transport.address())]));
+    assert!(
+        matches!(event.input, PeerInput::Connected { .. }),
+        "{event:?}"
+    );
+    one.transport
+        .sender()
+        .set_peers(at([(host(2), two.transport.address())]));
     assert_eq!(one.inbox.try_recv().ok(), None, "the connection stays");
 }
 
@@ -139,11 +175,19 @@ struct Gone(HostId);
 
 impl JoinHandler for Gone {
     fn join(&self, _: JoinRequest) -> Answer<'_> {
-        Box::pin(async { Certified::Refused { reason: "not here".to_owned() } })
+        Box::pin(async {
+            Certified::Refused {
+                reason: "not here".to_owned(),
+            }
+        })
     }
 
     fn renew(&self, _: HostId, _: Bytes) -> Answer<'_> {
-        Box::pin(async { Certified::Refused { reason: "not here".to_owned() } })
+        Box::pin(async {
+            Certified::Refused {
+                reason: "not here".to_owned(),
+            }
+        })
     }
 
     fn was_removed(&self, host: HostId) -> bool {
@@ -155,13 +199,19 @@ impl JoinHandler for Gone {
 async fn a_removed_host_is_informed_in_both_directions() {
     for (member, gone) in [(1, 2), (2, 1)] {
         let authority = Authority::new();
-        let handler = Services { join_handler: Some(Arc::new(Gone(host(gone)))), ..Services::default() };
+        let handler = Services {
+            join_handler: Some(Arc::new(Gone(host(gone)))),
+            ..Services::default()
+        };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let one = Node::start_serving(listener, host(member), [], authority.tls(member), handler);
         let address = one.transport.address();
         let mut two = Node::start(gone, [(member, address)], authority.tls(gone));
         let event = two.event().await;
-        assert_eq!((event.from, event.input), (host(member), PeerInput::Removed));
+        assert_eq!(
+            (event.from, event.input),
+            (host(member), PeerInput::Removed)
+        );
         one.has_no_input();
     }
 }
@@ -176,14 +226,26 @@ async fn a_host_with_a_recreated_data_directory_is_informed_in_both_directions()
         let address = older.transport.address();
         let known = |peer, address| {
             let incarnation = (peer == recreated).then_some(Incarnation::new(7));
-            BTreeMap::from([(host(peer), Peer { address, incarnation })])
+            BTreeMap::from([(
+                host(peer),
+                Peer {
+                    address,
+                    incarnation,
+                },
+            )])
         };
         older.transport.sender().set_peers(known(newer, nowhere()));
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
         let mut newer_node = Node::start_on(listener, host(newer), [], authority.tls(newer));
-        newer_node.transport.sender().set_peers(known(member.min(recreated), address));
-        let (member_node, recreated_node) =
-            if member < recreated { (older, &mut newer_node) } else { (newer_node, &mut older) };
+        newer_node
+            .transport
+            .sender()
+            .set_peers(known(member.min(recreated), address));
+        let (member_node, recreated_node) = if member < recreated {
+            (older, &mut newer_node)
+        } else {
+            (newer_node, &mut older)
+        };
         loop {
             let event = recreated_node.event().await;
             assert_eq!(event.from, host(member));
@@ -206,13 +268,19 @@ async fn a_host_with_an_old_incarnation_is_disconnected() {
     let authority = Authority::new();
     let (mut one, two) = pair(&authority).await;
     let known = |number| {
-        let peer = Peer { address: two.transport.address(), incarnation: Some(Incarnation::new(number)) };
+        let peer = Peer {
+            address: two.transport.address(),
+            incarnation: Some(Incarnation::new(number)),
+        };
         BTreeMap::from([(host(2), peer)])
     };
     one.transport.sender().set_peers(known(1));
     one.transport.sender().set_peers(known(7));
     let event = one.event().await;
-    assert_eq!((event.from, event.input), (host(2), PeerInput::Disconnected));
+    assert_eq!(
+        (event.from, event.input),
+        (host(2), PeerInput::Disconnected)
+    );
     one.has_no_input();
 }
 
@@ -258,28 +326,46 @@ async fn a_client_without_a_certificate_is_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_of_another_authority_gets_no_message() {
     let authority = Authority::new();
-    let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+        .await
+        .unwrap();
     let address = listener.local_addr().unwrap();
     let two = Node::start_at(2, [(host(1), address)], authority.tls(2));
     let impostor = Authority::new().tls(1);
     let setup = TlsSetup::new(&impostor, CLUSTER, host(1)).unwrap();
     let (stream, _) = listener.accept().await.unwrap();
-    assert!(TlsAcceptor::from(setup.server).accept(stream).await.is_err());
+    assert!(
+        TlsAcceptor::from(setup.server)
+            .accept(stream)
+            .await
+            .is_err()
+    );
     two.has_no_input();
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_host_at_the_address_of_another_gets_no_message() {
     let authority = Authority::new();
-    let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let listener = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+        .await
+        .unwrap();
     let address = listener.local_addr().unwrap();
-    let five = Node::start_at(5, [(host(1), address), (host(6), nowhere())], authority.tls(5));
+    let five = Node::start_at(
+        5,
+        [(host(1), address), (host(6), nowhere())],
+        authority.tls(5),
+    );
     let setup = TlsSetup::new(&authority.tls(6), CLUSTER, host(6)).unwrap();
     let (stream, _) = listener.accept().await.unwrap();
-    let mut stream = TlsAcceptor::from(setup.server).accept(stream).await.unwrap();
+    let mut stream = TlsAcceptor::from(setup.server)
+        .accept(stream)
+        .await
+        .unwrap();
     let mut received = Vec::new();
     // An alert also ends the connection.
-    let _ = tokio::time::timeout(DEADLINE, stream.read_to_end(&mut received)).await.unwrap();
+    let _ = tokio::time::timeout(DEADLINE, stream.read_to_end(&mut received))
+        .await
+        .unwrap();
     assert_eq!(received, []);
     five.has_no_input();
 }
@@ -302,7 +388,9 @@ async fn silent_strangers_keep_no_member_out() {
 
 async fn connect_from(last: u8, to: &Node) -> TcpStream {
     let socket = tokio::net::TcpSocket::new_v4().unwrap();
-    socket.bind((Ipv4Addr::new(127, 0, 0, last), 0).into()).unwrap();
+    socket
+        .bind((Ipv4Addr::new(127, 0, 0, last), 0).into())
+        .unwrap();
     socket.connect(to.transport.address()).await.unwrap()
 }
 
@@ -386,7 +474,9 @@ async fn frames_with_a_wrong_length_type_or_content_are_refused() {
         ("read frame", vec![9, 0, 0, 0, 3, 0, 1]),
     ];
     for (reason, bytes) in cases {
-        let error = frame::read(&mut bytes.as_slice(), frame::MAX_FRAME).await.unwrap_err();
+        let error = frame::read(&mut bytes.as_slice(), frame::MAX_FRAME)
+            .await
+            .unwrap_err();
         assert!(error.to_string().contains(reason), "{error}");
     }
     let payload = vec![0; frame::MAX_FRAME].into();
@@ -397,7 +487,9 @@ async fn frames_with_a_wrong_length_type_or_content_are_refused() {
 async fn recorded_bytes_cannot_be_replayed() {
     let authority = Authority::new();
     let one = Node::start(1, [(2, nowhere())], authority.tls(1));
-    let tap = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.unwrap();
+    let tap = tokio::net::TcpListener::bind((Ipv4Addr::LOCALHOST, 0))
+        .await
+        .unwrap();
     let tapped = tap.local_addr().unwrap();
     let two = Node::start_at(2, [(host(1), tapped)], authority.tls(2));
     let (near, _) = tap.accept().await.unwrap();
@@ -408,10 +500,19 @@ async fn recorded_bytes_cannot_be_replayed() {
     let mut recorded = Vec::new();
     let mut one = one;
     while !one.transport.sender().connected().contains(&host(2)) {
-        let read = tokio::time::timeout(DEADLINE, near_read.read_buf(&mut recorded)).await.unwrap().unwrap();
-        far_write.write_all(&recorded[recorded.len() - read..]).await.unwrap();
+        let read = tokio::time::timeout(DEADLINE, near_read.read_buf(&mut recorded))
+            .await
+            .unwrap()
+            .unwrap();
+        far_write
+            .write_all(&recorded[recorded.len() - read..])
+            .await
+            .unwrap();
     }
-    assert!(matches!(one.event().await.input, PeerInput::Connected { .. }));
+    assert!(matches!(
+        one.event().await.input,
+        PeerInput::Connected { .. }
+    ));
     back.abort();
     drop((near_read, far_write, two));
     assert_eq!(one.event().await.input, PeerInput::Disconnected);
@@ -425,7 +526,8 @@ async fn recorded_bytes_cannot_be_replayed() {
 fn the_uri_of_a_host_has_one_spelling() {
     let cluster = CLUSTER.to_string();
     let authority = Authority::new();
-    let accepts = |uri: String| TlsSetup::new(&authority.tls_named(&[uri]), CLUSTER, host(2)).is_ok();
+    let accepts =
+        |uri: String| TlsSetup::new(&authority.tls_named(&[uri]), CLUSTER, host(2)).is_ok();
     assert!(accepts(format!("cluster:{cluster}/host/2")));
     for uri in [
         format!("cluster:{cluster}/host/02"),
@@ -480,22 +582,33 @@ impl Node {
         };
         let (inbox, events) = mpsc::channel(16);
         let transport = Transport::start(&Handle::current(), config, listener, inbox).unwrap();
-        Self { transport, inbox: events }
+        Self {
+            transport,
+            inbox: events,
+        }
     }
 
     async fn event(&mut self) -> PeerEvent {
-        tokio::time::timeout(DEADLINE, self.inbox.recv()).await.unwrap().unwrap()
+        tokio::time::timeout(DEADLINE, self.inbox.recv())
+            .await
+            .unwrap()
+            .unwrap()
     }
 
     async fn connected_to(&mut self, peer: HostId) {
         let event = self.event().await;
         assert_eq!(event.from, peer);
-        assert!(matches!(event.input, PeerInput::Connected { .. }), "{event:?}");
+        assert!(
+            matches!(event.input, PeerInput::Connected { .. }),
+            "{event:?}"
+        );
     }
 
     async fn message(&mut self) -> (HostId, PeerMessage) {
         let PeerEvent { from, input } = self.event().await;
-        let PeerInput::Message(message) = input else { panic!("not a message: {input:?}") };
+        let PeerInput::Message(message) = input else {
+            panic!("not a message: {input:?}")
+        };
         (from, message)
     }
 
@@ -507,7 +620,18 @@ impl Node {
 
 /// Members without a known incarnation.
 fn at<const N: usize>(peers: [(HostId, SocketAddr); N]) -> Peers {
-    peers.into_iter().map(|(host, address)| (host, Peer { address, incarnation: None })).collect()
+    peers
+        .into_iter()
+        .map(|(host, address)| {
+            (
+                host,
+                Peer {
+                    address,
+                    incarnation: None,
+                },
+            )
+        })
+        .collect()
 }
 
 /// Starts hosts 1 and 2 and connects them.
@@ -525,7 +649,10 @@ async fn dial(tls: &PeerTls, id: u64, to: &Node) -> std::io::Result<TlsStream<Tc
     connect(setup.client, to).await
 }
 
-async fn connect(config: Arc<rustls::ClientConfig>, to: &Node) -> std::io::Result<TlsStream<TcpStream>> {
+async fn connect(
+    config: Arc<rustls::ClientConfig>,
+    to: &Node,
+) -> std::io::Result<TlsStream<TcpStream>> {
     let stream = TcpStream::connect(to.transport.address()).await?;
     let name = ServerName::IpAddress(Ipv4Addr::LOCALHOST.into());
     TlsConnector::from(config).connect(name, stream).await
@@ -572,7 +699,9 @@ fn careless_client(tls: Option<&PeerTls>) -> Arc<rustls::ClientConfig> {
     let mut config = match tls {
         None => builder.with_no_client_auth(),
         Some(tls) => {
-            let chain = CertificateDer::pem_slice_iter(&tls.cert_pem).map(Result::unwrap).collect();
+            let chain = CertificateDer::pem_slice_iter(&tls.cert_pem)
+                .map(Result::unwrap)
+                .collect();
             let key = PrivateKeyDer::from_pem_slice(&tls.key_pem).unwrap();
             builder.with_client_auth_cert(chain, key).unwrap()
         }
@@ -631,10 +760,22 @@ fn one_of_each(from: HostId) -> Vec<PeerMessage> {
     let text = Bytes::from_static(b"opaque");
     vec![
         raft(from, 9),
-        PeerMessage::Ping { sent_at: Timestamp::from_nanos(12), status: text.clone() },
-        PeerMessage::Pong { echo_sent_at: Timestamp::from_nanos(12), received_at: Timestamp::from_nanos(13) },
-        PeerMessage::Forward { ticket: u64::MAX, payload: text.clone() },
-        PeerMessage::Forwarded { ticket: 1, outcome: text },
+        PeerMessage::Ping {
+            sent_at: Timestamp::from_nanos(12),
+            status: text.clone(),
+        },
+        PeerMessage::Pong {
+            echo_sent_at: Timestamp::from_nanos(12),
+            received_at: Timestamp::from_nanos(13),
+        },
+        PeerMessage::Forward {
+            ticket: u64::MAX,
+            payload: text.clone(),
+        },
+        PeerMessage::Forwarded {
+            ticket: 1,
+            outcome: text,
+        },
     ]
 }
 
@@ -664,7 +805,11 @@ fn hello(id: u64) -> Hello {
 }
 
 fn identity(host: HostId) -> WalIdentity {
-    WalIdentity { cluster: CLUSTER, host, incarnation: Incarnation::new(1) }
+    WalIdentity {
+        cluster: CLUSTER,
+        host,
+        incarnation: Incarnation::new(1),
+    }
 }
 
 fn host(id: u64) -> HostId {

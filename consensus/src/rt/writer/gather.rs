@@ -1,9 +1,11 @@
-//! Combines queued requests into batches. This is the pure part of the writer, which the simulator also
-//! runs.
+//! Combines queued requests into batches. This is the pure part of the writer, which the simulator
+//! also runs.
 
 use log_format::disk::Disk;
 use log_format::ids::{HostId, LogIndex};
-use log_format::wal::{AppendError, Batch, ConfState, Durability, HardState, LogEntry, LogPosition, Wal};
+use log_format::wal::{
+    AppendError, Batch, ConfState, Durability, HardState, LogEntry, LogPosition, Wal,
+};
 use raft::eraftpb::Message;
 
 use crate::core::PersistRequest;
@@ -63,7 +65,15 @@ impl Gathered {
 
     /// Adds the next request.
     pub fn add(&mut self, request: PersistRequest) {
-        let PersistRequest { number, reset, entries, hard_state, conf_state, durability, then } = request;
+        let PersistRequest {
+            number,
+            reset,
+            entries,
+            hard_state,
+            conf_state,
+            durability,
+            then,
+        } = request;
         self.reset = reset.or_else(|| self.reset.take());
         self.number = self.number.max(number);
         if let Some(first) = entries.first() {
@@ -103,28 +113,60 @@ impl Gathered {
         self.hard_state
     }
 
-    /// Makes all requests durable with the newest hard state, which may be that of an earlier request.
-    pub fn write<D: Disk>(&self, wal: &mut Wal<D>, hard_state: HardState) -> Result<(), WriterError> {
+    /// Makes all requests durable with the newest hard state, which may be that of an earlier
+    /// request.
+    pub fn write<D: Disk>(
+        &self,
+        wal: &mut Wal<D>,
+        hard_state: HardState,
+    ) -> Result<(), WriterError> {
         if let Some((position, members)) = &self.reset {
-            let hard_state = HardState { commit: position.index, ..hard_state };
+            let hard_state = HardState {
+                commit: position.index,
+                ..hard_state
+            };
             let position = *position;
             wal.reset(position, members, hard_state)
                 .map_err(|source| WriterError::Reset { position, source })?;
         }
-        let changed = self.hard_state.is_some() || self.conf_state.is_some() || !self.entries.is_empty();
-        let durability = if self.must_sync { Durability::Sync } else { Durability::Later };
+        let changed =
+            self.hard_state.is_some() || self.conf_state.is_some() || !self.entries.is_empty();
+        let durability = if self.must_sync {
+            Durability::Sync
+        } else {
+            Durability::Later
+        };
         let most = (wal.max_batch() / 2).min(GATHER_BYTES);
         let (head, last) = last_batch(&self.entries, most);
         for entries in batches(head, most) {
             // Only the last batch has the new commit index, so that the log never claims more
             // entries than it holds.
             let commit = wal.durable_hard_state().commit;
-            let hard_state = HardState { commit, ..hard_state };
-            append(wal, &Batch { hard_state, entries, conf_state: None, durability: Durability::Sync })?;
+            let hard_state = HardState {
+                commit,
+                ..hard_state
+            };
+            append(
+                wal,
+                &Batch {
+                    hard_state,
+                    entries,
+                    conf_state: None,
+                    durability: Durability::Sync,
+                },
+            )?;
         }
         if changed {
             let conf_state = self.conf_state.as_ref();
-            append(wal, &Batch { hard_state, entries: last, conf_state, durability })?;
+            append(
+                wal,
+                &Batch {
+                    hard_state,
+                    entries: last,
+                    conf_state,
+                    durability,
+                },
+            )?;
         }
         Ok(())
     }
@@ -136,15 +178,29 @@ impl Gathered {
 }
 
 /// Makes a hard state durable without a batch.
-pub fn write_hard_state<D: Disk>(wal: &mut Wal<D>, hard_state: HardState) -> Result<(), WriterError> {
+pub fn write_hard_state<D: Disk>(
+    wal: &mut Wal<D>,
+    hard_state: HardState,
+) -> Result<(), WriterError> {
     let durability = Durability::Sync;
-    append(wal, &Batch { hard_state, entries: &[], conf_state: None, durability })
+    append(
+        wal,
+        &Batch {
+            hard_state,
+            entries: &[],
+            conf_state: None,
+            durability,
+        },
+    )
 }
 
 fn append<D: Disk>(wal: &mut Wal<D>, batch: &Batch<'_>) -> Result<(), WriterError> {
     let appended = wal.append(batch).map(drop);
     appended.map_err(|source| WriterError::Append {
-        upto: batch.entries.last().map_or(batch.hard_state.commit, |entry| entry.index),
+        upto: batch
+            .entries
+            .last()
+            .map_or(batch.hard_state.commit, |entry| entry.index),
         source,
     })
 }
@@ -152,7 +208,9 @@ fn append<D: Disk>(wal: &mut Wal<D>, batch: &Batch<'_>) -> Result<(), WriterErro
 /// Splits off the entries of the last batch.
 fn last_batch(entries: &[LogEntry], most: usize) -> (&[LogEntry], &[LogEntry]) {
     let last = batches(entries, most).last().map_or(0, <[_]>::len);
-    entries.split_at_checked(entries.len().saturating_sub(last)).unwrap_or((&[], entries))
+    entries
+        .split_at_checked(entries.len().saturating_sub(last))
+        .unwrap_or((&[], entries))
 }
 
 /// The entries in groups of about `most` bytes, with at least one entry each.

@@ -1,5 +1,5 @@
-//! Keeps a request that only moves the commit index from waking the writer. The writer would not write
-//! it before the next batch anyway, so it travels with the next request.
+//! Keeps a request that only moves the commit index from waking the writer. The writer would not
+//! write it before the next batch anyway, so it travels with the next request.
 
 use std::time::Duration;
 
@@ -18,9 +18,20 @@ impl HeldCommit {
     /// state if it has no newer one.
     pub fn pass(&mut self, mut request: PersistRequest, now: Duration) -> Option<PersistRequest> {
         let due = self.due().unwrap_or(now + IDLE_STEP);
-        request.hard_state = request.hard_state.or(self.0.take().and_then(|(held, _)| held.hard_state));
-        let PersistRequest { number: _, reset, entries, hard_state: _, conf_state, durability, then } = &request;
-        let has_more = reset.is_some() || conf_state.is_some() || !entries.is_empty() || !then.is_empty();
+        request.hard_state = request
+            .hard_state
+            .or(self.0.take().and_then(|(held, _)| held.hard_state));
+        let PersistRequest {
+            number: _,
+            reset,
+            entries,
+            hard_state: _,
+            conf_state,
+            durability,
+            then,
+        } = &request;
+        let has_more =
+            reset.is_some() || conf_state.is_some() || !entries.is_empty() || !then.is_empty();
         if has_more || *durability == Durability::Sync {
             return Some(request);
         }
@@ -35,7 +46,9 @@ impl HeldCommit {
 
     /// The held request, once it has waited long enough.
     pub fn take_due(&mut self, now: Duration) -> Option<PersistRequest> {
-        self.0.take_if(|(_, due)| *due <= now).map(|(request, _)| request)
+        self.0
+            .take_if(|(_, due)| *due <= now)
+            .map(|(request, _)| request)
     }
 }
 
@@ -52,16 +65,28 @@ mod tests {
     fn commits_wait_one_step_from_the_first_and_leave_as_one_request() {
         let mut held = HeldCommit::default();
         assert!(held.pass(request(1, Some(5)), NOW).is_none());
-        assert!(held.pass(request(2, Some(6)), NOW + IDLE_STEP / 2).is_none());
+        assert!(
+            held.pass(request(2, Some(6)), NOW + IDLE_STEP / 2)
+                .is_none()
+        );
         assert!(held.take_due(NOW + IDLE_STEP / 2).is_none());
-        assert_eq!(held.take_due(NOW + IDLE_STEP).map(summary), Some((2, Some(6))));
+        assert_eq!(
+            held.take_due(NOW + IDLE_STEP).map(summary),
+            Some((2, Some(6)))
+        );
         assert_eq!(held.due(), None);
     }
 
     #[test]
     fn a_request_with_a_sync_or_a_message_leaves_at_once_with_the_held_commit() {
-        let synced = PersistRequest { durability: Durability::Sync, ..request(2, None) };
-        let answered = PersistRequest { then: vec![(HostId::new(2), Box::default())], ..request(2, Some(7)) };
+        let synced = PersistRequest {
+            durability: Durability::Sync,
+            ..request(2, None)
+        };
+        let answered = PersistRequest {
+            then: vec![(HostId::new(2), Box::default())],
+            ..request(2, Some(7))
+        };
         for (next, commit) in [(synced, 5), (answered, 7)] {
             let mut held = HeldCommit::default();
             assert!(held.pass(request(1, Some(5)), NOW).is_none());
@@ -75,8 +100,10 @@ mod tests {
             number,
             reset: None,
             entries: Vec::new(),
-            hard_state: commit
-                .map(|commit| HardState { commit: LogIndex::new(commit), ..HardState::default() }),
+            hard_state: commit.map(|commit| HardState {
+                commit: LogIndex::new(commit),
+                ..HardState::default()
+            }),
             conf_state: None,
             durability: Durability::Later,
             then: Vec::new(),
@@ -84,6 +111,9 @@ mod tests {
     }
 
     fn summary(request: PersistRequest) -> (u64, Option<u64>) {
-        (request.number, request.hard_state.map(|state| state.commit.get()))
+        (
+            request.number,
+            request.hard_state.map(|state| state.commit.get()),
+        )
     }
 }

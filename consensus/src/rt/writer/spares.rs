@@ -25,9 +25,13 @@ pub(super) struct Spares {
 impl Spares {
     pub(super) fn start<D: Disk>(maker: SpareMaker<D>) -> io::Result<Self> {
         let (wanted, requests) = sync_channel(1);
-        let thread =
-            std::thread::Builder::new().name("wal-spares".to_owned()).spawn(move || run(&maker, &requests))?;
-        let spares = Self { wanted: Some(wanted), thread: Some(thread) };
+        let thread = std::thread::Builder::new()
+            .name("wal-spares".to_owned())
+            .spawn(move || run(&maker, &requests))?;
+        let spares = Self {
+            wanted: Some(wanted),
+            thread: Some(thread),
+        };
         spares.want();
         Ok(spares)
     }
@@ -35,7 +39,10 @@ impl Spares {
     /// Prepares no files, for tests that count disk operations.
     #[cfg(test)]
     pub(super) fn none() -> Self {
-        Self { wanted: None, thread: None }
+        Self {
+            wanted: None,
+            thread: None,
+        }
     }
 
     /// Wakes the thread after a file was started or removed. One pending request is enough.
@@ -64,7 +71,9 @@ fn run<D: Disk>(maker: &SpareMaker<D>, requests: &Receiver<()>) {
             rest = match maker.step() {
                 Ok(SpareProgress::Ready) => break,
                 // While no file is ready, the thread leaves the log half of the disk's throughput.
-                Ok(SpareProgress::Working) => started.elapsed() * if maker.has_ready() { REST } else { 1 },
+                Ok(SpareProgress::Working) => {
+                    started.elapsed() * if maker.has_ready() { REST } else { 1 }
+                }
                 Err(error) => {
                     // This error is not fatal. The process ends only if a batch finds no space.
                     tracing::warn!(%error, "cannot prepare a spare log file");

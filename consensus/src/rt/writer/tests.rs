@@ -7,7 +7,8 @@ use log_format::ids::{ClusterId, Incarnation, LogIndex, Term};
 use log_format::time::Timestamp;
 use log_format::wal::LogPosition;
 use log_format::wal::{
-    AppendError, ConfState, Durability, EntryKind, FileStamp, LogEntry, WalIdentity, WalOptions, WalSetup,
+    AppendError, ConfState, Durability, EntryKind, FileStamp, LogEntry, WalIdentity, WalOptions,
+    WalSetup,
 };
 
 use super::*;
@@ -34,7 +35,11 @@ fn queued_requests_share_one_sync() {
 #[test]
 fn entries_of_a_newer_leader_replace_queued_ones() {
     let run = Run::new();
-    let requests = [request(1, &[(1, 1), (2, 1), (3, 1)]), request(2, &[(2, 2), (3, 2)]), request(3, &[(3, 3)])];
+    let requests = [
+        request(1, &[(1, 1), (2, 1), (3, 1)]),
+        request(2, &[(2, 2), (3, 2)]),
+        request(3, &[(3, 3)]),
+    ];
     run.all(requests).unwrap();
     let (wal, recovered) = run.open();
     assert_eq!(recovered.last.index, LogIndex::new(3));
@@ -54,13 +59,30 @@ fn large_requests_become_several_batches() {
 #[test]
 fn a_snapshot_resets_the_log_after_all_earlier_requests() {
     let run = Run::new();
-    let at = LogPosition { term: Term::new(2), index: LogIndex::new(9) };
+    let at = LogPosition {
+        term: Term::new(2),
+        index: LogIndex::new(9),
+    };
     let members = ConfState::new([1, 2, 3].map(HostId::new), [HostId::new(4)]);
-    let at_commit =
-        |commit| Some(HardState { term: Term::new(3), vote: None, commit: LogIndex::new(commit) });
-    let reset = PersistRequest { reset: Some((at, members.clone())), hard_state: at_commit(9), ..request(2, &[]) };
-    let behind = PersistRequest { hard_state: at_commit(10), ..request(3, &[(10, 3)]) };
-    let outcome = run.all([request(1, &[(1, 1), (2, 1)]), reset, behind]).unwrap();
+    let at_commit = |commit| {
+        Some(HardState {
+            term: Term::new(3),
+            vote: None,
+            commit: LogIndex::new(commit),
+        })
+    };
+    let reset = PersistRequest {
+        reset: Some((at, members.clone())),
+        hard_state: at_commit(9),
+        ..request(2, &[])
+    };
+    let behind = PersistRequest {
+        hard_state: at_commit(10),
+        ..request(3, &[(10, 3)])
+    };
+    let outcome = run
+        .all([request(1, &[(1, 1), (2, 1)]), reset, behind])
+        .unwrap();
     assert_eq!((outcome.persisted, outcome.sent), (3, vec![1, 2, 3]));
     let (wal, recovered) = run.open();
     assert_eq!((recovered.base, recovered.conf_state), (at, members));
@@ -73,7 +95,13 @@ fn a_failed_sync_releases_no_message() {
     let run = Run::new();
     run.fail(Operation::SyncData);
     let (outcome, ended) = run.run([request(1, &[(1, 1)])]);
-    assert!(matches!(ended, Err(WriterError::Append { source: AppendError::Disk { .. }, .. })));
+    assert!(matches!(
+        ended,
+        Err(WriterError::Append {
+            source: AppendError::Disk { .. },
+            ..
+        })
+    ));
     assert_eq!(outcome.persisted, 0);
     assert_eq!(outcome.sent, []);
 }
@@ -144,7 +172,14 @@ fn the_number_rises_before_the_messages_leave() {
     let durable = Arc::new(Durable::default());
     let seen = Arc::clone(&durable);
     let output = move |_, _| assert_eq!(seen.number.load(Ordering::Acquire), 7);
-    let writing = Writing::new(create(&disk), waiting, Spares::none(), durable, output, || {});
+    let writing = Writing::new(
+        create(&disk),
+        waiting,
+        Spares::none(),
+        durable,
+        output,
+        || {},
+    );
     requests.send(request(7, &[(1, 1)])).unwrap();
     drop(requests);
     writing.run().unwrap();
@@ -174,22 +209,34 @@ impl Run {
     fn fail(&self, operation: Operation) {
         // The first operation of each kind opens the log.
         let after = u32::from(operation == Operation::SyncData);
-        self.disk.inject(Fault { operation, after, kind: io::ErrorKind::Other });
+        self.disk.inject(Fault {
+            operation,
+            after,
+            kind: io::ErrorKind::Other,
+        });
     }
 
-    fn all(&self, requests: impl IntoIterator<Item = PersistRequest>) -> Result<Outcome, WriterError> {
+    fn all(
+        &self,
+        requests: impl IntoIterator<Item = PersistRequest>,
+    ) -> Result<Outcome, WriterError> {
         let (outcome, ended) = self.run(requests);
         ended.map(|()| outcome)
     }
 
     /// Runs a writer with requests that are all queued when it starts.
-    fn run(&self, requests: impl IntoIterator<Item = PersistRequest>) -> (Outcome, Result<(), WriterError>) {
+    fn run(
+        &self,
+        requests: impl IntoIterator<Item = PersistRequest>,
+    ) -> (Outcome, Result<(), WriterError>) {
         let (waiting, queue) = sync_channel(MAX_REQUESTS);
         let (sent, messages) = channel();
         let mut writing = self.writing_to(sent);
         writing.requests = queue;
         let durable = Arc::clone(&writing.durable);
-        for request in requests { waiting.send(request).unwrap(); }
+        for request in requests {
+            waiting.send(request).unwrap();
+        }
         drop(waiting);
         let ended = writing.run();
         let outcome = Outcome {
@@ -207,7 +254,14 @@ impl Run {
         let (wal, _) = self.open();
         let output = move |_, message: Box<Message>| sent.send(message.index).unwrap();
         let durable = Arc::new(Durable::default());
-        Writing::new(wal, sync_channel(1).1, Spares::none(), durable, Box::new(output), || {})
+        Writing::new(
+            wal,
+            sync_channel(1).1,
+            Spares::none(),
+            durable,
+            Box::new(output),
+            || {},
+        )
     }
 
     fn recovered(&self) -> log_format::wal::Recovered {
@@ -232,8 +286,13 @@ fn setup() -> WalSetup {
             host: HostId::new(1),
             incarnation: Incarnation::new(1),
         },
-        options: WalOptions { file_bytes: 12 << 20 },
-        stamps: Box::new(|| FileStamp { nonce: 77, created_at: Timestamp::from_seconds(1) }),
+        options: WalOptions {
+            file_bytes: 12 << 20,
+        },
+        stamps: Box::new(|| FileStamp {
+            nonce: 77,
+            created_at: Timestamp::from_seconds(1),
+        }),
     }
 }
 
@@ -243,11 +302,23 @@ fn request(number: u64, entries: &[(u64, u64)]) -> PersistRequest {
     PersistRequest {
         number,
         reset: None,
-        entries: entries.iter().map(|(index, term)| entry(*index, *term, 10)).collect(),
-        hard_state: term.map(|term| HardState { term: Term::new(term), ..HardState::default() }),
+        entries: entries
+            .iter()
+            .map(|(index, term)| entry(*index, *term, 10))
+            .collect(),
+        hard_state: term.map(|term| HardState {
+            term: Term::new(term),
+            ..HardState::default()
+        }),
         conf_state: None,
         durability: Durability::Sync,
-        then: vec![(HostId::new(2), Box::new(Message { index: number, ..Message::default() }))],
+        then: vec![(
+            HostId::new(2),
+            Box::new(Message {
+                index: number,
+                ..Message::default()
+            }),
+        )],
     }
 }
 
@@ -264,7 +335,11 @@ fn commit(number: u64, commit: u64) -> Gathered {
 }
 
 fn hard_state(commit: u64) -> HardState {
-    HardState { term: Term::new(1), vote: None, commit: LogIndex::new(commit) }
+    HardState {
+        term: Term::new(1),
+        vote: None,
+        commit: LogIndex::new(commit),
+    }
 }
 
 fn entry(index: u64, term: u64, bytes: usize) -> LogEntry {

@@ -18,9 +18,7 @@ pub enum Defect {
     /// The sector reads as zeros.
     Lost,
     /// Reads of the sector fail a number of times, and then succeed again.
-    Unreadable {
-        times: u32,
-    },
+    Unreadable { times: u32 },
 }
 
 /// The bad sectors of each file.
@@ -33,11 +31,18 @@ pub(super) struct Defects {
 
 impl Defects {
     /// Applies the defects of this range to the bytes that were written there.
-    pub(super) fn read(&mut self, inode: u64, start: usize, bytes: &mut [u8]) -> Result<(), io::ErrorKind> {
+    pub(super) fn read(
+        &mut self,
+        inode: u64,
+        start: usize,
+        bytes: &mut [u8],
+    ) -> Result<(), io::ErrorKind> {
         if self.are_hidden || self.of.is_empty() {
             return Ok(());
         }
-        let Some(sectors) = self.of.get_mut(&inode) else { return Ok(()) };
+        let Some(sectors) = self.of.get_mut(&inode) else {
+            return Ok(());
+        };
         let end = start.saturating_add(bytes.len());
         let mut result = Ok(());
         for (sector, defect) in sectors.range_mut(start / SECTOR..end.div_ceil(SECTOR)) {
@@ -80,10 +85,20 @@ impl MemoryDisk {
     /// whether the file has such a sector.
     pub fn inject_defect(&self, path: &Path, sector: usize, defect: Defect) -> bool {
         let mut state = self.state();
-        let Some(inode) = state.names.get(path).copied() else { return false };
-        let is_there = state.inodes.get(&inode).is_some_and(|inode| sector * SECTOR < inode.seen.len());
+        let Some(inode) = state.names.get(path).copied() else {
+            return false;
+        };
+        let is_there = state
+            .inodes
+            .get(&inode)
+            .is_some_and(|inode| sector * SECTOR < inode.seen.len());
         if is_there {
-            state.defects.of.entry(inode).or_default().insert(sector, defect);
+            state
+                .defects
+                .of
+                .entry(inode)
+                .or_default()
+                .insert(sector, defect);
         }
         is_there
     }
@@ -94,8 +109,12 @@ impl MemoryDisk {
         let is_bad = |defect: &&Defect| **defect != Defect::Unreadable { times: 0 };
         let names = state.names.iter();
         let of = names.filter_map(|(path, inode)| Some((path, state.defects.of.get(inode)?)));
-        let all =
-            of.flat_map(|(path, sectors)| sectors.values().filter(is_bad).map(|bad| (path.clone(), *bad)));
+        let all = of.flat_map(|(path, sectors)| {
+            sectors
+                .values()
+                .filter(is_bad)
+                .map(|bad| (path.clone(), *bad))
+        });
         all.collect()
     }
 

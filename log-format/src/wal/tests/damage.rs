@@ -18,8 +18,17 @@ fn damage_before_a_later_batch_is_corrupt() {
         disk.flip_bit(Path::new(FILE), place * 8);
         let damage = corrupt(&disk);
         let batch = BatchNumber::new(2);
-        assert_eq!(damage.evidence, Evidence::LaterBatch { batch, offset: BATCH_2 });
-        assert_eq!((damage.offset, damage.batch), (BATCH_1, BatchNumber::new(1)));
+        assert_eq!(
+            damage.evidence,
+            Evidence::LaterBatch {
+                batch,
+                offset: BATCH_2
+            }
+        );
+        assert_eq!(
+            (damage.offset, damage.batch),
+            (BATCH_1, BatchNumber::new(1))
+        );
     }
 }
 
@@ -32,7 +41,10 @@ fn a_batch_that_is_gone_before_a_damaged_header_is_corrupt() {
         disk.flip_bit(Path::new(FILE), (BATCH_2 + byte) * 8);
         let damage = corrupt(&disk);
         assert_eq!(damage.evidence, Evidence::LaterHeader { offset: BATCH_2 });
-        assert_eq!((damage.offset, damage.batch), (BATCH_1, BatchNumber::new(1)));
+        assert_eq!(
+            (damage.offset, damage.batch),
+            (BATCH_1, BatchNumber::new(1))
+        );
     }
 }
 
@@ -40,11 +52,16 @@ fn a_batch_that_is_gone_before_a_damaged_header_is_corrupt() {
 fn a_rotted_last_batch_is_suspect_and_names_its_entries() {
     let disk = two_batches();
     disk.flip_bit(Path::new(FILE), (BATCH_2 + 3_000) * 8);
-    let Err(RecoverError::Suspect(damage)) = open(&disk) else { panic!("not suspect") };
+    let Err(RecoverError::Suspect(damage)) = open(&disk) else {
+        panic!("not suspect")
+    };
     assert_eq!(damage.evidence, Evidence::BatchBody);
     assert_eq!(damage.entries, Some((LogIndex::new(2), LogIndex::new(2))));
     let text = RecoverError::Suspect(damage).to_string();
-    assert!(text.contains("/data/wal/0000000000000001.wal at byte 8192, batch 2 (entries 2 to 2)"), "{text}");
+    assert!(
+        text.contains("/data/wal/0000000000000001.wal at byte 8192, batch 2 (entries 2 to 2)"),
+        "{text}"
+    );
     assert!(text.contains("let it join as a new host"), "{text}");
 }
 
@@ -52,8 +69,13 @@ fn a_rotted_last_batch_is_suspect_and_names_its_entries() {
 fn a_rotted_last_header_is_suspect() {
     let disk = two_batches();
     disk.flip_bit(Path::new(FILE), (BATCH_2 + 30) * 8);
-    let Err(RecoverError::Suspect(damage)) = open(&disk) else { panic!("not suspect") };
-    assert_eq!((damage.evidence.clone(), damage.entries), (Evidence::BatchHeader, None));
+    let Err(RecoverError::Suspect(damage)) = open(&disk) else {
+        panic!("not suspect")
+    };
+    assert_eq!(
+        (damage.evidence.clone(), damage.entries),
+        (Evidence::BatchHeader, None)
+    );
 }
 
 #[test]
@@ -65,8 +87,15 @@ fn a_last_batch_that_the_disk_wrote_to_the_wrong_place_is_suspect() {
     let bytes = disk.contents(Path::new(FILE)).unwrap();
     disk.overwrite(Path::new(FILE), 3 * BLOCK_BYTES, &bytes[BLOCK..2 * BLOCK]);
     disk.overwrite(Path::new(FILE), BATCH_1, &[0; BLOCK]);
-    let Err(RecoverError::Suspect(damage)) = open(&disk) else { panic!("not suspect") };
-    assert_eq!(damage.evidence, Evidence::StrayHeader { batch: BatchNumber::new(1) });
+    let Err(RecoverError::Suspect(damage)) = open(&disk) else {
+        panic!("not suspect")
+    };
+    assert_eq!(
+        damage.evidence,
+        Evidence::StrayHeader {
+            batch: BatchNumber::new(1)
+        }
+    );
 }
 
 #[test]
@@ -74,7 +103,11 @@ fn opening_the_log_makes_a_batch_durable_whose_sync_failed() {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create(&disk);
     append(&mut wal, 1, &[entry(1, 1, 10)]).unwrap();
-    disk.inject(Fault { operation: Operation::SyncData, after: 0, kind: io::ErrorKind::Other });
+    disk.inject(Fault {
+        operation: Operation::SyncData,
+        after: 0,
+        kind: io::ErrorKind::Other,
+    });
     append(&mut wal, 1, &[entry(2, 1, 5_000)]).unwrap_err();
     drop(wal);
     disk.kill();
@@ -83,14 +116,22 @@ fn opening_the_log_makes_a_batch_durable_whose_sync_failed() {
     assert_eq!(recovered.last, position(2, 1));
     drop(wal);
     disk.crash(11);
-    assert_eq!(open(&disk).unwrap().1.last, position(2, 1), "readers of the log have relied on it");
+    assert_eq!(
+        open(&disk).unwrap().1.last,
+        position(2, 1),
+        "readers of the log have relied on it"
+    );
 }
 
 #[test]
 fn a_torn_tail_is_zeroed_again_if_the_zeros_were_not_synced() {
     let disk = two_batches();
     disk.overwrite(Path::new(FILE), BATCH_2, &[0; 512]);
-    disk.inject(Fault { operation: Operation::SyncData, after: 0, kind: io::ErrorKind::Other });
+    disk.inject(Fault {
+        operation: Operation::SyncData,
+        after: 0,
+        kind: io::ErrorKind::Other,
+    });
     assert!(open(&disk).is_err());
     disk.kill();
     // The kernel shows zeros; the disk has the rest of the torn batch, and a shorter one is written
@@ -100,7 +141,10 @@ fn a_torn_tail_is_zeroed_again_if_the_zeros_were_not_synced() {
     drop(wal);
     disk.crash(5);
     let (_, recovered) = open(&disk).unwrap();
-    assert_eq!((recovered.last, recovered.ended), (position(2, 1), TailEnd::Clean));
+    assert_eq!(
+        (recovered.last, recovered.ended),
+        (position(2, 1), TailEnd::Clean)
+    );
 }
 
 #[test]
@@ -109,7 +153,15 @@ fn a_missing_sector_of_the_last_batch_is_torn_and_zeroed() {
         let disk = two_batches();
         disk.overwrite(Path::new(FILE), BATCH_2 + sector * 512, &[0; 512]);
         let (wal, recovered) = open(&disk).unwrap();
-        let TailEnd::Torn { offset, batch, zeroed_bytes, .. } = recovered.ended else { panic!("not torn") };
+        let TailEnd::Torn {
+            offset,
+            batch,
+            zeroed_bytes,
+            ..
+        } = recovered.ended
+        else {
+            panic!("not torn")
+        };
         assert_eq!((offset, batch), (BATCH_2, BatchNumber::new(2)));
         assert!(zeroed_bytes > 0);
         assert_eq!(recovered.last, position(1, 1));
@@ -126,7 +178,12 @@ fn a_sector_that_lost_its_only_bit_is_suspect_and_not_torn() {
     let mut wal = create(&disk);
     let mut data = vec![0; 3_000];
     data[1_500] = 0x10;
-    let lone = LogEntry { index: LogIndex::new(1), term: Term::new(1), kind: EntryKind::Normal, data };
+    let lone = LogEntry {
+        index: LogIndex::new(1),
+        term: Term::new(1),
+        kind: EntryKind::Normal,
+        data,
+    };
     append(&mut wal, 1, &[lone]).unwrap();
     drop(wal);
     disk.flip_bit(Path::new(FILE), (BATCH_1 + 80 + 24 + 1_500) * 8 + 4);
@@ -144,8 +201,14 @@ fn a_later_file_proves_that_a_batch_was_acknowledged() {
     // The last batch of the first file.
     disk.overwrite(Path::new(FILE), 5 * BLOCK_BYTES, &[0; 512]);
     let damage = corrupt(&disk);
-    let evidence = Evidence::LaterFile { file: WalSequence::new(2), batch: BatchNumber::new(4) };
-    assert_eq!((damage.evidence.clone(), damage.batch), (evidence, BatchNumber::new(3)));
+    let evidence = Evidence::LaterFile {
+        file: WalSequence::new(2),
+        batch: BatchNumber::new(4),
+    };
+    assert_eq!(
+        (damage.evidence.clone(), damage.batch),
+        (evidence, BatchNumber::new(3))
+    );
 }
 
 #[test]
@@ -156,7 +219,8 @@ fn a_missing_file_between_others_is_corrupt() {
         append(&mut wal, 1, &[entry(index, 1, 5_000)]).unwrap();
     }
     drop(wal);
-    disk.remove(Path::new("/data/wal/0000000000000002.wal")).unwrap();
+    disk.remove(Path::new("/data/wal/0000000000000002.wal"))
+        .unwrap();
     let expected = WalSequence::new(2);
     assert_eq!(corrupt(&disk).evidence, Evidence::MissingFile { expected });
 }
@@ -188,7 +252,9 @@ fn a_newer_version_is_named_and_not_damage() {
     let crc = crc32c::crc32c(&bytes[..length - 4]);
     bytes[length - 4..length].copy_from_slice(&crc.to_le_bytes());
     disk.overwrite(Path::new(FILE), 0, &bytes);
-    let Err(RecoverError::Version { what, .. }) = open(&disk) else { panic!("not a version") };
+    let Err(RecoverError::Version { what, .. }) = open(&disk) else {
+        panic!("not a version")
+    };
     assert_eq!(what, "log format 2");
 
     let disk = two_batches();
@@ -236,7 +302,10 @@ fn rot_after_the_start_is_an_error_and_never_a_wrong_entry() {
     let (wal, _) = open(&disk).unwrap();
     disk.flip_bit(Path::new(FILE), (BATCH_1 + 110) * 8);
     let entries = wal.reader().entries(LogIndex::new(1), LogIndex::new(2), 1);
-    assert!(matches!(entries, Err(ReadError::Damaged { .. })), "{entries:?}");
+    assert!(
+        matches!(entries, Err(ReadError::Damaged { .. })),
+        "{entries:?}"
+    );
 }
 
 #[test]
@@ -251,13 +320,23 @@ fn a_full_disk_poisons_when_a_file_is_needed_and_not_before() {
         append(&mut wal, 1, &[entry(index, 1, 10)]).unwrap();
     }
     let error = append(&mut wal, 1, &[entry(8, 1, 10)]).unwrap_err();
-    assert!(matches!(&error, AppendError::Disk { source } if source.is_full()), "{error:?}");
-    assert!(matches!(append(&mut wal, 1, &[entry(8, 1, 10)]), Err(AppendError::Poisoned)));
+    assert!(
+        matches!(&error, AppendError::Disk { source } if source.is_full()),
+        "{error:?}"
+    );
+    assert!(matches!(
+        append(&mut wal, 1, &[entry(8, 1, 10)]),
+        Err(AppendError::Poisoned)
+    ));
 }
 
 #[test]
 fn a_full_disk_costs_the_reserve_before_it_costs_a_batch() {
-    let limits = SpaceLimits { reserve_bytes: SMALL, low_bytes: 0, low_percent: 0 };
+    let limits = SpaceLimits {
+        reserve_bytes: SMALL,
+        low_bytes: 0,
+        low_percent: 0,
+    };
     for is_idle in [false, true] {
         let disk = Arc::new(MemoryDisk::with_capacity(2 * SMALL + BLOCK_BYTES));
         let mut wal = create(&disk);
@@ -297,21 +376,48 @@ fn invalid_batches_are_refused_before_they_are_written() {
     let disk = Arc::new(MemoryDisk::new());
     let mut wal = create(&disk);
     append(&mut wal, 2, &[entry(1, 2, 10), entry(2, 2, 10)]).unwrap();
-    let committed = Batch { hard_state: hard_state(2, 2), ..batch(&[]) };
+    let committed = Batch {
+        hard_state: hard_state(2, 2),
+        ..batch(&[])
+    };
     wal.append(&committed).unwrap();
     let writes = disk.writes();
     let mut refused = |batch: Batch<'_>| wal.append(&batch).unwrap_err();
     let large = [entry(3, 2, 40_000)];
-    assert!(matches!(refused(batch(&large)), AppendError::TooLarge { .. }));
-    assert!(matches!(refused(batch(&[entry(4, 2, 1)])), AppendError::Gap { .. }));
-    assert!(matches!(refused(batch(&[entry(3, 2, 1), entry(5, 2, 1)])), AppendError::Gap { .. }));
-    assert!(matches!(refused(batch(&[entry(2, 2, 1)])), AppendError::Committed { .. }));
-    let backwards = Batch { hard_state: hard_state(1, 2), ..batch(&[]) };
+    assert!(matches!(
+        refused(batch(&large)),
+        AppendError::TooLarge { .. }
+    ));
+    assert!(matches!(
+        refused(batch(&[entry(4, 2, 1)])),
+        AppendError::Gap { .. }
+    ));
+    assert!(matches!(
+        refused(batch(&[entry(3, 2, 1), entry(5, 2, 1)])),
+        AppendError::Gap { .. }
+    ));
+    assert!(matches!(
+        refused(batch(&[entry(2, 2, 1)])),
+        AppendError::Committed { .. }
+    ));
+    let backwards = Batch {
+        hard_state: hard_state(1, 2),
+        ..batch(&[])
+    };
     assert!(matches!(refused(backwards), AppendError::Backwards));
-    let beyond = Batch { hard_state: hard_state(2, 3), ..batch(&[]) };
+    let beyond = Batch {
+        hard_state: hard_state(2, 3),
+        ..batch(&[])
+    };
     assert!(matches!(refused(beyond), AppendError::CommitBeyond { .. }));
-    let unsorted = ConfState { voters: vec![HostId::new(2), HostId::new(1)], learners: Vec::new() };
-    let members = Batch { conf_state: Some(&unsorted), ..batch(&[]) };
+    let unsorted = ConfState {
+        voters: vec![HostId::new(2), HostId::new(1)],
+        learners: Vec::new(),
+    };
+    let members = Batch {
+        conf_state: Some(&unsorted),
+        ..batch(&[])
+    };
     assert!(matches!(refused(members), AppendError::Members));
     assert_eq!(disk.writes(), writes);
     wal.append(&batch(&[entry(3, 2, 1)])).unwrap();
@@ -325,14 +431,28 @@ fn a_report_describes_a_live_log_without_a_lock() {
     append(&mut wal, 1, &[entry(2, 1, 100)]).unwrap();
     let writes = disk.writes();
     let report = verify::verify(&*disk, Path::new(DATA), &|_, _, _| false).unwrap();
-    assert_eq!((report.files, report.batches, report.entries, report.events), (1, 2, 2, 0));
-    assert_eq!((report.first, report.last), (LogIndex::new(1), position(2, 1)));
+    assert_eq!(
+        (report.files, report.batches, report.entries, report.events),
+        (1, 2, 2, 0)
+    );
+    assert_eq!(
+        (report.first, report.last),
+        (LogIndex::new(1), position(2, 1))
+    );
     assert_eq!(report.bytes, 3 * BLOCK_BYTES);
     // The second entry is no envelope.
-    assert!(matches!(report.problems[..], [verify::Problem::Undecodable { .. }]), "{:?}", report.problems);
+    assert!(
+        matches!(report.problems[..], [verify::Problem::Undecodable { .. }]),
+        "{:?}",
+        report.problems
+    );
     disk.flip_bit(Path::new(FILE), (BATCH_1 + 85) * 8);
     let report = verify::verify(&*disk, Path::new(DATA), &|_, _, _| false).unwrap();
-    assert!(matches!(report.problems[..], [verify::Problem::Corrupt(_)]), "{:?}", report.problems);
+    assert!(
+        matches!(report.problems[..], [verify::Problem::Corrupt(_)]),
+        "{:?}",
+        report.problems
+    );
     assert_eq!(disk.writes(), writes);
 }
 
@@ -376,9 +496,17 @@ fn corrupt(disk: &Arc<MemoryDisk>) -> crate::recover::Damage {
 }
 
 fn batch(entries: &[LogEntry]) -> Batch<'_> {
-    Batch { hard_state: hard_state(2, 2), ..batch_in_term(2, entries) }
+    Batch {
+        hard_state: hard_state(2, 2),
+        ..batch_in_term(2, entries)
+    }
 }
 
 fn batch_in_term(term: u64, entries: &[LogEntry]) -> Batch<'_> {
-    Batch { hard_state: hard_state(term, 0), entries, conf_state: None, durability: Durability::Sync }
+    Batch {
+        hard_state: hard_state(term, 0),
+        entries,
+        conf_state: None,
+        durability: Durability::Sync,
+    }
 }

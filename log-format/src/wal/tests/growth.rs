@@ -6,8 +6,14 @@ use crate::reserve::{Reserve, SpaceLimits, SpaceState};
 const MIB: u64 = 1 << 20;
 /// The size of an entry of which two do not fit into a first file.
 const LARGE: usize = 4 << 20;
-const OPTIONS: WalOptions = WalOptions { file_bytes: 20 * MIB };
-const LIMITS: SpaceLimits = SpaceLimits { reserve_bytes: 9 * MIB, low_bytes: MIB, low_percent: 0 };
+const OPTIONS: WalOptions = WalOptions {
+    file_bytes: 20 * MIB,
+};
+const LIMITS: SpaceLimits = SpaceLimits {
+    reserve_bytes: 9 * MIB,
+    low_bytes: MIB,
+    low_percent: 0,
+};
 
 #[test]
 fn files_double_as_the_log_fills_them_and_a_restart_keeps_their_size() {
@@ -26,9 +32,15 @@ fn files_double_as_the_log_fills_them_and_a_restart_keeps_their_size() {
     drop(wal);
     disk.crash(1);
 
-    let setup = WalSetup { options: OPTIONS, ..setup(100) };
+    let setup = WalSetup {
+        options: OPTIONS,
+        ..setup(100)
+    };
     let (mut wal, recovered) = Wal::open(Arc::clone(&disk), Path::new(DATA), setup).unwrap();
-    assert_eq!((recovered.last, recovered.ended), (position(3, 1), TailEnd::Clean));
+    assert_eq!(
+        (recovered.last, recovered.ended),
+        (position(3, 1), TailEnd::Clean)
+    );
     append_large(&mut wal, 4..=8);
     assert_eq!(sizes(&disk), [8, 8, 8, 8, 16, 16]);
     prepare(&mut wal);
@@ -46,7 +58,10 @@ fn a_full_disk_takes_a_smaller_file_from_a_small_reserve() {
     assert_eq!(sizes(&disk), [8, 8, 8], "the third would have had 16 MiB");
     assert_eq!(reserve.state().unwrap(), SpaceState::ReserveSpent);
     let error = append(&mut wal, 1, &[large(4)]).unwrap_err();
-    assert!(matches!(&error, AppendError::Disk { source } if source.is_full()), "{error:?}");
+    assert!(
+        matches!(&error, AppendError::Disk { source } if source.is_full()),
+        "{error:?}"
+    );
 }
 
 #[test]
@@ -67,7 +82,10 @@ fn the_reserve_grows_with_the_files_if_there_is_room() {
 }
 
 fn growing(disk: &Arc<MemoryDisk>) -> Wal<MemoryDisk> {
-    let setup = WalSetup { options: OPTIONS, ..setup(1) };
+    let setup = WalSetup {
+        options: OPTIONS,
+        ..setup(1)
+    };
     Wal::create(Arc::clone(disk), Path::new(DATA), setup, members()).unwrap()
 }
 
@@ -76,7 +94,10 @@ fn prepare(wal: &mut Wal<MemoryDisk>) {
 }
 
 fn large(index: u64) -> LogEntry {
-    LogEntry { data: vec![u8::try_from(index).unwrap(); LARGE], ..entry(index, 1, 0) }
+    LogEntry {
+        data: vec![u8::try_from(index).unwrap(); LARGE],
+        ..entry(index, 1, 0)
+    }
 }
 
 fn append_large(wal: &mut Wal<MemoryDisk>, indexes: std::ops::RangeInclusive<u64>) {
@@ -88,7 +109,11 @@ fn append_large(wal: &mut Wal<MemoryDisk>, indexes: std::ops::RangeInclusive<u64
 /// MiB of the log files, then of the spares.
 fn sizes(disk: &MemoryDisk) -> Vec<u64> {
     let directory = wal_directory(Path::new(DATA));
-    disk.list(&directory).unwrap().iter().map(|name| mebibytes(disk, &directory.join(name))).collect()
+    disk.list(&directory)
+        .unwrap()
+        .iter()
+        .map(|name| mebibytes(disk, &directory.join(name)))
+        .collect()
 }
 
 fn mebibytes(disk: &MemoryDisk, path: &Path) -> u64 {

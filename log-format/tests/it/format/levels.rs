@@ -10,7 +10,8 @@ use log_format::ids::Level;
 
 use super::{Page, payloads};
 
-const ADD_A_ROW: &str = "give each a row in golden/levels.txt, as docs/internals/versions.md explains";
+const ADD_A_ROW: &str =
+    "give each a row in golden/levels.txt, as docs/internals/versions.md explains";
 
 /// How many schemas and variants every host reads. They have no row, so a new one without a row
 /// shows in this number. It grows only when [`OLDEST_LEVEL`] rises, by the rows that go then.
@@ -36,23 +37,48 @@ fn row_of(kind: Kind, schema: u16) -> String {
 #[test]
 fn every_new_schema_and_variant_has_a_row() {
     let rows = rows();
-    let schemas = Kind::ALL.iter().flat_map(|kind| (1..=kind.schema()).map(|schema| row_of(*kind, schema)));
+    let schemas = Kind::ALL
+        .iter()
+        .flat_map(|kind| (1..=kind.schema()).map(|schema| row_of(*kind, schema)));
     let names: BTreeSet<String> = schemas.chain(Page::read().variants()).collect();
-    assert_eq!(rows.keys().find(|name| !names.contains(*name)), None, "the code lacks this row");
-    assert_eq!(names.len() - rows.len(), READ_BY_EVERY_HOST, "new schemas or variants: {ADD_A_ROW}");
-    assert!(rows.values().all(|level| OLDEST_LEVEL < *level && *level <= LEVEL), "{rows:?}");
+    assert_eq!(
+        rows.keys().find(|name| !names.contains(*name)),
+        None,
+        "the code lacks this row"
+    );
+    assert_eq!(
+        names.len() - rows.len(),
+        READ_BY_EVERY_HOST,
+        "new schemas or variants: {ADD_A_ROW}"
+    );
+    assert!(
+        rows.values()
+            .all(|level| OLDEST_LEVEL < *level && *level <= LEVEL),
+        "{rows:?}"
+    );
 }
 
 #[test]
 fn an_event_has_the_highest_level_of_its_schema_and_its_variants() {
     let page = Page::read();
     let rows = rows();
-    for payload in payloads().into_iter().filter(|payload| payload.schema == payload.kind.schema()) {
-        let event = codec::decode(payload.kind, payload.schema, &payload.bytes).expect("it decodes");
-        let names = page.take_apart(&payload).into_keys().chain([row_of(payload.kind, payload.schema)]);
+    for payload in payloads()
+        .into_iter()
+        .filter(|payload| payload.schema == payload.kind.schema())
+    {
+        let event =
+            codec::decode(payload.kind, payload.schema, &payload.bytes).expect("it decodes");
+        let names = page
+            .take_apart(&payload)
+            .into_keys()
+            .chain([row_of(payload.kind, payload.schema)]);
         let highest = names.filter_map(|name| rows.get(&name).copied()).max();
         let needed = Some(event.level()).filter(|level| *level > OLDEST_LEVEL);
-        assert_eq!(needed, highest, "{}: see src/event/versions.rs", payload.name);
+        assert_eq!(
+            needed, highest,
+            "{}: see src/event/versions.rs",
+            payload.name
+        );
     }
 }
 
@@ -61,16 +87,26 @@ fn an_event_has_the_highest_level_of_its_schema_and_its_variants() {
 fn the_code_has_no_variant_that_the_page_lacks() {
     let page = Page::read();
     let mut counted = BTreeSet::new();
-    for payload in payloads().into_iter().filter(|payload| payload.schema == payload.kind.schema()) {
+    for payload in payloads()
+        .into_iter()
+        .filter(|payload| payload.schema == payload.kind.schema())
+    {
         // The choices of IPv4 and IPv6 belong to libraries.
-        let variants = page.take_apart(&payload).into_iter().filter(|(variant, _)| !variant.contains(" IPv"));
+        let variants = page
+            .take_apart(&payload)
+            .into_iter()
+            .filter(|(variant, _)| !variant.contains(" IPv"));
         for (variant, (choice, bytes_left)) in variants {
             let mut bytes = payload.bytes.clone();
             bytes[payload.bytes.len() - bytes_left] = 250;
-            let refusal = codec::decode(payload.kind, payload.schema, &bytes).expect_err("no such variant");
+            let refusal =
+                codec::decode(payload.kind, payload.schema, &bytes).expect_err("no such variant");
             let count = page.table(&choice, "Number").len();
             let is_counted = refusal.to_string().contains(&format!("0 <= i < {count}\""));
-            assert!(is_counted, "FORMAT.md has {count} variants beside {variant}: {refusal}; {ADD_A_ROW}");
+            assert!(
+                is_counted,
+                "FORMAT.md has {count} variants beside {variant}: {refusal}; {ADD_A_ROW}"
+            );
             counted.insert(choice);
         }
     }

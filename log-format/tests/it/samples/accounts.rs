@@ -18,8 +18,15 @@ pub(super) fn events() -> Vec<(String, Event)> {
 }
 
 fn profile() -> Profile {
-    let [email, role, first_name, last_name, phone, fax] =
-        ["ana@example.net", "viewer", "Ana", "Žitná", "+1 555 0100", ""].map(str::to_owned);
+    let [email, role, first_name, last_name, phone, fax] = [
+        "ana@example.net",
+        "viewer",
+        "Ana",
+        "Žitná",
+        "+1 555 0100",
+        "",
+    ]
+    .map(str::to_owned);
     Profile {
         email,
         status: UserStatus::Active,
@@ -46,9 +53,18 @@ fn address() -> IpAddr {
 
 fn users() -> Vec<(&'static str, Event)> {
     let key = SecretId::new([0xb2; 16]);
-    let sealed = || Sealed { key, bytes: vec![0xc3; 40] };
-    let link = || PasswordLink { hash: [4; 32], until: AT };
-    let after = Box::new(Profile { status: UserStatus::Suspended, ..profile() });
+    let sealed = || Sealed {
+        key,
+        bytes: vec![0xc3; 40],
+    };
+    let link = || PasswordLink {
+        hash: [4; 32],
+        until: AT,
+    };
+    let after = Box::new(Profile {
+        status: UserStatus::Suspended,
+        ..profile()
+    });
     let began = SignedIn {
         session: CredentialId::new([5; 16]),
         host: HostId::new(2),
@@ -56,23 +72,78 @@ fn users() -> Vec<(&'static str, Event)> {
         at: AT,
         by: by(),
     };
-    let set = |link, factor| PasswordSet { user: user(), password: sealed(), link, factor }.into();
+    let set = |link, factor| {
+        PasswordSet {
+            user: user(),
+            password: sealed(),
+            link,
+            factor,
+        }
+        .into()
+    };
     vec![
-        ("", UserCreated { user: ID, profile: profile(), password: Some(sealed()), link: None }.into()),
-        ("-invited", UserCreated { user: ID, profile: profile(), password: None, link: Some(link()) }.into()),
-        ("", UserChanged { user: ID, before: Box::new(profile()), after }.into()),
+        (
+            "",
+            UserCreated {
+                user: ID,
+                profile: profile(),
+                password: Some(sealed()),
+                link: None,
+            }
+            .into(),
+        ),
+        (
+            "-invited",
+            UserCreated {
+                user: ID,
+                profile: profile(),
+                password: None,
+                link: Some(link()),
+            }
+            .into(),
+        ),
+        (
+            "",
+            UserChanged {
+                user: ID,
+                before: Box::new(profile()),
+                after,
+            }
+            .into(),
+        ),
         ("", UserRemoved { user: user() }.into()),
-        ("", PasswordLinkIssued { user: user(), link: link() }.into()),
+        (
+            "",
+            PasswordLinkIssued {
+                user: user(),
+                link: link(),
+            }
+            .into(),
+        ),
         ("", set(None, Factor::None)),
         ("-link", set(Some([4; 32]), Factor::RecoveryCode([6; 32]))),
         (
             "",
-            TotpEnrolled { user: user(), seed: sealed(), step: 58_910_768, recovery_codes: vec![[6; 32]] }
-                .into(),
+            TotpEnrolled {
+                user: user(),
+                seed: sealed(),
+                step: 58_910_768,
+                recovery_codes: vec![[6; 32]],
+            }
+            .into(),
         ),
         ("", TotpRemoved { user: user() }.into()),
         ("", TotpFailed { user: user() }.into()),
-        ("", UserSignedIn { user: user(), began, password: key, factor: Factor::Step(58_910_769) }.into()),
+        (
+            "",
+            UserSignedIn {
+                user: user(),
+                began,
+                password: key,
+                factor: Factor::Step(58_910_769),
+            }
+            .into(),
+        ),
     ]
 }
 
@@ -91,36 +162,84 @@ fn rights() -> Vec<(&'static str, Event)> {
         networks: vec![address().into()],
         until: Some(AT),
     };
-    let used = TokenUse { token, at: AT, address: address(), client: Text::new(b"curl") };
+    let used = TokenUse {
+        token,
+        at: AT,
+        address: address(),
+        client: Text::new(b"curl"),
+    };
     vec![
         ("", CustomerCreated { customer: bank() }.into()),
         ("", CustomerRemoved { customer: bank() }.into()),
-        ("", RoleDefined { role: role(true), before: Some(role(false)) }.into()),
+        (
+            "",
+            RoleDefined {
+                role: role(true),
+                before: Some(role(false)),
+            }
+            .into(),
+        ),
         ("", RoleRemoved { role: role(true) }.into()),
         (
             "",
-            ApiTokenCreated { user: user(), token, name: "backup".to_owned(), hash: [7; 32], restrictions }
-                .into(),
+            ApiTokenCreated {
+                user: user(),
+                token,
+                name: "backup".to_owned(),
+                hash: [7; 32],
+                restrictions,
+            }
+            .into(),
         ),
-        ("", ApiTokensRevoked { user: user(), tokens: vec![token] }.into()),
+        (
+            "",
+            ApiTokensRevoked {
+                user: user(),
+                tokens: vec![token],
+            }
+            .into(),
+        ),
         ("", ApiTokensUsed { uses: vec![used] }.into()),
         (
             "",
-            SessionsUsed { sessions: vec![token.credential()], at: Timestamp::from_seconds(1_767_323_045) }
-                .into(),
+            SessionsUsed {
+                sessions: vec![token.credential()],
+                at: Timestamp::from_seconds(1_767_323_045),
+            }
+            .into(),
         ),
     ]
 }
 
 fn requests() -> Vec<(&'static str, Event)> {
-    let [id, method, route, path, user_agent, code] =
-        ["0a1b2c3d-7", "DELETE", "/blocks/{address}", "/api/v1/blocks/192.0.2.1", "curl/8", "forbidden"]
-            .map(|text| Text::new(text.as_bytes()));
-    let request = Some(Box::new(HttpRequest { id, method, route, path, user_agent }));
-    let caller = CallerIdentified { user: Some(user()), token_name: Some("backup".to_owned()), request };
+    let [id, method, route, path, user_agent, code] = [
+        "0a1b2c3d-7",
+        "DELETE",
+        "/blocks/{address}",
+        "/api/v1/blocks/192.0.2.1",
+        "curl/8",
+        "forbidden",
+    ]
+    .map(|text| Text::new(text.as_bytes()));
+    let request = Some(Box::new(HttpRequest {
+        id,
+        method,
+        route,
+        path,
+        user_agent,
+    }));
+    let caller = CallerIdentified {
+        user: Some(user()),
+        token_name: Some("backup".to_owned()),
+        request,
+    };
     let with = |kind| ChangeRequested {
         by: by(),
-        credential: Credential { kind, id: CredentialId::new([5; 16]), address: address() },
+        credential: Credential {
+            kind,
+            id: CredentialId::new([5; 16]),
+            address: address(),
+        },
     };
     let requested = Some(with(CredentialKind::ApiToken));
     vec![
@@ -128,10 +247,31 @@ fn requests() -> Vec<(&'static str, Event)> {
         ("", caller.clone().into()),
         (
             "",
-            RequestNoted { at: AT, address: address(), requested, caller, status: 403, code, left_out: 3 }
-                .into(),
+            RequestNoted {
+                at: AT,
+                address: address(),
+                requested,
+                caller,
+                status: 403,
+                code,
+                left_out: 3,
+            }
+            .into(),
         ),
-        ("", AuditRetentionSet { days: Some(365), before: None }.into()),
-        ("", log_format::event::OldEventsExpire { by: log_format::event::Actor::System }.into()),
+        (
+            "",
+            AuditRetentionSet {
+                days: Some(365),
+                before: None,
+            }
+            .into(),
+        ),
+        (
+            "",
+            log_format::event::OldEventsExpire {
+                by: log_format::event::Actor::System,
+            }
+            .into(),
+        ),
     ]
 }

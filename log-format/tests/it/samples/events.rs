@@ -15,20 +15,23 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 
 use log_format::event::{
     Abuse, Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
-    AddressReleased, Addressees, AttackCount, AttackEvent, AttackKind, AttackObserved, AttackRolledUp,
-    AuthorityAdded, AuthorityRetired, BlockReason, BlockScope, ChangeRequested, ChapterCut, ChapterEvent,
-    ChapterSealed, ClusterForced, Country, Credential, CredentialKind, DenyReason, DenylistEvent,
-    EndpointNamed, EndpointUnnamed, EnforcementMode, Event, Evidence, FeedEvent, FeedFailed, FeedRefreshed,
-    FeedSubscribed, FeedUnsubscribed, FileDigest, GeoDatabaseChosen, GeoPolicy, GeoProtection, HostActive,
-    HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostRole,
-    HostSwitched, JoinTokenIssued, JoinTokenRevoked, LevelRaised, LogRanAhead, MembershipEvent,
-    MessagesQueued, NoteKind, NoteObserved, PhonesSpared, PortRange, ProtectionTested, ReleaseCause,
-    RetentionCut, Rule, RuleMode, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded, SettingChange,
-    SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn, SpoolDropped, KnownSource,
-    KnownSourceRemoved, KnownSourcesSeen, AuthFailureDelta, AuthFailuresCounted, TailLossAccepted, TestOutcome, Text, Topic,
+    AddressReleased, Addressees, AttackCount, AttackEvent, AttackKind, AttackObserved,
+    AttackRolledUp, AuthFailureDelta, AuthFailuresCounted, AuthorityAdded, AuthorityRetired,
+    BlockReason, BlockScope, ChangeRequested, ChapterCut, ChapterEvent, ChapterSealed,
+    ClusterForced, Country, Credential, CredentialKind, DenyReason, DenylistEvent, EndpointNamed,
+    EndpointUnnamed, EnforcementMode, Event, Evidence, FeedEvent, FeedFailed, FeedRefreshed,
+    FeedSubscribed, FeedUnsubscribed, FileDigest, GeoDatabaseChosen, GeoPolicy, GeoProtection,
+    HostActive, HostEnrolled, HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved,
+    HostRole, HostSwitched, JoinTokenIssued, JoinTokenRevoked, KnownSource, KnownSourceRemoved,
+    KnownSourcesSeen, LevelRaised, LogRanAhead, MembershipEvent, MessagesQueued, NoteKind,
+    NoteObserved, PhonesSpared, PortRange, ProtectionTested, ReleaseCause, RetentionCut, Rule,
+    RuleMode, Sanction, Scope, SealWitnessed, SessionEnd, SessionsEnded, SettingChange,
+    SettingsChanged, SettingsEvent, SharedFile, SignInsFailed, SignedIn, SpoolDropped,
+    TailLossAccepted, TestOutcome, Text, Topic,
 };
 use log_format::ids::{
-    BlockId, ChapterNumber, ClusterId, CredentialId, HostId, JoinTokenId, Level, LogIndex, OriginSequence,
+    BlockId, ChapterNumber, ClusterId, CredentialId, HostId, JoinTokenId, Level, LogIndex,
+    OriginSequence,
 };
 use log_format::time::Timestamp;
 
@@ -40,15 +43,29 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     let host = HostId::new(3);
     let mode = EnforcementMode::Watch;
     let note = Text::new(b"moves to another rack");
-    let excluded = HostModeSet { host, mode, by: administrator(), note };
+    let excluded = HostModeSet {
+        host,
+        mode,
+        by: administrator(),
+        note,
+    };
     let named = endpoint("203.0.113.18/32", "City Bank");
-    let unnamed = EndpointUnnamed { network: named.network, by: administrator() };
+    let unnamed = EndpointUnnamed {
+        network: named.network,
+        by: administrator(),
+    };
     let mut events = vec![
         (String::new(), named.into()),
         ("-network".to_owned(), endpoint("2001:db8::/48", "").into()),
         (String::new(), unnamed.into()),
         (String::new(), excluded.into()),
-        (String::new(), LevelRaised { level: Level::new(1) }.into()),
+        (
+            String::new(),
+            LevelRaised {
+                level: Level::new(1),
+            }
+            .into(),
+        ),
         (String::new(), LogRanAhead { clock: at(5) }.into()),
         ("-witness".to_owned(), witness().into()),
     ];
@@ -57,19 +74,35 @@ pub(crate) fn later_events() -> Vec<(String, Event)> {
     events.extend(license::events());
     events.extend(mail::events());
     events.extend(compute::events());
-    events.push(("-servers".to_owned(), Event::Settings(SettingsEvent::Changed(servers()))));
+    events.push((
+        "-servers".to_owned(),
+        Event::Settings(SettingsEvent::Changed(servers())),
+    ));
     let topics = [Abuse::AccountFraud, Abuse::Guessing]
-        .map(|kind| Topic::Abuse { ordinal: 0, kind, system: v4(18) })
+        .map(|kind| Topic::Abuse {
+            ordinal: 0,
+            kind,
+            system: v4(18),
+        })
         .into();
     let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
     events.push(("-abuse".to_owned(), MessagesQueued { topics, to }.into()));
     let customer = || "city-bank".to_owned();
     let topics = vec![
-        Topic::CustomerAttack { customer: customer(), group: v4(7) },
-        Topic::CustomerSummary { customer: customer(), day: 20_454 },
+        Topic::CustomerAttack {
+            customer: customer(),
+            group: v4(7),
+        },
+        Topic::CustomerSummary {
+            customer: customer(),
+            day: 20_454,
+        },
     ];
     let to = Addressees::Mail(vec!["ana@example.net".to_owned()]);
-    events.push(("-partition".to_owned(), MessagesQueued { topics, to }.into()));
+    events.push((
+        "-partition".to_owned(),
+        MessagesQueued { topics, to }.into(),
+    ));
     events.extend(known_source().map(|event| (String::new(), event)));
     events.extend(about_phones());
     events.extend(notes().skip(FIRST_NOTES));
@@ -94,37 +127,100 @@ fn about_phones() -> [(String, Event); 7] {
     };
     let queued = |topic| {
         let to = Addressees::Mail(vec!["noc@example.net".to_owned()]);
-        Event::from(MessagesQueued { topics: vec![topic], to })
+        Event::from(MessagesQueued {
+            topics: vec![topic],
+            to,
+        })
     };
     [
         ("-port-at-system", blocked(Scope::PortAtSystem(5071))),
         ("-around-phones", blocked(Scope::AroundPhones)),
         ("", spared(v4(7), v4(18))),
         ("-network", spared(v6(9), v6(18))),
-        ("-phones", queued(Topic::Abuse { ordinal: 0, kind: Abuse::TooManyPhones, system: v4(18) })),
-        ("-partition-alerts", queued(Topic::CustomerAlerts { customer: "city-bank".to_owned() })),
-        ("-lines", queued(Topic::StaleDevices { customer: "city-bank".to_owned(), since: at(5) })),
+        (
+            "-phones",
+            queued(Topic::Abuse {
+                ordinal: 0,
+                kind: Abuse::TooManyPhones,
+                system: v4(18),
+            }),
+        ),
+        (
+            "-partition-alerts",
+            queued(Topic::CustomerAlerts {
+                customer: "city-bank".to_owned(),
+            }),
+        ),
+        (
+            "-lines",
+            queued(Topic::StaleDevices {
+                customer: "city-bank".to_owned(),
+                since: at(5),
+            }),
+        ),
     ]
     .map(|(case, event)| (case.to_owned(), event))
 }
 
 fn known_source() -> [Event; 2] {
     let pairs = vec![
-        KnownSource { source: v4(7), system: v4(18), accounts: 8, shared_port: Some(5060), is_trunk: false },
-        KnownSource { source: v6(9), system: v6(18), accounts: 0, shared_port: None, is_trunk: true },
+        KnownSource {
+            source: v4(7),
+            system: v4(18),
+            accounts: 8,
+            shared_port: Some(5060),
+            is_trunk: false,
+        },
+        KnownSource {
+            source: v6(9),
+            system: v6(18),
+            accounts: 0,
+            shared_port: None,
+            is_trunk: true,
+        },
     ];
-    [KnownSourcesSeen { pairs }.into(), KnownSourceRemoved { source: v4(7), by: administrator() }.into()]
+    [
+        KnownSourcesSeen { pairs }.into(),
+        KnownSourceRemoved {
+            source: v4(7),
+            by: administrator(),
+        }
+        .into(),
+    ]
 }
 
 fn access() -> Vec<(String, Event)> {
     let id = CredentialId::new([0x5e; 16]);
     let host = HostId::new(2);
     let address = v4(9);
-    let signed_in = SignedIn { session: id, host, address, at: at(5), by: administrator() };
-    let failed = SignInsFailed { host, since: at(5), count: 300, addresses: vec![address, v6(9)] };
-    let ended = |cause| SessionsEnded { sessions: vec![id], cause, by: administrator() }.into();
-    let requested =
-        |kind| ChangeRequested { by: administrator(), credential: Credential { kind, id, address } }.into();
+    let signed_in = SignedIn {
+        session: id,
+        host,
+        address,
+        at: at(5),
+        by: administrator(),
+    };
+    let failed = SignInsFailed {
+        host,
+        since: at(5),
+        count: 300,
+        addresses: vec![address, v6(9)],
+    };
+    let ended = |cause| {
+        SessionsEnded {
+            sessions: vec![id],
+            cause,
+            by: administrator(),
+        }
+        .into()
+    };
+    let requested = |kind| {
+        ChangeRequested {
+            by: administrator(),
+            credential: Credential { kind, id, address },
+        }
+        .into()
+    };
     let cases = [
         ("", signed_in.into()),
         ("", failed.into()),
@@ -142,12 +238,31 @@ pub(crate) fn events() -> Vec<(String, Event)> {
     let mut events = Vec::new();
     events.extend(attacks());
     events.extend(denylist().map(|(case, event)| (case.to_owned(), Event::Denylist(event))));
-    events.push((String::new(), Event::Settings(SettingsEvent::Changed(settings()))));
-    events.push(("-rules".to_owned(), Event::Settings(SettingsEvent::Changed(rule_modes()))));
-    events.push(("-shield".to_owned(), Event::Settings(SettingsEvent::Changed(shield()))));
-    events.push(("-webhook".to_owned(), Event::Settings(SettingsEvent::Changed(webhook()))));
-    events.push((String::new(), Event::Settings(SettingsEvent::GeoDatabaseChosen(geo_database()))));
-    events.extend(hosts().into_iter().map(|(case, event)| (case.to_owned(), Event::Host(event))));
+    events.push((
+        String::new(),
+        Event::Settings(SettingsEvent::Changed(settings())),
+    ));
+    events.push((
+        "-rules".to_owned(),
+        Event::Settings(SettingsEvent::Changed(rule_modes())),
+    ));
+    events.push((
+        "-shield".to_owned(),
+        Event::Settings(SettingsEvent::Changed(shield())),
+    ));
+    events.push((
+        "-webhook".to_owned(),
+        Event::Settings(SettingsEvent::Changed(webhook())),
+    ));
+    events.push((
+        String::new(),
+        Event::Settings(SettingsEvent::GeoDatabaseChosen(geo_database())),
+    ));
+    events.extend(
+        hosts()
+            .into_iter()
+            .map(|(case, event)| (case.to_owned(), Event::Host(event))),
+    );
     events.extend(membership().map(|event| (String::new(), Event::Membership(event))));
     events.extend(chapters().map(|event| (String::new(), Event::Chapter(event))));
     events.extend(feeds().map(|event| (String::new(), Event::Feed(event))));
@@ -156,14 +271,29 @@ pub(crate) fn events() -> Vec<(String, Event)> {
 
 fn attacks() -> Vec<(String, Event)> {
     let rules = Rule::ALL.into_iter().cycle();
-    let evidence = [Evidence::Unproven, Evidence::Proven, Evidence::Corroborated].into_iter().cycle();
-    let sanctions =
-        [Sanction::Observe, Sanction::Shape, Sanction::SoftBlock, Sanction::Block, Sanction::Permanent];
-    let variants = AttackKind::ALL.into_iter().zip(rules).zip(evidence).zip(sanctions.into_iter().cycle());
+    let evidence = [Evidence::Unproven, Evidence::Proven, Evidence::Corroborated]
+        .into_iter()
+        .cycle();
+    let sanctions = [
+        Sanction::Observe,
+        Sanction::Shape,
+        Sanction::SoftBlock,
+        Sanction::Block,
+        Sanction::Permanent,
+    ];
+    let variants = AttackKind::ALL
+        .into_iter()
+        .zip(rules)
+        .zip(evidence)
+        .zip(sanctions.into_iter().cycle());
     let mut events: Vec<(String, Event)> = variants
         .enumerate()
         .map(|(at, (((attack, rule), evidence), sanction))| {
-            let case = if at == 0 { String::new() } else { format!("-{}", attack.name().to_lowercase()) };
+            let case = if at == 0 {
+                String::new()
+            } else {
+                format!("-{}", attack.name().to_lowercase())
+            };
             let observed = AttackObserved {
                 source: if at % 2 == 0 { v4(7) } else { v6(7) },
                 source_port: 5071,
@@ -181,29 +311,64 @@ fn attacks() -> Vec<(String, Event)> {
                     1 => Scope::AddressPort(5071),
                     _ => Scope::Prefix(64),
                 },
-                account: Text::new(if at == 0 { b"" } else { b"1001@pbx.example.net" }),
-                line: Text::new(if at == 0 { b"" } else { b"REGISTER sip:203.0.113.18 SIP/2.0" }),
+                account: Text::new(if at == 0 {
+                    b""
+                } else {
+                    b"1001@pbx.example.net"
+                }),
+                line: Text::new(if at == 0 {
+                    b""
+                } else {
+                    b"REGISTER sip:203.0.113.18 SIP/2.0"
+                }),
                 country: if at == 0 { None } else { Country::read("PL") },
             };
             (case, Event::Attack(AttackEvent::Observed(observed)))
         })
         .collect();
     let deltas = vec![
-        AuthFailureDelta { source: v4(7), rule: Rule::BadRegistrations, proven: 3, unproven: 0 },
-        AuthFailureDelta { source: v6(9), rule: Rule::BlockedUserAgent, proven: 0, unproven: 70_000 },
+        AuthFailureDelta {
+            source: v4(7),
+            rule: Rule::BadRegistrations,
+            proven: 3,
+            unproven: 0,
+        },
+        AuthFailureDelta {
+            source: v6(9),
+            rule: Rule::BlockedUserAgent,
+            proven: 0,
+            unproven: 70_000,
+        },
     ];
-    events.push((String::new(), Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas }))));
-    let of_rule = |rule| AuthFailureDelta { source: v4(7), rule, proven: 1, unproven: 2 };
+    events.push((
+        String::new(),
+        Event::Attack(AttackEvent::AuthFailuresCounted(AuthFailuresCounted {
+            deltas,
+        })),
+    ));
+    let of_rule = |rule| AuthFailureDelta {
+        source: v4(7),
+        rule,
+        proven: 1,
+        unproven: 2,
+    };
     let deltas = Rule::ALL.into_iter().map(of_rule).collect();
     let counted = AuthFailuresCounted { deltas };
-    events.push(("-rules".to_owned(), Event::Attack(AttackEvent::AuthFailuresCounted(counted))));
+    events.push((
+        "-rules".to_owned(),
+        Event::Attack(AttackEvent::AuthFailuresCounted(counted)),
+    ));
     events.extend(notes().take(FIRST_NOTES));
     events
 }
 
 fn notes() -> impl Iterator<Item = (String, Event)> {
     let note = |(at, kind): (usize, NoteKind)| {
-        let case = if at == 0 { String::new() } else { format!("-{}", kind.name()) };
+        let case = if at == 0 {
+            String::new()
+        } else {
+            format!("-{}", kind.name())
+        };
         let noted = NoteObserved {
             kind,
             source: if at % 2 == 0 { v4(7) } else { v6(7) },
@@ -234,13 +399,26 @@ fn denylist() -> [(&'static str, DenylistEvent); 12] {
             block_count: 2,
         })
     };
-    let released = |cause| DenylistEvent::AddressReleased(AddressReleased { source: v6(7), cause });
+    let released = |cause| {
+        DenylistEvent::AddressReleased(AddressReleased {
+            source: v6(7),
+            cause,
+        })
+    };
     let network = |text: &str| text.parse().expect("a network");
     let denied = |text: &str, reason, until| {
-        DenylistEvent::AddressDenied(AddressDenied { network: network(text), reason, until })
+        DenylistEvent::AddressDenied(AddressDenied {
+            network: network(text),
+            reason,
+            until,
+        })
     };
     let delisted = |list, text: &str, cause| {
-        DenylistEvent::AddressDelisted(AddressDelisted { list, network: network(text), cause })
+        DenylistEvent::AddressDelisted(AddressDelisted {
+            list,
+            network: network(text),
+            cause,
+        })
     };
     let allowed = |until| {
         DenylistEvent::AddressAllowed(AddressAllowed {
@@ -250,23 +428,59 @@ fn denylist() -> [(&'static str, DenylistEvent); 12] {
             note: Text::new(b"carrier"),
         })
     };
-    let threshold = DenyReason::Threshold { blocks: 3, last: attack_reason() };
-    let by_hand = DenyReason::Manual { by: administrator(), note: Text::default() };
+    let threshold = DenyReason::Threshold {
+        blocks: 3,
+        last: attack_reason(),
+    };
+    let by_hand = DenyReason::Manual {
+        by: administrator(),
+        note: Text::default(),
+    };
     [
-        ("", blocked(Scope::Address, Sanction::Block, attack_reason())),
-        ("-manual", blocked(Scope::AddressPort(5071), Sanction::SoftBlock, manual(administrator()))),
-        ("-system", blocked(Scope::Prefix(24), Sanction::Block, manual(Actor::System))),
-        ("", released(ReleaseCause::Expired)),
-        ("-manual", released(ReleaseCause::Manual { by: administrator() })),
-        ("", denied("203.0.113.7/32", threshold, None)),
-        ("-manual", denied("2001:db8::/32", by_hand.clone(), None)),
-        ("-until", denied("198.51.100.0/24", by_hand, Some(at(7_200)))),
-        ("", allowed(None)),
-        ("-until", allowed(Some(at(7_200)))),
-        ("", delisted(AddressList::Allow, "2001:db8::/32", ReleaseCause::Expired)),
+        (
+            "",
+            blocked(Scope::Address, Sanction::Block, attack_reason()),
+        ),
         (
             "-manual",
-            delisted(AddressList::Deny, "198.51.100.0/24", ReleaseCause::Manual { by: administrator() }),
+            blocked(
+                Scope::AddressPort(5071),
+                Sanction::SoftBlock,
+                manual(administrator()),
+            ),
+        ),
+        (
+            "-system",
+            blocked(Scope::Prefix(24), Sanction::Block, manual(Actor::System)),
+        ),
+        ("", released(ReleaseCause::Expired)),
+        (
+            "-manual",
+            released(ReleaseCause::Manual {
+                by: administrator(),
+            }),
+        ),
+        ("", denied("203.0.113.7/32", threshold, None)),
+        ("-manual", denied("2001:db8::/32", by_hand.clone(), None)),
+        (
+            "-until",
+            denied("198.51.100.0/24", by_hand, Some(at(7_200))),
+        ),
+        ("", allowed(None)),
+        ("-until", allowed(Some(at(7_200)))),
+        (
+            "",
+            delisted(AddressList::Allow, "2001:db8::/32", ReleaseCause::Expired),
+        ),
+        (
+            "-manual",
+            delisted(
+                AddressList::Deny,
+                "198.51.100.0/24",
+                ReleaseCause::Manual {
+                    by: administrator(),
+                },
+            ),
         ),
     ]
 }
@@ -283,7 +497,10 @@ fn attack_reason() -> BlockReason {
 }
 
 fn manual(by: Actor) -> BlockReason {
-    BlockReason::Manual { by, note: Text::new("r\u{f4}deur \"quoted\"\r\n".as_bytes()) }
+    BlockReason::Manual {
+        by,
+        note: Text::new("r\u{f4}deur \"quoted\"\r\n".as_bytes()),
+    }
 }
 
 fn settings() -> SettingsChanged {
@@ -291,13 +508,22 @@ fn settings() -> SettingsChanged {
         by: administrator(),
         changes: vec![
             SettingChange::SipPorts(vec![
-                PortRange { first: 5060, last: 5061 },
-                PortRange { first: 5080, last: 5080 },
+                PortRange {
+                    first: 5060,
+                    last: 5061,
+                },
+                PortRange {
+                    first: 5080,
+                    last: 5080,
+                },
             ]),
             SettingChange::BadRegistrationsPerMinute(10),
             SettingChange::BlockSeconds(vec![600, 3_600, 86_400]),
             SettingChange::BlockThreshold(3),
-            SettingChange::BlockedUserAgents(vec![Text::new(b"friendly-scanner"), Text::new(b"sipvicious")]),
+            SettingChange::BlockedUserAgents(vec![
+                Text::new(b"friendly-scanner"),
+                Text::new(b"sipvicious"),
+            ]),
             SettingChange::Mode(EnforcementMode::Block),
             SettingChange::Mode(EnforcementMode::Watch),
         ],
@@ -306,42 +532,77 @@ fn settings() -> SettingsChanged {
 
 fn rule_modes() -> SettingsChanged {
     let mode = |(rule, mode)| SettingChange::RuleMode { rule, mode };
-    let changes = Rule::ALL.into_iter().zip(RuleMode::COMMON).map(mode).collect();
-    SettingsChanged { by: administrator(), changes }
+    let changes = Rule::ALL
+        .into_iter()
+        .zip(RuleMode::COMMON)
+        .map(mode)
+        .collect();
+    SettingsChanged {
+        by: administrator(),
+        changes,
+    }
 }
 
 fn shield() -> SettingsChanged {
     let countries: Vec<Country> = ["DE", "PL"].into_iter().filter_map(Country::read).collect();
-    let geo = GeoProtection { is_on: true, policy: GeoPolicy::Allow, countries };
+    let geo = GeoProtection {
+        is_on: true,
+        policy: GeoPolicy::Allow,
+        countries,
+    };
     let changes = vec![
         SettingChange::BlockScope(BlockScope::Everything),
         SettingChange::BlockScope(BlockScope::Signalling),
         SettingChange::Geo(GeoProtection::default()),
-        SettingChange::GeoTrial { geo, until: at(120) },
+        SettingChange::GeoTrial {
+            geo,
+            until: at(120),
+        },
         SettingChange::FeedQuorum(2),
     ];
-    SettingsChanged { by: administrator(), changes }
+    SettingsChanged {
+        by: administrator(),
+        changes,
+    }
 }
 
 fn servers() -> SettingsChanged {
-    SettingsChanged { by: administrator(), changes: vec![SettingChange::BlockScope(BlockScope::Servers)] }
+    SettingsChanged {
+        by: administrator(),
+        changes: vec![SettingChange::BlockScope(BlockScope::Servers)],
+    }
 }
 
 fn webhook() -> SettingsChanged {
     let url = Text::new(b"https://example.net/incidents");
-    SettingsChanged { by: administrator(), changes: vec![SettingChange::Webhook(url)] }
+    SettingsChanged {
+        by: administrator(),
+        changes: vec![SettingChange::Webhook(url)],
+    }
 }
 
 fn geo_database() -> GeoDatabaseChosen {
-    let file = SharedFile { digest: FileDigest::new([0xa5; 32]), size: 8_207_345 };
-    GeoDatabaseChosen { file, built_at: at(0), by: administrator() }
+    let file = SharedFile {
+        digest: FileDigest::new([0xa5; 32]),
+        size: 8_207_345,
+    };
+    GeoDatabaseChosen {
+        file,
+        built_at: at(0),
+        by: administrator(),
+    }
 }
 
 fn endpoint(network: &str, customer: &str) -> EndpointNamed {
     let network = network.parse().expect("a network");
     let name = Text::new("Gasthof \"Zum Löwen\"".as_bytes());
     let customer = Text::new(customer.as_bytes());
-    EndpointNamed { network, name, customer, by: administrator() }
+    EndpointNamed {
+        network,
+        name,
+        customer,
+        by: administrator(),
+    }
 }
 
 fn hosts() -> Vec<(&'static str, HostEvent)> {
@@ -349,25 +610,79 @@ fn hosts() -> Vec<(&'static str, HostEvent)> {
     let enrolled = |peer, role, token| {
         let name = Text::new(b"north");
         let addresses = vec![v4(1), v6(1)];
-        HostEvent::Enrolled(HostEnrolled { host, name, addresses, peer, role, token })
+        HostEvent::Enrolled(HostEnrolled {
+            host,
+            name,
+            addresses,
+            peer,
+            role,
+            token,
+        })
     };
     let from = OriginSequence::new(7);
     let to = OriginSequence::new(70_000);
-    let tests = TestOutcome::ALL.into_iter().enumerate().map(|(at, outcome)| {
-        let tester = HostId::new(4);
-        let system = SocketAddr::new(if at % 2 == 0 { v4(18) } else { v6(18) }, 5060);
-        let case = ["", "-unanswered", "-unprotected", "-silent"].get(at).copied().unwrap_or_default();
-        let detail = Text::new(if at == 0 { b"" } else { b"the table is empty" });
-        (case, HostEvent::ProtectionTested(ProtectionTested { host, tester, system, outcome, detail }))
-    });
+    let tests = TestOutcome::ALL
+        .into_iter()
+        .enumerate()
+        .map(|(at, outcome)| {
+            let tester = HostId::new(4);
+            let system = SocketAddr::new(if at % 2 == 0 { v4(18) } else { v6(18) }, 5060);
+            let case = ["", "-unanswered", "-unprotected", "-silent"]
+                .get(at)
+                .copied()
+                .unwrap_or_default();
+            let detail = Text::new(if at == 0 { b"" } else { b"the table is empty" });
+            (
+                case,
+                HostEvent::ProtectionTested(ProtectionTested {
+                    host,
+                    tester,
+                    system,
+                    outcome,
+                    detail,
+                }),
+            )
+        });
     let others = [
         ("", enrolled(None, HostRole::VoterCapable, None)),
-        ("-joined", enrolled(Some(SocketAddr::new(v4(1), 5091)), HostRole::SensorOnly, Some(token()))),
-        ("-joined6", enrolled(Some(SocketAddr::new(v6(1), 5091)), HostRole::VoterCapable, Some(token()))),
+        (
+            "-joined",
+            enrolled(
+                Some(SocketAddr::new(v4(1), 5091)),
+                HostRole::SensorOnly,
+                Some(token()),
+            ),
+        ),
+        (
+            "-joined6",
+            enrolled(
+                Some(SocketAddr::new(v6(1), 5091)),
+                HostRole::VoterCapable,
+                Some(token()),
+            ),
+        ),
         ("", HostEvent::Active(HostActive { host })),
-        ("", HostEvent::Inactive(HostInactive { host, last_heard: at(15) })),
-        ("", HostEvent::Removed(HostRemoved { host, by: Actor::System })),
-        ("", HostEvent::KeyAnnounced(HostKeyAnnounced { host, key: [0x4e; 32] })),
+        (
+            "",
+            HostEvent::Inactive(HostInactive {
+                host,
+                last_heard: at(15),
+            }),
+        ),
+        (
+            "",
+            HostEvent::Removed(HostRemoved {
+                host,
+                by: Actor::System,
+            }),
+        ),
+        (
+            "",
+            HostEvent::KeyAnnounced(HostKeyAnnounced {
+                host,
+                key: [0x4e; 32],
+            }),
+        ),
         (
             "",
             HostEvent::Switched(HostSwitched {
@@ -377,7 +692,15 @@ fn hosts() -> Vec<(&'static str, HostEvent)> {
                 note: Text::new(b"phones are silent"),
             }),
         ),
-        ("", HostEvent::SpoolDropped(SpoolDropped { host, from, to, count: 69_994 })),
+        (
+            "",
+            HostEvent::SpoolDropped(SpoolDropped {
+                host,
+                from,
+                to,
+                count: 69_994,
+            }),
+        ),
     ];
     others.into_iter().chain(tests).collect()
 }
@@ -388,7 +711,14 @@ fn witness() -> HostEnrolled {
     let addresses = vec![v4(1), v6(1)];
     let peer = Some(SocketAddr::new(v4(1), 5091));
     let token = Some(token());
-    HostEnrolled { host, name, addresses, peer, role: HostRole::Witness, token }
+    HostEnrolled {
+        host,
+        name,
+        addresses,
+        peer,
+        role: HostRole::Witness,
+        token,
+    }
 }
 
 fn token() -> JoinTokenId {
@@ -407,9 +737,18 @@ fn membership() -> [MembershipEvent; 6] {
             expires: at(900),
             by: by.clone(),
         }),
-        MembershipEvent::JoinTokenRevoked(JoinTokenRevoked { token: token(), by: by.clone() }),
-        MembershipEvent::AuthorityAdded(AuthorityAdded { certificate: vec![0x30, 0x82], by: by.clone() }),
-        MembershipEvent::AuthorityRetired(AuthorityRetired { key_hash: [0xca; 32], by: by.clone() }),
+        MembershipEvent::JoinTokenRevoked(JoinTokenRevoked {
+            token: token(),
+            by: by.clone(),
+        }),
+        MembershipEvent::AuthorityAdded(AuthorityAdded {
+            certificate: vec![0x30, 0x82],
+            by: by.clone(),
+        }),
+        MembershipEvent::AuthorityRetired(AuthorityRetired {
+            key_hash: [0xca; 32],
+            by: by.clone(),
+        }),
         MembershipEvent::ClusterForced(ClusterForced {
             host,
             previous: ClusterId::new([0x77; 16]),
@@ -417,22 +756,46 @@ fn membership() -> [MembershipEvent; 6] {
             last,
             by: by.clone(),
         }),
-        MembershipEvent::TailLossAccepted(TailLossAccepted { host, last, bytes: 4_096, by }),
+        MembershipEvent::TailLossAccepted(TailLossAccepted {
+            host,
+            last,
+            bytes: 4_096,
+            by,
+        }),
     ]
 }
 
 fn chapters() -> [ChapterEvent; 5] {
     let chapter = ChapterNumber::new(2);
     let last = LogIndex::new(32_768);
-    let count = |attack, count| AttackCount { day: at(0), host: HostId::new(3), attack, count };
+    let count = |attack, count| AttackCount {
+        day: at(0),
+        host: HostId::new(3),
+        attack,
+        count,
+    };
     [
         ChapterEvent::Cut(ChapterCut { chapter, last }),
-        ChapterEvent::Sealed(ChapterSealed { chapter, seal: [0x5e; 32] }),
-        ChapterEvent::Witnessed(SealWitnessed { chapter, host: HostId::new(3), signature: vec![0x51; 64] }),
-        ChapterEvent::Erased(RetentionCut { chapter, last, by: Actor::System }),
+        ChapterEvent::Sealed(ChapterSealed {
+            chapter,
+            seal: [0x5e; 32],
+        }),
+        ChapterEvent::Witnessed(SealWitnessed {
+            chapter,
+            host: HostId::new(3),
+            signature: vec![0x51; 64],
+        }),
+        ChapterEvent::Erased(RetentionCut {
+            chapter,
+            last,
+            by: Actor::System,
+        }),
         ChapterEvent::RolledUp(AttackRolledUp {
             chapter,
-            counts: vec![count(AttackKind::Register, 4_000), count(AttackKind::Options, 2)],
+            counts: vec![
+                count(AttackKind::Register, 4_000),
+                count(AttackKind::Options, 2),
+            ],
         }),
     ]
 }
@@ -447,14 +810,23 @@ fn feeds() -> [FeedEvent; 4] {
             mode: RuleMode::Enforce,
             by: administrator(),
         }),
-        FeedEvent::Unsubscribed(FeedUnsubscribed { feed: feed.clone(), by: administrator() }),
+        FeedEvent::Unsubscribed(FeedUnsubscribed {
+            feed: feed.clone(),
+            by: administrator(),
+        }),
         FeedEvent::Refreshed(FeedRefreshed {
             feed: feed.clone(),
-            file: SharedFile { digest: FileDigest::new([0xfe; 32]), size: 980_000 },
+            file: SharedFile {
+                digest: FileDigest::new([0xfe; 32]),
+                size: 980_000,
+            },
             entries: 70_000,
             left_out: 3,
         }),
-        FeedEvent::Failed(FeedFailed { feed, reason: Text::new(b"the server answered 404") }),
+        FeedEvent::Failed(FeedFailed {
+            feed,
+            reason: Text::new(b"the server answered 404"),
+        }),
     ]
 }
 

@@ -15,7 +15,16 @@ pub(super) fn events() -> Vec<(String, Event)> {
         not_before: Some(Timestamp::from_seconds(1_767_398_400)),
         expires_at: Timestamp::from_seconds(1_798_761_599),
     };
-    let file = "-----BEGIN PALISADE LICENSE-----\n{}\nAAAA\n-----END PALISADE LICENSE-----\n".to_owned();
-    let applied = LicenseApplied { terms, file, forced: true, by: by.clone() };
-    vec![(String::new(), applied.into()), (String::new(), LicenseRemoved { key, by }.into())]
+    let file =
+        "-----BEGIN PALISADE LICENSE-----\n{}\nAAAA\n-----END PALISADE LICENSE-----\n".to_owned();
+    let applied = LicenseApplied {
+        terms,
+        file,
+        forced: true,
+        by: by.clone(),
+    };
+    vec![
+        (String::new(), applied.into()),
+        (String::new(), LicenseRemoved { key, by }.into()),
+    ]
 }

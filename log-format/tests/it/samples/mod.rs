@@ -16,8 +16,8 @@ use log_format::ids::{
 use log_format::render;
 use log_format::verify::LogView;
 use log_format::wal::{
-    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
-    WalSetup,
+    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity,
+    WalOptions, WalSetup,
 };
 
 use events::{at, events, later_events};
@@ -39,24 +39,35 @@ pub(crate) const LOG_FILE: &str = "/data/wal/0000000000000001.wal";
 
 /// Everything that has a golden file.
 pub(crate) fn all() -> Vec<Sample> {
-    let events = events().into_iter().chain(later_events()).chain([versions()]);
-    let mut samples: Vec<Sample> = events.map(|(case, event)| of_event(&case, &event)).collect();
+    let events = events()
+        .into_iter()
+        .chain(later_events())
+        .chain([versions()]);
+    let mut samples: Vec<Sample> = events
+        .map(|(case, event)| of_event(&case, &event))
+        .collect();
     let envelope = envelope();
     samples.push(Sample {
         name: "envelope-1-fifth".to_owned(),
-        bytes: envelope.encode().expect("the sample envelope is within the limits"),
+        bytes: envelope
+            .encode()
+            .expect("the sample envelope is within the limits"),
         text: lines(&render::event_lines(LogIndex::new(12), &envelope)),
     });
     let erased = erased();
     samples.push(Sample {
         name: "envelope-1-erased-fourth".to_owned(),
-        bytes: erased.encode().expect("the sample envelope is within the limits"),
+        bytes: erased
+            .encode()
+            .expect("the sample envelope is within the limits"),
         text: lines(&render::event_lines(LogIndex::new(12), &erased)),
     });
     let disk = log();
     samples.push(Sample {
         name: "wal-1-fifth".to_owned(),
-        bytes: disk.contents(Path::new(LOG_FILE)).expect("the sample log has one file"),
+        bytes: disk
+            .contents(Path::new(LOG_FILE))
+            .expect("the sample log has one file"),
         text: describe(&disk),
     });
     let (_, seal) = chapter::disk();
@@ -74,7 +85,9 @@ pub(crate) fn compressed() -> Vec<(String, Vec<u8>)> {
     let (disk, seal) = chapter::disk();
     let directory = log_format::chapter::directory_of(Path::new(DATA), seal.chapter);
     let part = |part: Part| {
-        let bytes = disk.contents(&directory.join(part.file_name())).expect("the chapter has all files");
+        let bytes = disk
+            .contents(&directory.join(part.file_name()))
+            .expect("the chapter has all files");
         (format!("chapter-1-fourth-{}", part.file_name()), bytes)
     };
     Part::ALL.into_iter().map(part).collect()
@@ -83,7 +96,15 @@ pub(crate) fn compressed() -> Vec<(String, Vec<u8>)> {
 fn versions() -> (String, Event) {
     let [version, kernel] = [b"0.1.0" as &[u8], b"6.12.0"].map(log_format::event::Text::new);
     let host = log_format::ids::HostId::new(3);
-    (String::new(), log_format::event::HostVersionsReported { host, version, kernel }.into())
+    (
+        String::new(),
+        log_format::event::HostVersionsReported {
+            host,
+            version,
+            kernel,
+        }
+        .into(),
+    )
 }
 
 fn of_event(case: &str, event: &Event) -> Sample {
@@ -102,9 +123,14 @@ fn lines(lines: &[String]) -> String {
 /// What the sample log holds, as text.
 pub(crate) fn describe(disk: &MemoryDisk) -> String {
     let view = LogView::open(disk, Path::new(DATA)).expect("the sample log can be read");
-    let mut text = vec![view.identity().to_string(), format!("{:?}", view.hard_state())];
+    let mut text = vec![
+        view.identity().to_string(),
+        format!("{:?}", view.hard_state()),
+    ];
     for entry in view.entries(LogIndex::new(1)) {
-        text.extend(render::entry_lines(&entry.expect("the sample log is sound")));
+        text.extend(render::entry_lines(
+            &entry.expect("the sample log is sound"),
+        ));
     }
     lines(&text)
 }
@@ -112,10 +138,20 @@ pub(crate) fn describe(disk: &MemoryDisk) -> String {
 /// One event of each retention class.
 pub(crate) fn envelope() -> Envelope {
     let of_class = |wanted: &str| {
-        let found = events().into_iter().find(|(_, event)| event.kind().name() == wanted);
+        let found = events()
+            .into_iter()
+            .find(|(_, event)| event.kind().name() == wanted);
         let (_, event) = found.expect("every kind has a sample");
-        let salt = if event.kind().class().is_erasable() { Salt::new([0x5a; 16]) } else { Salt::default() };
-        Recorded { observed_at: at(1), salt, event }
+        let salt = if event.kind().class().is_erasable() {
+            Salt::new([0x5a; 16])
+        } else {
+            Salt::default()
+        };
+        Recorded {
+            observed_at: at(1),
+            salt,
+            event,
+        }
     };
     Envelope {
         command: CommandId::new([0xc0; 16]),
@@ -125,14 +161,19 @@ pub(crate) fn envelope() -> Envelope {
             sequence: OriginSequence::new(41),
         },
         accepted_at: at(2),
-        events: ["AttackObserved", "AddressBlocked", "SettingsChanged"].map(of_class).to_vec(),
+        events: ["AttackObserved", "AddressBlocked", "SettingsChanged"]
+            .map(of_class)
+            .to_vec(),
     }
 }
 
 /// The sample envelope once its erasable payloads are gone, as an old chapter returns it.
 pub(crate) fn erased() -> Envelope {
     let mut envelope = envelope();
-    for recorded in envelope.events.iter_mut().filter(|recorded| recorded.event.kind().class().is_erasable())
+    for recorded in envelope
+        .events
+        .iter_mut()
+        .filter(|recorded| recorded.event.kind().class().is_erasable())
     {
         *recorded = Recorded {
             event: Event::Erased(recorded.event.kind()),
@@ -150,24 +191,64 @@ pub(crate) fn log() -> MemoryDisk {
     let setup = WalSetup {
         identity: identity(),
         options: WalOptions { file_bytes: 16_384 },
-        stamps: Box::new(|| FileStamp { nonce: 0x1122_3344_5566_7788, created_at: at(0) }),
+        stamps: Box::new(|| FileStamp {
+            nonce: 0x1122_3344_5566_7788,
+            created_at: at(0),
+        }),
     };
     let voters = [1, 2, 3].map(HostId::new);
-    let mut wal = Wal::create(Arc::new(disk.clone()), Path::new(DATA), setup, ConfState::new(voters, []))
-        .expect("create the sample log");
+    let mut wal = Wal::create(
+        Arc::new(disk.clone()),
+        Path::new(DATA),
+        setup,
+        ConfState::new(voters, []),
+    )
+    .expect("create the sample log");
     let changed = ConfState::new(voters, [HostId::new(4)]);
-    let data = envelope().encode().expect("the sample envelope is within the limits");
+    let data = envelope()
+        .encode()
+        .expect("the sample envelope is within the limits");
     let batches: [(u64, u64, &[LogEntry], Option<&ConfState>); 3] = [
-        (1, 0, &[entry(1, 1, EntryKind::Normal, &[]), entry(2, 1, EntryKind::Normal, &data)], None),
-        (1, 2, &[entry(3, 1, EntryKind::ConfChange, &[8, 1]), entry(4, 1, EntryKind::Normal, &[])], None),
-        (2, 3, &[entry(4, 2, EntryKind::ConfChangeV2, &[])], Some(&changed)),
+        (
+            1,
+            0,
+            &[
+                entry(1, 1, EntryKind::Normal, &[]),
+                entry(2, 1, EntryKind::Normal, &data),
+            ],
+            None,
+        ),
+        (
+            1,
+            2,
+            &[
+                entry(3, 1, EntryKind::ConfChange, &[8, 1]),
+                entry(4, 1, EntryKind::Normal, &[]),
+            ],
+            None,
+        ),
+        (
+            2,
+            3,
+            &[entry(4, 2, EntryKind::ConfChangeV2, &[])],
+            Some(&changed),
+        ),
     ];
     for (term, commit, entries, conf_state) in batches {
         let term = Term::new(term);
         let commit = LogIndex::new(commit);
-        let hard_state = HardState { term, vote: Some(HostId::new(2)), commit };
-        wal.append(&Batch { hard_state, entries, conf_state, durability: Durability::Sync })
-            .expect("append to the sample log");
+        let hard_state = HardState {
+            term,
+            vote: Some(HostId::new(2)),
+            commit,
+        };
+        wal.append(&Batch {
+            hard_state,
+            entries,
+            conf_state,
+            durability: Durability::Sync,
+        })
+        .expect("append to the sample log");
     }
     disk
 }
@@ -181,5 +262,10 @@ pub(crate) fn identity() -> WalIdentity {
 }
 
 fn entry(index: u64, term: u64, kind: EntryKind, data: &[u8]) -> LogEntry {
-    LogEntry { index: LogIndex::new(index), term: Term::new(term), kind, data: data.to_vec() }
+    LogEntry {
+        index: LogIndex::new(index),
+        term: Term::new(term),
+        kind,
+        data: data.to_vec(),
+    }
 }

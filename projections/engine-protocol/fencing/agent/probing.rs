@@ -53,7 +53,9 @@ impl Gateway {
     /// Whether the gateway counts as reachable. With many networks the budget delays the probes,
     /// which must not count against a gateway.
     pub(super) fn is_reached(&self, now: Duration) -> bool {
-        let is_overdue = self.open_questions.is_some_and(|(since, _)| since + ANSWER_WITHIN <= now);
+        let is_overdue = self
+            .open_questions
+            .is_some_and(|(since, _)| since + ANSWER_WITHIN <= now);
         self.is_fresh(now) || (self.answer.is_some() && !is_overdue)
     }
 
@@ -63,7 +65,8 @@ impl Gateway {
 
     /// Whether the gateway has missed a probe, but too few to count as silent.
     pub(super) fn is_undecided(&self) -> bool {
-        self.open_questions.is_some_and(|(_, count)| count < LOST_AFTER_PROBES)
+        self.open_questions
+            .is_some_and(|(_, count)| count < LOST_AFTER_PROBES)
     }
 }
 
@@ -140,7 +143,10 @@ impl Probe {
     pub(super) fn order(&mut self, network: &ProbedNetwork, now: Duration) {
         self.peers.retain(|host, _| network.peers.contains(host));
         for host in &network.peers {
-            self.peers.entry(*host).or_insert(Peer { expected_since: now, heard_at: None });
+            self.peers.entry(*host).or_insert(Peer {
+                expected_since: now,
+                heard_at: None,
+            });
         }
         self.network.clone_from(network);
     }
@@ -158,8 +164,15 @@ impl Probe {
         }
         // A host that has lost the network receives no beacons, which says nothing about its peers.
         if !self.gateway.is_reached(now) && self.recent_answer(now).is_none() {
-            for peer in self.peers.values_mut().filter(|peer| !is_recent(peer.heard_at, now)) {
-                *peer = Peer { expected_since: now, heard_at: None };
+            for peer in self
+                .peers
+                .values_mut()
+                .filter(|peer| !is_recent(peer.heard_at, now))
+            {
+                *peer = Peer {
+                    expected_since: now,
+                    heard_at: None,
+                };
             }
         }
     }
@@ -174,30 +187,43 @@ impl Probe {
         }
         let doubters = Vec::from_iter(std::mem::take(&mut self.doubters));
         if !doubters.is_empty() {
-            let reaches_gateway = self.gateway.is_reached(now) || is_recent(self.signs.traffic_at, now);
-            frames.push(Frame::Reply { doubters, reaches_gateway });
+            let reaches_gateway =
+                self.gateway.is_reached(now) || is_recent(self.signs.traffic_at, now);
+            frames.push(Frame::Reply {
+                doubters,
+                reaches_gateway,
+            });
         }
         frames
     }
 
     pub(super) fn is_in_doubt(&self, now: Duration) -> bool {
-        self.gateway.open_questions.is_some_and(|(since, _)| since + DOUBT_AFTER <= now)
+        self.gateway
+            .open_questions
+            .is_some_and(|(since, _)| since + DOUBT_AFTER <= now)
     }
 
     pub(super) fn ask_gateway(&mut self, now: Duration) -> AgentAction {
         let gateway = &mut self.gateway;
         let (since, missed) = gateway.open_questions.unwrap_or((now, 0));
         if missed > 0 {
- gateway.steady_since = None;
-}
+            gateway.steady_since = None;
+        }
         gateway.open_questions = Some((since, missed.saturating_add(1)));
         gateway.asked_at = Some(now);
         // A gateway that answers is probed by unicast, which spares the guests a broadcast. After a
         // miss, unicast and broadcast alternate: its MAC address may have changed, or a switch may
         // drop broadcasts.
         let is_unicast = missed.is_multiple_of(2);
-        let known = if is_unicast { gateway.answer.map(|(_, mac)| mac) } else { None };
-        AgentAction::Send(self.network.name.clone(), Frame::WhoHas(self.network.gateway, known))
+        let known = if is_unicast {
+            gateway.answer.map(|(_, mac)| mac)
+        } else {
+            None
+        };
+        AgentAction::Send(
+            self.network.name.clone(),
+            Frame::WhoHas(self.network.gateway, known),
+        )
     }
 
     /// Records the gateway's answer, and returns when its probe was sent; `None`: no probe is open.
@@ -217,7 +243,9 @@ impl Probe {
 
     pub(super) fn hear_beacon(&mut self, host: HostId, now: Duration) {
         self.signs.beacon_at = Some(now);
-        self.peers.entry(host).and_modify(|peer| peer.heard_at = Some(now));
+        self.peers
+            .entry(host)
+            .and_modify(|peer| peer.heard_at = Some(now));
     }
 
     pub(super) fn hear_doubt(&mut self, host: HostId) {
@@ -236,7 +264,10 @@ impl Probe {
     }
 
     fn recent_answer(&self, now: Duration) -> Option<Mac> {
-        self.gateway.answer.filter(|(at, _)| now < *at + LOST_AFTER).map(|(_, mac)| mac)
+        self.gateway
+            .answer
+            .filter(|(at, _)| now < *at + LOST_AFTER)
+            .map(|(_, mac)| mac)
     }
 
     /// Since when the gateway has not answered, once that is long enough to count as silent.
@@ -252,13 +283,27 @@ impl Probe {
         if log_format::planted::is_on("probe_outvotes_traffic") {
             return self.network.is_unshared;
         }
-        let Some(silent_since) = self.silent_since(now) else { return self.network.is_unshared };
-        let ConnectivitySigns { traffic_at, beacon_at, reply_at, reached_by_peer_at } = self.signs;
+        let Some(silent_since) = self.silent_since(now) else {
+            return self.network.is_unshared;
+        };
+        let ConnectivitySigns {
+            traffic_at,
+            beacon_at,
+            reply_at,
+            reached_by_peer_at,
+        } = self.signs;
         // A host without servers expects no traffic, so a peer that reaches the gateway is enough.
-        let proven_at = if self.network.is_unused { traffic_at.max(reached_by_peer_at) } else { traffic_at };
+        let proven_at = if self.network.is_unused {
+            traffic_at.max(reached_by_peer_at)
+        } else {
+            traffic_at
+        };
         let is_only_quiet = now < silent_since.max(proven_at.unwrap_or_default()) + TRAFFIC_PAUSE;
-        let hears_all =
-            is_recent(beacon_at, now) && self.peers.values().all(|peer| is_recent(peer.heard_at, now));
+        let hears_all = is_recent(beacon_at, now)
+            && self
+                .peers
+                .values()
+                .all(|peer| is_recent(peer.heard_at, now));
         is_recent(traffic_at, now)
             || (is_recent(reply_at, now) && is_only_quiet)
             || (self.gateway.answer.is_none() && hears_all)
@@ -267,7 +312,9 @@ impl Probe {
     /// The state of this network; `None`: it has not been probed for long enough.
     pub(super) fn path(&self, now: Duration) -> Option<GuestPath> {
         let gateway = self.recent_answer(now);
-        let passes_since = self.passes_since.unwrap_or(self.began + PORT_SETTLES - LOST_AFTER);
+        let passes_since = self
+            .passes_since
+            .unwrap_or(self.began + PORT_SETTLES - LOST_AFTER);
         let has_waited = passes_since + LOST_AFTER <= now;
         let is_looping = is_recent(self.looped_at, now);
         let is_filtered = !is_looping && has_waited && self.unlooped >= LOST_AFTER_PROBES;
@@ -284,7 +331,11 @@ impl Probe {
         (is_known && now < self.last_tick + FROZEN_AFTER).then(|| GuestPath {
             gateway,
             filter: (is_filtered && is_connected).then_some(BridgeFilter::Other),
-            peers: if gateway.is_some() { self.peers.iter().filter_map(is_heard).collect() } else { Vec::new() },
+            peers: if gateway.is_some() {
+                self.peers.iter().filter_map(is_heard).collect()
+            } else {
+                Vec::new()
+            },
             ..GuestPath::default()
         })
     }

@@ -23,8 +23,12 @@ const BURST: Duration = Duration::from_secs(10);
 const QUIET_PAUSE: Duration = Duration::from_secs(300);
 /// The first pauses for a server that is new, does not answer, or is in doubt. The second round
 /// follows at once, since sensors recognise monitoring by its repetition.
-const FIRST_PAUSES: [Duration; 4] =
-    [Duration::ZERO, Duration::from_secs(10), Duration::from_secs(30), Duration::from_secs(90)];
+const FIRST_PAUSES: [Duration; 4] = [
+    Duration::ZERO,
+    Duration::from_secs(10),
+    Duration::from_secs(30),
+    Duration::from_secs(90),
+];
 
 /// What a standby knows of a server apart from SIP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,9 +69,15 @@ impl SipCheck {
         if self.round.is_some() || !(self.status == ServerStatus::Healthy || self.is_pursued()) {
             return false;
         }
-        let Some((ended_at, number)) = self.ended else { return true };
+        let Some((ended_at, number)) = self.ended else {
+            return true;
+        };
         let is_hurried = number == 0 || !self.has_answered || self.is_pursued();
-        let pause = if is_hurried { FIRST_PAUSES.get(number).unwrap_or(&QUIET_PAUSE) } else { &QUIET_PAUSE };
+        let pause = if is_hurried {
+            FIRST_PAUSES.get(number).unwrap_or(&QUIET_PAUSE)
+        } else {
+            &QUIET_PAUSE
+        };
         ended_at + *pause <= now
     }
 
@@ -93,7 +103,9 @@ impl SipChecks {
     pub(super) fn order(&mut self, targets: &[SipTarget]) {
         let mut before = std::mem::take(&mut self.checks);
         for target in targets {
-            let known = before.remove(&target.server).filter(|known| known.target == *target);
+            let known = before
+                .remove(&target.server)
+                .filter(|known| known.target == *target);
             let check = known.unwrap_or_else(|| SipCheck {
                 target: target.clone(),
                 status: ServerStatus::Undisturbed,
@@ -118,7 +130,10 @@ impl SipChecks {
             let is_well = check.status == ServerStatus::Healthy;
             if check.is_pursued() || (is_well && now < round.began + ROUND_LASTS) {
                 if round.asked_at + REPEAT_INTERVAL <= now {
-                    check.round = Some(Round { asked_at: now, ..round });
+                    check.round = Some(Round {
+                        asked_at: now,
+                        ..round
+                    });
                     acts.push(AgentAction::AskSip(check.target.clone()));
                 }
             } else {
@@ -136,8 +151,12 @@ impl SipChecks {
         let due = self.checks.values_mut().filter(|check| check.is_due(now));
         // New servers go first during a burst. Afterwards the second rounds must keep up with them.
         let prefers_new = self.next_round + ROUND_INTERVAL <= now + BURST;
-        let check = due.max_by_key(|check| (check.is_pursued(), check.ended.is_none() == prefers_new))?;
-        check.round = Some(Round { began: now, asked_at: now });
+        let check =
+            due.max_by_key(|check| (check.is_pursued(), check.ended.is_none() == prefers_new))?;
+        check.round = Some(Round {
+            began: now,
+            asked_at: now,
+        });
         self.next_round = self.next_round.max(now) + ROUND_INTERVAL;
         Some(AgentAction::AskSip(check.target.clone()))
     }
@@ -158,7 +177,10 @@ impl SipChecks {
             return false;
         }
         self.checks.get(&server).is_some_and(|check| {
-            check.is_pursued() && check.round.is_some_and(|round| round.began + ROUND_LASTS <= now)
+            check.is_pursued()
+                && check
+                    .round
+                    .is_some_and(|round| round.began + ROUND_LASTS <= now)
         })
     }
 }

@@ -51,7 +51,9 @@ pub(super) struct SourceSide {
 
 impl SourceSide {
     pub(super) fn is_replaced(&self, held: &LocalServer) -> bool {
-        self.servers.get(&held.server).is_some_and(|server| held.gate.epoch < server.replaced_in)
+        self.servers
+            .get(&held.server)
+            .is_some_and(|server| held.gate.epoch < server.replaced_in)
     }
 
     pub(super) fn tick(
@@ -69,15 +71,25 @@ impl SourceSide {
             let mut server = before.get(&local.server).copied().unwrap_or_default();
             let gateway = gateway_of(&local.network);
             let is_open = local.gate.is_open(now);
-            let may_open = !is_open && gateway.is_reached(now) && server.replaced_in <= local.gate.epoch;
-            let quiet_since = if may_open { gateway.steady_since.map(|at| at.max(local.gate.claimed_at)) } else { None };
+            let may_open =
+                !is_open && gateway.is_reached(now) && server.replaced_in <= local.gate.epoch;
+            let quiet_since = if may_open {
+                gateway.steady_since.map(|at| at.max(local.gate.claimed_at))
+            } else {
+                None
+            };
             server.listening = quiet_since.map(|quiet_since| {
-                let unbroken = server.listening.filter(|known| !was_paused && quiet_since <= known.since);
-                unbroken.unwrap_or(Listening { since: now, questions: 0 })
+                let unbroken = server
+                    .listening
+                    .filter(|known| !was_paused && quiet_since <= known.since);
+                unbroken.unwrap_or(Listening {
+                    since: now,
+                    questions: 0,
+                })
             });
             if is_open {
- server.promised_since = None;
-}
+                server.promised_since = None;
+            }
             if server.has_listened(now) && gateway.is_fresh(now) {
                 acts.push(AgentAction::Renew(local.server, now));
                 has_opened = true;
@@ -86,7 +98,11 @@ impl SourceSide {
         }
         // The budget makes many leases reopen one after the other. Servers that are still waiting
         // continue to be reported as `Here`.
-        for server in self.servers.values_mut().filter(|server| has_opened && server.listening.is_some()) {
+        for server in self
+            .servers
+            .values_mut()
+            .filter(|server| has_opened && server.listening.is_some())
+        {
             server.promised_since = None;
         }
     }
@@ -100,18 +116,30 @@ impl SourceSide {
             let is_due = questions < QUESTIONS && !is_claimed && server.has_waited_for_answer(now);
             is_due.then_some((Reverse(questions), server.asked_at))
         };
-        let (_, next) = held.iter().filter_map(|local| Some((rank(local)?, local))).min_by_key(|(rank, _)| *rank)?;
+        let (_, next) = held
+            .iter()
+            .filter_map(|local| Some((rank(local)?, local)))
+            .min_by_key(|(rank, _)| *rank)?;
         let server = self.servers.get_mut(&next.server)?;
         server.listening.as_mut()?.questions += 1;
         server.asked_at = Some(now);
-        Some(AgentAction::Send(next.network.clone(), Frame::WhoHas(next.address, None)))
+        Some(AgentAction::Send(
+            next.network.clone(),
+            Frame::WhoHas(next.address, None),
+        ))
     }
 
     /// Records that another machine has answered for a server's address.
     pub(super) fn note_rival(&mut self, held: &LocalServer, now: Duration) {
-        if let Some(listening) = self.servers.get_mut(&held.server).and_then(|server| server.listening.as_mut())
+        if let Some(listening) = self
+            .servers
+            .get_mut(&held.server)
+            .and_then(|server| server.listening.as_mut())
         {
-            *listening = Listening { since: now, questions: 0 };
+            *listening = Listening {
+                since: now,
+                questions: 0,
+            };
         }
     }
 
@@ -119,8 +147,10 @@ impl SourceSide {
     pub(super) fn is_here(
         &mut self,
         held: &LocalServer,
-        notice: NoticeKind, epoch: Epoch,
-        is_reached: bool, now: Duration,
+        notice: NoticeKind,
+        epoch: Epoch,
+        is_reached: bool,
+        now: Duration,
         acts: &mut Vec<AgentAction>,
     ) -> bool {
         let server = self.servers.entry(held.server).or_default();
@@ -131,13 +161,20 @@ impl SourceSide {
             // replayed.
             acts.push(AgentAction::Confirm(held.server, epoch));
         }
-        let is_due = server.answered_at.is_none_or(|at| at + ANSWER_INTERVAL <= now);
+        let is_due = server
+            .answered_at
+            .is_none_or(|at| at + ANSWER_INTERVAL <= now);
         let is_here = is_due
             && is_reached
             && !held.gate.is_mute()
             && server.replaced_in <= held.gate.epoch
-            && (held.gate.is_open(now) || now < *server.promised_since.get_or_insert(now) + OPENS_WITHIN);
-        server.answered_at = if is_here { Some(now) } else { server.answered_at };
+            && (held.gate.is_open(now)
+                || now < *server.promised_since.get_or_insert(now) + OPENS_WITHIN);
+        server.answered_at = if is_here {
+            Some(now)
+        } else {
+            server.answered_at
+        };
         is_here
     }
 }
@@ -149,8 +186,8 @@ impl Server {
 
     fn has_listened(&self, now: Duration) -> bool {
         self.has_waited_for_answer(now)
-            && self
-                .listening
-                .is_some_and(|listening| listening.since + LISTENING_LASTS <= now && listening.questions >= QUESTIONS)
+            && self.listening.is_some_and(|listening| {
+                listening.since + LISTENING_LASTS <= now && listening.questions >= QUESTIONS
+            })
     }
 }

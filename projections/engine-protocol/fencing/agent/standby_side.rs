@@ -16,7 +16,7 @@ use std::time::Duration;
 use log_format::ids::{Epoch, HostId, ServerId};
 
 use super::{AgentAction, Frame, Gateway, NoticeKind, ServerStatus};
-use crate::fencing::{WatchMode, WatchStatus, SipTarget, WatchedServer};
+use crate::fencing::{SipTarget, WatchMode, WatchStatus, WatchedServer};
 
 /// The time between two claims. One frame of a call renews a lease, so claims must be dense.
 pub const CLAIM_INTERVAL: Duration = Duration::from_millis(10);
@@ -112,11 +112,13 @@ impl Server {
     }
 
     fn has_answered_itself(&self) -> bool {
-        self.answer.is_some_and(|(_, voice)| voice == AnsweredBy::Server)
+        self.answer
+            .is_some_and(|(_, voice)| voice == AnsweredBy::Server)
     }
 
     fn is_silent(&self, now: Duration) -> bool {
-        self.unanswered_since + SILENT_AFTER <= now && (self.misses >= MISSES || self.holder.is_silent())
+        self.unanswered_since + SILENT_AFTER <= now
+            && (self.misses >= MISSES || self.holder.is_silent())
     }
 
     fn count_silence_from(&mut self, now: Duration) {
@@ -132,7 +134,8 @@ impl Server {
         }
         self.claims.is_some_and(|(since, last)| {
             since + CLAIMS_LAST <= last
-                && (self.order.mode != WatchMode::ClaimIfSilent || self.unanswered_since + SILENCE_LASTS <= last)
+                && (self.order.mode != WatchMode::ClaimIfSilent
+                    || self.unanswered_since + SILENCE_LASTS <= last)
         })
     }
 
@@ -145,12 +148,17 @@ impl Server {
             WatchMode::Replace => Some(NoticeKind::Replaced),
         };
         let unbroken = self.claims.filter(|(_, last)| now <= *last + LONGEST_PAUSE);
-        self.claims = (self.is_reached && notice.is_some()).then(|| (unbroken.map_or(now, |unbroken| unbroken.0), now));
+        self.claims = (self.is_reached && notice.is_some())
+            .then(|| (unbroken.map_or(now, |unbroken| unbroken.0), now));
         notice
     }
 
     fn is_arp_due(&self, now: Duration) -> bool {
-        let interval = if now < self.unanswered_since + SELDOM.1 { ARP_INTERVAL } else { SELDOM.0 };
+        let interval = if now < self.unanswered_since + SELDOM.1 {
+            ARP_INTERVAL
+        } else {
+            SELDOM.0
+        };
         self.order.mode != WatchMode::Replace
             && self.is_reached
             && self.arp_from <= now
@@ -172,11 +180,17 @@ impl StandbySide {
         let mut before = std::mem::take(&mut self.servers);
         for order in watched {
             let key = (order.server, order.holder);
-            let known = before.remove(&key).filter(|known| known.order.network == order.network);
+            let known = before
+                .remove(&key)
+                .filter(|known| known.order.network == order.network);
             let server = match known {
                 // The claims of an earlier takeover say nothing about this one.
                 Some(known) => Server {
-                    claims: if known.order.epoch == order.epoch { known.claims } else { None },
+                    claims: if known.order.epoch == order.epoch {
+                        known.claims
+                    } else {
+                        None
+                    },
                     order: order.clone(),
                     ..known
                 },
@@ -188,9 +202,14 @@ impl StandbySide {
 
     /// The networks on which something depends on every answer of the gateway.
     pub(super) fn urgent_networks(&self, now: Duration) -> BTreeSet<&str> {
-        let is_urgent =
-            |server: &&Server| server.order.mode != WatchMode::Replace && now < server.unanswered_since + SELDOM.1;
-        self.servers.values().filter(is_urgent).map(|server| server.order.network.as_str()).collect()
+        let is_urgent = |server: &&Server| {
+            server.order.mode != WatchMode::Replace && now < server.unanswered_since + SELDOM.1
+        };
+        self.servers
+            .values()
+            .filter(is_urgent)
+            .map(|server| server.order.network.as_str())
+            .collect()
     }
 
     pub(super) fn status_of(&self, target: &SipTarget) -> ServerStatus {
@@ -217,10 +236,17 @@ impl StandbySide {
             let holder = holders.entry(server.order.holder).or_default();
             holder.is_alive |= server.has_answered_itself();
             holder.has_answered_lately |= server.has_answered_lately(now);
-            holder.misses += if server.order.mode == WatchMode::Replace { 0 } else { server.misses };
+            holder.misses += if server.order.mode == WatchMode::Replace {
+                0
+            } else {
+                server.misses
+            };
         }
         for server in self.servers.values_mut() {
-            server.holder = holders.get(&server.order.holder).copied().unwrap_or_default();
+            server.holder = holders
+                .get(&server.order.holder)
+                .copied()
+                .unwrap_or_default();
             // A server's silence begins with its first probe, which may have to wait for the
             // budget.
             if server.holder.is_alive && server.misses == 0 && !server.is_awaited {
@@ -231,15 +257,32 @@ impl StandbySide {
 
     /// Returns the next probe for a server. If the server's PBX has fallen silent, its kernel's
     /// answer counts only if its port sees it serving other clients.
-    pub(super) fn ask(&mut self, has_fallen_silent: impl Fn(ServerId) -> bool, now: Duration) -> Option<AgentAction> {
+    pub(super) fn ask(
+        &mut self,
+        has_fallen_silent: impl Fn(ServerId) -> bool,
+        now: Duration,
+    ) -> Option<AgentAction> {
         let rank = |server: &&mut Server| {
             let is_undecided = (1..MISSES).contains(&server.misses);
-            (!server.holder.is_undecided(), !is_undecided, server.asked_at)
+            (
+                !server.holder.is_undecided(),
+                !is_undecided,
+                server.asked_at,
+            )
         };
-        let server = self.servers.values_mut().filter(|server| server.is_arp_due(now)).min_by_key(rank)?;
+        let server = self
+            .servers
+            .values_mut()
+            .filter(|server| server.is_arp_due(now))
+            .min_by_key(rank)?;
         server.asked_at = Some(now);
         server.is_awaited = true;
-        let WatchedServer { server: server_id, address, mac, .. } = server.order;
+        let WatchedServer {
+            server: server_id,
+            address,
+            mac,
+            ..
+        } = server.order;
         #[cfg(bug = "served_phones_ignored")]
         if log_format::planted::is_on("served_phones_ignored") && has_fallen_silent(server_id) {
             return None;
@@ -261,12 +304,27 @@ impl StandbySide {
         self.count_misses(gateway_of, now);
         let asks = self.next_ask <= now;
         let claims = self.next_claim <= now;
-        self.next_ask = if asks { now + ASK_INTERVAL } else { self.next_ask };
-        self.next_claim = if claims { now + CLAIM_INTERVAL } else { self.next_claim };
-        let mut notices: BTreeMap<(String, NoticeKind, HostId), Vec<(ServerId, Epoch)>> = BTreeMap::new();
+        self.next_ask = if asks {
+            now + ASK_INTERVAL
+        } else {
+            self.next_ask
+        };
+        self.next_claim = if claims {
+            now + CLAIM_INTERVAL
+        } else {
+            self.next_claim
+        };
+        let mut notices: BTreeMap<(String, NoticeKind, HostId), Vec<(ServerId, Epoch)>> =
+            BTreeMap::new();
         let mut is_dense = false;
         for server in self.servers.values_mut() {
-            let WatchedServer { server: server_id, holder, epoch, mode, .. } = server.order;
+            let WatchedServer {
+                server: server_id,
+                holder,
+                epoch,
+                mode,
+                ..
+            } = server.order;
             let claim = server.claim(now);
             let is_counting = server.claims.is_some() && !server.is_fenced();
             is_dense |= is_counting;
@@ -280,16 +338,25 @@ impl StandbySide {
                 .or_default()
                 .push((server_id, notice.1));
         }
-        let frame =
-            |((network, notice, host), servers)| AgentAction::Send(network, Frame::Notice(notice, host, servers));
+        let frame = |((network, notice, host), servers)| {
+            AgentAction::Send(network, Frame::Notice(notice, host, servers))
+        };
         acts.extend(notices.into_iter().map(frame));
         is_dense
     }
 
     /// Records an answer for the servers that match `is_meant`.
-    pub(super) fn answered(&mut self, is_meant: impl Fn(&WatchedServer) -> bool, voice: AnsweredBy, now: Duration) {
+    pub(super) fn answered(
+        &mut self,
+        is_meant: impl Fn(&WatchedServer) -> bool,
+        voice: AnsweredBy,
+        now: Duration,
+    ) {
         // The successor answers for the address of a server that was replaced.
-        let asked = self.servers.values_mut().filter(|server| server.order.mode != WatchMode::Replace);
+        let asked = self
+            .servers
+            .values_mut()
+            .filter(|server| server.order.mode != WatchMode::Replace);
         for server in asked.filter(|server| is_meant(&server.order)) {
             server.count_silence_from(now);
             server.answer = Some((now, voice));
@@ -297,8 +364,8 @@ impl StandbySide {
                 server.arp_from = now + AGENT_ANSWERS_WITHIN;
             }
             if server.order.mode == WatchMode::ClaimIfSilent {
- server.claims = None;
-}
+                server.claims = None;
+            }
         }
     }
 
@@ -308,7 +375,8 @@ impl StandbySide {
             let is_silent = is_ticking && server.is_silent(now);
             // An answer stays valid until the server's next probe, however many other servers are
             // probed meanwhile.
-            let holds = is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
+            let holds =
+                is_ticking && server.is_reached && server.has_answered_itself() && !is_silent;
             let has_answered = holds || server.has_answered_lately(now);
             WatchStatus {
                 server: server.order.server,
@@ -317,6 +385,10 @@ impl StandbySide {
                 is_fenced: is_ticking && server.is_fenced(),
             }
         };
-        self.servers.values().filter(|server| server.order.mode != WatchMode::Replace).map(watch_status).collect()
+        self.servers
+            .values()
+            .filter(|server| server.order.mode != WatchMode::Replace)
+            .map(watch_status)
+            .collect()
     }
 }

@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use log_format::codec;
 use log_format::event::{
-    AccountEvent, ApiTokenCreated, ApiTokenId, Factor, TokenRestrictions, PasswordLink, Person, Profile, Role,
-    Sealed, TokenUse, TotpEnrolled, UserCreated, UserStatus,
+    AccountEvent, ApiTokenCreated, ApiTokenId, Factor, PasswordLink, Person, Profile, Role, Sealed,
+    TokenRestrictions, TokenUse, TotpEnrolled, UserCreated, UserStatus,
 };
 use log_format::ids::{SecretId, UserId};
 use log_format::time::Timestamp;
@@ -137,18 +137,23 @@ impl Accounts {
     /// Finds a user by e-mail address, after normalising the typed address.
     pub fn user_by_email(&self, email: &str) -> Option<&User> {
         let forms = unicode_forms(&email.trim().to_lowercase());
-        self.users.get(forms.iter().find_map(|form| self.by_email.get(form))?)
+        self.users
+            .get(forms.iter().find_map(|form| self.by_email.get(form))?)
     }
 
     /// The user whose password the link with this hash may set.
     pub fn user_by_link(&self, hash: &[u8; 32], now: Timestamp) -> Option<&User> {
         let is_it = |link: &PasswordLink| link.hash == *hash && now < link.until;
-        self.users.values().find(|user| user.is_active() && user.link.as_ref().is_some_and(is_it))
+        self.users
+            .values()
+            .find(|user| user.is_active() && user.link.as_ref().is_some_and(is_it))
     }
 
     /// The active users with the role of an administrator.
     pub fn administrators(&self) -> impl Iterator<Item = &User> {
-        self.users.values().filter(|user| user.is_active() && user.profile.role == ADMINISTRATOR)
+        self.users
+            .values()
+            .filter(|user| user.is_active() && user.profile.role == ADMINISTRATOR)
     }
 
     /// All roles, the built-in ones first.
@@ -157,12 +162,16 @@ impl Accounts {
     }
 
     pub fn role(&self, name: &str) -> Option<&Role> {
-        self.roles.get(name).or_else(|| BUILT_IN.iter().find(|role| role.name == name))
+        self.roles
+            .get(name)
+            .or_else(|| BUILT_IN.iter().find(|role| role.name == name))
     }
 
     /// All customers, [`SYSTEM`] first.
     pub fn customers(&self) -> impl Iterator<Item = &str> {
-        [SYSTEM].into_iter().chain(self.customers.keys().map(String::as_str))
+        [SYSTEM]
+            .into_iter()
+            .chain(self.customers.keys().map(String::as_str))
     }
 
     pub fn has_customer(&self, name: &str) -> bool {
@@ -182,7 +191,9 @@ impl Accounts {
 
     /// Resets the creation time of a restored customer to the time at which it was first added.
     pub(crate) fn backdate_customer(&mut self, name: &str, since: Timestamp) {
-        self.customers.entry(name.to_owned()).and_modify(|added_at| *added_at = since);
+        self.customers
+            .entry(name.to_owned())
+            .and_modify(|added_at| *added_at = since);
     }
 
     /// Looks up a token, which may be expired.
@@ -192,22 +203,37 @@ impl Accounts {
 
     /// The active tokens that are restricted to a list of customers that includes this one.
     pub fn tokens_naming(&self, customer: &str, now: Timestamp) -> impl Iterator<Item = &ApiToken> {
-        let names_it =
-            move |token: &ApiToken| token.restrictions.customers.iter().any(|name| name == customer);
-        self.tokens.values().filter(move |token| token.is_active(now) && names_it(token))
+        let names_it = move |token: &ApiToken| {
+            token
+                .restrictions
+                .customers
+                .iter()
+                .any(|name| name == customer)
+        };
+        self.tokens
+            .values()
+            .filter(move |token| token.is_active(now) && names_it(token))
     }
 
     /// A user's active tokens.
-    pub fn tokens_of<'a>(&'a self, user: &'a User, now: Timestamp) -> impl Iterator<Item = &'a ApiToken> {
-        user.tokens.iter().filter_map(|id| self.tokens.get(id)).filter(move |token| token.is_active(now))
+    pub fn tokens_of<'a>(
+        &'a self,
+        user: &'a User,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &'a ApiToken> {
+        user.tokens
+            .iter()
+            .filter_map(|id| self.tokens.get(id))
+            .filter(move |token| token.is_active(now))
     }
 
     /// The keys of the secrets that are in use.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
-        let sealed = self
-            .users
-            .values()
-            .flat_map(|user| user.password.iter().chain(user.totp.iter().map(|totp| &totp.seed)));
+        let sealed = self.users.values().flat_map(|user| {
+            user.password
+                .iter()
+                .chain(user.totp.iter().map(|totp| &totp.seed))
+        });
         sealed.map(|sealed| sealed.key).collect()
     }
 
@@ -223,20 +249,38 @@ impl Accounts {
 
     pub(crate) fn evolve(&mut self, event: &AccountEvent, at: Timestamp) {
         match event.clone() {
-            AccountEvent::CustomerCreated(created) => _ = self.customers.insert(created.customer, at),
+            AccountEvent::CustomerCreated(created) => {
+                _ = self.customers.insert(created.customer, at)
+            }
             AccountEvent::CustomerRemoved(removed) => {
                 self.customers.remove(&removed.customer);
                 self.suspended.remove(&removed.customer);
             }
             AccountEvent::CustomerSuspended(suspended) => self.suspend(suspended, at),
             AccountEvent::CustomerResumed(resumed) => _ = self.suspended.remove(&resumed.customer),
-            AccountEvent::RoleDefined(new) => _ = self.roles.insert(new.role.name.clone(), new.role),
+            AccountEvent::RoleDefined(new) => {
+                _ = self.roles.insert(new.role.name.clone(), new.role)
+            }
             AccountEvent::RoleRemoved(removed) => _ = self.roles.remove(&removed.role.name),
-            AccountEvent::UserCreated(UserCreated { user: id, profile, password, link }) => {
+            AccountEvent::UserCreated(UserCreated {
+                user: id,
+                profile,
+                password,
+                link,
+            }) => {
                 self.move_member(&[], &profile.customers);
                 self.by_email.insert(profile.email.clone(), id);
-                self.users
-                    .insert(id, User { id, profile, password, link, created_at: at, ..User::default() });
+                self.users.insert(
+                    id,
+                    User {
+                        id,
+                        profile,
+                        password,
+                        link,
+                        created_at: at,
+                        ..User::default()
+                    },
+                );
             }
             AccountEvent::UserChanged(changed) => self.set_profile(changed.user, *changed.after),
             AccountEvent::UserRemoved(removed) => {
@@ -253,14 +297,28 @@ impl Accounts {
                 user.link = None;
                 user.spend(set.factor);
             }),
-            AccountEvent::TotpEnrolled(TotpEnrolled { user, seed, step, recovery_codes }) => {
+            AccountEvent::TotpEnrolled(TotpEnrolled {
+                user,
+                seed,
+                step,
+                recovery_codes,
+            }) => {
                 self.change(&user, |user| {
-                    user.totp = Some(Totp { seed, recovery_codes, step, wrong_codes: 0 })
+                    user.totp = Some(Totp {
+                        seed,
+                        recovery_codes,
+                        step,
+                        wrong_codes: 0,
+                    })
                 });
             }
-            AccountEvent::TotpRemoved(removed) => self.change(&removed.user, |user| user.totp = None),
+            AccountEvent::TotpRemoved(removed) => {
+                self.change(&removed.user, |user| user.totp = None)
+            }
             AccountEvent::TotpFailed(failed) => self.change(&failed.user, |user| {
-                if let Some(totp) = &mut user.totp { totp.wrong_codes = totp.wrong_codes.saturating_add(1); }
+                if let Some(totp) = &mut user.totp {
+                    totp.wrong_codes = totp.wrong_codes.saturating_add(1);
+                }
             }),
             AccountEvent::UserSignedIn(signed) => self.change(&signed.user, |user| {
                 user.signed_in = Some((at, signed.began.address));
@@ -269,9 +327,15 @@ impl Accounts {
             }),
             AccountEvent::ApiTokenCreated(created) => self.add_token(created, at),
             AccountEvent::ApiTokensRevoked(revoked) => {
-                for id in &revoked.tokens { self.remove_token(&revoked.user, *id); }
+                for id in &revoked.tokens {
+                    self.remove_token(&revoked.user, *id);
+                }
             }
-            AccountEvent::ApiTokensUsed(used) => { for token_use in used.uses { self.note_use(token_use); } }
+            AccountEvent::ApiTokensUsed(used) => {
+                for token_use in used.uses {
+                    self.note_use(token_use);
+                }
+            }
             AccountEvent::AuditRetentionSet(set) => self.audit_days = set.days,
             AccountEvent::OldEventsExpire(_) => self.do_old_events_expire = true,
             AccountEvent::CallerIdentified(_)
@@ -287,7 +351,9 @@ impl Accounts {
     }
 
     fn set_profile(&mut self, id: UserId, profile: Profile) {
-        let Some(user) = self.users.get_mut(&id) else { return };
+        let Some(user) = self.users.get_mut(&id) else {
+            return;
+        };
         // Cancel the link: it may have gone to the wrong address, and its creator must not gain the
         // new rights.
         if profile.differs_in_access(&user.profile) {
@@ -313,28 +379,56 @@ impl Accounts {
     }
 
     fn add_token(&mut self, created: ApiTokenCreated, created_at: Timestamp) {
-        let ApiTokenCreated { user, token: id, name, hash, restrictions } = created;
+        let ApiTokenCreated {
+            user,
+            token: id,
+            name,
+            hash,
+            restrictions,
+        } = created;
         // The leader has accepted a new token, so if the set is full, the token with the earliest
         // expiry has already expired.
-        let full = self.users.get(&user.id).filter(|user| user.tokens.len() >= MAX_API_TOKENS);
+        let full = self
+            .users
+            .get(&user.id)
+            .filter(|user| user.tokens.len() >= MAX_API_TOKENS);
         let held = full.into_iter().flat_map(|user| &user.tokens);
-        if let Some((_, expired)) = held.filter_map(|id| Some((self.token(*id)?.restrictions.until?, *id))).min()
+        if let Some((_, expired)) = held
+            .filter_map(|id| Some((self.token(*id)?.restrictions.until?, *id)))
+            .min()
         {
             self.remove_token(&user, expired);
         }
-        self.change(&user, |user| { user.tokens.insert(id); });
-        self.tokens
-            .insert(id, ApiToken { id, user: user.id, name, hash, restrictions, created_at, last_used: None });
+        self.change(&user, |user| {
+            user.tokens.insert(id);
+        });
+        self.tokens.insert(
+            id,
+            ApiToken {
+                id,
+                user: user.id,
+                name,
+                hash,
+                restrictions,
+                created_at,
+                last_used: None,
+            },
+        );
     }
 
     fn remove_token(&mut self, owner: &Person, id: ApiTokenId) {
         self.tokens.remove(&id);
-        self.change(owner, |user| { user.tokens.remove(&id); });
+        self.change(owner, |user| {
+            user.tokens.remove(&id);
+        });
     }
 
     fn note_use(&mut self, used: TokenUse) {
         if let Some(token) = self.tokens.get_mut(&used.token)
-            && token.last_used.as_ref().is_none_or(|last| last.at <= used.at)
+            && token
+                .last_used
+                .as_ref()
+                .is_none_or(|last| last.at <= used.at)
         {
             token.last_used = Some(used);
         }

@@ -17,7 +17,10 @@ impl Rules<'_> {
     pub(super) fn create_token(&self, mut created: ApiTokenCreated) -> Decided {
         let user = self.own_or_managed(created.user.id, Privilege::TokenAdmin)?;
         self.rights.require_person()?;
-        allow(!self.rights.lacks_second_factor, "your role needs a second factor; set it up first")?;
+        allow(
+            !self.rights.lacks_second_factor,
+            "your role needs a second factor; set it up first",
+        )?;
         check_text("name", &created.name)?;
         if created.name.is_empty() {
             return Err(Refused::invalid(
@@ -29,8 +32,16 @@ impl Rules<'_> {
         let restrictions = &mut created.restrictions;
         let owned = self.accounts.rights_of(user, None);
         self.check_customers(&mut restrictions.customers)?;
-        if let Some(foreign) = restrictions.customers.iter().find(|name| !owned.reaches(name)) {
-            return Err(Refused::invalid("partitions", foreign, "is not a customer of the token's owner"));
+        if let Some(foreign) = restrictions
+            .customers
+            .iter()
+            .find(|name| !owned.reaches(name))
+        {
+            return Err(Refused::invalid(
+                "partitions",
+                foreign,
+                "is not a customer of the token's owner",
+            ));
         }
         if let Some(extra) = restrictions.networks.get(MAX_NETWORKS) {
             let advice = format!("is too many; name {MAX_NETWORKS} at most");
@@ -45,27 +56,50 @@ impl Rules<'_> {
         if self.accounts.tokens_of(user, self.now).count() >= MAX_API_TOKENS {
             return Err(Refused::TokenLimit);
         }
-        Ok(vec![ApiTokenCreated { user: user.person(), ..created }.into()])
+        Ok(vec![
+            ApiTokenCreated {
+                user: user.person(),
+                ..created
+            }
+            .into(),
+        ])
     }
 
-    pub(super) fn revoke_tokens(&self, ApiTokensRevoked { user, tokens }: ApiTokensRevoked) -> Decided {
-        let is_itself = self.rights.token.is_some_and(|api_token| tokens == [api_token]);
-        let user =
-            if is_itself { self.user(user.id) } else { self.own_or_managed(user.id, Privilege::TokenAdmin) }?;
+    pub(super) fn revoke_tokens(
+        &self,
+        ApiTokensRevoked { user, tokens }: ApiTokensRevoked,
+    ) -> Decided {
+        let is_itself = self
+            .rights
+            .token
+            .is_some_and(|api_token| tokens == [api_token]);
+        let user = if is_itself {
+            self.user(user.id)
+        } else {
+            self.own_or_managed(user.id, Privilege::TokenAdmin)
+        }?;
         if let Some(unknown) = tokens.iter().find(|id| !user.tokens.contains(id)) {
             return Err(Refused::NotFound("token", unknown.to_string()));
         }
         if tokens.is_empty() {
             return Ok(revoke_all(user).into_iter().collect());
         }
-        Ok(vec![ApiTokensRevoked { user: user.person(), tokens }.into()])
+        Ok(vec![
+            ApiTokensRevoked {
+                user: user.person(),
+                tokens,
+            }
+            .into(),
+        ])
     }
 
     pub(super) fn note_uses(&self, ApiTokensUsed { mut uses }: ApiTokensUsed) -> Decided {
         self.require_host_caller()?;
         uses.truncate(ApiTokensUsed::MAX_USES);
         // A time in the future would hide later uses.
-        for used in &mut uses { used.at = used.at.min(self.now); }
+        for used in &mut uses {
+            used.at = used.at.min(self.now);
+        }
         Ok(vec![ApiTokensUsed { uses }.into()])
     }
 }
@@ -73,5 +107,11 @@ impl Rules<'_> {
 /// Revokes the tokens that a user has at this entry.
 pub(super) fn revoke_all(user: &User) -> Option<Event> {
     let tokens: Vec<_> = user.tokens.iter().copied().collect();
-    (!tokens.is_empty()).then(|| ApiTokensRevoked { user: user.person(), tokens }.into())
+    (!tokens.is_empty()).then(|| {
+        ApiTokensRevoked {
+            user: user.person(),
+            tokens,
+        }
+        .into()
+    })
 }

@@ -35,9 +35,23 @@ impl Rules<'_> {
             return Err(Refused::NotFound("customer", customer));
         }
         let uses = [
-            ("users", self.accounts.users().any(|user| user.profile.customers.contains(&customer))),
-            ("roles", self.accounts.roles().any(|role| role.customer == customer)),
-            ("API tokens", self.accounts.tokens_naming(&customer, self.now).next().is_some()),
+            (
+                "users",
+                self.accounts
+                    .users()
+                    .any(|user| user.profile.customers.contains(&customer)),
+            ),
+            (
+                "roles",
+                self.accounts.roles().any(|role| role.customer == customer),
+            ),
+            (
+                "API tokens",
+                self.accounts
+                    .tokens_naming(&customer, self.now)
+                    .next()
+                    .is_some(),
+            ),
         ];
         match uses.into_iter().find(|(_, is_used)| *is_used) {
             Some((what, _)) => Err(Refused::InUse(customer, what)),
@@ -56,7 +70,9 @@ impl Rules<'_> {
                 format!("is too many; name {MAX_NAMED} at most"),
             ));
         }
-        customers.iter().try_for_each(|name| self.check_customer("partitions", name))
+        customers
+            .iter()
+            .try_for_each(|name| self.check_customer("partitions", name))
     }
 
     pub(super) fn check_customer(&self, field: &'static str, name: &str) -> Result<(), Refused> {
@@ -66,7 +82,10 @@ impl Rules<'_> {
         Err(Refused::invalid(
             field,
             name,
-            RefusalText::advised("is not one of your customers", "`palisade customer list` shows them"),
+            RefusalText::advised(
+                "is not one of your customers",
+                "`palisade customer list` shows them",
+            ),
         ))
     }
 }

@@ -43,13 +43,22 @@ impl AccessFinding {
     pub const fn passes(self) -> bool {
         matches!(
             self,
-            Self::UserActive | Self::InCustomer | Self::RoleHas | Self::TokenAllows | Self::TokenNetwork(_)
+            Self::UserActive
+                | Self::InCustomer
+                | Self::RoleHas
+                | Self::TokenAllows
+                | Self::TokenNetwork(_)
         )
     }
 
     /// The finding as a sentence.
     pub fn sentence(self, question: AccessQuestion<'_>) -> String {
-        let AccessQuestion { user, token, privilege, customer } = question;
+        let AccessQuestion {
+            user,
+            token,
+            privilege,
+            customer,
+        } = question;
         let email = &user.profile.email;
         let role = &user.profile.role;
         let action = privilege.name();
@@ -79,11 +88,22 @@ impl Accounts {
     /// Checks each condition, in the order in which a request is checked.
     pub fn explain(&self, question: AccessQuestion<'_>, now: Timestamp) -> Vec<AccessFinding> {
         use AccessFinding as Found;
-        let AccessQuestion { user, token, privilege, customer } = question;
+        let AccessQuestion {
+            user,
+            token,
+            privilege,
+            customer,
+        } = question;
         let user_rights = self.rights_of(user, None);
         let narrowed = self.rights_of(user, token);
-        let mut found = vec![if user.is_active() { Found::UserActive } else { Found::UserSuspended }];
-        if self.suspension(customer).is_some() && !rate_limited_customers(&user.profile.customers).is_empty() {
+        let mut found = vec![if user.is_active() {
+            Found::UserActive
+        } else {
+            Found::UserSuspended
+        }];
+        if self.suspension(customer).is_some()
+            && !rate_limited_customers(&user.profile.customers).is_empty()
+        {
             found.push(Found::CustomerSuspended);
         }
         if narrowed.lacks_second_factor {
@@ -92,10 +112,21 @@ impl Accounts {
         if is_of_system(privilege) && customer != SYSTEM && !OF_OWN_SYSTEMS.contains(&privilege) {
             found.push(Found::OnlyInSystem);
         }
-        found.push(if user_rights.reaches(customer) { Found::InCustomer } else { Found::NotInCustomer });
-        let has =
-            self.role(&user.profile.role).into_iter().flat_map(privileges_of).any(|held| held == privilege);
-        found.push(if has { Found::RoleHas } else { Found::RoleLacks });
+        found.push(if user_rights.reaches(customer) {
+            Found::InCustomer
+        } else {
+            Found::NotInCustomer
+        });
+        let has = self
+            .role(&user.profile.role)
+            .into_iter()
+            .flat_map(privileges_of)
+            .any(|held| held == privilege);
+        found.push(if has {
+            Found::RoleHas
+        } else {
+            Found::RoleLacks
+        });
         if let Some(token) = token {
             found.push(if !token.is_active(now) {
                 Found::TokenExpired
@@ -106,7 +137,14 @@ impl Accounts {
             } else {
                 Found::TokenAllows
             });
-            found.extend(token.restrictions.networks.iter().copied().map(Found::TokenNetwork));
+            found.extend(
+                token
+                    .restrictions
+                    .networks
+                    .iter()
+                    .copied()
+                    .map(Found::TokenNetwork),
+            );
         }
         found
     }

@@ -8,8 +8,8 @@
 
 pub(super) mod accounts;
 pub(super) mod api_tokens;
-pub(super) mod explain;
 mod customers;
+pub(super) mod explain;
 pub(super) mod reach;
 pub(super) mod refused;
 pub(super) mod rights;

@@ -51,7 +51,10 @@ impl Accounts {
             // so it may be recorded later.
             CredentialKind::Session | CredentialKind::LocalToken => Ok(Rights::all()),
             CredentialKind::UserSession => {
-                let user = sessions.user_of(id).and_then(active).ok_or(Rejection::SessionEnded)?;
+                let user = sessions
+                    .user_of(id)
+                    .and_then(active)
+                    .ok_or(Rejection::SessionEnded)?;
                 self.require_unsuspended(user)?;
                 Ok(self.rights_of(user, None))
             }
@@ -59,9 +62,12 @@ impl Accounts {
                 let token = self.token(ApiTokenId::of(id)).filter(|token| {
                     let networks = &token.restrictions.networks;
                     token.is_active(now)
-                        && (networks.is_empty() || networks.iter().any(|network| network.contains(&address)))
+                        && (networks.is_empty()
+                            || networks.iter().any(|network| network.contains(&address)))
                 });
-                let user = token.and_then(|token| active(token.user)).ok_or(Refused::TokenEnded)?;
+                let user = token
+                    .and_then(|token| active(token.user))
+                    .ok_or(Refused::TokenEnded)?;
                 self.require_unsuspended(user)?;
                 Ok(self.rights_of(user, token))
             }
@@ -74,14 +80,20 @@ impl Accounts {
         let needs_second_factor = role.is_some_and(|role| role.needs_second_factor);
         let lacks_second_factor = needs_second_factor && token.is_none() && user.totp.is_none();
         let is_read_only = token.is_some_and(|token| token.restrictions.is_read_only);
-        let applies =
-            |privilege: &Privilege| !lacks_second_factor && (!is_read_only || only_reads(*privilege));
-        let limits =
-            [&user.profile.customers].into_iter().chain(token.map(|token| &token.restrictions.customers));
-        let limits = limits.filter(|names| !names.is_empty()).map(|names| BTreeSet::from_iter(names.clone()));
+        let applies = |privilege: &Privilege| {
+            !lacks_second_factor && (!is_read_only || only_reads(*privilege))
+        };
+        let limits = [&user.profile.customers]
+            .into_iter()
+            .chain(token.map(|token| &token.restrictions.customers));
+        let limits = limits
+            .filter(|names| !names.is_empty())
+            .map(|names| BTreeSet::from_iter(names.clone()));
         let mut customers = limits.reduce(|limit, narrowed| &limit & &narrowed);
         if !rate_limited_customers(&user.profile.customers).is_empty() {
-            customers.iter_mut().for_each(|customer| customer.retain(|name| self.suspension(name).is_none()));
+            customers
+                .iter_mut()
+                .for_each(|customer| customer.retain(|name| self.suspension(name).is_none()));
         }
         Rights {
             user: Some(user.id),
@@ -89,7 +101,11 @@ impl Accounts {
             lacks_second_factor,
             needs_second_factor,
             is_read_only,
-            privileges: role.into_iter().flat_map(privileges_of).filter(applies).collect(),
+            privileges: role
+                .into_iter()
+                .flat_map(privileges_of)
+                .filter(applies)
+                .collect(),
             customers,
         }
     }
@@ -128,7 +144,11 @@ impl Rights {
 
     /// The customers whose rate limits apply to the caller; none for the provider.
     pub fn rate_limited_customers(&self) -> Vec<String> {
-        match self.customers.as_ref().filter(|customer| !customer.contains(SYSTEM)) {
+        match self
+            .customers
+            .as_ref()
+            .filter(|customer| !customer.contains(SYSTEM))
+        {
             None => Vec::new(),
             // Tokens whose owners have lost their customers share one rate limit.
             Some(items) if items.is_empty() => vec![String::new()],
@@ -139,18 +159,23 @@ impl Rights {
     /// These rights, restricted to one customer; `None` if the caller has no access to that
     /// customer.
     pub fn within(&self, customer: &str) -> Option<Self> {
-        self.reaches(customer)
-            .then(|| Self { customers: Some([customer.to_owned()].into()), ..self.clone() })
+        self.reaches(customer).then(|| Self {
+            customers: Some([customer.to_owned()].into()),
+            ..self.clone()
+        })
     }
 
     /// Whether the caller has access to a customer's objects.
     pub fn reaches(&self, customer: &str) -> bool {
-        self.customers.as_ref().is_none_or(|items| items.contains(customer))
+        self.customers
+            .as_ref()
+            .is_none_or(|items| items.contains(customer))
     }
 
     /// Whether the caller has access to all of these customers. An empty list means every customer.
     pub fn covers(&self, customers: &[String]) -> bool {
-        self.reaches_all() || (!customers.is_empty() && customers.iter().all(|name| self.reaches(name)))
+        self.reaches_all()
+            || (!customers.is_empty() && customers.iter().all(|name| self.reaches(name)))
     }
 
     /// Whether the caller can use a privilege.
@@ -190,7 +215,10 @@ impl Rights {
 
     /// Refuses a read-only token.
     pub fn require_write_access(&self) -> Result<(), Refused> {
-        allow(!self.is_read_only, "this API token is read-only; use another one")
+        allow(
+            !self.is_read_only,
+            "this API token is read-only; use another one",
+        )
     }
 
     /// Refuses every API token, since a stolen one must not create credentials that outlive it.
@@ -220,23 +248,38 @@ impl Rights {
 
     /// Refuses a caller who may not act on a user. The user must have no right that the caller
     /// lacks, or the caller could gain that right through a new password or token.
-    pub fn require_over(&self, accounts: &Accounts, user: &User, privilege: Privilege) -> Result<(), Refused> {
+    pub fn require_over(
+        &self,
+        accounts: &Accounts,
+        user: &User,
+        privilege: Privilege,
+    ) -> Result<(), Refused> {
         self.require(privilege)?;
         self.require_customers(&user.profile.customers)?;
-        accounts.role(&user.profile.role).map_or(Ok(()), |role| self.require_privileges_of(role))
+        accounts
+            .role(&user.profile.role)
+            .map_or(Ok(()), |role| self.require_privileges_of(role))
     }
 
     /// Whether the caller may see and end a session of this user. `user` is `None` for a session
     /// that a one-time password opened, which has every right.
     pub fn rules_session_of(&self, accounts: &Accounts, user: Option<UserId>) -> bool {
         match user.and_then(|id| accounts.user(id)) {
-            Some(user) => self.is_wholly(user) || self.require_over(accounts, user, Privilege::UserEdit).is_ok(),
+            Some(user) => {
+                self.is_wholly(user)
+                    || self
+                        .require_over(accounts, user, Privilege::UserEdit)
+                        .is_ok()
+            }
             None => self.reaches_all() && self.privileges.len() == Privilege::ALL.len(),
         }
     }
 
     pub(super) fn require_customers(&self, customers: &[String]) -> Result<(), Refused> {
-        allow(self.covers(customers), "this concerns customers that are not yours; ask an administrator")
+        allow(
+            self.covers(customers),
+            "this concerns customers that are not yours; ask an administrator",
+        )
     }
 
     /// Prevents a caller who needs a second factor from granting a role that needs none. The caller
@@ -247,26 +290,39 @@ impl Rights {
              not; ask an administrator",
             role.name
         );
-        allow(role.needs_second_factor || !self.needs_second_factor, &advice)
+        allow(
+            role.needs_second_factor || !self.needs_second_factor,
+            &advice,
+        )
     }
 
     pub(super) fn require_privileges_of(&self, role: &Role) -> Result<(), Refused> {
-        privileges_of(role).find(|privilege| !self.privileges.contains(privilege)).map_or(Ok(()), |lacking| {
-            let role = &role.name;
-            let lacking = lacking.name();
-            Err(Refused::Forbidden(format!(
-                "the role {role} has {lacking}, which you lack; ask an administrator"
-            )))
-        })
+        privileges_of(role)
+            .find(|privilege| !self.privileges.contains(privilege))
+            .map_or(Ok(()), |lacking| {
+                let role = &role.name;
+                let lacking = lacking.name();
+                Err(Refused::Forbidden(format!(
+                    "the role {role} has {lacking}, which you lack; ask an administrator"
+                )))
+            })
     }
 }
 
 /// The customers whose rate limits apply to a user of `customers`. No limits apply to the
 /// provider's users, who are in [`SYSTEM`] or in all customers.
 pub fn rate_limited_customers(customers: &[String]) -> &[String] {
-    if customers.iter().any(|name| name == SYSTEM) { &[] } else { customers }
+    if customers.iter().any(|name| name == SYSTEM) {
+        &[]
+    } else {
+        customers
+    }
 }
 
 pub(in crate::decide) fn allow(is_allowed: bool, otherwise: &str) -> Result<(), Refused> {
-    if is_allowed { Ok(()) } else { Err(Refused::Forbidden(otherwise.to_owned())) }
+    if is_allowed {
+        Ok(())
+    } else {
+        Err(Refused::Forbidden(otherwise.to_owned()))
+    }
 }

@@ -29,7 +29,9 @@ pub enum Refused {
     )]
     OutsideSystem,
     /// The caller's token opens nothing.
-    #[error("this API token is unknown, revoked, expired, or not for this address; create a new one")]
+    #[error(
+        "this API token is unknown, revoked, expired, or not for this address; create a new one"
+    )]
     TokenEnded,
     /// A value is not allowed.
     #[error("{field}: {} {advice}", quoted(.value))]
@@ -138,11 +140,23 @@ impl Refused {
     }
 
     pub(in crate::decide) const fn field(&self) -> Option<&'static str> {
-        if let Self::Invalid { field, .. } = self { Some(*field) } else { None }
+        if let Self::Invalid { field, .. } = self {
+            Some(*field)
+        } else {
+            None
+        }
     }
 
-    pub(in crate::decide) fn invalid(field: &'static str, value: &str, advice: impl Into<RefusalText>) -> Self {
-        Self::Invalid { field, value: value.to_owned(), advice: advice.into() }
+    pub(in crate::decide) fn invalid(
+        field: &'static str,
+        value: &str,
+        advice: impl Into<RefusalText>,
+    ) -> Self {
+        Self::Invalid {
+            field,
+            value: value.to_owned(),
+            advice: advice.into(),
+        }
     }
 }
 

@@ -2,8 +2,8 @@
 //! host may be behind or compromised.
 
 use log_format::event::{
-    AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest, MailEvent,
-    Privilege,
+    AccountEvent, Actor, CallerIdentified, ChangeRequested, Credential, Event, HttpRequest,
+    MailEvent, Privilege,
 };
 use log_format::time::Timestamp;
 
@@ -28,12 +28,22 @@ pub struct Caller {
 
 impl Caller {
     /// The cluster itself.
-    pub const SYSTEM: Self = Self { actor: Actor::System, credential: None, request: None, read_at: None };
+    pub const SYSTEM: Self = Self {
+        actor: Actor::System,
+        credential: None,
+        request: None,
+        read_at: None,
+    };
 }
 
 impl From<Actor> for Caller {
     fn from(actor: Actor) -> Self {
-        Self { actor, credential: None, request: None, read_at: None }
+        Self {
+            actor,
+            credential: None,
+            request: None,
+            read_at: None,
+        }
     }
 }
 
@@ -48,22 +58,30 @@ pub(in crate::decide) fn check(
     if !is_own_report(&command.body) && model.is_sensor_only(host) {
         return Err(Rejection::SensorOnly { host });
     }
-    let Some(credential) = &command.by.credential else { return Ok(None) };
+    let Some(credential) = &command.by.credential else {
+        return Ok(None);
+    };
     let rights = model.accounts.rights(&model.sessions, credential, now)?;
     check_privilege(model, &rights, &command.body)?;
     Ok(Some(rights))
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "no user may ask for a command that is not named")]
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "no user may ask for a command that is not named"
+)]
 fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result<(), Refused> {
     if !matches!(body, CommandBody::Compute(asked) if matches!(**asked, crate::decide::ComputeCommand::ReadCalls { .. }))
     {
         rights.require_write_access()?;
     }
     match body {
-        CommandBody::UnblockAddress { allow_seconds: Some(_), .. } => {
-            rights.require(Privilege::SipBlock).and(rights.require(Privilege::SipLists))
-        }
+        CommandBody::UnblockAddress {
+            allow_seconds: Some(_),
+            ..
+        } => rights
+            .require(Privilege::SipBlock)
+            .and(rights.require(Privilege::SipLists)),
         CommandBody::BlockAddress { .. }
         | CommandBody::BlockAddresses { .. }
         | CommandBody::UnblockAddress { .. }
@@ -86,9 +104,12 @@ fn check_privilege(model: &Model, rights: &Rights, body: &CommandBody) -> Result
         | CommandBody::AddAuthority { .. }
         | CommandBody::RetireAuthority { .. } => rights.require(Privilege::HostMembers),
         CommandBody::EndSessions(ended) => {
-            let mut open = ended.sessions.iter().filter(|id| !model.sessions.has_ended(**id));
-            let is_allowed =
-                open.all(|id| rights.rules_session_of(&model.accounts, model.sessions.user_of(*id)));
+            let mut open = ended
+                .sessions
+                .iter()
+                .filter(|id| !model.sessions.has_ended(**id));
+            let is_allowed = open
+                .all(|id| rights.rules_session_of(&model.accounts, model.sessions.user_of(*id)));
             allow(is_allowed, "you may not end the sessions of this user")
         }
         // The rules of these commands check the rights, which depend on the user concerned.
@@ -107,18 +128,39 @@ pub(in crate::decide) fn name_caller(
     rights: &Rights,
     events: &mut Vec<Event>,
 ) {
-    let Caller { actor, credential: Some(credential), request, .. } = command.by.clone() else { return };
+    let Caller {
+        actor,
+        credential: Some(credential),
+        request,
+        ..
+    } = command.by.clone()
+    else {
+        return;
+    };
     // A write that changes nothing has a record too. Handing over the leadership writes no entry.
     let is_transfer = matches!(command.body, CommandBody::TransferLeadership { .. });
     if events.is_empty() && is_transfer {
         return;
     }
     let identified = CallerIdentified {
-        user: rights.user.and_then(|id| model.accounts.user(id)).map(User::person),
-        token_name: rights.token.and_then(|id| model.accounts.token(id)).map(|token| token.name.clone()),
+        user: rights
+            .user
+            .and_then(|id| model.accounts.user(id))
+            .map(User::person),
+        token_name: rights
+            .token
+            .and_then(|id| model.accounts.token(id))
+            .map(|token| token.name.clone()),
         request,
     };
-    events.extend([ChangeRequested { by: actor, credential }.into(), identified.into()]);
+    events.extend([
+        ChangeRequested {
+            by: actor,
+            credential,
+        }
+        .into(),
+        identified.into(),
+    ]);
 }
 
 /// Whether a command is only a host's report about itself. The command's rule checks that the
@@ -128,11 +170,16 @@ fn is_own_report(body: &CommandBody) -> bool {
     if let CommandBody::Account(event) = body {
         return matches!(
             **event,
-            AccountEvent::ApiTokensUsed(_) | AccountEvent::SessionsUsed(_) | AccountEvent::RequestNoted(_)
+            AccountEvent::ApiTokensUsed(_)
+                | AccountEvent::SessionsUsed(_)
+                | AccountEvent::RequestNoted(_)
         );
     }
     if let CommandBody::Mail(event) = body {
-        return matches!(**event, MailEvent::AlertsRaised(_) | MailEvent::AlertsEnded(_));
+        return matches!(
+            **event,
+            MailEvent::AlertsRaised(_) | MailEvent::AlertsEnded(_)
+        );
     }
     matches!(
         body,

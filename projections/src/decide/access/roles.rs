@@ -3,10 +3,10 @@
 use std::sync::LazyLock;
 
 use log_format::event::Privilege::{
-    AuditEdit, AuditExport, AuditRead, CallsRead, HostEdit, HostMembers, HostOperate, HostRead, LogRead,
-    MailEdit, CustomerEdit, ReplicationEdit, RoleEdit, SettingsEdit, SipBlock, SipLists, SipRead,
-    StorageEdit, TokenAdmin, UserEdit, UserRead, ServerEdit, ServerEnter, ServerOperate, ServerRead, ServerTakeover,
-    ServerTakeoverForce,
+    AuditEdit, AuditExport, AuditRead, CallsRead, CustomerEdit, HostEdit, HostMembers, HostOperate,
+    HostRead, LogRead, MailEdit, ReplicationEdit, RoleEdit, ServerEdit, ServerEnter, ServerOperate,
+    ServerRead, ServerTakeover, ServerTakeoverForce, SettingsEdit, SipBlock, SipLists, SipRead,
+    StorageEdit, TokenAdmin, UserEdit, UserRead,
 };
 use log_format::event::{Privilege, Role, RoleDefined, RoleRemoved};
 
@@ -34,13 +34,20 @@ pub(super) static BUILT_IN: LazyLock<[Role; 6]> = LazyLock::new(|| {
     let role = |name: &str, groups: &[&[Privilege]]| Role {
         name: name.to_owned(),
         customer: SYSTEM.to_owned(),
-        privileges: groups.concat().iter().map(|privilege| privilege.name().to_owned()).collect(),
+        privileges: groups
+            .concat()
+            .iter()
+            .map(|privilege| privilege.name().to_owned())
+            .collect(),
         needs_second_factor: false,
     };
     [
         role(ADMINISTRATOR, &[&Privilege::ALL]),
         role("operator", &[&VIEW, &OPERATE, &[CallsRead]]),
-        role("partition-admin", &[&VIEW, &OPERATE, &[CallsRead], &manage, &audit]),
+        role(
+            "partition-admin",
+            &[&VIEW, &OPERATE, &[CallsRead], &manage, &audit],
+        ),
         role("partition-operator", &[&VIEW, &OPERATE, &[CallsRead]]),
         role("auditor", &[&VIEW, &audit]),
         role("viewer", &[&VIEW]),
@@ -53,11 +60,16 @@ pub fn is_built_in(name: &str) -> bool {
 
 /// A role's privileges that this version knows.
 pub(super) fn privileges_of(role: &Role) -> impl Iterator<Item = Privilege> {
-    let named = || role.privileges.iter().filter_map(|name| Privilege::from_name(name));
+    let named = || {
+        role.privileges
+            .iter()
+            .filter_map(|name| Privilege::from_name(name))
+    };
     let has = |wanted: &Privilege| named().any(|privilege| privilege == *wanted);
     // A role that predates `calls.read` must still be able to manage operators. It could create an
     // operator who reads calls, so it gets that privilege too.
-    let manages_operators = [UserEdit, TokenAdmin].iter().any(has) && VIEW.iter().chain(&OPERATE).all(has);
+    let manages_operators =
+        [UserEdit, TokenAdmin].iter().any(has) && VIEW.iter().chain(&OPERATE).all(has);
     named().chain((manages_operators && !has(&CallsRead)).then_some(CallsRead))
 }
 
@@ -72,11 +84,11 @@ pub(super) const fn only_reads(privilege: Privilege) -> bool {
 /// Whether all objects of a privilege are in [`SYSTEM`].
 pub(super) const fn is_of_system(privilege: Privilege) -> bool {
     match privilege {
-        SipRead | SipBlock | SipLists | SettingsEdit | HostRead | HostOperate | HostEdit | HostMembers
-        | LogRead | MailEdit | CustomerEdit | AuditEdit | ServerTakeover | ServerTakeoverForce | StorageEdit
-        | ReplicationEdit => true,
-        UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport | ServerRead | ServerOperate
-        | ServerEdit | ServerEnter | CallsRead => false,
+        SipRead | SipBlock | SipLists | SettingsEdit | HostRead | HostOperate | HostEdit
+        | HostMembers | LogRead | MailEdit | CustomerEdit | AuditEdit | ServerTakeover
+        | ServerTakeoverForce | StorageEdit | ReplicationEdit => true,
+        UserRead | UserEdit | RoleEdit | TokenAdmin | AuditRead | AuditExport | ServerRead
+        | ServerOperate | ServerEdit | ServerEnter | CallsRead => false,
     }
 }
 
@@ -84,16 +96,24 @@ impl Rules<'_> {
     pub(super) fn define_role(&self, RoleDefined { mut role, before }: RoleDefined) -> Decided {
         self.rights.require(RoleEdit)?;
         check_name(&role.name)?;
-        let before = before.map(|_| self.custom_role(&role.name).cloned()).transpose()?;
+        let before = before
+            .map(|_| self.custom_role(&role.name).cloned())
+            .transpose()?;
         match &before {
             Some(before) => role.customer.clone_from(&before.customer),
             None if self.accounts.role(&role.name).is_some() => {
                 return Err(Refused::Exists("role", role.name));
             }
-            None if self.accounts.roles.len() >= MAX_ROLES => return Err(Refused::Full("roles", MAX_ROLES)),
+            None if self.accounts.roles.len() >= MAX_ROLES => {
+                return Err(Refused::Full("roles", MAX_ROLES));
+            }
             None => self.check_customer("partition", &role.customer)?,
         }
-        if let Some(unknown) = role.privileges.iter().find(|name| Privilege::from_name(name).is_none()) {
+        if let Some(unknown) = role
+            .privileges
+            .iter()
+            .find(|name| Privilege::from_name(name).is_none())
+        {
             let known = Privilege::ALL.map(Privilege::name).join(", ");
             return Err(Refused::invalid(
                 "privileges",
@@ -107,7 +127,11 @@ impl Rules<'_> {
         self.rights.require_as_strict(&role)?;
         // A new role has no users yet.
         if before.is_some() {
-            for holder in self.accounts.users().filter(|user| user.profile.role == role.name) {
+            for holder in self
+                .accounts
+                .users()
+                .filter(|user| user.profile.role == role.name)
+            {
                 self.rights.require_customers(&holder.profile.customers)?;
             }
         }
@@ -132,9 +156,13 @@ impl Rules<'_> {
         if is_built_in(name) {
             return Err(Refused::BuiltIn(name.to_owned()));
         }
-        let role = self.accounts.role(name).filter(|role| self.rights.sees_role(role));
+        let role = self
+            .accounts
+            .role(name)
+            .filter(|role| self.rights.sees_role(role));
         let role = role.ok_or_else(|| Refused::NotFound("role", name.to_owned()))?;
-        self.rights.require_customers(std::slice::from_ref(&role.customer))?;
+        self.rights
+            .require_customers(std::slice::from_ref(&role.customer))?;
         self.rights.require_privileges_of(role)?;
         Ok(role)
     }
@@ -147,8 +175,13 @@ mod tests {
     #[test]
     fn an_older_role_that_managed_operators_still_has_all_their_privileges() {
         let older = |name: &str| {
-            let mut role = BUILT_IN.iter().find(|role| role.name == name).unwrap().clone();
-            role.privileges.retain(|privilege| privilege != CallsRead.name());
+            let mut role = BUILT_IN
+                .iter()
+                .find(|role| role.name == name)
+                .unwrap()
+                .clone();
+            role.privileges
+                .retain(|privilege| privilege != CallsRead.name());
             privileges_of(&role).any(|privilege| privilege == CallsRead)
         };
         assert_eq!(

@@ -36,8 +36,14 @@ impl Accounts {
         name: String,
         now: Timestamp,
     ) -> Decided {
-        Rules { accounts: self, sessions, by: &Caller::SYSTEM, rights: Rights::all(), now }
-            .create_customer(name)
+        Rules {
+            accounts: self,
+            sessions,
+            by: &Caller::SYSTEM,
+            rights: Rights::all(),
+            now,
+        }
+        .create_customer(name)
     }
 
     /// Turns a requested event into the events to log, or refuses it.
@@ -48,8 +54,17 @@ impl Accounts {
         wanted: AccountEvent,
         now: Timestamp,
     ) -> Result<Vec<Event>, Rejection> {
-        let rights = by.credential.map(|credential| self.rights(sessions, &credential, now)).transpose()?;
-        let rules = Rules { accounts: self, sessions, by, rights: rights.unwrap_or_else(Rights::all), now };
+        let rights = by
+            .credential
+            .map(|credential| self.rights(sessions, &credential, now))
+            .transpose()?;
+        let rules = Rules {
+            accounts: self,
+            sessions,
+            by,
+            rights: rights.unwrap_or_else(Rights::all),
+            now,
+        };
         Ok(match wanted {
             AccountEvent::CustomerCreated(created) => rules.create_customer(created.customer),
             AccountEvent::CustomerRemoved(removed) => rules.remove_customer(removed.customer),
@@ -67,14 +82,18 @@ impl Accounts {
             AccountEvent::ApiTokenCreated(created) => rules.create_token(created),
             AccountEvent::ApiTokensRevoked(revoked) => rules.revoke_tokens(revoked),
             AccountEvent::ApiTokensUsed(used) => rules.note_uses(used),
-            AccountEvent::SessionsUsed(used) => rules.require_host_caller().map(|()| sessions.note_uses(used, now)),
-            AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_) => {
-                Err(Refused::Forbidden("that is a command about servers, too".to_owned()))
+            AccountEvent::SessionsUsed(used) => rules
+                .require_host_caller()
+                .map(|()| sessions.note_uses(used, now)),
+            AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_) => Err(
+                Refused::Forbidden("that is a command about servers, too".to_owned()),
+            ),
+            AccountEvent::CallerIdentified(_) => Err(Refused::Forbidden(
+                "only the leader names callers".to_owned(),
+            )),
+            AccountEvent::RequestNoted(noted) => {
+                rules.require_host_caller().map(|()| vec![noted.into()])
             }
-            AccountEvent::CallerIdentified(_) => {
-                Err(Refused::Forbidden("only the leader names callers".to_owned()))
-            }
-            AccountEvent::RequestNoted(noted) => rules.require_host_caller().map(|()| vec![noted.into()]),
             AccountEvent::AuditRetentionSet(set) => rules.keep_audit_for(set.days),
             AccountEvent::OldEventsExpire(_) => rules.let_old_events_expire(),
         }?)
@@ -91,11 +110,21 @@ impl Rules<'_> {
     /// Looks up a user that the caller may act on with this privilege.
     pub(super) fn managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
         let user = self.user(id)?;
-        self.rights.require_over(self.accounts, user, privilege).map(|()| user)
+        self.rights
+            .require_over(self.accounts, user, privilege)
+            .map(|()| user)
     }
 
-    pub(super) fn own_or_managed(&self, id: UserId, privilege: Privilege) -> Result<&User, Refused> {
-        if self.rights.is_wholly(self.user(id)?) { self.user(id) } else { self.managed(id, privilege) }
+    pub(super) fn own_or_managed(
+        &self,
+        id: UserId,
+        privilege: Privilege,
+    ) -> Result<&User, Refused> {
+        if self.rights.is_wholly(self.user(id)?) {
+            self.user(id)
+        } else {
+            self.managed(id, privilege)
+        }
     }
 
     pub(super) fn require_host_caller(&self) -> Result<(), Refused> {
@@ -106,24 +135,45 @@ impl Rules<'_> {
     pub(super) fn end_sessions(&self, user: &User, except: Option<CredentialId>) -> Option<Event> {
         let is_chosen =
             |id: &CredentialId| Some(*id) != except && self.sessions.user_of(*id) == Some(user.id);
-        let sessions: Vec<_> = self.sessions.open().map(|began| began.session).filter(is_chosen).collect();
+        let sessions: Vec<_> = self
+            .sessions
+            .open()
+            .map(|began| began.session)
+            .filter(is_chosen)
+            .collect();
         let by = self.by.actor.clone();
-        (!sessions.is_empty()).then(|| SessionsEnded { sessions, cause: SessionEnd::Revoked, by }.into())
+        (!sessions.is_empty()).then(|| {
+            SessionsEnded {
+                sessions,
+                cause: SessionEnd::Revoked,
+                by,
+            }
+            .into()
+        })
     }
 
     fn let_old_events_expire(&self) -> Decided {
         self.rights.require(Privilege::AuditEdit)?;
-        let order = OldEventsExpire { by: self.by.actor.clone() };
-        Ok(Vec::from_iter((!self.accounts.do_old_events_expire()).then(|| order.into())))
+        let order = OldEventsExpire {
+            by: self.by.actor.clone(),
+        };
+        Ok(Vec::from_iter(
+            (!self.accounts.do_old_events_expire()).then(|| order.into()),
+        ))
     }
 
     fn keep_audit_for(&self, days: Option<u32>) -> Decided {
         self.rights.require(Privilege::AuditEdit)?;
         if let Some(days) = days.filter(|days| *days < FEWEST_AUDIT_DAYS) {
-            let advice = format!("is too short; keep audit records for {FEWEST_AUDIT_DAYS} days at least");
+            let advice =
+                format!("is too short; keep audit records for {FEWEST_AUDIT_DAYS} days at least");
             return Err(Refused::invalid("days", &days.to_string(), advice));
         }
         let before = self.accounts.audit_days();
-        Ok(if days == before { Vec::new() } else { vec![AuditRetentionSet { days, before }.into()] })
+        Ok(if days == before {
+            Vec::new()
+        } else {
+            vec![AuditRetentionSet { days, before }.into()]
+        })
     }
 }

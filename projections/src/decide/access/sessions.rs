@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use log_format::event::{
-    AccessEvent, AccountEvent, Event, HostEvent, SessionsEnded, SessionsUsed, SignInsFailed, SignedIn,
+    AccessEvent, AccountEvent, Event, HostEvent, SessionsEnded, SessionsUsed, SignInsFailed,
+    SignedIn,
 };
 use log_format::ids::{CredentialId, HostId, LogIndex, Origin, UserId};
 use log_format::time::Timestamp;
@@ -42,7 +43,10 @@ struct Session {
 impl Sessions {
     /// The sessions that have not ended.
     pub fn open(&self) -> impl Iterator<Item = &SignedIn> {
-        self.by_id.values().filter(|session| session.is_open).map(|session| &session.began)
+        self.by_id
+            .values()
+            .filter(|session| session.is_open)
+            .map(|session| &session.began)
     }
 
     /// The beginning and the last reported use of an open session.
@@ -60,7 +64,13 @@ impl Sessions {
     ) -> Vec<Event> {
         sessions.retain(|id| self.get(*id).is_some());
         sessions.truncate(MAX_SESSIONS);
-        Vec::from_iter((!sessions.is_empty()).then(|| SessionsUsed { sessions, at: at.min(now) }.into()))
+        Vec::from_iter((!sessions.is_empty()).then(|| {
+            SessionsUsed {
+                sessions,
+                at: at.min(now),
+            }
+            .into()
+        }))
     }
 
     /// Whether the log has ended this session.
@@ -93,7 +103,9 @@ impl Sessions {
             self.add(&signed.began, Some(signed.user.id), changed);
         } else if let AccountEvent::SessionsUsed(SessionsUsed { sessions, at }) = event {
             for id in sessions {
-                self.by_id.entry(*id).and_modify(|session| session.used_at = session.used_at.max(*at));
+                self.by_id
+                    .entry(*id)
+                    .and_modify(|session| session.used_at = session.used_at.max(*at));
             }
         }
     }
@@ -102,20 +114,31 @@ impl Sessions {
         self.evict_if_full(began.host);
         self.by_id.insert(
             began.session,
-            Session { began: began.clone(), user, is_open: true, used_at: began.at, changed },
+            Session {
+                began: began.clone(),
+                user,
+                is_open: true,
+                used_at: began.at,
+                changed,
+            },
         );
     }
 
     /// Forgets the sessions of a removed host.
     pub(crate) fn evolve_host(&mut self, event: &HostEvent) {
         if let HostEvent::Removed(removed) = event {
-            self.by_id.retain(|_, session| session.began.host != removed.host);
+            self.by_id
+                .retain(|_, session| session.began.host != removed.host);
         }
     }
 
     /// Forgets the host's session that ended first, or else its oldest one.
     fn evict_if_full(&mut self, host: HostId) {
-        let of_host = || self.by_id.values().filter(|session| session.began.host == host);
+        let of_host = || {
+            self.by_id
+                .values()
+                .filter(|session| session.began.host == host)
+        };
         if of_host().count() >= REMEMBERED
             && let Some(first) = of_host().min_by_key(|session| (session.is_open, session.changed))
         {
@@ -132,7 +155,11 @@ pub(in crate::decide) fn begin(
     began: SignedIn,
 ) -> Result<Vec<Event>, Rejection> {
     is_member_itself(model, origin, began.host)?;
-    Ok(if model.sessions.by_id.contains_key(&began.session) { Vec::new() } else { vec![began.into()] })
+    Ok(if model.sessions.by_id.contains_key(&began.session) {
+        Vec::new()
+    } else {
+        vec![began.into()]
+    })
 }
 
 /// Records failed sign-ins.
@@ -153,18 +180,46 @@ pub(in crate::decide) fn end(
     host: HostId,
     mut ended: SessionsEnded,
 ) -> Result<Vec<Event>, Rejection> {
-    ended.sessions.retain(|id| model.sessions.by_id.get(id).is_some_and(|session| session.is_open));
-    let is_foreign = |id| model.sessions.by_id.get(id).is_some_and(|session| session.began.host != host);
+    ended.sessions.retain(|id| {
+        model
+            .sessions
+            .by_id
+            .get(id)
+            .is_some_and(|session| session.is_open)
+    });
+    let is_foreign = |id| {
+        model
+            .sessions
+            .by_id
+            .get(id)
+            .is_some_and(|session| session.began.host != host)
+    };
     if model.is_sensor_only(host) && ended.sessions.iter().any(is_foreign) {
         return Err(Rejection::SensorOnly { host });
     }
-    Ok(if ended.sessions.is_empty() { Vec::new() } else { vec![ended.into()] })
+    Ok(if ended.sessions.is_empty() {
+        Vec::new()
+    } else {
+        vec![ended.into()]
+    })
 }
 
 impl Canonical for Session {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { began: SignedIn { session: _, host, address, at, by }, user, is_open, used_at, changed } =
-            self;
+        let Self {
+            began:
+                SignedIn {
+                    session: _,
+                    host,
+                    address,
+                    at,
+                    by,
+                },
+            user,
+            is_open,
+            used_at,
+            changed,
+        } = self;
         host.put(out);
         address.put(out);
         at.put(out);

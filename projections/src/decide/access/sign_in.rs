@@ -4,7 +4,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Factor, PasswordLinkIssued, PasswordSet, Privilege, TotpEnrolled, TotpFailed, TotpRemoved, UserSignedIn,
+    Factor, PasswordLinkIssued, PasswordSet, Privilege, TotpEnrolled, TotpFailed, TotpRemoved,
+    UserSignedIn,
 };
 use log_format::ids::UserId;
 use log_format::time::Timestamp;
@@ -28,60 +29,120 @@ pub const fn totp_step(now: Timestamp) -> u64 {
 impl Rules<'_> {
     pub(super) fn sign_in(&self, signed: UserSignedIn) -> Decided {
         self.require_host_caller()?;
-        let has_password = |user: &User| user.password.as_ref().is_some_and(|sealed| sealed.key == signed.password);
-        let user = self.accounts.user(signed.user.id).filter(|user| user.is_active() && has_password(user));
+        let has_password = |user: &User| {
+            user.password
+                .as_ref()
+                .is_some_and(|sealed| sealed.key == signed.password)
+        };
+        let user = self
+            .accounts
+            .user(signed.user.id)
+            .filter(|user| user.is_active() && has_password(user));
         let user = user.ok_or(Refused::WrongPassword)?;
         self.accounts.require_unsuspended(user)?;
         self.check_factor(user, signed.factor)?;
-        Ok(vec![UserSignedIn { user: user.person(), ..signed }.into()])
+        Ok(vec![
+            UserSignedIn {
+                user: user.person(),
+                ..signed
+            }
+            .into(),
+        ])
     }
 
     pub(super) fn issue_link(&self, issued: PasswordLinkIssued) -> Decided {
         let user = self.managed(issued.user.id, Privilege::UserEdit)?;
         self.rights.require_person()?;
-        allow(self.rights.user != Some(user.id), "change your own password under Account")?;
-        self.accounts.role(&user.profile.role).map_or(Ok(()), |role| self.rights.require_as_strict(role))?;
+        allow(
+            self.rights.user != Some(user.id),
+            "change your own password under Account",
+        )?;
+        self.accounts
+            .role(&user.profile.role)
+            .map_or(Ok(()), |role| self.rights.require_as_strict(role))?;
         if !user.is_active() {
             return Err(Refused::Suspended(user.profile.email.clone()));
         }
-        Ok(vec![PasswordLinkIssued { user: user.person(), ..issued }.into()])
+        Ok(vec![
+            PasswordLinkIssued {
+                user: user.person(),
+                ..issued
+            }
+            .into(),
+        ])
     }
 
     pub(super) fn set_password(&self, set: PasswordSet) -> Decided {
         let user = match &set.link {
             None => self.own_account(set.user.id)?,
             Some(hash) => {
-                let user = self.accounts.user_by_link(hash, self.now).ok_or(Refused::LinkVoid)?;
+                let user = self
+                    .accounts
+                    .user_by_link(hash, self.now)
+                    .ok_or(Refused::LinkVoid)?;
                 self.accounts.require_unsuspended(user)?;
                 self.check_factor(user, set.factor)?;
                 user
             }
         };
         let ended = self.end_sessions(user, self.by.credential.map(|credential| credential.id));
-        Ok([PasswordSet { user: user.person(), ..set }.into()].into_iter().chain(ended).collect())
+        Ok([PasswordSet {
+            user: user.person(),
+            ..set
+        }
+        .into()]
+        .into_iter()
+        .chain(ended)
+        .collect())
     }
 
     /// Sets up a second factor. The user's other sessions end, since they were opened without it.
     pub(super) fn enrol(&self, enrolled: TotpEnrolled) -> Decided {
         let user = self.own_account(enrolled.user.id)?;
         if user.totp.is_some() {
-            return Err(Refused::Exists("second factor of", user.profile.email.clone()));
+            return Err(Refused::Exists(
+                "second factor of",
+                user.profile.email.clone(),
+            ));
         }
         let ended = self.end_sessions(user, self.by.credential.map(|credential| credential.id));
-        Ok([TotpEnrolled { user: user.person(), ..enrolled }.into()].into_iter().chain(ended).collect())
+        Ok([TotpEnrolled {
+            user: user.person(),
+            ..enrolled
+        }
+        .into()]
+        .into_iter()
+        .chain(ended)
+        .collect())
     }
 
     pub(super) fn remove_factor(&self, id: UserId) -> Decided {
         let user = self.own_or_managed(id, Privilege::UserEdit)?;
         self.rights.require_person()?;
-        Ok(user.totp.iter().map(|_| TotpRemoved { user: user.person() }.into()).collect())
+        Ok(user
+            .totp
+            .iter()
+            .map(|_| {
+                TotpRemoved {
+                    user: user.person(),
+                }
+                .into()
+            })
+            .collect())
     }
 
     pub(super) fn count_wrong_code(&self, id: UserId) -> Decided {
         self.require_host_caller()?;
         let user = self.user(id)?;
         let counting = user.totp.iter().filter(|totp| !totp.is_locked());
-        Ok(counting.map(|_| TotpFailed { user: user.person() }.into()).collect())
+        Ok(counting
+            .map(|_| {
+                TotpFailed {
+                    user: user.person(),
+                }
+                .into()
+            })
+            .collect())
     }
 
     fn own_account(&self, id: UserId) -> Result<&User, Refused> {
@@ -94,10 +155,16 @@ impl Rules<'_> {
         let is_accepted = user.totp.as_ref().is_none_or(|totp| match factor {
             Factor::None => false,
             Factor::Step(step) => {
-                !totp.is_locked() && totp.step < step && step.abs_diff(totp_step(self.now)) <= MOST_STEPS_OFF
+                !totp.is_locked()
+                    && totp.step < step
+                    && step.abs_diff(totp_step(self.now)) <= MOST_STEPS_OFF
             }
             Factor::RecoveryCode(hash) => totp.recovery_codes.contains(&hash),
         });
-        if is_accepted { Ok(()) } else { Err(Refused::WrongCode) }
+        if is_accepted {
+            Ok(())
+        } else {
+            Err(Refused::WrongCode)
+        }
     }
 }

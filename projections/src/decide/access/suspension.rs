@@ -28,16 +28,33 @@ impl Accounts {
     /// Refuses a user all of whose customers are suspended.
     pub fn require_unsuspended(&self, user: &User) -> Result<(), Refused> {
         let customers = rate_limited_customers(&user.profile.customers);
-        let are_all_suspended = customers.iter().all(|name| self.suspended.contains_key(name));
+        let are_all_suspended = customers
+            .iter()
+            .all(|name| self.suspended.contains_key(name));
         match customers.first() {
-            Some(customer) if are_all_suspended => Err(Refused::CustomerSuspended(customer.clone())),
+            Some(customer) if are_all_suspended => {
+                Err(Refused::CustomerSuspended(customer.clone()))
+            }
             Some(_) | None => Ok(()),
         }
     }
 
     pub(super) fn suspend(&mut self, event: CustomerSuspended, at: Timestamp) {
-        let CustomerSuspended { customer, reason, running, is_removed } = event;
+        let CustomerSuspended {
+            customer,
+            reason,
+            running,
+            is_removed,
+        } = event;
         let since = self.suspension(&customer).map_or(at, |before| before.since);
-        self.suspended.insert(customer, Suspension { since, reason, running, is_removed });
+        self.suspended.insert(
+            customer,
+            Suspension {
+                since,
+                reason,
+                running,
+                is_removed,
+            },
+        );
     }
 }

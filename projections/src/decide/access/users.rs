@@ -49,7 +49,11 @@ impl Rules<'_> {
         }
         let mut events = vec![changed.into()];
         if is_suspended {
-            events.extend(revoke_all(user).into_iter().chain(self.end_sessions(user, None)));
+            events.extend(
+                revoke_all(user)
+                    .into_iter()
+                    .chain(self.end_sessions(user, None)),
+            );
         }
         Ok(events)
     }
@@ -57,27 +61,55 @@ impl Rules<'_> {
     pub(super) fn remove_user(&self, id: UserId) -> Decided {
         let user = self.managed(id, Privilege::UserEdit)?;
         self.keep_an_administrator(user)?;
-        let removed = UserRemoved { user: user.person() }.into();
-        Ok([removed].into_iter().chain(revoke_all(user)).chain(self.end_sessions(user, None)).collect())
+        let removed = UserRemoved {
+            user: user.person(),
+        }
+        .into();
+        Ok([removed]
+            .into_iter()
+            .chain(revoke_all(user))
+            .chain(self.end_sessions(user, None))
+            .collect())
     }
 
     fn keep_an_administrator(&self, leaving: &User) -> Result<(), Refused> {
-        if self.accounts.administrators().map(|user| user.id).eq([leaving.id]) {
+        if self
+            .accounts
+            .administrators()
+            .map(|user| user.id)
+            .eq([leaving.id])
+        {
             return Err(Refused::LastAdministrator(leaving.profile.email.clone()));
         }
         Ok(())
     }
 
     fn check_profile(&self, id: UserId, profile: &mut Profile) -> Result<(), Refused> {
-        let Profile { email, status: _, role, customers, first_name, last_name, phone, fax } = profile;
+        let Profile {
+            email,
+            status: _,
+            role,
+            customers,
+            first_name,
+            last_name,
+            phone,
+            fax,
+        } = profile;
         check_email(email)?;
-        for (field, text) in
-            [("first_name", first_name), ("last_name", last_name), ("phone", phone), ("fax", fax)]
-        {
+        for (field, text) in [
+            ("first_name", first_name),
+            ("last_name", last_name),
+            ("phone", phone),
+            ("fax", fax),
+        ] {
             check_text(field, text)?;
         }
         self.check_grant(self.accounts.user(id), role, customers)?;
-        if self.accounts.user_by_email(email).is_some_and(|other| other.id != id) {
+        if self
+            .accounts
+            .user_by_email(email)
+            .is_some_and(|other| other.id != id)
+        {
             return Err(Refused::Exists("user", email.clone()));
         }
         Ok(())
@@ -90,17 +122,32 @@ impl Rules<'_> {
         name: &str,
         customers: &mut Vec<String>,
     ) -> Result<(), Refused> {
-        let visible = || self.accounts.roles().filter(|role| self.rights.sees_role(role));
+        let visible = || {
+            self.accounts
+                .roles()
+                .filter(|role| self.rights.sees_role(role))
+        };
         let role = visible().find(|role| role.name == name).ok_or_else(|| {
-            let names: Vec<&str> = visible().take(ROLES_SHOWN).map(|role| role.name.as_str()).collect();
-            Refused::invalid("role", name, format!("is not a role; use one such as {}", names.join(", ")))
+            let names: Vec<&str> = visible()
+                .take(ROLES_SHOWN)
+                .map(|role| role.name.as_str())
+                .collect();
+            Refused::invalid(
+                "role",
+                name,
+                format!("is not a role; use one such as {}", names.join(", ")),
+            )
         })?;
         self.check_customers(customers)?;
         if name == ADMINISTRATOR {
             customers.clear();
         }
         if customers.is_empty() && !GLOBAL_ROLES.contains(&name) {
-            return Err(Refused::invalid("partitions", name, "is a role for customers; name at least one"));
+            return Err(Refused::invalid(
+                "partitions",
+                name,
+                "is a role for customers; name at least one",
+            ));
         }
         if role.customer != SYSTEM && customers.iter().any(|given| *given != role.customer) {
             return Err(Refused::invalid(
@@ -110,7 +157,8 @@ impl Rules<'_> {
             ));
         }
         self.rights.require_privileges_of(role)?;
-        if user.is_none_or(|user| user.profile.role != name || user.profile.customers != *customers) {
+        if user.is_none_or(|user| user.profile.role != name || user.profile.customers != *customers)
+        {
             self.rights.require_as_strict(role)?;
         }
         self.rights.require_customers(customers)

@@ -30,7 +30,10 @@ const SPELLINGS: [(char, &str); 9] = [
 
 /// A role's or customer's name as it is stored: `Partition Admin` is `partition-admin`.
 pub fn plain_name(typed: &str) -> String {
-    typed.trim().to_ascii_lowercase().replace(char::is_whitespace, "-")
+    typed
+        .trim()
+        .to_ascii_lowercase()
+        .replace(char::is_whitespace, "-")
 }
 
 /// The short name for a company's name: `Bäckerei Süd` gets `backerei-sud`. A text that is already
@@ -38,23 +41,32 @@ pub fn plain_name(typed: &str) -> String {
 /// from its hash.
 pub fn short_name(typed: &str) -> String {
     let plain = plain_name(typed);
-    if check_name(&plain).is_ok() || !typed.contains(char::is_alphanumeric) || !is_visible_line(typed.trim())
+    if check_name(&plain).is_ok()
+        || !typed.contains(char::is_alphanumeric)
+        || !is_visible_line(typed.trim())
     {
         return plain;
     }
     let mut spelt = String::new();
-    for letter in
-        typed.to_lowercase().nfkd().filter(|letter| !is_combining_mark(*letter) && !"'’.".contains(*letter))
+    for letter in typed
+        .to_lowercase()
+        .nfkd()
+        .filter(|letter| !is_combining_mark(*letter) && !"'’.".contains(*letter))
     {
         match SPELLINGS.iter().find(|(candidate, _)| *candidate == letter) {
             Some((_, latin)) => spelt.push_str(latin),
-            None => spelt.push(if letter.is_ascii_alphanumeric() { letter } else { ' ' }),
+            None => spelt.push(if letter.is_ascii_alphanumeric() {
+                letter
+            } else {
+                ' '
+            }),
         }
     }
     let mut name = Vec::from_iter(spelt.split_whitespace()).join("-");
     name.truncate(LONGEST_NAME);
     if name.is_empty() {
-        let hash = CanonicalHasher::of(|out| composed(&typed.trim().to_lowercase()).into_bytes().put(out));
+        let hash =
+            CanonicalHasher::of(|out| composed(&typed.trim().to_lowercase()).into_bytes().put(out));
         return format!("customer-{:.8}", hex(&hash));
     }
     name.trim_end_matches('-').to_owned()
@@ -67,7 +79,11 @@ pub fn plain_email(typed: &str) -> String {
 
 /// A text in Unicode's composed form (NFC). Keyboards type `ö` as one character or as two.
 pub fn composed(text: &str) -> String {
-    if text.is_ascii() { text.to_owned() } else { text.nfc().collect() }
+    if text.is_ascii() {
+        text.to_owned()
+    } else {
+        text.nfc().collect()
+    }
 }
 
 /// The forms in which a text may be stored, each once: as it is typed, composed and decomposed.
@@ -86,23 +102,37 @@ pub fn unicode_forms(typed: &str) -> Vec<String> {
 
 pub(super) fn check_name(name: &str) -> Result<(), Refused> {
     let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
-    let has_form =
-        name.starts_with(is_plain) && name.chars().all(|next| is_plain(next) || "-_.".contains(next));
+    let has_form = name.starts_with(is_plain)
+        && name
+            .chars()
+            .all(|next| is_plain(next) || "-_.".contains(next));
     if has_form && name.len() <= LONGEST_NAME {
         return Ok(());
     }
-    let advice = format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in city-bank");
+    let advice =
+        format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in city-bank");
     Err(Refused::invalid("name", name, advice))
 }
 
 pub(in crate::decide) fn check_email(email: &str) -> Result<(), Refused> {
     let is_special = |letter: char| letter.is_whitespace() || "@<>()[],;:\\\"".contains(letter);
-    let is_part = |part: &str| !part.contains(is_special) && part.split('.').all(|label| !label.is_empty());
-    let has_form = email.split_once('@').is_some_and(|(local, domain)| is_part(local) && is_part(domain));
-    if has_form && email.len() <= LONGEST_EMAIL && is_visible(email) && email == email.to_lowercase() {
+    let is_part =
+        |part: &str| !part.contains(is_special) && part.split('.').all(|label| !label.is_empty());
+    let has_form = email
+        .split_once('@')
+        .is_some_and(|(local, domain)| is_part(local) && is_part(domain));
+    if has_form
+        && email.len() <= LONGEST_EMAIL
+        && is_visible(email)
+        && email == email.to_lowercase()
+    {
         return Ok(());
     }
-    Err(Refused::invalid("email", email, "is not an e-mail address such as ana@example.net"))
+    Err(Refused::invalid(
+        "email",
+        email,
+        "is not an e-mail address such as ana@example.net",
+    ))
 }
 
 pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(), Refused> {
@@ -120,14 +150,17 @@ pub(in crate::decide) fn check_text(field: &'static str, text: &str) -> Result<(
 /// words and emoji. After an ASCII letter a joiner has no effect, and would only make two names
 /// look the same.
 fn is_visible_except_joiners(text: &str) -> bool {
-    let mut words = text.split(|letter: char| letter.is_ascii()).filter(|word| !word.is_empty());
+    let mut words = text
+        .split(|letter: char| letter.is_ascii())
+        .filter(|word| !word.is_empty());
     Text::new(text.as_bytes()).as_note() == text
         && words.all(|word| word.split_inclusive(|_| true).take(1).all(is_visible))
 }
 
 /// Whether a text of any length has only visible characters, apart from joiners.
 pub(in crate::decide) fn is_visible_line(text: &str) -> bool {
-    text.split_inclusive(|_| true).all(|letter| Text::new(letter.as_bytes()).as_note() == letter)
+    text.split_inclusive(|_| true)
+        .all(|letter| Text::new(letter.as_bytes()).as_note() == letter)
 }
 
 fn is_visible(text: &str) -> bool {
@@ -152,29 +185,58 @@ mod tests {
             assert_eq!(short_name(typed), short);
         }
         let others = ["株式会社", "Рога и копыта", &"Long & ".repeat(30)].map(short_name);
-        assert!(others.iter().all(|name| check_name(name).is_ok()) && others[0] != others[1], "{others:?}");
-        assert!(["", "?!", "a\u{202e}b"].iter().all(|typed| check_name(&short_name(typed)).is_err()));
+        assert!(
+            others.iter().all(|name| check_name(name).is_ok()) && others[0] != others[1],
+            "{others:?}"
+        );
+        assert!(
+            ["", "?!", "a\u{202e}b"]
+                .iter()
+                .all(|typed| check_name(&short_name(typed)).is_err())
+        );
     }
 
     #[test]
     fn joiners_are_taken_only_where_they_shape_a_word() {
         assert_eq!(
-            check_text("first_name", "Dr. \u{645}\u{62d}\u{645}\u{62f}\u{200c}\u{631}\u{636}\u{627}"),
+            check_text(
+                "first_name",
+                "Dr. \u{645}\u{62d}\u{645}\u{62f}\u{200c}\u{631}\u{636}\u{627}"
+            ),
             Ok(())
         );
-        for name in ["ad\u{200c}min", "\u{200d}", "\u{645}\u{202e}\u{631}", "a\nb"] {
+        for name in [
+            "ad\u{200c}min",
+            "\u{200d}",
+            "\u{645}\u{202e}\u{631}",
+            "a\nb",
+        ] {
             assert!(check_text("first_name", name).is_err(), "{name:?}");
         }
     }
 
     #[test]
     fn addresses_of_people_pass_and_those_that_could_break_a_header_do_not() {
-        for email in ["ana@example.net", "o'neil+pbx@mail.example.ie", "žofia@príklad.sk", "root@localhost"]
-        {
+        for email in [
+            "ana@example.net",
+            "o'neil+pbx@mail.example.ie",
+            "žofia@príklad.sk",
+            "root@localhost",
+        ] {
             assert_eq!(check_email(email), Ok(()));
         }
-        for email in ["", "ana", "@b", "a@", "a@b@c", "a@b..c", "a b@c", "a@b\r\nbcc", "<a@b>", "a\u{202e}@b"]
-        {
+        for email in [
+            "",
+            "ana",
+            "@b",
+            "a@",
+            "a@b@c",
+            "a@b..c",
+            "a b@c",
+            "a@b\r\nbcc",
+            "<a@b>",
+            "a\u{202e}@b",
+        ] {
             assert!(check_email(email).is_err(), "{email:?}");
         }
     }

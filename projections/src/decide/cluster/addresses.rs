@@ -17,7 +17,12 @@ use crate::decide::{Model, Rejection};
 pub(in crate::decide) fn report(
     model: &Model,
     origin: &Origin,
-    HostRenumbered { host, addresses, peer, changed: _ }: HostRenumbered,
+    HostRenumbered {
+        host,
+        addresses,
+        peer,
+        changed: _,
+    }: HostRenumbered,
     now: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
     is_member_itself(model, origin, host)?;
@@ -29,7 +34,10 @@ pub(in crate::decide) fn report(
             && (hosts.owner(*address).is_none() || special(*address).is_some())
             && compute.holder_of_address(*address).is_none()
     };
-    let wanted = addresses.into_iter().map(canonical).filter(|address| had.contains(address) || is_free(address));
+    let wanted = addresses
+        .into_iter()
+        .map(canonical)
+        .filter(|address| had.contains(address) || is_free(address));
     let mut addresses = BTreeSet::from_iter(wanted.take(MAX_ADDRESSES_OF_HOST));
     let mut new = Vec::from_iter(addresses.difference(&had).copied().filter(IpAddr::is_ipv4));
     let mut changed = Vec::new();
@@ -49,7 +57,19 @@ pub(in crate::decide) fn report(
     }
     let addresses = Vec::from_iter(addresses);
     let released = released(model, &addresses, now);
-    Ok([vec![HostRenumbered { host, addresses, peer, changed }.into()], released].concat())
+    Ok([
+        vec![
+            HostRenumbered {
+                host,
+                addresses,
+                peer,
+                changed,
+            }
+            .into(),
+        ],
+        released,
+    ]
+    .concat())
 }
 
 const fn is_private(address: IpAddr) -> bool {

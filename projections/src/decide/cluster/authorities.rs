@@ -48,7 +48,12 @@ pub(crate) struct Authorities {
 
 impl Authorities {
     pub(crate) fn trusted(&self) -> impl Iterator<Item = Authority<'_>> {
-        self.trusted.iter().map(|(key_hash, certificate)| Authority { key_hash: *key_hash, certificate })
+        self.trusted
+            .iter()
+            .map(|(key_hash, certificate)| Authority {
+                key_hash: *key_hash,
+                certificate,
+            })
     }
 
     pub(crate) fn retired(&self) -> impl Iterator<Item = [u8; 32]> {
@@ -61,7 +66,10 @@ impl Authorities {
     }
 
     fn certificate(&self, key_hash: &[u8; 32]) -> Option<&Vec<u8>> {
-        self.trusted.iter().find(|(held, _)| held == key_hash).map(|(_, certificate)| certificate)
+        self.trusted
+            .iter()
+            .find(|(held, _)| held == key_hash)
+            .map(|(_, certificate)| certificate)
     }
 
     pub(crate) fn is_retired(&self, key_hash: &[u8; 32]) -> bool {
@@ -82,11 +90,18 @@ impl Authorities {
 }
 
 /// Decides on a new CA.
-pub(in crate::decide) fn add(model: &Model, added: AuthorityAdded) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn add(
+    model: &Model,
+    added: AuthorityAdded,
+) -> Result<Vec<Event>, Rejection> {
     let field = "certificate";
     let count = added.certificate.len();
     if count > MAX_CERTIFICATE_BYTES {
-        return Err(Rejection::TooMany { field, count, limit: MAX_CERTIFICATE_BYTES });
+        return Err(Rejection::TooMany {
+            field,
+            count,
+            limit: MAX_CERTIFICATE_BYTES,
+        });
     }
     let key_hash = key_hash(&added.certificate).ok_or(Rejection::NoCertificate)?;
     let Authorities { trusted, retired } = &model.authorities;
@@ -99,25 +114,41 @@ pub(in crate::decide) fn add(model: &Model, added: AuthorityAdded) -> Result<Vec
     // The first CA, which is in no event, is always the first to be retired.
     let unnamed = usize::from(retired.is_empty());
     if unnamed + trusted.len() >= MAX_AUTHORITIES {
-        return Err(Rejection::ListFull { list: "authorities", limit: MAX_AUTHORITIES });
+        return Err(Rejection::ListFull {
+            list: "authorities",
+            limit: MAX_AUTHORITIES,
+        });
     }
     if trusted.len() + retired.len() >= MAX_AUTHORITIES_EVER {
-        return Err(Rejection::ListFull { list: "authorities ever named", limit: MAX_AUTHORITIES_EVER });
+        return Err(Rejection::ListFull {
+            list: "authorities ever named",
+            limit: MAX_AUTHORITIES_EVER,
+        });
     }
     Ok(vec![added.into()])
 }
 
 /// Decides on retiring a CA. The newest CA in the log must stay, because it signs certificates.
-pub(in crate::decide) fn retire(model: &Model, retired: AuthorityRetired) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn retire(
+    model: &Model,
+    retired: AuthorityRetired,
+) -> Result<Vec<Event>, Rejection> {
     let authorities = &model.authorities;
     if authorities.is_retired(&retired.key_hash) {
         return Ok(Vec::new());
     }
-    if authorities.trusted.last().is_none_or(|(newest, _)| *newest == retired.key_hash) {
+    if authorities
+        .trusted
+        .last()
+        .is_none_or(|(newest, _)| *newest == retired.key_hash)
+    {
         return Err(Rejection::LastAuthority);
     }
     if authorities.retired.len() >= MAX_AUTHORITIES_EVER {
-        return Err(Rejection::ListFull { list: "retired authorities", limit: MAX_AUTHORITIES_EVER });
+        return Err(Rejection::ListFull {
+            list: "retired authorities",
+            limit: MAX_AUTHORITIES_EVER,
+        });
     }
     Ok(vec![retired.into()])
 }
@@ -162,7 +193,12 @@ impl<'a> Element<'a> {
             _ => return None, // Longer than any certificate that is taken.
         };
         let (whole, rest) = bytes.split_at_checked(header + length)?;
-        Some(Self { tag, whole, content: whole.get(header..)?, rest })
+        Some(Self {
+            tag,
+            whole,
+            content: whole.get(header..)?,
+            rest,
+        })
     }
 }
 
@@ -198,17 +234,25 @@ mod tests {
 
     fn bytes(hex: &str) -> Vec<u8> {
         let digits = hex.as_bytes().chunks(2);
-        digits.map(|pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap()).collect()
+        digits
+            .map(|pair| u8::from_str_radix(str::from_utf8(pair).unwrap(), 16).unwrap())
+            .collect()
     }
 
     fn added(certificate: Vec<u8>) -> AuthorityAdded {
-        AuthorityAdded { certificate, by: Actor::System }
+        AuthorityAdded {
+            certificate,
+            by: Actor::System,
+        }
     }
 
     /// The certificate with another key: the last byte of its public key differs.
     fn another(number: u8) -> Vec<u8> {
         let mut certificate = bytes(CERTIFICATE);
-        let key = certificate.windows(3).position(|window| window == [0x03, 0x42, 0x00]).unwrap();
+        let key = certificate
+            .windows(3)
+            .position(|window| window == [0x03, 0x42, 0x00])
+            .unwrap();
         certificate[key + 10] = number;
         certificate
     }
@@ -218,7 +262,11 @@ mod tests {
         let certificate = bytes(CERTIFICATE);
         assert_eq!(key_hash(&certificate).unwrap().to_vec(), bytes(KEY_HASH));
         for length in 0..certificate.len() {
-            assert_eq!(key_hash(&certificate[..length]), None, "cut to {length} bytes");
+            assert_eq!(
+                key_hash(&certificate[..length]),
+                None,
+                "cut to {length} bytes"
+            );
         }
         let trailing = [certificate.clone(), vec![0]].concat();
         assert_eq!(key_hash(&trailing), None);
@@ -227,16 +275,35 @@ mod tests {
     #[test]
     fn authorities_rotate_and_one_that_was_retired_never_comes_back() {
         let mut model = Model::default();
-        let retire_it = |key_hash| AuthorityRetired { key_hash, by: Actor::System };
+        let retire_it = |key_hash| AuthorityRetired {
+            key_hash,
+            by: Actor::System,
+        };
         let first = key_hash(&bytes(CERTIFICATE)).unwrap();
-        assert_eq!(add(&model, added(vec![1, 2, 3])), Err(Rejection::NoCertificate));
-        assert_eq!(retire(&model, retire_it([1; 32])), Err(Rejection::LastAuthority));
+        assert_eq!(
+            add(&model, added(vec![1, 2, 3])),
+            Err(Rejection::NoCertificate)
+        );
+        assert_eq!(
+            retire(&model, retire_it([1; 32])),
+            Err(Rejection::LastAuthority)
+        );
         assert_eq!(add(&model, added(bytes(CERTIFICATE))).unwrap().len(), 1);
         model.authorities.add(&added(bytes(CERTIFICATE)));
         assert_eq!(add(&model, added(bytes(CERTIFICATE))), Ok(Vec::new()));
-        assert_eq!(retire(&model, retire_it(first)), Err(Rejection::LastAuthority));
-        let full = Rejection::ListFull { list: "authorities", limit: MAX_AUTHORITIES };
-        assert_eq!(add(&model, added(another(1))), Err(full.clone()), "the unnamed one is trusted still");
+        assert_eq!(
+            retire(&model, retire_it(first)),
+            Err(Rejection::LastAuthority)
+        );
+        let full = Rejection::ListFull {
+            list: "authorities",
+            limit: MAX_AUTHORITIES,
+        };
+        assert_eq!(
+            add(&model, added(another(1))),
+            Err(full.clone()),
+            "the unnamed one is trusted still"
+        );
         model.authorities.retire(&retire_it([1; 32]));
         assert_eq!(add(&model, added(another(1))).unwrap().len(), 1);
         model.authorities.add(&added(another(1)));
@@ -244,10 +311,16 @@ mod tests {
         assert_eq!(retire(&model, retire_it(first)).unwrap().len(), 1);
         model.authorities.retire(&retire_it(first));
         assert_eq!(retire(&model, retire_it(first)), Ok(Vec::new()));
-        assert_eq!(add(&model, added(bytes(CERTIFICATE))), Err(Rejection::AuthorityRetired));
+        assert_eq!(
+            add(&model, added(bytes(CERTIFICATE))),
+            Err(Rejection::AuthorityRetired)
+        );
         assert!(model.is_authority_retired(&first));
         assert_eq!(
-            model.authorities().map(|held| held.certificate.to_vec()).collect::<Vec<_>>(),
+            model
+                .authorities()
+                .map(|held| held.certificate.to_vec())
+                .collect::<Vec<_>>(),
             [another(1)]
         );
     }
@@ -256,7 +329,10 @@ mod tests {
     fn a_forced_cluster_trusts_no_authority_of_the_previous_one() {
         let mut model = Model::default();
         model.authorities.add(&added(bytes(CERTIFICATE)));
-        model.authorities.retire(&AuthorityRetired { key_hash: [1; 32], by: Actor::System });
+        model.authorities.retire(&AuthorityRetired {
+            key_hash: [1; 32],
+            by: Actor::System,
+        });
         let forced = ClusterForced {
             host: HostId::new(1),
             previous: ClusterId::new([1; 16]),
@@ -265,11 +341,20 @@ mod tests {
             by: Actor::System,
         };
         model.evolve_membership(&MembershipEvent::ClusterForced(forced), Timestamp::ZERO);
-        assert_eq!((model.authorities().count(), model.retired_authorities().count()), (0, 0));
+        assert_eq!(
+            (
+                model.authorities().count(),
+                model.retired_authorities().count()
+            ),
+            (0, 0)
+        );
         // The cluster's own CA is trusted and in no event, so one more CA is allowed, which then
         // signs.
         model.authorities.add(&added(another(1)));
-        let full = Rejection::ListFull { list: "authorities", limit: MAX_AUTHORITIES };
+        let full = Rejection::ListFull {
+            list: "authorities",
+            limit: MAX_AUTHORITIES,
+        };
         assert_eq!(add(&model, added(another(2))), Err(full));
     }
 
@@ -278,12 +363,24 @@ mod tests {
         let mut model = Model::default();
         for number in 0..=u8::MAX {
             let key_hash = [number; 32];
-            model.authorities.retire(&AuthorityRetired { key_hash, by: Actor::System });
+            model.authorities.retire(&AuthorityRetired {
+                key_hash,
+                by: Actor::System,
+            });
         }
         let list = "authorities ever named";
-        let full = Rejection::ListFull { list, limit: MAX_AUTHORITIES_EVER };
+        let full = Rejection::ListFull {
+            list,
+            limit: MAX_AUTHORITIES_EVER,
+        };
         assert_eq!(add(&model, added(another(1))), Err(full));
         let long = vec![0; MAX_CERTIFICATE_BYTES + 1];
-        assert!(matches!(add(&model, added(long)), Err(Rejection::TooMany { field: "certificate", .. })));
+        assert!(matches!(
+            add(&model, added(long)),
+            Err(Rejection::TooMany {
+                field: "certificate",
+                ..
+            })
+        ));
     }
 }

@@ -11,8 +11,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, AttackCount, AttackRolledUp, ChapterCut, ChapterEvent, ChapterSealed, Event, RetentionCut,
-    SealWitnessed, StateSaved,
+    Actor, AttackCount, AttackRolledUp, ChapterCut, ChapterEvent, ChapterSealed, Event,
+    RetentionCut, SealWitnessed, StateSaved,
 };
 use log_format::ids::{ChapterNumber, HostId, LogIndex};
 use log_format::time::Timestamp;
@@ -49,7 +49,10 @@ pub struct ChapterLimits {
 impl Default for ChapterLimits {
     /// Small enough to seal in the background within a second, large enough to compress well.
     fn default() -> Self {
-        Self { entries: 16_384, bytes: 32 << 20 }
+        Self {
+            entries: 16_384,
+            bytes: 32 << 20,
+        }
     }
 }
 
@@ -94,7 +97,9 @@ impl Chapters {
 
     /// The chapters, oldest first.
     pub fn iter(&self) -> impl DoubleEndedIterator<Item = (ChapterNumber, &Chapter)> {
-        self.by_number.iter().map(|(number, chapter)| (*number, chapter))
+        self.by_number
+            .iter()
+            .map(|(number, chapter)| (*number, chapter))
     }
 
     /// The newest chapter that was cut, and its last entry.
@@ -131,10 +136,20 @@ impl Chapters {
                 self.last_sealed = self.last_sealed.max(Some(*chapter));
                 self.change(*chapter, |held| held.seal = Some(*seal));
             }
-            ChapterEvent::Witnessed(SealWitnessed { chapter, host, signature: _ }) => {
-                self.change(*chapter, |state| { state.witnesses.insert(*host); });
+            ChapterEvent::Witnessed(SealWitnessed {
+                chapter,
+                host,
+                signature: _,
+            }) => {
+                self.change(*chapter, |state| {
+                    state.witnesses.insert(*host);
+                });
             }
-            ChapterEvent::Erased(RetentionCut { chapter, last, by: _ }) => {
+            ChapterEvent::Erased(RetentionCut {
+                chapter,
+                last,
+                by: _,
+            }) => {
                 self.erased_upto = self.erased_upto.max(Some((*chapter, *last)));
             }
             ChapterEvent::RolledUp(AttackRolledUp { chapter, counts: _ }) => {
@@ -148,7 +163,16 @@ impl Chapters {
         let seal = None;
         let witnesses = BTreeSet::new();
         let is_rolled_up = false;
-        self.by_number.insert(chapter, Chapter { last, cut_at, seal, witnesses, is_rolled_up });
+        self.by_number.insert(
+            chapter,
+            Chapter {
+                last,
+                cut_at,
+                seal,
+                witnesses,
+                is_rolled_up,
+            },
+        );
         while self.by_number.len() > MAX_CHAPTERS {
             self.by_number.pop_first();
         }
@@ -163,19 +187,32 @@ impl Chapters {
     }
 
     fn sealed(&self, chapter: ChapterNumber) -> Result<(&Chapter, [u8; 32]), Rejection> {
-        let held = self.get(chapter).ok_or(Rejection::UnknownChapter { chapter })?;
-        held.seal.map(|seal| (held, seal)).ok_or(Rejection::ChapterNotSealed { chapter })
+        let held = self
+            .get(chapter)
+            .ok_or(Rejection::UnknownChapter { chapter })?;
+        held.seal
+            .map(|seal| (held, seal))
+            .ok_or(Rejection::ChapterNotSealed { chapter })
     }
 }
 
 /// The chapter that the leader should cut now: at midnight (UTC), or when the open one reaches its
 /// limits.
-pub fn due(model: &Model, now: Timestamp, limits: &ChapterLimits, stats: &LogStats) -> Option<CommandBody> {
+pub fn due(
+    model: &Model,
+    now: Timestamp,
+    limits: &ChapterLimits,
+    stats: &LogStats,
+) -> Option<CommandBody> {
     let chapters = model.chapters();
     let last = model.applied();
-    let before = chapters.last_cut.map_or(LogIndex::default(), |(_, last)| last);
+    let before = chapters
+        .last_cut
+        .map_or(LogIndex::default(), |(_, last)| last);
     let entries = last.get().saturating_sub(before.get());
-    let is_of_yesterday = chapters.open_since.is_some_and(|since| day_of(since) < day_of(now));
+    let is_of_yesterday = chapters
+        .open_since
+        .is_some_and(|since| day_of(since) < day_of(now));
     let is_full = limits.entries <= entries || limits.bytes <= stats.bytes;
     (entries > 0 && (is_of_yesterday || is_full)).then_some(CommandBody::CutChapter { last })
 }
@@ -194,36 +231,59 @@ pub(in crate::decide) fn cut(model: &Model, last: LogIndex) -> Result<Vec<Event>
     let least = before.map_or(1, |(_, last)| last.get().saturating_add(1));
     let most = model.applied().get();
     if !(least..=most).contains(&last.get()) {
-        return Err(Rejection::OutOfRange { field: "last", value: last.get(), least, most });
+        return Err(Rejection::OutOfRange {
+            field: "last",
+            value: last.get(),
+            least,
+            most,
+        });
     }
     let chapter = successor(before.map(|(chapter, _)| chapter));
     Ok(vec![ChapterCut { chapter, last }.into()])
 }
 
 /// Decides on a seal: one for each chapter, in order, since each seal depends on the previous one.
-pub(in crate::decide) fn seal(model: &Model, sealed: ChapterSealed) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn seal(
+    model: &Model,
+    sealed: ChapterSealed,
+) -> Result<Vec<Event>, Rejection> {
     let chapters = &model.chapters;
     let chapter = sealed.chapter;
-    let held = chapters.get(chapter).ok_or(Rejection::UnknownChapter { chapter })?;
+    let held = chapters
+        .get(chapter)
+        .ok_or(Rejection::UnknownChapter { chapter })?;
     match held.seal {
         Some(seal) if seal == sealed.seal => Ok(Vec::new()),
         Some(_) => Err(Rejection::SealDiffers { chapter }),
         None if chapter == successor(chapters.last_sealed) => Ok(vec![sealed.into()]),
-        None => Err(Rejection::ChapterNotSealed { chapter: successor(chapters.last_sealed) }),
+        None => Err(Rejection::ChapterNotSealed {
+            chapter: successor(chapters.last_sealed),
+        }),
     }
 }
 
 /// Decides on a host's signature of a seal: the chapter must be sealed and the host's key known. A
 /// second signature changes nothing. The caller checks the signature itself.
-pub(in crate::decide) fn witness(model: &Model, witnessed: SealWitnessed) -> Result<Vec<Event>, Rejection> {
-    let SealWitnessed { chapter, host, signature } = &witnessed;
+pub(in crate::decide) fn witness(
+    model: &Model,
+    witnessed: SealWitnessed,
+) -> Result<Vec<Event>, Rejection> {
+    let SealWitnessed {
+        chapter,
+        host,
+        signature,
+    } = &witnessed;
     let host = *host;
     let bytes = signature.len();
     if model.host_key(host).is_none() {
         return Err(Rejection::NoKey { host });
     }
     if bytes != SIGNATURE_BYTES {
-        return Err(Rejection::WrongLength { field: "signature", bytes, expected: SIGNATURE_BYTES });
+        return Err(Rejection::WrongLength {
+            field: "signature",
+            bytes,
+            expected: SIGNATURE_BYTES,
+        });
     }
     let (held, _) = model.chapters.sealed(*chapter)?;
     if held.witnesses.contains(&host) {
@@ -233,9 +293,18 @@ pub(in crate::decide) fn witness(model: &Model, witnessed: SealWitnessed) -> Res
 }
 
 /// Decides on the hash of a host's saved state: the chapter must be sealed.
-pub(in crate::decide) fn announce(model: &Model, saved: StateSaved) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn announce(
+    model: &Model,
+    saved: StateSaved,
+) -> Result<Vec<Event>, Rejection> {
     model.chapters.sealed(saved.chapter)?;
-    Ok(Vec::from_iter(model.chapters.states.is_unrecorded(&saved).then(|| saved.into())))
+    Ok(Vec::from_iter(
+        model
+            .chapters
+            .states
+            .is_unrecorded(&saved)
+            .then(|| saved.into()),
+    ))
 }
 
 /// Decides on erasing all attack data up to a chapter, which must be sealed, not erased yet and old
@@ -269,7 +338,11 @@ pub(in crate::decide) fn roll_up(
     let field = "counts";
     let count = counts.len();
     if count > MAX_ROLLED_UP {
-        return Err(Rejection::TooMany { field, count, limit: MAX_ROLLED_UP });
+        return Err(Rejection::TooMany {
+            field,
+            count,
+            limit: MAX_ROLLED_UP,
+        });
     }
     if let Some((upto, _)) = model.chapters.erased_upto
         && chapter <= upto
@@ -285,7 +358,13 @@ pub(in crate::decide) fn roll_up(
 
 impl Canonical for Chapter {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { last, cut_at, seal, witnesses, is_rolled_up } = self;
+        let Self {
+            last,
+            cut_at,
+            seal,
+            witnesses,
+            is_rolled_up,
+        } = self;
         last.put(out);
         cut_at.put(out);
         seal.put(out);
@@ -296,7 +375,14 @@ impl Canonical for Chapter {
 
 impl Canonical for Chapters {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { by_number, last_cut, last_sealed, erased_upto, open_since, states } = self;
+        let Self {
+            by_number,
+            last_cut,
+            last_sealed,
+            erased_upto,
+            open_since,
+            states,
+        } = self;
         by_number.put(out);
         last_cut.put(out);
         last_sealed.put(out);

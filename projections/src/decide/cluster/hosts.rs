@@ -5,9 +5,9 @@ use std::net::{IpAddr, SocketAddr};
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, AddressReleased, DenylistEvent, EnforcementMode, Event, HostActive, HostEnrolled, HostEvent,
-    HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostReplaced, HostRole, HostSwitched,
-    ProtectionTested, ReleaseCause, SpoolDropped, Text,
+    Actor, AddressReleased, DenylistEvent, EnforcementMode, Event, HostActive, HostEnrolled,
+    HostEvent, HostInactive, HostKeyAnnounced, HostModeSet, HostRemoved, HostReplaced, HostRole,
+    HostSwitched, ProtectionTested, ReleaseCause, SpoolDropped, Text,
 };
 use log_format::ids::{HostId, Incarnation, JoinTokenId, Origin};
 use log_format::time::Timestamp;
@@ -59,9 +59,18 @@ pub struct Exclusion {
 impl Exclusion {
     /// The exclusion that is in force after another order. A new reason does not reset `since`.
     pub(crate) fn after(before: Option<&Self>, order: &HostModeSet, at: Timestamp) -> Option<Self> {
-        let HostModeSet { host: _, mode, by, note } = order;
+        let HostModeSet {
+            host: _,
+            mode,
+            by,
+            note,
+        } = order;
         let since = before.map_or(at, |before| before.since);
-        (*mode == EnforcementMode::Watch).then(|| Self { since, by: by.clone(), note: note.clone() })
+        (*mode == EnforcementMode::Watch).then(|| Self {
+            since,
+            by: by.clone(),
+            note: note.clone(),
+        })
     }
 }
 
@@ -144,7 +153,10 @@ impl Hosts {
 
     /// A host with an address within the network.
     pub(crate) fn owner_within(&self, network: &IpNet) -> Option<HostId> {
-        self.owners.range(network.network()..=network.broadcast()).map(|(_, host)| *host).next()
+        self.owners
+            .range(network.network()..=network.broadcast())
+            .map(|(_, host)| *host)
+            .next()
     }
 
     /// The addresses of all hosts that belong to the cluster.
@@ -154,7 +166,10 @@ impl Hosts {
 
     /// Every host that belongs to the cluster, in order of id.
     pub(crate) fn members(&self) -> impl Iterator<Item = Member> {
-        let members = self.by_id.iter().filter(|(_, host)| host.state != HostState::Removed);
+        let members = self
+            .by_id
+            .iter()
+            .filter(|(_, host)| host.state != HostState::Removed);
         members.map(|(id, host)| Member {
             host: *id,
             peer: host.peer,
@@ -166,7 +181,9 @@ impl Hosts {
 
     /// A host's own addresses, and the address at which peers reach it.
     pub(super) fn reached_at(&self, host: HostId) -> (BTreeSet<IpAddr>, Option<SocketAddr>) {
-        self.member(host).map(|host| (host.addresses.clone(), host.peer)).unwrap_or_default()
+        self.member(host)
+            .map(|host| (host.addresses.clone(), host.peer))
+            .unwrap_or_default()
     }
 
     pub(crate) fn state(&self, host: HostId) -> Option<HostState> {
@@ -180,12 +197,14 @@ impl Hosts {
 
     /// Whether an operator stopped blocking at a host's own console.
     pub(crate) fn switch(&self, host: HostId) -> EnforcementMode {
-        self.member(host).map_or(EnforcementMode::Block, |host| host.switch)
+        self.member(host)
+            .map_or(EnforcementMode::Block, |host| host.switch)
     }
 
     /// The time of the newest console order of a host in the log.
     pub(crate) fn switched_at(&self, host: HostId) -> Timestamp {
-        self.member(host).map_or(Timestamp::ZERO, |host| host.switched_at)
+        self.member(host)
+            .map_or(Timestamp::ZERO, |host| host.switched_at)
     }
 
     /// The order that excludes a host from protection.
@@ -194,18 +213,36 @@ impl Hosts {
     }
 
     fn member(&self, host: HostId) -> Option<&Host> {
-        self.by_id.get(&host).filter(|host| host.state != HostState::Removed)
+        self.by_id
+            .get(&host)
+            .filter(|host| host.state != HostState::Removed)
     }
 
     fn others(&self, than: HostId) -> impl Iterator<Item = (HostId, &Host)> {
-        let members = self.by_id.iter().filter(|(_, host)| host.state != HostState::Removed);
-        members.map(|(id, host)| (*id, host)).filter(move |(id, _)| *id != than)
+        let members = self
+            .by_id
+            .iter()
+            .filter(|(_, host)| host.state != HostState::Removed);
+        members
+            .map(|(id, host)| (*id, host))
+            .filter(move |(id, _)| *id != than)
     }
 
     pub(crate) fn evolve(&mut self, event: &HostEvent, context: EventContext) {
-        let EventContext { speaker, observed_at, accepted_at } = context;
+        let EventContext {
+            speaker,
+            observed_at,
+            accepted_at,
+        } = context;
         match event {
-            HostEvent::Enrolled(HostEnrolled { host, name, addresses, peer, role, token: _ }) => {
+            HostEvent::Enrolled(HostEnrolled {
+                host,
+                name,
+                addresses,
+                peer,
+                role,
+                token: _,
+            }) => {
                 let name = name.clone();
                 let addresses = addresses.iter().copied().collect();
                 let peer = *peer;
@@ -233,7 +270,12 @@ impl Hosts {
             }
             HostEvent::Active(HostActive { host }) => self.set(*host, HostState::Active),
             HostEvent::Inactive(HostInactive { host, last_heard }) => {
-                self.set(*host, HostState::Inactive { last_heard: *last_heard });
+                self.set(
+                    *host,
+                    HostState::Inactive {
+                        last_heard: *last_heard,
+                    },
+                );
             }
             HostEvent::Removed(HostRemoved { host, by: _ }) => self.set(*host, HostState::Removed),
             HostEvent::VersionsReported(_) => {}
@@ -249,7 +291,12 @@ impl Hosts {
                     host.incarnation.get_or_insert(speaker);
                 }
             }
-            HostEvent::Switched(HostSwitched { host, mode, by: _, note: _ }) => {
+            HostEvent::Switched(HostSwitched {
+                host,
+                mode,
+                by: _,
+                note: _,
+            }) => {
                 if let Some(host) = self.by_id.get_mut(host) {
                     host.switch = *mode;
                     host.switched_at = host.switched_at.max(observed_at);
@@ -273,15 +320,21 @@ impl Hosts {
     }
 
     fn owners_now(&self) -> BTreeMap<IpAddr, HostId> {
-        let members = self.by_id.iter().filter(|(_, host)| host.state != HostState::Removed);
-        members.flat_map(|(id, host)| host.addresses.iter().map(|address| (*address, *id))).collect()
+        let members = self
+            .by_id
+            .iter()
+            .filter(|(_, host)| host.state != HostState::Removed);
+        members
+            .flat_map(|(id, host)| host.addresses.iter().map(|address| (*address, *id)))
+            .collect()
     }
 }
 
 /// Decides on the enrolment of a configured host, or on a correction of its data.
 pub(in crate::decide) fn enrol(
     model: &Model,
-    host: HostId, name: Text,
+    host: HostId,
+    name: Text,
     addresses: Vec<IpAddr>,
     peer: Option<SocketAddr>,
     now: Timestamp,
@@ -310,7 +363,18 @@ pub(in crate::decide) fn enrol(
         return Ok(Vec::new());
     }
     let addresses = addresses.into_iter().collect();
-    Ok(enrol_and_release(model, HostEnrolled { host, name, addresses, peer, role, token: None }, now))
+    Ok(enrol_and_release(
+        model,
+        HostEnrolled {
+            host,
+            name,
+            addresses,
+            peer,
+            role,
+            token: None,
+        },
+        now,
+    ))
 }
 
 /// A host that asks to join.
@@ -324,13 +388,26 @@ pub(in crate::decide) struct Joining {
 
 /// Decides on a host that joins with a token. The caller has verified that the host knows the
 /// token's secret.
-pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Result<Vec<Event>, Rejection> {
-    let Joining { token, name, addresses, peer, is_witness } = joining;
+pub(in crate::decide) fn join(
+    model: &Model,
+    joining: Joining,
+    now: Times,
+) -> Result<Vec<Event>, Rejection> {
+    let Joining {
+        token,
+        name,
+        addresses,
+        peer,
+        is_witness,
+    } = joining;
     let addresses: BTreeSet<IpAddr> = addresses.into_iter().map(canonical).collect();
     let allowed = model.join_tokens.usable(token, now)?.role;
     let former = former_identity(model, &name, &addresses, peer);
     let role = role_of_joiner(model, allowed, is_witness, former)?;
-    model.license.admit(model.hosts.members().count() - usize::from(former.is_some()), now.log)?;
+    model.license.admit(
+        model.hosts.members().count() - usize::from(former.is_some()),
+        now.log,
+    )?;
     let host = free_id(model)?;
     check(model, host, addresses.len())?;
     if name.as_bytes().trim_ascii().is_empty() {
@@ -338,49 +415,107 @@ pub(in crate::decide) fn join(model: &Model, joining: Joining, now: Times) -> Re
     }
     for (host, other) in model.hosts.others(former.unwrap_or(host)) {
         if other.name == name {
-            return Err(Rejection::NameTaken { name: name.visible(), host });
+            return Err(Rejection::NameTaken {
+                name: name.visible(),
+                host,
+            });
         }
         if other.peer == Some(peer) {
             return Err(Rejection::PeerTaken { peer, host });
         }
     }
     // Hosts on one machine may share its loopback addresses.
-    for address in addresses.iter().copied().filter(|address| special(*address).is_none()) {
-        if let Some(host) = model.hosts.owner(address).filter(|owner| Some(*owner) != former) {
+    for address in addresses
+        .iter()
+        .copied()
+        .filter(|address| special(*address).is_none())
+    {
+        if let Some(host) = model
+            .hosts
+            .owner(address)
+            .filter(|owner| Some(*owner) != former)
+        {
             return Err(Rejection::AddressTaken { address, host });
         }
     }
     let addresses = addresses.into_iter().collect();
     let peer = Some(peer);
     let token = Some(token);
-    let joined = enrol_and_release(model, HostEnrolled { host, name, addresses, peer, role, token }, now.log);
-    Ok([joined, former.map(|former| replace(model, former, host, role)).transpose()?.unwrap_or_default()]
-        .concat())
+    let joined = enrol_and_release(
+        model,
+        HostEnrolled {
+            host,
+            name,
+            addresses,
+            peer,
+            role,
+            token,
+        },
+        now.log,
+    );
+    Ok([
+        joined,
+        former
+            .map(|former| replace(model, former, host, role))
+            .transpose()?
+            .unwrap_or_default(),
+    ]
+    .concat())
 }
 
 /// Finds the identity that a joining host had before its reinstallation: an inactive host with the
 /// same name, and with an address from which the joining host has connected.
-fn former_identity(model: &Model, name: &Text, proven: &BTreeSet<IpAddr>, peer: SocketAddr) -> Option<HostId> {
+fn former_identity(
+    model: &Model,
+    name: &Text,
+    proven: &BTreeSet<IpAddr>,
+    peer: SocketAddr,
+) -> Option<HostId> {
     let is_it = |(_, host): &(HostId, &Host)| {
-        let is_own =
-            |address: &IpAddr| special(*address).is_none() || host.peer.is_none_or(|address| address == peer);
+        let is_own = |address: &IpAddr| {
+            special(*address).is_none() || host.peer.is_none_or(|address| address == peer)
+        };
         host.name == *name
             && matches!(host.state, HostState::Inactive { .. })
             && host.addresses.intersection(proven).any(is_own)
     };
-    model.hosts.others(HostId::default()).find(is_it).map(|(id, _)| id)
+    model
+        .hosts
+        .others(HostId::default())
+        .find(is_it)
+        .map(|(id, _)| id)
 }
 
 /// Replaces a host's former identity. The former id is removed for good, with its vote and its
 /// keys.
-fn replace(model: &Model, former: HostId, host: HostId, role: HostRole) -> Result<Vec<Event>, Rejection> {
-    let other_role = model.hosts.role(former).filter(|host_role| *host_role != role);
-    let obstacle = other_role.map(|host_role| format!("it was {}; join as that, or remove it first", host_role.name()));
+fn replace(
+    model: &Model,
+    former: HostId,
+    host: HostId,
+    role: HostRole,
+) -> Result<Vec<Event>, Rejection> {
+    let other_role = model
+        .hosts
+        .role(former)
+        .filter(|host_role| *host_role != role);
+    let obstacle = other_role.map(|host_role| {
+        format!(
+            "it was {}; join as that, or remove it first",
+            host_role.name()
+        )
+    });
     if let Some(why) = obstacle.or_else(|| model.compute.why_cannot_replace(former)) {
         let detail = format!("this machine cannot take the place of host {former}, since {why}");
         return Err(crate::decide::Refused::conflict("still_in_use", detail).into());
     }
-    Ok(vec![HostReplaced { former, host }.into(), HostRemoved { host: former, by: Actor::System }.into()])
+    Ok(vec![
+        HostReplaced { former, host }.into(),
+        HostRemoved {
+            host: former,
+            by: Actor::System,
+        }
+        .into(),
+    ])
 }
 
 /// The role of a joining host. A cluster has at most one witness, so each majority of several
@@ -388,35 +523,49 @@ fn replace(model: &Model, former: HostId, host: HostId, role: HostRole) -> Resul
 fn role_of_joiner(
     model: &Model,
     allowed: HostRole,
-    is_witness: bool, former: Option<HostId>,
+    is_witness: bool,
+    former: Option<HostId>,
 ) -> Result<HostRole, Rejection> {
-    let refuse = |detail: RefusalText| Err(crate::decide::Refused::conflict("not_a_voter", detail).into());
-    let present =
-        model.hosts.members().find(|member| member.role == HostRole::Witness && Some(member.host) != former);
+    let refuse =
+        |detail: RefusalText| Err(crate::decide::Refused::conflict("not_a_voter", detail).into());
+    let present = model
+        .hosts
+        .members()
+        .find(|member| member.role == HostRole::Witness && Some(member.host) != former);
     match (allowed, is_witness, present) {
         (HostRole::VoterCapable | HostRole::SensorOnly, false, _) => Ok(allowed),
-        (HostRole::SensorOnly, true, _) => {
-            refuse(RefusalText::advised(
-                "a witness votes, and this token is sensor-only",
-                "make one without --role",
-            ))
-        }
-        (_, _, Some(Member { host, .. })) => {
-            refuse(format!("host {host} is the witness, and a cluster has only one; remove it first").into())
-        }
+        (HostRole::SensorOnly, true, _) => refuse(RefusalText::advised(
+            "a witness votes, and this token is sensor-only",
+            "make one without --role",
+        )),
+        (_, _, Some(Member { host, .. })) => refuse(
+            format!("host {host} is the witness, and a cluster has only one; remove it first")
+                .into(),
+        ),
         (_, _, None) => Ok(HostRole::Witness),
     }
 }
 
 /// The id after the highest one ever used: ids of removed hosts are never reused.
 fn free_id(model: &Model) -> Result<HostId, Rejection> {
-    let highest = model.hosts.by_id.last_key_value().map_or(0, |(host, _)| host.get());
+    let highest = model
+        .hosts
+        .by_id
+        .last_key_value()
+        .map_or(0, |(host, _)| host.get());
     #[cfg(bug = "host_id_reused")]
     let highest = match log_format::planted::is_on("host_id_reused") {
-        true => model.hosts.members().last().map_or(0, |member| member.host.get()),
+        true => model
+            .hosts
+            .members()
+            .last()
+            .map_or(0, |member| member.host.get()),
         false => highest,
     };
-    let full = Rejection::ListFull { list: "hosts", limit: MAX_HOSTS };
+    let full = Rejection::ListFull {
+        list: "hosts",
+        limit: MAX_HOSTS,
+    };
     highest.checked_add(1).map(HostId::new).ok_or(full)
 }
 
@@ -427,10 +576,16 @@ fn enrol_and_release(model: &Model, enrolled: HostEnrolled, now: Timestamp) -> V
 }
 
 pub(super) fn released(model: &Model, addresses: &[IpAddr], now: Timestamp) -> Vec<Event> {
-    let blocked = addresses.iter().copied().filter(|address| model.addresses.lists(*address, now));
+    let blocked = addresses
+        .iter()
+        .copied()
+        .filter(|address| model.addresses.lists(*address, now));
     let released = blocked.map(|source| {
         let cause = ReleaseCause::Manual { by: Actor::System };
-        Event::Denylist(DenylistEvent::AddressReleased(AddressReleased { source, cause }))
+        Event::Denylist(DenylistEvent::AddressReleased(AddressReleased {
+            source,
+            cause,
+        }))
     });
     released.collect()
 }
@@ -452,12 +607,14 @@ fn check(model: &Model, host: HostId, addresses: usize) -> Result<(), Rejection>
     }
     match model.hosts.state(host) {
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
-        None if model.hosts.by_id.len() >= MAX_HOSTS => {
-            Err(Rejection::ListFull { list: "hosts", limit: MAX_HOSTS })
-        }
-        None if model.hosts.members().count() >= MAX_MEMBERS => {
-            Err(Rejection::ListFull { list: "hosts", limit: MAX_MEMBERS })
-        }
+        None if model.hosts.by_id.len() >= MAX_HOSTS => Err(Rejection::ListFull {
+            list: "hosts",
+            limit: MAX_HOSTS,
+        }),
+        None if model.hosts.members().count() >= MAX_MEMBERS => Err(Rejection::ListFull {
+            list: "hosts",
+            limit: MAX_MEMBERS,
+        }),
         Some(HostState::Active | HostState::Inactive { .. }) | None => Ok(()),
     }
 }
@@ -510,12 +667,13 @@ pub(in crate::decide) fn announce_key(
 /// note.
 pub(in crate::decide) fn switch(
     model: &Model,
-    origin: &Origin, observed_at: Timestamp,
+    origin: &Origin,
+    observed_at: Timestamp,
     switched: HostSwitched,
 ) -> Result<Vec<Event>, Rejection> {
     is_member_itself(model, origin, switched.host)?;
-    let is_new =
-        switched.mode == EnforcementMode::Watch && model.hosts.switched_at(switched.host) < observed_at;
+    let is_new = switched.mode == EnforcementMode::Watch
+        && model.hosts.switched_at(switched.host) < observed_at;
     if model.hosts.switch(switched.host) == switched.mode && !is_new {
         return Ok(Vec::new());
     }
@@ -524,7 +682,10 @@ pub(in crate::decide) fn switch(
 
 /// Decides on excluding a host from protection or including it again. Any host may ask for it. An
 /// order that changes neither mode nor reason gives no event.
-pub(in crate::decide) fn set_mode(model: &Model, order: HostModeSet) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn set_mode(
+    model: &Model,
+    order: HostModeSet,
+) -> Result<Vec<Event>, Rejection> {
     let host = order.host;
     match model.hosts.state(host) {
         None => return Err(Rejection::UnknownHost { host }),
@@ -536,7 +697,11 @@ pub(in crate::decide) fn set_mode(model: &Model, order: HostModeSet) -> Result<V
         (Some(held), EnforcementMode::Watch) => held.note == order.note,
         (None, EnforcementMode::Watch) | (Some(_), EnforcementMode::Block) => false,
     };
-    Ok(if is_same { Vec::new() } else { vec![order.into()] })
+    Ok(if is_same {
+        Vec::new()
+    } else {
+        vec![order.into()]
+    })
 }
 
 /// Records a test of a host's protection. Only the tested host may report it.
@@ -555,14 +720,27 @@ pub(in crate::decide) fn drop_spool(
     origin: &Origin,
     dropped: SpoolDropped,
 ) -> Result<Vec<Event>, Rejection> {
-    let SpoolDropped { host, from, to, count } = dropped;
+    let SpoolDropped {
+        host,
+        from,
+        to,
+        count,
+    } = dropped;
     is_member_itself(model, origin, host)?;
     // Zero means unknown. A range that ends before it begins allows no other count.
     let field = "count";
     let least = u64::from(to < from);
-    let most = to.get().saturating_sub(from.get()).saturating_add(u64::from(from <= to));
+    let most = to
+        .get()
+        .saturating_sub(from.get())
+        .saturating_add(u64::from(from <= to));
     if !(least..=most).contains(&count) {
-        return Err(Rejection::OutOfRange { field, value: count, least, most });
+        return Err(Rejection::OutOfRange {
+            field,
+            value: count,
+            least,
+            most,
+        });
     }
     if to <= model.acknowledged(host, origin.incarnation) {
         return Ok(Vec::new());
@@ -577,7 +755,10 @@ pub(in crate::decide) fn is_member_itself(
     host: HostId,
 ) -> Result<(), Rejection> {
     if origin.host != host {
-        return Err(Rejection::SpeaksForAnother { host, speaker: origin.host });
+        return Err(Rejection::SpeaksForAnother {
+            host,
+            speaker: origin.host,
+        });
     }
     match model.hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),
@@ -587,29 +768,53 @@ pub(in crate::decide) fn is_member_itself(
 }
 
 /// Decides on removing a host; the last one must stay.
-pub(in crate::decide) fn remove(model: &Model, removed: HostRemoved) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn remove(
+    model: &Model,
+    removed: HostRemoved,
+) -> Result<Vec<Event>, Rejection> {
     let host = removed.host;
-    if let Some(server) = model.compute.servers().find(|server| server.place.host == host) {
+    if let Some(server) = model
+        .compute
+        .servers()
+        .find(|server| server.place.host == host)
+    {
         let name = &server.profile.name;
         let fault = format!("the virtual server {name} lives on this host");
-        let detail = match model.compute.taken_over_by(server.id).map(|away| &away.site) {
+        let detail = match model
+            .compute
+            .taken_over_by(server.id)
+            .map(|away| &away.site)
+        {
             Some(site) => RefusalText::advised(
                 fault,
-                format!("fetch it to another one with `palisade site failback {site} {name} --to HOST` first"),
+                format!(
+                    "fetch it to another one with `palisade site failback {site} {name} --to HOST` first"
+                ),
             ),
             None => format!("{fault}; move it, take it over or delete it first").into(),
         };
         return Err(crate::decide::Refused::conflict("still_in_use", detail).into());
     }
-    let remains = |role| model.hosts.others(host).any(|(_, other)| other.role == role);
-    if model.hosts.member(host).is_some() && remains(HostRole::Witness) && !remains(HostRole::VoterCapable) {
-        let detail = "a witness cannot lead a cluster alone; let another host join first".to_owned();
+    let remains = |role| {
+        model
+            .hosts
+            .others(host)
+            .any(|(_, other)| other.role == role)
+    };
+    if model.hosts.member(host).is_some()
+        && remains(HostRole::Witness)
+        && !remains(HostRole::VoterCapable)
+    {
+        let detail =
+            "a witness cannot lead a cluster alone; let another host join first".to_owned();
         return Err(crate::decide::Refused::conflict("last_host", detail).into());
     }
     match model.hosts.state(host) {
         None => Err(Rejection::UnknownHost { host }),
         Some(HostState::Removed) => Err(Rejection::HostRemoved { host }),
-        Some(HostState::Active | HostState::Inactive { .. }) if model.hosts.others(host).next().is_none() => {
+        Some(HostState::Active | HostState::Inactive { .. })
+            if model.hosts.others(host).next().is_none() =>
+        {
             Err(Rejection::LastHost { host })
         }
         Some(HostState::Active | HostState::Inactive { .. }) => Ok(vec![removed.into()]),
@@ -649,8 +854,18 @@ impl Canonical for Exclusion {
 
 impl Canonical for Host {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { name, addresses, peer, role, state, key, incarnation, switch, switched_at, exclusion } =
-            self;
+        let Self {
+            name,
+            addresses,
+            peer,
+            role,
+            state,
+            key,
+            incarnation,
+            switch,
+            switched_at,
+            exclusion,
+        } = self;
         name.put(out);
         addresses.put(out);
         peer.put(out);

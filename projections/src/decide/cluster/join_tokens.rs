@@ -84,13 +84,32 @@ impl JoinTokens {
 
     pub(crate) fn issue(&mut self, issued: &JoinTokenIssued, at: Timestamp) {
         self.by_id.retain(|_, token| is_remembered(token, at));
-        let JoinTokenIssued { token, verifier, role, expires, by: _ } = issued;
+        let JoinTokenIssued {
+            token,
+            verifier,
+            role,
+            expires,
+            by: _,
+        } = issued;
         let verifier = *verifier;
         let role = *role;
         let expires = *expires;
         let state = JoinTokenState::Open;
-        let void_at = if at < expires { expires } else { at.after(LONGEST) };
-        self.by_id.insert(*token, JoinToken { verifier, role, expires, void_at, state });
+        let void_at = if at < expires {
+            expires
+        } else {
+            at.after(LONGEST)
+        };
+        self.by_id.insert(
+            *token,
+            JoinToken {
+                verifier,
+                role,
+                expires,
+                void_at,
+                state,
+            },
+        );
     }
 
     pub(crate) fn revoke(&mut self, JoinTokenRevoked { token, by: _ }: &JoinTokenRevoked) {
@@ -108,14 +127,21 @@ impl JoinTokens {
     }
 
     /// The token, if a host may join with it at that time.
-    pub(in crate::decide) fn usable(&self, token: JoinTokenId, now: Times) -> Result<JoinToken, Rejection> {
-        let held = self.get(token).ok_or(Rejection::UnknownJoinToken { token })?;
+    pub(in crate::decide) fn usable(
+        &self,
+        token: JoinTokenId,
+        now: Times,
+    ) -> Result<JoinToken, Rejection> {
+        let held = self
+            .get(token)
+            .ok_or(Rejection::UnknownJoinToken { token })?;
         match held.state {
             JoinTokenState::Used { host } => Err(Rejection::JoinTokenUsed { token, host }),
             JoinTokenState::Revoked => Err(Rejection::JoinTokenRevoked { token }),
-            JoinTokenState::Open if held.has_expired(now) => {
-                Err(Rejection::JoinTokenExpired { token, expires: held.expires })
-            }
+            JoinTokenState::Open if held.has_expired(now) => Err(Rejection::JoinTokenExpired {
+                token,
+                expires: held.expires,
+            }),
             JoinTokenState::Open => Ok(held),
         }
     }
@@ -128,7 +154,9 @@ fn is_remembered(token: &JoinToken, at: Timestamp) -> bool {
 /// Decides on a new token that is valid for `seconds`.
 pub(in crate::decide) fn issue(
     model: &Model,
-    token: JoinTokenId, verifier: [u8; 32], role: HostRole,
+    token: JoinTokenId,
+    verifier: [u8; 32],
+    role: HostRole,
     seconds: Option<u64>,
     by: Actor,
     now: Times,
@@ -145,18 +173,40 @@ pub(in crate::decide) fn issue(
     if model.join_tokens.get(token).is_some() {
         return Err(Rejection::JoinTokenExists { token });
     }
-    if model.join_tokens.by_id.values().filter(|token| is_remembered(token, now.log)).count() >= MAX_JOIN_TOKENS
+    if model
+        .join_tokens
+        .by_id
+        .values()
+        .filter(|token| is_remembered(token, now.log))
+        .count()
+        >= MAX_JOIN_TOKENS
     {
-        return Err(Rejection::ListFull { list: "join tokens", limit: MAX_JOIN_TOKENS });
+        return Err(Rejection::ListFull {
+            list: "join tokens",
+            limit: MAX_JOIN_TOKENS,
+        });
     }
-    let from = if now.is_log_ahead() { now.clock } else { now.log };
+    let from = if now.is_log_ahead() {
+        now.clock
+    } else {
+        now.log
+    };
     let expires = from.after(Duration::from_secs(seconds));
-    let issued = JoinTokenIssued { token, verifier, role, expires, by };
+    let issued = JoinTokenIssued {
+        token,
+        verifier,
+        role,
+        expires,
+        by,
+    };
     Ok(vec![issued.into()])
 }
 
 /// Decides on a revocation. A used token cannot be revoked; remove its host instead.
-pub(in crate::decide) fn revoke(model: &Model, revoked: JoinTokenRevoked) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn revoke(
+    model: &Model,
+    revoked: JoinTokenRevoked,
+) -> Result<Vec<Event>, Rejection> {
     let token = revoked.token;
     match model.join_tokens.get(token).map(|held| held.state) {
         None => Err(Rejection::UnknownJoinToken { token }),
@@ -181,7 +231,13 @@ impl Canonical for JoinTokenState {
 
 impl Canonical for JoinToken {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { verifier, role, expires, void_at, state } = self;
+        let Self {
+            verifier,
+            role,
+            expires,
+            void_at,
+            state,
+        } = self;
         verifier.put(out);
         role.put(out);
         expires.put(out);

@@ -96,9 +96,18 @@ impl Licensing {
     /// Each host verifies the file itself, and ignores one that the leader should have refused.
     pub(crate) fn evolve(&mut self, event: &LicenseEvent, applied_at: Timestamp) {
         match event {
-            LicenseEvent::Applied(LicenseApplied { terms: _, file, forced: _, by }) => {
+            LicenseEvent::Applied(LicenseApplied {
+                terms: _,
+                file,
+                forced: _,
+                by,
+            }) => {
                 if let Ok((_, terms)) = self.verify(file) {
-                    self.0 = Some(License { terms, applied_at, by: by.clone() });
+                    self.0 = Some(License {
+                        terms,
+                        applied_at,
+                        by: by.clone(),
+                    });
                 }
             }
             LicenseEvent::Removed(_) => self.0 = None,
@@ -115,21 +124,36 @@ impl Licensing {
         match wanted {
             LicenseEvent::Applied(wanted) => Ok(self.apply(LicenseApplied { by, ..wanted }, now)?),
             LicenseEvent::Removed(_) => {
-                let key = self.current().ok_or(LicenseRefused::NoLicense)?.terms.key.clone();
+                let key = self
+                    .current()
+                    .ok_or(LicenseRefused::NoLicense)?
+                    .terms
+                    .key
+                    .clone();
                 Ok(vec![LicenseRemoved { key, by }.into()])
             }
         }
     }
 
     /// Checks that the licence allows one more host in a cluster with `members` hosts.
-    pub(in crate::decide) fn admit(&self, members: usize, now: Timestamp) -> Result<(), LicenseRefused> {
-        let Some(license) = self.current() else { return Ok(()) };
+    pub(in crate::decide) fn admit(
+        &self,
+        members: usize,
+        now: Timestamp,
+    ) -> Result<(), LicenseRefused> {
+        let Some(license) = self.current() else {
+            return Ok(());
+        };
         if license.state(now) == LicenseState::Expired {
             return Err(LicenseRefused::GraceOver(license.terms.expires_at));
         }
         let limit = license.terms.host_limit;
         let has_room = u32::try_from(members).is_ok_and(|members| members < limit);
-        if has_room { Ok(()) } else { Err(LicenseRefused::HostLimit(limit)) }
+        if has_room {
+            Ok(())
+        } else {
+            Err(LicenseRefused::HostLimit(limit))
+        }
     }
 
     /// Decides on a new licence. A limit below the current number of hosts is accepted, and removes
@@ -146,22 +170,38 @@ impl Licensing {
         if current == Some(&terms) {
             return Ok(Vec::new());
         }
-        let newer = current.map(|current| current.issued_at).filter(|current| terms.issued_at < *current);
-        if !wanted.forced && let Some(current) = newer {
-            return Err(LicenseRefused::Older { issued_at: terms.issued_at, current });
+        let newer = current
+            .map(|current| current.issued_at)
+            .filter(|current| terms.issued_at < *current);
+        if !wanted.forced
+            && let Some(current) = newer
+        {
+            return Err(LicenseRefused::Older {
+                issued_at: terms.issued_at,
+                current,
+            });
         }
         let file = file.to_string();
         let forced = newer.is_some();
-        Ok(vec![LicenseApplied { terms, file, forced, by: wanted.by }.into()])
+        Ok(vec![
+            LicenseApplied {
+                terms,
+                file,
+                forced,
+                by: wanted.by,
+            }
+            .into(),
+        ])
     }
 
     fn verify(&self, file: &str) -> Result<(LicenseFile, LicenseTerms), LicenseRefused> {
         let file = LicenseFile::read(file.as_bytes())?;
         let terms = file.verify()?;
         match self.current().map(|license| license.terms.authority) {
-            Some(trusted) if trusted != terms.authority => {
-                Err(LicenseRefused::OtherAuthority { found: terms.authority, trusted })
-            }
+            Some(trusted) if trusted != terms.authority => Err(LicenseRefused::OtherAuthority {
+                found: terms.authority,
+                trusted,
+            }),
             Some(_) | None => Ok((file, terms)),
         }
     }
@@ -175,8 +215,20 @@ impl Canonical for Licensing {
 
 impl Canonical for License {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { terms, applied_at, by } = self;
-        let LicenseTerms { key, authority, customer, host_limit, issued_at, not_before, expires_at } = terms;
+        let Self {
+            terms,
+            applied_at,
+            by,
+        } = self;
+        let LicenseTerms {
+            key,
+            authority,
+            customer,
+            host_limit,
+            issued_at,
+            not_before,
+            expires_at,
+        } = terms;
         key.as_str().put(out);
         authority.put(out);
         customer.as_str().put(out);

@@ -53,14 +53,23 @@ pub(crate) struct LogTime {
 impl LogTime {
     pub(crate) fn evolve(&mut self, event: &MembershipEvent, log: Timestamp) {
         if let MembershipEvent::LogRanAhead(ahead) = event {
-            self.ahead = Some(Times { log, clock: ahead.clock });
+            self.ahead = Some(Times {
+                log,
+                clock: ahead.clock,
+            });
         }
     }
 
     /// The log's time, computed from the time of its last entry and the clock. A clock that has
     /// reached the last entry needs no conversion: it may be the clock that was wrong.
     pub(crate) fn now(self, last: Times) -> Timestamp {
-        if last.is_log_ahead() && let Some(ahead) = self.ahead { ahead.log_at(last.clock) } else { last.clock }
+        if last.is_log_ahead()
+            && let Some(ahead) = self.ahead
+        {
+            ahead.log_at(last.clock)
+        } else {
+            last.clock
+        }
     }
 
     /// Adjusts the end times in a decision's events, so that the requested durations hold in real
@@ -70,13 +79,20 @@ impl LogTime {
             return;
         }
         let is_date = |end| matches!(asked, CommandBody::ListNetworks { items, .. } if items.iter().any(|item| item.expiry == Expiry::At(end)));
-        for end in events.iter_mut().filter_map(end_of).filter(|end| now.log < **end && !is_date(**end)) {
+        for end in events
+            .iter_mut()
+            .filter_map(end_of)
+            .filter(|end| now.log < **end && !is_date(**end))
+        {
             *end = now.log_at(now.clock.after(end.since(now.log)));
         }
     }
 }
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "most events set no time limit")]
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "most events set no time limit"
+)]
 fn end_of(event: &mut Event) -> Option<&mut Timestamp> {
     match event {
         Event::Denylist(DenylistEvent::AddressBlocked(blocked)) => Some(&mut blocked.until),
@@ -84,7 +100,9 @@ fn end_of(event: &mut Event) -> Option<&mut Timestamp> {
         Event::Denylist(DenylistEvent::AddressAllowed(allowed)) => allowed.until.as_mut(),
         Event::Compute(event) => match &mut **event {
             log_format::event::ComputeEvent::CustomerListed(listed) => listed.until.as_mut(),
-            log_format::event::ComputeEvent::CustomerUnblocked(unblocked) => Some(&mut unblocked.until),
+            log_format::event::ComputeEvent::CustomerUnblocked(unblocked) => {
+                Some(&mut unblocked.until)
+            }
             _ => None,
         },
         Event::Settings(SettingsEvent::Changed(changed)) => {

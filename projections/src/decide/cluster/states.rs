@@ -21,7 +21,10 @@ pub struct States(BTreeMap<ChapterNumber, BTreeMap<HostId, Announced>>);
 
 impl States {
     pub(super) fn note(&mut self, saved: &StateSaved) {
-        self.0.entry(saved.chapter).or_default().insert(saved.host, (saved.form, saved.hash));
+        self.0
+            .entry(saved.chapter)
+            .or_default()
+            .insert(saved.host, (saved.form, saved.hash));
         while self.0.len() > MAX_STATES {
             self.0.pop_first();
         }
@@ -32,7 +35,12 @@ impl States {
         match self.0.get(&saved.chapter) {
             Some(hosts) => hosts.get(&saved.host) != Some(&(saved.form, saved.hash)),
             None => {
-                self.0.len() < MAX_STATES || self.0.keys().next().is_some_and(|first| *first < saved.chapter)
+                self.0.len() < MAX_STATES
+                    || self
+                        .0
+                        .keys()
+                        .next()
+                        .is_some_and(|first| *first < saved.chapter)
             }
         }
     }
@@ -41,10 +49,19 @@ impl States {
     /// `at_least` hosts, and more hosts than any other hash.
     pub fn agreed(&self, chapter: ChapterNumber, form: u32, at_least: usize) -> Option<[u8; 32]> {
         let mut votes = BTreeMap::<_, usize>::new();
-        for (_, hash) in self.0.get(&chapter)?.values().filter(|(candidate, _)| *candidate == form) {
+        for (_, hash) in self
+            .0
+            .get(&chapter)?
+            .values()
+            .filter(|(candidate, _)| *candidate == form)
+        {
             *votes.entry(*hash).or_default() += 1;
         }
-        let most = votes.values().copied().max().filter(|most| at_least <= *most)?;
+        let most = votes
+            .values()
+            .copied()
+            .max()
+            .filter(|most| at_least <= *most)?;
         votes.retain(|_, count| *count == most);
         let (hash, _) = votes.pop_first()?;
         votes.is_empty().then_some(hash)
@@ -53,12 +70,15 @@ impl States {
     /// The newest chapter with a hash on which at least `at_least` hosts agree.
     pub(crate) fn agreed_upto(&self, at_least: usize) -> Option<ChapterNumber> {
         let newest = self.0.iter().rfind(|(chapter, hosts)| {
-            hosts.values().any(|(form, _)| self.agreed(**chapter, *form, at_least).is_some())
+            hosts
+                .values()
+                .any(|(form, _)| self.agreed(**chapter, *form, at_least).is_some())
         });
         newest.map(|(chapter, _)| *chapter)
     }
 
-    /// The newest chapter that several hosts have saved, if this host's state differs from another's.
+    /// The newest chapter that several hosts have saved, if this host's state differs from
+    /// another's.
     pub fn disputed(&self, host: HostId) -> Option<ChapterNumber> {
         let (chapter, hosts) = self.0.iter().rfind(|(_, hosts)| hosts.len() > 1)?;
         let &(form, hash) = hosts.get(&host)?;
@@ -81,11 +101,23 @@ mod tests {
         let mut states = States::default();
         let chapter = ChapterNumber::new(3);
         let mut announce = |host, form, hash| {
-            states.note(&StateSaved { chapter, host: HostId::new(host), form, hash: [hash; 32] });
-            (states.agreed_upto(2), [1, 2].map(|host| states.disputed(HostId::new(host)).is_some()))
+            states.note(&StateSaved {
+                chapter,
+                host: HostId::new(host),
+                form,
+                hash: [hash; 32],
+            });
+            (
+                states.agreed_upto(2),
+                [1, 2].map(|host| states.disputed(HostId::new(host)).is_some()),
+            )
         };
         assert_eq!(announce(1, 1, 7), (None, [false, false]));
-        assert_eq!(announce(2, 2, 8), (None, [false, false]), "another release has another form");
+        assert_eq!(
+            announce(2, 2, 8),
+            (None, [false, false]),
+            "another release has another form"
+        );
         assert_eq!(announce(2, 1, 8), (None, [true, true]));
         assert_eq!(announce(3, 1, 8), (Some(chapter), [true, false]));
         assert_eq!(announce(1, 1, 8), (Some(chapter), [false, false]));

@@ -5,8 +5,8 @@
 mod batch;
 mod calls;
 mod certificate;
-mod fencing;
 mod customer;
+mod fencing;
 mod ports;
 mod probed;
 mod remote;
@@ -18,25 +18,26 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use log_format::event::{
-    AddressSpan, BackupExclusion, BackupTarget, BridgeState, Capacity, Condition, ReplicationInterval, Dataset, EngineKind,
-    FailoverMode, FailoverPolicy, FaultObserved, Filtered, GuestAccess, HostCapabilities, ImageOffer,
-    LeasePolicy, Leftover, Mac, NetworkPolicy, NetworkServices, Output, OwnRules, PhonesBack, PoolChange,
-    PoolRef, PoolSite, Problem, Resource, Schedule, Sealed, Source, Step, StoreKind, ServerNetwork, ServerOption,
+    AddressSpan, BackupExclusion, BackupTarget, BridgeState, Capacity, Condition, Dataset,
+    EngineKind, FailoverMode, FailoverPolicy, FaultObserved, Filtered, GuestAccess,
+    HostCapabilities, ImageOffer, LeasePolicy, Leftover, Mac, NetworkPolicy, NetworkServices,
+    Output, OwnRules, PhonesBack, PoolChange, PoolRef, PoolSite, Problem, ReplicationInterval,
+    Resource, Schedule, Sealed, ServerNetwork, ServerOption, Source, Step, StoreKind,
 };
-use log_format::ids::{HostId, TaskId, RecoveryPointId, RunId, ServerId};
+use log_format::ids::{HostId, RecoveryPointId, RunId, ServerId, TaskId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 pub use self::batch::BatchCommand;
 pub use self::calls::{RecordedSystem, RetentionChange};
 pub use self::certificate::CertificateCommand;
+pub use self::customer::{CustomerCommand, DescriptionChange, NetworkOffer, UsageReport};
 pub use self::fencing::FencingReport;
-pub use self::customer::{DescriptionChange, NetworkOffer, CustomerCommand, UsageReport};
 pub use self::ports::PortsChange;
 pub use self::probed::{AddressClaim, Probed};
 pub use self::remote::{
-    FoundRecoveryPoint, NewImport, NewInvitation, NewRestore, IncomingServer, Pairing, RemoteCommand, RemoteReport,
-    SourceChange, ReportedServer, Trusted,
+    FoundRecoveryPoint, IncomingServer, NewImport, NewInvitation, NewRestore, Pairing,
+    RemoteCommand, RemoteReport, ReportedServer, SourceChange, Trusted,
 };
 pub use self::routing::{NewRouting, RoutingCommand};
 pub use self::test_call::TestCallCommand;
@@ -231,7 +232,10 @@ pub enum RoutineResult {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Report {
     /// The capabilities of the host's engine service, and the host's lease time in seconds.
-    Capabilities { capabilities: Option<HostCapabilities>, lease_seconds: u32 },
+    Capabilities {
+        capabilities: Option<HostCapabilities>,
+        lease_seconds: u32,
+    },
     Condition {
         server: ServerId,
         /// The [`Server::generation`](super::Server::generation) on which the host acted.
@@ -265,7 +269,11 @@ pub enum Report {
         points: Vec<RecoveryPointId>,
     },
     /// The measured size, in bytes, of a snapshot on the reporting host.
-    Measured { server: ServerId, point: RecoveryPointId, bytes: u64 },
+    Measured {
+        server: ServerId,
+        point: RecoveryPointId,
+        bytes: u64,
+    },
     /// The memory of the reporting host, and the free space in its pools.
     Capacity(Capacity),
     /// The kinds of packets that the address filters of the reporting host's servers have caught.
@@ -277,7 +285,10 @@ pub enum Report {
     Silent { server: ServerId, since: Timestamp },
     /// A new lease policy of the reporting host. It applies only if the policy in the log dates
     /// from `replaces_since`, so a late report changes nothing.
-    LeasePolicy { replaces_since: Timestamp, policy: LeasePolicy },
+    LeasePolicy {
+        replaces_since: Timestamp,
+        policy: LeasePolicy,
+    },
     /// These servers of the reporting host need no lease.
     Waive(Vec<ServerId>),
     /// These servers of the reporting host have a lease again. Each comes with the time at which
@@ -308,14 +319,23 @@ pub enum Report {
     /// A report about fencing by gateways.
     Fencing(FencingReport),
     /// A server of the reporting host serves again after an outage, which the log may not know of.
-    Serves { server: ServerId, report: super::ServiceReport },
+    Serves {
+        server: ServerId,
+        report: super::ServiceReport,
+    },
     /// Whether the reporting host has mounted the folder of this dataset's repository from another
     /// machine.
     Mounted { dataset: String, is_mounted: bool },
     /// The rate limit declared by a hook of the reporting host.
-    HookLimit { hook: String, requests_per_hour: Option<u32> },
+    HookLimit {
+        hook: String,
+        requests_per_hour: Option<u32>,
+    },
     /// What the reporting host has learned of its server's calls.
-    CallBaseline { server: ServerId, baseline: Box<log_format::event::CallBaseline> },
+    CallBaseline {
+        server: ServerId,
+        baseline: Box<log_format::event::CallBaseline>,
+    },
     /// The calls of this server look like toll fraud.
     Fraud(ServerId),
     /// The settings that an earlier event has set explicitly. The leader scans the log for them
@@ -323,7 +343,10 @@ pub enum Report {
     EarlierChoices(BTreeSet<Choice>),
     /// The public addresses of the reporting host's machine. Once after an upgrade, the report also
     /// lists the host services that guests use, each paired with the guest's address.
-    PublicAddresses { addresses: Vec<IpAddr>, services_in_use: Option<Vec<(IpAddr, std::net::SocketAddr)>> },
+    PublicAddresses {
+        addresses: Vec<IpAddr>,
+        services_in_use: Option<Vec<(IpAddr, std::net::SocketAddr)>>,
+    },
     /// The keys of the reporting host, and which of its tunnels it encrypts.
     Encryption(log_format::event::HostEncryption),
     /// The reporting host has made an automatic test call.
@@ -335,9 +358,15 @@ pub enum Report {
         call: log_format::event::TestCall,
     },
     /// The number format that the reporting host has learned from a server's calls.
-    Dialling { server: ServerId, dialling: Box<log_format::event::Dialling> },
+    Dialling {
+        server: ServerId,
+        dialling: Box<log_format::event::Dialling>,
+    },
     /// The destinations that a server should no longer reach, because of a burst of calls.
-    TollStop { server: ServerId, stop: Box<log_format::event::TollStop> },
+    TollStop {
+        server: ServerId,
+        stop: Box<log_format::event::TollStop>,
+    },
 }
 
 /// A setting whose value does not show whether a user chose it, because it may be the old default.
@@ -361,12 +390,24 @@ pub enum ComputeCommand {
         /// Where on the host the pool is created.
         site: PoolSite,
     },
-    AddNetwork { network: ServerNetwork, services: NetworkServices, policy: NetworkPolicy },
+    AddNetwork {
+        network: ServerNetwork,
+        services: NetworkServices,
+        policy: NetworkPolicy,
+    },
     /// Change the network with this name, and its policy.
-    ChangeNetwork { name: String, change: NetworkChange, policy: PolicyChange },
+    ChangeNetwork {
+        name: String,
+        change: NetworkChange,
+        policy: PolicyChange,
+    },
     RemoveNetwork(String),
     /// Create a server with these options, and optionally with SSH keys, variables or SIP accounts.
-    Create { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
+    Create {
+        server: NewServer,
+        options: Vec<ServerOption>,
+        setup: Option<SealedSetup>,
+    },
     /// Make a server from another one, on the same host.
     Clone(NewClone),
     /// Make a server from a backup or a recovery point, on the host that has it.
@@ -380,15 +421,25 @@ pub enum ComputeCommand {
         with_trunks: bool,
     },
     /// Change a server, and set these options.
-    Change { server: ServerId, change: ServerChange, options: Vec<ServerOption> },
+    Change {
+        server: ServerId,
+        change: ServerChange,
+        options: Vec<ServerOption>,
+    },
     Start(ServerId),
     /// Stop a server, with this grace period in seconds or else its configured one.
-    Stop { server: ServerId, grace_seconds: Option<u32> },
+    Stop {
+        server: ServerId,
+        grace_seconds: Option<u32>,
+    },
     /// Delete a server and its recovery points. Its backups stay, and its data is kept for some
     /// days.
     Delete(ServerId),
     /// Move a server to this host; `None`: back to its previous host.
-    Move { server: ServerId, to: Option<HostId> },
+    Move {
+        server: ServerId,
+        to: Option<HostId>,
+    },
     /// Continue a server on another host, from a recovery point there.
     Takeover {
         server: ServerId,
@@ -401,7 +452,10 @@ pub enum ComputeCommand {
         reason: String,
     },
     /// Test-boot a server's newest recovery point on this host, without a network.
-    RestoreTestOnHost { server: ServerId, host: HostId },
+    RestoreTestOnHost {
+        server: ServerId,
+        host: HostId,
+    },
     /// Test-boot a backup or a recovery point, without a network.
     RestoreTest(RecoveryPointId),
     /// Remove a backup or a recovery point from every pool that has it.
@@ -418,57 +472,114 @@ pub enum ComputeCommand {
     /// Change which backups a dataset in a pool keeps, and whether it tests them.
     ChangeDataset(Dataset),
     /// Remove a dataset, and with `with_backups` its backups too.
-    RemoveDataset { name: String, with_backups: bool },
+    RemoveDataset {
+        name: String,
+        with_backups: bool,
+    },
     /// Give a server another address, on its NIC on that network's bridge or on a new NIC.
-    AddAddress { server: ServerId, request: NicRequest },
+    AddAddress {
+        server: ServerId,
+        request: NicRequest,
+    },
     /// Remove an address from a server. A NIC is removed with its last address.
-    RemoveAddress { server: ServerId, address: IpAddr },
+    RemoveAddress {
+        server: ServerId,
+        address: IpAddr,
+    },
     /// Replace one of a server's addresses.
-    ChangeAddress { server: ServerId, address: IpAddr, request: NicRequest },
+    ChangeAddress {
+        server: ServerId,
+        address: IpAddr,
+        request: NicRequest,
+    },
     /// Authorize the caller's access to a guest, and record it.
-    Enter { server: ServerId, access: GuestAccess },
+    Enter {
+        server: ServerId,
+        access: GuestAccess,
+    },
     /// Stop a server and start it again.
     Restart(ServerId),
     /// Take a snapshot of a server, and keep it under this label.
-    Snapshot { server: ServerId, label: String },
+    Snapshot {
+        server: ServerId,
+        label: String,
+    },
     /// Remove a server's snapshot with this label.
-    RemoveSnapshot { server: ServerId, label: String },
+    RemoveSnapshot {
+        server: ServerId,
+        label: String,
+    },
     /// Roll a server's data back to this snapshot, recovery point or backup.
     Rollback(RecoveryPointId),
     AddImage(NewImage),
     /// Choose the customers that may use the image with this name.
-    OfferImage { name: String, offer: ImageOffer },
+    OfferImage {
+        name: String,
+        offer: ImageOffer,
+    },
     /// Remove the image with this name from the cluster and from all pools.
     RemoveImage(String),
     /// Set quotas of the customer with this name; `None`: the default.
-    SetQuotas { customer: String, quotas: Vec<(Resource, Option<u64>)> },
+    SetQuotas {
+        customer: String,
+        quotas: Vec<(Resource, Option<u64>)>,
+    },
     /// Limit the total memory of a host's servers, in percent of the host's memory.
-    SetOverbooking { percent: u32 },
+    SetOverbooking {
+        percent: u32,
+    },
     /// Grow or remove a pool.
-    ChangePool { pool: PoolRef, change: PoolChange },
+    ChangePool {
+        pool: PoolRef,
+        change: PoolChange,
+    },
     /// Interrupt a server at a moment without a call, or after `idle_seconds` at the latest.
-    WhenIdle { server: ServerId, work: IdleWork, idle_seconds: u32 },
+    WhenIdle {
+        server: ServerId,
+        work: IdleWork,
+        idle_seconds: u32,
+    },
     /// Move all servers off a host and keep new ones away. Each server moves at a moment without a
     /// call, or after `idle_seconds` at the latest.
-    Drain { host: HostId, idle_seconds: u32 },
+    Drain {
+        host: HostId,
+        idle_seconds: u32,
+    },
     /// End the drain of a host, and move its servers back, each at a moment without a call.
-    Undrain { host: HostId, idle_seconds: u32 },
+    Undrain {
+        host: HostId,
+        idle_seconds: u32,
+    },
     /// A command about archives, adopted pools, repositories or sites.
     Remote(RemoteCommand),
     /// A host's findings from outside the cluster. Unlike a [`Report`], they can be refused.
     RemoteReport(RemoteReport),
     /// A command about the customer with this name.
-    Customer { name: String, command: CustomerCommand },
+    Customer {
+        name: String,
+        command: CustomerCommand,
+    },
     /// Choose the customers that may put servers on a network of the provider.
     OfferNetwork(NetworkOffer),
     /// Move a virtual machine to this host while it runs.
-    MoveLive { server: ServerId, to: HostId },
+    MoveLive {
+        server: ServerId,
+        to: HostId,
+    },
     /// Move a server to this pool; with a deadline in seconds, at a moment without a call.
-    MoveToPool { server: ServerId, to: PoolRef, idle_seconds: Option<u32> },
+    MoveToPool {
+        server: ServerId,
+        to: PoolRef,
+        idle_seconds: Option<u32>,
+    },
     /// Set the time zone in which the days and months of usage are counted.
     SetBillingZone(String),
     /// Create a server on the host that balances the cluster's servers best.
-    CreateAnywhere { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
+    CreateAnywhere {
+        server: NewServer,
+        options: Vec<ServerOption>,
+        setup: Option<SealedSetup>,
+    },
     /// Change the cluster's defaults.
     SetDefaults(DefaultsChange),
     /// Copy a server now, with each of its replication jobs.
@@ -482,7 +593,10 @@ pub enum ComputeCommand {
     /// Chooses the response to toll fraud for a customer.
     SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
     /// Records that the caller reads the calls of these systems, and whether their messages too.
-    ReadCalls { systems: Vec<RecordedSystem>, with_messages: bool },
+    ReadCalls {
+        systems: Vec<RecordedSystem>,
+        with_messages: bool,
+    },
     /// A command about a batch: one operation on many servers.
     Batch(BatchCommand),
     /// A command about certificates.
@@ -490,14 +604,23 @@ pub enum ComputeCommand {
     /// Delete a server and erase its data at once, or erase that of a deleted one.
     Purge(ServerId),
     /// Bring a deleted server back, perhaps under a new name.
-    Undelete { server: ServerId, new_name: Option<String> },
+    Undelete {
+        server: ServerId,
+        new_name: Option<String>,
+    },
     /// Keep a stale volume in this pool for an administrator to examine. Its server runs on another
     /// host.
-    LeaveBehind { pool: PoolRef, server: ServerId },
+    LeaveBehind {
+        pool: PoolRef,
+        server: ServerId,
+    },
     /// A command that assigns an address, with the results of probing the network for that address.
     Probed(Box<Probed>),
     /// A command about the test calls of a server.
-    TestCall { server: ServerId, command: TestCallCommand },
+    TestCall {
+        server: ServerId,
+        command: TestCallCommand,
+    },
     /// Sets the home country of the cluster or of a customer.
     SetHome(log_format::event::HomeCountrySet),
     /// Lets a server make all calls again, and treats the stopped destinations as usual ones.
@@ -506,18 +629,37 @@ pub enum ComputeCommand {
 
 impl ComputeCommand {
     /// Makes a server. Options that have their default are left out.
-    pub fn create(new: NewServer, mut options: Vec<ServerOption>, setup: Option<SealedSetup>) -> Self {
+    pub fn create(
+        new: NewServer,
+        mut options: Vec<ServerOption>,
+        setup: Option<SealedSetup>,
+    ) -> Self {
         // A new server's address filter is on unless this option is given, so the option is kept
         // even with the value that is the default for older servers.
-        options.retain(|option| !option.is_default() || matches!(option, ServerOption::AddressFilter(_)));
-        Self::Create { server: new, options, setup }
+        options.retain(|option| {
+            !option.is_default() || matches!(option, ServerOption::AddressFilter(_))
+        });
+        Self::Create {
+            server: new,
+            options,
+            setup,
+        }
     }
 
     /// Lets the cluster choose the host of the server that this command makes.
     #[must_use]
     pub fn anywhere(self) -> Self {
-        if let Self::Create { server: new, options, setup } = self {
-            Self::CreateAnywhere { server: new, options, setup }
+        if let Self::Create {
+            server: new,
+            options,
+            setup,
+        } = self
+        {
+            Self::CreateAnywhere {
+                server: new,
+                options,
+                setup,
+            }
         } else {
             self
         }
@@ -525,7 +667,11 @@ impl ComputeCommand {
 
     /// Adds a network without name servers, NAT and policy.
     pub fn add_plain_network(network: ServerNetwork) -> Self {
-        Self::AddNetwork { network, services: NetworkServices::default(), policy: NetworkPolicy::default() }
+        Self::AddNetwork {
+            network,
+            services: NetworkServices::default(),
+            policy: NetworkPolicy::default(),
+        }
     }
 
     /// Adds a schedule that runs from now on, with the default failover settings.

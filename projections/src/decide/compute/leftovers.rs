@@ -1,6 +1,6 @@
 //! Names the volumes and snapshots that hosts must remove.
 
-use log_format::event::{Leftover, LeftoverKind, RecoveryPoint, PoolRef};
+use log_format::event::{Leftover, LeftoverKind, PoolRef, RecoveryPoint};
 use log_format::ids::ServerId;
 
 pub(super) fn snapshot(point: &RecoveryPoint) -> Leftover {
@@ -8,5 +8,9 @@ pub(super) fn snapshot(point: &RecoveryPoint) -> Leftover {
 }
 
 pub(super) fn leftover_in(place: &PoolRef, server: ServerId, remains: LeftoverKind) -> Leftover {
-    Leftover { place: place.clone(), server, remains }
+    Leftover {
+        place: place.clone(),
+        server,
+        remains,
+    }
 }

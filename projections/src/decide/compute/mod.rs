@@ -16,25 +16,26 @@ mod copies;
 mod customers;
 mod dispatch;
 mod failover;
-mod tasks;
 mod leftovers;
 mod networks;
 mod rules;
 mod servers;
 mod sites;
 mod state;
+mod tasks;
 mod values;
 
 pub use command::{AddressClaim, Choice, FencingReport, PortsChange, Probed, TestCallCommand};
 pub use command::{
-    BatchCommand, CertificateCommand, DefaultsChange, DescriptionChange, NetworkOffer, NewRestore,
-    NewRouting, CustomerCommand, RecordedSystem, RetentionChange, Retired, RoutineResult, RoutingCommand,
-    Trusted, UsageReport,
+    BatchCommand, CertificateCommand, CustomerCommand, DefaultsChange, DescriptionChange,
+    NetworkOffer, NewRestore, NewRouting, RecordedSystem, RetentionChange, Retired, RoutineResult,
+    RoutingCommand, Trusted, UsageReport,
 };
 pub use command::{
-    ComputeCommand, FoundRecoveryPoint, IdleWork, NetworkChange, NewClone, NewImage, NewImport, NewInvitation, NewServer,
-    IncomingServer, NicRequest, Pairing, PolicyChange, RemoteCommand, RemoteReport, Report, ScheduleDefinition,
-    SealedSetup, SourceChange, ReportedServer, ServerChange,
+    ComputeCommand, FoundRecoveryPoint, IdleWork, IncomingServer, NetworkChange, NewClone,
+    NewImage, NewImport, NewInvitation, NewServer, NicRequest, Pairing, PolicyChange,
+    RemoteCommand, RemoteReport, Report, ReportedServer, ScheduleDefinition, SealedSetup,
+    ServerChange, SourceChange,
 };
 pub use copies::defaults::DEFAULT_POINTS_KEPT;
 pub use copies::protection::ProtectionGap;
@@ -42,9 +43,9 @@ pub use copies::rate::{SLOW_LINK_MBPS, describe_bottleneck, link_mbps, mbps};
 pub use copies::repositories::check_repository_location;
 pub(crate) use copies::routine::MAX_RESULTS;
 pub use copies::slots::{MIN_CYCLE_WITH_START_TIME, Slots};
+pub use customers::customer_lists::MAX_CUSTOMER_ENTRIES;
 pub use customers::first_server::NoCopiesReason;
 pub use customers::lifecycle::Contents;
-pub use customers::customer_lists::MAX_CUSTOMER_ENTRIES;
 pub(in crate::decide) use customers::quotas::check_account_quotas;
 pub use customers::quotas::{amount_text, default_quota};
 pub(in crate::decide) use customers::removal::keep_customer;
@@ -55,11 +56,8 @@ pub use failover::faults::OutageReason;
 pub use failover::forecast::{ManualReason, Survival};
 pub use failover::gateway::FenceGap;
 pub use failover::removal::HostTies;
-pub use tasks::batches::MAX_BATCH_SERVERS;
-pub use tasks::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
-pub use tasks::updates::{DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, MAX_AT_ONCE, MAX_TIMEOUT_SECONDS};
 pub use networks::encryption::{TunnelState, obstacle_text};
-pub use networks::following::{Dependence, AddressFailover, MoveWarning, Unreachable};
+pub use networks::following::{AddressFailover, Dependence, MoveWarning, Unreachable};
 pub use networks::paths::{PathTrouble, ProbeVerdict};
 pub use servers::certificates::{check_acme, foreign_name_text, plain_dns_name};
 pub use servers::deletion::KEPT_FOR;
@@ -79,21 +77,26 @@ pub use sites::takeover::{SITE_FEED_SCHEME, site_feed_name};
 pub use state::batches::Batch;
 pub use state::certificates::{Certificate, CertificateRecord};
 pub use state::copies::RepositoryState;
-pub use state::copies::{RestoreTestResult, RecoveryPointFacts};
+pub use state::copies::{RecoveryPointFacts, RestoreTestResult};
+pub use state::customer_limits::Limits;
+pub use state::customer_lists::{CustomerEntry, CustomerLists, Unblock};
 pub use state::defaults::{DEFAULT_BACKUPS, DEFAULT_COPIES, EffectiveDefaults};
 pub use state::failover::Drain;
 pub use state::failover::HostLeases;
 pub use state::fencing::GatewayFence;
-pub use state::task::{Task, Run, RunState, StepResult, Tally};
 pub use state::kept::{CustomerStage, KeptCustomer, KeptServer};
 pub use state::networks::Holder;
 pub use state::outages::{Downtime, OutageRecord, Outages};
 pub use state::owners::FormerCalls;
-pub use state::customer_lists::{CustomerEntry, CustomerLists, Unblock};
 pub use state::routine::Routine;
 pub use state::servers::AddedImage;
-pub use state::sites::{ServerAtSite, SiteState, SourceServer, ReportedState};
-pub use state::customer_limits::Limits;
+pub use state::sites::{ReportedState, ServerAtSite, SiteState, SourceServer};
+pub use state::task::{Run, RunState, StepResult, Tally, Task};
 pub use state::usage::{CustomerUsage, Month, UsageBook};
 pub use state::{Compute, EngineHost, ScheduleState, Server, ServerPhase};
+pub use tasks::batches::MAX_BATCH_SERVERS;
+pub use tasks::idle::{DEFAULT_DEADLINE_SECONDS, MAX_DEADLINE_SECONDS};
+pub use tasks::updates::{
+    DEFAULT_AT_ONCE, DEFAULT_TIMEOUT_SECONDS, MAX_AT_ONCE, MAX_TIMEOUT_SECONDS,
+};
 pub use values::{CYCLES, DEFAULT_GRACE, DEFAULT_MEMORY, MAX_GRACE};

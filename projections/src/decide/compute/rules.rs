@@ -3,10 +3,10 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Actor, ComputeEvent, Event, TaskKind, TaskStarted, Leftover, LeftoversNoted, Mac, PoolRef, Privilege,
-    Subject, Topic,
+    Actor, ComputeEvent, Event, Leftover, LeftoversNoted, Mac, PoolRef, Privilege, Subject,
+    TaskKind, TaskStarted, Topic,
 };
-use log_format::ids::{HostId, TaskId, ServerId};
+use log_format::ids::{HostId, ServerId, TaskId};
 use log_format::time::Timestamp;
 use sha2::{Digest, Sha256};
 
@@ -40,11 +40,14 @@ impl<'a> Rules<'a> {
     }
 
     pub(super) fn check_quotas_for(&self, event: &Event) -> Result<(), Refused> {
-        let Event::Compute(event) = event else { return Ok(()) };
+        let Event::Compute(event) = event else {
+            return Ok(());
+        };
         if let ComputeEvent::ServerAdded(added) = &**event {
             self.check_quotas(added.server, None, &added.profile)
         } else if let ComputeEvent::ServerChanged(changed) = &**event {
-            let before = Some(&changed.before).filter(|before| before.customer == changed.after.customer);
+            let before =
+                Some(&changed.before).filter(|before| before.customer == changed.after.customer);
             self.check_quotas(changed.server, before, &changed.after)
         } else {
             Ok(())
@@ -70,14 +73,20 @@ impl<'a> Rules<'a> {
 
     /// Finds a server, and checks that the caller has this privilege for it.
     pub(super) fn server(&self, id: ServerId, privilege: Privilege) -> Result<&'a Server, Refused> {
-        let server = self.compute.server(id).filter(|server| self.rights.reaches(&server.profile.customer));
+        let server = self
+            .compute
+            .server(id)
+            .filter(|server| self.rights.reaches(&server.profile.customer));
         let server = server.ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         self.rights.require(privilege)?;
         Ok(server)
     }
 
     pub(super) fn host_name(&self, host: HostId) -> String {
-        self.model.hosts.name(host).map_or_else(|| host.to_string(), |name| name.visible())
+        self.model
+            .hosts
+            .name(host)
+            .map_or_else(|| host.to_string(), |name| name.visible())
     }
 
     /// Since when a host has not answered; `None`: the host is active.
@@ -92,7 +101,11 @@ impl<'a> Rules<'a> {
     /// Converts a recent log timestamp to the leader's clock. After a clock ran ahead, log
     /// timestamps can stay in the future for weeks, and would make every snapshot look new.
     pub(super) fn to_clock_time(&self, log: Timestamp) -> Timestamp {
-        if self.now.is_log_ahead() { self.now.clock.before(self.now.log.since(log)) } else { log }
+        if self.now.is_log_ahead() {
+            self.now.clock.before(self.now.log.since(log))
+        } else {
+            log
+        }
     }
 
     /// Refuses additions once the licence has expired. Existing servers keep running, and are still
@@ -100,8 +113,7 @@ impl<'a> Rules<'a> {
     pub(super) fn require_license(&self) -> Result<(), Refused> {
         let license = self.model.license.current();
         if license.is_some_and(|license| license.state(self.now.log) == LicenseState::Expired) {
-            let detail =
-                "the licence has expired, so nothing new can be added; run `palisade update-license`";
+            let detail = "the licence has expired, so nothing new can be added; run `palisade update-license`";
             return Err(Refused::conflict("license_expired", detail.to_owned()));
         }
         Ok(())
@@ -120,7 +132,13 @@ impl<'a> Rules<'a> {
         at: PoolRef,
         work: TaskKind,
     ) -> TaskStarted {
-        TaskStarted { task: self.new_task_id(), subject, at, work, by: self.actor() }
+        TaskStarted {
+            task: self.new_task_id(),
+            subject,
+            at,
+            work,
+            by: self.actor(),
+        }
     }
 
     /// The events that start a requested task and, if needed, list its steps. Refuses if too many
@@ -133,7 +151,11 @@ impl<'a> Rules<'a> {
         let charged = self.task_charged_event(&work);
         let started = self.task_started_event(subject, at, work);
         let planned = self.task_planned_event(&started);
-        Ok([started.into()].into_iter().chain(planned).chain(charged).collect())
+        Ok([started.into()]
+            .into_iter()
+            .chain(planned)
+            .chain(charged)
+            .collect())
     }
 
     /// Queues mails to the recipients of alerts, if there are any.
@@ -142,13 +164,24 @@ impl<'a> Rules<'a> {
     }
 
     /// The events that mark volumes and snapshots for removal. It skips a removed host's disks.
-    pub(super) fn mark_for_removal(&self, task: Option<TaskId>, mut leftovers: Vec<Leftover>) -> Vec<Event> {
+    pub(super) fn mark_for_removal(
+        &self,
+        task: Option<TaskId>,
+        mut leftovers: Vec<Leftover>,
+    ) -> Vec<Event> {
         leftovers.retain(|leftover| {
-            self.model.host_is_active(leftover.place.host).is_some() || self.compute.is_in_shared_image(leftover)
+            self.model.host_is_active(leftover.place.host).is_some()
+                || self.compute.is_in_shared_image(leftover)
         });
         leftovers.sort();
         leftovers.dedup();
-        let noted = |some: &[Leftover]| LeftoversNoted { task, leftovers: some.to_vec() }.into();
+        let noted = |some: &[Leftover]| {
+            LeftoversNoted {
+                task,
+                leftovers: some.to_vec(),
+            }
+            .into()
+        };
         leftovers.chunks(LeftoversNoted::MAX).map(noted).collect()
     }
 }

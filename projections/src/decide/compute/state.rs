@@ -8,23 +8,23 @@ pub(super) mod capacity;
 pub(super) mod certificates;
 pub(super) mod choices;
 pub(super) mod copies;
+pub(super) mod customer_limits;
+pub(super) mod customer_lists;
 pub(super) mod defaults;
 mod derived;
 pub(super) mod failover;
 pub(super) mod fencing;
 mod fold;
 mod fold_tasks;
-pub(super) mod task;
 pub(super) mod kept;
 pub(super) mod networks;
 pub(super) mod outages;
 pub(super) mod owners;
-pub(super) mod customer_lists;
 mod reachability;
 pub(super) mod routine;
 pub(super) mod servers;
 pub(super) mod sites;
-pub(super) mod customer_limits;
+pub(super) mod task;
 pub(super) mod usage;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -33,27 +33,28 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    AllowedAddress, BackupExclusion, CallRecordsSet, Condition, Dataset, Defaults, Destination,
-    FailoverPolicy, Feature, Filtered, HostCapabilities, HostFault, TaskKind, Leftover, LeftoverKind, Mac,
-    NetworkPolicy, NetworkServices, ReachRule, CustomerDescribed, CustomerTollFraudSet, RecoveryPoint, Pool, PoolRef,
-    PoolSite, Resource, Schedule, Selection, SkipReason, SnapshotPurpose, Step, Stop, Subject, ServerNetwork, ServerSpec,
+    AllowedAddress, BackupExclusion, CallRecordsSet, Condition, CustomerDescribed,
+    CustomerTollFraudSet, Dataset, Defaults, Destination, FailoverPolicy, Feature, Filtered,
+    HostCapabilities, HostFault, Leftover, LeftoverKind, Mac, NetworkPolicy, NetworkServices, Pool,
+    PoolRef, PoolSite, ReachRule, RecoveryPoint, Resource, Schedule, Selection, ServerNetwork,
+    ServerSpec, SkipReason, SnapshotPurpose, Step, Stop, Subject, TaskKind,
 };
-use log_format::ids::{Epoch, HostId, TaskId, Level, RecoveryPointId, RunId, SecretId, ServerId};
+use log_format::ids::{Epoch, HostId, Level, RecoveryPointId, RunId, SecretId, ServerId, TaskId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use self::batches::Batch;
 use self::capacity::Capacities;
 use self::copies::{Deleted, History, RecoveryPointFacts, RepositoryState};
+use self::customer_limits::CustomerLimits;
+use self::customer_lists::AllLists;
 use self::defaults::EffectiveDefaults;
 use self::failover::{Drain, HostLeases};
-use self::task::{Task, Run};
 use self::networks::{Bridges, Routes};
-use self::customer_lists::AllLists;
 use self::routine::Routines;
 use self::servers::{AddedImage, ServiceFacts};
 use self::sites::Sites;
-use self::customer_limits::CustomerLimits;
+use self::task::{Run, Task};
 use self::usage::UsageBook;
 use crate::decide::Calendar;
 use crate::digest::{Canonical, CanonicalHasher};
@@ -149,7 +150,11 @@ impl Server {
 
     /// The id, name and customer by which events refer to this server.
     pub fn subject(&self) -> Subject {
-        Subject { id: self.id, name: self.profile.name.clone(), customer: self.profile.customer.clone() }
+        Subject {
+            id: self.id,
+            name: self.profile.name.clone(),
+            customer: self.profile.customer.clone(),
+        }
     }
 }
 
@@ -222,8 +227,8 @@ pub struct ScheduleState {
 }
 
 impl ScheduleState {
-    /// The runs that have not ended, the oldest first. A slow server keeps its run open, while later
-    /// runs copy the others.
+    /// The runs that have not ended, the oldest first. A slow server keeps its run open, while
+    /// later runs copy the others.
     pub fn open_runs(&self) -> impl DoubleEndedIterator<Item = &Run> {
         self.runs.iter().filter(|run| run.ended_at.is_none())
     }
@@ -236,8 +241,17 @@ impl ScheduleState {
     /// Whether the last two scheduled times both found an earlier run unfinished: it either covered
     /// all servers or had servers still waiting.
     pub fn is_cycle_too_short(&self) -> bool {
-        let since_waiting = self.runs.iter().skip_while(|run| run.waiting.is_empty()).skip(1);
-        self.runs.iter().rev().take_while(|run| run.skip == Some(SkipReason::StillRunning)).count() >= 2
+        let since_waiting = self
+            .runs
+            .iter()
+            .skip_while(|run| run.waiting.is_empty())
+            .skip(1);
+        self.runs
+            .iter()
+            .rev()
+            .take_while(|run| run.skip == Some(SkipReason::StillRunning))
+            .count()
+            >= 2
             || since_waiting.filter(|run| run.slot.is_some()).count() >= 2
     }
 
@@ -273,9 +287,14 @@ impl ScheduleState {
         let minutes = self.cycle_of(server);
         let hour = Duration::from_secs(3_600);
         let calendar = Calendar::named(&self.schedule.time_zone).unwrap_or(Calendar::UTC);
-        let is_steady = (calendar.minute_at(now.before(2 * hour)) + 120) % 1_440 == calendar.minute_at(now);
+        let is_steady =
+            (calendar.minute_at(now.before(2 * hour)) + 120) % 1_440 == calendar.minute_at(now);
         Duration::from_secs(u64::from(minutes) * 120)
-            + if minutes < 60 && is_steady { hour / 12 } else { hour }
+            + if minutes < 60 && is_steady {
+                hour / 12
+            } else {
+                hour
+            }
     }
 }
 
@@ -431,7 +450,11 @@ impl Compute {
 
     /// Finds a pool by its host and name.
     pub fn pool(&self, place: &PoolRef) -> Option<&Pool> {
-        self.host(place.host)?.capabilities.pools.iter().find(|pool| pool.name == place.pool)
+        self.host(place.host)?
+            .capabilities
+            .pools
+            .iter()
+            .find(|pool| pool.name == place.pool)
     }
 
     /// Every network, in order of name.
@@ -451,7 +474,12 @@ impl Compute {
 
     /// Each address of a server, with that server.
     pub fn servers_with_address(&self) -> impl Iterator<Item = (IpAddr, &Server)> {
-        self.servers().flat_map(|server| server.profile.addresses().map(move |address| (address.address, server)))
+        self.servers().flat_map(|server| {
+            server
+                .profile
+                .addresses()
+                .map(move |address| (address.address, server))
+        })
     }
 
     pub fn server(&self, id: ServerId) -> Option<&Server> {
@@ -470,29 +498,44 @@ impl Compute {
 
     /// The server other than `except` that has this MAC address, in its settings or because it
     /// still runs with it.
-    pub(super) fn other_server_with_mac(&self, mac: Mac, except: Option<ServerId>) -> Option<&Server> {
-        self.servers().filter(|server| Some(server.id) != except).find(|server| {
-            server.profile.nics.iter().any(|nic| nic.mac == mac)
-                || server.condition.0 == Condition::Running(Some(mac))
-                || self.further_addresses(server).any(|address| address == AllowedAddress::Mac(mac))
-        })
+    pub(super) fn other_server_with_mac(
+        &self,
+        mac: Mac,
+        except: Option<ServerId>,
+    ) -> Option<&Server> {
+        self.servers()
+            .filter(|server| Some(server.id) != except)
+            .find(|server| {
+                server.profile.nics.iter().any(|nic| nic.mac == mac)
+                    || server.condition.0 == Condition::Running(Some(mac))
+                    || self
+                        .further_addresses(server)
+                        .any(|address| address == AllowedAddress::Mac(mac))
+            })
     }
 
     /// The state of a server, as its host last reported it.
     pub fn state_of(&self, server: &Server) -> ServerPhase {
-        let mut tasks = self.open_tasks().filter(|task| task.server() == Some(server.id));
-        let task =
-            tasks.rfind(|task| task.controls_start_and_stop() || (task.changes_host() && !task.awaits_idle()));
+        let mut tasks = self
+            .open_tasks()
+            .filter(|task| task.server() == Some(server.id));
+        let task = tasks.rfind(|task| {
+            task.controls_start_and_stop() || (task.changes_host() && !task.awaits_idle())
+        });
         match (task, &server.condition.0) {
             (Some(task), _) if task.creates_server() => ServerPhase::Creating,
             (Some(task), _) if task.changes_host() => ServerPhase::Moving,
             (Some(task), _) if task.work == TaskKind::Delete => ServerPhase::Deleting,
-            (Some(task), Condition::Running(_)) if task.step() == Some(Step::Stop) => ServerPhase::Stopping,
+            (Some(task), Condition::Running(_)) if task.step() == Some(Step::Stop) => {
+                ServerPhase::Stopping
+            }
             (Some(_), _) if server.is_on => ServerPhase::Starting,
             (Some(_), _) => ServerPhase::Stopped,
             (None, Condition::Failed(_)) if server.is_reconciled => ServerPhase::Failed,
             (None, Condition::Running(_)) if server.is_on => ServerPhase::Running,
-            (None, Condition::Stopped(_)) if !server.is_on && server.is_reconciled => ServerPhase::Stopped,
+            (None, Condition::Stopped(_)) if !server.is_on && server.is_reconciled => {
+                ServerPhase::Stopped
+            }
             (None, _) if server.is_on => ServerPhase::Starting,
             (None, _) => ServerPhase::Stopping,
         }
@@ -509,22 +552,29 @@ impl Compute {
 
     /// All tasks: first the running ones, then the ended ones, each group the newest first.
     pub fn tasks(&self) -> impl Iterator<Item = &Task> {
-        self.open_tasks().rev().chain(self.ended.iter().rev().filter_map(|id| self.task(*id)))
+        self.open_tasks()
+            .rev()
+            .chain(self.ended.iter().rev().filter_map(|id| self.task(*id)))
     }
 
     /// The newest task that tried to move a server to another host, whatever its outcome.
     pub fn last_move_of(&self, server: ServerId) -> Option<&Task> {
-        self.tasks().find(|task| task.server() == Some(server) && task.changes_host())
+        self.tasks()
+            .find(|task| task.server() == Some(server) && task.changes_host())
     }
 
     /// The tasks that stop a server at its next moment without a call.
     pub(super) fn waiting_stops(&self, server: ServerId) -> impl Iterator<Item = &Task> {
-        self.open_tasks().filter(move |task| task.server() == Some(server) && matches!(task.work, TaskKind::Stop { .. }))
+        self.open_tasks().filter(move |task| {
+            task.server() == Some(server) && matches!(task.work, TaskKind::Stop { .. })
+        })
     }
 
     /// The volumes and snapshots that hosts have to remove, each with the task that left it.
     pub fn leftovers(&self) -> impl Iterator<Item = (&Leftover, Option<TaskId>)> {
-        self.leftovers.iter().map(|(leftover, task)| (leftover, *task))
+        self.leftovers
+            .iter()
+            .map(|(leftover, task)| (leftover, *task))
     }
 
     /// The host that has to remove an old volume of a task's server before the task can go on. The
@@ -539,7 +589,10 @@ impl Compute {
         let host = other.host;
         let is_in_the_way = |leftover: &Leftover| {
             (leftover.server, leftover.place.host) == (server, host)
-                && !matches!(leftover.remains, LeftoverKind::Snapshot(_) | LeftoverKind::Image(..))
+                && !matches!(
+                    leftover.remains,
+                    LeftoverKind::Snapshot(_) | LeftoverKind::Image(..)
+                )
         };
         self.leftovers.keys().any(is_in_the_way).then_some(host)
     }
@@ -555,12 +608,22 @@ impl Compute {
     }
 
     /// A snapshot in one pool.
-    pub fn point(&self, server: ServerId, id: RecoveryPointId, place: &PoolRef) -> Option<&RecoveryPoint> {
-        self.points_of(server).iter().find(|point| point.id == id && point.place == *place)
+    pub fn point(
+        &self,
+        server: ServerId,
+        id: RecoveryPointId,
+        place: &PoolRef,
+    ) -> Option<&RecoveryPoint> {
+        self.points_of(server)
+            .iter()
+            .find(|point| point.id == id && point.place == *place)
     }
 
     /// The recovery points from which another host can take a server over, the oldest first.
-    pub fn replicas<'a>(&'a self, server: &'a Server) -> impl DoubleEndedIterator<Item = &'a RecoveryPoint> {
+    pub fn replicas<'a>(
+        &'a self,
+        server: &'a Server,
+    ) -> impl DoubleEndedIterator<Item = &'a RecoveryPoint> {
         let is_elsewhere = |point: &&RecoveryPoint| point.place.host != server.place.host;
         self.points_of(server.id)
             .iter()
@@ -595,23 +658,37 @@ impl Compute {
 
     /// Finds a run by its id, and returns it with its schedule.
     pub fn run(&self, id: RunId) -> Option<(&ScheduleState, &Run)> {
-        self.plans().find_map(|plan| Some((plan, plan.runs.iter().rfind(|run| run.id == id)?)))
+        self.plans()
+            .find_map(|plan| Some((plan, plan.runs.iter().rfind(|run| run.id == id)?)))
     }
 
     /// The ids of the keys that decrypt the root passwords of running tasks, and the secrets of
     /// repositories and sites.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
         let key = |task: &Task| {
-            if let TaskKind::Create { password: Some(sealed), .. } = &task.work {
+            if let TaskKind::Create {
+                password: Some(sealed),
+                ..
+            } = &task.work
+            {
                 Some(sealed.key)
-            } else if let TaskKind::MakePool { site: PoolSite::Ceph(ceph), .. } = &task.work {
+            } else if let TaskKind::MakePool {
+                site: PoolSite::Ceph(ceph),
+                ..
+            } = &task.work
+            {
                 Some(ceph.1.key)
             } else {
                 None
             }
         };
-        let of_setups = self.open_tasks().filter_map(|task| Some(task.setup.as_ref()?.key));
-        let of_repositories = self.repositories.values().map(|state| state.repository.secrets.key);
+        let of_setups = self
+            .open_tasks()
+            .filter_map(|task| Some(task.setup.as_ref()?.key));
+        let of_repositories = self
+            .repositories
+            .values()
+            .map(|state| state.repository.secrets.key);
         let of_sites = self.sites().map(|state| state.site.key.key);
         self.open_tasks()
             .filter_map(key)
@@ -629,19 +706,30 @@ impl Compute {
     /// none.
     pub(in crate::decide) fn use_of(&self, customer: &str) -> Option<&'static str> {
         let uses = [
-            ("virtual servers", self.servers().any(|server| server.profile.customer == customer)),
-            ("networks", self.networks().any(|network| network.customer == customer)),
+            (
+                "virtual servers",
+                self.servers()
+                    .any(|server| server.profile.customer == customer),
+            ),
+            (
+                "networks",
+                self.networks().any(|network| network.customer == customer),
+            ),
             (
                 "backups",
-                self.points()
-                    .any(|point| point.profile.customer == customer && !self.is_kept_for_undelete(point)),
+                self.points().any(|point| {
+                    point.profile.customer == customer && !self.is_kept_for_undelete(point)
+                }),
             ),
             (
                 "sites",
-                self.sites().filter_map(|state| state.site.policy()).any(|customer_limits| customer_limits.customer == customer),
+                self.sites()
+                    .filter_map(|state| state.site.policy())
+                    .any(|customer_limits| customer_limits.customer == customer),
             ),
         ];
-        uses.into_iter().find_map(|(what, is_used)| is_used.then_some(what))
+        uses.into_iter()
+            .find_map(|(what, is_used)| is_used.then_some(what))
     }
 }
 

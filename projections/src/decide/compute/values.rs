@@ -1,7 +1,7 @@
 //! Validates the names, paths and numbers in commands about servers.
 
 use engine_protocol::format_bytes;
-use log_format::event::{ReplicationInterval, OwnRules};
+use log_format::event::{OwnRules, ReplicationInterval};
 
 use crate::decide::Refused;
 
@@ -22,11 +22,13 @@ const LONGEST_PATH: usize = 255;
 /// Allows only a-z, 0-9 and hyphens, because names become host names and parts of URLs.
 pub(super) fn check_name(field: &'static str, name: &str) -> Result<(), Refused> {
     let is_plain = |letter: char| letter.is_ascii_lowercase() || letter.is_ascii_digit();
-    let has_form = name.starts_with(is_plain) && name.chars().all(|next| is_plain(next) || next == '-');
+    let has_form =
+        name.starts_with(is_plain) && name.chars().all(|next| is_plain(next) || next == '-');
     if has_form && name.len() <= LONGEST_NAME {
         return Ok(());
     }
-    let advice = format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in pbx-1");
+    let advice =
+        format!("is not a name; use up to {LONGEST_NAME} of a-z, 0-9 and hyphens, as in pbx-1");
     Err(Refused::invalid(field, name, advice))
 }
 
@@ -44,9 +46,12 @@ pub(super) fn check_path(field: &'static str, path: &str) -> Result<(), Refused>
 /// Checks the path of an image, or its address in a registry. The log keeps that address for ever,
 /// so one with a password is refused, and is not quoted.
 pub(super) fn check_image_source(field: &'static str, source: &str) -> Result<(), Refused> {
-    let registry = source.strip_prefix("docker://").and_then(|rest| Some(rest.split_once('/')?.0));
+    let registry = source
+        .strip_prefix("docker://")
+        .and_then(|rest| Some(rest.split_once('/')?.0));
     if registry.is_some_and(|registry| registry.contains('@')) {
-        let advice = "takes no user and no password; fetch the image with `skopeo copy`, and name that copy";
+        let advice =
+            "takes no user and no password; fetch the image with `skopeo copy`, and name that copy";
         return Err(Refused::invalid(field, "docker://…@…", advice));
     }
     check_path(field, source)
@@ -55,18 +60,31 @@ pub(super) fn check_image_source(field: &'static str, source: &str) -> Result<()
 pub(super) fn checked_memory(bytes: u64) -> Result<u64, Refused> {
     let advice = "is no size for memory; use 16M to 16T, as in 512M";
     let is_within = (MEMORY_BYTES_RANGE.0..=MEMORY_BYTES_RANGE.1).contains(&bytes);
-    if is_within { Ok(bytes) } else { Err(Refused::invalid("memory", &format_bytes(bytes), advice)) }
+    if is_within {
+        Ok(bytes)
+    } else {
+        Err(Refused::invalid("memory", &format_bytes(bytes), advice))
+    }
 }
 
 pub(super) fn checked_grace(seconds: u32) -> Result<u32, Refused> {
     check_range("grace", seconds, 0, MAX_GRACE)
 }
 
-pub(super) fn check_range(field: &'static str, number: u32, least: u32, most: u32) -> Result<u32, Refused> {
+pub(super) fn check_range(
+    field: &'static str,
+    number: u32,
+    least: u32,
+    most: u32,
+) -> Result<u32, Refused> {
     if (least..=most).contains(&number) {
         return Ok(number);
     }
-    Err(Refused::invalid(field, &number.to_string(), format!("is out of range; use {least} to {most}")))
+    Err(Refused::invalid(
+        field,
+        &number.to_string(),
+        format!("is out of range; use {least} to {most}"),
+    ))
 }
 
 /// Validates a server's rule overrides and sorts them. If a rule is listed twice, the later mode
@@ -79,7 +97,9 @@ pub(super) fn checked_rules(mut rules: OwnRules) -> Result<OwnRules, Refused> {
         return Err(crate::decide::protection::settings::unfit_mode(*mode));
     }
     let limit = rules.bad_registrations_per_minute;
-    limit.map(|limit| check_range("bad_registrations_per_minute", limit, 1, 10_000)).transpose()?;
+    limit
+        .map(|limit| check_range("bad_registrations_per_minute", limit, 1, 10_000))
+        .transpose()?;
     Ok(rules)
 }
 
@@ -90,5 +110,9 @@ pub(super) const NO_CYCLE: &str =
 
 pub(super) fn check_cycle(field: &'static str, minutes: u16) -> Result<(), Refused> {
     let shown = || ReplicationInterval::Minutes(minutes).to_string();
-    if CYCLES.contains(&minutes) { Ok(()) } else { Err(Refused::invalid(field, &shown(), NO_CYCLE)) }
+    if CYCLES.contains(&minutes) {
+        Ok(())
+    } else {
+        Err(Refused::invalid(field, &shown(), NO_CYCLE))
+    }
 }

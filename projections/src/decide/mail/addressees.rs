@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    Addressees, Alert, Event, MailTestRefused, MailTested, MessagesQueued, OutageCause, OutageEnded,
-    Privilege, Severity, SubjectKind, Topic, WebhookTested,
+    Addressees, Alert, Event, MailTestRefused, MailTested, MessagesQueued, OutageCause,
+    OutageEnded, Privilege, Severity, SubjectKind, Topic, WebhookTested,
 };
 use log_format::time::Timestamp;
 
@@ -13,7 +13,9 @@ use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
 use super::{customers, rules};
 use crate::alert_kinds::AlertKind;
-use crate::decide::{ADMINISTRATOR, Accounts, Compute, Model, User, Server, rate_limited_customers, plain_email};
+use crate::decide::{
+    ADMINISTRATOR, Accounts, Compute, Model, Server, User, plain_email, rate_limited_customers,
+};
 
 /// The maximum number of customers that are mailed about one change of alerts, since an entry holds
 /// only 1,024 events.
@@ -23,11 +25,15 @@ const MAX_CUSTOMERS: usize = 512;
 /// their own servers, and an alert about a host only if it leaves one of their servers down.
 fn concerns_customer(
     compute: &Compute,
-    alert: &Alert, is_beginning: bool,
+    alert: &Alert,
+    is_beginning: bool,
     customer: &str,
     now: Timestamp,
 ) -> bool {
-    let mut customer_servers = alert.servers.iter().filter(|server| server.customer == customer);
+    let mut customer_servers = alert
+        .servers
+        .iter()
+        .filter(|server| server.customer == customer);
     if alert.subject.kind == SubjectKind::Server {
         // The end of an outage has a mail of its own.
         let is_outage = AlertKind::of(alert).and_then(AlertKind::outage).is_some();
@@ -41,7 +47,9 @@ fn concerns_customer(
     };
     is_beginning
         && alert.severity == Severity::Critical
-        && customer_servers.filter_map(|server| compute.server(server.id)).any(stays_down)
+        && customer_servers
+            .filter_map(|server| compute.server(server.id))
+            .any(stays_down)
 }
 
 /// Whether a user may get mails about alerts, either all alerts or those about the user's own
@@ -57,21 +65,30 @@ impl Mail {
     /// When the mail server last accepted a mail. `None` if it accepts none at present, or if a
     /// mail to the provider has failed or was deferred since.
     pub fn proven_at(&self) -> Option<Timestamp> {
-        if self.outbox.queue(Channel::Mail).held_up() > 0 { return None; }
+        if self.outbox.queue(Channel::Mail).held_up() > 0 {
+            return None;
+        }
         self.last_success()
     }
 
     fn last_success(&self) -> Option<Timestamp> {
         let queue = self.outbox.queue(Channel::Mail);
-        let failed = queue.failed().filter(|message| !message.is_for_customer).map(|message| message.due);
-        let put_off = queue.waiting().filter(|message| !message.is_for_customer && message.error.is_some());
+        let failed = queue
+            .failed()
+            .filter(|message| !message.is_for_customer)
+            .map(|message| message.due);
+        let put_off = queue
+            .waiting()
+            .filter(|message| !message.is_for_customer && message.error.is_some());
         let failed_at = failed.chain(put_off.map(|message| message.queued_at)).max();
         self.accepted_at.filter(|at| failed_at < Some(*at))
     }
 
     /// When the webhook last accepted a message, unless one has failed since.
     pub fn webhook_proven_at(&self) -> Option<Timestamp> {
-        if self.outbox.queue(Channel::Webhook).held_up() > 0 { return None; }
+        if self.outbox.queue(Channel::Webhook).held_up() > 0 {
+            return None;
+        }
         self.webhook_accepted_at
     }
 
@@ -82,13 +99,18 @@ impl Mail {
 
     /// Whether a successful test mail is new information for the log.
     pub(super) fn is_unrecorded(&self, tested: &MailTested) -> bool {
-        self.server.as_ref().is_some_and(|server| server.host == tested.server)
+        self.server
+            .as_ref()
+            .is_some_and(|server| server.host == tested.server)
             && self.last_success().is_none()
     }
 
     /// The event for a refused test mail, if the log still records the mail server as working.
     pub(super) fn refusal_event(&self, refused: MailTestRefused) -> Option<Event> {
-        let is_current = self.server.as_ref().is_some_and(|server| server.host == refused.server);
+        let is_current = self
+            .server
+            .as_ref()
+            .is_some_and(|server| server.host == refused.server);
         (is_current && self.accepted_at.is_some()).then(|| refused.into())
     }
 
@@ -102,28 +124,42 @@ impl Mail {
                 .any(|listed| plain_email(listed) == plain_email(&user.profile.email))
         };
         let is_administrator = compute.defaults().is_some() && user.profile.role == ADMINISTRATOR;
-        self.alert_choices.get(&user.id).copied().unwrap_or_else(|| is_administrator || is_listed())
+        self.alert_choices
+            .get(&user.id)
+            .copied()
+            .unwrap_or_else(|| is_administrator || is_listed())
     }
 
     /// The provider's addresses that get mails about alerts, if there is a mail server.
     pub fn alert_addresses(&self, accounts: &Accounts, compute: &Compute) -> Vec<String> {
-        if !self.notifications.is_enabled { return Vec::new(); }
+        if !self.notifications.is_enabled {
+            return Vec::new();
+        }
         let has_left = |user: &User| self.alert_choices.get(&user.id) == Some(&false);
         let listed = self
             .notifications
             .recipients
             .iter()
             .filter(|listed| !accounts.user_by_email(listed).is_some_and(has_left));
-        let choosers = self.alert_choices.keys().filter_map(|id| accounts.user(*id));
+        let choosers = self
+            .alert_choices
+            .keys()
+            .filter_map(|id| accounts.user(*id));
         let users = accounts.administrators().chain(choosers).filter(|user| {
             user.is_active()
                 && rate_limited_customers(&user.profile.customers).is_empty()
                 && self.wants_alerts(user, compute)
                 && may_get_alerts(accounts, user)
         });
-        let users = users.take(rules::MAX_SUBSCRIBERS).map(|user| &user.profile.email);
+        let users = users
+            .take(rules::MAX_SUBSCRIBERS)
+            .map(|user| &user.profile.email);
         // An address that is written in two ways gets one mail.
-        let all = BTreeMap::from_iter(users.chain(listed).map(|address| (plain_email(address), address)));
+        let all = BTreeMap::from_iter(
+            users
+                .chain(listed)
+                .map(|address| (plain_email(address), address)),
+        );
         all.into_values().cloned().collect()
     }
 
@@ -135,28 +171,54 @@ impl Mail {
         accounts: &Accounts,
         concerns: impl Fn(&str) -> bool,
     ) -> Vec<MessagesQueued> {
-        if !self.is_notifying() || self.outbox.queue(Channel::Mail).waiting().len() >= MAX_WAITING / 2 {
+        if !self.is_notifying()
+            || self.outbox.queue(Channel::Mail).waiting().len() >= MAX_WAITING / 2
+        {
             return Vec::new();
         }
         let mut by_customer = BTreeMap::<&String, BTreeSet<&String>>::new();
-        let chosen = self.alert_choices.iter().filter(|(_, is_wanted)| **is_wanted);
+        let chosen = self
+            .alert_choices
+            .iter()
+            .filter(|(_, is_wanted)| **is_wanted);
         let users = chosen
             .filter_map(|(id, _)| accounts.user(*id))
             .filter(|user| user.is_active() && user.has_used_address);
         for user in users {
             let may_know = |customer: &&String| {
                 concerns(customer)
-                    && accounts.rights_of(user, None).require_in(customer, Privilege::ServerRead).is_ok()
+                    && accounts
+                        .rights_of(user, None)
+                        .require_in(customer, Privilege::ServerRead)
+                        .is_ok()
             };
-            for customer in rate_limited_customers(&user.profile.customers).iter().filter(may_know) {
-                by_customer.entry(customer).or_default().insert(&user.profile.email);
+            for customer in rate_limited_customers(&user.profile.customers)
+                .iter()
+                .filter(may_know)
+            {
+                by_customer
+                    .entry(customer)
+                    .or_default()
+                    .insert(&user.profile.email);
             }
         }
         let mail = |(customer, addresses): (&String, BTreeSet<&String>)| MessagesQueued {
-            topics: vec![Topic::CustomerAlerts { customer: customer.clone() }],
-            to: Addressees::Mail(addresses.into_iter().take(customers::MAX_SUBSCRIBERS).cloned().collect()),
+            topics: vec![Topic::CustomerAlerts {
+                customer: customer.clone(),
+            }],
+            to: Addressees::Mail(
+                addresses
+                    .into_iter()
+                    .take(customers::MAX_SUBSCRIBERS)
+                    .cloned()
+                    .collect(),
+            ),
         };
-        by_customer.into_iter().take(MAX_CUSTOMERS).map(mail).collect()
+        by_customer
+            .into_iter()
+            .take(MAX_CUSTOMERS)
+            .map(mail)
+            .collect()
     }
 }
 
@@ -169,7 +231,9 @@ impl Model {
     ) -> Vec<MessagesQueued> {
         let now = self.last_accepted_at();
         self.mail.mails_for_customers(&self.accounts, |customer| {
-            alerts.iter().any(|alert| concerns_customer(&self.compute, alert, is_beginning, customer, now))
+            alerts
+                .iter()
+                .any(|alert| concerns_customer(&self.compute, alert, is_beginning, customer, now))
         })
     }
 
@@ -182,16 +246,23 @@ impl Model {
         let outage = &ended.outage;
         let customer = ended.outage.subject.customer.as_str();
         let is_told = outage.is_observed && !outage.cause.is_planned() && outage.from < ended.until;
-        let is_held_back =
-            outage.cause != OutageCause::HostDown && self.mail.alerts.is_rate_limited(customer, now);
-        (is_told && !is_held_back)
-            .then(|| self.mail.mails_for_customers(&self.accounts, |mail| mail == customer).pop())?
+        let is_held_back = outage.cause != OutageCause::HostDown
+            && self.mail.alerts.is_rate_limited(customer, now);
+        (is_told && !is_held_back).then(|| {
+            self.mail
+                .mails_for_customers(&self.accounts, |mail| mail == customer)
+                .pop()
+        })?
     }
 
     /// The mails to the provider's addresses that get alerts, if there are any.
     pub(in crate::decide) fn mail_to_provider(&self, topics: Vec<Topic>) -> Option<MessagesQueued> {
         let addresses = self.mail.alert_addresses(&self.accounts, &self.compute);
-        (!topics.is_empty() && self.mail.is_notifying() && !addresses.is_empty())
-            .then_some(MessagesQueued { topics, to: Addressees::Mail(addresses) })
+        (!topics.is_empty() && self.mail.is_notifying() && !addresses.is_empty()).then_some(
+            MessagesQueued {
+                topics,
+                to: Addressees::Mail(addresses),
+            },
+        )
     }
 }

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use engine_protocol::MISSING_DISK;
 use log_format::event::{
-    Addressees, Alert, AlertDismissed, AlertSilenced, AlertsEnded, AlertsRaised, Event, MessagesQueued,
-    SubjectKind, Topic,
+    Addressees, Alert, AlertDismissed, AlertSilenced, AlertsEnded, AlertsRaised, Event,
+    MessagesQueued, SubjectKind, Topic,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
@@ -80,7 +80,10 @@ impl Alerts {
 
     /// When an alert was dismissed, if that was recently.
     pub fn dismissed_at(&self, id: &str, now: Timestamp) -> Option<Timestamp> {
-        self.dismissals.get(id).copied().filter(|at| now.since(*at) < DISMISSAL_LASTS)
+        self.dismissals
+            .get(id)
+            .copied()
+            .filter(|at| now.since(*at) < DISMISSAL_LASTS)
     }
 
     /// Whether an alert was dismissed after this time, which is at most [`FRAUD_LASTS`] ago.
@@ -93,7 +96,8 @@ impl Alerts {
     pub fn is_unrecorded(&self, alert: &Alert, now: Timestamp) -> bool {
         // After the next boot, another disk may have the name of a missing disk.
         let lacks_disk = |other_alert: &Alert| {
-            AlertKind::of(other_alert) == Some(AlertKind::PoolDiskFailing) && other_alert.text.ends_with(MISSING_DISK)
+            AlertKind::of(other_alert) == Some(AlertKind::PoolDiskFailing)
+                && other_alert.text.ends_with(MISSING_DISK)
         };
         self.get(&alert.id).is_none_or(|open| {
             (open.is_unnotified && !self.is_held_back(&open.alert, now))
@@ -103,12 +107,18 @@ impl Alerts {
 
     /// The customers that have reached the rate limit for alert mails.
     pub fn rate_limited(&self, now: Timestamp) -> impl Iterator<Item = &String> {
-        self.notified.keys().filter(move |customer| self.is_rate_limited(customer, now))
+        self.notified
+            .keys()
+            .filter(move |customer| self.is_rate_limited(customer, now))
     }
 
     pub(super) fn is_rate_limited(&self, customer: &str, now: Timestamp) -> bool {
-        let notified = self.notified.get(customer).filter(|notified| notified.len() >= ALERT_MAILS_PER_CUSTOMER);
-        notified.and_then(VecDeque::front)
+        let notified = self
+            .notified
+            .get(customer)
+            .filter(|notified| notified.len() >= ALERT_MAILS_PER_CUSTOMER);
+        notified
+            .and_then(VecDeque::front)
             .is_some_and(|oldest| *oldest <= now && now.since(*oldest) < RATE_LIMIT_WINDOW)
     }
 
@@ -120,8 +130,16 @@ impl Alerts {
             || customer_of(alert).is_some_and(|candidate| self.is_rate_limited(candidate, now))
     }
 
-    pub(super) fn count_mail<'a>(&mut self, customers: impl Iterator<Item = &'a str>, at: Timestamp) {
-        self.notified.retain(|_, notified| notified.back().is_some_and(|last| at.since(*last) < RATE_LIMIT_WINDOW));
+    pub(super) fn count_mail<'a>(
+        &mut self,
+        customers: impl Iterator<Item = &'a str>,
+        at: Timestamp,
+    ) {
+        self.notified.retain(|_, notified| {
+            notified
+                .back()
+                .is_some_and(|last| at.since(*last) < RATE_LIMIT_WINDOW)
+        });
         for customer in BTreeSet::from_iter(customers) {
             let notified = self.notified.entry(customer.to_owned()).or_default();
             notified.push_back(at);
@@ -131,57 +149,98 @@ impl Alerts {
 
     pub(super) fn apply_raised(
         &mut self,
-        AlertsRaised { alerts, is_silenced }: &AlertsRaised,
+        AlertsRaised {
+            alerts,
+            is_silenced,
+        }: &AlertsRaised,
         at: Timestamp,
     ) {
         let mailed: &[Alert] = if *is_silenced { &[] } else { alerts };
         self.count_mail(mailed.iter().filter_map(customer_of), at);
         for alert in alerts {
-            self.open.insert(alert.id.clone(), OpenAlert { alert: alert.clone(), is_unnotified: *is_silenced });
+            self.open.insert(
+                alert.id.clone(),
+                OpenAlert {
+                    alert: alert.clone(),
+                    is_unnotified: *is_silenced,
+                },
+            );
         }
     }
 
     pub(super) fn apply_ended(&mut self, ended: &AlertsEnded, at: Timestamp) {
-        let mailed: &[Alert] = if ended.is_silenced { &[] } else { &ended.alerts };
+        let mailed: &[Alert] = if ended.is_silenced {
+            &[]
+        } else {
+            &ended.alerts
+        };
         self.count_mail(mailed.iter().filter_map(customer_of), at);
-        let closed = ended.alerts.iter().filter_map(|alert| self.open.remove(&alert.id));
+        let closed = ended
+            .alerts
+            .iter()
+            .filter_map(|alert| self.open.remove(&alert.id));
         self.ended.extend(closed.map(|open| (open.alert, at)));
-        self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_ALERTS));
+        self.ended
+            .drain(..self.ended.len().saturating_sub(MAX_ENDED_ALERTS));
     }
 
     pub(super) fn apply_dismissed(&mut self, dismissed: &AlertDismissed, at: Timestamp) {
-        self.dismissals.retain(|_, then| at.since(*then) < FRAUD_LASTS.max(DISMISSAL_LASTS));
+        self.dismissals
+            .retain(|_, then| at.since(*then) < FRAUD_LASTS.max(DISMISSAL_LASTS));
         self.dismissals.insert(dismissed.alert.clone(), at);
     }
 
     pub(super) fn apply_silenced(&mut self, silenced: &AlertSilenced, at: Timestamp) {
-        self.silences.insert(silenced.alert.clone(), at.after(Duration::from_secs(silenced.seconds.into())));
+        self.silences.insert(
+            silenced.alert.clone(),
+            at.after(Duration::from_secs(silenced.seconds.into())),
+        );
         self.silences.retain(|_, until| at < *until);
     }
 }
 
 /// The customer that owns the alert's server, and so could cause the alert at will.
 fn customer_of(alert: &Alert) -> Option<&str> {
-    if alert.subject.kind != SubjectKind::Server { return None; }
+    if alert.subject.kind != SubjectKind::Server {
+        return None;
+    }
     let server = alert.servers.first()?;
     Some(server.customer.as_str()).filter(|customer| *customer != SYSTEM)
 }
 
 /// Raises those of a host's alerts that the log lacks. A host repeats them until they are in the
 /// log.
-pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Timestamp) -> Vec<Event> {
+pub(super) fn raise(
+    model: &Model,
+    host: HostId,
+    mut alerts: Vec<Alert>,
+    now: Timestamp,
+) -> Vec<Event> {
     let known = &model.mail.alerts;
     let mut ids = BTreeSet::new();
     alerts.retain(|alert| {
-        let is_own = alert.reporter.is_none_or(|reporter| reporter == host) && may_report(model, host, alert);
+        let is_own = alert.reporter.is_none_or(|reporter| reporter == host)
+            && may_report(model, host, alert);
         is_own && known.is_unrecorded(alert, now) && ids.insert(alert.id.clone())
     });
-    let of_host = known.open().filter(|open| open.alert.reporter == Some(host)).count();
-    let own_room =
-        if alerts.iter().any(|alert| alert.reporter.is_some()) { MAX_OPEN_ALERTS / 4 } else { usize::MAX };
-    alerts.truncate(MAX_OPEN_ALERTS.saturating_sub(known.open.len()).min(own_room.saturating_sub(of_host)));
+    let of_host = known
+        .open()
+        .filter(|open| open.alert.reporter == Some(host))
+        .count();
+    let own_room = if alerts.iter().any(|alert| alert.reporter.is_some()) {
+        MAX_OPEN_ALERTS / 4
+    } else {
+        usize::MAX
+    };
+    alerts.truncate(
+        MAX_OPEN_ALERTS
+            .saturating_sub(known.open.len())
+            .min(own_room.saturating_sub(of_host)),
+    );
     for alert in &mut alerts {
-        alert.since = known.get(&alert.id).map_or(alert.since.min(now), |open| open.alert.since);
+        alert.since = known
+            .get(&alert.id)
+            .map_or(alert.since.min(now), |open| open.alert.since);
     }
     with_messages(model, alerts, |alert| known.is_held_back(alert, now), true)
 }
@@ -190,8 +249,13 @@ pub(super) fn raise(model: &Model, host: HostId, mut alerts: Vec<Alert>, now: Ti
 pub(super) fn end(model: &Model, host: HostId, asked: &[Alert], now: Timestamp) -> Vec<Event> {
     let known = &model.mail.alerts;
     let ids = BTreeSet::from_iter(asked.iter().map(|alert| alert.id.as_str()));
-    let open = ids.into_iter().filter_map(|id| known.get(id)).map(|open| open.alert.clone());
-    let alerts = open.filter(|alert| may_report(model, host, alert)).collect();
+    let open = ids
+        .into_iter()
+        .filter_map(|id| known.get(id))
+        .map(|open| open.alert.clone());
+    let alerts = open
+        .filter(|alert| may_report(model, host, alert))
+        .collect();
     let is_silenced = |alert: &Alert| {
         known.get(&alert.id).is_some_and(|open| open.is_unnotified)
             || known.silenced_until(&alert.id, now).is_some()
@@ -207,10 +271,21 @@ pub(super) fn silence(
     let known = &model.mail.alerts;
     if silenced.seconds > MAX_SILENCE_SECONDS {
         let seconds = silenced.seconds.to_string();
-        return Err(Refused::invalid("seconds", &seconds, "is more than 30 days; use up to 2592000"));
+        return Err(Refused::invalid(
+            "seconds",
+            &seconds,
+            "is more than 30 days; use up to 2592000",
+        ));
     }
     let is_silenced = known.silenced_until(&silenced.alert, now).is_some();
-    if !is_silenced && known.silences.values().filter(|until| now < **until).count() >= MAX_OPEN_ALERTS {
+    if !is_silenced
+        && known
+            .silences
+            .values()
+            .filter(|until| now < **until)
+            .count()
+            >= MAX_OPEN_ALERTS
+    {
         return Err(Refused::Full("silenced alerts", MAX_OPEN_ALERTS));
     }
     Ok((is_silenced || silenced.seconds > 0).then(|| silenced.into()))
@@ -223,17 +298,30 @@ pub(super) fn dismiss(
     dismissed: AlertDismissed,
     now: Timestamp,
 ) -> Result<Vec<Event>, Refused> {
-    let open = model.mail.alerts.get(&dismissed.alert).map(|open| &open.alert);
+    let open = model
+        .mail
+        .alerts
+        .get(&dismissed.alert)
+        .map(|open| &open.alert);
     let alert = open.ok_or_else(|| Refused::NotFound("open alert", dismissed.alert.clone()))?;
     if !AlertKind::of(alert).is_some_and(AlertKind::is_dismissible) {
         let detail = RefusalText::advised(
             format!("an alert {} ends when its cause does", alert.kind),
-            format!("`palisade alerts silence {} --for 1d` stops its messages", alert.id),
+            format!(
+                "`palisade alerts silence {} --for 1d` stops its messages",
+                alert.id
+            ),
         );
         return Err(Refused::conflict("not_dismissible", detail));
     }
     let mut events = end(model, host, std::slice::from_ref(alert), now);
-    events.push(AlertDismissed { kind: alert.kind.clone(), ..dismissed }.into());
+    events.push(
+        AlertDismissed {
+            kind: alert.kind.clone(),
+            ..dismissed
+        }
+        .into(),
+    );
     Ok(events)
 }
 
@@ -257,28 +345,49 @@ fn with_messages(
     let (silenced, notified): (Vec<_>, Vec<_>) = alerts.into_iter().partition(is_silenced);
     let messages = messages_about(model, &notified, is_beginning);
     let event = |(alerts, is_silenced)| match is_beginning {
-        true => Event::from(AlertsRaised { alerts, is_silenced }),
-        false => Event::from(AlertsEnded { alerts, is_silenced }),
+        true => Event::from(AlertsRaised {
+            alerts,
+            is_silenced,
+        }),
+        false => Event::from(AlertsEnded {
+            alerts,
+            is_silenced,
+        }),
     };
-    let groups = [(notified, false), (silenced, true)].into_iter().filter(|(alerts, _)| !alerts.is_empty());
-    groups.map(event).chain(messages.into_iter().map(Event::from)).collect()
+    let groups = [(notified, false), (silenced, true)]
+        .into_iter()
+        .filter(|(alerts, _)| !alerts.is_empty());
+    groups
+        .map(event)
+        .chain(messages.into_iter().map(Event::from))
+        .collect()
 }
 
 /// One mail for all alerts of the entry's first event, and a message to the webhook for each.
 fn messages_about(model: &Model, alerts: &[Alert], is_beginning: bool) -> Vec<MessagesQueued> {
     let mut queued = Vec::new();
     if !alerts.is_empty() {
-        queued.extend(model.mail_to_provider(vec![Topic::Alerts { ordinal: 0, place: None }]));
+        queued.extend(model.mail_to_provider(vec![Topic::Alerts {
+            ordinal: 0,
+            place: None,
+        }]));
         queued.extend(model.alert_mails_for_customers(alerts, is_beginning));
     }
     // Each failed self-test is an incident of its own, which the webhook has already received.
-    let is_of_test =
-        |alert: &Alert| AlertKind::of(alert) == Some(AlertKind::Unprotected) && alert.remedy == TEST_AGAIN;
+    let is_of_test = |alert: &Alert| {
+        AlertKind::of(alert) == Some(AlertKind::Unprotected) && alert.remedy == TEST_AGAIN
+    };
     let is_posted = |alert: &Alert| !is_beginning || !is_of_test(alert);
     let posted = (0..).zip(alerts).filter(|(_, alert)| is_posted(alert));
-    let topics = Vec::from_iter(posted.map(|(place, _)| Topic::Alerts { ordinal: 0, place: Some(place) }));
+    let topics = Vec::from_iter(posted.map(|(place, _)| Topic::Alerts {
+        ordinal: 0,
+        place: Some(place),
+    }));
     if !topics.is_empty() && !model.settings.webhook.is_empty() {
-        queued.push(MessagesQueued { topics, to: Addressees::Webhook });
+        queued.push(MessagesQueued {
+            topics,
+            to: Addressees::Webhook,
+        });
     }
     queued
 }

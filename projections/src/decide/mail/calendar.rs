@@ -3,7 +3,9 @@
 use std::fmt;
 use std::time::Duration;
 
-use chrono::{DateTime, Datelike, NaiveDate, NaiveTime, SecondsFormat, TimeDelta, TimeZone, Timelike};
+use chrono::{
+    DateTime, Datelike, NaiveDate, NaiveTime, SecondsFormat, TimeDelta, TimeZone, Timelike,
+};
 use chrono_tz::{TZ_VARIANTS, Tz};
 use log_format::event::Notifications;
 use log_format::time::Timestamp;
@@ -19,9 +21,13 @@ pub struct Day(pub u32);
 impl Day {
     /// Parses a date such as `2026-03-29`.
     pub fn parse(text: &str) -> Option<Self> {
-        if text.len() != "YYYY-MM-DD".len() { return None; }
+        if text.len() != "YYYY-MM-DD".len() {
+            return None;
+        }
         let date = NaiveDate::parse_from_str(text, "%Y-%m-%d").ok()?;
-        u16::try_from(date.to_epoch_days()).ok().map(|days| Self(days.into()))
+        u16::try_from(date.to_epoch_days())
+            .ok()
+            .map(|days| Self(days.into()))
     }
 
     #[must_use]
@@ -51,7 +57,10 @@ impl Day {
     }
 
     fn date(self) -> NaiveDate {
-        i32::try_from(self.0).ok().and_then(NaiveDate::from_epoch_days).unwrap_or_default()
+        i32::try_from(self.0)
+            .ok()
+            .and_then(NaiveDate::from_epoch_days)
+            .unwrap_or_default()
     }
 }
 
@@ -70,7 +79,11 @@ impl Calendar {
 
     /// Finds a time zone by its IANA name, ignoring case.
     pub fn named(name: &str) -> Option<Self> {
-        let in_other_case = || TZ_VARIANTS.into_iter().find(|zone| zone.name().eq_ignore_ascii_case(name));
+        let in_other_case = || {
+            TZ_VARIANTS
+                .into_iter()
+                .find(|zone| zone.name().eq_ignore_ascii_case(name))
+        };
         name.parse().ok().or_else(in_other_case).map(Self)
     }
 
@@ -101,9 +114,14 @@ impl Calendar {
     /// the minute, it is the end of that gap. No zone has skipped more than a day.
     pub fn minute_of(self, day: Day, minute: u16) -> Timestamp {
         let midnight = day.date().and_time(NaiveTime::MIN);
-        let mut shown = (0..=1_440).map(|later| midnight + TimeDelta::minutes(i64::from(minute) + later));
+        let mut shown =
+            (0..=1_440).map(|later| midnight + TimeDelta::minutes(i64::from(minute) + later));
         let first = shown.find_map(|local| self.0.from_local_datetime(&local).earliest());
-        Timestamp::from_seconds(first.and_then(|at| u64::try_from(at.timestamp()).ok()).unwrap_or(0))
+        Timestamp::from_seconds(
+            first
+                .and_then(|at| u64::try_from(at.timestamp()).ok())
+                .unwrap_or(0),
+        )
     }
 
     /// The local minute of the day at a moment.
@@ -119,7 +137,9 @@ impl Calendar {
 
     /// The local time in words, such as `Tue, 19 Sep 2023 11:09:24 CEST`.
     pub fn describe(self, at: Timestamp) -> String {
-        self.local(at).format("%a, %-d %b %Y %H:%M:%S %Z").to_string()
+        self.local(at)
+            .format("%a, %-d %b %Y %H:%M:%S %Z")
+            .to_string()
     }
 
     /// RFC 3339 with the zone's offset, so that it shows the local date.
@@ -128,7 +148,8 @@ impl Calendar {
     }
 
     fn local(self, at: Timestamp) -> DateTime<Tz> {
-        DateTime::from_timestamp_nanos(i64::try_from(at.nanos()).unwrap_or(i64::MAX)).with_timezone(&self.0)
+        DateTime::from_timestamp_nanos(i64::try_from(at.nanos()).unwrap_or(i64::MAX))
+            .with_timezone(&self.0)
     }
 }
 
@@ -139,11 +160,36 @@ mod tests {
     #[test]
     fn days_on_which_clocks_change_have_their_real_length() {
         for (zone, day, start, minutes) in [
-            ("europe/sarajevo", "2026-03-29", "2026-03-29T00:00:00+01:00", 23 * 60),
-            ("Europe/Sarajevo", "2026-10-25", "2026-10-25T00:00:00+02:00", 25 * 60),
-            ("America/Santiago", "2026-09-06", "2026-09-06T01:00:00-03:00", 23 * 60),
-            ("Australia/Lord_Howe", "2026-10-04", "2026-10-04T00:00:00+10:30", 23 * 60 + 30),
-            ("Pacific/Kiritimati", "2026-01-01", "2026-01-01T00:00:00+14:00", 24 * 60),
+            (
+                "europe/sarajevo",
+                "2026-03-29",
+                "2026-03-29T00:00:00+01:00",
+                23 * 60,
+            ),
+            (
+                "Europe/Sarajevo",
+                "2026-10-25",
+                "2026-10-25T00:00:00+02:00",
+                25 * 60,
+            ),
+            (
+                "America/Santiago",
+                "2026-09-06",
+                "2026-09-06T01:00:00-03:00",
+                23 * 60,
+            ),
+            (
+                "Australia/Lord_Howe",
+                "2026-10-04",
+                "2026-10-04T00:00:00+10:30",
+                23 * 60 + 30,
+            ),
+            (
+                "Pacific/Kiritimati",
+                "2026-01-01",
+                "2026-01-01T00:00:00+14:00",
+                24 * 60,
+            ),
         ] {
             let calendar = Calendar::named(zone).unwrap();
             let day = Day::parse(day).unwrap();
@@ -155,8 +201,18 @@ mod tests {
 
     #[test]
     fn only_whole_dates_are_read() {
-        assert_eq!(Day::parse("2026-03-29").unwrap().describe(), "Sunday, 29 March 2026");
-        for wrong in ["2026-02-30", "2026-3-9", "1969-12-31", "9999-01-01", "yesterday", ""] {
+        assert_eq!(
+            Day::parse("2026-03-29").unwrap().describe(),
+            "Sunday, 29 March 2026"
+        );
+        for wrong in [
+            "2026-02-30",
+            "2026-3-9",
+            "1969-12-31",
+            "9999-01-01",
+            "yesterday",
+            "",
+        ] {
             assert_eq!(Day::parse(wrong), None, "{wrong}");
         }
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use std::net::IpAddr;
 
 use log_format::event::{
-    Abuse, AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event, Factor,
-    MailChoice, MailEvent, MessagesQueued, NoteKind, Person, Privilege, Topic,
+    Abuse, AccountEvent, Addressees, AttackEvent, BlockReason, DenyReason, DenylistEvent, Event,
+    Factor, MailChoice, MailEvent, MessagesQueued, NoteKind, Person, Privilege, Topic,
 };
 use log_format::time::Timestamp;
 
@@ -31,15 +31,25 @@ pub(in crate::decide) fn queue_messages(
         let is_incident =
             |event| incident(event, &|_| String::new()).is_some_and(|found| !is_alert(found.kind));
         let incidents = (0..).zip(&*events).filter(|(_, event)| is_incident(event));
-        let topics = incidents.map(|(ordinal, _)| Topic::Incident { ordinal }).collect();
-        queued.push(MessagesQueued { topics, to: Addressees::Webhook });
+        let topics = incidents
+            .map(|(ordinal, _)| Topic::Incident { ordinal })
+            .collect();
+        queued.push(MessagesQueued {
+            topics,
+            to: Addressees::Webhook,
+        });
     }
     if mail.is_notifying() && matches!(asked, CommandBody::Observe(_)) {
-        queued.extend(match events.first().and_then(|first| abuse_shown_by(model, first, at)) {
-            Some((kind, system)) => abuse_mail(model, kind, system, at),
-            None if mail.notifications.each_attack => attack_mails(model, events, at),
-            None => None,
-        });
+        queued.extend(
+            match events
+                .first()
+                .and_then(|first| abuse_shown_by(model, first, at))
+            {
+                Some((kind, system)) => abuse_mail(model, kind, system, at),
+                None if mail.notifications.each_attack => attack_mails(model, events, at),
+                None => None,
+            },
+        );
         queued.extend(
             mail.notifications
                 .each_attack
@@ -48,11 +58,21 @@ pub(in crate::decide) fn queue_messages(
         );
     }
     if mail.server.is_some()
-        && let Some((topic, addresses)) = events.first().and_then(|first| account_mail(model, asked, first))
+        && let Some((topic, addresses)) = events
+            .first()
+            .and_then(|first| account_mail(model, asked, first))
     {
-        queued.push(MessagesQueued { topics: vec![topic], to: Addressees::Mail(addresses) });
+        queued.push(MessagesQueued {
+            topics: vec![topic],
+            to: Addressees::Mail(addresses),
+        });
     }
-    events.extend(queued.into_iter().filter(|queued| !queued.topics.is_empty()).map(Event::from));
+    events.extend(
+        queued
+            .into_iter()
+            .filter(|queued| !queued.topics.is_empty())
+            .map(Event::from),
+    );
 }
 
 /// The addresses that get a kind of notification: the configured recipients, and the users who
@@ -63,11 +83,22 @@ pub(super) fn addresses_for(model: &Model, wants: fn(MailChoice) -> bool) -> Vec
 
 fn addresses_among(mail: &Mail, accounts: &Accounts, wants: fn(MailChoice) -> bool) -> Vec<String> {
     let mut addresses: BTreeSet<&String> = mail.notifications.recipients.iter().collect();
-    addresses.retain(|listed| accounts.user_by_email(listed).is_none_or(|user| wants(mail.choice_of(user))));
-    let may_know = |user: &&User| user.is_active() && accounts.rights_of(user, None).has(Privilege::SipRead);
+    addresses.retain(|listed| {
+        accounts
+            .user_by_email(listed)
+            .is_none_or(|user| wants(mail.choice_of(user)))
+    });
+    let may_know =
+        |user: &&User| user.is_active() && accounts.rights_of(user, None).has(Privilege::SipRead);
     let chosen = mail.choices.iter().filter(|(_, choice)| wants(**choice));
-    let subscribers = chosen.filter_map(|(id, _)| accounts.user(*id)).filter(may_know);
-    addresses.extend(subscribers.take(MAX_SUBSCRIBERS).map(|user| &user.profile.email));
+    let subscribers = chosen
+        .filter_map(|(id, _)| accounts.user(*id))
+        .filter(may_know);
+    addresses.extend(
+        subscribers
+            .take(MAX_SUBSCRIBERS)
+            .map(|user| &user.profile.email),
+    );
     addresses.into_iter().cloned().collect()
 }
 
@@ -75,7 +106,8 @@ impl Mail {
     /// The addressees for problems that no block can solve: the configured recipients, even if
     /// mails for each attack are off, and the users who chose those mails.
     pub(super) fn administrators(&self, accounts: &Accounts) -> Option<Addressees> {
-        let mut addresses = BTreeSet::from_iter(addresses_among(self, accounts, |choice| choice.each_attack));
+        let mut addresses =
+            BTreeSet::from_iter(addresses_among(self, accounts, |choice| choice.each_attack));
         addresses.extend(self.notifications.recipients.iter().cloned());
 
         (!addresses.is_empty()).then(|| Addressees::Mail(Vec::from_iter(addresses)))
@@ -84,17 +116,30 @@ impl Mail {
 
 /// The kind of abuse that an event shows, and the address of the abused telephone system.
 fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse, IpAddr)> {
-    let Event::Attack(event) = event else { return None };
-    let is_exempt =
-        |source| matches!(model.verdict(source, at), Verdict::Allowed { .. } | Verdict::NeverBlocked(_));
+    let Event::Attack(event) = event else {
+        return None;
+    };
+    let is_exempt = |source| {
+        matches!(
+            model.verdict(source, at),
+            Verdict::Allowed { .. } | Verdict::NeverBlocked(_)
+        )
+    };
     match event {
         AttackEvent::Noted(noted) if noted.kind == NoteKind::TooManyPhones => {
             Some((Abuse::TooManyPhones, noted.victim))
         }
-        AttackEvent::Noted(noted) => is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim)),
+        AttackEvent::Noted(noted) => {
+            is_account_fraud(noted).then_some((Abuse::AccountFraud, noted.victim))
+        }
         // This mail is about the attacking server, and is limited for that server.
-        AttackEvent::Observed(attack) if model.compute.is_outgoing(attack.source, attack.victim) => {
-            model.compute.is_break_in(attack).then_some((Abuse::Guessing, attack.source))
+        AttackEvent::Observed(attack)
+            if model.compute.is_outgoing(attack.source, attack.victim) =>
+        {
+            model
+                .compute
+                .is_break_in(attack)
+                .then_some((Abuse::Guessing, attack.source))
         }
         AttackEvent::Observed(attack) => (is_unblocked_guessing(attack.rule, attack.sanction)
             // The leader does not know a host's local exemptions. It recognises an attack by such
@@ -102,7 +147,9 @@ fn abuse_shown_by(model: &Model, event: &Event, at: Timestamp) -> Option<(Abuse,
             && !attack.account.as_bytes().contains(&b'@')
             && !is_exempt(attack.source))
         .then_some((Abuse::Guessing, attack.victim)),
-        AttackEvent::AuthFailuresCounted(_) | AttackEvent::KnownSourcesSeen(_) | AttackEvent::PhonesSpared(_) => None,
+        AttackEvent::AuthFailuresCounted(_)
+        | AttackEvent::KnownSourcesSeen(_)
+        | AttackEvent::PhonesSpared(_) => None,
     }
 }
 
@@ -111,43 +158,72 @@ fn abuse_mail(model: &Model, kind: Abuse, system: IpAddr, at: Timestamp) -> Opti
     if !model.mail.may_mail(kind, system, at) {
         return None;
     }
-    let topics = vec![Topic::Abuse { ordinal: 0, kind, system }];
+    let topics = vec![Topic::Abuse {
+        ordinal: 0,
+        kind,
+        system,
+    }];
     // In a cluster with defaults, the addresses that get alerts are notified too.
-    let others =
-        model.compute.defaults().map(|_| model.mail.alert_addresses(&model.accounts, &model.compute));
+    let others = model
+        .compute
+        .defaults()
+        .map(|_| model.mail.alert_addresses(&model.accounts, &model.compute));
     let mut addresses = BTreeSet::from_iter(others.into_iter().flatten());
     if let Some(Addressees::Mail(listed)) = model.mail.administrators(&model.accounts) {
         addresses.extend(listed);
     }
-    (!addresses.is_empty())
-        .then(|| MessagesQueued { topics, to: Addressees::Mail(Vec::from_iter(addresses)) })
+    (!addresses.is_empty()).then(|| MessagesQueued {
+        topics,
+        to: Addressees::Mail(Vec::from_iter(addresses)),
+    })
 }
 
 /// One mail for each new block, or else one for the attack, within the rate limits.
 fn attack_mails(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
     let left = Some(model.mail.attack_mails_left(at)).filter(|left| *left > 0)?;
     // If a source is already blocked, a mail about it was due when that block began.
-    let is_known =
-        |source| matches!(model.verdict(source, at), Verdict::Blocked { .. } | Verdict::Denied { .. });
-    let mut causes: Vec<(u16, IpAddr)> =
-        (0..).zip(events).filter_map(|(ordinal, event)| Some((ordinal, blocked_attacker(event)?))).collect();
-    if let (Some(Event::Attack(AttackEvent::Observed(attack))), []) = (events.first(), causes.as_slice()) {
+    let is_known = |source| {
+        matches!(
+            model.verdict(source, at),
+            Verdict::Blocked { .. } | Verdict::Denied { .. }
+        )
+    };
+    let mut causes: Vec<(u16, IpAddr)> = (0..)
+        .zip(events)
+        .filter_map(|(ordinal, event)| Some((ordinal, blocked_attacker(event)?)))
+        .collect();
+    if let (Some(Event::Attack(AttackEvent::Observed(attack))), []) =
+        (events.first(), causes.as_slice())
+    {
         // The source is erasable attack data and must not be in the queued event, so attacks
         // without a block are grouped by their victim.
-        let is_unrecorded = !model.verdict(attack.source, at).drops() && !model.mail.was_mailed(attack.source, at);
-        if is_unrecorded { causes.push((0, attack.victim)); }
+        let is_unrecorded =
+            !model.verdict(attack.source, at).drops() && !model.mail.was_mailed(attack.source, at);
+        if is_unrecorded {
+            causes.push((0, attack.victim));
+        }
     }
     causes.retain(|(_, group)| !is_known(*group) && !model.mail.was_mailed(*group, at));
     let topics: Vec<Topic> = (1..=left)
         .zip(causes)
-        .map(|(count, (ordinal, group))| Topic::Attack { ordinal, group, is_last: count == left })
+        .map(|(count, (ordinal, group))| Topic::Attack {
+            ordinal,
+            group,
+            is_last: count == left,
+        })
         .collect();
-    let addresses = (!topics.is_empty()).then(|| addresses_for(model, |choice| choice.each_attack))?;
-    (!addresses.is_empty()).then_some(MessagesQueued { topics, to: Addressees::Mail(addresses) })
+    let addresses =
+        (!topics.is_empty()).then(|| addresses_for(model, |choice| choice.each_attack))?;
+    (!addresses.is_empty()).then_some(MessagesQueued {
+        topics,
+        to: Addressees::Mail(addresses),
+    })
 }
 
 pub(super) fn blocked_attacker(event: &Event) -> Option<IpAddr> {
-    let Event::Denylist(event) = event else { return None };
+    let Event::Denylist(event) = event else {
+        return None;
+    };
     match event {
         DenylistEvent::AddressBlocked(blocked) => {
             matches!(blocked.reason, BlockReason::Attack { .. }).then_some(blocked.source)
@@ -171,18 +247,28 @@ fn account_mail(model: &Model, asked: &CommandBody, first: &Event) -> Option<(To
         let key = ordered.link.as_ref().map(|link| link.key);
         return Some((Topic::Login { ordinal: 0, key }, to(&ordered.user)));
     }
-    let (Event::Account(event), CommandBody::Account(asked)) = (first, asked) else { return None };
-    let had_password =
-        |user: &Person| model.accounts.user(user.id).is_some_and(|user| user.password.is_some());
+    let (Event::Account(event), CommandBody::Account(asked)) = (first, asked) else {
+        return None;
+    };
+    let had_password = |user: &Person| {
+        model
+            .accounts
+            .user(user.id)
+            .is_some_and(|user| user.password.is_some())
+    };
     let addresses = match (&**event, &**asked) {
         (AccountEvent::ApiTokenCreated(created), _) => {
             return Some((Topic::TokenCreated { ordinal: 0 }, to(&created.user)));
         }
         (AccountEvent::PasswordSet(set), _) if had_password(&set.user) => to(&set.user),
-        (AccountEvent::PasswordLinkIssued(issued), _) if had_password(&issued.user) => to(&issued.user),
+        (AccountEvent::PasswordLinkIssued(issued), _) if had_password(&issued.user) => {
+            to(&issued.user)
+        }
         (AccountEvent::TotpEnrolled(enrolled), _) => to(&enrolled.user),
         (AccountEvent::TotpRemoved(removed), _) => to(&removed.user),
-        (AccountEvent::UserSignedIn(signed), _) if matches!(signed.factor, Factor::RecoveryCode(_)) => {
+        (AccountEvent::UserSignedIn(signed), _)
+            if matches!(signed.factor, Factor::RecoveryCode(_)) =>
+        {
             to(&signed.user)
         }
         (AccountEvent::ApiTokensRevoked(revoked), AccountEvent::ApiTokensRevoked(all))
@@ -190,8 +276,12 @@ fn account_mail(model: &Model, asked: &CommandBody, first: &Event) -> Option<(To
         {
             to(&revoked.user)
         }
-        (AccountEvent::UserChanged(changed), _) if changed.before.differs_in_access(&changed.after) => {
-            BTreeSet::from([changed.before.email.clone(), changed.after.email.clone()]).into_iter().collect()
+        (AccountEvent::UserChanged(changed), _)
+            if changed.before.differs_in_access(&changed.after) =>
+        {
+            BTreeSet::from([changed.before.email.clone(), changed.after.email.clone()])
+                .into_iter()
+                .collect()
         }
         _ => return None,
     };

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use log_format::event::{Addressees, AttackEvent, Event, MailChoice, MessagesQueued, Privilege, Topic};
+use log_format::event::{
+    Addressees, AttackEvent, Event, MailChoice, MessagesQueued, Privilege, Topic,
+};
 use log_format::ids::UserId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -46,12 +48,16 @@ pub(super) struct Subscriptions(BTreeMap<String, Subscription>);
 impl Subscriptions {
     /// The attackers that customers were last mailed about.
     pub(super) fn attacks_mut(&mut self) -> impl Iterator<Item = &mut (Timestamp, IpAddr)> {
-        self.0.values_mut().flat_map(|subscription| &mut subscription.attacks)
+        self.0
+            .values_mut()
+            .flat_map(|subscription| &mut subscription.attacks)
     }
 
     /// The number of users of a customer, other than this one, who get mails.
     pub(super) fn others(&self, customer: &str, user: UserId) -> usize {
-        self.0.get(customer).map_or(0, |subscription| subscription.users.iter().filter(|id| **id != user).count())
+        self.0.get(customer).map_or(0, |subscription| {
+            subscription.users.iter().filter(|id| **id != user).count()
+        })
     }
 
     pub(super) fn record(&mut self, topic: &Topic, at: Timestamp) {
@@ -59,7 +65,9 @@ impl Subscriptions {
             && let Some(subscription) = self.0.get_mut(customer)
         {
             subscription.attacks.push_back((at, *group));
-            subscription.attacks.drain(..subscription.attacks.len().saturating_sub(MAX_A_DAY));
+            subscription
+                .attacks
+                .drain(..subscription.attacks.len().saturating_sub(MAX_A_DAY));
         } else if let Topic::CustomerSummary { customer, day } = topic
             && let Some(subscription) = self.0.get_mut(customer)
         {
@@ -76,22 +84,45 @@ impl Mail {
     /// Updates the subscriptions from a user's choice and customers. A newly subscribed customer
     /// gets no past summaries.
     pub(super) fn subscribe(&mut self, user: UserId, customers: &[String], at: Timestamp) {
-        for subscription in self.subscriptions.0.values_mut() { subscription.users.remove(&user); }
-        let wants_any = self.choices.get(&user).is_some_and(|choice| *choice != MailChoice::default());
-        if !wants_any { return; }
+        for subscription in self.subscriptions.0.values_mut() {
+            subscription.users.remove(&user);
+        }
+        let wants_any = self
+            .choices
+            .get(&user)
+            .is_some_and(|choice| *choice != MailChoice::default());
+        if !wants_any {
+            return;
+        }
         let Day(last_summary) = self.last_summary_due(at);
         for customer in rate_limited_customers(customers) {
-            let new = || Subscription { last_summary, ..Subscription::default() };
-            self.subscriptions.0.entry(customer.clone()).or_insert_with(new).users.insert(user);
+            let new = || Subscription {
+                last_summary,
+                ..Subscription::default()
+            };
+            self.subscriptions
+                .0
+                .entry(customer.clone())
+                .or_insert_with(new)
+                .users
+                .insert(user);
         }
     }
 
     /// The summaries that are due for customers.
     pub fn customer_summaries_due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
         let Day(day) = self.last_summary_due(now);
-        let topics =
-            self.subscriptions.0.keys().map(|name| Topic::CustomerSummary { customer: name.clone(), day });
-        topics.filter(|topic| self.addressees_of_summary(accounts, topic, now).is_some()).collect()
+        let topics = self
+            .subscriptions
+            .0
+            .keys()
+            .map(|name| Topic::CustomerSummary {
+                customer: name.clone(),
+                day,
+            });
+        topics
+            .filter(|topic| self.addressees_of_summary(accounts, topic, now).is_some())
+            .collect()
     }
 
     /// Who gets the summary of a customer; `None` if it is not due.
@@ -101,7 +132,9 @@ impl Mail {
         topic: &Topic,
         now: Timestamp,
     ) -> Option<Addressees> {
-        let Topic::CustomerSummary { customer, day } = topic else { return None };
+        let Topic::CustomerSummary { customer, day } = topic else {
+            return None;
+        };
         let is_new = self.subscriptions.0.get(customer)?.last_summary < *day;
         (is_new && self.notifications.daily_summary && Day(*day) == self.last_summary_due(now))
             .then(|| self.subscribers(accounts, customer, |choice| choice.daily_summary, now))?
@@ -120,42 +153,82 @@ impl Mail {
         now: Timestamp,
     ) -> Option<Addressees> {
         let has_room = self.outbox.queue(Channel::Mail).waiting().len() < MAX_WAITING_BEFORE;
-        if !has_room || !self.is_notifying() { return None; }
+        if !has_room || !self.is_notifying() {
+            return None;
+        }
         let subscription = self.subscriptions.0.get(customer)?;
         let may_know = |user: &&User| {
-            user.is_active() && accounts.rights_of(user, None).require_in(customer, Privilege::SipRead).is_ok()
+            user.is_active()
+                && accounts
+                    .rights_of(user, None)
+                    .require_in(customer, Privilege::SipRead)
+                    .is_ok()
         };
-        let chosen = subscription.users.iter().filter(|id| self.choices.get(id).copied().is_some_and(wants));
-        let today = subscription.attacks.iter().filter(|(at, _)| now.since(*at) < DAY).count();
+        let chosen = subscription
+            .users
+            .iter()
+            .filter(|id| self.choices.get(id).copied().is_some_and(wants));
+        let today = subscription
+            .attacks
+            .iter()
+            .filter(|(at, _)| now.since(*at) < DAY)
+            .count();
         let users = chosen
             .filter_map(|id| accounts.user(*id))
             .filter(|user| user.has_used_address || today < MAX_TO_UNUSED_ADDRESS)
             .filter(may_know);
-        let addresses = Vec::from_iter(users.take(MAX_SUBSCRIBERS).map(|user| user.profile.email.clone()));
+        let addresses = Vec::from_iter(
+            users
+                .take(MAX_SUBSCRIBERS)
+                .map(|user| user.profile.email.clone()),
+        );
         (!addresses.is_empty()).then_some(Addressees::Mail(addresses))
     }
 }
 
 /// The mail to the customer whose system an attack has hit.
-pub(super) fn attack_mail(model: &Model, events: &[Event], at: Timestamp) -> Option<MessagesQueued> {
-    let Some(Event::Attack(AttackEvent::Observed(attack))) = events.first() else { return None };
+pub(super) fn attack_mail(
+    model: &Model,
+    events: &[Event],
+    at: Timestamp,
+) -> Option<MessagesQueued> {
+    let Some(Event::Attack(AttackEvent::Observed(attack))) = events.first() else {
+        return None;
+    };
     let mail = Some(&model.mail).filter(|mail| !mail.subscriptions.0.is_empty())?;
     let customer = model.owners().of(attack.victim)?;
     let mailed = &mail.subscriptions.0.get(customer)?.attacks;
-    let is_reblocked = events.iter().any(|event| event.kind() == log_format::event::Kind::UnblockEnded);
+    let is_reblocked = events
+        .iter()
+        .any(|event| event.kind() == log_format::event::Kind::UnblockEnded);
     // The source of an attack without a block is erasable, and must not be in the queued event.
     let is_blocked = is_reblocked || events.iter().any(|event| blocked_attacker(event).is_some());
-    let group = if is_blocked { attack.source } else { attack.victim };
-    let within = |time: Duration| mailed.iter().filter(move |(mailed_at, _)| at.since(*mailed_at) < time);
+    let group = if is_blocked {
+        attack.source
+    } else {
+        attack.victim
+    };
+    let within = |time: Duration| {
+        mailed
+            .iter()
+            .filter(move |(mailed_at, _)| at.since(*mailed_at) < time)
+    };
     let is_unrecorded = is_reblocked
         || (!model.verdict(attack.source, at).drops()
             && within(REPEAT_AFTER).all(|(_, mailed)| *mailed != group));
-    if !is_unrecorded || RATE_LIMITS.iter().any(|(most, time)| *most <= within(*time).count()) {
+    if !is_unrecorded
+        || RATE_LIMITS
+            .iter()
+            .any(|(most, time)| *most <= within(*time).count())
+    {
         return None;
     }
     let to = mail.subscribers(&model.accounts, customer, |choice| choice.each_attack, at)?;
     Some(MessagesQueued {
-        topics: vec![Topic::CustomerAttack { customer: customer.to_owned(), group }],
+        topics: vec![Topic::CustomerAttack {
+            customer: customer.to_owned(),
+            group,
+        }],
         to,
     })
 }

@@ -10,11 +10,11 @@ mod alerts;
 mod calendar;
 mod causes;
 mod customers;
-mod stale_devices;
 mod outbox;
 mod rate_limits;
 mod rules;
 mod settings;
+mod stale_devices;
 mod state;
 #[cfg(test)]
 mod tests;
@@ -23,7 +23,9 @@ pub use addressees::may_get_alerts;
 pub use alerts::{ALERT_MAILS_PER_CUSTOMER, Alerts, MAX_SILENCE_SECONDS, OpenAlert};
 pub use calendar::{Calendar, Day};
 pub(in crate::decide) use causes::queue_messages;
-pub use outbox::{ATTEMPTS_IN_ORDER, Channel, Claim, MAX_DEFERRAL, MAX_WAITING, Message, Outbox, Queue};
+pub use outbox::{
+    ATTEMPTS_IN_ORDER, Channel, Claim, MAX_DEFERRAL, MAX_WAITING, Message, Outbox, Queue,
+};
 pub use rate_limits::is_account_mail;
 pub(in crate::decide) use rate_limits::rate_limit_account_mail;
 pub(in crate::decide) use rules::decide;

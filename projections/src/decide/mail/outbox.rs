@@ -109,16 +109,25 @@ impl Message {
     /// Whether a host may claim the message: it is unclaimed, the claiming host is inactive, or the
     /// claim has expired.
     pub fn is_free(&self, is_active: impl Fn(HostId) -> bool, now: Timestamp) -> bool {
-        self.claim.is_none_or(|claim| !is_active(claim.host) || now.since(claim.at) >= CLAIM_TIMEOUT)
+        self.claim
+            .is_none_or(|claim| !is_active(claim.host) || now.since(claim.at) >= CLAIM_TIMEOUT)
     }
 
     /// The attempt that is under way.
     pub fn attempt(&self) -> Option<Attempt> {
-        self.claim.map(|claim| Attempt { message: self.number, number: self.attempts, host: claim.host })
+        self.claim.map(|claim| Attempt {
+            message: self.number,
+            number: self.attempts,
+            host: claim.host,
+        })
     }
 
     const fn key(&self) -> Option<SecretId> {
-        if let Topic::Login { key, .. } = self.topic { key } else { None }
+        if let Topic::Login { key, .. } = self.topic {
+            key
+        } else {
+            None
+        }
     }
 }
 
@@ -164,15 +173,27 @@ impl Queue {
 
     /// The number of messages that wait because the mail server or webhook accepts none.
     pub fn held_up(&self) -> usize {
-        if self.error.is_some() { self.waiting.len() } else { 0 }
+        if self.error.is_some() {
+            self.waiting.len()
+        } else {
+            0
+        }
     }
 
     fn give_up(&mut self, number: MessageNumber, reason: &Text, at: Timestamp) {
         if let Some(message) = self.waiting.remove(&number) {
-            let failed = Message { claim: None, due: at, error: Some(reason.clone()), ..message };
+            let failed = Message {
+                claim: None,
+                due: at,
+                error: Some(reason.clone()),
+                ..message
+            };
             self.failed.push_back(failed);
             if self.failed.len() > MAX_FAILED {
-                let oldest = self.failed.iter().position(|message| message.is_for_customer);
+                let oldest = self
+                    .failed
+                    .iter()
+                    .position(|message| message.is_for_customer);
                 self.failed.remove(oldest.unwrap_or(0));
             }
         }
@@ -183,33 +204,51 @@ impl Queue {
         if self.waiting.len() <= MAX_WAITING {
             return;
         }
-        let oldest = self.waiting().find(|message| message.is_for_customer).or(self.waiting().next());
+        let oldest = self
+            .waiting()
+            .find(|message| message.is_for_customer)
+            .or(self.waiting().next());
         if let Some(oldest) = oldest.map(|message| message.number) {
             self.give_up(oldest, &Text::new(b"the outbox was full"), at);
         }
     }
 
     fn record_failure(&mut self, failed: &MessageFailed, retry_period: Duration, at: Timestamp) {
-        let MessageFailed { attempt, scope, reason } = failed;
-        let Some(message) = self.waiting.get_mut(&attempt.message) else { return };
+        let MessageFailed {
+            attempt,
+            scope,
+            reason,
+        } = failed;
+        let Some(message) = self.waiting.get_mut(&attempt.message) else {
+            return;
+        };
         message.claim = None;
         message.error = Some(reason.clone());
         let is_old = |message: &Message| retry_period <= at.since(message.tried_since);
         match scope {
             FailureScope::Server => {
                 self.consecutive_failures = self.consecutive_failures.saturating_add(1);
-                self.paused_until = at.after(retry_delay(self.consecutive_failures).min(MAX_QUEUE_RETRY_DELAY));
+                self.paused_until =
+                    at.after(retry_delay(self.consecutive_failures).min(MAX_QUEUE_RETRY_DELAY));
                 self.error = Some(reason.clone());
                 // Defer this message so that another is tried next, in case this one causes the
                 // error.
                 message.due = self.paused_until;
-                let old: Vec<_> = self.waiting().filter(|old| is_old(old)).map(|old| old.number).collect();
-                for number in old { self.give_up(number, reason, at); }
+                let old: Vec<_> = self
+                    .waiting()
+                    .filter(|old| is_old(old))
+                    .map(|old| old.number)
+                    .collect();
+                for number in old {
+                    self.give_up(number, reason, at);
+                }
             }
             FailureScope::Message if !is_old(message) => {
                 message.due = at.after(retry_delay(message.attempts).min(MAX_MESSAGE_RETRY_DELAY));
             }
-            FailureScope::Message | FailureScope::Final => self.give_up(attempt.message, reason, at),
+            FailureScope::Message | FailureScope::Final => {
+                self.give_up(attempt.message, reason, at)
+            }
         }
     }
 
@@ -218,7 +257,9 @@ impl Queue {
         self.consecutive_failures = 0;
         self.paused_until = Timestamp::ZERO;
         self.error = None;
-        for message in self.waiting.values_mut() { message.due = message.due.min(at); }
+        for message in self.waiting.values_mut() {
+            message.due = message.due.min(at);
+        }
     }
 }
 
@@ -240,7 +281,10 @@ impl Outbox {
 
     /// A message that waits or is being sent.
     pub fn waiting(&self, number: MessageNumber) -> Option<&Message> {
-        self.mail.waiting.get(&number).or_else(|| self.webhook.waiting.get(&number))
+        self.mail
+            .waiting
+            .get(&number)
+            .or_else(|| self.webhook.waiting.get(&number))
     }
 
     /// The message to try now: the mail that has been due longest, or the webhook's oldest message.
@@ -255,22 +299,29 @@ impl Outbox {
         let queue = Some(self.queue(channel)).filter(|queue| queue.paused_until <= now)?;
         let is_ready = |message: &&Message| message.due <= now && message.is_free(&is_active, now);
         match channel {
-            Channel::Mail => queue
-                .waiting()
-                .filter(is_ready)
-                .min_by_key(|message| (message.is_for_customer || message.attempts > 0, message.due)),
+            Channel::Mail => queue.waiting().filter(is_ready).min_by_key(|message| {
+                (message.is_for_customer || message.attempts > 0, message.due)
+            }),
             Channel::Webhook => {
                 let is_overtaken = |message: &&Message| {
-                    message.attempts >= ATTEMPTS_IN_ORDER && message.claim.is_none() && now < message.due
+                    message.attempts >= ATTEMPTS_IN_ORDER
+                        && message.claim.is_none()
+                        && now < message.due
                 };
-                queue.waiting().find(|message| !is_overtaken(message)).filter(is_ready)
+                queue
+                    .waiting()
+                    .find(|message| !is_overtaken(message))
+                    .filter(is_ready)
             }
         }
     }
 
     /// The ids of the keys that decrypt set-password links in mails that may still be sent.
     pub(super) fn secret_keys(&self) -> impl Iterator<Item = SecretId> {
-        self.mail.waiting().chain(self.mail.failed()).filter_map(Message::key)
+        self.mail
+            .waiting()
+            .chain(self.mail.failed())
+            .filter_map(Message::key)
     }
 
     /// The ids of the keys for set-password links in recently sent mails. Hosts delete these keys,
@@ -298,8 +349,9 @@ impl Outbox {
                     topic: topic.clone(),
                     to: to.cloned(),
                     user: user.map(|user| user.id),
-                    is_for_customer: user
-                        .is_some_and(|user| !rate_limited_customers(&user.profile.customers).is_empty()),
+                    is_for_customer: user.is_some_and(|user| {
+                        !rate_limited_customers(&user.profile.customers).is_empty()
+                    }),
                     index,
                     queued_at: at,
                     attempts: 0,
@@ -313,7 +365,15 @@ impl Outbox {
         }
     }
 
-    pub(super) fn claim(&mut self, Attempt { message, number, host }: Attempt, at: Timestamp) {
+    pub(super) fn claim(
+        &mut self,
+        Attempt {
+            message,
+            number,
+            host,
+        }: Attempt,
+        at: Timestamp,
+    ) {
         let channel = self.channel_of(message);
         if let Some(message) = self.queue_mut(channel).waiting.get_mut(&message) {
             message.attempts = number;
@@ -324,7 +384,16 @@ impl Outbox {
     pub(super) fn finish(&mut self, number: MessageNumber, at: Timestamp) {
         let queue = self.queue_mut(self.channel_of(number));
         if let Some(message) = queue.waiting.remove(&number) {
-            push_bounded(&mut queue.sent, Message { claim: None, due: at, error: None, ..message }, MAX_SENT);
+            push_bounded(
+                &mut queue.sent,
+                Message {
+                    claim: None,
+                    due: at,
+                    error: None,
+                    ..message
+                },
+                MAX_SENT,
+            );
             queue.consecutive_failures = 0;
             queue.paused_until = Timestamp::ZERO;
             queue.error = None;
@@ -333,13 +402,25 @@ impl Outbox {
 
     pub(super) fn record_failure(&mut self, failed: &MessageFailed, at: Timestamp) {
         let channel = self.channel_of(failed.attempt.message);
-        self.queue_mut(channel).record_failure(failed, channel.retry_period(), at);
+        self.queue_mut(channel)
+            .record_failure(failed, channel.retry_period(), at);
     }
 
     pub(super) fn record_deferral(&mut self, deferred: &MessageDeferred, at: Timestamp) {
-        let MessageDeferred { attempt, seconds, reason } = deferred.clone();
+        let MessageDeferred {
+            attempt,
+            seconds,
+            reason,
+        } = deferred.clone();
         let channel = self.channel_of(attempt.message);
-        self.record_failure(&MessageFailed { attempt, scope: FailureScope::Server, reason }, at);
+        self.record_failure(
+            &MessageFailed {
+                attempt,
+                scope: FailureScope::Server,
+                reason,
+            },
+            at,
+        );
         let queue = self.queue_mut(channel);
         let asked = at.after(Duration::from_secs(seconds.into()).min(MAX_DEFERRAL));
         queue.paused_until = queue.paused_until.max(asked);
@@ -352,9 +433,19 @@ impl Outbox {
     /// Queues failed messages again, as many as fit, and ends all retry delays.
     pub(super) fn retry(&mut self, at: Timestamp) {
         for queue in [&mut self.mail, &mut self.webhook] {
-            let count = queue.failed.len().min(MAX_WAITING.saturating_sub(queue.waiting.len()));
-            let again =
-                queue.failed.drain(..count).map(|old| (old.number, Message { tried_since: at, ..old }));
+            let count = queue
+                .failed
+                .len()
+                .min(MAX_WAITING.saturating_sub(queue.waiting.len()));
+            let again = queue.failed.drain(..count).map(|old| {
+                (
+                    old.number,
+                    Message {
+                        tried_since: at,
+                        ..old
+                    },
+                )
+            });
             queue.waiting.extend(again);
             queue.end_retry_delays(at);
         }
@@ -362,7 +453,9 @@ impl Outbox {
 
     pub(super) fn forget_old_failures(&mut self, at: Timestamp) {
         for queue in [&mut self.mail, &mut self.webhook] {
-            queue.failed.retain(|failed| at.since(failed.due) < FAILED_KEPT_FOR);
+            queue
+                .failed
+                .retain(|failed| at.since(failed.due) < FAILED_KEPT_FOR);
         }
     }
 
@@ -372,14 +465,26 @@ impl Outbox {
 
     /// Removes the attackers' addresses from the messages that entries up to `last` have queued.
     pub(super) fn forget_attackers(&mut self, last: LogIndex) {
-        for Queue { waiting, failed, sent, .. } in [&mut self.mail, &mut self.webhook] {
+        for Queue {
+            waiting,
+            failed,
+            sent,
+            ..
+        } in [&mut self.mail, &mut self.webhook]
+        {
             let all = waiting.values_mut().chain(failed).chain(sent);
-            for message in all.filter(|message| message.index <= last) { message.topic.forget_attacker(); }
+            for message in all.filter(|message| message.index <= last) {
+                message.topic.forget_attacker();
+            }
         }
     }
 
     fn channel_of(&self, number: MessageNumber) -> Channel {
-        if self.webhook.waiting.contains_key(&number) { Channel::Webhook } else { Channel::Mail }
+        if self.webhook.waiting.contains_key(&number) {
+            Channel::Webhook
+        } else {
+            Channel::Mail
+        }
     }
 
     const fn queue_mut(&mut self, channel: Channel) -> &mut Queue {

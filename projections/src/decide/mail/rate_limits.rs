@@ -11,7 +11,9 @@ use serde::{Deserialize, Serialize};
 
 use super::outbox::{Channel, MAX_WAITING};
 use super::state::Mail;
-use crate::decide::{Accounts, Model, Refused, Rights, SYSTEM, User, rate_limited_customers, quoted};
+use crate::decide::{
+    Accounts, Model, Refused, Rights, SYSTEM, User, quoted, rate_limited_customers,
+};
 
 /// The maximum number of mails a day to an address with which no user has signed in.
 const MAX_TO_UNUSED_ADDRESS: usize = 5;
@@ -41,9 +43,14 @@ impl CustomerMails {
     /// Counts a mail about a user's account, unless the user is the provider's.
     pub(super) fn count(&mut self, user: &User, address: &str, at: Timestamp) {
         if self.day != day_of(at) {
-            *self = Self { day: day_of(at), ..Self::default() };
+            *self = Self {
+                day: day_of(at),
+                ..Self::default()
+            };
         }
-        let Some((_, customer)) = self.least_used_customer(user) else { return };
+        let Some((_, customer)) = self.least_used_customer(user) else {
+            return;
+        };
         *self.by_customer.entry(customer.clone()).or_default() += 1;
         if self.can_count(address) {
             *self.by_address.entry(address.to_owned()).or_default() += 1;
@@ -54,7 +61,14 @@ impl CustomerMails {
     /// count.
     fn least_used_customer<'a>(&self, user: &'a User) -> Option<(usize, &'a String)> {
         let customers = rate_limited_customers(&user.profile.customers).iter();
-        customers.map(|name| (self.by_customer.get(name).copied().unwrap_or_default(), name)).min()
+        customers
+            .map(|name| {
+                (
+                    self.by_customer.get(name).copied().unwrap_or_default(),
+                    name,
+                )
+            })
+            .min()
     }
 
     fn can_count(&self, address: &str) -> bool {
@@ -72,8 +86,14 @@ impl Mail {
         now: Timestamp,
     ) -> Result<(), Refused> {
         let none = CustomerMails::default();
-        let today = if self.customer_mails.day == day_of(now) { &self.customer_mails } else { &none };
-        let Some((count, customer)) = today.least_used_customer(user) else { return Ok(()) };
+        let today = if self.customer_mails.day == day_of(now) {
+            &self.customer_mails
+        } else {
+            &none
+        };
+        let Some((count, customer)) = today.least_used_customer(user) else {
+            return Ok(());
+        };
         let of_customer = MAILS_PER_CUSTOMER + MAILS_PER_USER * accounts.member_count(customer);
         let (of_address, of_customer) = if user.has_used_address && user.profile.email == address {
             (MAX_TO_USED_ADDRESS, 2 * of_customer)
@@ -83,10 +103,19 @@ impl Mail {
         let waiting = self.outbox.queue(Channel::Mail).waiting().len();
         // A busy customer is stopped sooner, which leaves space in the queue for the quiet ones.
         let is_crowded = waiting + count.min(waiting) >= MAX_WAITING_FOR_CUSTOMERS;
-        let reason = if today.by_address.get(address).is_some_and(|sent| of_address <= *sent) {
-            format!("{} has had its {of_address} mails of today; try again tomorrow", quoted(address))
+        let reason = if today
+            .by_address
+            .get(address)
+            .is_some_and(|sent| of_address <= *sent)
+        {
+            format!(
+                "{} has had its {of_address} mails of today; try again tomorrow",
+                quoted(address)
+            )
         } else if of_customer <= count {
-            format!("the customer {customer} has had its {of_customer} mails of today; try again tomorrow")
+            format!(
+                "the customer {customer} has had its {of_customer} mails of today; try again tomorrow"
+            )
         } else if is_crowded || !today.can_count(address) {
             "customers have caused too many mails; try again later".to_owned()
         } else {
@@ -100,16 +129,27 @@ impl Mail {
 pub const fn is_account_mail(topic: &Topic) -> bool {
     matches!(
         topic,
-        Topic::Login { .. } | Topic::Security { .. } | Topic::TokenCreated { .. } | Topic::TokenEnds { .. }
+        Topic::Login { .. }
+            | Topic::Security { .. }
+            | Topic::TokenCreated { .. }
+            | Topic::TokenEnds { .. }
     )
 }
 
 /// The user whose account these mails are about. After a change of address the mails go to both
 /// addresses, and only one of them is still the user's.
 pub(super) fn account_of<'a>(queued: &MessagesQueued, accounts: &'a Accounts) -> Option<&'a User> {
-    let Addressees::Mail(addresses) = &queued.to else { return None };
-    let addresses = queued.topics.iter().any(is_account_mail).then_some(addresses)?;
-    addresses.iter().find_map(|address| accounts.user_by_email(address))
+    let Addressees::Mail(addresses) = &queued.to else {
+        return None;
+    };
+    let addresses = queued
+        .topics
+        .iter()
+        .any(is_account_mail)
+        .then_some(addresses)?;
+    addresses
+        .iter()
+        .find_map(|address| accounts.user_by_email(address))
 }
 
 /// Removes the mails that exceed a rate limit from a decision, whose last event queues them. The
@@ -121,13 +161,27 @@ pub(in crate::decide) fn rate_limit_account_mail(
     events: &mut Vec<Event>,
     now: Timestamp,
 ) -> Result<(), Refused> {
-    let Some(Event::Mail(event)) = events.last_mut() else { return Ok(()) };
-    let MailEvent::Queued(queued) = &mut **event else { return Ok(()) };
+    let Some(Event::Mail(event)) = events.last_mut() else {
+        return Ok(());
+    };
+    let MailEvent::Queued(queued) = &mut **event else {
+        return Ok(());
+    };
     let is_provider = caller.is_some_and(|rights| rights.reaches(SYSTEM));
-    if is_provider { return Ok(()); }
-    let Some(user) = account_of(queued, &model.accounts) else { return Ok(()) };
-    let Addressees::Mail(addresses) = &mut queued.to else { return Ok(()) };
-    let check = |address: &String| model.mail.check_rate_limit(&model.accounts, user, address, now);
+    if is_provider {
+        return Ok(());
+    }
+    let Some(user) = account_of(queued, &model.accounts) else {
+        return Ok(());
+    };
+    let Addressees::Mail(addresses) = &mut queued.to else {
+        return Ok(());
+    };
+    let check = |address: &String| {
+        model
+            .mail
+            .check_rate_limit(&model.accounts, user, address, now)
+    };
     if matches!(queued.topics.first(), Some(Topic::Login { .. })) {
         return addresses.iter().try_for_each(check);
     }

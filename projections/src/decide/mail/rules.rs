@@ -1,8 +1,8 @@
 //! Decides on commands about mail and the outbox. Such a command holds the event that it asks for.
 
 use log_format::event::{
-    Addressees, AlertMailsChosen, Attempt, Event, LoginMailOrdered, MailChoice, MailChosen, MailEvent,
-    MailServerSet, MessagesQueued, MessagesRetried, NotificationsSet, Privilege, Topic,
+    Addressees, AlertMailsChosen, Attempt, Event, LoginMailOrdered, MailChoice, MailChosen,
+    MailEvent, MailServerSet, MessagesQueued, MessagesRetried, NotificationsSet, Privilege, Topic,
 };
 use log_format::time::Timestamp;
 
@@ -27,21 +27,28 @@ pub(in crate::decide) fn decide(
     now: Times,
 ) -> Result<Vec<Event>, Rejection> {
     let credential = command.by.credential.as_ref();
-    let rights = credential.map(|credential| model.accounts.rights(&model.sessions, credential, now.clock));
+    let rights = credential.map(|credential| {
+        model
+            .accounts
+            .rights(&model.sessions, credential, now.clock)
+    });
     let rights = rights.transpose()?.unwrap_or_else(Rights::all);
     let mail = &model.mail;
     let require_host_caller = || allow(credential.is_none(), "only a host reports that");
     let message_of_attempt = |attempt: Attempt| {
-        require_host_caller()
-            .and(allow(attempt.host == command.origin.host, "a host reports only its own attempts"))?;
+        require_host_caller().and(allow(
+            attempt.host == command.origin.host,
+            "a host reports only its own attempts",
+        ))?;
         Ok::<_, Refused>(mail.outbox.waiting(attempt.message))
     };
     let decided: Option<Event> = match wanted {
         MailEvent::ServerSet(MailServerSet { after, before: _ }) => {
             rights.require(Privilege::MailEdit)?;
             let before = mail.server.clone();
-            let after =
-                after.map(|server| checked_server(server, before.as_ref(), &command.by)).transpose()?;
+            let after = after
+                .map(|server| checked_server(server, before.as_ref(), &command.by))
+                .transpose()?;
             (after != before).then(|| MailServerSet { after, before }.into())
         }
         MailEvent::NotificationsSet(NotificationsSet { after, before: _ }) => {
@@ -57,19 +64,31 @@ pub(in crate::decide) fn decide(
         }
         MailEvent::Chosen(chosen) => choose_notifications(model, &rights, &chosen)?,
         MailEvent::AlertMailsChosen(chosen) => choose_alerts(model, &rights, &chosen)?,
-        MailEvent::Tested(tested) => require_host_caller().map(|()| mail.is_unrecorded(&tested).then(|| tested.into()))?,
-        MailEvent::TestRefused(refused) => require_host_caller().map(|()| mail.refusal_event(refused))?,
-        MailEvent::WebhookTested(tested) => require_host_caller().map(|()| mail.webhook_test_event(tested))?,
+        MailEvent::Tested(tested) => {
+            require_host_caller().map(|()| mail.is_unrecorded(&tested).then(|| tested.into()))?
+        }
+        MailEvent::TestRefused(refused) => {
+            require_host_caller().map(|()| mail.refusal_event(refused))?
+        }
+        MailEvent::WebhookTested(tested) => {
+            require_host_caller().map(|()| mail.webhook_test_event(tested))?
+        }
         MailEvent::LoginOrdered(ordered) => Some(request_login_mail(model, &rights, ordered)?),
         MailEvent::Queued(queued) => {
             require_host_caller()?;
-            queued.topics.into_iter().next().and_then(|topic| queue_if_due(model, topic, now.clock))
+            queued
+                .topics
+                .into_iter()
+                .next()
+                .and_then(|topic| queue_if_due(model, topic, now.clock))
         }
         // A host repeats claims and results until they are confirmed, so a late one is ignored, not
         // refused.
         MailEvent::Claimed(claimed) => message_of_attempt(claimed.attempt)?
             .filter(|message| message.attempts.checked_add(1) == Some(claimed.attempt.number))
-            .filter(|message| message.is_free(|host| model.host_is_active(host) == Some(true), now.log))
+            .filter(|message| {
+                message.is_free(|host| model.host_is_active(host) == Some(true), now.log)
+            })
             .map(|_| claimed.into()),
         MailEvent::Sent(sent) => message_of_attempt(sent.attempt)?.map(|_| sent.into()),
         MailEvent::Failed(failed) => message_of_attempt(failed.attempt)?
@@ -80,15 +99,30 @@ pub(in crate::decide) fn decide(
             .map(|_| deferred.into()),
         MailEvent::AlertsRaised(raised) => {
             require_host_caller()?;
-            return Ok(alerts::raise(model, command.origin.host, raised.alerts, now.log));
+            return Ok(alerts::raise(
+                model,
+                command.origin.host,
+                raised.alerts,
+                now.log,
+            ));
         }
         MailEvent::AlertsEnded(ended) => {
             require_host_caller()?;
-            return Ok(alerts::end(model, command.origin.host, &ended.alerts, now.log));
+            return Ok(alerts::end(
+                model,
+                command.origin.host,
+                &ended.alerts,
+                now.log,
+            ));
         }
         MailEvent::AlertDismissed(dismissed) => {
             rights.require(Privilege::HostOperate)?;
-            return Ok(alerts::dismiss(model, command.origin.host, dismissed, now.log)?);
+            return Ok(alerts::dismiss(
+                model,
+                command.origin.host,
+                dismissed,
+                now.log,
+            )?);
         }
         MailEvent::AlertSilenced(silenced) => {
             rights.require(Privilege::HostOperate)?;
@@ -97,8 +131,16 @@ pub(in crate::decide) fn decide(
         MailEvent::Retried(_) => {
             rights.require(Privilege::SettingsEdit)?;
             let queues = Channel::ALL.map(|channel| mail.outbox.queue(channel));
-            let count: usize = queues.iter().map(|queue| queue.waiting().len() + queue.failed().len()).sum();
-            (count > 0).then(|| MessagesRetried { count: count as u64 }.into())
+            let count: usize = queues
+                .iter()
+                .map(|queue| queue.waiting().len() + queue.failed().len())
+                .sum();
+            (count > 0).then(|| {
+                MessagesRetried {
+                    count: count as u64,
+                }
+                .into()
+            })
         }
     };
     Ok(decided.into_iter().collect())
@@ -124,12 +166,22 @@ fn choose_notifications(
     }
     let wants_any = |choice: &MailChoice| *choice != MailChoice::default();
     if wants_any(choice) {
-        let may_know = model.accounts.rights_of(user, None).require_in_own(Privilege::SipRead).is_ok();
+        let may_know = model
+            .accounts
+            .rights_of(user, None)
+            .require_in_own(Privilege::SipRead)
+            .is_ok();
         allow(may_know, "mails about attacks need the privilege sip.read")?;
         check_subscriber_limit(model, user)?;
     }
     let is_new = model.mail.choices.get(&user.id) != Some(choice);
-    Ok(is_new.then(|| MailChosen { user: user.person(), choice: *choice }.into()))
+    Ok(is_new.then(|| {
+        MailChosen {
+            user: user.person(),
+            choice: *choice,
+        }
+        .into()
+    }))
 }
 
 fn choose_alerts(
@@ -145,7 +197,13 @@ fn choose_alerts(
     let advice = "mails about alerts need the privilege vps.read, and for the provider's users host.read for all customers";
     allow(!is_wanted || may_get_alerts(&model.accounts, user), advice)?;
     let is_new = model.mail.alert_choices.get(&user.id) != Some(&is_wanted);
-    Ok(is_new.then(|| AlertMailsChosen { user: user.person(), is_wanted }.into()))
+    Ok(is_new.then(|| {
+        AlertMailsChosen {
+            user: user.person(),
+            is_wanted,
+        }
+        .into()
+    }))
 }
 
 /// Refuses another subscriber if the provider, or one of the user's customers, has reached its
@@ -153,24 +211,36 @@ fn choose_alerts(
 fn check_subscriber_limit(model: &Model, user: &User) -> Result<(), Refused> {
     use super::customers::MAX_SUBSCRIBERS as MAX_OF_CUSTOMER;
     let customers = crate::decide::rate_limited_customers(&user.profile.customers);
-    if let Some(full) =
-        customers.iter().find(|name| model.mail.subscriptions.others(name, user.id) >= MAX_OF_CUSTOMER)
+    if let Some(full) = customers
+        .iter()
+        .find(|name| model.mail.subscriptions.others(name, user.id) >= MAX_OF_CUSTOMER)
     {
-        let detail = format!("{MAX_OF_CUSTOMER} users of {full} get notifications, which is the limit");
+        let detail =
+            format!("{MAX_OF_CUSTOMER} users of {full} get notifications, which is the limit");
         return Err(Refused::conflict("list_full", detail));
     }
-    let chosen =
-        model.mail.choices.iter().filter(|(id, choice)| **id != user.id && **choice != MailChoice::default());
+    let chosen = model
+        .mail
+        .choices
+        .iter()
+        .filter(|(id, choice)| **id != user.id && **choice != MailChoice::default());
     let others = chosen.filter_map(|(id, _)| model.accounts.user(*id));
-    let of_provider =
-        others.filter(|other| crate::decide::rate_limited_customers(&other.profile.customers).is_empty());
+    let of_provider = others
+        .filter(|other| crate::decide::rate_limited_customers(&other.profile.customers).is_empty());
     if customers.is_empty() && of_provider.count() >= MAX_SUBSCRIBERS {
-        return Err(Refused::Full("users who get notifications", MAX_SUBSCRIBERS));
+        return Err(Refused::Full(
+            "users who get notifications",
+            MAX_SUBSCRIBERS,
+        ));
     }
     Ok(())
 }
 
-fn request_login_mail(model: &Model, rights: &Rights, ordered: LoginMailOrdered) -> Result<Event, Refused> {
+fn request_login_mail(
+    model: &Model,
+    rights: &Rights,
+    ordered: LoginMailOrdered,
+) -> Result<Event, Refused> {
     let user = visible_user(model, rights, ordered.user.id)?;
     rights.require_over(&model.accounts, user, Privilege::UserEdit)?;
     if model.mail.server.is_none() {
@@ -179,7 +249,11 @@ fn request_login_mail(model: &Model, rights: &Rights, ordered: LoginMailOrdered)
     if !user.is_active() {
         return Err(Refused::Suspended(user.profile.email.clone()));
     }
-    Ok(LoginMailOrdered { user: user.person(), ..ordered }.into())
+    Ok(LoginMailOrdered {
+        user: user.person(),
+        ..ordered
+    }
+    .into())
 }
 
 /// Queues a message that no event causes, such as a summary. The leader checks that it is due, and
@@ -192,17 +266,20 @@ fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
         Topic::TokenEnds { token, .. } => {
             let token = model.accounts.token(*token)?;
             let owner = model.accounts.user(token.user)?.profile.email.clone();
-            (mail.warning_due(token, now).as_ref() == Some(&topic)).then(|| Addressees::Mail(vec![owner]))
+            (mail.warning_due(token, now).as_ref() == Some(&topic))
+                .then(|| Addressees::Mail(vec![owner]))
         }
-        Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } => {
-            mail.is_notifying().then(|| Addressees::Mail(mail.notifications.recipients.clone()))
-        }
+        Topic::ReplicationFailed { .. } | Topic::ReplicationRecovered { .. } => mail
+            .is_notifying()
+            .then(|| Addressees::Mail(mail.notifications.recipients.clone())),
         Topic::FirewallFailing { host, enforced, .. } => {
             let is_wanted = !model.settings.webhook.is_empty() && model.knows_host(*host);
             (is_wanted && mail.is_new_failure(*host, *enforced)).then_some(Addressees::Webhook)
         }
         Topic::CustomerSummary { .. } => mail.addressees_of_summary(&model.accounts, &topic, now),
-        Topic::StaleDevices { .. } => mail.addressees_of_stale_devices(&model.accounts, &topic, now),
+        Topic::StaleDevices { .. } => {
+            mail.addressees_of_stale_devices(&model.accounts, &topic, now)
+        }
         Topic::Attack { .. }
         | Topic::CustomerAttack { .. }
         | Topic::TokenCreated { .. }
@@ -213,5 +290,11 @@ fn queue_if_due(model: &Model, topic: Topic, now: Timestamp) -> Option<Event> {
         | Topic::CustomerAlerts { .. }
         | Topic::Incident { .. } => None,
     };
-    Some(MessagesQueued { topics: vec![topic], to: to? }.into())
+    Some(
+        MessagesQueued {
+            topics: vec![topic],
+            to: to?,
+        }
+        .into(),
+    )
 }

@@ -29,13 +29,30 @@ pub(super) fn checked_server(
     before: Option<&MailServer>,
     by: &Caller,
 ) -> Result<MailServer, Refused> {
-    let MailServer { host, port, encryption, user, password, from, may_be_inside: _, ehlo_name, oauth } =
-        &server;
+    let MailServer {
+        host,
+        port,
+        encryption,
+        user,
+        password,
+        from,
+        may_be_inside: _,
+        ehlo_name,
+        oauth,
+    } = &server;
     if !is_host(host) {
-        return Err(Refused::invalid("host", host, "is not a name or address such as mail.example.net"));
+        return Err(Refused::invalid(
+            "host",
+            host,
+            "is not a name or address such as mail.example.net",
+        ));
     }
     if *port == 0 {
-        return Err(Refused::invalid("port", "0", "is not a port; use 465 for tls or 587 for starttls"));
+        return Err(Refused::invalid(
+            "port",
+            "0",
+            "is not a port; use 465 for tls or 587 for starttls",
+        ));
     }
     check_text("user", user)?;
     check_address("from", from)?;
@@ -47,10 +64,17 @@ pub(super) fn checked_server(
         ));
     }
     if !(ehlo_name.is_empty() || is_host(ehlo_name) && ehlo_name.parse::<IpAddr>().is_err()) {
-        return Err(Refused::invalid("ehlo_name", ehlo_name, "is not a name such as pbx.example.net"));
+        return Err(Refused::invalid(
+            "ehlo_name",
+            ehlo_name,
+            "is not a name such as pbx.example.net",
+        ));
     }
-    oauth.iter().try_for_each(|oauth| check_oauth(oauth, user))?;
-    let same = before.filter(|before| (&before.host, before.port, &before.oauth) == (host, *port, oauth));
+    oauth
+        .iter()
+        .try_for_each(|oauth| check_oauth(oauth, user))?;
+    let same =
+        before.filter(|before| (&before.host, before.port, &before.oauth) == (host, *port, oauth));
     let is_plain = |encryption| encryption == Encryption::None;
     let is_as_safe =
         |old: &MailServer| old.user == *user && is_plain(*encryption) <= is_plain(old.encryption);
@@ -60,15 +84,25 @@ pub(super) fn checked_server(
         && before.is_some_and(|old| old.password == *password)
         && !same.is_some_and(is_as_safe)
     {
-        let advice = "would get the stored password in another way than before; give the password again";
+        let advice =
+            "would get the stored password in another way than before; give the password again";
         return Err(Refused::invalid("password", host, advice));
     }
-    let is_at_shell = by.credential.is_none_or(|credential| credential.kind == CredentialKind::LocalToken);
+    let is_at_shell = by
+        .credential
+        .is_none_or(|credential| credential.kind == CredentialKind::LocalToken);
     server.may_be_inside = is_at_shell || same.is_some_and(|same| same.may_be_inside);
     Ok(server)
 }
 
-fn check_oauth(MailOauth { provider, token_url, client_id }: &MailOauth, user: &str) -> Result<(), Refused> {
+fn check_oauth(
+    MailOauth {
+        provider,
+        token_url,
+        client_id,
+    }: &MailOauth,
+    user: &str,
+) -> Result<(), Refused> {
     check_address("user", user)?;
     check_text("client_id", client_id)?;
     if *provider == OauthProvider::Microsoft && client_id.is_empty() {
@@ -92,13 +126,20 @@ fn is_plain_url(url: &str) -> bool {
 pub(super) fn checked_notifications(mut wanted: Notifications) -> Result<Notifications, Refused> {
     wanted.recipients.sort();
     wanted.recipients.dedup();
-    wanted.recipients.iter().try_for_each(|address| check_address("recipients", address))?;
+    wanted
+        .recipients
+        .iter()
+        .try_for_each(|address| check_address("recipients", address))?;
     if let Some(extra) = wanted.recipients.get(MAX_RECIPIENTS) {
         let advice = format!("is too many; name {MAX_RECIPIENTS} at most, or a mailing list");
         return Err(Refused::invalid("recipients", extra, advice));
     }
     if wanted.daily_minute >= MINUTES_A_DAY {
-        return Err(Refused::invalid("daily_at", &wanted.daily_at(), "is not a time of day such as 07:00"));
+        return Err(Refused::invalid(
+            "daily_at",
+            &wanted.daily_at(),
+            "is not a time of day such as 07:00",
+        ));
     }
     let advice = "is not a time zone; use a name such as Europe/Sarajevo or UTC";
     let zone = Calendar::named(&wanted.time_zone);
@@ -110,11 +151,15 @@ pub(super) fn checked_notifications(mut wanted: Notifications) -> Result<Notific
         let advice = "is not the address of a console, such as https://pbx.example.net:8443";
         return Err(Refused::invalid("console_url", &url, advice));
     }
-    Ok(Notifications { console_url: url, ..wanted })
+    Ok(Notifications {
+        console_url: url,
+        ..wanted
+    })
 }
 
 fn is_host(host: &str) -> bool {
     let is_letter = |letter: char| letter.is_ascii_alphanumeric() || matches!(letter, '-' | '_');
     let is_label = |label: &str| !label.is_empty() && label.chars().all(is_letter);
-    host.parse::<IpAddr>().is_ok() || (host.len() <= MAX_HOST_NAME_BYTES && host.split('.').all(is_label))
+    host.parse::<IpAddr>().is_ok()
+        || (host.len() <= MAX_HOST_NAME_BYTES && host.split('.').all(is_label))
 }

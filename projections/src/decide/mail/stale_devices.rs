@@ -22,7 +22,9 @@ pub(super) struct StaleDeviceMails(BTreeMap<String, Vec<Timestamp>>);
 
 impl StaleDeviceMails {
     pub(super) fn record(&mut self, customer: &str, at: Timestamp) {
-        for times in self.0.values_mut() { times.retain(|mailed| at.since(*mailed) < DAY); }
+        for times in self.0.values_mut() {
+            times.retain(|mailed| at.since(*mailed) < DAY);
+        }
         self.0.retain(|_, times| !times.is_empty());
         self.0.entry(customer.to_owned()).or_default().push(at);
     }
@@ -35,7 +37,11 @@ impl StaleDeviceMails {
 impl Mail {
     /// When the last mail about a customer's stale devices was queued.
     pub(crate) fn stale_devices_mailed_at(&self, customer: &str) -> Timestamp {
-        self.stale_device_mails.of(customer).last().copied().unwrap_or_default()
+        self.stale_device_mails
+            .of(customer)
+            .last()
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Who gets a mail about stale devices: the customer's users who chose any mails, or else the
@@ -46,9 +52,16 @@ impl Mail {
         topic: &Topic,
         now: Timestamp,
     ) -> Option<Addressees> {
-        let Topic::StaleDevices { customer, since } = topic else { return None };
+        let Topic::StaleDevices { customer, since } = topic else {
+            return None;
+        };
         let last = self.stale_devices_mailed_at(customer);
-        let today = self.stale_device_mails.of(customer).iter().filter(|mailed| now.since(**mailed) < DAY).count();
+        let today = self
+            .stale_device_mails
+            .of(customer)
+            .iter()
+            .filter(|mailed| now.since(**mailed) < DAY)
+            .count();
         let is_known = customer == SYSTEM || accounts.has_customer(customer);
         if !(self.is_notifying()
             && is_known
@@ -58,8 +71,12 @@ impl Mail {
         {
             return None;
         }
-        let subscribers =
-            self.subscribers(accounts, customer, |choice| choice.each_attack || choice.daily_summary, now);
+        let subscribers = self.subscribers(
+            accounts,
+            customer,
+            |choice| choice.each_attack || choice.daily_summary,
+            now,
+        );
         subscribers.or_else(|| self.administrators(accounts))
     }
 }

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use log_format::codec;
 use log_format::event::{
-    Abuse, AccountEvent, Addressees, ApiTokenId, Event, MailChoice, MailEvent, MailServer, Notifications,
-    SettingChange, SettingsEvent, Topic,
+    Abuse, AccountEvent, Addressees, ApiTokenId, Event, MailChoice, MailEvent, MailServer,
+    Notifications, SettingChange, SettingsEvent, Topic,
 };
 use log_format::ids::{HostId, LogIndex, SecretId, UserId};
 use log_format::time::Timestamp;
@@ -21,7 +21,10 @@ use crate::decide::{Accounts, ApiToken, User, plain_email};
 use crate::digest::{Canonical, CanonicalHasher};
 
 /// The rate limits for mails about attacks: a number of mails and its time window.
-const RATE_LIMITS: [(usize, Duration); 2] = [(10, Duration::from_secs(600)), (MAX_ATTACK_MAILS_A_DAY, DAY)];
+const RATE_LIMITS: [(usize, Duration); 2] = [
+    (10, Duration::from_secs(600)),
+    (MAX_ATTACK_MAILS_A_DAY, DAY),
+];
 const MAX_ATTACK_MAILS_A_DAY: usize = 100;
 /// The minimum time between two mails about the same address.
 const REPEAT_MAIL_INTERVAL: Duration = Duration::from_secs(3_600);
@@ -76,22 +79,40 @@ impl Mail {
     /// a recipient, and otherwise none.
     pub fn choice_of(&self, user: &User) -> MailChoice {
         let user_email = plain_email(&user.profile.email);
-        let is_listed = self.notifications.recipients.iter().any(|listed| plain_email(listed) == user_email);
-        let usual = MailChoice { each_attack: is_listed, daily_summary: is_listed };
+        let is_listed = self
+            .notifications
+            .recipients
+            .iter()
+            .any(|listed| plain_email(listed) == user_email);
+        let usual = MailChoice {
+            each_attack: is_listed,
+            daily_summary: is_listed,
+        };
         self.choices.get(&user.id).copied().unwrap_or(usual)
     }
 
     /// The ids of the keys that decrypt the SMTP password and the links in unsent mails.
     pub fn secret_keys(&self) -> BTreeSet<SecretId> {
-        let password = self.server.as_ref().and_then(|server| server.password.as_ref());
-        self.outbox.secret_keys().chain(password.map(|sealed| sealed.key)).collect()
+        let password = self
+            .server
+            .as_ref()
+            .and_then(|server| server.password.as_ref());
+        self.outbox
+            .secret_keys()
+            .chain(password.map(|sealed| sealed.key))
+            .collect()
     }
 
     /// The mails that are due by the clock alone: daily summaries and warnings of expiring tokens.
     pub fn due(&self, accounts: &Accounts, now: Timestamp) -> Vec<Topic> {
         let warnings = accounts.users().flat_map(|user| {
-            let due = accounts.tokens_of(user, now).filter_map(move |token| self.warning_due(token, now));
-            due.filter(move |_| self.check_rate_limit(accounts, user, &user.profile.email, now).is_ok())
+            let due = accounts
+                .tokens_of(user, now)
+                .filter_map(move |token| self.warning_due(token, now));
+            due.filter(move |_| {
+                self.check_rate_limit(accounts, user, &user.profile.email, now)
+                    .is_ok()
+            })
         });
         let summary = self.summary_due(now).map(|Day(day)| Topic::Summary { day });
         summary.into_iter().chain(warnings).collect()
@@ -104,19 +125,35 @@ impl Mail {
 
     pub(super) fn summary_due(&self, now: Timestamp) -> Option<Day> {
         let since = self.summaries_since?;
-        let last_due = |at| Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, at);
-        let done = Day(self.last_summary).max(last_due(since)).max(last_due(now).before(MAX_LATE_SUMMARIES));
+        let last_due =
+            |at| Calendar::of(&self.notifications).last_due(self.notifications.daily_minute, at);
+        let done = Day(self.last_summary)
+            .max(last_due(since))
+            .max(last_due(now).before(MAX_LATE_SUMMARIES));
         Some(done.next()).filter(|next| *next <= last_due(now))
     }
 
     pub(super) fn warning_due(&self, token: &ApiToken, now: Timestamp) -> Option<Topic> {
-        let until = token.restrictions.until.filter(|until| now < *until && self.server.is_some())?;
+        let until = token
+            .restrictions
+            .until
+            .filter(|until| now < *until && self.server.is_some())?;
         let length = |days: u8| Duration::from_secs(u64::from(days) * 86_400);
-        let days = TOKEN_WARNING_DAYS.into_iter().find(|days| until.since(now) <= length(*days))?;
+        let days = TOKEN_WARNING_DAYS
+            .into_iter()
+            .find(|days| until.since(now) <= length(*days))?;
         // A token that is valid for a week does not get the 14-day warning on its first day.
         let is_unrecorded = length(days) + length(1) <= until.since(token.created_at)
-            && self.warned.get(&token.id).is_none_or(|(last, _)| days < *last);
-        is_unrecorded.then(|| Topic::TokenEnds { token: token.id, name: token.name.clone(), until, days })
+            && self
+                .warned
+                .get(&token.id)
+                .is_none_or(|(last, _)| days < *last);
+        is_unrecorded.then(|| Topic::TokenEnds {
+            token: token.id,
+            name: token.name.clone(),
+            until,
+            days,
+        })
     }
 
     pub(in crate::decide) fn is_notifying(&self) -> bool {
@@ -127,21 +164,33 @@ impl Mail {
     pub(super) fn attack_mails_left(&self, now: Timestamp) -> usize {
         let left = RATE_LIMITS.map(|(most, within)| {
             most.saturating_sub(
-                self.attacks.iter().rev().take_while(|(at, _)| now.since(*at) < within).count(),
+                self.attacks
+                    .iter()
+                    .rev()
+                    .take_while(|(at, _)| now.since(*at) < within)
+                    .count(),
             )
         });
         left.into_iter().min().unwrap_or_default()
     }
 
     pub(super) fn was_mailed(&self, group: IpAddr, now: Timestamp) -> bool {
-        self.attacks.iter().any(|(at, mailed)| *mailed == group && now.since(*at) < REPEAT_MAIL_INTERVAL)
+        self.attacks
+            .iter()
+            .any(|(at, mailed)| *mailed == group && now.since(*at) < REPEAT_MAIL_INTERVAL)
     }
 
     /// Whether this abuse of a system may be mailed now.
     pub(super) fn may_mail(&self, kind: Abuse, system: IpAddr, now: Timestamp) -> bool {
-        let recent = || self.abuses.iter().filter(|(at, mailed, _)| *mailed == kind && now.since(*at) < DAY);
+        let recent = || {
+            self.abuses
+                .iter()
+                .filter(|(at, mailed, _)| *mailed == kind && now.since(*at) < DAY)
+        };
         recent().count() < MAX_ABUSE_MAILS_A_DAY
-            && !recent().any(|(at, _, mailed)| *mailed == system && now.since(*at) < Self::pause_after(kind))
+            && !recent().any(|(at, _, mailed)| {
+                *mailed == system && now.since(*at) < Self::pause_after(kind)
+            })
     }
 
     /// The minimum time between two mails about this kind of abuse of one system. It is longer for
@@ -156,7 +205,10 @@ impl Mail {
 
     /// Forgets which addresses the mails about erased attacks were about.
     pub(crate) fn forget_attackers(&mut self, erasure: crate::erasure::Erasure) {
-        let mailed = self.attacks.iter_mut().chain(self.subscriptions.attacks_mut());
+        let mailed = self
+            .attacks
+            .iter_mut()
+            .chain(self.subscriptions.attacks_mut());
         for (_, address) in mailed.filter(|(at, _)| *at <= erasure.until) {
             *address = IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED);
         }
@@ -165,12 +217,20 @@ impl Mail {
 
     /// Applies any event. Some that are not about mail matter too: a change of the webhook, a new
     /// chapter and a removed user.
-    pub(crate) fn evolve(&mut self, event: &Event, accounts: &Accounts, index: LogIndex, at: Timestamp) {
+    pub(crate) fn evolve(
+        &mut self,
+        event: &Event,
+        accounts: &Accounts,
+        index: LogIndex,
+        at: Timestamp,
+    ) {
         if let Event::Mail(event) = event {
             self.evolve_mail_event(event, accounts, index, at);
         } else if let Event::Settings(SettingsEvent::Changed(changed)) = event {
             for change in &changed.changes {
-                let SettingChange::Webhook(url) = change else { continue };
+                let SettingChange::Webhook(url) = change else {
+                    continue;
+                };
                 self.webhook_accepted_at = None;
                 if url.is_empty() {
                     self.outbox.drop_webhook()
@@ -185,8 +245,12 @@ impl Mail {
             // A guest can crash at will, and be back too soon for an alert.
             let is_crash = ended.outage.cause == log_format::event::OutageCause::Crash;
             let customer = Some(ended.outage.subject.customer.as_str());
-            self.alerts
-                .count_mail(customer.filter(|customer| is_crash && *customer != crate::decide::SYSTEM).into_iter(), at);
+            self.alerts.count_mail(
+                customer
+                    .filter(|customer| is_crash && *customer != crate::decide::SYSTEM)
+                    .into_iter(),
+                at,
+            );
         } else if let Event::Chapter(_) = event {
             self.outbox.forget_old_failures(at); // A chapter is cut every day.
         } else if let Event::Account(event) = event
@@ -206,7 +270,13 @@ impl Mail {
         }
     }
 
-    fn evolve_mail_event(&mut self, event: &MailEvent, accounts: &Accounts, index: LogIndex, at: Timestamp) {
+    fn evolve_mail_event(
+        &mut self,
+        event: &MailEvent,
+        accounts: &Accounts,
+        index: LogIndex,
+        at: Timestamp,
+    ) {
         match event {
             MailEvent::ServerSet(set) => {
                 self.server.clone_from(&set.after);
@@ -220,16 +290,25 @@ impl Mail {
             }
             MailEvent::LoginOrdered(_) => {} // Its entry also queues the mail.
             MailEvent::Queued(queued) => {
-                queued.topics.iter().for_each(|topic| self.record_queued_topic(topic, at));
+                queued
+                    .topics
+                    .iter()
+                    .for_each(|topic| self.record_queued_topic(topic, at));
                 let user = account_of(queued, accounts);
                 if let (Some(user), Addressees::Mail(addresses)) = (user, &queued.to) {
-                    addresses.iter().for_each(|address| self.customer_mails.count(user, address, at));
+                    addresses
+                        .iter()
+                        .for_each(|address| self.customer_mails.count(user, address, at));
                 }
                 self.outbox.add(queued, user, index, at);
             }
             MailEvent::Claimed(claimed) => self.outbox.claim(claimed.attempt, at),
             MailEvent::Sent(sent) => {
-                match self.outbox.waiting(sent.attempt.message).map(|message| message.to.is_some()) {
+                match self
+                    .outbox
+                    .waiting(sent.attempt.message)
+                    .map(|message| message.to.is_some())
+                {
                     Some(true) => self.accepted_at = Some(at),
                     Some(false) => self.webhook_accepted_at = Some(at),
                     None => {}
@@ -238,12 +317,18 @@ impl Mail {
             }
             MailEvent::Tested(_) => self.accepted_at = Some(at),
             MailEvent::TestRefused(_) => self.accepted_at = None,
-            MailEvent::WebhookTested(tested) => self.webhook_accepted_at = tested.is_accepted.then_some(at),
+            MailEvent::WebhookTested(tested) => {
+                self.webhook_accepted_at = tested.is_accepted.then_some(at)
+            }
             MailEvent::AlertMailsChosen(chosen) => {
                 _ = self.alert_choices.insert(chosen.user.id, chosen.is_wanted)
             }
             MailEvent::Failed(failed) => {
-                if self.outbox.waiting(failed.attempt.message).is_some_and(|message| message.to.is_none()) {
+                if self
+                    .outbox
+                    .waiting(failed.attempt.message)
+                    .is_some_and(|message| message.to.is_none())
+                {
                     self.webhook_accepted_at = None;
                 }
                 self.outbox.record_failure(failed, at);
@@ -269,19 +354,26 @@ impl Mail {
                 self.attacks.push_back((at, group));
             }
             Topic::Abuse { kind, system, .. } => {
-                self.abuses.retain(|(mailed_at, ..)| at.since(*mailed_at) < DAY);
+                self.abuses
+                    .retain(|(mailed_at, ..)| at.since(*mailed_at) < DAY);
                 self.abuses.push((at, kind, system));
             }
             Topic::CustomerAttack { .. } | Topic::CustomerSummary { .. } => {
                 self.subscriptions.record(topic, at)
             }
-            Topic::StaleDevices { ref customer, .. } => self.stale_device_mails.record(customer, at),
+            Topic::StaleDevices { ref customer, .. } => {
+                self.stale_device_mails.record(customer, at)
+            }
             Topic::Summary { day } => self.last_summary = day,
-            Topic::TokenEnds { token, until, days, .. } => {
+            Topic::TokenEnds {
+                token, until, days, ..
+            } => {
                 self.warned.retain(|_, (_, until)| at < *until);
                 self.warned.insert(token, (days, until));
             }
-            Topic::FirewallFailing { host, enforced, .. } => _ = self.failing.insert(host, enforced),
+            Topic::FirewallFailing { host, enforced, .. } => {
+                _ = self.failing.insert(host, enforced)
+            }
             Topic::TokenCreated { .. }
             | Topic::Login { .. }
             | Topic::Security { .. }

@@ -13,11 +13,11 @@ use log_format::ids::HostId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use super::expiring_map::{ExpiringMap, Bound};
+use super::expiring_map::{Bound, ExpiringMap};
+use super::known_sources::{FIRST_ADDRESS, LAST_ADDRESS};
 use super::pairs::{AttackedPairs, Closed, Pair};
 use super::seen::Seen;
 use super::settings::MAX_BLOCK_THRESHOLD;
-use super::known_sources::{FIRST_ADDRESS, LAST_ADDRESS};
 use crate::block_table::{Block, BlockTable};
 use crate::digest::{Canonical, CanonicalHasher};
 use crate::networks::{Listed, NetworkList};
@@ -42,10 +42,16 @@ const MAX_BLOCKS_REMEMBERED: usize = MAX_BLOCK_THRESHOLD as usize;
 
 /// Manual releases are remembered for a day, so that late reports of earlier attacks do not block
 /// the address again. The maximum count exceeds what administrators release in a day.
-const RELEASES: Bound = Bound { kept_for: Duration::from_secs(86_400), most: 65_536 };
+const RELEASES: Bound = Bound {
+    kept_for: Duration::from_secs(86_400),
+    most: 65_536,
+};
 /// Blocks of single ports are remembered for a day, so that the next one is longer. The maximum
 /// count equals that of sources with failed authentications.
-const PORT_BLOCKS: Bound = Bound { kept_for: Duration::from_secs(86_400), most: 65_536 };
+const PORT_BLOCKS: Bound = Bound {
+    kept_for: Duration::from_secs(86_400),
+    most: 65_536,
+};
 
 /// A source, a system, and the one port that is blocked there.
 type AtSystem = (IpAddr, (IpAddr, Option<u16>));
@@ -125,8 +131,10 @@ struct Histories {
 impl Histories {
     fn within(&self, source: IpAddr, now: Timestamp) -> u32 {
         let counted = |at: &&Timestamp| now < at.after(HISTORY);
-        let count =
-            self.blocks.get(&source).map_or(0, |history| history.blocks.iter().filter(counted).count());
+        let count = self
+            .blocks
+            .get(&source)
+            .map_or(0, |history| history.blocks.iter().filter(counted).count());
         u32::try_from(count).unwrap_or(u32::MAX)
     }
 
@@ -195,8 +203,15 @@ impl Default for Addresses {
 
 impl Addresses {
     /// The live allowlist entry with the longest prefix that contains the address.
-    pub(crate) fn allowance(&self, address: IpAddr, now: Timestamp) -> Option<(IpNet, Option<Timestamp>)> {
-        self.allowed.covering(address, now).next().map(|(network, allowance)| (network, allowance.until))
+    pub(crate) fn allowance(
+        &self,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> Option<(IpNet, Option<Timestamp>)> {
+        self.allowed
+            .covering(address, now)
+            .next()
+            .map(|(network, allowance)| (network, allowance.until))
     }
 
     /// The live denylist entry made by `by` with the longest prefix that contains the address.
@@ -207,13 +222,20 @@ impl Addresses {
         now: Timestamp,
     ) -> Option<(IpNet, Option<Timestamp>)> {
         let mut denials = self.denied.covering(address, now);
-        denials.find(|(_, denial)| denial.by == by).map(|(network, denial)| (network, denial.until))
+        denials
+            .find(|(_, denial)| denial.by == by)
+            .map(|(network, denial)| (network, denial.until))
     }
 
     /// When the next block, denial or allowance ends.
     pub(crate) fn next_end(&self) -> Option<Timestamp> {
         let crowded_out = self.crowded_out().next().map(|(end, _)| end);
-        let ends = [self.blocks.next_end(), self.denied.next_end(), self.allowed.next_end(), crowded_out];
+        let ends = [
+            self.blocks.next_end(),
+            self.denied.next_end(),
+            self.allowed.next_end(),
+            crowded_out,
+        ];
         ends.into_iter().flatten().min()
     }
 
@@ -225,7 +247,11 @@ impl Addresses {
     /// When the automatic denials end because the list is full, the earliest first.
     pub(crate) fn crowded_out(&self) -> impl Iterator<Item = (Timestamp, IpNet)> {
         let is_full = self.denied.len() >= MAX_DENIED;
-        let oldest = if is_full { self.automatic.iter() } else { std::collections::btree_set::Iter::default() };
+        let oldest = if is_full {
+            self.automatic.iter()
+        } else {
+            std::collections::btree_set::Iter::default()
+        };
         oldest.map(|(since, network)| (since.after(DENIED_AT_LEAST), *network))
     }
 
@@ -246,7 +272,11 @@ impl Addresses {
     /// Whether releasing exactly this address would end a rule.
     pub(crate) fn lists(&self, address: IpAddr, now: Timestamp) -> bool {
         self.denied.get(&IpNet::from(address), now).is_some()
-            || self.blocks.blocks(address).iter().any(|block| block.is_live(now))
+            || self
+                .blocks
+                .blocks(address)
+                .iter()
+                .any(|block| block.is_live(now))
     }
 
     /// The number of an address's dynamic blocks that still count towards the denylist.
@@ -255,13 +285,22 @@ impl Addresses {
     }
 
     /// Whether an administrator released the source after `observed_at`.
-    pub(crate) fn is_forgiven(&self, source: IpAddr, observed_at: Timestamp, now: Timestamp) -> bool {
-        self.released.get(&source, RELEASES, now).is_some_and(|(released_at, ())| observed_at <= released_at)
+    pub(crate) fn is_forgiven(
+        &self,
+        source: IpAddr,
+        observed_at: Timestamp,
+        now: Timestamp,
+    ) -> bool {
+        self.released
+            .get(&source, RELEASES, now)
+            .is_some_and(|(released_at, ())| observed_at <= released_at)
     }
 
     /// How often in a row a port was blocked within the last day.
     pub(crate) fn port_blocks_counted(&self, source: IpAddr, port: u16, now: Timestamp) -> u32 {
-        self.port_blocks.get(&(source, port), PORT_BLOCKS, now).map_or(0, |(_, count)| *count)
+        self.port_blocks
+            .get(&(source, port), PORT_BLOCKS, now)
+            .map_or(0, |(_, count)| *count)
     }
 
     /// How often in a row a source was blocked with this scope at a system, within the last day.
@@ -272,7 +311,9 @@ impl Addresses {
         scope: Scope,
         now: Timestamp,
     ) -> u32 {
-        let counted = self.system_blocks.get(&(source, (system, scope.port())), PORT_BLOCKS, now);
+        let counted = self
+            .system_blocks
+            .get(&(source, (system, scope.port())), PORT_BLOCKS, now);
         counted.map_or(0, |(_, count)| *count)
     }
 
@@ -281,20 +322,40 @@ impl Addresses {
     pub(crate) fn is_corroborated(
         &self,
         source: IpAddr,
-        victims: Seen<IpAddr>, hosts: Seen<HostId>,
+        victims: Seen<IpAddr>,
+        hosts: Seen<HostId>,
         now: Timestamp,
     ) -> bool {
-        if self.blocks_counted(source, now) == 0 { return false; }
+        if self.blocks_counted(source, now) == 0 {
+            return false;
+        }
         self.histories.blocks.get(&source).is_some_and(|history| {
-            history.victims.and(victims) == Seen::Several || history.hosts.and(hosts) == Seen::Several
+            history.victims.and(victims) == Seen::Several
+                || history.hosts.and(hosts) == Seen::Several
         })
     }
 
     pub(crate) fn block(&mut self, event: &AddressBlocked, host: HostId, at: Timestamp) {
-        let AddressBlocked { block, source, scope, sanction, reason, until, block_count } = event;
-        let is_longer = self.blocks.blocks(*source).iter().any(|held| held.id == *block && held.is_live(at));
+        let AddressBlocked {
+            block,
+            source,
+            scope,
+            sanction,
+            reason,
+            until,
+            block_count,
+        } = event;
+        let is_longer = self
+            .blocks
+            .blocks(*source)
+            .iter()
+            .any(|held| held.id == *block && held.is_live(at));
         let is_dynamic = matches!(reason, BlockReason::Attack { .. });
-        let detail = BlockDetail { length: until.since(at), block_count: *block_count, is_dynamic };
+        let detail = BlockDetail {
+            length: until.since(at),
+            block_count: *block_count,
+            is_dynamic,
+        };
         let held = Block::of(event, detail);
         let system = held.system;
         self.blocks.insert(*source, held, at);
@@ -302,15 +363,22 @@ impl Addresses {
             return;
         }
         if let Scope::AddressPort(port) = *scope {
-            let count = self.port_blocks_counted(*source, port, at).saturating_add(1);
-            self.port_blocks.insert((*source, port), count, PORT_BLOCKS, at);
+            let count = self
+                .port_blocks_counted(*source, port, at)
+                .saturating_add(1);
+            self.port_blocks
+                .insert((*source, port), count, PORT_BLOCKS, at);
         }
         if let Some(system) = system {
-            let count = self.blocks_counted_at(*source, system, *scope, at).saturating_add(1);
-            self.system_blocks.insert((*source, (system, scope.port())), count, PORT_BLOCKS, at);
+            let count = self
+                .blocks_counted_at(*source, system, *scope, at)
+                .saturating_add(1);
+            self.system_blocks
+                .insert((*source, (system, scope.port())), count, PORT_BLOCKS, at);
         }
         if *block_count > 0 {
-            self.histories.push(*source, victim_of(reason), Seen::One(host), at);
+            self.histories
+                .push(*source, victim_of(reason), Seen::One(host), at);
         }
     }
 
@@ -320,7 +388,15 @@ impl Addresses {
             && !event.scope.is_at_system()
         {
             let closed = Closed::of(event.scope, event.sanction);
-            self.pairs.block(Pair { source: event.source, victim, closed }, event.until, at);
+            self.pairs.block(
+                Pair {
+                    source: event.source,
+                    victim,
+                    closed,
+                },
+                event.until,
+                at,
+            );
         }
     }
 
@@ -348,7 +424,8 @@ impl Addresses {
     fn forgive(&mut self, source: IpAddr, at: Timestamp) {
         self.histories.take(source);
         self.port_blocks.forget((source, 0)..=(source, u16::MAX));
-        self.system_blocks.forget((source, (FIRST_ADDRESS, None))..=(source, (LAST_ADDRESS, Some(u16::MAX))));
+        self.system_blocks
+            .forget((source, (FIRST_ADDRESS, None))..=(source, (LAST_ADDRESS, Some(u16::MAX))));
         self.released.insert(source, (), RELEASES, at);
     }
 
@@ -357,8 +434,17 @@ impl Addresses {
         let AddressDenied { network, until, .. } = event;
         let by = DeniedBy::of(&event.reason);
         self.remove_denial(network);
-        self.denied.insert(*network, Denial { by, since: at, until: *until });
-        if by == DeniedBy::Threshold { self.automatic.insert((at, *network)); }
+        self.denied.insert(
+            *network,
+            Denial {
+                by,
+                since: at,
+                until: *until,
+            },
+        );
+        if by == DeniedBy::Threshold {
+            self.automatic.insert((at, *network));
+        }
     }
 
     fn remove_denial(&mut self, network: &IpNet) -> Option<Denial> {
@@ -370,30 +456,53 @@ impl Addresses {
     /// Adds an allowlist entry. Existing blocks are kept, and apply again when the entry is
     /// removed.
     pub(crate) fn allow(&mut self, event: &AddressAllowed) {
-        let AddressAllowed { network, until, by: _, note: _ } = event;
+        let AddressAllowed {
+            network,
+            until,
+            by: _,
+            note: _,
+        } = event;
         self.allowed.insert(*network, Allowance { until: *until });
     }
 
     /// Removes a list entry. Returns the address whose history was deleted, if there is one.
     pub(crate) fn delist(&mut self, event: &AddressDelisted, at: Timestamp) -> Option<IpAddr> {
-        let AddressDelisted { list, network, cause } = event;
+        let AddressDelisted {
+            list,
+            network,
+            cause,
+        } = event;
         let denied = match list {
             AddressList::Allow => {
                 self.allowed.remove(network);
                 return None;
             }
-            AddressList::Deny => self.remove_denial(network).filter(|denial| denial.lasts(at)),
+            AddressList::Deny => self
+                .remove_denial(network)
+                .filter(|denial| denial.lasts(at)),
         };
         match (cause, denied) {
             (ReleaseCause::Expired, _)
-            | (ReleaseCause::Manual { by: _ }, Some(Denial { by: DeniedBy::Person, .. })) => {
+            | (
+                ReleaseCause::Manual { by: _ },
+                Some(Denial {
+                    by: DeniedBy::Person,
+                    ..
+                }),
+            ) => {
                 return None;
             }
             // The network is not on the denylist, so this ends its temporary block.
             (ReleaseCause::Manual { by: _ }, None) => self.blocks.release_network(network),
             // Otherwise the next attack would count with all earlier ones and deny the address
             // again.
-            (ReleaseCause::Manual { by: _ }, Some(Denial { by: DeniedBy::Threshold, .. })) => {}
+            (
+                ReleaseCause::Manual { by: _ },
+                Some(Denial {
+                    by: DeniedBy::Threshold,
+                    ..
+                }),
+            ) => {}
         }
         let source = network.network();
         self.forgive(source, at);
@@ -436,8 +545,14 @@ impl Canonical for Allowance {
 
 impl Canonical for BlockDetail {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { length, block_count, is_dynamic } = self;
-        u64::try_from(length.as_nanos()).unwrap_or(u64::MAX).put(out);
+        let Self {
+            length,
+            block_count,
+            is_dynamic,
+        } = self;
+        u64::try_from(length.as_nanos())
+            .unwrap_or(u64::MAX)
+            .put(out);
         block_count.put(out);
         u8::from(*is_dynamic).put(out);
     }
@@ -445,7 +560,11 @@ impl Canonical for BlockDetail {
 
 impl Canonical for History {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { blocks, victims, hosts } = self;
+        let Self {
+            blocks,
+            victims,
+            hosts,
+        } = self;
         blocks.put(out);
         victims.put(out);
         hosts.put(out);

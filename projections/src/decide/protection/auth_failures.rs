@@ -36,12 +36,24 @@ pub(crate) struct Tally {
 }
 
 impl Tally {
-    pub(crate) const NOTHING: Self = Self { proven: 0, unproven: 0, witness: Seen::Nobody };
+    pub(crate) const NOTHING: Self = Self {
+        proven: 0,
+        unproven: 0,
+        witness: Seen::Nobody,
+    };
 
     /// Failed authentications reported by `host`.
     pub(crate) fn reported(proven: u32, unproven: u32, host: HostId) -> Self {
-        let witness = if proven == 0 { Seen::Nobody } else { Seen::One(host) };
-        Self { proven, unproven, witness }
+        let witness = if proven == 0 {
+            Seen::Nobody
+        } else {
+            Seen::One(host)
+        };
+        Self {
+            proven,
+            unproven,
+            witness,
+        }
     }
 
     pub(crate) fn and(self, other: Self) -> Self {
@@ -86,7 +98,10 @@ struct Window {
 
 impl Window {
     fn tally(&self, second: u64) -> Tally {
-        let live = self.buckets.iter().filter(|bucket| counts(bucket.second, second));
+        let live = self
+            .buckets
+            .iter()
+            .filter(|bucket| counts(bucket.second, second));
         live.fold(Tally::NOTHING, |sum, bucket| sum.and(bucket.tally))
     }
 
@@ -124,7 +139,9 @@ pub(crate) struct AuthFailures {
 impl AuthFailures {
     /// A source's failed authentications within the window that ends at `now`.
     pub(crate) fn tally(&self, source: IpAddr, now: Timestamp) -> Tally {
-        self.sources.get(&source).map_or(Tally::NOTHING, |window| window.tally(second_of(now)))
+        self.sources
+            .get(&source)
+            .map_or(Tally::NOTHING, |window| window.tally(second_of(now)))
     }
 
     pub(crate) fn evicted(&self) -> u64 {
@@ -137,7 +154,9 @@ impl AuthFailures {
         if !sums.is_empty() {
             self.forget_before(second);
         }
-        for (source, tally) in sums { self.add_one(source, tally, second); }
+        for (source, tally) in sums {
+            self.add_one(source, tally, second);
+        }
     }
 
     fn add_one(&mut self, source: IpAddr, tally: Tally, second: u64) {
@@ -175,7 +194,9 @@ impl AuthFailures {
         let second = second_of(now);
         let mut kept = Self::default();
         for (source, mut window) in std::mem::take(&mut self.sources) {
-            window.buckets.retain(|bucket| counts(bucket.second, second));
+            window
+                .buckets
+                .retain(|bucket| counts(bucket.second, second));
             if !window.buckets.is_empty() {
                 kept.ages_mut(&window).insert((window.last(), source));
                 kept.sources.insert(source, window);
@@ -197,7 +218,9 @@ impl AuthFailures {
 
     fn forget_before(&mut self, second: u64) {
         let is_past = |ages: &BTreeSet<(u64, IpAddr)>| {
-            ages.first().filter(|(last, _)| !counts(*last, second)).map(|(_, source)| *source)
+            ages.first()
+                .filter(|(last, _)| !counts(*last, second))
+                .map(|(_, source)| *source)
         };
         while let Some(source) = is_past(&self.weak_ages).or_else(|| is_past(&self.proven_ages)) {
             self.take(source);
@@ -205,8 +228,14 @@ impl AuthFailures {
     }
 
     fn evict(&mut self) {
-        let quietest = self.weak_ages.first().or(self.proven_ages.first()).map(|(_, source)| *source);
-        if let Some(source) = quietest { self.forget(source); }
+        let quietest = self
+            .weak_ages
+            .first()
+            .or(self.proven_ages.first())
+            .map(|(_, source)| *source);
+        if let Some(source) = quietest {
+            self.forget(source);
+        }
     }
 
     fn ages_mut(&mut self, window: &Window) -> &mut BTreeSet<(u64, IpAddr)> {
@@ -214,7 +243,11 @@ impl AuthFailures {
     }
 
     fn ages_of(&mut self, is_proven: bool) -> &mut BTreeSet<(u64, IpAddr)> {
-        if is_proven { &mut self.proven_ages } else { &mut self.weak_ages }
+        if is_proven {
+            &mut self.proven_ages
+        } else {
+            &mut self.weak_ages
+        }
     }
 }
 
@@ -230,7 +263,11 @@ const fn counts(second: u64, now: u64) -> bool {
 
 impl Canonical for Tally {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { proven, unproven, witness } = self;
+        let Self {
+            proven,
+            unproven,
+            witness,
+        } = self;
         proven.put(out);
         unproven.put(out);
         witness.put(out);
@@ -254,7 +291,12 @@ impl Canonical for Window {
 
 impl Canonical for AuthFailures {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { sources, weak_ages: _, proven_ages: _, evicted } = self;
+        let Self {
+            sources,
+            weak_ages: _,
+            proven_ages: _,
+            evicted,
+        } = self;
         sources.put(out);
         evicted.put(out);
     }
@@ -280,9 +322,16 @@ mod tests {
     fn auth_failures_count_for_a_minute_at_most() {
         let mut auth_failures = AuthFailures::default();
         for second in 0..120_u64 {
-            auth_failures.add(vec![(source(1), proven(1))], Timestamp::from_seconds(1_000 + second));
+            auth_failures.add(
+                vec![(source(1), proven(1))],
+                Timestamp::from_seconds(1_000 + second),
+            );
         }
-        let at = |second: u64| auth_failures.tally(source(1), Timestamp::from_seconds(second)).proven;
+        let at = |second: u64| {
+            auth_failures
+                .tally(source(1), Timestamp::from_seconds(second))
+                .proven
+        };
         assert_eq!((at(1_119), at(1_149), at(1_178), at(1_179)), (60, 30, 1, 0));
     }
 
@@ -292,7 +341,9 @@ mod tests {
         let now = Timestamp::from_seconds(1_000);
         let limit = u32::try_from(MAX_FAILING_SOURCES).unwrap();
         auth_failures.add(vec![(source(0), proven(5))], now);
-        for number in 1..limit { auth_failures.add(vec![(source(number), unproven(5))], now); }
+        for number in 1..limit {
+            auth_failures.add(vec![(source(number), unproven(5))], now);
+        }
         auth_failures.add(vec![(source(limit), unproven(5))], now);
         auth_failures.add(vec![(source(limit + 1), proven(5))], now);
         assert_eq!(auth_failures.sources.len(), MAX_FAILING_SOURCES);
@@ -301,7 +352,11 @@ mod tests {
         assert_eq!(auth_failures.tally(source(limit + 1), now).proven, 5);
         let later = Timestamp::from_seconds(1_060);
         auth_failures.add(vec![(source(7), proven(1))], later);
-        assert_eq!(auth_failures.sources.len(), 1, "what no longer counts is forgotten");
+        assert_eq!(
+            auth_failures.sources.len(),
+            1,
+            "what no longer counts is forgotten"
+        );
     }
 
     #[test]
@@ -309,7 +364,9 @@ mod tests {
         let mut auth_failures = AuthFailures::default();
         let now = Timestamp::from_seconds(1_000);
         let limit = u32::try_from(MAX_FAILING_SOURCES).unwrap();
-        for number in 0..limit { auth_failures.add(vec![(source(number), proven(1))], now); }
+        for number in 0..limit {
+            auth_failures.add(vec![(source(number), proven(1))], now);
+        }
         auth_failures.add(vec![(source(limit), unproven(1))], now);
         assert_eq!(auth_failures.tally(source(limit), now), Tally::NOTHING);
         assert_eq!(auth_failures.evicted(), 1);

@@ -11,19 +11,19 @@ use std::time::Duration;
 use ipnet::IpNet;
 use log_format::event::{
     Actor, AddressBlocked, AddressDenied, AddressReleased, AttackEvent, AttackKind, AttackObserved,
-    BlockReason, DenyReason, DenylistEvent, Event, Evidence, NoteObserved, PhonesSpared, ReleaseCause, Rule,
-    RuleMode, Sanction, Scope, AuthFailureDelta, AuthFailuresCounted,
+    AuthFailureDelta, AuthFailuresCounted, BlockReason, DenyReason, DenylistEvent, Event, Evidence,
+    NoteObserved, PhonesSpared, ReleaseCause, Rule, RuleMode, Sanction, Scope,
 };
 use log_format::ids::{BlockId, CommandId, HostId};
 use log_format::time::Timestamp;
 
 use super::addresses::{Addresses, MAX_DENIED, victim_of};
+use super::auth_failures::{AUTH_FAILURE_WINDOW, Tally};
 use super::escalation;
 use super::lists;
 use super::presets::Preset;
 use super::seen::Seen;
 use super::settings::{MAX_BLOCK_SECONDS, check_range};
-use super::auth_failures::{AUTH_FAILURE_WINDOW, Tally};
 use crate::address::canonical;
 use crate::block_table::blockable;
 use crate::decide::command::{BlockItem, MAX_BATCH, block_id};
@@ -71,18 +71,28 @@ pub(in crate::decide) struct Observer {
 pub(in crate::decide) fn observe(
     model: &Model,
     event: AttackEvent,
-    block: BlockId, observer: Observer,
+    block: BlockId,
+    observer: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
     match event {
         AttackEvent::Observed(observed) => report_attack(model, observed, block, observer, at),
-        AttackEvent::AuthFailuresCounted(counted) => count_auth_failures(model, counted, block, observer, at),
+        AttackEvent::AuthFailuresCounted(counted) => {
+            count_auth_failures(model, counted, block, observer, at)
+        }
         AttackEvent::KnownSourcesSeen(seen) => vec![super::known_sources::seen(seen)],
         AttackEvent::PhonesSpared(spared) => vec![super::known_sources::spared(&spared)],
         AttackEvent::Noted(noted) => {
             let source = canonical(noted.source);
             let victim = canonical(noted.victim);
-            vec![NoteObserved { source, victim, ..noted }.into()]
+            vec![
+                NoteObserved {
+                    source,
+                    victim,
+                    ..noted
+                }
+                .into(),
+            ]
         }
     }
 }
@@ -91,11 +101,15 @@ pub(in crate::decide) fn observe(
 fn report_attack(
     model: &Model,
     observed: AttackObserved,
-    block: BlockId, seen: Observer,
+    block: BlockId,
+    seen: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
-    let observed =
-        AttackObserved { source: canonical(observed.source), victim: canonical(observed.victim), ..observed };
+    let observed = AttackObserved {
+        source: canonical(observed.source),
+        victim: canonical(observed.victim),
+        ..observed
+    };
     let offence = due(observed.sanction, observed.evidence).map(|due| {
         let (source, scope) = block_target(observed.source, observed.scope, due);
         let reason = BlockReason::Attack {
@@ -106,21 +120,44 @@ fn report_attack(
             victim: observed.victim,
             known_user_agent: observed.known_user_agent,
         };
-        Offence { source, scope, due, reason, block, seen }
+        Offence {
+            source,
+            scope,
+            due,
+            reason,
+            block,
+            seen,
+        }
     });
     // A sensor that does not know a rule's new mode yet still reports it.
     let is_enforced = model.settings.mode_of(observed.rule) == RuleMode::Enforce;
     let source = observed.source;
     let victim = observed.victim;
-    let offence = if is_enforced && offence.is_some() && !super::unblocks::is_allowed_at(model, source, victim, at) { offence } else { None };
-    let ended =
-        offence.as_ref().and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), seen.at));
+    let offence = if is_enforced
+        && offence.is_some()
+        && !super::unblocks::is_allowed_at(model, source, victim, at)
+    {
+        offence
+    } else {
+        None
+    };
+    let ended = offence
+        .as_ref()
+        .and_then(|_| super::unblocks::end_for_attack(model, source, Some(victim), seen.at));
     let narrowed = offence.and_then(|offence| offices::narrowed(model, offence, source, at));
     let (offence, list) = narrowed.unzip();
     let sanction = offence.and_then(|offence| sanction(model, offence, source, at));
-    let list = if sanction.is_some() { list.flatten().map(Event::from) } else { None };
+    let list = if sanction.is_some() {
+        list.flatten().map(Event::from)
+    } else {
+        None
+    };
     let fact = Event::from(observed);
-    std::iter::once(fact).chain(list).chain(sanction.map(Event::Denylist)).chain(ended).collect()
+    std::iter::once(fact)
+        .chain(list)
+        .chain(sanction.map(Event::Denylist))
+        .chain(ended)
+        .collect()
 }
 
 /// The address or network to block: at most what the sensor suggests. Unproven attacks never block
@@ -128,7 +165,9 @@ fn report_attack(
 fn block_target(source: IpAddr, scope: Scope, due: DueBlock) -> (IpAddr, Scope) {
     match (scope, due) {
         (Scope::Prefix(length), DueBlock::Block) => blockable(source, length)
-            .map_or((source, Scope::Address), |(base, length)| (base, Scope::Prefix(length))),
+            .map_or((source, Scope::Address), |(base, length)| {
+                (base, Scope::Prefix(length))
+            }),
         (Scope::Address | Scope::Prefix(_), _) => (source, Scope::Address),
         (Scope::AddressPort(_) | Scope::PortAtSystem(_), _) => (source, scope),
         (Scope::AroundPhones, _) => (PhonesSpared::source_of(source), scope),
@@ -140,14 +179,18 @@ fn block_target(source: IpAddr, scope: Scope, due: DueBlock) -> (IpAddr, Scope) 
 fn count_auth_failures(
     model: &Model,
     counted: AuthFailuresCounted,
-    block: BlockId, seen: Observer,
+    block: BlockId,
+    seen: Observer,
     at: Timestamp,
 ) -> Vec<Event> {
     let deltas: Vec<AuthFailureDelta> = counted
         .deltas
         .into_iter()
         .take(AuthFailuresCounted::MAX_DELTAS)
-        .map(|delta| AuthFailureDelta { source: canonical(delta.source), ..delta })
+        .map(|delta| AuthFailureDelta {
+            source: canonical(delta.source),
+            ..delta
+        })
         .collect();
     let limit = model.settings.bad_registrations_per_minute;
     let is_enforced = model.settings.mode_of(Rule::BadRegistrations) == RuleMode::Enforce;
@@ -162,8 +205,25 @@ fn count_auth_failures(
             let due = due(Sanction::Block, evidence)?;
             let reason = auth_failures_reason(source, evidence, tally.total());
             let scope = Scope::Address;
-            let sanction = sanction(model, Offence { source, scope, due, reason, block, seen }, source, at);
-            let ended = super::unblocks::end_for_attack(model, source, None, seen.at.before(AUTH_FAILURE_DELAY));
+            let sanction = sanction(
+                model,
+                Offence {
+                    source,
+                    scope,
+                    due,
+                    reason,
+                    block,
+                    seen,
+                },
+                source,
+                at,
+            );
+            let ended = super::unblocks::end_for_attack(
+                model,
+                source,
+                None,
+                seen.at.before(AUTH_FAILURE_DELAY),
+            );
             Some(sanction.map(Event::Denylist).into_iter().chain(ended))
         })
         .flatten()
@@ -180,18 +240,28 @@ pub(in crate::decide) fn countable(
     addresses: &Addresses,
     deltas: &[AuthFailureDelta],
     host: HostId,
-    observed_at: Timestamp, at: Timestamp,
+    observed_at: Timestamp,
+    at: Timestamp,
 ) -> Vec<(IpAddr, Tally)> {
     let mut sums: Vec<(IpAddr, Tally)> = Vec::new();
     if at.since(observed_at) > AUTH_FAILURE_WINDOW {
         return sums;
     }
     // All other rules are triggered by a single host, so there is nothing to sum.
-    let summed = deltas.iter().filter(|delta| delta.rule == Rule::BadRegistrations);
-    sums.extend(summed.map(|AuthFailureDelta { source, rule: _, proven, unproven }| {
-        (*source, Tally::reported(*proven, *unproven, host))
-    }));
-    sums.retain(|(source, _)| !addresses.is_forgiven(*source, observed_at.before(AUTH_FAILURE_DELAY), at));
+    let summed = deltas
+        .iter()
+        .filter(|delta| delta.rule == Rule::BadRegistrations);
+    sums.extend(summed.map(
+        |AuthFailureDelta {
+             source,
+             rule: _,
+             proven,
+             unproven,
+         }| { (*source, Tally::reported(*proven, *unproven, host)) },
+    ));
+    sums.retain(|(source, _)| {
+        !addresses.is_forgiven(*source, observed_at.before(AUTH_FAILURE_DELAY), at)
+    });
     sums.sort_by_key(|(source, _)| *source);
     sums.dedup_by(|(source, added), (kept, sum)| {
         let is_same = source == kept;
@@ -216,7 +286,11 @@ pub(in crate::decide) fn block_all(
         return Err(Rejection::EmptyList { field: "items" });
     }
     if items.len() > MAX_BATCH {
-        return Err(Rejection::TooMany { field: "items", count: items.len(), limit: MAX_BATCH });
+        return Err(Rejection::TooMany {
+            field: "items",
+            count: items.len(),
+            limit: MAX_BATCH,
+        });
     }
     let mut seen = BTreeSet::new();
     let mut events = Vec::new();
@@ -232,7 +306,10 @@ pub(in crate::decide) fn block_all(
         if decided.is_err() && log_format::planted::is_on("batch_done_in_part") {
             continue;
         }
-        events.extend(decided.map_err(|why| Rejection::InBatch { place, why: Box::new(why) })?);
+        events.extend(decided.map_err(|why| Rejection::InBatch {
+            place,
+            why: Box::new(why),
+        })?);
     }
     Ok(events)
 }
@@ -240,8 +317,13 @@ pub(in crate::decide) fn block_all(
 /// Blocks an address on an administrator's request, after `earlier` others in the same entry.
 pub(in crate::decide) fn block(
     model: &Model,
-    BlockItem { source, seconds, note }: BlockItem,
-    block: BlockId, earlier: usize,
+    BlockItem {
+        source,
+        seconds,
+        note,
+    }: BlockItem,
+    block: BlockId,
+    earlier: usize,
     by: Actor,
     at: Timestamp,
 ) -> Result<Vec<Event>, Rejection> {
@@ -251,24 +333,50 @@ pub(in crate::decide) fn block(
     let until = at.after(Duration::from_secs(seconds));
     let network = IpNet::from(source_address);
     match model.verdict(source_address, at) {
-        Verdict::NeverBlocked(why) => return Err(Rejection::NeverBlocked { source_address, why }),
-        Verdict::Allowed { network: allowed, .. } => return Err(Rejection::Allowlisted { network, allowed }),
+        Verdict::NeverBlocked(why) => {
+            return Err(Rejection::NeverBlocked {
+                source_address,
+                why,
+            });
+        }
+        Verdict::Allowed {
+            network: allowed, ..
+        } => return Err(Rejection::Allowlisted { network, allowed }),
         // A block that outlasts the denial applies after it.
-        Verdict::Denied { network: denied, until: end } if end.is_none_or(|end| until <= end) => {
+        Verdict::Denied {
+            network: denied,
+            until: end,
+        } if end.is_none_or(|end| until <= end) => {
             return Err(Rejection::AlreadyDenied { network, denied });
         }
         Verdict::Blocked { until: held } if until <= held => {
-            return Err(Rejection::AlreadyBlocked { source_address, until: held });
+            return Err(Rejection::AlreadyBlocked {
+                source_address,
+                until: held,
+            });
         }
         // The kernel stores one end time per address, so a short block would cut the longer soft
         // block short.
         Verdict::SoftBlocked { until: held } if until < held => {
-            return Err(Rejection::AlreadyBlocked { source_address, until: held });
+            return Err(Rejection::AlreadyBlocked {
+                source_address,
+                until: held,
+            });
         }
-        Verdict::Denied { .. } | Verdict::Blocked { .. } | Verdict::SoftBlocked { .. } | Verdict::Free => {}
+        Verdict::Denied { .. }
+        | Verdict::Blocked { .. }
+        | Verdict::SoftBlocked { .. }
+        | Verdict::Free => {}
     }
-    if !model.addresses.blocks.has_room_after(earlier, source_address) {
-        return Err(Rejection::ListFull { list: "blocks", limit: model.addresses.blocks.limit() });
+    if !model
+        .addresses
+        .blocks
+        .has_room_after(earlier, source_address)
+    {
+        return Err(Rejection::ListFull {
+            list: "blocks",
+            limit: model.addresses.blocks.limit(),
+        });
     }
     let blocked = AddressBlocked {
         block,
@@ -286,9 +394,16 @@ pub(in crate::decide) fn block(
 pub(in crate::decide) fn expire(model: &Model, at: Timestamp) -> Vec<Event> {
     let ended = model.addresses.blocks.ended(at);
     let released = ended.map(|source| {
-        DenylistEvent::AddressReleased(AddressReleased { source, cause: ReleaseCause::Expired })
+        DenylistEvent::AddressReleased(AddressReleased {
+            source,
+            cause: ReleaseCause::Expired,
+        })
     });
-    released.chain(lists::ended(model, at)).take(MAX_RELEASES).map(Event::Denylist).collect()
+    released
+        .chain(lists::ended(model, at))
+        .take(MAX_RELEASES)
+        .map(Event::Denylist)
+        .collect()
 }
 
 /// The block for an attack: what the sensor suggests, limited by the evidence. An address is
@@ -306,14 +421,26 @@ const fn due(sanction: Sanction, evidence: Evidence) -> Option<DueBlock> {
 
 /// The event for an attack; `None` if the address is never blocked, is blocked as severely already,
 /// or was released by an administrator since.
-fn sanction(model: &Model, offence: Offence, address: IpAddr, at: Timestamp) -> Option<DenylistEvent> {
+fn sanction(
+    model: &Model,
+    offence: Offence,
+    address: IpAddr,
+    at: Timestamp,
+) -> Option<DenylistEvent> {
     let is_forgiven = |source| model.addresses.is_forgiven(source, offence.seen.at, at);
     if is_forgiven(address) || is_forgiven(offence.source) {
         return None;
     }
     let offence = corroborate(model, offence, at);
     if model.compute.sender_of(address).is_some() {
-        return servers::sanction(model, Offence { source: address, ..offence }, at);
+        return servers::sanction(
+            model,
+            Offence {
+                source: address,
+                ..offence
+            },
+            at,
+        );
     }
     match (model.verdict(address, at), offence.scope, offence.due) {
         (Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }, _, _) => None,
@@ -327,8 +454,14 @@ fn sanction(model: &Model, offence: Offence, address: IpAddr, at: Timestamp) -> 
             block_port(model, offence, port, at)
         }
         (_, Scope::Prefix(_), _) => block_network(model, offence, at),
-        (Verdict::Blocked { .. } | Verdict::SoftBlocked { .. }, Scope::Address, DueBlock::SoftBlock) => None,
-        (Verdict::Blocked { .. }, Scope::Address, DueBlock::Block) => extend_block(model, offence, at),
+        (
+            Verdict::Blocked { .. } | Verdict::SoftBlocked { .. },
+            Scope::Address,
+            DueBlock::SoftBlock,
+        ) => None,
+        (Verdict::Blocked { .. }, Scope::Address, DueBlock::Block) => {
+            extend_block(model, offence, at)
+        }
         (Verdict::Free, Scope::Address, DueBlock::SoftBlock) => soft_block(model, offence, at),
         (Verdict::SoftBlocked { .. } | Verdict::Free, Scope::Address, DueBlock::Block) => {
             escalate(model, offence, at)
@@ -342,7 +475,10 @@ fn corroborate(model: &Model, mut offence: Offence, at: Timestamp) -> Offence {
     let source = offence.source;
     let victims = victim_of(&offence.reason);
     let hosts = Seen::One(offence.seen.host);
-    if let BlockReason::Attack { evidence: evidence @ Evidence::Proven, .. } = &mut offence.reason
+    if let BlockReason::Attack {
+        evidence: evidence @ Evidence::Proven,
+        ..
+    } = &mut offence.reason
         && (model.addresses.is_corroborated(source, victims, hosts, at)
             || model.addresses.blocks_counted(source, at) >= CORROBORATING_BLOCKS)
     {
@@ -352,7 +488,13 @@ fn corroborate(model: &Model, mut offence: Offence, at: Timestamp) -> Offence {
 }
 
 fn soft_block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
-    let is_agent = matches!(offence.reason, BlockReason::Attack { rule: Rule::BlockedUserAgent, .. });
+    let is_agent = matches!(
+        offence.reason,
+        BlockReason::Attack {
+            rule: Rule::BlockedUserAgent,
+            ..
+        }
+    );
     // The classic preset blocks a listed User-Agent for its usual hour, although the packet may be
     // forged; but only on SIP ports, and it does not count towards the denylist.
     let until = if is_agent && Preset::of(&model.settings) == Some(Preset::SipprotCompat) {
@@ -368,17 +510,35 @@ fn block_port(model: &Model, offence: Offence, port: u16, at: Timestamp) -> Opti
     let (sanction, until) = port_block_detail(model, &offence, port, at);
     let mut held = model.addresses.blocks.port_blocks(offence.source, at);
     let pays = held.any(|(blocked, held)| blocked == port && sanction <= held.sanction);
-    if pays { None } else { dynamic_block(model, offence, sanction, until, 0) }
+    if pays {
+        None
+    } else {
+        dynamic_block(model, offence, sanction, until, 0)
+    }
 }
 
 /// The sanction and the end of a port's next block.
-fn port_block_detail(model: &Model, offence: &Offence, port: u16, at: Timestamp) -> (Sanction, Timestamp) {
+fn port_block_detail(
+    model: &Model,
+    offence: &Offence,
+    port: u16,
+    at: Timestamp,
+) -> (Sanction, Timestamp) {
     let source = offence.source;
     match offence.due {
-        DueBlock::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
+        DueBlock::SoftBlock => (
+            Sanction::SoftBlock,
+            escalation::soft_until(offence.block, source, at),
+        ),
         DueBlock::Block => {
-            let repetition = model.addresses.port_blocks_counted(source, port, at).saturating_add(1);
-            (Sanction::Block, escalation::port_block_until(repetition, at))
+            let repetition = model
+                .addresses
+                .port_blocks_counted(source, port, at)
+                .saturating_add(1);
+            (
+                Sanction::Block,
+                escalation::port_block_until(repetition, at),
+            )
         }
     }
 }
@@ -389,7 +549,10 @@ fn block_network(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyl
     let source = offence.source;
     let scope = offence.scope;
     let blocks = model.addresses.blocks.blocks(source).iter();
-    if blocks.filter(|block| block.scope == scope).any(|block| block.is_live(at)) {
+    if blocks
+        .filter(|block| block.scope == scope)
+        .any(|block| block.is_live(at))
+    {
         return None;
     }
     let block_count = model.addresses.blocks_counted(source, at).saturating_add(1);
@@ -402,11 +565,24 @@ fn extend_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denyli
     if model.settings.is_flat() {
         return None;
     }
-    let held = model.addresses.blocks.strongest(offence.source, at).filter(|held| held.detail.is_dynamic)?;
+    let held = model
+        .addresses
+        .blocks
+        .strongest(offence.source, at)
+        .filter(|held| held.detail.is_dynamic)?;
     let until = escalation::extended_until(held.detail.length, held.until, at)?;
     let id = held.id;
     let block_count = held.detail.block_count;
-    dynamic_block(model, Offence { block: id, ..offence }, Sanction::Block, until, block_count)
+    dynamic_block(
+        model,
+        Offence {
+            block: id,
+            ..offence
+        },
+        Sanction::Block,
+        until,
+        block_count,
+    )
 }
 
 /// Escalates to a longer block, or to the denylist if the threshold is reached and the list is not
@@ -418,7 +594,10 @@ fn escalate(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEv
     if 0 < threshold && threshold <= blocks && model.addresses.denied.len() < MAX_DENIED {
         return Some(DenylistEvent::AddressDenied(AddressDenied {
             network: IpNet::from(source),
-            reason: DenyReason::Threshold { blocks, last: offence.reason },
+            reason: DenyReason::Threshold {
+                blocks,
+                last: offence.reason,
+            },
             until: None,
         }));
     }
@@ -432,17 +611,36 @@ fn next_block(model: &Model, offence: Offence, at: Timestamp) -> Option<Denylist
     let until = escalation::firm_until(&model.settings, block_count, offence.block, source, at);
     // The kernel stores one end time per address, so a block must not end before the soft block
     // that it replaces.
-    let soft = model.addresses.blocks.strongest(source, at).map(|held| held.until);
-    dynamic_block(model, offence, Sanction::Block, until.max(soft.unwrap_or_default()), block_count)
+    let soft = model
+        .addresses
+        .blocks
+        .strongest(source, at)
+        .map(|held| held.until);
+    dynamic_block(
+        model,
+        offence,
+        Sanction::Block,
+        until.max(soft.unwrap_or_default()),
+        block_count,
+    )
 }
 
 /// The event for a dynamic block; `None` if the block table is full.
 fn dynamic_block(
     model: &Model,
     offence: Offence,
-    sanction: Sanction, until: Timestamp, block_count: u32,
+    sanction: Sanction,
+    until: Timestamp,
+    block_count: u32,
 ) -> Option<DenylistEvent> {
-    let Offence { source, scope, due: _, reason, block, seen: _ } = offence;
+    let Offence {
+        source,
+        scope,
+        due: _,
+        reason,
+        block,
+        seen: _,
+    } = offence;
     let room = model.addresses.blocks.has_room_for(source, sanction);
     room.then_some(DenylistEvent::AddressBlocked(AddressBlocked {
         block,

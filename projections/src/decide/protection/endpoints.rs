@@ -78,13 +78,19 @@ impl Endpoints {
 
     /// The system that has an address.
     pub fn of(&self, address: IpAddr) -> Option<&Endpoint> {
-        self.0.covering(canonical(address), ANY_TIME).next().map(|(_, endpoint)| endpoint)
+        self.0
+            .covering(canonical(address), ANY_TIME)
+            .next()
+            .map(|(_, endpoint)| endpoint)
     }
 
     /// A copy of the list with only the systems that `is_meant` selects.
     pub(crate) fn only(&self, is_meant: impl Fn(IpNet, &Endpoint) -> bool) -> Self {
         let mut list = NetworkList::new();
-        for (network, endpoint) in self.iter().filter(|(network, endpoint)| is_meant(*network, endpoint)) {
+        for (network, endpoint) in self
+            .iter()
+            .filter(|(network, endpoint)| is_meant(*network, endpoint))
+        {
             list.insert(network, endpoint.clone());
         }
         Self(Arc::new(list))
@@ -92,15 +98,31 @@ impl Endpoints {
 
     pub(crate) fn evolve(&mut self, event: &SettingsEvent, log_index: LogIndex, at: Timestamp) {
         match event {
-            SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer: customer_label, by }) => {
+            SettingsEvent::EndpointNamed(EndpointNamed {
+                network,
+                name,
+                customer: customer_label,
+                by,
+            }) => {
                 let name = name.clone();
                 let customer_label = customer_label.clone();
                 let by = by.clone();
                 let since = self.0.get(network, ANY_TIME).map_or(at, |held| held.since);
                 let customer = crate::decide::plain_name(&customer_label.visible());
-                let same = self.0.get(network, ANY_TIME).filter(|held| held.customer == customer);
+                let same = self
+                    .0
+                    .get(network, ANY_TIME)
+                    .filter(|held| held.customer == customer);
                 let customer_since = same.map_or(at, |held| held.customer_since);
-                let endpoint = Endpoint { name, customer_label, by, since, log_index, customer, customer_since };
+                let endpoint = Endpoint {
+                    name,
+                    customer_label,
+                    by,
+                    since,
+                    log_index,
+                    customer,
+                    customer_since,
+                };
                 Arc::make_mut(&mut self.0).insert(*network, endpoint);
             }
             SettingsEvent::EndpointUnnamed(EndpointUnnamed { network, by: _ }) => {
@@ -115,7 +137,10 @@ impl Endpoints {
 }
 
 /// Decides on naming a system. A name that the system already has is not recorded again.
-pub(in crate::decide) fn name(endpoints: &Endpoints, wished: EndpointNamed) -> Result<Vec<Event>, Rejection> {
+pub(in crate::decide) fn name(
+    endpoints: &Endpoints,
+    wished: EndpointNamed,
+) -> Result<Vec<Event>, Rejection> {
     let network = canonical_network(wished.network);
     if let Some(shortest) = too_wide(&network) {
         return Err(Rejection::NetworkTooWide { network, shortest });
@@ -126,10 +151,13 @@ pub(in crate::decide) fn name(endpoints: &Endpoints, wished: EndpointNamed) -> R
     check_length("name", &wished.name)?;
     check_length("customer", &wished.customer)?;
     match endpoints.0.get(&network, ANY_TIME) {
-        Some(held) if held.name == wished.name && held.customer_label == wished.customer => Ok(Vec::new()),
-        None if endpoints.0.len() >= MAX_ENDPOINTS => {
-            Err(Rejection::ListFull { list: "endpoints", limit: MAX_ENDPOINTS })
+        Some(held) if held.name == wished.name && held.customer_label == wished.customer => {
+            Ok(Vec::new())
         }
+        None if endpoints.0.len() >= MAX_ENDPOINTS => Err(Rejection::ListFull {
+            list: "endpoints",
+            limit: MAX_ENDPOINTS,
+        }),
         Some(_) | None => Ok(vec![EndpointNamed { network, ..wished }.into()]),
     }
 }
@@ -149,7 +177,15 @@ pub(in crate::decide) fn unname(
 fn check_length(field: &'static str, text: &Text) -> Result<(), Rejection> {
     let length = String::from_utf8_lossy(text.as_bytes()).chars().count();
     let limit = MAX_ENDPOINT_NAME;
-    if limit < length { Err(Rejection::NameTooLong { field, length, limit }) } else { Ok(()) }
+    if limit < length {
+        Err(Rejection::NameTooLong {
+            field,
+            length,
+            limit,
+        })
+    } else {
+        Ok(())
+    }
 }
 
 /// Serialises the list itself, whether it is shared or not.
@@ -167,7 +203,15 @@ impl<'de> Deserialize<'de> for Endpoints {
 
 impl Canonical for Endpoint {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { name, customer_label, by, since, log_index, customer: _, customer_since } = self;
+        let Self {
+            name,
+            customer_label,
+            by,
+            since,
+            log_index,
+            customer: _,
+            customer_since,
+        } = self;
         customer_since.put(out);
         name.put(out);
         customer_label.put(out);
@@ -190,7 +234,12 @@ mod tests {
     fn named(network: &str, name: &str, customer_label: &str) -> EndpointNamed {
         let name = Text::new(name.as_bytes());
         let customer_label = Text::new(customer_label.as_bytes());
-        EndpointNamed { network: network.parse().unwrap(), name, customer: customer_label, by: Actor::System }
+        EndpointNamed {
+            network: network.parse().unwrap(),
+            name,
+            customer: customer_label,
+            by: Actor::System,
+        }
     }
 
     /// Decides and folds, as the leader does; returns the number of events.
@@ -209,15 +258,19 @@ mod tests {
     }
 
     fn name_of(endpoints: &Endpoints, address: &str) -> Option<String> {
-        endpoints.of(address.parse().unwrap()).map(|endpoint| endpoint.name.visible())
+        endpoints
+            .of(address.parse().unwrap())
+            .map(|endpoint| endpoint.name.visible())
     }
 
     #[test]
     fn the_smallest_network_names_an_address() {
         let mut endpoints = Endpoints::default();
-        for (network, name) in
-            [("10.1.0.0/16", "data centre"), ("10.1.2.3/32", "office"), ("2001:db8::/48", "branch")]
-        {
+        for (network, name) in [
+            ("10.1.0.0/16", "data centre"),
+            ("10.1.2.3/32", "office"),
+            ("2001:db8::/48", "branch"),
+        ] {
             assert_eq!(submit(&mut endpoints, named(network, name, "")), 1);
         }
         for (address, name) in [
@@ -234,10 +287,22 @@ mod tests {
     #[test]
     fn only_a_new_name_is_recorded() {
         let mut endpoints = Endpoints::default();
-        assert_eq!(submit(&mut endpoints, named("10.1.2.3/24", "office", "")), 1);
-        assert_eq!(submit(&mut endpoints, named("10.1.2.0/24", "office", "")), 0);
-        assert_eq!(submit(&mut endpoints, named("10.1.2.0/24", "office", "Bakery")), 1);
-        assert_eq!(submit(&mut endpoints, named("10.1.2.0/24", "shop", "Bakery")), 1);
+        assert_eq!(
+            submit(&mut endpoints, named("10.1.2.3/24", "office", "")),
+            1
+        );
+        assert_eq!(
+            submit(&mut endpoints, named("10.1.2.0/24", "office", "")),
+            0
+        );
+        assert_eq!(
+            submit(&mut endpoints, named("10.1.2.0/24", "office", "Bakery")),
+            1
+        );
+        assert_eq!(
+            submit(&mut endpoints, named("10.1.2.0/24", "shop", "Bakery")),
+            1
+        );
         assert_eq!(endpoints.iter().count(), 1);
         assert_eq!(name_of(&endpoints, "10.1.2.77").as_deref(), Some("shop"));
     }
@@ -247,15 +312,29 @@ mod tests {
         let mut endpoints = Endpoints::default();
         submit(&mut endpoints, named("10.1.0.0/16", "data centre", ""));
         submit(&mut endpoints, named("10.1.2.3/32", "office", ""));
-        let unnamed =
-            |network: &str| EndpointUnnamed { network: network.parse().unwrap(), by: Actor::System };
+        let unnamed = |network: &str| EndpointUnnamed {
+            network: network.parse().unwrap(),
+            by: Actor::System,
+        };
         let events = unname(&endpoints, unnamed("10.1.2.3/32")).unwrap();
         let shared = endpoints.clone();
         fold(&mut endpoints, &events);
-        assert_eq!(name_of(&endpoints, "10.1.2.3").as_deref(), Some("data centre"));
-        assert_eq!(name_of(&shared, "10.1.2.3").as_deref(), Some("office"), "a copy keeps what it had");
+        assert_eq!(
+            name_of(&endpoints, "10.1.2.3").as_deref(),
+            Some("data centre")
+        );
+        assert_eq!(
+            name_of(&shared, "10.1.2.3").as_deref(),
+            Some("office"),
+            "a copy keeps what it had"
+        );
         let refused = unname(&endpoints, unnamed("10.1.2.3/32")).unwrap_err();
-        assert_eq!(refused, Rejection::NotNamed { network: "10.1.2.3/32".parse().unwrap() });
+        assert_eq!(
+            refused,
+            Rejection::NotNamed {
+                network: "10.1.2.3/32".parse().unwrap()
+            }
+        );
     }
 
     #[test]
@@ -263,10 +342,19 @@ mod tests {
         let refused = |wished| name(&Endpoints::default(), wished).unwrap_err().to_string();
         let long = "ž".repeat(MAX_ENDPOINT_NAME + 1);
         for (wished, reason) in [
-            (named("10.0.0.0/7", "a", ""), "network: 10.0.0.0/7 is wider than /8"),
+            (
+                named("10.0.0.0/7", "a", ""),
+                "network: 10.0.0.0/7 is wider than /8",
+            ),
             (named("10.0.0.1/32", " ", ""), "name: it is empty"),
-            (named("10.0.0.1/32", &long, ""), "name: 101 characters are more than 100"),
-            (named("10.0.0.1/32", "a", &long), "customer: 101 characters are more than 100"),
+            (
+                named("10.0.0.1/32", &long, ""),
+                "name: 101 characters are more than 100",
+            ),
+            (
+                named("10.0.0.1/32", "a", &long),
+                "customer: 101 characters are more than 100",
+            ),
         ] {
             let refused = refused(wished);
             assert!(refused.starts_with(reason), "{refused}");
@@ -288,12 +376,26 @@ mod tests {
             let customer_since = since;
             list.insert(
                 address.into(),
-                Endpoint { name, customer_label, by, since, log_index, customer, customer_since },
+                Endpoint {
+                    name,
+                    customer_label,
+                    by,
+                    since,
+                    log_index,
+                    customer,
+                    customer_since,
+                },
             );
         }
         let endpoints = Endpoints(Arc::new(list));
-        assert_eq!(name(&endpoints, named("10.0.0.7/32", "b", "")).map(|events| events.len()), Ok(1));
-        let full = Rejection::ListFull { list: "endpoints", limit: MAX_ENDPOINTS };
+        assert_eq!(
+            name(&endpoints, named("10.0.0.7/32", "b", "")).map(|events| events.len()),
+            Ok(1)
+        );
+        let full = Rejection::ListFull {
+            list: "endpoints",
+            limit: MAX_ENDPOINTS,
+        };
         assert_eq!(name(&endpoints, named("192.0.2.1/32", "b", "")), Err(full));
     }
 }

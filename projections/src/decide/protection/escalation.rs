@@ -36,7 +36,8 @@ pub(in crate::decide) fn soft_until(block: BlockId, source: IpAddr, at: Timestam
 pub(in crate::decide) fn firm_until(
     settings: &Settings,
     block_count: u32,
-    block: BlockId, source: IpAddr,
+    block: BlockId,
+    source: IpAddr,
     at: Timestamp,
 ) -> Timestamp {
     let seconds = settings.seconds_of_block(block_count);
@@ -50,18 +51,25 @@ pub(in crate::decide) fn firm_until(
 pub(in crate::decide) fn port_block_until(repetition: u32, at: Timestamp) -> Timestamp {
     let step = usize::try_from(repetition.saturating_sub(1)).unwrap_or(usize::MAX);
     let [.., last] = PORT_BLOCK_SECONDS;
-    at.after(Duration::from_secs(PORT_BLOCK_SECONDS.get(step).copied().unwrap_or(last)))
+    at.after(Duration::from_secs(
+        PORT_BLOCK_SECONDS.get(step).copied().unwrap_or(last),
+    ))
 }
 
 /// The new end of a block whose source attacks at `at`. `None` while at least half of the block
 /// remains, so that a busy attacker causes two log entries per block length, not thousands.
-pub(in crate::decide) fn extended_until(length: Duration, until: Timestamp, at: Timestamp) -> Option<Timestamp> {
+pub(in crate::decide) fn extended_until(
+    length: Duration,
+    until: Timestamp,
+    at: Timestamp,
+) -> Option<Timestamp> {
     let length = length.min(LONGEST_SLIDE);
     (until.since(at) < length / 2).then(|| at.after(length))
 }
 
 fn jittered(seconds: u64, block: BlockId, source: IpAddr) -> Duration {
-    let thousandths = 1_000 - JITTER_PERMILLE + pseudo_random(block, source) % (2 * JITTER_PERMILLE + 1);
+    let thousandths =
+        1_000 - JITTER_PERMILLE + pseudo_random(block, source) % (2 * JITTER_PERMILLE + 1);
     Duration::from_millis(seconds.saturating_mul(thousandths))
 }
 
@@ -71,7 +79,9 @@ fn pseudo_random(block: BlockId, source: IpAddr) -> u64 {
         block.put(out);
         source.put(out);
     });
-    hash.iter().take(8).fold(0, |number, byte| number << 8 | u64::from(*byte))
+    hash.iter()
+        .take(8)
+        .fold(0, |number, byte| number << 8 | u64::from(*byte))
 }
 
 #[cfg(test)]
@@ -84,9 +94,15 @@ mod tests {
         let source: IpAddr = "192.0.2.1".parse().unwrap();
         let ends: Vec<u64> = (0..=u8::MAX)
             .flat_map(|a| {
-                (0..8_u8).map(move |b| BlockId::new([a, b, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7]))
+                (0..8_u8)
+                    .map(move |b| BlockId::new([a, b, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7, 7]))
             })
-            .map(|block| jittered(3_600, block, source).as_millis().try_into().unwrap())
+            .map(|block| {
+                jittered(3_600, block, source)
+                    .as_millis()
+                    .try_into()
+                    .unwrap()
+            })
             .collect();
         assert_eq!(ends.iter().min(), Some(&3_240_000));
         assert_eq!(ends.iter().max(), Some(&3_960_000));
@@ -98,18 +114,28 @@ mod tests {
     fn a_block_slides_only_in_its_second_half_and_by_a_day_at_most() {
         let at = |hours: u64| Timestamp::from_seconds(hours * 3_600);
         let hours = |hours: u64| Duration::from_secs(hours * 3_600);
-        assert_eq!(extended_until(hours(4), at(104), at(102)), None, "half of it remains");
+        assert_eq!(
+            extended_until(hours(4), at(104), at(102)),
+            None,
+            "half of it remains"
+        );
         assert_eq!(extended_until(hours(4), at(104), at(103)), Some(at(107)));
         assert_eq!(extended_until(hours(96), at(196), at(185)), Some(at(209)));
     }
 
     #[test]
     fn a_single_block_time_is_flat() {
-        let flat = Settings { block_seconds: vec![3_600], ..Settings::default() };
+        let flat = Settings {
+            block_seconds: vec![3_600],
+            ..Settings::default()
+        };
         let block = BlockId::new([9; 16]);
         let source = IpAddr::from([192, 0, 2, 1]);
         let at = Timestamp::from_seconds(1_000);
-        assert_eq!(firm_until(&flat, 3, block, source, at), at.after(Duration::from_secs(3_600)));
+        assert_eq!(
+            firm_until(&flat, 3, block, source, at),
+            at.after(Duration::from_secs(3_600))
+        );
     }
 
     #[test]

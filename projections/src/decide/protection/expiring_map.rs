@@ -27,7 +27,10 @@ pub(crate) struct ExpiringMap<K: Ord, V> {
 
 impl<K: Ord, V> Default for ExpiringMap<K, V> {
     fn default() -> Self {
-        Self { entries: BTreeMap::new(), ages: BTreeSet::new() }
+        Self {
+            entries: BTreeMap::new(),
+            ages: BTreeSet::new(),
+        }
     }
 }
 
@@ -61,7 +64,11 @@ impl<K: Ord + Copy, V> ExpiringMap<K, V> {
 
     /// Removes the values of these keys.
     pub(crate) fn forget(&mut self, keys: RangeInclusive<K>) {
-        let gone: Vec<(Timestamp, K)> = self.entries.range(keys).map(|(key, (at, _))| (*at, *key)).collect();
+        let gone: Vec<(Timestamp, K)> = self
+            .entries
+            .range(keys)
+            .map(|(key, (at, _))| (*at, *key))
+            .collect();
         for (at, key) in gone {
             self.ages.remove(&(at, key));
             self.entries.remove(&key);
@@ -80,7 +87,10 @@ impl<K: Ord + Canonical, V: Canonical> Canonical for ExpiringMap<K, V> {
 mod tests {
     use super::*;
 
-    const BOUND: Bound = Bound { kept_for: Duration::from_secs(10), most: 2 };
+    const BOUND: Bound = Bound {
+        kept_for: Duration::from_secs(10),
+        most: 2,
+    };
 
     fn at(seconds: u64) -> Timestamp {
         Timestamp::from_seconds(seconds)
@@ -95,10 +105,20 @@ mod tests {
         assert_eq!(expiring_map.get(&1, BOUND, at(111)), Some((at(102), &'c')));
         assert_eq!(expiring_map.get(&2, BOUND, at(111)), None, "it is over");
         expiring_map.insert(3, 'd', BOUND, at(103));
-        assert_eq!(expiring_map.get(&2, BOUND, at(103)), None, "the oldest makes room");
+        assert_eq!(
+            expiring_map.get(&2, BOUND, at(103)),
+            None,
+            "the oldest makes room"
+        );
         expiring_map.forget(1..=2);
-        assert_eq!((expiring_map.entries.len(), expiring_map.ages.len()), (1, 1));
+        assert_eq!(
+            (expiring_map.entries.len(), expiring_map.ages.len()),
+            (1, 1)
+        );
         expiring_map.insert(4, 'e', BOUND, at(200));
-        assert_eq!((expiring_map.entries.len(), expiring_map.ages.len()), (1, 1));
+        assert_eq!(
+            (expiring_map.entries.len(), expiring_map.ages.len()),
+            (1, 1)
+        );
     }
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, RuleMode, Sealed,
-    SettingsEvent, SharedFile, Text, UrlSealed,
+    Actor, Event, FeedEvent, FeedFailed, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, RuleMode,
+    Sealed, SettingsEvent, SharedFile, Text, UrlSealed,
 };
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -79,7 +79,9 @@ pub struct FeedFile {
 impl Feed {
     /// The valid file, if there is one.
     pub fn live(&self, now: Timestamp) -> Option<&FeedFile> {
-        if self.mode == RuleMode::Off { return None; }
+        if self.mode == RuleMode::Off {
+            return None;
+        }
         self.file.as_ref().filter(|file| now < self.until(file))
     }
 
@@ -95,15 +97,30 @@ impl Feed {
     pub fn due(&self, tried: Option<Timestamp>, leads_since: Timestamp) -> Option<Timestamp> {
         let between = (self.lasts / FETCHES_A_FILE).max(self.least_pause());
         let retry = between.min(FIRST_RETRY).max(self.least_pause());
-        let usual = self.file.filter(|file| self.asked_at <= file.at).map(|file| {
-            // Up to a tenth later, so that clusters do not all ask a server at the same moment.
-            let tenth = u64::try_from(between.as_nanos() / 10).unwrap_or(u64::MAX).max(1);
-            file.at.after(between + Duration::from_nanos(file.at.nanos() % tenth))
-        });
+        let usual = self
+            .file
+            .filter(|file| self.asked_at <= file.at)
+            .map(|file| {
+                // Up to a tenth later, so that clusters do not all ask a server at the same moment.
+                let tenth = u64::try_from(between.as_nanos() / 10)
+                    .unwrap_or(u64::MAX)
+                    .max(1);
+                file.at
+                    .after(between + Duration::from_nanos(file.at.nanos() % tenth))
+            });
         let after_failure = self.failure.as_ref().map(|(since, _)| {
-            next_retry(*since, retry, tried.map_or(leads_since, |tried| tried.max(leads_since)))
+            next_retry(
+                *since,
+                retry,
+                tried.map_or(leads_since, |tried| tried.max(leads_since)),
+            )
         });
-        let waits = [usual, after_failure, self.waits_until(), tried.map(|tried| tried.after(retry))];
+        let waits = [
+            usual,
+            after_failure,
+            self.waits_until(),
+            tried.map(|tried| tried.after(retry)),
+        ];
         let is_sent = self.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes());
         (self.mode != RuleMode::Off && !is_sent)
             .then(|| waits.into_iter().flatten().fold(self.asked_at, Ord::max))
@@ -139,7 +156,11 @@ fn next_retry(failed: Timestamp, mut pause: Duration, last: Timestamp) -> Timest
         pause = (pause * 2).min(LAST_RETRY);
         next = next.after(pause);
     }
-    let missed = if next <= last { last.since(next).as_secs() / LAST_RETRY.as_secs() + 1 } else { 0 };
+    let missed = if next <= last {
+        last.since(next).as_secs() / LAST_RETRY.as_secs() + 1
+    } else {
+        0
+    };
     next.after(Duration::from_secs(missed * LAST_RETRY.as_secs()))
 }
 
@@ -159,12 +180,20 @@ impl Feeds {
 
     /// The files of all feeds, including expired ones, with which new files are compared.
     pub fn files(&self) -> impl Iterator<Item = &SharedFile> {
-        self.0.values().filter_map(|feed| feed.file.as_ref()).map(|held| &held.file)
+        self.0
+            .values()
+            .filter_map(|feed| feed.file.as_ref())
+            .map(|held| &held.file)
     }
 
     /// Applies the encryption of a feed's URL. The feed itself is unchanged, so its file is kept.
     pub(crate) fn take_sealed_url(&mut self, event: &SettingsEvent) {
-        if let SettingsEvent::UrlSealed(UrlSealed { feed: Some(feed), shortened, url, by: _ }) = event
+        if let SettingsEvent::UrlSealed(UrlSealed {
+            feed: Some(feed),
+            shortened,
+            url,
+            by: _,
+        }) = event
             && let Some(held) = self.0.get_mut(feed)
         {
             held.url.clone_from(shortened);
@@ -174,7 +203,13 @@ impl Feeds {
 
     pub(crate) fn evolve(&mut self, event: &FeedEvent, at: Timestamp) {
         match event {
-            FeedEvent::Subscribed(FeedSubscribed { feed, url, lasts_seconds, mode, by }) => {
+            FeedEvent::Subscribed(FeedSubscribed {
+                feed,
+                url,
+                lasts_seconds,
+                mode,
+                by,
+            }) => {
                 // Another URL is another list, so the old file does not count.
                 let held = self.0.remove(feed).filter(|held| held.url == *url);
                 let subscribed = Feed {
@@ -190,12 +225,22 @@ impl Feeds {
                 self.0.insert(feed.clone(), subscribed);
             }
             FeedEvent::Unsubscribed(FeedUnsubscribed { feed, by: _ }) => drop(self.0.remove(feed)),
-            FeedEvent::Refreshed(FeedRefreshed { feed, file, entries, left_out }) => {
+            FeedEvent::Refreshed(FeedRefreshed {
+                feed,
+                file,
+                entries,
+                left_out,
+            }) => {
                 if let Some(held) = self.0.get_mut(feed) {
                     let file = *file;
                     let entries = *entries;
                     let left_out = *left_out;
-                    held.file = Some(FeedFile { file, entries, left_out, at });
+                    held.file = Some(FeedFile {
+                        file,
+                        entries,
+                        left_out,
+                        at,
+                    });
                     held.failure = None;
                 }
             }
@@ -215,28 +260,43 @@ pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<E
         // A feed that a source cluster sends has no URL to check, and can still be switched on and
         // off.
         (FeedEvent::Subscribed(subscribed), Some(held))
-            if held.url == subscribed.url && held.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes()) =>
+            if held.url == subscribed.url
+                && held.url.as_bytes().starts_with(SITE_FEED_SCHEME.as_bytes()) =>
         {
-            Some(FeedEvent::Subscribed(FeedSubscribed { lasts_seconds: held.lasts.as_secs(), ..subscribed }))
+            Some(FeedEvent::Subscribed(FeedSubscribed {
+                lasts_seconds: held.lasts.as_secs(),
+                ..subscribed
+            }))
         }
         (FeedEvent::Subscribed(subscribed), held) => {
             check(&subscribed)?;
             if held.is_none() && feeds.0.len() >= MAX_FEEDS {
-                return Err(Rejection::ListFull { list: "feeds", limit: MAX_FEEDS });
+                return Err(Rejection::ListFull {
+                    list: "feeds",
+                    limit: MAX_FEEDS,
+                });
             }
             Some(FeedEvent::Subscribed(subscribed))
         }
         (FeedEvent::Unsubscribed(FeedUnsubscribed { feed, .. }), None) => {
-            return Err(Rejection::UnknownFeed { feed: feed.visible() });
+            return Err(Rejection::UnknownFeed {
+                feed: feed.visible(),
+            });
         }
-        (FeedEvent::Unsubscribed(unsubscribed), Some(_)) => Some(FeedEvent::Unsubscribed(unsubscribed)),
+        (FeedEvent::Unsubscribed(unsubscribed), Some(_)) => {
+            Some(FeedEvent::Unsubscribed(unsubscribed))
+        }
         // The feed was removed meanwhile.
         (FeedEvent::Refreshed(_) | FeedEvent::Failed(_), None) => None,
         (FeedEvent::Refreshed(refreshed), Some(held)) => match held.doubt(refreshed.entries) {
             None => Some(FeedEvent::Refreshed(refreshed)),
-            Some(reason) => {
-                failure_event(held, FeedFailed { feed: refreshed.feed, reason: Text::new(reason.as_bytes()) })
-            }
+            Some(reason) => failure_event(
+                held,
+                FeedFailed {
+                    feed: refreshed.feed,
+                    reason: Text::new(reason.as_bytes()),
+                },
+            ),
         },
         (FeedEvent::Failed(failed), Some(held)) => failure_event(held, failed),
     };
@@ -245,29 +305,52 @@ pub(in crate::decide) fn judge(feeds: &Feeds, wished: FeedEvent) -> Result<Vec<E
 
 /// The event for a failed fetch. A repeated failure is recorded only once.
 fn failure_event(held: &Feed, failed: FeedFailed) -> Option<FeedEvent> {
-    let is_known = held.failure.as_ref().is_some_and(|(_, reason)| *reason == failed.reason);
+    let is_known = held
+        .failure
+        .as_ref()
+        .is_some_and(|(_, reason)| *reason == failed.reason);
     (!is_known).then_some(FeedEvent::Failed(failed))
 }
 
 fn check(
-    FeedSubscribed { feed, url, lasts_seconds, mode: _, by: _ }: &FeedSubscribed,
+    FeedSubscribed {
+        feed,
+        url,
+        lasts_seconds,
+        mode: _,
+        by: _,
+    }: &FeedSubscribed,
 ) -> Result<(), Rejection> {
     let is_plain = |byte: &u8| byte.is_ascii_lowercase() || byte.is_ascii_digit() || *byte == b'-';
-    if feed.is_empty() || feed.as_bytes().len() > MAX_FEED_NAME || !feed.as_bytes().iter().all(is_plain) {
+    if feed.is_empty()
+        || feed.as_bytes().len() > MAX_FEED_NAME
+        || !feed.as_bytes().iter().all(is_plain)
+    {
         return Err(Rejection::FeedName);
     }
     // A URL of the maximum length may have been truncated.
-    let is_whole = url.as_bytes().len() < Text::MAX_LENGTH && url.as_bytes().iter().all(u8::is_ascii_graphic);
+    let is_whole =
+        url.as_bytes().len() < Text::MAX_LENGTH && url.as_bytes().iter().all(u8::is_ascii_graphic);
     if !is_whole {
         return Err(Rejection::FeedUrl(UrlError::Malformed));
     }
     WebUrl::parse(url.as_bytes()).map_err(Rejection::FeedUrl)?;
-    check_range("lasts_seconds", *lasts_seconds, MIN_FEED_SECONDS, MAX_FEED_SECONDS)
+    check_range(
+        "lasts_seconds",
+        *lasts_seconds,
+        MIN_FEED_SECONDS,
+        MAX_FEED_SECONDS,
+    )
 }
 
 impl Canonical for FeedFile {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { file, entries, left_out, at } = self;
+        let Self {
+            file,
+            entries,
+            left_out,
+            at,
+        } = self;
         file.put(out);
         entries.put(out);
         left_out.put(out);
@@ -277,9 +360,20 @@ impl Canonical for FeedFile {
 
 impl Canonical for Feed {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { url, sealed_url, lasts, mode, by, asked_at, file, failure } = self;
+        let Self {
+            url,
+            sealed_url,
+            lasts,
+            mode,
+            by,
+            asked_at,
+            file,
+            failure,
+        } = self;
         url.put(out);
-        if let Some(sealed) = sealed_url { sealed.key.get().put(out); }
+        if let Some(sealed) = sealed_url {
+            sealed.key.get().put(out);
+        }
         lasts.as_secs().put(out);
         mode.put(out);
         by.put(out);
@@ -315,8 +409,16 @@ mod tests {
 
     fn refreshed(entries: u32) -> FeedEvent {
         let feed = Text::new(NAME);
-        let file = SharedFile { digest: FileDigest::new([1; 32]), size: u64::from(entries) };
-        FeedEvent::Refreshed(FeedRefreshed { feed, file, entries, left_out: 0 })
+        let file = SharedFile {
+            digest: FileDigest::new([1; 32]),
+            size: u64::from(entries),
+        };
+        FeedEvent::Refreshed(FeedRefreshed {
+            feed,
+            file,
+            entries,
+            left_out: 0,
+        })
     }
 
     /// Decides and folds at a second, as the leader does.
@@ -331,7 +433,10 @@ mod tests {
     }
 
     fn entries(feeds: &Feeds, second: u64) -> Option<u32> {
-        feeds.get(&Text::new(NAME))?.live(Timestamp::from_seconds(second)).map(|file| file.entries)
+        feeds
+            .get(&Text::new(NAME))?
+            .live(Timestamp::from_seconds(second))
+            .map(|file| file.entries)
     }
 
     #[test]
@@ -340,11 +445,22 @@ mod tests {
         submit(&mut feeds, subscribed("http://10.0.5.1/list", 3_600), 10);
         assert_eq!(entries(&feeds, 10), None);
         submit(&mut feeds, refreshed(7), 20);
-        let failed =
-            || FeedEvent::Failed(FeedFailed { feed: Text::new(NAME), reason: Text::new(b"no answer") });
+        let failed = || {
+            FeedEvent::Failed(FeedFailed {
+                feed: Text::new(NAME),
+                reason: Text::new(b"no answer"),
+            })
+        };
         assert_eq!(submit(&mut feeds, failed(), 400).len(), 1);
-        assert_eq!(submit(&mut feeds, failed(), 800).len(), 0, "it is recorded once");
-        assert_eq!((entries(&feeds, 3_619), entries(&feeds, 3_620)), (Some(7), None));
+        assert_eq!(
+            submit(&mut feeds, failed(), 800).len(),
+            0,
+            "it is recorded once"
+        );
+        assert_eq!(
+            (entries(&feeds, 3_619), entries(&feeds, 3_620)),
+            (Some(7), None)
+        );
         submit(&mut feeds, refreshed(8), 3_700);
         assert_eq!(entries(&feeds, 3_700), Some(8));
         assert_eq!(feeds.get(&Text::new(NAME)).unwrap().failure, None);
@@ -363,7 +479,11 @@ mod tests {
         submit(&mut feeds, refreshed(200), 40);
         assert_eq!(entries(&feeds, 40), Some(200));
         submit(&mut feeds, subscribed("https://a.example/list", 3_600), 50);
-        assert_eq!(entries(&feeds, 50), Some(200), "the old file goes on meanwhile");
+        assert_eq!(
+            entries(&feeds, 50),
+            Some(200),
+            "the old file goes on meanwhile"
+        );
         submit(&mut feeds, refreshed(9_999), 60);
         assert_eq!(entries(&feeds, 60), Some(9_999));
         submit(&mut feeds, subscribed("https://b.example/list", 3_600), 70);
@@ -372,14 +492,23 @@ mod tests {
 
     #[test]
     fn a_feed_is_due_at_once_and_then_from_time_to_time() {
-        let due = |feeds: &Feeds| feeds.get(&Text::new(NAME)).unwrap().due(None, Timestamp::ZERO);
+        let due = |feeds: &Feeds| {
+            feeds
+                .get(&Text::new(NAME))
+                .unwrap()
+                .due(None, Timestamp::ZERO)
+        };
         let public = "https://a.example/list";
         let private = "http://10.0.5.1/list";
         for (url, lasts, between) in [
             (public, 604_800, 25_200),
             (public, 86_400, 3_600),
             (public, 60, 3_600),
-            ("https://api.abuseipdb.com/api/v2/blacklist?key={key}", 86_400, 21_600),
+            (
+                "https://api.abuseipdb.com/api/v2/blacklist?key={key}",
+                86_400,
+                21_600,
+            ),
             (private, 3_600, 300),
             (private, 60, 30),
         ] {
@@ -387,9 +516,16 @@ mod tests {
             submit(&mut feeds, subscribed(url, lasts), 10);
             assert_eq!(due(&feeds), Some(Timestamp::from_seconds(10)));
             submit(&mut feeds, refreshed(1), 20);
-            let wait = due(&feeds).unwrap().since(Timestamp::from_seconds(20)).as_secs_f64();
+            let wait = due(&feeds)
+                .unwrap()
+                .since(Timestamp::from_seconds(20))
+                .as_secs_f64();
             assert!((1.0..1.1).contains(&(wait / f64::from(between))), "{wait}");
-            assert_eq!(entries(&feeds, 20 + wait as u64), Some(1), "the file outlasts the pause");
+            assert_eq!(
+                entries(&feeds, 20 + wait as u64),
+                Some(1),
+                "the file outlasts the pause"
+            );
             submit(&mut feeds, subscribed(url, lasts), 30);
             assert_eq!(due(&feeds), Some(Timestamp::from_seconds(30)));
         }
@@ -399,17 +535,30 @@ mod tests {
     fn the_pause_doubles_with_each_failure_and_a_new_leader_keeps_it() {
         let hour = |hours: u64| Timestamp::from_seconds(hours * 3_600);
         let failed = |reason: &str| {
-            FeedEvent::Failed(FeedFailed { feed: Text::new(NAME), reason: Text::new(reason.as_bytes()) })
+            FeedEvent::Failed(FeedFailed {
+                feed: Text::new(NAME),
+                reason: Text::new(reason.as_bytes()),
+            })
         };
         let mut feeds = Feeds::default();
         submit(&mut feeds, subscribed("https://a.example/list", 86_400), 0);
         submit(&mut feeds, failed("the server says 500"), 0);
         let feed = feeds.get(&Text::new(NAME)).unwrap().clone();
         let tries = std::iter::successors(Some(hour(0)), |tried| feed.due(Some(*tried), hour(0)));
-        assert_eq!(tries.take(9).collect::<Vec<_>>(), [0, 1, 3, 7, 15, 31, 55, 79, 103].map(hour));
+        assert_eq!(
+            tries.take(9).collect::<Vec<_>>(),
+            [0, 1, 3, 7, 15, 31, 55, 79, 103].map(hour)
+        );
         assert_eq!(feed.due(None, hour(8)), Some(hour(15)));
-        submit(&mut feeds, failed(&provider::with_wait("the server says 429", hour(20))), 3_600);
-        assert_eq!(feeds.get(&Text::new(NAME)).unwrap().due(None, hour(2)), Some(hour(20)));
+        submit(
+            &mut feeds,
+            failed(&provider::with_wait("the server says 429", hour(20))),
+            3_600,
+        );
+        assert_eq!(
+            feeds.get(&Text::new(NAME)).unwrap().due(None, hour(2)),
+            Some(hour(20))
+        );
     }
 
     #[test]
@@ -422,11 +571,25 @@ mod tests {
             "https://a example/",
             &format!("https://{}", "a".repeat(300)),
         ] {
-            assert_eq!(refused(subscribed(url, 60)), Rejection::FeedUrl(UrlError::Malformed), "{url}");
+            assert_eq!(
+                refused(subscribed(url, 60)),
+                Rejection::FeedUrl(UrlError::Malformed),
+                "{url}"
+            );
         }
-        assert!(matches!(refused(subscribed("https://a.example/", 59)), Rejection::OutOfRange { .. }));
-        let unknown = FeedEvent::Unsubscribed(FeedUnsubscribed { feed: Text::new(NAME), by: Actor::System });
+        assert!(matches!(
+            refused(subscribed("https://a.example/", 59)),
+            Rejection::OutOfRange { .. }
+        ));
+        let unknown = FeedEvent::Unsubscribed(FeedUnsubscribed {
+            feed: Text::new(NAME),
+            by: Actor::System,
+        });
         assert!(matches!(refused(unknown), Rejection::UnknownFeed { .. }));
-        assert_eq!(judge(&Feeds::default(), refreshed(1)), Ok(Vec::new()), "it came too late");
+        assert_eq!(
+            judge(&Feeds::default(), refreshed(1)),
+            Ok(Vec::new()),
+            "it came too late"
+        );
     }
 }

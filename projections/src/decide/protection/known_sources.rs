@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, AttackEvent, ChapterEvent, Event, NoteKind, PhonesSpared, SettingsEvent, KnownSource,
-    KnownSourceRemoved, KnownSourcesSeen,
+    Actor, AttackEvent, ChapterEvent, Event, KnownSource, KnownSourceRemoved, KnownSourcesSeen,
+    NoteKind, PhonesSpared, SettingsEvent,
 };
 use log_format::ids::LogIndex;
 use log_format::time::Timestamp;
@@ -85,7 +85,9 @@ pub struct KnownSourceState {
 impl KnownSourceState {
     /// When the source stops being known, unless a sensor reports it again.
     pub fn until(&self) -> Timestamp {
-        self.phones_until.max(self.partner_until).unwrap_or(self.seen_at)
+        self.phones_until
+            .max(self.partner_until)
+            .unwrap_or(self.seen_at)
     }
 }
 
@@ -118,14 +120,19 @@ impl KnownSources {
     }
 
     /// The pairs of all addresses of a network that are known at `now`.
-    pub(crate) fn within(&self, network: IpNet, now: Timestamp) -> impl Iterator<Item = KnownSourceState> {
+    pub(crate) fn within(
+        &self,
+        network: IpNet,
+        now: Timestamp,
+    ) -> impl Iterator<Item = KnownSourceState> {
         self.pairs_of(network.network()..=network.broadcast(), now)
     }
 
     /// The phones that a block of this source at a system lets through; `None` if the log has no
     /// such list.
     pub fn spared(&self, source: IpAddr, system: IpAddr) -> Option<&[SocketAddr]> {
-        self.spared_report(source, system).map(|report| report.what.as_slice())
+        self.spared_report(source, system)
+            .map(|report| report.what.as_slice())
     }
 
     /// When the log recorded the list that [`Self::spared`] returns.
@@ -134,17 +141,23 @@ impl KnownSources {
     }
 
     fn spared_report(&self, source: IpAddr, system: IpAddr) -> Option<&Report<Vec<SocketAddr>>> {
-        self.spared.by_pair.get(&(PhonesSpared::source_of(source), system))
+        self.spared
+            .by_pair
+            .get(&(PhonesSpared::source_of(source), system))
     }
 
     /// The removals in force at `now`, in order of address.
     pub fn removals(&self, now: Timestamp) -> impl Iterator<Item = &KnownSourceRemoval> {
-        self.removals.values().filter(move |removal| now < removal.until)
+        self.removals
+            .values()
+            .filter(move |removal| now < removal.until)
     }
 
     /// The removal of one address, if it is in force at `now`.
     pub fn removal(&self, source: IpAddr, now: Timestamp) -> Option<&KnownSourceRemoval> {
-        self.removals.get(&canonical(source)).filter(|removal| now < removal.until)
+        self.removals
+            .get(&canonical(source))
+            .filter(|removal| now < removal.until)
     }
 
     /// The last entry that changed the known sources or erased attack data. A pair that merely
@@ -158,16 +171,29 @@ impl KnownSources {
         sources: RangeInclusive<IpAddr>,
         now: Timestamp,
     ) -> impl Iterator<Item = KnownSourceState> {
-        let mut phones = self.phones.live(&sources, KnownSource::LASTS, now).peekable();
+        let mut phones = self
+            .phones
+            .live(&sources, KnownSource::LASTS, now)
+            .peekable();
         let mut partners = self.partners.live(&sources, PARTNER_LASTS, now).peekable();
         std::iter::from_fn(move || {
-            let next = [phones.peek().map(|(pair, _)| *pair), partners.peek().map(|(pair, _)| *pair)];
+            let next = [
+                phones.peek().map(|(pair, _)| *pair),
+                partners.peek().map(|(pair, _)| *pair),
+            ];
             let (source, system) = next.into_iter().flatten().min()?;
-            let report = phones.next_if(|(pair, _)| *pair == (source, system)).map(|(_, report)| report);
-            let noted_at = partners.next_if(|(pair, _)| *pair == (source, system)).map(|(_, note)| note.at);
+            let report = phones
+                .next_if(|(pair, _)| *pair == (source, system))
+                .map(|(_, report)| report);
+            let noted_at = partners
+                .next_if(|(pair, _)| *pair == (source, system))
+                .map(|(_, note)| note.at);
             let reported_at = report.map(|report| report.at);
-            let Phones { accounts, shared_port, is_trunk } =
-                report.map(|report| report.what).unwrap_or_default();
+            let Phones {
+                accounts,
+                shared_port,
+                is_trunk,
+            } = report.map(|report| report.what).unwrap_or_default();
             Some(KnownSourceState {
                 source,
                 system,
@@ -182,36 +208,59 @@ impl KnownSources {
         })
     }
 
-    #[expect(clippy::wildcard_enum_match_arm, reason = "few events are about standing")]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "few events are about standing"
+    )]
     pub(crate) fn evolve(&mut self, event: &Event, index: LogIndex, at: Timestamp) {
         let is_changed = match event {
             Event::Attack(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })) => {
-                self.phones.forget_while(|report| report.at.after(KnownSource::LASTS) <= at)
-                    | pairs.iter().fold(false, |is_changed, pair| self.report(pair, index, at) | is_changed)
+                self.phones
+                    .forget_while(|report| report.at.after(KnownSource::LASTS) <= at)
+                    | pairs.iter().fold(false, |is_changed, pair| {
+                        self.report(pair, index, at) | is_changed
+                    })
             }
             Event::Attack(AttackEvent::PhonesSpared(spared)) => {
                 self.spare(spared, index, at);
                 false // Sensors do not read these lists.
             }
             Event::Attack(AttackEvent::Noted(noted))
-                if noted.kind == NoteKind::BusinessPartner && self.removal(noted.source, at).is_none() =>
+                if noted.kind == NoteKind::BusinessPartner
+                    && self.removal(noted.source, at).is_none() =>
             {
-                self.partners.forget_while(|note| note.at.after(PARTNER_LASTS) <= at);
+                self.partners
+                    .forget_while(|note| note.at.after(PARTNER_LASTS) <= at);
                 self.partners.insert(
                     (noted.source, noted.victim),
-                    Report { index, at, what: () },
+                    Report {
+                        index,
+                        at,
+                        what: (),
+                    },
                     MAX_PARTNERS,
                 );
                 true
             }
-            Event::Settings(SettingsEvent::KnownSourceRemoved(KnownSourceRemoved { source, by })) => {
+            Event::Settings(SettingsEvent::KnownSourceRemoved(KnownSourceRemoved {
+                source,
+                by,
+            })) => {
                 self.phones.remove_source(*source);
                 self.partners.remove_source(*source);
                 self.removals.retain(|_, removal| at < removal.until);
                 let source = *source;
                 let until = at.after(REMOVAL_LASTS);
                 let by = by.clone();
-                self.removals.insert(source, KnownSourceRemoval { source, at, until, by });
+                self.removals.insert(
+                    source,
+                    KnownSourceRemoval {
+                        source,
+                        at,
+                        until,
+                        by,
+                    },
+                );
                 true
             }
             Event::Chapter(ChapterEvent::Erased(cut)) => {
@@ -239,34 +288,59 @@ impl KnownSources {
         let what = Vec::from_iter(spared.addresses());
         self.forget_spared(pair);
         self.spared_count += slots_used(&what);
-        self.forget_spared_while(|list, count| count > MAX_SPARED || list.at.after(SPARED_LASTS) <= at);
-        self.spared.insert(pair, Report { index, at, what }, usize::MAX);
+        self.forget_spared_while(|list, count| {
+            count > MAX_SPARED || list.at.after(SPARED_LASTS) <= at
+        });
+        self.spared
+            .insert(pair, Report { index, at, what }, usize::MAX);
     }
 
     /// Drops the oldest list as long as `is_over` returns true for it and the total number of
     /// phones.
     fn forget_spared_while(&mut self, is_over: impl Fn(&Report<Vec<SocketAddr>>, usize) -> bool) {
         while let Some((_, pair)) = self.spared.by_age.first().copied()
-            && self.spared.by_pair.get(&pair).is_some_and(|list| is_over(list, self.spared_count))
+            && self
+                .spared
+                .by_pair
+                .get(&pair)
+                .is_some_and(|list| is_over(list, self.spared_count))
         {
             self.forget_spared(pair);
         }
     }
 
     fn forget_spared(&mut self, pair: Pair) {
-        let freed = self.spared.by_pair.get(&pair).map_or(0, |list| slots_used(&list.what));
+        let freed = self
+            .spared
+            .by_pair
+            .get(&pair)
+            .map_or(0, |list| slots_used(&list.what));
         self.spared_count = self.spared_count.saturating_sub(freed);
         self.spared.remove(pair);
     }
 
     /// Replaces the report of one pair, and returns whether that changed anything.
     fn report(&mut self, reported: &KnownSource, index: LogIndex, at: Timestamp) -> bool {
-        let KnownSource { source, system, accounts, shared_port, is_trunk } = *reported;
+        let KnownSource {
+            source,
+            system,
+            accounts,
+            shared_port,
+            is_trunk,
+        } = *reported;
         if accounts == 0 && !is_trunk {
             return self.phones.remove((source, system));
         }
-        let what = Phones { accounts, shared_port, is_trunk };
-        self.phones.insert((source, system), Report { index, at, what }, MAX_KNOWN_SOURCE_PAIRS);
+        let what = Phones {
+            accounts,
+            shared_port,
+            is_trunk,
+        };
+        self.phones.insert(
+            (source, system),
+            Report { index, at, what },
+            MAX_KNOWN_SOURCE_PAIRS,
+        );
         true
     }
 }
@@ -281,18 +355,27 @@ fn slots_used(phones: &[SocketAddr]) -> usize {
 pub(in crate::decide) fn spared(list: &PhonesSpared) -> Event {
     let phones = Vec::from_iter(list.addresses());
     let spared = PhonesSpared::new(list.source, list.system, &phones);
-    spared.map_or_else(|| KnownSourcesSeen { pairs: Vec::new() }.into(), Event::from)
+    spared.map_or_else(
+        || KnownSourcesSeen { pairs: Vec::new() }.into(),
+        Event::from,
+    )
 }
 
 /// A sensor's report as the log records it: canonical, and within its bounds.
 pub(in crate::decide) fn seen(KnownSourcesSeen { pairs }: KnownSourcesSeen) -> Event {
-    let pairs = pairs.into_iter().take(KnownSourcesSeen::MAX_PAIRS).map(|pair| KnownSource {
-        source: canonical(pair.source),
-        system: canonical(pair.system),
-        accounts: pair.accounts.min(KnownSource::MAX_ACCOUNTS),
-        ..pair
-    });
-    KnownSourcesSeen { pairs: pairs.collect() }.into()
+    let pairs = pairs
+        .into_iter()
+        .take(KnownSourcesSeen::MAX_PAIRS)
+        .map(|pair| KnownSource {
+            source: canonical(pair.source),
+            system: canonical(pair.system),
+            accounts: pair.accounts.min(KnownSource::MAX_ACCOUNTS),
+            ..pair
+        });
+    KnownSourcesSeen {
+        pairs: pairs.collect(),
+    }
+    .into()
 }
 
 /// Decides on removing an address from the known sources.
@@ -305,8 +388,13 @@ pub(in crate::decide) fn remove(
     if known_sources.of(source, at).next().is_none() {
         return Err(Rejection::NotAKnownSource { address: source });
     }
-    if known_sources.removal(source, at).is_none() && known_sources.removals(at).count() >= MAX_KNOWN_SOURCE_REMOVALS {
-        return Err(Rejection::ListFull { list: "removed partners", limit: MAX_KNOWN_SOURCE_REMOVALS });
+    if known_sources.removal(source, at).is_none()
+        && known_sources.removals(at).count() >= MAX_KNOWN_SOURCE_REMOVALS
+    {
+        return Err(Rejection::ListFull {
+            list: "removed partners",
+            limit: MAX_KNOWN_SOURCE_REMOVALS,
+        });
     }
     Ok(vec![KnownSourceRemoved { source, by }.into()])
 }
@@ -347,11 +435,15 @@ impl<T> Reports<T> {
     }
 
     fn remove(&mut self, pair: Pair) -> bool {
-        self.by_pair.remove(&pair).is_some_and(|report| self.by_age.remove(&(report.index, pair)))
+        self.by_pair
+            .remove(&pair)
+            .is_some_and(|report| self.by_age.remove(&(report.index, pair)))
     }
 
     fn remove_source(&mut self, source: IpAddr) {
-        let pairs = self.by_pair.range((source, FIRST_ADDRESS)..=(source, LAST_ADDRESS));
+        let pairs = self
+            .by_pair
+            .range((source, FIRST_ADDRESS)..=(source, LAST_ADDRESS));
         for pair in pairs.map(|(pair, _)| *pair).collect::<Vec<_>>() {
             self.remove(pair);
         }
@@ -375,14 +467,22 @@ impl<T> Reports<T> {
         lasts: Duration,
         now: Timestamp,
     ) -> impl Iterator<Item = (Pair, &'a Report<T>)> + use<'a, T> {
-        let reports = self.by_pair.range((*sources.start(), FIRST_ADDRESS)..=(*sources.end(), LAST_ADDRESS));
-        reports.filter(move |(_, report)| now < report.at.after(lasts)).map(|(pair, report)| (*pair, report))
+        let reports = self
+            .by_pair
+            .range((*sources.start(), FIRST_ADDRESS)..=(*sources.end(), LAST_ADDRESS));
+        reports
+            .filter(move |(_, report)| now < report.at.after(lasts))
+            .map(|(pair, report)| (*pair, report))
     }
 }
 
 impl Canonical for Phones {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { accounts, shared_port, is_trunk } = self;
+        let Self {
+            accounts,
+            shared_port,
+            is_trunk,
+        } = self;
         accounts.put(out);
         shared_port.put(out);
         is_trunk.put(out);
@@ -400,7 +500,12 @@ impl<T: Canonical> Canonical for Report<T> {
 
 impl Canonical for KnownSourceRemoval {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { source, at, until, by } = self;
+        let Self {
+            source,
+            at,
+            until,
+            by,
+        } = self;
         source.put(out);
         at.put(out);
         until.put(out);
@@ -410,7 +515,14 @@ impl Canonical for KnownSourceRemoval {
 
 impl Canonical for KnownSources {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { phones, partners, spared, spared_count: _, removals, revision } = self;
+        let Self {
+            phones,
+            partners,
+            spared,
+            spared_count: _,
+            removals,
+            revision,
+        } = self;
         phones.by_pair.put(out);
         partners.by_pair.put(out);
         spared.by_pair.put(out);

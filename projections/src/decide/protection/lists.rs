@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, AddressAllowed, AddressDelisted, AddressDenied, AddressList, DenyReason, DenylistEvent, Event,
-    ReleaseCause,
+    Actor, AddressAllowed, AddressDelisted, AddressDenied, AddressList, DenyReason, DenylistEvent,
+    Event, ReleaseCause,
 };
 use log_format::time::Timestamp;
 
@@ -39,10 +39,13 @@ pub(in crate::decide) fn list(
     };
     let named = BTreeSet::from_iter(items.iter().map(|item| canonical_network(item.network)));
     let evictable = match list {
-    AddressList::Allow => None,
-    AddressList::Deny => Some(model.addresses.automatic_denials()),
+        AddressList::Allow => None,
+        AddressList::Deny => Some(model.addresses.automatic_denials()),
     };
-    let mut oldest = evictable.into_iter().flatten().filter(|network| !named.contains(network));
+    let mut oldest = evictable
+        .into_iter()
+        .flatten()
+        .filter(|network| !named.contains(network));
     let mut gone = Vec::new();
     let mut events = decide_items(
         items,
@@ -60,7 +63,14 @@ pub(in crate::decide) fn list(
             };
             if !has_place && free_slots == 0 {
                 let network = oldest.next().ok_or_else(|| full(list))?;
-                gone.push(AddressDelisted { list, network, cause: ReleaseCause::Expired }.into());
+                gone.push(
+                    AddressDelisted {
+                        list,
+                        network,
+                        cause: ReleaseCause::Expired,
+                    }
+                    .into(),
+                );
             }
             free_slots = free_slots.saturating_sub((!has_place).into());
             Ok(event)
@@ -91,23 +101,48 @@ pub(in crate::decide) fn delist(
                 return Err(Rejection::NotOnList { network, list });
             }
             let cause = ReleaseCause::Manual { by: by.clone() };
-            Ok(DenylistEvent::AddressDelisted(AddressDelisted { list, network, cause }))
+            Ok(DenylistEvent::AddressDelisted(AddressDelisted {
+                list,
+                network,
+                cause,
+            }))
         },
     )
 }
 
 /// List entries that have ended, as events.
-pub(in crate::decide) fn ended(model: &Model, at: Timestamp) -> impl Iterator<Item = DenylistEvent> {
+pub(in crate::decide) fn ended(
+    model: &Model,
+    at: Timestamp,
+) -> impl Iterator<Item = DenylistEvent> {
     let delisted = |list| {
         move |network| {
             let cause = ReleaseCause::Expired;
-            DenylistEvent::AddressDelisted(AddressDelisted { list, network, cause })
+            DenylistEvent::AddressDelisted(AddressDelisted {
+                list,
+                network,
+                cause,
+            })
         }
     };
-    let allowed = model.addresses.allowed.ended(at).map(delisted(AddressList::Allow));
-    let old =
-        model.addresses.crowded_out().take_while(move |(end, _)| *end <= at).map(|(_, network)| network);
-    allowed.chain(model.addresses.denied.ended(at).chain(old).map(delisted(AddressList::Deny)))
+    let allowed = model
+        .addresses
+        .allowed
+        .ended(at)
+        .map(delisted(AddressList::Allow));
+    let old = model
+        .addresses
+        .crowded_out()
+        .take_while(move |(end, _)| *end <= at)
+        .map(|(_, network)| network);
+    allowed.chain(
+        model
+            .addresses
+            .denied
+            .ended(at)
+            .chain(old)
+            .map(delisted(AddressList::Deny)),
+    )
 }
 
 /// Decides on the items in order. If there are several, the error names the refused one.
@@ -121,7 +156,11 @@ fn decide_items<T>(
         return Err(Rejection::EmptyList { field: "items" });
     }
     if count > MAX_LISTED {
-        return Err(Rejection::TooMany { field: "items", count, limit: MAX_LISTED });
+        return Err(Rejection::TooMany {
+            field: "items",
+            count,
+            limit: MAX_LISTED,
+        });
     }
     let mut seen = BTreeSet::new();
     let decided = (0_u16..).zip(items).map(|(place, item)| {
@@ -132,31 +171,59 @@ fn decide_items<T>(
         };
         decided.map(Event::Denylist).map_err(|why| match count {
             1 => why,
-            _ => Rejection::InBatch { place, why: Box::new(why) },
+            _ => Rejection::InBatch {
+                place,
+                why: Box::new(why),
+            },
         })
     });
     decided.collect()
 }
 
-fn deny(model: &Model, item: ListItem, by: Actor, at: Timestamp) -> Result<DenylistEvent, Rejection> {
-    let ListItem { network, expiry, note } = item;
+fn deny(
+    model: &Model,
+    item: ListItem,
+    by: Actor,
+    at: Timestamp,
+) -> Result<DenylistEvent, Rejection> {
+    let ListItem {
+        network,
+        expiry,
+        note,
+    } = item;
     check_width(network)?;
     check_blockable(model, network)?;
     // With equal prefixes the allowlist wins, so a denylist entry would have no effect.
     if model.addresses.allowed.get(&network, at).is_some() {
-        return Err(Rejection::Allowlisted { network, allowed: network });
+        return Err(Rejection::Allowlisted {
+            network,
+            allowed: network,
+        });
     }
     let reason = DenyReason::Manual { by, note };
     let until = end(expiry, at)?;
-    Ok(DenylistEvent::AddressDenied(AddressDenied { network, reason, until }))
+    Ok(DenylistEvent::AddressDenied(AddressDenied {
+        network,
+        reason,
+        until,
+    }))
 }
 
 /// Allows a network on an administrator's request.
 fn allow(item: ListItem, by: Actor, at: Timestamp) -> Result<DenylistEvent, Rejection> {
-    let ListItem { network, expiry, note } = item;
+    let ListItem {
+        network,
+        expiry,
+        note,
+    } = item;
     check_width(network)?;
     let until = end(expiry, at)?;
-    Ok(DenylistEvent::AddressAllowed(AddressAllowed { network, until, by, note }))
+    Ok(DenylistEvent::AddressAllowed(AddressAllowed {
+        network,
+        until,
+        by,
+        note,
+    }))
 }
 
 fn end(expiry: Expiry, at: Timestamp) -> Result<Option<Timestamp>, Rejection> {
@@ -176,8 +243,14 @@ fn end(expiry: Expiry, at: Timestamp) -> Result<Option<Timestamp>, Rejection> {
 
 fn full(list: AddressList) -> Rejection {
     match list {
-        AddressList::Allow => Rejection::ListFull { list: "allowlist", limit: MAX_ALLOWED },
-        AddressList::Deny => Rejection::ListFull { list: "denylist", limit: MAX_DENIED },
+        AddressList::Allow => Rejection::ListFull {
+            list: "allowlist",
+            limit: MAX_ALLOWED,
+        },
+        AddressList::Deny => Rejection::ListFull {
+            list: "denylist",
+            limit: MAX_DENIED,
+        },
     }
 }
 
@@ -191,15 +264,21 @@ pub fn too_wide(network: &IpNet) -> Option<u8> {
 }
 
 fn check_width(network: IpNet) -> Result<(), Rejection> {
-    too_wide(&network).map_or(Ok(()), |shortest| Err(Rejection::NetworkTooWide { network, shortest }))
+    too_wide(&network).map_or(Ok(()), |shortest| {
+        Err(Rejection::NetworkTooWide { network, shortest })
+    })
 }
 
 fn check_blockable(model: &Model, network: IpNet) -> Result<(), Rejection> {
-    let why = special_within(&network).or(model.hosts.owner_within(&network).map(NeverBlocked::Host));
+    let why =
+        special_within(&network).or(model.hosts.owner_within(&network).map(NeverBlocked::Host));
     match why {
         None => Ok(()),
         Some(why) if network.prefix_len() == network.max_prefix_len() => {
-            Err(Rejection::NeverBlocked { source_address: network.addr(), why })
+            Err(Rejection::NeverBlocked {
+                source_address: network.addr(),
+                why,
+            })
         }
         Some(why) => Err(Rejection::ContainsNeverBlocked { network, why }),
     }

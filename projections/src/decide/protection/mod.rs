@@ -8,11 +8,13 @@
 //! block of its address lets through. An *endpoint* is a telephone system with a name.
 
 pub(super) mod addresses;
-mod expiring_map;
+pub(super) mod auth_failures;
 pub(super) mod denylist;
 pub(super) mod endpoints;
 pub(super) mod escalation;
+mod expiring_map;
 pub(super) mod feeds;
+pub(super) mod known_sources;
 pub(super) mod lists;
 pub(super) mod owners;
 pub(super) mod pairs;
@@ -22,17 +24,23 @@ pub(super) mod release;
 pub(super) mod sealed_urls;
 mod seen;
 pub(super) mod settings;
-pub(super) mod known_sources;
-pub(super) mod auth_failures;
 pub(super) mod unblocks;
 
 // `decide` re-exports these for the rest of the crate and for other crates.
 pub use self::addresses::{HISTORY, MAX_ALLOWED, MAX_DENIED, MAX_HISTORIES};
+pub use self::auth_failures::{AUTH_FAILURE_WINDOW, MAX_FAILING_SOURCES};
 pub use self::denylist::MAX_RELEASES;
 pub use self::endpoints::{Endpoint, Endpoints, MAX_ENDPOINT_NAME, MAX_ENDPOINTS};
-pub use self::escalation::{JITTER_PERMILLE, LONGEST_SLIDE, PORT_BLOCK_SECONDS, SOFT_BLOCK_SECONDS};
+pub use self::escalation::{
+    JITTER_PERMILLE, LONGEST_SLIDE, PORT_BLOCK_SECONDS, SOFT_BLOCK_SECONDS,
+};
 pub use self::feeds::{
-    Feed, FeedFile, Feeds, MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, MIN_FEED_SECONDS, USUAL_FEED_SECONDS,
+    Feed, FeedFile, Feeds, MAX_FEED_NAME, MAX_FEED_SECONDS, MAX_FEEDS, MIN_FEED_SECONDS,
+    USUAL_FEED_SECONDS,
+};
+pub use self::known_sources::{
+    KnownSourceRemoval, KnownSourceState, KnownSources, MAX_KNOWN_SOURCE_PAIRS,
+    MAX_KNOWN_SOURCE_REMOVALS, MAX_PARTNERS, MAX_SPARED, PARTNER_LASTS, REMOVAL_LASTS,
 };
 pub use self::lists::{SHORTEST_V4_PREFIX, SHORTEST_V6_PREFIX, too_wide};
 pub use self::owners::{Owners, Systems};
@@ -40,11 +48,7 @@ pub use self::pairs::{Closed, Pair};
 pub use self::presets::Preset;
 pub use self::sealed_urls::{clear_url, keys_of_urls};
 pub use self::settings::{
-    GEO_TRIAL, GeoTrial, MAX_BAD_REGISTRATIONS, MAX_BLOCK_SECONDS, MAX_BLOCK_STEPS, MAX_BLOCK_THRESHOLD,
-    MAX_COUNTRIES, MAX_PORT_RANGES, MAX_USER_AGENTS, MIN_BLOCK_SECONDS, NO_TRIAL_NEEDED, Settings,
+    GEO_TRIAL, GeoTrial, MAX_BAD_REGISTRATIONS, MAX_BLOCK_SECONDS, MAX_BLOCK_STEPS,
+    MAX_BLOCK_THRESHOLD, MAX_COUNTRIES, MAX_PORT_RANGES, MAX_USER_AGENTS, MIN_BLOCK_SECONDS,
+    NO_TRIAL_NEEDED, Settings,
 };
-pub use self::known_sources::{
-    MAX_PARTNERS, MAX_SPARED, MAX_KNOWN_SOURCE_PAIRS, MAX_KNOWN_SOURCE_REMOVALS, PARTNER_LASTS, KnownSourceState,
-    REMOVAL_LASTS, KnownSourceRemoval, KnownSources,
-};
-pub use self::auth_failures::{MAX_FAILING_SOURCES, AUTH_FAILURE_WINDOW};

@@ -54,7 +54,10 @@ impl<'a> Owners<'a> {
     pub(crate) fn since_when(self, address: IpAddr) -> Option<Owner<'a>> {
         match self.compute.holder_of_address(canonical(address)) {
             Some(holder) => Some(holder).filter(|(customer, _)| *customer != SYSTEM),
-            None => self.endpoints.of(address).and_then(|endpoint| self.of_endpoint(endpoint)),
+            None => self
+                .endpoints
+                .of(address)
+                .and_then(|endpoint| self.of_endpoint(endpoint)),
         }
     }
 
@@ -68,20 +71,34 @@ impl<'a> Owners<'a> {
     pub fn endpoints(self, is_meant: impl Fn(&str) -> bool) -> Endpoints {
         self.endpoints.only(|network, endpoint| {
             let is_single = network.prefix_len() == network.max_prefix_len();
-            let holder = if is_single { self.compute.holder_of_address(network.addr()) } else { None };
-            holder.or_else(|| self.of_endpoint(endpoint)).is_some_and(|(customer, _)| is_meant(customer))
+            let holder = if is_single {
+                self.compute.holder_of_address(network.addr())
+            } else {
+                None
+            };
+            holder
+                .or_else(|| self.of_endpoint(endpoint))
+                .is_some_and(|(customer, _)| is_meant(customer))
         })
     }
 
     /// All addresses of customers, in order.
     pub(crate) fn all(self) -> impl Iterator<Item = (AddressRange, Owner<'a>)> {
-        let named = self.endpoints.iter().map(|(network, endpoint)| (network, self.of_endpoint(endpoint)));
+        let named = self
+            .endpoints
+            .iter()
+            .map(|(network, endpoint)| (network, self.of_endpoint(endpoint)));
         let of_servers = self.compute.held_addresses().map(|(address, holder)| {
-            (IpNet::from(address), Some(holder).filter(|(customer, _)| *customer != SYSTEM))
+            (
+                IpNet::from(address),
+                Some(holder).filter(|(customer, _)| *customer != SYSTEM),
+            )
         });
         let mut networks = BTreeMap::from_iter(named);
         networks.extend(of_servers);
-        flatten(&networks).into_iter().filter_map(|(range, owner)| Some((range, owner?)))
+        flatten(&networks)
+            .into_iter()
+            .filter_map(|(range, owner)| Some((range, owner?)))
     }
 
     fn of_endpoint(self, endpoint: &'a Endpoint) -> Option<Owner<'a>> {

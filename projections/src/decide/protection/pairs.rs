@@ -68,14 +68,21 @@ impl AttackedPairs {
 
     /// The pairs that are blocked at `now`, with their ends.
     pub(crate) fn live(&self, now: Timestamp) -> impl Iterator<Item = (Pair, Timestamp)> {
-        self.0.values().flatten().copied().filter(move |(_, until)| now < *until)
+        self.0
+            .values()
+            .flatten()
+            .copied()
+            .filter(move |(_, until)| now < *until)
     }
 
     /// Whether a live block drops all that the block of this pair would.
     pub(crate) fn covers(&self, pair: Pair, now: Timestamp) -> bool {
-        let is_wider = |held: Closed| held == pair.closed || (pair.closed < held && !held.is_port());
+        let is_wider =
+            |held: Closed| held == pair.closed || (pair.closed < held && !held.is_port());
         let mut held = self.0.get(&pair.source).into_iter().flatten();
-        held.any(|(held, until)| held.victim == pair.victim && is_wider(held.closed) && now < *until)
+        held.any(|(held, until)| {
+            held.victim == pair.victim && is_wider(held.closed) && now < *until
+        })
     }
 
     pub(crate) fn block(&mut self, pair: Pair, until: Timestamp, at: Timestamp) {
@@ -91,7 +98,8 @@ impl AttackedPairs {
 
     /// Forgets the sources whose blocks have all ended.
     pub(crate) fn forget_ended(&mut self, now: Timestamp) {
-        self.0.retain(|_, pairs| pairs.iter().any(|(_, until)| now < *until));
+        self.0
+            .retain(|_, pairs| pairs.iter().any(|(_, until)| now < *until));
     }
 
     pub(crate) fn release(&mut self, source: IpAddr) {
@@ -109,18 +117,33 @@ impl Compute {
     /// The server that has this address as its own, or else as a floating address.
     pub fn sender_of(&self, address: IpAddr) -> Option<&Server> {
         // Nearly all addresses that are looked up are outside the servers' networks.
-        if !self.networks().any(|network| network.range.contains(&address)) {
+        if !self
+            .networks()
+            .any(|network| network.range.contains(&address))
+        {
             return None;
         }
-        let owner = self.servers().find(|server| server.profile.has_address(address));
-        owner.or_else(|| self.servers().find(|server| floating_addresses(server).any(|other_address| other_address == address)))
+        let owner = self
+            .servers()
+            .find(|server| server.profile.has_address(address));
+        owner.or_else(|| {
+            self.servers().find(|server| {
+                floating_addresses(server).any(|other_address| other_address == address)
+            })
+        })
     }
 
     /// The addresses for which [`Self::sender_of`] returns this server, the primary one first.
     pub fn sending_addresses<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = IpAddr> {
-        let is_its =
-            move |address: &IpAddr| self.sender_of(*address).is_some_and(|sender| sender.id == server.id);
-        server.profile.addresses().map(|address| address.address).chain(floating_addresses(server).filter(is_its))
+        let is_its = move |address: &IpAddr| {
+            self.sender_of(*address)
+                .is_some_and(|sender| sender.id == server.id)
+        };
+        server
+            .profile
+            .addresses()
+            .map(|address| address.address)
+            .chain(floating_addresses(server).filter(is_its))
     }
 
     /// Whether a server has attacked an address that belongs to no server.
@@ -136,9 +159,13 @@ impl Compute {
 
 /// The single addresses among those that a server is allowed to use.
 fn floating_addresses(server: &Server) -> impl Iterator<Item = IpAddr> {
-    let allowed = ServerOption::allowed_addresses(&server.profile.options).into_iter().flat_map(|all| &all.0);
+    let allowed = ServerOption::allowed_addresses(&server.profile.options)
+        .into_iter()
+        .flat_map(|all| &all.0);
     allowed.filter_map(|allowed| match allowed {
-        AllowedAddress::Range(range) => (range.prefix_len() == range.max_prefix_len()).then(|| range.addr()),
+        AllowedAddress::Range(range) => {
+            (range.prefix_len() == range.max_prefix_len()).then(|| range.addr())
+        }
         AllowedAddress::Mac(_) => None,
     })
 }

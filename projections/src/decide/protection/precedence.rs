@@ -19,7 +19,7 @@ use log_format::event::Sanction;
 use log_format::time::Timestamp;
 
 use crate::address::NeverBlocked;
-pub use crate::block_table::{LiveBlock, BlockedPorts};
+pub use crate::block_table::{BlockedPorts, LiveBlock};
 use crate::decide::Verdict;
 
 /// A step in the order of decision.
@@ -108,7 +108,10 @@ pub fn names_one_address(network: &IpNet) -> bool {
 impl AddressRules {
     /// Whether the address is in a denied network, but exempt as a known source.
     pub fn is_spared_by_denial(&self) -> bool {
-        self.is_known_source && self.denied.is_some_and(|(network, _)| !names_one_address(&network))
+        self.is_known_source
+            && self
+                .denied
+                .is_some_and(|(network, _)| !names_one_address(&network))
     }
 }
 
@@ -156,21 +159,27 @@ pub enum Passed {
 impl fmt::Display for Passed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::NotProtected => f.write_str("it is neither the address of a host nor a special one"),
+            Self::NotProtected => {
+                f.write_str("it is neither the address of a host nor a special one")
+            }
             Self::OnNoList => f.write_str("it is on neither list"),
             Self::NoPortBlock => f.write_str("none of its ports is blocked"),
             Self::OtherPorts(1) => f.write_str("one of its ports is blocked, the others are not"),
-            Self::OtherPorts(count) => write!(f, "{count} of its ports are blocked, the others are not"),
-            Self::AroundPhones => f.write_str("it is blocked at attacked systems only, around its phones"),
+            Self::OtherPorts(count) => {
+                write!(f, "{count} of its ports are blocked, the others are not")
+            }
+            Self::AroundPhones => {
+                f.write_str("it is blocked at attacked systems only, around its phones")
+            }
             Self::NoBlock => f.write_str("it has no temporary block"),
             Self::WeakerThanPermanent => f.write_str("its permanent block is stronger"),
             Self::NotPermanent => f.write_str("it has no permanent block"),
             Self::OnNoFeed => f.write_str("no feed blocks it"),
             Self::OpenCountry => f.write_str("its country is not blocked, or not known"),
             Self::Spared => f.write_str("it is listed, but known as a phone or a carrier"),
-            Self::LocalFacts => {
-                f.write_str("its country is blocked, but this host knows it as a phone or a carrier")
-            }
+            Self::LocalFacts => f.write_str(
+                "its country is blocked, but this host knows it as a phone or a carrier",
+            ),
         }
     }
 }
@@ -194,7 +203,11 @@ pub fn verdict(held: &AddressRules) -> Verdict {
 pub fn ruling(held: &AddressRules) -> Ruling {
     let mut passed = Vec::new();
     let (step, verdict) = walk(held, |step, why| passed.push((step, why)));
-    Ruling { verdict, step, passed }
+    Ruling {
+        verdict,
+        step,
+        passed,
+    }
 }
 
 fn walk(held: &AddressRules, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdict) {
@@ -209,18 +222,33 @@ fn walk(held: &AddressRules, mut pass: impl FnMut(Step, Passed)) -> (Step, Verdi
 
 fn evaluate_step(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
     match step {
-        Step::NeverBlock => held.never.map(Verdict::NeverBlocked).ok_or(Passed::NotProtected),
-        Step::Lists if held.is_spared_by_denial() => {
-            lists(&AddressRules { denied: None, ..*held }).ok_or(Passed::Spared)
-        }
+        Step::NeverBlock => held
+            .never
+            .map(Verdict::NeverBlocked)
+            .ok_or(Passed::NotProtected),
+        Step::Lists if held.is_spared_by_denial() => lists(&AddressRules {
+            denied: None,
+            ..*held
+        })
+        .ok_or(Passed::Spared),
         Step::Lists => lists(held).ok_or(Passed::OnNoList),
         Step::PortBlock => match held.ports {
-            BlockedPorts { asked: Some(_), others: _ } if held.permanent.is_some() => {
-                Err(Passed::WeakerThanPermanent)
-            }
-            BlockedPorts { asked: Some(block), others: _ } => Ok(of_block(block)),
-            BlockedPorts { asked: None, others: 0 } => Err(Passed::NoPortBlock),
-            BlockedPorts { asked: None, others } => Err(Passed::OtherPorts(others)),
+            BlockedPorts {
+                asked: Some(_),
+                others: _,
+            } if held.permanent.is_some() => Err(Passed::WeakerThanPermanent),
+            BlockedPorts {
+                asked: Some(block),
+                others: _,
+            } => Ok(of_block(block)),
+            BlockedPorts {
+                asked: None,
+                others: 0,
+            } => Err(Passed::NoPortBlock),
+            BlockedPorts {
+                asked: None,
+                others,
+            } => Err(Passed::OtherPorts(others)),
         },
         Step::Block => match (held.block, held.permanent) {
             (None, _) => Err(Passed::NoBlock),
@@ -229,17 +257,28 @@ fn evaluate_step(step: Step, held: &AddressRules) -> Result<Verdict, Passed> {
             }
             (Some(block), _) => Ok(of_block(block)),
         },
-        Step::Permanent => {
-            held.permanent.map(|network| Verdict::Denied { network, until: None }).ok_or(Passed::NotPermanent)
-        }
+        Step::Permanent => held
+            .permanent
+            .map(|network| Verdict::Denied {
+                network,
+                until: None,
+            })
+            .ok_or(Passed::NotPermanent),
         Step::Feeds if held.feeds.is_some() && held.is_known_here => Err(Passed::Spared),
-        Step::Feeds => {
-            held.feeds.map(|network| Verdict::Denied { network, until: None }).ok_or(Passed::OnNoFeed)
-        }
+        Step::Feeds => held
+            .feeds
+            .map(|network| Verdict::Denied {
+                network,
+                until: None,
+            })
+            .ok_or(Passed::OnNoFeed),
         Step::Countries => match held.country_access {
             CountryAccess::Open => Err(Passed::OpenCountry),
             CountryAccess::Exempt => Err(Passed::LocalFacts),
-            CountryAccess::Closed(network) => Ok(Verdict::Denied { network, until: None }),
+            CountryAccess::Closed(network) => Ok(Verdict::Denied {
+                network,
+                until: None,
+            }),
         },
         Step::Accept => Ok(Verdict::Free),
     }
@@ -257,8 +296,18 @@ fn lists(held: &AddressRules) -> Option<Verdict> {
     }
 }
 
-fn of_block(LiveBlock { network: _, sanction, until }: LiveBlock) -> Verdict {
-    if sanction <= Sanction::SoftBlock { Verdict::SoftBlocked { until } } else { Verdict::Blocked { until } }
+fn of_block(
+    LiveBlock {
+        network: _,
+        sanction,
+        until,
+    }: LiveBlock,
+) -> Verdict {
+    if sanction <= Sanction::SoftBlock {
+        Verdict::SoftBlocked { until }
+    } else {
+        Verdict::Blocked { until }
+    }
 }
 
 #[cfg(test)]
@@ -275,7 +324,12 @@ mod tests {
     }
 
     fn network() -> impl Strategy<Value = IpNet> {
-        (8..=32_u8).prop_map(|length| format!("192.0.2.1/{length}").parse::<IpNet>().unwrap().trunc())
+        (8..=32_u8).prop_map(|length| {
+            format!("192.0.2.1/{length}")
+                .parse::<IpNet>()
+                .unwrap()
+                .trunc()
+        })
     }
 
     fn block() -> impl Strategy<Value = LiveBlock> {
@@ -309,12 +363,29 @@ mod tests {
     #[test]
     fn a_permanent_block_is_stronger_than_that_of_a_port() {
         let network = "192.0.2.1/32".parse().unwrap();
-        let port = LiveBlock { network, sanction: Sanction::SoftBlock, until: Timestamp::from_seconds(9) };
-        let ports = BlockedPorts { asked: Some(port), others: 0 };
-        let ruling = ruling(&AddressRules { ports, permanent: Some(network), ..AddressRules::default() });
+        let port = LiveBlock {
+            network,
+            sanction: Sanction::SoftBlock,
+            until: Timestamp::from_seconds(9),
+        };
+        let ports = BlockedPorts {
+            asked: Some(port),
+            others: 0,
+        };
+        let ruling = ruling(&AddressRules {
+            ports,
+            permanent: Some(network),
+            ..AddressRules::default()
+        });
         assert_eq!(
             (ruling.step, ruling.verdict),
-            (Step::Permanent, Verdict::Denied { network, until: None })
+            (
+                Step::Permanent,
+                Verdict::Denied {
+                    network,
+                    until: None
+                }
+            )
         );
     }
 
@@ -323,15 +394,46 @@ mod tests {
         let address: IpNet = "192.0.2.1/32".parse().unwrap();
         let network: IpNet = "192.0.2.0/24".parse().unwrap();
         for (listed, is_spared) in [
-            (AddressRules { denied: Some((network, None)), ..AddressRules::default() }, true),
-            (AddressRules { feeds: Some(network), ..AddressRules::default() }, true),
-            (AddressRules { feeds: Some(address), ..AddressRules::default() }, true),
-            (AddressRules { denied: Some((address, None)), ..AddressRules::default() }, false),
+            (
+                AddressRules {
+                    denied: Some((network, None)),
+                    ..AddressRules::default()
+                },
+                true,
+            ),
+            (
+                AddressRules {
+                    feeds: Some(network),
+                    ..AddressRules::default()
+                },
+                true,
+            ),
+            (
+                AddressRules {
+                    feeds: Some(address),
+                    ..AddressRules::default()
+                },
+                true,
+            ),
+            (
+                AddressRules {
+                    denied: Some((address, None)),
+                    ..AddressRules::default()
+                },
+                false,
+            ),
         ] {
             assert!(drops(verdict(&listed)), "a stranger passes: {listed:?}");
-            let known = ruling(&AddressRules { is_known_source: true, is_known_here: true, ..listed });
+            let known = ruling(&AddressRules {
+                is_known_source: true,
+                is_known_here: true,
+                ..listed
+            });
             assert_eq!(drops(known.verdict), !is_spared, "{listed:?}");
-            assert_eq!(known.passed.iter().any(|(_, why)| *why == Passed::Spared), is_spared);
+            assert_eq!(
+                known.passed.iter().any(|(_, why)| *why == Passed::Spared),
+                is_spared
+            );
         }
     }
 

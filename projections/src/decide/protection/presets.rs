@@ -17,7 +17,12 @@ pub enum Preset {
 }
 
 /// The rules of sipPROT.
-const CLASSIC: [Rule; 4] = [Rule::BadRegistrations, Rule::BlockedUserAgent, Rule::Tftp, Rule::Dns];
+const CLASSIC: [Rule; 4] = [
+    Rule::BadRegistrations,
+    Rule::BlockedUserAgent,
+    Rule::Tftp,
+    Rule::Dns,
+];
 
 impl Preset {
     /// Every preset.
@@ -39,7 +44,9 @@ impl Preset {
     /// The preset that matches these settings, if there is one. The mode (blocking or watching),
     /// the SIP ports and what a block closes are not part of it.
     pub fn of(settings: &Settings) -> Option<Self> {
-        Self::ALL.into_iter().find(|preset| preset.changes(settings).is_empty())
+        Self::ALL
+            .into_iter()
+            .find(|preset| preset.changes(settings).is_empty())
     }
 
     /// The changes from these settings to the preset. The mode stays, so that choosing a preset
@@ -47,9 +54,11 @@ impl Preset {
     pub fn changes(self, from: &Settings) -> Vec<SettingChange> {
         let to = self.settings(from.mode);
         let differing = [
-            (from.bad_registrations_per_minute != to.bad_registrations_per_minute)
-                .then_some(SettingChange::BadRegistrationsPerMinute(to.bad_registrations_per_minute)),
-            (from.block_seconds != to.block_seconds).then_some(SettingChange::BlockSeconds(to.block_seconds)),
+            (from.bad_registrations_per_minute != to.bad_registrations_per_minute).then_some(
+                SettingChange::BadRegistrationsPerMinute(to.bad_registrations_per_minute),
+            ),
+            (from.block_seconds != to.block_seconds)
+                .then_some(SettingChange::BlockSeconds(to.block_seconds)),
             (from.block_threshold != to.block_threshold)
                 .then_some(SettingChange::BlockThreshold(to.block_threshold)),
             (from.blocked_user_agents != to.blocked_user_agents)
@@ -62,7 +71,10 @@ impl Preset {
     }
 
     fn settings(self, mode: EnforcementMode) -> Settings {
-        let standard = Settings { mode, ..Settings::default() };
+        let standard = Settings {
+            mode,
+            ..Settings::default()
+        };
         match self {
             Self::Standard => standard,
             Self::SipprotCompat => Settings {
@@ -95,7 +107,10 @@ mod tests {
     use super::*;
 
     fn changed(settings: &mut Settings, changes: Vec<SettingChange>) {
-        settings.evolve(&SettingsEvent::Changed(SettingsChanged { by: Actor::System, changes }));
+        settings.evolve(&SettingsEvent::Changed(SettingsChanged {
+            by: Actor::System,
+            changes,
+        }));
     }
 
     #[test]
@@ -109,7 +124,11 @@ mod tests {
             let changes = preset.changes(&settings);
             changed(&mut settings, changes);
             assert_eq!(Preset::of(&settings), Some(preset));
-            assert_eq!(settings.mode, EnforcementMode::Watch, "nothing begins to drop");
+            assert_eq!(
+                settings.mode,
+                EnforcementMode::Watch,
+                "nothing begins to drop"
+            );
         }
     }
 
@@ -119,16 +138,34 @@ mod tests {
         let changes = Preset::SipprotCompat.changes(&settings);
         changed(&mut settings, changes);
         assert!(settings.is_flat());
-        let enforced = Rule::ALL.into_iter().filter(|rule| settings.mode_of(*rule) == RuleMode::Enforce);
+        let enforced = Rule::ALL
+            .into_iter()
+            .filter(|rule| settings.mode_of(*rule) == RuleMode::Enforce);
         assert_eq!(enforced.collect::<Vec<_>>(), CLASSIC);
     }
 
     #[test]
     fn a_preset_leaves_the_ports_and_what_a_block_closes_alone() {
-        let ports = vec![PortRange { first: 5060, last: 5060 }, PortRange { first: 5080, last: 5080 }];
-        for scope in [BlockScope::Signalling, BlockScope::Servers, BlockScope::Everything] {
-            let mut settings =
-                Settings { sip_ports: ports.clone(), block_scope: scope, ..Settings::default() };
+        let ports = vec![
+            PortRange {
+                first: 5060,
+                last: 5060,
+            },
+            PortRange {
+                first: 5080,
+                last: 5080,
+            },
+        ];
+        for scope in [
+            BlockScope::Signalling,
+            BlockScope::Servers,
+            BlockScope::Everything,
+        ] {
+            let mut settings = Settings {
+                sip_ports: ports.clone(),
+                block_scope: scope,
+                ..Settings::default()
+            };
             for preset in [Preset::SipprotCompat, Preset::Standard] {
                 let changes = preset.changes(&settings);
                 changed(&mut settings, changes);

@@ -28,25 +28,43 @@ pub(in crate::decide) fn unblock(
         check_range("allow_seconds", seconds, 1, MAX_BLOCK_SECONDS)?;
     }
     let network = IpNet::from(source_address);
-    let released = releases(model, source_address, &ReleaseCause::Manual { by: by.clone() }, at);
+    let released = releases(
+        model,
+        source_address,
+        &ReleaseCause::Manual { by: by.clone() },
+        at,
+    );
     // If there is no block to end, only the expiry of the address's allowlist entry changes.
     let is_allowed = allow_seconds.is_some() && model.addresses.allowed.get(&network, at).is_some();
     match wider_denial(model, source_address, &BTreeSet::new(), at) {
         // The denylist entry of the wider network would still block the address.
         Some(network) if allow_seconds.is_none() => {
-            return Err(Rejection::DeniedByNetwork { source_address, network });
+            return Err(Rejection::DeniedByNetwork {
+                source_address,
+                network,
+            });
         }
-        None if released.is_empty() && !is_allowed => return Err(Rejection::NotListed { source_address }),
+        None if released.is_empty() && !is_allowed => {
+            return Err(Rejection::NotListed { source_address });
+        }
         Some(_) | None => {}
     }
     let allowed = match allow_seconds {
         Some(seconds) => {
-            let item = ListItem { network, expiry: Expiry::After(seconds), note: Text::default() };
+            let item = ListItem {
+                network,
+                expiry: Expiry::After(seconds),
+                note: Text::default(),
+            };
             lists::list(model, AddressList::Allow, vec![item], &by, at)?
         }
         None => Vec::new(),
     };
-    Ok(released.into_iter().map(Event::Denylist).chain(allowed).collect())
+    Ok(released
+        .into_iter()
+        .map(Event::Denylist)
+        .chain(allowed)
+        .collect())
 }
 
 /// Releases several addresses and networks, skipping those that are not blocked any more.
@@ -58,54 +76,96 @@ pub(in crate::decide) fn unblock_all(
 ) -> Result<Vec<Event>, Rejection> {
     let field = "addresses";
     if networks.len() > MAX_UNBLOCKED {
-        return Err(Rejection::TooMany { field, count: networks.len(), limit: MAX_UNBLOCKED });
+        return Err(Rejection::TooMany {
+            field,
+            count: networks.len(),
+            limit: MAX_UNBLOCKED,
+        });
     }
     let networks: BTreeSet<IpNet> = networks.into_iter().map(canonical_network).collect();
-    let first = networks.first().ok_or(Rejection::EmptyList { field })?.addr();
+    let first = networks
+        .first()
+        .ok_or(Rejection::EmptyList { field })?
+        .addr();
     let cause = ReleaseCause::Manual { by };
     let mut events = Vec::new();
     for network in &networks {
         let released = if network.prefix_len() == network.max_prefix_len() {
             let source_address = network.addr();
             if let Some(network) = wider_denial(model, source_address, &networks, at) {
-                return Err(Rejection::DeniedByNetwork { source_address, network });
+                return Err(Rejection::DeniedByNetwork {
+                    source_address,
+                    network,
+                });
             }
             releases(model, source_address, &cause, at)
         } else {
             network_releases(model, *network, &cause, at)
         };
         // If two addresses are in one blocked network, its block ends only once.
-        let new: Vec<DenylistEvent> = released.into_iter().filter(|event| !events.contains(event)).collect();
+        let new: Vec<DenylistEvent> = released
+            .into_iter()
+            .filter(|event| !events.contains(event))
+            .collect();
         events.extend(new);
     }
     if events.is_empty() {
-        return Err(Rejection::NotListed { source_address: first });
+        return Err(Rejection::NotListed {
+            source_address: first,
+        });
     }
     Ok(events.into_iter().map(Event::Denylist).collect())
 }
 
 /// A denied network that contains an address, apart from `others` and the address itself.
-fn wider_denial(model: &Model, address: IpAddr, others: &BTreeSet<IpNet>, at: Timestamp) -> Option<IpNet> {
+fn wider_denial(
+    model: &Model,
+    address: IpAddr,
+    others: &BTreeSet<IpNet>,
+    at: Timestamp,
+) -> Option<IpNet> {
     let single = IpNet::from(address);
-    let mut around = model.addresses.denied.covering(address, at).map(|(denied, _)| denied);
+    let mut around = model
+        .addresses
+        .denied
+        .covering(address, at)
+        .map(|(denied, _)| denied);
     around.find(|denied| *denied != single && !others.contains(denied))
 }
 
 /// The events that end all blocks of an address, and its own denial.
-fn releases(model: &Model, source: IpAddr, cause: &ReleaseCause, at: Timestamp) -> Vec<DenylistEvent> {
+fn releases(
+    model: &Model,
+    source: IpAddr,
+    cause: &ReleaseCause,
+    at: Timestamp,
+) -> Vec<DenylistEvent> {
     let around: BTreeSet<IpNet> = live_around(model, source, at).collect();
     let is_listed = model.addresses.lists(source, at) || !around.is_empty();
-    let released = DenylistEvent::AddressReleased(AddressReleased { source, cause: cause.clone() });
+    let released = DenylistEvent::AddressReleased(AddressReleased {
+        source,
+        cause: cause.clone(),
+    });
     // The temporary block of a network ends when one of its addresses is released. The release of
     // the network's first address ends it as well.
-    let around = around.into_iter().filter(|network| network.addr() != source);
+    let around = around
+        .into_iter()
+        .filter(|network| network.addr() != source);
     let around = around.flat_map(|network| release_network(model, network, cause, at));
-    is_listed.then_some(released).into_iter().chain(around).collect()
+    is_listed
+        .then_some(released)
+        .into_iter()
+        .chain(around)
+        .collect()
 }
 
 /// The temporarily blocked networks that contain an address.
 fn live_around(model: &Model, address: IpAddr, at: Timestamp) -> impl Iterator<Item = IpNet> {
-    let around = model.addresses.blocks.around(address).filter(move |(_, block)| block.is_live(at));
+    let around = model
+        .addresses
+        .blocks
+        .around(address)
+        .filter(move |(_, block)| block.is_live(at));
     around.map(|(base, block)| block.network(base))
 }
 
@@ -117,25 +177,42 @@ fn network_releases(
     at: Timestamp,
 ) -> Vec<DenylistEvent> {
     let mut blocks = model.addresses.blocks.blocks(network.addr()).iter();
-    let is_blocked = blocks.any(|block| block.network(network.addr()) == network && block.is_live(at));
+    let is_blocked =
+        blocks.any(|block| block.network(network.addr()) == network && block.is_live(at));
     if model.addresses.denied.get(&network, at).is_none() {
-        return if is_blocked { release_network(model, network, cause, at) } else { Vec::new() };
+        return if is_blocked {
+            release_network(model, network, cause, at)
+        } else {
+            Vec::new()
+        };
     }
     // Once the denial is removed, the same event ends the block.
     vec![delisted(network, cause.clone()); 1 + usize::from(is_blocked)]
 }
 
 /// Ends only the temporary block of a network. If the same network is on the denylist, both stay.
-fn release_network(model: &Model, network: IpNet, cause: &ReleaseCause, at: Timestamp) -> Vec<DenylistEvent> {
+fn release_network(
+    model: &Model,
+    network: IpNet,
+    cause: &ReleaseCause,
+    at: Timestamp,
+) -> Vec<DenylistEvent> {
     if model.addresses.denied.get(&network, at).is_some() {
         return Vec::new();
     }
     // An expired denial that is not recorded yet would otherwise be removed instead of the block.
     let is_recorded = model.addresses.denied.has_place(&network);
     let ended = is_recorded.then(|| delisted(network, ReleaseCause::Expired));
-    ended.into_iter().chain([delisted(network, cause.clone())]).collect()
+    ended
+        .into_iter()
+        .chain([delisted(network, cause.clone())])
+        .collect()
 }
 
 fn delisted(network: IpNet, cause: ReleaseCause) -> DenylistEvent {
-    DenylistEvent::AddressDelisted(AddressDelisted { list: AddressList::Deny, network, cause })
+    DenylistEvent::AddressDelisted(AddressDelisted {
+        list: AddressList::Deny,
+        network,
+        cause,
+    })
 }

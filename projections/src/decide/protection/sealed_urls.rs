@@ -23,7 +23,11 @@ struct StoredUrl<'a> {
 }
 
 fn held<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = StoredUrl<'a>> {
-    let webhook = StoredUrl { feed: None, url: &settings.webhook, sealed: settings.sealed_webhook.as_ref() };
+    let webhook = StoredUrl {
+        feed: None,
+        url: &settings.webhook,
+        sealed: settings.sealed_webhook.as_ref(),
+    };
     let of_feeds = feeds.iter().map(|(name, feed)| StoredUrl {
         feed: Some(name),
         url: &feed.url,
@@ -34,20 +38,28 @@ fn held<'a>(settings: &'a Settings, feeds: &'a Feeds) -> impl Iterator<Item = St
 
 /// The keys of the sealed URLs that are in use.
 pub fn keys_of_urls(settings: &Settings, feeds: &Feeds) -> BTreeSet<SecretId> {
-    held(settings, feeds).filter_map(|held| Some(held.sealed?.key)).collect()
+    held(settings, feeds)
+        .filter_map(|held| Some(held.sealed?.key))
+        .collect()
 }
 
 /// A URL that is not sealed yet, as a pair of its feed's name (`None` for the webhook) and the URL.
 pub fn clear_url(settings: &Settings, feeds: &Feeds) -> Option<(Option<Text>, Text)> {
-    let clear =
-        held(settings, feeds).find(|held| held.sealed.is_none() && *held.url != shortened(held.url))?;
+    let clear = held(settings, feeds)
+        .find(|held| held.sealed.is_none() && *held.url != shortened(held.url))?;
     Some((clear.feed.cloned(), clear.url.clone()))
 }
 
 /// Seals a URL, unless it was replaced since the command was created.
 pub(in crate::decide) fn seal(model: &Model, sealed: UrlSealed) -> Vec<Event> {
     let is_awaited = held(&model.settings, &model.feeds).any(|held| {
-        held.feed == sealed.feed.as_ref() && held.sealed.is_none() && shortened(held.url) == sealed.shortened
+        held.feed == sealed.feed.as_ref()
+            && held.sealed.is_none()
+            && shortened(held.url) == sealed.shortened
     });
-    if is_awaited { vec![sealed.into()] } else { Vec::new() }
+    if is_awaited {
+        vec![sealed.into()]
+    } else {
+        Vec::new()
+    }
 }

@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, BlockScope, EnforcementMode, Event, Feature, GeoDatabaseChosen, GeoPolicy, GeoProtection,
-    PortRange, Rule, RuleMode, Sealed, SettingChange, SettingsChanged, SettingsEvent, Text, UrlSealed,
-    begins_with_word,
+    Actor, BlockScope, EnforcementMode, Event, Feature, GeoDatabaseChosen, GeoPolicy,
+    GeoProtection, PortRange, Rule, RuleMode, Sealed, SettingChange, SettingsChanged,
+    SettingsEvent, Text, UrlSealed, begins_with_word,
 };
 use log_format::ids::Level;
 use log_format::time::Timestamp;
@@ -98,7 +98,10 @@ impl Default for Settings {
     fn default() -> Self {
         Self {
             version: 0,
-            sip_ports: vec![PortRange { first: 5060, last: 5060 }],
+            sip_ports: vec![PortRange {
+                first: 5060,
+                last: 5060,
+            }],
             bad_registrations_per_minute: 10,
             block_seconds: vec![3_600, 14_400, 86_400],
             block_threshold: 3,
@@ -129,8 +132,10 @@ impl Settings {
         let mut meant = event.clone();
         if let SettingsEvent::Changed(changed) = &mut meant {
             for change in &mut changed.changes {
-                if let SettingChange::RuleMode { rule: Rule::AccountFraud, mode: mode @ RuleMode::Observe } =
-                    change
+                if let SettingChange::RuleMode {
+                    rule: Rule::AccountFraud,
+                    mode: mode @ RuleMode::Observe,
+                } = change
                 {
                     *mode = RuleMode::standard(Rule::AccountFraud);
                 }
@@ -143,19 +148,31 @@ impl Settings {
         if let SettingsEvent::GeoDatabaseChosen(chosen) = event {
             self.geo_database = Some(chosen.clone());
         }
-        if let SettingsEvent::UrlSealed(UrlSealed { feed: None, shortened, url, by: _ }) = event {
+        if let SettingsEvent::UrlSealed(UrlSealed {
+            feed: None,
+            shortened,
+            url,
+            by: _,
+        }) = event
+        {
             self.webhook.clone_from(shortened);
             self.sealed_webhook = Some(url.clone());
         }
-        let SettingsEvent::Changed(SettingsChanged { by: _, changes }) = event else { return };
+        let SettingsEvent::Changed(SettingsChanged { by: _, changes }) = event else {
+            return;
+        };
         self.version = self.version.saturating_add(1);
         for change in changes {
             match change {
                 SettingChange::SipPorts(ports) => self.sip_ports.clone_from(ports),
-                SettingChange::BadRegistrationsPerMinute(limit) => self.bad_registrations_per_minute = *limit,
+                SettingChange::BadRegistrationsPerMinute(limit) => {
+                    self.bad_registrations_per_minute = *limit
+                }
                 SettingChange::BlockSeconds(steps) => self.block_seconds.clone_from(steps),
                 SettingChange::BlockThreshold(threshold) => self.block_threshold = *threshold,
-                SettingChange::BlockedUserAgents(agents) => self.blocked_user_agents.clone_from(agents),
+                SettingChange::BlockedUserAgents(agents) => {
+                    self.blocked_user_agents.clone_from(agents)
+                }
                 SettingChange::Mode(mode) => self.mode = *mode,
                 SettingChange::RuleMode { rule, mode } if *mode == RuleMode::standard(*rule) => {
                     self.rule_modes.remove(rule);
@@ -172,7 +189,10 @@ impl Settings {
                     let before = std::mem::replace(&mut self.geo, geo.clone());
                     // An earlier trial was never confirmed, so its countries do not return.
                     let before = self.geo_trial.take().map_or(before, |trial| trial.before);
-                    self.geo_trial = Some(GeoTrial { before, until: *until });
+                    self.geo_trial = Some(GeoTrial {
+                        before,
+                        until: *until,
+                    });
                 }
                 SettingChange::FeedQuorum(quorum) => self.feed_quorum = *quorum,
                 SettingChange::Webhook(url) => {
@@ -186,11 +206,17 @@ impl Settings {
     /// Accepts countries at once if they were confirmed before or block no further address;
     /// otherwise on trial.
     fn geo_change_with_trial(&self, geo: GeoProtection, at: Timestamp) -> SettingChange {
-        let confirmed = self.geo_trial.as_ref().map_or(&self.geo, |trial| &trial.before);
+        let confirmed = self
+            .geo_trial
+            .as_ref()
+            .map_or(&self.geo, |trial| &trial.before);
         if geo == self.geo || blocks_no_further_address(&geo, confirmed) {
             SettingChange::Geo(geo)
         } else {
-            SettingChange::GeoTrial { geo, until: at.after(GEO_TRIAL) }
+            SettingChange::GeoTrial {
+                geo,
+                until: at.after(GEO_TRIAL),
+            }
         }
     }
 
@@ -206,7 +232,15 @@ impl Settings {
         if changes.is_empty() {
             return Ok(after);
         }
-        for event in change(self, self.version, SettingsChanged { by: Actor::System, changes }, at)? {
+        for event in change(
+            self,
+            self.version,
+            SettingsChanged {
+                by: Actor::System,
+                changes,
+            },
+            at,
+        )? {
             if let Event::Settings(event) = event {
                 after.evolve(&event);
             }
@@ -216,12 +250,17 @@ impl Settings {
 
     /// Whether this is the name of a blocked user agent.
     pub fn blocks_agent(&self, agent: &Text) -> bool {
-        self.blocked_user_agents.iter().any(|name| begins_with_word(agent.as_bytes(), name.as_bytes()))
+        self.blocked_user_agents
+            .iter()
+            .any(|name| begins_with_word(agent.as_bytes(), name.as_bytes()))
     }
 
     /// What happens when a rule is triggered.
     pub fn mode_of(&self, rule: Rule) -> RuleMode {
-        self.rule_modes.get(&rule).copied().unwrap_or(RuleMode::standard(rule))
+        self.rule_modes
+            .get(&rule)
+            .copied()
+            .unwrap_or(RuleMode::standard(rule))
     }
 
     /// Whether all blocks have the same length. Their ends are then neither varied nor extended,
@@ -241,7 +280,9 @@ impl Settings {
 /// Whether these settings block no further address. The countries of both are sorted.
 fn blocks_no_further_address(geo: &GeoProtection, before: &GeoProtection) -> bool {
     let is_within = |few: &GeoProtection, many: &GeoProtection| {
-        few.countries.iter().all(|country| many.countries.contains(country))
+        few.countries
+            .iter()
+            .all(|country| many.countries.contains(country))
     };
     let is_wider = match geo.policy {
         GeoPolicy::Allow => is_within(before, geo),
@@ -271,7 +312,13 @@ pub(in crate::decide) fn change(
             return Err(Rejection::Repeated { field });
         }
         check(change, field)?;
-        let is_harmless = matches!(change, SettingChange::GeoTrial { until: NO_TRIAL_NEEDED, .. });
+        let is_harmless = matches!(
+            change,
+            SettingChange::GeoTrial {
+                until: NO_TRIAL_NEEDED,
+                ..
+            }
+        );
         if let SettingChange::Geo(geo) | SettingChange::GeoTrial { geo, until: _ } = change {
             geo.countries.sort_unstable();
             geo.countries.dedup();
@@ -292,9 +339,10 @@ pub(in crate::decide) fn choose_geo_database(
 ) -> Result<Vec<Event>, Rejection> {
     match &settings.geo_database {
         Some(current) if current.file == chosen.file => Ok(Vec::new()),
-        Some(current) if chosen.built_at < current.built_at => {
-            Err(Rejection::OlderDatabase { built_at: chosen.built_at, current: current.built_at })
-        }
+        Some(current) if chosen.built_at < current.built_at => Err(Rejection::OlderDatabase {
+            built_at: chosen.built_at,
+            current: current.built_at,
+        }),
         Some(_) | None => Ok(vec![chosen.into()]),
     }
 }
@@ -339,29 +387,49 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
             check_length(field, ranges.len(), MAX_PORT_RANGES)?;
             ranges.iter().try_for_each(check_ports)
         }
-        SettingChange::BadRegistrationsPerMinute(limit) => {
-            check_range(field, u64::from(*limit), 1, u64::from(MAX_BAD_REGISTRATIONS))
-        }
+        SettingChange::BadRegistrationsPerMinute(limit) => check_range(
+            field,
+            u64::from(*limit),
+            1,
+            u64::from(MAX_BAD_REGISTRATIONS),
+        ),
         SettingChange::BlockSeconds(steps) => {
             check_length(field, steps.len(), MAX_BLOCK_STEPS)?;
-            steps
-                .iter()
-                .try_for_each(|seconds| check_range(field, *seconds, MIN_BLOCK_SECONDS, MAX_BLOCK_SECONDS))
+            steps.iter().try_for_each(|seconds| {
+                check_range(field, *seconds, MIN_BLOCK_SECONDS, MAX_BLOCK_SECONDS)
+            })
         }
-        SettingChange::BlockThreshold(threshold) => {
-            check_range(field, u64::from(*threshold), 0, u64::from(MAX_BLOCK_THRESHOLD))
-        }
+        SettingChange::BlockThreshold(threshold) => check_range(
+            field,
+            u64::from(*threshold),
+            0,
+            u64::from(MAX_BLOCK_THRESHOLD),
+        ),
         SettingChange::BlockedUserAgents(agents) if agents.len() > MAX_USER_AGENTS => {
-            Err(Rejection::TooMany { field, count: agents.len(), limit: MAX_USER_AGENTS })
+            Err(Rejection::TooMany {
+                field,
+                count: agents.len(),
+                limit: MAX_USER_AGENTS,
+            })
         }
-        SettingChange::BlockedUserAgents(agents) => match agents.iter().find(|agent| is_blank(agent)) {
-            Some(_) => Err(Rejection::BlankEntry { field }),
-            None => Ok(()),
-        },
+        SettingChange::BlockedUserAgents(agents) => {
+            match agents.iter().find(|agent| is_blank(agent)) {
+                Some(_) => Err(Rejection::BlankEntry { field }),
+                None => Ok(()),
+            }
+        }
         SettingChange::Geo(geo) | SettingChange::GeoTrial { geo, until: _ } => {
-            let GeoProtection { is_on, policy, countries } = geo;
+            let GeoProtection {
+                is_on,
+                policy,
+                countries,
+            } = geo;
             if countries.len() > MAX_COUNTRIES {
-                return Err(Rejection::TooMany { field, count: countries.len(), limit: MAX_COUNTRIES });
+                return Err(Rejection::TooMany {
+                    field,
+                    count: countries.len(),
+                    limit: MAX_COUNTRIES,
+                });
             }
             // An empty allowlist of countries would block everyone; an empty denylist is harmless.
             if *is_on && *policy == GeoPolicy::Allow && countries.is_empty() {
@@ -369,21 +437,34 @@ fn check(change: &SettingChange, field: &'static str) -> Result<(), Rejection> {
             }
             Ok(())
         }
-        SettingChange::FeedQuorum(quorum) => {
-            check_range(field, u64::from(*quorum), 1, u64::try_from(MAX_FEEDS).unwrap_or(u64::MAX))
+        SettingChange::FeedQuorum(quorum) => check_range(
+            field,
+            u64::from(*quorum),
+            1,
+            u64::try_from(MAX_FEEDS).unwrap_or(u64::MAX),
+        ),
+        SettingChange::RuleMode { rule, mode } if !mode.fits(*rule) => {
+            Err(unfit_mode(*mode).into())
         }
-        SettingChange::RuleMode { rule, mode } if !mode.fits(*rule) => Err(unfit_mode(*mode).into()),
         SettingChange::Mode(EnforcementMode::Block | EnforcementMode::Watch)
-        | SettingChange::BlockScope(BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers)
+        | SettingChange::BlockScope(
+            BlockScope::Signalling | BlockScope::Everything | BlockScope::Servers,
+        )
         | SettingChange::RuleMode { .. } => Ok(()),
         SettingChange::Webhook(url) if url.is_empty() => Ok(()),
-        SettingChange::Webhook(url) => WebUrl::parse(url.as_bytes()).map(drop).map_err(Rejection::WebhookUrl),
+        SettingChange::Webhook(url) => WebUrl::parse(url.as_bytes())
+            .map(drop)
+            .map_err(Rejection::WebhookUrl),
     }
 }
 
 /// Why a rule cannot have this mode.
 pub(in crate::decide) fn unfit_mode(mode: RuleMode) -> Refused {
-    Refused::invalid("rules", mode.name(), "is only for account-fraud; use off, observe or enforce")
+    Refused::invalid(
+        "rules",
+        mode.name(),
+        "is only for account-fraud; use off, observe or enforce",
+    )
 }
 
 fn check_ports(range: &PortRange) -> Result<(), Rejection> {
@@ -399,7 +480,11 @@ fn check_length(field: &'static str, count: usize, limit: usize) -> Result<(), R
         return Err(Rejection::EmptyList { field });
     }
     if limit < count {
-        return Err(Rejection::TooMany { field, count, limit });
+        return Err(Rejection::TooMany {
+            field,
+            count,
+            limit,
+        });
     }
     Ok(())
 }
@@ -411,7 +496,12 @@ pub(in crate::decide) fn check_range(
     most: u64,
 ) -> Result<(), Rejection> {
     if value < least || most < value {
-        return Err(Rejection::OutOfRange { field, value, least, most });
+        return Err(Rejection::OutOfRange {
+            field,
+            value,
+            least,
+            most,
+        });
     }
     Ok(())
 }
@@ -453,7 +543,9 @@ impl Canonical for Settings {
         webhook.put(out);
         feed_quorum.put(out);
         geo_database.put(out);
-        if let Some(sealed) = sealed_webhook { sealed.key.get().put(out); }
+        if let Some(sealed) = sealed_webhook {
+            sealed.key.get().put(out);
+        }
     }
 }
 
@@ -482,12 +574,19 @@ mod tests {
 
     fn only(code: &str) -> GeoProtection {
         let countries = Country::read(code).into_iter().collect();
-        GeoProtection { is_on: true, policy: GeoPolicy::Allow, countries }
+        GeoProtection {
+            is_on: true,
+            policy: GeoPolicy::Allow,
+            countries,
+        }
     }
 
     /// Changes the countries at a second, as the leader does.
     fn submit(settings: &mut Settings, geo: GeoProtection, second: u64) {
-        let changed = SettingsChanged { by: Actor::System, changes: vec![SettingChange::Geo(geo)] };
+        let changed = SettingsChanged {
+            by: Actor::System,
+            changes: vec![SettingChange::Geo(geo)],
+        };
         let at = Timestamp::from_seconds(second);
         for event in change(settings, settings.version, changed, at).unwrap() {
             if let Event::Settings(event) = event {
@@ -502,7 +601,13 @@ mod tests {
         submit(&mut settings, only("PL"), 10);
         assert_eq!(settings.geo, only("PL"), "it holds at once");
         let until = Timestamp::from_seconds(130);
-        assert_eq!(settings.geo_trial, Some(GeoTrial { before: GeoProtection::default(), until }));
+        assert_eq!(
+            settings.geo_trial,
+            Some(GeoTrial {
+                before: GeoProtection::default(),
+                until
+            })
+        );
         submit(&mut settings, only("PL"), 60);
         assert_eq!((&settings.geo, &settings.geo_trial), (&only("PL"), &None));
     }
@@ -525,11 +630,25 @@ mod tests {
     fn allowing_more_countries_needs_no_trial() {
         let mut settings = Settings::default();
         submit(&mut settings, only("PL"), 10);
-        submit(&mut settings, GeoProtection { is_on: false, ..only("PL") }, 11);
+        submit(
+            &mut settings,
+            GeoProtection {
+                is_on: false,
+                ..only("PL")
+            },
+            11,
+        );
         assert_eq!(settings.geo_trial, None);
         let named = |policy, codes: &[&str]| {
-            let countries = codes.iter().filter_map(|code| Country::read(code)).collect();
-            GeoProtection { is_on: true, policy, countries }
+            let countries = codes
+                .iter()
+                .filter_map(|code| Country::read(code))
+                .collect();
+            GeoProtection {
+                is_on: true,
+                policy,
+                countries,
+            }
         };
         for (policy, before, after, is_on_trial) in [
             (GeoPolicy::Deny, &["CN", "RU"][..], &["CN"][..], false),
@@ -537,16 +656,29 @@ mod tests {
             (GeoPolicy::Allow, &["DE"], &["AT", "DE"], false),
             (GeoPolicy::Allow, &["AT", "DE"], &["DE"], true),
         ] {
-            let mut settings = Settings { geo: named(policy, before), ..Settings::default() };
+            let mut settings = Settings {
+                geo: named(policy, before),
+                ..Settings::default()
+            };
             submit(&mut settings, named(policy, after), 10);
-            assert_eq!(settings.geo_trial.is_some(), is_on_trial, "{policy:?} {before:?} {after:?}");
+            assert_eq!(
+                settings.geo_trial.is_some(),
+                is_on_trial,
+                "{policy:?} {before:?} {after:?}"
+            );
         }
     }
 
     #[test]
     fn an_empty_allowlist_of_countries_is_refused() {
-        let geo = GeoProtection { countries: Vec::new(), ..only("PL") };
-        let changed = SettingsChanged { by: Actor::System, changes: vec![SettingChange::Geo(geo)] };
+        let geo = GeoProtection {
+            countries: Vec::new(),
+            ..only("PL")
+        };
+        let changed = SettingsChanged {
+            by: Actor::System,
+            changes: vec![SettingChange::Geo(geo)],
+        };
         let refused = change(&Settings::default(), 0, changed, Timestamp::from_seconds(1));
         assert_eq!(refused, Err(Rejection::EmptyList { field: "geo" }));
     }

@@ -14,7 +14,10 @@ const MAX_ENDED: usize = 256;
 /// Whether the victim's customer allows the source, so that the attack there is only recorded.
 pub(super) fn is_allowed_at(model: &Model, source: IpAddr, victim: IpAddr, now: Timestamp) -> bool {
     model.compute.has_customer_lists()
-        && model.owners().of(victim).is_some_and(|owner| model.compute.lists_of(owner).allows(source, now))
+        && model
+            .owners()
+            .of(victim)
+            .is_some_and(|owner| model.compute.lists_of(owner).allows(source, now))
 }
 
 /// Ends the unblock that let a source attack again. An attack without a victim was summed over
@@ -25,9 +28,17 @@ pub(super) fn end_for_attack(
     victim: Option<IpAddr>,
     observed_at: Timestamp,
 ) -> Option<Event> {
-    let mut earlier = model.compute.unblocks_of(source).filter(|(_, unblock)| unblock.since < observed_at);
+    let mut earlier = model
+        .compute
+        .unblocks_of(source)
+        .filter(|(_, unblock)| unblock.since < observed_at);
     let customer = match victim {
-        Some(victim) => Some(earlier.find(|(other_earlier, _)| model.owners().of(victim) == Some(*other_earlier))?.0.to_owned()),
+        Some(victim) => Some(
+            earlier
+                .find(|(other_earlier, _)| model.owners().of(victim) == Some(*other_earlier))?
+                .0
+                .to_owned(),
+        ),
         None => earlier.next().map(|_| None)?,
     };
     Some(UnblockEnded { source, customer }.into())
@@ -47,5 +58,11 @@ pub(in crate::decide) fn end_with_blocks(model: &Model, events: &mut Vec<Event>)
     });
     let unblocked = sources.filter(|source| model.compute.unblocks_of(*source).next().is_some());
     let ended = Vec::from_iter(unblocked.take(MAX_ENDED));
-    events.extend(ended.into_iter().map(|source| UnblockEnded { source, customer: None }.into()));
+    events.extend(ended.into_iter().map(|source| {
+        UnblockEnded {
+            source,
+            customer: None,
+        }
+        .into()
+    }));
 }

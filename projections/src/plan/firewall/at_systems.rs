@@ -27,8 +27,16 @@ impl AtSystem {
         let source = source.to_canonical();
         let system = system.to_canonical();
         let port = scope.port();
-        let source = if port.is_some() { source } else { PhonesSpared::source_of(source) };
-        scope.is_at_system().then_some(Self { source, system, port })
+        let source = if port.is_some() {
+            source
+        } else {
+            PhonesSpared::source_of(source)
+        };
+        scope.is_at_system().then_some(Self {
+            source,
+            system,
+            port,
+        })
     }
 }
 
@@ -46,16 +54,37 @@ pub type SystemBlocks = BTreeMap<AtSystem, Sparing>;
 /// the log has the list of those phones.
 pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> SystemBlocks {
     let mut planned = SystemBlocks::new();
-    for block in model.addresses.blocks.blocks(source).iter().filter(|block| block.is_live(now)) {
-        let Some(at) = block.system.and_then(|system| AtSystem::of(source, system, block.scope)) else {
+    for block in model
+        .addresses
+        .blocks
+        .blocks(source)
+        .iter()
+        .filter(|block| block.is_live(now))
+    {
+        let Some(at) = block
+            .system
+            .and_then(|system| AtSystem::of(source, system, block.scope))
+        else {
             continue;
         };
         let mut allowances = model.addresses.allowed.covering(source, now);
         let is_allowed = allowances.any(|(allowed, _)| allowed.contains(&block.network(source)));
-        let phones = if at.port.is_some() { Some(&[][..]) } else { model.known_sources.spared(source, at.system) };
+        let phones = if at.port.is_some() {
+            Some(&[][..])
+        } else {
+            model.known_sources.spared(source, at.system)
+        };
         if !is_allowed && let Some(phones) = phones {
-            let until = planned.get(&at).map_or(block.until, |held| held.until.max(block.until));
-            planned.insert(at, Sparing { until, phones: phones.to_vec() });
+            let until = planned
+                .get(&at)
+                .map_or(block.until, |held| held.until.max(block.until));
+            planned.insert(
+                at,
+                Sparing {
+                    until,
+                    phones: phones.to_vec(),
+                },
+            );
         }
     }
     planned
@@ -66,6 +95,10 @@ pub(super) fn of_source(model: &Model, source: IpAddr, now: Timestamp) -> System
 pub(super) fn is_overruled(attack: &AttackObserved, model: &Model, now: Timestamp) -> bool {
     Sanction::SoftBlock <= attack.sanction
         && !attack.scope.is_at_system()
-        && model.known_sources.within(network_of(attack.source, Scope::AroundPhones), now).next().is_some()
+        && model
+            .known_sources
+            .within(network_of(attack.source, Scope::AroundPhones), now)
+            .next()
+            .is_some()
         && !model.verdict(attack.source, now).drops()
 }

@@ -18,7 +18,11 @@ pub const MAX_PAIRS: usize = 16_384;
 /// The pairs that a host blocks, with their ends.
 pub(super) fn blocked(model: &Model, host: HostId, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
     let is_allowed = |source| matches!(model.verdict(source, now), Verdict::Allowed { .. });
-    let attacked = model.addresses.pairs.live(now).filter(|(pair, _)| !is_allowed(pair.source));
+    let attacked = model
+        .addresses
+        .pairs
+        .live(now)
+        .filter(|(pair, _)| !is_allowed(pair.source));
     let mut pairs: BTreeMap<Pair, Timestamp> = attacked.take(MAX_PAIRS).collect();
     // One port is closed for one account's wrong password, which endangers no other server.
     let mut ends = BTreeMap::new();
@@ -28,7 +32,11 @@ pub(super) fn blocked(model: &Model, host: HostId, now: Timestamp) -> BTreeMap<P
     }
     for ((source, closed), until) in ends {
         for victim in systems_that_do_not_know(model, source, host, now) {
-            let pair = Pair { source, victim, closed };
+            let pair = Pair {
+                source,
+                victim,
+                closed,
+            };
             if pairs.len() < MAX_PAIRS || pairs.contains_key(&pair) {
                 pairs.insert(pair, until);
             }
@@ -45,25 +53,43 @@ pub(super) fn are_changed_by(event: &Event, model: &Model) -> bool {
     };
     match event {
         DenylistEvent::AddressBlocked(blocked) => pairs.has(blocked.source),
-        DenylistEvent::AddressReleased(released) => model.compute.sender_of(released.source).is_some(),
+        DenylistEvent::AddressReleased(released) => {
+            model.compute.sender_of(released.source).is_some()
+        }
         DenylistEvent::AddressAllowed(_) | DenylistEvent::AddressDelisted(_) => !pairs.is_empty(),
         DenylistEvent::AddressDenied(_) => false,
     }
 }
 
 /// The addresses of a host's servers at which the server with this address is an unknown source.
-fn systems_that_do_not_know(model: &Model, source: IpAddr, host: HostId, now: Timestamp) -> Vec<IpAddr> {
+fn systems_that_do_not_know(
+    model: &Model,
+    source: IpAddr,
+    host: HostId,
+    now: Timestamp,
+) -> Vec<IpAddr> {
     let compute = &model.compute;
-    let Some(attacker) = compute.sender_of(source) else { return Vec::new() };
-    let systems: Vec<IpAddr> = model.known_sources.of(source, now).map(|pair| pair.system).collect();
+    let Some(attacker) = compute.sender_of(source) else {
+        return Vec::new();
+    };
+    let systems: Vec<IpAddr> = model
+        .known_sources
+        .of(source, now)
+        .map(|pair| pair.system)
+        .collect();
     // Being a business partner of the attacker does not count, since answering one request is
     // enough to become one.
     let is_client = |address| {
-        model.known_sources.of(address, now).any(|pair| pair.system == source && pair.phones_until.is_some())
+        model
+            .known_sources
+            .of(address, now)
+            .any(|pair| pair.system == source && pair.phones_until.is_some())
     };
     let others = compute.servers().filter(|server| server.place.host == host);
     let others = others.filter(|server| server.profile.customer != attacker.profile.customer);
     let addresses = others.flat_map(|server| compute.sending_addresses(server));
     let reachable = addresses.filter(|address| address.is_ipv4() == source.is_ipv4());
-    reachable.filter(|address| !systems.contains(address) && !is_client(*address)).collect()
+    reachable
+        .filter(|address| !systems.contains(address) && !is_client(*address))
+        .collect()
 }

@@ -9,7 +9,7 @@ use log_format::event::{FenceStage, Leftover, LeftoverKind, Step};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
-use crate::decide::{Compute, Task, Server};
+use crate::decide::{Compute, Server, Task};
 
 /// What happens to the lease of each server of a host.
 #[derive(Debug, Default)]
@@ -44,40 +44,70 @@ impl Lists {
         // server would outlive the shorter wait that the host promises next.
         let may_have_longer = policy.absence.is_some() || seconds < policy.seconds;
         #[cfg(bug = "long_lease_outlives_terms")]
-        let may_have_longer = may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
+        let may_have_longer =
+            may_have_longer && !log_format::planted::is_on("long_lease_outlives_terms");
         for server in compute.servers().filter(|server| server.place.host == host) {
             if compute.takeover_of(server).is_some_and(Task::ends_lease) {
-                if may_have_longer && !compute.is_armed(server.id) { lists.revoked.push(server.id); }
+                if may_have_longer && !compute.is_armed(server.id) {
+                    lists.revoked.push(server.id);
+                }
                 continue;
             } else if seconds == 0 || !compute.is_leased(server) {
                 lists.free.push(server.id);
             } else {
                 lists.add_replicated(compute, server, spent.get(&server.id));
             }
-            let changing = compute.fence_of(server.id).filter(|fence| fence.stage != FenceStage::Armed);
-            lists.staged.extend(changing.map(|fence| (server.id, fence.since)));
+            let changing = compute
+                .fence_of(server.id)
+                .filter(|fence| fence.stage != FenceStage::Armed);
+            lists
+                .staged
+                .extend(changing.map(|fence| (server.id, fence.since)));
         }
         // A VM that arrives by live migration has a lease here before this host owns it.
-        let arriving = || compute.open_tasks().filter(|task| task.may_have_arrived() && task.host() == host);
-        for (task, server) in arriving().filter_map(|task| Some((task, compute.server(task.server()?)?))) {
+        let arriving = || {
+            compute
+                .open_tasks()
+                .filter(|task| task.may_have_arrived() && task.host() == host)
+        };
+        for (task, server) in
+            arriving().filter_map(|task| Some((task, compute.server(task.server()?)?)))
+        {
             match task.step() {
                 _ if seconds == 0 => lists.free.push(server.id),
-                Some(Step::Migrate) => lists.renewed.push((server.id, server.profile.grace_seconds)),
+                Some(Step::Migrate) => lists
+                    .renewed
+                    .push((server.id, server.profile.grace_seconds)),
                 _ => lists.revoked.push(server.id),
             }
         }
-        let left = || compute.leftovers().map(|(left, _)| left).filter(|left| left.place.host == host);
-        let is_taken = |left: &&Leftover| {
-            matches!(left.remains, LeftoverKind::Diverged(..) | LeftoverKind::Attachment(_))
+        let left = || {
+            compute
+                .leftovers()
+                .map(|(left, _)| left)
+                .filter(|left| left.place.host == host)
         };
-        lists.revoked.extend(left().filter(is_taken).map(|left| left.server));
+        let is_taken = |left: &&Leftover| {
+            matches!(
+                left.remains,
+                LeftoverKind::Diverged(..) | LeftoverKind::Attachment(_)
+            )
+        };
+        lists
+            .revoked
+            .extend(left().filter(is_taken).map(|left| left.server));
         // An ended lease would stay for ever, and block the first start if the server came back.
         let has_left = |server: &&Server| {
-            server.former_place.as_ref().is_some_and(|place| place.host == host)
+            server
+                .former_place
+                .as_ref()
+                .is_some_and(|place| place.host == host)
                 && left().all(|left| left.server != server.id)
                 && arriving().all(|task| task.server() != Some(server.id))
         };
-        lists.free.extend(compute.servers().filter(has_left).map(|server| server.id));
+        lists
+            .free
+            .extend(compute.servers().filter(has_left).map(|server| server.id));
         lists
     }
 
@@ -90,9 +120,15 @@ impl Lists {
             return self.waived.push(server.id);
         }
         self.renewed.push((server.id, server.profile.grace_seconds));
-        let fence = compute.fence_of(server.id).filter(|fence| fence.stage != FenceStage::Disarming);
+        let fence = compute
+            .fence_of(server.id)
+            .filter(|fence| fence.stage != FenceStage::Disarming);
         #[cfg(bug = "gateway_renews_nothing")]
-        let fence = if log_format::planted::is_on("gateway_renews_nothing") { None } else { fence };
+        let fence = if log_format::planted::is_on("gateway_renews_nothing") {
+            None
+        } else {
+            fence
+        };
         self.fenced.extend(fence.map(|fence| FencedServer {
             server: server.id,
             epoch: compute.settled_epoch(server),
@@ -103,7 +139,8 @@ impl Lists {
         if may_waive {
             self.to_waive.push(server.id);
         } else {
-            self.resumed.extend(server.waived_at.map(|at| (server.id, at)));
+            self.resumed
+                .extend(server.waived_at.map(|at| (server.id, at)));
         }
     }
 
@@ -116,9 +153,23 @@ impl Lists {
         let until = begin + Duration::from_secs(seconds.into());
         let until_millis = u64::try_from(until.as_millis()).unwrap_or(u64::MAX);
         let released = self.released();
-        self.fenced.iter_mut().for_each(|server| server.confirmed_at = begin);
-        let Self { renewed, revoked, fenced, .. } = self;
-        LeaseGrant { sequence: 0, until_millis, renewed, released, revoked, fenced }
+        self.fenced
+            .iter_mut()
+            .for_each(|server| server.confirmed_at = begin);
+        let Self {
+            renewed,
+            revoked,
+            fenced,
+            ..
+        } = self;
+        LeaseGrant {
+            sequence: 0,
+            until_millis,
+            renewed,
+            released,
+            revoked,
+            fenced,
+        }
     }
 }
 
@@ -146,7 +197,11 @@ mod tests {
     #[test]
     fn only_a_confirmed_release_of_the_same_servers_ends_the_grants() {
         let [one, two] = [1, 2].map(|byte| ServerId::new([byte; 16]));
-        let lists = |renewed, free| Lists { renewed, free, ..Lists::default() };
+        let lists = |renewed, free| Lists {
+            renewed,
+            free,
+            ..Lists::default()
+        };
         let release = || lists(vec![], vec![one]);
         let renewal = || lists(vec![(two, 60)], vec![one]);
         let after = |lists: Lists| ConfirmedReleases::after(&lists.into_grant(Duration::ZERO, 0));

@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{TaskKind, Output, Step};
+use log_format::event::{Output, Step, TaskKind};
 use log_format::ids::{HostId, ServerId};
 
 use super::HostContext;
-use crate::decide::{Compute, Task, Server};
+use crate::decide::{Compute, Server, Task};
 
 /// The longest lease that a standby promises, in seconds. It bounds the wait of a takeover.
 const MAX_SECONDS: u32 = 600;
@@ -29,16 +29,29 @@ fn takes_promises(compute: &Compute, server: &Server) -> bool {
 pub(super) fn questions(compute: &Compute, renewed: &[(ServerId, u32)]) -> Promised {
     let mut asked = Promised::new();
     let servers = renewed.iter().filter_map(|(id, _)| compute.server(*id));
-    for server in servers.filter(|server| takes_promises(compute, server) && compute.takeover_of(server).is_none()) {
-        for host in compute.standbys(server) { asked.entry(host).or_default().push(server.id); }
+    for server in servers
+        .filter(|server| takes_promises(compute, server) && compute.takeover_of(server).is_none())
+    {
+        for host in compute.standbys(server) {
+            asked.entry(host).or_default().push(server.id);
+        }
     }
     asked.values_mut().for_each(Vec::dedup);
     asked
 }
 
 /// Whether every standby of a server of this host has promised.
-pub(super) fn is_promised(compute: &Compute, host: HostId, id: ServerId, promised: &Promised) -> bool {
-    let has_promised = |standby| promised.get(&standby).is_some_and(|servers| servers.contains(&id));
+pub(super) fn is_promised(
+    compute: &Compute,
+    host: HostId,
+    id: ServerId,
+    promised: &Promised,
+) -> bool {
+    let has_promised = |standby| {
+        promised
+            .get(&standby)
+            .is_some_and(|servers| servers.contains(&id))
+    };
     compute.server(id).is_some_and(|server| {
         server.place.host == host
             && takes_promises(compute, server)
@@ -57,7 +70,10 @@ pub(in crate::plan) struct Promises {
 
 impl Promises {
     pub(in crate::plan) const fn new(now: Duration) -> Self {
-        Self { started: now, until: BTreeMap::new() }
+        Self {
+            started: now,
+            until: BTreeMap::new(),
+        }
     }
 
     /// Makes a promise for each of these servers that belongs to `holder` and is not being taken
@@ -65,14 +81,17 @@ impl Promises {
     pub(in crate::plan) fn give(
         &mut self,
         at: HostContext<'_>,
-        holder: HostId, seconds: u32,
+        holder: HostId,
+        seconds: u32,
         mut servers: Vec<ServerId>,
     ) -> Vec<ServerId> {
         // The next process knows only the lease policy in the log, so no promise may be longer than
         // that.
         let length = Duration::from_secs(seconds.into());
         let is_fair = seconds <= MAX_SECONDS && length <= at.compute.lease_length(holder);
-        let is_its = |server: &Server| server.place.host == holder && at.compute.takeover_of(server).is_none();
+        let is_its = |server: &Server| {
+            server.place.host == holder && at.compute.takeover_of(server).is_none()
+        };
         servers.retain(|id| is_fair && at.compute.server(*id).is_some_and(is_its));
         self.until.retain(|_, until| at.now < *until);
         for id in &servers {
@@ -83,17 +102,32 @@ impl Promises {
     }
 
     /// Until when a promise holds back a takeover whose wait for the source's lease is over.
-    pub(in crate::plan) fn binding_until(&self, compute: &Compute, task: &Task) -> Option<Duration> {
+    pub(in crate::plan) fn binding_until(
+        &self,
+        compute: &Compute,
+        task: &Task,
+    ) -> Option<Duration> {
         #[cfg(bug = "promise_forgotten")]
         if log_format::planted::is_on("promise_forgotten") {
             return None;
         }
-        let has_outwaited = matches!(task.work, TaskKind::Takeover { is_forced: false, .. })
-            && task.output_of(Step::Stop) == Some(&Output::Lapsed);
-        if !has_outwaited { return None; }
+        let has_outwaited = matches!(
+            task.work,
+            TaskKind::Takeover {
+                is_forced: false,
+                ..
+            }
+        ) && task.output_of(Step::Stop) == Some(&Output::Lapsed);
+        if !has_outwaited {
+            return None;
+        }
         let server = compute.server(task.server()?)?;
         let wait = compute.wait_after_renewal(server);
         let inherited = self.started + wait;
-        (!wait.is_zero()).then(|| self.until.get(&server.id).map_or(inherited, |duration| inherited.max(*duration)))
+        (!wait.is_zero()).then(|| {
+            self.until
+                .get(&server.id)
+                .map_or(inherited, |duration| inherited.max(*duration))
+        })
     }
 }

@@ -107,7 +107,11 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         Kind::DatasetRemoved | Kind::ScheduleRemoved => {
             BackupRule::Not("the present values lack what was removed")
         }
-        Kind::ServerAdded | Kind::ServerChanged | Kind::ServerRemoved | Kind::ForwardSet | Kind::ReachabilityLost => {
+        Kind::ServerAdded
+        | Kind::ServerChanged
+        | Kind::ServerRemoved
+        | Kind::ForwardSet
+        | Kind::ReachabilityLost => {
             BackupRule::Not("ServerRemembered has the settings, and a backup the data")
         }
         Kind::ChoicesFound => BackupRule::Not("a recovered cluster gets the settings themselves"),
@@ -224,7 +228,9 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::TestCallMade
         | Kind::DiallingLearned
         | Kind::TollCallsAllowed
-        | Kind::CallBaselineLearned => BackupRule::Not("it is about a lost server, and a restored one is another"),
+        | Kind::CallBaselineLearned => {
+            BackupRule::Not("it is about a lost server, and a restored one is another")
+        }
         Kind::TaskStarted
         | Kind::TaskStepDone
         | Kind::TaskStepFailed
@@ -255,7 +261,9 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::ImageRemoved
         | Kind::ServerKept
         | Kind::ServerUndeleted
-        | Kind::ServerPurged => BackupRule::Not("the pools are lost, and a repository lists its own backups"),
+        | Kind::ServerPurged => {
+            BackupRule::Not("the pools are lost, and a repository lists its own backups")
+        }
         Kind::SiteDefined
         | Kind::SiteRemoved
         | Kind::SiteJudged
@@ -264,27 +272,41 @@ pub fn backup_rule(kind: Kind) -> BackupRule {
         | Kind::SiteAllowlistSet
         | Kind::ServerLocationSet
         | Kind::SourceServerSet
-        | Kind::PowerAtSiteSet => BackupRule::Not("a site must not take two clusters for one source"),
+        | Kind::PowerAtSiteSet => {
+            BackupRule::Not("a site must not take two clusters for one source")
+        }
     }
 }
 
 pub(super) fn has_history(kind: Kind) -> bool {
-    matches!(backup_rule(kind), BackupRule::History | BackupRule::HistoryAndPresent(_))
+    matches!(
+        backup_rule(kind),
+        BackupRule::History | BackupRule::HistoryAndPresent(_)
+    )
 }
 
 /// The present values of all kinds that have one.
 pub(super) fn present_values(views: &ReadModels) -> Vec<Event> {
     let mut events = Vec::new();
     for kind in Kind::ALL {
-        if let BackupRule::Present(value) | BackupRule::HistoryAndPresent(value) = backup_rule(kind) {
-            events.extend(value(views).into_iter().filter(|event| event.kind() == kind));
+        if let BackupRule::Present(value) | BackupRule::HistoryAndPresent(value) = backup_rule(kind)
+        {
+            events.extend(
+                value(views)
+                    .into_iter()
+                    .filter(|event| event.kind() == kind),
+            );
         }
     }
     events
 }
 
 fn automatic_denials(views: &ReadModels) -> Vec<Event> {
-    views.denylist.automatic_denials().map(|denied| Event::Denylist(denied.into())).collect()
+    views
+        .denylist
+        .automatic_denials()
+        .map(|denied| Event::Denylist(denied.into()))
+        .collect()
 }
 
 fn call_choices(views: &ReadModels) -> Vec<Event> {
@@ -296,49 +318,104 @@ fn openings(views: &ReadModels) -> Vec<Event> {
         name: network.name.clone(),
         reaches: views.compute.reaches_of(network).to_vec(),
     });
-    all.filter(|set| !set.reaches.is_empty()).map(Event::from).collect()
+    all.filter(|set| !set.reaches.is_empty())
+        .map(Event::from)
+        .collect()
 }
 
 fn datasets(views: &ReadModels) -> Vec<Event> {
-    views.compute.datasets().map(|dataset| DatasetDefined { dataset: dataset.clone() }.into()).collect()
+    views
+        .compute
+        .datasets()
+        .map(|dataset| {
+            DatasetDefined {
+                dataset: dataset.clone(),
+            }
+            .into()
+        })
+        .collect()
 }
 
 fn repositories(views: &ReadModels) -> Vec<Event> {
     let defined = views.compute.repositories().map(|(dataset, state)| {
-        RepositoryDefined { dataset: dataset.clone(), repository: state.repository.clone() }.into()
+        RepositoryDefined {
+            dataset: dataset.clone(),
+            repository: state.repository.clone(),
+        }
+        .into()
     });
     defined.collect()
 }
 
 fn removal_choices(views: &ReadModels) -> Vec<Event> {
-    let protected = views.compute.repositories().filter(|(_, state)| state.never_deletes);
+    let protected = views
+        .compute
+        .repositories()
+        .filter(|(_, state)| state.never_deletes);
     protected
-        .map(|(dataset, _)| RepositoryRemovalSet { dataset: dataset.clone(), never_deletes: true }.into())
+        .map(|(dataset, _)| {
+            RepositoryRemovalSet {
+                dataset: dataset.clone(),
+                never_deletes: true,
+            }
+            .into()
+        })
         .collect()
 }
 
 fn schedules(views: &ReadModels) -> Vec<Event> {
-    views.compute.plans().map(|plan| ScheduleDefined { schedule: plan.schedule.clone() }.into()).collect()
+    views
+        .compute
+        .plans()
+        .map(|plan| {
+            ScheduleDefined {
+                schedule: plan.schedule.clone(),
+            }
+            .into()
+        })
+        .collect()
 }
 
 fn failover_policies(views: &ReadModels) -> Vec<Event> {
     let replicating = views.compute.plans().filter(|plan| plan.is_replication());
     replicating
-        .map(|plan| FailoverSet { schedule: plan.schedule.name.clone(), policy: plan.failover }.into())
+        .map(|plan| {
+            FailoverSet {
+                schedule: plan.schedule.name.clone(),
+                policy: plan.failover,
+            }
+            .into()
+        })
         .collect()
 }
 
 fn defaults(views: &ReadModels) -> Vec<Event> {
-    Vec::from_iter(views.compute.defaults().map(|defaults| DefaultsSet { defaults: defaults.clone() }.into()))
+    Vec::from_iter(views.compute.defaults().map(|defaults| {
+        DefaultsSet {
+            defaults: defaults.clone(),
+        }
+        .into()
+    }))
 }
 
 fn following_schedules(views: &ReadModels) -> Vec<Event> {
     let following = views.compute.plans().filter(|plan| plan.follows_defaults);
     following
-        .map(|plan| DefaultsFollowed { schedule: plan.schedule.name.clone(), is_following: true }.into())
+        .map(|plan| {
+            DefaultsFollowed {
+                schedule: plan.schedule.name.clone(),
+                is_following: true,
+            }
+            .into()
+        })
         .collect()
 }
 
 fn descriptions(views: &ReadModels) -> Vec<Event> {
-    views.compute.descriptions().cloned().map(Event::from).collect()
+    views
+        .compute
+        .descriptions()
+        .cloned()
+        .map(Event::from)
+        .collect()
 }

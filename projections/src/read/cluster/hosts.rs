@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    HostActive, HostEnrolled, HostEvent, HostInactive, HostRemoved, HostRole, ProtectionTested, TestOutcome,
-    Text,
+    HostActive, HostEnrolled, HostEvent, HostInactive, HostRemoved, HostRole, ProtectionTested,
+    TestOutcome, Text,
 };
 use log_format::ids::{HostId, JoinTokenId, LogIndex};
 use log_format::time::Timestamp;
@@ -82,14 +82,28 @@ impl HostsView {
 
     /// The host of the cluster with this address.
     pub(in crate::read) fn owner(&self, address: IpAddr) -> Option<HostId> {
-        let mut members = self.rows.values().filter(|row| row.state != HostState::Removed);
-        members.find(|row| row.addresses.contains(&address)).map(|row| row.host)
+        let mut members = self
+            .rows
+            .values()
+            .filter(|row| row.state != HostState::Removed);
+        members
+            .find(|row| row.addresses.contains(&address))
+            .map(|row| row.host)
     }
 
     /// A host of the cluster with an address within the network.
     pub(in crate::read) fn owner_within(&self, network: &IpNet) -> Option<HostId> {
-        let mut members = self.rows.values().filter(|row| row.state != HostState::Removed);
-        members.find(|row| row.addresses.iter().any(|address| network.contains(address))).map(|row| row.host)
+        let mut members = self
+            .rows
+            .values()
+            .filter(|row| row.state != HostState::Removed);
+        members
+            .find(|row| {
+                row.addresses
+                    .iter()
+                    .any(|address| network.contains(address))
+            })
+            .map(|row| row.host)
     }
 
     pub fn get(&self, host: HostId) -> Option<&HostRow> {
@@ -98,12 +112,25 @@ impl HostsView {
 
     /// Whether a host only votes, and runs nothing.
     pub fn is_witness(&self, host: HostId) -> bool {
-        self.get(host).is_some_and(|row| row.role == HostRole::Witness)
+        self.get(host)
+            .is_some_and(|row| row.role == HostRole::Witness)
     }
 
-    pub(in crate::read) fn evolve(&mut self, log_index: LogIndex, since: Timestamp, event: &HostEvent) {
+    pub(in crate::read) fn evolve(
+        &mut self,
+        log_index: LogIndex,
+        since: Timestamp,
+        event: &HostEvent,
+    ) {
         match event {
-            HostEvent::Enrolled(HostEnrolled { host, name, addresses, peer, role, token }) => {
+            HostEvent::Enrolled(HostEnrolled {
+                host,
+                name,
+                addresses,
+                peer,
+                role,
+                token,
+            }) => {
                 let exclusion = self.get(*host).and_then(|before| before.exclusion.clone());
                 let row = HostRow {
                     host: *host,
@@ -120,9 +147,18 @@ impl HostsView {
                 };
                 self.rows.insert(*host, row);
             }
-            HostEvent::Active(HostActive { host }) => self.set(*host, HostState::Active, log_index, since),
+            HostEvent::Active(HostActive { host }) => {
+                self.set(*host, HostState::Active, log_index, since)
+            }
             HostEvent::Inactive(HostInactive { host, last_heard }) => {
-                self.set(*host, HostState::Inactive { last_heard: *last_heard }, log_index, since);
+                self.set(
+                    *host,
+                    HostState::Inactive {
+                        last_heard: *last_heard,
+                    },
+                    log_index,
+                    since,
+                );
             }
             HostEvent::Removed(HostRemoved { host, by: _ }) => {
                 self.set(*host, HostState::Removed, log_index, since);
@@ -161,18 +197,35 @@ impl HostsView {
 
 impl HostRow {
     fn note_test(&mut self, at: Timestamp, tested: &ProtectionTested) {
-        let ProtectionTested { host: _, tester, system, outcome, detail } = tested;
+        let ProtectionTested {
+            host: _,
+            tester,
+            system,
+            outcome,
+            detail,
+        } = tested;
         let passed = match outcome {
             TestOutcome::Passed => Some(at),
             TestOutcome::Unanswered | TestOutcome::Unprotected | TestOutcome::SilentAfterwards => {
                 self.tests.get(system).and_then(|before| before.passed)
             }
         };
-        let test = SystemTest { tester: *tester, outcome: *outcome, detail: detail.clone(), at, passed };
+        let test = SystemTest {
+            tester: *tester,
+            outcome: *outcome,
+            detail: detail.clone(),
+            at,
+            passed,
+        };
         self.tests.insert(*system, test);
-        self.tests.retain(|_, test| at.since(test.at) < TESTS_KEPT_FOR);
+        self.tests
+            .retain(|_, test| at.since(test.at) < TESTS_KEPT_FOR);
         if self.tests.len() > MAX_TESTED_SYSTEMS
-            && let Some(oldest) = self.tests.iter().min_by_key(|(_, test)| test.at).map(|(system, _)| *system)
+            && let Some(oldest) = self
+                .tests
+                .iter()
+                .min_by_key(|(_, test)| test.at)
+                .map(|(system, _)| *system)
         {
             self.tests.remove(&oldest);
         }
@@ -181,7 +234,13 @@ impl HostRow {
 
 impl Canonical for SystemTest {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { tester, outcome, detail, at, passed } = self;
+        let Self {
+            tester,
+            outcome,
+            detail,
+            at,
+            passed,
+        } = self;
         tester.put(out);
         outcome.put(out);
         detail.put(out);
@@ -192,8 +251,19 @@ impl Canonical for SystemTest {
 
 impl Canonical for HostRow {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { host, name, addresses, peer, role, token, state, since, log_index, tests, exclusion } =
-            self;
+        let Self {
+            host,
+            name,
+            addresses,
+            peer,
+            role,
+            token,
+            state,
+            since,
+            log_index,
+            tests,
+            exclusion,
+        } = self;
         host.put(out);
         name.put(out);
         addresses.put(out);
@@ -231,7 +301,11 @@ mod tests {
             role: HostRole::VoterCapable,
             token: None,
         };
-        view.evolve(LogIndex::new(1), Timestamp::ZERO, &HostEvent::Enrolled(host));
+        view.evolve(
+            LogIndex::new(1),
+            Timestamp::ZERO,
+            &HostEvent::Enrolled(host),
+        );
         view
     }
 
@@ -240,7 +314,13 @@ mod tests {
         let tester = HostId::new(2);
         let detail = Text::default();
         let system = SocketAddr::from(([192, 0, 2, 1], port));
-        let tested = ProtectionTested { host, tester, system, outcome, detail };
+        let tested = ProtectionTested {
+            host,
+            tester,
+            system,
+            outcome,
+            detail,
+        };
         view.evolve(LogIndex::new(2), at, &HostEvent::ProtectionTested(tested));
     }
 
@@ -249,7 +329,12 @@ mod tests {
         let mut view = enrolled();
         let start = Timestamp::from_seconds(1_000);
         tested(&mut view, 5_060, start, TestOutcome::Passed);
-        tested(&mut view, 5_060, start.after(HOUR), TestOutcome::Unprotected);
+        tested(
+            &mut view,
+            5_060,
+            start.after(HOUR),
+            TestOutcome::Unprotected,
+        );
         let row = view.get(HostId::new(1)).unwrap();
         let test = row.tests.values().next().unwrap();
         let expected = (TestOutcome::Unprotected, start.after(HOUR), Some(start));
@@ -261,10 +346,17 @@ mod tests {
         let mut view = enrolled();
         let start = Timestamp::from_seconds(1_000);
         tested(&mut view, 9, start, TestOutcome::Passed);
-        tested(&mut view, 10, start.after(TESTS_KEPT_FOR), TestOutcome::Passed);
+        tested(
+            &mut view,
+            10,
+            start.after(TESTS_KEPT_FOR),
+            TestOutcome::Passed,
+        );
         assert_eq!(view.get(HostId::new(1)).unwrap().tests.len(), 1);
         for (port, after) in (1_000..1_300).zip(0..) {
-            let at = start.after(TESTS_KEPT_FOR).after(Duration::from_secs(after));
+            let at = start
+                .after(TESTS_KEPT_FOR)
+                .after(Duration::from_secs(after));
             tested(&mut view, port, at, TestOutcome::Unanswered);
         }
         let tests = &view.get(HostId::new(1)).unwrap().tests;

@@ -22,7 +22,8 @@ impl Hosting<'_> {
 
     /// Whether a server is silent although its gateway would keep it on the network.
     pub fn has_fallen_silent(self, server: &Server) -> bool {
-        self.compute.is_kept_by_gateway(server) && self.compute.unanswered_since(server.id).is_some()
+        self.compute.is_kept_by_gateway(server)
+            && self.compute.unanswered_since(server.id).is_some()
     }
 
     /// Why a server leaves the network when its host loses the majority and its standbys. `None` if
@@ -32,11 +33,25 @@ impl Hosting<'_> {
         if compute.is_armed(server.id) || !compute.is_leased(server) || !compute.has_lease(server) {
             return None;
         }
-        let reason = |name, detail, command| Some(MajorityReason { name, detail, command });
-        let Some(gap) = compute.fence_gap(server) else {
-            return reason("changing", "the change to the gateway is not complete yet".to_owned(), None);
+        let reason = |name, detail, command| {
+            Some(MajorityReason {
+                name,
+                detail,
+                command,
+            })
         };
-        let network = server.profile.addresses().next().map_or("", |address| &address.network);
+        let Some(gap) = compute.fence_gap(server) else {
+            return reason(
+                "changing",
+                "the change to the gateway is not complete yet".to_owned(),
+                None,
+            );
+        };
+        let network = server
+            .profile
+            .addresses()
+            .next()
+            .map_or("", |address| &address.network);
         let host = self.host_name(server.place.host);
         let show = Some(format!("palisade network show {network}"));
         let (detail, command) = match gap {
@@ -44,19 +59,29 @@ impl Hosting<'_> {
                 format!("the network {network} is set to the majority"),
                 Some(format!("palisade network set {network} --fence gateway")),
             ),
-            FenceGap::NoSingleGateway => {
-                ("no single gateway on a switch that the hosts share leads to all addresses".to_owned(), None)
-            }
-            FenceGap::Kernel => {
-                (format!("the kernel of {host} cannot end leases"), Some("palisade doctor".to_owned()))
-            }
+            FenceGap::NoSingleGateway => (
+                "no single gateway on a switch that the hosts share leads to all addresses"
+                    .to_owned(),
+                None,
+            ),
+            FenceGap::Kernel => (
+                format!("the kernel of {host} cannot end leases"),
+                Some("palisade doctor".to_owned()),
+            ),
             FenceGap::GatewaySilent(asker) => (
-                format!("the gateway of {network} does not answer the probes of {}", self.host_name(asker)),
+                format!(
+                    "the gateway of {network} does not answer the probes of {}",
+                    self.host_name(asker)
+                ),
                 show,
             ),
-            FenceGap::Unheard(standby) => {
-                (format!("{host} and {} do not hear each other on {network}", self.host_name(standby)), show)
-            }
+            FenceGap::Unheard(standby) => (
+                format!(
+                    "{host} and {} do not hear each other on {network}",
+                    self.host_name(standby)
+                ),
+                show,
+            ),
             FenceGap::Untested => (format!("the hosts have not tested {network} yet"), show),
         };
         reason(gap.name(), detail, command)

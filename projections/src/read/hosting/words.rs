@@ -2,19 +2,23 @@
 
 use std::time::Duration;
 
-use log_format::event::{Actor, Filtered, TaskOutcome, Problem, SnapshotPurpose, Text};
+use log_format::event::{Actor, Filtered, Problem, SnapshotPurpose, TaskOutcome, Text};
 use log_format::ids::HostId;
 use log_format::time::format_seconds;
 
 use super::Hosting;
-use crate::decide::{Dependence, DrainState, FailoverHold, Task, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Server};
+use crate::decide::{
+    Dependence, DrainState, FailoverHold, MAX_FAILOVERS_AN_HOUR, ProtectionGap, Server, Task,
+};
 
 impl<'a> Hosting<'a> {
     /// Why a server does not fail over by itself.
     pub fn hold_text(self, server: &Server, hold: FailoverHold) -> String {
         let words = |time: Duration| format_seconds(time.as_secs());
         let reason = match hold {
-            FailoverHold::NoLease => "it has no lease, so it may still be on the network".to_owned(),
+            FailoverHold::NoLease => {
+                "it has no lease, so it may still be on the network".to_owned()
+            }
             FailoverHold::ManyHosts => {
                 "several hosts fell silent at once, so the fault may be in the network".to_owned()
             }
@@ -30,7 +34,9 @@ impl<'a> Hosting<'a> {
             FailoverHold::Outdated => {
                 "its recovery points are from before it got other data, as by a rollback".to_owned()
             }
-            FailoverHold::NoRoom => "no host with its recovery point has enough memory and room".to_owned(),
+            FailoverHold::NoRoom => {
+                "no host with its recovery point has enough memory and room".to_owned()
+            }
             FailoverHold::AddressStays => {
                 "its address, or the other servers of its network, would not follow it".to_owned()
             }
@@ -44,8 +50,15 @@ impl<'a> Hosting<'a> {
     /// The problem of a server's newest failed failover since its host went down.
     fn failed_failover(self, server: &Server) -> Option<&'a Problem> {
         let (_, since) = self.compute.outage_of(server)?;
-        let task = self.compute.failed_failover(server.id).filter(|task| since <= task.started_at)?;
-        if let Some((_, TaskOutcome::Failed(problem))) = &task.end { Some(problem) } else { None }
+        let task = self
+            .compute
+            .failed_failover(server.id)
+            .filter(|task| since <= task.started_at)?;
+        if let Some((_, TaskOutcome::Failed(problem))) = &task.end {
+            Some(problem)
+        } else {
+            None
+        }
     }
 
     /// What a server's protection lacks.
@@ -98,7 +111,10 @@ impl<'a> Hosting<'a> {
     ) -> (String, String) {
         let host = self.host_name(host);
         let name = &server.profile.name;
-        let network = self.compute.network_with(address).map_or("NAME", |network| &network.name);
+        let network = self
+            .compute
+            .network_with(address)
+            .map_or("NAME", |network| &network.name);
         let (what, remedy) = match why {
             Dependence::ForwardAtHost => (
                 format!("has its forwards at {address}, an address of {host}"),
@@ -132,18 +148,26 @@ impl<'a> Hosting<'a> {
     /// Why a server does not leave a drained host, or does not return to it.
     pub fn drain_problem(self, host: HostId, state: DrainState<'_>) -> Option<String> {
         let ending = |task: Option<&Task>| match task.and_then(|task| task.end.as_ref()) {
-            Some((_, TaskOutcome::Failed(problem))) => format!("its move failed: {}", problem.detail),
-            Some((_, TaskOutcome::Cancelled(by))) => format!("its move was cancelled by {}", actor_name(by)),
+            Some((_, TaskOutcome::Failed(problem))) => {
+                format!("its move failed: {}", problem.detail)
+            }
+            Some((_, TaskOutcome::Cancelled(by))) => {
+                format!("its move was cancelled by {}", actor_name(by))
+            }
             Some((_, TaskOutcome::Completed)) => "it was moved again afterwards".to_owned(),
             None => "its move failed".to_owned(),
         };
         let name = self.host_name(host);
         match state {
-            DrainState::NoRoom if self.compute.is_away(host) => Some(format!("host {name} does not answer")),
-            DrainState::NoRoom if self.compute.is_draining(host) => {
-                Some("no other host has the memory, the kind of pool and the networks for it".to_owned())
+            DrainState::NoRoom if self.compute.is_away(host) => {
+                Some(format!("host {name} does not answer"))
             }
-            DrainState::NoRoom => Some(format!("host {name} has no room for it, or a host does not answer")),
+            DrainState::NoRoom if self.compute.is_draining(host) => Some(
+                "no other host has the memory, the kind of pool and the networks for it".to_owned(),
+            ),
+            DrainState::NoRoom => Some(format!(
+                "host {name} has no room for it, or a host does not answer"
+            )),
             DrainState::Failed(task) => Some(ending(task)),
             DrainState::Queued | DrainState::Moving(_) | DrainState::Done => None,
         }
@@ -152,10 +176,15 @@ impl<'a> Hosting<'a> {
 
 /// Makes untrusted text from another host or a server safe to display.
 pub fn escape_for_display(text: &str) -> String {
-    if text.bytes().all(|byte| matches!(byte, b' '..=b'~') && byte != b'\\') {
+    if text
+        .bytes()
+        .all(|byte| matches!(byte, b' '..=b'~') && byte != b'\\')
+    {
         return text.to_owned();
     }
-    text.split_inclusive(|_| true).map(|character| Text::new(character.as_bytes()).visible()).collect()
+    text.split_inclusive(|_| true)
+        .map(|character| Text::new(character.as_bytes()).visible())
+        .collect()
 }
 
 /// The name of a user, or `system`.
@@ -179,9 +208,15 @@ pub fn filtered_text(packet: Filtered) -> String {
         Filtered::ClosedNetwork(address) => {
             format!("packets for {address}, in a network that is closed to it")
         }
-        Filtered::Host(..) => format!("packets for a host, at {}", packet.value().unwrap_or_default()),
+        Filtered::Host(..) => format!(
+            "packets for a host, at {}",
+            packet.value().unwrap_or_default()
+        ),
         Filtered::PrivateNetwork(..) => {
-            format!("packets for {}, in a private network", packet.value().unwrap_or_default())
+            format!(
+                "packets for {}, in a private network",
+                packet.value().unwrap_or_default()
+            )
         }
     }
 }

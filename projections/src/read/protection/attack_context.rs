@@ -37,20 +37,29 @@ impl<T: PartialEq> Changes<T> {
     }
 
     fn at(&self, index: LogIndex) -> Option<&T> {
-        self.0.iter().rfind(|(since, _)| *since <= index).map(|(_, value)| value)
+        self.0
+            .iter()
+            .rfind(|(since, _)| *since <= index)
+            .map(|(_, value)| value)
     }
 }
 
 impl Default for AttackContext {
     fn default() -> Self {
-        Self { geo_protection: Changes([(LogIndex::default(), false)].into()), ..Self::unknown() }
+        Self {
+            geo_protection: Changes([(LogIndex::default(), false)].into()),
+            ..Self::unknown()
+        }
     }
 }
 
 impl AttackContext {
     /// An empty context, for a reader who may not see this data.
     pub fn unknown() -> Self {
-        Self { versions: BTreeMap::new(), geo_protection: Changes::default() }
+        Self {
+            versions: BTreeMap::new(),
+            geo_protection: Changes::default(),
+        }
     }
 
     /// A host's version of Palisade and its kernel at an entry, if it had reported them.
@@ -63,9 +72,20 @@ impl AttackContext {
         self.geo_protection.at(index).copied()
     }
 
-    pub(in crate::read) fn set_versions(&mut self, index: LogIndex, reported: &HostVersionsReported) {
-        let HostVersionsReported { host, version, kernel } = reported.clone();
-        self.versions.entry(host).or_default().set(index, (version, kernel));
+    pub(in crate::read) fn set_versions(
+        &mut self,
+        index: LogIndex,
+        reported: &HostVersionsReported,
+    ) {
+        let HostVersionsReported {
+            host,
+            version,
+            kernel,
+        } = reported.clone();
+        self.versions
+            .entry(host)
+            .or_default()
+            .set(index, (version, kernel));
     }
 
     pub(in crate::read) fn set_geo_protection(&mut self, index: LogIndex, is_on: bool) {
@@ -90,8 +110,16 @@ mod tests {
         let at = |all: &AttackContext, index| all.geo_protection(LogIndex::new(index));
         all.set_geo_protection(LogIndex::new(10), true);
         all.set_geo_protection(LogIndex::new(11), true);
-        assert_eq!([9, 10, 12].map(|index| at(&all, index)), [Some(false), Some(true), Some(true)]);
-        for number in 0..63 { all.set_geo_protection(LogIndex::new(20 + number), number % 2 == 1); }
-        assert_eq!([9, 10, 20].map(|index| at(&all, index)), [None, Some(true), Some(false)]);
+        assert_eq!(
+            [9, 10, 12].map(|index| at(&all, index)),
+            [Some(false), Some(true), Some(true)]
+        );
+        for number in 0..63 {
+            all.set_geo_protection(LogIndex::new(20 + number), number % 2 == 1);
+        }
+        assert_eq!(
+            [9, 10, 20].map(|index| at(&all, index)),
+            [None, Some(true), Some(false)]
+        );
     }
 }

@@ -12,7 +12,9 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use log_format::event::{AttackKind, AttackObserved, Country, Evidence, Rule, Sanction, Scope, Text};
+use log_format::event::{
+    AttackKind, AttackObserved, Country, Evidence, Rule, Sanction, Scope, Text,
+};
 use log_format::ids::{HostId, LogIndex, Position};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -125,23 +127,40 @@ struct Limit {
 
 impl Default for AttackLog {
     fn default() -> Self {
-        Self::with_limit(Limit { rows: MAX_ATTACKS, text_bytes: MAX_TEXT_BYTES })
+        Self::with_limit(Limit {
+            rows: MAX_ATTACKS,
+            text_bytes: MAX_TEXT_BYTES,
+        })
     }
 }
 
 impl AttackLog {
     fn with_limit(limit: Limit) -> Self {
-        Self { segments: Vec::new(), gone: 0, tail: Vec::new(), rows: 0, text_bytes: 0, dropped: 0, limit }
+        Self {
+            segments: Vec::new(),
+            gone: 0,
+            tail: Vec::new(),
+            rows: 0,
+            text_bytes: 0,
+            dropped: 0,
+            limit,
+        }
     }
 
     /// A log that keeps no attack.
     pub(in crate::read) fn closed() -> Self {
-        Self::with_limit(Limit { rows: 0, text_bytes: 0 })
+        Self::with_limit(Limit {
+            rows: 0,
+            text_bytes: 0,
+        })
     }
 
     /// A copy with the attacks up to an entry. It shares all segments but the last.
     pub(in crate::read) fn until(&self, last: LogIndex) -> Self {
-        let mut log = Self { dropped: self.dropped, ..Self::with_limit(self.limit) };
+        let mut log = Self {
+            dropped: self.dropped,
+            ..Self::with_limit(self.limit)
+        };
         for (place, segment) in self.segments.iter().enumerate() {
             let rows = self.gone_of(place)..segment.behind(last);
             if rows.is_empty() {
@@ -155,7 +174,12 @@ impl AttackLog {
             log.text_bytes += kept.sum_of(0..kept.len()).1;
             log.segments.push(kept);
         }
-        log.tail.extend(self.tail.iter().take_while(|row| row.id.index <= last).cloned());
+        log.tail.extend(
+            self.tail
+                .iter()
+                .take_while(|row| row.id.index <= last)
+                .cloned(),
+        );
         log.rows += log.tail.len();
         log.text_bytes += log.tail.iter().map(|row| row.text_bytes()).sum::<u64>();
         log
@@ -176,7 +200,8 @@ impl AttackLog {
         self.text_bytes += text_bytes;
         self.tail.push(Arc::new(row));
         if self.tail.len() >= TAIL_ROWS {
-            self.segments.push(Arc::new(Segment::of(self.tail.iter().map(Arc::as_ref))));
+            self.segments
+                .push(Arc::new(Segment::of(self.tail.iter().map(Arc::as_ref))));
             self.tail.clear();
             self.join_equals();
         }
@@ -193,7 +218,9 @@ impl AttackLog {
         }
         self.dropped = 0;
         // The first segment still contains the dropped rows, which must be erased.
-        if self.gone > 0 && let Some(first) = self.segments.first_mut() {
+        if self.gone > 0
+            && let Some(first) = self.segments.first_mut()
+        {
             let kept = Segment::join(&[(first.as_ref(), self.gone..first.len())]);
             *first = Arc::new(kept);
             self.gone = 0;
@@ -202,7 +229,10 @@ impl AttackLog {
 
     /// Drops attacks that are too old at log time `at`.
     pub(in crate::read) fn forget_before(&mut self, at: Timestamp) {
-        while self.oldest().is_some_and(|(_, accepted)| !is_kept(accepted, at)) {
+        while self
+            .oldest()
+            .is_some_and(|(_, accepted)| !is_kept(accepted, at))
+        {
             self.pop_oldest();
         }
     }
@@ -218,13 +248,20 @@ impl AttackLog {
     /// One attack, if it is still kept at `now`.
     pub fn get(&self, id: Position, now: Timestamp) -> Option<AttackRow> {
         let next = self.segments.partition_point(|segment| segment.id(0) <= id);
-        let held = next.checked_sub(1).and_then(|place| Some((place, self.segments.get(place)?)));
+        let held = next
+            .checked_sub(1)
+            .and_then(|place| Some((place, self.segments.get(place)?)));
         let found = held.and_then(|(place, segment)| {
             let gone = self.gone_of(place);
             let mut rows = segment.rows_of(id.index).filter(|row| gone <= *row);
             segment.row(rows.find(|row| segment.id(*row) == id)?)
         });
-        let in_tail = || self.tail.iter().find(|row| row.id == id).map(|row| AttackRow::clone(row));
+        let in_tail = || {
+            self.tail
+                .iter()
+                .find(|row| row.id == id)
+                .map(|row| AttackRow::clone(row))
+        };
         found.or_else(in_tail).filter(|row| is_kept(row.at, now))
     }
 
@@ -246,9 +283,10 @@ impl AttackLog {
     /// Entry and time of the oldest attack.
     fn oldest(&self) -> Option<(LogIndex, Timestamp)> {
         match self.segments.first() {
-            Some(first) => {
-                Some((first.id(self.gone).index, Timestamp::from_nanos(first.times.get(self.gone))))
-            }
+            Some(first) => Some((
+                first.id(self.gone).index,
+                Timestamp::from_nanos(first.times.get(self.gone)),
+            )),
             None => self.tail.first().map(|row| (row.id.index, row.at)),
         }
     }
@@ -256,14 +294,18 @@ impl AttackLog {
     fn pop_oldest(&mut self) {
         self.rows = self.rows.saturating_sub(1);
         if let Some(first) = self.segments.first() {
-            self.text_bytes = self.text_bytes.saturating_sub(first.text_bytes_of(self.gone));
+            self.text_bytes = self
+                .text_bytes
+                .saturating_sub(first.text_bytes_of(self.gone));
             self.gone += 1;
             if first.len() <= self.gone {
                 self.segments.remove(0);
                 self.gone = 0;
             }
         } else if !self.tail.is_empty() {
-            self.text_bytes = self.text_bytes.saturating_sub(self.tail.remove(0).text_bytes());
+            self.text_bytes = self
+                .text_bytes
+                .saturating_sub(self.tail.remove(0).text_bytes());
         }
     }
 
@@ -274,10 +316,17 @@ impl AttackLog {
             if rows * JOINED > MOST_ROWS || last.iter().any(|segment| segment.len() != rows) {
                 return;
             }
-            let gone = if first == 0 { std::mem::take(&mut self.gone) } else { 0 };
+            let gone = if first == 0 {
+                std::mem::take(&mut self.gone)
+            } else {
+                0
+            };
             let skipped = std::iter::once(gone).chain(std::iter::repeat(0));
-            let parts: Vec<_> =
-                last.iter().zip(skipped).map(|(part, gone)| (part.as_ref(), gone..rows)).collect();
+            let parts: Vec<_> = last
+                .iter()
+                .zip(skipped)
+                .map(|(part, gone)| (part.as_ref(), gone..rows))
+                .collect();
             let joined = Arc::new(Segment::join(&parts));
             self.segments.truncate(first);
             self.segments.push(joined);
@@ -290,14 +339,18 @@ impl AttackLog {
             .zip(&self.segments)
             .map(|(place, segment)| segment.sum_of(self.gone_of(place)..segment.len()).0);
         let sum = segments.fold(RowSum::default(), RowSum::plus);
-        self.tail.iter().fold(sum, |sum, row| sum.plus(RowSum::of(row)))
+        self.tail
+            .iter()
+            .fold(sum, |sum, row| sum.plus(RowSum::of(row)))
     }
 }
 
 impl fmt::Debug for AttackLog {
     /// Shows the contents, not their division into segments.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let rows = self.clone().into_rows(AttackFilter::default(), AttackOrder::Oldest);
+        let rows = self
+            .clone()
+            .into_rows(AttackFilter::default(), AttackOrder::Oldest);
         f.debug_struct("AttackLog")
             .field("rows", &rows.collect::<Vec<_>>())
             .field("text_bytes", &self.text_bytes)
@@ -308,7 +361,13 @@ impl fmt::Debug for AttackLog {
 
 impl AttackRow {
     /// The row for an event.
-    pub fn new(id: Position, at: Timestamp, observed_at: Timestamp, host: HostId, observed: &AttackObserved) -> Self {
+    pub fn new(
+        id: Position,
+        at: Timestamp,
+        observed_at: Timestamp,
+        host: HostId,
+        observed: &AttackObserved,
+    ) -> Self {
         let AttackObserved {
             source,
             source_port,

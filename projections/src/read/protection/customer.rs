@@ -14,7 +14,7 @@ use super::explain::LocalFacts;
 use super::sentence::describe_attack;
 use crate::address::{canonical, shown};
 use crate::decide::precedence::{names_one_address, verdict};
-use crate::decide::{KnownSourceState, CustomerLists, Systems, Verdict};
+use crate::decide::{CustomerLists, KnownSourceState, Systems, Verdict};
 use crate::moment::moment;
 use crate::read::ReadModels;
 
@@ -71,7 +71,10 @@ impl Outcome {
 
     /// Whether an unblock by the customer would let the packets through.
     pub const fn yields_to_unblock(self) -> bool {
-        matches!(self, Self::Blocked(_) | Self::PortsBlocked(_) | Self::AroundPhones(_))
+        matches!(
+            self,
+            Self::Blocked(_) | Self::PortsBlocked(_) | Self::AroundPhones(_)
+        )
     }
 
     /// When the outcome ends by itself.
@@ -118,7 +121,11 @@ impl Cause {
     /// What the address did, or what was done to it, as a sentence without its full stop.
     pub fn describe(self) -> String {
         match self {
-            Self::Attack { rule, count, victim } => {
+            Self::Attack {
+                rule,
+                count,
+                victim,
+            } => {
                 format!("It {} at {victim}", describe_attack(rule, count))
             }
             Self::AttackElsewhere(rule) if is_about_passwords(rule) => {
@@ -131,7 +138,10 @@ impl Cause {
 }
 
 const fn is_about_passwords(rule: Rule) -> bool {
-    matches!(rule, Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing)
+    matches!(
+        rule,
+        Rule::BadRegistrations | Rule::SlowGuessing | Rule::VerySlowGuessing
+    )
 }
 
 /// What applies to an address at the systems of a customer, and why.
@@ -153,13 +163,19 @@ impl Ruling {
         let outcome = match self.outcome {
             Outcome::Open => format!("{address} is not blocked at {place}."),
             Outcome::Allowed(network) => {
-                format!("{address} reaches {place}: {} is on its allowlist.", shown(&network))
+                format!(
+                    "{address} reaches {place}: {} is on its allowlist.",
+                    shown(&network)
+                )
             }
             Outcome::Unblocked(_) => {
                 format!("{address} is unblocked at {place}, unless it attacks them again.")
             }
             Outcome::Denied(network) => {
-                format!("{address} is dropped at {place}: {} is on its denylist.", shown(&network))
+                format!(
+                    "{address} is dropped at {place}: {} is on its denylist.",
+                    shown(&network)
+                )
             }
             Outcome::CountryDenied(country) => {
                 format!("{address} is dropped at {place}, which blocks the country {country}.")
@@ -167,9 +183,14 @@ impl Ruling {
             Outcome::DeniedByProvider => {
                 format!("{address} is on the provider's denylist, which holds for all.")
             }
-            Outcome::Blocked(until) => format!("{address} is blocked at {place} until {}.", moment(until)),
+            Outcome::Blocked(until) => {
+                format!("{address} is blocked at {place} until {}.", moment(until))
+            }
             Outcome::PortsBlocked(until) => {
-                format!("A phone at {address} is blocked at {place} until {}.", moment(until))
+                format!(
+                    "A phone at {address} is blocked at {place} until {}.",
+                    moment(until)
+                )
             }
             Outcome::AroundPhones(until) => format!(
                 "{address} is blocked at the system that it attacked until {}; its working phones get through.",
@@ -179,12 +200,17 @@ impl Ruling {
                 format!("{address} is dropped at {place}, since a public blocklist names it.")
             }
             Outcome::CountryDeniedByProvider(country) => {
-                format!("{address} is dropped at {place}, since the provider blocks the country {country}.")
+                format!(
+                    "{address} is dropped at {place}, since the provider blocks the country {country}."
+                )
             }
         };
-        let shows_cause = self.outcome.yields_to_unblock() || self.outcome == Outcome::DeniedByProvider;
+        let shows_cause =
+            self.outcome.yields_to_unblock() || self.outcome == Outcome::DeniedByProvider;
         let cause = if shows_cause { self.cause } else { None };
-        cause.map_or(outcome.clone(), |cause| format!("{outcome} {}.", cause.describe()))
+        cause.map_or(outcome.clone(), |cause| {
+            format!("{outcome} {}.", cause.describe())
+        })
     }
 }
 
@@ -214,11 +240,18 @@ pub struct CustomerView<'a> {
 
 impl<'a> CustomerView<'a> {
     pub fn new(views: &'a ReadModels, customer: &'a str, now: Timestamp) -> Self {
-        Self { views, customer, lists: views.compute.lists_of(customer), systems: OnceCell::new(), now }
+        Self {
+            views,
+            customer,
+            lists: views.compute.lists_of(customer),
+            systems: OnceCell::new(),
+            now,
+        }
     }
 
     fn systems(&self) -> &Systems {
-        self.systems.get_or_init(|| self.views.owners().systems(|owner| owner == self.customer))
+        self.systems
+            .get_or_init(|| self.views.owners().systems(|owner| owner == self.customer))
     }
 
     /// Whether the answering host drops what a phone sends to the customer's system with these
@@ -226,10 +259,17 @@ impl<'a> CustomerView<'a> {
     /// does not only watch.
     pub fn drops(&self, phone: SocketAddr, system: &[IpAddr], here: &LocalFacts) -> bool {
         let address = canonical(phone.ip());
-        let rows = self.views.denylist.rows_of(address, self.now).filter(|row| {
-            row.system().map_or_else(|| self.applies(row), |at| system.contains(&at))
-                && self.views.is_hit_by(row, SocketAddr::new(address, phone.port()))
-        });
+        let rows = self
+            .views
+            .denylist
+            .rows_of(address, self.now)
+            .filter(|row| {
+                row.system()
+                    .map_or_else(|| self.applies(row), |at| system.contains(&at))
+                    && self
+                        .views
+                        .is_hit_by(row, SocketAddr::new(address, phone.port()))
+            });
         let only_watches = self.views.settings.current().mode == EnforcementMode::Watch
             || here.opened.is_some()
             || here.exclusion.is_some();
@@ -239,24 +279,42 @@ impl<'a> CustomerView<'a> {
     /// What applies to an address. `here` adds the facts that only the answering host knows.
     pub fn ruling(&self, address: IpAddr, here: &LocalFacts) -> Ruling {
         let address = canonical(address);
-        let rows =
-            Vec::from_iter(self.views.denylist.rows_of(address, self.now).filter(|row| self.applies(row)));
-        let strongest =
-            rows.iter().max_by_key(|row| (row.scope.port().is_none(), row.scope.is_whole(), row.sanction));
+        let rows = Vec::from_iter(
+            self.views
+                .denylist
+                .rows_of(address, self.now)
+                .filter(|row| self.applies(row)),
+        );
+        let strongest = rows.iter().max_by_key(|row| {
+            (
+                row.scope.port().is_none(),
+                row.scope.is_whole(),
+                row.sanction,
+            )
+        });
         let cause = strongest.map(|row| self.cause(row));
-        Ruling { address, outcome: self.outcome(address, &rows, here), cause }
+        Ruling {
+            address,
+            outcome: self.outcome(address, &rows, here),
+            cause,
+        }
     }
 
     /// The customer's systems at which an address is a known source.
     pub fn known_sources_of(&self, address: IpAddr) -> Vec<KnownSourceState> {
         let pairs = self.views.known_sources.of(address, self.now);
-        pairs.filter(|pair| self.systems().had(pair.system, pair.seen_at)).collect()
+        pairs
+            .filter(|pair| self.systems().had(pair.system, pair.seen_at))
+            .collect()
     }
 
     /// The addresses from which phones or a trunk of the customer have worked.
     pub fn offices(&self) -> BTreeSet<IpAddr> {
-        let pairs =
-            self.views.known_sources.pairs(self.now).filter(|pair| self.systems().had(pair.system, pair.seen_at));
+        let pairs = self
+            .views
+            .known_sources
+            .pairs(self.now)
+            .filter(|pair| self.systems().had(pair.system, pair.seen_at));
         pairs.map(|pair| pair.source).collect()
     }
 
@@ -269,33 +327,68 @@ impl<'a> CustomerView<'a> {
         let offices = self.offices();
         let is_own = |row: &DenylistRow<'_>| matches!(self.cause(row), Cause::Attack { .. });
         let mut seen = BTreeSet::new();
-        let known = offices.iter().copied().chain(self.lists.unblocks(now).map(|(address, _)| address));
-        let of_known =
-            known.flat_map(|address| denylist.rows_of(address, now).map(move |row| (address, row)));
-        let of_attackers = denylist.rows(now).filter(is_own).map(|row| (row.address, row));
-        let rows = of_known.chain(of_attackers).filter(|(_, row)| self.applies(row));
-        let rows =
-            rows.map(|(address, row)| (if row.scope.is_at_system() { row.address } else { address }, row));
+        let known = offices
+            .iter()
+            .copied()
+            .chain(self.lists.unblocks(now).map(|(address, _)| address));
+        let of_known = known.flat_map(|address| {
+            denylist
+                .rows_of(address, now)
+                .map(move |row| (address, row))
+        });
+        let of_attackers = denylist
+            .rows(now)
+            .filter(is_own)
+            .map(|row| (row.address, row));
+        let rows = of_known
+            .chain(of_attackers)
+            .filter(|(_, row)| self.applies(row));
+        let rows = rows.map(|(address, row)| {
+            (
+                if row.scope.is_at_system() {
+                    row.address
+                } else {
+                    address
+                },
+                row,
+            )
+        });
         let has_phones = |address: IpAddr, row: &DenylistRow<'_>| {
-            let network = if row.scope.is_at_system() { row.network() } else { IpNet::from(address) };
-            offices.range(network.network()..=network.broadcast()).next().is_some()
+            let network = if row.scope.is_at_system() {
+                row.network()
+            } else {
+                IpNet::from(address)
+            };
+            offices
+                .range(network.network()..=network.broadcast())
+                .next()
+                .is_some()
         };
-        let mut blocks =
-            Vec::from_iter(rows.filter(|(address, row)| seen.insert((*address, row.block))).map(
-                |(address, row)| CustomerBlock {
+        let mut blocks = Vec::from_iter(
+            rows.filter(|(address, row)| seen.insert((*address, row.block)))
+                .map(|(address, row)| CustomerBlock {
                     // An office inside a blocked network is shown with its own address.
                     row: if address == row.address {
                         row
                     } else {
-                        DenylistRow { address, scope: Scope::Address, ..row }
+                        DenylistRow {
+                            address,
+                            scope: Scope::Address,
+                            ..row
+                        }
                     },
                     cause: self.cause(&row),
                     has_phones: has_phones(address, &row),
                     outcome: self.ruling(address, &LocalFacts::default()).outcome,
-                },
-            ));
-        blocks
-            .sort_by_key(|block| (!block.has_phones, std::cmp::Reverse(block.row.since), block.row.address));
+                }),
+        );
+        blocks.sort_by_key(|block| {
+            (
+                !block.has_phones,
+                std::cmp::Reverse(block.row.since),
+                block.row.address,
+            )
+        });
         blocks
     }
 
@@ -309,9 +402,18 @@ impl<'a> CustomerView<'a> {
     }
 
     fn cause(&self, row: &DenylistRow<'_>) -> Cause {
-        let Reason::Attack(attack) = row.reason else { return Cause::Provider };
-        match attack.victim.filter(|victim| self.systems().had(*victim, row.since)) {
-            Some(victim) => Cause::Attack { rule: attack.rule, count: attack.count, victim },
+        let Reason::Attack(attack) = row.reason else {
+            return Cause::Provider;
+        };
+        match attack
+            .victim
+            .filter(|victim| self.systems().had(*victim, row.since))
+        {
+            Some(victim) => Cause::Attack {
+                rule: attack.rule,
+                count: attack.count,
+                victim,
+            },
             None => Cause::AttackElsewhere(attack.rule),
         }
     }
@@ -333,27 +435,50 @@ impl<'a> CustomerView<'a> {
             }
         }
         let end = |is_meant: fn(Scope) -> bool| {
-            let timed = rows.iter().filter(|row| row.sanction != Sanction::Permanent);
-            timed.filter(|row| is_meant(row.scope)).filter_map(|row| row.until).max()
+            let timed = rows
+                .iter()
+                .filter(|row| row.sanction != Sanction::Permanent);
+            timed
+                .filter(|row| is_meant(row.scope))
+                .filter_map(|row| row.until)
+                .max()
         };
-        let country = if here.is_known_source { None } else { here.country };
+        let country = if here.is_known_source {
+            None
+        } else {
+            here.country
+        };
         let of_provider = &self.views.settings.current().geo;
         let outcomes = [
-            self.lists.unblock(address, self.now).map(|unblock| Outcome::Unblocked(unblock.until)),
+            self.lists
+                .unblock(address, self.now)
+                .map(|unblock| Outcome::Unblocked(unblock.until)),
             end(Scope::is_whole).map(Outcome::Blocked),
-            country.filter(|country| self.lists.geo.drops(*country)).map(Outcome::CountryDenied),
+            country
+                .filter(|country| self.lists.geo.drops(*country))
+                .map(Outcome::CountryDenied),
             (here.feeds.is_some() && !here.is_known_source).then_some(Outcome::OnBlocklist),
-            country.filter(|country| of_provider.drops(*country)).map(Outcome::CountryDeniedByProvider),
+            country
+                .filter(|country| of_provider.drops(*country))
+                .map(Outcome::CountryDeniedByProvider),
             end(|scope| scope == Scope::AroundPhones).map(Outcome::AroundPhones),
             end(|scope| scope.port().is_some()).map(Outcome::PortsBlocked),
         ];
-        outcomes.into_iter().flatten().next().unwrap_or(Outcome::Open)
+        outcomes
+            .into_iter()
+            .flatten()
+            .next()
+            .unwrap_or(Outcome::Open)
     }
 }
 
 impl ReadModels {
     /// The customers with a list entry or an unblock for an address.
-    pub fn customers_deciding(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = &str> {
+    pub fn customers_deciding(
+        &self,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &str> {
         let address = canonical(address);
         let deciding = self.compute.customer_lists().filter(move |(_, lists)| {
             lists.unblock(address, now).is_some() || lists.entry_for(address, now).is_some()

@@ -5,8 +5,9 @@ use std::net::IpAddr;
 use ipnet::IpNet;
 use log_format::envelope::Envelope;
 use log_format::event::{
-    Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList, AddressReleased,
-    AttackKind, BlockReason, DenyReason, DenylistEvent, Evidence, ReleaseCause, Rule, Sanction, Scope, Text,
+    Actor, AddressAllowed, AddressBlocked, AddressDelisted, AddressDenied, AddressList,
+    AddressReleased, AttackKind, BlockReason, DenyReason, DenylistEvent, Evidence, ReleaseCause,
+    Rule, Sanction, Scope, Text,
 };
 use log_format::ids::{BlockId, LogIndex};
 use log_format::time::Timestamp;
@@ -210,24 +211,47 @@ impl DenylistView {
                 self.release(*source);
                 match cause {
                     ReleaseCause::Expired => {}
-                    ReleaseCause::Manual { by: _ } => drop(self.remove_denied(&IpNet::from(*source))),
+                    ReleaseCause::Manual { by: _ } => {
+                        drop(self.remove_denied(&IpNet::from(*source)))
+                    }
                 }
             }
             DenylistEvent::AddressDenied(event) => self.deny(entry, event),
-            DenylistEvent::AddressAllowed(AddressAllowed { network, until, by, note }) => {
+            DenylistEvent::AddressAllowed(AddressAllowed {
+                network,
+                until,
+                by,
+                note,
+            }) => {
                 let by = by.clone();
                 let note = note.clone();
                 // A changed allowance keeps its start.
-                let since = self.allowed.get(network, entry.at).map_or(entry.at, |held| held.since);
-                let row = AllowedRow { since, until: *until, by, note, log_index: entry.index };
+                let since = self
+                    .allowed
+                    .get(network, entry.at)
+                    .map_or(entry.at, |held| held.since);
+                let row = AllowedRow {
+                    since,
+                    until: *until,
+                    by,
+                    note,
+                    log_index: entry.index,
+                };
                 self.put_allowed(*network, row);
             }
-            DenylistEvent::AddressDelisted(AddressDelisted { list, network, cause }) => match (list, cause) {
+            DenylistEvent::AddressDelisted(AddressDelisted {
+                list,
+                network,
+                cause,
+            }) => match (list, cause) {
                 (AddressList::Allow, _) => self.remove_allowed(network),
                 (AddressList::Deny, ReleaseCause::Expired) => drop(self.remove_denied(network)),
                 (AddressList::Deny, ReleaseCause::Manual { by: _ }) => {
                     // Without a denial this ends the network's temporary block.
-                    if self.remove_denied(network).is_none_or(|denied| !denied.lasts(entry.at)) {
+                    if self
+                        .remove_denied(network)
+                        .is_none_or(|denied| !denied.lasts(entry.at))
+                    {
                         self.release_network(network);
                     }
                 }
@@ -237,12 +261,23 @@ impl DenylistView {
 
     /// Deletes the attackers' texts of all entries up to this one.
     pub(in crate::read) fn erase_upto(&mut self, last: LogIndex) {
-        for detail in self.blocks.details_mut() { detail.erase_upto(last); }
-        for denied in self.denied.values_mut() { denied.detail.erase_upto(last); }
+        for detail in self.blocks.details_mut() {
+            detail.erase_upto(last);
+        }
+        for denied in self.denied.values_mut() {
+            denied.detail.erase_upto(last);
+        }
     }
 
     fn block(&mut self, entry: Entry<'_>, event: &AddressBlocked) {
-        let AddressBlocked { block, source, scope, reason, block_count, .. } = event;
+        let AddressBlocked {
+            block,
+            source,
+            scope,
+            reason,
+            block_count,
+            ..
+        } = event;
         // An extended block keeps its start and its reason.
         let held = self.blocks.blocks(*source).iter();
         let mut held =
@@ -255,38 +290,87 @@ impl DenylistView {
     }
 
     fn deny(&mut self, entry: Entry<'_>, event: &AddressDenied) {
-        let AddressDenied { network, reason, until } = event;
+        let AddressDenied {
+            network,
+            reason,
+            until,
+        } = event;
         let mut detail = match reason {
             DenyReason::Threshold { blocks, last } => Detail::new(entry, *network, *blocks, last),
-            DenyReason::Manual { by, note } => {
-                Detail::new(entry, *network, 0, &BlockReason::Manual { by: by.clone(), note: note.clone() })
-            }
+            DenyReason::Manual { by, note } => Detail::new(
+                entry,
+                *network,
+                0,
+                &BlockReason::Manual {
+                    by: by.clone(),
+                    note: note.clone(),
+                },
+            ),
         };
         let by = DeniedBy::of(reason);
         let held = self.denied.get(network, entry.at);
         if let Some(held) = held.filter(|held| held.by == by) {
             detail.since = held.detail.since;
         }
-        self.put_denied(*network, Denied { block: entry.command, by, until: *until, detail });
+        self.put_denied(
+            *network,
+            Denied {
+                block: entry.command,
+                by,
+                until: *until,
+                detail,
+            },
+        );
     }
 
     /// The automatic denials as events, since those in the log expire.
     pub fn automatic_denials(&self) -> impl Iterator<Item = AddressDenied> {
-        self.denied.iter(Timestamp::ZERO).filter_map(|(network, denied)| {
-            let Reason::Attack(reason) = &denied.detail.reason else { return None };
-            let &AttackReason { rule, attack, evidence, count, victim, known_user_agent, .. } = reason;
-            let victim = victim.unwrap_or(IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED));
-            let last = BlockReason::Attack { rule, attack, evidence, count, victim, known_user_agent };
-            let reason = DenyReason::Threshold { blocks: denied.detail.block_count, last };
-            Some(AddressDenied { network, reason, until: denied.until })
-        })
+        self.denied
+            .iter(Timestamp::ZERO)
+            .filter_map(|(network, denied)| {
+                let Reason::Attack(reason) = &denied.detail.reason else {
+                    return None;
+                };
+                let &AttackReason {
+                    rule,
+                    attack,
+                    evidence,
+                    count,
+                    victim,
+                    known_user_agent,
+                    ..
+                } = reason;
+                let victim = victim.unwrap_or(IpAddr::V4(std::net::Ipv4Addr::UNSPECIFIED));
+                let last = BlockReason::Attack {
+                    rule,
+                    attack,
+                    evidence,
+                    count,
+                    victim,
+                    known_user_agent,
+                };
+                let reason = DenyReason::Threshold {
+                    blocks: denied.detail.block_count,
+                    last,
+                };
+                Some(AddressDenied {
+                    network,
+                    reason,
+                    until: denied.until,
+                })
+            })
     }
 
     /// All rows in force at `now`, in order of address: blocks first, then denied networks.
     pub fn rows(&self, now: Timestamp) -> impl Iterator<Item = DenylistRow<'_>> {
-        let blocked = self.blocks.iter().filter(move |(address, block)| self.drops(*address, block, now));
-        let denied =
-            self.denied.iter(now).filter(move |(network, denied)| self.is_in_force(*network, denied.by, now));
+        let blocked = self
+            .blocks
+            .iter()
+            .filter(move |(address, block)| self.drops(*address, block, now));
+        let denied = self
+            .denied
+            .iter(now)
+            .filter(move |(network, denied)| self.is_in_force(*network, denied.by, now));
         let blocked = blocked.map(|(address, block)| block_row(address, block));
         blocked.chain(denied.map(|(network, denied)| denied_row(network, denied)))
     }
@@ -303,8 +387,20 @@ impl DenylistView {
     }
 
     /// The page, if the query can be answered without a search.
-    pub fn find_newest(&self, query: &DenylistQuery<'_>, now: Timestamp) -> Option<Found<BlockKey>> {
-        let DenylistQuery { text, attack, sanction, as_of, sort, order, page } = *query;
+    pub fn find_newest(
+        &self,
+        query: &DenylistQuery<'_>,
+        now: Timestamp,
+    ) -> Option<Found<BlockKey>> {
+        let DenylistQuery {
+            text,
+            attack,
+            sanction,
+            as_of,
+            sort,
+            order,
+            page,
+        } = *query;
         let is_all = text.is_none() && attack.is_none() && sanction.is_none();
         let is_newest = sort == DenylistSort::Since && order == SortOrder::Descending;
         (is_all && is_newest).then(|| self.newest(page, as_of, now))?
@@ -313,18 +409,30 @@ impl DenylistView {
     /// The rows of a page. A row that was removed meanwhile is left out.
     pub fn rows_of_keys(&self, found: &Found<BlockKey>) -> Found<DenylistRow<'_>> {
         let rows = found.items.iter().filter_map(|key| self.row(*key));
-        Found { items: rows.collect(), total: found.total }
+        Found {
+            items: rows.collect(),
+            total: found.total,
+        }
     }
 
     /// The rows that block an address at `now`: its own blocks, and blocked or denied networks
     /// around it.
-    pub fn rows_of(&self, address: IpAddr, now: Timestamp) -> impl Iterator<Item = DenylistRow<'_>> {
-        let direct = self.blocks.blocks(address).iter().filter(move |block| !block.is_of_network(address));
+    pub fn rows_of(
+        &self,
+        address: IpAddr,
+        now: Timestamp,
+    ) -> impl Iterator<Item = DenylistRow<'_>> {
+        let direct = self
+            .blocks
+            .blocks(address)
+            .iter()
+            .filter(move |block| !block.is_of_network(address));
         let around = self.blocks.around(address);
         let blocked = direct.map(move |block| (address, block)).chain(around);
         let blocked = blocked.filter(move |(address, block)| self.drops(*address, block, now));
         let denied = self.denied.covering(address, now);
-        let denied = denied.filter(move |(network, denied)| self.is_in_force(*network, denied.by, now));
+        let denied =
+            denied.filter(move |(network, denied)| self.is_in_force(*network, denied.by, now));
         let blocked = blocked.map(|(address, block)| block_row(address, block));
         blocked.chain(denied.map(|(network, denied)| denied_row(network, denied)))
     }
@@ -340,10 +448,17 @@ impl DenylistView {
 
     /// All rules about an address and one of its ports at `now`, except for addresses that are
     /// never blocked.
-    pub(in crate::read) fn held(&self, address: IpAddr, port: Option<u16>, now: Timestamp) -> AddressRules {
+    pub(in crate::read) fn held(
+        &self,
+        address: IpAddr,
+        port: Option<u16>,
+        now: Timestamp,
+    ) -> AddressRules {
         let denied = |by: DeniedBy| {
             let mut covering = self.denied.covering(address, now);
-            covering.find(|(_, denied)| denied.by == by).map(|(network, denied)| (network, denied.until))
+            covering
+                .find(|(_, denied)| denied.by == by)
+                .map(|(network, denied)| (network, denied.until))
         };
         let mut allowed = self.allowed.covering(address, now);
         AddressRules {
@@ -361,7 +476,9 @@ impl DenylistView {
     pub(super) fn drops(&self, address: IpAddr, block: &Block<Detail>, now: Timestamp) -> bool {
         let is_allowed = || {
             let network = network_of(address, block.scope);
-            self.allowed.covering(address, now).any(|(allowed, _)| allowed.contains(&network))
+            self.allowed
+                .covering(address, now)
+                .any(|(allowed, _)| allowed.contains(&network))
         };
         block.is_live(now) && !is_allowed()
     }
@@ -390,8 +507,14 @@ impl DenylistRow<'_> {
 
     /// The only telephone system to which the block applies; `None` means all.
     pub fn system(&self) -> Option<IpAddr> {
-        let Reason::Attack(reason) = self.reason else { return None };
-        if self.scope.is_at_system() { reason.victim } else { None }
+        let Reason::Attack(reason) = self.reason else {
+            return None;
+        };
+        if self.scope.is_at_system() {
+            reason.victim
+        } else {
+            None
+        }
     }
 
     pub(super) fn fits(&self, query: &DenylistQuery<'_>) -> bool {
@@ -421,7 +544,14 @@ impl Detail {
     fn new(entry: Entry<'_>, blocked: IpNet, block_count: u32, reason: &BlockReason) -> Self {
         let (reason, by) = match reason {
             BlockReason::Manual { by, note } => (Reason::Manual { note: note.clone() }, by.clone()),
-            BlockReason::Attack { rule, attack, evidence, count, victim, known_user_agent } => {
+            BlockReason::Attack {
+                rule,
+                attack,
+                evidence,
+                count,
+                victim,
+                known_user_agent,
+            } => {
                 let reason = AttackReason {
                     rule: *rule,
                     attack: *attack,
@@ -436,18 +566,42 @@ impl Detail {
                 (Reason::Attack(reason), Actor::System)
             }
         };
-        Self { since: entry.at, block_count, reason, by, log_index: entry.index }
+        Self {
+            since: entry.at,
+            block_count,
+            reason,
+            by,
+            log_index: entry.index,
+        }
     }
 }
 
 pub(super) fn block_row(address: IpAddr, block: &Block<Detail>) -> DenylistRow<'_> {
-    let Block { id, scope, system: _, sanction, until, detail } = block;
+    let Block {
+        id,
+        scope,
+        system: _,
+        sanction,
+        until,
+        detail,
+    } = block;
     detail.row(*id, address, *scope, *sanction, Some(*until))
 }
 
 pub(in crate::read) fn denied_row(network: IpNet, denied: &Denied) -> DenylistRow<'_> {
-    let Denied { block, by: _, until, detail } = denied;
-    detail.row(*block, network.addr(), scope_of(network), Sanction::Permanent, *until)
+    let Denied {
+        block,
+        by: _,
+        until,
+        detail,
+    } = denied;
+    detail.row(
+        *block,
+        network.addr(),
+        scope_of(network),
+        Sanction::Permanent,
+        *until,
+    )
 }
 
 pub(super) fn scope_of(network: IpNet) -> Scope {
@@ -460,11 +614,19 @@ pub(super) fn scope_of(network: IpNet) -> Scope {
 impl Detail {
     fn row(
         &self,
-        block: BlockId, address: IpAddr,
-        scope: Scope, sanction: Sanction,
+        block: BlockId,
+        address: IpAddr,
+        scope: Scope,
+        sanction: Sanction,
         until: Option<Timestamp>,
     ) -> DenylistRow<'_> {
-        let Self { since, block_count, reason, by, log_index } = self;
+        let Self {
+            since,
+            block_count,
+            reason,
+            by,
+            log_index,
+        } = self;
         DenylistRow {
             block,
             address,
@@ -484,8 +646,15 @@ impl Canonical for Reason {
     fn put(&self, out: &mut CanonicalHasher) {
         match self {
             Self::Attack(reason) => {
-                let AttackReason { rule, attack, evidence, count, victim, user_agent, known_user_agent } =
-                    reason;
+                let AttackReason {
+                    rule,
+                    attack,
+                    evidence,
+                    count,
+                    victim,
+                    user_agent,
+                    known_user_agent,
+                } = reason;
                 0_u8.put(out);
                 rule.put(out);
                 attack.put(out);
@@ -505,7 +674,13 @@ impl Canonical for Reason {
 
 impl Canonical for Detail {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { since, block_count, reason, by, log_index } = self;
+        let Self {
+            since,
+            block_count,
+            reason,
+            by,
+            log_index,
+        } = self;
         since.put(out);
         block_count.put(out);
         reason.put(out);
@@ -516,7 +691,12 @@ impl Canonical for Detail {
 
 impl Canonical for Denied {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { block, by, until, detail } = self;
+        let Self {
+            block,
+            by,
+            until,
+            detail,
+        } = self;
         block.put(out);
         by.put(out);
         until.put(out);
@@ -526,7 +706,13 @@ impl Canonical for Denied {
 
 impl Canonical for AllowedRow {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { since, until, by, note, log_index } = self;
+        let Self {
+            since,
+            until,
+            by,
+            note,
+            log_index,
+        } = self;
         since.put(out);
         until.put(out);
         by.put(out);
@@ -537,7 +723,12 @@ impl Canonical for AllowedRow {
 
 impl Canonical for DenylistView {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { blocks, denied, allowed, order: _ } = self;
+        let Self {
+            blocks,
+            denied,
+            allowed,
+            order: _,
+        } = self;
         blocks.put(out);
         denied.put(out);
         allowed.put(out);

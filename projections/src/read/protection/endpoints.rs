@@ -46,7 +46,13 @@ enum Key {
 impl Endpoints {
     /// A page of the named systems.
     pub fn find(&self, query: &EndpointQuery<'_>) -> Found<(IpNet, &Endpoint)> {
-        let EndpointQuery { text, sort, order, as_of, page } = query;
+        let EndpointQuery {
+            text,
+            sort,
+            order,
+            as_of,
+            page,
+        } = query;
         let fits = |(network, endpoint): &(IpNet, &Endpoint)| {
             endpoint.log_index <= *as_of
                 && text.is_none_or(|text| {
@@ -57,12 +63,17 @@ impl Endpoints {
         };
         let key = |(network, endpoint): (IpNet, &Endpoint)| match sort {
             EndpointSort::Name => Key::Text(TextFilter::shown(endpoint.name.as_bytes())),
-            EndpointSort::Customer => Key::Text(TextFilter::shown(endpoint.customer_label.as_bytes())),
+            EndpointSort::Customer => {
+                Key::Text(TextFilter::shown(endpoint.customer_label.as_bytes()))
+            }
             EndpointSort::Network => Key::Network(network),
             EndpointSort::Since => Key::Time(endpoint.since),
         };
-        let mut rows: Vec<(Key, (IpNet, &Endpoint))> =
-            self.iter().filter(fits).map(|row| (key(row), row)).collect();
+        let mut rows: Vec<(Key, (IpNet, &Endpoint))> = self
+            .iter()
+            .filter(fits)
+            .map(|row| (key(row), row))
+            .collect();
         rows.sort_unstable_by(|(one, (first, _)), (two, (second, _))| {
             let ordering = match order {
                 SortOrder::Ascending => one.cmp(two),
@@ -71,18 +82,34 @@ impl Endpoints {
             ordering.then_with(|| first.cmp(second))
         });
         let total = rows.len();
-        Found { items: rows.into_iter().map(|(_, row)| row).skip(page.skip).take(page.take).collect(), total }
+        Found {
+            items: rows
+                .into_iter()
+                .map(|(_, row)| row)
+                .skip(page.skip)
+                .take(page.take)
+                .collect(),
+            total,
+        }
     }
 
     /// Sums the counts of attacked addresses by customer, the highest first. `None` collects the
     /// systems without a customer.
-    pub fn by_customer(&self, counts: impl Iterator<Item = (IpAddr, usize)>) -> Vec<(Option<Text>, usize)> {
+    pub fn by_customer(
+        &self,
+        counts: impl Iterator<Item = (IpAddr, usize)>,
+    ) -> Vec<(Option<Text>, usize)> {
         let mut sums: BTreeMap<Option<&Text>, usize> = BTreeMap::new();
         for (address, count) in counts {
             let customer = self.of(address).map(|endpoint| &endpoint.customer_label);
-            *sums.entry(customer.filter(|customer| !customer.is_empty())).or_default() += count;
+            *sums
+                .entry(customer.filter(|customer| !customer.is_empty()))
+                .or_default() += count;
         }
-        let mut sums: Vec<_> = sums.into_iter().map(|(customer, sum)| (customer.cloned(), sum)).collect();
+        let mut sums: Vec<_> = sums
+            .into_iter()
+            .map(|(customer, sum)| (customer.cloned(), sum))
+            .collect();
         sums.sort_by_key(|(_, sum)| std::cmp::Reverse(*sum));
         sums
     }
@@ -108,7 +135,9 @@ impl Endpoints {
             if next < first {
                 ranges.push(((family, next), (family, first - 1)));
             }
-            let Some(behind) = end.checked_add(1) else { return };
+            let Some(behind) = end.checked_add(1) else {
+                return;
+            };
             next = behind;
         }
         if next <= last {
@@ -166,8 +195,17 @@ mod tests {
         for (index, (network, name, customer)) in (1..).zip(named) {
             let name = Text::new(name.as_bytes());
             let customer = Text::new(customer.as_bytes());
-            let event = EndpointNamed { network: network.trunc(), name, customer, by: Actor::System };
-            endpoints.evolve(&SettingsEvent::EndpointNamed(event), LogIndex::new(index), Timestamp::from_seconds(index));
+            let event = EndpointNamed {
+                network: network.trunc(),
+                name,
+                customer,
+                by: Actor::System,
+            };
+            endpoints.evolve(
+                &SettingsEvent::EndpointNamed(event),
+                LogIndex::new(index),
+                Timestamp::from_seconds(index),
+            );
         }
         endpoints
     }
@@ -187,9 +225,18 @@ mod tests {
         let found = |text: &str, sort, order, as_of| {
             let text = TextFilter::new(text);
             let page = Page { skip: 0, take: 2 };
-            let query = EndpointQuery { text: text.as_ref(), sort, order, as_of: LogIndex::new(as_of), page };
+            let query = EndpointQuery {
+                text: text.as_ref(),
+                sort,
+                order,
+                as_of: LogIndex::new(as_of),
+                page,
+            };
             let Found { items, total } = endpoints.find(&query);
-            let names: Vec<String> = items.iter().map(|(_, endpoint)| endpoint.name.visible()).collect();
+            let names: Vec<String> = items
+                .iter()
+                .map(|(_, endpoint)| endpoint.name.visible())
+                .collect();
             (names.join(", "), total)
         };
         use EndpointSort::{Customer, Name, Network, Since};
@@ -205,17 +252,37 @@ mod tests {
             ("centre", Name, Ascending, 9, ("Data centre", 1)),
         ] {
             let (names, total) = expected;
-            assert_eq!(found(text, sort, order, as_of), (names.to_owned(), total), "{text} {sort:?}");
+            assert_eq!(
+                found(text, sort, order, as_of),
+                (names.to_owned(), total),
+                "{text} {sort:?}"
+            );
         }
     }
 
     #[test]
     fn counts_are_summed_by_customer() {
-        let counts = [("10.1.2.3", 3), ("10.1.2.4", 4), ("192.0.2.1", 2), ("192.0.2.2", 6), ("1.1.1.1", 1)];
+        let counts = [
+            ("10.1.2.3", 3),
+            ("10.1.2.4", 4),
+            ("192.0.2.1", 2),
+            ("192.0.2.2", 6),
+            ("1.1.1.1", 1),
+        ];
         let counts = counts.map(|(address, count)| (address.parse().unwrap(), count));
         let sums = some().by_customer(counts.into_iter());
-        let sums: Vec<_> = sums.iter().map(|(name, sum)| (name.as_ref().map(Text::visible), *sum)).collect();
-        assert_eq!(sums, [(Some("bank".to_owned()), 8), (None, 5), (Some("Bakery".to_owned()), 3)]);
+        let sums: Vec<_> = sums
+            .iter()
+            .map(|(name, sum)| (name.as_ref().map(Text::visible), *sum))
+            .collect();
+        assert_eq!(
+            sums,
+            [
+                (Some("bank".to_owned()), 8),
+                (None, 5),
+                (Some("Bakery".to_owned()), 3)
+            ]
+        );
     }
 
     proptest! {

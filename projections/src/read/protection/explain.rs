@@ -10,11 +10,11 @@ use log_format::time::Timestamp;
 
 use super::attacks::{AttackFilter, AttackOrder, AttackRow, Dimension};
 use super::denylist::{AllowedRow, DenylistRow};
-use super::notes::NoteRow;
 use super::known_sources::KnownSourceRow;
+use super::notes::NoteRow;
 use crate::address::canonical;
-use crate::decide::precedence::{self, CountryAccess, AddressRules, LiveBlock, Passed, Ruling};
-use crate::decide::{Endpoint, Exclusion, Verdict, Server};
+use crate::decide::precedence::{self, AddressRules, CountryAccess, LiveBlock, Passed, Ruling};
+use crate::decide::{Endpoint, Exclusion, Server, Verdict};
 use crate::read::{Page, ReadModels};
 
 /// The maximum number of attacks and notes in an explanation. The newest are shown, which is enough
@@ -100,12 +100,16 @@ impl ReadModels {
     /// has.
     pub fn explain_with(
         &self,
-        address: IpAddr, port: Option<u16>,
+        address: IpAddr,
+        port: Option<u16>,
         here: LocalFacts,
         now: Timestamp,
     ) -> Explanation<'_> {
         let address = canonical(address);
-        let country_access = match here.country.filter(|country| self.settings.current().geo.drops(*country)) {
+        let country_access = match here
+            .country
+            .filter(|country| self.settings.current().geo.drops(*country))
+        {
             None => CountryAccess::Open,
             Some(_) if here.is_known_source => CountryAccess::Exempt,
             Some(_) => CountryAccess::Closed(IpNet::from(address)),
@@ -117,7 +121,11 @@ impl ReadModels {
             is_known_here: here.is_known_source,
             ..self.held(address, port, now)
         };
-        let ruling = self.ruling_with(held, &blocks, port.map(|port| SocketAddr::new(address, port)));
+        let ruling = self.ruling_with(
+            held,
+            &blocks,
+            port.map(|port| SocketAddr::new(address, port)),
+        );
         let allowed = match ruling.verdict {
             Verdict::Allowed { network, .. } => self.denylist.allowance_of(network, now),
             Verdict::NeverBlocked(_)
@@ -127,7 +135,10 @@ impl ReadModels {
             | Verdict::Free => None,
         };
         let of_it = AttackFilter::kept_at(now).from(address);
-        let newest = Page { skip: 0, take: MAX_SHOWN };
+        let newest = Page {
+            skip: 0,
+            take: MAX_SHOWN,
+        };
         let attacks = self.attacks.find(&of_it, AttackOrder::Newest, newest);
         let hosts = self.attacks.count_by(&of_it, Dimension::Host, usize::MAX);
         let notes: Vec<&NoteRow> = self.notes.about(address, now).collect();
@@ -142,7 +153,10 @@ impl ReadModels {
             blocks,
             allowed,
             attacks_total: hosts.iter().map(|(_, count)| count).sum(),
-            hosts: hosts.into_iter().filter_map(|(shared, _)| shared.host()).collect(),
+            hosts: hosts
+                .into_iter()
+                .filter_map(|(shared, _)| shared.host())
+                .collect(),
             victims: attacks.iter().map(|row| row.victim).collect(),
             attacks,
             notes_total: notes.len(),
@@ -156,16 +170,29 @@ impl ReadModels {
 
     /// The ruling, including the blocks that spare an address's working phones. Such a block counts
     /// as a block of each port that it drops.
-    fn ruling_with(&self, mut held: AddressRules, blocks: &[DenylistRow<'_>], asked: Option<SocketAddr>) -> Ruling {
+    fn ruling_with(
+        &self,
+        mut held: AddressRules,
+        blocks: &[DenylistRow<'_>],
+        asked: Option<SocketAddr>,
+    ) -> Ruling {
         let around = || blocks.iter().filter(|row| self.spared_by(row).is_some());
         let dropping = around().filter(|row| asked.is_some_and(|phone| self.is_hit_by(row, phone)));
         let dropping = dropping.filter_map(|row| {
-            Some(LiveBlock { network: row.network(), sanction: row.sanction, until: row.until? })
+            Some(LiveBlock {
+                network: row.network(),
+                sanction: row.sanction,
+                until: row.until?,
+            })
         });
-        held.ports.asked = dropping.chain(held.ports.asked).max_by_key(|block| (block.sanction, block.until));
+        held.ports.asked = dropping
+            .chain(held.ports.asked)
+            .max_by_key(|block| (block.sanction, block.until));
         let mut ruling = precedence::ruling(&held);
         for (_, why) in &mut ruling.passed {
-            if matches!(why, Passed::NoPortBlock | Passed::OtherPorts(_)) && around().next().is_some() {
+            if matches!(why, Passed::NoPortBlock | Passed::OtherPorts(_))
+                && around().next().is_some()
+            {
                 *why = Passed::AroundPhones;
             }
         }
@@ -175,7 +202,9 @@ impl ReadModels {
     /// The working phones that a block lets through. `None` for a block that spares no phones, and
     /// for one that drops nothing because its list is gone.
     pub fn spared_by(&self, row: &DenylistRow<'_>) -> Option<&[SocketAddr]> {
-        if row.scope != Scope::AroundPhones { return None; }
+        if row.scope != Scope::AroundPhones {
+            return None;
+        }
         self.known_sources.spared(row.address, row.system()?)
     }
 
@@ -185,7 +214,9 @@ impl ReadModels {
         match row.scope {
             Scope::Address | Scope::Prefix(_) => true,
             Scope::AddressPort(port) | Scope::PortAtSystem(port) => port == phone.port(),
-            Scope::AroundPhones => self.spared_by(row).is_some_and(|spared| !spared.contains(&phone)),
+            Scope::AroundPhones => self
+                .spared_by(row)
+                .is_some_and(|spared| !spared.contains(&phone)),
         }
     }
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::{AttackCount, AttackKind, AttackRolledUp, ChapterCut, ChapterEvent, RetentionCut};
+use log_format::event::{
+    AttackCount, AttackKind, AttackRolledUp, ChapterCut, ChapterEvent, RetentionCut,
+};
 use log_format::ids::{ChapterNumber, HostId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -43,7 +45,11 @@ impl AttackHistory {
     }
 
     /// Folds an event; returns what it erases, if it erases attack data.
-    pub(in crate::read) fn evolve(&mut self, event: &ChapterEvent, at: Timestamp) -> Option<Erasure> {
+    pub(in crate::read) fn evolve(
+        &mut self,
+        event: &ChapterEvent,
+        at: Timestamp,
+    ) -> Option<Erasure> {
         match event {
             ChapterEvent::Cut(ChapterCut { chapter, last: _ }) => {
                 self.cuts.insert(*chapter, at);
@@ -56,17 +62,31 @@ impl AttackHistory {
                 counts.iter().for_each(|count| self.add(count));
                 None
             }
-            ChapterEvent::Erased(RetentionCut { chapter, last, by: _ }) => {
+            ChapterEvent::Erased(RetentionCut {
+                chapter,
+                last,
+                by: _,
+            }) => {
                 let until = self.cuts.get(chapter).copied().unwrap_or_default();
                 self.cuts.retain(|number, _| chapter < number);
                 self.erased = Some(Erasure { last: *last, until });
                 self.erased
             }
-            ChapterEvent::Sealed(_) | ChapterEvent::Witnessed(_) | ChapterEvent::StateSaved(_) => None,
+            ChapterEvent::Sealed(_) | ChapterEvent::Witnessed(_) | ChapterEvent::StateSaved(_) => {
+                None
+            }
         }
     }
 
-    fn add(&mut self, AttackCount { day, host, attack, count }: &AttackCount) {
+    fn add(
+        &mut self,
+        AttackCount {
+            day,
+            host,
+            attack,
+            count,
+        }: &AttackCount,
+    ) {
         let held = self.counts.entry((*day, *host, *attack)).or_default();
         *held = held.saturating_add(*count);
         while self.counts.len() > MAX_ATTACK_COUNTS {
@@ -77,7 +97,11 @@ impl AttackHistory {
 
 impl Canonical for AttackHistory {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { counts, cuts, erased } = self;
+        let Self {
+            counts,
+            cuts,
+            erased,
+        } = self;
         counts.len().put(out);
         for ((day, host, attack), count) in counts {
             (*day, *host).put(out);

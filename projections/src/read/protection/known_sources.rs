@@ -6,7 +6,7 @@ use log_format::event::KnownSource;
 use log_format::time::Timestamp;
 
 use super::sentence::who;
-use crate::decide::{KnownSourceState, KnownSourceRemoval};
+use crate::decide::{KnownSourceRemoval, KnownSourceState};
 use crate::read::{Found, Page, ReadModels, TextFilter};
 
 /// A row of the list.
@@ -43,30 +43,50 @@ pub struct KnownSourceQuery<'a> {
 
 impl ReadModels {
     /// A page of the list at `now`, in order of source and system; a source's removal comes first.
-    pub fn find_known_sources(&self, query: KnownSourceQuery<'_>, now: Timestamp) -> Found<KnownSourceRow<'_>> {
+    pub fn find_known_sources(
+        &self,
+        query: KnownSourceQuery<'_>,
+        now: Timestamp,
+    ) -> Found<KnownSourceRow<'_>> {
         let KnownSourceQuery { text, kind, page } = query;
-        let removals = self.known_sources.removals(now).map(KnownSourceRow::Removal);
+        let removals = self
+            .known_sources
+            .removals(now)
+            .map(KnownSourceRow::Removal);
         let mut rows: Vec<KnownSourceRow<'_>> = removals
             .chain(self.known_sources.pairs(now).map(KnownSourceRow::Pair))
             .filter(|row| kind.is_none_or(|kind| row.is(kind)))
             .filter(|row| text.is_none_or(|text| self.known_source_fits(row, text)))
             .collect();
         rows.sort_by_key(KnownSourceRow::source);
-        Found { total: rows.len(), items: rows.into_iter().skip(page.skip).take(page.take).collect() }
+        Found {
+            total: rows.len(),
+            items: rows.into_iter().skip(page.skip).take(page.take).collect(),
+        }
     }
 
     /// The rows of one source at `now`.
-    pub fn known_sources_of(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = KnownSourceRow<'_>> {
-        let removal = self.known_sources.removal(source, now).map(KnownSourceRow::Removal);
-        removal.into_iter().chain(self.known_sources.of(source, now).map(KnownSourceRow::Pair))
+    pub fn known_sources_of(
+        &self,
+        source: IpAddr,
+        now: Timestamp,
+    ) -> impl Iterator<Item = KnownSourceRow<'_>> {
+        let removal = self
+            .known_sources
+            .removal(source, now)
+            .map(KnownSourceRow::Removal);
+        removal
+            .into_iter()
+            .chain(self.known_sources.of(source, now).map(KnownSourceRow::Pair))
     }
 
     fn known_source_fits(&self, row: &KnownSourceRow<'_>, text: &TextFilter) -> bool {
         let system_fits = |system| {
             let named = self.endpoints.of(system);
             text.matches_address(system)
-                || named
-                    .is_some_and(|named| text.matches_text(&named.name) || text.matches_text(&named.customer_label))
+                || named.is_some_and(|named| {
+                    text.matches_text(&named.name) || text.matches_text(&named.customer_label)
+                })
         };
         text.matches_address(row.source())
             || matches!(row, KnownSourceRow::Pair(pair) if system_fits(pair.system))
@@ -83,21 +103,32 @@ impl KnownSourceRow<'_> {
 
     /// Why the row is in the list, such as `3 accounts work from it`.
     pub fn why(&self) -> String {
-        let KnownSourceState { accounts, shared_port, is_trunk, is_partner, .. } = match self {
+        let KnownSourceState {
+            accounts,
+            shared_port,
+            is_trunk,
+            is_partner,
+            ..
+        } = match self {
             Self::Pair(pair) => *pair,
             Self::Removal(removal) => return format!("removed by {}", who(&removal.by)),
         };
-        let port = shared_port.map(|port| format!(", several from port {port}")).unwrap_or_default();
+        let port = shared_port
+            .map(|port| format!(", several from port {port}"))
+            .unwrap_or_default();
         let reasons = [
             match accounts {
                 0 => None,
                 1 => Some("1 account works from it".to_owned()),
-                KnownSource::MAX_ACCOUNTS.. => Some(format!("{accounts} or more accounts work from it{port}")),
+                KnownSource::MAX_ACCOUNTS.. => {
+                    Some(format!("{accounts} or more accounts work from it{port}"))
+                }
                 _ => Some(format!("{accounts} accounts work from it{port}")),
             },
             is_trunk.then(|| "a trunk whose calls the system answers".to_owned()),
             is_partner.then(|| {
-                "a business partner: the system registers there, calls it or sends it OPTIONS".to_owned()
+                "a business partner: the system registers there, calls it or sends it OPTIONS"
+                    .to_owned()
             }),
         ];
         reasons.into_iter().flatten().collect::<Vec<_>>().join("; ")
@@ -105,9 +136,19 @@ impl KnownSourceRow<'_> {
 
     const fn is(&self, kind: KnownSourceKind) -> bool {
         match kind {
-            KnownSourceKind::Accounts => matches!(self, Self::Pair(KnownSourceState { accounts: 1.., .. })),
-            KnownSourceKind::Trunk => matches!(self, Self::Pair(KnownSourceState { is_trunk: true, .. })),
-            KnownSourceKind::Partner => matches!(self, Self::Pair(KnownSourceState { is_partner: true, .. })),
+            KnownSourceKind::Accounts => {
+                matches!(self, Self::Pair(KnownSourceState { accounts: 1.., .. }))
+            }
+            KnownSourceKind::Trunk => {
+                matches!(self, Self::Pair(KnownSourceState { is_trunk: true, .. }))
+            }
+            KnownSourceKind::Partner => matches!(
+                self,
+                Self::Pair(KnownSourceState {
+                    is_partner: true,
+                    ..
+                })
+            ),
             KnownSourceKind::Removed => matches!(self, Self::Removal(_)),
         }
     }

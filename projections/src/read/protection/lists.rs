@@ -110,18 +110,29 @@ impl DenylistView {
         last: Option<IpNet>,
         now: Timestamp,
     ) -> impl Iterator<Item = ListRow<'_>> {
-        let allowed =
-            (list == AddressList::Allow).then(|| self.allowed.after(last, now)).into_iter().flatten();
+        let allowed = (list == AddressList::Allow)
+            .then(|| self.allowed.after(last, now))
+            .into_iter()
+            .flatten();
         let allowed = allowed.map(|(network, allowed)| allowed.listed(network));
-        let denied = (list == AddressList::Deny).then(|| self.denied.after(last, now)).into_iter().flatten();
+        let denied = (list == AddressList::Deny)
+            .then(|| self.denied.after(last, now))
+            .into_iter()
+            .flatten();
         allowed.chain(denied.map(|(network, denied)| denied.listed(network)))
     }
 
     /// The entry of exactly this network at `now`.
     pub fn place(&self, list: AddressList, network: IpNet, now: Timestamp) -> Option<ListRow<'_>> {
         match list {
-            AddressList::Allow => self.allowed.get(&network, now).map(|allowed| allowed.listed(network)),
-            AddressList::Deny => self.denied.get(&network, now).map(|denied| denied.listed(network)),
+            AddressList::Allow => self
+                .allowed
+                .get(&network, now)
+                .map(|allowed| allowed.listed(network)),
+            AddressList::Deny => self
+                .denied
+                .get(&network, now)
+                .map(|denied| denied.listed(network)),
         }
     }
 
@@ -133,11 +144,13 @@ impl DenylistView {
         query: &ListQuery<'_>,
         now: Timestamp,
     ) -> Found<ListRow<'_>> {
-        let found = self.find_newest_listed(list, query, now).unwrap_or_else(|| {
-            let mut search = ListSearch::default();
-            while self.search_listed(list, query, &mut search, now) {}
-            page_of(&search.hits.sorted(query.order), query.page)
-        });
+        let found = self
+            .find_newest_listed(list, query, now)
+            .unwrap_or_else(|| {
+                let mut search = ListSearch::default();
+                while self.search_listed(list, query, &mut search, now) {}
+                page_of(&search.hits.sorted(query.order), query.page)
+            });
         self.rows_of_networks(list, &found, now)
     }
 
@@ -148,7 +161,13 @@ impl DenylistView {
         query: &ListQuery<'_>,
         now: Timestamp,
     ) -> Option<Found<IpNet>> {
-        let ListQuery { text, sort, order, as_of, page } = *query;
+        let ListQuery {
+            text,
+            sort,
+            order,
+            as_of,
+            page,
+        } = *query;
         let is_newest = sort == ListSort::Since && order == SortOrder::Descending;
         (text.is_none() && is_newest).then(|| match list {
             AddressList::Allow => self.newest_allowed(page, as_of, now),
@@ -163,8 +182,14 @@ impl DenylistView {
         found: &Found<IpNet>,
         now: Timestamp,
     ) -> Found<ListRow<'_>> {
-        let rows = found.items.iter().filter_map(|network| self.place(list, *network, now));
-        Found { items: rows.collect(), total: found.total }
+        let rows = found
+            .items
+            .iter()
+            .filter_map(|network| self.place(list, *network, now));
+        Found {
+            items: rows.collect(),
+            total: found.total,
+        }
     }
 
     /// The entry of the other list that overrides a row or a part of it. The longest prefix wins,
@@ -172,23 +197,32 @@ impl DenylistView {
     pub fn shadow(&self, list: AddressList, row: &ListRow<'_>, now: Timestamp) -> Option<Shadow> {
         let of = |network: IpNet| Shadow {
             network,
-            extent: if network.contains(&row.network) { Extent::Whole } else { Extent::Part },
+            extent: if network.contains(&row.network) {
+                Extent::Whole
+            } else {
+                Extent::Part
+            },
         };
         match (list, row.source) {
             (AddressList::Allow, _) => {
                 let mut denied = self.denied.within(&row.network, now);
-                let decides =
-                    |(network, by): (IpNet, DeniedBy)| by == DeniedBy::Person && network != row.network;
+                let decides = |(network, by): (IpNet, DeniedBy)| {
+                    by == DeniedBy::Person && network != row.network
+                };
                 denied
                     .find(|(network, denied)| decides((*network, denied.by)))
                     .map(|(network, _)| of(network))
             }
-            (AddressList::Deny, ListSource::Threshold) => {
-                self.allowed.covering(row.network.addr(), now).next().map(|(network, _)| of(network))
-            }
-            (AddressList::Deny, ListSource::Manual) => {
-                self.allowed.within(&row.network, now).next().map(|(network, _)| of(network))
-            }
+            (AddressList::Deny, ListSource::Threshold) => self
+                .allowed
+                .covering(row.network.addr(), now)
+                .next()
+                .map(|(network, _)| of(network)),
+            (AddressList::Deny, ListSource::Manual) => self
+                .allowed
+                .within(&row.network, now)
+                .next()
+                .map(|(network, _)| of(network)),
         }
     }
 }
@@ -197,14 +231,21 @@ impl ListRow<'_> {
     pub(super) fn fits(&self, query: &ListQuery<'_>) -> bool {
         self.log_index <= query.as_of
             && query.text.is_none_or(|text| {
-                text.matches_network(&self.network) || self.note.is_some_and(|note| text.matches_text(note))
+                text.matches_network(&self.network)
+                    || self.note.is_some_and(|note| text.matches_text(note))
             })
     }
 }
 
 impl AllowedRow {
     fn listed(&self, network: IpNet) -> ListRow<'_> {
-        let Self { since, until, by, note, log_index } = self;
+        let Self {
+            since,
+            until,
+            by,
+            note,
+            log_index,
+        } = self;
         ListRow {
             network,
             since: *since,
@@ -248,15 +289,20 @@ impl ReadModels {
     pub fn would_drop(
         &self,
         address: IpAddr,
-        list: AddressList, networks: &[IpNet],
+        list: AddressList,
+        networks: &[IpNet],
         now: Timestamp,
     ) -> bool {
         let around = networks.iter().filter(|network| network.contains(&address));
-        let Some(&network) = around.max_by_key(|network| network.prefix_len()) else { return false };
+        let Some(&network) = around.max_by_key(|network| network.prefix_len()) else {
+            return false;
+        };
         let mut held = self.held(address, None, now);
         match list {
             AddressList::Deny => {
-                let longer = held.denied.filter(|(denied, _)| network.prefix_len() < denied.prefix_len());
+                let longer = held
+                    .denied
+                    .filter(|(denied, _)| network.prefix_len() < denied.prefix_len());
                 held.denied = longer.or(Some((network, None)));
             }
             AddressList::Allow if held.never.is_none() => {

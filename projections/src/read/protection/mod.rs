@@ -4,21 +4,21 @@
 //! entries as the decision model, plus the details that users ask for. A *note* is a sensor's
 //! observation that causes no block.
 
-pub(super) mod attacks;
 pub(super) mod attack_context;
+pub(super) mod attacks;
+pub(super) mod customer;
 pub(super) mod denylist;
 pub(super) mod endpoints;
 pub(super) mod explain;
-pub(super) mod stale_devices;
 pub(super) mod history;
+pub(super) mod known_sources;
 pub(super) mod lists;
 mod newest;
 pub(super) mod notes;
 pub(super) mod order;
-pub(super) mod customer;
 mod published;
 pub(super) mod search;
 pub(super) mod sentence;
 pub(super) mod settings;
-pub(super) mod known_sources;
+pub(super) mod stale_devices;
 pub(super) mod summary;

@@ -27,7 +27,11 @@ pub(super) struct Newest<K> {
 
 impl<K> Default for Newest<K> {
     fn default() -> Self {
-        Self { rows: Ranked::default(), added: VecDeque::new(), forgotten: LogIndex::default() }
+        Self {
+            rows: Ranked::default(),
+            added: VecDeque::new(),
+            forgotten: LogIndex::default(),
+        }
     }
 }
 
@@ -35,7 +39,11 @@ impl<K: Ord + Copy> Newest<K> {
     /// Builds the order of these rows, as of the entry `applied`.
     pub(super) fn of(rows: impl Iterator<Item = (Timestamp, K)>, applied: LogIndex) -> Self {
         let rows = rows.map(|(since, key)| (Reverse(since), key)).collect();
-        Self { rows, added: VecDeque::new(), forgotten: applied }
+        Self {
+            rows,
+            added: VecDeque::new(),
+            forgotten: applied,
+        }
     }
 
     /// Adds a row with the entry of its event.
@@ -55,13 +63,24 @@ impl<K: Ord + Copy> Newest<K> {
     }
 
     /// The rows that were added after an entry; `None` if that entry is too old.
-    pub(super) fn added_after(&self, index: LogIndex) -> Option<impl Iterator<Item = (Timestamp, K)>> {
-        let added = self.added.iter().rev().take_while(move |(added, ..)| index < *added);
+    pub(super) fn added_after(
+        &self,
+        index: LogIndex,
+    ) -> Option<impl Iterator<Item = (Timestamp, K)>> {
+        let added = self
+            .added
+            .iter()
+            .rev()
+            .take_while(move |(added, ..)| index < *added);
         (self.forgotten <= index).then(|| added.map(|(_, since, key)| (*since, *key)))
     }
 
     /// A page without the hidden rows; `None` if too many are hidden.
-    pub(super) fn page(&self, hidden: impl Iterator<Item = (Timestamp, K)>, page: Page) -> Option<Found<K>> {
+    pub(super) fn page(
+        &self,
+        hidden: impl Iterator<Item = (Timestamp, K)>,
+        page: Page,
+    ) -> Option<Found<K>> {
         let mut positions = BTreeSet::new();
         for (count, (since, key)) in hidden.enumerate() {
             if count >= MAX_HIDDEN {
@@ -77,8 +96,13 @@ impl<K: Ord + Copy> Newest<K> {
             first = first.saturating_add(1);
         }
         let rows = self.rows.iter_from(first).zip(first..);
-        let shown = rows.filter(|(_, position)| !positions.contains(position)).map(|((_, key), _)| key);
-        Some(Found { items: shown.take(page.take).collect(), total: self.rows.len() - positions.len() })
+        let shown = rows
+            .filter(|(_, position)| !positions.contains(position))
+            .map(|((_, key), _)| key);
+        Some(Found {
+            items: shown.take(page.take).collect(),
+            total: self.rows.len() - positions.len(),
+        })
     }
 }
 
@@ -119,7 +143,10 @@ mod tests {
 
     /// Rows with the same start time, as after the import of a file.
     fn list(rows: u32) -> Newest<Counted> {
-        Newest::of((0..rows).map(|row| (Timestamp::ZERO, Counted(row))), LogIndex::new(1))
+        Newest::of(
+            (0..rows).map(|row| (Timestamp::ZERO, Counted(row))),
+            LogIndex::new(1),
+        )
     }
 
     /// The number of comparisons for reading the whole list, and for its last page.
@@ -145,21 +172,45 @@ mod tests {
     fn a_page_costs_the_same_in_a_long_list_and_all_pages_twice_as_much_in_twice_the_list() {
         let (all, page) = cost(100_000, 200);
         let (all_of_double, page_of_double) = cost(200_000, 200);
-        assert!(page > 0 && page_of_double <= page + 8, "{page} and {page_of_double} comparisons");
-        assert!(10 * all_of_double <= 22 * all, "{all} and {all_of_double} comparisons");
+        assert!(
+            page > 0 && page_of_double <= page + 8,
+            "{page} and {page_of_double} comparisons"
+        );
+        assert!(
+            10 * all_of_double <= 22 * all,
+            "{all} and {all_of_double} comparisons"
+        );
     }
 
     #[test]
     fn later_rows_are_known_for_a_while() {
         let mut list = list(10);
-        assert_eq!(list.added_after(LogIndex::default()).map(Iterator::count), None, "before the restart");
+        assert_eq!(
+            list.added_after(LogIndex::default()).map(Iterator::count),
+            None,
+            "before the restart"
+        );
         let most = u32::try_from(MAX_HIDDEN).unwrap();
         for row in 0..=most {
-            list.add(Timestamp::from_seconds(1), Counted(row), LogIndex::new(2 + u64::from(row)));
+            list.add(
+                Timestamp::from_seconds(1),
+                Counted(row),
+                LogIndex::new(2 + u64::from(row)),
+            );
         }
-        assert_eq!(list.added_after(LogIndex::new(1)).map(Iterator::count), None);
-        assert_eq!(list.added_after(LogIndex::new(2)).map(Iterator::count), Some(MAX_HIDDEN));
-        assert_eq!(list.added_after(LogIndex::new(1 + u64::from(most))).map(Iterator::count), Some(1));
+        assert_eq!(
+            list.added_after(LogIndex::new(1)).map(Iterator::count),
+            None
+        );
+        assert_eq!(
+            list.added_after(LogIndex::new(2)).map(Iterator::count),
+            Some(MAX_HIDDEN)
+        );
+        assert_eq!(
+            list.added_after(LogIndex::new(1 + u64::from(most)))
+                .map(Iterator::count),
+            Some(1)
+        );
         let too_many = (0..=most).map(|row| (Timestamp::from_seconds(1), Counted(row)));
         assert_eq!(list.page(too_many, Page::ALL), None, "a search is cheaper");
     }

@@ -64,13 +64,17 @@ impl NoteLog {
 
     /// The notes kept at `now`, newest first.
     pub fn newest_first(&self, now: Timestamp) -> impl Iterator<Item = &NoteRow> {
-        self.rows.iter().rev().take_while(move |row| is_kept(row, now))
+        self.rows
+            .iter()
+            .rev()
+            .take_while(move |row| is_kept(row, now))
     }
 
     /// The notes about an address at `now`, newest first. It walks all notes, so it is only for
     /// administrators' requests.
     pub fn about(&self, source: IpAddr, now: Timestamp) -> impl Iterator<Item = &NoteRow> {
-        self.newest_first(now).filter(move |row| row.noted.source == source)
+        self.newest_first(now)
+            .filter(move |row| row.noted.source == source)
     }
 
     /// The number of notes that were evicted early since attack data was last erased.
@@ -85,7 +89,13 @@ fn is_kept(row: &NoteRow, now: Timestamp) -> bool {
 
 impl Canonical for NoteRow {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { id, at, observed_at, host, noted } = self;
+        let Self {
+            id,
+            at,
+            observed_at,
+            host,
+            noted,
+        } = self;
         let NoteObserved {
             kind,
             source,
@@ -134,7 +144,10 @@ mod tests {
     fn note(index: u64, last: u8) -> NoteRow {
         let source = IpAddr::from([192, 0, 2, last]);
         NoteRow {
-            id: Position { index: LogIndex::new(index), ordinal: 0 },
+            id: Position {
+                index: LogIndex::new(index),
+                ordinal: 0,
+            },
             at: Timestamp::from_seconds(index),
             observed_at: Timestamp::from_seconds(index),
             host: HostId::new(1),
@@ -158,18 +171,28 @@ mod tests {
     fn notes_are_bounded_and_the_oldest_make_room() {
         let mut log = NoteLog::default();
         let most = u64::try_from(MAX_NOTES).unwrap();
-        for index in 1..=most + 2 { log.add(note(index, 1)); }
+        for index in 1..=most + 2 {
+            log.add(note(index, 1));
+        }
         let now = Timestamp::from_seconds(most + 3);
-        assert_eq!((log.newest_first(now).count(), log.dropped()), (MAX_NOTES, 2));
+        assert_eq!(
+            (log.newest_first(now).count(), log.dropped()),
+            (MAX_NOTES, 2)
+        );
     }
 
     #[test]
     fn erasure_takes_the_notes_of_its_entries_and_no_others() {
         let mut log = NoteLog::default();
-        for index in 1..=4 { log.add(note(index, u8::try_from(index % 2).unwrap())); }
+        for index in 1..=4 {
+            log.add(note(index, u8::try_from(index % 2).unwrap()));
+        }
         log.erase_upto(LogIndex::new(2));
         let now = Timestamp::from_seconds(10);
-        let left: Vec<u64> = log.newest_first(now).map(|row| row.id.index.get()).collect();
+        let left: Vec<u64> = log
+            .newest_first(now)
+            .map(|row| row.id.index.get())
+            .collect();
         assert_eq!(left, [4, 3]);
         assert_eq!(log.about(IpAddr::from([192, 0, 2, 1]), now).count(), 1);
     }

@@ -50,15 +50,27 @@ impl BlockKey {
     }
 
     fn of_block(address: IpAddr, block: &Block<Detail>) -> Self {
-        Self { address, scope: block.scope, block: block.id }
+        Self {
+            address,
+            scope: block.scope,
+            block: block.id,
+        }
     }
 
     pub(super) fn of_row(row: &DenylistRow<'_>) -> Self {
-        Self { address: row.address, scope: row.scope, block: row.block }
+        Self {
+            address: row.address,
+            scope: row.scope,
+            block: row.block,
+        }
     }
 
     fn of_denied(network: IpNet, denied: &Denied) -> Self {
-        Self { address: network.addr(), scope: scope_of(network), block: denied.block }
+        Self {
+            address: network.addr(),
+            scope: scope_of(network),
+            block: denied.block,
+        }
     }
 }
 
@@ -70,7 +82,9 @@ impl RowOrder {
 
     fn remove(&mut self, since: Timestamp, until: Option<Timestamp>, key: BlockKey) {
         self.rows.remove(since, key);
-        if let Some(until) = until { self.ends.remove(&(until, key)); }
+        if let Some(until) = until {
+            self.ends.remove(&(until, key));
+        }
     }
 }
 
@@ -88,35 +102,68 @@ impl DenylistView {
     pub(in crate::read) fn put_in_order(&mut self, applied: LogIndex, at: Timestamp) {
         let blocks = self.blocks.iter();
         let blocks = blocks.map(|(address, block)| {
-            (BlockKey::of_block(address, block), block.detail.since, Some(block.until))
+            (
+                BlockKey::of_block(address, block),
+                block.detail.since,
+                Some(block.until),
+            )
         });
         let denied = self.denied.iter(EVER);
         let denied = denied.map(|(network, denied)| {
-            (BlockKey::of_denied(network, denied), denied.detail.since, denied.until())
+            (
+                BlockKey::of_denied(network, denied),
+                denied.detail.since,
+                denied.until(),
+            )
         });
-        let rows: Vec<(BlockKey, Timestamp, Option<Timestamp>)> =
-            blocks.chain(denied).filter(|(_, _, until)| until.is_none_or(|until| at < until)).collect();
-        let listed = self.denied.iter(EVER).map(|(network, denied)| (denied.detail.since, network));
+        let rows: Vec<(BlockKey, Timestamp, Option<Timestamp>)> = blocks
+            .chain(denied)
+            .filter(|(_, _, until)| until.is_none_or(|until| at < until))
+            .collect();
+        let listed = self
+            .denied
+            .iter(EVER)
+            .map(|(network, denied)| (denied.detail.since, network));
         let denied = Newest::of(listed, applied);
-        let listed = self.allowed.iter(EVER).map(|(network, allowed)| (allowed.since, network));
+        let listed = self
+            .allowed
+            .iter(EVER)
+            .map(|(network, allowed)| (allowed.since, network));
         let allowed = Newest::of(listed, applied);
         self.order = RowOrder {
             rows: Newest::of(rows.iter().map(|(key, since, _)| (*since, *key)), applied),
-            ends: rows.iter().filter_map(|(key, _, until)| Some(((*until)?, *key))).collect(),
+            ends: rows
+                .iter()
+                .filter_map(|(key, _, until)| Some(((*until)?, *key)))
+                .collect(),
             denied,
             allowed,
             sheltered: BTreeSet::new(),
             overridden: BTreeSet::new(),
         };
-        let networks: Vec<IpNet> = self.allowed.iter(EVER).map(|(network, _)| network).collect();
-        for network in &networks { self.review(network); }
+        let networks: Vec<IpNet> = self
+            .allowed
+            .iter(EVER)
+            .map(|(network, _)| network)
+            .collect();
+        for network in &networks {
+            self.review(network);
+        }
     }
 
     /// Forgets the rows that have ended by the time of an entry.
     pub(in crate::read) fn pass(&mut self, at: Timestamp) {
-        while let Some((until, key)) = self.order.ends.first().copied().filter(|(until, _)| *until <= at) {
+        while let Some((until, key)) = self
+            .order
+            .ends
+            .first()
+            .copied()
+            .filter(|(until, _)| *until <= at)
+        {
             let since = self.row(key).map(|row| row.since);
-            if let Some(since) = since { self.order.rows.remove(since, key); }
+            if let Some(since) = since {
+                self.order.rows.remove(since, key);
+            }
             self.order.ends.remove(&(until, key));
         }
     }
@@ -144,7 +191,11 @@ impl DenylistView {
 
     fn forget_blocks(&mut self, address: IpAddr) {
         for block in self.blocks.blocks(address) {
-            self.order.remove(block.detail.since, Some(block.until), BlockKey::of_block(address, block));
+            self.order.remove(
+                block.detail.since,
+                Some(block.until),
+                BlockKey::of_block(address, block),
+            );
         }
         self.order.sheltered.remove(&address);
     }
@@ -152,7 +203,12 @@ impl DenylistView {
     fn order_blocks(&mut self, address: IpAddr) {
         for block in self.blocks.blocks(address) {
             let key = BlockKey::of_block(address, block);
-            self.order.add(block.detail.since, Some(block.until), key, block.detail.log_index);
+            self.order.add(
+                block.detail.since,
+                Some(block.until),
+                key,
+                block.detail.log_index,
+            );
         }
         let is_sheltered = !self.blocks.blocks(address).is_empty() && self.is_allowed(address);
         set(&mut self.order.sheltered, address, is_sheltered);
@@ -160,8 +216,15 @@ impl DenylistView {
 
     pub(super) fn put_denied(&mut self, network: IpNet, denied: Denied) {
         self.remove_denied(&network);
-        let Detail { since, log_index, .. } = denied.detail;
-        self.order.add(since, denied.until(), BlockKey::of_denied(network, &denied), log_index);
+        let Detail {
+            since, log_index, ..
+        } = denied.detail;
+        self.order.add(
+            since,
+            denied.until(),
+            BlockKey::of_denied(network, &denied),
+            log_index,
+        );
         self.order.denied.add(since, network, log_index);
         let is_overridden = !self.is_in_force(network, denied.by, EVER);
         set(&mut self.order.overridden, network, is_overridden);
@@ -171,7 +234,11 @@ impl DenylistView {
     pub(super) fn remove_denied(&mut self, network: &IpNet) -> Option<Denied> {
         let denied = self.denied.remove(network)?;
         let since = denied.detail.since;
-        self.order.remove(since, denied.until(), BlockKey::of_denied(*network, &denied));
+        self.order.remove(
+            since,
+            denied.until(),
+            BlockKey::of_denied(*network, &denied),
+        );
         self.order.denied.remove(since, *network);
         self.order.overridden.remove(network);
         Some(denied)
@@ -179,13 +246,17 @@ impl DenylistView {
 
     pub(super) fn put_allowed(&mut self, network: IpNet, allowed: AllowedRow) {
         self.remove_allowed(&network);
-        self.order.allowed.add(allowed.since, network, allowed.log_index);
+        self.order
+            .allowed
+            .add(allowed.since, network, allowed.log_index);
         self.allowed.insert(network, allowed);
         self.review(&network);
     }
 
     pub(super) fn remove_allowed(&mut self, network: &IpNet) {
-        let Some(allowed) = self.allowed.remove(network) else { return };
+        let Some(allowed) = self.allowed.remove(network) else {
+            return;
+        };
         self.order.allowed.remove(allowed.since, *network);
         self.review(network);
     }
@@ -210,21 +281,37 @@ impl DenylistView {
 
     /// A row by its key, even if it has ended.
     pub(super) fn row(&self, key: BlockKey) -> Option<DenylistRow<'_>> {
-        let BlockKey { address, scope, block: id } = key;
+        let BlockKey {
+            address,
+            scope,
+            block: id,
+        } = key;
         let mut blocks = self.blocks.blocks(address).iter();
         if let Some(block) = blocks.find(|block| block.scope == scope && block.id == id) {
             return Some(block_row(address, block));
         }
         let network = key.network();
-        let denied = self.denied.get(&network, EVER).filter(|denied| denied.block == id)?;
+        let denied = self
+            .denied
+            .get(&network, EVER)
+            .filter(|denied| denied.block == id)?;
         Some(denied_row(network, denied))
     }
 
     /// A page of the rows in force at `now`, newest first, without those of entries after `as_of`.
     /// `None` if that needs a search.
-    pub(super) fn newest(&self, page: Page, as_of: LogIndex, now: Timestamp) -> Option<Found<BlockKey>> {
+    pub(super) fn newest(
+        &self,
+        page: Page,
+        as_of: LogIndex,
+        now: Timestamp,
+    ) -> Option<Found<BlockKey>> {
         let order = &self.order;
-        let ended = order.ends.iter().take_while(|(until, _)| *until <= now).map(|(_, key)| *key);
+        let ended = order
+            .ends
+            .iter()
+            .take_while(|(until, _)| *until <= now)
+            .map(|(_, key)| *key);
         let sheltered = order.sheltered.iter().flat_map(|address| {
             let blocks = self.blocks.blocks(*address).iter();
             let allowed = blocks.filter(|block| !self.drops(*address, block, now));
@@ -238,26 +325,55 @@ impl DenylistView {
         let hidden = ended.chain(sheltered).chain(overridden);
         let hidden = hidden.filter_map(|key| Some((self.row(key)?.since, key)));
         let later = order.rows.added_after(as_of)?;
-        let later = later.filter(|(_, key)| self.row(*key).is_some_and(|row| as_of < row.log_index));
+        let later =
+            later.filter(|(_, key)| self.row(*key).is_some_and(|row| as_of < row.log_index));
         order.rows.page(hidden.chain(later), page)
     }
 
     /// A page of the denylist, as [`DenylistView::newest`].
-    pub(super) fn newest_denied(&self, page: Page, as_of: LogIndex, now: Timestamp) -> Option<Found<IpNet>> {
+    pub(super) fn newest_denied(
+        &self,
+        page: Page,
+        as_of: LogIndex,
+        now: Timestamp,
+    ) -> Option<Found<IpNet>> {
         let since = |network: IpNet| Some((self.denied.get(&network, EVER)?.detail.since, network));
-        let is_later =
-            |network: &IpNet| self.denied.get(network, EVER).is_some_and(|row| as_of < row.detail.log_index);
-        let later = self.order.denied.added_after(as_of)?.filter(|(_, network)| is_later(network));
-        self.order.denied.page(self.denied.ended(now).filter_map(since).chain(later), page)
+        let is_later = |network: &IpNet| {
+            self.denied
+                .get(network, EVER)
+                .is_some_and(|row| as_of < row.detail.log_index)
+        };
+        let later = self
+            .order
+            .denied
+            .added_after(as_of)?
+            .filter(|(_, network)| is_later(network));
+        self.order
+            .denied
+            .page(self.denied.ended(now).filter_map(since).chain(later), page)
     }
 
     /// A page of the allowlist, as [`DenylistView::newest`].
-    pub(super) fn newest_allowed(&self, page: Page, as_of: LogIndex, now: Timestamp) -> Option<Found<IpNet>> {
+    pub(super) fn newest_allowed(
+        &self,
+        page: Page,
+        as_of: LogIndex,
+        now: Timestamp,
+    ) -> Option<Found<IpNet>> {
         let since = |network: IpNet| Some((self.allowed.get(&network, EVER)?.since, network));
-        let is_later =
-            |network: &IpNet| self.allowed.get(network, EVER).is_some_and(|row| as_of < row.log_index);
-        let later = self.order.allowed.added_after(as_of)?.filter(|(_, network)| is_later(network));
-        self.order.allowed.page(self.allowed.ended(now).filter_map(since).chain(later), page)
+        let is_later = |network: &IpNet| {
+            self.allowed
+                .get(network, EVER)
+                .is_some_and(|row| as_of < row.log_index)
+        };
+        let later = self
+            .order
+            .allowed
+            .added_after(as_of)?
+            .filter(|(_, network)| is_later(network));
+        self.order
+            .allowed
+            .page(self.allowed.ended(now).filter_map(since).chain(later), page)
     }
 
     /// The number of blocked addresses at `now`.
@@ -268,7 +384,11 @@ impl DenylistView {
             let is_live = blocks.iter().any(|block| block.is_live(now));
             if is_live && !blocks.iter().any(|block| self.drops(*address, block, now)) {
                 let is_firm = blocks.iter().any(Block::is_firm);
-                let count = if is_firm { &mut blocked } else { &mut soft_blocked };
+                let count = if is_firm {
+                    &mut blocked
+                } else {
+                    &mut soft_blocked
+                };
                 *count = count.saturating_sub(1);
             }
         }
@@ -276,8 +396,12 @@ impl DenylistView {
             let denied = self.denied.get(network, now);
             denied.is_some_and(|denied| !self.is_in_force(**network, denied.by, now))
         };
-        let hidden =
-            self.denied.ended(now).count() + self.order.overridden.iter().filter(is_overridden).count();
-        DenylistCounts { soft_blocked, blocked, denied: self.denied.len().saturating_sub(hidden) }
+        let hidden = self.denied.ended(now).count()
+            + self.order.overridden.iter().filter(is_overridden).count();
+        DenylistCounts {
+            soft_blocked,
+            blocked,
+            denied: self.denied.len().saturating_sub(hidden),
+        }
     }
 }

@@ -12,11 +12,15 @@ impl ReadModels {
     /// own denials, the cluster's servers, and networks with any allowed address.
     pub fn proven(&self, now: Timestamp) -> FeedEntries {
         let is_proven = |row: &DenylistRow<'_>| match row.reason {
-            Reason::Attack(reason) => Evidence::Proven <= reason.evidence && Sanction::Block <= row.sanction,
+            Reason::Attack(reason) => {
+                Evidence::Proven <= reason.evidence && Sanction::Block <= row.sanction
+            }
             Reason::Manual { note: _ } => false,
         };
         let rows = self.denylist.rows(now).filter(is_proven);
-        let whole = rows.filter(|row| row.scope.is_whole()).map(|row| row.network());
+        let whole = rows
+            .filter(|row| row.scope.is_whole())
+            .map(|row| row.network());
         FeedEntries::of(whole.filter(|network| {
             let allowed = &self.denylist.allowed;
             let is_allowed = allowed.covering(network.addr(), now).next().is_some()

@@ -56,8 +56,16 @@ impl<K: Ord + Copy> Hits<K> {
 
 /// A page of sorted rows.
 pub fn page_of<K: Copy>(sorted: &[K], page: Page) -> Found<K> {
-    let items = sorted.iter().skip(page.skip).take(page.take).copied().collect();
-    Found { items, total: sorted.len() }
+    let items = sorted
+        .iter()
+        .skip(page.skip)
+        .take(page.take)
+        .copied()
+        .collect();
+    Found {
+        items,
+        total: sorted.len(),
+    }
 }
 
 /// A search through blocks and denials.
@@ -78,7 +86,10 @@ enum Cursor {
 
 impl Default for BlockSearch {
     fn default() -> Self {
-        Self { hits: Hits(Vec::new()), place: Cursor::Blocks(None) }
+        Self {
+            hits: Hits(Vec::new()),
+            place: Cursor::Blocks(None),
+        }
     }
 }
 
@@ -92,13 +103,21 @@ pub struct ListSearch {
 
 impl Default for ListSearch {
     fn default() -> Self {
-        Self { hits: Hits(Vec::new()), last: None }
+        Self {
+            hits: Hits(Vec::new()),
+            last: None,
+        }
     }
 }
 
 impl DenylistView {
     /// Searches the next chunk of blocks and denials; returns whether there is more.
-    pub fn search(&self, query: &DenylistQuery<'_>, search: &mut BlockSearch, now: Timestamp) -> bool {
+    pub fn search(
+        &self,
+        query: &DenylistQuery<'_>,
+        search: &mut BlockSearch,
+        now: Timestamp,
+    ) -> bool {
         let hits = &mut search.hits.0;
         let mut add = |row: DenylistRow<'_>| {
             if row.fits(query) {
@@ -110,8 +129,12 @@ impl DenylistView {
         match search.place {
             Cursor::Blocks(behind) => {
                 for (address, blocks) in self.blocks.after(behind).take(CHUNK_ROWS) {
-                    let in_force = blocks.iter().filter(|block| self.drops(address, block, now));
-                    for block in in_force { add(block_row(address, block)); }
+                    let in_force = blocks
+                        .iter()
+                        .filter(|block| self.drops(address, block, now));
+                    for block in in_force {
+                        add(block_row(address, block));
+                    }
                     count += 1;
                     last = Cursor::Blocks(Some(address));
                 }
@@ -146,7 +169,10 @@ impl DenylistView {
         let mut count = 0;
         for row in self.listed_after(list, search.last, now).take(CHUNK_ROWS) {
             if row.fits(query) {
-                search.hits.0.push((list_value(&row, query.sort), row.network));
+                search
+                    .hits
+                    .0
+                    .push((list_value(&row, query.sort), row.network));
             }
             count += 1;
             search.last = Some(row.network);

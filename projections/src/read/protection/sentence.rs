@@ -4,7 +4,9 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use log_format::event::{Actor, EnforcementMode, Evidence, GeoPolicy, NoteKind, Rule, Sanction, Scope, Text};
+use log_format::event::{
+    Actor, EnforcementMode, Evidence, GeoPolicy, NoteKind, Rule, Sanction, Scope, Text,
+};
 use log_format::time::Timestamp;
 
 use super::denylist::{AttackReason, DenylistRow, Reason};
@@ -37,14 +39,27 @@ impl Explanation<'_> {
                 text.push_str(" Its country is blocked as well.");
             }
             (CountryAccess::Exempt, Step::Accept) => {
-                text.push_str(" Its country is blocked, but this host knows it as a phone or a carrier.");
+                text.push_str(
+                    " Its country is blocked, but this host knows it as a phone or a carrier.",
+                );
             }
             (CountryAccess::Closed(_) | CountryAccess::Exempt, _) => {}
         }
-        if self.ruling.passed.iter().any(|(_, why)| *why == Passed::Spared) {
-            text.push_str(" A denied network or a feed has it, but spares it as a phone or a carrier.");
+        if self
+            .ruling
+            .passed
+            .iter()
+            .any(|(_, why)| *why == Passed::Spared)
+        {
+            text.push_str(
+                " A denied network or a feed has it, but spares it as a phone or a carrier.",
+            );
         }
-        if self.notes.iter().any(|row| row.noted.kind == NoteKind::SpoofSuspected) {
+        if self
+            .notes
+            .iter()
+            .any(|row| row.noted.kind == NoteKind::SpoofSuspected)
+        {
             text.push_str(" Other senders seem to forge packets with this address.");
         }
         text.extend(self.owner());
@@ -55,8 +70,8 @@ impl Explanation<'_> {
     /// The server or the named telephone system that has the address.
     fn owner(&self) -> Option<String> {
         let server = self.server.map(|server| {
-            let [name, customer] =
-                [&server.profile.name, &server.profile.customer].map(|text| quoted(&Text::new(text.as_bytes())));
+            let [name, customer] = [&server.profile.name, &server.profile.customer]
+                .map(|text| quoted(&Text::new(text.as_bytes())));
             let customer = if server.profile.customer == SYSTEM {
                 String::new()
             } else {
@@ -64,8 +79,12 @@ impl Explanation<'_> {
             };
             format!(" It is the address of this cluster's virtual server {name}{customer}.")
         });
-        server
-            .or_else(|| Some(format!(" It belongs to the telephone system {}.", quoted(&self.system?.name))))
+        server.or_else(|| {
+            Some(format!(
+                " It belongs to the telephone system {}.",
+                quoted(&self.system?.name)
+            ))
+        })
     }
 
     fn known_source_text(&self) -> Vec<String> {
@@ -83,8 +102,14 @@ impl Explanation<'_> {
         }
         sentences.extend(match pairs.as_slice() {
             [] => None,
-            [(system, row)] => Some(format!(" It is a known source at {system} ({}).", row.why())),
-            many => Some(format!(" It is a known source at {} telephone systems.", many.len())),
+            [(system, row)] => Some(format!(
+                " It is a known source at {system} ({}).",
+                row.why()
+            )),
+            many => Some(format!(
+                " It is a known source at {} telephone systems.",
+                many.len()
+            )),
         });
         sentences
     }
@@ -93,7 +118,9 @@ impl Explanation<'_> {
     /// the cluster's settings.
     fn nothing_dropped(&self) -> Option<String> {
         if let Some(PanicOpened { since, by, note }) = &self.here.opened {
-            let since = since.map(|since| format!(" since {}", moment(since))).unwrap_or_default();
+            let since = since
+                .map(|since| format!(" since {}", moment(since)))
+                .unwrap_or_default();
             return Some(format!(
                 "This host drops nothing{since}: {} opened it{} (`palisade panic-open --end` ends that).",
                 quoted(by),
@@ -112,8 +139,12 @@ impl Explanation<'_> {
             return None;
         }
         let order = self.views.settings.watching();
-        let order = order.map(|order| format!(" since {}, set by {}", moment(order.at), who(&order.by)));
-        Some(format!("The cluster only watches: nothing is dropped{}.", order.unwrap_or_default()))
+        let order =
+            order.map(|order| format!(" since {}, set by {}", moment(order.at), who(&order.by)));
+        Some(format!(
+            "The cluster only watches: nothing is dropped{}.",
+            order.unwrap_or_default()
+        ))
     }
 
     fn subject(&self) -> String {
@@ -133,14 +164,20 @@ impl Explanation<'_> {
             | NeverBlocked::LinkLocal => None,
         };
         let name = name.map(|name| format!(" {name}")).unwrap_or_default();
-        format!("{} is never blocked because it is {why}{name}.", self.address)
+        format!(
+            "{} is never blocked because it is {why}{name}.",
+            self.address
+        )
     }
 
     fn allowed(&self) -> String {
         let Some((network, row)) = self.allowed else {
             return format!("{} is allowed.", self.address);
         };
-        let until = row.until.map(|until| format!(" until {}", moment(until))).unwrap_or_default();
+        let until = row
+            .until
+            .map(|until| format!(" until {}", moment(until)))
+            .unwrap_or_default();
         format!(
             "{} is allowed{until} because {} allowed {network}{}; attacks from it are only recorded.",
             self.address,
@@ -151,22 +188,34 @@ impl Explanation<'_> {
 
     /// A phrase such as `is blocked because of its country`.
     fn by_country(&self, verb: &str) -> String {
-        let country = self.here.country.map(|country| country.to_string()).unwrap_or_default();
+        let country = self
+            .here
+            .country
+            .map(|country| country.to_string())
+            .unwrap_or_default();
         let geo = &self.views.settings.current().geo;
         let why = match geo.policy {
             GeoPolicy::Deny => format!("{country} is denied"),
             GeoPolicy::Allow => {
                 let allowed: Vec<String> = geo.countries.iter().map(ToString::to_string).collect();
-                format!("it is in {country}, and only {} may connect", allowed.join(", "))
+                format!(
+                    "it is in {country}, and only {} may connect",
+                    allowed.join(", ")
+                )
             }
         };
-        format!("{} {verb} blocked because of its country: {why} (`palisade settings geo`).", self.subject())
+        format!(
+            "{} {verb} blocked because of its country: {why} (`palisade settings geo`).",
+            self.subject()
+        )
     }
 
     /// Describes the block or denial that decided: the strongest matching one.
     fn dropped(&self, verb: &str) -> String {
         let fits = |row: &&DenylistRow<'_>| match self.port {
-            Some(port) => self.views.is_hit_by(row, SocketAddr::new(self.address, port)),
+            Some(port) => self
+                .views
+                .is_hit_by(row, SocketAddr::new(self.address, port)),
             None => row.scope.is_whole(),
         };
         let end = |row: &&DenylistRow<'_>| row.until.unwrap_or(Timestamp::MAX);
@@ -181,7 +230,10 @@ impl Explanation<'_> {
         match rows.max_by_key(|row| (row.sanction, end(row))) {
             _ if self.ruling.step == Step::Countries => self.by_country(verb),
             _ if self.ruling.step == Step::Feeds => {
-                format!("{} {verb} blocked because blocklist feeds contain it.", self.subject())
+                format!(
+                    "{} {verb} blocked because blocklist feeds contain it.",
+                    self.subject()
+                )
             }
             Some(row) => format!("{} {verb} {}.", self.subject(), self.block(row)),
             None => format!("{} {verb} blocked.", self.subject()),
@@ -190,20 +242,31 @@ impl Explanation<'_> {
 
     /// A phrase of the form `blocked until … because …`.
     fn block(&self, row: &DenylistRow<'_>) -> String {
-        let on_ports = if row.sanction == Sanction::SoftBlock { " on SIP ports" } else { "" };
+        let on_ports = if row.sanction == Sanction::SoftBlock {
+            " on SIP ports"
+        } else {
+            ""
+        };
         let until = match row.until {
             Some(until) => format!("until {}", moment(until)),
             None => "until an administrator unblocks it".to_owned(),
         };
         let network = row.network();
         let is_network = network.prefix_len() < network.max_prefix_len();
-        let whole = if is_network { format!(" with its network {network}") } else { String::new() };
+        let whole = if is_network {
+            format!(" with its network {network}")
+        } else {
+            String::new()
+        };
         if let Some(system) = row.system() {
             let except = match self.views.spared_by(row).map_or(0, <[_]>::len) {
                 0 => String::new(),
                 count => format!(", except for {},", counted(count as u64, "working phone")),
             };
-            return format!("blocked{whole} at {system} only{except} {until} because {}", self.because(row));
+            return format!(
+                "blocked{whole} at {system} only{except} {until} because {}",
+                self.because(row)
+            );
         }
         let is_of_server = self.server.is_some() && matches!(row.reason, Reason::Attack(_));
         let reach = match row.scope {
@@ -215,13 +278,20 @@ impl Explanation<'_> {
                  customers with which it has no business; its phones and trunks go on working"
             }
         };
-        format!("blocked{on_ports}{whole} {until} because {}{reach}", self.because(row))
+        format!(
+            "blocked{on_ports}{whole} {until} because {}{reach}",
+            self.because(row)
+        )
     }
 
     fn because(&self, row: &DenylistRow<'_>) -> String {
         let reason = match row.reason {
             Reason::Manual { note } => {
-                let verb = if row.sanction == Sanction::Permanent { "denied" } else { "blocked" };
+                let verb = if row.sanction == Sanction::Permanent {
+                    "denied"
+                } else {
+                    "blocked"
+                };
                 return format!("{} {verb} it{}", who(row.by), words(note));
             }
             Reason::Attack(reason) => reason,
@@ -229,9 +299,14 @@ impl Explanation<'_> {
         let text = self.describe_reason(reason);
         match row.sanction {
             Sanction::Permanent => {
-                format!("it was blocked {} within 30 days; the last time it {text}", times(row.block_count))
+                format!(
+                    "it was blocked {} within 30 days; the last time it {text}",
+                    times(row.block_count)
+                )
             }
-            Sanction::SoftBlock => format!("it {text}; that could be forged, so the block is short"),
+            Sanction::SoftBlock => {
+                format!("it {text}; that could be forged, so the block is short")
+            }
             Sanction::Observe | Sanction::Shape | Sanction::Block => format!("it {text}"),
         }
     }
@@ -239,7 +314,10 @@ impl Explanation<'_> {
     /// `tried 10 wrong passwords within a minute on 198.51.100.10 (bad-registrations, proven, 2
     /// hosts)`.
     fn describe_reason(&self, reason: &AttackReason) -> String {
-        let at = reason.victim.map(|victim| format!(" on {victim}")).unwrap_or_default();
+        let at = reason
+            .victim
+            .map(|victim| format!(" on {victim}"))
+            .unwrap_or_default();
         let evidence = reason.evidence.name();
         let hosts = match self.hosts.len() {
             0 => String::new(),
@@ -256,14 +334,25 @@ impl Explanation<'_> {
     /// Describes the blocks that spare an address's working phones, if no other block drops the
     /// whole address.
     fn around_phones(&self) -> Option<String> {
-        let rows = || self.blocks.iter().filter(|row| self.views.spared_by(row).is_some());
-        let block = self.block(rows().max_by_key(|row| row.until)?);
-        let more = match BTreeSet::from_iter(rows().map(DenylistRow::system)).len().saturating_sub(1) {
-            0 => String::new(),
-            count => format!(" The same holds at {}.", counted(count as u64, "other system")),
+        let rows = || {
+            self.blocks
+                .iter()
+                .filter(|row| self.views.spared_by(row).is_some())
         };
-        let (first, verb) =
-            self.nothing_dropped().map_or((String::new(), "is"), |why| (why + " ", "would be"));
+        let block = self.block(rows().max_by_key(|row| row.until)?);
+        let more = match BTreeSet::from_iter(rows().map(DenylistRow::system))
+            .len()
+            .saturating_sub(1)
+        {
+            0 => String::new(),
+            count => format!(
+                " The same holds at {}.",
+                counted(count as u64, "other system")
+            ),
+        };
+        let (first, verb) = self
+            .nothing_dropped()
+            .map_or((String::new(), "is"), |why| (why + " ", "would be"));
         let subject = self.subject();
         Some(match self.port {
             Some(_) => format!(
@@ -274,7 +363,11 @@ impl Explanation<'_> {
     }
 
     fn free(&self) -> String {
-        let blocks = || self.blocks.iter().filter_map(|row| Some((row.scope.port()?, row)));
+        let blocks = || {
+            self.blocks
+                .iter()
+                .filter_map(|row| Some((row.scope.port()?, row)))
+        };
         let ports: BTreeSet<u16> = blocks().map(|(port, _)| port).collect();
         let subject = self.subject();
         let longest = blocks().map(|(_, row)| row).max_by_key(|row| row.until);
@@ -284,15 +377,20 @@ impl Explanation<'_> {
                 let verb = if ports.len() == 1 { "is" } else { "are" };
                 let ports: Vec<String> = ports.iter().map(u16::to_string).collect();
                 let ports = ports.join(", ");
-                format!("{subject} is not blocked, but its {noun} {ports} {verb} {}.", self.block(row))
+                format!(
+                    "{subject} is not blocked, but its {noun} {ports} {verb} {}.",
+                    self.block(row)
+                )
             }
-            (None, Some(last)) if self.views.compute.is_outgoing(self.address, last.victim) => format!(
-                "{subject} is not blocked; its last attack was at {}: it {}, the last time on {}. {}",
-                moment(last.at),
-                describe_attack(last.rule, last.count),
-                last.victim,
-                what_an_outgoing_attack_shows(last.evidence)
-            ),
+            (None, Some(last)) if self.views.compute.is_outgoing(self.address, last.victim) => {
+                format!(
+                    "{subject} is not blocked; its last attack was at {}: it {}, the last time on {}. {}",
+                    moment(last.at),
+                    describe_attack(last.rule, last.count),
+                    last.victim,
+                    what_an_outgoing_attack_shows(last.evidence)
+                )
+            }
             (None, Some(last)) if is_unblocked_guessing(last.rule, last.sanction) => format!(
                 "{subject} is not blocked; its last attack was at {}: it {}. {}",
                 moment(last.at),
@@ -329,7 +427,9 @@ pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
         Rule::ToolFingerprint => "sent messages in the format of an attack tool".to_owned(),
         Rule::PrefixWalk => format!("dialled one number with {count} different prefixes"),
         Rule::Malformed => format!("sent {count} unreadable messages"),
-        Rule::RequestRate => format!("sent {count} requests without credentials, more than allowed"),
+        Rule::RequestRate => {
+            format!("sent {count} requests without credentials, more than allowed")
+        }
         Rule::NotSip => format!("sent other data than SIP to a SIP port, {}", times(count)),
         Rule::Tftp => format!("requested {count} files over TFTP"),
         Rule::Dns => format!("requested {count} answers over DNS"),
@@ -354,7 +454,9 @@ pub(crate) fn describe_attack(rule: Rule, count: u32) -> String {
 
 const fn what_an_outgoing_attack_shows(evidence: Evidence) -> &'static str {
     match evidence {
-        Evidence::Unproven => "The packets may be forged, or the server may only have passed them on.",
+        Evidence::Unproven => {
+            "The packets may be forged, or the server may only have passed them on."
+        }
         Evidence::Proven | Evidence::Corroborated => "The server has probably been broken into.",
     }
 }
@@ -382,14 +484,20 @@ pub(in crate::read) fn times(count: u32) -> String {
 pub(in crate::read) fn who(actor: &Actor) -> String {
     match actor {
         Actor::System => "the cluster itself".to_owned(),
-        Actor::Administrator(name) if name.as_bytes().contains(&b'@') => format!("user {}", quoted(name)),
+        Actor::Administrator(name) if name.as_bytes().contains(&b'@') => {
+            format!("user {}", quoted(name))
+        }
         Actor::Administrator(name) => format!("administrator {}", quoted(name)),
     }
 }
 
 /// A note in parentheses, if there is one.
 pub(in crate::read) fn words(note: &Text) -> String {
-    if note.is_empty() { String::new() } else { format!(" ({})", quoted(note)) }
+    if note.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", quoted(note))
+    }
 }
 
 pub(in crate::read) fn quoted(text: &Text) -> String {
@@ -404,7 +512,10 @@ mod tests {
     fn every_rule_has_a_description() {
         for rule in Rule::ALL {
             let text = describe_attack(rule, 7);
-            assert!(text.starts_with(|first: char| first.is_ascii_lowercase()), "{text}");
+            assert!(
+                text.starts_with(|first: char| first.is_ascii_lowercase()),
+                "{text}"
+            );
             assert!(!text.contains(rule.name()), "{text}");
         }
     }

@@ -42,13 +42,17 @@ impl SettingsView {
 
     /// Whether a user, and not only the cluster itself, has changed or confirmed the settings.
     pub fn is_chosen(&self) -> bool {
-        self.is_chosen.unwrap_or_else(|| self.was_chosen_below_level_18())
+        self.is_chosen
+            .unwrap_or_else(|| self.was_chosen_below_level_18())
     }
 
     /// Saved states below level 18 have only the last author. That is enough, since the cluster
     /// made at most one change of its own before a user's first.
     fn was_chosen_below_level_18(&self) -> bool {
-        let is_by_person = self.last_change.as_ref().is_some_and(|change| change.by != Actor::System);
+        let is_by_person = self
+            .last_change
+            .as_ref()
+            .is_some_and(|change| change.by != Actor::System);
         is_by_person || self.current.version > 1
     }
 
@@ -58,12 +62,21 @@ impl SettingsView {
         self.is_chosen = Some(self.is_chosen());
     }
 
-    pub(in crate::read) fn evolve(&mut self, log_index: LogIndex, at: Timestamp, event: &SettingsEvent) {
+    pub(in crate::read) fn evolve(
+        &mut self,
+        log_index: LogIndex,
+        at: Timestamp,
+        event: &SettingsEvent,
+    ) {
         let before = self.current.mode;
         self.current.evolve(event);
         // A new GeoIP database does not change the settings' version.
         if let SettingsEvent::Changed(SettingsChanged { by, changes: _ }) = event {
-            let change = LastChange { by: by.clone(), at, log_index };
+            let change = LastChange {
+                by: by.clone(),
+                at,
+                log_index,
+            };
             match (before, self.current.mode) {
                 (EnforcementMode::Watch, EnforcementMode::Watch) => {}
                 (_, EnforcementMode::Watch) => self.watching = Some(change.clone()),
@@ -88,7 +101,12 @@ impl Canonical for LastChange {
 
 impl Canonical for SettingsView {
     fn put(&self, out: &mut CanonicalHasher) {
-        let Self { current, last_change, watching, is_chosen } = self;
+        let Self {
+            current,
+            last_change,
+            watching,
+            is_chosen,
+        } = self;
         current.put(out);
         last_change.put(out);
         watching.put(out);
@@ -136,7 +154,10 @@ mod tests {
             for by in &authors {
                 widen_scope(&mut view, by.clone());
             }
-            assert_eq!(view.is_chosen, None, "a saved state of 0.3.0 has none either");
+            assert_eq!(
+                view.is_chosen, None,
+                "a saved state of 0.3.0 has none either"
+            );
             assert_eq!(view.is_chosen(), is_chosen, "{authors:?}");
             view.begin_to_record_choices();
             widen_scope(&mut view, Actor::System);

@@ -38,23 +38,40 @@ impl ReadModels {
     /// first.
     pub fn stale_devices(&self, customer: &str, now: Timestamp) -> Vec<StaleDevice<'_>> {
         let mut seen = BTreeSet::new();
-        let newest = self
-            .stale_notes(now.before(DAY), now)
-            .filter(|row| seen.insert((row.noted.victim, row.noted.account.as_bytes(), row.noted.source)));
-        newest.filter_map(|row| self.device_of(row)).filter(|line| line.customer == customer).collect()
+        let newest = self.stale_notes(now.before(DAY), now).filter(|row| {
+            seen.insert((
+                row.noted.victim,
+                row.noted.account.as_bytes(),
+                row.noted.source,
+            ))
+        });
+        newest
+            .filter_map(|row| self.device_of(row))
+            .filter(|line| line.customer == customer)
+            .collect()
     }
 
     /// The mails about stale devices that are due.
     pub fn stale_devices_due(&self, now: Timestamp) -> Vec<Topic> {
-        let since = |customer: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(customer));
+        let since =
+            |customer: &str| start_of_day(now).max(self.mail.stale_devices_mailed_at(customer));
         let lines = self.first_devices_of_day(start_of_day(now), now.before(GATHERED_FOR));
         let waiting = BTreeSet::from_iter(
-            lines.filter(|line| since(line.customer) <= line.at).map(|line| line.customer),
+            lines
+                .filter(|line| since(line.customer) <= line.at)
+                .map(|line| line.customer),
         );
-        let topics = waiting
-            .into_iter()
-            .map(|name| Topic::StaleDevices { customer: name.to_owned(), since: since(name) });
-        topics.filter(|topic| self.mail.addressees_of_stale_devices(&self.accounts, topic, now).is_some()).collect()
+        let topics = waiting.into_iter().map(|name| Topic::StaleDevices {
+            customer: name.to_owned(),
+            since: since(name),
+        });
+        topics
+            .filter(|topic| {
+                self.mail
+                    .addressees_of_stale_devices(&self.accounts, topic, now)
+                    .is_some()
+            })
+            .collect()
     }
 
     /// The devices whose account's first note of the day (UTC) falls between two times. The day is
@@ -67,14 +84,23 @@ impl ReadModels {
         let day = start_of_day(since);
         // The notes come newest first, so each account's oldest note is the one that is kept.
         let mut first = BTreeMap::new();
-        for row in self.stale_notes(day, until).filter(|row| row.at < day.after(DAY)) {
+        for row in self
+            .stale_notes(day, until)
+            .filter(|row| row.at < day.after(DAY))
+        {
             first.insert((row.noted.victim, row.noted.account.as_bytes()), row);
         }
-        first.into_values().filter(move |row| since <= row.at).filter_map(|row| self.device_of(row))
+        first
+            .into_values()
+            .filter(move |row| since <= row.at)
+            .filter_map(|row| self.device_of(row))
     }
 
     fn stale_notes(&self, since: Timestamp, until: Timestamp) -> impl Iterator<Item = &NoteRow> {
-        let notes = self.notes.newest_first(until).take_while(move |row| since <= row.at);
+        let notes = self
+            .notes
+            .newest_first(until)
+            .take_while(move |row| since <= row.at);
         notes.filter(move |row| row.noted.kind == NoteKind::StaleCredential && row.at <= until)
     }
 
@@ -82,12 +108,22 @@ impl ReadModels {
     fn device_of<'a>(&'a self, row: &'a NoteRow) -> Option<StaleDevice<'a>> {
         let noted = &row.noted;
         let at = row.at;
-        let (customer, since) = self.owners().since_when(noted.victim).unwrap_or((SYSTEM, Timestamp::ZERO));
+        let (customer, since) = self
+            .owners()
+            .since_when(noted.victim)
+            .unwrap_or((SYSTEM, Timestamp::ZERO));
         let account = &noted.account;
         let user_agent = &noted.user_agent;
         let source = noted.source;
         let system = noted.victim;
-        (since <= at).then_some(StaleDevice { customer, account, source, system, user_agent, at })
+        (since <= at).then_some(StaleDevice {
+            customer,
+            account,
+            source,
+            system,
+            user_agent,
+            at,
+        })
     }
 }
 

@@ -66,13 +66,21 @@ impl SummaryView {
     pub(in crate::read) fn count_attack(&mut self, kind: AttackKind, at: Timestamp) {
         let minute = minute_of(at);
         // Most attacks belong to the newest minute, which needs no search.
-        let kinds = match self.minutes.last_entry().filter(|newest| *newest.key() == minute) {
+        let kinds = match self
+            .minutes
+            .last_entry()
+            .filter(|newest| *newest.key() == minute)
+        {
             Some(newest) => newest.into_mut(),
             None => self.minutes.entry(minute).or_default(),
         };
         *kinds.entry(kind).or_default() += 1;
         let first = minute.saturating_sub(MINUTES_PER_DAY);
-        while self.minutes.first_key_value().is_some_and(|(oldest, _)| *oldest < first) {
+        while self
+            .minutes
+            .first_key_value()
+            .is_some_and(|(oldest, _)| *oldest < first)
+        {
             self.minutes.pop_first();
         }
     }
@@ -84,7 +92,11 @@ impl SummaryView {
 
     /// Forgets the latest blocks that are no longer in force.
     pub(in crate::read) fn forget_ended(&mut self, denylist: &DenylistView, now: Timestamp) {
-        self.latest.retain(|(address, block)| denylist.rows_of(*address, now).any(|row| row.block == *block));
+        self.latest.retain(|(address, block)| {
+            denylist
+                .rows_of(*address, now)
+                .any(|row| row.block == *block)
+        });
     }
 
     /// Records a block among the latest. An extended block is recorded only once, at its beginning.
@@ -108,7 +120,9 @@ impl SummaryView {
     ) -> Summary<'a> {
         let filter = AttackFilter::kept_at(now);
         let kept = attacks.count_by(&filter, Dimension::Kind, AttackKind::ALL.len());
-        let kinds: Vec<KindCount> = AttackKind::ALL.map(|kind| self.kind(kind, &kept, now)).into();
+        let kinds: Vec<KindCount> = AttackKind::ALL
+            .map(|kind| self.kind(kind, &kept, now))
+            .into();
         Summary {
             last_hour: kinds.iter().map(|kind| kind.last_hour).sum(),
             last_day: kinds.iter().map(|kind| kind.last_day).sum(),
@@ -125,11 +139,16 @@ impl SummaryView {
         let last = |minutes: u64| {
             let last = minute_of(now);
             let first = last.saturating_sub(minutes.saturating_sub(1));
-            let counts = self.minutes.range(first..=last).filter_map(|(_, kinds)| kinds.get(&attack));
+            let counts = self
+                .minutes
+                .range(first..=last)
+                .filter_map(|(_, kinds)| kinds.get(&attack));
             counts.map(|count| u64::from(*count)).sum()
         };
-        let kept =
-            kept.iter().find(|(shared, _)| *shared == Shared::Kind(attack)).map_or(0, |(_, count)| *count);
+        let kept = kept
+            .iter()
+            .find(|(shared, _)| *shared == Shared::Kind(attack))
+            .map_or(0, |(_, count)| *count);
         KindCount {
             attack,
             last_hour: last(MINUTES_PER_HOUR),
@@ -140,8 +159,15 @@ impl SummaryView {
 
     fn attacks_per_minute(&self, now: Timestamp) -> [u64; PULSE_MINUTES] {
         let mut attacks_per_minute = [0; PULSE_MINUTES];
-        for (minute, slot) in (0..=minute_of(now)).rev().zip(attacks_per_minute.iter_mut().rev()) {
-            let kinds = self.minutes.get(&minute).into_iter().flat_map(BTreeMap::values);
+        for (minute, slot) in (0..=minute_of(now))
+            .rev()
+            .zip(attacks_per_minute.iter_mut().rev())
+        {
+            let kinds = self
+                .minutes
+                .get(&minute)
+                .into_iter()
+                .flat_map(BTreeMap::values);
             *slot = kinds.map(|count| u64::from(*count)).sum();
         }
         attacks_per_minute
@@ -154,7 +180,9 @@ impl SummaryView {
     ) -> impl Iterator<Item = DenylistRow<'a>> {
         let newest = self.latest.iter().rev().copied();
         newest.filter_map(move |(address, block)| {
-            denylist.rows_of(address, now).find(|row| row.block == block && row.address == address)
+            denylist
+                .rows_of(address, now)
+                .find(|row| row.block == block && row.address == address)
         })
     }
 }
@@ -182,13 +210,25 @@ mod tests {
         let mut view = SummaryView::default();
         let start = Timestamp::from_seconds(1_000_000);
         for minute in 0..3_000 {
-            view.count_attack(AttackKind::Register, start.after(Duration::from_secs(60 * minute)));
+            view.count_attack(
+                AttackKind::Register,
+                start.after(Duration::from_secs(60 * minute)),
+            );
             let address = IpAddr::from(u32::try_from(minute).unwrap().to_be_bytes());
             view.note_block(address, BlockId::default());
             view.note_block(address, BlockId::default());
         }
-        assert!(view.latest.iter().zip(view.latest.iter().skip(1)).all(|(one, next)| one != next));
-        assert_eq!(view.minutes.len(), 1_441, "a day and the minute that has begun");
+        assert!(
+            view.latest
+                .iter()
+                .zip(view.latest.iter().skip(1))
+                .all(|(one, next)| one != next)
+        );
+        assert_eq!(
+            view.minutes.len(),
+            1_441,
+            "a day and the minute that has begun"
+        );
         assert_eq!(view.latest.len(), MAX_LATEST_BLOCKS);
     }
 }

@@ -26,11 +26,20 @@ impl Cluster {
     /// Three servers that are copied and backed up by the defaults.
     fn safe_and_backed_up() -> Self {
         let mut cluster = Self::safe();
-        cluster.create(NewServer { host: Some(TWO), ..new("second") });
-        cluster.create(NewServer { host: Some(THREE), ..new("third") });
+        cluster.create(NewServer {
+            host: Some(TWO),
+            ..new("second")
+        });
+        cluster.create(NewServer {
+            host: Some(THREE),
+            ..new("third")
+        });
         cluster.grant(backups(last(2), false)[0].clone());
         let backup = Some(BackupTarget::Dataset("vault".to_owned()));
-        cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..DefaultsChange::default() }));
+        cluster.grant(ComputeCommand::SetDefaults(DefaultsChange {
+            backup,
+            ..DefaultsChange::default()
+        }));
         cluster.settle_copies();
         cluster
     }
@@ -38,11 +47,22 @@ impl Cluster {
     fn lines(&self) -> BTreeMap<String, Line> {
         let views = &self.world.views;
         let now = self.world.now;
-        let answer = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true);
+        let answer = Readiness::of(
+            Hosting::new(views, now),
+            &ClusterView::from_log(views),
+            |_| true,
+        );
         let mut lines = BTreeMap::new();
         for (server, outcome) in answer.hosts.iter().flat_map(|host| &host.outcomes) {
-            let point = if let Survival::FailsOver(at) = outcome { at.point } else { None };
-            let gaps = answer.gaps.iter().filter(|gap| gap.servers.iter().any(|other| other.id == server.id));
+            let point = if let Survival::FailsOver(at) = outcome {
+                at.point
+            } else {
+                None
+            };
+            let gaps = answer
+                .gaps
+                .iter()
+                .filter(|gap| gap.servers.iter().any(|other| other.id == server.id));
             let line = Line {
                 loss: point.map(|point| now.since(point.taken_at).as_secs()),
                 gaps: gaps.map(|gap| gap.kind).collect(),
@@ -67,15 +87,26 @@ impl Cluster {
             1 => {
                 targets.push(Destination::Dataset(name.clone()));
                 let place = main_pool(prng.pick(&[ONE, TWO, THREE]));
-                let dataset = Dataset { name, place, retention: last(1), tests_each_backup: false };
+                let dataset = Dataset {
+                    name,
+                    place,
+                    retention: last(1),
+                    tests_each_backup: false,
+                };
                 self.grant(ComputeCommand::AddDataset(dataset));
             }
             2 => {
                 targets.push(Destination::Site(name.clone(), 2));
                 let id = PairingId::new([number; 16]);
                 let address = format!("192.0.2.{number}:7443");
-                let pairing = Pairing { id, key: sealed(), pin: [number; 32], address };
-                self.ask_remote(RemoteCommand::AddSite { name, pairing }).unwrap();
+                let pairing = Pairing {
+                    id,
+                    key: sealed(),
+                    pin: [number; 32],
+                    address,
+                };
+                self.ask_remote(RemoteCommand::AddSite { name, pairing })
+                    .unwrap();
             }
             _ => {
                 let destination = prng.pick(targets.as_slice());
@@ -85,8 +116,11 @@ impl Cluster {
     }
 
     fn add_any_job(&mut self, prng: &mut Prng, name: String, destination: Destination) {
-        let selections =
-            [Selection::All, Selection::Customer(SYSTEM.to_owned()), Selection::Listed(vec![self.pbx])];
+        let selections = [
+            Selection::All,
+            Selection::Customer(SYSTEM.to_owned()),
+            Selection::Listed(vec![self.pbx]),
+        ];
         let schedule = Schedule {
             name,
             destination,
@@ -98,7 +132,12 @@ impl Cluster {
         };
         if schedule.destination.is_host() {
             let mode = prng.pick(&FailoverMode::ALL);
-            self.grant(replication(schedule, true, mode, prng.pick(&[None, Some(60)])));
+            self.grant(replication(
+                schedule,
+                true,
+                mode,
+                prng.pick(&[None, Some(60)]),
+            ));
         } else {
             self.grant(ComputeCommand::add_schedule(schedule));
         }
@@ -110,8 +149,15 @@ impl Cluster {
         for (name, old) in before {
             let new = &after[name];
             let is_fresh = new.loss.is_some_and(|seconds| seconds <= 2 * ROUND_SECONDS);
-            assert!(is_fresh && new.gaps.is_subset(&old.gaps), "seed {seed}, {name}: {old:?}, then {new:?}");
-            assert_eq!(self.server(name).safety.backups.as_deref(), Some(DEFAULT_BACKUPS), "seed {seed}");
+            assert!(
+                is_fresh && new.gaps.is_subset(&old.gaps),
+                "seed {seed}, {name}: {old:?}, then {new:?}"
+            );
+            assert_eq!(
+                self.server(name).safety.backups.as_deref(),
+                Some(DEFAULT_BACKUPS),
+                "seed {seed}"
+            );
         }
     }
 }
@@ -122,7 +168,10 @@ fn no_job_dataset_feed_or_site_makes_the_line_of_a_server_worse() {
         let mut prng = Prng(seed);
         let mut cluster = Cluster::safe_and_backed_up();
         let mut targets = Vec::from([ONE, TWO, THREE].map(|host| Destination::Host(host, 1)));
-        targets.extend([Destination::AnyHost(1), Destination::Dataset("vault".to_owned())]);
+        targets.extend([
+            Destination::AnyHost(1),
+            Destination::Dataset("vault".to_owned()),
+        ]);
         for number in 1..=ADDITIONS {
             let before = cluster.lines();
             assert_eq!(before.len(), 3);

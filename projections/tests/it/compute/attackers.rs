@@ -13,14 +13,22 @@ const OUTSIDE: [u8; 4] = [192, 0, 2, 5];
 impl Cluster {
     /// Adds `hacked` and `own` of the customer alpha, and `victim`, `carrier` and `other` of bravo.
     fn with_customers(mut self) -> Self {
-        for (customer, names) in
-            [("alpha", &["hacked", "own"][..]), ("bravo", &["victim", "carrier", "other"])]
-        {
-            self.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
+        for (customer, names) in [
+            ("alpha", &["hacked", "own"][..]),
+            ("bravo", &["victim", "carrier", "other"]),
+        ] {
+            self.order(CommandBody::account(CustomerCreated {
+                customer: customer.to_owned(),
+            }));
             for name in names {
                 let customer = Some(customer.to_owned());
                 let memory_bytes = Some(64 << 20);
-                self.create(NewServer { customer, memory_bytes, host: Some(THIS), ..new(name) });
+                self.create(NewServer {
+                    customer,
+                    memory_bytes,
+                    host: Some(THIS),
+                    ..new(name)
+                });
             }
         }
         self
@@ -37,7 +45,17 @@ impl Cluster {
         else {
             panic!("no attack");
         };
-        self.world.observe(1, CommandBody::Observe(AttackObserved { victim, scope, ..seen }.into()))
+        self.world.observe(
+            1,
+            CommandBody::Observe(
+                AttackObserved {
+                    victim,
+                    scope,
+                    ..seen
+                }
+                .into(),
+            ),
+        )
     }
 
     fn guess_at_server(&mut self, name: &str) -> Vec<Event> {
@@ -48,9 +66,23 @@ impl Cluster {
     /// nowhere else.
     fn closed_servers(&self, host: HostId) -> Vec<&str> {
         let plan = desired(&self.world.model, host, self.world.now);
-        assert!(plan.blocked.is_empty() && plan.port_blocks.is_empty() && plan.denied.is_empty(), "{plan:?}");
-        assert!(host != THIS || plan == self.world.plan, "{:?}", self.world.plan);
-        let name = |pair: &Pair| self.state().sender_of(pair.victim).unwrap().profile.name.as_str();
+        assert!(
+            plan.blocked.is_empty() && plan.port_blocks.is_empty() && plan.denied.is_empty(),
+            "{plan:?}"
+        );
+        assert!(
+            host != THIS || plan == self.world.plan,
+            "{:?}",
+            self.world.plan
+        );
+        let name = |pair: &Pair| {
+            self.state()
+                .sender_of(pair.victim)
+                .unwrap()
+                .profile
+                .name
+                .as_str()
+        };
         let mut names: Vec<&str> = plan.pairs.keys().map(name).collect();
         names.sort_unstable();
         names
@@ -62,32 +94,74 @@ fn a_server_is_dropped_at_its_victims_and_at_strangers_until_it_is_unblocked() {
     let mut cluster = Cluster::new().with_customers();
     let source = cluster.address_of("hacked");
     let system = cluster.address_of("carrier");
-    let pairs = vec![KnownSource { source, system, accounts: 1, shared_port: None, is_trunk: false }];
-    cluster.world.observe(1, CommandBody::Observe(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })));
+    let pairs = vec![KnownSource {
+        source,
+        system,
+        accounts: 1,
+        shared_port: None,
+        is_trunk: false,
+    }];
+    cluster.world.observe(
+        1,
+        CommandBody::Observe(AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs })),
+    );
     cluster.guess_at_server("victim");
     assert_eq!(cluster.closed_servers(THIS), ["other", "pbx", "victim"]);
     assert_eq!(cluster.closed_servers(TWO), ["victim"]);
-    assert_eq!(cluster.guess_at_server("victim").len(), 1, "that is blocked already");
+    assert_eq!(
+        cluster.guess_at_server("victim").len(),
+        1,
+        "that is blocked already"
+    );
     cluster.guess_at_server("own");
-    assert_eq!(cluster.closed_servers(THIS), ["other", "own", "pbx", "victim"]);
+    assert_eq!(
+        cluster.closed_servers(THIS),
+        ["other", "own", "pbx", "victim"]
+    );
 
-    let sentence = cluster.world.views.explain(source, None, cluster.world.now).sentence();
-    assert!(sentence.contains("its phones and trunks go on working"), "{sentence}");
-    assert!(sentence.contains("server \"hacked\" of the customer \"alpha\""), "{sentence}");
-    cluster.order(CommandBody::UnblockAddress { source, allow_seconds: None });
+    let sentence = cluster
+        .world
+        .views
+        .explain(source, None, cluster.world.now)
+        .sentence();
+    assert!(
+        sentence.contains("its phones and trunks go on working"),
+        "{sentence}"
+    );
+    assert!(
+        sentence.contains("server \"hacked\" of the customer \"alpha\""),
+        "{sentence}"
+    );
+    cluster.order(CommandBody::UnblockAddress {
+        source,
+        allow_seconds: None,
+    });
     assert!(cluster.closed_servers(THIS).is_empty());
 }
 
 #[test]
 fn the_block_of_a_server_never_becomes_permanent_and_that_of_a_port_stays_at_its_victim() {
     let mut cluster = Cluster::new().with_customers();
-    assert_eq!(cluster.world.observe(1, auth_failures(cluster.address_of("hacked"), 50, 0)).len(), 1);
-    cluster.guess_at(cluster.address_of("victim"), Scope::AddressPort(5060), Sanction::Block);
+    assert_eq!(
+        cluster
+            .world
+            .observe(1, auth_failures(cluster.address_of("hacked"), 50, 0))
+            .len(),
+        1
+    );
+    cluster.guess_at(
+        cluster.address_of("victim"),
+        Scope::AddressPort(5060),
+        Sanction::Block,
+    );
     assert_eq!(cluster.closed_servers(THIS), ["victim"]);
     for _ in 0..6 {
         cluster.world.pass(2 * 86_400);
         cluster.guess_at_server("victim");
-        assert_eq!(cluster.closed_servers(THIS), ["carrier", "other", "pbx", "victim"]);
+        assert_eq!(
+            cluster.closed_servers(THIS),
+            ["carrier", "other", "pbx", "victim"]
+        );
     }
 }
 
@@ -106,10 +180,20 @@ fn a_server_that_attacks_the_outside_has_one_mail_with_its_customer_and_no_block
         ehlo_name: String::new(),
         oauth: None,
     };
-    cluster.order(CommandBody::mail(MailServerSet { after: Some(server), before: None }));
+    cluster.order(CommandBody::mail(MailServerSet {
+        after: Some(server),
+        before: None,
+    }));
     let recipients = vec!["noc@example.net".to_owned()];
-    let after = Notifications { recipients, each_attack: false, ..Notifications::default() };
-    cluster.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
+    let after = Notifications {
+        recipients,
+        each_attack: false,
+        ..Notifications::default()
+    };
+    cluster.order(CommandBody::mail(NotificationsSet {
+        after,
+        before: Notifications::default(),
+    }));
     cluster.guess_at(OUTSIDE.into(), Scope::Address, Sanction::Observe);
     let context = RenderContext {
         entry: Some(cluster.world.log.last().unwrap().1.clone()),
@@ -119,13 +203,32 @@ fn a_server_that_attacks_the_outside_has_one_mail_with_its_customer_and_no_block
     assert!(cluster.closed_servers(THIS).is_empty());
 
     let views = &cluster.world.views;
-    let render = |message| Writer::new(views, "https://console").render(message, &context).unwrap().text();
-    let mails: Vec<String> = views.mail.outbox.queue(Channel::Mail).waiting().map(render).collect();
-    let says = |words| mails[0].split_whitespace().collect::<Vec<_>>().join(" ").contains(words);
+    let render = |message| {
+        Writer::new(views, "https://console")
+            .render(message, &context)
+            .unwrap()
+            .text()
+    };
+    let mails: Vec<String> = views
+        .mail
+        .outbox
+        .queue(Channel::Mail)
+        .waiting()
+        .map(render)
+        .collect();
+    let says = |words| {
+        mails[0]
+            .split_whitespace()
+            .collect::<Vec<_>>()
+            .join(" ")
+            .contains(words)
+    };
     assert!(
         mails.len() == 1 && says("probably been broken into") && says("hacked") && says("alpha"),
         "{mails:?}"
     );
-    let sentence = views.explain(cluster.address_of("hacked"), None, cluster.world.now).sentence();
+    let sentence = views
+        .explain(cluster.address_of("hacked"), None, cluster.world.now)
+        .sentence();
     assert!(sentence.contains("probably been broken into"), "{sentence}");
 }

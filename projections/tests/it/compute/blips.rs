@@ -5,7 +5,10 @@ use super::*;
 impl Cluster {
     /// Begins the failover of `pbx`, and advances it until it waits for the lease to end.
     fn suspect_its_host(&mut self) -> TaskId {
-        self.order(CommandBody::MarkHostInactive { host: ONE, last_heard: self.world.now });
+        self.order(CommandBody::MarkHostInactive {
+            host: ONE,
+            last_heard: self.world.now,
+        });
         self.world.pass(5);
         assert_ne!(self.report(THREE, Report::FailOver(self.pbx)), []);
         self.work_until(Some(Step::Stop));
@@ -20,7 +23,12 @@ impl Cluster {
     }
 
     fn outcome_of(&self, task: TaskId) -> Option<&str> {
-        self.state().task(task).unwrap().end.as_ref().map(|(_, outcome)| outcome.name())
+        self.state()
+            .task(task)
+            .unwrap()
+            .end
+            .as_ref()
+            .map(|(_, outcome)| outcome.name())
     }
 }
 
@@ -35,10 +43,21 @@ fn with_each_task() -> impl Iterator<Item = (Cluster, TaskId)> {
     let commands: [fn(ServerId) -> ComputeCommand; 6] = [
         ComputeCommand::Replicate,
         ComputeCommand::Restart,
-        |server| ComputeCommand::Snapshot { server, label: "before".to_owned() },
+        |server| ComputeCommand::Snapshot {
+            server,
+            label: "before".to_owned(),
+        },
         |server| clone_of(server, "twin"),
-        |server| ComputeCommand::WhenIdle { server, work: IdleWork::Stop(None), idle_seconds: 600 },
-        |server| ComputeCommand::WhenIdle { server, work: IdleWork::Move(Some(TWO)), idle_seconds: 600 },
+        |server| ComputeCommand::WhenIdle {
+            server,
+            work: IdleWork::Stop(None),
+            idle_seconds: 600,
+        },
+        |server| ComputeCommand::WhenIdle {
+            server,
+            work: IdleWork::Move(Some(TWO)),
+            idle_seconds: 600,
+        },
     ];
     commands.into_iter().map(|command| {
         let mut cluster = running();
@@ -55,7 +74,12 @@ fn a_task_stands_still_during_a_failover_and_goes_on_if_that_is_cancelled() {
         assert_eq!(cluster.answer_for(task, Ok(Output::Done)), []);
         cluster.hear_its_host_again();
         cluster.work_on(task, None);
-        assert_eq!(cluster.outcome_of(task), Some("completed"), "{:?}", cluster.state().task(task));
+        assert_eq!(
+            cluster.outcome_of(task),
+            Some("completed"),
+            "{:?}",
+            cluster.state().task(task)
+        );
     }
 }
 
@@ -67,7 +91,12 @@ fn a_task_ends_when_the_failover_is_certain_and_leaves_its_epoch_and_volume_alon
         cluster.report(THREE, Report::Lapsed(failover));
         assert_eq!(cluster.outcome_of(task), Some("cancelled"));
         assert_eq!(cluster.server("pbx").epoch, epoch);
-        assert_eq!(cluster.state().host_with_blocking_leftover(cluster.state().task(failover).unwrap()), None);
+        assert_eq!(
+            cluster
+                .state()
+                .host_with_blocking_leftover(cluster.state().task(failover).unwrap()),
+            None
+        );
         cluster.work_on(failover, None);
         assert_eq!(cluster.server("pbx").place.host, TWO);
     }
@@ -76,7 +105,11 @@ fn a_task_ends_when_the_failover_is_certain_and_leaves_its_epoch_and_volume_alon
 #[test]
 fn a_move_keeps_its_deadline_for_later_and_stops_in_a_new_epoch() {
     let mut cluster = running();
-    cluster.grant(ComputeCommand::WhenIdle { server: cluster.pbx, work: IdleWork::Move(Some(TWO)), idle_seconds: 1 });
+    cluster.grant(ComputeCommand::WhenIdle {
+        server: cluster.pbx,
+        work: IdleWork::Move(Some(TWO)),
+        idle_seconds: 1,
+    });
     cluster.work_until(Some(Step::AwaitIdle));
     let task = cluster.task().id;
     cluster.suspect_its_host();
@@ -94,9 +127,21 @@ fn a_rollback_that_is_fetching_its_data_waits_too() {
         cluster.world.pass(60);
         cluster.run("geo");
         assert_eq!(cluster.state().replicas(cluster.server("pbx")).count(), 2);
-        let point = cluster.state().replicas(cluster.server("pbx")).next().unwrap().id;
+        let point = cluster
+            .state()
+            .replicas(cluster.server("pbx"))
+            .next()
+            .unwrap()
+            .id;
         let place = cluster.server("pbx").place.clone();
-        cluster.report(ONE, Report::Lost { server: cluster.pbx, pool: place.pool, points: vec![point] });
+        cluster.report(
+            ONE,
+            Report::Lost {
+                server: cluster.pbx,
+                pool: place.pool,
+                points: vec![point],
+            },
+        );
         cluster.grant(ComputeCommand::Rollback(point));
         let task = cluster.task().id;
         assert_eq!(cluster.task().step(), Some(Step::Send));
@@ -125,7 +170,12 @@ fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
     cluster.work_until(Some(Step::RunCommand));
     let task = cluster.task().id;
     cluster.suspect_its_host();
-    let run = CommandRun { exit_code: Some(0), output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
+    let run = CommandRun {
+        exit_code: Some(0),
+        output: None,
+        before: ServiceBeforeUpdate::default(),
+        silent_at: None,
+    };
     assert_ne!(cluster.answer_for(task, Ok(Output::Ran(Box::new(run)))), []);
     cluster.hear_its_host_again();
     cluster.work_on(task, None);
@@ -137,7 +187,10 @@ fn an_update_keeps_the_result_of_its_command_and_is_not_rolled_back() {
 fn a_step_is_repeated_that_was_sent_in_the_epoch_before_the_failover() {
     for (has_failover, outcome) in [(true, None), (false, Some("failed"))] {
         let mut cluster = running();
-        cluster.grant(ComputeCommand::Snapshot { server: cluster.pbx, label: "before".to_owned() });
+        cluster.grant(ComputeCommand::Snapshot {
+            server: cluster.pbx,
+            label: "before".to_owned(),
+        });
         let task = cluster.task().id;
         if has_failover {
             cluster.suspect_its_host();

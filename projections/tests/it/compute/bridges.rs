@@ -17,7 +17,8 @@ impl Cluster {
     }
 
     fn awaits_bridge(&self) -> bool {
-        let [Action::Request(EngineRequest::Start(_, definition), _)] = &self.actions(ONE)[..] else {
+        let [Action::Request(EngineRequest::Start(_, definition), _)] = &self.actions(ONE)[..]
+        else {
             panic!()
         };
         definition.nic.as_ref().unwrap().awaits_bridge
@@ -54,12 +55,21 @@ fn a_network_stays_the_administrators_when_its_bridge_is_late_on_every_host() {
 fn a_silent_host_may_have_a_bridge_that_was_named() {
     let mut cluster = Cluster::new();
     cluster.lose(THREE);
-    let plain = ServerNetwork { bridge: "pal-new".to_owned(), ..network("new", "10.2.0.0/24", SYSTEM) };
+    let plain = ServerNetwork {
+        bridge: "pal-new".to_owned(),
+        ..network("new", "10.2.0.0/24", SYSTEM)
+    };
     cluster.grant(ComputeCommand::add_plain_network(plain.clone()));
     for host in [ONE, TWO] {
-        cluster.report(host, Report::Bridges(vec![(cluster.lan(), Missing), (plain.clone(), Missing)]));
+        cluster.report(
+            host,
+            Report::Bridges(vec![(cluster.lan(), Missing), (plain.clone(), Missing)]),
+        );
     }
-    assert_eq!([&cluster.lan(), &plain].map(|network| cluster.state().is_own(network)), [None, Some(true)]);
+    assert_eq!(
+        [&cluster.lan(), &plain].map(|network| cluster.state().is_own(network)),
+        [None, Some(true)]
+    );
 }
 
 #[test]
@@ -68,21 +78,42 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
     cluster.see(&[Other, Missing, Other]);
     cluster.replicate();
     let point = cluster.task().point();
-    let restore =
-        |nic| ComputeCommand::Restore { with_trunks: false, point, name: Some("copy".to_owned()), nic };
+    let restore = |nic| ComputeCommand::Restore {
+        with_trunks: false,
+        point,
+        name: Some("copy".to_owned()),
+        nic,
+    };
     for command in [
-        ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) },
+        ComputeCommand::Move {
+            server: cluster.pbx,
+            to: Some(TWO),
+        },
         cluster.takeover(false),
-        create(NewServer { host: Some(TWO), ..new("other") }),
+        create(NewServer {
+            host: Some(TWO),
+            ..new("other")
+        }),
         restore(Some(NicRequest::default())),
     ] {
-        cluster.refuse(command, "bridge_missing", "host host2 has no bridge br0 for the network lan");
+        cluster.refuse(
+            command,
+            "bridge_missing",
+            "host host2 has no bridge br0 for the network lan",
+        );
     }
     assert_eq!(cluster.exposure("pbx"), Some("no_bridge"));
     cluster.complete(restore(None));
-    cluster.complete(ComputeCommand::RestoreTestOnHost { server: cluster.pbx, host: TWO });
+    cluster.complete(ComputeCommand::RestoreTestOnHost {
+        server: cluster.pbx,
+        host: TWO,
+    });
     cluster.see(&[Other, Own, Other]);
-    cluster.refuse(cluster.takeover(false), "bridge_missing", "that Palisade made");
+    cluster.refuse(
+        cluster.takeover(false),
+        "bridge_missing",
+        "that Palisade made",
+    );
     cluster.see(&[Other; 3]);
     assert_eq!(cluster.exposure("pbx"), None);
     cluster.grant(cluster.takeover(false));
@@ -92,9 +123,20 @@ fn a_host_without_the_bridge_takes_copies_and_no_server() {
 fn a_server_that_has_lost_its_bridge_gets_a_start_that_is_no_restart() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
-    let running = |is_impaired| [Running { server: cluster.pbx, mac: None, is_impaired }];
+    let running = |is_impaired| {
+        [Running {
+            server: cluster.pbx,
+            mac: None,
+            is_impaired,
+        }]
+    };
     assert_eq!(cluster.planned(ONE, &running(false)), []);
-    let [planned] = &cluster.planned(ONE, &running(true))[..] else { panic!() };
-    assert!(matches!(planned.action, Action::Request(EngineRequest::Start(..), _)) && !planned.is_restart);
+    let [planned] = &cluster.planned(ONE, &running(true))[..] else {
+        panic!()
+    };
+    assert!(
+        matches!(planned.action, Action::Request(EngineRequest::Start(..), _))
+            && !planned.is_restart
+    );
     assert!(cluster.planned(ONE, &[])[0].is_restart);
 }

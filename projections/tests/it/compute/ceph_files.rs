@@ -12,7 +12,10 @@ fn key(letter: &str) -> String {
 }
 
 fn keyring(user: &str, letter: &str) -> String {
-    format!("[{user}]\n\tkey = {}\n\tcaps mon = \"profile rbd\"\n", key(letter))
+    format!(
+        "[{user}]\n\tkey = {}\n\tcaps mon = \"profile rbd\"\n",
+        key(letter)
+    )
 }
 
 #[test]
@@ -27,7 +30,11 @@ fn the_files_are_read_as_editors_and_ceph_write_them() {
         let ring = keyring("mon.", "B") + &keyring("client.pbx", "A");
         for (config, ring) in [(windows(config), windows(&ring)), (config.to_owned(), ring)] {
             let (pool, found) = read_ceph_files(&config, &ring, "rbd", None).unwrap();
-            assert_eq!((&*pool.monitors, &*pool.user, found.0), ("a b", "pbx", key("A")), "{config}");
+            assert_eq!(
+                (&*pool.monitors, &*pool.user, found.0),
+                ("a b", "pbx", key("A")),
+                "{config}"
+            );
         }
     }
 }
@@ -35,10 +42,19 @@ fn the_files_are_read_as_editors_and_ceph_write_them() {
 #[test]
 fn one_of_several_users_must_be_named() {
     let ring = keyring("client.admin", "A") + &keyring("client.pbx", "B");
-    let read =
-        |user| read_ceph_files(CONFIG, &ring, "rbd", user).map(|(_, key)| key.0).map_err(|flaw| flaw.0);
-    assert_eq!([None, Some("other")].map(read), [Err("ceph_user"), Err("ceph_keyring")]);
-    assert_eq!([Some("pbx"), Some("client.admin")].map(read), [Ok(key("B")), Ok(key("A"))]);
+    let read = |user| {
+        read_ceph_files(CONFIG, &ring, "rbd", user)
+            .map(|(_, key)| key.0)
+            .map_err(|flaw| flaw.0)
+    };
+    assert_eq!(
+        [None, Some("other")].map(read),
+        [Err("ceph_user"), Err("ceph_keyring")]
+    );
+    assert_eq!(
+        [Some("pbx"), Some("client.admin")].map(read),
+        [Ok(key("B")), Ok(key("A"))]
+    );
 }
 
 #[test]
@@ -58,7 +74,10 @@ fn what_would_be_more_than_a_value_is_refused_without_the_key() {
         (CONFIG, CONFIG, "rbd", "ceph_keyring"),
     ] {
         let (found, text) = read_ceph_files(config, ring, pool, None).unwrap_err();
-        assert!(found == member && !text.contains("AAAA") && !text.contains('\n'), "{found}: {text}");
+        assert!(
+            found == member && !text.contains("AAAA") && !text.contains('\n'),
+            "{found}: {text}"
+        );
     }
 }
 

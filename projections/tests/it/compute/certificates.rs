@@ -10,13 +10,24 @@ const DAY: u64 = 86_400;
 fn account(directory: &str) -> ComputeCommand {
     let directory = directory.to_owned();
     let email = "ops@example.com".to_owned();
-    let settings =
-        AcmeSettings { directory, email, directory_ca: None, dns_hook: None, may_be_inside: false };
-    ComputeCommand::Certificate(CertificateCommand::SetAccount(AcmeSet { settings, key: sealed() }))
+    let settings = AcmeSettings {
+        directory,
+        email,
+        directory_ca: None,
+        dns_hook: None,
+        may_be_inside: false,
+    };
+    ComputeCommand::Certificate(CertificateCommand::SetAccount(AcmeSet {
+        settings,
+        key: sealed(),
+    }))
 }
 
 fn add(name: &str, server: Option<ServerId>) -> ComputeCommand {
-    ComputeCommand::Certificate(CertificateCommand::Add { name: name.to_owned(), server })
+    ComputeCommand::Certificate(CertificateCommand::Add {
+        name: name.to_owned(),
+        server,
+    })
 }
 
 impl Cluster {
@@ -42,7 +53,10 @@ impl Cluster {
             serial: days.to_string(),
             renew_at: self.after(days * DAY * 2 / 3),
             expires_at: self.after(days * DAY),
-            pem: Sealed { key: SecretId::new([0xce; 16]), bytes: Vec::new() },
+            pem: Sealed {
+                key: SecretId::new([0xce; 16]),
+                bytes: Vec::new(),
+            },
         }));
         self
     }
@@ -64,7 +78,14 @@ impl Cluster {
     pub(super) fn install(&mut self, problem: Option<&str>) {
         self.tell(CertificateCommand::Installed(CertificateInstalled {
             subject: self.server("pbx").subject(),
-            serial: self.certificate().record.issued.as_ref().unwrap().serial.clone(),
+            serial: self
+                .certificate()
+                .record
+                .issued
+                .as_ref()
+                .unwrap()
+                .serial
+                .clone(),
             run: self.server("pbx").condition.1,
             is_in_use: problem.is_none(),
             problem: problem.map(str::to_owned),
@@ -76,7 +97,11 @@ impl Cluster {
     }
 
     fn minutes_to_order(&self) -> u64 {
-        self.certificate().next_order().since(self.world.now).as_secs().div_ceil(60)
+        self.certificate()
+            .next_order()
+            .since(self.world.now)
+            .as_secs()
+            .div_ceil(60)
     }
 }
 
@@ -93,7 +118,10 @@ fn failures_wait_ever_longer_and_no_person_shortens_the_wait_that_the_authority_
     cluster.fail_order(Some(cluster.after(3_600)));
     cluster.tell(CertificateCommand::Renew(NAME.to_owned()));
     assert_eq!(cluster.certify().minutes_to_order(), 60);
-    assert_eq!(cluster.issue(90).certify().minutes_to_order(), 60 * DAY / 60);
+    assert_eq!(
+        cluster.issue(90).certify().minutes_to_order(),
+        60 * DAY / 60
+    );
     cluster.grant(account("https://other.example.com"));
     assert_eq!(cluster.minutes_to_order(), 0);
 }
@@ -102,10 +130,19 @@ fn failures_wait_ever_longer_and_no_person_shortens_the_wait_that_the_authority_
 fn a_name_must_be_one_of_dns_and_has_one_owner() {
     let mut cluster = Cluster::new();
     cluster.refuse(add(NAME, None), "refused", "certificate acme");
-    cluster.certify().refuse(add(NAME, None), "already_exists", NAME);
-    for name in
-        ["pbx", "*.example.com", "192.0.2.1", "a..com", "-a.com", "a b.com", "bücher.example", "a.com/.."]
-    {
+    cluster
+        .certify()
+        .refuse(add(NAME, None), "already_exists", NAME);
+    for name in [
+        "pbx",
+        "*.example.com",
+        "192.0.2.1",
+        "a..com",
+        "-a.com",
+        "a b.com",
+        "bücher.example",
+        "a.com/..",
+    ] {
         cluster.refuse(add(name, None), "invalid_value", "such as pbx.example.com");
     }
 }
@@ -124,13 +161,24 @@ fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
     cluster.certify().issue(3);
-    let next =
-        |cluster: &Cluster| Some(cluster.state().certificate_to_order(cluster.world.now)?.names.concat());
+    let next = |cluster: &Cluster| {
+        Some(
+            cluster
+                .state()
+                .certificate_to_order(cluster.world.now)?
+                .names
+                .concat(),
+        )
+    };
     for name in ["a.example.com", "b.example.com"] {
         cluster.grant(add(name, None));
     }
     cluster.world.pass(2 * DAY);
-    assert_eq!(next(&cluster).as_deref(), Some(NAME), "the renewal goes first");
+    assert_eq!(
+        next(&cluster).as_deref(),
+        Some(NAME),
+        "the renewal goes first"
+    );
     cluster.tell(CertificateCommand::Failed(CertificateFailed {
         server: None,
         names: vec!["a.example.com".to_owned()],
@@ -148,8 +196,16 @@ fn a_rate_limit_holds_up_the_new_names_of_its_domain_and_no_renewal() {
 #[test]
 fn an_authority_brings_a_renewal_forward_and_puts_none_off_until_the_end() {
     let mut cluster = Cluster::new();
-    let issued = cluster.certify().issue(90).certificate().record.issued.clone().unwrap();
-    let window = |from, to| issued.renewal_in(&(cluster.after(from * DAY)..cluster.after(to * DAY)));
+    let issued = cluster
+        .certify()
+        .issue(90)
+        .certificate()
+        .record
+        .issued
+        .clone()
+        .unwrap();
+    let window =
+        |from, to| issued.renewal_in(&(cluster.after(from * DAY)..cluster.after(to * DAY)));
     assert_eq!((window(59, 61), window(88, 89)), (None, None));
     let server = issued.server.clone();
     let names = issued.names.clone();

@@ -5,7 +5,9 @@
 
 use log_format::codec::{decode_command, encode_command};
 use log_format::event::{MissingOffice, PhonesBack};
-use projections::decide::{NetworkOffer, CustomerCommand, ServiceReport, TestCallCommand, UsageReport};
+use projections::decide::{
+    CustomerCommand, NetworkOffer, ServiceReport, TestCallCommand, UsageReport,
+};
 
 use super::*;
 
@@ -22,27 +24,70 @@ fn text(text: &str) -> String {
 }
 
 fn nic() -> NicRequest {
-    NicRequest { network: Some(text("lan")), address: Some([10, 1, 0, 9].into()), mac: Some(mac(9)) }
+    NicRequest {
+        network: Some(text("lan")),
+        address: Some([10, 1, 0, 9].into()),
+        mac: Some(mac(9)),
+    }
 }
 
 fn service() -> ServiceReport {
     let [from, run_began, since] = [1, 2, 3].map(Timestamp::from_seconds);
-    ServiceReport { since, run_began, down: Some((from, OutageCause::Crash)), calls_cut: Some(4) }
+    ServiceReport {
+        since,
+        run_began,
+        down: Some((from, OutageCause::Crash)),
+        calls_cut: Some(4),
+    }
 }
 
 fn reports() -> Vec<Report> {
-    let results =
-        [RoutineResult::Unchanged, RoutineResult::Changed, RoutineResult::Copied(7), RoutineResult::Failed];
-    let leftover = Leftover { place: main_pool(TWO), server: SERVER, remains: LeftoverKind::Snapshot(POINT) };
+    let results = [
+        RoutineResult::Unchanged,
+        RoutineResult::Changed,
+        RoutineResult::Copied(7),
+        RoutineResult::Failed,
+    ];
+    let leftover = Leftover {
+        place: main_pool(TWO),
+        server: SERVER,
+        remains: LeftoverKind::Snapshot(POINT),
+    };
     vec![
-        Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 },
-        Report::Condition { server: SERVER, generation: 3, condition: Condition::Running(Some(mac(9))) },
-        Report::Step { task: TASK, step: Step::Send, failures: 1, result: Ok(sent(FAST)) },
-        Report::Cleared { leftover: leftover.clone(), is_kept: true },
+        Report::Capabilities {
+            capabilities: Some(capabilities()),
+            lease_seconds: 20,
+        },
+        Report::Condition {
+            server: SERVER,
+            generation: 3,
+            condition: Condition::Running(Some(mac(9))),
+        },
+        Report::Step {
+            task: TASK,
+            step: Step::Send,
+            failures: 1,
+            result: Ok(sent(FAST)),
+        },
+        Report::Cleared {
+            leftover: leftover.clone(),
+            is_kept: true,
+        },
         Report::Due,
-        Report::Bridges(vec![(network("lan", "10.1.0.0/24", SYSTEM), BridgeState::Own)]),
-        Report::Lost { server: SERVER, pool: text("main"), points: vec![POINT] },
-        Report::Measured { server: SERVER, point: POINT, bytes: 1 << 30 },
+        Report::Bridges(vec![(
+            network("lan", "10.1.0.0/24", SYSTEM),
+            BridgeState::Own,
+        )]),
+        Report::Lost {
+            server: SERVER,
+            pool: text("main"),
+            points: vec![POINT],
+        },
+        Report::Measured {
+            server: SERVER,
+            point: POINT,
+            bytes: 1 << 30,
+        },
         Report::Capacity(Capacity {
             memory_bytes: 1 << 30,
             processors: 2,
@@ -50,9 +95,22 @@ fn reports() -> Vec<Report> {
             taken_macs: vec![mac(9)],
         }),
         Report::Filtered(vec![(SERVER, vec![Filtered::DhcpAnswer])]),
-        Report::SipAnswered { server: SERVER, port: 5_060 },
-        Report::Silent { server: SERVER, since: Timestamp::from_seconds(1) },
-        Report::LeasePolicy { replaces_since: Timestamp::from_seconds(1), policy: LeasePolicy { seconds: 15, unplugs: true, absence: Some(LeaseAbsence::Stopped(3_600)) } },
+        Report::SipAnswered {
+            server: SERVER,
+            port: 5_060,
+        },
+        Report::Silent {
+            server: SERVER,
+            since: Timestamp::from_seconds(1),
+        },
+        Report::LeasePolicy {
+            replaces_since: Timestamp::from_seconds(1),
+            policy: LeasePolicy {
+                seconds: 15,
+                unplugs: true,
+                absence: Some(LeaseAbsence::Stopped(3_600)),
+            },
+        },
         Report::Waive(vec![SERVER]),
         Report::Leased(vec![(SERVER, Timestamp::from_seconds(1))]),
         Report::Lapsed(TASK),
@@ -63,47 +121,109 @@ fn reports() -> Vec<Report> {
             skipped: 300,
             is_last: true,
             servers: vec![ServerUsage {
-                subject: Subject { id: SERVER, name: text("pbx"), customer: text("acme") },
+                subject: Subject {
+                    id: SERVER,
+                    name: text("pbx"),
+                    customer: text("acme"),
+                },
                 until: Timestamp::from_seconds(1),
-                usage: Usage { running_millis: 1, sent_bytes: 2, most_calls: Some(3), ..Usage::default() },
+                usage: Usage {
+                    running_millis: 1,
+                    sent_bytes: 2,
+                    most_calls: Some(3),
+                    ..Usage::default()
+                },
             }],
         }),
-        Report::VolumeSize { server: SERVER, bytes: 1 << 30 },
-        Report::Fault(FaultObserved { host: TWO, fault: HostFault::Uplink(text("lan")), seconds: Some(0) }),
-        Report::PhonesBack { task: TaskId::new([7; 16]), phones: PhonesBack {
+        Report::VolumeSize {
+            server: SERVER,
+            bytes: 1 << 30,
+        },
+        Report::Fault(FaultObserved {
+            host: TWO,
+            fault: HostFault::Uplink(text("lan")),
+            seconds: Some(0),
+        }),
+        Report::PhonesBack {
+            task: TaskId::new([7; 16]),
+            phones: PhonesBack {
                 phones: 4,
                 back: 2,
                 unheard: 1,
-                offices: vec![MissingOffice { address: [203, 0, 113, 7].into(), phones: 1 }],
-            } },
+                offices: vec![MissingOffice {
+                    address: [203, 0, 113, 7].into(),
+                    phones: 1,
+                }],
+            },
+        },
         Report::FirstDefaults,
-        Report::Routines(results.map(|result| (SERVER, RunId::new([4; 16]), result)).into()),
+        Report::Routines(
+            results
+                .map(|result| (SERVER, RunId::new([4; 16]), result))
+                .into(),
+        ),
         Report::SpentRemoved(vec![leftover]),
         Report::LastCopies,
-        Report::Hook(engine_protocol::HookResult { address: routing::PUBLIC, generation: 7, problem: None }),
-        Report::Fencing(FencingReport::Key(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] })),
-        Report::Serves { server: SERVER, report: service() },
-        Report::Mounted { dataset: text("vault"), is_mounted: true },
-        Report::HookLimit { hook: text("switch"), requests_per_hour: Some(50) },
-        Report::CallBaseline { server: SERVER, baseline: Box::default() },
+        Report::Hook(engine_protocol::HookResult {
+            address: routing::PUBLIC,
+            generation: 7,
+            problem: None,
+        }),
+        Report::Fencing(FencingReport::Key(Sealed {
+            key: SecretId::new([4; 16]),
+            bytes: vec![5; 3],
+        })),
+        Report::Serves {
+            server: SERVER,
+            report: service(),
+        },
+        Report::Mounted {
+            dataset: text("vault"),
+            is_mounted: true,
+        },
+        Report::HookLimit {
+            hook: text("switch"),
+            requests_per_hour: Some(50),
+        },
+        Report::CallBaseline {
+            server: SERVER,
+            baseline: Box::default(),
+        },
         Report::Fraud(SERVER),
         Report::EarlierChoices([Choice::BlockScope, Choice::Restart(SERVER)].into()),
-        Report::PublicAddresses { addresses: Vec::new(), services_in_use: None },
+        Report::PublicAddresses {
+            addresses: Vec::new(),
+            services_in_use: None,
+        },
         super::encryption::sending(TWO, Some(KeySlot::Odd)),
         failed_test_call(),
-        Report::Dialling { server: SERVER, dialling: Box::default() },
-        Report::TollStop { server: SERVER, stop: Box::default() },
+        Report::Dialling {
+            server: SERVER,
+            dialling: Box::default(),
+        },
+        Report::TollStop {
+            server: SERVER,
+            stop: Box::default(),
+        },
     ]
 }
 
 fn failed_test_call() -> Report {
     let occasion = TestCallOccasion::Update;
-    Report::TestCall { server: SERVER, occasion, task: Some(TASK), call: test_calls::REFUSED }
+    Report::TestCall {
+        server: SERVER,
+        occasion,
+        task: Some(TASK),
+        call: test_calls::REFUSED,
+    }
 }
 
 fn new_server() -> NewServer {
     NewServer {
-        password: Some(Sealed { key: SecretId::new([4; 16]), bytes: vec![5; 3] }),
+        password: Some(Sealed {
+            key: SecretId::new([4; 16]),
+            bytes: vec![5; 3],
+        }),
         customer: Some(text("acme")),
         host: Some(TWO),
         pool: Some(text("main")),
@@ -119,13 +239,23 @@ fn new_clone() -> NewClone {
     let name = text("copy");
     let replicate = Some(text("geo"));
     let exclusion = BackupExclusion::Next;
-    NewClone { original: SERVER, name, nic: nic(), replicate, exclusion, is_on: true, with_trunks: false }
+    NewClone {
+        original: SERVER,
+        name,
+        nic: nic(),
+        replicate,
+        exclusion,
+        is_on: true,
+        with_trunks: false,
+    }
 }
 
 fn commands_up_to_level_7() -> Vec<ComputeCommand> {
     let new = new_server();
-    let rules =
-        Some(OwnRules { modes: vec![(Rule::NotSip, RuleMode::Off)], bad_registrations_per_minute: Some(7) });
+    let rules = Some(OwnRules {
+        modes: vec![(Rule::NotSip, RuleMode::Off)],
+        bad_registrations_per_minute: Some(7),
+    });
     let exclusion = BackupExclusion::Next;
     let name = Some(text("new"));
     let change = ServerChange {
@@ -151,12 +281,27 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         ComputeCommand::RemoveNetwork(text("lan")),
         create(new.clone()),
         ComputeCommand::Clone(new_clone()),
-        ComputeCommand::Restore { with_trunks: false, point: POINT, name, nic: Some(nic()) },
-        ComputeCommand::Change { server: SERVER, change: change.clone(), options: Vec::new() },
+        ComputeCommand::Restore {
+            with_trunks: false,
+            point: POINT,
+            name,
+            nic: Some(nic()),
+        },
+        ComputeCommand::Change {
+            server: SERVER,
+            change: change.clone(),
+            options: Vec::new(),
+        },
         ComputeCommand::Start(SERVER),
-        ComputeCommand::Stop { server: SERVER, grace_seconds: Some(5) },
+        ComputeCommand::Stop {
+            server: SERVER,
+            grace_seconds: Some(5),
+        },
         ComputeCommand::Delete(SERVER),
-        ComputeCommand::Move { server: SERVER, to: Some(TWO) },
+        ComputeCommand::Move {
+            server: SERVER,
+            to: Some(TWO),
+        },
         ComputeCommand::Takeover {
             server: SERVER,
             to: TWO,
@@ -164,7 +309,10 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
             is_forced: true,
             reason: text("fire"),
         },
-        ComputeCommand::RestoreTestOnHost { server: SERVER, host: TWO },
+        ComputeCommand::RestoreTestOnHost {
+            server: SERVER,
+            host: TWO,
+        },
         ComputeCommand::RestoreTest(POINT),
         ComputeCommand::RemovePoint(POINT),
         ComputeCommand::Cancel(TASK),
@@ -173,34 +321,71 @@ fn commands_up_to_level_7() -> Vec<ComputeCommand> {
         ComputeCommand::RemoveSchedule(text("geo")),
         ComputeCommand::Run(text("geo")),
         dataset,
-        ComputeCommand::RemoveDataset { name: text("vault"), with_backups: true },
+        ComputeCommand::RemoveDataset {
+            name: text("vault"),
+            with_backups: true,
+        },
         ComputeCommand::DefineSchedule(ScheduleDefinition {
             schedule: geo(2),
             is_new: true,
             awaits_start_time: true,
             failover: None,
         }),
-        ComputeCommand::Create { server: new, options: options.clone(), setup: None },
-        ComputeCommand::Change { server: SERVER, change, options },
-        ComputeCommand::AddAddress { server: SERVER, request: nic() },
-        ComputeCommand::RemoveAddress { server: SERVER, address },
-        ComputeCommand::ChangeAddress { server: SERVER, address, request: nic() },
+        ComputeCommand::Create {
+            server: new,
+            options: options.clone(),
+            setup: None,
+        },
+        ComputeCommand::Change {
+            server: SERVER,
+            change,
+            options,
+        },
+        ComputeCommand::AddAddress {
+            server: SERVER,
+            request: nic(),
+        },
+        ComputeCommand::RemoveAddress {
+            server: SERVER,
+            address,
+        },
+        ComputeCommand::ChangeAddress {
+            server: SERVER,
+            address,
+            request: nic(),
+        },
     ]
 }
 
 /// The variants from level 8 on, in their order.
 fn commands_about_guests() -> Vec<ComputeCommand> {
-    let setup =
-        SealedSetup { sealed: Sealed { key: SecretId::new([6; 16]), bytes: vec![7; 3] }, has_ssh_key: true };
+    let setup = SealedSetup {
+        sealed: Sealed {
+            key: SecretId::new([6; 16]),
+            bytes: vec![7; 3],
+        },
+        has_ssh_key: true,
+    };
     let offer = ImageOffer::Customers(vec![text("acme")]);
     let name_servers = vec![[10, 1, 0, 53].into()];
-    let services = NetworkServices { name_servers: name_servers.clone(), has_nat: true };
+    let services = NetworkServices {
+        name_servers: name_servers.clone(),
+        has_nat: true,
+    };
     let name = text("pbx");
     let exclusion = BackupExclusion::Next;
     let pool = Some(text("main"));
-    let change = NetworkChange { has_decoys: None, name_servers: Some(name_servers), has_nat: Some(false) };
+    let change = NetworkChange {
+        has_decoys: None,
+        name_servers: Some(name_servers),
+        has_nat: Some(false),
+    };
     vec![
-        ComputeCommand::Create { server: new_server(), options: vec![ServerOption::TimeZone(text("UTC"))], setup: Some(setup) },
+        ComputeCommand::Create {
+            server: new_server(),
+            options: vec![ServerOption::TimeZone(text("UTC"))],
+            setup: Some(setup),
+        },
         ComputeCommand::Clone(NewClone {
             with_trunks: false,
             original: SERVER,
@@ -210,10 +395,19 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
             exclusion,
             is_on: false,
         }),
-        ComputeCommand::Enter { server: SERVER, access: GuestAccess::Shell { user: text("root") } },
+        ComputeCommand::Enter {
+            server: SERVER,
+            access: GuestAccess::Shell { user: text("root") },
+        },
         ComputeCommand::Restart(SERVER),
-        ComputeCommand::Snapshot { server: SERVER, label: text("monday") },
-        ComputeCommand::RemoveSnapshot { server: SERVER, label: text("monday") },
+        ComputeCommand::Snapshot {
+            server: SERVER,
+            label: text("monday"),
+        },
+        ComputeCommand::RemoveSnapshot {
+            server: SERVER,
+            label: text("monday"),
+        },
         ComputeCommand::Rollback(POINT),
         ComputeCommand::AddImage(NewImage {
             name: text("pbx"),
@@ -222,30 +416,73 @@ fn commands_about_guests() -> Vec<ComputeCommand> {
             pool,
             offer,
         }),
-        ComputeCommand::OfferImage { name: text("pbx"), offer: ImageOffer::All },
+        ComputeCommand::OfferImage {
+            name: text("pbx"),
+            offer: ImageOffer::All,
+        },
         ComputeCommand::RemoveImage(text("pbx")),
-        ComputeCommand::AddNetwork { network: network("lan", "10.1.0.0/24", SYSTEM), services, policy: Default::default() },
-        ComputeCommand::ChangeNetwork { name: text("lan"), change, policy: Default::default() },
+        ComputeCommand::AddNetwork {
+            network: network("lan", "10.1.0.0/24", SYSTEM),
+            services,
+            policy: Default::default(),
+        },
+        ComputeCommand::ChangeNetwork {
+            name: text("lan"),
+            change,
+            policy: Default::default(),
+        },
     ]
 }
 
 /// The variants from level 9 on, in their order.
 fn commands_about_neighbours() -> Vec<ComputeCommand> {
-    let give = Some(AddressSpan { first: [10, 1, 0, 20].into(), last: [10, 1, 0, 99].into() });
-    let policy = NetworkPolicy { vlan: Some(20), give, open_to: vec![text("acme")], reaches_console: true };
-    let change = PolicyChange { give: Some(give), open_to: Some(Vec::new()), reaches_console: Some(false) };
+    let give = Some(AddressSpan {
+        first: [10, 1, 0, 20].into(),
+        last: [10, 1, 0, 99].into(),
+    });
+    let policy = NetworkPolicy {
+        vlan: Some(20),
+        give,
+        open_to: vec![text("acme")],
+        reaches_console: true,
+    };
+    let change = PolicyChange {
+        give: Some(give),
+        open_to: Some(Vec::new()),
+        reaches_console: Some(false),
+    };
     vec![
-        ComputeCommand::AddNetwork { network: network("lan", "10.1.0.0/24", SYSTEM), services: Default::default(), policy },
-        ComputeCommand::ChangeNetwork { name: text("lan"), change: NetworkChange::default(), policy: change },
-        ComputeCommand::SetQuotas { customer: text("acme"), quotas: vec![(Resource::Servers, Some(3)), (Resource::Disk, None)] },
+        ComputeCommand::AddNetwork {
+            network: network("lan", "10.1.0.0/24", SYSTEM),
+            services: Default::default(),
+            policy,
+        },
+        ComputeCommand::ChangeNetwork {
+            name: text("lan"),
+            change: NetworkChange::default(),
+            policy: change,
+        },
+        ComputeCommand::SetQuotas {
+            customer: text("acme"),
+            quotas: vec![(Resource::Servers, Some(3)), (Resource::Disk, None)],
+        },
         ComputeCommand::SetOverbooking { percent: 150 },
-        ComputeCommand::ChangePool { pool: PoolRef { host: TWO, pool: text("main") }, change: PoolChange::Grow(1 << 30) },
+        ComputeCommand::ChangePool {
+            pool: PoolRef {
+                host: TWO,
+                pool: text("main"),
+            },
+            change: PoolChange::Grow(1 << 30),
+        },
     ]
 }
 
 /// The variants from level 11 on, in their order.
 fn commands_about_failovers() -> Vec<ComputeCommand> {
-    let failover = FailoverPolicy { mode: FailoverMode::Automatic, max_age_seconds: Some(3_600) };
+    let failover = FailoverPolicy {
+        mode: FailoverMode::Automatic,
+        max_age_seconds: Some(3_600),
+    };
     vec![
         ComputeCommand::DefineSchedule(ScheduleDefinition {
             schedule: geo(2),
@@ -253,9 +490,19 @@ fn commands_about_failovers() -> Vec<ComputeCommand> {
             awaits_start_time: false,
             failover: Some(failover),
         }),
-        ComputeCommand::WhenIdle { server: SERVER, work: IdleWork::Move(Some(TWO)), idle_seconds: 1_800 },
-        ComputeCommand::Drain { host: TWO, idle_seconds: 1_800 },
-        ComputeCommand::Undrain { host: TWO, idle_seconds: 1_800 },
+        ComputeCommand::WhenIdle {
+            server: SERVER,
+            work: IdleWork::Move(Some(TWO)),
+            idle_seconds: 1_800,
+        },
+        ComputeCommand::Drain {
+            host: TWO,
+            idle_seconds: 1_800,
+        },
+        ComputeCommand::Undrain {
+            host: TWO,
+            idle_seconds: 1_800,
+        },
     ]
 }
 
@@ -286,11 +533,22 @@ fn remote_commands() -> Vec<RemoteCommand> {
         nic: Some(NicRequest::default()),
         is_on: true,
     });
-    let dataset =
-        Dataset { name: text("vault"), place: main_pool(TWO), retention: last(2), tests_each_backup: true };
-    let repository = Repository { location: text("/srv/restic"), secrets: sealed(), keeps_state: true };
+    let dataset = Dataset {
+        name: text("vault"),
+        place: main_pool(TWO),
+        retention: last(2),
+        tests_each_backup: true,
+    };
+    let repository = Repository {
+        location: text("/srv/restic"),
+        secrets: sealed(),
+        keeps_state: true,
+    };
     let id = PairingId::new([6; 16]);
-    let policy = SourceChange { quota_bytes: Some(1 << 30), keep_days: Some(7) };
+    let policy = SourceChange {
+        quota_bytes: Some(1 << 30),
+        keep_days: Some(7),
+    };
     let invitation = NewInvitation {
         name: site(),
         id,
@@ -300,8 +558,13 @@ fn remote_commands() -> Vec<RemoteCommand> {
         customer: None,
         policy: policy.clone(),
     };
-    let import =
-        NewImport { new: *new.clone(), host: Some(TWO), pool: None, original: Some(SERVER), with_trunks: true };
+    let import = NewImport {
+        new: *new.clone(),
+        host: Some(TWO),
+        pool: None,
+        original: Some(SERVER),
+        with_trunks: true,
+    };
     let restore = NewRestore {
         point: POINT,
         name: None,
@@ -310,23 +573,69 @@ fn remote_commands() -> Vec<RemoteCommand> {
         customer: Some(text("acme")),
     };
     vec![
-        RemoteCommand::AdoptPool { pool: main_pool(TWO), path: text("/srv/vps") },
-        RemoteCommand::AdoptServer { pool: main_pool(TWO), id: SERVER, epoch: Epoch::new(2), server: new },
-        RemoteCommand::AdoptPoints { pool: main_pool(TWO), points: vec![found(1, 2, &spec)] },
-        RemoteCommand::AddRepository { dataset: dataset.clone(), repository: repository.clone() },
-        RemoteCommand::ChangeRepository { dataset: dataset.clone(), repository: repository.clone() },
+        RemoteCommand::AdoptPool {
+            pool: main_pool(TWO),
+            path: text("/srv/vps"),
+        },
+        RemoteCommand::AdoptServer {
+            pool: main_pool(TWO),
+            id: SERVER,
+            epoch: Epoch::new(2),
+            server: new,
+        },
+        RemoteCommand::AdoptPoints {
+            pool: main_pool(TWO),
+            points: vec![found(1, 2, &spec)],
+        },
+        RemoteCommand::AddRepository {
+            dataset: dataset.clone(),
+            repository: repository.clone(),
+        },
+        RemoteCommand::ChangeRepository {
+            dataset: dataset.clone(),
+            repository: repository.clone(),
+        },
         RemoteCommand::Invite(invitation),
-        RemoteCommand::AddSite { name: site(), pairing: Pairing { id, key: sealed(), pin: [8; 32], address: text("a:1") } },
-        RemoteCommand::ChangeSource { name: site(), change: policy },
-        RemoteCommand::RemoveSite { name: site(), with_points: true },
-        RemoteCommand::MapNetwork { source: site(), network: text("lan"), local_network: Some(text("spare")) },
-        RemoteCommand::TakeOver { server: SERVER, point: Some(POINT) },
+        RemoteCommand::AddSite {
+            name: site(),
+            pairing: Pairing {
+                id,
+                key: sealed(),
+                pin: [8; 32],
+                address: text("a:1"),
+            },
+        },
+        RemoteCommand::ChangeSource {
+            name: site(),
+            change: policy,
+        },
+        RemoteCommand::RemoveSite {
+            name: site(),
+            with_points: true,
+        },
+        RemoteCommand::MapNetwork {
+            source: site(),
+            network: text("lan"),
+            local_network: Some(text("spare")),
+        },
+        RemoteCommand::TakeOver {
+            server: SERVER,
+            point: Some(POINT),
+        },
         RemoteCommand::FailBack(SERVER),
-        RemoteCommand::FailBackTo { server: SERVER, host: TWO },
+        RemoteCommand::FailBackTo {
+            server: SERVER,
+            host: TWO,
+        },
         RemoteCommand::ImportCopy(Box::new(import.clone())),
         RemoteCommand::RestoreInto(restore.clone()),
         RemoteCommand::KeepSettings(Trusted::Restore(restore)),
-        RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes: true },
+        RemoteCommand::DefineRepository {
+            dataset,
+            repository,
+            is_new: true,
+            never_deletes: true,
+        },
         RemoteCommand::CheckRepository(text("vault")),
         RemoteCommand::TryImport(Box::new(import)),
     ]
@@ -344,26 +653,78 @@ fn remote_reports() -> Vec<RemoteReport> {
         trunks: Trunks::Off,
         ancestor: SERVER,
     };
-    let reported = ReportedServer { server: SERVER, state: SourceState::Stopped, settings: Some(settings) };
+    let reported = ReportedServer {
+        server: SERVER,
+        state: SourceState::Stopped,
+        settings: Some(settings),
+    };
     vec![
-        RemoteReport::Found { dataset: text("vault"), backups: vec![*copy.clone()] },
-        RemoteReport::Missing { dataset: text("vault"), backups: vec![POINT] },
+        RemoteReport::Found {
+            dataset: text("vault"),
+            backups: vec![*copy.clone()],
+        },
+        RemoteReport::Missing {
+            dataset: text("vault"),
+            backups: vec![POINT],
+        },
         RemoteReport::StateBackedUp(text("vault")),
-        RemoteReport::Paired { site: site(), secret_hash: [7; 32], pin: [8; 32] },
-        RemoteReport::Offered { site: site(), copy: copy.clone(), store: StoreKind::Btrfs, keep: 2 },
-        RemoteReport::Received { site: site(), copy, answers_sip: true, keep: 2 },
-        RemoteReport::Lists { site: site(), file: SharedFile::of(b"list"), counts: (1, 2), allowed },
-        RemoteReport::SnapshotWanted { site: site(), server: SERVER, point: POINT, is_last: true },
-        RemoteReport::Failbacks { site: site(), open: vec![SERVER], done: vec![(SERVER, POINT)] },
-        RemoteReport::SiteAnswered { site: site(), reported: vec![(SERVER, POINT)], taken_over: Ok(vec![SERVER]) },
-        RemoteReport::ServersReported { source: site(), servers: vec![reported] },
-        RemoteReport::PowerAtSite { site: site(), servers: vec![(SERVER, false)] },
+        RemoteReport::Paired {
+            site: site(),
+            secret_hash: [7; 32],
+            pin: [8; 32],
+        },
+        RemoteReport::Offered {
+            site: site(),
+            copy: copy.clone(),
+            store: StoreKind::Btrfs,
+            keep: 2,
+        },
+        RemoteReport::Received {
+            site: site(),
+            copy,
+            answers_sip: true,
+            keep: 2,
+        },
+        RemoteReport::Lists {
+            site: site(),
+            file: SharedFile::of(b"list"),
+            counts: (1, 2),
+            allowed,
+        },
+        RemoteReport::SnapshotWanted {
+            site: site(),
+            server: SERVER,
+            point: POINT,
+            is_last: true,
+        },
+        RemoteReport::Failbacks {
+            site: site(),
+            open: vec![SERVER],
+            done: vec![(SERVER, POINT)],
+        },
+        RemoteReport::SiteAnswered {
+            site: site(),
+            reported: vec![(SERVER, POINT)],
+            taken_over: Ok(vec![SERVER]),
+        },
+        RemoteReport::ServersReported {
+            source: site(),
+            servers: vec![reported],
+        },
+        RemoteReport::PowerAtSite {
+            site: site(),
+            servers: vec![(SERVER, false)],
+        },
         RemoteReport::Examined(RepositoryExamined {
             dataset: text("vault"),
             refuses_removal: true,
             integrity: Some(Integrity::Whole),
         }),
-        RemoteReport::BuiltOn { source: site(), server: SERVER, base: None },
+        RemoteReport::BuiltOn {
+            source: site(),
+            server: SERVER,
+            base: None,
+        },
     ]
 }
 
@@ -373,7 +734,12 @@ fn customer_commands() -> Vec<ComputeCommand> {
     let networks = vec!["192.0.2.0/24".parse().unwrap()];
     let commands = [
         CustomerCommand::Unblock(vec![[192, 0, 2, 1].into()]),
-        CustomerCommand::List { list, networks: networks.clone(), seconds: Some(60), note: Text::new(b"a") },
+        CustomerCommand::List {
+            list,
+            networks: networks.clone(),
+            seconds: Some(60),
+            note: Text::new(b"a"),
+        },
         CustomerCommand::Delist { list, networks },
         CustomerCommand::SetCountries(GeoProtection {
             is_on: true,
@@ -386,10 +752,18 @@ fn customer_commands() -> Vec<ComputeCommand> {
         CustomerCommand::TakeServer(SERVER),
         CustomerCommand::OfferNetwork(text("lan")),
         CustomerCommand::SetLimits(vec![ServerOption::Io(5)]),
-        CustomerCommand::Describe(DescriptionChange { note: Some(text("a")), ..Default::default() }),
+        CustomerCommand::Describe(DescriptionChange {
+            note: Some(text("a")),
+            ..Default::default()
+        }),
         CustomerCommand::Equip { with_copies: true },
     ];
-    commands.map(|command| ComputeCommand::Customer { name: text("acme"), command }).into()
+    commands
+        .map(|command| ComputeCommand::Customer {
+            name: text("acme"),
+            command,
+        })
+        .into()
 }
 
 /// A command for each form between hosts, in the order of the forms.
@@ -404,7 +778,10 @@ fn commands() -> Vec<ComputeCommand> {
             ComputeCommand::RemoteReport(remote_reports().remove(0)),
             customer_commands().remove(0),
             ComputeCommand::OfferNetwork(NetworkOffer(text("lan"), ImageOffer::All)),
-            ComputeCommand::MoveLive { server: SERVER, to: HostId::new(2) },
+            ComputeCommand::MoveLive {
+                server: SERVER,
+                to: HostId::new(2),
+            },
             ComputeCommand::Clone(NewClone {
                 original: SERVER,
                 name: text("b"),
@@ -414,9 +791,18 @@ fn commands() -> Vec<ComputeCommand> {
                 is_on: true,
                 with_trunks: true,
             }),
-            ComputeCommand::Restore { point: POINT, name: None, nic: None, with_trunks: true },
+            ComputeCommand::Restore {
+                point: POINT,
+                name: None,
+                nic: None,
+                with_trunks: true,
+            },
             ComputeCommand::SetBillingZone(text("UTC")),
-            ComputeCommand::CreateAnywhere { server: new("a"), options: Vec::new(), setup: None },
+            ComputeCommand::CreateAnywhere {
+                server: new("a"),
+                options: Vec::new(),
+                setup: None,
+            },
             ComputeCommand::SetDefaults(DefaultsChange {
                 restore_test_every: Some(ReplicationInterval::Off),
                 copy_every: Some(ReplicationInterval::Minutes(5)),
@@ -430,13 +816,35 @@ fn commands() -> Vec<ComputeCommand> {
                 message_days: Some(3),
                 ..Default::default()
             }),
-            ComputeCommand::ReadCalls { systems: vec![projections::decide::RecordedSystem::Server(SERVER)], with_messages: true },
-            ComputeCommand::MoveToPool { server: SERVER, to: PoolRef { host: HostId::new(2), pool: "shared".to_owned() }, idle_seconds: Some(60) },
+            ComputeCommand::ReadCalls {
+                systems: vec![projections::decide::RecordedSystem::Server(SERVER)],
+                with_messages: true,
+            },
+            ComputeCommand::MoveToPool {
+                server: SERVER,
+                to: PoolRef {
+                    host: HostId::new(2),
+                    pool: "shared".to_owned(),
+                },
+                idle_seconds: Some(60),
+            },
             move_batch(),
-            ComputeCommand::Certificate(CertificateCommand::Add { name: "a.b".to_owned(), server: Some(SERVER) }),
+            ComputeCommand::Certificate(CertificateCommand::Add {
+                name: "a.b".to_owned(),
+                server: Some(SERVER),
+            }),
             ComputeCommand::Purge(SERVER),
-            ComputeCommand::Undelete { server: SERVER, new_name: Some(text("b")) },
-            ComputeCommand::LeaveBehind { pool: PoolRef { host: HostId::new(2), pool: text("main") }, server: SERVER },
+            ComputeCommand::Undelete {
+                server: SERVER,
+                new_name: Some(text("b")),
+            },
+            ComputeCommand::LeaveBehind {
+                pool: PoolRef {
+                    host: HostId::new(2),
+                    pool: text("main"),
+                },
+                server: SERVER,
+            },
             ComputeCommand::SetTollFraudSettings(Default::default()),
             ComputeCommand::Probed(Box::new(Probed {
                 claim: AddressClaim::Undelete(SERVER, None),
@@ -444,11 +852,17 @@ fn commands() -> Vec<ComputeCommand> {
             })),
             ComputeCommand::ChangeDataset(Dataset {
                 name: text("vault"),
-                place: PoolRef { host: HostId::new(3), pool: text("main") },
+                place: PoolRef {
+                    host: HostId::new(3),
+                    pool: text("main"),
+                },
                 retention: last(2),
                 tests_each_backup: true,
             }),
-            ComputeCommand::TestCall { server: SERVER, command: TestCallCommand::Set(test_calls::account("199", "600")) },
+            ComputeCommand::TestCall {
+                server: SERVER,
+                command: TestCallCommand::Set(test_calls::account("199", "600")),
+            },
             ComputeCommand::SetHome(Default::default()),
             ComputeCommand::AllowTollCalls(SERVER),
         ],
@@ -457,8 +871,15 @@ fn commands() -> Vec<ComputeCommand> {
 }
 
 fn move_batch() -> ComputeCommand {
-    let work = BatchWork { action: BatchAction::Move, to: Some(TWO), idle_seconds: Some(60) };
-    ComputeCommand::Batch(BatchCommand::Order { work, servers: vec![SERVER] })
+    let work = BatchWork {
+        action: BatchAction::Move,
+        to: Some(TWO),
+        idle_seconds: Some(60),
+    };
+    ComputeCommand::Batch(BatchCommand::Order {
+        work,
+        servers: vec![SERVER],
+    })
 }
 
 fn further_routing_commands() -> [ComputeCommand; 6] {
@@ -468,13 +889,23 @@ fn further_routing_commands() -> [ComputeCommand; 6] {
         closes_others: Some(true),
         ..Default::default()
     };
-    let remove = RoutingCommand::RemoveForward { server: SERVER, protocol: Protocol::Tcp, ports: PortRange::single(5070) };
+    let remove = RoutingCommand::RemoveForward {
+        server: SERVER,
+        protocol: Protocol::Tcp,
+        ports: PortRange::single(5070),
+    };
     [
         routing::span("lan", true),
         routing::forward(SERVER, (5070, 5070), 5060, None),
         ComputeCommand::Routing(remove),
-        ComputeCommand::Routing(RoutingCommand::MoveForwards { server: SERVER, address: Some(routing::PUBLIC) }),
-        ComputeCommand::Routing(RoutingCommand::ChangePorts { server: SERVER, change: ports }),
+        ComputeCommand::Routing(RoutingCommand::MoveForwards {
+            server: SERVER,
+            address: Some(routing::PUBLIC),
+        }),
+        ComputeCommand::Routing(RoutingCommand::ChangePorts {
+            server: SERVER,
+            change: ports,
+        }),
         ComputeCommand::Routing(RoutingCommand::SetEncryption {
             encrypt: Some(Encrypt::Always),
             rotates: true,
@@ -494,12 +925,24 @@ fn fencing_commands() -> impl Iterator<Item = ComputeCommand> {
         FencingReport::Paths(vec![(text("lan"), path)]),
         FencingReport::Staged(vec![(SERVER, Timestamp::ZERO)]),
         FencingReport::Asked(vec![(SERVER, TWO, Some(false))]),
-        FencingReport::RanAlone { server: SERVER, pool: text("main"), holder: ONE },
+        FencingReport::RanAlone {
+            server: SERVER,
+            pool: text("main"),
+            holder: ONE,
+        },
     ];
-    let choice = ComputeCommand::Routing(RoutingCommand::SetFence { network: text("lan"), fence: NetworkFence::Gateway });
-    let reach =
-        ComputeCommand::Routing(RoutingCommand::SetReach { network: text("lan"), rules: vec!["hosts".parse().unwrap()] });
-    reports.into_iter().map(|report| ComputeCommand::Report(Report::Fencing(report))).chain([choice, reach])
+    let choice = ComputeCommand::Routing(RoutingCommand::SetFence {
+        network: text("lan"),
+        fence: NetworkFence::Gateway,
+    });
+    let reach = ComputeCommand::Routing(RoutingCommand::SetReach {
+        network: text("lan"),
+        rules: vec!["hosts".parse().unwrap()],
+    });
+    reports
+        .into_iter()
+        .map(|report| ComputeCommand::Report(Report::Fencing(report)))
+        .chain([choice, reach])
 }
 
 #[test]
@@ -511,11 +954,20 @@ fn no_command_changes_its_bytes() {
         assert_eq!(decode_command(&bytes).as_ref(), Some(&command));
         String::from_iter(bytes.iter().map(|byte| format!("{byte:02x}")))
     };
-    let waits =
-        [IdleWork::Stop(Some(5)), IdleWork::Restart].map(|work| ComputeCommand::WhenIdle { server: SERVER, work, idle_seconds: 60 });
+    let waits = [IdleWork::Stop(Some(5)), IdleWork::Restart].map(|work| ComputeCommand::WhenIdle {
+        server: SERVER,
+        work,
+        idle_seconds: 60,
+    });
     let reports = reports().into_iter().map(ComputeCommand::Report);
-    let remote = remote_commands().into_iter().skip(1).map(ComputeCommand::Remote);
-    let learnt = remote_reports().into_iter().skip(1).map(ComputeCommand::RemoteReport);
+    let remote = remote_commands()
+        .into_iter()
+        .skip(1)
+        .map(ComputeCommand::Remote);
+    let learnt = remote_reports()
+        .into_iter()
+        .skip(1)
+        .map(ComputeCommand::RemoteReport);
     let lines: Vec<_> = reports
         .chain(commands())
         .chain(waits)
@@ -523,15 +975,24 @@ fn no_command_changes_its_bytes() {
         .chain(learnt)
         .chain(further_routing_commands())
         .chain(fencing_commands())
-        .chain([ComputeCommand::TestCall { server: SERVER, command: TestCallCommand::Record(test_calls::WORKS) }])
+        .chain([ComputeCommand::TestCall {
+            server: SERVER,
+            command: TestCallCommand::Record(test_calls::WORKS),
+        }])
         .chain(
-            [BatchCommand::Cancel(BatchId::new([1; 16])), super::updates::order("true", 2, vec![SERVER])]
-                .map(ComputeCommand::Batch),
+            [
+                BatchCommand::Cancel(BatchId::new([1; 16])),
+                super::updates::order("true", 2, vec![SERVER]),
+            ]
+            .map(ComputeCommand::Batch),
         )
         .chain(customer_commands().into_iter().skip(1))
         .map(line)
         .collect();
-    let missing: Vec<_> = lines.iter().filter(|line| !golden.contains(&line.as_str())).collect();
+    let missing: Vec<_> = lines
+        .iter()
+        .filter(|line| !golden.contains(&line.as_str()))
+        .collect();
     assert!(
         missing.is_empty(),
         "an older leader cannot read a changed command; add a variant instead: {missing:#?}"
@@ -541,7 +1002,10 @@ fn no_command_changes_its_bytes() {
         let byte = |at| u8::from_str_radix(&known[at..at + 2], 16).unwrap();
         let bytes = Vec::from_iter((0..known.len()).step_by(2).map(byte));
         let read = decode_command(&bytes).unwrap_or_else(|| panic!("{known} is no longer read"));
-        assert!(lines.contains(&line(read)), "{known} is read as another command");
+        assert!(
+            lines.contains(&line(read)),
+            "{known} is read as another command"
+        );
     }
 }
 
@@ -549,7 +1013,10 @@ fn no_command_changes_its_bytes() {
 #[test]
 fn every_command_and_report_has_a_sample() {
     let is_known = |start: &[usize]| {
-        let start: Vec<u8> = start.iter().map(|number| u8::try_from(*number).unwrap()).collect();
+        let start: Vec<u8> = start
+            .iter()
+            .map(|number| u8::try_from(*number).unwrap())
+            .collect();
         (0..256).any(|zeros| {
             decode_command::<ComputeCommand>(&[start.clone(), vec![0; zeros]].concat()).is_some()
         })

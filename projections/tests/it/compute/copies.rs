@@ -12,16 +12,25 @@ impl Cluster {
     }
 
     pub(super) fn points(&self, host: HostId) -> Vec<RecoveryPointId> {
-        self.state().points().filter(|point| point.place.host == host).map(|point| point.id).collect()
+        self.state()
+            .points()
+            .filter(|point| point.place.host == host)
+            .map(|point| point.id)
+            .collect()
     }
 
     /// A cluster with the job `geo`, a mail server, a recipient and a webhook.
     pub(super) fn mailing() -> Self {
         let mut cluster = Self::new();
         cluster.mail_to_noc();
-        let changes = vec![SettingChange::Webhook(Text::new(b"https://hooks.example.net/a"))];
+        let changes = vec![SettingChange::Webhook(Text::new(
+            b"https://hooks.example.net/a",
+        ))];
         let expected_version = cluster.world.model.settings().version;
-        cluster.order(CommandBody::ChangeSettings { expected_version, changes });
+        cluster.order(CommandBody::ChangeSettings {
+            expected_version,
+            changes,
+        });
         cluster.grant(ComputeCommand::add_schedule(geo(1)));
         cluster
     }
@@ -40,10 +49,18 @@ impl Cluster {
             ehlo_name: String::new(),
             oauth: None,
         };
-        self.order(CommandBody::mail(MailServerSet { after: Some(server), before: None }));
-        let after =
-            Notifications { recipients: vec!["noc@example.net".to_owned()], ..Notifications::default() };
-        self.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
+        self.order(CommandBody::mail(MailServerSet {
+            after: Some(server),
+            before: None,
+        }));
+        let after = Notifications {
+            recipients: vec!["noc@example.net".to_owned()],
+            ..Notifications::default()
+        };
+        self.order(CommandBody::mail(NotificationsSet {
+            after,
+            before: Notifications::default(),
+        }));
     }
 
     /// Runs `geo` with this result of its transfer. Returns whether the link is slow, if that
@@ -52,7 +69,10 @@ impl Cluster {
         self.grant(ComputeCommand::Run("geo".to_owned()));
         self.due();
         self.work_until(Some(Step::Send));
-        let is_judged = self.answer(result).iter().any(|event| event.kind() == Kind::LinkJudged);
+        let is_judged = self
+            .answer(result)
+            .iter()
+            .any(|event| event.kind() == Kind::LinkJudged);
         assert!(
             self.new_letters().is_empty(),
             "the troubles of copies are alerts, which have their own mails"
@@ -65,11 +85,22 @@ impl Cluster {
         let (index, entry) = self.world.log.last().unwrap();
         let views = &self.world.views;
         assert_eq!(views.mail.outbox.queue(Channel::Webhook).waiting().len(), 0);
-        let enclosures = RenderContext { entry: Some(entry.clone()), ..RenderContext::default() };
-        let new = views.mail.outbox.queue(Channel::Mail).waiting().filter(|message| message.index == *index);
+        let enclosures = RenderContext {
+            entry: Some(entry.clone()),
+            ..RenderContext::default()
+        };
+        let new = views
+            .mail
+            .outbox
+            .queue(Channel::Mail)
+            .waiting()
+            .filter(|message| message.index == *index);
         new.map(|message| {
             assert_eq!(message.to.as_deref(), Some("noc@example.net"));
-            Writer::new(views, "https://console").render(message, &enclosures).unwrap().text()
+            Writer::new(views, "https://console")
+                .render(message, &enclosures)
+                .unwrap()
+                .text()
         })
         .collect()
     }
@@ -77,7 +108,10 @@ impl Cluster {
 
 #[track_caller]
 pub(super) fn expect(letters: &[String], words: &[&str]) {
-    let has_all = letters.iter().zip(words).all(|(letter, words)| letter.contains(words));
+    let has_all = letters
+        .iter()
+        .zip(words)
+        .all(|(letter, words)| letter.contains(words));
     assert!(has_all && letters.len() == words.len(), "{letters:?}");
 }
 
@@ -85,29 +119,95 @@ pub(super) fn expect(letters: &[String], words: &[&str]) {
 fn a_backup_job_with_a_bad_value_is_refused_with_advice() {
     let mut cluster = Cluster::new();
     for (wanted, code, words) in [
-        (Schedule { cycle_minutes: 180, ..geo(2) }, "invalid_value", "every: '3h' is not a valid interval"),
-        (Schedule { cycle_minutes: 0, ..geo(2) }, "invalid_value", "is not a valid interval"),
-        (Schedule { start_minute: 1_440, ..geo(2) }, "invalid_value", "at: '1440'"),
-        (Schedule { time_zone: "Mars".to_owned(), ..geo(2) }, "invalid_value", "Europe/Sarajevo"),
-        (Schedule { limit_mbps: Some(0), ..geo(2) }, "invalid_value", "limit_mbps"),
+        (
+            Schedule {
+                cycle_minutes: 180,
+                ..geo(2)
+            },
+            "invalid_value",
+            "every: '3h' is not a valid interval",
+        ),
+        (
+            Schedule {
+                cycle_minutes: 0,
+                ..geo(2)
+            },
+            "invalid_value",
+            "is not a valid interval",
+        ),
+        (
+            Schedule {
+                start_minute: 1_440,
+                ..geo(2)
+            },
+            "invalid_value",
+            "at: '1440'",
+        ),
+        (
+            Schedule {
+                time_zone: "Mars".to_owned(),
+                ..geo(2)
+            },
+            "invalid_value",
+            "Europe/Sarajevo",
+        ),
+        (
+            Schedule {
+                limit_mbps: Some(0),
+                ..geo(2)
+            },
+            "invalid_value",
+            "limit_mbps",
+        ),
         (geo(0), "invalid_value", "use 1 to 64"),
         (geo(65), "invalid_value", "use 1 to 64"),
         (
-            Schedule { destination: Destination::Dataset("no".to_owned()), ..geo(2) },
+            Schedule {
+                destination: Destination::Dataset("no".to_owned()),
+                ..geo(2)
+            },
             "invalid_value",
             "dataset list",
         ),
-        (Schedule { destination: Destination::Host(HostId::new(9), 1), ..geo(2) }, "not_found", "host"),
-        (Schedule { selection: Selection::Listed(vec![ServerId::default()]), ..geo(2) }, "not_found", "server"),
+        (
+            Schedule {
+                destination: Destination::Host(HostId::new(9), 1),
+                ..geo(2)
+            },
+            "not_found",
+            "host",
+        ),
+        (
+            Schedule {
+                selection: Selection::Listed(vec![ServerId::default()]),
+                ..geo(2)
+            },
+            "not_found",
+            "server",
+        ),
     ] {
         cluster.refuse(ComputeCommand::add_schedule(wanted), code, words);
     }
     cluster.grant(ComputeCommand::add_schedule(geo(2)));
-    cluster.refuse(ComputeCommand::add_schedule(geo(2)), "already_exists", "'geo'");
-    let elsewhere = Schedule { destination: Destination::Host(THREE, 2), ..geo(2) };
+    cluster.refuse(
+        ComputeCommand::add_schedule(geo(2)),
+        "already_exists",
+        "'geo'",
+    );
+    let elsewhere = Schedule {
+        destination: Destination::Host(THREE, 2),
+        ..geo(2)
+    };
     cluster.grant(ComputeCommand::change_schedule(elsewhere));
-    let site = Schedule { destination: Destination::Site("other".to_owned(), 2), ..geo(2) };
-    cluster.refuse(ComputeCommand::change_schedule(site), "target_fixed", "add another job");
+    let site = Schedule {
+        destination: Destination::Site("other".to_owned(), 2),
+        ..geo(2)
+    };
+    cluster.refuse(
+        ComputeCommand::change_schedule(site),
+        "target_fixed",
+        "add another job",
+    );
 }
 
 #[test]
@@ -119,22 +219,40 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
         (195 + 179, Some(("03:15", 0, None))),
         (195 + 180, Some(("03:15", 0, Some(SkipReason::TooLate)))),
         (195 + 3 * 240 + 5, Some(("15:15", 3, None))),
-        (195 + 3 * 240 - 5, Some(("11:15", 2, Some(SkipReason::TooLate)))),
+        (
+            195 + 3 * 240 - 5,
+            Some(("11:15", 2, Some(SkipReason::TooLate))),
+        ),
     ] {
         let mut cluster = Cluster::new();
-        cluster.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..geo(2) }));
+        cluster.grant(ComputeCommand::add_schedule(Schedule {
+            is_enabled: true,
+            ..geo(2)
+        }));
         cluster.world.pass(minutes * 60);
-        assert_eq!(cluster.state().may_be_due(cluster.world.now), expected.is_some());
+        assert_eq!(
+            cluster.state().may_be_due(cluster.world.now),
+            expected.is_some()
+        );
         cluster.finish_runs();
         let runs = cluster.state().plan("geo").unwrap().runs.iter();
         let found: Vec<_> = runs
-            .map(|run| (run.slot.unwrap().to_string()[11..16].to_owned(), run.missed, run.skip))
+            .map(|run| {
+                (
+                    run.slot.unwrap().to_string()[11..16].to_owned(),
+                    run.missed,
+                    run.skip,
+                )
+            })
             .collect();
         assert_eq!(
             found,
             Vec::from_iter(expected.map(|(slot, missed, skip)| (slot.to_owned(), missed, skip)))
         );
-        assert_eq!(cluster.points(TWO).len(), usize::from(matches!(expected, Some((_, _, None)))));
+        assert_eq!(
+            cluster.points(TWO).len(),
+            usize::from(matches!(expected, Some((_, _, None))))
+        );
         assert!(!cluster.state().may_be_due(cluster.world.now));
     }
 }
@@ -142,10 +260,17 @@ fn of_missed_slots_only_the_last_runs_and_not_if_the_next_is_near() {
 #[test]
 fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..geo(2) }));
+    cluster.grant(ComputeCommand::add_schedule(Schedule {
+        is_enabled: true,
+        ..geo(2)
+    }));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
-    cluster.refuse(ComputeCommand::Run("geo".to_owned()), "run_at_work", "wait for its end");
+    cluster.refuse(
+        ComputeCommand::Run("geo".to_owned()),
+        "run_at_work",
+        "wait for its end",
+    );
     cluster.world.pass(4 * HOUR);
     cluster.due();
     assert_eq!(cluster.last_run("geo").skip, Some(SkipReason::StillRunning));
@@ -155,23 +280,38 @@ fn a_run_at_work_makes_the_next_slot_skip_and_refuses_run_now() {
     cluster.world.pass(24 * HOUR);
     assert_eq!(cluster.due(), [], "it is paused");
     cluster.run("geo");
-    assert_eq!((cluster.last_run("geo").slot, cluster.last_run("geo").state()), (None, RunState::Completed));
+    assert_eq!(
+        (
+            cluster.last_run("geo").slot,
+            cluster.last_run("geo").state()
+        ),
+        (None, RunState::Completed)
+    );
 }
 
 #[test]
 fn a_run_with_a_limited_rate_copies_one_server_at_a_time_and_the_oldest_point_first() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::add_schedule(Schedule { limit_mbps: Some(100), ..geo(2) }));
+    cluster.grant(ComputeCommand::add_schedule(Schedule {
+        limit_mbps: Some(100),
+        ..geo(2)
+    }));
     cluster.run("geo");
     let other = cluster.create(new("other"));
-    cluster.create(NewServer { host: Some(TWO), ..new("there") });
+    cluster.create(NewServer {
+        host: Some(TWO),
+        ..new("there")
+    });
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     assert_eq!(cluster.last_run("geo").waiting, [other, cluster.pbx]);
     cluster.due();
     assert_eq!(cluster.due(), []);
     cluster.answer(trouble(ProblemCode::NoSpace));
     cluster.finish_runs();
-    assert_eq!(cluster.last_run("geo").state(), RunState::CompletedWithErrors);
+    assert_eq!(
+        cluster.last_run("geo").state(),
+        RunState::CompletedWithErrors
+    );
 }
 
 #[test]
@@ -179,9 +319,16 @@ fn a_host_sends_and_receives_two_full_copies_at_once_and_four_of_changes() {
     let mut cluster = Cluster::new();
     let four = cluster.add_host(4);
     for (number, host) in [ONE; 5].into_iter().chain([THREE; 2]).enumerate() {
-        cluster.create(NewServer { host: Some(host), ..new(&format!("vps{number}")) });
+        cluster.create(NewServer {
+            host: Some(host),
+            ..new(&format!("vps{number}"))
+        });
     }
-    let far = Schedule { name: "far".to_owned(), destination: Destination::Host(four, 1), ..geo(2) };
+    let far = Schedule {
+        name: "far".to_owned(),
+        destination: Destination::Host(four, 1),
+        ..geo(2)
+    };
     for job in [far, geo(2)] {
         cluster.grant(ComputeCommand::add_schedule(job));
     }
@@ -193,14 +340,25 @@ fn a_host_sends_and_receives_two_full_copies_at_once_and_four_of_changes() {
         let mut most_received = 0;
         let mut most_open = 0;
         while let open @ [oldest, ..] = &cluster.start_due()[..] {
-            let received = |host| open.iter().filter(|task| task.work.target().unwrap().host == host).count();
+            let received = |host| {
+                open.iter()
+                    .filter(|task| task.work.target().unwrap().host == host)
+                    .count()
+            };
             most_sent = most_sent.max(open.iter().filter(|task| task.at.host == ONE).count());
             most_received = most_received.max(received(TWO)).max(received(four));
             most_open = most_open.max(open.len());
             cluster.work_on(oldest.id, None);
         }
-        assert_eq!((most_sent, most_received, most_open), expected, "a busy source holds up no other");
-        assert_eq!(["far", "geo"].map(|name| cluster.last_run(name).tally.completed), [8, 8]);
+        assert_eq!(
+            (most_sent, most_received, most_open),
+            expected,
+            "a busy source holds up no other"
+        );
+        assert_eq!(
+            ["far", "geo"].map(|name| cluster.last_run(name).tally.completed),
+            [8, 8]
+        );
     }
 }
 
@@ -225,7 +383,10 @@ fn a_point_goes_only_when_a_newer_one_is_whole_and_no_task_holds_it() {
         cluster.run("geo");
         made.push(cluster.task().point());
     }
-    assert_eq!((cluster.points(TWO), cluster.points(ONE)), (made[1..].to_vec(), made[2..].to_vec()));
+    assert_eq!(
+        (cluster.points(TWO), cluster.points(ONE)),
+        (made[1..].to_vec(), made[2..].to_vec())
+    );
     cluster.grant(ComputeCommand::change_schedule(geo(1)));
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.due();
@@ -233,26 +394,45 @@ fn a_point_goes_only_when_a_newer_one_is_whole_and_no_task_holds_it() {
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert_eq!(cluster.points(TWO), made[1..]);
     cluster.grant(ComputeCommand::RestoreTest(made[2]));
-    cluster.refuse(ComputeCommand::RemovePoint(made[2]), "still_in_use", "tasks at work");
+    cluster.refuse(
+        ComputeCommand::RemovePoint(made[2]),
+        "still_in_use",
+        "tasks at work",
+    );
     cluster.run("geo");
-    assert_eq!((cluster.points(TWO).len(), cluster.points(TWO)[0]), (2, made[2]));
+    assert_eq!(
+        (cluster.points(TWO).len(), cluster.points(TWO)[0]),
+        (2, made[2])
+    );
 }
 
 #[test]
 fn a_dataset_keeps_what_its_retention_says_also_of_a_deleted_server() {
     let mut cluster = Cluster::new();
-    for command in backups(Retention { daily: 2, ..last(2) }, false) {
- cluster.grant(command);
-}
+    for command in backups(
+        Retention {
+            daily: 2,
+            ..last(2)
+        },
+        false,
+    ) {
+        cluster.grant(command);
+    }
     for _ in 0..15 {
         cluster.run("nightly");
         cluster.world.pass(8 * HOUR);
     }
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    let times: Vec<_> =
-        cluster.state().points().map(|point| point.taken_at.to_string()[8..13].to_owned()).collect();
+    let times: Vec<_> = cluster
+        .state()
+        .points()
+        .map(|point| point.taken_at.to_string()[8..13].to_owned())
+        .collect();
     assert_eq!(times, ["04T16", "05T16", "06T08", "06T16"]);
-    let remove = |with_backups| ComputeCommand::RemoveDataset { name: "vault".to_owned(), with_backups };
+    let remove = |with_backups| ComputeCommand::RemoveDataset {
+        name: "vault".to_owned(),
+        with_backups,
+    };
     cluster.refuse(remove(true), "still_in_use", "backup jobs");
     cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
     cluster.refuse(remove(false), "still_in_use", "--with-backups");
@@ -269,7 +449,12 @@ fn a_checked_dataset_tries_each_new_backup() {
     cluster.run("nightly");
     assert_eq!(
         (cluster.task().work, cluster.task().host()),
-        (TaskKind::RestoreTest { point: cluster.points(THREE)[0] }, THREE)
+        (
+            TaskKind::RestoreTest {
+                point: cluster.points(THREE)[0]
+            },
+            THREE
+        )
     );
     cluster.work_until(None);
     assert!(cluster.server("pbx").replica_tested_at.is_some());
@@ -283,7 +468,14 @@ fn an_exclusion_from_the_next_backup_ends_by_itself_and_spares_replication() {
         for command in backups(last(5), false) {
             cluster.grant(command);
         }
-        cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange { exclusion: Some(exclusion), ..ServerChange::default() }, options: Vec::new() });
+        cluster.grant(ComputeCommand::Change {
+            server: cluster.pbx,
+            change: ServerChange {
+                exclusion: Some(exclusion),
+                ..ServerChange::default()
+            },
+            options: Vec::new(),
+        });
         cluster.replicate();
         assert_eq!(cluster.points(TWO).len(), 1);
         for count in expected {
@@ -318,17 +510,33 @@ fn a_clone_joins_the_replication_job_that_it_names() {
     cluster.refuse(clone("no"), "invalid_value", "palisade replication list");
     cluster.complete(clone("geo"));
     cluster.run("geo");
-    assert_eq!((cluster.points(TWO).len(), cluster.server("copy").profile.exclusion), (2, exclusion));
+    assert_eq!(
+        (
+            cluster.points(TWO).len(),
+            cluster.server("copy").profile.exclusion
+        ),
+        (2, exclusion)
+    );
 }
 
 #[test]
 fn a_server_counts_as_failing_from_a_failed_copy_until_a_good_one() {
     let mut cluster = Cluster::mailing();
-    for (result, is_failing) in
-        [(Ok(sent(FAST)), false), (trouble(ProblemCode::NoSpace), true), (Ok(sent(FAST)), false)]
-    {
+    for (result, is_failing) in [
+        (Ok(sent(FAST)), false),
+        (trouble(ProblemCode::NoSpace), true),
+        (Ok(sent(FAST)), false),
+    ] {
         cluster.copy_with(result);
-        assert_eq!(cluster.state().plan("geo").unwrap().failing.contains(&cluster.pbx), is_failing);
+        assert_eq!(
+            cluster
+                .state()
+                .plan("geo")
+                .unwrap()
+                .failing
+                .contains(&cluster.pbx),
+            is_failing
+        );
     }
 }
 
@@ -336,9 +544,19 @@ fn a_server_counts_as_failing_from_a_failed_copy_until_a_good_one() {
 fn a_low_rate_is_recorded_once_a_day_and_only_if_the_link_is_to_blame() {
     let mut cluster = Cluster::mailing();
     let at = |mbps: u64, limiter| {
-        Ok(sent(Rate { bytes: mbps * 1_000_000, millis: 8_000, busy_millis: 8_000, limiter }))
+        Ok(sent(Rate {
+            bytes: mbps * 1_000_000,
+            millis: 8_000,
+            busy_millis: 8_000,
+            limiter,
+        }))
     };
-    for limiter in [Limiter::Source, Limiter::Target, Limiter::Limit, Limiter::TooLittleData] {
+    for limiter in [
+        Limiter::Source,
+        Limiter::Target,
+        Limiter::Limit,
+        Limiter::TooLittleData,
+    ] {
         assert_eq!(cluster.copy_with(at(19, limiter)), None);
     }
     for (hours, mbps, is_slow) in [
@@ -351,6 +569,10 @@ fn a_low_rate_is_recorded_once_a_day_and_only_if_the_link_is_to_blame() {
         (2, 19, Some(true)),
     ] {
         cluster.world.pass(hours * HOUR);
-        assert_eq!(cluster.copy_with(at(mbps, Limiter::Link)), is_slow, "{mbps} Mbps");
+        assert_eq!(
+            cluster.copy_with(at(mbps, Limiter::Link)),
+            is_slow,
+            "{mbps} Mbps"
+        );
     }
 }

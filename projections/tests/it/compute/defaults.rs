@@ -22,7 +22,11 @@ impl Cluster {
         }
         let copy_every = Some(ReplicationInterval::Default);
         let failover = Some(FailoverMode::Automatic);
-        self.grant(ComputeCommand::SetDefaults(DefaultsChange { copy_every, failover, ..all_off() }));
+        self.grant(ComputeCommand::SetDefaults(DefaultsChange {
+            copy_every,
+            failover,
+            ..all_off()
+        }));
         self.settle_copies();
     }
 
@@ -34,7 +38,11 @@ impl Cluster {
 
     /// Lets every server start, and makes all copies that are due.
     pub(super) fn settle_copies(&mut self) {
-        for name in Vec::from_iter(self.state().servers().map(|server| server.profile.name.clone())) {
+        for name in Vec::from_iter(
+            self.state()
+                .servers()
+                .map(|server| server.profile.name.clone()),
+        ) {
             self.observe(&name, Condition::Running(None));
         }
         while let Some(task) = self.start_due().first() {
@@ -44,10 +52,14 @@ impl Cluster {
     }
 
     pub(super) fn finish_routines(&mut self, result: RoutineResult) {
-        let open = Vec::from_iter(self.state().routines().map(|(id, routine)| (routine.from.host, id, routine.run)));
+        let open = Vec::from_iter(
+            self.state()
+                .routines()
+                .map(|(id, routine)| (routine.from.host, id, routine.run)),
+        );
         for (host, id, run) in open {
- self.report(host, Report::Routines(vec![(id, run, result)]));
-}
+            self.report(host, Report::Routines(vec![(id, run, result)]));
+        }
     }
 
     fn next_round(&mut self) {
@@ -80,10 +92,19 @@ fn routine_copies_keep_two_points_and_mark_the_older_ones_for_removal() {
         cluster.finish_routines(RoutineResult::Changed);
         cluster.finish_routines(RoutineResult::Copied(9));
     }
-    assert_eq!((cluster.replicas_of("pbx").len(), cluster.state().leftovers().count()), (2, 6));
+    assert_eq!(
+        (
+            cluster.replicas_of("pbx").len(),
+            cluster.state().leftovers().count()
+        ),
+        (2, 6)
+    );
     for host in [ONE, TWO, THREE] {
-        let leftovers =
-            cluster.state().leftovers().map(|(left, _)| left.clone()).filter(|left| left.place.host == host);
+        let leftovers = cluster
+            .state()
+            .leftovers()
+            .map(|(left, _)| left.clone())
+            .filter(|left| left.place.host == host);
         cluster.report(host, Report::SpentRemoved(leftovers.collect()));
     }
     assert_eq!(cluster.state().leftovers().count(), 0);
@@ -95,7 +116,10 @@ fn a_routine_copy_that_fails_is_repeated_by_a_task() {
     cluster.next_round();
     cluster.finish_routines(RoutineResult::Changed);
     cluster.finish_routines(RoutineResult::Failed);
-    assert_eq!((cluster.start_due().len(), cluster.replicas_of("pbx").len()), (1, 1));
+    assert_eq!(
+        (cluster.start_due().len(), cluster.replicas_of("pbx").len()),
+        (1, 1)
+    );
 }
 
 #[test]
@@ -108,7 +132,11 @@ fn a_silent_target_is_replaced_after_five_minutes_unless_it_returns_before_the_c
         assert_eq!(cluster.start_due(), []);
         cluster.world.pass(10);
         assert_ne!(cluster.start_due()[0].work.target().unwrap().host, silent);
-        assert_eq!(cluster.replicas_of("pbx")[0].place.host, silent, "the old copy stays meanwhile");
+        assert_eq!(
+            cluster.replicas_of("pbx")[0].place.host,
+            silent,
+            "the old copy stays meanwhile"
+        );
         if returns {
             cluster.revive(silent);
             assert_eq!(cluster.start_due(), []);
@@ -125,11 +153,18 @@ fn a_silent_target_is_replaced_after_five_minutes_unless_it_returns_before_the_c
 fn full_copies_that_last_for_hours_hold_up_no_routine_copy() {
     let mut cluster = Cluster::safe();
     for number in 0..20 {
-        cluster.create(NewServer { host: Some(ONE), ..new(&format!("big{number}")) });
+        cluster.create(NewServer {
+            host: Some(ONE),
+            ..new(&format!("big{number}"))
+        });
         cluster.observe(&format!("big{number}"), Condition::Running(None));
         cluster.world.pass(300);
         assert!((1..=4).contains(&cluster.start_due().len()));
-        assert_eq!(cluster.state().routines().count(), 1, "with {number} large servers");
+        assert_eq!(
+            cluster.state().routines().count(),
+            1,
+            "with {number} large servers"
+        );
         cluster.finish_routines(RoutineResult::Unchanged);
     }
 }
@@ -141,7 +176,10 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
         let expect_changes_for = |cluster: &mut Cluster, host| {
             cluster.work_until(Some(Step::Send));
             let transfer = transfer_request(cluster.state(), &cluster.task()).unwrap();
-            assert_eq!((transfer.to_host, transfer.expected_base.is_some()), (host, true));
+            assert_eq!(
+                (transfer.to_host, transfer.expected_base.is_some()),
+                (host, true)
+            );
             cluster.work_until(None);
         };
         cluster.fail_over();
@@ -152,13 +190,21 @@ fn a_failover_and_its_failback_cost_one_full_copy() {
             cluster.start_due();
             expect_changes_for(&mut cluster, ONE);
         }
-        cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: None });
+        cluster.grant(ComputeCommand::Move {
+            server: cluster.pbx,
+            to: None,
+        });
         expect_changes_for(&mut cluster, ONE);
         cluster.clean(TWO);
         cluster.observe("pbx", Condition::Running(None));
         cluster.start_due();
         expect_changes_for(&mut cluster, TWO);
-        assert!(cluster.state().points().all(|point| point.place.host != THREE));
+        assert!(
+            cluster
+                .state()
+                .points()
+                .all(|point| point.place.host != THREE)
+        );
     }
 }
 
@@ -169,19 +215,33 @@ fn a_job_adds_its_points_and_only_the_servers_own_setting_takes_the_defaults_awa
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
     cluster.settle_copies();
     assert_eq!(cluster.replicas_of("pbx").len(), 2);
-    cluster.grant(set_option(cluster.pbx, ServerOption::CopyEvery(ReplicationInterval::Off)));
+    cluster.grant(set_option(
+        cluster.pbx,
+        ServerOption::CopyEvery(ReplicationInterval::Off),
+    ));
     cluster.settle_copies();
-    let purposes = Vec::from_iter(cluster.replicas_of("pbx").into_iter().map(|point| point.purpose));
+    let purposes = Vec::from_iter(
+        cluster
+            .replicas_of("pbx")
+            .into_iter()
+            .map(|point| point.purpose),
+    );
     assert_eq!(purposes, [SnapshotPurpose::Replica("geo".to_owned())]);
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
-    cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Manual)));
+    cluster.grant(set_option(
+        cluster.pbx,
+        ServerOption::Failover(OwnFailover::Manual),
+    ));
     assert_eq!(cluster.failover("pbx"), None);
 }
 
 #[test]
 fn an_upgrade_gives_back_what_a_job_had_displaced_but_keeps_the_choice_of_a_forced_one() {
-    for (mode, expected) in [(FailoverMode::Manual, Some(Ok(TWO))), (FailoverMode::Forced, None)] {
+    for (mode, expected) in [
+        (FailoverMode::Manual, Some(Ok(TWO))),
+        (FailoverMode::Forced, None),
+    ] {
         let mut cluster = Cluster::at_level(Level::new(17));
         cluster.grant(replication(geo(1), true, mode, None));
         cluster.run("geo");
@@ -197,18 +257,34 @@ fn an_upgrade_gives_back_what_a_job_had_displaced_but_keeps_the_choice_of_a_forc
 #[test]
 fn a_dataset_in_the_defaults_gets_a_backup_at_once_and_cannot_be_removed() {
     let mut cluster = Cluster::safe();
-    let change =
-        DefaultsChange { backup: Some(BackupTarget::Dataset("vault".to_owned())), ..DefaultsChange::default() };
-    cluster.refuse(ComputeCommand::SetDefaults(change.clone()), "invalid_value", "is no dataset");
-    cluster.refuse(ComputeCommand::BackUp(cluster.pbx), "no_job", "--backup DATASET");
+    let change = DefaultsChange {
+        backup: Some(BackupTarget::Dataset("vault".to_owned())),
+        ..DefaultsChange::default()
+    };
+    cluster.refuse(
+        ComputeCommand::SetDefaults(change.clone()),
+        "invalid_value",
+        "is no dataset",
+    );
+    cluster.refuse(
+        ComputeCommand::BackUp(cluster.pbx),
+        "no_job",
+        "--backup DATASET",
+    );
     cluster.grant(backups(last(2), false)[0].clone());
     cluster.grant(ComputeCommand::SetDefaults(change));
     cluster.settle_copies();
     assert!(
-        cluster.state().points().any(|point| point.purpose == SnapshotPurpose::Backup("vault".to_owned()))
+        cluster
+            .state()
+            .points()
+            .any(|point| point.purpose == SnapshotPurpose::Backup("vault".to_owned()))
     );
     cluster.refuse(
-        ComputeCommand::RemoveDataset { name: "vault".to_owned(), with_backups: true },
+        ComputeCommand::RemoveDataset {
+            name: "vault".to_owned(),
+            with_backups: true,
+        },
         "still_in_use",
         "defaults name vault",
     );
@@ -225,7 +301,13 @@ fn a_host_that_shuts_down_waits_for_the_last_copies_of_its_servers() {
     cluster.report(ONE, Report::LastCopies);
     assert!(cluster.state().awaits_last_copies(ONE));
     cluster.settle_copies();
-    assert_eq!((cluster.state().awaits_last_copies(ONE), cluster.replicas_of("pbx").len()), (false, 2));
+    assert_eq!(
+        (
+            cluster.state().awaits_last_copies(ONE),
+            cluster.replicas_of("pbx").len()
+        ),
+        (false, 2)
+    );
 }
 
 #[test]

@@ -17,7 +17,11 @@ impl Cluster {
             };
             format!("{} {state}", server.profile.name)
         };
-        self.state().drain_progress(ONE).into_iter().map(line).collect()
+        self.state()
+            .drain_progress(ONE)
+            .into_iter()
+            .map(line)
+            .collect()
     }
 
     /// Does all moves and copies that are due.
@@ -31,7 +35,10 @@ impl Cluster {
     /// Drains the first host, until the move of `pbx` waits for a moment without a call.
     fn draining() -> Self {
         let mut cluster = Self::new();
-        cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
+        cluster.grant(ComputeCommand::Drain {
+            host: ONE,
+            idle_seconds: 600,
+        });
         cluster.due();
         cluster.work_until(Some(Step::AwaitIdle));
         cluster
@@ -43,21 +50,41 @@ fn four_moves_copy_at_once_by_priority_and_one_that_waits_for_a_call_holds_up_no
     let mut cluster = Cluster::new();
     let last = ["a", "b", "c", "d", "z"].map(|name| cluster.create(new(name)))[4];
     cluster.grant(set_option(last, ServerOption::Priority(1)));
-    cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Drain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     assert!(cluster.state().may_be_due(cluster.world.now));
     let first = cluster.start_due().remove(0);
     assert_eq!(
         cluster.progress(),
-        ["z moving", "a moving", "b moving", "c moving", "d queued", "pbx queued"]
+        [
+            "z moving",
+            "a moving",
+            "b moving",
+            "c moving",
+            "d queued",
+            "pbx queued"
+        ]
     );
     cluster.work_on(first.id, Some(Step::AwaitIdle));
     cluster.start_due();
     assert_eq!(
         cluster.progress(),
-        ["z waiting", "a moving", "b moving", "c moving", "d moving", "pbx queued"]
+        [
+            "z waiting",
+            "a moving",
+            "b moving",
+            "c moving",
+            "d moving",
+            "pbx queued"
+        ]
     );
     cluster.finish_moves();
-    assert_eq!(cluster.progress(), ["z done", "a done", "b done", "c done", "d done", "pbx done"]);
+    assert_eq!(
+        cluster.progress(),
+        ["z done", "a done", "b done", "c done", "d done", "pbx done"]
+    );
     assert!(!cluster.state().may_be_due(cluster.world.now));
 }
 
@@ -67,35 +94,69 @@ fn a_server_goes_where_its_points_are_and_else_to_the_most_free_memory() {
     cluster.create(new("uncopied"));
     cluster.measure(TWO, 8, 50);
     cluster.measure(THREE, 64, 50);
-    cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Drain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     cluster.finish_moves();
-    assert_eq!(["pbx", "uncopied"].map(|name| cluster.server(name).place.host), [TWO, THREE]);
-    let copied_to = cluster.state().replicas(cluster.server("pbx")).map(|point| point.place.host);
-    assert_eq!(Vec::from_iter(copied_to), [THREE], "the drained host gets no copy");
+    assert_eq!(
+        ["pbx", "uncopied"].map(|name| cluster.server(name).place.host),
+        [TWO, THREE]
+    );
+    let copied_to = cluster
+        .state()
+        .replicas(cluster.server("pbx"))
+        .map(|point| point.place.host);
+    assert_eq!(
+        Vec::from_iter(copied_to),
+        [THREE],
+        "the drained host gets no copy"
+    );
 }
 
 #[test]
 fn a_drained_host_takes_no_server_until_it_is_undrained() {
     let mut cluster = Cluster::draining();
     cluster.finish_moves();
-    let there = || create(NewServer { host: Some(ONE), ..new("there") });
+    let there = || {
+        create(NewServer {
+            host: Some(ONE),
+            ..new("there")
+        })
+    };
     cluster.refuse(there(), "host_draining", "palisade host undrain host1");
-    cluster.refuse(ComputeCommand::Move { server: cluster.pbx, to: None }, "host_draining", "host1");
+    cluster.refuse(
+        ComputeCommand::Move {
+            server: cluster.pbx,
+            to: None,
+        },
+        "host_draining",
+        "host1",
+    );
     cluster.create(new("anywhere"));
     assert_ne!(cluster.server("anywhere").place.host, ONE);
-    cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Undrain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     cluster.grant(there());
 }
 
 #[test]
 fn a_failed_move_is_repeated_only_when_a_person_asks_again() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Drain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     cluster.due();
     cluster.answer(trouble(ProblemCode::NoSpace));
     assert_eq!(cluster.due(), []);
     assert_eq!(cluster.progress(), ["pbx failed"]);
-    cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Drain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     cluster.finish_moves();
     assert_eq!(cluster.progress(), ["pbx done"]);
 }
@@ -106,7 +167,10 @@ fn a_server_that_fits_nowhere_stays_until_there_is_room() {
     cluster.create(sized("big", 16, Some(ONE)));
     cluster.measure(TWO, 8, 50);
     cluster.measure(THREE, 8, 50);
-    cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Drain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     cluster.finish_moves();
     assert_eq!(cluster.progress(), ["big no room", "pbx done"]);
     assert!(!cluster.state().may_be_due(cluster.world.now));
@@ -120,25 +184,43 @@ fn a_second_drain_gives_the_waiting_moves_its_deadline() {
     let mut cluster = Cluster::draining();
     cluster.world.pass(100);
     assert_eq!(cluster.due(), []);
-    cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 0 });
+    cluster.grant(ComputeCommand::Drain {
+        host: ONE,
+        idle_seconds: 0,
+    });
     cluster.due();
-    assert_eq!(cluster.task().output_of(Step::AwaitIdle), Some(&Output::Overdue));
+    assert_eq!(
+        cluster.task().output_of(Step::AwaitIdle),
+        Some(&Output::Overdue)
+    );
     assert_eq!(cluster.progress(), ["pbx moving"]);
 }
 
 #[test]
 fn an_undrain_cancels_the_moves_that_have_stopped_nothing() {
     let mut cluster = Cluster::draining();
-    cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 });
-    assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Cancelled(_)))));
-    assert_eq!((cluster.due(), cluster.server("pbx").place.host), (vec![], ONE));
+    cluster.grant(ComputeCommand::Undrain {
+        host: ONE,
+        idle_seconds: 600,
+    });
+    assert!(matches!(
+        cluster.task().end,
+        Some((_, TaskOutcome::Cancelled(_)))
+    ));
+    assert_eq!(
+        (cluster.due(), cluster.server("pbx").place.host),
+        (vec![], ONE)
+    );
 }
 
 #[test]
 fn a_server_that_was_stopped_for_its_move_before_the_undrain_comes_back_too() {
     let mut cluster = Cluster::draining();
     cluster.work_until(Some(Step::LastSend));
-    cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Undrain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     assert_eq!(cluster.progress(), ["pbx queued"]);
     cluster.finish_moves();
     assert_eq!(cluster.server("pbx").place.host, ONE);
@@ -148,26 +230,54 @@ fn a_server_that_was_stopped_for_its_move_before_the_undrain_comes_back_too() {
 fn an_undrain_brings_back_all_servers_except_those_that_a_person_has_moved_on() {
     let mut cluster = Cluster::new();
     let other = cluster.create(new("other"));
-    cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Drain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     cluster.finish_moves();
-    let elsewhere = if cluster.server("other").place.host == TWO { THREE } else { TWO };
-    cluster.complete(ComputeCommand::Move { server: other, to: Some(elsewhere) });
-    cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 });
+    let elsewhere = if cluster.server("other").place.host == TWO {
+        THREE
+    } else {
+        TWO
+    };
+    cluster.complete(ComputeCommand::Move {
+        server: other,
+        to: Some(elsewhere),
+    });
+    cluster.grant(ComputeCommand::Undrain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     cluster.due();
     cluster.work_until(Some(Step::AwaitIdle));
     assert_eq!(cluster.progress(), ["pbx waiting"]);
     cluster.finish_moves();
-    assert_eq!(["pbx", "other"].map(|name| cluster.server(name).place.host), [ONE, elsewhere]);
-    assert_eq!(cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 }), []);
+    assert_eq!(
+        ["pbx", "other"].map(|name| cluster.server(name).place.host),
+        [ONE, elsewhere]
+    );
+    assert_eq!(
+        cluster.grant(ComputeCommand::Undrain {
+            host: ONE,
+            idle_seconds: 600
+        }),
+        []
+    );
 }
 
 #[test]
 fn a_server_returns_although_a_second_drain_has_moved_it_on() {
     let mut cluster = Cluster::draining();
     cluster.finish_moves();
-    cluster.grant(ComputeCommand::Drain { host: cluster.server("pbx").place.host, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Drain {
+        host: cluster.server("pbx").place.host,
+        idle_seconds: 600,
+    });
     cluster.finish_moves();
-    cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 });
+    cluster.grant(ComputeCommand::Undrain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     cluster.finish_moves();
     assert_eq!(cluster.server("pbx").place.host, ONE);
 }
@@ -175,8 +285,29 @@ fn a_server_returns_although_a_second_drain_has_moved_it_on() {
 #[test]
 fn a_drain_of_an_unknown_or_silent_host_and_a_bad_deadline_are_refused() {
     let mut cluster = Cluster::new();
-    cluster.refuse(ComputeCommand::Drain { host: HostId::new(9), idle_seconds: 600 }, "not_found", "host");
-    cluster.refuse(ComputeCommand::Drain { host: ONE, idle_seconds: u32::MAX }, "invalid_value", "deadline_seconds");
+    cluster.refuse(
+        ComputeCommand::Drain {
+            host: HostId::new(9),
+            idle_seconds: 600,
+        },
+        "not_found",
+        "host",
+    );
+    cluster.refuse(
+        ComputeCommand::Drain {
+            host: ONE,
+            idle_seconds: u32::MAX,
+        },
+        "invalid_value",
+        "deadline_seconds",
+    );
     cluster.lose(ONE);
-    cluster.refuse(ComputeCommand::Drain { host: ONE, idle_seconds: 600 }, "host_inactive", "host1");
+    cluster.refuse(
+        ComputeCommand::Drain {
+            host: ONE,
+            idle_seconds: 600,
+        },
+        "host_inactive",
+        "host1",
+    );
 }

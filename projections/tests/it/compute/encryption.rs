@@ -9,22 +9,40 @@ use super::*;
 const PUBLIC: [&str; 3] = ["192.88.99.1", "192.88.99.2", "192.88.99.3"];
 
 fn choose(encrypt: Encrypt) -> ComputeCommand {
-    ComputeCommand::Routing(RoutingCommand::SetEncryption { encrypt: Some(encrypt), rotates: false })
+    ComputeCommand::Routing(RoutingCommand::SetEncryption {
+        encrypt: Some(encrypt),
+        rotates: false,
+    })
 }
 
 /// The report of a host that has keys, and sends to one peer by this key slot.
 pub(super) fn sending(peer: HostId, key_slot: Option<KeySlot>) -> Report {
-    let keys = [0, 1].map(|generation| TunnelKey { generation, public: [7; 32] }).into();
-    Report::Encryption(HostEncryption { obstacle: None, keys, tunnels: vec![TunnelEnd { peer, key_slot }] })
+    let keys = [0, 1]
+        .map(|generation| TunnelKey {
+            generation,
+            public: [7; 32],
+        })
+        .into();
+    Report::Encryption(HostEncryption {
+        obstacle: None,
+        keys,
+        tunnels: vec![TunnelEnd { peer, key_slot }],
+    })
 }
 
 fn planned(cluster: &Cluster, addresses: [&str; 3]) -> Option<Encryption> {
-    let hosts = [ONE, TWO, THREE].into_iter().zip(addresses.map(|address| address.parse().unwrap()));
+    let hosts = [ONE, TWO, THREE]
+        .into_iter()
+        .zip(addresses.map(|address| address.parse().unwrap()));
     routing(cluster.state(), ONE, "one".to_owned(), hosts.collect()).encryption
 }
 
 fn encrypted_peers(cluster: &Cluster, addresses: [&str; 3]) -> Vec<HostId> {
-    planned(cluster, addresses).into_iter().flat_map(|plan| plan.peers).map(|peer| peer.host).collect()
+    planned(cluster, addresses)
+        .into_iter()
+        .flat_map(|plan| plan.peers)
+        .map(|peer| peer.host)
+        .collect()
 }
 
 #[test]
@@ -34,7 +52,10 @@ fn tunnels_with_a_public_end_are_encrypted_and_the_others_on_request() {
     assert_eq!(planned(&cluster, private), None);
     assert_eq!(planned(&cluster, ["fd00::1", "2001:db8::2", "::1"]), None);
     assert_eq!(encrypted_peers(&cluster, PUBLIC), [TWO, THREE]);
-    assert_eq!(encrypted_peers(&cluster, ["10.0.0.1", "10.0.0.2", "2002:c058:6301::3"]), [THREE]);
+    assert_eq!(
+        encrypted_peers(&cluster, ["10.0.0.1", "10.0.0.2", "2002:c058:6301::3"]),
+        [THREE]
+    );
     cluster.grant(choose(Encrypt::Always));
     assert_eq!(encrypted_peers(&cluster, private), [TWO, THREE]);
     cluster.grant(choose(Encrypt::Never));
@@ -46,16 +67,26 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
     let mut cluster = Cluster::new();
     cluster.see(&[BridgeState::Missing; 3]);
     let seen = |cluster: &Cluster| {
-        (cluster.state().tunnels()[0].1, planned(cluster, PUBLIC).unwrap().peers[0].refuses_clear)
+        (
+            cluster.state().tunnels()[0].1,
+            planned(cluster, PUBLIC).unwrap().peers[0].refuses_clear,
+        )
     };
     assert_eq!(seen(&cluster), (TunnelState::Clear, false));
     cluster.report(ONE, sending(TWO, Some(KeySlot::Odd)));
     assert_eq!(seen(&cluster), (TunnelState::Exposed, false));
     cluster.report(TWO, sending(ONE, Some(KeySlot::Odd)));
     assert_eq!(seen(&cluster), (TunnelState::Encrypted, true));
-    assert!(cluster.report(TWO, sending(ONE, Some(KeySlot::Odd))).is_empty());
+    assert!(
+        cluster
+            .report(TWO, sending(ONE, Some(KeySlot::Odd)))
+            .is_empty()
+    );
 
-    cluster.grant(ComputeCommand::Routing(RoutingCommand::SetEncryption { encrypt: None, rotates: true }));
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::SetEncryption {
+        encrypt: None,
+        rotates: true,
+    }));
     assert_eq!(planned(&cluster, PUBLIC).unwrap().generation, 3);
 
     let obstacle = Some(EncryptionObstacle::Kernel);
@@ -64,7 +95,10 @@ fn clear_text_is_refused_only_once_both_hosts_encrypt() {
         Report::Encryption(HostEncryption {
             obstacle,
             keys: Vec::new(),
-            tunnels: vec![TunnelEnd { peer: ONE, key_slot: None }],
+            tunnels: vec![TunnelEnd {
+                peer: ONE,
+                key_slot: None,
+            }],
         }),
     );
     assert_eq!(seen(&cluster), (TunnelState::Exposed, false));
@@ -75,8 +109,18 @@ fn a_host_without_wireguard_stops_only_new_tunnels() {
     let mut cluster = Cluster::new();
     cluster.see(&[BridgeState::Missing; 3]);
     let obstacle = Some(EncryptionObstacle::Kernel);
-    cluster.report(TWO, Report::Encryption(HostEncryption { obstacle, ..HostEncryption::default() }));
-    cluster.refuse(add_public(None), "cannot_encrypt", "has no WireGuard in its kernel; boot it with");
+    cluster.report(
+        TWO,
+        Report::Encryption(HostEncryption {
+            obstacle,
+            ..HostEncryption::default()
+        }),
+    );
+    cluster.refuse(
+        add_public(None),
+        "cannot_encrypt",
+        "has no WireGuard in its kernel; boot it with",
+    );
     cluster.grant(span("lan", true));
     cluster.grant(span("lan", false));
     cluster.refuse(span("lan", true), "cannot_encrypt", "--encrypt never");
@@ -90,8 +134,15 @@ fn a_host_gets_its_first_server_of_a_tunnelled_network_only_once_its_tunnel_is_e
     cluster.see(&[BridgeState::Missing; 3]);
     cluster.grant(span("lan", true));
     cluster.report(TWO, sending(ONE, None));
-    let move_to_two = ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) };
-    cluster.refuse(move_to_two.clone(), "cannot_encrypt", "would travel in clear text");
+    let move_to_two = ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    };
+    cluster.refuse(
+        move_to_two.clone(),
+        "cannot_encrypt",
+        "would travel in clear text",
+    );
     cluster.report(ONE, sending(TWO, Some(KeySlot::Odd)));
     cluster.report(TWO, sending(ONE, Some(KeySlot::Odd)));
     cluster.grant(move_to_two);

@@ -16,17 +16,40 @@ fn tell(cluster: &mut Cluster, command: CertificateCommand) {
 fn certified(engine: EngineKind) -> (Cluster, ServerId) {
     let mut cluster = Cluster::new();
     let mut capabilities = capabilities();
-    capabilities.pools.push(Pool { name: "disks".to_owned(), kind: StoreKind::Qcow2, ..capabilities.pools[0].clone() });
-    cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities), lease_seconds: 20 });
+    capabilities.pools.push(Pool {
+        name: "disks".to_owned(),
+        kind: StoreKind::Qcow2,
+        ..capabilities.pools[0].clone()
+    });
+    cluster.report(
+        ONE,
+        Report::Capabilities {
+            capabilities: Some(capabilities),
+            lease_seconds: 20,
+        },
+    );
     for customer in ["alpha", "bravo"] {
-        cluster.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
+        cluster.order(CommandBody::account(CustomerCreated {
+            customer: customer.to_owned(),
+        }));
     }
     let source = Source::Image("/srv/pbx.ova".to_owned());
     let server = cluster.create(match engine {
         EngineKind::Lxc => new("phones"),
-        EngineKind::Qemu => NewServer { engine: Some(engine), may_emulate: true, source, ..new("phones") },
+        EngineKind::Qemu => NewServer {
+            engine: Some(engine),
+            may_emulate: true,
+            source,
+            ..new("phones")
+        },
     });
-    tell(cluster.certify(), CertificateCommand::Add { name: NAME.to_owned(), server: Some(server) });
+    tell(
+        cluster.certify(),
+        CertificateCommand::Add {
+            name: NAME.to_owned(),
+            server: Some(server),
+        },
+    );
     issue(&mut cluster, "first");
     install(&mut cluster, "first", None);
     (cluster, server)
@@ -45,9 +68,24 @@ fn issue(cluster: &mut Cluster, serial: &str) {
         pem: sealed(),
     };
     tell(cluster, CertificateCommand::Issued(issued.clone()));
-    assert_eq!(cluster.state().certificate_to_note(cluster.world.now), Some((subject.clone(), &issued)));
-    let CertificateIssued { names, directory, serial, .. } = issued;
-    let noted = CertificateNoted { subject, names, directory, serial, expires_at, certificate: Vec::new() };
+    assert_eq!(
+        cluster.state().certificate_to_note(cluster.world.now),
+        Some((subject.clone(), &issued))
+    );
+    let CertificateIssued {
+        names,
+        directory,
+        serial,
+        ..
+    } = issued;
+    let noted = CertificateNoted {
+        subject,
+        names,
+        directory,
+        serial,
+        expires_at,
+        certificate: Vec::new(),
+    };
     tell(cluster, CertificateCommand::Noted(noted));
     assert_eq!(cluster.state().certificate_to_note(cluster.world.now), None);
 }
@@ -64,7 +102,11 @@ fn install(cluster: &mut Cluster, serial: &str, problem: Option<&str>) {
 }
 
 fn to_revoke(cluster: &Cluster) -> Vec<&str> {
-    cluster.state().certificates_to_revoke(cluster.world.now).map(|noted| noted.serial.as_str()).collect()
+    cluster
+        .state()
+        .certificates_to_revoke(cluster.world.now)
+        .map(|noted| noted.serial.as_str())
+        .collect()
 }
 
 fn days_to_order(cluster: &Cluster) -> u64 {
@@ -73,7 +115,10 @@ fn days_to_order(cluster: &Cluster) -> u64 {
 }
 
 fn give(cluster: &mut Cluster, server: ServerId, customer: &str) {
-    cluster.grant(ComputeCommand::Customer { name: customer.to_owned(), command: CustomerCommand::TakeServer(server) });
+    cluster.grant(ComputeCommand::Customer {
+        name: customer.to_owned(),
+        command: CustomerCommand::TakeServer(server),
+    });
 }
 
 #[test]
@@ -84,17 +129,28 @@ fn a_new_owner_gets_a_new_key_and_the_older_ones_are_revoked_once_that_is_in_use
     assert!(to_revoke(&cluster).is_empty(), "a renewal revokes nothing");
     give(&mut cluster, server, "alpha");
     assert_eq!(days_to_order(&cluster), 0);
-    assert_eq!(to_revoke(&cluster), ["first"], "its key is in the snapshots");
+    assert_eq!(
+        to_revoke(&cluster),
+        ["first"],
+        "its key is in the snapshots"
+    );
     issue(&mut cluster, "third");
     install(&mut cluster, "third", Some("no room"));
-    assert!(!to_revoke(&cluster).contains(&"second"), "phones may still be shown it");
+    assert!(
+        !to_revoke(&cluster).contains(&"second"),
+        "phones may still be shown it"
+    );
     install(&mut cluster, "third", None);
     assert_eq!(to_revoke(&cluster), ["first", "second"]);
     assert_eq!(days_to_order(&cluster), 60);
 
     let subject = cluster.server("phones").subject();
-    let revoked =
-        CertificateRevoked { subject, names: Vec::new(), serial: "first".to_owned(), problem: None };
+    let revoked = CertificateRevoked {
+        subject,
+        names: Vec::new(),
+        serial: "first".to_owned(),
+        problem: None,
+    };
     tell(&mut cluster, CertificateCommand::Revoked(revoked));
     assert_eq!(to_revoke(&cluster), ["second"]);
 }
@@ -111,7 +167,10 @@ fn a_name_that_the_new_owner_does_not_get_is_revoked_at_once_also_if_it_was_remo
 #[test]
 fn only_the_copies_of_a_machine_cost_a_certificate_and_at_most_one_in_three_days() {
     let (mut cluster, container) = certified(EngineKind::Lxc);
-    cluster.grant(ComputeCommand::Enter { server: container, access: GuestAccess::Export(None) });
+    cluster.grant(ComputeCommand::Enter {
+        server: container,
+        access: GuestAccess::Export(None),
+    });
     cluster.complete(clone_of(container, "copy"));
     assert_eq!(days_to_order(&cluster), 60);
 
@@ -122,6 +181,9 @@ fn only_the_copies_of_a_machine_cost_a_certificate_and_at_most_one_in_three_days
     issue(&mut cluster, "second");
     install(&mut cluster, "second", None);
     assert_eq!(to_revoke(&cluster), ["first"]);
-    cluster.grant(ComputeCommand::Enter { server: machine, access: GuestAccess::Export(None) });
+    cluster.grant(ComputeCommand::Enter {
+        server: machine,
+        access: GuestAccess::Export(None),
+    });
     assert_eq!(days_to_order(&cluster), 3);
 }

@@ -10,7 +10,11 @@ use super::*;
 impl Cluster {
     /// The host to which a server would fail over, or why it waits for a user.
     pub(super) fn failover(&self, name: &str) -> Option<Result<HostId, FailoverHold>> {
-        Some(self.state().failover_of(self.server(name), self.world.now)?.map(|at| at.host))
+        Some(
+            self.state()
+                .failover_of(self.server(name), self.world.now)?
+                .map(|at| at.host),
+        )
     }
 
     /// Checks that `pbx` waits for a user, whatever the leader reports.
@@ -22,7 +26,11 @@ impl Cluster {
 
     /// Gives `pbx` a newer recovery point on the third host.
     fn add_second_target(&mut self, mode: FailoverMode) {
-        let far = Schedule { name: "far".to_owned(), destination: Destination::Host(THREE, 1), ..geo(2) };
+        let far = Schedule {
+            name: "far".to_owned(),
+            destination: Destination::Host(THREE, 1),
+            ..geo(2)
+        };
         self.grant(replication(far, true, mode, None));
         self.run("far");
     }
@@ -32,13 +40,23 @@ impl Cluster {
 fn a_server_of_a_silent_host_fails_over_to_its_newest_point() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.run("geo");
-    assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), [], "its host answers");
+    assert_eq!(
+        cluster.report(THREE, Report::FailOver(cluster.pbx)),
+        [],
+        "its host answers"
+    );
     cluster.fail_over();
     assert!(cluster.task().is_failover());
     assert_eq!(cluster.task().source_point(), cluster.points(TWO).pop());
-    assert_eq!((cluster.server("pbx").place.host, cluster.failover("pbx")), (TWO, None));
+    assert_eq!(
+        (cluster.server("pbx").place.host, cluster.failover("pbx")),
+        (TWO, None)
+    );
     let (model, views) = crate::world::replay(&cluster.world.log);
-    assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
+    assert_eq!(
+        projections::state_hash(&model, &views),
+        cluster.world.hash()
+    );
 }
 
 #[test]
@@ -46,11 +64,18 @@ fn only_a_server_that_is_on_and_has_an_automatic_job_fails_over() {
     for (mode, is_on) in [(Manual, true), (Forced, true), (Automatic, false)] {
         let mut cluster = Cluster::protected(mode);
         if !is_on {
-            cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
+            cluster.grant(ComputeCommand::Stop {
+                server: cluster.pbx,
+                grace_seconds: None,
+            });
         }
         cluster.lose(ONE);
         assert_eq!(cluster.failover("pbx"), None, "{mode:?}");
-        assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), [], "{mode:?}");
+        assert_eq!(
+            cluster.report(THREE, Report::FailOver(cluster.pbx)),
+            [],
+            "{mode:?}"
+        );
     }
 }
 
@@ -68,7 +93,14 @@ fn a_server_that_fails_over_uses_the_newest_point_of_any_job() {
     cluster.add_second_target(Manual);
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(THREE)));
-    assert_eq!(cluster.state().best_recovery(cluster.server("pbx")).unwrap().host, THREE);
+    assert_eq!(
+        cluster
+            .state()
+            .best_recovery(cluster.server("pbx"))
+            .unwrap()
+            .host,
+        THREE
+    );
 }
 
 #[test]
@@ -90,7 +122,12 @@ fn a_server_that_is_on_its_way_books_the_memory_of_its_target() {
 fn a_target_that_is_full_drained_or_has_just_failed_gives_way_to_one_with_an_older_point() {
     let obstacles: [fn(&mut Cluster); 3] = [
         |cluster| drop(cluster.measure(THREE, 8, 1)),
-        |cluster| drop(cluster.grant(ComputeCommand::Drain { host: THREE, idle_seconds: 60 })),
+        |cluster| {
+            drop(cluster.grant(ComputeCommand::Drain {
+                host: THREE,
+                idle_seconds: 60,
+            }))
+        },
         |cluster| {
             cluster.report(THREE, Report::FailOver(cluster.pbx));
             cluster.answer(trouble(ProblemCode::NoSpace));
@@ -115,10 +152,15 @@ fn a_point_that_was_too_old_when_its_host_fell_silent_needs_a_person() {
         cluster.world.pass(limit - 1);
         cluster.lose(ONE);
         cluster.world.pass(86_400);
-        assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)), "the time since then does not count");
+        assert_eq!(
+            cluster.failover("pbx"),
+            Some(Ok(TWO)),
+            "the time since then does not count"
+        );
         cluster.revive(ONE);
         cluster.lose(ONE);
-        let Some(Err(hold @ FailoverHold::TooOld { limit: allowed, .. })) = cluster.failover("pbx") else {
+        let Some(Err(hold @ FailoverHold::TooOld { limit: allowed, .. })) = cluster.failover("pbx")
+        else {
             panic!()
         };
         assert_eq!(allowed, Duration::from_secs(limit));
@@ -132,8 +174,17 @@ fn a_server_without_a_point_on_a_working_host_has_no_target() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.create(new("uncopied"));
     cluster.lose(ONE);
-    assert_eq!(cluster.failover("uncopied"), Some(Err(FailoverHold::NoTarget)));
-    cluster.report(TWO, Report::Capabilities { capabilities: None, lease_seconds: 20 });
+    assert_eq!(
+        cluster.failover("uncopied"),
+        Some(Err(FailoverHold::NoTarget))
+    );
+    cluster.report(
+        TWO,
+        Report::Capabilities {
+            capabilities: None,
+            lease_seconds: 20,
+        },
+    );
     cluster.expect_hold(FailoverHold::NoTarget);
 }
 
@@ -157,7 +208,10 @@ fn a_move_by_a_person_clears_the_count_of_failovers() {
     for _ in 0..=MAX_FAILOVERS_AN_HOUR {
         cluster.fail_over();
         cluster.revive(ONE);
-        cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: None });
+        cluster.complete(ComputeCommand::Move {
+            server: cluster.pbx,
+            to: None,
+        });
         cluster.clean(TWO);
         cluster.finish_runs();
     }
@@ -166,9 +220,12 @@ fn a_move_by_a_person_clears_the_count_of_failovers() {
 
 #[test]
 fn more_than_a_third_of_the_hosts_falling_silent_at_once_starts_no_failover() {
-    for (hosts, seconds_apart, has_stopped, is_held) in
-        [(5, 0, false, true), (6, 0, false, false), (5, 60, false, false), (5, 0, true, false)]
-    {
+    for (hosts, seconds_apart, has_stopped, is_held) in [
+        (5, 0, false, true),
+        (6, 0, false, false),
+        (5, 60, false, false),
+        (5, 0, true, false),
+    ] {
         let mut cluster = Cluster::protected(Automatic);
         for number in 4..=hosts {
             cluster.add_host(number);
@@ -177,8 +234,16 @@ fn more_than_a_third_of_the_hosts_falling_silent_at_once_starts_no_failover() {
         cluster.lose(THREE);
         cluster.world.pass(seconds_apart);
         cluster.lose(ONE);
-        let expected = if is_held { Err(FailoverHold::ManyHosts) } else { Ok(TWO) };
-        assert_eq!(cluster.failover("pbx"), Some(expected), "{hosts} {seconds_apart} {has_stopped}");
+        let expected = if is_held {
+            Err(FailoverHold::ManyHosts)
+        } else {
+            Ok(TWO)
+        };
+        assert_eq!(
+            cluster.failover("pbx"),
+            Some(expected),
+            "{hosts} {seconds_apart} {has_stopped}"
+        );
     }
 }
 
@@ -186,12 +251,26 @@ fn more_than_a_third_of_the_hosts_falling_silent_at_once_starts_no_failover() {
 fn a_server_that_waits_for_a_person_gives_up_its_lease_and_its_takeover_must_be_forced() {
     for mode in [Manual, Forced] {
         let mut cluster = Cluster::protected(mode);
-        assert_eq!(cluster.report(TWO, Report::Waive(vec![cluster.pbx])), [], "only its own host may ask");
+        assert_eq!(
+            cluster.report(TWO, Report::Waive(vec![cluster.pbx])),
+            [],
+            "only its own host may ask"
+        );
         cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
         cluster.lose(ONE);
-        cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
+        cluster.refuse(
+            cluster.takeover(false),
+            "host_inactive",
+            "--i-know-the-source-is-off",
+        );
         cluster.complete(cluster.takeover(true));
-        assert_eq!((cluster.server("pbx").place.host, cluster.server("pbx").waived_at), (TWO, None));
+        assert_eq!(
+            (
+                cluster.server("pbx").place.host,
+                cluster.server("pbx").waived_at
+            ),
+            (TWO, None)
+        );
     }
 }
 
@@ -199,7 +278,10 @@ fn a_server_that_waits_for_a_person_gives_up_its_lease_and_its_takeover_must_be_
 fn a_server_that_has_given_up_its_lease_fails_over_only_once_it_has_one_again() {
     let mut cluster = Cluster::protected(Manual);
     cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
-    cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Automatic)));
+    cluster.grant(set_option(
+        cluster.pbx,
+        ServerOption::Failover(OwnFailover::Automatic),
+    ));
     cluster.lose(ONE);
     cluster.expect_hold(FailoverHold::NoLease);
     cluster.revive(ONE);
@@ -215,14 +297,22 @@ fn a_server_whose_forwards_end_with_its_host_gives_up_its_lease() {
         let mut cluster = Cluster::protected(Automatic);
         if is_tied {
             cluster.see(&[BridgeState::Missing; 3]);
-            cluster.grant(super::routing::forward(cluster.pbx, (5060, 5060), 5060, None));
+            cluster.grant(super::routing::forward(
+                cluster.pbx,
+                (5060, 5060),
+                5060,
+                None,
+            ));
         } else {
             cluster.forward_pbx(Some("switch"));
         }
         cluster.report(ONE, Report::Waive(vec![cluster.pbx]));
         assert_eq!(cluster.state().has_lease(cluster.server("pbx")), !is_tied);
         cluster.lose(ONE);
-        assert_eq!(cluster.failover("pbx") == Some(Err(FailoverHold::AddressStays)), is_tied);
+        assert_eq!(
+            cluster.failover("pbx") == Some(Err(FailoverHold::AddressStays)),
+            is_tied
+        );
     }
 }
 
@@ -238,9 +328,16 @@ fn a_manual_failover_keeps_its_lease_until_all_hosts_are_upgraded() {
 #[test]
 fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_is_back() {
     let mut cluster = Cluster::protected(Automatic);
-    assert_eq!(cluster.report(ONE, Report::Waive(vec![cluster.pbx])), [], "the target is there");
+    assert_eq!(
+        cluster.report(ONE, Report::Waive(vec![cluster.pbx])),
+        [],
+        "the target is there"
+    );
     let stopped = cluster.promise(TWO, Some(LeaseAbsence::Stopped(3_600)));
-    assert_eq!(Vec::from_iter(stopped.iter().map(Event::kind)), [Kind::LeasePolicySet, Kind::LeasesWaived]);
+    assert_eq!(
+        Vec::from_iter(stopped.iter().map(Event::kind)),
+        [Kind::LeasePolicySet, Kind::LeasesWaived]
+    );
     cluster.promise(TWO, None);
     cluster.lose(ONE);
     cluster.expect_hold(FailoverHold::NoLease);
@@ -248,7 +345,10 @@ fn a_target_that_stops_waives_the_lease_and_no_failover_follows_until_the_lease_
     cluster.revive(ONE);
     let waived_at = cluster.server("pbx").waived_at.unwrap();
     let earlier = waived_at.before(Duration::from_secs(1));
-    assert_eq!(cluster.report(ONE, Report::Leased(vec![(cluster.pbx, earlier)])), []);
+    assert_eq!(
+        cluster.report(ONE, Report::Leased(vec![(cluster.pbx, earlier)])),
+        []
+    );
     cluster.report(ONE, Report::Leased(vec![(cluster.pbx, waived_at)]));
     cluster.lose(ONE);
     assert_eq!(cluster.failover("pbx"), Some(Ok(TWO)));
@@ -273,21 +373,36 @@ fn bad_failover_settings_are_refused_with_advice() {
             "max_age_seconds",
         );
     }
-    let [dataset, ComputeCommand::DefineSchedule(ScheduleDefinition { schedule: nightly, .. })] =
-        backups(last(1), false)
+    let [
+        dataset,
+        ComputeCommand::DefineSchedule(ScheduleDefinition {
+            schedule: nightly, ..
+        }),
+    ] = backups(last(1), false)
     else {
         panic!()
     };
     cluster.grant(dataset);
-    cluster.refuse(replication(nightly, true, Automatic, None), "invalid_value", "is for replication jobs");
-    cluster.refuse(set_option(cluster.pbx, ServerOption::Priority(1_001)), "invalid_value", "from 0 to 1000");
+    cluster.refuse(
+        replication(nightly, true, Automatic, None),
+        "invalid_value",
+        "is for replication jobs",
+    );
+    cluster.refuse(
+        set_option(cluster.pbx, ServerOption::Priority(1_001)),
+        "invalid_value",
+        "from 0 to 1000",
+    );
 }
 
 #[test]
 fn a_change_by_an_older_command_keeps_the_failover_settings() {
     let mut cluster = Cluster::protected(Automatic);
     cluster.grant(ComputeCommand::change_schedule(geo(3)));
-    assert_eq!(cluster.state().plan("geo").unwrap().failover.mode, Automatic);
+    assert_eq!(
+        cluster.state().plan("geo").unwrap().failover.mode,
+        Automatic
+    );
 }
 
 #[test]
@@ -295,15 +410,33 @@ fn a_server_that_ran_alone_stays_there_and_its_former_data_is_left_behind() {
     for (holder, winner, loser) in [(ONE, TWO, ONE), (THREE, ONE, TWO)] {
         let mut cluster = Cluster::protected(Automatic);
         let server = cluster.pbx;
-        let pool = cluster.state().replicas(cluster.server("pbx")).next().unwrap().place.pool.clone();
+        let pool = cluster
+            .state()
+            .replicas(cluster.server("pbx"))
+            .next()
+            .unwrap()
+            .place
+            .pool
+            .clone();
         cluster.lose(ONE);
         cluster.report(THREE, Report::FailOver(server));
-        let ran = Report::Fencing(projections::decide::FencingReport::RanAlone { server, pool, holder });
+        let ran = Report::Fencing(projections::decide::FencingReport::RanAlone {
+            server,
+            pool,
+            holder,
+        });
         assert_ne!(cluster.report(TWO, ran.clone()), []);
-        let left =
-            cluster.state().leftovers().filter(|(leftover, _)| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
-        let left = Vec::from_iter(left.map(|(leftover, _)| (leftover.place.host, leftover.remains.kept_as().is_some())));
-        assert_eq!((cluster.server("pbx").place.host, left), (winner, vec![(loser, true)]));
+        let left = cluster
+            .state()
+            .leftovers()
+            .filter(|(leftover, _)| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
+        let left = Vec::from_iter(
+            left.map(|(leftover, _)| (leftover.place.host, leftover.remains.kept_as().is_some())),
+        );
+        assert_eq!(
+            (cluster.server("pbx").place.host, left),
+            (winner, vec![(loser, true)])
+        );
         assert_eq!(cluster.report(TWO, ran), []);
     }
 }

@@ -31,19 +31,37 @@ impl Cluster {
         }
         lapses.due(
             self.state(),
-            Leader { host: THREE, since: Duration::ZERO, now: seconds(100), log_now: self.world.now },
+            Leader {
+                host: THREE,
+                since: Duration::ZERO,
+                now: seconds(100),
+                log_now: self.world.now,
+            },
         )
     }
 
     /// The first second in which the leader reports on the first host, given these pings.
-    fn first_stall_report(&self, elected: u64, ping: impl Fn(u64) -> Option<(u64, bool, bool)>) -> Option<u64> {
+    fn first_stall_report(
+        &self,
+        elected: u64,
+        ping: impl Fn(u64) -> Option<(u64, bool, bool)>,
+    ) -> Option<u64> {
         let mut stalls = Stalls::default();
         (0..60).find(|at| {
             let progress = ping(*at).map(|(applied, is_behind, misses_renewals)| {
-                (ONE, Progress { applied: LogIndex::new(applied), is_behind, misses_renewals })
+                (
+                    ONE,
+                    Progress {
+                        applied: LogIndex::new(applied),
+                        is_behind,
+                        misses_renewals,
+                    },
+                )
             });
             stalls.follow(progress.into_iter(), seconds(*at));
-            !stalls.due(self.state(), seconds(elected), seconds(*at)).is_empty()
+            !stalls
+                .due(self.state(), seconds(elected), seconds(*at))
+                .is_empty()
         })
     }
 }
@@ -51,13 +69,35 @@ impl Cluster {
 #[test]
 fn a_host_has_stalled_after_a_lease_without_progress_or_without_a_renewal() {
     let mut cluster = Cluster::protected(Automatic);
-    assert_eq!(cluster.first_stall_report(0, |_| Some((7, true, false))), Some(15));
-    assert_eq!(cluster.first_stall_report(0, |at| Some((7, false, at >= 5))), Some(15));
-    assert_eq!(cluster.first_stall_report(0, |at| Some((at, true, false))), None, "it keeps up with a busy log");
-    assert_eq!(cluster.first_stall_report(30, |_| Some((7, false, true))), Some(45), "there was no leader");
-    assert_eq!(cluster.first_stall_report(0, |at| (at >= 20).then_some((7, false, at < 24))), None, "it was cut off");
+    assert_eq!(
+        cluster.first_stall_report(0, |_| Some((7, true, false))),
+        Some(15)
+    );
+    assert_eq!(
+        cluster.first_stall_report(0, |at| Some((7, false, at >= 5))),
+        Some(15)
+    );
+    assert_eq!(
+        cluster.first_stall_report(0, |at| Some((at, true, false))),
+        None,
+        "it keeps up with a busy log"
+    );
+    assert_eq!(
+        cluster.first_stall_report(30, |_| Some((7, false, true))),
+        Some(45),
+        "there was no leader"
+    );
+    assert_eq!(
+        cluster.first_stall_report(0, |at| (at >= 20).then_some((7, false, at < 24))),
+        None,
+        "it was cut off"
+    );
     cluster.note_fault(ONE, HostFault::Stalled, true);
-    assert_eq!(cluster.first_stall_report(0, |at| Some((at.max(20), true, false))), Some(21), "it works again");
+    assert_eq!(
+        cluster.first_stall_report(0, |at| Some((at.max(20), true, false))),
+        Some(21),
+        "it works again"
+    );
 }
 
 #[test]
@@ -67,11 +107,18 @@ fn a_server_of_a_stalled_host_fails_over_and_waits_for_its_lease() {
     cluster.note_fault(ONE, HostFault::Stalled, true);
     assert_eq!(cluster.failovers(), []);
     cluster.world.pass(21);
-    assert_eq!(off_network(cluster.state(), cluster.server("pbx"), None), Some(OffNetwork::LeaseEnded));
+    assert_eq!(
+        off_network(cluster.state(), cluster.server("pbx"), None),
+        Some(OffNetwork::LeaseEnded)
+    );
     assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
-    assert_eq!(cluster.failovers(), [], "the host is heard, so only the target can count the lease");
+    assert_eq!(
+        cluster.failovers(),
+        [],
+        "the host is heard, so only the target can count the lease"
+    );
     assert!(cluster.task().is_failover() && cluster.state().may_lapse(&cluster.task()));
 }
 
@@ -81,8 +128,15 @@ fn a_server_without_an_uplink_is_moved_however_old_its_point_is() {
     cluster.observe("pbx", Condition::Running(None));
     cluster.world.pass(30 * 86_400);
     cluster.note_fault(ONE, uplink(), true);
-    assert_eq!(off_network(cluster.state(), cluster.server("pbx"), None), Some(OffNetwork::UplinkDown));
-    assert_eq!(cluster.failovers(), [], "other hosts may yet report the same");
+    assert_eq!(
+        off_network(cluster.state(), cluster.server("pbx"), None),
+        Some(OffNetwork::UplinkDown)
+    );
+    assert_eq!(
+        cluster.failovers(),
+        [],
+        "other hosts may yet report the same"
+    );
     cluster.world.pass(8);
     assert_eq!(cluster.failovers(), [Report::FailOver(cluster.pbx)]);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
@@ -126,7 +180,11 @@ fn a_fault_that_all_hosts_share_or_a_manual_job_moves_nothing() {
             cluster.note_fault(*host, uplink(), true);
         }
         cluster.world.pass(60);
-        assert_eq!((cluster.failovers(), cluster.failover("pbx")), (vec![], None), "{mode:?}");
+        assert_eq!(
+            (cluster.failovers(), cluster.failover("pbx")),
+            (vec![], None),
+            "{mode:?}"
+        );
     }
 }
 
@@ -140,7 +198,11 @@ fn the_death_of_the_last_host_with_an_uplink_makes_no_shared_fault_of_older_ones
         cluster.world.pass(earlier);
         cluster.lose(ONE);
         let hold = cluster.failover("pbx").unwrap().err();
-        assert_eq!(hold, (!is_shared).then_some(FailoverHold::NoTarget), "{earlier}");
+        assert_eq!(
+            hold,
+            (!is_shared).then_some(FailoverHold::NoTarget),
+            "{earlier}"
+        );
     }
 }
 
@@ -167,10 +229,28 @@ fn no_server_goes_to_a_host_that_could_not_serve_it() {
         (pool, "cannot write"),
     ] {
         cluster.note_fault(TWO, fault.clone(), true);
-        cluster.refuse(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) }, "host_not_ready", words);
+        cluster.refuse(
+            ComputeCommand::Move {
+                server: cluster.pbx,
+                to: Some(TWO),
+            },
+            "host_not_ready",
+            words,
+        );
         cluster.note_fault(TWO, fault, false);
     }
-    let forged = FaultObserved { host: TWO, fault: uplink(), seconds: Some(0) };
-    assert_eq!(cluster.report(THREE, Report::Fault(forged)), [], "only a host sees its own uplink");
-    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    let forged = FaultObserved {
+        host: TWO,
+        fault: uplink(),
+        seconds: Some(0),
+    };
+    assert_eq!(
+        cluster.report(THREE, Report::Fault(forged)),
+        [],
+        "only a host sees its own uplink"
+    );
+    cluster.grant(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
 }

@@ -8,7 +8,11 @@ use super::*;
 impl Cluster {
     /// The hosts from whose points `pbx` could be taken over.
     fn targets(&self) -> Vec<HostId> {
-        let mut hosts = Vec::from_iter(self.state().replicas(self.server("pbx")).map(|point| point.place.host));
+        let mut hosts = Vec::from_iter(
+            self.state()
+                .replicas(self.server("pbx"))
+                .map(|point| point.place.host),
+        );
         hosts.sort();
         hosts.dedup();
         hosts
@@ -27,7 +31,10 @@ impl Cluster {
 
     /// The kinds of snapshots on a host, the oldest first.
     fn purposes(&self, host: HostId) -> Vec<SnapshotPurpose> {
-        let there = self.state().points().filter(|point| point.place.host == host);
+        let there = self
+            .state()
+            .points()
+            .filter(|point| point.place.host == host);
         there.map(|point| point.purpose.clone()).collect()
     }
 }
@@ -37,7 +44,10 @@ fn replica() -> SnapshotPurpose {
 }
 
 fn base_for(host: HostId) -> SnapshotPurpose {
-    SnapshotPurpose::Base(PoolRef { host, pool: "main".to_owned() })
+    SnapshotPurpose::Base(PoolRef {
+        host,
+        pool: "main".to_owned(),
+    })
 }
 
 #[test]
@@ -47,14 +57,24 @@ fn another_host_stands_in_until_the_former_one_returns_and_gets_only_the_changes
     cluster.fail_over();
     assert_eq!(cluster.start_copy(), (THREE, None));
     cluster.work_until(None);
-    assert_eq!((cluster.targets(), cluster.exposure("pbx")), (vec![THREE], None));
+    assert_eq!(
+        (cluster.targets(), cluster.exposure("pbx")),
+        (vec![THREE], None)
+    );
     assert!(!cluster.state().may_be_due(cluster.world.now));
 
     cluster.revive(ONE);
     assert_eq!(cluster.start_copy(), (ONE, Some(common)));
-    assert_eq!(cluster.targets(), [THREE], "the only copy stays until the new one is whole");
+    assert_eq!(
+        cluster.targets(),
+        [THREE],
+        "the only copy stays until the new one is whole"
+    );
     cluster.work_until(None);
-    assert_eq!(cluster.purposes(ONE), [SnapshotPurpose::Diverged, replica()]);
+    assert_eq!(
+        cluster.purposes(ONE),
+        [SnapshotPurpose::Diverged, replica()]
+    );
     assert_eq!(cluster.purposes(TWO), [replica(), base_for(ONE)]);
     assert_eq!(cluster.purposes(THREE), []);
 }
@@ -65,12 +85,18 @@ fn after_a_failback_the_job_copies_to_its_target_at_once_and_leaves_nothing_stal
     cluster.fail_over();
     cluster.revive(ONE);
     cluster.finish_runs();
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: None });
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: None,
+    });
     let common = cluster.task().last_point();
     cluster.clean(TWO);
     assert_eq!(cluster.start_copy(), (TWO, Some(common)));
     cluster.work_until(None);
-    assert_eq!(cluster.purposes(ONE), [SnapshotPurpose::Diverged, base_for(TWO), base_for(TWO)]);
+    assert_eq!(
+        cluster.purposes(ONE),
+        [SnapshotPurpose::Diverged, base_for(TWO), base_for(TWO)]
+    );
     assert_eq!(cluster.purposes(TWO), [replica(), replica()]);
 }
 
@@ -90,7 +116,10 @@ fn a_failed_copy_to_the_former_host_keeps_the_stand_in_and_waits_for_the_next_ru
 #[test]
 fn a_restart_of_the_host_with_the_copies_causes_no_full_copy_elsewhere() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     cluster.clean(ONE);
     cluster.finish_runs();
     cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
@@ -108,7 +137,10 @@ fn a_server_fails_over_again_to_the_host_that_stands_in() {
     cluster.finish_runs();
     cluster.fail_over();
     cluster.finish_runs();
-    assert_eq!((cluster.server("pbx").place.host, cluster.targets()), (THREE, vec![TWO, HostId::new(4)]));
+    assert_eq!(
+        (cluster.server("pbx").place.host, cluster.targets()),
+        (THREE, vec![TWO, HostId::new(4)])
+    );
 }
 
 #[test]
@@ -118,17 +150,26 @@ fn with_two_hosts_the_server_is_shown_as_unprotected_until_the_other_returns() {
     cluster.lose(ONE);
     cluster.take_over(false);
     cluster.work_until(None);
-    assert_eq!((cluster.due(), cluster.exposure("pbx")), (vec![], Some("on_target")));
+    assert_eq!(
+        (cluster.due(), cluster.exposure("pbx")),
+        (vec![], Some("on_target"))
+    );
     cluster.revive(ONE);
     cluster.finish_runs();
-    assert_eq!((cluster.targets(), cluster.exposure("pbx")), (vec![ONE], None));
+    assert_eq!(
+        (cluster.targets(), cluster.exposure("pbx")),
+        (vec![ONE], None)
+    );
 }
 
 #[test]
 fn a_paused_job_follows_only_when_it_is_run() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     assert_eq!(
         (cluster.due(), cluster.exposure("pbx")),
         (vec![], None),
@@ -136,7 +177,11 @@ fn a_paused_job_follows_only_when_it_is_run() {
     );
     cluster.run("geo");
     assert_eq!(
-        cluster.state().best_recovery(cluster.server("pbx")).and_then(|at| at.point).map(|point| point.id),
+        cluster
+            .state()
+            .best_recovery(cluster.server("pbx"))
+            .and_then(|at| at.point)
+            .map(|point| point.id),
         Some(cluster.task().point())
     );
     assert_eq!(cluster.targets(), [ONE]);

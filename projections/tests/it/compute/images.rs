@@ -8,13 +8,32 @@ fn add(name: &str, source: &str) -> ComputeCommand {
     let name = name.to_owned();
     let source = source.to_owned();
     let offer = ImageOffer::Customers(Vec::new());
-    ComputeCommand::AddImage(NewImage { name, source, host: ONE, pool: None, offer })
+    ComputeCommand::AddImage(NewImage {
+        name,
+        source,
+        host: ONE,
+        pool: None,
+        offer,
+    })
 }
 
 fn with_key(name: &str, image: ImageId, host: HostId) -> ComputeCommand {
-    let sealed = Sealed { key: SecretId::new([9; 16]), bytes: vec![1] };
-    let new = NewServer { host: Some(host), ..NewServer::named(name, Source::Added(image)) };
-    ComputeCommand::create(new, Vec::new(), Some(SealedSetup { sealed, has_ssh_key: true }))
+    let sealed = Sealed {
+        key: SecretId::new([9; 16]),
+        bytes: vec![1],
+    };
+    let new = NewServer {
+        host: Some(host),
+        ..NewServer::named(name, Source::Added(image))
+    };
+    ComputeCommand::create(
+        new,
+        Vec::new(),
+        Some(SealedSetup {
+            sealed,
+            has_ssh_key: true,
+        }),
+    )
 }
 
 impl Cluster {
@@ -25,7 +44,9 @@ impl Cluster {
     }
 
     fn next_start(&self) -> RunConfig {
-        let [Action::Request(EngineRequest::Start(_, config), _)] = &self.actions(ONE)[..] else { panic!() };
+        let [Action::Request(EngineRequest::Start(_, config), _)] = &self.actions(ONE)[..] else {
+            panic!()
+        };
         config.clone()
     }
 }
@@ -35,19 +56,40 @@ fn an_image_is_known_in_each_pool_that_has_made_a_server_of_it() {
     let mut cluster = Cluster::new();
     let image = cluster.add_image("pbx");
     cluster.refuse(add("pbx", "/other"), "already_exists", "image");
-    cluster.refuse(create(NewServer::named("a", Source::Added(image))), "invalid_value", "--ssh-key");
+    cluster.refuse(
+        create(NewServer::named("a", Source::Added(image))),
+        "invalid_value",
+        "--ssh-key",
+    );
     cluster.grant(with_key("a", image, TWO));
-    assert_eq!(cluster.state().secret_keys(), [SecretId::new([9; 16])].into());
-    cluster.refuse(ComputeCommand::RemoveImage("pbx".to_owned()), "still_in_use", "tasks at work");
+    assert_eq!(
+        cluster.state().secret_keys(),
+        [SecretId::new([9; 16])].into()
+    );
+    cluster.refuse(
+        ComputeCommand::RemoveImage("pbx".to_owned()),
+        "still_in_use",
+        "tasks at work",
+    );
     cluster.work_until(None);
     assert_eq!(cluster.state().secret_keys(), [].into());
 
     cluster.lose(ONE);
     cluster.complete(with_key("b", image, TWO));
     cluster.lose(TWO);
-    cluster.refuse(with_key("c", image, THREE), "host_inactive", "no host that holds the image pbx answers");
+    cluster.refuse(
+        with_key("c", image, THREE),
+        "host_inactive",
+        "no host that holds the image pbx answers",
+    );
     cluster.grant(ComputeCommand::RemoveImage("pbx".to_owned()));
-    assert_eq!((cluster.state().images().count(), cluster.state().leftovers().count()), (0, 3));
+    assert_eq!(
+        (
+            cluster.state().images().count(),
+            cluster.state().leftovers().count()
+        ),
+        (0, 3)
+    );
 }
 
 #[test]
@@ -56,15 +98,26 @@ fn an_image_that_fails_is_not_added_and_its_pool_drops_it() {
     cluster.grant(add("pbx", "/srv/cut.tar"));
     cluster.refuse(add("pbx", "/other"), "already_exists", "image");
     cluster.answer(trouble(ProblemCode::Invalid));
-    assert_eq!((cluster.state().images().count(), cluster.state().leftovers().count()), (0, 1));
+    assert_eq!(
+        (
+            cluster.state().images().count(),
+            cluster.state().leftovers().count()
+        ),
+        (0, 1)
+    );
 }
 
 #[test]
 fn the_password_of_a_registry_is_refused_and_not_quoted() {
     let mut cluster = Cluster::new();
-    let refusal =
-        cluster.ask(add("pbx", "docker://ada:hunter2@registry.example/pbx")).unwrap_err().to_string();
-    assert!(refusal.contains("skopeo copy") && !refusal.contains("hunter2"), "{refusal}");
+    let refusal = cluster
+        .ask(add("pbx", "docker://ada:hunter2@registry.example/pbx"))
+        .unwrap_err()
+        .to_string();
+    assert!(
+        refusal.contains("skopeo copy") && !refusal.contains("hunter2"),
+        "{refusal}"
+    );
     cluster.grant(add("pbx", "docker://registry.example/pbx@sha256:00"));
 }
 
@@ -72,22 +125,50 @@ fn the_password_of_a_registry_is_refused_and_not_quoted() {
 fn a_guest_gets_the_name_servers_and_the_nat_of_its_network_and_its_time_zone() {
     let mut cluster = Cluster::new();
     let change = |name_servers: &[[u8; 4]]| {
-        let name_servers = Some(name_servers.iter().map(|address| (*address).into()).collect());
-        ComputeCommand::ChangeNetwork { name: "LAN".to_owned(), change: NetworkChange { name_servers, has_nat: Some(true), has_decoys: None }, policy: Default::default() }
+        let name_servers = Some(
+            name_servers
+                .iter()
+                .map(|address| (*address).into())
+                .collect(),
+        );
+        ComputeCommand::ChangeNetwork {
+            name: "LAN".to_owned(),
+            change: NetworkChange {
+                name_servers,
+                has_nat: Some(true),
+                has_decoys: None,
+            },
+            policy: Default::default(),
+        }
     };
-    cluster.refuse(change(&[[9; 4]; 4]), "invalid_value", "at most 3 name servers");
+    cluster.refuse(
+        change(&[[9; 4]; 4]),
+        "invalid_value",
+        "at most 3 name servers",
+    );
     cluster.refuse(change(&[[0; 4]]), "invalid_value", "such as 9.9.9.9");
     cluster.observe("pbx", Condition::Running(None));
     cluster.grant(change(&[[9; 4]]));
-    assert!(cluster.server("pbx").is_outdated, "a running container gets them at once");
-    let zone = |name: &str| {
-        ComputeCommand::Change { server: cluster.pbx, change: ServerChange::default(), options: vec![ServerOption::TimeZone(name.to_owned())] }
+    assert!(
+        cluster.server("pbx").is_outdated,
+        "a running container gets them at once"
+    );
+    let zone = |name: &str| ComputeCommand::Change {
+        server: cluster.pbx,
+        change: ServerChange::default(),
+        options: vec![ServerOption::TimeZone(name.to_owned())],
     };
     let wrong = zone("../../etc/shadow");
     let right = zone("Europe/Berlin");
     cluster.refuse(wrong, "invalid_value", "such as Europe/Berlin");
     cluster.grant(right);
     let config = cluster.next_start();
-    assert_eq!((config.name_servers, config.nic.unwrap().has_nat), (vec![[9; 4].into()], true));
-    assert_eq!(ServerOption::time_zone(&config.options).unwrap(), "Europe/Berlin");
+    assert_eq!(
+        (config.name_servers, config.nic.unwrap().has_nat),
+        (vec![[9; 4].into()], true)
+    );
+    assert_eq!(
+        ServerOption::time_zone(&config.options).unwrap(),
+        "Europe/Berlin"
+    );
 }

@@ -15,13 +15,28 @@ const HEARD: Duration = Duration::from_secs(100);
 impl Cluster {
     /// The reports of the third host, which has been the leader since `elected`.
     fn lapsed(&self, lapses: &Lapses, elected: Duration, now: Duration) -> Vec<Report> {
-        lapses.due(self.state(), Leader { host: THREE, since: elected, now, log_now: self.world.now })
+        lapses.due(
+            self.state(),
+            Leader {
+                host: THREE,
+                since: elected,
+                now,
+                log_now: self.world.now,
+            },
+        )
     }
 
     /// Checks that the leader makes its report at this time, and not before.
     #[track_caller]
     fn expect_at(&self, lapses: &Lapses, elected: Duration, time: Duration, report: Report) {
-        assert_eq!(self.lapsed(lapses, elected, time.saturating_sub(Duration::from_millis(1))), []);
+        assert_eq!(
+            self.lapsed(
+                lapses,
+                elected,
+                time.saturating_sub(Duration::from_millis(1))
+            ),
+            []
+        );
         assert_eq!(self.lapsed(lapses, elected, time), [report]);
     }
 }
@@ -35,14 +50,32 @@ fn heard() -> Lapses {
 #[test]
 fn a_failover_begins_when_the_lease_has_ended_and_its_takeover_waits_no_further() {
     let mut cluster = Cluster::protected(Automatic);
-    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT), [], "the log has the host as active");
+    assert_eq!(
+        cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT),
+        [],
+        "the log has the host as active"
+    );
     cluster.lose(ONE);
-    cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::FailOver(cluster.pbx));
+    cluster.expect_at(
+        &heard(),
+        Duration::ZERO,
+        HEARD + WAIT,
+        Report::FailOver(cluster.pbx),
+    );
     cluster.report(THREE, Report::FailOver(cluster.pbx));
-    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT), [], "the target is being checked");
+    assert_eq!(
+        cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT),
+        [],
+        "the target is being checked"
+    );
     assert_eq!(cluster.report(THREE, Report::Lapsed(cluster.task().id)), []);
     cluster.work_until(Some(Step::Stop));
-    cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::Lapsed(cluster.task().id));
+    cluster.expect_at(
+        &heard(),
+        Duration::ZERO,
+        HEARD + WAIT,
+        Report::Lapsed(cluster.task().id),
+    );
 }
 
 #[test]
@@ -63,7 +96,12 @@ fn a_message_of_the_source_or_an_election_starts_the_wait_again() {
 fn a_leader_never_takes_itself_for_silent() {
     let mut cluster = Cluster::protected(Manual);
     cluster.take_over(false);
-    let leader = Leader { host: ONE, since: Duration::ZERO, now: HEARD * 9, log_now: cluster.world.now };
+    let leader = Leader {
+        host: ONE,
+        since: Duration::ZERO,
+        now: HEARD * 9,
+        log_now: cluster.world.now,
+    };
     assert_eq!(Lapses::default().due(cluster.state(), leader), []);
 }
 
@@ -76,21 +114,42 @@ fn the_servers_of_a_host_fail_over_in_the_order_of_their_priority() {
     cluster.run("geo");
     cluster.lose(ONE);
     let reports = cluster.lapsed(&heard(), Duration::ZERO, HEARD + WAIT);
-    assert_eq!(reports, [urgent, zulu, alpha, cluster.pbx].map(Report::FailOver));
+    assert_eq!(
+        reports,
+        [urgent, zulu, alpha, cluster.pbx].map(Report::FailOver)
+    );
     for report in reports {
         cluster.report(THREE, report);
     }
-    assert_eq!(cluster.state().open_tasks().count(), 4, "they run side by side");
+    assert_eq!(
+        cluster.state().open_tasks().count(),
+        4,
+        "they run side by side"
+    );
 }
 
 #[test]
 fn a_host_whose_kernel_cannot_unplug_also_gets_its_grace_period() {
     let mut cluster = Cluster::protected(Automatic);
     let known = cluster.state().leases_of(ONE);
-    cluster.report(ONE, Report::LeasePolicy { replaces_since: known.since, policy: LeasePolicy { unplugs: false, ..known.policy } });
+    cluster.report(
+        ONE,
+        Report::LeasePolicy {
+            replaces_since: known.since,
+            policy: LeasePolicy {
+                unplugs: false,
+                ..known.policy
+            },
+        },
+    );
     cluster.lose(ONE);
     let wait = Duration::from_secs(20 + 60 + 10);
-    cluster.expect_at(&heard(), Duration::ZERO, HEARD + wait, Report::FailOver(cluster.pbx));
+    cluster.expect_at(
+        &heard(),
+        Duration::ZERO,
+        HEARD + wait,
+        Report::FailOver(cluster.pbx),
+    );
 }
 
 #[test]
@@ -100,15 +159,27 @@ fn a_long_lease_counts_from_when_the_leader_first_saw_it() {
     lapses.follow(cluster.state(), Duration::ZERO);
     cluster.promise(ONE, Some(LeaseAbsence::Stopped(1_000)));
     cluster.lose(ONE);
-    assert_eq!(cluster.lapsed(&lapses, Duration::ZERO, HEARD * 99), [], "it has not seen these terms yet");
+    assert_eq!(
+        cluster.lapsed(&lapses, Duration::ZERO, HEARD * 99),
+        [],
+        "it has not seen these terms yet"
+    );
     lapses.follow(cluster.state(), HEARD);
     lapses.follow(cluster.state(), HEARD * 2);
     let wait = Duration::from_secs(1_000 + 2 + 2);
-    cluster.expect_at(&lapses, Duration::ZERO, HEARD + wait, Report::FailOver(cluster.pbx));
+    cluster.expect_at(
+        &lapses,
+        Duration::ZERO,
+        HEARD + wait,
+        Report::FailOver(cluster.pbx),
+    );
     cluster.take_over(false);
     assert_eq!(cluster.planned(TWO, &[])[0].after, wait);
     let stopped_at = cluster.state().leases_of(ONE).since;
-    assert_eq!(cluster.state().lease_end(cluster.server("pbx")), Some(stopped_at.after(wait)));
+    assert_eq!(
+        cluster.state().lease_end(cluster.server("pbx")),
+        Some(stopped_at.after(wait))
+    );
 }
 
 #[test]
@@ -117,24 +188,55 @@ fn a_machine_that_has_shut_down_is_not_waited_for_until_it_is_back() {
     let before = cluster.state().leases_of(ONE);
     cluster.promise(ONE, Some(LeaseAbsence::ShutDown));
     cluster.lose(ONE);
-    cluster.expect_at(&heard(), Duration::ZERO, HEARD, Report::FailOver(cluster.pbx));
+    cluster.expect_at(
+        &heard(),
+        Duration::ZERO,
+        HEARD,
+        Report::FailOver(cluster.pbx),
+    );
 
     cluster.revive(ONE);
     cluster.promise(ONE, None);
-    let late = LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..before.policy };
-    assert_eq!(cluster.report(ONE, Report::LeasePolicy { replaces_since: before.since, policy: late }), []);
+    let late = LeasePolicy {
+        absence: Some(LeaseAbsence::ShutDown),
+        ..before.policy
+    };
+    assert_eq!(
+        cluster.report(
+            ONE,
+            Report::LeasePolicy {
+                replaces_since: before.since,
+                policy: late
+            }
+        ),
+        []
+    );
     cluster.lose(ONE);
-    cluster.expect_at(&heard(), Duration::ZERO, HEARD + WAIT, Report::FailOver(cluster.pbx));
+    cluster.expect_at(
+        &heard(),
+        Duration::ZERO,
+        HEARD + WAIT,
+        Report::FailOver(cluster.pbx),
+    );
 }
 
 #[test]
 fn a_dead_engine_service_causes_a_failover_that_waits_at_its_target() {
     let mut cluster = Cluster::protected(Automatic);
-    cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 });
+    cluster.report(
+        ONE,
+        Report::Capabilities {
+            capabilities: None,
+            lease_seconds: 20,
+        },
+    );
     cluster.world.pass(22);
     assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), []);
     cluster.world.pass(1);
-    assert_eq!(cluster.lapsed(&heard(), Duration::ZERO, HEARD), [Report::FailOver(cluster.pbx)]);
+    assert_eq!(
+        cluster.lapsed(&heard(), Duration::ZERO, HEARD),
+        [Report::FailOver(cluster.pbx)]
+    );
     cluster.report(THREE, Report::FailOver(cluster.pbx));
     cluster.work_until(Some(Step::Stop));
     assert_eq!(cluster.answer(trouble(ProblemCode::EnginesUnreachable)), []);

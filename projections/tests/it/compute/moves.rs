@@ -6,15 +6,26 @@ use super::*;
 
 impl Cluster {
     fn move_until(&mut self, step: Step) {
-        self.grant(ComputeCommand::Move { server: self.pbx, to: Some(TWO) });
+        self.grant(ComputeCommand::Move {
+            server: self.pbx,
+            to: Some(TWO),
+        });
         self.work_until(Some(step));
     }
 
     /// The volumes that hosts have to remove or to keep as a snapshot.
     fn volumes_left(&self) -> Vec<(HostId, bool)> {
-        let left =
-            self.state().leftovers().filter(|(left, _)| !matches!(left.remains, LeftoverKind::Snapshot(_)));
-        left.map(|(left, _)| (left.place.host, matches!(left.remains, LeftoverKind::Diverged(..)))).collect()
+        let left = self
+            .state()
+            .leftovers()
+            .filter(|(left, _)| !matches!(left.remains, LeftoverKind::Snapshot(_)));
+        left.map(|(left, _)| {
+            (
+                left.place.host,
+                matches!(left.remains, LeftoverKind::Diverged(..)),
+            )
+        })
+        .collect()
     }
 }
 
@@ -23,12 +34,19 @@ fn a_target_that_fails_its_check_stops_nothing() {
     for step in [Step::CheckTarget, Step::RecheckTarget] {
         let mut cluster = Cluster::new();
         cluster.move_until(step);
-        let [Action::Request(EngineRequest::CheckRequirements(needs), _), ..] = &cluster.actions(TWO)[..] else {
+        let [
+            Action::Request(EngineRequest::CheckRequirements(needs), _),
+            ..,
+        ] = &cluster.actions(TWO)[..]
+        else {
             panic!()
         };
         assert!(needs.is_memory_checked && needs.point.is_some() == (step == Step::RecheckTarget));
         cluster.answer(trouble(ProblemCode::NoSpace));
-        assert_eq!(cluster.why_failed(), "host host2 cannot run pbx, so nothing was stopped: it broke");
+        assert_eq!(
+            cluster.why_failed(),
+            "host host2 cannot run pbx, so nothing was stopped: it broke"
+        );
         assert!(cluster.task().output_of(Step::Stop).is_none());
     }
 }
@@ -37,50 +55,96 @@ fn a_target_that_fails_its_check_stops_nothing() {
 fn a_running_server_is_not_stopped_for_a_target_that_takes_no_incremental_copy() {
     let full = || {
         let fallback = Some("the target refused the changes".to_owned());
-        Ok(Output::Sent(Transfer { base: None, fallback, resumed_from: 0, rate: FAST }))
+        Ok(Output::Sent(Transfer {
+            base: None,
+            fallback,
+            resumed_from: 0,
+            rate: FAST,
+        }))
     };
     let mut cluster = Cluster::new();
     cluster.move_until(Step::SecondSend);
     cluster.answer(full());
-    assert!(cluster.why_failed().contains("stop it first. The cause: the target refused the changes"));
+    assert!(
+        cluster
+            .why_failed()
+            .contains("stop it first. The cause: the target refused the changes")
+    );
 
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
+    cluster.grant(ComputeCommand::Stop {
+        server: cluster.pbx,
+        grace_seconds: None,
+    });
     cluster.move_until(Step::SecondSend);
     cluster.answer(full());
     cluster.work_until(Some(Step::Start));
-    assert!(matches!(cluster.actions(TWO)[0], Action::Report(_)), "a stopped server is not started");
+    assert!(
+        matches!(cluster.actions(TWO)[0], Action::Report(_)),
+        "a stopped server is not started"
+    );
 }
 
 #[test]
 fn a_server_that_does_not_start_at_the_target_goes_on_at_its_source() {
     let mut cluster = Cluster::new();
     cluster.move_until(Step::Start);
-    assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
-    cluster.refuse(ComputeCommand::Cancel(cluster.task().id), "cannot_cancel", "to its new host");
-    let Action::StartLeased(EngineRequest::Start(start, _)) = cluster.actions(TWO)[0] else { panic!() };
+    assert_eq!(
+        (cluster.server("pbx").place.host, cluster.volumes_left()),
+        (TWO, vec![])
+    );
+    cluster.refuse(
+        ComputeCommand::Cancel(cluster.task().id),
+        "cannot_cancel",
+        "to its new host",
+    );
+    let Action::StartLeased(EngineRequest::Start(start, _)) = cluster.actions(TWO)[0] else {
+        panic!()
+    };
     cluster.answer(trouble(ProblemCode::EngineFailed));
-    let Action::Request(EngineRequest::Stop(stop, _), _) = cluster.actions(TWO)[0] else { panic!() };
-    assert!(start.epoch < stop.epoch, "a start that is still on its way is fenced");
+    let Action::Request(EngineRequest::Stop(stop, _), _) = cluster.actions(TWO)[0] else {
+        panic!()
+    };
+    assert!(
+        start.epoch < stop.epoch,
+        "a start that is still on its way is fenced"
+    );
     cluster.answer(Ok(Output::Done));
-    assert_eq!(cluster.why_failed(), "pbx does not start on host2, so it goes on at host1: it broke");
-    assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
+    assert_eq!(
+        cluster.why_failed(),
+        "pbx does not start on host2, so it goes on at host1: it broke"
+    );
+    assert_eq!(
+        (cluster.server("pbx").place.host, cluster.volumes_left()),
+        (ONE, vec![(TWO, true)])
+    );
     let sent = [Task::point, Task::second_point, Task::last_point].map(|id| id(&cluster.task()));
-    let is_reused =
-        |left: &Leftover| matches!(left.remains, LeftoverKind::Diverged(_, id) if sent.contains(&id));
+    let is_reused = |left: &Leftover| matches!(left.remains, LeftoverKind::Diverged(_, id) if sent.contains(&id));
     assert!(
         !cluster.state().leftovers().any(|(left, _)| is_reused(left)),
         "the target's data needs a new snapshot"
     );
-    assert!(matches!(cluster.actions(ONE)[0], Action::StartLeased(EngineRequest::Start(..))));
+    assert!(matches!(
+        cluster.actions(ONE)[0],
+        Action::StartLeased(EngineRequest::Start(..))
+    ));
 }
 
 /// A move of a telephone system that has started at its target, and had this result before.
 fn started_after(before: Output) -> Cluster {
     let mut cluster = Cluster::new();
-    cluster.report(ONE, Report::SipAnswered { server: cluster.pbx, port: 5060 });
+    cluster.report(
+        ONE,
+        Report::SipAnswered {
+            server: cluster.pbx,
+            port: 5060,
+        },
+    );
     cluster.move_until(Step::CheckService);
-    assert_eq!(cluster.actions(ONE)[0], Action::CheckService(cluster.task().id));
+    assert_eq!(
+        cluster.actions(ONE)[0],
+        Action::CheckService(cluster.task().id)
+    );
     cluster.answer(Ok(before));
     cluster.work_until(Some(Step::AwaitService));
     cluster
@@ -90,16 +154,41 @@ fn started_after(before: Output) -> Cluster {
 fn a_server_that_was_reached_and_is_not_at_the_target_goes_on_at_its_source() {
     for before in [Output::Reached, Output::TestBooted(true)] {
         let mut cluster = started_after(before);
-        assert_eq!(cluster.actions(TWO)[0], Action::AwaitArrival(cluster.task().id));
-        assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (TWO, vec![]));
+        assert_eq!(
+            cluster.actions(TWO)[0],
+            Action::AwaitArrival(cluster.task().id)
+        );
+        assert_eq!(
+            (cluster.server("pbx").place.host, cluster.volumes_left()),
+            (TWO, vec![])
+        );
         cluster.answer(trouble(ProblemCode::EngineFailed));
-        assert!(matches!(cluster.actions(TWO)[0], Action::Request(EngineRequest::Stop(..), _)));
+        assert!(matches!(
+            cluster.actions(TWO)[0],
+            Action::Request(EngineRequest::Stop(..), _)
+        ));
         let is_start = |action: &Action| matches!(action, Action::StartLeased(_));
-        assert!(!cluster.actions(ONE).iter().any(is_start), "it must not run twice");
-        cluster.answer(Ok(Output::Stopped(Stop { is_graceful: true, grace_seconds: 1, took_millis: 1 })));
-        assert_eq!(cluster.why_failed(), "pbx is not reached on host2, so it goes on at host1: it broke");
-        assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (ONE, vec![(TWO, true)]));
-        assert!(matches!(cluster.actions(ONE)[0], Action::StartLeased(EngineRequest::Start(..))));
+        assert!(
+            !cluster.actions(ONE).iter().any(is_start),
+            "it must not run twice"
+        );
+        cluster.answer(Ok(Output::Stopped(Stop {
+            is_graceful: true,
+            grace_seconds: 1,
+            took_millis: 1,
+        })));
+        assert_eq!(
+            cluster.why_failed(),
+            "pbx is not reached on host2, so it goes on at host1: it broke"
+        );
+        assert_eq!(
+            (cluster.server("pbx").place.host, cluster.volumes_left()),
+            (ONE, vec![(TWO, true)])
+        );
+        assert!(matches!(
+            cluster.actions(ONE)[0],
+            Action::StartLeased(EngineRequest::Start(..))
+        ));
     }
 }
 
@@ -113,7 +202,10 @@ fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
     never_reached.answer(Ok(Output::Done));
 
     let mut switched_off = started_after(Output::Reached);
-    switched_off.grant(ComputeCommand::Stop { server: switched_off.pbx, grace_seconds: None });
+    switched_off.grant(ComputeCommand::Stop {
+        server: switched_off.pbx,
+        grace_seconds: None,
+    });
     switched_off.due();
     switched_off.answer(Ok(Output::Done));
 
@@ -122,25 +214,41 @@ fn a_move_stands_if_its_server_is_reached_or_was_not_or_has_no_way_back() {
     without_source.answer(trouble(ProblemCode::EngineFailed));
 
     for cluster in [reached, never_reached, switched_off, without_source] {
-        assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Completed))));
+        assert!(matches!(
+            cluster.task().end,
+            Some((_, TaskOutcome::Completed))
+        ));
         let pbx = cluster.server("pbx");
-        assert_eq!((pbx.place.host, pbx.former_place.as_ref().map(|place| place.host)), (TWO, Some(ONE)));
+        assert_eq!(
+            (
+                pbx.place.host,
+                pbx.former_place.as_ref().map(|place| place.host)
+            ),
+            (TWO, Some(ONE))
+        );
     }
 }
 
 #[test]
 fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
     let mut cluster = Cluster::new();
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     assert_eq!(cluster.volumes_left(), [(ONE, false)]);
 
-    let was_running = Output::Stopped(Stop { is_graceful: true, grace_seconds: 1, took_millis: 1 });
+    let was_running = Output::Stopped(Stop {
+        is_graceful: true,
+        grace_seconds: 1,
+        took_millis: 1,
+    });
     let doubts: [&dyn Fn(&mut Cluster); 3] = [
         &|cluster| {
- for _ in 0..4 {
- cluster.answer(trouble(ProblemCode::EnginesUnreachable));
-}
-},
+            for _ in 0..4 {
+                cluster.answer(trouble(ProblemCode::EnginesUnreachable));
+            }
+        },
         &|cluster| {
             cluster.lose(TWO);
             cluster.due();
@@ -154,7 +262,10 @@ fn the_source_keeps_its_data_until_the_target_has_confirmed_the_start() {
         let mut cluster = Cluster::new();
         cluster.move_until(Step::Start);
         doubt(&mut cluster);
-        assert_eq!((cluster.server("pbx").place.host, cluster.volumes_left()), (TWO, vec![(ONE, true)]));
+        assert_eq!(
+            (cluster.server("pbx").place.host, cluster.volumes_left()),
+            (TWO, vec![(ONE, true)])
+        );
     }
 }
 
@@ -172,12 +283,26 @@ fn a_move_and_a_takeover_that_an_old_log_has_left_at_work_end_with_their_fixed_s
     let mut cluster = Cluster::new();
     cluster.replicate();
     let mut finish = |command: fn(&Cluster) -> ComputeCommand| {
-        let command = cluster.world.command(1, 0, CommandBody::compute(command(&cluster)));
+        let command = cluster
+            .world
+            .command(1, 0, CommandBody::compute(command(&cluster)));
         cluster.world.carry_out_without(command, Kind::TaskPlanned);
         cluster.work_until(None);
-        assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Completed))));
-        (cluster.task().steps().len(), cluster.server("pbx").place.host)
+        assert!(matches!(
+            cluster.task().end,
+            Some((_, TaskOutcome::Completed))
+        ));
+        (
+            cluster.task().steps().len(),
+            cluster.server("pbx").place.host,
+        )
     };
-    assert_eq!(finish(|cluster| ComputeCommand::Move { server: cluster.pbx, to: Some(THREE) }), (6, THREE));
+    assert_eq!(
+        finish(|cluster| ComputeCommand::Move {
+            server: cluster.pbx,
+            to: Some(THREE)
+        }),
+        (6, THREE)
+    );
     assert_eq!(finish(|cluster| cluster.takeover(false)), (2, TWO));
 }

@@ -9,18 +9,33 @@ impl Cluster {
     /// The snapshot from which the second host makes its volume.
     fn origin_of_volume(&self) -> Option<RecoveryPointId> {
         self.actions(TWO).into_iter().find_map(|action| {
-            let Action::Request(EngineRequest::MakeVolume { contents, .. }, _) = action else { return None };
-            let Contents::Point { point, .. } = contents else { return None };
+            let Action::Request(EngineRequest::MakeVolume { contents, .. }, _) = action else {
+                return None;
+            };
+            let Contents::Point { point, .. } = contents else {
+                return None;
+            };
             Some(point)
         })
     }
 
     fn left_behind(&self) -> Vec<RecoveryPointId> {
-        self.state().points().filter(|point| self.state().is_unseen(point)).map(|point| point.id).collect()
+        self.state()
+            .points()
+            .filter(|point| self.state().is_unseen(point))
+            .map(|point| point.id)
+            .collect()
     }
 
     fn lose_bases(&mut self, points: &[RecoveryPointId]) {
-        self.report(ONE, Report::Lost { server: self.pbx, pool: "main".to_owned(), points: points.to_vec() });
+        self.report(
+            ONE,
+            Report::Lost {
+                server: self.pbx,
+                pool: "main".to_owned(),
+                points: points.to_vec(),
+            },
+        );
     }
 
     fn copied_twice() -> (Self, [RecoveryPointId; 2]) {
@@ -37,8 +52,7 @@ fn a_takeover_from_a_host_that_answers_brings_the_last_changes() {
     let (mut cluster, [_, newest]) = Cluster::copied_twice();
     cluster.grant(cluster.takeover(false));
     cluster.work_until(Some(Step::LastSend));
-    let is_incremental =
-        |action: &Action| matches!(action, Action::Transfer(sent) if sent.expected_base == Some(newest));
+    let is_incremental = |action: &Action| matches!(action, Action::Transfer(sent) if sent.expected_base == Some(newest));
     assert!(cluster.actions(ONE).iter().any(is_incremental));
     cluster.work_until(Some(Step::MakeVolume));
     let last = cluster.task().last_point();
@@ -46,7 +60,12 @@ fn a_takeover_from_a_host_that_answers_brings_the_last_changes() {
     cluster.work_until(None);
     cluster.clean(ONE);
     assert_eq!(cluster.left_behind(), []);
-    assert!(cluster.state().replicas(cluster.server("pbx")).any(|point| point.id == last));
+    assert!(
+        cluster
+            .state()
+            .replicas(cluster.server("pbx"))
+            .any(|point| point.id == last)
+    );
 }
 
 #[test]
@@ -76,7 +95,11 @@ fn a_server_stays_with_its_data_if_a_source_that_works_cannot_send() {
     cluster.grant(cluster.takeover(false));
     cluster.work_until(Some(Step::LastSend));
     cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
-    assert!(cluster.why_failed().contains(&format!("--point {:.8}", newest.to_string())));
+    assert!(
+        cluster
+            .why_failed()
+            .contains(&format!("--point {:.8}", newest.to_string()))
+    );
     assert_eq!(cluster.server("pbx").place.host, ONE);
 }
 

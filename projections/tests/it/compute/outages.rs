@@ -12,8 +12,19 @@ impl Cluster {
     pub(super) fn serves(&mut self, name: &str) -> Vec<Event> {
         let now = self.world.now;
         let server = self.server(name);
-        let report = ServiceReport { since: now, run_began: now, down: None, calls_cut: Some(2) };
-        self.report(server.place.host, Report::Serves { server: server.id, report })
+        let report = ServiceReport {
+            since: now,
+            run_began: now,
+            down: None,
+            calls_cut: Some(2),
+        };
+        self.report(
+            server.place.host,
+            Report::Serves {
+                server: server.id,
+                report,
+            },
+        )
     }
 
     fn outages(&self) -> Vec<OutageRecord> {
@@ -34,36 +45,86 @@ fn a_failover_is_one_outage_that_only_the_new_host_ends() {
     cluster.fail_over();
     cluster.world.pass(5);
     let now = cluster.world.now;
-    let report = ServiceReport { since: now, run_began: now, down: None, calls_cut: None };
-    assert_eq!(cluster.report(ONE, Report::Serves { server: cluster.pbx, report }), []);
-    assert_eq!(cluster.outages()[0].until, None, "a completed task is no answer of the server");
+    let report = ServiceReport {
+        since: now,
+        run_began: now,
+        down: None,
+        calls_cut: None,
+    };
+    assert_eq!(
+        cluster.report(
+            ONE,
+            Report::Serves {
+                server: cluster.pbx,
+                report
+            }
+        ),
+        []
+    );
+    assert_eq!(
+        cluster.outages()[0].until,
+        None,
+        "a completed task is no answer of the server"
+    );
     cluster.serves("pbx");
     assert_eq!(cluster.serves("pbx"), [], "a report may come twice");
-    let [record] = &cluster.outages()[..] else { panic!("{:?}", cluster.outages()) };
+    let [record] = &cluster.outages()[..] else {
+        panic!("{:?}", cluster.outages())
+    };
     let outage = &record.outage;
-    assert_eq!((outage.cause, outage.host, record.until), (OutageCause::HostDown, ONE, Some(now)));
-    assert!(outage.is_observed && outage.lost_since.is_some_and(|since| since < outage.from), "{outage:?}");
+    assert_eq!(
+        (outage.cause, outage.host, record.until),
+        (OutageCause::HostDown, ONE, Some(now))
+    );
+    assert!(
+        outage.is_observed && outage.lost_since.is_some_and(|since| since < outage.from),
+        "{outage:?}"
+    );
     assert_eq!(record.calls_cut, Some(2));
     let month = cluster.state().usage().month_at(now);
     let down = cluster.state().downtime(month, SYSTEM, cluster.pbx, now);
-    assert_eq!((down.unplanned, down.planned), (record.length(now), Duration::ZERO));
+    assert_eq!(
+        (down.unplanned, down.planned),
+        (record.length(now), Duration::ZERO)
+    );
 }
 
 #[test]
 fn a_move_is_planned_and_loses_nothing_and_a_stop_counts_against_nobody() {
     let mut cluster = serving();
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     cluster.world.pass(4);
     cluster.serves("pbx");
     cluster.world.pass(60);
-    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
+    cluster.grant(ComputeCommand::Stop {
+        server: cluster.pbx,
+        grace_seconds: None,
+    });
     cluster.world.pass(600);
     let records = cluster.outages();
     let now = cluster.world.now;
-    let causes = Vec::from_iter(records.iter().map(|record| (record.outage.cause, record.outage.lost_since)));
-    assert_eq!(causes, [(OutageCause::Stopped, None), (OutageCause::Move, None)]);
-    let down = cluster.state().downtime(cluster.state().usage().month_at(now), SYSTEM, cluster.pbx, now);
-    assert_eq!((down.planned, down.stopped), (records[1].length(now), records[0].length(now)));
+    let causes = Vec::from_iter(
+        records
+            .iter()
+            .map(|record| (record.outage.cause, record.outage.lost_since)),
+    );
+    assert_eq!(
+        causes,
+        [(OutageCause::Stopped, None), (OutageCause::Move, None)]
+    );
+    let down = cluster.state().downtime(
+        cluster.state().usage().month_at(now),
+        SYSTEM,
+        cluster.pbx,
+        now,
+    );
+    assert_eq!(
+        (down.planned, down.stopped),
+        (records[1].length(now), records[0].length(now))
+    );
     assert_eq!(down.availability(down.planned * 3), Some(0.75));
 }
 
@@ -75,8 +136,16 @@ fn a_server_of_a_silent_host_is_unknown_and_not_up() {
     cluster.lose(ONE);
     cluster.world.pass(100);
     let now = cluster.world.now;
-    let down = cluster.state().downtime(cluster.state().usage().month_at(now), SYSTEM, cluster.pbx, now);
-    assert!(down.unplanned.is_zero() && down.unknown >= Duration::from_secs(100), "{down:?}");
+    let down = cluster.state().downtime(
+        cluster.state().usage().month_at(now),
+        SYSTEM,
+        cluster.pbx,
+        now,
+    );
+    assert!(
+        down.unplanned.is_zero() && down.unknown >= Duration::from_secs(100),
+        "{down:?}"
+    );
 }
 
 #[test]
@@ -85,10 +154,23 @@ fn a_takeover_leads_back_to_the_loss_of_its_host() {
     cluster.fail_over();
     let last = |kind: Kind| {
         let mut log = cluster.world.log.iter().rev();
-        log.find(|(_, entry)| entry.events.iter().any(|recorded| recorded.event.kind() == kind)).unwrap().0
+        log.find(|(_, entry)| {
+            entry
+                .events
+                .iter()
+                .any(|recorded| recorded.event.kind() == kind)
+        })
+        .unwrap()
+        .0
     };
     let causes = &cluster.world.views.causes;
-    assert_eq!(causes.of(last(Kind::TaskEnded)), Some(last(Kind::TaskStarted)));
-    assert_eq!(causes.of(last(Kind::TaskStarted)), Some(last(Kind::HostInactive)));
+    assert_eq!(
+        causes.of(last(Kind::TaskEnded)),
+        Some(last(Kind::TaskStarted))
+    );
+    assert_eq!(
+        causes.of(last(Kind::TaskStarted)),
+        Some(last(Kind::HostInactive))
+    );
     assert_eq!(causes.of(last(Kind::HostInactive)), None);
 }

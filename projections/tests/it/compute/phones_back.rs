@@ -13,22 +13,36 @@ use projections::plan::resets;
 use super::*;
 
 fn count(back: u32, missing: &[u32]) -> PhonesBack {
-    let office =
-        |(last, phones): (u8, &u32)| MissingOffice { address: [203, 0, 113, last].into(), phones: *phones };
+    let office = |(last, phones): (u8, &u32)| MissingOffice {
+        address: [203, 0, 113, last].into(),
+        phones: *phones,
+    };
     let offices = (7..).zip(missing).map(office).collect();
-    PhonesBack { phones: back + missing.iter().sum::<u32>(), back, unheard: 0, offices }
+    PhonesBack {
+        phones: back + missing.iter().sum::<u32>(),
+        back,
+        unheard: 0,
+        offices,
+    }
 }
 
 fn telephone_system() -> Cluster {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.report(ONE, Report::SipAnswered { server: cluster.pbx, port: 5060 });
+    cluster.report(
+        ONE,
+        Report::SipAnswered {
+            server: cluster.pbx,
+            port: 5060,
+        },
+    );
     cluster.observe("pbx", Condition::Running(None));
     cluster
 }
 
 impl Cluster {
     fn awaits_phones(&self, task: TaskId) -> bool {
-        self.state().awaits_phones(self.state().task(task).unwrap(), self.world.now)
+        self.state()
+            .awaits_phones(self.state().task(task).unwrap(), self.world.now)
     }
 
     /// What a host asks of its engine service before its first start or stop.
@@ -42,8 +56,11 @@ impl Cluster {
             let (Action::Request(order, _) | Action::StartLeased(order)) = &planned.action else {
                 return None;
             };
-            let EngineRequest::HideResets(HiddenResets { closing_ports, seconds, .. }) =
-                resets::before(self.state(), planned, order, |_| ports.to_vec())?
+            let EngineRequest::HideResets(HiddenResets {
+                closing_ports,
+                seconds,
+                ..
+            }) = resets::before(self.state(), planned, order, |_| ports.to_vec())?
             else {
                 panic!("another request")
             };
@@ -56,24 +73,42 @@ impl Cluster {
 fn the_first_start_after_a_failover_follows_a_renewal_and_precedes_the_next_copy() {
     let mut cluster = telephone_system();
     cluster.fail_over();
-    assert!(!cluster.state().is_leased(cluster.server("pbx")), "no other host has a recovery point yet");
-    assert!(matches!(cluster.actions(TWO)[..], [Action::StartLeased(_)]), "{:?}", cluster.actions(TWO));
+    assert!(
+        !cluster.state().is_leased(cluster.server("pbx")),
+        "no other host has a recovery point yet"
+    );
+    assert!(
+        matches!(cluster.actions(TWO)[..], [Action::StartLeased(_)]),
+        "{:?}",
+        cluster.actions(TWO)
+    );
     while !cluster.due().is_empty() {}
-    let copy =
-        cluster.planned(TWO, &[]).into_iter().find(|planned| matches!(planned.action, Action::Probed(..)));
+    let copy = cluster
+        .planned(TWO, &[])
+        .into_iter()
+        .find(|planned| matches!(planned.action, Action::Probed(..)));
     assert_eq!(copy.unwrap().after, Duration::from_secs(5));
 }
 
 #[test]
 fn resets_are_hidden_during_a_move_and_not_when_a_server_is_deleted() {
     let mut cluster = telephone_system();
-    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.grant(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     cluster.work_until(Some(Step::Stop));
-    assert_eq!(cluster.hidden_resets(ONE), Some((vec![5061], cluster.server("pbx").profile.grace_seconds + 15)));
+    assert_eq!(
+        cluster.hidden_resets(ONE),
+        Some((vec![5061], cluster.server("pbx").profile.grace_seconds + 15))
+    );
     cluster.work_until(Some(Step::Start));
     assert_eq!(cluster.hidden_resets(TWO), Some((vec![], 120)));
     cluster.work_until(None);
-    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: Some(5) });
+    cluster.grant(ComputeCommand::Stop {
+        server: cluster.pbx,
+        grace_seconds: Some(5),
+    });
     assert_eq!(cluster.hidden_resets(TWO), Some((vec![5061], 20)));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     assert_eq!(cluster.hidden_resets(TWO), None);
@@ -83,7 +118,10 @@ fn resets_are_hidden_during_a_move_and_not_when_a_server_is_deleted() {
 fn the_boot_of_a_server_that_has_not_spoken_sip_is_hidden_from_phones_at_its_address() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.observe("pbx", Condition::Running(None));
-    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.grant(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     cluster.work_until(Some(Step::Stop));
     assert_eq!(cluster.hidden_resets(ONE), None);
     cluster.work_until(Some(Step::Start));
@@ -96,24 +134,80 @@ fn the_boot_of_a_restored_server_is_hidden_although_its_host_knows_no_connection
     let mut cluster = telephone_system();
     let point = cluster.state().points_of(cluster.pbx)[0].id;
     let name = Some("restored".to_owned());
-    cluster.complete(ComputeCommand::Restore { with_trunks: false, point, name, nic: None });
-    assert!(!cluster.state().is_telephone_system(cluster.server("restored")));
+    cluster.complete(ComputeCommand::Restore {
+        with_trunks: false,
+        point,
+        name,
+        nic: None,
+    });
+    assert!(
+        !cluster
+            .state()
+            .is_telephone_system(cluster.server("restored"))
+    );
     assert_eq!(cluster.hidden_resets_with(TWO, &[]), Some((vec![], 120)));
 }
 
 #[test]
 fn only_the_server_s_host_counts_its_phones_and_the_count_follows_them() {
     let mut cluster = telephone_system();
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     let task = cluster.task().id;
     assert!(cluster.awaits_phones(task));
-    assert_eq!(cluster.report(ONE, Report::PhonesBack { task, phones: count(420, &[]) }), []);
-    assert_eq!(cluster.report(TWO, Report::PhonesBack { task, phones: count(412, &[8]) }).len(), 1);
-    assert_eq!((cluster.awaits_phones(task), cluster.task().phones), (false, Some(count(412, &[8]))));
+    assert_eq!(
+        cluster.report(
+            ONE,
+            Report::PhonesBack {
+                task,
+                phones: count(420, &[])
+            }
+        ),
+        []
+    );
+    assert_eq!(
+        cluster
+            .report(
+                TWO,
+                Report::PhonesBack {
+                    task,
+                    phones: count(412, &[8])
+                }
+            )
+            .len(),
+        1
+    );
+    assert_eq!(
+        (cluster.awaits_phones(task), cluster.task().phones),
+        (false, Some(count(412, &[8])))
+    );
     cluster.world.pass(1);
     cluster.serves("pbx");
-    assert_eq!(cluster.report(TWO, Report::PhonesBack { task, phones: count(413, &[7]) }), [], "too small a change");
-    assert_eq!(cluster.report(TWO, Report::PhonesBack { task, phones: count(420, &[]) }).len(), 1);
+    assert_eq!(
+        cluster.report(
+            TWO,
+            Report::PhonesBack {
+                task,
+                phones: count(413, &[7])
+            }
+        ),
+        [],
+        "too small a change"
+    );
+    assert_eq!(
+        cluster
+            .report(
+                TWO,
+                Report::PhonesBack {
+                    task,
+                    phones: count(420, &[])
+                }
+            )
+            .len(),
+        1
+    );
     assert_eq!(cluster.task().phones, Some(count(420, &[])));
 }
 
@@ -131,8 +225,17 @@ fn nobody_waits_for_phones_for_more_than_150_seconds() {
 #[test]
 fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     let mut cluster = telephone_system();
-    let second = cluster.create(NewServer { host: Some(ONE), ..new("second") });
-    cluster.report(ONE, Report::SipAnswered { server: second, port: 5060 });
+    let second = cluster.create(NewServer {
+        host: Some(ONE),
+        ..new("second")
+    });
+    cluster.report(
+        ONE,
+        Report::SipAnswered {
+            server: second,
+            port: 5060,
+        },
+    );
     cluster.observe("second", Condition::Running(None));
     cluster.run("geo");
     cluster.mail_to_noc();
@@ -140,30 +243,73 @@ fn the_servers_of_one_dead_host_share_a_mail_that_names_the_missing_offices() {
     let first = cluster.task().id;
     cluster.report(THREE, Report::FailOver(second));
     let last = cluster.task().id;
-    assert_eq!(cluster.report(TWO, Report::PhonesBack { task: first, phones: count(400, &[]) }).len(), 1);
+    assert_eq!(
+        cluster
+            .report(
+                TWO,
+                Report::PhonesBack {
+                    task: first,
+                    phones: count(400, &[])
+                }
+            )
+            .len(),
+        1
+    );
     cluster.work_until(Some(Step::Stop));
     cluster.report(THREE, Report::Lapsed(last));
     cluster.work_until(None);
     cluster.world.pass(1);
     cluster.serves("pbx");
     cluster.serves("second");
-    assert_eq!(cluster.report(TWO, Report::PhonesBack { task: last, phones: count(12, &[5, 3]) }).len(), 2);
+    assert_eq!(
+        cluster
+            .report(
+                TWO,
+                Report::PhonesBack {
+                    task: last,
+                    phones: count(12, &[5, 3])
+                }
+            )
+            .len(),
+        2
+    );
     let views = &cluster.world.views;
     let entry = cluster.world.log.last().map(|(_, entry)| entry.clone());
-    let message = views.mail.outbox.queue(Channel::Mail).waiting().next_back().unwrap();
-    let context = RenderContext { entry, ..RenderContext::default() };
-    let text = Writer::new(views, "https://h").render(message, &context).unwrap().text();
-    for words in
-        ["2 of 2 servers of", "second: 12 of 20 phones are back", "5 at 203.0.113.7, 3 at 203.0.113.8"]
-    {
-        assert!(text.split_whitespace().collect::<Vec<_>>().join(" ").contains(words), "{text}");
+    let message = views
+        .mail
+        .outbox
+        .queue(Channel::Mail)
+        .waiting()
+        .next_back()
+        .unwrap();
+    let context = RenderContext {
+        entry,
+        ..RenderContext::default()
+    };
+    let text = Writer::new(views, "https://h")
+        .render(message, &context)
+        .unwrap()
+        .text();
+    for words in [
+        "2 of 2 servers of",
+        "second: 12 of 20 phones are back",
+        "5 at 203.0.113.7, 3 at 203.0.113.8",
+    ] {
+        assert!(
+            text.split_whitespace()
+                .collect::<Vec<_>>()
+                .join(" ")
+                .contains(words),
+            "{text}"
+        );
     }
 }
 
 #[test]
 fn a_missing_office_is_a_fault_once_the_wait_is_over_and_a_single_laptop_is_none() {
-    let judge =
-        |count: PhonesBack, run| PhoneFacts::judge_return(Some(&count), Some(Duration::from_secs(run)));
+    let judge = |count: PhonesBack, run| {
+        PhoneFacts::judge_return(Some(&count), Some(Duration::from_secs(run)))
+    };
     assert_eq!(judge(count(9, &[2]), 100), Outcome::Unknown);
     assert_eq!(judge(count(9, &[2]), 145), Outcome::Fails(count(9, &[2])));
     assert_eq!(judge(count(0, &[1]), 145), Outcome::Fails(count(0, &[1])));

@@ -32,19 +32,33 @@ impl Cluster {
 
     /// Whether each backup has passed its restore test, oldest first.
     fn marks(&self) -> Vec<bool> {
-        let checks = self.state().points().filter_map(|point| self.state().restore_test_of(point));
+        let checks = self
+            .state()
+            .points()
+            .filter_map(|point| self.state().restore_test_of(point));
         checks.map(|check| check.problem.is_none()).collect()
     }
 
     fn lose_points(&mut self, host: HostId, points: &[RecoveryPointId]) -> Vec<Event> {
-        self.report(host, Report::Lost { server: self.pbx, pool: "main".to_owned(), points: points.to_vec() })
+        self.report(
+            host,
+            Report::Lost {
+                server: self.pbx,
+                pool: "main".to_owned(),
+                points: points.to_vec(),
+            },
+        )
     }
 
     /// The jobs `geo` and `nightly` list `pbx` alone, and have run. Returns the backup.
     fn list_pbx(&mut self) -> RecoveryPointId {
         let selection = Selection::Listed(vec![self.pbx]);
-        let [dataset, ComputeCommand::DefineSchedule(ScheduleDefinition { schedule: nightly, .. })] =
-            backups(last(3), false)
+        let [
+            dataset,
+            ComputeCommand::DefineSchedule(ScheduleDefinition {
+                schedule: nightly, ..
+            }),
+        ] = backups(last(3), false)
         else {
             panic!()
         };
@@ -69,7 +83,10 @@ impl Cluster {
     }
 
     fn jobs_of(&self, name: &str) -> usize {
-        self.state().plans().filter(|plan| plan.selects(self.server(name))).count()
+        self.state()
+            .plans()
+            .filter(|plan| plan.selects(self.server(name)))
+            .count()
     }
 }
 
@@ -79,13 +96,23 @@ fn a_copy_fails_its_check_if_it_has_lost_the_sip_of_its_server() {
     cluster.back_up(false, Ok(Output::TestBooted(false)));
     cluster.back_up(true, Ok(Output::TestBooted(true)));
     cluster.back_up(true, Ok(Output::TestBooted(false)));
-    assert!(cluster.why_failed().contains("no SIP on port 5060, which pbx did when it was copied"));
-    assert_eq!(cluster.last_run("nightly").state(), RunState::CompletedWithErrors);
+    assert!(
+        cluster
+            .why_failed()
+            .contains("no SIP on port 5060, which pbx did when it was copied")
+    );
+    assert_eq!(
+        cluster.last_run("nightly").state(),
+        RunState::CompletedWithErrors
+    );
     cluster.back_up(false, Ok(Output::TestBooted(false)));
     assert!(cluster.why_failed().contains("at an earlier copy"));
     assert_eq!(cluster.exposure("pbx"), Some("check_failed"));
     cluster.back_up(true, Ok(Output::TestBooted(true)));
-    assert_eq!((cluster.marks(), cluster.exposure("pbx")), (vec![true, true, false, false, true], None));
+    assert_eq!(
+        (cluster.marks(), cluster.exposure("pbx")),
+        (vec![true, true, false, false, true], None)
+    );
     cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[4]));
     cluster.work_until(Some(Step::Try));
     let expects = |action: &Action| matches!(action, Action::Request(EngineRequest::TestBoot(_, tried), _) if tried.expects_sip);
@@ -97,7 +124,11 @@ fn a_copy_must_answer_strangers_only_if_its_server_did() {
     let mut cluster = Cluster::checking(5);
     cluster.back_up_after(Output::Reached, Ok(Output::Reached));
     cluster.back_up_after(Output::Reached, Ok(Output::TestBooted(true)));
-    assert!(cluster.why_failed().contains("no SIP from outside its subnet, which pbx did"));
+    assert!(
+        cluster
+            .why_failed()
+            .contains("no SIP from outside its subnet, which pbx did")
+    );
     cluster.back_up_after(Output::TestBooted(true), Ok(Output::TestBooted(true)));
     cluster.back_up_after(Output::Reached, Ok(Output::TestBooted(false)));
     assert_eq!(cluster.marks(), [true, false, true, false]);
@@ -114,7 +145,11 @@ fn the_newest_backup_that_passed_stays_until_another_one_passes() {
     assert_eq!(cluster.marks(), [true]);
     cluster.grant(ComputeCommand::RestoreTest(cluster.points(THREE)[0]));
     cluster.answer(trouble(ProblemCode::NoSpace));
-    assert_eq!(cluster.marks(), [true], "a check without room says nothing about the backup");
+    assert_eq!(
+        cluster.marks(),
+        [true],
+        "a check without room says nothing about the backup"
+    );
 }
 
 #[test]
@@ -126,7 +161,10 @@ fn failed_backups_do_not_displace_the_last_one_that_was_never_checked() {
     for _ in 0..2 {
         cluster.back_up(false, trouble(ProblemCode::EngineFailed));
     }
-    assert_eq!((cluster.points(THREE)[0], cluster.marks()), (unchecked, vec![false]));
+    assert_eq!(
+        (cluster.points(THREE)[0], cluster.marks()),
+        (unchecked, vec![false])
+    );
 }
 
 #[test]
@@ -136,16 +174,34 @@ fn a_lost_point_is_struck_and_ends_its_takeover_before_the_stop() {
     for _ in 0..2 {
         cluster.run("geo");
     }
-    let [older, newest] = cluster.points(TWO)[..] else { panic!() };
+    let [older, newest] = cluster.points(TWO)[..] else {
+        panic!()
+    };
     assert_eq!(cluster.lose_points(THREE, &[newest]), []);
     cluster.grant(cluster.takeover(false));
     cluster.lose_points(TWO, &[newest]);
-    expect(&cluster.new_letters(), &["A recovery point of pbx is gone from its pool on host2"]);
-    assert!(cluster.why_failed().contains(&format!("the newest one left is {:.8}", older.to_string())));
+    expect(
+        &cluster.new_letters(),
+        &["A recovery point of pbx is gone from its pool on host2"],
+    );
+    assert!(
+        cluster
+            .why_failed()
+            .contains(&format!("the newest one left is {:.8}", older.to_string()))
+    );
     assert!(cluster.task().done.is_empty());
-    assert!(cluster.state().leftovers().all(|(left, _)| left.remains != LeftoverKind::Snapshot(newest)));
+    assert!(
+        cluster
+            .state()
+            .leftovers()
+            .all(|(left, _)| left.remains != LeftoverKind::Snapshot(newest))
+    );
     cluster.run("geo");
-    assert_eq!(cluster.points(TWO)[0], older, "the lost point displaces no whole one");
+    assert_eq!(
+        cluster.points(TWO)[0],
+        older,
+        "the lost point displaces no whole one"
+    );
 }
 
 #[test]
@@ -166,13 +222,24 @@ fn a_server_needs_attention_when_it_loses_its_last_job_or_copy() {
         cluster.lose(host);
     }
     assert_eq!(cluster.exposure("pbx"), Some("on_target"));
-    assert!(cluster.state().is_without_servers(cluster.state().plan("geo").unwrap()));
+    assert!(
+        cluster
+            .state()
+            .is_without_servers(cluster.state().plan("geo").unwrap())
+    );
     cluster.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));
     assert_eq!(cluster.exposure("pbx"), None);
     cluster.grant(ComputeCommand::RemoveSchedule("nightly".to_owned()));
     assert_eq!(cluster.exposure("pbx"), Some("no_job"));
     let exclusion = Some(BackupExclusion::Always);
-    cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange { exclusion, ..ServerChange::default() }, options: Vec::new() });
+    cluster.grant(ComputeCommand::Change {
+        server: cluster.pbx,
+        change: ServerChange {
+            exclusion,
+            ..ServerChange::default()
+        },
+        options: Vec::new(),
+    });
     assert_eq!(cluster.exposure("pbx"), None);
 }
 
@@ -184,9 +251,16 @@ fn a_restored_server_takes_the_place_of_its_deleted_original_in_its_jobs() {
     cluster.restore_as(backup, "look", None);
     cluster.restore_as(backup, "pbx", Some(NicRequest::default()));
     cluster.restore_as(backup, "second", Some(NicRequest::default()));
-    assert_eq!(["look", "pbx", "second"].map(|name| cluster.jobs_of(name)), [0, 2, 0]);
+    assert_eq!(
+        ["look", "pbx", "second"].map(|name| cluster.jobs_of(name)),
+        [0, 2, 0]
+    );
     assert_eq!(cluster.exposure("pbx"), Some("no_recovery_point"));
-    let backup = cluster.state().points().find(|point| point.id == backup).unwrap();
+    let backup = cluster
+        .state()
+        .points()
+        .find(|point| point.id == backup)
+        .unwrap();
     assert_eq!(
         ["pbx", "second"].map(|name| cluster.state().belongs_to(backup, cluster.server(name))),
         [true, false]
@@ -207,9 +281,29 @@ fn a_server_that_was_restored_beside_its_original_gets_the_jobs_when_that_is_del
 fn only_the_host_with_a_point_gives_its_size() {
     let mut cluster = Cluster::new();
     let backup = cluster.list_pbx();
-    assert_eq!([ONE, TWO, THREE].map(|host| cluster.state().unmeasured(host).count()), [0, 1, 1]);
-    assert_eq!(cluster.report(TWO, Report::Measured { server: cluster.pbx, point: backup, bytes: 1 }), []);
-    cluster.report(THREE, Report::Measured { server: cluster.pbx, point: backup, bytes: 7 });
+    assert_eq!(
+        [ONE, TWO, THREE].map(|host| cluster.state().unmeasured(host).count()),
+        [0, 1, 1]
+    );
+    assert_eq!(
+        cluster.report(
+            TWO,
+            Report::Measured {
+                server: cluster.pbx,
+                point: backup,
+                bytes: 1
+            }
+        ),
+        []
+    );
+    cluster.report(
+        THREE,
+        Report::Measured {
+            server: cluster.pbx,
+            point: backup,
+            bytes: 7,
+        },
+    );
     assert_eq!(cluster.state().unmeasured(THREE).count(), 0);
 }
 
@@ -220,16 +314,30 @@ fn the_first_run_is_at_the_start_time_also_after_other_changes() {
 
 #[test]
 fn a_job_whose_target_the_cluster_chooses_waits_for_its_start_time_too() {
-    expect_first_run_at_start_time(Schedule { destination: Destination::AnyHost(2), ..geo(2) });
+    expect_first_run_at_start_time(Schedule {
+        destination: Destination::AnyHost(2),
+        ..geo(2)
+    });
 }
 
 fn expect_first_run_at_start_time(job: Schedule) {
     let next = |cluster: &Cluster| {
-        cluster.state().plan("geo").unwrap().next_slot().unwrap().to_string()[11..16].to_owned()
+        cluster
+            .state()
+            .plan("geo")
+            .unwrap()
+            .next_slot()
+            .unwrap()
+            .to_string()[11..16]
+            .to_owned()
     };
     let mut cluster = Cluster::new();
     cluster.world.pass(9 * 3_600 + 38 * 60);
-    let schedule = Schedule { is_enabled: true, start_minute: 23 * 60 + 15, ..job };
+    let schedule = Schedule {
+        is_enabled: true,
+        start_minute: 23 * 60 + 15,
+        ..job
+    };
     cluster.grant(ComputeCommand::DefineSchedule(ScheduleDefinition {
         schedule: schedule.clone(),
         is_new: true,
@@ -237,18 +345,31 @@ fn expect_first_run_at_start_time(job: Schedule) {
         failover: None,
     }));
     assert_eq!(next(&cluster), "23:15");
-    cluster.grant(ComputeCommand::change_schedule(Schedule { limit_mbps: Some(9), ..schedule }));
+    cluster.grant(ComputeCommand::change_schedule(Schedule {
+        limit_mbps: Some(9),
+        ..schedule
+    }));
     cluster.world.pass(13 * 3_600);
-    assert_eq!((cluster.due(), next(&cluster)), (vec![], "23:15".to_owned()));
+    assert_eq!(
+        (cluster.due(), next(&cluster)),
+        (vec![], "23:15".to_owned())
+    );
     cluster.world.pass(3_600);
     cluster.finish_runs();
-    assert_eq!((cluster.last_run("geo").missed, next(&cluster)), (0, "03:15".to_owned()));
+    assert_eq!(
+        (cluster.last_run("geo").missed, next(&cluster)),
+        (0, "03:15".to_owned())
+    );
 }
 
 #[test]
 fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
     let mut cluster = Cluster::new();
-    let often = Schedule { is_enabled: true, cycle_minutes: 1, ..geo(3) };
+    let often = Schedule {
+        is_enabled: true,
+        cycle_minutes: 1,
+        ..geo(3)
+    };
     cluster.grant(ComputeCommand::add_schedule(often.clone()));
     let true_time = cluster.world.now;
     cluster.world.pass(20 * 86_400);
@@ -259,9 +380,16 @@ fn a_schedule_and_its_points_follow_the_clock_again_after_one_that_was_ahead() {
         cluster.due();
         cluster.world.pass(60);
         cluster.finish_runs();
-        let newest = cluster.state().replicas(cluster.server("pbx")).next_back().unwrap().taken_at;
+        let newest = cluster
+            .state()
+            .replicas(cluster.server("pbx"))
+            .next_back()
+            .unwrap()
+            .taken_at;
         assert_eq!(cluster.points(TWO).len(), 1 + minute);
-        assert!(newest <= cluster.world.now && cluster.world.now.since(newest) < Duration::from_secs(1));
+        assert!(
+            newest <= cluster.world.now && cluster.world.now.since(newest) < Duration::from_secs(1)
+        );
         cluster.grant(ComputeCommand::change_schedule(Schedule {
             destination: Destination::Host(TWO, keep),
             ..often.clone()
@@ -278,11 +406,13 @@ fn a_cycle_of_minutes_gets_the_hour_of_autumn_only_when_the_clocks_change() {
         ..geo(1)
     }));
     let goal = |at| {
-        cluster
-            .state()
-            .plan("geo")
-            .unwrap()
-            .goal(cluster.server("pbx"), log_format::time::Timestamp::parse(at).unwrap())
+        cluster.state().plan("geo").unwrap().goal(
+            cluster.server("pbx"),
+            log_format::time::Timestamp::parse(at).unwrap(),
+        )
     };
-    assert_eq!(["2026-10-24T01:30:00Z", "2026-10-25T01:30:00Z"].map(|at| goal(at).as_secs()), [420, 3_720]);
+    assert_eq!(
+        ["2026-10-24T01:30:00Z", "2026-10-25T01:30:00Z"].map(|at| goal(at).as_secs()),
+        [420, 3_720]
+    );
 }

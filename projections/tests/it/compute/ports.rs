@@ -15,20 +15,34 @@ fn sources(typed: &[&str]) -> Vec<OpenTo> {
 }
 
 fn open(first: u16, last: u16, from: &[&str]) -> PortsChange {
-    PortsChange { open: tcp(first, last), from: sources(from), ..PortsChange::default() }
+    PortsChange {
+        open: tcp(first, last),
+        from: sources(from),
+        ..PortsChange::default()
+    }
 }
 
 fn close(first: u16, last: u16, from: &[&str]) -> PortsChange {
-    PortsChange { close: tcp(first, last), from: sources(from), ..PortsChange::default() }
+    PortsChange {
+        close: tcp(first, last),
+        from: sources(from),
+        ..PortsChange::default()
+    }
 }
 
 fn others(are_closed: bool) -> PortsChange {
-    PortsChange { closes_others: Some(are_closed), ..PortsChange::default() }
+    PortsChange {
+        closes_others: Some(are_closed),
+        ..PortsChange::default()
+    }
 }
 
 impl Cluster {
     fn ports_command(&self, change: PortsChange) -> ComputeCommand {
-        ComputeCommand::Routing(RoutingCommand::ChangePorts { server: self.pbx, change })
+        ComputeCommand::Routing(RoutingCommand::ChangePorts {
+            server: self.pbx,
+            change,
+        })
     }
 
     /// Changes the rules of pbx, and returns them.
@@ -44,8 +58,20 @@ impl Cluster {
 
     fn import_with(&mut self, spec: ServerSpec) -> Result<Vec<Event>, Rejection> {
         let nic = Some(NicRequest::default());
-        let new = IncomingServer { spec, name: Some("new".to_owned()), customer: None, nic, is_on: true };
-        let import = NewImport { new, host: None, pool: None, original: None, with_trunks: false };
+        let new = IncomingServer {
+            spec,
+            name: Some("new".to_owned()),
+            customer: None,
+            nic,
+            is_on: true,
+        };
+        let import = NewImport {
+            new,
+            host: None,
+            pool: None,
+            original: None,
+            with_trunks: false,
+        };
         self.ask_remote(RemoteCommand::ImportCopy(Box::new(import)))
     }
 }
@@ -53,28 +79,52 @@ impl Cluster {
 #[test]
 fn a_change_touches_only_the_ports_and_sources_that_it_names() {
     let mut cluster = Cluster::new();
-    let forget = PortsChange { forget: tcp(1, 65_535), ..PortsChange::default() };
+    let forget = PortsChange {
+        forget: tcp(1, 65_535),
+        ..PortsChange::default()
+    };
     for (change, expected) in [
         (open(20, 30, &[]), "20-30/tcp=everybody;others=open"),
-        (open(20, 30, &[OFFICE]), "20-30/tcp=198.51.100.0/24;others=open"),
+        (
+            open(20, 30, &[OFFICE]),
+            "20-30/tcp=198.51.100.0/24;others=open",
+        ),
         (
             open(30, 31, &["phones"]),
             "20-29/tcp=198.51.100.0/24;30/tcp=phones+198.51.100.0/24;31/tcp=phones;others=open",
         ),
-        (close(30, 31, &["phones"]), "20-30/tcp=198.51.100.0/24;31/tcp=closed;others=open"),
-        (close(20, 30, &["198.51.0.0/16"]), "20-31/tcp=closed;others=open"),
+        (
+            close(30, 31, &["phones"]),
+            "20-30/tcp=198.51.100.0/24;31/tcp=closed;others=open",
+        ),
+        (
+            close(20, 30, &["198.51.0.0/16"]),
+            "20-31/tcp=closed;others=open",
+        ),
         (
             open(22, 22, &["everybody", "phones"]),
             "20-21/tcp=closed;22/tcp=everybody;23-31/tcp=closed;others=open",
         ),
         (close(1, 65_535, &[]), "1-65535/tcp=closed;others=open"),
-        (open(65_535, 65_535, &["2001:db8::1"]), "1-65534/tcp=closed;65535/tcp=2001:db8::1;others=open"),
-        (PortsChange { closes_others: Some(true), ..forget }, "others=closed"),
+        (
+            open(65_535, 65_535, &["2001:db8::1"]),
+            "1-65534/tcp=closed;65535/tcp=2001:db8::1;others=open",
+        ),
+        (
+            PortsChange {
+                closes_others: Some(true),
+                ..forget
+            },
+            "others=closed",
+        ),
         (others(false), "others=open"),
     ] {
         assert_eq!(cluster.change_ports(change), expected);
     }
-    assert_eq!(ServerOption::ports(&cluster.server("pbx").profile.options), None);
+    assert_eq!(
+        ServerOption::ports(&cluster.server("pbx").profile.options),
+        None
+    );
     assert_eq!(cluster.grant(cluster.ports_command(others(false))), []);
 }
 
@@ -83,20 +133,57 @@ fn a_change_that_cannot_hold_is_refused_with_the_reason() {
     let mut cluster = Cluster::new();
     let before = cluster.change_ports(open(22, 22, &[OFFICE]));
     let scattered = Vec::from_iter((1..=64).flat_map(|number| tcp(100 * number, 100 * number)));
-    let networks = Vec::from_iter((0..=255).map(|number| format!("10.0.{number}.0/24").parse().unwrap()));
+    let networks =
+        Vec::from_iter((0..=255).map(|number| format!("10.0.{number}.0/24").parse().unwrap()));
     for (change, words) in [
         (open(0, 22, &[]), "is no port or range"),
         (close(23, 22, &[]), "is no port or range"),
-        (open(22, 22, &["198.51.100.7/24"]), "names a host with a prefix"),
-        (open(22, 22, &["::ffff:198.51.100.7"]), "in the form of IPv6"),
-        (close(22, 22, &["198.51.100.7"]), "which is open to 198.51.100.0/24"),
+        (
+            open(22, 22, &["198.51.100.7/24"]),
+            "names a host with a prefix",
+        ),
+        (
+            open(22, 22, &["::ffff:198.51.100.7"]),
+            "in the form of IPv6",
+        ),
+        (
+            close(22, 22, &["198.51.100.7"]),
+            "which is open to 198.51.100.0/24",
+        ),
         (close(80, 80, &["phones"]), "which is open to everybody"),
-        (PortsChange { close: tcp(22, 22), ..open(22, 22, &[]) }, "is also to be opened"),
-        (PortsChange { close: tcp(23, 23), ..open(22, 22, &[OFFICE]) }, "needs either"),
-        (PortsChange { open: scattered, ..PortsChange::default() }, "up to 64 rules"),
-        (PortsChange { from: networks, ..open(80, 80, &[]) }, "up to 256 sources"),
+        (
+            PortsChange {
+                close: tcp(22, 22),
+                ..open(22, 22, &[])
+            },
+            "is also to be opened",
+        ),
+        (
+            PortsChange {
+                close: tcp(23, 23),
+                ..open(22, 22, &[OFFICE])
+            },
+            "needs either",
+        ),
+        (
+            PortsChange {
+                open: scattered,
+                ..PortsChange::default()
+            },
+            "up to 64 rules",
+        ),
+        (
+            PortsChange {
+                from: networks,
+                ..open(80, 80, &[])
+            },
+            "up to 256 sources",
+        ),
     ] {
-        let refusal = cluster.ask(cluster.ports_command(change)).unwrap_err().to_string();
+        let refusal = cluster
+            .ask(cluster.ports_command(change))
+            .unwrap_err()
+            .to_string();
         assert!(refusal.contains(words), "{refusal}");
     }
     assert_eq!(cluster.ports_of("pbx"), before);
@@ -104,16 +191,31 @@ fn a_change_that_cannot_hold_is_refused_with_the_reason() {
 
 #[test]
 fn rules_are_narrower_exactly_if_a_source_loses_a_port() {
-    let office = open(22, 23, &[OFFICE]).applied_to(InboundPorts::OPEN).unwrap();
+    let office = open(22, 23, &[OFFICE])
+        .applied_to(InboundPorts::OPEN)
+        .unwrap();
     for (change, is_narrower) in [
         (open(22, 22, &["phones"]), false),
         (open(1, 65_535, &[]), false),
-        (PortsChange { forget: tcp(22, 23), ..open(22, 23, &["198.51.0.0/16"]) }, false),
+        (
+            PortsChange {
+                forget: tcp(22, 23),
+                ..open(22, 23, &["198.51.0.0/16"])
+            },
+            false,
+        ),
         (close(23, 23, &[]), true),
         (open(24, 24, &["phones"]), true),
         (others(true), true),
     ] {
-        assert_eq!(change.applied_to(&office).unwrap().is_narrower_than(&office), is_narrower, "{change:?}");
+        assert_eq!(
+            change
+                .applied_to(&office)
+                .unwrap()
+                .is_narrower_than(&office),
+            is_narrower,
+            "{change:?}"
+        );
     }
 }
 
@@ -128,8 +230,17 @@ fn only_a_telephone_template_begins_closed_and_only_once_all_hosts_can_close_it(
         let mut cluster = Cluster::at_level(level);
         let mut offer = capabilities();
         offer.templates[0].name = template.to_owned();
-        cluster.report(ONE, Report::Capabilities { capabilities: Some(offer), lease_seconds: 20 });
-        cluster.create(NewServer::named("made", Source::Template(template.to_owned())));
+        cluster.report(
+            ONE,
+            Report::Capabilities {
+                capabilities: Some(offer),
+                lease_seconds: 20,
+            },
+        );
+        cluster.create(NewServer::named(
+            "made",
+            Source::Template(template.to_owned()),
+        ));
         assert_eq!(cluster.ports_of("made"), expected, "{template}");
     }
 }
@@ -161,11 +272,21 @@ fn a_manifest_carries_the_largest_rules_and_an_import_checks_them() {
             &networks.each_ref().map(String::as_str),
         ));
     }
-    let manifests = Manifests { compute: source.state(), cluster: ClusterId::new([1; 16]) };
+    let manifests = Manifests {
+        compute: source.state(),
+        cluster: ClusterId::new([1; 16]),
+    };
     let manifest = manifests.of_server(source.server("pbx"));
-    assert!(manifest.options.iter().all(|option| option.level().get() <= 17), "0.3.0 reads it");
     assert!(
-        serde_json::to_vec_pretty(&manifest).unwrap().len() < engine_protocol::Manifest::MAX_BYTES * 3 / 4
+        manifest
+            .options
+            .iter()
+            .all(|option| option.level().get() <= 17),
+        "0.3.0 reads it"
+    );
+    assert!(
+        serde_json::to_vec_pretty(&manifest).unwrap().len()
+            < engine_protocol::Manifest::MAX_BYTES * 3 / 4
     );
 
     let mut cluster = Cluster::new();
@@ -184,7 +305,11 @@ fn a_backup_of_the_state_has_the_rules() {
     let mut cluster = Cluster::new();
     let rules = cluster.change_ports(close(23, 23, &[]));
     let grants = cluster.state().grants();
-    let [Event::Compute(grant)] = grants.as_slice() else { panic!("not one grant") };
-    let ComputeEvent::ServerRemembered(remembered) = &**grant else { panic!("{grant:?}") };
+    let [Event::Compute(grant)] = grants.as_slice() else {
+        panic!("not one grant")
+    };
+    let ComputeEvent::ServerRemembered(remembered) = &**grant else {
+        panic!("{grant:?}")
+    };
     assert_eq!(remembered.profile.ports().to_string(), rules);
 }

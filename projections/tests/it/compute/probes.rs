@@ -11,8 +11,14 @@ fn address(last: u8) -> IpAddr {
 }
 
 fn probed(command: ComputeCommand, answers: &[(u8, Option<Mac>)]) -> ComputeCommand {
-    let answers = answers.iter().map(|(last, holder)| (address(*last), *holder)).collect();
-    ComputeCommand::Probed(Box::new(Probed { claim: AddressClaim::of(command).unwrap(), answers }))
+    let answers = answers
+        .iter()
+        .map(|(last, holder)| (address(*last), *holder))
+        .collect();
+    ComputeCommand::Probed(Box::new(Probed {
+        claim: AddressClaim::of(command).unwrap(),
+        answers,
+    }))
 }
 
 fn on_a_switch() -> Cluster {
@@ -25,11 +31,23 @@ fn on_a_switch() -> Cluster {
 fn a_new_server_and_a_clone_skip_an_address_that_answers() {
     for is_clone in [false, true] {
         let mut cluster = on_a_switch();
-        let command = if is_clone { clone_of(cluster.pbx, "next") } else { create(new("next")) };
+        let command = if is_clone {
+            clone_of(cluster.pbx, "next")
+        } else {
+            create(new("next"))
+        };
         let refusal = cluster.ask(probed(command.clone(), &[])).unwrap_err();
-        let expected = Unprobed { host: ONE, address: address(3), network: "lan".to_owned() };
+        let expected = Unprobed {
+            host: ONE,
+            address: address(3),
+            network: "lan".to_owned(),
+        };
         assert_eq!(Refusal::from(&refusal).unprobed, Some(Box::new(expected)));
-        cluster.refuse(probed(command.clone(), &[(3, Some(STRANGER))]), "address_unprobed", "10.1.0.4");
+        cluster.refuse(
+            probed(command.clone(), &[(3, Some(STRANGER))]),
+            "address_unprobed",
+            "10.1.0.4",
+        );
         cluster.grant(probed(command, &[(3, Some(STRANGER)), (4, None)]));
         assert!(cluster.server("next").profile.has_address(address(4)));
     }
@@ -38,9 +56,16 @@ fn a_new_server_and_a_clone_skip_an_address_that_answers() {
 #[test]
 fn an_address_that_was_asked_for_is_refused_while_it_answers() {
     let mut cluster = on_a_switch();
-    let nic = NicRequest { address: Some(address(9)), ..NicRequest::default() };
+    let nic = NicRequest {
+        address: Some(address(9)),
+        ..NicRequest::default()
+    };
     let command = create(NewServer { nic, ..new("next") });
-    cluster.refuse(probed(command.clone(), &[(9, Some(STRANGER))]), "address_in_use", "02:09:09:09:09:09");
+    cluster.refuse(
+        probed(command.clone(), &[(9, Some(STRANGER))]),
+        "address_in_use",
+        "02:09:09:09:09:09",
+    );
     cluster.grant(probed(command, &[(9, None)]));
 }
 
@@ -57,13 +82,28 @@ fn an_import_leaves_its_original_both_addresses_and_a_machine_that_moves_in_is_n
     let spec = cluster.server("pbx").profile.clone();
     let old_mac = cluster.nic("pbx").mac;
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    let new = IncomingServer { spec, name: None, customer: None, nic: Some(NicRequest::default()), is_on: true };
+    let new = IncomingServer {
+        spec,
+        name: None,
+        customer: None,
+        nic: Some(NicRequest::default()),
+        is_on: true,
+    };
     let import = |original| {
-        let import = NewImport { new: new.clone(), host: None, pool: None, original, with_trunks: false };
+        let import = NewImport {
+            new: new.clone(),
+            host: None,
+            pool: None,
+            original,
+            with_trunks: false,
+        };
         ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
     };
     assert_eq!(AddressClaim::of(import(None)), None);
-    cluster.grant(probed(import(Some(ServerId::new([9; 16]))), &[(2, Some(old_mac)), (3, None)]));
+    cluster.grant(probed(
+        import(Some(ServerId::new([9; 16]))),
+        &[(2, Some(old_mac)), (3, None)],
+    ));
     assert!(cluster.server("pbx").profile.has_address(address(3)));
     assert_ne!(cluster.nic("pbx").mac, old_mac);
 }
@@ -76,10 +116,18 @@ fn only_a_machine_that_answers_for_addresses_far_apart_is_a_proxy() {
     assert_eq!(controls, [51, 102, 153, 204].map(address));
     let is_proxy = |last, answered: &[IpAddr], mac| {
         let of_controls = Vec::from_iter(answered.iter().map(|control| (*control, mac)));
-        cluster.state().is_answer_of_proxy(lan, (address(last), STRANGER), &of_controls)
+        cluster
+            .state()
+            .is_answer_of_proxy(lan, (address(last), STRANGER), &of_controls)
     };
     assert!(is_proxy(3, &controls, STRANGER));
-    assert!(!is_proxy(3, &controls, mac(7)), "a machine beside a proxy still counts");
-    assert!(!is_proxy(3, &[address(51)], STRANGER), "a machine may have a second address");
+    assert!(
+        !is_proxy(3, &controls, mac(7)),
+        "a machine beside a proxy still counts"
+    );
+    assert!(
+        !is_proxy(3, &[address(51)], STRANGER),
+        "a machine may have a second address"
+    );
     assert!(!is_proxy(102, &[address(51), address(102)], STRANGER));
 }

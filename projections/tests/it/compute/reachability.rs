@@ -27,18 +27,31 @@ impl Cluster {
         }
         let job = self.state().plans().next().unwrap().schedule.name.clone();
         self.run(&job);
-        self.state().points().find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_))).unwrap().id
+        self.state()
+            .points()
+            .find(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)))
+            .unwrap()
+            .id
     }
 
     pub(super) fn restore_named(&mut self, point: RecoveryPointId, name: &str) {
         let name = Some(name.to_owned());
         let nic = Some(NicRequest::default());
-        self.complete(ComputeCommand::Restore { point, name, nic, with_trunks: false });
+        self.complete(ComputeCommand::Restore {
+            point,
+            name,
+            nic,
+            with_trunks: false,
+        });
     }
 
     /// What a server has, and what it lacks.
     fn has_and_lacks(&self, name: &str) -> [String; 2] {
-        [self.server(name).profile.reachability(), &self.server(name).lost].map(ToString::to_string)
+        [
+            self.server(name).profile.reachability(),
+            &self.server(name).lost,
+        ]
+        .map(ToString::to_string)
     }
 
     pub(super) fn restore_after_a_neighbour_took_the_port(&mut self) {
@@ -52,12 +65,19 @@ impl Cluster {
 
     pub(super) fn hand_over_with_a_name(&mut self) {
         for customer in ["alpha", "bravo"] {
-            self.order(CommandBody::account(CustomerCreated { customer: customer.to_owned() }));
+            self.order(CommandBody::account(CustomerCreated {
+                customer: customer.to_owned(),
+            }));
         }
-        let give =
-            |to: &str, server| ComputeCommand::Customer { name: to.to_owned(), command: CustomerCommand::TakeServer(server) };
+        let give = |to: &str, server| ComputeCommand::Customer {
+            name: to.to_owned(),
+            command: CustomerCommand::TakeServer(server),
+        };
         self.grant(give("alpha", self.pbx));
-        self.grant(ComputeCommand::Certificate(CertificateCommand::GiveNames { customer: "alpha".to_owned(), names: vec![NAME.to_owned()] }));
+        self.grant(ComputeCommand::Certificate(CertificateCommand::GiveNames {
+            customer: "alpha".to_owned(),
+            names: vec![NAME.to_owned()],
+        }));
         self.certify();
         self.grant(give("bravo", self.pbx));
     }
@@ -69,23 +89,40 @@ fn a_restored_server_gets_what_was_last_granted_and_a_trial_beside_it_nothing() 
     cluster.grant(set_memory(cluster.pbx, 1 << 29));
     cluster.restore_named(point, "trial");
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
-    assert!(!cluster.state().secret_keys().contains(&SecretId::new([0xce; 16])));
+    assert!(
+        !cluster
+            .state()
+            .secret_keys()
+            .contains(&SecretId::new([0xce; 16]))
+    );
     cluster.restore_named(point, "pbx");
-    assert_eq!([cluster.has_and_lacks("pbx"), cluster.has_and_lacks("trial")], [[BOTH, ""], ["", BOTH]]);
+    assert_eq!(
+        [cluster.has_and_lacks("pbx"), cluster.has_and_lacks("trial")],
+        [[BOTH, ""], ["", BOTH]]
+    );
 }
 
 #[test]
 fn only_a_restore_for_another_customer_goes_without_the_keys() {
     let (mut cluster, point) = Cluster::reachable();
-    cluster.order(CommandBody::account(CustomerCreated { customer: "alpha".to_owned() }));
+    cluster.order(CommandBody::account(CustomerCreated {
+        customer: "alpha".to_owned(),
+    }));
     for (name, customer) in [("same", None), ("other", Some("alpha".to_owned()))] {
         let expected = customer.is_some();
-        let new =
-            NewRestore { point, name: Some(name.to_owned()), nic: None, with_trunks: false, customer };
+        let new = NewRestore {
+            point,
+            name: Some(name.to_owned()),
+            nic: None,
+            with_trunks: false,
+            customer,
+        };
         cluster.ask_remote(RemoteCommand::RestoreInto(new)).unwrap();
         let host = cluster.server(name).place.host;
         let withholds = cluster.actions(host).into_iter().find_map(|action| {
-            let Action::Request(EngineRequest::MakeVolume { setup, .. }, _) = action else { return None };
+            let Action::Request(EngineRequest::MakeVolume { setup, .. }, _) = action else {
+                return None;
+            };
             Some(setup.has_new_owner)
         });
         assert_eq!(withholds, Some(expected));
@@ -99,8 +136,14 @@ fn what_the_provider_takes_back_returns_with_no_older_server() {
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.restore_named(point, "second");
     let second = cluster.server("second").id;
-    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward { server: second, protocol: Protocol::Udp, ports: PortRange::single(5060) }));
-    cluster.grant(ComputeCommand::Certificate(CertificateCommand::Remove(NAME.to_owned())));
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward {
+        server: second,
+        protocol: Protocol::Udp,
+        ports: PortRange::single(5060),
+    }));
+    cluster.grant(ComputeCommand::Certificate(CertificateCommand::Remove(
+        NAME.to_owned(),
+    )));
     cluster.complete(ComputeCommand::Delete(second));
     cluster.restore_named(point, "third");
     assert_eq!(cluster.has_and_lacks("third"), ["", ""]);
@@ -109,16 +152,37 @@ fn what_the_provider_takes_back_returns_with_no_older_server() {
 #[test]
 fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
     let (source, _) = Cluster::reachable();
-    let manifests = Manifests { compute: source.state(), cluster: log_format::ids::ClusterId::new([1; 16]) };
+    let manifests = Manifests {
+        compute: source.state(),
+        cluster: log_format::ids::ClusterId::new([1; 16]),
+    };
     let manifest = manifests.of_server(source.server("pbx"));
-    assert!(manifest.options.iter().all(|option| option.level().get() <= 16), "0.2.0 reads it");
+    assert!(
+        manifest
+            .options
+            .iter()
+            .all(|option| option.level().get() <= 16),
+        "0.2.0 reads it"
+    );
     for (is_vouched, expected) in [(false, ["", BOTH]), (true, [BOTH, ""])] {
         let (mut cluster, _) = Cluster::reachable();
         cluster.complete(ComputeCommand::Purge(cluster.pbx));
         let spec = manifest.spec();
         let nic = Some(NicRequest::default());
-        let new = IncomingServer { spec, name: Some("new".to_owned()), customer: None, nic, is_on: true };
-        let import = Box::new(NewImport { new, host: None, pool: None, original: None, with_trunks: false });
+        let new = IncomingServer {
+            spec,
+            name: Some("new".to_owned()),
+            customer: None,
+            nic,
+            is_on: true,
+        };
+        let import = Box::new(NewImport {
+            new,
+            host: None,
+            pool: None,
+            original: None,
+            with_trunks: false,
+        });
         let command = if is_vouched {
             RemoteCommand::KeepSettings(Trusted::Import(import))
         } else {
@@ -133,12 +197,23 @@ fn a_file_brings_forwards_and_names_only_if_the_provider_vouches_for_it() {
 fn a_source_gets_forwards_at_a_routed_network_of_the_site_and_is_told_otherwise() {
     let theirs = Cluster::reachable().0.server("pbx").profile.clone();
     let mut site = Cluster::as_site(None);
-    let policy = site.state().sites().next().unwrap().site.policy().unwrap().clone();
+    let policy = site
+        .state()
+        .sites()
+        .next()
+        .unwrap()
+        .site
+        .policy()
+        .unwrap()
+        .clone();
     let lost = |site: &Cluster, policy| site.state().lost_in_takeover(&theirs, policy).to_string();
     assert_eq!(lost(&site, &policy), BOTH);
     site.certify().grant(add_public(None));
     assert_eq!(lost(&site, &policy), "");
-    let of_customer = SourcePolicy { customer: "acme".to_owned(), ..policy.clone() };
+    let of_customer = SourcePolicy {
+        customer: "acme".to_owned(),
+        ..policy.clone()
+    };
     assert_eq!(lost(&site, &of_customer), "udp 5060 at 203.0.113.0");
 }
 
@@ -147,8 +222,15 @@ fn a_name_stays_with_its_customer_when_his_server_goes_to_another() {
     let mut cluster = Cluster::new();
     cluster.hand_over_with_a_name();
     assert_eq!(cluster.has_and_lacks("pbx"), ["", NAME]);
-    let add = CertificateCommand::Add { name: NAME.to_owned(), server: Some(cluster.pbx) };
-    cluster.refuse(ComputeCommand::Certificate(add), "refused", "was given to another customer");
+    let add = CertificateCommand::Add {
+        name: NAME.to_owned(),
+        server: Some(cluster.pbx),
+    };
+    cluster.refuse(
+        ComputeCommand::Certificate(add),
+        "refused",
+        "was given to another customer",
+    );
 }
 
 #[test]
@@ -158,9 +240,16 @@ fn in_a_log_of_level_16_a_restored_server_gets_the_name_of_the_deleted_one_witho
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     let name = Some("again".to_owned());
     let nic = Some(NicRequest::default());
-    let restore = ComputeCommand::Restore { point, name, nic, with_trunks: false };
+    let restore = ComputeCommand::Restore {
+        point,
+        name,
+        nic,
+        with_trunks: false,
+    };
     let command = cluster.world.command(1, 0, CommandBody::compute(restore));
-    cluster.world.carry_out_without(command, Kind::CertificateChanged);
+    cluster
+        .world
+        .carry_out_without(command, Kind::CertificateChanged);
     cluster.work_until(None);
     assert_eq!(cluster.has_and_lacks("again"), [NAME, ""]);
 }
@@ -168,9 +257,20 @@ fn in_a_log_of_level_16_a_restored_server_gets_the_name_of_the_deleted_one_witho
 #[test]
 fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_address() {
     let mut cluster = Cluster::new();
-    let why = |cluster: &Cluster| Vec::from_iter(cluster.state().dependents_of(ONE).iter().map(|entry| entry.2));
+    let why = |cluster: &Cluster| {
+        Vec::from_iter(
+            cluster
+                .state()
+                .dependents_of(ONE)
+                .iter()
+                .map(|entry| entry.2),
+        )
+    };
     let move_to = |cluster: &mut Cluster, at| {
-        cluster.grant(ComputeCommand::Routing(RoutingCommand::MoveForwards { server: cluster.pbx, address: at }))
+        cluster.grant(ComputeCommand::Routing(RoutingCommand::MoveForwards {
+            server: cluster.pbx,
+            address: at,
+        }))
     };
     cluster.forward_pbx(Some("switch"));
     move_to(&mut cluster, None);
@@ -180,7 +280,10 @@ fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_a
     assert_eq!(why(&cluster), [Dependence::HookPending]);
     cluster.end_hook(TWO, Some("no answer"));
     assert_eq!(
-        (why(&cluster), cluster.state().others_with_failing_hooks(ONE)),
+        (
+            why(&cluster),
+            cluster.state().others_with_failing_hooks(ONE)
+        ),
         (vec![Dependence::HookFailed], 1)
     );
     cluster.end_hook(TWO, None);
@@ -191,8 +294,14 @@ fn a_host_is_needed_until_the_hook_has_switched_and_the_forwards_have_left_its_a
 fn a_host_with_more_addresses_than_its_hook_switches_in_an_hour_is_a_gap() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
     cluster.forward_pbx(Some("switch"));
-    let limit = |most| Report::HookLimit { hook: "switch".to_owned(), requests_per_hour: Some(most) };
-    assert_eq!([0, 0].map(|most| cluster.report(TWO, limit(most)).len()), [1, 0]);
+    let limit = |most| Report::HookLimit {
+        hook: "switch".to_owned(),
+        requests_per_hour: Some(most),
+    };
+    assert_eq!(
+        [0, 0].map(|most| cluster.report(TWO, limit(most)).len()),
+        [1, 0]
+    );
     cluster.expect_gap(GapKind::HookLimit, "server move pbx --to HOST");
     cluster.report(TWO, limit(1));
     assert_eq!(cluster.state().hook_limit("switch"), Some(1));

@@ -11,7 +11,12 @@ impl Cluster {
     pub(super) fn gaps(&self) -> Vec<(GapKind, String)> {
         let views = &self.world.views;
         let now = self.world.now;
-        let gaps = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true).gaps;
+        let gaps = Readiness::of(
+            Hosting::new(views, now),
+            &ClusterView::from_log(views),
+            |_| true,
+        )
+        .gaps;
         gaps.iter()
             .filter(|gap| gap.kind <= GapKind::Misplaced)
             .map(|gap| (gap.kind, gap.command(self.state())))
@@ -24,19 +29,33 @@ impl Cluster {
     }
 
     fn counts(&self) -> [usize; 3] {
-        [ONE, TWO, THREE].map(|host| self.state().servers().filter(|server| server.place.host == host).count())
+        [ONE, TWO, THREE].map(|host| {
+            self.state()
+                .servers()
+                .filter(|server| server.place.host == host)
+                .count()
+        })
     }
 }
 
 #[test]
 fn each_gap_names_the_command_that_closes_it() {
     let mut cluster = Cluster::new();
-    cluster.expect_gap(GapKind::NotReplicated, "readiness defaults --copy-every 5m --failover automatic");
+    cluster.expect_gap(
+        GapKind::NotReplicated,
+        "readiness defaults --copy-every 5m --failover automatic",
+    );
     cluster.choose_safe_defaults();
     assert_eq!(cluster.gaps(), []);
-    cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Manual)));
+    cluster.grant(set_option(
+        cluster.pbx,
+        ServerOption::Failover(OwnFailover::Manual),
+    ));
     cluster.expect_gap(GapKind::Manual, "server set pbx --failover automatic");
-    cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Automatic)));
+    cluster.grant(set_option(
+        cluster.pbx,
+        ServerOption::Failover(OwnFailover::Automatic),
+    ));
     cluster.world.pass(2 * 3_600);
     cluster.expect_gap(GapKind::OldReplica, "server copy pbx");
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
@@ -47,22 +66,40 @@ fn each_gap_names_the_command_that_closes_it() {
 #[test]
 fn a_failover_is_judged_by_the_memory_in_use() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    let second = cluster.create(NewServer { host: Some(ONE), ..new("second") });
+    let second = cluster.create(NewServer {
+        host: Some(ONE),
+        ..new("second")
+    });
     cluster.run("geo");
     let short = |source_uses: u64, target_uses: Option<u64>| {
-        let host = |used_bytes, servers| HostMemory { total_bytes: 100, used_bytes, servers };
-        let mut memory = MemoryInUse::from([(ONE, host(source_uses, vec![(cluster.pbx, 30), (second, 30)]))]);
+        let host = |used_bytes, servers| HostMemory {
+            total_bytes: 100,
+            used_bytes,
+            servers,
+        };
+        let mut memory = MemoryInUse::from([(
+            ONE,
+            host(source_uses, vec![(cluster.pbx, 30), (second, 30)]),
+        )]);
         memory.extend(target_uses.map(|bytes| (TWO, host(bytes, Vec::new()))));
         let views = &cluster.world.views;
         let shown = Hosting::new(views, cluster.world.now);
-        let gaps = Readiness::measured(shown, &ClusterView::from_log(views), &memory, |_| true).gaps;
-        let without_room = gaps.iter().filter(|gap| gap.kind == GapKind::NoRoom).flat_map(|gap| &gap.servers);
+        let gaps =
+            Readiness::measured(shown, &ClusterView::from_log(views), &memory, |_| true).gaps;
+        let without_room = gaps
+            .iter()
+            .filter(|gap| gap.kind == GapKind::NoRoom)
+            .flat_map(|gap| &gap.servers);
         Vec::from_iter(without_room.map(|server| server.profile.name.as_str())).join(" ")
     };
     assert_eq!(short(70, Some(40)), "");
     assert_eq!(short(70, Some(41)), "second");
     assert_eq!(short(70, Some(71)), "pbx second");
-    assert_eq!(short(20, Some(71)), "", "most of what the servers use is cache");
+    assert_eq!(
+        short(20, Some(71)),
+        "",
+        "most of what the servers use is cache"
+    );
     assert_eq!(short(70, None), "", "the target has not answered");
 }
 
@@ -83,7 +120,9 @@ fn new_servers_and_their_copies_are_spread() {
     cluster.settle_copies();
     assert_eq!(cluster.counts(), [2, 2, 2]);
     let state = cluster.state();
-    let ways = state.servers().map(|server| (server.place.host, state.best_recovery(server).unwrap().host));
+    let ways = state
+        .servers()
+        .map(|server| (server.place.host, state.best_recovery(server).unwrap().host));
     assert_eq!(
         std::collections::BTreeSet::from_iter(ways).len(),
         6,
@@ -95,10 +134,25 @@ fn new_servers_and_their_copies_are_spread() {
 fn a_balance_evens_out_the_hosts_and_keeps_servers_together() {
     let mut cluster = Cluster::new();
     let [partner, ..] = ["a", "b", "c", "d", "e"].map(|name| cluster.create(new(name)));
-    cluster.grant(set_option(cluster.pbx, ServerOption::TogetherWith(OtherServers(vec![partner]))));
-    for (id, to) in Vec::from_iter(cluster.state().balance().into_iter().map(|(server, to, _)| (server.id, to))) {
-        cluster.complete(ComputeCommand::Move { server: id, to: Some(to) });
+    cluster.grant(set_option(
+        cluster.pbx,
+        ServerOption::TogetherWith(OtherServers(vec![partner])),
+    ));
+    for (id, to) in Vec::from_iter(
+        cluster
+            .state()
+            .balance()
+            .into_iter()
+            .map(|(server, to, _)| (server.id, to)),
+    ) {
+        cluster.complete(ComputeCommand::Move {
+            server: id,
+            to: Some(to),
+        });
     }
-    assert_eq!((cluster.counts(), cluster.server("a").place.host), ([2, 2, 2], cluster.server("pbx").place.host));
+    assert_eq!(
+        (cluster.counts(), cluster.server("a").place.host),
+        ([2, 2, 2], cluster.server("pbx").place.host)
+    );
     assert_eq!(cluster.state().balance().len(), 0);
 }

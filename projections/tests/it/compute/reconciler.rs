@@ -23,7 +23,13 @@ impl Process {
     fn start(host: HostId) -> Self {
         let now = Duration::from_secs(1_000);
         let effects = Vec::new();
-        Self { host, reconciler: Reconciler::new(host, now), now, lease_seconds: 20, effects }
+        Self {
+            host,
+            reconciler: Reconciler::new(host, now),
+            now,
+            lease_seconds: 20,
+            effects,
+        }
     }
 
     /// A process of the first host that has replaced the terms which it found.
@@ -36,7 +42,11 @@ impl Process {
     }
 
     fn at<'a>(&self, cluster: &'a Cluster) -> HostContext<'a> {
-        HostContext { compute: cluster.state(), lease_seconds: self.lease_seconds, now: self.now }
+        HostContext {
+            compute: cluster.state(),
+            lease_seconds: self.lease_seconds,
+            now: self.now,
+        }
     }
 
     fn take<T>(&mut self, pick: impl Fn(&Effect) -> Option<T>) -> Vec<T> {
@@ -52,36 +62,58 @@ impl Process {
 
     /// Reports to the reconciler that no server runs.
     fn find_none_running(&mut self, cluster: &Cluster) {
-        self.reconciler.observed(self.at(cluster), Some(&[]), &mut self.effects);
+        self.reconciler
+            .observed(self.at(cluster), Some(&[]), &mut self.effects);
     }
 
     /// Answers the request for a majority, if there is one. No standby promises anything.
     fn confirm(&mut self, cluster: &Cluster, has_majority: bool) {
         for () in self.take(|effect| (*effect == Effect::Confirm).then_some(())) {
-            self.reconciler.leases.confirmed(self.at(cluster), has_majority, &mut self.effects);
+            self.reconciler
+                .leases
+                .confirmed(self.at(cluster), has_majority, &mut self.effects);
         }
         for () in self.take(|effect| matches!(effect, Effect::AskStandbys(..)).then_some(())) {
-            self.reconciler.leases.promised(self.at(cluster), &Default::default(), &mut self.effects);
+            self.reconciler.leases.promised(
+                self.at(cluster),
+                &Default::default(),
+                &mut self.effects,
+            );
         }
     }
 
     fn take_lease(&mut self) -> Option<EngineRequest> {
-        let mut sent =
-            self.take(|effect| if let Effect::Lease(sent) = effect { Some(sent.clone()) } else { None });
+        let mut sent = self.take(|effect| {
+            if let Effect::Lease(sent) = effect {
+                Some(sent.clone())
+            } else {
+                None
+            }
+        });
         assert!(sent.len() <= 1, "{sent:?}");
         sent.pop()
     }
 
     /// Lets the engine service apply the grant, if there is one.
     fn apply_grant(&mut self, cluster: &Cluster) -> Option<LeaseGrant> {
-        let EngineRequest::LeaseFrom(grant) = self.take_lease()? else { panic!() };
+        let EngineRequest::LeaseFrom(grant) = self.take_lease()? else {
+            panic!()
+        };
         let answer = Ok(EngineResponse::Leased { unplugs: true });
-        self.reconciler.leases.granted(self.at(cluster), answer, &mut self.effects);
+        self.reconciler
+            .leases
+            .granted(self.at(cluster), answer, &mut self.effects);
         Some(grant)
     }
 
     fn take_reports(&mut self) -> Vec<Report> {
-        self.take(|effect| if let Effect::Report(report) = effect { Some(report.clone()) } else { None })
+        self.take(|effect| {
+            if let Effect::Report(report) = effect {
+                Some(report.clone())
+            } else {
+                None
+            }
+        })
     }
 
     fn submit_reports(&mut self, cluster: &mut Cluster) {
@@ -106,13 +138,19 @@ impl Process {
     /// The actions that begin now.
     fn begun(&mut self, cluster: &Cluster) -> Vec<Action> {
         self.advance(cluster, 0);
-        self.take(
-            |effect| if let Effect::Run(planned) = effect { Some(planned.action.clone()) } else { None },
-        )
+        self.take(|effect| {
+            if let Effect::Run(planned) = effect {
+                Some(planned.action.clone())
+            } else {
+                None
+            }
+        })
     }
 
     fn seconds_left(&self, grant: &LeaseGrant) -> u64 {
-        Duration::from_millis(grant.until_millis).saturating_sub(self.now).as_secs()
+        Duration::from_millis(grant.until_millis)
+            .saturating_sub(self.now)
+            .as_secs()
     }
 }
 
@@ -133,7 +171,10 @@ fn a_lease_counts_from_the_request_for_a_majority_and_grants_go_one_at_a_time() 
     process.advance(&cluster, 3);
     assert!(!process.effects.contains(&Effect::Confirm));
     let grant = process.apply_grant(&cluster).unwrap();
-    assert_eq!((process.seconds_left(&grant), grant.renewed), (20 - 7 - 3, vec![(cluster.pbx, 60)]));
+    assert_eq!(
+        (process.seconds_left(&grant), grant.renewed),
+        (20 - 7 - 3, vec![(cluster.pbx, 60)])
+    );
     assert_eq!(process.renew(&cluster, false), None);
 }
 
@@ -150,9 +191,16 @@ fn a_replicated_server_starts_only_after_a_renewal() {
     }
     process.advance(&cluster, 2);
     process.confirm(&cluster, true);
-    assert_eq!(process.begun(&cluster), [], "the engine service has no lease yet");
+    assert_eq!(
+        process.begun(&cluster),
+        [],
+        "the engine service has no lease yet"
+    );
     process.apply_grant(&cluster);
-    assert!(matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]));
+    assert!(matches!(
+        process.begun(&cluster)[..],
+        [Action::StartLeased(_)]
+    ));
 }
 
 #[test]
@@ -178,7 +226,10 @@ fn the_first_transfer_of_a_server_follows_its_first_lease() {
     process.now += Duration::from_secs(1);
     process.find_none_running(&cluster);
     assert_eq!(process.begun(&cluster), []);
-    assert_eq!(process.round(&mut cluster).unwrap().renewed, [(cluster.pbx, 60)]);
+    assert_eq!(
+        process.round(&mut cluster).unwrap().renewed,
+        [(cluster.pbx, 60)]
+    );
     assert!(matches!(process.begun(&cluster)[0], Action::Transfer(_)));
 }
 
@@ -188,12 +239,30 @@ fn a_copy_needs_no_new_list_of_running_servers() {
     let mut process = Process::settled(&mut cluster);
     let server = cluster.pbx;
     let generation = cluster.server("pbx").generation;
-    let mac = cluster.server("pbx").profile.nics.first().map(|nic| nic.mac);
-    cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Running(mac) });
-    let running = [Running { server, mac, is_impaired: false }];
+    let mac = cluster
+        .server("pbx")
+        .profile
+        .nics
+        .first()
+        .map(|nic| nic.mac);
+    cluster.report(
+        ONE,
+        Report::Condition {
+            server,
+            generation,
+            condition: Condition::Running(mac),
+        },
+    );
+    let running = [Running {
+        server,
+        mac,
+        is_impaired: false,
+    }];
     for _ in 0..2 {
         process.effects.clear();
-        process.reconciler.observed(process.at(&cluster), Some(&running), &mut process.effects);
+        process
+            .reconciler
+            .observed(process.at(&cluster), Some(&running), &mut process.effects);
         process.advance(&cluster, 0);
     }
     cluster.grant(ComputeCommand::Run("geo".to_owned()));
@@ -204,10 +273,16 @@ fn a_copy_needs_no_new_list_of_running_servers() {
 
     cluster.take_over(false);
     cluster.work_until(Some(Step::Stop));
-    assert!(matches!(process.begun(&cluster)[..], [Action::Request(EngineRequest::Stop(..), _)]));
+    assert!(matches!(
+        process.begun(&cluster)[..],
+        [Action::Request(EngineRequest::Stop(..), _)]
+    ));
     cluster.work_until(None);
     assert_eq!(process.begun(&cluster), []);
-    assert!(process.effects.contains(&Effect::Observe), "a stop outdates the list");
+    assert!(
+        process.effects.contains(&Effect::Observe),
+        "a stop outdates the list"
+    );
 }
 
 #[test]
@@ -232,10 +307,25 @@ fn a_new_process_starts_no_server_before_it_has_replaced_the_terms_that_it_found
             assert_eq!(process.begun(&cluster), []);
         }
         process.submit_reports(&mut cluster);
-        let late = LeasePolicy { absence: Some(LeaseAbsence::ShutDown), ..found.policy };
-        assert_eq!(cluster.report(ONE, Report::LeasePolicy { replaces_since: found.since, policy: late }), []);
+        let late = LeasePolicy {
+            absence: Some(LeaseAbsence::ShutDown),
+            ..found.policy
+        };
+        assert_eq!(
+            cluster.report(
+                ONE,
+                Report::LeasePolicy {
+                    replaces_since: found.since,
+                    policy: late
+                }
+            ),
+            []
+        );
         process.round(&mut cluster);
-        assert!(matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]), "{absence:?}");
+        assert!(
+            matches!(process.begun(&cluster)[..], [Action::StartLeased(_)]),
+            "{absence:?}"
+        );
         assert!(!cluster.state().is_away(ONE));
     }
 }
@@ -253,7 +343,11 @@ fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
     process.submit_reports(&mut cluster);
     assert_eq!(
         cluster.state().leases_of(ONE).policy,
-        LeasePolicy { seconds: 20, unplugs: true, absence: None }
+        LeasePolicy {
+            seconds: 20,
+            unplugs: true,
+            absence: None
+        }
     );
 }
 
@@ -261,10 +355,21 @@ fn a_host_promises_to_unplug_only_after_its_engine_service_has_said_so() {
 fn a_longer_lease_is_logged_before_it_is_used_and_a_shorter_one_afterwards() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
-    let waits = |cluster: &Cluster| cluster.state().wait_after_renewal(cluster.server("pbx")).as_secs();
+    let waits = |cluster: &Cluster| {
+        cluster
+            .state()
+            .wait_after_renewal(cluster.server("pbx"))
+            .as_secs()
+    };
     for (seconds, granted, wait) in [(40, 20, 42), (40, 40, 42), (10, 10, 42), (10, 10, 12)] {
         process.lease_seconds = seconds;
-        cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: seconds });
+        cluster.report(
+            ONE,
+            Report::Capabilities {
+                capabilities: Some(capabilities()),
+                lease_seconds: seconds,
+            },
+        );
         assert_eq!(waits(&cluster), wait);
         let grant = process.round(&mut cluster).unwrap();
         assert_eq!(process.seconds_left(&grant), granted);
@@ -278,11 +383,21 @@ fn a_process_that_stops_takes_the_long_lease_only_once_the_log_knows_of_it() {
     process.reconciler.leave(LeaseAbsence::Stopped(3_600));
     for _ in 0..2 {
         let grant = process.renew(&cluster, true).unwrap();
-        assert_eq!((process.seconds_left(&grant), process.reconciler.leases.has_left()), (20, false));
+        assert_eq!(
+            (
+                process.seconds_left(&grant),
+                process.reconciler.leases.has_left()
+            ),
+            (20, false)
+        );
     }
     process.submit_reports(&mut cluster);
     let grant = process.renew(&cluster, false).unwrap();
-    assert_eq!(process.seconds_left(&grant), 3_600 - 4, "it counts from before the first report");
+    assert_eq!(
+        process.seconds_left(&grant),
+        3_600 - 4,
+        "it counts from before the first report"
+    );
     assert!(process.reconciler.leases.has_left() && cluster.state().is_away(ONE));
 }
 
@@ -298,14 +413,26 @@ fn a_long_lease_that_the_engine_service_has_missed_is_sent_again() {
             process.take_lease().unwrap();
             let at = process.at(&cluster);
             let problem = Problem::new(ProblemCode::EnginesUnreachable, "down");
-            process.reconciler.leases.granted(at, Err(problem), &mut process.effects);
+            process
+                .reconciler
+                .leases
+                .granted(at, Err(problem), &mut process.effects);
             process.advance(&cluster, 0);
             assert_eq!(process.take_lease(), None, "it pauses");
         }
-        let left = process.renew(&cluster, false).map(|grant| process.seconds_left(&grant));
-        assert_eq!(left, is_granted.then_some(3_600 - failures - 2), "its end stays");
+        let left = process
+            .renew(&cluster, false)
+            .map(|grant| process.seconds_left(&grant));
+        assert_eq!(
+            left,
+            is_granted.then_some(3_600 - failures - 2),
+            "its end stays"
+        );
         let leases = &process.reconciler.leases;
-        assert_eq!((leases.has_left(), leases.has_long_lease()), (true, is_granted));
+        assert_eq!(
+            (leases.has_left(), leases.has_long_lease()),
+            (true, is_granted)
+        );
     }
 }
 
@@ -314,7 +441,10 @@ fn a_process_that_stops_without_a_majority_gets_no_long_lease() {
     let mut cluster = Cluster::protected(Automatic);
     let mut process = Process::settled(&mut cluster);
     process.reconciler.leave(LeaseAbsence::Stopped(3_600));
-    assert_eq!([(); 3].map(|()| process.renew(&cluster, false)), [None, None, None]);
+    assert_eq!(
+        [(); 3].map(|()| process.renew(&cluster, false)),
+        [None, None, None]
+    );
     assert!(process.reconciler.leases.has_left());
 }
 
@@ -337,9 +467,13 @@ fn a_server_that_was_taken_over_gets_its_grace_period_only_once_it_is_unplugged(
         let mut process = Process::settled(&mut cluster);
         cluster.fail_over();
         process.find_none_running(&cluster);
-        let revoked = process.renew(&cluster, has_majority).map(|grant| grant.revoked);
+        let revoked = process
+            .renew(&cluster, has_majority)
+            .map(|grant| grant.revoked);
         assert_eq!(revoked, has_majority.then(|| vec![cluster.pbx]));
-        let [Action::Both(EngineRequest::Stop(_, given), _)] = process.begun(&cluster)[..] else { panic!() };
+        let [Action::Both(EngineRequest::Stop(_, given), _)] = process.begun(&cluster)[..] else {
+            panic!()
+        };
         assert_eq!(given, grace);
     }
 }
@@ -352,7 +486,11 @@ fn a_lease_is_released_only_once_the_log_has_its_waiver() {
     assert_eq!(process.renew(&cluster, true).unwrap().released, []);
     assert_eq!(process.renew(&cluster, false), None);
     process.submit_reports(&mut cluster);
-    assert_eq!(process.renew(&cluster, false).unwrap().released, [cluster.pbx], "that needs no majority");
+    assert_eq!(
+        process.renew(&cluster, false).unwrap().released,
+        [cluster.pbx],
+        "that needs no majority"
+    );
 }
 
 #[test]
@@ -368,11 +506,17 @@ fn a_waiver_ends_after_a_renewal_and_is_never_used_again() {
     process.confirm(&cluster, true);
     assert_eq!(process.take_reports(), []);
     assert_eq!(process.apply_grant(&cluster).unwrap().renewed.len(), 1);
-    let [late @ Report::Leased(_)] = &process.take_reports()[..] else { panic!() };
+    let [late @ Report::Leased(_)] = &process.take_reports()[..] else {
+        panic!()
+    };
 
     cluster.lose(TWO);
     assert_eq!(process.round(&mut cluster).unwrap().released, []);
     assert_eq!(process.round(&mut cluster).unwrap().released, [cluster.pbx]);
     assert_eq!(cluster.report(ONE, late.clone()), []);
-    assert_eq!(cluster.first_grant(ONE).released, [], "a new process asks for its own waiver");
+    assert_eq!(
+        cluster.first_grant(ONE).released,
+        [],
+        "a new process asks for its own waiver"
+    );
 }

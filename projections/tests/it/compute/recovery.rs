@@ -93,15 +93,26 @@ impl Prng {
 }
 
 fn about_customer(prng: &mut Prng, state: &Compute, name: &str) -> CustomerCommand {
-    let removal = state.kept_customers().rfind(|kept| kept.name == name).map(|kept| kept.removed_at);
+    let removal = state
+        .kept_customers()
+        .rfind(|kept| kept.name == name)
+        .map(|kept| kept.removed_at);
     match (prng.below(12), removal) {
-        (0..=2, Some(at)) => CustomerCommand::Undelete { removed_at: at, new_name: None },
+        (0..=2, Some(at)) => CustomerCommand::Undelete {
+            removed_at: at,
+            new_name: None,
+        },
         (3, Some(at)) => CustomerCommand::Purge(Some(at)),
         (0 | 4, _) => CustomerCommand::Remove,
         (1 | 5, _) => CustomerCommand::Suspend("toll fraud".to_owned()),
         (2 | 6, _) => CustomerCommand::Resume,
-        (7, _) => CustomerCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.small()))]),
-        (8, _) => CustomerCommand::Delist { list: AddressList::Deny, networks: vec![prng.network()] },
+        (7, _) => {
+            CustomerCommand::SetLimits(vec![ServerOption::Processes(500 * u32::from(prng.small()))])
+        }
+        (8, _) => CustomerCommand::Delist {
+            list: AddressList::Deny,
+            networks: vec![prng.network()],
+        },
         (9, _) => CustomerCommand::Describe(DescriptionChange {
             note: Some(format!("note {}", prng.small())),
             ..DescriptionChange::default()
@@ -123,12 +134,24 @@ fn about_hosting(prng: &mut Prng, cluster: &Cluster, customer: String) -> Comput
         Selection::Customer(customer.clone()),
         Selection::Listed(vec![cluster.pbx]),
     ]);
-    let schedule = Schedule { name: job.clone(), selection, is_enabled: number != 1, ..geo(2) };
+    let schedule = Schedule {
+        name: job.clone(),
+        selection,
+        is_enabled: number != 1,
+        ..geo(2)
+    };
     let is_new = cluster.state().plan(&job).is_none();
-    let mode = prng.pick(&[FailoverMode::Manual, FailoverMode::Automatic, FailoverMode::Forced]);
+    let mode = prng.pick(&[
+        FailoverMode::Manual,
+        FailoverMode::Automatic,
+        FailoverMode::Forced,
+    ]);
     match prng.below(14) {
         0 | 1 => replication(
-            Schedule { destination: Destination::AnyHost(2), ..schedule },
+            Schedule {
+                destination: Destination::AnyHost(2),
+                ..schedule
+            },
             is_new,
             mode,
             Some(90_000),
@@ -145,12 +168,18 @@ fn about_hosting(prng: &mut Prng, cluster: &Cluster, customer: String) -> Comput
             SYSTEM,
         )),
         6 => ComputeCommand::RemoveNetwork(format!("net{number}")),
-        7 => ComputeCommand::SetQuotas { customer, quotas: vec![(Resource::Disk, Some(u64::from(number) << 40))] },
-        8 => ComputeCommand::SetOverbooking { percent: 100 + u32::from(number) },
+        7 => ComputeCommand::SetQuotas {
+            customer,
+            quotas: vec![(Resource::Disk, Some(u64::from(number) << 40))],
+        },
+        8 => ComputeCommand::SetOverbooking {
+            percent: 100 + u32::from(number),
+        },
         9 => ComputeCommand::SetBillingZone(prng.pick(&["Europe/Berlin", "Asia/Tokyo"]).to_owned()),
-        10 => {
-            ComputeCommand::SetDefaults(DefaultsChange { failover: Some(mode), ..super::defaults::all_off() })
-        }
+        10 => ComputeCommand::SetDefaults(DefaultsChange {
+            failover: Some(mode),
+            ..super::defaults::all_off()
+        }),
         11 => ComputeCommand::KeepCalls(RetentionChange {
             customer: Some(customer),
             message_days: Some(number.into()),
@@ -180,14 +209,35 @@ fn random_command(prng: &mut Prng, cluster: &Cluster) -> CommandBody {
     let user = UserId::new([number; 16]);
     match prng.below(24) {
         0 | 1 => CommandBody::account(CustomerCreated { customer }),
-        2 => CommandBody::account(UserCreated { user, profile, password: None, link: None }),
-        3 => CommandBody::account(UserRemoved { user: profile.person(user) }),
-        4 => list(prng.pick(&[AddressList::Allow, AddressList::Deny]), prng.network(), None, b"office"),
-        5 => CommandBody::DelistNetworks { list: AddressList::Deny, networks: vec![prng.network()] },
-        6 => CommandBody::account(AuditRetentionSet { days: Some(1_000 + u32::from(number)), before: None }),
+        2 => CommandBody::account(UserCreated {
+            user,
+            profile,
+            password: None,
+            link: None,
+        }),
+        3 => CommandBody::account(UserRemoved {
+            user: profile.person(user),
+        }),
+        4 => list(
+            prng.pick(&[AddressList::Allow, AddressList::Deny]),
+            prng.network(),
+            None,
+            b"office",
+        ),
+        5 => CommandBody::DelistNetworks {
+            list: AddressList::Deny,
+            networks: vec![prng.network()],
+        },
+        6 => CommandBody::account(AuditRetentionSet {
+            days: Some(1_000 + u32::from(number)),
+            before: None,
+        }),
         7..=14 => {
             let command = about_customer(prng, cluster.state(), &customer);
-            CommandBody::compute(ComputeCommand::Customer { name: customer, command })
+            CommandBody::compute(ComputeCommand::Customer {
+                name: customer,
+                command,
+            })
         }
         _ => CommandBody::compute(about_hosting(prng, cluster, customer)),
     }
@@ -197,8 +247,11 @@ impl Cluster {
     fn random(seed: u64) -> Self {
         let mut prng = Prng(seed);
         let mut cluster = Self::new();
-        let choice =
-            RetentionChange { message_days: Some(7), summary_days: Some(30), ..RetentionChange::default() };
+        let choice = RetentionChange {
+            message_days: Some(7),
+            summary_days: Some(30),
+            ..RetentionChange::default()
+        };
         cluster.grant(ComputeCommand::KeepCalls(choice));
         for step in 0..STEPS {
             let command = random_command(&mut prng, &cluster);
@@ -219,10 +272,26 @@ impl Cluster {
 
     fn record_a_day(&mut self) {
         let Day(day) = self.state().usage().calendar().day_of(self.world.now);
-        let usage = Usage { running_millis: 1_000, ..Usage::default() };
-        let servers = vec![ServerUsage { subject: self.server("pbx").subject(), until: self.world.now, usage }];
+        let usage = Usage {
+            running_millis: 1_000,
+            ..Usage::default()
+        };
+        let servers = vec![ServerUsage {
+            subject: self.server("pbx").subject(),
+            until: self.world.now,
+            usage,
+        }];
         self.world.pass(DAY);
-        self.report(ONE, Report::Usage(UsageReport { host: ONE, day, skipped: 0, is_last: true, servers }));
+        self.report(
+            ONE,
+            Report::Usage(UsageReport {
+                host: ONE,
+                day,
+                skipped: 0,
+                is_last: true,
+                servers,
+            }),
+        );
     }
 
     fn saved_state(&self) -> Vec<Recorded> {
@@ -235,24 +304,54 @@ impl Cluster {
 
     /// A new cluster of one host that has got these events of this cluster's state.
     fn recovered_from(&self, mut events: Vec<Recorded>) -> Self {
-        let mut new = Self { world: World::new(), pbx: self.pbx, credential: None };
+        let mut new = Self {
+            world: World::new(),
+            pbx: self.pbx,
+            credential: None,
+        };
         new.world.now = self.world.now;
         new.world.pass(60);
         // Ids are derived from the numbers of commands.
         new.world.commands.clone_from(&self.world.commands);
         let addresses = vec![[10, 1, 0, 104].into()];
-        new.order(CommandBody::EnrolHost { host: ONE, name: Text::new(b"heir"), addresses, peer: None });
+        new.order(CommandBody::EnrolHost {
+            host: ONE,
+            name: Text::new(b"heir"),
+            addresses,
+            peer: None,
+        });
         new.order(CommandBody::RaiseLevel(LevelRaised { level: LEVEL }));
-        new.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
+        new.report(
+            ONE,
+            Report::Capabilities {
+                capabilities: Some(capabilities()),
+                lease_seconds: 20,
+            },
+        );
         new.world.pass(1);
 
-        events.retain_mut(|recorded| state::fit(&mut recorded.event, ONE, &capabilities().pools).is_ok());
-        let event =
-            StateRestored { previous: ClusterId::new([7; 16]), saved_at: self.world.now, by: Actor::System };
-        events.push(Recorded { observed_at: new.world.now, salt: Salt::default(), event: event.into() });
+        events.retain_mut(|recorded| {
+            state::fit(&mut recorded.event, ONE, &capabilities().pools).is_ok()
+        });
+        let event = StateRestored {
+            previous: ClusterId::new([7; 16]),
+            saved_at: self.world.now,
+            by: Actor::System,
+        };
+        events.push(Recorded {
+            observed_at: new.world.now,
+            salt: Salt::default(),
+            event: event.into(),
+        });
         let (_, model_entry) = new.world.log[0].clone();
         for (accepted_at, events) in state::entries(events, new.world.now) {
-            let written = Envelope { accepted_at, events, ..model_entry.clone() }.encode().unwrap();
+            let written = Envelope {
+                accepted_at,
+                events,
+                ..model_entry.clone()
+            }
+            .encode()
+            .unwrap();
             let envelope = Envelope::decode(&written).unwrap();
             let index = new.world.model.applied().next();
             new.world.model.evolve(index, &envelope);
@@ -276,22 +375,31 @@ impl Cluster {
         for line in text.lines() {
             let content = line.trim_start();
             open.truncate((line.len() - content.len()) / 4);
-            let (mut path, mut is_lost) =
-                open.last().map(|(_, path, is_lost)| (path.clone(), *is_lost)).unwrap_or_default();
+            let (mut path, mut is_lost) = open
+                .last()
+                .map(|(_, path, is_lost)| (path.clone(), *is_lost))
+                .unwrap_or_default();
             if is_lost || content.starts_with([')', ']', '}']) {
                 open.push((content, String::new(), is_lost));
                 continue;
             }
             let name = content.split(':').next().unwrap();
-            if name.chars().all(|letter| letter.is_ascii_lowercase() || letter == '_') {
+            if name
+                .chars()
+                .all(|letter| letter.is_ascii_lowercase() || letter == '_')
+            {
                 path = format!("{path}.{name}");
-                is_lost =
-                    LOST.iter().any(|lost| path.strip_suffix(lost).is_some_and(|rest| rest.ends_with('.')));
+                is_lost = LOST.iter().any(|lost| {
+                    path.strip_suffix(lost)
+                        .is_some_and(|rest| rest.ends_with('.'))
+                });
             }
             let is_time = content.ends_with("Z,");
             is_lost |= is_time && !path.ends_with(".until");
             if !is_lost {
-                let keys = open.iter().filter_map(|(line, ..)| line.strip_prefix('"')?.split('"').next());
+                let keys = open
+                    .iter()
+                    .filter_map(|(line, ..)| line.strip_prefix('"')?.split('"').next());
                 facts.insert(format!("{path} {:?} {content}", Vec::from_iter(keys)));
             }
             open.push((content, path, is_lost));
@@ -301,16 +409,28 @@ impl Cluster {
 
     /// The audit log, without the fields that depend on a record's position in the log.
     fn audit_records(&self, filter: Filter) -> Vec<Record> {
-        let filter = Filter { recovered_at: self.state().recovered_at(), ..filter };
+        let filter = Filter {
+            recovered_at: self.state().recovered_at(),
+            ..filter
+        };
         let query = Query::onwards(LogIndex::new(1), filter);
-        let found = Index::default().find(&self.world, &query, &self.world.views.hosts).unwrap();
+        let found = Index::default()
+            .find(&self.world, &query, &self.world.views.hosts)
+            .unwrap();
         assert_eq!(found.next, None);
-        let plain = |record| Record { seq: LogIndex::default(), sentence: String::new(), ..record };
+        let plain = |record| Record {
+            seq: LogIndex::default(),
+            sentence: String::new(),
+            ..record
+        };
         found.records.into_iter().map(plain).collect()
     }
 
     fn audit_records_until(&self, until: Timestamp) -> Vec<Record> {
-        self.audit_records(Filter { until: Some(until), ..Filter::default() })
+        self.audit_records(Filter {
+            until: Some(until),
+            ..Filter::default()
+        })
     }
 }
 
@@ -326,7 +446,12 @@ impl Log for World {
     }
 
     fn read(&self, span: &Span<'_>) -> Result<Vec<Entry>, Infallible> {
-        Ok(self.log.iter().filter(|(index, _)| (span.first..=span.last).contains(index)).cloned().collect())
+        Ok(self
+            .log
+            .iter()
+            .filter(|(index, _)| (span.first..=span.last).contains(index))
+            .cloned()
+            .collect())
     }
 }
 
@@ -357,7 +482,9 @@ fn a_recovered_cluster_equals_the_lost_one_also_when_it_is_lost_again() {
         let lost = Cluster::random(seed);
         for recovered in [lost.recovered(), lost.recovered().recovered()] {
             found.extend(
-                differences(&lost, &recovered).into_iter().map(|fact| format!("{fact} (seed {seed})")),
+                differences(&lost, &recovered)
+                    .into_iter()
+                    .map(|fact| format!("{fact} (seed {seed})")),
             );
         }
     }
@@ -380,7 +507,9 @@ fn the_comparison_notices_each_kind_that_is_left_out() {
         for kind in &seen - &noticed {
             let mut others = saved.clone();
             others.retain(|recorded| recorded.event.kind() != kind);
-            if others.len() < saved.len() && differences(&lost, &lost.recovered_from(others)) != usual {
+            if others.len() < saved.len()
+                && differences(&lost, &lost.recovered_from(others)) != usual
+            {
                 noticed.insert(kind);
             }
         }
@@ -388,7 +517,12 @@ fn the_comparison_notices_each_kind_that_is_left_out() {
     // Servers are not compared, and the cluster's own jobs follow the defaults by their names.
     noticed.extend([Kind::ServerRemembered, Kind::DefaultsFollowed]);
     assert_eq!(&seen - &noticed, BTreeSet::new());
-    for kind in [Kind::FailoverSet, Kind::UsageRecorded, Kind::CustomerUndeleted, Kind::RecordCarried] {
+    for kind in [
+        Kind::FailoverSet,
+        Kind::UsageRecorded,
+        Kind::CustomerUndeleted,
+        Kind::RecordCarried,
+    ] {
         assert!(noticed.contains(&kind), "no cluster has {kind:?}");
     }
 }
@@ -396,7 +530,9 @@ fn the_comparison_notices_each_kind_that_is_left_out() {
 #[test]
 fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     let mut lost = Cluster::new();
-    lost.complete(ComputeCommand::Remote(repositories::vault_at(main_pool(THREE))));
+    lost.complete(ComputeCommand::Remote(repositories::vault_at(main_pool(
+        THREE,
+    ))));
     let nightly = Schedule {
         name: "nightly".to_owned(),
         destination: Destination::Dataset("vault".to_owned()),
@@ -405,21 +541,41 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
         ..geo(1)
     };
     lost.grant(ComputeCommand::add_schedule(nightly));
-    lost.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..geo(2) }));
+    lost.grant(ComputeCommand::add_schedule(Schedule {
+        is_enabled: true,
+        ..geo(2)
+    }));
 
     let mut new = lost.recovered();
-    assert!(!new.state().plan("geo").unwrap().schedule.is_enabled, "its target is lost");
-    let backups =
-        (1..=3).map(|point| FoundRecoveryPoint { server: lost.pbx, ..found(0, point, &lost.server("pbx").profile) });
-    new.learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: backups.collect() }).unwrap();
+    assert!(
+        !new.state().plan("geo").unwrap().schedule.is_enabled,
+        "its target is lost"
+    );
+    let backups = (1..=3).map(|point| FoundRecoveryPoint {
+        server: lost.pbx,
+        ..found(0, point, &lost.server("pbx").profile)
+    });
+    new.learn(RemoteReport::Found {
+        dataset: "vault".to_owned(),
+        backups: backups.collect(),
+    })
+    .unwrap();
     for days in [1, 30, 400] {
         new.world.pass(days * DAY);
         new.settle_all_work();
     }
     assert_eq!(new.state().points().count(), 3);
 
-    let schedule = Schedule { limit_mbps: Some(9), ..new.state().plan("nightly").unwrap().schedule.clone() };
-    let change = ScheduleDefinition { schedule, is_new: false, awaits_start_time: false, failover: None };
+    let schedule = Schedule {
+        limit_mbps: Some(9),
+        ..new.state().plan("nightly").unwrap().schedule.clone()
+    };
+    let change = ScheduleDefinition {
+        schedule,
+        is_new: false,
+        awaits_start_time: false,
+        failover: None,
+    };
     new.grant(ComputeCommand::DefineSchedule(change));
     new.complete(ComputeCommand::Restore {
         point: RecoveryPointId::new([3; 16]),
@@ -429,8 +585,15 @@ fn a_job_erases_nothing_until_its_server_is_restored_and_then_goes_on() {
     });
     let schedule = &new.state().plan("nightly").unwrap().schedule;
     assert!(schedule.is_enabled);
-    assert_eq!(schedule.selection, Selection::Listed(vec![new.server("pbx").id]));
-    assert_eq!(new.server("pbx").profile.trunks(), Trunks::Off, "the lost cluster may still run it");
+    assert_eq!(
+        schedule.selection,
+        Selection::Listed(vec![new.server("pbx").id])
+    );
+    assert_eq!(
+        new.server("pbx").profile.trunks(),
+        Trunks::Off,
+        "the lost cluster may still run it"
+    );
 }
 
 #[test]
@@ -446,20 +609,33 @@ fn a_customer_reads_his_old_records_and_none_of_an_earlier_one_of_his_name() {
             seconds: None,
             note: Text::default(),
         };
-        cluster.grant(ComputeCommand::Customer { name: "acme".to_owned(), command: deny });
+        cluster.grant(ComputeCommand::Customer {
+            name: "acme".to_owned(),
+            command: deny,
+        });
         cluster.credential = None;
     };
     add_customer_who_denies(&mut lost);
-    lost.grant(ComputeCommand::Customer { name: "acme".to_owned(), command: CustomerCommand::Remove });
+    lost.grant(ComputeCommand::Customer {
+        name: "acme".to_owned(),
+        command: CustomerCommand::Remove,
+    });
     lost.settle_all_work();
     add_customer_who_denies(&mut lost);
     let his_records = |cluster: &Cluster| {
         let accounts = cluster.world.model.accounts();
         let rights = accounts.rights_of(accounts.users().next().unwrap(), None);
         let until = Some(lost.world.model.last_accepted_at());
-        cluster.audit_records(Filter { reader: Reader::of(&rights, accounts), until, ..Filter::default() })
+        cluster.audit_records(Filter {
+            reader: Reader::of(&rights, accounts),
+            until,
+            ..Filter::default()
+        })
     };
     assert_eq!(his_records(&lost).len(), 1);
     assert_eq!(his_records(&lost.recovered()), his_records(&lost));
-    assert_eq!(his_records(&lost.recovered().recovered()), his_records(&lost));
+    assert_eq!(
+        his_records(&lost.recovered().recovered()),
+        his_records(&lost)
+    );
 }

@@ -12,9 +12,21 @@ fn vault() -> RemoteCommand {
 }
 
 pub(super) fn vault_at(place: PoolRef) -> RemoteCommand {
-    let dataset = Dataset { name: "vault".to_owned(), place, retention: last(1), tests_each_backup: false };
-    let repository = Repository { location: "/srv/restic".to_owned(), secrets: sealed(), keeps_state: false };
-    RemoteCommand::AddRepository { dataset, repository }
+    let dataset = Dataset {
+        name: "vault".to_owned(),
+        place,
+        retention: last(1),
+        tests_each_backup: false,
+    };
+    let repository = Repository {
+        location: "/srv/restic".to_owned(),
+        secrets: sealed(),
+        keeps_state: false,
+    };
+    RemoteCommand::AddRepository {
+        dataset,
+        repository,
+    }
 }
 
 fn with_repository() -> Cluster {
@@ -30,7 +42,9 @@ fn a_dataset_whose_repository_does_not_open_is_gone_again() {
     let mut cluster = Cluster::new();
     cluster.ask_remote(vault()).unwrap();
     cluster.answer(trouble(ProblemCode::Invalid));
-    assert!(cluster.state().dataset("vault").is_none() && cluster.state().repository("vault").is_none());
+    assert!(
+        cluster.state().dataset("vault").is_none() && cluster.state().repository("vault").is_none()
+    );
 }
 
 #[test]
@@ -43,9 +57,28 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     cluster.grant(ComputeCommand::Run("nightly".to_owned()));
     cluster.due();
     cluster.work_until(None);
-    assert!(cluster.state().repository("vault").unwrap().expired.contains_key(&first.id));
-    let copy = FoundRecoveryPoint { server: first.server, point: first.id, ..found(0, 0, &first.profile) };
-    assert_eq!(cluster.learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: vec![copy] }).unwrap(), []);
+    assert!(
+        cluster
+            .state()
+            .repository("vault")
+            .unwrap()
+            .expired
+            .contains_key(&first.id)
+    );
+    let copy = FoundRecoveryPoint {
+        server: first.server,
+        point: first.id,
+        ..found(0, 0, &first.profile)
+    };
+    assert_eq!(
+        cluster
+            .learn(RemoteReport::Found {
+                dataset: "vault".to_owned(),
+                backups: vec![copy]
+            })
+            .unwrap(),
+        []
+    );
 
     cluster.pass_until(179);
     cluster.finish_runs();
@@ -53,7 +86,14 @@ fn an_expired_backup_is_removed_by_a_task_of_its_own_and_is_not_found_again_mean
     cluster.world.pass(60);
     cluster.finish_runs();
     assert_eq!(cluster.task().work, TaskKind::Tidy("vault".to_owned()));
-    assert!(cluster.state().repository("vault").unwrap().expired.is_empty());
+    assert!(
+        cluster
+            .state()
+            .repository("vault")
+            .unwrap()
+            .expired
+            .is_empty()
+    );
     assert_eq!(cluster.state().points().count(), 1);
 }
 
@@ -71,11 +111,24 @@ fn a_backup_in_a_repository_replaces_the_data_of_its_server_which_is_kept_first(
     let mut cluster = replacing_from_repository();
     assert_eq!(
         cluster.task().steps(),
-        [Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume]
+        [
+            Step::CheckTarget,
+            Step::Stop,
+            Step::LastSnapshot,
+            Step::ReplaceVolume
+        ]
     );
     cluster.work_until(Some(Step::ReplaceVolume));
-    assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
-    let manifests = Manifests { compute: cluster.state(), cluster: ClusterId::new([7; 16]) };
+    assert!(
+        cluster
+            .state()
+            .labelled(cluster.pbx, "before-rollback-1")
+            .is_some()
+    );
+    let manifests = Manifests {
+        compute: cluster.state(),
+        cluster: ClusterId::new([7; 16]),
+    };
     let Some(RemoteStep::InRepository(_, RepositoryRequest::Replace { epoch_token, .. })) =
         remote_step(manifests, &cluster.task())
     else {
@@ -85,20 +138,33 @@ fn a_backup_in_a_repository_replaces_the_data_of_its_server_which_is_kept_first(
     assert_eq!(cluster.task().host(), cluster.server("pbx").place.host);
     let leftovers = cluster.state().leftovers().count();
     cluster.work_until(None);
-    assert_eq!((cluster.state().points().count(), cluster.state().leftovers().count()), (2, leftovers));
+    assert_eq!(
+        (
+            cluster.state().points().count(),
+            cluster.state().leftovers().count()
+        ),
+        (2, leftovers)
+    );
 }
 
 #[test]
 fn a_repository_that_fails_costs_a_server_no_data() {
     for (step, words) in [
-        (Step::CheckTarget, "cannot restore pbx, so nothing was stopped"),
+        (
+            Step::CheckTarget,
+            "cannot restore pbx, so nothing was stopped",
+        ),
         (Step::ReplaceVolume, "pbx goes on with the data that it had"),
     ] {
         let mut cluster = replacing_from_repository();
         cluster.work_until(Some(step));
         cluster.answer(trouble(ProblemCode::Invalid));
         cluster.work_until(None);
-        assert!(cluster.why_failed().contains(words), "{}", cluster.why_failed());
+        assert!(
+            cluster.why_failed().contains(words),
+            "{}",
+            cluster.why_failed()
+        );
     }
 }
 
@@ -106,15 +172,34 @@ fn a_repository_that_fails_costs_a_server_no_data() {
 fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_repository_never_deletes() {
     for never_deletes in [false, true] {
         let mut cluster = Cluster::new();
-        let RemoteCommand::AddRepository { mut dataset, repository } = vault() else { panic!() };
-        dataset.retention = Retention { daily: 14, ..last(Retention::RECENT) };
-        let define = RemoteCommand::DefineRepository { dataset, repository, is_new: true, never_deletes };
+        let RemoteCommand::AddRepository {
+            mut dataset,
+            repository,
+        } = vault()
+        else {
+            panic!()
+        };
+        dataset.retention = Retention {
+            daily: 14,
+            ..last(Retention::RECENT)
+        };
+        let define = RemoteCommand::DefineRepository {
+            dataset,
+            repository,
+            is_new: true,
+            never_deletes,
+        };
         cluster.complete(ComputeCommand::Remote(define));
         let [_, job] = backups(last(1), false);
         cluster.grant(job);
         cluster.run("nightly");
         let spec = cluster.server("pbx").profile.clone();
-        cluster.learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: vec![found(9, 1, &spec)] }).unwrap();
+        cluster
+            .learn(RemoteReport::Found {
+                dataset: "vault".to_owned(),
+                backups: vec![found(9, 1, &spec)],
+            })
+            .unwrap();
         cluster.complete(ComputeCommand::Delete(cluster.pbx));
         let counts = [15, 2].map(|days| {
             cluster.world.pass(days * DAY);
@@ -122,7 +207,10 @@ fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_reposito
                 cluster.due();
             }
             let state = cluster.state();
-            state.points().filter(|point| state.repository_of(point).is_some()).count()
+            state
+                .points()
+                .filter(|point| state.repository_of(point).is_some())
+                .count()
         });
         assert_eq!(counts, [2, if never_deletes { 2 } else { 1 }]);
     }
@@ -132,18 +220,33 @@ fn the_backups_of_a_deleted_server_expire_unless_they_were_found_or_the_reposito
 fn the_list_of_backups_follows_the_repository() {
     let mut cluster = with_repository();
     let spec = cluster.server("pbx").profile.clone();
-    let unusable = ServerSpec { memory_bytes: 0, ..spec.clone() };
+    let unusable = ServerSpec {
+        memory_bytes: 0,
+        ..spec.clone()
+    };
     cluster
-        .learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: vec![found(9, 1, &spec), found(9, 2, &unusable)] })
+        .learn(RemoteReport::Found {
+            dataset: "vault".to_owned(),
+            backups: vec![found(9, 1, &spec), found(9, 2, &unusable)],
+        })
         .unwrap();
-    assert_eq!(Vec::from_iter(cluster.state().points().map(|point| point.id)), [RecoveryPointId::new([1; 16])]);
-    cluster.learn(RemoteReport::Missing { dataset: "vault".to_owned(), backups: vec![RecoveryPointId::new([1; 16])] }).unwrap();
+    assert_eq!(
+        Vec::from_iter(cluster.state().points().map(|point| point.id)),
+        [RecoveryPointId::new([1; 16])]
+    );
+    cluster
+        .learn(RemoteReport::Missing {
+            dataset: "vault".to_owned(),
+            backups: vec![RecoveryPointId::new([1; 16])],
+        })
+        .unwrap();
     assert_eq!(cluster.state().points().count(), 0);
 }
 
 #[test]
 fn an_address_with_a_password_is_refused_without_being_quoted() {
-    let refusal = check_repository_location("rest:https://ann:secret@backup.example.net/").unwrap_err();
+    let refusal =
+        check_repository_location("rest:https://ann:secret@backup.example.net/").unwrap_err();
     assert!(!format!("{refusal:?}").contains("secret@"), "{refusal:?}");
     assert!(check_repository_location("rclone:any:").is_err());
     assert!(check_repository_location("sftp:ann@backup.example.net:/srv").is_ok());
@@ -153,15 +256,24 @@ fn an_address_with_a_password_is_refused_without_being_quoted() {
 fn the_state_is_due_after_each_run_and_after_a_day() {
     let mut cluster = Cluster::new();
     let mut command = vault();
-    let RemoteCommand::AddRepository { repository, .. } = &mut command else { panic!() };
+    let RemoteCommand::AddRepository { repository, .. } = &mut command else {
+        panic!()
+    };
     repository.keeps_state = true;
     cluster.complete(ComputeCommand::Remote(command));
     let [_, job] = backups(last(1), false);
     cluster.grant(job);
     let is_due_then_saved = |cluster: &mut Cluster, seconds| {
         cluster.world.pass(seconds);
-        let is_due = cluster.state().repository("vault").unwrap().state_overdue(cluster.world.now).is_some();
-        cluster.learn(RemoteReport::StateBackedUp("vault".to_owned())).unwrap();
+        let is_due = cluster
+            .state()
+            .repository("vault")
+            .unwrap()
+            .state_overdue(cluster.world.now)
+            .is_some();
+        cluster
+            .learn(RemoteReport::StateBackedUp("vault".to_owned()))
+            .unwrap();
         is_due
     };
     assert_eq!(
@@ -182,18 +294,26 @@ impl Cluster {
         cluster.run("nightly");
 
         let prove_every = ReplicationInterval::parse("7d");
-        cluster
-            .grant(ComputeCommand::SetDefaults(DefaultsChange { restore_test_every: prove_every, ..super::defaults::all_off() }));
+        cluster.grant(ComputeCommand::SetDefaults(DefaultsChange {
+            restore_test_every: prove_every,
+            ..super::defaults::all_off()
+        }));
         cluster
     }
 
     /// Lets time pass until this minute of a day in UTC.
     fn pass_until(&mut self, minute: u64) {
-        self.world.pass((DAY + 60 * minute - self.world.now.since(Timestamp::ZERO).as_secs() % DAY) % DAY);
+        self.world.pass(
+            (DAY + 60 * minute - self.world.now.since(Timestamp::ZERO).as_secs() % DAY) % DAY,
+        );
     }
 
     fn examine(&mut self, refuses_removal: bool, integrity: Option<Integrity>) {
-        let found = RepositoryExamined { dataset: "vault".to_owned(), refuses_removal, integrity };
+        let found = RepositoryExamined {
+            dataset: "vault".to_owned(),
+            refuses_removal,
+            integrity,
+        };
         self.learn(RemoteReport::Examined(found)).unwrap();
     }
 
@@ -202,10 +322,22 @@ impl Cluster {
         let mut done = Vec::new();
         loop {
             self.due();
-            let Some(work) = self.state().open_tasks().next().map(|task| task.work.clone()) else { return done };
+            let Some(work) = self
+                .state()
+                .open_tasks()
+                .next()
+                .map(|task| task.work.clone())
+            else {
+                return done;
+            };
             if matches!(work, TaskKind::Tidy(_)) {
                 done.extend(
-                    self.state().repository("vault").unwrap().checks.reading.map(|share| share.to_string()),
+                    self.state()
+                        .repository("vault")
+                        .unwrap()
+                        .checks
+                        .reading
+                        .map(|share| share.to_string()),
                 );
                 self.examine(false, Some(found.clone()));
             }
@@ -226,14 +358,23 @@ fn another_share_is_read_each_night_and_a_backup_is_booted_each_cycle() {
         cluster.do_what_is_due(&Integrity::Whole).join(" ")
     });
     assert_eq!(days, ["boot", "1/64", "", "2/64", "", "3/64 boot"]);
-    assert!(cluster.world.now.since(cluster.server("pbx").backup_tested_at().unwrap()).as_secs() < 60);
+    assert!(
+        cluster
+            .world
+            .now
+            .since(cluster.server("pbx").backup_tested_at().unwrap())
+            .as_secs()
+            < 60
+    );
 }
 
 #[test]
 fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
     let mut cluster = Cluster::with_restore_tests();
     let point = cluster.state().points().next().unwrap().id;
-    cluster.ask_remote(RemoteCommand::CheckRepository("vault".to_owned())).unwrap();
+    cluster
+        .ask_remote(RemoteCommand::CheckRepository("vault".to_owned()))
+        .unwrap();
     let name = Some("back".to_owned());
     cluster.grant(ComputeCommand::Restore {
         point,
@@ -241,10 +382,18 @@ fn a_check_gives_way_to_a_restore_and_begins_again_afterwards() {
         nic: Some(NicRequest::default()),
         with_trunks: false,
     });
-    let [restore] = &cluster.start_due()[..] else { panic!("the check goes on") };
-    assert!(matches!(restore.work, TaskKind::Restore { .. }) && !cluster.state().awaits_repository(restore));
+    let [restore] = &cluster.start_due()[..] else {
+        panic!("the check goes on")
+    };
+    assert!(
+        matches!(restore.work, TaskKind::Restore { .. })
+            && !cluster.state().awaits_repository(restore)
+    );
     cluster.work_on(restore.id, None);
-    assert_eq!(cluster.do_what_is_due(&Integrity::Whole), [DataShare::WHOLE.to_string()]);
+    assert_eq!(
+        cluster.do_what_is_due(&Integrity::Whole),
+        [DataShare::WHOLE.to_string()]
+    );
 }
 
 #[test]
@@ -252,10 +401,19 @@ fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
     let mut cluster = Cluster::new();
     cluster.complete(ComputeCommand::Remote(vault()));
     let backup = Some(BackupTarget::Dataset("vault".to_owned()));
-    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { backup, ..super::defaults::all_off() }));
+    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange {
+        backup,
+        ..super::defaults::all_off()
+    }));
     cluster.settle_copies();
-    let after = Notifications { time_zone: "Asia/Tokyo".to_owned(), ..Notifications::default() };
-    cluster.order(CommandBody::mail(NotificationsSet { after, before: Notifications::default() }));
+    let after = Notifications {
+        time_zone: "Asia/Tokyo".to_owned(),
+        ..Notifications::default()
+    };
+    cluster.order(CommandBody::mail(NotificationsSet {
+        after,
+        before: Notifications::default(),
+    }));
     // In local time, these are 02:29, 02:30 and 03:00.
     let started = [1_049, 1_050, 1_080].map(|minute| {
         cluster.pass_until(minute);
@@ -263,7 +421,11 @@ fn backups_and_the_tidying_follow_the_time_zone_of_the_cluster() {
         cluster.settle_copies();
         first
     });
-    assert_eq!(started.map(|name| name.is_some()), [false, true, true], "{started:?}");
+    assert_eq!(
+        started.map(|name| name.is_some()),
+        [false, true, true],
+        "{started:?}"
+    );
     assert_eq!(cluster.task().work, TaskKind::Tidy("vault".to_owned()));
 }
 
@@ -273,14 +435,21 @@ fn a_cluster_without_defaults_proves_nothing() {
     cluster.run("nightly");
     cluster.world.pass(40 * DAY);
     assert_eq!(cluster.do_what_is_due(&Integrity::Whole), [""; 0]);
-    assert!(!cluster.state().has_late_restore_test(cluster.server("pbx"), cluster.world.now));
+    assert!(
+        !cluster
+            .state()
+            .has_late_restore_test(cluster.server("pbx"), cluster.world.now)
+    );
 }
 
 #[test]
 fn a_host_rests_three_times_as_long_as_its_test_boot_took() {
     let mut cluster = Cluster::with_restore_tests();
     let prove_every = ReplicationInterval::parse("1m");
-    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange { restore_test_every: prove_every, ..Default::default() }));
+    cluster.grant(ComputeCommand::SetDefaults(DefaultsChange {
+        restore_test_every: prove_every,
+        ..Default::default()
+    }));
     let backup = cluster.state().points().next().unwrap().id;
     cluster.grant(ComputeCommand::RestoreTest(backup));
     cluster.world.pass(100);
@@ -295,17 +464,37 @@ fn a_host_rests_three_times_as_long_as_its_test_boot_took() {
 fn a_restore_that_meets_damage_has_all_data_read_and_only_such_a_check_clears_it() {
     let mut cluster = Cluster::with_restore_tests();
     let damage = Problem::new(ProblemCode::EngineFailed, engine_protocol::DAMAGE_PREFIX);
-    let is_damaged =
-        |cluster: &Cluster| cluster.state().repository("vault").unwrap().checks.damage().is_some();
+    let is_damaged = |cluster: &Cluster| {
+        cluster
+            .state()
+            .repository("vault")
+            .unwrap()
+            .checks
+            .damage()
+            .is_some()
+    };
     let backup = cluster.state().points().next().unwrap().id;
     cluster.grant(ComputeCommand::RestoreTest(backup));
     cluster.answer(Err(damage.clone()));
     assert_eq!(cluster.do_what_is_due(&Integrity::Damaged(damage)), ["1/1"]);
-    let RemoteCommand::AddRepository { dataset, repository } = vault() else { panic!() };
-    cluster.ask_remote(RemoteCommand::ChangeRepository { dataset, repository }).unwrap();
+    let RemoteCommand::AddRepository {
+        dataset,
+        repository,
+    } = vault()
+    else {
+        panic!()
+    };
+    cluster
+        .ask_remote(RemoteCommand::ChangeRepository {
+            dataset,
+            repository,
+        })
+        .unwrap();
     cluster.do_what_is_due(&Integrity::Whole);
     assert!(is_damaged(&cluster));
-    cluster.ask_remote(RemoteCommand::CheckRepository("vault".to_owned())).unwrap();
+    cluster
+        .ask_remote(RemoteCommand::CheckRepository("vault".to_owned()))
+        .unwrap();
     cluster.do_what_is_due(&Integrity::Whole);
     assert!(!is_damaged(&cluster));
 }
@@ -327,15 +516,29 @@ fn what_an_append_only_repository_keeps_is_listed_in_its_order_until_another_mac
         taken_at: first.taken_at,
         ..found(0, 0, &first.profile)
     };
-    cluster.learn(RemoteReport::Found { dataset: "vault".to_owned(), backups: vec![copy] }).unwrap();
+    cluster
+        .learn(RemoteReport::Found {
+            dataset: "vault".to_owned(),
+            backups: vec![copy],
+        })
+        .unwrap();
     let third = run(&mut cluster);
     assert_eq!(
         Vec::from_iter(cluster.state().points().map(|point| point.id)),
         [first.id, second.id, third.id]
     );
-    cluster.refuse(ComputeCommand::RemovePoint(first.id), "still_in_use", "removes nothing");
+    cluster.refuse(
+        ComputeCommand::RemovePoint(first.id),
+        "still_in_use",
+        "removes nothing",
+    );
     for (gone, is_loss) in [(first, false), (third, true)] {
-        let events = cluster.learn(RemoteReport::Missing { dataset: "vault".to_owned(), backups: vec![gone.id] }).unwrap();
+        let events = cluster
+            .learn(RemoteReport::Missing {
+                dataset: "vault".to_owned(),
+                backups: vec![gone.id],
+            })
+            .unwrap();
         assert_eq!(format!("{events:?}").contains("PointLost"), is_loss);
     }
     assert_eq!(cluster.state().points().count(), 1);

@@ -25,19 +25,31 @@ impl Cluster {
         }));
         let name = Text::new(b"host1");
         let peer = SocketAddr::from(([10, 1, 0, 101], 7100));
-        let join = CommandBody::JoinHost { token, name, addresses: vec![peer.ip()], peer, is_witness: false };
+        let join = CommandBody::JoinHost {
+            token,
+            name,
+            addresses: vec![peer.ip()],
+            peer,
+            is_witness: false,
+        };
         self.world.submit(join).map(|_| HostId::new(4))
     }
 
     pub(super) fn ask_about_acme(&mut self, command: CustomerCommand) {
-        self.grant(ComputeCommand::Customer { name: "acme".to_owned(), command });
+        self.grant(ComputeCommand::Customer {
+            name: "acme".to_owned(),
+            command,
+        });
         while let Some(task) = self.start_due().first() {
             self.work_on(task.id, None);
         }
     }
 
     fn deleted(&self) -> Vec<&str> {
-        self.state().kept_servers().map(|kept| kept.server.profile.name.as_str()).collect()
+        self.state()
+            .kept_servers()
+            .map(|kept| kept.server.profile.name.as_str())
+            .collect()
     }
 }
 
@@ -48,26 +60,46 @@ fn a_deleted_server_frees_its_name_and_comes_back_under_its_id() {
     let nic = cluster.nic("pbx");
     cluster.delete_pbx();
     let successor = cluster.create(new("pbx"));
-    cluster.refuse(ComputeCommand::Undelete { server: pbx, new_name: None }, "already_exists", "--as NEW-NAME");
+    cluster.refuse(
+        ComputeCommand::Undelete {
+            server: pbx,
+            new_name: None,
+        },
+        "already_exists",
+        "--as NEW-NAME",
+    );
     cluster.complete(ComputeCommand::Purge(successor));
     assert_eq!(cluster.deleted(), ["pbx"]);
 
-    cluster.complete(ComputeCommand::Undelete { server: pbx, new_name: None });
+    cluster.complete(ComputeCommand::Undelete {
+        server: pbx,
+        new_name: None,
+    });
     cluster.clean(ONE);
     assert_eq!((cluster.server("pbx").id, cluster.nic("pbx")), (pbx, nic));
-    assert_eq!((cluster.deleted().len(), cluster.state().points().count()), (0, 0));
+    assert_eq!(
+        (cluster.deleted().len(), cluster.state().points().count()),
+        (0, 0)
+    );
 }
 
 #[test]
 fn kept_data_goes_after_seven_days_however_short_room_is() {
-    for (seconds, free_gib, stays) in [(7 * DAY - 9, 50, true), (7 * DAY, 50, false), (DAY, 1, true)] {
+    for (seconds, free_gib, stays) in [
+        (7 * DAY - 9, 50, true),
+        (7 * DAY, 50, false),
+        (DAY, 1, true),
+    ] {
         let mut cluster = Cluster::new();
         cluster.delete_pbx();
         cluster.world.pass(seconds);
         cluster.measure(ONE, 8, free_gib);
         cluster.start_due();
         cluster.clean(ONE);
-        assert_eq!([cluster.deleted().len(), cluster.state().points().count()], [usize::from(stays); 2]);
+        assert_eq!(
+            [cluster.deleted().len(), cluster.state().points().count()],
+            [usize::from(stays); 2]
+        );
     }
 }
 
@@ -92,10 +124,15 @@ fn a_pool_without_room_for_the_snapshot_keeps_its_server_until_that_is_purged() 
     cluster.work_until(Some(Step::Snapshot));
     cluster.answer(Err(Problem::new(ProblemCode::NoSpace, "full")));
     let outcome = cluster.task().end.map(|(_, outcome)| outcome);
-    assert!(matches!(outcome, Some(TaskOutcome::Failed(problem)) if problem.detail.contains("--purge")));
+    assert!(
+        matches!(outcome, Some(TaskOutcome::Failed(problem)) if problem.detail.contains("--purge"))
+    );
     assert!(cluster.server("pbx").is_on && cluster.state().leftovers().next().is_none());
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    assert_eq!((cluster.state().servers().count(), cluster.deleted().len()), (0, 0));
+    assert_eq!(
+        (cluster.state().servers().count(), cluster.deleted().len()),
+        (0, 0)
+    );
 }
 
 #[test]
@@ -108,24 +145,56 @@ fn a_removed_customer_comes_back_and_a_later_one_of_his_name_gets_nothing() {
 
     cluster.add_customer("acme");
     cluster.act_as("partition-admin", &["acme"]);
-    cluster.refuse(ComputeCommand::Undelete { server, new_name: None }, "not_found", "deleted server");
+    cluster.refuse(
+        ComputeCommand::Undelete {
+            server,
+            new_name: None,
+        },
+        "not_found",
+        "deleted server",
+    );
     cluster.credential = None;
-    let undelete = |name: Option<&str>| CustomerCommand::Undelete { removed_at, new_name: name.map(str::to_owned) };
-    cluster.refuse(ComputeCommand::Customer { name: "acme".to_owned(), command: undelete(None) }, "already_exists", "--as");
+    let undelete = |name: Option<&str>| CustomerCommand::Undelete {
+        removed_at,
+        new_name: name.map(str::to_owned),
+    };
+    cluster.refuse(
+        ComputeCommand::Customer {
+            name: "acme".to_owned(),
+            command: undelete(None),
+        },
+        "already_exists",
+        "--as",
+    );
     cluster.ask_about_acme(undelete(Some("former")));
     let back = cluster.server("a");
-    assert_eq!((back.id, back.profile.customer.as_str(), back.is_on), (server, "former", true));
+    assert_eq!(
+        (back.id, back.profile.customer.as_str(), back.is_on),
+        (server, "former", true)
+    );
     assert_eq!(cluster.state().kept_customers().count(), 0);
 }
 
 #[test]
 fn a_machine_takes_the_place_only_of_a_silent_host() {
     let mut cluster = Cluster::new();
-    assert_eq!(cluster.join_as_the_first().unwrap_err().code(), "name_taken");
+    assert_eq!(
+        cluster.join_as_the_first().unwrap_err().code(),
+        "name_taken"
+    );
     cluster.lose(ONE);
     let again = cluster.join_as_the_first().unwrap();
-    assert_eq!((cluster.server("pbx").place.host, cluster.state().awaited_pools(again).len()), (again, 1));
-    assert_eq!(cluster.world.model.host_state(ONE), Some(HostState::Removed));
+    assert_eq!(
+        (
+            cluster.server("pbx").place.host,
+            cluster.state().awaited_pools(again).len()
+        ),
+        (again, 1)
+    );
+    assert_eq!(
+        cluster.world.model.host_state(ONE),
+        Some(HostState::Removed)
+    );
 }
 
 #[test]
@@ -138,7 +207,10 @@ fn an_old_volume_on_the_target_is_left_behind_and_fails_no_takeover() {
     cluster.work_until(None);
     assert_eq!(cluster.server("pbx").place.host, TWO);
     assert!(
-        cluster.state().points().any(|point| point.place.host == TWO && point.purpose == SnapshotPurpose::Diverged)
+        cluster
+            .state()
+            .points()
+            .any(|point| point.place.host == TWO && point.purpose == SnapshotPurpose::Diverged)
     );
 }
 
@@ -148,11 +220,19 @@ fn a_host_reports_only_its_own_addresses_and_none_that_is_taken() {
     let new = IpAddr::from([192, 0, 2, 7]);
     let taken = IpAddr::from([10, 1, 0, 102]);
     let addresses = vec![new, taken, cluster.nic("pbx").addresses[0].address];
-    let report =
-        CommandBody::ReportAddresses(HostRenumbered { host: ONE, addresses, peer: None, changed: vec![] });
+    let report = CommandBody::ReportAddresses(HostRenumbered {
+        host: ONE,
+        addresses,
+        peer: None,
+        changed: vec![],
+    });
     let mut from = |host| {
         let command = cluster.world.command(host, 0, report.clone());
-        cluster.world.carry_out(command).map(|events| events.len()).ok()
+        cluster
+            .world
+            .carry_out(command)
+            .map(|events| events.len())
+            .ok()
     };
     assert_eq!([from(2), from(1), from(1)], [None, Some(1), Some(0)]);
     assert_eq!(cluster.world.views.hosts.get(ONE).unwrap().addresses, [new]);

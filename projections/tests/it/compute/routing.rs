@@ -17,12 +17,25 @@ pub(super) const PUBLIC: IpAddr = IpAddr::V4(Ipv4Addr::new(203, 0, 113, 0));
 fn public(range: &str, gateway: &str, bridge: &str) -> ServerNetwork {
     let range = range.parse().unwrap();
     let gateway = gateway.parse().unwrap();
-    ServerNetwork { range, gateway, bridge: bridge.to_owned(), ..network("public", "10.9.0.0/24", SYSTEM) }
+    ServerNetwork {
+        range,
+        gateway,
+        bridge: bridge.to_owned(),
+        ..network("public", "10.9.0.0/24", SYSTEM)
+    }
 }
 
 fn add_routed(network: ServerNetwork, hook: Option<&str>) -> ComputeCommand {
-    let routing = NewRouting { is_routed: true, on_move: hook.map(str::to_owned) };
-    ComputeCommand::Routing(RoutingCommand::AddNetwork { network, services: Default::default(), policy: Default::default(), routing })
+    let routing = NewRouting {
+        is_routed: true,
+        on_move: hook.map(str::to_owned),
+    };
+    ComputeCommand::Routing(RoutingCommand::AddNetwork {
+        network,
+        services: Default::default(),
+        policy: Default::default(),
+        routing,
+    })
 }
 
 pub(super) fn add_public(hook: Option<&str>) -> ComputeCommand {
@@ -37,16 +50,32 @@ pub(super) fn span(name: &str, spans: bool) -> ComputeCommand {
     })
 }
 
-pub(super) fn forward(server: ServerId, range: FirstAndLastPort, to_port: u16, at: Option<IpAddr>) -> ComputeCommand {
+pub(super) fn forward(
+    server: ServerId,
+    range: FirstAndLastPort,
+    to_port: u16,
+    at: Option<IpAddr>,
+) -> ComputeCommand {
     let (first, last) = range;
-    let forward = Forward { protocol: Protocol::Udp, ports: PortRange { first, last }, to_port };
-    ComputeCommand::Routing(RoutingCommand::AddForward { server, forward, address: at })
+    let forward = Forward {
+        protocol: Protocol::Udp,
+        ports: PortRange { first, last },
+        to_port,
+    };
+    ComputeCommand::Routing(RoutingCommand::AddForward {
+        server,
+        forward,
+        address: at,
+    })
 }
 
 pub(super) fn new_on(network: &str, name: &str, host: HostId) -> NewServer {
     NewServer {
         host: Some(host),
-        nic: NicRequest { network: Some(network.to_owned()), ..Default::default() },
+        nic: NicRequest {
+            network: Some(network.to_owned()),
+            ..Default::default()
+        },
         ..new(name)
     }
 }
@@ -63,7 +92,11 @@ impl Cluster {
         let generation = claims(self.state(), host)[0].generation;
         self.report(
             host,
-            Report::Hook(HookResult { address: PUBLIC, generation, problem: problem.map(str::to_owned) }),
+            Report::Hook(HookResult {
+                address: PUBLIC,
+                generation,
+                problem: problem.map(str::to_owned),
+            }),
         )
     }
 
@@ -72,12 +105,17 @@ impl Cluster {
     }
 
     fn why_unreachable(&self, name: &str) -> Option<Unreachable> {
-        self.state().unreachable(self.server(name)).map(|(_, cause)| cause)
+        self.state()
+            .unreachable(self.server(name))
+            .map(|(_, cause)| cause)
     }
 
     pub(super) fn move_pbx(&mut self, to: HostId) {
         self.clean(to);
-        self.complete(ComputeCommand::Move { server: self.pbx, to: Some(to) });
+        self.complete(ComputeCommand::Move {
+            server: self.pbx,
+            to: Some(to),
+        });
         self.observe("pbx", Condition::Running(None));
     }
 }
@@ -88,11 +126,23 @@ fn every_address_of_a_routed_range_is_given_but_that_of_forwards() {
     cluster.forward_pbx(None);
     for last in 1..=3 {
         cluster.create(new_on("public", &format!("p{last}"), TWO));
-        let nic =
-            run_config(cluster.state(), &cluster.server(&format!("p{last}")).profile, "main").nic.unwrap();
-        assert_eq!((nic.address.to_string(), nic.awaits_bridge), (format!("203.0.113.{last}/32"), false));
+        let nic = run_config(
+            cluster.state(),
+            &cluster.server(&format!("p{last}")).profile,
+            "main",
+        )
+        .nic
+        .unwrap();
+        assert_eq!(
+            (nic.address.to_string(), nic.awaits_bridge),
+            (format!("203.0.113.{last}/32"), false)
+        );
     }
-    cluster.refuse(create(new_on("public", "more", ONE)), "network_full", "public");
+    cluster.refuse(
+        create(new_on("public", "more", ONE)),
+        "network_full",
+        "public",
+    );
     assert_eq!(cluster.claimed(), [1, 3, 0]);
 }
 
@@ -101,16 +151,35 @@ fn no_host_takes_the_address_of_a_providers_gateway() {
     let mut cluster = Cluster::new();
     let single = |bridge| public("203.0.113.7/32", "198.51.100.1", bridge);
     for (command, words) in [
-        (ComputeCommand::add_plain_network(single("pal-public")), "--bridge br0"),
-        (add_routed(single("pal-public"), None), "each host is the gateway"),
+        (
+            ComputeCommand::add_plain_network(single("pal-public")),
+            "--bridge br0",
+        ),
+        (
+            add_routed(single("pal-public"), None),
+            "each host is the gateway",
+        ),
         (add_public(Some("/bin/sh")), "is not the name of a hook"),
     ] {
-        assert!(cluster.ask(command).unwrap_err().to_string().contains(words), "{words}");
+        assert!(
+            cluster
+                .ask(command)
+                .unwrap_err()
+                .to_string()
+                .contains(words),
+            "{words}"
+        );
     }
     cluster.grant(ComputeCommand::add_plain_network(single("br7")));
-    cluster.report(ONE, Report::Bridges(vec![(single("br7"), BridgeState::Missing)]));
+    cluster.report(
+        ONE,
+        Report::Bridges(vec![(single("br7"), BridgeState::Missing)]),
+    );
     assert_eq!(
-        (cluster.state().is_own(&single("br7")), cluster.state().follows(&single("br7"))),
+        (
+            cluster.state().is_own(&single("br7")),
+            cluster.state().follows(&single("br7"))
+        ),
         (Some(false), AddressFailover::No)
     );
 }
@@ -124,17 +193,39 @@ fn a_hook_runs_after_each_move_and_a_late_success_counts_for_nothing() {
         generation: claims(cluster.state(), ONE)[0].generation,
         problem: None,
     });
-    assert_eq!([1, 2].map(|_| cluster.end_hook(ONE, Some("no answer")).len()), [1, 0]);
-    assert_eq!(cluster.why_unreachable("pbx"), Some(Unreachable::HookFailed));
+    assert_eq!(
+        [1, 2].map(|_| cluster.end_hook(ONE, Some("no answer")).len()),
+        [1, 0]
+    );
+    assert_eq!(
+        cluster.why_unreachable("pbx"),
+        Some(Unreachable::HookFailed)
+    );
     cluster.end_hook(ONE, None);
-    assert_eq!((cluster.why_unreachable("pbx"), &claims(cluster.state(), ONE)[0].hook), (None, &None));
+    assert_eq!(
+        (
+            cluster.why_unreachable("pbx"),
+            &claims(cluster.state(), ONE)[0].hook
+        ),
+        (None, &None)
+    );
     cluster.move_pbx(TWO);
     assert_eq!(cluster.claimed(), [0, 1, 0]);
     cluster.move_pbx(ONE);
     assert_eq!(cluster.report(ONE, late), []);
-    assert_eq!(cluster.why_unreachable("pbx"), Some(Unreachable::HookPending));
+    assert_eq!(
+        cluster.why_unreachable("pbx"),
+        Some(Unreachable::HookPending)
+    );
     cluster.note_fault(THREE, HostFault::Route("public".to_owned()), true);
-    cluster.refuse(ComputeCommand::Move { server: cluster.pbx, to: Some(THREE) }, "host_not_ready", "lacks the hook switch");
+    cluster.refuse(
+        ComputeCommand::Move {
+            server: cluster.pbx,
+            to: Some(THREE),
+        },
+        "host_not_ready",
+        "lacks the hook switch",
+    );
 }
 
 #[test]
@@ -145,12 +236,21 @@ fn a_shared_address_leaves_its_host_with_the_last_of_its_servers() {
     cluster.grant(forward(other, (5070, 5070), 5060, Some(PUBLIC)));
     cluster.observe("other", Condition::Running(None));
     cluster.move_pbx(TWO);
-    cluster.grant(ComputeCommand::Stop { server: other, grace_seconds: None });
+    cluster.grant(ComputeCommand::Stop {
+        server: other,
+        grace_seconds: None,
+    });
     cluster.lose(ONE);
-    assert_eq!((cluster.claimed(), cluster.why_unreachable("pbx")), ([1, 0, 0], Some(Unreachable::HostDown)));
+    assert_eq!(
+        (cluster.claimed(), cluster.why_unreachable("pbx")),
+        ([1, 0, 0], Some(Unreachable::HostDown))
+    );
     cluster.revive(ONE);
     cluster.observe("other", Condition::Stopped(None));
-    assert_eq!((cluster.claimed(), cluster.why_unreachable("pbx")), ([0, 1, 0], None));
+    assert_eq!(
+        (cluster.claimed(), cluster.why_unreachable("pbx")),
+        ([0, 1, 0], None)
+    );
 }
 
 #[test]
@@ -159,7 +259,11 @@ fn an_address_stays_until_its_host_has_heard_that_the_last_forward_there_is_gone
     cluster.forward_pbx(None);
     let other = cluster.create(new_on("lan", "other", TWO));
     cluster.grant(forward(other, (5070, 5070), 5060, Some(PUBLIC)));
-    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward { server: cluster.pbx, protocol: Protocol::Udp, ports: PortRange::single(5060) }));
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::RemoveForward {
+        server: cluster.pbx,
+        protocol: Protocol::Udp,
+        ports: PortRange::single(5060),
+    }));
     assert_eq!(cluster.claimed(), [0, 0, 0]);
     cluster.observe("pbx", Condition::Running(None));
     assert_eq!(cluster.claimed(), [0, 1, 0]);
@@ -173,19 +277,38 @@ fn a_forward_takes_no_port_that_is_in_use_and_at_a_host_it_is_a_gap() {
     for (ports, to_port, words) in [
         ((4_000, 5_000), 4_000, "use port 4789"),
         ((40_000, 40_000), 5_060, "from 32768 on"),
-        ((10_199, 10_300), 10_199, "overlaps udp 10000-10199 of 10.1.0.101"),
+        (
+            (10_199, 10_300),
+            10_199,
+            "overlaps udp 10000-10199 of 10.1.0.101",
+        ),
         ((5_060, 5_060), 10_000, "overlaps"),
         ((6_000, 6_010), 7_000, "single port"),
         ((6_000, 5_000), 6_000, "is no port or range"),
     ] {
-        let refusal = cluster.ask(forward(cluster.pbx, ports, to_port, None)).unwrap_err().to_string();
+        let refusal = cluster
+            .ask(forward(cluster.pbx, ports, to_port, None))
+            .unwrap_err()
+            .to_string();
         assert!(refusal.contains(words), "{refusal}");
     }
-    assert!(cluster.ask(span("lan", false)).unwrap_err().to_string().contains("forwards"));
-    cluster.expect_gap(GapKind::ForwardAtHost, "network add PUBLIC ADDRESS/32 --routed --on-move HOOK");
+    assert!(
+        cluster
+            .ask(span("lan", false))
+            .unwrap_err()
+            .to_string()
+            .contains("forwards")
+    );
+    cluster.expect_gap(
+        GapKind::ForwardAtHost,
+        "network add PUBLIC ADDRESS/32 --routed --on-move HOOK",
+    );
     cluster.complete(clone_of(cluster.pbx, "copy"));
-    let has_outside =
-        |name| run_config(cluster.state(), &cluster.server(name).profile, "main").outside.is_some();
+    let has_outside = |name| {
+        run_config(cluster.state(), &cluster.server(name).profile, "main")
+            .outside
+            .is_some()
+    };
     assert_eq!(["pbx", "copy"].map(has_outside), [true, false]);
 }
 
@@ -195,12 +318,32 @@ fn the_servers_of_a_network_that_ends_at_each_host_stay_together() {
     cluster.see(&[BridgeState::Missing; 3]);
     cluster.grant(span("lan", false));
     cluster.expect_gap(GapKind::AddressStays, "network set lan --span on");
-    cluster.complete(create(NewServer { host: None, ..new("db") }).anywhere());
-    assert_eq!((cluster.server("db").place.host, cluster.state().balance().len()), (ONE, 0));
-    assert_eq!(cluster.state().move_warnings(cluster.server("pbx"))[0].0, MoveWarning::PartsServers);
+    cluster.complete(
+        create(NewServer {
+            host: None,
+            ..new("db")
+        })
+        .anywhere(),
+    );
+    assert_eq!(
+        (
+            cluster.server("db").place.host,
+            cluster.state().balance().len()
+        ),
+        (ONE, 0)
+    );
+    assert_eq!(
+        cluster.state().move_warnings(cluster.server("pbx"))[0].0,
+        MoveWarning::PartsServers
+    );
     cluster.lose(ONE);
-    let hold =
-        |cluster: &Cluster| cluster.state().failover_of(cluster.server("pbx"), cluster.world.now).unwrap().err();
+    let hold = |cluster: &Cluster| {
+        cluster
+            .state()
+            .failover_of(cluster.server("pbx"), cluster.world.now)
+            .unwrap()
+            .err()
+    };
     assert_eq!(hold(&cluster), Some(FailoverHold::AddressStays));
     cluster.grant(span("lan", true));
     assert_eq!(hold(&cluster), None);

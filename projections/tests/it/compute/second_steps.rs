@@ -5,7 +5,11 @@ use super::*;
 impl Cluster {
     fn unseen(&self) -> Vec<HostId> {
         let state = self.state();
-        state.points().filter(|point| state.is_unseen(point)).map(|point| point.place.host).collect()
+        state
+            .points()
+            .filter(|point| state.is_unseen(point))
+            .map(|point| point.place.host)
+            .collect()
     }
 }
 
@@ -22,9 +26,18 @@ fn a_dead_host_keeps_the_data_of_a_deleted_server_until_a_person_has_looked() {
     cluster.revive(ONE);
     assert_eq!(cluster.unseen(), [ONE]);
     let point = cluster.state().points().next().unwrap().id;
-    cluster.complete(ComputeCommand::Restore { point, name: None, nic: None, with_trunks: false });
+    cluster.complete(ComputeCommand::Restore {
+        point,
+        name: None,
+        nic: None,
+        with_trunks: false,
+    });
     assert_eq!(cluster.unseen(), []);
-    assert_eq!(cluster.server("pbx").profile.trunks(), Trunks::On, "its original is gone");
+    assert_eq!(
+        cluster.server("pbx").profile.trunks(),
+        Trunks::On,
+        "its original is gone"
+    );
 }
 
 #[test]
@@ -32,21 +45,39 @@ fn a_clone_has_neither_the_trunks_nor_the_allowed_addresses_of_its_original() {
     let mut cluster = Cluster::new();
     let floating = "10.1.0.3/32".parse::<ipnet::IpNet>().unwrap();
     let allowed = AllowedAddresses(vec![AllowedAddress::Range(floating)]);
-    cluster.grant(set_option(cluster.pbx, ServerOption::AllowedAddresses(allowed)));
+    cluster.grant(set_option(
+        cluster.pbx,
+        ServerOption::AllowedAddresses(allowed),
+    ));
     cluster.complete(clone_of(cluster.pbx, "trial"));
     let trial = &cluster.server("trial").profile;
-    assert_eq!((trial.trunks(), trial.allowed_addresses()), (Trunks::Off, &[][..]));
-    assert!(trial.addresses().all(|address| !floating.contains(&address.address)));
+    assert_eq!(
+        (trial.trunks(), trial.allowed_addresses()),
+        (Trunks::Off, &[][..])
+    );
+    assert!(
+        trial
+            .addresses()
+            .all(|address| !floating.contains(&address.address))
+    );
 
-    let ComputeCommand::Clone(new) = clone_of(cluster.pbx, "twin") else { unreachable!() };
-    cluster.complete(ComputeCommand::Clone(NewClone { with_trunks: true, ..new }));
+    let ComputeCommand::Clone(new) = clone_of(cluster.pbx, "twin") else {
+        unreachable!()
+    };
+    cluster.complete(ComputeCommand::Clone(NewClone {
+        with_trunks: true,
+        ..new
+    }));
     assert_eq!(cluster.server("twin").profile.trunks(), Trunks::On);
 }
 
 #[test]
 fn after_a_rollback_the_recovery_points_are_outdated_and_the_job_copies_at_once() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.complete(ComputeCommand::Snapshot { server: cluster.pbx, label: "before".to_owned() });
+    cluster.complete(ComputeCommand::Snapshot {
+        server: cluster.pbx,
+        label: "before".to_owned(),
+    });
     let snapshot = cluster.state().labelled(cluster.pbx, "before").unwrap().id;
     cluster.complete(ComputeCommand::Rollback(snapshot));
     assert_eq!(cluster.exposure("pbx"), Some("outdated"));
@@ -58,8 +89,14 @@ fn after_a_rollback_the_recovery_points_are_outdated_and_the_job_copies_at_once(
 #[test]
 fn a_move_to_the_host_with_the_recovery_points_leaves_one_on_the_former_host() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     cluster.clean(ONE);
-    let point = cluster.state().best_recovery(cluster.server("pbx")).and_then(|at| at.point);
+    let point = cluster
+        .state()
+        .best_recovery(cluster.server("pbx"))
+        .and_then(|at| at.point);
     assert_eq!(point.map(|point| point.place.host), Some(ONE));
 }

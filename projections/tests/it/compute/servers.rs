@@ -7,27 +7,48 @@ use ring::signature::{Ed25519KeyPair, KeyPair as _};
 use super::*;
 
 fn with_nic(nic: NicRequest) -> ComputeCommand {
-    create(NewServer { nic, ..new("other") })
+    create(NewServer {
+        nic,
+        ..new("other")
+    })
 }
 
 fn at(address: &str) -> NicRequest {
-    NicRequest { address: Some(address.parse().unwrap()), ..NicRequest::default() }
+    NicRequest {
+        address: Some(address.parse().unwrap()),
+        ..NicRequest::default()
+    }
 }
 
 fn rename(server: ServerId, name: &str) -> ComputeCommand {
-    ComputeCommand::Change { server, change: ServerChange { name: Some(name.to_owned()), ..ServerChange::default() }, options: Vec::new() }
+    ComputeCommand::Change {
+        server,
+        change: ServerChange {
+            name: Some(name.to_owned()),
+            ..ServerChange::default()
+        },
+        options: Vec::new(),
+    }
 }
 
 #[test]
 fn a_name_is_a_host_name_that_no_other_server_has() {
     let mut cluster = Cluster::new();
     for name in ["", "PBX", "-a", "a b", "a.b", "../a", "é", &"a".repeat(32)] {
-        for command in [create(new(name)), clone_of(cluster.pbx, name), rename(cluster.pbx, name)] {
+        for command in [
+            create(new(name)),
+            clone_of(cluster.pbx, name),
+            rename(cluster.pbx, name),
+        ] {
             cluster.refuse(command, "invalid_value", "as in pbx-1");
         }
     }
     let other = cluster.create(new(&"a".repeat(31)));
-    for command in [create(new("pbx")), clone_of(other, "pbx"), rename(other, "pbx")] {
+    for command in [
+        create(new("pbx")),
+        clone_of(other, "pbx"),
+        rename(other, "pbx"),
+    ] {
         cluster.refuse(command, "already_exists", "'pbx'");
     }
     assert_eq!(cluster.grant(rename(cluster.pbx, "pbx")), []);
@@ -37,7 +58,15 @@ fn a_name_is_a_host_name_that_no_other_server_has() {
 fn an_address_carries_the_name_of_its_server_while_that_exists() {
     let mut cluster = Cluster::new();
     let name = |cluster: &Cluster, last| {
-        Some(cluster.world.views.endpoints.of([10, 1, 0, last].into())?.name.visible())
+        Some(
+            cluster
+                .world
+                .views
+                .endpoints
+                .of([10, 1, 0, last].into())?
+                .name
+                .visible(),
+        )
     };
     cluster.grant(rename(cluster.pbx, "renamed"));
     assert_eq!(name(&cluster, 2).as_deref(), Some("renamed"));
@@ -52,8 +81,16 @@ fn an_address_carries_the_name_of_its_server_while_that_exists() {
 fn an_address_is_a_free_one_of_a_network() {
     let mut cluster = Cluster::new();
     for (address, code, words) in [
-        ("10.1.0.2", "address_in_use", "in use by the virtual server pbx"),
-        ("10.1.0.0", "invalid_value", "no address of a host in 10.1.0.0/24"),
+        (
+            "10.1.0.2",
+            "address_in_use",
+            "in use by the virtual server pbx",
+        ),
+        (
+            "10.1.0.0",
+            "invalid_value",
+            "no address of a host in 10.1.0.0/24",
+        ),
         ("10.1.0.255", "invalid_value", "no address of a host"),
         ("10.1.0.1", "invalid_value", "gateway"),
         ("10.1.0.102", "invalid_value", "host of the cluster"),
@@ -68,10 +105,20 @@ fn an_address_is_a_free_one_of_a_network() {
         "10.1.0.3",
         "phones still call the deleted one"
     );
-    cluster.grant(ComputeCommand::add_plain_network(network("tiny", "10.2.0.0/30", SYSTEM)));
+    cluster.grant(ComputeCommand::add_plain_network(network(
+        "tiny",
+        "10.2.0.0/30",
+        SYSTEM,
+    )));
     cluster.refuse(create(new("other")), "invalid_value", "such as lan or tiny");
-    let nic = NicRequest { network: Some("TINY".to_owned()), ..NicRequest::default() };
-    cluster.create(NewServer { nic: nic.clone(), ..new("small") });
+    let nic = NicRequest {
+        network: Some("TINY".to_owned()),
+        ..NicRequest::default()
+    };
+    cluster.create(NewServer {
+        nic: nic.clone(),
+        ..new("small")
+    });
     cluster.refuse(with_nic(nic), "network_full", "tiny");
 }
 
@@ -85,20 +132,52 @@ fn a_network_has_a_range_and_a_name_of_its_own() {
         (dmz("127.0.0.0/24"), "invalid_value", "no range for servers"),
         (dmz("10.1.0.128/25"), "range_in_use", "network lan"),
         (dmz("10.0.0.0/8"), "range_in_use", "network lan"),
-        (network("LAN", "10.2.0.0/24", SYSTEM), "already_exists", "LAN"),
-        (network("dmz", "10.2.0.0/24", "acme"), "invalid_value", "palisade customer list"),
-        (ServerNetwork { bridge: "br0; ls".to_owned(), ..dmz("10.2.0.0/24") }, "invalid_value", "as in br0"),
-        (ServerNetwork { gateway: [10, 2, 0, 255].into(), ..dmz("10.2.0.0/24") }, "invalid_value", "gateway"),
+        (
+            network("LAN", "10.2.0.0/24", SYSTEM),
+            "already_exists",
+            "LAN",
+        ),
+        (
+            network("dmz", "10.2.0.0/24", "acme"),
+            "invalid_value",
+            "palisade customer list",
+        ),
+        (
+            ServerNetwork {
+                bridge: "br0; ls".to_owned(),
+                ..dmz("10.2.0.0/24")
+            },
+            "invalid_value",
+            "as in br0",
+        ),
+        (
+            ServerNetwork {
+                gateway: [10, 2, 0, 255].into(),
+                ..dmz("10.2.0.0/24")
+            },
+            "invalid_value",
+            "gateway",
+        ),
     ] {
         cluster.refuse(ComputeCommand::add_plain_network(wanted), code, words);
     }
-    cluster.refuse(ComputeCommand::RemoveNetwork("lan".to_owned()), "still_in_use", "virtual servers");
+    cluster.refuse(
+        ComputeCommand::RemoveNetwork("lan".to_owned()),
+        "still_in_use",
+        "virtual servers",
+    );
     cluster.grant(ComputeCommand::add_plain_network(dmz("2001:db8::/64")));
     cluster.create(NewServer {
-        nic: NicRequest { network: Some("dmz".to_owned()), ..NicRequest::default() },
+        nic: NicRequest {
+            network: Some("dmz".to_owned()),
+            ..NicRequest::default()
+        },
         ..new("six")
     });
-    assert_eq!(cluster.nic("six").addresses[0].address.to_string(), "2001:db8::2");
+    assert_eq!(
+        cluster.nic("six").addresses[0].address.to_string(),
+        "2001:db8::2"
+    );
 }
 
 #[test]
@@ -110,9 +189,15 @@ fn decoys_are_the_addresses_that_nothing_has_or_had() {
     assert_eq!(cluster.state().decoys(&hosts), []);
     cluster.grant(set_decoys_in_lan());
     let decoys = cluster.state().decoys(&hosts);
-    let is_real =
-        |last: &u8| !decoys.iter().any(|range| range.contains(&std::net::IpAddr::from([10, 1, 0, *last])));
-    assert_eq!((0..=255).filter(is_real).collect::<Vec<_>>(), [0, 1, 2, 3, 101, 255]);
+    let is_real = |last: &u8| {
+        !decoys
+            .iter()
+            .any(|range| range.contains(&std::net::IpAddr::from([10, 1, 0, *last])))
+    };
+    assert_eq!(
+        (0..=255).filter(is_real).collect::<Vec<_>>(),
+        [0, 1, 2, 3, 101, 255]
+    );
 }
 
 #[test]
@@ -130,7 +215,14 @@ fn a_mac_address_is_a_nic_s_and_a_conflict_names_the_other_server() {
         (taken, "mac_in_use", "the virtual server pbx"),
     ] {
         cluster.refuse(set_mac(other, wanted), code, words);
-        cluster.refuse(with_nic(NicRequest { mac: Some(wanted), ..NicRequest::default() }), code, words);
+        cluster.refuse(
+            with_nic(NicRequest {
+                mac: Some(wanted),
+                ..NicRequest::default()
+            }),
+            code,
+            words,
+        );
     }
     cluster.observe("pbx", Condition::Running(Some(taken)));
     cluster.grant(set_mac(cluster.pbx, mac(1)));
@@ -158,13 +250,23 @@ fn a_takeover_keeps_the_mac_address_of_its_point_unless_that_is_in_use() {
         cluster.replicate();
         cluster.grant(set_mac(cluster.pbx, mac(1)));
         if is_in_use {
-            cluster.complete(with_nic(NicRequest { mac: Some(then), ..NicRequest::default() }));
+            cluster.complete(with_nic(NicRequest {
+                mac: Some(then),
+                ..NicRequest::default()
+            }));
         }
         cluster.grant(cluster.takeover_from_point());
         cluster.work_until(Some(Step::MakeVolume));
         let subject = cluster.server("pbx").subject();
-        let to = PoolRef { host: TWO, pool: "main".to_owned() };
-        let moved = ServerMoved { subject, to, mac_held_by: is_in_use.then(|| "other".to_owned()) };
+        let to = PoolRef {
+            host: TWO,
+            pool: "main".to_owned(),
+        };
+        let moved = ServerMoved {
+            subject,
+            to,
+            mac_held_by: is_in_use.then(|| "other".to_owned()),
+        };
         assert!(cluster.answer(Ok(Output::Done)).contains(&moved.into()));
         assert_eq!(cluster.nic("pbx").mac == then, !is_in_use);
     }
@@ -178,42 +280,87 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
             remedy: "apt install lxc".to_owned(),
         })
     };
-    let on_two = NewServer { host: Some(TWO), ..new("other") };
+    let on_two = NewServer {
+        host: Some(TWO),
+        ..new("other")
+    };
     for (found, wanted, words) in [
-        (None, on_two.clone(), "does not answer; run `sudo palisade storage init` there"),
         (
-            Some(HostCapabilities { pools: Vec::new(), ..capabilities() }),
+            None,
+            on_two.clone(),
+            "does not answer; run `sudo palisade storage init` there",
+        ),
+        (
+            Some(HostCapabilities {
+                pools: Vec::new(),
+                ..capabilities()
+            }),
             on_two.clone(),
             "`sudo palisade storage init --path FOLDER_ON_BTRFS`",
         ),
         (
-            Some(HostCapabilities { engines: vec![(EngineKind::Lxc, missing())], ..capabilities() }),
+            Some(HostCapabilities {
+                engines: vec![(EngineKind::Lxc, missing())],
+                ..capabilities()
+            }),
             on_two.clone(),
             "`apt install lxc`",
         ),
         (
-            Some(HostCapabilities { templates: Vec::new(), ..capabilities() }),
+            Some(HostCapabilities {
+                templates: Vec::new(),
+                ..capabilities()
+            }),
             on_two.clone(),
             "`palisade template list`",
         ),
         (
             Some(capabilities()),
-            NewServer { pool: Some("ssd".to_owned()), ..on_two.clone() },
+            NewServer {
+                pool: Some("ssd".to_owned()),
+                ..on_two.clone()
+            },
             "`palisade storage list`",
         ),
     ] {
         let mut cluster = Cluster::new();
-        cluster.report(TWO, Report::Capabilities { capabilities: found, lease_seconds: 20 });
+        cluster.report(
+            TWO,
+            Report::Capabilities {
+                capabilities: found,
+                lease_seconds: 20,
+            },
+        );
         cluster.refuse(create(wanted), "host_not_ready", words);
     }
     let mut cluster = Cluster::new();
-    let machine =
-        NewServer { engine: Some(EngineKind::Qemu), source: Source::Image("/a".to_owned()), ..on_two.clone() };
-    cluster.refuse(create(machine.clone()), "no_virtualization", "host2: software_kvm(kvm_pvm)");
-    cluster.refuse(create(NewServer { may_emulate: true, ..machine }), "host_not_ready", "--kind qcow2");
+    let machine = NewServer {
+        engine: Some(EngineKind::Qemu),
+        source: Source::Image("/a".to_owned()),
+        ..on_two.clone()
+    };
+    cluster.refuse(
+        create(machine.clone()),
+        "no_virtualization",
+        "host2: software_kvm(kvm_pvm)",
+    );
+    cluster.refuse(
+        create(NewServer {
+            may_emulate: true,
+            ..machine
+        }),
+        "host_not_ready",
+        "--kind qcow2",
+    );
     cluster.lose(TWO);
     cluster.refuse(create(on_two), "host_inactive", "palisade cluster status");
-    cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 });
+    cluster.report(
+        ONE,
+        Report::Capabilities {
+            capabilities: None,
+            lease_seconds: 20,
+        },
+    );
     cluster.create(new("anywhere"));
     assert_eq!(cluster.server("anywhere").place.host, THREE);
 }
@@ -222,10 +369,22 @@ fn a_host_that_is_not_ready_names_the_command_that_helps() {
 fn a_server_from_an_image_needs_a_root_password_of_its_own() {
     let mut cluster = Cluster::new();
     let image = NewServer::named("oci", Source::Image("/srv/image".to_owned()));
-    cluster.refuse(create(image.clone()), "invalid_value", "--root-password-stdin");
+    cluster.refuse(
+        create(image.clone()),
+        "invalid_value",
+        "--root-password-stdin",
+    );
     let key = SecretId::new([1; 16]);
-    cluster.grant(create(NewServer { password: Some(Sealed { key, bytes: vec![1] }), ..image }));
-    assert!(matches!(&cluster.actions(ONE)[0], Action::Request(_, Some(sealed)) if sealed.key == key));
+    cluster.grant(create(NewServer {
+        password: Some(Sealed {
+            key,
+            bytes: vec![1],
+        }),
+        ..image
+    }));
+    assert!(
+        matches!(&cluster.actions(ONE)[0], Action::Request(_, Some(sealed)) if sealed.key == key)
+    );
     assert_eq!(cluster.state().secret_keys(), [key].into());
     cluster.work_until(None);
     assert!(cluster.state().secret_keys().is_empty());
@@ -233,7 +392,9 @@ fn a_server_from_an_image_needs_a_root_password_of_its_own() {
 
 impl Cluster {
     pub(super) fn add_customer(&mut self, name: &str) {
-        self.order(CommandBody::account(CustomerCreated { customer: name.to_owned() }));
+        self.order(CommandBody::account(CustomerCreated {
+            customer: name.to_owned(),
+        }));
     }
 
     /// Submits all further commands with the token of a new user who has this role.
@@ -244,9 +405,19 @@ impl Cluster {
         let customers = customers.iter().map(ToString::to_string).collect();
         let email = format!("u{number}@example.net");
         let role = role.to_owned();
-        let profile = Profile { email, role, customers, ..Profile::default() };
+        let profile = Profile {
+            email,
+            role,
+            customers,
+            ..Profile::default()
+        };
         let person = profile.person(user);
-        self.order(CommandBody::account(UserCreated { user, profile, password: None, link: None }));
+        self.order(CommandBody::account(UserCreated {
+            user,
+            profile,
+            password: None,
+            link: None,
+        }));
         let name = "test".to_owned();
         let narrowing = TokenRestrictions::default();
         self.order(CommandBody::account(ApiTokenCreated {
@@ -257,25 +428,50 @@ impl Cluster {
             restrictions: narrowing,
         }));
         let address = [192, 0, 2, 1].into();
-        self.credential =
-            Some(Credential { kind: CredentialKind::ApiToken, id: token.credential(), address });
+        self.credential = Some(Credential {
+            kind: CredentialKind::ApiToken,
+            id: token.credential(),
+            address,
+        });
     }
 
     /// The audit record of the last entry.
     fn record(&self) -> Option<Record> {
         let (index, envelope) = self.world.log.last().unwrap();
-        Record::of(*index, envelope, &Values::default(), &self.world.views.hosts)
+        Record::of(
+            *index,
+            envelope,
+            &Values::default(),
+            &self.world.views.hosts,
+        )
     }
 }
 
 #[test]
 fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
     let mut cluster = Cluster::new();
-    let limit = ComputeCommand::Change { server: cluster.pbx, change: ServerChange::default(), options: vec![ServerOption::Cpus(Cpus(150))] };
-    let add = ComputeCommand::AddAddress { server: cluster.pbx, request: NicRequest::default() };
+    let limit = ComputeCommand::Change {
+        server: cluster.pbx,
+        change: ServerChange::default(),
+        options: vec![ServerOption::Cpus(Cpus(150))],
+    };
+    let add = ComputeCommand::AddAddress {
+        server: cluster.pbx,
+        request: NicRequest::default(),
+    };
     for (command, expected) in [
-        (limit, ["options", "address_filter/on", "cpus/1.5, address_filter/on"]),
-        (add, ["addresses", "eth0/10.1.0.2", "eth0/10.1.0.2, eth0/10.1.0.3"]),
+        (
+            limit,
+            [
+                "options",
+                "address_filter/on",
+                "cpus/1.5, address_filter/on",
+            ],
+        ),
+        (
+            add,
+            ["addresses", "eth0/10.1.0.2", "eth0/10.1.0.2, eth0/10.1.0.3"],
+        ),
     ] {
         cluster.grant(command);
         let changes = cluster
@@ -284,8 +480,9 @@ fn the_audit_log_names_only_the_addresses_or_options_that_have_changed() {
             .changes
             .into_iter()
             .filter(|change| !["name", "customer"].contains(&change.field.as_str()));
-        let shown: Vec<_> =
-            changes.map(|change| [change.field, change.before.unwrap(), change.after.unwrap()]).collect();
+        let shown: Vec<_> = changes
+            .map(|change| [change.field, change.before.unwrap(), change.after.unwrap()])
+            .collect();
         assert_eq!(shown, [expected]);
     }
 }
@@ -316,19 +513,52 @@ fn each_command_needs_its_privilege() {
         ComputeCommand::RemovePoint(point),
     ];
     for (privilege, commands) in [
-        ("vps.operate", vec![ComputeCommand::Start(pbx), ComputeCommand::Stop { server: pbx, grace_seconds: None }]),
+        (
+            "vps.operate",
+            vec![
+                ComputeCommand::Start(pbx),
+                ComputeCommand::Stop {
+                    server: pbx,
+                    grace_seconds: None,
+                },
+            ],
+        ),
         ("vps.edit", edits.into()),
-        ("vps.edit", vec![ComputeCommand::Restore { with_trunks: false, point, name: None, nic: None }]),
+        (
+            "vps.edit",
+            vec![ComputeCommand::Restore {
+                with_trunks: false,
+                point,
+                name: None,
+                nic: None,
+            }],
+        ),
         (
             "vps.takeover",
             vec![
-                ComputeCommand::Move { server: pbx, to: Some(TWO) },
+                ComputeCommand::Move {
+                    server: pbx,
+                    to: Some(TWO),
+                },
                 cluster.takeover(false),
-                ComputeCommand::RestoreTestOnHost { server: pbx, host: TWO },
+                ComputeCommand::RestoreTestOnHost {
+                    server: pbx,
+                    host: TWO,
+                },
             ],
         ),
-        ("storage.edit", vec![pool, ComputeCommand::RemoveNetwork("lan".to_owned()), set_decoys_in_lan()]),
-        ("replication.edit", copies.into_iter().chain(backups(last(1), false)).collect()),
+        (
+            "storage.edit",
+            vec![
+                pool,
+                ComputeCommand::RemoveNetwork("lan".to_owned()),
+                set_decoys_in_lan(),
+            ],
+        ),
+        (
+            "replication.edit",
+            copies.into_iter().chain(backups(last(1), false)).collect(),
+        ),
         ("only a host", vec![ComputeCommand::Report(Report::Due)]),
     ] {
         for command in commands {
@@ -336,7 +566,10 @@ fn each_command_needs_its_privilege() {
         }
     }
     cluster.act_as("operator", &[]);
-    cluster.grant(ComputeCommand::Stop { server: pbx, grace_seconds: None });
+    cluster.grant(ComputeCommand::Stop {
+        server: pbx,
+        grace_seconds: None,
+    });
 }
 
 #[test]
@@ -347,12 +580,18 @@ fn a_customer_sees_and_names_only_its_own() {
     let taken = cluster.nic("pbx").mac;
     let foreign = cluster.task();
     cluster.add_customer("acme");
-    let own_network = ServerNetwork { bridge: "br1".to_owned(), ..network("acme", "10.2.0.0/24", "acme") };
+    let own_network = ServerNetwork {
+        bridge: "br1".to_owned(),
+        ..network("acme", "10.2.0.0/24", "acme")
+    };
     cluster.grant(ComputeCommand::add_plain_network(own_network));
     cluster.act_as("partition-admin", &["acme"]);
     let acme_server = cluster.create(new("own"));
     assert_eq!(
-        (cluster.server("own").profile.customer.as_str(), cluster.nic("own").addresses[0].network.as_str()),
+        (
+            cluster.server("own").profile.customer.as_str(),
+            cluster.nic("own").addresses[0].network.as_str()
+        ),
         ("acme", "acme")
     );
     let restore = ComputeCommand::Restore {
@@ -362,7 +601,10 @@ fn a_customer_sees_and_names_only_its_own() {
         nic: None,
     };
     for command in [
-        ComputeCommand::Stop { server: pbx, grace_seconds: None },
+        ComputeCommand::Stop {
+            server: pbx,
+            grace_seconds: None,
+        },
         clone_of(pbx, "a"),
         ComputeCommand::Delete(pbx),
         restore,
@@ -371,15 +613,35 @@ fn a_customer_sees_and_names_only_its_own() {
         cluster.refuse(command, "not_found", "that you can see");
     }
     let image = NewServer::named("a", Source::Image("/etc".to_owned()));
-    for command in
-        [ComputeCommand::Move { server: acme_server, to: Some(TWO) }, create(image), ComputeCommand::Run("geo".to_owned())]
-    {
+    for command in [
+        ComputeCommand::Move {
+            server: acme_server,
+            to: Some(TWO),
+        },
+        create(image),
+        ComputeCommand::Run("geo".to_owned()),
+    ] {
         cluster.refuse(command, "not_found", "are the provider's");
     }
-    cluster.refuse(set_mac(acme_server, taken), "mac_in_use", "a virtual server of another customer");
-    cluster.refuse(with_nic(at("10.1.0.9")), "invalid_value", "no network that this server can use");
-    let elsewhere = NewServer { customer: Some(SYSTEM.to_owned()), ..new("a") };
-    cluster.refuse(create(elsewhere), "invalid_value", "not one of your customers");
+    cluster.refuse(
+        set_mac(acme_server, taken),
+        "mac_in_use",
+        "a virtual server of another customer",
+    );
+    cluster.refuse(
+        with_nic(at("10.1.0.9")),
+        "invalid_value",
+        "no network that this server can use",
+    );
+    let elsewhere = NewServer {
+        customer: Some(SYSTEM.to_owned()),
+        ..new("a")
+    };
+    cluster.refuse(
+        create(elsewhere),
+        "invalid_value",
+        "not one of your customers",
+    );
 }
 
 #[test]
@@ -399,11 +661,18 @@ fn a_restored_server_gets_its_former_nic_but_no_network_of_another_customer() {
     cluster.refuse(restore.clone(), "already_exists", "'pbx'");
     cluster.complete(ComputeCommand::Delete(cluster.pbx));
     cluster.complete(restore.clone());
-    assert_eq!((cluster.nic("pbx"), cluster.server("pbx").place.host), (nic, THREE));
+    assert_eq!(
+        (cluster.nic("pbx"), cluster.server("pbx").place.host),
+        (nic, THREE)
+    );
     cluster.complete(ComputeCommand::Delete(cluster.server("pbx").id));
     cluster.add_customer("acme");
     cluster.grant(ComputeCommand::RemoveNetwork("lan".to_owned()));
-    cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", "acme")));
+    cluster.grant(ComputeCommand::add_plain_network(network(
+        "lan",
+        "10.1.0.0/24",
+        "acme",
+    )));
     cluster.complete(restore);
     assert_eq!(cluster.server("pbx").profile.nics, []);
 }
@@ -423,12 +692,20 @@ fn an_expired_licence_refuses_what_is_new_and_protects_what_exists() {
         expires_at: now.after(std::time::Duration::from_secs(86_400)),
     };
     let file = LicenseFile::sign(&terms, &signer).to_string();
-    let applied = LicenseApplied { terms, file, forced: false, by: Actor::System };
+    let applied = LicenseApplied {
+        terms,
+        file,
+        forced: false,
+        by: Actor::System,
+    };
     cluster.order(CommandBody::License(Box::new(applied.into())));
     cluster.world.pass(14 * 86_400);
     cluster.grant(ComputeCommand::add_schedule(geo(2)));
     cluster.world.pass(86_400);
-    let schedule = ComputeCommand::add_schedule(Schedule { name: "more".to_owned(), ..geo(1) });
+    let schedule = ComputeCommand::add_schedule(Schedule {
+        name: "more".to_owned(),
+        ..geo(1)
+    });
     for command in [create(new("a")), clone_of(cluster.pbx, "a"), schedule] {
         cluster.refuse(command, "license_expired", "palisade update-license");
     }
@@ -444,22 +721,60 @@ fn the_audit_log_has_each_wish_and_each_end_and_no_step() {
     let pbx = cluster.pbx;
     cluster.act_as("administrator", &[]);
     for (command, asked, ended) in [
-        (ComputeCommand::Stop { server: pbx, grace_seconds: None }, "vps.stop", None),
+        (
+            ComputeCommand::Stop {
+                server: pbx,
+                grace_seconds: None,
+            },
+            "vps.stop",
+            None,
+        ),
         (ComputeCommand::Start(pbx), "vps.start", None),
         (set_mac(pbx, mac(1)), "vps.change", None),
-        (ComputeCommand::RestoreTestOnHost { server: pbx, host: TWO }, "vps.drill", Some("task.end")),
-        (cluster.takeover(false), "vps.takeover", Some("vps.switch-host")),
-        (ComputeCommand::Move { server: pbx, to: Some(THREE) }, "vps.move", Some("task.end")),
-        (ComputeCommand::Delete(pbx), "vps.delete", Some("vps.remove")),
+        (
+            ComputeCommand::RestoreTestOnHost {
+                server: pbx,
+                host: TWO,
+            },
+            "vps.drill",
+            Some("task.end"),
+        ),
+        (
+            cluster.takeover(false),
+            "vps.takeover",
+            Some("vps.switch-host"),
+        ),
+        (
+            ComputeCommand::Move {
+                server: pbx,
+                to: Some(THREE),
+            },
+            "vps.move",
+            Some("task.end"),
+        ),
+        (
+            ComputeCommand::Delete(pbx),
+            "vps.delete",
+            Some("vps.remove"),
+        ),
         (create(new("pbx")), "vps.add", Some("task.end")),
     ] {
         cluster.grant(command);
         let record = cluster.record().unwrap();
-        assert_eq!((record.action, record.customers), (asked, vec![SYSTEM.to_owned()]));
-        assert!(record.actor.email.is_some() && record.targets.iter().any(|target| target.name == "pbx"));
+        assert_eq!(
+            (record.action, record.customers),
+            (asked, vec![SYSTEM.to_owned()])
+        );
+        assert!(
+            record.actor.email.is_some()
+                && record.targets.iter().any(|target| target.name == "pbx")
+        );
         if asked == "vps.move" {
             cluster.work_until(Some(Step::Start));
-            assert_eq!(cluster.record().map(|record| record.action), Some("vps.switch-host"));
+            assert_eq!(
+                cluster.record().map(|record| record.action),
+                Some("vps.switch-host")
+            );
         }
         if ended.is_some() {
             cluster.work_until(None);

@@ -8,13 +8,29 @@ use projections::readiness::{GapKind, Readiness};
 use super::*;
 
 fn shared(host: HostId) -> PoolRef {
-    PoolRef { host, pool: "shared".to_owned() }
+    PoolRef {
+        host,
+        pool: "shared".to_owned(),
+    }
 }
 
 fn make_pool(kind: StoreKind) -> ComputeCommand {
-    let [name, monitors, pool, user] = ["shared", "192.0.2.1", "pbx", "palisade"].map(str::to_owned);
-    let site = PoolSite::Ceph(Box::new((CephPool { monitors, pool, user }, sealed())));
-    ComputeCommand::MakePool { host: ONE, name, kind, site }
+    let [name, monitors, pool, user] =
+        ["shared", "192.0.2.1", "pbx", "palisade"].map(str::to_owned);
+    let site = PoolSite::Ceph(Box::new((
+        CephPool {
+            monitors,
+            pool,
+            user,
+        },
+        sealed(),
+    )));
+    ComputeCommand::MakePool {
+        host: ONE,
+        name,
+        kind,
+        site,
+    }
 }
 
 impl Cluster {
@@ -26,10 +42,20 @@ impl Cluster {
             cluster.share(host, "fsid/pbx");
             cluster.promise(host, None);
         }
-        cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: shared(ONE), idle_seconds: None });
+        cluster.complete(ComputeCommand::MoveToPool {
+            server: cluster.pbx,
+            to: shared(ONE),
+            idle_seconds: None,
+        });
         cluster.clean(ONE);
-        cluster.complete(ComputeCommand::Snapshot { server: cluster.pbx, label: "before".to_owned() });
-        cluster.grant(set_option(cluster.pbx, ServerOption::Failover(OwnFailover::Automatic)));
+        cluster.complete(ComputeCommand::Snapshot {
+            server: cluster.pbx,
+            label: "before".to_owned(),
+        });
+        cluster.grant(set_option(
+            cluster.pbx,
+            ServerOption::Failover(OwnFailover::Automatic),
+        ));
         cluster
     }
 
@@ -38,10 +64,21 @@ impl Cluster {
     pub(super) fn with_an_orphan() -> Self {
         let mut cluster = Self::new();
         cluster.share(ONE, "fsid/pbx");
-        cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: shared(ONE), idle_seconds: None });
+        cluster.complete(ComputeCommand::MoveToPool {
+            server: cluster.pbx,
+            to: shared(ONE),
+            idle_seconds: None,
+        });
         cluster.clean(ONE);
-        cluster.complete(ComputeCommand::Snapshot { server: cluster.pbx, label: "before".to_owned() });
-        cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: main_pool(THREE), idle_seconds: None });
+        cluster.complete(ComputeCommand::Snapshot {
+            server: cluster.pbx,
+            label: "before".to_owned(),
+        });
+        cluster.complete(ComputeCommand::MoveToPool {
+            server: cluster.pbx,
+            to: main_pool(THREE),
+            idle_seconds: None,
+        });
         cluster.clean(THREE);
         cluster.lose(ONE);
         cluster.order(CommandBody::RemoveHost { host: ONE });
@@ -51,16 +88,34 @@ impl Cluster {
     pub(super) fn share(&mut self, host: HostId, location: &str) {
         let mut capabilities = capabilities();
         let location = location.to_owned();
-        capabilities.pools.push(Pool { name: shared(host).pool, kind: StoreKind::Rbd, location, missing_prerequisite: None });
-        self.report(host, Report::Capabilities { capabilities: Some(capabilities), lease_seconds: 20 });
+        capabilities.pools.push(Pool {
+            name: shared(host).pool,
+            kind: StoreKind::Rbd,
+            location,
+            missing_prerequisite: None,
+        });
+        self.report(
+            host,
+            Report::Capabilities {
+                capabilities: Some(capabilities),
+                lease_seconds: 20,
+            },
+        );
     }
 
     /// Checks where `pbx` and its snapshot are, and that the first host only has to detach.
     #[track_caller]
     fn expect_image_on(&self, host: HostId) {
         assert_eq!(self.server("pbx").place, shared(host));
-        assert_eq!(self.state().labelled(self.pbx, "before").unwrap().place, shared(host));
-        let left = Vec::from_iter(self.state().leftovers().map(|(leftover, _)| (leftover.place.host, leftover.remains)));
+        assert_eq!(
+            self.state().labelled(self.pbx, "before").unwrap().place,
+            shared(host)
+        );
+        let left = Vec::from_iter(
+            self.state()
+                .leftovers()
+                .map(|(leftover, _)| (leftover.place.host, leftover.remains)),
+        );
         assert_eq!(left, [(ONE, LeftoverKind::Attachment(self.task().epoch))]);
     }
 }
@@ -71,11 +126,20 @@ fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
     let fenced = Output::Fenced(vec!["10.1.0.101:0/7".to_owned()]);
     cluster.lose(ONE);
     cluster.report(THREE, Report::FailOver(cluster.pbx));
-    assert_eq!(cluster.task().steps(), [Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach]);
+    assert_eq!(
+        cluster.task().steps(),
+        [Step::CheckTarget, Step::Stop, Step::Fence, Step::Attach]
+    );
     cluster.work_until(Some(Step::Stop));
     cluster.report(THREE, Report::Lapsed(cluster.task().id));
     cluster.answer(Ok(fenced.clone()));
-    assert_eq!((cluster.task().output_of(Step::Fence), cluster.server("pbx").place.host), (Some(&fenced), ONE));
+    assert_eq!(
+        (
+            cluster.task().output_of(Step::Fence),
+            cluster.server("pbx").place.host
+        ),
+        (Some(&fenced), ONE)
+    );
     cluster.work_until(None);
     cluster.expect_image_on(TWO);
 }
@@ -83,10 +147,19 @@ fn the_fenced_clients_are_in_the_log_before_a_failover_gives_the_server_away() {
 #[test]
 fn a_move_copies_nothing_and_takes_the_snapshots_along() {
     let mut cluster = Cluster::on_ceph();
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(THREE) });
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(THREE),
+    });
     assert_eq!(
         cluster.task().steps(),
-        [Step::CheckTarget, Step::Stop, Step::Detach, Step::Attach, Step::Start]
+        [
+            Step::CheckTarget,
+            Step::Stop,
+            Step::Detach,
+            Step::Attach,
+            Step::Start
+        ]
     );
     cluster.expect_image_on(THREE);
 }
@@ -94,7 +167,13 @@ fn a_move_copies_nothing_and_takes_the_snapshots_along() {
 #[test]
 fn a_trouble_of_ceph_moves_no_server() {
     let mut cluster = Cluster::on_ceph();
-    cluster.report(ONE, cluster.state().fault_report(ONE, HostFault::Pool(shared(ONE).pool), true).unwrap());
+    cluster.report(
+        ONE,
+        cluster
+            .state()
+            .fault_report(ONE, HostFault::Pool(shared(ONE).pool), true)
+            .unwrap(),
+    );
     cluster.world.pass(600);
     assert_eq!(cluster.report(THREE, Report::FailOver(cluster.pbx)), []);
 }
@@ -106,8 +185,21 @@ fn what_a_shared_pool_cannot_do_is_refused() {
     let name = "vault".to_owned();
     cluster.share(THREE, "other/pbx");
     for (command, words) in [
-        (ComputeCommand::MoveToPool { server: pbx, to: shared(ONE), idle_seconds: None }, "has pbx already"),
-        (ComputeCommand::Move { server: pbx, to: Some(THREE) }, "--kind rbd"),
+        (
+            ComputeCommand::MoveToPool {
+                server: pbx,
+                to: shared(ONE),
+                idle_seconds: None,
+            },
+            "has pbx already",
+        ),
+        (
+            ComputeCommand::Move {
+                server: pbx,
+                to: Some(THREE),
+            },
+            "--kind rbd",
+        ),
         (make_pool(StoreKind::Btrfs), "only rbd"),
         (
             ComputeCommand::AddDataset(Dataset {
@@ -122,9 +214,21 @@ fn what_a_shared_pool_cannot_do_is_refused() {
         let refusal = cluster.ask(command).unwrap_err().to_string();
         assert!(refusal.contains(words), "{refusal}");
     }
-    cluster.complete(ComputeCommand::MoveToPool { server: pbx, to: main_pool(ONE), idle_seconds: None });
+    cluster.complete(ComputeCommand::MoveToPool {
+        server: pbx,
+        to: main_pool(ONE),
+        idle_seconds: None,
+    });
     cluster.clean(ONE);
-    cluster.refuse(ComputeCommand::MoveToPool { server: pbx, to: shared(TWO), idle_seconds: None }, "still_in_use", "--to host1");
+    cluster.refuse(
+        ComputeCommand::MoveToPool {
+            server: pbx,
+            to: shared(TWO),
+            idle_seconds: None,
+        },
+        "still_in_use",
+        "--to host1",
+    );
 }
 
 #[test]
@@ -132,8 +236,16 @@ fn a_server_is_safe_from_its_host_and_still_needs_a_backup() {
     let mut cluster = Cluster::on_ceph();
     let views = &cluster.world.views;
     let now = cluster.world.now;
-    let gaps = Readiness::of(Hosting::new(views, now), &ClusterView::from_log(views), |_| true).gaps;
-    assert_eq!(gaps.iter().map(|gap| gap.kind).min(), Some(GapKind::NotBackedUp));
+    let gaps = Readiness::of(
+        Hosting::new(views, now),
+        &ClusterView::from_log(views),
+        |_| true,
+    )
+    .gaps;
+    assert_eq!(
+        gaps.iter().map(|gap| gap.kind).min(),
+        Some(GapKind::NotBackedUp)
+    );
     for host in [TWO, THREE] {
         cluster.share(host, "other/pbx");
     }
@@ -145,7 +257,11 @@ fn the_defaults_copy_a_server_only_while_its_pool_is_local() {
     let mut cluster = Cluster::on_ceph();
     cluster.choose_safe_defaults();
     assert!(cluster.server("pbx").safety.copies.is_none());
-    cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: main_pool(ONE), idle_seconds: None });
+    cluster.complete(ComputeCommand::MoveToPool {
+        server: cluster.pbx,
+        to: main_pool(ONE),
+        idle_seconds: None,
+    });
     cluster.clean(ONE);
     cluster.settle_copies();
     assert_eq!(cluster.gaps(), []);
@@ -165,34 +281,66 @@ fn the_key_is_kept_only_until_the_end_of_its_task() {
 #[test]
 fn the_second_volume_goes_before_a_snapshot_and_before_a_detach() {
     let mut cluster = Cluster::on_ceph();
-    cluster.grant(ComputeCommand::MoveToPool { server: cluster.pbx, to: main_pool(ONE), idle_seconds: None });
+    cluster.grant(ComputeCommand::MoveToPool {
+        server: cluster.pbx,
+        to: main_pool(ONE),
+        idle_seconds: None,
+    });
     cluster.work_until(Some(Step::MakeVolume));
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     let only_drops = |cluster: &Cluster| {
         cluster.actions(ONE).iter().all(|action| {
-            !matches!(action, Action::Request(EngineRequest::Snapshot(..) | EngineRequest::Shared(_), _))
+            !matches!(
+                action,
+                Action::Request(EngineRequest::Snapshot(..) | EngineRequest::Shared(_), _)
+            )
         })
     };
-    cluster.grant(ComputeCommand::Snapshot { server: cluster.pbx, label: "after".to_owned() });
+    cluster.grant(ComputeCommand::Snapshot {
+        server: cluster.pbx,
+        label: "after".to_owned(),
+    });
     assert!(only_drops(&cluster));
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     cluster.fail_over();
     assert!(only_drops(&cluster));
-    let is_second = |leftover: &&Leftover| matches!(leftover.remains, LeftoverKind::SecondVolume(_));
-    let leftover = cluster.state().leftovers().map(|(leftover, _)| leftover).find(is_second).unwrap().clone();
-    cluster.report(ONE, Report::Cleared { leftover, is_kept: true });
+    let is_second =
+        |leftover: &&Leftover| matches!(leftover.remains, LeftoverKind::SecondVolume(_));
+    let leftover = cluster
+        .state()
+        .leftovers()
+        .map(|(leftover, _)| leftover)
+        .find(is_second)
+        .unwrap()
+        .clone();
+    cluster.report(
+        ONE,
+        Report::Cleared {
+            leftover,
+            is_kept: true,
+        },
+    );
     assert!(!only_drops(&cluster));
 }
 
 #[test]
 fn a_deletion_after_an_undone_move_attaches_the_image_first() {
     let mut cluster = Cluster::on_ceph();
-    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.grant(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     cluster.work_until(Some(Step::Attach));
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     let attaches = |cluster: &Cluster| {
-        matches!(cluster.actions(ONE)[..], [Action::Both(EngineRequest::Shared(SharedRequest::Attach(_)), _)])
+        matches!(
+            cluster.actions(ONE)[..],
+            [Action::Both(
+                EngineRequest::Shared(SharedRequest::Attach(_)),
+                _
+            )]
+        )
     };
     assert!(attaches(&cluster));
     cluster.lose(ONE);
@@ -203,15 +351,35 @@ fn a_deletion_after_an_undone_move_attaches_the_image_first() {
 #[test]
 fn another_host_inherits_the_snapshots_that_a_removed_host_had_in_ceph() {
     let mut cluster = Cluster::on_ceph();
-    let local = PoolRef { host: THREE, pool: capabilities().pools[0].name.clone() };
-    cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: local, idle_seconds: None });
+    let local = PoolRef {
+        host: THREE,
+        pool: capabilities().pools[0].name.clone(),
+    };
+    cluster.complete(ComputeCommand::MoveToPool {
+        server: cluster.pbx,
+        to: local,
+        idle_seconds: None,
+    });
     cluster.clean(THREE);
     cluster.lose(ONE);
     assert!(cluster.state().ties_of(ONE).copies.is_empty());
     cluster.order(CommandBody::RemoveHost { host: ONE });
-    assert_eq!(cluster.state().labelled(cluster.pbx, "before").unwrap().place, shared(TWO));
-    let image = cluster.state().image_to_inherit(cluster.pbx, &shared(TWO)).unwrap();
-    assert_eq!((image.place.host, image.remains), (TWO, LeftoverKind::Image(cluster.server("pbx").epoch, None)));
+    assert_eq!(
+        cluster
+            .state()
+            .labelled(cluster.pbx, "before")
+            .unwrap()
+            .place,
+        shared(TWO)
+    );
+    let image = cluster
+        .state()
+        .image_to_inherit(cluster.pbx, &shared(TWO))
+        .unwrap();
+    assert_eq!(
+        (image.place.host, image.remains),
+        (TWO, LeftoverKind::Image(cluster.server("pbx").epoch, None))
+    );
 }
 
 #[test]
@@ -221,11 +389,18 @@ fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
     let [_, job] = backups(last(1), false);
     cluster.grant(job);
     cluster.run("nightly");
-    cluster.complete(ComputeCommand::MoveToPool { server: cluster.pbx, to: main_pool(THREE), idle_seconds: None });
+    cluster.complete(ComputeCommand::MoveToPool {
+        server: cluster.pbx,
+        to: main_pool(THREE),
+        idle_seconds: None,
+    });
     cluster.clean(THREE);
     cluster.lose(ONE);
     cluster.order(CommandBody::RemoveHost { host: ONE });
-    let kept = cluster.state().points().filter(|point| cluster.state().repository_of(point).is_some());
+    let kept = cluster
+        .state()
+        .points()
+        .filter(|point| cluster.state().repository_of(point).is_some());
     assert_eq!(Vec::from_iter(kept.map(|point| point.place.host)), [TWO]);
 }
 
@@ -233,11 +408,24 @@ fn backups_in_a_repository_outlive_the_image_at_the_place_of_their_dataset() {
 fn an_image_waits_for_the_next_host_that_gets_its_pool() {
     let mut cluster = Cluster::with_an_orphan();
     cluster.share(THREE, "fsid/another");
-    assert_eq!(cluster.state().orphans(), [(cluster.pbx, shared(ONE))].into());
+    assert_eq!(
+        cluster.state().orphans(),
+        [(cluster.pbx, shared(ONE))].into()
+    );
     cluster.share(TWO, "fsid/pbx");
-    assert_eq!(cluster.state().labelled(cluster.pbx, "before").unwrap().place, shared(TWO));
+    assert_eq!(
+        cluster
+            .state()
+            .labelled(cluster.pbx, "before")
+            .unwrap()
+            .place,
+        shared(TWO)
+    );
     assert!(matches!(
         cluster.actions(TWO)[..],
-        [Action::Request(EngineRequest::Shared(SharedRequest::Inherit(_)), _), ..]
+        [
+            Action::Request(EngineRequest::Shared(SharedRequest::Inherit(_)), _),
+            ..
+        ]
     ));
 }

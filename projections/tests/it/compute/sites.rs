@@ -11,13 +11,20 @@ fn name() -> String {
 }
 
 fn paired(secret: u8, pin: u8) -> RemoteReport {
-    RemoteReport::Paired { site: name(), secret_hash: [secret; 32], pin: [pin; 32] }
+    RemoteReport::Paired {
+        site: name(),
+        secret_hash: [secret; 32],
+        pin: [pin; 32],
+    }
 }
 
 impl Cluster {
     fn inviting(quota_bytes: Option<u64>) -> Self {
         let mut cluster = Self::new();
-        let policy = SourceChange { quota_bytes, keep_days: None };
+        let policy = SourceChange {
+            quota_bytes,
+            keep_days: None,
+        };
         let new = NewInvitation {
             name: name(),
             id: PAIRING,
@@ -40,9 +47,18 @@ impl Cluster {
     /// A cluster whose job `geo` has sent `pbx` to the site.
     pub(super) fn as_source() -> Self {
         let mut cluster = Self::new();
-        let pairing =
-            Pairing { id: PAIRING, key: sealed(), pin: [8; 32], address: "192.0.2.7:7443".to_owned() };
-        cluster.ask_remote(RemoteCommand::AddSite { name: name(), pairing }).unwrap();
+        let pairing = Pairing {
+            id: PAIRING,
+            key: sealed(),
+            pin: [8; 32],
+            address: "192.0.2.7:7443".to_owned(),
+        };
+        cluster
+            .ask_remote(RemoteCommand::AddSite {
+                name: name(),
+                pairing,
+            })
+            .unwrap();
         cluster.grant(ComputeCommand::add_schedule(Schedule {
             destination: Destination::Site(name(), 2),
             ..geo(2)
@@ -55,8 +71,10 @@ impl Cluster {
     pub(super) fn copy_of_source(&self, point: u8) -> FoundRecoveryPoint {
         let mut spec = self.server("pbx").profile.clone();
         spec.nics[0].mac = mac(7);
-        spec.nics[0].addresses =
-            vec![NicAddress { network: "voice".to_owned(), address: [192, 0, 2, 77].into() }];
+        spec.nics[0].addresses = vec![NicAddress {
+            network: "voice".to_owned(),
+            address: [192, 0, 2, 77].into(),
+        }];
         found(9, point, &spec)
     }
 
@@ -72,28 +90,52 @@ impl Cluster {
     fn receive(&mut self, point: u8) -> Result<Vec<Event>, Rejection> {
         let copy = self.copy_of_source(point);
         self.offer(&copy)?;
-        self.learn(RemoteReport::Received { site: name(), copy: Box::new(copy), answers_sip: true, keep: 1 })
+        self.learn(RemoteReport::Received {
+            site: name(),
+            copy: Box::new(copy),
+            answers_sip: true,
+            keep: 1,
+        })
     }
 
     fn kept(&self) -> Vec<u8> {
-        self.state().points_from_site(THEIRS).map(|point| point.id.get()[0]).collect()
+        self.state()
+            .points_from_site(THEIRS)
+            .map(|point| point.id.get()[0])
+            .collect()
     }
 
     /// A site that runs the source's server as `pbx-other`.
     fn serving() -> Self {
         let mut site = Self::as_site(None);
         site.receive(1).unwrap();
-        site.ask_remote(RemoteCommand::MapNetwork { source: name(), network: "voice".to_owned(), local_network: Some("lan".to_owned()) })
-            .unwrap();
-        site.complete(ComputeCommand::Remote(RemoteCommand::TakeOver { server: THEIRS, point: None }));
+        site.ask_remote(RemoteCommand::MapNetwork {
+            source: name(),
+            network: "voice".to_owned(),
+            local_network: Some("lan".to_owned()),
+        })
+        .unwrap();
+        site.complete(ComputeCommand::Remote(RemoteCommand::TakeOver {
+            server: THEIRS,
+            point: None,
+        }));
         site
     }
 
     /// Stops the source's server, and takes its last snapshot.
     fn give_last_snapshot(&mut self, point: RecoveryPointId) {
-        let wanted = RemoteReport::SnapshotWanted { site: name(), server: THEIRS, point, is_last: true };
+        let wanted = RemoteReport::SnapshotWanted {
+            site: name(),
+            server: THEIRS,
+            point,
+            is_last: true,
+        };
         self.learn(wanted.clone()).unwrap();
-        assert_eq!(self.learn(wanted.clone()).unwrap(), [], "it has not stopped yet");
+        assert_eq!(
+            self.learn(wanted.clone()).unwrap(),
+            [],
+            "it has not stopped yet"
+        );
         self.observe("pbx-other", Condition::Stopped(None));
         self.learn(wanted).unwrap();
         self.work_until(None);
@@ -101,32 +143,64 @@ impl Cluster {
 
     pub(super) fn hear(&mut self, taken_over: &[ServerId]) -> Vec<Event> {
         let reported = self.state().returned_from("other");
-        self.learn(RemoteReport::SiteAnswered { site: name(), reported, taken_over: Ok(taken_over.to_vec()) })
-            .unwrap()
+        self.learn(RemoteReport::SiteAnswered {
+            site: name(),
+            reported,
+            taken_over: Ok(taken_over.to_vec()),
+        })
+        .unwrap()
     }
 }
 
 #[test]
 fn an_invitation_pairs_one_key_within_a_day() {
     let mut site = Cluster::inviting(None);
-    assert!(site.learn(paired(1, 8)).unwrap_err().to_string().contains("is not valid"));
+    assert!(
+        site.learn(paired(1, 8))
+            .unwrap_err()
+            .to_string()
+            .contains("is not valid")
+    );
     site.learn(paired(7, 8)).unwrap();
-    assert_eq!(site.learn(paired(7, 8)).unwrap(), [], "the same key may have missed the answer");
-    assert!(site.learn(paired(7, 9)).unwrap_err().to_string().contains("was used already"));
+    assert_eq!(
+        site.learn(paired(7, 8)).unwrap(),
+        [],
+        "the same key may have missed the answer"
+    );
+    assert!(
+        site.learn(paired(7, 9))
+            .unwrap_err()
+            .to_string()
+            .contains("was used already")
+    );
 
     let mut late = Cluster::inviting(None);
     late.world.pass(INVITATION_LASTS.as_secs() + 1);
-    assert!(late.learn(paired(7, 8)).unwrap_err().to_string().contains("has expired"));
+    assert!(
+        late.learn(paired(7, 8))
+            .unwrap_err()
+            .to_string()
+            .contains("has expired")
+    );
 }
 
 #[test]
 fn a_point_that_the_next_one_does_not_build_on_is_held_for_a_week() {
-    for (base, kept) in [(Some(2), vec![1, 4]), (Some(1), vec![1, 2, 4]), (None, vec![1, 2, 4])] {
+    for (base, kept) in [
+        (Some(2), vec![1, 4]),
+        (Some(1), vec![1, 2, 4]),
+        (None, vec![1, 2, 4]),
+    ] {
         let mut site = Cluster::as_site(None);
         site.receive(1).unwrap();
         site.receive(2).unwrap();
         let base = base.map(|point| site.copy_of_source(point).point);
-        site.learn(RemoteReport::BuiltOn { source: name(), server: THEIRS, base }).unwrap();
+        site.learn(RemoteReport::BuiltOn {
+            source: name(),
+            server: THEIRS,
+            base,
+        })
+        .unwrap();
         site.receive(3).unwrap();
         site.receive(4).unwrap();
         assert_eq!(site.kept(), kept);
@@ -141,7 +215,12 @@ fn a_source_that_sends_only_whole_points_has_a_bounded_number_held() {
     let mut site = Cluster::as_site(None);
     for point in 1..=20 {
         site.receive(point).unwrap();
-        site.learn(RemoteReport::BuiltOn { source: name(), server: THEIRS, base: None }).unwrap();
+        site.learn(RemoteReport::BuiltOn {
+            source: name(),
+            server: THEIRS,
+            base: None,
+        })
+        .unwrap();
     }
     assert_eq!(site.kept(), [1, 2, 3, 4, 5, 6, 7, 8, 20]);
 }
@@ -176,12 +255,24 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
     site.replicate();
     let own_point = site.state().points().next().unwrap().id;
     let copy = site.copy_of_source(1);
-    for stolen in
-        [FoundRecoveryPoint { server: site.pbx, ..copy.clone() }, FoundRecoveryPoint { point: own_point, ..copy.clone() }]
-    {
+    for stolen in [
+        FoundRecoveryPoint {
+            server: site.pbx,
+            ..copy.clone()
+        },
+        FoundRecoveryPoint {
+            point: own_point,
+            ..copy.clone()
+        },
+    ] {
         assert_eq!(site.offer(&stolen).unwrap_err().code(), "already_exists");
     }
-    let unoffered = RemoteReport::Received { site: name(), copy: Box::new(copy), answers_sip: true, keep: 1 };
+    let unoffered = RemoteReport::Received {
+        site: name(),
+        copy: Box::new(copy),
+        answers_sip: true,
+        keep: 1,
+    };
     assert!(site.learn(unoffered).is_err());
     let wanted = RemoteReport::SnapshotWanted {
         site: name(),
@@ -196,12 +287,22 @@ fn a_source_cannot_exceed_its_quota_or_name_what_is_not_its_own() {
 fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address() {
     let mut unmapped = Cluster::as_site(None);
     unmapped.receive(1).unwrap();
-    let take_over = ComputeCommand::Remote(RemoteCommand::TakeOver { server: THEIRS, point: None });
-    unmapped.refuse(take_over.clone(), "network_missing", "palisade site map other voice --to NETWORK");
+    let take_over = ComputeCommand::Remote(RemoteCommand::TakeOver {
+        server: THEIRS,
+        point: None,
+    });
+    unmapped.refuse(
+        take_over.clone(),
+        "network_missing",
+        "palisade site map other voice --to NETWORK",
+    );
 
     let mut site = Cluster::serving();
     let nic = site.nic("pbx-other");
-    assert_eq!((nic.mac, nic.addresses[0].address.to_string()), (mac(7), "10.1.0.77".to_owned()));
+    assert_eq!(
+        (nic.mac, nic.addresses[0].address.to_string()),
+        (mac(7), "10.1.0.77".to_owned())
+    );
     site.refuse(take_over, "taken_over", "already");
     assert_eq!(site.receive(2).unwrap_err().code(), "taken_over");
 }
@@ -210,17 +311,25 @@ fn a_takeover_needs_a_mapped_network_and_keeps_the_host_part_and_the_mac_address
 fn a_site_removes_its_server_only_after_the_source_has_named_the_last_snapshot() {
     let mut site = Cluster::serving();
     let last = RecoveryPointId::new([2; 16]);
-    let status = |open: &[ServerId], done: &[(ServerId, RecoveryPointId)]| RemoteReport::Failbacks {
-        site: name(),
-        open: open.to_vec(),
-        done: done.to_vec(),
-    };
+    let status =
+        |open: &[ServerId], done: &[(ServerId, RecoveryPointId)]| RemoteReport::Failbacks {
+            site: name(),
+            open: open.to_vec(),
+            done: done.to_vec(),
+        };
     site.give_last_snapshot(last);
     assert_eq!(site.learn(status(&[THEIRS], &[])).unwrap(), []);
-    site.learn(status(&[], &[(THEIRS, RecoveryPointId::new([1; 16]))])).unwrap();
-    assert!(site.server("pbx-other").is_on, "a failback that is given up starts it again");
+    site.learn(status(&[], &[(THEIRS, RecoveryPointId::new([1; 16]))]))
+        .unwrap();
+    assert!(
+        site.server("pbx-other").is_on,
+        "a failback that is given up starts it again"
+    );
     site.learn(status(&[], &[(THEIRS, last)])).unwrap();
-    assert!(site.server("pbx-other").is_on, "it has run since that snapshot");
+    assert!(
+        site.server("pbx-other").is_on,
+        "it has run since that snapshot"
+    );
 
     let newer = RecoveryPointId::new([3; 16]);
     site.give_last_snapshot(newer);
@@ -236,14 +345,21 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
     let unsent = source.create(new("unsent"));
     source.grant(ComputeCommand::RemoveSchedule("geo".to_owned()));
     source.hear(&[unsent]);
-    assert!(source.server("unsent").is_on, "a site stops no server that was not sent to it");
+    assert!(
+        source.server("unsent").is_on,
+        "a site stops no server that was not sent to it"
+    );
 
     let mut source = Cluster::as_source();
     let fail_back = ComputeCommand::Remote(RemoteCommand::FailBack(pbx));
     source.refuse(fail_back.clone(), "not_taken_over", "pbx");
     source.hear(&[pbx]);
     assert!(!source.server("pbx").is_on);
-    source.refuse(ComputeCommand::Start(pbx), "taken_over", "palisade site failback other pbx");
+    source.refuse(
+        ComputeCommand::Start(pbx),
+        "taken_over",
+        "palisade site failback other pbx",
+    );
 
     source.grant(fail_back.clone());
     source.work_until(Some(Step::LastFetch));
@@ -261,8 +377,19 @@ fn a_source_stops_what_the_site_runs_and_keeps_its_own_data_at_the_failback() {
 fn a_source_is_removed_with_its_points_only_on_request() {
     let mut site = Cluster::as_site(None);
     site.receive(1).unwrap();
-    site.ask_remote(RemoteCommand::RemoveSite { name: name(), with_points: false }).unwrap();
-    assert_eq!((site.state().site("other").unwrap().site.pin, site.kept()), (None, vec![1]));
-    site.ask_remote(RemoteCommand::RemoveSite { name: name(), with_points: true }).unwrap();
+    site.ask_remote(RemoteCommand::RemoveSite {
+        name: name(),
+        with_points: false,
+    })
+    .unwrap();
+    assert_eq!(
+        (site.state().site("other").unwrap().site.pin, site.kept()),
+        (None, vec![1])
+    );
+    site.ask_remote(RemoteCommand::RemoveSite {
+        name: name(),
+        with_points: true,
+    })
+    .unwrap();
     assert!(site.state().site("other").is_none() && site.kept().is_empty());
 }

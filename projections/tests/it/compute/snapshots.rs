@@ -6,14 +6,23 @@ use super::*;
 
 impl Cluster {
     fn snapshot(&mut self, label: &str) -> RecoveryPointId {
-        self.complete(ComputeCommand::Snapshot { server: self.pbx, label: label.to_owned() });
+        self.complete(ComputeCommand::Snapshot {
+            server: self.pbx,
+            label: label.to_owned(),
+        });
         self.state().labelled(self.pbx, label).unwrap().id
     }
 
     /// The point and the epoch with which the first host is to replace the volume.
     fn replacement(&self) -> (RecoveryPointId, Epoch) {
         let found = self.actions(ONE).into_iter().find_map(|action| {
-            let Action::Request(EngineRequest::ReplaceVolume { epoch_token, point, .. }, _) = action else {
+            let Action::Request(
+                EngineRequest::ReplaceVolume {
+                    epoch_token, point, ..
+                },
+                _,
+            ) = action
+            else {
                 return None;
             };
             Some((point, epoch_token.epoch))
@@ -29,15 +38,30 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
     let monday = cluster.snapshot("monday");
     let before = cluster.server("pbx").clone();
     cluster.grant(ComputeCommand::Rollback(monday));
-    assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Stopping);
+    assert_eq!(
+        cluster.state().state_of(cluster.server("pbx")),
+        ServerPhase::Stopping
+    );
     cluster.work_until(Some(Step::ReplaceVolume));
-    assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
+    assert!(
+        cluster
+            .state()
+            .labelled(cluster.pbx, "before-rollback-1")
+            .is_some()
+    );
     assert_eq!(cluster.replacement(), (monday, before.epoch.next()));
 
-    cluster.refuse(ComputeCommand::Cancel(cluster.task().id), "cannot_cancel", "replacing the data");
+    cluster.refuse(
+        ComputeCommand::Cancel(cluster.task().id),
+        "cannot_cancel",
+        "replacing the data",
+    );
     for label in ["monday", "before-rollback-1"] {
         cluster.refuse(
-            ComputeCommand::RemoveSnapshot { server: cluster.pbx, label: label.to_owned() },
+            ComputeCommand::RemoveSnapshot {
+                server: cluster.pbx,
+                label: label.to_owned(),
+            },
             "still_in_use",
             "tasks at work",
         );
@@ -45,15 +69,28 @@ fn a_rollback_has_the_replaced_data_in_the_log_before_it_touches_the_volume() {
     cluster.work_until(None);
     let after = cluster.server("pbx");
     assert_eq!((after.id, &after.profile), (before.id, &before.profile));
-    assert_eq!(cluster.state().state_of(after), ServerPhase::Starting, "it does not run yet");
-    assert_eq!((cluster.state().points().count(), cluster.state().leftovers().count()), (2, 0));
+    assert_eq!(
+        cluster.state().state_of(after),
+        ServerPhase::Starting,
+        "it does not run yet"
+    );
+    assert_eq!(
+        (
+            cluster.state().points().count(),
+            cluster.state().leftovers().count()
+        ),
+        (2, 0)
+    );
 }
 
 #[test]
 fn a_failed_replacement_brings_the_replaced_data_back_and_is_mailed() {
     for (recovery, words) in [
         (Ok(Output::Done), "pbx goes on with the data that it had"),
-        (trouble(ProblemCode::NoSpace), "run `palisade server rollback pbx before-rollback-1`"),
+        (
+            trouble(ProblemCode::NoSpace),
+            "run `palisade server rollback pbx before-rollback-1`",
+        ),
     ] {
         let mut cluster = Cluster::mailing();
         let monday = cluster.snapshot("monday");
@@ -61,10 +98,18 @@ fn a_failed_replacement_brings_the_replaced_data_back_and_is_mailed() {
         cluster.work_until(Some(Step::ReplaceVolume));
         let (_, failed_epoch) = cluster.replacement();
         cluster.answer(trouble(ProblemCode::EngineFailed));
-        let kept = cluster.state().labelled(cluster.pbx, "before-rollback-1").unwrap().id;
+        let kept = cluster
+            .state()
+            .labelled(cluster.pbx, "before-rollback-1")
+            .unwrap()
+            .id;
         assert_eq!(cluster.replacement(), (kept, failed_epoch.next()));
         cluster.answer(recovery);
-        assert!(cluster.why_failed().contains(words), "{}", cluster.why_failed());
+        assert!(
+            cluster.why_failed().contains(words),
+            "{}",
+            cluster.why_failed()
+        );
         expect(&cluster.new_letters(), &["The rollback of pbx has failed"]);
     }
 }
@@ -78,7 +123,10 @@ fn a_server_that_has_lost_its_volume_can_be_rolled_back() {
     cluster.answer(trouble(ProblemCode::Missing));
     assert_eq!(cluster.replacement().0, monday);
     cluster.work_until(None);
-    assert!(matches!(cluster.task().end, Some((_, TaskOutcome::Completed))));
+    assert!(matches!(
+        cluster.task().end,
+        Some((_, TaskOutcome::Completed))
+    ));
     assert_eq!(cluster.state().points().count(), 1);
 }
 
@@ -93,7 +141,12 @@ fn a_replacement_waits_for_its_silent_host_and_gives_way_only_then() {
     cluster.lose(ONE);
     assert_eq!(cluster.report(TWO, Report::Due), []);
     cluster.grant(cluster.takeover(true));
-    assert!(cluster.state().labelled(cluster.pbx, "before-rollback-1").is_some());
+    assert!(
+        cluster
+            .state()
+            .labelled(cluster.pbx, "before-rollback-1")
+            .is_some()
+    );
 }
 
 #[test]
@@ -107,14 +160,21 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
     }
     let held = cluster.points(THREE);
     cluster.grant(ComputeCommand::Rollback(held[2]));
-    assert_eq!(cluster.task().step(), Some(Step::Stop), "the server's pool has the newest one as a base");
+    assert_eq!(
+        cluster.task().step(),
+        Some(Step::Stop),
+        "the server's pool has the newest one as a base"
+    );
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
 
     cluster.grant(ComputeCommand::Rollback(held[0]));
     let [Action::Transfer(sent)] = &cluster.actions(THREE)[..] else {
         panic!("{:?}", cluster.actions(THREE))
     };
-    assert_eq!((sent.point, sent.to_host, sent.is_return), (held[0], ONE, true));
+    assert_eq!(
+        (sent.point, sent.to_host, sent.is_return),
+        (held[0], ONE, true)
+    );
     assert!(!cluster.task().controls_start_and_stop());
     let drops_it = |cluster: &Cluster| {
         let is_drop = |action| matches!(action, Action::Request(EngineRequest::DropSnapshot { point, .. }, _) if point == held[0]);
@@ -128,23 +188,40 @@ fn a_backup_is_sent_back_while_the_server_runs_and_its_copy_is_removed_afterward
 
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
     assert_eq!(cluster.points(ONE), [], "snapshots go with their server");
-    cluster.refuse(ComputeCommand::Rollback(held[0]), "vps_deleted", "restore it as a new server");
+    cluster.refuse(
+        ComputeCommand::Rollback(held[0]),
+        "vps_deleted",
+        "restore it as a new server",
+    );
 }
 
 #[test]
 fn labels_are_names_and_unique_and_snapshots_are_bounded() {
     let mut cluster = Cluster::new();
-    let take = |cluster: &Cluster, label: &str| ComputeCommand::Snapshot { server: cluster.pbx, label: label.to_owned() };
-    cluster.refuse(take(&cluster, "Before Upgrade"), "invalid_value", "as in pbx-1");
+    let take = |cluster: &Cluster, label: &str| ComputeCommand::Snapshot {
+        server: cluster.pbx,
+        label: label.to_owned(),
+    };
+    cluster.refuse(
+        take(&cluster, "Before Upgrade"),
+        "invalid_value",
+        "as in pbx-1",
+    );
     cluster.grant(take(&cluster, "s0"));
     cluster.refuse(take(&cluster, "s0"), "already_exists", "snapshot");
     cluster.work_until(None);
-    let points: Vec<_> = (1..50).map(|number| cluster.snapshot(&format!("s{number}"))).collect();
+    let points: Vec<_> = (1..50)
+        .map(|number| cluster.snapshot(&format!("s{number}")))
+        .collect();
     cluster.refuse(take(&cluster, "s50"), "too_many_snapshots", "--remove");
     for _ in 0..14 {
         cluster.complete(ComputeCommand::Rollback(points[0]));
     }
-    cluster.refuse(ComputeCommand::Rollback(points[0]), "too_many_snapshots", "pbx has 64 snapshots");
+    cluster.refuse(
+        ComputeCommand::Rollback(points[0]),
+        "too_many_snapshots",
+        "pbx has 64 snapshots",
+    );
 }
 
 #[test]
@@ -152,9 +229,18 @@ fn a_restart_stops_the_server_and_leaves_its_start_to_the_host() {
     let mut cluster = Cluster::new();
     cluster.observe("pbx", Condition::Running(None));
     cluster.complete(ComputeCommand::Restart(cluster.pbx));
-    assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Starting);
-    assert!(matches!(cluster.actions(ONE)[..], [Action::Request(EngineRequest::Start(..), _)]));
-    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
+    assert_eq!(
+        cluster.state().state_of(cluster.server("pbx")),
+        ServerPhase::Starting
+    );
+    assert!(matches!(
+        cluster.actions(ONE)[..],
+        [Action::Request(EngineRequest::Start(..), _)]
+    ));
+    cluster.grant(ComputeCommand::Stop {
+        server: cluster.pbx,
+        grace_seconds: None,
+    });
     cluster.grant(ComputeCommand::Restart(cluster.pbx));
     assert!(cluster.server("pbx").is_on && cluster.state().open_tasks().next().is_none());
 }
@@ -167,14 +253,28 @@ fn a_former_host_sends_a_snapshot_back_only_after_it_has_removed_its_old_volume(
     cluster.complete(cluster.takeover_from_point());
     cluster.grant(ComputeCommand::Rollback(monday));
     cluster.work_until(Some(Step::Send));
-    let is_waiting =
-        |cluster: &Cluster| cluster.state().host_with_blocking_leftover(&cluster.task()).is_some();
+    let is_waiting = |cluster: &Cluster| {
+        cluster
+            .state()
+            .host_with_blocking_leftover(&cluster.task())
+            .is_some()
+    };
     // The old volume is first saved as a snapshot, and then removed.
     for _ in 0..2 {
         assert!(is_waiting(&cluster));
-        let leftovers: Vec<_> = cluster.state().leftovers().map(|(leftover, _)| leftover.clone()).collect();
+        let leftovers: Vec<_> = cluster
+            .state()
+            .leftovers()
+            .map(|(leftover, _)| leftover.clone())
+            .collect();
         for leftover in leftovers {
-            cluster.report(leftover.place.host, Report::Cleared { leftover, is_kept: true });
+            cluster.report(
+                leftover.place.host,
+                Report::Cleared {
+                    leftover,
+                    is_kept: true,
+                },
+            );
         }
     }
     assert!(!is_waiting(&cluster));

@@ -10,7 +10,11 @@ use super::*;
 impl Cluster {
     /// Why the newest task failed.
     fn failure(&self) -> Option<ProblemCode> {
-        if let (_, TaskOutcome::Failed(problem)) = self.task().end? { Some(problem.code) } else { None }
+        if let (_, TaskOutcome::Failed(problem)) = self.task().end? {
+            Some(problem.code)
+        } else {
+            None
+        }
     }
 
     fn leases(&self, host: HostId) -> (usize, usize) {
@@ -22,27 +26,59 @@ impl Cluster {
 #[test]
 fn a_late_repeated_or_foreign_report_changes_nothing() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.grant(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     let task = cluster.task().id;
     let steps = cluster.task().steps().to_vec();
     for due in &steps {
         let host = cluster.task().host();
-        for (step, result) in
-            steps.iter().flat_map(|step| [(*step, Ok(Output::Done)), (*step, trouble(ProblemCode::NoSpace))])
-        {
-            let report = |failures| Report::Step { task, step, failures, result: result.clone() };
-            assert_eq!([cluster.report(THREE, report(0)), cluster.report(host, report(1))], [[], []]);
+        for (step, result) in steps.iter().flat_map(|step| {
+            [
+                (*step, Ok(Output::Done)),
+                (*step, trouble(ProblemCode::NoSpace)),
+            ]
+        }) {
+            let report = |failures| Report::Step {
+                task,
+                step,
+                failures,
+                result: result.clone(),
+            };
+            assert_eq!(
+                [
+                    cluster.report(THREE, report(0)),
+                    cluster.report(host, report(1))
+                ],
+                [[], []]
+            );
             assert!(step == *due || cluster.report(host, report(0)).is_empty());
         }
-        let lapsed = Report::Step { task, step: *due, failures: 0, result: Ok(Output::Lapsed) };
+        let lapsed = Report::Step {
+            task,
+            step: *due,
+            failures: 0,
+            result: Ok(Output::Lapsed),
+        };
         assert_eq!(cluster.report(TWO, lapsed), []);
-        assert_eq!(cluster.server("pbx").place.host, if *due == Step::Start { TWO } else { ONE });
+        assert_eq!(
+            cluster.server("pbx").place.host,
+            if *due == Step::Start { TWO } else { ONE }
+        );
         cluster.answer(Ok(Output::Done));
     }
     assert_eq!(cluster.server("pbx").place.host, TWO);
-    cluster.refuse(ComputeCommand::Cancel(task), "cannot_cancel", "has completed already");
+    cluster.refuse(
+        ComputeCommand::Cancel(task),
+        "cannot_cancel",
+        "has completed already",
+    );
     let (model, views) = crate::world::replay(&cluster.world.log);
-    assert_eq!(projections::state_hash(&model, &views), cluster.world.hash());
+    assert_eq!(
+        projections::state_hash(&model, &views),
+        cluster.world.hash()
+    );
 }
 
 #[test]
@@ -50,7 +86,10 @@ fn trouble_that_may_pass_gets_three_more_attempts() {
     let mut cluster = Cluster::new();
     cluster.grant(create(new("other")));
     for seconds in [0, 2, 5, 10] {
-        assert_eq!(cluster.planned(ONE, &[])[0].after, Duration::from_secs(seconds));
+        assert_eq!(
+            cluster.planned(ONE, &[])[0].after,
+            Duration::from_secs(seconds)
+        );
         cluster.answer(trouble(ProblemCode::EnginesUnreachable));
     }
     assert_eq!(
@@ -62,16 +101,26 @@ fn trouble_that_may_pass_gets_three_more_attempts() {
 #[test]
 fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.grant(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     cluster.work_until(Some(Step::Send));
-    let [Action::Transfer(sent), Action::Request(EngineRequest::Start(start, _), _)] =
-        &cluster.actions(ONE)[..]
+    let [
+        Action::Transfer(sent),
+        Action::Request(EngineRequest::Start(start, _), _),
+    ] = &cluster.actions(ONE)[..]
     else {
         panic!()
     };
-    assert_eq!(sent.epoch_token, *start, "the transfer does not keep the server from starting");
+    assert_eq!(
+        sent.epoch_token, *start,
+        "the transfer does not keep the server from starting"
+    );
     cluster.work_until(Some(Step::Stop));
-    let [Action::Request(EngineRequest::Stop(stop, 60), _), ..] = cluster.actions(ONE)[..] else { panic!() };
+    let [Action::Request(EngineRequest::Stop(stop, 60), _), ..] = cluster.actions(ONE)[..] else {
+        panic!()
+    };
     assert!(start.epoch < stop.epoch);
     cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     assert!(stop.epoch < cluster.server("pbx").epoch);
@@ -81,15 +130,32 @@ fn the_stop_of_a_move_fences_a_start_that_is_still_on_its_way() {
 fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
     let mut cluster = Cluster::new();
     assert_eq!(cluster.leases(ONE), (0, 1));
-    cluster.refuse(cluster.takeover(false), "no_recovery_point", "palisade server points pbx");
+    cluster.refuse(
+        cluster.takeover(false),
+        "no_recovery_point",
+        "palisade server points pbx",
+    );
     cluster.replicate();
-    let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else { panic!() };
+    let [Action::StartLeased(start)] = &cluster.actions(ONE)[..] else {
+        panic!()
+    };
     assert!(may_start(cluster.state(), start) && cluster.leases(ONE) == (1, 0));
-    cluster.grant(ComputeCommand::Change { server: cluster.pbx, change: ServerChange { grace_seconds: Some(5), ..ServerChange::default() }, options: Vec::new() });
+    cluster.grant(ComputeCommand::Change {
+        server: cluster.pbx,
+        change: ServerChange {
+            grace_seconds: Some(5),
+            ..ServerChange::default()
+        },
+        options: Vec::new(),
+    });
     cluster.take_over(true);
     assert!(!may_start(cluster.state(), start) && cluster.leases(ONE) == (0, 0));
     let waits = |cluster: &Cluster| cluster.planned(TWO, &[])[0].after.as_secs();
-    assert_eq!(waits(&cluster), 20 + 60 + 10, "a host that answers is not forced");
+    assert_eq!(
+        waits(&cluster),
+        20 + 60 + 10,
+        "a host that answers is not forced"
+    );
     cluster.refuse(cluster.takeover(false), "vps_busy", "(takeover)");
     cluster.lose(ONE);
     assert_eq!(cluster.due(), []);
@@ -104,16 +170,37 @@ fn a_takeover_ends_the_lease_and_waits_for_it_and_for_the_grace_period() {
 fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 0 });
+    cluster.report(
+        ONE,
+        Report::Capabilities {
+            capabilities: Some(capabilities()),
+            lease_seconds: 0,
+        },
+    );
     cluster.lose(ONE);
-    cluster.refuse(cluster.takeover(false), "host_inactive", "--i-know-the-source-is-off");
+    cluster.refuse(
+        cluster.takeover(false),
+        "host_inactive",
+        "--i-know-the-source-is-off",
+    );
     cluster.order(CommandBody::MarkHostActive { host: ONE });
     cluster.take_over(false);
     let task = cluster.task().id;
     let step = Step::Stop;
     let result = Ok(Output::Lapsed);
     assert_eq!(cluster.actions(TWO), []);
-    assert_eq!(cluster.report(TWO, Report::Step { task, step, failures: 0, result }), []);
+    assert_eq!(
+        cluster.report(
+            TWO,
+            Report::Step {
+                task,
+                step,
+                failures: 0,
+                result
+            }
+        ),
+        []
+    );
     cluster.lose(ONE);
     cluster.grant(cluster.takeover(true));
     let wipe = cluster.planned(TWO, &[]).remove(0);
@@ -126,10 +213,20 @@ fn the_silence_of_a_host_without_leases_lets_only_a_forced_takeover_go_on() {
 fn a_takeover_starts_a_stopped_server_without_waiting() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.grant(ComputeCommand::Stop { server: cluster.pbx, grace_seconds: None });
+    cluster.grant(ComputeCommand::Stop {
+        server: cluster.pbx,
+        grace_seconds: None,
+    });
     let server = cluster.pbx;
     let generation = cluster.server("pbx").generation;
-    cluster.report(ONE, Report::Condition { server, generation, condition: Condition::Stopped(None) });
+    cluster.report(
+        ONE,
+        Report::Condition {
+            server,
+            generation,
+            condition: Condition::Stopped(None),
+        },
+    );
     cluster.take_over(false);
     assert!(cluster.planned(TWO, &[])[0].after.is_zero());
     cluster.work_until(None);
@@ -169,24 +266,50 @@ fn a_new_server_goes_to_another_host_but_not_back_to_one_with_its_remains() {
 #[test]
 fn a_removed_host_gets_no_server() {
     let mut cluster = Cluster::new();
-    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
+    cluster.grant(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
     cluster.work_until(Some(Step::MakeVolume));
-    assert!(cluster.world.submit(CommandBody::RemoveHost { host: ONE }).is_err());
+    assert!(
+        cluster
+            .world
+            .submit(CommandBody::RemoveHost { host: ONE })
+            .is_err()
+    );
     cluster.order(CommandBody::RemoveHost { host: TWO });
     assert_eq!(cluster.answer(Ok(Output::Done)), []);
     cluster.due();
-    assert_eq!((cluster.failure(), cluster.server("pbx").place.host), (Some(ProblemCode::HostInactive), ONE));
+    assert_eq!(
+        (cluster.failure(), cluster.server("pbx").place.host),
+        (Some(ProblemCode::HostInactive), ONE)
+    );
 }
 
 #[test]
 fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service() {
     let mut cluster = Cluster::new();
-    cluster.complete(ComputeCommand::Move { server: cluster.pbx, to: Some(TWO) });
-    cluster.grant(ComputeCommand::Move { server: cluster.pbx, to: None });
-    assert_eq!(cluster.state().host_with_blocking_leftover(&cluster.task()), Some(ONE));
+    cluster.complete(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: Some(TWO),
+    });
+    cluster.grant(ComputeCommand::Move {
+        server: cluster.pbx,
+        to: None,
+    });
+    assert_eq!(
+        cluster.state().host_with_blocking_leftover(&cluster.task()),
+        Some(ONE)
+    );
     cluster.world.pass(31);
     assert_eq!(cluster.due(), []);
-    cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 });
+    cluster.report(
+        ONE,
+        Report::Capabilities {
+            capabilities: None,
+            lease_seconds: 20,
+        },
+    );
     cluster.due();
     assert_eq!(cluster.failure(), Some(ProblemCode::EnginesUnreachable));
 }
@@ -195,12 +318,16 @@ fn a_task_does_not_wait_for_ever_for_an_old_volume_behind_a_dead_engine_service(
 fn a_restore_test_goes_on_when_its_server_is_deleted() {
     let mut cluster = Cluster::new();
     cluster.replicate();
-    cluster.grant(ComputeCommand::RestoreTestOnHost { server: cluster.pbx, host: TWO });
+    cluster.grant(ComputeCommand::RestoreTestOnHost {
+        server: cluster.pbx,
+        host: TWO,
+    });
     cluster.work_until(Some(Step::Try));
     cluster.grant(ComputeCommand::Delete(cluster.pbx));
     cluster.answer(Ok(Output::Done));
     cluster.answer(Ok(Output::Done));
-    let Action::Request(EngineRequest::TestBoot(_, definition), _) = &cluster.actions(TWO)[0] else {
+    let Action::Request(EngineRequest::TestBoot(_, definition), _) = &cluster.actions(TWO)[0]
+    else {
         panic!()
     };
     assert_eq!(definition.nic.as_ref().unwrap().bridge, None);
@@ -212,7 +339,10 @@ fn a_start_that_fails_again_is_written_down_once() {
     let failed = |text| Condition::Failed(Problem::new(ProblemCode::EngineFailed, text));
     assert_eq!(cluster.observe("pbx", failed("process 7 ended")).len(), 1);
     assert_eq!(cluster.observe("pbx", failed("process 8 ended")), []);
-    assert_eq!(cluster.state().state_of(cluster.server("pbx")), ServerPhase::Failed);
+    assert_eq!(
+        cluster.state().state_of(cluster.server("pbx")),
+        ServerPhase::Failed
+    );
     cluster.grant(ComputeCommand::Start(cluster.pbx));
     assert_eq!(cluster.observe("pbx", failed("process 9 ended")).len(), 1);
 }
@@ -227,5 +357,10 @@ fn a_former_host_keeps_the_lease_until_it_has_removed_the_volume() {
         cluster.report(ONE, planned.report(Ok(EngineResponse::Done)).unwrap());
     }
     assert_eq!(cluster.leases(ONE), (0, 1));
-    assert!(cluster.state().points().any(|point| point.purpose == SnapshotPurpose::Diverged));
+    assert!(
+        cluster
+            .state()
+            .points()
+            .any(|point| point.purpose == SnapshotPurpose::Diverged)
+    );
 }

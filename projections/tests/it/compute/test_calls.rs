@@ -16,12 +16,21 @@ pub(super) const WORKS: TestCall = TestCall {
     jitter_micros: 0,
     mos: Some(441),
 };
-pub(super) const REFUSED: TestCall =
-    TestCall { fault: Some(TestCallFault::CallRefused), status: Some(404), ..WORKS };
-const UNANSWERED: TestCall = TestCall { fault: Some(TestCallFault::RegistrationUnanswered), ..WORKS };
+pub(super) const REFUSED: TestCall = TestCall {
+    fault: Some(TestCallFault::CallRefused),
+    status: Some(404),
+    ..WORKS
+};
+const UNANSWERED: TestCall = TestCall {
+    fault: Some(TestCallFault::RegistrationUnanswered),
+    ..WORKS
+};
 
 pub(super) fn account(name: &str, echo_number: &str) -> TestCallSetting {
-    let password = Sealed { key: SecretId::new([9; 16]), bytes: Vec::new() };
+    let password = Sealed {
+        key: SecretId::new([9; 16]),
+        bytes: Vec::new(),
+    };
     TestCallSetting::Account(TestAccount {
         name: name.to_owned(),
         password,
@@ -31,16 +40,35 @@ pub(super) fn account(name: &str, echo_number: &str) -> TestCallSetting {
 
 impl Cluster {
     pub(super) fn call_by_hand(&mut self, call: TestCall) {
-        self.grant(ComputeCommand::TestCall { server: self.pbx, command: TestCallCommand::Record(call) });
+        self.grant(ComputeCommand::TestCall {
+            server: self.pbx,
+            command: TestCallCommand::Record(call),
+        });
     }
 
     fn set_test_account(&self, setting: TestCallSetting) -> ComputeCommand {
-        ComputeCommand::TestCall { server: self.pbx, command: TestCallCommand::Set(setting) }
+        ComputeCommand::TestCall {
+            server: self.pbx,
+            command: TestCallCommand::Set(setting),
+        }
     }
 
     /// A host reports a call for the newest task.
-    fn report_call(&mut self, host: HostId, occasion: TestCallOccasion, call: TestCall) -> Vec<Event> {
-        self.report(host, Report::TestCall { server: self.pbx, occasion, task: Some(self.task().id), call })
+    fn report_call(
+        &mut self,
+        host: HostId,
+        occasion: TestCallOccasion,
+        call: TestCall,
+    ) -> Vec<Event> {
+        self.report(
+            host,
+            Report::TestCall {
+                server: self.pbx,
+                occasion,
+                task: Some(self.task().id),
+                call,
+            },
+        )
     }
 
     /// Runs an update until its server passes its check again.
@@ -48,7 +76,10 @@ impl Cluster {
         self.update(0);
         self.work_until(Some(Step::AwaitIdleAgain));
         if let Some(call) = before {
-            assert_ne!(self.report_call(ONE, TestCallOccasion::BeforeUpdate, call), []);
+            assert_ne!(
+                self.report_call(ONE, TestCallOccasion::BeforeUpdate, call),
+                []
+            );
         }
         self.answer(Ok(Output::Done));
         self.answer(ran(0));
@@ -61,13 +92,20 @@ impl Cluster {
     }
 
     fn due_call(&self) -> Option<TestCallOccasion> {
-        self.state().due_test_call(self.server("pbx"), self.world.now).map(|(occasion, _)| occasion)
+        self.state()
+            .due_test_call(self.server("pbx"), self.world.now)
+            .map(|(occasion, _)| occasion)
     }
 }
 
 #[test]
 fn a_failed_call_rolls_an_update_back_only_if_it_worked_just_before() {
-    let spared = [(Some(WORKS), WORKS), (Some(REFUSED), REFUSED), (Some(REFUSED), WORKS), (None, REFUSED)];
+    let spared = [
+        (Some(WORKS), WORKS),
+        (Some(REFUSED), REFUSED),
+        (Some(REFUSED), WORKS),
+        (None, REFUSED),
+    ];
     for (before, after) in spared {
         let mut cluster = Cluster::new();
         cluster.call_by_hand(WORKS);
@@ -76,12 +114,24 @@ fn a_failed_call_rolls_an_update_back_only_if_it_worked_just_before() {
     }
     let mut cluster = Cluster::new();
     cluster.update_with_call(Some(WORKS));
-    assert_eq!(cluster.report_call(TWO, TestCallOccasion::Update, REFUSED), [], "only its host is heard");
+    assert_eq!(
+        cluster.report_call(TWO, TestCallOccasion::Update, REFUSED),
+        [],
+        "only its host is heard"
+    );
     cluster.call_by_hand(REFUSED);
-    assert_eq!(cluster.task().step(), Some(Step::AwaitService), "a user's call decides nothing");
+    assert_eq!(
+        cluster.task().step(),
+        Some(Step::AwaitService),
+        "a user's call decides nothing"
+    );
     let why = "its test call worked before the command, and now the call to the echo was refused with 404";
     assert_eq!(cluster.verdict_after(REFUSED).as_deref(), Some(why));
-    assert_eq!(cluster.report_call(ONE, TestCallOccasion::Update, REFUSED), [], "a report may come twice");
+    assert_eq!(
+        cluster.report_call(ONE, TestCallOccasion::Update, REFUSED),
+        [],
+        "a report may come twice"
+    );
     cluster.answer(Ok(Output::Done));
     cluster.finish_rollback();
     cluster.serves("pbx");
@@ -127,13 +177,25 @@ fn a_failure_is_tried_again_unless_it_is_a_wrong_password_or_a_pbx_that_drops_st
         cluster.call_by_hand(call);
         assert_eq!(cluster.due_call(), None);
         cluster.world.pass(16 * 60);
-        (cluster.state().test_calls(cluster.pbx).failure().is_some(), cluster.due_call().is_some())
+        (
+            cluster.state().test_calls(cluster.pbx).failure().is_some(),
+            cluster.due_call().is_some(),
+        )
     };
     assert_eq!(after(UNANSWERED), (false, false));
-    assert_eq!(after(TestCall { fault: Some(TestCallFault::RegistrationRefused), ..WORKS }), (true, false));
+    assert_eq!(
+        after(TestCall {
+            fault: Some(TestCallFault::RegistrationRefused),
+            ..WORKS
+        }),
+        (true, false)
+    );
     assert_eq!(after(WORKS), (false, false));
     assert_eq!(after(UNANSWERED), (true, true));
-    assert_eq!(cluster.report_call(ONE, TestCallOccasion::Retry, UNANSWERED), []);
+    assert_eq!(
+        cluster.report_call(ONE, TestCallOccasion::Retry, UNANSWERED),
+        []
+    );
     assert_ne!(cluster.report_call(ONE, TestCallOccasion::Retry, WORKS), []);
 }
 
@@ -142,10 +204,24 @@ fn audio_must_use_a_forwarded_port_if_any_are_forwarded_for_it() {
     let mut cluster = Cluster::new();
     cluster.forward_pbx(None);
     let fault = |cluster: &Cluster, port| {
-        cluster.state().judged_by_forwards(cluster.pbx, TestCall { audio_port: Some(port), ..WORKS }).fault
+        cluster
+            .state()
+            .judged_by_forwards(
+                cluster.pbx,
+                TestCall {
+                    audio_port: Some(port),
+                    ..WORKS
+                },
+            )
+            .fault
     };
     assert_eq!(fault(&cluster, 30_000), None);
-    cluster.grant(routing::forward(cluster.pbx, (10_000, 10_199), 10_000, Some(routing::PUBLIC)));
+    cluster.grant(routing::forward(
+        cluster.pbx,
+        (10_000, 10_199),
+        10_000,
+        Some(routing::PUBLIC),
+    ));
     assert_eq!(
         [fault(&cluster, 10_198), fault(&cluster, 30_000)],
         [None, Some(TestCallFault::PortNotForwarded)]
@@ -161,12 +237,25 @@ fn an_account_is_checked_and_its_key_lasts_as_long_as_it() {
         ("199", "600@carrier", "is not a number"),
         ("199", "112", "is an emergency number"),
     ] {
-        let refusal = cluster.ask(cluster.set_test_account(account(name, number))).unwrap_err();
+        let refusal = cluster
+            .ask(cluster.set_test_account(account(name, number)))
+            .unwrap_err();
         assert!(refusal.to_string().contains(words), "{refusal}");
     }
-    let has_key = |cluster: &Cluster| cluster.state().secret_keys().contains(&SecretId::new([9; 16]));
+    let has_key = |cluster: &Cluster| {
+        cluster
+            .state()
+            .secret_keys()
+            .contains(&SecretId::new([9; 16]))
+    };
     cluster.grant(cluster.set_test_account(account("199@pbx.example.com", "*43")));
     assert!(has_key(&cluster));
     cluster.grant(cluster.set_test_account(TestCallSetting::Off));
-    assert!(!has_key(&cluster) && cluster.state().why_no_test_call(cluster.server("pbx")).is_some());
+    assert!(
+        !has_key(&cluster)
+            && cluster
+                .state()
+                .why_no_test_call(cluster.server("pbx"))
+                .is_some()
+    );
 }

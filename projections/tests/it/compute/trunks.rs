@@ -7,9 +7,23 @@ fn trunks_of_import(original: impl Fn(&Cluster) -> Option<ServerId>, with_trunks
     let mut cluster = Cluster::new();
     let spec = cluster.server("pbx").profile.clone();
     cluster.complete(ComputeCommand::Purge(cluster.pbx));
-    let new = IncomingServer { spec, name: None, customer: None, nic: Some(NicRequest::default()), is_on: true };
-    let import = NewImport { new, host: None, pool: None, original: original(&cluster), with_trunks };
-    cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import))));
+    let new = IncomingServer {
+        spec,
+        name: None,
+        customer: None,
+        nic: Some(NicRequest::default()),
+        is_on: true,
+    };
+    let import = NewImport {
+        new,
+        host: None,
+        pool: None,
+        original: original(&cluster),
+        with_trunks,
+    };
+    cluster.complete(ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(
+        import,
+    ))));
     cluster.server("pbx").profile.trunks()
 }
 
@@ -22,16 +36,25 @@ fn the_export_of_an_unknown_server_has_its_trunks_only_on_request() {
 
 #[test]
 fn the_export_of_a_purged_server_and_a_machine_that_moves_in_keep_their_trunks() {
-    assert_eq!(trunks_of_import(|cluster| Some(cluster.pbx), false), Trunks::On);
+    assert_eq!(
+        trunks_of_import(|cluster| Some(cluster.pbx), false),
+        Trunks::On
+    );
     assert_eq!(trunks_of_import(|_| None, false), Trunks::On);
 }
 
 #[test]
 fn a_server_from_an_image_file_loses_its_trunks_if_that_is_an_export() {
-    for (output, expected) in [(Output::UnpackedExport(1 << 20), Trunks::Off), (Output::Done, Trunks::On)] {
+    for (output, expected) in [
+        (Output::UnpackedExport(1 << 20), Trunks::Off),
+        (Output::Done, Trunks::On),
+    ] {
         let mut cluster = Cluster::new();
         let image = Source::Image("/srv/pbx.tar.zst".to_owned());
-        cluster.grant(create(NewServer { password: Some(sealed()), ..NewServer::named("twin", image) }));
+        cluster.grant(create(NewServer {
+            password: Some(sealed()),
+            ..NewServer::named("twin", image)
+        }));
         cluster.answer(Ok(output));
         assert_eq!(cluster.server("twin").profile.trunks(), expected);
     }

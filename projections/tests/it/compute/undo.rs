@@ -19,7 +19,12 @@ impl Cluster {
     fn with_acme() -> (Self, ServerId) {
         let mut cluster = Self::new();
         cluster.world.write(
-            CallRecordsSet { customer: None, retention: CallRetention::USUAL, size_bytes: None }.into(),
+            CallRecordsSet {
+                customer: None,
+                retention: CallRetention::USUAL,
+                size_bytes: None,
+            }
+            .into(),
         );
         cluster.add_customer("acme");
         let server = cluster.create(new_in("acme", "a"));
@@ -30,25 +35,40 @@ impl Cluster {
         self.world.pass(60);
         self.ask_about_acme(CustomerCommand::Remove);
         self.world.pass(60);
-        self.state().kept_customers().next_back().unwrap().removed_at
+        self.state()
+            .kept_customers()
+            .next_back()
+            .unwrap()
+            .removed_at
     }
 
     fn bring_back(&mut self, removed_at: Timestamp, name: &str) {
-        self.ask_about_acme(CustomerCommand::Undelete { removed_at, new_name: Some(name.to_owned()) });
+        self.ask_about_acme(CustomerCommand::Undelete {
+            removed_at,
+            new_name: Some(name.to_owned()),
+        });
     }
 
     fn hand_over(&mut self, server: ServerId, to: &str) {
         self.world.pass(60);
-        self.grant(ComputeCommand::Customer { name: to.to_owned(), command: CustomerCommand::TakeServer(server) });
+        self.grant(ComputeCommand::Customer {
+            name: to.to_owned(),
+            command: CustomerCommand::TakeServer(server),
+        });
     }
 
     fn folder(&self, server: ServerId, customer: &str) -> Option<String> {
-        self.state().call_folder(server, customer).map(str::to_owned)
+        self.state()
+            .call_folder(server, customer)
+            .map(str::to_owned)
     }
 }
 
 fn terms() -> Vec<Row> {
-    let retention = CallRetention { message_days: 0, summary_days: 0 };
+    let retention = CallRetention {
+        message_days: 0,
+        summary_days: 0,
+    };
     let offer = ImageOffer::Customers(vec![acme()]);
     let image = Image {
         id: ImageId::new([3; 16]),
@@ -67,11 +87,23 @@ fn terms() -> Vec<Row> {
             }
             .into(),
             |cluster, name| {
-                format!("{:?}", cluster.world.views.accounts.suspension(name).map(|held| &held.reason))
+                format!(
+                    "{:?}",
+                    cluster
+                        .world
+                        .views
+                        .accounts
+                        .suspension(name)
+                        .map(|held| &held.reason)
+                )
             },
         ),
         (
-            QuotasSet { customer: acme(), quotas: vec![(Resource::Servers, Some(3))] }.into(),
+            QuotasSet {
+                customer: acme(),
+                quotas: vec![(Resource::Servers, Some(3))],
+            }
+            .into(),
             |cluster, name| format!("{:?}", cluster.state().own_quota(name, Resource::Servers)),
         ),
         (
@@ -85,26 +117,57 @@ fn terms() -> Vec<Row> {
             |cluster, name| format!("{:?}", cluster.state().limits_of(name)),
         ),
         (
-            CustomerDescribed { customer: acme(), display_name: "Acme".to_owned(), ..Default::default() }
-                .into(),
+            CustomerDescribed {
+                customer: acme(),
+                display_name: "Acme".to_owned(),
+                ..Default::default()
+            }
+            .into(),
             |cluster, name| {
-                format!("{:?}", cluster.state().description_of(name).map(|described| &described.display_name))
+                format!(
+                    "{:?}",
+                    cluster
+                        .state()
+                        .description_of(name)
+                        .map(|described| &described.display_name)
+                )
             },
         ),
-        (CallRecordsSet { customer: Some(acme()), retention, size_bytes: None }.into(), |cluster, name| {
-            format!("{:?}", cluster.state().call_retention(Some(name)))
-        }),
         (
-            CertificateNamesGiven { customer: acme(), names: vec!["*.acme.example".to_owned()] }.into(),
+            CallRecordsSet {
+                customer: Some(acme()),
+                retention,
+                size_bytes: None,
+            }
+            .into(),
+            |cluster, name| format!("{:?}", cluster.state().call_retention(Some(name))),
+        ),
+        (
+            CertificateNamesGiven {
+                customer: acme(),
+                names: vec!["*.acme.example".to_owned()],
+            }
+            .into(),
             |cluster, name| cluster.state().certificate_names(name).concat(),
         ),
         (ImageDefined { image }.into(), |cluster, name| {
-            cluster.state().images().any(|added| added.is_offered_to(name)).to_string()
+            cluster
+                .state()
+                .images()
+                .any(|added| added.is_offered_to(name))
+                .to_string()
         }),
         (
-            NetworkOffered { name: "lan".to_owned(), customer: Some(acme()), is_offered: true }.into(),
+            NetworkOffered {
+                name: "lan".to_owned(),
+                customer: Some(acme()),
+                is_offered: true,
+            }
+            .into(),
             |cluster, name| {
-                let offer = cluster.state().offer_of(cluster.state().networks().next().unwrap());
+                let offer = cluster
+                    .state()
+                    .offer_of(cluster.state().networks().next().unwrap());
                 (offer == ImageOffer::Customers(vec![name.to_owned()])).to_string()
             },
         ),
@@ -113,30 +176,93 @@ fn terms() -> Vec<Row> {
 
 fn protection(subject: Subject) -> Vec<Row> {
     let at = Timestamp::ZERO;
-    let baseline = CallBaseline { home: None, since: at, at, usual: vec![], peak: TollLoad::default() };
-    let dialling = Dialling { unreadable: 3, ..Dialling::default() };
-    let geo = GeoProtection { is_on: true, policy: GeoPolicy::Deny, countries: vec![] };
+    let baseline = CallBaseline {
+        home: None,
+        since: at,
+        at,
+        usual: vec![],
+        peak: TollLoad::default(),
+    };
+    let dialling = Dialling {
+        unreadable: 3,
+        ..Dialling::default()
+    };
+    let geo = GeoProtection {
+        is_on: true,
+        policy: GeoPolicy::Deny,
+        countries: vec![],
+    };
     let note = Text::new(b"office");
     vec![
         (
-            CustomerTollFraudSet { customer: acme(), mode: None, always_call: AlwaysCalled::default() }.into(),
-            |cluster, name| cluster.state().toll_fraud_settings_of(name).is_some().to_string(),
+            CustomerTollFraudSet {
+                customer: acme(),
+                mode: None,
+                always_call: AlwaysCalled::default(),
+            }
+            .into(),
+            |cluster, name| {
+                cluster
+                    .state()
+                    .toll_fraud_settings_of(name)
+                    .is_some()
+                    .to_string()
+            },
         ),
-        (HomeCountrySet { customer: Some(acme()), country: Country::read("DE") }.into(), |cluster, name| {
-            format!("{:?}", cluster.state().home_of(Some(name)))
-        }),
-        (DiallingLearned { subject: subject.clone(), dialling }.into(), |cluster, _| {
-            format!("{:?}", cluster.state().dialling(cluster.server("a").id))
-        }),
-        (TollCallsAllowed { subject: subject.clone(), destinations: vec![] }.into(), |cluster, _| {
-            cluster.state().toll_calls_allowed_at(cluster.server("a").id).to_string()
-        }),
-        (CallBaselineLearned { subject: subject.clone(), baseline }.into(), |cluster, _| {
-            format!("{:?}", cluster.state().call_baseline(cluster.server("a").id))
-        }),
         (
-            TestCallSet { subject: subject.clone(), setting: test_calls::account("199", "600") }.into(),
-            |cluster, _| format!("{:?}", cluster.state().test_calls(cluster.server("a").id).setting),
+            HomeCountrySet {
+                customer: Some(acme()),
+                country: Country::read("DE"),
+            }
+            .into(),
+            |cluster, name| format!("{:?}", cluster.state().home_of(Some(name))),
+        ),
+        (
+            DiallingLearned {
+                subject: subject.clone(),
+                dialling,
+            }
+            .into(),
+            |cluster, _| format!("{:?}", cluster.state().dialling(cluster.server("a").id)),
+        ),
+        (
+            TollCallsAllowed {
+                subject: subject.clone(),
+                destinations: vec![],
+            }
+            .into(),
+            |cluster, _| {
+                cluster
+                    .state()
+                    .toll_calls_allowed_at(cluster.server("a").id)
+                    .to_string()
+            },
+        ),
+        (
+            CallBaselineLearned {
+                subject: subject.clone(),
+                baseline,
+            }
+            .into(),
+            |cluster, _| {
+                format!(
+                    "{:?}",
+                    cluster.state().call_baseline(cluster.server("a").id)
+                )
+            },
+        ),
+        (
+            TestCallSet {
+                subject: subject.clone(),
+                setting: test_calls::account("199", "600"),
+            }
+            .into(),
+            |cluster, _| {
+                format!(
+                    "{:?}",
+                    cluster.state().test_calls(cluster.server("a").id).setting
+                )
+            },
         ),
         (
             TestCallMade {
@@ -146,11 +272,21 @@ fn protection(subject: Subject) -> Vec<Row> {
                 call: test_calls::WORKS,
             }
             .into(),
-            |cluster, _| format!("{:?}", cluster.state().test_calls(cluster.server("a").id).last),
+            |cluster, _| {
+                format!(
+                    "{:?}",
+                    cluster.state().test_calls(cluster.server("a").id).last
+                )
+            },
         ),
-        (SipAnswered { subject, port: 5070 }.into(), |cluster, _| {
-            format!("{:?}", cluster.state().sip_port(cluster.server("a").id))
-        }),
+        (
+            SipAnswered {
+                subject,
+                port: 5070,
+            }
+            .into(),
+            |cluster, _| format!("{:?}", cluster.state().sip_port(cluster.server("a").id)),
+        ),
         (
             CustomerListed {
                 customer: acme(),
@@ -161,12 +297,23 @@ fn protection(subject: Subject) -> Vec<Row> {
             }
             .into(),
             |cluster, name| {
-                format!("{:?}", cluster.state().lists_of(name).entry_for(OFFICE, cluster.world.now))
+                format!(
+                    "{:?}",
+                    cluster
+                        .state()
+                        .lists_of(name)
+                        .entry_for(OFFICE, cluster.world.now)
+                )
             },
         ),
-        (CustomerCountriesSet { customer: acme(), geo }.into(), |cluster, name| {
-            format!("{:?}", cluster.state().lists_of(name).geo)
-        }),
+        (
+            CustomerCountriesSet {
+                customer: acme(),
+                geo,
+            }
+            .into(),
+            |cluster, name| format!("{:?}", cluster.state().lists_of(name).geo),
+        ),
     ]
 }
 
@@ -178,7 +325,8 @@ fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
         let has_row = rows.iter().any(|(event, _)| event.kind() == kind);
         assert_eq!(has_row, Undo::of(kind) == Undo::Restored, "{kind:?}");
     }
-    let read_all = |cluster: &Cluster, name| Vec::from_iter(rows.iter().map(|(_, read)| read(cluster, name)));
+    let read_all =
+        |cluster: &Cluster, name| Vec::from_iter(rows.iter().map(|(_, read)| read(cluster, name)));
     let unset = read_all(&cluster, "acme");
     for (event, read) in &rows {
         let before = read(&cluster, "acme");
@@ -199,16 +347,25 @@ fn each_kind_that_is_said_to_be_restored_comes_back_and_reaches_no_namesake() {
 fn an_unblock_comes_back_unless_its_address_was_blocked_again() {
     let (mut cluster, _) = Cluster::with_acme();
     let attacker = IpAddr::from([203, 0, 113, 8]);
-    let block =
-        |source, seconds| CommandBody::BlockAddress { source, seconds: Some(seconds), note: Text::default() };
+    let block = |source, seconds| CommandBody::BlockAddress {
+        source,
+        seconds: Some(seconds),
+        note: Text::default(),
+    };
     cluster.order(block(OFFICE, 36_000));
     cluster.order(block(attacker, 36_000));
     cluster.ask_about_acme(CustomerCommand::Unblock(vec![OFFICE, attacker]));
     let removed_at = cluster.remove_acme();
     cluster.order(block(attacker, 72_000));
     cluster.bring_back(removed_at, "former");
-    let unblocks = cluster.state().lists_of("former").unblocks(cluster.world.now);
-    assert_eq!(Vec::from_iter(unblocks.map(|(address, _)| address)), [OFFICE]);
+    let unblocks = cluster
+        .state()
+        .lists_of("former")
+        .unblocks(cluster.world.now);
+    assert_eq!(
+        Vec::from_iter(unblocks.map(|(address, _)| address)),
+        [OFFICE]
+    );
 }
 
 #[test]
@@ -234,12 +391,27 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         let then = cluster.world.now.after(std::time::Duration::from_secs(30));
         let month = Month::at(then);
         let id = cluster.state().usage().customer_named("acme").unwrap().id;
-        let usage = Usage { cpu_micros: 7, ..Usage::default() };
-        let row = ServerUsage { subject: cluster.server("a").subject(), until: then, usage };
+        let usage = Usage {
+            cpu_micros: 7,
+            ..Usage::default()
+        };
+        let row = ServerUsage {
+            subject: cluster.server("a").subject(),
+            until: then,
+            usage,
+        };
         cluster.ask_about_acme(CustomerCommand::Suspend(String::new()));
         let removed_at = cluster.remove_acme();
-        let stopped = cluster.state().downtime(month, "acme", server, cluster.world.now).stopped;
-        assert!(cluster.state().retention_in_folder(server, "acme").is_some());
+        let stopped = cluster
+            .state()
+            .downtime(month, "acme", server, cluster.world.now)
+            .stopped;
+        assert!(
+            cluster
+                .state()
+                .retention_in_folder(server, "acme")
+                .is_some()
+        );
         if has_namesake {
             cluster.add_customer("acme");
             assert_eq!(cluster.folder(server, "acme"), None);
@@ -249,16 +421,38 @@ fn calls_attacks_outages_and_bills_come_back_under_any_name() {
         let state = cluster.state();
         let views = &cluster.world.views;
         assert_eq!(cluster.folder(server, name), Some(acme()));
-        assert!(views.owners().systems(|customer| customer == name).had(address, then));
+        assert!(
+            views
+                .owners()
+                .systems(|customer| customer == name)
+                .had(address, then)
+        );
         let is_backdated = views.accounts.customer_since("acme") <= then && name == "acme";
         assert!(is_backdated || state.returned_as("acme", then) == Some(name));
         assert_eq!(state.returned_as("acme", cluster.world.now), None);
-        assert!(state.outages().all().any(|record| record.outage.subject.id == server));
+        assert!(
+            state
+                .outages()
+                .all()
+                .any(|record| record.outage.subject.id == server)
+        );
         assert!(!stopped.is_zero());
-        assert_eq!(state.downtime(month, name, server, cluster.world.now).stopped, stopped);
+        assert_eq!(
+            state
+                .downtime(month, name, server, cluster.world.now)
+                .stopped,
+            stopped
+        );
         let bill = state.usage().month_with(month, [row].into_iter());
         let payer = state.usage().customer_of(&bill[0].subject).unwrap();
-        assert_eq!((bill[0].subject.customer.as_str(), payer.id, payer.is_removed), (name, id, false));
+        assert_eq!(
+            (
+                bill[0].subject.customer.as_str(),
+                payer.id,
+                payer.is_removed
+            ),
+            (name, id, false)
+        );
     }
 }
 
@@ -269,14 +463,35 @@ fn a_server_that_comes_back_sees_no_attacks_on_another_that_had_its_address() {
     let address = cluster.nic("a").addresses[0].address;
     cluster.complete(ComputeCommand::Delete(server));
     let other = ServerId::new([9; 16]);
-    let profile = ServerSpec { customer: SYSTEM.to_owned(), ..profile };
-    cluster.world.write(ServerAdded { server: other, profile, place: main_pool(ONE), is_on: false }.into());
+    let profile = ServerSpec {
+        customer: SYSTEM.to_owned(),
+        ..profile
+    };
+    cluster.world.write(
+        ServerAdded {
+            server: other,
+            profile,
+            place: main_pool(ONE),
+            is_on: false,
+        }
+        .into(),
+    );
     let meanwhile = cluster.world.now;
     cluster.world.pass(60);
     cluster.complete(ComputeCommand::Purge(other));
-    cluster.complete(ComputeCommand::Undelete { server, new_name: None });
+    cluster.complete(ComputeCommand::Undelete {
+        server,
+        new_name: None,
+    });
     assert_eq!(cluster.nic("a").addresses[0].address, address);
-    assert!(!cluster.world.views.owners().systems(|customer| customer == "acme").had(address, meanwhile));
+    assert!(
+        !cluster
+            .world
+            .views
+            .owners()
+            .systems(|customer| customer == "acme")
+            .had(address, meanwhile)
+    );
 }
 
 #[test]
@@ -288,9 +503,16 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
     assert_ne!(of_bank, "acme");
     assert_eq!(cluster.folder(server, "acme"), Some(acme()));
 
-    let read = || ComputeCommand::ReadCalls { systems: vec![RecordedSystem::Server(server)], with_messages: false };
+    let read = || ComputeCommand::ReadCalls {
+        systems: vec![RecordedSystem::Server(server)],
+        with_messages: false,
+    };
     cluster.act_as("partition-admin", &["acme"]);
-    let noted = CallsRead { system: "a".to_owned(), customer: acme(), has_messages: false };
+    let noted = CallsRead {
+        system: "a".to_owned(),
+        customer: acme(),
+        has_messages: false,
+    };
     let mut events = cluster.grant(read());
     events.retain(|event| event.kind() == Kind::CallsRead);
     assert_eq!(events, [noted.into()]);
@@ -300,7 +522,12 @@ fn after_a_handover_the_calls_stay_with_the_former_owner() {
     assert_eq!(cluster.folder(server, "acme"), Some(acme()));
     cluster.complete(ComputeCommand::Purge(server));
     assert_eq!(cluster.state().retention_in_folder(server, "acme"), None);
-    assert!(cluster.state().retention_in_folder(server, &of_bank).is_some());
+    assert!(
+        cluster
+            .state()
+            .retention_in_folder(server, &of_bank)
+            .is_some()
+    );
 }
 
 #[test]
@@ -311,7 +538,12 @@ fn a_later_customer_of_the_same_name_gets_no_calls_with_the_same_server() {
     cluster.add_customer("acme");
     cluster.hand_over(server, "acme");
     assert_ne!(cluster.folder(server, "acme"), Some(acme()));
-    assert!(cluster.state().retention_in_folder(server, "acme").is_some());
+    assert!(
+        cluster
+            .state()
+            .retention_in_folder(server, "acme")
+            .is_some()
+    );
     cluster.ask_about_acme(CustomerCommand::Purge(Some(removed_at)));
     assert_eq!(cluster.state().retention_in_folder(server, "acme"), None);
 }

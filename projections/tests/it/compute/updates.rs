@@ -3,12 +3,27 @@
 use super::*;
 
 pub(super) fn order(program: &str, at_once: u16, servers: Vec<ServerId>) -> BatchCommand {
-    let words = Sealed { key: SecretId::new([7; 16]), bytes: Vec::new() };
-    BatchCommand::Update { command: UpdateCommand { program: program.to_owned(), words, at_once, timeout_seconds: 60 }, idle_seconds: 600, servers }
+    let words = Sealed {
+        key: SecretId::new([7; 16]),
+        bytes: Vec::new(),
+    };
+    BatchCommand::Update {
+        command: UpdateCommand {
+            program: program.to_owned(),
+            words,
+            at_once,
+            timeout_seconds: 60,
+        },
+        idle_seconds: 600,
+        servers,
+    }
 }
 
 pub(super) fn ran(code: u8) -> Result<Output, Problem> {
-    let output = Some(Sealed { key: SecretId::new([8; 16]), bytes: Vec::new() });
+    let output = Some(Sealed {
+        key: SecretId::new([8; 16]),
+        bytes: Vec::new(),
+    });
     Ok(Output::Ran(Box::new(CommandRun {
         exit_code: Some(code),
         output,
@@ -40,7 +55,11 @@ impl Cluster {
 
     pub(super) fn finish_rollback(&mut self) {
         self.start_due();
-        assert!(matches!(self.task().work, TaskKind::Rollback { .. }), "{:?}", self.task());
+        assert!(
+            matches!(self.task().work, TaskKind::Rollback { .. }),
+            "{:?}",
+            self.task()
+        );
         self.work_until(None);
         self.observe("pbx", Condition::Running(None));
         self.start_due();
@@ -58,7 +77,9 @@ impl Cluster {
     }
 
     fn has_key(&self, byte: u8) -> bool {
-        self.state().secret_keys().contains(&SecretId::new([byte; 16]))
+        self.state()
+            .secret_keys()
+            .contains(&SecretId::new([byte; 16]))
     }
 }
 
@@ -66,22 +87,41 @@ impl Cluster {
 fn one_server_goes_first_and_its_snapshot_expires_with_its_output() {
     let mut cluster = Cluster::new();
     cluster.update(3);
-    assert_eq!((cluster.state().open_tasks().count(), cluster.has_key(7)), (1, true));
+    assert_eq!(
+        (cluster.state().open_tasks().count(), cluster.has_key(7)),
+        (1, true)
+    );
     cluster.work_until(Some(Step::RunCommand));
     cluster.answer(ran(0));
-    assert_eq!((cluster.due(), cluster.task().step()), (vec![], Some(Step::AwaitService)));
+    assert_eq!(
+        (cluster.due(), cluster.task().step()),
+        (vec![], Some(Step::AwaitService))
+    );
     cluster.answer(Ok(Output::Done));
     cluster.start_due();
     assert_eq!(cluster.state().open_tasks().count(), 2);
 
-    cluster.grant(ComputeCommand::Batch(BatchCommand::Cancel(cluster.batch().order.batch)));
-    cluster.complete(ComputeCommand::Snapshot { server: cluster.pbx, label: "before-update-9".to_owned() });
+    cluster.grant(ComputeCommand::Batch(BatchCommand::Cancel(
+        cluster.batch().order.batch,
+    )));
+    cluster.complete(ComputeCommand::Snapshot {
+        server: cluster.pbx,
+        label: "before-update-9".to_owned(),
+    });
     let kept = |cluster: &Cluster| {
-        [1, 9].map(|candidate| cluster.state().labelled(cluster.pbx, &format!("before-update-{candidate}")).is_some())
+        [1, 9].map(|candidate| {
+            cluster
+                .state()
+                .labelled(cluster.pbx, &format!("before-update-{candidate}"))
+                .is_some()
+        })
     };
     cluster.world.pass(7 * 86_400 - 60);
     cluster.start_due();
-    assert_eq!((kept(&cluster), cluster.has_key(7), cluster.has_key(8)), ([true, true], false, true));
+    assert_eq!(
+        (kept(&cluster), cluster.has_key(7), cluster.has_key(8)),
+        ([true, true], false, true)
+    );
     cluster.world.pass(120);
     cluster.start_due();
     assert_eq!((kept(&cluster), cluster.has_key(8)), ([false, true], false));
@@ -94,14 +134,23 @@ fn a_failed_command_stops_the_batch_and_is_rolled_back_between_calls() {
     cluster.work_until(Some(Step::RunCommand));
     cluster.answer(ran(100));
     cluster.start_due();
-    assert_eq!((cluster.batch().is_cancelled, cluster.task().step()), (true, Some(Step::AwaitRollback)));
+    assert_eq!(
+        (cluster.batch().is_cancelled, cluster.task().step()),
+        (true, Some(Step::AwaitRollback))
+    );
     cluster.answer(Ok(Output::Done));
     cluster.finish_rollback();
     assert_eq!(
         cluster.failure_of_item(),
         "the command has ended with code 100; pbx was rolled back, and the snapshot before-rollback-1 keeps its newer data"
     );
-    assert_eq!((cluster.batch().items.len(), cluster.batch().ended_at.is_some()), (1, true));
+    assert_eq!(
+        (
+            cluster.batch().items.len(),
+            cluster.batch().ended_at.is_some()
+        ),
+        (1, true)
+    );
 }
 
 #[test]
@@ -110,11 +159,18 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
         let mut cluster = Cluster::new();
         cluster.update(2);
         cluster.work_until(Some(Step::RunCommand));
-        let run =
-            CommandRun { exit_code: Some(75), output: None, before: ServiceBeforeUpdate::default(), silent_at: None };
+        let run = CommandRun {
+            exit_code: Some(75),
+            output: None,
+            before: ServiceBeforeUpdate::default(),
+            silent_at: None,
+        };
         cluster.answer(Ok(Output::Unchanged(Box::new(run))));
         cluster.start_due();
-        assert_eq!((cluster.batch().is_cancelled, cluster.task().step()), (true, Some(Step::AwaitService)));
+        assert_eq!(
+            (cluster.batch().is_cancelled, cluster.task().step()),
+            (true, Some(Step::AwaitService))
+        );
         cluster.answer(result);
         cluster
     };
@@ -124,18 +180,32 @@ fn a_failed_command_that_has_changed_nothing_is_rolled_back_only_if_its_server_f
         serving.failure_of_item(),
         "the command has ended with code 75; it has changed nothing, so pbx runs on as it was"
     );
-    assert_eq!((serving.state().open_tasks().count(), serving.batch().ended_at.is_some()), (0, true));
+    assert_eq!(
+        (
+            serving.state().open_tasks().count(),
+            serving.batch().ended_at.is_some()
+        ),
+        (0, true)
+    );
 
-    let mut silent = after_check(Err(Problem::new(ProblemCode::EngineFailed, "it fails its check")));
+    let mut silent = after_check(Err(Problem::new(
+        ProblemCode::EngineFailed,
+        "it fails its check",
+    )));
     silent.answer(Ok(Output::Done));
     silent.finish_rollback();
-    assert!(silent.failure_of_item().starts_with("it fails its check; pbx was rolled back"));
+    assert!(
+        silent
+            .failure_of_item()
+            .starts_with("it fails its check; pbx was rolled back")
+    );
 }
 
 #[test]
 fn a_command_is_never_repeated_and_a_cancelled_one_is_rolled_back() {
-    let cut =
-        |cluster: &mut Cluster| cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "cut")));
+    let cut = |cluster: &mut Cluster| {
+        cluster.answer(Err(Problem::new(ProblemCode::EnginesUnreachable, "cut")))
+    };
     let cancel = |cluster: &mut Cluster| cluster.grant(ComputeCommand::Cancel(cluster.task().id));
     for interrupt in [cut, cancel] {
         let mut cluster = Cluster::new();
@@ -156,7 +226,10 @@ fn a_server_with_calls_until_the_deadline_is_left_out_and_the_next_goes_first() 
         cluster.work_until(Some(step));
         cluster.world.pass(601);
         cluster.start_due();
-        assert_eq!(cluster.failure_of_item(), "pbx had calls until the deadline, and was left as it is");
+        assert_eq!(
+            cluster.failure_of_item(),
+            "pbx had calls until the deadline, and was left as it is"
+        );
         let open = Vec::from_iter(cluster.state().open_tasks().map(|task| task.server()));
         assert_eq!(open, [Some(cluster.server("other0").id)]);
     }
@@ -169,13 +242,19 @@ fn a_failover_during_the_command_starts_a_copy_from_before_it() {
     cluster.work_until(Some(Step::RunCommand));
     cluster.grant(ComputeCommand::Replicate(cluster.pbx));
     cluster.start_due();
-    assert_eq!(cluster.state().open_tasks().count(), 1, "no copy holds half an update");
+    assert_eq!(
+        cluster.state().open_tasks().count(),
+        1,
+        "no copy holds half an update"
+    );
     cluster.refuse(cluster.takeover(false), "vps_busy", "is being updated");
     cluster.lose(ONE);
     cluster.complete(cluster.takeover(true));
     cluster.start_due();
     assert!(
-        cluster.failure_of_item().ends_with("pbx has been taken over, with a copy from before the update")
+        cluster
+            .failure_of_item()
+            .ends_with("pbx has been taken over, with a copy from before the update")
     );
     assert!(cluster.batch().is_cancelled);
 }

@@ -11,7 +11,11 @@ const HOSTS: [HostId; 3] = [ONE, TWO, THREE];
 
 /// Hosts on one switch and a running `pbx`, as the release of this level has set them up.
 fn began_at(level: u32) -> Cluster {
-    let mut cluster = Cluster { world: World::new(), pbx: ServerId::default(), credential: None };
+    let mut cluster = Cluster {
+        world: World::new(),
+        pbx: ServerId::default(),
+        credential: None,
+    };
     // From level 16 on, a log's first entry raises its level.
     if level >= 16 {
         raise(&mut cluster, 15);
@@ -19,18 +23,38 @@ fn began_at(level: u32) -> Cluster {
     for (number, host) in (1..).zip(HOSTS) {
         let name = Text::new(format!("host{host}").as_bytes());
         let addresses = vec![[10, 1, 0, 100 + number].into()];
-        cluster.order(CommandBody::EnrolHost { host, name, addresses, peer: None });
+        cluster.order(CommandBody::EnrolHost {
+            host,
+            name,
+            addresses,
+            peer: None,
+        });
     }
     raise(&mut cluster, level);
     if (16..18).contains(&level) {
-        cluster.world.write(DefaultsSet { defaults: Defaults::SAFE }.into());
+        cluster.world.write(
+            DefaultsSet {
+                defaults: Defaults::SAFE,
+            }
+            .into(),
+        );
     }
     lead(&mut cluster);
     for host in HOSTS {
-        cluster.report(host, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 });
+        cluster.report(
+            host,
+            Report::Capabilities {
+                capabilities: Some(capabilities()),
+                lease_seconds: 20,
+            },
+        );
         cluster.promise(host, None);
     }
-    cluster.grant(ComputeCommand::add_plain_network(network("lan", "10.1.0.0/24", SYSTEM)));
+    cluster.grant(ComputeCommand::add_plain_network(network(
+        "lan",
+        "10.1.0.0/24",
+        SYSTEM,
+    )));
     cluster.pbx = cluster.create(new("pbx"));
     cluster.see(&[BridgeState::Other; 3]);
     cluster.settle_copies();
@@ -38,7 +62,9 @@ fn began_at(level: u32) -> Cluster {
 }
 
 fn raise(cluster: &mut Cluster, level: u32) {
-    cluster.order(CommandBody::RaiseLevel(LevelRaised { level: Level::new(level) }));
+    cluster.order(CommandBody::RaiseLevel(LevelRaised {
+        level: Level::new(level),
+    }));
 }
 
 /// Does the work that the leader starts by itself, and returns the kinds of the resulting events.
@@ -58,7 +84,9 @@ fn upgrade(cluster: &mut Cluster) -> Vec<Kind> {
 }
 
 fn fence(cluster: &Cluster) -> NetworkFence {
-    cluster.state().network_fence(cluster.state().network("lan").unwrap())
+    cluster
+        .state()
+        .network_fence(cluster.state().network("lan").unwrap())
 }
 
 fn replicas(cluster: &Cluster) -> usize {
@@ -69,54 +97,99 @@ fn replicas(cluster: &Cluster) -> usize {
 fn the_safe_defaults_come_once_with_level_18_and_the_audit_log_names_the_cluster() {
     let mut cluster = began_at(15);
     raise(&mut cluster, 17);
-    assert_eq!(cluster.report(ONE, Report::FirstDefaults), [], "a host of 0.3.0 is left");
+    assert_eq!(
+        cluster.report(ONE, Report::FirstDefaults),
+        [],
+        "a host of 0.3.0 is left"
+    );
     cluster.settle_copies();
     assert_eq!(replicas(&cluster), 0);
     let before = cluster.server("pbx").clone();
     let from = cluster.world.model.applied().next();
 
-    assert_eq!(upgrade(&mut cluster), [Kind::DefaultsSet, Kind::SettingsChanged, Kind::NetworkFenceSet]);
+    assert_eq!(
+        upgrade(&mut cluster),
+        [
+            Kind::DefaultsSet,
+            Kind::SettingsChanged,
+            Kind::NetworkFenceSet
+        ]
+    );
     assert_eq!(cluster.report(ONE, Report::FirstDefaults), []);
     assert_eq!(cluster.state().defaults(), Some(&Defaults::SAFE));
     assert_eq!(fence(&cluster), NetworkFence::Gateway);
-    assert_eq!(cluster.world.model.settings().block_scope, BlockScope::Servers);
+    assert_eq!(
+        cluster.world.model.settings().block_scope,
+        BlockScope::Servers
+    );
     assert!(!cluster.world.views.settings.is_chosen());
     let query = Query::onwards(from, Filter::default());
-    let found = Index::default().find(&cluster.world, &query, &cluster.world.views.hosts).unwrap();
+    let found = Index::default()
+        .find(&cluster.world, &query, &cluster.world.views.hosts)
+        .unwrap();
     for action in ["readiness.set-defaults", "network.fence"] {
-        let record = found.records.iter().find(|record| record.action == action).expect(action);
+        let record = found
+            .records
+            .iter()
+            .find(|record| record.action == action)
+            .expect(action);
         assert_eq!(record.actor.kind, WhoKind::System, "{action}");
     }
 
     cluster.settle_copies();
     assert_eq!(replicas(&cluster), 1);
     let after = cluster.server("pbx");
-    assert_eq!((after.generation, after.epoch, after.is_on), (before.generation, before.epoch, true));
+    assert_eq!(
+        (after.generation, after.epoch, after.is_on),
+        (before.generation, before.epoch, true)
+    );
 }
 
 #[test]
 fn the_hosts_close_with_level_18_and_networks_in_use_keep_the_paths_of_their_calls() {
     let with_nat = |name, range| {
-        let services = NetworkServices { has_nat: true, ..NetworkServices::default() };
-        let network = ServerNetwork { bridge: format!("pal-{name}"), ..network(name, range, SYSTEM) };
-        ComputeCommand::AddNetwork { network, services, policy: NetworkPolicy::default() }
+        let services = NetworkServices {
+            has_nat: true,
+            ..NetworkServices::default()
+        };
+        let network = ServerNetwork {
+            bridge: format!("pal-{name}"),
+            ..network(name, range, SYSTEM)
+        };
+        ComputeCommand::AddNetwork {
+            network,
+            services,
+            policy: NetworkPolicy::default(),
+        }
     };
-    let guard = |cluster: &Cluster| projections::plan::guard::guard(cluster.state(), Default::default());
+    let guard =
+        |cluster: &Cluster| projections::plan::guard::guard(cluster.state(), Default::default());
     let mut cluster = began_at(17);
     cluster.grant(with_nat("used", "10.2.0.0/24"));
     cluster.grant(with_nat("unused", "10.3.0.0/24"));
-    let request = NicRequest { network: Some("used".to_owned()), ..NicRequest::default() };
-    cluster.grant(ComputeCommand::AddAddress { server: cluster.pbx, request });
+    let request = NicRequest {
+        network: Some("used".to_owned()),
+        ..NicRequest::default()
+    };
+    cluster.grant(ComputeCommand::AddAddress {
+        server: cluster.pbx,
+        request,
+    });
     assert_eq!(guard(&cluster).servers, [], "nothing could be opened yet");
 
     upgrade(&mut cluster);
     cluster.grant(with_nat("later", "10.4.0.0/24"));
     assert_eq!(guard(&cluster).servers.len(), 2);
     let reaches = |name| {
-        let open = cluster.state().reaches_of(cluster.state().network(name).unwrap());
+        let open = cluster
+            .state()
+            .reaches_of(cluster.state().network(name).unwrap());
         Vec::from_iter(open.iter().map(ToString::to_string)).join(",")
     };
-    assert_eq!(["lan", "used", "unused", "later"].map(reaches), ["", "hosts:calls,private", "", ""]);
+    assert_eq!(
+        ["lan", "used", "unused", "later"].map(reaches),
+        ["", "hosts:calls,private", "", ""]
+    );
 }
 
 #[test]
@@ -124,32 +197,61 @@ fn a_host_closes_after_it_has_opened_the_services_in_use_and_opens_none_later() 
     let mut cluster = began_at(17);
     upgrade(&mut cluster);
     let guest = cluster.state().addresses().next().unwrap();
-    let uses =
-        |service: &str| Report::PublicAddresses { addresses: Vec::new(), services_in_use: Some(vec![(guest, service.parse().unwrap())]) };
+    let uses = |service: &str| Report::PublicAddresses {
+        addresses: Vec::new(),
+        services_in_use: Some(vec![(guest, service.parse().unwrap())]),
+    };
     for host in HOSTS {
-        assert!(!cluster.state().awaits_services_in_use(ONE), "the addresses of a host are unknown");
-        cluster.report(host, Report::PublicAddresses { addresses: Vec::new(), services_in_use: None });
+        assert!(
+            !cluster.state().awaits_services_in_use(ONE),
+            "the addresses of a host are unknown"
+        );
+        cluster.report(
+            host,
+            Report::PublicAddresses {
+                addresses: Vec::new(),
+                services_in_use: None,
+            },
+        );
     }
     assert!(cluster.state().awaits_services_in_use(ONE));
 
     cluster.report(ONE, uses("10.1.0.101:3306"));
-    assert_eq!(HOSTS.map(|host| cluster.state().is_unguarded(host)), [false, true, true]);
+    assert_eq!(
+        HOSTS.map(|host| cluster.state().is_unguarded(host)),
+        [false, true, true]
+    );
     cluster.report(TWO, uses("10.1.0.102:389"));
     assert_eq!(cluster.report(ONE, uses("10.1.0.101:22")), []);
-    let open = cluster.state().reaches_of(cluster.state().network("lan").unwrap());
-    assert_eq!(Vec::from_iter(open.iter().map(ToString::to_string)), ["10.1.0.101:3306", "10.1.0.102:389"]);
+    let open = cluster
+        .state()
+        .reaches_of(cluster.state().network("lan").unwrap());
+    assert_eq!(
+        Vec::from_iter(open.iter().map(ToString::to_string)),
+        ["10.1.0.101:3306", "10.1.0.102:389"]
+    );
 }
 
 #[test]
 fn what_a_person_chose_stays() {
     let mut cluster = began_at(15);
     raise(&mut cluster, 17);
-    let off = DefaultsChange { copy_every: Some(ReplicationInterval::Off), ..DefaultsChange::default() };
+    let off = DefaultsChange {
+        copy_every: Some(ReplicationInterval::Off),
+        ..DefaultsChange::default()
+    };
     cluster.grant(ComputeCommand::SetDefaults(off));
-    let majority = RoutingCommand::SetFence { network: "lan".to_owned(), fence: NetworkFence::Majority };
+    let majority = RoutingCommand::SetFence {
+        network: "lan".to_owned(),
+        fence: NetworkFence::Majority,
+    };
     cluster.grant(ComputeCommand::Routing(majority));
 
-    assert_eq!(upgrade(&mut cluster), [Kind::SettingsChanged], "only the scope was not chosen");
+    assert_eq!(
+        upgrade(&mut cluster),
+        [Kind::SettingsChanged],
+        "only the scope was not chosen"
+    );
     cluster.settle_copies();
     assert_eq!(replicas(&cluster), 0);
     assert_eq!(fence(&cluster), NetworkFence::Majority);
@@ -167,8 +269,15 @@ fn find_choices(cluster: &mut Cluster, log: &[Event]) -> Vec<Kind> {
 
 fn change_setting(cluster: &mut Cluster, change: SettingChange) -> Event {
     let expected_version = cluster.world.model.settings().version;
-    cluster.order(CommandBody::ChangeSettings { expected_version, changes: vec![change.clone()] });
-    SettingsChanged { by: Actor::System, changes: vec![change] }.into()
+    cluster.order(CommandBody::ChangeSettings {
+        expected_version,
+        changes: vec![change.clone()],
+    });
+    SettingsChanged {
+        by: Actor::System,
+        changes: vec![change],
+    }
+    .into()
 }
 
 #[test]
@@ -176,25 +285,53 @@ fn only_the_former_default_retention_is_widened_and_it_keeps_its_count() {
     let mut cluster = began_at(17);
     let add = |cluster: &mut Cluster, name: &str, retention| {
         let place = cluster.server("pbx").place.clone();
-        let dataset = Dataset { name: name.to_owned(), place, retention, tests_each_backup: false };
+        let dataset = Dataset {
+            name: name.to_owned(),
+            place,
+            retention,
+            tests_each_backup: false,
+        };
         cluster.grant(ComputeCommand::AddDataset(dataset));
     };
-    let chosen = Retention { weekly: 1, ..last(7) };
+    let chosen = Retention {
+        weekly: 1,
+        ..last(7)
+    };
     add(&mut cluster, "unchosen", last(7));
     add(&mut cluster, "chosen", chosen);
     assert_eq!(lead(&mut cluster), []);
     raise(&mut cluster, 18);
     add(&mut cluster, "later", last(7));
     assert!(lead(&mut cluster).contains(&Kind::DatasetDefined));
-    let widened = Retention { last: Retention::recent_and(7), ..Retention::BY_TIME };
-    for (name, retention) in [("unchosen", widened), ("chosen", chosen), ("later", last(7))] {
-        assert_eq!(cluster.state().dataset(name).unwrap().retention, retention, "{name}");
+    let widened = Retention {
+        last: Retention::recent_and(7),
+        ..Retention::BY_TIME
+    };
+    for (name, retention) in [
+        ("unchosen", widened),
+        ("chosen", chosen),
+        ("later", last(7)),
+    ] {
+        assert_eq!(
+            cluster.state().dataset(name).unwrap().retention,
+            retention,
+            "{name}"
+        );
     }
 }
 
 #[test]
 fn a_cluster_takes_a_time_zone_only_while_no_backup_depends_on_its_days() {
-    for (retention, can_take) in [(last(7), true), (Retention { daily: 7, ..last(1) }, false)] {
+    for (retention, can_take) in [
+        (last(7), true),
+        (
+            Retention {
+                daily: 7,
+                ..last(1)
+            },
+            false,
+        ),
+    ] {
         let mut cluster = Cluster::new();
         for command in backups(retention, false) {
             cluster.grant(command);
@@ -210,7 +347,8 @@ fn a_cluster_takes_a_time_zone_only_while_no_backup_depends_on_its_days() {
 
 #[test]
 fn the_scope_gets_its_default_unless_it_was_set_before_or_after_the_upgrade() {
-    let there_and_back = [BlockScope::Everything, BlockScope::Signalling].map(SettingChange::BlockScope);
+    let there_and_back =
+        [BlockScope::Everything, BlockScope::Signalling].map(SettingChange::BlockScope);
     let other = [SettingChange::FeedQuorum(2)];
     let none: &[SettingChange] = &[];
     for (before, after, scope) in [
@@ -219,15 +357,27 @@ fn the_scope_gets_its_default_unless_it_was_set_before_or_after_the_upgrade() {
         (&other[..], &there_and_back[..], BlockScope::Signalling),
     ] {
         let mut cluster = began_at(17);
-        let log = Vec::from_iter(before.iter().map(|change| change_setting(&mut cluster, change.clone())));
-        assert_eq!(upgrade(&mut cluster), [], "only the log says what was changed");
+        let log = Vec::from_iter(
+            before
+                .iter()
+                .map(|change| change_setting(&mut cluster, change.clone())),
+        );
+        assert_eq!(
+            upgrade(&mut cluster),
+            [],
+            "only the log says what was changed"
+        );
         for change in after {
             change_setting(&mut cluster, change.clone());
         }
         if cluster.state().lacks_earlier_choices() {
             find_choices(&mut cluster, &log);
         }
-        assert_eq!(cluster.world.model.settings().block_scope, scope, "{before:?} {after:?}");
+        assert_eq!(
+            cluster.world.model.settings().block_scope,
+            scope,
+            "{before:?} {after:?}"
+        );
     }
 }
 
@@ -241,20 +391,34 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
     let mut cluster = began_at(17);
     let mut offer = capabilities();
     offer.templates[0].name = "asterisk".to_owned();
-    cluster.report(ONE, Report::Capabilities { capabilities: Some(offer), lease_seconds: 20 });
+    cluster.report(
+        ONE,
+        Report::Capabilities {
+            capabilities: Some(offer),
+            lease_seconds: 20,
+        },
+    );
     let names = ["plain", "declined", "stopped", "pbx"];
     for name in &names[..3] {
         let new = NewServer::named(name, Source::Template("asterisk".to_owned()));
-        cluster.create(NewServer { host: Some(ONE), ..new });
+        cluster.create(NewServer {
+            host: Some(ONE),
+            ..new
+        });
         cluster.observe(name, Condition::Running(None));
     }
     let declined = cluster.server("declined").id;
     let mut log = cluster.grant(set_option(declined, ServerOption::RestartWhenSilent(true)));
     log.extend(cluster.grant(set_option(declined, ServerOption::RestartWhenSilent(false))));
     let stopped = cluster.server("stopped").id;
-    cluster.grant(ComputeCommand::Stop { server: stopped, grace_seconds: None });
+    cluster.grant(ComputeCommand::Stop {
+        server: stopped,
+        grace_seconds: None,
+    });
     let restarts = |cluster: &Cluster| {
-        names.map(|name| ServerOption::restart_when_silent(&cluster.server(name).profile.options) == Some(&true))
+        names.map(|name| {
+            ServerOption::restart_when_silent(&cluster.server(name).profile.options) == Some(&true)
+        })
     };
     let generation = cluster.server("plain").generation;
 
@@ -269,8 +433,19 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
     cluster.observe("stopped", Condition::Running(None));
     assert_eq!(lead(&mut cluster), [], "it may be silent");
     let now = cluster.world.now;
-    let serves = ServiceReport { since: now, run_began: now, down: None, calls_cut: None };
-    cluster.report(ONE, Report::Serves { server: stopped, report: serves });
+    let serves = ServiceReport {
+        since: now,
+        run_began: now,
+        down: None,
+        calls_cut: None,
+    };
+    cluster.report(
+        ONE,
+        Report::Serves {
+            server: stopped,
+            report: serves,
+        },
+    );
     assert_eq!(lead(&mut cluster), [Kind::ServerChanged]);
 
     cluster.grant(set_option(stopped, ServerOption::RestartWhenSilent(false)));
@@ -281,10 +456,21 @@ fn a_template_gets_its_restart_once_it_serves_unless_that_was_switched_off() {
 fn new_replicas_wait_for_the_copies_that_are_at_work() {
     let mut cluster = began_at(15);
     for name in ["a", "b", "c"] {
-        cluster.create(NewServer { host: Some(ONE), ..new(name) });
+        cluster.create(NewServer {
+            host: Some(ONE),
+            ..new(name)
+        });
     }
     cluster.settle_copies();
-    for command in backups(Retention { last: 1, daily: 0, weekly: 0, monthly: 0 }, false) {
+    for command in backups(
+        Retention {
+            last: 1,
+            daily: 0,
+            weekly: 0,
+            monthly: 0,
+        },
+        false,
+    ) {
         cluster.grant(command);
     }
     cluster.grant(ComputeCommand::Run("nightly".to_owned()));
@@ -292,15 +478,31 @@ fn new_replicas_wait_for_the_copies_that_are_at_work() {
     assert_eq!(at_work.len(), 2);
 
     upgrade(&mut cluster);
-    assert_eq!(Vec::from_iter(cluster.start_due().iter().map(|task| task.id)), at_work);
+    assert_eq!(
+        Vec::from_iter(cluster.start_due().iter().map(|task| task.id)),
+        at_work
+    );
     cluster.settle_copies();
-    assert!(cluster.state().servers().all(|server| cluster.state().replicas(server).next().is_some()));
+    assert!(
+        cluster
+            .state()
+            .servers()
+            .all(|server| cluster.state().replicas(server).next().is_some())
+    );
 }
 
 #[test]
 fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
     let mut cluster = began_at(15);
-    for command in backups(Retention { last: 1, daily: 0, weekly: 0, monthly: 0 }, false) {
+    for command in backups(
+        Retention {
+            last: 1,
+            daily: 0,
+            weekly: 0,
+            monthly: 0,
+        },
+        false,
+    ) {
         cluster.grant(command);
     }
     cluster.run("nightly");
@@ -315,15 +517,27 @@ fn without_room_for_replicas_a_server_runs_on_and_keeps_its_backup() {
     let mut tries = 0;
     while let Some(task) = cluster.start_due().first() {
         tries += 1;
-        assert!(tries <= 16, "the copy is tried again and again without a pause");
+        assert!(
+            tries <= 16,
+            "the copy is tried again and again without a pause"
+        );
         cluster.work_on(task.id, Some(Step::Send));
-        cluster.answer_for(task.id, Err(Problem::new(ProblemCode::NoSpace, "the pool is full".to_owned())));
+        cluster.answer_for(
+            task.id,
+            Err(Problem::new(
+                ProblemCode::NoSpace,
+                "the pool is full".to_owned(),
+            )),
+        );
     }
     assert_ne!(tries, 0);
     assert_eq!(Vec::from_iter(cluster.state().points().cloned()), points);
     let pbx = cluster.server("pbx");
     assert_eq!((pbx.is_on, pbx.generation), (true, generation));
-    assert!(!cluster.state().is_leased(pbx), "no host could take it over");
+    assert!(
+        !cluster.state().is_leased(pbx),
+        "no host could take it over"
+    );
     assert_ne!(cluster.gaps(), []);
 
     for host in [TWO, THREE] {
@@ -350,18 +564,39 @@ fn an_upgrade_begins_no_recording_of_calls_and_ends_none() {
 /// network and done all that is due.
 fn settled_readiness(cluster: &mut Cluster) -> (Vec<GapKind>, Vec<&'static str>) {
     for host in HOSTS {
-        let peers = HOSTS.into_iter().filter(|peer| *peer != host).map(|peer| (peer, true)).collect();
-        let path = GuestPath { gateway: Some(mac(9)), has_address: true, peers, ..GuestPath::default() };
-        cluster.report(host, Report::Fencing(FencingReport::Paths(vec![("lan".to_owned(), path)])));
+        let peers = HOSTS
+            .into_iter()
+            .filter(|peer| *peer != host)
+            .map(|peer| (peer, true))
+            .collect();
+        let path = GuestPath {
+            gateway: Some(mac(9)),
+            has_address: true,
+            peers,
+            ..GuestPath::default()
+        };
+        cluster.report(
+            host,
+            Report::Fencing(FencingReport::Paths(vec![("lan".to_owned(), path)])),
+        );
     }
     cluster.settle_copies();
-    if let Some(since) = cluster.state().fence_of(cluster.pbx).map(|fence| fence.since) {
-        cluster.report(ONE, Report::Fencing(FencingReport::Staged(vec![(cluster.pbx, since)])));
+    if let Some(since) = cluster
+        .state()
+        .fence_of(cluster.pbx)
+        .map(|fence| fence.since)
+    {
+        cluster.report(
+            ONE,
+            Report::Fencing(FencingReport::Staged(vec![(cluster.pbx, since)])),
+        );
     }
     let views = &cluster.world.views;
     let shown = Hosting::new(views, cluster.world.now);
     let gaps = Readiness::of(shown, &ClusterView::from_log(views), |_| true).gaps;
-    let reasons = left_to_majority(shown, |_| true).into_keys().map(|reason| reason.name);
+    let reasons = left_to_majority(shown, |_| true)
+        .into_keys()
+        .map(|reason| reason.name);
     (gaps.iter().map(|gap| gap.kind).collect(), reasons.collect())
 }
 
@@ -374,10 +609,18 @@ fn an_upgraded_cluster_has_no_gap_that_a_new_one_lacks() {
         let mut cluster = began_at(level);
         raise(&mut cluster, 17);
         let before = settled_readiness(&mut cluster);
-        assert_eq!(before == expected, level == 17, "before the upgrade, from level {level}: {before:?}");
+        assert_eq!(
+            before == expected,
+            level == 17,
+            "before the upgrade, from level {level}: {before:?}"
+        );
 
         upgrade(&mut cluster);
-        assert_eq!(settled_readiness(&mut cluster), expected, "from level {level}");
+        assert_eq!(
+            settled_readiness(&mut cluster),
+            expected,
+            "from level {level}"
+        );
         assert!(cluster.state().is_armed(cluster.pbx), "from level {level}");
     }
 }

@@ -19,21 +19,37 @@ fn reading(seconds: u64) -> [Reading; 1] {
         received_bytes: Some(seconds * 100),
         sent_bytes: Some(seconds),
     };
-    let subject = Subject { id: ServerId::new([1; 16]), name: "pbx".to_owned(), customer: "acme".to_owned() };
+    let subject = Subject {
+        id: ServerId::new([1; 16]),
+        name: "pbx".to_owned(),
+        customer: "acme".to_owned(),
+    };
     let phones = u32::try_from(seconds % 7).ok();
-    [Reading { subject, counters, memory_limit_bytes: 4 << 20, backup_bytes: 0, phones, calls: None }]
+    [Reading {
+        subject,
+        counters,
+        memory_limit_bytes: 4 << 20,
+        backup_bytes: 0,
+        phones,
+        calls: None,
+    }]
 }
 
 /// A reading at this time and this uptime of one boot.
 fn advance(meter: &mut Meter, ran: u64, wall: Timestamp, uptime: u64) {
-    let clocks = Clocks { wall, boot: "one", uptime: Duration::from_secs(uptime) };
+    let clocks = Clocks {
+        wall,
+        boot: "one",
+        uptime: Duration::from_secs(uptime),
+    };
     meter.advance(&reading(ran), clocks, Calendar::UTC, Day(0));
 }
 
 fn days(meter: &Meter) -> Vec<(u32, Usage)> {
     let book = UsageBook::default();
     let days = meter.open.unrecorded(ONE, &book);
-    days.flat_map(|(day, rows)| rows.iter().map(move |row| (day.0, row.usage))).collect()
+    days.flat_map(|(day, rows)| rows.iter().map(move |row| (day.0, row.usage)))
+        .collect()
 }
 
 #[test]
@@ -41,7 +57,12 @@ fn a_gap_between_readings_loses_nothing_and_is_shared_among_its_days() {
     let mut meter = Meter::default();
     let midnight = Timestamp::from_seconds(86_400 * 101);
     advance(&mut meter, 1_000, midnight.before(HOUR), 0);
-    advance(&mut meter, 1_000 + 4 * 3_600, midnight.after(3 * HOUR), 4 * 3_600);
+    advance(
+        &mut meter,
+        1_000 + 4 * 3_600,
+        midnight.after(3 * HOUR),
+        4 * 3_600,
+    );
     let of_hours = |hours: u64| Usage {
         running_millis: hours * 3_600_000,
         cpu_micros: hours * 1_800_000_000,
@@ -63,8 +84,13 @@ fn a_restart_of_the_server_counts_from_zero_and_a_clock_that_goes_back_loses_no_
     for (ran, at, uptime) in [(1_000, 60, 0), (1_005, 65, 5), (1_010, 10, 10), (2, 15, 15)] {
         advance(&mut meter, ran, Timestamp::from_seconds(start + at), uptime);
     }
-    let [(_, usage)] = days(&meter)[..] else { panic!("{meter:?}") };
-    assert_eq!((usage.running_millis, usage.cpu_micros, usage.most_phones), (12_500, 6_000_000, Some(6)));
+    let [(_, usage)] = days(&meter)[..] else {
+        panic!("{meter:?}")
+    };
+    assert_eq!(
+        (usage.running_millis, usage.cpu_micros, usage.most_phones),
+        (12_500, 6_000_000, Some(6))
+    );
 }
 
 #[test]
@@ -73,15 +99,24 @@ fn a_clock_that_jumps_ahead_bills_no_hour_and_ends_no_day_until_it_has_stayed_th
     let noon = Timestamp::from_seconds(86_400 * 100).after(12 * HOUR);
     let ahead = noon.after(40 * 24 * HOUR);
     let hours = |days: Vec<(u32, Usage)>| {
-        Vec::from_iter(days.iter().map(|(day, usage)| (*day, usage.running_millis / 3_600_000)))
+        Vec::from_iter(
+            days.iter()
+                .map(|(day, usage)| (*day, usage.running_millis / 3_600_000)),
+        )
     };
     advance(&mut meter, 0, noon, 0);
     advance(&mut meter, 3_600, ahead.after(HOUR), 3_600);
-    assert_eq!((hours(days(&meter)), meter.proven_time()), (vec![(100, 0), (140, 1)], noon.after(HOUR)));
+    assert_eq!(
+        (hours(days(&meter)), meter.proven_time()),
+        (vec![(100, 0), (140, 1)], noon.after(HOUR))
+    );
 
     let mut corrected = meter.clone();
     advance(&mut corrected, 7_200, noon.after(2 * HOUR), 7_200);
-    assert_eq!((hours(days(&corrected)), corrected.proven_time()), (vec![(100, 2)], noon.after(2 * HOUR)));
+    assert_eq!(
+        (hours(days(&corrected)), corrected.proven_time()),
+        (vec![(100, 2)], noon.after(2 * HOUR))
+    );
 
     advance(&mut meter, 25 * 3_600, ahead.after(25 * HOUR), 25 * 3_600);
     assert_eq!(meter.proven_time(), ahead.after(25 * HOUR));
@@ -92,32 +127,59 @@ fn of_a_reboot_only_the_uptime_is_billed() {
     let mut meter = Meter::default();
     let noon = Timestamp::from_seconds(86_400 * 100).after(12 * HOUR);
     advance(&mut meter, 100, noon, 100);
-    let clocks = Clocks { wall: noon.after(40 * 24 * HOUR), boot: "two", uptime: HOUR };
+    let clocks = Clocks {
+        wall: noon.after(40 * 24 * HOUR),
+        boot: "two",
+        uptime: HOUR,
+    };
     meter.advance(&reading(5), clocks, Calendar::UTC, Day(0));
-    let [(100, _), (140, usage)] = days(&meter)[..] else { panic!("{meter:?}") };
+    let [(100, _), (140, usage)] = days(&meter)[..] else {
+        panic!("{meter:?}")
+    };
     assert_eq!(usage.disk_kib_seconds, 3_600 * 2_048);
 }
 
 #[test]
 fn days_and_months_begin_in_the_time_zone_of_the_provider() {
     let mut cluster = Cluster::new();
-    cluster.refuse(ComputeCommand::SetBillingZone("Berlin".to_owned()), "invalid_value", "Europe/Berlin");
+    cluster.refuse(
+        ComputeCommand::SetBillingZone("Berlin".to_owned()),
+        "invalid_value",
+        "Europe/Berlin",
+    );
     cluster.grant(ComputeCommand::SetBillingZone("asia/tokyo".to_owned()));
     let book = cluster.state().usage();
     let next = Month::at(cluster.world.now).next();
     let midnight = next.start().before(9 * HOUR);
-    assert_eq!([book.month_at(midnight.before(HOUR)).next(), book.month_at(midnight)], [next; 2]);
+    assert_eq!(
+        [
+            book.month_at(midnight.before(HOUR)).next(),
+            book.month_at(midnight)
+        ],
+        [next; 2]
+    );
 
     let mut meter = Meter::default();
-    for (wall, uptime) in [(midnight.before(HOUR), Duration::ZERO), (midnight.after(HOUR), 2 * HOUR)] {
+    for (wall, uptime) in [
+        (midnight.before(HOUR), Duration::ZERO),
+        (midnight.after(HOUR), 2 * HOUR),
+    ] {
         meter.advance(
             &reading(uptime.as_secs()),
-            Clocks { wall, boot: "one", uptime },
-            book.calendar(), Day(0),
+            Clocks {
+                wall,
+                boot: "one",
+                uptime,
+            },
+            book.calendar(),
+            Day(0),
         );
     }
-    let months =
-        Vec::from_iter(days(&meter).iter().map(|(day, usage)| (Day(*day).month(), usage.running_millis)));
+    let months = Vec::from_iter(
+        days(&meter)
+            .iter()
+            .map(|(day, usage)| (Day(*day).month(), usage.running_millis)),
+    );
     assert_eq!(months, [(next.0 - 1, 3_600_000), (next.0, 3_600_000)]);
 }
 
@@ -128,9 +190,22 @@ fn a_day_is_recorded_once_and_a_closed_month_never_changes() {
     let subject = cluster.server("pbx").subject();
     let last_day = Calendar::UTC.day_of(month.next().start().before(HOUR)).0;
     let report = |host| {
-        let usage = Usage { cpu_micros: 7, ..Usage::default() };
-        let servers = vec![ServerUsage { subject: subject.clone(), until: month.next().start(), usage }];
-        Report::Usage(UsageReport { host, day: last_day, skipped: 0, is_last: true, servers })
+        let usage = Usage {
+            cpu_micros: 7,
+            ..Usage::default()
+        };
+        let servers = vec![ServerUsage {
+            subject: subject.clone(),
+            until: month.next().start(),
+            usage,
+        }];
+        Report::Usage(UsageReport {
+            host,
+            day: last_day,
+            skipped: 0,
+            is_last: true,
+            servers,
+        })
     };
     let cpu = |cluster: &Cluster, month| -> u64 {
         cluster
@@ -146,7 +221,11 @@ fn a_day_is_recorded_once_and_a_closed_month_never_changes() {
     cluster.world.now = month.next().start().after(HOUR);
     assert_eq!(cluster.report(ONE, report(ONE)).len(), 1);
     assert_eq!(cluster.report(ONE, report(ONE)), []);
-    assert_eq!(cluster.report(ONE, report(TWO)), [], "that host answers itself");
+    assert_eq!(
+        cluster.report(ONE, report(TWO)),
+        [],
+        "that host answers itself"
+    );
     cluster.lose(TWO);
     assert_eq!(cluster.report(ONE, report(TWO)).len(), 1);
     assert_eq!(cluster.state().usage().first_open(cluster.world.now), month);

@@ -23,7 +23,12 @@ impl Lan {
         let now = Duration::from_secs(100);
         let mut agent = Agent::default();
         agent.order(orders, now);
-        Self { agent, held: Vec::new(), now, sent: Vec::new() }
+        Self {
+            agent,
+            held: Vec::new(),
+            now,
+            sent: Vec::new(),
+        }
     }
 
     /// Advances time. `answer` returns the frames that follow an action. The bridge loops every
@@ -39,14 +44,17 @@ impl Lan {
                     AgentAction::Send(name, frame) => {
                         let looped = (*frame == Frame::Loop).then_some(Frame::Loop);
                         if let Some(frame) = heard.or(looped) {
-                            self.agent.hear(name, &frame, &self.held, self.now, &mut acts);
+                            self.agent
+                                .hear(name, &frame, &self.held, self.now, &mut acts);
                         }
                     }
-                    AgentAction::AskSip(target) if heard.is_some() => self.agent.hear_sip(target.server, self.now),
+                    AgentAction::AskSip(target) if heard.is_some() => {
+                        self.agent.hear_sip(target.server, self.now)
+                    }
                     AgentAction::Renew(server, at) => {
                         for local in self.held.iter_mut().filter(|local| local.server == *server) {
- local.gate.renewed_at = *at;
-}
+                            local.gate.renewed_at = *at;
+                        }
                     }
                     AgentAction::AskSip(_) | AgentAction::Confirm(..) => {}
                 }
@@ -60,7 +68,11 @@ impl Lan {
     }
 
     fn answers(&self) -> Vec<Option<bool>> {
-        self.findings().watch_statuses.iter().map(|message| message.answers).collect()
+        self.findings()
+            .watch_statuses
+            .iter()
+            .map(|message| message.answers)
+            .collect()
     }
 
     fn is_lost(&self) -> bool {
@@ -70,13 +82,21 @@ impl Lan {
 
     fn questions_in_busiest_second(&self) -> usize {
         let is_question = |(_, act): &&(Duration, AgentAction)| {
-            matches!(act, AgentAction::Send(_, Frame::WhoHas(..) | Frame::WhoServes(..)))
+            matches!(
+                act,
+                AgentAction::Send(_, Frame::WhoHas(..) | Frame::WhoServes(..))
+            )
         };
         let times = Vec::from_iter(self.sent.iter().filter(is_question).map(|(at, _)| *at));
         let second_from = |from: &Duration| *from..*from + Duration::from_secs(1);
         times
             .iter()
-            .map(|from| times.iter().filter(|at| second_from(from).contains(at)).count())
+            .map(|from| {
+                times
+                    .iter()
+                    .filter(|at| second_from(from).contains(at))
+                    .count()
+            })
             .max()
             .unwrap()
     }
@@ -89,15 +109,21 @@ fn router(act: &AgentAction) -> Option<Frame> {
 
 /// The answers of the router, and of the kernel of the server that `orders` names.
 fn kernel(act: &AgentAction) -> Option<Frame> {
-    let is_asked = matches!(act, AgentAction::Send(_, Frame::WhoHas(asked, _)) if *asked == address(9));
-    is_asked.then_some(Frame::Has(address(9), NIC)).or_else(|| router(act))
+    let is_asked =
+        matches!(act, AgentAction::Send(_, Frame::WhoHas(asked, _)) if *asked == address(9));
+    is_asked
+        .then_some(Frame::Has(address(9), NIC))
+        .or_else(|| router(act))
 }
 
 /// Orders to claim `servers` servers of one host, spread over `networks` networks.
 fn crowd(servers: u8, networks: u8) -> Orders {
     let one = orders(2, Some(WatchMode::ClaimIfSilent));
     let name = |number: u8| format!("lan{}", number % networks);
-    let network = |number| ProbedNetwork { name: name(number), ..one.networks[0].clone() };
+    let network = |number| ProbedNetwork {
+        name: name(number),
+        ..one.networks[0].clone()
+    };
     let server = |number| WatchedServer {
         server: ServerId::new([number; 16]),
         network: name(number),
@@ -114,8 +140,8 @@ fn crowd(servers: u8, networks: u8) -> Orders {
 #[test]
 fn a_budget_delays_only_the_frames_beyond_its_limit() {
     let mut budget = ArpBudget::new();
-    let turns =
-        [0, 0, 300, 300, 300, 5_000].map(|millis| budget.book(2, Duration::from_millis(millis)).as_millis());
+    let turns = [0, 0, 300, 300, 300, 5_000]
+        .map(|millis| budget.book(2, Duration::from_millis(millis)).as_millis());
     assert_eq!(turns, [0, 0, 1_000, 1_000, 2_000, 5_000]);
 }
 
@@ -123,13 +149,27 @@ fn a_budget_delays_only_the_frames_beyond_its_limit() {
 fn the_servers_of_a_dead_host_are_fenced_as_fast_and_within_the_budget_however_many_they_are() {
     for (servers, networks) in [(1, 1), (200, 1), (200, 17)] {
         let orders = crowd(servers, networks);
-        let mut lan = Lan::new(&Orders { watched: Vec::new(), ..orders.clone() });
+        let mut lan = Lan::new(&Orders {
+            watched: Vec::new(),
+            ..orders.clone()
+        });
         lan.pass(5, router);
         lan.agent.order(&orders, lan.now);
         lan.pass(10, router);
-        assert!(lan.findings().watch_statuses.iter().all(|message| message.answers == Some(false) && !message.is_fenced));
+        assert!(
+            lan.findings()
+                .watch_statuses
+                .iter()
+                .all(|message| message.answers == Some(false) && !message.is_fenced)
+        );
         lan.pass(1, router);
-        assert!(lan.findings().watch_statuses.iter().all(|message| message.is_fenced), "{servers} on {networks}");
+        assert!(
+            lan.findings()
+                .watch_statuses
+                .iter()
+                .all(|message| message.is_fenced),
+            "{servers} on {networks}"
+        );
         assert!(lan.questions_in_busiest_second() <= AGENT_SHARE);
     }
 }
@@ -141,20 +181,37 @@ fn once_a_kernel_answers_no_server_is_silent_before_it_was_asked_itself() {
         AgentAction::Send(_, Frame::WhoHas(asked, Some(NIC))) if *asked != address(40) => {
             Some(Frame::Has(*asked, NIC))
         }
-        AgentAction::Send(..) | AgentAction::Renew(..) | AgentAction::Confirm(..) | AgentAction::AskSip(_) => router(act),
+        AgentAction::Send(..)
+        | AgentAction::Renew(..)
+        | AgentAction::Confirm(..)
+        | AgentAction::AskSip(_) => router(act),
     };
     lan.pass(5, all_but_one);
     assert!(!lan.answers().contains(&Some(false)));
     lan.pass(15, all_but_one);
-    assert_eq!(lan.answers(), Vec::from_iter((9..49).map(|last| Some(last != 40))));
+    assert_eq!(
+        lan.answers(),
+        Vec::from_iter((9..49).map(|last| Some(last != 40)))
+    );
 }
 
 #[test]
 fn idle_servers_on_many_networks_open_and_keep_their_leases_within_the_budget() {
     let orders = crowd(12, 12);
-    let mut lan = Lan::new(&Orders { watched: Vec::new(), ..orders.clone() });
-    let gate = LeaseGate { renewed_at: STEP, ..LeaseGate::default() };
-    let held = |server: WatchedServer| LocalServer { server: server.server, network: server.network, address: server.address, gate };
+    let mut lan = Lan::new(&Orders {
+        watched: Vec::new(),
+        ..orders.clone()
+    });
+    let gate = LeaseGate {
+        renewed_at: STEP,
+        ..LeaseGate::default()
+    };
+    let held = |server: WatchedServer| LocalServer {
+        server: server.server,
+        network: server.network,
+        address: server.address,
+        gate,
+    };
     lan.held = orders.watched.into_iter().map(held).collect();
     lan.pass(25, router);
     for _ in 0..20 {
@@ -176,7 +233,10 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
     };
     let peer = |reaches_gateway| {
         move |act: &AgentAction| {
-            let reply = Frame::Reply { doubters: vec![OWN], reaches_gateway };
+            let reply = Frame::Reply {
+                doubters: vec![OWN],
+                reaches_gateway,
+            };
             matches!(act, AgentAction::Send(_, Frame::Doubt(OWN))).then_some(reply)
         }
     };
@@ -192,9 +252,11 @@ fn a_gateway_that_misses_probes_is_asked_both_ways_and_is_lost_only_without_othe
     lan.pass(11, |_| None);
     assert!(lan.is_lost());
 
-    for (is_unused, reaches_gateway, is_lost_at_last) in
-        [(true, true, false), (true, false, true), (false, true, true)]
-    {
+    for (is_unused, reaches_gateway, is_lost_at_last) in [
+        (true, true, false),
+        (true, false, true),
+        (false, true, true),
+    ] {
         let mut lan = after_answers(is_unused);
         lan.pass(140, peer(reaches_gateway));
         assert!(!lan.is_lost());
@@ -209,7 +271,11 @@ fn a_host_that_shares_no_network_sends_nothing_and_still_tests_its_firewall() {
     orders.networks[0].is_unshared = true;
     let mut lan = Lan::new(&orders);
     lan.pass(12, router);
-    assert!(lan.sent.iter().all(|(_, act)| matches!(act, AgentAction::Send(_, Frame::Loop))));
+    assert!(
+        lan.sent
+            .iter()
+            .all(|(_, act)| matches!(act, AgentAction::Send(_, Frame::Loop)))
+    );
     assert!(!lan.is_lost() && lan.findings().paths[0].1.filter.is_none());
     // Another frame arrives instead of the packet that should come back.
     lan.pass(12, |_| Some(Frame::Doubt(OWN)));
@@ -224,10 +290,26 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
         network: "lan".to_owned(),
         address: SocketAddr::new(address(number), 5060),
     };
-    let mut lan = Lan::new(&Orders { sip_targets: (10..110).map(target).collect(), ..orders(2, None) });
-    let pbx = |act: &AgentAction| matches!(act, AgentAction::AskSip(_)).then_some(Frame::Loop).or_else(|| router(act));
-    let requests = |lan: &Lan| lan.sent.iter().filter(|(_, act)| matches!(act, AgentAction::AskSip(_))).count();
-    let is_asked = |lan: &Lan, number| lan.sent.iter().any(|(_, act)| *act == AgentAction::AskSip(target(number)));
+    let mut lan = Lan::new(&Orders {
+        sip_targets: (10..110).map(target).collect(),
+        ..orders(2, None)
+    });
+    let pbx = |act: &AgentAction| {
+        matches!(act, AgentAction::AskSip(_))
+            .then_some(Frame::Loop)
+            .or_else(|| router(act))
+    };
+    let requests = |lan: &Lan| {
+        lan.sent
+            .iter()
+            .filter(|(_, act)| matches!(act, AgentAction::AskSip(_)))
+            .count()
+    };
+    let is_asked = |lan: &Lan, number| {
+        lan.sent
+            .iter()
+            .any(|(_, act)| *act == AgentAction::AskSip(target(number)))
+    };
     let servers = |lan: &Lan| (10..110).filter(|number| is_asked(lan, *number)).count();
     lan.pass(3, pbx);
     assert!(servers(&lan) >= 8);
@@ -238,7 +320,11 @@ fn a_standby_asks_its_first_servers_at_once_and_many_as_slowly_as_monitoring_doe
 
 #[test]
 fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves() {
-    let pbx = |act: &AgentAction| matches!(act, AgentAction::AskSip(_)).then_some(Frame::Loop).or_else(|| kernel(act));
+    let pbx = |act: &AgentAction| {
+        matches!(act, AgentAction::AskSip(_))
+            .then_some(Frame::Loop)
+            .or_else(|| kernel(act))
+    };
     let serving_port = |act: &AgentAction| {
         matches!(act, AgentAction::Send(_, Frame::WhoServes(..)))
             .then_some(Frame::Has(address(9), NIC))
@@ -254,8 +340,16 @@ fn silence_to_sip_counts_only_after_an_answer_and_never_while_the_server_serves(
     ];
     for (case, [at_first, later, in_doubt], answers) in cases {
         let address = SocketAddr::new(address(9), 5060);
-        let target = SipTarget { server: PBX, holder: HostId::new(1), network: "lan".to_owned(), address };
-        let orders = |mode| Orders { sip_targets: vec![target.clone()], ..orders(2, mode) };
+        let target = SipTarget {
+            server: PBX,
+            holder: HostId::new(1),
+            network: "lan".to_owned(),
+            address,
+        };
+        let orders = |mode| Orders {
+            sip_targets: vec![target.clone()],
+            ..orders(2, mode)
+        };
         let mut lan = Lan::new(&orders(None));
         lan.pass(5, at_first);
         lan.pass(310, later);

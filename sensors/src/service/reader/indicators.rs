@@ -8,7 +8,7 @@ use sip::{Message, Uri};
 
 use super::numbers::is_number;
 use super::{Followed, MessageInTransit, Reader, is_relayed};
-use crate::service::activity::{Attempt, Fact, Peer, Purpose, Sent, Indicator, Target};
+use crate::service::activity::{Attempt, Fact, Indicator, Peer, Purpose, Sent, Target};
 use crate::service::bindings::{self, Request};
 use crate::service::ids;
 use crate::service::incoming::Response;
@@ -47,8 +47,11 @@ impl Reader {
     ) -> Option<&mut Peer> {
         let peers = &mut self.systems.get_mut(&system)?.activity.peers;
         if !peers.contains_key(&address) {
-            let is_roomy = peers.len() < MAX_UNKNOWN_SOURCES && self.peers < MAX_UNKNOWN_SOURCES_IN_ALL;
-            if !(is_roomy || (peers.len() < MAX_PEERS && self.peers < MAX_PEERS_IN_ALL && is_known_source())) {
+            let is_roomy =
+                peers.len() < MAX_UNKNOWN_SOURCES && self.peers < MAX_UNKNOWN_SOURCES_IN_ALL;
+            if !(is_roomy
+                || (peers.len() < MAX_PEERS && self.peers < MAX_PEERS_IN_ALL && is_known_source()))
+            {
                 return None;
             }
             self.peers += 1;
@@ -57,12 +60,22 @@ impl Reader {
     }
 
     /// Notes the sender of a request, unless its address has had a response.
-    pub(super) fn note_requester(&mut self, transit: &MessageInTransit<'_, '_>, is_known_source: impl Fn() -> bool) {
-        if let Some(Peer { requesters, has_response: false }) =
-            self.peer(transit.to.ip(), transit.from.ip(), is_known_source)
+    pub(super) fn note_requester(
+        &mut self,
+        transit: &MessageInTransit<'_, '_>,
+        is_known_source: impl Fn() -> bool,
+    ) {
+        if let Some(Peer {
+            requesters,
+            has_response: false,
+        }) = self.peer(transit.to.ip(), transit.from.ip(), is_known_source)
             && requesters.len() < MAX_REQUESTERS
         {
-            let user = transit.message.from().map(|from| from.user()).unwrap_or_default();
+            let user = transit
+                .message
+                .from()
+                .map(|from| from.user())
+                .unwrap_or_default();
             let requester = (transit.from.port(), ids::user(user));
             if !requesters.contains(&requester) {
                 requesters.push(requester);
@@ -74,7 +87,8 @@ impl Reader {
     pub(super) fn note_not_registered(
         &mut self,
         transit: &MessageInTransit<'_, '_>,
-        request: &Request, status: u16,
+        request: &Request,
+        status: u16,
         is_known_source: impl Fn() -> bool,
     ) {
         let message = transit.message;
@@ -86,18 +100,30 @@ impl Reader {
             self.note_indicator(transit.from.ip(), is_known_source(), || {
                 let id = ids::transaction(message);
                 let record = ids::record(message.to()?.parts());
-                Some(Indicator::NotRegistered { id, record, source: request.source.ip(), status })
+                Some(Indicator::NotRegistered {
+                    id,
+                    record,
+                    source: request.source.ip(),
+                    status,
+                })
             });
         }
     }
 
     /// Notes the system's response to an INVITE that opens a call.
-    pub(super) fn note_called(&mut self, transit: &MessageInTransit<'_, '_>, status: u16, is_known_source: bool) {
+    pub(super) fn note_called(
+        &mut self,
+        transit: &MessageInTransit<'_, '_>,
+        status: u16,
+        is_known_source: bool,
+    ) {
         let message = transit.message;
         let system = transit.from.ip();
         let lacks_callee = Response::of(status) == Response::NoCallee;
-        let is_to_other_number =
-            lacks_callee && message.to().is_some_and(|to| self.numbers.is_other(system, to.user()));
+        let is_to_other_number = lacks_callee
+            && message
+                .to()
+                .is_some_and(|to| self.numbers.is_other(system, to.user()));
         self.note_indicator(system, is_known_source, || {
             let from = message.from()?;
             let to = message.to()?.parts();
@@ -117,7 +143,11 @@ impl Reader {
     }
 
     /// Notes an INVITE with credentials that opens a call to a system.
-    pub(super) fn note_credentials(&mut self, transit: &MessageInTransit<'_, '_>, is_known_source: bool) {
+    pub(super) fn note_credentials(
+        &mut self,
+        transit: &MessageInTransit<'_, '_>,
+        is_known_source: bool,
+    ) {
         self.note_indicator(transit.to.ip(), is_known_source, || {
             Some(Indicator::Authenticates {
                 call: ids::call(transit.message),
@@ -127,7 +157,12 @@ impl Reader {
     }
 
     /// Notes that the system has sent or repeated a request outside a dialog.
-    pub(super) fn note_probe(&mut self, transit: &MessageInTransit<'_, '_>, method: &[u8], uri: &[u8]) {
+    pub(super) fn note_probe(
+        &mut self,
+        transit: &MessageInTransit<'_, '_>,
+        method: &[u8],
+        uri: &[u8],
+    ) {
         let message = transit.message;
         let system = transit.from.ip();
         let uri = Uri::read(uri);
@@ -147,12 +182,18 @@ impl Reader {
             has_user: !uri.user.is_empty(),
             is_number: is_number(uri.user),
         };
-        if self.probes.get(&(system, id)).is_some_and(|probe| probe.has_response) {
+        if self
+            .probes
+            .get(&(system, id))
+            .is_some_and(|probe| probe.has_response)
+        {
             return;
         }
         let own_number = match purpose {
             Purpose::Registration => message.contact().map(|contact| Uri::user_of(contact.uri)),
-            Purpose::Call { is_relayed: false } if target.is_number => message.from().map(|from| from.user()),
+            Purpose::Call { is_relayed: false } if target.is_number => {
+                message.from().map(|from| from.user())
+            }
             Purpose::Call { .. } | Purpose::Check => None,
         };
         if let Some(user) = own_number {
@@ -161,7 +202,11 @@ impl Reader {
         if purpose != Purpose::Registration {
             self.note_indicator(system, true, || Some(Indicator::Asked(target.clone())));
         }
-        let probe = Probe { target, has_credentials: message.has_credentials(), has_response: false };
+        let probe = Probe {
+            target,
+            has_credentials: message.has_credentials(),
+            has_response: false,
+        };
         self.probes.insert((system, id), probe);
     }
 
@@ -169,37 +214,63 @@ impl Reader {
     pub(super) fn note_reply(&mut self, transit: &MessageInTransit<'_, '_>, status: u16) {
         let message = transit.message;
         let system = transit.to.ip();
-        let Some(probe) = self.probes.get_mut(&(system, ids::transaction(message))) else { return };
+        let Some(probe) = self.probes.get_mut(&(system, ids::transaction(message))) else {
+            return;
+        };
         if std::mem::replace(&mut probe.has_response, true) && status < 200 {
             return;
         }
-        let is_challenge = matches!(status, 401 | 407) && (!probe.has_credentials || is_stale(message));
-        let indicator = Indicator::Replied(probe.target.clone(), if is_challenge { Indicator::GOES_ON } else { status });
+        let is_challenge =
+            matches!(status, 401 | 407) && (!probe.has_credentials || is_stale(message));
+        let indicator = Indicator::Replied(
+            probe.target.clone(),
+            if is_challenge {
+                Indicator::GOES_ON
+            } else {
+                status
+            },
+        );
         self.note_indicator(system, true, || Some(indicator));
     }
 
     /// Whether this MAC address is known as that of the system.
     pub(crate) fn has_sender(&self, system: IpAddr, sender: u64) -> bool {
-        self.systems.get(&system).is_some_and(|system| system.sender == sender)
+        self.systems
+            .get(&system)
+            .is_some_and(|system| system.sender == sender)
     }
 
     /// Notes that a system has closed or reset a connection.
     pub(crate) fn closed(&mut self, system: SocketAddr, peer: SocketAddr, is_known_source: bool) {
-        self.note_indicator(system.ip(), is_known_source, || Some(Indicator::Closed { peer, port: system.port() }));
+        self.note_indicator(system.ip(), is_known_source, || {
+            Some(Indicator::Closed {
+                peer,
+                port: system.port(),
+            })
+        });
     }
 
     /// Notes a TCP segment that a system has sent.
     pub(crate) fn segment(&mut self, system: SocketAddr, peer: SocketAddr, sent: Sent) {
-        let Some(Followed { activity, .. }) = self.systems.get_mut(&system.ip()) else { return };
+        let Some(Followed { activity, .. }) = self.systems.get_mut(&system.ip()) else {
+            return;
+        };
         let ends = (system.port(), peer);
         let connections = &mut activity.connections;
-        let share = if matches!(sent, Sent::Data { .. }) { 1 } else { 2 };
+        let share = if matches!(sent, Sent::Data { .. }) {
+            1
+        } else {
+            2
+        };
         let has_room =
             connections.len() < MAX_SEGMENTS / share && self.segments < MAX_SEGMENTS_IN_ALL / share;
         match (connections.get_mut(&ends), sent) {
-            (Some(Sent::Data { acknowledged, .. }), Sent::Ack { acknowledged: later }) => {
-                *acknowledged = later
-            }
+            (
+                Some(Sent::Data { acknowledged, .. }),
+                Sent::Ack {
+                    acknowledged: later,
+                },
+            ) => *acknowledged = later,
             (Some(Sent::Close), Sent::Ack { .. }) => {}
             (Some(known), _) => *known = sent,
             (None, _) if has_room => {
@@ -219,8 +290,15 @@ impl Reader {
         }
     }
 
-    fn note_indicator(&mut self, address: IpAddr, is_known: bool, indicator: impl FnOnce() -> Option<Indicator>) {
-        let Some(system) = self.systems.get_mut(&address) else { return };
+    fn note_indicator(
+        &mut self,
+        address: IpAddr,
+        is_known: bool,
+        indicator: impl FnOnce() -> Option<Indicator>,
+    ) {
+        let Some(system) = self.systems.get_mut(&address) else {
+            return;
+        };
         if !is_known {
             if system.has_room_for_provoked(self.provoked)
                 && let Some(indicator) = indicator()
@@ -230,7 +308,10 @@ impl Reader {
         } else if system.indicators < MAX_INDICATORS && self.indicators < MAX_INDICATORS_IN_ALL {
             system.indicators += 1;
             self.indicators += 1;
-            system.activity.facts.extend(indicator().map(Fact::Indicator));
+            system
+                .activity
+                .facts
+                .extend(indicator().map(Fact::Indicator));
         } else {
             system.activity.has_lost_indicators = true;
         }

@@ -23,7 +23,10 @@ pub(super) struct Numbers {
 
 impl Numbers {
     pub(super) fn new(key: Key) -> Self {
-        Self { by_system: Table::new(MAX_NUMBERS, key), called: BTreeSet::new() }
+        Self {
+            by_system: Table::new(MAX_NUMBERS, key),
+            called: BTreeSet::new(),
+        }
     }
 
     /// Notes that the system has taken a call to this user from a caller without credentials.
@@ -57,5 +60,7 @@ pub(super) fn is_number(user: &[u8]) -> bool {
 
 fn ending(user: &[u8]) -> Id {
     let number = user.split(|byte| *byte == b';').next().unwrap_or_default();
-    ids::of(&[number.get(number.len().saturating_sub(NUMBER_DIGITS)..).unwrap_or_default()])
+    ids::of(&[number
+        .get(number.len().saturating_sub(NUMBER_DIGITS)..)
+        .unwrap_or_default()])
 }

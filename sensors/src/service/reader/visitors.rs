@@ -36,11 +36,27 @@ impl Visitors {
 
     /// Records a client's data. Returns whether the client has a long-lived session or keeps
     /// returning.
-    pub(super) fn is_regular(&mut self, system: IpAddr, client: SocketAddr, now: Timestamp) -> bool {
+    pub(super) fn is_regular(
+        &mut self,
+        system: IpAddr,
+        client: SocketAddr,
+        now: Timestamp,
+    ) -> bool {
         let key = (system, client.ip());
         let session = (client.port(), now);
-        let Some(known) = self.0.get_mut(&key).filter(|visitor| now.since(visitor.visited_at) < FORGOTTEN_AFTER) else {
-            self.0.insert(key, Visitor { session, visits: 1, visited_at: now });
+        let Some(known) = self
+            .0
+            .get_mut(&key)
+            .filter(|visitor| now.since(visitor.visited_at) < FORGOTTEN_AFTER)
+        else {
+            self.0.insert(
+                key,
+                Visitor {
+                    session,
+                    visits: 1,
+                    visited_at: now,
+                },
+            );
             return false;
         };
         if known.session.0 != client.port() {

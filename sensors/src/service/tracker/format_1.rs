@@ -15,9 +15,9 @@ use super::{System, Tracker};
 use crate::service::TrunkState;
 use crate::service::activity::{Grant, TrunkStep};
 use crate::service::calls::CallsOfFormat1;
+use crate::service::completeness::CompletenessOfFormat1;
 use crate::service::ids::{self, Id};
 use crate::service::phones::Phones;
-use crate::service::completeness::CompletenessOfFormat1;
 use crate::service::trunks::Trunks;
 
 const FORMAT: &[u8] = b"phones 1";
@@ -77,7 +77,13 @@ pub(super) fn read(bytes: &[u8]) -> Option<Tracker> {
     if ids::of(&[FORMAT, state]).to_le_bytes() != *checksum {
         return None;
     }
-    let SavedTracker { systems, named, began_at, heard_at, .. } = decode_state(state).ok()?;
+    let SavedTracker {
+        systems,
+        named,
+        began_at,
+        heard_at,
+        ..
+    } = decode_state(state).ok()?;
     let system = |saved: SavedSystem| System {
         completeness: saved.completeness.into(),
         phones: phones(saved.phones, heard_at),
@@ -86,8 +92,17 @@ pub(super) fn read(bytes: &[u8]) -> Option<Tracker> {
         served: saved.served,
         ..System::new(saved.owner, None)
     };
-    let systems = systems.into_iter().map(|(address, saved)| (address, system(saved))).collect();
-    Some(Tracker { systems, named, began_at, heard_at, ..Tracker::default() })
+    let systems = systems
+        .into_iter()
+        .map(|(address, saved)| (address, system(saved)))
+        .collect();
+    Some(Tracker {
+        systems,
+        named,
+        began_at,
+        heard_at,
+        ..Tracker::default()
+    })
 }
 
 fn seconds(time: Duration) -> u32 {
@@ -99,11 +114,33 @@ fn seconds(time: Duration) -> u32 {
 fn phones(mut saved: Vec<SavedPhone>, heard_at: Timestamp) -> Phones {
     let mut phones = Phones::default();
     saved.sort_by_key(|phone| phone.refreshed_at);
-    for SavedPhone { record, contact, account, address, user_agent, until, refreshed_at, period } in saved {
+    for SavedPhone {
+        record,
+        contact,
+        account,
+        address,
+        user_agent,
+        until,
+        refreshed_at,
+        period,
+    } in saved
+    {
         let seconds = seconds(until.since(refreshed_at));
-        let grant =
-            Grant { contact, account, address, user_agent, seconds, connection: None, is_refresh: true };
-        phones.grant(record, grant.clone(), false, refreshed_at.before(Duration::from_secs(period.into())));
+        let grant = Grant {
+            contact,
+            account,
+            address,
+            user_agent,
+            seconds,
+            connection: None,
+            is_refresh: true,
+        };
+        phones.grant(
+            record,
+            grant.clone(),
+            false,
+            refreshed_at.before(Duration::from_secs(period.into())),
+        );
         phones.grant(record, grant, false, refreshed_at);
     }
     // Whether a lapsed phone comes and goes was not saved, so its office is not missed.
@@ -115,11 +152,28 @@ fn phones(mut saved: Vec<SavedPhone>, heard_at: Timestamp) -> Phones {
 /// account was not saved.
 fn trunks(saved: Vec<SavedTrunk>, heard_at: Timestamp) -> Trunks {
     let mut trunks = Trunks::default();
-    for SavedTrunk { id, registrar, state, asked_at, forget_at, .. } in saved {
-        let Some((state, since)) = state else { continue };
+    for SavedTrunk {
+        id,
+        registrar,
+        state,
+        asked_at,
+        forget_at,
+        ..
+    } in saved
+    {
+        let Some((state, since)) = state else {
+            continue;
+        };
         let seconds = seconds(forget_at.before(TRUNK_KEPT).since(asked_at));
         for at in [since, asked_at] {
-            trunks.step(id, TrunkStep::Asked { registrar: registrar.clone(), account: Text::new(b"") }, at);
+            trunks.step(
+                id,
+                TrunkStep::Asked {
+                    registrar: registrar.clone(),
+                    account: Text::new(b""),
+                },
+                at,
+            );
             match state {
                 TrunkState::Registered => trunks.step(id, TrunkStep::Accepted { seconds }, at),
                 TrunkState::Refused(status) => trunks.step(id, TrunkStep::Refused { status }, at),

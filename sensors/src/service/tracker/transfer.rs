@@ -29,12 +29,19 @@ impl Tracker {
     pub fn export(&self, addresses: &[IpAddr]) -> Option<Vec<u8>> {
         let known = |address| {
             // In a named network, a late packet makes a named system of the address.
-            let followed = self.systems.get(address).filter(|system| system.owner.is_some());
+            let followed = self
+                .systems
+                .get(address)
+                .filter(|system| system.owner.is_some());
             let followed = followed.map(|system| (self.heard_at, system));
             followed.or_else(|| self.departed.get(address).map(|(at, system)| (*at, system)))
         };
         let heard_at = addresses.iter().filter_map(known).map(|(at, _)| at).min()?;
-        let systems = Vec::from_iter(addresses.iter().filter_map(|address| Some((address, known(address)?.1))));
+        let systems = Vec::from_iter(
+            addresses
+                .iter()
+                .filter_map(|address| Some((address, known(address)?.1))),
+        );
         Some(sealed(KIND, encode_state(&(heard_at, systems)).ok()?))
     }
 
@@ -42,11 +49,18 @@ impl Tracker {
     /// Damaged bytes are ignored, and so are addresses that are not followed for this server.
     pub fn import(&mut self, server: ServerId, arrival: Arrival, bytes: &[u8], now: Timestamp) {
         let decoded = unsealed(KIND, bytes).and_then(|state| decode_state(state).ok());
-        let Some((heard_at, systems)): Option<(Timestamp, Vec<(IpAddr, System)>)> = decoded else { return };
-        let is_meant = |former: &System| arrival == Arrival::Restored || former.owner == Some(server);
+        let Some((heard_at, systems)): Option<(Timestamp, Vec<(IpAddr, System)>)> = decoded else {
+            return;
+        };
+        let is_meant =
+            |former: &System| arrival == Arrival::Restored || former.owner == Some(server);
         for (address, mut former) in systems.into_iter().filter(|(_, former)| is_meant(former)) {
             let room = MAX_HELD.saturating_sub(self.systems.values().map(System::len).sum());
-            let Some(current) = self.systems.get_mut(&address).filter(|system| system.owner == Some(server)) else {
+            let Some(current) = self
+                .systems
+                .get_mut(&address)
+                .filter(|system| system.owner == Some(server))
+            else {
                 continue;
             };
             self.has_changed = true;

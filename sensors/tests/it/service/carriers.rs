@@ -10,7 +10,10 @@ use super::host::{CARRIER, Host, SYSTEM, Sent, office};
 use crate::wire::PBX;
 
 pub(super) fn fails(how: CarrierFault) -> Outcome<Vec<CarrierFailure>> {
-    Fails(vec![CarrierFailure { carrier: Text::new(b"192.0.2.9"), how }])
+    Fails(vec![CarrierFailure {
+        carrier: Text::new(b"192.0.2.9"),
+        how,
+    }])
 }
 
 pub(super) fn register(host: &mut Host, account: &str, status: u16) {
@@ -29,8 +32,14 @@ fn a_carrier_fails_if_it_refuses_four_numbers_or_eight_calls_in_a_row() {
     for (calls, expected) in [
         (&[(1, 403), (2, 403), (1, 403), (2, 403)][..], Unknown),
         (&[(1, 403), (2, 403), (3, 403)], Unknown),
-        (&[(1, 403), (2, 503), (3, 404), (4, 403), (5, 402)], fails(Refuses(402))),
-        (&[(1, 407), (2, 407), (3, 407), (4, 407)], fails(Refuses(407))),
+        (
+            &[(1, 403), (2, 503), (3, 404), (4, 403), (5, 402)],
+            fails(Refuses(402)),
+        ),
+        (
+            &[(1, 407), (2, 407), (3, 407), (4, 407)],
+            fails(Refuses(407)),
+        ),
         (&[(1, 503); 7], Unknown),
         (&[(1, 503); 8], fails(Refuses(503))),
         (&[(1, 403), (2, 403), (3, 486), (4, 403)], Works),
@@ -38,7 +47,9 @@ fn a_carrier_fails_if_it_refuses_four_numbers_or_eight_calls_in_a_row() {
         (&[(1, 404), (2, 484), (3, 480), (4, 487), (5, 603)], Unknown),
     ] {
         let mut host = Host::with_twin();
-        for (number, status) in calls.iter() { host.dial_out(*number, *status); }
+        for (number, status) in calls.iter() {
+            host.dial_out(*number, *status);
+        }
         assert_eq!(host.outcomes(0).carriers, expected, "{calls:?}");
     }
 }
@@ -67,11 +78,14 @@ fn neither_a_phone_nor_the_target_of_a_relayed_call_is_a_carrier() {
     let [phone] = office(1);
     host.sign_on(&[phone], 3_600);
     for number in 0..10 {
-        let relayed =
-            [("Via", &*format!("SIP/2.0/UDP a;branch=z9hG4bK{number}, SIP/2.0/UDP b;branch=z9hG4bKb"))];
-        for sent in
-            [host.reach(phone.at, "INVITE", number, &[]), host.reach(CARRIER, "INVITE", number, &relayed)]
-        {
+        let relayed = [(
+            "Via",
+            &*format!("SIP/2.0/UDP a;branch=z9hG4bK{number}, SIP/2.0/UDP b;branch=z9hG4bKb"),
+        )];
+        for sent in [
+            host.reach(phone.at, "INVITE", number, &[]),
+            host.reach(CARRIER, "INVITE", number, &relayed),
+        ] {
             host.answer(&sent, 503, &[]);
         }
     }
@@ -113,12 +127,17 @@ fn a_refused_trunk_outlasts_other_accounts_a_full_table_restarts_and_days() {
     let mut host = Host::new();
     register(&mut host, "line1", 403);
     assert_eq!(host.outcomes(10).trunks, fails(Refuses(403)));
-    for number in 2..200 { register(&mut host, &format!("line{number}"), 200); }
+    for number in 2..200 {
+        register(&mut host, &format!("line{number}"), 200);
+    }
     host.summary();
     host.tracker.restarted(&SYSTEM, host.wire.now);
     host.restart_palisade(600);
     let summary = host.after(200_000);
-    assert_eq!((summary.outcomes.trunks, summary.trunks.len()), (fails(Refuses(403)), 64));
+    assert_eq!(
+        (summary.outcomes.trunks, summary.trunks.len()),
+        (fails(Refuses(403)), 64)
+    );
     assert_eq!(summary.trunks[0].account.visible(), "line1");
     register(&mut host, "line1", 200);
     assert_eq!(host.outcomes(0).trunks, Works);
@@ -146,7 +165,10 @@ fn a_registration_lasts_from_the_answer_that_the_system_has_got() {
         host.answer(&sent, 200, &[("Contact", "<sip:s@pbx>;expires=600")]);
         host.after(30);
     }
-    assert_eq!([570, 20].map(|seconds| host.outcomes(seconds).trunks), [Works, fails(Expired)]);
+    assert_eq!(
+        [570, 20].map(|seconds| host.outcomes(seconds).trunks),
+        [Works, fails(Expired)]
+    );
 }
 
 #[test]
@@ -155,7 +177,10 @@ fn a_trunk_whose_renewal_may_have_been_missed_gets_its_time_again() {
     host.register_trunk(&[200]);
     host.after(580);
     host.restart_palisade(10);
-    assert_eq!([600, 10].map(|seconds| host.outcomes(seconds).trunks), [Works, fails(Expired)]);
+    assert_eq!(
+        [600, 10].map(|seconds| host.outcomes(seconds).trunks),
+        [Works, fails(Expired)]
+    );
 }
 
 #[test]

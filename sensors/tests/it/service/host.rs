@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use log_format::ids::ServerId;
 use log_format::outcomes::{Outcomes, Part};
-use sensors::service::{Arrival, TrackedServer, Summary, Tracker, TrunkState};
-use sensors::{Policy, LocalNetworks};
+use sensors::service::{Arrival, Summary, TrackedServer, Tracker, TrunkState};
+use sensors::{LocalNetworks, Policy};
 use sip::builder::{Request, Response};
 
 use crate::connections::{ACK, SYN, packet};
@@ -38,7 +38,10 @@ pub(super) struct Host {
 }
 
 pub(super) fn desk(number: u16) -> SocketAddrV4 {
-    SocketAddrV4::new(Ipv4Addr::new(203, 0, 113, 1 + (number % 3) as u8), 10_000 + number)
+    SocketAddrV4::new(
+        Ipv4Addr::new(203, 0, 113, 1 + (number % 3) as u8),
+        10_000 + number,
+    )
 }
 
 pub(super) fn contact(number: u16) -> String {
@@ -48,9 +51,15 @@ pub(super) fn contact(number: u16) -> String {
 impl Host {
     /// The server has just been created.
     pub(super) fn new() -> Self {
-        let local_networks =
-            LocalNetworks { addresses: SYSTEM.to_vec(), networks: vec!["198.51.100.0/24".parse().unwrap()] };
-        let wire = Wire::new(Policy { followed: vec![SYSTEM[0].into()], local_networks, ..Policy::default() });
+        let local_networks = LocalNetworks {
+            addresses: SYSTEM.to_vec(),
+            networks: vec!["198.51.100.0/24".parse().unwrap()],
+        };
+        let wire = Wire::new(Policy {
+            followed: vec![SYSTEM[0].into()],
+            local_networks,
+            ..Policy::default()
+        });
         let mut host = Self {
             tracker: Tracker::new(wire.now),
             wire,
@@ -79,7 +88,8 @@ impl Host {
             self.tracker.ingest(activities.clone(), self.wire.now);
         }
         self.tracker.ingest(activities, self.wire.now);
-        self.tracker.note_coverage(&self.wire.engine.drain_coverage(), self.wire.now);
+        self.tracker
+            .note_coverage(&self.wire.engine.drain_coverage(), self.wire.now);
         self.tracker.summary(&SYSTEM, self.wire.now)
     }
 
@@ -116,17 +126,27 @@ impl Host {
             ("CSeq", format!("1 {method}")),
             ("Max-Forwards", "70".to_owned()),
         ];
-        let usual = usual.iter().filter(|(name, _)| headers.iter().all(|(given, _)| given != name));
-        let all = usual.map(|(name, value)| (*name, value.as_str())).chain(headers.iter().copied());
+        let usual = usual
+            .iter()
+            .filter(|(name, _)| headers.iter().all(|(given, _)| given != name));
+        let all = usual
+            .map(|(name, value)| (*name, value.as_str()))
+            .chain(headers.iter().copied());
         let request = Request::new(method, uri);
-        let bytes = all.fold(request, |request, (name, value)| request.header(name, value)).build();
+        let bytes = all
+            .fold(request, |request, (name, value)| {
+                request.header(name, value)
+            })
+            .build();
         self.send(ends, &bytes);
         Sent { bytes, from, to }
     }
 
     pub(super) fn answer(&mut self, sent: &Sent, status: u16, headers: &[(&str, &str)]) {
         let response = Response::to(&sip::parse(&sent.bytes).unwrap(), status, "So");
-        let response = headers.iter().fold(response, |response, (name, value)| response.header(name, value));
+        let response = headers.iter().fold(response, |response, (name, value)| {
+            response.header(name, value)
+        });
         self.send((sent.to, sent.from), &response.build());
     }
 
@@ -147,7 +167,11 @@ impl Host {
 
     pub(super) fn register(&mut self, number: u16, seconds: u32) {
         let sent = self.ask_to_register(number, seconds);
-        self.answer(&sent, 200, &[("Contact", &format!("{};expires={seconds}", contact(number)))]);
+        self.answer(
+            &sent,
+            200,
+            &[("Contact", &format!("{};expires={seconds}", contact(number)))],
+        );
     }
 
     pub(super) fn invite(&mut self, ends: Ends, call: &str) -> Sent {
@@ -165,9 +189,17 @@ impl Host {
         let caller = "<sip:0@pbx>;tag=caller";
         let callee = "<sip:0@pbx>;tag=callee";
         if is_from_system {
-            self.ask((PBX, desk(0)), method, &[("Call-ID", call), ("From", callee), ("To", caller)])
+            self.ask(
+                (PBX, desk(0)),
+                method,
+                &[("Call-ID", call), ("From", callee), ("To", caller)],
+            )
         } else {
-            self.ask((desk(0), PBX), method, &[("Call-ID", call), ("From", caller), ("To", callee)])
+            self.ask(
+                (desk(0), PBX),
+                method,
+                &[("Call-ID", call), ("From", caller), ("To", callee)],
+            )
         }
     }
 
@@ -179,11 +211,19 @@ impl Host {
     }
 
     pub(super) fn ask_carrier(&mut self, headers: &[(&str, &str)]) -> Sent {
-        self.ask((PBX, CARRIER), "REGISTER", &[&[("Contact", "<sip:s@pbx>")], headers].concat())
+        self.ask(
+            (PBX, CARRIER),
+            "REGISTER",
+            &[&[("Contact", "<sip:s@pbx>")], headers].concat(),
+        )
     }
 
     pub(super) fn trunks_after(&mut self, seconds: u64) -> Vec<TrunkState> {
-        self.after(seconds).trunks.iter().map(|trunk| trunk.state).collect()
+        self.after(seconds)
+            .trunks
+            .iter()
+            .map(|trunk| trunk.state)
+            .collect()
     }
 }
 
@@ -207,13 +247,18 @@ pub(super) fn office<const PHONES: usize>(number: u8) -> [Device; PHONES] {
     })
 }
 
-pub(super) const CREDENTIALS: (&str, &str) =
-    ("Authorization", r#"Digest username="a", realm="pbx", nonce="n", uri="sip:pbx", response="0""#);
+pub(super) const CREDENTIALS: (&str, &str) = (
+    "Authorization",
+    r#"Digest username="a", realm="pbx", nonce="n", uri="sip:pbx", response="0""#,
+);
 
 impl Host {
     /// Two sensors report everything.
     pub(super) fn with_twin() -> Self {
-        Self { has_twin: true, ..Self::new() }
+        Self {
+            has_twin: true,
+            ..Self::new()
+        }
     }
 
     pub(super) fn outcomes(&mut self, seconds: u64) -> Outcomes {
@@ -237,7 +282,8 @@ impl Host {
 
     pub(super) fn import(&mut self, bytes: &[u8]) {
         self.summary();
-        self.tracker.import(ServerId::new([1; 16]), Arrival::Cold, bytes, self.wire.now);
+        self.tracker
+            .import(ServerId::new([1; 16]), Arrival::Cold, bytes, self.wire.now);
     }
 
     pub(super) fn moved(&mut self, seconds: u64) -> Self {
@@ -290,7 +336,8 @@ impl Host {
     pub(super) fn reach(
         &mut self,
         to: SocketAddrV4,
-        method: &str, user: u32,
+        method: &str,
+        user: u32,
         more: &[(&str, &str)],
     ) -> Sent {
         self.ask_for(&format!("sip:{user}@{}", to.ip()), (PBX, to), method, more)
@@ -315,7 +362,9 @@ impl Host {
         let ask = |phone: &Device| self.reach(phone.at, "OPTIONS", phone.user.into(), &[]);
         let sent = Vec::from_iter(phones.iter().map(ask));
         self.after(2);
-        for sent in sent.iter() { self.repeat(sent); }
+        for sent in sent.iter() {
+            self.repeat(sent);
+        }
         self.after(10)
     }
 
@@ -334,7 +383,8 @@ impl Host {
 
     /// Opens a connection, over which all messages between its ends go from now on.
     pub(super) fn connect(&mut self, client: SocketAddrV4, server: SocketAddrV4) {
-        self.connections.extend([((client, server), 100), ((server, client), 900)]);
+        self.connections
+            .extend([((client, server), 100), ((server, client), 900)]);
         self.segment((client, server), SYN, b"");
         self.segment((server, client), SYN | ACK, b"");
         self.segment((client, server), ACK, b"");
@@ -350,20 +400,31 @@ impl Host {
         let (from, to) = ends;
         let end = |end: SocketAddrV4| (end.ip().octets(), end.port());
         let numbers = self.numbers(from, to);
-        self.wire.frame(&packet((end(from), end(to)), numbers, flags, payload));
+        self.wire
+            .frame(&packet((end(from), end(to)), numbers, flags, payload));
         let length = payload.len() as u32 + u32::from(flags & SYN != 0);
-        self.connections.entry(ends).and_modify(|next| *next += length);
+        self.connections
+            .entry(ends)
+            .and_modify(|next| *next += length);
     }
 
     /// A client opens a TLS session, and sends data.
     pub(super) fn visit(&mut self, client: SocketAddrV4) {
         self.connect(client, TLS);
-        self.segment((client, TLS), ACK, &[&[0x16, 3, 1, 0, 80, 1][..], &[7; 79]].concat());
+        self.segment(
+            (client, TLS),
+            ACK,
+            &[&[0x16, 3, 1, 0, 80, 1][..], &[7; 79]].concat(),
+        );
         self.send_record(client, 100);
         self.send_record(client, 100);
     }
 
     pub(super) fn send_record(&mut self, client: SocketAddrV4, length: u8) {
-        self.segment((client, TLS), ACK, &[vec![0x17, 3, 3, 0, length], vec![7; length.into()]].concat());
+        self.segment(
+            (client, TLS),
+            ACK,
+            &[vec![0x17, 3, 3, 0, length], vec![7; length.into()]].concat(),
+        );
     }
 }

@@ -13,7 +13,11 @@ const UNKNOWN_ADDRESS: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::new(100, 64, 0
 
 fn call(host: &mut Host, source: SocketAddrV4, caller: u32, callee: &str, status: u16) {
     let from = format!("<sip:+4940777{caller:04}@carrier>;tag=t");
-    let sent = host.ask((source, PBX), "INVITE", &[("From", &from), ("To", &format!("<sip:{callee}@pbx>"))]);
+    let sent = host.ask(
+        (source, PBX),
+        "INVITE",
+        &[("From", &from), ("To", &format!("<sip:{callee}@pbx>"))],
+    );
     host.answer(&sent, status, &[]);
     host.after(1);
 }
@@ -32,12 +36,14 @@ fn calls(host: &mut Host) -> Outcome<u16> {
 
 #[test]
 fn refusals_of_a_carrier_fail_until_a_call_is_taken_while_busy_and_unanswered_calls_do_not() {
-    let refusals =
-        [400, 401, 403, 404, 407, 415, 484, 488, 503, 604, 606].map(|status| (status, Fails(status)));
+    let refusals = [400, 401, 403, 404, 407, 415, 484, 488, 503, 604, 606]
+        .map(|status| (status, Fails(status)));
     let others = [302, 422, 480, 486, 487, 600, 603].map(|status| (status, Works));
     for (status, expected) in refusals.into_iter().chain(others) {
         let mut host = connected();
-        for caller in 1..5 { call(&mut host, CARRIER, caller, OWN, status); }
+        for caller in 1..5 {
+            call(&mut host, CARRIER, caller, OWN, status);
+        }
         assert_eq!(calls(&mut host), Works, "four calls get {status}");
         call(&mut host, CARRIER, 5, OWN, status);
         assert_eq!(calls(&mut host), expected, "five calls get {status}");
@@ -53,11 +59,16 @@ fn a_misdialled_number_is_no_failure_while_a_new_format_of_the_own_ones_is() {
         (|number| (number, "+49305550199".to_owned()), Works),
         (|number| (1, format!("+493055502{number:02}")), Works),
         (|number| (number, "0305550100".to_owned()), Fails(404)),
-        (|number| (number, format!("03055502{number:02}")), Fails(404)),
+        (
+            |number| (number, format!("03055502{number:02}")),
+            Fails(404),
+        ),
     ];
     for (dial, expected) in rows {
         let mut host = connected();
-        for (caller, callee) in (1..20).map(dial) { call(&mut host, CARRIER, caller, &callee, 404); }
+        for (caller, callee) in (1..20).map(dial) {
+            call(&mut host, CARRIER, caller, &callee, 404);
+        }
         assert_eq!(calls(&mut host), expected, "{:?}", dial(2));
     }
 }
@@ -69,16 +80,21 @@ fn a_new_trunk_whose_only_number_is_not_found_fails_unless_its_phones_are_away()
         host.register_trunk(&[200]);
         host.sign_on(&office::<1>(1), seconds);
         host.after(120);
-        for caller in 1..9 { call(&mut host, CARRIER, caller, OWN, 404); }
+        for caller in 1..9 {
+            call(&mut host, CARRIER, caller, OWN, 404);
+        }
         assert_eq!(calls(&mut host), expected);
     }
 }
 
 #[test]
 fn a_challenge_is_a_refusal_unless_the_call_comes_again_with_credentials() {
-    for (last, expected) in
-        [(None, Fails(401)), (Some(401), Fails(401)), (Some(100), Works), (Some(480), Works)]
-    {
+    for (last, expected) in [
+        (None, Fails(401)),
+        (Some(401), Fails(401)),
+        (Some(100), Works),
+        (Some(480), Works),
+    ] {
         let mut host = connected();
         for number in 0..6 {
             let id = number.to_string();
@@ -107,20 +123,37 @@ fn an_address_is_a_carrier_once_it_is_on_the_allowlist() {
             allowlist,
             ..Policy::default()
         });
-        for caller in 1..9 { call(&mut host, UNKNOWN_ADDRESS, caller, OWN, 401); }
+        for caller in 1..9 {
+            call(&mut host, UNKNOWN_ADDRESS, caller, OWN, 401);
+        }
         assert_eq!(calls(&mut host), expected);
     }
 }
 
 #[test]
 fn refused_calls_from_an_unknown_address_are_recorded_and_excused_if_they_are_to_an_own_number() {
-    for (callee, is_own) in [(OWN, true), ("0049305550100", true), ("+442079460000", false)] {
+    for (callee, is_own) in [
+        (OWN, true),
+        ("0049305550100", true),
+        ("+442079460000", false),
+    ] {
         let mut host = connected();
         host.wire.engine.drain_signals(0);
-        for caller in 1..9 { call(&mut host, UNKNOWN_ADDRESS, caller, callee, 401); }
-        let recorded = host.wire.engine.drain_signals(0).map_or(0, |all| all.signals.len());
+        for caller in 1..9 {
+            call(&mut host, UNKNOWN_ADDRESS, caller, callee, 401);
+        }
+        let recorded = host
+            .wire
+            .engine
+            .drain_signals(0)
+            .map_or(0, |all| all.signals.len());
         assert_eq!(recorded, if is_own { 16 } else { 0 }, "{callee}");
-        assert_eq!(host.wire.verdicts.is_empty(), is_own, "{callee}: {:?}", host.wire.verdicts);
+        assert_eq!(
+            host.wire.verdicts.is_empty(),
+            is_own,
+            "{callee}: {:?}",
+            host.wire.verdicts
+        );
     }
 }
 

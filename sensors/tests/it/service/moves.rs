@@ -21,8 +21,12 @@ fn troubled() -> (Host, Outcomes) {
     register(&mut host, "line1", 403);
     host.after(70);
     host.turn_down(&phones, 503);
-    for callee in 1..=5 { host.dial((phones[0].at, 100), callee, 500); }
-    for number in 1..=4 { host.dial_out(number, 402); }
+    for callee in 1..=5 {
+        host.dial((phones[0].at, 100), callee, 500);
+    }
+    for number in 1..=4 {
+        host.dial_out(number, 402);
+    }
     let outcomes = Outcomes {
         responses: Fails(()),
         registrations: Fails(503),
@@ -40,7 +44,10 @@ fn all_failures_move_along_and_the_counts_stay_known_after_a_short_gap() {
     for (gap, phones) in [(15, Some(3)), (300, None)] {
         let (mut host, outcomes) = troubled();
         let summary = host.moved(gap).after(60);
-        assert_eq!((summary.phones, summary.known_phones, summary.outcomes), (phones, 3, outcomes));
+        assert_eq!(
+            (summary.phones, summary.known_phones, summary.outcomes),
+            (phones, 3, outcomes)
+        );
     }
 }
 
@@ -93,9 +100,15 @@ fn the_outage_of_a_move_is_blamed_on_no_office_and_no_carrier() {
             next.repeat(&check);
             next.check_unanswered(&phones);
         }
-        let Summary { outcomes, calls, .. } = next.after(120);
+        let Summary {
+            outcomes, calls, ..
+        } = next.after(120);
         assert_eq!(
-            (outcomes.offices.failure(), &outcomes.carriers, &outcomes.trunks),
+            (
+                outcomes.offices.failure(),
+                &outcomes.carriers,
+                &outcomes.trunks
+            ),
             (None, &Works, &Works)
         );
         assert_eq!(calls.unwrap_or(0), 0);
@@ -126,10 +139,14 @@ fn damaged_bytes_and_those_of_another_server_are_ignored() {
     next.import(&host.tracker.save().unwrap());
     next.place(2, false);
     next.import(&bytes);
-    next.tracker.import(ServerId::new([2; 16]), Arrival::Cold, &bytes, next.wire.now);
+    next.tracker
+        .import(ServerId::new([2; 16]), Arrival::Cold, &bytes, next.wire.now);
     assert_eq!(next.summary(), Summary::default());
     next.tracker.follow(&[], &[], next.wire.now);
-    assert!(next.tracker.export(&SYSTEM).is_some(), "its next host asks once more");
+    assert!(
+        next.tracker.export(&SYSTEM).is_some(),
+        "its next host asks once more"
+    );
     next.after(60);
     assert_eq!(next.tracker.export(&SYSTEM), None);
 }

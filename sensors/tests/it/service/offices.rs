@@ -29,17 +29,34 @@ fn an_office_that_no_longer_answers_is_gone_until_one_of_its_phones_is_back() {
     let mut host = host();
     let phones = office::<3>(1);
     host.sign_on(&phones, 3_600);
-    assert_eq!(host.check_unanswered(&phones).unreachable, 0, "they have never answered");
+    assert_eq!(
+        host.check_unanswered(&phones).unreachable,
+        0,
+        "they have never answered"
+    );
     host.check(&phones);
     let summary = host.check_unanswered(&phones[1..]);
     assert_eq!((summary.unreachable, summary.outcomes.offices), (2, Works));
     let summary = host.check_unanswered(&phones);
-    assert_eq!((summary.phones, summary.unreachable, summary.outcomes.offices), (Some(4), 3, gone(1, 3)));
+    assert_eq!(
+        (
+            summary.phones,
+            summary.unreachable,
+            summary.outcomes.offices
+        ),
+        (Some(4), 3, gone(1, 3))
+    );
     let listed = host.tracker.phones(&SYSTEM, host.wire.now);
-    assert_eq!(listed.iter().filter(|phone| phone.is_unreachable).count(), 3);
+    assert_eq!(
+        listed.iter().filter(|phone| phone.is_unreachable).count(),
+        3
+    );
     host.restart_palisade(600);
     let summary = host.after(200_000);
-    assert_eq!((summary.sources.len(), summary.outcomes.offices), (4, gone(1, 3)));
+    assert_eq!(
+        (summary.sources.len(), summary.outcomes.offices),
+        (4, gone(1, 3))
+    );
     host.sign_on(&phones[..1], 3_600);
     assert_eq!(host.outcomes(10).offices, Works);
 }
@@ -58,7 +75,9 @@ fn one_unanswered_packet_makes_no_phone_unreachable() {
 fn only_the_system_closes_the_connection_that_a_phone_has_kept() {
     let mut host = host();
     let phones = office::<3>(1);
-    for phone in phones.iter() { host.connect(phone.at, PBX); }
+    for phone in phones.iter() {
+        host.connect(phone.at, PBX);
+    }
     host.sign_on(&phones, 3_600);
     host.after(60);
     for phone in phones {
@@ -66,8 +85,13 @@ fn only_the_system_closes_the_connection_that_a_phone_has_kept() {
         host.segment((TLS, phone.at), RST, b"");
     }
     assert_eq!(host.after(60).unreachable, 0);
-    for phone in phones.iter() { host.segment((PBX, phone.at), FIN | ACK, b""); }
-    assert_eq!([8, 2].map(|seconds| host.outcomes(seconds).offices), [Works, gone(1, 3)]);
+    for phone in phones.iter() {
+        host.segment((PBX, phone.at), FIN | ACK, b"");
+    }
+    assert_eq!(
+        [8, 2].map(|seconds| host.outcomes(seconds).offices),
+        [Works, gone(1, 3)]
+    );
 }
 
 #[test]
@@ -128,9 +152,11 @@ fn all_phones_of_a_system_are_judged_together_too() {
     let [one] = office(1);
     let [two] = office(2);
     let [three] = office(3);
-    for (phones, expected) in
-        [(&[one][..], Unknown), (&[one, two], gone(2, 2)), (&[one, two, three], gone(3, 3))]
-    {
+    for (phones, expected) in [
+        (&[one][..], Unknown),
+        (&[one, two], gone(2, 2)),
+        (&[one, two, three], gone(3, 3)),
+    ] {
         let mut host = Host::new();
         host.sign_on(phones, 60);
         assert_eq!(host.outcomes(70).offices, expected);
@@ -146,9 +172,26 @@ fn an_office_is_back_when_one_of_its_phones_registers_from_a_new_address() {
     host.sign_on(&phones, 60);
     assert_eq!(host.outcomes(70).offices, gone(1, 4));
     let at = |address: &str| address.parse::<SocketAddrV4>().unwrap();
-    host.sign_on(&[Device { at: at("192.0.2.70:5060"), agent: "App 2", ..phones[0] }], 600);
-    assert_eq!(host.outcomes(10).offices, gone(1, 4), "that is another device of the account");
-    host.sign_on(&[Device { at: at("192.0.2.71:5060"), ..phones[0] }], 600);
+    host.sign_on(
+        &[Device {
+            at: at("192.0.2.70:5060"),
+            agent: "App 2",
+            ..phones[0]
+        }],
+        600,
+    );
+    assert_eq!(
+        host.outcomes(10).offices,
+        gone(1, 4),
+        "that is another device of the account"
+    );
+    host.sign_on(
+        &[Device {
+            at: at("192.0.2.71:5060"),
+            ..phones[0]
+        }],
+        600,
+    );
     assert_eq!(host.outcomes(10).offices, Works);
 }
 

@@ -24,22 +24,34 @@ impl Host {
     }
 
     fn sign_on_over_tcp(&mut self, phones: &[Device]) {
-        for phone in phones.iter() { self.connect(phone.at, PBX); }
+        for phone in phones.iter() {
+            self.connect(phone.at, PBX);
+        }
         self.sign_on(phones, 3_600);
     }
 
     fn back(&mut self) -> String {
-        self.after(1).back.map(|count| count.to_string()).unwrap_or_default()
+        self.after(1)
+            .back
+            .map(|count| count.to_string())
+            .unwrap_or_default()
     }
 
     fn dead_peers(&mut self) -> Vec<String> {
         self.summary();
-        self.tracker.dead_connections(&SYSTEM).iter().map(|dead| dead.peer.to_string()).collect()
+        self.tracker
+            .dead_connections(&SYSTEM)
+            .iter()
+            .map(|dead| dead.peer.to_string())
+            .collect()
     }
 }
 
 fn from_another_port(phone: Device) -> Device {
-    Device { at: SocketAddrV4::new(*phone.at.ip(), phone.at.port() + 1_000), ..phone }
+    Device {
+        at: SocketAddrV4::new(*phone.at.ip(), phone.at.port() + 1_000),
+        ..phone
+    }
 }
 
 #[test]
@@ -60,8 +72,12 @@ fn a_live_move_keeps_calls_and_connections_and_awaits_no_phone() {
     host.sign_on_over_tcp(&office::<1>(1));
     host.call("long", &[]);
     let (mut next, bytes) = host.successor(1);
-    next.tracker.import(ServerId::new([1; 16]), Arrival::Live, &bytes, next.wire.now);
-    assert_eq!((next.summary().calls, next.back(), next.dead_peers()), (Some(1), String::new(), vec![]));
+    next.tracker
+        .import(ServerId::new([1; 16]), Arrival::Live, &bytes, next.wire.now);
+    assert_eq!(
+        (next.summary().calls, next.back(), next.dead_peers()),
+        (Some(1), String::new(), vec![])
+    );
     assert_eq!(next.tracker.connected_ports(&SYSTEM), [5060]);
     let bye = next.in_call("long", "BYE", false);
     next.answer(&bye, 200, &[]);
@@ -76,7 +92,12 @@ fn a_restored_server_gets_the_connections_of_the_removed_one_and_nothing_else() 
     host.call("long", &[]);
     let (mut next, bytes) = host.successor(60);
     next.place(2, false);
-    next.tracker.import(ServerId::new([2; 16]), Arrival::Restored, &bytes, next.wire.now);
+    next.tracker.import(
+        ServerId::new([2; 16]),
+        Arrival::Restored,
+        &bytes,
+        next.wire.now,
+    );
     assert_eq!(next.summary(), Summary::default());
     next.start();
     assert_eq!(next.dead_peers(), [phone.at.to_string()]);
@@ -98,9 +119,16 @@ fn only_the_connections_that_the_server_had_are_dead_until_it_resets_them() {
     next.sign_on_over_tcp(&office::<1>(2));
     assert_eq!(next.dead_peers(), [kept.at.to_string()]);
     let dead = next.tracker.dead_connections(&SYSTEM)[0];
-    assert_eq!((dead.sequence, dead.acknowledged), host.numbers(PBX, kept.at));
+    assert_eq!(
+        (dead.sequence, dead.acknowledged),
+        host.numbers(PBX, kept.at)
+    );
     next.segment((PBX, kept.at), ACK, b"");
-    assert_eq!(next.dead_peers().len(), 1, "the ACK that wakes it is no sign of life");
+    assert_eq!(
+        next.dead_peers().len(),
+        1,
+        "the ACK that wakes it is no sign of life"
+    );
     next.segment((PBX, kept.at), RST, b"");
     assert_eq!(next.dead_peers(), [""; 0]);
 }
@@ -114,7 +142,10 @@ fn dead_connections_outlast_a_power_cut_of_their_host_and_are_forgotten_later() 
     host.start();
     assert_eq!(
         (host.dead_peers().len(), host.back()),
-        (2, "0 of 2 phones are back; missing: 2 at 203.0.113.1".into())
+        (
+            2,
+            "0 of 2 phones are back; missing: 2 at 203.0.113.1".into()
+        )
     );
     host.after(660);
     assert_eq!(host.dead_peers(), [""; 0]);
@@ -126,14 +157,22 @@ fn unknown_sources_connections_do_not_push_out_those_of_phones() {
     let phones = office::<1>(1);
     host.sign_on_over_tcp(&phones);
     for port in 1_024..40_000 {
-        host.segment((PBX, SocketAddrV4::new([192, 0, 2, 77].into(), port)), ACK, b"\r\n");
+        host.segment(
+            (PBX, SocketAddrV4::new([192, 0, 2, 77].into(), port)),
+            ACK,
+            b"\r\n",
+        );
         if port % 2_000 == 0 {
             host.after(10);
         }
     }
     host.restart();
     let dead = host.dead_peers();
-    assert!(dead.len() <= 16_384 && dead.contains(&phones[0].at.to_string()), "{}", dead.len());
+    assert!(
+        dead.len() <= 16_384 && dead.contains(&phones[0].at.to_string()),
+        "{}",
+        dead.len()
+    );
 }
 
 #[test]
@@ -150,7 +189,10 @@ fn a_phone_is_back_when_it_registers_or_answers_and_others_are_named_by_their_of
         host.sign_on(&[&checked[..], &quiet].concat(), 3_600);
         host.sign_on(&brief, 120);
         host.check(&checked);
-        assert_eq!((host.back(), host.summary().longest_registration), (String::new(), Some(3_600)));
+        assert_eq!(
+            (host.back(), host.summary().longest_registration),
+            (String::new(), Some(3_600))
+        );
         if is_moved {
             host = host.moved(20);
             host.start();
@@ -165,7 +207,10 @@ fn a_phone_is_back_when_it_registers_or_answers_and_others_are_named_by_their_of
         host.check(&checked);
         host.sign_on(&[brief[0], quiet[0]], 120);
         host.sign_on(&office::<1>(6), 120);
-        assert_eq!(host.back(), "6 of 8 phones are back; missing: 1 at 203.0.113.1; 1 on UDP not heard yet");
+        assert_eq!(
+            host.back(),
+            "6 of 8 phones are back; missing: 1 at 203.0.113.1; 1 on UDP not heard yet"
+        );
         host.after(7_260);
         assert_eq!(host.back(), "");
     }
@@ -180,5 +225,8 @@ fn a_phone_that_is_quicker_than_the_former_host_s_answer_is_back() {
     next.sign_on_over_tcp(&[from_another_port(phones[0])]);
     next.import(&bytes);
     next.start();
-    assert_eq!(next.back(), "1 of 2 phones are back; missing: 1 at 203.0.113.1");
+    assert_eq!(
+        next.back(),
+        "1 of 2 phones are back; missing: 1 at 203.0.113.1"
+    );
 }

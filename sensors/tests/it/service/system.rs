@@ -16,11 +16,17 @@ fn unknown_source(number: u16) -> SocketAddrV4 {
 }
 
 /// These phones send three requests without a response, while something else happens.
-pub(super) fn ask_unanswered(host: &mut Host, phones: &[Device], meanwhile: impl Fn(&mut Host)) -> Outcomes {
+pub(super) fn ask_unanswered(
+    host: &mut Host,
+    phones: &[Device],
+    meanwhile: impl Fn(&mut Host),
+) -> Outcomes {
     host.after(1);
     for _ in 0..3 {
         meanwhile(host);
-        for phone in phones.iter() { host.knock(*phone, 600, &[]); }
+        for phone in phones.iter() {
+            host.knock(*phone, 600, &[]);
+        }
         host.after(2);
     }
     host.outcomes(0)
@@ -31,12 +37,21 @@ fn only_repeated_requests_of_its_own_phones_show_that_a_system_does_not_respond(
     let mut host = Host::with_twin();
     let [phone] = office(1);
     host.sign_on(&[phone], 600);
-    let others = [Device { user: 7, ..phone }, Device { at: unknown_source(1), ..phone }];
+    let others = [
+        Device { user: 7, ..phone },
+        Device {
+            at: unknown_source(1),
+            ..phone
+        },
+    ];
     assert_eq!(ask_unanswered(&mut host, &others, |_| {}).responses, Works);
     host.knock(phone, 600, &[]);
     assert_eq!(host.outcomes(120).responses, Works);
     let asks_itself = |host: &mut Host| drop(host.reach(phone.at, "OPTIONS", 100, &[]));
-    assert_eq!(ask_unanswered(&mut host, &[phone], asks_itself).responses, Fails(()));
+    assert_eq!(
+        ask_unanswered(&mut host, &[phone], asks_itself).responses,
+        Fails(())
+    );
     host.dial((unknown_source(1), 1), 1, 401);
     host.tracker.restarted(&SYSTEM, host.wire.now);
     host.restart_palisade(600);
@@ -51,8 +66,14 @@ fn an_office_that_the_system_drops_fails_until_that_office_gets_a_response() {
     let [dropped] = office(1);
     let [served] = office(2);
     host.sign_on(&[dropped, served], 600);
-    assert_eq!(ask_unanswered(&mut host, &[dropped], |_| {}).responses, Fails(()));
-    assert_eq!(ask_unanswered(&mut host, &[dropped], |host| host.sign_on(&[served], 600)).responses, Fails(()));
+    assert_eq!(
+        ask_unanswered(&mut host, &[dropped], |_| {}).responses,
+        Fails(())
+    );
+    assert_eq!(
+        ask_unanswered(&mut host, &[dropped], |host| host.sign_on(&[served], 600)).responses,
+        Fails(())
+    );
     host.sign_on(&[served], 600);
     assert_eq!(host.outcomes(300).responses, Fails(()));
     host.sign_on(&[dropped], 600);
@@ -65,7 +86,10 @@ fn an_outage_of_all_ends_though_a_laptop_that_had_asked_is_shut() {
     let [desk] = office(1);
     let [laptop] = office(2);
     host.sign_on(&[desk, laptop], 600);
-    assert_eq!(ask_unanswered(&mut host, &[desk, laptop], |_| {}).responses, Fails(()));
+    assert_eq!(
+        ask_unanswered(&mut host, &[desk, laptop], |_| {}).responses,
+        Fails(())
+    );
     host.sign_on(&[desk], 600);
     assert_eq!(host.outcomes(0).responses, Works);
 }
@@ -75,18 +99,34 @@ fn a_flood_of_unknown_sources_neither_raises_nor_hides_a_failure() {
     let mut host = Host::new();
     let [phone] = office(1);
     let known = crate::wire::phone(phone.at.ip().octets(), phone.at.port(), "100");
-    host.wire.try_to_register(&known, crate::wire::PASSWORD, crate::wire::Registrar::Checks);
+    host.wire.try_to_register(
+        &known,
+        crate::wire::PASSWORD,
+        crate::wire::Registrar::Checks,
+    );
     host.sign_on(&[phone], 600);
     let flood = |host: &mut Host| {
         for number in 0..300 {
-            host.turn_down(&[Device { at: unknown_source(number), ..phone }], 503);
+            host.turn_down(
+                &[Device {
+                    at: unknown_source(number),
+                    ..phone
+                }],
+                503,
+            );
             host.dial((unknown_source(number), number), number.into(), 503);
         }
     };
     flood(&mut host);
     let outcomes = host.outcomes(1);
-    assert_eq!((outcomes.responses, outcomes.registrations, outcomes.calls), (Works, Works, Unknown));
-    assert_eq!(ask_unanswered(&mut host, &[phone], flood).responses, Fails(()));
+    assert_eq!(
+        (outcomes.responses, outcomes.registrations, outcomes.calls),
+        (Works, Works, Unknown)
+    );
+    assert_eq!(
+        ask_unanswered(&mut host, &[phone], flood).responses,
+        Fails(())
+    );
     flood(&mut host);
     host.turn_down(&[phone; 3], 503);
     assert_eq!(host.outcomes(0).registrations, Fails(503));
@@ -110,8 +150,14 @@ fn registrations_fail_by_three_faults_or_by_refusals_of_several_phones() {
         let mut host = Host::with_twin();
         host.sign_on(&phones[..known], 600);
         host.summary();
-        for place in refused.iter() { host.turn_down(&[phones[*place]], status); }
-        assert_eq!(host.outcomes(0).registrations, expected, "{refused:?} of {known} get {status}");
+        for place in refused.iter() {
+            host.turn_down(&[phones[*place]], status);
+        }
+        assert_eq!(
+            host.outcomes(0).registrations,
+            expected,
+            "{refused:?} of {known} get {status}"
+        );
     }
 }
 
@@ -124,7 +170,14 @@ fn a_challenge_is_no_refusal_unless_it_is_for_credentials_with_a_good_nonce() {
         let plain = host.knock(phone, 600, &[]);
         let signed = host.knock(phone, 600, &[CREDENTIALS]);
         host.answer(&plain, 401, &[]);
-        host.answer(&signed, 401, &[("WWW-Authenticate", r#"Digest realm="pbx", nonce="m", stale=true"#)]);
+        host.answer(
+            &signed,
+            401,
+            &[(
+                "WWW-Authenticate",
+                r#"Digest realm="pbx", nonce="m", stale=true"#,
+            )],
+        );
     }
     assert_eq!(host.outcomes(0).registrations, Works);
 }
@@ -179,7 +232,11 @@ fn calls_fail_by_five_refusals_in_ten_minutes_or_eight_in_a_row() {
             host.dial((phone.at, phone.user), *callee, status);
             host.after(apart);
         }
-        assert_eq!(host.outcomes(0).calls, expected, "{callees:?}, {apart} s apart, get {status}");
+        assert_eq!(
+            host.outcomes(0).calls,
+            expected,
+            "{callees:?}, {apart} s apart, get {status}"
+        );
     }
 }
 
@@ -189,7 +246,9 @@ fn the_calls_of_phones_and_of_carriers_are_judged_apart() {
     let [phone] = office(1);
     host.sign_on(&[phone], 3_600);
     host.register_trunk(&[200]);
-    for caller in 1..=5 { host.dial((CARRIER, caller), 600, 403); }
+    for caller in 1..=5 {
+        host.dial((CARRIER, caller), 600, 403);
+    }
     host.dial((phone.at, phone.user), 600, 200);
     host.dial((unknown_source(1), 1), 600, 200);
     assert_eq!(host.outcomes(60).calls, Fails(403));
@@ -224,13 +283,19 @@ fn calls_to_phones_that_have_left_for_the_weekend_are_no_failure() {
     host.sign_on(&[shut, signed_off], 60);
     host.sign_on(&[signed_off], 0);
     host.after(2 * DAY);
-    for caller in 1..=8 { host.dial((CARRIER, caller), 1_632_960_000, 503); }
+    for caller in 1..=8 {
+        host.dial((CARRIER, caller), 1_632_960_000, 503);
+    }
     host.sign_on(&[desk], 600);
     for callee in [shut, signed_off] {
-        for caller in 1..=8 { host.dial((CARRIER, caller), callee.user.into(), 503); }
+        for caller in 1..=8 {
+            host.dial((CARRIER, caller), callee.user.into(), 503);
+        }
     }
     assert_eq!(host.outcomes(0).calls, Unknown);
-    for caller in 1..=5 { host.dial((CARRIER, caller), desk.user.into(), 503); }
+    for caller in 1..=5 {
+        host.dial((CARRIER, caller), desk.user.into(), 503);
+    }
     assert_eq!(host.outcomes(0).calls, Fails(503));
 }
 
@@ -242,20 +307,34 @@ fn a_dismissed_failure_of_the_system_comes_back_only_by_new_evidence() {
     let fail = |host: &mut Host| {
         host.after(1);
         host.turn_down(&phones, 503);
-        for callee in 1..=5 { host.dial((phones[0].at, 100), callee, 500); }
+        for callee in 1..=5 {
+            host.dial((phones[0].at, 100), callee, 500);
+        }
         ask_unanswered(host, &phones, |_| {});
     };
     let fails_after = |host: &mut Host, at| {
         for part in [Part::Responses, Part::Registrations, Part::Calls] {
             host.tracker.dismiss(&SYSTEM, part, at);
         }
-        let Outcomes { responses, registrations, calls, .. } = host.outcomes(0);
-        [responses == Fails(()), registrations == Fails(503), calls == Fails(500)]
+        let Outcomes {
+            responses,
+            registrations,
+            calls,
+            ..
+        } = host.outcomes(0);
+        [
+            responses == Fails(()),
+            registrations == Fails(503),
+            calls == Fails(500),
+        ]
     };
     let before = host.wire.now;
     fail(&mut host);
     let at = host.wire.now;
-    assert_eq!([before, at, at].map(|at| fails_after(&mut host, at)), [[true; 3], [false; 3], [false; 3]]);
+    assert_eq!(
+        [before, at, at].map(|at| fails_after(&mut host, at)),
+        [[true; 3], [false; 3], [false; 3]]
+    );
     fail(&mut host);
     assert_eq!(fails_after(&mut host, at), [true; 3]);
 }
@@ -267,6 +346,11 @@ fn without_a_sensor_the_outcomes_are_unknown() {
     host.sign_on(&phones, 3_600);
     host.turn_down(&phones, 503);
     assert_eq!(host.summary().served, Some((host.wire.now, PBX.port())));
-    let later = host.tracker.summary(&SYSTEM, host.wire.now.after(Duration::from_secs(121)));
-    assert_eq!((later.outcomes, later.known_phones), (Outcomes::default(), 3));
+    let later = host
+        .tracker
+        .summary(&SYSTEM, host.wire.now.after(Duration::from_secs(121)));
+    assert_eq!(
+        (later.outcomes, later.known_phones),
+        (Outcomes::default(), 3)
+    );
 }

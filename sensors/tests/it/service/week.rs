@@ -6,7 +6,7 @@ use std::time::Duration;
 use log_format::outcomes::Outcome::Works;
 use log_format::outcomes::Outcomes;
 
-use super::host::{Caller, CARRIER, Device, Host, office};
+use super::host::{CARRIER, Caller, Device, Host, office};
 use crate::wire::PBX;
 
 /// The seconds between two reports. No outcome may fail in any, so none does for this long.
@@ -51,24 +51,48 @@ impl Week {
     fn new(seed: u64) -> Self {
         let mut members = Vec::new();
         for number in 1..=20 {
-            let desks = if number % 4 == 0 { 0 } else { 1 + usize::from(number % 3) };
-            let kinds = [vec![Kind::Desk; desks], vec![Kind::Laptop; 3], vec![Kind::App]].concat();
-            members.extend(kinds.into_iter().zip(office::<7>(number)).map(|(kind, device)| Member {
-                kind,
-                device: Device { agent: ["Desk 1", "Softphone 3", "App 2"][kind as usize], ..device },
-                office: device.at,
-                is_on: kind == Kind::Desk,
-                hours: 0..0,
-                refresh_at: 0,
-                registered_until: 0,
-            }));
+            let desks = if number % 4 == 0 {
+                0
+            } else {
+                1 + usize::from(number % 3)
+            };
+            let kinds = [
+                vec![Kind::Desk; desks],
+                vec![Kind::Laptop; 3],
+                vec![Kind::App],
+            ]
+            .concat();
+            members.extend(
+                kinds
+                    .into_iter()
+                    .zip(office::<7>(number))
+                    .map(|(kind, device)| Member {
+                        kind,
+                        device: Device {
+                            agent: ["Desk 1", "Softphone 3", "App 2"][kind as usize],
+                            ..device
+                        },
+                        office: device.at,
+                        is_on: kind == Kind::Desk,
+                        hours: 0..0,
+                        refresh_at: 0,
+                        registered_until: 0,
+                    }),
+            );
         }
-        Self { host: Host::new(), members, random: seed, now: 0 }
+        Self {
+            host: Host::new(),
+            members,
+            random: seed,
+            now: 0,
+        }
     }
 
     fn below(&mut self, bound: u64) -> u64 {
-        self.random =
-            self.random.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+        self.random = self
+            .random
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         (self.random >> 33) % bound
     }
 
@@ -77,7 +101,10 @@ impl Week {
     }
 
     fn outsider(&mut self, network: u32) -> SocketAddrV4 {
-        SocketAddrV4::new(Ipv4Addr::from(network + self.below(250) as u32), 20_000 + self.below(9_000) as u16)
+        SocketAddrV4::new(
+            Ipv4Addr::from(network + self.below(250) as u32),
+            20_000 + self.below(9_000) as u16,
+        )
     }
 
     fn live(&mut self, place: usize) {
@@ -98,8 +125,11 @@ impl Week {
             let mobile = self.outsider(0x6440_0000);
             let is_away = kind == Kind::App && self.below(3) != 0;
             let member = &mut self.members[place];
-            member.device.at =
-                if is_away { mobile } else { SocketAddrV4::new(*member.office.ip(), mobile.port()) };
+            member.device.at = if is_away {
+                mobile
+            } else {
+                SocketAddrV4::new(*member.office.ip(), mobile.port())
+            };
             member.refresh_at = self.now;
         }
         let member = &mut self.members[place];
@@ -116,7 +146,8 @@ impl Week {
         if is_on && (!was_on || phase.is_multiple_of(ANSWERED_EVERY)) {
             self.host.check(&[member.device]);
         } else if !is_on && phase % CHECK_EVERY <= STEP && self.now < member.registered_until {
-            self.host.reach(member.device.at, "OPTIONS", member.device.user.into(), &[]);
+            self.host
+                .reach(member.device.at, "OPTIONS", member.device.user.into(), &[]);
         }
     }
 
@@ -132,10 +163,20 @@ impl Week {
             return drop(self.host.dial(caller, callee.user.into(), 503));
         }
         let status = [200, 200, 486, 487][self.below(4) as usize];
-        let leg = self.host.reach(callee.at, "INVITE", callee.user.into(), &[("Session-Expires", "90")]);
-        let call = self.host.dial(caller, callee.user.into(), if status == 486 { 100 } else { 180 });
+        let leg = self.host.reach(
+            callee.at,
+            "INVITE",
+            callee.user.into(),
+            &[("Session-Expires", "90")],
+        );
+        let call = self.host.dial(
+            caller,
+            callee.user.into(),
+            if status == 486 { 100 } else { 180 },
+        );
         self.host.answer(&leg, status, &[("Session-Expires", "90")]);
-        self.host.answer(&call, status, &[("Session-Expires", "90")]);
+        self.host
+            .answer(&call, status, &[("Session-Expires", "90")]);
     }
 
     /// Numbers are wrong, busy or barred, and the carrier is congested now and then.
@@ -177,7 +218,13 @@ impl Week {
             for number in 0..20 {
                 let known = self.any_member().0;
                 let status = [401, 403, 503][self.below(3) as usize];
-                self.host.turn_down(&[Device { at: scanner, ..known }], status);
+                self.host.turn_down(
+                    &[Device {
+                        at: scanner,
+                        ..known
+                    }],
+                    status,
+                );
                 self.host.dial((scanner, known.user), number, status);
                 self.host.ask((scanner, PBX), "OPTIONS", &[]);
             }
@@ -189,7 +236,9 @@ impl Week {
     }
 
     fn step(&mut self) {
-        for place in 0..self.members.len() { self.live(place); }
+        for place in 0..self.members.len() {
+            self.live(place);
+        }
         if self.now.is_multiple_of(540) {
             self.host.register_trunk(&[401, 200]);
         }
@@ -219,11 +268,19 @@ fn nothing_fails_in_an_ordinary_week_of_twenty_offices() {
             last.offices.failure().is_some(),
         ];
         assert_eq!(failures, [false; 6], "after {} s: {last:?}", week.now);
-        assert!(summary.phones.is_some(), "after {} s the phones are unknown", week.now);
+        assert!(
+            summary.phones.is_some(),
+            "after {} s the phones are unknown",
+            week.now
+        );
         week.host.wire.wait(Duration::from_secs(STEP));
         week.now += STEP;
     }
-    println!("{} phones, {} messages", week.members.len(), week.host.messages);
+    println!(
+        "{} phones, {} messages",
+        week.members.len(),
+        week.host.messages
+    );
     let all_work = Outcomes {
         responses: Works,
         registrations: Works,

@@ -103,10 +103,17 @@ fn stolen_account(wire: &mut Wire) {
     }
     // Cuba, Sierra Leone, the Maldives, Somalia, Latvia, the Solomon Islands, and two satellite
     // networks.
-    let places = ["0053", "00232", "00960", "00252", "00371", "00677", "00870", "00881"];
+    let places = [
+        "0053", "00232", "00960", "00252", "00371", "00677", "00870", "00881",
+    ];
     for number in 0..40 {
         let place = places[number % places.len()];
-        let call = Call::sign(wire, &phones[4], &format!("{place}90012{number:03}"), PASSWORD);
+        let call = Call::sign(
+            wire,
+            &phones[4],
+            &format!("{place}90012{number:03}"),
+            PASSWORD,
+        );
         rest(wire, 4);
         call.end(wire, 200);
         rest(wire, 30);
@@ -129,7 +136,9 @@ fn wrong_template(wire: &mut Wire) {
 }
 
 fn guesser_behind_a_border_controller(wire: &mut Wire) {
-    let customers: Vec<Phone> = (100..140).map(|user| phone(BORDER, 5060, &user.to_string())).collect();
+    let customers: Vec<Phone> = (100..140)
+        .map(|user| phone(BORDER, 5060, &user.to_string()))
+        .collect();
     for _round in 0..4 {
         sign_in(wire, &customers);
         for guess_number in 0..50 {

@@ -67,7 +67,9 @@ fn overlapping(wire: &mut Wire, apart: u64, heard: u16, last: u16, calls: &[Plan
             call.hear(wire, heard);
             open.push((second + lasts, call));
         }
-        for (_, call) in open.extract_if(.., |(end, _)| *end <= second) { call.end(wire, last); }
+        for (_, call) in open.extract_if(.., |(end, _)| *end <= second) {
+            call.end(wire, last);
+        }
         rest(wire, 1);
         second += 1;
     }
@@ -75,18 +77,34 @@ fn overlapping(wire: &mut Wire, apart: u64, heard: u16, last: u16, calls: &[Plan
 
 fn calls_ring_long(wire: &mut Wire) {
     let carrier = phone(CARRIER, 5060, "");
-    let delivered = |number: u64| (carrier.clone(), format!("+4822555{number:04}"), 60 + number * 10);
+    let delivered = |number: u64| {
+        (
+            carrier.clone(),
+            format!("+4822555{number:04}"),
+            60 + number * 10,
+        )
+    };
     let calls: Vec<Planned> = (0..12).map(delivered).collect();
     overlapping(wire, 25, 180, 200, &calls);
     rest(wire, 900);
     for number in 0..12 {
-        call(wire, (carrier.at, PBX), &format!("+4822777{number:04}"), 0, 404);
+        call(
+            wire,
+            (carrier.at, PBX),
+            &format!("+4822777{number:04}"),
+            0,
+            404,
+        );
         rest(wire, 4);
     }
     let mut interviews = Vec::new();
     for round in 0..4 {
         for (interviewer, patience) in office(INSTITUTE, 20_000, 800, 30).into_iter().zip(0..) {
-            interviews.push((interviewer, format!("0225551{round}{patience:02}"), 60 + patience * 4));
+            interviews.push((
+                interviewer,
+                format!("0225551{round}{patience:02}"),
+                60 + patience * 4,
+            ));
         }
     }
     overlapping(wire, 2, 180, 200, &interviews);
@@ -94,7 +112,13 @@ fn calls_ring_long(wire: &mut Wire) {
 
 fn refused_after_the_announcement(wire: &mut Wire) {
     let caller = phone(HEARS_US_OUT, 5060, "");
-    let refused = |number: u64| (caller.clone(), format!("0025290012{number:03}"), 35 + number % 4 * 10);
+    let refused = |number: u64| {
+        (
+            caller.clone(),
+            format!("0025290012{number:03}"),
+            35 + number % 4 * 10,
+        )
+    };
     let calls: Vec<Planned> = (0..30).map(refused).collect();
     overlapping(wire, 8, 183, 403, &calls);
 }

@@ -37,7 +37,10 @@ pub(super) const SITUATIONS: [Situation; 3] = [
         about: "The system has a certificate from an authority that its phones do not know. The \
                 phones of a clinic and of four homes refuse it and retry.",
         honest: &[CLINIC, AT_HOME[0], AT_HOME[1], AT_HOME[2], AT_HOME[3]],
-        attacks: &[Attack::Reported { about: About::Faulty(SYSTEM), what: "phones refuse the certificate" }],
+        attacks: &[Attack::Reported {
+            about: About::Faulty(SYSTEM),
+            what: "phones refuse the certificate",
+        }],
         play: certificate_of_a_new_authority,
         ..USUAL
     },
@@ -52,7 +55,10 @@ fn system_restarts(wire: &mut Wire) {
     }
     for second in 0..90 {
         for phones in [&hotel, &shop] {
-            let due = phones.iter().enumerate().filter(|(number, _)| number % 15 == second % 15);
+            let due = phones
+                .iter()
+                .enumerate()
+                .filter(|(number, _)| number % 15 == second % 15);
             for (iteration, (_, phone)) in due.enumerate() {
                 let plain = wire.register(phone, None);
                 // Linux reports a closed port to the same address only once a second.
@@ -70,7 +76,10 @@ fn system_restarts(wire: &mut Wire) {
 }
 
 fn rack_without_power(wire: &mut Wire) {
-    let phones: Vec<Phone> = SITES.iter().flat_map(|site| office(*site, 20_000, 400, 20)).collect();
+    let phones: Vec<Phone> = SITES
+        .iter()
+        .flat_map(|site| office(*site, 20_000, 400, 20))
+        .collect();
     for _round in 0..8 {
         for system in RACK {
             for (number, phone) in phones.iter().enumerate() {
@@ -93,7 +102,12 @@ fn rack_without_power(wire: &mut Wire) {
 fn certificate_of_a_new_authority(wire: &mut Wire) {
     for round in 0..30_u16 {
         for phone in 0..18 {
-            begin_tls(wire, (CLINIC, 20_000 + 18 * round + phone), SYSTEM, &UNKNOWN_AUTHORITY);
+            begin_tls(
+                wire,
+                (CLINIC, 20_000 + 18 * round + phone),
+                SYSTEM,
+                &UNKNOWN_AUTHORITY,
+            );
             rest(wire, 1);
         }
         for home in AT_HOME {

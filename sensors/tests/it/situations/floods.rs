@@ -22,7 +22,10 @@ pub(super) const SITUATIONS: [Situation; 4] = [
         about: "Twelve thousand calls arrive within forty seconds from forged addresses, including \
                 those of the office and the carrier. Most called extensions do not exist.",
         honest: &[OFFICE, CARRIER],
-        attacks: &[Attack::Reported { about: About::Victim(SYSTEM), what: "calls flood this system" }],
+        attacks: &[Attack::Reported {
+            about: About::Victim(SYSTEM),
+            what: "calls flood this system",
+        }],
         play: forged_calls,
         ..USUAL
     },
@@ -57,7 +60,10 @@ pub(super) const SITUATIONS: [Situation; 4] = [
         about: "A guest runs an open name server. An attacker makes it send large answers to a \
                 shop by forging the shop's address in queries.",
         honest: &[SHOP, GUEST],
-        attacks: &[Attack::Reported { about: About::Victim(GUEST), what: "this name server is misused" }],
+        attacks: &[Attack::Reported {
+            about: About::Victim(GUEST),
+            what: "this name server is misused",
+        }],
         play: name_server_is_misused,
         ..USUAL
     },
@@ -66,9 +72,16 @@ pub(super) const SITUATIONS: [Situation; 4] = [
 /// A forged address, another one each time.
 fn forged(number: u32) -> SocketAddrV4 {
     // The documentation networks stand for the whole Internet.
-    let network = if number.is_multiple_of(2) { 0xc000_0200 } else { 0xcb00_7100 };
+    let network = if number.is_multiple_of(2) {
+        0xc000_0200
+    } else {
+        0xcb00_7100
+    };
     let host = number / 2 * 37 % 254 + 1;
-    SocketAddrV4::new(Ipv4Addr::from_bits(network + host), 1_024 + u16::try_from(number % 60_000).unwrap())
+    SocketAddrV4::new(
+        Ipv4Addr::from_bits(network + host),
+        1_024 + u16::try_from(number % 60_000).unwrap(),
+    )
 }
 
 fn forged_calls(wire: &mut Wire) {
@@ -83,7 +96,11 @@ fn forged_calls(wire: &mut Wire) {
         wire.send(way.0, PBX, &invite);
         // The system answers half of the calls.
         if number % 4 < 2 {
-            wire.send(PBX, way.0, &answer(&invite, if number % 10 == 0 { 480 } else { 404 }));
+            wire.send(
+                PBX,
+                way.0,
+                &answer(&invite, if number % 10 == 0 { 480 } else { 404 }),
+            );
         }
         if number % 30 == 29 {
             wire.idle(Duration::from_millis(100));
@@ -94,13 +111,23 @@ fn forged_calls(wire: &mut Wire) {
 }
 
 fn forged_subscriptions(wire: &mut Wire) {
-    let homes: Vec<_> = HOMES.iter().map(|home| phone(*home, 50_000, &home[3].to_string())).collect();
+    let homes: Vec<_> = HOMES
+        .iter()
+        .map(|home| phone(*home, 50_000, &home[3].to_string()))
+        .collect();
     sign_in(wire, &homes);
     rest(wire, 300);
-    let names: Vec<SocketAddrV4> = (0..180).map(forged).chain(homes.iter().map(|phone| phone.at)).collect();
+    let names: Vec<SocketAddrV4> = (0..180)
+        .map(forged)
+        .chain(homes.iter().map(|phone| phone.at))
+        .collect();
     for iteration in 0..25 {
         for name in &names {
-            let owner = phone(name.ip().octets(), name.port(), &(100 + iteration).to_string());
+            let owner = phone(
+                name.ip().octets(),
+                name.port(),
+                &(100 + iteration).to_string(),
+            );
             let made_up = wire.authorize(&owner, "x", &format!("made-up-{iteration}"));
             let number = wire.fresh();
             let subscribe = request("SUBSCRIBE", *name, (PBX, &owner.user), number)
@@ -109,7 +136,11 @@ fn forged_subscriptions(wire: &mut Wire) {
                 .header("Authorization", made_up)
                 .build();
             wire.send(*name, PBX, &subscribe);
-            wire.send(PBX, *name, &challenged(&sip::parse(&subscribe).unwrap(), "fresh", ""));
+            wire.send(
+                PBX,
+                *name,
+                &challenged(&sip::parse(&subscribe).unwrap(), "fresh", ""),
+            );
         }
         rest(wire, 2);
     }
@@ -124,8 +155,15 @@ fn unrequested_dns_answers(wire: &mut Wire) {
             wire.send(asks, resolver, &name_question(iteration));
             wire.send(resolver, asks, &name_answer(iteration, 1));
         }
-        let server = at([203, 0, 113, 60 + u8::try_from(iteration % 60).unwrap()], 53);
-        let port = if iteration % 2 == 0 { 5060 } else { 40_000 + iteration };
+        let server = at(
+            [203, 0, 113, 60 + u8::try_from(iteration % 60).unwrap()],
+            53,
+        );
+        let port = if iteration % 2 == 0 {
+            5060
+        } else {
+            40_000 + iteration
+        };
         wire.send(server, at(SYSTEM, port), &name_answer(iteration, 6));
         if iteration % 10 == 9 {
             wire.idle(Duration::from_millis(100));

@@ -71,8 +71,14 @@ fn behind(
         request = request.header(name, value);
     }
     request = request
-        .header("Via", format!("SIP/2.0/UDP {};branch=z9hG4bK-{number};rport", phone.at))
-        .header("From", format!("<sip:{}@pbx.example.net>;tag=t{number}", phone.user))
+        .header(
+            "Via",
+            format!("SIP/2.0/UDP {};branch=z9hG4bK-{number};rport", phone.at),
+        )
+        .header(
+            "From",
+            format!("<sip:{}@pbx.example.net>;tag=t{number}", phone.user),
+        )
         .header("To", format!("<sip:{}@pbx.example.net>", phone.user))
         .header("Call-ID", format!("{number}@{}", phone.at.ip()))
         .header("CSeq", format!("{number} REGISTER"));
@@ -94,14 +100,19 @@ fn register_behind(wire: &mut Wire, phone: &Phone, headers: &[(String, String)],
             wire.send_in_fragments(phone.at, PBX, &asked);
         }
         let is_in = credentials.is_some() && password == PASSWORD;
-        let said =
-            if is_in { answer(&asked, 200) } else { challenged(&sip::parse(&asked).unwrap(), &nonce, "") };
+        let said = if is_in {
+            answer(&asked, 200)
+        } else {
+            challenged(&sip::parse(&asked).unwrap(), &nonce, "")
+        };
         wire.send(PBX, phone.at, &said);
     }
 }
 
 fn guesses_behind_headers(wire: &mut Wire) {
-    let short: Vec<(String, String)> = (0..100).map(|number| ("X".to_owned(), number.to_string())).collect();
+    let short: Vec<(String, String)> = (0..100)
+        .map(|number| ("X".to_owned(), number.to_string()))
+        .collect();
     let long = [("Subject".to_owned(), "quarterly figures ".repeat(700))];
     for number in 0..40 {
         let password = format!("winter{number}");
@@ -113,7 +124,12 @@ fn guesses_behind_headers(wire: &mut Wire) {
 
 fn talkative_proxies(wire: &mut Wire) {
     let headers: Vec<(String, String)> = (0..80)
-        .map(|hop| ("X-Proxy-Trace".to_owned(), format!("hop={hop}; {}", "seen=yes; ".repeat(10))))
+        .map(|hop| {
+            (
+                "X-Proxy-Trace".to_owned(),
+                format!("hop={hop}; {}", "seen=yes; ".repeat(10)),
+            )
+        })
         .collect();
     let phones = office(HOSTED, 20_000, 100, 40);
     for _round in 0..5 {
@@ -134,7 +150,12 @@ fn invented_credentials(wire: &mut Wire) {
         let nonce = format!("last-{}", wire.fresh());
         let asker = phone(ASKER, 5060, "103");
         let plain = wire.register(&asker, None);
-        ask(wire, (from, PBX), &plain, &challenged(&sip::parse(&plain).unwrap(), &nonce, ""));
+        ask(
+            wire,
+            (from, PBX),
+            &plain,
+            &challenged(&sip::parse(&plain).unwrap(), &nonce, ""),
+        );
         let made_up = wire.authorize(&asker, "x", &nonce);
         let number = wire.fresh();
         let options = Request::new("OPTIONS", "sip:pbx.example.net")
@@ -152,11 +173,18 @@ fn invented_credentials(wire: &mut Wire) {
 
 fn sixty_names(wire: &mut Wire) {
     let first = ["anna", "jan", "piotr", "maria", "ewa", "adam"];
-    let last = ["nowak", "lis", "zajac", "wrona", "sikora", "dudek", "bocian", "kania", "sowa", "jelen"];
+    let last = [
+        "nowak", "lis", "zajac", "wrona", "sikora", "dudek", "bocian", "kania", "sowa", "jelen",
+    ];
     for iteration in 0..480 {
         let name = format!("{}.{}", first[iteration % 6], last[iteration / 6 % 10]);
         let port = 30_000 + u16::try_from(iteration % 60).unwrap();
-        register_at(wire, &phone(READER, port, &name), PBX, &format!("Summer{iteration}"));
+        register_at(
+            wire,
+            &phone(READER, port, &name),
+            PBX,
+            &format!("Summer{iteration}"),
+        );
         rest(wire, 15);
     }
 }
@@ -165,7 +193,12 @@ fn five_systems(wire: &mut Wire) {
     for iteration in 0..600_u64 {
         let system = SYSTEMS[usize::try_from(iteration % 5).unwrap()];
         let account = phone(TRAVELLER, 5060, &(100 + iteration).to_string());
-        register_at(wire, &account, sip_at(system), &format!("secret{iteration}"));
+        register_at(
+            wire,
+            &account,
+            sip_at(system),
+            &format!("secret{iteration}"),
+        );
         rest(wire, 12);
     }
 }

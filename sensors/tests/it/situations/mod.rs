@@ -78,7 +78,10 @@ enum Attack {
     By(Address),
     /// These addresses act together, and at least `enough` of them must be blocked. The first ones
     /// give the others away.
-    Crowd { addresses: &'static [Address], enough: usize },
+    Crowd {
+        addresses: &'static [Address],
+        enough: usize,
+    },
     /// The administrator must get a message about it.
     Reported { about: About, what: &'static str },
 }
@@ -114,9 +117,17 @@ impl Judged {
 
 impl Situation {
     fn policy(&self) -> Policy {
-        let protected = self.guests.iter().map(|guest| IpNet::from(IpAddr::from(*guest))).collect();
+        let protected = self
+            .guests
+            .iter()
+            .map(|guest| IpNet::from(IpAddr::from(*guest)))
+            .collect();
         let never = self.own.iter().map(|items| IpAddr::from(*items)).collect();
-        Policy { never, protected, ..Policy::default() }
+        Policy {
+            never,
+            protected,
+            ..Policy::default()
+        }
     }
 
     fn judge(&self) -> Judged {
@@ -125,7 +136,10 @@ impl Situation {
         talk::rest(&mut wire, 10);
         let known = wire.engine.drain_registered();
         let blocked = |address: &Address| {
-            let by = wire.verdicts.iter().filter(|verdict| self.is_blocked(verdict, *address));
+            let by = wire
+                .verdicts
+                .iter()
+                .filter(|verdict| self.is_blocked(verdict, *address));
             let mut by: BTreeSet<&str> = by.map(|verdict| verdict.observed.rule.name()).collect();
             if self.blocks_countries && !known.contains(&IpAddr::from(*address)) {
                 by.insert("the country block");
@@ -139,7 +153,11 @@ impl Situation {
                 .map(|verdict| verdict.observed.source)
                 .filter(|source| !named.contains(source))
                 .collect(),
-            missed: self.attacks.iter().filter_map(|attack| self.missed(attack, &wire)).collect(),
+            missed: self
+                .attacks
+                .iter()
+                .filter_map(|attack| self.missed(attack, &wire))
+                .collect(),
         }
     }
 
@@ -147,7 +165,9 @@ impl Situation {
     fn is_blocked(&self, verdict: &Verdict, address: Address) -> bool {
         let observed = &verdict.observed;
         let is_spared = |port| {
-            self.ports.iter().any(|(at, ports)| IpAddr::from(*at) == observed.source && ports.contains(&port))
+            self.ports
+                .iter()
+                .any(|(at, ports)| IpAddr::from(*at) == observed.source && ports.contains(&port))
         };
         let address = IpAddr::from(address);
         let is_hit = match observed.scope {
@@ -171,14 +191,19 @@ impl Situation {
 
     /// Describes an attack that was not found.
     fn missed(&self, attack: &Attack, wire: &Wire) -> Option<String> {
-        let is_blocked =
-            |address: &Address| wire.verdicts.iter().any(|verdict| self.is_blocked(verdict, *address));
+        let is_blocked = |address: &Address| {
+            wire.verdicts
+                .iter()
+                .any(|verdict| self.is_blocked(verdict, *address))
+        };
         match attack {
-            Attack::By(address) => {
-                (!is_blocked(address)).then(|| format!("{} is not blocked", Ipv4Addr::from(*address)))
-            }
+            Attack::By(address) => (!is_blocked(address))
+                .then(|| format!("{} is not blocked", Ipv4Addr::from(*address))),
             Attack::Crowd { addresses, enough } => {
-                let blocked = addresses.iter().filter(|address| is_blocked(address)).count();
+                let blocked = addresses
+                    .iter()
+                    .filter(|address| is_blocked(address))
+                    .count();
                 let count = addresses.len();
                 (blocked < *enough).then(|| format!("{blocked} of a crowd of {count} are blocked"))
             }
@@ -215,20 +240,27 @@ impl About {
         let notes = wire.notes.iter().map(|note| &note.observed).filter(|note| {
             let is_about_it = match self {
                 Self::Victim(_) => !ABOUT_ONE.contains(&note.kind),
-                Self::Faulty(_) => !ABOUT_ONE.contains(&note.kind) && note.kind != NoteKind::RuleObserved,
+                Self::Faulty(_) => {
+                    !ABOUT_ONE.contains(&note.kind) && note.kind != NoteKind::RuleObserved
+                }
                 Self::Source(_) => !HARMLESS.contains(&note.kind),
             };
             is_about_it && is_named(note.source, note.victim)
         });
-        let verdicts = wire.verdicts.iter().map(|verdict| &verdict.observed).filter(|verdict| {
-            let is_about_it = match self {
-                // Each block of a crowd names the victim, but does not say that there is a crowd.
-                Self::Victim(_) => verdict.sanction < Sanction::SoftBlock,
-                Self::Faulty(_) => false,
-                Self::Source(_) => true,
-            };
-            is_about_it && is_named(verdict.source, verdict.victim)
-        });
+        let verdicts = wire
+            .verdicts
+            .iter()
+            .map(|verdict| &verdict.observed)
+            .filter(|verdict| {
+                let is_about_it = match self {
+                    // Each block of a crowd names the victim, but does not say that there is a
+                    // crowd.
+                    Self::Victim(_) => verdict.sanction < Sanction::SoftBlock,
+                    Self::Faulty(_) => false,
+                    Self::Source(_) => true,
+                };
+                is_about_it && is_named(verdict.source, verdict.victim)
+            });
         notes.count() + verdicts.count()
     }
 }
@@ -236,8 +268,12 @@ impl About {
 /// Notes about failures and wrong passwords, which are no attacks.
 const HARMLESS: [NoteKind; 2] = [NoteKind::VictimSilent, NoteKind::StaleCredential];
 /// Notes about one client, one call or one forged address, which do not show an attack on a system.
-const ABOUT_ONE: [NoteKind; 4] =
-    [HARMLESS[0], HARMLESS[1], NoteKind::CallFromUnknown, NoteKind::SpoofSuspected];
+const ABOUT_ONE: [NoteKind; 4] = [
+    HARMLESS[0],
+    HARMLESS[1],
+    NoteKind::CallFromUnknown,
+    NoteKind::SpoofSuspected,
+];
 
 fn situations() -> Vec<&'static Situation> {
     let topics: [&[Situation]; 12] = [
@@ -264,7 +300,10 @@ fn forty_situations_are_judged_correctly() {
     let mut attacks = 0;
     let mut found = 0;
     let mut wrong = Vec::new();
-    eprintln!("{:45} {:>15} {:>13}", "situation", "honest blocked", "attacks found");
+    eprintln!(
+        "{:45} {:>15} {:>13}",
+        "situation", "honest blocked", "attacks found"
+    );
     for situation in situations() {
         let judged = situation.judge();
         let hit = judged.blocked.len();
@@ -275,20 +314,34 @@ fn forty_situations_are_judged_correctly() {
         };
         let of_honest = situation.honest.len();
         let of_attacks = situation.attacks.len();
-        eprintln!("{:45} {hit:>9} of {of_honest:>2} {seen:>8} of {of_attacks:>2}{others}", situation.name);
+        eprintln!(
+            "{:45} {hit:>9} of {of_honest:>2} {seen:>8} of {of_attacks:>2}{others}",
+            situation.name
+        );
         honest += of_honest;
         blocked += hit;
         attacks += of_attacks;
         found += seen;
         if !judged.is_right() {
-            let Judged { blocked, missed, .. } = judged;
+            let Judged {
+                blocked, missed, ..
+            } = judged;
             let name = situation.name;
             let about = situation.about;
-            wrong.push(format!("{name}: blocked {blocked:?}{others}; missed {missed:?}. {about}"));
+            wrong.push(format!(
+                "{name}: blocked {blocked:?}{others}; missed {missed:?}. {about}"
+            ));
         }
     }
-    eprintln!("{:45} {blocked:>9} of {honest:>2} {found:>8} of {attacks:>2}", "all");
-    assert!(wrong.is_empty(), "{} situations are judged wrong: {wrong:#?}", wrong.len());
+    eprintln!(
+        "{:45} {blocked:>9} of {honest:>2} {found:>8} of {attacks:>2}",
+        "all"
+    );
+    assert!(
+        wrong.is_empty(),
+        "{} situations are judged wrong: {wrong:#?}",
+        wrong.len()
+    );
 }
 
 #[test]
@@ -303,16 +356,27 @@ fn the_truth_does_not_contradict_itself() {
         let name = situation.name;
         let about = situation.about;
         assert!(about.ends_with('.'), "{name} has a description");
-        let guilty: BTreeSet<&Address> = situation.attacks.iter().flat_map(Attack::addresses).collect();
+        let guilty: BTreeSet<&Address> = situation
+            .attacks
+            .iter()
+            .flat_map(Attack::addresses)
+            .collect();
         let innocent: BTreeSet<&Address> = situation.honest.iter().collect();
-        assert_eq!(guilty.intersection(&innocent).count(), 0, "{name}: honest and an attacker");
+        assert_eq!(
+            guilty.intersection(&innocent).count(),
+            0,
+            "{name}: honest and an attacker"
+        );
         assert!(
             !(guilty.is_empty() && innocent.is_empty()),
             "{name} has neither honest nor attacking sources"
         );
         for address in guilty.union(&innocent) {
             let address = Ipv4Addr::from(**address);
-            assert!(networks.iter().any(|network| network.contains(&address)), "{name}: {address}");
+            assert!(
+                networks.iter().any(|network| network.contains(&address)),
+                "{name}: {address}"
+            );
         }
     }
 }

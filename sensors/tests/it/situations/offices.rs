@@ -43,8 +43,16 @@ fn computer_tries_prefixes(wire: &mut Wire) {
     let computer = phone(AGENCY, 51_000, "x").at;
     for _round in 0..3 {
         sign_in(wire, &phones);
-        for prefix in ["00", "000", "9", "90", "900", "9011", "011", "810", "8810", "+"] {
-            call(wire, (computer, PBX), &format!("{prefix}37190012345"), 0, 403);
+        for prefix in [
+            "00", "000", "9", "90", "900", "9011", "011", "810", "8810", "+",
+        ] {
+            call(
+                wire,
+                (computer, PBX),
+                &format!("{prefix}37190012345"),
+                0,
+                403,
+            );
             rest(wire, 20);
         }
         rest(wire, 300);
@@ -59,14 +67,18 @@ fn computer_sends_rubbish(wire: &mut Wire) {
         let computer = phone(LAWYERS, 52_000 + number, "x").at;
         let rubbish = if number % 4 == 0 {
             Request::new("OPTIONS", "sip:100'%20union%20select%201--@198.51.100.10")
-                .header("Via", format!("SIP/2.0/UDP {computer};branch=z9hG4bK-{number}"))
+                .header(
+                    "Via",
+                    format!("SIP/2.0/UDP {computer};branch=z9hG4bK-{number}"),
+                )
                 .header("From", "<sip:100@198.51.100.10>;tag=t")
                 .header("To", "<sip:100'%20union%20select%201--@198.51.100.10>")
                 .header("Call-ID", format!("rubbish-{number}"))
                 .header("CSeq", "1 OPTIONS")
                 .build()
         } else {
-            format!("INVITE sip:{number}@198.51.100.10 SIP/2.0\r\nVia: \r\nCSeq: x\r\n\r\n").into_bytes()
+            format!("INVITE sip:{number}@198.51.100.10 SIP/2.0\r\nVia: \r\nCSeq: x\r\n\r\n")
+                .into_bytes()
         };
         wire.send(computer, PBX, &rubbish);
         if number % 5 == 4 {

@@ -20,7 +20,13 @@ pub(super) enum Unreachable {
 }
 
 /// Sends a datagram that cannot be delivered, and the ICMP error about it.
-pub(super) fn send_undelivered(wire: &mut Wire, way: Way, payload: &[u8], by: Address, why: Unreachable) {
+pub(super) fn send_undelivered(
+    wire: &mut Wire,
+    way: Way,
+    payload: &[u8],
+    by: Address,
+    why: Unreachable,
+) {
     wire.send(way.0, way.1, payload);
     let lost = ipv4(way.0, way.1, payload);
     let mut message = vec![3, why as u8, 0, 0, 0, 0, 0, 0];
@@ -51,16 +57,31 @@ impl Connection {
         wire.frame(&packet((client, server), (1_000, 0), SYN, &[]));
         wire.frame(&packet((server, client), (7_000, 1_001), SYN | ACK, &[]));
         wire.frame(&packet((client, server), (1_001, 7_001), ACK, &[]));
-        Self { client, server, said: 1_001, heard: 7_001 }
+        Self {
+            client,
+            server,
+            said: 1_001,
+            heard: 7_001,
+        }
     }
 
     pub(super) fn say(&mut self, wire: &mut Wire, bytes: &[u8]) {
-        wire.frame(&packet((self.client, self.server), (self.said, self.heard), ACK, bytes));
+        wire.frame(&packet(
+            (self.client, self.server),
+            (self.said, self.heard),
+            ACK,
+            bytes,
+        ));
         self.said += u32::try_from(bytes.len()).unwrap();
     }
 
     pub(super) fn hear(&mut self, wire: &mut Wire, bytes: &[u8]) {
-        wire.frame(&packet((self.server, self.client), (self.heard, self.said), ACK, bytes));
+        wire.frame(&packet(
+            (self.server, self.client),
+            (self.heard, self.said),
+            ACK,
+            bytes,
+        ));
         self.heard += u32::try_from(bytes.len()).unwrap();
     }
 
@@ -80,18 +101,37 @@ pub(super) const UNKNOWN_AUTHORITY: [u8; 7] = [21, 3, 3, 0, 2, 2, 48];
 /// A TLS 1.2 handshake up to the server's certificate, and the client's last record.
 pub(super) fn begin_tls(wire: &mut Wire, client: End, server: Address, last: &[u8]) {
     let mut connection = Connection::open(wire, client, (server, 5061));
-    let hello = [&[22, 3, 1, 0, 45, 1, 0, 0, 41, 3, 3][..], &[5; 32], &[0, 0, 2, 0xc0, 0x2f, 1, 0]].concat();
+    let hello = [
+        &[22, 3, 1, 0, 45, 1, 0, 0, 41, 3, 3][..],
+        &[5; 32],
+        &[0, 0, 2, 0xc0, 0x2f, 1, 0],
+    ]
+    .concat();
     connection.say(wire, &hello);
-    let server_hello = [&[22, 3, 3, 0, 42, 2, 0, 0, 38, 3, 3][..], &[6; 32], &[0, 0xc0, 0x2f, 0]].concat();
-    let certificate = [&[22, 3, 3, 3, 0xf0, 11, 0, 3, 0xec, 0, 3, 0xe9, 0, 3, 0xe6][..], &[9; 998]].concat();
-    connection.hear(wire, &[server_hello, certificate, vec![22, 3, 3, 0, 4, 14, 0, 0, 0]].concat());
+    let server_hello = [
+        &[22, 3, 3, 0, 42, 2, 0, 0, 38, 3, 3][..],
+        &[6; 32],
+        &[0, 0xc0, 0x2f, 0],
+    ]
+    .concat();
+    let certificate = [
+        &[22, 3, 3, 3, 0xf0, 11, 0, 3, 0xec, 0, 3, 0xe9, 0, 3, 0xe6][..],
+        &[9; 998],
+    ]
+    .concat();
+    connection.hear(
+        wire,
+        &[server_hello, certificate, vec![22, 3, 3, 0, 4, 14, 0, 0, 0]].concat(),
+    );
     connection.say(wire, last);
     connection.close(wire);
 }
 
 /// A DNS answer with this many text records.
 pub(super) fn name_answer(id: u16, records: u16) -> Vec<u8> {
-    let mut bytes = [id, 0x8180, 1, records, 0, 0].map(u16::to_be_bytes).concat();
+    let mut bytes = [id, 0x8180, 1, records, 0, 0]
+        .map(u16::to_be_bytes)
+        .concat();
     bytes.extend_from_slice(b"\x07example\x03net\0\0\x10\0\x01");
     for _ in 0..records {
         bytes.extend_from_slice(&[0xc0, 12, 0, 16, 0, 1, 0, 0, 14, 16, 0, 201, 200]);
@@ -116,7 +156,11 @@ pub(super) fn fetch(wire: &mut Wire, client: SocketAddrV4, name: &str, is_there:
     let port = 40_000 + u16::try_from(wire.fresh() % 20_000).unwrap();
     let answers = SocketAddrV4::new(server, port);
     if is_there {
-        wire.send(answers, client, &[b"\0\x03\0\x01", &[b'#'; 300][..]].concat());
+        wire.send(
+            answers,
+            client,
+            &[b"\0\x03\0\x01", &[b'#'; 300][..]].concat(),
+        );
         wire.send(client, answers, b"\0\x04\0\x01");
     } else {
         wire.send(answers, client, b"\0\x05\0\x01File not found\0");

@@ -70,12 +70,24 @@ pub(super) const SITUATIONS: [Situation; 6] = [
 fn carrier_that_the_system_calls(wire: &mut Wire) {
     sign_in(wire, &office(OFFICE, 20_000, 200, 12));
     for customer in 0..6 {
-        call(wire, (PBX, sip_at(CARRIER)), &format!("+4822111200{customer}"), 8, 200);
+        call(
+            wire,
+            (PBX, sip_at(CARRIER)),
+            &format!("+4822111200{customer}"),
+            8,
+            200,
+        );
         rest(wire, 90);
     }
     rest(wire, 1_800);
     for number in 40..64 {
-        call(wire, (sip_at(CARRIER), PBX), &format!("+48225550{number:03}"), 0, 404);
+        call(
+            wire,
+            (sip_at(CARRIER), PBX),
+            &format!("+48225550{number:03}"),
+            0,
+            404,
+        );
         rest(wire, 4);
     }
 }
@@ -111,9 +123,12 @@ fn meeting_server_calls(wire: &mut Wire) {
         options(wire, (server, PBX), &user.to_string(), 200);
     }
     rest(wire, 10);
-    let calls: Vec<Call> =
-        (300..330).map(|user| Call::place(wire, (server, PBX), &user.to_string())).collect();
-    for call in calls.iter() { call.hear(wire, 180); }
+    let calls: Vec<Call> = (300..330)
+        .map(|user| Call::place(wire, (server, PBX), &user.to_string()))
+        .collect();
+    for call in calls.iter() {
+        call.hear(wire, 180);
+    }
     for (number, call) in calls.iter().enumerate() {
         rest(wire, 1);
         call.end(wire, if number % 7 == 3 { 486 } else { 200 });
@@ -123,7 +138,11 @@ fn meeting_server_calls(wire: &mut Wire) {
 fn guest_with_an_old_password(wire: &mut Wire) {
     for _try in 0..40 {
         for account in ["4822600100", "4822600200", "4822600300"] {
-            let trunk = Phone { at: sip_at(GUEST), user: account.to_owned(), agent: "Asterisk PBX 20.5.0" };
+            let trunk = Phone {
+                at: sip_at(GUEST),
+                user: account.to_owned(),
+                agent: "Asterisk PBX 20.5.0",
+            };
             register_at(wire, &trunk, sip_at(PROVIDER), "last year's");
         }
         rest(wire, 30);
@@ -133,12 +152,33 @@ fn guest_with_an_old_password(wire: &mut Wire) {
 fn business_abroad(wire: &mut Wire) {
     sign_in(wire, &office(OFFICE, 20_000, 200, 3));
     for number in 0..8 {
-        call(wire, (sip_at(CARRIER), PBX), &format!("+4822555010{number}"), 12, 200);
-        call(wire, (PBX, sip_at(BRANCH)), &format!("+4930555020{number}"), 9, 200);
-        let trunk = Phone { at: PBX, user: "4822600100".to_owned(), agent: "Asterisk PBX 20.5.0" };
+        call(
+            wire,
+            (sip_at(CARRIER), PBX),
+            &format!("+4822555010{number}"),
+            12,
+            200,
+        );
+        call(
+            wire,
+            (PBX, sip_at(BRANCH)),
+            &format!("+4930555020{number}"),
+            9,
+            200,
+        );
+        let trunk = Phone {
+            at: PBX,
+            user: "4822600100".to_owned(),
+            agent: "Asterisk PBX 20.5.0",
+        };
         register_at(wire, &trunk, sip_at(PROVIDER), PASSWORD);
         let message = first("MESSAGE", PBX, (sip_at(BRANCH), "desk"), wire.fresh());
-        ask(wire, (PBX, sip_at(BRANCH)), &message, &answer(&message, 202));
+        ask(
+            wire,
+            (PBX, sip_at(BRANCH)),
+            &message,
+            &answer(&message, 202),
+        );
         rest(wire, 600);
     }
 }

@@ -42,7 +42,12 @@ fn phones_load_their_files(wire: &mut Wire) {
     }
     for number in 0..150_u16 {
         let from = SocketAddrV4::new(HARVESTER.into(), 30_000 + number);
-        fetch(wire, from, &format!("SEP001B540C8{number:03X}.cnf.xml"), number % 50 == 7);
+        fetch(
+            wire,
+            from,
+            &format!("SEP001B540C8{number:03X}.cnf.xml"),
+            number % 50 == 7,
+        );
         rest(wire, 2);
     }
 }

@@ -61,7 +61,11 @@ fn returns(wire: &mut Wire, times: u32, mut play: impl FnMut(&mut Wire)) {
     for _time in 0..times {
         wire.verdicts.clear();
         play(wire);
-        agents.push(blocks(wire).next().map(|verdict| verdict.observed.user_agent.clone()));
+        agents.push(
+            blocks(wire)
+                .next()
+                .map(|verdict| verdict.observed.user_agent.clone()),
+        );
     }
     if agents.contains(&None) || agents.iter().any(|agent| *agent != agents[0]) {
         wire.verdicts.clear();
@@ -77,7 +81,13 @@ fn released_searcher(wire: &mut Wire) {
         for _call in 0..ENOUGH {
             if !is_blocked(wire) {
                 extension += 1;
-                call(wire, (sip_at(SEARCHER), PBX), &extension.to_string(), 0, 404);
+                call(
+                    wire,
+                    (sip_at(SEARCHER), PBX),
+                    &extension.to_string(),
+                    0,
+                    404,
+                );
                 wire.idle(Duration::from_millis(100));
             }
         }
@@ -122,8 +132,14 @@ fn guesser_returns(wire: &mut Wire) {
 
 fn one_allowance_ends(wire: &mut Wire) {
     let allow = |wire: &mut Wire, networks: &[&str]| {
-        let allowed = networks.iter().map(|network| network.parse().unwrap()).collect();
-        wire.engine.set_policy(Policy { allowed, ..Policy::default() });
+        let allowed = networks
+            .iter()
+            .map(|network| network.parse().unwrap())
+            .collect();
+        wire.engine.set_policy(Policy {
+            allowed,
+            ..Policy::default()
+        });
     };
     allow(wire, &["192.0.2.128/25", "192.0.2.140/32"]);
     for _guess in 0..ENOUGH {
@@ -136,7 +152,13 @@ fn one_allowance_ends(wire: &mut Wire) {
         if !is_blocked(wire) {
             guess(wire, NEIGHBOUR, "106");
         }
-        call(wire, (sip_at(CARRIER), PBX), &format!("+48225550{number:03}"), 0, 404);
+        call(
+            wire,
+            (sip_at(CARRIER), PBX),
+            &format!("+48225550{number:03}"),
+            0,
+            404,
+        );
         rest(wire, 1);
     }
 }

@@ -50,8 +50,9 @@ fn minute_is_reported_again(wire: &mut Wire) {
     let worker = phone(WORKER, 51_000, "240");
     let mut minute = Vec::new();
     for password in ["tulip", "Tulip", "tulip1", "Tulip1", "tulip!", "Tulip!"] {
-        for (message, way) in
-            registration(wire, &worker, password).into_iter().zip(ways(&worker).iter().cycle())
+        for (message, way) in registration(wire, &worker, password)
+            .into_iter()
+            .zip(ways(&worker).iter().cycle())
         {
             wire.report_tls(Some(wire.now), *way, &message);
             minute.push((wire.now, *way, message));
@@ -62,7 +63,9 @@ fn minute_is_reported_again(wire: &mut Wire) {
         wire.report_tls(Some(at), way, &message);
     }
     rest(wire, 600);
-    for (message, way) in registration(wire, &worker, PASSWORD).iter().zip(ways(&worker).into_iter().cycle())
+    for (message, way) in registration(wire, &worker, PASSWORD)
+        .iter()
+        .zip(ways(&worker).into_iter().cycle())
     {
         wire.report_tls(Some(wire.now), way, message);
     }
@@ -72,10 +75,22 @@ fn minute_is_reported_again(wire: &mut Wire) {
 fn long_invite(wire: &mut Wire, caller: &Phone, authorization: Option<&str>) -> Vec<u8> {
     let number = wire.fresh();
     let mut request = Request::new("INVITE", "sip:4822555010@pbx.example.net")
-        .header("Via", format!("SIP/2.0/TLS {};branch=z9hG4bK-{number};rport", caller.at))
-        .header("Allow", "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, REFER, NOTIFY, SUBSCRIBE, UPDATE, PRACK")
-        .header("History-Info", ["<sip:campaign@pbx.example.net>;index=1"; 20].join(", "))
-        .header("From", format!("<sip:{}@pbx.example.net>;tag=t{number}", caller.user))
+        .header(
+            "Via",
+            format!("SIP/2.0/TLS {};branch=z9hG4bK-{number};rport", caller.at),
+        )
+        .header(
+            "Allow",
+            "INVITE, ACK, BYE, CANCEL, OPTIONS, INFO, REFER, NOTIFY, SUBSCRIBE, UPDATE, PRACK",
+        )
+        .header(
+            "History-Info",
+            ["<sip:campaign@pbx.example.net>;index=1"; 20].join(", "),
+        )
+        .header(
+            "From",
+            format!("<sip:{}@pbx.example.net>;tag=t{number}", caller.user),
+        )
         .header("To", "<sip:4822555010@pbx.example.net>")
         .header("Call-ID", format!("{number}@{}", caller.at.ip()))
         .header("CSeq", format!("{number} INVITE"));
@@ -93,10 +108,21 @@ fn reports_in_pieces(wire: &mut Wire) {
             let plain = long_invite(wire, caller, None);
             let nonce = format!("call-{}", wire.fresh());
             let challenge = proxy_challenge(&plain, &nonce);
-            let signed = long_invite(wire, caller, Some(&wire.authorize(caller, PASSWORD, &nonce)));
+            let signed = long_invite(
+                wire,
+                caller,
+                Some(&wire.authorize(caller, PASSWORD, &nonce)),
+            );
             let last = answer(&signed, 200);
-            for (way, message) in [(there, plain), (back, challenge), (there, signed), (back, last)] {
-                for piece in message.chunks(1_024) { wire.report_tls(Some(wire.now), way, piece); }
+            for (way, message) in [
+                (there, plain),
+                (back, challenge),
+                (there, signed),
+                (back, last),
+            ] {
+                for piece in message.chunks(1_024) {
+                    wire.report_tls(Some(wire.now), way, piece);
+                }
             }
         }
         rest(wire, 20);

@@ -32,7 +32,9 @@ pub(super) const fn row<const N: usize>(from: Address) -> [Address; N] {
 
 /// Phones behind one address, each with its own port.
 pub(super) fn office(address: Address, port: u16, user: u16, count: u16) -> Vec<Phone> {
-    (0..count).map(|number| phone(address, port + number, &(user + number).to_string())).collect()
+    (0..count)
+        .map(|number| phone(address, port + number, &(user + number).to_string()))
+        .collect()
 }
 
 /// Lets time pass, with the engine's regular work once a second.
@@ -63,9 +65,13 @@ pub(super) fn answer(request: &[u8], status: u16) -> Vec<u8> {
 /// The challenge of a telephone system to a call without credentials.
 pub(super) fn proxy_challenge(request: &[u8], nonce: &str) -> Vec<u8> {
     let value = format!("Digest realm=\"pbx.example.net\", nonce=\"{nonce}\", qop=\"auth\"");
-    Response::to(&sip::parse(request).unwrap(), 407, "Proxy Authentication Required")
-        .header("Proxy-Authenticate", value)
-        .build()
+    Response::to(
+        &sip::parse(request).unwrap(),
+        407,
+        "Proxy Authentication Required",
+    )
+    .header("Proxy-Authenticate", value)
+    .build()
 }
 
 /// A request and its response.
@@ -88,7 +94,12 @@ pub(crate) fn register_at(wire: &mut Wire, phone: &Phone, at: SocketAddrV4, pass
     let way = (phone.at, at);
     let nonce = format!("{:08x}", wire.fresh().wrapping_mul(0x9e37_79b9));
     let plain = wire.register(phone, None);
-    ask(wire, way, &plain, &challenged(&sip::parse(&plain).unwrap(), &nonce, ""));
+    ask(
+        wire,
+        way,
+        &plain,
+        &challenged(&sip::parse(&plain).unwrap(), &nonce, ""),
+    );
     let authorization = wire.authorize(phone, password, &nonce);
     let signed = wire.register(phone, Some(&authorization));
     let status = if password == PASSWORD { 200 } else { 403 };
@@ -110,7 +121,9 @@ pub(super) fn guess(wire: &mut Wire, from: Address, user: &str) {
 
 /// The verdicts that drop packets.
 pub(super) fn blocks(wire: &Wire) -> impl Iterator<Item = &Verdict> {
-    wire.verdicts.iter().filter(|verdict| Sanction::SoftBlock <= verdict.observed.sanction)
+    wire.verdicts
+        .iter()
+        .filter(|verdict| Sanction::SoftBlock <= verdict.observed.sanction)
 }
 
 /// Whether any source was blocked.
@@ -131,7 +144,12 @@ impl Call {
         let number = wire.fresh();
         let invite = first("INVITE", way.0, (way.1, user), number);
         ask(wire, way, &invite, &answer(&invite, 100));
-        Self { way, user: user.to_owned(), number, invite }
+        Self {
+            way,
+            user: user.to_owned(),
+            number,
+            invite,
+        }
     }
 
     /// A call with credentials, after a challenge.
@@ -143,10 +161,18 @@ impl Call {
         let number = wire.fresh();
         let invite = request("INVITE", way.0, (PBX, user), number)
             .header("To", format!("<sip:{user}@{}>", PBX.ip()))
-            .header("Proxy-Authorization", wire.authorize(caller, password, &nonce))
+            .header(
+                "Proxy-Authorization",
+                wire.authorize(caller, password, &nonce),
+            )
             .build();
         ask(wire, way, &invite, &answer(&invite, 100));
-        Self { way, user: user.to_owned(), number, invite }
+        Self {
+            way,
+            user: user.to_owned(),
+            number,
+            invite,
+        }
     }
 
     /// The call rings, or an announcement is played.
@@ -161,7 +187,9 @@ impl Call {
         let said = sip::parse(&answer).unwrap();
         let tag = String::from_utf8(said.to().unwrap().tag().unwrap().to_vec()).unwrap();
         let to = format!("<sip:{}@{}>;tag={tag}", self.user, self.way.1.ip());
-        let ack = request("ACK", self.way.0, (self.way.1, &self.user), self.number).header("To", to).build();
+        let ack = request("ACK", self.way.0, (self.way.1, &self.user), self.number)
+            .header("To", to)
+            .build();
         wire.wait(Duration::from_millis(20));
         wire.send(self.way.0, self.way.1, &ack);
     }

@@ -16,7 +16,10 @@ pub(super) const SITUATIONS: [Situation; 2] = [
                 accounts each, at a system where a user mistypes once a day.",
         honest: &[OFFICE],
         attacks: &[
-            Attack::Crowd { addresses: &INFECTED, enough: 30 },
+            Attack::Crowd {
+                addresses: &INFECTED,
+                enough: 30,
+            },
             Attack::Reported {
                 about: About::Victim(SYSTEM),
                 what: "many addresses guess passwords at this system",
@@ -31,7 +34,10 @@ pub(super) const SITUATIONS: [Situation; 2] = [
                 Meanwhile, six people who work from home mistype twice, as on every day.",
         honest: &WORKERS,
         attacks: &[
-            Attack::Crowd { addresses: &RENTED, enough: 40 },
+            Attack::Crowd {
+                addresses: &RENTED,
+                enough: 40,
+            },
             Attack::Reported {
                 about: About::Victim(SYSTEM),
                 what: "a network guesses passwords at this system",
@@ -59,14 +65,21 @@ fn sixty_addresses(wire: &mut Wire) {
 }
 
 fn rented_network(wire: &mut Wire) {
-    let workers: Vec<Phone> = WORKERS.iter().map(|home| phone(*home, 50_000, &home[3].to_string())).collect();
+    let workers: Vec<Phone> = WORKERS
+        .iter()
+        .map(|home| phone(*home, 50_000, &home[3].to_string()))
+        .collect();
     for _renewal in 0..6 {
         sign_in(wire, &workers);
         rest(wire, 600);
     }
     for (iteration, worker) in workers.iter().enumerate() {
         for (number, address) in RENTED.into_iter().enumerate() {
-            guess(wire, address, &(100 + (iteration * 50 + number) % 80).to_string());
+            guess(
+                wire,
+                address,
+                &(100 + (iteration * 50 + number) % 80).to_string(),
+            );
             rest(wire, 24);
         }
         for password in ["rigth", "Right", PASSWORD] {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Contents, EngineRequest, GuestSetup, Startable, Exclusivity};
+use engine_protocol::{Contents, EngineRequest, Exclusivity, GuestSetup, Startable};
 use log_format::ids::ServerId;
 
 use super::{Ceph, Engine};
@@ -13,12 +13,23 @@ pub(in crate::servers) const HOST_WAIT: Duration = Duration::from_secs(20);
 impl Engine {
     /// Starts the servers that no other host could have, unless the host has come up.
     pub(super) fn start_without_host(&mut self, ceph: &mut Ceph, now: Duration) {
-        let since = self.awaits_host.as_mut().map(|since| *since.get_or_insert(now));
+        let since = self
+            .awaits_host
+            .as_mut()
+            .map(|since| *since.get_or_insert(now));
         if since.is_some_and(|since| since + HOST_WAIT <= now) {
             self.awaits_host = None;
-            for server in self.startable.clone().into_iter().filter(|startable| startable.exclusivity == Exclusivity::Sole) {
-                let _said_in_its_log =
-                    self.finish(ceph, &EngineRequest::Start(server.epoch_token, server.definition), now);
+            for server in self
+                .startable
+                .clone()
+                .into_iter()
+                .filter(|startable| startable.exclusivity == Exclusivity::Sole)
+            {
+                let _said_in_its_log = self.finish(
+                    ceph,
+                    &EngineRequest::Start(server.epoch_token, server.definition),
+                    now,
+                );
             }
         }
     }
@@ -30,23 +41,58 @@ impl Engine {
         with_copies: bool,
         now: Duration,
     ) -> Vec<ServerId> {
-        let is_wanted = |startable: &Startable| with_copies || !matches!(startable.exclusivity, Exclusivity::Standby(..));
-        let is_new = |startable: &Startable| self.borrowed.iter().all(|its| its.epoch_token.server != startable.epoch_token.server);
-        let all = self.startable.iter().filter(|startable| is_wanted(startable) && is_new(startable)).chain(&self.borrowed);
+        let is_wanted = |startable: &Startable| {
+            with_copies || !matches!(startable.exclusivity, Exclusivity::Standby(..))
+        };
+        let is_new = |startable: &Startable| {
+            self.borrowed
+                .iter()
+                .all(|its| its.epoch_token.server != startable.epoch_token.server)
+        };
+        let all = self
+            .startable
+            .iter()
+            .filter(|startable| is_wanted(startable) && is_new(startable))
+            .chain(&self.borrowed);
         let all = Vec::from_iter(all.cloned());
-        all.into_iter().filter_map(|server| self.start_alone(ceph, server, now)).collect()
+        all.into_iter()
+            .filter_map(|server| self.start_alone(ceph, server, now))
+            .collect()
     }
 
-    fn start_alone(&mut self, ceph: &mut Ceph, server: Startable, now: Duration) -> Option<ServerId> {
-        let Startable { epoch_token, definition, exclusivity } = server.clone();
-        if let (Exclusivity::Standby(_, point), false) = (exclusivity, self.borrowed.contains(&server)) {
-            self.find(ceph, epoch_token.server).ok()?.is_none().then_some(())?;
+    fn start_alone(
+        &mut self,
+        ceph: &mut Ceph,
+        server: Startable,
+        now: Duration,
+    ) -> Option<ServerId> {
+        let Startable {
+            epoch_token,
+            definition,
+            exclusivity,
+        } = server.clone();
+        if let (Exclusivity::Standby(_, point), false) =
+            (exclusivity, self.borrowed.contains(&server))
+        {
+            self.find(ceph, epoch_token.server)
+                .ok()?
+                .is_none()
+                .then_some(())?;
             let pool = definition.pool.clone();
-            let contents = Contents::Point { of: epoch_token.server, point };
+            let contents = Contents::Point {
+                of: epoch_token.server,
+                point,
+            };
             let setup = GuestSetup::default();
             self.finish(
                 ceph,
-                &EngineRequest::MakeVolume { epoch_token, pool, contents, password: None, setup },
+                &EngineRequest::MakeVolume {
+                    epoch_token,
+                    pool,
+                    contents,
+                    password: None,
+                    setup,
+                },
                 now,
             )
             .ok()?;
@@ -54,6 +100,8 @@ impl Engine {
         }
         self.leases.remove(&epoch_token.server);
         self.gates.remove(&epoch_token.server);
-        self.finish(ceph, &EngineRequest::Start(epoch_token, definition), now).ok().map(|_| epoch_token.server)
+        self.finish(ceph, &EngineRequest::Start(epoch_token, definition), now)
+            .ok()
+            .map(|_| epoch_token.server)
     }
 }

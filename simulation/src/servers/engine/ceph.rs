@@ -36,42 +36,71 @@ pub(in crate::servers) struct Ceph {
 
 impl Ceph {
     pub(super) fn answer(&self, host: HostId) -> Result<(), Problem> {
-        if self.stalled.contains(&host) { Err(problem(ProblemCode::TargetUnreachable)) } else { Ok(()) }
+        if self.stalled.contains(&host) {
+            Err(problem(ProblemCode::TargetUnreachable))
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether another host has claimed the server in this epoch or a later one.
     pub(super) fn is_taken(&self, host: HostId, EpochToken { server, epoch }: EpochToken) -> bool {
-        self.claims.get(&server).is_some_and(|(owner, since)| *owner != host && epoch <= *since)
+        self.claims
+            .get(&server)
+            .is_some_and(|(owner, since)| *owner != host && epoch <= *since)
     }
 
     pub(super) fn check(&self, host: HostId, epoch_token: EpochToken) -> Result<(), Problem> {
         self.answer(host)?;
-        if self.is_taken(host, epoch_token) { Err(problem(ProblemCode::Fenced)) } else { Ok(()) }
+        if self.is_taken(host, epoch_token) {
+            Err(problem(ProblemCode::Fenced))
+        } else {
+            Ok(())
+        }
     }
 
     /// Claims an image, and returns the clients of other hosts, which are fenced.
-    pub(super) fn claim(&mut self, host: HostId, epoch_token: EpochToken) -> Result<Vec<String>, Problem> {
+    pub(super) fn claim(
+        &mut self,
+        host: HostId,
+        epoch_token: EpochToken,
+    ) -> Result<Vec<String>, Problem> {
         self.check(host, epoch_token)?;
-        let claim = self.claims.entry(epoch_token.server).or_insert((host, epoch_token.epoch));
+        let claim = self
+            .claims
+            .entry(epoch_token.server)
+            .or_insert((host, epoch_token.epoch));
         *claim = (host, claim.1.max(epoch_token.epoch));
-        let others =
-            self.clients.extract_if(.., |client| client.0 == epoch_token.server && client.1 != host && !self.has_no_fence);
-        Ok(others.map(|(_, host, client)| format!("h{host}/{client:?}")).collect())
+        let others = self.clients.extract_if(.., |client| {
+            client.0 == epoch_token.server && client.1 != host && !self.has_no_fence
+        });
+        Ok(others
+            .map(|(_, host, client)| format!("h{host}/{client:?}"))
+            .collect())
     }
 
     /// Gives a host the newest claim, and returns its epoch.
     pub(super) fn inherit(&mut self, host: HostId, latest: EpochToken) -> Result<Epoch, Problem> {
         self.answer(host)?;
-        let epoch = self.claims.get(&latest.server).map(|(_, epoch)| *epoch).unwrap_or_default();
+        let epoch = self
+            .claims
+            .get(&latest.server)
+            .map(|(_, epoch)| *epoch)
+            .unwrap_or_default();
         if latest.epoch < epoch {
             return Err(problem(ProblemCode::Fenced));
         }
         self.claims.remove(&latest.server);
-        self.claim(host, EpochToken { epoch, ..latest }).map(|_| epoch)
+        self.claim(host, EpochToken { epoch, ..latest })
+            .map(|_| epoch)
     }
 
     pub(super) fn takes_writes(&self, server: ServerId, host: HostId) -> bool {
-        !self.stalled.contains(&host) && self.clients.iter().any(|client| (client.0, client.1) == (server, host))
+        !self.stalled.contains(&host)
+            && self
+                .clients
+                .iter()
+                .any(|client| (client.0, client.1) == (server, host))
     }
 
     pub(in crate::servers) fn remove(&mut self, server: ServerId) {

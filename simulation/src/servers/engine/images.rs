@@ -33,7 +33,11 @@ enum Stage {
 impl Engine {
     /// What a pool holds, whether or not this host could open it.
     pub(in crate::servers) fn view<'a>(&'a self, ceph: &'a Ceph, pool: &str) -> &'a Store {
-        if pool == SHARED { &ceph.store } else { &self.disk }
+        if pool == SHARED {
+            &ceph.store
+        } else {
+            &self.disk
+        }
     }
 
     /// Opens the store with a server's data in a pool.
@@ -61,12 +65,17 @@ impl Engine {
                 self.pools.insert(name.clone());
             }
             SharedRequest::Fence(epoch_token, _) => {
-                return ceph.claim(self.host, *epoch_token).map(EngineResponse::Fenced);
+                return ceph
+                    .claim(self.host, *epoch_token)
+                    .map(EngineResponse::Fenced);
             }
-            SharedRequest::Attach(wanted) => self.attach(ceph, wanted.epoch_token, wanted.is_new)?,
+            SharedRequest::Attach(wanted) => {
+                self.attach(ceph, wanted.epoch_token, wanted.is_new)?
+            }
             SharedRequest::Detach(epoch_token, _) => {
                 ceph.answer(self.host)?;
-                ceph.clients.retain(|client| (client.0, client.1) != (epoch_token.server, self.host));
+                ceph.clients
+                    .retain(|client| (client.0, client.1) != (epoch_token.server, self.host));
                 self.images.remove(&epoch_token.server);
                 self.forget_volumes(epoch_token.server);
             }
@@ -76,17 +85,29 @@ impl Engine {
         Ok(EngineResponse::Done)
     }
 
-    pub(super) fn attach(&mut self, ceph: &mut Ceph, epoch_token: EpochToken, is_new: bool) -> Result<(), Problem> {
+    pub(super) fn attach(
+        &mut self,
+        ceph: &mut Ceph,
+        epoch_token: EpochToken,
+        is_new: bool,
+    ) -> Result<(), Problem> {
         let EpochToken { server, epoch } = epoch_token;
         if !is_new {
             self.record_use(epoch_token, SHARED);
         }
         let mounted_in = self.images.get(&server).and_then(|old| old.mounted_in);
-        self.images
-            .insert(server, Image { epoch, mounted_in, stage: if is_new { Stage::New } else { Stage::Used } });
+        self.images.insert(
+            server,
+            Image {
+                epoch,
+                mounted_in,
+                stage: if is_new { Stage::New } else { Stage::Used },
+            },
+        );
         if let Some(epoch) = mounted_in {
             ceph.check(self.host, epoch_token)?;
-            if ceph.is_taken(self.host, EpochToken { server, epoch }) || self.is_dead(ceph, server) {
+            if ceph.is_taken(self.host, EpochToken { server, epoch }) || self.is_dead(ceph, server)
+            {
                 self.disconnect(server);
             }
             ceph.claim(self.host, epoch_token)?;
@@ -97,7 +118,9 @@ impl Engine {
     fn inherit(&mut self, ceph: &mut Ceph, wanted: &OrphanedImage) -> Result<(), Problem> {
         let server = wanted.epoch_token.server;
         let epoch = ceph.inherit(self.host, wanted.epoch_token)?;
-        let key = wanted.keep_as.map(|point| (SHARED.to_owned(), server, point));
+        let key = wanted
+            .keep_as
+            .map(|point| (SHARED.to_owned(), server, point));
         if wanted.engine.is_none() {
             ceph.store.forget(server);
         }
@@ -105,9 +128,18 @@ impl Engine {
             ceph.store.snapshots.entry(key).or_insert(volume.writes);
         }
         ceph.store.wipe(server, SHARED);
-        self.images.insert(server, Image { epoch, stage: Stage::Left, mounted_in: None });
+        self.images.insert(
+            server,
+            Image {
+                epoch,
+                stage: Stage::Left,
+                mounted_in: None,
+            },
+        );
         self.remove_if_empty(ceph, server, true)?;
-        key.map_or(Ok(()), |(_, _, point)| ceph.store.snapshot(SHARED, server, point).map(drop))
+        key.map_or(Ok(()), |(_, _, point)| {
+            ceph.store.snapshot(SHARED, server, point).map(drop)
+        })
     }
 
     fn connect(&mut self, ceph: &mut Ceph, server: ServerId) -> Result<(), Problem> {
@@ -115,11 +147,19 @@ impl Engine {
         if self.is_dead(ceph, server) {
             return Err(problem(ProblemCode::EngineFailed));
         }
-        let image =
-            self.images.get_mut(&server).filter(|image| image.stage == Stage::New || ceph.images.contains_key(&server));
+        let image = self
+            .images
+            .get_mut(&server)
+            .filter(|image| image.stage == Stage::New || ceph.images.contains_key(&server));
         let image = image.ok_or_else(|| problem(ProblemCode::EngineFailed))?;
         if image.mounted_in.is_none() {
-            ceph.claim(self.host, EpochToken { server, epoch: image.epoch })?;
+            ceph.claim(
+                self.host,
+                EpochToken {
+                    server,
+                    epoch: image.epoch,
+                },
+            )?;
             ceph.images.insert(server, self.host);
             ceph.clients.insert((server, self.host, Client::Mount));
             image.mounted_in = Some(image.epoch);
@@ -131,12 +171,16 @@ impl Engine {
     }
 
     fn is_dead(&self, ceph: &Ceph, server: ServerId) -> bool {
-        self.images.get(&server).is_some_and(|image| image.mounted_in.is_some())
+        self.images
+            .get(&server)
+            .is_some_and(|image| image.mounted_in.is_some())
             && !ceph.clients.contains(&(server, self.host, Client::Mount))
     }
 
     fn disconnect(&mut self, server: ServerId) {
-        self.images.entry(server).and_modify(|image| image.mounted_in = None);
+        self.images
+            .entry(server)
+            .and_modify(|image| image.mounted_in = None);
         if self.pool_of(server) == Some(SHARED) {
             self.guests.remove(&server);
             self.handed_over.remove(&server);
@@ -148,7 +192,11 @@ impl Engine {
         if ceph.stalled.contains(&self.host) {
             return;
         }
-        let dead = self.images.keys().copied().filter(|server| self.is_dead(ceph, *server));
+        let dead = self
+            .images
+            .keys()
+            .copied()
+            .filter(|server| self.is_dead(ceph, *server));
         for server in Vec::from_iter(dead) {
             self.disconnect(server);
         }
@@ -161,15 +209,25 @@ impl Engine {
         server: ServerId,
         has_left: bool,
     ) -> Result<(), Problem> {
-        if !self.images.get(&server).is_some_and(|image| has_left || image.stage == Stage::Left) {
+        if !self
+            .images
+            .get(&server)
+            .is_some_and(|image| has_left || image.stage == Stage::Left)
+        {
             return Ok(());
         }
         ceph.answer(self.host)?;
         if ceph.images.contains_key(&server) {
             self.connect(ceph, server)?;
         }
-        if ceph.store.holdings().any(|(server_id, _)| server_id == server) {
-            self.images.entry(server).and_modify(|image| image.stage = Stage::Left);
+        if ceph
+            .store
+            .holdings()
+            .any(|(server_id, _)| server_id == server)
+        {
+            self.images
+                .entry(server)
+                .and_modify(|image| image.stage = Stage::Left);
         } else {
             self.images.remove(&server);
             ceph.remove(server);

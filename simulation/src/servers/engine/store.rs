@@ -47,12 +47,23 @@ impl Store {
 
     /// The contents of each volume and each snapshot, with its server.
     pub(in crate::servers) fn holdings(&self) -> impl Iterator<Item = (ServerId, u64)> {
-        let volumes = self.volumes.iter().map(|((server, _), volume)| (*server, volume.writes));
-        volumes.chain(self.snapshots.iter().map(|((_, server, _), writes)| (*server, *writes)))
+        let volumes = self
+            .volumes
+            .iter()
+            .map(|((server, _), volume)| (*server, volume.writes));
+        volumes.chain(
+            self.snapshots
+                .iter()
+                .map(|((_, server, _), writes)| (*server, *writes)),
+        )
     }
 
     pub(in crate::servers) fn refuse_dropped(&self, key: &Key) -> Result<(), Problem> {
-        if self.dropped.contains(key) { Err(problem(ProblemCode::Invalid)) } else { Ok(()) }
+        if self.dropped.contains(key) {
+            Err(problem(ProblemCode::Invalid))
+        } else {
+            Ok(())
+        }
     }
 
     pub(super) fn wipe(&mut self, server: ServerId, pool: &str) {

@@ -2,7 +2,7 @@
 //! follows the product's `service/volumes.rs` and `service/fences.rs`.
 
 use engine_protocol::{Contents, EpochToken, VOLUME_IN_THE_WAY};
-use log_format::event::{RecoveryPoint, Problem, ProblemCode};
+use log_format::event::{Problem, ProblemCode, RecoveryPoint};
 use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use projections::decide::{Compute, Report, Server};
 
@@ -25,49 +25,93 @@ impl Engine {
     }
 
     fn pools_of(&self, server: ServerId) -> Vec<String> {
-        let second = self.records.get(&server).and_then(|record| record.second.clone());
-        self.pool_of(server).map(str::to_owned).into_iter().chain(second).collect()
+        let second = self
+            .records
+            .get(&server)
+            .and_then(|record| record.second.clone());
+        self.pool_of(server)
+            .map(str::to_owned)
+            .into_iter()
+            .chain(second)
+            .collect()
     }
 
     pub(super) fn record_use(&mut self, epoch_token: EpochToken, pool: &str) {
         let record = self.records.entry(epoch_token.server).or_default();
         if record.volume.is_none() || record.second.as_deref() == Some(pool) {
-            record.second = record.volume.replace((pool.to_owned(), epoch_token.epoch)).map(|(pool, _)| pool);
+            record.second = record
+                .volume
+                .replace((pool.to_owned(), epoch_token.epoch))
+                .map(|(pool, _)| pool);
         }
     }
 
     fn local_volume(&self, server: ServerId) -> Option<String> {
-        self.disk.volumes.keys().find(|key| key.0 == server && !self.is_unmounted).map(|key| key.1.clone())
+        self.disk
+            .volumes
+            .keys()
+            .find(|key| key.0 == server && !self.is_unmounted)
+            .map(|key| key.1.clone())
     }
 
     pub(super) fn record_found_volume(&mut self, epoch_token: EpochToken) {
-        if let Some(pool) = self.local_volume(epoch_token.server) && self.pool_of(epoch_token.server).is_none() {
-            self.record_use(EpochToken { epoch: Epoch::default(), ..epoch_token }, &pool);
+        if let Some(pool) = self.local_volume(epoch_token.server)
+            && self.pool_of(epoch_token.server).is_none()
+        {
+            self.record_use(
+                EpochToken {
+                    epoch: Epoch::default(),
+                    ..epoch_token
+                },
+                &pool,
+            );
         }
     }
 
-    pub(super) fn check_vacant(&mut self, ceph: &mut Ceph, server: ServerId, pool: &str) -> Result<(), Problem> {
+    pub(super) fn check_vacant(
+        &mut self,
+        ceph: &mut Ceph,
+        server: ServerId,
+        pool: &str,
+    ) -> Result<(), Problem> {
         if pool != SHARED {
             self.store(ceph, pool, server)?;
         }
-        match self.local_volume(server).filter(|local_volume| local_volume == pool || self.pool_of(server).is_none()) {
+        match self
+            .local_volume(server)
+            .filter(|local_volume| local_volume == pool || self.pool_of(server).is_none())
+        {
             Some(_) => Err(Problem::new(ProblemCode::Invalid, VOLUME_IN_THE_WAY)),
             None => Ok(()),
         }
     }
 
     pub(super) fn forget_volumes(&mut self, server: ServerId) {
-        self.records.entry(server).and_modify(|record| (record.volume, record.second) = (None, None));
+        self.records
+            .entry(server)
+            .and_modify(|record| (record.volume, record.second) = (None, None));
     }
 
     fn is_recorded(&self, epoch_token: EpochToken, pool: &str) -> bool {
-        self.records.get(&epoch_token.server).is_some_and(|record| record.volume == Some((pool.to_owned(), epoch_token.epoch)))
+        self.records
+            .get(&epoch_token.server)
+            .is_some_and(|record| record.volume == Some((pool.to_owned(), epoch_token.epoch)))
     }
 
     /// The pool and the writes of a server's volume. The one that it has last used comes first.
-    pub(super) fn find(&mut self, ceph: &mut Ceph, server: ServerId) -> Result<Option<(String, u64)>, Problem> {
+    pub(super) fn find(
+        &mut self,
+        ceph: &mut Ceph,
+        server: ServerId,
+    ) -> Result<Option<(String, u64)>, Problem> {
         let mut pools = self.pools_of(server);
-        pools.extend(self.disk.volumes.keys().filter(|key| key.0 == server).map(|key| key.1.clone()));
+        pools.extend(
+            self.disk
+                .volumes
+                .keys()
+                .filter(|key| key.0 == server)
+                .map(|key| key.1.clone()),
+        );
         for pool in pools {
             if let Some(volume) = self.store(ceph, &pool, server)?.volume(server, &pool) {
                 return Ok(Some((pool, volume.writes)));
@@ -85,7 +129,10 @@ impl Engine {
         is_second: bool,
     ) -> Result<bool, Problem> {
         let server = epoch_token.server;
-        let is_there = self.store(ceph, pool, server)?.volume(server, pool).is_some();
+        let is_there = self
+            .store(ceph, pool, server)?
+            .volume(server, pool)
+            .is_some();
         self.admit(epoch_token)?;
         let present = self.find(ceph, server)?.map(|(pool, _)| pool);
         if is_there || (present.is_some() && !is_second) {
@@ -117,7 +164,9 @@ impl Engine {
         }
         let writes = match contents {
             Contents::Template(_) | Contents::Image(_) | Contents::Added(_) => 0,
-            Contents::Point { of, point } => self.store(ceph, pool, *of)?.snapshot(pool, *of, *point)?,
+            Contents::Point { of, point } => {
+                self.store(ceph, pool, *of)?.snapshot(pool, *of, *point)?
+            }
         };
         self.keep_volume(ceph, epoch_token, pool, writes)
     }
@@ -147,7 +196,9 @@ impl Engine {
         self.records.entry(server).or_default().volume = Some((pool.to_owned(), epoch));
         let store = self.store(ceph, pool, server)?;
         store.drafts.remove(&server);
-        store.volumes.insert((server, pool.to_owned()), Volume { epoch, writes });
+        store
+            .volumes
+            .insert((server, pool.to_owned()), Volume { epoch, writes });
         Ok(())
     }
 
@@ -164,25 +215,35 @@ impl Engine {
         if found.is_some() && self.is_recorded(epoch_token, pool) {
             return Ok(());
         }
-        if self.guests.contains_key(&epoch_token.server) || found.is_some_and(|(found, _)| found != pool) {
+        if self.guests.contains_key(&epoch_token.server)
+            || found.is_some_and(|(found, _)| found != pool)
+        {
             return Err(problem(ProblemCode::Invalid));
         }
         let store = self.store(ceph, pool, epoch_token.server)?;
-        store.snapshot(pool, epoch_token.server, point).map(|_| store.wipe(epoch_token.server, pool))
+        store
+            .snapshot(pool, epoch_token.server, point)
+            .map(|_| store.wipe(epoch_token.server, pool))
     }
 
     pub(super) fn wipe(&mut self, ceph: &mut Ceph, server: ServerId) -> Result<(), Problem> {
-        self.pools_of(server).iter().try_for_each(|pool| self.wipe_in(ceph, pool, server))?;
-        self.remove_if_empty(ceph, server, true).map(|()| self.forget_volumes(server))
+        self.pools_of(server)
+            .iter()
+            .try_for_each(|pool| self.wipe_in(ceph, pool, server))?;
+        self.remove_if_empty(ceph, server, true)
+            .map(|()| self.forget_volumes(server))
     }
 
     fn wipe_in(&mut self, ceph: &mut Ceph, pool: &str, server: ServerId) -> Result<(), Problem> {
         if pool == SHARED
-            && self.remove_if_empty(ceph, server, true).map(|()| !self.images.contains_key(&server))?
+            && self
+                .remove_if_empty(ceph, server, true)
+                .map(|()| !self.images.contains_key(&server))?
         {
             return Ok(());
         }
-        self.store(ceph, pool, server).map(|store| store.wipe(server, pool))
+        self.store(ceph, pool, server)
+            .map(|store| store.wipe(server, pool))
     }
 
     pub(super) fn drop_volume(
@@ -196,7 +257,8 @@ impl Engine {
         if Some(epoch) <= self.records.get(&server).and_then(|record| record.dropped) {
             return Ok(());
         }
-        if matches!(self.pools_of(server).as_slice(), [one, other] if one == pool || other == pool) {
+        if matches!(self.pools_of(server).as_slice(), [one, other] if one == pool || other == pool)
+        {
             self.wipe_in(ceph, pool, server)?;
         }
         if pool == SHARED {
@@ -209,8 +271,15 @@ impl Engine {
         Ok(())
     }
 
-    pub(super) fn snapshot(&mut self, ceph: &mut Ceph, server: ServerId, point: RecoveryPointId) -> Result<(), Problem> {
-        let (pool, writes) = self.find(ceph, server)?.ok_or_else(|| problem(ProblemCode::Missing))?;
+    pub(super) fn snapshot(
+        &mut self,
+        ceph: &mut Ceph,
+        server: ServerId,
+        point: RecoveryPointId,
+    ) -> Result<(), Problem> {
+        let (pool, writes) = self
+            .find(ceph, server)?
+            .ok_or_else(|| problem(ProblemCode::Missing))?;
         let defect = self.defect;
         let store = self.store(ceph, &pool, server)?;
         let key = (pool, server, point);
@@ -222,7 +291,11 @@ impl Engine {
     }
 
     /// The report on the snapshots that the log names in a server's local pool, if any are missing.
-    pub(in crate::servers) fn lost_snapshots(&self, compute: &Compute, server: &Server) -> Option<Report> {
+    pub(in crate::servers) fn lost_snapshots(
+        &self,
+        compute: &Compute,
+        server: &Server,
+    ) -> Option<Report> {
         let pool = &server.place.pool;
         if server.place.host != self.host || pool == SHARED || self.is_unmounted || !self.is_up() {
             return None;
@@ -232,21 +305,39 @@ impl Engine {
                 && compute.repository_of(point).is_none()
                 && self.disk.snapshot(pool, server.id, point.id).is_err()
         };
-        let points = Vec::from_iter(compute.points_of(server.id).iter().filter(is_lost).map(|point| point.id));
-        (!points.is_empty()).then(|| Report::Lost { server: server.id, pool: pool.clone(), points })
+        let points = Vec::from_iter(
+            compute
+                .points_of(server.id)
+                .iter()
+                .filter(is_lost)
+                .map(|point| point.id),
+        );
+        (!points.is_empty()).then(|| Report::Lost {
+            server: server.id,
+            pool: pool.clone(),
+            points,
+        })
     }
 
     pub(super) fn drop_snapshot(&mut self, ceph: &mut Ceph, key: Key) -> Result<(), Problem> {
         let is_shared = key.0 == SHARED;
         let server = key.1;
-        if is_shared && self.remove_if_empty(ceph, server, false).map(|()| !self.images.contains_key(&server))? {
+        if is_shared
+            && self
+                .remove_if_empty(ceph, server, false)
+                .map(|()| !self.images.contains_key(&server))?
+        {
             return Ok(());
         }
         let store = self.store(ceph, &key.0, server)?;
         store.snapshots.remove(&key);
         store.spools.remove(&key);
         store.dropped.insert(key);
-        if is_shared { self.remove_if_empty(ceph, server, false) } else { Ok(()) }
+        if is_shared {
+            self.remove_if_empty(ceph, server, false)
+        } else {
+            Ok(())
+        }
     }
 
     /// Lets a guest change its volume. `None`: the write has not arrived.
@@ -259,7 +350,8 @@ impl Engine {
         let (pool, cached) = self.caches.get_mut(&server)?;
         let is_shared = pool == SHARED;
         let store = if is_shared {
-            ceph.takes_writes(server, self.host).then_some(&mut ceph.store)?
+            ceph.takes_writes(server, self.host)
+                .then_some(&mut ceph.store)?
         } else {
             &mut self.disk
         };

@@ -16,9 +16,20 @@ impl World {
         let (side, server) = choice.any_server(self)?;
         let directory = "https://ca.example.com".to_owned();
         let email = "ops@example.com".to_owned();
-        let settings =
-            AcmeSettings { directory, email, directory_ca: None, dns_hook: None, may_be_inside: false };
-        let account = AcmeSet { settings, key: Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() } };
+        let settings = AcmeSettings {
+            directory,
+            email,
+            directory_ca: None,
+            dns_hook: None,
+            may_be_inside: false,
+        };
+        let account = AcmeSet {
+            settings,
+            key: Sealed {
+                key: SecretId::new([1; 16]),
+                bytes: Vec::new(),
+            },
+        };
         self.ask(
             side,
             "certificate acme",
@@ -30,7 +41,10 @@ impl World {
         self.ask(
             side,
             &line,
-            ComputeCommand::Certificate(CertificateCommand::Add { name: name.clone(), server: Some(server.id) }),
+            ComputeCommand::Certificate(CertificateCommand::Add {
+                name: name.clone(),
+                server: Some(server.id),
+            }),
         )
         .ok()?;
         self.note_name((side, server.id), name);
@@ -39,10 +53,16 @@ impl World {
 
     pub(super) fn check_certificates(&mut self, side: Side) {
         let mut seen = BTreeSet::new();
-        let twice =
-            self.state(side).certificates().flat_map(|certificate| certificate.names).find(|name| !seen.insert(*name));
+        let twice = self
+            .state(side)
+            .certificates()
+            .flat_map(|certificate| certificate.names)
+            .find(|name| !seen.insert(*name));
         if let Some(name) = twice {
-            self.find(Check::AddressTwice, format!("two servers have a certificate for {name}"));
+            self.find(
+                Check::AddressTwice,
+                format!("two servers have a certificate for {name}"),
+            );
         }
     }
 }

@@ -7,13 +7,16 @@ use std::time::Duration;
 
 use engine_protocol::{Claim, HookResult};
 use log_format::event::{
-    Actor, DEFAULT_SIP_PORT, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Problem, ProblemCode, Text,
+    Actor, DEFAULT_SIP_PORT, Event, HostFault, HostRemoved, LEVEL, LevelRaised, Problem,
+    ProblemCode, Text,
 };
-use log_format::ids::{CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, ServerId};
+use log_format::ids::{
+    CommandId, HostId, Incarnation, LogIndex, Origin, OriginSequence, Salt, ServerId,
+};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Model, Rejection,
-    RemoteReport, Report, Server, decide,
+    Caller, Command, CommandBody, Compute, ComputeCommand, Decision, HOUSEKEEPING, Model,
+    Rejection, RemoteReport, Report, Server, decide,
 };
 use projections::plan::lapses::{Lapses, Leader};
 use projections::plan::routing::claims;
@@ -26,7 +29,7 @@ use crate::prng::Prng;
 use crate::servers::engine::{Engine, SHARED, Store, problem};
 use crate::servers::plain::{MOST_DECISIONS, START, inactive_after};
 use crate::servers::shell::Shell;
-use crate::servers::{StepContext, LEASE_SECONDS, Request, Site};
+use crate::servers::{LEASE_SECONDS, Request, Site, StepContext};
 
 /// The number of entries after which the cluster continues from a saved state.
 const SAVED_EVERY: u64 = 256;
@@ -119,7 +122,10 @@ impl Cluster {
 
     /// The state that a host works with.
     pub(super) fn state_at(&self, host: HostId) -> &Compute {
-        self.machines.get(&host).and_then(|machine| machine.old_state.as_deref()).unwrap_or(self.state())
+        self.machines
+            .get(&host)
+            .and_then(|machine| machine.old_state.as_deref())
+            .unwrap_or(self.state())
     }
 
     pub(super) fn members(&self) -> Vec<HostId> {
@@ -147,8 +153,17 @@ impl Cluster {
         self.site.engines.get_mut(&host)
     }
 
-    pub(super) fn store(&mut self, host: HostId, pool: &str, server: ServerId) -> Result<&mut Store, Problem> {
-        let engine = self.site.engines.get_mut(&host).ok_or_else(|| problem(ProblemCode::Missing))?;
+    pub(super) fn store(
+        &mut self,
+        host: HostId,
+        pool: &str,
+        server: ServerId,
+    ) -> Result<&mut Store, Problem> {
+        let engine = self
+            .site
+            .engines
+            .get_mut(&host)
+            .ok_or_else(|| problem(ProblemCode::Missing))?;
         engine.store(&mut self.site.ceph, pool, server)
     }
 
@@ -158,15 +173,26 @@ impl Cluster {
         self.add_machine(host);
         let name = Text::new(format!("h{host}").as_bytes());
         let addresses = vec![address_of(host)];
-        self.lead(CommandBody::EnrolHost { host, name, addresses, peer: None });
+        self.lead(CommandBody::EnrolHost {
+            host,
+            name,
+            addresses,
+            peer: None,
+        });
     }
 
     /// Installs a new system on the machine of a host that is off. The disk with its pools is kept.
     pub(super) fn reinstall(&mut self, former: HostId, host: HostId) {
-        let disk = self.engine(former).map(|engine| std::mem::take(&mut engine.disk)).unwrap_or_default();
+        let disk = self
+            .engine(former)
+            .map(|engine| std::mem::take(&mut engine.disk))
+            .unwrap_or_default();
         self.set_power(former, Power::Gone);
         self.add_machine(host);
-        self.site.engines.entry(host).and_modify(|engine| (engine.disk, engine.is_unmounted) = (disk, true));
+        self.site
+            .engines
+            .entry(host)
+            .and_modify(|engine| (engine.disk, engine.is_unmounted) = (disk, true));
         self.count_votes();
     }
 
@@ -194,7 +220,10 @@ impl Cluster {
     }
 
     pub(super) fn set_power(&mut self, host: HostId, power: Power) {
-        let Some(machine) = self.machines.get_mut(&host).filter(|machine| ![Power::Gone, power].contains(&machine.power))
+        let Some(machine) = self
+            .machines
+            .get_mut(&host)
+            .filter(|machine| ![Power::Gone, power].contains(&machine.power))
         else {
             return;
         };
@@ -206,7 +235,10 @@ impl Cluster {
             self.site.boot(host);
         } else {
             self.site.cut_power(host);
-            self.site.outside.steps.retain(|(asker, _), _| *asker != host);
+            self.site
+                .outside
+                .steps
+                .retain(|(asker, _), _| *asker != host);
         }
         self.count_votes();
     }
@@ -225,9 +257,21 @@ impl Cluster {
     /// Does what `recover --force-new-cluster` does on this host.
     pub(super) fn go_on_alone(&mut self, survivor: HostId) {
         let others = self.members().into_iter().filter(|host| *host != survivor);
-        let removed = others.map(|host| HostRemoved { host, by: Actor::System }.into()).collect();
+        let removed = others
+            .map(|host| {
+                HostRemoved {
+                    host,
+                    by: Actor::System,
+                }
+                .into()
+            })
+            .collect();
         self.append(
-            &self.command(survivor, HOUSEKEEPING, CommandBody::MarkHostActive { host: survivor }),
+            &self.command(
+                survivor,
+                HOUSEKEEPING,
+                CommandBody::MarkHostActive { host: survivor },
+            ),
             removed,
         );
         self.site.kill_process(survivor);
@@ -238,20 +282,28 @@ impl Cluster {
     /// leases.
     fn count_votes(&mut self) {
         let members = self.members();
-        let voters = members.iter().take(if members.len() < 3 { 1 } else { members.len() });
+        let voters = members
+            .iter()
+            .take(if members.len() < 3 { 1 } else { members.len() });
         let is_connected = |machine: &Machine| {
-            machine.is_connected() || (members.len() == 1 && machine.power == Power::On && !machine.is_crashed)
+            machine.is_connected()
+                || (members.len() == 1 && machine.power == Power::On && !machine.is_crashed)
         };
         let all = voters.clone().count();
         let here = voters.filter(|host| self.is(**host, is_connected)).count();
-        self.leader = (all < 2 * here).then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
+        self.leader =
+            (all < 2 * here).then(|| self.leader.take().unwrap_or((Lapses::default(), self.now)));
         for (host, machine) in &mut self.machines {
             if self.leader.is_some() && is_connected(machine) && members.contains(host) {
                 machine.in_majority_since.get_or_insert(self.now);
-                self.site.lease_seconds.insert(*host, if members.len() < 3 { 0 } else { LEASE_SECONDS });
+                self.site
+                    .lease_seconds
+                    .insert(*host, if members.len() < 3 { 0 } else { LEASE_SECONDS });
             } else {
                 machine.in_majority_since = None;
-                machine.old_state.get_or_insert_with(|| Rc::new(self.model.compute().clone()));
+                machine
+                    .old_state
+                    .get_or_insert_with(|| Rc::new(self.model.compute().clone()));
             }
             match self.leader.is_some() && machine.is_connected() && !members.contains(host) {
                 true => self.site.outside.removed.insert(*host),
@@ -270,73 +322,135 @@ impl Cluster {
                     drop(self.decide(host, HOUSEKEEPING, CommandBody::compute(*command)))
                 }
                 Request::Confirm(asked_at) => {
-                    self.machines
-                        .entry(host)
-                        .and_modify(|machine| (machine.old_state, machine.is_confirmed) = (None, true));
+                    self.machines.entry(host).and_modify(|machine| {
+                        (machine.old_state, machine.is_confirmed) = (None, true)
+                    });
                     self.site.confirmed(host, asked_at);
                 }
                 Request::End(_) => {}
             }
         }
         let stall = HostFault::Pool(SHARED.to_owned());
-        let stalled = self.machines.iter().filter(|(_, machine)| machine.faults.contains(&stall));
+        let stalled = self
+            .machines
+            .iter()
+            .filter(|(_, machine)| machine.faults.contains(&stall));
         self.site.ceph.stalled = stalled.map(|(host, _)| *host).collect();
-        let has_no_uplink =
-            |machine: &Machine| machine.faults.iter().any(|fault| matches!(fault, HostFault::Uplink(_)));
-        self.site.phones.without_uplink =
-            self.machines.iter().filter(|(_, machine)| has_no_uplink(machine)).map(|(host, _)| *host).collect();
+        let has_no_uplink = |machine: &Machine| {
+            machine
+                .faults
+                .iter()
+                .any(|fault| matches!(fault, HostFault::Uplink(_)))
+        };
+        self.site.phones.without_uplink = self
+            .machines
+            .iter()
+            .filter(|(_, machine)| has_no_uplink(machine))
+            .map(|(host, _)| *host)
+            .collect();
         self.report_faults();
         self.report_sip();
         self.run_hooks();
         self.run_housekeeping();
-        let mut context = StepContext { now, states: BTreeMap::new(), cut: [].into() };
-        for (host, machine) in self.machines.iter().filter(|(_, machine)| machine.power == Power::On && !machine.is_crashed) {
-            context.states.insert(*host, machine.old_state.as_deref().unwrap_or(self.model.compute()));
+        let mut context = StepContext {
+            now,
+            states: BTreeMap::new(),
+            cut: [].into(),
+        };
+        for (host, machine) in self
+            .machines
+            .iter()
+            .filter(|(_, machine)| machine.power == Power::On && !machine.is_crashed)
+        {
+            context.states.insert(
+                *host,
+                machine.old_state.as_deref().unwrap_or(self.model.compute()),
+            );
             if machine.in_majority_since.is_none() {
-                context.cut.extend(self.machines.keys().flat_map(|other| [(*host, *other), (*other, *host)]));
+                context.cut.extend(
+                    self.machines
+                        .keys()
+                        .flat_map(|other| [(*host, *other), (*other, *host)]),
+                );
             }
         }
         self.in_flight = self.site.work_for_a_step(&context);
     }
 
     pub(super) fn report_from(&mut self, host: HostId, report: Report) {
-        drop(self.decide(host, HOUSEKEEPING, CommandBody::compute(ComputeCommand::Report(report))));
+        drop(self.decide(
+            host,
+            HOUSEKEEPING,
+            CommandBody::compute(ComputeCommand::Report(report)),
+        ));
     }
 
     /// The claims that each host acts on by its own state, with the servers that keep them valid.
     pub(super) fn announced(&self) -> Vec<(HostId, Claim)> {
-        let on = self.site.engines.iter().filter(|(host, _)| self.is(**host, |machine| machine.power == Power::On));
+        let on = self
+            .site
+            .engines
+            .iter()
+            .filter(|(host, _)| self.is(**host, |machine| machine.power == Power::On));
         let all = on.flat_map(|(host, engine)| {
-            claims(self.state_at(*host), *host).into_iter().filter_map(|mut claim| {
-                claim.servers.retain(|id| engine.is_plugged_in(*id, self.now));
-                (!claim.servers.is_empty()).then_some((*host, claim))
-            })
+            claims(self.state_at(*host), *host)
+                .into_iter()
+                .filter_map(|mut claim| {
+                    claim
+                        .servers
+                        .retain(|id| engine.is_plugged_in(*id, self.now));
+                    (!claim.servers.is_empty()).then_some((*host, claim))
+                })
         });
         all.collect()
     }
 
     /// Runs the hooks. A host that is cut off from the others still reaches its provider.
     fn run_hooks(&mut self) {
-        for (host, Claim { address, generation, .. }) in
-            self.announced().into_iter().filter(|(_, claim)| claim.hook.is_some())
+        for (
+            host,
+            Claim {
+                address,
+                generation,
+                ..
+            },
+        ) in self
+            .announced()
+            .into_iter()
+            .filter(|(_, claim)| claim.hook.is_some())
         {
             if self.hooks_done.insert((host, address, generation)) {
                 self.switched.insert(address, host);
             }
             if self.follows(host) {
-                self.report_from(host, Report::Hook(HookResult { address, generation, problem: None }));
+                self.report_from(
+                    host,
+                    Report::Hook(HookResult {
+                        address,
+                        generation,
+                        problem: None,
+                    }),
+                );
             }
         }
     }
 
     /// Whether the outside sends the packets for an address to a host that serves it.
     pub(super) fn is_routed(&self, address: IpAddr) -> bool {
-        let Some(routing) = self.state().network_with(address).map(|network| self.state().routing_of(network)) else {
+        let Some(routing) = self
+            .state()
+            .network_with(address)
+            .map(|network| self.state().routing_of(network))
+        else {
             return true;
         };
-        let gets = |host: &HostId| routing.on_move.is_none() || self.switched.get(&address) == Some(host);
+        let gets =
+            |host: &HostId| routing.on_move.is_none() || self.switched.get(&address) == Some(host);
         !routing.is_routed
-            || self.announced().iter().any(|(host, claim)| claim.address == address && gets(host))
+            || self
+                .announced()
+                .iter()
+                .any(|(host, claim)| claim.address == address && gets(host))
     }
 
     fn report_sip(&mut self) {
@@ -345,16 +459,32 @@ impl Cluster {
                 && self.follows(server.place.host)
                 && self.state().sip_port(server.id).is_none()
         };
-        for (host, id) in
-            Vec::from_iter(self.state().servers().filter(is_news).map(|server| (server.place.host, server.id)))
-        {
-            self.report_from(host, Report::SipAnswered { server: id, port: DEFAULT_SIP_PORT });
+        for (host, id) in Vec::from_iter(
+            self.state()
+                .servers()
+                .filter(is_news)
+                .map(|server| (server.place.host, server.id)),
+        ) {
+            self.report_from(
+                host,
+                Report::SipAnswered {
+                    server: id,
+                    port: DEFAULT_SIP_PORT,
+                },
+            );
         }
     }
 
     fn report_faults(&mut self) {
-        for host in Vec::from_iter(self.machines.keys().copied().filter(|host| self.follows(*host))) {
-            let Some(broken) = self.machines.get(&host).map(|machine| &machine.faults) else { continue };
+        for host in Vec::from_iter(
+            self.machines
+                .keys()
+                .copied()
+                .filter(|host| self.follows(*host)),
+        ) {
+            let Some(broken) = self.machines.get(&host).map(|machine| &machine.faults) else {
+                continue;
+            };
             let known = self
                 .state()
                 .faults_of(host)
@@ -362,13 +492,19 @@ impl Cluster {
                 .filter(|fault| **fault != HostFault::Stalled);
             let is_uplink = |fault: &&HostFault| matches!(fault, HostFault::Uplink(_));
             let others = known.chain(broken).filter(|fault| !is_uplink(fault));
-            let news = others
-                .filter_map(|fault| self.state().fault_report(host, fault.clone(), broken.contains(fault)));
+            let news = others.filter_map(|fault| {
+                self.state()
+                    .fault_report(host, fault.clone(), broken.contains(fault))
+            });
             let uplinks = self.state().networks().filter_map(|network| {
                 let lacks_carrier = broken.contains(&HostFault::Uplink(network.name.clone()));
-                let verdict =
-                    self.site.shells.get(&host).and_then(|shell| shell.probe_verdict(&network.name));
-                self.state().uplink_report(host, network, Some(lacks_carrier), verdict)
+                let verdict = self
+                    .site
+                    .shells
+                    .get(&host)
+                    .and_then(|shell| shell.probe_verdict(&network.name));
+                self.state()
+                    .uplink_report(host, network, Some(lacks_carrier), verdict)
             });
             for report in Vec::from_iter(uplinks.chain(news)) {
                 self.report_from(host, report);
@@ -377,27 +513,39 @@ impl Cluster {
     }
 
     fn run_housekeeping(&mut self) {
-        let (now, Some((lapses, since))) = (self.now, &mut self.leader) else { return };
+        let (now, Some((lapses, since))) = (self.now, &mut self.leader) else {
+            return;
+        };
         let mut marks = Vec::new();
         let mut pings = Vec::new();
         for (host, machine) in &mut self.machines {
             if machine.in_majority_since.is_some() && machine.booted_at + CATCHING_UP <= now {
                 machine.old_state = None;
             }
-            if machine.in_majority_since.is_some() || (machine.is_hung && machine.power == Power::On) {
+            if machine.in_majority_since.is_some()
+                || (machine.is_hung && machine.power == Power::On)
+            {
                 machine.heard_at = now;
                 lapses.heard(*host, now);
                 pings.push((
                     *host,
-                    Progress { applied: LogIndex::default(), is_behind: machine.is_hung, misses_renewals: false },
+                    Progress {
+                        applied: LogIndex::default(),
+                        is_behind: machine.is_hung,
+                        misses_renewals: false,
+                    },
                 ));
             }
             let host = *host;
             let last_heard = START.after(machine.heard_at);
             marks.extend(match self.model.host_is_active(host) {
-                Some(false) if machine.heard_at == now => Some(CommandBody::MarkHostActive { host }),
+                Some(false) if machine.heard_at == now => {
+                    Some(CommandBody::MarkHostActive { host })
+                }
                 Some(true)
-                    if machine.heard_at.max(*since) + inactive_after(self.model.compute(), host) <= now =>
+                    if machine.heard_at.max(*since)
+                        + inactive_after(self.model.compute(), host)
+                        <= now =>
                 {
                     Some(CommandBody::MarkHostInactive { host, last_heard })
                 }
@@ -405,12 +553,21 @@ impl Cluster {
             });
         }
         lapses.follow(self.model.compute(), now);
-        let leader = Leader { host: HostId::new(0), since: *since, now, log_now: START.after(now) };
+        let leader = Leader {
+            host: HostId::new(0),
+            since: *since,
+            now,
+            log_now: START.after(now),
+        };
         self.stalls.follow(pings.into_iter(), now);
-        let due =
-            [lapses.due(self.model.compute(), leader), self.stalls.due(self.model.compute(), *since, now)]
-                .concat();
-        let reports = due.into_iter().map(|report| CommandBody::compute(ComputeCommand::Report(report)));
+        let due = [
+            lapses.due(self.model.compute(), leader),
+            self.stalls.due(self.model.compute(), *since, now),
+        ]
+        .concat();
+        let reports = due
+            .into_iter()
+            .map(|report| CommandBody::compute(ComputeCommand::Report(report)));
         for body in marks.into_iter().chain(reports) {
             self.lead(body);
         }
@@ -430,12 +587,20 @@ impl Cluster {
     }
 
     fn any_host(&self) -> HostId {
-        self.machines.keys().copied().find(|host| self.follows(*host)).unwrap_or(HostId::new(1))
+        self.machines
+            .keys()
+            .copied()
+            .find(|host| self.follows(*host))
+            .unwrap_or(HostId::new(1))
     }
 
     /// Submits what a host has learnt from outside the cluster.
     pub(super) fn report(&mut self, report: RemoteReport) -> Result<(), String> {
-        self.decide(self.any_host(), HOUSEKEEPING, CommandBody::compute(ComputeCommand::RemoteReport(report)))
+        self.decide(
+            self.any_host(),
+            HOUSEKEEPING,
+            CommandBody::compute(ComputeCommand::RemoteReport(report)),
+        )
     }
 
     /// Submits a user's command. The error is the text of its refusal.
@@ -459,8 +624,18 @@ impl Cluster {
     }
 
     fn command(&self, host: HostId, id: CommandId, body: CommandBody) -> Command {
-        let origin = Origin { host, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
-        Command { id, origin, observed_at: self.clock(), by: Caller::SYSTEM, body }
+        let origin = Origin {
+            host,
+            incarnation: Incarnation::new(1),
+            sequence: OriginSequence::new(0),
+        };
+        Command {
+            id,
+            origin,
+            observed_at: self.clock(),
+            by: Caller::SYSTEM,
+            body,
+        }
     }
 
     pub(super) fn clock(&self) -> Timestamp {
@@ -470,7 +645,9 @@ impl Cluster {
     fn decide(&mut self, host: HostId, id: CommandId, body: CommandBody) -> Result<(), String> {
         self.leader.as_ref().ok_or("the cluster has no leader")?;
         let command = self.command(host, id, body);
-        match decide(&self.model, &command, self.clock()).map_err(|refusal: Rejection| refusal.to_string())? {
+        match decide(&self.model, &command, self.clock())
+            .map_err(|refusal: Rejection| refusal.to_string())?
+        {
             Decision::Events(events) if !events.is_empty() => self.append(&command, events),
             Decision::Events(_) | Decision::AlreadyApplied { .. } => {}
         }
@@ -490,11 +667,21 @@ impl Cluster {
     /// Saves and reloads the state as a restart does, so that the rules are also judged on a saved
     /// state.
     fn go_on_from_saved_state(&mut self) {
-        let folded =
-            Folded { model: std::mem::take(&mut self.model), views: std::mem::take(&mut self.views) };
-        let read = folded.hashed_frames().and_then(|frames| Folded::from_frames(&frames));
+        let folded = Folded {
+            model: std::mem::take(&mut self.model),
+            views: std::mem::take(&mut self.views),
+        };
+        let read = folded
+            .hashed_frames()
+            .and_then(|frames| Folded::from_frames(&frames));
         let read = read.map(|(read, _)| read).unwrap_or_default();
-        assert!(read.progress() == folded.progress(), "a saved state is read back as another one");
-        Folded { model: self.model, views: self.views } = read;
+        assert!(
+            read.progress() == folded.progress(),
+            "a saved state is read back as another one"
+        );
+        Folded {
+            model: self.model,
+            views: self.views,
+        } = read;
     }
 }

@@ -10,8 +10,10 @@ const REPORT: Option<&str> = Some("hosts send it, and no person");
 const NO_SERVER: Option<&str> = Some("it changes no server, no copy and no address");
 const ONLY_REFUSES: Option<&str> = Some("it only makes the cluster refuse other commands");
 const ONLY_LIMITS: Option<&str> = Some("it only lowers limits, which no simulated engine keeps");
-const ADOPTION: Option<&str> = Some("the simulated pools have no manifests; tests on real hosts adopt pools");
-const NO_FOREIGN_MACHINES: Option<&str> = Some("the simulated networks have no machines outside the clusters");
+const ADOPTION: Option<&str> =
+    Some("the simulated pools have no manifests; tests on real hosts adopt pools");
+const NO_FOREIGN_MACHINES: Option<&str> =
+    Some("the simulated networks have no machines outside the clusters");
 const RETIRED: Option<&str> = Some("it only keeps a position, and cannot be sent");
 
 macro_rules! commands {

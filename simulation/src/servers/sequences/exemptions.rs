@@ -65,7 +65,12 @@ exemptions! {
 
 impl World {
     /// Counts a violation under the first exemption that applies. Without one, it is a finding.
-    pub(super) fn find_unless(&mut self, check: Check, exemptions: &[(bool, Exemption)], detail: String) {
+    pub(super) fn find_unless(
+        &mut self,
+        check: Check,
+        exemptions: &[(bool, Exemption)],
+        detail: String,
+    ) {
         match exemptions.iter().find(|(applies, _)| *applies) {
             Some((_, exemption)) => self.note_exemption(check, *exemption),
             None => self.find(check, detail),
@@ -73,6 +78,11 @@ impl World {
     }
 
     pub(super) fn note_exemption(&mut self, check: Check, exemption: Exemption) {
-        self.judge.verdict.exemptions.entry(exemption).or_default().insert(check);
+        self.judge
+            .verdict
+            .exemptions
+            .entry(exemption)
+            .or_default()
+            .insert(check);
     }
 }

@@ -11,7 +11,7 @@ use super::Exemption;
 use super::cluster::Power;
 use super::steps::Choice;
 use super::world::{Side, World};
-use crate::servers::phones::{PathFault, Freeze};
+use crate::servers::phones::{Freeze, PathFault};
 
 impl World {
     /// Starts fence agents on the hosts. From then on, rule 9 is judged.
@@ -29,18 +29,35 @@ impl World {
     /// Makes the network a switch with a router, which the administrator manages.
     pub(super) fn connect_phones(&mut self, _: &mut Choice) -> Option<()> {
         let lan = self.source.state().network("lan")?.clone();
-        self.source
-            .report_from(*self.source.members().first()?, Report::Bridges(vec![(lan, BridgeState::Other)]));
+        self.source.report_from(
+            *self.source.members().first()?,
+            Report::Bridges(vec![(lan, BridgeState::Other)]),
+        );
         self.judge.plain.gateway_since = Some(self.now);
         self.note("the hosts share a switch with a router");
         Some(())
     }
 
     pub(super) fn set_fence(&mut self, choice: &mut Choice) -> Option<()> {
-        self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
-        let fence = if choice.chance_per_mille(650) { NetworkFence::Gateway } else { NetworkFence::Majority };
-        let command = ComputeCommand::Routing(RoutingCommand::SetFence { network: "lan".to_owned(), fence });
-        self.ask(Side::Source, &format!("network set lan --fence {}", fence.name()), command).ok()?;
+        self.source
+            .state()
+            .network("lan")
+            .filter(|lan| self.source.state().is_probed(lan))?;
+        let fence = if choice.chance_per_mille(650) {
+            NetworkFence::Gateway
+        } else {
+            NetworkFence::Majority
+        };
+        let command = ComputeCommand::Routing(RoutingCommand::SetFence {
+            network: "lan".to_owned(),
+            fence,
+        });
+        self.ask(
+            Side::Source,
+            &format!("network set lan --fence {}", fence.name()),
+            command,
+        )
+        .ok()?;
         let since = self.judge.plain.gateway_since.unwrap_or(self.now);
         self.judge.plain.gateway_since = (fence == NetworkFence::Gateway).then_some(since);
         Some(())
@@ -56,7 +73,11 @@ impl World {
 
     /// Palisade ends on one host or on all, and does not start again by itself.
     pub(super) fn crash(&mut self, choice: &mut Choice) -> Option<()> {
-        let hosts = if choice.chance_per_mille(300) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        let hosts = if choice.chance_per_mille(300) {
+            self.source.members()
+        } else {
+            vec![self.busy_host(choice)?]
+        };
         for host in hosts {
             self.note_fault(&format!("Palisade crashes on h{host}, and does not start"));
             self.end_palisade(host);
@@ -67,20 +88,32 @@ impl World {
     fn end_palisade(&mut self, host: HostId) {
         self.source.set_cut(host, true);
         self.source.site.kill_process(host);
-        self.source.site.outside.steps.retain(|(asker, _), _| *asker != host);
-        self.source.machines.entry(host).and_modify(|machine| machine.is_crashed = true);
+        self.source
+            .site
+            .outside
+            .steps
+            .retain(|(asker, _), _| *asker != host);
+        self.source
+            .machines
+            .entry(host)
+            .and_modify(|machine| machine.is_crashed = true);
     }
 
     /// The processes of a host hang, while its kernel answers ARP.
     pub(super) fn freeze_host(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = self.busy_host(choice).filter(|host| self.source.follows(*host))?;
+        let host = self
+            .busy_host(choice)
+            .filter(|host| self.source.follows(*host))?;
         let (freeze, what) = match choice.prng.below(3) {
             0 => (Freeze::All, "all processes"),
             1 => (Freeze::Servers, "all processes but the fence agent"),
             _ => (Freeze::Agent, "Palisade's processes"),
         };
-        let doomed =
-            if freeze == Freeze::Agent { Vec::new() } else { Vec::from_iter(self.servers_that_standbys_know(host)) };
+        let doomed = if freeze == Freeze::Agent {
+            Vec::new()
+        } else {
+            Vec::from_iter(self.servers_that_standbys_know(host))
+        };
         self.note_fault(&format!("{what} of h{host} hang"));
         self.end_palisade(host);
         self.source.site.phones.frozen.insert(host, freeze);
@@ -92,19 +125,32 @@ impl World {
 
     /// The switch drops the ARP of one host's fence agent, or that of all.
     pub(super) fn drop_probes(&mut self, choice: &mut Choice) -> Option<()> {
-        self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
-        let hosts = if choice.chance_per_mille(400) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        self.source
+            .state()
+            .network("lan")
+            .filter(|lan| self.source.state().is_probed(lan))?;
+        let hosts = if choice.chance_per_mille(400) {
+            self.source.members()
+        } else {
+            vec![self.busy_host(choice)?]
+        };
         for host in hosts {
             self.note_fault(&format!("the switch drops the probes of h{host}"));
-            self.source.site.phones.path_faults.insert(host, PathFault::ProbesDropped);
+            self.source
+                .site
+                .phones
+                .path_faults
+                .insert(host, PathFault::ProbesDropped);
         }
         Some(())
     }
 
     /// A host boots while Palisade does not start there.
     pub(super) fn boot_crashed(&mut self, choice: &mut Choice) -> Option<()> {
-        let host =
-            self.busy_host(choice).filter(|host| self.source.is(*host, |machine| machine.power != Power::Gone))?;
+        let host = self.busy_host(choice).filter(|host| {
+            self.source
+                .is(*host, |machine| machine.power != Power::Gone)
+        })?;
         self.set_power(Side::Source, host, Power::Off);
         self.source.set_cut(host, true);
         self.source.machines.get_mut(&host)?.is_crashed = true;
@@ -115,14 +161,20 @@ impl World {
 
     fn spoil_path(&mut self, choice: &mut Choice, flaw: PathFault, what: &str) -> Option<()> {
         let lan = self.source.state().network("lan")?;
-        let host = if flaw == PathFault::Filtered { choice.host(self, |_| true) } else { self.busy_host(choice) };
+        let host = if flaw == PathFault::Filtered {
+            choice.host(self, |_| true)
+        } else {
+            self.busy_host(choice)
+        };
         let host = host?;
         if !self.source.state().is_probed(lan) || self.source.members().len() <= 1 {
             return None;
         }
         self.note_fault(&format!("h{host} {what}"));
         self.source.site.phones.path_faults.insert(host, flaw);
-        if flaw == PathFault::Unplugged || (flaw == PathFault::Split && choice.chance_per_mille(700)) {
+        if flaw == PathFault::Unplugged
+            || (flaw == PathFault::Split && choice.chance_per_mille(700))
+        {
             self.set_cut(host, true);
         }
         Some(())
@@ -133,7 +185,11 @@ impl World {
     }
 
     pub(super) fn split_switch(&mut self, choice: &mut Choice) -> Option<()> {
-        self.spoil_path(choice, PathFault::Split, "reaches the router, and no other host on the phones' network")
+        self.spoil_path(
+            choice,
+            PathFault::Split,
+            "reaches the router, and no other host on the phones' network",
+        )
     }
 
     pub(super) fn filter_bridge(&mut self, choice: &mut Choice) -> Option<()> {
@@ -141,7 +197,10 @@ impl World {
     }
 
     pub(super) fn restart_router(&mut self, choice: &mut Choice) -> Option<()> {
-        self.source.state().network("lan").filter(|lan| self.source.state().is_probed(lan))?;
+        self.source
+            .state()
+            .network("lan")
+            .filter(|lan| self.source.state().is_probed(lan))?;
         let seconds = 2 + choice.prng.below(24);
         self.note_fault(&format!("the router restarts for {seconds} s"));
         self.source.site.phones.router_back_at = self.now + Duration::from_secs(seconds);
@@ -163,16 +222,30 @@ impl World {
 
     /// The other hosts lose their power, and a user starts the servers on the remaining host.
     pub(super) fn run_alone(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = choice.host(self, |host| self.source.is(host, |machine| machine.power == Power::On))?;
-        let others = Vec::from_iter(self.source.members().into_iter().filter(|host_id| *host_id != host));
-        (self.source.is(host, |machine| machine.power == Power::On) && !others.is_empty()).then_some(())?;
+        let host = choice.host(self, |host| {
+            self.source.is(host, |machine| machine.power == Power::On)
+        })?;
+        let others = Vec::from_iter(
+            self.source
+                .members()
+                .into_iter()
+                .filter(|host_id| *host_id != host),
+        );
+        (self.source.is(host, |machine| machine.power == Power::On) && !others.is_empty())
+            .then_some(())?;
         for other in others {
             self.set_power(Side::Source, other, Power::Off);
         }
         let with_copies = choice.chance_per_mille(500);
         let site = &mut self.source.site;
-        let started = site.engines.get_mut(&host)?.run_alone(&mut site.ceph, with_copies, self.now);
-        self.note_fault(&format!("host run-alone{} on h{host}", if with_copies { " --all" } else { "" }));
+        let started = site
+            .engines
+            .get_mut(&host)?
+            .run_alone(&mut site.ceph, with_copies, self.now);
+        self.note_fault(&format!(
+            "host run-alone{} on h{host}",
+            if with_copies { " --all" } else { "" }
+        ));
         for id in started {
             self.exempt_guest((Side::Source, host, id), Exemption::RunAlone);
         }

@@ -21,7 +21,9 @@ impl World {
     }
 
     pub(super) fn set_power(&mut self, side: Side, host: HostId, power: Power) {
-        if self.cluster(side).is(host, |machine| ![Power::Gone, power].contains(&machine.power)) {
+        if self.cluster(side).is(host, |machine| {
+            ![Power::Gone, power].contains(&machine.power)
+        }) {
             let verb = match power {
                 Power::On => "boots",
                 Power::Off => "loses its power",
@@ -45,28 +47,47 @@ impl World {
         if self.source.is(host, |machine| machine.is_cut != is_cut) {
             self.note_fault(&format!(
                 "h{host} {}",
-                if is_cut { "reaches only the phones" } else { "is connected again" }
+                if is_cut {
+                    "reaches only the phones"
+                } else {
+                    "is connected again"
+                }
             ));
             self.source.set_cut(host, is_cut);
         }
     }
 
     pub(super) fn busy_host(&self, choice: &mut Choice) -> Option<HostId> {
-        choice.host(self, |host| self.source.state().servers().any(|server| server.place.host == host))
+        choice.host(self, |host| {
+            self.source
+                .state()
+                .servers()
+                .any(|server| server.place.host == host)
+        })
     }
 
     pub(super) fn power_off(&mut self, choice: &mut Choice) -> Option<()> {
-        let (side, host) =
-            if choice.chance_per_mille(80) { (Side::Site, SITE_HOST) } else { (Side::Source, self.busy_host(choice)?) };
+        let (side, host) = if choice.chance_per_mille(80) {
+            (Side::Site, SITE_HOST)
+        } else {
+            (Side::Source, self.busy_host(choice)?)
+        };
         self.set_power(side, host, Power::Off);
         Some(())
     }
 
     /// Whether a host is gone for good and still a member.
     pub(super) fn has_lost_a_host(&self) -> bool {
-        let is_gone = |side: Side, host| self.cluster(side).is(host, |machine| machine.power == Power::Gone);
+        let is_gone = |side: Side, host| {
+            self.cluster(side)
+                .is(host, |machine| machine.power == Power::Gone)
+        };
         is_gone(Side::Site, SITE_HOST)
-            || self.source.members().into_iter().any(|host| is_gone(Side::Source, host))
+            || self
+                .source
+                .members()
+                .into_iter()
+                .any(|host| is_gone(Side::Source, host))
     }
 
     pub(super) fn destroy(&mut self, choice: &mut Choice) -> Option<()> {
@@ -101,18 +122,35 @@ impl World {
     /// hosts.
     pub(super) fn pull_uplink(&mut self, choice: &mut Choice) -> Option<()> {
         let network = self.source.state().networks().next()?.name.clone();
-        let hosts = if choice.chance_per_mille(200) { self.source.members() } else { vec![self.busy_host(choice)?] };
+        let hosts = if choice.chance_per_mille(200) {
+            self.source.members()
+        } else {
+            vec![self.busy_host(choice)?]
+        };
         for host in hosts {
             self.note_fault(&format!("h{host} loses its uplink"));
-            self.source.machines.get_mut(&host)?.faults.insert(HostFault::Uplink(network.clone()));
+            self.source
+                .machines
+                .get_mut(&host)?
+                .faults
+                .insert(HostFault::Uplink(network.clone()));
         }
         Some(())
     }
 
     pub(super) fn break_pool(&mut self, choice: &mut Choice) -> Option<()> {
-        let place = choice.server(self, Side::Source, |server| server.is_on)?.place;
-        self.note_fault(&format!("the pool {} of h{} breaks", place.pool, place.host));
-        self.source.machines.get_mut(&place.host)?.faults.insert(HostFault::Pool(place.pool));
+        let place = choice
+            .server(self, Side::Source, |server| server.is_on)?
+            .place;
+        self.note_fault(&format!(
+            "the pool {} of h{} breaks",
+            place.pool, place.host
+        ));
+        self.source
+            .machines
+            .get_mut(&place.host)?
+            .faults
+            .insert(HostFault::Pool(place.pool));
         Some(())
     }
 
@@ -127,15 +165,20 @@ impl World {
     }
 
     pub(super) fn kill_process(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = self.busy_host(choice).filter(|host| self.source.follows(*host))?;
+        let host = self
+            .busy_host(choice)
+            .filter(|host| self.source.follows(*host))?;
         self.note_fault(&format!("Palisade restarts on h{host}"));
         self.source.site.kill_process(host);
         Some(())
     }
 
     pub(super) fn bring_back(&mut self, choice: &mut Choice) -> Option<()> {
-        let away =
-            self.source.machines.iter().filter(|(_, machine)| machine.power != Power::Gone && !machine.is_connected());
+        let away = self
+            .source
+            .machines
+            .iter()
+            .filter(|(_, machine)| machine.power != Power::Gone && !machine.is_connected());
         let host = choice.among(away.map(|(host, _)| *host), |host| host.get())?;
         if choice.chance_per_mille(800) {
             self.set_cut(host, false);
@@ -177,30 +220,62 @@ impl World {
 
     pub(super) fn drain(&mut self, choice: &mut Choice) -> Option<()> {
         let host = self.busy_host(choice)?;
-        self.ask(Side::Source, &format!("host drain h{host}"), ComputeCommand::Drain { host, idle_seconds: 10 }).ok()
+        self.ask(
+            Side::Source,
+            &format!("host drain h{host}"),
+            ComputeCommand::Drain {
+                host,
+                idle_seconds: 10,
+            },
+        )
+        .ok()
     }
 
     pub(super) fn undrain(&mut self, choice: &mut Choice) -> Option<()> {
         let host = choice.host(self, |host| self.source.state().is_draining(host))?;
-        self.ask(Side::Source, &format!("host undrain h{host}"), ComputeCommand::Undrain { host, idle_seconds: 10 }).ok()
+        self.ask(
+            Side::Source,
+            &format!("host undrain h{host}"),
+            ComputeCommand::Undrain {
+                host,
+                idle_seconds: 10,
+            },
+        )
+        .ok()
     }
 
     pub(super) fn remove_host(&mut self, choice: &mut Choice) -> Option<()> {
-        let host =
-            choice.host(self, |host| self.source.state().servers().all(|server| server.place.host != host))?;
+        let host = choice.host(self, |host| {
+            self.source
+                .state()
+                .servers()
+                .all(|server| server.place.host != host)
+        })?;
         self.remove_named_host(host)
     }
 
     pub(super) fn remove_named_host(&mut self, host: HostId) -> Option<()> {
         // Consensus delays a removal while the remaining hosts would have no majority.
-        let staying = Vec::from_iter(self.source.members().into_iter().filter(|host_id| *host_id != host));
-        let answering = staying.iter().filter(|host_id| self.source.is(**host_id, |machine| machine.is_connected()));
+        let staying = Vec::from_iter(
+            self.source
+                .members()
+                .into_iter()
+                .filter(|host_id| *host_id != host),
+        );
+        let answering = staying
+            .iter()
+            .filter(|host_id| self.source.is(**host_id, |machine| machine.is_connected()));
         (staying.len() <= 2 * answering.count()).then_some(())?;
         self.read_news();
         let before = self.source.state().clone();
         let question = question_for_removal(self.source.state(), host);
         let named = self.named_by(&question, host);
-        self.submit(Side::Source, &format!("host remove h{host}"), CommandBody::RemoveHost { host }).ok()?;
+        self.submit(
+            Side::Source,
+            &format!("host remove h{host}"),
+            CommandBody::RemoveHost { host },
+        )
+        .ok()?;
         self.fault_at = self.now;
         self.give_up(&named, None);
         self.exempt_moves(None, Exemption::HostRemoved);
@@ -219,10 +294,21 @@ impl World {
     /// Loses all hosts but one, which continues alone.
     pub(super) fn recover(&mut self, choice: &mut Choice) -> Option<()> {
         let is_left = |host| self.source.is(host, |machine| machine.power != Power::Gone);
-        let survivor = choice
-            .among(self.source.members().into_iter().filter(|host| is_left(*host)), |host| host.get())?;
+        let survivor = choice.among(
+            self.source
+                .members()
+                .into_iter()
+                .filter(|host| is_left(*host)),
+            |host| host.get(),
+        )?;
         (self.source.members().len() > 1).then_some(())?;
-        for host in Vec::from_iter(self.source.machines.keys().copied().filter(|host| *host != survivor)) {
+        for host in Vec::from_iter(
+            self.source
+                .machines
+                .keys()
+                .copied()
+                .filter(|host| *host != survivor),
+        ) {
             self.set_power(Side::Source, host, Power::Gone);
         }
         self.set_power(Side::Source, survivor, Power::On);

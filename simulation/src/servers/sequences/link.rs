@@ -5,9 +5,10 @@ use std::time::Duration;
 
 use engine_protocol::{EpochToken, Manifest, RepositoryRequest, TransferRequest};
 use log_format::event::{Limiter, Output, Problem, ProblemCode, Rate, Sealed, StoreKind, Transfer};
-use log_format::ids::{ClusterId, HostId, TaskId, PairingId, SecretId, ServerId};
+use log_format::ids::{ClusterId, HostId, PairingId, SecretId, ServerId, TaskId};
 use projections::decide::{
-    ComputeCommand, FoundRecoveryPoint, NewInvitation, Pairing, RemoteCommand, RemoteReport, SourceChange,
+    ComputeCommand, FoundRecoveryPoint, NewInvitation, Pairing, RemoteCommand, RemoteReport,
+    SourceChange,
 };
 use projections::plan::manifests::{Manifests, found_copy};
 use projections::plan::remote::{RemoteStep, remote_step};
@@ -37,11 +38,16 @@ pub(super) struct Link {
 
 /// Converts a server's id at the source to its id at the site, or the reverse.
 pub(super) fn other_id(id: ServerId) -> ServerId {
-    ServerId::new((u128::from_be_bytes(id.get()) ^ u128::from_be_bytes(PAIRING.get())).to_be_bytes())
+    ServerId::new(
+        (u128::from_be_bytes(id.get()) ^ u128::from_be_bytes(PAIRING.get())).to_be_bytes(),
+    )
 }
 
 pub(super) const fn secret() -> Sealed {
-    Sealed { key: SecretId::new([1; 16]), bytes: Vec::new() }
+    Sealed {
+        key: SecretId::new([1; 16]),
+        bytes: Vec::new(),
+    }
 }
 
 fn refused(why: String) -> Problem {
@@ -49,8 +55,18 @@ fn refused(why: String) -> Problem {
 }
 
 fn sent() -> Output {
-    let rate = Rate { bytes: 1, millis: 1, busy_millis: 1, limiter: Limiter::TooLittleData };
-    Output::Sent(Transfer { base: None, fallback: None, resumed_from: 0, rate })
+    let rate = Rate {
+        bytes: 1,
+        millis: 1,
+        busy_millis: 1,
+        limiter: Limiter::TooLittleData,
+    };
+    Output::Sent(Transfer {
+        base: None,
+        fallback: None,
+        resumed_from: 0,
+        rate,
+    })
 }
 
 impl World {
@@ -60,25 +76,64 @@ impl World {
         let pin = [2; 32];
         let host = SITE_HOST;
         let policy = SourceChange::default();
-        let invitation =
-            NewInvitation { name, id: PAIRING, key: secret(), secret_hash, host, customer: None, policy };
-        let pairing = Pairing { id: PAIRING, key: secret(), pin, address: "site:7100".to_owned() };
-        let map = RemoteCommand::MapNetwork { source: SOURCE.to_owned(), network: "lan".to_owned(), local_network: Some("lan".to_owned()) };
+        let invitation = NewInvitation {
+            name,
+            id: PAIRING,
+            key: secret(),
+            secret_hash,
+            host,
+            customer: None,
+            policy,
+        };
+        let pairing = Pairing {
+            id: PAIRING,
+            key: secret(),
+            pin,
+            address: "site:7100".to_owned(),
+        };
+        let map = RemoteCommand::MapNetwork {
+            source: SOURCE.to_owned(),
+            network: "lan".to_owned(),
+            local_network: Some("lan".to_owned()),
+        };
         if self
-            .ask(Side::Site, "site invite main", ComputeCommand::Remote(RemoteCommand::Invite(invitation)))
+            .ask(
+                Side::Site,
+                "site invite main",
+                ComputeCommand::Remote(RemoteCommand::Invite(invitation)),
+            )
             .is_ok()
         {
-            drop(self.site.report(RemoteReport::Paired { site: SOURCE.to_owned(), secret_hash, pin }));
-            let add = RemoteCommand::AddSite { name: SITE.to_owned(), pairing };
-            drop(self.ask(Side::Source, "site add offsite", ComputeCommand::Remote(add)));
-            drop(self.ask(Side::Site, "site map main lan --to lan", ComputeCommand::Remote(map)));
+            drop(self.site.report(RemoteReport::Paired {
+                site: SOURCE.to_owned(),
+                secret_hash,
+                pin,
+            }));
+            let add = RemoteCommand::AddSite {
+                name: SITE.to_owned(),
+                pairing,
+            };
+            drop(self.ask(
+                Side::Source,
+                "site add offsite",
+                ComputeCommand::Remote(add),
+            ));
+            drop(self.ask(
+                Side::Site,
+                "site map main lan --to lan",
+                ComputeCommand::Remote(map),
+            ));
         }
     }
 
     /// Whether both clusters have the pairing.
     pub(super) fn is_paired(&self) -> bool {
         self.source.state().site(SITE).is_some()
-            && self.site.state().site(SOURCE).is_some_and(|state| state.site.pin.is_some())
+            && self
+                .site
+                .state()
+                .site(SOURCE)
+                .is_some_and(|state| state.site.pin.is_some())
     }
 
     fn reaches_site(&self, host: HostId) -> bool {
@@ -86,18 +141,35 @@ impl World {
     }
 
     pub(super) fn serve_link(&mut self) {
-        let is_up =
-            !self.link.is_cut && self.site.is(SITE_HOST, |machine| machine.power == Power::On) && self.is_paired();
+        let is_up = !self.link.is_cut
+            && self
+                .site
+                .is(SITE_HOST, |machine| machine.power == Power::On)
+            && self.is_paired();
         self.link.up_since = is_up.then(|| self.link.up_since.unwrap_or(self.now));
         for (host, site) in Vec::from_iter(self.source.site.outside.questions.keys().cloned()) {
             let taken = if self.reaches_site(host) {
-                self.site.state().taken_from(SOURCE).map(|server| other_id(server.id)).collect()
+                self.site
+                    .state()
+                    .taken_from(SOURCE)
+                    .map(|server| other_id(server.id))
+                    .collect()
             } else {
                 Vec::new()
             };
-            self.source.site.outside.questions.insert((host, site), Some(taken));
+            self.source
+                .site
+                .outside
+                .questions
+                .insert((host, site), Some(taken));
         }
-        let waiting = self.source.site.outside.steps.iter().filter(|(_, result)| result.is_none());
+        let waiting = self
+            .source
+            .site
+            .outside
+            .steps
+            .iter()
+            .filter(|(_, result)| result.is_none());
         for (host, task) in Vec::from_iter(waiting.map(|(step, _)| *step)) {
             let result = self.carry_out(host, task).transpose();
             self.source.site.outside.steps.insert((host, task), result);
@@ -128,12 +200,26 @@ impl World {
                 let site = SOURCE.to_owned();
                 let open = open.clone();
                 let done = done.clone();
-                drop(self.site.report(RemoteReport::Failbacks { site, open, done }));
+                drop(
+                    self.site
+                        .report(RemoteReport::Failbacks { site, open, done }),
+                );
             }
         }
-        let taken = self.site.state().taken_from(SOURCE).map(|server| other_id(server.id)).collect();
-        let taken_over = is_up.then_some(taken).ok_or_else(|| problem(ProblemCode::TargetUnreachable));
-        drop(self.source.report(RemoteReport::SiteAnswered { site: SITE.to_owned(), reported: told, taken_over }));
+        let taken = self
+            .site
+            .state()
+            .taken_from(SOURCE)
+            .map(|server| other_id(server.id))
+            .collect();
+        let taken_over = is_up
+            .then_some(taken)
+            .ok_or_else(|| problem(ProblemCode::TargetUnreachable));
+        drop(self.source.report(RemoteReport::SiteAnswered {
+            site: SITE.to_owned(),
+            reported: told,
+            taken_over,
+        }));
         if is_up {
             self.hear_of_power_at_site();
         }
@@ -143,32 +229,73 @@ impl World {
     /// The result of a step that leaves the cluster; `None`: it has to wait.
     fn carry_out(&mut self, host: HostId, task: TaskId) -> Result<Option<Output>, Problem> {
         let compute = self.source.state_at(host);
-        let step = compute.task(task).and_then(|task| remote_step(Manifests { compute, cluster: CLUSTER }, task));
+        let step = compute.task(task).and_then(|task| {
+            remote_step(
+                Manifests {
+                    compute,
+                    cluster: CLUSTER,
+                },
+                task,
+            )
+        });
         match step.ok_or_else(|| problem(ProblemCode::Missing))? {
             RemoteStep::InRepository(_, request) => self.use_repository(host, request).map(Some),
             _ if !self.reaches_site(host) => Err(problem(ProblemCode::TargetUnreachable)),
-            RemoteStep::Send { transfer, manifest, store, keep, .. } => {
-                self.send(host, &transfer, &manifest, store, keep).map(Some)
-            }
-            RemoteStep::Fetch { transfer, is_last, .. } => self.fetch(host, &transfer, is_last),
+            RemoteStep::Send {
+                transfer,
+                manifest,
+                store,
+                keep,
+                ..
+            } => self.send(host, &transfer, &manifest, store, keep).map(Some),
+            RemoteStep::Fetch {
+                transfer, is_last, ..
+            } => self.fetch(host, &transfer, is_last),
         }
     }
 
-    fn use_repository(&mut self, host: HostId, request: RepositoryRequest) -> Result<Output, Problem> {
+    fn use_repository(
+        &mut self,
+        host: HostId,
+        request: RepositoryRequest,
+    ) -> Result<Output, Problem> {
         let missing = || problem(ProblemCode::Missing);
 
         match request {
-            RepositoryRequest::Tidy { expired, maintenance, .. } => {
-                self.repository.retain(|id, _| maintenance.keeps_all || !expired.contains(id))
-            }
-            RepositoryRequest::Upload { pool, snapshot, manifest, .. } => {
-                let data =
-                    self.source.store(host, &pool, manifest.id)?.snapshot(&pool, manifest.id, snapshot)?;
-                self.repository.insert(manifest.point.ok_or_else(missing)?, data);
+            RepositoryRequest::Tidy {
+                expired,
+                maintenance,
+                ..
+            } => self
+                .repository
+                .retain(|id, _| maintenance.keeps_all || !expired.contains(id)),
+            RepositoryRequest::Upload {
+                pool,
+                snapshot,
+                manifest,
+                ..
+            } => {
+                let data = self.source.store(host, &pool, manifest.id)?.snapshot(
+                    &pool,
+                    manifest.id,
+                    snapshot,
+                )?;
+                self.repository
+                    .insert(manifest.point.ok_or_else(missing)?, data);
                 return Ok(Output::Uploaded(1));
             }
-            RepositoryRequest::Restore { epoch_token, pool, point, .. } => {
-                let engine = self.source.site.engines.get_mut(&host).ok_or_else(missing)?;
+            RepositoryRequest::Restore {
+                epoch_token,
+                pool,
+                point,
+                ..
+            } => {
+                let engine = self
+                    .source
+                    .site
+                    .engines
+                    .get_mut(&host)
+                    .ok_or_else(missing)?;
                 engine.fill_volume(
                     &mut self.source.site.ceph,
                     epoch_token,
@@ -176,7 +303,9 @@ impl World {
                     *self.repository.get(&point).ok_or_else(missing)?,
                 )?;
             }
-            RepositoryRequest::Find { point, .. } => _ = self.repository.get(&point).ok_or_else(missing)?,
+            RepositoryRequest::Find { point, .. } => {
+                _ = self.repository.get(&point).ok_or_else(missing)?
+            }
             // The sequences roll back only to snapshots in pools.
             RepositoryRequest::Replace { .. } => return Err(problem(ProblemCode::Invalid)),
         }
@@ -188,7 +317,8 @@ impl World {
         host: HostId,
         transfer: &TransferRequest,
         manifest: &Manifest,
-        store: StoreKind, keep: u16,
+        store: StoreKind,
+        keep: u16,
     ) -> Result<Output, Problem> {
         let missing = || problem(ProblemCode::Missing);
         if !self.source.state_at(host).returned_from(SITE).is_empty() {
@@ -199,20 +329,52 @@ impl World {
         }
         let pool = &transfer.from_pool;
         let server = transfer.epoch_token.server;
-        let data = self.source.store(host, pool, server)?.snapshot(pool, server, transfer.point)?;
+        let data = self
+            .source
+            .store(host, pool, server)?
+            .snapshot(pool, server, transfer.point)?;
         let copy = found_copy(manifest, Some(1)).ok_or_else(missing)?;
-        let copy = Box::new(FoundRecoveryPoint { server: other_id(copy.server), ..copy });
+        let copy = Box::new(FoundRecoveryPoint {
+            server: other_id(copy.server),
+            ..copy
+        });
         let site = SOURCE.to_owned();
         self.site
-            .report(RemoteReport::Offered { site: site.clone(), copy: copy.clone(), store, keep })
+            .report(RemoteReport::Offered {
+                site: site.clone(),
+                copy: copy.clone(),
+                store,
+                keep,
+            })
             .map_err(refused)?;
-        let source_server = self.site.state().source_server(copy.server).cloned().ok_or_else(missing)?;
-        if let Some((point, place)) = source_server.expected.filter(|(point, _)| *point == copy.point) {
+        let source_server = self
+            .site
+            .state()
+            .source_server(copy.server)
+            .cloned()
+            .ok_or_else(missing)?;
+        if let Some((point, place)) = source_server
+            .expected
+            .filter(|(point, _)| *point == copy.point)
+        {
             let engine = self.site.engine(place.host).ok_or_else(missing)?;
-            engine.admit(EpochToken { server: copy.server, epoch: source_server.epoch })?;
-            engine.disk.snapshots.insert((place.pool, copy.server, point), data);
+            engine.admit(EpochToken {
+                server: copy.server,
+                epoch: source_server.epoch,
+            })?;
+            engine
+                .disk
+                .snapshots
+                .insert((place.pool, copy.server, point), data);
         }
-        self.site.report(RemoteReport::Received { site, copy, answers_sip: true, keep }).map_err(refused)?;
+        self.site
+            .report(RemoteReport::Received {
+                site,
+                copy,
+                answers_sip: true,
+                keep,
+            })
+            .map_err(refused)?;
         Ok(sent())
     }
 
@@ -225,15 +387,32 @@ impl World {
         let server = other_id(transfer.epoch_token.server);
         let point = transfer.point;
         self.site
-            .report(RemoteReport::SnapshotWanted { site: SOURCE.to_owned(), server, point, is_last })
+            .report(RemoteReport::SnapshotWanted {
+                site: SOURCE.to_owned(),
+                server,
+                point,
+                is_last,
+            })
             .map_err(refused)?;
         let state = self.site.state();
-        let taken = state.server(server).and_then(|known| state.point(server, point, &known.place));
-        let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else { return Ok(None) };
-        let engine = self.source.engine(host).ok_or_else(|| problem(ProblemCode::Missing))?;
+        let taken = state
+            .server(server)
+            .and_then(|known| state.point(server, point, &known.place));
+        let Some(data) = taken.and_then(|taken| self.contents(Side::Site, taken)) else {
+            return Ok(None);
+        };
+        let engine = self
+            .source
+            .engine(host)
+            .ok_or_else(|| problem(ProblemCode::Missing))?;
         engine.admit(transfer.epoch_token)?;
-        let store = self.source.store(host, &transfer.to_pool, transfer.epoch_token.server)?;
-        store.snapshots.insert((transfer.to_pool.clone(), transfer.epoch_token.server, point), data);
+        let store = self
+            .source
+            .store(host, &transfer.to_pool, transfer.epoch_token.server)?;
+        store.snapshots.insert(
+            (transfer.to_pool.clone(), transfer.epoch_token.server, point),
+            data,
+        );
         self.hear_of_power_at_site();
         Ok(Some(sent()))
     }

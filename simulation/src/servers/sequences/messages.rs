@@ -4,11 +4,13 @@
 use std::collections::BTreeSet;
 
 use engine_protocol::RunConfig;
-use log_format::event::{BackupExclusion, Country, HomeCountry, RecoveryPoint, Trunks, ServerOption};
+use log_format::event::{
+    BackupExclusion, Country, HomeCountry, RecoveryPoint, ServerOption, Trunks,
+};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{
-    Compute, ComputeCommand, NewClone, NewImport, NewRestore, IncomingServer, NicRequest, RemoteCommand,
-    RemoteReport, Trusted, ServerChange,
+    Compute, ComputeCommand, IncomingServer, NewClone, NewImport, NewRestore, NicRequest,
+    RemoteCommand, RemoteReport, ServerChange, Trusted,
 };
 
 use super::link::{SITE, SOURCE};
@@ -19,17 +21,31 @@ impl World {
     pub(super) fn tell_site(&mut self, only: Option<ServerId>) {
         let state = self.source.state();
         let accounts = self.source.model.accounts();
-        let servers = state.sent_to(SITE).iter().filter(|id| only.is_none_or(|only| only == **id));
-        let told = servers.map(|id| state.report_for_sites(accounts, *id)).collect();
+        let servers = state
+            .sent_to(SITE)
+            .iter()
+            .filter(|id| only.is_none_or(|only| only == **id));
+        let told = servers
+            .map(|id| state.report_for_sites(accounts, *id))
+            .collect();
         for part in self.site.state().unrecorded_from_source(SOURCE, told) {
-            drop(self.site.report(RemoteReport::ServersReported { source: SOURCE.to_owned(), servers: part }));
+            drop(self.site.report(RemoteReport::ServersReported {
+                source: SOURCE.to_owned(),
+                servers: part,
+            }));
         }
     }
 
     pub(super) fn hear_of_power_at_site(&mut self) {
-        let news = self.source.state().unrecorded_from_site(SITE, &self.site.state().power_for_source(SOURCE));
+        let news = self
+            .source
+            .state()
+            .unrecorded_from_site(SITE, &self.site.state().power_for_source(SOURCE));
         if !news.is_empty() {
-            drop(self.source.report(RemoteReport::PowerAtSite { site: SITE.to_owned(), servers: news }));
+            drop(self.source.report(RemoteReport::PowerAtSite {
+                site: SITE.to_owned(),
+                servers: news,
+            }));
         }
     }
 }
@@ -56,11 +72,18 @@ pub(super) struct Question {
 pub(super) fn question_for_removal(state: &Compute, host: HostId) -> Question {
     let ties = state.ties_of(host);
     let datasets = ties.datasets.iter().map(|dataset| &dataset.name);
-    let schedules = ties.schedules.iter().map(|schedule_state| &schedule_state.schedule.name);
+    let schedules = ties
+        .schedules
+        .iter()
+        .map(|schedule_state| &schedule_state.schedule.name);
     Question {
         points: ties.copies.iter().map(|point| point.id).collect(),
         volumes: ties.abandoned.iter().map(|(id, _)| *id).collect(),
-        names: datasets.chain(schedules).chain(ties.images.iter().map(|image| &image.image.name)).cloned().collect(),
+        names: datasets
+            .chain(schedules)
+            .chain(ties.images.iter().map(|image| &image.image.name))
+            .cloned()
+            .collect(),
     }
 }
 
@@ -75,12 +98,20 @@ pub(super) fn registers(definition: &RunConfig) -> bool {
 
 pub(super) fn set_trunks(id: ServerId, is_on: bool) -> ComputeCommand {
     let trunks = if is_on { Trunks::On } else { Trunks::Off };
-    ComputeCommand::Change { server: id, change: ServerChange::default(), options: vec![ServerOption::Trunks(trunks)] }
+    ComputeCommand::Change {
+        server: id,
+        change: ServerChange::default(),
+        options: vec![ServerOption::Trunks(trunks)],
+    }
 }
 
 pub(super) fn restrict(id: ServerId) -> ComputeCommand {
     let home = ServerOption::HomeCountry(HomeCountry(Country::read("DE")));
-    ComputeCommand::Change { server: id, change: ServerChange::default(), options: vec![ServerOption::HomeOnly(true), home] }
+    ComputeCommand::Change {
+        server: id,
+        change: ServerChange::default(),
+        options: vec![ServerOption::HomeOnly(true), home],
+    }
 }
 
 pub(super) fn clone(original: ServerId, name: String, with_trunks: bool) -> ComputeCommand {
@@ -105,7 +136,13 @@ pub(super) fn restore(
     nic: Option<NicRequest>,
     with_trunks: bool,
 ) -> (ComputeCommand, String) {
-    let new = NewRestore { point: point.id, name: Some(name), nic, with_trunks, customer: None };
+    let new = NewRestore {
+        point: point.id,
+        name: Some(name),
+        nic,
+        with_trunks,
+        customer: None,
+    };
     let customer = &point.profile.customer;
     match point.id.get().first().map(|byte| byte % 3) {
         Some(0) => (
@@ -113,21 +150,43 @@ pub(super) fn restore(
             " --keep-settings".to_owned(),
         ),
         Some(1) => {
-            let new = NewRestore { customer: Some(customer.clone()), ..new };
-            (ComputeCommand::Remote(RemoteCommand::RestoreInto(new)), format!(" --customer {customer}"))
+            let new = NewRestore {
+                customer: Some(customer.clone()),
+                ..new
+            };
+            (
+                ComputeCommand::Remote(RemoteCommand::RestoreInto(new)),
+                format!(" --customer {customer}"),
+            )
         }
         _ => (
-            ComputeCommand::Restore { point: new.point, name: new.name, nic: new.nic, with_trunks },
+            ComputeCommand::Restore {
+                point: new.point,
+                name: new.name,
+                nic: new.nic,
+                with_trunks,
+            },
             String::new(),
         ),
     }
 }
 
 pub(super) fn import(new: IncomingServer, original: ServerId, with_trunks: bool) -> ComputeCommand {
-    let import = NewImport { new, host: None, pool: None, original: Some(original), with_trunks };
+    let import = NewImport {
+        new,
+        host: None,
+        pool: None,
+        original: Some(original),
+        with_trunks,
+    };
     ComputeCommand::Remote(RemoteCommand::ImportCopy(Box::new(import)))
 }
 
 pub(super) fn fail_back(id: ServerId, to: Option<HostId>) -> ComputeCommand {
-    ComputeCommand::Remote(to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo { server: id, host: to }))
+    ComputeCommand::Remote(to.map_or(RemoteCommand::FailBack(id), |to| {
+        RemoteCommand::FailBackTo {
+            server: id,
+            host: to,
+        }
+    }))
 }

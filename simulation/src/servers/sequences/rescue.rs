@@ -28,21 +28,35 @@ impl World {
             self.recover(choice);
             self.come_to_rest();
         }
-        let mut wanted =
-            Vec::from_iter(self.source.state().servers().filter(|server| self.is_wanted(server)).map(|server| server.id));
+        let mut wanted = Vec::from_iter(
+            self.source
+                .state()
+                .servers()
+                .filter(|server| self.is_wanted(server))
+                .map(|server| server.id),
+        );
         wanted.sort_by_key(|id| self.name((Side::Source, *id)));
         for _ in 0..MOST_ROUNDS {
             wanted.retain(|id| !self.runs_at_home(*id));
             wanted.first()?;
             let before = wanted.len();
-            wanted = wanted.into_iter().filter_map(|id| self.follow_advice(id)).collect();
+            wanted = wanted
+                .into_iter()
+                .filter_map(|id| self.follow_advice(id))
+                .collect();
             if wanted.len() < before {
                 self.note_exemption(Check::DeadEnd, Exemption::NoCopyLeft);
             }
             self.come_to_rest();
         }
         let stuck = wanted.into_iter().find(|id| !self.runs_at_home(*id))?;
-        self.find(Check::DeadEnd, format!("{} does not run at the source", self.name((Side::Source, stuck))));
+        self.find(
+            Check::DeadEnd,
+            format!(
+                "{} does not run at the source",
+                self.name((Side::Source, stuck))
+            ),
+        );
         Some(())
     }
 
@@ -58,8 +72,9 @@ impl World {
     }
 
     fn runs_at_home(&self, id: ServerId) -> bool {
-        let engine =
-            self.server((Side::Source, id)).and_then(|server| self.source.site.engines.get(&server.place.host));
+        let engine = self
+            .server((Side::Source, id))
+            .and_then(|server| self.source.site.engines.get(&server.place.host));
         engine.is_some_and(|engine| engine.is_plugged_in(id, self.now))
     }
 
@@ -67,22 +82,32 @@ impl World {
     /// `None`: no copy of it is left.
     fn follow_advice(&mut self, id: ServerId) -> Option<ServerId> {
         let state = self.source.state();
-        let Some(server) = state.server(id).cloned() else { return self.restore_deleted(id) };
+        let Some(server) = state.server(id).cloned() else {
+            return self.restore_deleted(id);
+        };
         if state.taken_over_by(id).is_some() {
             self.fetch_back(&server);
         } else if self.source.follows(server.place.host) {
             self.start_at_home(&server)?;
-        } else if let Some((to, point)) =
- state.best_recovery(&server).map(|at| (at.host, at.point.map(|point| point.id)))
+        } else if let Some((to, point)) = state
+            .best_recovery(&server)
+            .map(|at| (at.host, at.point.map(|point| point.id)))
         {
-            if self.take_over_from(id, to, point, false).is_err_and(|advice| advice.contains("--force")) {
+            if self
+                .take_over_from(id, to, point, false)
+                .is_err_and(|advice| advice.contains("--force"))
+            {
                 drop(self.take_over_from(id, to, point, true));
             }
         } else if self.newest_backup(id).is_some() {
             drop(self.delete_server((Side::Source, id)));
         } else {
             let is_there = self.link.up_since.is_some()
-                && self.site.state().servers_of_source(SOURCE).any(|(server_id, _)| server_id == other_id(id));
+                && self
+                    .site
+                    .state()
+                    .servers_of_source(SOURCE)
+                    .any(|(server_id, _)| server_id == other_id(id));
             if !is_there {
                 return None;
             }
@@ -94,9 +119,11 @@ impl World {
 
     fn fetch_back(&mut self, server: &Server) {
         let name = &server.profile.name;
-        let Err(advice) =
-            self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(server.id))
-        else {
+        let Err(advice) = self.ask(
+            Side::Source,
+            &format!("server start {name}"),
+            ComputeCommand::Start(server.id),
+        ) else {
             return;
         };
         if advice.contains("`palisade site remove ") {
@@ -117,12 +144,30 @@ impl World {
         let name = &server.profile.name;
         if self.volume(key, server.place.host).is_none() {
             let is_usable = |point: &&RecoveryPoint| {
-                self.source.follows(point.place.host) && self.source.state().repository_of(point).is_none()
+                self.source.follows(point.place.host)
+                    && self.source.state().repository_of(point).is_none()
             };
-            let point = self.source.state().points_of(server.id).iter().rfind(is_usable)?.id;
-            drop(self.ask(Side::Source, &format!("server rollback {name}"), ComputeCommand::Rollback(point)));
+            let point = self
+                .source
+                .state()
+                .points_of(server.id)
+                .iter()
+                .rfind(is_usable)?
+                .id;
+            drop(self.ask(
+                Side::Source,
+                &format!("server rollback {name}"),
+                ComputeCommand::Rollback(point),
+            ));
         }
-        if self.ask(Side::Source, &format!("server start {name}"), ComputeCommand::Start(server.id)).is_ok() {
+        if self
+            .ask(
+                Side::Source,
+                &format!("server start {name}"),
+                ComputeCommand::Start(server.id),
+            )
+            .is_ok()
+        {
             self.set_desired_power(key, DesiredPower::On);
         }
         Some(())
@@ -130,9 +175,15 @@ impl World {
 
     fn newest_backup(&self, id: ServerId) -> Option<RecoveryPoint> {
         let is_usable = |point: &&RecoveryPoint| {
-            matches!(point.purpose, SnapshotPurpose::Backup(_)) && self.contents(Side::Source, point).is_some()
+            matches!(point.purpose, SnapshotPurpose::Backup(_))
+                && self.contents(Side::Source, point).is_some()
         };
-        self.source.state().points_of(id).iter().rfind(is_usable).cloned()
+        self.source
+            .state()
+            .points_of(id)
+            .iter()
+            .rfind(is_usable)
+            .cloned()
     }
 
     fn restore_deleted(&mut self, id: ServerId) -> Option<ServerId> {
@@ -142,15 +193,28 @@ impl World {
                 drop(self.ask(
                     Side::Source,
                     &format!("host undrain h{host}"),
-                    ComputeCommand::Undrain { host, idle_seconds: 0 },
+                    ComputeCommand::Undrain {
+                        host,
+                        idle_seconds: 0,
+                    },
                 ));
             }
         }
         let name = format!("again-{:.6}", id.to_string());
         // For a server without an address, a restore asks which of several networks it is to get.
         let has_address = point.profile.addresses().next().is_some();
-        let first = if has_address { None } else { self.source.state().networks().next() };
-        let nic = NicRequest { network: first.map(|network| network.name.clone()), ..NicRequest::default() };
-        Some(self.restore_as(Side::Source, &point, name, Some(nic), false).map_or(id, |(_, new)| new))
+        let first = if has_address {
+            None
+        } else {
+            self.source.state().networks().next()
+        };
+        let nic = NicRequest {
+            network: first.map(|network| network.name.clone()),
+            ..NicRequest::default()
+        };
+        Some(
+            self.restore_as(Side::Source, &point, name, Some(nic), false)
+                .map_or(id, |(_, new)| new),
+        )
     }
 }

@@ -2,9 +2,13 @@
 
 use std::net::{IpAddr, SocketAddr};
 
-use log_format::event::{Forward, HostRenumbered, HostRole, PoolChange, PoolRef, PortRange, Protocol};
+use log_format::event::{
+    Forward, HostRenumbered, HostRole, PoolChange, PoolRef, PortRange, Protocol,
+};
 use log_format::ids::{HostId, JoinTokenId};
-use projections::decide::{CommandBody, ComputeCommand, CustomerStage, CustomerCommand, RoutingCommand};
+use projections::decide::{
+    CommandBody, ComputeCommand, CustomerCommand, CustomerStage, RoutingCommand,
+};
 
 use super::cluster::Power;
 use super::steps::Choice;
@@ -19,15 +23,26 @@ impl World {
     /// A host loses its system disk, and joins again with its pool. Sometimes a user removes it
     /// first, so that the cluster treats it as a new member.
     pub(super) fn reinstall(&mut self, choice: &mut Choice) -> Option<()> {
-        let former =
-            self.busy_host(choice).filter(|host| self.source.is(*host, |machine| machine.power != Power::Gone))?;
-        (self.source.members().len() >= 3 && self.source.machines.len() < MOST_MACHINES).then_some(())?;
+        let former = self.busy_host(choice).filter(|host| {
+            self.source
+                .is(*host, |machine| machine.power != Power::Gone)
+        })?;
+        (self.source.members().len() >= 3 && self.source.machines.len() < MOST_MACHINES)
+            .then_some(())?;
         // Servers that were started there alone return to the cluster only by a manual adoption.
-        self.source.site.engines.get(&former).filter(|engine| engine.borrowed.is_empty())?;
+        self.source
+            .site
+            .engines
+            .get(&former)
+            .filter(|engine| engine.borrowed.is_empty())?;
         self.set_power(Side::Source, former, Power::Off);
         self.come_to_rest();
-        let has_ceph = self.source.state().is_shared(&PoolRef { host: former, pool: SHARED.to_owned() });
-        let is_new_member = choice.chance_per_mille(300) && !has_ceph && self.remove_named_host(former).is_some();
+        let has_ceph = self.source.state().is_shared(&PoolRef {
+            host: former,
+            pool: SHARED.to_owned(),
+        });
+        let is_new_member =
+            choice.chance_per_mille(300) && !has_ceph && self.remove_named_host(former).is_some();
         let host = self.join_as(former, choice)?;
         self.source.reinstall(former, host);
         self.fault_at = self.now;
@@ -43,13 +58,29 @@ impl World {
         let token = JoinTokenId::new(choice.prng.bytes());
         let role = HostRole::VoterCapable;
         self.source
-            .ask(CommandBody::IssueJoinToken { token, verifier: [1; 32], role, seconds: None })
+            .ask(CommandBody::IssueJoinToken {
+                token,
+                verifier: [1; 32],
+                role,
+                seconds: None,
+            })
             .ok()?;
         let name = row.name;
         let peer = SocketAddr::new(*row.addresses.first()?, PORT);
-        let join = CommandBody::JoinHost { token, name, addresses: row.addresses, peer, is_witness: false };
+        let join = CommandBody::JoinHost {
+            token,
+            name,
+            addresses: row.addresses,
+            peer,
+            is_witness: false,
+        };
         let host = HostId::new(self.source.machines.len() as u64 + 1);
-        self.submit(Side::Source, &format!("h{former} is reinstalled, and joins as h{host}"), join).ok()?;
+        self.submit(
+            Side::Source,
+            &format!("h{former} is reinstalled, and joins as h{host}"),
+            join,
+        )
+        .ok()?;
         Some(host)
     }
 
@@ -71,9 +102,22 @@ impl World {
             if is_new_member && !choice.chance_per_mille(400) {
                 continue;
             }
-            if self.server((Side::Source, id)).is_some_and(|server| server.place.host != host) {
-                let line = format!("storage adopt finds a volume of {}", self.name((Side::Source, id)));
-                drop(self.ask(Side::Source, &line, ComputeCommand::LeaveBehind { pool: PoolRef { host, pool }, server: id }));
+            if self
+                .server((Side::Source, id))
+                .is_some_and(|server| server.place.host != host)
+            {
+                let line = format!(
+                    "storage adopt finds a volume of {}",
+                    self.name((Side::Source, id))
+                );
+                drop(self.ask(
+                    Side::Source,
+                    &line,
+                    ComputeCommand::LeaveBehind {
+                        pool: PoolRef { host, pool },
+                        server: id,
+                    },
+                ));
             }
         }
         Some(())
@@ -81,14 +125,26 @@ impl World {
 
     /// A host gets another address, perhaps one at which a server has port forwards.
     pub(super) fn renumber(&mut self, choice: &mut Choice) -> Option<()> {
-        let host = choice.host(self, |_| true).filter(|host| self.source.follows(*host))?;
+        let host = choice
+            .host(self, |_| true)
+            .filter(|host| self.source.follows(*host))?;
         let old = *self.source.views.hosts.get(host)?.addresses.first()?;
         let may_forward = |server: &_| self.source.state().inside_address(server).is_some();
-        if let Some(server) = choice.server(self, Side::Source, may_forward).filter(may_forward) {
-            let forward =
-                Forward { protocol: Protocol::Udp, ports: PortRange::single(5_080), to_port: 5_060 };
+        if let Some(server) = choice
+            .server(self, Side::Source, may_forward)
+            .filter(may_forward)
+        {
+            let forward = Forward {
+                protocol: Protocol::Udp,
+                ports: PortRange::single(5_080),
+                to_port: 5_060,
+            };
             let line = format!("server forward add {} --at {old}", server.profile.name);
-            let add = RoutingCommand::AddForward { server: server.id, forward, address: Some(old) };
+            let add = RoutingCommand::AddForward {
+                server: server.id,
+                forward,
+                address: Some(old),
+            };
             drop(self.ask(Side::Source, &line, ComputeCommand::Routing(add)));
         }
         let [network, machine] = choice.prng.bytes::<2>();
@@ -96,19 +152,38 @@ impl World {
         let addresses = vec![new];
         let peer = Some(SocketAddr::new(new, PORT));
         self.note(&format!("h{host} is renumbered to {new}"));
-        let report = HostRenumbered { host, addresses, peer, changed: Vec::new() };
-        self.source.ask_from(host, CommandBody::ReportAddresses(report)).ok()
+        let report = HostRenumbered {
+            host,
+            addresses,
+            peer,
+            changed: Vec::new(),
+        };
+        self.source
+            .ask_from(host, CommandBody::ReportAddresses(report))
+            .ok()
     }
 
     pub(super) fn tend_disks(&mut self, choice: &mut Choice) -> Option<()> {
-        let place = PoolRef { host: choice.host(self, |_| true)?, pool: POOL.to_owned() };
-        let replace = PoolChange::Replace { old: "missing".to_owned(), new: "/dev/sdc".to_owned() };
-        let (verb, change) =
-            if choice.chance_per_mille(500) { ("scrub", PoolChange::Scrub) } else { ("replace", replace) };
+        let place = PoolRef {
+            host: choice.host(self, |_| true)?,
+            pool: POOL.to_owned(),
+        };
+        let replace = PoolChange::Replace {
+            old: "missing".to_owned(),
+            new: "/dev/sdc".to_owned(),
+        };
+        let (verb, change) = if choice.chance_per_mille(500) {
+            ("scrub", PoolChange::Scrub)
+        } else {
+            ("replace", replace)
+        };
         self.ask(
             Side::Source,
             &format!("storage {verb} --host h{}", place.host),
-            ComputeCommand::ChangePool { pool: place, change },
+            ComputeCommand::ChangePool {
+                pool: place,
+                change,
+            },
         )
         .ok()
     }
@@ -122,7 +197,9 @@ impl World {
                 self.pass();
             }
         }
-        let kept = choice.among(self.source.state().kept_servers(), |kept| kept.server.profile.name.clone())?;
+        let kept = choice.among(self.source.state().kept_servers(), |kept| {
+            kept.server.profile.name.clone()
+        })?;
         let id = kept.server.id;
         let then = kept.server.profile.clone();
         let is_taken = self.source.state().named(&then.name).is_some();
@@ -139,7 +216,10 @@ impl World {
         self.ask(
             Side::Source,
             &format!("server undelete {} --as {name}", then.name),
-            ComputeCommand::Undelete { server: id, new_name: new },
+            ComputeCommand::Undelete {
+                server: id,
+                new_name: new,
+            },
         )
         .ok()?;
         // A server that two clusters know comes back as a copy.
@@ -153,12 +233,16 @@ impl World {
     }
 
     pub(super) fn purge(&mut self, choice: &mut Choice) -> Option<()> {
-        let kept = choice.among(self.source.state().kept_servers(), |kept| kept.server.profile.name.clone());
-        let server =
-            kept.map(|kept| kept.server.clone()).or_else(|| choice.server(self, Side::Source, |_| true))?;
+        let kept = choice.among(self.source.state().kept_servers(), |kept| {
+            kept.server.profile.name.clone()
+        });
+        let server = kept
+            .map(|kept| kept.server.clone())
+            .or_else(|| choice.server(self, Side::Source, |_| true))?;
         let key = (Side::Source, server.id);
         let line = format!("server remove {} --purge", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Purge(server.id)).ok()?;
+        self.ask(Side::Source, &line, ComputeCommand::Purge(server.id))
+            .ok()?;
         // The site already knows of an earlier deletion.
         if self.is_deleted(key) {
             self.give_up_with_server(key, false);
@@ -174,16 +258,30 @@ impl World {
             self.remove_customer(choice)?;
             self.come_to_rest();
         }
-        let mut removed =
-            self.source.state().kept_customers().filter(|customer| customer.stage == CustomerStage::Removed);
+        let mut removed = self
+            .source
+            .state()
+            .kept_customers()
+            .filter(|customer| customer.stage == CustomerStage::Removed);
         let customer = removed.next_back()?.clone();
         let name = customer.name;
         let removed_at = customer.removed_at;
         drop(removed);
         if choice.chance_per_mille(200) {
-            return self.ask_about_customer(&name, "purge", CustomerCommand::Purge(Some(removed_at)));
+            return self.ask_about_customer(
+                &name,
+                "purge",
+                CustomerCommand::Purge(Some(removed_at)),
+            );
         }
-        self.ask_about_customer(&name, "undelete", CustomerCommand::Undelete { removed_at, new_name: None })?;
+        self.ask_about_customer(
+            &name,
+            "undelete",
+            CustomerCommand::Undelete {
+                removed_at,
+                new_name: None,
+            },
+        )?;
         self.note_suspension(&name, customer.suspension.is_some());
         Some(())
     }

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use log_format::event::{AllowedAddress, ComputeEvent, Event, TaskKind, TaskOutcome};
-use log_format::ids::{HostId, TaskId, ServerId};
+use log_format::ids::{HostId, ServerId, TaskId};
 use projections::decide::Task;
 
 use self::forecasts::Forecast;
@@ -97,7 +97,10 @@ pub(super) struct Judge {
 impl World {
     pub(super) fn find(&mut self, check: Check, detail: String) {
         if !self.judge.verdict.findings.contains_key(&check) {
-            self.judge.verdict.lines.push(format!(" {}s {check:?}: {detail}", self.now.as_secs()));
+            self.judge
+                .verdict
+                .lines
+                .push(format!(" {}s {check:?}: {detail}", self.now.as_secs()));
             self.judge.verdict.findings.insert(check, detail);
         }
     }
@@ -109,10 +112,16 @@ impl World {
             self.check_certificates(side);
             for event in std::mem::take(&mut self.cluster_mut(side).news) {
                 self.entry_at = self.now;
-                let Event::Compute(event) = event else { continue };
+                let Event::Compute(event) = event else {
+                    continue;
+                };
                 if let ComputeEvent::TaskStarted(started) = &*event {
-                    self.state(side).task(started.task).cloned().inspect(|task| self.task_has_started(side, task));
-                } else if let (ComputeEvent::ServerUndeleted(back), Side::Source) = (&*event, side) {
+                    self.state(side)
+                        .task(started.task)
+                        .cloned()
+                        .inspect(|task| self.task_has_started(side, task));
+                } else if let (ComputeEvent::ServerUndeleted(back), Side::Source) = (&*event, side)
+                {
                     self.note_undeletion(back.subject.id);
                 } else if let ComputeEvent::TaskEnded(ended) = &*event {
                     self.state(side)
@@ -126,7 +135,13 @@ impl World {
 
     fn task_has_started(&mut self, side: Side, task: &Task) {
         let Some(id) = task.server() else { return };
-        if matches!(task.work, TaskKind::Takeover { is_forced: true, .. }) {
+        if matches!(
+            task.work,
+            TaskKind::Takeover {
+                is_forced: true,
+                ..
+            }
+        ) {
             self.judge
                 .guests
                 .entry((side, task.at.host, id))
@@ -145,11 +160,19 @@ impl World {
 
     fn task_has_ended(&mut self, side: Side, task: &Task, outcome: &TaskOutcome) {
         let Some(subject) = &task.subject else { return };
-        let why = if let TaskOutcome::Failed(problem) = outcome { problem.detail.as_str() } else { "" };
+        let why = if let TaskOutcome::Failed(problem) = outcome {
+            problem.detail.as_str()
+        } else {
+            ""
+        };
         let now = self.now.as_secs();
         let work = task.work.name();
         let end = outcome.name();
-        let to = task.work.target().map(|to| format!(" to h{}", to.host)).unwrap_or_default();
+        let to = task
+            .work
+            .target()
+            .map(|to| format!(" to h{}", to.host))
+            .unwrap_or_default();
         let line = format!(
             " {now}s {}{work} of {} on h{}{to} {end} {why}",
             side.prefix(),

@@ -2,8 +2,10 @@
 
 use std::time::Duration;
 
-use log_format::event::{DefaultsFollowed, Destination, TaskKind, Schedule, Selection, SnapshotPurpose};
-use projections::decide::{ComputeCommand, IdleWork, Task, ServerChange};
+use log_format::event::{
+    DefaultsFollowed, Destination, Schedule, Selection, SnapshotPurpose, TaskKind,
+};
+use projections::decide::{ComputeCommand, IdleWork, ServerChange, Task};
 
 use super::Exemption;
 use super::cluster::Power;
@@ -31,8 +33,16 @@ impl World {
         let server = choice.server(self, Side::Source, |_| true)?;
         let option = users::safety(&mut choice.prng, self.source.state())?;
         let line = format!("server set {} {option:?}", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Change { server: server.id, change: ServerChange::default(), options: vec![option] })
-            .ok()?;
+        self.ask(
+            Side::Source,
+            &line,
+            ComputeCommand::Change {
+                server: server.id,
+                change: ServerChange::default(),
+                options: vec![option],
+            },
+        )
+        .ok()?;
         self.exempt_moves(Some(server.id), Exemption::CopiesChanged);
         Some(())
     }
@@ -41,11 +51,18 @@ impl World {
     pub(super) fn follow_defaults(&mut self, choice: &mut Choice) -> Option<()> {
         let customer = *choice.prng.pick(&CUSTOMERS)?;
         let usual = users::schedule(&format!("{customer}-copies"), Destination::AnyHost(2));
-        let schedule =
-            Schedule { selection: Selection::Customer(customer.to_owned()), is_enabled: true, ..usual };
-        let followed = DefaultsFollowed { schedule: schedule.name.clone(), is_following: true };
+        let schedule = Schedule {
+            selection: Selection::Customer(customer.to_owned()),
+            is_enabled: true,
+            ..usual
+        };
+        let followed = DefaultsFollowed {
+            schedule: schedule.name.clone(),
+            is_following: true,
+        };
         let line = format!("{} follows the defaults", schedule.name);
-        self.ask(Side::Source, &line, ComputeCommand::add_schedule(schedule)).ok()?;
+        self.ask(Side::Source, &line, ComputeCommand::add_schedule(schedule))
+            .ok()?;
         self.source.inherit(followed.into());
         Some(())
     }
@@ -56,14 +73,22 @@ impl World {
             true => ("copy", ComputeCommand::Replicate(server.id)),
             false => ("backup", ComputeCommand::BackUp(server.id)),
         };
-        self.ask(Side::Source, &format!("server {verb} {}", server.profile.name), command).ok()
+        self.ask(
+            Side::Source,
+            &format!("server {verb} {}", server.profile.name),
+            command,
+        )
+        .ok()
     }
 
     /// A server gets so much data that a full copy of it takes minutes.
     pub(super) fn grow(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
         let gigabytes = *choice.prng.pick(&[2, 20])?;
-        self.source.site.sizes.insert(server.id, gigabytes * 1_000_000_000);
+        self.source
+            .site
+            .sizes
+            .insert(server.id, gigabytes * 1_000_000_000);
         self.note(&format!("{} grows to {gigabytes} GB", server.profile.name));
         Some(())
     }
@@ -71,9 +96,14 @@ impl World {
     /// A host that has copies is cut off for some time.
     pub(super) fn silence_target(&mut self, choice: &mut Choice) -> Option<()> {
         let state = self.source.state();
-        let has_copies =
-            |host| state.servers().any(|server| state.replicas(server).any(|point| point.place.host == host));
-        let host = choice.host(self, has_copies).filter(|host| self.source.follows(*host))?;
+        let has_copies = |host| {
+            state
+                .servers()
+                .any(|server| state.replicas(server).any(|point| point.place.host == host))
+        };
+        let host = choice
+            .host(self, has_copies)
+            .filter(|host| self.source.follows(*host))?;
         self.set_cut(host, true);
         for _ in 0..2 * choice.prng.pick(&[25, 120, 330])? {
             self.pass();
@@ -90,8 +120,13 @@ impl World {
         self.source.site.sizes.insert(server.id, 20_000_000_000);
         self.note(&format!("{} grows to 20 GB", server.profile.name));
         let goes_elsewhere = |task: &Task| {
-            matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
-                && task.server() == Some(server.id)
+            matches!(
+                task.work,
+                TaskKind::Copy {
+                    purpose: SnapshotPurpose::Replica(_),
+                    ..
+                }
+            ) && task.server() == Some(server.id)
                 && task.work.target().is_some_and(|to| to.host != host)
         };
         self.set_cut(host, true);
@@ -104,10 +139,23 @@ impl World {
     }
 
     pub(super) fn balance(&mut self, _: &mut Choice) -> Option<()> {
-        let moves = self.source.state().balance().into_iter().map(|(server, to, _)| (server.id, to));
+        let moves = self
+            .source
+            .state()
+            .balance()
+            .into_iter()
+            .map(|(server, to, _)| (server.id, to));
         for (id, to) in Vec::from_iter(moves) {
             let line = format!("host balance: {} to h{to}", self.name((Side::Source, id)));
-            drop(self.ask(Side::Source, &line, ComputeCommand::WhenIdle { server: id, work: IdleWork::Move(Some(to)), idle_seconds: 20 }));
+            drop(self.ask(
+                Side::Source,
+                &line,
+                ComputeCommand::WhenIdle {
+                    server: id,
+                    work: IdleWork::Move(Some(to)),
+                    idle_seconds: 20,
+                },
+            ));
         }
         Some(())
     }

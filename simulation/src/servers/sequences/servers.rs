@@ -3,13 +3,13 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AllowedAddress, AllowedAddresses, BatchAction, BatchWork, EngineKind, GuestAccess, ImageOffer, Mac,
-    RecoveryPoint, PoolRef, Sealed, SnapshotPurpose, Source, UpdateCommand, ServerOption,
+    AllowedAddress, AllowedAddresses, BatchAction, BatchWork, EngineKind, GuestAccess, ImageOffer,
+    Mac, PoolRef, RecoveryPoint, Sealed, ServerOption, SnapshotPurpose, Source, UpdateCommand,
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 use projections::decide::{
-    BatchCommand, ComputeCommand, IdleWork, NewImage, NewServer, IncomingServer, NicRequest, CustomerCommand, SYSTEM,
-    ServerChange,
+    BatchCommand, ComputeCommand, CustomerCommand, IdleWork, IncomingServer, NewImage, NewServer,
+    NicRequest, SYSTEM, ServerChange,
 };
 use projections::plan::manifests::Manifests;
 
@@ -33,18 +33,27 @@ fn address(choice: &mut Choice) -> IpAddr {
 fn nic(choice: &mut Choice) -> NicRequest {
     let drawn = address(choice);
     let address = choice.chance_per_mille(300).then_some(drawn);
-    NicRequest { network: Some("lan".to_owned()), address, mac: None }
+    NicRequest {
+        network: Some("lan".to_owned()),
+        address,
+        mac: None,
+    }
 }
 
 fn option(name: &str, is_set: bool) -> String {
-    if is_set { format!(" --{name}") } else { String::new() }
+    if is_set {
+        format!(" --{name}")
+    } else {
+        String::new()
+    }
 }
 
 impl World {
     /// A name that no server has, unless the cluster has [`MOST_SERVERS`] already.
     pub(super) fn free_name(&self, side: Side, choice: &mut Choice) -> Option<String> {
-        let names =
-            (0..9).map(|number| format!("pbx{number}")).filter(|name| self.state(side).named(name).is_none());
+        let names = (0..9)
+            .map(|number| format!("pbx{number}"))
+            .filter(|name| self.state(side).named(name).is_none());
         let name = choice.among(names, String::clone)?;
         (self.state(side).servers().count() < MOST_SERVERS).then_some(name)
     }
@@ -53,7 +62,8 @@ impl World {
     pub(super) fn add(
         &mut self,
         side: Side,
-        name: &str, line: &str,
+        name: &str,
+        line: &str,
         command: ComputeCommand,
     ) -> Option<ServerKey> {
         self.ask(side, line, command).ok()?;
@@ -70,7 +80,15 @@ impl World {
     pub(super) fn create_machine(&mut self, choice: &mut Choice) -> Option<()> {
         let new = new_server(&self.free_name(Side::Source, choice)?);
         let source = Source::Image("/disk".to_owned());
-        self.create_from(NewServer { source, engine: Some(EngineKind::Qemu), may_emulate: true, ..new }, choice)
+        self.create_from(
+            NewServer {
+                source,
+                engine: Some(EngineKind::Qemu),
+                may_emulate: true,
+                ..new
+            },
+            choice,
+        )
     }
 
     fn create_from(&mut self, new: NewServer, choice: &mut Choice) -> Option<()> {
@@ -78,18 +96,47 @@ impl World {
         let nic = nic(choice);
         let name = new.name.clone();
         let customer = *choice.prng.pick(&[SYSTEM, CUSTOMERS[0], CUSTOMERS[1]])?;
-        let shared = PoolRef { host, pool: SHARED.to_owned() };
-        let pool = (self.source.state().is_shared(&shared) && choice.chance_per_mille(750)).then_some(shared.pool);
-        let host = if choice.chance_per_mille(250) { None } else { Some(host) };
-        let address = nic.address.map(|address| format!(" --address {address}")).unwrap_or_default();
+        let shared = PoolRef {
+            host,
+            pool: SHARED.to_owned(),
+        };
+        let pool = (self.source.state().is_shared(&shared) && choice.chance_per_mille(750))
+            .then_some(shared.pool);
+        let host = if choice.chance_per_mille(250) {
+            None
+        } else {
+            Some(host)
+        };
+        let address = nic
+            .address
+            .map(|address| format!(" --address {address}"))
+            .unwrap_or_default();
         let line = format!(
             "server add {name} --host {} --customer {customer}{address}{}{}",
             host.map_or("auto".to_owned(), |host| format!("h{host}")),
             option("engine qemu", new.engine.is_some()),
             option("pool shared", pool.is_some())
         );
-        let new = NewServer { host, pool, customer: Some(customer.to_owned()), nic, ..new };
-        let command = if host.is_some() { ComputeCommand::Create { server: new, options: Vec::new(), setup: None } } else { ComputeCommand::CreateAnywhere { server: new, options: Vec::new(), setup: None } };
+        let new = NewServer {
+            host,
+            pool,
+            customer: Some(customer.to_owned()),
+            nic,
+            ..new
+        };
+        let command = if host.is_some() {
+            ComputeCommand::Create {
+                server: new,
+                options: Vec::new(),
+                setup: None,
+            }
+        } else {
+            ComputeCommand::CreateAnywhere {
+                server: new,
+                options: Vec::new(),
+                setup: None,
+            }
+        };
         let server = self.add(Side::Source, &name, &line, command)?;
         self.give_own_trunk(server);
         Some(())
@@ -99,22 +146,42 @@ impl World {
         let (side, original) = choice.any_server(self)?;
         let with_trunks = choice.chance_per_mille(150);
         let name = self.free_name(side, choice)?;
-        let line = format!("server clone {} {name}{}", original.profile.name, option("with-trunks", with_trunks));
-        let server = self.add(side, &name, &line, messages::clone(original.id, name.clone(), with_trunks))?;
+        let line = format!(
+            "server clone {} {name}{}",
+            original.profile.name,
+            option("with-trunks", with_trunks)
+        );
+        let server = self.add(
+            side,
+            &name,
+            &line,
+            messages::clone(original.id, name.clone(), with_trunks),
+        )?;
         self.note_clone(server, (side, original.id), with_trunks);
         self.note_ports_of_copy(server, &original.profile, Some((side, original.id)));
         Some(())
     }
 
     pub(super) fn restore(&mut self, choice: &mut Choice) -> Option<()> {
-        let side = if choice.chance_per_mille(100) { Side::Site } else { Side::Source };
-        let point = choice.point(self, side, |point| self.state(side).server(point.server).is_none())?;
+        let side = if choice.chance_per_mille(100) {
+            Side::Site
+        } else {
+            Side::Source
+        };
+        let point = choice.point(self, side, |point| {
+            self.state(side).server(point.server).is_none()
+        })?;
         let is_taken = self.state(side).named(&point.profile.name).is_some();
-        let name = self
-            .free_name(side, choice)
-            .map(|free| if is_taken { free } else { point.profile.name.clone() })?;
+        let name = self.free_name(side, choice).map(|free| {
+            if is_taken {
+                free
+            } else {
+                point.profile.name.clone()
+            }
+        })?;
         let nic = (!choice.chance_per_mille(150)).then(NicRequest::default);
-        self.restore_as(side, &point, name, nic, choice.chance_per_mille(100)).map(drop)
+        self.restore_as(side, &point, name, nic, choice.chance_per_mille(100))
+            .map(drop)
     }
 
     pub(super) fn restore_as(
@@ -122,18 +189,32 @@ impl World {
         side: Side,
         point: &RecoveryPoint,
         name: String,
-        nic: Option<NicRequest>, with_trunks: bool,
+        nic: Option<NicRequest>,
+        with_trunks: bool,
     ) -> Option<ServerKey> {
-        let network = nic.iter().flat_map(|nic| &nic.network).map(|name| format!(" --network {name}"));
+        let network = nic
+            .iter()
+            .flat_map(|nic| &nic.network)
+            .map(|name| format!(" --network {name}"));
         let options = String::from_iter(network)
             + &option("isolated", nic.is_none())
             + &option("with-trunks", with_trunks);
         let (command, form) = messages::restore(point, name.clone(), nic, with_trunks);
-        let line = format!("backup restore {} --as {name}{options}{form}", describe(point));
+        let line = format!(
+            "backup restore {} --as {name}{options}{form}",
+            describe(point)
+        );
         let server = self.add(side, &name, &line, command)?;
         self.note_copy(server, (side, point.server), &point.profile, with_trunks);
-        let is_found = self.state(side).facts(point).is_none_or(|facts| facts.is_found);
-        self.note_inherited_grants(server, (side, point.server), is_found.then_some(&point.profile));
+        let is_found = self
+            .state(side)
+            .facts(point)
+            .is_none_or(|facts| facts.is_found);
+        self.note_inherited_grants(
+            server,
+            (side, point.server),
+            is_found.then_some(&point.profile),
+        );
         self.note_ports_of_copy(server, &point.profile, Some((side, point.server)));
         self.give_up_left_behind(side, point);
         Some(server)
@@ -145,11 +226,21 @@ impl World {
         self.ask(
             side,
             &format!("server export {}", server.profile.name),
-            ComputeCommand::Enter { server: server.id, access: GuestAccess::Export(None) },
+            ComputeCommand::Enter {
+                server: server.id,
+                access: GuestAccess::Export(None),
+            },
         )
         .ok()?;
-        self.archive =
-            Some((side, Manifests { compute: self.state(side), cluster: CLUSTER }.of_server(&server), data));
+        self.archive = Some((
+            side,
+            Manifests {
+                compute: self.state(side),
+                cluster: CLUSTER,
+            }
+            .of_server(&server),
+            data,
+        ));
         Some(())
     }
 
@@ -160,13 +251,29 @@ impl World {
         let with_trunks = choice.chance_per_mille(100);
         let spec = manifest.spec();
         let nic = Some(NicRequest::default());
-        let new =
-            IncomingServer { spec: spec.clone(), name: Some(name.clone()), customer: None, nic, is_on: true };
-        let line =
-            format!("server import {}.tar --as {name}{}", manifest.name, option("with-trunks", with_trunks));
-        let server = self.add(side, &name, &line, messages::import(new, manifest.id, with_trunks))?;
+        let new = IncomingServer {
+            spec: spec.clone(),
+            name: Some(name.clone()),
+            customer: None,
+            nic,
+            is_on: true,
+        };
+        let line = format!(
+            "server import {}.tar --as {name}{}",
+            manifest.name,
+            option("with-trunks", with_trunks)
+        );
+        let server = self.add(
+            side,
+            &name,
+            &line,
+            messages::import(new, manifest.id, with_trunks),
+        )?;
         let place = self.server(server)?.place.clone();
-        self.cluster_mut(side).engine(place.host)?.archives.insert(server.1, (place.pool, data));
+        self.cluster_mut(side)
+            .engine(place.host)?
+            .archives
+            .insert(server.1, (place.pool, data));
         self.note_copy(server, (from, manifest.id), &spec, with_trunks);
         self.note_inherited_grants(server, (from, manifest.id), Some(&spec));
         self.note_ports_of_copy(server, &spec, None);
@@ -177,18 +284,36 @@ impl World {
         let (side, server) = choice.any_server(self)?;
         let mac = Mac([2, 0, 0, 0, 0, 1 + choice.prng.bytes::<1>()[0] % 3]);
         let free_name = self.free_name(side, choice);
-        let new_name = if free_name.is_some() && choice.chance_per_mille(400) { free_name } else { None };
+        let new_name = if free_name.is_some() && choice.chance_per_mille(400) {
+            free_name
+        } else {
+            None
+        };
         let (line, change) = match new_name {
-            Some(name) => (format!("--name {name}"), ServerChange { name: Some(name), ..ServerChange::default() }),
+            Some(name) => (
+                format!("--name {name}"),
+                ServerChange {
+                    name: Some(name),
+                    ..ServerChange::default()
+                },
+            ),
             None => (
                 format!("--mac {mac}"),
-                ServerChange { mac: Some(mac), is_live: choice.chance_per_mille(500), ..ServerChange::default() },
+                ServerChange {
+                    mac: Some(mac),
+                    is_live: choice.chance_per_mille(500),
+                    ..ServerChange::default()
+                },
             ),
         };
         self.ask(
             side,
             &format!("server set {} {line}", server.profile.name),
-            ComputeCommand::Change { server: server.id, change, options: Vec::new() },
+            ComputeCommand::Change {
+                server: server.id,
+                change,
+                options: Vec::new(),
+            },
         )
         .ok()?;
         self.note_change((side, server.id));
@@ -198,11 +323,31 @@ impl World {
     pub(super) fn allow_address(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let mac = AllowedAddress::Mac(Mac([2, 0, 0, 0, 0, 1]));
-        let one = if choice.chance_per_mille(200) { mac } else { AllowedAddress::Range(address(choice).into()) };
-        let allowed = AllowedAddresses(if choice.chance_per_mille(850) { vec![one] } else { Vec::new() });
-        let line = format!("server set {} --allow-address '{allowed}'", server.profile.name);
+        let one = if choice.chance_per_mille(200) {
+            mac
+        } else {
+            AllowedAddress::Range(address(choice).into())
+        };
+        let allowed = AllowedAddresses(if choice.chance_per_mille(850) {
+            vec![one]
+        } else {
+            Vec::new()
+        });
+        let line = format!(
+            "server set {} --allow-address '{allowed}'",
+            server.profile.name
+        );
         let options = vec![ServerOption::AllowedAddresses(allowed)];
-        self.ask(side, &line, ComputeCommand::Change { server: server.id, change: ServerChange::default(), options }).ok()?;
+        self.ask(
+            side,
+            &line,
+            ComputeCommand::Change {
+                server: server.id,
+                change: ServerChange::default(),
+                options,
+            },
+        )
+        .ok()?;
         self.note_sharing((side, server.id), one);
         Some(())
     }
@@ -210,16 +355,45 @@ impl World {
     pub(super) fn readdress(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let nic = nic(choice);
-        let first_address = server.profile.addresses().next().map(|address| address.address);
-        let new = nic.address.map(|address| address.to_string()).unwrap_or_default();
+        let first_address = server
+            .profile
+            .addresses()
+            .next()
+            .map(|address| address.address);
+        let new = nic
+            .address
+            .map(|address| address.to_string())
+            .unwrap_or_default();
         let (line, command) = match (first_address, choice.prng.below(3)) {
-            (Some(address), 0) => (format!("remove {address}"), ComputeCommand::RemoveAddress { server: server.id, address }),
-            (Some(address), 1) => {
-                (format!("change {address} {new}"), ComputeCommand::ChangeAddress { server: server.id, address, request: nic })
-            }
-            _ => (format!("add {new}"), ComputeCommand::AddAddress { server: server.id, request: nic }),
+            (Some(address), 0) => (
+                format!("remove {address}"),
+                ComputeCommand::RemoveAddress {
+                    server: server.id,
+                    address,
+                },
+            ),
+            (Some(address), 1) => (
+                format!("change {address} {new}"),
+                ComputeCommand::ChangeAddress {
+                    server: server.id,
+                    address,
+                    request: nic,
+                },
+            ),
+            _ => (
+                format!("add {new}"),
+                ComputeCommand::AddAddress {
+                    server: server.id,
+                    request: nic,
+                },
+            ),
         };
-        self.ask(side, &format!("server address {} {line}", server.profile.name), command).ok()?;
+        self.ask(
+            side,
+            &format!("server address {} {line}", server.profile.name),
+            command,
+        )
+        .ok()?;
         self.note_change((side, server.id));
         Some(())
     }
@@ -228,13 +402,18 @@ impl World {
         let (side, server) = choice.any_server(self)?;
         let is_on = choice.chance_per_mille(700);
         // Trunks that are on already are restricted instead.
-        let is_open = messages::has_trunks(&server.profile.options) && !server.profile.is_home_only();
+        let is_open =
+            messages::has_trunks(&server.profile.options) && !server.profile.is_home_only();
         let is_home = is_on && is_open && side == Side::Source;
-        let is_restricted = messages::has_trunks(&server.profile.options) && server.profile.is_home_only();
+        let is_restricted =
+            messages::has_trunks(&server.profile.options) && server.profile.is_home_only();
         if is_on && is_restricted && side == Side::Source {
             self.note_restriction((side, server.id), false);
             let line = format!("calls allow {}", server.profile.name);
-            return self.ask(side, &line, ComputeCommand::AllowTollCalls(server.id)).ok().map(drop);
+            return self
+                .ask(side, &line, ComputeCommand::AllowTollCalls(server.id))
+                .ok()
+                .map(drop);
         }
         let choice = if is_home {
             "home --home-country DE"
@@ -248,7 +427,11 @@ impl World {
         self.ask(
             side,
             &line,
-            if is_home { messages::restrict(server.id) } else { messages::set_trunks(server.id, is_on) },
+            if is_home {
+                messages::restrict(server.id)
+            } else {
+                messages::set_trunks(server.id, is_on)
+            },
         )
         .ok()?;
         self.note_restriction((side, server.id), is_home);
@@ -260,15 +443,27 @@ impl World {
     pub(super) fn start(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
         let server = choice.server(self, side, |server| !server.is_on)?;
-        self.ask(side, &format!("server start {}", server.profile.name), ComputeCommand::Start(server.id)).ok()?;
+        self.ask(
+            side,
+            &format!("server start {}", server.profile.name),
+            ComputeCommand::Start(server.id),
+        )
+        .ok()?;
         self.set_desired_power((side, server.id), DesiredPower::On);
         Some(())
     }
 
     pub(super) fn stop(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        self.ask(side, &format!("server stop {}", server.profile.name), ComputeCommand::Stop { server: server.id, grace_seconds: None })
-            .ok()?;
+        self.ask(
+            side,
+            &format!("server stop {}", server.profile.name),
+            ComputeCommand::Stop {
+                server: server.id,
+                grace_seconds: None,
+            },
+        )
+        .ok()?;
         // Stopping a server that something else has already stopped does not decide whether it
         // should run later.
         let is_taken_over = self.state(side).takeover_of(&server).is_some();
@@ -280,8 +475,12 @@ impl World {
 
     pub(super) fn restart(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
-        self.ask(side, &format!("server restart {}", server.profile.name), ComputeCommand::Restart(server.id))
-            .ok()?;
+        self.ask(
+            side,
+            &format!("server restart {}", server.profile.name),
+            ComputeCommand::Restart(server.id),
+        )
+        .ok()?;
         self.set_desired_power((side, server.id), DesiredPower::On);
         Some(())
     }
@@ -289,12 +488,19 @@ impl World {
     pub(super) fn when_idle(&mut self, choice: &mut Choice) -> Option<()> {
         let (side, server) = choice.any_server(self)?;
         let host = choice.host(self, |_| true)?;
-        let work =
-            *choice.prng.pick(&[IdleWork::Move(Some(host)), IdleWork::Restart, IdleWork::Stop(None)])?;
+        let work = *choice.prng.pick(&[
+            IdleWork::Move(Some(host)),
+            IdleWork::Restart,
+            IdleWork::Stop(None),
+        ])?;
         self.ask(
             side,
             &format!("server {work:?} {} --when-idle", server.profile.name),
-            ComputeCommand::WhenIdle { server: server.id, work, idle_seconds: 20 },
+            ComputeCommand::WhenIdle {
+                server: server.id,
+                work,
+                idle_seconds: 20,
+            },
         )
         .ok()?;
         if !matches!(work, IdleWork::Move(_)) {
@@ -319,9 +525,24 @@ impl World {
                 && state.taken_over_by(*id).is_none()
         };
         let free = Vec::from_iter(servers.iter().copied().filter(is_free));
-        let order = BatchCommand::Order { work: BatchWork { action, to: None, idle_seconds: None }, servers };
-        self.ask(side, &format!("batch: {} all", action.name()), ComputeCommand::Batch(order)).ok()?;
-        if matches!(action, BatchAction::Start | BatchAction::Stop | BatchAction::Restart) {
+        let order = BatchCommand::Order {
+            work: BatchWork {
+                action,
+                to: None,
+                idle_seconds: None,
+            },
+            servers,
+        };
+        self.ask(
+            side,
+            &format!("batch: {} all", action.name()),
+            ComputeCommand::Batch(order),
+        )
+        .ok()?;
+        if matches!(
+            action,
+            BatchAction::Start | BatchAction::Stop | BatchAction::Restart
+        ) {
             for id in free.iter() {
                 self.set_desired_power((side, *id), DesiredPower::Unknown);
             }
@@ -329,7 +550,16 @@ impl World {
         let line = format!("server stop {}", one.profile.name);
         if choice.chance_per_mille(500)
             && free.contains(&one.id)
-            && self.ask(side, &line, ComputeCommand::Stop { server: one.id, grace_seconds: None }).is_ok()
+            && self
+                .ask(
+                    side,
+                    &line,
+                    ComputeCommand::Stop {
+                        server: one.id,
+                        grace_seconds: None,
+                    },
+                )
+                .is_ok()
         {
             self.set_desired_power((side, one.id), DesiredPower::Off);
         }
@@ -344,16 +574,43 @@ impl World {
     pub(super) fn update(&mut self, choice: &mut Choice) -> Option<()> {
         let program = (*choice.prng.pick(&["true", "true", "false", "break"])?).to_owned();
         let line = format!("server update --all -- {program}");
-        let servers = self.source.state().servers().map(|server| server.id).collect();
-        let words = Sealed { key: Default::default(), bytes: Vec::new() };
-        let command = UpdateCommand { program, words, at_once: 2, timeout_seconds: 60 };
-        self.ask(Side::Source, &line, ComputeCommand::Batch(BatchCommand::Update { command, idle_seconds: 20, servers }))
-            .ok()?;
+        let servers = self
+            .source
+            .state()
+            .servers()
+            .map(|server| server.id)
+            .collect();
+        let words = Sealed {
+            key: Default::default(),
+            bytes: Vec::new(),
+        };
+        let command = UpdateCommand {
+            program,
+            words,
+            at_once: 2,
+            timeout_seconds: 60,
+        };
+        self.ask(
+            Side::Source,
+            &line,
+            ComputeCommand::Batch(BatchCommand::Update {
+                command,
+                idle_seconds: 20,
+                servers,
+            }),
+        )
+        .ok()?;
         if choice.chance_per_mille(400) {
             for _ in 0..4 + choice.prng.below(56) {
                 self.pass();
             }
-            let host = self.source.state().open_tasks().find(|task| task.may_have_updated())?.at.host;
+            let host = self
+                .source
+                .state()
+                .open_tasks()
+                .find(|task| task.may_have_updated())?
+                .at
+                .host;
             self.set_power(Side::Source, host, Power::Off);
         }
         Some(())
@@ -361,7 +618,9 @@ impl World {
 
     pub(super) fn delete(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
-        let server = choice.server(self, side, |server| !self.cluster(side).follows(server.place.host))?;
+        let server = choice.server(self, side, |server| {
+            !self.cluster(side).follows(server.place.host)
+        })?;
         self.delete_server((side, server.id)).ok()
     }
 
@@ -378,34 +637,60 @@ impl World {
     pub(super) fn move_server(&mut self, choice: &mut Choice) -> Option<()> {
         let server = choice.server(self, Side::Source, |_| true)?;
         let host = choice.host(self, |host| host != server.place.host);
-        let to = if host.is_some() && choice.chance_per_mille(800) { host } else { None };
+        let to = if host.is_some() && choice.chance_per_mille(800) {
+            host
+        } else {
+            None
+        };
         let line = to.map_or("failback".to_owned(), |to| format!("move --to h{to}"));
         self.ask(
             Side::Source,
             &format!("server {line} {}", server.profile.name),
-            ComputeCommand::Move { server: server.id, to },
+            ComputeCommand::Move {
+                server: server.id,
+                to,
+            },
         )
         .ok()
     }
 
     pub(super) fn move_live(&mut self, choice: &mut Choice) -> Option<()> {
-        let server = choice.server(self, Side::Source, |server| server.profile.engine == EngineKind::Qemu)?;
+        let server = choice.server(self, Side::Source, |server| {
+            server.profile.engine == EngineKind::Qemu
+        })?;
         let to = choice.host(self, |host| host != server.place.host)?;
         let line = format!("server move --live --to h{to} {}", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::MoveLive { server: server.id, to }).ok()
+        self.ask(
+            Side::Source,
+            &line,
+            ComputeCommand::MoveLive {
+                server: server.id,
+                to,
+            },
+        )
+        .ok()
     }
 
     pub(super) fn take_over(&mut self, choice: &mut Choice) -> Option<()> {
-        let server = choice.server(self, Side::Source, |server| !self.source.follows(server.place.host))?;
+        let server = choice.server(self, Side::Source, |server| {
+            !self.source.follows(server.place.host)
+        })?;
         let (to, point) = if server.place.pool == SHARED && choice.chance_per_mille(800) {
             (choice.host(self, |host| host != server.place.host)?, None)
         } else {
             let mut points = self.source.state().replicas(&server);
-            let point = if choice.chance_per_mille(700) { points.next_back() } else { points.next() }?;
+            let point = if choice.chance_per_mille(700) {
+                points.next_back()
+            } else {
+                points.next()
+            }?;
             (point.place.host, Some(point.id))
         };
         let is_forced = choice.chance_per_mille(300);
-        if is_forced && choice.chance_per_mille(800) && self.source.is(server.place.host, |machine| machine.is_cut) {
+        if is_forced
+            && choice.chance_per_mille(800)
+            && self.source.is(server.place.host, |machine| machine.is_cut)
+        {
             self.set_power(Side::Source, server.place.host, Power::Off);
         }
         self.take_over_from(server.id, to, point, is_forced).ok()
@@ -421,7 +706,13 @@ impl World {
         let server = (Side::Source, server_id);
         let options = option("point", point.is_some()) + &option("force", is_forced);
         let line = format!("server takeover {} --to h{to}{options}", self.name(server));
-        let command = ComputeCommand::Takeover { server: server_id, to, point, is_forced, reason: String::new() };
+        let command = ComputeCommand::Takeover {
+            server: server_id,
+            to,
+            point,
+            is_forced,
+            reason: String::new(),
+        };
         self.ask(Side::Source, &line, command)?;
         if self.desired_power_of(server) != DesiredPower::On || self.is_suspended(server) {
             self.set_desired_power(server, DesiredPower::Unknown);
@@ -435,39 +726,66 @@ impl World {
         self.ask(
             side,
             &format!("server snapshot {} {label}", server.profile.name),
-            ComputeCommand::Snapshot { server: server.id, label },
+            ComputeCommand::Snapshot {
+                server: server.id,
+                label,
+            },
         )
         .ok()
     }
 
     pub(super) fn remove_snapshot(&mut self, choice: &mut Choice) -> Option<()> {
-        let point =
-            choice.point(self, Side::Source, |point| matches!(point.purpose, SnapshotPurpose::Labelled(_)))?;
-        let SnapshotPurpose::Labelled(label) = point.purpose.clone() else { return None };
+        let point = choice.point(self, Side::Source, |point| {
+            matches!(point.purpose, SnapshotPurpose::Labelled(_))
+        })?;
+        let SnapshotPurpose::Labelled(label) = point.purpose.clone() else {
+            return None;
+        };
         let line = format!("server snapshot --remove {}", describe(&point));
         let data = self.contents(Side::Source, &point);
-        self.ask(Side::Source, &line, ComputeCommand::RemoveSnapshot { server: point.server, label }).ok()?;
+        self.ask(
+            Side::Source,
+            &line,
+            ComputeCommand::RemoveSnapshot {
+                server: point.server,
+                label,
+            },
+        )
+        .ok()?;
         self.give_up(data.as_slice(), None);
         Some(())
     }
 
     pub(super) fn roll_back(&mut self, choice: &mut Choice) -> Option<()> {
         let side = choice.side(self);
-        let point = choice.point(self, side, |point| matches!(point.purpose, SnapshotPurpose::Labelled(_)))?;
-        self.ask(side, &format!("server rollback {}", describe(&point)), ComputeCommand::Rollback(point.id))
-            .ok()?;
+        let point = choice.point(self, side, |point| {
+            matches!(point.purpose, SnapshotPurpose::Labelled(_))
+        })?;
+        self.ask(
+            side,
+            &format!("server rollback {}", describe(&point)),
+            ComputeCommand::Rollback(point.id),
+        )
+        .ok()?;
         self.give_up_left_behind(side, &point);
         Some(())
     }
 
     pub(super) fn look(&mut self, choice: &mut Choice) -> Option<()> {
-        let point =
-            choice.point(self, Side::Source, |point| messages::is_announced(self.source.state(), point))?;
-        let access = GuestAccess::Download { path: "/".to_owned(), point: Some(point.id) };
+        let point = choice.point(self, Side::Source, |point| {
+            messages::is_announced(self.source.state(), point)
+        })?;
+        let access = GuestAccess::Download {
+            path: "/".to_owned(),
+            point: Some(point.id),
+        };
         self.ask(
             Side::Source,
             &format!("server cp --from {}", describe(&point)),
-            ComputeCommand::Enter { server: point.server, access },
+            ComputeCommand::Enter {
+                server: point.server,
+                access,
+            },
         )
         .ok()?;
         self.give_up_left_behind(Side::Source, &point);
@@ -484,7 +802,8 @@ impl World {
         let task = self.source.state().open_tasks().next_back()?;
         let line = format!("tasks cancel ({} at {:?})", task.work.name(), task.step());
         let id = task.id;
-        self.ask(Side::Source, &line, ComputeCommand::Cancel(id)).ok()
+        self.ask(Side::Source, &line, ComputeCommand::Cancel(id))
+            .ok()
     }
 
     pub(super) fn add_image(&mut self, choice: &mut Choice) -> Option<()> {
@@ -499,9 +818,19 @@ impl World {
         };
         let has_image = self.source.state().images().next().is_some();
         match has_image {
-            true => self.ask(Side::Source, "image remove pbx", ComputeCommand::RemoveImage(name)).ok(),
+            true => self
+                .ask(
+                    Side::Source,
+                    "image remove pbx",
+                    ComputeCommand::RemoveImage(name),
+                )
+                .ok(),
             false => self
-                .ask(Side::Source, &format!("image add pbx --host h{host}"), ComputeCommand::AddImage(new))
+                .ask(
+                    Side::Source,
+                    &format!("image add pbx --host h{host}"),
+                    ComputeCommand::AddImage(new),
+                )
                 .ok(),
         }
     }
@@ -515,22 +844,33 @@ impl World {
         self.ask(
             Side::Source,
             &format!("customer {line} {name}"),
-            ComputeCommand::Customer { name: name.to_owned(), command },
+            ComputeCommand::Customer {
+                name: name.to_owned(),
+                command,
+            },
         )
         .ok()
     }
 
     pub(super) fn suspend(&mut self, choice: &mut Choice) -> Option<()> {
         let name = *choice.prng.pick(&CUSTOMERS)?;
-        self.ask_about_customer(name, "suspend", CustomerCommand::Suspend("unpaid".to_owned()))?;
+        self.ask_about_customer(
+            name,
+            "suspend",
+            CustomerCommand::Suspend("unpaid".to_owned()),
+        )?;
         self.note_suspension(name, true);
         Some(())
     }
 
     pub(super) fn resume(&mut self, choice: &mut Choice) -> Option<()> {
         let accounts = self.source.model.accounts();
-        let name = choice
-            .among(CUSTOMERS.into_iter().filter(|name| accounts.suspension(name).is_some()), |name| *name)?;
+        let name = choice.among(
+            CUSTOMERS
+                .into_iter()
+                .filter(|name| accounts.suspension(name).is_some()),
+            |name| *name,
+        )?;
         self.ask_about_customer(name, "resume", CustomerCommand::Resume)?;
         self.note_suspension(name, false);
         Some(())
@@ -565,5 +905,10 @@ impl World {
 }
 
 pub(super) fn describe(point: &RecoveryPoint) -> String {
-    format!("({} of {} on h{})", point.purpose.name(), point.profile.name, point.place.host)
+    format!(
+        "({} of {} on h{})",
+        point.purpose.name(),
+        point.profile.name,
+        point.place.host
+    )
 }

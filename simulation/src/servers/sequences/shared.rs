@@ -28,10 +28,25 @@ impl World {
         }
         let orphans = self.images_of_removed_hosts();
         let id = alert.id.clone();
-        self.source.ask(CommandBody::mail(AlertsRaised { alerts: vec![alert], is_silenced: false })).ok()?;
-        let dismissal = CommandBody::mail(AlertDismissed { alert: id, kind: String::new() });
-        self.submit(Side::Source, "alerts dismiss; rbd rm", dismissal).ok()?;
-        let held = self.source.site.ceph.store.holdings().filter(|(id, _)| orphans.contains(id));
+        self.source
+            .ask(CommandBody::mail(AlertsRaised {
+                alerts: vec![alert],
+                is_silenced: false,
+            }))
+            .ok()?;
+        let dismissal = CommandBody::mail(AlertDismissed {
+            alert: id,
+            kind: String::new(),
+        });
+        self.submit(Side::Source, "alerts dismiss; rbd rm", dismissal)
+            .ok()?;
+        let held = self
+            .source
+            .site
+            .ceph
+            .store
+            .holdings()
+            .filter(|(id, _)| orphans.contains(id));
         self.give_up(&Vec::from_iter(held.map(|(_, write)| write)), None);
         for id in orphans {
             self.source.site.ceph.remove(id);
@@ -42,21 +57,42 @@ impl World {
     pub(super) fn move_to_pool(&mut self, choice: &mut Choice) -> Option<()> {
         let state = self.source.state();
         let server = choice.server(self, Side::Source, |_| true)?;
-        let host = if choice.chance_per_mille(500) { server.place.host } else { choice.host(self, |_| true)? };
+        let host = if choice.chance_per_mille(500) {
+            server.place.host
+        } else {
+            choice.host(self, |_| true)?
+        };
         let pools = state.host(host)?.capabilities.pools.iter().filter(|pool| {
-            pool.name != server.place.pool && Some(pool.kind.inner(server.profile.engine)) == state.store_of(&server)
+            pool.name != server.place.pool
+                && Some(pool.kind.inner(server.profile.engine)) == state.store_of(&server)
         });
         let pool = choice.among(pools.map(|pool| pool.name.clone()), String::clone)?;
-        let line = format!("server move {} --to h{host} --pool {pool}", server.profile.name);
+        let line = format!(
+            "server move {} --to h{host} --pool {pool}",
+            server.profile.name
+        );
         let deadline = choice.chance_per_mille(100).then_some(20);
-        self.ask(Side::Source, &line, ComputeCommand::MoveToPool { server: server.id, to: PoolRef { host, pool }, idle_seconds: deadline })
-            .ok()
+        self.ask(
+            Side::Source,
+            &line,
+            ComputeCommand::MoveToPool {
+                server: server.id,
+                to: PoolRef { host, pool },
+                idle_seconds: deadline,
+            },
+        )
+        .ok()
     }
 
     /// Ends a move or a takeover at any of its steps, which the random pauses seldom do.
     pub(super) fn interrupt(&mut self, choice: &mut Choice) -> Option<()> {
-        let begin =
-            [Self::move_to_pool, Self::move_to_pool, Self::move_server, Self::move_live, Self::take_over];
+        let begin = [
+            Self::move_to_pool,
+            Self::move_to_pool,
+            Self::move_server,
+            Self::move_live,
+            Self::take_over,
+        ];
         choice.prng.pick(&begin)?(self, choice)?;
         let task = self.source.state().open_tasks().next_back()?.clone();
         for _ in 0..choice.prng.below(3 * task.steps().len() as u64 + 3) {
@@ -64,8 +100,12 @@ impl World {
         }
         let step = self.source.state().task(task.id)?.step();
         if choice.chance_per_mille(500) {
-            self.ask(Side::Source, &format!("tasks cancel (at {step:?})"), ComputeCommand::Cancel(task.id))
-                .ok()?;
+            self.ask(
+                Side::Source,
+                &format!("tasks cancel (at {step:?})"),
+                ComputeCommand::Cancel(task.id),
+            )
+            .ok()?;
         }
         choice.prng.pick(&[
             Self::power_off,

@@ -106,8 +106,10 @@ const SIZE_KINDS: &[(&str, u64, Play)] = &[
 const UPDATE_KINDS: &[(&str, u64, Play)] = &[("update", 24, World::update)];
 
 /// The further kinds for the seeds that end in 100 to 199.
-const NEWER_KINDS: &[(&str, u64, Play)] =
-    &[("take_over_healthy", 12, World::take_over_healthy), ("old_disk", 12, World::old_disk)];
+const NEWER_KINDS: &[(&str, u64, Play)] = &[
+    ("take_over_healthy", 12, World::take_over_healthy),
+    ("old_disk", 12, World::old_disk),
+];
 
 /// The further kinds for the seeds that end in 160 to 199, and 860 to 899.
 const PORT_KINDS: &[(&str, u64, Play)] = &[("close_port", 30, World::close_port)];
@@ -145,7 +147,11 @@ impl Step {
 impl fmt::Display for Step {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { kind, seed, pause } = self;
-        write!(out, "{kind} {seed} {}", pause.map_or("rest".to_owned(), |pause| pause.to_string()))
+        write!(
+            out,
+            "{kind} {seed} {}",
+            pause.map_or("rest".to_owned(), |pause| pause.to_string())
+        )
     }
 }
 
@@ -153,11 +159,22 @@ impl FromStr for Step {
     type Err = String;
 
     fn from_str(line: &str) -> Result<Self, String> {
-        let wrong = || format!("'{line}' is not a step; write kind, seed and pause, such as 'stop 7 rest'");
-        let [name, seed, pause] = Vec::from_iter(line.split_whitespace()).try_into().map_err(|_| wrong())?;
-        let (kind, ..) = kind_named(name).ok_or_else(|| format!("'{name}' is not a kind of step"))?;
-        let pause = (pause != "rest").then(|| pause.parse()).transpose().map_err(|_| wrong())?;
-        Ok(Self { kind, seed: seed.parse().map_err(|_| wrong())?, pause })
+        let wrong =
+            || format!("'{line}' is not a step; write kind, seed and pause, such as 'stop 7 rest'");
+        let [name, seed, pause] = Vec::from_iter(line.split_whitespace())
+            .try_into()
+            .map_err(|_| wrong())?;
+        let (kind, ..) =
+            kind_named(name).ok_or_else(|| format!("'{name}' is not a kind of step"))?;
+        let pause = (pause != "rest")
+            .then(|| pause.parse())
+            .transpose()
+            .map_err(|_| wrong())?;
+        Ok(Self {
+            kind,
+            seed: seed.parse().map_err(|_| wrong())?,
+            pause,
+        })
     }
 }
 
@@ -175,7 +192,10 @@ fn kind_named(name: &str) -> Option<(&'static str, u64, Play)> {
         PORT_KINDS,
         &[LAST_SHARED_KIND],
     ];
-    all.into_iter().flatten().copied().find(|(candidate, ..)| *candidate == name)
+    all.into_iter()
+        .flatten()
+        .copied()
+        .find(|(candidate, ..)| *candidate == name)
 }
 
 /// The sequence of a seed. Each seed leaves some kinds out, so that the others meet more often.
@@ -196,10 +216,22 @@ pub fn draw(seed: u64) -> Vec<Step> {
         (NEWER_KINDS, (100..200).contains(&group)),
         (PORT_KINDS, matches!(group, 160..200 | 860..900)),
     ];
-    let all = tables.into_iter().filter(|(_, is_used)| *is_used).flat_map(|(table, _)| table);
-    let kinds = Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance_per_mille(650)));
-    let urn = Vec::from_iter(kinds.iter().flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)));
-    let mut steps = Vec::from_iter(SET_UP.map(|kind| Step { kind, seed: prng.next(), pause: Some(8) }));
+    let all = tables
+        .into_iter()
+        .filter(|(_, is_used)| *is_used)
+        .flat_map(|(table, _)| table);
+    let kinds =
+        Vec::from_iter(all.filter(|(name, ..)| *name == "heal" || prng.chance_per_mille(650)));
+    let urn = Vec::from_iter(
+        kinds
+            .iter()
+            .flat_map(|(name, weight, _)| (0..*weight).map(|_| *name)),
+    );
+    let mut steps = Vec::from_iter(SET_UP.map(|kind| Step {
+        kind,
+        seed: prng.next(),
+        pause: Some(8),
+    }));
     // Half of the clusters have defaults from the start, in place of a job.
     if seed.is_multiple_of(2) {
         for step in steps.iter_mut().filter(|step| step.kind == "replicate") {
@@ -207,11 +239,18 @@ pub fn draw(seed: u64) -> Vec<Step> {
         }
     }
     // A third of the clusters have a routed network, and a third forwards into a spanning one.
-    let mut step = |kind| Step { kind, seed: prng.next(), pause: Some(2) };
+    let mut step = |kind| Step {
+        kind,
+        seed: prng.next(),
+        pause: Some(2),
+    };
     // Of those with fence agents, three in four have a switch with a router instead.
     if has_agents(seed) && !(seed / 2).is_multiple_of(4) {
         steps.insert(0, step("connect_phones"));
-        steps.push(Step { pause: None, ..step("copy_now") });
+        steps.push(Step {
+            pause: None,
+            ..step("copy_now")
+        });
     } else if seed % 3 == 1 {
         steps.insert(0, step("route_network"));
     } else if seed % 3 == 2 {
@@ -231,16 +270,35 @@ pub fn draw(seed: u64) -> Vec<Step> {
         if let Some(step) = steps.iter_mut().find(|step| step.kind == "create") {
             step.kind = "create_machine";
         }
-        steps.insert(0, Step { kind: "share_pool", seed: 0, pause: Some(8) });
+        steps.insert(
+            0,
+            Step {
+                kind: "share_pool",
+                seed: 0,
+                pause: Some(8),
+            },
+        );
     }
     let hurry = prng.below(600);
     for _ in 0..=LENGTH / 2 + prng.below(LENGTH) {
         let pause = prng.chance_per_mille(hurry).then(|| prng.below(24));
-        steps.extend(prng.pick(&urn).map(|kind| Step { kind, seed: prng.next(), pause }));
+        steps.extend(prng.pick(&urn).map(|kind| Step {
+            kind,
+            seed: prng.next(),
+            pause,
+        }));
     }
-    steps.push(Step { kind: "rescue", seed: prng.next(), pause: Some(0) });
+    steps.push(Step {
+        kind: "rescue",
+        seed: prng.next(),
+        pause: Some(0),
+    });
     if is_shared {
-        steps.push(Step { kind: LAST_SHARED_KIND.0, seed: prng.next(), pause: None });
+        steps.push(Step {
+            kind: LAST_SHARED_KIND.0,
+            seed: prng.next(),
+            pause: None,
+        });
     }
     steps
 }
@@ -248,12 +306,21 @@ pub fn draw(seed: u64) -> Vec<Step> {
 /// A sequence of these kinds, each played until nothing happens any more.
 pub fn in_order(kinds: &[&'static str], seed: u64) -> Vec<Step> {
     let mut prng = Prng::new(seed);
-    kinds.iter().map(|kind| Step { kind, seed: prng.next(), pause: None }).collect()
+    kinds
+        .iter()
+        .map(|kind| Step {
+            kind,
+            seed: prng.next(),
+            pause: None,
+        })
+        .collect()
 }
 
 /// For each kind of step, a sequence that plays it a few times where it has something to do.
 pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
-    let fencing = FENCING_KINDS.iter().filter(|(name, ..)| *name == "set_fence");
+    let fencing = FENCING_KINDS
+        .iter()
+        .filter(|(name, ..)| *name == "set_fence");
     KINDS
         .iter()
         .chain(SHARED_KINDS)
@@ -271,7 +338,13 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
                 "set_fence" => &["start_agents", "connect_phones"],
                 "resume" => &["suspend", "suspend"],
                 "undrain" => &["drain"],
-                "reinstall" => &["remove_schedule", "remove_schedule", "remove_schedule", "set_defaults", "heal"],
+                "reinstall" => &[
+                    "remove_schedule",
+                    "remove_schedule",
+                    "remove_schedule",
+                    "set_defaults",
+                    "heal",
+                ],
                 "remove_forward" | "move_forwards" => &["forward"],
                 "fail_back" => &["take_over_all", "heal"],
                 "remove_dataset" => &["remove_schedule", "remove_schedule", "remove_schedule"],
@@ -280,10 +353,18 @@ pub fn every_step() -> impl Iterator<Item = Vec<Step>> {
             let first = ["forward", "remove_forward", "move_forwards", "set_hook"]
                 .contains(kind)
                 .then_some("span_network");
-            let names = first.into_iter().chain(SET_UP).chain(before.iter().copied()).chain([*kind; 8]);
+            let names = first
+                .into_iter()
+                .chain(SET_UP)
+                .chain(before.iter().copied())
+                .chain([*kind; 8]);
             names
                 .zip(1..)
-                .map(|(kind, seed)| Step { kind, seed, pause: Some(if kind == "heal" { 40 } else { 8 }) })
+                .map(|(kind, seed)| Step {
+                    kind,
+                    seed,
+                    pause: Some(if kind == "heal" { 40 } else { 8 }),
+                })
                 .collect()
         })
 }
@@ -324,10 +405,19 @@ impl Choice {
     }
 
     /// Chooses a server that matches `suits`, or sometimes any server.
-    pub(super) fn server(&mut self, world: &World, side: Side, suits: impl Fn(&Server) -> bool) -> Option<Server> {
+    pub(super) fn server(
+        &mut self,
+        world: &World,
+        side: Side,
+        suits: impl Fn(&Server) -> bool,
+    ) -> Option<Server> {
         let is_any = self.chance_per_mille(200) || !world.state(side).servers().any(&suits);
-        let all = world.state(side).servers().filter(|server| is_any || suits(server));
-        self.among(all, |server| server.profile.name.clone()).cloned()
+        let all = world
+            .state(side)
+            .servers()
+            .filter(|server| is_any || suits(server));
+        self.among(all, |server| server.profile.name.clone())
+            .cloned()
     }
 
     pub(super) fn any_server(&mut self, world: &World) -> Option<(Side, Server)> {
@@ -343,24 +433,43 @@ impl Choice {
         suits: impl Fn(&RecoveryPoint) -> bool,
     ) -> Option<RecoveryPoint> {
         let is_any = self.chance_per_mille(200) || !world.state(side).points().any(&suits);
-        let all = world.state(side).points().filter(|point| is_any || suits(point));
-        let kind = self.among(all, |point| (point.profile.name.clone(), point.purpose.name()))?;
-        let mut same =
-            world.state(side).points_of(kind.server).iter().filter(|point| point.purpose == kind.purpose);
-        if self.chance_per_mille(700) { same.next_back() } else { same.next() }.cloned()
+        let all = world
+            .state(side)
+            .points()
+            .filter(|point| is_any || suits(point));
+        let kind = self.among(all, |point| {
+            (point.profile.name.clone(), point.purpose.name())
+        })?;
+        let mut same = world
+            .state(side)
+            .points_of(kind.server)
+            .iter()
+            .filter(|point| point.purpose == kind.purpose);
+        if self.chance_per_mille(700) {
+            same.next_back()
+        } else {
+            same.next()
+        }
+        .cloned()
     }
 
     /// Chooses a member of the source that matches `suits`, or sometimes any member.
     pub(super) fn host(&mut self, world: &World, suits: impl Fn(HostId) -> bool) -> Option<HostId> {
         let members = world.source.members();
         let is_any = self.chance_per_mille(200) || !members.iter().any(|host| suits(*host));
-        self.among(members.into_iter().filter(|host| is_any || suits(*host)), |host| host.get())
+        self.among(
+            members.into_iter().filter(|host| is_any || suits(*host)),
+            |host| host.get(),
+        )
     }
 }
 
 impl World {
     pub(super) fn play(&mut self, Step { kind, seed, pause }: Step) {
-        let mut choice = Choice { prng: Prng::new(seed), salt: seed >> 1 };
+        let mut choice = Choice {
+            prng: Prng::new(seed),
+            salt: seed >> 1,
+        };
         self.judge.verdict.actions.push(Vec::new());
         let lines = self.judge.verdict.lines.len();
         kind_named(kind).map(|(.., play)| play(self, &mut choice));

@@ -30,18 +30,27 @@ pub struct Stored {
 impl Stored {
     /// Describes the first step that behaved differently in a replay.
     pub fn deviation(&self, replay: &Verdict) -> Option<String> {
-        let mut all = self.steps.iter().zip(self.actions.iter().zip(&replay.actions));
+        let mut all = self
+            .steps
+            .iter()
+            .zip(self.actions.iter().zip(&replay.actions));
         let (step, (stored, played)) = all.find(|(_, (stored, played))| stored != played)?;
-        Some(format!("the step '{step}' does {played:?}, and was stored with {stored:?}"))
+        Some(format!(
+            "the step '{step}' does {played:?}, and was stored with {stored:?}"
+        ))
     }
 }
 
 impl fmt::Display for Stored {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.comment.lines().try_for_each(|line| writeln!(out, "# {line}"))?;
+        self.comment
+            .lines()
+            .try_for_each(|line| writeln!(out, "# {line}"))?;
         for (step, actions) in self.steps.iter().zip(&self.actions) {
             writeln!(out, "{step}")?;
-            actions.iter().try_for_each(|action| writeln!(out, "{INDENT}{action}"))?;
+            actions
+                .iter()
+                .try_for_each(|action| writeln!(out, "{INDENT}{action}"))?;
         }
         Ok(())
     }
@@ -54,19 +63,31 @@ impl FromStr for Stored {
         let mut comments = Vec::new();
         let mut steps = Vec::new();
         let mut actions = Vec::<Vec<String>>::new();
-        for (number, line) in (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty()) {
+        for (number, line) in (1..)
+            .zip(text.lines())
+            .filter(|(_, line)| !line.trim().is_empty())
+        {
             if let Some(comment) = line.strip_prefix('#') {
                 comments.push(comment.trim());
-            } else if let (Some(action), Some(items)) = (line.strip_prefix(INDENT), actions.last_mut()) {
+            } else if let (Some(action), Some(items)) =
+                (line.strip_prefix(INDENT), actions.last_mut())
+            {
                 items.push(action.to_owned());
             } else {
-                steps.push(line.parse().map_err(|why| format!("line {number}: {why}"))?);
+                steps.push(
+                    line.parse()
+                        .map_err(|why| format!("line {number}: {why}"))?,
+                );
                 actions.push(Vec::new());
             }
         }
         if steps.is_empty() {
             return Err("the file has no step".to_owned());
         }
-        Ok(Self { comment: comments.join("\n"), steps, actions })
+        Ok(Self {
+            comment: comments.join("\n"),
+            steps,
+            actions,
+        })
     }
 }

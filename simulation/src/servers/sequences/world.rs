@@ -80,7 +80,10 @@ impl World {
         for _ in 0..16 {
             world.pass();
         }
-        for (side, network) in Side::BOTH.into_iter().filter_map(|side| Some((side, users::network()?))) {
+        for (side, network) in Side::BOTH
+            .into_iter()
+            .filter_map(|side| Some((side, users::network()?)))
+        {
             drop(world.ask(side, "network add lan", network));
         }
         for name in CUSTOMERS {
@@ -92,7 +95,9 @@ impl World {
     }
 
     pub(super) fn add_customer(&mut self, name: &str) {
-        let body = CommandBody::account(CustomerCreated { customer: name.to_owned() });
+        let body = CommandBody::account(CustomerCreated {
+            customer: name.to_owned(),
+        });
         drop(self.submit(Side::Source, &format!("customer add {name}"), body));
     }
 
@@ -120,8 +125,10 @@ impl World {
     }
 
     pub(super) fn name(&self, server: ServerKey) -> String {
-        self.server(server)
-            .map_or_else(|| format!("{:.8}", server.1.to_string()), |server| server.profile.name.clone())
+        self.server(server).map_or_else(
+            || format!("{:.8}", server.1.to_string()),
+            |server| server.profile.name.clone(),
+        )
     }
 
     /// What a pool holds, if it is Ceph's, or its disk is there and belongs to the cluster.
@@ -137,9 +144,12 @@ impl World {
     /// What a server's volume on a host holds.
     pub(super) fn volume(&self, key: ServerKey, host: HostId) -> Option<Write> {
         let (side, id) = key;
-        let logged_pool =
-            self.server(key).filter(|server| server.place.host == host).map(|server| server.place.pool.as_str());
-        let pool = logged_pool.or_else(|| self.cluster(side).site.engines.get(&host)?.pool_of(id))?;
+        let logged_pool = self
+            .server(key)
+            .filter(|server| server.place.host == host)
+            .map(|server| server.place.pool.as_str());
+        let pool =
+            logged_pool.or_else(|| self.cluster(side).site.engines.get(&host)?.pool_of(id))?;
         Some(self.store(side, host, pool)?.volume(id, pool)?.writes)
     }
 
@@ -165,24 +175,43 @@ impl World {
             self.note_exemption(Check::ForecastWrong, Exemption::NoForecast);
         }
         if let Some(actions) = self.judge.verdict.actions.last_mut() {
-            let refused = line.split_once(" (refused: ").map(|(command, _)| format!("{command} (refused)"));
+            let refused = line
+                .split_once(" (refused: ")
+                .map(|(command, _)| format!("{command} (refused)"));
             actions.push(refused.unwrap_or_else(|| line.trim_end().to_owned()));
         }
-        self.judge.verdict.lines.push(format!("{:<6} {line}", format!("{}s", self.now.as_secs())));
+        self.judge
+            .verdict
+            .lines
+            .push(format!("{:<6} {line}", format!("{}s", self.now.as_secs())));
     }
 
     /// Submits a user's command about servers. The error is the text of its refusal.
-    pub(super) fn ask(&mut self, side: Side, line: &str, command: ComputeCommand) -> Result<(), String> {
+    pub(super) fn ask(
+        &mut self,
+        side: Side,
+        line: &str,
+        command: ComputeCommand,
+    ) -> Result<(), String> {
         let name = name_of(&command);
         self.submit(side, line, CommandBody::compute(command))?;
         self.judge.verdict.accepted.insert(name);
         Ok(())
     }
 
-    pub(super) fn submit(&mut self, side: Side, line: &str, body: CommandBody) -> Result<(), String> {
+    pub(super) fn submit(
+        &mut self,
+        side: Side,
+        line: &str,
+        body: CommandBody,
+    ) -> Result<(), String> {
         self.read_news();
         let result = self.cluster_mut(side).ask(body);
-        let refusal = result.as_ref().err().map(|why| format!(" (refused: {why})")).unwrap_or_default();
+        let refusal = result
+            .as_ref()
+            .err()
+            .map(|why| format!(" (refused: {why})"))
+            .unwrap_or_default();
         self.note(&format!("{}{line}{refusal}", side.prefix()));
         result
     }
@@ -206,7 +235,9 @@ impl World {
             // After a cold start, failovers wait for a late host.
             let state = self.source.state();
             let clock = self.source.clock().before(AFTERMATH);
-            let is_awaited = state.engine_hosts().any(|host| Some(clock) < state.awaited_until(host));
+            let is_awaited = state
+                .engine_hosts()
+                .any(|host| Some(clock) < state.awaited_until(host));
             if self.entry_at.max(began) + QUIET <= self.now
                 && self.fault_at + AFTERMATH <= self.now
                 && !is_awaited
@@ -215,6 +246,10 @@ impl World {
                 return self.check_at_rest();
             }
         }
-        self.judge.verdict.exemptions.entry(Exemption::NoRest).or_default();
+        self.judge
+            .verdict
+            .exemptions
+            .entry(Exemption::NoRest)
+            .or_default();
     }
 }

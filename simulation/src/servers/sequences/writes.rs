@@ -35,7 +35,9 @@ impl Writes {
     /// Adds a write to a volume that holds `last`, and returns its id.
     pub(super) fn add(&mut self, last: Write, writer: ServerKey, name: &str) -> Write {
         let last_branch = Self::place_of(last).and_then(|place| self.branches.get_mut(place));
-        if let Some(branch) = last_branch.filter(|branch| branch.newest == last && branch.writer == writer) {
+        if let Some(branch) =
+            last_branch.filter(|branch| branch.newest == last && branch.writer == writer)
+        {
             branch.newest = last + 1;
             branch.is_released = false;
             return branch.newest;
@@ -53,8 +55,10 @@ impl Writes {
 
     /// Whether a volume or a snapshot that holds `last` has a write.
     pub(super) fn has(&self, last: Write, write: Write) -> bool {
-        let parent = |candidate: &Write| Some(self.branches.get(Self::place_of(*candidate)?)?.parent);
-        std::iter::successors(Some(last), parent).any(|successor| successor >> HALF == write >> HALF && write <= successor)
+        let parent =
+            |candidate: &Write| Some(self.branches.get(Self::place_of(*candidate)?)?.parent);
+        std::iter::successors(Some(last), parent)
+            .any(|successor| successor >> HALF == write >> HALF && write <= successor)
     }
 
     /// Forgets the writes between `kept` and `newest`, since their disk is gone. `None`: the two
@@ -73,8 +77,9 @@ impl Writes {
     /// were any.
     pub(super) fn release(&mut self, given_up: &[Write], kept: &[Write]) -> bool {
         let holds = |all: &[Write], write| all.iter().any(|last| self.has(*last, write));
-        let is_given_up =
-            |branch: &Branch| !branch.is_released && holds(given_up, branch.newest) && !holds(kept, branch.newest);
+        let is_given_up = |branch: &Branch| {
+            !branch.is_released && holds(given_up, branch.newest) && !holds(kept, branch.newest)
+        };
         let released = Vec::from_iter(self.branches.iter().map(is_given_up));
         for (branch, is_new) in self.branches.iter_mut().zip(&released) {
             branch.is_released |= is_new;

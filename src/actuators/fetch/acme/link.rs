@@ -31,18 +31,35 @@ pub(super) struct Link {
 
 impl Link {
     pub(super) fn new(fetcher: Fetcher) -> Self {
-        Self { fetcher, wait: Arc::default() }
+        Self {
+            fetcher,
+            wait: Arc::default(),
+        }
     }
 
     pub(super) fn not_before(&self, now: Timestamp) -> Option<Timestamp> {
-        retry_after(self.wait.lock().unwrap_or_else(PoisonError::into_inner).as_ref()?, now)
+        retry_after(
+            self.wait
+                .lock()
+                .unwrap_or_else(PoisonError::into_inner)
+                .as_ref()?,
+            now,
+        )
     }
 
     /// Gets a JSON document that needs no account.
     pub(super) async fn get(&self, url: &str) -> anyhow::Result<Value> {
-        let asked = timeout(ANSWER_TIME, self.fetch(Request::get(url).body(Full::default())?)).await;
+        let asked = timeout(
+            ANSWER_TIME,
+            self.fetch(Request::get(url).body(Full::default())?),
+        )
+        .await;
         let (parts, body) = asked.map_err(|_| Reason::Late(ANSWER_TIME))??;
-        ensure!(parts.status.is_success(), "the server says {}", parts.status);
+        ensure!(
+            parts.status.is_success(),
+            "the server says {}",
+            parts.status
+        );
         Ok(serde_json::from_slice(&body)?)
     }
 
@@ -50,34 +67,55 @@ impl Link {
         let target = Target::parse(&request.uri().to_string())
             .filter(Target::is_secure)
             .context("it is no URL with https://")?;
-        let response = self.fetcher.send(&target, &self.fetcher.resolve(&target).await?, request).await?;
+        let response = self
+            .fetcher
+            .send(&target, &self.fetcher.resolve(&target).await?, request)
+            .await?;
         let (mut parts, body) = response.into_parts();
         let wait = text(&parts.headers, &RETRY_AFTER);
         // The library panics on a wait that overflows its clock, and on a `newNonce` that is not a
         // URL.
-        if wait.as_ref().and_then(|other_wait| other_wait.trim().parse::<u64>().ok()) > Some(u32::MAX.into()) {
+        if wait
+            .as_ref()
+            .and_then(|other_wait| other_wait.trim().parse::<u64>().ok())
+            > Some(u32::MAX.into())
+        {
             parts.headers.remove(RETRY_AFTER);
         }
         *self.wait.lock().unwrap_or_else(PoisonError::into_inner) = wait;
         Ok((parts, read(Response::new(body), MAX_ANSWER_BYTES).await?))
     }
 
-    async fn exchange(&self, request: Request<BodyWrapper<Bytes>>) -> anyhow::Result<BytesResponse> {
+    async fn exchange(
+        &self,
+        request: Request<BodyWrapper<Bytes>>,
+    ) -> anyhow::Result<BytesResponse> {
         let is_directory = request.method() == Method::GET;
         let (head, body) = request.into_parts();
-        let (parts, mut body) =
-            self.fetch(Request::from_parts(head, Full::new(body.collect().await?.to_bytes()))).await?;
+        let (parts, mut body) = self
+            .fetch(Request::from_parts(
+                head,
+                Full::new(body.collect().await?.to_bytes()),
+            ))
+            .await?;
         let mut json: Value = serde_json::from_slice(&body).unwrap_or_default();
         ensure!(
             parts.status.is_success() || (json.is_object() && !is_directory),
             "the server says {}",
             parts.status
         );
-        let nonces =
-            json.get("newNonce").and_then(Value::as_str).filter(|url| url.parse::<hyper::Uri>().is_ok());
-        ensure!(!is_directory || nonces.is_some(), "it is no directory of ACME");
+        let nonces = json
+            .get("newNonce")
+            .and_then(Value::as_str)
+            .filter(|url| url.parse::<hyper::Uri>().is_ok());
+        ensure!(
+            !is_directory || nonces.is_some(),
+            "it is no directory of ACME"
+        );
         // The library takes a refusal's status from its body, where that member is optional.
-        if !parts.status.is_success() && let Some(members) = json.as_object_mut() {
+        if !parts.status.is_success()
+            && let Some(members) = json.as_object_mut()
+        {
             members.insert("status".to_owned(), parts.status.as_u16().into());
             // The library also drops the URL at which a person agrees to new terms (RFC 8555,
             // 7.3.3).
@@ -88,7 +126,10 @@ impl Link {
             }
             body = json.to_string().into_bytes();
         }
-        Ok(BytesResponse { parts, body: Box::new(Bytes::from(body)) })
+        Ok(BytesResponse {
+            parts,
+            body: Box::new(Bytes::from(body)),
+        })
     }
 }
 

@@ -21,25 +21,40 @@ pub(super) fn identifier(pem: &[u8]) -> Option<CertificateIdentifier<'static>> {
     let first = CertificateDer::from_pem_slice(pem).ok()?;
     let (_, parsed) = x509_parser::parse_x509_certificate(&first).ok()?;
     let issuer = parsed.extensions().iter().find_map(|extension| {
-        let ParsedExtension::AuthorityKeyIdentifier(found) = extension.parsed_extension() else { return None };
+        let ParsedExtension::AuthorityKeyIdentifier(found) = extension.parsed_extension() else {
+            return None;
+        };
         found.key_identifier.as_ref()
     })?;
     let [authority_key_identifier, serial] =
         [issuer.0, parsed.raw_serial()].map(|raw_serial| URL_SAFE_NO_PAD.encode(raw_serial).into());
-    Some(CertificateIdentifier { authority_key_identifier, serial })
+    Some(CertificateIdentifier {
+        authority_key_identifier,
+        serial,
+    })
 }
 
 impl AcmeClient {
     /// The window for the first certificate of a PEM text; `None` if the CA offers none.
     pub async fn renewal_window(&self, pem: &[u8]) -> anyhow::Result<Option<Window>> {
         let directory = self.link.get(&self.directory).await?;
-        let Some((url, certificate)) =
-            directory.get("renewalInfo").and_then(Value::as_str).zip(identifier(pem))
+        let Some((url, certificate)) = directory
+            .get("renewalInfo")
+            .and_then(Value::as_str)
+            .zip(identifier(pem))
         else {
             return Ok(None);
         };
-        let answer = self.link.get(&format!("{}/{certificate}", url.trim_end_matches('/'))).await?;
-        let time = |path| answer.pointer(path).and_then(Value::as_str).and_then(Timestamp::parse);
+        let answer = self
+            .link
+            .get(&format!("{}/{certificate}", url.trim_end_matches('/')))
+            .await?;
+        let time = |path| {
+            answer
+                .pointer(path)
+                .and_then(Value::as_str)
+                .and_then(Timestamp::parse)
+        };
         let (start, end) = time("/suggestedWindow/start")
             .zip(time("/suggestedWindow/end"))
             .context("the authority names no window")?;

@@ -33,9 +33,11 @@ impl Kernel {
         if exposed.is_empty() && !edits.iter().any(is_exception) {
             return self.settle(edits, now);
         }
-        let (exceptions, mut rest): (Vec<Edit>, Vec<Edit>) = edits.iter().copied().partition(is_exception);
-        let (ended, new): (Vec<Edit>, Vec<Edit>) =
-            exceptions.into_iter().partition(|edit| edit.want == Want::Gone);
+        let (exceptions, mut rest): (Vec<Edit>, Vec<Edit>) =
+            edits.iter().copied().partition(is_exception);
+        let (ended, new): (Vec<Edit>, Vec<Edit>) = exceptions
+            .into_iter()
+            .partition(|edit| edit.want == Want::Gone);
         let first = self.settle(&new, now)?;
         exposed.extend(without_exception(&first.full));
         rest.retain(|edit| {
@@ -46,8 +48,19 @@ impl Kernel {
         for source in exposed {
             let set = SetId::new(List::AroundPhones, Family::of(source));
             let lowest = Single::new(source, 0);
-            let held = self.mirror.between(set, lowest, Single { to: u128::MAX, ..lowest });
-            rest.extend(held.map(|single| Edit { set, range: single.into(), want: Want::Gone }));
+            let held = self.mirror.between(
+                set,
+                lowest,
+                Single {
+                    to: u128::MAX,
+                    ..lowest
+                },
+            );
+            rest.extend(held.map(|single| Edit {
+                set,
+                range: single.into(),
+                want: Want::Gone,
+            }));
         }
         rest.extend(ended);
         let mut tally = self.settle(&rest, now)?;
@@ -73,8 +86,13 @@ impl Batch {
     }
 
     fn intend(&mut self, element: Option<(SetId, Single)>, timeout: Option<Duration>) {
-        let intent = if timeout.is_some() { Intent::Held { timeout } } else { Intent::Absent };
-        self.wanted.extend(element.map(|(set, single)| ((set, single.into()), intent)));
+        let intent = if timeout.is_some() {
+            Intent::Held { timeout }
+        } else {
+            Intent::Absent
+        };
+        self.wanted
+            .extend(element.map(|(set, single)| ((set, single.into()), intent)));
     }
 }
 
@@ -86,11 +104,23 @@ pub(super) fn wanted(
 ) -> BTreeMap<Single, Option<Duration>> {
     let mut wanted = BTreeMap::new();
     for (at, sparing) in blocks {
-        let Some(lasts) = timeout(sparing.until.since(now)) else { continue };
-        let phones: &[_] = if set.list == List::SparedPhones { &sparing.phones } else { &[] };
-        let exceptions = phones.iter().map(|phone| (exception(*phone, at.system), lasts.saturating_add(OUTLASTS)));
+        let Some(lasts) = timeout(sparing.until.since(now)) else {
+            continue;
+        };
+        let phones: &[_] = if set.list == List::SparedPhones {
+            &sparing.phones
+        } else {
+            &[]
+        };
+        let exceptions = phones
+            .iter()
+            .map(|phone| (exception(*phone, at.system), lasts.saturating_add(OUTLASTS)));
         for (element, lasts) in exceptions.chain([(block(*at), lasts)]) {
-            wanted.extend(element.filter(|(set_id, _)| *set_id == set).map(|(_, single)| (single, Some(lasts))));
+            wanted.extend(
+                element
+                    .filter(|(set_id, _)| *set_id == set)
+                    .map(|(_, single)| (single, Some(lasts))),
+            );
         }
     }
     wanted
@@ -99,13 +129,27 @@ pub(super) fn wanted(
 /// The sources of the exceptions that did not fit into their set.
 fn without_exception(refused: &[Refused]) -> impl Iterator<Item = IpAddr> {
     let is_exception = |refused: &&Refused| {
-        refused.cause == Refusal::Full(SetId::new(List::SparedPhones, Family::of(refused.address)).name())
+        refused.cause
+            == Refusal::Full(SetId::new(List::SparedPhones, Family::of(refused.address)).name())
     };
-    refused.iter().filter(is_exception).map(|refused| PhonesSpared::source_of(refused.address))
+    refused
+        .iter()
+        .filter(is_exception)
+        .map(|refused| PhonesSpared::source_of(refused.address))
 }
 
-fn block(AtSystem { source, system, port }: AtSystem) -> Option<(SetId, Single)> {
-    let list = if port.is_some() { List::SystemPorts } else { List::AroundPhones };
+fn block(
+    AtSystem {
+        source,
+        system,
+        port,
+    }: AtSystem,
+) -> Option<(SetId, Single)> {
+    let list = if port.is_some() {
+        List::SystemPorts
+    } else {
+        List::AroundPhones
+    };
     element(list, SocketAddr::new(source, port.unwrap_or(0)), system)
 }
 

@@ -34,10 +34,19 @@ impl Countries {
     }
 
     fn plan(&mut self) {
-        let edit = |(set, range): &(SetId, Range), want| Edit { set: *set, range: *range, want };
-        let gone = self.held.difference(&self.wanted).map(|range| edit(range, Want::Gone));
+        let edit = |(set, range): &(SetId, Range), want| Edit {
+            set: *set,
+            range: *range,
+            want,
+        };
+        let gone = self
+            .held
+            .difference(&self.wanted)
+            .map(|range| edit(range, Want::Gone));
         let fresh = self.wanted.difference(&self.held);
-        self.steps = gone.chain(fresh.map(|range| edit(range, Want::Added { timeout: None }))).collect();
+        self.steps = gone
+            .chain(fresh.map(|range| edit(range, Want::Added { timeout: None })))
+            .collect();
     }
 
     fn note(&mut self, edit: Edit, outcome: Outcome) {
@@ -46,7 +55,9 @@ impl Countries {
             // countries.
             (_, Outcome::Full) => {}
             (Want::Gone, _) => drop(self.held.remove(&(edit.set, edit.range))),
-            (Want::Added { .. } | Want::Put { .. }, _) => drop(self.held.insert((edit.set, edit.range))),
+            (Want::Added { .. } | Want::Put { .. }, _) => {
+                drop(self.held.insert((edit.set, edit.range)))
+            }
         }
     }
 }
@@ -54,7 +65,10 @@ impl Countries {
 impl Kernel {
     /// Sets the desired ranges, which neither overlap nor touch. [`Self::step_countries`] loads
     /// them.
-    pub(in super::super) fn set_countries(&mut self, ranges: impl Iterator<Item = (IpAddr, IpAddr)>) {
+    pub(in super::super) fn set_countries(
+        &mut self,
+        ranges: impl Iterator<Item = (IpAddr, IpAddr)>,
+    ) {
         let range = |(first, last): (IpAddr, IpAddr)| {
             let set = SetId::new(List::Countries, Family::of(first));
             (set, Range::spanning(first, last))
@@ -88,8 +102,11 @@ impl Kernel {
         if self.countries.known_at.is_none() {
             return Ok(0);
         }
-        let steps: Vec<Edit> =
-            self.countries.steps.drain(..MAX_RANGES.min(self.countries.steps.len())).collect();
+        let steps: Vec<Edit> = self
+            .countries
+            .steps
+            .drain(..MAX_RANGES.min(self.countries.steps.len()))
+            .collect();
         if steps.is_empty() {
             return self.step_customer_countries();
         }

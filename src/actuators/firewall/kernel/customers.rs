@@ -9,7 +9,7 @@ use log_format::event::Country;
 use projections::plan::customers::CustomerRules;
 
 use super::super::contents::CountryNetworks;
-use super::super::customer_script::{self, Chains, CUSTOMERS, is_of_customers};
+use super::super::customer_script::{self, CUSTOMERS, Chains, is_of_customers};
 use super::super::ranges::{Range, Ranges};
 use super::super::script::Script;
 use super::super::sets::{Family, List, SetId};
@@ -45,7 +45,11 @@ impl WantedCustomerRules {
         let mut v4 = Ranges::default();
         let mut v6 = Ranges::default();
         for range in rules.iter().flat_map(CustomerRules::passing) {
-            let ranges = if range.first.is_ipv4() { &mut v4 } else { &mut v6 };
+            let ranges = if range.first.is_ipv4() {
+                &mut v4
+            } else {
+                &mut v6
+            };
             ranges.insert_range(Range::spanning(range.first, range.last));
         }
         self.rules = rules.to_vec();
@@ -54,7 +58,12 @@ impl WantedCustomerRules {
     }
 
     fn left(&self, country: Option<Country>) -> Option<usize> {
-        Some(self.countries.get(&country)?.len().saturating_sub(*self.loaded.get(&country)?))
+        Some(
+            self.countries
+                .get(&country)?
+                .len()
+                .saturating_sub(*self.loaded.get(&country)?),
+        )
     }
 }
 
@@ -62,7 +71,9 @@ impl Kernel {
     /// Whether a former run has left chains of customers.
     pub(super) fn has_customer_chains(&mut self) -> Result<bool, NetlinkError> {
         let table_ref = inspect::table_ref(&self.layout);
-        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
+        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| {
+            parse::chain(table_ref.table, chain)
+        })?;
         Ok(chains.iter().any(|chain| chain.name == CUSTOMERS))
     }
 
@@ -70,7 +81,9 @@ impl Kernel {
         &mut self,
         networks: CountryNetworks,
     ) -> Result<(), FirewallError> {
-        let WantedCustomerRules { countries, loaded, .. } = &mut self.customers;
+        let WantedCustomerRules {
+            countries, loaded, ..
+        } = &mut self.customers;
         loaded.retain(|country, _| networks.get(country) == countries.get(country));
         *countries = networks;
         self.converge_customers()
@@ -84,13 +97,16 @@ impl Kernel {
         now: log_format::time::Timestamp,
     ) -> BTreeMap<super::Single, Option<std::time::Duration>> {
         let mut wanted = BTreeMap::new();
-        let blocked = [&desired.blocked, &desired.provisional, &self.provisional].into_iter().flatten();
+        let blocked = [&desired.blocked, &desired.provisional, &self.provisional]
+            .into_iter()
+            .flatten();
         for (address, until) in blocked.map(|(address, until)| (address.to_canonical(), until)) {
             let is_wanted = Family::of(address) == family
                 && self.customers.passing.hold(address)
                 && !self.passing.hold(address);
             if is_wanted && let Some(left) = super::timeout(until.since(now)) {
-                let longest: &mut Option<_> = wanted.entry(super::Single::new(address, 0)).or_default();
+                let longest: &mut Option<_> =
+                    wanted.entry(super::Single::new(address, 0)).or_default();
                 *longest = (*longest).max(Some(left));
             }
         }
@@ -103,13 +119,23 @@ impl Kernel {
         if !self.customers.is_known || (wants_none && self.customers.is_clean) {
             return Ok(());
         }
-        let installed =
-            self.installed_customers().map_err(FirewallError::netlink("read the rules of partitions"))?;
-        let is_there = |country| sets_of(country).iter().all(|set| installed.sets.contains(set.name()));
-        self.customers.loaded.retain(|country, _| is_there(*country));
+        let installed = self
+            .installed_customers()
+            .map_err(FirewallError::netlink("read the rules of partitions"))?;
+        let is_there = |country| {
+            sets_of(country)
+                .iter()
+                .all(|set| installed.sets.contains(set.name()))
+        };
+        self.customers
+            .loaded
+            .retain(|country, _| is_there(*country));
         let is_loaded = |country| self.customers.left(country) == Some(0);
-        let chains =
-            customer_script::chains(&self.customers.rules, &self.layout.traffic().block_ports, is_loaded);
+        let chains = customer_script::chains(
+            &self.customers.rules,
+            &self.layout.traffic().block_ports,
+            is_loaded,
+        );
         let script = self.changes_of_customers(&chains, &installed);
         if !script.text().is_empty() {
             nft::run(script.text())?;
@@ -131,17 +157,29 @@ impl Kernel {
 
     /// Loads a few more ranges of the customers' countries; returns how many are left.
     pub(super) fn step_customer_countries(&mut self) -> Result<usize, FirewallError> {
-        let WantedCustomerRules { countries, loaded, .. } = &mut self.customers;
+        let WantedCustomerRules {
+            countries, loaded, ..
+        } = &mut self.customers;
         let mut unloaded = loaded.iter_mut().filter_map(|(country, count)| {
-            Some((*country, countries.get(country)?.get(*count..).filter(|rest| !rest.is_empty())?, count))
+            Some((
+                *country,
+                countries
+                    .get(country)?
+                    .get(*count..)
+                    .filter(|rest| !rest.is_empty())?,
+                count,
+            ))
         });
-        let Some((country, rest, count)) = unloaded.next() else { return Ok(0) };
+        let Some((country, rest, count)) = unloaded.next() else {
+            return Ok(0);
+        };
         let edits = Vec::from_iter(rest.iter().take(MAX_RANGES).map(|(first, last)| Edit {
             set: SetId::new(List::OfCountry(country), Family::of(*first)),
             range: Range::spanning(*first, *last),
             want: Want::Added { timeout: None },
         }));
-        let left = unloaded.map(|(_, rest, _)| rest.len()).sum::<usize>() + rest.len() - edits.len();
+        let left =
+            unloaded.map(|(_, rest, _)| rest.len()).sum::<usize>() + rest.len() - edits.len();
         match transaction::settle(&mut self.netlink, inspect::table_ref(&self.layout), &edits) {
             Ok(_) => *count += edits.len(),
             // Another program removed the table: the next convergence makes the sets again.
@@ -159,48 +197,84 @@ impl Kernel {
 
     fn installed_customers(&mut self) -> Result<Installed, NetlinkError> {
         let table_ref = inspect::table_ref(&self.layout);
-        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain))?;
-        let customer_chains = chains.into_iter().filter(|chain| is_of_customers(&chain.name));
+        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| {
+            parse::chain(table_ref.table, chain)
+        })?;
+        let customer_chains = chains
+            .into_iter()
+            .filter(|chain| is_of_customers(&chain.name));
         let mut chains = BTreeMap::from_iter(customer_chains.map(|chain| (chain.name, Vec::new())));
-        for (chain, comment) in self.netlink
-            .list(Verb::GetRule, table_ref, |rule| {
-                let comment = parse::comment(rule, attribute::RULE_USERDATA).unwrap_or_default().to_owned();
-                Some((rule.text(attribute::RULE_CHAIN)?.to_owned(), comment))
-            })? {
-                _ = chains.entry(chain).and_modify(|comments| comments.push(comment))
-            }
-        let sets = self.netlink.list(Verb::GetSet, table_ref, parse::set)?.into_iter().map(|set| set.name);
-        Ok(Installed { chains, sets: sets.filter(|name| is_of_customers(name)).collect() })
+        for (chain, comment) in self.netlink.list(Verb::GetRule, table_ref, |rule| {
+            let comment = parse::comment(rule, attribute::RULE_USERDATA)
+                .unwrap_or_default()
+                .to_owned();
+            Some((rule.text(attribute::RULE_CHAIN)?.to_owned(), comment))
+        })? {
+            _ = chains
+                .entry(chain)
+                .and_modify(|comments| comments.push(comment))
+        }
+        let sets = self
+            .netlink
+            .list(Verb::GetSet, table_ref, parse::set)?
+            .into_iter()
+            .map(|set| set.name);
+        Ok(Installed {
+            chains,
+            sets: sets.filter(|name| is_of_customers(name)).collect(),
+        })
     }
 
     /// Builds one transaction that adds and rewrites chains, and empties the unwanted ones.
     fn changes_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
         let mut script = Script::new();
         let at = self.table_text();
-        let WantedCustomerRules { countries, loaded, .. } = &self.customers;
-        for set in countries.keys().filter(|country| !loaded.contains_key(country)).copied().flat_map(sets_of)
+        let WantedCustomerRules {
+            countries, loaded, ..
+        } = &self.customers;
+        for set in countries
+            .keys()
+            .filter(|country| !loaded.contains_key(country))
+            .copied()
+            .flat_map(sets_of)
         {
             match installed.sets.contains(set.name()) {
                 true => script.line(format_args!("flush set {at} {}", set.name())),
                 false => script.set(&self.layout, set),
             }
         }
-        let hashed = chains.iter().map(|(name, rules)| (name, rules, customer_script::hash(rules)));
+        let hashed = chains
+            .iter()
+            .map(|(name, rules)| (name, rules, customer_script::hash(rules)));
         let changed = Vec::from_iter(hashed.filter(|(name, rules, hash)| {
             let held = installed.chains.get(*name);
             !held.is_some_and(|held| {
                 held.len() == rules.len() && held.first().is_none_or(|first| first == hash)
             })
         }));
-        let surplus =
-            installed.chains.iter().filter(|(name, rules)| !chains.contains_key(*name) && !rules.is_empty());
-        for name in changed.iter().map(|(name, ..)| *name).chain(surplus.map(|(name, _)| name)) {
-            let verb = if installed.chains.contains_key(name) { "flush" } else { "add" };
+        let surplus = installed
+            .chains
+            .iter()
+            .filter(|(name, rules)| !chains.contains_key(*name) && !rules.is_empty());
+        for name in changed
+            .iter()
+            .map(|(name, ..)| *name)
+            .chain(surplus.map(|(name, _)| name))
+        {
+            let verb = if installed.chains.contains_key(name) {
+                "flush"
+            } else {
+                "add"
+            };
             script.line(format_args!("{verb} chain {at} {name}"));
         }
         for (name, rules, hash) in &changed {
             for (table_ref, rule) in rules.iter().enumerate() {
-                let comment = if table_ref == 0 { format!(" comment \"{hash}\"") } else { String::new() };
+                let comment = if table_ref == 0 {
+                    format!(" comment \"{hash}\"")
+                } else {
+                    String::new()
+                };
                 script.line(format_args!("add rule {at} {name} {rule}{comment}"));
             }
         }
@@ -210,19 +284,37 @@ impl Kernel {
     fn removals_of_customers(&self, chains: &Chains, installed: &Installed) -> Script {
         let mut script = Script::new();
         let at = self.table_text();
-        for name in installed.chains.keys().filter(|name| !chains.contains_key(*name)) {
+        for name in installed
+            .chains
+            .keys()
+            .filter(|name| !chains.contains_key(*name))
+        {
             script.line(format_args!("delete chain {at} {name}"));
         }
-        let wanted = self.customers.countries.keys().copied().flat_map(sets_of).map(SetId::name);
+        let wanted = self
+            .customers
+            .countries
+            .keys()
+            .copied()
+            .flat_map(sets_of)
+            .map(SetId::name);
         let wanted = BTreeSet::from_iter(wanted);
-        for name in installed.sets.iter().filter(|name| !wanted.contains(name.as_str())) {
+        for name in installed
+            .sets
+            .iter()
+            .filter(|name| !wanted.contains(name.as_str()))
+        {
             script.line(format_args!("delete set {at} {name}"));
         }
         script
     }
 
     fn table_text(&self) -> String {
-        format!("{} {}", self.layout.family().name(), self.layout.table().get())
+        format!(
+            "{} {}",
+            self.layout.family().name(),
+            self.layout.table().get()
+        )
     }
 }
 

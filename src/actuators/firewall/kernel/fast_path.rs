@@ -24,7 +24,9 @@ impl Kernel {
     /// The number of packets that the fast path has dropped.
     pub(in super::super) fn fast_path_drops(&self) -> u64 {
         let sets = SetId::ALL.into_iter().filter(|set| script::counts(*set));
-        sets.fold(0, |sum, set| sum.saturating_add(self.dropped_earlier(set).packets))
+        sets.fold(0, |sum, set| {
+            sum.saturating_add(self.dropped_earlier(set).packets)
+        })
     }
 
     /// Applies the outcome of edits to the fast path.
@@ -34,7 +36,9 @@ impl Kernel {
         }
         let traffic = self.layout.traffic();
         for (Edit { set, range, want }, outcome) in edits.iter().zip(outcomes) {
-            let Some(reason) = reason(set.list) else { continue };
+            let Some(reason) = reason(set.list) else {
+                continue;
+            };
             let scope = scope(traffic, reason);
             let address = address(set.family, range.first);
             match (*want, *outcome) {
@@ -42,7 +46,12 @@ impl Kernel {
                 _ if reason == Reason::Soft && self.customers.passing.hold(address) => {}
                 (Want::Gone, _) => self.fast_path.release(address, reason),
                 (Want::Added { timeout } | Want::Put { timeout }, _) => {
-                    self.fast_path.hold(Hold { address, reason, scope, lasts: timeout });
+                    self.fast_path.hold(Hold {
+                        address,
+                        reason,
+                        scope,
+                        lasts: timeout,
+                    });
                 }
             }
         }
@@ -66,27 +75,39 @@ impl Kernel {
         self.fast_path_follows_networks();
         let mirror = &self.mirror;
         let traffic = self.layout.traffic();
-        let holds = SetId::ALL.into_iter().filter_map(|set| Some((set, reason(set.list)?))).flat_map(
-            |(set, reason)| {
+        let holds = SetId::ALL
+            .into_iter()
+            .filter_map(|set| Some((set, reason(set.list)?)))
+            .flat_map(|(set, reason)| {
                 let scope = scope(traffic, reason);
-                mirror.singles(set).filter_map(move |(Single { at, .. }, until)| {
-                    let lasts = left(until, now)?;
-                    Some(Hold { address: address(set.family, at), reason, scope, lasts })
-                })
-            },
-        );
+                mirror
+                    .singles(set)
+                    .filter_map(move |(Single { at, .. }, until)| {
+                        let lasts = left(until, now)?;
+                        Some(Hold {
+                            address: address(set.family, at),
+                            reason,
+                            scope,
+                            lasts,
+                        })
+                    })
+            });
         // The program does not know destinations, so nftables decides on what a customer lets
         // through.
         let passing = &self.customers.passing;
-        self.fast_path
-            .converge(holds.filter(|hold| hold.reason != Reason::Soft || !passing.hold(hold.address)));
+        self.fast_path.converge(
+            holds.filter(|hold| hold.reason != Reason::Soft || !passing.hold(hold.address)),
+        );
         self.fast_path.attach(&self.coverage.fast);
     }
 
     /// Copies the networks of the lists to the fast path.
     fn fast_path_follows_networks(&mut self) {
         let of_both = |ranges: &dyn Fn(Family) -> Ranges| -> BTreeSet<IpNet> {
-            Family::ALL.into_iter().flat_map(|family| networks(&ranges(family), family)).collect()
+            Family::ALL
+                .into_iter()
+                .flat_map(|family| networks(&ranges(family), family))
+                .collect()
         };
         let allowed = of_both(&|family| self.passing.family(family).clone());
         let denied = of_both(&|family| self.lists.denied_nets(family));
@@ -96,7 +117,11 @@ impl Kernel {
 
     /// Closes the ports that the rules of nftables close.
     pub(super) fn close_ports_of_fast_path(&mut self) {
-        let Traffic { sip_ports, block_ports, .. } = self.layout.traffic();
+        let Traffic {
+            sip_ports,
+            block_ports,
+            ..
+        } = self.layout.traffic();
         self.fast_path.close_ports(&[
             (Reason::Soft, sip_ports),
             (Reason::Blocked, block_ports),
@@ -117,9 +142,9 @@ impl Kernel {
 
     fn dropped_earlier(&self, set: SetId) -> Dropped {
         match (set.list, reason(set.list)) {
-            (List::DeniedNets, _) | (_, Some(_)) => {
-                self.fast_path.dropped(address(set.family, 0), reason(set.list))
-            }
+            (List::DeniedNets, _) | (_, Some(_)) => self
+                .fast_path
+                .dropped(address(set.family, 0), reason(set.list)),
             (_, None) => Dropped::default(),
         }
     }
@@ -132,16 +157,26 @@ const fn scope(traffic: &Traffic, reason: Reason) -> Scope {
         Reason::Blocked | Reason::Provisional => traffic.block_ports.is_empty(),
         Reason::Soft => false,
     };
-    if is_everything { Scope::Everything } else { Scope::ClosedPorts }
+    if is_everything {
+        Scope::Everything
+    } else {
+        Scope::ClosedPorts
+    }
 }
 
 /// Why the fast path drops the addresses of a set; single ports, pairs, blocked networks and feeds
 /// are left to nftables.
 const fn reason(list: List) -> Option<Reason> {
     match list {
-        List::AllowedNets | List::DeniedNets | List::PortBlocks | List::Home | List::Countries => None,
+        List::AllowedNets | List::DeniedNets | List::PortBlocks | List::Home | List::Countries => {
+            None
+        }
         List::BlockedNets | List::Feeds | List::FeedNets | List::Probe | List::Flooded => None,
-        List::Pairs | List::SoftPairs | List::PairPorts | List::PartlyBlocked | List::OfCountry(_) => None,
+        List::Pairs
+        | List::SoftPairs
+        | List::PairPorts
+        | List::PartlyBlocked
+        | List::OfCountry(_) => None,
         List::SystemPorts | List::AroundPhones | List::SparedPhones => None,
         List::Denied => Some(Reason::Denied),
         List::Blocked => Some(Reason::Blocked),
@@ -155,7 +190,9 @@ fn left(until: Timestamp, now: Timestamp) -> Option<Option<Duration>> {
     if until == Timestamp::MAX {
         return Some(None);
     }
-    Some(until.since(now)).filter(|left| !left.is_zero()).map(Some)
+    Some(until.since(now))
+        .filter(|left| !left.is_zero())
+        .map(Some)
 }
 
 /// Converts ranges into the fewest networks that cover them.
@@ -163,9 +200,11 @@ fn networks(ranges: &Ranges, family: Family) -> Vec<IpNet> {
     let v4 = |number| Ipv4Addr::from_bits(u32::try_from(number).unwrap_or(u32::MAX));
     let subnets = |Range { first, last, .. }| match family {
         Family::V4 => IpSubnets::V4(Ipv4Subnets::new(v4(first), v4(last), 0)),
-        Family::V6 => {
-            IpSubnets::V6(Ipv6Subnets::new(Ipv6Addr::from_bits(first), Ipv6Addr::from_bits(last), 0))
-        }
+        Family::V6 => IpSubnets::V6(Ipv6Subnets::new(
+            Ipv6Addr::from_bits(first),
+            Ipv6Addr::from_bits(last),
+            0,
+        )),
     };
     ranges.iter().flat_map(subnets).collect()
 }

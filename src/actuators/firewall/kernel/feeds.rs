@@ -54,14 +54,30 @@ impl Kernel {
         desired: &Desired,
         edits: &mut Vec<Edit>,
     ) -> Result<(), FirewallError> {
-        let Some(wanted) = &desired.feeds else { return Ok(()) };
+        let Some(wanted) = &desired.feeds else {
+            return Ok(());
+        };
         self.feeds.wanted = Some(Arc::clone(wanted));
         let table_ref = inspect::table_ref(&self.layout);
-        for (family, spans) in [(Family::V4, &wanted.spans_v4), (Family::V6, &wanted.spans_v6)] {
+        for (family, spans) in [
+            (Family::V4, &wanted.spans_v4),
+            (Family::V6, &wanted.spans_v6),
+        ] {
             let set = SetId::new(List::FeedNets, family);
-            plan_ranges(&mut self.netlink, table_ref, set, &Ranges::of_spans(spans), edits)?;
+            plan_ranges(
+                &mut self.netlink,
+                table_ref,
+                set,
+                &Ranges::of_spans(spans),
+                edits,
+            )?;
         }
-        let samples = self.feeds.load.as_ref().map(FeedLoad::samples).unwrap_or_default();
+        let samples = self
+            .feeds
+            .load
+            .as_ref()
+            .map(FeedLoad::samples)
+            .unwrap_or_default();
         for sample in samples {
             let is_there = self.netlink.has(table_ref, sample);
             if !is_there.map_err(FirewallError::netlink("look for addresses of feeds"))? {
@@ -73,7 +89,9 @@ impl Kernel {
 
     /// Loads the next chunk into the kernel. Returns whether there are more.
     pub(in super::super) fn load_feeds(&mut self) -> Result<bool, FirewallError> {
-        let Some(wanted) = self.feeds.wanted.clone() else { return Ok(false) };
+        let Some(wanted) = self.feeds.wanted.clone() else {
+            return Ok(false);
+        };
         let table_ref = inspect::table_ref(&self.layout);
         let loading = FirewallError::netlink("empty the sets of feeds");
         let mut load = match self.feeds.load.take() {
@@ -86,21 +104,34 @@ impl Kernel {
                     let range = Range::between(0, 0);
                     [Step::Touch, Step::Flush].map(|step| ElementStep { set, range, step })
                 });
-                if self.netlink.transact(table_ref, &steps.collect::<Vec<_>>()).map_err(loading)?
+                if self
+                    .netlink
+                    .transact(table_ref, &steps.collect::<Vec<_>>())
+                    .map_err(loading)?
                     != Reply::Committed
                 {
                     return Ok(false); // The table is gone; the next convergence rebuilds it.
                 }
-                FeedLoad { to: Arc::clone(&wanted), ..FeedLoad::default() }
+                FeedLoad {
+                    to: Arc::clone(&wanted),
+                    ..FeedLoad::default()
+                }
             }
         };
         let mut steps = load.next_chunk();
         if steps.is_empty() && !Arc::ptr_eq(&load.to, &wanted) {
-            load = FeedLoad { from: load.to, to: wanted, ..FeedLoad::default() };
+            load = FeedLoad {
+                from: load.to,
+                to: wanted,
+                ..FeedLoad::default()
+            };
             steps = load.next_chunk();
         }
         // After a failure the contents are unknown, and everything is loaded again.
-        let refused = |source| TransactionError::Refused { set: "feeds", source };
+        let refused = |source| TransactionError::Refused {
+            set: "feeds",
+            source,
+        };
         let error = match self.netlink.transact_many(table_ref, &steps) {
             Ok(Reply::Committed) => {
                 self.feeds.load = Some(load);
@@ -128,7 +159,9 @@ impl FeedLoad {
             let set = SetId::new(List::Feeds, family);
             [(set, Step::Remove, gone), (set, Step::Touch, new)]
         });
-        steps.filter(|(_, _, addresses)| !addresses.is_empty()).collect()
+        steps
+            .filter(|(_, _, addresses)| !addresses.is_empty())
+            .collect()
     }
 
     /// The first and the last address that the sets should hold by now, of each family.
@@ -140,7 +173,11 @@ impl FeedLoad {
             .into_iter()
             .chain(v4.last())
             .map(|at| (SetId::new(List::Feeds, Family::V4), u128::from(*at)));
-        let v6 = v6.first().into_iter().chain(v6.last()).map(|at| (SetId::new(List::Feeds, Family::V6), *at));
+        let v6 = v6
+            .first()
+            .into_iter()
+            .chain(v6.last())
+            .map(|at| (SetId::new(List::Feeds, Family::V6), *at));
         v4.chain(v6).collect()
     }
 }
@@ -153,7 +190,8 @@ struct Difference {
 
 /// Continues to compare two sorted lists, until a chunk's worth of addresses differ.
 fn compare<N: Copy + Ord + Into<u128>>(
-    from: &[N], to: &[N],
+    from: &[N],
+    to: &[N],
     compared: &mut Compared,
     most: usize,
 ) -> Difference {

@@ -25,7 +25,9 @@ impl Kernel {
         pairs: &BTreeMap<Pair, Timestamp>,
         now: Timestamp,
     ) -> BTreeMap<Single, Option<Duration>> {
-        let blocked = pairs.iter().filter(|(pair, _)| !self.passing.hold(pair.source));
+        let blocked = pairs
+            .iter()
+            .filter(|(pair, _)| !self.passing.hold(pair.source));
         let wanted = blocked.filter_map(|(pair, until)| {
             let (_, single) = element(*pair).filter(|(set_id, _)| *set_id == set)?;
             Some((single, Some(timeout(until.since(now))?)))
@@ -36,17 +38,29 @@ impl Kernel {
 
 impl Batch {
     pub(super) fn unblock_pair(&mut self, pair: Pair) {
-        self.wanted.extend(element(pair).map(|(set, single)| ((set, single.into()), Intent::Absent)));
+        self.wanted
+            .extend(element(pair).map(|(set, single)| ((set, single.into()), Intent::Absent)));
     }
 }
 
 /// The set and the element of a pair; `None` if no packet can have both addresses.
-fn element(Pair { source, victim, closed }: Pair) -> Option<(SetId, Single)> {
+fn element(
+    Pair {
+        source,
+        victim,
+        closed,
+    }: Pair,
+) -> Option<(SetId, Single)> {
     let (list, port) = match closed {
         Closed::SourcePort(port) => (List::PairPorts, port),
         Closed::SipPorts => (List::SoftPairs, 0),
         Closed::BlockPorts => (List::Pairs, 0),
     };
     let family = Family::of(source);
-    (family == Family::of(victim)).then(|| (SetId::new(list, family), Single::new(source, port).to(victim)))
+    (family == Family::of(victim)).then(|| {
+        (
+            SetId::new(list, family),
+            Single::new(source, port).to(victim),
+        )
+    })
 }

@@ -48,7 +48,9 @@ impl Kernel {
     pub(in super::super) fn is_intact(&mut self) -> Result<bool, FirewallError> {
         let links = links().map_err(FirewallError::Devices)?;
         let reading = FirewallError::netlink("read the firewall's table");
-        if inspect::owner(&mut self.netlink, inspect::table_ref(&self.layout)).map_err(reading)? != Owner::Ours {
+        if inspect::owner(&mut self.netlink, inspect::table_ref(&self.layout)).map_err(reading)?
+            != Owner::Ours
+        {
             return Ok(false);
         }
         let installed = inspect::compare(&mut self.netlink, &self.layout, &self.coverage, &links);
@@ -59,16 +61,20 @@ impl Kernel {
         let links = links().map_err(FirewallError::Devices)?;
         self.coverage = Coverage::of(&self.layout, &links);
         let table_ref = inspect::table_ref(&self.layout);
-        let other = TableRef { family: table_ref.family.other(), table: table_ref.table };
+        let other = TableRef {
+            family: table_ref.family.other(),
+            table: table_ref.table,
+        };
         let reading = FirewallError::netlink("read the firewall's table");
         let owner = inspect::owner(&mut self.netlink, table_ref).map_err(reading)?;
         let former = inspect::owner(&mut self.netlink, other).map_err(reading)?;
         let installed = match owner {
             Owner::Foreign => return Err(FirewallError::not_ours(table_ref)),
             Owner::Nobody => None,
-            Owner::Ours => {
-                Some(inspect::compare(&mut self.netlink, &self.layout, &self.coverage, &links).map_err(reading)?)
-            }
+            Owner::Ours => Some(
+                inspect::compare(&mut self.netlink, &self.layout, &self.coverage, &links)
+                    .map_err(reading)?,
+            ),
         };
         if installed == Some(Comparison::Intact) && former != Owner::Ours {
             return Ok(TableState::Intact);
@@ -90,10 +96,19 @@ impl Kernel {
 
     /// Builds one transaction that repairs the table, and copies elements over where sets have to
     /// be rebuilt.
-    fn rebuild_script(&mut self, installed: Option<Comparison>, former: Owner) -> Result<Script, NetlinkError> {
-        let Self { netlink, layout, .. } = self;
+    fn rebuild_script(
+        &mut self,
+        installed: Option<Comparison>,
+        former: Owner,
+    ) -> Result<Script, NetlinkError> {
+        let Self {
+            netlink, layout, ..
+        } = self;
         let table_ref = inspect::table_ref(layout);
-        let other = TableRef { family: table_ref.family.other(), table: table_ref.table };
+        let other = TableRef {
+            family: table_ref.family.other(),
+            table: table_ref.table,
+        };
         let mut script = Script::new();
         let mut source = None;
         if former == Owner::Ours {
@@ -112,7 +127,10 @@ impl Kernel {
         if let Some(source) = source {
             // The elements of countries are not carried over: they are many, and are loaded again
             // in steps.
-            for set in SetId::ALL.into_iter().filter(|set| set.list != List::Countries) {
+            for set in SetId::ALL
+                .into_iter()
+                .filter(|set| set.list != List::Countries)
+            {
                 script.elements(layout, set, &read_elements(netlink, source, set)?);
             }
         }
@@ -121,10 +139,20 @@ impl Kernel {
 }
 
 /// Reads the elements of a set, so that they can be copied into the rebuilt one.
-fn read_elements(netlink: &mut Netlink, from: TableRef<'_>, set: SetId) -> Result<Vec<Element>, NetlinkError> {
+fn read_elements(
+    netlink: &mut Netlink,
+    from: TableRef<'_>,
+    set: SetId,
+) -> Result<Vec<Element>, NetlinkError> {
     if set.holds() == Holds::Ranges {
         let ranges = inspect::ranges(netlink, from, set)?;
-        return Ok(ranges.into_iter().map(|range| Element { range, timeout: None }).collect());
+        return Ok(ranges
+            .into_iter()
+            .map(|range| Element {
+                range,
+                timeout: None,
+            })
+            .collect());
     }
     if !set.is_mirrored() {
         return Ok(Vec::new()); // They are loaded again.
@@ -133,6 +161,9 @@ fn read_elements(netlink: &mut Netlink, from: TableRef<'_>, set: SetId) -> Resul
     Ok(held
         .into_iter()
         .filter(|(_, left)| left.is_none_or(|left| left >= SHORTEST))
-        .map(|(single, timeout)| Element { range: single.into(), timeout })
+        .map(|(single, timeout)| Element {
+            range: single.into(),
+            timeout,
+        })
         .collect())
 }

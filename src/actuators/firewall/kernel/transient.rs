@@ -23,11 +23,17 @@ impl Kernel {
         let reading = FirewallError::netlink("read the firewall's addresses");
         let mut awake = BTreeSet::new();
         for set in SetId::ALL {
-            let Some(list) = set.list.woken_with() else { continue };
+            let Some(list) = set.list.woken_with() else {
+                continue;
+            };
             let held = inspect::singles(&mut self.netlink, inspect::table_ref(&self.layout), set);
-            if !held.map_err(reading)?.is_empty() { awake.insert(list); }
+            if !held.map_err(reading)?.is_empty() {
+                awake.insert(list);
+            }
         }
-        if self.has_customer_chains().map_err(reading)? { awake.insert(List::PartlyBlocked); }
+        if self.has_customer_chains().map_err(reading)? {
+            awake.insert(List::PartlyBlocked);
+        }
         self.layout = self.layout.clone().with_awake(awake);
         Ok(())
     }
@@ -35,28 +41,48 @@ impl Kernel {
     /// Installs the rules of the nearly always empty lists that these changes add to.
     pub(super) fn wake_for(&mut self, changes: &[Change]) -> Result<(), FirewallError> {
         let mut awake = self.layout.awake().clone();
-        if changes.iter().any(|change| matches!(change, Change::Probe { .. })) {
+        if changes
+            .iter()
+            .any(|change| matches!(change, Change::Probe { .. }))
+        {
             awake.insert(List::Probe);
         }
-        if changes.iter().any(|change| matches!(change, Change::RateLimit { .. })) {
+        if changes
+            .iter()
+            .any(|change| matches!(change, Change::RateLimit { .. }))
+        {
             awake.insert(List::Flooded);
         }
-        if changes.iter().any(|change| matches!(change, Change::BlockPair { .. })) {
+        if changes
+            .iter()
+            .any(|change| matches!(change, Change::BlockPair { .. }))
+        {
             awake.insert(List::Pairs);
         }
         self.keep_awake(awake)
     }
 
     /// Removes the rules of those lists that are empty again.
-    pub(super) fn let_sleep(&mut self, desired: &Desired, now: Timestamp) -> Result<(), FirewallError> {
+    pub(super) fn let_sleep(
+        &mut self,
+        desired: &Desired,
+        now: Timestamp,
+    ) -> Result<(), FirewallError> {
         let probes = Family::ALL.map(|family| SetId::new(List::Probe, family));
-        let is_probed =
-            probes.into_iter().flat_map(|set| self.mirror.singles(set)).any(|(_, until)| now < until);
+        let is_probed = probes
+            .into_iter()
+            .flat_map(|set| self.mirror.singles(set))
+            .any(|(_, until)| now < until);
         let probe = is_probed.then_some(List::Probe);
         let flooded = (!desired.flooded.is_empty()).then_some(List::Flooded);
         let pairs = (!desired.pairs.is_empty()).then_some(List::Pairs);
         let customers = (!desired.customers.is_empty()).then_some(List::PartlyBlocked);
-        self.keep_awake([probe, flooded, pairs, customers].into_iter().flatten().collect())
+        self.keep_awake(
+            [probe, flooded, pairs, customers]
+                .into_iter()
+                .flatten()
+                .collect(),
+        )
     }
 
     fn keep_awake(&mut self, awake: BTreeSet<List>) -> Result<(), FirewallError> {
@@ -72,7 +98,12 @@ impl Batch {
     /// Drops what a source port sends, for some seconds.
     pub(super) fn probe(&mut self, source: ProbeSource, lasts: Duration) {
         if let Some(timeout) = timeout(lasts.min(PROBE_LONGEST)) {
-            self.wanted.insert(probe(source), Intent::Held { timeout: Some(timeout) });
+            self.wanted.insert(
+                probe(source),
+                Intent::Held {
+                    timeout: Some(timeout),
+                },
+            );
         }
     }
 
@@ -83,7 +114,13 @@ impl Batch {
     /// Rate-limits unknown sources at an address.
     pub(super) fn rate_limit(&mut self, address: IpAddr, lasts: Duration) {
         if let Some(timeout) = timeout(lasts) {
-            self.edit(List::Flooded, address.to_canonical(), Intent::Held { timeout: Some(timeout) });
+            self.edit(
+                List::Flooded,
+                address.to_canonical(),
+                Intent::Held {
+                    timeout: Some(timeout),
+                },
+            );
         }
     }
 }
@@ -91,7 +128,10 @@ impl Batch {
 fn probe(source: ProbeSource) -> (SetId, super::Range) {
     let (address, port) = source;
     let address = address.to_canonical();
-    (SetId::new(List::Probe, Family::of(address)), Single::new(address, port).into())
+    (
+        SetId::new(List::Probe, Family::of(address)),
+        Single::new(address, port).into(),
+    )
 }
 
 /// The flooded addresses of a family, each with its remaining time.
@@ -100,8 +140,13 @@ pub(super) fn flooded(
     flooded: &BTreeMap<IpAddr, Timestamp>,
     now: Timestamp,
 ) -> BTreeMap<Single, Option<Duration>> {
-    let canonical = flooded.iter().map(|(address, until)| (address.to_canonical(), until));
-    canonical.filter(|(address, _)| Family::of(*address) == family)
-        .filter_map(|(address, until)| Some((Single::new(address, 0), Some(timeout(until.since(now))?))))
+    let canonical = flooded
+        .iter()
+        .map(|(address, until)| (address.to_canonical(), until));
+    canonical
+        .filter(|(address, _)| Family::of(*address) == family)
+        .filter_map(|(address, until)| {
+            Some((Single::new(address, 0), Some(timeout(until.since(now))?)))
+        })
         .collect()
 }

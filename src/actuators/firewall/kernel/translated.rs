@@ -26,12 +26,20 @@ impl Kernel {
     /// Removes a chain that is no longer needed, and restores one that is missing.
     pub(super) fn converge_translated(&mut self, now: Timestamp) -> Result<(), FirewallError> {
         let table_ref = inspect::table_ref(&self.layout);
-        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| parse::chain(table_ref.table, chain));
+        let chains = self.netlink.list(Verb::GetChain, table_ref, |chain| {
+            parse::chain(table_ref.table, chain)
+        });
         let chains = chains.map_err(FirewallError::netlink("read the firewall's table"))?;
-        let held = chains.into_iter().find(|chain| chain.name == TRANSLATED).map(|chain| chain.devices);
+        let held = chains
+            .into_iter()
+            .find(|chain| chain.name == TRANSLATED)
+            .map(|chain| chain.devices);
         let bridges = self.translating_bridges(now);
         let wanted = || bridges.iter().map(DeviceName::get);
-        if held.as_ref().is_none_or(|devices| !devices.iter().map(String::as_str).eq(wanted())) {
+        if held
+            .as_ref()
+            .is_none_or(|devices| !devices.iter().map(String::as_str).eq(wanted()))
+        {
             self.translated.clear();
         }
         if held.is_some() || !bridges.is_empty() {
@@ -51,7 +59,11 @@ impl Kernel {
         let blocks = sets.into_iter().flat_map(|set| self.mirror.singles(set));
         let live = blocks.filter(|(_, until)| now < *until);
         let sources = Vec::from_iter(live.map(|(single, _)| address(Family::V4, single.at)));
-        if sources.is_empty() || sources.iter().any(|source| self.customers.passing.hold(*source)) {
+        if sources.is_empty()
+            || sources
+                .iter()
+                .any(|source| self.customers.passing.hold(*source))
+        {
             return Vec::new();
         }
         self.coverage.inner.clone()

@@ -7,7 +7,10 @@ use std::net::IpAddr;
 use super::super::sets::List;
 use super::*;
 
-const TABLE_REF: TableRef<'_> = TableRef { family: TableFamily::Netdev, table: "palisade" };
+const TABLE_REF: TableRef<'_> = TableRef {
+    family: TableFamily::Netdev,
+    table: "palisade",
+};
 
 fn check(write: impl FnOnce(&mut Encoder), expected: &str) {
     let mut encoder = Encoder::default();
@@ -17,13 +20,20 @@ fn check(write: impl FnOnce(&mut Encoder), expected: &str) {
         .chunks(4)
         .map(|word| word.iter().map(|byte| format!("{byte:02x}")).collect())
         .collect();
-    let expected: Vec<&str> =
-        expected.lines().filter_map(|line| line.split('#').next()).flat_map(str::split_whitespace).collect();
+    let expected: Vec<&str> = expected
+        .lines()
+        .filter_map(|line| line.split('#').next())
+        .flat_map(str::split_whitespace)
+        .collect();
     assert_eq!(words, expected);
 }
 
 fn add(list: List, range: Range, timeout: Option<Duration>) -> ElementStep {
-    ElementStep { set: SetId::new(list, Family::V4), range, step: Step::Add { timeout } }
+    ElementStep {
+        set: SetId::new(list, Family::V4),
+        range,
+        step: Step::Add { timeout },
+    }
 }
 
 fn single(address: &str) -> Range {
@@ -44,7 +54,11 @@ fn a_transaction_is_opened_and_committed() {
 
 #[test]
 fn a_block_is_added_with_its_time() {
-    let step = add(List::Blocked, single("192.0.2.1"), Some(Duration::from_secs(60)));
+    let step = add(
+        List::Blocked,
+        single("192.0.2.1"),
+        Some(Duration::from_secs(60)),
+    );
     check(
         |encoder| encoder.element(TABLE_REF, step, 9, Answer::Acknowledge),
         "54000000 0c0a0506 09000000 00000000            # length 84, NEWSETELEM, request + ack + excl + create
@@ -106,23 +120,44 @@ fn the_generation_is_asked_for_without_a_table() {
 fn the_largest_transaction_fits_into_one_sending() {
     const SENDING: usize = 212_992 - 32;
     let table = "t".repeat(32);
-    let table_ref = TableRef { family: TableFamily::Netdev, table: &table };
+    let table_ref = TableRef {
+        family: TableFamily::Netdev,
+        table: &table,
+    };
     let set = SetId::new(List::Provisional, Family::V6);
     let mut encoder = Encoder::default();
     encoder.begin_batch(0);
     for _ in 0..super::super::transaction::MAX_EDITS {
-        for step in [Step::Touch, Step::Remove, Step::Add { timeout: Some(Duration::MAX) }] {
-            let step = ElementStep { set, range: single("2001:db8::1"), step };
+        for step in [
+            Step::Touch,
+            Step::Remove,
+            Step::Add {
+                timeout: Some(Duration::MAX),
+            },
+        ] {
+            let step = ElementStep {
+                set,
+                range: single("2001:db8::1"),
+                step,
+            };
             encoder.element(table_ref, step, 0, Answer::None);
         }
     }
     encoder.end_batch(0);
-    assert!(encoder.bytes().len() <= SENDING, "{}", encoder.bytes().len());
+    assert!(
+        encoder.bytes().len() <= SENDING,
+        "{}",
+        encoder.bytes().len()
+    );
 }
 
 #[test]
 fn a_network_is_two_ends_in_one_message() {
-    let step = add(List::DeniedNets, Range::between(0x0a00_0000, 0x0aff_ffff), None);
+    let step = add(
+        List::DeniedNets,
+        Range::between(0x0a00_0000, 0x0aff_ffff),
+        None,
+    );
     check(
         |encoder| encoder.element(TABLE_REF, step, 1, Answer::None),
         "64000000 0c0a0106 01000000 00000000            # length 100, NEWSETELEM

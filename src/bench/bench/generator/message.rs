@@ -34,7 +34,11 @@ pub(super) fn agent(due: &Due) -> &'static str {
         let place = usize::try_from(number).unwrap_or(0) % names.len();
         names.get(place).copied().unwrap_or_default()
     };
-    if due.step.is_attack() { of(&TOOLS, due.id) } else { of(&PHONES, due.id & 0xff_ffff) }
+    if due.step.is_attack() {
+        of(&TOOLS, due.id)
+    } else {
+        of(&PHONES, due.id & 0xff_ffff)
+    }
 }
 
 /// Writes messages and reuses its buffers.
@@ -46,7 +50,11 @@ pub(super) struct Writer {
 
 impl Writer {
     pub(super) fn new(phones: u64) -> Self {
-        Self { phones, text: Vec::with_capacity(2_048), record: Vec::with_capacity(2_048) }
+        Self {
+            phones,
+            text: Vec::with_capacity(2_048),
+            record: Vec::with_capacity(2_048),
+        }
     }
 
     /// A record of the capture: its header, the frame, the message.
@@ -55,8 +63,10 @@ impl Writer {
         self.text.clear();
         fields.write(&mut self.text)?;
         self.record.clear();
-        self.record.extend_from_slice(&low_half(at / 1_000_000).to_le_bytes());
-        self.record.extend_from_slice(&low_half(at % 1_000_000).to_le_bytes());
+        self.record
+            .extend_from_slice(&low_half(at / 1_000_000).to_le_bytes());
+        self.record
+            .extend_from_slice(&low_half(at % 1_000_000).to_le_bytes());
         let length = low_half(42 + self.text.len() as u64).to_le_bytes();
         self.record.extend_from_slice(&length);
         self.record.extend_from_slice(&length);
@@ -87,21 +97,32 @@ impl<'a> MessageFields<'a> {
         let is_attack = due.step.is_attack();
         let phone = due.id & 0xff_ffff;
         // The token is the same for the request and the answer of one transaction.
-        let token =
-            |cseq: u32| Random(due.id ^ (u64::from(cseq) << 40) ^ if is_attack { 0x77 } else { 0 }).next();
+        let token = |cseq: u32| {
+            Random(due.id ^ (u64::from(cseq) << 40) ^ if is_attack { 0x77 } else { 0 }).next()
+        };
         let attempt = match (is_attack, due.step) {
             (false, _) => 0,
             (true, Step::Guess | Step::Enumerate | Step::Scan) => place,
             (true, _) => due.after,
         };
-        let user = if is_attack { (attempt.wrapping_mul(2_654_435_761) >> 7) % 9_000 } else { phone };
+        let user = if is_attack {
+            (attempt.wrapping_mul(2_654_435_761) >> 7) % 9_000
+        } else {
+            phone
+        };
         let branch = token(due.cseq) ^ attempt.wrapping_mul(0x9E37_79B9_7F4A_7C15);
         let call = Random(due.id.wrapping_mul(31) ^ (attempt << 20) ^ 5).next();
         // A client echoes the nonce of the challenge before it, so a request with credentials
         // proves its return path.
-        let echoes =
-            matches!(due.step, Step::RegisterAgain | Step::RegisterThird | Step::InviteAgain | Step::Guess);
-        let challenged = if echoes && due.cseq > 1 { due.cseq - 1 } else { due.cseq };
+        let echoes = matches!(
+            due.step,
+            Step::RegisterAgain | Step::RegisterThird | Step::InviteAgain | Step::Guess
+        );
+        let challenged = if echoes && due.cseq > 1 {
+            due.cseq - 1
+        } else {
+            due.cseq
+        };
         let port = match (is_attack, due.client >> 16) {
             (true, _) => SIP + low_quarter(due.id % 20),
             (false, 0x0A02) => 20_000 + low_quarter(phone % 50),
@@ -126,12 +147,19 @@ impl<'a> MessageFields<'a> {
 
     fn write(&self, out: &mut Vec<u8>) -> io::Result<()> {
         let mut body = Vec::new();
-        if matches!(self.due.step, Step::Invite | Step::InviteAgain | Step::InviteOk) {
+        if matches!(
+            self.due.step,
+            Step::Invite | Step::InviteAgain | Step::InviteOk
+        ) {
             self.write_body(&mut body)?;
         }
         self.write_start(out)?;
         self.write_dialog(out)?;
-        if self.due.step.is_request() { self.write_request(out) } else { self.write_answer(out) }?;
+        if self.due.step.is_request() {
+            self.write_request(out)
+        } else {
+            self.write_answer(out)
+        }?;
         if !body.is_empty() {
             write!(out, "Content-Type: application/sdp\r\n")?;
         }
@@ -169,7 +197,9 @@ impl<'a> MessageFields<'a> {
     fn status(&self) -> (u16, &'static str) {
         const UNAUTHORIZED: (u16, &str) = (401, "Unauthorized");
         match (self.due.step, self.due.variant) {
-            (Step::RegisterChallenge | Step::RegisterStale | Step::RegisterRefused, _) => UNAUTHORIZED,
+            (Step::RegisterChallenge | Step::RegisterStale | Step::RegisterRefused, _) => {
+                UNAUTHORIZED
+            }
             (Step::GuessRefused, _) if self.branch & 7 == 0 => (403, "Forbidden"),
             (Step::GuessRefused, _) | (Step::EnumerateAnswer, Variant::Exists) => UNAUTHORIZED,
             (Step::EnumerateAnswer, _) => (404, "Not Found"),
@@ -185,32 +215,77 @@ impl<'a> MessageFields<'a> {
     }
 
     fn write_dialog(&self, out: &mut Vec<u8>) -> io::Result<()> {
-        let Self { due, client, port, method, user, callee, branch, call, tag, .. } = self;
+        let Self {
+            due,
+            client,
+            port,
+            method,
+            user,
+            callee,
+            branch,
+            call,
+            tag,
+            ..
+        } = self;
         let is_request = due.step.is_request();
-        write!(out, "Via: SIP/2.0/UDP {client}:{port};branch=z9hG4bK{branch:016x};rport")?;
+        write!(
+            out,
+            "Via: SIP/2.0/UDP {client}:{port};branch=z9hG4bK{branch:016x};rport"
+        )?;
         if is_request {
             write!(out, "\r\nMax-Forwards: 70\r\n")?;
         } else {
             write!(out, "={port};received={client}\r\n")?;
         }
-        write!(out, "From: \"{user}\" <sip:{user}@pbx.example.net>;tag={tag:08x}\r\n")?;
+        write!(
+            out,
+            "From: \"{user}\" <sip:{user}@pbx.example.net>;tag={tag:08x}\r\n"
+        )?;
         let to = if self.is_of_call() { callee } else { user };
         write!(out, "To: <sip:{to}@pbx.example.net>")?;
         if !is_request || matches!(due.step, Step::AckChallenge | Step::AckOk | Step::Bye) {
             write!(out, ";tag=as{:08x}", tag ^ 0x5aa5)?;
         }
-        write!(out, "\r\nCall-ID: {call:016x}@{client}\r\nCSeq: {} {method}\r\n", due.cseq)
+        write!(
+            out,
+            "\r\nCall-ID: {call:016x}@{client}\r\nCSeq: {} {method}\r\n",
+            due.cseq
+        )
     }
 
     fn write_request(&self, out: &mut Vec<u8>) -> io::Result<()> {
-        let Self { due, client, port, method, user, nonce, cnonce, response, .. } = self;
+        let Self {
+            due,
+            client,
+            port,
+            method,
+            user,
+            nonce,
+            cnonce,
+            response,
+            ..
+        } = self;
         let begins = !matches!(*method, "ACK" | "BYE");
         if begins {
-            let expires = if *method == "REGISTER" { ";expires=3600" } else { "" };
-            write!(out, "Contact: <sip:{user}@{client}:{port};transport=udp>{expires}\r\n")?;
+            let expires = if *method == "REGISTER" {
+                ";expires=3600"
+            } else {
+                ""
+            };
+            write!(
+                out,
+                "Contact: <sip:{user}@{client}:{port};transport=udp>{expires}\r\n"
+            )?;
         }
-        if matches!(due.step, Step::RegisterAgain | Step::RegisterThird | Step::InviteAgain | Step::Guess) {
-            let name = if *method == "INVITE" { "Proxy-Authorization" } else { "Authorization" };
+        if matches!(
+            due.step,
+            Step::RegisterAgain | Step::RegisterThird | Step::InviteAgain | Step::Guess
+        ) {
+            let name = if *method == "INVITE" {
+                "Proxy-Authorization"
+            } else {
+                "Authorization"
+            };
             write!(
                 out,
                 "{name}: Digest username=\"{user}\", realm=\"pbx.example.net\", nonce=\"{nonce:016x}{:016x}\", \
@@ -222,20 +297,42 @@ impl<'a> MessageFields<'a> {
         }
         write!(out, "User-Agent: {}\r\n", self.agent)?;
         if begins {
-            let allowed = "INVITE, ACK, CANCEL, OPTIONS, BYE, REFER, NOTIFY, SUBSCRIBE, INFO, MESSAGE";
+            let allowed =
+                "INVITE, ACK, CANCEL, OPTIONS, BYE, REFER, NOTIFY, SUBSCRIBE, INFO, MESSAGE";
             write!(out, "Allow: {allowed}\r\n")?;
             if !due.step.is_attack() {
                 write!(out, "Supported: replaces, outbound, path, timer\r\n")?;
             }
         }
-        if *method == "OPTIONS" { write!(out, "Accept: application/sdp\r\n") } else { Ok(()) }
+        if *method == "OPTIONS" {
+            write!(out, "Accept: application/sdp\r\n")
+        } else {
+            Ok(())
+        }
     }
 
     fn write_answer(&self, out: &mut Vec<u8>) -> io::Result<()> {
-        let Self { due, client, port, method, user, callee, nonce, .. } = self;
+        let Self {
+            due,
+            client,
+            port,
+            method,
+            user,
+            callee,
+            nonce,
+            ..
+        } = self;
         if matches!(self.status().0, 401 | 407) {
-            let name = if *method == "INVITE" { "Proxy-Authenticate" } else { "WWW-Authenticate" };
-            let stale = if due.step == Step::RegisterStale { ", stale=true" } else { "" };
+            let name = if *method == "INVITE" {
+                "Proxy-Authenticate"
+            } else {
+                "WWW-Authenticate"
+            };
+            let stale = if due.step == Step::RegisterStale {
+                ", stale=true"
+            } else {
+                ""
+            };
             write!(
                 out,
                 "{name}: Digest algorithm=MD5, realm=\"pbx.example.net\", nonce=\"{nonce:016x}{:016x}\", \
@@ -264,7 +361,9 @@ impl<'a> MessageFields<'a> {
 
 fn method(step: Step) -> &'static str {
     match step {
-        Step::Register | Step::RegisterChallenge | Step::RegisterAgain | Step::RegisterStale => "REGISTER",
+        Step::Register | Step::RegisterChallenge | Step::RegisterAgain | Step::RegisterStale => {
+            "REGISTER"
+        }
         Step::RegisterThird | Step::RegisterOk | Step::RegisterRefused => "REGISTER",
         Step::Guess | Step::GuessRefused | Step::Enumerate | Step::EnumerateAnswer => "REGISTER",
         Step::Options | Step::OptionsOk | Step::Scan | Step::ScanOk => "OPTIONS",
@@ -330,7 +429,11 @@ fn low_quarter(number: u64) -> u16 {
 fn sum(bytes: &[u8]) -> u64 {
     let (pairs, rest) = bytes.as_chunks::<2>();
     let odd = rest.first().map_or(0, |byte| u64::from(*byte) << 8);
-    pairs.iter().map(|pair| u64::from(u16::from_be_bytes(*pair))).sum::<u64>() + odd
+    pairs
+        .iter()
+        .map(|pair| u64::from(u16::from_be_bytes(*pair)))
+        .sum::<u64>()
+        + odd
 }
 
 fn folded(mut sum: u64) -> u16 {

@@ -25,8 +25,9 @@ use self::message::Writer;
 use self::truth::Source;
 
 /// Header of a capture file: microseconds, little-endian, Ethernet.
-pub(crate) const FILE_HEADER: [u8; 24] =
-    [0xd4, 0xc3, 0xb2, 0xa1, 2, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0, 0, 1, 0, 0, 0];
+pub(crate) const FILE_HEADER: [u8; 24] = [
+    0xd4, 0xc3, 0xb2, 0xa1, 2, 0, 4, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0xff, 0xff, 0, 0, 1, 0, 0, 0,
+];
 /// When the capture begins, in microseconds.
 const BEGIN: u64 = 1_700_000_000_000_000;
 /// Phones behind an office's address.
@@ -206,7 +207,14 @@ impl Generator {
         for id in (0..settings.attackers).filter(|id| id % 10 == 9) {
             let at = generator.random.below(generator.packets_in(7_000_000));
             let client = attacker_address(id);
-            let due = Due { step: Step::Guess, variant: Variant::Slow, client, id, cseq: 1, after: 0 };
+            let due = Due {
+                step: Step::Guess,
+                variant: Variant::Slow,
+                client,
+                id,
+                cseq: 1,
+                after: 0,
+            };
             generator.push(at, due);
         }
         for number in 0..generator.wrong_passwords() {
@@ -214,8 +222,17 @@ impl Generator {
             let at = generator.random.below(generator.packets_in(30_000_000));
             let step = Step::RegisterAgain;
             let variant = Variant::WrongPassword;
-            generator
-                .push(at, Due { step, variant, client: generator.phone_address(id), id, cseq: 2, after: 0 });
+            generator.push(
+                at,
+                Due {
+                    step,
+                    variant,
+                    client: generator.phone_address(id),
+                    id,
+                    cseq: 2,
+                    after: 0,
+                },
+            );
         }
         generator
     }
@@ -227,7 +244,9 @@ impl Generator {
         }
         let place = self.made;
         let due = match self.queue.peek() {
-            Some(Reverse(first)) if first.at <= place => self.queue.pop().map(|Reverse(first)| first.due),
+            Some(Reverse(first)) if first.at <= place => {
+                self.queue.pop().map(|Reverse(first)| first.due)
+            }
             Some(_) | None => None,
         };
         let due = due.unwrap_or_else(|| self.conversation(place));
@@ -269,30 +288,48 @@ impl Generator {
 
     fn push(&mut self, at: u64, due: Due) {
         self.places += 1;
-        self.queue.push(Reverse(QueueKey { at, number: self.places, due }));
+        self.queue.push(Reverse(QueueKey {
+            at,
+            number: self.places,
+            due,
+        }));
     }
 
     /// Starts a conversation: an attack if attacks have less than their share.
     fn conversation(&mut self, place: u64) -> Due {
-        let (id, client, step) = if self.attack_packets * 100 < self.settings.attack_percent * place {
+        let (id, client, step) = if self.attack_packets * 100 < self.settings.attack_percent * place
+        {
             self.attack(place)
         } else {
             self.honest()
         };
-        Due { step, variant: Variant::Usual, client, id, cseq: 1, after: 0 }
+        Due {
+            step,
+            variant: Variant::Usual,
+            client,
+            id,
+            cseq: 1,
+            after: 0,
+        }
     }
 
     fn attack(&mut self, place: u64) -> (u64, u32, Step) {
         let is_nine = self.random.below(400) == 0;
         if is_nine
-            && let Some((number, left)) = (NINES..).zip(&mut self.nines_left).find(|(_, left)| **left > 0)
+            && let Some((number, left)) = (NINES..)
+                .zip(&mut self.nines_left)
+                .find(|(_, left)| **left > 0)
         {
             *left -= 1;
             return (number, attacker_address(number), Step::Guess);
         }
         // The attackers become active one after the other over the first four fifths of the
         // capture.
-        let Settings { messages, attackers, .. } = self.settings;
+        let Settings {
+            messages,
+            attackers,
+            ..
+        } = self.settings;
         let active = (1 + place * attackers * 10 / (messages * 8)).min(attackers);
         let id = loop {
             self.turn += 1;
@@ -310,7 +347,9 @@ impl Generator {
     }
 
     fn honest(&mut self) -> (u64, u32, Step) {
-        let phone = self.random.below(self.settings.phones - self.wrong_passwords());
+        let phone = self
+            .random
+            .below(self.settings.phones - self.wrong_passwords());
         let address = self.phone_address(phone);
         match self.random.below(100) {
             0..=54 => (phone, address, Step::Register),
@@ -324,7 +363,13 @@ impl Generator {
 
     /// Queues the messages that follow this one.
     fn follow(&mut self, due: &Due, place: u64) {
-        let next = |step, cseq| Due { step, cseq, after: place, variant: Variant::Usual, ..*due };
+        let next = |step, cseq| Due {
+            step,
+            cseq,
+            after: place,
+            variant: Variant::Usual,
+            ..*due
+        };
         match due.step {
             Step::Register => self.answer(place, next(Step::RegisterChallenge, 1)),
             Step::RegisterChallenge => self.ask(place, next(Step::RegisterAgain, 2)),
@@ -336,12 +381,25 @@ impl Generator {
                     (_, true) => Step::RegisterStale,
                     (_, false) => Step::RegisterOk,
                 };
-                self.push(at, Due { step, cseq: 2, after: place, ..*due });
+                self.push(
+                    at,
+                    Due {
+                        step,
+                        cseq: 2,
+                        after: place,
+                        ..*due
+                    },
+                );
             }
             Step::RegisterStale => self.ask(place, next(Step::RegisterThird, 3)),
             Step::RegisterThird => self.answer(place, next(Step::RegisterOk, 3)),
             Step::RegisterRefused => {
-                let again = Due { step: Step::RegisterAgain, cseq: due.cseq + 1, after: place, ..*due };
+                let again = Due {
+                    step: Step::RegisterAgain,
+                    cseq: due.cseq + 1,
+                    after: place,
+                    ..*due
+                };
                 self.push(place + self.packets_in(30_000_000), again);
             }
             Step::Options => self.answer(place, next(Step::OptionsOk, 1)),
@@ -357,24 +415,52 @@ impl Generator {
             Step::Guess => {
                 self.answer(place, next(Step::GuessRefused, due.cseq));
                 if due.variant == Variant::Slow {
-                    let again = Due { cseq: due.cseq + 1, after: 0, ..*due };
+                    let again = Due {
+                        cseq: due.cseq + 1,
+                        after: 0,
+                        ..*due
+                    };
                     self.push(place + self.packets_in(7_000_000), again);
                 }
             }
             Step::Enumerate => {
                 let at = self.server(place);
-                let variant = if self.random.below(20) == 0 { Variant::Exists } else { Variant::Usual };
-                self.push(at, Due { variant, ..next(Step::EnumerateAnswer, 1) });
+                let variant = if self.random.below(20) == 0 {
+                    Variant::Exists
+                } else {
+                    Variant::Usual
+                };
+                self.push(
+                    at,
+                    Due {
+                        variant,
+                        ..next(Step::EnumerateAnswer, 1)
+                    },
+                );
             }
             Step::Scan => self.answer(place, next(Step::ScanOk, 1)),
-            Step::RegisterOk | Step::OptionsOk | Step::AckChallenge | Step::Trying | Step::Ringing => {}
-            Step::AckOk | Step::ByeOk | Step::GuessRefused | Step::EnumerateAnswer | Step::ScanOk => {}
+            Step::RegisterOk
+            | Step::OptionsOk
+            | Step::AckChallenge
+            | Step::Trying
+            | Step::Ringing => {}
+            Step::AckOk
+            | Step::ByeOk
+            | Step::GuessRefused
+            | Step::EnumerateAnswer
+            | Step::ScanOk => {}
         }
     }
 
     /// The callee rings at once and picks up seconds later.
     fn ring(&mut self, due: &Due, place: u64) {
-        let next = |step| Due { step, cseq: 2, after: place, variant: Variant::Usual, ..*due };
+        let next = |step| Due {
+            step,
+            cseq: 2,
+            after: place,
+            variant: Variant::Usual,
+            ..*due
+        };
         let at = self.server(place);
         self.push(at, next(Step::Trying));
         self.push(at + self.packets_in(60_000), next(Step::Ringing));
@@ -384,7 +470,13 @@ impl Generator {
 
     /// The caller confirms, and hangs up within a minute or so.
     fn talk(&mut self, due: &Due, place: u64) {
-        let next = |step, cseq| Due { step, cseq, after: place, variant: Variant::Usual, ..*due };
+        let next = |step, cseq| Due {
+            step,
+            cseq,
+            after: place,
+            variant: Variant::Usual,
+            ..*due
+        };
         let at = self.client(place);
         self.push(at, next(Step::AckOk, 2));
         let talks = 5_000_000 + self.random.below(60_000_000);
@@ -416,13 +508,20 @@ impl Generator {
     /// Records the true role of a message's source.
     fn note(&mut self, due: &Due, place: u64) {
         let now = self.time(place);
-        let Settings { threshold, window_seconds, .. } = self.settings;
+        let Settings {
+            threshold,
+            window_seconds,
+            ..
+        } = self.settings;
         let mark = |source: &mut Source, asked| {
             source.mark((asked, place), now, threshold, window_seconds * 1_000_000);
         };
         if due.step.is_request() {
             if due.step.is_attack() || due.variant == Variant::WrongPassword {
-                let source = self.truth.entry(due.client).or_insert_with(|| Source::new(due, place));
+                let source = self
+                    .truth
+                    .entry(due.client)
+                    .or_insert_with(|| Source::new(due, place));
                 if due.step == Step::Scan {
                     mark(source, place);
                 }
@@ -430,7 +529,8 @@ impl Generator {
             return;
         }
         let is_refused = matches!(due.step, Step::RegisterRefused | Step::GuessRefused);
-        let is_bad = is_refused || due.step == Step::EnumerateAnswer && due.variant != Variant::Exists;
+        let is_bad =
+            is_refused || due.step == Step::EnumerateAnswer && due.variant != Variant::Exists;
         if is_bad && let Some(source) = self.truth.get_mut(&due.client) {
             mark(source, due.after);
         }
@@ -455,8 +555,15 @@ impl Step {
             Self::Register | Self::RegisterAgain | Self::RegisterThird | Self::Options => true,
             Self::Invite | Self::InviteAgain | Self::AckChallenge | Self::AckOk | Self::Bye => true,
             Self::Guess | Self::Enumerate | Self::Scan => true,
-            Self::RegisterChallenge | Self::RegisterStale | Self::RegisterOk | Self::RegisterRefused => false,
-            Self::OptionsOk | Self::InviteChallenge | Self::Trying | Self::Ringing | Self::InviteOk => false,
+            Self::RegisterChallenge
+            | Self::RegisterStale
+            | Self::RegisterOk
+            | Self::RegisterRefused => false,
+            Self::OptionsOk
+            | Self::InviteChallenge
+            | Self::Trying
+            | Self::Ringing
+            | Self::InviteOk => false,
             Self::ByeOk | Self::GuessRefused | Self::EnumerateAnswer | Self::ScanOk => false,
         }
     }

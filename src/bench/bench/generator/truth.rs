@@ -70,14 +70,25 @@ impl Source {
             (true, 7 | 8) => Kind::Options,
             (true, _) => Kind::Slow,
         };
-        Self { kind, agent: agent(due), bad: 0, first, crossing: None, window: VecDeque::new() }
+        Self {
+            kind,
+            agent: agent(due),
+            bad: 0,
+            first,
+            crossing: None,
+            window: VecDeque::new(),
+        }
     }
 
     /// Counts a bad registration.
     pub(super) fn mark(&mut self, places: Places, now: u64, threshold: usize, window: u64) {
         self.bad += 1;
         self.window.push_back(now);
-        while self.window.front().is_some_and(|oldest| window <= now - oldest) {
+        while self
+            .window
+            .front()
+            .is_some_and(|oldest| window <= now - oldest)
+        {
             self.window.pop_front();
         }
         if self.crossing.is_none() && threshold <= self.window.len() {
@@ -96,7 +107,14 @@ impl Generator {
         let columns = "ip\tkind\tua\tbad_total\tfirst_idx\tfirst_us\tcross_req_idx\tcross_req_us\tcross_rsp_idx\tcross_rsp_us";
         writeln!(out, "{columns}")?;
         for (address, source) in self.truth() {
-            let Source { kind, agent, bad, first, crossing, .. } = source;
+            let Source {
+                kind,
+                agent,
+                bad,
+                first,
+                crossing,
+                ..
+            } = source;
             let address = Ipv4Addr::from_bits(*address);
             let kind = kind.name();
             let at = self.time(*first);

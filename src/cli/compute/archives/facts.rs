@@ -79,13 +79,21 @@ pub(super) enum Sip {
 impl Facts {
     pub(super) fn parse(text: &str) -> Self {
         let mut facts = Self::default();
-        let lines = Vec::from_iter(text.lines().map(|line| Vec::from_iter(line.split_whitespace())));
+        let lines = Vec::from_iter(
+            text.lines()
+                .map(|line| Vec::from_iter(line.split_whitespace())),
+        );
         for words in &lines {
             facts.read(words);
         }
         let nic = facts.default_route.as_ref().map(|(nic, _)| nic.as_str());
-        let mut of_nic = facts.addresses.iter().filter(|(name, _)| Some(name.as_str()) == nic);
-        facts.address = of_nic.find(|(_, address)| address.is_ipv4()).map(|(_, address)| *address);
+        let mut of_nic = facts
+            .addresses
+            .iter()
+            .filter(|(name, _)| Some(name.as_str()) == nic);
+        facts.address = of_nic
+            .find(|(_, address)| address.is_ipv4())
+            .map(|(_, address)| *address);
         for words in &lines {
             match words[..] {
                 ["mac", name, mac] if Some(name) == nic => facts.mac = mac.parse().ok(),
@@ -106,14 +114,20 @@ impl Facts {
             ["processor", name] => self.processor = Some(name.to_owned()),
             ["systemd", version, ..] => self.systemd_version = version.parse().ok(),
             ["MemTotal:", size, _] => {
-                self.memory_bytes = size.parse().ok().map(|kibibytes: u64| kibibytes.saturating_mul(1 << 10));
+                self.memory_bytes = size
+                    .parse()
+                    .ok()
+                    .map(|kibibytes: u64| kibibytes.saturating_mul(1 << 10));
             }
-            ["swap", file, "file", ..] if file.starts_with('/') => self.swap_files.push(unescaped(file)),
+            ["swap", file, "file", ..] if file.starts_with('/') => {
+                self.swap_files.push(unescaped(file))
+            }
             ["init", path] => self.init = Some(path.to_owned()),
             ["has", "guard"] => self.state.has_guard = true,
             ["has", program] => _ = self.programs.insert(program.to_owned()),
             ["address", nic, address] => {
-                self.addresses.extend(address.parse().map(|address| (nic.to_owned(), address)));
+                self.addresses
+                    .extend(address.parse().map(|address| (nic.to_owned(), address)));
             }
             ["route", ref route @ ..] if self.default_route.is_none() => {
                 let after = |key| route.iter().skip_while(|word| **word != key).nth(1);
@@ -123,10 +137,14 @@ impl Facts {
             ["device", path] => _ = self.devices.insert(path.to_owned()),
             ["open", folder, target] => _ = self.read_open_file(folder, target),
             ["mount", ref line @ ..] => {
-                self.state.mounts.extend(Mount::parse(line).map(|mount| (mount.folder.clone(), mount)));
+                self.state
+                    .mounts
+                    .extend(Mount::parse(line).map(|mount| (mount.folder.clone(), mount)));
             }
             ["socket", table, _, local, _, _, _, _, _, _, _, inode, ..] => {
-                self.state.sockets.extend(Socket::parse(table, local, inode));
+                self.state
+                    .sockets
+                    .extend(Socket::parse(table, local, inode));
             }
             _ => self.units.read(words),
         }
@@ -136,14 +154,19 @@ impl Facts {
     fn read_open_file(&mut self, folder: &str, target: &str) -> Option<()> {
         let process = folder.split('/').nth(2)?.parse().ok()?;
         if let Some(inode) = target.strip_prefix("socket:[") {
-            self.socket_holders.entry(inode.strip_suffix(']')?.parse().ok()?).or_default().push(process);
+            self.socket_holders
+                .entry(inode.strip_suffix(']')?.parse().ok()?)
+                .or_default()
+                .push(process);
             return Some(());
         }
         let name = target.strip_prefix("/dev/")?;
         if name == "fuse" {
             self.units.keep_process(process);
         }
-        let is_usual = USUAL_DEVICES.split_whitespace().any(|start| name.starts_with(start));
+        let is_usual = USUAL_DEVICES
+            .split_whitespace()
+            .any(|start| name.starts_with(start));
         if !is_usual || SERIAL_DEVICES.iter().any(|start| name.starts_with(start)) {
             self.devices.insert(target.to_owned());
         }
@@ -152,14 +175,23 @@ impl Facts {
 
     /// The name of the interface that has `address`.
     pub(super) fn nic_with(&self, address: IpAddr) -> Option<&str> {
-        self.addresses.iter().find(|(_, held)| *held == address).map(|(nic, _)| nic.as_str())
+        self.addresses
+            .iter()
+            .find(|(_, held)| *held == address)
+            .map(|(nic, _)| nic.as_str())
     }
 
     /// The processes that listen for SIP, without systemd, which may listen on their behalf.
     pub(super) fn sip_processes(&self) -> BTreeSet<u32> {
         let port = self.sip.map(Sip::port);
-        let sockets = self.state.sockets.iter().filter(|socket| Some(socket.port) == port);
-        let holders = sockets.filter_map(|socket| self.socket_holders.get(&socket.inode)).flatten();
+        let sockets = self
+            .state
+            .sockets
+            .iter()
+            .filter(|socket| Some(socket.port) == port);
+        let holders = sockets
+            .filter_map(|socket| self.socket_holders.get(&socket.inode))
+            .flatten();
         holders.copied().filter(|process| *process != 1).collect()
     }
 
@@ -167,8 +199,14 @@ impl Facts {
     pub(super) fn interfaces(&self) -> String {
         let mut lines = BTreeMap::<_, String>::new();
         for (nic, address) in &self.addresses {
-            let is_further = self.default_route.as_ref().is_none_or(|(first, _)| first != nic);
-            lines.entry((is_further, nic)).or_insert_with(|| nic.clone()).push_str(&format!(" {address}"));
+            let is_further = self
+                .default_route
+                .as_ref()
+                .is_none_or(|(first, _)| first != nic);
+            lines
+                .entry((is_further, nic))
+                .or_insert_with(|| nic.clone())
+                .push_str(&format!(" {address}"));
         }
         lines.into_values().map(|line| line + "\n").collect()
     }
@@ -201,8 +239,14 @@ impl State {
         if self.listens_on(DEFAULT_SIP_PORT) {
             return Vec::new();
         }
-        let sockets = self.sockets.iter().filter(|socket| socket.is_udp && socket.port >= FIRST_PORT_TO_TRY);
-        BTreeSet::from_iter(sockets.map(|socket| socket.port)).into_iter().take(MAX_PORTS_TO_TRY).collect()
+        let sockets = self
+            .sockets
+            .iter()
+            .filter(|socket| socket.is_udp && socket.port >= FIRST_PORT_TO_TRY);
+        BTreeSet::from_iter(sockets.map(|socket| socket.port))
+            .into_iter()
+            .take(MAX_PORTS_TO_TRY)
+            .collect()
     }
 }
 
@@ -210,9 +254,15 @@ impl Sip {
     /// Finds the machine's SIP port. `answering` lists the ports on which it has answered a request
     /// that it sent to itself.
     pub(super) fn of(state: &State, answering: &[u16]) -> Option<Self> {
-        let ports = [DEFAULT_SIP_PORT].into_iter().chain(answering.iter().copied().min());
-        let plain = ports.chain(FURTHER_SIP_PORTS).find(|port| state.listens_on(*port));
-        plain.map(Self::Plain).or_else(|| state.listens_on(TLS_PORT).then_some(Self::Tls(TLS_PORT)))
+        let ports = [DEFAULT_SIP_PORT]
+            .into_iter()
+            .chain(answering.iter().copied().min());
+        let plain = ports
+            .chain(FURTHER_SIP_PORTS)
+            .find(|port| state.listens_on(*port));
+        plain
+            .map(Self::Plain)
+            .or_else(|| state.listens_on(TLS_PORT).then_some(Self::Tls(TLS_PORT)))
     }
 
     pub(super) const fn port(self) -> u16 {
@@ -246,23 +296,40 @@ mod tests {
         );
         assert_eq!(facts.address, "10.0.0.5".parse().ok());
         assert_eq!(facts.mac, "bc:24:11:5e:7a:01".parse().ok());
-        assert_eq!(facts.interfaces(), "ens18 2001:db8::5 10.0.0.5\ndocker0 172.17.0.1\n");
+        assert_eq!(
+            facts.interfaces(),
+            "ens18 2001:db8::5 10.0.0.5\ndocker0 172.17.0.1\n"
+        );
         assert_eq!(facts.systemd_version, Some(252));
         assert_eq!(facts.swap_files, ["/swapfile"]);
-        assert_eq!(Vec::from_iter(facts.devices), ["/dev/dahdi/timer", "/dev/ttyUSB0"]);
+        assert_eq!(
+            Vec::from_iter(facts.devices),
+            ["/dev/dahdi/timer", "/dev/ttyUSB0"]
+        );
     }
 
     #[test]
     fn sip_is_found_on_any_port_that_phones_can_reach() {
         let state = |sockets: &[(&str, &str)]| {
-            let line =
-                |(table, local): &(&str, &str)| format!("socket {table} 1: {local} 0:0000 07 0 0 0 0 0 77\n");
+            let line = |(table, local): &(&str, &str)| {
+                format!("socket {table} 1: {local} 0:0000 07 0 0 0 0 0 77\n")
+            };
             Facts::parse(&String::from_iter(sockets.iter().map(line))).state
         };
-        assert_eq!(Sip::of(&state(&[("tcp", "00000000:13C4")]), &[]), Some(Sip::Plain(5060)));
+        assert_eq!(
+            Sip::of(&state(&[("tcp", "00000000:13C4")]), &[]),
+            Some(Sip::Plain(5060))
+        );
         assert_eq!(Sip::of(&state(&[("udp", "0100007F:13C4")]), &[]), None);
-        assert_eq!(Sip::of(&state(&[("tcp", "00000000:13C5")]), &[]), Some(Sip::Tls(5061)));
-        let hidden = state(&[("udp", "00000000:007B"), ("udp", "00000000:11D9"), ("udp", "0500000A:3AD4")]);
+        assert_eq!(
+            Sip::of(&state(&[("tcp", "00000000:13C5")]), &[]),
+            Some(Sip::Tls(5061))
+        );
+        let hidden = state(&[
+            ("udp", "00000000:007B"),
+            ("udp", "00000000:11D9"),
+            ("udp", "0500000A:3AD4"),
+        ]);
         assert_eq!(hidden.ports_to_try(), [4569, 15060]);
         assert_eq!(Sip::of(&hidden, &[15060]), Some(Sip::Plain(15060)));
         assert_eq!(Sip::of(&hidden, &[]), None);

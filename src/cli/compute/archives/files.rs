@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use engine_protocol::{Listed, Listing, Pass};
 
 use super::facts::{Facts, State};
-use super::mounts::{MountHandling, KERNEL_FOLDERS, Mount, is_within};
+use super::mounts::{KERNEL_FOLDERS, Mount, MountHandling, is_within};
 use super::record::{INTERFACES_FILE, RECORD_FILE, Record};
 use super::script::{self, quoted};
 
@@ -70,10 +70,22 @@ pub(super) struct Changes {
 
 impl Selection {
     pub(super) fn of(facts: &Facts, excluded: BTreeSet<String>) -> Self {
-        let mut selection = Self { excluded, swap_files: facts.swap_files.clone(), ..Self::default() };
+        let mut selection = Self {
+            excluded,
+            swap_files: facts.swap_files.clone(),
+            ..Self::default()
+        };
         // A folder comes before those below it.
-        for (folder, mount) in facts.state.mounts.iter().filter(|(folder, _)| *folder != "/") {
-            let is_hidden = selection.named_mounts.keys().any(|named| is_within(folder, named));
+        for (folder, mount) in facts
+            .state
+            .mounts
+            .iter()
+            .filter(|(folder, _)| *folder != "/")
+        {
+            let is_hidden = selection
+                .named_mounts
+                .keys()
+                .any(|named| is_within(folder, named));
             match mount.handling() {
                 _ if is_hidden || selection.is_excluded(folder) => {}
                 MountHandling::Copied => _ = selection.mounts.insert(folder.clone(), mount.clone()),
@@ -85,19 +97,26 @@ impl Selection {
     }
 
     fn is_excluded(&self, path: &str) -> bool {
-        self.excluded.iter().any(|excluded| is_within(path, excluded))
+        self.excluded
+            .iter()
+            .any(|excluded| is_within(path, excluded))
     }
 
     pub(super) fn record(&self) -> Record {
         let disks = self.mounts.values().filter(|mount| !mount.is_in_memory());
-        Record { excluded: self.excluded.clone(), mounts: disks.map(|mount| mount.folder.clone()).collect() }
+        Record {
+            excluded: self.excluded.clone(),
+            mounts: disks.map(|mount| mount.folder.clone()).collect(),
+        }
     }
 
     /// The script that prints the machine's time, a record for each path, an empty record, and the
     /// machine's state. `find` enters every file system and subvolume that is not excluded.
     pub(super) fn script(&self) -> String {
         let any_of = |paths: &mut dyn Iterator<Item = &String>| {
-            String::from_iter(paths.map(|path| format!(" -o -path {}", quoted(&literal_pattern(path)))))
+            String::from_iter(
+                paths.map(|path| format!(" -o -path {}", quoted(&literal_pattern(path)))),
+            )
         };
         let skipped = any_of(&mut self.excluded.iter().chain(&self.swap_files));
         let named = any_of(&mut self.named_mounts.keys());
@@ -116,15 +135,22 @@ impl Selection {
     /// Whether an error of `find` is about a path that is not copied anyway. A path that root may
     /// not enter, or that leads back to a folder above it, is added to `denied`.
     pub(super) fn explains(&self, error: &str, denied: &mut Vec<String>) -> bool {
-        let Some((_, rest)) = error.split_once("'.") else { return false };
-        let Some((path, why)) = rest.split_once("' is part").or_else(|| rest.rsplit_once("': ")) else {
+        let Some((_, rest)) = error.split_once("'.") else {
+            return false;
+        };
+        let Some((path, why)) = rest
+            .split_once("' is part")
+            .or_else(|| rest.rsplit_once("': "))
+        else {
             return false;
         };
         if self.is_excluded(path) || self.named_mounts.contains_key(path) {
             return true;
         }
         let is_denied = why == "Permission denied" || why.contains("same file system loop");
-        if is_denied { denied.push(path.to_owned()); }
+        if is_denied {
+            denied.push(path.to_owned());
+        }
         is_denied
     }
 }
@@ -151,22 +177,42 @@ struct OpenFolder<'a> {
 impl Files {
     /// Parses the output of [`Selection::script`]. The error quotes the start of the part that
     /// cannot be parsed.
-    pub(super) fn parse(bytes: &[u8], selection: &Selection, denied: Vec<String>) -> Result<Self, String> {
+    pub(super) fn parse(
+        bytes: &[u8],
+        selection: &Selection,
+        denied: Vec<String>,
+    ) -> Result<Self, String> {
         let start = |record: &[u8]| format!("{:.80}", String::from_utf8_lossy(record));
-        let end = bytes.iter().rposition(|byte| *byte == 0).ok_or_else(|| start(bytes))?;
+        let end = bytes
+            .iter()
+            .rposition(|byte| *byte == 0)
+            .ok_or_else(|| start(bytes))?;
         let (list, state) = bytes.split_at(end);
-        let mut records = list.strip_suffix(b"\0").ok_or_else(|| start(list))?.split(|byte| *byte == 0);
+        let mut records = list
+            .strip_suffix(b"\0")
+            .ok_or_else(|| start(list))?
+            .split(|byte| *byte == 0);
         let mut plain_list = [records.next().unwrap_or_default(), b"\0"].concat();
         let state = Facts::parse(String::from_utf8_lossy(state).trim_start_matches('\0')).state;
-        let mut files = Self { unreadable: denied, state, ..Self::default() };
+        let mut files = Self {
+            unreadable: denied,
+            state,
+            ..Self::default()
+        };
         let mut open_folders = Vec::new();
         for record in records {
             if let Some(path) = record.strip_prefix(b"skipped .") {
-                files.skipped.insert(String::from_utf8_lossy(path).into_owned());
+                files
+                    .skipped
+                    .insert(String::from_utf8_lossy(path).into_owned());
             } else if let Some(path) = record.strip_prefix(b"unreadable .") {
-                files.unreadable.push(String::from_utf8_lossy(path).into_owned());
+                files
+                    .unreadable
+                    .push(String::from_utf8_lossy(path).into_owned());
             } else {
-                let entry = files.count(record, &mut open_folders, selection).ok_or_else(|| start(record))?;
+                let entry = files
+                    .count(record, &mut open_folders, selection)
+                    .ok_or_else(|| start(record))?;
                 plain_list.extend_from_slice(entry);
                 plain_list.push(0);
             }
@@ -190,18 +236,29 @@ impl Files {
         let blocks = number()?;
         let names = number()?;
         let entry = fields.next()?;
-        let path = entry.splitn(8, |byte| *byte == b' ').nth(7)?.strip_prefix(b".")?;
-        while open_folders.last().is_some_and(|folder| !is_below(path, folder.path)) {
+        let path = entry
+            .splitn(8, |byte| *byte == b' ')
+            .nth(7)?
+            .strip_prefix(b".")?;
+        while open_folders
+            .last()
+            .is_some_and(|folder| !is_below(path, folder.path))
+        {
             open_folders.pop();
         }
         let parent = open_folders.last();
         if names > 1 && !entry.starts_with(b"d ") {
-            self.hard_links.entry((device, inode)).or_default().push(path.get(1..)?.to_vec());
+            self.hard_links
+                .entry((device, inode))
+                .or_default()
+                .push(path.get(1..)?.to_vec());
         }
         if entry.starts_with(b"f ") {
             let part = self.parts.get_mut(parent?.part)?;
             part.files += 1;
-            part.bytes = part.bytes.saturating_add(blocks.saturating_mul(BLOCK_BYTES) / names.max(1));
+            part.bytes = part
+                .bytes
+                .saturating_add(blocks.saturating_mul(BLOCK_BYTES) / names.max(1));
         } else if entry.starts_with(b"d ") {
             let folder = String::from_utf8_lossy(if path.is_empty() { b"/" } else { path });
             let is_empty =
@@ -210,7 +267,10 @@ impl Files {
             let part = match parent {
                 Some(parent) if is_empty || (parent.device == device && !is_mount) => parent.part,
                 Some(_) | None => {
-                    self.parts.push(Part { folder: folder.into_owned(), ..Part::default() });
+                    self.parts.push(Part {
+                        folder: folder.into_owned(),
+                        ..Part::default()
+                    });
                     self.parts.len() - 1
                 }
             };
@@ -226,7 +286,11 @@ impl Files {
             let (user, group) = listed.owner;
             if user.max(group) >= IDS {
                 listed.owner = (inside(user), inside(group));
-                listed.mode &= !if listed.kind == 'd' { SET_USER_ID } else { SET_USER_ID | SET_GROUP_ID };
+                listed.mode &= !if listed.kind == 'd' {
+                    SET_USER_ID
+                } else {
+                    SET_USER_ID | SET_GROUP_ID
+                };
                 self.foreign.push(full_path(path));
             }
         }
@@ -242,7 +306,9 @@ impl Files {
     }
 
     pub(super) fn bytes(&self) -> u64 {
-        self.parts.iter().fold(0, |sum, part| sum.saturating_add(part.bytes))
+        self.parts
+            .iter()
+            .fold(0, |sum, part| sum.saturating_add(part.bytes))
     }
 
     /// The changes that make the server's `copy` equal to these files. A path that was not listed
@@ -254,23 +320,46 @@ impl Files {
         selection: &Selection,
         earlier: &BTreeSet<String>,
     ) -> Changes {
-        let is_gone = |folder: &&String| match (self.state.mounts.get(*folder), selection.mounts.get(*folder))
-        {
+        let is_gone = |folder: &&String| match (
+            self.state.mounts.get(*folder),
+            selection.mounts.get(*folder),
+        ) {
             (Some(now), Some(before)) => now.identity != before.identity,
             (now, _) => now.is_none(),
         };
         let mut lost_mounts = BTreeSet::new();
-        let mut kept = Vec::from_iter(selection.excluded.iter().chain(&self.unreadable).map(String::as_str));
+        let mut kept = Vec::from_iter(
+            selection
+                .excluded
+                .iter()
+                .chain(&self.unreadable)
+                .map(String::as_str),
+        );
         kept.extend([RECORD_FILE, INTERFACES_FILE, SET_ASIDE]);
         let has_copies = |folder: &&str| below(&copy, relative(folder)).next().is_some();
-        kept.extend(selection.named_mounts.keys().map(String::as_str).filter(has_copies));
-        for folder in earlier.iter().chain(selection.mounts.keys()).filter(is_gone) {
+        kept.extend(
+            selection
+                .named_mounts
+                .keys()
+                .map(String::as_str)
+                .filter(has_copies),
+        );
+        for folder in earlier
+            .iter()
+            .chain(selection.mounts.keys())
+            .filter(is_gone)
+        {
             // Files of an in-memory file system vanished with its mount, so the server has the only
             // copy.
-            let is_in_memory = selection.mounts.get(folder).is_some_and(Mount::is_in_memory);
+            let is_in_memory = selection
+                .mounts
+                .get(folder)
+                .is_some_and(Mount::is_in_memory);
             if has_copies(&folder.as_str()) && !selection.is_excluded(folder) {
                 kept.push(folder);
-                if !is_in_memory { lost_mounts.insert(folder.clone()); }
+                if !is_in_memory {
+                    lost_mounts.insert(folder.clone());
+                }
             }
         }
         let mut listing = self.listing.clone();
@@ -282,17 +371,30 @@ impl Files {
         // become a separate file.
         for names in self.hard_links.values() {
             if names.iter().any(|name| pass.sent.contains(name)) {
-                pass.sent
-                    .extend(names.iter().flat_map(|name| folders_of(name).chain([&name[..]])).map(Vec::from));
+                pass.sent.extend(
+                    names
+                        .iter()
+                        .flat_map(|name| folders_of(name).chain([&name[..]]))
+                        .map(Vec::from),
+                );
             }
         }
         // Send these folders too. The added files would otherwise create them with the wrong owner
         // and mode.
-        pass.sent.extend([b"etc".to_vec(), b"etc/palisade".to_vec()]);
-        pass.sent.retain(|path| self.listing.files.contains_key(path));
-        let counted = pass.removed.iter().map(|path| (full_path(path), machines_files_at(&copy, path)));
+        pass.sent
+            .extend([b"etc".to_vec(), b"etc/palisade".to_vec()]);
+        pass.sent
+            .retain(|path| self.listing.files.contains_key(path));
+        let counted = pass
+            .removed
+            .iter()
+            .map(|path| (full_path(path), machines_files_at(&copy, path)));
         let removals = counted.filter(|(_, count)| *count > 0).collect();
-        Changes { pass, removals, lost_mounts }
+        Changes {
+            pass,
+            removals,
+            lost_mounts,
+        }
     }
 }
 
@@ -300,11 +402,11 @@ impl Files {
 /// them.
 fn set_apart(path: &[u8], listing: &mut Listing, copy: &mut Listing) {
     if copy.files.contains_key(path) {
-    for folder in folders_of(path) {
-    if let Some(copied) = copy.files.get(folder) {
-    listing.files.entry(folder.to_vec()).or_insert(*copied);
-    }
-    }
+        for folder in folders_of(path) {
+            if let Some(copied) = copy.files.get(folder) {
+                listing.files.entry(folder.to_vec()).or_insert(*copied);
+            }
+        }
     }
     for list in [listing, copy] {
         let inner = Vec::from_iter(below(list, path).map(|(inner, _)| inner.clone()));
@@ -322,17 +424,28 @@ fn folders_of(path: &[u8]) -> impl Iterator<Item = &[u8]> {
 /// The plain files at and below a path, without those that Palisade has added to the server.
 fn machines_files_at(copy: &Listing, path: &[u8]) -> u64 {
     let is_added = |path: &[u8]| path.starts_with(b"etc/") && full_path(path).contains("palisade");
-    let entries = copy.files.get_key_value(path).into_iter().chain(below(copy, path));
-    entries.filter(|(path, listed)| listed.kind == 'f' && !is_added(path)).count() as u64
+    let entries = copy
+        .files
+        .get_key_value(path)
+        .into_iter()
+        .chain(below(copy, path));
+    entries
+        .filter(|(path, listed)| listed.kind == 'f' && !is_added(path))
+        .count() as u64
 }
 
-fn below<'a>(list: &'a Listing, folder: &[u8]) -> impl Iterator<Item = (&'a Vec<u8>, &'a Listed)> + use<'a> {
+fn below<'a>(
+    list: &'a Listing,
+    folder: &[u8],
+) -> impl Iterator<Item = (&'a Vec<u8>, &'a Listed)> + use<'a> {
     // `0` is the character after `/`.
-    list.files.range([folder, b"/"].concat()..[folder, b"0"].concat())
+    list.files
+        .range([folder, b"/"].concat()..[folder, b"0"].concat())
 }
 
 fn is_below(path: &[u8], folder: &[u8]) -> bool {
-    path.strip_prefix(folder).is_some_and(|rest| rest.starts_with(b"/"))
+    path.strip_prefix(folder)
+        .is_some_and(|rest| rest.starts_with(b"/"))
 }
 
 fn relative(path: &str) -> &[u8] {
@@ -349,7 +462,8 @@ mod tests {
 
     const DISK: &str = "mount 9 1 8:16 / /data rw - ext4 /dev/sdb rw\n";
     const ROOT: &str = "1 7 0 2 d 755 0 0 0 1 1 .|1 7 0 2 d 755 0 0 0 1 1 ./data|";
-    const COPY: &str = "9|d 755 0 0 0 1 8 ./data|f 644 0 0 1 1 8 ./data/a|f 644 0 0 1 1 8 ./data/b|";
+    const COPY: &str =
+        "9|d 755 0 0 0 1 8 ./data|f 644 0 0 1 1 8 ./data/a|f 644 0 0 1 1 8 ./data/b|";
 
     #[test]
     fn each_mount_and_subvolume_is_a_part_and_odd_paths_are_named() {
@@ -357,9 +471,16 @@ mod tests {
                        3 7 0 1 d 755 0 0 0 1 1 ./data/calls|3 7 2 1 f 644 0 0 9 1 1 ./data/calls/1|\
                        unreadable ./data/lost+found|2 7 4 1 f 644 0 0 9 1 1 ./data/z|4 7 0 2 d 555 0 0 0 1 1 ./proc|";
         let files = files(records, DISK, &selection(DISK, &[]));
-        let parts =
-            Vec::from_iter(files.parts.iter().map(|part| (part.folder.as_str(), part.files, part.bytes)));
-        assert_eq!(parts, [("/", 1, 2048), ("/data", 1, 2048), ("/data/calls", 1, 1024)]);
+        let parts = Vec::from_iter(
+            files
+                .parts
+                .iter()
+                .map(|part| (part.folder.as_str(), part.files, part.bytes)),
+        );
+        assert_eq!(
+            parts,
+            [("/", 1, 2048), ("/data", 1, 2048), ("/data/calls", 1, 1024)]
+        );
         assert_eq!(files.unreadable, ["/data/lost+found"]);
         assert_eq!(files.foreign, ["/a"]);
         assert_eq!(files.listing.files[&b"a"[..]].owner, (NOBODY, 5));
@@ -368,7 +489,10 @@ mod tests {
     #[test]
     fn files_are_removed_only_while_their_disk_is_mounted() {
         let emptied = changes(DISK, DISK, &[]);
-        assert_eq!(emptied.removals, [("/data/a".to_owned(), 1), ("/data/b".to_owned(), 1)]);
+        assert_eq!(
+            emptied.removals,
+            [("/data/a".to_owned(), 1), ("/data/b".to_owned(), 1)]
+        );
         assert!(emptied.lost_mounts.is_empty());
         let other_disk = DISK.replace("8:16", "8:32");
         for (before, now) in [(DISK, ""), ("", ""), (DISK, other_disk.as_str())] {
@@ -394,11 +518,18 @@ mod tests {
     fn changes(mounts_before: &str, mounts_now: &str, excluded: &[&str]) -> Changes {
         let selection = selection(mounts_before, excluded);
         let copy = Listing::parse(COPY.replace('|', "\0").as_bytes()).unwrap();
-        files(ROOT, mounts_now, &selection).changes_to(copy, &selection, &["/data".to_owned()].into())
+        files(ROOT, mounts_now, &selection).changes_to(
+            copy,
+            &selection,
+            &["/data".to_owned()].into(),
+        )
     }
 
     fn selection(mounts: &str, excluded: &[&str]) -> Selection {
-        Selection::of(&Facts::parse(mounts), excluded.iter().map(ToString::to_string).collect())
+        Selection::of(
+            &Facts::parse(mounts),
+            excluded.iter().map(ToString::to_string).collect(),
+        )
     }
 
     fn files(records: &str, mounts: &str, selection: &Selection) -> Files {

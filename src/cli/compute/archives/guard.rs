@@ -1,7 +1,10 @@
 //! The connection to `scripts/guard.sh`, which stops an old machine's services for the switch. It
 //! starts them again by itself when this connection ends before the machine has left the network.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it keeps a connection alive")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it keeps a connection alive"
+)]
 
 use std::io::{self, BufRead, BufReader, Read, Write};
 use std::net::IpAddr;
@@ -64,12 +67,18 @@ impl Secrets {
     pub(super) fn of(server: &Server) -> Self {
         let hash = digest(&SHA256, server.id.as_bytes());
         let [a, b, c, d, e] = hash.as_ref().first_chunk().copied().unwrap_or_default();
-        Self { signal_address: IpAddr::from([240, a, b, c | 1]), spare_mac: Mac([2, a, b, c, d, e]) }
+        Self {
+            signal_address: IpAddr::from([240, a, b, c | 1]),
+            spare_mac: Mac([2, a, b, c, d, e]),
+        }
     }
 
     /// The script with which a server at this address tells the guard to switch off.
     pub(super) fn switch_off_script(&self, address: IpAddr) -> String {
-        let variables = [("address", address.to_string()), ("bell", self.signal_address.to_string())];
+        let variables = [
+            ("address", address.to_string()),
+            ("bell", self.signal_address.to_string()),
+        ];
         script::with_variables(&variables, &[script::NEIGHBOURS, script::BELL])
     }
 }
@@ -83,17 +92,32 @@ pub(super) fn shared_address(facts: &Facts, server: &Server) -> Option<IpAddr> {
 
 fn guard_script(facts: &Facts, server: &Server, waves: &[Vec<String>]) -> String {
     let address = shared_address(facts, server);
-    let nic = address.and_then(|address| facts.nic_with(address)).unwrap_or_default();
-    let mut other_nics =
-        Vec::from_iter(placement::addresses_of(server).into_iter().filter_map(|held| facts.nic_with(held)));
+    let nic = address
+        .and_then(|address| facts.nic_with(address))
+        .unwrap_or_default();
+    let mut other_nics = Vec::from_iter(
+        placement::addresses_of(server)
+            .into_iter()
+            .filter_map(|held| facts.nic_with(held)),
+    );
     other_nics.retain(|other| *other != nic);
     other_nics.dedup();
-    let gateway =
-        facts.default_route.as_ref().filter(|(name, _)| name == nic).and_then(|(_, gateway)| *gateway);
-    let text = |address: Option<IpAddr>| address.map(|address| address.to_string()).unwrap_or_default();
+    let gateway = facts
+        .default_route
+        .as_ref()
+        .filter(|(name, _)| name == nic)
+        .and_then(|(_, gateway)| *gateway);
+    let text = |address: Option<IpAddr>| {
+        address
+            .map(|address| address.to_string())
+            .unwrap_or_default()
+    };
     let secrets = Secrets::of(server);
     let variables = [
-        ("waves", Vec::from_iter(waves.iter().map(|wave| wave.join(" "))).join("\n")),
+        (
+            "waves",
+            Vec::from_iter(waves.iter().map(|wave| wave.join(" "))).join("\n"),
+        ),
         ("card", nic.to_owned()),
         ("address", text(address)),
         ("other_cards", other_nics.join(" ")),
@@ -116,8 +140,15 @@ impl Guard {
     ) -> io::Result<Self> {
         let variables = [("guard", guard_script(facts, server, waves))];
         let mut ssh = old.spawn(&script::with_variables(&variables, &[script::RELAY]))?;
-        let (input, output) = ssh.stdin.take().zip(ssh.stdout.take()).ok_or(io::ErrorKind::NotConnected)?;
-        let first = GuardStatus { state: "stopping".to_owned(), at: Instant::now() };
+        let (input, output) = ssh
+            .stdin
+            .take()
+            .zip(ssh.stdout.take())
+            .ok_or(io::ErrorKind::NotConnected)?;
+        let first = GuardStatus {
+            state: "stopping".to_owned(),
+            at: Instant::now(),
+        };
         let status = Arc::new((Mutex::new(first), Condvar::new()));
         let (commands, queue) = mpsc::channel();
         let shared = Arc::clone(&status);
@@ -125,16 +156,29 @@ impl Guard {
             drop(relay(input, output, &queue, &shared));
             publish(&shared, "lost");
         });
-        Ok(Self { ssh, commands, status, shares_address: shared_address(facts, server).is_some() })
+        Ok(Self {
+            ssh,
+            commands,
+            status,
+            shares_address: shared_address(facts, server).is_some(),
+        })
     }
 
     /// Waits until the guard has left a state, or is silent, and returns the last state that it
     /// reported.
-    fn await_end_of(&self, state: &str, max_silence: Duration, is_given_up: &dyn Fn() -> bool) -> String {
+    fn await_end_of(
+        &self,
+        state: &str,
+        max_silence: Duration,
+        is_given_up: &dyn Fn() -> bool,
+    ) -> String {
         let (status, changed) = &*self.status;
         let mut status = status.lock().unwrap_or_else(PoisonError::into_inner);
         while status.state == state && status.at.elapsed() < max_silence && !is_given_up() {
-            status = changed.wait_timeout(status, BEAT_INTERVAL).unwrap_or_else(PoisonError::into_inner).0;
+            status = changed
+                .wait_timeout(status, BEAT_INTERVAL)
+                .unwrap_or_else(PoisonError::into_inner)
+                .0;
         }
         status.state.clone()
     }
@@ -147,7 +191,10 @@ impl Guard {
     }
 
     pub(super) fn await_stop(&self, is_given_up: &dyn Fn() -> bool) -> Result<(), String> {
-        match self.await_end_of("stopping", MAX_SILENCE, is_given_up).as_str() {
+        match self
+            .await_end_of("stopping", MAX_SILENCE, is_given_up)
+            .as_str()
+        {
             "stopped" => Ok(()),
             "stuck" => Err("one of its services has not stopped".to_owned()),
             _ => Err("the connection to it was lost while its services stopped".to_owned()),
@@ -159,7 +206,11 @@ impl Guard {
     pub(super) fn hand_over(&self) -> Result<bool, String> {
         let mut state = self.order("leave", "stopped", MAX_SILENCE);
         if state == "leaving" {
-            let max_silence = if self.shares_address { SILENCE_OF_ABSENCE } else { MAX_SILENCE };
+            let max_silence = if self.shares_address {
+                SILENCE_OF_ABSENCE
+            } else {
+                MAX_SILENCE
+            };
             state = self.order("understood", "leaving", max_silence);
         }
         match state.as_str() {
@@ -172,7 +223,9 @@ impl Guard {
     /// Powers the machine off instead of a hand-over.
     pub(super) fn switch_off(&self) -> Result<(), String> {
         let is_off = self.order("off", "stopped", MAX_SILENCE) == "off";
-        is_off.then_some(()).ok_or_else(|| "it has not confirmed that it switches off".to_owned())
+        is_off
+            .then_some(())
+            .ok_or_else(|| "it has not confirmed that it switches off".to_owned())
     }
 }
 
@@ -185,7 +238,12 @@ impl Drop for Guard {
 
 /// Sends each command, and heartbeats in between, until the connection or the guard's owner is
 /// gone.
-fn relay(mut input: ChildStdin, output: ChildStdout, commands: &Receiver<&'static str>, status: &SharedStatus) -> io::Result<()> {
+fn relay(
+    mut input: ChildStdin,
+    output: ChildStdout,
+    commands: &Receiver<&'static str>,
+    status: &SharedStatus,
+) -> io::Result<()> {
     let mut output = BufReader::new(output);
     loop {
         let order = match commands.recv_timeout(BEAT_INTERVAL) {
@@ -195,7 +253,12 @@ fn relay(mut input: ChildStdin, output: ChildStdout, commands: &Receiver<&'stati
         };
         input.write_all(format!("{order}\n").as_bytes())?;
         let mut state = String::new();
-        if output.by_ref().take(MAX_STATE_BYTES).read_line(&mut state)? == 0 {
+        if output
+            .by_ref()
+            .take(MAX_STATE_BYTES)
+            .read_line(&mut state)?
+            == 0
+        {
             return Ok(());
         }
         publish(status, state.trim());
@@ -204,7 +267,9 @@ fn relay(mut input: ChildStdin, output: ChildStdout, commands: &Receiver<&'stati
 
 fn publish(shared: &SharedStatus, state: &str) {
     let (status, changed) = shared;
-    *status.lock().unwrap_or_else(PoisonError::into_inner) =
-        GuardStatus { state: state.to_owned(), at: Instant::now() };
+    *status.lock().unwrap_or_else(PoisonError::into_inner) = GuardStatus {
+        state: state.to_owned(),
+        at: Instant::now(),
+    };
     changed.notify_all();
 }

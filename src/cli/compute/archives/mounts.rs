@@ -27,9 +27,13 @@ pub(super) enum MountHandling {
 impl Mount {
     /// Reads the words of a line of `/proc/self/mountinfo`.
     pub(super) fn parse(words: &[&str]) -> Option<Self> {
-        let [_, _, device, top, folder, rest @ ..] = words else { return None };
+        let [_, _, device, top, folder, rest @ ..] = words else {
+            return None;
+        };
         let separator = rest.iter().position(|word| *word == "-")?;
-        let [_, kind, source, ..] = rest.get(separator..)? else { return None };
+        let [_, kind, source, ..] = rest.get(separator..)? else {
+            return None;
+        };
         Some(Self {
             folder: unescaped(folder),
             kind: (*kind).to_owned(),
@@ -42,21 +46,32 @@ impl Mount {
     /// Decides how the mount is handled. Any file system that is neither the kernel's nor remote is
     /// copied.
     pub(super) fn handling(&self) -> MountHandling {
-        let Self { folder, kind, source, .. } = self;
+        let Self {
+            folder,
+            kind,
+            source,
+            ..
+        } = self;
         if folder == "/" {
             MountHandling::Copied
         } else if let Some(top) = KERNEL_FOLDERS.iter().find(|top| is_within(folder, top)) {
             // The source of a disk or a network share is a path; that of a kernel file system is a
             // plain word.
             if source.contains('/') {
-                MountHandling::Named(format!("{source} is mounted below {top}, which every boot fills afresh"))
+                MountHandling::Named(format!(
+                    "{source} is mounted below {top}, which every boot fills afresh"
+                ))
             } else {
                 MountHandling::Kernel
             }
         } else if self.is_remote() {
-            MountHandling::Named(format!("it is mounted from {source}, which a container cannot do"))
+            MountHandling::Named(format!(
+                "it is mounted from {source}, which a container cannot do"
+            ))
         } else if self.has_no_blocks {
-            MountHandling::Named(format!("its file system, {kind}, reports no storage of its own"))
+            MountHandling::Named(format!(
+                "its file system, {kind}, reports no storage of its own"
+            ))
         } else {
             MountHandling::Copied
         }
@@ -76,12 +91,16 @@ impl Mount {
 
 /// Whether `path` is `folder` itself or lies below it.
 pub(super) fn is_within(path: &str, folder: &str) -> bool {
-    path.strip_prefix(folder).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+    path.strip_prefix(folder)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 /// Decodes a path as the kernel escapes it in its tables.
 pub(super) fn unescaped(text: &str) -> String {
-    text.replace("\\040", " ").replace("\\011", "\t").replace("\\012", "\n").replace("\\134", "\\")
+    text.replace("\\040", " ")
+        .replace("\\011", "\t")
+        .replace("\\012", "\n")
+        .replace("\\134", "\\")
 }
 
 #[cfg(test)]
@@ -98,10 +117,20 @@ mod tests {
             ("/devices", "virtiofs", "calls"),
             ("/tmp", "tmpfs", "tmpfs"),
         ] {
-            assert_eq!(mount(folder, kind, source).handling(), MountHandling::Copied, "{folder}");
+            assert_eq!(
+                mount(folder, kind, source).handling(),
+                MountHandling::Copied,
+                "{folder}"
+            );
         }
-        assert_eq!(mount("/proc/meminfo", "fuse.lxcfs", "lxcfs").handling(), MountHandling::Kernel);
-        let without_blocks = Mount { has_no_blocks: true, ..mount("/srv/jail/proc", "proc", "proc") };
+        assert_eq!(
+            mount("/proc/meminfo", "fuse.lxcfs", "lxcfs").handling(),
+            MountHandling::Kernel
+        );
+        let without_blocks = Mount {
+            has_no_blocks: true,
+            ..mount("/srv/jail/proc", "proc", "proc")
+        };
         for named in [
             mount("/nas", "nfs4", "nas:/"),
             mount("/nas", "cifs", "//nas/calls"),
@@ -109,12 +138,18 @@ mod tests {
             mount("/run/media/disk", "ext4", "/dev/sdb1"),
             without_blocks,
         ] {
-            assert!(matches!(named.handling(), MountHandling::Named(_)), "{named:?}");
+            assert!(
+                matches!(named.handling(), MountHandling::Named(_)),
+                "{named:?}"
+            );
         }
         assert_eq!(mount(r"/a\040b", "xfs", "/dev/sdb").folder, "/a b");
     }
 
     fn mount(folder: &str, kind: &str, source: &str) -> Mount {
-        Mount::parse(&["30", "1", "8:1", "/", folder, "rw", "shared:1", "-", kind, source, "rw"]).unwrap()
+        Mount::parse(&[
+            "30", "1", "8:1", "/", folder, "rw", "shared:1", "-", kind, source, "rw",
+        ])
+        .unwrap()
     }
 }

@@ -1,7 +1,10 @@
 //! Runs scripts over `ssh` on the old machine, the source of a migration. All of its output is
 //! untrusted.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it runs ssh")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it runs ssh"
+)]
 
 use std::collections::BTreeSet;
 use std::io::{self, Read, Write};
@@ -66,7 +69,10 @@ impl Read for Output {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let limit = Timespec::try_from(self.max_pause).map_err(io::Error::other)?;
         if poll(&mut [PollFd::new(&self.pipe, PollFlags::IN)], Some(&limit))? == 0 {
-            return Err(io::Error::other(format!("nothing has come for {} s", self.max_pause.as_secs())));
+            return Err(io::Error::other(format!(
+                "nothing has come for {} s",
+                self.max_pause.as_secs()
+            )));
         }
         self.pipe.read(buffer)
     }
@@ -77,7 +83,8 @@ impl OldMachine {
     pub(super) fn parse(typed: &str) -> Result<Self, String> {
         if typed.is_empty() || typed.starts_with('-') || typed.contains(char::is_whitespace) {
             return Err(
-                "name the machine as for ssh, such as root@192.0.2.25 or ssh://root@old:2222".to_owned()
+                "name the machine as for ssh, such as root@192.0.2.25 or ssh://root@old:2222"
+                    .to_owned(),
             );
         }
         Ok(Self(typed.to_owned()))
@@ -91,9 +98,15 @@ impl OldMachine {
     pub(super) fn spawn(&self, script: &str) -> io::Result<Child> {
         let mut ssh = Command::new("ssh");
         ssh.arg(&self.0).arg(script::as_root(script));
-        let started = ssh.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn();
+        let started = ssh
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn();
         started.map_err(|error| {
-            io::Error::other(format!("cannot run ssh, of the package openssh-client: {error}"))
+            io::Error::other(format!(
+                "cannot run ssh, of the package openssh-client: {error}"
+            ))
         })
     }
 
@@ -106,7 +119,11 @@ impl OldMachine {
         read: impl FnOnce(&mut Output) -> io::Result<()>,
     ) -> io::Result<ScriptExit> {
         let mut child = self.spawn(script)?;
-        let pipes = child.stdin.take().zip(child.stdout.take()).zip(child.stderr.take());
+        let pipes = child
+            .stdin
+            .take()
+            .zip(child.stdout.take())
+            .zip(child.stderr.take());
         let ((mut feed, pipe), mut errors) = pipes.ok_or(io::ErrorKind::NotConnected)?;
         thread::spawn(move || drop(feed.write_all(&input)));
         let (sender, said) = mpsc::channel();
@@ -122,7 +139,9 @@ impl OldMachine {
         }
         let code = child.wait()?.code();
         result?;
-        let errors = said.recv_timeout(ERRORS_WAIT).map_err(|_| io::Error::other("ssh does not end"))?;
+        let errors = said
+            .recv_timeout(ERRORS_WAIT)
+            .map_err(|_| io::Error::other("ssh does not end"))?;
         Ok(ScriptExit { code, errors })
     }
 
@@ -138,11 +157,16 @@ impl OldMachine {
     }
 
     pub(super) fn facts(&self) -> Result<Facts, Failure> {
-        let ask = |script: &str| self.text(script, MAX_PAUSE).map_err(|error| self.cannot("reach", &error));
+        let ask = |script: &str| {
+            self.text(script, MAX_PAUSE)
+                .map_err(|error| self.cannot("reach", &error))
+        };
         let mut facts = Facts::parse(&ask(&format!("{}\n{}", script::FACTS, script::STATE))?);
         let ports = facts.state.ports_to_try();
         let mut answering = Vec::new();
-        if let Some(address) = facts.address && !ports.is_empty() {
+        if let Some(address) = facts.address
+            && !ports.is_empty()
+        {
             let ports = Vec::from_iter(ports.iter().map(u16::to_string)).join(" ");
             let variables = [("address", address.to_string()), ("ports", ports)];
             let said = ask(&script::with_variables(&variables, &[script::SIP_PORTS]))?;
@@ -154,14 +178,22 @@ impl OldMachine {
 
     /// Polls the machine's state; `None` if `ssh` cannot connect within a few seconds.
     pub(super) fn look(&self) -> Option<State> {
-        let script = format!("{}\n[ -e {} ] && echo 'has guard'\ntrue", script::STATE, script::GUARD_FOLDER);
-        self.text(&script, MAX_PAUSE_OF_POLL).ok().map(|text| Facts::parse(&text).state)
+        let script = format!(
+            "{}\n[ -e {} ] && echo 'has guard'\ntrue",
+            script::STATE,
+            script::GUARD_FOLDER
+        );
+        self.text(&script, MAX_PAUSE_OF_POLL)
+            .ok()
+            .map(|text| Facts::parse(&text).state)
     }
 
     /// Sends a command to the guard script over a new connection.
     pub(super) fn order(&self, order: &str) -> Result<(), Failure> {
         let script = format!("touch {}/{}", script::GUARD_FOLDER, quoted(order));
-        self.text(&script, MAX_PAUSE).map(drop).map_err(|error| self.cannot("reach", &error))
+        self.text(&script, MAX_PAUSE)
+            .map(drop)
+            .map_err(|error| self.cannot("reach", &error))
     }
 
     /// The bytes that the connection carries in a second; `None` if that cannot be measured.
@@ -171,7 +203,9 @@ impl OldMachine {
             output.read_exact(&mut [0])?;
             let began = Instant::now();
             let bytes = io::copy(&mut output.take(SAMPLE_BYTES), &mut io::sink())?;
-            if bytes > 0 { rate = Some(bytes as f64 / began.elapsed().as_secs_f64()); }
+            if bytes > 0 {
+                rate = Some(bytes as f64 / began.elapsed().as_secs_f64());
+            }
             Ok(())
         };
         let script = format!("timeout 1 head -c {SAMPLE_BYTES} /dev/zero");
@@ -181,7 +215,11 @@ impl OldMachine {
 
     /// Lists the machine's files. `on_begin` is called once the machine has read its clock for the
     /// list.
-    pub(super) fn list(&self, selection: &Selection, on_begin: impl FnOnce()) -> Result<Files, Failure> {
+    pub(super) fn list(
+        &self,
+        selection: &Selection,
+        on_begin: impl FnOnce(),
+    ) -> Result<Files, Failure> {
         let failed = |error: io::Error| self.cannot("list the files of", &error);
         let mut bytes = Vec::new();
         let read = |output: &mut Output| {
@@ -189,11 +227,20 @@ impl OldMachine {
             on_begin();
             read_at_most(output, Listing::MAX_BYTES, &mut bytes)
         };
-        let ending = self.run(&selection.script(), Vec::new(), MAX_PAUSE, read).map_err(failed)?;
+        let ending = self
+            .run(&selection.script(), Vec::new(), MAX_PAUSE, read)
+            .map_err(failed)?;
         let mut denied = Vec::new();
-        ending.check_except(|line| selection.explains(line, &mut denied)).map_err(failed)?;
+        ending
+            .check_except(|line| selection.explains(line, &mut denied))
+            .map_err(failed)?;
         Files::parse(&bytes, selection, denied).map_err(|start| {
-            anyhow!("{} has sent '{}' in place of a list of files", self.name(), plain(&start)).into()
+            anyhow!(
+                "{} has sent '{}' in place of a list of files",
+                self.name(),
+                plain(&start)
+            )
+            .into()
         })
     }
 
@@ -231,15 +278,23 @@ impl ScriptExit {
         let is_of_tool = |line: &&str| line.starts_with("tar: ") || line.starts_with("find: ");
         let mut faults = Vec::from_iter(self.errors.lines().filter(is_of_tool));
         let is_done = self.code == Some(0) || (self.code == Some(1) && !faults.is_empty());
-        faults.retain(|line| !HARMLESS.iter().any(|words| line.contains(words)) && !is_explained(line));
+        faults.retain(|line| {
+            !HARMLESS.iter().any(|words| line.contains(words)) && !is_explained(line)
+        });
         if faults.is_empty() && is_done {
             return Ok(());
         }
         if faults.is_empty() {
-            let last = self.errors.lines().rfind(|line| !line.trim().is_empty() && !is_of_tool(line));
+            let last = self
+                .errors
+                .lines()
+                .rfind(|line| !line.trim().is_empty() && !is_of_tool(line));
             faults.push(last.unwrap_or("the connection was cut"));
         }
-        let shown = faults.iter().take(MAX_FAULTS).map(|line| plain(&format!("{:.300}", line.trim())));
+        let shown = faults
+            .iter()
+            .take(MAX_FAULTS)
+            .map(|line| plain(&format!("{:.300}", line.trim())));
         Err(io::Error::other(Vec::from_iter(shown).join("; ")))
     }
 }
@@ -253,17 +308,27 @@ mod tests {
         assert_eq!(fault(0, "Welcome\n"), None);
         let changes = "tar: ./a: file changed as we read it\nfind: 'b': No such file or directory";
         assert_eq!(fault(1, changes), None);
-        assert_eq!(fault(255, changes).as_deref(), Some("the connection was cut"));
-        for (code, said) in
-            [(0, "tar: ./a: Warning: Cannot open: Permission denied"), (1, "sudo: a password is required")]
-        {
+        assert_eq!(
+            fault(255, changes).as_deref(),
+            Some("the connection was cut")
+        );
+        for (code, said) in [
+            (0, "tar: ./a: Warning: Cannot open: Permission denied"),
+            (1, "sudo: a password is required"),
+        ] {
             assert_eq!(fault(code, said).as_deref(), Some(said));
         }
-        assert_eq!(fault(1, "find: a: I/O\nfind: b: I/O").as_deref(), Some("find: a: I/O; find: b: I/O"));
+        assert_eq!(
+            fault(1, "find: a: I/O\nfind: b: I/O").as_deref(),
+            Some("find: a: I/O; find: b: I/O")
+        );
     }
 
     fn fault(code: i32, errors: &str) -> Option<String> {
-        let ending = ScriptExit { code: Some(code), errors: errors.to_owned() };
+        let ending = ScriptExit {
+            code: Some(code),
+            errors: errors.to_owned(),
+        };
         ending.check().err().map(|error| error.to_string())
     }
 }

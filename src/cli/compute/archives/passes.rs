@@ -1,6 +1,9 @@
 //! The passes of `palisade server import` of a machine: the first one, and those with changes.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it reads files in threads")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it reads files in threads"
+)]
 
 use std::collections::BTreeSet;
 use std::io::Write;
@@ -15,13 +18,13 @@ use log_format::event::DEFAULT_SIP_PORT;
 use serde::de::DeserializeOwned;
 
 use super::super::copy::{interrupted, send_stream};
-use super::super::{resource_path, display, submit_empty, switch, tasks};
+use super::super::{display, resource_path, submit_empty, switch, tasks};
 use super::facts::{Facts, Sip};
 use super::files::{Changes, Files, Selection};
 use super::old_machine::OldMachine;
 use super::record::{RECORD_FILE, Record};
 use super::survey::{Survey, removals_text};
-use super::{OldMachineDefaults, Import, placement};
+use super::{Import, OldMachineDefaults, placement};
 use crate::client::escaped;
 use crate::print::{counted, plain};
 use crate::progress::{ProgressWriter, clear_status_line};
@@ -48,7 +51,12 @@ impl<'a> Source<'a> {
     pub(super) fn ask(old: &'a OldMachine, record: Record) -> Result<Self, Failure> {
         let facts = old.facts()?;
         let selection = Selection::of(&facts, record.excluded);
-        Ok(Self { old, facts, selection, earlier_mounts: record.mounts })
+        Ok(Self {
+            old,
+            facts,
+            selection,
+            earlier_mounts: record.mounts,
+        })
     }
 
     /// Reads the machine's facts again, and keeps the mounts that this command has found before.
@@ -59,8 +67,11 @@ impl<'a> Source<'a> {
     }
 
     fn begin_survey(&self, arguments: &Import) -> Survey {
-        let own_groups =
-            if arguments.host.is_remote() { None } else { std::fs::read_to_string("/proc/self/cgroup").ok() };
+        let own_groups = if arguments.host.is_remote() {
+            None
+        } else {
+            std::fs::read_to_string("/proc/self/cgroup").ok()
+        };
         let has_cgroup_v1 = own_groups.map(|groups| groups.contains("name=systemd"));
         let mut survey = Survey::of(self.old.name(), &self.facts, has_cgroup_v1);
         let order = self.facts.units.stop_order(&self.facts.sip_processes());
@@ -74,7 +85,9 @@ impl<'a> Source<'a> {
         let (files, copy) = thread::scope(|scope| {
             // The server's list must not be begun before the machine's; see `Listing::pass_to`.
             let copy = scope.spawn(move || has_begun.recv().ok().map(|()| list_server(host, name)));
-            let files = self.old.list(&self.selection, move || { let _ = begin.send(()); });
+            let files = self.old.list(&self.selection, move || {
+                let _ = begin.send(());
+            });
             (files, copy.join().ok().flatten())
         });
         let files = files?;
@@ -94,8 +107,11 @@ impl<'a> Source<'a> {
         let files = counted(pass.files, "changed file", "changed files");
         let removed = removals_text(&removals).unwrap_or_else(|| "no file".to_owned());
         let bytes = format_bytes(pass.bytes);
-        let summary =
-            format!("brought {files} from {}: {bytes}; removed {}", self.old.name(), plain(&removed));
+        let summary = format!(
+            "brought {files} from {}: {bytes}; removed {}",
+            self.old.name(),
+            plain(&removed)
+        );
         let mut start = Vec::new();
         for path in pass.removed.iter().chain([&Vec::new()]) {
             start.extend_from_slice(path);
@@ -109,7 +125,8 @@ impl<'a> Source<'a> {
     fn send<T: DeserializeOwned>(
         &self,
         host: &Host,
-        method: &str, url: &str,
+        method: &str,
+        url: &str,
         start: Vec<u8>,
         pass: Pass,
     ) -> Result<T, Failure> {
@@ -119,8 +136,13 @@ impl<'a> Source<'a> {
         let copy = move |out: &mut dyn Write| {
             out.write_all(&start)?;
             record.write(&interfaces, out)?;
-            let total = pass.bytes.saturating_add(ENTRY_BYTES * pass.sent.len() as u64);
-            old.pack(&pass.sent, &mut ProgressWriter::new(out, "importing", Some(total)))
+            let total = pass
+                .bytes
+                .saturating_add(ENTRY_BYTES * pass.sent.len() as u64);
+            old.pack(
+                &pass.sent,
+                &mut ProgressWriter::new(out, "importing", Some(total)),
+            )
         };
         let answer = block_on(send_stream(host, method, url, &self.old.name(), copy));
         clear_status_line();
@@ -130,12 +152,23 @@ impl<'a> Source<'a> {
 
 /// Runs the first pass: prints the survey, and then copies everything. Returns `None` after a dry
 /// run.
-pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Option<FirstPass>, Failure> {
-    let record = Record { excluded: arguments.exclude.iter().cloned().collect(), ..Record::default() };
+pub(super) fn first_over_ssh(
+    arguments: &Import,
+    old: &OldMachine,
+) -> Result<Option<FirstPass>, Failure> {
+    let record = Record {
+        excluded: arguments.exclude.iter().cloned().collect(),
+        ..Record::default()
+    };
     let source = Source::ask(old, record)?;
-    let Source { facts, selection, .. } = &source;
+    let Source {
+        facts, selection, ..
+    } = &source;
     let former_address = placement::former_address(arguments, facts)?;
-    let typed_address: Option<IpAddr> = arguments.address.as_ref().and_then(|typed| typed.parse().ok());
+    let typed_address: Option<IpAddr> = arguments
+        .address
+        .as_ref()
+        .and_then(|typed| typed.parse().ok());
     let address = typed_address.or(former_address);
     let mut survey = source.begin_survey(arguments);
     survey.add_addresses(facts, address.as_slice());
@@ -152,8 +185,13 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
     let former = OldMachineDefaults {
         address: former_address.map(|address| address.to_string()),
         mac: former_address.and(facts.mac).map(|mac| mac.to_string()),
-        memory_bytes: facts.memory_bytes.map(|bytes| bytes.min(MOST_MEMORY).next_multiple_of(MEMORY_STEP)),
-        check: facts.sip.filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT)).map(Sip::check),
+        memory_bytes: facts
+            .memory_bytes
+            .map(|bytes| bytes.min(MOST_MEMORY).next_multiple_of(MEMORY_STEP)),
+        check: facts
+            .sip
+            .filter(|sip| *sip != Sip::Plain(DEFAULT_SIP_PORT))
+            .map(Sip::check),
     };
     let url = arguments.url(&former);
     let mut refusals = placement::refusals(arguments, address, bytes)?;
@@ -168,8 +206,15 @@ pub(super) fn first_over_ssh(arguments: &Import, old: &OldMachine) -> Result<Opt
     }
     let files = counted(pass.files, "file", "files");
     let started = source.send(&arguments.host, "POST", &url, Vec::new(), pass)?;
-    println!("brought {files} from {}: {}", old.name(), format_bytes(bytes));
-    Ok(Some(FirstPass { started, serves_sip: facts.sip.is_some() }))
+    println!(
+        "brought {files} from {}: {}",
+        old.name(),
+        format_bytes(bytes)
+    );
+    Ok(Some(FirstPass {
+        started,
+        serves_sip: facts.sip.is_some(),
+    }))
 }
 
 pub(super) struct FirstPass {
@@ -179,10 +224,21 @@ pub(super) struct FirstPass {
 }
 
 /// Prints what the first pass has done, and waits for the restore test.
-pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool) -> Result<(), Failure> {
+pub(super) fn finish_first(
+    arguments: &Import,
+    moved: &MovedIn,
+    serves_sip: bool,
+) -> Result<(), Failure> {
     print_changes(moved);
-    let server = placement::read_server(&arguments.host, arguments.name.as_deref().unwrap_or_default())?;
-    println!("{}, with {} of memory", display::format_location(&server), format_bytes(server.memory_bytes));
+    let server = placement::read_server(
+        &arguments.host,
+        arguments.name.as_deref().unwrap_or_default(),
+    )?;
+    println!(
+        "{}, with {} of memory",
+        display::format_location(&server),
+        format_bytes(server.memory_bytes)
+    );
     let name = plain(&server.name);
     if let Some(task) = &moved.test_boot {
         let task = tasks::wait_until_task_ends(&arguments.host, task)?;
@@ -194,7 +250,9 @@ pub(super) fn finish_first(arguments: &Import, moved: &MovedIn, serves_sip: bool
     }
     println!("it stays stopped, so that it takes no call of the old machine. To finish the move:");
     match arguments.from_ssh.as_ref().map(OldMachine::name) {
-        Some(old) => println!("  palisade server import --from-ssh {old} --as {name} --update --switch-off"),
+        Some(old) => {
+            println!("  palisade server import --from-ssh {old} --as {name} --update --switch-off")
+        }
         None => println!(
             "  switch that off, and run `palisade server start {name}`, or with a newer archive \
              `palisade server import FILE --as {name} --update`"
@@ -215,8 +273,12 @@ pub(super) fn print_changes(moved: &MovedIn) {
     if !moved.changes.is_empty() {
         println!("changed for a container; the originals are in its /var/lib/palisade/set-aside:");
     }
-    for change in &moved.changes { println!("  {}", plain(change)); }
-    for note in &moved.notes { println!("attention: {}", plain(note)); }
+    for change in &moved.changes {
+        println!("  {}", plain(change));
+    }
+    for note in &moved.notes {
+        println!("attention: {}", plain(note));
+    }
 }
 
 pub(super) fn url_of_passes(name: &str) -> String {
@@ -226,8 +288,13 @@ pub(super) fn url_of_passes(name: &str) -> String {
 fn list_server(host: &Host, name: &str) -> Result<Listing, Failure> {
     let mut bytes = Vec::new();
     block_on(async {
-        let answer = host.client()?.fetch_file(&url_of_passes(name), &mut bytes).await;
-        checked(answer.map_err(|error| interrupted(error, "the list of the server's files was interrupted"))?)
+        let answer = host
+            .client()?
+            .fetch_file(&url_of_passes(name), &mut bytes)
+            .await;
+        checked(answer.map_err(|error| {
+            interrupted(error, "the list of the server's files was interrupted")
+        })?)
     })?;
     Listing::parse(&bytes)
         .map_err(|start| anyhow!("the server's list of files has '{}'", plain(&start)).into())
@@ -236,7 +303,11 @@ fn list_server(host: &Host, name: &str) -> Result<Listing, Failure> {
 /// Reads what earlier passes have recorded in the server. A server that was imported from an
 /// archive has no such record.
 fn read_record(host: &Host, name: &str) -> Result<Record, Failure> {
-    let url = format!("{}/files?path={}", resource_path("vps", name), escaped(RECORD_FILE));
+    let url = format!(
+        "{}/files?path={}",
+        resource_path("vps", name),
+        escaped(RECORD_FILE)
+    );
     let mut json = Vec::new();
     let answer = block_on(host.client()?.fetch_file(&url, &mut json))?;
     if answer.status == 404 {
@@ -258,7 +329,9 @@ pub(super) fn update_over_ssh<'a>(
     let name = plain(&server.name);
     if server.template != ImportResult::ORIGIN {
         let advice = "so it takes no second pass; import under a new name";
-        return Err(Failure::Refused(format!("{name} has not moved in from a machine, {advice}")));
+        return Err(Failure::Refused(format!(
+            "{name} has not moved in from a machine, {advice}"
+        )));
     }
     let mut record = read_record(host, &server.name)?;
     record.excluded.extend(arguments.exclude.iter().cloned());
@@ -271,8 +344,14 @@ pub(super) fn update_over_ssh<'a>(
     }
     let (files, changes) = source.compare(host, &server.name)?;
     survey.add_files(&source.facts, &files, &source.selection);
-    survey.add_changes(&changes, changes.pass.bytes.min(files.bytes()), old.measure_rate());
-    survey.refusals.extend(placement::disk_refusal(server.disk_bytes, files.bytes()));
+    survey.add_changes(
+        &changes,
+        changes.pass.bytes.min(files.bytes()),
+        old.measure_rate(),
+    );
+    survey
+        .refusals
+        .extend(placement::disk_refusal(server.disk_bytes, files.bytes()));
     survey.present()?;
     if arguments.dry_run {
         return Ok(None);
@@ -285,11 +364,16 @@ pub(super) fn update_over_ssh<'a>(
 
 /// Starts the server after a pass without `--switch-off`, unless the old machine still answers or
 /// holds the server's address.
-pub(super) fn start_if_alone(arguments: &Import, server: &Server, source: &Source<'_>) -> Result<(), Failure> {
+pub(super) fn start_if_alone(
+    arguments: &Import,
+    server: &Server,
+    source: &Source<'_>,
+) -> Result<(), Failure> {
     let name = plain(&server.name);
     let old = source.old.name();
-    let has_address =
-        placement::addresses_of(server).iter().any(|address| source.facts.nic_with(*address).is_some());
+    let has_address = placement::addresses_of(server)
+        .iter()
+        .any(|address| source.facts.nic_with(*address).is_some());
     if arguments.no_start || (source.facts.sip.is_none() && !has_address) {
         return start(arguments, &server.name);
     }
@@ -305,8 +389,15 @@ pub(super) fn start_if_alone(arguments: &Import, server: &Server, source: &Sourc
 
 pub(super) fn start(Import { host, no_start, .. }: &Import, name: &str) -> Result<(), Failure> {
     if !no_start {
-        submit_empty(host, "POST", &format!("{}/start", resource_path("vps", name)))?;
+        submit_empty(
+            host,
+            "POST",
+            &format!("{}/start", resource_path("vps", name)),
+        )?;
     }
-    println!("{}", display::format_location(&display::wait_until_settled(host, name)?));
+    println!(
+        "{}",
+        display::format_location(&display::wait_until_settled(host, name)?)
+    );
     Ok(())
 }

@@ -16,19 +16,33 @@ use crate::{Failure, Host, block_on, checked};
 
 /// The old machine's address, unless the user has chosen another one, or a network without it.
 pub(super) fn former_address(arguments: &Import, facts: &Facts) -> Result<Option<IpAddr>, Failure> {
-    let is_open =
-        |former: &IpAddr| arguments.address.as_ref().is_none_or(|typed| typed.parse() == Ok(*former));
-    let Some(address) = facts.address.filter(|former| !arguments.isolated && is_open(former)) else {
+    let is_open = |former: &IpAddr| {
+        arguments
+            .address
+            .as_ref()
+            .is_none_or(|typed| typed.parse() == Ok(*former))
+    };
+    let Some(address) = facts
+        .address
+        .filter(|former| !arguments.isolated && is_open(former))
+    else {
         return Ok(None);
     };
-    let Some(chosen) = &arguments.network else { return Ok(Some(address)) };
+    let Some(chosen) = &arguments.network else {
+        return Ok(Some(address));
+    };
     let networks: Vec<ServerNetwork> = all_pages(&arguments.host, "/networks", "")?;
-    let lacks_it = |network: &ServerNetwork| network.name.eq_ignore_ascii_case(chosen) && !has(network, address);
+    let lacks_it = |network: &ServerNetwork| {
+        network.name.eq_ignore_ascii_case(chosen) && !has(network, address)
+    };
     Ok((!networks.iter().any(lacks_it)).then_some(address))
 }
 
 fn has(network: &ServerNetwork, address: IpAddr) -> bool {
-    network.range.parse().is_ok_and(|range: IpNet| range.contains(&address))
+    network
+        .range
+        .parse()
+        .is_ok_and(|range: IpNet| range.contains(&address))
 }
 
 /// Why the cluster would refuse a new server with this address and so many bytes.
@@ -48,17 +62,29 @@ pub(super) fn refusals(
     if let Some(customer) = &arguments.customer
         && exists(host, &resource_path("partitions", customer))? == Some(false)
     {
-        causes.push(format!("there is no customer '{customer}'; `palisade customer list` shows them"));
+        causes.push(format!(
+            "there is no customer '{customer}'; `palisade customer list` shows them"
+        ));
     }
     if let Ok(networks) = all_pages::<ServerNetwork>(host, "/networks", "") {
-        causes.extend(network_refusal(&networks, arguments.network.as_deref(), address));
+        causes.extend(network_refusal(
+            &networks,
+            arguments.network.as_deref(),
+            address,
+        ));
     }
     if let Some(address) = address {
-        let servers: Vec<Server> = all_pages(host, "/vps", &format!("&q={address}")).unwrap_or_default();
-        let holder = servers.iter().find(|server| server.name != name && addresses_of(server).contains(&address));
-        causes.extend(
-            holder.map(|server| format!("the server {} has {address}; choose another with --address", server.name)),
-        );
+        let servers: Vec<Server> =
+            all_pages(host, "/vps", &format!("&q={address}")).unwrap_or_default();
+        let holder = servers
+            .iter()
+            .find(|server| server.name != name && addresses_of(server).contains(&address));
+        causes.extend(holder.map(|server| {
+            format!(
+                "the server {} has {address}; choose another with --address",
+                server.name
+            )
+        }));
     }
     if let Ok(hosts) = get_items::<HostStorage>(host, "/storage") {
         causes.extend(pool_refusal(&hosts, arguments, bytes));
@@ -70,10 +96,17 @@ pub(super) fn refusals(
 /// Why the leader would refuse the import at this URL: for rights, a quota, memory or the name.
 pub(super) fn refusal_of_leader(host: &Host, url: &str) -> Result<Option<String>, Failure> {
     let (_, no_body) = mpsc::channel(1);
-    let answer = block_on(host.client()?.upload("POST", &format!("{url}&dry_run=true"), no_body))?;
+    let answer = block_on(
+        host.client()?
+            .upload("POST", &format!("{url}&dry_run=true"), no_body),
+    )?;
     // During an upgrade the leader may not support this check yet. It still validates the import
     // itself.
-    if answer.body.get("code").is_some_and(|code| code == "older_host") {
+    if answer
+        .body
+        .get("code")
+        .is_some_and(|code| code == "older_host")
+    {
         return Ok(None);
     }
     match checked(answer) {
@@ -93,39 +126,70 @@ fn exists(host: &Host, path: &str) -> Result<Option<bool>, Failure> {
     }
 }
 
-fn network_refusal(networks: &[ServerNetwork], chosen: Option<&str>, address: Option<IpAddr>) -> Option<String> {
-    let is_chosen = |network: &&ServerNetwork| chosen.is_none_or(|name| network.name.eq_ignore_ascii_case(name));
+fn network_refusal(
+    networks: &[ServerNetwork],
+    chosen: Option<&str>,
+    address: Option<IpAddr>,
+) -> Option<String> {
+    let is_chosen = |network: &&ServerNetwork| {
+        chosen.is_none_or(|name| network.name.eq_ignore_ascii_case(name))
+    };
     let mut candidates = networks.iter().filter(is_chosen).peekable();
-    if let Some(name) = chosen && candidates.peek().is_none() {
-        return Some(format!("there is no network '{name}'; `palisade network list` shows them"));
+    if let Some(name) = chosen
+        && candidates.peek().is_none()
+    {
+        return Some(format!(
+            "there is no network '{name}'; `palisade network list` shows them"
+        ));
     }
     let address = address.filter(|address| !candidates.any(|network| has(network, *address)))?;
-    Some(format!("no network has {address}; add one with `palisade network add`, or choose with --address"))
+    Some(format!(
+        "no network has {address}; add one with `palisade network add`, or choose with --address"
+    ))
 }
 
 /// Refuses only if every pool that could be chosen lacks the space, since the choice is not known
 /// yet.
 fn pool_refusal(hosts: &[HostStorage], arguments: &Import, bytes: u64) -> Option<String> {
     let is_chosen = |storage: &&HostStorage| {
-        let is_named =
-            |name: &String| storage.host.name.eq_ignore_ascii_case(name) || name.parse::<u64>().is_ok();
+        let is_named = |name: &String| {
+            storage.host.name.eq_ignore_ascii_case(name) || name.parse::<u64>().is_ok()
+        };
         arguments.on.as_ref().is_none_or(is_named)
     };
-    let mut pools = Vec::from_iter(hosts.iter().filter(is_chosen).flat_map(|storage| &storage.pools));
-    pools.retain(|pool| arguments.pool.as_ref().is_none_or(|name| pool.name.eq_ignore_ascii_case(name)));
-    let Some(most) = pools.iter().map(|pool| pool.free_bytes.unwrap_or(u64::MAX)).max() else {
+    let mut pools = Vec::from_iter(
+        hosts
+            .iter()
+            .filter(is_chosen)
+            .flat_map(|storage| &storage.pools),
+    );
+    pools.retain(|pool| {
+        arguments
+            .pool
+            .as_ref()
+            .is_none_or(|name| pool.name.eq_ignore_ascii_case(name))
+    });
+    let Some(most) = pools
+        .iter()
+        .map(|pool| pool.free_bytes.unwrap_or(u64::MAX))
+        .max()
+    else {
         return Some("no such host has such a pool; `palisade storage list` shows them".to_owned());
     };
     let [needed, free] = [bytes, most].map(format_bytes);
     (most < bytes).then(|| {
-        format!("its files need {needed}, and the pool has {free} free; grow the pool, or use --exclude")
+        format!(
+            "its files need {needed}, and the pool has {free} free; grow the pool, or use --exclude"
+        )
     })
 }
 
 pub(super) fn disk_refusal(disk_bytes: Option<u64>, bytes: u64) -> Option<String> {
     let disk = format_bytes(disk_bytes.filter(|size| *size < bytes)?);
     let needed = format_bytes(bytes);
-    Some(format!("its files need {needed}, and the server's disk has {disk}; enlarge that, or use --exclude"))
+    Some(format!(
+        "its files need {needed}, and the server's disk has {disk}; enlarge that, or use --exclude"
+    ))
 }
 
 pub(super) fn read_server(host: &Host, name: &str) -> Result<Server, Failure> {
@@ -135,5 +199,6 @@ pub(super) fn read_server(host: &Host, name: &str) -> Result<Server, Failure> {
 /// A server's addresses, with the primary one first.
 pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
     let all = server.nics.iter().flat_map(|nic| &nic.addresses);
-    all.filter_map(|held| held.address.split('/').next()?.parse().ok()).collect()
+    all.filter_map(|held| held.address.split('/').next()?.parse().ok())
+        .collect()
 }

@@ -23,9 +23,16 @@ pub(super) struct Record {
 impl Record {
     pub(super) fn parse(json: &[u8]) -> Result<Self, String> {
         let record: Self = serde_json::from_slice(json).map_err(|error| error.to_string())?;
-        let checked =
-            |paths: &BTreeSet<String>| paths.iter().map(|path| parse_path(path)).collect::<Result<_, _>>();
-        Ok(Self { excluded: checked(&record.excluded)?, mounts: checked(&record.mounts)? })
+        let checked = |paths: &BTreeSet<String>| {
+            paths
+                .iter()
+                .map(|path| parse_path(path))
+                .collect::<Result<_, _>>()
+        };
+        Ok(Self {
+            excluded: checked(&record.excluded)?,
+            mounts: checked(&record.mounts)?,
+        })
     }
 
     /// Writes the record's files as the first entries of a tar archive, without the end marker.
@@ -47,7 +54,8 @@ impl Record {
 /// Normalises a path on the old machine. It is also a value parser for clap.
 pub(super) fn parse_path(typed: &str) -> Result<String, String> {
     let parts = Vec::from_iter(typed.split('/').filter(|part| !["", "."].contains(part)));
-    if !typed.starts_with('/') || parts.is_empty() || parts.contains(&"..") || typed.contains('\0') {
+    if !typed.starts_with('/') || parts.is_empty() || parts.contains(&"..") || typed.contains('\0')
+    {
         return Err("give the full path of a file or a folder, such as /var/backups".to_owned());
     }
     Ok(format!("/{}", parts.join("/")))
@@ -59,7 +67,10 @@ mod tests {
 
     #[test]
     fn a_path_is_full_and_lies_below_the_root() {
-        assert_eq!(parse_path("//var/./old calls/").as_deref(), Ok("/var/old calls"));
+        assert_eq!(
+            parse_path("//var/./old calls/").as_deref(),
+            Ok("/var/old calls")
+        );
         for wrong in ["", "/", "/.", "var/log", "/var/../etc"] {
             assert!(parse_path(wrong).is_err(), "{wrong}");
         }

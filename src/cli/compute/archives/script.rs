@@ -17,8 +17,14 @@ pub(super) fn quoted(text: &str) -> String {
 
 /// Joins scripts, after the assignments of their variables.
 pub(super) fn with_variables(variables: &[(&str, String)], scripts: &[&str]) -> String {
-    let assignments = variables.iter().map(|(name, value)| format!("{name}={}\n", quoted(value)));
-    format!("PATH=$PATH:/usr/sbin:/sbin\n{}{}", String::from_iter(assignments), scripts.join("\n"))
+    let assignments = variables
+        .iter()
+        .map(|(name, value)| format!("{name}={}\n", quoted(value)));
+    format!(
+        "PATH=$PATH:/usr/sbin:/sbin\n{}{}",
+        String::from_iter(assignments),
+        scripts.join("\n")
+    )
 }
 
 /// The command that runs a script as root. It is one line, without the characters that the login
@@ -27,10 +33,13 @@ pub(super) fn as_root(script: &str) -> String {
     let mut escaped = String::new();
     for character in format!("PATH=$PATH:/usr/sbin:/sbin; export LC_ALL=C\n{script}").chars() {
         match character {
-            '\n' | '\\' | '\'' | '!' => escaped.push_str(&format!("\\0{:03o}", u32::from(character))),
+            '\n' | '\\' | '\'' | '!' => {
+                escaped.push_str(&format!("\\0{:03o}", u32::from(character)))
+            }
             _ => escaped.push(character),
         }
     }
-    let start = r#"s=$(printf %b "$0"); [ "$(id -u)" = 0 ] && exec sh -c "$s"; exec sudo -n sh -c "$s""#;
+    let start =
+        r#"s=$(printf %b "$0"); [ "$(id -u)" = 0 ] && exec sh -c "$s"; exec sudo -n sh -c "$s""#;
     format!("sh -c '{start}' '{escaped}'")
 }

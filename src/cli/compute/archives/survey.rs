@@ -22,9 +22,17 @@ const SECONDS_FOR_ENTRY: f64 = 0.000_15;
 /// The maximum number of file systems that are printed, and of paths in one sentence.
 const MAX_PARTS: usize = 20;
 const MAX_NAMES: usize = 10;
-const TAKE_A_VM: &str = "keep the machine a VM, with `palisade server add NAME --engine qemu --image DISK`";
+const TAKE_A_VM: &str =
+    "keep the machine a VM, with `palisade server add NAME --engine qemu --image DISK`";
 /// Services that need a kernel of their own.
-const NEED_A_KERNEL: [&str; 6] = ["docker", "containerd", "libvirtd", "nfs-server", "dahdi", "wanrouter"];
+const NEED_A_KERNEL: [&str; 6] = [
+    "docker",
+    "containerd",
+    "libvirtd",
+    "nfs-server",
+    "dahdi",
+    "wanrouter",
+];
 /// Services that hand a machine's work to its peer when they stop.
 const CLUSTER_MANAGERS: [&str; 4] = ["pacemaker", "heartbeat", "keepalived", "drbd-reactor"];
 
@@ -57,25 +65,42 @@ impl Survey {
     /// Starts a survey from the machine's facts. `has_cgroup_v1` says whether the host has cgroup
     /// v1, or is `None` if that is unknown.
     pub(super) fn of(machine: String, facts: &Facts, has_cgroup_v1: Option<bool>) -> Self {
-        let mut survey = Self { machine, system: facts.system.clone(), ..Self::default() };
+        let mut survey = Self {
+            machine,
+            system: facts.system.clone(),
+            ..Self::default()
+        };
         survey.sip_port = facts.sip.map(Sip::port);
         for (program, package) in [("tar", "tar"), ("find", "findutils")] {
             if !facts.programs.contains(program) {
-                survey.refusals.push(format!("it has no GNU {program}; install its package {package}"));
+                survey.refusals.push(format!(
+                    "it has no GNU {program}; install its package {package}"
+                ));
             }
         }
         if facts.init.is_none() {
-            survey.refusals.push("it has no /sbin/init, with which a container would boot".to_owned());
+            survey
+                .refusals
+                .push("it has no /sbin/init, with which a container would boot".to_owned());
         }
-        if let Some(version) = facts.systemd_version.filter(|version| *version < FIRST_SYSTEMD) {
-            let list = if has_cgroup_v1 == Some(false) { &mut survey.refusals } else { &mut survey.warnings };
+        if let Some(version) = facts
+            .systemd_version
+            .filter(|version| *version < FIRST_SYSTEMD)
+        {
+            let list = if has_cgroup_v1 == Some(false) {
+                &mut survey.refusals
+            } else {
+                &mut survey.warnings
+            };
             list.push(format!(
                 "its systemd {version} does not start on a host with cgroup v2; upgrade it to {FIRST_SYSTEMD} or \
                  newer, or {TAKE_A_VM}"
             ));
         }
         if facts.state.has_guard {
-            survey.refusals.push("another switch is under way on it; wait until that has ended".to_owned());
+            survey
+                .refusals
+                .push("another switch is under way on it; wait until that has ended".to_owned());
         }
         survey.warn_of_container(facts);
         survey
@@ -83,17 +108,27 @@ impl Survey {
 
     fn warn_of_container(&mut self, facts: &Facts) {
         let is_foreign = |name: &&String| !name.ends_with("86") && *name != std::env::consts::ARCH;
-        if let Some(name) = facts.processor.as_ref().filter(|name| !name.is_empty()).filter(is_foreign) {
-            self.warnings.push(format!("its programs are made for {name}, and run only on such a host"));
+        if let Some(name) = facts
+            .processor
+            .as_ref()
+            .filter(|name| !name.is_empty())
+            .filter(is_foreign)
+        {
+            self.warnings.push(format!(
+                "its programs are made for {name}, and run only on such a host"
+            ));
         }
         if !facts.devices.is_empty() {
             let devices = some_of(&facts.devices);
-            self.warnings.push(format!("a container has no {devices}; if the PBX needs that, {TAKE_A_VM}"));
+            self.warnings.push(format!(
+                "a container has no {devices}; if the PBX needs that, {TAKE_A_VM}"
+            ));
         }
         let is_active = |name: &&str| facts.units.is_active(&format!("{name}.service"));
         for name in NEED_A_KERNEL.into_iter().filter(is_active) {
-            self.warnings
-                .push(format!("{name} does not work in a container; if the PBX needs it, {TAKE_A_VM}"));
+            self.warnings.push(format!(
+                "{name} does not work in a container; if the PBX needs it, {TAKE_A_VM}"
+            ));
         }
         for name in CLUSTER_MANAGERS.into_iter().filter(is_active) {
             self.warnings.push(format!(
@@ -105,11 +140,17 @@ impl Survey {
 
     /// Adds the machine's addresses that the server does not have.
     pub(super) fn add_addresses(&mut self, facts: &Facts, of_server: &[IpAddr]) {
-        let lost = facts.addresses.iter().filter(|(_, address)| !of_server.contains(address));
+        let lost = facts
+            .addresses
+            .iter()
+            .filter(|(_, address)| !of_server.contains(address));
         let lost = Vec::from_iter(lost.map(|(nic, address)| format!("{address} on {nic}")));
         if !lost.is_empty() {
             let advice = "`palisade server address add` gives it further ones";
-            self.warnings.push(format!("the server does not get {}; {advice}", some_of(&lost)));
+            self.warnings.push(format!(
+                "the server does not get {}; {advice}",
+                some_of(&lost)
+            ));
         }
     }
 
@@ -120,10 +161,15 @@ impl Survey {
         let scopes = facts.units.scopes();
         if !scopes.is_empty() {
             let names = some_of(&scopes);
-            self.warnings
-                .push(format!("the switch does not stop {names}, since systemd could not start that again"));
+            self.warnings.push(format!(
+                "the switch does not stop {names}, since systemd could not start that again"
+            ));
         }
-        let obstacles = if is_due { &mut self.refusals } else { &mut self.warnings };
+        let obstacles = if is_due {
+            &mut self.refusals
+        } else {
+            &mut self.warnings
+        };
         let has_no_unit = facts.sip.is_some() && order.waves.is_empty();
         if has_no_unit || !order.loose_processes.is_empty() {
             obstacles.push(
@@ -133,7 +179,8 @@ impl Survey {
             );
         }
         if !facts.programs.contains("ip") {
-            obstacles.push("--switch-off needs `ip` there; install its package iproute2".to_owned());
+            obstacles
+                .push("--switch-off needs `ip` there; install its package iproute2".to_owned());
         }
     }
 
@@ -141,26 +188,43 @@ impl Survey {
         self.parts.clone_from(&files.parts);
         self.left_out.extend(selection.named_mounts.clone());
         for path in &files.unreadable {
-            self.left_out.entry(path.clone()).or_insert_with(|| "not even root can read it there".to_owned());
+            self.left_out
+                .entry(path.clone())
+                .or_insert_with(|| "not even root can read it there".to_owned());
         }
         for path in &files.skipped {
-            let why =
-                if selection.excluded.contains(path) { "--exclude names it" } else { "it is swap space" };
+            let why = if selection.excluded.contains(path) {
+                "--exclude names it"
+            } else {
+                "it is swap space"
+            };
             self.left_out.insert(path.clone(), why.to_owned());
         }
-        for path in selection.excluded.iter().filter(|path| !files.has_skipped(path)) {
-            self.warnings
-                .push(format!("--exclude {path} fits nothing; give the path without links and patterns"));
+        for path in selection
+            .excluded
+            .iter()
+            .filter(|path| !files.has_skipped(path))
+        {
+            self.warnings.push(format!(
+                "--exclude {path} fits nothing; give the path without links and patterns"
+            ));
         }
         if !files.foreign.is_empty() {
             let paths = some_of(&files.foreign);
-            self.warnings.push(format!("an owner or a group above 65535 becomes nobody: {paths}"));
+            self.warnings.push(format!(
+                "an owner or a group above 65535 becomes nobody: {paths}"
+            ));
         }
         // Refuse a list that lacks the operating system, since the pass would remove all files of
         // the server.
-        for needed in ["/etc/passwd"].into_iter().chain(facts.init.as_deref()).filter(|path| !files.has(path))
+        for needed in ["/etc/passwd"]
+            .into_iter()
+            .chain(facts.init.as_deref())
+            .filter(|path| !files.has(path))
         {
-            self.refusals.push(format!("{needed} would not come, so the files are no whole system"));
+            self.refusals.push(format!(
+                "{needed} would not come, so the files are no whole system"
+            ));
         }
     }
 
@@ -172,7 +236,10 @@ impl Survey {
         self.seconds = rate.map(|rate| (bytes as f64 / rate + for_entries).ceil() as u64);
         self.removed.extend(changes.removals.iter().cloned());
         for folder in &changes.lost_mounts {
-            self.refusals.push(format!("{folder} was a mount, and is none now; {}", advice_for_lost(folder)));
+            self.refusals.push(format!(
+                "{folder} was a mount, and is none now; {}",
+                advice_for_lost(folder)
+            ));
         }
     }
 
@@ -183,50 +250,105 @@ impl Survey {
     /// Prints the survey, and fails with all causes if the migration is refused.
     pub(super) fn present(&self) -> Result<(), Failure> {
         output::set("survey", self);
-        for line in &self.lines() { println!("{}", plain(line)); }
+        for line in &self.lines() {
+            println!("{}", plain(line));
+        }
         if self.refusals.is_empty() {
             return Ok(());
         }
-        let causes = String::from_iter(self.refusals.iter().map(|cause| format!("\n  {}", plain(cause))));
-        Err(Failure::Refused(format!("{} cannot move in, and nothing was copied:{causes}", self.machine)))
+        let causes = String::from_iter(
+            self.refusals
+                .iter()
+                .map(|cause| format!("\n  {}", plain(cause))),
+        );
+        Err(Failure::Refused(format!(
+            "{} cannot move in, and nothing was copied:{causes}",
+            self.machine
+        )))
     }
 
     fn lines(&self) -> Vec<String> {
         let system = self.system.as_deref().unwrap_or("an unknown system");
-        let sip = self.sip_port.map_or_else(|| "no SIP".to_owned(), |port| format!("SIP on port {port}"));
+        let sip = self
+            .sip_port
+            .map_or_else(|| "no SIP".to_owned(), |port| format!("SIP on port {port}"));
         let mut lines = vec![format!("{} runs {system}, and serves {sip}", self.machine)];
         if !self.parts.is_empty() {
             lines.extend(self.lines_of_files());
         }
         if !self.stopped_units.is_empty() {
-            let services = self.stopped_units.iter().filter_map(|name| name.strip_suffix(".service"));
-            lines.push(format!("the switch stops, in this order: {}", Vec::from_iter(services).join(" ")));
+            let services = self
+                .stopped_units
+                .iter()
+                .filter_map(|name| name.strip_suffix(".service"));
+            lines.push(format!(
+                "the switch stops, in this order: {}",
+                Vec::from_iter(services).join(" ")
+            ));
         }
-        lines.extend(self.warnings.iter().map(|warning| format!("attention: {warning}")));
+        lines.extend(
+            self.warnings
+                .iter()
+                .map(|warning| format!("attention: {warning}")),
+        );
         lines
     }
 
     fn lines_of_files(&self) -> Vec<String> {
-        let amount = |files, bytes| format!("{}, {}", counted(files, "file", "files"), format_bytes(bytes));
-        let time = self.seconds.map(|seconds| format!(", in about {}", format_seconds(seconds)));
-        let what = if self.only_changes { "changes that will come" } else { "will come" };
-        let mut lines =
-            vec![format!("{what}: {}{}", amount(self.files, self.bytes), time.unwrap_or_default())];
-        let mut parts = if self.only_changes { Vec::new() } else { Vec::from_iter(&self.parts) };
+        let amount = |files, bytes| {
+            format!(
+                "{}, {}",
+                counted(files, "file", "files"),
+                format_bytes(bytes)
+            )
+        };
+        let time = self
+            .seconds
+            .map(|seconds| format!(", in about {}", format_seconds(seconds)));
+        let what = if self.only_changes {
+            "changes that will come"
+        } else {
+            "will come"
+        };
+        let mut lines = vec![format!(
+            "{what}: {}{}",
+            amount(self.files, self.bytes),
+            time.unwrap_or_default()
+        )];
+        let mut parts = if self.only_changes {
+            Vec::new()
+        } else {
+            Vec::from_iter(&self.parts)
+        };
         parts.sort_by_key(|part| std::cmp::Reverse(part.bytes));
-        let part_line = |part: &&Part| format!("  {}: {}", part.folder, amount(part.files, part.bytes));
+        let part_line =
+            |part: &&Part| format!("  {}: {}", part.folder, amount(part.files, part.bytes));
         lines.extend(parts.iter().take(MAX_PARTS).map(part_line));
-        if parts.len() > MAX_PARTS { lines.push(format!("  and {} smaller ones", parts.len() - MAX_PARTS)); }
+        if parts.len() > MAX_PARTS {
+            lines.push(format!("  and {} smaller ones", parts.len() - MAX_PARTS));
+        }
         lines.push("will not come:".to_owned());
-        lines.push(format!("  {}: they are the kernel's", KERNEL_FOLDERS.join(", ")));
+        lines.push(format!(
+            "  {}: they are the kernel's",
+            KERNEL_FOLDERS.join(", ")
+        ));
         let mut by_reason = BTreeMap::<_, Vec<_>>::new();
         for (path, why) in &self.left_out {
             by_reason.entry(why).or_default().push(path);
         }
-        lines.extend(by_reason.iter().map(|(why, paths)| format!("  {}: {why}", some_of(paths))));
-        let removed = Vec::from_iter(self.removed.iter().map(|(path, count)| (path.clone(), *count)));
         lines.extend(
-            removals_text(&removed).map(|words| format!("will be removed from the server: {words}")),
+            by_reason
+                .iter()
+                .map(|(why, paths)| format!("  {}: {why}", some_of(paths))),
+        );
+        let removed = Vec::from_iter(
+            self.removed
+                .iter()
+                .map(|(path, count)| (path.clone(), *count)),
+        );
+        lines.extend(
+            removals_text(&removed)
+                .map(|words| format!("will be removed from the server: {words}")),
         );
         lines
     }
@@ -263,7 +385,8 @@ pub(super) fn removals_text(removals: &[(String, u64)]) -> Option<String> {
 /// The first few of a list, and how many follow.
 fn some_of<T: std::fmt::Display>(all: impl IntoIterator<Item = T>) -> String {
     let mut all = all.into_iter();
-    let first = Vec::from_iter(all.by_ref().take(MAX_NAMES).map(|name| name.to_string())).join(", ");
+    let first =
+        Vec::from_iter(all.by_ref().take(MAX_NAMES).map(|name| name.to_string())).join(", ");
     match all.count() {
         0 => first,
         more => format!("{first} and {more} more"),
@@ -278,9 +401,19 @@ mod tests {
     fn all_causes_are_named_at_once_and_a_doubt_refuses_nothing() {
         let facts = Facts::parse("has find\ninit /sbin/init\nsystemd 219\ndevice /dev/dahdi");
         let survey = Survey::of("old".to_owned(), &facts, Some(false));
-        let Err(Failure::Refused(causes)) = survey.present() else { panic!("it is not refused") };
-        assert!(causes.contains("no GNU tar") && causes.contains("systemd 219"), "{causes}");
-        assert!(survey.lines().iter().any(|line| line.contains("/dev/dahdi") && line.contains("a VM")));
+        let Err(Failure::Refused(causes)) = survey.present() else {
+            panic!("it is not refused")
+        };
+        assert!(
+            causes.contains("no GNU tar") && causes.contains("systemd 219"),
+            "{causes}"
+        );
+        assert!(
+            survey
+                .lines()
+                .iter()
+                .any(|line| line.contains("/dev/dahdi") && line.contains("a VM"))
+        );
         assert_eq!(Survey::of("old".to_owned(), &facts, None).refusals.len(), 1);
     }
 
@@ -288,7 +421,10 @@ mod tests {
     fn removals_are_summed_for_each_folder() {
         let removals = [("/a/1", 1), ("/a/2", 1), ("/b", 1), ("/c/old", 50)];
         let words = removals_text(&removals.map(|(path, count)| (path.to_owned(), count)));
-        assert_eq!(words.as_deref(), Some("53 files (50 in /c/old/, 2 in /a/, /b)"));
+        assert_eq!(
+            words.as_deref(),
+            Some("53 files (50 in /c/old/, 2 in /a/, /b)")
+        );
         assert_eq!(removals_text(&[]), None);
     }
 }

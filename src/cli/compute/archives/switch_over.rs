@@ -2,7 +2,10 @@
 //! machine off or returns it to service. docs/internals/transfers.md says what state each
 //! interruption leaves.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it waits, and takes signals")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it waits, and takes signals"
+)]
 
 use std::io::{self, Write};
 use std::net::IpAddr;
@@ -11,10 +14,12 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, anyhow};
-use api_types::compute::{PatchServer, Point, PostServerSnapshot, PostServerStop, Server, StartedTask};
+use api_types::compute::{
+    PatchServer, Point, PostServerSnapshot, PostServerStop, Server, StartedTask,
+};
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::super::{exec, resource_path, display, submit, submit_empty, switch, tasks};
+use super::super::{display, exec, resource_path, submit, submit_empty, switch, tasks};
 use super::guard::{Guard, START_TIME, Secrets, shared_address};
 use super::old_machine::OldMachine;
 use super::passes::{Source, advice_for_silent_copy};
@@ -22,8 +27,8 @@ use super::script::GUARD_FOLDER;
 use super::survey::advice_for_lost;
 use super::trial::{Finding, Trial};
 use super::{Import, placement};
-use crate::requests::{send, send_empty};
 use crate::print::{self, plain};
+use crate::requests::{send, send_empty};
 use crate::table::all_pages;
 use crate::{Failure, Host, output};
 
@@ -60,17 +65,27 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
     // Make one more pass first, so that little is left for the last one, during which the phones
     // have no service.
     let source = source.ask_again()?;
-    let switch = Switch { host, server, source };
+    let switch = Switch {
+        host,
+        server,
+        source,
+    };
     switch.bring_changes(None)?;
     listen_for_signals()?;
     switch.print_recovery_advice();
-    let guard = switch.last_pass().map_err(|why| switch.await_return(&why))?;
+    let guard = switch
+        .last_pass()
+        .map_err(|why| switch.await_return(&why))?;
     if arguments.no_start {
-        guard.switch_off().map_err(|why| anyhow!("{}: {why}; see whether it serves", switch.old()))?;
+        guard
+            .switch_off()
+            .map_err(|why| anyhow!("{}: {why}; see whether it serves", switch.old()))?;
         return switch.await_silence();
     }
     let handed_over = guard.hand_over();
-    let is_reachable = handed_over.as_ref().map_or(!guard.shares_address, |is_reachable| *is_reachable);
+    let is_reachable = handed_over
+        .as_ref()
+        .map_or(!guard.shares_address, |is_reachable| *is_reachable);
     drop(guard);
     let passed = handed_over.map_err(|why| format!("{}: {why}", switch.old()));
     match passed.and_then(|_| switch.try_server(boot_limit)) {
@@ -84,18 +99,25 @@ pub(super) fn run(arguments: &Import, server: &Server, source: &Source<'_>) -> R
 pub(super) fn resume(arguments: &Import, server: &Server, old: &OldMachine) -> Result<(), Failure> {
     let host = &arguments.host;
     let name = plain(&server.name);
-    let advice = format!("run `palisade server stop {name}`, after which a waiting old machine serves again");
+    let advice = format!(
+        "run `palisade server stop {name}`, after which a waiting old machine serves again"
+    );
     let boot_limit = is_checked(server).then_some(MOST_BOOT_TIME);
-    await_trial_verdict(host, server, Trial::new(boot_limit, true)).map_err(|why| anyhow!("{why}; {advice}"))?;
-    let is_told =
-        placement::addresses_of(server).into_iter().any(|address| address.is_ipv4() && signal_switch_off(host, server, address));
+    await_trial_verdict(host, server, Trial::new(boot_limit, true))
+        .map_err(|why| anyhow!("{why}; {advice}"))?;
+    let is_told = placement::addresses_of(server)
+        .into_iter()
+        .any(|address| address.is_ipv4() && signal_switch_off(host, server, address));
     if !is_told && old.order("off").is_err() {
         let finding = format!("{name} serves, and no old machine waits for it");
         return Err(Failure::Refused(format!(
             "{finding}; a further pass needs `palisade server stop {name}` first"
         )));
     }
-    println!("{name} serves, and {} was told to switch off; keep it off", old.name());
+    println!(
+        "{name} serves, and {} was told to switch off; keep it off",
+        old.name()
+    );
     Ok(())
 }
 
@@ -105,21 +127,40 @@ fn is_checked(server: &Server) -> bool {
 
 /// Gives the server the health check that its old machine passes, and boots a copy of it in
 /// isolation. Returns how long the server may take to its first answer; `None` if it has no check.
-fn test_copy(host: &Host, server: &Server, source: &Source<'_>) -> Result<Option<Duration>, Failure> {
+fn test_copy(
+    host: &Host,
+    server: &Server,
+    source: &Source<'_>,
+) -> Result<Option<Duration>, Failure> {
     let path = resource_path("vps", &server.name);
-    let sip = if server.check == "auto" { source.facts.sip } else { None };
+    let sip = if server.check == "auto" {
+        source.facts.sip
+    } else {
+        None
+    };
     match sip {
-        Some(sip) => {
-            submit(host, "PATCH", &path, &PatchServer { check: Some(sip.check()), ..PatchServer::default() })?
-        }
+        Some(sip) => submit(
+            host,
+            "PATCH",
+            &path,
+            &PatchServer {
+                check: Some(sip.check()),
+                ..PatchServer::default()
+            },
+        )?,
         None if is_checked(server) => {}
         None => return Ok(None),
     }
     let find_snapshot = || {
         let points: Vec<Point> = all_pages(host, &format!("{path}/points"), "")?;
-        Ok::<_, Failure>(points.into_iter().find(|point| point.keeper.as_deref() == Some(TEST_LABEL)))
+        Ok::<_, Failure>(
+            points
+                .into_iter()
+                .find(|point| point.keeper.as_deref() == Some(TEST_LABEL)),
+        )
     };
-    let remove_snapshot = || submit_empty(host, "DELETE", &format!("{path}/snapshots/{TEST_LABEL}"));
+    let remove_snapshot =
+        || submit_empty(host, "DELETE", &format!("{path}/snapshots/{TEST_LABEL}"));
     let finish =
         |started: StartedTask| tasks::wait_until_task_ends(host, &started.task.unwrap_or_default());
     if find_snapshot()?.is_some() {
@@ -129,20 +170,29 @@ fn test_copy(host: &Host, server: &Server, source: &Source<'_>) -> Result<Option
         host,
         "POST",
         &format!("{path}/snapshots"),
-        &PostServerSnapshot { label: TEST_LABEL.to_owned() },
+        &PostServerSnapshot {
+            label: TEST_LABEL.to_owned(),
+        },
     )?)?;
     let point = find_snapshot()?.context("the snapshot for the restore test is gone")?;
-    let task =
-        send_empty(host, "POST", &format!("{}/check", resource_path("points", &point.id))).and_then(finish);
+    let task = send_empty(
+        host,
+        "POST",
+        &format!("{}/check", resource_path("points", &point.id)),
+    )
+    .and_then(finish);
     // A failure is ignored, since the next switch removes a leftover snapshot.
     drop(remove_snapshot());
     let advice = advice_for_silent_copy(&plain(&server.name));
-    let task = task.map_err(|failure| Failure::Refused(format!("{}; {advice}", describe(&failure))))?;
+    let task =
+        task.map_err(|failure| Failure::Refused(format!("{}; {advice}", describe(&failure))))?;
     if task.answers_sip != Some(true) {
         return Err(Failure::Refused(advice));
     }
     switch::print_test_boot_result(&task);
-    Ok(Some(MOST_BOOT_TIME.min(LEAST_BOOT_TIME + 3 * Duration::from_millis(task.duration_ms))))
+    Ok(Some(MOST_BOOT_TIME.min(
+        LEAST_BOOT_TIME + 3 * Duration::from_millis(task.duration_ms),
+    )))
 }
 
 impl Switch<'_> {
@@ -174,20 +224,26 @@ impl Switch<'_> {
         let (files, changes) = self.source.compare(self.host, &self.server.name)?;
         let old = self.old();
         if let Some(port) = closed_port.filter(|port| files.state.listens_on(*port)) {
-            return Err(
-                anyhow!("{old} still listens for SIP on port {port}; stop that program yourself").into()
-            );
+            return Err(anyhow!(
+                "{old} still listens for SIP on port {port}; stop that program yourself"
+            )
+            .into());
         }
         if !files.has("/etc/passwd") {
             return Err(anyhow!("{old} lists no /etc/passwd, so it shows no whole system").into());
         }
         let lost = changes.lost_mounts.iter().map(|folder| {
-            plain(&format!("{folder} is no longer mounted on {old}; {}", advice_for_lost(folder)))
+            plain(&format!(
+                "{folder} is no longer mounted on {old}; {}",
+                advice_for_lost(folder)
+            ))
         });
         if !changes.lost_mounts.is_empty() {
             return Err(anyhow!(Vec::from_iter(lost).join(". ")).into());
         }
-        let (_, summary) = self.source.copy_files(self.host, &self.server.name, changes)?;
+        let (_, summary) = self
+            .source
+            .copy_files(self.host, &self.server.name, changes)?;
         say(&summary);
         Ok(())
     }
@@ -197,67 +253,104 @@ impl Switch<'_> {
     fn last_pass(&self) -> Result<Guard, String> {
         let Source { old, facts, .. } = &self.source;
         let waves = facts.units.stop_order(&facts.sip_processes()).waves;
-        let guard = Guard::start(old, facts, self.server, &waves).map_err(|error| error.to_string())?;
+        let guard =
+            Guard::start(old, facts, self.server, &waves).map_err(|error| error.to_string())?;
         let stopped = guard.await_stop(&is_interrupted);
         require_no_signal()?;
         stopped.map_err(|why| format!("{}: {why}", self.old()))?;
         say(&format!("stopped the services of {}", self.old()));
         let brought = self.bring_changes(facts.sip.map(|sip| sip.port()));
         require_no_signal()?;
-        brought.map(|()| guard).map_err(|failure| describe(&failure))
+        brought
+            .map(|()| guard)
+            .map_err(|failure| describe(&failure))
     }
 
     fn try_server(&self, boot_limit: Option<Duration>) -> Result<(), String> {
         say(&format!("{} waits, and {} starts", self.old(), self.name()));
         let start = format!("{}/start", resource_path("vps", &self.server.name));
         submit_empty(self.host, "POST", &start).map_err(|failure| describe(&failure))?;
-        await_trial_verdict(self.host, self.server, Trial::new(boot_limit, self.source.facts.default_route.is_some()))
+        await_trial_verdict(
+            self.host,
+            self.server,
+            Trial::new(boot_limit, self.source.facts.default_route.is_some()),
+        )
     }
 
     fn end_old_machine(&self, is_reachable: bool) -> Result<(), Failure> {
         let old = self.old();
         if let Ok(server) = placement::read_server(self.host, &self.server.name) {
             output::push("servers", &server);
-            say(&format!("{}, and has passed its health check", display::format_location(&server)));
+            say(&format!(
+                "{}, and has passed its health check",
+                display::format_location(&server)
+            ));
         }
         if is_reachable && self.source.old.order("off").is_ok() {
             return self.await_silence();
         }
         let address = shared_address(&self.source.facts, self.server);
         if address.is_some_and(|address| signal_switch_off(self.host, self.server, address)) {
-            say(&format!("{old} was told to switch off, and answers no more; keep it off"));
+            say(&format!(
+                "{old} was told to switch off, and answers no more; keep it off"
+            ));
             return Ok(());
         }
         let name = self.name();
         let advice = "power it off now, or it may return to the network";
-        Err(anyhow!("{name} serves, but {old} has not confirmed that it switches off; {advice}").into())
+        Err(
+            anyhow!("{name} serves, but {old} has not confirmed that it switches off; {advice}")
+                .into(),
+        )
     }
 
     fn await_silence(&self) -> Result<(), Failure> {
         let began = Instant::now();
         while self.source.old.look().is_some() {
             if began.elapsed() > MAX_MACHINE_TIME {
-                return Err(
-                    anyhow!("{} still answers a minute after it was told to switch off", self.old()).into()
-                );
+                return Err(anyhow!(
+                    "{} still answers a minute after it was told to switch off",
+                    self.old()
+                )
+                .into());
             }
             thread::sleep(POLL_INTERVAL);
         }
-        say(&format!("{} was told to switch off, and answers no more; keep it off", self.old()));
+        say(&format!(
+            "{} was told to switch off, and answers no more; keep it off",
+            self.old()
+        ));
         Ok(())
     }
 
     /// Stops the server, which makes the old machine return to service.
     fn roll_back(&self, why: &str, is_reachable: bool) -> Failure {
         let name = self.name();
-        say(&format!("{why}; so {name} stops, and {} returns", self.old()));
-        let form = PostServerStop { grace_seconds: Some(GRACE_SECONDS), ..PostServerStop::default() };
-        let stopped =
-            submit(self.host, "POST", &format!("{}/stop", resource_path("vps", &self.server.name)), &form)
-                .and_then(|()| display::wait_until_settled(self.host, &self.server.name));
+        say(&format!(
+            "{why}; so {name} stops, and {} returns",
+            self.old()
+        ));
+        let form = PostServerStop {
+            grace_seconds: Some(GRACE_SECONDS),
+            ..PostServerStop::default()
+        };
+        let stopped = submit(
+            self.host,
+            "POST",
+            &format!("{}/stop", resource_path("vps", &self.server.name)),
+            &form,
+        )
+        .and_then(|()| display::wait_until_settled(self.host, &self.server.name));
         if let Err(failure) = stopped {
-            let advice = format!("{} returns only after `palisade server stop {name}`", self.old());
-            return anyhow!("{why}. {name} could not be stopped: {}; {advice}", describe(&failure)).into();
+            let advice = format!(
+                "{} returns only after `palisade server stop {name}`",
+                self.old()
+            );
+            return anyhow!(
+                "{why}. {name} could not be stopped: {}; {advice}",
+                describe(&failure)
+            )
+            .into();
         }
         if is_reachable {
             // Ignore a failure here: `await_return` then tells the user what to do.
@@ -286,7 +379,11 @@ impl Switch<'_> {
             thread::sleep(POLL_INTERVAL);
         }
         let advice = format!("run `touch {GUARD_FOLDER}/back` on its console, or reboot it");
-        anyhow!("{why}. {} is stopped, and {old} was not seen to serve again; {advice}", self.name()).into()
+        anyhow!(
+            "{why}. {} is stopped, and {old} was not seen to serve again; {advice}",
+            self.name()
+        )
+        .into()
     }
 }
 
@@ -297,15 +394,20 @@ fn await_trial_verdict(host: &Host, server: &Server, mut trial: Trial) -> Result
     let mut booted_at = None;
     let mut has_asked_for_call = false;
     loop {
-        let finding = placement::read_server(host, &server.name).map_or(Finding::Absent, |server| Finding::of(&server));
-        if finding != Finding::Absent && booted_at.get_or_insert_with(Instant::now).elapsed() >= DETECTION_TIME
+        let finding = placement::read_server(host, &server.name)
+            .map_or(Finding::Absent, |server| Finding::of(&server));
+        if finding != Finding::Absent
+            && booted_at.get_or_insert_with(Instant::now).elapsed() >= DETECTION_TIME
         {
             require_no_signal()?;
         }
         match trial.see(finding, began.elapsed()) {
             Some(Ok(())) if !is_interrupted() => return Ok(()),
             Some(Err(missing)) => {
-                return Err(format!("{} s after its start, {name} {missing}", began.elapsed().as_secs()));
+                return Err(format!(
+                    "{} s after its start, {name} {missing}",
+                    began.elapsed().as_secs()
+                ));
             }
             Some(Ok(())) | None => {}
         }
@@ -321,14 +423,21 @@ fn await_trial_verdict(host: &Host, server: &Server, mut trial: Trial) -> Result
 /// Makes the server signal the guard to power the old machine off. Returns whether the machine was
 /// seen to do so.
 fn signal_switch_off(host: &Host, server: &Server, address: IpAddr) -> bool {
-    exec::run_script(host, &server.name, &Secrets::of(server).switch_off_script(address)).is_ok()
+    exec::run_script(
+        host,
+        &server.name,
+        &Secrets::of(server).switch_off_script(address),
+    )
+    .is_ok()
 }
 
 /// Installs signal handlers: the first signal rolls the switch back, and only a second one ends the
 /// command.
 fn listen_for_signals() -> Result<(), Failure> {
     let listen = || {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
         let _inside = runtime.enter();
         let mut interrupt = signal(SignalKind::interrupt())?;
         let mut terminate = signal(SignalKind::terminate())?;
@@ -359,11 +468,19 @@ fn is_interrupted() -> bool {
 }
 
 fn require_no_signal() -> Result<(), String> {
-    if is_interrupted() { Err("the switch was interrupted".to_owned()) } else { Ok(()) }
+    if is_interrupted() {
+        Err("the switch was interrupted".to_owned())
+    } else {
+        Ok(())
+    }
 }
 
 fn describe(failure: &Failure) -> String {
-    if let Failure::Failed(error) = failure { format!("{error:#}") } else { failure.to_string() }
+    if let Failure::Failed(error) = failure {
+        format!("{error:#}")
+    } else {
+        failure.to_string()
+    }
 }
 
 /// Prints a line. Unlike `println!`, it does not abort the switch if standard output is closed.

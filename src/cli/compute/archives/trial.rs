@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use api_types::compute::{Reach, ServerState, Server};
+use api_types::compute::{Reach, Server, ServerState};
 
 /// How long the start may take. The old machine waits longer for the server to appear.
 pub(super) const START_LIMIT: Duration = Duration::from_secs(30);
@@ -30,8 +30,12 @@ pub(super) enum Finding {
 
 impl Finding {
     pub(super) fn of(server: &Server) -> Self {
-        let is_up =
-            [ServerState::Starting, ServerState::Running, ServerState::NotAnswering].contains(&server.state);
+        let is_up = [
+            ServerState::Starting,
+            ServerState::Running,
+            ServerState::NotAnswering,
+        ]
+        .contains(&server.state);
         match &server.service.reach {
             _ if !server.booted => Self::Absent,
             _ if !is_up => Self::Down,
@@ -55,11 +59,20 @@ pub(super) struct Trial {
 
 impl Trial {
     pub(super) const fn new(boot_limit: Option<Duration>, needs_gateway: bool) -> Self {
-        Self { boot_limit, needs_gateway, has_booted: false, finding: (Finding::Absent, Duration::ZERO) }
+        Self {
+            boot_limit,
+            needs_gateway,
+            has_booted: false,
+            finding: (Finding::Absent, Duration::ZERO),
+        }
     }
 
     /// Records the latest finding, and returns the verdict once there is one.
-    pub(super) fn see(&mut self, finding: Finding, waited: Duration) -> Option<Result<(), &'static str>> {
+    pub(super) fn see(
+        &mut self,
+        finding: Finding,
+        waited: Duration,
+    ) -> Option<Result<(), &'static str>> {
         if self.finding.0 != finding {
             self.finding = (finding, waited);
         }
@@ -68,11 +81,18 @@ impl Trial {
         let (missing, limit) = match (finding, self.boot_limit) {
             (Finding::Reached, _) => return Some(Ok(())),
             (Finding::NoGateway, _) if !self.needs_gateway => return Some(Ok(())),
-            (Finding::Silent | Finding::Nearby, None) if lasted >= STEADY_RUN => return Some(Ok(())),
+            (Finding::Silent | Finding::Nearby, None) if lasted >= STEADY_RUN => {
+                return Some(Ok(()));
+            }
             (Finding::Absent, _) if !self.has_booted => ("has not started", START_LIMIT),
-            (Finding::Absent | Finding::Down, _) => ("does not keep running on the network", MAX_TIME_OFF_NETWORK),
+            (Finding::Absent | Finding::Down, _) => {
+                ("does not keep running on the network", MAX_TIME_OFF_NETWORK)
+            }
             (Finding::NoGateway, _) => ("does not reach its gateway", MAX_TIME_OFF_NETWORK),
-            (Finding::Nearby, _) => ("answers no SIP from outside its subnet, and no phone", PHONE_WAIT),
+            (Finding::Nearby, _) => (
+                "answers no SIP from outside its subnet, and no phone",
+                PHONE_WAIT,
+            ),
             (Finding::Silent, limit) => ("fails its health check", limit.unwrap_or(LIMIT)),
         };
         (limit <= lasted || waited >= LIMIT).then_some(Err(missing))
@@ -88,19 +108,37 @@ mod tests {
 
     #[test]
     fn only_an_answer_from_outside_or_to_a_phone_passes() {
-        let after_boot =
-            |last| verdict(Trial::new(BOOT_LIMIT, true), |second| if second < 10 { Silent } else { last });
+        let after_boot = |last| {
+            verdict(Trial::new(BOOT_LIMIT, true), |second| {
+                if second < 10 { Silent } else { last }
+            })
+        };
         assert_eq!(after_boot(Reached), (10, Ok(())));
         assert_eq!(after_boot(Silent), (50, Err("fails its health check")));
-        assert_eq!(after_boot(NoGateway), (30, Err("does not reach its gateway")));
-        assert_eq!(after_boot(Nearby), (70, Err("answers no SIP from outside its subnet, and no phone")));
+        assert_eq!(
+            after_boot(NoGateway),
+            (30, Err("does not reach its gateway"))
+        );
+        assert_eq!(
+            after_boot(Nearby),
+            (
+                70,
+                Err("answers no SIP from outside its subnet, and no phone")
+            )
+        );
         assert_eq!(after_boot(Down), after_boot(Absent));
-        assert_eq!(verdict(Trial::new(BOOT_LIMIT, true), |_| Absent), (30, Err("has not started")));
+        assert_eq!(
+            verdict(Trial::new(BOOT_LIMIT, true), |_| Absent),
+            (30, Err("has not started"))
+        );
     }
 
     #[test]
     fn a_server_needs_no_more_than_its_machine_had() {
-        assert_eq!(verdict(Trial::new(BOOT_LIMIT, false), |_| NoGateway), (0, Ok(())));
+        assert_eq!(
+            verdict(Trial::new(BOOT_LIMIT, false), |_| NoGateway),
+            (0, Ok(()))
+        );
         assert_eq!(verdict(Trial::new(None, true), |_| Silent), (5, Ok(())));
         assert!(verdict(Trial::new(None, true), |_| Down).1.is_err());
     }
@@ -114,8 +152,16 @@ mod tests {
         assert!(START_LIMIT + Duration::from_secs(10) < START_TIME);
     }
 
-    fn verdict(mut trial: Trial, found: impl Fn(u64) -> Finding) -> (u64, Result<(), &'static str>) {
-        let look = |second| Some((second, trial.see(found(second), Duration::from_secs(second))?));
+    fn verdict(
+        mut trial: Trial,
+        found: impl Fn(u64) -> Finding,
+    ) -> (u64, Result<(), &'static str>) {
+        let look = |second| {
+            Some((
+                second,
+                trial.see(found(second), Duration::from_secs(second))?,
+            ))
+        };
         (0..1_000).find_map(look).unwrap()
     }
 }

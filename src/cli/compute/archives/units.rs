@@ -11,7 +11,15 @@ const KEPT: &str = "ssh sshd dropbear dbus dbus-broker polkit getty serial-getty
 /// The name prefixes of further units that keep running.
 const KEPT_FAMILIES: [&str; 4] = ["systemd-", "sshd-", "sssd-", "lvm2-"];
 /// The database units. They are stopped last, since other units seldom declare that they need them.
-const DATABASES: [&str; 7] = ["mariadb", "mysql", "mysqld", "postgresql", "redis", "redis-server", "mongod"];
+const DATABASES: [&str; 7] = [
+    "mariadb",
+    "mysql",
+    "mysqld",
+    "postgresql",
+    "redis",
+    "redis-server",
+    "mongod",
+];
 /// The units that can stop and start a PBX even if it was restarted by hand, and so runs in a login
 /// session.
 const PBX_UNITS: [&str; 2] = ["freepbx.service", "asterisk.service"];
@@ -65,7 +73,9 @@ impl Units {
         if self.units.is_empty() {
             self.units.push(Unit::default());
         }
-        let Some(unit) = self.units.last_mut() else { return };
+        let Some(unit) = self.units.last_mut() else {
+            return;
+        };
         match first.split_once('=') {
             Some(("Id", name)) => unit.name = name.to_owned(),
             Some(("ActiveState", state)) => unit.is_active = state == "active",
@@ -81,7 +91,10 @@ impl Units {
     fn read_group(&mut self, line: &str) -> Option<()> {
         let process = line.split('/').nth(2)?.parse().ok()?;
         let path = line.splitn(4, ':').nth(3)?;
-        self.groups.entry(process).or_default().extend(path.split('/').map(str::to_owned));
+        self.groups
+            .entry(process)
+            .or_default()
+            .extend(path.split('/').map(str::to_owned));
         Some(())
     }
 
@@ -90,17 +103,23 @@ impl Units {
     }
 
     pub(super) fn is_active(&self, name: &str) -> bool {
-        self.units.iter().any(|unit| unit.name == name && unit.is_active)
+        self.units
+            .iter()
+            .any(|unit| unit.name == name && unit.is_active)
     }
 
     /// The scopes with processes, without login sessions. systemd could not start one again.
     pub(super) fn scopes(&self) -> BTreeSet<&str> {
         let outermost = self.groups.values().filter_map(|parts| {
-            if self.unit_in(parts).is_some() { return None; }
+            if self.unit_in(parts).is_some() {
+                return None;
+            }
             parts.iter().rfind(|part| part.ends_with(".scope"))
         });
         let names = outermost.map(String::as_str);
-        names.filter(|name| *name != "init.scope" && !name.starts_with("session-")).collect()
+        names
+            .filter(|name| *name != "init.scope" && !name.starts_with("session-"))
+            .collect()
     }
 
     fn unit_in(&self, group: &[String]) -> Option<&Unit> {
@@ -116,7 +135,9 @@ impl Units {
     fn services(&self) -> BTreeSet<&str> {
         let mut names = BTreeSet::new();
         for group in self.groups.values() {
-            let Some(unit) = self.unit_in(group).filter(|unit| unit.may_stop()) else { continue };
+            let Some(unit) = self.unit_in(group).filter(|unit| unit.may_stop()) else {
+                continue;
+            };
             // A user's manager counts only if it runs a service of that user.
             let is_users_service =
                 |part: &String| part.ends_with(".service") && *part != unit.name && !is_kept(part);
@@ -125,7 +146,11 @@ impl Units {
             }
         }
         names.remove(format!("user@{}.service", self.login_user).as_str());
-        for unit in self.kept_processes.iter().filter_map(|process| self.unit_of(*process)) {
+        for unit in self
+            .kept_processes
+            .iter()
+            .filter_map(|process| self.unit_of(*process))
+        {
             names.remove(unit.name.as_str());
         }
         names
@@ -146,13 +171,19 @@ impl Units {
             }
         }
         services.extend(&telephone);
-        let needs = BTreeMap::from_iter(services.iter().map(|name| (*name, self.needed_by(name, &services))));
+        let needs = BTreeMap::from_iter(
+            services
+                .iter()
+                .map(|name| (*name, self.needed_by(name, &services))),
+        );
         let is_database = |name: &str| DATABASES.contains(&stem(name));
         let wave_of = |name: &str, needed: &BTreeSet<&str>| {
             if telephone.contains(name) || !needed.is_disjoint(&telephone) {
                 1
             } else if is_database(name)
-                || needs.iter().any(|(user, its)| is_database(user) && its.contains(name))
+                || needs
+                    .iter()
+                    .any(|(user, its)| is_database(user) && its.contains(name))
             {
                 3
             } else {
@@ -161,14 +192,26 @@ impl Units {
         };
         let mut sorted = Vec::from_iter(&needs);
         sorted.sort_by_key(|(_, needed)| std::cmp::Reverse(needed.len()));
-        let is_trigger = |unit: &&Unit| unit.is_active && unit.may_stop() && !unit.name.ends_with(".service");
-        let mut waves = vec![self.units.iter().filter(is_trigger).map(|unit| unit.name.clone()).collect()];
+        let is_trigger =
+            |unit: &&Unit| unit.is_active && unit.may_stop() && !unit.name.ends_with(".service");
+        let mut waves = vec![
+            self.units
+                .iter()
+                .filter(is_trigger)
+                .map(|unit| unit.name.clone())
+                .collect(),
+        ];
         for wave in 1..=3 {
-            let members = sorted.iter().filter(|(name, needed)| wave_of(name, needed) == wave);
+            let members = sorted
+                .iter()
+                .filter(|(name, needed)| wave_of(name, needed) == wave);
             waves.push(Vec::from_iter(members.map(|(name, _)| (**name).to_owned())));
         }
         waves.retain(|wave| !wave.is_empty());
-        StopOrder { waves, loose_processes }
+        StopOrder {
+            waves,
+            loose_processes,
+        }
     }
 
     /// The units in `among` that start before the unit `name`, directly or through other units.
@@ -176,8 +219,16 @@ impl Units {
         let mut found = BTreeSet::new();
         let mut open = vec![name];
         while let Some(next) = open.pop() {
-            let earlier = self.units.iter().filter(|unit| unit.name == next).flat_map(|unit| &unit.after);
-            open.extend(earlier.map(String::as_str).filter(|name| found.insert(*name)));
+            let earlier = self
+                .units
+                .iter()
+                .filter(|unit| unit.name == next)
+                .flat_map(|unit| &unit.after);
+            open.extend(
+                earlier
+                    .map(String::as_str)
+                    .filter(|name| found.insert(*name)),
+            );
         }
         found.retain(|name| among.contains(name));
         found
@@ -223,10 +274,20 @@ mod tests {
     #[test]
     fn every_unit_with_processes_stops_before_those_that_it_needs() {
         let order = units(&FREEPBX, "").stop_order(&[20].into());
-        let waves = Vec::from_iter(order.waves.iter().map(|wave| wave.join(" ").replace(".service", "")));
+        let waves = Vec::from_iter(
+            order
+                .waves
+                .iter()
+                .map(|wave| wave.join(" ").replace(".service", "")),
+        );
         assert_eq!(
             waves,
-            ["phpsessionclean.timer", "wallboard freepbx", "fail2ban apache2 sshguard", "mariadb rsyslog"]
+            [
+                "phpsessionclean.timer",
+                "wallboard freepbx",
+                "fail2ban apache2 sshguard",
+                "mariadb rsyslog"
+            ]
         );
         assert!(order.loose_processes.is_empty());
     }
@@ -236,29 +297,44 @@ mod tests {
         let session = "process /proc/30/cgroup:0::/user.slice/user-0.slice/session-4.scope";
         let with_unit = units(&[("freepbx.service", "", None)], session).stop_order(&[30].into());
         assert_eq!(with_unit.waves, [["freepbx.service"]]);
-        assert_eq!(units(&[], session).stop_order(&[30].into()).loose_processes, [30]);
+        assert_eq!(
+            units(&[], session).stop_order(&[30].into()).loose_processes,
+            [30]
+        );
     }
 
     #[test]
     fn the_way_in_and_an_idle_manager_of_a_user_run_on() {
-        let list =
-            [("tunnel.service", "", Some(9)), ("user@7.service", "", None), ("user@8.service", "", None)];
+        let list = [
+            ("tunnel.service", "", Some(9)),
+            ("user@7.service", "", None),
+            ("user@8.service", "", None),
+        ];
         let more = "login 9 0\nprocess /proc/10/cgroup:0::/user.slice/user@7.service/init.scope\n\
                     process /proc/11/cgroup:1:name=systemd:/user.slice/user@8.service/app.slice/dialer.service\n\
                     process /proc/12/cgroup:0::/system.slice/run-1.scope";
         let units = units(&list, more);
-        assert_eq!(units.stop_order(&BTreeSet::new()).waves, [["user@8.service"]]);
+        assert_eq!(
+            units.stop_order(&BTreeSet::new()).waves,
+            [["user@8.service"]]
+        );
         assert_eq!(units.scopes(), ["run-1.scope"].into());
     }
 
     fn units(list: &[(&str, &str, Option<u32>)], more: &str) -> Units {
         let mut text = more.to_owned();
         for (name, after, process) in list {
-            text.push_str(&format!("\nunit After={after}\nunit Id={name}\nunit ActiveState=active\nunit"));
-            text.extend(process.map(|id| format!("\nprocess /proc/{id}/cgroup:0::/system.slice/{name}")));
+            text.push_str(&format!(
+                "\nunit After={after}\nunit Id={name}\nunit ActiveState=active\nunit"
+            ));
+            text.extend(
+                process.map(|id| format!("\nprocess /proc/{id}/cgroup:0::/system.slice/{name}")),
+            );
         }
         let mut units = Units::default();
-        for line in text.lines() { units.read(&Vec::from_iter(line.split_whitespace())); }
+        for line in text.lines() {
+            units.read(&Vec::from_iter(line.split_whitespace()));
+        }
         units
     }
 }

@@ -1,6 +1,9 @@
 //! Shows the SIP messages of a call or an account: as a ladder diagram, live, or in a capture file.
 
-#![expect(clippy::disallowed_methods, reason = "the command line is a shell: it writes a file, and waits")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the command line is a shell: it writes a file, and waits"
+)]
 
 use std::fs::OpenOptions;
 use std::io::Write;
@@ -13,9 +16,9 @@ use api_types::compute::{AudioStream, CallLeg, CallRecord, CallState, CallTrace,
 use clap::Args;
 
 use super::{Scope, mos_cell, print_gaps};
-use crate::requests::{block_on, checked, get};
 use crate::compute::{format_time, query_string};
 use crate::print::{counted, or_dash, plain};
+use crate::requests::{block_on, checked, get};
 use crate::table::Table;
 use crate::{Failure, Format, Host, output};
 
@@ -26,7 +29,17 @@ const OVERLAP_MICROS: u64 = 10_000_000;
 const RUNG: usize = 34;
 
 const STREAM_TABLE: Table<AudioStream, 9> = Table {
-    headings: ["AUDIO FROM", "TO", "CODEC", "PACKETS", "LOST", "LATE", "JITTER", "MOS", "WORST 10 S"],
+    headings: [
+        "AUDIO FROM",
+        "TO",
+        "CODEC",
+        "PACKETS",
+        "LOST",
+        "LATE",
+        "JITTER",
+        "MOS",
+        "WORST 10 S",
+    ],
     row: |stream| {
         [
             plain(&stream.source),
@@ -44,18 +57,40 @@ const STREAM_TABLE: Table<AudioStream, 9> = Table {
 };
 
 const LEG_TABLE: Table<CallLeg, 6> = Table {
-    headings: ["LEG", "ADDRESS", "OUTCOME", "SECONDS", "AUDIO FROM IT", "AUDIO TO IT"],
+    headings: [
+        "LEG",
+        "ADDRESS",
+        "OUTCOME",
+        "SECONDS",
+        "AUDIO FROM IT",
+        "AUDIO TO IT",
+    ],
     row: |leg| {
-        let status = leg.status.filter(|status| *status >= 300).map(|status| format!(" {status}"));
+        let status = leg
+            .status
+            .filter(|status| *status >= 300)
+            .map(|status| format!(" {status}"));
         let audio = |is_inbound| {
-            let stretches = leg.timeline.iter().filter(|stretch| stretch.inbound == is_inbound);
-            let told = Vec::from_iter(
-                stretches.map(|stretch| format!("{}-{} {}", stretch.from_second, stretch.until_second, stretch.state)),
-            );
-            plain(&or_dash(Some(told.join(", ")).filter(|told| !told.is_empty())))
+            let stretches = leg
+                .timeline
+                .iter()
+                .filter(|stretch| stretch.inbound == is_inbound);
+            let told = Vec::from_iter(stretches.map(|stretch| {
+                format!(
+                    "{}-{} {}",
+                    stretch.from_second, stretch.until_second, stretch.state
+                )
+            }));
+            plain(&or_dash(
+                Some(told.join(", ")).filter(|told| !told.is_empty()),
+            ))
         };
         [
-            plain(&format!("{} {}", if leg.inbound { "from" } else { "to" }, leg.account)),
+            plain(&format!(
+                "{} {}",
+                if leg.inbound { "from" } else { "to" },
+                leg.account
+            )),
             plain(&leg.address),
             plain(&or_dash(leg.outcome.as_ref())) + &status.unwrap_or_default(),
             leg.seconds.to_string(),
@@ -70,7 +105,12 @@ const LEG_TABLE: Table<CallLeg, 6> = Table {
 #[group(skip)]
 pub struct TraceOptions {
     /// The call's id, or the Call-ID of one of its legs
-    #[arg(long, value_name = "ID", required_unless_present = "account", conflicts_with = "account")]
+    #[arg(
+        long,
+        value_name = "ID",
+        required_unless_present = "account",
+        conflicts_with = "account"
+    )]
     call: Option<String>,
     /// The account whose registrations and calls are shown
     #[arg(long)]
@@ -91,18 +131,24 @@ pub struct TraceOptions {
 
 pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Result<(), Failure> {
     let (host, system) = scope;
-    let query =
-        query_string(&[system, ("call", options.call.as_deref()), ("account", options.account.as_deref())]);
+    let query = query_string(&[
+        system,
+        ("call", options.call.as_deref()),
+        ("account", options.account.as_deref()),
+    ]);
     let is_text = options.format == Format::Text;
     let mut last = None::<CallTrace>;
     let mut ladder = Ladder::default();
     let mut after = 0;
     let call = loop {
         let trace: CallTrace = get(host, &format!("/calls/trace?{query}&after={after}"))?;
-        let new = Vec::from_iter(
-            trace.messages.iter().filter(|message| last.as_ref().is_none_or(|last| !last.messages.contains(message))),
-        );
-        if let Some(path) = &options.pcap && (last.is_none() || !new.is_empty()) {
+        let new = Vec::from_iter(trace.messages.iter().filter(|message| {
+            last.as_ref()
+                .is_none_or(|last| !last.messages.contains(message))
+        }));
+        if let Some(path) = &options.pcap
+            && (last.is_none() || !new.is_empty())
+        {
             save(host, &query, path)?;
         }
         if last.as_ref().is_none_or(|last| last.gaps != trace.gaps) {
@@ -112,7 +158,9 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
             eprintln!("earlier messages are left out");
         }
         if is_text {
-            for message in new.iter() { ladder.print(message, &trace, options.full); }
+            for message in new.iter() {
+                ladder.print(message, &trace, options.full);
+            }
         } else {
             output::list(&new);
         }
@@ -123,22 +171,34 @@ pub(in crate::compute) fn trace(scope: Scope<'_>, options: &TraceOptions) -> Res
         if !options.follow || (has_ended && new.is_empty()) {
             break trace.call;
         }
-        after = trace.messages.last().map_or(after, |newest| newest.micros.saturating_sub(OVERLAP_MICROS));
+        after = trace
+            .messages
+            .last()
+            .map_or(after, |newest| newest.micros.saturating_sub(OVERLAP_MICROS));
         last = Some(trace);
         std::thread::sleep(ASK_EVERY);
     };
     if is_text && ladder.day.is_empty() {
         println!("no message was found");
     }
-    if is_text && let Some(call) = &call { print_call(call); }
+    if is_text && let Some(call) = &call {
+        print_call(call);
+    }
     Ok(())
 }
 
 fn save(host: &Host, query: &str, path: &Path) -> Result<(), Failure> {
     let client = host.client()?;
     let mut bytes = Vec::new();
-    checked(block_on(client.fetch_file(&format!("/calls/capture?{query}"), &mut bytes))?)?;
-    let file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path);
+    checked(block_on(
+        client.fetch_file(&format!("/calls/capture?{query}"), &mut bytes),
+    )?)?;
+    let file = OpenOptions::new()
+        .write(true)
+        .create(true)
+        .truncate(true)
+        .mode(0o600)
+        .open(path);
     Ok(file
         .and_then(|mut file| file.write_all(&bytes))
         .with_context(|| format!("write {}", path.display()))?)
@@ -166,17 +226,28 @@ impl Ladder {
             });
             nearest.is_some_and(|leg| !leg.inbound)
         };
-        let first_of =
-            |is_right| [message].into_iter().chain(&trace.messages).find(|traced_message| side(traced_message) == is_right);
+        let first_of = |is_right| {
+            [message]
+                .into_iter()
+                .chain(&trace.messages)
+                .find(|traced_message| side(traced_message) == is_right)
+        };
         let is_right = side(message);
         let day = message.at.0.get(..10).unwrap_or_default();
         if self.day != day || self.peers.get(usize::from(is_right)) != Some(peer(message)) {
-            self.peers =
-                [false, true].map(|is_right| first_of(is_right).map(peer).cloned().unwrap_or_default());
+            self.peers = [false, true]
+                .map(|is_right| first_of(is_right).map(peer).cloned().unwrap_or_default());
             day.clone_into(&mut self.day);
             let [left, right] = &self.peers;
-            let system = if message.inbound { &message.destination } else { &message.source };
-            println!("{}", plain(format!("{day:<14}{left:<RUNG$} {system:<RUNG$} {right}").trim_end()));
+            let system = if message.inbound {
+                &message.destination
+            } else {
+                &message.source
+            };
+            println!(
+                "{}",
+                plain(format!("{day:<14}{left:<RUNG$} {system:<RUNG$} {right}").trim_end())
+            );
         }
         let label = format!(" {:.1$} ", plain(&message.label), RUNG - 5);
         let arrow = if message.inbound == is_right {
@@ -190,12 +261,20 @@ impl Ladder {
             (false, true) => println!("{time:<14}|{arrow}|"),
             (false, false) => println!("{time:<14}|{arrow}|{:RUNG$}|", ""),
         }
-        if is_full { for line in message.text.lines() { println!("    {}", plain(line)); } }
+        if is_full {
+            for line in message.text.lines() {
+                println!("    {}", plain(line));
+            }
+        }
     }
 }
 
 const fn peer(message: &TracedMessage) -> &String {
-    if message.inbound { &message.source } else { &message.destination }
+    if message.inbound {
+        &message.source
+    } else {
+        &message.destination
+    }
 }
 
 fn print_call(call: &CallRecord) {
@@ -217,11 +296,20 @@ fn print_call(call: &CallRecord) {
             call.state
         ))
     );
-    let lacks_delay = !streams.is_empty() && call.legs.iter().all(|leg| leg.round_trip_ms.is_none());
+    let lacks_delay =
+        !streams.is_empty() && call.legs.iter().all(|leg| leg.round_trip_ms.is_none());
     let notes = [
         (!call.detail.is_empty(), call.detail.as_str()),
-        (call.joined_by_guess, "The legs are joined by a guess, from their times and numbers."),
-        (lacks_delay, "The MOS is the listening quality, since no round trip is known."),
+        (
+            call.joined_by_guess,
+            "The legs are joined by a guess, from their times and numbers.",
+        ),
+        (
+            lacks_delay,
+            "The MOS is the listening quality, since no round trip is known.",
+        ),
     ];
-    for (_, note) in notes.iter().filter(|(applies, _)| *applies) { println!("{}", plain(note)); }
+    for (_, note) in notes.iter().filter(|(applies, _)| *applies) {
+        println!("{}", plain(note));
+    }
 }

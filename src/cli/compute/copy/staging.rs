@@ -18,7 +18,8 @@ const HOLE_BYTES: usize = 64 << 10;
 /// Refuses a destination whose path leads through a link that an earlier copy has brought.
 pub(crate) fn refuse_copied_link(typed: &Path) -> io::Result<()> {
     let is_copied = |path: &&Path| {
-        fs::symlink_metadata(path).is_ok_and(|found| found.is_symlink() && found.mtime() == COPIED_LINK_TIME)
+        fs::symlink_metadata(path)
+            .is_ok_and(|found| found.is_symlink() && found.mtime() == COPIED_LINK_TIME)
     };
     // Normalise the path, since a trailing slash would follow a link.
     let path = PathBuf::from_iter(std::path::absolute(typed)?.components());
@@ -43,20 +44,37 @@ impl Staging {
         let destination = match guest_path.file_name() {
             // Version 0.1.0 did not mark its links.
             _ if typed.is_symlink() && typed.is_file() => {
-                return Err(io::Error::other("it is a link; remove it, or name the file that it leads to"));
+                return Err(io::Error::other(
+                    "it is a link; remove it, or name the file that it leads to",
+                ));
             }
             _ if !typed.is_dir() => std::path::absolute(typed)?,
-            _ if guest_path.as_os_str().as_encoded_bytes().ends_with(b"/.") => fs::canonicalize(typed)?,
+            _ if guest_path.as_os_str().as_encoded_bytes().ends_with(b"/.") => {
+                fs::canonicalize(typed)?
+            }
             Some(name) => typed.join(name),
-            None => return Err(io::Error::other("it exists; name a new folder for this copy")),
+            None => {
+                return Err(io::Error::other(
+                    "it exists; name a new folder for this copy",
+                ));
+            }
         };
         if fs::metadata(&destination).is_ok_and(|found| !found.is_dir() && !found.is_file()) {
-            return Err(io::Error::other("it is no file and no folder; write - for standard output"));
+            return Err(io::Error::other(
+                "it is no file and no folder; write - for standard output",
+            ));
         }
         let name = format!(".palisade-cp-{}", std::process::id());
-        let folder = if typed.is_dir() { typed.join(name) } else { destination.with_file_name(name) };
+        let folder = if typed.is_dir() {
+            typed.join(name)
+        } else {
+            destination.with_file_name(name)
+        };
         DirBuilder::new().mode(0o700).create(&folder)?;
-        Ok(Self { folder, destination })
+        Ok(Self {
+            folder,
+            destination,
+        })
     }
 
     /// Unpacks files, folders and links. They belong to the caller, and have no set-id bits.
@@ -81,8 +99,14 @@ impl Staging {
 
     /// Marks the links, and gives the files their holes again.
     fn finish_entries(&self) -> io::Result<()> {
-        let time = Timespec { tv_sec: COPIED_LINK_TIME, tv_nsec: 0 };
-        let times = Timestamps { last_access: time, last_modification: time };
+        let time = Timespec {
+            tv_sec: COPIED_LINK_TIME,
+            tv_nsec: 0,
+        };
+        let times = Timestamps {
+            last_access: time,
+            last_modification: time,
+        };
         let mut folders = vec![self.folder.clone()];
         while let Some(folder) = folders.pop() {
             for entry in fs::read_dir(folder)? {
@@ -102,7 +126,9 @@ impl Staging {
     /// Gives the caller all rights to a folder that was just unpacked, so that it can be filled,
     /// and removed after a failure.
     fn make_writable(&self, name: &Path) -> io::Result<()> {
-        let Ok(path) = fs::canonicalize(self.folder.join(name)) else { return Ok(()) };
+        let Ok(path) = fs::canonicalize(self.folder.join(name)) else {
+            return Ok(());
+        };
         if !path.starts_with(fs::canonicalize(&self.folder)?) {
             return Ok(());
         }
@@ -114,9 +140,16 @@ impl Staging {
 
     /// Moves the archive's top entry to the destination.
     pub(super) fn commit(&self) -> io::Result<()> {
-        let tops: Vec<_> = fs::read_dir(&self.folder)?.take(2).collect::<Result<_, _>>()?;
-        let ([top], true) = (tops.as_slice(), tops.iter().all(|top| !top.path().is_symlink())) else {
-            return Err(io::Error::other("the server has sent no single file or folder"));
+        let tops: Vec<_> = fs::read_dir(&self.folder)?
+            .take(2)
+            .collect::<Result<_, _>>()?;
+        let ([top], true) = (
+            tops.as_slice(),
+            tops.iter().all(|top| !top.path().is_symlink()),
+        ) else {
+            return Err(io::Error::other(
+                "the server has sent no single file or folder",
+            ));
         };
         let is_folder = |path: &Path| fs::symlink_metadata(path).is_ok_and(|found| found.is_dir());
         // Folders that exist are merged. A link is replaced, and never followed.
@@ -145,7 +178,12 @@ fn punch_holes(path: &Path) -> io::Result<()> {
     for number in 0..found.len() / step {
         file.read_exact(&mut block)?;
         if block == zeros {
-            fallocate(&file, FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE, number * step, step)?;
+            fallocate(
+                &file,
+                FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE,
+                number * step,
+                step,
+            )?;
         }
     }
     file.set_modified(found.modified()?)
@@ -185,24 +223,59 @@ mod tests {
         fs::create_dir_all(here.join("other")).unwrap();
         let copy = |entries: &[_]| {
             let staging = Staging::beside(&here, Path::new("/etc/conf")).unwrap();
-            staging.unpack(archive(entries).as_slice()).and_then(|()| staging.commit())
+            staging
+                .unpack(archive(entries).as_slice())
+                .and_then(|()| staging.commit())
         };
         let top = (EntryType::Directory, "named-by-guest", "");
         let other = here.join("other");
-        let link = (EntryType::Symlink, "named-by-guest/out", other.to_str().unwrap());
+        let link = (
+            EntryType::Symlink,
+            "named-by-guest/out",
+            other.to_str().unwrap(),
+        );
         let through_link = (EntryType::Regular, "named-by-guest/out/x", "1");
         assert!(copy(&[top, link, through_link]).is_err());
         assert!(!here.join("conf").exists());
-        copy(&[top, link, (EntryType::Regular, "../up", "1"), (EntryType::Regular, "named-by-guest/a", "2")])
-            .unwrap();
-        assert!(copy(&[top, through_link]).is_err(), "the link of the first copy is not followed");
+        copy(&[
+            top,
+            link,
+            (EntryType::Regular, "../up", "1"),
+            (EntryType::Regular, "named-by-guest/a", "2"),
+        ])
+        .unwrap();
+        assert!(
+            copy(&[top, through_link]).is_err(),
+            "the link of the first copy is not followed"
+        );
         for later in ["conf/out", "conf/out/", "conf/out/x"] {
-            let refused = Staging::beside(&here.join(later), Path::new("/etc/x")).err().unwrap();
-            assert!(refused.to_string().contains("copied out of a server"), "{later}: {refused}");
+            let refused = Staging::beside(&here.join(later), Path::new("/etc/x"))
+                .err()
+                .unwrap();
+            assert!(
+                refused.to_string().contains("copied out of a server"),
+                "{later}: {refused}"
+            );
         }
-        assert!(copy(&[(EntryType::Symlink, "top", other.to_str().unwrap())]).is_err(), "a link is no copy");
-        assert_eq!(fs::metadata(here.join("conf/a")).unwrap().permissions().mode() & 0o7777, 0o555);
-        assert_eq!([fs::read_dir(&other).unwrap().count(), fs::read_dir(&here).unwrap().count()], [0, 2]);
+        assert!(
+            copy(&[(EntryType::Symlink, "top", other.to_str().unwrap())]).is_err(),
+            "a link is no copy"
+        );
+        assert_eq!(
+            fs::metadata(here.join("conf/a"))
+                .unwrap()
+                .permissions()
+                .mode()
+                & 0o7777,
+            0o555
+        );
+        assert_eq!(
+            [
+                fs::read_dir(&other).unwrap().count(),
+                fs::read_dir(&here).unwrap().count()
+            ],
+            [0, 2]
+        );
         fs::remove_dir_all(here).unwrap();
     }
 }

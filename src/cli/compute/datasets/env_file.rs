@@ -8,8 +8,12 @@ use crate::print::plain;
 use crate::{Failure, secret};
 
 pub(crate) fn read(path: &Path) -> Result<BTreeMap<String, String>, Failure> {
-    let unusable =
-        |why: String| Failure::Usage(format!("read '{}': {why}", plain(&path.display().to_string())));
+    let unusable = |why: String| {
+        Failure::Usage(format!(
+            "read '{}': {why}",
+            plain(&path.display().to_string())
+        ))
+    };
     let text = config::text_file::read(path).map_err(|error| unusable(error.to_string()))?;
     secret::warn_if_readable_by_others(path);
     parse(&text).map_err(unusable)
@@ -35,12 +39,20 @@ fn parse(text: &str) -> Result<BTreeMap<String, String>, String> {
 }
 
 fn variable(line: &str) -> Option<(String, String)> {
-    let (name, value) = line.strip_prefix("export ").unwrap_or(line).split_once('=')?;
+    let (name, value) = line
+        .strip_prefix("export ")
+        .unwrap_or(line)
+        .split_once('=')?;
     let name = name.trim();
     let value = value.trim();
     let is_name = name.starts_with(|first: char| first.is_ascii_uppercase())
-        && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_');
-    let value = match ['"', '\''].into_iter().find_map(|quote| Some((quote, value.strip_prefix(quote)?))) {
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit() || byte == b'_');
+    let value = match ['"', '\'']
+        .into_iter()
+        .find_map(|quote| Some((quote, value.strip_prefix(quote)?)))
+    {
         Some((quote, rest)) => {
             let (inside, after) = rest.split_once(quote)?;
             (after.is_empty() || after.trim_start().starts_with('#')).then_some(inside)?
@@ -66,9 +78,18 @@ mod tests {
 
     #[test]
     fn an_error_names_the_line_and_quotes_no_secret() {
-        for line in ["s3cret", "s3cret==", "KEY=\"s3cret", "=s3cret", "KEY=s3cret # why"] {
+        for line in [
+            "s3cret",
+            "s3cret==",
+            "KEY=\"s3cret",
+            "=s3cret",
+            "KEY=s3cret # why",
+        ] {
             let error = parse(&format!("A=b\n{line}")).unwrap_err();
-            assert!(error.starts_with("line 2 ") && !error.contains("s3cret"), "{error}");
+            assert!(
+                error.starts_with("line 2 ") && !error.contains("s3cret"),
+                "{error}"
+            );
         }
     }
 }

@@ -4,17 +4,26 @@ use api_types::List;
 use api_types::compute::{Site, SitePoint, SitePoints, SiteRole, SiteServer};
 use engine_protocol::format_bytes;
 
-use crate::requests::{Received, get};
 use crate::compute::{
-    WithItems, format_seconds, format_time, get_items, print_name_value_rows, problem_text, resource_path,
-    short_id, text_or_empty,
+    WithItems, format_seconds, format_time, get_items, print_name_value_rows, problem_text,
+    resource_path, short_id, text_or_empty,
 };
 use crate::print::{counted, plain};
+use crate::requests::{Received, get};
 use crate::table::{Table, pages};
 use crate::{Failure, Format, Host};
 
 const SITE_TABLE: Table<Site, 8> = Table {
-    headings: ["SITE", "ROLE", "STATE", "ADDRESS", "JOBS", "SERVERS", "NEWEST POINT", "USED"],
+    headings: [
+        "SITE",
+        "ROLE",
+        "STATE",
+        "ADDRESS",
+        "JOBS",
+        "SERVERS",
+        "NEWEST POINT",
+        "USED",
+    ],
     row: |site| {
         [
             plain(&site.name),
@@ -23,7 +32,10 @@ const SITE_TABLE: Table<Site, 8> = Table {
             text_or_empty(site.address.as_ref()),
             plain(&site.jobs.join(",")),
             site.servers.len().to_string(),
-            site.newest_point_at.as_ref().map(format_time).unwrap_or_default(),
+            site.newest_point_at
+                .as_ref()
+                .map(format_time)
+                .unwrap_or_default(),
             format_use(site.used_bytes, site.quota_bytes),
         ]
     },
@@ -31,7 +43,15 @@ const SITE_TABLE: Table<Site, 8> = Table {
 };
 
 const SERVER_TABLE: Table<SiteServer, 7> = Table {
-    headings: ["SERVER", "NEWEST POINT", "POINTS", "RESTORE TEST", "TAKEN OVER", "AT SOURCE", "CUSTOMER"],
+    headings: [
+        "SERVER",
+        "NEWEST POINT",
+        "POINTS",
+        "RESTORE TEST",
+        "TAKEN OVER",
+        "AT SOURCE",
+        "CUSTOMER",
+    ],
     row: |server| {
         let taken_over = match &server.running_as {
             Some(name) if *name != server.name => format!("yes, as {}", plain(name)),
@@ -39,8 +59,15 @@ const SERVER_TABLE: Table<SiteServer, 7> = Table {
         };
         [
             plain(&server.name),
-            server.newest_point_at.as_ref().map(format_time).unwrap_or_default(),
-            server.points.map(|count| count.to_string()).unwrap_or_default(),
+            server
+                .newest_point_at
+                .as_ref()
+                .map(format_time)
+                .unwrap_or_default(),
+            server
+                .points
+                .map(|count| count.to_string())
+                .unwrap_or_default(),
             text_or_empty(server.check.as_ref().map(|check| &check.state)),
             taken_over,
             text_or_empty(server.at_source.as_ref()),
@@ -51,7 +78,15 @@ const SERVER_TABLE: Table<SiteServer, 7> = Table {
 };
 
 const POINT_TABLE: Table<SitePoint, 7> = Table {
-    headings: ["POINT", "SITE", "SERVER", "TAKEN", "AGE", "HELD UNTIL", "RESTORE TEST"],
+    headings: [
+        "POINT",
+        "SITE",
+        "SERVER",
+        "TAKEN",
+        "AGE",
+        "HELD UNTIL",
+        "RESTORE TEST",
+    ],
     row: |point| {
         [
             short_id(&point.id),
@@ -68,12 +103,17 @@ const POINT_TABLE: Table<SitePoint, 7> = Table {
 
 /// The space that a source's replicas take; empty if that is unknown.
 pub(super) fn format_use(used: Option<u64>, quota: Option<u64>) -> String {
-    let of = quota.map(|quota| format!(" of {}", format_bytes(quota))).unwrap_or_default();
-    used.map(|used| format_bytes(used) + &of).unwrap_or_default()
+    let of = quota
+        .map(|quota| format!(" of {}", format_bytes(quota)))
+        .unwrap_or_default();
+    used.map(|used| format_bytes(used) + &of)
+        .unwrap_or_default()
 }
 
 pub(super) fn format_keeps(site: &Site) -> String {
-    let days = site.keep_days.map(|days| counted(days.into(), "day", "days"));
+    let days = site
+        .keep_days
+        .map(|days| counted(days.into(), "day", "days"));
     days.map(|days| format!("the first point of each hour for a day, and of each day for {days}"))
         .unwrap_or_default()
 }
@@ -82,7 +122,9 @@ pub(super) fn print_sites(host: &Host, format: Format) -> Result<(), Failure> {
     let sites = get_items(host, "/sites")?;
     SITE_TABLE.print(&sites, format);
     if format == Format::Text {
-        for site in sites.iter() { print_attention(site); }
+        for site in sites.iter() {
+            print_attention(site);
+        }
     }
     Ok(())
 }
@@ -93,17 +135,25 @@ pub(super) fn print_site(site: &Site) {
         SiteRole::Source => "source: it replicates here".to_owned(),
         SiteRole::Other(newer) => plain(newer),
     };
-    let until =
-        site.invited_until.as_ref().map(|end| format!(" until {}", format_time(end))).unwrap_or_default();
-    let mapped =
-        site.networks.iter().filter_map(|network| Some(format!("{} to {}", network.network, network.to.as_ref()?)));
+    let until = site
+        .invited_until
+        .as_ref()
+        .map(|end| format!(" until {}", format_time(end)))
+        .unwrap_or_default();
+    let mapped = site
+        .networks
+        .iter()
+        .filter_map(|network| Some(format!("{} to {}", network.network, network.to.as_ref()?)));
     print_name_value_rows(&[
         ("site", plain(&site.name)),
         ("role", role),
         ("state", plain(site.state.as_str()) + &until),
         ("address", text_or_empty(site.address.as_ref())),
         ("jobs", plain(&site.jobs.join(","))),
-        ("host", text_or_empty(site.host.as_ref().map(|host| &host.name))),
+        (
+            "host",
+            text_or_empty(site.host.as_ref().map(|host| &host.name)),
+        ),
         ("customer", text_or_empty(site.customer.as_ref())),
         ("used", format_use(site.used_bytes, site.quota_bytes)),
         ("keeps", format_keeps(site)),
@@ -117,7 +167,11 @@ pub(super) fn print_site(site: &Site) {
         .filter(|server| !server.taken_over)
         .filter_map(|server| Some((server, server.would_lose.as_ref()?)))
     {
-        println!("attention: a takeover would start {} without {}", plain(&server.name), plain(lost));
+        println!(
+            "attention: a takeover would start {} without {}",
+            plain(&server.name),
+            plain(lost)
+        );
     }
     print_attention(site);
 }
@@ -132,14 +186,26 @@ pub(super) fn print_attention(site: &Site) {
             problem_text(site.problem.as_ref())
         );
     }
-    for network in site.networks.iter().filter(|site_network| site_network.to.is_none()).map(|site_network| plain(&site_network.network)) {
+    for network in site
+        .networks
+        .iter()
+        .filter(|site_network| site_network.to.is_none())
+        .map(|site_network| plain(&site_network.network))
+    {
         println!("before a takeover of {name}: palisade site map {name} {network} --to NETWORK");
     }
-    let taken = Vec::from_iter(site.servers.iter().filter(|server| server.taken_over).map(|server| plain(&server.name)));
+    let taken = Vec::from_iter(
+        site.servers
+            .iter()
+            .filter(|server| server.taken_over)
+            .map(|server| plain(&server.name)),
+    );
     match (taken.join(", "), &site.role) {
         (none, _) if none.is_empty() => {}
         (taken, SiteRole::Target) => {
-            println!("{name} has taken over {taken}; to go back: palisade site failback {name} --all")
+            println!(
+                "{name} has taken over {taken}; to go back: palisade site failback {name} --all"
+            )
         }
         (taken, _) => println!("taken over from {name}: {taken}"),
     }
@@ -150,7 +216,10 @@ pub(super) fn print_attention(site: &Site) {
 pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> Result<(), Failure> {
     let names = match site {
         Some(name) => vec![name.to_owned()],
-        None => get_items::<Site>(host, "/sites")?.into_iter().map(|site| site.name).collect(),
+        None => get_items::<Site>(host, "/sites")?
+            .into_iter()
+            .map(|site| site.name)
+            .collect(),
     };
     let mut points = Vec::new();
     let mut uses = Vec::new();
@@ -167,9 +236,15 @@ pub(super) fn print_points(host: &Host, site: Option<&str>, format: Format) -> R
     if !uses.is_empty() || failures.is_empty() {
         POINT_TABLE.print(&points, format);
     }
-    if format == Format::Text { for line in &uses { println!("{line}"); } }
+    if format == Format::Text {
+        for line in &uses {
+            println!("{line}");
+        }
+    }
     let last = failures.pop();
-    for failure in &failures { failure.print(); }
+    for failure in &failures {
+        failure.print();
+    }
     last.map_or(Ok(()), Err)
 }
 
@@ -180,7 +255,12 @@ fn fetch_points(host: &Host, name: &str) -> Result<(Vec<Received<SitePoint>>, St
         let path = format!("{}/points?{page}", resource_path("sites", name));
         let WithItems::<SitePoint, SitePoints> { items, rest } = get(host, &path)?;
         used.set(format_use(Some(rest.used_bytes), rest.quota_bytes));
-        Ok(List { items, total: rest.total, as_of: 0, now: String::new() })
+        Ok(List {
+            items,
+            total: rest.total,
+            as_of: 0,
+            now: String::new(),
+        })
     })?;
     Ok((points, used.into_inner()))
 }

@@ -3,18 +3,19 @@
 use anyhow::anyhow;
 use api_types::access::ProblemCode;
 use api_types::compute::{
-    PostSiteServers, PostSiteTakeover, SiteTasksStarted, SkippedServer, TakeoverChange, TaskStep, Task,
+    PostSiteServers, PostSiteTakeover, SiteTasksStarted, SkippedServer, TakeoverChange, Task,
+    TaskStep,
 };
 use clap::{Args, Subcommand};
 use serde::Serialize;
 
 use super::SiteArguments;
 use crate::Failure;
-use crate::requests::send;
 use crate::client::named;
 use crate::compute::tasks::{Wait, server_name, wait_until_task_ends};
-use crate::compute::{short_id, display, switch};
+use crate::compute::{display, short_id, switch};
 use crate::print::{counted, plain};
+use crate::requests::send;
 
 #[derive(Subcommand)]
 pub enum Command {
@@ -75,13 +76,23 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
                 Ok(())
             })
         }
-        Command::Takeover { i_know_the_source_is_off: false, chosen, .. } => Err(Failure::Usage(format!(
+        Command::Takeover {
+            i_know_the_source_is_off: false,
+            chosen,
+            ..
+        } => Err(Failure::Usage(format!(
             "if {} is still on, a takeover runs each server twice; make sure that it is off, and add --i-know-the-source-is-off",
             plain(&chosen.site.name)
         ))),
         Command::Takeover { chosen, point, .. } => take_over(chosen, point.as_deref()),
         Command::Failback { chosen, to } => {
-            let started = chosen.start("failback", &PostSiteServers { to: to.clone(), ..chosen.form() })?;
+            let started = chosen.start(
+                "failback",
+                &PostSiteServers {
+                    to: to.clone(),
+                    ..chosen.form()
+                },
+            )?;
             chosen.follow("failback", &started, |task| {
                 display::wait_and_print_location(&chosen.site.host, task)?;
                 if let Some(label) = &task.label && task.steps.contains(&TaskStep::LastSnapshot)
@@ -100,7 +111,12 @@ pub(super) fn run(command: &Command) -> Result<(), Failure> {
 
 fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
     let PostSiteServers { servers, all, .. } = chosen.form();
-    let form = PostSiteTakeover { servers, all, source_is_off: true, point: point.map(str::to_owned) };
+    let form = PostSiteTakeover {
+        servers,
+        all,
+        source_is_off: true,
+        point: point.map(str::to_owned),
+    };
     let started = chosen.start("takeover", &form)?;
     let name = plain(&chosen.site.name);
     let mut runs_any = false;
@@ -109,12 +125,24 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
         println!("the allowlist has got {entries} of {name} for 30 days");
     }
     if let Some(problem) = &started.allowlist_problem {
-        println!("attention: a part of the allowlist of {name} does not apply here: {}", plain(problem));
+        println!(
+            "attention: a part of the allowlist of {name} does not apply here: {}",
+            plain(problem)
+        );
     }
     let followed = chosen.follow("takeover", &started, |task| {
-        let server = display::wait_until_settled(&chosen.site.host, task.server.as_ref().map_or("-", |server| &server.id))?;
+        let server = display::wait_until_settled(
+            &chosen.site.host,
+            task.server.as_ref().map_or("-", |server| &server.id),
+        )?;
         println!("{}", display::format_location(&server));
-        for change in started.changes.iter().filter(|change| change.server.id == server.id) { print_change(change); }
+        for change in started
+            .changes
+            .iter()
+            .filter(|change| change.server.id == server.id)
+        {
+            print_change(change);
+        }
         crate::compute::forwards::print_lost(server.lost.as_ref());
         runs_any = true;
         Ok(())
@@ -125,23 +153,45 @@ fn take_over(chosen: &Chosen, point: Option<&str>) -> Result<(), Failure> {
     followed
 }
 
-fn print_change(TakeoverChange { server, former_name, former_mac, former_addresses }: &TakeoverChange) {
+fn print_change(
+    TakeoverChange {
+        server,
+        former_name,
+        former_mac,
+        former_addresses,
+    }: &TakeoverChange,
+) {
     let parts = [
         former_name.as_ref().map(|name| format!("the name {name}")),
         (!former_addresses.is_empty()).then(|| former_addresses.join(", ")),
-        former_mac.as_ref().map(|mac| format!("the MAC address {mac}")),
+        former_mac
+            .as_ref()
+            .map(|mac| format!("the MAC address {mac}")),
     ];
     let parts = Vec::from_iter(parts.into_iter().flatten()).join(" and ");
-    println!("at its source {} had {}", plain(&server.name), plain(&parts));
+    println!(
+        "at its source {} had {}",
+        plain(&server.name),
+        plain(&parts)
+    );
 }
 
 impl Chosen {
     fn form(&self) -> PostSiteServers {
-        PostSiteServers { servers: self.servers.clone(), all: self.all, to: None }
+        PostSiteServers {
+            servers: self.servers.clone(),
+            all: self.all,
+            to: None,
+        }
     }
 
     fn start(&self, verb: &str, form: &impl Serialize) -> Result<SiteTasksStarted, Failure> {
-        send(&self.site.host, "POST", &format!("{}/{verb}", self.site.path()), form)
+        send(
+            &self.site.host,
+            "POST",
+            &format!("{}/{verb}", self.site.path()),
+            form,
+        )
     }
 
     /// Waits for each task, and calls `print` for those that complete. The tasks run concurrently.
@@ -154,17 +204,24 @@ impl Chosen {
         if started.tasks.is_empty() && started.skipped.is_empty() {
             let name = plain(&self.site.name);
             if verb != "failback" {
-                return Err(Failure::Refused(format!("{name} has sent no recovery point yet")));
+                return Err(Failure::Refused(format!(
+                    "{name} has sent no recovery point yet"
+                )));
             }
             println!("{name} runs no server of this cluster");
         }
         for server in &started.skipped {
-            println!("{} is left out: {}", plain(&server.name), plain(&server.detail));
+            println!(
+                "{} is left out: {}",
+                plain(&server.name),
+                plain(&server.detail)
+            );
         }
         // A repeated takeover finds the servers that the first one has started.
         let refused = started.skipped.iter().filter(|server| {
             verb != "takeover"
-                || ![ProblemCode::TakenOver.as_str(), SkippedServer::SWITCHED_OFF].contains(&server.code.as_str())
+                || ![ProblemCode::TakenOver.as_str(), SkippedServer::SWITCHED_OFF]
+                    .contains(&server.code.as_str())
         });
         let mut failed = Vec::from_iter(refused.map(|server| plain(&server.name)));
         for task in &started.tasks {

@@ -22,13 +22,18 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
         return Ok(None);
     }
     let files = rewrite(&read(Path::new(MAIN), MAX_DEPTH)?, port)?;
-    files.iter().try_for_each(|(path, text)| check_not_generated(path, text))?;
+    files
+        .iter()
+        .try_for_each(|(path, text)| check_not_generated(path, text))?;
     machine::need("brctl", "bridge-utils")?;
     let flush = format!("ip address flush dev {name} scope global");
     Ok(Some(Change {
         tool: "ifupdown",
         files,
-        apply: [format!("ifdown --force {name}\n{flush}"), format!("ifup --force {BRIDGE}")],
+        apply: [
+            format!("ifdown --force {name}\n{flush}"),
+            format!("ifup --force {BRIDGE}"),
+        ],
         undo: [
             format!("ifdown --force --ignore-errors {BRIDGE}\nip link delete {BRIDGE} 2>/dev/null"),
             format!("{flush}\nifup --force --ignore-errors {name}"),
@@ -38,18 +43,32 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
 
 /// Reads a file, and the files that it includes.
 fn read(path: &Path, depth: usize) -> anyhow::Result<Files> {
-    let depth = depth.checked_sub(1).with_context(|| format!("{} includes itself", path.display()))?;
+    let depth = depth
+        .checked_sub(1)
+        .with_context(|| format!("{} includes itself", path.display()))?;
     let text = machine::read(path)?;
     let mut files = vec![(path.to_owned(), text.clone())];
-    for (keyword, place) in text.lines().filter_map(|line| line.trim().split_once([' ', '\t'])) {
+    for (keyword, place) in text
+        .lines()
+        .filter_map(|line| line.trim().split_once([' ', '\t']))
+    {
         let place = path.with_file_name("").join(place.trim());
         let (folder, pattern) = match keyword {
-            "source" => (place.with_file_name(""), place.file_name().and_then(|name| name.to_str())),
+            "source" => (
+                place.with_file_name(""),
+                place.file_name().and_then(|name| name.to_str()),
+            ),
             "source-directory" => (place.clone(), None),
             _ => continue,
         };
-        for file in machine::entries(&folder).iter().filter(|file| file.is_file()) {
-            if is_included(&file.file_name().unwrap_or_default().to_string_lossy(), pattern) {
+        for file in machine::entries(&folder)
+            .iter()
+            .filter(|file| file.is_file())
+        {
+            if is_included(
+                &file.file_name().unwrap_or_default().to_string_lossy(),
+                pattern,
+            ) {
                 files.extend(read(file, depth)?);
             }
         }
@@ -59,8 +78,12 @@ fn read(path: &Path, depth: usize) -> anyhow::Result<Files> {
 
 fn is_included(name: &str, pattern: Option<&str>) -> bool {
     match pattern.map(|pattern| pattern.split_once('*').ok_or(pattern)) {
-        None => name.chars().all(|letter| letter.is_ascii_alphanumeric() || "_-".contains(letter)),
-        Some(Ok((start, end))) => name.starts_with(start) && name.ends_with(end) && !name.starts_with('.'),
+        None => name
+            .chars()
+            .all(|letter| letter.is_ascii_alphanumeric() || "_-".contains(letter)),
+        Some(Ok((start, end))) => {
+            name.starts_with(start) && name.ends_with(end) && !name.starts_with('.')
+        }
         Some(Err(whole)) => name == whole,
     }
 }
@@ -74,7 +97,13 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
         let mut new = String::new();
         for line in text.split_inclusive('\n') {
             let words = Vec::from_iter(line.split_whitespace());
-            let unclear = || format!("setup cannot adapt the line '{}' of {}", line.trim(), path.display());
+            let unclear = || {
+                format!(
+                    "setup cannot adapt the line '{}' of {}",
+                    line.trim(),
+                    path.display()
+                )
+            };
             if line.trim_start().starts_with('#') || line.trim_start().starts_with("source") {
                 new += line;
                 continue;
@@ -89,20 +118,26 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
                     new += &format!("iface {BRIDGE} {family} {method}\n");
                     // Each section runs the hooks, and the first makes the bridge.
                     if sections.is_empty() {
-                        new += &format!("\tbridge_ports {port}\n\tbridge_hw {mac}\n\tbridge_fd 0\n");
+                        new +=
+                            &format!("\tbridge_ports {port}\n\tbridge_hw {mac}\n\tbridge_fd 0\n");
                     }
                     sections.push(path);
                     continue;
                 }
                 ["auto" | "allow-auto" | "allow-hotplug", name] if *name == port => continue,
                 ["auto" | "allow-auto" | "allow-hotplug", ..] => {
-                    Vec::from_iter(words.iter().copied().filter(|word| *word != port)).join(" ") + "\n"
+                    Vec::from_iter(words.iter().copied().filter(|word| *word != port)).join(" ")
+                        + "\n"
                 }
-                _ if words
-                    .iter()
-                    .any(|word| ["route", "addr", "address"].iter().any(|tool| word.ends_with(tool))) =>
+                _ if words.iter().any(|word| {
+                    ["route", "addr", "address"]
+                        .iter()
+                        .any(|tool| word.ends_with(tool))
+                }) =>
                 {
-                    let renamed = words.iter().map(|word| if *word == port { BRIDGE } else { word });
+                    let renamed = words
+                        .iter()
+                        .map(|word| if *word == port { BRIDGE } else { word });
                     format!("\t{}\n", Vec::from_iter(renamed).join(" "))
                 }
                 // Settings of the NIC stay with the NIC.
@@ -115,7 +150,9 @@ fn rewrite(files: &Files, Link { ifname, mac, .. }: &Link) -> anyhow::Result<Fil
             ensure!(!mentions(&line, port), unclear());
             new += &line;
         }
-        if new != *text { changed.push((path.clone(), new)); }
+        if new != *text {
+            changed.push((path.clone(), new));
+        }
     }
     sections.dedup();
     ensure!(
@@ -144,7 +181,10 @@ mod tests {
     #[test]
     fn the_installers_section_becomes_that_of_the_bridge() {
         let new = rewritten("# eth0 is ours\nallow-hotplug eth0\niface eth0 inet dhcp").unwrap();
-        assert_eq!(new, format!("# eth0 is ours\nauto br0\niface br0 inet dhcp\n{OPTIONS}"));
+        assert_eq!(
+            new,
+            format!("# eth0 is ours\nauto br0\niface br0 inet dhcp\n{OPTIONS}")
+        );
     }
 
     #[test]
@@ -163,9 +203,12 @@ mod tests {
 
     #[test]
     fn a_line_that_would_mean_something_else_is_quoted() {
-        for line in
-            ["auto eth0:1", "iface eth0.5 inet dhcp", "up iptables -A INPUT -i eth0", "iface br0 inet dhcp"]
-        {
+        for line in [
+            "auto eth0:1",
+            "iface eth0.5 inet dhcp",
+            "up iptables -A INPUT -i eth0",
+            "iface br0 inet dhcp",
+        ] {
             let error = rewritten(&format!("iface eth0 inet dhcp\n{line}\n")).unwrap_err();
             assert!(error.to_string().contains(&format!("'{line}'")), "{error}");
         }
@@ -173,14 +216,18 @@ mod tests {
 
     #[test]
     fn files_are_included_as_ifupdown_does_it() {
-        let included = |pattern| ["eth0", "eth0.cfg", ".eth0.cfg"].map(|name| is_included(name, pattern));
+        let included =
+            |pattern| ["eth0", "eth0.cfg", ".eth0.cfg"].map(|name| is_included(name, pattern));
         assert_eq!(included(None), [true, false, false]);
         assert_eq!(included(Some("*")), [true, true, false]);
         assert_eq!(included(Some("*.cfg")), [false, true, false]);
     }
 
     fn rewritten(text: &str) -> anyhow::Result<String> {
-        let port = serde_json::from_str(r#"{"ifname":"eth0","address":"02:00:00:00:00:01"}"#).unwrap();
-        Ok(rewrite(&vec![(MAIN.into(), text.to_owned())], &port)?.remove(0).1)
+        let port =
+            serde_json::from_str(r#"{"ifname":"eth0","address":"02:00:00:00:00:01"}"#).unwrap();
+        Ok(rewrite(&vec![(MAIN.into(), text.to_owned())], &port)?
+            .remove(0)
+            .1)
     }
 }

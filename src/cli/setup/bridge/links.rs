@@ -64,7 +64,9 @@ impl Link {
 
     /// The interface's addresses, without the automatic IPv6 ones, which may differ on a bridge.
     fn addresses(&self) -> impl Iterator<Item = &Address> {
-        self.addr_info.iter().filter(|address| address.scope == "global" && (address.local.is_ipv4() || !address.dynamic))
+        self.addr_info.iter().filter(|address| {
+            address.scope == "global" && (address.local.is_ipv4() || !address.dynamic)
+        })
     }
 }
 
@@ -77,7 +79,10 @@ impl Network {
         let mut routes = list("-4", "route")?;
         // IPv6 may be switched off.
         routes.extend(list("-6", "route").unwrap_or_default());
-        Ok(Self { links: list("-details", "address")?, routes })
+        Ok(Self {
+            links: list("-details", "address")?,
+            routes,
+        })
     }
 
     pub(super) fn link(&self, name: &str) -> Option<&Link> {
@@ -86,7 +91,10 @@ impl Network {
 
     /// The interface of the default route.
     pub(super) fn uplink(&self) -> Option<&Link> {
-        self.routes.iter().filter(|route| route.dst == "default").find_map(|route| self.link(&route.dev))
+        self.routes
+            .iter()
+            .filter(|route| route.dst == "default")
+            .find_map(|route| self.link(&route.dev))
     }
 
     pub(super) fn names(&self) -> String {
@@ -95,7 +103,10 @@ impl Network {
     }
 
     pub(super) fn has_address(&self, address: &str) -> bool {
-        self.links.iter().flat_map(|link| &link.addr_info).any(|other_address| other_address.local.to_string() == address)
+        self.links
+            .iter()
+            .flat_map(|link| &link.addr_info)
+            .any(|other_address| other_address.local.to_string() == address)
     }
 
     /// Whether `link` is wired Ethernet, with no other interface stacked above or below it.
@@ -103,20 +114,35 @@ impl Network {
         link.link_type == "ether"
             && matches!(link.linkinfo.info_kind.as_deref(), None | Some("veth"))
             && link.master.is_none()
-            && self.links.iter().all(|other| other.link.as_ref() != Some(&link.ifname))
-            && !Path::new("/sys/class/net").join(&link.ifname).join("wireless").exists()
+            && self
+                .links
+                .iter()
+                .all(|other| other.link.as_ref() != Some(&link.ifname))
+            && !Path::new("/sys/class/net")
+                .join(&link.ifname)
+                .join("wireless")
+                .exists()
     }
 
     pub(super) fn gateways(&self, link: &Link) -> impl Iterator<Item = IpAddr> {
-        self.routes_of(link).filter(|route| route.dst == "default").filter_map(|route| route.gateway)
+        self.routes_of(link)
+            .filter(|route| route.dst == "default")
+            .filter_map(|route| route.gateway)
     }
 
     /// The subnets that contain their gateway. Only in those does an address follow its server to
     /// another host automatically.
     pub(super) fn subnets(&self, link: &Link) -> Vec<Subnet> {
-        let ranges = link.addresses().filter_map(|address| IpNet::new(address.local, address.prefixlen).ok());
+        let ranges = link
+            .addresses()
+            .filter_map(|address| IpNet::new(address.local, address.prefixlen).ok());
         let subnet = |range: IpNet| {
-            Some(Subnet { range: range.trunc(), gateway: self.gateways(link).find(|gateway| range.contains(gateway))? })
+            Some(Subnet {
+                range: range.trunc(),
+                gateway: self
+                    .gateways(link)
+                    .find(|gateway| range.contains(gateway))?,
+            })
         };
         let mut subnets = Vec::from_iter(ranges.filter_map(subnet));
         subnets.dedup();
@@ -127,57 +153,92 @@ impl Network {
     /// port had.
     pub(super) fn check_moved(&self, port: &Link, after: &Self) -> anyhow::Result<()> {
         let bridge = after.link(BRIDGE).context("it did not appear")?;
-        let is_plugged = after.link(&port.ifname).is_some_and(|now| now.master.as_deref() == Some(BRIDGE));
+        let is_plugged = after
+            .link(&port.ifname)
+            .is_some_and(|now| now.master.as_deref() == Some(BRIDGE));
         ensure!(is_plugged, "{} did not become its port", port.ifname);
         for Address { local, .. } in port.addresses() {
-            ensure!(bridge.addresses().any(|now| now.local == *local), "it did not get the address {local}");
+            ensure!(
+                bridge.addresses().any(|now| now.local == *local),
+                "it did not get the address {local}"
+            );
         }
-        for Route { dst, gateway, .. } in self.routes_of(port).filter(|route| route.protocol != "ra") {
-            let is_there = after.routes_of(bridge).any(|now| now.dst == *dst && now.gateway == *gateway);
+        for Route { dst, gateway, .. } in
+            self.routes_of(port).filter(|route| route.protocol != "ra")
+        {
+            let is_there = after
+                .routes_of(bridge)
+                .any(|now| now.dst == *dst && now.gateway == *gateway);
             ensure!(is_there, "it did not get the route to {dst}");
         }
         Ok(())
     }
 
-    /// Commands for addresses and routes that were added by hand, which no network tool brings back.
+    /// Commands for addresses and routes that were added by hand, which no network tool brings
+    /// back.
     pub(super) fn commands_to_restore(&self, port: &Link) -> String {
         let name = &port.ifname;
-        let addresses =
-            port.addresses().filter(|address| !address.dynamic).map(|Address { local, prefixlen, .. }| {
+        let addresses = port.addresses().filter(|address| !address.dynamic).map(
+            |Address {
+                 local, prefixlen, ..
+             }| {
                 format!("ip address add {local}/{prefixlen} dev {name} 2>/dev/null\n")
+            },
+        );
+        let routes = self
+            .routes_of(port)
+            .filter(|route| route.protocol.is_empty())
+            .map(|route| {
+                let via = route
+                    .gateway
+                    .map(|gateway| format!(" via {gateway} onlink"))
+                    .unwrap_or_default();
+                format!(
+                    "ip route add {}{via} dev {name} metric {} 2>/dev/null\n",
+                    route.dst, route.metric
+                )
             });
-        let routes = self.routes_of(port).filter(|route| route.protocol.is_empty()).map(|route| {
-            let via = route.gateway.map(|gateway| format!(" via {gateway} onlink")).unwrap_or_default();
-            format!("ip route add {}{via} dev {name} metric {} 2>/dev/null\n", route.dst, route.metric)
-        });
         addresses.chain(routes).collect()
     }
 
     fn routes_of(&self, link: &Link) -> impl Iterator<Item = &Route> {
-        self.routes.iter().filter(|route| route.dev == link.ifname && route.protocol != "kernel")
+        self.routes
+            .iter()
+            .filter(|route| route.dev == link.ifname && route.protocol != "kernel")
     }
 }
 
 /// The first table of another program in which a rule names the device, also as `"eth*"`.
 pub(super) fn table_that_names<'a>(ruleset: &'a str, device: &str) -> Option<&'a str> {
-    let is_device =
-        |name: &str| name.strip_suffix('*').map_or(name == device, |start| device.starts_with(start));
+    let is_device = |name: &str| {
+        name.strip_suffix('*')
+            .map_or(name == device, |start| device.starts_with(start))
+    };
     let mut table = "";
     ruleset.lines().find_map(|line| {
         if line.starts_with("table ") {
             table = line.split(" {").next().unwrap_or(line);
         }
-        (line.split('"').skip(1).step_by(2).any(is_device) && !table.contains(" palisade")).then_some(table)
+        (line.split('"').skip(1).step_by(2).any(is_device) && !table.contains(" palisade"))
+            .then_some(table)
     })
 }
 
 /// Whether a rule of iptables names the device, also as `eth+`.
 pub(super) fn legacy_rule_names(rules: &str, device: &str) -> bool {
-    let is_device =
-        |name: &str| name.strip_suffix('+').map_or(name == device, |start| device.starts_with(start));
-    let words =
-        Vec::from_iter(rules.lines().filter(|line| line.starts_with("-A ")).flat_map(str::split_whitespace));
-    words.windows(2).any(|pair| matches!(pair, ["-i" | "-o", name] if is_device(name)))
+    let is_device = |name: &str| {
+        name.strip_suffix('+')
+            .map_or(name == device, |start| device.starts_with(start))
+    };
+    let words = Vec::from_iter(
+        rules
+            .lines()
+            .filter(|line| line.starts_with("-A "))
+            .flat_map(str::split_whitespace),
+    );
+    words
+        .windows(2)
+        .any(|pair| matches!(pair, ["-i" | "-o", name] if is_device(name)))
 }
 
 #[cfg(test)]
@@ -189,7 +250,10 @@ mod tests {
     #[test]
     fn a_rule_of_iptables_names_a_device_whole_or_by_its_start() {
         let names = |rule| {
-            legacy_rule_names(&format!("# -i eth0\n:INPUT DROP [0:0]\n-A INPUT {rule} -j ACCEPT"), "eth0")
+            legacy_rule_names(
+                &format!("# -i eth0\n:INPUT DROP [0:0]\n-A INPUT {rule} -j ACCEPT"),
+                "eth0",
+            )
         };
         assert_eq!(
             ["-i eth0 -p tcp", "! -o eth+", "-i eth01", "-i lo"].map(names),
@@ -200,13 +264,22 @@ mod tests {
     #[test]
     fn a_bridge_must_get_each_address_and_route() {
         let before = network("eth0", "192.0.2.11", "192.0.2.1");
-        let check =
-            |after| before.check_moved(before.uplink().unwrap(), &after).map_err(|why| why.to_string());
+        let check = |after| {
+            before
+                .check_moved(before.uplink().unwrap(), &after)
+                .map_err(|why| why.to_string())
+        };
         assert_eq!(check(network("br0", "192.0.2.11", "192.0.2.1")), Ok(()));
         assert!(
-            check(network("br0", "192.0.2.12", "192.0.2.1")).unwrap_err().ends_with("address 192.0.2.11")
+            check(network("br0", "192.0.2.12", "192.0.2.1"))
+                .unwrap_err()
+                .ends_with("address 192.0.2.11")
         );
-        assert!(check(network("br0", "192.0.2.11", "192.0.2.2")).unwrap_err().ends_with("route to default"));
+        assert!(
+            check(network("br0", "192.0.2.11", "192.0.2.2"))
+                .unwrap_err()
+                .ends_with("route to default")
+        );
     }
 
     #[test]
@@ -221,13 +294,15 @@ mod tests {
     fn only_foreign_rules_for_the_device_count() {
         let rules = "table netdev palisade {\n device \"eth0\"\n}\ntable inet filter {\n iifname { \"eth1\", \"en*\" } accept\n}";
         let found = ["eth0", "eth1", "eno1"].map(|device| table_that_names(rules, device));
-        assert_eq!(found, [None, Some("table inet filter"), Some("table inet filter")]);
+        assert_eq!(
+            found,
+            [None, Some("table inet filter"), Some("table inet filter")]
+        );
     }
 
     fn network(holder: &str, address: &str, gateway: &str) -> Network {
         let addresses = json!([{ "local": address, "prefixlen": 24, "scope": "global" }]);
-        let links =
-            json!([{ "ifname": holder, "addr_info": addresses }, { "ifname": "eth0", "master": "br0" }]);
+        let links = json!([{ "ifname": holder, "addr_info": addresses }, { "ifname": "eth0", "master": "br0" }]);
         let routes = json!([{ "dst": "default", "gateway": gateway, "dev": holder }]);
         Network {
             links: serde_json::from_value(links).unwrap(),

@@ -24,47 +24,83 @@ pub(super) fn change(port: &Link) -> anyhow::Result<Option<Change>> {
         return Ok(None);
     }
     let status = machine::run("networkctl", &["status", "--json=short", name])?;
-    let Ok(Status { network_file: file }) = serde_json::from_str(&status) else { return Ok(None) };
+    let Ok(Status { network_file: file }) = serde_json::from_str(&status) else {
+        return Ok(None);
+    };
     let mut text = machine::read(&file)?;
     check_not_generated(&file, &text)?;
-    let additions = Path::new(FOLDER).join(file.file_name().unwrap_or_default()).with_extension("network.d");
-    for addition in
-        machine::entries(&additions).iter().filter(|path| path.extension() == Some("conf".as_ref()))
+    let additions = Path::new(FOLDER)
+        .join(file.file_name().unwrap_or_default())
+        .with_extension("network.d");
+    for addition in machine::entries(&additions)
+        .iter()
+        .filter(|path| path.extension() == Some("conf".as_ref()))
     {
         text = format!("{text}\n{}", machine::read(addition)?);
     }
     let reload = format!("networkctl reload\nnetworkctl reconfigure {name}");
-    let online =
-        format!("/lib/systemd/systemd-networkd-wait-online --interface={name}:routable --timeout=30");
+    let online = format!(
+        "/lib/systemd/systemd-networkd-wait-online --interface={name}:routable --timeout=30"
+    );
     Ok(Some(Change {
         tool: "systemd-networkd",
         files: files(port, &file, &text),
         apply: [String::new(), reload.clone()],
-        undo: [String::new(), format!("ip link delete {BRIDGE}\n{reload}\n{online}")],
+        undo: [
+            String::new(),
+            format!("ip link delete {BRIDGE}\n{reload}\n{online}"),
+        ],
     }))
 }
 
-fn files(Link { ifname: name, mac, mtu, .. }: &Link, old: &Path, text: &str) -> Vec<(PathBuf, String)> {
+fn files(
+    Link {
+        ifname: name,
+        mac,
+        mtu,
+        ..
+    }: &Link,
+    old: &Path,
+    text: &str,
+) -> Vec<(PathBuf, String)> {
     let text = config::text_file::decode(text.as_bytes()).text;
     let mut section = "";
     let mut settings = String::new();
     for line in text.lines() {
-        section = Some(line.trim()).filter(|line| line.starts_with('[')).unwrap_or(section);
+        section = Some(line.trim())
+            .filter(|line| line.starts_with('['))
+            .unwrap_or(section);
         if section != "[Match]" {
             settings.extend([line, "\n"]);
         }
     }
     let files = [
-        (format!("{BRIDGE}.netdev"), format!("[NetDev]\nName={BRIDGE}\nKind=bridge\nMACAddress={mac}\n")),
-        (format!("{BRIDGE}.network"), format!("[Match]\nName={BRIDGE}\n\n{settings}")),
+        (
+            format!("{BRIDGE}.netdev"),
+            format!("[NetDev]\nName={BRIDGE}\nKind=bridge\nMACAddress={mac}\n"),
+        ),
+        (
+            format!("{BRIDGE}.network"),
+            format!("[Match]\nName={BRIDGE}\n\n{settings}"),
+        ),
         (
             format!("{name}.network"),
-            format!("[Match]\nName={name}\n\n[Link]\nMTUBytes={mtu}\n\n[Network]\nBridge={BRIDGE}\n"),
+            format!(
+                "[Match]\nName={name}\n\n[Link]\nMTUBytes={mtu}\n\n[Network]\nBridge={BRIDGE}\n"
+            ),
         ),
     ];
-    let header = format!("# Written by `palisade setup`, in place of {}.\n", old.display());
+    let header = format!(
+        "# Written by `palisade setup`, in place of {}.\n",
+        old.display()
+    );
     files
-        .map(|(file, text)| (format!("{FOLDER}/00-0-palisade-{file}").into(), format!("{header}{text}")))
+        .map(|(file, text)| {
+            (
+                format!("{FOLDER}/00-0-palisade-{file}").into(),
+                format!("{header}{text}"),
+            )
+        })
         .into()
 }
 
@@ -75,13 +111,18 @@ mod tests {
     #[test]
     fn the_bridge_gets_all_but_the_match() {
         let port =
-            serde_json::from_str(r#"{"ifname":"eno1","address":"02:00:00:00:00:01","mtu":9000}"#).unwrap();
+            serde_json::from_str(r#"{"ifname":"eno1","address":"02:00:00:00:00:01","mtu":9000}"#)
+                .unwrap();
         let old = "\u{feff}[Match]\r\nName=en*\r\n[Network]\r\nDHCP=yes\n [Match] \nType=ether\n[Route]\nGateway=192.0.2.1";
         let files = files(&port, Path::new("old.network"), old);
         assert!(files[0].1.ends_with("MACAddress=02:00:00:00:00:01\n"));
+        assert!(files[1].1.ends_with(
+            ".\n[Match]\nName=br0\n\n[Network]\nDHCP=yes\n[Route]\nGateway=192.0.2.1\n"
+        ));
         assert!(
-            files[1].1.ends_with(".\n[Match]\nName=br0\n\n[Network]\nDHCP=yes\n[Route]\nGateway=192.0.2.1\n")
+            files[2]
+                .1
+                .ends_with("Name=eno1\n\n[Link]\nMTUBytes=9000\n\n[Network]\nBridge=br0\n")
         );
-        assert!(files[2].1.ends_with("Name=eno1\n\n[Link]\nMTUBytes=9000\n\n[Network]\nBridge=br0\n"));
     }
 }

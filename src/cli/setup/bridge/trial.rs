@@ -28,7 +28,10 @@ pub(super) const SECONDS: u32 = 120;
 
 /// Removes the unconfirmed bridge that an interrupted run has left.
 pub(in crate::setup) fn undo_unconfirmed(outcome: &mut Outcome) -> anyhow::Result<()> {
-    if ["pending", "undoing"].iter().any(|mark| Path::new(FOLDER).join(mark).exists()) {
+    if ["pending", "undoing"]
+        .iter()
+        .any(|mark| Path::new(FOLDER).join(mark).exists())
+    {
         undo()?;
         outcome.changed("took back the bridge of an interrupted setup");
     }
@@ -37,7 +40,11 @@ pub(in crate::setup) fn undo_unconfirmed(outcome: &mut Outcome) -> anyhow::Resul
 
 /// Writes both scripts, and starts the timer. `restore` are the last commands of the undo script.
 pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
-    DirBuilder::new().recursive(true).mode(0o700).create(FOLDER).with_context(|| format!("make {FOLDER}"))?;
+    DirBuilder::new()
+        .recursive(true)
+        .mode(0o700)
+        .create(FOLDER)
+        .with_context(|| format!("make {FOLDER}"))?;
     let write_file = |name: &str, text: &str| machine::write(&Path::new(FOLDER).join(name), text);
     let mut install = String::new();
     let mut put_back = String::new();
@@ -51,8 +58,15 @@ pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
             false => format!("rm -f {file}\n"),
         };
     }
-    let Change { apply: [down, up], undo: [remove, bring_back], .. } = change;
-    write_file("apply.sh", &format!("set -e\ncd {FOLDER}\n{down}\n{install}{up}\n"))?;
+    let Change {
+        apply: [down, up],
+        undo: [remove, bring_back],
+        ..
+    } = change;
+    write_file(
+        "apply.sh",
+        &format!("set -e\ncd {FOLDER}\n{down}\n{install}{up}\n"),
+    )?;
     let script = format!(
         "cd {FOLDER} || exit\nif mv pending undoing 2>/dev/null || [ -e undoing ]; then\n\
          systemctl kill --signal=KILL {APPLY}.service 2>/dev/null\n\
@@ -62,10 +76,12 @@ pub(super) fn prepare(change: &Change, restore: &str) -> anyhow::Result<()> {
     write_file("undo.sh", &script)?;
     let about = "[Unit]\nDescription=Palisade: takes back a bridge that was not confirmed\n";
     // With this KillMode a client of DHCP outlives the script that has started it.
-    let service =
-        format!("{about}[Service]\nType=oneshot\nKillMode=process\nExecStart=/bin/sh {FOLDER}/undo.sh\n");
-    let timer =
-        format!("{about}[Timer]\nOnActiveSec={SECONDS}\nAccuracySec=1\n[Install]\nWantedBy=timers.target\n");
+    let service = format!(
+        "{about}[Service]\nType=oneshot\nKillMode=process\nExecStart=/bin/sh {FOLDER}/undo.sh\n"
+    );
+    let timer = format!(
+        "{about}[Timer]\nOnActiveSec={SECONDS}\nAccuracySec=1\n[Install]\nWantedBy=timers.target\n"
+    );
     for (kind, text) in [("service", service), ("timer", timer)] {
         machine::write(&Path::new(UNITS).join(format!("{UNDO}.{kind}")), &text)?;
     }
@@ -89,12 +105,16 @@ pub(super) fn apply() -> anyhow::Result<()> {
         &script,
     ];
     let has_worked = machine::output("systemd-run", &words)?.status.success();
-    has_worked.then_some(()).with_context(|| format!("the network tool failed; see `journalctl -u {APPLY}`"))
+    has_worked
+        .then_some(())
+        .with_context(|| format!("the network tool failed; see `journalctl -u {APPLY}`"))
 }
 
 pub(super) fn keep() -> anyhow::Result<()> {
     let taken = fs::remove_file(Path::new(FOLDER).join("pending"));
-    taken.ok().with_context(|| format!("it was not confirmed within {SECONDS} seconds"))?;
+    taken
+        .ok()
+        .with_context(|| format!("it was not confirmed within {SECONDS} seconds"))?;
     // Without `pending` the script only removes itself. If this fails, the timer runs it.
     drop(machine::run("sync", &["-f", FOLDER]).and_then(|_| undo()));
     Ok(())
@@ -103,5 +123,9 @@ pub(super) fn keep() -> anyhow::Result<()> {
 pub(super) fn undo() -> anyhow::Result<()> {
     let ended = machine::run("systemctl", &["start", &format!("{UNDO}.service")]);
     // Ignore a failure if the timer has already undone the change.
-    if Path::new(FOLDER).exists() { ended.map(drop) } else { Ok(()) }
+    if Path::new(FOLDER).exists() {
+        ended.map(drop)
+    } else {
+        Ok(())
+    }
 }

@@ -6,7 +6,7 @@ use std::path::Path;
 
 use log_format::event::Problem;
 
-use super::{ConfigFiles, Entry, Adaptation, MAX_CHANGE_CHARACTERS};
+use super::{Adaptation, ConfigFiles, Entry, MAX_CHANGE_CHARACTERS};
 use crate::engine::IDS;
 use crate::problem::IoContext;
 
@@ -28,8 +28,16 @@ pub(crate) fn list_adapted_files(volume: &Path, lines: Vec<String>) -> Result<()
     if lines.is_empty() {
         return Ok(());
     }
-    let sorted = BTreeSet::from_iter(lines.into_iter().map(|line| (!line.ends_with(LEFT_OUT), line)));
-    let text = sorted.into_iter().take(MAX_LINES).map(|(_, line)| line + "\n").collect();
+    let sorted = BTreeSet::from_iter(
+        lines
+            .into_iter()
+            .map(|line| (!line.ends_with(LEFT_OUT), line)),
+    );
+    let text = sorted
+        .into_iter()
+        .take(MAX_LINES)
+        .map(|(_, line)| line + "\n")
+        .collect();
     ConfigFiles::open(volume)?
         .write(FILE, &Entry::text(text), 0o600)
         .failed_to("list the files that were changed")
@@ -40,7 +48,7 @@ pub(super) fn summary(files: &ConfigFiles) -> Vec<String> {
     let unlisted = lines.len().saturating_sub(SUMMARY_LINES);
     lines.truncate(SUMMARY_LINES);
     if unlisted != 0 {
-    lines.push(format!("and {unlisted} more in /{FILE}"));
+        lines.push(format!("and {unlisted} more in /{FILE}"));
     }
     lines
 }
@@ -56,8 +64,13 @@ pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
         };
         let names = Vec::from_iter(text.lines().filter_map(name_if_foreign));
         if !names.is_empty() {
-            adaptation
-                .note(table, &format!("NO PROGRAM CAN RUN as {}; choose ids below {IDS}", names.join(", ")));
+            adaptation.note(
+                table,
+                &format!(
+                    "NO PROGRAM CAN RUN as {}; choose ids below {IDS}",
+                    names.join(", ")
+                ),
+            );
         }
     }
 }
@@ -65,5 +78,10 @@ pub(super) fn note_accounts(adaptation: &mut Adaptation<'_>) {
 /// Reads the list. It is untrusted, since the guest may have written the file.
 fn lines_in(files: &ConfigFiles) -> Vec<String> {
     let shortened = |line: &str| line.chars().take(MAX_CHANGE_CHARACTERS).collect();
-    files.read_text(FILE).lines().take(MAX_LINES).map(shortened).collect()
+    files
+        .read_text(FILE)
+        .lines()
+        .take(MAX_LINES)
+        .map(shortened)
+        .collect()
 }

@@ -26,27 +26,44 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
         adaptation.set_aside(CRYPTTAB, "a container has no disks to unlock")?;
     }
     let mut names = Vec::new();
-    for path in adaptation.files.list(UNIT_FOLDER, |name| name.ends_with(".mount") || name.ends_with(".swap")) {
+    for path in adaptation.files.list(UNIT_FOLDER, |name| {
+        name.ends_with(".mount") || name.ends_with(".swap")
+    }) {
         let text = adaptation.files.read_text(&path);
-        let value =
-            |wanted| unit_settings(&text).filter(|(key, _)| *key == wanted).last().map_or("", |unit_setting| unit_setting.1);
+        let value = |wanted| {
+            unit_settings(&text)
+                .filter(|(key, _)| *key == wanted)
+                .last()
+                .map_or("", |unit_setting| unit_setting.1)
+        };
         if !value("What").is_empty() && !is_possible(value("Type"), value("Options")) {
-            adaptation.set_aside(&path, &format!("a container cannot mount {}", value("What")))?;
+            adaptation.set_aside(
+                &path,
+                &format!("a container cannot mount {}", value("What")),
+            )?;
             let name = path.rsplit('/').next().unwrap_or_default();
             names.extend([name.to_owned(), name.replace(".mount", ".automount")]);
         }
     }
-    let folders =
-        adaptation.files.list(UNIT_FOLDER, |name| name.ends_with(".wants") || name.ends_with(".requires"));
+    let folders = adaptation.files.list(UNIT_FOLDER, |name| {
+        name.ends_with(".wants") || name.ends_with(".requires")
+    });
     for folder in folders.iter().take(MAX_DEPENDENCY_FOLDERS) {
-        let links = adaptation.files.list(folder, |name| names.iter().any(|other_name| other_name == name));
-        links.iter().try_for_each(|link| adaptation.files.remove(link))?;
+        let links = adaptation.files.list(folder, |name| {
+            names.iter().any(|other_name| other_name == name)
+        });
+        links
+            .iter()
+            .try_for_each(|link| adaptation.files.remove(link))?;
     }
     Ok(())
 }
 
 fn is_possible(kind: &str, options: &str) -> bool {
-    kind == "tmpfs" || options.split(',').any(|option| ["bind", "rbind"].contains(&option))
+    kind == "tmpfs"
+        || options
+            .split(',')
+            .any(|option| ["bind", "rbind"].contains(&option))
 }
 
 /// The new text of an fstab, and its changes.
@@ -58,12 +75,17 @@ fn adapted_table(table: &str, is_empty: &dyn Fn(&str) -> bool) -> (String, Vec<S
         let [source, folder, kind, options] =
             [0, 1, 2, 3].map(|at| words.get(at).copied().unwrap_or_default());
         let is_possible = is_possible(kind, options) && folder != "/";
-        if words.is_empty() || (is_possible && options.split(',').any(|option| option == "nofail")) {
+        if words.is_empty() || (is_possible && options.split(',').any(|option| option == "nofail"))
+        {
             text.extend([line, "\n"]);
         } else if is_possible {
             let comma = if options.is_empty() { "" } else { "," };
-            text.push_str(&format!("{source} {folder} {kind} {options}{comma}{HARMLESS} 0 0\n"));
-            changes.push(format!("a failed mount of {folder} no longer ends the boot"));
+            text.push_str(&format!(
+                "{source} {folder} {kind} {options}{comma}{HARMLESS} 0 0\n"
+            ));
+            changes.push(format!(
+                "a failed mount of {folder} no longer ends the boot"
+            ));
         } else {
             text.push_str(&commented(line));
             let is_for_data = folder.starts_with('/')
@@ -94,10 +116,16 @@ mod tests {
                      tmpfs /var/cache tmpfs\n/srv/b /b none bind 0 0\nbroken";
         let (text, changes) = adapted_table(table, &|folder| folder == "/srv/a");
         let kept = Vec::from_iter(text.lines().filter(|line| !words_of(line).is_empty()));
-        let wanted =
-            ["tmpfs /var/cache tmpfs ", "/srv/b /b none bind,"].map(|start| format!("{start}{HARMLESS} 0 0"));
-        assert_eq!((kept, changes.len()), (Vec::from_iter(wanted.iter().map(String::as_str)), 6));
-        assert_eq!(changes[2], "set aside the mount of /srv/a from nas:/a; NO FILES of it have come");
+        let wanted = ["tmpfs /var/cache tmpfs ", "/srv/b /b none bind,"]
+            .map(|start| format!("{start}{HARMLESS} 0 0"));
+        assert_eq!(
+            (kept, changes.len()),
+            (Vec::from_iter(wanted.iter().map(String::as_str)), 6)
+        );
+        assert_eq!(
+            changes[2],
+            "set aside the mount of /srv/a from nas:/a; NO FILES of it have come"
+        );
         assert_eq!(adapted_table(&text, &|_| true), (text, Vec::new()));
     }
 }

@@ -6,7 +6,7 @@ use std::io;
 use log_format::event::Nic;
 
 use super::nics::{self, FoundSettings};
-use super::{Entry, Adaptation, PROXMOX_SETTINGS, unit_settings, words_of};
+use super::{Adaptation, Entry, PROXMOX_SETTINGS, unit_settings, words_of};
 use crate::nic_names::{FormerNic, GUEST_FILE};
 
 const HEADING: &str =
@@ -38,15 +38,24 @@ pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
     let files = adaptation.files;
     if files.entry(GUEST_FILE) == Entry::Missing {
         let mut lines = proxmox_lines(&files.read_text(PROXMOX_SETTINGS));
-        lines +=
-            &lines_of(nics::settings_files(files).iter().map(|path| (path.as_str(), files.read_text(path))));
+        lines += &lines_of(
+            nics::settings_files(files)
+                .iter()
+                .map(|path| (path.as_str(), files.read_text(path))),
+        );
         if !FormerNic::parse_all(&lines).is_empty() {
             files.write(GUEST_FILE, &Entry::text(format!("{HEADING}{lines}")), 0o644)?;
         }
     }
     let nics = FormerNic::parse_all(&files.read_text(GUEST_FILE));
     if let Some(primary) = nics.first().filter(|nic| nic.name != Nic::name_of(0)) {
-        adaptation.note(GUEST_FILE, &format!("added, so that the interface keeps its name {}", primary.name));
+        adaptation.note(
+            GUEST_FILE,
+            &format!(
+                "added, so that the interface keeps its name {}",
+                primary.name
+            ),
+        );
     }
     Ok(())
 }
@@ -55,8 +64,13 @@ pub(super) fn keep(adaptation: &mut Adaptation<'_>) -> io::Result<()> {
 /// snapshots, and are skipped.
 fn proxmox_lines(settings: &str) -> String {
     let mut lines = settings.lines().take_while(|line| !line.starts_with('['));
-    let nic = lines.find_map(|line| line.strip_prefix("net0:")).unwrap_or_default();
-    let name = nic.trim().split(',').find_map(|part| part.strip_prefix("name="));
+    let nic = lines
+        .find_map(|line| line.strip_prefix("net0:"))
+        .unwrap_or_default();
+    let name = nic
+        .trim()
+        .split(',')
+        .find_map(|part| part.strip_prefix("name="));
     name.map(|name| format!("{name}\n")).unwrap_or_default()
 }
 
@@ -68,8 +82,10 @@ fn lines_of<'a>(files: impl Iterator<Item = (&'a str, String)>) -> String {
     for Section { name, text } in files.flat_map(|(path, text)| sections_of(path, &text)) {
         let has_line = |wanted: &[&str]| {
             let settings = text.lines().filter(|line| !words_of(line).is_empty());
-            let mut packed =
-                settings.map(|line| line.replace([' ', '\t', '"', '\''], "").to_ascii_lowercase());
+            let mut packed = settings.map(|line| {
+                line.replace([' ', '\t', '"', '\''], "")
+                    .to_ascii_lowercase()
+            });
             packed.any(|line| wanted.iter().any(|end| line.ends_with(end)))
         };
         // An alias such as ens18:1 is a further address of its NIC.
@@ -93,17 +109,26 @@ fn sections_of(path: &str, text: &str) -> Vec<Section> {
         return netplan_sections(text);
     }
     let is_name = |(key, _): &(&str, &str)| ["DEVICE", "Name", "interface-name"].contains(key);
-    let named = unit_settings(text).find(is_name).map(|(_, value)| value.trim_matches(['"', '\'']));
-    let name =
-        named.or_else(|| Some(path.rsplit_once("/ifcfg-")?.1)).and_then(|names| names.split(' ').next());
-    Vec::from_iter(name.map(|name| Section { name: name.to_owned(), text: text.to_owned() }))
+    let named = unit_settings(text)
+        .find(is_name)
+        .map(|(_, value)| value.trim_matches(['"', '\'']));
+    let name = named
+        .or_else(|| Some(path.rsplit_once("/ifcfg-")?.1))
+        .and_then(|names| names.split(' ').next());
+    Vec::from_iter(name.map(|name| Section {
+        name: name.to_owned(),
+        text: text.to_owned(),
+    }))
 }
 
 fn ifupdown_sections(text: &str) -> Vec<Section> {
     let mut sections = Vec::<Section>::new();
     for line in text.lines() {
         if let ["iface", name, ..] = *words_of(line) {
-            sections.push(Section { name: name.to_owned(), text: String::new() });
+            sections.push(Section {
+                name: name.to_owned(),
+                text: String::new(),
+            });
         }
         if let Some(section) = sections.last_mut() {
             section.text.extend([line, "\n"]);
@@ -125,10 +150,16 @@ fn netplan_sections(text: &str) -> Vec<Section> {
             kind_depth = NETPLAN_KINDS.contains(&line.trim()).then_some(depth);
             entry_depth = None;
         } else if *entry_depth.get_or_insert(depth) == depth {
-            sections.push(Section { name: key.trim_matches(['"', '\'']).to_owned(), text: String::new() });
+            sections.push(Section {
+                name: key.trim_matches(['"', '\'']).to_owned(),
+                text: String::new(),
+            });
         } else if let Some(section) = sections.last_mut() {
             if key == "set-name" || (key == "name" && !section.text.contains("set-name:")) {
-                value.trim().trim_matches(['"', '\'']).clone_into(&mut section.name);
+                value
+                    .trim()
+                    .trim_matches(['"', '\''])
+                    .clone_into(&mut section.name);
             }
             section.text.extend([line, "\n"]);
         }
@@ -159,9 +190,15 @@ mod tests {
                 "etc/netplan/b.yaml",
                 "network:\n ethernets:\n  id0:\n   addresses:\n   - 10.0.0.5/24\n   set-name: \"ens18\"\n   match:\n    name: en*",
             ),
-            ("etc/sysconfig/network-scripts/ifcfg-old", "IPADDR=10.0.0.5\r\nDEVICE=\"ens18\"\r\n"),
+            (
+                "etc/sysconfig/network-scripts/ifcfg-old",
+                "IPADDR=10.0.0.5\r\nDEVICE=\"ens18\"\r\n",
+            ),
             ("etc/sysconfig/network/ifcfg-ens18", "IPADDR='10.0.0.5/24'"),
-            ("etc/systemd/network/a.network", "[Match]\nName=ens18\n[Network]\nAddress=10.0.0.5/24"),
+            (
+                "etc/systemd/network/a.network",
+                "[Match]\nName=ens18\n[Network]\nAddress=10.0.0.5/24",
+            ),
             (
                 "etc/NetworkManager/system-connections/a",
                 "interface-name=ens18\n[ipv4]\naddress1=10.0.0.5/24,10.0.0.1",
@@ -169,13 +206,19 @@ mod tests {
         ] {
             assert_eq!(lines(path, text), "ens18 10.0.0.5\n", "{path}");
         }
-        assert_eq!(proxmox_lines("memory: 1\nnet0: name=lan,ip=dhcp\n[old]\nnet0: name=x"), "lan\n");
+        assert_eq!(
+            proxmox_lines("memory: 1\nnet0: name=lan,ip=dhcp\n[old]\nnet0: name=x"),
+            "lan\n"
+        );
     }
 
     #[test]
     fn an_interface_with_dhcp_comes_last_and_an_unused_one_is_left_out() {
         let two = "iface ens18 inet dhcp\n#iface eth0 inet dhcp\niface ens19 inet static\n address 10.0.0.5";
-        assert_eq!(lines("etc/network/interfaces.d/a", two), "ens19 10.0.0.5\nens18\n");
+        assert_eq!(
+            lines("etc/network/interfaces.d/a", two),
+            "ens19 10.0.0.5\nens18\n"
+        );
         assert_eq!(lines("a/ifcfg-eth0", "BOOTPROTO=dhcp\nONBOOT=\"no\""), "");
     }
 }

@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use log_format::event::Nic;
 
-use super::{ConfigFiles, Adaptation, commented, unit_settings, words_of};
+use super::{Adaptation, ConfigFiles, commented, unit_settings, words_of};
 
 pub(super) const INTERFACES: &str = "etc/network/interfaces";
 const PACKAGED_RULES: [&str; 2] = ["usr/lib/udev/rules.d", "lib/udev/rules.d"];
@@ -29,9 +29,19 @@ const SETTINGS_FOLDERS: [(&str, &str, &str, Option<&str>); 7] = [
         ".rules",
         Some("a container has no devices, and its interfaces keep their names"),
     ),
-    ("etc/systemd/network", "", ".link", Some("the interfaces keep their names")),
+    (
+        "etc/systemd/network",
+        "",
+        ".link",
+        Some("the interfaces keep their names"),
+    ),
     ("etc/netplan", "", ".yaml", SETS_ADDRESSES),
-    ("etc/sysconfig/network-scripts", "ifcfg-", "", SETS_ADDRESSES),
+    (
+        "etc/sysconfig/network-scripts",
+        "ifcfg-",
+        "",
+        SETS_ADDRESSES,
+    ),
     ("etc/sysconfig/network", "ifcfg-", "", SETS_ADDRESSES),
     ("etc/systemd/network", "", ".network", None),
     ("etc/NetworkManager/system-connections", "", "", None),
@@ -48,21 +58,30 @@ pub(super) struct FoundSettings {
 
 /// The files with settings of NICs, in the order in which [`adapt`] reads them.
 pub(super) fn settings_files(files: &ConfigFiles) -> Vec<String> {
-    let others = SETTINGS_FOLDERS.iter().flat_map(|(folder, start, end, _)| files_in(files, folder, start, end));
+    let others = SETTINGS_FOLDERS
+        .iter()
+        .flat_map(|(folder, start, end, _)| files_in(files, folder, start, end));
     ifupdown_files(files).chain(others).collect()
 }
 
 fn ifupdown_files(files: &ConfigFiles) -> impl Iterator<Item = String> {
-    [INTERFACES.to_owned()].into_iter().chain(files.list(&format!("{INTERFACES}.d"), |_| true))
+    [INTERFACES.to_owned()]
+        .into_iter()
+        .chain(files.list(&format!("{INTERFACES}.d"), |_| true))
 }
 
 fn files_in(files: &ConfigFiles, folder: &str, start: &str, end: &str) -> Vec<String> {
-    files.list(folder, |name| name.starts_with(start) && name.ends_with(end) && name != "ifcfg-lo")
+    files.list(folder, |name| {
+        name.starts_with(start) && name.ends_with(end) && name != "ifcfg-lo"
+    })
 }
 
 /// Sets aside the NICs' settings, and returns the values found in them. `primary` is the former
 /// name that the primary NIC keeps.
-pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> io::Result<FoundSettings> {
+pub(super) fn adapt(
+    adaptation: &mut Adaptation<'_>,
+    primary: Option<&str>,
+) -> io::Result<FoundSettings> {
     let files = adaptation.files;
     let mut found = FoundSettings::default();
     for path in ifupdown_files(files) {
@@ -79,12 +98,17 @@ pub(super) fn adapt(adaptation: &mut Adaptation<'_>, primary: Option<&str>) -> i
     for (folder, start, end, why) in SETTINGS_FOLDERS {
         for path in files_in(files, folder, start, end) {
             found.read(&files.read_text(&path));
-            if let Some(why) = why && adaptation.has_settings(&path) {
+            if let Some(why) = why
+                && adaptation.has_settings(&path)
+            {
                 adaptation.set_aside(&path, why)?;
             }
         }
     }
-    for path in PACKAGED_RULES.iter().flat_map(|folder| files.list(folder, |name| name.ends_with(".rules"))) {
+    for path in PACKAGED_RULES
+        .iter()
+        .flat_map(|folder| files.list(folder, |name| name.ends_with(".rules")))
+    {
         if files.read_text(&path).lines().any(renames_by_address) {
             adaptation.set_aside(&path, "the interfaces keep their names")?;
         }
@@ -113,23 +137,35 @@ impl FoundSettings {
         let mut block = None;
         for line in text.lines().filter(|line| !words_of(line).is_empty()) {
             let depth = line.len() - line.trim_start().len();
-            let mut words =
-                line.split([' ', '\t', '=', ',', ';', '[', ']', '"', '\'']).filter(|word| !word.is_empty());
-            let key = words.next().unwrap_or_default().trim_end_matches(':').to_ascii_lowercase();
-            block = block.filter(|outer| *outer < depth).or((key == "nameservers").then_some(depth));
+            let mut words = line
+                .split([' ', '\t', '=', ',', ';', '[', ']', '"', '\''])
+                .filter(|word| !word.is_empty());
+            let key = words
+                .next()
+                .unwrap_or_default()
+                .trim_end_matches(':')
+                .to_ascii_lowercase();
+            block = block
+                .filter(|outer| *outer < depth)
+                .or((key == "nameservers").then_some(depth));
             let parse = |word: &str| word.split('/').next()?.parse::<IpAddr>().ok();
             match key.as_str() {
                 "dns-search" | "domains" | "domain" | "search" => {
                     let is_name = |word: &&str| {
-                        word.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte))
+                        word.bytes()
+                            .all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte))
                     };
-                    self.domains.extend(words.filter(is_name).map(str::to_owned));
+                    self.domains
+                        .extend(words.filter(is_name).map(str::to_owned));
                 }
                 _ if block.is_some() || key.starts_with("dns") => {
                     self.name_servers.extend(words.filter_map(parse))
                 }
                 "address" | "address1" | "addresses" | "ipaddr" | "-" => {
-                    let first_address = words.next().and_then(parse).filter(|address| address.is_ipv4() && !address.is_loopback());
+                    let first_address = words
+                        .next()
+                        .and_then(parse)
+                        .filter(|address| address.is_ipv4() && !address.is_loopback());
                     self.address = self.address.or(first_address);
                 }
                 _ => {}
@@ -156,7 +192,9 @@ fn treatment_of(name: &str, primary: Option<&str>) -> Treatment {
     if name.split(':').next() == Some("lo") || VIRTUAL.iter().any(|start| name.starts_with(start)) {
         Treatment::Kept
     } else if (primary == Some(name) && !is_like_vlan)
-        || name.strip_prefix(Nic::PREFIX).is_some_and(|number| number.parse::<u8>().is_ok())
+        || name
+            .strip_prefix(Nic::PREFIX)
+            .is_some_and(|number| number.parse::<u8>().is_ok())
     {
         Treatment::Manual
     } else {
@@ -174,7 +212,11 @@ fn adapted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<Strin
         text.push_str(&match *words_of(line) {
             [] => kept,
             [start @ ("iface" | "mapping"), name, ref rest @ ..] => {
-                treatment = if start == "iface" { treatment_of(name, primary) } else { Treatment::Removed };
+                treatment = if start == "iface" {
+                    treatment_of(name, primary)
+                } else {
+                    Treatment::Removed
+                };
                 match (treatment, rest) {
                     (Treatment::Kept, _) | (Treatment::Manual, [] | [_, "manual", ..]) => kept,
                     (Treatment::Manual, [family, ..]) => {
@@ -199,7 +241,12 @@ fn adapted_interfaces(before: &str, primary: Option<&str>) -> (String, Vec<Strin
                 }
             }
             [start, ..] if treatment == Treatment::Kept || start.starts_with("source") => kept,
-            [start, ..] if treatment == Treatment::Manual && (COMMANDS.contains(&start) || start == "mtu") => kept,
+            [start, ..]
+                if treatment == Treatment::Manual
+                    && (COMMANDS.contains(&start) || start == "mtu") =>
+            {
+                kept
+            }
             [start, ..] => {
                 if COMMANDS.contains(&start) {
                     changes.push(format!("NO LONGER RUNS `{}`", line.trim()));
@@ -222,7 +269,9 @@ fn adapted_list(start: &str, names: &[&str], primary: Option<&str>) -> Option<St
     let plugged = primary.filter(|name| start == "allow-hotplug" && left.contains(name));
     left.retain(|name| Some(*name) != plugged);
     let rest = (!left.is_empty()).then(|| format!("{start} {}\n", left.join(" ")));
-    let lines = rest.into_iter().chain(plugged.map(|name| format!("auto {name}\n")));
+    let lines = rest
+        .into_iter()
+        .chain(plugged.map(|name| format!("auto {name}\n")));
     (left.len() != names.len()).then(|| lines.collect())
 }
 
@@ -236,24 +285,37 @@ mod tests {
                       up ip route \\\n add x\niface eth0:1 inet static\n address 10.0.0.6\niface ens18 inet dhcp\n\
                       pre-up nft -f a\nsource /x\n# iface eth1 inet dhcp\niface tap0 inet dhcp\n mtu 1400";
         let (text, changes) = adapted_interfaces(before, None);
-        let kept =
-            Vec::from_iter(text.lines().map(|line| words_of(line).join(" ")).filter(|line| !line.is_empty()));
+        let kept = Vec::from_iter(
+            text.lines()
+                .map(|line| words_of(line).join(" "))
+                .filter(|line| !line.is_empty()),
+        );
         let wanted = "auto lo eth0|iface lo inet loopback|iface eth0 inet manual|up ip route add x|source /x|\
                       iface tap0 inet dhcp|mtu 1400";
         assert_eq!(kept.join("|"), wanted);
-        assert_eq!((changes.len(), changes[4].as_str()), (5, "NO LONGER RUNS `pre-up nft -f a`"));
+        assert_eq!(
+            (changes.len(), changes[4].as_str()),
+            (5, "NO LONGER RUNS `pre-up nft -f a`")
+        );
         assert_eq!(adapted_interfaces(&text, None), (text, Vec::new()));
     }
 
     #[test]
     fn a_nic_that_keeps_its_name_runs_its_commands_at_the_boot_unless_ifdown_would_delete_it() {
         let settings = |name: &str| {
-            let before = format!("allow-hotplug {name}\niface {name} inet dhcp\n pre-up nft -f a\n");
+            let before =
+                format!("allow-hotplug {name}\niface {name} inet dhcp\n pre-up nft -f a\n");
             let (text, _) = adapted_interfaces(&before, Some(name));
-            assert_eq!(adapted_interfaces(&text, Some(name)), (text.clone(), Vec::new()));
+            assert_eq!(
+                adapted_interfaces(&text, Some(name)),
+                (text.clone(), Vec::new())
+            );
             Vec::from_iter(text.lines().filter(|line| !words_of(line).is_empty())).join("|")
         };
-        assert_eq!(settings("ens18"), "auto ens18|iface ens18 inet manual| pre-up nft -f a");
+        assert_eq!(
+            settings("ens18"),
+            "auto ens18|iface ens18 inet manual| pre-up nft -f a"
+        );
         assert_eq!(settings("ens18.7"), "");
     }
 
@@ -270,7 +332,15 @@ mod tests {
             found.read(text);
             let address = "10.0.0.5".parse().ok();
             let name_servers = vec![[10, 0, 0, 53].into()];
-            assert_eq!(found, FoundSettings { address, name_servers, domains: vec!["a.net".to_owned()] }, "{text}");
+            assert_eq!(
+                found,
+                FoundSettings {
+                    address,
+                    name_servers,
+                    domains: vec!["a.net".to_owned()]
+                },
+                "{text}"
+            );
         }
     }
 }

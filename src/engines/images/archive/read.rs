@@ -46,13 +46,22 @@ impl<'a> Incoming<'a> {
         let mut magic = [0; 4];
         input.read_exact(&mut magic).map_err(unreadable)?;
         // `pzstd` begins a file with a frame that decoders skip.
-        if !matches!(magic, [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18]) {
-            return Err(invalid("the data is not a .tar.zst; give a file from `palisade server export`"));
+        if !matches!(
+            magic,
+            [0x28, 0xb5, 0x2f, 0xfd] | [0x50..=0x5f, 0x2a, 0x4d, 0x18]
+        ) {
+            return Err(invalid(
+                "the data is not a .tar.zst; give a file from `palisade server export`",
+            ));
         }
-        let decoder = Decoder(zstd::Decoder::new(Cursor::new(magic).chain(input)).failed_to("start zstd")?);
+        let decoder =
+            Decoder(zstd::Decoder::new(Cursor::new(magic).chain(input)).failed_to("start zstd")?);
         let plain: Box<dyn Read> = Box::new(BufReader::with_capacity(BUFFER_BYTES, decoder));
         let mut archive = Reader::new(plain, EndProof::Marked);
-        Ok(Self { manifest: read_manifest(&mut archive)?, archive })
+        Ok(Self {
+            manifest: read_manifest(&mut archive)?,
+            archive,
+        })
     }
 
     /// Fills an empty draft. It succeeds only after the input has ended and its checksums match.
@@ -63,13 +72,23 @@ impl<'a> Incoming<'a> {
         disk_bytes: Option<u64>,
         context: &CallContext,
     ) -> Result<(), Problem> {
-        self.fill(draft, disk_bytes, context).map_err(|problem| reworded(problem, SUBJECT))
+        self.fill(draft, disk_bytes, context)
+            .map_err(|problem| reworded(problem, SUBJECT))
     }
 
-    fn fill(&mut self, draft: &Path, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+    fn fill(
+        &mut self,
+        draft: &Path,
+        disk_bytes: Option<u64>,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         close_volume(draft)?;
         let is_container = self.manifest.engine == EngineKind::Lxc;
-        let root = if is_container { Root::create(&draft.join(ROOTFS)) } else { Root::open(draft) }?;
+        let root = if is_container {
+            Root::create(&draft.join(ROOTFS))
+        } else {
+            Root::open(draft)
+        }?;
         let mut space_guard = SpaceGuard::around(&root)?.within(disk_bytes);
         let mut unpacker = Unpacker::new(Role::Server, &root, &mut space_guard, context);
         let mut has_root_files = false;
@@ -89,7 +108,9 @@ impl<'a> Incoming<'a> {
             return finish_machine(draft, disk_bytes, context);
         }
         if !has_root_files || !draft.join(launch::FILE).exists() {
-            return Err(invalid(format!("the archive lacks launch.json or the files in rootfs; {REPACK}")));
+            return Err(invalid(format!(
+                "the archive lacks launch.json or the files in rootfs; {REPACK}"
+            )));
         }
         let launch = fs::read(draft.join(launch::FILE)).failed_to("read launch.json")?;
         let launch: Launch = serde_json::from_str(&text_of(launch::FILE, &launch)?)
@@ -106,10 +127,12 @@ impl<'a> Incoming<'a> {
     ) -> io::Result<()> {
         match &mut entry.kind {
             Kind::HardLink(target) => {
-                *target =
-                    inside_root(target).ok_or_else(|| bad_data("it is a link to a file outside rootfs"))?;
+                *target = inside_root(target)
+                    .ok_or_else(|| bad_data("it is a link to a file outside rootfs"))?;
             }
-            Kind::Folder if entry.path.file_name().is_none() => entry.access.apply(&draft.join(ROOTFS))?,
+            Kind::Folder if entry.path.file_name().is_none() => {
+                entry.access.apply(&draft.join(ROOTFS))?
+            }
             Kind::Folder
             | Kind::File { .. }
             | Kind::Symlink(_)
@@ -121,7 +144,12 @@ impl<'a> Incoming<'a> {
     }
 
     /// Writes a file beside the guest's root folder. The entry's metadata is ignored.
-    fn add_top_file(&mut self, entry: &Entry, draft: &Path, unpacker: &mut Unpacker<'_>) -> io::Result<()> {
+    fn add_top_file(
+        &mut self,
+        entry: &Entry,
+        draft: &Path,
+        unpacker: &mut Unpacker<'_>,
+    ) -> io::Result<()> {
         let path = safe_relative_path(&entry.path)?;
         let (names, max_bytes): (&[&str], _) = match self.manifest.engine {
             EngineKind::Lxc => (&CONTAINER_FILES, MAX_RECORD_BYTES),
@@ -135,9 +163,12 @@ impl<'a> Incoming<'a> {
         }
         match &entry.kind {
             Kind::File { size, .. } if *size > max_bytes => Err(bad_data("it is too large")),
-            Kind::File { size, extents } => {
-                unpacker.write_contents(&File::create(draft.join(path))?, *size, extents, &mut self.archive)
-            }
+            Kind::File { size, extents } => unpacker.write_contents(
+                &File::create(draft.join(path))?,
+                *size,
+                extents,
+                &mut self.archive,
+            ),
             Kind::HardLink(target) if safe_relative_path(target)? == path => Ok(()),
             Kind::HardLink(_)
             | Kind::Folder
@@ -155,24 +186,33 @@ pub(crate) fn paths_in(plain: &[u8]) -> Result<Vec<PathBuf>, Problem> {
     let mut paths = Vec::new();
     read_manifest(&mut archive)?;
     while let Some(entry) = archive.next_entry().map_err(unreadable)? {
-        paths.push(safe_relative_path(&inside_root(&entry.path).unwrap_or(entry.path)).map_err(unreadable)?);
+        paths.push(
+            safe_relative_path(&inside_root(&entry.path).unwrap_or(entry.path))
+                .map_err(unreadable)?,
+        );
     }
     Ok(paths)
 }
 
 /// Reads the first entry, or the second if the first is the folder `./`.
 fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
-    let is_named =
-        |entry: &Entry, name| safe_relative_path(&entry.path).is_ok_and(|path| path == Path::new(name));
+    let is_named = |entry: &Entry, name| {
+        safe_relative_path(&entry.path).is_ok_and(|path| path == Path::new(name))
+    };
     let mut first = archive.next_entry().map_err(unreadable)?;
     if first.as_ref().is_some_and(|entry| is_named(entry, "")) {
         first = archive.next_entry().map_err(unreadable)?;
     }
     if !first.is_some_and(|entry| is_named(&entry, Manifest::FILE)) {
-        return Err(invalid(format!("the archive does not begin with manifest.json; {REPACK}")));
+        return Err(invalid(format!(
+            "the archive does not begin with manifest.json; {REPACK}"
+        )));
     }
     let mut bytes = Vec::new();
-    archive.take(Manifest::MAX_BYTES as u64 + 1).read_to_end(&mut bytes).map_err(unreadable)?;
+    archive
+        .take(Manifest::MAX_BYTES as u64 + 1)
+        .read_to_end(&mut bytes)
+        .map_err(unreadable)?;
     if bytes.len() > Manifest::MAX_BYTES {
         return Err(invalid("the archive's manifest.json is larger than 64 KiB"));
     }
@@ -190,24 +230,32 @@ fn read_manifest(archive: &mut Reader<impl Read>) -> Result<Manifest, Problem> {
 }
 
 /// Makes the machine's disk from the one that came in the archive.
-fn finish_machine(draft: &Path, disk_bytes: Option<u64>, context: &CallContext) -> Result<(), Problem> {
+fn finish_machine(
+    draft: &Path,
+    disk_bytes: Option<u64>,
+    context: &CallContext,
+) -> Result<(), Problem> {
     match [RAW_DISK, DISK].map(|name| draft.join(name).exists()) {
         [true, false] => convert::in_draft(RAW_DISK, "raw", draft, disk_bytes, context),
         [false, true] => convert::in_draft(DISK, "qcow2", draft, disk_bytes, context),
-        _ => Err(invalid(format!("the archive of a virtual machine needs either {RAW_DISK} or {DISK}"))),
+        _ => Err(invalid(format!(
+            "the archive of a virtual machine needs either {RAW_DISK} or {DISK}"
+        ))),
     }
 }
 
 /// Strips the container's root folder from a path; `None` if the path is outside that folder.
 fn inside_root(path: &Path) -> Option<PathBuf> {
-    let mut parts =
-        path.components().skip_while(|part| matches!(part, Component::CurDir | Component::RootDir));
+    let mut parts = path
+        .components()
+        .skip_while(|part| matches!(part, Component::CurDir | Component::RootDir));
     (parts.next()?.as_os_str() == ROOTFS).then(|| parts.collect())
 }
 
 fn text_of(name: &str, bytes: &[u8]) -> Result<String, Problem> {
     let text = user_text::decode(bytes).whole();
-    text.map(String::from).map_err(|line| invalid(format!("the archive's {name} is damaged: {line}")))
+    text.map(String::from)
+        .map_err(|line| invalid(format!("the archive's {name} is damaged: {line}")))
 }
 
 fn unreadable(error: io::Error) -> Problem {

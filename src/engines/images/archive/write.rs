@@ -37,19 +37,31 @@ pub(crate) fn write(
     let (packed, mut pipe) = io::pipe().failed_to("make a pipe")?;
     let _stays_smaller = rustix::pipe::fcntl_setpipe_size(&pipe, PIPE_BYTES);
     let compress = move || {
-        let mut encoder = zstd::Encoder::new(BufWriter::with_capacity(MAX_BODY, out), COMPRESSION_LEVEL)?;
+        let mut encoder =
+            zstd::Encoder::new(BufWriter::with_capacity(MAX_BODY, out), COMPRESSION_LEVEL)?;
         encoder.include_checksum(true)?;
-        io::copy(&mut BufReader::with_capacity(BUFFER_BYTES, packed), &mut encoder).map(|_| encoder)
+        io::copy(
+            &mut BufReader::with_capacity(BUFFER_BYTES, packed),
+            &mut encoder,
+        )
+        .map(|_| encoder)
     };
     thread::scope(|scope| {
-        let compressor = thread::Builder::new().spawn_scoped(scope, compress).failed_to("start a thread")?;
+        let compressor = thread::Builder::new()
+            .spawn_scoped(scope, compress)
+            .failed_to("start a thread")?;
         let result = pack(volume, manifest, &mut pipe, context);
         drop(pipe);
         // If the receiver has gone, the broken pipe is only a consequence.
-        let encoder =
-            compressor.join().map_err(|_| failed("the compressing thread failed"))?.failed_to(SENDING)?;
+        let encoder = compressor
+            .join()
+            .map_err(|_| failed("the compressing thread failed"))?
+            .failed_to(SENDING)?;
         result.map_err(|problem| reworded(problem, "the server"))?;
-        encoder.finish().and_then(|mut out| out.flush()).failed_to(SENDING)
+        encoder
+            .finish()
+            .and_then(|mut out| out.flush())
+            .failed_to(SENDING)
     })
 }
 
@@ -62,20 +74,32 @@ fn pack(
     let files = open_files(volume, manifest.engine)?;
     let mut archive = Writer(BufWriter::with_capacity(BUFFER_BYTES, out));
     let taken_at = Duration::from_secs(Duration::from_nanos(manifest.taken_at.nanos()).as_secs());
-    archive.add_bytes(Manifest::FILE, &manifests::encode(manifest)?, taken_at).failed_to(SENDING)?;
+    archive
+        .add_bytes(Manifest::FILE, &manifests::encode(manifest)?, taken_at)
+        .failed_to(SENDING)?;
     for (name, file) in files {
         let mut add = || {
             let metadata = file.metadata()?;
-            let kind = Kind::File { size: metadata.len(), extents: folder::extents(&file, &metadata)? };
-            archive.add(&Entry::of_root(name, kind, folder::modified(&metadata)), Some(&file))
+            let kind = Kind::File {
+                size: metadata.len(),
+                extents: folder::extents(&file, &metadata)?,
+            };
+            archive.add(
+                &Entry::of_root(name, kind, folder::modified(&metadata)),
+                Some(&file),
+            )
         };
         add().failed_to(format_args!("read the server's {name}"))?;
     }
     if manifest.engine == EngineKind::Lxc {
-        let rootfs = folder::open(&volume.join(ROOTFS)).failed_to("open the server's root folder")?;
+        let rootfs =
+            folder::open(&volume.join(ROOTFS)).failed_to("open the server's root folder")?;
         folder::pack_root(&rootfs, Path::new(ROOTFS), &mut archive, context)?;
     }
-    archive.finish().and_then(|mut out| out.flush()).failed_to(SENDING)
+    archive
+        .finish()
+        .and_then(|mut out| out.flush())
+        .failed_to(SENDING)
 }
 
 /// Opens the files at the top of a volume, so that they stay readable if a snapshot is dropped.
@@ -88,11 +112,20 @@ fn open_files(volume: &Path, engine: EngineKind) -> Result<Vec<(&'static str, Fi
     for name in names {
         match records::open_regular_file(&volume.join(name)) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
-            opened => files.push((*name, opened.failed_to(format_args!("read the server's {name}"))?)),
+            opened => files.push((
+                *name,
+                opened.failed_to(format_args!("read the server's {name}"))?,
+            )),
         }
     }
-    if engine == EngineKind::Qemu && !files.iter().any(|(name, _)| [RAW_DISK, DISK].contains(name)) {
-        return Err(invalid("the snapshot holds no virtual machine: it has no disk"));
+    if engine == EngineKind::Qemu
+        && !files
+            .iter()
+            .any(|(name, _)| [RAW_DISK, DISK].contains(name))
+    {
+        return Err(invalid(
+            "the snapshot holds no virtual machine: it has no disk",
+        ));
     }
     Ok(files)
 }

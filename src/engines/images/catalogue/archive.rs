@@ -39,67 +39,114 @@ impl Archive {
         cache: &Path,
         context: &CallContext,
     ) -> Result<Self, Problem> {
-        let path = cache.join(format!("{}-{}-v{ARCHIVE_VERSION}.tar", system.name, system.release()));
+        let path = cache.join(format!(
+            "{}-{}-v{ARCHIVE_VERSION}.tar",
+            system.name,
+            system.release()
+        ));
         if !is_fresh(&path) {
             match refresh(system, &path, cache, context) {
                 Err(problem) if path.exists() => {
                     context.check()?;
-                    tracing::warn!("using an old archive of the template {}: {problem}", system.name);
+                    tracing::warn!(
+                        "using an old archive of the template {}: {problem}",
+                        system.name
+                    );
                 }
                 other => other?,
             }
         }
-        Ok(Self { system, file: File::open(&path).failed_to("open the template's archive")? })
+        Ok(Self {
+            system,
+            file: File::open(&path).failed_to("open the template's archive")?,
+        })
     }
 
     /// A number that changes whenever [`Self::unpack`] would write other files.
     pub(in crate::images) fn fingerprint(&self) -> Result<u64, Problem> {
-        let found = self.file.metadata().failed_to("examine the template's archive")?;
+        let found = self
+            .file
+            .metadata()
+            .failed_to("examine the template's archive")?;
         let mut hasher = DefaultHasher::new();
-        (found.len(), found.modified().ok(), env!("CARGO_PKG_VERSION")).hash(&mut hasher);
+        (
+            found.len(),
+            found.modified().ok(),
+            env!("CARGO_PKG_VERSION"),
+        )
+            .hash(&mut hasher);
         (self.system, BASE_FILES, MASKED_UNITS).hash(&mut hasher);
         Ok(hasher.finish())
     }
 
     /// Writes all files that are the same for each server from the template.
-    pub(in crate::images) fn unpack(self, root: &Root, context: &CallContext) -> Result<Launch, Problem> {
+    pub(in crate::images) fn unpack(
+        self,
+        root: &Root,
+        context: &CallContext,
+    ) -> Result<Launch, Problem> {
         layer::apply(BufReader::new(self.file), root, context)?;
         self.system.configure(root)
     }
 }
 
 fn is_fresh(archive: &Path) -> bool {
-    let age = fs::metadata(archive).and_then(|found| found.modified()).ok().and_then(|at| at.elapsed().ok());
+    let age = fs::metadata(archive)
+        .and_then(|found| found.modified())
+        .ok()
+        .and_then(|at| at.elapsed().ok());
     age.is_some_and(|age| age <= CACHE_LIFETIME)
 }
 
 /// Builds the archive, unless another call has built it meanwhile. One build runs at a time.
-fn refresh(system: &System, archive: &Path, cache: &Path, context: &CallContext) -> Result<(), Problem> {
+fn refresh(
+    system: &System,
+    archive: &Path,
+    cache: &Path,
+    context: &CallContext,
+) -> Result<(), Problem> {
     static BUILDING: Mutex<()> = Mutex::new(());
     let mut lock = None;
     wait_for(Duration::MAX, || {
-        lock = Some(BUILDING.try_lock()).filter(|lock| !matches!(lock, Err(TryLockError::WouldBlock)));
+        lock =
+            Some(BUILDING.try_lock()).filter(|lock| !matches!(lock, Err(TryLockError::WouldBlock)));
         lock.is_some() || context.check().is_err()
     });
     context.check()?;
     if is_fresh(archive) {
         return Ok(());
     }
-    background::run(Priority::Background, || bootstrap(system, archive, &cache.join("building"), context))?;
-    remove_earlier_archives(system, archive, cache).failed_to("remove the template's earlier archives")
+    background::run(Priority::Background, || {
+        bootstrap(system, archive, &cache.join("building"), context)
+    })?;
+    remove_earlier_archives(system, archive, cache)
+        .failed_to("remove the template's earlier archives")
 }
 
-fn bootstrap(system: &System, archive: &Path, scratch: &Path, context: &CallContext) -> Result<(), Problem> {
-    records::remove(scratch).and_then(|()| fs::create_dir(scratch)).failed_to("make room for the template")?;
+fn bootstrap(
+    system: &System,
+    archive: &Path,
+    scratch: &Path,
+    context: &CallContext,
+) -> Result<(), Problem> {
+    records::remove(scratch)
+        .and_then(|()| fs::create_dir(scratch))
+        .failed_to("make room for the template")?;
     let draft = scratch.join("draft.tar");
     // The build has its own namespaces, so that its mounts and processes end with it.
     let mut command = program::command("unshare");
-    command.args(["--mount", "--pid", "--mount-proc", "--kill-child"]).env("TMPDIR", scratch);
+    command
+        .args(["--mount", "--pid", "--mount-proc", "--kill-child"])
+        .env("TMPDIR", scratch);
     command.args(["sh", "-c", include_str!("bootstrap.sh"), "bootstrap.sh"]);
-    command.arg(system.release()).arg(system.package_list()).arg(&draft);
+    command
+        .arg(system.release())
+        .arg(system.package_list())
+        .arg(&draft);
     let built = program::run(&mut command, context).and_then(|_| {
         let kept = File::open(&draft).and_then(|file| file.sync_all());
-        kept.and_then(|()| fs::rename(&draft, archive)).failed_to("keep the template's archive")
+        kept.and_then(|()| fs::rename(&draft, archive))
+            .failed_to("keep the template's archive")
     });
     built.and(records::remove(scratch).failed_to("remove what built the template"))
 }
@@ -108,7 +155,9 @@ fn bootstrap(system: &System, archive: &Path, scratch: &Path, context: &CallCont
 fn remove_earlier_archives(system: &System, current: &Path, cache: &Path) -> std::io::Result<()> {
     for entry in fs::read_dir(cache)? {
         let path = entry?.path();
-        let template = path.file_stem().and_then(|stem| stem.to_str()?.split('-').next());
+        let template = path
+            .file_stem()
+            .and_then(|stem| stem.to_str()?.split('-').next());
         if template == Some(system.name)
             && path.extension().is_some_and(|end| end == "tar")
             && path != current

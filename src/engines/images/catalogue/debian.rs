@@ -51,8 +51,13 @@ pub(super) struct System {
 }
 
 /// The template `debian`, which has no further packages.
-pub(super) static PLAIN: System =
-    System { name: "debian", release: None, packages: &[], files: &[], is_telephone_system: false };
+pub(super) static PLAIN: System = System {
+    name: "debian",
+    release: None,
+    packages: &[],
+    files: &[],
+    is_telephone_system: false,
+};
 
 impl System {
     pub(super) fn release(&self) -> String {
@@ -67,13 +72,19 @@ impl System {
     /// Turns the freshly unpacked packages into the template.
     pub(super) fn configure(&self, root: &Root) -> Result<Launch, Problem> {
         mask_units(root)?;
-        root.resolve_and_remove(&Path::new(UNIT_FOLDER).join(SSHD_LINK)).failed_to("disable sshd")?;
+        root.resolve_and_remove(&Path::new(UNIT_FOLDER).join(SSHD_LINK))
+            .failed_to("disable sshd")?;
         for (path, mode, text) in BASE_FILES.iter().chain(self.files) {
             // A file that replaces a packaged file keeps that file's owner and mode.
-            let access = root.read_text(path)?.map_or(Access::root(*mode), |(_, packaged)| packaged);
+            let access = root
+                .read_text(path)?
+                .map_or(Access::root(*mode), |(_, packaged)| packaged);
             root.write_text(path, access, text)?;
         }
-        Ok(Launch { reports_sip: self.is_telephone_system, ..Launch::of_init(SYSTEMD_HALT) })
+        Ok(Launch {
+            reports_sip: self.is_telephone_system,
+            ..Launch::of_init(SYSTEMD_HALT)
+        })
     }
 }
 
@@ -83,16 +94,23 @@ pub(super) fn personalise(root: &Root, setup: &GuestSetup) -> Result<(), Problem
         return Ok(());
     }
     let unit = Path::new("/lib/systemd/system/ssh.service");
-    root.link(&Path::new(UNIT_FOLDER).join(SSHD_LINK), Access::root(0o777), unit).failed_to("enable sshd")
+    root.link(
+        &Path::new(UNIT_FOLDER).join(SSHD_LINK),
+        Access::root(0o777),
+        unit,
+    )
+    .failed_to("enable sshd")
 }
 
 /// The default Debian release. On Debian it is the host's own, whose signing keys the host has.
 fn host_release() -> String {
     let release = fs::read_to_string("/etc/os-release").unwrap_or_default();
-    let name = release.lines().find_map(|line| line.strip_prefix("VERSION_CODENAME="));
+    let name = release
+        .lines()
+        .find_map(|line| line.strip_prefix("VERSION_CODENAME="));
     let is_debian = release.lines().any(|line| line == "ID=debian");
     match name {
-    Some(name) if is_debian => name.to_owned(),
-    _ => "stable".to_owned(),
+        Some(name) if is_debian => name.to_owned(),
+        _ => "stable".to_owned(),
     }
 }

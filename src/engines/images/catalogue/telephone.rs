@@ -24,17 +24,36 @@ const MAX_DIGITS: usize = 15;
 /// The allowed lengths of a password, in characters.
 const PASSWORD_LENGTHS: std::ops::RangeInclusive<usize> = 8..=128;
 
-const LIST_ACCOUNTS: ConfigFile =
-    ("usr/local/sbin/list-sip-accounts", 0o755, include_str!("telephone/list-sip-accounts"));
-const MAKE_CERTIFICATE: ConfigFile =
-    ("usr/local/sbin/make-sip-certificate", 0o755, include_str!("telephone/make-sip-certificate"));
-const TEST_CALL_PASSWORD: ConfigFile =
-    ("usr/local/sbin/test-call-password", 0o755, include_str!("telephone/test-call-password"));
-const READ_FORWARDS: ConfigFile = ("usr/local/sbin/forwards", 0o755, include_str!("telephone/forwards"));
-const WATCH_FORWARDS: ConfigFile =
-    ("etc/systemd/system/follow-forwards.path", 0o644, include_str!("telephone/follow-forwards.path"));
-const FOLLOW_FORWARDS: ConfigFile =
-    ("etc/systemd/system/follow-forwards.service", 0o644, include_str!("telephone/follow-forwards.service"));
+const LIST_ACCOUNTS: ConfigFile = (
+    "usr/local/sbin/list-sip-accounts",
+    0o755,
+    include_str!("telephone/list-sip-accounts"),
+);
+const MAKE_CERTIFICATE: ConfigFile = (
+    "usr/local/sbin/make-sip-certificate",
+    0o755,
+    include_str!("telephone/make-sip-certificate"),
+);
+const TEST_CALL_PASSWORD: ConfigFile = (
+    "usr/local/sbin/test-call-password",
+    0o755,
+    include_str!("telephone/test-call-password"),
+);
+const READ_FORWARDS: ConfigFile = (
+    "usr/local/sbin/forwards",
+    0o755,
+    include_str!("telephone/forwards"),
+);
+const WATCH_FORWARDS: ConfigFile = (
+    "etc/systemd/system/follow-forwards.path",
+    0o644,
+    include_str!("telephone/follow-forwards.path"),
+);
+const FOLLOW_FORWARDS: ConfigFile = (
+    "etc/systemd/system/follow-forwards.service",
+    0o644,
+    include_str!("telephone/follow-forwards.service"),
+);
 
 /// The template `asterisk`. Debian 12 and 13 have no Asterisk package, and Debian 11 no longer gets
 /// security updates.
@@ -43,7 +62,12 @@ pub(super) static ASTERISK: System = System {
     release: Some("forky"),
     // Asterisk looks up its host name for IPv4 and IPv6. Without libnss-myhostname it asks a name
     // server, and starts 40 seconds late if that server does not answer.
-    packages: &["asterisk", "asterisk-core-sounds-en-gsm", "libnss-myhostname", "sqlite3"],
+    packages: &[
+        "asterisk",
+        "asterisk-core-sounds-en-gsm",
+        "libnss-myhostname",
+        "sqlite3",
+    ],
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,
@@ -51,18 +75,66 @@ pub(super) static ASTERISK: System = System {
         READ_FORWARDS,
         WATCH_FORWARDS,
         FOLLOW_FORWARDS,
-        ("usr/local/sbin/apply-sip-accounts", 0o755, include_str!("asterisk/apply-sip-accounts")),
-        ("usr/local/sbin/apply-forwards", 0o755, include_str!("asterisk/apply-forwards")),
-        ("etc/palisade/trunk-hook", 0o755, include_str!("asterisk/trunk-hook")),
-        ("usr/local/sbin/renew-sip-registrations", 0o755, include_str!("asterisk/renew-sip-registrations")),
-        ("etc/systemd/system/asterisk.service.d/palisade.conf", 0o644, include_str!("asterisk/service.conf")),
-        ("etc/asterisk/extensions.conf", 0o644, include_str!("asterisk/extensions.conf")),
-        ("etc/asterisk/hep.conf", 0o644, include_str!("asterisk/hep.conf")),
-        ("etc/asterisk/manager.conf", 0o644, include_str!("asterisk/manager.conf")),
-        ("etc/asterisk/modules.conf", 0o644, include_str!("asterisk/modules.conf")),
-        ("etc/asterisk/pjsip.conf", 0o644, include_str!("asterisk/pjsip.conf")),
-        ("etc/asterisk/rtp.conf", 0o644, include_str!("asterisk/rtp.conf")),
-        ("etc/asterisk/voicemail.conf", 0o644, include_str!("asterisk/voicemail.conf")),
+        (
+            "usr/local/sbin/apply-sip-accounts",
+            0o755,
+            include_str!("asterisk/apply-sip-accounts"),
+        ),
+        (
+            "usr/local/sbin/apply-forwards",
+            0o755,
+            include_str!("asterisk/apply-forwards"),
+        ),
+        (
+            "etc/palisade/trunk-hook",
+            0o755,
+            include_str!("asterisk/trunk-hook"),
+        ),
+        (
+            "usr/local/sbin/renew-sip-registrations",
+            0o755,
+            include_str!("asterisk/renew-sip-registrations"),
+        ),
+        (
+            "etc/systemd/system/asterisk.service.d/palisade.conf",
+            0o644,
+            include_str!("asterisk/service.conf"),
+        ),
+        (
+            "etc/asterisk/extensions.conf",
+            0o644,
+            include_str!("asterisk/extensions.conf"),
+        ),
+        (
+            "etc/asterisk/hep.conf",
+            0o644,
+            include_str!("asterisk/hep.conf"),
+        ),
+        (
+            "etc/asterisk/manager.conf",
+            0o644,
+            include_str!("asterisk/manager.conf"),
+        ),
+        (
+            "etc/asterisk/modules.conf",
+            0o644,
+            include_str!("asterisk/modules.conf"),
+        ),
+        (
+            "etc/asterisk/pjsip.conf",
+            0o644,
+            include_str!("asterisk/pjsip.conf"),
+        ),
+        (
+            "etc/asterisk/rtp.conf",
+            0o644,
+            include_str!("asterisk/rtp.conf"),
+        ),
+        (
+            "etc/asterisk/voicemail.conf",
+            0o644,
+            include_str!("asterisk/voicemail.conf"),
+        ),
     ],
     is_telephone_system: true,
 };
@@ -72,7 +144,13 @@ pub(super) static ASTERISK: System = System {
 pub(super) static KAMAILIO: System = System {
     name: "kamailio",
     release: Some("trixie"),
-    packages: &["kamailio", "kamailio-sqlite-modules", "kamailio-tls-modules", "rtpengine-daemon", "sqlite3"],
+    packages: &[
+        "kamailio",
+        "kamailio-sqlite-modules",
+        "kamailio-tls-modules",
+        "rtpengine-daemon",
+        "sqlite3",
+    ],
     files: &[
         LIST_ACCOUNTS,
         MAKE_CERTIFICATE,
@@ -80,10 +158,26 @@ pub(super) static KAMAILIO: System = System {
         READ_FORWARDS,
         WATCH_FORWARDS,
         FOLLOW_FORWARDS,
-        ("usr/local/sbin/apply-sip-accounts", 0o755, include_str!("kamailio/apply-sip-accounts")),
-        ("usr/local/sbin/renew-sip-registrations", 0o755, include_str!("kamailio/renew-sip-registrations")),
-        ("usr/local/sbin/server-addresses", 0o755, include_str!("kamailio/server-addresses")),
-        ("etc/systemd/system/kamailio.service.d/palisade.conf", 0o644, include_str!("kamailio/service.conf")),
+        (
+            "usr/local/sbin/apply-sip-accounts",
+            0o755,
+            include_str!("kamailio/apply-sip-accounts"),
+        ),
+        (
+            "usr/local/sbin/renew-sip-registrations",
+            0o755,
+            include_str!("kamailio/renew-sip-registrations"),
+        ),
+        (
+            "usr/local/sbin/server-addresses",
+            0o755,
+            include_str!("kamailio/server-addresses"),
+        ),
+        (
+            "etc/systemd/system/kamailio.service.d/palisade.conf",
+            0o644,
+            include_str!("kamailio/service.conf"),
+        ),
         (
             "etc/systemd/system/rtpengine-daemon.service.d/palisade.conf",
             0o644,
@@ -94,9 +188,21 @@ pub(super) static KAMAILIO: System = System {
             0o644,
             include_str!("kamailio/follow-addresses.service"),
         ),
-        ("etc/kamailio/kamailio.cfg", 0o644, include_str!("kamailio/kamailio.cfg")),
-        ("etc/kamailio/tls.cfg", 0o644, include_str!("kamailio/tls.cfg")),
-        ("etc/rtpengine/rtpengine.conf", 0o644, include_str!("kamailio/rtpengine.conf")),
+        (
+            "etc/kamailio/kamailio.cfg",
+            0o644,
+            include_str!("kamailio/kamailio.cfg"),
+        ),
+        (
+            "etc/kamailio/tls.cfg",
+            0o644,
+            include_str!("kamailio/tls.cfg"),
+        ),
+        (
+            "etc/rtpengine/rtpengine.conf",
+            0o644,
+            include_str!("kamailio/rtpengine.conf"),
+        ),
     ],
     is_telephone_system: true,
 };
@@ -113,13 +219,17 @@ pub(super) fn check_accounts(template: &str, accounts: &[SipAccount]) -> Result<
     let mut numbers = BTreeSet::from([ECHO_NUMBER]);
     for SipAccount { number, password } in accounts {
         let shown = quoted(number);
-        if !(1..=MAX_DIGITS).contains(&number.len()) || !number.bytes().all(|byte| byte.is_ascii_digit()) {
+        if !(1..=MAX_DIGITS).contains(&number.len())
+            || !number.bytes().all(|byte| byte.is_ascii_digit())
+        {
             return Err(invalid(format!(
                 "{shown} is no account number; use 1 to {MAX_DIGITS} digits, such as 100"
             )));
         }
         if !numbers.insert(number) {
-            return Err(invalid(format!("the number {shown} belongs to another account or to the echo")));
+            return Err(invalid(format!(
+                "the number {shown} belongs to another account or to the echo"
+            )));
         }
         let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
         if !PASSWORD_LENGTHS.contains(&password.0.len()) || !password.0.bytes().all(is_allowed) {
@@ -133,11 +243,21 @@ pub(super) fn check_accounts(template: &str, accounts: &[SipAccount]) -> Result<
 }
 
 /// Writes the file of accounts, which [`check_accounts`] has accepted.
-pub(super) fn write_accounts(template: &str, root: &Root, accounts: &[SipAccount]) -> Result<(), Problem> {
+pub(super) fn write_accounts(
+    template: &str,
+    root: &Root,
+    accounts: &[SipAccount],
+) -> Result<(), Problem> {
     let head = include_str!("telephone/accounts").replace("SERVICE", template);
-    let lines = accounts.iter().map(|account| format!("{} {}\n", account.number, account.password.0));
+    let lines = accounts
+        .iter()
+        .map(|account| format!("{} {}\n", account.number, account.password.0));
     let text: String = std::iter::once(head).chain(lines).collect();
-    root.write_text(&format!("etc/{template}/accounts"), Access::root(0o600), &text)
+    root.write_text(
+        &format!("etc/{template}/accounts"),
+        Access::root(0o600),
+        &text,
+    )
 }
 
 #[cfg(test)]
@@ -153,20 +273,30 @@ mod tests {
                 number: (*number).to_owned(),
                 password: Password((*password).to_owned()),
             };
-            check_accounts("asterisk", &Vec::from_iter(accounts.iter().map(account))).map_err(|problem| problem.detail)
+            check_accounts("asterisk", &Vec::from_iter(accounts.iter().map(account)))
+                .map_err(|problem| problem.detail)
         };
-        assert_eq!(check(&[("100", "Kx7-100-vQ"), ("101", "Kx7-101-vQ")]), Ok(()));
+        assert_eq!(
+            check(&[("100", "Kx7-100-vQ"), ("101", "Kx7-101-vQ")]),
+            Ok(())
+        );
         for (accounts, words) in [
             (&[][..], "needs 1 to 1000 accounts"),
             (&[("100]\n[x", "Kx7-100-vQ")], "is no account number"),
             (&[("", "Kx7-100-vQ")], "'' is no account number"),
             (&[("600", "Kx7-100-vQ")], "'600' belongs to"),
-            (&[("100", "Kx7-100-vQ"), ("100", "Kx7-101-vQ")], "'100' belongs to"),
+            (
+                &[("100", "Kx7-100-vQ"), ("100", "Kx7-101-vQ")],
+                "'100' belongs to",
+            ),
             (&[("100", "Kx7-100\n102 vQ")], "letters, digits and hyphens"),
             (&[("100", "Kx7")], "8 to 128"),
         ] {
             let detail = check(accounts).unwrap_err();
-            assert!(detail.contains(words) && !detail.contains("Kx7"), "{detail}");
+            assert!(
+                detail.contains(words) && !detail.contains("Kx7"),
+                "{detail}"
+            );
         }
     }
 
@@ -175,11 +305,29 @@ mod tests {
         assert_eq!([ASTERISK.name, KAMAILIO.name], TELEPHONE_TEMPLATES);
         let address = engine_protocol::session::SIP_REPORT_ADDRESS;
         for (system, lines) in [
-            (&ASTERISK, [format!("exten => {ECHO_NUMBER},1,"), format!("capture_address = {address}")]),
-            (&KAMAILIO, [format!("ECHO_NUMBER \"{ECHO_NUMBER}\""), format!("\"sip:{address}\"")]),
+            (
+                &ASTERISK,
+                [
+                    format!("exten => {ECHO_NUMBER},1,"),
+                    format!("capture_address = {address}"),
+                ],
+            ),
+            (
+                &KAMAILIO,
+                [
+                    format!("ECHO_NUMBER \"{ECHO_NUMBER}\""),
+                    format!("\"sip:{address}\""),
+                ],
+            ),
         ] {
-            for line in lines.into_iter().chain([TEST_ACCOUNT, TEST_PASSWORD_FILE].map(str::to_owned)) {
-                assert!(system.files.iter().any(|(_, _, text)| text.contains(&line)), "{line}");
+            for line in lines
+                .into_iter()
+                .chain([TEST_ACCOUNT, TEST_PASSWORD_FILE].map(str::to_owned))
+            {
+                assert!(
+                    system.files.iter().any(|(_, _, text)| text.contains(&line)),
+                    "{line}"
+                );
             }
         }
     }

@@ -40,11 +40,15 @@ pub(in crate::images) fn mask_units(root: &Root) -> Result<(), Problem> {
     if !has_systemd_program(root, "systemd") {
         return Ok(());
     }
-    let paths = MASKED_UNITS.iter().map(|unit| Path::new(UNIT_FOLDER).join(unit));
-    paths.filter(|path| root.find(path, OFlags::NOFOLLOW).is_err()).try_for_each(|path| {
-        root.link(&path, Access::root(0o777), Path::new("/dev/null"))
-            .failed_to(format_args!("mask the unit /{}", path.display()))
-    })
+    let paths = MASKED_UNITS
+        .iter()
+        .map(|unit| Path::new(UNIT_FOLDER).join(unit));
+    paths
+        .filter(|path| root.find(path, OFlags::NOFOLLOW).is_err())
+        .try_for_each(|path| {
+            root.link(&path, Access::root(0o777), Path::new("/dev/null"))
+                .failed_to(format_args!("mask the unit /{}", path.display()))
+        })
 }
 
 /// Makes systemd-networkd keep the addresses that the host sets. The images of Incus wait for DHCP
@@ -57,6 +61,9 @@ pub(in crate::images) fn keep_addresses(root: &Root) -> Result<(), Problem> {
 }
 
 fn has_systemd_program(root: &Root, name: &str) -> bool {
-    let has = |folder: &str| root.find(&Path::new(folder).join(name), OFlags::empty()).is_ok();
+    let has = |folder: &str| {
+        root.find(&Path::new(folder).join(name), OFlags::empty())
+            .is_ok()
+    };
     has("usr/lib/systemd") || has("lib/systemd")
 }

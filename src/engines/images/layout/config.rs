@@ -43,13 +43,22 @@ impl Image {
         if self.platform.matches_host() {
             return Ok(());
         }
-        let platform = quoted(format!("{}/{}", self.platform.os, self.platform.architecture));
-        Err(invalid(format!("the image is for {platform}; this host needs linux/{}", architecture())))
+        let platform = quoted(format!(
+            "{}/{}",
+            self.platform.os, self.platform.architecture
+        ));
+        Err(invalid(format!(
+            "the image is for {platform}; this host needs linux/{}",
+            architecture()
+        )))
     }
 
     /// The digests of the layers' decompressed archives, the lowest layer first.
     pub(super) fn layer_digests(&self) -> &[String] {
-        self.rootfs.as_ref().and_then(|list| list.diff_ids.as_deref()).unwrap_or_default()
+        self.rootfs
+            .as_ref()
+            .and_then(|list| list.diff_ids.as_deref())
+            .unwrap_or_default()
     }
 
     /// Returns the image's launch settings. `root` holds its unpacked files.
@@ -57,13 +66,25 @@ impl Image {
         let config = self.config.unwrap_or_default();
         let given = |text: Option<String>| text.filter(|text| !text.is_empty());
         let mut launch = Launch {
-            command: config.entrypoint.into_iter().chain(config.cmd).flatten().collect(),
+            command: config
+                .entrypoint
+                .into_iter()
+                .chain(config.cmd)
+                .flatten()
+                .collect(),
             environment: config.env.unwrap_or_default(),
             directory: given(config.working_dir),
-            stop_signal: given(config.stop_signal).as_deref().map(parse_signal).transpose()?,
+            stop_signal: given(config.stop_signal)
+                .as_deref()
+                .map(parse_signal)
+                .transpose()?,
             ..Launch::default()
         };
-        set_user(&mut launch, given(config.user).as_deref().unwrap_or("0"), &Accounts::of_image(root))?;
+        set_user(
+            &mut launch,
+            given(config.user).as_deref().unwrap_or("0"),
+            &Accounts::of_image(root),
+        )?;
         Ok(launch)
     }
 }
@@ -71,26 +92,42 @@ impl Image {
 /// Sets the ids, groups and `HOME` of `user` or `user:group`, each a name or a number. If a group
 /// is given, the user gets no further groups, as the OCI specification demands.
 fn set_user(launch: &mut Launch, text: &str, accounts: &Accounts) -> Result<(), Problem> {
-    let (user, group) = text.split_once(':').map_or((text, None), |(user, group)| (user, Some(group)));
+    let (user, group) = text
+        .split_once(':')
+        .map_or((text, None), |(user, group)| (user, Some(group)));
     let account = accounts.user(user);
     let account = account.as_ref();
     // An image without /etc/passwd can still run as root.
-    let uid = user.parse().ok().or(account.map(|account| account.uid)).or((user == "root").then_some(0));
+    let uid = user
+        .parse()
+        .ok()
+        .or(account.map(|account| account.uid))
+        .or((user == "root").then_some(0));
     let gid = match group {
         Some(group) => group.parse().ok().or_else(|| accounts.group_id(group)),
         None => Some(account.map_or(0, |account| account.gid)),
     };
     (launch.uid, launch.gid) = uid.zip(gid).ok_or_else(|| {
-        invalid(format!("the image runs as {}, but has no such user or group", quoted(text)))
+        invalid(format!(
+            "the image runs as {}, but has no such user or group",
+            quoted(text)
+        ))
     })?;
     if let (Some(account), None) = (account, group) {
         launch.groups = accounts.groups_of(account.name);
     }
-    if !launch.environment.iter().any(|variable| variable.starts_with("HOME=")) {
-        let home = account.map(|account| account.home).filter(|home| !home.is_empty());
-        launch
-            .environment
-            .push(format!("HOME={}", home.unwrap_or(if launch.uid == 0 { "/root" } else { "/" })));
+    if !launch
+        .environment
+        .iter()
+        .any(|variable| variable.starts_with("HOME="))
+    {
+        let home = account
+            .map(|account| account.home)
+            .filter(|home| !home.is_empty());
+        launch.environment.push(format!(
+            "HOME={}",
+            home.unwrap_or(if launch.uid == 0 { "/root" } else { "/" })
+        ));
     }
     Ok(())
 }

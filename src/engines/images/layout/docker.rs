@@ -29,12 +29,30 @@ impl Layout<'_> {
         let listed: Vec<ManifestEntry> = parse(&read_document(manifest, MANIFEST)?, MANIFEST)?;
         let candidates: Vec<_> = listed
             .iter()
-            .map(|entry| (entry.config.as_str(), entry.repo_tags.iter().flatten().map(String::as_str).collect()))
+            .map(|entry| {
+                (
+                    entry.config.as_str(),
+                    entry
+                        .repo_tags
+                        .iter()
+                        .flatten()
+                        .map(String::as_str)
+                        .collect(),
+                )
+            })
             .collect();
         let config = tags::choose(&candidates, self.source.tag)?;
-        let digits = config.trim_end_matches(".json").rsplit(['/', ':']).next().unwrap_or_default();
-        let image: Image = self.read_verified(&path_inside(config)?, &format!("sha256:{digits}"))?;
-        let paths = listed.iter().find(|entry| entry.config == config).and_then(|entry| entry.layers.as_deref());
+        let digits = config
+            .trim_end_matches(".json")
+            .rsplit(['/', ':'])
+            .next()
+            .unwrap_or_default();
+        let image: Image =
+            self.read_verified(&path_inside(config)?, &format!("sha256:{digits}"))?;
+        let paths = listed
+            .iter()
+            .find(|entry| entry.config == config)
+            .and_then(|entry| entry.layers.as_deref());
         let paths = paths.unwrap_or_default();
         let digests = image.layer_digests();
         if paths.len() != digests.len() {
@@ -45,9 +63,17 @@ impl Layout<'_> {
             )));
         }
         let layer = |(path, digest): (&String, &String)| {
-            Ok(Layer { path: path_inside(path)?, digest: digest.clone(), is_digest_of_archive: true })
+            Ok(Layer {
+                path: path_inside(path)?,
+                digest: digest.clone(),
+                is_digest_of_archive: true,
+            })
         };
-        let layers = paths.iter().zip(digests).map(layer).collect::<Result<_, Problem>>()?;
+        let layers = paths
+            .iter()
+            .zip(digests)
+            .map(layer)
+            .collect::<Result<_, Problem>>()?;
         Ok((image, layers))
     }
 }

@@ -15,7 +15,10 @@ const INDEX: &str = "index.json";
 /// How deeply indexes may be nested: an index may list further indexes.
 const MAX_NESTING: usize = 4;
 /// The annotations that name an image: the standard one, and that of containerd.
-const NAME_ANNOTATIONS: [&str; 2] = ["org.opencontainers.image.ref.name", "io.containerd.image.name"];
+const NAME_ANNOTATIONS: [&str; 2] = [
+    "org.opencontainers.image.ref.name",
+    "io.containerd.image.name",
+];
 
 /// An OCI index, which has `manifests`, or a manifest, which has the other fields.
 #[derive(Deserialize)]
@@ -34,27 +37,51 @@ struct Descriptor {
 
 impl Layout<'_> {
     pub(super) fn read_oci_image(&self) -> Result<(Image, Vec<Layer>), Problem> {
-        let mut listing: Listing = parse(&read_document((self.open)(Path::new(INDEX))?, INDEX)?, INDEX)?;
+        let mut listing: Listing = parse(
+            &read_document((self.open)(Path::new(INDEX))?, INDEX)?,
+            INDEX,
+        )?;
         let mut tag = self.source.tag;
         for _ in 0..MAX_NESTING {
             let mut listed = listing.manifests.unwrap_or_default();
-            listed.retain(|descriptor| descriptor.platform.as_ref().is_none_or(Platform::matches_host));
+            listed.retain(|descriptor| {
+                descriptor
+                    .platform
+                    .as_ref()
+                    .is_none_or(Platform::matches_host)
+            });
             if listed.is_empty() {
-                return Err(invalid(format!("the layout has no image for linux/{}", architecture())));
+                return Err(invalid(format!(
+                    "the layout has no image for linux/{}",
+                    architecture()
+                )));
             }
-            let candidates: Vec<_> = listed.iter().map(|descriptor| (descriptor.digest.as_str(), descriptor.names())).collect();
+            let candidates: Vec<_> = listed
+                .iter()
+                .map(|descriptor| (descriptor.digest.as_str(), descriptor.names()))
+                .collect();
             // Only the top index has tags.
             listing = self.read_blob(tags::choose(&candidates, tag.take())?)?;
             if let Some(config) = listing.config {
                 let layer = |Descriptor { digest, .. }| {
-                    Ok(Layer { path: blob_path(&digest)?, digest, is_digest_of_archive: false })
+                    Ok(Layer {
+                        path: blob_path(&digest)?,
+                        digest,
+                        is_digest_of_archive: false,
+                    })
                 };
-                let layers =
-                    listing.layers.into_iter().flatten().map(layer).collect::<Result<_, Problem>>()?;
+                let layers = listing
+                    .layers
+                    .into_iter()
+                    .flatten()
+                    .map(layer)
+                    .collect::<Result<_, Problem>>()?;
                 return Ok((self.read_blob(&config.digest)?, layers));
             }
         }
-        Err(invalid(format!("the layout's indexes are nested more than {MAX_NESTING} deep")))
+        Err(invalid(format!(
+            "the layout's indexes are nested more than {MAX_NESTING} deep"
+        )))
     }
 
     fn read_blob<T: DeserializeOwned>(&self, digest: &str) -> Result<T, Problem> {

@@ -14,9 +14,14 @@ pub(super) type Candidate<'a> = (&'a str, Vec<&'a str>);
 
 /// The identity of the image with this tag, or of the only image if there is no tag. The name
 /// `docker.io/acme/pbx:latest` is also found as `acme/pbx:latest`, as `latest` and as `pbx`.
-pub(super) fn choose<'a>(candidates: &[Candidate<'a>], tag: Option<&str>) -> Result<&'a str, Problem> {
+pub(super) fn choose<'a>(
+    candidates: &[Candidate<'a>],
+    tag: Option<&str>,
+) -> Result<&'a str, Problem> {
     let having = |matches: &dyn Fn(&str) -> bool| -> BTreeSet<&'a str> {
-        let found = candidates.iter().filter(|(_, names)| names.iter().any(|name| matches(name)));
+        let found = candidates
+            .iter()
+            .filter(|(_, names)| names.iter().any(|name| matches(name)));
         found.map(|(identity, _)| *identity).collect()
     };
     let found = match tag {
@@ -31,20 +36,36 @@ pub(super) fn choose<'a>(candidates: &[Candidate<'a>], tag: Option<&str>) -> Res
         (_, 0, Some(tag)) => format!("no image there has the tag {}", quoted(tag)),
         (_, count, Some(tag)) => format!("{count} images there have the tag {}", quoted(tag)),
     };
-    let names: BTreeSet<_> = candidates.iter().flat_map(|(_, names)| names).copied().collect();
+    let names: BTreeSet<_> = candidates
+        .iter()
+        .flat_map(|(_, names)| names)
+        .copied()
+        .collect();
     let Some(first) = names.first() else {
         return Err(invalid(format!(
             "{problem}, and none has a tag; give the path of one image, without a tag"
         )));
     };
-    let listed = names.iter().take(MAX_LISTED_TAGS).copied().collect::<Vec<_>>().join(", ");
-    let more = if names.len() > MAX_LISTED_TAGS { ", …" } else { "" };
-    Err(invalid(format!("{problem}; choose one as in PATH:{first}. The tags are {listed}{more}")))
+    let listed = names
+        .iter()
+        .take(MAX_LISTED_TAGS)
+        .copied()
+        .collect::<Vec<_>>()
+        .join(", ");
+    let more = if names.len() > MAX_LISTED_TAGS {
+        ", …"
+    } else {
+        ""
+    };
+    Err(invalid(format!(
+        "{problem}; choose one as in PATH:{first}. The tags are {listed}{more}"
+    )))
 }
 
 fn is_short_for(tag: &str, name: &str) -> bool {
     let is_end_of = |name: &str| {
-        name.strip_suffix(tag).is_some_and(|start| start.is_empty() || start.ends_with([':', '/']))
+        name.strip_suffix(tag)
+            .is_some_and(|start| start.is_empty() || start.ends_with([':', '/']))
     };
     is_end_of(name) || name.strip_suffix(":latest").is_some_and(is_end_of)
 }

@@ -40,7 +40,13 @@ pub(in crate::images) struct Reader<R> {
 
 impl<R: Read> Reader<R> {
     pub(in crate::images) const fn new(source: R, end_proof: EndProof) -> Self {
-        Self { source, end_proof, unread: 0, padding: 0, has_read_header: false }
+        Self {
+            source,
+            end_proof,
+            unread: 0,
+            padding: 0,
+            has_read_header: false,
+        }
     }
 
     /// Returns the next entry; `None` once the archive is complete and its source is read to the
@@ -54,7 +60,9 @@ impl<R: Read> Reader<R> {
                 return self.entry(&header, &extensions).map(Some);
             }
             self.begin_data(header.entry_size()?);
-            header_bytes = header_bytes.saturating_add(self.unread).saturating_add(BLOCK_BYTES);
+            header_bytes = header_bytes
+                .saturating_add(self.unread)
+                .saturating_add(BLOCK_BYTES);
             if header_bytes > MAX_HEADER_BYTES {
                 return Err(bad_data("an entry has more than 1 MiB of headers"));
             }
@@ -78,9 +86,15 @@ impl<R: Read> Reader<R> {
 
     fn next_header(&mut self) -> io::Result<Option<Header>> {
         io::copy(self, &mut io::sink())?;
-        io::copy(&mut self.source.by_ref().take(std::mem::take(&mut self.padding)), &mut io::sink())?;
+        io::copy(
+            &mut self.source.by_ref().take(std::mem::take(&mut self.padding)),
+            &mut io::sink(),
+        )?;
         let mut block = Vec::with_capacity(BLOCK_BYTES as usize);
-        self.source.by_ref().take(BLOCK_BYTES).read_to_end(&mut block)?;
+        self.source
+            .by_ref()
+            .take(BLOCK_BYTES)
+            .read_to_end(&mut block)?;
         if block.is_empty() && self.end_proof == EndProof::Verified {
             return Ok(None);
         }
@@ -88,13 +102,15 @@ impl<R: Read> Reader<R> {
         if is_whole && block.iter().all(|byte| *byte == 0) {
             return self.read_trailer().map(|()| None);
         }
-        let header = is_whole.then(|| Header::from_byte_slice(&block).clone()).filter(has_right_checksum);
+        let header = is_whole
+            .then(|| Header::from_byte_slice(&block).clone())
+            .filter(has_right_checksum);
         match (header, std::mem::replace(&mut self.has_read_header, true)) {
             (Some(header), _) => Ok(Some(header)),
             (None, false) => Err(bad_data("it is not a tar archive")),
-            (None, true) if is_whole => {
-                Err(bad_data("the archive is damaged: a header has a wrong checksum"))
-            }
+            (None, true) if is_whole => Err(bad_data(
+                "the archive is damaged: a header has a wrong checksum",
+            )),
             (None, true) => Err(cut_short()),
         }
     }
@@ -102,21 +118,32 @@ impl<R: Read> Reader<R> {
     /// Reads the source to its end, which makes a decompressor verify its checksum.
     fn read_trailer(&mut self) -> io::Result<()> {
         let mut trailer = Vec::new();
-        let length = self.source.by_ref().take(MAX_TRAILING_BYTES).read_to_end(&mut trailer)?;
+        let length = self
+            .source
+            .by_ref()
+            .take(MAX_TRAILING_BYTES)
+            .read_to_end(&mut trailer)?;
         // A range of zeros in the middle of a damaged archive looks like the archive's end.
         let has_data = self.end_proof == EndProof::Marked && trailer.iter().any(|byte| *byte != 0);
         if has_data || length as u64 == MAX_TRAILING_BYTES {
-            return Err(bad_data("the archive is damaged: more data follows its end"));
+            return Err(bad_data(
+                "the archive is damaged: more data follows its end",
+            ));
         }
         Ok(())
     }
 
     fn entry(&mut self, header: &Header, extensions: &Extensions) -> io::Result<Entry> {
-        let name = extensions.path("GNU.sparse.name").or_else(|| extensions.path("path"));
+        let name = extensions
+            .path("GNU.sparse.name")
+            .or_else(|| extensions.path("path"));
         let path = name.map_or_else(|| header.path().map(Into::into), Ok)?;
         let target = || match extensions.path("linkpath") {
             Some(target) => Ok(target),
-            None => header.link_name()?.map(Into::into).ok_or_else(|| bad_data("a link has no target")),
+            None => header
+                .link_name()?
+                .map(Into::into)
+                .ok_or_else(|| bad_data("a link has no target")),
         };
         let entry_type = header.entry_type();
         let kind = if entry_type.is_symlink() {
@@ -128,7 +155,10 @@ impl<R: Read> Reader<R> {
         } else if entry_type.is_fifo() {
             Kind::Fifo
         } else if entry_type.is_character_special()
-            && matches!((header.device_major(), header.device_minor()), (Ok(Some(0)), Ok(Some(0))))
+            && matches!(
+                (header.device_major(), header.device_minor()),
+                (Ok(Some(0)), Ok(Some(0)))
+            )
         {
             Kind::Whiteout
         } else if entry_type.is_block_special() || entry_type.is_character_special() {
@@ -136,7 +166,11 @@ impl<R: Read> Reader<R> {
         } else {
             let file = self.file(header, extensions)?;
             // Old archives and GNU's incremental ones mark a folder only by a final slash.
-            if path.as_os_str().as_encoded_bytes().ends_with(b"/") { Kind::Folder } else { file }
+            if path.as_os_str().as_encoded_bytes().ends_with(b"/") {
+                Kind::Folder
+            } else {
+                file
+            }
         };
         let id = |key, in_header: io::Result<u64>| {
             let id = extensions.number(key)?.map_or(in_header, Ok)?;
@@ -161,7 +195,11 @@ impl<R: Read> Reader<R> {
 
     /// Describes a plain or sparse file, and leaves the reader at the start of the file's data.
     fn file(&mut self, header: &Header, extensions: &Extensions) -> io::Result<Kind> {
-        self.begin_data(extensions.number("size")?.map_or_else(|| header.entry_size(), Ok)?);
+        self.begin_data(
+            extensions
+                .number("size")?
+                .map_or_else(|| header.entry_size(), Ok)?,
+        );
         let (size, map) = if header.entry_type() == EntryType::GNUSparse {
             (header.size()?, self.read_gnu_map(header)?)
         } else if let Some(size) = extensions.number("GNU.sparse.realsize")? {
@@ -171,10 +209,18 @@ impl<R: Read> Reader<R> {
         } else {
             (self.unread, vec![0, self.unread])
         };
-        let extents: Vec<_> =
-            map.as_chunks().0.iter().map(|&[offset, length]| Extent { offset, length }).collect();
+        let extents: Vec<_> = map
+            .as_chunks()
+            .0
+            .iter()
+            .map(|&[offset, length]| Extent { offset, length })
+            .collect();
         let end = extents.iter().try_fold(0, |end, extent| {
-            if end <= extent.offset { extent.offset.checked_add(extent.length) } else { None }
+            if end <= extent.offset {
+                extent.offset.checked_add(extent.length)
+            } else {
+                None
+            }
         });
         if end.is_none_or(|end| end > size)
             || extents.iter().map(|extent| extent.length).sum::<u64>() != self.unread
@@ -216,7 +262,9 @@ impl<R: Read> Reader<R> {
         if count > MAX_EXTENTS as u64 {
             return Err(damaged_map());
         }
-        let map = (0..2 * count).map(|_| self.read_number_line()).collect::<io::Result<_>>()?;
+        let map = (0..2 * count)
+            .map(|_| self.read_number_line())
+            .collect::<io::Result<_>>()?;
         let padding = padding_after(before - self.unread);
         io::copy(&mut self.by_ref().take(padding), &mut io::sink())?;
         Ok(map)
@@ -242,14 +290,20 @@ impl<R: Read> Read for Reader<R> {
         }
         let length = self.source.by_ref().take(self.unread).read(buffer)?;
         self.unread -= length as u64;
-        if length == 0 { Err(cut_short()) } else { Ok(length) }
+        if length == 0 {
+            Err(cut_short())
+        } else {
+            Ok(length)
+        }
     }
 }
 
 fn has_right_checksum(header: &Header) -> bool {
     let mut recomputed = header.clone();
     recomputed.set_cksum();
-    header.cksum().is_ok_and(|stored| recomputed.cksum().is_ok_and(|right| right == stored))
+    header
+        .cksum()
+        .is_ok_and(|stored| recomputed.cksum().is_ok_and(|right| right == stored))
 }
 
 fn cut_short() -> io::Error {

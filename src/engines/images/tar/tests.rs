@@ -11,16 +11,33 @@ use super::{BLOCK_BYTES, EndProof, Kind, Reader};
 fn sample() -> Vec<u8> {
     let mut builder = Builder::new(Vec::new());
     let mut add = |path: &str, records: &[(&str, &str)], data: &[u8]| {
-        builder.append_pax_extensions(records.iter().map(|(key, value)| (*key, value.as_bytes()))).unwrap();
-        builder.append_data(&mut header(EntryType::Regular, data.len()), path, data).unwrap();
+        builder
+            .append_pax_extensions(records.iter().map(|(key, value)| (*key, value.as_bytes())))
+            .unwrap();
+        builder
+            .append_data(&mut header(EntryType::Regular, data.len()), path, data)
+            .unwrap();
     };
-    add(&"long/name".repeat(20), &[("SCHILY.xattr.user.note", "two\nlines"), ("uid", "70000")], b"text");
-    add("listed", &[("GNU.sparse.size", "9000"), ("GNU.sparse.map", "0,2,8000,3")], b"12345");
+    add(
+        &"long/name".repeat(20),
+        &[("SCHILY.xattr.user.note", "two\nlines"), ("uid", "70000")],
+        b"text",
+    );
+    add(
+        "listed",
+        &[
+            ("GNU.sparse.size", "9000"),
+            ("GNU.sparse.map", "0,2,8000,3"),
+        ],
+        b"12345",
+    );
     let mut map_and_data = b"2\n0\n2\n8000\n3\n".to_vec();
     map_and_data.resize(BLOCK_BYTES as usize, 0);
     map_and_data.extend(b"12345");
     add("inline", &[("GNU.sparse.realsize", "9000")], &map_and_data);
-    builder.append_link(&mut header(EntryType::Symlink, 0), "link", "listed").unwrap();
+    builder
+        .append_link(&mut header(EntryType::Symlink, 0), "link", "listed")
+        .unwrap();
     builder.into_inner().unwrap()
 }
 
@@ -41,8 +58,15 @@ fn count_entries(archive: &[u8]) -> io::Result<usize> {
     while let Some(entry) = reader.next_entry()? {
         let length = reader.read_to_end(&mut Vec::new())? as u64;
         if let Kind::File { size, extents } = entry.kind {
-            assert_eq!(extents.iter().map(|extent| extent.length).sum::<u64>(), length);
-            assert!(extents.iter().all(|extent| extent.offset + extent.length <= size));
+            assert_eq!(
+                extents.iter().map(|extent| extent.length).sum::<u64>(),
+                length
+            );
+            assert!(
+                extents
+                    .iter()
+                    .all(|extent| extent.offset + extent.length <= size)
+            );
         }
         count += 1;
     }
@@ -54,7 +78,10 @@ fn an_archive_that_is_cut_anywhere_before_its_end_mark_is_refused() {
     let archive = sample();
     assert_eq!(count_entries(&archive).unwrap(), 4);
     for length in 0..archive.len() - BLOCK_BYTES as usize {
-        assert!(count_entries(&archive[..length]).is_err(), "cut after {length} bytes");
+        assert!(
+            count_entries(&archive[..length]).is_err(),
+            "cut after {length} bytes"
+        );
     }
 }
 

@@ -7,18 +7,28 @@ use std::time::Duration;
 
 use ::tar::{EntryType, Header};
 
-use super::{ACL_KEYS, ATTRIBUTE_PREFIX, BLOCK_BYTES, Entry, Extent, Kind, bad_data, padding_after};
+use super::{
+    ACL_KEYS, ATTRIBUTE_PREFIX, BLOCK_BYTES, Entry, Extent, Kind, bad_data, padding_after,
+};
 
 pub(in crate::images) struct Writer<W>(pub(in crate::images) W);
 
 impl<W: Write> Writer<W> {
     /// Writes an entry. `contents` is the open file if the entry is a plain file.
-    pub(in crate::images) fn add(&mut self, entry: &Entry, contents: Option<&File>) -> io::Result<()> {
+    pub(in crate::images) fn add(
+        &mut self,
+        entry: &Entry,
+        contents: Option<&File>,
+    ) -> io::Result<()> {
         let extents = self.begin(entry)?;
         if let Some(file) = contents {
-            extents.iter().try_for_each(|extent| self.write_extent(file, *extent))?;
+            extents
+                .iter()
+                .try_for_each(|extent| self.write_extent(file, *extent))?;
         }
-        self.write_zeros(padding_after(extents.iter().map(|extent| extent.length).sum()))
+        self.write_zeros(padding_after(
+            extents.iter().map(|extent| extent.length).sum(),
+        ))
     }
 
     /// Writes a plain file that is in memory.
@@ -29,7 +39,13 @@ impl<W: Write> Writer<W> {
         modified: Duration,
     ) -> io::Result<()> {
         let size = bytes.len() as u64;
-        let kind = Kind::File { size, extents: vec![Extent { offset: 0, length: size }] };
+        let kind = Kind::File {
+            size,
+            extents: vec![Extent {
+                offset: 0,
+                length: size,
+            }],
+        };
         self.begin(&Entry::of_root(name, kind, modified))?;
         self.0.write_all(bytes)?;
         self.write_zeros(padding_after(size))
@@ -57,18 +73,28 @@ impl<W: Write> Writer<W> {
         let path = entry.path.as_os_str().as_bytes();
         let data_bytes = extents.iter().map(|extent| extent.length).sum::<u64>();
         if data_bytes != size {
-            for (key, value) in [("major", "1"), ("minor", "0"), ("realsize", &size.to_string())] {
+            for (key, value) in [
+                ("major", "1"),
+                ("minor", "0"),
+                ("realsize", &size.to_string()),
+            ] {
                 add_record(&mut records, &format!("GNU.sparse.{key}"), value.as_bytes());
             }
             add_record(&mut records, "GNU.sparse.name", path);
             // A program without sparse-file support must not unpack the map under the real name.
-            fill_field(&mut header.as_old_mut().name, &[b"GNUSparseFile.0/", path].concat());
+            fill_field(
+                &mut header.as_old_mut().name,
+                &[b"GNUSparseFile.0/", path].concat(),
+            );
             map = sparse_map(size, extents);
         } else if !fill_field(&mut header.as_old_mut().name, path) {
             add_record(&mut records, "path", path);
         }
         if let Kind::Symlink(target) | Kind::HardLink(target) = &entry.kind
-            && !fill_field(&mut header.as_old_mut().linkname, target.as_os_str().as_bytes())
+            && !fill_field(
+                &mut header.as_old_mut().linkname,
+                target.as_os_str().as_bytes(),
+            )
         {
             add_record(&mut records, "linkpath", target.as_os_str().as_bytes());
         }
@@ -83,7 +109,12 @@ impl<W: Write> Writer<W> {
         self.0.write_all(&map).map(|()| extents)
     }
 
-    fn write_header(&mut self, mut header: Header, entry_type: EntryType, size: u64) -> io::Result<()> {
+    fn write_header(
+        &mut self,
+        mut header: Header,
+        entry_type: EntryType,
+        size: u64,
+    ) -> io::Result<()> {
         if entry_type == EntryType::Char {
             header.set_device_major(0).and(header.set_device_minor(0))?;
         }
@@ -128,14 +159,22 @@ fn records_of(entry: &Entry) -> Vec<u8> {
     let mut records = Vec::new();
     let nanos = entry.modified.subsec_nanos();
     if nanos != 0 {
-        add_record(&mut records, "mtime", format!("{}.{nanos:09}", entry.modified.as_secs()).as_bytes());
+        add_record(
+            &mut records,
+            "mtime",
+            format!("{}.{nanos:09}", entry.modified.as_secs()).as_bytes(),
+        );
     }
     for (name, value) in &entry.attributes {
         let name = name.replace('%', "%25").replace('=', "%3D");
         add_record(&mut records, &format!("{ATTRIBUTE_PREFIX}{name}"), value);
     }
     for (name, key) in ACL_KEYS {
-        if let Some((_, text)) = entry.text_acls.iter().find(|(text_acl, _)| *text_acl == name) {
+        if let Some((_, text)) = entry
+            .text_acls
+            .iter()
+            .find(|(text_acl, _)| *text_acl == name)
+        {
             add_record(&mut records, key, text.as_bytes());
         }
     }
@@ -145,8 +184,13 @@ fn records_of(entry: &Entry) -> Vec<u8> {
 /// The map of a sparse file in the PAX form 1.0, in whole blocks. GNU tar takes the file's size
 /// from the last extent, so a hole at the end is followed by an empty one.
 fn sparse_map(size: u64, extents: &[Extent]) -> Vec<u8> {
-    let has_last_hole = extents.last().is_none_or(|last| last.offset + last.length < size);
-    let end = has_last_hole.then_some(Extent { offset: size, length: 0 });
+    let has_last_hole = extents
+        .last()
+        .is_none_or(|last| last.offset + last.length < size);
+    let end = has_last_hole.then_some(Extent {
+        offset: size,
+        length: 0,
+    });
     let mut map = format!("{}\n", extents.len() + usize::from(has_last_hole)).into_bytes();
     for Extent { offset, length } in extents.iter().chain(&end) {
         map.extend(format!("{offset}\n{length}\n").as_bytes());

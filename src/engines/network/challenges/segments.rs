@@ -9,7 +9,9 @@ use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::net::IpAddr;
 use std::time::Duration;
 
-use etherparse::{NetSlice, PacketBuilder, SlicedPacket, TcpOptionElement, TcpSlice, TransportSlice};
+use etherparse::{
+    NetSlice, PacketBuilder, SlicedPacket, TcpOptionElement, TcpSlice, TransportSlice,
+};
 use ipnet::IpNet;
 
 /// The client's address and the server's.
@@ -44,36 +46,63 @@ enum Reply {
 
 impl Answers {
     pub(super) const fn new(addresses: Vec<IpNet>, all: Vec<String>) -> Self {
-        Self { addresses, all, syns: BTreeMap::new() }
+        Self {
+            addresses,
+            all,
+            syns: BTreeMap::new(),
+        }
     }
 
     /// Returns the reply to `frame`; `None` if the host need not reply.
-    pub(super) fn reply(&mut self, frame: &[u8], has_ethernet: bool, now: Duration) -> Option<Vec<u8>> {
-        let packet =
-            if has_ethernet { SlicedPacket::from_ethernet(frame) } else { SlicedPacket::from_ip(frame) }
-                .ok()?;
-        let Some(TransportSlice::Tcp(tcp)) = &packet.transport else { return None };
+    pub(super) fn reply(
+        &mut self,
+        frame: &[u8],
+        has_ethernet: bool,
+        now: Duration,
+    ) -> Option<Vec<u8>> {
+        let packet = if has_ethernet {
+            SlicedPacket::from_ethernet(frame)
+        } else {
+            SlicedPacket::from_ip(frame)
+        }
+        .ok()?;
+        let Some(TransportSlice::Tcp(tcp)) = &packet.transport else {
+            return None;
+        };
         let (client, server, header, builder): (IpAddr, IpAddr, _, _) = match packet.net? {
             NetSlice::Ipv4(slice) => {
                 let from = slice.header().source();
                 let to = slice.header().destination();
-                (from.into(), to.into(), slice.header().slice().as_ptr(), PacketBuilder::ipv4(to, from, HOPS))
+                (
+                    from.into(),
+                    to.into(),
+                    slice.header().slice().as_ptr(),
+                    PacketBuilder::ipv4(to, from, HOPS),
+                )
             }
             NetSlice::Ipv6(slice) => {
                 let from = slice.header().source();
                 let to = slice.header().destination();
-                (from.into(), to.into(), slice.header().slice().as_ptr(), PacketBuilder::ipv6(to, from, HOPS))
+                (
+                    from.into(),
+                    to.into(),
+                    slice.header().slice().as_ptr(),
+                    PacketBuilder::ipv6(to, from, HOPS),
+                )
             }
             NetSlice::Arp(_) => return None,
         };
-        let is_ours =
-            tcp.destination_port() == PORT && self.addresses.iter().any(|network| network.contains(&server));
+        let is_ours = tcp.destination_port() == PORT
+            && self
+                .addresses
+                .iter()
+                .any(|network| network.contains(&server));
         let reply = is_ours.then(|| self.choose((client, server), tcp, now))??;
 
         let link = frame.get(..header.addr().checked_sub(frame.as_ptr().addr())?)?;
         let mut bytes = link.to_vec();
         if let Some(macs) = bytes.get_mut(..2 * MAC_BYTES) {
-        macs.rotate_left(MAC_BYTES);
+            macs.rotate_left(MAC_BYTES);
         }
         let taken = u32::try_from(tcp.payload().len()).ok()? + u32::from(tcp.syn() || tcp.fin());
         let segment = |number| {
@@ -83,16 +112,22 @@ impl Answers {
         };
         match reply {
             Reply::Accept(number) => segment(number).syn().write(&mut bytes, &[]),
-            Reply::Reset => segment(tcp.acknowledgment_number()).rst().write(&mut bytes, &[]),
+            Reply::Reset => segment(tcp.acknowledgment_number())
+                .rst()
+                .write(&mut bytes, &[]),
             Reply::Respond(text) => {
                 // Where a web server has agreed on timestamps, a client may drop a segment without
                 // them.
                 let echo = tcp.options_iterator().flatten().find_map(|option| {
-                    let TcpOptionElement::Timestamp(theirs, ours) = option else { return None };
+                    let TcpOptionElement::Timestamp(theirs, ours) = option else {
+                        return None;
+                    };
                     Some(TcpOptionElement::Timestamp(ours, theirs))
                 });
                 let last = segment(tcp.acknowledgment_number()).psh().fin();
-                last.options(echo.as_slice()).ok()?.write(&mut bytes, text.as_bytes())
+                last.options(echo.as_slice())
+                    .ok()?
+                    .write(&mut bytes, text.as_bytes())
             }
         }
         .ok()?;
@@ -102,8 +137,11 @@ impl Answers {
     fn choose(&mut self, ends: AddressPair, tcp: &TcpSlice<'_>, now: Duration) -> Option<Reply> {
         // All hosts of an ACME order choose the same sequence number, which cannot be guessed
         // without the tokens.
-        let flow =
-            BuildHasherDefault::<DefaultHasher>::default().hash_one((&self.all, ends, tcp.source_port()));
+        let flow = BuildHasherDefault::<DefaultHasher>::default().hash_one((
+            &self.all,
+            ends,
+            tcp.source_port(),
+        ));
         let first = flow as u32;
         if tcp.rst() || tcp.syn() == tcp.ack() {
             return None;
@@ -111,15 +149,30 @@ impl Answers {
             if self.syns.len() >= MAX_SYNS {
                 self.syns.clear();
             }
-            let seen_at = *self.syns.entry(flow ^ u64::from(tcp.sequence_number())).or_insert(now);
+            let seen_at = *self
+                .syns
+                .entry(flow ^ u64::from(tcp.sequence_number()))
+                .or_insert(now);
             return (now.saturating_sub(seen_at) >= REPEATED_AFTER).then_some(Reply::Accept(first));
         }
-        let asked = tcp.payload().strip_prefix(PATH.as_bytes()).unwrap_or_default();
+        let asked = tcp
+            .payload()
+            .strip_prefix(PATH.as_bytes())
+            .unwrap_or_default();
         let is_asked = |(token, _): (&str, &str)| {
-            asked.strip_prefix(token.as_bytes()).is_some_and(|rest| rest.starts_with(b" "))
+            asked
+                .strip_prefix(token.as_bytes())
+                .is_some_and(|rest| rest.starts_with(b" "))
         };
-        if let Some(body) = self.all.iter().find(|answer| answer.split_once('.').is_some_and(is_asked)) {
-            let head = format!("HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close", body.len());
+        if let Some(body) = self
+            .all
+            .iter()
+            .find(|answer| answer.split_once('.').is_some_and(is_asked))
+        {
+            let head = format!(
+                "HTTP/1.1 200 OK\r\nContent-Length: {}\r\nConnection: close",
+                body.len()
+            );
             return Some(Reply::Respond(format!("{head}\r\n\r\n{body}")));
         }
         // Reset any other client that the host has accepted in place of a closed port.
@@ -138,16 +191,25 @@ mod tests {
     const LATER: Duration = Duration::from_secs(1);
 
     fn answers() -> Answers {
-        Answers::new(vec![IpAddr::from(SERVER).into()], vec!["abc.key".to_owned(), "def.key".to_owned()])
+        Answers::new(
+            vec![IpAddr::from(SERVER).into()],
+            vec!["abc.key".to_owned(), "def.key".to_owned()],
+        )
     }
 
     /// A SYN, or else a request that acknowledges `taken`.
     fn frame(to: [u8; 4], taken: Option<u32>, request: &str) -> Vec<u8> {
-        let link = PacketBuilder::ethernet2([2; 6], [4; 6]).single_vlan(VlanId::try_new(7).unwrap());
-        let segment = link.ipv4([203, 0, 113, 80], to, 50).tcp(40_000, 80, 1_000, 500);
+        let link =
+            PacketBuilder::ethernet2([2; 6], [4; 6]).single_vlan(VlanId::try_new(7).unwrap());
+        let segment = link
+            .ipv4([203, 0, 113, 80], to, 50)
+            .tcp(40_000, 80, 1_000, 500);
         let mut bytes = Vec::new();
         match taken {
-            Some(number) => segment.ack(number).write(&mut bytes, request.as_bytes()).unwrap(),
+            Some(number) => segment
+                .ack(number)
+                .write(&mut bytes, request.as_bytes())
+                .unwrap(),
             None => segment.syn().write(&mut bytes, &[]).unwrap(),
         }
         bytes
@@ -169,11 +231,19 @@ mod tests {
     #[test]
     fn only_a_whole_token_at_an_address_of_the_order_gets_its_answer() {
         let get = |to, token| {
-            answers().reply(&frame(to, Some(77), &format!("{PATH}{token} HTTP/1.1")), true, LATER)
+            answers().reply(
+                &frame(to, Some(77), &format!("{PATH}{token} HTTP/1.1")),
+                true,
+                LATER,
+            )
         };
         let (header, text) = read(&get(SERVER, "def").unwrap());
         assert!(text.ends_with("\r\n\r\ndef.key") && header.fin && header.sequence_number == 77);
-        assert!(["", "ab", "abcd", "abc.key"].iter().all(|token| get(SERVER, token).is_none()));
+        assert!(
+            ["", "ab", "abcd", "abc.key"]
+                .iter()
+                .all(|token| get(SERVER, token).is_none())
+        );
         assert_eq!(get([192, 0, 2, 21], "def"), None);
     }
 
@@ -181,12 +251,27 @@ mod tests {
     fn only_a_repeated_syn_is_accepted_and_any_other_request_is_then_reset() {
         let mut answers = answers();
         let syn = frame(SERVER, None, "");
-        assert_eq!([0, 50].map(|ms| answers.reply(&syn, true, Duration::from_millis(ms))), [None, None]);
+        assert_eq!(
+            [0, 50].map(|ms| answers.reply(&syn, true, Duration::from_millis(ms))),
+            [None, None]
+        );
         let (accepted, _) = read(&answers.reply(&syn, true, LATER).unwrap());
         assert!(accepted.syn && accepted.acknowledgment_number == 1_001);
         let page = |taken| frame(SERVER, Some(taken), "GET / HTTP/1.1");
-        assert!(read(&answers.reply(&page(accepted.sequence_number + 1), true, LATER).unwrap()).0.rst);
-        assert_eq!(answers.reply(&page(77), true, LATER), None, "a web server has accepted that one");
+        assert!(
+            read(
+                &answers
+                    .reply(&page(accepted.sequence_number + 1), true, LATER)
+                    .unwrap()
+            )
+            .0
+            .rst
+        );
+        assert_eq!(
+            answers.reply(&page(77), true, LATER),
+            None,
+            "a web server has accepted that one"
+        );
     }
 
     #[test]
@@ -196,7 +281,11 @@ mod tests {
             assert_eq!(answers().reply(&whole[..at], true, LATER), None);
             for byte in [0, 0x45, 0x60, 0xff] {
                 let changed = [&whole[..at], &[byte], &whole[at + 1..]].concat();
-                assert!(answers().reply(&changed, at % 2 == 0, LATER).is_none_or(|reply| reply.len() < 300));
+                assert!(
+                    answers()
+                        .reply(&changed, at % 2 == 0, LATER)
+                        .is_none_or(|reply| reply.len() < 300)
+                );
             }
         }
     }

@@ -25,7 +25,9 @@ pub(crate) struct FencedPort {
 /// The number under which the kernel knows the network with this name.
 pub(crate) fn network_number(name: &str) -> u64 {
     let hash = blake3::hash(name.to_ascii_lowercase().as_bytes());
-    hash.as_bytes().first_chunk().map_or(0, |first| u64::from_le_bytes(*first))
+    hash.as_bytes()
+        .first_chunk()
+        .map_or(0, |first| u64::from_le_bytes(*first))
 }
 
 /// Converts bytes to words without reordering, since the kernel compares them with those of a
@@ -40,8 +42,19 @@ const fn bytes([low, high]: [u64; 2]) -> [u8; 16] {
 }
 
 impl Classifier {
-    pub(super) fn set_fence(&mut self, port: u32, fenced_server: &FencedServer, flags: u64) -> io::Result<()> {
-        let FencedServer { server, epoch, network, address, confirmed_at } = fenced_server;
+    pub(super) fn set_fence(
+        &mut self,
+        port: u32,
+        fenced_server: &FencedServer,
+        flags: u64,
+    ) -> io::Result<()> {
+        let FencedServer {
+            server,
+            epoch,
+            network,
+            address,
+            confirmed_at,
+        } = fenced_server;
         let mapped = match address {
             IpAddr::V4(address) => address.to_ipv6_mapped(),
             IpAddr::V6(address) => *address,
@@ -49,14 +62,27 @@ impl Classifier {
         let [a, b] = words(server.get());
         let [c, d] = words(mapped.octets());
         let _has_one_already = self.seen.insert([a, b], [0; 4], BPF_NOEXIST);
-        let entry = [a, b, epoch.get(), self.kernel_time(*confirmed_at), network_number(network), c, d];
-        self.fences.insert(port, entry, flags).map_err(io::Error::other)
+        let entry = [
+            a,
+            b,
+            epoch.get(),
+            self.kernel_time(*confirmed_at),
+            network_number(network),
+            c,
+            d,
+        ];
+        self.fences
+            .insert(port, entry, flags)
+            .map_err(io::Error::other)
     }
 
     /// Removes the kernel's entries for the servers that `is_fenced` rejects.
     pub(crate) fn keep_fenced(&mut self, is_fenced: impl Fn(ServerId) -> bool) {
         let all = Vec::from_iter(self.seen.keys().map_while(Result::ok));
-        for server in all.into_iter().filter(|server| !is_fenced(ServerId::new(bytes(*server)))) {
+        for server in all
+            .into_iter()
+            .filter(|server| !is_fenced(ServerId::new(bytes(*server))))
+        {
             let _had_none = (self.seen.remove(&server), self.kept.remove(&server));
         }
     }
@@ -72,9 +98,9 @@ impl Classifier {
         let [kept_at, kept_epoch] = self.kept.get(&[a, b], 0).unwrap_or_default();
         let time = |nanos: u64| match nanos {
             0 => Duration::ZERO,
-            _ => {
-                Duration::from_nanos(u64::try_from(i128::from(nanos) + self.clock_offset).unwrap_or_default())
-            }
+            _ => Duration::from_nanos(
+                u64::try_from(i128::from(nanos) + self.clock_offset).unwrap_or_default(),
+            ),
         };
         let gate = LeaseGate {
             epoch: Epoch::new(epoch.max(kept_epoch)),
@@ -84,31 +110,54 @@ impl Classifier {
             asked_at: time(asked_at),
         };
         let address = Ipv6Addr::from(bytes([c, d])).to_canonical();
-        Some(FencedPort { server: ServerId::new(bytes([a, b])), network, address, gate })
+        Some(FencedPort {
+            server: ServerId::new(bytes([a, b])),
+            network,
+            address,
+            gate,
+        })
     }
 
     /// Advances the values that the fence agent sets for a server: the start of its lease, and its
     /// epoch.
-    pub(crate) fn keep(&mut self, server_id: ServerId, renewed_at: Option<Duration>, epoch: Epoch) -> io::Result<()> {
+    pub(crate) fn keep(
+        &mut self,
+        server_id: ServerId,
+        renewed_at: Option<Duration>,
+        epoch: Epoch,
+    ) -> io::Result<()> {
         let server = words(server_id.get());
         let [before, known] = self.kept.get(&server, 0).unwrap_or_default();
         let renewed_at = renewed_at.map_or(before, |at| before.max(self.kernel_time(at)));
-        self.kept.insert(server, [renewed_at, known.max(epoch.get())], 0).map_err(io::Error::other)
+        self.kept
+            .insert(server, [renewed_at, known.max(epoch.get())], 0)
+            .map_err(io::Error::other)
     }
 
     /// Registers a network's gateway: frames from its MAC address renew leases, and claims made
     /// with `key` end them.
-    pub(crate) fn set_gateway(&mut self, network: u64, key: FenceKey, Mac(mac): Mac) -> io::Result<()> {
+    pub(crate) fn set_gateway(
+        &mut self,
+        network: u64,
+        key: FenceKey,
+        Mac(mac): Mac,
+    ) -> io::Result<()> {
         let [low, high] = words(key.0);
         let [a, b, c, d, e, f] = mac;
         let entry = [low, high, u64::from_le_bytes([a, b, c, d, e, f, 0, 0])];
-        self.gateways.insert(network, entry, 0).map_err(io::Error::other)
+        self.gateways
+            .insert(network, entry, 0)
+            .map_err(io::Error::other)
     }
 
     /// Removes the gateways of the networks that `is_kept` rejects.
     pub(crate) fn keep_gateways(&mut self, is_kept: impl Fn(u64) -> bool) {
-        for network in Vec::from_iter(self.gateways.keys().map_while(Result::ok).filter(|network| !is_kept(*network)))
-        {
+        for network in Vec::from_iter(
+            self.gateways
+                .keys()
+                .map_while(Result::ok)
+                .filter(|network| !is_kept(*network)),
+        ) {
             let _has_gone = self.gateways.remove(&network);
         }
     }

@@ -27,35 +27,65 @@ pub(crate) struct Access<'a> {
 
 impl<'a> Access<'a> {
     pub(crate) fn of(isolation: &'a Isolation, server_id: ServerId, settings: &Settings) -> Self {
-        let reach = isolation.servers.iter().find(|reach| reach.server == server_id);
+        let reach = isolation
+            .servers
+            .iter()
+            .find(|reach| reach.server == server_id);
         let is_all_open = reach.is_some_and(|reach| reach.networks.is_none());
-        let private = if is_all_open { &[] } else { isolation.private_networks.as_slice() };
-        let mut open = reach.and_then(|reach| reach.networks.clone()).unwrap_or_default();
+        let private = if is_all_open {
+            &[]
+        } else {
+            isolation.private_networks.as_slice()
+        };
+        let mut open = reach
+            .and_then(|reach| reach.networks.clone())
+            .unwrap_or_default();
         for other_network in settings.addresses() {
             open.push(other_network.trunc());
-            open.extend(private.iter().filter(|network| network.contains(&other_network.addr())));
+            open.extend(
+                private
+                    .iter()
+                    .filter(|network| network.contains(&other_network.addr())),
+            );
         }
         let reaches_console = reach.is_some_and(|reach| reach.console);
         let is_unplugged = isolation.unplugged.contains(&server_id);
-        let admitted = isolation.inbound.servers.iter().find(|server| server.server == server_id);
+        let admitted = isolation
+            .inbound
+            .servers
+            .iter()
+            .find(|server| server.server == server_id);
         let own_sip_ports = admitted.into_iter().flat_map(|server| &server.sip_ports);
-        let sip_ports = with_usual_sip_ports(own_sip_ports.chain(&isolation.inbound.sip_ports).copied());
-        let phones = admitted.map(|server| server.phones.as_slice()).unwrap_or_default();
+        let sip_ports =
+            with_usual_sip_ports(own_sip_ports.chain(&isolation.inbound.sip_ports).copied());
+        let phones = admitted
+            .map(|server| server.phones.as_slice())
+            .unwrap_or_default();
         let open = IpNet::aggregate(&open);
-        Self { isolation, private, open, reaches_console, is_unplugged, sip_ports, phones }
+        Self {
+            isolation,
+            private,
+            open,
+            reaches_console,
+            is_unplugged,
+            sip_ports,
+            phones,
+        }
     }
 
     /// The ports of the hosts that the server must not reach.
     pub(super) fn closed_ports(&self) -> BTreeSet<u16> {
         let mut ports: BTreeSet<u16> = self.isolation.peer_ports.iter().copied().collect();
         if !self.reaches_console {
-        ports.extend(self.isolation.console_ports.iter().copied());
+            ports.extend(self.isolation.console_ports.iter().copied());
         }
         ports
     }
 
     pub(super) fn closed_networks(&self) -> impl Iterator<Item = &IpNet> {
-        self.private.iter().filter(|network| !self.open.iter().any(|open| open.contains(*network)))
+        self.private
+            .iter()
+            .filter(|network| !self.open.iter().any(|open| open.contains(*network)))
     }
 
     pub(super) fn is_closed(&self, address: IpAddr) -> bool {

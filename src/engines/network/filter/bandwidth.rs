@@ -34,10 +34,16 @@ const VOICE: [&str; 5] = [
 
 /// The shell commands that limit a port; none for a NIC without a limit.
 pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
-    let Some(mbps) = rules.mbps.map(|mbps| mbps.min(MAX_MBPS)) else { return Vec::new() };
+    let Some(mbps) = rules.mbps.map(|mbps| mbps.min(MAX_MBPS)) else {
+        return Vec::new();
+    };
     let queue = rules.queue();
     let limit = |device: &str| {
-        let lines = Vec::from_iter(queues(device, mbps).iter().map(|line| format!("\"{line}\"")));
+        let lines = Vec::from_iter(
+            queues(device, mbps)
+                .iter()
+                .map(|line| format!("\"{line}\"")),
+        );
         let clear = format!("tc qdisc delete dev {device} root 2>/dev/null || true");
         format!("{clear}\nprintf '%s\\n' {} | tc -batch -", lines.join(" "))
     };
@@ -45,7 +51,10 @@ pub(super) fn commands(rules: &PortRules, port: &str) -> Vec<String> {
         format!("ip link show dev {queue} >/dev/null 2>&1 || ip link add name {queue} type ifb"),
         limit(&queue),
         limit(port),
-        format!("ip link set dev {queue} alias \"{}\" up", alias(rules, port)),
+        format!(
+            "ip link set dev {queue} alias \"{}\" up",
+            alias(rules, port)
+        ),
     ]
 }
 
@@ -62,8 +71,12 @@ fn queues(device: &str, mbps: u32) -> Vec<String> {
     ];
     for (class, share) in [(2, 1_000 - OTHER_KBPS_PER_MBPS), (3, OTHER_KBPS_PER_MBPS)] {
         let rate = format!("rate {}kbit prio {class}", mbps * share);
-        lines.push(format!("class add dev {device} parent 1:1 classid 1:{class} htb {rate} {bucket}"));
-        lines.push(format!("qdisc add dev {device} parent 1:{class} bfifo limit {length}"));
+        lines.push(format!(
+            "class add dev {device} parent 1:1 classid 1:{class} htb {rate} {bucket}"
+        ));
+        lines.push(format!(
+            "qdisc add dev {device} parent 1:{class} bfifo limit {length}"
+        ));
     }
     lines.extend(VOICE.map(|rule| format!("filter add dev {device} parent 1: {rule} flowid 1:2")));
     lines
@@ -72,7 +85,11 @@ fn queues(device: &str, mbps: u32) -> Vec<String> {
 /// The alias of a NIC's queue. It is set last, so it shows both the queue's owner and that its
 /// setup is complete.
 fn alias(rules: &PortRules, port: &str) -> String {
-    format!("{} {port} {} htb", rules.table, rules.mbps.unwrap_or_default())
+    format!(
+        "{} {port} {} htb",
+        rules.table,
+        rules.mbps.unwrap_or_default()
+    )
 }
 
 /// The name of the port whose queue this is; `None` unless the service with this table made it.
@@ -88,20 +105,26 @@ pub(super) fn apply(rules: &PortRules, port: &str, links: &[Link]) -> Result<boo
         return Ok(false);
     }
     let script = commands(rules, port).join("\n");
-    program::run(program::command("sh").args(["-e", "-c", &script]), &CallContext::default()).map(|_| true)
+    program::run(
+        program::command("sh").args(["-e", "-c", &script]),
+        &CallContext::default(),
+    )
+    .map(|_| true)
 }
 
 /// Removes the remains of a NIC's former limit. Call this only when no rule leads to its queue any
 /// more.
 pub(super) fn lift(rules: &PortRules, port: &str, links: &[Link]) -> Result<(), Problem> {
     if rules.mbps.is_some() {
-    return Ok(());
+        return Ok(());
     }
     let Some(queue) = ports::named(links, &rules.queue()) else {
         return Ok(());
     };
     let mut delete = program::command("tc");
-    let _a_new_port_has_none =
-        program::run(delete.args(["qdisc", "delete", "dev", port, "root"]), &CallContext::default());
+    let _a_new_port_has_none = program::run(
+        delete.args(["qdisc", "delete", "dev", port, "root"]),
+        &CallContext::default(),
+    );
     ports::remove(queue)
 }

@@ -8,7 +8,7 @@ use std::path::Path;
 use log_format::event::{AddressFilter, Filtered, Mac, PacketsFiltered};
 
 use super::access::Access;
-use super::rules::{NicId, KINDS, Table};
+use super::rules::{KINDS, NicId, Table};
 use super::settings::{FilteredNic, Settings};
 use crate::network::nftables;
 
@@ -21,7 +21,10 @@ pub(crate) struct Noticed<'a> {
 impl<'a> Noticed<'a> {
     pub(crate) fn read(table: &'a Table) -> io::Result<Self> {
         let keys = nftables::elements(&table.name, "noticed")?;
-        Ok(Self { table: &table.name, keys: keys.iter().filter_map(|key| mark(key)).collect() })
+        Ok(Self {
+            table: &table.name,
+            keys: keys.iter().filter_map(|key| mark(key)).collect(),
+        })
     }
 
     pub(crate) fn is_empty(&self) -> bool {
@@ -53,17 +56,25 @@ impl<'a> Noticed<'a> {
     fn of_nic(&self, id: &NicId, access: &Access<'_>) -> io::Result<Vec<Filtered>> {
         type Parse = fn(&[u8]) -> Option<Filtered>;
         let sets: [(&str, Parse); 7] = [
-            ("kinds", |key| Some(KINDS.get(usize::try_from(mark(key)?).ok()?)?.1)),
+            ("kinds", |key| {
+                Some(KINDS.get(usize::try_from(mark(key)?).ok()?)?.1)
+            }),
             ("macs", |key| Some(Filtered::Mac(Mac(*key.first_chunk()?)))),
             ("sources4", |key| address(key).map(Filtered::Address)),
             ("sources6", |key| address(key).map(Filtered::Address)),
-            ("ports", |key| Some(Filtered::PeerPort(u16::from_be_bytes(*key.first_chunk()?)))),
+            ("ports", |key| {
+                Some(Filtered::PeerPort(u16::from_be_bytes(*key.first_chunk()?)))
+            }),
             ("closed4", |key| address(key).map(Filtered::ClosedNetwork)),
             ("closed6", |key| address(key).map(Filtered::ClosedNetwork)),
         ];
         let mut met = Vec::new();
         for (set, parse) in sets {
-            met.extend(nftables::elements(self.table, &id.name(set))?.iter().filter_map(|key| parse(key)));
+            met.extend(
+                nftables::elements(self.table, &id.name(set))?
+                    .iter()
+                    .filter_map(|key| parse(key)),
+            );
         }
         // One set holds both kinds of ports.
         for packet in &mut met {
@@ -77,15 +88,28 @@ impl<'a> Noticed<'a> {
     }
 }
 
-fn still_counts(packet: Filtered, nic: &FilteredNic, settings: &Settings, access: &Access<'_>) -> bool {
+fn still_counts(
+    packet: Filtered,
+    nic: &FilteredNic,
+    settings: &Settings,
+    access: &Access<'_>,
+) -> bool {
     let is_watched = settings.mode != AddressFilter::Off;
     match packet {
         Filtered::Mac(mac) => is_watched && !settings.macs(nic).contains(&mac),
         Filtered::Address(source) => {
-            is_watched && !settings.sources(nic).iter().any(|network| network.contains(&source))
+            is_watched
+                && !settings
+                    .sources(nic)
+                    .iter()
+                    .any(|network| network.contains(&source))
         }
-        Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_watched,
-        Filtered::PeerPort(port) | Filtered::ConsolePort(port) => access.closed_ports().contains(&port),
+        Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => {
+            is_watched
+        }
+        Filtered::PeerPort(port) | Filtered::ConsolePort(port) => {
+            access.closed_ports().contains(&port)
+        }
         Filtered::ClosedNetwork(target) => access.is_closed(target),
         // The host's own table drops these, and reports them itself.
         Filtered::Host(..) | Filtered::PrivateNetwork(..) => false,
@@ -96,7 +120,9 @@ fn still_counts(packet: Filtered, nic: &FilteredNic, settings: &Settings, access
 fn some_of_each_kind(met: &BTreeSet<Filtered>) -> Vec<Filtered> {
     let mut all: Vec<_> = met.iter().copied().collect();
     all.sort_by_cached_key(|packet| {
-        met.range(..*packet).filter(|other| other.name() == packet.name()).count()
+        met.range(..*packet)
+            .filter(|other| other.name() == packet.name())
+            .count()
     });
     all.truncate(PacketsFiltered::MAX);
     all.sort();
@@ -108,5 +134,8 @@ pub(super) fn mark(key: &[u8]) -> Option<u32> {
 }
 
 pub(super) fn address(key: &[u8]) -> Option<IpAddr> {
-    <[u8; 4]>::try_from(key).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(key).map(IpAddr::from)).ok()
+    <[u8; 4]>::try_from(key)
+        .map(IpAddr::from)
+        .or_else(|_| <[u8; 16]>::try_from(key).map(IpAddr::from))
+        .ok()
 }

@@ -88,7 +88,10 @@ impl NicId {
 
     /// The NIC's element in the set `noticed`.
     pub(super) fn key(&self) -> u32 {
-        self.0.get(..8).and_then(|digits| u32::from_str_radix(digits, 16).ok()).unwrap_or_default()
+        self.0
+            .get(..8)
+            .and_then(|digits| u32::from_str_radix(digits, 16).ok())
+            .unwrap_or_default()
     }
 
     /// The name of the NIC's `ifb` interface.
@@ -127,7 +130,9 @@ impl PortRules {
             (Trunks::On, []) => ("", String::new()),
             (Trunks::On, _) => ("jump $ID_tolls", trunks::toll_declarations(settings, nic)),
         };
-        let pass = settings.mbps.map_or("accept".to_owned(), |_| format!("fwd to \"{}\"", id.queue()));
+        let pass = settings.mbps.map_or("accept".to_owned(), |_| {
+            format!("fwd to \"{}\"", id.queue())
+        });
         let mut words = vec![
             ("$FAST_PATH", fast_path::sent(nic, access).join("\n")),
             ("$PASS", pass),
@@ -162,7 +167,11 @@ impl PortRules {
             }
         };
         let plain = with(Additions::default(), None);
-        let ports = if table.has_egress { &settings.ports } else { InboundPorts::OPEN };
+        let ports = if table.has_egress {
+            &settings.ports
+        } else {
+            InboundPorts::OPEN
+        };
         with(Additions::new(ports, access), Some(Box::new(plain)))
     }
 
@@ -185,10 +194,15 @@ impl PortRules {
 
     /// The commands that replace the rules after [`Self::detach`]. The sets keep their elements.
     pub(super) fn load(&self, port: &str) -> String {
-        let chains = parts("chain").filter(|part| *part != "sent").map(|part| self.id.name(part));
+        let chains = parts("chain")
+            .filter(|part| *part != "sent")
+            .map(|part| self.id.name(part));
         let called = chains.filter(|name| self.text.contains(&format!("chain {name} ")));
         let emptied = for_each(&["add", "flush"], &self.table, &Vec::from_iter(called));
-        let text = self.text.replace("$STAMP", &self.stamp).replace("$PORT", port);
+        let text = self
+            .text
+            .replace("$STAMP", &self.stamp)
+            .replace("$PORT", port);
         format!("add table netdev {}\n{emptied}{text}", self.table)
     }
 }
@@ -200,11 +214,13 @@ fn received_chain(
     access: &Access<'_>,
     inbound: &Additions,
 ) -> Option<String> {
-    let callers = Family::BOTH.map(|family| fast_path::received(family, access)).concat();
+    let callers = Family::BOTH
+        .map(|family| fast_path::received(family, access))
+        .concat();
     let mut rules = Vec::from_iter(callers.iter().map(String::as_str));
     rules.extend(inbound.calls);
     if settings.has_no_ipv6(nic) {
-    rules.push(NO_ADVERTISEMENTS);
+        rules.push(NO_ADVERTISEMENTS);
     }
     let own_link = format!("@ll,48,48 0x{}", raw_mac(LINK_MAC));
     let checks = [
@@ -225,8 +241,12 @@ fn received_chain(
 pub(super) fn removal(table: &str, id: &NicId, chains: &[String]) -> String {
     let sets = template_lines().filter_map(|line| line.trim().strip_prefix("set "));
     // Adding a set first lets its deletion succeed if there is none.
-    let added: Vec<_> = sets.map(|set| format!("add set netdev $TABLE {set}")).collect();
-    let deleted: Vec<_> = parts("set").map(|part| format!("delete set netdev $TABLE $ID_{part}")).collect();
+    let added: Vec<_> = sets
+        .map(|set| format!("add set netdev $TABLE {set}"))
+        .collect();
+    let deleted: Vec<_> = parts("set")
+        .map(|part| format!("delete set netdev $TABLE $ID_{part}"))
+        .collect();
     for_each(&["flush", "delete"], table, chains)
         + &fill(&[added, deleted].concat().join("\n"), table, id, Vec::new())
 }
@@ -236,14 +256,27 @@ pub(crate) fn sparing(table: &Table, id: &NicId, uris: &[String]) -> String {
     let keys = list(uris.iter().map(|uri| trunks::dialog_key(uri))).unwrap_or_default();
     // Adding an existing element would not renew its timeout, and only an existing one can be
     // deleted.
-    let line = |verb| format!("{verb} element netdev {} {} {keys}", table.name, id.name("dialogs"));
+    let line = |verb| {
+        format!(
+            "{verb} element netdev {} {} {keys}",
+            table.name,
+            id.name("dialogs")
+        )
+    };
     ["add", "delete", "add"].map(line).join("; ")
 }
 
 /// The commands that fill the shared sets, and the comment that they give [`ISOLATION_CHAIN`].
 pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) {
     let private = IpNet::aggregate(&isolation.private_networks);
-    let hosts = |is_ipv4| list(isolation.hosts.iter().filter(|host| host.is_ipv4() == is_ipv4));
+    let hosts = |is_ipv4| {
+        list(
+            isolation
+                .hosts
+                .iter()
+                .filter(|host| host.is_ipv4() == is_ipv4),
+        )
+    };
     let networks = |family: Family| list(private.iter().filter(|network| family.has(**network)));
     let peers = &isolation.peer_ports;
     let console = &isolation.console_ports;
@@ -260,7 +293,9 @@ pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) 
     let stamp = digest(&filled);
     let lines = [
         format!("table netdev {table} {{\n{empty}\n}}"),
-        SHARED_SETS.map(|(name, _)| format!("flush set netdev {table} {name}")).join("\n"),
+        SHARED_SETS
+            .map(|(name, _)| format!("flush set netdev {table} {name}"))
+            .join("\n"),
         for_each(&["add", "delete"], table, &[ISOLATION_CHAIN.to_owned()]),
         format!(
             "table netdev {table} {{\n{filled}\nchain {ISOLATION_CHAIN} {{ comment \"{stamp}\"; }}\n}}\n"
@@ -271,10 +306,15 @@ pub(super) fn isolation(table: &str, isolation: &Isolation) -> (String, String) 
 
 /// Declares the shared sets, with these elements in the order of [`SHARED_SETS`].
 fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
-    let mut lines =
-        vec![format!("set noticed {{ type mark; {} }}", timed((MAX_NOTICED_NICS, REPORTED_FOR)))];
+    let mut lines = vec![format!(
+        "set noticed {{ type mark; {} }}",
+        timed((MAX_NOTICED_NICS, REPORTED_FOR))
+    )];
     for ((name, kind), elements) in SHARED_SETS.iter().zip(elements) {
-        let elements = elements.as_ref().map(|list| format!("elements = {list};")).unwrap_or_default();
+        let elements = elements
+            .as_ref()
+            .map(|list| format!("elements = {list};"))
+            .unwrap_or_default();
         lines.push(format!("set {name} {{ type {kind}; {elements} }}"));
     }
     lines.join("\n")
@@ -284,17 +324,35 @@ fn shared_sets(elements: &[Option<String>; SHARED_SETS.len()]) -> String {
 fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, String)> {
     let sources = settings.sources(nic);
     let of = |family: Family| sources.iter().filter(move |range| family.has(**range));
-    let raw_range = |range: &IpNet| match (raw_address(range.network()), raw_address(range.broadcast())) {
-        (first, last) if first == last => first,
-        (first, last) => format!("{first}-{last}"),
-    };
-    let macs = settings.macs(nic).into_iter().map(|mac| format!("0x{}", raw_mac(mac)));
+    let raw_range =
+        |range: &IpNet| match (raw_address(range.network()), raw_address(range.broadcast())) {
+            (first, last) if first == last => first,
+            (first, last) => format!("{first}-{last}"),
+        };
+    let macs = settings
+        .macs(nic)
+        .into_iter()
+        .map(|mac| format!("0x{}", raw_mac(mac)));
     vec![
         ("$MACS", list(macs).unwrap_or_default()),
-        ("$NOT_OWN4", list(of(Family::V4)).map_or("0.0.0.0/0".to_owned(), |list| format!("!= {list}"))),
+        (
+            "$NOT_OWN4",
+            list(of(Family::V4)).map_or("0.0.0.0/0".to_owned(), |list| format!("!= {list}")),
+        ),
         ("$OWN6", list(of(Family::V6)).unwrap_or_default()),
-        ("$RAW_OWN6", list(of(Family::V6).map(raw_range)).unwrap_or_default()),
-        ("$IF_FORGED", if settings.mode == AddressFilter::On { "drop" } else { "continue" }.to_owned()),
+        (
+            "$RAW_OWN6",
+            list(of(Family::V6).map(raw_range)).unwrap_or_default(),
+        ),
+        (
+            "$IF_FORGED",
+            if settings.mode == AddressFilter::On {
+                "drop"
+            } else {
+                "continue"
+            }
+            .to_owned(),
+        ),
         ("$MARK", "meta mark set meta mark | $FORGED".to_owned()),
         ("$FORGED", format!("{FORGED_MARK:#x}")),
     ]
@@ -302,19 +360,49 @@ fn source_words(nic: &FilteredNic, settings: &Settings) -> Vec<(&'static str, St
 
 /// The template's placeholders and values for what the NIC may reach.
 fn access_words(mode: AddressFilter, access: &Access<'_>) -> Vec<(&'static str, String)> {
-    let to_closed = Family::BOTH.into_iter().filter_map(|family| family.closed("daddr", access));
-    let unless_console = if access.reaches_console { "" } else { "th dport != @console_ports" };
+    let to_closed = Family::BOTH
+        .into_iter()
+        .filter_map(|family| family.closed("daddr", access));
+    let unless_console = if access.reaches_console {
+        ""
+    } else {
+        "th dport != @console_ports"
+    };
     vec![
-        ("$IF_UNPLUGGED", if access.is_unplugged { "meta length > 0 drop" } else { "" }.to_owned()),
-        ("$TO_CLOSED", to_closed.map(|test| test + " jump $ID_closed\n").collect()),
+        (
+            "$IF_UNPLUGGED",
+            if access.is_unplugged {
+                "meta length > 0 drop"
+            } else {
+                ""
+            }
+            .to_owned(),
+        ),
+        (
+            "$TO_CLOSED",
+            to_closed.map(|test| test + " jump $ID_closed\n").collect(),
+        ),
         ("$UNLESS_CONSOLE", unless_console.to_owned()),
-        ("$IF_CLOSED", if mode == AddressFilter::Observe { "" } else { "drop" }.to_owned()),
+        (
+            "$IF_CLOSED",
+            if mode == AddressFilter::Observe {
+                ""
+            } else {
+                "drop"
+            }
+            .to_owned(),
+        ),
     ]
 }
 
 /// Replaces these placeholders in their order, and then those that are the same for all settings.
 fn fill(template: &str, table: &str, id: &NicId, mut words: Vec<(&'static str, String)>) -> String {
-    words.extend(KINDS.iter().enumerate().map(|(index, (word, _))| (*word, index.to_string())));
+    words.extend(
+        KINDS
+            .iter()
+            .enumerate()
+            .map(|(index, (word, _))| (*word, index.to_string())),
+    );
     words.extend(inbound::fixed_words());
     words.extend([
         ("$REPORT_SET", timed((PacketsFiltered::MAX, REPORTED_FOR))),
@@ -324,29 +412,49 @@ fn fill(template: &str, table: &str, id: &NicId, mut words: Vec<(&'static str, S
         ("$TABLE", table.to_owned()),
         ("$ID_", id.name("")),
     ]);
-    let lines = template.lines().map(str::trim).filter(|line| !line.starts_with('#'));
+    let lines = template
+        .lines()
+        .map(str::trim)
+        .filter(|line| !line.starts_with('#'));
     let bare = Vec::from_iter(lines).join("\n") + "\n";
-    words.iter().fold(bare, |text, (word, value)| text.replace(word, value))
+    words
+        .iter()
+        .fold(bare, |text, (word, value)| text.replace(word, value))
 }
 
 /// The name suffixes of the template's chains or sets, depending on `kind`.
 fn parts(kind: &str) -> impl Iterator<Item = &'static str> {
-    let part =
-        move |line: &'static str| line.trim().strip_prefix(kind)?.strip_prefix(" $ID_")?.split(' ').next();
+    let part = move |line: &'static str| {
+        line.trim()
+            .strip_prefix(kind)?
+            .strip_prefix(" $ID_")?
+            .split(' ')
+            .next()
+    };
     template_lines().filter_map(part)
 }
 
 fn template_lines() -> impl Iterator<Item = &'static str> {
-    [TEMPLATE, trunks::TEMPLATE, trunks::TOLL_FRAUD_RULES, inbound::VISITS, inbound::TEMPLATE]
-        .into_iter()
-        .flat_map(str::lines)
+    [
+        TEMPLATE,
+        trunks::TEMPLATE,
+        trunks::TOLL_FRAUD_RULES,
+        inbound::VISITS,
+        inbound::TEMPLATE,
+    ]
+    .into_iter()
+    .flat_map(str::lines)
 }
 
 /// Applies each verb to all of these chains.
 fn for_each(verbs: &[&str], table: &str, chains: &[String]) -> String {
     let mut lines = String::new();
     for verb in verbs {
-        lines.extend(chains.iter().map(|chain| format!("{verb} chain netdev {table} {chain}\n")));
+        lines.extend(
+            chains
+                .iter()
+                .map(|chain| format!("{verb} chain netdev {table} {chain}\n")),
+        );
     }
     lines
 }
@@ -372,5 +480,9 @@ fn raw_mac(mac: Mac) -> String {
 }
 
 fn digest(text: &str) -> String {
-    HEXLOWER.encode(blake3::hash(text.as_bytes()).as_bytes()).chars().take(12).collect()
+    HEXLOWER
+        .encode(blake3::hash(text.as_bytes()).as_bytes())
+        .chars()
+        .take(12)
+        .collect()
 }

@@ -6,7 +6,9 @@ use std::net::{IpAddr, Ipv6Addr};
 
 use engine_protocol::{NicConfig, RunConfig};
 use ipnet::IpNet;
-use log_format::event::{AddressFilter, AllowedAddress, EngineKind, InboundPorts, Mac, Trunks, ServerOption};
+use log_format::event::{
+    AddressFilter, AllowedAddress, EngineKind, InboundPorts, Mac, ServerOption, Trunks,
+};
 use serde::{Deserialize, Serialize};
 
 /// The maximum number of former MAC addresses of a NIC that are kept for their link-local
@@ -68,7 +70,9 @@ impl Settings {
     /// The settings of a server that is about to start.
     pub(crate) fn of(definition: &RunConfig) -> Self {
         let nic = |first: &NicConfig| {
-            let nic_addresses = definition.addresses().filter(|config| config.number == first.number);
+            let nic_addresses = definition
+                .addresses()
+                .filter(|config| config.number == first.number);
             Some(FilteredNic {
                 number: first.number,
                 bridge: first.bridge.clone()?,
@@ -82,9 +86,15 @@ impl Settings {
         let options = &definition.options;
         let (tolls, emergency_numbers) = toll_prefixes(options).unwrap_or_default();
         Self {
-            mode: ServerOption::address_filter(options).copied().unwrap_or_default(),
-            allowed: ServerOption::allowed_addresses(options).map(|list| list.0.clone()).unwrap_or_default(),
-            mbps: ServerOption::bandwidth_mbps(options).copied().filter(|mbps| *mbps > 0),
+            mode: ServerOption::address_filter(options)
+                .copied()
+                .unwrap_or_default(),
+            allowed: ServerOption::allowed_addresses(options)
+                .map(|list| list.0.clone())
+                .unwrap_or_default(),
+            mbps: ServerOption::bandwidth_mbps(options)
+                .copied()
+                .filter(|mbps| *mbps > 0),
             trunks: ServerOption::trunks(options).copied().unwrap_or_default(),
             tolls,
             emergency_numbers,
@@ -103,7 +113,9 @@ impl Settings {
             EngineKind::Lxc => self.nics.clone(),
         };
         for nic in &mut new.nics {
-            let Some(old) = self.nics.iter().find(|old| old.number == nic.number) else { continue };
+            let Some(old) = self.nics.iter().find(|old| old.number == nic.number) else {
+                continue;
+            };
             nic.mac = old.mac;
             nic.former_macs = old.former_macs.clone();
             if old.bridge != nic.bridge {
@@ -111,7 +123,9 @@ impl Settings {
             }
         }
         let others = other_nics.into_iter().flat_map(|nic| nic.addresses);
-        new.more_addresses = others.filter(|other| new.addresses().all(|network| network != *other)).collect();
+        new.more_addresses = others
+            .filter(|other| new.addresses().all(|network| network != *other))
+            .collect();
         new
     }
 
@@ -152,7 +166,11 @@ impl Settings {
 
     /// The addresses of all NICs, with the prefixes of their networks.
     pub(super) fn addresses(&self) -> impl Iterator<Item = IpNet> {
-        self.nics.iter().flat_map(|nic| &nic.addresses).chain(&self.more_addresses).copied()
+        self.nics
+            .iter()
+            .flat_map(|nic| &nic.addresses)
+            .chain(&self.more_addresses)
+            .copied()
     }
 
     /// The MAC addresses with which a NIC may send.
@@ -167,18 +185,27 @@ impl Settings {
     /// The IP addresses with which a NIC may send. They include those of the other NICs, since
     /// Linux answers through its default route whichever NIC the request came by.
     pub(super) fn sources(&self, nic: &FilteredNic) -> Vec<IpNet> {
-        let mut sources: Vec<_> = self.addresses().map(|network| IpNet::from(network.addr())).collect();
+        let mut sources: Vec<_> = self
+            .addresses()
+            .map(|network| IpNet::from(network.addr()))
+            .collect();
         sources.extend(self.allowed.iter().filter_map(|allowed| match allowed {
             AllowedAddress::Range(range) => Some(range.trunc()),
             AllowedAddress::Mac(_) => None,
         }));
         let mut prefixes = vec![LINK_LOCAL];
         prefixes.extend(nic.addresses.iter().filter_map(|network| match network {
-            IpNet::V6(network) if network.prefix_len() == AUTOCONFIGURED_PREFIX_LEN => Some(network.network()),
+            IpNet::V6(network) if network.prefix_len() == AUTOCONFIGURED_PREFIX_LEN => {
+                Some(network.network())
+            }
             IpNet::V4(_) | IpNet::V6(_) => None,
         }));
         for mac in self.macs(nic).iter().chain(&nic.former_macs) {
-            sources.extend(prefixes.iter().map(|prefix| IpNet::from(derived_address(*prefix, *mac))));
+            sources.extend(
+                prefixes
+                    .iter()
+                    .map(|prefix| IpNet::from(derived_address(*prefix, *mac))),
+            );
         }
         IpNet::aggregate(&sources)
     }
@@ -199,20 +226,46 @@ impl FilteredNic {
 /// The closed prefixes and the emergency numbers; `None` if no destination is closed.
 fn toll_prefixes(options: &[ServerOption]) -> Option<(Vec<TollPrefix>, Vec<String>)> {
     let stop = ServerOption::toll_stop(options);
-    let closed = numbering::Closed { is_home_only: ServerOption::home_only(options).is_some(), stop };
+    let closed = numbering::Closed {
+        is_home_only: ServerOption::home_only(options).is_some(),
+        stop,
+    };
     closed.has_any().then_some(())?;
     let always = ServerOption::always_call(options).map_or(&[][..], |countries| &countries.0);
-    let prefixes = ServerOption::trunk_prefixes(options).map(|set| set.0.clone()).unwrap_or_default();
+    let prefixes = ServerOption::trunk_prefixes(options)
+        .map(|set| set.0.clone())
+        .unwrap_or_default();
     let is_e164 = stop.is_some_and(|stop| stop.is_e164);
-    let format = numbering::TrunkFormat { prefixes, is_e164, is_confirmed: true };
-    let plan = numbering::Plan::new(ServerOption::home_country(options).and_then(|home| home.0), always, format);
-    let stored = |numbering::Prefix { text, digits, is_toll }| TollPrefix { text, digits, is_toll };
+    let format = numbering::TrunkFormat {
+        prefixes,
+        is_e164,
+        is_confirmed: true,
+    };
+    let plan = numbering::Plan::new(
+        ServerOption::home_country(options).and_then(|home| home.0),
+        always,
+        format,
+    );
+    let stored = |numbering::Prefix {
+                      text,
+                      digits,
+                      is_toll,
+                  }| TollPrefix {
+        text,
+        digits,
+        is_toll,
+    };
     let prefixes = plan.prefixes(closed).into_iter().map(stored).collect();
-    Some((prefixes, plan.emergency_numbers().map(str::to_owned).collect()))
+    Some((
+        prefixes,
+        plan.emergency_numbers().map(str::to_owned).collect(),
+    ))
 }
 
 /// The address that a NIC derives from its MAC address: modified EUI-64, as in RFC 4291.
 fn derived_address(prefix: Ipv6Addr, Mac([a, b, c, d, e, f]): Mac) -> IpAddr {
     let interface_id = u64::from_be_bytes([a ^ 2, b, c, 0xff, 0xfe, d, e, f]);
-    IpAddr::V6(Ipv6Addr::from_bits(prefix.to_bits() | u128::from(interface_id)))
+    IpAddr::V6(Ipv6Addr::from_bits(
+        prefix.to_bits() | u128::from(interface_id),
+    ))
 }

@@ -32,32 +32,59 @@ const RECORDS: [Record; 3] = [
         kept_seconds: PortVisits::KEPT_SECONDS,
         is_refused: false,
     },
-    Record { name: "tftp", capacity: MAX_SERVED, kept_seconds: PortVisits::KEPT_SECONDS, is_refused: false },
-    Record { name: "barred", capacity: MAX_BARRED, kept_seconds: BARRED_SECONDS, is_refused: true },
+    Record {
+        name: "tftp",
+        capacity: MAX_SERVED,
+        kept_seconds: PortVisits::KEPT_SECONDS,
+        is_refused: false,
+    },
+    Record {
+        name: "barred",
+        capacity: MAX_BARRED,
+        kept_seconds: BARRED_SECONDS,
+        is_refused: true,
+    },
 ];
 
 /// The visits to the server with this folder; `None` if a NIC has no record of them.
-pub(crate) fn read(table: &Table, folder: &Path, settings: &Settings) -> io::Result<Option<PortVisits>> {
-    let mut found = PortVisits { watched_seconds: PortVisits::KEPT_SECONDS, ..PortVisits::default() };
+pub(crate) fn read(
+    table: &Table,
+    folder: &Path,
+    settings: &Settings,
+) -> io::Result<Option<PortVisits>> {
+    let mut found = PortVisits {
+        watched_seconds: PortVisits::KEPT_SECONDS,
+        ..PortVisits::default()
+    };
     for nic in &settings.nics {
         let id = NicId::of(folder, nic.number);
         let elements = |set: &str| nftables::timed_elements(&table.name, &id.name(set));
         let notes = elements("notes")?;
         let note = |wanted| notes.iter().find(|(key, _)| mark(key) == Some(wanted));
-        let Some((_, left)) = note(BEGUN) else { return Ok(None) };
-        found.watched_seconds = found.watched_seconds.min(age(BEGUN_DAYS * DAY_SECONDS, *left));
+        let Some((_, left)) = note(BEGUN) else {
+            return Ok(None);
+        };
+        found.watched_seconds = found
+            .watched_seconds
+            .min(age(BEGUN_DAYS * DAY_SECONDS, *left));
         found.is_partial |= note(PARTIAL).is_some();
         for record in &RECORDS {
             for version in [4, 6] {
                 let listed = elements(&format!("{}{version}", record.name))?;
                 found.is_partial |= record.capacity <= listed.len();
-                found.visits.extend(listed.iter().filter_map(|(key, left)| record.visit(key, *left)));
+                found.visits.extend(
+                    listed
+                        .iter()
+                        .filter_map(|(key, left)| record.visit(key, *left)),
+                );
             }
         }
     }
     // If several sets hold a visitor, its latest visit sorts first.
     found.visits.sort();
-    found.visits.dedup_by_key(|visit| (visit.port, visit.is_udp, visit.from, visit.is_refused));
+    found
+        .visits
+        .dedup_by_key(|visit| (visit.port, visit.is_udp, visit.from, visit.is_refused));
     Ok(Some(found))
 }
 
@@ -68,14 +95,24 @@ impl Record {
             None => parts_of(key)?,
         };
         let seconds_ago = age(self.kept_seconds, left);
-        Some(PortVisit { port, is_udp, from, is_refused: self.is_refused, seconds_ago })
+        Some(PortVisit {
+            port,
+            is_udp,
+            from,
+            is_refused: self.is_refused,
+            seconds_ago,
+        })
     }
 }
 
 /// A key is an address, a protocol and a port. The kernel pads each to four bytes.
 fn parts_of(key: &[u8]) -> Option<(IpAddr, bool, u16)> {
     let (from, &[protocol, _, _, _, high, low, _, _]) = key.split_last_chunk::<8>()?;
-    Some((address(from)?, protocol == UDP, u16::from_be_bytes([high, low])))
+    Some((
+        address(from)?,
+        protocol == UDP,
+        u16::from_be_bytes([high, low]),
+    ))
 }
 
 /// The seconds since an element was last updated.

@@ -6,14 +6,20 @@ use std::net::IpAddr;
 
 use engine_protocol::{Guard, GuardedNetwork, with_usual_sip_ports};
 use ipnet::IpNet;
-use log_format::event::{OpenPorts, OpenTarget, ReachRule, PortRange};
+use log_format::event::{OpenPorts, OpenTarget, PortRange, ReachRule};
 
 use crate::network::call_packets::{media_rules, sip_rule};
 use crate::network::nftables::Family;
 
 /// The private, shared and link-local ranges.
-const PRIVATE: [&str; 6] =
-    ["10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "169.254.0.0/16", "fc00::/7"];
+const PRIVATE: [&str; 6] = [
+    "10.0.0.0/8",
+    "172.16.0.0/12",
+    "192.168.0.0/16",
+    "100.64.0.0/10",
+    "169.254.0.0/16",
+    "fc00::/7",
+];
 const FLOW_SET: &str = "size 65536; flags dynamic,timeout; timeout 5m;";
 const REPORT_SET: &str = "size 16384; flags dynamic,timeout; timeout 1h; gc-interval 1m;";
 /// The rate at which dropped packets of one guest are recorded.
@@ -21,16 +27,27 @@ const RATE_LIMIT: &str = "limit rate 16/hour burst 16 packets";
 
 /// The commands that remove a table. Adding it first lets its deletion succeed.
 pub(super) fn removal(family: Family, table: &str) -> String {
-    format!("add table {0} {table}\ndelete table {0} {table}\n", family.name())
+    format!(
+        "add table {0} {table}\ndelete table {0} {table}\n",
+        family.name()
+    )
 }
 
 /// The commands that replace the rules. The sets that packets fill keep their elements.
 pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[IpAddr]) -> String {
     let is_ipv4 = family == Family::Ipv4;
-    let of_family = |ipv4: &str, ipv6: &str| if is_ipv4 { ipv4.to_owned() } else { ipv6.to_owned() };
+    let of_family = |ipv4: &str, ipv6: &str| {
+        if is_ipv4 {
+            ipv4.to_owned()
+        } else {
+            ipv6.to_owned()
+        }
+    };
     let sip_ports = with_usual_sip_ports(guard.sip_ports.iter().copied());
     let console = list(&guard.console_ports).map(|ports| format!("tcp dport {ports} accept\n"));
-    let hep = guard.hep_port.map(|port| format!("udp dport {port} accept\n"));
+    let hep = guard
+        .hep_port
+        .map(|port| format!("udp dport {port} accept\n"));
     let sets = sets(family, guard, resolvers);
     let words = [
         ("$SETS", declarations(&sets, true)),
@@ -39,12 +56,28 @@ pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[Ip
         ("$ACCEPT_MEDIA", media_rules("accept")),
         ("$SERVED", console.into_iter().chain(hep).collect()),
         ("$FORWARDS", forwards(family, guard)),
-        ("$OPEN_HOSTS", openings(family, guard, ReachRule::leads_to_hosts)),
-        ("$OPEN_PRIVATE", openings(family, guard, ReachRule::leads_to_others)),
+        (
+            "$OPEN_HOSTS",
+            openings(family, guard, ReachRule::leads_to_hosts),
+        ),
+        (
+            "$OPEN_PRIVATE",
+            openings(family, guard, ReachRule::leads_to_others),
+        ),
         ("$NOTE_HOSTS", notes("dropped_hosts")),
         ("$NOTE_PRIVATE", notes("dropped_private")),
-        ("$BY_MAC", if is_ipv4 { String::new() } else { by_mac(guard) }),
-        ("$IS_LATER_FRAGMENT", of_family("ip frag-off & 0x1fff != 0", "frag frag-off != 0")),
+        (
+            "$BY_MAC",
+            if is_ipv4 {
+                String::new()
+            } else {
+                by_mac(guard)
+            },
+        ),
+        (
+            "$IS_LATER_FRAGMENT",
+            of_family("ip frag-off & 0x1fff != 0", "frag frag-off != 0"),
+        ),
         ("$DHCP_PORT", of_family("67", "547")),
         ("$ICMP", of_family("icmp", "icmpv6")),
         ("$FLOW_SET", FLOW_SET.to_owned()),
@@ -53,24 +86,54 @@ pub(super) fn script(family: Family, table: &str, guard: &Guard, resolvers: &[Ip
         ("$IP", family.name().to_owned()),
         ("$TABLE", table.to_owned()),
     ];
-    let emptied = String::from_iter(sets.iter().map(|(name, _)| format!("flush set $IP $TABLE {name}\n")));
+    let emptied = String::from_iter(
+        sets.iter()
+            .map(|(name, _)| format!("flush set $IP $TABLE {name}\n")),
+    );
     let template = format!(
         "table $IP $TABLE {{\n{}}}\nflush table $IP $TABLE\n{emptied}{}",
         declarations(&sets, false),
         include_str!("rules.nft")
     );
-    words.iter().fold(template, |text, (word, value)| text.replace(word, value))
+    words
+        .iter()
+        .fold(template, |text, (word, value)| text.replace(word, value))
 }
 
 /// The sets of addresses, each with its name.
-fn sets(family: Family, guard: &Guard, resolvers: &[IpAddr]) -> [(&'static str, Option<String>); 6] {
+fn sets(
+    family: Family,
+    guard: &Guard,
+    resolvers: &[IpAddr],
+) -> [(&'static str, Option<String>); 6] {
     let alone = |addresses: &[IpAddr]| Vec::from_iter(addresses.iter().copied().map(IpNet::from));
-    let with_nat = guard.networks.iter().filter(|network| network.has_nat).map(|network| network.range);
-    let forwarded = Vec::from_iter(guard.forwards.iter().map(|(address, _)| IpNet::from(*address)));
+    let with_nat = guard
+        .networks
+        .iter()
+        .filter(|network| network.has_nat)
+        .map(|network| network.range);
+    let forwarded = Vec::from_iter(
+        guard
+            .forwards
+            .iter()
+            .map(|(address, _)| IpNet::from(*address)),
+    );
     let private = PRIVATE.iter().filter_map(|range| range.parse().ok());
     [
-        ("guests", ranges(family, guard.networks.iter().flat_map(|network| sources(network, guard)))),
-        ("translated", ranges(family, with_nat.chain(forwarded.clone()))),
+        (
+            "guests",
+            ranges(
+                family,
+                guard
+                    .networks
+                    .iter()
+                    .flat_map(|network| sources(network, guard)),
+            ),
+        ),
+        (
+            "translated",
+            ranges(family, with_nat.chain(forwarded.clone())),
+        ),
         ("forwarded", ranges(family, forwarded)),
         ("hosts", ranges(family, alone(&guard.hosts))),
         ("closed", ranges(family, private.chain(alone(&guard.hosts)))),
@@ -94,15 +157,24 @@ fn sources(network: &GuardedNetwork, guard: &Guard) -> Vec<IpNet> {
         return vec![network.range];
     }
     let addresses = guard.servers.iter().map(|(address, _)| *address);
-    addresses.filter(|address| network.range.contains(address)).map(IpNet::from).collect()
+    addresses
+        .filter(|address| network.range.contains(address))
+        .map(IpNet::from)
+        .collect()
 }
 
 /// The rule that identifies a guest by its MAC address, in networks where it may derive its IP
 /// address from it.
 fn by_mac(guard: &Guard) -> String {
-    let networks = guard.networks.iter().map(|network| network.range).chain("fe80::/10".parse().ok());
+    let networks = guard
+        .networks
+        .iter()
+        .map(|network| network.range)
+        .chain("fe80::/10".parse().ok());
     match (ranges(Family::Ipv6, networks), list(&guard.macs)) {
-        (Some(networks), Some(macs)) => format!("ip6 saddr {networks} ether saddr {macs} goto to_this_host"),
+        (Some(networks), Some(macs)) => {
+            format!("ip6 saddr {networks} ether saddr {macs} goto to_this_host")
+        }
         (None, _) | (_, None) => String::new(),
     }
 }
@@ -110,13 +182,23 @@ fn by_mac(guard: &Guard) -> String {
 /// The rules that pass packets which are addressed to a host but forwarded to another server.
 fn forwards(family: Family, guard: &Guard) -> String {
     let mut ports = BTreeMap::<_, Vec<PortRange>>::new();
-    for (_, outside) in guard.forwards.iter().filter(|(_, outside)| family.has(outside.address)) {
+    for (_, outside) in guard
+        .forwards
+        .iter()
+        .filter(|(_, outside)| family.has(outside.address))
+    {
         for forward in &outside.forwards {
-            ports.entry((outside.address, forward.protocol.name())).or_default().push(forward.ports);
+            ports
+                .entry((outside.address, forward.protocol.name()))
+                .or_default()
+                .push(forward.ports);
         }
     }
     let rule = |((address, protocol), ports): ((IpAddr, &str), Vec<PortRange>)| {
-        Some(format!("$IP daddr {address} {protocol} dport {} accept\n", list(ports)?))
+        Some(format!(
+            "$IP daddr {address} {protocol} dport {} accept\n",
+            list(ports)?
+        ))
     };
     ports.into_iter().filter_map(rule).collect()
 }
@@ -127,7 +209,10 @@ fn openings(family: Family, guard: &Guard, fits: fn(ReachRule) -> bool) -> Strin
     let mut guests = BTreeMap::<ReachRule, Vec<IpNet>>::new();
     for network in &guard.networks {
         for opening in network.reaches.iter().filter(|opening| fits(**opening)) {
-            guests.entry(*opening).or_default().extend(sources(network, guard));
+            guests
+                .entry(*opening)
+                .or_default()
+                .extend(sources(network, guard));
         }
     }
     let rule = |(opening, guests): (ReachRule, Vec<IpNet>)| {
@@ -140,7 +225,10 @@ fn openings(family: Family, guard: &Guard, fits: fn(ReachRule) -> bool) -> Strin
             OpenPorts::Calls => "jump calls".to_owned(),
             OpenPorts::One(port) => format!("meta l4proto {{ tcp, udp }} th dport {port} accept"),
         };
-        Some(format!("$IP saddr {} {target} {verdict}\n", ranges(family, guests)?))
+        Some(format!(
+            "$IP saddr {} {target} {verdict}\n",
+            ranges(family, guests)?
+        ))
     };
     guests.into_iter().filter_map(rule).collect()
 }
@@ -151,16 +239,23 @@ fn notes(set: &str) -> String {
     let rules = |(test, port): (&str, &str)| {
         let key = format!("$IP saddr . $IP daddr . {port}");
         let note = format!("update @{set} {{ {key} }}");
-        format!("{test} {key} @{set} {note} drop\n{test} update @rations {{ $IP saddr {RATE_LIMIT} }} {note}\n")
+        format!(
+            "{test} {key} @{set} {note} drop\n{test} update @rations {{ $IP saddr {RATE_LIMIT} }} {note}\n"
+        )
     };
-    [("meta l4proto { tcp, udp }", "th dport"), ("meta l4proto != { tcp, udp }", "th dport & 0")]
-        .map(rules)
-        .concat()
+    [
+        ("meta l4proto { tcp, udp }", "th dport"),
+        ("meta l4proto != { tcp, udp }", "th dport & 0"),
+    ]
+    .map(rules)
+    .concat()
 }
 
 /// The ranges of one family as a set in which none overlaps another.
 fn ranges(family: Family, all: impl IntoIterator<Item = IpNet>) -> Option<String> {
-    list(IpNet::aggregate(&Vec::from_iter(all.into_iter().filter(|range| family.has(range.addr())))))
+    list(IpNet::aggregate(&Vec::from_iter(
+        all.into_iter().filter(|range| family.has(range.addr())),
+    )))
 }
 
 /// A set in braces; `None` if it would be empty, which nftables does not allow.

@@ -41,8 +41,14 @@ impl Announced {
             return Ok(());
         }
         let mut lines = Vec::new();
-        if self.0.take().is_none_or(|(last, _)| last.keys().ne(wanted.keys())) {
-            let present = BTreeSet::from_iter(netlink::destinations(TABLE).failed_to("read the host's routes")?);
+        if self
+            .0
+            .take()
+            .is_none_or(|(last, _)| last.keys().ne(wanted.keys()))
+        {
+            let present = BTreeSet::from_iter(
+                netlink::destinations(TABLE).failed_to("read the host's routes")?,
+            );
             lines.extend(
                 present
                     .iter()
@@ -53,12 +59,21 @@ impl Announced {
         let seconds = |end: Duration| end.saturating_sub(since_boot()).as_secs().max(1);
         let last_end = wanted
             .values()
-            .filter_map(|validity| if let Validity::Until(end) = validity { Some(*end) } else { None })
+            .filter_map(|validity| {
+                if let Validity::Until(end) = validity {
+                    Some(*end)
+                } else {
+                    None
+                }
+            })
             .max();
         let has_device = ports::named(&super::links()?, LEASE_DEVICE).is_some();
         if let Some(left) = last_end.map(seconds) {
             if !has_device {
-            lines.push(format!("link add name {LEASE_DEVICE} group {} type ifb", NetworkRouting::DEVICE_GROUP));
+                lines.push(format!(
+                    "link add name {LEASE_DEVICE} group {} type ifb",
+                    NetworkRouting::DEVICE_GROUP
+                ));
             }
             lines.push(format!("link set dev {LEASE_DEVICE} up"));
             lines.push(format!("address replace {LEASE_ADDRESS} dev {LEASE_DEVICE} scope link valid_lft {left} preferred_lft {left}"));
@@ -66,10 +81,14 @@ impl Announced {
         for (address, validity) in &wanted {
             let way = match validity {
                 Validity::Open(bridge) => bridge.clone(),
-                Validity::Until(end) if address.is_ipv6() => format!("{LEASE_DEVICE} expires {}", seconds(*end)),
+                Validity::Until(end) if address.is_ipv6() => {
+                    format!("{LEASE_DEVICE} expires {}", seconds(*end))
+                }
                 Validity::Until(_) => LEASE_DEVICE.to_owned(),
             };
-            lines.push(format!("route replace {address} table {TABLE} proto static dev {way}"));
+            lines.push(format!(
+                "route replace {address} table {TABLE} proto static dev {way}"
+            ));
         }
         batch("ip", &lines).map(|()| self.0 = Some((wanted, Instant::now())))
     }

@@ -8,7 +8,9 @@ use std::path::PathBuf;
 use std::time::{Duration, Instant, SystemTime};
 
 use engine_protocol::{EncryptedPeer, Encryption};
-use log_format::event::{EncryptionObstacle, HostEncryption, KeySlot, Problem, TunnelEnd, TunnelKey};
+use log_format::event::{
+    EncryptionObstacle, HostEncryption, KeySlot, Problem, TunnelEnd, TunnelKey,
+};
 use log_format::ids::HostId;
 use serde::{Deserialize, Serialize};
 
@@ -60,7 +62,13 @@ impl Encryptor {
     pub(super) fn open(path: PathBuf) -> Self {
         // Ignore a damaged record: the host then just generates new keys.
         let record = records::read(&path).ok().flatten().unwrap_or_default();
-        Self { path, record, kernel: None, unanswered_since: BTreeMap::new(), problem: None }
+        Self {
+            path,
+            record,
+            kernel: None,
+            unanswered_since: BTreeMap::new(),
+            problem: None,
+        }
     }
 
     /// Returns the layout that the kernel should have now, and the state that the host may report
@@ -74,16 +82,24 @@ impl Encryptor {
         let obstacle = wanted.and_then(|_| self.obstacle(underlay, links));
         let possible = if obstacle.is_none() { wanted } else { None };
         self.problem = self.advance(possible, underlay, links).err();
-        let tunnelled = wanted.iter().flat_map(|wanted| &wanted.peers).map(|peer| peer.host);
+        let tunnelled = wanted
+            .iter()
+            .flat_map(|wanted| &wanted.peers)
+            .map(|peer| peer.host);
         let tunnels = tunnelled.filter(|host| underlay.peers.contains_key(host));
         let mut seen = HostEncryption {
             obstacle,
             keys: Vec::new(),
             tunnels: tunnels
-                .map(|peer| TunnelEnd { peer, key_slot: self.record.key_slots.get(&peer).copied() })
+                .map(|peer| TunnelEnd {
+                    peer,
+                    key_slot: self.record.key_slots.get(&peer).copied(),
+                })
                 .collect(),
         };
-        let Some(wanted) = possible else { return (Layout::default(), seen) };
+        let Some(wanted) = possible else {
+            return (Layout::default(), seen);
+        };
         seen.keys = self.record.keys.iter().map(|pair| pair.key).collect();
         (self.layout(wanted, underlay), seen)
     }
@@ -92,14 +108,18 @@ impl Encryptor {
         if !program::is_installed("wg") {
             return Some(EncryptionObstacle::Program);
         }
-        if !self.kernel.is_some_and(|(has_it, at)| has_it || at.elapsed() < KERNEL_INTERVAL) {
+        if !self
+            .kernel
+            .is_some_and(|(has_it, at)| has_it || at.elapsed() < KERNEL_INTERVAL)
+        {
             self.kernel = Some((wireguard::is_in_kernel(links), Instant::now()));
         }
         if matches!(self.kernel, Some((false, _))) {
             return Some(EncryptionObstacle::Kernel);
         }
         // An address that is gone for a moment must not end the encryption.
-        (underlay.local.is_none() && self.record.key_slots.is_empty()).then_some(EncryptionObstacle::Address)
+        (underlay.local.is_none() && self.record.key_slots.is_empty())
+            .then_some(EncryptionObstacle::Address)
     }
 
     /// Renews keys and key slots. A new key is used only after it is saved to disk. A new choice of
@@ -118,14 +138,24 @@ impl Encryptor {
             self.record.key_slots = key_slots;
             records::write(&self.path, &self.record)?;
         }
-        let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
-        let due = wanted.map(|wanted| self.record.due_generations(wanted, now)).unwrap_or_default();
+        let now = SystemTime::now()
+            .duration_since(SystemTime::UNIX_EPOCH)
+            .unwrap_or_default()
+            .as_secs();
+        let due = wanted
+            .map(|wanted| self.record.due_generations(wanted, now))
+            .unwrap_or_default();
         if due.is_empty() {
             return Ok(());
         }
-        let mut record = Record { made_at: now, ..self.record.clone() };
+        let mut record = Record {
+            made_at: now,
+            ..self.record.clone()
+        };
         for generation in due {
-            record.keys.retain(|pair| KeySlot::of(pair.key.generation) != KeySlot::of(generation));
+            record
+                .keys
+                .retain(|pair| KeySlot::of(pair.key.generation) != KeySlot::of(generation));
             record.keys.push(KeyPair::generate(generation)?);
         }
         records::write(&self.path, &record)?;
@@ -149,8 +179,15 @@ impl Encryptor {
             // Without a network, as at a shutdown, there is no tunnel through which a peer could
             // answer.
             let is_asked = underlay.peers.contains_key(&peer.host);
-            if is_asked && states.iter().any(|state| Some(state.key_slot) == present && state.answer == Answer::Missing) {
-                let since = unanswered_before.get(&peer.host).copied().unwrap_or_else(Instant::now);
+            if is_asked
+                && states
+                    .iter()
+                    .any(|state| Some(state.key_slot) == present && state.answer == Answer::Missing)
+            {
+                let since = unanswered_before
+                    .get(&peer.host)
+                    .copied()
+                    .unwrap_or_else(Instant::now);
                 self.unanswered_since.insert(peer.host, since);
                 has_failed = since.elapsed() >= KEY_SLOT_TIMEOUT;
             }
@@ -161,19 +198,29 @@ impl Encryptor {
     }
 
     fn layout(&self, wanted: &Encryption, underlay: &Underlay) -> Layout {
-        let is_of_own_family =
-            |address: &IpAddr| underlay.local.is_none_or(|local| local.is_ipv4() == address.is_ipv4());
+        let is_of_own_family = |address: &IpAddr| {
+            underlay
+                .local
+                .is_none_or(|local| local.is_ipv4() == address.is_ipv4())
+        };
         let peer = |peer: &EncryptedPeer| {
             Some(Peer {
                 host: peer.host,
-                address: underlay.peers.get(&peer.host).copied().filter(is_of_own_family)?,
+                address: underlay
+                    .peers
+                    .get(&peer.host)
+                    .copied()
+                    .filter(is_of_own_family)?,
                 keys: peer.keys.clone(),
                 key_slot: self.record.key_slots.get(&peer.host).copied(),
                 refuses_clear: peer.refuses_clear,
             })
         };
         let with_keys = wanted.peers.iter().filter(|peer| !peer.keys.is_empty());
-        Layout { keys: self.record.keys.clone(), peers: with_keys.filter_map(peer).collect() }
+        Layout {
+            keys: self.record.keys.clone(),
+            peers: with_keys.filter_map(peer).collect(),
+        }
     }
 }
 
@@ -193,32 +240,61 @@ impl Record {
         Vec::from_iter(is_due.then_some(next))
     }
 
-    fn slot_states(&self, peer: &EncryptedPeer, answers: &BTreeMap<(HostId, KeySlot), Answer>) -> Vec<KeySlotState> {
+    fn slot_states(
+        &self,
+        peer: &EncryptedPeer,
+        answers: &BTreeMap<(HostId, KeySlot), Answer>,
+    ) -> Vec<KeySlotState> {
         let state = |pair: &KeyPair| {
             let key_slot = KeySlot::of(pair.key.generation);
-            let TunnelKey { generation, .. } =
-                peer.keys.iter().find(|key| KeySlot::of(key.generation) == key_slot)?;
-            let answer = answers.get(&(peer.host, key_slot)).copied().unwrap_or(Answer::Missing);
-            Some(KeySlotState { key_slot, generation: pair.key.generation.min(*generation), answer })
+            let TunnelKey { generation, .. } = peer
+                .keys
+                .iter()
+                .find(|key| KeySlot::of(key.generation) == key_slot)?;
+            let answer = answers
+                .get(&(peer.host, key_slot))
+                .copied()
+                .unwrap_or(Answer::Missing);
+            Some(KeySlotState {
+                key_slot,
+                generation: pair.key.generation.min(*generation),
+                answer,
+            })
         };
         self.keys.iter().filter_map(state).collect()
     }
 }
 
 /// Chooses the key slot for a tunnel that now uses `present`; `None` stands for clear text.
-fn choose_key_slot(present: Option<KeySlot>, has_failed: bool, states: &[KeySlotState], peer_encrypts: bool) -> Option<KeySlot> {
-    let best = states.iter().filter(|state| state.answer == Answer::Fresh).max_by_key(|state| state.generation);
+fn choose_key_slot(
+    present: Option<KeySlot>,
+    has_failed: bool,
+    states: &[KeySlotState],
+    peer_encrypts: bool,
+) -> Option<KeySlot> {
+    let best = states
+        .iter()
+        .filter(|state| state.answer == Answer::Fresh)
+        .max_by_key(|state| state.generation);
     let best_key_slot = best.map(|state| state.key_slot);
     let Some(used) = states.iter().find(|state| Some(state.key_slot) == present) else {
         // With one of the two ports closed, no rotation would ever end.
         let are_both_open = states.iter().all(|state| state.answer != Answer::Missing);
-        return if are_both_open || peer_encrypts { best_key_slot } else { None };
+        return if are_both_open || peer_encrypts {
+            best_key_slot
+        } else {
+            None
+        };
     };
     if best.is_some_and(|best| has_failed || used.generation < best.generation) {
         return best_key_slot;
     }
     // An attacker who drops WireGuard's packets must not be able to force a return to clear text.
-    if has_failed && !peer_encrypts { None } else { present }
+    if has_failed && !peer_encrypts {
+        None
+    } else {
+        present
+    }
 }
 
 #[cfg(test)]
@@ -233,45 +309,121 @@ mod tests {
     /// The odd key slot has the newer keys.
     fn states(even: Answer, odd: Answer) -> [KeySlotState; 2] {
         [
-            KeySlotState { key_slot: KeySlot::Even, generation: 4, answer: even },
-            KeySlotState { key_slot: KeySlot::Odd, generation: 5, answer: odd },
+            KeySlotState {
+                key_slot: KeySlot::Even,
+                generation: 4,
+                answer: even,
+            },
+            KeySlotState {
+                key_slot: KeySlot::Odd,
+                generation: 5,
+                answer: odd,
+            },
         ]
     }
 
     #[test]
     fn a_tunnel_takes_a_key_slot_only_after_an_answer_through_it() {
-        assert_eq!(choose_key_slot(None, false, &states(Stale, Fresh), false), ODD);
-        assert_eq!(choose_key_slot(None, false, &states(Stale, Stale), false), None);
-        assert_eq!(choose_key_slot(None, false, &states(Missing, Fresh), false), None);
-        assert_eq!(choose_key_slot(None, false, &states(Missing, Fresh), true), ODD);
-        assert_eq!(choose_key_slot(EVEN, false, &states(Fresh, Stale), true), EVEN);
-        assert_eq!(choose_key_slot(EVEN, false, &states(Fresh, Fresh), true), ODD);
+        assert_eq!(
+            choose_key_slot(None, false, &states(Stale, Fresh), false),
+            ODD
+        );
+        assert_eq!(
+            choose_key_slot(None, false, &states(Stale, Stale), false),
+            None
+        );
+        assert_eq!(
+            choose_key_slot(None, false, &states(Missing, Fresh), false),
+            None
+        );
+        assert_eq!(
+            choose_key_slot(None, false, &states(Missing, Fresh), true),
+            ODD
+        );
+        assert_eq!(
+            choose_key_slot(EVEN, false, &states(Fresh, Stale), true),
+            EVEN
+        );
+        assert_eq!(
+            choose_key_slot(EVEN, false, &states(Fresh, Fresh), true),
+            ODD
+        );
     }
 
     #[test]
     fn a_failed_key_slot_is_left_for_clear_text_only_if_the_peer_does_not_encrypt() {
-        assert_eq!(choose_key_slot(ODD, false, &states(Fresh, Missing), true), ODD);
-        assert_eq!(choose_key_slot(ODD, true, &states(Fresh, Missing), true), EVEN);
-        assert_eq!(choose_key_slot(ODD, true, &states(Missing, Missing), true), ODD);
-        assert_eq!(choose_key_slot(ODD, true, &states(Missing, Missing), false), None);
+        assert_eq!(
+            choose_key_slot(ODD, false, &states(Fresh, Missing), true),
+            ODD
+        );
+        assert_eq!(
+            choose_key_slot(ODD, true, &states(Fresh, Missing), true),
+            EVEN
+        );
+        assert_eq!(
+            choose_key_slot(ODD, true, &states(Missing, Missing), true),
+            ODD
+        );
+        assert_eq!(
+            choose_key_slot(ODD, true, &states(Missing, Missing), false),
+            None
+        );
     }
 
     #[test]
     fn a_key_is_replaced_when_it_is_old_or_behind_and_no_tunnel_uses_it() {
-        let pair = |generation| KeyPair { key: TunnelKey { generation, public: [1; 32] }, private: [2; 32] };
-        let record =
-            |key_slot| Record { keys: vec![pair(4), pair(5)], made_at: 0, key_slots: BTreeMap::from([(PEER, key_slot)]) };
+        let pair = |generation| KeyPair {
+            key: TunnelKey {
+                generation,
+                public: [1; 32],
+            },
+            private: [2; 32],
+        };
+        let record = |key_slot| Record {
+            keys: vec![pair(4), pair(5)],
+            made_at: 0,
+            key_slots: BTreeMap::from([(PEER, key_slot)]),
+        };
         let wanted = |generation, key_slot| Encryption {
             generation,
-            peers: vec![EncryptedPeer { host: PEER, keys: Vec::new(), key_slot, refuses_clear: true }],
+            peers: vec![EncryptedPeer {
+                host: PEER,
+                keys: Vec::new(),
+                key_slot,
+                refuses_clear: true,
+            }],
         };
         let month = ROTATION_INTERVAL.as_secs();
-        assert_eq!(Record::default().due_generations(&wanted(0, None), 0), [0, 1]);
-        assert_eq!(Record::default().due_generations(&wanted(5, None), 0), [4, 5]);
-        assert!(record(KeySlot::Odd).due_generations(&wanted(5, ODD), month - 1).is_empty());
-        assert_eq!(record(KeySlot::Odd).due_generations(&wanted(5, ODD), month), [6]);
-        assert_eq!(record(KeySlot::Odd).due_generations(&wanted(7, ODD), 0), [6]);
-        assert!(record(KeySlot::Odd).due_generations(&wanted(7, EVEN), month).is_empty());
-        assert!(record(KeySlot::Even).due_generations(&wanted(7, ODD), month).is_empty());
+        assert_eq!(
+            Record::default().due_generations(&wanted(0, None), 0),
+            [0, 1]
+        );
+        assert_eq!(
+            Record::default().due_generations(&wanted(5, None), 0),
+            [4, 5]
+        );
+        assert!(
+            record(KeySlot::Odd)
+                .due_generations(&wanted(5, ODD), month - 1)
+                .is_empty()
+        );
+        assert_eq!(
+            record(KeySlot::Odd).due_generations(&wanted(5, ODD), month),
+            [6]
+        );
+        assert_eq!(
+            record(KeySlot::Odd).due_generations(&wanted(7, ODD), 0),
+            [6]
+        );
+        assert!(
+            record(KeySlot::Odd)
+                .due_generations(&wanted(7, EVEN), month)
+                .is_empty()
+        );
+        assert!(
+            record(KeySlot::Even)
+                .due_generations(&wanted(7, ODD), month)
+                .is_empty()
+        );
     }
 }

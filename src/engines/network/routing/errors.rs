@@ -46,14 +46,21 @@ impl Sender {
         let (address, ports) = end;
         let (at_address, at_port) = self.fields();
         let number = if protocol == Protocol::Tcp { 6 } else { 17 };
-        format!("{QUOTED_PROTOCOL} {number} {at_address} {:#x} {at_port} {ports}", bits(address))
+        format!(
+            "{QUOTED_PROTOCOL} {number} {at_address} {:#x} {at_port} {ports}",
+            bits(address)
+        )
     }
 
     /// The rule, without its verdict, that rewrites one end of a forward to the other in the quoted
     /// packet.
     fn rewrites(self, forward: &Forward, from: ForwardEnd, to: ForwardEnd) -> String {
         let (at_address, at_port) = self.fields();
-        let port = if from.1 == to.1 { String::new() } else { format!("{at_port} set {}", to.1.first) };
+        let port = if from.1 == to.1 {
+            String::new()
+        } else {
+            format!("{at_port} set {}", to.1.first)
+        };
         let difference = difference((bits(from.0), from.1.first), (bits(to.0), to.1.first));
         format!(
             "{} {at_address} set {:#x} {port} {UNUSED} set {difference}",
@@ -64,7 +71,11 @@ impl Sender {
 }
 
 const fn bits(address: IpAddr) -> u32 {
-    if let IpAddr::V4(address) = address { address.to_bits() } else { 0 }
+    if let IpAddr::V4(address) = address {
+        address.to_bits()
+    } else {
+        0
+    }
 }
 
 /// What must be added to an Internet checksum's sum when an address and a port change (RFC 1624).
@@ -82,34 +93,64 @@ pub(super) fn inward(
     name: impl Fn(IpAddr) -> String,
 ) -> String {
     let mut chains = BTreeMap::<_, String>::new();
-    for ForwardedServer { address, outside, is_at_host, .. } in held {
+    for ForwardedServer {
+        address,
+        outside,
+        is_at_host,
+        ..
+    } in held
+    {
         let rules = chains.entry(outside.address).or_insert_with(|| {
             let accept_rule = |(protocol, port): &(Protocol, u16)| {
-                Sender::Outside.quotes(*protocol, (outside.address, PortRange::single(*port))) + " accept\n"
+                Sender::Outside.quotes(*protocol, (outside.address, PortRange::single(*port)))
+                    + " accept\n"
             };
-            if *is_at_host { taken.iter().map(accept_rule).collect() } else { String::new() }
+            if *is_at_host {
+                taken.iter().map(accept_rule).collect()
+            } else {
+                String::new()
+            }
         });
         rules.extend(outside.forwards.iter().map(|forward| {
-            let rule =
-                Sender::Outside.rewrites(forward, (outside.address, forward.ports), (*address, forward.to_ports()));
+            let rule = Sender::Outside.rewrites(
+                forward,
+                (outside.address, forward.ports),
+                (*address, forward.to_ports()),
+            );
             format!("{rule} ip daddr set {address} notrack accept\n")
         }));
     }
-    chains.into_iter().map(|(address, rules)| format!("chain {} {{\n{rules}}}\n", name(address))).collect()
+    chains
+        .into_iter()
+        .map(|(address, rules)| format!("chain {} {{\n{rules}}}\n", name(address)))
+        .collect()
 }
 
 /// The rules that give a server's errors its outside address.
-pub(super) fn outward(ForwardedServer { address, outside, .. }: &ForwardedServer) -> String {
+pub(super) fn outward(
+    ForwardedServer {
+        address, outside, ..
+    }: &ForwardedServer,
+) -> String {
     let rule = |forward: &Forward| {
-        let rule = Sender::Server.rewrites(forward, (*address, forward.to_ports()), (outside.address, forward.ports));
-        format!("{IS_ERROR} {rule} ip saddr set {} accept\n", outside.address)
+        let rule = Sender::Server.rewrites(
+            forward,
+            (*address, forward.to_ports()),
+            (outside.address, forward.ports),
+        );
+        format!(
+            "{IS_ERROR} {rule} ip saddr set {} accept\n",
+            outside.address
+        )
     };
     outside.forwards.iter().map(rule).collect()
 }
 
 /// The rules that keep the errors about a server's own ports out of connection tracking.
 pub(super) fn untracked(
-    ForwardedServer { address, outside, .. }: &ForwardedServer,
+    ForwardedServer {
+        address, outside, ..
+    }: &ForwardedServer,
     sender: Sender,
 ) -> String {
     let rule = |forward: &Forward| {

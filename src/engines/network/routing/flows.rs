@@ -8,7 +8,9 @@ use std::net::{IpAddr, SocketAddr};
 use engine_protocol::Routing;
 use rustix::net::netlink::NETFILTER;
 
-use crate::network::netlink::{NLA_F_NESTED, NLM_F_ACK, NLM_F_DUMP, attribute, new_attribute, query};
+use crate::network::netlink::{
+    NLA_F_NESTED, NLM_F_ACK, NLM_F_DUMP, attribute, new_attribute, query,
+};
 
 /// The netlink attributes that hold the address and the port of a flow's end.
 type EndAttributes = (u16, u16);
@@ -35,17 +37,37 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
     if routing.forwarded.is_empty() {
         return Ok(());
     }
-    let outdated = query(Some(NETFILTER), IPCTNL_MSG_CT_GET, NLM_F_DUMP, &IPV4, |body| {
-        let tuple = |kind| attribute(body.get(IPV4.len()..)?, kind);
-        let sent = tuple(CTA_TUPLE_ORIG)?;
-        let answer = tuple(CTA_TUPLE_REPLY)?;
-        let ends = [end_of(sent, SOURCE)?, end_of(answer, DESTINATION)?, end_of(sent, DESTINATION)?];
-        is_outdated(routing, ends)
-            .then(|| [IPV4.into(), new_attribute(CTA_TUPLE_ORIG | NLA_F_NESTED, sent)].concat())
-    })?;
+    let outdated = query(
+        Some(NETFILTER),
+        IPCTNL_MSG_CT_GET,
+        NLM_F_DUMP,
+        &IPV4,
+        |body| {
+            let tuple = |kind| attribute(body.get(IPV4.len()..)?, kind);
+            let sent = tuple(CTA_TUPLE_ORIG)?;
+            let answer = tuple(CTA_TUPLE_REPLY)?;
+            let ends = [
+                end_of(sent, SOURCE)?,
+                end_of(answer, DESTINATION)?,
+                end_of(sent, DESTINATION)?,
+            ];
+            is_outdated(routing, ends).then(|| {
+                [
+                    IPV4.into(),
+                    new_attribute(CTA_TUPLE_ORIG | NLA_F_NESTED, sent),
+                ]
+                .concat()
+            })
+        },
+    )?;
     for request in outdated {
-        let _has_ended_meanwhile =
-            query(Some(NETFILTER), IPCTNL_MSG_CT_DELETE, NLM_F_ACK, &request, |_| None::<()>);
+        let _has_ended_meanwhile = query(
+            Some(NETFILTER),
+            IPCTNL_MSG_CT_DELETE,
+            NLM_F_ACK,
+            &request,
+            |_| None::<()>,
+        );
     }
     Ok(())
 }
@@ -54,13 +76,19 @@ pub(super) fn end_outdated(routing: &Routing) -> io::Result<()> {
 /// destination.
 pub(in crate::network) fn established() -> io::Result<Vec<(IpAddr, SocketAddr)>> {
     let all_families = [0; 4];
-    query(Some(NETFILTER), IPCTNL_MSG_CT_GET, NLM_F_DUMP, &all_families, |body| {
-        let all = body.get(all_families.len()..)?;
-        let state = TCP_STATE.into_iter().try_fold(all, attribute)?;
-        let sent = attribute(all, CTA_TUPLE_ORIG)?;
-        let ends = (end_of(sent, SOURCE)?.ip(), end_of(sent, DESTINATION)?);
-        (state.first() == Some(&ESTABLISHED)).then_some(ends)
-    })
+    query(
+        Some(NETFILTER),
+        IPCTNL_MSG_CT_GET,
+        NLM_F_DUMP,
+        &all_families,
+        |body| {
+            let all = body.get(all_families.len()..)?;
+            let state = TCP_STATE.into_iter().try_fold(all, attribute)?;
+            let sent = attribute(all, CTA_TUPLE_ORIG)?;
+            let ends = (end_of(sent, SOURCE)?.ip(), end_of(sent, DESTINATION)?);
+            (state.first() == Some(&ESTABLISHED)).then_some(ends)
+        },
+    )
 }
 
 fn end_of(tuple: &[u8], attributes: EndAttributes) -> Option<SocketAddr> {
@@ -79,14 +107,26 @@ fn end_of(tuple: &[u8], attributes: EndAttributes) -> Option<SocketAddr> {
 /// Whether a tracked connection no longer fits the forwards. `shown` is the source as it leaves
 /// this host.
 fn is_outdated(routing: &Routing, [source, shown, to]: [SocketAddr; 3]) -> bool {
-    let stays_inside = || routing.networks.iter().any(|network| network.range.contains(&to.ip()));
+    let stays_inside = || {
+        routing
+            .networks
+            .iter()
+            .any(|network| network.range.contains(&to.ip()))
+    };
     routing.forwarded.iter().any(|server| {
         let outside = &server.outside;
         let is_held = server.holder == routing.host;
         let takes_port = source != shown
             && shown.ip() == outside.address
-            && outside.forwards.iter().any(|forward| forward.ports.has(shown.port()));
-        let right = if is_held { outside.address } else { server.address };
+            && outside
+                .forwards
+                .iter()
+                .any(|forward| forward.ports.has(shown.port()));
+        let right = if is_held {
+            outside.address
+        } else {
+            server.address
+        };
         takes_port || (source.ip() == server.address && shown.ip() != right && !stays_inside())
     })
 }

@@ -34,10 +34,16 @@ impl Routes {
         underlay: &Underlay,
         links: &[Link],
     ) -> Result<(), Problem> {
-        let wanted = routing.map(|routing| to_servers(routing, underlay, links)).unwrap_or_default();
-        let present = BTreeSet::from_iter(netlink::destinations(SERVERS).failed_to("read the host's routes")?);
+        let wanted = routing
+            .map(|routing| to_servers(routing, underlay, links))
+            .unwrap_or_default();
+        let present = BTreeSet::from_iter(
+            netlink::destinations(SERVERS).failed_to("read the host's routes")?,
+        );
         let written = std::mem::take(&mut self.0);
-        let new = wanted.iter().filter(|(to, route)| !present.contains(to) || written.get(to) != Some(route));
+        let new = wanted
+            .iter()
+            .filter(|(to, route)| !present.contains(to) || written.get(to) != Some(route));
         let mut lines =
             Vec::from_iter(new.map(|(_, route)| format!("route replace {route} table {SERVERS}")));
         lines.extend(
@@ -48,11 +54,16 @@ impl Routes {
         );
         let has = |is_ipv4| {
             routing.is_some_and(|routing| {
-                routing.networks.iter().any(|network| network.range.addr().is_ipv4() == is_ipv4)
+                routing
+                    .networks
+                    .iter()
+                    .any(|network| network.range.addr().is_ipv4() == is_ipv4)
             })
         };
         let [mut rules, rules_v6] = [true, false].map(|is_ipv4| {
-            BTreeSet::from_iter(has(is_ipv4).then(|| format!("{SERVERS} from all lookup {SERVERS}")))
+            BTreeSet::from_iter(
+                has(is_ipv4).then(|| format!("{SERVERS} from all lookup {SERVERS}")),
+            )
         });
         for server in routing
             .iter()
@@ -67,7 +78,9 @@ impl Routes {
             rules.insert(format!("{EXITS} from {} lookup {table}", server.address));
         }
         let routed = batch("ip", &lines).map(|()| self.0 = wanted);
-        routed.and(follow_rules("-4", &rules)).and(follow_rules("-6", &rules_v6))
+        routed
+            .and(follow_rules("-4", &rules))
+            .and(follow_rules("-6", &rules_v6))
     }
 }
 
@@ -100,13 +113,25 @@ fn follow_rules(family: &str, wanted: &BTreeSet<String>) -> Result<(), Problem> 
     // The listing for IPv6 fails on a kernel without IPv6.
     let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
     let is_own = |line: &&str| {
-        [SERVERS, EXITS].iter().any(|priority| line.starts_with(&format!("{priority}:"))) && line.contains(" lookup 71")
+        [SERVERS, EXITS]
+            .iter()
+            .any(|priority| line.starts_with(&format!("{priority}:")))
+            && line.contains(" lookup 71")
     };
-    let present =
-        BTreeSet::from_iter(listed.lines().filter(is_own).map(|line| line.trim().replacen(":\t", " ", 1)));
+    let present = BTreeSet::from_iter(
+        listed
+            .lines()
+            .filter(is_own)
+            .map(|line| line.trim().replacen(":\t", " ", 1)),
+    );
     // systemd-networkd removes the rules of all other protocols. `ip` does not list this protocol.
-    let change =
-        |verb, rule, protocol| ip(&format!("{family} rule {verb} priority {rule}{protocol}")).map(drop);
-    wanted.difference(&present).try_for_each(|rule| change("add", rule, " protocol kernel"))?;
-    present.difference(wanted).try_for_each(|rule| change("delete", rule, ""))
+    let change = |verb, rule, protocol| {
+        ip(&format!("{family} rule {verb} priority {rule}{protocol}")).map(drop)
+    };
+    wanted
+        .difference(&present)
+        .try_for_each(|rule| change("add", rule, " protocol kernel"))?;
+    present
+        .difference(wanted)
+        .try_for_each(|rule| change("delete", rule, ""))
 }

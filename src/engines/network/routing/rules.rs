@@ -25,7 +25,9 @@ const REWRITTEN: u32 = 0x0020_0000;
 
 /// The commands that remove the tables. Adding one first lets its deletion succeed.
 pub(super) fn removal(table: &str) -> String {
-    FAMILIES.map(|family| format!("add table {family} {table}\ndelete table {family} {table}\n")).concat()
+    FAMILIES
+        .map(|family| format!("add table {family} {table}\ndelete table {family} {table}\n"))
+        .concat()
 }
 
 /// The commands that replace the tables in one transaction. `taken` lists the ports that the host
@@ -39,33 +41,62 @@ pub(super) fn script(
 ) -> String {
     let family = |address: &IpAddr| if address.is_ipv4() { "ip" } else { "ip6" };
     let to_own = |peer: &IpAddr| {
-        let local = underlay.local.filter(|address| family(address) == family(peer));
+        let local = underlay
+            .local
+            .filter(|address| family(address) == family(peer));
         format!(
             "{} saddr {peer} {} accept\n",
             family(peer),
-            local.map(|address| format!("{} daddr {address}", family(&address))).unwrap_or_default()
+            local
+                .map(|address| format!("{} daddr {address}", family(&address)))
+                .unwrap_or_default()
         )
     };
     let (inward, to_servers) = inward(routing, taken, "notrack accept");
     let by_server = |test: &str, chain: &str, servers: Vec<&ForwardedServer>| {
-        jumps(test, servers.into_iter().map(|server| (server.address, name(chain, server.address))))
+        jumps(
+            test,
+            servers
+                .into_iter()
+                .map(|server| (server.address, name(chain, server.address))),
+        )
     };
-    let untracked = by_server("iifgroup $GROUP ip saddr", "from", routing.forwarded.iter().collect());
-    let passed_on =
-        by_server("iifname \"$BETWEEN_HOSTS\" ip daddr", "passed", routing.forwarded.iter().collect());
+    let untracked = by_server(
+        "iifgroup $GROUP ip saddr",
+        "from",
+        routing.forwarded.iter().collect(),
+    );
+    let passed_on = by_server(
+        "iifname \"$BETWEEN_HOSTS\" ip daddr",
+        "passed",
+        routing.forwarded.iter().collect(),
+    );
     let held = Vec::from_iter(routing.held());
     let error_chains = errors::inward(&held, taken, |address| name("errors", address));
-    let outside = BTreeMap::from_iter(
-        held.iter().map(|server| (server.outside.address, name("errors", server.outside.address))),
+    let outside = BTreeMap::from_iter(held.iter().map(|server| {
+        (
+            server.outside.address,
+            name("errors", server.outside.address),
+        )
+    }));
+    let errors_to_servers = jumps(
+        &format!("{} ip daddr", errors::IS_ERROR),
+        outside.into_iter(),
     );
-    let errors_to_servers = jumps(&format!("{} ip daddr", errors::IS_ERROR), outside.into_iter());
     let words = [
         ("$EARLY", early(routing, links, taken)),
         ("$SETS", sets(routing)),
-        ("$CHAINS", inward + &String::from_iter(routing.forwarded.iter().map(chains_of)) + &error_chains),
+        (
+            "$CHAINS",
+            inward + &String::from_iter(routing.forwarded.iter().map(chains_of)) + &error_chains,
+        ),
         (
             "$RESTORE",
-            by_server(&format!("meta mark & {REWRITTEN} != 0 ip daddr"), "restore", routing.held().collect()),
+            by_server(
+                &format!("meta mark & {REWRITTEN} != 0 ip daddr"),
+                "restore",
+                routing.held().collect(),
+            ),
         ),
         (
             "$ARRIVING",
@@ -75,24 +106,41 @@ pub(super) fn script(
         ),
         ("$TRACKED", tracked(routing, taken)),
         ("$FROM_HOSTS", underlay.peers.values().map(to_own).collect()),
-        ("$ANSWERING", by_server("iifgroup $GROUP ip saddr", "answer", routing.held().collect())),
+        (
+            "$ANSWERING",
+            by_server(
+                "iifgroup $GROUP ip saddr",
+                "answer",
+                routing.held().collect(),
+            ),
+        ),
         ("$LEAVING", leaving(routing)),
         ("$IS_TUNNEL", is_tunnel()),
         ("$BETWEEN_HOSTS", BETWEEN_HOSTS.to_owned()),
         ("$TUNNELS", TUNNEL_GROUP.to_string()),
         ("$GROUP", NetworkRouting::DEVICE_GROUP.to_string()),
-        ("$IS_TOO_LONG", format!("ip frag-off 0x4000 ip length > {} ip protocol udp", underlay.mtu)),
+        (
+            "$IS_TOO_LONG",
+            format!(
+                "ip frag-off 0x4000 ip length > {} ip protocol udp",
+                underlay.mtu
+            ),
+        ),
         ("$TABLE", table.to_owned()),
     ];
     removal(table)
-        + &words
-            .iter()
-            .fold(include_str!("rules.nft").to_owned(), |text, (word, value)| text.replace(word, value))
+        + &words.iter().fold(
+            include_str!("rules.nft").to_owned(),
+            |text, (word, value)| text.replace(word, value),
+        )
 }
 
 /// The commands that follow [`script`] where tunnels are encrypted.
 pub(super) fn of_key_slots(table: &str, key_slots: &Layout, underlay: &Underlay) -> String {
-    key_slots.rules(underlay).replace("$IS_TUNNEL", &is_tunnel()).replace("$TABLE", table)
+    key_slots
+        .rules(underlay)
+        .replace("$IS_TUNNEL", &is_tunnel())
+        .replace("$TABLE", table)
 }
 
 fn is_tunnel() -> String {
@@ -110,26 +158,44 @@ fn jumps(test: &str, chains: impl Iterator<Item = (impl Display, String)>) -> St
         [(value, chain)] => format!("{test} {value} goto {chain}\n"),
         all => format!(
             "{test} vmap {{ {} }}\n",
-            Vec::from_iter(all.iter().map(|(value, chain)| format!("{value}: goto {chain}"))).join(", ")
+            Vec::from_iter(
+                all.iter()
+                    .map(|(value, chain)| format!("{value}: goto {chain}"))
+            )
+            .join(", ")
         ),
     }
 }
 
 fn sets(routing: &Routing) -> String {
     let ranges = |is_all: bool| {
-        Vec::from_iter(routing.networks.iter().filter(|network| is_all || network.is_routed).map(|network| network.range))
+        Vec::from_iter(
+            routing
+                .networks
+                .iter()
+                .filter(|network| is_all || network.is_routed)
+                .map(|network| network.range),
+        )
     };
     let mut text = String::new();
-    for (name, all) in
-        [("inside", ranges(true)), ("routed", ranges(false)), ("masqueraded", routing.masqueraded.clone())]
-    {
+    for (name, all) in [
+        ("inside", ranges(true)),
+        ("routed", ranges(false)),
+        ("masqueraded", routing.masqueraded.clone()),
+    ] {
         for version in [4, 6] {
-            let networks =
-                IpNet::aggregate(&all).into_iter().filter(|range| range.addr().is_ipv4() == (version == 4));
+            let networks = IpNet::aggregate(&all)
+                .into_iter()
+                .filter(|range| range.addr().is_ipv4() == (version == 4));
             let networks = Vec::from_iter(networks.map(|range| range.to_string())).join(", ");
-            let elements = if networks.is_empty() { networks } else { format!("elements = {{ {networks} }};") };
-            text +=
-                &format!("set {name}{version} {{ type ipv{version}_addr; flags interval; {elements} }}\n");
+            let elements = if networks.is_empty() {
+                networks
+            } else {
+                format!("elements = {{ {networks} }};")
+            };
+            text += &format!(
+                "set {name}{version} {{ type ipv{version}_addr; flags interval; {elements} }}\n"
+            );
         }
     }
     text
@@ -153,23 +219,41 @@ fn rewrite(forward: &Forward, test: &str, field: &str, port: u16, then: &str) ->
 fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, String) {
     let mut text = String::new();
     let mut addresses = BTreeMap::<_, Vec<_>>::new();
-    for ForwardedServer { address, outside, is_at_host, .. } in routing.held() {
+    for ForwardedServer {
+        address,
+        outside,
+        is_at_host,
+        ..
+    } in routing.held()
+    {
         for forward in &outside.forwards {
             let protocol = forward.protocol.name();
             let chain = name(&format!("{protocol}{}", forward.ports.first), *address);
-            let host_ports = taken
-                .iter()
-                .filter(|(other_protocol, port)| *is_at_host && *other_protocol == forward.protocol && forward.ports.has(*port));
-            let kept = String::from_iter(host_ports.map(|(_, port)| format!("{protocol} dport {port} accept\n")));
-            let rules =
-                rewrite(forward, "", "dport", forward.to_port, &format!("ip daddr set {address} {then}"));
+            let host_ports = taken.iter().filter(|(other_protocol, port)| {
+                *is_at_host && *other_protocol == forward.protocol && forward.ports.has(*port)
+            });
+            let kept = String::from_iter(
+                host_ports.map(|(_, port)| format!("{protocol} dport {port} accept\n")),
+            );
+            let rules = rewrite(
+                forward,
+                "",
+                "dport",
+                forward.to_port,
+                &format!("ip daddr set {address} {then}"),
+            );
             text += &format!("chain {chain} {{\n{kept}{rules}}}\n");
-            addresses.entry(outside.address).or_default().push((forward, chain));
+            addresses
+                .entry(outside.address)
+                .or_default()
+                .push((forward, chain));
         }
     }
     for (address, chains) in &addresses {
         let by_port = [Protocol::Udp, Protocol::Tcp].map(|protocol| {
-            let of_protocol = chains.iter().filter(|(forward, _)| forward.protocol == protocol);
+            let of_protocol = chains
+                .iter()
+                .filter(|(forward, _)| forward.protocol == protocol);
             jumps(
                 &format!("{} dport", protocol.name()),
                 of_protocol.map(|(forward, chain)| (forward.ports, chain.clone())),
@@ -181,7 +265,15 @@ fn inward(routing: &Routing, taken: &[(Protocol, u16)], then: &str) -> (String, 
             by_port.concat()
         );
     }
-    (text, jumps("ip daddr", addresses.into_keys().map(|address| (address, name("at", address)))))
+    (
+        text,
+        jumps(
+            "ip daddr",
+            addresses
+                .into_keys()
+                .map(|address| (address, name("at", address))),
+        ),
+    )
 }
 
 /// The rules that rewrite packets at the devices, before the firewall, so that the firewall sees
@@ -191,8 +283,13 @@ fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String
         ![NetworkRouting::DEVICE_GROUP, TUNNEL_GROUP].contains(&link.group)
             && link.name != "lo"
             && link.kind != "ifb"
-            && !INNER_DEVICES.iter().any(|start| link.name.starts_with(start))
-            && link.name.chars().all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
+            && !INNER_DEVICES
+                .iter()
+                .any(|start| link.name.starts_with(start))
+            && link
+                .name
+                .chars()
+                .all(|letter| letter.is_ascii_alphanumeric() || "-_.".contains(letter))
     };
     let (names, numbers): (Vec<_>, Vec<_>) = links
         .iter()
@@ -216,7 +313,9 @@ fn early(routing: &Routing, links: &[Link], taken: &[(Protocol, u16)]) -> String
 
 /// The chains that recognise a packet of a forward by the server's own address and port.
 fn chains_of(server: &ForwardedServer) -> String {
-    let ForwardedServer { address, outside, .. } = server;
+    let ForwardedServer {
+        address, outside, ..
+    } = server;
     let each = |field: &str, is_rewritten: bool, then: &str| {
         // Ranges carry the audio, and so come first.
         let mut forwards = outside.forwards.clone();
@@ -246,26 +345,44 @@ fn chains_of(server: &ForwardedServer) -> String {
         ),
         (
             "answer",
-            each("sport", true, &format!("ip saddr set {} accept", outside.address))
-                + &errors::outward(server)
+            each(
+                "sport",
+                true,
+                &format!("ip saddr set {} accept", outside.address),
+            ) + &errors::outward(server)
                 + "ct state invalid drop\n",
         ),
         (
             "restore",
             format!("meta mark set meta mark ^ {REWRITTEN}\n")
-                + &each("dport", true, &format!("ip daddr set {} accept", outside.address)),
+                + &each(
+                    "dport",
+                    true,
+                    &format!("ip daddr set {} accept", outside.address),
+                ),
         ),
     ];
-    chains.map(|(chain, rules)| format!("chain {} {{\n{rules}}}\n", name(chain, *address))).concat()
+    chains
+        .map(|(chain, rules)| format!("chain {} {{\n{rules}}}\n", name(chain, *address)))
+        .concat()
 }
 
 /// The rules for packets that are too long for their server.
 fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
     let mut text = String::from_iter(
-        taken.iter().map(|(protocol, port)| format!("{} dport {port} accept\n", protocol.name())),
+        taken
+            .iter()
+            .map(|(protocol, port)| format!("{} dport {port} accept\n", protocol.name())),
     );
-    for ForwardedServer { address, outside, .. } in routing.held() {
-        for forward in outside.forwards.iter().filter(|forward| forward.protocol == Protocol::Udp) {
+    for ForwardedServer {
+        address, outside, ..
+    } in routing.held()
+    {
+        for forward in outside
+            .forwards
+            .iter()
+            .filter(|forward| forward.protocol == Protocol::Udp)
+        {
             let at = outside.address;
             let to = forward.to_ports();
             text += &format!(
@@ -281,15 +398,19 @@ fn tracked(routing: &Routing, taken: &[(Protocol, u16)]) -> String {
 /// has.
 fn leaving(routing: &Routing) -> String {
     let mut text = String::new();
-    for ForwardedServer { address, outside, .. } in routing.held() {
+    for ForwardedServer {
+        address, outside, ..
+    } in routing.held()
+    {
         let to = format!("snat ip to {}", outside.address);
         text += &format!(
             "ip saddr {address} meta l4proto {{ tcp, udp }} {to}:{NAT_PORTS}\nip saddr {address} {to}\n"
         );
     }
     if routing.held().any(|server| server.is_at_host) {
-        text +=
-            &format!("ip daddr != @masqueraded4 meta l4proto {{ tcp, udp }} masquerade to :{NAT_PORTS}\n");
+        text += &format!(
+            "ip daddr != @masqueraded4 meta l4proto {{ tcp, udp }} masquerade to :{NAT_PORTS}\n"
+        );
     }
     text
 }

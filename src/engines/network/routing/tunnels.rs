@@ -10,12 +10,12 @@ use engine_protocol::{Routing, tunnel_address, tunnel_number};
 use log_format::event::{Mac, NetworkRouting, Problem};
 use log_format::ids::HostId;
 
-use crate::nic_names::NicNames;
 use crate::context::CallContext;
 use crate::network::filter::PortFiles;
 use crate::network::netlink::{self, Link};
 use crate::network::ports::{self, TUNNEL_GROUP};
 use crate::network::{batch, bridges, ip, wake};
+use crate::nic_names::NicNames;
 use crate::problem::IoContext;
 use crate::program;
 
@@ -51,8 +51,10 @@ impl Underlay {
     pub(super) fn of(routing: &Routing, links: &[Link]) -> Result<Self, Problem> {
         let present = netlink::addresses().failed_to("list the host's addresses")?;
         let here = |address: IpAddr| present.iter().find(|prefix| prefix.net.addr() == address);
-        let own_address =
-            routing.peers.iter().find_map(|(host, address)| (*host == routing.host).then_some(*address));
+        let own_address = routing
+            .peers
+            .iter()
+            .find_map(|(host, address)| (*host == routing.host).then_some(*address));
         let is_remote = |(host, address): &(HostId, IpAddr)| {
             *host != routing.host
                 && !address.is_loopback()
@@ -60,16 +62,22 @@ impl Underlay {
                 && !routing.networks.is_empty()
         };
         let local = own_address.and_then(here);
-        let device = links
-            .iter()
-            .find(|link| local.is_some_and(|prefix| prefix.link == Some(link.number)) && link.name != "lo");
-        let overhead = if own_address.is_some_and(|address| address.is_ipv6()) { OVERHEAD.1 } else { OVERHEAD.0 };
+        let device = links.iter().find(|link| {
+            local.is_some_and(|prefix| prefix.link == Some(link.number)) && link.name != "lo"
+        });
+        let overhead = if own_address.is_some_and(|address| address.is_ipv6()) {
+            OVERHEAD.1
+        } else {
+            OVERHEAD.0
+        };
         let link_mtu = device.map_or(ETHERNET_MTU, |link| link.mtu);
         Ok(Self {
             host: routing.host,
             local: local.map(|prefix| prefix.net.addr()),
             peers: routing.peers.iter().copied().filter(is_remote).collect(),
-            mtu: link_mtu.saturating_sub(overhead).clamp(MIN_MTU, ETHERNET_MTU),
+            mtu: link_mtu
+                .saturating_sub(overhead)
+                .clamp(MIN_MTU, ETHERNET_MTU),
             link_mtu,
         })
     }
@@ -83,15 +91,23 @@ impl Underlay {
         found: Option<&Link>,
         set_up: &[String],
     ) -> Result<(), Problem> {
-        let local = self.local.map(|address| address.to_string()).unwrap_or_default();
-        let alias =
-            format!("{local}/{:.12}/tos", blake3::hash(format!("{:?}", self.peers).as_bytes()).to_hex());
+        let local = self
+            .local
+            .map(|address| address.to_string())
+            .unwrap_or_default();
+        let alias = format!(
+            "{local}/{:.12}/tos",
+            blake3::hash(format!("{:?}", self.peers).as_bytes()).to_hex()
+        );
         if found.is_some_and(|link| link.alias == alias && link.is_up) {
             return Ok(());
         }
         if !found.is_some_and(|link| link.is_up && link.alias.starts_with(&format!("{local}/"))) {
             let _there_may_be_none = ip(&format!("link delete dev {name} type vxlan"));
-            let from = self.local.map(|address| format!(" local {address}")).unwrap_or_default();
+            let from = self
+                .local
+                .map(|address| format!(" local {address}"))
+                .unwrap_or_default();
             let vni = VNI_PREFIX << 16 | u32::from(number);
             let port = NetworkRouting::PORT;
             ip(&format!(
@@ -107,17 +123,29 @@ impl Underlay {
             program::command("bridge").args(["fdb", "show", "dev", name]),
             &CallContext::default(),
         )?;
-        let peer_in =
-            |line: &str| line.strip_prefix(FLOODED)?.split_whitespace().nth(1)?.parse::<IpAddr>().ok();
+        let peer_in = |line: &str| {
+            line.strip_prefix(FLOODED)?
+                .split_whitespace()
+                .nth(1)?
+                .parse::<IpAddr>()
+                .ok()
+        };
         let known = BTreeSet::from_iter(listed.lines().filter_map(peer_in));
         let wanted = BTreeSet::from_iter(self.peers.values().copied());
         let change = |peer| {
             format!(
                 "fdb {} {FLOODED} dev {name} dst {peer}",
-                if known.contains(peer) { "delete" } else { "append" }
+                if known.contains(peer) {
+                    "delete"
+                } else {
+                    "append"
+                }
             )
         };
-        batch("bridge", &Vec::from_iter(wanted.symmetric_difference(&known).map(change)))?;
+        batch(
+            "bridge",
+            &Vec::from_iter(wanted.symmetric_difference(&known).map(change)),
+        )?;
         ip(&format!("link set dev {name} alias {alias} up")).map(drop)
     }
 }
@@ -128,30 +156,49 @@ fn bridges_of<'a>(routing: &Routing, links: &'a [Link]) -> BTreeMap<u16, &'a Lin
         .networks
         .iter()
         .filter_map(|network| Some((network.tunnel, ports::named(links, &network.bridge)?)));
-    found.filter(|(_, bridge)| bridges::is_marked_as_own(bridge, links)).collect()
+    found
+        .filter(|(_, bridge)| bridges::is_marked_as_own(bridge, links))
+        .collect()
 }
 
 /// Sets the bridges' MTU, and gives them the gateway's MAC address, which the kernel announces to
 /// guests.
-pub(super) fn shape_bridges(routing: &Routing, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+pub(super) fn shape_bridges(
+    routing: &Routing,
+    underlay: &Underlay,
+    links: &[Link],
+) -> Result<(), Problem> {
     let mac = NetworkRouting::GATEWAY_MAC;
     let mut lines = Vec::new();
     for bridge @ Link { name, .. } in bridges_of(routing, links).into_values() {
         // The servers of a routed network reach the outside without a tunnel.
-        let is_routed = routing.networks.iter().all(|network| network.is_routed || network.bridge != *name);
-        let mtu = if is_routed { ETHERNET_MTU } else { underlay.mtu };
+        let is_routed = routing
+            .networks
+            .iter()
+            .all(|network| network.is_routed || network.bridge != *name);
+        let mtu = if is_routed {
+            ETHERNET_MTU
+        } else {
+            underlay.mtu
+        };
         if (bridge.mac, bridge.mtu, bridge.group) == (Some(mac), mtu, GROUP) {
             continue;
         }
         set(&format!("ipv4/conf/{name}/arp_notify"), "1");
         set(&format!("ipv6/conf/{name}/ndisc_notify"), "1");
-        lines.push(format!("link set dev {name} address {mac} mtu {mtu} group {GROUP}"));
+        lines.push(format!(
+            "link set dev {name} address {mac} mtu {mtu} group {GROUP}"
+        ));
     }
     batch("ip", &lines)
 }
 
 /// Makes the tunnels that are needed, and removes the others.
-pub(super) fn follow(routing: &Routing, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
+pub(super) fn follow(
+    routing: &Routing,
+    underlay: &Underlay,
+    links: &[Link],
+) -> Result<(), Problem> {
     let mut kept = BTreeSet::new();
     let mut outcome = Ok(());
     if !underlay.peers.is_empty() {
@@ -159,18 +206,25 @@ pub(super) fn follow(routing: &Routing, underlay: &Underlay, links: &[Link]) -> 
         outcome = join_hosts(underlay, links);
         for (number, bridge) in bridges_of(routing, links) {
             let name = format!("palx{number}");
-            let found = ports::named(links, &name).filter(|link| link.master == Some(bridge.number));
+            let found =
+                ports::named(links, &name).filter(|link| link.master == Some(bridge.number));
             // A guest with a larger MTU than the bridge's then gets an ICMP error, or fragments.
-            let set_up = [format!("link set dev {name} mtu {ETHERNET_MTU} master {}", bridge.name)];
+            let set_up = [format!(
+                "link set dev {name} mtu {ETHERNET_MTU} master {}",
+                bridge.name
+            )];
             outcome = outcome.and(underlay.provide(&name, number, found, &set_up));
             set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
             kept.insert(name);
         }
     }
-    let others = links
-        .iter()
-        .filter(|link| (ports::is_tunnel(link) || link.name == BETWEEN_HOSTS) && !kept.contains(&link.name));
-    outcome.and(batch("ip", &Vec::from_iter(others.map(|link| format!("link delete dev {}", link.name)))))
+    let others = links.iter().filter(|link| {
+        (ports::is_tunnel(link) || link.name == BETWEEN_HOSTS) && !kept.contains(&link.name)
+    });
+    outcome.and(batch(
+        "ip",
+        &Vec::from_iter(others.map(|link| format!("link delete dev {}", link.name))),
+    ))
 }
 
 fn join_hosts(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
@@ -181,17 +235,29 @@ fn join_hosts(underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
     let mtu = underlay.mtu;
     let mut set_up = vec![
         format!("link set dev {BETWEEN_HOSTS} address {mac} mtu {mtu} group {GROUP}"),
-        format!("address add {}/20 dev {BETWEEN_HOSTS} scope link", tunnel_address(host)),
+        format!(
+            "address add {}/20 dev {BETWEEN_HOSTS} scope link",
+            tunnel_address(host)
+        ),
     ];
-    if fs::read_to_string("/proc/sys/net/ipv6/conf/default/disable_ipv6").is_ok_and(|off| off.trim() == "0") {
-        set_up.push(format!("address add {}/64 dev {BETWEEN_HOSTS} nodad", link_local(host)));
+    if fs::read_to_string("/proc/sys/net/ipv6/conf/default/disable_ipv6")
+        .is_ok_and(|off| off.trim() == "0")
+    {
+        set_up.push(format!(
+            "address add {}/64 dev {BETWEEN_HOSTS} nodad",
+            link_local(host)
+        ));
     }
-    let found = ports::named(links, BETWEEN_HOSTS).filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
+    let found =
+        ports::named(links, BETWEEN_HOSTS).filter(|link| (link.mac, link.mtu) == (Some(mac), mtu));
     underlay.provide(BETWEEN_HOSTS, 0, found, &set_up)?;
     // Packets from outside that arrive through another host take a different route than their
     // answers.
     set(&format!("ipv4/conf/{BETWEEN_HOSTS}/rp_filter"), "2");
-    set(&format!("ipv4/neigh/{BETWEEN_HOSTS}/base_reachable_time_ms"), "5000");
+    set(
+        &format!("ipv4/neigh/{BETWEEN_HOSTS}/base_reachable_time_ms"),
+        "5000",
+    );
     Ok(())
 }
 
@@ -212,34 +278,56 @@ pub(crate) fn silent_hosts(routing: &Routing) -> Result<Vec<HostId>, Problem> {
     let Ok(socket) = UdpSocket::bind((tunnel_address(routing.host), 0)) else {
         return Ok(peers.into_keys().collect());
     };
-    socket.set_nonblocking(true).failed_to("ask through the tunnel")?;
+    socket
+        .set_nonblocking(true)
+        .failed_to("ask through the tunnel")?;
     let known = netlink::neighbours().failed_to("list the host's neighbours")?;
     for host in peers.keys() {
         let _best_effort = socket.send_to(&[], (tunnel_address(*host), DISCARD_PORT));
     }
     Ok(peers
         .into_keys()
-        .filter(|host| known.iter().all(|(address, _)| *address != tunnel_address(*host)))
+        .filter(|host| {
+            known
+                .iter()
+                .all(|(address, _)| *address != tunnel_address(*host))
+        })
         .collect())
 }
 
 /// The MTU of a bridge with a tunnel.
 pub(crate) fn mtu_of(bridge: &str) -> Option<u32> {
-    ports::named(&netlink::links().ok()?, bridge).filter(|link| link.group == GROUP).map(|link| link.mtu)
+    ports::named(&netlink::links().ok()?, bridge)
+        .filter(|link| link.group == GROUP)
+        .map(|link| link.mtu)
 }
 
 /// The MTU that a container's port should have, if the port's current MTU differs, as after its
 /// network gets a tunnel.
 pub(crate) fn missed_mtu(port: &Link, links: &[Link]) -> Option<u32> {
-    let bridge = links.iter().find(|link| Some(link.number) == port.master && link.group == GROUP)?;
+    let bridge = links
+        .iter()
+        .find(|link| Some(link.number) == port.master && link.group == GROUP)?;
     (port.kind == "veth" && port.mtu != bridge.mtu).then_some(bridge.mtu)
 }
 
 /// Gives both ends of the NICs of the container with this process the MTU of their bridges.
-pub(crate) fn follow_mtu(files: PortFiles<'_>, process: &OwnedFd, links: &[Link]) -> Result<(), Problem> {
-    for nic in files.settings().into_iter().flat_map(|settings| settings.nics) {
-        let Some(port) = files.port(nic.number, links) else { continue };
-        let Some(mtu) = missed_mtu(port, links) else { continue };
+pub(crate) fn follow_mtu(
+    files: PortFiles<'_>,
+    process: &OwnedFd,
+    links: &[Link],
+) -> Result<(), Problem> {
+    for nic in files
+        .settings()
+        .into_iter()
+        .flat_map(|settings| settings.nics)
+    {
+        let Some(port) = files.port(nic.number, links) else {
+            continue;
+        };
+        let Some(mtu) = missed_mtu(port, links) else {
+            continue;
+        };
         let set = |name: &str| ip(&format!("link set dev {name} mtu {mtu}")).map(drop);
         let name = NicNames::read(files.0).name_of(nic.number);
         let _the_guest_may_have_renamed_it = wake::inside(process, || set(&name));

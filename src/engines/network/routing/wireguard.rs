@@ -88,12 +88,18 @@ impl KeyPair {
         let (input, mut writer) = io::pipe().failed_to("make a key")?;
         writeln!(writer, "{}", BASE64.encode(&private)).failed_to("make a key")?;
         drop(writer);
-        let printed =
-            program::run(program::command("wg").arg("pubkey").stdin(input), &CallContext::default())?;
+        let printed = program::run(
+            program::command("wg").arg("pubkey").stdin(input),
+            &CallContext::default(),
+        )?;
         let bytes = BASE64.decode(printed.trim().as_bytes()).unwrap_or_default();
-        let public =
-            <[u8; 32]>::try_from(bytes.as_slice()).map_err(io::Error::other).failed_to("read a new key")?;
-        Ok(Self { key: TunnelKey { generation, public }, private })
+        let public = <[u8; 32]>::try_from(bytes.as_slice())
+            .map_err(io::Error::other)
+            .failed_to("read a new key")?;
+        Ok(Self {
+            key: TunnelKey { generation, public },
+            private,
+        })
     }
 
     const fn key_slot(&self) -> KeySlot {
@@ -109,11 +115,16 @@ impl Layout {
     /// The part of a key slot's configuration that has no secret.
     fn peers_of(&self, key_slot: KeySlot) -> String {
         let section = |peer: &Peer| {
-            let key = peer.keys.iter().find(|key| KeySlot::of(key.generation) == key_slot)?;
+            let key = peer
+                .keys
+                .iter()
+                .find(|key| KeySlot::of(key.generation) == key_slot)?;
             let key = BASE64.encode(&key.public);
             let endpoint = SocketAddr::new(peer.address, key_slot.port());
             let allowed = IpNet::from(peer.address);
-            Some(format!("[Peer]\nPublicKey = {key}\nAllowedIPs = {allowed}\nEndpoint = {endpoint}\n"))
+            Some(format!(
+                "[Peer]\nPublicKey = {key}\nAllowedIPs = {allowed}\nEndpoint = {endpoint}\n"
+            ))
         };
         self.peers.iter().filter_map(section).collect()
     }
@@ -121,7 +132,12 @@ impl Layout {
     /// The alias of a key slot's probe device. An answer counts only for the keys that the alias
     /// was computed from.
     fn fingerprint(&self, pair: &KeyPair, underlay: &Underlay) -> String {
-        let all = format!("{:?} {:?} {}", pair.key, underlay.local, self.peers_of(pair.key_slot()));
+        let all = format!(
+            "{:?} {:?} {}",
+            pair.key,
+            underlay.local,
+            self.peers_of(pair.key_slot())
+        );
         format!("{:.24}", blake3::hash(all.as_bytes()).to_hex())
     }
 
@@ -135,13 +151,28 @@ impl Layout {
                 let family = if peer.address.is_ipv4() { "ip" } else { "ip6" };
                 format!("{family} {field} {} drop\n", peer.address)
             };
-            String::from_iter(self.peers.iter().filter(|peer| peer.refuses_clear).map(rule))
+            String::from_iter(
+                self.peers
+                    .iter()
+                    .filter(|peer| peer.refuses_clear)
+                    .map(rule),
+            )
         };
         include_str!("wireguard.nft")
             .replace("$CLEAR_FROM_PEERS", &refused("saddr"))
             .replace("$CLEAR_TO_PEERS", &refused("daddr"))
-            .replace("$PORTS", &format!("{}-{}", KeySlot::Even.port(), KeySlot::Odd.port()))
-            .replace("$PROBES", &format!("{}, {}", probe_number(KeySlot::Even), probe_number(KeySlot::Odd)))
+            .replace(
+                "$PORTS",
+                &format!("{}-{}", KeySlot::Even.port(), KeySlot::Odd.port()),
+            )
+            .replace(
+                "$PROBES",
+                &format!(
+                    "{}, {}",
+                    probe_number(KeySlot::Even),
+                    probe_number(KeySlot::Odd)
+                ),
+            )
             .replace("$LONGEST", &longest_packet(underlay).to_string())
             .replace("$SPLIT", &SPLIT.to_string())
     }
@@ -187,7 +218,9 @@ const fn longest_packet(underlay: &Underlay) -> u32 {
 }
 
 fn has_devices(links: &[Link]) -> bool {
-    KeySlot::ALL.into_iter().any(|key_slot| ports::named(links, &device(key_slot)).is_some())
+    KeySlot::ALL
+        .into_iter()
+        .any(|key_slot| ports::named(links, &device(key_slot)).is_some())
 }
 
 /// Whether the kernel has WireGuard. Only creating a device shows that, since it loads the module.
@@ -212,17 +245,31 @@ pub(super) fn ask(
     for pair in &layout.keys {
         let key_slot = pair.key_slot();
         let found = ports::named(links, &probe_device(key_slot));
-        let Some(link) = found.filter(|link| link.alias == layout.fingerprint(pair, underlay)) else {
+        let Some(link) = found.filter(|link| link.alias == layout.fingerprint(pair, underlay))
+        else {
             continue;
         };
-        let Ok(socket) = UdpSocket::bind((probe_address(key_slot, underlay.host), 0)) else { continue };
-        socket.set_nonblocking(true).failed_to("ask through WireGuard")?;
+        let Ok(socket) = UdpSocket::bind((probe_address(key_slot, underlay.host), 0)) else {
+            continue;
+        };
+        socket
+            .set_nonblocking(true)
+            .failed_to("ask through WireGuard")?;
         let known = netlink::neighbours_on(link.number).failed_to("list the host's neighbours")?;
         for peer in &layout.peers {
             let address = probe_address(key_slot, peer.host);
             let _shows_as_no_answer = socket.send_to(&[], (address, DISCARD_PORT));
-            if let Some((_, is_confirmed)) = known.iter().find(|(neighbour, _)| *neighbour == address) {
-                answers.insert((peer.host, key_slot), if *is_confirmed { Answer::Fresh } else { Answer::Stale });
+            if let Some((_, is_confirmed)) =
+                known.iter().find(|(neighbour, _)| *neighbour == address)
+            {
+                answers.insert(
+                    (peer.host, key_slot),
+                    if *is_confirmed {
+                        Answer::Fresh
+                    } else {
+                        Answer::Stale
+                    },
+                );
             }
         }
     }
@@ -232,14 +279,24 @@ pub(super) fn ask(
 /// Makes or removes devices, routes and rules.
 pub(super) fn follow(layout: &Layout, underlay: &Underlay, links: &[Link]) -> Result<(), Problem> {
     if layout.is_empty() {
-        return if has_devices(links) { remove(links) } else { Ok(()) };
+        return if has_devices(links) {
+            remove(links)
+        } else {
+            Ok(())
+        };
     }
-    let devices = Vec::from_iter(layout.keys.iter().map(|pair| (pair, provide_device(layout, pair, links))));
+    let devices = Vec::from_iter(
+        layout
+            .keys
+            .iter()
+            .map(|pair| (pair, provide_device(layout, pair, links))),
+    );
     // Write the routes first. Over IPv6, a probe would otherwise keep using a route that it cached
     // before them.
     let mut outcome = follow_routes(layout, underlay);
     for (pair, provided) in devices {
-        let probed = provided.and_then(|is_new| provide_probe(layout, pair, underlay, links, is_new));
+        let probed =
+            provided.and_then(|is_new| provide_probe(layout, pair, underlay, links, is_new));
         outcome = probed.and(outcome);
     }
     outcome
@@ -253,15 +310,22 @@ fn provide_device(layout: &Layout, pair: &KeyPair, links: &[Link]) -> Result<boo
     let is_new = !ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias);
     if is_new {
         let _there_may_be_none = ip(&format!("link delete dev {name}"));
-        ip(&format!("link add name {name} mtu {DEVICE_MTU} type wireguard"))?;
-        ip(&format!("address add {DEVICE_ADDRESS} dev {name} scope link"))?;
+        ip(&format!(
+            "link add name {name} mtu {DEVICE_MTU} type wireguard"
+        ))?;
+        ip(&format!(
+            "address add {DEVICE_ADDRESS} dev {name} scope link"
+        ))?;
     }
     // The route to a peer's address leads through the host's link, and not through this device.
     set(&format!("ipv4/conf/{name}/rp_filter"), "2");
     let private = BASE64.encode(&pair.private);
     let port = pair.key_slot().port();
     let peers = layout.peers_of(pair.key_slot());
-    configure(&name, &format!("[Interface]\nPrivateKey = {private}\nListenPort = {port}\n{peers}"))?;
+    configure(
+        &name,
+        &format!("[Interface]\nPrivateKey = {private}\nListenPort = {port}\n{peers}"),
+    )?;
     if is_new {
         ip(&format!("link set dev {name} alias {alias} up"))?;
     }
@@ -278,13 +342,17 @@ fn configure(device: &str, wanted: &str) -> Result<(), Problem> {
     }
     let mut command = program::command("wg");
     command.args(["syncconf", device, "/dev/stdin"]);
-    program::write_to("wg", &mut command, &context, |input| input.write_all(wanted.as_bytes()))
+    program::write_to("wg", &mut command, &context, |input| {
+        input.write_all(wanted.as_bytes())
+    })
 }
 
 /// The lines of each section of a configuration, whatever their order.
 fn sections(configuration: &str) -> BTreeSet<BTreeSet<&str>> {
     let sections = configuration.split("[Peer]");
-    sections.map(|section| section.lines().filter(|line| !line.is_empty()).collect()).collect()
+    sections
+        .map(|section| section.lines().filter(|line| !line.is_empty()).collect())
+        .collect()
 }
 
 /// Creates a key slot's probe device. It is recreated whenever a key changes, which discards all
@@ -299,19 +367,27 @@ fn provide_probe(
     let key_slot = pair.key_slot();
     let name = probe_device(key_slot);
     let alias = layout.fingerprint(pair, underlay);
-    if !is_key_slot_new && ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias) {
+    if !is_key_slot_new
+        && ports::named(links, &name).is_some_and(|link| link.is_up && link.alias == alias)
+    {
         return Ok(());
     }
     let _there_may_be_none = ip(&format!("link delete dev {name}"));
     let mac = probe_mac(underlay.host);
     let vni = probe_number(key_slot);
-    let from = underlay.local.map(|local| format!(" local {local}")).unwrap_or_default();
+    let from = underlay
+        .local
+        .map(|local| format!(" local {local}"))
+        .unwrap_or_default();
     let port = NetworkRouting::PORT;
     ip(&format!(
         "link add name {name} address {mac} type vxlan id {vni} dstport {port} nolearning dev {}{from}",
         device(key_slot)
     ))?;
-    ip(&format!("address add {}/20 dev {name} scope link", probe_address(key_slot, underlay.host)))?;
+    ip(&format!(
+        "address add {}/20 dev {name} scope link",
+        probe_address(key_slot, underlay.host)
+    ))?;
     set(&format!("ipv6/conf/{name}/disable_ipv6"), "1");
     set(&format!("ipv4/neigh/{name}/base_reachable_time_ms"), "3000");
     set(&format!("ipv4/neigh/{name}/delay_first_probe_time"), "1");
@@ -319,9 +395,15 @@ fn provide_probe(
     // by itself.
     let entries = |peer: &Peer| {
         let way = format!("dev {name} dst {} via {}", peer.address, device(key_slot));
-        [format!("fdb append {FLOODED} {way}"), format!("fdb replace {} {way}", probe_mac(peer.host))]
+        [
+            format!("fdb append {FLOODED} {way}"),
+            format!("fdb replace {} {way}", probe_mac(peer.host)),
+        ]
     };
-    batch("bridge", &Vec::from_iter(layout.peers.iter().flat_map(entries)))?;
+    batch(
+        "bridge",
+        &Vec::from_iter(layout.peers.iter().flat_map(entries)),
+    )?;
     ip(&format!("link set dev {name} alias {alias} up")).map(drop)
 }
 
@@ -331,16 +413,30 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
     let is_ipv4 = layout.peers.iter().any(|peer| peer.address.is_ipv4());
     let everywhere = if is_ipv4 { "0.0.0.0/0" } else { "::/0" };
     // Routers do not fragment IPv6, so there the encrypted packet is fragmented instead.
-    let limit = if is_ipv4 { format!(" mtu {}", longest_packet(underlay)) } else { String::new() };
+    let limit = if is_ipv4 {
+        format!(" mtu {}", longest_packet(underlay))
+    } else {
+        String::new()
+    };
     let of_probes = |key_slot| {
-        format!("route replace {everywhere} dev {} table {}", device(key_slot), PROBES + u32::from(number(key_slot)))
+        format!(
+            "route replace {everywhere} dev {} table {}",
+            device(key_slot),
+            PROBES + u32::from(number(key_slot))
+        )
     };
     let mut lines = Vec::from(KeySlot::ALL.map(of_probes));
-    let wanted = layout.peers.iter().filter_map(|peer| Some((IpNet::from(peer.address), peer.key_slot?)));
+    let wanted = layout
+        .peers
+        .iter()
+        .filter_map(|peer| Some((IpNet::from(peer.address), peer.key_slot?)));
     let wanted = BTreeMap::from_iter(wanted);
     for (table, limit) in [(SPLIT, limit.as_str()), (KEY_SLOTS, "")] {
         for (to, key_slot) in &wanted {
-            lines.push(format!("route replace {to} dev {}{limit} table {table}", device(*key_slot)));
+            lines.push(format!(
+                "route replace {to} dev {}{limit} table {table}",
+                device(*key_slot)
+            ));
         }
         let present = netlink::destinations(table).failed_to("read the host's routes")?;
         let others = present.into_iter().filter(|to| !wanted.contains_key(to));
@@ -352,12 +448,20 @@ fn follow_routes(layout: &Layout, underlay: &Underlay) -> Result<(), Problem> {
 /// Adds or removes the policy rules. Each is identified by its priority, since the versions of `ip`
 /// list them in different words.
 fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
-    let of_probes = |key_slot| (format!("oif {}", device(key_slot)), PROBES + u32::from(number(key_slot)));
+    let of_probes = |key_slot| {
+        (
+            format!("oif {}", device(key_slot)),
+            PROBES + u32::from(number(key_slot)),
+        )
+    };
     let rules = [
         of_probes(KeySlot::Even),
         of_probes(KeySlot::Odd),
         (format!("iif lo fwmark {SPLIT}"), SPLIT),
-        (format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT), KEY_SLOTS),
+        (
+            format!("iif lo ipproto 17 dport {}", NetworkRouting::PORT),
+            KEY_SLOTS,
+        ),
     ];
     // The listing for IPv6 fails on a kernel without IPv6.
     let listed = ip(&format!("{family} -Numeric rule show")).unwrap_or_default();
@@ -367,9 +471,13 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
         });
         if are_wanted && !is_there {
             // systemd-networkd removes the rules of all other protocols.
-            ip(&format!("{family} rule add priority {priority} {test} lookup {table} protocol kernel"))?;
+            ip(&format!(
+                "{family} rule add priority {priority} {test} lookup {table} protocol kernel"
+            ))?;
         } else if is_there && !are_wanted {
-            ip(&format!("{family} rule delete priority {priority} lookup {table}"))?;
+            ip(&format!(
+                "{family} rule delete priority {priority} lookup {table}"
+            ))?;
         }
     }
     Ok(())
@@ -379,6 +487,11 @@ fn follow_rules(family: &str, are_wanted: bool) -> Result<(), Problem> {
 fn remove(links: &[Link]) -> Result<(), Problem> {
     follow_rules("-4", false)?;
     follow_rules("-6", false)?;
-    let present = KeySlot::ALL.into_iter().filter_map(|key_slot| ports::named(links, &device(key_slot)));
-    batch("ip", &Vec::from_iter(present.map(|link| format!("link delete dev {}", link.name))))
+    let present = KeySlot::ALL
+        .into_iter()
+        .filter_map(|key_slot| ports::named(links, &device(key_slot)));
+    batch(
+        "ip",
+        &Vec::from_iter(present.map(|link| format!("link delete dev {}", link.name))),
+    )
 }

@@ -49,11 +49,19 @@ pub(crate) fn make(port: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<Owne
     let link = format!("ask{:08x}", getrandom::u32().map_err(failed)?);
     inside(&network, || configure_namespace(&link, mac, gateway))?;
     let _without_ipv6 = fs::write(format!("/proc/sys/net/ipv6/conf/{link}/disable_ipv6"), "1");
-    batch("ip", &[format!("link set dev {link} alias \"{}\" up", alias(port))])?;
+    batch(
+        "ip",
+        &[format!("link set dev {link} alias \"{}\" up", alias(port))],
+    )?;
     // An earlier link may have left its filters, and an earlier version the qdisc `ingress`. The
     // port's `clsact` must stay: its filters of priority 1 end the lease.
     let mut former = vec![format!("qdisc delete dev {port} ingress")];
-    for place in ["ingress prio 2", "ingress prio 3", "egress prio 2", "egress prio 3"] {
+    for place in [
+        "ingress prio 2",
+        "ingress prio 3",
+        "egress prio 2",
+        "egress prio 3",
+    ] {
         former.push(format!("filter delete dev {port} {place}"));
     }
     let _a_new_port_has_none = batch("tc", &former);
@@ -75,7 +83,10 @@ pub(crate) fn open_isolated(port: &str, nic: &NicConfig) -> Result<(), Problem> 
 /// The host's end of the link to a port. A former link may linger beside it.
 pub(crate) fn leading_to<'a>(links: &'a [Link], port: &Link) -> Option<&'a Link> {
     let alias = alias(&port.name);
-    links.iter().filter(|link| link.alias == alias).max_by_key(|link| link.number)
+    links
+        .iter()
+        .filter(|link| link.alias == alias)
+        .max_by_key(|link| link.number)
 }
 
 /// The source port of a request that is sent from the gateway's address.
@@ -95,12 +106,21 @@ fn configure_namespace(link: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<
     let has_ipv6 = allow_ipv6();
     let host = std::process::id();
     let mut lines = source_lines(has_ipv6);
-    lines.push(format!("link add name ask address {LINK_MAC} type veth peer name {link} netns {host}"));
+    lines.push(format!(
+        "link add name ask address {LINK_MAC} type veth peer name {link} netns {host}"
+    ));
     lines.push("link set dev ask arp off up".to_owned());
-    for next_hop in [NEXT_HOP_V4].into_iter().chain(has_ipv6.then_some(NEXT_HOP_V6)) {
-        lines.push(format!("neighbour replace {next_hop} lladdr {mac} dev ask nud permanent"));
+    for next_hop in [NEXT_HOP_V4]
+        .into_iter()
+        .chain(has_ipv6.then_some(NEXT_HOP_V6))
+    {
+        lines.push(format!(
+            "neighbour replace {next_hop} lladdr {mac} dev ask nud permanent"
+        ));
     }
-    lines.push(format!("route add default via {NEXT_HOP_V4} dev ask onlink"));
+    lines.push(format!(
+        "route add default via {NEXT_HOP_V4} dev ask onlink"
+    ));
     if has_ipv6 {
         lines.push(format!("route add ::/0 via {NEXT_HOP_V6} dev ask"));
     }
@@ -110,19 +130,28 @@ fn configure_namespace(link: &str, mac: Mac, gateway: Option<IpAddr>) -> Result<
         None => {}
     }
     batch("ip", &lines)?;
-    program::run(program::command("nft").arg(TAKE_ALL_FRAMES), &CallContext::default()).map(drop)
+    program::run(
+        program::command("nft").arg(TAKE_ALL_FRAMES),
+        &CallContext::default(),
+    )
+    .map(drop)
 }
 
 /// Lets sockets of this namespace bind to the IPv6 source addresses. Returns whether the kernel has
 /// IPv6.
 fn allow_ipv6() -> bool {
     let settings = [("conf/all/disable_ipv6", "0"), ("ip_nonlocal_bind", "1")];
-    settings.iter().all(|(name, value)| fs::write(format!("/proc/sys/net/ipv6/{name}"), value).is_ok())
+    settings
+        .iter()
+        .all(|(name, value)| fs::write(format!("/proc/sys/net/ipv6/{name}"), value).is_ok())
 }
 
 /// The commands of `ip` that make all sources addresses of the namespace.
 fn source_lines(has_ipv6: bool) -> Vec<String> {
-    let mut lines = vec!["link set dev lo up".to_owned(), format!("route replace local {SOURCES_V4} dev lo")];
+    let mut lines = vec![
+        "link set dev lo up".to_owned(),
+        format!("route replace local {SOURCES_V4} dev lo"),
+    ];
     if has_ipv6 {
         lines.push(format!("route replace local {SOURCES_V6} dev lo"));
     }
@@ -133,8 +162,14 @@ fn source_lines(has_ipv6: bool) -> Vec<String> {
 fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> {
     const V4: &str = "prio 2 protocol ip u32 match ip";
     const V6: &str = "prio 3 protocol ipv6 u32 match ip6";
-    let mut requests = vec![format!("{V4} src {SOURCES_V4}"), format!("{V6} src {SOURCES_V6}")];
-    let mut answers = vec![format!("{V4} dst {SOURCES_V4}"), format!("{V6} dst {SOURCES_V6}")];
+    let mut requests = vec![
+        format!("{V4} src {SOURCES_V4}"),
+        format!("{V6} src {SOURCES_V6}"),
+    ];
+    let mut answers = vec![
+        format!("{V4} dst {SOURCES_V4}"),
+        format!("{V6} dst {SOURCES_V6}"),
+    ];
     // UDP, TCP, and the ICMP that refuses either, each with the offset of our port.
     let ours = format!("match u16 {FIRST_GATEWAY_PORT} 0xfff8 at");
     match gateway {
@@ -142,8 +177,11 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
             requests.push(format!("{V4} src {gateway}/32"));
             // Match only packets without IP options, and no fragment but the first.
             let plain = "match u8 5 0x0f at 0 match u16 0 0x1fff at 6";
-            for (protocol, offset) in [("17 0xff", 22), ("6 0xff", 22), ("1 0xff match u8 3 0xff at 20", 48)]
-            {
+            for (protocol, offset) in [
+                ("17 0xff", 22),
+                ("6 0xff", 22),
+                ("1 0xff match u8 3 0xff at 20", 48),
+            ] {
                 answers.push(format!(
                     "{V4} dst {gateway}/32 {plain} match ip protocol {protocol} {ours} {offset}"
                 ));
@@ -151,14 +189,22 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
         }
         Some(IpAddr::V6(gateway)) => {
             requests.push(format!("{V6} src {gateway}/128"));
-            for (protocol, offset) in [("17 0xff", 42), ("6 0xff", 42), ("58 0xff match u8 1 0xff at 40", 88)]
-            {
-                answers.push(format!("{V6} dst {gateway}/128 match ip6 protocol {protocol} {ours} {offset}"));
+            for (protocol, offset) in [
+                ("17 0xff", 42),
+                ("6 0xff", 42),
+                ("58 0xff match u8 1 0xff at 40", 88),
+            ] {
+                answers.push(format!(
+                    "{V6} dst {gateway}/128 match ip6 protocol {protocol} {ours} {offset}"
+                ));
             }
         }
         None => {}
     }
-    let mut lines = vec![format!("qdisc add dev {link} ingress"), format!("qdisc replace dev {port} clsact")];
+    let mut lines = vec![
+        format!("qdisc add dev {link} ingress"),
+        format!("qdisc replace dev {port} clsact"),
+    ];
     for request in requests {
         lines.push(format!(
             "filter add dev {link} ingress {request} action mirred egress redirect dev {port}"
@@ -167,18 +213,24 @@ fn redirections(link: &str, port: &str, gateway: Option<IpAddr>) -> Vec<String> 
         // UDP may match, since `wake.sh` needs the gateway's neighbour advertisements.
         let family = if request.starts_with(V6) { "ip6" } else { "ip" };
         let is_udp = format!("match {family} protocol 17 0xff");
-        lines.push(format!("filter add dev {port} egress {request} {is_udp} flowid 1:1"));
+        lines.push(format!(
+            "filter add dev {port} egress {request} {is_udp} flowid 1:1"
+        ));
     }
     for answer in answers {
-        lines
-            .push(format!("filter add dev {port} ingress {answer} action mirred egress redirect dev {link}"));
+        lines.push(format!(
+            "filter add dev {port} ingress {answer} action mirred egress redirect dev {link}"
+        ));
     }
     lines
 }
 
 pub(in crate::network) fn new_namespace() -> Result<File, Problem> {
     let mut command = program::command("unshare");
-    command.args(["--net", "sh", "-c", "echo; read -r _"]).stdin(Stdio::piped()).stdout(Stdio::piped());
+    command
+        .args(["--net", "sh", "-c", "echo; read -r _"])
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped());
     let mut holder = command.spawn().failed_to("start unshare")?;
     let open = |holder: &mut Child| {
         // The line proves that the process has left the host's network.

@@ -63,7 +63,10 @@ pub(crate) struct Answer {
 
 impl From<HealthCheckResult> for Answer {
     fn from(reply: HealthCheckResult) -> Self {
-        Self { reply, software: None }
+        Self {
+            reply,
+            software: None,
+        }
     }
 }
 
@@ -126,9 +129,17 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
     let mut waiting = targets.iter().zip(&mut replies).enumerate();
     let mut open = Vec::new();
     loop {
-        let room = if start.elapsed() < START_TIMEOUT { BURST.min(MAX_OPEN - open.len()) } else { 0 };
+        let room = if start.elapsed() < START_TIMEOUT {
+            BURST.min(MAX_OPEN - open.len())
+        } else {
+            0
+        };
         for (number, (target, reply)) in waiting.by_ref().take(room) {
-            open.push(ServerCheck::begin(target, reply, format!("{round_id:x}-{number}")));
+            open.push(ServerCheck::begin(
+                target,
+                reply,
+                format!("{round_id:x}-{number}"),
+            ));
         }
         let has_more = room > 0 && waiting.len() > 0;
         if open.is_empty() && !has_more {
@@ -136,12 +147,17 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
         }
         let mut sockets: Vec<_> = open.iter().flat_map(ServerCheck::awaited).collect();
         let is_due = has_more || open.iter().any(|check| check.awaited().next().is_none());
-        let timeout = Timespec::try_from(if is_due { Duration::ZERO } else { TICK }).unwrap_or_default();
+        let timeout =
+            Timespec::try_from(if is_due { Duration::ZERO } else { TICK }).unwrap_or_default();
         let _interrupted = poll(&mut sockets, Some(&timeout));
         let mut events =
             Vec::from_iter(sockets.iter().map(|socket| !socket.revents().is_empty())).into_iter();
         open.retain_mut(|check| {
-            let ready = events.by_ref().take(check.awaited().count()).filter(|is_ready| *is_ready).count();
+            let ready = events
+                .by_ref()
+                .take(check.awaited().count())
+                .filter(|is_ready| *is_ready)
+                .count();
             check.advance(ready > 0);
             check.awaited().next().is_some()
         });
@@ -152,8 +168,14 @@ pub(crate) fn ask_all(targets: &[Target], round_id: u64) -> Vec<Answer> {
 impl<'a> ServerCheck<'a> {
     fn begin(target: &'a Target, answer: &'a mut Answer, id: String) -> Self {
         answer.reply = HealthCheckResult::Silent;
-        let mut check =
-            Self { target, answer, began: Instant::now(), id, outside: None, nearby: Nearby::Untried };
+        let mut check = Self {
+            target,
+            answer,
+            began: Instant::now(),
+            id,
+            outside: None,
+            nearby: Nearby::Untried,
+        };
         check.outside = check.open(target.outside.as_ref(), "a");
         check
     }
@@ -175,12 +197,23 @@ impl<'a> ServerCheck<'a> {
 
     /// The sockets that are waited for. The check is over once there are none.
     fn awaited(&self) -> impl Iterator<Item = PollFd<'_>> {
-        let nearby = if let Nearby::Open(exchange) = &self.nearby { Some(exchange) } else { None };
-        self.outside.iter().chain(nearby).flat_map(Exchange::awaited)
+        let nearby = if let Nearby::Open(exchange) = &self.nearby {
+            Some(exchange)
+        } else {
+            None
+        };
+        self.outside
+            .iter()
+            .chain(nearby)
+            .flat_map(Exchange::awaited)
     }
 
     fn advance(&mut self, is_ready: bool) {
-        if let Some(answer) = self.outside.as_mut().and_then(|exchange| exchange.outcome(is_ready)) {
+        if let Some(answer) = self
+            .outside
+            .as_mut()
+            .and_then(|exchange| exchange.outcome(is_ready))
+        {
             self.outside = None;
             if answer.reply == HealthCheckResult::Answered {
                 self.nearby = Nearby::Closed;
@@ -190,12 +223,20 @@ impl<'a> ServerCheck<'a> {
         if matches!(self.nearby, Nearby::Untried)
             && (self.outside.is_none() || self.began.elapsed() >= NEARBY_AFTER)
         {
-            self.nearby = self.open(self.target.nearby.as_ref(), "b").map_or(Nearby::Closed, Nearby::Open);
+            self.nearby = self
+                .open(self.target.nearby.as_ref(), "b")
+                .map_or(Nearby::Closed, Nearby::Open);
         }
         match &mut self.nearby {
             Nearby::Open(exchange) => match exchange.outcome(is_ready) {
-                Some(Answer { reply: HealthCheckResult::Answered, software }) => {
-                    self.note(Answer { reply: HealthCheckResult::Nearby, software });
+                Some(Answer {
+                    reply: HealthCheckResult::Answered,
+                    software,
+                }) => {
+                    self.note(Answer {
+                        reply: HealthCheckResult::Nearby,
+                        software,
+                    });
                     self.nearby = Nearby::Settled(Instant::now());
                     // The PBX may have begun to listen only after the first request.
                     if self.outside.is_none() {
@@ -236,8 +277,17 @@ impl Leg {
     /// A connected socket; `None` if the server lacks its address, or refuses.
     fn connect(&self, kind: SocketType) -> io::Result<Option<OwnedFd>> {
         move_into_thread_name_spaces(self.route.network.as_fd(), ThreadNameSpaceType::NETWORK)?;
-        let family = if self.route.to.is_ipv4() { AddressFamily::INET } else { AddressFamily::INET6 };
-        let socket = net::socket_with(family, kind, SocketFlags::CLOEXEC | SocketFlags::NONBLOCK, None)?;
+        let family = if self.route.to.is_ipv4() {
+            AddressFamily::INET
+        } else {
+            AddressFamily::INET6
+        };
+        let socket = net::socket_with(
+            family,
+            kind,
+            SocketFlags::CLOEXEC | SocketFlags::NONBLOCK,
+            None,
+        )?;
         let from = SocketAddr::new(self.route.from, self.from_port);
         match net::bind(&socket, &from).and_then(|()| net::connect(&socket, &self.to())) {
             Ok(()) | Err(Errno::INPROGRESS) => Ok(Some(socket)),
@@ -250,10 +300,19 @@ impl Leg {
 impl<'a> Exchange<'a> {
     /// Sends the first request; `None` if the server has refused it already.
     fn begin(leg: &'a Leg, id: String) -> io::Result<Option<Self>> {
-        let Some(udp) = leg.connect(SocketType::DGRAM)? else { return Ok(None) };
+        let Some(udp) = leg.connect(SocketType::DGRAM)? else {
+            return Ok(None);
+        };
         let began = Instant::now();
-        let mut exchange =
-            Self { leg, began, id, udp: Some(udp), retransmissions: 0, tcp: Tcp::Untried, software: None };
+        let mut exchange = Self {
+            leg,
+            began,
+            id,
+            udp: Some(udp),
+            retransmissions: 0,
+            tcp: Tcp::Untried,
+            software: None,
+        };
         exchange.send_again();
         if exchange.udp.is_none() {
             exchange.try_tcp()?;
@@ -268,22 +327,32 @@ impl<'a> Exchange<'a> {
 
     fn try_tcp(&mut self) -> io::Result<()> {
         if matches!(self.tcp, Tcp::Untried) {
-            self.tcp = self.leg.connect(SocketType::STREAM)?.map_or(Tcp::Closed, Tcp::Connecting);
+            self.tcp = self
+                .leg
+                .connect(SocketType::STREAM)?
+                .map_or(Tcp::Closed, Tcp::Connecting);
         }
         Ok(())
     }
 
     /// The answer, once it is settled.
     fn outcome(&mut self, is_ready: bool) -> Option<Answer> {
-        let reply = self.advance(is_ready).unwrap_or(Some(HealthCheckResult::Unknown))?;
-        Some(Answer { reply, software: self.software.take() })
+        let reply = self
+            .advance(is_ready)
+            .unwrap_or(Some(HealthCheckResult::Unknown))?;
+        Some(Answer {
+            reply,
+            software: self.software.take(),
+        })
     }
 
     /// Sends the request, and returns the socket if that succeeded.
     fn send(&self, socket: OwnedFd, transport: &str) -> Option<OwnedFd> {
         let from = net::getsockname(&socket).ok()?.try_into().ok()?;
         let request = options_request(from, self.leg.to(), transport, &self.id);
-        net::send(&socket, request.as_bytes(), SendFlags::NOSIGNAL).ok().map(|_| socket)
+        net::send(&socket, request.as_bytes(), SendFlags::NOSIGNAL)
+            .ok()
+            .map(|_| socket)
     }
 
     fn awaited(&self) -> impl Iterator<Item = PollFd<'_>> {
@@ -292,7 +361,10 @@ impl<'a> Exchange<'a> {
             Tcp::Reading(socket, _) => Some(PollFd::new(socket, PollFlags::IN)),
             Tcp::Untried | Tcp::Closed => None,
         };
-        self.udp.iter().map(|socket| PollFd::new(socket, PollFlags::IN)).chain(tcp)
+        self.udp
+            .iter()
+            .map(|socket| PollFd::new(socket, PollFlags::IN))
+            .chain(tcp)
     }
 
     /// Reads what has arrived, and sends any request that is due. Returns the result once it is
@@ -302,18 +374,24 @@ impl<'a> Exchange<'a> {
             return Ok(Some(HealthCheckResult::Answered));
         }
         let waited = self.began.elapsed();
-        if RETRANSMISSIONS.get(self.retransmissions).is_some_and(|due| *due <= waited) {
+        if RETRANSMISSIONS
+            .get(self.retransmissions)
+            .is_some_and(|due| *due <= waited)
+        {
             self.retransmissions += 1;
             self.send_again();
         }
         if self.udp.is_none() || waited >= TCP_AFTER {
             self.try_tcp()?;
         }
-        Ok((self.awaited().count() == 0 || waited >= ANSWER_TIMEOUT).then_some(HealthCheckResult::Silent))
+        Ok((self.awaited().count() == 0 || waited >= ANSWER_TIMEOUT)
+            .then_some(HealthCheckResult::Silent))
     }
 
     fn is_answered_over_udp(&mut self) -> bool {
-        let Some(socket) = &self.udp else { return false };
+        let Some(socket) = &self.udp else {
+            return false;
+        };
         let mut response = [0; RESPONSE_BYTES];
         match net::recv(socket, &mut response, RecvFlags::empty()) {
             Ok((length, _)) if response.starts_with(RESPONSE_START) => {
@@ -329,14 +407,17 @@ impl<'a> Exchange<'a> {
 
     fn is_answered_over_tcp(&mut self) -> bool {
         self.tcp = match std::mem::replace(&mut self.tcp, Tcp::Closed) {
-            Tcp::Connecting(socket) if net::getpeername(&socket).is_ok() => {
-                self.send(socket, "TCP").map_or(Tcp::Closed, |socket| Tcp::Reading(socket, Vec::new()))
+            Tcp::Connecting(socket) if net::getpeername(&socket).is_ok() => self
+                .send(socket, "TCP")
+                .map_or(Tcp::Closed, |socket| Tcp::Reading(socket, Vec::new())),
+            Tcp::Connecting(socket) if net::sockopt::socket_error(&socket) != Ok(Ok(())) => {
+                Tcp::Closed
             }
-            Tcp::Connecting(socket) if net::sockopt::socket_error(&socket) != Ok(Ok(())) => Tcp::Closed,
             Tcp::Reading(socket, mut start) => {
                 // Read the whole response, since closing a socket with unread data resets it.
                 let mut chunk = [0; RESPONSE_BYTES];
-                let received = net::recv(&socket, &mut chunk, RecvFlags::empty()).map(|(length, _)| length);
+                let received =
+                    net::recv(&socket, &mut chunk, RecvFlags::empty()).map(|(length, _)| length);
                 start.extend(chunk.iter().take(received.unwrap_or(0)));
                 if start.starts_with(RESPONSE_START) {
                     self.software = software_of(&start);

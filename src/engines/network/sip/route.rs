@@ -29,8 +29,12 @@ impl SipRoute {
     /// The route from the source address that `rotation` selects.
     pub(crate) fn from_outside(network: Arc<OwnedFd>, to: IpAddr, rotation: u8) -> Self {
         let from = match to {
-            IpAddr::V4(_) => Ipv4Addr::from_bits(SOURCES_V4.network().to_bits() | u32::from(rotation)).into(),
-            IpAddr::V6(_) => Ipv6Addr::from_bits(SOURCES_V6.network().to_bits() | u128::from(rotation)).into(),
+            IpAddr::V4(_) => {
+                Ipv4Addr::from_bits(SOURCES_V4.network().to_bits() | u32::from(rotation)).into()
+            }
+            IpAddr::V6(_) => {
+                Ipv6Addr::from_bits(SOURCES_V6.network().to_bits() | u128::from(rotation)).into()
+            }
         };
         Self { network, from, to }
     }

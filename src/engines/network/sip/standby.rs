@@ -29,14 +29,22 @@ pub(crate) struct Questions(BTreeMap<ServerId, Question>);
 
 impl Questions {
     /// Sends or repeats the request to a server in this subnet.
-    pub(crate) fn ask(&mut self, target: &SipTarget, subnet: IpNet, now: Duration) -> io::Result<()> {
+    pub(crate) fn ask(
+        &mut self,
+        target: &SipTarget,
+        subnet: IpNet,
+        now: Duration,
+    ) -> io::Result<()> {
         let mut flags = SendFlags::empty();
         let question = match self.0.entry(target.server) {
             Entry::Vacant(entry) => entry.insert(Question::open(target.address, now)?),
             Entry::Occupied(entry) => {
                 // Without this flag the kernel would confirm the server's MAC address by ARP,
                 // outside the host's rate limit for ARP.
-                flags.set(SendFlags::CONFIRM, subnet.contains(&entry.get().socket.local_addr()?.ip()));
+                flags.set(
+                    SendFlags::CONFIRM,
+                    subnet.contains(&entry.get().socket.local_addr()?.ip()),
+                );
                 entry.into_mut()
             }
         };
@@ -49,21 +57,29 @@ impl Questions {
     pub(crate) fn take_answered(&mut self, now: Duration) -> Vec<ServerId> {
         let answered = self.0.extract_if(.., |_, question| question.is_answered());
         let answered = answered.map(|(server, _)| server).collect();
-        self.0.retain(|_, question| now < question.sent_at + TIMEOUT);
+        self.0
+            .retain(|_, question| now < question.sent_at + TIMEOUT);
         answered
     }
 }
 
 impl Question {
     fn open(to: SocketAddr, now: Duration) -> io::Result<Self> {
-        let any: IpAddr =
-            if to.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let any: IpAddr = if to.is_ipv4() {
+            Ipv4Addr::UNSPECIFIED.into()
+        } else {
+            Ipv6Addr::UNSPECIFIED.into()
+        };
         let socket = UdpSocket::bind((any, 0))?;
         socket.set_nonblocking(true)?;
         socket.connect(to)?;
         let id = format!("standby{:x}", now.as_nanos());
         let request = options_request(socket.local_addr()?, to, "UDP", &id);
-        Ok(Self { socket, request, sent_at: now })
+        Ok(Self {
+            socket,
+            request,
+            sent_at: now,
+        })
     }
 
     fn is_answered(&self) -> bool {

@@ -22,8 +22,7 @@ const IS_MISSING: u8 = 71;
 const IS_FOLDER: u8 = 72;
 const IS_SPECIAL: u8 = 73;
 const CHECK_SOURCE: &str = r#"[ -e "$2" ] || exit 71; [ -f "$2" ] || [ -d "$2" ] || exit 73"#;
-const CHECK_TARGET: &str =
-    r#"[ -d "$(dirname "$2")" ] || exit 71; [ ! -e "$2" ] || [ -f "$2" ] || [ -d "$2" ] || exit 73"#;
+const CHECK_TARGET: &str = r#"[ -d "$(dirname "$2")" ] || exit 71; [ ! -e "$2" ] || [ -f "$2" ] || [ -d "$2" ] || exit 73"#;
 const REFUSE_FOLDER: &str = r#"[ ! -d "$2" ] || exit 72"#;
 /// The script that packs a download. GNU tar exits with 1 if a file changed while it was read.
 const PACK: &str = r#"top=$(readlink -f "$2"); cd "$(dirname "$top")"
@@ -52,9 +51,17 @@ impl<'a> Copy<'a> {
         getrandom::fill(&mut random)
             .map_err(|error| failed(format!("cannot make a random name: {error}")))?;
         let folder = format!("/var/tmp/palisade-cp-{}", HEXLOWER.encode(&random));
-        let copy = Self { agent: Agent::find(server_dir)?, session, folder, path: &file.path };
+        let copy = Self {
+            agent: Agent::find(server_dir)?,
+            session,
+            folder,
+            path: &file.path,
+        };
         let refusal = if file.is_archive { ":" } else { REFUSE_FOLDER };
-        copy.script(&format!("{check}; {refusal}; mkdir -p /var/tmp; mkdir -m 700 \"$1\"")).map(|()| copy)
+        copy.script(&format!(
+            "{check}; {refusal}; mkdir -p /var/tmp; mkdir -m 700 \"$1\""
+        ))
+        .map(|()| copy)
     }
 
     fn data_file(&self) -> String {
@@ -63,13 +70,24 @@ impl<'a> Copy<'a> {
 
     /// Runs a script with the copy's folder as `$1`, and the user's path as `$2`.
     fn script(&self, text: &str) -> Result<(), Problem> {
-        let words = ["sh", "-ec", &format!("umask 022; {text}"), "sh", &self.folder, self.path];
+        let words = [
+            "sh",
+            "-ec",
+            &format!("umask 022; {text}"),
+            "sh",
+            &self.folder,
+            self.path,
+        ];
         let exit = run(&self.agent, &words, &[], self.session)?;
         let path = quoted(Path::new(self.path).display());
         match exit.code {
             0 => Ok(()),
-            IS_MISSING => Err(missing(format!("the server has no file or folder for {path}"))),
-            IS_FOLDER => Err(invalid(format!("{path} is a folder; name a file, or use an archive"))),
+            IS_MISSING => Err(missing(format!(
+                "the server has no file or folder for {path}"
+            ))),
+            IS_FOLDER => Err(invalid(format!(
+                "{path} is a folder; name a file, or use an archive"
+            ))),
             IS_SPECIAL => Err(invalid(format!(
                 "{path} is a device, a pipe or a socket; only files and folders are copied"
             ))),
@@ -87,15 +105,23 @@ impl<'a> Copy<'a> {
         mode: &str,
         work: impl FnOnce(&Value) -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        let handle = self.agent.execute("guest-file-open", json!({"path": path, "mode": mode}))?;
-        work(&handle).and(self.agent.execute("guest-file-close", json!({"handle": handle})).map(drop))
+        let handle = self
+            .agent
+            .execute("guest-file-open", json!({"path": path, "mode": mode}))?;
+        work(&handle).and(
+            self.agent
+                .execute("guest-file-close", json!({"handle": handle}))
+                .map(drop),
+        )
     }
 }
 
 impl Drop for Copy<'_> {
     fn drop(&mut self) {
-        let _the_guest_has_gone =
-            self.agent.execute("guest-exec", json!({"path": "rm", "arg": ["-rf", self.folder]}));
+        let _the_guest_has_gone = self.agent.execute(
+            "guest-exec",
+            json!({"path": "rm", "arg": ["-rf", self.folder]}),
+        );
     }
 }
 
@@ -106,12 +132,18 @@ pub(in crate::service) fn download(
 ) -> Result<(), Problem> {
     let copy = Copy::begin(server_dir, file, CHECK_SOURCE, session)?;
     session.accept()?;
-    let path =
-        if file.is_archive { copy.script(PACK).map(|()| copy.data_file())? } else { file.path.clone() };
+    let path = if file.is_archive {
+        copy.script(PACK).map(|()| copy.data_file())?
+    } else {
+        file.path.clone()
+    };
     copy.with_file(&path, "rb", |handle| {
         loop {
             let part = decoded(
-                &copy.agent.execute("guest-file-read", json!({"handle": handle, "count": PART_BYTES}))?,
+                &copy.agent.execute(
+                    "guest-file-read",
+                    json!({"handle": handle, "count": PART_BYTES}),
+                )?,
                 "buf-b64",
             )?;
             if part.is_empty() {
@@ -133,14 +165,22 @@ pub(in crate::service) fn upload(
     copy.with_file(&copy.data_file(), "wb", |handle| {
         loop {
             let mut part = Vec::new();
-            if (&mut input).take(PART_BYTES).read_to_end(&mut part).failed_to("receive the file")? == 0 {
+            if (&mut input)
+                .take(PART_BYTES)
+                .read_to_end(&mut part)
+                .failed_to("receive the file")?
+                == 0
+            {
                 return Ok(());
             }
-            let written = copy
-                .agent
-                .execute("guest-file-write", json!({"handle": handle, "buf-b64": BASE64.encode(&part)}))?;
+            let written = copy.agent.execute(
+                "guest-file-write",
+                json!({"handle": handle, "buf-b64": BASE64.encode(&part)}),
+            )?;
             if written.get("count") != Some(&json!(part.len())) {
-                return Err(failed("the machine has written only a part; make room in its /var/tmp"));
+                return Err(failed(
+                    "the machine has written only a part; make room in its /var/tmp",
+                ));
             }
         }
     })?;

@@ -22,15 +22,25 @@ pub(super) fn is_temporary(point: RecoveryPointId) -> bool {
 }
 
 impl Service {
-    pub(super) fn export(&self, pool: &str, manifest: &Manifest, session: &Session) -> Result<(), Problem> {
+    pub(super) fn export(
+        &self,
+        pool: &str,
+        manifest: &Manifest,
+        session: &Session,
+    ) -> Result<(), Problem> {
         if self.pools.get(pool)?.kind().engine() != manifest.engine {
-            return Err(invalid(format!("the pool {} keeps volumes of the other engine", quoted(pool))));
+            return Err(invalid(format!(
+                "the pool {} keeps volumes of the other engine",
+                quoted(pool)
+            )));
         }
         if let Some(point) = manifest.point {
             return self.send_snapshot(pool, point, manifest, session);
         }
         let (point, _removal) = self.temporary_point(pool, manifest.id)?;
-        session.cancelling(|context| self.take_temporary_snapshot(pool, manifest.id, point, context))?;
+        session.cancelling(|context| {
+            self.take_temporary_snapshot(pool, manifest.id, point, context)
+        })?;
         self.send_snapshot(pool, point, manifest, session)
     }
 
@@ -48,11 +58,23 @@ impl Service {
     }
 
     /// The id for a temporary snapshot, and a guard that removes that snapshot.
-    fn temporary_point(&self, pool: &str, server: ServerId) -> Result<(RecoveryPointId, Removal<'_>), Problem> {
+    fn temporary_point(
+        &self,
+        pool: &str,
+        server: ServerId,
+    ) -> Result<(RecoveryPointId, Removal<'_>), Problem> {
         let mut id = [TEMPORARY_PREFIX; 2];
-        getrandom::fill(&mut id[1]).map_err(|error| failed(format!("cannot make a random id: {error}")))?;
+        getrandom::fill(&mut id[1])
+            .map_err(|error| failed(format!("cannot make a random id: {error}")))?;
         let point = RecoveryPointId::new(id.as_flattened().try_into().unwrap_or_default());
-        Ok((point, self.note_leftover(Leftover { pool: pool.to_owned(), server, point: Some(point) })?))
+        Ok((
+            point,
+            self.note_leftover(Leftover {
+                pool: pool.to_owned(),
+                server,
+                point: Some(point),
+            })?,
+        ))
     }
 
     /// Takes a snapshot with the same hook and pause as any other. It only reads the volume, so it
@@ -68,7 +90,8 @@ impl Service {
         let server_dir = self.server_dirs.of(server);
         let _lock = self.locks.take(server, LockKind::Volume, context)?;
         self.finish_interrupted_work(&server_dir);
-        let take = || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
+        let take =
+            || engine(store.kind().engine()).snapshot(&server_dir, store.as_ref(), point, context);
         self.with_snapshot_hook(&server_dir, context, take)
     }
 
@@ -87,15 +110,16 @@ impl Service {
                     return self.send_archive(folder, manifest, session);
                 }
                 let copy = session.cancelling(|context| {
-                    let copy =
-                        self.temporary_draft(pool, None, |store, id| store.draft(id, None, context))?;
+                    let copy = self
+                        .temporary_draft(pool, None, |store, id| store.draft(id, None, context))?;
                     flatten(folder, copy.path(), context).map(|()| copy)
                 })?;
                 self.send_archive(copy.path(), manifest, session)
             }),
             // The draft shares the snapshot's data, and stays intact if the snapshot is deleted.
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Rbd => {
-                let copy = session.cancelling(|context| self.open_snapshot(pool, (server, point), context))?;
+                let copy = session
+                    .cancelling(|context| self.open_snapshot(pool, (server, point), context))?;
                 self.send_archive(copy.path(), manifest, session)
             }
         }

@@ -66,20 +66,34 @@ enum State {
 impl Imports {
     fn open(&self, epoch_token: EpochToken) -> Result<(), Problem> {
         let mut imports = held(&self.0);
-        if imports.iter().any(|import| import.epoch_token == epoch_token && matches!(import.state, State::Open)) {
-            return Err(invalid(format!("another upload for {} is under way", epoch_token.server)));
+        if imports
+            .iter()
+            .any(|import| import.epoch_token == epoch_token && matches!(import.state, State::Open))
+        {
+            return Err(invalid(format!(
+                "another upload for {} is under way",
+                epoch_token.server
+            )));
         }
         let mut ended = 0;
         imports.retain(|import| {
             ended += usize::from(matches!(import.state, State::Ended(_)));
-            import.epoch_token != epoch_token && (matches!(import.state, State::Open) || ended < MAX_ENDED_IMPORTS)
+            import.epoch_token != epoch_token
+                && (matches!(import.state, State::Open) || ended < MAX_ENDED_IMPORTS)
         });
-        imports.push_front(Import { epoch_token, state: State::Open, awaited_at: None });
+        imports.push_front(Import {
+            epoch_token,
+            state: State::Open,
+            awaited_at: None,
+        });
         Ok(())
     }
 
     fn with<T>(&self, epoch_token: EpochToken, visit: impl FnOnce(&mut Import) -> T) -> Option<T> {
-        held(&self.0).iter_mut().find(|import| import.epoch_token == epoch_token).map(visit)
+        held(&self.0)
+            .iter_mut()
+            .find(|import| import.epoch_token == epoch_token)
+            .map(visit)
     }
 }
 
@@ -87,7 +101,8 @@ impl Service {
     /// Imports an archive. `disk_bytes` is the maximum size that the server may have.
     pub(super) fn import(
         &self,
-        pool: &str, disk_bytes: Option<u64>,
+        pool: &str,
+        disk_bytes: Option<u64>,
         epoch_token: EpochToken,
         sent: ArchiveContents,
         session: &Session,
@@ -95,7 +110,10 @@ impl Service {
         self.imports.open(epoch_token)?;
         let result = self.while_wanted(epoch_token, session, |context| {
             let result = self.receive_volume(pool, disk_bytes, epoch_token, sent, session, context);
-            if result.as_ref().is_err_and(|problem| problem.code == ProblemCode::NoSpace) {
+            if result
+                .as_ref()
+                .is_err_and(|problem| problem.code == ProblemCode::NoSpace)
+            {
                 // Free space for the user's next attempt, since an upload cannot be retried from
                 // here.
                 self.evict_cached_images(pool, 0);
@@ -103,11 +121,17 @@ impl Service {
             }
             result
         });
-        self.imports.with(epoch_token, |import| import.state = State::Ended(result.clone()));
+        self.imports.with(epoch_token, |import| {
+            import.state = State::Ended(result.clone())
+        });
         result
     }
 
-    pub(super) fn await_import(&self, epoch_token: EpochToken, context: &CallContext) -> Result<(), Problem> {
+    pub(super) fn await_import(
+        &self,
+        epoch_token: EpochToken,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let began = Instant::now();
         let mut has_polled = false;
         loop {
@@ -117,16 +141,25 @@ impl Service {
             });
             match state {
                 Some(State::Open) => {}
-                Some(State::Ended(_)) if self.has_volume_of(epoch_token) == Ok(true) => return Ok(()),
+                Some(State::Ended(_)) if self.has_volume_of(epoch_token) == Ok(true) => {
+                    return Ok(());
+                }
                 Some(State::Ended(result)) => {
-                    return result.and(Err(failed(format!("the imported volume of {} is gone", epoch_token.server))));
+                    return result.and(Err(failed(format!(
+                        "the imported volume of {} is gone",
+                        epoch_token.server
+                    ))));
                 }
                 // An earlier service may have made the volume.
-                None if !std::mem::replace(&mut has_polled, true) && self.has_volume_of(epoch_token)? => {
+                None if !std::mem::replace(&mut has_polled, true)
+                    && self.has_volume_of(epoch_token)? =>
+                {
                     return Ok(());
                 }
                 None if began.elapsed() >= OPENING_TIMEOUT => {
-                    return Err(failed("no archive has arrived for a minute; start the import again"));
+                    return Err(failed(
+                        "no archive has arrived for a minute; start the import again",
+                    ));
                 }
                 None => self.epochs.admit(epoch_token).map(drop)?,
             }
@@ -165,7 +198,9 @@ impl Service {
             None
         };
         thread::scope(|scope| {
-            let watcher = thread::Builder::new().spawn_scoped(scope, watch).failed_to("start a thread")?;
+            let watcher = thread::Builder::new()
+                .spawn_scoped(scope, watch)
+                .failed_to("start a thread")?;
             let result = work(context);
             drop(done);
             result.map_err(|problem| watcher.join().ok().flatten().unwrap_or(problem))
@@ -176,7 +211,10 @@ impl Service {
         if session.is_cut() {
             return Err(failed("the upload was interrupted; start the import again"));
         }
-        let awaited_at = self.imports.with(epoch_token, |import| import.awaited_at).flatten();
+        let awaited_at = self
+            .imports
+            .with(epoch_token, |import| import.awaited_at)
+            .flatten();
         if awaited_at.is_some_and(|time| time.elapsed() >= ABANDON_DELAY) {
             return Err(failed("the import's task was cancelled"));
         }
@@ -185,8 +223,10 @@ impl Service {
 
     fn receive_volume(
         &self,
-        pool: &str, disk_bytes: Option<u64>,
-        epoch_token: EpochToken, sent: ArchiveContents,
+        pool: &str,
+        disk_bytes: Option<u64>,
+        epoch_token: EpochToken,
+        sent: ArchiveContents,
         session: &Session,
         context: &CallContext,
     ) -> Result<(), Problem> {
@@ -194,11 +234,18 @@ impl Service {
         let store = self.pools.get(pool)?;
         let _lock = self.lock(epoch_token, LockKind::Volume, context)?;
         if let Some((_, folder)) = self.find_volume(server)? {
-            return Err(invalid(format!("{server} has a volume here already, in {}", folder.display())));
+            return Err(invalid(format!(
+                "{server} has a volume here already, in {}",
+                folder.display()
+            )));
         }
         session.accept()?;
-        let archive = (sent == ArchiveContents::Export).then(|| Incoming::begin(session.input())).transpose()?;
-        let needed = archive.as_ref().map_or(EngineKind::Lxc, |archive| archive.manifest.engine);
+        let archive = (sent == ArchiveContents::Export)
+            .then(|| Incoming::begin(session.input()))
+            .transpose()?;
+        let needed = archive
+            .as_ref()
+            .map_or(EngineKind::Lxc, |archive| archive.manifest.engine);
         if needed != store.kind().engine() {
             let (guest, kinds) = match needed {
                 EngineKind::Lxc => ("a container", "btrfs or ZFS"),
@@ -210,9 +257,15 @@ impl Service {
             )));
         }
         self.epochs.record_volume(epoch_token, Some(pool))?;
-        let _removal = self.note_leftover(Leftover { pool: pool.to_owned(), server, point: None })?;
+        let _removal = self.note_leftover(Leftover {
+            pool: pool.to_owned(),
+            server,
+            point: None,
+        })?;
         let draft = store.draft(server, None, context)?;
-        let original = archive.as_ref().map_or(server, |archive| archive.manifest.id);
+        let original = archive
+            .as_ref()
+            .map_or(server, |archive| archive.manifest.id);
         if let Some(archive) = archive {
             archive.unpack(&draft, disk_bytes, context)?;
         } else {
@@ -226,7 +279,10 @@ impl Service {
         }
         // As after a restore, the engine checks the files, and the guest keeps its identity.
         let source = VolumeSource {
-            contents: &Contents::Point { of: original, point: RecoveryPointId::default() },
+            contents: &Contents::Point {
+                of: original,
+                point: RecoveryPointId::default(),
+            },
             password: None,
             setup: &GuestSetup::default(),
             reader: self.user,

@@ -34,21 +34,39 @@ impl Service {
     pub(super) fn note_leftover(&self, leftover: Leftover) -> Result<Removal<'_>, Problem> {
         let folder = self.server_dirs.directory.join(RECORDS_FOLDER);
         fs::create_dir_all(&folder).failed_to("make the folder for the records of archives")?;
-        let record = folder.join(format!("{}-{}.json", leftover.server, leftover.point.unwrap_or_default()));
-        records::write(&record, &leftover).map(|()| Removal { service: self, record })
+        let record = folder.join(format!(
+            "{}-{}.json",
+            leftover.server,
+            leftover.point.unwrap_or_default()
+        ));
+        records::write(&record, &leftover).map(|()| Removal {
+            service: self,
+            record,
+        })
     }
 
     /// Removes what a killed service has left. Call it before any request is served.
     pub(in crate::service) fn remove_archive_leftovers(&self) {
-        for entry in fs::read_dir(self.server_dirs.directory.join(RECORDS_FOLDER)).into_iter().flatten().flatten()
+        for entry in fs::read_dir(self.server_dirs.directory.join(RECORDS_FOLDER))
+            .into_iter()
+            .flatten()
+            .flatten()
         {
-            drop(Removal { service: self, record: entry.path() });
+            drop(Removal {
+                service: self,
+                record: entry.path(),
+            });
         }
     }
 
     fn remove_leftover(&self, record: &Path) -> Result<(), Problem> {
         // If the service was killed while it wrote the record, nothing was made.
-        if let Ok(Some(Leftover { pool, server, point })) = records::read(record) {
+        if let Ok(Some(Leftover {
+            pool,
+            server,
+            point,
+        })) = records::read(record)
+        {
             // Fail if the pool is no longer mounted, since the leftover would then seem to be gone.
             self.free_bytes(&pool)?;
             let store = self.pools.get(&pool)?;

@@ -30,7 +30,9 @@ impl Service {
         let epoch = self.epochs.epoch(server)?;
         let server_dir = self.server_dirs.of(server);
         let require_stopped = || match guest(&server_dir) {
-            Some(_) => Err(invalid("the server runs, so its files cannot be replaced; stop it first")),
+            Some(_) => Err(invalid(
+                "the server runs, so its files cannot be replaced; stop it first",
+            )),
             None => Ok(()),
         };
         let arrival = session.cancelling(|context| {
@@ -38,17 +40,26 @@ impl Service {
             // The lock keeps snapshots from seeing a half-applied pass.
             let _volume = self.locks.take(server, LockKind::Volume, context)?;
             let (pool, volume) = require_stopped().and_then(|()| self.container_volume(server))?;
-            let incoming = Incoming { input: session.input(), has_changes, disk_bytes, reader: self.user };
+            let incoming = Incoming {
+                input: session.input(),
+                has_changes,
+                disk_bytes,
+                reader: self.user,
+            };
             let staged = incoming.stage(&volume, context)?;
             staged.check_identity(&volume)?;
             let _power = self.locks.take(server, LockKind::Power, context)?;
             require_stopped()?;
             if self.epochs.epoch(server)? != epoch {
-                return Err(failed("the server was moved or rolled back during the pass; try again"));
+                return Err(failed(
+                    "the server was moved or rolled back during the pass; try again",
+                ));
             }
             let arrival = staged.apply(&volume)?;
             let synced = File::open(&volume).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
-            synced.failed_to(format_args!("write to the pool {pool}")).map(|()| arrival)
+            synced
+                .failed_to(format_args!("write to the pool {pool}"))
+                .map(|()| arrival)
         })?;
         send_arrival(&arrival, session)
     }
@@ -56,5 +67,7 @@ impl Service {
 
 pub(super) fn send_arrival(arrival: &ImportResult, session: &Session) -> Result<(), Problem> {
     let json = serde_json::to_vec(arrival).failed_to("list the changes")?;
-    session.send(Frame::Data(json)).failed_to("send the list of changes")
+    session
+        .send(Frame::Data(json))
+        .failed_to("send the list of changes")
 }

@@ -23,9 +23,15 @@ const MAX_HOST_NAME_CHARACTERS: usize = 64;
 const MAX_READERS: usize = 16;
 
 impl Service {
-    pub(super) fn stored_servers(&self, pool: &str, context: &CallContext) -> Result<Vec<StoredServer>, Problem> {
+    pub(super) fn stored_servers(
+        &self,
+        pool: &str,
+        context: &CallContext,
+    ) -> Result<Vec<StoredServer>, Problem> {
         if let Some((shared, server)) = parts_of(pool) {
-            return self.stored_server_in_image(&*self.pools.shared(shared)?, server).map(Vec::from_iter);
+            return self
+                .stored_server_in_image(&*self.pools.shared(shared)?, server)
+                .map(Vec::from_iter);
         }
         if let Ok(shared) = self.pools.shared(pool) {
             return self.stored_servers_in_ceph(&shared, context);
@@ -38,10 +44,12 @@ impl Service {
             let stored_server = self.stored_server(store.as_ref(), server)?;
             count += stored_server.copies.len();
             if count > MAX_COPIES {
-                return Err(invalid(format!("the pool has more than {MAX_COPIES} volumes and snapshots")));
+                return Err(invalid(format!(
+                    "the pool has more than {MAX_COPIES} volumes and snapshots"
+                )));
             }
             if !stored_server.copies.is_empty() {
-            stored_servers.push(stored_server);
+                stored_servers.push(stored_server);
             }
         }
         Ok(stored_servers)
@@ -49,40 +57,74 @@ impl Service {
 
     /// Lists the servers in a Ceph pool. An unreadable image, such as a half-made one, does not
     /// hide the others.
-    fn stored_servers_in_ceph(&self, pool: &SharedPool, context: &CallContext) -> Result<Vec<StoredServer>, Problem> {
+    fn stored_servers_in_ceph(
+        &self,
+        pool: &SharedPool,
+        context: &CallContext,
+    ) -> Result<Vec<StoredServer>, Problem> {
         let all = pool.foreign_servers()?;
         let read = |server: &ServerId| {
             let warn = |problem: &Problem| tracing::warn!("vps" = %server, "cannot read an image: {problem}");
-            context.check().and_then(|()| self.stored_server_in_image(pool, *server)).inspect_err(warn).ok()?
+            context
+                .check()
+                .and_then(|()| self.stored_server_in_image(pool, *server))
+                .inspect_err(warn)
+                .ok()?
         };
         let found = std::thread::scope(|scope| {
             let parts = all.chunks(all.len().div_ceil(MAX_READERS).max(1));
-            let readers = parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().filter_map(read))));
-            Vec::from_iter(readers).into_iter().flat_map(|handle| handle.join().unwrap_or_default()).collect()
+            let readers =
+                parts.map(|part| scope.spawn(|| Vec::from_iter(part.iter().filter_map(read))));
+            Vec::from_iter(readers)
+                .into_iter()
+                .flat_map(|handle| handle.join().unwrap_or_default())
+                .collect()
         });
         context.check().map(|()| found)
     }
 
     /// Describes a server's Ceph image. An image without a volume is left out, since the snapshots
     /// in an image belong wherever its server is.
-    fn stored_server_in_image(&self, pool: &SharedPool, server: ServerId) -> Result<Option<StoredServer>, Problem> {
+    fn stored_server_in_image(
+        &self,
+        pool: &SharedPool,
+        server: ServerId,
+    ) -> Result<Option<StoredServer>, Problem> {
         let found = pool.read_unused(server, |store, claimed| {
-            self.stored_server(store, server).map(|stored_server| StoredServer { epoch: stored_server.epoch.max(claimed.next()), ..stored_server })
+            self.stored_server(store, server)
+                .map(|stored_server| StoredServer {
+                    epoch: stored_server.epoch.max(claimed.next()),
+                    ..stored_server
+                })
         })?;
-        Ok(found.filter(|stored_server| stored_server.copies.iter().any(|copy| copy.point.is_none())))
+        Ok(found
+            .filter(|stored_server| stored_server.copies.iter().any(|copy| copy.point.is_none())))
     }
 
-    fn stored_server(&self, store: &dyn VolumeStore, server: ServerId) -> Result<StoredServer, Problem> {
+    fn stored_server(
+        &self,
+        store: &dyn VolumeStore,
+        server: ServerId,
+    ) -> Result<StoredServer, Problem> {
         let home = store.home();
         let engine = store.kind().engine();
         let mut copies = Vec::new();
         // The snapshot of an image has the id of its volume.
-        let points = store.snapshots(server)?.into_iter().map(|snapshot| snapshot.point);
+        let points = store
+            .snapshots(server)?
+            .into_iter()
+            .map(|snapshot| snapshot.point);
         for point in points.filter(|point| !is_temporary(*point) && point.get() != server.get()) {
             let manifest = manifests::read(&home, server, Some(point));
-            let made_at =
-                manifest.as_ref().map_or_else(|| store.made_at(server, point), |manifest| Ok(manifest.taken_at))?;
-            copies.push(StoredCopy { point: Some(point), made_at, manifest });
+            let made_at = manifest.as_ref().map_or_else(
+                || store.made_at(server, point),
+                |manifest| Ok(manifest.taken_at),
+            )?;
+            copies.push(StoredCopy {
+                point: Some(point),
+                made_at,
+                manifest,
+            });
         }
         let newest = copies.last().and_then(|copy| copy.point);
         let volume = store.volume(server)?;
@@ -104,13 +146,32 @@ impl Service {
                 (None, None) => {}
             }
         }
-        let epoch =
-            Epoch::new(self.epochs.epoch(server)?.get().saturating_add(self.epochs.is_wiped(server).into()));
-        Ok(StoredServer { server, engine, epoch, copies, host_name: name.into_inner() })
+        let epoch = Epoch::new(
+            self.epochs
+                .epoch(server)?
+                .get()
+                .saturating_add(self.epochs.is_wiped(server).into()),
+        );
+        Ok(StoredServer {
+            server,
+            engine,
+            epoch,
+            copies,
+            host_name: name.into_inner(),
+        })
     }
 }
 
 fn host_name(volume: &Path) -> Option<String> {
-    let (text, _) = Root::open(&volume.join(ROOTFS)).ok()?.read_text(HOST_NAME_FILE).ok()??;
-    Some(text.lines().next()?.chars().take(MAX_HOST_NAME_CHARACTERS).collect())
+    let (text, _) = Root::open(&volume.join(ROOTFS))
+        .ok()?
+        .read_text(HOST_NAME_FILE)
+        .ok()??;
+    Some(
+        text.lines()
+            .next()?
+            .chars()
+            .take(MAX_HOST_NAME_CHARACTERS)
+            .collect(),
+    )
 }

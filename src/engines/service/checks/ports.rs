@@ -3,7 +3,9 @@
 use std::ops::RangeInclusive;
 
 use engine_protocol::{Guard, Inbound, Isolation, RunConfig};
-use log_format::event::{AllowedAddresses, InboundPorts, ReachRule, PortRange, Problem, ServerOption};
+use log_format::event::{
+    AllowedAddresses, InboundPorts, PortRange, Problem, ReachRule, ServerOption,
+};
 
 use crate::problem::invalid;
 
@@ -12,8 +14,14 @@ const VLANS: RangeInclusive<u16> = 1..=4_094;
 const MAX_ENTRIES: usize = 16_384;
 
 pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
-    if let Some(vlan) = definition.addresses().filter_map(|config| config.vlan).find(|vlan| !VLANS.contains(vlan)) {
-        return Err(invalid(format!("'{vlan}' is not a VLAN; use a number from 1 to 4094")));
+    if let Some(vlan) = definition
+        .addresses()
+        .filter_map(|config| config.vlan)
+        .find(|vlan| !VLANS.contains(vlan))
+    {
+        return Err(invalid(format!(
+            "'{vlan}' is not a VLAN; use a number from 1 to 4094"
+        )));
     }
     let mut pairs = definition.addresses().zip(definition.addresses().skip(1));
     if pairs.any(|(one, next)| one.number == next.number && one.vlan != next.vlan) {
@@ -22,7 +30,10 @@ pub(super) fn check_definition(definition: &RunConfig) -> Result<(), Problem> {
     if ServerOption::allowed_addresses(&definition.options)
         .is_some_and(|list| list.0.len() > AllowedAddresses::MAX)
     {
-        return Err(invalid(format!("a server has at most {} allowed addresses", AllowedAddresses::MAX)));
+        return Err(invalid(format!(
+            "a server has at most {} allowed addresses",
+            AllowedAddresses::MAX
+        )));
     }
     ServerOption::ports(&definition.options).map_or(Ok(()), check_rules)
 }
@@ -41,41 +52,91 @@ fn check_rules(ports: &InboundPorts) -> Result<(), Problem> {
 
 fn check_ranges<'a>(mut ranges: impl Iterator<Item = &'a PortRange>) -> Result<(), Problem> {
     match ranges.find(|range| range.last < range.first) {
-        Some(range) => Err(invalid(format!("'{range}' is not a range of ports, such as 8080-8089"))),
+        Some(range) => Err(invalid(format!(
+            "'{range}' is not a range of ports, such as 8080-8089"
+        ))),
         None => Ok(()),
     }
 }
 
 fn check_inbound(inbound: &Inbound) -> Result<(), Problem> {
-    let phones: usize = inbound.servers.iter().map(|server| server.phones.len()).sum();
+    let phones: usize = inbound
+        .servers
+        .iter()
+        .map(|server| server.phones.len())
+        .sum();
     if phones > Inbound::MAX_PHONES {
-        return Err(invalid(format!("the servers of a host admit at most {} phones", Inbound::MAX_PHONES)));
+        return Err(invalid(format!(
+            "the servers of a host admit at most {} phones",
+            Inbound::MAX_PHONES
+        )));
     }
-    check_ranges(inbound.servers.iter().flat_map(|server| &server.sip_ports).chain(&inbound.sip_ports))
+    check_ranges(
+        inbound
+            .servers
+            .iter()
+            .flat_map(|server| &server.sip_ports)
+            .chain(&inbound.sip_ports),
+    )
 }
 
 pub(super) fn check_isolation(isolation: &Isolation) -> Result<(), Problem> {
-    let Isolation { hosts, peer_ports, console_ports, private_networks, servers, unplugged, inbound } =
-        isolation;
+    let Isolation {
+        hosts,
+        peer_ports,
+        console_ports,
+        private_networks,
+        servers,
+        unplugged,
+        inbound,
+    } = isolation;
     check_inbound(inbound)?;
-    let open = servers.iter().filter_map(|reach| reach.networks.as_ref()).map(Vec::len);
-    let lengths = [hosts.len(), peer_ports.len(), console_ports.len(), private_networks.len(), servers.len()];
-    if open.chain(lengths).chain([unplugged.len()]).any(|length| length > MAX_ENTRIES) {
+    let open = servers
+        .iter()
+        .filter_map(|reach| reach.networks.as_ref())
+        .map(Vec::len);
+    let lengths = [
+        hosts.len(),
+        peer_ports.len(),
+        console_ports.len(),
+        private_networks.len(),
+        servers.len(),
+    ];
+    if open
+        .chain(lengths)
+        .chain([unplugged.len()])
+        .any(|length| length > MAX_ENTRIES)
+    {
         return Err(invalid(format!(
             "a list of hosts, ports, networks or servers has more than {MAX_ENTRIES} entries"
         )));
     }
-    match private_networks.iter().find(|network| network.prefix_len() == 0) {
-        Some(all) => Err(invalid(format!("'{all}' is not a private network, such as 10.1.0.0/24"))),
+    match private_networks
+        .iter()
+        .find(|network| network.prefix_len() == 0)
+    {
+        Some(all) => Err(invalid(format!(
+            "'{all}' is not a private network, such as 10.1.0.0/24"
+        ))),
         None => Ok(()),
     }
 }
 
 pub(super) fn check_guard(guard: &Guard) -> Result<(), Problem> {
-    let lengths = [guard.hosts.len(), guard.networks.len(), guard.forwards.len(), guard.name_servers.len()];
-    let is_too_open = guard.networks.iter().any(|network| network.reaches.len() > ReachRule::MAX);
+    let lengths = [
+        guard.hosts.len(),
+        guard.networks.len(),
+        guard.forwards.len(),
+        guard.name_servers.len(),
+    ];
+    let is_too_open = guard
+        .networks
+        .iter()
+        .any(|network| network.reaches.len() > ReachRule::MAX);
     if is_too_open || lengths.into_iter().any(|length| length > MAX_ENTRIES) {
-        return Err(invalid("a list of hosts, networks, openings or forwards is too long"));
+        return Err(invalid(
+            "a list of hosts, networks, openings or forwards is too long",
+        ));
     }
     Ok(())
 }

@@ -8,11 +8,27 @@ use crate::problem::{invalid, quoted};
 
 /// Validates a routing. Its lists need no limits, since the length of a request bounds them.
 pub(super) fn check(routing: &Routing) -> Result<(), Problem> {
-    let Routing { host_name, networks, claims, hooks, forwarded, .. } = routing;
-    let mut bridges = networks.iter().map(|network| &network.bridge).chain(claims.iter().flat_map(|claim| &claim.bridge));
+    let Routing {
+        host_name,
+        networks,
+        claims,
+        hooks,
+        forwarded,
+        ..
+    } = routing;
+    let mut bridges = networks
+        .iter()
+        .map(|network| &network.bridge)
+        .chain(claims.iter().flat_map(|claim| &claim.bridge));
     let odd = (bridges.find(|name| !is_valid_name(name, MAX_INTERFACE_NAME, "-_.")))
-        .or(hooks.iter().chain(claims.iter().flat_map(|claim| &claim.hook)).find(|name| !is_hook_name(name)))
-        .or(claims.iter().map(|claim| &claim.server_name).find(|name| !is_valid_name(name, MAX_HOST_NAME, "-")))
+        .or(hooks
+            .iter()
+            .chain(claims.iter().flat_map(|claim| &claim.hook))
+            .find(|name| !is_hook_name(name)))
+        .or(claims
+            .iter()
+            .map(|claim| &claim.server_name)
+            .find(|name| !is_valid_name(name, MAX_HOST_NAME, "-")))
         .or(Some(host_name).filter(|name| name.contains(char::is_control)));
     if let Some(name) = odd {
         return Err(invalid(format!(
@@ -20,9 +36,13 @@ pub(super) fn check(routing: &Routing) -> Result<(), Problem> {
             quoted(name)
         )));
     }
-    let mut addresses = forwarded.iter().flat_map(|server| [server.address, server.outside.address]);
+    let mut addresses = forwarded
+        .iter()
+        .flat_map(|server| [server.address, server.outside.address]);
     match addresses.find(|address| !address.is_ipv4() || address.is_loopback()) {
-        Some(odd) => Err(invalid(format!("'{odd}' is no address for a forward, such as 203.0.113.7"))),
+        Some(odd) => Err(invalid(format!(
+            "'{odd}' is no address for a forward, such as 203.0.113.7"
+        ))),
         None => Ok(()),
     }
 }

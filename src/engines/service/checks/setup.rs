@@ -15,32 +15,51 @@ const MAX_VARIABLES: usize = 1_024;
 const LENGTH_BYTES: usize = 4;
 
 pub(super) fn check(setup: &GuestSetup) -> Result<(), Problem> {
-    for (count, most, what) in
-        [(setup.ssh_keys.len(), MAX_KEYS, "SSH keys"), (setup.environment.len(), MAX_VARIABLES, "variables")]
-    {
+    for (count, most, what) in [
+        (setup.ssh_keys.len(), MAX_KEYS, "SSH keys"),
+        (setup.environment.len(), MAX_VARIABLES, "variables"),
+    ] {
         if count > most {
-            return Err(invalid(format!("a new server gets at most {most} {what}, not {count}")));
+            return Err(invalid(format!(
+                "a new server gets at most {most} {what}, not {count}"
+            )));
         }
     }
     setup.ssh_keys.iter().try_for_each(|key| check_key(key))?;
-    setup.environment.iter().try_for_each(|variable| check_variable(variable))
+    setup
+        .environment
+        .iter()
+        .try_for_each(|variable| check_variable(variable))
 }
 
 fn check_key(line: &str) -> Result<(), Problem> {
     if line.contains("PRIVATE KEY") {
-        return Err(invalid("this SSH key is a private one; give the public key, such as id_ed25519.pub"));
+        return Err(invalid(
+            "this SSH key is a private one; give the public key, such as id_ed25519.pub",
+        ));
     }
     // Options may come first. A key is an algorithm's name, then Base64 data that begin with that
     // name.
     let is_key = |(algorithm, data): (&str, &str)| {
         let bytes = BASE64.decode(data.as_bytes()).unwrap_or_default();
-        bytes.get(LENGTH_BYTES..).is_some_and(|rest| rest.starts_with(algorithm.as_bytes()))
+        bytes
+            .get(LENGTH_BYTES..)
+            .is_some_and(|rest| rest.starts_with(algorithm.as_bytes()))
     };
-    let is_line = line.len() <= MAX_KEY_BYTES && !line.contains(|one: char| one.is_control() && one != '\t');
-    if is_line && line.split_whitespace().zip(line.split_whitespace().skip(1)).any(is_key) {
+    let is_line =
+        line.len() <= MAX_KEY_BYTES && !line.contains(|one: char| one.is_control() && one != '\t');
+    if is_line
+        && line
+            .split_whitespace()
+            .zip(line.split_whitespace().skip(1))
+            .any(is_key)
+    {
         return Ok(());
     }
-    Err(invalid(format!("{} is not a public SSH key; give one line like ssh-ed25519 AAAAC3…", quoted(line))))
+    Err(invalid(format!(
+        "{} is not a public SSH key; give one line like ssh-ed25519 AAAAC3…",
+        quoted(line)
+    )))
 }
 
 fn check_variable(variable: &str) -> Result<(), Problem> {
@@ -49,7 +68,10 @@ fn check_variable(variable: &str) -> Result<(), Problem> {
             if !name.is_empty() && !name.contains(|one: char| one.is_control() || one == ' ') =>
         {
             if value.contains(['\n', '\r', '\0']) {
-                return Err(invalid(format!("the value of the variable {} must be one line", quoted(name))));
+                return Err(invalid(format!(
+                    "the value of the variable {} must be one line",
+                    quoted(name)
+                )));
             }
             Ok(())
         }

@@ -47,7 +47,15 @@ pub(super) fn to_terminal(session: &Session, master: &File, is_over: &AtomicBool
 }
 
 pub(super) fn resize(master: &File, size: TerminalSize) -> io::Result<()> {
-    Ok(tcsetwinsize(master, Winsize { ws_row: size.rows, ws_col: size.columns, ws_xpixel: 0, ws_ypixel: 0 })?)
+    Ok(tcsetwinsize(
+        master,
+        Winsize {
+            ws_row: size.rows,
+            ws_col: size.columns,
+            ws_xpixel: 0,
+            ws_ypixel: 0,
+        },
+    )?)
 }
 
 /// Writes to a non-blocking descriptor. The bytes are dropped if the command has closed it.
@@ -57,7 +65,8 @@ fn write(mut target: &File, mut bytes: &[u8], is_over: &AtomicBool) {
             Ok(count) => bytes = bytes.get(count..).unwrap_or_default(),
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 let limit = Timespec::try_from(CUT_CHECK_INTERVAL).ok();
-                let _ready_or_late = poll(&mut [PollFd::new(target, PollFlags::OUT)], limit.as_ref());
+                let _ready_or_late =
+                    poll(&mut [PollFd::new(target, PollFlags::OUT)], limit.as_ref());
             }
             Err(_) => return,
         }

@@ -27,11 +27,18 @@ pub(super) fn from_pipes(
     [output, errors]: &[File; 2],
     session: &Session,
 ) -> io::Result<()> {
-    let mut pipes = [(Some(output), Frame::Data as fn(Vec<u8>) -> Frame), (Some(errors), Frame::Errors)];
+    let mut pipes = [
+        (Some(output), Frame::Data as fn(Vec<u8>) -> Frame),
+        (Some(errors), Frame::Errors),
+    ];
     ioctl_fionbio(output, true).and(ioctl_fionbio(errors, true))?;
     loop {
         let [output, errors] = pipes.map(|(pipe, _)| pipe.map(File::as_fd));
-        let [has_ended, ..] = wait(session, [Some(command.exit_descriptor()), output, errors], None)?;
+        let [has_ended, ..] = wait(
+            session,
+            [Some(command.exit_descriptor()), output, errors],
+            None,
+        )?;
         for (open, frame) in &mut pipes {
             let Some(pipe) = *open else { continue };
             if has_ended {
@@ -51,7 +58,11 @@ pub(super) fn from_pipes(
 /// Waits until `lxc-attach` has started the command, and returns a descriptor that is readable once
 /// the command has ended. Returns `None` if `lxc-attach` has ended, or the connection is cut.
 pub(super) fn wait_for_start(command: &Attached, session: &Session) -> Option<OwnedFd> {
-    while let Ok([false]) = wait(session, [Some(command.exit_descriptor())], Some(START_CHECK_INTERVAL)) {
+    while let Ok([false]) = wait(
+        session,
+        [Some(command.exit_descriptor())],
+        Some(START_CHECK_INTERVAL),
+    ) {
         if let Some(notice) = command.command_exit_descriptor() {
             return Some(notice);
         }
@@ -72,23 +83,35 @@ pub(super) fn from_terminal(
     let mut allowance: Option<(Duration, usize)> = None;
     loop {
         let start = Instant::now();
-        let watched = [Some(command.exit_descriptor()), command_end.as_ref().map(AsFd::as_fd), open_master];
-        let [has_ended, has_command_ended, _] = wait(session, watched, allowance.map(|(time, _)| time))?;
+        let watched = [
+            Some(command.exit_descriptor()),
+            command_end.as_ref().map(AsFd::as_fd),
+            open_master,
+        ];
+        let [has_ended, has_command_ended, _] =
+            wait(session, watched, allowance.map(|(time, _)| time))?;
         let waited = start.elapsed();
         let count = send_chunk(master, Frame::Data, session)?;
         if has_ended && count.is_none_or(|count| count == 0) {
             return Ok(());
         }
         if count.is_none() {
-        open_master = None;
+            open_master = None;
         }
-        allowance = allowance
-            .map(|(time, bytes)| (time.saturating_sub(waited), bytes.saturating_sub(count.unwrap_or(0))));
+        allowance = allowance.map(|(time, bytes)| {
+            (
+                time.saturating_sub(waited),
+                bytes.saturating_sub(count.unwrap_or(0)),
+            )
+        });
         if has_command_ended {
             command_end = None;
             allowance = Some((OUTPUT_TIME_AFTER_EXIT, OUTPUT_BYTES_AFTER_EXIT));
         }
-        if allowance.take_if(|(time, bytes)| time.is_zero() || *bytes == 0).is_some() {
+        if allowance
+            .take_if(|(time, bytes)| time.is_zero() || *bytes == 0)
+            .is_some()
+        {
             command.close_terminal();
         }
     }
@@ -101,12 +124,20 @@ fn wait<const COUNT: usize>(
     limit: Option<Duration>,
 ) -> io::Result<[bool; COUNT]> {
     let mut entries = vec![session.disconnect_poll_entry()];
-    entries.extend(watched.iter().flatten().map(|descriptor| PollFd::new(descriptor, PollFlags::IN)));
+    entries.extend(
+        watched
+            .iter()
+            .flatten()
+            .map(|descriptor| PollFd::new(descriptor, PollFlags::IN)),
+    );
     let limit = limit.and_then(|limit| Timespec::try_from(limit).ok());
     retry_on_intr(|| poll(&mut entries, limit.as_ref()))?;
     let mut ready = entries.iter().map(|entry| !entry.revents().is_empty());
     if ready.next() == Some(true) {
-        return Err(io::Error::new(io::ErrorKind::ConnectionAborted, "the connection was cut"));
+        return Err(io::Error::new(
+            io::ErrorKind::ConnectionAborted,
+            "the connection was cut",
+        ));
     }
     Ok(watched.map(|descriptor| descriptor.is_some() && ready.next() == Some(true)))
 }

@@ -39,9 +39,15 @@ struct Packer<'a, W: Write> {
 /// Reads exactly the number of bytes that a file had when it was looked up.
 struct FixedLength(io::Take<File>);
 
-pub(super) fn send(files: &GuestFiles, request: &GuestPath, session: &Session) -> Result<(), Problem> {
+pub(super) fn send(
+    files: &GuestFiles,
+    request: &GuestPath,
+    session: &Session,
+) -> Result<(), Problem> {
     let path = Path::new(&request.path);
-    let top = files.find(path).map_err(|error| lookup_problem(path, error))?;
+    let top = files
+        .find(path)
+        .map_err(|error| lookup_problem(path, error))?;
     if top.storage == Storage::Special || !(top.metadata.is_file() || top.metadata.is_dir()) {
         return Err(special_file_problem(path));
     }
@@ -57,16 +63,25 @@ pub(super) fn send(files: &GuestFiles, request: &GuestPath, session: &Session) -
     if request.is_archive {
         let top_name = Path::new(path.file_name().unwrap_or(OsStr::new(DEFAULT_TOP_NAME)));
         let archive = ManuallyDrop::new(Builder::new(&mut out));
-        Packer { files, top_path: path, top_name, archive }.pack(&top)?;
+        Packer {
+            files,
+            top_path: path,
+            top_name,
+            archive,
+        }
+        .pack(&top)?;
     } else {
-        FixedLength::open(&top).and_then(|mut file| io::copy(&mut file, &mut out)).failed_to(&copy)?;
+        FixedLength::open(&top)
+            .and_then(|mut file| io::copy(&mut file, &mut out))
+            .failed_to(&copy)?;
     }
     out.flush().failed_to(copy)
 }
 
 impl<W: Write> Packer<'_, W> {
     fn pack(&mut self, top: &Found) -> Result<(), Problem> {
-        self.append(self.top_name, top).failed_to(format_args!("copy {}", quoted_path(self.top_path)))?;
+        self.append(self.top_name, top)
+            .failed_to(format_args!("copy {}", quoted_path(self.top_path)))?;
         // The paths are relative to the top folder.
         let mut waiting = Vec::from_iter(top.metadata.is_dir().then(PathBuf::new));
         let mut waiting_bytes = 0_usize;
@@ -101,9 +116,13 @@ impl<W: Write> Packer<'_, W> {
     fn pack_entry(&mut self, folder: &Found, name: &Path, path: &Path) -> Result<bool, Problem> {
         let packed = self.find_below(folder, name).and_then(|found| {
             let Some(found) = found else { return Ok(false) };
-            self.append(&self.top_name.join(path), &found).map(|()| found.metadata.is_dir())
+            self.append(&self.top_name.join(path), &found)
+                .map(|()| found.metadata.is_dir())
         });
-        packed.failed_to(format_args!("copy {}", quoted_path(&self.top_path.join(path))))
+        packed.failed_to(format_args!(
+            "copy {}",
+            quoted_path(&self.top_path.join(path))
+        ))
     }
 
     /// Looks up a path below a folder without following any link. Returns `None` if the guest has
@@ -112,11 +131,22 @@ impl<W: Write> Packer<'_, W> {
     fn find_below(&self, folder: &Found, path: &Path) -> io::Result<Option<Found>> {
         let flags = OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC;
         let below = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
-        let handle = openat2(&folder.handle, Path::new(".").join(path), flags, Mode::empty(), below);
-        match handle.map_err(io::Error::from).and_then(|handle| self.files.describe(handle.into())) {
+        let handle = openat2(
+            &folder.handle,
+            Path::new(".").join(path),
+            flags,
+            Mode::empty(),
+            below,
+        );
+        match handle
+            .map_err(io::Error::from)
+            .and_then(|handle| self.files.describe(handle.into()))
+        {
             Ok(found) => Ok(Some(found)),
             Err(error) => match Errno::from_io_error(&error) {
-                Some(Errno::NOENT | Errno::NOTDIR | Errno::LOOP | Errno::ACCESS | Errno::NOTCONN) => Ok(None),
+                Some(
+                    Errno::NOENT | Errno::NOTDIR | Errno::LOOP | Errno::ACCESS | Errno::NOTCONN,
+                ) => Ok(None),
                 _ => Err(error),
             },
         }
@@ -143,12 +173,17 @@ impl<W: Write> Packer<'_, W> {
             // long for the header.
             match header.set_link_name_literal(target.as_bytes()) {
                 Ok(()) => self.archive.append_data(&mut header, name, io::empty()),
-                Err(_) => self.archive.append_link(&mut header, name, OsStr::from_bytes(target.as_bytes())),
+                Err(_) => self.archive.append_link(
+                    &mut header,
+                    name,
+                    OsStr::from_bytes(target.as_bytes()),
+                ),
             }
         } else if found.metadata.is_file() {
             header.set_entry_type(EntryType::Regular);
             header.set_size(found.metadata.len());
-            self.archive.append_data(&mut header, name, FixedLength::open(found)?)
+            self.archive
+                .append_data(&mut header, name, FixedLength::open(found)?)
         } else {
             Ok(())
         }
@@ -168,9 +203,9 @@ impl FixedLength {
 impl Read for FixedLength {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         match self.0.read(buffer)? {
-            0 if self.0.limit() > 0 && !buffer.is_empty() => {
-                Err(io::Error::other("the file became shorter while it was read; try again"))
-            }
+            0 if self.0.limit() > 0 && !buffer.is_empty() => Err(io::Error::other(
+                "the file became shorter while it was read; try again",
+            )),
             count => Ok(count),
         }
     }

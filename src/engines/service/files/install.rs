@@ -59,44 +59,77 @@ pub(super) fn run(
     context: &CallContext,
 ) -> Result<(), Problem> {
     let Record { prefix, .. } = write_record(server_dir, plan)?;
-    let steps = || plan.steps.iter().zip(0_usize..).map(|(step, number)| (step, format!("{prefix}{number}")));
+    let steps = || {
+        plan.steps
+            .iter()
+            .zip(0_usize..)
+            .map(|(step, number)| (step, format!("{prefix}{number}")))
+    };
     let copy = |step: &Step<'_>| format!("write {}", quoted_path(&step.folder.join(&step.name)));
     let staged = steps().try_for_each(|(step, temporary)| {
         let folder = open_folder(files, &step.folder)?;
         check_memory(&folder, plan.spool, step)?;
-        as_permitted_user(&folder, || stage(&folder.handle, &temporary, plan.spool, step, context))
-            .failed_to(copy(step))
+        as_permitted_user(&folder, || {
+            stage(&folder.handle, &temporary, plan.spool, step, context)
+        })
+        .failed_to(copy(step))
     });
     let renamed = staged.and_then(|()| context.check()).and_then(|()| {
         steps().try_for_each(|(step, temporary)| {
             let folder = open_folder(files, &step.folder)?;
-            let rename = || Ok(rustix::fs::renameat(&folder.handle, temporary, &folder.handle, &step.name)?);
+            let rename = || {
+                Ok(rustix::fs::renameat(
+                    &folder.handle,
+                    temporary,
+                    &folder.handle,
+                    &step.name,
+                )?)
+            };
             as_permitted_user(&folder, rename).failed_to(copy(step))
         })
     });
     if renamed.is_ok() {
-        return records::remove(&server_dir.folder.join(RECORD)).failed_to("record the end of the upload");
+        return records::remove(&server_dir.folder.join(RECORD))
+            .failed_to("record the end of the upload");
     }
     renamed.and(remove_staged(server_dir, files))
 }
 
 fn write_record(server_dir: &ServerDir, plan: &Plan<'_>) -> Result<Record, Problem> {
     let mut random = [0; 8];
-    getrandom::fill(&mut random).map_err(|error| failed(format!("cannot make a random name: {error}")))?;
+    getrandom::fill(&mut random)
+        .map_err(|error| failed(format!("cannot make a random name: {error}")))?;
     let record = Record {
         prefix: format!(".palisade-upload-{}-", HEXLOWER.encode(&random)),
-        folders: plan.steps.iter().map(|step| BASE64.encode(step.folder.as_os_str().as_bytes())).collect(),
+        folders: plan
+            .steps
+            .iter()
+            .map(|step| BASE64.encode(step.folder.as_os_str().as_bytes()))
+            .collect(),
     };
-    if record.folders.iter().map(|path| path.len() + 3).sum::<usize>() > MAX_RECORD_BYTES {
-        return Err(invalid("the copy changes too many existing folders; copy it in parts"));
+    if record
+        .folders
+        .iter()
+        .map(|path| path.len() + 3)
+        .sum::<usize>()
+        > MAX_RECORD_BYTES
+    {
+        return Err(invalid(
+            "the copy changes too many existing folders; copy it in parts",
+        ));
     }
     fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
     records::write(&server_dir.folder.join(RECORD), &record).map(|()| record)
 }
 
 /// The entries that a step creates, with their paths below the step's own entry.
-fn entries_of<'a>(spool: &'a Spool, step: &'a Step<'_>) -> impl Iterator<Item = (&'a Path, &'a Entry)> {
-    let from_step = spool.entries.range::<Path, _>((Bound::Included(step.source), Bound::Unbounded));
+fn entries_of<'a>(
+    spool: &'a Spool,
+    step: &'a Step<'_>,
+) -> impl Iterator<Item = (&'a Path, &'a Entry)> {
+    let from_step = spool
+        .entries
+        .range::<Path, _>((Bound::Included(step.source), Bound::Unbounded));
     from_step.map_while(|(path, entry)| Some((path.strip_prefix(step.source).ok()?, entry)))
 }
 
@@ -105,13 +138,19 @@ fn check_memory(folder: &Found, spool: &Spool, step: &Step<'_>) -> Result<(), Pr
         return Ok(());
     }
     let space = rustix::fs::fstatvfs(&folder.handle).failed_to("measure a file system")?;
-    let used = space.f_blocks.saturating_sub(space.f_bfree).saturating_mul(space.f_frsize);
-    let bytes = entries_of(spool, step).map(|(_, entry)| entry.bytes()).sum();
+    let used = space
+        .f_blocks
+        .saturating_sub(space.f_bfree)
+        .saturating_mul(space.f_frsize);
+    let bytes = entries_of(spool, step)
+        .map(|(_, entry)| entry.bytes())
+        .sum();
     // A file system that reports no size does not report its use either, so it counts as full.
     if space.f_blocks == 0 || used.saturating_add(bytes) > MAX_MEMORY_BYTES {
         let folder = quoted_path(&step.folder);
-        let detail =
-            format!("{folder} is in memory, which a copy may fill only up to 256 MiB; copy to /var/tmp");
+        let detail = format!(
+            "{folder} is in memory, which a copy may fill only up to 256 MiB; copy to /var/tmp"
+        );
         return Err(Problem::new(ProblemCode::NoSpace, detail));
     }
     Ok(())
@@ -119,7 +158,10 @@ fn check_memory(folder: &Found, spool: &Spool, step: &Step<'_>) -> Result<(), Pr
 
 /// Runs `work` as a user that may create files in this folder. A tmpfs that was mounted inside the
 /// container takes new files only from the container's users.
-fn as_permitted_user(folder: &Found, work: impl FnOnce() -> io::Result<()> + Send) -> io::Result<()> {
+fn as_permitted_user(
+    folder: &Found,
+    work: impl FnOnce() -> io::Result<()> + Send,
+) -> io::Result<()> {
     if folder.storage != Storage::Memory {
         return work();
     }
@@ -133,7 +175,9 @@ fn as_permitted_user(folder: &Found, work: impl FnOnce() -> io::Result<()> + Sen
         work()
     };
     thread::scope(|scope| {
-        let ended = thread::Builder::new().spawn_scoped(scope, as_guest_root)?.join();
+        let ended = thread::Builder::new()
+            .spawn_scoped(scope, as_guest_root)?
+            .join();
         ended.unwrap_or_else(|_| Err(io::Error::other("a thread failed")))
     })
 }
@@ -154,12 +198,22 @@ fn stage(
     };
     for (below, entry) in entries_of(spool, step) {
         context.check().map_err(io::Error::other)?;
-        let path: PathBuf = [OsStr::new("."), OsStr::new(temporary)].into_iter().chain(below).collect();
-        let (parent, name) = path.parent().zip(path.file_name()).ok_or(io::ErrorKind::InvalidInput)?;
+        let path: PathBuf = [OsStr::new("."), OsStr::new(temporary)]
+            .into_iter()
+            .chain(below)
+            .collect();
+        let (parent, name) = path
+            .parent()
+            .zip(path.file_name())
+            .ok_or(io::ErrorKind::InvalidInput)?;
         let parent = open_below(folder, parent, OFlags::PATH | OFlags::DIRECTORY)?;
         match entry {
             Entry::File { number, mode, .. } => {
-                let mut file = open_below(&parent, name, OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL)?;
+                let mut file = open_below(
+                    &parent,
+                    name,
+                    OFlags::WRONLY | OFlags::CREATE | OFlags::EXCL,
+                )?;
                 // On btrfs this shares the blocks instead of copying them.
                 io::copy(&mut spool.open(*number)?, &mut file)?;
                 set_owner_and_mode(&file, step.kept_mode.unwrap_or(*mode))?;
@@ -188,27 +242,47 @@ fn stage(
 
 /// Opens a path below a folder, without following a link or entering another mount.
 fn open_below(folder: &impl AsFd, path: impl AsRef<Path>, flags: OFlags) -> io::Result<File> {
-    let mode = if flags.contains(OFlags::CREATE) { Mode::RUSR | Mode::WUSR } else { Mode::empty() };
+    let mode = if flags.contains(OFlags::CREATE) {
+        Mode::RUSR | Mode::WUSR
+    } else {
+        Mode::empty()
+    };
     let below = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS | ResolveFlags::NO_XDEV;
-    Ok(rustix::fs::openat2(folder, path.as_ref(), flags | OFlags::NOFOLLOW | OFlags::CLOEXEC, mode, below)?
-        .into())
+    Ok(rustix::fs::openat2(
+        folder,
+        path.as_ref(),
+        flags | OFlags::NOFOLLOW | OFlags::CLOEXEC,
+        mode,
+        below,
+    )?
+    .into())
 }
 
 /// Removes the staged files that the server's record names, and then the record.
 pub(super) fn remove_staged(server_dir: &ServerDir, files: &GuestFiles) -> Result<(), Problem> {
     let path = server_dir.folder.join(RECORD);
-    let Some(Record { prefix, folders }) = records::read(&path)? else { return Ok(()) };
+    let Some(Record { prefix, folders }) = records::read(&path)? else {
+        return Ok(());
+    };
     let mut result = Ok(());
     for encoded in folders {
-        let folder = PathBuf::from(OsString::from_vec(BASE64.decode(encoded.as_bytes()).unwrap_or_default()));
+        let folder = PathBuf::from(OsString::from_vec(
+            BASE64.decode(encoded.as_bytes()).unwrap_or_default(),
+        ));
         // If the folder is gone, its staged files are gone too.
-        let Ok(found) = open_folder(files, &folder) else { continue };
+        let Ok(found) = open_folder(files, &folder) else {
+            continue;
+        };
         let removed = remove_entries(&found.handle, &prefix, MAX_DEPTH);
-        result =
-            result.and(removed.failed_to(format_args!("remove an upload's files in {}", quoted_path(&folder))));
+        result = result.and(removed.failed_to(format_args!(
+            "remove an upload's files in {}",
+            quoted_path(&folder)
+        )));
     }
     // Only the guest can make the removal fail, so another attempt would not help.
-    records::remove(&path).failed_to("record the end of the upload").and(result)
+    records::remove(&path)
+        .failed_to("record the end of the upload")
+        .and(result)
 }
 
 /// Removes the entries of a folder whose names begin with `prefix`, down to `levels` levels.

@@ -59,13 +59,19 @@ pub(super) fn check_target(files: &GuestFiles, request: &GuestPath) -> Result<()
         }
         Ok(found) if found.metadata.is_dir() && !request.is_archive => Err(is_folder_problem(path)),
         Ok(_) => Ok(()),
-        Err(error) if request.path.ends_with('/') && !request.is_archive => Err(lookup_problem(path, error)),
+        Err(error) if request.path.ends_with('/') && !request.is_archive => {
+            Err(lookup_problem(path, error))
+        }
         Err(_) => Target::follow_links(files, path).map(drop),
     }
 }
 
 impl<'a> Plan<'a> {
-    pub(super) fn new(files: &GuestFiles, request: &GuestPath, spool: &'a Spool) -> Result<Self, Problem> {
+    pub(super) fn new(
+        files: &GuestFiles,
+        request: &GuestPath,
+        spool: &'a Spool,
+    ) -> Result<Self, Problem> {
         let path = Path::new(&request.path);
         let is_folder = |path: &Path| files.find(path).is_ok_and(|found| found.metadata.is_dir());
         let top = match &spool.top_name {
@@ -82,7 +88,9 @@ impl<'a> Plan<'a> {
         let mut path_bytes = 0;
         for (source, entry) in &spool.entries {
             let path: PathBuf = top.iter().chain(source).collect();
-            let is_in_new_folder = steps.last().is_some_and(|step| source.starts_with(step.source));
+            let is_in_new_folder = steps
+                .last()
+                .is_some_and(|step| source.starts_with(step.source));
             if is_in_new_folder || (matches!(entry, Entry::Folder { .. }) && is_folder(&path)) {
                 continue;
             }
@@ -101,14 +109,27 @@ impl<'a> Plan<'a> {
     pub(super) fn replaced(&self) -> Replaced {
         let steps = || self.steps.iter().filter(|step| step.is_replacing);
         let path = |step: &Step<'_>| {
-            step.folder.join(&step.name).to_string_lossy().chars().take(Replaced::MAX_CHARACTERS).collect()
+            step.folder
+                .join(&step.name)
+                .to_string_lossy()
+                .chars()
+                .take(Replaced::MAX_CHARACTERS)
+                .collect()
         };
-        Replaced { paths: steps().take(Replaced::MAX_PATHS).map(path).collect(), count: steps().count() }
+        Replaced {
+            paths: steps().take(Replaced::MAX_PATHS).map(path).collect(),
+            count: steps().count(),
+        }
     }
 }
 
 impl<'a> Step<'a> {
-    fn new(files: &GuestFiles, path: &Path, source: &'a Path, entry: &Entry) -> Result<Self, Problem> {
+    fn new(
+        files: &GuestFiles,
+        path: &Path,
+        source: &'a Path,
+        entry: &Entry,
+    ) -> Result<Self, Problem> {
         // A link of the archive replaces a link in the container. A file is written through it.
         let target = match entry {
             Entry::Link { .. } => Target::at(files, path)?,
@@ -148,7 +169,11 @@ impl Target {
     fn follow_links(files: &GuestFiles, path: &Path) -> Result<Self, Problem> {
         let mut target = Self::at(files, path)?;
         for _ in 0..MAX_LINKS {
-            if !target.existing.as_ref().is_some_and(|found| found.metadata.is_symlink()) {
+            if !target
+                .existing
+                .as_ref()
+                .is_some_and(|found| found.metadata.is_symlink())
+            {
                 return Ok(target);
             }
             let link = records::path_of(&target.folder.handle).join(&target.name);
@@ -160,11 +185,20 @@ impl Target {
 
     fn at(files: &GuestFiles, path: &Path) -> Result<Self, Problem> {
         let (Some(folder_path), Some(name)) = (path.parent(), path.file_name()) else {
-            return Err(invalid(format!("{} names no file; end the path with a name", quoted_path(path))));
+            return Err(invalid(format!(
+                "{} names no file; end the path with a name",
+                quoted_path(path)
+            )));
         };
         let folder = open_folder(files, folder_path)?;
-        let existing = find_in(files, &folder, name).map_err(|error| lookup_problem(path, error))?;
-        Ok(Self { folder_path: folder_path.to_owned(), folder, name: name.to_owned(), existing })
+        let existing =
+            find_in(files, &folder, name).map_err(|error| lookup_problem(path, error))?;
+        Ok(Self {
+            folder_path: folder_path.to_owned(),
+            folder,
+            name: name.to_owned(),
+            existing,
+        })
     }
 }
 
@@ -173,7 +207,10 @@ pub(super) fn open_folder(files: &GuestFiles, path: &Path) -> Result<Found, Prob
     match files.find(path) {
         Ok(found) if found.storage == Storage::Special => Err(special_file_problem(path)),
         Ok(found) if found.metadata.is_dir() => Ok(found),
-        Ok(_) => Err(invalid(format!("{} is a file, not a folder", quoted_path(path)))),
+        Ok(_) => Err(invalid(format!(
+            "{} is a file, not a folder",
+            quoted_path(path)
+        ))),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(no_folder_problem(path)),
         Err(error) => Err(lookup_problem(path, error)),
     }
@@ -181,14 +218,22 @@ pub(super) fn open_folder(files: &GuestFiles, path: &Path) -> Result<Found, Prob
 
 /// Looks up one name in a folder, and does not follow a link.
 fn find_in(files: &GuestFiles, folder: &Found, name: &OsStr) -> io::Result<Option<Found>> {
-    match openat(&folder.handle, name, OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty()) {
+    match openat(
+        &folder.handle,
+        name,
+        OFlags::PATH | OFlags::NOFOLLOW | OFlags::CLOEXEC,
+        Mode::empty(),
+    ) {
         Err(rustix::io::Errno::NOENT) => Ok(None),
         other => files.describe(other?.into()).map(Some),
     }
 }
 
 fn no_folder_problem(path: &Path) -> Problem {
-    missing(format!("the server has no folder {}; make it first", quoted_path(path)))
+    missing(format!(
+        "the server has no folder {}; make it first",
+        quoted_path(path)
+    ))
 }
 
 fn is_folder_problem(path: &Path) -> Problem {

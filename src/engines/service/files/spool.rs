@@ -53,9 +53,17 @@ pub(super) struct Spool {
 
 #[derive(Clone)]
 pub(super) enum Entry {
-    File { number: usize, bytes: u64, mode: u32 },
-    Folder { mode: u32 },
-    Link { target: PathBuf },
+    File {
+        number: usize,
+        bytes: u64,
+        mode: u32,
+    },
+    Folder {
+        mode: u32,
+    },
+    Link {
+        target: PathBuf,
+    },
 }
 
 /// Limits how many bytes the tar reader may consume. The reader stops at the end-of-archive marker,
@@ -68,7 +76,11 @@ struct ArchiveInput<'a, R> {
 impl Entry {
     /// The size of the entry's contents.
     pub(super) const fn bytes(&self) -> u64 {
-        if let Self::File { bytes, .. } = self { *bytes } else { 0 }
+        if let Self::File { bytes, .. } = self {
+            *bytes
+        } else {
+            0
+        }
     }
 }
 
@@ -96,7 +108,10 @@ impl Spool {
         }
         // Only on btrfs do the staged files share the blocks of the received ones.
         if !is_on_btrfs(folder) {
-            take_space(&mut spool.space_guard, spool.entries.values().map(Entry::bytes).sum())?;
+            take_space(
+                &mut spool.space_guard,
+                spool.entries.values().map(Entry::bytes).sum(),
+            )?;
         }
         Ok(spool)
     }
@@ -108,7 +123,10 @@ impl Spool {
 
     fn receive_archive(&mut self, input: impl Read) -> Result<(), Problem> {
         let allowance = Cell::new(MAX_HEADER_BYTES);
-        let mut archive = tar::Archive::new(ArchiveInput { input, allowance: &allowance });
+        let mut archive = tar::Archive::new(ArchiveInput {
+            input,
+            allowance: &allowance,
+        });
         for entry in archive.entries().map_err(input_problem)? {
             self.receive_entry(&mut entry.map_err(input_problem)?, &allowance)?;
             allowance.set(MAX_HEADER_BYTES);
@@ -119,7 +137,11 @@ impl Spool {
         if rest.limit() == 0 || padding.iter().any(|byte| *byte != 0) {
             return Err(invalid("the archive is damaged: data follows its end"));
         }
-        if self.entries.is_empty() { Err(invalid("the archive is empty")) } else { Ok(()) }
+        if self.entries.is_empty() {
+            Err(invalid("the archive is empty"))
+        } else {
+            Ok(())
+        }
     }
 
     fn receive_entry(
@@ -133,9 +155,14 @@ impl Spool {
             return Ok(());
         }
         let mode = entry.header().mode().map_err(input_problem)? & PERMITTED_MODE;
-        let target = entry.link_name().map_err(input_problem)?.unwrap_or_default().into_owned();
+        let target = entry
+            .link_name()
+            .map_err(input_problem)?
+            .unwrap_or_default()
+            .into_owned();
         let path = self.path_below_top(&name)?;
-        let refusal = |why: &str| invalid(format!("the archive's entry {} {why}", quoted_path(&name)));
+        let refusal =
+            |why: &str| invalid(format!("the archive's entry {} {why}", quoted_path(&name)));
         let new = if kind.is_dir() {
             Entry::Folder { mode }
         } else if kind.is_symlink() && is_usable_path(&target) {
@@ -144,9 +171,16 @@ impl Spool {
         } else if kind.is_hard_link() {
             // A hard link becomes a second copy of the file.
             let original = self.path_below_top(&target)?;
-            let file = self.entries.get(&original).filter(|entry| matches!(entry, Entry::File { .. }));
-            file.cloned().ok_or_else(|| refusal("is a hard link to no earlier file of the archive"))?
-        } else if matches!(kind, EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse) {
+            let file = self
+                .entries
+                .get(&original)
+                .filter(|entry| matches!(entry, Entry::File { .. }));
+            file.cloned()
+                .ok_or_else(|| refusal("is a hard link to no earlier file of the archive"))?
+        } else if matches!(
+            kind,
+            EntryType::Regular | EntryType::Continuous | EntryType::GNUSparse
+        ) {
             // A file that can never fit is refused before its data is received.
             take_space(&mut space_guard_for(&self.folder)?, entry.size())?;
             allowance.set(u64::MAX);
@@ -162,34 +196,46 @@ impl Spool {
         for above in path.ancestors().skip(1) {
             match self.entries.get(above) {
                 Some(Entry::Folder { .. }) => break,
-                Some(Entry::File { .. } | Entry::Link { .. }) => return Err("is below a file or a link"),
+                Some(Entry::File { .. } | Entry::Link { .. }) => {
+                    return Err("is below a file or a link");
+                }
                 None => self.name_bytes += above.as_os_str().len(),
             }
-            self.entries.insert(above.to_owned(), Entry::Folder { mode: FOLDER_MODE });
+            self.entries
+                .insert(above.to_owned(), Entry::Folder { mode: FOLDER_MODE });
         }
         self.name_bytes += path.as_os_str().len();
         let is_folder = matches!(new, Entry::Folder { .. });
         match self.entries.insert(path.to_owned(), new) {
-            Some(old) if !(is_folder && matches!(old, Entry::Folder { .. })) => Err("appears twice"),
-            _ if self.entries.len() > MAX_ENTRIES || self.name_bytes > MAX_NAME_BYTES => {
-                Err("exceeds the limit of 100,000 entries or of 8 MiB of names; copy the folder in parts")
+            Some(old) if !(is_folder && matches!(old, Entry::Folder { .. })) => {
+                Err("appears twice")
             }
+            _ if self.entries.len() > MAX_ENTRIES || self.name_bytes > MAX_NAME_BYTES => Err(
+                "exceeds the limit of 100,000 entries or of 8 MiB of names; copy the folder in parts",
+            ),
             Some(_) | None => Ok(()),
         }
     }
 
     /// Checks that a name stays inside the top entry, and returns the part below the top entry.
     fn path_below_top(&mut self, name: &Path) -> Result<PathBuf, Problem> {
-        let parts: Vec<_> = name.components().filter(|part| *part != Component::CurDir).collect();
-        let is_plain = is_usable_path(name) && parts.iter().all(|part| matches!(part, Component::Normal(_)));
+        let parts: Vec<_> = name
+            .components()
+            .filter(|part| *part != Component::CurDir)
+            .collect();
+        let is_plain = is_usable_path(name)
+            && parts
+                .iter()
+                .all(|part| matches!(part, Component::Normal(_)));
         let name = quoted_path(name);
         match parts.split_first() {
-            _ if parts.len() > MAX_DEPTH => {
-                Err(invalid(format!("the archive's entry {name} has more than {MAX_DEPTH} levels")))
-            }
+            _ if parts.len() > MAX_DEPTH => Err(invalid(format!(
+                "the archive's entry {name} has more than {MAX_DEPTH} levels"
+            ))),
             Some((top, below))
                 if is_plain
-                    && self.top_name.get_or_insert_with(|| top.as_os_str().into()) == top.as_os_str() =>
+                    && self.top_name.get_or_insert_with(|| top.as_os_str().into())
+                        == top.as_os_str() =>
             {
                 Ok(below.iter().collect())
             }
@@ -204,14 +250,22 @@ impl Spool {
         let number = self.entries.len();
         let mut bytes = 0;
         take_space(&mut self.space_guard, FILE_OVERHEAD_BYTES)?;
-        let mut file = File::create_new(self.folder.join(number.to_string())).failed_to("store the upload")?;
+        let mut file =
+            File::create_new(self.folder.join(number.to_string())).failed_to("store the upload")?;
         loop {
             let count = contents.read(&mut self.chunk).map_err(input_problem)?;
             let Some(chunk @ [_, ..]) = self.chunk.get(..count) else {
-                return Ok(Entry::File { number, bytes, mode });
+                return Ok(Entry::File {
+                    number,
+                    bytes,
+                    mode,
+                });
             };
             take_space(&mut self.space_guard, count as u64)?;
-            self.headroom = self.headroom.checked_sub(count as u64).ok_or_else(exceeds_quota)?;
+            self.headroom = self
+                .headroom
+                .checked_sub(count as u64)
+                .ok_or_else(exceeds_quota)?;
             file.write_all(chunk).failed_to("store the upload")?;
             bytes += count as u64;
         }
@@ -238,16 +292,23 @@ fn space_guard_for(folder: &Path) -> Result<SpaceGuard, Problem> {
 
 /// Fails if this many more bytes would fill the pool, which other servers need too.
 fn take_space(space_guard: &mut SpaceGuard, bytes: u64) -> Result<(), Problem> {
-    space_guard.take(bytes).map_err(crate::files::failed("measure the pool's free space")).map_err(|problem| {
-        if problem.code == ProblemCode::NoSpace {
-            return Problem::new(ProblemCode::NoSpace, "the copy does not fit into the server's pool");
-        }
-        problem
-    })
+    space_guard
+        .take(bytes)
+        .map_err(crate::files::failed("measure the pool's free space"))
+        .map_err(|problem| {
+            if problem.code == ProblemCode::NoSpace {
+                return Problem::new(
+                    ProblemCode::NoSpace,
+                    "the copy does not fit into the server's pool",
+                );
+            }
+            problem
+        })
 }
 
 fn exceeds_quota() -> Problem {
-    let detail = "the copy does not fit into the server's disk; delete files there, or give it more room";
+    let detail =
+        "the copy does not fit into the server's disk; delete files there, or give it more room";
     Problem::new(ProblemCode::NoSpace, detail)
 }
 
@@ -255,7 +316,10 @@ fn input_problem(error: io::Error) -> Problem {
     if error.kind() == io::ErrorKind::ConnectionAborted {
         failed(error)
     } else {
-        invalid(format!("the archive is damaged: {}", error.to_string().escape_debug()))
+        invalid(format!(
+            "the archive is damaged: {}",
+            error.to_string().escape_debug()
+        ))
     }
 }
 
@@ -266,7 +330,8 @@ impl<R: Read> Read for ArchiveInput<'_, R> {
             return Err(io::Error::other("it is cut off"));
         }
         let left = self.allowance.get().checked_sub(count as u64);
-        self.allowance.set(left.ok_or_else(|| io::Error::other("a header is larger than 1 MiB"))?);
+        self.allowance
+            .set(left.ok_or_else(|| io::Error::other("a header is larger than 1 MiB"))?);
         Ok(count)
     }
 }

@@ -74,15 +74,27 @@ struct ServerPort {
 impl Service {
     /// The route that a phone would take to a running server, also in a test boot. The first call
     /// in a run creates the link.
-    pub(in crate::service) fn route_to(&self, server: ServerId, nic: &NicConfig) -> Result<SipRoute, Problem> {
+    pub(in crate::service) fn route_to(
+        &self,
+        server: ServerId,
+        nic: &NicConfig,
+    ) -> Result<SipRoute, Problem> {
         let server_dir = self.server_dirs.of(server);
-        let main = guest(&server_dir).and_then(|guest| guest.main_process()).ok_or_else(has_ended)?;
+        let main = guest(&server_dir)
+            .and_then(|guest| guest.main_process())
+            .ok_or_else(has_ended)?;
         if nic.bridge.is_some() {
             self.require_lease(server)?;
         }
-        let link = self.private_links.of(server, main.engine, main.identity.0, nic);
+        let link = self
+            .private_links
+            .of(server, main.engine, main.identity.0, nic);
         let network = link.open(&server_dir, nic)?;
-        Ok(SipRoute::from_outside(network, nic.address.addr(), link.next_rotation()))
+        Ok(SipRoute::from_outside(
+            network,
+            nic.address.addr(),
+            link.next_rotation(),
+        ))
     }
 
     /// Drops a link that no longer matches its container, whose port or MAC address can change
@@ -93,8 +105,14 @@ impl Service {
             return;
         };
         let _left_for_the_next_question = spawn_background(self, move |service| {
-            let Some(Ok(LinkNamespace { end: Some(then), .. })) = link.made.get() else { return };
-            let now = guest(&service.server_dirs.of(server)).and_then(|guest| ServerPort::of(guest.as_ref(), then.mac).ok());
+            let Some(Ok(LinkNamespace {
+                end: Some(then), ..
+            })) = link.made.get()
+            else {
+                return;
+            };
+            let now = guest(&service.server_dirs.of(server))
+                .and_then(|guest| ServerPort::of(guest.as_ref(), then.mac).ok());
             if now.is_some_and(|now| now != *then) {
                 held(&service.private_links.0).retain(|_, other| !Arc::ptr_eq(other, &link));
             }
@@ -104,11 +122,25 @@ impl Service {
 
 impl PrivateLinks {
     /// Returns the link to a NIC in the run with this PID. The link may not be open yet.
-    pub(super) fn of(&self, server: ServerId, engine: EngineKind, run: u32, nic: &NicConfig) -> Arc<Link> {
+    pub(super) fn of(
+        &self,
+        server: ServerId,
+        engine: EngineKind,
+        run: u32,
+        nic: &NicConfig,
+    ) -> Arc<Link> {
         let gateway = (engine == EngineKind::Qemu).then_some(nic.gateway);
-        let key = Key { run, mac: nic.mac, gateway, is_isolated: nic.bridge.is_none() };
+        let key = Key {
+            run,
+            mac: nic.mac,
+            gateway,
+            is_isolated: nic.bridge.is_none(),
+        };
         let mut links = held(&self.0);
-        if let Some(link) = links.get(&server).filter(|link| link.key == key && !link.is_retry_due()) {
+        if let Some(link) = links
+            .get(&server)
+            .filter(|link| link.key == key && !link.is_retry_due())
+        {
             return Arc::clone(link);
         }
         let link = Arc::new(Link {
@@ -149,10 +181,18 @@ impl Link {
 
     /// Creates the link, or waits for the thread that is creating it. Returns its network
     /// namespace.
-    pub(super) fn open(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<Arc<OwnedFd>, Problem> {
+    pub(super) fn open(
+        &self,
+        server_dir: &ServerDir,
+        nic: &NicConfig,
+    ) -> Result<Arc<OwnedFd>, Problem> {
         let warn = |problem: &Problem| tracing::warn!("vps" = %server_dir.server, "cannot ask a server through its port: {problem}");
-        let made = self.made.get_or_init(|| self.make(server_dir, nic).inspect_err(warn));
-        made.as_ref().map(|made| Arc::clone(&made.network)).map_err(Problem::clone)
+        let made = self
+            .made
+            .get_or_init(|| self.make(server_dir, nic).inspect_err(warn));
+        made.as_ref()
+            .map(|made| Arc::clone(&made.network))
+            .map_err(Problem::clone)
     }
 
     fn make(&self, server_dir: &ServerDir, nic: &NicConfig) -> Result<LinkNamespace, Problem> {
@@ -162,35 +202,66 @@ impl Link {
             if !is_test_boot(server_dir) {
                 return Err(has_ended());
             }
-            return Ok(LinkNamespace { network: Arc::new(guest.open_isolated_network(nic)?), end: None });
+            return Ok(LinkNamespace {
+                network: Arc::new(guest.open_isolated_network(nic)?),
+                end: None,
+            });
         }
         let end = ServerPort::of(guest.as_ref(), nic.mac)?;
         let network = private_link::make(&end.port_name, end.mac, self.key.gateway)?;
-        Ok(LinkNamespace { network: Arc::new(network), end: Some(end) })
+        Ok(LinkNamespace {
+            network: Arc::new(network),
+            end: Some(end),
+        })
     }
 
     /// The routes to a port of the server with this main process; `None` if there is none.
-    pub(super) fn target(&self, process: &Arc<OwnedFd>, nic: &NicConfig, port: u16) -> Option<Target> {
-        let network = self.made.get().and_then(|made| made.as_ref().ok()).map(|made| &made.network);
+    pub(super) fn target(
+        &self,
+        process: &Arc<OwnedFd>,
+        nic: &NicConfig,
+        port: u16,
+    ) -> Option<Target> {
+        let network = self
+            .made
+            .get()
+            .and_then(|made| made.as_ref().ok())
+            .map(|made| &made.network);
         let to = nic.address.addr();
         let rotation = self.next_rotation();
-        let leg = |route, from_port| Leg { route, from_port, to_port: port };
+        let leg = |route, from_port| Leg {
+            route,
+            from_port,
+            to_port: port,
+        };
         let nearby = match self.key.gateway {
-            Some(from) => {
-                leg(SipRoute { network: Arc::clone(network?), from, to }, private_link::gateway_port(rotation))
-            }
+            Some(from) => leg(
+                SipRoute {
+                    network: Arc::clone(network?),
+                    from,
+                    to,
+                },
+                private_link::gateway_port(rotation),
+            ),
             None => leg(route_inside(process, Some(nic)), 0),
         };
         let outside = match network {
-        Some(network) if !self.is_paused(process, nic) => Some(leg(SipRoute::from_outside(Arc::clone(network), to, rotation), 0)),
-        _ => None,
+            Some(network) if !self.is_paused(process, nic) => Some(leg(
+                SipRoute::from_outside(Arc::clone(network), to, rotation),
+                0,
+            )),
+            _ => None,
         };
-        Some(Target { outside, nearby: Some(nearby) })
+        Some(Target {
+            outside,
+            nearby: Some(nearby),
+        })
     }
 
     fn is_paused(&self, process: &Arc<OwnedFd>, nic: &NicConfig) -> bool {
         let mut paused_at = held(&self.paused_at);
-        paused_at.take_if(|at| at.elapsed() >= PAUSE_WITHOUT_GATEWAY || !misses_gateway(process, nic));
+        paused_at
+            .take_if(|at| at.elapsed() >= PAUSE_WITHOUT_GATEWAY || !misses_gateway(process, nic));
         paused_at.is_some()
     }
 
@@ -216,8 +287,11 @@ impl ServerPort {
     /// Reads a server's first NIC. `given` is used if the server does not report its MAC address.
     fn of(guest: &dyn Guest, given: Mac) -> Result<Self, Problem> {
         let links = netlink::links().failed_to("list the host's interfaces")?;
-        let port =
-            guest.ports(&links)?.into_iter().next().ok_or_else(|| missing("the server has no port"))?;
+        let port = guest
+            .ports(&links)?
+            .into_iter()
+            .next()
+            .ok_or_else(|| missing("the server has no port"))?;
         Ok(Self {
             port_number: port.number,
             port_name: port.name.clone(),

@@ -49,11 +49,18 @@ impl CheckTraffic {
         let link = private_link::leading_to(links, port)
             .and_then(|link| Some((link.number, *traffic.get(&link.number)?)));
         let known = held(&self.0).get(&server_dir.server).copied();
-        let before = known.or_else(|| saved(server_dir)).filter(|tally| tally.port == port.number);
-        let before = before.unwrap_or(Tally { port: port.number, ..Tally::default() });
+        let before = known
+            .or_else(|| saved(server_dir))
+            .filter(|tally| tally.port == port.number);
+        let before = before.unwrap_or(Tally {
+            port: port.number,
+            ..Tally::default()
+        });
         let tally = before.after(of_port, link);
         held(&self.0).insert(server_dir.server, tally);
-        if before.of_checks.sent_bytes / SAVE_AFTER_BYTES != tally.of_checks.sent_bytes / SAVE_AFTER_BYTES {
+        if before.of_checks.sent_bytes / SAVE_AFTER_BYTES
+            != tally.of_checks.sent_bytes / SAVE_AFTER_BYTES
+        {
             let _stays_in_memory =
                 records::replace_without_sync(&server_dir.folder.join(FILE), &(boot_id(), tally));
         }
@@ -75,14 +82,28 @@ impl Tally {
     fn after(mut self, of_port: Traffic, link: Option<(u32, Traffic)>) -> Self {
         if let Some((number, counted)) = link {
             // What the link receives, the port sends.
-            let now = Traffic { received_bytes: counted.sent_bytes, sent_bytes: counted.received_bytes };
-            let before = if number == self.link { self.of_link } else { Traffic::default() };
-            self.of_checks =
-                each(self.of_checks, each(now, before, u64::saturating_sub), u64::saturating_add);
+            let now = Traffic {
+                received_bytes: counted.sent_bytes,
+                sent_bytes: counted.received_bytes,
+            };
+            let before = if number == self.link {
+                self.of_link
+            } else {
+                Traffic::default()
+            };
+            self.of_checks = each(
+                self.of_checks,
+                each(now, before, u64::saturating_sub),
+                u64::saturating_add,
+            );
             self.link = number;
             self.of_link = each(now, before, u64::max);
         }
-        self.rest = each(self.rest, each(of_port, self.of_checks, u64::saturating_sub), u64::max);
+        self.rest = each(
+            self.rest,
+            each(of_port, self.of_checks, u64::saturating_sub),
+            u64::max,
+        );
         self
     }
 }
@@ -101,7 +122,10 @@ mod tests {
 
     #[test]
     fn the_traffic_of_all_links_is_taken_off_and_the_rest_never_goes_back() {
-        let traffic = |received_bytes, sent_bytes| Traffic { received_bytes, sent_bytes };
+        let traffic = |received_bytes, sent_bytes| Traffic {
+            received_bytes,
+            sent_bytes,
+        };
         let first = Tally::default().after(traffic(1_000, 2_000), Some((7, traffic(300, 100))));
         assert_eq!(first.rest, traffic(900, 1_700));
         // The link has counted a packet that the port has not.

@@ -59,7 +59,10 @@ pub(super) struct Link<'a> {
 pub(super) struct Pumps<'scope, 'env>(&'scope thread::Scope<'scope, 'env>, &'env Link<'env>);
 
 fn lost() -> Problem {
-    Problem::new(ProblemCode::TargetUnreachable, "the connection between the two hosts has ended or stalled")
+    Problem::new(
+        ProblemCode::TargetUnreachable,
+        "the connection between the two hosts has ended or stalled",
+    )
 }
 
 pub(super) fn unexpected_message() -> Problem {
@@ -72,7 +75,9 @@ pub(super) fn with_link<T>(
     work: impl FnOnce(&Link<'_>, &Pumps<'_, '_>) -> Result<T, Problem>,
 ) -> Result<T, Problem> {
     session.accept()?;
-    session.set_timeout(SILENCE_LIMIT).failed_to("set up the connection")?;
+    session
+        .set_timeout(SILENCE_LIMIT)
+        .failed_to("set up the connection")?;
     let (arrivals, messages) = mpsc::sync_channel(QUEUE_LENGTH);
     let (beats, is_over) = mpsc::channel::<()>();
     let link = &Link {
@@ -95,7 +100,9 @@ pub(super) fn with_link<T>(
     thread::scope(|scope| {
         let started = thread::Builder::new().spawn_scoped(scope, beat);
         let started = started.and_then(|_| thread::Builder::new().spawn_scoped(scope, read));
-        let result = started.failed_to("start a thread").and_then(|_| work(link, &Pumps(scope, link)));
+        let result = started
+            .failed_to("start a thread")
+            .and_then(|_| work(link, &Pumps(scope, link)));
         // Report a lost link as the cause, since QEMU only sees that its connection was closed.
         let result = result.map_err(|problem| link.check().err().unwrap_or(problem));
         drop(beats);
@@ -113,13 +120,20 @@ impl Link<'_> {
         let body = if let Message::Part(bytes) = message {
             [&[FILE], &bytes[..]].concat()
         } else {
-            [vec![MESSAGE], serde_json::to_vec(message).failed_to("write a message")?].concat()
+            [
+                vec![MESSAGE],
+                serde_json::to_vec(message).failed_to("write a message")?,
+            ]
+            .concat()
         };
         self.session.send(Frame::Data(body)).map_err(|_| lost())
     }
 
     /// Waits for the next message, for as long as `check` allows.
-    pub(super) fn receive(&self, check: &dyn Fn() -> Result<(), Problem>) -> Result<Message, Problem> {
+    pub(super) fn receive(
+        &self,
+        check: &dyn Fn() -> Result<(), Problem>,
+    ) -> Result<Message, Problem> {
         loop {
             match held(&self.messages).recv_timeout(CHECK_INTERVAL) {
                 Ok(message) => return Ok(message),
@@ -134,12 +148,20 @@ impl Link<'_> {
         wanted: &Message,
         check: &dyn Fn() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
-        if self.receive(check)? == *wanted { Ok(()) } else { Err(unexpected_message()) }
+        if self.receive(check)? == *wanted {
+            Ok(())
+        } else {
+            Err(unexpected_message())
+        }
     }
 
     /// Fails if the link is lost.
     pub(super) fn check(&self) -> Result<(), Problem> {
-        if self.is_lost.load(Ordering::SeqCst) { Err(lost()) } else { Ok(()) }
+        if self.is_lost.load(Ordering::SeqCst) {
+            Err(lost())
+        } else {
+            Ok(())
+        }
     }
 
     fn read_frames(&self, arrivals: &mpsc::SyncSender<Message>) -> io::Result<()> {
@@ -161,8 +183,10 @@ impl Link<'_> {
     /// Writes to one of QEMU's connections. A closed one is no error here, since QEMU reports the
     /// reason over QMP.
     fn pass_to_qemu(&self, channel: u8, bytes: &[u8]) -> io::Result<()> {
-        let socket =
-            held(&self.sockets).iter().find(|(candidate, _)| *candidate == channel).map(|(_, socket)| socket.try_clone());
+        let socket = held(&self.sockets)
+            .iter()
+            .find(|(candidate, _)| *candidate == channel)
+            .map(|(_, socket)| socket.try_clone());
         match socket.ok_or(io::ErrorKind::InvalidData)??.write_all(bytes) {
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => Err(error),
             Ok(()) | Err(_) => Ok(()),
@@ -181,17 +205,23 @@ impl Pumps<'_, '_> {
     pub(super) fn start(&self, disk: UnixStream, memory: UnixStream) -> Result<(), Problem> {
         let Self(scope, link) = *self;
         for (channel, mut socket) in [(DISK, disk), (MEMORY, memory)] {
-            socket.set_write_timeout(Some(SILENCE_LIMIT)).failed_to("set up a socket")?;
+            socket
+                .set_write_timeout(Some(SILENCE_LIMIT))
+                .failed_to("set up a socket")?;
             held(&link.sockets).push((channel, socket.try_clone().failed_to("set up a socket")?));
             let pump = move || {
                 let mut bytes = vec![0; MAX_BODY - 1];
                 while let Ok(count @ 1..) = socket.read(&mut bytes)
-                    && link.session.send(Frame::Data([&[channel], bytes.split_at(count).0].concat())).is_ok()
-                {
-                }
+                    && link
+                        .session
+                        .send(Frame::Data([&[channel], bytes.split_at(count).0].concat()))
+                        .is_ok()
+                {}
                 drop(socket.shutdown(Shutdown::Both));
             };
-            thread::Builder::new().spawn_scoped(scope, pump).failed_to("start a thread")?;
+            thread::Builder::new()
+                .spawn_scoped(scope, pump)
+                .failed_to("start a thread")?;
         }
         Ok(())
     }

@@ -22,7 +22,11 @@ use crate::service::{Service, guest};
 use crate::stores::parts_of;
 
 impl Service {
-    pub(super) fn send_machine(&self, epoch_token: EpochToken, session: &Session) -> Result<(), Problem> {
+    pub(super) fn send_machine(
+        &self,
+        epoch_token: EpochToken,
+        session: &Session,
+    ) -> Result<(), Problem> {
         let lock = |kind| session.cancelling(|context| self.lock(epoch_token, kind, context));
         let _volume = lock(LockKind::Volume)?;
         let _power = lock(LockKind::Power)?;
@@ -46,13 +50,16 @@ impl Service {
             if !is_in_shared_pool(&server_dir) {
                 side.mirror_disk(qemu_disk, disk_bytes, &check)?;
             }
-            link.send(&Message::Mirrored).and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
+            link.send(&Message::Mirrored)
+                .and_then(|()| link.expect(&Message::Ready, &never_cancel))?;
             let paused = side.send_memory(qemu_memory, &check)?;
             link.expect(&Message::Loaded, &|| migration::check_pause(paused))?;
             self.epochs.admit(epoch_token)?;
             // A power cut ends QEMU too, so the pause need not wait for this file to be synced.
             records::replace_without_sync(&Mark::HandedOver.path(&server_dir), &epoch_token.epoch)?;
-            link.send(&Message::Go(millis(paused.elapsed()).try_into().unwrap_or(u32::MAX)))
+            link.send(&Message::Go(
+                millis(paused.elapsed()).try_into().unwrap_or(u32::MAX),
+            ))
         });
         drop(side);
         if let Err(problem) = migration::give_up(&server_dir) {
@@ -63,7 +70,8 @@ impl Service {
 }
 
 fn is_in_shared_pool(server_dir: &ServerDir) -> bool {
-    hardware::started_with(server_dir).is_some_and(|definition| parts_of(&definition.pool).is_some())
+    hardware::started_with(server_dir)
+        .is_some_and(|definition| parts_of(&definition.pool).is_some())
 }
 
 fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
@@ -75,7 +83,10 @@ fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
         link.send(&Message::File(name.to_owned()))?;
         loop {
             let mut part = Vec::new();
-            if (&file).take(MAX_BODY as u64 - 1).read_to_end(&mut part).failed_to(format_args!("read {name}"))?
+            if (&file)
+                .take(MAX_BODY as u64 - 1)
+                .read_to_end(&mut part)
+                .failed_to(format_args!("read {name}"))?
                 == 0
             {
                 break;
@@ -88,13 +99,23 @@ fn send_files(link: &Link<'_>, volume: &Path) -> Result<(), Problem> {
 
 /// Lets a machine that was handed over run again. A later epoch at the source proves that the log
 /// has undone the move. The caller holds the lock `Power`.
-pub(in crate::service) fn take_back(server_dir: &ServerDir, epoch_token: EpochToken) -> Result<(), Problem> {
+pub(in crate::service) fn take_back(
+    server_dir: &ServerDir,
+    epoch_token: EpochToken,
+) -> Result<(), Problem> {
     let path = Mark::HandedOver.path(server_dir);
     // A power cut may have left the file empty.
-    if path.exists() && records::read::<Epoch>(&path).ok().flatten().is_none_or(|epoch| epoch < epoch_token.epoch) {
+    if path.exists()
+        && records::read::<Epoch>(&path)
+            .ok()
+            .flatten()
+            .is_none_or(|epoch| epoch < epoch_token.epoch)
+    {
         // The target may have written to the shared disk, so the memory here could be stale.
-        if let Some(guest) = guest(server_dir) && is_in_shared_pool(server_dir) {
-        guest.kill()?;
+        if let Some(guest) = guest(server_dir)
+            && is_in_shared_pool(server_dir)
+        {
+            guest.kill()?;
         }
         records::remove(&path).failed_to("take the machine back")?;
     }

@@ -58,7 +58,9 @@ impl Service {
         let _volume = lock(LockKind::Volume)?;
         let _power = lock(LockKind::Power)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
-        self.shutdown.allow_start().and(self.leases.allow_start(epoch_token.server))?;
+        self.shutdown
+            .allow_start()
+            .and(self.leases.allow_start(epoch_token.server))?;
         self.settle_arrival(&server_dir)?;
         if let Some((_, folder)) = self.find_volume(epoch_token.server)? {
             let folder = folder.display();
@@ -69,7 +71,9 @@ impl Service {
         }
         fs::create_dir_all(&server_dir.folder).failed_to("make the server's folder")?;
         records::write(&Mark::Arriving.path(&server_dir), &(epoch_token.epoch, 0))?;
-        let received = with_link(session, |link, pumps| self.receive_over(link, pumps, epoch_token, definition));
+        let received = with_link(session, |link, pumps| {
+            self.receive_over(link, pumps, epoch_token, definition)
+        });
         received.and(self.settle_arrival(&server_dir))
     }
 
@@ -77,24 +81,32 @@ impl Service {
         &self,
         link: &Link<'_>,
         pumps: &Pumps<'_, '_>,
-        epoch_token: EpochToken, definition: &RunConfig,
+        epoch_token: EpochToken,
+        definition: &RunConfig,
     ) -> Result<(), Problem> {
         let server_dir = self.server_dirs.of(epoch_token.server);
         let context = CallContext::default();
         let never_cancel = || Ok(());
-        let Message::Hardware(machine) = link.receive(&never_cancel)? else { return Err(unexpected_message()) };
+        let Message::Hardware(machine) = link.receive(&never_cancel)? else {
+            return Err(unexpected_message());
+        };
         let machine = self.admit_machine(&definition.pool, *machine, &context)?;
         let fill = |folder: &Path| {
             receive_files(link, folder, machine.data_bytes)?;
             image::make_disk(&folder.join(DISK), machine.disk_bytes, &context)
         };
-        let shared = parts_of(&definition.pool).map(|(pool, _)| self.pools.shared(pool)).transpose()?;
+        let shared = parts_of(&definition.pool)
+            .map(|(pool, _)| self.pools.shared(pool))
+            .transpose()?;
         let volume = if let Some(pool) = &shared {
-            pool.begin_arrival(epoch_token).and_then(|folder| fill(&folder).map(|()| folder))?
+            pool.begin_arrival(epoch_token)
+                .and_then(|folder| fill(&folder).map(|()| folder))?
         } else {
             let store = self.pools.get(&definition.pool)?;
-            self.epochs.record_volume(epoch_token, Some(&definition.pool))?;
-            fill(&store.draft(epoch_token.server, None, &context)?).and_then(|()| store.finish(epoch_token.server))?
+            self.epochs
+                .record_volume(epoch_token, Some(&definition.pool))?;
+            fill(&store.draft(epoch_token.server, None, &context)?)
+                .and_then(|()| store.finish(epoch_token.server))?
         };
         let launch = || qemu::launch(&server_dir, &machine.definition, &volume, Some(&machine));
         bridges::check_all(&machine.definition)?;
@@ -105,25 +117,44 @@ impl Service {
         let (memory, its_memory) = UnixStream::pair().failed_to("make a socket")?;
         let mut side = Side::target(&server_dir)?;
         let (idle, _its_end) = UnixStream::pair().failed_to("make a socket")?;
-        let mirror = if shared.is_some() { idle } else { side.open_disk()? };
+        let mirror = if shared.is_some() {
+            idle
+        } else {
+            side.open_disk()?
+        };
         side.expect_memory(its_memory)?;
         pumps.start(mirror, memory)?;
         link.send(&Message::Ready)?;
-        let is_there = || guest(&server_dir).map(drop).ok_or_else(|| invalid("QEMU has ended at the target"));
+        let is_there = || {
+            guest(&server_dir)
+                .map(drop)
+                .ok_or_else(|| invalid("QEMU has ended at the target"))
+        };
         link.expect(&Message::Mirrored, &is_there)?;
         // Sync the disk now, so that writing it out does not lengthen the machine's pause.
-        File::open(volume.join(DISK)).and_then(|file| file.sync_all()).failed_to("write the machine's disk")?;
+        File::open(volume.join(DISK))
+            .and_then(|file| file.sync_all())
+            .failed_to("write the machine's disk")?;
         link.send(&Message::Ready)?;
         side.await_machine(&|| link.check())?;
         // Once the source has this message, only the log can give the machine back to it.
-        self.epochs.admit(epoch_token).and(self.leases.allow_start(epoch_token.server))?;
-        link.send(&Message::Loaded).and_then(|()| side.close_mirror())?;
-        let Message::Go(millis) = link.receive(&is_there)? else { return Err(unexpected_message()) };
+        self.epochs
+            .admit(epoch_token)
+            .and(self.leases.allow_start(epoch_token.server))?;
+        link.send(&Message::Loaded)
+            .and_then(|()| side.close_mirror())?;
+        let Message::Go(millis) = link.receive(&is_there)? else {
+            return Err(unexpected_message());
+        };
         side.resume()?;
         note_arrival(&server_dir, (epoch_token.epoch, millis))
     }
 
-    pub(super) fn conclude(&self, epoch_token: EpochToken, context: &CallContext) -> Result<Option<u32>, Problem> {
+    pub(super) fn conclude(
+        &self,
+        epoch_token: EpochToken,
+        context: &CallContext,
+    ) -> Result<Option<u32>, Problem> {
         let _volume = self.lock(epoch_token, LockKind::Volume, context)?;
         let _power = self.lock(epoch_token, LockKind::Power, context)?;
         let server_dir = self.server_dirs.of(epoch_token.server);
@@ -147,14 +178,20 @@ impl Service {
     /// Keeps an arriving machine if it runs. Otherwise removes it with its unfinished volume, since
     /// the source still has all of it. The caller holds both locks.
     fn settle_arrival(&self, server_dir: &ServerDir) -> Result<(), Problem> {
-        let Some(arrival) = records::read::<Arrival>(&Mark::Arriving.path(server_dir))? else { return Ok(()) };
-        let noted =
-            records::read(&Mark::Arrived.path(server_dir))?.filter(|(epoch, _): &Arrival| *epoch == arrival.0);
+        let Some(arrival) = records::read::<Arrival>(&Mark::Arriving.path(server_dir))? else {
+            return Ok(());
+        };
+        let noted = records::read(&Mark::Arrived.path(server_dir))?
+            .filter(|(epoch, _): &Arrival| *epoch == arrival.0);
         if noted.is_some() || migration::has_run(server_dir)? {
             return note_arrival(server_dir, noted.unwrap_or(arrival));
         }
         self.stop_locked(server_dir, std::time::Duration::ZERO)?;
-        if let Some(pool) = self.epochs.pool_of(server_dir.server).filter(|pool| parts_of(pool).is_none()) {
+        if let Some(pool) = self
+            .epochs
+            .pool_of(server_dir.server)
+            .filter(|pool| parts_of(pool).is_none())
+        {
             self.pools.get(&pool)?.wipe(server_dir.server)?;
         }
         records::remove(&server_dir.folder).failed_to("remove the server's definition")
@@ -176,7 +213,9 @@ fn receive_files(link: &Link<'_>, draft: &Path, mut room: u64) -> Result<(), Pro
                 file = Some(File::create_new(draft.join(name)).failed_to(what)?);
             }
             (Message::Part(bytes), Some(file)) => {
-                room = room.checked_sub(bytes.len() as u64).ok_or_else(unexpected_message)?;
+                room = room
+                    .checked_sub(bytes.len() as u64)
+                    .ok_or_else(unexpected_message)?;
                 file.write_all(&bytes).failed_to(what)?;
             }
             (Message::FilesSent, _) => return Ok(()),

@@ -58,8 +58,9 @@ impl Drop for Attempts {
 impl Attempts {
     fn end(&mut self, result: Result<(), Problem>, pace: &mut Pace) {
         pace.end(since_boot(), result.is_ok());
-        let result = result
-            .map_err(|problem| String::from_iter(problem.detail.trim().chars().take(MAX_ERROR_CHARACTERS)));
+        let result = result.map_err(|problem| {
+            String::from_iter(problem.detail.trim().chars().take(MAX_ERROR_CHARACTERS))
+        });
         if let Err(error) = &result {
             tracing::warn!(?error, "a hook has failed, and is repeated");
         }
@@ -69,24 +70,42 @@ impl Attempts {
 
     fn collect(&mut self, pace: &mut Pace) {
         if let Some((thread, _)) = self.running.take_if(|(thread, _)| thread.is_finished()) {
-            self.end(thread.join().unwrap_or_else(|_| Err(failed("a thread failed"))), pace);
-        } else if self.since + TIMEOUT <= since_boot() && let Some((_, context)) = self.running.take() {
+            self.end(
+                thread
+                    .join()
+                    .unwrap_or_else(|_| Err(failed("a thread failed"))),
+                pace,
+            );
+        } else if self.since + TIMEOUT <= since_boot()
+            && let Some((_, context)) = self.running.take()
+        {
             context.cancel();
-            self.end(Err(failed(format!("the hook has not ended within {} s", TIMEOUT.as_secs()))), pace);
+            self.end(
+                Err(failed(format!(
+                    "the hook has not ended within {} s",
+                    TIMEOUT.as_secs()
+                ))),
+                pace,
+            );
         }
     }
 }
 
 impl Hooks {
     pub(in crate::service) const fn new(folder: PathBuf) -> Self {
-        Self { folder, attempts: BTreeMap::new(), paces: BTreeMap::new() }
+        Self {
+            folder,
+            attempts: BTreeMap::new(),
+            paces: BTreeMap::new(),
+        }
     }
 
     /// The path of a hook, if only root can have put it there. A link could lead anywhere.
     pub(super) fn find(&self, name: &str) -> Result<PathBuf, Problem> {
         let path = self.folder.join(name);
         let is_roots = |path| {
-            fs::symlink_metadata(path).is_ok_and(|found| found.uid() == 0 && found.mode() & 0o122 == 0o100)
+            fs::symlink_metadata(path)
+                .is_ok_and(|found| found.uid() == 0 && found.mode() & 0o122 == 0o100)
         };
         if is_roots(&self.folder) && is_roots(&path) && path.is_file() {
             return Ok(path);
@@ -100,7 +119,11 @@ impl Hooks {
     /// The provider's limit of requests per hour, as stated at the top of the hook's file.
     pub(super) fn limit_of(&self, name: &str) -> Option<u32> {
         let mut head = Vec::new();
-        fs::File::open(self.find(name).ok()?).ok()?.take(LIMIT_LINE.1).read_to_end(&mut head).ok()?;
+        fs::File::open(self.find(name).ok()?)
+            .ok()?
+            .take(LIMIT_LINE.1)
+            .read_to_end(&mut head)
+            .ok()?;
         String::from_utf8_lossy(&head)
             .lines()
             .find_map(|line| line.strip_prefix(LIMIT_LINE.0)?.trim().parse().ok())
@@ -119,7 +142,11 @@ impl Hooks {
 
     pub(super) fn results(&self) -> Vec<HookResult> {
         let result = |(&(address, turn), attempts): (&(IpAddr, u64), &Attempts)| {
-            Some(HookResult { address, generation: turn, problem: attempts.result.clone()?.err() })
+            Some(HookResult {
+                address,
+                generation: turn,
+                problem: attempts.result.clone()?.err(),
+            })
         };
         self.attempts.iter().filter_map(result).collect()
     }
@@ -130,9 +157,17 @@ impl Hooks {
         let mut by_hook = BTreeMap::<&String, Vec<(&Claim, Attempts)>>::new();
         let mut attempts = std::mem::take(&mut self.attempts);
         let mut paces = std::mem::take(&mut self.paces);
-        for (claim, hook) in claims.iter().filter_map(|claim| Some((*claim, claim.hook.as_ref()?))) {
-            let claim_attempts = attempts.remove(&(claim.address, claim.generation)).unwrap_or_default();
-            by_hook.entry(hook).or_default().push((claim, claim_attempts));
+        for (claim, hook) in claims
+            .iter()
+            .filter_map(|claim| Some((*claim, claim.hook.as_ref()?)))
+        {
+            let claim_attempts = attempts
+                .remove(&(claim.address, claim.generation))
+                .unwrap_or_default();
+            by_hook
+                .entry(hook)
+                .or_default()
+                .push((claim, claim_attempts));
         }
         for (hook, mut all) in by_hook {
             let mut pace = paces.remove(hook).unwrap_or_default();
@@ -140,21 +175,35 @@ impl Hooks {
             for (_, attempts) in all.iter_mut() {
                 attempts.collect(&mut pace);
             }
-            let running = all.iter().filter(|(_, attempts)| attempts.running.is_some()).count();
-            let waiting =
-                all.iter_mut().filter(|(_, attempts)| attempts.running.is_none() && attempts.result != Some(Ok(())));
+            let running = all
+                .iter()
+                .filter(|(_, attempts)| attempts.running.is_some())
+                .count();
+            let waiting = all.iter_mut().filter(|(_, attempts)| {
+                attempts.running.is_none() && attempts.result != Some(Ok(()))
+            });
             if let Some((claim, attempts)) = waiting.min_by_key(|(_, attempts)| attempts.failures)
                 && running < MAX_RUNNING
-                && pace.allows(now, running, routing.failing_hosts.saturating_add(1), attempts.failures == 0)
+                && pace.allows(
+                    now,
+                    running,
+                    routing.failing_hosts.saturating_add(1),
+                    attempts.failures == 0,
+                )
             {
                 let context = CallContext::default();
                 pace.start(now);
                 match self.start(hook, &routing.host_name, claim, context.clone()) {
-                    Ok(thread) => (attempts.running, attempts.since) = (Some((thread, context)), now),
+                    Ok(thread) => {
+                        (attempts.running, attempts.since) = (Some((thread, context)), now)
+                    }
                     Err(problem) => attempts.end(Err(problem), &mut pace),
                 }
             }
-            self.attempts.extend(all.into_iter().map(|(claim, attempts)| ((claim.address, claim.generation), attempts)));
+            self.attempts.extend(
+                all.into_iter()
+                    .map(|(claim, attempts)| ((claim.address, claim.generation), attempts)),
+            );
             self.paces.insert(hook.clone(), pace);
         }
     }

@@ -23,12 +23,22 @@ pub(super) struct Pace {
 impl Pace {
     /// Whether another run may start. `hosts` is the number of hosts that retry the hook, including
     /// this one.
-    pub(super) fn allows(self, now: Duration, running: usize, hosts: u32, is_untried: bool) -> bool {
+    pub(super) fn allows(
+        self,
+        now: Duration,
+        running: usize,
+        hosts: u32,
+        is_untried: bool,
+    ) -> bool {
         let Some((first, last)) = self.failed else {
             return self.started_at.is_none_or(|at| at + SPACING <= now);
         };
         let pause = (last.saturating_sub(first) / 2).clamp(PAUSES.0, PAUSES.1);
-        let pause = if is_untried { pause.min(PAUSE_FOR_UNTRIED) } else { pause };
+        let pause = if is_untried {
+            pause.min(PAUSE_FOR_UNTRIED)
+        } else {
+            pause
+        };
         running == 0 && pause.saturating_mul(hosts) <= now.saturating_sub(last)
     }
 
@@ -71,7 +81,10 @@ mod tests {
         let (count, seconds) = requests(40, 1, 60);
         assert!(count <= 50 && seconds <= 100, "{count} in {seconds} s");
         let (count, seconds) = requests(4, 5, 60);
-        assert!(5 * count <= 50 && seconds <= 200, "{count} of each host in {seconds} s");
+        assert!(
+            5 * count <= 50 && seconds <= 200,
+            "{count} of each host in {seconds} s"
+        );
         assert!(requests(1, 1, 3_600).0 <= 35);
     }
 }

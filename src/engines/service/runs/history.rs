@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use engine_protocol::{RunExit, ExitCause, Gauges, ServerLiveness};
+use engine_protocol::{ExitCause, Gauges, RunExit, ServerLiveness};
 use log_format::event::EngineKind;
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
@@ -42,24 +42,44 @@ impl History {
     /// Records an unrequested exit of the current run.
     pub(super) fn end(&mut self, ended: Duration, cause: ExitCause, last_output: Vec<String>) {
         let began = self.run.take().map_or(ended, |run| run.began);
-        self.endings.push(PastRun { began, ended, cause });
-        self.endings.drain(..self.endings.len().saturating_sub(MAX_ENDINGS));
+        self.endings.push(PastRun {
+            began,
+            ended,
+            cause,
+        });
+        self.endings
+            .drain(..self.endings.len().saturating_sub(MAX_ENDINGS));
         self.ending_count = self.ending_count.saturating_add(1);
         self.last_output = last_output;
     }
 
     /// Replaces the current run with `next` after the guest has rebooted.
     pub(super) fn reboot(&mut self, next: Run, last_output: Vec<String>) {
-        if self.run.is_some_and(|run| run.is_reboot && next.began < run.began + REBOOT_LOOP) {
+        if self
+            .run
+            .is_some_and(|run| run.is_reboot && next.began < run.began + REBOOT_LOOP)
+        {
             self.end(next.began, ExitCause::Reboot, last_output);
         }
-        self.run = Some(Run { is_reboot: true, ..next });
+        self.run = Some(Run {
+            is_reboot: true,
+            ..next
+        });
     }
 
     /// The liveness of a server that is not paused; `None` if it has neither a process nor endings.
-    pub(super) fn liveness(&self, server: ServerId, has_process: bool, now: Duration) -> Option<ServerLiveness> {
+    pub(super) fn liveness(
+        &self,
+        server: ServerId,
+        has_process: bool,
+        now: Duration,
+    ) -> Option<ServerLiveness> {
         let ago = |time| millis(now.saturating_sub(time));
-        let run_millis = if has_process { self.run.map(|run| ago(run.began)) } else { None };
+        let run_millis = if has_process {
+            self.run.map(|run| ago(run.began))
+        } else {
+            None
+        };
         let ending = |past: &PastRun| RunExit {
             ago_millis: ago(past.ended),
             ran_millis: millis(past.ended.saturating_sub(past.began)),
@@ -85,35 +105,59 @@ mod tests {
 
     fn run(second: u64) -> Run {
         let began = Duration::from_secs(second);
-        Run { engine: EngineKind::Lxc, process: (1, began), began, is_reboot: false }
+        Run {
+            engine: EngineKind::Lxc,
+            process: (1, began),
+            began,
+            is_reboot: false,
+        }
     }
 
     fn liveness(history: &History, second: u64) -> ServerLiveness {
-        history.liveness(ServerId::default(), true, Duration::from_secs(second)).unwrap()
+        history
+            .liveness(ServerId::default(), true, Duration::from_secs(second))
+            .unwrap()
     }
 
     #[test]
     fn all_endings_are_counted_and_the_last_ten_are_kept() {
         let mut history = History::default();
-        assert_eq!(history.liveness(ServerId::default(), true, Duration::ZERO), None);
+        assert_eq!(
+            history.liveness(ServerId::default(), true, Duration::ZERO),
+            None
+        );
         for number in 1..=12 {
             history.run = Some(run(number * 10));
             let cause = ExitCause::Exit(number as i32);
-            history.end(Duration::from_secs(number * 10 + 3), cause, vec![number.to_string()]);
+            history.end(
+                Duration::from_secs(number * 10 + 3),
+                cause,
+                vec![number.to_string()],
+            );
         }
         let seen = liveness(&history, 125);
-        assert_eq!((seen.run_millis, seen.ending_count, seen.endings.len()), (None, 12, 10));
+        assert_eq!(
+            (seen.run_millis, seen.ending_count, seen.endings.len()),
+            (None, 12, 10)
+        );
         assert_eq!(seen.endings[0].cause, ExitCause::Exit(3));
         assert_eq!(
             seen.endings[9],
-            RunExit { ago_millis: 2_000, ran_millis: 3_000, cause: ExitCause::Exit(12) }
+            RunExit {
+                ago_millis: 2_000,
+                ran_millis: 3_000,
+                cause: ExitCause::Exit(12)
+            }
         );
         assert_eq!(seen.last_output, ["12"]);
     }
 
     #[test]
     fn only_a_reboot_soon_after_another_one_is_an_ending() {
-        let mut history = History { run: Some(run(0)), ..History::default() };
+        let mut history = History {
+            run: Some(run(0)),
+            ..History::default()
+        };
         let counts = [5, 100, 129, 159].map(|second| {
             history.reboot(run(second), Vec::new());
             liveness(&history, second).ending_count

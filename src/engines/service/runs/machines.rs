@@ -10,7 +10,7 @@ use log_format::event::Problem;
 use super::history::Run;
 use super::{Entry, Runs};
 use crate::console::{TAIL_BYTES, last_lines_of};
-use crate::engine::{Guest, ServerDir, Pause};
+use crate::engine::{Guest, Pause, ServerDir};
 use crate::problem::IoContext;
 use crate::process::{since_boot, wait_for};
 use crate::qemu::events::{Event, Events};
@@ -27,7 +27,8 @@ pub(super) type Follower = JoinHandle<(ExitCause, Vec<String>)>;
 pub(super) fn follow(
     runs: Arc<Runs>,
     server_dir: ServerDir,
-    guest: Box<dyn Guest>, run: Run,
+    guest: Box<dyn Guest>,
+    run: Run,
 ) -> Result<Follower, Problem> {
     let work = move || {
         let edit = |change: &dyn Fn(&mut Entry)| runs.edit_run(server_dir.server, run, change);
@@ -40,7 +41,8 @@ pub(super) fn follow(
                 Event::State(pause) => edit(&|entry| entry.set_pause(pause.map(reported))),
                 Event::Output(bytes) if bytes.is_empty() => {}
                 Event::Output(bytes) => {
-                    let _a_full_disk_costs_only_the_log = crate::console::append(&server_dir.folder, &bytes);
+                    let _a_full_disk_costs_only_the_log =
+                        crate::console::append(&server_dir.folder, &bytes);
                     console.extend(bytes);
                     console.drain(..console.len().saturating_sub(TAIL_BYTES));
                 }
@@ -52,7 +54,14 @@ pub(super) fn follow(
             }
         }
         // QEMU closes its sockets a moment before it ends.
-        wait_for(if has_events { POLL_INTERVAL } else { Duration::ZERO }, || guest.has_ended());
+        wait_for(
+            if has_events {
+                POLL_INTERVAL
+            } else {
+                Duration::ZERO
+            },
+            || guest.has_ended(),
+        );
         while !guest.has_ended() {
             let pause = guest.state().pause;
             edit(&|entry| entry.set_pause(pause.map(reported)));
@@ -65,8 +74,15 @@ pub(super) fn follow(
 
 fn reset(entry: &mut Entry, console: &[u8]) {
     let began = since_boot();
-    if let Some(run) = entry.history.run.filter(|run| run.began + SAME_RESET <= began) {
-        entry.history.reboot(Run { began, ..run }, last_lines_of(&String::from_utf8_lossy(console)));
+    if let Some(run) = entry
+        .history
+        .run
+        .filter(|run| run.began + SAME_RESET <= began)
+    {
+        entry.history.reboot(
+            Run { began, ..run },
+            last_lines_of(&String::from_utf8_lossy(console)),
+        );
         entry.is_due = true;
     }
 }

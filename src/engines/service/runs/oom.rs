@@ -44,13 +44,21 @@ enum Victim {
 impl OomKills {
     /// Opens the kernel's log at its end, so that only new records are read.
     pub(super) fn open() -> Self {
-        let opened =
-            File::options().read(true).custom_flags(OFlags::NONBLOCK.bits().cast_signed()).open("/dev/kmsg");
+        let opened = File::options()
+            .read(true)
+            .custom_flags(OFlags::NONBLOCK.bits().cast_signed())
+            .open("/dev/kmsg");
         let log = opened.and_then(|mut log| log.seek(SeekFrom::End(0)).map(|_| log));
         let log = log.inspect_err(|error| {
-            tracing::warn!("cannot read /dev/kmsg, so kills for lack of memory are not recognized: {error}");
+            tracing::warn!(
+                "cannot read /dev/kmsg, so kills for lack of memory are not recognized: {error}"
+            );
         });
-        Self { log: log.ok(), kills: VecDeque::new(), last: BTreeMap::new() }
+        Self {
+            log: log.ok(),
+            kills: VecDeque::new(),
+            last: BTreeMap::new(),
+        }
     }
 
     pub(super) fn read_new(&mut self) {
@@ -67,10 +75,13 @@ impl OomKills {
             let text = String::from_utf8_lossy(record.get(..length).unwrap_or_default());
             let victim = victim_in(&text);
             if let Some(Victim::InContainer(container)) = &victim {
-                self.last.insert(container.clone(), (since_boot(), program_in(&text)));
+                self.last
+                    .insert(container.clone(), (since_boot(), program_in(&text)));
             }
-            self.kills.extend(victim.map(|victim| (since_boot(), victim)));
-            self.kills.drain(..self.kills.len().saturating_sub(MAX_KILLS));
+            self.kills
+                .extend(victim.map(|victim| (since_boot(), victim)));
+            self.kills
+                .drain(..self.kills.len().saturating_sub(MAX_KILLS));
         }
         while self.last.len() > MAX_CONTAINERS {
             let oldest = self.last.values().map(|(at, _)| *at).min();
@@ -80,21 +91,36 @@ impl OomKills {
 
     /// The last kill in the container with this name. LXC may append a number to the cgroup's name.
     pub(super) fn last_in(&self, name: &str) -> Option<MemoryKills> {
-        let of_container = self.last.range(name.to_owned()..).take_while(|(cgroup, _)| cgroup.starts_with(name));
+        let of_container = self
+            .last
+            .range(name.to_owned()..)
+            .take_while(|(cgroup, _)| cgroup.starts_with(name));
         let (at, program) = of_container.map(|(_, kill)| kill).max()?;
         let ago_millis = u64::try_from(since_boot().saturating_sub(*at).as_millis()).ok()?;
-        Some(MemoryKills { program: program.clone(), ago_millis })
+        Some(MemoryKills {
+            program: program.clone(),
+            ago_millis,
+        })
     }
 
     /// Whether an OOM kill has ended the run with this PID, in the server with this name. That
     /// includes a first process that is a shell, and exits because its program was killed.
-    pub(super) fn explains(&mut self, id: u32, name: &str, cause: ExitCause, ended: Duration) -> bool {
+    pub(super) fn explains(
+        &mut self,
+        id: u32,
+        name: &str,
+        cause: ExitCause,
+        ended: Duration,
+    ) -> bool {
         self.read_new();
         let is_kill = [ExitCause::Signal(SIGKILL), ExitCause::Exit(128 + SIGKILL)].contains(&cause);
-        self.kills.iter().filter(|(at, _)| ended < *at + KILL_LASTS).any(|(_, victim)| match victim {
-            Victim::Process(killed) => *killed == id,
-            Victim::InContainer(container) => is_kill && container.starts_with(name),
-        })
+        self.kills
+            .iter()
+            .filter(|(at, _)| ended < *at + KILL_LASTS)
+            .any(|(_, victim)| match victim {
+                Victim::Process(killed) => *killed == id,
+                Victim::InContainer(container) => is_kill && container.starts_with(name),
+            })
     }
 }
 
@@ -102,21 +128,47 @@ impl OomKills {
 fn victim_in(record: &str) -> Option<Victim> {
     let (head, message) = record.split_once(';')?;
     // Priorities of 8 and above belong to messages from user space, so ignore them.
-    head.split(',').next()?.parse::<u32>().ok().filter(|priority| *priority < 8)?;
+    head.split(',')
+        .next()?
+        .parse::<u32>()
+        .ok()
+        .filter(|priority| *priority < 8)?;
     if message.starts_with("oom-kill:") {
         // Only the first match counts, since a guest names the cgroups below its own.
-        let name = message.split_once("/lxc.payload.")?.1.split(['/', ',']).next()?;
+        let name = message
+            .split_once("/lxc.payload.")?
+            .1
+            .split(['/', ','])
+            .next()?;
         return Some(Victim::InContainer(name.to_owned()));
     }
-    message.split_once(": Killed process ")?.1.split(' ').next()?.parse().ok().map(Victim::Process)
+    message
+        .split_once(": Killed process ")?
+        .1
+        .split(' ')
+        .next()?
+        .parse()
+        .ok()
+        .map(Victim::Process)
 }
 
 /// The name of the process in a record `oom-kill:…,task=dd,pid=40,uid=0`, as plain text.
 fn program_in(record: &str) -> String {
-    let name = record.rsplit_once(",pid=").and_then(|(head, _)| head.rsplit_once(",task="));
-    let plain = |candidate: char| if candidate.is_ascii_alphanumeric() || "-_.".contains(candidate) { candidate } else { '?' };
+    let name = record
+        .rsplit_once(",pid=")
+        .and_then(|(head, _)| head.rsplit_once(",task="));
+    let plain = |candidate: char| {
+        if candidate.is_ascii_alphanumeric() || "-_.".contains(candidate) {
+            candidate
+        } else {
+            '?'
+        }
+    };
     name.map_or("a program".to_owned(), |(_, name)| {
-        name.chars().map(plain).take(MAX_PROGRAM_CHARACTERS).collect()
+        name.chars()
+            .map(plain)
+            .take(MAX_PROGRAM_CHARACTERS)
+            .collect()
     })
 }
 
@@ -127,12 +179,21 @@ mod tests {
     #[test]
     fn only_the_kernel_names_a_victim() {
         let killed = "Memory cgroup out of memory: Killed process 40 (dd) total-vm:9kB\n";
-        assert_eq!(victim_in(&format!("3,712,9000,-;{killed}")), Some(Victim::Process(40)));
+        assert_eq!(
+            victim_in(&format!("3,712,9000,-;{killed}")),
+            Some(Victim::Process(40))
+        );
         assert_eq!(victim_in(&format!("11,712,9000,-;{killed}")), None);
         let summary = "6,711,9000,-;oom-kill:constraint=CONSTRAINT_MEMCG,cpuset=lxc.payload.b,\
                        oom_memcg=/x/lxc.payload.a,task_memcg=/x/lxc.payload.a/lxc.payload.b,task=dd";
-        assert_eq!(victim_in(summary), Some(Victim::InContainer("a".to_owned())));
+        assert_eq!(
+            victim_in(summary),
+            Some(Victim::InContainer("a".to_owned()))
+        );
         assert_eq!(program_in(&format!("{summary} `x`,pid=40,uid=0")), "dd??x?");
-        assert_eq!(victim_in("6,713,9000,-;br0: port 1 entered forwarding state"), None);
+        assert_eq!(
+            victim_in("6,713,9000,-;br0: port 1 entered forwarding state"),
+            None
+        );
     }
 }

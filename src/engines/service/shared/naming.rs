@@ -15,25 +15,42 @@ use crate::service::Service;
 /// image.
 const IMPORT_WAIT: Duration = Duration::from_secs(20);
 
-#[expect(clippy::wildcard_enum_match_arm, reason = "a shared pool refuses a request that is left out")]
+#[expect(
+    clippy::wildcard_enum_match_arm,
+    reason = "a shared pool refuses a request that is left out"
+)]
 impl Service {
     pub(in crate::service) fn name_image(&self, request: &mut EngineRequest) {
         use EngineRequest as Request;
         let (pool, server) = match request {
-            Request::Points { server, pool } | Request::Measure { server, pool, .. } => (pool, *server),
-            Request::CheckRequirements(needs) if needs.point.is_some() => (&mut needs.definition.pool, needs.server),
-            Request::MakeVolume { epoch_token, pool, .. }
-            | Request::ReplaceVolume { epoch_token, pool, .. }
+            Request::Points { server, pool } | Request::Measure { server, pool, .. } => {
+                (pool, *server)
+            }
+            Request::CheckRequirements(needs) if needs.point.is_some() => {
+                (&mut needs.definition.pool, needs.server)
+            }
+            Request::MakeVolume {
+                epoch_token, pool, ..
+            }
+            | Request::ReplaceVolume {
+                epoch_token, pool, ..
+            }
             | Request::Repository(
                 _,
-                RepositoryRequest::Restore { epoch_token, pool, .. }
-                | RepositoryRequest::Replace { epoch_token, pool, .. },
+                RepositoryRequest::Restore {
+                    epoch_token, pool, ..
+                }
+                | RepositoryRequest::Replace {
+                    epoch_token, pool, ..
+                },
             ) => (pool, epoch_token.server),
             Request::Repository(_, RepositoryRequest::Find { server, pool, .. }) => (pool, *server),
-            Request::Start(epoch_token, config) | Request::Reconfigure(epoch_token, config) | Request::TestBoot(epoch_token, config) => {
-                (&mut config.pool, epoch_token.server)
+            Request::Start(epoch_token, config)
+            | Request::Reconfigure(epoch_token, config)
+            | Request::TestBoot(epoch_token, config) => (&mut config.pool, epoch_token.server),
+            Request::Repository(_, RepositoryRequest::Upload { pool, manifest, .. }) => {
+                (pool, manifest.id)
             }
-            Request::Repository(_, RepositoryRequest::Upload { pool, manifest, .. }) => (pool, manifest.id),
             _ => return,
         };
         *pool = self.pools.name_for(pool, server);
@@ -41,20 +58,32 @@ impl Service {
 
     pub(in crate::service) fn name_image_of_session(&self, request: &mut SessionRequest) {
         use SessionRequest::{Archive, Download, Migration, Repository};
-        let Some(server) = request.server() else { return };
+        let Some(server) = request.server() else {
+            return;
+        };
         let pool = match request {
             Archive(
                 ArchiveSession::Import(pool, _)
                 | ArchiveSession::ImportWithin(pool, ..)
                 | ArchiveSession::MoveIn(pool, ..),
             ) => {
-                wait_for(IMPORT_WAIT, || self.pools.shared(pool).ok().is_none_or(|shared| shared.has(server)));
+                wait_for(IMPORT_WAIT, || {
+                    self.pools
+                        .shared(pool)
+                        .ok()
+                        .is_none_or(|shared| shared.has(server))
+                });
                 pool
             }
             Download(_, Some((pool, _))) | Archive(ArchiveSession::Export(pool, _)) => pool,
             // These sessions only need some temporary space.
-            Repository(_, RepositorySession::Download(pool, ..) | RepositorySession::Export(pool, _))
-                if self.pools.shared(pool).is_ok_and(|shared| shared.has(server)) =>
+            Repository(
+                _,
+                RepositorySession::Download(pool, ..) | RepositorySession::Export(pool, _),
+            ) if self
+                .pools
+                .shared(pool)
+                .is_ok_and(|shared| shared.has(server)) =>
             {
                 pool
             }

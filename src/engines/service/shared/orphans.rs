@@ -12,7 +12,11 @@ use crate::service::{Service, engine};
 use crate::stores::{VolumeStore, manifests};
 
 impl Service {
-    pub(super) fn inherit(&self, wanted: &OrphanedImage, context: &CallContext) -> Result<(), Problem> {
+    pub(super) fn inherit(
+        &self,
+        wanted: &OrphanedImage,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         match self.clear_image(wanted, context) {
             Ok(false) if wanted.keep_as.is_some() => Err(missing("the image has no volume")),
             // Do not pass on `Missing`, which would tell the host that there was nothing to keep.
@@ -28,12 +32,19 @@ impl Service {
         let pool = self.pools.shared(&wanted.pool)?;
         let other_id = ServerId::new(server.get().map(|byte| !byte));
         let _lock = self.locks.take(other_id, LockKind::Volume, context)?;
-        let Some(store) = pool.inherit(wanted)? else { return Ok(false) };
+        let Some(store) = pool.inherit(wanted)? else {
+            return Ok(false);
+        };
         if let Some((point, _)) = wanted.keep_as.zip(store.volume(server)?) {
             self.snapshot_unused(store.as_ref(), server, point, other_id, context)?;
         }
-        store.wipe(server).inspect(|()| manifests::remove(&store.home(), server, None))?;
-        let is_kept = store.snapshots(server)?.iter().any(|snapshot| Some(snapshot.point) == wanted.keep_as);
+        store
+            .wipe(server)
+            .inspect(|()| manifests::remove(&store.home(), server, None))?;
+        let is_kept = store
+            .snapshots(server)?
+            .iter()
+            .any(|snapshot| Some(snapshot.point) == wanted.keep_as);
         drop(store);
         pool.remove_if_empty(server, true).map(|()| is_kept)
     }
@@ -43,7 +54,8 @@ impl Service {
     fn snapshot_unused(
         &self,
         store: &dyn VolumeStore,
-        server: ServerId, point: RecoveryPointId,
+        server: ServerId,
+        point: RecoveryPointId,
         other_id: ServerId,
         context: &CallContext,
     ) -> Result<(), Problem> {

@@ -37,23 +37,41 @@ pub(super) struct Advisor {
 
 /// Runs `transfer` while another thread calls `fadvise` for the chunks that `transfer` reports.
 /// Their paths are relative to `prefix` in `folder`.
-pub(super) fn with_advisor<T>(folder: &File, prefix: &str, transfer: impl FnOnce(&mut Advisor) -> T) -> T {
+pub(super) fn with_advisor<T>(
+    folder: &File,
+    prefix: &str,
+    transfer: impl FnOnce(&mut Advisor) -> T,
+) -> T {
     let (batches, waiting) = mpsc::sync_channel::<Batch>(MAX_BATCHES);
     thread::scope(|scope| {
         // If the thread cannot start, the transfer still works, only without the cache advice.
         let _ = thread::Builder::new().spawn_scoped(scope, move || {
-            let large = waiting.into_iter().flatten().filter(|(_, (bytes, _))| *bytes >= MIN_FILE_BYTES);
+            let large = waiting
+                .into_iter()
+                .flatten()
+                .filter(|(_, (bytes, _))| *bytes >= MIN_FILE_BYTES);
             for (path, (_, end)) in large {
                 // An error is ignored, since the stream may have renamed the file by now.
                 let _ = advise(folder, &[prefix.as_bytes(), b"/", &path].concat(), end);
             }
         });
-        transfer(&mut Advisor { batch: Batch::new(), bytes: 0, batches })
+        transfer(&mut Advisor {
+            batch: Batch::new(),
+            bytes: 0,
+            batches,
+        })
     })
 }
 
 impl Advisor {
-    pub(super) fn note(&mut self, Chunk { path, offset, bytes }: Chunk<'_>) {
+    pub(super) fn note(
+        &mut self,
+        Chunk {
+            path,
+            offset,
+            bytes,
+        }: Chunk<'_>,
+    ) {
         let passed = self.batch.entry(path.to_vec()).or_default();
         *passed = (passed.0 + bytes, offset.saturating_add(bytes as u64));
         self.bytes += bytes;
@@ -69,9 +87,19 @@ impl Advisor {
 fn advise(folder: &File, path: &[u8], end: u64) -> io::Result<()> {
     let flags = OFlags::PATH | OFlags::CLOEXEC;
     let inside = ResolveFlags::BENEATH | ResolveFlags::NO_SYMLINKS;
-    let file =
-        records::reopen_regular_file(&rustix::fs::openat2(folder, path, flags, Mode::empty(), inside)?)?;
-    Ok(rustix::fs::fadvise(file, 0, NonZeroU64::new(end), Advice::DontNeed)?)
+    let file = records::reopen_regular_file(&rustix::fs::openat2(
+        folder,
+        path,
+        flags,
+        Mode::empty(),
+        inside,
+    )?)?;
+    Ok(rustix::fs::fadvise(
+        file,
+        0,
+        NonZeroU64::new(end),
+        Advice::DontNeed,
+    )?)
 }
 
 #[cfg(test)]
@@ -86,7 +114,9 @@ mod tests {
         let top = std::env::temp_dir().join(format!("advice-{}", std::process::id()));
         let inner = top.join("inner");
         fs::create_dir_all(inner.join("folder")).unwrap();
-        fs::write(top.join("outside"), "x").and(fs::write(inner.join("file"), "x")).unwrap();
+        fs::write(top.join("outside"), "x")
+            .and(fs::write(inner.join("file"), "x"))
+            .unwrap();
         symlink("../outside", inner.join("link")).unwrap();
         let folder = File::open(&inner).unwrap();
         let absolute = top.join("outside").display().to_string();

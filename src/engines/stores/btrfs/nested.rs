@@ -43,8 +43,11 @@ pub(super) fn capture(
     paths: Vec<PathBuf>,
     folder: &Path,
 ) -> Result<Vec<NestedSubvolume>, Problem> {
-    let parts: Vec<_> =
-        paths.into_iter().enumerate().map(|(number, path)| NestedSubvolume { number, path }).collect();
+    let parts: Vec<_> = paths
+        .into_iter()
+        .enumerate()
+        .map(|(number, path)| NestedSubvolume { number, path })
+        .collect();
     if let Some(part) = parts.get(MAX_NESTED) {
         return Err(part.error_with_path(&problem::invalid(format!(
             "the server has more than {MAX_NESTED} subvolumes"
@@ -56,10 +59,14 @@ pub(super) fn capture(
     let top = &File::open(volume).map_err(failed("open the volume"))?;
     for batch in parts.chunks(PARALLEL_SNAPSHOTS) {
         thread::scope(|scope| {
-            let threads: Vec<_> =
-                batch.iter().map(|part| scope.spawn(|| part.capture(top, folder))).collect();
+            let threads: Vec<_> = batch
+                .iter()
+                .map(|part| scope.spawn(|| part.capture(top, folder)))
+                .collect();
             batch.iter().zip(threads).try_for_each(|(part, thread)| {
-                let taken = thread.join().unwrap_or_else(|_| Err(problem::failed("its thread has failed")));
+                let taken = thread
+                    .join()
+                    .unwrap_or_else(|_| Err(problem::failed("its thread has failed")));
                 taken.map_err(|problem| part.error_with_path(&problem))
             })
         })?;
@@ -73,12 +80,19 @@ pub(super) fn reserve_inode_numbers(
     folder: &Path,
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let whole = File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
+    let whole =
+        File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
     let mut count = command("du");
-    count.args(["--summarize", "--inodes", "--count-links"]).arg(folder.join(NESTED_SNAPSHOTS_DIR));
-    let count = run(&mut count, context)?.split_whitespace().next().and_then(|word| word.parse().ok());
+    count
+        .args(["--summarize", "--inodes", "--count-links"])
+        .arg(folder.join(NESTED_SNAPSHOTS_DIR));
+    let count = run(&mut count, context)?
+        .split_whitespace()
+        .next()
+        .and_then(|word| word.parse().ok());
     let count = count.ok_or_else(|| problem::failed("`du` gives no number of files"))?;
-    skip_inode_numbers(volume, &whole, count, context).map_err(failed("prepare the copies of subvolumes"))
+    skip_inode_numbers(volume, &whole, count, context)
+        .map_err(failed("prepare the copies of subvolumes"))
 }
 
 /// Copies the subvolumes' snapshots as plain folders into the snapshot [`VOLUME_SNAPSHOT_NAME`] in
@@ -88,9 +102,11 @@ pub(super) fn copy_into_snapshot(
     parts: &[NestedSubvolume],
     context: &CallContext,
 ) -> Result<(), Problem> {
-    let whole = File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
+    let whole =
+        File::open(folder.join(VOLUME_SNAPSHOT_NAME)).map_err(failed("open the snapshot"))?;
     parts.iter().try_for_each(|part| {
-        part.copy_into_snapshot(&whole, folder, context).map_err(|problem| part.error_with_path(&problem))
+        part.copy_into_snapshot(&whole, folder, context)
+            .map_err(|problem| part.error_with_path(&problem))
     })
 }
 
@@ -98,10 +114,17 @@ pub(super) fn copy_into_snapshot(
 /// treats two files as the same if they share an inode number and a transaction. The snapshot
 /// allocates the same numbers as the volume, so a copied file could otherwise be mistaken for one
 /// that the guest creates at that moment.
-fn skip_inode_numbers(volume: &Path, whole: &File, count: u64, context: &CallContext) -> io::Result<()> {
+fn skip_inode_numbers(
+    volume: &Path,
+    whole: &File,
+    count: u64,
+    context: &CallContext,
+) -> io::Result<()> {
     let next = |folder: &File| {
         let flags = OFlags::TMPFILE | OFlags::WRONLY | OFlags::CLOEXEC;
-        File::from(rustix::fs::openat(folder, ".", flags, Mode::empty())?).metadata().map(|file| file.ino())
+        File::from(rustix::fs::openat(folder, ".", flags, Mode::empty())?)
+            .metadata()
+            .map(|file| file.ino())
     };
     let volume = File::open(volume)?;
     let last = next(whole)?.saturating_add(count);
@@ -113,32 +136,58 @@ fn skip_inode_numbers(volume: &Path, whole: &File, count: u64, context: &CallCon
 
 impl NestedSubvolume {
     fn snapshot(&self, folder: &Path) -> PathBuf {
-        folder.join(NESTED_SNAPSHOTS_DIR).join(self.number.to_string())
+        folder
+            .join(NESTED_SNAPSHOTS_DIR)
+            .join(self.number.to_string())
     }
 
     fn capture(&self, volume: &File, folder: &Path) -> Result<(), Problem> {
         let open = open_beneath(volume, &self.path).map_err(failed("open it"))?;
-        btrfs_calls::snapshot(&open, &self.snapshot(folder), true).map_err(failed("take its snapshot"))
+        btrfs_calls::snapshot(&open, &self.snapshot(folder), true)
+            .map_err(failed("take its snapshot"))
     }
 
-    fn copy_into_snapshot(&self, whole: &File, folder: &Path, context: &CallContext) -> Result<(), Problem> {
+    fn copy_into_snapshot(
+        &self,
+        whole: &File,
+        folder: &Path,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         let source = self.snapshot(folder);
-        let place = self.replace_stub(whole, &source).map_err(failed("make its folder"))?;
+        let place = self
+            .replace_stub(whole, &source)
+            .map_err(failed("make its folder"))?;
         let mut copy = command("cp");
         // Without `--preserve=xattr`, `cp` silently skips attributes that it cannot copy.
-        copy.args(["--archive", "--preserve=xattr", "--reflink=auto", "--no-target-directory"]);
-        run(copy.arg(source).arg(format!("{INPUT}/.")).stdin(place), context).map(drop)
+        copy.args([
+            "--archive",
+            "--preserve=xattr",
+            "--reflink=auto",
+            "--no-target-directory",
+        ]);
+        run(
+            copy.arg(source).arg(format!("{INPUT}/.")).stdin(place),
+            context,
+        )
+        .map(drop)
     }
 
     /// Replaces the subvolume's stub with an empty folder.
     fn replace_stub(&self, whole: &File, source: &Path) -> io::Result<File> {
-        let (parent, name) = self.path.parent().zip(self.path.file_name()).ok_or(io::ErrorKind::NotFound)?;
+        let (parent, name) = self
+            .path
+            .parent()
+            .zip(self.path.file_name())
+            .ok_or(io::ErrorKind::NotFound)?;
         let parent = open_beneath(whole, &Path::new(".").join(parent))?;
         let before = parent.metadata()?;
         rustix::fs::unlinkat(&parent, name, AtFlags::REMOVEDIR)?;
         rustix::fs::mkdirat(&parent, name, Mode::RWXU)?;
-        parent
-            .set_times(FileTimes::new().set_accessed(before.accessed()?).set_modified(before.modified()?))?;
+        parent.set_times(
+            FileTimes::new()
+                .set_accessed(before.accessed()?)
+                .set_modified(before.modified()?),
+        )?;
         let place = open_beneath(&parent, Path::new(name))?;
         // Copy the NOCOW flag: new files inherit it, and a reflink needs it equal on both files.
         let no_cow = rustix::fs::ioctl_getflags(File::open(source)?)? & IFlags::NOCOW;

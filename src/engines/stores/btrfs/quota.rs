@@ -47,14 +47,22 @@ struct Subvolumes {
 }
 
 fn btrfs(arguments: &[&str], path: &Path) -> Result<String, Problem> {
-    run(command("btrfs").args(arguments).arg(path), &CallContext::default())
+    run(
+        command("btrfs").args(arguments).arg(path),
+        &CallContext::default(),
+    )
 }
 
 impl Quotas {
     pub(super) fn new(home: &Path, records: &Path) -> Self {
         let home = home.to_owned();
         let marker = records.join(QUOTA_MARKER);
-        Self { home, marker, sysfs: OnceLock::new(), volumes: Mutex::default() }
+        Self {
+            home,
+            marker,
+            sysfs: OnceLock::new(),
+            volumes: Mutex::default(),
+        }
     }
 
     pub(super) fn sysfs(&self) -> Result<&Sysfs, Problem> {
@@ -77,7 +85,9 @@ impl Quotas {
     /// The bytes that a snapshot refers to, if btrfs has counted them.
     pub(super) fn referenced_by(&self, snapshot: &Path) -> Option<u64> {
         let sysfs = self.sysfs().ok().filter(|sysfs| !sysfs.is_inconsistent())?;
-        let bytes = sysfs.qgroup(subvolumes::describe(snapshot).ok()?.id)?.used_bytes;
+        let bytes = sysfs
+            .qgroup(subvolumes::describe(snapshot).ok()?.id)?
+            .used_bytes;
         (bytes > 0 && self.is_rescanning() == Ok(false)).then_some(bytes)
     }
 
@@ -89,12 +99,15 @@ impl Quotas {
         }
         let mut volumes = held(&self.volumes);
         let sysfs = self.require_valid_counts()?;
-        volumes
-            .retain(|_, volume| subvolumes::describe(&volume.folder).is_ok_and(|now| now.id == volume.top_id));
+        volumes.retain(|_, volume| {
+            subvolumes::describe(&volume.folder).is_ok_and(|now| now.id == volume.top_id)
+        });
         let mut quotas = Vec::new();
         for (server, folder) in wanted {
             // A volume that is being wiped has no id any more.
-            let Ok(volume) = Subvolumes::of(folder) else { continue };
+            let Ok(volume) = Subvolumes::of(folder) else {
+                continue;
+            };
             quotas.extend(sum_of(server, &volume.qgroups(sysfs)));
             volumes.insert(server, volume);
         }
@@ -107,17 +120,25 @@ impl Quotas {
         let _one_switches_quotas_on = held(&self.volumes);
         let sysfs = self.require_valid_counts().ok()?;
         if self.is_rescanning() != Ok(false) {
-        return None;
+            return None;
         }
-        let parts = Some(Subvolumes::of(folder).ok()?.qgroups(sysfs)).filter(|parts| !parts.is_empty())?;
-        let exclusive = parts.iter().map(|part| Some(sysfs.exclusive_bytes(part.id)? + part.unwritten_bytes));
-        Some((parts.iter().map(|part| part.used_bytes).sum(), exclusive.sum::<Option<u64>>()?))
+        let parts =
+            Some(Subvolumes::of(folder).ok()?.qgroups(sysfs)).filter(|parts| !parts.is_empty())?;
+        let exclusive = parts
+            .iter()
+            .map(|part| Some(sysfs.exclusive_bytes(part.id)? + part.unwritten_bytes));
+        Some((
+            parts.iter().map(|part| part.used_bytes).sum(),
+            exclusive.sum::<Option<u64>>()?,
+        ))
     }
 
     /// Limits a volume that [`Self::read`] has returned.
     pub(super) fn set(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
         let volumes = held(&self.volumes);
-        let Some(volume) = volumes.get(&server) else { return Ok(()) };
+        let Some(volume) = volumes.get(&server) else {
+            return Ok(());
+        };
         // A rescan starts from zero, so a limit that is derived from its counts would be too low.
         if self.is_rescanning()? {
             return Err(still_counting());
@@ -141,8 +162,18 @@ impl Quotas {
     /// Runs `work`, which needs a little space in a volume that may be full.
     pub(super) fn with_slack<T>(&self, server: ServerId, work: impl FnOnce() -> T) -> T {
         let volumes = held(&self.volumes);
-        let qgroup = volumes.get(&server).and_then(|volume| self.sysfs.get()?.qgroup(volume.top_id));
-        let Some(Qgroup { id, used_bytes, limit_bytes: Some(limit), .. }) = qgroup else { return work() };
+        let qgroup = volumes
+            .get(&server)
+            .and_then(|volume| self.sysfs.get()?.qgroup(volume.top_id));
+        let Some(Qgroup {
+            id,
+            used_bytes,
+            limit_bytes: Some(limit),
+            ..
+        }) = qgroup
+        else {
+            return work();
+        };
         let _work_says_what_fails = self.limit(id, limit.max(used_bytes + SLACK_BYTES));
         let result = work();
         let _corrected_by_the_next_round = self.limit(id, limit);
@@ -162,11 +193,13 @@ impl Quotas {
     }
 
     fn set_limit(&self, id: u64, bytes: Option<u64>) -> Result<(), Problem> {
-        btrfs_calls::limit(&subvolumes::open(&self.home)?, id, bytes).map_err(files::failed("set a quota"))
+        btrfs_calls::limit(&subvolumes::open(&self.home)?, id, bytes)
+            .map_err(files::failed("set a quota"))
     }
 
     fn is_rescanning(&self) -> Result<bool, Problem> {
-        btrfs_calls::is_rescanning(&subvolumes::open(&self.home)?).map_err(files::failed("read the quotas"))
+        btrfs_calls::is_rescanning(&subvolumes::open(&self.home)?)
+            .map_err(files::failed("read the quotas"))
     }
 
     /// Fails unless the counts of the quota groups are valid. If they are not, it starts a recount.
@@ -178,7 +211,9 @@ impl Quotas {
             wait_for(FIRST_COUNT_TIMEOUT, || !sysfs.is_inconsistent());
         }
         if !sysfs.has_quotas() {
-            return Err(failed("this kernel does not show the quotas of btrfs; Linux 5.9 or newer does"));
+            return Err(failed(
+                "this kernel does not show the quotas of btrfs; Linux 5.9 or newer does",
+            ));
         }
         if sysfs.is_inconsistent() {
             let _fails_while_one_runs = btrfs(&["quota", "rescan"], &self.home);
@@ -192,12 +227,24 @@ impl Subvolumes {
     fn of(folder: PathBuf) -> Result<Self, Problem> {
         let top_id = subvolumes::describe(&folder)?.id;
         let nested = subvolumes::below(&subvolumes::open(&folder)?, top_id)?;
-        Ok(Self { folder, top_id, nested: nested.iter().take(MAX_NESTED).map(|(_, child)| child.id).collect() })
+        Ok(Self {
+            folder,
+            top_id,
+            nested: nested
+                .iter()
+                .take(MAX_NESTED)
+                .map(|(_, child)| child.id)
+                .collect(),
+        })
     }
 
     /// The groups of the volume's parts, its own first.
     fn qgroups(&self, sysfs: &Sysfs) -> Vec<Qgroup> {
-        [self.top_id].iter().chain(&self.nested).filter_map(|id| sysfs.qgroup(*id)).collect()
+        [self.top_id]
+            .iter()
+            .chain(&self.nested)
+            .filter_map(|id| sysfs.qgroup(*id))
+            .collect()
     }
 }
 
@@ -212,8 +259,10 @@ fn sum_of(server: ServerId, parts: &[Qgroup]) -> Option<Quota> {
     let limit = sum(|part| part.limit_bytes.unwrap_or(part.used_bytes));
     let limit_bytes = parts.first()?.limit_bytes.map(|_| limit);
     let least = limit.saturating_sub(used_bytes) / parts.len() as u64 / 2;
-    let is_short =
-        |part: &Qgroup| part.limit_bytes.is_none_or(|limit_byte| limit_byte.saturating_sub(part.used_bytes) < least);
+    let is_short = |part: &Qgroup| {
+        part.limit_bytes
+            .is_none_or(|limit_byte| limit_byte.saturating_sub(part.used_bytes) < least)
+    };
     Some(Quota {
         server,
         used_bytes,

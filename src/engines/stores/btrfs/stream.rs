@@ -73,9 +73,12 @@ pub(super) fn full_size(input: &mut dyn BufRead, context: &CallContext) -> io::R
     while !input.fill_buf()?.is_empty() {
         let head = read_head(input)?;
         let attributes = read_attributes(input, &head)?;
-        let size = attributes.iter().find(|(number, _)| (head.number, *number) == (UPDATE_EXTENT, SIZE));
-        let data =
-            size.and_then(|(_, value)| value.first_chunk()).map_or(0, |size| u64::from_le_bytes(*size));
+        let size = attributes
+            .iter()
+            .find(|(number, _)| (head.number, *number) == (UPDATE_EXTENT, SIZE));
+        let data = size
+            .and_then(|(_, value)| value.first_chunk())
+            .map_or(0, |size| u64::from_le_bytes(*size));
         bytes += HEAD_BYTES + u64::from(head.length) + data;
         context.report(0, Some(bytes));
     }
@@ -94,7 +97,11 @@ pub(super) fn validate_and_forward(
     let mut out = BufWriter::with_capacity(WRITE_BUFFER_BYTES, out);
     read_stream_start(input)?;
     out.write_all(STREAM_START)?;
-    let mut expected = Some(if announced.base.is_some() { SNAPSHOT } else { SUBVOLUME });
+    let mut expected = Some(if announced.base.is_some() {
+        SNAPSHOT
+    } else {
+        SUBVOLUME
+    });
     loop {
         if expected.is_none() {
             let run = unchanged_commands(input.fill_buf()?, &mut seen);
@@ -137,9 +144,11 @@ fn unchanged_commands<'a>(ready: &'a [u8], seen: &mut impl FnMut(Chunk<'_>)) -> 
             .filter(|head| !matches!(head.number, SUBVOLUME | SNAPSHOT | CLONE | END));
         let Some(head) = plain else { break };
         if let Some(chunk) = parse_chunk(&head, after) {
-        seen(chunk);
+            seen(chunk);
         }
-        let Some(next) = after.get(head.length as usize..) else { break };
+        let Some(next) = after.get(head.length as usize..) else {
+            break;
+        };
         rest = next;
     }
     ready.split_at(ready.len() - rest.len()).0
@@ -151,17 +160,27 @@ fn parse_chunk<'a>(head: &Head, mut after: &'a [u8]) -> Option<Chunk<'a>> {
         let (&[a, b, c, d], rest) = after.split_first_chunk()?;
         let length = usize::from(u16::from_le_bytes([c, d]));
         after = rest.get(length..).unwrap_or_default();
-        (head.number == WRITE && u16::from_le_bytes([a, b]) == wanted).then_some((length, rest.get(..length)))
+        (head.number == WRITE && u16::from_le_bytes([a, b]) == wanted)
+            .then_some((length, rest.get(..length)))
     };
     // The kernel writes the attributes in this order.
     let path = next(PATH)?.1.filter(|path| path.len() <= MAX_PATH)?;
     let offset = u64::from_le_bytes(*next(FILE_OFFSET)?.1?.first_chunk()?);
-    Some(Chunk { path, offset, bytes: next(DATA)?.0 })
+    Some(Chunk {
+        path,
+        offset,
+        bytes: next(DATA)?.0,
+    })
 }
 
 impl<'a, F: FnMut(Chunk<'_>)> ChunkReporter<'a, F> {
     pub(super) fn new(out: &'a mut dyn Write, seen: F) -> Self {
-        Self { out, seen, to_skip: STREAM_START.len(), head: Vec::new() }
+        Self {
+            out,
+            seen,
+            to_skip: STREAM_START.len(),
+            head: Vec::new(),
+        }
     }
 }
 
@@ -170,7 +189,8 @@ impl<F: FnMut(Chunk<'_>)> Write for ChunkReporter<'_, F> {
         let count = self.out.write(bytes)?;
         let mut rest = bytes.split_at(count).0;
         while let Some(unseen @ [_, ..]) = rest.get(self.to_skip..) {
-            let (start, after) = unseen.split_at(unseen.len().min(HEAD_BYTES as usize - self.head.len()));
+            let (start, after) =
+                unseen.split_at(unseen.len().min(HEAD_BYTES as usize - self.head.len()));
             self.head.extend(start);
             rest = after;
             self.to_skip = 0;
@@ -178,7 +198,7 @@ impl<F: FnMut(Chunk<'_>)> Write for ChunkReporter<'_, F> {
                 // After a header that cannot be parsed, the rest of the stream is not inspected.
                 let found = read_head(&mut self.head.as_slice()).ok();
                 if let Some(chunk) = found.as_ref().and_then(|head| parse_chunk(head, rest)) {
-                (self.seen)(chunk);
+                    (self.seen)(chunk);
                 }
                 self.to_skip = found.map_or(usize::MAX, |head| head.length as usize);
                 self.head.clear();
@@ -210,7 +230,9 @@ fn rewrite_attribute(
         (_, CLONE_UUID) => {
             let is_from_base = announced.base.is_some_and(|base| *value == base.guid);
             let copy = if is_from_base { base_copy } else { None };
-            *value = copy.ok_or_else(|| refuse("it builds on another snapshot than was announced"))?.into();
+            *value = copy
+                .ok_or_else(|| refuse("it builds on another snapshot than was announced"))?
+                .into();
         }
         (_, CLONE_PATH) => {
             let mut parts = value.split(|byte| matches!(byte, b'/' | 0));
@@ -227,7 +249,10 @@ fn rewrite_attribute(
 /// a path that leads to the copy of the base. btrfs-progs 6.2 finds any other source only by its
 /// received UUID, which that copy may lack, and which other subvolumes may share.
 fn redirect_clone_to_base(clone: &mut Attributes, snapshot_guid: Guid) {
-    if clone.iter().all(|(number, value)| *number != CLONE_UUID || *value == snapshot_guid) {
+    if clone
+        .iter()
+        .all(|(number, value)| *number != CLONE_UUID || *value == snapshot_guid)
+    {
         return;
     }
     for (number, value) in clone {
@@ -242,7 +267,11 @@ fn redirect_clone_to_base(clone: &mut Attributes, snapshot_guid: Guid) {
 fn read_stream_start(input: &mut dyn BufRead) -> io::Result<()> {
     let mut start = [0; STREAM_START.len()];
     input.read_exact(&mut start)?;
-    if start == *STREAM_START { Ok(()) } else { Err(refuse("it is not from `btrfs send`")) }
+    if start == *STREAM_START {
+        Ok(())
+    } else {
+        Err(refuse("it is not from `btrfs send`"))
+    }
 }
 
 fn read_head(input: &mut dyn BufRead) -> io::Result<Head> {
@@ -253,7 +282,11 @@ fn read_head(input: &mut dyn BufRead) -> io::Result<Head> {
     if length > MAX_COMMAND {
         return Err(refuse("a command is too long"));
     }
-    Ok(Head { bytes, length, number: u16::from_le_bytes([low, high]) })
+    Ok(Head {
+        bytes,
+        length,
+        number: u16::from_le_bytes([low, high]),
+    })
 }
 
 fn read_attributes(input: &mut dyn BufRead, head: &Head) -> io::Result<Attributes> {
@@ -277,7 +310,13 @@ fn encode(number: u16, attributes: &Attributes) -> Vec<u8> {
         body.extend(value);
     }
     let with = |sum: u32| {
-        [&(body.len() as u32).to_le_bytes()[..], &number.to_le_bytes(), &sum.to_le_bytes(), &body].concat()
+        [
+            &(body.len() as u32).to_le_bytes()[..],
+            &number.to_le_bytes(),
+            &sum.to_le_bytes(),
+            &body,
+        ]
+        .concat()
     };
     // The CRC-32C of btrfs neither starts from all ones nor inverts the result.
     with(!crc32c::crc32c_append(!0, &with(0)))
@@ -310,33 +349,68 @@ mod tests {
     const COPY: Guid = [3; 16];
 
     fn opening(name: &str, guid: Guid, base: Guid) -> Vec<u8> {
-        encode(SNAPSHOT, &vec![(PATH, name.into()), (UUID, guid.into()), (CLONE_UUID, base.into())])
+        encode(
+            SNAPSHOT,
+            &vec![
+                (PATH, name.into()),
+                (UUID, guid.into()),
+                (CLONE_UUID, base.into()),
+            ],
+        )
     }
 
     fn clone(from: Guid, path: &str) -> Vec<u8> {
-        encode(CLONE, &vec![(PATH, "a".into()), (CLONE_UUID, from.into()), (CLONE_PATH, path.into())])
+        encode(
+            CLONE,
+            &vec![
+                (PATH, "a".into()),
+                (CLONE_UUID, from.into()),
+                (CLONE_PATH, path.into()),
+            ],
+        )
     }
 
     fn whole(commands: &[Vec<u8>]) -> Vec<u8> {
-        [STREAM_START.to_vec(), commands.concat(), encode(END, &Vec::new())].concat()
+        [
+            STREAM_START.to_vec(),
+            commands.concat(),
+            encode(END, &Vec::new()),
+        ]
+        .concat()
     }
 
     fn announced() -> StreamHeader {
-        let snapshot = |guid| Snapshot { point: RecoveryPointId::new(guid), guid };
-        StreamHeader { server: ServerId::default(), snapshot: snapshot(OWN), base: Some(snapshot(BASE)) }
+        let snapshot = |guid| Snapshot {
+            point: RecoveryPointId::new(guid),
+            guid,
+        };
+        StreamHeader {
+            server: ServerId::default(),
+            snapshot: snapshot(OWN),
+            base: Some(snapshot(BASE)),
+        }
     }
 
     fn passed(stream: &[u8]) -> io::Result<Vec<u8>> {
         let mut out = Vec::new();
-        validate_and_forward(&mut &*stream, &mut out, &announced(), Some(COPY), |_| {}).map(|()| out)
+        validate_and_forward(&mut &*stream, &mut out, &announced(), Some(COPY), |_| {})
+            .map(|()| out)
     }
 
     #[test]
     fn the_name_and_the_base_are_replaced() {
-        let sent = whole(&[opening("../x", OWN, BASE), clone(BASE, "b/c"), clone(OWN, "d")]);
+        let sent = whole(&[
+            opening("../x", OWN, BASE),
+            clone(BASE, "b/c"),
+            clone(OWN, "d"),
+        ]);
         assert_eq!(
             passed(&sent).unwrap(),
-            whole(&[opening(NAME, OWN, COPY), clone(OWN, "../base/b/c"), clone(OWN, "d")])
+            whole(&[
+                opening(NAME, OWN, COPY),
+                clone(OWN, "../base/b/c"),
+                clone(OWN, "d")
+            ])
         );
     }
 
@@ -344,9 +418,23 @@ mod tests {
     fn a_stream_passes_alike_in_pieces_of_any_size() {
         let write = |path: &str| {
             let offset = 9_u64.to_le_bytes().into();
-            encode(WRITE, &vec![(PATH, path.into()), (FILE_OFFSET, offset), (DATA, vec![7; 200])])
+            encode(
+                WRITE,
+                &vec![
+                    (PATH, path.into()),
+                    (FILE_OFFSET, offset),
+                    (DATA, vec![7; 200]),
+                ],
+            )
         };
-        let stream = |name, base| whole(&[opening(name, OWN, base), write("a"), clone(OWN, "b"), write("c")]);
+        let stream = |name, base| {
+            whole(&[
+                opening(name, OWN, base),
+                write("a"),
+                clone(OWN, "b"),
+                write("c"),
+            ])
+        };
         let sent = stream("x", BASE);
         for size in 1..=sent.len() {
             let mut input = io::BufReader::with_capacity(size, &*sent);
@@ -362,8 +450,12 @@ mod tests {
                 watched.write_all(chunk).unwrap();
             }
             assert_eq!((watched.to_skip, watched.head.len()), (0, 0), "{size}");
-            validate_and_forward(&mut input, &mut at_target, &announced(), Some(COPY), note).unwrap();
-            assert!(at_source == sent && at_target == stream(NAME, COPY), "{size}");
+            validate_and_forward(&mut input, &mut at_target, &announced(), Some(COPY), note)
+                .unwrap();
+            assert!(
+                at_source == sent && at_target == stream(NAME, COPY),
+                "{size}"
+            );
             assert!(size < sent.len() || paths == b"acac");
         }
     }
@@ -380,7 +472,10 @@ mod tests {
             (vec![good(), clone(BASE, "b/../../c")], "from outside"),
             (vec![good(), clone(OWN, "/c")], "from outside"),
             (vec![good(), clone(OWN, "../base/c")], "from outside"),
-            (vec![good(), clone(BASE, &"c".repeat(MAX_PATH + 1))], "from outside"),
+            (
+                vec![good(), clone(BASE, &"c".repeat(MAX_PATH + 1))],
+                "from outside",
+            ),
             (vec![good(), vec![0xff; 10]], "too long"),
         ] {
             let error = passed(&whole(&commands)).unwrap_err().to_string();

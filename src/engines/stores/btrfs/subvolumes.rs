@@ -17,11 +17,17 @@ pub(super) fn open(path: &Path) -> Result<File, Problem> {
 }
 
 pub(super) fn describe(path: &Path) -> Result<Subvolume, Problem> {
-    btrfs_calls::describe(&open(path)?).map_err(failed(format_args!("read the subvolume {}", path.display())))
+    btrfs_calls::describe(&open(path)?).map_err(failed(format_args!(
+        "read the subvolume {}",
+        path.display()
+    )))
 }
 
 pub(super) fn create(path: &Path) -> Result<(), Problem> {
-    btrfs_calls::create(path).map_err(failed(format_args!("make the subvolume {}", path.display())))
+    btrfs_calls::create(path).map_err(failed(format_args!(
+        "make the subvolume {}",
+        path.display()
+    )))
 }
 
 /// Takes a read-only snapshot. It is on the disk when this returns.
@@ -41,7 +47,12 @@ pub(super) fn below(pool: &File, id: u64) -> Result<Vec<(u64, Child)>, Problem> 
     let mut next = Some(id);
     while let Some(parent) = next {
         let children = btrfs_calls::children(pool, parent, MAX_NESTED + 1 - found.len());
-        found.extend(children.map_err(failed("list subvolumes"))?.into_iter().map(|child| (parent, child)));
+        found.extend(
+            children
+                .map_err(failed("list subvolumes"))?
+                .into_iter()
+                .map(|child| (parent, child)),
+        );
         next = found.get(searched).map(|(_, child)| child.id);
         searched += 1;
     }
@@ -65,14 +76,19 @@ pub(super) fn paths_in(volume: &Path) -> Result<Vec<PathBuf>, Problem> {
                 "cannot copy the subvolume {name} of the volume; give it a shorter path: {error}"
             ))
         })?;
-        let above = paths.iter().find(|(path, _)| *path == parent).map_or(Path::new(""), |(_, path)| path);
+        let above = paths
+            .iter()
+            .find(|(path, _)| *path == parent)
+            .map_or(Path::new(""), |(_, path)| path);
         paths.push((id, above.join(inside).join(name)));
     }
     if !paths.is_empty()
         && let Some(mount) = files::mount_in(volume)?
     {
         let mount_point = quoted(mount.mount_point.display());
-        return Err(invalid(format!("what is mounted on {mount_point} may hide a subvolume; unmount it")));
+        return Err(invalid(format!(
+            "what is mounted on {mount_point} may hide a subvolume; unmount it"
+        )));
     }
     Ok(paths.into_iter().map(|(_, path)| path).collect())
 }

@@ -27,15 +27,33 @@ pub(super) struct Qgroup {
 impl Sysfs {
     pub(super) fn of(folder: &Path) -> Result<Self, Problem> {
         let mut find = command("findmnt");
-        find.args(["--noheadings", "--nofsroot", "--output", "SOURCE", "--target"]).arg(folder);
-        let source =
-            PathBuf::from(run(&mut find, &CallContext::default())?.lines().last().unwrap_or_default());
+        find.args([
+            "--noheadings",
+            "--nofsroot",
+            "--output",
+            "SOURCE",
+            "--target",
+        ])
+        .arg(folder);
+        let source = PathBuf::from(
+            run(&mut find, &CallContext::default())?
+                .lines()
+                .last()
+                .unwrap_or_default(),
+        );
         // A name in /dev/mapper is a link to the kernel's name.
         let source = source.canonicalize().unwrap_or(source);
-        let mut all = fs::read_dir("/sys/fs/btrfs").into_iter().flatten().flatten().map(|entry| entry.path());
-        let found =
-            source.file_name().and_then(|name| all.find(|path| path.join("devices").join(name).exists()));
-        found.map(Self).ok_or_else(|| failed(format!("/sys/fs/btrfs does not show {}", folder.display())))
+        let mut all = fs::read_dir("/sys/fs/btrfs")
+            .into_iter()
+            .flatten()
+            .flatten()
+            .map(|entry| entry.path());
+        let found = source
+            .file_name()
+            .and_then(|name| all.find(|path| path.join("devices").join(name).exists()));
+        found
+            .map(Self)
+            .ok_or_else(|| failed(format!("/sys/fs/btrfs does not show {}", folder.display())))
     }
 
     /// The file system's disks as `major:minor`. A partition stands for its disk, since only a
@@ -43,11 +61,19 @@ impl Sysfs {
     pub(super) fn devices(&self) -> Result<Vec<String>, Problem> {
         let number = |name: String| {
             let device = self.0.join("devices").join(name);
-            let file = device.join(if device.join("partition").exists() { "../dev" } else { "dev" });
-            let number = fs::read_to_string(file).map_err(files::failed("find the pool's disks"))?;
+            let file = device.join(if device.join("partition").exists() {
+                "../dev"
+            } else {
+                "dev"
+            });
+            let number =
+                fs::read_to_string(file).map_err(files::failed("find the pool's disks"))?;
             Ok(number.trim().to_owned())
         };
-        files::names(&self.0.join("devices"))?.into_iter().map(number).collect()
+        files::names(&self.0.join("devices"))?
+            .into_iter()
+            .map(number)
+            .collect()
     }
 
     pub(super) fn has_quotas(&self) -> bool {
@@ -66,7 +92,12 @@ impl Sysfs {
         let unwritten_bytes = number("rsv_data")?;
         let used_bytes = number("referenced")?.saturating_add(unwritten_bytes);
         let limit_bytes = number("max_referenced").filter(|bytes| *bytes > 0);
-        Some(Qgroup { id, used_bytes, unwritten_bytes, limit_bytes })
+        Some(Qgroup {
+            id,
+            used_bytes,
+            unwritten_bytes,
+            limit_bytes,
+        })
     }
 
     pub(super) fn exclusive_bytes(&self, id: u64) -> Option<u64> {
@@ -74,6 +105,10 @@ impl Sysfs {
     }
 
     fn number(&self, path: &str) -> Option<u64> {
-        fs::read_to_string(self.0.join("qgroups").join(path)).ok()?.trim().parse().ok()
+        fs::read_to_string(self.0.join("qgroups").join(path))
+            .ok()?
+            .trim()
+            .parse()
+            .ok()
     }
 }

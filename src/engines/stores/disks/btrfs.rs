@@ -29,25 +29,38 @@ pub(in crate::stores) struct BtrfsDisks {
 }
 
 fn ask(program: &str, words: &[&str], subject: &Path) -> Result<String, Problem> {
-    run(command(program).args(words).arg(subject), &CallContext::default())
+    run(
+        command(program).args(words).arg(subject),
+        &CallContext::default(),
+    )
 }
 
 /// The number after a label at the start of a line.
 fn labelled_number(text: &str, label: &str) -> Option<u64> {
-    let values = text.lines().filter_map(|line| line.trim().strip_prefix(label));
+    let values = text
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix(label));
     values.filter_map(|value| value.trim().parse().ok()).next()
 }
 
 /// Reads from a disk's superblock its device id, and the generation of its last commit.
 fn superblock(disk: &str) -> Option<(u64, u64)> {
-    let text = ask("btrfs", &["inspect-internal", "dump-super"], Path::new(disk)).ok()?;
+    let text = ask(
+        "btrfs",
+        &["inspect-internal", "dump-super"],
+        Path::new(disk),
+    )
+    .ok()?;
     labelled_number(&text, "dev_item.devid").zip(labelled_number(&text, "generation"))
 }
 
 impl BtrfsDisks {
     pub(in crate::stores) fn of(folder: PathBuf) -> Result<Self, Problem> {
         let is_of_setup = ask("btrfs", &["filesystem", "label"], &folder)?.trim() == POOL_LABEL;
-        Ok(Self { folder, is_of_setup })
+        Ok(Self {
+            folder,
+            is_of_setup,
+        })
     }
 
     fn ask(&self, words: &[&str]) -> Result<String, Problem> {
@@ -57,32 +70,60 @@ impl BtrfsDisks {
     fn layout(&self) -> Result<Layout, Problem> {
         let usage = self.ask(&["device", "usage", "--raw"])?;
         let stats = self.ask(&["device", "stats"])?;
-        Ok(Layout::parse([&usage, &stats, &self.ask(&["filesystem", "df", "--raw"])?], self.is_of_setup))
+        Ok(Layout::parse(
+            [&usage, &stats, &self.ask(&["filesystem", "df", "--raw"])?],
+            self.is_of_setup,
+        ))
     }
 
     fn mounted(&self, column: &str) -> Result<String, Problem> {
-        let table = ask("findmnt", &["--noheadings", "--output", column, "--target"], &self.folder)?;
-        Ok(table.lines().next_back().unwrap_or_default().trim().to_owned())
+        let table = ask(
+            "findmnt",
+            &["--noheadings", "--output", column, "--target"],
+            &self.folder,
+        )?;
+        Ok(table
+            .lines()
+            .next_back()
+            .unwrap_or_default()
+            .trim()
+            .to_owned())
     }
 
     /// The file system's UUID. `findmnt` would read only the disk that was mounted, which may be
     /// the one that has failed.
     fn uuid(condition: &Condition) -> Result<String, Problem> {
         let of_disk = |disk: &Disk| {
-            let text =
-                ask("btrfs", &["inspect-internal", "dump-super"], Path::new(disk.name.as_deref()?)).ok()?;
-            text.lines().find_map(|line| Some(line.strip_prefix("fsid")?.trim().to_owned()))
+            let text = ask(
+                "btrfs",
+                &["inspect-internal", "dump-super"],
+                Path::new(disk.name.as_deref()?),
+            )
+            .ok()?;
+            text.lines()
+                .find_map(|line| Some(line.strip_prefix("fsid")?.trim().to_owned()))
         };
-        condition.disks.iter().find_map(of_disk).ok_or_else(|| failed("no disk of the pool can be read"))
+        condition
+            .disks
+            .iter()
+            .find_map(of_disk)
+            .ok_or_else(|| failed("no disk of the pool can be read"))
     }
 
     /// Limits the speed of a scrub; zero lifts the limit. Linux supports that since 5.14. Before,
     /// only the idle class of I/O helps.
     fn limit_speed(&self, bytes: u64) {
-        let uuid = self.condition().and_then(|condition| Self::uuid(&condition));
-        let disks = Path::new("/sys/fs/btrfs").join(uuid.unwrap_or_default()).join("devinfo");
+        let uuid = self
+            .condition()
+            .and_then(|condition| Self::uuid(&condition));
+        let disks = Path::new("/sys/fs/btrfs")
+            .join(uuid.unwrap_or_default())
+            .join("devinfo");
         for number in files::names(&disks).unwrap_or_default() {
-            let _may_be_unknown = fs::write(disks.join(number).join("scrub_speed_max"), bytes.to_string());
+            let _may_be_unknown = fs::write(
+                disks.join(number).join("scrub_speed_max"),
+                bytes.to_string(),
+            );
         }
     }
 
@@ -90,12 +131,16 @@ impl BtrfsDisks {
     /// for the kernel.
     fn work(&self, words: &[&str], watch: impl Fn()) -> Result<String, Problem> {
         let mut next = Instant::now() + STATUS_INTERVAL;
-        run_watched(command("btrfs").args(words).arg(&self.folder), &CallContext::default(), || {
-            if next <= Instant::now() {
-                watch();
-                next = Instant::now() + STATUS_INTERVAL;
-            }
-        })
+        run_watched(
+            command("btrfs").args(words).arg(&self.folder),
+            &CallContext::default(),
+            || {
+                if next <= Instant::now() {
+                    watch();
+                    next = Instant::now() + STATUS_INTERVAL;
+                }
+            },
+        )
     }
 
     /// Whether a replacement is running. If so, its progress is reported.
@@ -115,7 +160,10 @@ impl Disks for BtrfsDisks {
         if !self.is_of_setup || condition.disks.len() < 2 || self.mounted("FSROOT")? != "/" {
             return Ok(None);
         }
-        let commits = condition.disks.iter().filter_map(|disk| Some(superblock(disk.name.as_deref()?)?.1));
+        let commits = condition
+            .disks
+            .iter()
+            .filter_map(|disk| Some(superblock(disk.name.as_deref()?)?.1));
         Ok(Some(Mirror {
             uuid: Self::uuid(condition)?,
             mount_point: self.mounted("TARGET")?,
@@ -128,7 +176,9 @@ impl Disks for BtrfsDisks {
     fn scrub(&self, is_throttled: bool, context: &CallContext) -> Result<Scrubbed, Problem> {
         // Sync first, since a scrub reads only committed data. A scrub keeps running if its service
         // is killed.
-        File::open(&self.folder).and_then(|file| Ok(rustix::fs::syncfs(file)?)).failed_to("sync the pool")?;
+        File::open(&self.folder)
+            .and_then(|file| Ok(rustix::fs::syncfs(file)?))
+            .failed_to("sync the pool")?;
         let _mostly_none_runs = self.ask(&["scrub", "cancel"]);
         let layout = self.layout()?;
         let status = || self.ask(&["scrub", "status", "-R"]);
@@ -137,27 +187,43 @@ impl Disks for BtrfsDisks {
         let ended = self.work(&["scrub", "start", "-B", "-f", "-R", "-c", "3"], || {
             if context.check().is_err() {
                 let _may_have_ended = self.ask(&["scrub", "cancel"]);
-            } else if let Some(done) = status().ok().and_then(|text| labelled_number(&text, "data_bytes_scrubbed:")) {
-                context.report((done / copies.max(1)).min(layout.used_bytes()), Some(layout.used_bytes()));
+            } else if let Some(done) = status()
+                .ok()
+                .and_then(|text| labelled_number(&text, "data_bytes_scrubbed:"))
+            {
+                context.report(
+                    (done / copies.max(1)).min(layout.used_bytes()),
+                    Some(layout.used_bytes()),
+                );
             }
         });
         self.limit_speed(0);
         context.check()?;
         match ended {
-            Err(problem) if problem.detail.contains("uncorrectable errors") => Ok(Scrubbed::Damaged),
+            Err(problem) if problem.detail.contains("uncorrectable errors") => {
+                Ok(Scrubbed::Damaged)
+            }
             Err(problem) => Err(problem),
             Ok(said) if !said.contains("finished") => {
                 Err(failed("the scrub was cancelled by another program"))
             }
-            Ok(said) if Some(0) < labelled_number(&said, "corrected_errors:") => Ok(Scrubbed::Repaired),
+            Ok(said) if Some(0) < labelled_number(&said, "corrected_errors:") => {
+                Ok(Scrubbed::Repaired)
+            }
             Ok(_) => Ok(Scrubbed::Clean),
         }
     }
 
     fn balance(&self, context: &CallContext) -> Result<(), Problem> {
         let start = |options: &[String]| {
-            run(command("btrfs").args(["balance", "start"]).args(options).arg(&self.folder), context)
-                .map(drop)
+            run(
+                command("btrfs")
+                    .args(["balance", "start"])
+                    .args(options)
+                    .arg(&self.folder),
+                context,
+            )
+            .map(drop)
         };
         for percent in BALANCE_STEPS {
             if !self.layout()?.lacks_metadata() {
@@ -171,7 +237,11 @@ impl Disks for BtrfsDisks {
             }
         }
         let options = self.layout()?.conversions();
-        if options.is_empty() { Ok(()) } else { start(&options) }
+        if options.is_empty() {
+            Ok(())
+        } else {
+            start(&options)
+        }
     }
 
     fn replace(&self, old: &Disk, new: &str, context: &CallContext) -> Result<(), Problem> {
@@ -183,7 +253,8 @@ impl Disks for BtrfsDisks {
             drop(self.is_replacing(bytes, context))
         })?;
         ask("btrfs", &["device", "stats", "--reset"], Path::new(new))?;
-        self.ask(&["filesystem", "resize", &format!("{}:max", old.id)]).map(drop)
+        self.ask(&["filesystem", "resize", &format!("{}:max", old.id)])
+            .map(drop)
     }
 
     fn await_replacement(&self, context: &CallContext) -> Result<(), Problem> {
@@ -209,20 +280,44 @@ impl Mirror {
         if files::is_mounted(place) {
             return Ok(false);
         }
-        let words = ["--cache-file", "/dev/null", "--output", "device", "--match-token"];
+        let words = [
+            "--cache-file",
+            "/dev/null",
+            "--output",
+            "device",
+            "--match-token",
+        ];
         let found = ask("blkid", &words, Path::new(&token)).unwrap_or_default();
-        let found = Vec::from_iter(found.lines().filter_map(|disk| Some((disk, superblock(disk)?))));
+        let found = Vec::from_iter(
+            found
+                .lines()
+                .filter_map(|disk| Some((disk, superblock(disk)?))),
+        );
         // Skip disks that have missed writes: mounting one would roll back every server's data.
-        let current = Vec::from_iter(found.iter().filter(|(_, (_, commit))| self.generation <= *commit));
+        let current = Vec::from_iter(
+            found
+                .iter()
+                .filter(|(_, (_, commit))| self.generation <= *commit),
+        );
         let numbers = BTreeSet::from_iter(current.iter().map(|(_, (number, _))| number));
         if numbers.len() + 1 != self.disks {
-        return Ok(false);
+            return Ok(false);
         }
         let Some((first, _)) = current.first() else {
             return Ok(false);
         };
         let devices = String::from_iter(current.iter().map(|(disk, _)| format!(",device={disk}")));
-        ask("mount", &["-t", "btrfs", "-o", &format!("degraded,noatime{devices}"), first], place)
-            .map(|_| true)
+        ask(
+            "mount",
+            &[
+                "-t",
+                "btrfs",
+                "-o",
+                &format!("degraded,noatime{devices}"),
+                first,
+            ],
+            place,
+        )
+        .map(|_| true)
     }
 }

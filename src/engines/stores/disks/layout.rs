@@ -38,27 +38,49 @@ impl Layout {
         let mut devices = Vec::from_iter(usage.split("\n\n").filter_map(device));
         let count = |name: &Option<String>, ending: &str| -> u64 {
             let start = format!("[{}].", name.as_deref().unwrap_or_default());
-            let rows = stats.lines().filter_map(|line| line.strip_prefix(&start)?.split_once(' '));
+            let rows = stats
+                .lines()
+                .filter_map(|line| line.strip_prefix(&start)?.split_once(' '));
             rows.filter(|row| row.0.ends_with(ending))
                 .filter_map(|row| row.1.trim().parse::<u64>().ok())
                 .sum()
         };
-        let wrong = Vec::from_iter(devices.iter().map(|device| count(&device.disk.name, "corruption_errs")));
+        let wrong = Vec::from_iter(
+            devices
+                .iter()
+                .map(|device| count(&device.disk.name, "corruption_errs")),
+        );
         for (index, Device { disk, .. }) in devices.iter_mut().enumerate() {
             // Checksum errors count only if a disk has far more than the others. A guest can cause
             // some with direct writes, but those appear on every disk.
-            let others = wrong.iter().enumerate().filter(|entry| entry.0 != index).map(|entry| *entry.1).max();
-            let checksum_errors = wrong.get(index).filter(|wrong| others.is_some_and(|most| most < **wrong / 2));
-            disk.errors =
-                count(&disk.name, "_io_errs") + count(&disk.name, "generation_errs") + checksum_errors.unwrap_or(&0);
+            let others = wrong
+                .iter()
+                .enumerate()
+                .filter(|entry| entry.0 != index)
+                .map(|entry| *entry.1)
+                .max();
+            let checksum_errors = wrong
+                .get(index)
+                .filter(|wrong| others.is_some_and(|most| most < **wrong / 2));
+            disk.errors = count(&disk.name, "_io_errs")
+                + count(&disk.name, "generation_errs")
+                + checksum_errors.unwrap_or(&0);
         }
         let is_mirror = is_of_setup && devices.len() > 1;
-        Self { devices, groups: df.lines().filter_map(group).collect(), is_mirror }
+        Self {
+            devices,
+            groups: df.lines().filter_map(group).collect(),
+            is_mirror,
+        }
     }
 
     pub(super) fn condition(&self) -> Condition {
         Condition {
-            disks: self.devices.iter().map(|device| device.disk.clone()).collect(),
+            disks: self
+                .devices
+                .iter()
+                .map(|device| device.disk.clone())
+                .collect(),
             is_unmirrored: !self.conversions().is_empty(),
             lacks_metadata: self.lacks_metadata(),
         }
@@ -68,24 +90,36 @@ impl Layout {
     pub(super) fn conversions(&self) -> Vec<String> {
         let option = |(letter, kinds): (char, &[&'static str])| {
             let profiles = || self.of(kinds).map(|group| group.profile.as_str());
-            let wanted =
-                profiles().find(|profile| REDUNDANT.contains(profile)).or(self.is_mirror.then_some("raid1"))?;
-            profiles().any(|profile| !REDUNDANT.contains(&profile)).then(|| format!("-{letter}convert={wanted},soft"))
+            let wanted = profiles()
+                .find(|profile| REDUNDANT.contains(profile))
+                .or(self.is_mirror.then_some("raid1"))?;
+            profiles()
+                .any(|profile| !REDUNDANT.contains(&profile))
+                .then(|| format!("-{letter}convert={wanted},soft"))
         };
-        [('d', &["Data"][..]), ('m', &["Metadata", "System"])].into_iter().filter_map(option).collect()
+        [('d', &["Data"][..]), ('m', &["Metadata", "System"])]
+            .into_iter()
+            .filter_map(option)
+            .collect()
     }
 
     /// Whether metadata is running out of space. A pool that is simply full does not count, since a
     /// balance would gain nothing there.
     pub(super) fn lacks_metadata(&self) -> bool {
-        let chunk = (self.devices.iter().map(|device| device.bytes).sum::<u64>() / 10).min(MAX_CHUNK_BYTES);
+        let chunk =
+            (self.devices.iter().map(|device| device.bytes).sum::<u64>() / 10).min(MAX_CHUNK_BYTES);
         let mut free = Vec::from_iter(self.devices.iter().map(|device| device.unallocated_bytes));
         free.sort_unstable_by(|one, other| other.cmp(one));
-        let is_mirrored = self.of(&["Metadata"]).any(|group| REDUNDANT.contains(&group.profile.as_str()));
+        let is_mirrored = self
+            .of(&["Metadata"])
+            .any(|group| REDUNDANT.contains(&group.profile.as_str()));
         let room = free.get(usize::from(is_mirrored)).copied().unwrap_or(0);
         let sum = |kind, field: fn(&Group) -> u64| self.of(&[kind]).map(field).sum::<u64>();
-        let slack = sum("Data", |group| group.total_bytes.saturating_sub(group.used_bytes));
-        let taken = sum("Metadata", |group| group.used_bytes) + sum("GlobalReserve", |group| group.total_bytes);
+        let slack = sum("Data", |group| {
+            group.total_bytes.saturating_sub(group.used_bytes)
+        });
+        let taken = sum("Metadata", |group| group.used_bytes)
+            + sum("GlobalReserve", |group| group.total_bytes);
         let is_tight = sum("Metadata", |group| group.total_bytes) / 100 * METADATA_PERCENT < taken;
         is_tight && room < chunk && 2 * chunk <= slack
     }
@@ -96,19 +130,37 @@ impl Layout {
     }
 
     fn of(&self, kinds: &[&str]) -> impl Iterator<Item = &Group> {
-        self.groups.iter().filter(|group| kinds.contains(&group.kind.as_str()))
+        self.groups
+            .iter()
+            .filter(|group| kinds.contains(&group.kind.as_str()))
     }
 }
 
 /// Reads a paragraph that begins like `/dev/sdb, ID: 1`. A missing disk has no path, or no size.
 fn device(paragraph: &str) -> Option<Device> {
-    let (name, id) = paragraph.trim_start().lines().next()?.rsplit_once(", ID: ")?;
-    let field =
-        |label| paragraph.lines().find_map(|line| line.trim().strip_prefix(label)?.trim().parse().ok());
+    let (name, id) = paragraph
+        .trim_start()
+        .lines()
+        .next()?
+        .rsplit_once(", ID: ")?;
+    let field = |label| {
+        paragraph
+            .lines()
+            .find_map(|line| line.trim().strip_prefix(label)?.trim().parse().ok())
+    };
     let bytes = field("Device size:").unwrap_or(0);
-    let name = (name.starts_with('/') && !name.ends_with("MISSING") && bytes > 0).then(|| name.to_owned());
-    let disk = Disk { id: id.trim().to_owned(), name, errors: 0 };
-    Some(Device { disk, bytes, unallocated_bytes: field("Unallocated:").unwrap_or(0) })
+    let name =
+        (name.starts_with('/') && !name.ends_with("MISSING") && bytes > 0).then(|| name.to_owned());
+    let disk = Disk {
+        id: id.trim().to_owned(),
+        name,
+        errors: 0,
+    };
+    Some(Device {
+        disk,
+        bytes,
+        unallocated_bytes: field("Unallocated:").unwrap_or(0),
+    })
 }
 
 /// Reads a line such as `Data, RAID1: total=1024, used=512`.
@@ -133,7 +185,10 @@ mod tests {
 
     fn usage(disks: &[(&str, u64)]) -> String {
         let paragraph = |(id, (name, free)): (usize, &(&str, u64))| {
-            format!("{name}, ID: {id}\n   Device size:  {}\n   Unallocated:  {free}\n\n", 100 * GIB)
+            format!(
+                "{name}, ID: {id}\n   Device size:  {}\n   Unallocated:  {free}\n\n",
+                100 * GIB
+            )
         };
         disks.iter().enumerate().map(paragraph).collect()
     }
@@ -142,27 +197,39 @@ mod tests {
     fn only_wrong_checksums_that_one_disk_has_alone_speak_against_it() {
         let two = usage(&[("/dev/sdb", GIB), ("/dev/sdc", GIB)]);
         let worst = |usage: &str, [first, second]: [u32; 2]| {
-            let stats =
-                format!("[/dev/sdb].corruption_errs  {first}\n[/dev/sdc].corruption_errs  {second}\n");
-            Layout::parse([usage, &stats, MIRRORED], false).condition().worst().map(|disk| disk.id.clone())
+            let stats = format!(
+                "[/dev/sdb].corruption_errs  {first}\n[/dev/sdc].corruption_errs  {second}\n"
+            );
+            Layout::parse([usage, &stats, MIRRORED], false)
+                .condition()
+                .worst()
+                .map(|disk| disk.id.clone())
         };
         assert_eq!(worst(&two, [3, 4_883]).as_deref(), Some("1"));
         assert_eq!([worst(&two, [40, 41]), worst(&two, [1, 0])], [None, None]);
         assert_eq!(worst(&usage(&[("/dev/sdb", GIB)]), [900, 0]), None);
         for name in ["missing", "<missing disk>", "/dev/sdc MISSING"] {
-            assert_eq!(worst(&usage(&[("/dev/sdb", GIB), (name, 0)]), [900, 0]).as_deref(), Some("1"));
+            assert_eq!(
+                worst(&usage(&[("/dev/sdb", GIB), (name, 0)]), [900, 0]).as_deref(),
+                Some("1")
+            );
         }
     }
 
     #[test]
     fn data_on_one_disk_is_a_flaw_only_where_a_mirror_was_meant() {
         let two = usage(&[("/dev/sdb", GIB), ("/dev/sdc", GIB)]);
-        let conversions = |df: &str, is_of_setup| Layout::parse([&two, "", df], is_of_setup).conversions();
+        let conversions =
+            |df: &str, is_of_setup| Layout::parse([&two, "", df], is_of_setup).conversions();
         let by_choice = "Data, single: total=9, used=1\nMetadata, RAID1: total=9, used=1\n";
-        assert_eq!([conversions(MIRRORED, true), conversions(by_choice, false)], [[""; 0]; 2]);
+        assert_eq!(
+            [conversions(MIRRORED, true), conversions(by_choice, false)],
+            [[""; 0]; 2]
+        );
         assert_eq!(conversions(by_choice, true), ["-dconvert=raid1,soft"]);
-        let degraded =
-            format!("{MIRRORED}System, single: total=9, used=0\nGlobalReserve, single: total=1, used=0");
+        let degraded = format!(
+            "{MIRRORED}System, single: total=9, used=0\nGlobalReserve, single: total=1, used=0"
+        );
         assert_eq!(conversions(&degraded, false), ["-mconvert=raid1,soft"]);
     }
 
@@ -173,12 +240,21 @@ mod tests {
                 "Data, RAID1: total={}, used={data_used}\nMetadata, RAID1: total=1000, used={metadata_used}",
                 90 * GIB
             );
-            Layout::parse([&usage(&[("/dev/sdb", free[0]), ("/dev/sdc", free[1])]), "", &df], true)
-                .lacks_metadata()
+            Layout::parse(
+                [
+                    &usage(&[("/dev/sdb", free[0]), ("/dev/sdc", free[1])]),
+                    "",
+                    &df,
+                ],
+                true,
+            )
+            .lacks_metadata()
         };
         assert!(lacks([0, 9 * GIB], 30 * GIB, 900));
         assert!(
-            !lacks([GIB, GIB], 30 * GIB, 900) && !lacks([0, 0], 89 * GIB, 900) && !lacks([0, 0], GIB, 500)
+            !lacks([GIB, GIB], 30 * GIB, 900)
+                && !lacks([0, 0], 89 * GIB, 900)
+                && !lacks([0, 0], GIB, 500)
         );
     }
 }

@@ -22,11 +22,18 @@ pub(in crate::stores) struct ZfsDisks {
 
 impl ZfsDisks {
     pub(in crate::stores) fn of(dataset: &str, used_bytes: u64) -> Self {
-        Self { zpool: dataset.split('/').next().unwrap_or(dataset).to_owned(), used_bytes }
+        Self {
+            zpool: dataset.split('/').next().unwrap_or(dataset).to_owned(),
+            used_bytes,
+        }
     }
 
     fn zpool(&self, verb: &[&str], disks: &[&str]) -> Result<String, Problem> {
-        call_on(&self.zpool, "zpool", &[verb, &[&self.zpool], disks].concat())
+        call_on(
+            &self.zpool,
+            "zpool",
+            &[verb, &[&self.zpool], disks].concat(),
+        )
     }
 
     /// Returns the status once neither a scrub nor a resilver is running.
@@ -45,7 +52,10 @@ impl ZfsDisks {
 
 impl Disks for ZfsDisks {
     fn condition(&self) -> Result<Condition, Problem> {
-        Ok(Condition { disks: disks_in(&self.zpool(&["status"], &[])?), ..Condition::default() })
+        Ok(Condition {
+            disks: disks_in(&self.zpool(&["status"], &[])?),
+            ..Condition::default()
+        })
     }
 
     /// Scrubs without throttling, since ZFS itself gives other I/O priority.
@@ -53,7 +63,9 @@ impl Disks for ZfsDisks {
         self.await_scan(context)?;
         let before = self.condition()?.errors();
         self.zpool(&["scrub"], &[])?;
-        let status = self.await_scan(context).inspect_err(|_| drop(self.zpool(&["scrub", "-s"], &[])))?;
+        let status = self
+            .await_scan(context)
+            .inspect_err(|_| drop(self.zpool(&["scrub", "-s"], &[])))?;
         if status.contains("scrub canceled") || status.contains("scrub stopped") {
             return Err(failed("the scrub was cancelled by another program"));
         }
@@ -65,7 +77,8 @@ impl Disks for ZfsDisks {
     }
 
     fn replace(&self, old: &Disk, new: &str, context: &CallContext) -> Result<(), Problem> {
-        self.zpool(&["replace"], &[&old.id, new]).and_then(|_| self.await_replacement(context))
+        self.zpool(&["replace"], &[&old.id, new])
+            .and_then(|_| self.await_replacement(context))
     }
 
     /// The old disk leaves the zpool a moment after the resilver, unless that has found damage.
@@ -86,19 +99,32 @@ impl Disks for ZfsDisks {
 
 /// The leaves of the table in `zpool status`, whose rows are `NAME STATE READ WRITE CKSUM`.
 fn disks_in(status: &str) -> Vec<Disk> {
-    let table = status.lines().skip_while(|line| !line.trim_start().starts_with("NAME")).skip(1);
+    let table = status
+        .lines()
+        .skip_while(|line| !line.trim_start().starts_with("NAME"))
+        .skip(1);
     let rows = Vec::from_iter(table.take_while(|line| !line.trim().is_empty()));
     let depth = |line: &str| line.len() - line.trim_start().len();
     let leaf = |(index, line): (usize, &&str)| {
         let words = Vec::from_iter(line.split_whitespace());
-        let [id, state, read, write, checksum, ..] = words.as_slice() else { return None };
+        let [id, state, read, write, checksum, ..] = words.as_slice() else {
+            return None;
+        };
         // Large counts are written like 4.8K.
-        let count =
-            |text: &&str| text.parse::<u64>().unwrap_or(u64::from(text.contains(char::is_numeric)) << 10);
-        let errors = [read, write, checksum].map(count).iter().sum::<u64>() + u64::from(*state == "DEGRADED");
-        let disk =
-            Disk { id: (*id).to_owned(), name: (!ABSENT.contains(state)).then(|| (*id).to_owned()), errors };
-        rows.get(index + 1).is_none_or(|next| depth(next) <= depth(line)).then_some(disk)
+        let count = |text: &&str| {
+            text.parse::<u64>()
+                .unwrap_or(u64::from(text.contains(char::is_numeric)) << 10)
+        };
+        let errors = [read, write, checksum].map(count).iter().sum::<u64>()
+            + u64::from(*state == "DEGRADED");
+        let disk = Disk {
+            id: (*id).to_owned(),
+            name: (!ABSENT.contains(state)).then(|| (*id).to_owned()),
+            errors,
+        };
+        rows.get(index + 1)
+            .is_none_or(|next| depth(next) <= depth(line))
+            .then_some(disk)
     };
     rows.iter().enumerate().filter_map(leaf).collect()
 }
@@ -118,8 +144,17 @@ mod tests {
 \t  sdd       AVAIL
 
 errors: No known data errors";
-        let shown =
-            Vec::from_iter(disks_in(status).into_iter().map(|disk| (disk.id, disk.name.is_some(), disk.errors)));
-        assert_eq!(shown, [("sdb".to_owned(), true, 1_025), ("8412".to_owned(), false, 0)]);
+        let shown = Vec::from_iter(
+            disks_in(status)
+                .into_iter()
+                .map(|disk| (disk.id, disk.name.is_some(), disk.errors)),
+        );
+        assert_eq!(
+            shown,
+            [
+                ("sdb".to_owned(), true, 1_025),
+                ("8412".to_owned(), false, 0)
+            ]
+        );
     }
 }

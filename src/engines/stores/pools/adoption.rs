@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 use engine_protocol::FailureSentence;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use super::backing::{HOME, Backing, check_dataset_name, flaw_of};
+use super::backing::{Backing, HOME, check_dataset_name, flaw_of};
 use super::{LOOP_FILE, Pools, Record};
 use crate::context::CallContext;
 use crate::files;
@@ -17,8 +17,10 @@ use crate::records::held;
 use crate::stores::{DISK, btrfs, zfs};
 
 /// Where the file systems of loop files have their magic numbers.
-const MAGIC_NUMBERS: [(StoreKind, u64, &[u8]); 2] =
-    [(StoreKind::Btrfs, 0x1_0040, b"_BHRfS_M"), (StoreKind::Qcow2, 0x438, b"\x53\xef")];
+const MAGIC_NUMBERS: [(StoreKind, u64, &[u8]); 2] = [
+    (StoreKind::Btrfs, 0x1_0040, b"_BHRfS_M"),
+    (StoreKind::Qcow2, 0x438, b"\x53\xef"),
+];
 const RIGHT_FORMS: &str = "name a pool's folder such as /srv/vps, its file such as /mnt/old/pool.img, or its dataset such as tank/vps";
 
 /// The pool that was found at a path.
@@ -34,18 +36,38 @@ impl Pools {
     pub fn adopt(&self, name: &str, path: &str, context: &CallContext) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         self.finish_removal(name)?;
-        let FoundPool { kind, backing, file } = find(path)?;
-        let record = Record { name: name.to_owned(), kind, backing, is_made: true, is_removed: false };
+        let FoundPool {
+            kind,
+            backing,
+            file,
+        } = find(path)?;
+        let record = Record {
+            name: name.to_owned(),
+            kind,
+            backing,
+            is_made: true,
+            is_removed: false,
+        };
         let location = match (&file, &record.backing) {
             (Some(file), _) => file.display().to_string(),
             (None, _) => self.backing(&record).location(),
         };
         let mut all = held(&self.records).clone();
-        match all.iter().find(|other| other.name == name || self.backing(other).location() == location) {
+        match all
+            .iter()
+            .find(|other| other.name == name || self.backing(other).location() == location)
+        {
             Some(other_record) if other_record.name != name => {
-                return Err(invalid(format!("that is this host's pool {} already", other_record.name)));
+                return Err(invalid(format!(
+                    "that is this host's pool {} already",
+                    other_record.name
+                )));
             }
-            Some(other_record) if other_record.is_made && self.backing(other_record).location() == location => return Ok(()),
+            Some(other_record)
+                if other_record.is_made && self.backing(other_record).location() == location =>
+            {
+                return Ok(());
+            }
             Some(_) => {
                 let taken = FailureSentence::PoolExists.with(&[&name]);
                 return Err(invalid(format!("{taken}; give another name with `--name`")));
@@ -55,7 +77,9 @@ impl Pools {
         let backing = self.backing(&record);
         self.check_location(&backing, &location, &all)?;
         files::make_folder(&backing.records)?;
-        let opened = backing.connect(file.as_deref(), context).and_then(|()| backing.open());
+        let opened = backing
+            .connect(file.as_deref(), context)
+            .and_then(|()| backing.open());
         let store = opened.inspect_err(|_| backing.disconnect())?;
         all.push(record.clone());
         self.save(all)?;
@@ -63,7 +87,12 @@ impl Pools {
         Ok(())
     }
 
-    fn check_location(&self, backing: &Backing<'_>, location: &str, others: &[Record]) -> Result<(), Problem> {
+    fn check_location(
+        &self,
+        backing: &Backing<'_>,
+        location: &str,
+        others: &[Record],
+    ) -> Result<(), Problem> {
         let mut taken = self.taken_locations(others);
         // After the loss of pools.json, a pool is still in the folder that has its name.
         match Path::new(location)
@@ -73,15 +102,24 @@ impl Pools {
         {
             Some(str) if str == backing.record.name.as_str() => drop(taken.pop()),
             Some(str) => {
-                return Err(invalid(FailureSentence::PoolKeepsName.with(&[&str.display()])));
+                return Err(invalid(
+                    FailureSentence::PoolKeepsName.with(&[&str.display()]),
+                ));
             }
             // The links of an interrupted attempt lead to the same file.
-            None if backing.location() == location && matches!(backing.record.backing, PoolSite::Loop(_)) => {}
+            None if backing.location() == location
+                && matches!(backing.record.backing, PoolSite::Loop(_)) => {}
             None => backing.check_vacant()?,
         }
-        let flaw = location.starts_with('/').then(|| flaw_of(location, &taken)).flatten();
+        let flaw = location
+            .starts_with('/')
+            .then(|| flaw_of(location, &taken))
+            .flatten();
         flaw.map_or(Ok(()), |why| {
-            Err(invalid(format!("{} {why}; only root may own and change a pool", quoted(location))))
+            Err(invalid(format!(
+                "{} {why}; only root may own and change a pool",
+                quoted(location)
+            )))
         })
     }
 }
@@ -111,7 +149,10 @@ impl Backing<'_> {
             }
             StoreKind::Btrfs | StoreKind::Qcow2 if is_home(&self.home()) => Ok(()),
             StoreKind::Btrfs | StoreKind::Zfs | StoreKind::Qcow2 | StoreKind::Rbd => {
-                Err(invalid(format!("{} holds no pool of Palisade; {RIGHT_FORMS}", quoted(self.location()))))
+                Err(invalid(format!(
+                    "{} holds no pool of Palisade; {RIGHT_FORMS}",
+                    quoted(self.location())
+                )))
             }
         }
     }
@@ -145,7 +186,9 @@ impl Backing<'_> {
             } else if files::is_mounted(&mount) {
                 run(command("umount").arg(&mount), &context)?;
             }
-            self.files().filter(|file| file.is_symlink()).try_for_each(|link| files::remove(&link))?;
+            self.files()
+                .filter(|file| file.is_symlink())
+                .try_for_each(|link| files::remove(&link))?;
             files::remove_empty(&mount).and_then(|()| files::remove_empty(&self.records))
         };
         if let Err(problem) = undo() {
@@ -155,19 +198,31 @@ impl Backing<'_> {
 }
 
 fn is_home(folder: &Path) -> bool {
-    ["volumes", "points"].iter().all(|name| folder.join(name).is_dir())
+    ["volumes", "points"]
+        .iter()
+        .all(|name| folder.join(name).is_dir())
 }
 
 /// Finds the pool in a folder, a loop file or a dataset. A path may also name the folder that
 /// holds the loop file, or the pool's own folder `palisade`.
 fn find(text: &str) -> Result<FoundPool, Problem> {
     let text = text.trim_end_matches('/');
-    let above = text.strip_suffix(HOME).and_then(|rest| rest.strip_suffix('/'));
-    let no_pool = || invalid(format!("{} holds no pool of Palisade; {RIGHT_FORMS}", quoted(text)));
+    let above = text
+        .strip_suffix(HOME)
+        .and_then(|rest| rest.strip_suffix('/'));
+    let no_pool = || {
+        invalid(format!(
+            "{} holds no pool of Palisade; {RIGHT_FORMS}",
+            quoted(text)
+        ))
+    };
     if !text.starts_with('/') {
         check_dataset_name(text).map_err(|_| no_pool())?;
-        let dataset =
-            if zfs::exists(&format!("{text}/{HOME}"))? { text } else { above.ok_or_else(no_pool)? };
+        let dataset = if zfs::exists(&format!("{text}/{HOME}"))? {
+            text
+        } else {
+            above.ok_or_else(no_pool)?
+        };
         return Ok(FoundPool {
             kind: StoreKind::Zfs,
             backing: PoolSite::Existing(dataset.to_owned()),
@@ -181,14 +236,23 @@ fn find(text: &str) -> Result<FoundPool, Problem> {
             quoted(text)
         )));
     }
-    if let Some(file) = [text.into(), Path::new(text).join(LOOP_FILE)].into_iter().find(|path| path.is_file())
+    if let Some(file) = [text.into(), Path::new(text).join(LOOP_FILE)]
+        .into_iter()
+        .find(|path| path.is_file())
     {
         return in_file(file);
     }
-    let folder = [Some(text), above].into_iter().flatten().find(|top| is_home(&Path::new(top).join(HOME)));
+    let folder = [Some(text), above]
+        .into_iter()
+        .flatten()
+        .find(|top| is_home(&Path::new(top).join(HOME)));
     let folder = folder.ok_or_else(no_pool)?;
     let kind = kind_of_folder(&Path::new(folder).join(HOME))?;
-    Ok(FoundPool { kind, backing: PoolSite::Existing(folder.to_owned()), file: None })
+    Ok(FoundPool {
+        kind,
+        backing: PoolSite::Existing(folder.to_owned()),
+        file: None,
+    })
 }
 
 fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
@@ -197,8 +261,12 @@ fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
         let mut found = vec![0; magic.len()];
         opened.read_exact_at(&mut found, offset).is_ok() && found == magic
     };
-    let known = MAGIC_NUMBERS.into_iter().find(|(_, offset, magic)| has(*offset, magic));
-    let bytes = fs::metadata(&file).failed_to(format_args!("measure {}", file.display()))?.len();
+    let known = MAGIC_NUMBERS
+        .into_iter()
+        .find(|(_, offset, magic)| has(*offset, magic));
+    let bytes = fs::metadata(&file)
+        .failed_to(format_args!("measure {}", file.display()))?
+        .len();
     if known.is_none() && zfs::missing_prerequisite().is_some() {
         let file = quoted(file.display());
         return Err(invalid(format!(
@@ -217,7 +285,11 @@ fn in_file(file: PathBuf) -> Result<FoundPool, Problem> {
 fn kind_of_folder(home: &Path) -> Result<StoreKind, Problem> {
     let any_has = |folder: &str, file: &str| {
         let folder = home.join(folder);
-        files::names(&folder).map(|names| names.iter().any(|name| folder.join(name).join(file).is_file()))
+        files::names(&folder).map(|names| {
+            names
+                .iter()
+                .any(|name| folder.join(name).join(file).is_file())
+        })
     };
     if any_has("volumes", DISK)? || any_has("points", "label")? {
         return Ok(StoreKind::Qcow2);

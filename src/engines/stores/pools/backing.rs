@@ -23,8 +23,9 @@ pub(super) const MIN_LOOP_BYTES: u64 = 128 << 20;
 pub(super) const MAX_LOOP_BYTES: u64 = 1 << 46;
 const MAX_LOCATION_BYTES: usize = 160;
 /// System folders in which no pool may be made, since other programs act on the files there.
-const SYSTEM_FOLDERS: &[&str] =
-    &["/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/root", "/run", "/sbin", "/sys", "/usr"];
+const SYSTEM_FOLDERS: &[&str] = &[
+    "/bin", "/boot", "/dev", "/etc", "/lib", "/proc", "/root", "/run", "/sbin", "/sys", "/usr",
+];
 /// A marker in the pool's own folder, which was empty before. It proves that everything there comes
 /// from an unfinished attempt to make the pool, and may be removed.
 const UNFINISHED_MARKER: &str = "unfinished";
@@ -49,7 +50,10 @@ impl Backing<'_> {
             PoolSite::Loop(_) => {
                 // The file of an adopted pool stays where it is, behind a link.
                 let loop_file = self.records.join(LOOP_FILE);
-                fs::read_link(&loop_file).unwrap_or(loop_file).display().to_string()
+                fs::read_link(&loop_file)
+                    .unwrap_or(loop_file)
+                    .display()
+                    .to_string()
             }
             PoolSite::Existing(location) => location.clone(),
         }
@@ -63,21 +67,31 @@ impl Backing<'_> {
             (PoolSite::Ceph(_), _) | (_, StoreKind::Rbd) => {
                 return Err(invalid("a shared pool needs the key of Ceph"));
             }
-            (PoolSite::Loop(bytes), _) if (MIN_LOOP_BYTES..=MAX_LOOP_BYTES).contains(bytes) => return Ok(()),
+            (PoolSite::Loop(bytes), _) if (MIN_LOOP_BYTES..=MAX_LOOP_BYTES).contains(bytes) => {
+                return Ok(());
+            }
             (PoolSite::Loop(bytes), _) => {
                 return Err(invalid(format!(
                     "a pool cannot have {bytes} bytes; give 128M to 64T, such as 8G"
                 )));
             }
             (PoolSite::Default, StoreKind::Zfs) => {
-                return Err(invalid("a pool of ZFS needs a dataset, or a file of its own: add `--loop 8G`"));
+                return Err(invalid(
+                    "a pool of ZFS needs a dataset, or a file of its own: add `--loop 8G`",
+                ));
             }
-            (PoolSite::Existing(dataset), StoreKind::Zfs) => return self.check_dataset(dataset, taken),
-            (PoolSite::Existing(folder), _) => check_folder(folder, taken).map(|()| Path::new(folder))?,
+            (PoolSite::Existing(dataset), StoreKind::Zfs) => {
+                return self.check_dataset(dataset, taken);
+            }
+            (PoolSite::Existing(folder), _) => {
+                check_folder(folder, taken).map(|()| Path::new(folder))?
+            }
             (PoolSite::Default, _) => service,
         };
         if kind == StoreKind::Btrfs && !btrfs::is_on_btrfs(folder) {
-            return Err(invalid(FailureSentence::NotBtrfs.with(&[&folder.display()])));
+            return Err(invalid(
+                FailureSentence::NotBtrfs.with(&[&folder.display()]),
+            ));
         }
         Ok(())
     }
@@ -89,19 +103,25 @@ impl Backing<'_> {
 
     /// Refuses if anything is in the pool's own folder: it may be a pool whose record was lost.
     pub(super) fn check_vacant(&self) -> Result<(), Problem> {
-        let names = if self.records.exists() { files::names(&self.records)? } else { Vec::new() };
-        let names = names.iter().filter(|name| *name != "lost+found");
-        let (found, remedy) = match names.max_by_key(|name| [LOOP_FILE, HOME].contains(&name.as_str())) {
-            Some(name) => (
-                self.records.join(name).display().to_string(),
-                format!("move {} away", self.records.display()),
-            ),
-            // A zpool stays imported when its file is moved.
-            None if self.has_zpool()? => {
-                (format!("the zpool {}", self.zpool()), format!("run `zpool export {}`", self.zpool()))
-            }
-            None => return Ok(()),
+        let names = if self.records.exists() {
+            files::names(&self.records)?
+        } else {
+            Vec::new()
         };
+        let names = names.iter().filter(|name| *name != "lost+found");
+        let (found, remedy) =
+            match names.max_by_key(|name| [LOOP_FILE, HOME].contains(&name.as_str())) {
+                Some(name) => (
+                    self.records.join(name).display().to_string(),
+                    format!("move {} away", self.records.display()),
+                ),
+                // A zpool stays imported when its file is moved.
+                None if self.has_zpool()? => (
+                    format!("the zpool {}", self.zpool()),
+                    format!("run `zpool export {}`", self.zpool()),
+                ),
+                None => return Ok(()),
+            };
         let remains = FailureSentence::PoolRemains.with(&[&found]);
         Err(invalid(format!(
             "{remains}. It may hold servers and backups, so it is left as it is. Take it with `palisade \
@@ -132,14 +152,19 @@ impl Backing<'_> {
             let (program, arguments) = match self.record.kind {
                 StoreKind::Btrfs | StoreKind::Rbd => ("mkfs.btrfs", vec!["-q"]),
                 StoreKind::Qcow2 => ("mkfs.ext4", vec!["-q", "-m", "0"]),
-                StoreKind::Zfs => ("zpool", vec!["create", "-o", "cachefile=none", "-m", "none", &zpool]),
+                StoreKind::Zfs => (
+                    "zpool",
+                    vec!["create", "-o", "cachefile=none", "-m", "none", &zpool],
+                ),
             };
             run(command(program).args(arguments).arg(image), context)?;
             self.attach()?;
         }
         match self.record.kind {
             StoreKind::Zfs => zfs::make(&self.dataset(), &self.records),
-            StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => files::make_folder(&self.home()),
+            StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => {
+                files::make_folder(&self.home())
+            }
         }
     }
 
@@ -164,7 +189,10 @@ impl Backing<'_> {
 
     /// Whether this is a pool of ZFS in a loop file, and a zpool of its name is imported.
     pub(super) fn has_zpool(&self) -> Result<bool, Problem> {
-        let is_zpool = matches!((self.record.kind, &self.record.backing), (StoreKind::Zfs, PoolSite::Loop(_)));
+        let is_zpool = matches!(
+            (self.record.kind, &self.record.backing),
+            (StoreKind::Zfs, PoolSite::Loop(_))
+        );
         Ok(is_zpool && zfs::exists(&self.zpool())?)
     }
 
@@ -177,7 +205,10 @@ impl Backing<'_> {
             StoreKind::Zfs => Arc::new(Zfs::open(&self.dataset(), &self.records)?),
             // The pool's disk is not mounted. Do not make an empty pool in the bare mount point.
             _ if !home.is_dir() => {
-                return Err(Problem::new(ProblemCode::Missing, format!("{} is not there", home.display())));
+                return Err(Problem::new(
+                    ProblemCode::Missing,
+                    format!("{} is not there", home.display()),
+                ));
             }
             StoreKind::Btrfs | StoreKind::Rbd => Arc::new(Btrfs::open(&home, &self.records)?),
             StoreKind::Qcow2 => Arc::new(Qcow2::open(&home, &self.records)?),
@@ -195,7 +226,14 @@ impl Backing<'_> {
                 let folder = self.records.display().to_string();
                 zfs::call(
                     "zpool",
-                    &["import", "-o", "cachefile=none", "-d", &folder, &self.zpool()],
+                    &[
+                        "import",
+                        "-o",
+                        "cachefile=none",
+                        "-d",
+                        &folder,
+                        &self.zpool(),
+                    ],
                     &context,
                 )?;
             }
@@ -203,7 +241,11 @@ impl Backing<'_> {
         } else if !files::is_mounted(&mount) {
             files::make_folder(&mount)?;
             // With `discard`, space that is freed in the pool is also freed in the loop file.
-            let discard = if self.record.kind == StoreKind::Btrfs { "discard=async" } else { "discard" };
+            let discard = if self.record.kind == StoreKind::Btrfs {
+                "discard=async"
+            } else {
+                "discard"
+            };
             run(
                 command("mount")
                     .args(["-o", "loop,noatime", "-o", discard])
@@ -220,15 +262,24 @@ impl Backing<'_> {
 
     /// Makes the loop device bypass the page cache, since the file system in it has its own.
     fn enable_direct_io(&self, context: &CallContext) -> Result<(), Problem> {
-        let switch =
-            |device: String| run(command("losetup").args(["--direct-io=on", &device]), context).map(drop);
+        let switch = |device: String| {
+            run(
+                command("losetup").args(["--direct-io=on", &device]),
+                context,
+            )
+            .map(drop)
+        };
         self.loop_devices(context)?.into_iter().try_for_each(switch)
     }
 
     pub(super) fn loop_devices(&self, context: &CallContext) -> Result<Vec<String>, Problem> {
         let mut list = command("losetup");
-        list.args(["--noheadings", "--output", "NAME", "--associated"]).arg(self.records.join(LOOP_FILE));
-        Ok(run(&mut list, context)?.split_whitespace().map(str::to_owned).collect())
+        list.args(["--noheadings", "--output", "NAME", "--associated"])
+            .arg(self.records.join(LOOP_FILE));
+        Ok(run(&mut list, context)?
+            .split_whitespace()
+            .map(str::to_owned)
+            .collect())
     }
 
     pub(super) fn home(&self) -> PathBuf {
@@ -241,19 +292,28 @@ impl Backing<'_> {
 
     /// The name of a zpool in a loop file, which no other service on this machine has.
     pub(super) fn zpool(&self) -> String {
-        format!("{HOME}-{:.12}", blake3::hash(self.records.as_os_str().as_encoded_bytes()).to_hex().as_str())
+        format!(
+            "{HOME}-{:.12}",
+            blake3::hash(self.records.as_os_str().as_encoded_bytes())
+                .to_hex()
+                .as_str()
+        )
     }
 
     pub(super) fn dataset(&self) -> String {
         match &self.record.backing {
             PoolSite::Existing(dataset) => format!("{dataset}/{HOME}"),
-            PoolSite::Default | PoolSite::Loop(_) | PoolSite::Ceph(_) => format!("{}/{HOME}", self.zpool()),
+            PoolSite::Default | PoolSite::Loop(_) | PoolSite::Ceph(_) => {
+                format!("{}/{HOME}", self.zpool())
+            }
         }
     }
 
     fn check_dataset(&self, dataset: &str, taken: &[String]) -> Result<(), Problem> {
         check_dataset_name(dataset)?;
-        let is_inside = taken.iter().any(|other| Path::new(dataset).starts_with(Path::new(other).join(HOME)));
+        let is_inside = taken
+            .iter()
+            .any(|other| Path::new(dataset).starts_with(Path::new(other).join(HOME)));
         if is_inside || dataset.starts_with(&format!("{HOME}-")) || zfs::exists(&self.dataset())? {
             return Err(invalid(FailureSentence::DatasetTaken.with(&[&dataset])));
         }
@@ -264,10 +324,17 @@ impl Backing<'_> {
 pub(super) fn check_dataset_name(dataset: &str) -> Result<(), Problem> {
     let is_plain = |part: &str| {
         part.starts_with(|first: char| first.is_ascii_alphanumeric())
-            && part.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte))
+            && part
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || b"_-.:".contains(&byte))
     };
-    if dataset.len() > MAX_LOCATION_BYTES || !dataset.split('/').all(is_plain) || !zfs::exists(dataset)? {
-        return Err(invalid(FailureSentence::NotDataset.with(&[&format!("{dataset:?}")])));
+    if dataset.len() > MAX_LOCATION_BYTES
+        || !dataset.split('/').all(is_plain)
+        || !zfs::exists(dataset)?
+    {
+        return Err(invalid(
+            FailureSentence::NotDataset.with(&[&format!("{dataset:?}")]),
+        ));
     }
     Ok(())
 }
@@ -282,7 +349,10 @@ pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
     if !fs::canonicalize(path).is_ok_and(|real| real == path) {
         return Some(FailureSentence::NotFolder.text());
     }
-    let mut others = SYSTEM_FOLDERS.iter().copied().chain(taken.iter().map(String::as_str));
+    let mut others = SYSTEM_FOLDERS
+        .iter()
+        .copied()
+        .chain(taken.iter().map(String::as_str));
     if others.any(|other| path.starts_with(other)) {
         return Some(FailureSentence::PathTaken.text());
     }
@@ -296,7 +366,8 @@ pub(super) fn flaw_of(text: &str, taken: &[String]) -> Option<&'static str> {
 
 /// Why root cannot keep data in a folder. `taken` has the folders that are in use.
 pub(crate) fn folder_flaw(text: &str, taken: &[String]) -> Option<&'static str> {
-    flaw_of(text, taken).or_else(|| (!Path::new(text).is_dir()).then_some(FailureSentence::NotFolder.text()))
+    flaw_of(text, taken)
+        .or_else(|| (!Path::new(text).is_dir()).then_some(FailureSentence::NotFolder.text()))
 }
 
 /// Accepts only an empty folder that no user but root can fill, replace or redirect.
@@ -313,8 +384,13 @@ fn check_folder(text: &str, taken: &[String]) -> Result<(), Problem> {
     if folder.join(HOME).join("volumes").is_dir() {
         return refuse(FailureSentence::HoldsPool.text());
     }
-    if files::names(folder)?.iter().any(|name| name != "lost+found") {
-        return Err(invalid(FailureSentence::NotEmpty.with(&[&format!("{text:?}")])));
+    if files::names(folder)?
+        .iter()
+        .any(|name| name != "lost+found")
+    {
+        return Err(invalid(
+            FailureSentence::NotEmpty.with(&[&format!("{text:?}")]),
+        ));
     }
     Ok(())
 }

@@ -25,15 +25,18 @@ const MAX_PATH_CHARACTERS: usize = 200;
 const CHUNK_BYTES: usize = 1 << 20;
 
 /// Finds the damaged files by reading each server's volume, or else its newest snapshot.
-pub(super) fn find(store: &dyn VolumeStore, context: &CallContext) -> Result<Vec<DamagedFile>, Problem> {
+pub(super) fn find(
+    store: &dyn VolumeStore,
+    context: &CallContext,
+) -> Result<Vec<DamagedFile>, Problem> {
     let mut all = Vec::new();
     for server in store.servers()? {
         match of_server(store, server, context) {
             Ok(found) => all.extend(found),
             // The server may have left meanwhile.
-            Err(problem) => {
-                context.check().map(|()| tracing::warn!("vps" = %server, "cannot search for damage: {problem}"))?
-            }
+            Err(problem) => context
+                .check()
+                .map(|()| tracing::warn!("vps" = %server, "cannot search for damage: {problem}"))?,
         }
     }
     all.truncate(MAX_FILES.1);
@@ -48,8 +51,14 @@ fn of_server(
     let paths = std::cell::RefCell::new(Vec::new());
     let search = |folder: &Path| {
         let top = File::open(folder).failed_to(format_args!("open {}", folder.display()))?;
-        let mut search = Search { chunk: vec![0; CHUNK_BYTES], found: Vec::new(), context };
-        search.folder(&top.into(), "", 0).map(|()| *paths.borrow_mut() = search.found)
+        let mut search = Search {
+            chunk: vec![0; CHUNK_BYTES],
+            found: Vec::new(),
+            context,
+        };
+        search
+            .folder(&top.into(), "", 0)
+            .map(|()| *paths.borrow_mut() = search.found)
     };
     let volume = store.volume(server)?;
     match &volume {
@@ -66,7 +75,11 @@ fn of_server(
     let named = |path: String| {
         let path = path.strip_prefix("/rootfs").unwrap_or(&path);
         let skipped = path.chars().count().saturating_sub(MAX_PATH_CHARACTERS);
-        DamagedFile { server, path: path.chars().skip(skipped).collect(), is_copy: volume.is_none() }
+        DamagedFile {
+            server,
+            path: path.chars().skip(skipped).collect(),
+            is_copy: volume.is_none(),
+        }
     };
     Ok(paths.into_inner().into_iter().map(named).collect())
 }
@@ -81,20 +94,31 @@ impl Search<'_> {
     /// Reads the files below a folder. It follows no link and opens no device, since a guest may
     /// change the folders meanwhile.
     fn folder(&mut self, folder: &OwnedFd, path: &str, depth: usize) -> Result<(), Problem> {
-        for entry in Dir::read_from(folder).into_iter().flatten().map_while(Result::ok) {
+        for entry in Dir::read_from(folder)
+            .into_iter()
+            .flatten()
+            .map_while(Result::ok)
+        {
             self.context.check()?;
             let name = entry.file_name();
             if MAX_FILES.0 <= self.found.len() || matches!(name.to_bytes(), b"." | b"..") {
                 continue;
             }
             let open = |flags| {
-                rustix::fs::openat(folder, name, flags | OFlags::NOFOLLOW | OFlags::CLOEXEC, Mode::empty())
+                rustix::fs::openat(
+                    folder,
+                    name,
+                    flags | OFlags::NOFOLLOW | OFlags::CLOEXEC,
+                    Mode::empty(),
+                )
             };
             let path = format!("{path}/{}", name.to_string_lossy());
             let read = match open(OFlags::DIRECTORY) {
                 Ok(inner) if depth < MAX_DEPTH => self.folder(&inner, &path, depth + 1).map(Ok)?,
                 Ok(_) => Ok(()),
-                Err(_) => open(OFlags::PATH).map_err(io::Error::from).and_then(|found| self.file(&found)),
+                Err(_) => open(OFlags::PATH)
+                    .map_err(io::Error::from)
+                    .and_then(|found| self.file(&found)),
             };
             if read.is_err_and(|error| error.raw_os_error() == Some(Errno::IO.raw_os_error())) {
                 self.found.push(path);

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 use engine_protocol::format_bytes;
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use super::backing::{MAX_LOOP_BYTES, MIN_LOOP_BYTES, Backing};
+use super::backing::{Backing, MAX_LOOP_BYTES, MIN_LOOP_BYTES};
 use super::{LOOP_FILE, Pools};
 use crate::context::CallContext;
 use crate::problem::{IoContext, invalid, missing};
@@ -23,13 +23,16 @@ impl Pools {
         self.get(name)?;
         let _changing = held(&self.changing);
         let mut records = held(&self.records).clone();
-        let record = records.iter_mut().find(|record| record.is_made && record.name == name);
-        let record = record.ok_or_else(|| missing(format!("the pool {name} has just been removed")))?;
+        let record = records
+            .iter_mut()
+            .find(|record| record.is_made && record.name == name);
+        let record =
+            record.ok_or_else(|| missing(format!("the pool {name} has just been removed")))?;
         let backing = self.backing(record);
         match (&record.backing, record.kind) {
-            (PoolSite::Loop(_), _) if bytes > MAX_LOOP_BYTES => {
-                Err(invalid(format!("a pool cannot have {bytes} bytes; give at most 64T")))
-            }
+            (PoolSite::Loop(_), _) if bytes > MAX_LOOP_BYTES => Err(invalid(format!(
+                "a pool cannot have {bytes} bytes; give at most 64T"
+            ))),
             (PoolSite::Loop(_), StoreKind::Btrfs) => backing.grow_btrfs(bytes, context),
             (PoolSite::Loop(_), StoreKind::Zfs) => backing.grow_zpool(bytes, context),
             (PoolSite::Loop(_), StoreKind::Qcow2) => Err(invalid(format!(
@@ -61,9 +64,18 @@ impl Backing<'_> {
         refuse_shrinking(length_of(&file)?, bytes)?;
         set_length(&file, bytes)?;
         for device in self.loop_devices(context)? {
-            run(command("losetup").args(["--set-capacity", &device]), context)?;
+            run(
+                command("losetup").args(["--set-capacity", &device]),
+                context,
+            )?;
         }
-        run(command("btrfs").args(["filesystem", "resize", "max"]).arg(self.home()), context).map(drop)
+        run(
+            command("btrfs")
+                .args(["filesystem", "resize", "max"])
+                .arg(self.home()),
+            context,
+        )
+        .map(drop)
     }
 
     /// Adds a file to the zpool, since zfs-fuse notices a longer file only at the next import.
@@ -72,13 +84,19 @@ impl Backing<'_> {
         let mut present = 0;
         let status = zfs::call("zpool", &["status", &zpool], context)?;
         for file in self.files() {
-            if file.file_name().is_some_and(|name| status.contains(&format!("/{} ", name.display()))) {
+            if file
+                .file_name()
+                .is_some_and(|name| status.contains(&format!("/{} ", name.display())))
+            {
                 present += length_of(&file)?;
                 continue;
             }
             refuse_shrinking(present, bytes)?;
             if present == 0 {
-                return Err(missing(format!("`zpool status {zpool}` does not list {}", file.display())));
+                return Err(missing(format!(
+                    "`zpool status {zpool}` does not list {}",
+                    file.display()
+                )));
             }
             return match bytes - present {
                 0 => Ok(()),
@@ -92,13 +110,18 @@ impl Backing<'_> {
         if present == bytes {
             return Ok(());
         }
-        Err(invalid(format!("the pool has {MAX_FILES} files, and cannot grow again; make a larger one")))
+        Err(invalid(format!(
+            "the pool has {MAX_FILES} files, and cannot grow again; make a larger one"
+        )))
     }
 
     /// The paths of all files that a pool can have, in the order in which they are made.
     pub(super) fn files(&self) -> impl Iterator<Item = PathBuf> {
         let further = (2..=MAX_FILES).map(|number| format!("pool-{number}.img"));
-        [LOOP_FILE.to_owned()].into_iter().chain(further).map(|name| self.records.join(name))
+        [LOOP_FILE.to_owned()]
+            .into_iter()
+            .chain(further)
+            .map(|name| self.records.join(name))
     }
 }
 
@@ -114,13 +137,19 @@ fn refuse_shrinking(present: u64, wanted: u64) -> Result<(), Problem> {
 }
 
 fn length_of(file: &Path) -> Result<u64, Problem> {
-    fs::metadata(file).map(|found| found.len()).failed_to(format_args!("measure {}", file.display()))
+    fs::metadata(file)
+        .map(|found| found.len())
+        .failed_to(format_args!("measure {}", file.display()))
 }
 
 /// Sets a sparse file's length and syncs it, so that a file system can rely on the new length.
 fn set_length(path: &Path, bytes: u64) -> Result<(), Problem> {
     let steps = || {
-        let file = File::options().write(true).create(true).truncate(false).open(path)?;
+        let file = File::options()
+            .write(true)
+            .create(true)
+            .truncate(false)
+            .open(path)?;
         file.set_len(bytes)?;
         file.sync_all()?;
         File::open(path.parent().unwrap_or(path))?.sync_all()

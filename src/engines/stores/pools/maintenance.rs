@@ -74,7 +74,12 @@ impl Maintenance {
         let path = folder.join(FILE);
         let read = records::read(&path).inspect_err(|problem| tracing::warn!("{problem}"));
         let histories = Mutex::new(read.ok().flatten().unwrap_or_default());
-        Self { path, histories, work: Locks::new(), maintenance_work: Mutex::default() }
+        Self {
+            path,
+            histories,
+            work: Locks::new(),
+            maintenance_work: Mutex::default(),
+        }
     }
 }
 
@@ -83,18 +88,26 @@ impl History {
     fn maintenance_work(&self, condition: &Condition, now: SystemTime) -> Option<MaintenanceWork> {
         let is_older = |at: Option<SystemTime>, age| {
             at.is_none_or(|at| {
-                now.duration_since(at).map_or_else(|ahead| age <= ahead.duration(), |duration| age <= duration)
+                now.duration_since(at)
+                    .map_or_else(|ahead| age <= ahead.duration(), |duration| age <= duration)
             })
         };
-        let needs_repair = self.errors < condition.errors() && is_older(self.scrubbed_at, REPAIR_INTERVAL);
+        let needs_repair =
+            self.errors < condition.errors() && is_older(self.scrubbed_at, REPAIR_INTERVAL);
         let is_due = is_older(self.scrubbed_at.or(self.since), SCRUB_INTERVAL);
         let by_urgency = [
             (condition.lacks_metadata, MaintenanceWork::Balance),
             (self.has_lacked_disk, MaintenanceWork::Scrub),
             (condition.is_unmirrored, MaintenanceWork::Balance),
-            (needs_repair || is_due || (self.is_unproven && condition.worst().is_none()), MaintenanceWork::Scrub),
+            (
+                needs_repair || is_due || (self.is_unproven && condition.worst().is_none()),
+                MaintenanceWork::Scrub,
+            ),
         ];
-        by_urgency.into_iter().find(|entry| entry.0 && !condition.has_missing_disk()).map(|entry| entry.1)
+        by_urgency
+            .into_iter()
+            .find(|entry| entry.0 && !condition.has_missing_disk())
+            .map(|entry| entry.1)
     }
 }
 
@@ -108,7 +121,10 @@ struct PoolWithDisks {
 
 impl Pools {
     fn record_of(&self, name: &str) -> Result<Record, Problem> {
-        let found = self.finished_records().into_iter().find(|record| record.name == name);
+        let found = self
+            .finished_records()
+            .into_iter()
+            .find(|record| record.name == name);
         found.ok_or_else(|| missing(format!("this host has no pool {}", quoted(name))))
     }
 
@@ -121,7 +137,10 @@ impl Pools {
             StoreKind::Zfs => {
                 let capacity = self.get(name)?.capacity()?;
                 let used_bytes = capacity.total_bytes.saturating_sub(capacity.free_bytes);
-                (Box::new(ZfsDisks::of(&backing.dataset(), used_bytes)), false)
+                (
+                    Box::new(ZfsDisks::of(&backing.dataset(), used_bytes)),
+                    false,
+                )
             }
             StoreKind::Btrfs | StoreKind::Qcow2 if is_on_btrfs(&backing.home()) => {
                 let disks = BtrfsDisks::of(backing.home())?;
@@ -130,15 +149,22 @@ impl Pools {
             }
             StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd => return Ok(None),
         };
-        Ok(Some(PoolWithDisks { record, disks, is_ours: is_in_file || is_of_setup }))
+        Ok(Some(PoolWithDisks {
+            record,
+            disks,
+            is_ours: is_in_file || is_of_setup,
+        }))
     }
 
     fn requested_pool(&self, name: &str) -> Result<PoolWithDisks, Problem> {
         if !self.is_shared(name) {
             self.get(name)?;
         }
-        let refusal =
-            || invalid(format!("the pool {name} is neither on btrfs nor on ZFS; use the tools of its disks"));
+        let refusal = || {
+            invalid(format!(
+                "the pool {name} is neither on btrfs nor on ZFS; use the tools of its disks"
+            ))
+        };
         self.with_disks(name)?.ok_or_else(refusal)
     }
 
@@ -148,8 +174,15 @@ impl Pools {
         let location = self.backing(record).location();
         let known = self.finished_records();
         let mut all = held(&self.maintenance.histories);
-        let before = all.get(&record.name).filter(|history| history.location == location).cloned();
-        let new = || History { location, since: Some(SystemTime::now()), ..History::default() };
+        let before = all
+            .get(&record.name)
+            .filter(|history| history.location == location)
+            .cloned();
+        let new = || History {
+            location,
+            since: Some(SystemTime::now()),
+            ..History::default()
+        };
         let mut history = before.clone().unwrap_or_else(new);
         change(&mut history);
         if before.as_ref() != Some(&history) {
@@ -162,11 +195,17 @@ impl Pools {
         history
     }
 
-    fn read_condition(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks) -> Result<(Condition, History), Problem> {
+    fn read_condition(
+        &self,
+        PoolWithDisks { record, disks, .. }: &PoolWithDisks,
+    ) -> Result<(Condition, History), Problem> {
         let condition = disks.condition()?;
         let known = self.remember(record, |_| {});
         // While a disk misses writes, keep recording the last commit of the other disks.
-        let is_current = known.mirror.as_ref().is_some_and(|mirror| mirror.has(condition.disks.len()));
+        let is_current = known
+            .mirror
+            .as_ref()
+            .is_some_and(|mirror| mirror.has(condition.disks.len()));
         let mirror = if is_current && condition.worst().is_none() {
             known.mirror
         } else {
@@ -174,7 +213,8 @@ impl Pools {
         };
         let history = self.remember(record, |history| {
             history.mirror = mirror;
-            history.has_lacked_disk |= condition.has_missing_disk() && record.kind != StoreKind::Zfs;
+            history.has_lacked_disk |=
+                condition.has_missing_disk() && record.kind != StoreKind::Zfs;
             history.errors = history.errors.min(condition.errors());
         });
         Ok((condition, history))
@@ -184,22 +224,33 @@ impl Pools {
     /// determined.
     pub fn examine(&self, name: &str) -> Option<(Vec<PoolFlaw>, Option<MaintenanceWork>)> {
         let Some(pool) = self.with_disks(name).ok()? else {
-            let has_none =
-                matches!(self.record_of(name).ok()?.backing, PoolSite::Loop(_)) || self.is_shared(name);
+            let has_none = matches!(self.record_of(name).ok()?.backing, PoolSite::Loop(_))
+                || self.is_shared(name);
             return has_none.then(Default::default);
         };
         let (condition, history) = self.read_condition(&pool).ok()?;
-        let is_paused = history.paused_until.is_some_and(|until| Instant::now() < until);
-        let maintenance_work = if pool.is_ours && !is_paused { history.maintenance_work(&condition, SystemTime::now()) } else { None };
+        let is_paused = history
+            .paused_until
+            .is_some_and(|until| Instant::now() < until);
+        let maintenance_work = if pool.is_ours && !is_paused {
+            history.maintenance_work(&condition, SystemTime::now())
+        } else {
+            None
+        };
         // A loop file is not a disk that could be replaced.
         let is_in_loop_file = matches!(pool.record.backing, PoolSite::Loop(_));
-        let worst = if is_in_loop_file { None } else { condition.worst() };
+        let worst = if is_in_loop_file {
+            None
+        } else {
+            condition.worst()
+        };
         let is_unmirrored =
             (condition.is_unmirrored || history.has_lacked_disk) && !condition.has_missing_disk();
         let flaws = [
             worst.map(|disk| PoolFlaw::FailingDisk(disk.name.clone())),
             is_unmirrored.then_some(PoolFlaw::Unmirrored),
-            (condition.lacks_metadata && maintenance_work.is_none()).then_some(PoolFlaw::LacksMetadata),
+            (condition.lacks_metadata && maintenance_work.is_none())
+                .then_some(PoolFlaw::LacksMetadata),
             history.damage.map(PoolFlaw::Damaged),
             history.failure.map(PoolFlaw::Unscrubbed),
         ];
@@ -212,25 +263,36 @@ impl Pools {
         let Some(_work) = self.maintenance.work.try_acquire(()) else {
             // Cancel a running scrub for a balance: a scrub takes hours, and metadata space cannot
             // wait that long.
-            if let (MaintenanceWork::Balance, Some((MaintenanceWork::Scrub, scrub))) = (maintenance_work, &*held(&self.maintenance.maintenance_work)) {
+            if let (MaintenanceWork::Balance, Some((MaintenanceWork::Scrub, scrub))) =
+                (maintenance_work, &*held(&self.maintenance.maintenance_work))
+            {
                 scrub.cancel();
             }
             return false;
         };
-        let Ok(Some(pool)) = self.with_disks(name) else { return false };
+        let Ok(Some(pool)) = self.with_disks(name) else {
+            return false;
+        };
         let context = CallContext::default();
         *held(&self.maintenance.maintenance_work) = Some((maintenance_work, context.clone()));
         tracing::info!(pool = name, chore = ?maintenance_work, "looks after a pool");
-        let done = pool.disks.await_replacement(&context).and_then(|()| match maintenance_work {
-            MaintenanceWork::Balance => pool.disks.balance(&context),
-            MaintenanceWork::Scrub => background::run(Priority::Background, || {
-                self.scrub_pool(&pool, true, &context).map(drop)
-            }),
-        });
+        let done = pool
+            .disks
+            .await_replacement(&context)
+            .and_then(|()| match maintenance_work {
+                MaintenanceWork::Balance => pool.disks.balance(&context),
+                MaintenanceWork::Scrub => background::run(Priority::Background, || {
+                    self.scrub_pool(&pool, true, &context).map(drop)
+                }),
+            });
         // Work that was cancelled has not failed.
-        let failure = if context.check().is_ok() { done.err() } else { None };
+        let failure = if context.check().is_ok() {
+            done.err()
+        } else {
+            None
+        };
         if let Some(problem) = &failure {
-        tracing::warn!(pool = name, chore = ?maintenance_work, "{problem}");
+            tracing::warn!(pool = name, chore = ?maintenance_work, "{problem}");
         }
         let is_still_due = |(condition, history): (Condition, History)| {
             history.maintenance_work(&condition, SystemTime::now()) == Some(maintenance_work)
@@ -238,7 +300,9 @@ impl Pools {
         let must_pause = self.read_condition(&pool).map_or(true, is_still_due);
         self.remember(&pool.record, |history| {
             history.paused_until = must_pause.then(|| Instant::now() + RETRY_DELAY);
-            if maintenance_work == MaintenanceWork::Scrub && let Some(problem) = failure {
+            if maintenance_work == MaintenanceWork::Scrub
+                && let Some(problem) = failure
+            {
                 history.failure = Some(problem.detail);
             }
         });
@@ -264,11 +328,14 @@ impl Pools {
         let search = || damage::find(self.get(&record.name)?.as_ref(), context);
         let damage = (found == Scrubbed::Damaged).then(search).transpose()?;
         // A block on a disk that takes no writes cannot be repaired, though it has a good copy.
-        let is_unproven = damage.as_ref().is_some_and(Vec::is_empty) && disks.condition()?.worst().is_some();
+        let is_unproven =
+            damage.as_ref().is_some_and(Vec::is_empty) && disks.condition()?.worst().is_some();
         let damage = if is_unproven { None } else { damage };
         // A disk that was missing has stale blocks, whose errors are no sign of a failing disk.
         // Other errors stay counted until a scrub that a user has requested finds none.
-        if (has_lacked_disk && found < Scrubbed::Damaged) || (!is_throttled && found == Scrubbed::Clean) {
+        if (has_lacked_disk && found < Scrubbed::Damaged)
+            || (!is_throttled && found == Scrubbed::Clean)
+        {
             disks.reset_errors()?;
         }
         let errors = disks.condition()?.errors();
@@ -295,7 +362,9 @@ impl Pools {
         pool.disks.await_replacement(context)?;
         if pool.disks.condition()?.has_missing_disk() {
             let advice = format!("run `palisade storage replace {name} {MISSING_DISK} NEW-DISK`");
-            return Err(invalid(format!("a disk of the pool {name} is missing; {advice}")));
+            return Err(invalid(format!(
+                "a disk of the pool {name} is missing; {advice}"
+            )));
         }
         if self.scrub_pool(&pool, false, context)? == Scrubbed::Damaged {
             return Err(failed(format!(
@@ -305,11 +374,18 @@ impl Pools {
         self.balance(&pool, context)
     }
 
-    fn balance(&self, PoolWithDisks { record, disks, .. }: &PoolWithDisks, context: &CallContext) -> Result<(), Problem> {
+    fn balance(
+        &self,
+        PoolWithDisks { record, disks, .. }: &PoolWithDisks,
+        context: &CallContext,
+    ) -> Result<(), Problem> {
         disks.balance(context)?;
         if disks.condition()?.lacks_metadata {
             let advice = "remove a snapshot or move a server, and try again";
-            return Err(failed(format!("the pool {} still lacks room for metadata; {advice}", record.name)));
+            return Err(failed(format!(
+                "the pool {} still lacks room for metadata; {advice}",
+                record.name
+            )));
         }
         Ok(())
     }
@@ -318,53 +394,88 @@ impl Pools {
     pub fn replace_disk(
         &self,
         name: &str,
-        old: &str, new: &str,
+        old: &str,
+        new: &str,
         context: &CallContext,
     ) -> Result<(), Problem> {
         let pool = self.requested_pool(name)?;
         if let PoolSite::Loop(_) = pool.record.backing {
-            return Err(invalid(format!("the pool {name} is in a file, and has no disk of its own")));
+            return Err(invalid(format!(
+                "the pool {name} is in a file, and has no disk of its own"
+            )));
         }
         self.end_maintenance();
         let _work = self.maintenance.work.wait((), context)?;
         pool.disks.await_replacement(context)?;
         let all = pool.disks.condition()?.disks;
-        match (all.iter().find(|disk| disk.is(old)), all.iter().any(|disk| disk.is(new))) {
+        match (
+            all.iter().find(|disk| disk.is(old)),
+            all.iter().any(|disk| disk.is(new)),
+        ) {
             (Some(disk), false) => {
                 disks::check_blank(new).and_then(|()| pool.disks.replace(disk, new, context))?
             }
             // An earlier call has replaced the disk.
             (None, true) => {}
-            (Some(_), true) => return Err(invalid(format!("{} is in the pool {name} already", quoted(new)))),
+            (Some(_), true) => {
+                return Err(invalid(format!(
+                    "{} is in the pool {name} already",
+                    quoted(new)
+                )));
+            }
             (None, false) => {
-                let names =
-                    Vec::from_iter(all.iter().map(|disk| disk.name.as_deref().unwrap_or(MISSING_DISK)));
+                let names = Vec::from_iter(
+                    all.iter()
+                        .map(|disk| disk.name.as_deref().unwrap_or(MISSING_DISK)),
+                );
                 let choice = names.join(" or ");
-                return Err(invalid(format!("the pool {name} has no disk {}; name {choice}", quoted(old))));
+                return Err(invalid(format!(
+                    "the pool {name} has no disk {}; name {choice}",
+                    quoted(old)
+                )));
             }
         }
         let condition = pool.disks.condition()?;
         let count = |disks: &[Disk]| disks.iter().filter(|disk| disk.is(old)).count();
         if count(&all).max(1) <= count(&condition.disks) {
-            return Err(failed(format!("the pool {name} still has the old disk; `dmesg` says why")));
+            return Err(failed(format!(
+                "the pool {name} still has the old disk; `dmesg` says why"
+            )));
         }
         let mirror = pool.disks.mirror(&condition)?;
         self.remember(&pool.record, |history| {
             history.mirror = mirror;
             history.has_lacked_disk &= old != MISSING_DISK;
         });
-        if condition.has_missing_disk() { Ok(()) } else { self.balance(&pool, context) }
+        if condition.has_missing_disk() {
+            Ok(())
+        } else {
+            self.balance(&pool, context)
+        }
     }
 
     /// Mounts the mirror under a missing pool in degraded mode, if the mirror lacks one disk.
     pub(crate) fn mount_degraded(&self, name: &str) {
-        let Ok(record) = self.record_of(name) else { return };
+        let Ok(record) = self.record_of(name) else {
+            return;
+        };
         let location = self.backing(&record).location();
-        let known = held(&self.maintenance.histories).get(name).filter(|history| history.location == location).cloned();
-        match known.and_then(|history| history.mirror).map(|mirror| mirror.mount_degraded()) {
-            Some(Ok(true)) => tracing::warn!(pool = name, "has mounted a mirror without one of its disks"),
+        let known = held(&self.maintenance.histories)
+            .get(name)
+            .filter(|history| history.location == location)
+            .cloned();
+        match known
+            .and_then(|history| history.mirror)
+            .map(|mirror| mirror.mount_degraded())
+        {
+            Some(Ok(true)) => {
+                tracing::warn!(pool = name, "has mounted a mirror without one of its disks")
+            }
             Some(Err(problem)) => {
-                tracing::warn!(pool = name, "cannot mount a mirror that lacks a disk: {problem}")
+                tracing::warn!(
+                    pool = name,
+                    "cannot mount a mirror that lacks a disk: {problem}"
+                )
             }
             Some(Ok(false)) | None => {}
         }
@@ -379,11 +490,25 @@ mod tests {
     fn a_scrub_is_due_monthly_and_at_most_daily_for_new_errors_but_never_without_a_disk() {
         let day = REPAIR_INTERVAL;
         let began = SystemTime::UNIX_EPOCH + 12 * SCRUB_INTERVAL;
-        let history =
-            History { since: Some(began), scrubbed_at: Some(began), errors: 2, ..History::default() };
+        let history = History {
+            since: Some(began),
+            scrubbed_at: Some(began),
+            errors: 2,
+            ..History::default()
+        };
         let maintenance_work = |name: Option<&str>, errors, now| {
-            let disks = vec![Disk { id: "1".to_owned(), name: name.map(str::to_owned), errors }];
-            history.maintenance_work(&Condition { disks, ..Condition::default() }, now)
+            let disks = vec![Disk {
+                id: "1".to_owned(),
+                name: name.map(str::to_owned),
+                errors,
+            }];
+            history.maintenance_work(
+                &Condition {
+                    disks,
+                    ..Condition::default()
+                },
+                now,
+            )
         };
         let disk = Some("/dev/sdb");
         let spared = [
@@ -392,8 +517,11 @@ mod tests {
             maintenance_work(None, 3, began + 40 * day),
         ];
         assert_eq!(spared, [None; 3]);
-        let due =
-            [maintenance_work(disk, 2, began + 30 * day), maintenance_work(disk, 3, began + day), maintenance_work(disk, 2, began - 31 * day)];
+        let due = [
+            maintenance_work(disk, 2, began + 30 * day),
+            maintenance_work(disk, 3, began + day),
+            maintenance_work(disk, 2, began - 31 * day),
+        ];
         assert_eq!(due, [Some(MaintenanceWork::Scrub); 3]);
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use log_format::event::{PoolSite, Problem, StoreKind};
 
-use super::backing::{HOME, Backing};
+use super::backing::{Backing, HOME};
 use super::{Pools, QUOTA_MARKER};
 use crate::context::CallContext;
 use crate::files;
@@ -29,14 +29,22 @@ impl Pools {
         if self.is_shared(name) {
             return self.remove_shared(name);
         }
-        let Some(record) = self.finished_records().into_iter().find(|record| record.name == name) else {
+        let Some(record) = self
+            .finished_records()
+            .into_iter()
+            .find(|record| record.name == name)
+        else {
             let _changing = held(&self.changing);
             return self.finish_removal(name);
         };
         let backing = self.backing(&record);
         backing.check_empty(self.get(name)?.as_ref())?;
         let _changing = held(&self.changing);
-        let in_use = || failed(format!("the pool {name} is in use; try again when its tasks have ended"));
+        let in_use = || {
+            failed(format!(
+                "the pool {name} is in use; try again when its tasks have ended"
+            ))
+        };
         // Further calls wait for `changing` from here on.
         let listed = held(&self.opened).remove(name).ok_or_else(in_use)?;
         let unused = match wait_for(IDLE_TIMEOUT, || Arc::strong_count(&listed) == 1) {
@@ -73,8 +81,12 @@ impl Pools {
     /// Deletes a pool that is marked as removed, and its record. The caller holds `changing`.
     pub(super) fn finish_removal(&self, name: &str) -> Result<(), Problem> {
         let mut records = held(&self.records).clone();
-        let marked = records.iter().position(|record| record.is_removed && record.name == name);
-        let Some(record) = marked.map(|index| records.remove(index)) else { return Ok(()) };
+        let marked = records
+            .iter()
+            .position(|record| record.is_removed && record.name == name);
+        let Some(record) = marked.map(|index| records.remove(index)) else {
+            return Ok(());
+        };
         self.backing(&record).delete()?;
         self.save(records)
     }
@@ -86,8 +98,9 @@ impl Backing<'_> {
         let beside = match (&self.record.backing, self.record.kind) {
             (PoolSite::Loop(_), StoreKind::Zfs) => {
                 let mut names = zfs::names_below(&self.zpool())?.into_iter();
-                let is_own =
-                    |name: &String| name.split(['/', '@']).nth(1) == Some(HOME) && name.contains('/');
+                let is_own = |name: &String| {
+                    name.split(['/', '@']).nth(1) == Some(HOME) && name.contains('/')
+                };
                 names.find(|name| !is_own(name)).map(Content::Foreign)
             }
             (PoolSite::Loop(_), StoreKind::Btrfs | StoreKind::Qcow2 | StoreKind::Rbd) => {
@@ -97,7 +110,10 @@ impl Backing<'_> {
             }
             (PoolSite::Default | PoolSite::Existing(_) | PoolSite::Ceph(_), _) => None,
         };
-        store.first_content()?.or(beside).map_or(Ok(()), |content| Err(content.refusal()))
+        store
+            .first_content()?
+            .or(beside)
+            .map_or(Ok(()), |content| Err(content.refusal()))
     }
 
     fn unmount(&self) -> Result<(), Problem> {
@@ -132,7 +148,9 @@ impl Backing<'_> {
         // ZFS mounts the volumes in folders below this one.
         let mounts = self.records.join("volumes");
         let names = files::names(&mounts).unwrap_or_default();
-        names.iter().try_for_each(|name| files::remove_empty(&mounts.join(name)))?;
+        names
+            .iter()
+            .try_for_each(|name| files::remove_empty(&mounts.join(name)))?;
         files::remove_empty(&mounts)?;
         self.finish()?;
         files::remove_empty(&self.records)

@@ -16,16 +16,24 @@ use crate::stores::SharedPool;
 
 /// The shared pool and the server in the name of an image's pool.
 pub(crate) fn parts_of(name: &str) -> Option<(&str, ServerId)> {
-    name.split_once('@').and_then(|(pool, server)| Some((pool, ServerId::parse(server)?)))
+    name.split_once('@')
+        .and_then(|(pool, server)| Some((pool, ServerId::parse(server)?)))
 }
 
 impl Pools {
     /// Creates a shared pool, or updates the Ceph monitors and the key of the existing pool with
     /// this name.
-    pub fn make_shared(&self, name: &str, access: &CephPool, key: &Password) -> Result<(), Problem> {
+    pub fn make_shared(
+        &self,
+        name: &str,
+        access: &CephPool,
+        key: &Password,
+    ) -> Result<(), Problem> {
         let _changing = held(&self.changing);
-        let (same_name, others): (Vec<_>, Vec<_>) =
-            held(&self.records).iter().cloned().partition(|record| record.name == name);
+        let (same_name, others): (Vec<_>, Vec<_>) = held(&self.records)
+            .iter()
+            .cloned()
+            .partition(|record| record.name == name);
         if same_name.iter().any(|record| record.kind != StoreKind::Rbd) {
             return Err(invalid(FailureSentence::PoolExists.with(&[&name])));
         }
@@ -41,11 +49,14 @@ impl Pools {
         if !SharedPool::is_in(&backing.records) {
             backing.check_vacant()?;
         }
-        let admit = |location: &str| match others.iter().find(|other| self.backing(other).location() == location)
+        let admit = |location: &str| match others
+            .iter()
+            .find(|other| self.backing(other).location() == location)
         {
-            Some(other) => {
-                Err(invalid(format!("this host has that pool of Ceph already, as {}", other.name)))
-            }
+            Some(other) => Err(invalid(format!(
+                "this host has that pool of Ceph already, as {}",
+                other.name
+            ))),
             None => Ok(()),
         };
         let backing = PoolSite::Existing(SharedPool::make(&backing.records, access, key, admit)?);
@@ -53,7 +64,9 @@ impl Pools {
     }
 
     pub(crate) fn is_shared(&self, name: &str) -> bool {
-        held(&self.records).iter().any(|record| record.kind == StoreKind::Rbd && record.name == name)
+        held(&self.records)
+            .iter()
+            .any(|record| record.kind == StoreKind::Rbd && record.name == name)
     }
 
     pub fn shared(&self, name: &str) -> Result<Arc<SharedPool>, Problem> {
@@ -71,20 +84,31 @@ impl Pools {
     }
 
     pub(crate) fn all_shared(&self) -> Vec<(String, Arc<SharedPool>)> {
-        let names = self.kinds().into_iter().filter(|(_, kind)| *kind == StoreKind::Rbd);
-        names.filter_map(|(name, _)| self.shared(&name).ok().map(|pool| (name, pool))).collect()
+        let names = self
+            .kinds()
+            .into_iter()
+            .filter(|(_, kind)| *kind == StoreKind::Rbd);
+        names
+            .filter_map(|(name, _)| self.shared(&name).ok().map(|pool| (name, pool)))
+            .collect()
     }
 
     /// Translates the cluster's name of a pool into the name of the local pool that has a server's
     /// data.
     pub(crate) fn name_for(&self, pool: &str, server: ServerId) -> String {
-        if self.is_shared(pool) { image_pool(pool, server) } else { pool.to_owned() }
+        if self.is_shared(pool) {
+            image_pool(pool, server)
+        } else {
+            pool.to_owned()
+        }
     }
 
     /// The names of the images' pools that are open.
     pub(crate) fn open_images(&self) -> Vec<String> {
         let names = |(name, pool): (String, Arc<SharedPool>)| {
-            pool.open_servers().into_iter().map(move |server| image_pool(&name, server))
+            pool.open_servers()
+                .into_iter()
+                .map(move |server| image_pool(&name, server))
         };
         self.all_shared().into_iter().flat_map(names).collect()
     }
@@ -93,11 +117,17 @@ impl Pools {
     pub(super) fn remove_shared(&self, name: &str) -> Result<(), Problem> {
         let _changing = held(&self.changing);
         if let Some(server) = self.shared(name).ok().and_then(|pool| pool.servers().pop()) {
-            return Err(invalid(format!("this host has the image of the server {server} in the pool {name}")));
+            return Err(invalid(format!(
+                "this host has the image of the server {server} in the pool {name}"
+            )));
         }
         files::remove(&self.folder.join("pools").join(name))?;
         held(&self.shared).remove(name);
-        let others = held(&self.records).iter().filter(|record| record.name != name).cloned().collect();
+        let others = held(&self.records)
+            .iter()
+            .filter(|record| record.name != name)
+            .cloned()
+            .collect();
         self.save(others)
     }
 

@@ -21,7 +21,9 @@ pub(crate) fn push<T: PartialEq>(extents: &mut Vec<Extent<T>>, extent: Extent<T>
 
 /// The extents that end after `offset`.
 pub(super) fn from<T>(extents: &[Extent<T>], offset: u64) -> &[Extent<T>] {
-    extents.split_at(extents.partition_point(|(range, _)| range.end <= offset)).1
+    extents
+        .split_at(extents.partition_point(|(range, _)| range.end <= offset))
+        .1
 }
 
 /// Merges two lists of extents, up to `length`. For each range, `choose` gets the values of both
@@ -33,10 +35,17 @@ pub(super) fn combine<A: Copy, B: Copy, T: PartialEq>(
     choose: impl Fn(Option<A>, Option<B>) -> Option<T>,
 ) -> Vec<Extent<T>> {
     fn at<V: Copy>(extents: &[Extent<V>], offset: u64) -> Option<V> {
-        from(extents, offset).first().filter(|(range, _)| range.start <= offset).map(|(_, value)| *value)
+        from(extents, offset)
+            .first()
+            .filter(|(range, _)| range.start <= offset)
+            .map(|(_, value)| *value)
     }
-    let ranges = one.iter().map(|(range, _)| range).chain(other.iter().map(|(range, _)| range));
-    let mut edges = Vec::from_iter(ranges.flat_map(|range| [range.start.min(length), range.end.min(length)]));
+    let ranges = one
+        .iter()
+        .map(|(range, _)| range)
+        .chain(other.iter().map(|(range, _)| range));
+    let mut edges =
+        Vec::from_iter(ranges.flat_map(|range| [range.start.min(length), range.end.min(length)]));
     edges.sort_unstable();
     let mut combined = Vec::new();
     for (start, end) in edges.iter().zip(edges.iter().skip(1)) {
@@ -48,7 +57,10 @@ pub(super) fn combine<A: Copy, B: Copy, T: PartialEq>(
 }
 
 pub(super) fn bytes<'a, T: 'a>(extents: impl IntoIterator<Item = &'a Extent<T>>) -> u64 {
-    extents.into_iter().map(|(range, _)| range.end - range.start).sum()
+    extents
+        .into_iter()
+        .map(|(range, _)| range.end - range.start)
+        .sum()
 }
 
 #[cfg(test)]

@@ -46,7 +46,11 @@ struct Layer {
 impl Layer {
     fn open(path: PathBuf) -> io::Result<Self> {
         let file = records::open_regular_file(&path)?;
-        Ok(Self { found: file.metadata()?, file, path })
+        Ok(Self {
+            found: file.metadata()?,
+            file,
+            path,
+        })
     }
 }
 
@@ -72,13 +76,20 @@ impl Disk {
         let (length, rest) = numbers.split_first().ok_or_else(damaged)?;
         let extent = |[start, end, layer]: &[u64; 3]| (*start..*end, *layer as usize);
         let extents = Vec::from_iter(rest.as_chunks().0.iter().map(extent));
-        let edges = extents.iter().flat_map(|(range, _)| [range.start, range.end]).chain([*length]);
+        let edges = extents
+            .iter()
+            .flat_map(|(range, _)| [range.start, range.end])
+            .chain([*length]);
         let last = extents.iter().map(|(_, layer)| *layer).max().unwrap_or(0);
         if map.len() != 8 + 24 * extents.len() || !edges.is_sorted() || last >= MAX_LAYERS {
             return Err(damaged());
         }
         let layers = (0..=last).map(|number| Layer::open(folder.join(number.to_string())));
-        Ok(Self { length: *length, extents, layers: layers.collect::<Result<_, _>>()? })
+        Ok(Self {
+            length: *length,
+            extents,
+            layers: layers.collect::<Result<_, _>>()?,
+        })
     }
 
     pub(super) fn of_file(path: PathBuf) -> io::Result<Self> {
@@ -89,7 +100,11 @@ impl Disk {
             offset = rustix::fs::seek(&layer.file, SeekFrom::Hole(start))?;
             extents.push((start..offset, 0));
         }
-        Ok(Self { length: layer.found.len(), extents, layers: vec![layer] })
+        Ok(Self {
+            length: layer.found.len(),
+            extents,
+            layers: vec![layer],
+        })
     }
 
     /// The inode of a layer. Two disks of a pool have equal data in the ranges where they use the
@@ -99,27 +114,40 @@ impl Disk {
     }
 
     pub(super) fn shares_layer_with(&self, other: &Self) -> bool {
-        self.layers.iter().any(|layer| other.layers.iter().any(|other_layer| other_layer.found.ino() == layer.found.ino()))
+        self.layers.iter().any(|layer| {
+            other
+                .layers
+                .iter()
+                .any(|other_layer| other_layer.found.ino() == layer.found.ino())
+        })
     }
 
     /// The ranges in which this disk may differ from `base`, or from an empty one.
     pub(super) fn differences(&self, base: Option<&Self>) -> Vec<Extent<()>> {
         let base_extents = base.map_or(&[][..], |base| &base.extents);
-        let differs = |layer, base_layer| self.inode(layer) != base.and_then(|base| base.inode(base_layer));
-        extents::combine(&self.extents, base_extents, self.length, |layer, base_layer| differs(layer, base_layer).then_some(()))
+        let differs =
+            |layer, base_layer| self.inode(layer) != base.and_then(|base| base.inode(base_layer));
+        extents::combine(
+            &self.extents,
+            base_extents,
+            self.length,
+            |layer, base_layer| differs(layer, base_layer).then_some(()),
+        )
     }
 
     /// Fills `block` from this offset on. Holes, and all beyond the end, are zeros.
     pub(super) fn read(&self, offset: u64, block: &mut [u8]) -> io::Result<()> {
         block.fill(0);
         let end = offset + block.len() as u64;
-        for (range, layer) in
-            extents::from(&self.extents, offset).iter().take_while(|(other_range, _)| other_range.start < end)
+        for (range, layer) in extents::from(&self.extents, offset)
+            .iter()
+            .take_while(|(other_range, _)| other_range.start < end)
         {
             let start = range.start.max(offset);
             let end = range.end.min(end);
             let part = block.get_mut((start - offset) as usize..(end - offset) as usize);
-            self.file(*layer)?.read_exact_at(part.unwrap_or_default(), start)?;
+            self.file(*layer)?
+                .read_exact_at(part.unwrap_or_default(), start)?;
         }
         Ok(())
     }
@@ -138,7 +166,9 @@ impl Disk {
         for (range, layer) in self.extents.iter().filter(|(_, layer)| is_chosen(*layer)) {
             let mut source = self.file(*layer)?;
             for start in range.clone().step_by(STEP_BYTES as usize) {
-                source.seek(io::SeekFrom::Start(start)).and(target.seek(io::SeekFrom::Start(start)))?;
+                source
+                    .seek(io::SeekFrom::Start(start))
+                    .and(target.seek(io::SeekFrom::Start(start)))?;
                 let count = STEP_BYTES.min(range.end - start);
                 if io::copy(&mut source.take(count), &mut target)? != count {
                     return Err(io::ErrorKind::UnexpectedEof.into());
@@ -155,7 +185,8 @@ impl Disk {
     pub(super) fn extend(
         mut self,
         files: &Path,
-        changes: &[Extent<bool>], length: u64,
+        changes: &[Extent<bool>],
+        length: u64,
         context: &CallContext,
     ) -> io::Result<()> {
         let folder = files.join(FOLDER);
@@ -163,20 +194,32 @@ impl Disk {
         let unchanged = |old, change: Option<bool>| if change.is_some() { None } else { old };
         self.extents = extents::combine(&self.extents, changes, length, unchanged);
         self.length = length;
-        let kept = self.layers_to_keep(Capacity::of(files).map_err(io::Error::other)?.spare_bytes());
+        let kept =
+            self.layers_to_keep(Capacity::of(files).map_err(io::Error::other)?.spare_bytes());
         self.copy_to(&newest, |layer| !kept.contains(&layer), context)?;
         for (number, layer) in (1..).zip(kept.iter().filter_map(|layer| self.layers.get(*layer))) {
             link_or_copy(&layer.path, &folder.join(format!("{number}")), context)?;
         }
-        let number_of = |old| kept.iter().position(|layer| *layer == old).map_or(0, |index| index as u64 + 1);
+        let number_of = |old| {
+            kept.iter()
+                .position(|layer| *layer == old)
+                .map_or(0, |index| index as u64 + 1)
+        };
         let layer_of =
             |old: Option<usize>, change| old.map(number_of).or((change == Some(true)).then_some(0));
         let all = extents::combine(&self.extents, changes, length, layer_of);
         if all.len() > extents::MAX_EXTENTS {
             return Err(io::Error::other("the disk has too many extents"));
         }
-        let numbers = all.into_iter().flat_map(|(range, layer)| [range.start, range.end, layer]);
-        let map = Vec::from_iter([length].into_iter().chain(numbers).flat_map(u64::to_le_bytes));
+        let numbers = all
+            .into_iter()
+            .flat_map(|(range, layer)| [range.start, range.end, layer]);
+        let map = Vec::from_iter(
+            [length]
+                .into_iter()
+                .chain(numbers)
+                .flat_map(u64::to_le_bytes),
+        );
         newest.sync_all()?;
         records::write_bytes(&folder.join(MAP), &map).map_err(io::Error::other)
     }
@@ -185,9 +228,13 @@ impl Disk {
     /// if the pool has space to copy its remaining data. So a snapshot takes at most twice the size
     /// of its data.
     fn layers_to_keep(&self, mut room: u64) -> Vec<usize> {
-        let used = |layer| extents::bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
-        let sizes =
-            self.layers.iter().enumerate().map(|(number, layer)| (used(number), number, &layer.found));
+        let used =
+            |layer| extents::bytes(self.extents.iter().filter(|(_, extent)| *extent == layer));
+        let sizes = self
+            .layers
+            .iter()
+            .enumerate()
+            .map(|(number, layer)| (used(number), number, &layer.found));
         let mut sizes = Vec::from_iter(sizes);
         sizes.sort_by_key(|(used, ..)| std::cmp::Reverse(*used));
         sizes.retain(|(used, _, found)| {
@@ -195,7 +242,11 @@ impl Disk {
             room -= if is_given_up { *used } else { 0 };
             !is_given_up
         });
-        sizes.into_iter().take(MAX_LAYERS - 1).map(|(_, number, _)| number).collect()
+        sizes
+            .into_iter()
+            .take(MAX_LAYERS - 1)
+            .map(|(_, number, _)| number)
+            .collect()
     }
 }
 
@@ -227,11 +278,19 @@ mod tests {
             Disk::open(&files)
         };
         let mut block = [1; 10];
-        open(&[9, 0, 2, 1, 2, 5, 0, 6, 8, 1]).unwrap().read(0, &mut block).unwrap();
+        open(&[9, 0, 2, 1, 2, 5, 0, 6, 8, 1])
+            .unwrap()
+            .read(0, &mut block)
+            .unwrap();
         assert_eq!(&block, b"olNEW\0ta\0\0");
-        for damaged in
-            [&[][..], &[9, 0, 2], &[9, 2, 0, 0], &[9, 0, 10, 0], &[9, 0, 2, 2], &[9, 0, 2, u64::MAX]]
-        {
+        for damaged in [
+            &[][..],
+            &[9, 0, 2],
+            &[9, 2, 0, 0],
+            &[9, 0, 10, 0],
+            &[9, 0, 2, 2],
+            &[9, 0, 2, u64::MAX],
+        ] {
             assert!(open(damaged).is_err(), "{damaged:?}");
         }
         fs::remove_dir_all(files).unwrap();

@@ -32,11 +32,17 @@ const FLUSH: u32 = 3;
 pub(super) fn write(disk: &Disk, folder: &Path, context: &CallContext) -> Result<(), Problem> {
     let size = disk.length.to_string();
     program::run(
-        command("qemu-img").current_dir(folder).args(["create", "-q", "-f", "qcow2", DISK, &size]),
+        command("qemu-img")
+            .current_dir(folder)
+            .args(["create", "-q", "-f", "qcow2", DISK, &size]),
         context,
     )?;
     let mut server = command("qemu-nbd");
-    server.current_dir(folder).args(["--format=qcow2", &format!("--socket=/proc/self/cwd/{SOCKET}"), DISK]);
+    server.current_dir(folder).args([
+        "--format=qcow2",
+        &format!("--socket=/proc/self/cwd/{SOCKET}"),
+        DISK,
+    ]);
     program::read_from(&mut server, context, |_| {
         let mut socket = connect(&folder.join(SOCKET))?;
         let total = extents::bytes(&disk.extents);
@@ -74,9 +80,16 @@ fn connect(path: &Path) -> io::Result<UnixStream> {
 fn send(socket: &mut UnixStream, kind: u32, offset: u64, data: &[u8]) -> io::Result<()> {
     let cookie = [0; 8];
     let length = (data.len() as u32).to_be_bytes();
-    let head =
-        [&REQUEST_MAGIC.to_be_bytes()[..], &kind.to_be_bytes(), &cookie, &offset.to_be_bytes(), &length];
-    socket.write_all(&head.concat()).and_then(|()| socket.write_all(data))
+    let head = [
+        &REQUEST_MAGIC.to_be_bytes()[..],
+        &kind.to_be_bytes(),
+        &cookie,
+        &offset.to_be_bytes(),
+        &length,
+    ];
+    socket
+        .write_all(&head.concat())
+        .and_then(|()| socket.write_all(data))
 }
 
 fn read_reply(socket: &mut UnixStream) -> io::Result<()> {

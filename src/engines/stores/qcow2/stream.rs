@@ -41,17 +41,25 @@ fn write_record(out: &mut dyn Write, letter: u8, first: u64, second: u64) -> io:
 
 fn read_u64(input: &mut dyn BufRead) -> io::Result<u64> {
     let mut bytes = [0; 8];
-    input.read_exact(&mut bytes).map(|()| u64::from_le_bytes(bytes))
+    input
+        .read_exact(&mut bytes)
+        .map(|()| u64::from_le_bytes(bytes))
 }
 
 /// Opens all files of a snapshot, so that they stay readable if the snapshot is dropped.
 fn open_all(folder: Option<&Path>) -> io::Result<BTreeMap<String, Disk>> {
-    let Some(folder) = folder else { return Ok(BTreeMap::new()) };
+    let Some(folder) = folder else {
+        return Ok(BTreeMap::new());
+    };
     let open = |name: String| match name.as_str() {
         layers::FOLDER => Ok((RAW_DISK.to_owned(), Disk::open(folder)?)),
         _ => Disk::of_file(folder.join(&name)).map(|file| (name, file)),
     };
-    let opened = files::names(folder).map_err(io::Error::other)?.into_iter().map(open).collect();
+    let opened = files::names(folder)
+        .map_err(io::Error::other)?
+        .into_iter()
+        .map(open)
+        .collect();
     // A snapshot is renamed before its files are removed. So if the folder is still there, the list
     // was complete.
     fs::metadata(folder).and(opened)
@@ -82,7 +90,12 @@ impl<'a> Pair<'a> {
         let is_certain = old.is_some_and(|old| new.shares_layer_with(old))
             && extents::bytes(&ranges) <= MAX_UNCOMPARED_BYTES;
         let old = if is_certain { None } else { old };
-        Self { new, old, ranges, is_certain }
+        Self {
+            new,
+            old,
+            ranges,
+            is_certain,
+        }
     }
 
     /// Calls `take` with the offset and the bytes of each block that the stream must carry.
@@ -100,7 +113,8 @@ impl<'a> Pair<'a> {
             new.resize(count as usize, 0);
             old.resize(count as usize, 0);
             self.new.read(offset, &mut new)?;
-            self.old.map_or(Ok(()), |base| base.read(offset, &mut old))?;
+            self.old
+                .map_or(Ok(()), |base| base.read(offset, &mut old))?;
             if self.is_certain || new != old {
                 take(offset, &new)?;
             }
@@ -125,7 +139,12 @@ pub(super) fn write(
         out.write_all(name.as_bytes())?;
         Pair::new(&file, base.get(&name)).for_each_block(context, |offset, block| {
             let has_data = block.iter().any(|byte| *byte != 0);
-            write_record(out, if has_data { b'D' } else { b'Z' }, offset, block.len() as u64)?;
+            write_record(
+                out,
+                if has_data { b'D' } else { b'Z' },
+                offset,
+                block.len() as u64,
+            )?;
             out.write_all(if has_data { block } else { &[] })
         })?;
     }
@@ -133,7 +152,11 @@ pub(super) fn write(
 }
 
 /// The bytes of data in the stream that [`write()`] would make.
-pub(super) fn estimate(folder: &Path, base: Option<&Path>, context: &CallContext) -> io::Result<u64> {
+pub(super) fn estimate(
+    folder: &Path,
+    base: Option<&Path>,
+    context: &CallContext,
+) -> io::Result<u64> {
     let base = open_all(base)?;
     let mut bytes = 0;
     for (name, file) in open_all(Some(folder))? {
@@ -143,7 +166,11 @@ pub(super) fn estimate(folder: &Path, base: Option<&Path>, context: &CallContext
             continue;
         }
         pair.for_each_block(context, |_, block| {
-            bytes += if block.iter().any(|byte| *byte != 0) { block.len() as u64 } else { 0 };
+            bytes += if block.iter().any(|byte| *byte != 0) {
+                block.len() as u64
+            } else {
+                0
+            };
             Ok(())
         })?;
     }
@@ -160,19 +187,33 @@ struct Arriving {
 }
 
 impl Arriving {
-    fn begin(path: &Path, length: u64, base: Option<Disk>, context: &CallContext) -> io::Result<Self> {
-        let disk_folder = if path.ends_with(RAW_DISK) { path.parent() } else { None };
+    fn begin(
+        path: &Path,
+        length: u64,
+        base: Option<Disk>,
+        context: &CallContext,
+    ) -> io::Result<Self> {
+        let disk_folder = if path.ends_with(RAW_DISK) {
+            path.parent()
+        } else {
+            None
+        };
         let (file, layered) = match (base, disk_folder) {
-            (Some(base), Some(folder)) => {
-                (File::create_new(layers::begin(folder)?)?, Some((base, Vec::new())))
-            }
+            (Some(base), Some(folder)) => (
+                File::create_new(layers::begin(folder)?)?,
+                Some((base, Vec::new())),
+            ),
             (base, _) => {
                 let file = File::create_new(path)?;
                 base.map_or(Ok(()), |base| base.copy_to(&file, |_| true, context))?;
                 (file, None)
             }
         };
-        file.set_len(length).map(|()| Self { file, length, layered })
+        file.set_len(length).map(|()| Self {
+            file,
+            length,
+            layered,
+        })
     }
 
     fn write(&mut self, offset: u64, block: &[u8], has_data: bool) -> io::Result<()> {
@@ -187,7 +228,8 @@ impl Arriving {
         }
         let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
         if has_data
-            || (self.layered.is_none() && rustix::fs::fallocate(&self.file, hole, offset, count).is_err())
+            || (self.layered.is_none()
+                && rustix::fs::fallocate(&self.file, hole, offset, count).is_err())
         {
             self.file.write_all_at(block, offset)?;
         }
@@ -214,9 +256,16 @@ pub(super) fn read(
             (b'F', _) if has_room && first <= MAX_LENGTH && count <= MAX_NAME => {
                 let mut name = vec![0; count as usize];
                 input.read_exact(&mut name)?;
-                let name = String::from_utf8(name).ok().filter(|name| is_safe_file_name(name));
+                let name = String::from_utf8(name)
+                    .ok()
+                    .filter(|name| is_safe_file_name(name));
                 let name = name.ok_or_else(|| refuse("a file's name is not plain"))?;
-                made.push(Arriving::begin(&folder.join(&name), first, base.remove(&name), context)?);
+                made.push(Arriving::begin(
+                    &folder.join(&name),
+                    first,
+                    base.remove(&name),
+                    context,
+                )?);
             }
             (b'D' | b'Z', Some(file))
                 if count <= BLOCK_BYTES && first.saturating_add(count) <= file.length =>
@@ -234,14 +283,18 @@ pub(super) fn read(
     if layers::is_layered(folder) && folder.join(RAW_DISK).exists() {
         return Err(refuse("it holds two disks"));
     }
-    let mut layered = made.into_iter().filter_map(|file| Some((file.layered?, file.length)));
+    let mut layered = made
+        .into_iter()
+        .filter_map(|file| Some((file.layered?, file.length)));
     layered.try_for_each(|((base, changes), length)| base.extend(folder, &changes, length, context))
 }
 
 fn is_safe_file_name(name: &str) -> bool {
     name != layers::FOLDER
         && name.starts_with(|first: char| first.is_ascii_alphanumeric())
-        && name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
+        && name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"._-".contains(&byte))
 }
 
 /// Copies a file and keeps its holes. A file system that can share blocks does so.

@@ -19,7 +19,9 @@ impl SharedPool {
     /// The servers whose image is in Ceph, and is not this host's.
     pub(crate) fn foreign_servers(&self) -> Result<Vec<ServerId>, Problem> {
         let names: Vec<String> = self.ceph.json("rbd", &["ls"])?;
-        let all = names.iter().filter_map(|name| ServerId::parse(name.strip_prefix("palisade-")?));
+        let all = names
+            .iter()
+            .filter_map(|name| ServerId::parse(name.strip_prefix("palisade-")?));
         Ok(all.filter(|server| !self.has(*server)).collect())
     }
 
@@ -31,22 +33,31 @@ impl SharedPool {
         read: impl FnOnce(&dyn VolumeStore, Epoch) -> Result<T, Problem>,
     ) -> Result<Option<T>, Problem> {
         let _lock = self.lock(server)?;
-        let device = Device { folder: self.ceph.folder.join(format!("reading-{server}")), ..self.device(server) };
+        let device = Device {
+            folder: self.ceph.folder.join(format!("reading-{server}")),
+            ..self.device(server)
+        };
         if self.has(server) || !self.ceph.watchers(&device.image)?.is_empty() {
             return Ok(None);
         }
         let epoch = self.claims(server).read()?.newest();
         let is_machine = self.ceph.size(&disk::name_of(server))?.is_some();
-        let close = || device.close(UNMOUNT_TIMEOUT).and_then(|()| files::remove(&device.folder));
+        let close = || {
+            device
+                .close(UNMOUNT_TIMEOUT)
+                .and_then(|()| files::remove(&device.folder))
+        };
         // A service that was killed may have left a mount.
-        let found = close().and_then(|()| device.mount_for_reading()).and_then(|()| {
-            let home = device.mount_point().join("palisade");
-            let store: Arc<dyn VolumeStore> = match is_machine {
-                true => Arc::new(Qcow2::open(&home, &device.folder)?),
-                false => Arc::new(Btrfs::open(&home, &device.folder)?),
-            };
-            read(store.as_ref(), epoch)
-        });
+        let found = close()
+            .and_then(|()| device.mount_for_reading())
+            .and_then(|()| {
+                let home = device.mount_point().join("palisade");
+                let store: Arc<dyn VolumeStore> = match is_machine {
+                    true => Arc::new(Qcow2::open(&home, &device.folder)?),
+                    false => Arc::new(Btrfs::open(&home, &device.folder)?),
+                };
+                read(store.as_ref(), epoch)
+            });
         close().and(found).map(Some)
     }
 }

@@ -48,22 +48,47 @@ pub(super) struct Lock {
 
 impl Ceph {
     /// Writes the pool's files into a folder, and tests that the key can write to the pool.
-    pub(super) fn set_up(folder: &Path, access: &CephPool, key: &Password) -> Result<Self, Problem> {
+    pub(super) fn set_up(
+        folder: &Path,
+        access: &CephPool,
+        key: &Password,
+    ) -> Result<Self, Problem> {
         check_ceph_pool(access, key).map_err(|(_, why)| invalid(why))?;
         let host = HEXLOWER.encode(&files::random()?);
-        let mut ceph = Self { folder: folder.to_owned(), access: access.clone(), fsid: String::new(), host };
+        let mut ceph = Self {
+            folder: folder.to_owned(),
+            access: access.clone(),
+            fsid: String::new(),
+            host,
+        };
         ceph.save(key)?;
         // Elsewhere Ceph's own log is silenced, since it would bury the programs' errors.
-        let written = ceph.rados(&["setomapval", "palisade-probe-0", "written", "1", "--err-to-stderr=true"]);
+        let written = ceph.rados(&[
+            "setomapval",
+            "palisade-probe-0",
+            "written",
+            "1",
+            "--err-to-stderr=true",
+        ]);
         let fsid = written.and_then(|_| ceph.call("ceph", &["fsid"]));
-        ceph.fsid = fsid.map_err(|problem| ceph.refusal(key, "", problem))?.trim().to_owned();
+        ceph.fsid = fsid
+            .map_err(|problem| ceph.refusal(key, "", problem))?
+            .trim()
+            .to_owned();
         Ok(ceph)
     }
 
     /// Says why a first use of the pool, or of this part of it, has failed.
     pub(super) fn refusal(&self, key: &Password, part: &str, problem: Problem) -> Problem {
-        let CephPool { monitors, pool, user } = &self.access;
-        let kind = BASE64.decode(key.0.as_bytes()).ok().and_then(|bytes| bytes.first().copied());
+        let CephPool {
+            monitors,
+            pool,
+            user,
+        } = &self.access;
+        let kind = BASE64
+            .decode(key.0.as_bytes())
+            .ok()
+            .and_then(|bytes| bytes.first().copied());
         let advice = match kind {
             Some(NEW_KEY_TYPE) => {
                 "its key has the type aes256k, which clients before 19.2.6 and kernels before 7.0 do not know; \
@@ -71,7 +96,9 @@ impl Ceph {
             }
             _ => "check name, key and network",
         };
-        invalid(format!("client.{user} cannot use {part}the pool {pool} at {monitors}; {advice}: {problem}"))
+        invalid(format!(
+            "client.{user} cannot use {part}the pool {pool} at {monitors}; {advice}: {problem}"
+        ))
     }
 
     pub(super) fn save(&self, key: &Password) -> Result<(), Problem> {
@@ -84,16 +111,22 @@ impl Ceph {
             keyring.display()
         );
         files::make_folder(&self.folder)?;
-        records::write_bytes(&keyring, format!("[client.{user}]\nkey = {}\n", key.0).as_bytes())?;
+        records::write_bytes(
+            &keyring,
+            format!("[client.{user}]\nkey = {}\n", key.0).as_bytes(),
+        )?;
         records::write_bytes(&self.folder.join(CONFIG_FILE), config.as_bytes())?;
         records::write(&self.folder.join(SETTINGS_FILE), self)
     }
 
     pub(super) fn open(folder: &Path) -> Result<Self, Problem> {
         let path = folder.join(SETTINGS_FILE);
-        let read =
-            records::read(&path)?.ok_or_else(|| missing(format!("{} is not there", path.display())))?;
-        Ok(Self { folder: folder.to_owned(), ..read })
+        let read = records::read(&path)?
+            .ok_or_else(|| missing(format!("{} is not there", path.display())))?;
+        Ok(Self {
+            folder: folder.to_owned(),
+            ..read
+        })
     }
 
     pub(super) fn location(&self) -> String {
@@ -105,25 +138,37 @@ impl Ceph {
     }
 
     /// Fails with `Missing` if Ceph lacks the object, and with `TargetUnreachable` after the limit.
-    pub(super) fn call_within(&self, limit: Duration, name: &str, words: &[&str]) -> Result<String, Problem> {
+    pub(super) fn call_within(
+        &self,
+        limit: Duration,
+        name: &str,
+        words: &[&str],
+    ) -> Result<String, Problem> {
         let mut command = program::command(name);
         let context = CallContext::default();
         let began = Instant::now();
-        command.env_remove("CEPH_ARGS").args(words).args(["--id", &self.access.user]);
+        command
+            .env_remove("CEPH_ARGS")
+            .args(words)
+            .args(["--id", &self.access.user]);
         command.arg("--conf").arg(self.folder.join(CONFIG_FILE));
         if name != "ceph" && !words.contains(&"unmap") {
             command.args(["--pool", &self.access.pool]);
         }
         let watch = || {
-        if limit < began.elapsed() {
-        context.cancel();
-        }
+            if limit < began.elapsed() {
+                context.cancel();
+            }
         };
         program::run_watched(&mut command, &context, watch).map_err(|problem| {
             if context.check().is_err() {
-                let detail = format!("Ceph does not answer within {} s; see `ceph health`", limit.as_secs());
+                let detail = format!(
+                    "Ceph does not answer within {} s; see `ceph health`",
+                    limit.as_secs()
+                );
                 Problem::new(ProblemCode::TargetUnreachable, detail)
-            } else if problem.detail.contains("(2) No such file") && !problem.detail.contains("opening pool")
+            } else if problem.detail.contains("(2) No such file")
+                && !problem.detail.contains("opening pool")
             {
                 missing(problem)
             } else {
@@ -136,7 +181,11 @@ impl Ceph {
         self.call("rados", words)
     }
 
-    pub(super) fn json<T: DeserializeOwned>(&self, program: &str, words: &[&str]) -> Result<T, Problem> {
+    pub(super) fn json<T: DeserializeOwned>(
+        &self,
+        program: &str,
+        words: &[&str],
+    ) -> Result<T, Problem> {
         serde_json::from_str(&self.call(program, &[words, &["--format", "json"]].concat())?)
             .failed_to("read what Ceph says")
     }
@@ -144,21 +193,42 @@ impl Ceph {
     /// The size of an image, if it exists.
     pub(super) fn size(&self, image: &str) -> Result<Option<u64>, Problem> {
         let size = |info: Value| {
-            info.get("size").and_then(Value::as_u64).ok_or_else(|| failed("Ceph names no size"))
+            info.get("size")
+                .and_then(Value::as_u64)
+                .ok_or_else(|| failed("Ceph names no size"))
         };
-        unless_missing(self.json("rbd", &["info", image]))?.map(size).transpose()
+        unless_missing(self.json("rbd", &["info", image]))?
+            .map(size)
+            .transpose()
     }
 
     /// Makes an image with the features that every kernel has.
     pub(super) fn create(&self, image: &str, bytes: u64) -> Result<(), Problem> {
         let size = format!("--size={bytes}B");
-        self.call("rbd", &["create", image, &size, "--image-feature=layering,exclusive-lock"]).map(drop)
+        self.call(
+            "rbd",
+            &[
+                "create",
+                image,
+                &size,
+                "--image-feature=layering,exclusive-lock",
+            ],
+        )
+        .map(drop)
     }
 
     /// Gives an image that no client has open at least this size.
     pub(super) fn grow(&self, image: &str, bytes: u64) -> Result<(), Problem> {
         if self.size(image)? < Some(bytes) {
-            self.call("rbd", &["resize", image, &format!("--size={bytes}B"), "--no-progress"])?;
+            self.call(
+                "rbd",
+                &[
+                    "resize",
+                    image,
+                    &format!("--size={bytes}B"),
+                    "--no-progress",
+                ],
+            )?;
         }
         Ok(())
     }
@@ -174,9 +244,16 @@ impl Ceph {
 
     /// The addresses of the clients that have an image open for writing.
     pub(super) fn watchers(&self, image: &str) -> Result<BTreeSet<String>, Problem> {
-        let status: Value = unless_missing(self.json("rbd", &["status", image]))?.unwrap_or_default();
-        let all = status.get("watchers").and_then(Value::as_array).into_iter().flatten();
-        Ok(all.filter_map(|watcher| Some(watcher.get("address")?.as_str()?.to_owned())).collect())
+        let status: Value =
+            unless_missing(self.json("rbd", &["status", image]))?.unwrap_or_default();
+        let all = status
+            .get("watchers")
+            .and_then(Value::as_array)
+            .into_iter()
+            .flatten();
+        Ok(all
+            .filter_map(|watcher| Some(watcher.get("address")?.as_str()?.to_owned()))
+            .collect())
     }
 
     pub(super) fn locks(&self, image: &str) -> Result<Vec<Lock>, Problem> {

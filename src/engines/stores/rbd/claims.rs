@@ -42,7 +42,10 @@ impl Entries {
     }
 
     pub(super) fn newest(&self) -> Epoch {
-        self.claims().map(|(_, epoch)| epoch).max().unwrap_or_default()
+        self.claims()
+            .map(|(_, epoch)| epoch)
+            .max()
+            .unwrap_or_default()
     }
 }
 
@@ -57,49 +60,80 @@ impl Claims<'_> {
     }
 
     fn set(&self, host: &str, entry: &Entry) -> Result<(), Problem> {
-        self.ceph.rados(&["setomapval", &self.object(), &key_of(host, entry), "1"]).map(drop)
+        self.ceph
+            .rados(&["setomapval", &self.object(), &key_of(host, entry), "1"])
+            .map(drop)
     }
 
     fn unset(&self, host: &str, entry: &Entry) -> Result<(), Problem> {
-        unless_missing(self.ceph.rados(&["rmomapkey", &self.object(), &key_of(host, entry)])).map(drop)
+        unless_missing(
+            self.ceph
+                .rados(&["rmomapkey", &self.object(), &key_of(host, entry)]),
+        )
+        .map(drop)
     }
 
     pub(super) fn read(&self) -> Result<Entries, Problem> {
-        let keys = unless_missing(self.ceph.rados(&["listomapkeys", &self.object()]))?.unwrap_or_default();
+        let keys =
+            unless_missing(self.ceph.rados(&["listomapkeys", &self.object()]))?.unwrap_or_default();
         let known = |key| {
-            entry_of(key).ok_or_else(|| failed(format!("{} has the unknown key {key:?}", self.object())))
+            entry_of(key)
+                .ok_or_else(|| failed(format!("{} has the unknown key {key:?}", self.object())))
         };
-        keys.lines().map(known).collect::<Result<_, _>>().map(Entries)
+        keys.lines()
+            .map(known)
+            .collect::<Result<_, _>>()
+            .map(Entries)
     }
 
     /// Whether another host has claimed the server in this epoch or a later one.
     pub(super) fn is_taken(&self, entries: &Entries, epoch: Epoch) -> bool {
-        let is_later = |entry: &Entry| matches!(entry, Entry::Claim(other_epoch) if epoch <= *other_epoch);
-        entries.0.iter().any(|(host, entry)| *host != self.ceph.host && is_later(entry))
+        let is_later =
+            |entry: &Entry| matches!(entry, Entry::Claim(other_epoch) if epoch <= *other_epoch);
+        entries
+            .0
+            .iter()
+            .any(|(host, entry)| *host != self.ceph.host && is_later(entry))
     }
 
     /// Whether this host has a client of an image that no host has fenced.
     pub(super) fn has_client(&self, entries: &Entries, image: &str) -> bool {
-        let is_client = |entry: &Entry| matches!(entry, Entry::Client(candidate, _) if candidate == image);
-        entries.0.iter().any(|(host, entry)| *host == self.ceph.host && is_client(entry))
+        let is_client =
+            |entry: &Entry| matches!(entry, Entry::Client(candidate, _) if candidate == image);
+        entries
+            .0
+            .iter()
+            .any(|(host, entry)| *host == self.ceph.host && is_client(entry))
     }
 
     /// Reads the entries, and fails if the server is another host's.
     pub(super) fn check(&self, epoch: Epoch) -> Result<Entries, Problem> {
-        let detail = || format!("another host has claimed the image of {} since epoch {epoch}", self.server);
+        let detail = || {
+            format!(
+                "another host has claimed the image of {} since epoch {epoch}",
+                self.server
+            )
+        };
         let entries = Some(self.read()?).filter(|entries| !self.is_taken(entries, epoch));
         entries.ok_or_else(|| Problem::new(ProblemCode::Fenced, detail()))
     }
 
     pub(super) fn claim(&self, epoch: Epoch) -> Result<Entries, Problem> {
-        self.set(&self.ceph.host, &Entry::Claim(epoch)).and_then(|()| self.check(epoch))
+        self.set(&self.ceph.host, &Entry::Claim(epoch))
+            .and_then(|()| self.check(epoch))
     }
 
     /// The epoch of the newest claim. Fails if that is above `latest`.
     pub(super) fn newest_up_to(&self, entries: &Entries, latest: Epoch) -> Result<Epoch, Problem> {
-        let in_use =
-            || Problem::new(ProblemCode::Fenced, format!("the image of {} is in use again", self.server));
-        Some(entries.newest()).filter(|epoch| *epoch <= latest).ok_or_else(in_use)
+        let in_use = || {
+            Problem::new(
+                ProblemCode::Fenced,
+                format!("the image of {} is in use again", self.server),
+            )
+        };
+        Some(entries.newest())
+            .filter(|epoch| *epoch <= latest)
+            .ok_or_else(in_use)
     }
 
     /// Takes over the newest claim, and returns its epoch. Fails if that is above `latest`.
@@ -107,7 +141,10 @@ impl Claims<'_> {
         let entries = self.read()?;
         let epoch = self.newest_up_to(&entries, latest)?;
         self.set(&self.ceph.host, &Entry::Claim(epoch))?;
-        for (host, earlier) in entries.claims().filter(|(host, _)| **host != self.ceph.host) {
+        for (host, earlier) in entries
+            .claims()
+            .filter(|(host, _)| **host != self.ceph.host)
+        {
             self.unset(host, &Entry::Claim(earlier))?;
         }
         self.fence_others(epoch, self.check(epoch)?).map(|_| epoch)
@@ -137,9 +174,22 @@ impl Claims<'_> {
     }
 
     fn fence(&self, host: &str, image: &str, client: &str) -> Result<(), Problem> {
-        self.ceph.call("ceph", &["osd", "blocklist", "add", client, FENCE_SECONDS])?;
-        for lock in self.ceph.locks(image)?.iter().filter(|lock| lock.address == client) {
-            let words = ["lock", "rm", image, &lock.id, &lock.locker, "--rbd_blocklist_on_break_lock=false"];
+        self.ceph
+            .call("ceph", &["osd", "blocklist", "add", client, FENCE_SECONDS])?;
+        for lock in self
+            .ceph
+            .locks(image)?
+            .iter()
+            .filter(|lock| lock.address == client)
+        {
+            let words = [
+                "lock",
+                "rm",
+                image,
+                &lock.id,
+                &lock.locker,
+                "--rbd_blocklist_on_break_lock=false",
+            ];
             unless_missing(self.ceph.call("rbd", &words))?;
         }
         self.set(host, &Entry::Fenced(client.to_owned()))?;
@@ -161,10 +211,15 @@ impl Claims<'_> {
         // ours.
         self.check(epoch)?;
         if after.is_subset(&before) {
-            return Err(failed(format!("Ceph shows no new client of {image}, so none could be fenced")));
+            return Err(failed(format!(
+                "Ceph shows no new client of {image}, so none could be fenced"
+            )));
         }
         for client in after.difference(&before) {
-            self.set(&self.ceph.host, &Entry::Client(image.to_owned(), client.clone()))?;
+            self.set(
+                &self.ceph.host,
+                &Entry::Client(image.to_owned(), client.clone()),
+            )?;
         }
         self.check(epoch).map(|_| opened)
     }
@@ -172,13 +227,26 @@ impl Claims<'_> {
     /// Forgets this host's clients of an image, which have all ended. A client that was killed is
     /// fenced, since its lock would block the next client.
     pub(super) fn forget_own(&self, image: &str) -> Result<(), Problem> {
-        for (host, entry) in self.read()?.0.iter().filter(|(host, _)| *host == self.ceph.host) {
+        for (host, entry) in self
+            .read()?
+            .0
+            .iter()
+            .filter(|(host, _)| *host == self.ceph.host)
+        {
             if let Entry::Client(candidate, client) = entry
                 && candidate == image
             {
-                let is_left = self.ceph.locks(image)?.iter().any(|lock| lock.address == *client)
+                let is_left = self
+                    .ceph
+                    .locks(image)?
+                    .iter()
+                    .any(|lock| lock.address == *client)
                     || self.ceph.watchers(image)?.contains(client);
-                if is_left { self.fence(host, image, client) } else { self.unset(host, entry) }?;
+                if is_left {
+                    self.fence(host, image, client)
+                } else {
+                    self.unset(host, entry)
+                }?;
             }
         }
         Ok(())
@@ -188,10 +256,18 @@ impl Claims<'_> {
     /// be lifted.
     pub(super) fn release(&self) -> Result<(), Problem> {
         let folder = self.ceph.folder.join(ENDED_FOLDER);
-        for (host, entry) in self.read()?.0.iter().filter(|(host, _)| *host == self.ceph.host) {
+        for (host, entry) in self
+            .read()?
+            .0
+            .iter()
+            .filter(|(host, _)| *host == self.ceph.host)
+        {
             if let Entry::Fenced(client) = entry {
                 files::make_folder(&folder)?;
-                records::write(&folder.join(blake3::hash(client.as_bytes()).to_hex().as_str()), client)?;
+                records::write(
+                    &folder.join(blake3::hash(client.as_bytes()).to_hex().as_str()),
+                    client,
+                )?;
                 self.unset(host, entry)?;
             }
         }
@@ -206,7 +282,9 @@ impl Claims<'_> {
 /// Lifts the fence of one client that has long ended. If the key lacks the permission, the fence
 /// stays.
 pub(super) fn lift_a_fence(ceph: &Ceph) -> Option<()> {
-    let mut all = std::fs::read_dir(ceph.folder.join(ENDED_FOLDER)).ok()?.flatten();
+    let mut all = std::fs::read_dir(ceph.folder.join(ENDED_FOLDER))
+        .ok()?
+        .flatten();
     let age = |file: &std::fs::DirEntry| file.metadata().ok()?.modified().ok()?.elapsed().ok();
     let path = all.find(|file| Some(LIFT_AFTER) < age(file))?.path();
     if let Ok(Some(client)) = records::read::<String>(&path)
@@ -238,9 +316,10 @@ fn entry_of(key: &str) -> Option<(String, Entry)> {
     };
     let (host, entry) = match Vec::from_iter(key.split(' ')).as_slice() {
         ["claim", host, epoch] => (*host, Entry::Claim(Epoch::new(epoch.parse().ok()?))),
-        ["client", host, image, candidate] if image.starts_with("palisade-") => {
-            (*host, Entry::Client((*image).to_owned(), client(candidate)?))
-        }
+        ["client", host, image, candidate] if image.starts_with("palisade-") => (
+            *host,
+            Entry::Client((*image).to_owned(), client(candidate)?),
+        ),
         ["fenced", host, candidate] => (*host, Entry::Fenced(client(candidate)?)),
         _ => return None,
     };

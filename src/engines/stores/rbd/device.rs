@@ -40,7 +40,8 @@ fn run(command: &mut std::process::Command) -> Result<(), Problem> {
 
 /// What this host lacks for a shared pool.
 pub(in crate::stores) fn missing_prerequisite() -> Option<MissingPrerequisite> {
-    let for_fuse = || first_missing_program(&[(DAEMON, "qemu-system-common qemu-utils qemu-block-extra")]);
+    let for_fuse =
+        || first_missing_program(&[(DAEMON, "qemu-system-common qemu-utils qemu-block-extra")]);
     first_missing_program(&[("rbd", "ceph-common"), ("mkfs.btrfs", "btrfs-progs")])
         .or_else(|| if *HAS_KERNEL_RBD { None } else { for_fuse() })
 }
@@ -50,17 +51,26 @@ pub(in crate::stores) fn missing_prerequisite() -> Option<MissingPrerequisite> {
 pub(super) fn try_image(ceph: &Ceph) -> Result<(), Problem> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _alone = held(&ONE_AT_A_TIME);
-    let device =
-        Device { ceph, image: format!("palisade-trial-{}", ceph.host), folder: ceph.folder.join("trial") };
+    let device = Device {
+        ceph,
+        image: format!("palisade-trial-{}", ceph.host),
+        folder: ceph.folder.join("trial"),
+    };
     let remove = || {
         device.unmap(QUIT_TIMEOUT)?;
-        ceph.remove(&device.image).and_then(|()| files::remove(&device.folder))
+        ceph.remove(&device.image)
+            .and_then(|()| files::remove(&device.folder))
     };
     // A service that was killed may have left a test image.
     remove().and_then(|()| files::make_folder(&device.folder))?;
-    let read = ceph.create(&device.image, TRIAL_BYTES).and_then(|()| device.map()).and_then(|source| {
-        File::open(source).and_then(|file| file.read_exact_at(&mut [0; 512], 0)).failed_to("read an image")
-    });
+    let read = ceph
+        .create(&device.image, TRIAL_BYTES)
+        .and_then(|()| device.map())
+        .and_then(|source| {
+            File::open(source)
+                .and_then(|file| file.read_exact_at(&mut [0; 512], 0))
+                .failed_to("read an image")
+        });
     let removed = remove();
     read.and(removed)
 }
@@ -88,19 +98,25 @@ impl Device<'_> {
     }
 
     fn daemon(&self) -> Option<Process> {
-        Process::of_file(&self.folder.join("daemon.pid"), &self.image, |user| user == 0)
+        Process::of_file(&self.folder.join("daemon.pid"), &self.image, |user| {
+            user == 0
+        })
     }
 
     /// Looks the mount up without touching the file system, which may hang.
     pub(super) fn mounted(&self) -> Option<Mounted> {
         let mount = files::mount_in(&self.mount_point()).ok()??;
-        Some(Mounted { device: mount.source, is_read_only: mount.is_read_only })
+        Some(Mounted {
+            device: mount.source,
+            is_read_only: mount.is_read_only,
+        })
     }
 
     /// Whether the file system is mounted and can never write again, as after a fence.
     pub(super) fn is_dead(&self) -> bool {
         self.mounted().is_some_and(|mounted| {
-            mounted.is_read_only || (mounted.device.starts_with("/dev/loop") && self.daemon().is_none())
+            mounted.is_read_only
+                || (mounted.device.starts_with("/dev/loop") && self.daemon().is_none())
         })
     }
 
@@ -114,21 +130,31 @@ impl Device<'_> {
     pub(super) fn mount_for_reading(&self) -> Result<(), Problem> {
         let mount_point = self.mount_point();
         let source = files::make_folder(&mount_point).and_then(|()| self.map_as(false))?;
-        let options = format!("ro,rescue=nologreplay{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
-        run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&mount_point))
+        let options = format!(
+            "ro,rescue=nologreplay{}",
+            if *HAS_KERNEL_RBD { "" } else { ",loop" }
+        );
+        run(command("mount")
+            .args(["-t", "btrfs", "-o", &options])
+            .arg(source)
+            .arg(&mount_point))
     }
 
     fn map_as(&self, is_written: bool) -> Result<PathBuf, Problem> {
         if *HAS_KERNEL_RBD {
             let monitors = &self.ceph.access.monitors;
-            let is_old =
-                (monitors.contains("v1:") || monitors.contains(":6789")) && !monitors.contains("v2:");
+            let is_old = (monitors.contains("v1:") || monitors.contains(":6789"))
+                && !monitors.contains("v2:");
             let options = format!(
                 "--options={},noshare,noudev{}",
                 if is_written { "exclusive" } else { "ro" },
                 if is_old { "" } else { ",ms_mode=prefer-crc" }
             );
-            return Ok(self.ceph.call("rbd", &["map", &self.image, &options])?.trim().into());
+            return Ok(self
+                .ceph
+                .call("rbd", &["map", &self.image, &options])?
+                .trim()
+                .into());
         }
         let file = self.export();
         File::create(&file).failed_to("make the file for an image")?;
@@ -137,11 +163,17 @@ impl Device<'_> {
             "writable": is_written, "allow-other": "off",
         });
         let mut daemon = command(DAEMON);
-        daemon.args(["--daemonize", "--pidfile"]).arg(self.folder.join("daemon.pid"));
+        daemon
+            .args(["--daemonize", "--pidfile"])
+            .arg(self.folder.join("daemon.pid"));
         let mut options = self.ceph.block_options(&self.image, "disk");
-        options.as_object_mut().map(|all| all.insert("read-only".to_owned(), json!(!is_written)));
+        options
+            .as_object_mut()
+            .map(|all| all.insert("read-only".to_owned(), json!(!is_written)));
         daemon.args(["--blockdev", &options.to_string()]);
-        run(daemon.args(["--export", &export.to_string()])).map(|()| file).map_err(explain_missing_driver)
+        run(daemon.args(["--export", &export.to_string()]))
+            .map(|()| file)
+            .map_err(explain_missing_driver)
     }
 
     /// Mounts what [`Self::map`] has returned. Creates a file system only if the image is new and
@@ -154,22 +186,35 @@ impl Device<'_> {
             .failed_to("read the image")?;
         if is_new && magic != MAGIC.1 {
             // Ceph keeps several copies of the metadata already.
-            run(command("mkfs.btrfs").args(["-q", "-f", "--nodiscard", "-m", "single"]).arg(source))?;
+            run(command("mkfs.btrfs")
+                .args(["-q", "-f", "--nodiscard", "-m", "single"])
+                .arg(source))?;
         }
         files::make_folder(&mount_point)?;
-        let options = format!("{MOUNT_OPTIONS}{}", if *HAS_KERNEL_RBD { "" } else { ",loop" });
-        run(command("mount").args(["-t", "btrfs", "-o", &options]).arg(source).arg(&mount_point))?;
+        let options = format!(
+            "{MOUNT_OPTIONS}{}",
+            if *HAS_KERNEL_RBD { "" } else { ",loop" }
+        );
+        run(command("mount")
+            .args(["-t", "btrfs", "-o", &options])
+            .arg(source)
+            .arg(&mount_point))?;
         if !*HAS_KERNEL_RBD && let Some(mounted) = self.mounted() {
             let _else_read_data_is_cached_twice =
                 run(command("losetup").args(["--direct-io=on", &mounted.device]));
         }
-        run(command("btrfs").args(["filesystem", "resize", "max"]).arg(mount_point))
+        run(command("btrfs")
+            .args(["filesystem", "resize", "max"])
+            .arg(mount_point))
     }
 
     /// Flushes the image's data from the page cache.
     pub(super) fn flush(&self) -> Result<(), Problem> {
-        let flush = |_| File::open(self.mount_point()).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
-        self.mounted().map_or(Ok(()), flush).failed_to("write the volume to Ceph")
+        let flush =
+            |_| File::open(self.mount_point()).and_then(|folder| Ok(rustix::fs::syncfs(folder)?));
+        self.mounted()
+            .map_or(Ok(()), flush)
+            .failed_to("write the volume to Ceph")
     }
 
     /// Unmounts and unmaps. Writes that Ceph has not accepted within `timeout` are given up.
@@ -181,7 +226,11 @@ impl Device<'_> {
                 unmount(&self.mount_point()).and_then(|()| files::remove_empty(&self.mount_point()))
             });
             let is_clean = wait_for(timeout, || unmounting.is_finished());
-            self.unmap(if is_clean { QUIT_TIMEOUT.min(timeout) } else { Duration::ZERO })?;
+            self.unmap(if is_clean {
+                QUIT_TIMEOUT.min(timeout)
+            } else {
+                Duration::ZERO
+            })?;
             unmounting.join().unwrap_or(Ok(()))
         })
     }
@@ -198,11 +247,22 @@ impl Device<'_> {
                 fs::read_to_string(format!("{KERNEL_DEVICES}/{number}/{name}"))
                     .is_ok_and(|contents| contents.trim() == value)
             };
-            if [("name", &self.image), ("pool", &self.ceph.access.pool), ("cluster_fsid", &self.ceph.fsid)]
-                .into_iter()
-                .all(has)
+            if [
+                ("name", &self.image),
+                ("pool", &self.ceph.access.pool),
+                ("cluster_fsid", &self.ceph.fsid),
+            ]
+            .into_iter()
+            .all(has)
             {
-                self.ceph.call("rbd", &["unmap", &format!("/dev/rbd{number}"), "--options=force,noudev"])?;
+                self.ceph.call(
+                    "rbd",
+                    &[
+                        "unmap",
+                        &format!("/dev/rbd{number}"),
+                        "--options=force,noudev",
+                    ],
+                )?;
             }
         }
         unmount(&self.export()).and_then(|()| files::remove(&self.export()))
@@ -210,8 +270,11 @@ impl Device<'_> {
 }
 
 fn unmount(mount_point: &Path) -> Result<(), Problem> {
-    files::mount_in(mount_point)?
-        .map_or(Ok(()), |_| run(command("umount").args(["--lazy", "--no-canonicalize"]).arg(mount_point)))
+    files::mount_in(mount_point)?.map_or(Ok(()), |_| {
+        run(command("umount")
+            .args(["--lazy", "--no-canonicalize"])
+            .arg(mount_point))
+    })
 }
 
 pub(super) fn explain_missing_driver(problem: Problem) -> Problem {

@@ -35,24 +35,41 @@ impl CephDisk {
     pub(crate) fn of(volume: &Path) -> Result<Option<Self>, Problem> {
         let id = |folder: &Path| ServerId::parse(folder.file_name()?.to_str()?);
         let in_pool = |folder: &Path| -> Option<(ServerId, PathBuf)> {
-            Some((id(folder)?, folder.parent().filter(|pool| pool.join(SETTINGS_FILE).exists())?.to_owned()))
+            Some((
+                id(folder)?,
+                folder
+                    .parent()
+                    .filter(|pool| pool.join(SETTINGS_FILE).exists())?
+                    .to_owned(),
+            ))
         };
         let found = volume.ancestors().skip(1).find_map(in_pool);
-        let Some((server, pool)) = found.filter(|(server, _)| id(volume).is_none_or(|server_id| server_id == *server)) else {
+        let Some((server, pool)) =
+            found.filter(|(server, _)| id(volume).is_none_or(|server_id| server_id == *server))
+        else {
             return Ok(None);
         };
         let epoch = match volume.ends_with(ARRIVED) {
             true => records::read(&volume.with_extension("json"))?,
-            false => match records::read::<Record>(&pool.join(server.to_string()).join(RECORD_FILE))? {
-                Some(record) if record.is_restore_test => return Ok(None),
-                record => record.map(|record| record.epoch),
-            },
+            false => {
+                match records::read::<Record>(&pool.join(server.to_string()).join(RECORD_FILE))? {
+                    Some(record) if record.is_restore_test => return Ok(None),
+                    record => record.map(|record| record.epoch),
+                }
+            }
         };
-        Ok(Some(Self { ceph: Ceph::open(&pool)?, server, epoch: epoch.unwrap_or_default() }))
+        Ok(Some(Self {
+            ceph: Ceph::open(&pool)?,
+            server,
+            epoch: epoch.unwrap_or_default(),
+        }))
     }
 
     const fn claims(&self) -> Claims<'_> {
-        Claims { ceph: &self.ceph, server: self.server }
+        Claims {
+            ceph: &self.ceph,
+            server: self.server,
+        }
     }
 
     pub(crate) fn block_options(&self, node: &str) -> Value {
@@ -62,16 +79,34 @@ impl CephDisk {
     /// Makes the disk from a qcow2 file of this size, and leaves an empty file in its place.
     pub(in crate::stores) fn import(&self, file: &Path, bytes: u64) -> Result<(), Problem> {
         let context = CallContext::default();
-        self.remove().and_then(|()| self.ceph.create(&name_of(self.server), bytes))?;
+        self.remove()
+            .and_then(|()| self.ceph.create(&name_of(self.server), bytes))?;
         let mut convert = command("qemu-img");
         convert
-            .args(["convert", "-n", "-W", "--target-is-zero", "-t", "none", "-f", "qcow2", "-O", "rbd"])
+            .args([
+                "convert",
+                "-n",
+                "-W",
+                "--target-is-zero",
+                "-t",
+                "none",
+                "-f",
+                "qcow2",
+                "-O",
+                "rbd",
+            ])
             .arg(file);
-        run(convert.arg(format!("json:{}", self.block_options("disk"))), &context)
-            .map_err(explain_missing_driver)?;
+        run(
+            convert.arg(format!("json:{}", self.block_options("disk"))),
+            &context,
+        )
+        .map_err(explain_missing_driver)?;
         files::remove(file)?;
         run(
-            command("qemu-img").args(["create", "-q", "-f", "qcow2"]).arg(file).arg(bytes.to_string()),
+            command("qemu-img")
+                .args(["create", "-q", "-f", "qcow2"])
+                .arg(file)
+                .arg(bytes.to_string()),
             &context,
         )
         .map(drop)
@@ -79,7 +114,9 @@ impl CephDisk {
 
     pub(in crate::stores) fn remove(&self) -> Result<(), Problem> {
         self.claims().forget_own(&name_of(self.server))?;
-        self.claims().check(self.epoch).and_then(|_| self.ceph.remove(&name_of(self.server)))
+        self.claims()
+            .check(self.epoch)
+            .and_then(|_| self.ceph.remove(&name_of(self.server)))
     }
 
     /// Gives the disk at least this size, and calls `start` for a QEMU that is paused. The caller
@@ -90,7 +127,11 @@ impl CephDisk {
         start: impl FnOnce() -> Result<(), Problem>,
     ) -> Result<(), Problem> {
         let image = name_of(self.server);
-        self.claims().forget_own(&image).and_then(|()| self.ceph.grow(&image, bytes))?;
-        self.claims().admit(&image, self.epoch, start).map_err(explain_missing_driver)
+        self.claims()
+            .forget_own(&image)
+            .and_then(|()| self.ceph.grow(&image, bytes))?;
+        self.claims()
+            .admit(&image, self.epoch, start)
+            .map_err(explain_missing_driver)
     }
 }

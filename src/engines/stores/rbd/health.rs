@@ -62,15 +62,22 @@ impl SharedPool {
 
     fn probe_within(&self, limit: Duration) -> Result<(), Problem> {
         let object = format!("palisade-probe-{}", held(&self.health).probe);
-        self.ceph.call_within(limit, "rados", &["setomapval", &object, "written", "1"]).map(drop)
+        self.ceph
+            .call_within(limit, "rados", &["setomapval", &object, "written", "1"])
+            .map(drop)
     }
 
     /// Checks for a fault, without touching a file system in an image. A single device that seems
     /// stuck raises the alert, but blocks no request.
     pub(crate) fn check(&self) -> Option<PoolFault> {
         let is_refusing = self.probe().is_err();
-        let fault = (self.has_stuck_device() || is_refusing)
-            .then(|| if self.is_full() { PoolFault::CephFull } else { PoolFault::CephStalled });
+        let fault = (self.has_stuck_device() || is_refusing).then(|| {
+            if self.is_full() {
+                PoolFault::CephFull
+            } else {
+                PoolFault::CephStalled
+            }
+        });
         let is_capacity_due = {
             let mut health = held(&self.health);
             health.refusal = is_refusing.then_some(match fault {
@@ -78,7 +85,9 @@ impl SharedPool {
                 _ => ProblemCode::TargetUnreachable,
             });
             health.probe = (health.probe + u8::from(!is_refusing)) % PROBE_OBJECTS;
-            health.capacity.is_none_or(|(at, _)| at.elapsed() > CAPACITY_INTERVAL)
+            health
+                .capacity
+                .is_none_or(|(at, _)| at.elapsed() > CAPACITY_INTERVAL)
         };
         if is_capacity_due && fault != Some(PoolFault::CephStalled) {
             let capacity = self.measure();
@@ -91,11 +100,18 @@ impl SharedPool {
     fn has_stuck_device(&self) -> bool {
         let before = std::mem::take(&mut held(&self.health).waiting);
         let waiting = BTreeMap::from_iter(self.open_servers().into_iter().filter_map(|server| {
-            let name = self.device(server).mounted()?.device.strip_prefix("/dev/")?.to_owned();
+            let name = self
+                .device(server)
+                .mounted()?
+                .device
+                .strip_prefix("/dev/")?
+                .to_owned();
             let counts = std::fs::read_to_string(format!("/sys/block/{name}/stat")).ok()?;
             let (completed, is_busy) = requests_in(&counts)?;
-            let since =
-                before.get(&name).filter(|entry| entry.0 == completed).map_or_else(Instant::now, |entry| entry.1);
+            let since = before
+                .get(&name)
+                .filter(|entry| entry.0 == completed)
+                .map_or_else(Instant::now, |entry| entry.1);
             is_busy.then_some((name, (completed, since)))
         }));
         let is_stuck = waiting.values().any(|(_, since)| since.elapsed() > STALL);
@@ -106,12 +122,18 @@ impl SharedPool {
     /// This pool's row in a table that a Ceph command prints. `column` is the column with the
     /// pool's name.
     fn row(&self, words: &[&str], table: &str, column: &str) -> Option<Value> {
-        let said = self.ceph.call_within(STALL / 2, "ceph", &[words, &["--format=json"]].concat()).ok()?;
+        let said = self
+            .ceph
+            .call_within(STALL / 2, "ceph", &[words, &["--format=json"]].concat())
+            .ok()?;
         let all: Value = serde_json::from_str(&said).ok()?;
         all.pointer(table)?
             .as_array()?
             .iter()
-            .find(|row| row.get(column).is_some_and(|name| *name == self.ceph.access.pool))
+            .find(|row| {
+                row.get(column)
+                    .is_some_and(|name| *name == self.ceph.access.pool)
+            })
             .cloned()
     }
 
@@ -120,21 +142,31 @@ impl SharedPool {
     }
 
     pub(super) fn is_full(&self) -> bool {
-        let has_flag =
-            |row: Value| Some(row.get("flags_names")?.as_str()?.split(',').any(|flag| flag == "full"));
+        let has_flag = |row: Value| {
+            Some(
+                row.get("flags_names")?
+                    .as_str()?
+                    .split(',')
+                    .any(|flag| flag == "full"),
+            )
+        };
         self.settings().and_then(has_flag) == Some(true)
     }
 
     fn measure(&self) -> Option<Capacity> {
         let row = self.row(&["df", "detail"], "/pools", "name")?;
-        let [used, free, quota] =
-            ["stored", "max_avail", "quota_bytes"].map(|name| row.get("stats")?.get(name)?.as_u64());
-        let total_bytes =
-            used?.saturating_add(free?).min(quota.filter(|bytes| *bytes > 0).unwrap_or(u64::MAX));
+        let [used, free, quota] = ["stored", "max_avail", "quota_bytes"]
+            .map(|name| row.get("stats")?.get(name)?.as_u64());
+        let total_bytes = used?
+            .saturating_add(free?)
+            .min(quota.filter(|bytes| *bytes > 0).unwrap_or(u64::MAX));
         if total_bytes == 0 {
-        return None;
+            return None;
         }
-        Some(Capacity { total_bytes, free_bytes: total_bytes.saturating_sub(used?) })
+        Some(Capacity {
+            total_bytes,
+            free_bytes: total_bytes.saturating_sub(used?),
+        })
     }
 
     /// What should be changed about the key and in Ceph.
@@ -144,7 +176,10 @@ impl SharedPool {
         let pool = &self.ceph.access.pool;
         let mut found = Vec::new();
         let mut add = |what: &str, remedy: &str| {
-            found.push(MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() })
+            found.push(MissingPrerequisite {
+                what: what.to_owned(),
+                remedy: remedy.to_owned(),
+            })
         };
         let ask = |words: &[&str]| match self.ceph.call("ceph", words) {
             Err(problem) if problem.code == ProblemCode::TargetUnreachable => Err(problem),
@@ -161,9 +196,15 @@ impl SharedPool {
             );
         }
         if ask(&["osd", "blocklist", "add", NO_CLIENT, "1"])?.is_none() {
-            add("the key cannot fence, so no server would fail over", &set_caps);
+            add(
+                "the key cannot fence, so no server would fail over",
+                &set_caps,
+            );
         } else if ask(&["osd", "blocklist", "rm", NO_CLIENT])?.is_none() {
-            add("the key cannot lift a fence, so Ceph's blocklist grows with each failover", &set_caps);
+            add(
+                "the key cannot lift a fence, so Ceph's blocklist grows with each failover",
+                &set_caps,
+            );
         }
         if ask(&["config-key", "ls"])?.is_some() {
             add(
@@ -172,21 +213,45 @@ impl SharedPool {
             );
         }
         for (name, wanted) in HEARTBEATS {
-            let Some(value) =
-                ask(&["config", "get", if name.starts_with("mon") { "mon" } else { "osd" }, name])?
+            let Some(value) = ask(&[
+                "config",
+                "get",
+                if name.starts_with("mon") {
+                    "mon"
+                } else {
+                    "osd"
+                },
+                name,
+            ])?
             else {
-                add("the key cannot read how long a dead disk stalls calls", &set_caps);
+                add(
+                    "the key cannot read how long a dead disk stalls calls",
+                    &set_caps,
+                );
                 break;
             };
             let value = value.trim();
-            if value.parse::<u32>().map_or(value != wanted, |number| wanted.parse().ok() < Some(number)) {
-                let what = format!("{name} is {value}, so a dead disk stalls calls for longer than needed");
+            if value
+                .parse::<u32>()
+                .map_or(value != wanted, |number| wanted.parse().ok() < Some(number))
+            {
+                let what = format!(
+                    "{name} is {value}, so a dead disk stalls calls for longer than needed"
+                );
                 add(&what, &format!("ceph config set global {name} {wanted}"));
             }
         }
-        if self.settings().and_then(|row| row.get("min_size")?.as_u64()) == Some(1) {
-            let remedy = format!("ceph osd pool set {pool} size 3 && ceph osd pool set {pool} min_size 2");
-            add("Ceph acknowledges a write that is on one disk only", &remedy);
+        if self
+            .settings()
+            .and_then(|row| row.get("min_size")?.as_u64())
+            == Some(1)
+        {
+            let remedy =
+                format!("ceph osd pool set {pool} size 3 && ceph osd pool set {pool} min_size 2");
+            add(
+                "Ceph acknowledges a write that is on one disk only",
+                &remedy,
+            );
         }
         Ok(found)
     }
@@ -196,7 +261,10 @@ impl SharedPool {
 /// whether any request is in flight.
 fn requests_in(stat: &str) -> Option<(u64, bool)> {
     let number_of = |index| stat.split_whitespace().nth(index)?.parse::<u64>().ok();
-    Some(([0, 4, 11, 15].into_iter().filter_map(number_of).sum(), number_of(8)? > 0))
+    Some((
+        [0, 4, 11, 15].into_iter().filter_map(number_of).sum(),
+        number_of(8)? > 0,
+    ))
 }
 
 #[cfg(test)]
@@ -206,6 +274,9 @@ mod tests {
     #[test]
     fn a_device_that_only_reads_makes_progress() {
         let after = |reads| requests_in(&format!("{reads} 0 800 9 5 0 40 2 1 11 11 0 0 0 0 3 1"));
-        assert_eq!([after(100), after(101)], [Some((108, true)), Some((109, true))]);
+        assert_eq!(
+            [after(100), after(101)],
+            [Some((108, true)), Some((109, true))]
+        );
     }
 }

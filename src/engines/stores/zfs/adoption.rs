@@ -11,27 +11,60 @@ use crate::context::CallContext;
 use crate::problem::invalid;
 
 /// Imports the one zpool whose files are in `folder`, and names it `zpool`.
-pub(in crate::stores) fn import(folder: &Path, zpool: &str, context: &CallContext) -> Result<(), Problem> {
+pub(in crate::stores) fn import(
+    folder: &Path,
+    zpool: &str,
+    context: &CallContext,
+) -> Result<(), Problem> {
     let folder = folder.display().to_string();
     let listing = call_on("", "zpool", &["import", "-d", &folder]).unwrap_or_default();
-    let ids = Vec::from_iter(listing.lines().filter_map(|line| line.trim().strip_prefix("id: ")));
+    let ids = Vec::from_iter(
+        listing
+            .lines()
+            .filter_map(|line| line.trim().strip_prefix("id: ")),
+    );
     let [id] = ids[..] else {
         return Err(invalid(
             "the file holds no pool of btrfs, ext4 or ZFS, or `zpool list` shows its zpool, which `zpool export` frees",
         ));
     };
     // A host that has died has not exported its zpool.
-    call("zpool", &["import", "-f", "-o", "cachefile=none", "-d", &folder, id, zpool], context).map(drop)
+    call(
+        "zpool",
+        &[
+            "import",
+            "-f",
+            "-o",
+            "cachefile=none",
+            "-d",
+            &folder,
+            id,
+            zpool,
+        ],
+        context,
+    )
+    .map(drop)
 }
 
 /// Makes the pool's dataset and its volumes mount below `records`. Refuses a pool that is in use.
 pub(in crate::stores) fn move_mount_points(root: &str, records: &Path) -> Result<(), Problem> {
-    let table =
-        zfs(&["list", "-Hr", "-t", "filesystem", "-o", &format!("name,mounted,mountpoint,{ROLE}"), root])?;
+    let table = zfs(&[
+        "list",
+        "-Hr",
+        "-t",
+        "filesystem",
+        "-o",
+        &format!("name,mounted,mountpoint,{ROLE}"),
+        root,
+    ])?;
     let mut moves = Vec::new();
     for line in table.lines() {
-        let [name, mounted, present, role] = Vec::from_iter(line.split('\t'))[..] else { continue };
-        let owner = name.strip_prefix(root).and_then(|rest| ServerId::parse(rest.split('/').nth(1)?));
+        let [name, mounted, present, role] = Vec::from_iter(line.split('\t'))[..] else {
+            continue;
+        };
+        let owner = name
+            .strip_prefix(root)
+            .and_then(|rest| ServerId::parse(rest.split('/').nth(1)?));
         let wanted = match (owner, role) {
             _ if name == root => records.join("mount"),
             (Some(server), "volume" | "draft") => records.join("volumes").join(server.to_string()),
@@ -47,5 +80,7 @@ pub(in crate::stores) fn move_mount_points(root: &str, records: &Path) -> Result
         }
         moves.push((name, format!("mountpoint={}", wanted.display())));
     }
-    moves.iter().try_for_each(|(name, property)| zfs(&["set", property, name]).map(drop))
+    moves
+        .iter()
+        .try_for_each(|(name, property)| zfs(&["set", property, name]).map(drop))
 }

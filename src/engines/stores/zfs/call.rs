@@ -47,7 +47,13 @@ pub(in crate::stores) fn call_on(
     program: &str,
     arguments: &[&str],
 ) -> Result<String, Problem> {
-    call_within(CALL_TIMEOUT, zpool_of(dataset), program, arguments, &CallContext::default())
+    call_within(
+        CALL_TIMEOUT,
+        zpool_of(dataset),
+        program,
+        arguments,
+        &CallContext::default(),
+    )
 }
 
 pub(super) fn zpool_of(dataset: &str) -> &str {
@@ -75,7 +81,8 @@ fn call_within(
     let (sender, answer) = mpsc::sync_channel(1);
     command.args(arguments);
     let thread_context = call_context.clone();
-    let thread = Builder::new().spawn(move || drop(sender.send(run(&mut command, &thread_context))));
+    let thread =
+        Builder::new().spawn(move || drop(sender.send(run(&mut command, &thread_context))));
     let thread = thread.map_err(failed("start a thread"))?;
     let started = Instant::now();
     let problem = loop {
@@ -110,7 +117,11 @@ fn refuse_suspended(zpool: &str) -> Result<(), Problem> {
 fn refuse_overdue(zpool: &str) -> Result<(), Problem> {
     let mut overdue = held(&OVERDUE);
     overdue.retain(|(_, thread)| !thread.is_finished());
-    if overdue.iter().any(|(other, _)| other == zpool) { Err(no_answer(zpool)) } else { Ok(()) }
+    if overdue.iter().any(|(other, _)| other == zpool) {
+        Err(no_answer(zpool))
+    } else {
+        Ok(())
+    }
 }
 
 fn no_answer(zpool: &str) -> Problem {
@@ -125,7 +136,8 @@ mod tests {
     #[test]
     fn a_call_that_never_ends_is_given_up_and_other_zpools_are_still_served() {
         let context = CallContext::default();
-        let problem = call_within(Duration::ZERO, "stuck", "sleep", &["infinity"], &context).unwrap_err();
+        let problem =
+            call_within(Duration::ZERO, "stuck", "sleep", &["infinity"], &context).unwrap_err();
         assert!(problem.detail.contains("`zpool status stuck`"), "{problem}");
         assert_eq!(call_on("sound/vps", "echo", &["here"]).unwrap(), "here\n");
     }

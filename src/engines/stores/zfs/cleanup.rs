@@ -70,7 +70,9 @@ impl Zfs {
         };
         let done = match &step {
             CleanupStep::Destroy(name)
-                if family.dataset_named(name).is_some_and(|line| line.role == Role::Reader) =>
+                if family
+                    .dataset_named(name)
+                    .is_some_and(|line| line.role == Role::Reader) =>
             {
                 self.destroy_reader(server, name)
             }
@@ -87,14 +89,26 @@ impl Zfs {
 
     /// Removes all files of a dataset, so that later snapshots of it keep no data.
     fn empty(&self, line: &str) -> Result<(), Problem> {
-        let name = line.strip_prefix(&self.root).unwrap_or(line).replace('/', "-");
+        let name = line
+            .strip_prefix(&self.root)
+            .unwrap_or(line)
+            .replace('/', "-");
         let folder = self.mounts.join(format!("spent{name}"));
         let path = folder.display().to_string();
         zfs(&["set", "canmount=noauto", line])?;
         zfs(&["set", &format!("mountpoint={path}"), line])?;
         mount(line, &folder)?;
         // `.zfs` is left out, since removing a folder in it would destroy a snapshot.
-        let entries = [&path, "-mindepth", "1", "-maxdepth", "1", "!", "-name", ".zfs"];
+        let entries = [
+            &path,
+            "-mindepth",
+            "1",
+            "-maxdepth",
+            "1",
+            "!",
+            "-name",
+            ".zfs",
+        ];
         let remove = ["-exec", "rm", "-rf", "--one-file-system", "{}", "+"];
         let removed = call_on(line, "find", &[entries.as_slice(), &remove].concat());
         unmount(line, &folder).and(removed)?;

@@ -21,27 +21,41 @@ impl Zfs {
             let family = self.read_datasets(server)?;
             let point = family.marks.iter().find_map(|mark| mark.snapshot());
             let foreign = family.marks.iter().find(|mark| mark.kind == Kind::Foreign);
-            let found = (family.dataset_with_role(Role::Volume).map(|_| Content::Volume(server)))
-                .or(point.map(|snapshot| Content::Snapshot(server, snapshot.point)))
-                .or(foreign.map(|mark| Content::Foreign(mark.name.clone())));
+            let found = (family
+                .dataset_with_role(Role::Volume)
+                .map(|_| Content::Volume(server)))
+            .or(point.map(|snapshot| Content::Snapshot(server, snapshot.point)))
+            .or(foreign.map(|mark| Content::Foreign(mark.name.clone())));
             if found.is_some() {
                 return Ok(found);
             }
         }
-        let files = Content::foreign_content_in(&self.home(), |name| ["spools", manifests::FOLDER].contains(&name))?;
+        let files = Content::foreign_content_in(&self.home(), |name| {
+            ["spools", manifests::FOLDER].contains(&name)
+        })?;
         Ok(files.or(self.inbox.foreign_content()?))
     }
 
     pub(super) fn remove_leftovers(&self) -> Result<(), Problem> {
         let names = names_below(&self.root)?;
-        let children = names.iter().filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
-        children.filter_map(ServerId::parse).try_for_each(|server| self.wipe(server))?;
-        names_below(&self.root)?.pop().map_or(Ok(()), |name| Err(Content::Foreign(name).refusal()))
+        let children = names
+            .iter()
+            .filter_map(|name| name.strip_prefix(&self.root)?.strip_prefix('/'));
+        children
+            .filter_map(ServerId::parse)
+            .try_for_each(|server| self.wipe(server))?;
+        names_below(&self.root)?
+            .pop()
+            .map_or(Ok(()), |name| Err(Content::Foreign(name).refusal()))
     }
 }
 
 /// The names of all datasets and snapshots below a dataset.
 pub(in crate::stores) fn names_below(dataset: &str) -> Result<Vec<String>, Problem> {
     let names = zfs(&["list", "-Hr", "-t", "all", "-o", "name", dataset])?;
-    Ok(names.lines().filter(|name| *name != dataset).map(str::to_owned).collect())
+    Ok(names
+        .lines()
+        .filter(|name| *name != dataset)
+        .map(str::to_owned)
+        .collect())
 }

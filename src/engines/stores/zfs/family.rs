@@ -16,7 +16,8 @@ use crate::stores::Snapshot;
 /// The ZFS user property that marks a dataset as the server's draft or volume.
 pub(super) const ROLE: &str = "palisade:role";
 /// The properties that [`ServerDatasets::parse`] reads.
-pub(super) const PROPERTIES: &str = "createtxg,guid,origin,referenced,userrefs,defer_destroy,palisade:role";
+pub(super) const PROPERTIES: &str =
+    "createtxg,guid,origin,referenced,userrefs,defer_destroy,palisade:role";
 
 /// What a dataset is used for, as its property [`ROLE`] records it.
 ///
@@ -68,7 +69,9 @@ impl Kind {
         match RecoveryPointId::parse(label) {
             Some(_) if is_deferred => Self::Deferred,
             Some(point) => Self::Point(point),
-            None if label == dropped_label(guid) || label.strip_prefix("part-").is_some_and(is_part) => {
+            None if label == dropped_label(guid)
+                || label.strip_prefix("part-").is_some_and(is_part) =>
+            {
                 Self::Garbage
             }
             None => Self::Foreign,
@@ -94,8 +97,13 @@ pub(super) struct ZfsSnapshot {
 
 impl ZfsSnapshot {
     pub(super) fn snapshot(&self) -> Option<Snapshot> {
-        let Kind::Point(point) = self.kind else { return None };
-        Some(Snapshot { point, guid: u128::from(self.guid).to_be_bytes() })
+        let Kind::Point(point) = self.kind else {
+            return None;
+        };
+        Some(Snapshot {
+            point,
+            guid: u128::from(self.guid).to_be_bytes(),
+        })
     }
 
     fn is_dropped(&self) -> bool {
@@ -133,17 +141,31 @@ impl ServerDatasets {
                 datasets.entry(name).or_default().insert(property, value);
             }
         }
-        let mut family = Self { parent: Some(parent.to_owned()), ..Self::default() };
+        let mut family = Self {
+            parent: Some(parent.to_owned()),
+            ..Self::default()
+        };
         datasets.remove(parent);
         // A dataset sorts before its snapshots.
         for (name, properties) in datasets {
-            let text = |property| properties.get(property).copied().filter(|value| *value != "-");
-            let number = |property| text(property).and_then(|value| value.parse().ok()).unwrap_or_default();
-            let snapshot = name.split_once('@').filter(|(line, _)| family.dataset_named(line).is_some());
+            let text = |property| {
+                properties
+                    .get(property)
+                    .copied()
+                    .filter(|value| *value != "-")
+            };
+            let number = |property| {
+                text(property)
+                    .and_then(|value| value.parse().ok())
+                    .unwrap_or_default()
+            };
+            let snapshot = name
+                .split_once('@')
+                .filter(|(line, _)| family.dataset_named(line).is_some());
             if let Some((line, label)) = snapshot {
                 let kind = Kind::of(label, number("guid"), text("defer_destroy") == Some("on"));
                 if kind == Kind::Foreign {
-                family.foreign.push(name.to_owned());
+                    family.foreign.push(name.to_owned());
                 }
                 family.marks.push(ZfsSnapshot {
                     name: name.to_owned(),
@@ -156,7 +178,11 @@ impl ServerDatasets {
                 });
             } else if let Some(role) = role_of(parent, name, properties.get(ROLE).copied()) {
                 let origin = text("origin").map(str::to_owned);
-                family.lines.push(Dataset { name: name.to_owned(), role, origin });
+                family.lines.push(Dataset {
+                    name: name.to_owned(),
+                    role,
+                    origin,
+                });
             } else {
                 family.foreign.push(name.to_owned());
             }
@@ -174,7 +200,9 @@ impl ServerDatasets {
     }
 
     pub(super) fn find_point(&self, point: RecoveryPointId) -> Option<&ZfsSnapshot> {
-        self.marks.iter().find(|mark| mark.kind == Kind::Point(point))
+        self.marks
+            .iter()
+            .find(|mark| mark.kind == Kind::Point(point))
     }
 
     pub(super) fn last_snapshot_of(&self, line: &str) -> Option<&ZfsSnapshot> {
@@ -184,33 +212,51 @@ impl ServerDatasets {
     /// Whether a stream with this base can be received into the base's own dataset. Later snapshots
     /// of other programs are no obstacle if nothing was written since the base.
     pub(super) fn can_receive_after(&self, base: &ZfsSnapshot) -> bool {
-        let last_own = self.snapshots_of(&base.line).filter(|mark| mark.kind != Kind::Foreign).last();
+        let last_own = self
+            .snapshots_of(&base.line)
+            .filter(|mark| mark.kind != Kind::Foreign)
+            .last();
         last_own.is_some_and(|last| last.name == base.name)
-            && self.dataset_of(base).is_some_and(|line| line.role == Role::SnapshotHolder)
+            && self
+                .dataset_of(base)
+                .is_some_and(|line| line.role == Role::SnapshotHolder)
     }
 
     /// The cleanup steps that are possible now, the most urgent first.
     pub(super) fn cleanup_steps(&self) -> impl Iterator<Item = CleanupStep> {
         let is_free = |mark: &&ZfsSnapshot| !mark.is_held && self.clones_of(mark).next().is_none();
-        let garbage = self.marks.iter().filter(|mark| mark.kind == Kind::Garbage).filter(is_free);
+        let garbage = self
+            .marks
+            .iter()
+            .filter(|mark| mark.kind == Kind::Garbage)
+            .filter(is_free);
         let idle = || self.lines.iter().filter(|line| !line.is_writable());
         let bare = idle().filter(|line| {
-            self.last_snapshot_of(&line.name).is_none() && !self.has_items_of_other_programs(&line.name)
+            self.last_snapshot_of(&line.name).is_none()
+                && !self.has_items_of_other_programs(&line.name)
         });
         let is_parent_empty = self.lines.is_empty() && self.foreign.is_empty();
-        let parent = if is_parent_empty { self.parent.as_ref() } else { None };
+        let parent = if is_parent_empty {
+            self.parent.as_ref()
+        } else {
+            None
+        };
         // A promoted clone takes over all snapshots of its origin dataset, which can then be
         // destroyed.
         let promotable = idle().filter_map(|line| {
             let is_needed = |clone: &&Dataset| clone.is_writable() || self.has_points(clone);
-            self.clones_of(self.last_snapshot_of(&line.name)?).find(is_needed)
+            self.clones_of(self.last_snapshot_of(&line.name)?)
+                .find(is_needed)
         });
         let spent = idle().filter(|line| {
             line.role == Role::SnapshotHolder
                 && !self.has_points(line)
                 && self.has_items_of_other_programs(&line.name)
         });
-        let to_destroy = garbage.map(|mark| &mark.name).chain(bare.map(|line| &line.name)).chain(parent);
+        let to_destroy = garbage
+            .map(|mark| &mark.name)
+            .chain(bare.map(|line| &line.name))
+            .chain(parent);
         to_destroy
             .map(|name| CleanupStep::Destroy(name.clone()))
             .chain(promotable.map(|line| CleanupStep::Promote(line.name.clone())))
@@ -223,7 +269,9 @@ impl ServerDatasets {
         let held = dropped().filter(|mark| mark.is_held).map(|ZfsSnapshot { name, .. }| {
             format!("another program holds the dropped recovery point {name}; see `zfs holds {name}`")
         });
-        let clones = dropped().flat_map(|mark| self.clones_of(mark)).filter(|line| line.role == Role::Emptied);
+        let clones = dropped()
+            .flat_map(|mark| self.clones_of(mark))
+            .filter(|line| line.role == Role::Emptied);
         held.chain(clones.map(|Dataset { name, .. }| {
             format!(
                 "{name} stays for another program's snapshots or bookmarks, and keeps a dropped recovery \
@@ -241,19 +289,23 @@ impl ServerDatasets {
     }
 
     fn clones_of(&self, mark: &ZfsSnapshot) -> impl Iterator<Item = &Dataset> {
-        self.lines.iter().filter(|line| line.origin.as_ref() == Some(&mark.name))
+        self.lines
+            .iter()
+            .filter(|line| line.origin.as_ref() == Some(&mark.name))
     }
 
     fn has_points(&self, line: &Dataset) -> bool {
-        self.snapshots_of(&line.name).any(|mark| mark.snapshot().is_some())
+        self.snapshots_of(&line.name)
+            .any(|mark| mark.snapshot().is_some())
     }
 
     /// Whether a dataset has snapshots, bookmarks or children of other programs. ZFS would destroy
     /// the bookmarks with the dataset, without a warning.
     fn has_items_of_other_programs(&self, line: &str) -> bool {
-        self.foreign
-            .iter()
-            .any(|name| name.strip_prefix(line).is_some_and(|rest| rest.starts_with(['@', '#', '/'])))
+        self.foreign.iter().any(|name| {
+            name.strip_prefix(line)
+                .is_some_and(|rest| rest.starts_with(['@', '#', '/']))
+        })
     }
 }
 
@@ -261,7 +313,11 @@ impl ServerDatasets {
 /// `None` for any other dataset.
 fn role_of(parent: &str, name: &str, property: Option<&str>) -> Option<Role> {
     let child_name = name.strip_prefix(parent)?.strip_prefix('/')?;
-    if child_name.len() != 8 || !child_name.bytes().all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f')) {
+    if child_name.len() != 8
+        || !child_name
+            .bytes()
+            .all(|byte| matches!(byte, b'0'..=b'9' | b'a'..=b'f'))
+    {
         return None;
     }
     match property? {

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::Path;
 
-use engine_protocol::{PrerequisiteSentence, PoolFault};
+use engine_protocol::{PoolFault, PrerequisiteSentence};
 use log_format::event::{MissingPrerequisite, Problem, ProblemCode};
 
 use super::call::{call, call_on, is_suspended, zfs, zpool_of};
@@ -12,21 +12,31 @@ use crate::context::CallContext;
 use crate::program::is_installed;
 
 /// With these properties snapshot tools skip the pool, and `setfacl` works in a guest as on btrfs.
-const DATASET_PROPERTIES: [(&str, &str); 2] = [("com.sun:auto-snapshot", "false"), ("acltype", "posixacl")];
+const DATASET_PROPERTIES: [(&str, &str); 2] =
+    [("com.sun:auto-snapshot", "false"), ("acltype", "posixacl")];
 /// The properties of a zpool in a loop file: freed space is also freed in the file, and writes fail
 /// instead of hanging if the underlying disk is full.
 const ZPOOL_PROPERTIES: [(&str, &str); 2] = [("autotrim", "on"), ("failmode", "continue")];
 /// Where Debian's installer and Debian's images list the sources of apt.
-const APT_SOURCE_FILES: [&str; 2] = ["/etc/apt/sources.list.d/debian.sources", "/etc/apt/sources.list"];
+const APT_SOURCE_FILES: [&str; 2] = [
+    "/etc/apt/sources.list.d/debian.sources",
+    "/etc/apt/sources.list",
+];
 
 /// Makes the dataset of a pool, unless it exists.
 pub(in crate::stores) fn make(root: &str, records: &Path) -> Result<(), Problem> {
     if exists(root)? {
         return Ok(());
     }
-    if let Some(remedy) = root.rsplit_once('/').and_then(|(above, _)| load_key_command(above)) {
+    if let Some(remedy) = root
+        .rsplit_once('/')
+        .and_then(|(above, _)| load_key_command(above))
+    {
         let what = format!("{root} would be encrypted with a key that is not loaded");
-        return Err(Problem::new(ProblemCode::Missing, MissingPrerequisite { what, remedy }));
+        return Err(Problem::new(
+            ProblemCode::Missing,
+            MissingPrerequisite { what, remedy },
+        ));
     }
     let mountpoint = format!("mountpoint={}", records.join("mount").display());
     zfs(&["create", "-o", "canmount=noauto", "-o", &mountpoint, root]).map(drop)
@@ -52,7 +62,9 @@ pub(in crate::stores) fn destroy(program: &str, name: &str) -> Result<(), Proble
     let attempt = || call(program, &["destroy", name], &CallContext::default()).map(drop);
     for _ in 1..MAX_TRIES {
         match attempt() {
-            Err(problem) if problem.detail.contains("is busy") => std::thread::sleep(BUSY_RETRY_DELAY),
+            Err(problem) if problem.detail.contains("is busy") => {
+                std::thread::sleep(BUSY_RETRY_DELAY)
+            }
             result => return result,
         }
     }
@@ -64,9 +76,15 @@ pub(in crate::stores) fn destroy(program: &str, name: &str) -> Result<(), Proble
 fn set_default_properties(program: &str, name: &str, properties: &[(&str, &str)]) {
     let context = CallContext::default();
     for (property, value) in properties {
-        let Ok(table) = call(program, &["get", property, name], &context) else { continue };
+        let Ok(table) = call(program, &["get", property, name], &context) else {
+            continue;
+        };
         if table.split_whitespace().next_back() != Some("local")
-            && let Err(problem) = call(program, &["set", &format!("{property}={value}"), name], &context)
+            && let Err(problem) = call(
+                program,
+                &["set", &format!("{property}={value}"), name],
+                &context,
+            )
         {
             tracing::warn!(%problem, %name, %property, "cannot set a property of ZFS");
         }
@@ -79,7 +97,9 @@ pub(in crate::stores) fn fault(root: &str) -> Result<Option<PoolFault>, Problem>
         Ok(Some(value)) => Ok((value.trim() == "on").then_some(PoolFault::ReadOnly)),
         Ok(None) => Ok(Some(PoolFault::Gone)),
         Err(_) if is_suspended(zpool_of(root)) => Ok(Some(PoolFault::ReadOnly)),
-        Err(problem) => missing_prerequisite().map(|_| Some(PoolFault::Gone)).ok_or(problem),
+        Err(problem) => missing_prerequisite()
+            .map(|_| Some(PoolFault::Gone))
+            .ok_or(problem),
     }
 }
 
@@ -97,31 +117,60 @@ pub(in crate::stores) fn remedy(dataset: &str) -> String {
 
 /// The command that loads a dataset's key, if that is missing.
 fn load_key_command(dataset: &str) -> Option<String> {
-    let values = zfs(&["get", "-H", "-o", "value", "keystatus,encryptionroot", dataset]).ok()?;
-    values.trim_end().strip_prefix("unavailable\n").map(|root| format!("zfs load-key {root}"))
+    let values = zfs(&[
+        "get",
+        "-H",
+        "-o",
+        "value",
+        "keystatus,encryptionroot",
+        dataset,
+    ])
+    .ok()?;
+    values
+        .trim_end()
+        .strip_prefix("unavailable\n")
+        .map(|root| format!("zfs load-key {root}"))
 }
 
 /// What this host is missing to use ZFS, with the command that fixes it.
 pub(in crate::stores) fn missing_prerequisite() -> Option<MissingPrerequisite> {
     let succeeds = |program, argument| call_on("", program, &[argument]).is_ok();
     let (what, remedy) = if !is_installed("zfs") {
-        (PrerequisiteSentence::NotInstalled.with(&[&"ZFS"]), install_command())
+        (
+            PrerequisiteSentence::NotInstalled.with(&[&"ZFS"]),
+            install_command(),
+        )
     } else if succeeds("zpool", "list") {
         return None;
     } else if is_installed("zfs-fuse") {
-        (PrerequisiteSentence::ZfsOff.with(&[]), "systemctl start zfs-fuse".to_owned())
+        (
+            PrerequisiteSentence::ZfsOff.with(&[]),
+            "systemctl start zfs-fuse".to_owned(),
+        )
     } else if succeeds("modinfo", "zfs") {
-        (PrerequisiteSentence::ZfsOff.with(&[]), "modprobe zfs".to_owned())
+        (
+            PrerequisiteSentence::ZfsOff.with(&[]),
+            "modprobe zfs".to_owned(),
+        )
     } else {
-        (PrerequisiteSentence::NoZfsModule.with(&[]), install_command())
+        (
+            PrerequisiteSentence::NoZfsModule.with(&[]),
+            install_command(),
+        )
     };
     Some(MissingPrerequisite { what, remedy })
 }
 
 fn install_command() -> String {
     let read = |path| fs::read_to_string(path).unwrap_or_default();
-    let sources = APT_SOURCE_FILES.into_iter().find(|path| Path::new(path).exists());
-    install_command_for(&read("/etc/os-release"), read("/proc/sys/kernel/osrelease").trim(), sources)
+    let sources = APT_SOURCE_FILES
+        .into_iter()
+        .find(|path| Path::new(path).exists());
+    install_command_for(
+        &read("/etc/os-release"),
+        read("/proc/sys/kernel/osrelease").trim(),
+        sources,
+    )
 }
 
 /// The command that installs ZFS. Ubuntu's kernels include it. Debian has it in `contrib` as DKMS
@@ -131,11 +180,17 @@ fn install_command_for(os_release: &str, kernel: &str, sources: Option<&str>) ->
         return "apt-get install zfsutils-linux".to_owned();
     }
     let is_version = |part: &&str| part.starts_with(|first: char| first.is_ascii_digit());
-    let flavour = kernel.split('-').skip_while(is_version).collect::<Vec<_>>().join("-");
+    let flavour = kernel
+        .split('-')
+        .skip_while(is_version)
+        .collect::<Vec<_>>()
+        .join("-");
     let contrib = sources.map_or_else(String::new, |file| {
         format!("sed -i '/contrib/!s/ main/ main contrib/' {file} && apt-get update && ")
     });
-    format!("{contrib}apt-get install linux-headers-{kernel} linux-headers-{flavour} zfs-dkms zfsutils-linux")
+    format!(
+        "{contrib}apt-get install linux-headers-{kernel} linux-headers-{flavour} zfs-dkms zfsutils-linux"
+    )
 }
 
 #[cfg(test)]
@@ -144,13 +199,27 @@ mod tests {
 
     #[test]
     fn debian_is_advised_to_add_contrib_and_the_headers_of_its_kernel() {
-        for (kernel, flavour) in [("6.1.0-18-amd64", "amd64"), ("6.12.48+deb13-cloud-amd64", "cloud-amd64")] {
-            let advice = install_command_for("NAME=Debian\nID=debian\n", kernel, Some(APT_SOURCE_FILES[0]));
-            let packages = format!("linux-headers-{kernel} linux-headers-{flavour} zfs-dkms zfsutils-linux");
-            assert!(advice.contains("main contrib/' /etc/apt/") && advice.ends_with(&packages), "{advice}");
+        for (kernel, flavour) in [
+            ("6.1.0-18-amd64", "amd64"),
+            ("6.12.48+deb13-cloud-amd64", "cloud-amd64"),
+        ] {
+            let advice = install_command_for(
+                "NAME=Debian\nID=debian\n",
+                kernel,
+                Some(APT_SOURCE_FILES[0]),
+            );
+            let packages =
+                format!("linux-headers-{kernel} linux-headers-{flavour} zfs-dkms zfsutils-linux");
+            assert!(
+                advice.contains("main contrib/' /etc/apt/") && advice.ends_with(&packages),
+                "{advice}"
+            );
         }
-        let ubuntu =
-            install_command_for("ID=ubuntu\nID_LIKE=debian\n", "6.8.0-31-generic", Some(APT_SOURCE_FILES[1]));
+        let ubuntu = install_command_for(
+            "ID=ubuntu\nID_LIKE=debian\n",
+            "6.8.0-31-generic",
+            Some(APT_SOURCE_FILES[1]),
+        );
         assert_eq!(ubuntu, "apt-get install zfsutils-linux");
     }
 }

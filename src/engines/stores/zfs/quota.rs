@@ -17,35 +17,74 @@ const LEAD_BYTES: u64 = 64 << 20;
 impl Zfs {
     pub(super) fn read_quotas(&self, servers: &[ServerId]) -> Result<Vec<Quota>, Problem> {
         // `zfs get -r` would walk all snapshots too, and the `zfs list` of zfs-fuse rounds numbers.
-        let roles = zfs(&["list", "-Hr", "-t", "filesystem", "-o", &format!("name,{ROLE}"), &self.root])?;
-        let owner = |name: &str| self.owner_of(name).filter(|server| servers.contains(server));
+        let roles = zfs(&[
+            "list",
+            "-Hr",
+            "-t",
+            "filesystem",
+            "-o",
+            &format!("name,{ROLE}"),
+            &self.root,
+        ])?;
+        let owner = |name: &str| {
+            self.owner_of(name)
+                .filter(|server| servers.contains(server))
+        };
         let volumes = roles.lines().filter_map(|row| row.strip_suffix("\tvolume"));
         let volumes: Vec<_> = volumes.filter(|name| owner(name).is_some()).collect();
         if volumes.is_empty() {
             return Ok(Vec::new());
         }
-        let get = ["get", "-Hp", "-o", "name,property,value", "referenced,refquota"];
+        let get = [
+            "get",
+            "-Hp",
+            "-o",
+            "name,property,value",
+            "referenced,refquota",
+        ];
         let table = zfs(&[get.as_slice(), &volumes].concat())?;
-        let values: BTreeMap<_, _> = table.lines().filter_map(|row| row.rsplit_once('\t')).collect();
+        let values: BTreeMap<_, _> = table
+            .lines()
+            .filter_map(|row| row.rsplit_once('\t'))
+            .collect();
         let quota = |name: &&str| {
-            let number_of = |property| values.get(format!("{name}\t{property}").as_str())?.parse::<u64>().ok();
+            let number_of = |property| {
+                values
+                    .get(format!("{name}\t{property}").as_str())?
+                    .parse::<u64>()
+                    .ok()
+            };
             let used_bytes = number_of("referenced")?;
             let limit_bytes = number_of("refquota").filter(|bytes| *bytes > 0);
-            Some(Quota { server: owner(name)?, used_bytes, unwritten_bytes: 0, limit_bytes, is_uneven: false })
+            Some(Quota {
+                server: owner(name)?,
+                used_bytes,
+                unwritten_bytes: 0,
+                limit_bytes,
+                is_uneven: false,
+            })
         };
         Ok(volumes.iter().filter_map(quota).collect())
     }
 
     pub(super) fn set_refquota(&self, server: ServerId, bytes: u64) -> Result<(), Problem> {
         self.with_datasets(server, |family| {
-            let Some(line) = family.dataset_with_role(Role::Volume) else { return Ok(()) };
-            let set = |bytes: u64| zfs(&["set", &format!("refquota={bytes}"), &line.name]).map(drop);
+            let Some(line) = family.dataset_with_role(Role::Volume) else {
+                return Ok(());
+            };
+            let set =
+                |bytes: u64| zfs(&["set", &format!("refquota={bytes}"), &line.name]).map(drop);
             match set(bytes) {
                 // The guest has written past the limit meanwhile, and might do so at every try.
                 Err(problem) if problem.detail.contains("less than current") => {
-                    let [used, present] = numeric_properties(&line.name, ["referenced", "refquota"])?;
+                    let [used, present] =
+                        numeric_properties(&line.name, ["referenced", "refquota"])?;
                     let ahead = used + LEAD_BYTES;
-                    if present == 0 || ahead < present { set(ahead) } else { Ok(()) }
+                    if present == 0 || ahead < present {
+                        set(ahead)
+                    } else {
+                        Ok(())
+                    }
                 }
                 result => result,
             }

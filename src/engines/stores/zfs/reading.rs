@@ -27,7 +27,17 @@ impl Zfs {
             let folder = self.reader_folder(server);
             let role = format!("{ROLE}=reader");
             let mountpoint = format!("mountpoint={}", folder.display());
-            zfs(&["clone", "-o", &role, "-o", "canmount=noauto", "-o", &mountpoint, &origin.name, &clone])?;
+            zfs(&[
+                "clone",
+                "-o",
+                &role,
+                "-o",
+                "canmount=noauto",
+                "-o",
+                &mountpoint,
+                &origin.name,
+                &clone,
+            ])?;
             let result = mount(&clone, &folder).and_then(|()| read(&folder));
             if let Err(problem) = self.destroy_reader(server, &clone) {
                 self.warn(server, problem.detail);

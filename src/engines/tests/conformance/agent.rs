@@ -11,12 +11,13 @@ use engine_protocol::{Contents, EngineRequest, SnapshotTrouble};
 use log_format::event::{AddressFilter, ProblemCode, StoreKind};
 
 use crate::host::{
-    Host, WORKSPACE, epoch_token, image, make, require_root, not_run, output_of, point, server, wait_until,
+    Host, WORKSPACE, epoch_token, image, make, not_run, output_of, point, require_root, server,
+    wait_until,
 };
+use crate::liveness::liveness_once;
 use crate::machines::{ANSWER, PACK, empty_disk};
 use crate::ports::in_mode;
 use crate::session::script;
-use crate::liveness::liveness_once;
 
 /// The agent calls `/hook` before it freezes the file systems, and after it has thawed them.
 const INIT: &str = r#"#!/bin/busybox sh
@@ -33,7 +34,11 @@ const ADD_AGENT: &str =
     r#"mkdir -p root/bin; cp "$0" root/bin; cp --parents $(ldd "$0" | grep -o '/[^ ]*') root"#;
 
 fn file(path: &str, is_archive: bool) -> GuestPath {
-    GuestPath { server: server(1), path: path.to_owned(), is_archive }
+    GuestPath {
+        server: server(1),
+        path: path.to_owned(),
+        is_archive,
+    }
 }
 
 fn run(host: &Host, text: &str) -> String {
@@ -50,9 +55,18 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
         return not_run("`make setup-test` on Debian fetches the kernel and the guest agent");
     }
     let mut host = Host::new(StoreKind::Qcow2);
-    output_of(Command::new("sh").args(["-ec", ADD_AGENT]).arg(agent).current_dir(&host.scratch.0));
     output_of(
-        Command::new("sh").args(["-c", PACK]).arg(kernel).args([INIT, ANSWER]).current_dir(&host.scratch.0),
+        Command::new("sh")
+            .args(["-ec", ADD_AGENT])
+            .arg(agent)
+            .current_dir(&host.scratch.0),
+    );
+    output_of(
+        Command::new("sh")
+            .args(["-c", PACK])
+            .arg(kernel)
+            .args([INIT, ANSWER])
+            .current_dir(&host.scratch.0),
     );
     empty_disk(&host.scratch.0, "disk.qcow2", &[]);
     host.ok(make(epoch_token(1), image(&host.scratch.0), None));
@@ -60,13 +74,18 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
     definition.name_servers = vec!["10.9.0.53".parse().unwrap()];
     host.ok(EngineRequest::Start(epoch_token(1), definition));
     wait_until("the agent answers", || host.open(script(1, "true")).is_ok());
-    assert!(run(&host, "cat /said; : >/said").contains("bound 10.9.0.1 24 10.9.0.254 10.9.0.53 pbx1\n"));
+    assert!(
+        run(&host, "cat /said; : >/said").contains("bound 10.9.0.1 24 10.9.0.254 10.9.0.53 pbx1\n")
+    );
     commands_pass_through(&host);
     files_are_copied(&host);
 
     run(&host, "echo unsynced >/disk/last");
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
-    assert_eq!(run(&host, "echo more >/disk/later; cat /said"), "freeze\nthaw\n");
+    assert_eq!(
+        run(&host, "echo more >/disk/later; cat /said"),
+        "freeze\nthaw\n"
+    );
     assert_eq!(
         host.beside_service("/usr/sbin/debugfs -R 'cat last' pools/*/*/points/*/files/disk.raw"),
         "unsynced\n"
@@ -79,7 +98,8 @@ fn a_machine_gets_its_address_by_dhcp_and_is_entered_through_its_agent() {
     let server = host.beside_service("cat dhcp/br9/dnsmasq.pid");
     host.start_engine_service(&[]);
     host.stop(1, 0);
-    let state = std::fs::read_to_string(format!("/proc/{}/cmdline", server.trim())).unwrap_or_default();
+    let state =
+        std::fs::read_to_string(format!("/proc/{}/cmdline", server.trim())).unwrap_or_default();
     assert_eq!(state, "", "dnsmasq ends with the last machine");
 }
 
@@ -100,7 +120,14 @@ fn a_routed_address_is_served_too(host: &Host) {
 fn trimmed_data_leaves_the_next_snapshot(host: &Host) {
     let lines_in_a_copy = |number| {
         host.ok(EngineRequest::Snapshot(epoch_token(1), point(number)));
-        host.ok(make(epoch_token(number), Contents::Point { of: server(1), point: point(number) }, None));
+        host.ok(make(
+            epoch_token(number),
+            Contents::Point {
+                of: server(1),
+                point: point(number),
+            },
+            None,
+        ));
         let disk = std::fs::read(host.volume(number).join("disk.qcow2")).unwrap();
         String::from_utf8_lossy(&disk).matches("voicemail").count()
     };
@@ -115,58 +142,116 @@ fn trimmed_data_leaves_the_next_snapshot(host: &Host) {
 /// connection, so no thaw gets through until the test closes its own.
 fn a_freeze_is_shown_and_undone_until_that_succeeds(host: &Host) {
     let folder = std::fs::File::open(host.folder(1)).unwrap();
-    let mut agent = UnixStream::connect(format!("/proc/self/fd/{}/agent.sock", folder.as_raw_fd())).unwrap();
+    let mut agent =
+        UnixStream::connect(format!("/proc/self/fd/{}/agent.sock", folder.as_raw_fd())).unwrap();
     writeln!(agent, r#"{{"execute": "guest-fsfreeze-freeze"}}"#).unwrap();
-    assert_eq!(BufReader::new(&agent).lines().next().unwrap().unwrap(), r#"{"return": 1}"#);
+    assert_eq!(
+        BufReader::new(&agent).lines().next().unwrap().unwrap(),
+        r#"{"return": 1}"#
+    );
     std::fs::write(host.folder(1).join("frozen"), "").unwrap();
     let frozen = liveness_once(host, 1, |server| server.pause.is_some());
     assert_eq!(frozen.gauges.snapshot, Some(SnapshotTrouble::StillFrozen));
     drop(agent);
-    assert_eq!(run(host, "echo again | tee /disk/thawed"), "again\n", "a command waits for the thaw");
+    assert_eq!(
+        run(host, "echo again | tee /disk/thawed"),
+        "again\n",
+        "a command waits for the thaw"
+    );
     liveness_once(host, 1, |server| server.pause.is_none());
 }
 
 fn commands_pass_through(host: &Host) {
     let outcome = host.session(script(1, "tr a b; echo wrong >&2; exit 3"), b"a\0a");
-    assert_eq!((&outcome.data[..], &outcome.errors[..], outcome.end), (&b"b\0b"[..], &b"wrong\n"[..], Ok(3)));
+    assert_eq!(
+        (&outcome.data[..], &outcome.errors[..], outcome.end),
+        (&b"b\0b"[..], &b"wrong\n"[..], Ok(3))
+    );
     let exec = |words: &[&str], more: Exec| {
         SessionRequest::Exec(
             server(1),
-            Exec { command: words.iter().map(|word| (*word).to_owned()).collect(), ..more },
+            Exec {
+                command: words.iter().map(|word| (*word).to_owned()).collect(),
+                ..more
+            },
         )
     };
-    assert_eq!(host.session(exec(&["none-such"], Exec::default()), b"").end, Ok(127));
-    let env = vec!["A=b c".to_owned()];
-    let terminal = Some(TerminalSize { columns: 80, rows: 24 });
     assert_eq!(
-        host.session(exec(&["sh", "-c", "echo $A"], Exec { env, terminal, ..Exec::default() }), b"").text(),
+        host.session(exec(&["none-such"], Exec::default()), b"").end,
+        Ok(127)
+    );
+    let env = vec!["A=b c".to_owned()];
+    let terminal = Some(TerminalSize {
+        columns: 80,
+        rows: 24,
+    });
+    assert_eq!(
+        host.session(
+            exec(
+                &["sh", "-c", "echo $A"],
+                Exec {
+                    env,
+                    terminal,
+                    ..Exec::default()
+                }
+            ),
+            b""
+        )
+        .text(),
         "b c\r\n"
     );
 
-    let late = host.open(script(1, "touch /begun; until [ -e /go ]; do sleep 0.1; done")).unwrap();
-    let cut = host.open(script(1, "echo $$ >/cut; while :; do sleep 0.1; done")).unwrap();
-    wait_until("both run without input", || run(host, "ls /begun /cut | wc -l") == "2\n");
+    let late = host
+        .open(script(
+            1,
+            "touch /begun; until [ -e /go ]; do sleep 0.1; done",
+        ))
+        .unwrap();
+    let cut = host
+        .open(script(1, "echo $$ >/cut; while :; do sleep 0.1; done"))
+        .unwrap();
+    wait_until("both run without input", || {
+        run(host, "ls /begun /cut | wc -l") == "2\n"
+    });
     late.send(Frame::Data(b"late".to_vec()));
     run(host, "touch /go");
-    late.finish().assert_failed(ProblemCode::Invalid, "without its input");
+    late.finish()
+        .assert_failed(ProblemCode::Invalid, "without its input");
     drop(cut);
     wait_until("a cut command ends", || {
-        run(host, "grep -s ^State /proc/$(cat /cut)/status | grep -v zombie | wc -l") == "0\n"
+        run(
+            host,
+            "grep -s ^State /proc/$(cat /cut)/status | grep -v zombie | wc -l",
+        ) == "0\n"
     });
 }
 
 fn files_are_copied(host: &Host) {
     let bytes = Vec::from_iter((0..600_000_u32).map(|at| (at % 251) as u8));
-    run(host, "mkdir '/a b'; echo old >'/a b/one'; chmod 640 '/a b/one'; ln -s one '/a b/link'");
-    host.session(SessionRequest::Upload(file("/a b/one", false)), &bytes).bytes();
-    assert!(host.session(SessionRequest::Download(file("/a b/one", false), None), b"").bytes() == bytes);
+    run(
+        host,
+        "mkdir '/a b'; echo old >'/a b/one'; chmod 640 '/a b/one'; ln -s one '/a b/link'",
+    );
+    host.session(SessionRequest::Upload(file("/a b/one", false)), &bytes)
+        .bytes();
+    assert!(
+        host.session(SessionRequest::Download(file("/a b/one", false), None), b"")
+            .bytes()
+            == bytes
+    );
     run(host, "echo new >'/a b/one'");
-    let archive = host.session(SessionRequest::Download(file("/a b", true), None), b"").bytes();
+    let archive = host
+        .session(SessionRequest::Download(file("/a b", true), None), b"")
+        .bytes();
     for target in ["/disk", "/disk/other"] {
-        host.session(SessionRequest::Upload(file(target, true)), &archive).bytes();
+        host.session(SessionRequest::Upload(file(target, true)), &archive)
+            .bytes();
     }
     assert_eq!(
-        run(host, "cd /disk; cat 'a b/link'; readlink other/link; stat -c %a other/one"),
+        run(
+            host,
+            "cd /disk; cat 'a b/link'; readlink other/link; stat -c %a other/one"
+        ),
         "new\none\n640\n"
     );
     host.session(SessionRequest::Upload(file("/disk", true)), b"no archive")
@@ -176,8 +261,14 @@ fn files_are_copied(host: &Host) {
         ("/disk", ProblemCode::Invalid, "is a folder"),
         ("/dev/zero", ProblemCode::Invalid, "is a device"),
     ] {
-        host.refuses_session(SessionRequest::Download(file(path, false), None), code, words);
+        host.refuses_session(
+            SessionRequest::Download(file(path, false), None),
+            code,
+            words,
+        );
         host.refuses_session(SessionRequest::Upload(file(path, false)), code, words);
     }
-    wait_until("no folder of a copy is left", || run(host, "ls /var/tmp").is_empty());
+    wait_until("no folder of a copy is left", || {
+        run(host, "ls /var/tmp").is_empty()
+    });
 }

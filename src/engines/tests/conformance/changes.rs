@@ -18,7 +18,11 @@ fn files_and_services_count_as_changes_and_logs_do_not() {
     let host = Host::new(StoreKind::Btrfs);
     let boot = "mkdir -p /var/log /srv/a; : >/srv/a/one; : >/srv/a/two; sleep 999 & echo $! >/srv/pid; exec sleep 999";
     host.make_script(1, boot, "SIGKILL");
-    host.refuses_session(SessionRequest::Changes(server(1)), ProblemCode::EngineFailed, "does not run");
+    host.refuses_session(
+        SessionRequest::Changes(server(1)),
+        ProblemCode::EngineFailed,
+        "does not run",
+    );
     host.start(1);
     host.read(1, "srv/pid");
     for script in [

@@ -7,16 +7,22 @@ use std::time::{Duration, Instant};
 
 use engine_protocol::session::{Exec, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, GuestSetup, Password, RunConfig};
-use log_format::event::{CpuModel, Cpus, ProblemCode, StoreKind, ServerOption};
+use log_format::event::{CpuModel, Cpus, ProblemCode, ServerOption, StoreKind};
 
-use crate::host::{Host, WORKSPACE, epoch_token, image, make, require_root, output_of, point, server};
+use crate::host::{
+    Host, WORKSPACE, epoch_token, image, make, output_of, point, require_root, server,
+};
 use crate::machines::disk_of;
 
 /// How long an emulated Debian may take to boot on a busy machine.
 const BOOT_DEADLINE: Duration = Duration::from_secs(900);
 
 pub(crate) fn shell(folder: &Path, script: &str) -> String {
-    output_of(Command::new("bash").args(["-ec", &format!("umask 022; {script}")]).current_dir(folder))
+    output_of(
+        Command::new("bash")
+            .args(["-ec", &format!("umask 022; {script}")])
+            .current_dir(folder),
+    )
 }
 
 /// A host whose scratch folder has one disk in every format.
@@ -34,12 +40,24 @@ fn host_with_disks() -> Host {
     host
 }
 
-fn make_with(number: u8, contents: Contents, password: Option<&str>, setup: GuestSetup) -> EngineRequest {
-    let EngineRequest::MakeVolume { pool, .. } = make(epoch_token(number), contents.clone(), None) else {
+fn make_with(
+    number: u8,
+    contents: Contents,
+    password: Option<&str>,
+    setup: GuestSetup,
+) -> EngineRequest {
+    let EngineRequest::MakeVolume { pool, .. } = make(epoch_token(number), contents.clone(), None)
+    else {
         panic!()
     };
     let password = password.map(|word| Password(word.to_owned()));
-    EngineRequest::MakeVolume { epoch_token: epoch_token(number), pool, contents, password, setup }
+    EngineRequest::MakeVolume {
+        epoch_token: epoch_token(number),
+        pool,
+        contents,
+        password,
+        setup,
+    }
 }
 
 #[test]
@@ -47,10 +65,17 @@ fn every_format_gives_the_same_disk_and_is_read_without_root() {
     require_root!();
     let host = host_with_disks();
     for (number, name) in (1..).zip(["raw", "qcow2", "vmdk", "vhdx", "ova"]) {
-        host.ok(make(epoch_token(number), image(&host.scratch.0.join(name)), None));
+        host.ok(make(
+            epoch_token(number),
+            image(&host.scratch.0.join(name)),
+            None,
+        ));
         shell(
             &host.scratch.0,
-            &format!("qemu-img compare -f raw -F qcow2 raw {}", disk_of(&host, number).display()),
+            &format!(
+                "qemu-img compare -f raw -F qcow2 raw {}",
+                disk_of(&host, number).display()
+            ),
         );
         assert_eq!(
             shell(&host.volume(number), "stat -c %n:%u *"),
@@ -60,7 +85,10 @@ fn every_format_gives_the_same_disk_and_is_read_without_root() {
     // This disk takes its data from a file that only root may read, so root's `qemu-img` opens it.
     let folder = &host.scratch.0;
     shell(folder, &with_extent("$PWD/secret"));
-    shell(folder, "cp raw secret; chmod 600 secret; qemu-img info -f vmdk extent");
+    shell(
+        folder,
+        "cp raw secret; chmod 600 secret; qemu-img info -f vmdk extent",
+    );
     host.refuses(
         make(epoch_token(9), image(&folder.join("extent")), None),
         ProblemCode::Invalid,
@@ -85,9 +113,18 @@ fn a_disk_that_names_another_path_is_refused_in_every_format() {
     let with_parent = r"cp vhdx bad; at=$(grep -obUa metadata bad | head -1 | cut -d: -f1)
         printf '\2' | dd of=bad bs=1 seek=$((at + 65536 + 4)) conv=notrunc status=none";
     for (script, words) in [
-        ("qemu-img create -q -f vmdk -b vmdk -F vmdk bad", "has a backing file"),
-        ("qemu-img create -q -f vmdk -o subformat=monolithicFlat bad 1M", "only names other files"),
-        (&format!("{}; mv extent bad", with_extent("/bin/sh")), "names other files"),
+        (
+            "qemu-img create -q -f vmdk -b vmdk -F vmdk bad",
+            "has a backing file",
+        ),
+        (
+            "qemu-img create -q -f vmdk -o subformat=monolithicFlat bad 1M",
+            "only names other files",
+        ),
+        (
+            &format!("{}; mv extent bad", with_extent("/bin/sh")),
+            "names other files",
+        ),
         (with_parent, "needs other files"),
         (
             "qemu-img create -q -f qcow2 -b raw -F raw child.qcow2; tar cf bad child.qcow2",
@@ -97,8 +134,14 @@ fn a_disk_that_names_another_path_is_refused_in_every_format() {
             "qemu-img create -q -f vmdk -b vmdk -F vmdk child.vmdk; tar cf bad child.vmdk",
             "has a backing file",
         ),
-        ("ln -s $PWD/vmdk link.vmdk; tar cf bad pbx.ovf link.vmdk", "holds no disk"),
-        ("cp vmdk two.vmdk; tar cf bad Disk1.vmdk two.vmdk", "a machine has one disk"),
+        (
+            "ln -s $PWD/vmdk link.vmdk; tar cf bad pbx.ovf link.vmdk",
+            "holds no disk",
+        ),
+        (
+            "cp vmdk two.vmdk; tar cf bad Disk1.vmdk two.vmdk",
+            "a machine has one disk",
+        ),
         ("head -c 500000 ova >bad", "cannot be read"),
         ("qemu-img create -q -f qed -b raw -F raw bad", "QED"),
         ("qemu-img convert -f raw -O vpc raw bad", "is a VHD"),
@@ -106,7 +149,11 @@ fn a_disk_that_names_another_path_is_refused_in_every_format() {
         (": >bad", "no known format"),
     ] {
         shell(&host.scratch.0, &format!("rm -f bad; {script}"));
-        host.refuses(make(epoch_token(1), image(&host.scratch.0.join("bad")), None), ProblemCode::Invalid, words);
+        host.refuses(
+            make(epoch_token(1), image(&host.scratch.0.join("bad")), None),
+            ProblemCode::Invalid,
+            words,
+        );
     }
 }
 
@@ -120,16 +167,23 @@ fn an_ova_is_read_through_its_descriptor() {
     require_root!();
     let host = host_with_disks();
     let scripts = [
-            r#"gzip <vmdk >'a b'; ovf 'o:href="a%20b"'; mf pbx.ovf 'a b'; tar cf given pbx.ovf 'a b' pbx.mf Disk1.vmdk"#,
-            r#"split -a9 -db 300K vmdk part.; ovf "href='part' size='$(wc -c <vmdk)'"; sha1sum part.* >pbx.mf; tar cf given ./pbx.* ./part.*"#,
-            r#"ovf 'href="qcow2"'; iconv -t utf16 pbx.ovf >wide.OVF; tar cf given wide.OVF qcow2"#,
-        ];
+        r#"gzip <vmdk >'a b'; ovf 'o:href="a%20b"'; mf pbx.ovf 'a b'; tar cf given pbx.ovf 'a b' pbx.mf Disk1.vmdk"#,
+        r#"split -a9 -db 300K vmdk part.; ovf "href='part' size='$(wc -c <vmdk)'"; sha1sum part.* >pbx.mf; tar cf given ./pbx.* ./part.*"#,
+        r#"ovf 'href="qcow2"'; iconv -t utf16 pbx.ovf >wide.OVF; tar cf given wide.OVF qcow2"#,
+    ];
     for (number, script) in (1..).zip(scripts) {
         shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
-        host.ok(make(epoch_token(number), image(&host.scratch.0.join("given")), None));
+        host.ok(make(
+            epoch_token(number),
+            image(&host.scratch.0.join("given")),
+            None,
+        ));
         shell(
             &host.scratch.0,
-            &format!("qemu-img compare -f raw -F qcow2 raw {}", disk_of(&host, number).display()),
+            &format!(
+                "qemu-img compare -f raw -F qcow2 raw {}",
+                disk_of(&host, number).display()
+            ),
         );
     }
 }
@@ -141,27 +195,54 @@ fn a_file_that_fails_a_proof_of_its_own_is_refused() {
     for (script, words) in [
         ("head -c 600K vmdk >given", "cut short"),
         ("head -c -512 vmdk >given", "cut short"),
-        ("qemu-img convert -O qcow2 raw given; truncate -s -512 given", "cut short"),
+        (
+            "qemu-img convert -O qcow2 raw given; truncate -s -512 given",
+            "cut short",
+        ),
         ("head -c 600K Disk1.vmdk >given", "cut short"),
         ("head -c 8500K vhdx >given", "damaged"),
         (
             r"cp raw given; printf '\203\0\0\0\1\0\0\0\0\0\1' | dd of=given bs=1 seek=450 conv=notrunc status=none",
             "tables need 33554944",
         ),
-        ("/usr/sbin/mke2fs -qt ext4 given 16M; truncate -s 9M given", "tables need 16777216"),
-        ("ovf href=\\'vmdk\\' href=\\'more\\'; tar cf given pbx.ovf vmdk", "lacks its part 'more'"),
-        ("ovf href=\\'vmdk\\' href=\\'qcow2\\'; tar cf given pbx.ovf vmdk qcow2", "has one disk"),
-        ("ovf \"href='vmdk' size='7'\"; tar cf given pbx.ovf vmdk", "its descriptor says 7"),
+        (
+            "/usr/sbin/mke2fs -qt ext4 given 16M; truncate -s 9M given",
+            "tables need 16777216",
+        ),
+        (
+            "ovf href=\\'vmdk\\' href=\\'more\\'; tar cf given pbx.ovf vmdk",
+            "lacks its part 'more'",
+        ),
+        (
+            "ovf href=\\'vmdk\\' href=\\'qcow2\\'; tar cf given pbx.ovf vmdk qcow2",
+            "has one disk",
+        ),
+        (
+            "ovf \"href='vmdk' size='7'\"; tar cf given pbx.ovf vmdk",
+            "its descriptor says 7",
+        ),
         (
             "cp vmdk a.vmdk; mf a.vmdk; echo >>a.vmdk; tar cf given a.vmdk pbx.mf",
             "does not match its checksum",
         ),
-        ("gzip <vmdk | head -c -4 >a.vmdk.gz; tar cf given a.vmdk.gz", "cannot be read"),
-        ("printf '<a>\\n</b>' >pbx.ovf; tar cf given pbx.ovf Disk1.vmdk", "damaged: line 2"),
+        (
+            "gzip <vmdk | head -c -4 >a.vmdk.gz; tar cf given a.vmdk.gz",
+            "cannot be read",
+        ),
+        (
+            "printf '<a>\\n</b>' >pbx.ovf; tar cf given pbx.ovf Disk1.vmdk",
+            "damaged: line 2",
+        ),
         ("printf 'VMA\\0' >given", "vma extract"),
     ] {
         shell(&host.scratch.0, &format!("{OVA_TOOLS}; {script}"));
-        let said = host.execute(make(epoch_token(1), image(&host.scratch.0.join("given")), None)).expect_err(script);
+        let said = host
+            .execute(make(
+                epoch_token(1),
+                image(&host.scratch.0.join("given")),
+                None,
+            ))
+            .expect_err(script);
         assert!(said.detail.contains(words), "{script}: {said}");
     }
 }
@@ -172,23 +253,48 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
     let host = host_with_disks();
     let started = |number| {
         host.start(number);
-        let line = fs::read_to_string(format!("/proc/{}/cmdline", host.process(number, "qemu.pid"))).unwrap();
+        let line = fs::read_to_string(format!(
+            "/proc/{}/cmdline",
+            host.process(number, "qemu.pid")
+        ))
+        .unwrap();
         // Stop the machine, since its empty boot sector keeps a processor busy.
         host.stop(number, 0);
-        let value = |flag| line.split('\0').skip_while(|word| *word != flag).nth(1).unwrap().to_owned();
+        let value = |flag| {
+            line.split('\0')
+                .skip_while(|word| *word != flag)
+                .nth(1)
+                .unwrap()
+                .to_owned()
+        };
         let id = value("-uuid").replace('-', "");
         assert!(shell(&host.folder(number), "cat cloud-init/files/meta-data").contains(&id));
         (id, value("-machine"), value("-cpu"))
     };
     let copy = |number, setup| {
-        host.ok(make_with(number, Contents::Point { of: server(1), point: point(1) }, None, setup));
+        host.ok(make_with(
+            number,
+            Contents::Point {
+                of: server(1),
+                point: point(1),
+            },
+            None,
+            setup,
+        ));
         started(number)
     };
-    host.ok(make(epoch_token(1), image(&host.scratch.0.join("raw")), None));
+    host.ok(make(
+        epoch_token(1),
+        image(&host.scratch.0.join("raw")),
+        None,
+    ));
     shell(&host.volume(1), "sed -i s/7.2/7.1/ identity.json");
     host.ok(EngineRequest::Start(
         epoch_token(1),
-        RunConfig { options: vec![ServerOption::CpuModel(CpuModel::V3)], ..host.definition(1) },
+        RunConfig {
+            options: vec![ServerOption::CpuModel(CpuModel::V3)],
+            ..host.definition(1)
+        },
     ));
     let first = started(1);
     assert!(
@@ -198,7 +304,13 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
     assert_eq!(copy(2, GuestSetup::default()), first);
     assert_eq!(
-        copy(3, GuestSetup { is_clone: true, ..GuestSetup::default() }),
+        copy(
+            3,
+            GuestSetup {
+                is_clone: true,
+                ..GuestSetup::default()
+            }
+        ),
         (server(3).to_string(), first.1, first.2)
     );
 
@@ -207,7 +319,14 @@ fn only_a_clone_is_another_machine_also_from_a_snapshot_without_an_identity() {
     host.beside_service("rm pools/*/*/points/*/files/identity.json");
     assert_eq!(copy(5, GuestSetup::default()).0, first.0);
     assert_eq!(
-        copy(6, GuestSetup { id_at_source: Some(server(9)), ..GuestSetup::default() }).0,
+        copy(
+            6,
+            GuestSetup {
+                id_at_source: Some(server(9)),
+                ..GuestSetup::default()
+            }
+        )
+        .0,
         server(9).to_string()
     );
 }
@@ -218,10 +337,23 @@ fn a_disk_grows_at_a_start_and_its_uefi_variables_are_in_its_snapshots() {
     let host = host_with_disks();
     let raw = image(&host.scratch.0.join("raw"));
     let sized = |bytes| vec![ServerOption::Disk(bytes), ServerOption::Uefi(true)];
-    let setup = |bytes| GuestSetup { options: sized(bytes), ..GuestSetup::default() };
-    host.refuses(make_with(1, raw.clone(), None, setup(16 << 20)), ProblemCode::Invalid, "cannot shrink");
+    let setup = |bytes| GuestSetup {
+        options: sized(bytes),
+        ..GuestSetup::default()
+    };
+    host.refuses(
+        make_with(1, raw.clone(), None, setup(16 << 20)),
+        ProblemCode::Invalid,
+        "cannot shrink",
+    );
     host.ok(make_with(1, raw, Some("a word for root"), setup(64 << 20)));
-    host.ok(EngineRequest::Start(epoch_token(1), RunConfig { options: sized(64 << 20), ..host.definition(1) }));
+    host.ok(EngineRequest::Start(
+        epoch_token(1),
+        RunConfig {
+            options: sized(64 << 20),
+            ..host.definition(1)
+        },
+    ));
     assert_eq!(host.usage(1).provisioned_bytes, 64 << 20);
     host.stop(1, 0);
     shell(
@@ -229,9 +361,19 @@ fn a_disk_grows_at_a_start_and_its_uefi_variables_are_in_its_snapshots() {
         "printf mark >>uefi-variables; grep -qF '$6$' cloud-init.json; ! grep 'a word' cloud-init.json",
     );
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
-    host.ok(make(epoch_token(2), Contents::Point { of: server(1), point: point(1) }, None));
+    host.ok(make(
+        epoch_token(2),
+        Contents::Point {
+            of: server(1),
+            point: point(1),
+        },
+        None,
+    ));
     for name in ["uefi-variables", "cloud-init.json"] {
-        assert!(fs::read(host.volume(1).join(name)).unwrap() == fs::read(host.volume(2).join(name)).unwrap());
+        assert!(
+            fs::read(host.volume(1).join(name)).unwrap()
+                == fs::read(host.volume(2).join(name)).unwrap()
+        );
     }
 }
 
@@ -240,7 +382,13 @@ fn over_ssh(host: &Host, address: &str, script: &str) -> String {
     let began = Instant::now();
     loop {
         let mut ssh = host.command("ssh");
-        ssh.args(["-F", "/dev/null", "-oBatchMode=yes", "-oStrictHostKeyChecking=no", "-oConnectTimeout=30"]);
+        ssh.args([
+            "-F",
+            "/dev/null",
+            "-oBatchMode=yes",
+            "-oStrictHostKeyChecking=no",
+            "-oConnectTimeout=30",
+        ]);
         ssh.args(["-oUserKnownHostsFile=/dev/null", "-i"])
             .arg(host.scratch.0.join("key"))
             .arg(format!("root@{address}"));
@@ -249,7 +397,11 @@ fn over_ssh(host: &Host, address: &str, script: &str) -> String {
             return String::from_utf8(output.stdout).unwrap();
         }
         let is_booting = output.status.code() == Some(255) && began.elapsed() < BOOT_DEADLINE;
-        assert!(is_booting, "{output:?}\n{:?}", crate::liveness::liveness_once(host, 1, |_| true).last_output);
+        assert!(
+            is_booting,
+            "{output:?}\n{:?}",
+            crate::liveness::liveness_once(host, 1, |_| true).last_output
+        );
         std::thread::park_timeout(Duration::from_secs(1));
     }
 }
@@ -260,7 +412,10 @@ fn start_debian(options: Vec<ServerOption>) -> (Host, RunConfig) {
     let disk = Path::new(WORKSPACE).join("target/tools/cloud-disk/disk.qcow2");
     let key = shell(
         &host.scratch.0,
-        &format!("cp {} .; ssh-keygen -q -N '' -t ed25519 -f key; cat key.pub", disk.display()),
+        &format!(
+            "cp {} .; ssh-keygen -q -N '' -t ed25519 -f key; cat key.pub",
+            disk.display()
+        ),
     );
     let user_data = "#cloud-config\nruncmd: ['echo once >>/root/ran']\n".to_owned();
     let setup = GuestSetup {
@@ -269,9 +424,19 @@ fn start_debian(options: Vec<ServerOption>) -> (Host, RunConfig) {
         options: options.clone(),
         ..Default::default()
     };
-    host.ok(make_with(1, image(&host.scratch.0.join("disk.qcow2")), Some("a word for root"), setup));
+    host.ok(make_with(
+        1,
+        image(&host.scratch.0.join("disk.qcow2")),
+        Some("a word for root"),
+        setup,
+    ));
     let name_servers = vec!["10.9.0.53".parse().unwrap()];
-    let definition = RunConfig { options, name_servers, memory_bytes: 512 << 20, ..host.definition(1) };
+    let definition = RunConfig {
+        options,
+        name_servers,
+        memory_bytes: 512 << 20,
+        ..host.definition(1)
+    };
     host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     (host, definition)
 }
@@ -283,19 +448,42 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
     let (host, mut definition) = start_debian(vec![ServerOption::Disk(2 << 30)]);
     let is_password =
         r#"perl -e '$hash = (getpwnam "root")[1]; print crypt("a word for root", $hash) eq $hash'"#;
-    let script =
-        format!("hostname; cat ran; resolvectl dns eth0; ip route; df -BG --output=size /; {is_password}");
+    let script = format!(
+        "hostname; cat ran; resolvectl dns eth0; ip route; df -BG --output=size /; {is_password}"
+    );
     let told = over_ssh(&host, "10.9.0.1", &script);
-    for part in ["pbx1\nonce\n", "10.9.0.53", "default via 10.9.0.254", " 2G\n1"] {
+    for part in [
+        "pbx1\nonce\n",
+        "10.9.0.53",
+        "default via 10.9.0.254",
+        " 2G\n1",
+    ] {
         assert!(told.contains(part), "{part}: {told}");
     }
-    crate::host::wait_until("the agent answers", || host.open(crate::session::script(1, "true")).is_ok());
+    crate::host::wait_until("the agent answers", || {
+        host.open(crate::session::script(1, "true")).is_ok()
+    });
     let word = Password("another word".to_owned());
-    host.session(SessionRequest::SetPassword(server(1), word), b"").bytes();
-    assert_eq!(over_ssh(&host, "10.9.0.1", &is_password.replace("a word for root", "another word")), "1");
-    let as_user =
-        Exec { command: vec!["whoami".to_owned()], user: Some("daemon".to_owned()), ..Exec::default() };
-    assert_eq!(host.session(SessionRequest::Exec(server(1), as_user), b"").text(), "daemon\n");
+    host.session(SessionRequest::SetPassword(server(1), word), b"")
+        .bytes();
+    assert_eq!(
+        over_ssh(
+            &host,
+            "10.9.0.1",
+            &is_password.replace("a word for root", "another word")
+        ),
+        "1"
+    );
+    let as_user = Exec {
+        command: vec!["whoami".to_owned()],
+        user: Some("daemon".to_owned()),
+        ..Exec::default()
+    };
+    assert_eq!(
+        host.session(SessionRequest::Exec(server(1), as_user), b"")
+            .text(),
+        "daemon\n"
+    );
     let unchanging = "cat ran /etc/ssh/ssh_host_ed25519_key.pub";
     let before = over_ssh(&host, "10.9.0.1", unchanging);
     assert!(host.stop(1, 300).unwrap().is_graceful);
@@ -312,9 +500,16 @@ fn cloud_init_sets_up_a_debian_by_bios_and_follows_a_new_name_and_address() {
 #[ignore = "boots Debian under emulation: make test-hosting"]
 fn cloud_init_sets_up_a_debian_by_uefi_with_two_processors() {
     require_root!();
-    let (host, _) = start_debian(vec![ServerOption::Cpus(Cpus(200)), ServerOption::Uefi(true)]);
+    let (host, _) = start_debian(vec![
+        ServerOption::Cpus(Cpus(200)),
+        ServerOption::Uefi(true),
+    ]);
     assert_eq!(
-        over_ssh(&host, "10.9.0.1", "hostname; nproc; ls -d /sys/firmware/efi"),
+        over_ssh(
+            &host,
+            "10.9.0.1",
+            "hostname; nproc; ls -d /sys/firmware/efi"
+        ),
         "pbx1\n2\n/sys/firmware/efi\n"
     );
 }

@@ -9,7 +9,9 @@ use engine_protocol::{EngineRequest, EngineResponse};
 use log_format::event::ProblemCode::{EngineFailed, Invalid, Missing};
 use log_format::event::{Problem, StoreKind};
 
-use crate::host::{Host, POOL, epoch_token, make_template, require_root, point, server, wait_until};
+use crate::host::{
+    Host, POOL, epoch_token, make_template, point, require_root, server, wait_until,
+};
 use crate::session::{Session, script};
 
 const HOOK: &str = "/etc/palisade/snapshot-hook";
@@ -38,7 +40,9 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     let inherited = rustix::io::dup(fs::File::open("/dev/null").unwrap()).unwrap();
     host.start_engine_service(&[]);
     drop(inherited);
-    wait_until("the next service ends the command", || !runs(&host, "sleep 7004"));
+    wait_until("the next service ends the command", || {
+        !runs(&host, "sleep 7004")
+    });
     a_command_is_confined_like_the_first_process(&host);
 
     let stopped = host.open(script(1, "echo ready; exec sleep 7005")).unwrap();
@@ -49,29 +53,49 @@ fn a_command_runs_inside_its_container_and_ends_with_its_session() {
     std::thread::scope(|scope| {
         scope.spawn(|| host.execute(EngineRequest::TestBoot(epoch_token(1), host.definition(1))));
         let is_refused = |problem: Problem| problem.detail.contains("only for a restore test");
-        wait_until("a test boot refuses commands", || host.open(script(1, "true")).is_err_and(is_refused));
+        wait_until("a test boot refuses commands", || {
+            host.open(script(1, "true")).is_err_and(is_refused)
+        });
         host.ok(EngineRequest::Wipe(epoch_token(1)));
     });
 }
 
 fn streams_and_exit_codes_pass_through(host: &Host) {
-    let bytes: Vec<u8> = (0..1_000_000_u32).map(|number| (number % 257) as u8).collect();
+    let bytes: Vec<u8> = (0..1_000_000_u32)
+        .map(|number| (number % 257) as u8)
+        .collect();
     let echoed = host.session(script(1, "cat; echo oops >/dev/stderr; exit 7"), &bytes);
     assert!(echoed.data == bytes);
     assert_eq!((echoed.errors, echoed.end), (b"oops\n".to_vec(), Ok(7)));
-    assert_eq!(host.session(script(1, "kill -TERM $$"), &bytes).end, Ok(143));
-    for (program, code, words) in
-        [("nonsense", 127, "no program 'nonsense'"), ("/etc/passwd", 126, "Permission denied")]
-    {
-        let failed = host.session(exec(Exec { command: vec![program.to_owned()], ..Exec::default() }), b"");
+    assert_eq!(
+        host.session(script(1, "kill -TERM $$"), &bytes).end,
+        Ok(143)
+    );
+    for (program, code, words) in [
+        ("nonsense", 127, "no program 'nonsense'"),
+        ("/etc/passwd", 126, "Permission denied"),
+    ] {
+        let failed = host.session(
+            exec(Exec {
+                command: vec![program.to_owned()],
+                ..Exec::default()
+            }),
+            b"",
+        );
         assert!(
             failed.end == Ok(code) && String::from_utf8_lossy(&failed.errors).contains(words),
             "{failed:?}"
         );
     }
-    assert_eq!(host.session(exec(Exec::default()), b"pwd; umask").text(), "/root\n0022\n");
+    assert_eq!(
+        host.session(exec(Exec::default()), b"pwd; umask").text(),
+        "/root\n0022\n"
+    );
     host.refuses_session(
-        exec(Exec { env: vec!["PATH".to_owned()], ..Exec::default() }),
+        exec(Exec {
+            env: vec!["PATH".to_owned()],
+            ..Exec::default()
+        }),
         Invalid,
         "NAME=value",
     );
@@ -88,20 +112,41 @@ fn a_command_is_confined_like_the_first_process(host: &Host) {
     };
     assert_eq!(describe("$$"), describe("1"));
     // SIGHUP and SIGINT are the lowest bits of the mask.
-    let ignored = host.session(script(1, "grep -h SigIgn /proc/$$/status /proc/1/status"), b"").text();
-    assert_eq!(ignored.lines().filter(|mask| mask.ends_with(['0', '4', '8', 'c'])).count(), 2, "{ignored}");
-    assert_eq!(host.session(script(1, "ls /proc/$$/fd; true"), b"").text(), "0\n1\n2\n");
+    let ignored = host
+        .session(
+            script(1, "grep -h SigIgn /proc/$$/status /proc/1/status"),
+            b"",
+        )
+        .text();
+    assert_eq!(
+        ignored
+            .lines()
+            .filter(|mask| mask.ends_with(['0', '4', '8', 'c']))
+            .count(),
+        2,
+        "{ignored}"
+    );
+    assert_eq!(
+        host.session(script(1, "ls /proc/$$/fd; true"), b"").text(),
+        "0\n1\n2\n"
+    );
 }
 
 fn a_user_gets_its_ids_groups_and_variables(host: &Host) {
-    let accounts =
-        "echo pbx:x:101:102::/var/pbx:/bin/false >>/etc/passwd; echo audio:x:29:other,pbx >>/etc/group";
+    let accounts = "echo pbx:x:101:102::/var/pbx:/bin/false >>/etc/passwd; echo audio:x:29:other,pbx >>/etc/group";
     host.session(script(1, accounts), b"").text();
     let as_user = |user: &str| {
-        let command =
-            ["sh", "-c", r#"echo $(id -u) $(id -G) $HOME $USER $SHELL "$1" "$NOTE""#, "sh", "-a  b"];
+        let command = [
+            "sh",
+            "-c",
+            r#"echo $(id -u) $(id -G) $HOME $USER $SHELL "$1" "$NOTE""#,
+            "sh",
+            "-a  b",
+        ];
         // A program of the host would complain on standard error about this library, too.
-        let env = ["NOTE=two\nlines", "LD_PRELOAD=/no/library"].map(str::to_owned).into();
+        let env = ["NOTE=two\nlines", "LD_PRELOAD=/no/library"]
+            .map(str::to_owned)
+            .into();
         exec(Exec {
             command: command.map(str::to_owned).into(),
             user: Some(user.to_owned()),
@@ -109,21 +154,38 @@ fn a_user_gets_its_ids_groups_and_variables(host: &Host) {
             terminal: None,
         })
     };
-    for (user, ids) in [("pbx", "101 102 29 /var/pbx pbx"), ("0", "0 0 /root root"), ("77", "77 77 / 77")] {
+    for (user, ids) in [
+        ("pbx", "101 102 29 /var/pbx pbx"),
+        ("0", "0 0 /root root"),
+        ("77", "77 77 / 77"),
+    ] {
         let outcome = host.session(as_user(user), b"");
         assert_eq!(String::from_utf8_lossy(&outcome.errors), "");
         assert_eq!(outcome.text(), format!("{ids} /bin/sh -a  b two\nlines\n"));
     }
-    let command = ["sh", "-c", "echo reopened >/dev/stdout"].map(str::to_owned).into();
-    let reopens = exec(Exec { command, user: Some("pbx".to_owned()), ..Exec::default() });
+    let command = ["sh", "-c", "echo reopened >/dev/stdout"]
+        .map(str::to_owned)
+        .into();
+    let reopens = exec(Exec {
+        command,
+        user: Some("pbx".to_owned()),
+        ..Exec::default()
+    });
     assert_eq!(host.session(reopens, b"").text(), "reopened\n");
     // A guest with util-linux changes the user with `setpriv`.
     let copy = "tar -chP /usr/bin/setpriv $(ldd /usr/bin/setpriv | grep -o '/[^ ]*')";
-    let archive = Command::new("sh").args(["-c", copy]).output().unwrap().stdout;
+    let archive = Command::new("sh")
+        .args(["-c", copy])
+        .output()
+        .unwrap()
+        .stdout;
     host.session(script(1, "tar -x"), &archive).text();
     let by_setpriv = host.session(as_user("pbx"), b"");
     assert!(
-        String::from_utf8_lossy(&by_setpriv.errors).matches("/no/library").count() == 1,
+        String::from_utf8_lossy(&by_setpriv.errors)
+            .matches("/no/library")
+            .count()
+            == 1,
         "{by_setpriv:?}"
     );
     assert!(by_setpriv.text().starts_with("101 102 29 /var/pbx"));
@@ -131,11 +193,22 @@ fn a_user_gets_its_ids_groups_and_variables(host: &Host) {
 }
 
 fn a_terminal_has_job_control_and_a_size(host: &Host) {
-    let terminal = Some(TerminalSize { columns: 100, rows: 30 });
-    let shell = host.open(exec(Exec { terminal, ..Exec::default() })).unwrap();
+    let terminal = Some(TerminalSize {
+        columns: 100,
+        rows: 30,
+    });
+    let shell = host
+        .open(exec(Exec {
+            terminal,
+            ..Exec::default()
+        }))
+        .unwrap();
     shell.send_data(b"echo $(stty size) $TERM $(tty)\n");
     shell.read_until("30 100 xterm-256color /dev/pts/");
-    shell.send(Frame::Resize(TerminalSize { columns: 90, rows: 20 }));
+    shell.send(Frame::Resize(TerminalSize {
+        columns: 90,
+        rows: 20,
+    }));
     shell.send_data(
         b"until [ \"$(stty size)\" = '20 90' ]; do :; done; sh -c 'echo $((6*7)); exec sleep 7000'\n",
     );
@@ -151,22 +224,41 @@ fn a_terminal_has_job_control_and_a_size(host: &Host) {
     );
 
     let command = ["echo", "at once"].map(str::to_owned).into();
-    let brief = host.open(exec(Exec { command, terminal, ..Exec::default() })).unwrap();
+    let brief = host
+        .open(exec(Exec {
+            command,
+            terminal,
+            ..Exec::default()
+        }))
+        .unwrap();
     assert_eq!(brief.finish().text(), "at once\r\n");
-    let command = ["sh", "-c", "trap '' HUP; echo ready; sleep 7006"].map(str::to_owned).into();
-    host.open(exec(Exec { command, terminal, ..Exec::default() })).unwrap().read_until("ready");
+    let command = ["sh", "-c", "trap '' HUP; echo ready; sleep 7006"]
+        .map(str::to_owned)
+        .into();
+    host.open(exec(Exec {
+        command,
+        terminal,
+        ..Exec::default()
+    }))
+    .unwrap()
+    .read_until("ready");
 }
 
 fn a_cut_ends_the_command_but_a_normal_end_leaves_daemons(host: &Host) {
-    assert_eq!(host.session(script(1, "sleep 7002 & echo started"), b"").text(), "started\n");
-    let stubborn =
-        "(trap '' HUP; sleep 7003 &); trap 'echo hup >/hup; exit' HUP; echo ready; sleep 7003 & wait";
+    assert_eq!(
+        host.session(script(1, "sleep 7002 & echo started"), b"")
+            .text(),
+        "started\n"
+    );
+    let stubborn = "(trap '' HUP; sleep 7003 &); trap 'echo hup >/hup; exit' HUP; echo ready; sleep 7003 & wait";
     let session = host.open(script(1, stubborn)).unwrap();
     session.read_until("ready");
     fill_input(&session);
     drop(session);
     assert_eq!(host.read(1, "hup"), "hup\n");
-    wait_until("the processes are killed", || !runs(host, "sleep 7003") && !runs(host, "sleep 7006"));
+    wait_until("the processes are killed", || {
+        !runs(host, "sleep 7003") && !runs(host, "sleep 7006")
+    });
     assert!(runs(host, "sleep 7002"));
 }
 
@@ -174,9 +266,13 @@ fn a_cut_ends_the_command_but_a_normal_end_leaves_daemons(host: &Host) {
 fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    let text = "if [ -e /ran ]; then echo again; else : >/ran; echo out; echo err >&2; fi; exec sleep 999";
+    let text =
+        "if [ -e /ran ]; then echo again; else : >/ran; echo out; echo err >&2; fi; exec sleep 999";
     host.make_script(1, text, "KILL");
-    let output = |follows| SessionRequest::Output { server: server(1), follows };
+    let output = |follows| SessionRequest::Output {
+        server: server(1),
+        follows,
+    };
     assert_eq!(host.session(output(false), b"").text(), "");
     let follower = host.open(output(true)).unwrap();
     host.start(1);
@@ -185,14 +281,30 @@ fn output_is_kept_across_restarts_and_followed_until_the_wipe() {
     host.start(1);
     follower.read_until("again");
     let kept = host.session(output(false), b"").text();
-    let lines: Vec<_> = kept.lines().map(|line| line.split(" at 2").next().unwrap()).collect();
-    assert_eq!(lines, ["--- the server starts", "out", "err", "--- the server starts", "again"]);
+    let lines: Vec<_> = kept
+        .lines()
+        .map(|line| line.split(" at 2").next().unwrap())
+        .collect();
+    assert_eq!(
+        lines,
+        [
+            "--- the server starts",
+            "out",
+            "err",
+            "--- the server starts",
+            "again"
+        ]
+    );
 
     let flood = "{ busybox head -c 2200000 /dev/zero; echo the end; } >/dev/console";
     host.session(script(1, flood), b"").text();
     follower.read_until("the end");
     let kept = host.session(output(false), b"").text();
-    assert!((1 << 20..2 << 20).contains(&kept.len()) && kept.ends_with("the end\r\n"), "{}", kept.len());
+    assert!(
+        (1 << 20..2 << 20).contains(&kept.len()) && kept.ends_with("the end\r\n"),
+        "{}",
+        kept.len()
+    );
     host.ok(EngineRequest::Wipe(epoch_token(1)));
     assert_eq!(follower.finish().end, Ok(0));
     host.refuses_session(output(false), Missing, "no volume");
@@ -204,8 +316,16 @@ fn an_open_shell_does_not_keep_a_server_from_stopping() {
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
-    let terminal = Some(TerminalSize { columns: 80, rows: 24 });
-    let shell = host.open(exec(Exec { terminal, ..Exec::default() })).unwrap();
+    let terminal = Some(TerminalSize {
+        columns: 80,
+        rows: 24,
+    });
+    let shell = host
+        .open(exec(Exec {
+            terminal,
+            ..Exec::default()
+        }))
+        .unwrap();
     shell.send_data(b"echo $((6*7))\n");
     shell.read_until("42\r\n");
     assert!(host.stop(1, 120).unwrap().is_graceful);
@@ -218,8 +338,9 @@ fn a_snapshot_hook_runs_after_every_before() {
     host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     let set_hook = |host: &Host, before: &str, after: &str| {
-        let text =
-            format!("#!/bin/sh\necho $1 >>/runs\ncase $1 in before) {before};; after) {after};; esac\n");
+        let text = format!(
+            "#!/bin/sh\necho $1 >>/runs\ncase $1 in before) {before};; after) {after};; esac\n"
+        );
         let install = format!("mkdir -p /etc/palisade; cat >{HOOK}; chmod +x {HOOK}; : >/runs");
         host.session(script(1, &install), text.as_bytes()).text();
     };
@@ -227,7 +348,11 @@ fn a_snapshot_hook_runs_after_every_before() {
     let has_run_twice =
         |host: &Host| fs::read_to_string(host.inside(1, "runs")).unwrap() == "before\nafter\n";
 
-    set_hook(&host, "sleep 7000 & echo $! >/holder", "kill $(cat /holder)");
+    set_hook(
+        &host,
+        "sleep 7000 & echo $! >/holder",
+        "kill $(cat /holder)",
+    );
     host.ok(snapshot(1));
     assert!(has_run_twice(&host));
     assert_eq!(host.download_from(1, "/runs", point(1)), b"before\n");
@@ -238,18 +363,27 @@ fn a_snapshot_hook_runs_after_every_before() {
         EngineFailed,
         "snapshot-hook before` ended with code 3; `palisade server logs` shows",
     );
-    let output = fs::read_to_string(host.client.directory().join(format!("servers/{}/console.log", server(1))));
+    let output = fs::read_to_string(
+        host.client
+            .directory()
+            .join(format!("servers/{}/console.log", server(1))),
+    );
     assert!(output.unwrap().contains("the database is busy"));
     assert!(has_run_twice(&host));
-    let EngineResponse::Points(points) =
-        host.ok(EngineRequest::Points { server: server(1), pool: POOL.to_owned() })
-    else {
+    let EngineResponse::Points(points) = host.ok(EngineRequest::Points {
+        server: server(1),
+        pool: POOL.to_owned(),
+    }) else {
         panic!("another answer")
     };
     assert_eq!(points.len(), 1);
 
     set_hook(&host, "true", "echo still locked; test -e /mended");
-    host.refuses(snapshot(3), EngineFailed, "snapshot-hook after` ended with code 1");
+    host.refuses(
+        snapshot(3),
+        EngineFailed,
+        "snapshot-hook after` ended with code 1",
+    );
     crate::liveness::liveness_once(&host, 1, |server| {
         server.gauges.snapshot == Some(engine_protocol::SnapshotTrouble::HookFails)
     });
@@ -277,14 +411,21 @@ fn exec(exec: Exec) -> SessionRequest {
 
 /// Whether a process with this command line runs in container 1.
 fn runs(host: &Host, line: &str) -> bool {
-    let mut processes = fs::read_dir(format!("/proc/{}/root/proc", host.init(1))).unwrap().flatten();
+    let mut processes = fs::read_dir(format!("/proc/{}/root/proc", host.init(1)))
+        .unwrap()
+        .flatten();
     let words = format!("{}\0", line.replace(' ', "\0"));
-    processes.any(|entry| fs::read_to_string(entry.path().join("cmdline")).is_ok_and(|text| text == words))
+    processes.any(|entry| {
+        fs::read_to_string(entry.path().join("cmdline")).is_ok_and(|text| text == words)
+    })
 }
 
 /// Sends input until the connection takes no more.
 fn fill_input(session: &Session) {
     session.send_data(&[0; 128 << 10]);
     session.0.set_nonblocking(true).unwrap();
-    while (&session.0).write_all(&Frame::Data(vec![0; 64 << 10]).encode()).is_ok() {}
+    while (&session.0)
+        .write_all(&Frame::Data(vec![0; 64 << 10]).encode())
+        .is_ok()
+    {}
 }

@@ -11,7 +11,10 @@ use log_format::event::StoreKind;
 use log_format::ids::RecoveryPointId;
 use tar::EntryType::{Directory, Fifo, Link, Regular, Symlink};
 
-use crate::host::{Host, POOL, epoch_token, epoch_token_in, make_template, require_root, output_of, point, server, wait_until};
+use crate::host::{
+    Host, POOL, epoch_token, epoch_token_in, make_template, output_of, point, require_root, server,
+    wait_until,
+};
 use crate::layout::Layer;
 use crate::session::script;
 
@@ -38,13 +41,23 @@ fn files_are_copied_on_zfs_too() {
 fn copy_in_both_directions(kind: StoreKind) {
     let mut host = Host::new(kind);
     host.ok(make_template(epoch_token(1), "busybox"));
-    assert_eq!(host.session(upload("/never-started", false), b"early").end, Ok(0));
+    assert_eq!(
+        host.session(upload("/never-started", false), b"early").end,
+        Ok(0)
+    );
     host.start(1);
-    assert_eq!(run(&host, &format!("set -e; {FILES}; cat /never-started")), "early");
+    assert_eq!(
+        run(&host, &format!("set -e; {FILES}; cat /never-started")),
+        "early"
+    );
     // zfs-fuse lets only the host's root change an owner.
     for (file, uid, gid) in [("srv/pbx", 101, 102), ("srv/pbx/sip.conf", 5, 6)] {
         let owner = format!("{}:{}", FIRST_ID + uid, FIRST_ID + gid);
-        output_of(Command::new("chown").args(["-hR", &owner]).arg(host.inside(1, file)));
+        output_of(
+            Command::new("chown")
+                .args(["-hR", &owner])
+                .arg(host.inside(1, file)),
+        );
     }
     downloads_show_the_guests_own_files(&host);
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
@@ -58,14 +71,18 @@ fn copy_in_both_directions(kind: StoreKind) {
     the_next_service_removes_what_a_killed_upload_left(&mut host);
 
     host.stop(1, 0);
-    assert_eq!(host.session(download("/srv/link", false), b"").text(), "three");
+    assert_eq!(
+        host.session(download("/srv/link", false), b"").text(),
+        "three"
+    );
     an_upload_fails_once_a_move_has_stopped_its_server(&host);
     let late = host.open(upload("/late", false)).unwrap();
     host.ok(EngineRequest::Wipe(epoch_token_in(1, 2)));
     late.send(Frame::End);
     late.finish().assert_failed(Missing, "no volume");
     assert_eq!(host.download_from(1, "/srv/link", point(1)), b"one\n");
-    let from = |point| SessionRequest::Download(path("/nothing", false), Some((POOL.to_owned(), point)));
+    let from =
+        |point| SessionRequest::Download(path("/nothing", false), Some((POOL.to_owned(), point)));
     host.refuses_session(from(point(1)), Missing, "no file or folder '/nothing'");
     host.refuses_session(from(point(2)), Missing, "no recovery point");
     assert_eq!(temporary_drafts(&host), 0);
@@ -76,21 +93,32 @@ fn copy_in_both_directions(kind: StoreKind) {
 
 fn a_snapshot_is_read_through_a_clone_that_does_not_keep_it(host: &Host) {
     let from = Some((POOL.to_owned(), point(1)));
-    let session = host.open(SessionRequest::Download(path("/bin", true), from)).unwrap();
+    let session = host
+        .open(SessionRequest::Download(path("/bin", true), from))
+        .unwrap();
     let origins = host.run("zfs list -H -o origin");
     assert!(origins.contains(&format!("@{}", point(1))), "{origins}");
     // zfs-fuse refuses this while the clone is in use, and a host then asks again.
-    let drop_snapshot =
-        || EngineRequest::DropSnapshot { server: server(1), pool: POOL.to_owned(), point: point(1) };
+    let drop_snapshot = || EngineRequest::DropSnapshot {
+        server: server(1),
+        pool: POOL.to_owned(),
+        point: point(1),
+    };
     let _maybe_busy = host.execute(drop_snapshot());
     assert!(session.finish().bytes().len() > 1 << 20);
     host.ok(drop_snapshot());
     let datasets = host.run("zfs list -H -o name");
-    assert!(!datasets.contains(&server(1).to_string()) && temporary_drafts(host) == 0, "{datasets}");
+    assert!(
+        !datasets.contains(&server(1).to_string()) && temporary_drafts(host) == 0,
+        "{datasets}"
+    );
 }
 
 fn downloads_show_the_guests_own_files(host: &Host) {
-    assert_eq!(host.session(download("/srv/pbx/users", false), b"").text(), run(host, "cat /etc/passwd"));
+    assert_eq!(
+        host.session(download("/srv/pbx/users", false), b"").text(),
+        run(host, "cat /etc/passwd")
+    );
     assert_eq!(
         listing(host, "/srv/pbx/"),
         [
@@ -103,7 +131,12 @@ fn downloads_show_the_guests_own_files(host: &Host) {
     );
     assert_eq!(listing(host, "/srv/link"), ["link 5:6 640 one\n"]);
     let archive = host.session(download("/srv/link", true), b"").bytes();
-    assert_eq!(tar::Header::from_byte_slice(&archive[..512]).mtime().unwrap(), 1_700_000_000);
+    assert_eq!(
+        tar::Header::from_byte_slice(&archive[..512])
+            .mtime()
+            .unwrap(),
+        1_700_000_000
+    );
     let all = listing(host, "/");
     assert!(
         all.iter().any(|line| line.starts_with("root/proc "))
@@ -112,12 +145,24 @@ fn downloads_show_the_guests_own_files(host: &Host) {
 
     let secret = host.scratch.0.join("secret");
     fs::write(&secret, "of the host").unwrap();
-    run(host, &format!("ln -s {0} /absolute; ln -s ../../../../../../../..{0} /relative", secret.display()));
+    run(
+        host,
+        &format!(
+            "ln -s {0} /absolute; ln -s ../../../../../../../..{0} /relative",
+            secret.display()
+        ),
+    );
     for link in ["/absolute", "/relative"] {
         host.refuses_session(download(link, false), Missing, "no file or folder");
         host.refuses_session(upload(link, false), Missing, "no folder");
     }
-    for special in ["/proc/version", "/dev/null", "/srv/pbx/pipe", "/sys", "/proc/1/root/etc/passwd"] {
+    for special in [
+        "/proc/version",
+        "/dev/null",
+        "/srv/pbx/pipe",
+        "/sys",
+        "/proc/1/root/etc/passwd",
+    ] {
         host.refuses_session(download(special, true), Invalid, "/proc");
         host.refuses_session(upload(special, true), Invalid, "/proc");
     }
@@ -127,12 +172,17 @@ fn downloads_show_the_guests_own_files(host: &Host) {
     run(host, "truncate -s 64M /shrinks");
     let session = host.open(download("/shrinks", true)).unwrap();
     run(host, ": >/shrinks");
-    session.finish().assert_failed(EngineFailed, "became shorter");
+    session
+        .finish()
+        .assert_failed(EngineFailed, "became shorter");
 }
 
 fn uploads_merge_like_cp(host: &Host) {
     assert_eq!(host.session(upload("/srv/link", false), b"two").end, Ok(0));
-    assert_eq!(host.session(upload("/memory/new", false), b"in memory").end, Ok(0));
+    assert_eq!(
+        host.session(upload("/memory/new", false), b"in memory").end,
+        Ok(0)
+    );
     assert_eq!(listing(host, "/memory/new"), ["new 0:0 644 in memory"]);
     assert_eq!(listing(host, "/srv/pbx/sip.conf"), ["sip.conf 5:6 640 two"]);
     let archive = Layer::default()
@@ -156,8 +206,14 @@ fn uploads_merge_like_cp(host: &Host) {
             "pbx/users 101:102 777 /nowhere"
         ]
     );
-    assert_eq!(host.session(upload("/memory/renamed", true), &archive).end, Ok(0));
-    assert_eq!(run(host, "stat -c '%u %a' /memory/renamed/old/twin"), "0 711\n");
+    assert_eq!(
+        host.session(upload("/memory/renamed", true), &archive).end,
+        Ok(0)
+    );
+    assert_eq!(
+        run(host, "stat -c '%u %a' /memory/renamed/old/twin"),
+        "0 711\n"
+    );
     host.refuses_session(upload("/srv", false), Invalid, "is a folder");
     host.refuses_session(upload("/no/parent", true), Missing, "no folder '/no'");
 }
@@ -165,33 +221,60 @@ fn uploads_merge_like_cp(host: &Host) {
 fn failed_uploads_change_nothing(host: &Host) {
     let state = || (listing(host, "/srv"), listing(host, "/memory"));
     let before = state();
-    let start = || Layer::default().file("pbx/sip.conf", "lost").file("pbx/more/file", "lost");
+    let start = || {
+        Layer::default()
+            .file("pbx/sip.conf", "lost")
+            .file("pbx/more/file", "lost")
+    };
     let mut huge = tar::Header::new_gnu();
     huge.set_path("huge").unwrap();
     huge.set_mode(0o644);
     huge.set_size(1 << 40);
     huge.set_cksum();
     for (archive, code, words) in [
-        (start().file("pbx/../../etc/passwd", "").plain(), Invalid, "outside its top entry"),
-        (start().file("other", "").plain(), Invalid, "outside its top entry"),
         (
-            start().with(Symlink, "pbx/a", "/etc").file("pbx/a/passwd", "").plain(),
+            start().file("pbx/../../etc/passwd", "").plain(),
+            Invalid,
+            "outside its top entry",
+        ),
+        (
+            start().file("other", "").plain(),
+            Invalid,
+            "outside its top entry",
+        ),
+        (
+            start()
+                .with(Symlink, "pbx/a", "/etc")
+                .file("pbx/a/passwd", "")
+                .plain(),
             Invalid,
             "below a file or a link",
         ),
-        (start().with(Fifo, "pbx/fifo", "").plain(), Invalid, "no file, folder or link"),
+        (
+            start().with(Fifo, "pbx/fifo", "").plain(),
+            Invalid,
+            "no file, folder or link",
+        ),
         (start().file("pbx/old", "").plain(), Invalid, "is a folder"),
         (start().plain()[..1024].to_vec(), Invalid, "cut off"),
         (vec![b'x'; 2048], Invalid, "damaged"),
         (huge.as_bytes().to_vec(), NoSpace, "does not fit"),
     ] {
-        host.session(upload("/srv", true), &archive).assert_failed(code, words);
+        host.session(upload("/srv", true), &archive)
+            .assert_failed(code, words);
     }
     // The first file is staged before the second one fills the file system.
-    let too_large = Layer::default().file("renamed/sip.conf", "lost").file("renamed/z/big", vec![1; 2 << 20]);
-    host.session(upload("/memory", true), &too_large.plain()).assert_failed(NoSpace, "/memory/renamed/z");
-    host.open(upload("/srv/link", false)).unwrap().send_data(b"interrupted");
-    wait_until("the interrupted upload is removed", || temporary_drafts(host) == 0);
+    let too_large = Layer::default()
+        .file("renamed/sip.conf", "lost")
+        .file("renamed/z/big", vec![1; 2 << 20]);
+    host.session(upload("/memory", true), &too_large.plain())
+        .assert_failed(NoSpace, "/memory/renamed/z");
+    host.open(upload("/srv/link", false))
+        .unwrap()
+        .send_data(b"interrupted");
+    wait_until("the interrupted upload is removed", || {
+        temporary_drafts(host) == 0
+    });
     assert_eq!(state(), before);
 }
 
@@ -200,22 +283,33 @@ fn an_upload_of_unknown_size_stops_before_the_pool_is_full(host: &Host) {
     let fill = r#"sync -f "${0%/*}"; fallocate -l $(($(stat -fc '%a * %S' "${0%/*}") - (64 << 20))) "$0"
         sync -f "$0""#;
     output_of(Command::new("sh").args(["-ec", fill]).arg(&filler));
-    host.session(upload("/large", false), &vec![1; 96 << 20]).assert_failed(NoSpace, "does not fit");
+    host.session(upload("/large", false), &vec![1; 96 << 20])
+        .assert_failed(NoSpace, "does not fit");
     fs::remove_file(&filler).unwrap();
     output_of(Command::new("sync").arg("-f").arg(host.volume(1)));
 }
 
 fn the_copies_of_hard_links_must_fit_into_the_pool(host: &Host) {
     let file = Layer::default().file("twins/0", vec![1; 16 << 20]);
-    let twins = (1..70).fold(file, |layer, number| layer.with(Link, &format!("twins/{number}"), "twins/0"));
-    host.session(upload("/srv", true), &twins.plain()).assert_failed(NoSpace, "does not fit");
+    let twins = (1..70).fold(file, |layer, number| {
+        layer.with(Link, &format!("twins/{number}"), "twins/0")
+    });
+    host.session(upload("/srv", true), &twins.plain())
+        .assert_failed(NoSpace, "does not fit");
 }
 
 fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
-    let many = (0..1_000).fold(Layer::default(), |layer, number| layer.file(&format!("many/{number}"), ""));
+    let many = (0..1_000).fold(Layer::default(), |layer, number| {
+        layer.file(&format!("many/{number}"), "")
+    });
     let session = host.open(upload("/root", true)).unwrap();
     let folder = host.inside(1, "root");
-    let names = || fs::read_dir(&folder).unwrap().map(|entry| entry.unwrap().file_name()).collect::<Vec<_>>();
+    let names = || {
+        fs::read_dir(&folder)
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name())
+            .collect::<Vec<_>>()
+    };
     let earlier = names();
     session.send_data(&many.plain());
     session.send(Frame::End);
@@ -224,15 +318,20 @@ fn the_next_service_removes_what_a_killed_upload_left(host: &mut Host) {
     host.start_engine_service(&[]);
     assert_eq!(temporary_drafts(host), 0);
     // On a fast machine the upload is complete before the kill.
-    let is_complete = || fs::read_dir(folder.join("many")).is_ok_and(|files| files.count() == 1_000);
-    wait_until("nothing is staged", || names().len() == earlier.len() + usize::from(is_complete()));
+    let is_complete =
+        || fs::read_dir(folder.join("many")).is_ok_and(|files| files.count() == 1_000);
+    wait_until("nothing is staged", || {
+        names().len() == earlier.len() + usize::from(is_complete())
+    });
 }
 
 fn an_upload_fails_once_a_move_has_stopped_its_server(host: &Host) {
     let session = host.open(upload("/overtaken", false)).unwrap();
     host.ok(EngineRequest::Stop(epoch_token_in(1, 2), 0));
     session.send(Frame::End);
-    session.finish().assert_failed(EngineFailed, "was moved or rolled back");
+    session
+        .finish()
+        .assert_failed(EngineFailed, "was moved or rolled back");
     host.refuses_session(download("/overtaken", false), Missing, "no file or folder");
 }
 
@@ -240,13 +339,25 @@ impl Host {
     /// The contents of a file in a snapshot.
     #[track_caller]
     pub(crate) fn download_from(&self, number: u8, path: &str, point: RecoveryPointId) -> Vec<u8> {
-        let file = GuestPath { server: server(number), path: path.to_owned(), is_archive: false };
-        self.session(SessionRequest::Download(file, Some((POOL.to_owned(), point))), b"").bytes()
+        let file = GuestPath {
+            server: server(number),
+            path: path.to_owned(),
+            is_archive: false,
+        };
+        self.session(
+            SessionRequest::Download(file, Some((POOL.to_owned(), point))),
+            b"",
+        )
+        .bytes()
     }
 }
 
 fn path(path: &str, is_archive: bool) -> GuestPath {
-    GuestPath { server: server(1), path: path.to_owned(), is_archive }
+    GuestPath {
+        server: server(1),
+        path: path.to_owned(),
+        is_archive,
+    }
 }
 
 fn download(text: &str, is_archive: bool) -> SessionRequest {
@@ -263,7 +374,9 @@ fn run(host: &Host, text: &str) -> String {
 }
 
 fn temporary_drafts(host: &Host) -> usize {
-    fs::read_dir(host.client.directory().join("temporary-drafts")).unwrap().count()
+    fs::read_dir(host.client.directory().join("temporary-drafts"))
+        .unwrap()
+        .count()
 }
 
 /// One sorted line for each entry of a download: name, owner, mode, and contents or link target.
@@ -278,10 +391,18 @@ fn listing(host: &Host, path: &str) -> Vec<String> {
         let uid = header.uid().unwrap();
         let gid = header.gid().unwrap();
         let mode = header.mode().unwrap();
-        format!("{} {uid}:{gid} {mode:o} {}", name.display(), String::from_utf8_lossy(&contents))
+        format!(
+            "{} {uid}:{gid} {mode:o} {}",
+            name.display(),
+            String::from_utf8_lossy(&contents)
+        )
     };
     let mut archive = tar::Archive::new(bytes.as_slice());
-    let mut lines: Vec<_> = archive.entries().unwrap().map(|entry| describe(entry.unwrap())).collect();
+    let mut lines: Vec<_> = archive
+        .entries()
+        .unwrap()
+        .map(|entry| describe(entry.unwrap()))
+        .collect();
     lines.sort();
     lines
 }

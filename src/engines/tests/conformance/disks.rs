@@ -6,14 +6,18 @@ use std::path::PathBuf;
 use std::process::Command;
 
 use engine_protocol::session::{Exec, Frame, SessionRequest};
-use engine_protocol::{ExitCause, EngineRequest, EngineResponse, GuestSetup, PauseReason, RunConfig, Running};
+use engine_protocol::{
+    EngineRequest, EngineResponse, ExitCause, GuestSetup, PauseReason, RunConfig, Running,
+};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::preflight::check;
-use crate::host::{Host, epoch_token, image, make, require_root, output_of, point, running, server, wait_until};
-use crate::machines::disk_of;
-use crate::session::script;
+use crate::host::{
+    Host, epoch_token, image, make, output_of, point, require_root, running, server, wait_until,
+};
 use crate::liveness::{causes, liveness_once};
+use crate::machines::disk_of;
+use crate::preflight::check;
+use crate::session::script;
 
 const SMALL: &str = "small";
 const DATA_BYTES: u64 = 12 << 20;
@@ -50,7 +54,12 @@ fn disk(host: &Host, chunks: &[(usize, &[u8])]) -> PathBuf {
     }
     let [raw, path] = ["raw", "disk"].map(|name| host.scratch.0.join(name));
     fs::write(&raw, bytes).unwrap();
-    output_of(Command::new("qemu-img").args(["convert", "-f", "raw", "-O", "qcow2"]).arg(raw).arg(&path));
+    output_of(
+        Command::new("qemu-img")
+            .args(["convert", "-f", "raw", "-O", "qcow2"])
+            .arg(raw)
+            .arg(&path),
+    );
     fs::set_permissions(&path, Permissions::from_mode(0o644)).unwrap();
     path
 }
@@ -60,8 +69,15 @@ fn host_with_small_pool() -> (Host, RunConfig) {
     let host = Host::new(StoreKind::Qcow2);
     let pool = SMALL.to_owned();
     let site = PoolSite::Loop(256 << 20);
-    host.ok(EngineRequest::MakePool { name: pool.clone(), kind: StoreKind::Qcow2, site });
-    let contents = image(&disk(&host, &[(0, WRITER), (1 << 20, &vec![7; DATA_BYTES as usize])]));
+    host.ok(EngineRequest::MakePool {
+        name: pool.clone(),
+        kind: StoreKind::Qcow2,
+        site,
+    });
+    let contents = image(&disk(
+        &host,
+        &[(0, WRITER), (1 << 20, &vec![7; DATA_BYTES as usize])],
+    ));
     host.ok(EngineRequest::MakeVolume {
         epoch_token: epoch_token(1),
         pool: pool.clone(),
@@ -70,19 +86,31 @@ fn host_with_small_pool() -> (Host, RunConfig) {
         setup: GuestSetup::default(),
     });
     host.refuses_session(script(1, "true"), ProblemCode::Invalid, "start it first");
-    let definition = RunConfig { pool, ..host.definition(1) };
+    let definition = RunConfig {
+        pool,
+        ..host.definition(1)
+    };
     (host, definition)
 }
 
 fn free_bytes(host: &Host) -> u64 {
-    let EngineResponse::Space(pools) = host.ok(EngineRequest::Space) else { panic!("another answer") };
-    pools.iter().find(|space| space.pool == SMALL).unwrap().free_bytes
+    let EngineResponse::Space(pools) = host.ok(EngineRequest::Space) else {
+        panic!("another answer")
+    };
+    pools
+        .iter()
+        .find(|space| space.pool == SMALL)
+        .unwrap()
+        .free_bytes
 }
 
 /// Fills the small pool until only this many bytes are free.
 fn leave(host: &Host, bytes: u64) {
     host.beside_service("rm -f pools/small/mount/others");
-    host.beside_service(&format!("fallocate -l {} pools/small/mount/others", free_bytes(host) - bytes));
+    host.beside_service(&format!(
+        "fallocate -l {} pools/small/mount/others",
+        free_bytes(host) - bytes
+    ));
 }
 
 #[test]
@@ -93,9 +121,16 @@ fn a_running_machine_is_backed_up_seven_times_without_losing_room() {
     let before = free_bytes(&host);
     for number in 1..=7 {
         host.ok(EngineRequest::Snapshot(epoch_token(1), point(number)));
-        host.ok(EngineRequest::DropSnapshot { server: server(1), pool: SMALL.to_owned(), point: point(number) });
+        host.ok(EngineRequest::DropSnapshot {
+            server: server(1),
+            pool: SMALL.to_owned(),
+            point: point(number),
+        });
         let lost = before.saturating_sub(free_bytes(&host));
-        assert!(lost < DATA_BYTES / 2, "{lost} bytes are lost after {number} backups");
+        assert!(
+            lost < DATA_BYTES / 2,
+            "{lost} bytes are lost after {number} backups"
+        );
     }
 }
 
@@ -112,7 +147,11 @@ fn a_snapshot_or_a_volume_that_would_fill_the_pool_is_refused() {
         ProblemCode::NoSpace,
         "a snapshot of this disk",
     );
-    host.refuses(restore.clone(), ProblemCode::Invalid, engine_protocol::VOLUME_IN_THE_WAY);
+    host.refuses(
+        restore.clone(),
+        ProblemCode::Invalid,
+        engine_protocol::VOLUME_IN_THE_WAY,
+    );
     leave(&host, 2 * DATA_BYTES);
     host.refuses(restore, ProblemCode::NoSpace, "make room");
 }
@@ -127,9 +166,17 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
     leave(&host, 1 << 20);
     host.beside_service("! dd if=/dev/zero of=pools/small/mount/rest bs=1k");
     host.ok(start.clone());
-    wait_until("it is paused", || host.running() == [Running { is_impaired: true, ..running(1) }]);
+    wait_until("it is paused", || {
+        host.running()
+            == [Running {
+                is_impaired: true,
+                ..running(1)
+            }]
+    });
     host.refuses(start, ProblemCode::NoSpace, "paused: the pool is full");
-    liveness_once(&host, 1, |machine| machine.pause == Some(PauseReason::PoolFull));
+    liveness_once(&host, 1, |machine| {
+        machine.pause == Some(PauseReason::PoolFull)
+    });
     host.beside_service("rm pools/small/mount/others");
     wait_until("it writes without another request", || size() > before);
     liveness_once(&host, 1, |machine| machine.pause.is_none());
@@ -140,7 +187,11 @@ fn a_machine_that_a_full_pool_has_paused_goes_on_when_there_is_room() {
 fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     require_root!();
     let mut host = Host::new(StoreKind::Qcow2);
-    host.ok(make(epoch_token(1), image(&disk(&host, &[(0, REBOOTER)])), None));
+    host.ok(make(
+        epoch_token(1),
+        image(&disk(&host, &[(0, REBOOTER)])),
+        None,
+    ));
     host.start(1);
     let looping = liveness_once(&host, 1, |machine| machine.ending_count > 0);
     assert_eq!(causes(&looping)[0], ExitCause::Reboot);
@@ -150,27 +201,53 @@ fn a_machine_that_keeps_rebooting_is_killed_or_powers_off_has_endings() {
     // The previous service may have exited before it saved how the last run ended.
     let found = liveness_once(&host, 1, |machine| machine.run_millis.is_some());
     output_of(Command::new("sh").args(["-c", "kill -9 $0", &host.process(1, "qemu.pid")]));
-    let ended = liveness_once(&host, 1, |machine| causes(machine).last() == Some(&ExitCause::Unknown));
-    assert!(ended.run_millis.is_none() && found.ending_count < ended.ending_count, "{found:?} {ended:?}");
+    let ended = liveness_once(&host, 1, |machine| {
+        causes(machine).last() == Some(&ExitCause::Unknown)
+    });
+    assert!(
+        ended.run_millis.is_none() && found.ending_count < ended.ending_count,
+        "{found:?} {ended:?}"
+    );
 
-    host.ok(make(epoch_token(2), image(&disk(&host, &[(0, POWER_OFF)])), None));
+    host.ok(make(
+        epoch_token(2),
+        image(&disk(&host, &[(0, POWER_OFF)])),
+        None,
+    ));
     host.start(2);
-    assert_eq!(causes(&liveness_once(&host, 2, |machine| machine.ending_count > 0)), [ExitCause::Exit(0)]);
+    assert_eq!(
+        causes(&liveness_once(&host, 2, |machine| machine.ending_count > 0)),
+        [ExitCause::Exit(0)]
+    );
 }
 
 #[test]
 fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
     require_root!();
     let mut host = Host::new(StoreKind::Qcow2);
-    host.ok(make(epoch_token(1), image(&disk(&host, &[(0, ECHO)])), None));
+    host.ok(make(
+        epoch_token(1),
+        image(&disk(&host, &[(0, ECHO)])),
+        None,
+    ));
     let console = || SessionRequest::Exec(server(1), Exec::default());
     host.refuses_session(console(), ProblemCode::Invalid, "start it first");
     host.start(1);
-    let output =
-        |host: &Host| host.session(SessionRequest::Output { server: server(1), follows: false }, b"").text();
+    let output = |host: &Host| {
+        host.session(
+            SessionRequest::Output {
+                server: server(1),
+                follows: false,
+            },
+            b"",
+        )
+        .text()
+    };
     for (typed, answer) in [("a", "bbb"), ("x", "yyy"), ("m", "nnn")] {
         let session = host.open(console()).unwrap();
-        assert!(matches!(session.receive(), Frame::Errors(greeting) if greeting.ends_with(b"to leave.\r\n")));
+        assert!(
+            matches!(session.receive(), Frame::Errors(greeting) if greeting.ends_with(b"to leave.\r\n"))
+        );
         host.refuses_session(console(), ProblemCode::Invalid, "another session");
         // The BIOS empties the port when it sets it up.
         wait_until("the guest answers", || {
@@ -187,9 +264,18 @@ fn the_serial_console_takes_one_user_at_a_time_and_its_output_is_kept() {
     }
     host.stop(1, 0);
 
-    host.ok(make(epoch_token(2), image(&disk(&host, &[(0, REBOOTER)])), None));
+    host.ok(make(
+        epoch_token(2),
+        image(&disk(&host, &[(0, REBOOTER)])),
+        None,
+    ));
     host.start(2);
-    host.open(SessionRequest::Output { server: server(2), follows: true }).unwrap().read_until("!\n");
+    host.open(SessionRequest::Output {
+        server: server(2),
+        follows: true,
+    })
+    .unwrap()
+    .read_until("!\n");
 }
 
 #[test]
@@ -197,25 +283,44 @@ fn a_disk_for_uefi_alone_is_refused() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let efi_type = 0x28732ac1_1ff8_d211_ba4b_00a0c93ec93b_u128.to_be_bytes();
-    let gpt: [(usize, &[u8]); 3] = [(450, b"\xee"), (512, b"EFI PART"), (1_024 + 14 * 128, &efi_type)];
+    let gpt: [(usize, &[u8]); 3] = [
+        (450, b"\xee"),
+        (512, b"EFI PART"),
+        (1_024 + 14 * 128, &efi_type),
+    ];
     let windows = (0x163, &b"Invalid partition table"[..]);
     let active = (462, &b"\x80"[..]);
     let with_gpt = |more: &[(usize, &'static [u8])]| [&gpt[..], more].concat();
-    for chunks in [with_gpt(&[]), with_gpt(&[windows]), vec![(450, &b"\xef"[..])]] {
+    for chunks in [
+        with_gpt(&[]),
+        with_gpt(&[windows]),
+        vec![(450, &b"\xef"[..])],
+    ] {
         host.refuses(
             make(epoch_token(1), image(&disk(&host, &chunks)), None),
             ProblemCode::Invalid,
             "only with UEFI",
         );
     }
-    let bootable = [with_gpt(&[(0, WRITER)]), with_gpt(&[windows, active]), gpt[..2].to_vec(), Vec::new()];
+    let bootable = [
+        with_gpt(&[(0, WRITER)]),
+        with_gpt(&[windows, active]),
+        gpt[..2].to_vec(),
+        Vec::new(),
+    ];
     for (number, chunks) in (1..).zip(bootable) {
-        host.ok(make(epoch_token(number), image(&disk(&host, &chunks)), None));
+        host.ok(make(
+            epoch_token(number),
+            image(&disk(&host, &chunks)),
+            None,
+        ));
     }
     // A kernel needs no boot loader.
     fs::rename(disk(&host, &gpt), host.scratch.0.join("disk.qcow2")).unwrap();
     output_of(
-        Command::new("sh").args(["-c", "umask 022; touch vmlinuz initrd"]).current_dir(&host.scratch.0),
+        Command::new("sh")
+            .args(["-c", "umask 022; touch vmlinuz initrd"])
+            .current_dir(&host.scratch.0),
     );
     host.ok(make(epoch_token(9), image(&host.scratch.0), None));
 }

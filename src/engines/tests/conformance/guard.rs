@@ -3,10 +3,14 @@
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use engine_protocol::{EngineRequest, EngineResponse, Guard, GuardedNetwork, NicConfig, OutsideAddress};
+use engine_protocol::{
+    EngineRequest, EngineResponse, Guard, GuardedNetwork, NicConfig, OutsideAddress,
+};
 use log_format::event::{AddressFilter, Filtered, Forward, PortRange, Protocol, StoreKind};
 
-use crate::host::{Host, PROGRAM, epoch_token, mac, make_template, require_root, output_of, server, wait_until};
+use crate::host::{
+    Host, PROGRAM, epoch_token, mac, make_template, output_of, require_root, server, wait_until,
+};
 use crate::ports::{in_guest, in_mode};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
@@ -20,7 +24,12 @@ const FAX: &[u8] = b"\x00\x00\x01\x00\x00\x00";
 const RPC: &[u8] = b"\x80\x08\x00\x01\x00\x00\x00\x00\x00\x00\x00\x02";
 /// Services at the guest's own host, and behind it: at another host and in a private network.
 const AT_HOST: [&str; 3] = ["10.9.0.254:2222", "198.51.100.1:2222", "[fd09::fe]:2222"];
-const BEHIND: [&str; 4] = ["198.51.100.2:2222", "[2001:db8::2]:2222", "192.168.7.2:2222", "[fd07::2]:2222"];
+const BEHIND: [&str; 4] = [
+    "198.51.100.2:2222",
+    "[2001:db8::2]:2222",
+    "192.168.7.2:2222",
+    "[fd07::2]:2222",
+];
 
 /// Server 1 behind NAT, and one machine that has all addresses outside its host.
 struct Lab {
@@ -31,7 +40,10 @@ struct Lab {
 impl Lab {
     fn new() -> Self {
         let [host, outside] = [(); 2].map(|()| Host::new(StoreKind::Btrfs));
-        host.run(&format!("ip link add wan up type veth peer name wan netns {}", outside.namespace_holder_id()));
+        host.run(&format!(
+            "ip link add wan up type veth peer name wan netns {}",
+            outside.namespace_holder_id()
+        ));
         outside.run("ip link set wan up");
         outside.run("busybox sysctl -w net.ipv4.ip_unprivileged_port_start=53");
         for (machine, end) in [(&host, 1), (&outside, 2), (&outside, 3)] {
@@ -44,8 +56,15 @@ impl Lab {
         }
         outside.run("ip route add 10.9.0.0/24 via 192.168.7.1");
         let mut definition = in_mode(&host, 1, AddressFilter::On);
-        for address in definition.nic.iter_mut().chain(&mut definition.more_addresses) {
-            *address = NicConfig { has_nat: true, ..address.clone() };
+        for address in definition
+            .nic
+            .iter_mut()
+            .chain(&mut definition.more_addresses)
+        {
+            *address = NicConfig {
+                has_nat: true,
+                ..address.clone()
+            };
         }
         host.ok(make_template(epoch_token(1), "busybox"));
         host.ok(EngineRequest::Start(epoch_token(1), definition));
@@ -57,7 +76,12 @@ impl Lab {
         let to: SocketAddr = to.parse().unwrap();
         let receiver = machine.as_user(|| UdpSocket::bind(to).unwrap());
         receiver.set_read_timeout(Some(ATTEMPT)).unwrap();
-        in_guest(&self.host, 1, || UdpSocket::bind("[::]:0").unwrap().send_to(bytes, to).unwrap());
+        in_guest(&self.host, 1, || {
+            UdpSocket::bind("[::]:0")
+                .unwrap()
+                .send_to(bytes, to)
+                .unwrap()
+        });
         receiver.recv(&mut [0; 64]).is_ok()
     }
 
@@ -65,16 +89,24 @@ impl Lab {
     fn reaches(&self, machine: &Host, to: &str) -> [bool; 2] {
         let _listener = machine.as_user(|| TcpListener::bind(to).unwrap());
         let connects = || TcpStream::connect_timeout(&to.parse().unwrap(), ATTEMPT).is_ok();
-        [self.carries(machine, to, TEXT), in_guest(&self.host, 1, connects)]
+        [
+            self.carries(machine, to, TEXT),
+            in_guest(&self.host, 1, connects),
+        ]
     }
 
     fn services(&self) -> impl Iterator<Item = (&Host, &'static str)> {
-        AT_HOST.map(|to| (&self.host, to)).into_iter().chain(BEHIND.map(|to| (&self.outside, to)))
+        AT_HOST
+            .map(|to| (&self.host, to))
+            .into_iter()
+            .chain(BEHIND.map(|to| (&self.outside, to)))
     }
 
     #[track_caller]
     fn is_open(&self, machine: &Host, to: &str) {
-        wait_until(&format!("{to} is reached"), || self.reaches(machine, to) == [true; 2]);
+        wait_until(&format!("{to} is reached"), || {
+            self.reaches(machine, to) == [true; 2]
+        });
     }
 
     #[track_caller]
@@ -84,8 +116,13 @@ impl Lab {
 
     /// Sets a guard, and returns what it has dropped.
     fn follow(&self, guard: Guard) -> Vec<Filtered> {
-        let EngineResponse::Filtered(reports) = self.host.ok(EngineRequest::Guard(guard)) else { panic!() };
-        reports.into_iter().flat_map(|report| report.packets).collect()
+        let EngineResponse::Filtered(reports) = self.host.ok(EngineRequest::Guard(guard)) else {
+            panic!()
+        };
+        reports
+            .into_iter()
+            .flat_map(|report| report.packets)
+            .collect()
     }
 }
 
@@ -102,13 +139,17 @@ fn opening(reaches: &[&str]) -> Guard {
         reaches: reaches.iter().map(|text| text.parse().unwrap()).collect(),
     };
     Guard {
-        hosts: ["10.9.0.254", "fd09::fe", "198.51.100.2", "2001:db8::2"].map(address).into(),
+        hosts: ["10.9.0.254", "fd09::fe", "198.51.100.2", "2001:db8::2"]
+            .map(address)
+            .into(),
         console_ports: vec![8_443],
         hep_port: Some(9_060),
         sip_ports: vec![PortRange::single(5_060)],
         name_servers: vec![address("192.168.7.3")],
         networks: ["10.9.0.0/24", "fd09::/64"].map(network).into(),
-        servers: ["10.9.0.1", "fd09::1"].map(|text| (address(text), server(1))).into(),
+        servers: ["10.9.0.1", "fd09::1"]
+            .map(|text| (address(text), server(1)))
+            .into(),
         macs: vec![mac(1)],
         forwards: Vec::new(),
     }
@@ -128,16 +169,28 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
         lab.is_closed(machine, to);
     }
     let dropped = lab.follow(opening(&[]));
-    assert!(dropped.contains(&Filtered::Host(address("198.51.100.2"), 2_222)), "{dropped:?}");
-    assert!(dropped.contains(&Filtered::PrivateNetwork(address("fd07::2"), 2_222)), "{dropped:?}");
+    assert!(
+        dropped.contains(&Filtered::Host(address("198.51.100.2"), 2_222)),
+        "{dropped:?}"
+    );
+    assert!(
+        dropped.contains(&Filtered::PrivateNetwork(address("fd07::2"), 2_222)),
+        "{dropped:?}"
+    );
     for to in ["198.51.100.3:2222", "[2001:db8::3]:2222", "192.168.7.3:53"] {
         lab.is_open(&lab.outside, to);
     }
     lab.is_closed(&lab.outside, "192.168.7.2:53");
-    wait_until("mirrored SIP arrives", || lab.carries(&lab.host, "10.9.0.254:9060", TEXT));
+    wait_until("mirrored SIP arrives", || {
+        lab.carries(&lab.host, "10.9.0.254:9060", TEXT)
+    });
     calls_pass_only_where_they_must(&lab);
 
-    lab.follow(opening(&["192.168.7.0/24", "198.51.100.0/24", "[2001:db8::2]:2222"]));
+    lab.follow(opening(&[
+        "192.168.7.0/24",
+        "198.51.100.0/24",
+        "[2001:db8::2]:2222",
+    ]));
     lab.is_open(&lab.outside, "192.168.7.2:2222");
     lab.is_open(&lab.outside, "[2001:db8::2]:2222");
     lab.is_closed(&lab.outside, "[2001:db8::2]:2223");
@@ -148,13 +201,20 @@ fn a_guest_reaches_hosts_and_private_networks_only_where_they_are_opened() {
     lab.follow(opening(&["hosts:calls", "private"]));
     lab.host.run("nft flush ruleset");
     lab.host.start_engine_service(&[]);
-    wait_until("the rules are back", || lab.host.run("nft list tables").contains("palisade_guard"));
+    wait_until("the rules are back", || {
+        lab.host.run("nft list tables").contains("palisade_guard")
+    });
     lab.is_open(&lab.outside, "[fd07::2]:2222");
-    wait_until("a trunk at a host goes on", || lab.carries(&lab.outside, "198.51.100.2:5060", SIP));
+    wait_until("a trunk at a host goes on", || {
+        lab.carries(&lab.outside, "198.51.100.2:5060", SIP)
+    });
     lab.is_closed(&lab.outside, "198.51.100.2:2222");
 
     let mut stop = lab.host.command(PROGRAM);
-    output_of(stop.args(["engines", "--stop-servers", "--directory"]).arg(lab.host.client.directory()));
+    output_of(
+        stop.args(["engines", "--stop-servers", "--directory"])
+            .arg(lab.host.client.directory()),
+    );
     assert_eq!(lab.host.run("nft list tables"), "");
 }
 
@@ -167,14 +227,18 @@ fn services_in_use_are_found(lab: &Lab) {
     let _open = Vec::from_iter(at_hosts.iter().chain(&["198.51.100.3:3306"]).map(connect));
     wait_until("the open connections to hosts are found", || {
         let answer = lab.host.ok(EngineRequest::ServicesInUse(opening(&[])));
-        let EngineResponse::ServicesInUse(found) = answer else { panic!() };
+        let EngineResponse::ServicesInUse(found) = answer else {
+            panic!()
+        };
         Vec::from_iter(found.iter().map(|(_, service)| service.to_string())) == at_hosts
     });
 }
 
 fn calls_pass_only_where_they_must(lab: &Lab) {
     let outside = &lab.outside;
-    wait_until("its own host is called", || lab.carries(&lab.host, "10.9.0.254:5060", SIP));
+    wait_until("its own host is called", || {
+        lab.carries(&lab.host, "10.9.0.254:5060", SIP)
+    });
     assert!(!lab.carries(&lab.host, "10.9.0.254:2049", RPC));
     assert!(!lab.carries(outside, "198.51.100.2:5060", SIP));
     assert!(!lab.carries(outside, "192.168.7.2:20000", RTP));
@@ -184,17 +248,40 @@ fn calls_pass_only_where_they_must(lab: &Lab) {
     let phone = outside.as_user(|| UdpSocket::bind("192.168.7.2:5062").unwrap());
     phone.send_to(SIP, "10.9.0.1:5060").unwrap();
     drop((pbx, phone));
-    wait_until("a phone is answered", || lab.carries(outside, "192.168.7.2:5062", TEXT));
-    wait_until("its audio may be sent first", || lab.carries(outside, "192.168.7.2:20000", RTP));
-    wait_until("and so may its fax", || lab.carries(outside, "192.168.7.2:4000", FAX));
+    wait_until("a phone is answered", || {
+        lab.carries(outside, "192.168.7.2:5062", TEXT)
+    });
+    wait_until("its audio may be sent first", || {
+        lab.carries(outside, "192.168.7.2:20000", RTP)
+    });
+    wait_until("and so may its fax", || {
+        lab.carries(outside, "192.168.7.2:4000", FAX)
+    });
     lab.is_closed(outside, "192.168.7.2:2222");
 
     // As after a failover, no phone at this address has sent anything yet.
     assert!(!lab.carries(outside, "192.168.7.3:5060", SIP));
-    let forwards = vec![Forward { protocol: Protocol::Udp, ports: PortRange::single(5_070), to_port: 5_060 }];
-    let forwards = vec![(address("10.9.0.1"), OutsideAddress { address: address("198.51.100.2"), forwards })];
-    lab.follow(Guard { forwards, ..opening(&[]) });
-    wait_until("a phone behind a forward is called", || lab.carries(outside, "192.168.7.3:5060", SIP));
-    wait_until("a forward at a host is reached", || lab.carries(outside, "198.51.100.2:5070", TEXT));
+    let forwards = vec![Forward {
+        protocol: Protocol::Udp,
+        ports: PortRange::single(5_070),
+        to_port: 5_060,
+    }];
+    let forwards = vec![(
+        address("10.9.0.1"),
+        OutsideAddress {
+            address: address("198.51.100.2"),
+            forwards,
+        },
+    )];
+    lab.follow(Guard {
+        forwards,
+        ..opening(&[])
+    });
+    wait_until("a phone behind a forward is called", || {
+        lab.carries(outside, "192.168.7.3:5060", SIP)
+    });
+    wait_until("a forward at a host is reached", || {
+        lab.carries(outside, "198.51.100.2:5070", TEXT)
+    });
     assert!(!lab.carries(outside, "192.168.7.3:2049", RPC));
 }

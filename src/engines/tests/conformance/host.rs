@@ -9,8 +9,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, EpochToken, GuestSetup, NicConfig, Password, RunConfig, Running,
-    Usage,
+    Contents, EngineRequest, EngineResponse, EpochToken, GuestSetup, NicConfig, Password,
+    RunConfig, Running, Usage,
 };
 use engines::Client;
 use log_format::event::{EngineKind, Mac, PoolSite, Problem, ProblemCode, Stop, StoreKind};
@@ -32,7 +32,8 @@ const DEADLINE: Duration = Duration::from_secs(180);
 /// programs.
 const PAUSES: (Duration, Duration) = (Duration::from_millis(20), Duration::from_millis(250));
 /// What `ip netns exec` does to /sys: the cgroups are gone afterwards.
-const NEW_SYS: &str = r#"umount --no-mtab --lazy /sys && mount --no-mtab -t sysfs sysfs /sys && exec "$@""#;
+const NEW_SYS: &str =
+    r#"umount --no-mtab --lazy /sys && mount --no-mtab -t sysfs sysfs /sys && exec "$@""#;
 
 /// A folder that is removed when its test ends.
 pub(crate) struct Scratch(pub(crate) PathBuf);
@@ -63,7 +64,11 @@ pub(crate) fn not_run(why: &str) {
 impl Scratch {
     pub(crate) fn new() -> Self {
         static COUNT: AtomicU32 = AtomicU32::new(0);
-        let name = format!("engines-{}-{}", std::process::id(), COUNT.fetch_add(1, Ordering::Relaxed));
+        let name = format!(
+            "engines-{}-{}",
+            std::process::id(),
+            COUNT.fetch_add(1, Ordering::Relaxed)
+        );
         let path = std::env::temp_dir().join(name);
         fs::create_dir(&path).unwrap();
         fs::set_permissions(&path, Permissions::from_mode(0o755)).unwrap();
@@ -88,40 +93,78 @@ impl Host {
         let mut namespace_holder = Command::new("setpriv");
         namespace_holder.args(["--pdeathsig", "KILL"]);
         if kind == StoreKind::Zfs {
-            namespace_holder.arg(format!("{WORKSPACE}/scripts/with-zfs.sh")).args(["unshare", "--net"]);
+            namespace_holder
+                .arg(format!("{WORKSPACE}/scripts/with-zfs.sh"))
+                .args(["unshare", "--net"]);
         } else {
             namespace_holder.args(["unshare", "--net", "--mount"]);
         }
-        let namespace_holder = namespace_holder.arg("cat").stdin(Stdio::piped()).spawn().unwrap();
+        let namespace_holder = namespace_holder
+            .arg("cat")
+            .stdin(Stdio::piped())
+            .spawn()
+            .unwrap();
         let name = format!("/proc/{}/comm", namespace_holder.id());
-        let mut host =
-            Self { client: Client::beside(&closed.join("data")), kind, service: None, namespace_holder, scratch };
-        wait_until("the namespaces exist", || fs::read_to_string(&name).unwrap() == "cat\n");
+        let mut host = Self {
+            client: Client::beside(&closed.join("data")),
+            kind,
+            service: None,
+            namespace_holder,
+            scratch,
+        };
+        wait_until("the namespaces exist", || {
+            fs::read_to_string(&name).unwrap() == "cat\n"
+        });
         host.start_engine_service(&[]);
-        let site = if kind == StoreKind::Qcow2 { PoolSite::Default } else { PoolSite::Loop(1 << 30) };
-        host.ok(EngineRequest::MakePool { name: POOL.to_owned(), kind, site });
+        let site = if kind == StoreKind::Qcow2 {
+            PoolSite::Default
+        } else {
+            PoolSite::Loop(1 << 30)
+        };
+        host.ok(EngineRequest::MakePool {
+            name: POOL.to_owned(),
+            kind,
+            site,
+        });
         host
     }
 
     /// Starts a service in a new mount namespace, and waits until the earlier one has ended.
     pub(crate) fn start_engine_service(&mut self, flags: &[&str]) {
         let mut command = self.command("unshare");
-        command.args(["--mount", "--propagation", "slave", "setpriv", "--pdeathsig", "KILL"]);
+        command.args([
+            "--mount",
+            "--propagation",
+            "slave",
+            "setpriv",
+            "--pdeathsig",
+            "KILL",
+        ]);
         // Start the service as `nohup … &` would. No guest may inherit the ignored signals.
         command.args(["env", "--ignore-signal=HUP,INT"]);
         if self.kind == StoreKind::Btrfs {
             command.args(["sh", "-c", NEW_SYS, "sh"]);
         }
-        command.args([PROGRAM, "engines", "--user", &USER.to_string()]).args(flags);
+        command
+            .args([PROGRAM, "engines", "--user", &USER.to_string()])
+            .args(flags);
         // `scripts/with-qemu-10.sh` chooses QEMU through the test's own PATH.
         let scratch = self.scratch.0.display();
         let inherited = std::env::var("PATH").unwrap();
         command.env("PATH", format!("{scratch}/bin:{inherited}:/usr/sbin:/sbin"));
-        let service = command.arg("--directory").arg(self.client.directory()).spawn().unwrap();
+        let service = command
+            .arg("--directory")
+            .arg(self.client.directory())
+            .spawn()
+            .unwrap();
         if let Some(mut earlier) = self.service.replace(service) {
-            wait_until("the earlier service ends", || earlier.try_wait().unwrap().is_some());
+            wait_until("the earlier service ends", || {
+                earlier.try_wait().unwrap().is_some()
+            });
         }
-        wait_until("the service answers", || self.execute(EngineRequest::Observe).is_ok());
+        wait_until("the service answers", || {
+            self.execute(EngineRequest::Observe).is_ok()
+        });
     }
 
     pub(crate) fn kill_service(&mut self) {
@@ -136,7 +179,9 @@ impl Host {
     }
 
     pub(crate) fn has_service_ended(&mut self) -> bool {
-        self.service.as_mut().is_none_or(|service| service.try_wait().unwrap().is_some())
+        self.service
+            .as_mut()
+            .is_none_or(|service| service.try_wait().unwrap().is_some())
     }
 
     /// The PID of a process in this host's network.
@@ -147,7 +192,13 @@ impl Host {
     /// Builds a command that runs `program` on this host.
     pub(crate) fn command(&self, program: &str) -> Command {
         let mut command = Command::new("nsenter");
-        command.args(["--net", "--mount", "--target", &self.namespace_holder.id().to_string(), program]);
+        command.args([
+            "--net",
+            "--mount",
+            "--target",
+            &self.namespace_holder.id().to_string(),
+            program,
+        ]);
         command
     }
 
@@ -159,13 +210,22 @@ impl Host {
     /// The output of a script that runs in the service's folder, among its mounts.
     pub(crate) fn beside_service(&self, script: &str) -> String {
         let mut command = Command::new("nsenter");
-        command.args(["--mount", "--target", &self.service.as_ref().unwrap().id().to_string()]);
-        output_of(command.args(["sh", "-c", &format!("cd \"$0\" && {script}")]).arg(self.client.directory()))
+        command.args([
+            "--mount",
+            "--target",
+            &self.service.as_ref().unwrap().id().to_string(),
+        ]);
+        output_of(
+            command
+                .args(["sh", "-c", &format!("cd \"$0\" && {script}")])
+                .arg(self.client.directory()),
+        )
     }
 
     /// Runs `work` in this host's network namespace, without root privileges.
     pub(crate) fn as_user<T: Send>(&self, work: impl FnOnce() -> T + Send) -> T {
-        let network = fs::File::open(format!("/proc/{}/ns/net", self.namespace_holder.id())).unwrap();
+        let network =
+            fs::File::open(format!("/proc/{}/ns/net", self.namespace_holder.id())).unwrap();
         let inside = || {
             rustix::thread::move_into_link_name_space(network.as_fd(), None).unwrap();
             rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::from_raw(USER), Uid::ROOT).unwrap();
@@ -176,7 +236,11 @@ impl Host {
 
     pub(crate) fn reaches(&self, address: &str) -> bool {
         let mut ping = self.command("busybox");
-        ping.args(["ping", "-c", "1", "-W", "1", address]).output().unwrap().status.success()
+        ping.args(["ping", "-c", "1", "-W", "1", address])
+            .output()
+            .unwrap()
+            .status
+            .success()
     }
 
     pub(crate) fn execute(&self, request: EngineRequest) -> Result<EngineResponse, Problem> {
@@ -192,21 +256,29 @@ impl Host {
     #[track_caller]
     pub(crate) fn refuses(&self, request: EngineRequest, code: ProblemCode, words: &str) {
         let problem = self.execute(request.clone()).unwrap_err();
-        assert!(problem.code == code && problem.detail.contains(words), "{request:?}: {problem:?}");
+        assert!(
+            problem.code == code && problem.detail.contains(words),
+            "{request:?}: {problem:?}"
+        );
     }
 
     /// Makes the volume of a container whose first process is this script.
     #[track_caller]
     pub(crate) fn make_script(&self, number: u8, script: &str, stop_signal: &str) {
-        let config = serde_json::json!({"Cmd": ["/bin/sh", "-c", script], "StopSignal": stop_signal});
-        self.ok(make_image(number, &Layout::of_busybox(config).write(&self.scratch.0)));
+        let config =
+            serde_json::json!({"Cmd": ["/bin/sh", "-c", script], "StopSignal": stop_signal});
+        self.ok(make_image(
+            number,
+            &Layout::of_busybox(config).write(&self.scratch.0),
+        ));
     }
 
     #[track_caller]
     pub(crate) fn start(&self, number: u8) -> Running {
-        let EngineResponse::Started(running) =
-            self.ok(EngineRequest::Start(epoch_token(number), self.definition(number)))
-        else {
+        let EngineResponse::Started(running) = self.ok(EngineRequest::Start(
+            epoch_token(number),
+            self.definition(number),
+        )) else {
             panic!("another answer");
         };
         running
@@ -214,7 +286,9 @@ impl Host {
 
     #[track_caller]
     pub(crate) fn stop(&self, number: u8, grace_seconds: u32) -> Option<Stop> {
-        let EngineResponse::Stopped(stop) = self.ok(EngineRequest::Stop(epoch_token(number), grace_seconds)) else {
+        let EngineResponse::Stopped(stop) =
+            self.ok(EngineRequest::Stop(epoch_token(number), grace_seconds))
+        else {
             panic!("another answer");
         };
         stop
@@ -241,7 +315,11 @@ impl Host {
             name: format!("pbx{number}"),
             engine,
             pool: POOL.to_owned(),
-            memory_bytes: if engine == EngineKind::Lxc { 64 << 20 } else { 192 << 20 },
+            memory_bytes: if engine == EngineKind::Lxc {
+                64 << 20
+            } else {
+                192 << 20
+            },
             may_emulate: true,
             expects_sip: false,
             test_health_check: None,
@@ -265,7 +343,10 @@ impl Host {
 
     /// The process in a PID file of a server.
     pub(crate) fn process(&self, number: u8, file: &str) -> String {
-        fs::read_to_string(self.folder(number).join(file)).unwrap().trim().to_owned()
+        fs::read_to_string(self.folder(number).join(file))
+            .unwrap()
+            .trim()
+            .to_owned()
     }
 
     /// The PID of a container's first process. Waits for it while the container reboots.
@@ -280,7 +361,10 @@ impl Host {
 
     /// The folder in which a server is defined.
     pub(crate) fn folder(&self, number: u8) -> PathBuf {
-        self.client.directory().join("servers").join(server(number).to_string())
+        self.client
+            .directory()
+            .join("servers")
+            .join(server(number).to_string())
     }
 
     pub(crate) fn service_id(&self) -> String {
@@ -291,9 +375,14 @@ impl Host {
     pub(crate) fn in_cgroups(&self, number: u8, script: &str) -> String {
         let monitor = self.process(number, "pid");
         let title = fs::read_to_string(format!("/proc/{monitor}/cmdline")).unwrap();
-        let name = title.split([' ', '\0']).find(|word| word.starts_with("palisade-")).unwrap();
+        let name = title
+            .split([' ', '\0'])
+            .find(|word| word.starts_with("palisade-"))
+            .unwrap();
         let mut command = Command::new("sh");
-        command.args(["-c", script, name]).current_dir(format!("/proc/{monitor}/root/sys/fs/cgroup"));
+        command
+            .args(["-c", script, name])
+            .current_dir(format!("/proc/{monitor}/root/sys/fs/cgroup"));
         String::from_utf8(command.output().unwrap().stdout).unwrap()
     }
 
@@ -302,19 +391,20 @@ impl Host {
         let service = self.service.as_ref().unwrap().id();
         let folder = self.client.directory().display();
         let mut find = Command::new("find");
-        find.arg(format!("/proc/{service}/root{folder}/pools")).args([
-            "-maxdepth",
-            "5",
-            "-type",
-            "d",
-            "-path",
-        ]);
-        output_of(find.arg(format!("*/volumes/{}", server(number)))).trim().into()
+        find.arg(format!("/proc/{service}/root{folder}/pools"))
+            .args(["-maxdepth", "5", "-type", "d", "-path"]);
+        output_of(find.arg(format!("*/volumes/{}", server(number))))
+            .trim()
+            .into()
     }
 
     /// A file of a running container.
     pub(crate) fn inside(&self, number: u8, path: &str) -> PathBuf {
-        format!("/proc/{}/root/run/rootfs/{path}", self.process(number, "pid")).into()
+        format!(
+            "/proc/{}/root/run/rootfs/{path}",
+            self.process(number, "pid")
+        )
+        .into()
     }
 
     /// Waits for a whole line in a file of a running container.
@@ -328,8 +418,14 @@ impl Host {
     pub(crate) fn shell(&self, number: u8, script: &str) -> String {
         let init = self.init(number);
         let mut command = Command::new("nsenter");
-        command.args(["--user", "--mount", "--net", "--uts", "--pid", "--root", "--wd", "--target", &init]);
-        output_of(command.args(["/bin/sh", "-c", script]).env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"))
+        command.args([
+            "--user", "--mount", "--net", "--uts", "--pid", "--root", "--wd", "--target", &init,
+        ]);
+        output_of(
+            command
+                .args(["/bin/sh", "-c", script])
+                .env("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"),
+        )
     }
 }
 
@@ -340,9 +436,16 @@ impl Drop for Host {
             self.start_engine_service(&[]);
         }
         self.signal_service(Signal::CONT);
-        for entry in fs::read_dir(self.client.directory().join("servers")).into_iter().flatten().flatten() {
+        for entry in fs::read_dir(self.client.directory().join("servers"))
+            .into_iter()
+            .flatten()
+            .flatten()
+        {
             let server = ServerId::parse(&entry.file_name().to_string_lossy()).unwrap_or_default();
-            let _ = self.execute(EngineRequest::Wipe(EpochToken { server, epoch: Epoch::new(u64::MAX) }));
+            let _ = self.execute(EngineRequest::Wipe(EpochToken {
+                server,
+                epoch: Epoch::new(u64::MAX),
+            }));
         }
         self.kill_service();
         let _ = self.namespace_holder.kill();
@@ -367,14 +470,25 @@ pub(crate) fn epoch_token(number: u8) -> EpochToken {
 }
 
 pub(crate) fn epoch_token_in(number: u8, epoch: u64) -> EpochToken {
-    EpochToken { server: server(number), epoch: Epoch::new(epoch) }
+    EpochToken {
+        server: server(number),
+        epoch: Epoch::new(epoch),
+    }
 }
 
 pub(crate) fn running(number: u8) -> Running {
-    Running { server: server(number), mac: Some(mac(number)), is_impaired: false }
+    Running {
+        server: server(number),
+        mac: Some(mac(number)),
+        is_impaired: false,
+    }
 }
 
-pub(crate) fn make(epoch_token: EpochToken, contents: Contents, password: Option<&str>) -> EngineRequest {
+pub(crate) fn make(
+    epoch_token: EpochToken,
+    contents: Contents,
+    password: Option<&str>,
+) -> EngineRequest {
     let password = password.map(|text| Password(text.to_owned()));
     EngineRequest::MakeVolume {
         epoch_token,
@@ -398,13 +512,21 @@ pub(crate) fn image(path: &Path) -> Contents {
 }
 
 pub(crate) fn block_on<T>(work: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(work)
+    tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .unwrap()
+        .block_on(work)
 }
 
 #[track_caller]
 pub(crate) fn output_of(command: &mut Command) -> String {
     let output = command.output().unwrap();
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{command:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8_lossy(&output.stdout).into_owned()
 }
 
@@ -412,7 +534,10 @@ pub(crate) fn output_of(command: &mut Command) -> String {
 pub(crate) fn wait_until(what: &str, mut is_reached: impl FnMut() -> bool) {
     let start = Instant::now();
     while !is_reached() {
-        assert!(start.elapsed() < DEADLINE, "not reached in {DEADLINE:?}: {what}");
+        assert!(
+            start.elapsed() < DEADLINE,
+            "not reached in {DEADLINE:?}: {what}"
+        );
         std::thread::park_timeout((start.elapsed() / 10).clamp(PAUSES.0, PAUSES.1));
     }
 }

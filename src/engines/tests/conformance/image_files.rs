@@ -7,7 +7,8 @@ use log_format::ids::ImageId;
 
 use crate::host::{Host, POOL, epoch_token, output_of};
 
-const SSH_KEY: &str = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB test";
+const SSH_KEY: &str =
+    "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQEB test";
 /// Makes the folder `root`: a root file system that is too small to be started.
 pub(crate) const SMALL_ROOT: &str =
     "mkdir -p root/sbin root/etc; echo init >root/sbin/init; seq 9000 >root/numbers
@@ -18,7 +19,11 @@ impl Host {
     #[track_caller]
     pub(crate) fn prepare(&self, script: &str) -> String {
         let mut shell = Command::new("sh");
-        output_of(shell.args(["-ec", &format!("umask 022\n{script}")]).current_dir(&self.scratch.0))
+        output_of(
+            shell
+                .args(["-ec", &format!("umask 022\n{script}")])
+                .current_dir(&self.scratch.0),
+        )
     }
 
     /// The full path of a file in the scratch folder.
@@ -34,7 +39,11 @@ impl Host {
     /// Runs a script in the root folder of a server's volume.
     #[track_caller]
     pub(crate) fn in_volume(&self, number: u8, script: &str) -> String {
-        output_of(Command::new("sh").args(["-ec", script]).current_dir(self.volume(number).join("rootfs")))
+        output_of(
+            Command::new("sh")
+                .args(["-ec", script])
+                .current_dir(self.volume(number).join("rootfs")),
+        )
     }
 
     /// The names in these subfolders of a btrfs pool: `drafts`, `volumes`, `points` or `incoming`.
@@ -42,13 +51,25 @@ impl Host {
         let script = format!(
             "for name in {folders}; do find pools -maxdepth 5 -path \"*/$name/*\" -prune -printf '%f\\n'; done"
         );
-        self.beside_service(&script).lines().map(str::to_owned).collect()
+        self.beside_service(&script)
+            .lines()
+            .map(str::to_owned)
+            .collect()
     }
 }
 
 pub(crate) fn make_with_key(number: u8, contents: Contents) -> EngineRequest {
-    let setup = GuestSetup { ssh_keys: vec![SSH_KEY.to_owned()], ..GuestSetup::default() };
-    EngineRequest::MakeVolume { epoch_token: epoch_token(number), pool: POOL.to_owned(), contents, password: None, setup }
+    let setup = GuestSetup {
+        ssh_keys: vec![SSH_KEY.to_owned()],
+        ..GuestSetup::default()
+    };
+    EngineRequest::MakeVolume {
+        epoch_token: epoch_token(number),
+        pool: POOL.to_owned(),
+        contents,
+        password: None,
+        setup,
+    }
 }
 
 pub(crate) fn image_id(number: u8) -> ImageId {
@@ -56,5 +77,9 @@ pub(crate) fn image_id(number: u8) -> ImageId {
 }
 
 pub(crate) fn add_image(number: u8, source: String) -> EngineRequest {
-    EngineRequest::AddImage { image: image_id(number), pool: POOL.to_owned(), source }
+    EngineRequest::AddImage {
+        image: image_id(number),
+        pool: POOL.to_owned(),
+        source,
+    }
 }

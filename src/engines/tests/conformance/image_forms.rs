@@ -49,11 +49,27 @@ fn a_root_file_system_is_taken_as_a_folder_and_as_any_archive() {
         let expected = "1\tholes\n2\n70\nroot:*:1::::::\n/dev/null\n";
         assert_eq!(host.in_volume(number, &facts), expected, "{form}");
     }
-    host.refuses(host.make_from(9, "gzip:1"), ProblemCode::Invalid, "has no tag '1'");
-    host.refuses(host.make_from(9, "absent:1"), ProblemCode::Invalid, "does not exist");
+    host.refuses(
+        host.make_from(9, "gzip:1"),
+        ProblemCode::Invalid,
+        "has no tag '1'",
+    );
+    host.refuses(
+        host.make_from(9, "absent:1"),
+        ProblemCode::Invalid,
+        "does not exist",
+    );
     host.prepare("chmod 600 root/etc/shadow gzip");
-    host.refuses(host.make_from(9, "root"), ProblemCode::Invalid, "may not read '/etc/shadow'");
-    host.refuses(host.make_from(9, "gzip"), ProblemCode::Invalid, "may not read");
+    host.refuses(
+        host.make_from(9, "root"),
+        ProblemCode::Invalid,
+        "may not read '/etc/shadow'",
+    );
+    host.refuses(
+        host.make_from(9, "gzip"),
+        ProblemCode::Invalid,
+        "may not read",
+    );
 }
 
 #[test]
@@ -82,7 +98,10 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
         host.in_volume(number, facts)
     };
     let from_own_tar = seen(1, "own.tar");
-    assert!(from_own_tar.starts_with("755 65534 7\nuser 1001\n/"), "{from_own_tar}");
+    assert!(
+        from_own_tar.starts_with("755 65534 7\nuser 1001\n/"),
+        "{from_own_tar}"
+    );
     for line in [
         "/home/ana and files in it: its owner 234401104:7 is not below 65536; now 65534:7 (nobody)\n",
         "/home/ana/tool: its owner 234401104:7 is not below 65536; now 65534:7 (nobody), without set-id bits\n",
@@ -92,14 +111,22 @@ fn a_file_that_no_container_can_have_is_adapted_and_listed_and_a_refusal_names_a
         ": its path is too deep; LEFT OUT\n",
         "NOT ALL ADAPTED: '/etc/NetworkManager' is a link to nothing\n",
     ] {
-        assert!(from_own_tar.contains(line), "{line} is not in {from_own_tar}");
+        assert!(
+            from_own_tar.contains(line),
+            "{line} is not in {from_own_tar}"
+        );
     }
     let dumped = seen(2, "dump.tar");
     assert!(dumped.starts_with("755 65534 7\ngroup 4\n/"), "{dumped}");
-    assert!(dumped.contains("'user:anna:r--', whose name is one of the Proxmox host"), "{dumped}");
-    for cause in
-        ["no root file system with /sbin/init", "'../out' of the image", "'first/below' of the image"]
-    {
+    assert!(
+        dumped.contains("'user:anna:r--', whose name is one of the Proxmox host"),
+        "{dumped}"
+    );
+    for cause in [
+        "no root file system with /sbin/init",
+        "'../out' of the image",
+        "'first/below' of the image",
+    ] {
         host.refuses(host.make_from(3, "bad.tar"), ProblemCode::Invalid, cause);
     }
 }
@@ -115,10 +142,16 @@ fn an_image_keeps_its_own_units_and_does_not_wait_for_dhcp() {
         printf '[Match]\\nName=eth0\\n[Network]\\nDHCP=true\\n' >etc/systemd/network/eth0.network",
     );
     host.ok(host.make_from(1, "root"));
-    let units = host.in_volume(1, "cat etc/systemd/system/tmp.mount; readlink etc/*/*/dev-mqueue.mount");
+    let units = host.in_volume(
+        1,
+        "cat etc/systemd/system/tmp.mount; readlink etc/*/*/dev-mqueue.mount",
+    );
     assert_eq!(units, "mine\n/dev/null\n");
     let first = host.in_volume(1, "set -- etc/systemd/network/*.network; cat $1");
-    assert!(first.contains("KeepConfiguration=yes") && !first.contains("DHCP="), "{first}");
+    assert!(
+        first.contains("KeepConfiguration=yes") && !first.contains("DHCP="),
+        "{first}"
+    );
 }
 
 #[test]
@@ -134,16 +167,23 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
     let gzip = read("gzip");
     let xz = read("xz");
     let mut encoder = zstd::Encoder::new(Vec::new(), 1).unwrap();
-    encoder.include_checksum(true).and_then(|()| encoder.write_all(&tar)).unwrap();
+    encoder
+        .include_checksum(true)
+        .and_then(|()| encoder.write_all(&tar))
+        .unwrap();
     let zstd = encoder.finish().unwrap();
-    let flipped = |bytes: &[u8], at: usize| [&bytes[..at], &[!bytes[at]], &bytes[at + 1..]].concat();
+    let flipped =
+        |bytes: &[u8], at: usize| [&bytes[..at], &[!bytes[at]], &bytes[at + 1..]].concat();
     // The folder sbin and its one file take the first three blocks.
     let border = 3 * 512;
     let cases = [
         (tar[..border].to_vec(), "cut short"),
         (tar[..border + 5_000].to_vec(), "cut short"),
         (flipped(&tar, border), "wrong checksum"),
-        ([&tar[..border], &[0; 4_096], &tar[border + 4_096..]].concat(), "more data follows"),
+        (
+            [&tar[..border], &[0; 4_096], &tar[border + 4_096..]].concat(),
+            "more data follows",
+        ),
         (gzip[..gzip.len() - 1].to_vec(), "cut short"),
         (flipped(&gzip, gzip.len() - 8), "damaged"),
         (xz[..xz.len() - 1].to_vec(), "damaged or cut short"),
@@ -162,7 +202,10 @@ fn a_damaged_archive_or_another_kind_of_file_is_refused_and_leaves_nothing() {
         host.refuses(host.make_from(1, "bad"), ProblemCode::Invalid, words);
     }
     assert_eq!(host.in_pool("drafts volumes points incoming"), [""; 0]);
-    assert_eq!(host.beside_service("find cache temporary-drafts -type f"), "");
+    assert_eq!(
+        host.beside_service("find cache temporary-drafts -type f"),
+        ""
+    );
 }
 
 #[test]
@@ -177,8 +220,13 @@ fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
         mkdir altered; tar -C altered -xf docker.tar; sed -i s/8999/0000/ altered/*.tar",
     );
     write_new_docker_form(&host);
-    let forms =
-        [("oci:1", 1), ("oci.tgz:2", 2), ("docker.tar", 2), ("docker.txz:acme/pbx:2", 2), ("new.tar:pbx", 1)];
+    let forms = [
+        ("oci:1", 1),
+        ("oci.tgz:2", 2),
+        ("docker.tar", 2),
+        ("docker.txz:acme/pbx:2", 2),
+        ("new.tar:pbx", 1),
+    ];
     for (number, (form, version)) in (1..).zip(forms) {
         host.ok(host.make_from(number, form));
         assert_eq!(
@@ -186,13 +234,21 @@ fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
             format!("{version}\n")
         );
     }
-    host.refuses(host.make_from(9, "oci"), ProblemCode::Invalid, "PATH:1. The tags are 1, 2");
+    host.refuses(
+        host.make_from(9, "oci"),
+        ProblemCode::Invalid,
+        "PATH:1. The tags are 1, 2",
+    );
     host.refuses(
         host.make_from(9, "docker.tar:3"),
         ProblemCode::Invalid,
         "The tags are docker.io/acme/pbx:2",
     );
-    host.refuses(host.make_from(9, "altered"), ProblemCode::Invalid, "does not match its digest");
+    host.refuses(
+        host.make_from(9, "altered"),
+        ProblemCode::Invalid,
+        "does not match its digest",
+    );
 
     host.run("ip link set lo up");
     let listener = host.as_user(|| TcpListener::bind("127.0.0.1:5000").unwrap());
@@ -209,22 +265,36 @@ fn a_tag_chooses_the_image_of_a_layout_an_archive_or_a_registry() {
         "mount --bind {} /etc/containers/registries.conf",
         host.path("registries.conf")
     ));
-    let pull = |number, name: &str| make_with_key(number, Contents::Image(format!("docker://{name}")));
+    let pull =
+        |number, name: &str| make_with_key(number, Contents::Image(format!("docker://{name}")));
     host.ok(pull(6, "127.0.0.1:5000/pbx:2"));
-    assert_eq!(host.in_volume(6, "cat version; find .. -maxdepth 1 -name scratch"), "2\n");
+    assert_eq!(
+        host.in_volume(6, "cat version; find .. -maxdepth 1 -name scratch"),
+        "2\n"
+    );
     host.refuses(
         pull(9, "127.0.0.1:5000/pbx:3"),
         ProblemCode::EngineFailed,
         "cannot fetch 'docker://127.0.0.1",
     );
-    host.refuses(pull(9, "two words"), ProblemCode::Invalid, "such as docker://debian:12");
+    host.refuses(
+        pull(9, "two words"),
+        ProblemCode::Invalid,
+        "such as docker://debian:12",
+    );
 }
 
 /// The digest of the manifest with this tag.
 fn tagged_digest(layout: &Path, tag: &str) -> Option<String> {
-    let index: Value = serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
-    let has_tag = |listed: &&Value| listed["annotations"]["org.opencontainers.image.ref.name"] == tag;
-    Some(index["manifests"].as_array()?.iter().find(has_tag)?["digest"].as_str()?.to_owned())
+    let index: Value =
+        serde_json::from_slice(&fs::read(layout.join("index.json")).unwrap()).unwrap();
+    let has_tag =
+        |listed: &&Value| listed["annotations"]["org.opencontainers.image.ref.name"] == tag;
+    Some(
+        index["manifests"].as_array()?.iter().find(has_tag)?["digest"]
+            .as_str()?
+            .to_owned(),
+    )
 }
 
 /// Makes `new.tar` as Docker 25 saves an image: an OCI layout with a `manifest.json` beside its
@@ -234,8 +304,8 @@ fn write_new_docker_form(host: &Host) {
     let path = |digest: &str| format!("blobs/{}", digest.replace(':', "/"));
     let manifest = fs::read(layout.join(path(&tagged_digest(&layout, "1").unwrap()))).unwrap();
     let manifest: Value = serde_json::from_slice(&manifest).unwrap();
-    let [config, layer] =
-        [&manifest["config"], &manifest["layers"][0]].map(|blob| path(blob["digest"].as_str().unwrap()));
+    let [config, layer] = [&manifest["config"], &manifest["layers"][0]]
+        .map(|blob| path(blob["digest"].as_str().unwrap()));
     let listed = json!([{"Config": config, "RepoTags": ["pbx:latest"], "Layers": [layer]}]);
     fs::write(host.path("manifest.json"), listed.to_string()).unwrap();
     host.prepare("tar -cf new.tar manifest.json -C oci .");
@@ -245,11 +315,24 @@ fn write_new_docker_form(host: &Host) {
 fn answer_as_registry(mut client: TcpStream, layout: &Path) {
     let mut request = BufReader::new(&client);
     // skopeo tries TLS first, and plain HTTP after that has failed.
-    if !request.fill_buf().is_ok_and(|start| start.starts_with(b"GET ")) {
+    if !request
+        .fill_buf()
+        .is_ok_and(|start| start.starts_with(b"GET "))
+    {
         return;
     }
-    let lines: Vec<_> = request.lines().map_while(Result::ok).take_while(|line| !line.is_empty()).collect();
-    let name = lines[0].split(' ').nth(1).unwrap().rsplit('/').next().unwrap();
+    let lines: Vec<_> = request
+        .lines()
+        .map_while(Result::ok)
+        .take_while(|line| !line.is_empty())
+        .collect();
+    let name = lines[0]
+        .split(' ')
+        .nth(1)
+        .unwrap()
+        .rsplit('/')
+        .next()
+        .unwrap();
     let digest = tagged_digest(layout, name).unwrap_or_else(|| name.to_owned());
     let body = if name.is_empty() {
         Ok(Vec::new())
@@ -262,7 +345,9 @@ fn answer_as_registry(mut client: TcpStream, layout: &Path) {
          Content-Length: {}\r\nConnection: close\r\n\r\n",
         body.len()
     );
-    client.write_all(&[head.as_bytes(), &body].concat()).unwrap();
+    client
+        .write_all(&[head.as_bytes(), &body].concat())
+        .unwrap();
 }
 
 #[test]
@@ -284,9 +369,21 @@ fn the_user_of_an_image_has_its_groups_home_capabilities_and_acls() {
         exec sleep 1000";
     let layout = Layout::of_busybox(json!({"User": "pbx", "Cmd": ["/bin/sh", "-c", script]}));
     let read = |name| fs::read(host.path(name)).unwrap();
-    host.ok(make_image(1, &layout.and(read("layer.tar")).and(read("acl.tar")).write(&host.scratch.0)));
+    host.ok(make_image(
+        1,
+        &layout
+            .and(read("layer.tar"))
+            .and(read("acl.tar"))
+            .write(&host.scratch.0),
+    ));
     host.start(1);
-    assert_eq!(host.read(1, "out/seen"), "70 600 /srv readable CapEff: 000000000000000a\n");
+    assert_eq!(
+        host.read(1, "out/seen"),
+        "70 600 /srv readable CapEff: 000000000000000a\n"
+    );
     let attributes = host.in_volume(1, "getcap -n opt/cat; getfattr -m trusted opt/cat");
-    assert_eq!(attributes, "opt/cat cap_dac_override,cap_fowner=ep [rootid=1879048192]\n");
+    assert_eq!(
+        attributes,
+        "opt/cat cap_dac_override,cap_fowner=ep [rootid=1879048192]\n"
+    );
 }

@@ -4,13 +4,12 @@ use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{Contents, EngineRequest, EngineResponse};
 use log_format::event::{PoolSite, ProblemCode, StoreKind};
 
-use crate::host::{Host, POOL, epoch_token, make, require_root, point, server, wait_until};
+use crate::host::{Host, POOL, epoch_token, make, point, require_root, server, wait_until};
 use crate::image_files::{SMALL_ROOT, add_image, image_id, make_with_key};
 
 const IMAGE: u8 = 200;
 /// Describes the files of [`RICH_ROOT`] that every store keeps.
-const FACTS: &str =
-    "stat -c '%n %u:%g %a %h %s %Y' numbers twin holes; readlink link; stat -c %F pipe; cksum holes";
+const FACTS: &str = "stat -c '%n %u:%g %a %h %s %Y' numbers twin holes; readlink link; stat -c %F pipe; cksum holes";
 const ATTRIBUTES: &str = "getfattr -d -m - -e hex numbers";
 /// A script that adds special files to [`SMALL_ROOT`]. Its ACL lets the user 72 read.
 const RICH_ROOT: &str = "cd root; ln numbers twin; ln -s /etc/passwd link; mkfifo pipe; chown 70:71 numbers
@@ -33,7 +32,11 @@ fn make_added(number: u8) -> EngineRequest {
 
 fn drop_image() -> EngineRequest {
     let (server, point) = image_id(IMAGE).snapshot();
-    EngineRequest::DropSnapshot { server, pool: POOL.to_owned(), point }
+    EngineRequest::DropSnapshot {
+        server,
+        pool: POOL.to_owned(),
+        point,
+    }
 }
 
 #[test]
@@ -43,21 +46,49 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     let zfs = Host::new(StoreKind::Zfs);
     btrfs.prepare(SMALL_ROOT);
     btrfs.prepare(RICH_ROOT);
-    let bytes = btrfs.prepare("cd root; cat numbers holes sbin/* etc/* | wc -c").trim().parse().unwrap();
-    assert_eq!(btrfs.ok(add_image(IMAGE, btrfs.path("root"))), EngineResponse::Bytes(bytes));
-    assert_eq!(btrfs.ok(add_image(IMAGE, btrfs.path("gone"))), EngineResponse::Bytes(bytes));
+    let bytes = btrfs
+        .prepare("cd root; cat numbers holes sbin/* etc/* | wc -c")
+        .trim()
+        .parse()
+        .unwrap();
+    assert_eq!(
+        btrfs.ok(add_image(IMAGE, btrfs.path("root"))),
+        EngineResponse::Bytes(bytes)
+    );
+    assert_eq!(
+        btrfs.ok(add_image(IMAGE, btrfs.path("gone"))),
+        EngineResponse::Bytes(bytes)
+    );
     assert_eq!(btrfs.in_pool("drafts volumes points").len(), 1);
     let without_credentials = make(epoch_token(1), Contents::Added(image_id(IMAGE)), None);
-    btrfs.refuses(without_credentials, ProblemCode::Invalid, "needs a root password or an SSH key");
+    btrfs.refuses(
+        without_credentials,
+        ProblemCode::Invalid,
+        "needs a root password or an SSH key",
+    );
     btrfs.ok(make_added(1));
-    btrfs.refuses(add_image(1, btrfs.path("root")), ProblemCode::Invalid, "has a volume with the id");
+    btrfs.refuses(
+        add_image(1, btrfs.path("root")),
+        ProblemCode::Invalid,
+        "has a volume with the id",
+    );
     let facts = btrfs.in_volume(1, FACTS);
     let attributes = btrfs.in_volume(1, ATTRIBUTES);
-    assert!(facts.starts_with("numbers 1879048262:1879048263 4755 2 "), "{facts}");
-    assert!(attributes.contains("0200040048000070") && attributes.contains("=0x0a00"), "{attributes}");
+    assert!(
+        facts.starts_with("numbers 1879048262:1879048263 4755 2 "),
+        "{facts}"
+    );
+    assert!(
+        attributes.contains("0200040048000070") && attributes.contains("=0x0a00"),
+        "{attributes}"
+    );
 
     let stream = btrfs.session(export(), &[]).bytes();
-    zfs.refuses(make_added(1), ProblemCode::Missing, "does not have the image");
+    zfs.refuses(
+        make_added(1),
+        ProblemCode::Missing,
+        "does not have the image",
+    );
     zfs.refuses_session(export(), ProblemCode::Missing, "does not have the image");
     std::thread::scope(|scope| {
         scope.spawn(|| zfs.session(import(IMAGE), &stream).bytes());
@@ -65,26 +96,52 @@ fn an_added_image_travels_between_stores_and_its_servers_outlive_it() {
     });
     zfs.ok(make_added(1));
     let origins = zfs.run("zfs list -H -o origin");
-    assert!(origins.contains(&format!("@{}", image_id(IMAGE))), "{origins}");
+    assert!(
+        origins.contains(&format!("@{}", image_id(IMAGE))),
+        "{origins}"
+    );
 
     btrfs.session(import(201), &stream).bytes();
-    btrfs.session(import(202), &zfs.session(export(), &[]).bytes()).bytes();
+    btrfs
+        .session(import(202), &zfs.session(export(), &[]).bytes())
+        .bytes();
     btrfs.ok(make_with_key(2, Contents::Added(image_id(201))));
     btrfs.ok(make_with_key(3, Contents::Added(image_id(202))));
-    assert_eq!((btrfs.in_volume(2, ATTRIBUTES), btrfs.in_volume(3, FACTS)), (attributes, facts.clone()));
+    assert_eq!(
+        (btrfs.in_volume(2, ATTRIBUTES), btrfs.in_volume(3, FACTS)),
+        (attributes, facts.clone())
+    );
 
     for host in [&btrfs, &zfs] {
         host.ok(drop_image());
-        host.refuses(make_added(4), ProblemCode::Missing, "does not have the image");
+        host.refuses(
+            make_added(4),
+            ProblemCode::Missing,
+            "does not have the image",
+        );
         assert_eq!(host.in_volume(1, FACTS), facts);
     }
     zfs.ok(EngineRequest::Snapshot(epoch_token(1), point(9)));
     zfs.ok(EngineRequest::Wipe(epoch_token(1)));
-    zfs.ok(make(epoch_token(2), Contents::Point { of: server(1), point: point(9) }, None));
+    zfs.ok(make(
+        epoch_token(2),
+        Contents::Point {
+            of: server(1),
+            point: point(9),
+        },
+        None,
+    ));
     assert_eq!(zfs.in_volume(2, FACTS), facts);
-    zfs.ok(EngineRequest::DropSnapshot { server: server(1), pool: POOL.to_owned(), point: point(9) });
+    zfs.ok(EngineRequest::DropSnapshot {
+        server: server(1),
+        pool: POOL.to_owned(),
+        point: point(9),
+    });
     let datasets = zfs.run("zfs list -H -o name");
-    assert!(!datasets.contains(&image_id(IMAGE).to_string()), "{datasets}");
+    assert!(
+        !datasets.contains(&image_id(IMAGE).to_string()),
+        "{datasets}"
+    );
 }
 
 #[test]
@@ -100,19 +157,27 @@ fn an_import_that_is_damaged_cut_or_killed_leaves_nothing() {
     let cases = [
         (b"something else".to_vec(), "not an image"),
         (stream[..stream.len() - 1].to_vec(), "cut short"),
-        ([injecting.as_bytes(), archive].concat(), "not one line of NAME=value"),
+        (
+            [injecting.as_bytes(), archive].concat(),
+            "not one line of NAME=value",
+        ),
     ];
     for (bytes, words) in cases {
-        host.session(import(201), &bytes).assert_failed(ProblemCode::Invalid, words);
+        host.session(import(201), &bytes)
+            .assert_failed(ProblemCode::Invalid, words);
     }
     let begin = |host: &Host| {
         let session = host.open(import(201)).unwrap();
         session.send(Frame::Data(stream.clone()));
-        wait_until("the import has a draft", || !host.in_pool("drafts").is_empty());
+        wait_until("the import has a draft", || {
+            !host.in_pool("drafts").is_empty()
+        });
         session
     };
     drop(begin(&host));
-    wait_until("the draft is removed", || host.beside_service("ls temporary-drafts").is_empty());
+    wait_until("the draft is removed", || {
+        host.beside_service("ls temporary-drafts").is_empty()
+    });
     let _session = begin(&host);
     host.kill_service();
     host.start_engine_service(&[]);
@@ -129,17 +194,28 @@ fn a_path_is_unpacked_again_only_after_a_change_and_old_entries_are_evicted() {
     let first = host.in_pool("points");
     host.ok(host.make_from(2, "root"));
     assert_eq!(
-        (host.in_pool("points"), host.in_volume(2, "cat sbin/init").as_str()),
+        (
+            host.in_pool("points"),
+            host.in_volume(2, "cat sbin/init").as_str()
+        ),
         (first.clone(), "init\n")
     );
     for number in 3..=10 {
         // Neither the size nor the time of the file shows the change.
-        host.prepare(&format!("echo {number:04} >root/sbin/init; touch -d @0 root/sbin/init"));
+        host.prepare(&format!(
+            "echo {number:04} >root/sbin/init; touch -d @0 root/sbin/init"
+        ));
         host.ok(host.make_from(number, "root"));
-        assert_eq!(host.in_volume(number, "cat sbin/init"), format!("{number:04}\n"));
+        assert_eq!(
+            host.in_volume(number, "cat sbin/init"),
+            format!("{number:04}\n")
+        );
     }
     let points = host.in_pool("points");
-    assert!(points.len() == 8 && !points.contains(&first[0]), "{points:?}");
+    assert!(
+        points.len() == 8 && !points.contains(&first[0]),
+        "{points:?}"
+    );
     host.beside_service("touch -d '15 days ago' $(ls -d cache/unpacked/main/* | tail -n 7)");
     host.start_engine_service(&[]);
     assert_eq!(host.in_pool("points").len(), 1);
@@ -152,14 +228,22 @@ fn the_cache_gives_way_to_a_new_image_and_one_larger_than_the_pool_leaves_it_fre
     let host = Host::new(StoreKind::Btrfs);
     let name = "small".to_owned();
     let site = PoolSite::Loop(256 << 20);
-    host.ok(EngineRequest::MakePool { name, kind: StoreKind::Btrfs, site });
+    host.ok(EngineRequest::MakePool {
+        name,
+        kind: StoreKind::Btrfs,
+        site,
+    });
     let free = || {
-        let EngineResponse::Space(pools) = host.ok(EngineRequest::Space) else { panic!("another answer") };
+        let EngineResponse::Space(pools) = host.ok(EngineRequest::Space) else {
+            panic!("another answer")
+        };
         pools[1].free_bytes
     };
     let before = free();
     let make_of_size = |number, bytes: u64| {
-        host.prepare(&format!("{SMALL_ROOT}; truncate -s {bytes} root/zeros; tar -C root -cf root.tar ."));
+        host.prepare(&format!(
+            "{SMALL_ROOT}; truncate -s {bytes} root/zeros; tar -C root -cf root.tar ."
+        ));
         let mut request = host.make_from(number, "root.tar");
         if let EngineRequest::MakeVolume { pool, .. } = &mut request {
             "small".clone_into(pool);
@@ -170,7 +254,11 @@ fn the_cache_gives_way_to_a_new_image_and_one_larger_than_the_pool_leaves_it_fre
     host.ok(EngineRequest::Wipe(epoch_token(1)));
     host.ok(make_of_size(2, before / 2));
     host.ok(EngineRequest::Wipe(epoch_token(2)));
-    host.refuses(make_of_size(3, before), ProblemCode::NoSpace, "does not fit into the pool");
+    host.refuses(
+        make_of_size(3, before),
+        ProblemCode::NoSpace,
+        "does not fit into the pool",
+    );
     assert_eq!(host.in_pool("drafts volumes points incoming"), [""; 0]);
     assert!(free() > before / 4 * 3, "{} of {before}", free());
 }

@@ -10,7 +10,8 @@ use serde_json::json;
 use tar::EntryType;
 
 use crate::host::{
-    Host, block_on, epoch_token, image, make, make_image, make_template, require_root, output_of, point, server,
+    Host, block_on, epoch_token, image, make, make_image, make_template, output_of, point,
+    require_root, server,
 };
 use crate::layout::{Layer, Layout, blob_path};
 
@@ -19,26 +20,50 @@ fn sleeper() -> Layout {
 }
 
 fn hash(password: &str, salt: &str) -> String {
-    output_of(Command::new("openssl").args(["passwd", "-6", "-salt", salt, password])).trim().to_owned()
+    output_of(Command::new("openssl").args(["passwd", "-6", "-salt", salt, password]))
+        .trim()
+        .to_owned()
 }
 
 #[test]
 fn a_server_from_an_oci_image_needs_a_new_root_password() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    let shadow = format!("daemon:*:1::::::\nroot:{}:1:2:3:4:::\n", hash("changeme", "salt"));
-    let users = Layer::default().file("etc/passwd", "root::0:0::/root:/bin/sh\n").file("etc/shadow", shadow);
+    let shadow = format!(
+        "daemon:*:1::::::\nroot:{}:1:2:3:4:::\n",
+        hash("changeme", "salt")
+    );
+    let users = Layer::default()
+        .file("etc/passwd", "root::0:0::/root:/bin/sh\n")
+        .file("etc/shadow", shadow);
     let contents = image(&sleeper().and(users.plain()).write(&host.scratch.0));
     let with = |password| make(epoch_token(1), contents.clone(), password);
     host.refuses(with(None), ProblemCode::Invalid, "needs a root password");
-    host.refuses(with(Some("changeme")), ProblemCode::Invalid, "the image's own");
+    host.refuses(
+        with(Some("changeme")),
+        ProblemCode::Invalid,
+        "the image's own",
+    );
     host.refuses(with(Some("")), ProblemCode::Invalid, "1 to 256 bytes");
-    host.refuses(with(Some("a\nb")), ProblemCode::Invalid, "no control characters");
+    host.refuses(
+        with(Some("a\nb")),
+        ProblemCode::Invalid,
+        "no control characters",
+    );
     host.ok(with(Some("it's $ecret: ä")));
     host.start(1);
     let shadow = host.read(1, "etc/shadow");
-    let (stored, rest) = shadow.strip_prefix("root:").unwrap().split_once(':').unwrap();
-    let salt = stored.strip_prefix("$6$").unwrap().rsplit_once('$').unwrap().0;
+    let (stored, rest) = shadow
+        .strip_prefix("root:")
+        .unwrap()
+        .split_once(':')
+        .unwrap();
+    let salt = stored
+        .strip_prefix("$6$")
+        .unwrap()
+        .rsplit_once('$')
+        .unwrap()
+        .0;
     assert_eq!(stored, hash("it's $ecret: ä", salt));
     assert_eq!(rest, "1:2:3:4:::\ndaemon:*:1::::::\n");
     assert_eq!(host.read(1, "etc/passwd"), "root:x:0:0::/root:/bin/sh\n");
@@ -48,8 +73,17 @@ fn a_server_from_an_oci_image_needs_a_new_root_password() {
 fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
-    let lower = ["d/gone", "d/tree/leaf", "d/opaque/old", "d/opaque/sub/old", "d/now-a-folder", "d/kept"];
-    let lower = lower.into_iter().fold(Layer::default(), |layer, path| layer.file(path, "lower\n"));
+    let lower = [
+        "d/gone",
+        "d/tree/leaf",
+        "d/opaque/old",
+        "d/opaque/sub/old",
+        "d/now-a-folder",
+        "d/kept",
+    ];
+    let lower = lower
+        .into_iter()
+        .fold(Layer::default(), |layer, path| layer.file(path, "lower\n"));
     let upper = Layer::default()
         .file("./d/.wh.gone", "")
         .file("d/.wh.tree", "")
@@ -67,17 +101,38 @@ fn layers_are_applied_in_order_and_the_configuration_travels_in_snapshots() {
         "Entrypoint": ["sh", "-c"], "User": "pbx", "WorkingDir": "/srv", "Env": ["GREETING=a \"b\" # c"],
         "Cmd": ["echo \"$GREETING\" $(id -u):$(id -g) $(pwd) >seen; exec sleep 1000"],
     });
-    let path = Layout::of_busybox(config).and(lower.gzip()).and(upper.zstd()).write(&host.scratch.0);
+    let path = Layout::of_busybox(config)
+        .and(lower.gzip())
+        .and(upper.zstd())
+        .write(&host.scratch.0);
     let mut reports = Vec::new();
-    block_on(host.client.execute_with_progress(make_image(1, &path), |progress| reports.push(progress)))
-        .unwrap();
-    assert_eq!(reports.last().map(|last| Some(last.done_bytes) == last.total_bytes), Some(true));
+    block_on(
+        host.client
+            .execute_with_progress(make_image(1, &path), |progress| reports.push(progress)),
+    )
+    .unwrap();
+    assert_eq!(
+        reports
+            .last()
+            .map(|last| Some(last.done_bytes) == last.total_bytes),
+        Some(true)
+    );
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));
-    host.ok(make(epoch_token(2), Contents::Point { of: server(1), point: point(1) }, None));
+    host.ok(make(
+        epoch_token(2),
+        Contents::Point {
+            of: server(1),
+            point: point(1),
+        },
+        None,
+    ));
     host.start(2);
     assert_eq!(host.read(2, "srv/seen"), "a \"b\" # c 70:71 /srv\n");
     assert_eq!(
-        host.shell(2, "cd /d; echo $(find . | sort); stat -c %h twin; stat -c '%u %a %Y' owned"),
+        host.shell(
+            2,
+            "cd /d; echo $(find . | sort); stat -c %h twin; stat -c '%u %a %Y' owned"
+        ),
         ". ./kept ./now-a-folder ./opaque ./opaque/sub ./opaque/sub/new ./owned ./pipe ./twin\n2\n70 4750 1700000000\n"
     );
 }
@@ -111,10 +166,19 @@ fn no_path_and_no_link_of_an_image_leads_out_of_it() {
         .with(EntryType::Symlink, "over", format!("{out}/file"))
         .file("over", "inside\n")
         .with(EntryType::Symlink, "etc/shadow", format!("{out}/file"));
-    host.ok(make_image(1, &sleeper().and(confined.plain()).write(&host.scratch.0)));
+    host.ok(make_image(
+        1,
+        &sleeper().and(confined.plain()).write(&host.scratch.0),
+    ));
     host.start(1);
-    assert_eq!(host.shell(1, "cat /top /over; wc -l </etc/shadow"), "inside\ninside\n1\n");
-    assert_eq!(fs::read_to_string(outside.join("file")).unwrap(), "the host's\n");
+    assert_eq!(
+        host.shell(1, "cat /top /over; wc -l </etc/shadow"),
+        "inside\ninside\n1\n"
+    );
+    assert_eq!(
+        fs::read_to_string(outside.join("file")).unwrap(),
+        "the host's\n"
+    );
     assert_eq!(fs::read_dir(outside).unwrap().count(), 1);
 }
 
@@ -123,39 +187,89 @@ fn a_bad_image_is_refused_with_the_reason() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let refuses = |layout: Layout, words| {
-        host.refuses(make_image(1, &layout.write(&host.scratch.0)), ProblemCode::Invalid, words);
+        host.refuses(
+            make_image(1, &layout.write(&host.scratch.0)),
+            ProblemCode::Invalid,
+            words,
+        );
     };
     let with = |key: &str, value| Layout::new(json!({"Cmd": ["true"], key: value}));
     refuses(Layout::new(json!({})), "no usable command");
-    refuses(with("Env", json!(["A=1\nlxc.idmap ="])), "not one line of NAME=value");
+    refuses(
+        with("Env", json!(["A=1\nlxc.idmap ="])),
+        "not one line of NAME=value",
+    );
     refuses(with("Env", json!(["HOME"])), "not one line of NAME=value");
     refuses(with("WorkingDir", json!("/a\nb")), "not a path");
-    refuses(with("StopSignal", json!("SIGNONE")), "'SIGNONE' is not a signal");
+    refuses(
+        with("StopSignal", json!("SIGNONE")),
+        "'SIGNONE' is not a signal",
+    );
     refuses(with("StopSignal", json!("99")), "'99' is not a signal");
     refuses(with("User", json!("ghost")), "no such user");
-    refuses(Layout { architecture: "mips", ..sleeper() }, "'linux/mips'");
+    refuses(
+        Layout {
+            architecture: "mips",
+            ..sleeper()
+        },
+        "'linux/mips'",
+    );
     refuses(sleeper().and(vec![7; 2_000]), "not a tar archive");
-    let long_name = Layer::default().with(EntryType::GNULongName, "name", vec![b'a'; 2 << 20]).file("a", "");
-    refuses(sleeper().and(long_name.zstd()), "more than 1 MiB of headers");
+    let long_name = Layer::default()
+        .with(EntryType::GNULongName, "name", vec![b'a'; 2 << 20])
+        .file("a", "");
+    refuses(
+        sleeper().and(long_name.zstd()),
+        "more than 1 MiB of headers",
+    );
 
     let layer = Layer::default().file("note", "right").plain();
     let path = sleeper().and(layer.clone()).write(&host.scratch.0);
     let blob = blob_path(&path, &layer);
     fs::write(&blob, Layer::default().file("note", "wrong").plain()).unwrap();
-    host.refuses(make_image(1, &path), ProblemCode::Invalid, "does not match its digest");
+    host.refuses(
+        make_image(1, &path),
+        ProblemCode::Invalid,
+        "does not match its digest",
+    );
     // Root could read it, and the host's user cannot.
     let private = host.scratch.0.join("private");
     fs::write(&private, &layer).unwrap();
     fs::set_permissions(&private, Permissions::from_mode(0o640)).unwrap();
-    fs::remove_file(&blob).and_then(|()| symlink(&private, &blob)).unwrap();
+    fs::remove_file(&blob)
+        .and_then(|()| symlink(&private, &blob))
+        .unwrap();
     host.refuses(make_image(1, &path), ProblemCode::Invalid, "may not read");
-    host.refuses(make_image(1, &host.scratch.0), ProblemCode::Invalid, "index.json");
-    host.refuses(make_image(1, "images/pbx".as_ref()), ProblemCode::Invalid, "needs a full path");
-    host.refuses(make_template(epoch_token(1), "../x"), ProblemCode::Invalid, "busybox, registrar, debian");
-    host.refuses(EngineRequest::Inspect(server(1)), ProblemCode::Missing, "has no volume");
+    host.refuses(
+        make_image(1, &host.scratch.0),
+        ProblemCode::Invalid,
+        "index.json",
+    );
+    host.refuses(
+        make_image(1, "images/pbx".as_ref()),
+        ProblemCode::Invalid,
+        "needs a full path",
+    );
+    host.refuses(
+        make_template(epoch_token(1), "../x"),
+        ProblemCode::Invalid,
+        "busybox, registrar, debian",
+    );
+    host.refuses(
+        EngineRequest::Inspect(server(1)),
+        ProblemCode::Missing,
+        "has no volume",
+    );
 
-    host.ok(make_image(1, &with("Cmd", json!(["/absent"])).write(&host.scratch.0)));
-    host.refuses(EngineRequest::Start(epoch_token(1), host.definition(1)), ProblemCode::EngineFailed, "/absent");
+    host.ok(make_image(
+        1,
+        &with("Cmd", json!(["/absent"])).write(&host.scratch.0),
+    ));
+    host.refuses(
+        EngineRequest::Start(epoch_token(1), host.definition(1)),
+        ProblemCode::EngineFailed,
+        "/absent",
+    );
 }
 
 #[test]
@@ -164,14 +278,21 @@ fn a_volume_from_another_host_is_checked_before_it_runs() {
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
     let volume = host.volume(1);
-    let refuses =
-        |words| host.refuses(EngineRequest::Start(epoch_token(1), host.definition(1)), ProblemCode::Invalid, words);
+    let refuses = |words| {
+        host.refuses(
+            EngineRequest::Start(epoch_token(1), host.definition(1)),
+            ProblemCode::Invalid,
+            words,
+        )
+    };
     let launch = volume.join("launch.json");
     let rootfs = volume.join("rootfs");
     let good = fs::read_to_string(&launch).unwrap();
     fs::write(&launch, good.replace("[]", r#"["A=1\nlxc.idmap ="]"#)).unwrap();
     refuses("not one line");
-    fs::write(volume.join("other"), &good).and_then(|()| fs::remove_file(&launch)).unwrap();
+    fs::write(volume.join("other"), &good)
+        .and_then(|()| fs::remove_file(&launch))
+        .unwrap();
     symlink("other", &launch).unwrap();
     refuses("not a regular file");
     fs::rename(volume.join("other"), &launch)

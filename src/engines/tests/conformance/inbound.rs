@@ -4,16 +4,21 @@ use std::io::{Read, Write};
 use std::net::{IpAddr, SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::time::Duration;
 
-use engine_protocol::{Admitted, EngineRequest, EngineResponse, Inbound, Isolation, PortVisits, RunConfig};
-use log_format::event::{AddressFilter, InboundPorts, PortRange, PortRule, Protocol, StoreKind, ServerOption};
+use engine_protocol::{
+    Admitted, EngineRequest, EngineResponse, Inbound, Isolation, PortVisits, RunConfig,
+};
+use log_format::event::{
+    AddressFilter, InboundPorts, PortRange, PortRule, Protocol, ServerOption, StoreKind,
+};
 
-use crate::host::{Host, epoch_token, require_root, output_of, server, wait_until};
-use crate::ports::{filtered_under, in_guest, in_mode, reboot, reconfigure};
+use crate::host::{Host, epoch_token, output_of, require_root, server, wait_until};
 use crate::liveness::liveness;
+use crate::ports::{filtered_under, in_guest, in_mode, reboot, reconfigure};
 
 /// How long one attempt waits. A packet that must arrive gets many attempts.
 const ATTEMPT: Duration = Duration::from_millis(60);
-const REBOOTS: &str = "trap 'busybox reboot -f -n' TERM; echo >>/boots; while :; do sleep 999 & wait; done";
+const REBOOTS: &str =
+    "trap 'busybox reboot -f -n' TERM; echo >>/boots; while :; do sleep 999 & wait; done";
 /// The last parts of addresses, after one of [`NETWORKS`].
 const SERVER: u8 = 1;
 const OFFICE: u8 = 50;
@@ -54,16 +59,27 @@ struct Visitor<'a> {
 impl<'a> Visitor<'a> {
     fn new(host: &'a Host, network: &str, number: u8) -> Self {
         let address = |number| format!("{network}{number}").parse().unwrap();
-        Self { host, address: address(number), server: address(SERVER) }
+        Self {
+            host,
+            address: address(number),
+            server: address(SERVER),
+        }
     }
 
     fn connect(self, port: u16) -> Option<TcpStream> {
-        self.host.run(&format!("ip route replace {} dev br9 src {}", self.server, self.address));
-        self.host.as_user(|| TcpStream::connect_timeout(&SocketAddr::new(self.server, port), ATTEMPT).ok())
+        self.host.run(&format!(
+            "ip route replace {} dev br9 src {}",
+            self.server, self.address
+        ));
+        self.host.as_user(|| {
+            TcpStream::connect_timeout(&SocketAddr::new(self.server, port), ATTEMPT).ok()
+        })
     }
 
     fn connects(self, port: u16) -> bool {
-        let _listener = in_guest(self.host, SERVER, || TcpListener::bind(("::", port)).unwrap());
+        let _listener = in_guest(self.host, SERVER, || {
+            TcpListener::bind(("::", port)).unwrap()
+        });
         self.connect(port).is_some()
     }
 
@@ -72,7 +88,10 @@ impl<'a> Visitor<'a> {
     }
 
     fn socket_at(self, port: u16) -> UdpSocket {
-        patient(self.host.as_user(|| UdpSocket::bind((self.address, port)).unwrap()))
+        patient(
+            self.host
+                .as_user(|| UdpSocket::bind((self.address, port)).unwrap()),
+        )
     }
 
     /// Whether a datagram arrives. The server does not answer.
@@ -84,12 +103,16 @@ impl<'a> Visitor<'a> {
 
     #[track_caller]
     fn reaches_tcp(self, port: u16) {
-        wait_until(&format!("{} reaches TCP {port}", self.address), || self.connects(port));
+        wait_until(&format!("{} reaches TCP {port}", self.address), || {
+            self.connects(port)
+        });
     }
 
     #[track_caller]
     fn reaches_udp(self, port: u16, data: &[u8]) {
-        wait_until(&format!("{} reaches UDP {port}", self.address), || self.delivers(port, data));
+        wait_until(&format!("{} reaches UDP {port}", self.address), || {
+            self.delivers(port, data)
+        });
     }
 
     /// Whether this address is recorded as a visitor that the server has served, or that its filter
@@ -97,7 +120,9 @@ impl<'a> Visitor<'a> {
     fn is_noted(self, port: u16, is_udp: bool, is_refused: bool) -> bool {
         let wanted = (self.address, port, is_udp, is_refused);
         let visits = visits(self.host).unwrap().visits;
-        visits.iter().any(|visit| (visit.from, visit.port, visit.is_udp, visit.is_refused) == wanted)
+        visits
+            .iter()
+            .any(|visit| (visit.from, visit.port, visit.is_udp, visit.is_refused) == wanted)
     }
 }
 
@@ -107,7 +132,9 @@ fn patient(socket: UdpSocket) -> UdpSocket {
 }
 
 fn server_socket(host: &Host, port: u16) -> UdpSocket {
-    patient(in_guest(host, SERVER, || UdpSocket::bind(("::", port)).unwrap()))
+    patient(in_guest(host, SERVER, || {
+        UdpSocket::bind(("::", port)).unwrap()
+    }))
 }
 
 /// Waits until a request has arrived, and then until its answer has.
@@ -115,7 +142,9 @@ fn server_socket(host: &Host, port: u16) -> UdpSocket {
 fn exchange(asker: &UdpSocket, answerer: &UdpSocket, at: SocketAddr, question: &[u8]) {
     wait_until(&format!("{at} answers"), || {
         asker.send_to(question, at).unwrap();
-        let Ok((_, from)) = answerer.recv_from(&mut [0; 8]) else { return false };
+        let Ok((_, from)) = answerer.recv_from(&mut [0; 8]) else {
+            return false;
+        };
         // The answer is too large for one frame.
         answerer.send_to(&[b'a'; 2_000], from).unwrap();
         asker.recv(&mut [0; 8]).is_ok()
@@ -135,7 +164,13 @@ fn with_rules(host: &Host, closes_others: bool) -> RunConfig {
         ports: PortRange::single(port),
         from: from.iter().map(|source| source.parse().unwrap()).collect(),
     };
-    let office = ["10.9.0.50", "fd09::50", "192.0.2.0/24", "192.0.2.7", "::ffff:192.0.2.0/120"];
+    let office = [
+        "10.9.0.50",
+        "fd09::50",
+        "192.0.2.0/24",
+        "192.0.2.7",
+        "::ffff:192.0.2.0/120",
+    ];
     let rules = vec![
         rule(Protocol::Udp, 161, &office),
         rule(Protocol::Tcp, 22, &office),
@@ -145,14 +180,31 @@ fn with_rules(host: &Host, closes_others: bool) -> RunConfig {
         rule(Protocol::Tcp, 8_089, &["phones"]),
     ];
     let mut definition = in_mode(host, SERVER, AddressFilter::On);
-    definition.options.push(ServerOption::Ports(InboundPorts { rules, closes_others }));
+    definition.options.push(ServerOption::Ports(InboundPorts {
+        rules,
+        closes_others,
+    }));
     definition
 }
 
 fn admit_phones(host: &Host, phones: Vec<IpAddr>) {
-    let server = Admitted { server: server(SERVER), sip_ports: vec![PortRange::single(OWN_SIP)], phones };
-    let inbound = Inbound { sip_ports: Vec::new(), servers: vec![server] };
-    filtered_under(host, &Isolation { inbound, ..Isolation::default() }, SERVER);
+    let server = Admitted {
+        server: server(SERVER),
+        sip_ports: vec![PortRange::single(OWN_SIP)],
+        phones,
+    };
+    let inbound = Inbound {
+        sip_ports: Vec::new(),
+        servers: vec![server],
+    };
+    filtered_under(
+        host,
+        &Isolation {
+            inbound,
+            ..Isolation::default()
+        },
+        SERVER,
+    );
 }
 
 #[test]
@@ -161,7 +213,10 @@ fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
     let mut host = Host::new(StoreKind::Btrfs);
     host.make_script(SERVER, REBOOTS, "KILL");
     assert_eq!(visits(&host), None);
-    host.ok(EngineRequest::Start(epoch_token(SERVER), in_mode(&host, SERVER, AddressFilter::On)));
+    host.ok(EngineRequest::Start(
+        epoch_token(SERVER),
+        in_mode(&host, SERVER, AddressFilter::On),
+    ));
     for number in [OFFICE, PHONE, STRANGER] {
         host.run(&format!("ip address add 10.9.0.{number}/24 dev br9"));
         host.run(&format!("ip address add fd09::{number}/64 dev br9 nodad"));
@@ -172,7 +227,7 @@ fn a_closed_server_takes_calls_and_answers_and_its_named_visitors() {
     host.run("ip link set wire arp off up");
     let everywhere = |number| NETWORKS.map(|network| Visitor::new(&host, network, number));
     for visitor in everywhere(STRANGER) {
-    an_open_server_notes_its_visitors(visitor);
+        an_open_server_notes_its_visitors(visitor);
     }
     wait_until("two tags are stripped", || arrives_tagged(&host, 161, 2));
     closing_cuts_nothing_that_is_under_way(&host);
@@ -204,25 +259,56 @@ fn an_open_server_notes_its_visitors(stranger: Visitor<'_>) {
     stranger.reaches_tcp(3_306);
     stranger.reaches_tcp(5_060);
     stranger.reaches_udp(162, b"hello");
-    exchange(&stranger.socket(), &server_socket(host, 161), SocketAddr::new(stranger.server, 161), b"hello");
+    exchange(
+        &stranger.socket(),
+        &server_socket(host, 161),
+        SocketAddr::new(stranger.server, 161),
+        b"hello",
+    );
     let peer = stranger.socket_at(123);
-    exchange(&server_socket(host, 123), &peer, peer.local_addr().unwrap(), b"hello");
+    exchange(
+        &server_socket(host, 123),
+        &peer,
+        peer.local_addr().unwrap(),
+        b"hello",
+    );
     let peer = stranger.socket();
-    exchange(&server_socket(host, 40_001), &peer, peer.local_addr().unwrap(), b"hello");
+    exchange(
+        &server_socket(host, 40_001),
+        &peer,
+        peer.local_addr().unwrap(),
+        b"hello",
+    );
     for start in CALLS {
-        server_socket(host, 4_000).send_to(start, peer.local_addr().unwrap()).unwrap();
+        server_socket(host, 4_000)
+            .send_to(start, peer.local_addr().unwrap())
+            .unwrap();
     }
-    server_socket(host, 0).send_to(b"\x00\x03\x00\x01file", peer.local_addr().unwrap()).unwrap();
+    server_socket(host, 0)
+        .send_to(b"\x00\x03\x00\x01file", peer.local_addr().unwrap())
+        .unwrap();
     assert!(stranger.connect(23).is_none());
     let mut noted = visits(host).unwrap().visits;
     noted.retain(|visit| visit.from == stranger.address);
-    let noted = Vec::from_iter(noted.iter().map(|visit| (visit.port, visit.is_udp, visit.is_refused)));
-    assert_eq!(noted, [(69, true, false), (161, true, false), (3_306, false, false)]);
+    let noted = Vec::from_iter(
+        noted
+            .iter()
+            .map(|visit| (visit.port, visit.is_udp, visit.is_refused)),
+    );
+    assert_eq!(
+        noted,
+        [(69, true, false), (161, true, false), (3_306, false, false)]
+    );
 }
 
 fn arrives_tagged(host: &Host, port: u16, tags: usize) -> bool {
     let service = server_socket(host, port);
-    output_of(host.command("python3").args(["-c", SEND_TAGGED, &port.to_string(), &tags.to_string()]));
+    output_of(host.command("python3").args([
+        "-c",
+        SEND_TAGGED,
+        &port.to_string(),
+        &tags.to_string(),
+    ]));
     service.recv(&mut [0; 8]).is_ok()
 }
 
@@ -244,7 +330,11 @@ fn closing_cuts_nothing_that_is_under_way(host: &Host) {
     reconfigure(host, SERVER, with_rules(host, true));
     stream.unwrap().write_all(b"hello").unwrap();
     // An abandoned attempt may be ahead of this connection in the queue.
-    assert!(listener.incoming().any(|accepted| accepted.unwrap().read_exact(&mut [0; 5]).is_ok()));
+    assert!(
+        listener
+            .incoming()
+            .any(|accepted| accepted.unwrap().read_exact(&mut [0; 5]).is_ok())
+    );
     wait_until("the peer of its own tunnel gets through", || {
         peer.send_to(b"hello", (stranger.server, 1_194)).unwrap();
         tunnel.recv(&mut [0; 8]).is_ok()
@@ -252,11 +342,20 @@ fn closing_cuts_nothing_that_is_under_way(host: &Host) {
 }
 
 fn only_the_named_reach_a_port(host: &Host, network: &str) {
-    let [office, phone, stranger] = [OFFICE, PHONE, STRANGER].map(|last| Visitor::new(host, network, last));
+    let [office, phone, stranger] =
+        [OFFICE, PHONE, STRANGER].map(|last| Visitor::new(host, network, last));
     office.reaches_tcp(22);
     office.reaches_udp(161, &[b'a'; 2_000]);
-    assert!(!office.is_noted(161, true, false), "the server has not answered");
-    exchange(&office.socket(), &server_socket(host, 161), SocketAddr::new(office.server, 161), b"hello");
+    assert!(
+        !office.is_noted(161, true, false),
+        "the server has not answered"
+    );
+    exchange(
+        &office.socket(),
+        &server_socket(host, 161),
+        SocketAddr::new(office.server, 161),
+        b"hello",
+    );
     assert!(office.is_noted(161, true, false));
     phone.reaches_tcp(8_089);
     stranger.reaches_tcp(443);
@@ -279,19 +378,36 @@ fn calls_and_answers_pass(stranger: Visitor<'_>) {
         stranger.reaches_udp(40_000, start);
     }
     assert!(!stranger.delivers(53, CALLS[0]) && !stranger.delivers(4_569, CALLS[0]));
-    wait_until("a ping is answered", || host.reaches(&stranger.server.to_string()));
+    wait_until("a ping is answered", || {
+        host.reaches(&stranger.server.to_string())
+    });
 
     let listener = host.as_user(|| TcpListener::bind((stranger.address, 0)).unwrap());
     let web = listener.local_addr().unwrap();
     wait_until("it connects", || {
-        in_guest(host, SERVER, || TcpStream::connect_timeout(&web, ATTEMPT).is_ok())
+        in_guest(host, SERVER, || {
+            TcpStream::connect_timeout(&web, ATTEMPT).is_ok()
+        })
     });
     // A trunk of IAX2, and a DNS query, which both begin like RTP.
     let carrier = stranger.socket();
-    exchange(&server_socket(host, 4_569), &carrier, carrier.local_addr().unwrap(), CALLS[0]);
-    assert!(!stranger.delivers(4_569, b"hello"), "only the port that was asked may answer");
+    exchange(
+        &server_socket(host, 4_569),
+        &carrier,
+        carrier.local_addr().unwrap(),
+        CALLS[0],
+    );
+    assert!(
+        !stranger.delivers(4_569, b"hello"),
+        "only the port that was asked may answer"
+    );
     let resolver = stranger.socket_at(53);
-    exchange(&server_socket(host, 0), &resolver, resolver.local_addr().unwrap(), CALLS[0]);
+    exchange(
+        &server_socket(host, 0),
+        &resolver,
+        resolver.local_addr().unwrap(),
+        CALLS[0],
+    );
 }
 
 fn answers_pass_when_the_flows_are_too_many(stranger: Visitor<'_>) {
@@ -300,13 +416,21 @@ fn answers_pass_when_the_flows_are_too_many(stranger: Visitor<'_>) {
         flood.send_to(b"hello", (stranger.address, port)).unwrap();
     }
     let peer = stranger.socket();
-    exchange(&server_socket(stranger.host, 0), &peer, peer.local_addr().unwrap(), b"hello");
+    exchange(
+        &server_socket(stranger.host, 0),
+        &peer,
+        peer.local_addr().unwrap(),
+        b"hello",
+    );
     assert!(!stranger.delivers(161, b"hello"));
 }
 
 fn a_flood_of_visitors_hides_no_other_port(host: &Host) {
     let before = visits(host).unwrap();
-    assert!(!before.is_partial && before.watched_seconds < PortVisits::KEPT_SECONDS, "{before:?}");
+    assert!(
+        !before.is_partial && before.watched_seconds < PortVisits::KEPT_SECONDS,
+        "{before:?}"
+    );
     host.run("ip link set lo up");
     host.run("ip route add local 198.18.0.0/16 dev lo");
     let stranger = Visitor::new(host, NETWORKS[0], STRANGER);
@@ -319,7 +443,10 @@ for number in range(2000):
         visitor.connect_ex(('10.9.0.1', 443))";
     output_of(host.command("python3").args(["-c", flood]));
     assert!(visits(host).unwrap().is_partial);
-    let office = Visitor { address: [10, 9, 0, OFFICE].into(), ..stranger };
+    let office = Visitor {
+        address: [10, 9, 0, OFFICE].into(),
+        ..stranger
+    };
     office.reaches_tcp(444);
     assert!(office.is_noted(444, false, false));
 }
@@ -343,13 +470,19 @@ fn rules_that_fail_are_reported_and_cut_no_call(host: &Host) {
     let set = word(|word| word.ends_with("_pace"));
     // The kernel refuses the inbound rules, since one of their sets has another type.
     let clash = format!("table netdev {table} {{ set {set} {{ type mark; }}; }}");
-    output_of(host.command("nft").arg(format!("flush ruleset netdev; {clash}")));
+    output_of(
+        host.command("nft")
+            .arg(format!("flush ruleset netdev; {clash}")),
+    );
     reboot(host);
     wait_for_gauge(true);
     stranger.reaches_udp(5_060, b"hello");
     stranger.reaches_tcp(22);
     assert_eq!(visits(host), None);
-    assert!(host.run("nft list chains netdev").contains("hook ingress"), "its other rules stand");
+    assert!(
+        host.run("nft list chains netdev").contains("hook ingress"),
+        "its other rules stand"
+    );
 
     host.run(&format!("nft delete set netdev {table} {set}"));
     reconfigure(host, SERVER, with_rules(host, true));

@@ -23,12 +23,19 @@ const HOST: u8 = 0;
 /// Server 1 is in 10.9.0.0/24 and fd09::/64, and server 2 in 10.8.0.0/24 and fd08::/64.
 fn definition(host: &Host, number: u8, mode: AddressFilter) -> RunConfig {
     let text = serde_json::to_string(&in_mode(host, number, mode)).unwrap();
-    let moved = text.replace("10.9.", "10.8.").replace("fd09:", "fd08:").replace("br9", "br8");
+    let moved = text
+        .replace("10.9.", "10.8.")
+        .replace("fd09:", "fd08:")
+        .replace("br9", "br8");
     serde_json::from_str(if number == 1 { &text } else { &moved }).unwrap()
 }
 
 fn at<T: Send>(host: &Host, place: u8, work: impl FnOnce() -> T + Send) -> T {
-    if place == HOST { host.as_user(work) } else { in_guest(host, place, work) }
+    if place == HOST {
+        host.as_user(work)
+    } else {
+        in_guest(host, place, work)
+    }
 }
 
 fn socket(host: &Host, place: u8, port: u16) -> UdpSocket {
@@ -38,7 +45,11 @@ fn socket(host: &Host, place: u8, port: u16) -> UdpSocket {
 }
 
 fn address(text: &str, port: u16) -> SocketAddr {
-    let host = if text.contains(':') { format!("[{text}]") } else { text.to_owned() };
+    let host = if text.contains(':') {
+        format!("[{text}]")
+    } else {
+        text.to_owned()
+    };
     format!("{host}:{port}").parse().unwrap()
 }
 
@@ -51,16 +62,26 @@ fn carries(from: &UdpSocket, to: &UdpSocket, address: SocketAddr) -> bool {
 /// Whether a server reaches an address by UDP, and by TCP. `to` listens there.
 fn reaches(host: &Host, ends: Ends, address: SocketAddr) -> [bool; 2] {
     let (from, to) = ends;
-    let _listener = at(host, to, || TcpListener::bind(("::", address.port())).unwrap());
+    let _listener = at(host, to, || {
+        TcpListener::bind(("::", address.port())).unwrap()
+    });
     [
-        carries(&socket(host, from, 0), &socket(host, to, address.port()), address),
-        at(host, from, || TcpStream::connect_timeout(&address, ATTEMPT).is_ok()),
+        carries(
+            &socket(host, from, 0),
+            &socket(host, to, address.port()),
+            address,
+        ),
+        at(host, from, || {
+            TcpStream::connect_timeout(&address, ATTEMPT).is_ok()
+        }),
     ]
 }
 
 #[track_caller]
 fn is_open(host: &Host, ends: Ends, address: SocketAddr) {
-    wait_until(&format!("{address} is reached"), || reaches(host, ends, address) == [true; 2]);
+    wait_until(&format!("{address} is reached"), || {
+        reaches(host, ends, address) == [true; 2]
+    });
 }
 
 #[track_caller]
@@ -88,19 +109,30 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
     host.run("busybox sysctl -w net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1");
     host.run("ip link set lo up");
     host.run("ip address add 192.0.2.7/32 dev lo");
-    let isolation = two_customers(Some(Reach { server: server(2), networks: None, console: true }));
+    let isolation = two_customers(Some(Reach {
+        server: server(2),
+        networks: None,
+        console: true,
+    }));
     host.ok(EngineRequest::Isolate(isolation.clone()));
     // The next service must have the isolation without a new request.
     host.start_engine_service(&[]);
     for number in [1, 2] {
         host.ok(make_template(epoch_token(number), "busybox"));
-        host.ok(EngineRequest::Start(epoch_token(number), definition(&host, number, AddressFilter::On)));
+        host.ok(EngineRequest::Start(
+            epoch_token(number),
+            definition(&host, number, AddressFilter::On),
+        ));
     }
     the_ports_of_the_host_are_closed(&host);
     a_closed_network_is_only_answered(&host);
     let closed = |text: &str| Filtered::ClosedNetwork(text.parse().unwrap());
-    let met =
-        [Filtered::PeerPort(PEERS), Filtered::ConsolePort(CONSOLE), closed("10.8.0.2"), closed("fd08::2")];
+    let met = [
+        Filtered::PeerPort(PEERS),
+        Filtered::ConsolePort(CONSOLE),
+        closed("10.8.0.2"),
+        closed("fd08::2"),
+    ];
     assert_eq!(filtered_under(&host, &isolation, 1), met);
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::Off));
@@ -114,7 +146,11 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
 
     reconfigure(&host, 1, definition(&host, 1, AddressFilter::On));
     let networks = Some(vec!["10.8.0.0/24".parse().unwrap()]);
-    let mut opened = two_customers(Some(Reach { server: server(1), networks, console: true }));
+    let mut opened = two_customers(Some(Reach {
+        server: server(1),
+        networks,
+        console: true,
+    }));
     // So many networks and ports that they are looked up, not compared.
     opened
         .private_networks
@@ -130,7 +166,12 @@ fn a_guest_reaches_no_port_of_the_cluster_and_only_answers_a_closed_network() {
 fn the_ports_of_the_host_are_closed(host: &Host) {
     host.run("ip address add fe80::7/64 dev br9 nodad");
     let nic = host.shell(1, "cat /sys/class/net/eth0/ifindex");
-    for candidate in ["10.9.0.254", "192.0.2.7", "fd09::fe", &format!("fe80::7%{}", nic.trim())] {
+    for candidate in [
+        "10.9.0.254",
+        "192.0.2.7",
+        "fd09::fe",
+        &format!("fe80::7%{}", nic.trim()),
+    ] {
         is_open(host, (1, HOST), address(candidate, 5_060));
         is_closed(host, (1, HOST), address(candidate, PEERS));
         is_closed(host, (1, HOST), address(candidate, CONSOLE));
@@ -146,12 +187,20 @@ fn a_closed_network_is_only_answered(host: &Host) {
         is_open(host, (2, 1), address(customer, PEERS));
         let asks = socket(host, 2, 6_000);
         let answers = socket(host, 1, 5_060);
-        wait_until("a question comes", || carries(&asks, &answers, address(customer, 5_060)));
-        wait_until("its answer comes", || carries(&answers, &asks, address(caller, 6_000)));
+        wait_until("a question comes", || {
+            carries(&asks, &answers, address(customer, 5_060))
+        });
+        wait_until("its answer comes", || {
+            carries(&answers, &asks, address(caller, 6_000))
+        });
         drop((asks, answers));
 
-        let listener = at(host, 1, || TcpListener::bind(address(customer, 22)).unwrap());
-        let mut stream = at(host, 2, || TcpStream::connect(address(customer, 22)).unwrap());
+        let listener = at(host, 1, || {
+            TcpListener::bind(address(customer, 22)).unwrap()
+        });
+        let mut stream = at(host, 2, || {
+            TcpStream::connect(address(customer, 22)).unwrap()
+        });
         listener.accept().unwrap().0.write_all(b"hello").unwrap();
         stream.read_exact(&mut [0; 5]).unwrap();
         wait_until("a ping is answered", || {

@@ -6,9 +6,9 @@ use std::path::Path;
 use std::process::Command;
 
 use engine_protocol::{EngineRequest, RunConfig};
-use log_format::event::{CpuModel, StoreKind, ServerOption};
+use log_format::event::{CpuModel, ServerOption, StoreKind};
 
-use crate::host::{Host, epoch_token, image, make, require_root, output_of, point, running};
+use crate::host::{Host, epoch_token, image, make, output_of, point, require_root, running};
 use crate::machines::{disk_of, empty_disk};
 use crate::small_machine::monitor;
 
@@ -45,16 +45,37 @@ fn a_machine_can_neither_open_its_neighbour_s_disk_nor_signal_its_process() {
         let said = opens(&host, 1, disk);
         assert!(said.contains("No such file"), "{said}");
     }
-    assert_eq!(fs::read_dir(format!("/proc/{qemu_pid}/root/")).unwrap().count(), 0);
-    let descriptors = fs::read_dir(format!("/proc/{qemu_pid}/fd")).unwrap().flatten();
-    assert_eq!(descriptors.filter(|entry| entry.path().is_dir()).count(), 0, "a folder leads out of a root");
+    assert_eq!(
+        fs::read_dir(format!("/proc/{qemu_pid}/root/"))
+            .unwrap()
+            .count(),
+        0
+    );
+    let descriptors = fs::read_dir(format!("/proc/{qemu_pid}/fd"))
+        .unwrap()
+        .flatten();
+    assert_eq!(
+        descriptors.filter(|entry| entry.path().is_dir()).count(),
+        0,
+        "a folder leads out of a root"
+    );
 
     let cgroups = fs::read_to_string(format!("/proc/{qemu_pid}/cgroup")).unwrap();
-    let name = cgroups.lines().find_map(|line| Some(line.split_once("/qemu.")?.1)).expect(&cgroups);
-    let in_cgroups =
-        |script: &str| host.beside_service(&format!("find /sys/fs/cgroup -name qemu.{name} | {script}"));
-    assert_eq!(in_cgroups("while read own; do cat $own/cgroup.procs; done | sort -u").trim(), qemu_pid);
-    assert_eq!(in_cgroups("while read own; do cat $own/pids.max 2>/dev/null || true; done"), "2048\n");
+    let name = cgroups
+        .lines()
+        .find_map(|line| Some(line.split_once("/qemu.")?.1))
+        .expect(&cgroups);
+    let in_cgroups = |script: &str| {
+        host.beside_service(&format!("find /sys/fs/cgroup -name qemu.{name} | {script}"))
+    };
+    assert_eq!(
+        in_cgroups("while read own; do cat $own/cgroup.procs; done | sort -u").trim(),
+        qemu_pid
+    );
+    assert_eq!(
+        in_cgroups("while read own; do cat $own/pids.max 2>/dev/null || true; done"),
+        "2048\n"
+    );
     host.stop(1, 0);
     assert_eq!(in_cgroups("cat"), "");
 }
@@ -66,12 +87,24 @@ fn a_machine_of_version_0_2_0_goes_on_and_is_confined_at_its_next_start() {
     let earlier = host.scratch.0.join("bin/qemu-system-x86_64");
     fs::write(&earlier, AS_IN_0_2_0.replace("USER", SHARED_USER)).unwrap();
     fs::set_permissions(&earlier, fs::Permissions::from_mode(0o755)).unwrap();
-    fs::write(host.volume(1).join("identity.json"), r#"{"cpu_model": "host"}"#).unwrap();
+    fs::write(
+        host.volume(1).join("identity.json"),
+        r#"{"cpu_model": "host"}"#,
+    )
+    .unwrap();
     host.start(1);
-    fs::remove_file(earlier).and_then(|()| fs::remove_file(host.folder(1).join("user.json"))).unwrap();
+    fs::remove_file(earlier)
+        .and_then(|()| fs::remove_file(host.folder(1).join("user.json")))
+        .unwrap();
     let qemu = host.process(1, "qemu.pid");
     let open_disk = empty_disk(&host.scratch.0, "open.qcow2", &[]);
-    assert_eq!((user_of(&qemu).as_str(), opens(&host, 1, &open_disk).as_str()), (SHARED_USER, "OK"));
+    assert_eq!(
+        (
+            user_of(&qemu).as_str(),
+            opens(&host, 1, &open_disk).as_str()
+        ),
+        (SHARED_USER, "OK")
+    );
 
     host.start_engine_service(&[]);
     assert_eq!(host.running(), [running(1)]);
@@ -91,7 +124,13 @@ fn a_new_machine_gets_no_nested_virtualization() {
     require_root!();
     let host = with_machines([1]);
     let options = vec![ServerOption::CpuModel(CpuModel::Host)];
-    host.ok(EngineRequest::Start(epoch_token(1), RunConfig { options, ..host.definition(1) }));
+    host.ok(EngineRequest::Start(
+        epoch_token(1),
+        RunConfig {
+            options,
+            ..host.definition(1)
+        },
+    ));
     assert!(hides_nesting(&host, 1));
 }
 
@@ -99,7 +138,7 @@ fn with_machines<const N: usize>(numbers: [u8; N]) -> Host {
     let host = Host::new(StoreKind::Qcow2);
     let disk = empty_disk(&host.scratch.0, "disk.qcow2", &[]);
     for number in numbers {
-    host.ok(make(epoch_token(number), image(&disk), None));
+        host.ok(make(epoch_token(number), image(&disk), None));
     }
     host
 }
@@ -107,28 +146,47 @@ fn with_machines<const N: usize>(numbers: [u8; N]) -> Host {
 /// The one id that a process has as its users and groups.
 fn user_of(process: &str) -> String {
     let status = fs::read_to_string(format!("/proc/{process}/status")).unwrap();
-    let lines =
-        status.lines().filter(|line| ["Uid:", "Gid:", "Groups:"].iter().any(|key| line.starts_with(key)));
+    let lines = status.lines().filter(|line| {
+        ["Uid:", "Gid:", "Groups:"]
+            .iter()
+            .any(|key| line.starts_with(key))
+    });
     let mut ids = Vec::from_iter(lines.flat_map(|line| line.split_whitespace().skip(1)));
     ids.dedup();
-    assert!(ids.len() == 1 && status.contains("CapEff:\t0000000000000000"), "{status}");
+    assert!(
+        ids.len() == 1 && status.contains("CapEff:\t0000000000000000"),
+        "{status}"
+    );
     ids[0].to_owned()
 }
 
 /// Whether the user of one process may signal another.
 fn signals(from: &str, to: &str) -> bool {
     let mut command = Command::new("setpriv");
-    command.args(["--reuid", &user_of(from), "--regid", &user_of(from), "--clear-groups"]);
+    command.args([
+        "--reuid",
+        &user_of(from),
+        "--regid",
+        &user_of(from),
+        "--clear-groups",
+    ]);
     output_of(command.args(["sh", "-c", "! kill -0 $0 2>/dev/null || echo yes", to])) == "yes\n"
 }
 
 /// What a machine's own QEMU says when it is told to open a disk.
 fn opens(host: &Host, number: u8, disk: &Path) -> String {
-    monitor(&host.folder(number), &format!("drive_add 0 if=none,readonly=on,file={}", disk.display()))
-        .unwrap()
+    monitor(
+        &host.folder(number),
+        &format!("drive_add 0 if=none,readonly=on,file={}", disk.display()),
+    )
+    .unwrap()
 }
 
 fn hides_nesting(host: &Host, number: u8) -> bool {
-    let line = fs::read_to_string(format!("/proc/{}/cmdline", host.process(number, "qemu.pid"))).unwrap();
+    let line = fs::read_to_string(format!(
+        "/proc/{}/cmdline",
+        host.process(number, "qemu.pid")
+    ))
+    .unwrap();
     line.contains(",svm=off,vmx=off")
 }

@@ -8,7 +8,8 @@ use data_encoding::HEXLOWER;
 use serde_json::{Value, json};
 use tar::{EntryType, Header};
 
-const TOOLS: &str = "sh sleep cat ls id pwd hostname ip dd sync rm mkdir echo stat find sort readlink wc";
+const TOOLS: &str =
+    "sh sleep cat ls id pwd hostname ip dd sync rm mkdir echo stat find sort readlink wc";
 
 pub(crate) struct Layout {
     pub(crate) layers: Vec<Vec<u8>>,
@@ -32,7 +33,8 @@ impl Layer {
 
     pub(crate) fn owned(
         mut self,
-        id: u64, mode: u32,
+        id: u64,
+        mode: u32,
         kind: EntryType,
         path: &str,
         mut data: &[u8],
@@ -40,7 +42,9 @@ impl Layer {
         let mut header = Header::new_gnu();
         header.as_old_mut().name[..path.len()].copy_from_slice(path.as_bytes());
         if kind.is_symlink() || kind.is_hard_link() {
-            header.set_link_name_literal(std::mem::take(&mut data)).unwrap();
+            header
+                .set_link_name_literal(std::mem::take(&mut data))
+                .unwrap();
         }
         header.set_entry_type(kind);
         header.set_size(data.len() as u64);
@@ -71,13 +75,22 @@ impl Layer {
 
 impl Layout {
     pub(crate) fn new(config: Value) -> Self {
-        let architecture = if cfg!(target_arch = "aarch64") { "arm64" } else { "amd64" };
-        Self { layers: Vec::new(), config, architecture }
+        let architecture = if cfg!(target_arch = "aarch64") {
+            "arm64"
+        } else {
+            "amd64"
+        };
+        Self {
+            layers: Vec::new(),
+            config,
+            architecture,
+        }
     }
 
     pub(crate) fn of_busybox(config: Value) -> Self {
         let program = Layer::default().file("bin/busybox", fs::read("/bin/busybox").unwrap());
-        let link = |layer: Layer, tool| layer.with(EntryType::Symlink, &format!("bin/{tool}"), "busybox");
+        let link =
+            |layer: Layer, tool| layer.with(EntryType::Symlink, &format!("bin/{tool}"), "busybox");
         Self::new(config).and(TOOLS.split(' ').fold(program, link).plain())
     }
 
@@ -95,16 +108,28 @@ impl Layout {
             json!({"digest": format!("sha256:{}", digest(bytes)), "size": bytes.len()})
         };
         let document = |value: Value| blob(value.to_string().as_bytes());
-        let config =
-            document(json!({"os": "linux", "architecture": self.architecture, "config": self.config}));
+        let config = document(
+            json!({"os": "linux", "architecture": self.architecture, "config": self.config}),
+        );
         let layers: Vec<_> = self.layers.iter().map(|layer| blob(layer)).collect();
         let manifest = document(json!({"schemaVersion": 2, "config": config, "layers": layers}));
-        let foreign =
-            json!({"digest": "sha256:0", "size": 0, "platform": {"os": "linux", "architecture": "s390x"}});
+        let foreign = json!({"digest": "sha256:0", "size": 0, "platform": {"os": "linux", "architecture": "s390x"}});
         let platforms = document(json!({"schemaVersion": 2, "manifests": [foreign, manifest]}));
-        fs::write(folder.join("oci-layout"), r#"{"imageLayoutVersion":"1.0.0"}"#).unwrap();
-        fs::write(folder.join("index.json"), json!({"manifests": [platforms]}).to_string()).unwrap();
-        crate::host::output_of(std::process::Command::new("chmod").args(["-R", "a+rX"]).arg(&folder));
+        fs::write(
+            folder.join("oci-layout"),
+            r#"{"imageLayoutVersion":"1.0.0"}"#,
+        )
+        .unwrap();
+        fs::write(
+            folder.join("index.json"),
+            json!({"manifests": [platforms]}).to_string(),
+        )
+        .unwrap();
+        crate::host::output_of(
+            std::process::Command::new("chmod")
+                .args(["-R", "a+rX"])
+                .arg(&folder),
+        );
         folder
     }
 }

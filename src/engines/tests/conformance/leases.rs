@@ -6,17 +6,18 @@ use std::process::Command;
 use std::time::Duration;
 
 use engine_protocol::fencing::{
-    WatchMode, FenceKey, FencedServer, Findings, GATEWAY_LEASE, Orders, ProbedNetwork, WatchedServer,
+    FenceKey, FencedServer, Findings, GATEWAY_LEASE, Orders, ProbedNetwork, WatchMode,
+    WatchedServer,
 };
 use engine_protocol::{
-    AloneRequest, EngineRequest, EngineResponse, LeaseGrant, NicConfig, Startable, Exclusivity,
+    AloneRequest, EngineRequest, EngineResponse, Exclusivity, LeaseGrant, NicConfig, Startable,
 };
-use log_format::event::{AddressFilter, ProblemCode, StoreKind, ServerOption};
+use log_format::event::{AddressFilter, ProblemCode, ServerOption, StoreKind};
 use log_format::ids::{Epoch, HostId};
 use rustix::process::Signal;
 use rustix::time::{ClockId, clock_gettime};
 
-use crate::host::{Host, epoch_token, mac, require_root, output_of, running, server, wait_until};
+use crate::host::{Host, epoch_token, mac, output_of, require_root, running, server, wait_until};
 use crate::ports::{in_guest, in_mode, reboot, reconfigure};
 
 pub(crate) const HOUR: Duration = Duration::from_secs(3_600);
@@ -47,7 +48,10 @@ fn grant(length: Duration, renewed: &[u8]) -> LeaseGrant {
 
 #[track_caller]
 fn send(host: &Host, grant: LeaseGrant) {
-    assert_eq!(host.ok(EngineRequest::LeaseFrom(grant)), EngineResponse::Leased { unplugs: true });
+    assert_eq!(
+        host.ok(EngineRequest::LeaseFrom(grant)),
+        EngineResponse::Leased { unplugs: true }
+    );
 }
 
 /// Renews the leases of these servers, and returns when they end.
@@ -59,23 +63,38 @@ pub(crate) fn renew(host: &Host, length: Duration, servers: &[u8]) -> Duration {
 }
 
 fn revoke(host: &Host, number: u8) {
-    send(host, LeaseGrant { revoked: vec![server(number)], ..grant(HOUR, &[]) });
+    send(
+        host,
+        LeaseGrant {
+            revoked: vec![server(number)],
+            ..grant(HOUR, &[])
+        },
+    );
 }
 
 pub(crate) fn release(host: &Host, number: u8) {
-    host.ok(EngineRequest::LeaseFrom(LeaseGrant { released: vec![server(number)], ..grant(HOUR, &[]) }));
+    host.ok(EngineRequest::LeaseFrom(LeaseGrant {
+        released: vec![server(number)],
+        ..grant(HOUR, &[])
+    }));
 }
 
 /// A lease for one server, whether the kernel or the watchdog will end it.
 pub(crate) fn lease(length: Duration, number: u8, grace_seconds: u32) -> EngineRequest {
-    EngineRequest::LeaseFrom(LeaseGrant { renewed: vec![(server(number), grace_seconds)], ..grant(length, &[]) })
+    EngineRequest::LeaseFrom(LeaseGrant {
+        renewed: vec![(server(number), grace_seconds)],
+        ..grant(length, &[])
+    })
 }
 
 /// Removes the port script from a running container. While that container runs, the service cannot
 /// promise to unplug servers, and stops them as on a kernel without the classifier.
 pub(crate) fn leave_leases_to_the_watchdog(host: &mut Host, number: u8) {
     host.kill_service();
-    let path = host.client.directory().join(format!("servers/{}/config", server(number)));
+    let path = host
+        .client
+        .directory()
+        .join(format!("servers/{}/config", server(number)));
     let config = fs::read_to_string(&path).unwrap();
     fs::write(path, config.replace("lxc.net.0.script.up", "# none")).unwrap();
     host.start_engine_service(&[]);
@@ -95,12 +114,19 @@ fn passes(host: &Host, broadcast: &str) -> [bool; 2] {
     let bind = || UdpSocket::bind("0.0.0.0:0").unwrap();
     let outside = host.as_user(bind);
     // With the same port, each socket would receive its own broadcast.
-    let differs = |inside: &UdpSocket| inside.local_addr().unwrap() != outside.local_addr().unwrap();
-    let inside = in_guest(host, 1, || [bind(), bind()]).into_iter().find(differs).unwrap();
-    let [host_port, guest_port] = [&outside, &inside].map(|socket| socket.local_addr().unwrap().port());
+    let differs =
+        |inside: &UdpSocket| inside.local_addr().unwrap() != outside.local_addr().unwrap();
+    let inside = in_guest(host, 1, || [bind(), bind()])
+        .into_iter()
+        .find(differs)
+        .unwrap();
+    let [host_port, guest_port] =
+        [&outside, &inside].map(|socket| socket.local_addr().unwrap().port());
     for (socket, port) in [(&inside, host_port), (&outside, guest_port)] {
         socket.set_broadcast(true).unwrap();
-        socket.set_read_timeout(Some(Duration::from_millis(100))).unwrap();
+        socket
+            .set_read_timeout(Some(Duration::from_millis(100)))
+            .unwrap();
         let _dropped = socket.send_to(b"?", (broadcast, port));
     }
     [outside, inside].map(|socket| socket.recv(&mut [0]).is_ok())
@@ -122,7 +148,10 @@ fn port(host: &Host) -> String {
 
 fn classifiers(host: &Host) -> usize {
     let shown = |side: &str| host.run(&format!("tc filter show dev {} {side}", port(host)));
-    ["ingress", "egress"].into_iter().filter(|side| shown(side).contains("palisade_lease")).count()
+    ["ingress", "egress"]
+        .into_iter()
+        .filter(|side| shown(side).contains("palisade_lease"))
+        .count()
 }
 
 #[test]
@@ -142,11 +171,17 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     host.signal_service(Signal::STOP);
     wait_for_clock(end);
     is_unplugged(&host);
-    wait_until("a lease in no list is unchanged", || host.reaches("10.9.0.2"));
+    wait_until("a lease in no list is unchanged", || {
+        host.reaches("10.9.0.2")
+    });
     host.signal_service(Signal::CONT);
     assert_eq!(host.running(), [running(1), running(2)]);
     assert_eq!(host.shell(1, "cat /sys/class/net/eth0/carrier"), "1\n");
-    host.refuses(EngineRequest::Start(epoch_token(1), definition), ProblemCode::Fenced, "lease");
+    host.refuses(
+        EngineRequest::Start(epoch_token(1), definition),
+        ProblemCode::Fenced,
+        "lease",
+    );
 
     let rules = format!(
         "table bridge seen {{ chain one {{
@@ -155,7 +190,11 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     );
     output_of(host.command("nft").arg(rules));
     renew(&host, HOUR, &[1]);
-    wait_until("it is announced", || !host.run("nft list table bridge seen").contains("packets 0 "));
+    wait_until("it is announced", || {
+        !host
+            .run("nft list table bridge seen")
+            .contains("packets 0 ")
+    });
     is_plugged(&host);
 
     let end = renew(&host, SOON, &[1]);
@@ -168,7 +207,10 @@ fn a_port_goes_dead_without_the_service_and_a_renewal_brings_the_same_guest_back
     is_unplugged(&host);
     renew(&host, HOUR, &[1]);
     is_plugged(&host);
-    assert_eq!((host.init(1), host.read(1, "boots")), (init, "\n".to_owned()));
+    assert_eq!(
+        (host.init(1), host.read(1, "boots")),
+        (init, "\n".to_owned())
+    );
 
     revoke(&host, 1);
     is_unplugged(&host);
@@ -201,11 +243,20 @@ fn every_new_port_has_the_deadline_even_after_a_reboot_without_the_service() {
     let gateway = "10.8.0.254".parse().unwrap();
     let bridge = Some("br8".to_owned());
     let first = definition.nic.clone().unwrap();
-    definition.more_addresses.push(NicConfig { address, gateway, bridge, mac: mac(8), number: 1, ..first });
+    definition.more_addresses.push(NicConfig {
+        address,
+        gateway,
+        bridge,
+        mac: mac(8),
+        number: 1,
+        ..first
+    });
     reconfigure(&host, 1, definition);
     assert_eq!(passes(&host, "10.8.0.255"), [false; 2]);
     renew(&host, HOUR, &[1]);
-    wait_until("the new card works", || passes(&host, "10.8.0.255") == [true; 2]);
+    wait_until("the new card works", || {
+        passes(&host, "10.8.0.255") == [true; 2]
+    });
 
     // A new service also removes the classifiers of an earlier one.
     revoke(&host, 1);
@@ -231,15 +282,44 @@ fn a_late_request_gives_no_time_and_an_overtaken_or_absurd_one_changes_nothing()
     host.start_engine_service(&[]);
     let refused = [
         (
-            LeaseGrant { renewed: Vec::new(), released: vec![server(1)], ..overtaken.clone() },
+            LeaseGrant {
+                renewed: Vec::new(),
+                released: vec![server(1)],
+                ..overtaken.clone()
+            },
             ProblemCode::Fenced,
             "a later",
         ),
         (overtaken, ProblemCode::Fenced, "a later request"),
-        (grant(26 * HOUR, &[1]), ProblemCode::Invalid, "more than 25 hours ahead"),
-        (LeaseGrant { until_millis: u64::MAX, ..grant(HOUR, &[1]) }, ProblemCode::Invalid, "25 hours"),
-        (LeaseGrant { sequence: u64::MAX, ..grant(HOUR, &[1]) }, ProblemCode::Invalid, "in the future"),
-        (LeaseGrant { renewed: vec![(server(1), 601)], ..grant(HOUR, &[]) }, ProblemCode::Invalid, "0 to 600"),
+        (
+            grant(26 * HOUR, &[1]),
+            ProblemCode::Invalid,
+            "more than 25 hours ahead",
+        ),
+        (
+            LeaseGrant {
+                until_millis: u64::MAX,
+                ..grant(HOUR, &[1])
+            },
+            ProblemCode::Invalid,
+            "25 hours",
+        ),
+        (
+            LeaseGrant {
+                sequence: u64::MAX,
+                ..grant(HOUR, &[1])
+            },
+            ProblemCode::Invalid,
+            "in the future",
+        ),
+        (
+            LeaseGrant {
+                renewed: vec![(server(1), 601)],
+                ..grant(HOUR, &[])
+            },
+            ProblemCode::Invalid,
+            "0 to 600",
+        ),
     ];
     for (grant, code, words) in refused {
         host.refuses(EngineRequest::LeaseFrom(grant), code, words);
@@ -260,13 +340,23 @@ fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
     host.start(1);
     // Another program's filter has the classifier's priority.
     host.run(&format!("tc qdisc add dev {} clsact", port(&host)));
-    host.run(&format!("tc filter add dev {} egress prio 1 protocol ip u32 match u32 0 0", port(&host)));
+    host.run(&format!(
+        "tc filter add dev {} egress prio 1 protocol ip u32 match u32 0 0",
+        port(&host)
+    ));
     renew(&host, HOUR, &[1, 2]);
     assert!(!host.reaches(ADDRESS) && host.running()[0].is_impaired);
     let start = |number| EngineRequest::Start(epoch_token(number), host.definition(number));
-    host.refuses(start(1), ProblemCode::EngineFailed, "the deadline of its lease");
+    host.refuses(
+        start(1),
+        ProblemCode::EngineFailed,
+        "the deadline of its lease",
+    );
     assert!(!host.reaches(ADDRESS));
-    host.run(&format!("tc filter delete dev {} egress prio 1", port(&host)));
+    host.run(&format!(
+        "tc filter delete dev {} egress prio 1",
+        port(&host)
+    ));
     assert_eq!(host.start(1), running(1));
     is_plugged(&host);
 
@@ -278,14 +368,21 @@ fn a_port_that_cannot_get_its_deadline_is_set_down_or_never_comes_up() {
 fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
     require_root!();
     let mut host = host_with(&[1, 2]);
-    let first = host.client.directory().join(format!("servers/{}", server(1)));
+    let first = host
+        .client
+        .directory()
+        .join(format!("servers/{}", server(1)));
     host.start(1);
     host.start(2);
     host.kill_service();
     // The first server has a script that knows no leases, and the qdisc of an earlier version's
     // health checks.
     let script = fs::read_to_string(first.join("port-up")).unwrap();
-    fs::write(first.join("port-up"), script.split_once("[ -e lease ]").unwrap().0).unwrap();
+    fs::write(
+        first.join("port-up"),
+        script.split_once("[ -e lease ]").unwrap().0,
+    )
+    .unwrap();
     host.run(&format!("tc qdisc add dev {} ingress", port(&host)));
     host.start_engine_service(&[]);
     // The second server has no script at all.
@@ -304,8 +401,13 @@ fn servers_of_earlier_versions_get_the_deadline_or_the_service_promises_none() {
 /// Gives the service a `systemctl` that reports this state of the system.
 fn set_system_state(host: &Host, state: &str) {
     // Another process writes it: a fork by some other test could keep it open for writing.
-    let write = r#"printf '#!/bin/sh\necho %s; exit 1\n' "$0" >bin/systemctl; chmod +x bin/systemctl"#;
-    output_of(Command::new("sh").args(["-c", write, state]).current_dir(&host.scratch.0));
+    let write =
+        r#"printf '#!/bin/sh\necho %s; exit 1\n' "$0" >bin/systemctl; chmod +x bin/systemctl"#;
+    output_of(
+        Command::new("sh")
+            .args(["-c", write, state])
+            .current_dir(&host.scratch.0),
+    );
 }
 
 #[test]
@@ -318,25 +420,43 @@ fn only_a_machine_that_shuts_down_stops_its_servers_and_then_starts_none() {
         host.read(number, "boots");
     }
     set_system_state(&host, "degraded");
-    assert_eq!(host.ok(EngineRequest::ShutDown), EngineResponse::ShutDown { has_stopped: false });
+    assert_eq!(
+        host.ok(EngineRequest::ShutDown),
+        EngineResponse::ShutDown { has_stopped: false }
+    );
     assert_eq!(host.running(), [running(1), running(2)]);
     is_plugged(&host);
 
     set_system_state(&host, "stopping");
     let earlier = grant(HOUR, &[1]);
     for _ in 0..2 {
-        assert_eq!(host.ok(EngineRequest::ShutDown), EngineResponse::ShutDown { has_stopped: true });
+        assert_eq!(
+            host.ok(EngineRequest::ShutDown),
+            EngineResponse::ShutDown { has_stopped: true }
+        );
         assert_eq!(host.running(), []);
-        host.refuses(EngineRequest::LeaseFrom(earlier.clone()), ProblemCode::Fenced, "a later request");
+        host.refuses(
+            EngineRequest::LeaseFrom(earlier.clone()),
+            ProblemCode::Fenced,
+            "a later request",
+        );
         host.start_engine_service(&[]);
         for start in [EngineRequest::Start, EngineRequest::TestBoot] {
-            host.refuses(start(epoch_token(2), host.definition(2)), ProblemCode::Fenced, "shuts down");
+            host.refuses(
+                start(epoch_token(2), host.definition(2)),
+                ProblemCode::Fenced,
+                "shuts down",
+            );
         }
     }
 
     set_system_state(&host, "running");
     host.start_engine_service(&[]);
-    host.refuses(EngineRequest::Start(epoch_token(1), host.definition(1)), ProblemCode::Fenced, "lease");
+    host.refuses(
+        EngineRequest::Start(epoch_token(1), host.definition(1)),
+        ProblemCode::Fenced,
+        "lease",
+    );
     host.start(2);
     assert_eq!(host.read(2, "last"), "stopped\n");
 }
@@ -369,7 +489,13 @@ fn watch(host: &Host, claim: Option<u64>) -> Findings {
     };
     let key = FenceKey([7; 16]);
     let watched = Vec::from_iter(claim);
-    let orders = Orders { host: HostId::new(1), key, networks: vec![network], watched, sip_targets: vec![] };
+    let orders = Orders {
+        host: HostId::new(1),
+        key,
+        networks: vec![network],
+        watched,
+        sip_targets: vec![],
+    };
     let EngineResponse::Findings(findings) = host.ok(EngineRequest::Watch(orders)) else {
         panic!("another answer")
     };
@@ -382,7 +508,10 @@ fn forge_claim(host: &Host) {
 wire = socket.socket(socket.AF_PACKET, socket.SOCK_RAW); wire.bind(('br9', 0))
 notice = b'PLSD' + bytes([3, 1, 0, 0]) + bytes(8) + bytes.fromhex(sys.argv[1]) + bytes([9]) + bytes(15)
 wire.send(bytes.fromhex('ffffffffffff 020000000009 88b5') + notice)";
-    output_of(host.command("python3").args(["-c", script, &server(1).to_string()]));
+    output_of(
+        host.command("python3")
+            .args(["-c", script, &server(1).to_string()]),
+    );
 }
 
 #[test]
@@ -391,21 +520,44 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     let mut host = host_with(&[1]);
     host.start(1);
     let path = |host: &Host| watch(host, None).paths.pop().map(|(_, path)| path);
-    wait_until("the gateway answers", || path(&host).is_some_and(|path| path.gateway.is_some()));
-    assert_eq!(path(&host).map(|path| (path.filter, path.is_gateway)), Some((None, true)));
+    wait_until("the gateway answers", || {
+        path(&host).is_some_and(|path| path.gateway.is_some())
+    });
+    assert_eq!(
+        path(&host).map(|path| (path.filter, path.is_gateway)),
+        Some((None, true))
+    );
     let confirmed_at = since_boot();
     let address = ADDRESS.parse().unwrap();
-    let fenced =
-        FencedServer { server: server(1), epoch: Epoch::new(1), network: "lan".to_owned(), address, confirmed_at };
-    send(&host, LeaseGrant { fenced: vec![fenced], ..grant(SOON, &[1]) });
+    let fenced = FencedServer {
+        server: server(1),
+        epoch: Epoch::new(1),
+        network: "lan".to_owned(),
+        address,
+        confirmed_at,
+    };
+    send(
+        &host,
+        LeaseGrant {
+            fenced: vec![fenced],
+            ..grant(SOON, &[1])
+        },
+    );
     host.kill_service();
     wait_for_clock(confirmed_at + 2 * GATEWAY_LEASE);
     forge_claim(&host);
     assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
 
     host.start_engine_service(&[]);
-    let is_fenced = |epoch| watch(&host, Some(epoch)).watch_statuses.iter().any(|message| message.is_fenced);
-    wait_until("the claims of a cancelled takeover are over", || is_fenced(0));
+    let is_fenced = |epoch| {
+        watch(&host, Some(epoch))
+            .watch_statuses
+            .iter()
+            .any(|message| message.is_fenced)
+    };
+    wait_until("the claims of a cancelled takeover are over", || {
+        is_fenced(0)
+    });
     assert_eq!(passes(&host, "10.9.0.255"), [true; 2]);
     wait_until("the claims have lasted", || is_fenced(1));
     is_unplugged(&host);
@@ -415,18 +567,27 @@ fn the_gateway_keeps_a_server_on_without_the_service_and_only_a_signed_new_claim
     output_of(host.command("nft").arg(
         "table bridge other { chain one { type filter hook forward priority 0; ether type ip drop; }; }",
     ));
-    wait_until("the probe is dropped", || path(&host).is_some_and(|path| path.filter.is_some()));
+    wait_until("the probe is dropped", || {
+        path(&host).is_some_and(|path| path.filter.is_some())
+    });
     engines::stop_servers(host.client.directory()).unwrap();
-    wait_until("the probe port has gone with its agent", || !host.run("ip link").contains("probe"));
+    wait_until("the probe port has gone with its agent", || {
+        !host.run("ip link").contains("probe")
+    });
 }
 
 #[test]
 fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
     require_root!();
     let mut host = host_with(&[1, 2]);
-    let entry =
-        |(number, exclusivity)| Startable { epoch_token: epoch_token(number), definition: host.definition(number), exclusivity };
-    let changed = [(1, Exclusivity::Sole), (2, Exclusivity::Replicated)].map(entry).to_vec();
+    let entry = |(number, exclusivity)| Startable {
+        epoch_token: epoch_token(number),
+        definition: host.definition(number),
+        exclusivity,
+    };
+    let changed = [(1, Exclusivity::Sole), (2, Exclusivity::Replicated)]
+        .map(entry)
+        .to_vec();
     host.ok(EngineRequest::Alone(AloneRequest::Prepare {
         changed,
         all: None,
@@ -437,7 +598,15 @@ fn a_service_without_its_host_starts_only_what_no_other_host_could_have() {
     host.kill_service();
     host.start_engine_service(&[]);
     wait_until("it starts by itself", || !host.running().is_empty());
-    assert_eq!(Vec::from_iter(host.running().iter().map(|running| running.server)), [server(1)]);
-    host.ok(EngineRequest::Alone(AloneRequest::Run { with_copies: false, is_trial: false }));
-    wait_until("a person has started the other", || host.reaches("10.9.0.2"));
+    assert_eq!(
+        Vec::from_iter(host.running().iter().map(|running| running.server)),
+        [server(1)]
+    );
+    host.ok(EngineRequest::Alone(AloneRequest::Run {
+        with_copies: false,
+        is_trial: false,
+    }));
+    wait_until("a person has started the other", || {
+        host.reaches("10.9.0.2")
+    });
 }

@@ -5,10 +5,14 @@ use std::os::unix::fs::{MetadataExt, chown};
 use std::process::Command;
 use std::time::Duration;
 
-use engine_protocol::{ExitCause, EngineRequest, EngineResponse, PauseReason, PoolFault, ServerLiveness, Liveness};
+use engine_protocol::{
+    EngineRequest, EngineResponse, ExitCause, Liveness, PauseReason, PoolFault, ServerLiveness,
+};
 use log_format::event::{PoolSite, StoreKind};
 
-use crate::host::{Host, POOL, epoch_token, make_template, require_root, output_of, point, server, wait_until};
+use crate::host::{
+    Host, POOL, epoch_token, make_template, output_of, point, require_root, server, wait_until,
+};
 use crate::leases::{lease, leave_leases_to_the_watchdog, release};
 
 /// Runs the line that is written to /next, once.
@@ -16,12 +20,17 @@ const OBEDIENT: &str = "trap 'exit 0' TERM; for n in 1 2 3 4 5 6; do echo line $
     until [ -s /next ]; do sleep 0.05; done; line=$(cat /next); rm /next; eval \"$line\"";
 
 fn all_liveness(host: &Host) -> Liveness {
-    let EngineResponse::Liveness(liveness) = host.ok(EngineRequest::Liveness) else { panic!("another answer") };
+    let EngineResponse::Liveness(liveness) = host.ok(EngineRequest::Liveness) else {
+        panic!("another answer")
+    };
     liveness
 }
 
 pub(crate) fn liveness(host: &Host, number: u8) -> Option<ServerLiveness> {
-    all_liveness(host).servers.into_iter().find(|liveness| liveness.server == server(number))
+    all_liveness(host)
+        .servers
+        .into_iter()
+        .find(|liveness| liveness.server == server(number))
 }
 
 /// Waits until the liveness of a server is as wanted, and returns it.
@@ -63,14 +72,28 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.make_script(1, OBEDIENT, "SIGTERM");
     assert_eq!(liveness(&host, 1), None);
     host.start(1);
-    assert!(liveness(&host, 1).is_some_and(|fresh| fresh.run_millis.is_some() && fresh.endings.is_empty()));
+    assert!(
+        liveness(&host, 1)
+            .is_some_and(|fresh| fresh.run_millis.is_some() && fresh.endings.is_empty())
+    );
     tell(&host, "echo cannot go on; exit 3");
     let ended = liveness_once(&host, 1, |server| server.ending_count == 1);
-    assert_eq!((ended.run_millis, causes(&ended)), (None, vec![ExitCause::Exit(3)]));
-    assert_eq!(ended.last_output, ["line 3", "line 4", "line 5", "line 6", "cannot go on"]);
+    assert_eq!(
+        (ended.run_millis, causes(&ended)),
+        (None, vec![ExitCause::Exit(3)])
+    );
+    assert_eq!(
+        ended.last_output,
+        ["line 3", "line 4", "line 5", "line 6", "cannot go on"]
+    );
 
     let hog = "busybox dd if=/dev/zero of=/dev/null bs=900M count=1";
-    let lines = ["exit 0", "busybox poweroff -f -n", &format!("exec {hog}"), hog];
+    let lines = [
+        "exit 0",
+        "busybox poweroff -f -n",
+        &format!("exec {hog}"),
+        hog,
+    ];
     for (count, line) in (2..).zip(lines) {
         host.start(1);
         tell(&host, line);
@@ -84,7 +107,14 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     let memory = ExitCause::OutOfMemory;
     assert_eq!(
         causes(&liveness_once(&host, 1, |server| server.ending_count == 6)),
-        [ExitCause::Exit(3), success, success, memory, memory, ExitCause::Signal(9)]
+        [
+            ExitCause::Exit(3),
+            success,
+            success,
+            memory,
+            memory,
+            ExitCause::Signal(9)
+        ]
     );
 
     host.start(1);
@@ -93,7 +123,10 @@ fn endings_have_their_causes_and_outlive_the_service_but_not_a_stop() {
     host.make_script(2, "echo no licence; exit 7", "SIGTERM");
     let _may_fail = host.execute(EngineRequest::Start(epoch_token(2), host.definition(2)));
     let ended = liveness_once(&host, 2, |server| server.run_millis.is_none());
-    assert_eq!((causes(&ended), ended.last_output), (vec![ExitCause::Exit(7)], vec!["no licence".into()]));
+    assert_eq!(
+        (causes(&ended), ended.last_output),
+        (vec![ExitCause::Exit(7)], vec!["no licence".into()])
+    );
     host.ok(EngineRequest::Wipe(epoch_token(2)));
     host.start_engine_service(&[]);
     assert_eq!(all_liveness(&host).servers, []);
@@ -113,7 +146,9 @@ fn a_reboot_begins_a_run_and_neither_a_new_service_nor_the_end_of_a_lease_is_an_
     tell(&host, "busybox reboot -f -n");
     wait_until("it has rebooted", || host.init(1) != first);
     let rebooted = liveness_once(&host, 1, |server| server.run_millis.is_some());
-    assert!(rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&host.init(1)));
+    assert!(
+        rebooted.endings.is_empty() && rebooted.run_millis.unwrap() <= age_millis(&host.init(1))
+    );
 
     leave_leases_to_the_watchdog(&mut host, 1);
     host.ok(lease(Duration::ZERO, 1, 0));
@@ -133,7 +168,11 @@ fn age_millis(id: &str) -> u64 {
 
 /// Freezes or thaws a container, as `lxc-freeze` does.
 pub(crate) fn set_frozen(host: &Host, number: u8, is_frozen: bool) {
-    let (v1, v2) = if is_frozen { ("FROZEN", 1) } else { ("THAWED", 0) };
+    let (v1, v2) = if is_frozen {
+        ("FROZEN", 1)
+    } else {
+        ("THAWED", 0)
+    };
     let script = format!(
         "file=$(find . -path \"*/lxc.payload.$0/freezer.state\" -o -path \"*/lxc.payload.$0/cgroup.freeze\" | head -1)
         case $file in *.state) echo {v1};; *) echo {v2};; esac >$file"
@@ -143,7 +182,10 @@ pub(crate) fn set_frozen(host: &Host, number: u8, is_frozen: bool) {
 
 fn await_fault(host: &Host, pool: &str, fault: Option<PoolFault>) {
     wait_until(&format!("{pool} has the fault {fault:?}"), || {
-        all_liveness(host).pools.iter().any(|found| (found.pool.as_str(), found.fault) == (pool, fault))
+        all_liveness(host)
+            .pools
+            .iter()
+            .any(|found| (found.pool.as_str(), found.fault) == (pool, fault))
     });
 }
 
@@ -152,7 +194,11 @@ fn a_frozen_container_is_paused_and_a_pool_shows_its_faults() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     let site = PoolSite::Loop(256 << 20);
-    host.ok(EngineRequest::MakePool { name: "spare".to_owned(), kind: StoreKind::Btrfs, site });
+    host.ok(EngineRequest::MakePool {
+        name: "spare".to_owned(),
+        kind: StoreKind::Btrfs,
+        site,
+    });
     host.ok(make_template(epoch_token(1), "busybox"));
     host.start(1);
     host.ok(EngineRequest::Snapshot(epoch_token(1), point(1)));

@@ -2,23 +2,25 @@
 //! own: a folder, a network namespace and a mount namespace.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: they start programs and read their files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: they start programs and read their files"
+)]
 
 mod agent;
 mod bitmaps;
 mod bridges;
 mod capacity;
-mod nics;
 mod changes;
 mod cloud_images;
 mod commands;
 mod containers;
 mod copies;
 mod disks;
-mod preflight;
 mod frames;
 mod guard;
 mod guests;
+mod health_checks;
 mod host;
 mod image_files;
 mod image_forms;
@@ -31,14 +33,16 @@ mod jail;
 mod layout;
 mod leases;
 mod limits;
+mod liveness;
 mod machines;
 mod migration;
 mod nat;
+mod nics;
 #[path = "../../../../tests/not_run.rs"]
 mod not_run;
 mod pairs;
 mod ports;
-mod health_checks;
+mod preflight;
 mod quotas;
 mod restic;
 mod rollback;
@@ -51,5 +55,4 @@ mod small_machine;
 mod templates;
 mod versions;
 mod virtualization;
-mod liveness;
 mod wake;

@@ -11,17 +11,27 @@ use engine_protocol::session::{Frame, HEAD_BYTES, SessionRequest};
 use engine_protocol::{
     EngineRequest, EngineResponse, Hardware, MigrationRequest, MigrationSession, RunConfig,
 };
-use log_format::event::{ProblemCode, StoreKind, ServerOption};
+use log_format::event::{ProblemCode, ServerOption, StoreKind};
 
-use crate::host::{Host, POOL, epoch_token, epoch_token_in, image, make, require_root, output_of, server, wait_until};
+use crate::host::{
+    Host, POOL, epoch_token, epoch_token_in, image, make, output_of, require_root, server,
+    wait_until,
+};
 use crate::machines::disk_of;
 use crate::session::Session;
 use crate::small_machine::{count, has_counted, is_running, make_counter};
 
 /// The first bytes of the frames with which the steps of a move begin: the description, the
 /// target's consent, the disk, its end, the memory, the target's receipt, and the source's `Go`.
-const STEPS: [&[u8]; 7] =
-    [b"\0{\"Hardware", b"\0\"Ready", b"\x02", b"\0\"Mirrored", b"\x03", b"\0\"Loaded", b"\0{\"Go"];
+const STEPS: [&[u8]; 7] = [
+    b"\0{\"Hardware",
+    b"\0\"Ready",
+    b"\x02",
+    b"\0\"Mirrored",
+    b"\x03",
+    b"\0\"Loaded",
+    b"\0{\"Go",
+];
 
 #[derive(Debug, Clone, Copy)]
 enum Disruption {
@@ -45,24 +55,41 @@ fn kill(process: &str) {
 
 fn counts_on(host: &Host) -> u64 {
     let mut last = None;
-    wait_until("the machine counts", || has_counted(&host.folder(1), &mut last));
+    wait_until("the machine counts", || {
+        has_counted(&host.folder(1), &mut last)
+    });
     last.unwrap().1
 }
 
 impl Pair {
     fn new() -> Self {
         let hosts = [(); 2].map(|()| Host::new(StoreKind::Qcow2));
-        hosts[0].ok(make(epoch_token(1), image(&make_counter(&hosts[0].scratch.0)[0]), None));
+        hosts[0].ok(make(
+            epoch_token(1),
+            image(&make_counter(&hosts[0].scratch.0)[0]),
+            None,
+        ));
         hosts[0].ok(EngineRequest::Start(
             epoch_token(1),
-            RunConfig { memory_bytes: 32 << 20, ..hosts[0].definition(1) },
+            RunConfig {
+                memory_bytes: 32 << 20,
+                ..hosts[0].definition(1)
+            },
         ));
-        Self { boot: counts_on(&hosts[0]), hosts, epoch: 2 }
+        Self {
+            boot: counts_on(&hosts[0]),
+            hosts,
+            epoch: 2,
+        }
     }
 
     fn hardware(&self) -> Hardware {
-        let json =
-            self.hosts[0].session(SessionRequest::Migration(MigrationSession::Describe(server(1))), b"").bytes();
+        let json = self.hosts[0]
+            .session(
+                SessionRequest::Migration(MigrationSession::Describe(server(1))),
+                b"",
+            )
+            .bytes();
         serde_json::from_slice(&json).unwrap()
     }
 
@@ -71,14 +98,26 @@ impl Pair {
     fn relay(&self, step: &[u8], strike: impl FnOnce() -> bool + Send) {
         let epoch_token = epoch_token_in(1, self.epoch);
         let definition = self.hosts[1].definition(1).into();
-        let source = self.hosts[0].open(SessionRequest::Migration(MigrationSession::Send(epoch_token))).unwrap();
+        let source = self.hosts[0]
+            .open(SessionRequest::Migration(MigrationSession::Send(
+                epoch_token,
+            )))
+            .unwrap();
         let target = self.hosts[1]
-            .open(SessionRequest::Migration(MigrationSession::Receive(epoch_token, definition)))
+            .open(SessionRequest::Migration(MigrationSession::Receive(
+                epoch_token,
+                definition,
+            )))
             .unwrap();
         let strike = Mutex::new(Some(strike));
         let forward = |from: &Session, to: &Session| {
             while let Some(Frame::Data(bytes)) = next_frame(from) {
-                if bytes.starts_with(step) && strike.lock().unwrap().take().is_some_and(|strike| !strike())
+                if bytes.starts_with(step)
+                    && strike
+                        .lock()
+                        .unwrap()
+                        .take()
+                        .is_some_and(|strike| !strike())
                 {
                     drop(from.0.shutdown(Shutdown::Both));
                     break;
@@ -91,26 +130,43 @@ impl Pair {
             scope.spawn(|| forward(&source, &target));
             forward(&target, &source);
         });
-        assert!(strike.into_inner().unwrap().is_none(), "the move has not come to {}", step.escape_ascii());
+        assert!(
+            strike.into_inner().unwrap().is_none(),
+            "the move has not come to {}",
+            step.escape_ascii()
+        );
     }
 
     /// Does what the log does after a move, and returns whether the machine has arrived.
     fn conclude(&mut self) -> bool {
-        let runs = |pair: &Self| pair.hosts.each_ref().map(|host| is_running(&host.folder(1)));
+        let runs = |pair: &Self| {
+            pair.hosts
+                .each_ref()
+                .map(|host| is_running(&host.folder(1)))
+        };
         assert_ne!(runs(self), [true, true]);
-        let answer = self.hosts[1]
-            .ok(EngineRequest::Migration(MigrationRequest::Conclude(epoch_token_in(1, self.epoch + 1))));
+        let answer = self.hosts[1].ok(EngineRequest::Migration(MigrationRequest::Conclude(
+            epoch_token_in(1, self.epoch + 1),
+        )));
         let has_arrived = answer != EngineResponse::Arrived(None);
         if has_arrived {
-            let late = EngineRequest::Start(epoch_token_in(1, self.epoch), self.hosts[0].definition(1));
+            let late =
+                EngineRequest::Start(epoch_token_in(1, self.epoch), self.hosts[0].definition(1));
             self.hosts[0].refuses(late, ProblemCode::EngineFailed, "stays paused");
             self.hosts.reverse();
         }
         assert!(!runs(self)[1]);
         self.hosts[1].ok(EngineRequest::Wipe(epoch_token_in(1, self.epoch + 1)));
         self.epoch += 2;
-        self.hosts[0].ok(EngineRequest::Start(epoch_token_in(1, self.epoch), self.hosts[0].definition(1)));
-        assert_eq!(counts_on(&self.hosts[0]), self.boot, "the machine has booted again");
+        self.hosts[0].ok(EngineRequest::Start(
+            epoch_token_in(1, self.epoch),
+            self.hosts[0].definition(1),
+        ));
+        assert_eq!(
+            counts_on(&self.hosts[0]),
+            self.boot,
+            "the machine has booted again"
+        );
         assert_eq!(count(&self.hosts[1].folder(1)), None);
         self.epoch += 1;
         has_arrived
@@ -133,13 +189,20 @@ impl Pair {
             Disruption::Cut | Disruption::TargetQemu => {}
         }
         // Before it has sent `Go`, the source needs neither the target nor the log to go on.
-        let may_be_said =
-            step == STEPS[6] || (step == STEPS[5] && matches!(disruption, Disruption::TargetService | Disruption::TargetQemu));
+        let may_be_said = step == STEPS[6]
+            || (step == STEPS[5]
+                && matches!(
+                    disruption,
+                    Disruption::TargetService | Disruption::TargetQemu
+                ));
         if !may_be_said {
             counts_on(&self.hosts[0]);
         }
         let has_arrived = self.conclude();
-        println!("{disruption:?} at {}: arrived {has_arrived}", step.escape_ascii());
+        println!(
+            "{disruption:?} at {}: arrived {has_arrived}",
+            step.escape_ascii()
+        );
         has_arrived
     }
 
@@ -173,9 +236,13 @@ fn a_machine_moves_live_or_goes_on_at_its_source() {
     assert!(!pair.suffer(STEPS[6], Disruption::TargetService));
     assert!(pair.suffer(STEPS[6], Disruption::SourceService));
     pair.move_without_a_fault();
-    let compare =
-        r#"qemu-img dd -U -f qcow2 -O raw bs=1M if="$1" of="$0.moved"; cmp -i 1024 "$0" "$0.moved""#;
-    output_of(Command::new("sh").args(["-ec", compare]).arg(noise).arg(disk_of(&pair.hosts[0], 1)));
+    let compare = r#"qemu-img dd -U -f qcow2 -O raw bs=1M if="$1" of="$0.moved"; cmp -i 1024 "$0" "$0.moved""#;
+    output_of(
+        Command::new("sh")
+            .args(["-ec", compare])
+            .arg(noise)
+            .arg(disk_of(&pair.hosts[0], 1)),
+    );
 }
 
 fn what_does_not_fit_is_refused(pair: &Pair) {
@@ -185,23 +252,72 @@ fn what_does_not_fit_is_refused(pair: &Pair) {
         EngineRequest::Migration(MigrationRequest::Check(POOL.to_owned(), hardware.into()))
     };
     target.ok(check(good.clone()));
-    let odd =
-        RunConfig { name: "a b".to_owned(), options: vec![ServerOption::Uefi(true)], ..good.definition.clone() };
+    let odd = RunConfig {
+        name: "a b".to_owned(),
+        options: vec![ServerOption::Uefi(true)],
+        ..good.definition.clone()
+    };
     for (hardware, words) in [
-        (Hardware { version: (99, 1), ..good.clone() }, "older than the machine's, 99.1"),
         (
-            Hardware { address_bits: good.address_bits.map(|bits| bits + 12), ..good.clone() },
+            Hardware {
+                version: (99, 1),
+                ..good.clone()
+            },
+            "older than the machine's, 99.1",
+        ),
+        (
+            Hardware {
+                address_bits: good.address_bits.map(|bits| bits + 12),
+                ..good.clone()
+            },
             "physical addresses of",
         ),
-        (Hardware { machine_type: "none,a=b".to_owned(), ..good.clone() }, "machine type 'none,a=b'"),
-        (Hardware { is_emulated: !good.is_emulated, ..good.clone() }, "under emulation"),
-        (Hardware { vendor: "Other".to_owned(), ..good.clone() }, "the machine's is 'Other'"),
-        (Hardware { features: vec!["avx512-4vnniw".to_owned()], ..good.clone() }, "lacks avx512-4vnniw"),
-        (Hardware { definition: odd, ..good.clone() }, "not a host name"),
+        (
+            Hardware {
+                machine_type: "none,a=b".to_owned(),
+                ..good.clone()
+            },
+            "machine type 'none,a=b'",
+        ),
+        (
+            Hardware {
+                is_emulated: !good.is_emulated,
+                ..good.clone()
+            },
+            "under emulation",
+        ),
+        (
+            Hardware {
+                vendor: "Other".to_owned(),
+                ..good.clone()
+            },
+            "the machine's is 'Other'",
+        ),
+        (
+            Hardware {
+                features: vec!["avx512-4vnniw".to_owned()],
+                ..good.clone()
+            },
+            "lacks avx512-4vnniw",
+        ),
+        (
+            Hardware {
+                definition: odd,
+                ..good.clone()
+            },
+            "not a host name",
+        ),
     ] {
         target.refuses(check(hardware), ProblemCode::Invalid, words);
     }
-    target.refuses(check(Hardware { data_bytes: u64::MAX, ..good }), ProblemCode::NoSpace, "does not fit");
+    target.refuses(
+        check(Hardware {
+            data_bytes: u64::MAX,
+            ..good
+        }),
+        ProblemCode::NoSpace,
+        "does not fit",
+    );
 }
 
 #[test]
@@ -210,10 +326,16 @@ fn each_side_is_killed_or_cut_off_at_each_message_and_the_machine_runs_once() {
     require_root!();
     let mut pair = Pair::new();
     for step in STEPS {
-        for disruption in [Disruption::Cut, Disruption::SourceService, Disruption::TargetService, Disruption::TargetQemu] {
+        for disruption in [
+            Disruption::Cut,
+            Disruption::SourceService,
+            Disruption::TargetService,
+            Disruption::TargetQemu,
+        ] {
             // The target starts its QEMU once it has the description.
             if step != STEPS[0] || !matches!(disruption, Disruption::TargetQemu) {
-                let must_arrive = step == STEPS[6] && matches!(disruption, Disruption::SourceService);
+                let must_arrive =
+                    step == STEPS[6] && matches!(disruption, Disruption::SourceService);
                 assert_eq!(pair.suffer(step, disruption), must_arrive);
             }
         }

@@ -14,13 +14,15 @@ use log_format::ids::ClusterId;
 use log_format::time::Timestamp;
 
 use crate::host::{
-    Host, POOL, epoch_token, epoch_token_in, image, make, make_template, require_root, output_of, point, server, wait_until,
+    Host, POOL, epoch_token, epoch_token_in, image, make, make_template, output_of, point,
+    require_root, server, wait_until,
 };
 use crate::machines;
 
 const PASSWORD: &str = "open sesame";
 /// Gives a running container files of every kind.
-const FILL: &str = "set -e; mkdir -p /srv/deep; cd /srv; echo one >deep/a[1]; ln deep/a[1] twin; mkfifo pipe
+const FILL: &str =
+    "set -e; mkdir -p /srv/deep; cd /srv; echo one >deep/a[1]; ln deep/a[1] twin; mkfifo pipe
     ln -s /srv/deep link; echo x >own; chmod 700 deep";
 const LIST: &str = "cd srv; stat -c '%n %u:%g %a %F %Y' * deep/*; stat -c %h twin; cat twin";
 
@@ -35,14 +37,25 @@ impl Drop for RestServer {
 }
 
 fn access(location: &str, password: &str, variables: &[(&str, &str)]) -> RepositoryAccess {
-    let variables = variables.iter().map(|(name, value)| ((*name).to_owned(), Password((*value).to_owned())));
-    let secrets =
-        RepositorySecrets { password: Password(password.to_owned()), variables: variables.collect() };
-    RepositoryAccess { location: location.to_owned(), secrets }
+    let variables = variables
+        .iter()
+        .map(|(name, value)| ((*name).to_owned(), Password((*value).to_owned())));
+    let secrets = RepositorySecrets {
+        password: Password(password.to_owned()),
+        variables: variables.collect(),
+    };
+    RepositoryAccess {
+        location: location.to_owned(),
+        secrets,
+    }
 }
 
 fn folder(host: &Host) -> RepositoryAccess {
-    access(host.scratch.0.join("repository").to_str().unwrap(), PASSWORD, &[])
+    access(
+        host.scratch.0.join("repository").to_str().unwrap(),
+        PASSWORD,
+        &[],
+    )
 }
 
 fn manifest(host: &Host, backup: u8) -> Box<Manifest> {
@@ -77,13 +90,19 @@ fn tidy(to: &RepositoryAccess, expired: &[u8], may_create: bool) -> EngineReques
     let expired = expired.iter().copied().map(point).collect();
     EngineRequest::Repository(
         to.clone(),
-        RepositoryRequest::Tidy { expired, may_create, maintenance: Default::default() },
+        RepositoryRequest::Tidy {
+            expired,
+            may_create,
+            maintenance: Default::default(),
+        },
     )
 }
 
 /// The manifests of the backups that are left after the expired ones are removed.
 fn tidied(host: &Host, to: &RepositoryAccess, expired: &[u8]) -> Vec<Manifest> {
-    let EngineResponse::Backups(left) = host.ok(tidy(to, expired, true)) else { panic!("another answer") };
+    let EngineResponse::Backups(left) = host.ok(tidy(to, expired, true)) else {
+        panic!("another answer")
+    };
     left.into_iter().map(|backup| backup.manifest).collect()
 }
 
@@ -92,7 +111,12 @@ fn upload(host: &Host, to: &RepositoryAccess, backup: u8) -> EngineRequest {
     let snapshot = point(100 + backup);
     let manifest = manifest(host, backup);
     host.ok(EngineRequest::Snapshot(epoch_token(1), snapshot));
-    let request = RepositoryRequest::Upload { pool: POOL.to_owned(), snapshot, manifest, limit_mbps: None };
+    let request = RepositoryRequest::Upload {
+        pool: POOL.to_owned(),
+        snapshot,
+        manifest,
+        limit_mbps: None,
+    };
     EngineRequest::Repository(to.clone(), request)
 }
 
@@ -107,7 +131,11 @@ fn restore(from: &RepositoryAccess, backup: u8, server: u8) -> EngineRequest {
 }
 
 fn download(from: &RepositoryAccess, backup: u8, path: &str) -> SessionRequest {
-    let file = GuestPath { server: server(1), path: path.to_owned(), is_archive: false };
+    let file = GuestPath {
+        server: server(1),
+        path: path.to_owned(),
+        is_archive: false,
+    };
     SessionRequest::Repository(
         from.clone(),
         RepositorySession::Download(POOL.to_owned(), file, point(backup)),
@@ -117,8 +145,15 @@ fn download(from: &RepositoryAccess, backup: u8, path: &str) -> SessionRequest {
 /// Runs a script in the host's scratch folder, in which restic needs no options.
 fn by_hand(host: &Host, script: &str) -> String {
     let mut shell = Command::new("sh");
-    shell.args(["-ec", script]).current_dir(&host.scratch.0).env("RESTIC_PASSWORD", PASSWORD);
-    output_of(shell.env("RESTIC_REPOSITORY", "repository").env("RESTIC_CACHE_DIR", "cache"))
+    shell
+        .args(["-ec", script])
+        .current_dir(&host.scratch.0)
+        .env("RESTIC_PASSWORD", PASSWORD);
+    output_of(
+        shell
+            .env("RESTIC_REPOSITORY", "repository")
+            .env("RESTIC_CACHE_DIR", "cache"),
+    )
 }
 
 fn with_container(kind: StoreKind) -> Host {
@@ -135,9 +170,15 @@ fn serve(host: &Host, arguments: &[&str]) -> RestServer {
     fs::create_dir_all(&folder).unwrap();
     host.run("ip link set lo up");
     let mut rclone = host.command(&std::env::var("RCLONE").unwrap_or_else(|_| "rclone".to_owned()));
-    rclone.arg("serve").args(arguments).args(["--config=", "--addr=127.0.0.1:8000"]).arg(folder);
+    rclone
+        .arg("serve")
+        .args(arguments)
+        .args(["--config=", "--addr=127.0.0.1:8000"])
+        .arg(folder);
     let server = RestServer(rclone.stderr(Stdio::null()).spawn().unwrap());
-    wait_until("rclone listens", || host.run("ss -ltn").contains("127.0.0.1:8000"));
+    wait_until("rclone listens", || {
+        host.run("ss -ltn").contains("127.0.0.1:8000")
+    });
     server
 }
 
@@ -159,10 +200,29 @@ fn a_container_returns_from_a_repository_with_its_owners_also_by_restic_alone() 
     host.ok(restore(&repository, 1, 2));
     host.start(2);
     assert_eq!(host.shell(2, &format!("cd /; {LIST}")), files);
-    assert_ne!(fs::metadata(host.volume(2).join("rootfs/root/of-the-host")).unwrap().uid(), 0);
-    assert_eq!(by_hand(&host, &format!("restic -q restore latest -t out >&2; cd out/rootfs; {LIST}")), files);
-    assert!(fs::read_to_string(host.scratch.0.join("out/manifest.json")).unwrap().contains("\"pbx1\""));
-    assert_eq!(host.session(download(&repository, 1, "/srv/link/a[1]"), b"").text(), "one\n");
+    assert_ne!(
+        fs::metadata(host.volume(2).join("rootfs/root/of-the-host"))
+            .unwrap()
+            .uid(),
+        0
+    );
+    assert_eq!(
+        by_hand(
+            &host,
+            &format!("restic -q restore latest -t out >&2; cd out/rootfs; {LIST}")
+        ),
+        files
+    );
+    assert!(
+        fs::read_to_string(host.scratch.0.join("out/manifest.json"))
+            .unwrap()
+            .contains("\"pbx1\"")
+    );
+    assert_eq!(
+        host.session(download(&repository, 1, "/srv/link/a[1]"), b"")
+            .text(),
+        "one\n"
+    );
 }
 
 #[test]
@@ -174,7 +234,11 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
         let repository = folder(&host);
         let ask = |request| EngineRequest::Repository(repository.clone(), request);
         let find = |backup| {
-            ask(RepositoryRequest::Find { server: server(1), pool: POOL.to_owned(), point: point(backup) })
+            ask(RepositoryRequest::Find {
+                server: server(1),
+                pool: POOL.to_owned(),
+                point: point(backup),
+            })
         };
         let replace = |backup| {
             ask(RepositoryRequest::Replace {
@@ -195,7 +259,10 @@ fn a_backup_in_a_repository_replaces_a_volume_whose_snapshots_stay() {
         assert_eq!(contents(), "two\n");
         host.ok(replace(1));
         host.ok(replace(1));
-        host.ok(EngineRequest::Start(epoch_token_in(1, 3), host.definition(1)));
+        host.ok(EngineRequest::Start(
+            epoch_token_in(1, 3),
+            host.definition(1),
+        ));
         assert_eq!(host.shell(1, "cat /srv/twin"), "one\n");
         host.ok(EngineRequest::Snapshot(epoch_token_in(1, 3), point(51)));
         host.ok(EngineRequest::Stop(epoch_token_in(1, 4), 0));
@@ -213,7 +280,11 @@ fn a_state_is_stored_only_if_it_is_whole() {
     require_root!();
     let host = Host::new(StoreKind::Qcow2);
     let store = SessionRequest::Repository(folder(&host), RepositorySession::StoreState);
-    let state = format!("palisade state 1 {}\n{}", ClusterId::new([7; 16]), "users\n".repeat(200_000));
+    let state = format!(
+        "palisade state 1 {}\n{}",
+        ClusterId::new([7; 16]),
+        "users\n".repeat(200_000)
+    );
     host.ok(tidy(&folder(&host), &[], true));
     let cut = host.open(store.clone()).unwrap();
     cut.send_data(state.as_bytes());
@@ -231,23 +302,45 @@ fn a_repeated_upload_counts_once_and_tidying_frees_the_room_on_zfs() {
     let host = with_container(StoreKind::Zfs);
     let repository = folder(&host);
     let size = || by_hand(&host, "du -sm repository | cut -f1");
-    host.refuses(tidy(&repository, &[], false), ProblemCode::Missing, "has no folder");
+    host.refuses(
+        tidy(&repository, &[], false),
+        ProblemCode::Missing,
+        "has no folder",
+    );
     host.ok(tidy(&repository, &[], true));
     host.shell(1, "head -c 30000000 /dev/urandom >/large");
-    assert_eq!(host.ok(upload(&host, &repository, 1)), host.ok(upload(&host, &repository, 1)));
+    assert_eq!(
+        host.ok(upload(&host, &repository, 1)),
+        host.ok(upload(&host, &repository, 1))
+    );
     host.shell(1, "rm /large");
     host.ok(upload(&host, &repository, 2));
-    assert_eq!(tidied(&host, &repository, &[]), [*manifest(&host, 1), *manifest(&host, 2)]);
+    assert_eq!(
+        tidied(&host, &repository, &[]),
+        [*manifest(&host, 1), *manifest(&host, 2)]
+    );
     assert!(size().trim().parse::<u32>().unwrap() > 28);
     assert_eq!(tidied(&host, &repository, &[1, 9]), [*manifest(&host, 2)]);
     assert!(size().trim().parse::<u32>().unwrap() < 10);
-    host.refuses(restore(&repository, 1, 2), ProblemCode::Missing, "has no backup");
-    host.refuses_session(download(&repository, 2, "/large"), ProblemCode::Missing, "no file or folder");
+    host.refuses(
+        restore(&repository, 1, 2),
+        ProblemCode::Missing,
+        "has no backup",
+    );
+    host.refuses_session(
+        download(&repository, 2, "/large"),
+        ProblemCode::Missing,
+        "no file or folder",
+    );
     host.ok(restore(&repository, 2, 2));
     host.start(2);
     assert_eq!(host.shell(2, "cat /srv/twin"), "one\n");
     let wrong = access(&repository.location, "another one", &[]);
-    host.refuses(tidy(&wrong, &[2], true), ProblemCode::Invalid, "password does not open");
+    host.refuses(
+        tidy(&wrong, &[2], true),
+        ProblemCode::Invalid,
+        "password does not open",
+    );
     by_hand(&host, "restic check --read-data");
 }
 
@@ -258,18 +351,39 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
     let host = Host::new(StoreKind::Qcow2);
     let _server = serve(&host, &["restic", "--user=ada", "--pass=p@ss/word"]);
     let with = |password| {
-        let variables = [("RESTIC_REST_USERNAME", "ada"), ("RESTIC_REST_PASSWORD", password)];
+        let variables = [
+            ("RESTIC_REST_USERNAME", "ada"),
+            ("RESTIC_REST_PASSWORD", password),
+        ];
         access("rest:http://127.0.0.1:8000/", PASSWORD, &variables)
     };
-    let refusal = host.execute(tidy(&with("not this one"), &[], true)).unwrap_err().detail;
-    assert!(refusal.contains("refuses the keys") && !refusal.contains("this"), "{refusal}");
-    host.ok(make(epoch_token(1), image(&machines::empty_disk(&host.scratch.0, "disk", &[])), None));
+    let refusal = host
+        .execute(tidy(&with("not this one"), &[], true))
+        .unwrap_err()
+        .detail;
+    assert!(
+        refusal.contains("refuses the keys") && !refusal.contains("this"),
+        "{refusal}"
+    );
+    host.ok(make(
+        epoch_token(1),
+        image(&machines::empty_disk(&host.scratch.0, "disk", &[])),
+        None,
+    ));
     let disk = |number| host.volume(number).join("disk.qcow2");
-    output_of(Command::new("qemu-io").args(["-c", "write -P 7 1M 1M"]).arg(disk(1)));
+    output_of(
+        Command::new("qemu-io")
+            .args(["-c", "write -P 7 1M 1M"])
+            .arg(disk(1)),
+    );
     host.ok(tidy(&with("p@ss/word"), &[], true));
     host.ok(upload(&host, &with("p@ss/word"), 1));
     host.ok(restore(&with("p@ss/word"), 1, 2));
-    output_of(Command::new("qemu-img").arg("compare").args([disk(1), disk(2)]));
+    output_of(
+        Command::new("qemu-img")
+            .arg("compare")
+            .args([disk(1), disk(2)]),
+    );
 }
 
 #[test]
@@ -277,21 +391,44 @@ fn a_machine_returns_from_a_rest_server_that_wants_a_password() {
 fn an_sftp_server_is_used_only_with_its_own_host_key() {
     require_root!();
     let host = with_container(StoreKind::Btrfs);
-    by_hand(&host, "for name in client server; do ssh-keygen -q -t ed25519 -N '' -f $name; done");
+    by_hand(
+        &host,
+        "for name in client server; do ssh-keygen -q -t ed25519 -N '' -f $name; done",
+    );
     let path = |name: &str| host.scratch.0.join(name).display().to_string();
-    let _server = serve(&host, &["sftp", "--key", &path("server"), "--authorized-keys", &path("client.pub")]);
+    let _server = serve(
+        &host,
+        &[
+            "sftp",
+            "--key",
+            &path("server"),
+            "--authorized-keys",
+            &path("client.pub"),
+        ],
+    );
     let with = |host_key: &str| {
         let key = by_hand(&host, "base64 -w0 client");
         let host_key = fs::read_to_string(path(host_key)).unwrap();
-        let variables = [("SFTP_PRIVATE_KEY", key.as_str()), ("SFTP_HOST_KEY", host_key.trim())];
+        let variables = [
+            ("SFTP_PRIVATE_KEY", key.as_str()),
+            ("SFTP_HOST_KEY", host_key.trim()),
+        ];
         access("sftp://ada@127.0.0.1:8000//pbx", PASSWORD, &variables)
     };
     // restic cannot make a repository through rclone, whose SFTP sessions end without a status.
     by_hand(&host, "restic -r repository/pbx init");
     host.ok(tidy(&with("server.pub"), &[], true));
     host.ok(upload(&host, &with("server.pub"), 1));
-    assert_eq!(host.session(download(&with("server.pub"), 1, "/srv/twin"), b"").text(), "one\n");
-    host.refuses(tidy(&with("client.pub"), &[], true), ProblemCode::Invalid, "SFTP_HOST_KEY");
+    assert_eq!(
+        host.session(download(&with("server.pub"), 1, "/srv/twin"), b"")
+            .text(),
+        "one\n"
+    );
+    host.refuses(
+        tidy(&with("client.pub"), &[], true),
+        ProblemCode::Invalid,
+        "SFTP_HOST_KEY",
+    );
 }
 
 #[test]
@@ -301,11 +438,18 @@ fn a_full_or_silent_or_absent_server_fails_an_upload_and_loses_nothing() {
     let host = with_container(StoreKind::Btrfs);
     let repository = folder(&host);
     fs::create_dir(&repository.location).unwrap();
-    host.beside_service(&format!("mount -t tmpfs -o size=12m,mode=700 small {}", repository.location));
+    host.beside_service(&format!(
+        "mount -t tmpfs -o size=12m,mode=700 small {}",
+        repository.location
+    ));
     host.ok(tidy(&repository, &[], true));
     host.ok(upload(&host, &repository, 1));
     host.shell(1, "head -c 30000000 /dev/urandom >/large");
-    host.refuses(upload(&host, &repository, 2), ProblemCode::NoSpace, "is full");
+    host.refuses(
+        upload(&host, &repository, 2),
+        ProblemCode::NoSpace,
+        "is full",
+    );
     host.ok(restore(&repository, 1, 2));
     assert_eq!(tidied(&host, &repository, &[]), [*manifest(&host, 1)]);
 
@@ -313,7 +457,15 @@ fn a_full_or_silent_or_absent_server_fails_an_upload_and_loses_nothing() {
     let remote = access("rest:http://127.0.0.1:8000/", PASSWORD, &[]);
     host.ok(tidy(&remote, &[], true));
     output_of(Command::new("kill").args(["-STOP", &server.0.id().to_string()]));
-    host.refuses(upload(&host, &remote, 3), ProblemCode::CopyTimeout, "has been silent");
+    host.refuses(
+        upload(&host, &remote, 3),
+        ProblemCode::CopyTimeout,
+        "has been silent",
+    );
     drop(server);
-    host.refuses(upload(&host, &remote, 3), ProblemCode::TargetUnreachable, "cannot reach");
+    host.refuses(
+        upload(&host, &remote, 3),
+        ProblemCode::TargetUnreachable,
+        "cannot reach",
+    );
 }

@@ -6,13 +6,15 @@ use std::os::unix::fs::PermissionsExt;
 use std::time::Duration;
 
 use engine_protocol::{
-    Claim, EngineRequest, EngineResponse, ForwardedServer, NicConfig, OutsideAddress, Routing, RoutingReport,
-    RunConfig, TunnelledNetwork,
+    Claim, EngineRequest, EngineResponse, ForwardedServer, NicConfig, OutsideAddress, Routing,
+    RoutingReport, RunConfig, TunnelledNetwork,
 };
 use log_format::event::{Forward, PortRange, ProblemCode, Protocol, StoreKind};
 use log_format::ids::HostId;
 
-use crate::host::{Host, PROGRAM, epoch_token, make_template, require_root, output_of, server, wait_until};
+use crate::host::{
+    Host, PROGRAM, epoch_token, make_template, output_of, require_root, server, wait_until,
+};
 use crate::leases::{HOUR, renew};
 use crate::ports::in_guest;
 
@@ -29,7 +31,13 @@ fn spanning(host: HostId) -> Routing {
         host,
         host_name: format!("h{host}"),
         peers: vec![(ONE, [192, 0, 2, 1].into()), (TWO, [192, 0, 2, 2].into())],
-        networks: vec![TunnelledNetwork { bridge, tunnel: 1, range, is_routed: false, servers }],
+        networks: vec![TunnelledNetwork {
+            bridge,
+            tunnel: 1,
+            range,
+            is_routed: false,
+            servers,
+        }],
         masqueraded: vec![range],
         forwarded: Vec::new(),
         claims: Vec::new(),
@@ -41,14 +49,19 @@ fn spanning(host: HostId) -> Routing {
 
 #[track_caller]
 fn route(host: &Host, routing: &Routing) -> RoutingReport {
-    let EngineResponse::Routed(report) = host.ok(EngineRequest::Route(routing.clone())) else { panic!() };
+    let EngineResponse::Routed(report) = host.ok(EngineRequest::Route(routing.clone())) else {
+        panic!()
+    };
     assert_eq!(report.problem, None);
     *report
 }
 
 /// Gives `one` the address `NET.1`, and `other` the address `NET.2`.
 fn connect(one: &Host, other: &Host, name: &str, net: &str) {
-    one.run(&format!("ip link add {name} type veth peer name {name} netns {}", other.namespace_holder_id()));
+    one.run(&format!(
+        "ip link add {name} type veth peer name {name} netns {}",
+        other.namespace_holder_id()
+    ));
     for (host, end) in [(one, 1), (other, 2)] {
         host.run(&format!("ip address add {net}.{end}/24 dev {name}"));
         host.run(&format!("ip link set {name} up"));
@@ -58,10 +71,13 @@ fn connect(one: &Host, other: &Host, name: &str, net: &str) {
 /// Sends until a datagram of this length arrives, and returns its source.
 fn pass(from: &UdpSocket, to: &str, receiver: &UdpSocket, length: usize) -> String {
     let mut source = None;
-    receiver.set_read_timeout(Some(Duration::from_millis(200))).unwrap();
+    receiver
+        .set_read_timeout(Some(Duration::from_millis(200)))
+        .unwrap();
     wait_until(&format!("{length} bytes reach {to}"), || {
         from.send_to(&vec![7; length], to).unwrap();
-        source = std::iter::from_fn(|| receiver.recv_from(&mut [0; 4_096]).ok()).find(|got| got.0 == length);
+        source = std::iter::from_fn(|| receiver.recv_from(&mut [0; 4_096]).ok())
+            .find(|got| got.0 == length);
         source.is_some()
     });
     source.unwrap().1.to_string()
@@ -75,7 +91,9 @@ fn pass_errors(outside: &Host, phone: &UdpSocket, pbx: &UdpSocket) {
         result.is_err_and(|error| error.kind() == std::io::ErrorKind::ConnectionRefused)
     };
     let asking = outside.as_user(|| UdpSocket::bind("0.0.0.0:0").unwrap());
-    asking.set_read_timeout(phone.read_timeout().unwrap()).unwrap();
+    asking
+        .set_read_timeout(phone.read_timeout().unwrap())
+        .unwrap();
     asking.connect("198.51.100.1:5070").unwrap();
     // A connected socket takes no datagram of another port.
     pbx.connect("198.51.100.2:5099").unwrap();
@@ -91,28 +109,54 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
     let [one, two, outside] = [(); 3].map(|()| Host::new(StoreKind::Btrfs));
     connect(&one, &two, "cluster", "192.0.2");
     connect(&one, &outside, "public", "198.51.100");
-    let forwards = vec![Forward { protocol: Protocol::Udp, ports: PortRange::single(5070), to_port: 5060 }];
+    let forwards = vec![Forward {
+        protocol: Protocol::Udp,
+        ports: PortRange::single(5070),
+        to_port: 5060,
+    }];
     let server = ForwardedServer {
         address: [10, 9, 0, 2].into(),
-        outside: OutsideAddress { address: [198, 51, 100, 1].into(), forwards },
+        outside: OutsideAddress {
+            address: [198, 51, 100, 1].into(),
+            forwards,
+        },
         holder: ONE,
         is_at_host: true,
     };
-    let forwarding = |host| Routing { forwarded: vec![server.clone()], ..spanning(host) };
+    let forwarding = |host| Routing {
+        forwarded: vec![server.clone()],
+        ..spanning(host)
+    };
     for (host, number, id) in [(&one, 1, ONE), (&two, 2, TWO)] {
-        let nic = host.definition(number).nic.map(|nic| NicConfig { has_nat: true, ..nic });
+        let nic = host.definition(number).nic.map(|nic| NicConfig {
+            has_nat: true,
+            ..nic
+        });
         host.ok(make_template(epoch_token(number), "busybox"));
-        host.ok(EngineRequest::Start(epoch_token(number), RunConfig { nic, ..host.definition(number) }));
+        host.ok(EngineRequest::Start(
+            epoch_token(number),
+            RunConfig {
+                nic,
+                ..host.definition(number)
+            },
+        ));
         route(host, &spanning(id));
-        wait_until("the card has its MTU", || host.shell(number, "ip link show eth0").contains("mtu 1450"));
+        wait_until("the card has its MTU", || {
+            host.shell(number, "ip link show eth0").contains("mtu 1450")
+        });
     }
-    wait_until("the other host answers", || route(&one, &spanning(ONE)).silent.is_empty());
+    wait_until("the other host answers", || {
+        route(&one, &spanning(ONE)).silent.is_empty()
+    });
     let bind = |address: &'static str| move || UdpSocket::bind(address).unwrap();
     let neighbour = in_guest(&one, 1, bind("0.0.0.0:5070"));
     let pbx = in_guest(&two, 2, bind("0.0.0.0:5060"));
     let phone = outside.as_user(bind("0.0.0.0:5060"));
     let to_phone = "198.51.100.2:5060";
-    assert_eq!(pass(&neighbour, "10.9.0.2:5060", &pbx, 3_001), "10.9.0.1:5070");
+    assert_eq!(
+        pass(&neighbour, "10.9.0.2:5060", &pbx, 3_001),
+        "10.9.0.1:5070"
+    );
     assert_eq!(pass(&neighbour, to_phone, &phone, 1), "198.51.100.1:5070");
 
     route(&one, &forwarding(ONE));
@@ -122,17 +166,28 @@ fn running_servers_are_joined_and_a_forward_reaches_one_through_the_other_host()
         assert_eq!(pass(&pbx, to_phone, &phone, length), "198.51.100.1:5070");
     }
     pass_errors(&outside, &phone, &pbx);
-    assert!(pass(&neighbour, to_phone, &phone, 2).starts_with("198.51.100.1:6"), "it has lost the port");
+    assert!(
+        pass(&neighbour, to_phone, &phone, 2).starts_with("198.51.100.1:6"),
+        "it has lost the port"
+    );
     one.run("nft flush ruleset");
     assert_eq!(pass(&phone, "198.51.100.1:5070", &pbx, 3), to_phone);
 
     let of_host = one.as_user(bind("0.0.0.0:5070"));
-    assert_eq!(route(&one, &forwarding(ONE)).taken_ports, [(Protocol::Udp, 5070)]);
+    assert_eq!(
+        route(&one, &forwarding(ONE)).taken_ports,
+        [(Protocol::Udp, 5070)]
+    );
     assert_eq!(pass(&phone, "198.51.100.1:5070", &of_host, 4), to_phone);
     output_of(
-        two.command(PROGRAM).args(["engines", "--stop-servers", "--directory"]).arg(two.client.directory()),
+        two.command(PROGRAM)
+            .args(["engines", "--stop-servers", "--directory"])
+            .arg(two.client.directory()),
     );
-    assert_eq!(two.run("nft list tables") + &two.run("ip link show type vxlan"), "");
+    assert_eq!(
+        two.run("nft list tables") + &two.run("ip link show type vxlan"),
+        ""
+    );
     assert!(!two.run("ip rule").contains("710"));
 }
 
@@ -164,7 +219,10 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
         ..spanning(ONE)
     };
     host.refuses(
-        EngineRequest::Route(Routing { hooks: vec!["../sh".to_owned()], ..routing.clone() }),
+        EngineRequest::Route(Routing {
+            hooks: vec!["../sh".to_owned()],
+            ..routing.clone()
+        }),
         ProblemCode::Invalid,
         "../sh",
     );
@@ -178,7 +236,10 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
         fs::set_permissions(&hook, fs::Permissions::from_mode(mode)).unwrap();
         assert_eq!(route(&host, &routing).missing_hooks.len(), missing);
     }
-    let is_announced = |host: &Host| host.run("ip -4 route show table all").contains("table 7100");
+    let is_announced = |host: &Host| {
+        host.run("ip -4 route show table all")
+            .contains("table 7100")
+    };
     assert!(!is_announced(&host), "the server does not run");
 
     let nic = host.definition(1).nic.map(|nic| NicConfig {
@@ -188,12 +249,26 @@ fn a_hook_is_repeated_and_a_route_ends_with_its_lease_also_without_a_service() {
     });
     host.ok(make_template(epoch_token(1), "busybox"));
     renew(&host, HOUR, &[1]);
-    host.ok(EngineRequest::Start(epoch_token(1), RunConfig { nic, ..host.definition(1) }));
+    host.ok(EngineRequest::Start(
+        epoch_token(1),
+        RunConfig {
+            nic,
+            ..host.definition(1)
+        },
+    ));
     wait_until("the hook succeeds", || {
-        route(&host, &routing).results.iter().any(|result| result.problem.is_none())
+        route(&host, &routing)
+            .results
+            .iter()
+            .any(|result| result.problem.is_none())
     });
-    assert_eq!(fs::read_to_string(hook.with_file_name("runs")).unwrap(), "203.0.113.0 h1 pbx1\n".repeat(2));
-    wait_until("the server is reached", || is_announced(&host) && host.reaches("203.0.113.0"));
+    assert_eq!(
+        fs::read_to_string(hook.with_file_name("runs")).unwrap(),
+        "203.0.113.0 h1 pbx1\n".repeat(2)
+    );
+    wait_until("the server is reached", || {
+        is_announced(&host) && host.reaches("203.0.113.0")
+    });
     wait_until("the route has the shorter lease", || {
         renew(&host, Duration::from_secs(5), &[1]);
         let address = host.run("ip -4 address show palisade-lease");

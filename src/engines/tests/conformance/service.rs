@@ -19,14 +19,15 @@ use rustix::fs::Uid;
 use serde_json::json;
 
 use crate::host::{
-    Host, PROGRAM, Scratch, USER, block_on, epoch_token, epoch_token_in, make_template, require_root, output_of, point,
-    running, wait_until,
+    Host, PROGRAM, Scratch, USER, block_on, epoch_token, epoch_token_in, make_template, output_of,
+    point, require_root, running, wait_until,
 };
 use crate::leases::{HOUR, SOON, lease, leave_leases_to_the_watchdog, release};
 use crate::ports::in_guest;
 
 /// Counts for as long as it is not frozen.
-const COUNTER: &str = "trap 'echo stopped >/last; exit' TERM; while :; do echo >>/count; sleep 0.05; done";
+const COUNTER: &str =
+    "trap 'echo stopped >/last; exit' TERM; while :; do echo >>/count; sleep 0.05; done";
 
 /// Sends a request, which is cancelled when the stream is dropped.
 fn begin(host: &Host, request: &EngineRequest) -> UnixStream {
@@ -49,7 +50,11 @@ fn close_gate(host: &Host, program: &str, word: &str) {
     );
     // Another process writes it: a fork by some other test could keep it open for writing.
     let write = "printf %s \"$0\" >bin/$1; chmod +x bin/$1; : >gate; : >waiting";
-    output_of(Command::new("sh").args(["-c", write, &script, program]).current_dir(&host.scratch.0));
+    output_of(
+        Command::new("sh")
+            .args(["-c", write, &script, program])
+            .current_dir(&host.scratch.0),
+    );
 }
 
 /// The process that waits at the gate.
@@ -60,7 +65,9 @@ fn wait_at_gate(host: &Host) -> String {
 }
 
 fn has_ended(process: &str) -> bool {
-    fs::read(format!("/proc/{process}/cmdline")).unwrap_or_default().is_empty()
+    fs::read(format!("/proc/{process}/cmdline"))
+        .unwrap_or_default()
+        .is_empty()
 }
 
 fn wait_until_it_counts(host: &Host, number: u8) {
@@ -73,8 +80,14 @@ fn only_root_and_the_hosts_user_may_send_requests() {
     require_root!();
     let scratch = Scratch::new();
     let client = Client::beside(&scratch.0.join("data"));
-    let stop =
-        || output_of(Command::new(PROGRAM).arg("--stop-servers").arg("--directory").arg(client.directory()));
+    let stop = || {
+        output_of(
+            Command::new(PROGRAM)
+                .arg("--stop-servers")
+                .arg("--directory")
+                .arg(client.directory()),
+        )
+    };
     let execute_as = |uid| {
         let request = || {
             rustix::thread::set_thread_res_uid(Uid::ROOT, Uid::from_raw(uid), Uid::ROOT).unwrap();
@@ -88,15 +101,31 @@ fn only_root_and_the_hosts_user_may_send_requests() {
     let served = Ok(EngineResponse::Running(Vec::new()));
     let refused = Err(ProblemCode::EnginesUnreachable);
     let mut answers = vec![execute_as(0), execute_as(USER), execute_as(USER - 1)];
-    fs::set_permissions(client.directory().join("orders.sock"), Permissions::from_mode(0o666)).unwrap();
+    fs::set_permissions(
+        client.directory().join("orders.sock"),
+        Permissions::from_mode(0o666),
+    )
+    .unwrap();
     answers.push(execute_as(USER - 1));
     stop();
     answers.push(execute_as(0));
-    assert_eq!(answers, [served.clone(), served, refused.clone(), refused.clone(), refused]);
+    assert_eq!(
+        answers,
+        [
+            served.clone(),
+            served,
+            refused.clone(),
+            refused.clone(),
+            refused
+        ]
+    );
 
     std::os::unix::fs::chown(&scratch.0, Some(USER), None).unwrap();
     let problem = engines::spawn(Path::new(PROGRAM), &client, USER).unwrap_err();
-    assert!(problem.detail.contains("the host's user can change"), "{problem}");
+    assert!(
+        problem.detail.contains("the host's user can change"),
+        "{problem}"
+    );
 }
 
 #[test]
@@ -107,25 +136,64 @@ fn bad_values_are_refused_before_anything_runs() {
     let refuses = |words, edit: &dyn Fn(&mut RunConfig)| {
         let mut definition = host.definition(1);
         edit(&mut definition);
-        host.refuses(EngineRequest::Start(epoch_token(1), definition), ProblemCode::Invalid, words);
+        host.refuses(
+            EngineRequest::Start(epoch_token(1), definition),
+            ProblemCode::Invalid,
+            words,
+        );
     };
-    let refuses_nic =
-        |words, edit: &dyn Fn(&mut NicConfig)| refuses(words, &|given| edit(given.nic.as_mut().unwrap()));
-    for text in ["", "-a", "a b", "a\nlxc.idmap =", "../a", "a,b", "a\0", "ä", "a=b", &"a".repeat(64)] {
-        refuses("is not a host name", &|definition| definition.name = text.to_owned());
-        refuses_nic("is not a bridge's name", &|nic| nic.bridge = Some(text.to_owned()));
+    let refuses_nic = |words, edit: &dyn Fn(&mut NicConfig)| {
+        refuses(words, &|given| edit(given.nic.as_mut().unwrap()))
+    };
+    for text in [
+        "",
+        "-a",
+        "a b",
+        "a\nlxc.idmap =",
+        "../a",
+        "a,b",
+        "a\0",
+        "ä",
+        "a=b",
+        &"a".repeat(64),
+    ] {
+        refuses("is not a host name", &|definition| {
+            definition.name = text.to_owned()
+        });
+        refuses_nic("is not a bridge's name", &|nic| {
+            nic.bridge = Some(text.to_owned())
+        });
     }
     refuses("bytes of memory", &|definition| definition.memory_bytes = 0);
-    refuses("the other engine", &|definition| definition.engine = EngineKind::Qemu);
-    refuses_nic("'lo' is not a bridge", &|nic| nic.bridge = Some("lo".to_owned()));
-    refuses_nic("is not another address", &|nic| nic.gateway = "fd00::1".parse().unwrap());
-    refuses_nic("not a server's address", &|nic| nic.address = "127.0.0.2/8".parse().unwrap());
+    refuses("the other engine", &|definition| {
+        definition.engine = EngineKind::Qemu
+    });
+    refuses_nic("'lo' is not a bridge", &|nic| {
+        nic.bridge = Some("lo".to_owned())
+    });
+    refuses_nic("is not another address", &|nic| {
+        nic.gateway = "fd00::1".parse().unwrap()
+    });
+    refuses_nic("not a server's address", &|nic| {
+        nic.address = "127.0.0.2/8".parse().unwrap()
+    });
     refuses_nic("multicast", &|nic| nic.mac = Mac([1; 6]));
-    host.refuses(EngineRequest::SetMac(epoch_token(1), Mac([0; 6])), ProblemCode::Invalid, "all zeros");
-    host.refuses(EngineRequest::Stop(epoch_token(1), 601), ProblemCode::Invalid, "0 to 600");
+    host.refuses(
+        EngineRequest::SetMac(epoch_token(1), Mac([0; 6])),
+        ProblemCode::Invalid,
+        "all zeros",
+    );
+    host.refuses(
+        EngineRequest::Stop(epoch_token(1), 601),
+        ProblemCode::Invalid,
+        "0 to 600",
+    );
     let mut stream = connect(&host);
     let mut answer = String::new();
-    stream.write_all(b"start everything\n").and_then(|()| stream.read_to_string(&mut answer)).unwrap();
+    stream
+        .write_all(b"start everything\n")
+        .and_then(|()| stream.read_to_string(&mut answer))
+        .unwrap();
     assert!(answer.contains("cannot read the order"), "{answer}");
 
     let crowd: Vec<_> = (0..260).map(|_| connect(&host)).collect();
@@ -143,7 +211,10 @@ fn epochs_outlive_the_service_and_a_wipe_ends_its_epoch() {
     host.ok(make_template(epoch_token_in(1, 5), "busybox"));
     host.ok(EngineRequest::Wipe(epoch_token_in(2, 5)));
     host.start_engine_service(&[]);
-    for (epoch_token, words) in [(epoch_token_in(1, 4), "(epoch 4 < 5)"), (epoch_token_in(2, 5), "was removed")] {
+    for (epoch_token, words) in [
+        (epoch_token_in(1, 4), "(epoch 4 < 5)"),
+        (epoch_token_in(2, 5), "was removed"),
+    ] {
         let late = [
             make_template(epoch_token, "busybox"),
             EngineRequest::Start(epoch_token, host.definition(1)),
@@ -153,10 +224,14 @@ fn epochs_outlive_the_service_and_a_wipe_ends_its_epoch() {
             EngineRequest::Snapshot(epoch_token, point(1)),
         ];
         for request in late {
-        host.refuses(request, ProblemCode::Fenced, words);
+            host.refuses(request, ProblemCode::Fenced, words);
         }
     }
-    host.refuses(EngineRequest::Wipe(epoch_token_in(1, 4)), ProblemCode::Fenced, "(epoch 4 < 5)");
+    host.refuses(
+        EngineRequest::Wipe(epoch_token_in(1, 4)),
+        ProblemCode::Fenced,
+        "(epoch 4 < 5)",
+    );
     host.ok(EngineRequest::Wipe(epoch_token_in(2, 5)));
     host.ok(make_template(epoch_token_in(2, 6), "busybox"));
 }
@@ -208,10 +283,17 @@ fn a_server_stops_when_its_lease_runs_out_and_starts_only_with_a_new_one() {
     host.ok(lease(HOUR, 3, 0));
     host.kill_service();
     let ends = host.client.directory().join("lease-ends.json");
-    fs::write(&ends, fs::read_to_string(&ends).unwrap().replace(r#""boot":""#, r#""boot":"earlier"#))
-        .unwrap();
+    fs::write(
+        &ends,
+        fs::read_to_string(&ends)
+            .unwrap()
+            .replace(r#""boot":""#, r#""boot":"earlier"#),
+    )
+    .unwrap();
     host.start_engine_service(&[]);
-    wait_until("only the server without a lease runs", || host.running() == [running(2)]);
+    wait_until("only the server without a lease runs", || {
+        host.running() == [running(2)]
+    });
 }
 
 #[test]
@@ -219,9 +301,17 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     require_root!();
     let host = Host::new(StoreKind::Btrfs);
     host.ok(make_template(epoch_token(1), "busybox"));
-    host.make_script(2, "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done", "");
+    host.make_script(
+        2,
+        "trap 'echo >/asked' TERM; echo >/ready; while :; do sleep 0.1; done",
+        "",
+    );
     // A guest's own subvolume is copied into the snapshot, which can take long.
-    output_of(Command::new("btrfs").args(["subvolume", "create"]).arg(host.volume(1).join("rootfs/own")));
+    output_of(
+        Command::new("btrfs")
+            .args(["subvolume", "create"])
+            .arg(host.volume(1).join("rootfs/own")),
+    );
     close_gate(&host, "cp", "--archive");
     let copy = begin(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
     let program = wait_at_gate(&host);
@@ -237,7 +327,9 @@ fn a_long_copy_holds_up_no_stop_and_ends_with_its_client() {
     host.read(2, "ready");
     let stop = begin(&host, &EngineRequest::Stop(epoch_token(2), 2));
     drop(stop);
-    wait_until("a stop goes on without its client", || host.running().is_empty());
+    wait_until("a stop goes on without its client", || {
+        host.running().is_empty()
+    });
 }
 
 /// Uses ZFS, where an external program takes the snapshot and so can be delayed.
@@ -264,7 +356,11 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
     close_gate(&host, "zfs", "snapshot");
     let copy = begin(&host, &EngineRequest::Snapshot(epoch_token(1), point(1)));
     let states = r#"for folder in $(find . -name "lxc.payload.$0"); do cat "$folder/cgroup.events" "$folder/freezer.state"; done"#;
-    let is_frozen = || ["frozen 1", "FROZEN"].iter().any(|state| host.in_cgroups(1, states).contains(state));
+    let is_frozen = || {
+        ["frozen 1", "FROZEN"]
+            .iter()
+            .any(|state| host.in_cgroups(1, states).contains(state))
+    };
     wait_until("it is frozen", is_frozen);
     let program = wait_at_gate(&host);
     wait_until("it is thawed", || !is_frozen());
@@ -281,13 +377,19 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
         scope.spawn(|| {
             let began = Instant::now();
             while !is_over.load(Ordering::Relaxed) && began.elapsed().as_secs() < 120 {
-                phone.send_to(&[0; 172], phone.local_addr().unwrap()).unwrap();
+                phone
+                    .send_to(&[0; 172], phone.local_addr().unwrap())
+                    .unwrap();
                 thread::yield_now();
             }
         });
         let mut copy = connect(&host);
-        writeln!(copy, "{}", json!({"BackgroundOrder": EngineRequest::Snapshot(epoch_token(1), point(2))}))
-            .unwrap();
+        writeln!(
+            copy,
+            "{}",
+            json!({"BackgroundOrder": EngineRequest::Snapshot(epoch_token(1), point(2))})
+        )
+        .unwrap();
         let seen = (wait_at_gate(&host), is_frozen(), copy);
         is_over.store(true, Ordering::Relaxed);
         seen
@@ -298,13 +400,23 @@ fn a_container_is_frozen_for_its_snapshot_but_never_for_long_and_not_in_a_call()
 
 fn nice_of(process: &str) -> i32 {
     let stat = fs::read_to_string(format!("/proc/{process}/stat")).unwrap();
-    stat.rsplit_once(") ").unwrap().1.split(' ').nth(16).unwrap().parse().unwrap()
+    stat.rsplit_once(") ")
+        .unwrap()
+        .1
+        .split(' ')
+        .nth(16)
+        .unwrap()
+        .parse()
+        .unwrap()
 }
 
 /// How much nicer than this test a process is, and whether it is in the cgroup of the background.
 fn rank_of(process: &str) -> (i32, bool) {
     let cgroups = fs::read_to_string(format!("/proc/{process}/cgroup")).unwrap();
-    (nice_of(process) - nice_of("self"), cgroups.contains("/palisade.background"))
+    (
+        nice_of(process) - nice_of("self"),
+        cgroups.contains("/palisade.background"),
+    )
 }
 
 #[test]
@@ -316,11 +428,19 @@ fn usage_is_answered_in_time_and_late_figures_are_marked_stale() {
     close_gate(&host, "zfs", "referenced");
     wait_until("the processes come without the sizes", || {
         let usage = host.usage(1);
-        assert!(usage.stale_millis.is_some() && usage.referenced_bytes.is_none(), "{usage:?}");
-        usage.processes.first().is_some_and(|first| (first.id, first.name.as_str()) == (1, "sleep"))
+        assert!(
+            usage.stale_millis.is_some() && usage.referenced_bytes.is_none(),
+            "{usage:?}"
+        );
+        usage
+            .processes
+            .first()
+            .is_some_and(|first| (first.id, first.name.as_str()) == (1, "sleep"))
     });
     fs::remove_file(host.scratch.0.join("gate")).unwrap();
-    wait_until("the sizes follow", || host.usage(1).referenced_bytes.is_some());
+    wait_until("the sizes follow", || {
+        host.usage(1).referenced_bytes.is_some()
+    });
 }
 
 #[test]
@@ -336,13 +456,19 @@ fn an_idle_service_ends_unless_a_leased_server_runs() {
     leased.ok(lease(HOUR, 1, 60));
     wait_until_it_counts(&leased, 1);
     free.start_engine_service(&["--until-idle"]);
-    wait_until("the service without leases ends", || free.has_service_ended());
+    wait_until("the service without leases ends", || {
+        free.has_service_ended()
+    });
     wait_until_it_counts(&free, 1);
     assert!(!leased.has_service_ended());
 
     // Imitate a shutdown of the machine.
     output_of(
-        leased.command(PROGRAM).arg("--stop-servers").arg("--directory").arg(leased.client.directory()),
+        leased
+            .command(PROGRAM)
+            .arg("--stop-servers")
+            .arg("--directory")
+            .arg(leased.client.directory()),
     );
     leased.start_engine_service(&[]);
     assert_eq!(leased.running(), []);

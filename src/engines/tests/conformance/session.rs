@@ -27,8 +27,12 @@ pub(crate) struct Outcome {
 impl Host {
     /// Opens a session. The error is the service's refusal.
     pub(crate) fn open(&self, request: SessionRequest) -> Result<Session, Problem> {
-        let socket =
-            block_on(async { self.client.open_session(request).await.map(|open| open.into_std().unwrap()) })?;
+        let socket = block_on(async {
+            self.client
+                .open_session(request)
+                .await
+                .map(|open| open.into_std().unwrap())
+        })?;
         socket.set_nonblocking(false).unwrap();
         socket.set_read_timeout(Some(DEADLINE)).unwrap();
         Ok(Session(socket))
@@ -38,8 +42,13 @@ impl Host {
     /// `words`.
     #[track_caller]
     pub(crate) fn refuses_session(&self, request: SessionRequest, code: ProblemCode, words: &str) {
-        let Err(problem) = self.open(request.clone()) else { panic!("{request:?} was accepted") };
-        assert!(problem.code == code && problem.detail.contains(words), "{request:?}: {problem:?}");
+        let Err(problem) = self.open(request.clone()) else {
+            panic!("{request:?} was accepted")
+        };
+        assert!(
+            problem.code == code && problem.detail.contains(words),
+            "{request:?}: {problem:?}"
+        );
     }
 
     /// Runs a whole session: sends `input` and its end, and meanwhile reads all frames.
@@ -59,7 +68,13 @@ impl Host {
 /// The request to run a script as root of a container, without a terminal.
 pub(crate) fn script(number: u8, text: &str) -> SessionRequest {
     let command = ["/bin/sh", "-c", text].map(str::to_owned).into();
-    SessionRequest::Exec(server(number), Exec { command, ..Exec::default() })
+    SessionRequest::Exec(
+        server(number),
+        Exec {
+            command,
+            ..Exec::default()
+        },
+    )
 }
 
 impl Session {
@@ -90,7 +105,9 @@ impl Session {
         let mut text = String::new();
         while !text.contains(words) {
             let frame = self.receive();
-            let Frame::Data(bytes) = frame else { panic!("{frame:?} came before {words:?}, after {text:?}") };
+            let Frame::Data(bytes) = frame else {
+                panic!("{frame:?} came before {words:?}, after {text:?}")
+            };
             text.push_str(&String::from_utf8_lossy(&bytes));
         }
         text
@@ -105,8 +122,20 @@ impl Session {
             match self.receive() {
                 Frame::Data(bytes) => data.extend(bytes),
                 Frame::Errors(bytes) => errors.extend(bytes),
-                Frame::Exit(code) => return Outcome { data, errors, end: Ok(code) },
-                Frame::Failed(problem) => return Outcome { data, errors, end: Err(problem) },
+                Frame::Exit(code) => {
+                    return Outcome {
+                        data,
+                        errors,
+                        end: Ok(code),
+                    };
+                }
+                Frame::Failed(problem) => {
+                    return Outcome {
+                        data,
+                        errors,
+                        end: Err(problem),
+                    };
+                }
                 other @ (Frame::End | Frame::Resize(_)) => panic!("the service sent {other:?}"),
             }
         }
@@ -132,6 +161,9 @@ impl Outcome {
     #[track_caller]
     pub(crate) fn assert_failed(self, code: ProblemCode, words: &str) {
         let problem = self.end.unwrap_err();
-        assert!(problem.code == code && problem.detail.contains(words), "{problem:?}");
+        assert!(
+            problem.code == code && problem.detail.contains(words),
+            "{problem:?}"
+        );
     }
 }

@@ -14,7 +14,9 @@ use crate::session::Session;
 /// The next report of a session: its server and its datagram.
 #[track_caller]
 pub(crate) fn next_report(session: &Session) -> (ServerId, Vec<u8>) {
-    let Frame::Data(body) = session.receive() else { panic!("the session has ended") };
+    let Frame::Data(body) = session.receive() else {
+        panic!("the session has ended")
+    };
     let report = SipReport::parse(&body).unwrap();
     (report.server, report.datagram.to_vec())
 }
@@ -33,8 +35,13 @@ fn in_network<T: Send>(network: &File, work: impl FnOnce() -> T + Send) -> T {
 }
 
 fn is_listened_to(network: &File) -> bool {
-    let sockets = in_network(network, || fs::read_to_string("/proc/thread-self/net/udp").unwrap());
-    sockets.contains(&format!("0100007F:{:04X} 00000000:0000", SIP_REPORT_ADDRESS.port()))
+    let sockets = in_network(network, || {
+        fs::read_to_string("/proc/thread-self/net/udp").unwrap()
+    });
+    sockets.contains(&format!(
+        "0100007F:{:04X} 00000000:0000",
+        SIP_REPORT_ADDRESS.port()
+    ))
 }
 
 fn report(network: &File, datagrams: &[&[u8]]) {
@@ -52,36 +59,67 @@ fn reports_are_relayed_while_their_container_runs_and_the_session_is_open() {
         host.ok(make_template(epoch_token(number), "busybox"));
     }
     let launch = host.volume(2).join("launch.json");
-    let mut settings: serde_json::Value = serde_json::from_slice(&fs::read(&launch).unwrap()).unwrap();
+    let mut settings: serde_json::Value =
+        serde_json::from_slice(&fs::read(&launch).unwrap()).unwrap();
     settings["reports_sip"] = true.into();
     fs::write(launch, settings.to_string()).unwrap();
     let session = host.open(SessionRequest::SipReports).unwrap();
     host.start(3);
     host.start(2);
-    assert_eq!(next_report(&session), (server(2), Vec::new()), "the service says that it listens");
-    assert!(!is_listened_to(&network_of(&host, 3)), "this container does not report");
+    assert_eq!(
+        next_report(&session),
+        (server(2), Vec::new()),
+        "the service says that it listens"
+    );
+    assert!(
+        !is_listened_to(&network_of(&host, 3)),
+        "this container does not report"
+    );
 
     let first_run = network_of(&host, 2);
-    let over = |protocol: u8| [&b"HEP3\0\x14\0\0\0\x01\0\x07\x02\0\0\0\x02\0\x07"[..], &[protocol]].concat();
+    let over = |protocol: u8| {
+        [
+            &b"HEP3\0\x14\0\0\0\x01\0\x07\x02\0\0\0\x02\0\x07"[..],
+            &[protocol],
+        ]
+        .concat()
+    };
     let udp = over(17);
     let tcp = over(6);
     let longest = vec![7; 65_507];
     report(&first_run, &[&udp, &[], &tcp, &longest]);
-    assert_eq!([next_report(&session), next_report(&session)], [(server(2), tcp), (server(2), longest)]);
+    assert_eq!(
+        [next_report(&session), next_report(&session)],
+        [(server(2), tcp), (server(2), longest)]
+    );
 
     // Together these exceed the budget, so the last one waits in the socket for a new budget.
     let long = vec![8; 60_000];
     report(&first_run, &[&long, &long, b"last"]);
-    assert_eq!([0; 3].map(|_| next_report(&session).1.len()), [60_000, 60_000, 4]);
+    assert_eq!(
+        [0; 3].map(|_| next_report(&session).1.len()),
+        [60_000, 60_000, 4]
+    );
 
     // The reboot would kill a shell that has not ended yet.
-    host.shell(2, "(while [ -e /proc/$$ ]; do :; done; reboot -f -n) <&- >&- 2>&- &");
-    assert_eq!(next_report(&session), (server(2), Vec::new()), "the service listens after a reboot");
-    wait_until("the socket of the first run is closed", || !is_listened_to(&first_run));
+    host.shell(
+        2,
+        "(while [ -e /proc/$$ ]; do :; done; reboot -f -n) <&- >&- 2>&- &",
+    );
+    assert_eq!(
+        next_report(&session),
+        (server(2), Vec::new()),
+        "the service listens after a reboot"
+    );
+    wait_until("the socket of the first run is closed", || {
+        !is_listened_to(&first_run)
+    });
     let second_run = network_of(&host, 2);
     report(&second_run, &[b"again"]);
     assert_eq!(next_report(&session), (server(2), b"again".to_vec()));
 
     drop(session);
-    wait_until("the socket is closed with its session", || !is_listened_to(&second_run));
+    wait_until("the socket is closed with its session", || {
+        !is_listened_to(&second_run)
+    });
 }

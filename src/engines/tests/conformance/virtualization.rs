@@ -2,13 +2,14 @@
 
 use engines::virtualization::{Facts, run_guest};
 
-const INTEL: &str =
-    "flags\t\t: fpu vme de pse tsc msr pae lm pni pclmulqdq dtes64 monitor ds_cpl vmx smx est ept vpid";
-const AMD: &str = "flags\t\t: fpu vme de pse tsc msr pae lm lahf_lm cmp_legacy svm extapic npt svm_lock";
+const INTEL: &str = "flags\t\t: fpu vme de pse tsc msr pae lm pni pclmulqdq dtes64 monitor ds_cpl vmx smx est ept vpid";
+const AMD: &str =
+    "flags\t\t: fpu vme de pse tsc msr pae lm lahf_lm cmp_legacy svm extapic npt svm_lock";
 /// A guest without nested virtualization. `svm_lock` alone is not `svm`.
 const GUEST: &str = "flags\t\t: fpu vme de pse tsc msr pae lm pni x2apic hypervisor svm_lock";
 /// A part of the flags that a Ryzen 7 PRO 7840HS with working KVM shows (karmab/kcli, issue 667).
-const RYZEN: &str = "flags\t\t: avx f16c rdrand lahf_lm cmp_legacy svm extapic cr8_legacy abm skinit vmmcall";
+const RYZEN: &str =
+    "flags\t\t: avx f16c rdrand lahf_lm cmp_legacy svm extapic cr8_legacy abm skinit vmmcall";
 const ENOENT: i32 = 2;
 const EACCES: i32 = 13;
 const EBUSY: i32 = 16;
@@ -25,15 +26,44 @@ fn virtualization_is_active_only_with_hardware_and_names_each_reason() {
         (GUEST, "", Err(ENOENT), None, "cpu_flag_missing"),
         // Turned off in the firmware: the flag shows, and the module does not load.
         (AMD, "kvm", Err(ENOENT), None, "kvm_device_missing"),
-        (INTEL, "kvm kvm_intel", Err(EACCES), None, "kvm_permission_denied"),
-        (GUEST, "kvm kvm_pvm", Ok(()), Some(Ok(())), "software_kvm(kvm_pvm)"),
-        (INTEL, "kvm kvm_pvm", Ok(()), Some(Ok(())), "software_kvm(kvm_pvm)"),
+        (
+            INTEL,
+            "kvm kvm_intel",
+            Err(EACCES),
+            None,
+            "kvm_permission_denied",
+        ),
+        (
+            GUEST,
+            "kvm kvm_pvm",
+            Ok(()),
+            Some(Ok(())),
+            "software_kvm(kvm_pvm)",
+        ),
+        (
+            INTEL,
+            "kvm kvm_pvm",
+            Ok(()),
+            Some(Ok(())),
+            "software_kvm(kvm_pvm)",
+        ),
         // Another hypervisor has the processor.
-        (INTEL, "kvm kvm_intel", Ok(()), Some(Err(EBUSY)), "kvm_run_failed(16)"),
+        (
+            INTEL,
+            "kvm kvm_intel",
+            Ok(()),
+            Some(Err(EBUSY)),
+            "kvm_run_failed(16)",
+        ),
     ];
     for (flags, modules, device, guest, expected) in machines {
         let modules = modules.split_whitespace().map(str::to_owned).collect();
-        let facts = Facts { cpu_flags: flags.to_owned(), modules, device, guest };
+        let facts = Facts {
+            cpu_flags: flags.to_owned(),
+            modules,
+            device,
+            guest,
+        };
         assert_eq!(facts.judge().to_string(), expected, "{facts:?}");
     }
 }

@@ -16,7 +16,12 @@ fn wake(definition: &RunConfig, local: SocketAddr, peer: SocketAddr) -> EngineRe
     EngineRequest::Wake(
         server(1),
         definition.clone(),
-        vec![DeadConnection { own: local, peer, sequence: 0, acknowledged: 0 }],
+        vec![DeadConnection {
+            own: local,
+            peer,
+            sequence: 0,
+            acknowledged: 0,
+        }],
     )
 }
 
@@ -49,13 +54,21 @@ pub(crate) fn a_machine_s_peers_are_woken(host: &Host, definition: &RunConfig) {
     host.run("nft add chain bridge woken acks { type filter hook prerouting priority 0 ; }");
     for protocol in ["ip", "ip6"] {
         let from = format!("ether saddr {} ether type {protocol}", mac(1));
-        host.run(&format!("nft add rule bridge woken acks {from} tcp sport 5999 tcp flags ack counter"));
+        host.run(&format!(
+            "nft add rule bridge woken acks {from} tcp sport 5999 tcp flags ack counter"
+        ));
     }
     wait_until("both ACKs have passed the machine's filter", || {
         for config in definition.addresses() {
-            host.ok(wake(definition, (config.address.addr(), 5_999).into(), (config.gateway, 40_000).into()));
+            host.ok(wake(
+                definition,
+                (config.address.addr(), 5_999).into(),
+                (config.gateway, 40_000).into(),
+            ));
         }
-        !host.run("nft list table bridge woken").contains("packets 0 ")
+        !host
+            .run("nft list table bridge woken")
+            .contains("packets 0 ")
     });
 }
 
@@ -67,8 +80,8 @@ fn a_peer_notices_a_restart_only_when_it_is_woken() {
     let definition = in_mode(&host, 1, AddressFilter::On);
     host.ok(EngineRequest::Start(epoch_token(1), definition.clone()));
     wait_until("it is on the network", || host.reaches("10.9.0.1"));
-    let listeners =
-        [5_060, 22].map(|port| in_guest(&host, 1, || TcpListener::bind(("10.9.0.1", port)).unwrap()));
+    let listeners = [5_060, 22]
+        .map(|port| in_guest(&host, 1, || TcpListener::bind(("10.9.0.1", port)).unwrap()));
     let phone = connect(&host, "10.9.0.1:5060");
     let other = connect(&host, "10.9.0.1:22");
     let [to_phone, to_other] = listeners.map(|listener| listener.accept().unwrap().0);

@@ -11,7 +11,11 @@ use crate::host::{Host, MIB, POOL, SERVER, connection, point, ship, shipment};
 use crate::machine::{isolated, noise, sh};
 
 fn path_of(host: &Host, number: u16) -> String {
-    format!("{}/pools/main/mount/palisade/points/{SERVER}-{}", host.client.directory().display(), point(number))
+    format!(
+        "{}/pools/main/mount/palisade/points/{SERVER}-{}",
+        host.client.directory().display(),
+        point(number)
+    )
 }
 
 #[test]
@@ -29,10 +33,18 @@ fn an_idle_volume_costs_under_4_kib_more_than_btrfs_send() {
         let step = shipment(2, Some(1));
         let counting = tokio::io::copy_bidirectional(&mut left, &mut right);
         let (sent, counts) = tokio::join!(ship(&a.client, &b.client, (near, far), &step), counting);
-        let plain: u64 =
-            sh(&format!("btrfs send -q -p {} {} | wc -c", path_of(&a, 1), path_of(&a, 2))).parse().unwrap();
+        let plain: u64 = sh(&format!(
+            "btrfs send -q -p {} {} | wc -c",
+            path_of(&a, 1),
+            path_of(&a, 2)
+        ))
+        .parse()
+        .unwrap();
         let (forth, back) = counts.unwrap();
-        assert!(sent.unwrap().rate.bytes == plain && forth < plain + 4_096, "{forth} bytes against {plain}");
+        assert!(
+            sent.unwrap().rate.bytes == plain && forth < plain + 4_096,
+            "{forth} bytes against {plain}"
+        );
         println!("figures: {forth} bytes forth and {back} back; btrfs send has {plain}");
     });
 }
@@ -52,9 +64,18 @@ fn a_snapshot_that_was_made_writable_is_no_base() {
         sh(&format!(
             "btrfs property set -f {path} ro false; echo > {path}/data; btrfs property set {path} ro true"
         ));
-        assert_eq!(a.ship(&b, &shipment(3, Some(2))).await.unwrap().base, Some(point(1)));
+        assert_eq!(
+            a.ship(&b, &shipment(3, Some(2))).await.unwrap().base,
+            Some(point(1))
+        );
         b.assert_holds(3, &data);
-        assert!(a.ship(&b, &shipment(2, Some(1))).await.unwrap_err().detail.contains("other contents"));
+        assert!(
+            a.ship(&b, &shipment(2, Some(1)))
+                .await
+                .unwrap_err()
+                .detail
+                .contains("other contents")
+        );
     });
 }
 
@@ -64,7 +85,10 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         let b = Host::serving("b", StoreKind::Btrfs).await;
         a.create(MIB);
-        sh(&format!("cd {}; mkdir log; fallocate -l 8M log/journal", a.volume().display()));
+        sh(&format!(
+            "cd {}; mkdir log; fallocate -l 8M log/journal",
+            a.volume().display()
+        ));
         // The first three snapshots go from `a` to `b`. The fourth goes back, onto a base that `a`
         // has never received.
         for (number, from, to) in [(1, &a, &b), (2, &a, &b), (3, &a, &b), (4, &b, &a)] {
@@ -81,8 +105,16 @@ fn streams_that_clone_stay_incremental_in_both_directions() {
             let base = Some(number - 1).filter(|base| *base > 0);
             let sent = from.ship(to, &shipment(number, base)).await.unwrap();
             assert_eq!((sent.base, sent.fallback), (base.map(point), None));
-            assert!(base.is_none() || sent.rate.bytes < MIB as u64, "{:?}", sent.rate);
-            sh(&format!("diff -r {} {}", path_of(&a, number), path_of(&b, number)));
+            assert!(
+                base.is_none() || sent.rate.bytes < MIB as u64,
+                "{:?}",
+                sent.rate
+            );
+            sh(&format!(
+                "diff -r {} {}",
+                path_of(&a, number),
+                path_of(&b, number)
+            ));
         }
     });
 }
@@ -93,7 +125,11 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
         sh(
             "cd /mnt; truncate -s 256M disk; mkfs.btrfs -q disk; mkdir fs; mount disk fs; mkdir fs/main fs/backup",
         );
-        let mut host = Host::new("a", StoreKind::Btrfs, &PoolSite::Existing("/mnt/fs/main".into()));
+        let mut host = Host::new(
+            "a",
+            StoreKind::Btrfs,
+            &PoolSite::Existing("/mnt/fs/main".into()),
+        );
         let pools = Pools::open(host.client.directory()).unwrap();
         pools
             .make(
@@ -114,16 +150,32 @@ fn two_pools_of_one_file_system_exchange_all_kinds_of_files() {
         inside("cp --reflink data later; mv d e; ln -s e/same near");
         host.change(0, &noise(2, 4_096), 2);
         for (number, base) in [(1, None), (2, Some(1))] {
-            let backup = TransferRequest { to_pool: "backup".into(), ..shipment(number, base) };
-            assert_eq!(streams::copy(&host.client, &backup, |_| {}).await.unwrap().base, base.map(point));
+            let backup = TransferRequest {
+                to_pool: "backup".into(),
+                ..shipment(number, base)
+            };
+            assert_eq!(
+                streams::copy(&host.client, &backup, |_| {})
+                    .await
+                    .unwrap()
+                    .base,
+                base.map(point)
+            );
         }
         let list = |pool: &str| {
-            let find = "find . -printf '%p %y %m %U:%G %n %l\\n' | sort; cat data later e/same | cksum";
-            sh(&format!("cd /mnt/fs/{pool}/palisade/points/{SERVER}-{}; {find}", point(2)))
+            let find =
+                "find . -printf '%p %y %m %U:%G %n %l\\n' | sort; cat data later e/same | cksum";
+            sh(&format!(
+                "cd /mnt/fs/{pool}/palisade/points/{SERVER}-{}; {find}",
+                point(2)
+            ))
         };
         assert_eq!(list("backup"), list(POOL));
         host.store.wipe(SERVER).unwrap();
-        assert_eq!(sh("cd /mnt/fs/main/palisade; find volumes drafts -mindepth 1"), "");
+        assert_eq!(
+            sh("cd /mnt/fs/main/palisade; find volumes drafts -mindepth 1"),
+            ""
+        );
     });
 }
 
@@ -154,11 +206,22 @@ impl Incoming for Whole<'_> {
 
 fn command(number: u16, attributes: &[(u16, &[u8])]) -> Vec<u8> {
     let attribute = |(number, value): &(u16, &[u8])| {
-        [&number.to_le_bytes(), &(value.len() as u16).to_le_bytes(), *value].concat()
+        [
+            &number.to_le_bytes(),
+            &(value.len() as u16).to_le_bytes(),
+            *value,
+        ]
+        .concat()
     };
     let body: Vec<u8> = attributes.iter().flat_map(attribute).collect();
     let with = |sum: u32| {
-        [&(body.len() as u32).to_le_bytes()[..], &number.to_le_bytes(), &sum.to_le_bytes(), &body].concat()
+        [
+            &(body.len() as u32).to_le_bytes()[..],
+            &number.to_le_bytes(),
+            &sum.to_le_bytes(),
+            &body,
+        ]
+        .concat()
     };
     with(!crc32c::crc32c_append(!0, &with(0)))
 }
@@ -173,37 +236,68 @@ fn a_received_stream_writes_through_no_path_link_or_device() {
         let write = |name: &[u8]| command(15, &[(path, name), (18, zero), (19, b"changed")]);
         let null = command(
             5,
-            &[(path, b"f"), (3, zero), (5, &0o20_600_u64.to_le_bytes()), (8, &0x103_u64.to_le_bytes())],
+            &[
+                (path, b"f"),
+                (3, zero),
+                (5, &0o20_600_u64.to_le_bytes()),
+                (8, &0x103_u64.to_le_bytes()),
+            ],
         );
         for (number, commands, refusal) in [
-            (1, [command(3, &[(path, b"f"), (3, zero)]), write(b"f")], None),
+            (
+                1,
+                [command(3, &[(path, b"f"), (3, zero)]), write(b"f")],
+                None,
+            ),
             (
                 2,
-                [command(3, &[(path, b"f"), (3, zero)]), write(b"../../../../../../../../outside")],
+                [
+                    command(3, &[(path, b"f"), (3, zero)]),
+                    write(b"../../../../../../../../outside"),
+                ],
                 Some("No such file"),
             ),
             (
                 3,
-                [command(8, &[(path, b"f"), (3, zero), (17, b"/mnt/outside")]), write(b"f")],
+                [
+                    command(8, &[(path, b"f"), (3, zero), (17, b"/mnt/outside")]),
+                    write(b"f"),
+                ],
                 Some("symbolic links"),
             ),
             (4, [null, write(b"f")], Some("Permission denied")),
         ] {
             let opening = command(1, &[(path, b"x"), (1, &[7; 16]), (2, zero)]);
-            let stream =
-                [b"btrfs-stream\0\x01\0\0\0".to_vec(), opening, commands.concat(), command(21, &[])].concat();
+            let stream = [
+                b"btrfs-stream\0\x01\0\0\0".to_vec(),
+                opening,
+                commands.concat(),
+                command(21, &[]),
+            ]
+            .concat();
             let cargo = StreamHeader {
                 server: SERVER,
-                snapshot: Snapshot { point: point(number), guid: [7; 16] },
+                snapshot: Snapshot {
+                    point: point(number),
+                    guid: [7; 16],
+                },
                 base: None,
             };
-            let result = host.store.receive(&cargo, &mut Whole(&stream), &CallContext::default());
+            let result = host
+                .store
+                .receive(&cargo, &mut Whole(&stream), &CallContext::default());
             assert_eq!(result.is_err(), refusal.is_some(), "{result:?}");
             assert!(
-                result.as_ref().err().is_none_or(|problem| problem.detail.contains(refusal.unwrap())),
+                result
+                    .as_ref()
+                    .err()
+                    .is_none_or(|problem| problem.detail.contains(refusal.unwrap())),
                 "{result:?}"
             );
         }
-        assert_eq!((host.points(), sh("cat /mnt/outside")), (vec![1], "kept".to_owned()));
+        assert_eq!(
+            (host.points(), sh("cat /mnt/outside")),
+            (vec![1], "kept".to_owned())
+        );
     });
 }

@@ -21,19 +21,33 @@ impl Disk {
     }
 
     fn of(name: &str) -> Self {
-        Self(sh(&format!("losetup --find --show /mnt/{name}")).trim().to_owned())
+        Self(
+            sh(&format!("losetup --find --show /mnt/{name}"))
+                .trim()
+                .to_owned(),
+        )
     }
 }
 
 impl Drop for Disk {
     fn drop(&mut self) {
-        sh(&format!("btrfs device scan --forget {0} 2>/dev/null; losetup --detach {0}", self.0));
+        sh(&format!(
+            "btrfs device scan --forget {0} 2>/dev/null; losetup --detach {0}",
+            self.0
+        ));
     }
 }
 
 fn make(kind: StoreKind, place: &str) -> Pools {
     let pools = Pools::open(Path::new(SERVICE)).unwrap();
-    pools.make(POOL, kind, &PoolSite::Existing(place.to_owned()), &CallContext::default()).unwrap();
+    pools
+        .make(
+            POOL,
+            kind,
+            &PoolSite::Existing(place.to_owned()),
+            &CallContext::default(),
+        )
+        .unwrap();
     assert_eq!(pools.examine(POOL), Some((vec![], None)));
     pools
 }
@@ -59,7 +73,10 @@ fn file(name: &str) -> String {
 
 /// Writes a file whose blocks [`rot`] can find.
 fn write(name: &str) -> String {
-    sh(&format!("yes {name:-<15} | head -c 2M >{0}; sync -f {0}; md5sum <{0}", file(name)))
+    sh(&format!(
+        "yes {name:-<15} | head -c 2M >{0}; sync -f {0}; md5sum <{0}",
+        file(name)
+    ))
 }
 
 /// Overwrites each block of that file on one disk.
@@ -78,7 +95,7 @@ fn power_off(pools: Pools, lost: impl IntoIterator<Item = Disk>) {
     drop(pools);
     sh("umount /mnt/srv");
     for disk in lost {
-    drop(disk);
+        drop(disk);
     }
 }
 
@@ -104,8 +121,17 @@ fn a_mirror_serves_with_one_disk_and_after_a_replacement_outlives_the_other() {
         let pools = boot();
         let context = CallContext::default();
         let sum = write("voicemail");
-        assert_eq!(pools.examine(POOL), Some((vec![PoolFlaw::FailingDisk(None)], None)));
-        assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("storage replace main missing"));
+        assert_eq!(
+            pools.examine(POOL),
+            Some((vec![PoolFlaw::FailingDisk(None)], None))
+        );
+        assert!(
+            pools
+                .scrub(POOL, &context)
+                .unwrap_err()
+                .detail
+                .contains("storage replace main missing")
+        );
 
         let new = Disk::new("c");
         let used = Disk::new("d");
@@ -120,7 +146,9 @@ fn a_mirror_serves_with_one_disk_and_after_a_replacement_outlives_the_other() {
             assert!(refusal.detail.contains(words), "{refusal}");
         }
         for _ in 0..2 {
-            pools.replace_disk(POOL, "missing", &new.0, &context).unwrap();
+            pools
+                .replace_disk(POOL, "missing", &new.0, &context)
+                .unwrap();
         }
         assert_eq!(pools.examine(POOL), Some((vec![], None)));
         power_off(pools, [first]);
@@ -143,7 +171,10 @@ fn a_disk_that_has_missed_writes_never_serves_alone_and_is_brought_up_to_date() 
         assert!(boot().get(POOL).is_err());
 
         let first = Disk::of("a");
-        sh(&format!("mount -o device={} {} /mnt/srv", second.0, first.0));
+        sh(&format!(
+            "mount -o device={} {} /mnt/srv",
+            second.0, first.0
+        ));
         let pools = boot();
         assert!(flaws(&pools).contains(&PoolFlaw::Unmirrored));
         do_all_maintenance(&pools);
@@ -169,12 +200,25 @@ fn a_scrub_blames_the_disk_that_rots_and_names_the_file_that_no_disk_has() {
         assert_eq!(flaws(&pools), []);
 
         write("voicemail");
-        sh(&format!("cd {}; mkfifo pipe; ln -s /dev/zero link; truncate -s 1P holes", file("")));
+        sh(&format!(
+            "cd {}; mkfifo pipe; ln -s /dev/zero link; truncate -s 1P holes",
+            file("")
+        ));
         for disk in ["a", "b"] {
-        rot(disk, "voicemail");
+            rot(disk, "voicemail");
         }
-        assert!(pools.scrub(POOL, &context).unwrap_err().detail.contains("cannot be repaired"));
-        let damaged = DamagedFile { server: SERVER, path: "/voicemail".to_owned(), is_copy: false };
+        assert!(
+            pools
+                .scrub(POOL, &context)
+                .unwrap_err()
+                .detail
+                .contains("cannot be repaired")
+        );
+        let damaged = DamagedFile {
+            server: SERVER,
+            path: "/voicemail".to_owned(),
+            is_copy: false,
+        };
         assert_eq!(flaws(&boot()), [PoolFlaw::Damaged(vec![damaged])]);
         sh(&format!("rm {}", file("voicemail")));
         pools.scrub(POOL, &context).unwrap();
@@ -192,7 +236,9 @@ fn a_mirror_of_zfs_that_lacks_a_disk_is_noticed_and_gets_another() {
         let context = CallContext::default();
         sh("zpool offline tank /mnt/b");
         assert_eq!(flaws(&pools), [PoolFlaw::FailingDisk(None)]);
-        pools.replace_disk(POOL, "missing", &new.0, &context).unwrap();
+        pools
+            .replace_disk(POOL, "missing", &new.0, &context)
+            .unwrap();
         pools.scrub(POOL, &context).unwrap();
         assert_eq!(flaws(&pools), []);
     });

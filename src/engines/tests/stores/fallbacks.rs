@@ -22,10 +22,21 @@ PATH=${PATH#*:} exec "${0##*/}" "$@"
 
 async fn faulty(name: &str, kind: StoreKind) -> Host {
     let mut host = Host::new(name, kind, &PoolSite::Loop(512 << 20));
-    let folder = host.client.directory().with_extension("bin").display().to_string();
-    fs::create_dir(&folder).and_then(|()| fs::write(format!("{folder}/zfs"), FAULTY)).unwrap();
+    let folder = host
+        .client
+        .directory()
+        .with_extension("bin")
+        .display()
+        .to_string();
+    fs::create_dir(&folder)
+        .and_then(|()| fs::write(format!("{folder}/zfs"), FAULTY))
+        .unwrap();
     sh(&format!("cd {folder}; chmod +x zfs; ln zfs btrfs"));
-    host.start(&[&format!("PATH={folder}:{}:/usr/sbin:/sbin", sh("echo $PATH"))]).await;
+    host.start(&[&format!(
+        "PATH={folder}:{}:/usr/sbin:/sbin",
+        sh("echo $PATH")
+    )])
+    .await;
     host
 }
 
@@ -53,11 +64,21 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
     for (number, host, pattern) in [(2, &b, "*receive *"), (3, &a, "send *-[pi] *")] {
         let data = a.change(0, &noise(number.into(), 4_096), number);
         spoil(host, number - 1, pattern);
-        let full = a.ship(&b, &shipment(number, Some(number - 1))).await.unwrap();
+        let full = a
+            .ship(&b, &shipment(number, Some(number - 1)))
+            .await
+            .unwrap();
         let reason = full.fallback.unwrap();
-        assert!(full.base.is_none() && reason.starts_with("the incremental copy failed"), "{reason}");
         assert!(
-            reason.contains(if kind == StoreKind::Qcow2 { "not a regular file" } else { "a fault" }),
+            full.base.is_none() && reason.starts_with("the incremental copy failed"),
+            "{reason}"
+        );
+        assert!(
+            reason.contains(if kind == StoreKind::Qcow2 {
+                "not a regular file"
+            } else {
+                "a fault"
+            }),
             "{reason}"
         );
         b.assert_holds(number, &data);
@@ -71,12 +92,19 @@ async fn a_full_stream_follows_one_that_a_store_fails_at(kind: StoreKind) {
         let (near, far) = connection().await;
         let receiving = streams::receive(&b.client, far, |_| async { Ok(Default::default()) });
         let (sent, _) = tokio::join!(streams::send(&a.client, near, &step, |_| {}), receiving);
-        assert_eq!(sent.map(|transfer| transfer.base).map_err(|problem| problem.code), expected);
+        assert_eq!(
+            sent.map(|transfer| transfer.base)
+                .map_err(|problem| problem.code),
+            expected
+        );
     }
     b.assert_holds(4, &data);
 
     let data = a.change(0, &noise(5, 4_096), 5);
-    assert_eq!(a.ship(&b, &shipment(5, Some(4))).await.unwrap().base, Some(point(4)));
+    assert_eq!(
+        a.ship(&b, &shipment(5, Some(4))).await.unwrap().base,
+        Some(point(4))
+    );
     b.assert_holds(5, &data);
 }
 
@@ -85,16 +113,39 @@ fn a_copy_within_a_host_turns_to_a_full_stream_too() {
     isolated(async {
         let mut host = Host::new("a", StoreKind::Qcow2, &PoolSite::Default);
         let pools = Pools::open(host.client.directory()).unwrap();
-        pools.make("backup", StoreKind::Qcow2, &PoolSite::Default, &CallContext::default()).unwrap();
+        pools
+            .make(
+                "backup",
+                StoreKind::Qcow2,
+                &PoolSite::Default,
+                &CallContext::default(),
+            )
+            .unwrap();
         host.start(&[]).await;
         host.create(MIB);
-        let backup = |number, base| TransferRequest { to_pool: "backup".into(), ..shipment(number, base) };
+        let backup = |number, base| TransferRequest {
+            to_pool: "backup".into(),
+            ..shipment(number, base)
+        };
         for number in 1..=2 {
             host.snapshot(number);
         }
-        streams::copy(&host.client, &backup(1, None), |_| {}).await.unwrap();
-        sh(&format!("cd {}/pools/backup/palisade/points/*; rm -r files", host.client.directory().display()));
-        let full = streams::copy(&host.client, &backup(2, Some(1)), |_| {}).await.unwrap();
-        assert!(full.base.is_none() && full.fallback.unwrap().contains("the incremental copy failed"));
+        streams::copy(&host.client, &backup(1, None), |_| {})
+            .await
+            .unwrap();
+        sh(&format!(
+            "cd {}/pools/backup/palisade/points/*; rm -r files",
+            host.client.directory().display()
+        ));
+        let full = streams::copy(&host.client, &backup(2, Some(1)), |_| {})
+            .await
+            .unwrap();
+        assert!(
+            full.base.is_none()
+                && full
+                    .fallback
+                    .unwrap()
+                    .contains("the incremental copy failed")
+        );
     });
 }

@@ -50,15 +50,25 @@ async fn proxy(
         let mut buffer = vec![0; 64 << 10];
         let mut passed = Vec::<u8>::new();
         while place.map_or(
-            !passed[passed.len().saturating_sub(200)..].windows(7).any(|bytes| bytes == b"{\"End\":"),
+            !passed[passed.len().saturating_sub(200)..]
+                .windows(7)
+                .any(|bytes| bytes == b"{\"End\":"),
             |place| passed.len() < place,
         ) {
-            let most = place.map_or(usize::MAX, |place| place - passed.len()).min(buffer.len());
-            let count @ 1.. = from_source.read(&mut buffer[..most]).await? else { return Ok(0) };
+            let most = place
+                .map_or(usize::MAX, |place| place - passed.len())
+                .min(buffer.len());
+            let count @ 1.. = from_source.read(&mut buffer[..most]).await? else {
+                return Ok(0);
+            };
             to_target.write_all(&buffer[..count]).await?;
             passed.extend(&buffer[..count]);
         }
-        let count = if place.is_some() { from_source.read(&mut buffer).await? } else { 0 };
+        let count = if place.is_some() {
+            from_source.read(&mut buffer).await?
+        } else {
+            0
+        };
         if !strike(&mut buffer[..count]).await {
             return Ok(0);
         }
@@ -87,7 +97,13 @@ async fn through_proxy(
 }
 
 /// One attempt with a fault. Both services run afterwards.
-async fn attempt(a: &mut Host, b: &mut Host, shipment: &TransferRequest, fault: Fault, place: usize) {
+async fn attempt(
+    a: &mut Host,
+    b: &mut Host,
+    shipment: &TransferRequest,
+    fault: Fault,
+    place: usize,
+) {
     let timeout = Duration::from_secs(if fault == Fault::Stall { 1 } else { 120 });
     let clients = [&a, &b].map(|host| host.client.clone().with_copy_timeout(timeout));
     let is_at_end = matches!(fault, Fault::CutAtEnd | Fault::KillTargetAtEnd);
@@ -138,7 +154,15 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
     a.create(2 * MIB);
     let mut earlier: Option<(u16, Vec<u8>)> = None;
     for round in 0..rounds {
-        for fault in [Cut, Flip, Stall, KillSource, KillTarget, CutAtEnd, KillTargetAtEnd] {
+        for fault in [
+            Cut,
+            Flip,
+            Stall,
+            KillSource,
+            KillTarget,
+            CutAtEnd,
+            KillTargetAtEnd,
+        ] {
             attempts += 1;
             let prng = noise(round << 8 | fault as u64, 5);
             // A quarter of the faults hit the first messages.
@@ -159,7 +183,9 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
                 tokio::join!(a.drop_point(number), b.drop_point(number));
             }
             // Every third copy is full.
-            if attempts % 3 == 0 && let Some((number, _)) = earlier.take() {
+            if attempts % 3 == 0
+                && let Some((number, _)) = earlier.take()
+            {
                 tokio::join!(a.drop_point(number), b.drop_point(number));
             }
         }
@@ -174,7 +200,11 @@ async fn no_fault_corrupts_or_loses_a_snapshot(kind: StoreKind) {
 /// Cuts a transfer once the target has kept a part of it.
 async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathBuf {
     let folder = b.folder().join("mount");
-    let home = if b.store.kind() == StoreKind::Zfs { folder } else { folder.join("palisade") };
+    let home = if b.store.kind() == StoreKind::Zfs {
+        folder
+    } else {
+        folder.join("palisade")
+    };
     let spool = home.join(format!("spools/{SERVER}-{}", shipment.point));
     let strike = async |_: &mut [u8]| {
         let mut polls = tokio::time::interval(Duration::from_millis(10));
@@ -183,9 +213,14 @@ async fn cut(a: &Host, b: &Host, shipment: &TransferRequest) -> std::path::PathB
         }
         false
     };
-    through_proxy([a.client.clone(), b.client.clone()], shipment, Some(3 * MIB / 2), strike)
-        .await
-        .unwrap_err();
+    through_proxy(
+        [a.client.clone(), b.client.clone()],
+        shipment,
+        Some(3 * MIB / 2),
+        strike,
+    )
+    .await
+    .unwrap_err();
     spool
 }
 
@@ -200,18 +235,27 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
         host.start(&[]).await;
     }
     let resumed = a.ship(&b, &shipment(1, None)).await.unwrap();
-    assert!(resumed.resumed_from >= MIB as u64 && resumed.rate.bytes < 5 * MIB as u64 / 2, "{resumed:?}");
+    assert!(
+        resumed.resumed_from >= MIB as u64 && resumed.rate.bytes < 5 * MIB as u64 / 2,
+        "{resumed:?}"
+    );
     b.assert_holds(1, &data);
 
     // Smaller changes to a machine's disk get no spool.
-    let size = if kind == StoreKind::Qcow2 { 17 * MIB } else { 2 * MIB };
+    let size = if kind == StoreKind::Qcow2 {
+        17 * MIB
+    } else {
+        2 * MIB
+    };
     // The base of a cut transfer is dropped. Its spooled bytes are useless, but must not block the
     // next transfer.
     let data = a.change(MIB, &noise(2, size), 2);
     cut(&a, &b, &shipment(2, Some(1))).await;
     a.drop_point(1).await;
     let restarted = a.ship(&b, &shipment(2, Some(1))).await.unwrap();
-    assert!(restarted.resumed_from == 0 && restarted.fallback.unwrap().contains("no longer common"));
+    assert!(
+        restarted.resumed_from == 0 && restarted.fallback.unwrap().contains("no longer common")
+    );
     b.assert_holds(2, &data);
 
     // The snapshot of a cut transfer is dropped, and the next one is transferred.
@@ -219,14 +263,23 @@ async fn a_cut_transfer_resumes_or_starts_again_if_a_snapshot_is_gone(kind: Stor
     let spool = cut(&a, &b, &shipment(3, Some(2))).await;
     a.drop_point(3).await;
     let data = a.change(0, &noise(4, 2 * MIB), 4);
-    assert_eq!(a.ship(&b, &shipment(4, Some(2))).await.unwrap().base, Some(point(2)));
+    assert_eq!(
+        a.ship(&b, &shipment(4, Some(2))).await.unwrap().base,
+        Some(point(2))
+    );
     b.assert_holds(4, &data);
     b.drop_point(3).await;
     assert!(!spool.exists());
 
     // A late request does not bring it back.
-    let late = a.store.snapshot(SERVER, point(3), None, &CallContext::default()).unwrap_err();
-    assert!(late.detail.contains("is not taken again") && a.points() == [2, 4], "{late}");
+    let late = a
+        .store
+        .snapshot(SERVER, point(3), None, &CallContext::default())
+        .unwrap_err();
+    assert!(
+        late.detail.contains("is not taken again") && a.points() == [2, 4],
+        "{late}"
+    );
 }
 
 async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
@@ -243,16 +296,27 @@ async fn snapshots_are_dropped_while_they_travel(kind: StoreKind) {
         tokio::join!(a.drop_point(3), b.drop_point(3));
         true
     };
-    through_proxy(clients(), &shipment(3, Some(1)), Some(MIB), dropping).await.unwrap_err();
+    through_proxy(clients(), &shipment(3, Some(1)), Some(MIB), dropping)
+        .await
+        .unwrap_err();
     let dropping = async |_: &mut [u8]| {
         tokio::join!(a.drop_point(1), b.drop_point(1));
         // The service wipes only a volume that it has noted as its own.
         let fence = a.client.directory().join(format!("fences/{SERVER}.json"));
-        sh(&format!(r#"sed -i 's/null/["{}",1]/' {}"#, a.pool, fence.display()));
-        a.client.execute(EngineRequest::Wipe(shipment(2, None).epoch_token)).await.unwrap();
+        sh(&format!(
+            r#"sed -i 's/null/["{}",1]/' {}"#,
+            a.pool,
+            fence.display()
+        ));
+        a.client
+            .execute(EngineRequest::Wipe(shipment(2, None).epoch_token))
+            .await
+            .unwrap();
         true
     };
-    through_proxy(clients(), &shipment(2, Some(1)), Some(MIB), dropping).await.unwrap();
+    through_proxy(clients(), &shipment(2, Some(1)), Some(MIB), dropping)
+        .await
+        .unwrap();
     assert_eq!((a.points(), b.points()), (vec![2], vec![2]));
     b.assert_holds(2, &data);
     tokio::join!(a.drop_point(2), b.drop_point(2));
@@ -267,10 +331,24 @@ fn a_later_epoch_ends_a_running_transfer() {
         a.create(2 * MIB);
         a.snapshot(1);
         let taking_over = async |_: &mut [u8]| {
-            b.client.execute(EngineRequest::Stop(EpochToken { server: SERVER, epoch: Epoch::new(2) }, 0)).await.is_ok()
+            b.client
+                .execute(EngineRequest::Stop(
+                    EpochToken {
+                        server: SERVER,
+                        epoch: Epoch::new(2),
+                    },
+                    0,
+                ))
+                .await
+                .is_ok()
         };
         let clients = [a.client.clone(), b.client.clone()];
-        let problem = through_proxy(clients, &shipment(1, None), Some(MIB), taking_over).await.unwrap_err();
-        assert_eq!((problem.code, b.contents().as_str()), (ProblemCode::Fenced, ""));
+        let problem = through_proxy(clients, &shipment(1, None), Some(MIB), taking_over)
+            .await
+            .unwrap_err();
+        assert_eq!(
+            (problem.code, b.contents().as_str()),
+            (ProblemCode::Fenced, "")
+        );
     });
 }

@@ -11,7 +11,7 @@ use engine_protocol::{EngineRequest, EpochToken, TransferRequest};
 use engines::stores::{CallContext, DISK, Pools, VolumeStore};
 use engines::{Client, streams};
 use log_format::event::{PoolSite, Problem, StoreKind, Transfer};
-use log_format::ids::{Epoch, HostId, TaskId, RecoveryPointId, ServerId};
+use log_format::ids::{Epoch, HostId, RecoveryPointId, ServerId, TaskId};
 use tokio::net::{TcpListener, TcpStream};
 
 use crate::machine::{SCRATCH, noise, sh};
@@ -33,7 +33,10 @@ pub(crate) fn shipment(number: u16, expected_base: Option<u16>) -> TransferReque
     TransferRequest {
         is_return: false,
         task: TaskId::default(),
-        epoch_token: EpochToken { server: SERVER, epoch: Epoch::new(1) },
+        epoch_token: EpochToken {
+            server: SERVER,
+            epoch: Epoch::new(1),
+        },
         point: point(number),
         from_pool: POOL.to_owned(),
         to_host: HostId::new(2),
@@ -59,15 +62,25 @@ impl Host {
         let pool = if kind == StoreKind::Rbd {
             crate::rbd::make_image(&pools, name)
         } else {
-            pools.make(POOL, kind, site, &CallContext::default()).unwrap();
+            pools
+                .make(POOL, kind, site, &CallContext::default())
+                .unwrap();
             POOL.to_owned()
         };
-        Self { client, store: pools.get(&pool).unwrap(), pool, service: None }
+        Self {
+            client,
+            store: pools.get(&pool).unwrap(),
+            pool,
+            service: None,
+        }
     }
 
     /// The folder with the pool's records and its mount.
     pub(crate) fn folder(&self) -> PathBuf {
-        self.client.directory().join("pools").join(self.pool.replace('@', "/"))
+        self.client
+            .directory()
+            .join("pools")
+            .join(self.pool.replace('@', "/"))
     }
 
     pub(crate) async fn serving(name: &str, kind: StoreKind) -> Self {
@@ -86,7 +99,9 @@ impl Host {
             "0",
             "--directory",
         ]);
-        let service = self.service.insert(service.arg(self.client.directory()).spawn().unwrap());
+        let service = self
+            .service
+            .insert(service.arg(self.client.directory()).spawn().unwrap());
         let mut tries = tokio::time::interval(Duration::from_millis(10));
         while self.client.execute(EngineRequest::Observe).await.is_err() {
             assert_eq!(service.try_wait().unwrap(), None);
@@ -94,7 +109,13 @@ impl Host {
         }
         if self.pool != POOL {
             // The service opens an image at its first use, and sweeps it then.
-            self.client.execute(EngineRequest::Points { server: SERVER, pool: POOL.to_owned() }).await.unwrap();
+            self.client
+                .execute(EngineRequest::Points {
+                    server: SERVER,
+                    pool: POOL.to_owned(),
+                })
+                .await
+                .unwrap();
         }
     }
 
@@ -106,7 +127,10 @@ impl Host {
 
     /// Makes the volume, with this many bytes of data, and returns them.
     pub(crate) fn create(&self, length: usize) -> Vec<u8> {
-        let draft = self.store.draft(SERVER, None, &CallContext::default()).unwrap();
+        let draft = self
+            .store
+            .draft(SERVER, None, &CallContext::default())
+            .unwrap();
         let data = noise(0, length);
         fs::write(draft.join("launch.json"), "small").unwrap();
         self.write(&draft, 0, &data);
@@ -126,11 +150,19 @@ impl Host {
     }
 
     pub(crate) fn snapshot(&self, number: u16) {
-        self.store.snapshot(SERVER, point(number), None, &CallContext::default()).unwrap();
+        self.store
+            .snapshot(SERVER, point(number), None, &CallContext::default())
+            .unwrap();
     }
 
     pub(crate) fn restore(&self, server: ServerId, number: u16) -> PathBuf {
-        self.store.draft(server, Some((SERVER, point(number))), &CallContext::default()).unwrap();
+        self.store
+            .draft(
+                server,
+                Some((SERVER, point(number))),
+                &CallContext::default(),
+            )
+            .unwrap();
         self.store.finish(server).unwrap()
     }
 
@@ -145,19 +177,28 @@ impl Host {
 
     #[track_caller]
     pub(crate) fn assert_holds(&self, number: u16, data: &[u8]) {
-        assert!(self.read(&self.restore(READER, number)) == data, "snapshot {number} has other data");
+        assert!(
+            self.read(&self.restore(READER, number)) == data,
+            "snapshot {number} has other data"
+        );
         self.store.wipe(READER).unwrap();
     }
 
     pub(crate) async fn drop_point(&self, number: u16) {
-        let request = EngineRequest::DropSnapshot { server: SERVER, pool: POOL.to_owned(), point: point(number) };
+        let request = EngineRequest::DropSnapshot {
+            server: SERVER,
+            pool: POOL.to_owned(),
+            point: point(number),
+        };
         self.client.execute(request).await.unwrap();
     }
 
     /// All that the pool has of servers.
     pub(crate) fn contents(&self) -> String {
         let folder = self.folder().display().to_string();
-        let files = sh(&format!("find {folder} -printf '/%P\\n' | grep -E '[0-9a-f]{{32}}' || true"));
+        let files = sh(&format!(
+            "find {folder} -printf '/%P\\n' | grep -E '[0-9a-f]{{32}}' || true"
+        ));
         match self.store.kind() {
             StoreKind::Zfs => {
                 files
@@ -181,7 +222,11 @@ impl Host {
             .write_all_at(bytes, offset as u64)
             .unwrap();
         if self.store.kind() == StoreKind::Qcow2 {
-            sh(&format!("qemu-img convert -f raw -O qcow2 {0} {1}; rm {0}", raw.display(), disk.display()));
+            sh(&format!(
+                "qemu-img convert -f raw -O qcow2 {0} {1}; rm {0}",
+                raw.display(),
+                disk.display()
+            ));
         }
     }
 
@@ -205,7 +250,11 @@ impl Host {
         raw
     }
 
-    pub(crate) async fn ship(&self, target: &Self, shipment: &TransferRequest) -> Result<Transfer, Problem> {
+    pub(crate) async fn ship(
+        &self,
+        target: &Self,
+        shipment: &TransferRequest,
+    ) -> Result<Transfer, Problem> {
         ship(&self.client, &target.client, connection().await, shipment).await
     }
 }
@@ -227,7 +276,9 @@ pub(crate) async fn connection() -> (TcpStream, TcpStream) {
 }
 
 pub(crate) async fn connect(listener: TcpListener) -> (TcpStream, TcpStream) {
-    let near = TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    let near = TcpStream::connect(listener.local_addr().unwrap())
+        .await
+        .unwrap();
     let far = listener.accept().await.unwrap().0;
     near.set_nodelay(true).and(far.set_nodelay(true)).unwrap();
     (near, far)
@@ -235,7 +286,12 @@ pub(crate) async fn connect(listener: TcpListener) -> (TcpStream, TcpStream) {
 
 /// Transfers a snapshot over the two ends of a connection. A second stream, if one follows, gets a
 /// connection of its own.
-pub(crate) async fn ship(source: &Client, target: &Client, ends: StreamEnds, shipment: &TransferRequest) -> Result<Transfer, Problem> {
+pub(crate) async fn ship(
+    source: &Client,
+    target: &Client,
+    ends: StreamEnds,
+    shipment: &TransferRequest,
+) -> Result<Transfer, Problem> {
     let (near, far) = ends;
     /// Checks at compile time that a future is `Send`, since the host process runs both sides as
     /// tasks.
@@ -255,9 +311,14 @@ pub(crate) async fn ship(source: &Client, target: &Client, ends: StreamEnds, shi
             }
         }
     };
-    let sending =
-        sendable(streams::ship(source, connect, shipment, |progress| done_bytes = progress.done_bytes));
-    let receive = |far| sendable(streams::receive(target, far, |_| async { Ok(Default::default()) }));
+    let sending = sendable(streams::ship(source, connect, shipment, |progress| {
+        done_bytes = progress.done_bytes
+    }));
+    let receive = |far| {
+        sendable(streams::receive(target, far, |_| async {
+            Ok(Default::default())
+        }))
+    };
     let (has_ended, ending) = tokio::sync::oneshot::channel();
     let receiving = async {
         let received = receive(far).await;
@@ -269,7 +330,10 @@ pub(crate) async fn ship(source: &Client, target: &Client, ends: StreamEnds, shi
     };
     let (sent, received) = tokio::join!(async { (sending.await, has_ended.send(())).0 }, receiving);
     if let Ok(transfer) = &sent {
-        assert_eq!((received, done_bytes), (Ok(()), transfer.resumed_from + transfer.rate.bytes));
+        assert_eq!(
+            (received, done_bytes),
+            (Ok(()), transfer.resumed_from + transfer.rate.bytes)
+        );
     }
     sent
 }

@@ -22,28 +22,50 @@ pub(crate) fn isolated_with_zfs(test: impl Future<Output = ()>) {
 }
 
 pub(crate) fn isolated_with_openzfs(test: impl Future<Output = ()>) {
-    assert!(std::env::var_os(OPENZFS).is_some(), "this test runs only in `make test-systems`");
+    assert!(
+        std::env::var_os(OPENZFS).is_some(),
+        "this test runs only in `make test-systems`"
+    );
     isolated_with_zfs(test);
 }
 
 fn run(wrapper: &[&str], test: impl Future<Output = ()>) {
     if std::env::var_os(INSIDE).is_some() {
-        return tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(test);
+        return tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()
+            .unwrap()
+            .block_on(test);
     }
     if !rustix::process::geteuid().is_root() {
         return crate::not_run::report("stores", "pools need root");
     }
     let name = std::thread::current().name().unwrap().to_owned();
     let mut unshare = Command::new("setpriv");
-    unshare.args(["--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--kill-child"]);
-    unshare.args(["sh", "-c", PREPARE, "sh"]).args(wrapper).arg(std::env::current_exe().unwrap());
+    unshare.args([
+        "--pdeathsig",
+        "KILL",
+        "unshare",
+        "--net",
+        "--pid",
+        "--mount-proc",
+        "--kill-child",
+    ]);
+    unshare
+        .args(["sh", "-c", PREPARE, "sh"])
+        .args(wrapper)
+        .arg(std::env::current_exe().unwrap());
     let output = unshare
         .args(["--exact", &name, "--include-ignored", "--nocapture"])
         .env(INSIDE, "1")
         .output()
         .unwrap();
     let said = String::from_utf8_lossy(&output.stdout);
-    assert!(said.contains("ok. 1 passed"), "{said}{}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        said.contains("ok. 1 passed"),
+        "{said}{}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     for (_, line) in said.lines().filter_map(|line| line.split_once("figures: ")) {
         println!("{name}: {line}");
     }
@@ -52,13 +74,20 @@ fn run(wrapper: &[&str], test: impl Future<Output = ()>) {
 /// Runs a script, and returns its output.
 pub(crate) fn sh(script: &str) -> String {
     let output = Command::new("sh").args(["-ec", script]).output().unwrap();
-    assert!(output.status.success(), "{script}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{script}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap().trim().to_owned()
 }
 
 /// Bytes that depend on the seed alone.
 pub(crate) fn noise(seed: u64, length: usize) -> Vec<u8> {
     let mut bytes = vec![0; length];
-    blake3::Hasher::new().update(&seed.to_le_bytes()).finalize_xof().fill(&mut bytes);
+    blake3::Hasher::new()
+        .update(&seed.to_le_bytes())
+        .finalize_xof()
+        .fill(&mut bytes);
     bytes
 }

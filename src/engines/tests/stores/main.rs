@@ -1,7 +1,10 @@
 //! The stores and the transfers between them, with real file systems and real services. Needs root.
 
 #![cfg(test)]
-#![expect(clippy::disallowed_methods, reason = "tests are shells: these start programs and use files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "tests are shells: these start programs and use files"
+)]
 
 /// Runs each of these functions as a test of each store.
 macro_rules! for_every_store {
@@ -45,6 +48,7 @@ macro_rules! for_every_store_and_ceph {
 mod adoption;
 mod btrfs;
 mod disks;
+mod fallbacks;
 mod faults;
 mod host;
 mod machine;
@@ -55,7 +59,6 @@ mod pools;
 mod quotas;
 mod rates;
 mod rbd;
-mod fallbacks;
 mod shares;
 mod subvolumes;
 mod transfers;

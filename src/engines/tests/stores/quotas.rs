@@ -13,7 +13,10 @@ async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
     a.create(MIB);
     let used = a.store.quotas(&[SERVER]).unwrap()[0].used_bytes;
     a.store.set_quota(SERVER, used).unwrap();
-    assert_eq!(a.store.quotas(&[SERVER]).unwrap()[0].limit_bytes, Some(used));
+    assert_eq!(
+        a.store.quotas(&[SERVER]).unwrap()[0].limit_bytes,
+        Some(used)
+    );
     if kind == StoreKind::Btrfs {
         fs::write(a.volume().join("more"), noise(1, MIB)).unwrap_err();
     }
@@ -23,19 +26,26 @@ async fn a_full_volume_is_copied_and_comes_back_larger(kind: StoreKind) {
     b.restore(SERVER, 1);
     let data = b.change(MIB, &noise(2, 4 * MIB), 2);
     a.store.wipe(SERVER).unwrap();
-    assert_eq!(b.ship(&a, &shipment(2, Some(1))).await.unwrap().fallback, None);
+    assert_eq!(
+        b.ship(&a, &shipment(2, Some(1))).await.unwrap().fallback,
+        None
+    );
     assert!(a.read(&a.restore(SERVER, 2)) == data);
     assert_eq!(a.store.quotas(&[SERVER]).unwrap()[0].limit_bytes, None);
 }
 
 #[test]
 fn a_full_volume_of_btrfs_is_copied_and_comes_back_larger() {
-    isolated(a_full_volume_is_copied_and_comes_back_larger(StoreKind::Btrfs));
+    isolated(a_full_volume_is_copied_and_comes_back_larger(
+        StoreKind::Btrfs,
+    ));
 }
 
 #[test]
 fn a_full_volume_of_zfs_is_copied_and_comes_back_larger() {
-    isolated_with_zfs(a_full_volume_is_copied_and_comes_back_larger(StoreKind::Zfs));
+    isolated_with_zfs(a_full_volume_is_copied_and_comes_back_larger(
+        StoreKind::Zfs,
+    ));
 }
 
 #[test]
@@ -43,10 +53,19 @@ fn a_full_volume_of_btrfs_with_a_subvolume_is_wiped() {
     isolated(async {
         let a = Host::serving("a", StoreKind::Btrfs).await;
         a.create(MIB);
-        sh(&format!("btrfs subvolume create {0}/own && sync -f {0}", a.volume().display()));
+        sh(&format!(
+            "btrfs subvolume create {0}/own && sync -f {0}",
+            a.volume().display()
+        ));
         let used = a.store.quotas(&[SERVER]).unwrap()[0].used_bytes;
         a.store.set_quota(SERVER, used).unwrap();
         a.store.wipe(SERVER).unwrap();
-        assert_eq!(sh(&format!("btrfs subvolume list {}", a.store.home().display())), "");
+        assert_eq!(
+            sh(&format!(
+                "btrfs subvolume list {}",
+                a.store.home().display()
+            )),
+            ""
+        );
     });
 }

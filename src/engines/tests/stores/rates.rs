@@ -30,13 +30,18 @@ async fn hosts() -> (Host, Host) {
 
 /// A connection into another namespace, over a link of 20 Mbps.
 async fn shaped() -> (TcpStream, TcpStream) {
-    sh("ip netns add far; ip link add near type veth peer name far netns far
+    sh(
+        "ip netns add far; ip link add near type veth peer name far netns far
         ip address add 192.0.2.1/24 dev near; ip link set near up
         ip -n far address add 192.0.2.2/24 dev far; ip -n far link set far up
-        tc qdisc add dev near root tbf rate 20mbit burst 32k latency 50ms");
+        tc qdisc add dev near root tbf rate 20mbit burst 32k latency 50ms",
+    );
     let listening = std::thread::spawn(|| {
-        rustix::thread::move_into_link_name_space(File::open("/run/netns/far").unwrap().as_fd(), None)
-            .unwrap();
+        rustix::thread::move_into_link_name_space(
+            File::open("/run/netns/far").unwrap().as_fd(),
+            None,
+        )
+        .unwrap();
         std::net::TcpListener::bind("192.0.2.2:0").unwrap()
     });
     let listener = listening.join().unwrap();
@@ -86,7 +91,10 @@ fn a_shaped_link_is_blamed_on_the_link() {
     isolated(async {
         let (a, b) = hosts().await;
         check(
-            ship(&a.client, &b.client, shaped().await, &shipment(1, None)).await.unwrap().rate,
+            ship(&a.client, &b.client, shaped().await, &shipment(1, None))
+                .await
+                .unwrap()
+                .rate,
             Limiter::Link,
         );
     });
@@ -97,7 +105,15 @@ fn a_slow_source_is_not_blamed_on_the_link() {
     isolated(async {
         let (a, b) = hosts().await;
         check(
-            ship(&slowed(&a), &b.client, connection().await, &shipment(1, None)).await.unwrap().rate,
+            ship(
+                &slowed(&a),
+                &b.client,
+                connection().await,
+                &shipment(1, None),
+            )
+            .await
+            .unwrap()
+            .rate,
             Limiter::Source,
         );
     });
@@ -108,7 +124,15 @@ fn a_slow_target_is_not_blamed_on_the_link() {
     isolated(async {
         let (a, b) = hosts().await;
         check(
-            ship(&a.client, &slowed(&b), connection().await, &shipment(1, None)).await.unwrap().rate,
+            ship(
+                &a.client,
+                &slowed(&b),
+                connection().await,
+                &shipment(1, None),
+            )
+            .await
+            .unwrap()
+            .rate,
             Limiter::Target,
         );
     });
@@ -119,7 +143,16 @@ fn a_limit_is_kept_and_named() {
     isolated(async {
         let (a, b) = hosts().await;
         check(
-            a.ship(&b, &TransferRequest { limit_mbps: Some(20), ..shipment(1, None) }).await.unwrap().rate,
+            a.ship(
+                &b,
+                &TransferRequest {
+                    limit_mbps: Some(20),
+                    ..shipment(1, None)
+                },
+            )
+            .await
+            .unwrap()
+            .rate,
             Limiter::Limit,
         );
     });
@@ -130,7 +163,8 @@ fn a_link_is_measured_without_a_service() {
     isolated(async {
         let client = Client::beside(&Path::new(SCRATCH).join("none"));
         let measure = async |(near, far)| {
-            let receiving = streams::receive(&client, far, |_| async { panic!("nothing is shipped") });
+            let receiving =
+                streams::receive(&client, far, |_| async { panic!("nothing is shipped") });
             let (rate, received) = tokio::join!(streams::measure(near), receiving);
             received.and(rate).unwrap()
         };

@@ -20,7 +20,9 @@ const FOLDER: &str = "/mnt/ceph";
 fn administer(script: &str) -> String {
     static STARTED: Once = Once::new();
     STARTED.call_once(|| drop(sh(&format!("{START} {FOLDER} 127.0.0.1"))));
-    sh(&format!("cd {FOLDER}; export CEPH_CONF=$PWD/ceph.conf; {script}"))
+    sh(&format!(
+        "cd {FOLDER}; export CEPH_CONF=$PWD/ceph.conf; {script}"
+    ))
 }
 
 fn join(pools: &Pools, pool: &str, user: &str) {
@@ -33,7 +35,10 @@ fn join(pools: &Pools, pool: &str, user: &str) {
 /// The server is new in the first epoch.
 fn attachment(epoch: u8) -> Attachment {
     Attachment {
-        epoch_token: EpochToken { server: SERVER, epoch: Epoch::new(epoch.into()) },
+        epoch_token: EpochToken {
+            server: SERVER,
+            epoch: Epoch::new(epoch.into()),
+        },
         pool: POOL.to_owned(),
         engine: EngineKind::Lxc,
         disk_bytes: 0,
@@ -44,19 +49,32 @@ fn attachment(epoch: u8) -> Attachment {
 
 /// Gives a host a pool of Ceph for itself, with the server's image. Returns that image's pool.
 pub(crate) fn make_image(pools: &Pools, host: &str) -> String {
-    administer(&format!("ceph osd pool create {host} 1; rbd pool init {host}"));
+    administer(&format!(
+        "ceph osd pool create {host} 1; rbd pool init {host}"
+    ));
     join(pools, host, "admin");
-    pools.shared(POOL).unwrap().attach(&attachment(1), None).unwrap();
+    pools
+        .shared(POOL)
+        .unwrap()
+        .attach(&attachment(1), None)
+        .unwrap();
     image_pool(POOL, SERVER)
 }
 
 fn file_in(pools: &Pools) -> PathBuf {
-    pools.get(&image_pool(POOL, SERVER)).unwrap().volume(SERVER).unwrap().unwrap().join("file")
+    pools
+        .get(&image_pool(POOL, SERVER))
+        .unwrap()
+        .volume(SERVER)
+        .unwrap()
+        .unwrap()
+        .join("file")
 }
 
 fn append(path: &Path, text: &str) -> io::Result<()> {
     let mut file = File::options().append(true).open(path)?;
-    file.write_all(text.as_bytes()).and_then(|()| file.sync_all())
+    file.write_all(text.as_bytes())
+        .and_then(|()| file.sync_all())
 }
 
 #[test]
@@ -69,35 +87,66 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
             pools.shared(POOL).unwrap()
         });
         a.attach(&attachment(1), None).unwrap();
-        let device = sh(&format!("findmnt -no source /mnt/a/pools/{POOL}/{SERVER}/mount"));
-        assert_eq!(device.starts_with("/dev/rbd"), Path::new("/sys/bus/rbd").exists(), "{device}");
+        let device = sh(&format!(
+            "findmnt -no source /mnt/a/pools/{POOL}/{SERVER}/mount"
+        ));
+        assert_eq!(
+            device.starts_with("/dev/rbd"),
+            Path::new("/sys/bus/rbd").exists(),
+            "{device}"
+        );
         let store = a.store(SERVER).unwrap();
-        store.draft(SERVER, None, &CallContext::default()).and_then(|_| store.finish(SERVER)).unwrap();
+        store
+            .draft(SERVER, None, &CallContext::default())
+            .and_then(|_| store.finish(SERVER))
+            .unwrap();
         let size = store.capacity().unwrap().total_bytes;
         drop(store);
         fs::write(file_in(&hosts[0]), "cached").unwrap();
 
         a.detach(SERVER).unwrap();
-        b.attach(&Attachment { disk_bytes: 1 << 30, ..attachment(2) }, None).unwrap();
+        b.attach(
+            &Attachment {
+                disk_bytes: 1 << 30,
+                ..attachment(2)
+            },
+            None,
+        )
+        .unwrap();
         assert!(size < b.store(SERVER).unwrap().capacity().unwrap().total_bytes);
         assert_eq!(administer("ceph osd blocklist ls"), "");
         let file = file_in(&hosts[1]);
         // A database writes a page past the cache, and then syncs only its log.
         let table = file.with_file_name("table").display().to_string();
-        sh(&format!("yes old | head -c 4096 | dd of={table} conv=fsync 2>&1"));
+        sh(&format!(
+            "yes old | head -c 4096 | dd of={table} conv=fsync 2>&1"
+        ));
         sh(&format!(
             "yes new | head -c 4096 | dd of={table} bs=4096 iflag=fullblock oflag=direct conv=notrunc 2>&1"
         ));
         append(&file, ", synced").unwrap();
 
         let fenced = a.fence(attachment(3).epoch_token).unwrap();
-        assert!(fenced.len() == 1 && administer("ceph osd blocklist ls").contains(&fenced[0]), "{fenced:?}");
+        assert!(
+            fenced.len() == 1 && administer("ceph osd blocklist ls").contains(&fenced[0]),
+            "{fenced:?}"
+        );
         append(&file, ", late").unwrap_err();
-        assert_eq!(b.attach(&attachment(2), None).unwrap_err().code, ProblemCode::Fenced);
+        assert_eq!(
+            b.attach(&attachment(2), None).unwrap_err().code,
+            ProblemCode::Fenced
+        );
         b.detach(SERVER).unwrap();
         a.attach(&attachment(3), None).unwrap();
-        assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced");
-        assert!(fs::read_to_string(file_in(&hosts[0]).with_file_name("table")).unwrap().starts_with("new"));
+        assert_eq!(
+            fs::read_to_string(file_in(&hosts[0])).unwrap(),
+            "cached, synced"
+        );
+        assert!(
+            fs::read_to_string(file_in(&hosts[0]).with_file_name("table"))
+                .unwrap()
+                .starts_with("new")
+        );
 
         // The first host's mount is idle, and so looks healthy after it was fenced.
         sh(&format!("sync -f {}", file_in(&hosts[0]).display()));
@@ -106,7 +155,10 @@ fn an_image_changes_hosts_by_a_detach_or_a_fence_and_has_one_writer() {
         b.detach(SERVER).unwrap();
         a.fence(attachment(5).epoch_token).unwrap();
         a.attach(&attachment(5), None).unwrap();
-        assert_eq!(fs::read_to_string(file_in(&hosts[0])).unwrap(), "cached, synced, elsewhere");
+        assert_eq!(
+            fs::read_to_string(file_in(&hosts[0])).unwrap(),
+            "cached, synced, elsewhere"
+        );
 
         a.store(SERVER).unwrap().wipe(SERVER).unwrap();
         a.remove_if_empty(SERVER, true).unwrap();

@@ -18,18 +18,34 @@ impl Pool {
     fn new(total_mib: u64, disks_mib: &[Option<u64>]) -> Self {
         let claim = |(number, disk): (u8, &Option<u64>)| {
             let server = ServerId::new([number; 16]);
-            let quota = Quota { server, used_bytes: 0, unwritten_bytes: 0, limit_bytes: None, is_uneven: false };
-            Claim { quota, disk_bytes: disk.map(|mib| mib * MIB) }
+            let quota = Quota {
+                server,
+                used_bytes: 0,
+                unwritten_bytes: 0,
+                limit_bytes: None,
+                is_uneven: false,
+            };
+            Claim {
+                quota,
+                disk_bytes: disk.map(|mib| mib * MIB),
+            }
         };
         let claims = (0..).zip(disks_mib).map(claim).collect();
-        let mut pool = Self { total_bytes: total_mib * MIB, cached_bytes: 0, claims };
+        let mut pool = Self {
+            total_bytes: total_mib * MIB,
+            cached_bytes: 0,
+            claims,
+        };
         pool.share();
         pool
     }
 
     fn capacity(&self) -> Capacity {
         let used: u64 = self.claims.iter().map(|claim| claim.quota.used_bytes).sum();
-        Capacity { total_bytes: self.total_bytes, free_bytes: self.total_bytes - used }
+        Capacity {
+            total_bytes: self.total_bytes,
+            free_bytes: self.total_bytes - used,
+        }
     }
 
     fn headroom(&self, server: usize) -> u64 {
@@ -39,7 +55,10 @@ impl Pool {
     /// Returns how many quotas have changed.
     fn share(&mut self) -> usize {
         let capacity = self.capacity();
-        let shown = Capacity { free_bytes: capacity.free_bytes + self.cached_bytes, ..capacity };
+        let shown = Capacity {
+            free_bytes: capacity.free_bytes + self.cached_bytes,
+            ..capacity
+        };
         let changed = changes(shown, &self.claims);
         for (server, bytes) in &changed {
             self.claims[usize::from(server.get()[0])].quota.limit_bytes = Some(*bytes);
@@ -74,7 +93,11 @@ fn a_server_that_grows_alone_gets_most_of_the_pool_and_its_neighbours_keep_their
         pool.write(0, 100);
         pool.share();
     }
-    assert!(pool.claims[0].quota.used_bytes > 86_000 * MIB, "{:?}", pool.claims[0]);
+    assert!(
+        pool.claims[0].quota.used_bytes > 86_000 * MIB,
+        "{:?}",
+        pool.claims[0]
+    );
     assert!((1..10).all(|server| pool.headroom(server) >= 1_000 * MIB));
     assert_eq!(pool.share(), 0);
 }
@@ -93,7 +116,10 @@ fn a_neighbour_keeps_its_cushion_while_written_data_waits_for_its_commit() {
 
 #[test]
 fn a_disk_of_a_fixed_size_is_granted_whole_before_the_rest_is_shared() {
-    assert_eq!(Pool::new(1_000, &[None, Some(500), None]).headroom(1), 500 * MIB);
+    assert_eq!(
+        Pool::new(1_000, &[None, Some(500), None]).headroom(1),
+        500 * MIB
+    );
 }
 
 proptest! {

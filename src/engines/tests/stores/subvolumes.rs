@@ -57,9 +57,14 @@ fn they_arrive_as_plain_folders_and_are_not_sent_twice() {
                 ));
                 result
             };
-            a.store.snapshot_paused(SERVER, point(number), &pause, &CallContext::default()).unwrap();
+            a.store
+                .snapshot_paused(SERVER, point(number), &pause, &CallContext::default())
+                .unwrap();
             let sent = a.ship(&b, &shipment(number, base)).await.unwrap();
-            assert!(sent.fallback.is_none() && (base.is_none() || sent.rate.bytes < MIB as u64), "{sent:?}");
+            assert!(
+                sent.fallback.is_none() && (base.is_none() || sent.rate.bytes < MIB as u64),
+                "{sent:?}"
+            );
             assert_eq!(describe(&b.restore(SERVER, number)), expected.take());
             b.store.wipe(SERVER).unwrap();
         }
@@ -83,25 +88,48 @@ fn one_that_cannot_be_copied_fails_only_its_own_snapshot_and_is_named() {
         host.create(MIB);
         let inside = |script: &str| sh(&format!("cd {}; {script}", host.volume().display()));
         inside("btrfs subvolume create own; echo kept > own/file; mount -t tmpfs other own");
-        let problem = host.store.snapshot(SERVER, point(1), None, &CallContext::default()).unwrap_err();
-        assert!(problem.detail.contains("/own' may hide a subvolume"), "{problem}");
+        let problem = host
+            .store
+            .snapshot(SERVER, point(1), None, &CallContext::default())
+            .unwrap_err();
+        assert!(
+            problem.detail.contains("/own' may hide a subvolume"),
+            "{problem}"
+        );
         inside("umount own");
 
         // A path of over 4,096 bytes in a neighbour's volume.
         let neighbour = ServerId::new([0xc1; 16]);
-        let draft = host.store.draft(neighbour, None, &CallContext::default()).unwrap().display().to_string();
+        let draft = host
+            .store
+            .draft(neighbour, None, &CallContext::default())
+            .unwrap()
+            .display()
+            .to_string();
         sh(&format!(
             "cd {draft}; half=$(printf '%0250d/' $(seq 9)); mkdir -p deep/$half more/$half
             btrfs subvolume create more/$half/far; mv more deep/$half"
         ));
         for (number, base) in [(1, None), (3, Some(1))] {
             host.snapshot(number);
-            assert_eq!(host.ship(&b, &shipment(number, base)).await.unwrap().base, base.map(point));
+            assert_eq!(
+                host.ship(&b, &shipment(number, base)).await.unwrap().base,
+                base.map(point)
+            );
         }
-        assert_eq!(sh(&format!("cat {}/own/file", b.restore(SERVER, 3).display())), "kept");
+        assert_eq!(
+            sh(&format!("cat {}/own/file", b.restore(SERVER, 3).display())),
+            "kept"
+        );
         host.store.finish(neighbour).unwrap();
-        let problem = host.store.snapshot(neighbour, point(2), None, &CallContext::default()).unwrap_err();
-        assert!(problem.detail.contains("the subvolume '…/far'"), "{problem}");
+        let problem = host
+            .store
+            .snapshot(neighbour, point(2), None, &CallContext::default())
+            .unwrap_err();
+        assert!(
+            problem.detail.contains("the subvolume '…/far'"),
+            "{problem}"
+        );
         assert!(!host.contents().contains(&point(2).to_string()));
     });
 }
@@ -122,8 +150,11 @@ fn a_volume_is_unchanged_only_until_its_next_write() {
         ];
         for (number, write) in (1..).zip(writes) {
             host.snapshot(number);
-            let is_unchanged =
-                |round| host.store.is_unchanged(SERVER, point(number), Timestamp::from_seconds(round)).unwrap();
+            let is_unchanged = |round| {
+                host.store
+                    .is_unchanged(SERVER, point(number), Timestamp::from_seconds(round))
+                    .unwrap()
+            };
             assert!(is_unchanged(2 * u64::from(number)), "before {write}");
             inside(write);
             assert!(!is_unchanged(2 * u64::from(number) + 1), "after {write}");

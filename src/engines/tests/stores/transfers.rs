@@ -8,7 +8,10 @@ use log_format::ids::Epoch;
 use crate::host::{Host, MIB, SERVER, connection, point, shipment};
 use crate::machine::{isolated, noise, sh};
 
-for_every_store_and_ceph!(copies_are_full_then_incremental, snapshots_go_back_incrementally_after_a_takeover);
+for_every_store_and_ceph!(
+    copies_are_full_then_incremental,
+    snapshots_go_back_incrementally_after_a_takeover
+);
 
 async fn copies_are_full_then_incremental(kind: StoreKind) {
     let a = Host::serving("a", kind).await;
@@ -16,7 +19,10 @@ async fn copies_are_full_then_incremental(kind: StoreKind) {
     let first = a.create(3 * MIB);
     a.snapshot(1);
     let full = a.ship(&b, &shipment(1, None)).await.unwrap();
-    assert_eq!((full.base, full.fallback, full.resumed_from), (None, None, 0));
+    assert_eq!(
+        (full.base, full.fallback, full.resumed_from),
+        (None, None, 0)
+    );
     assert!(full.rate.bytes >= 3 * MIB as u64);
     assert_eq!(a.ship(&b, &shipment(1, None)).await.unwrap().rate.bytes, 0);
 
@@ -59,8 +65,14 @@ async fn snapshots_go_back_incrementally_after_a_takeover(kind: StoreKind) {
         owner.store.wipe(SERVER).unwrap();
         owner.restore(SERVER, from);
         let data = owner.change(MIB, &noise(next.into(), 4_096), next);
-        let back = owner.ship(other, &shipment(next, Some(from))).await.unwrap();
-        assert!(back.base == Some(point(from)) && back.rate.bytes < MIB as u64 / 2, "{back:?}");
+        let back = owner
+            .ship(other, &shipment(next, Some(from)))
+            .await
+            .unwrap();
+        assert!(
+            back.base == Some(point(from)) && back.rate.bytes < MIB as u64 / 2,
+            "{back:?}"
+        );
         other.assert_holds(next, &data);
     }
     for (host, order) in [(&a, [1, 3, 4]), (&b, [4, 3, 1])] {
@@ -86,12 +98,29 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
         a.snapshot(1);
         let refused = async |target: &Host, shipment: TransferRequest, code, text: &str| {
             let problem = a.ship(target, &shipment).await.unwrap_err();
-            assert!(problem.code == code && problem.detail.contains(text), "{problem:?}");
+            assert!(
+                problem.code == code && problem.detail.contains(text),
+                "{problem:?}"
+            );
         };
         let good = || shipment(1, None);
-        refused(&b, shipment(9, None), ProblemCode::Missing, "no recovery point").await;
-        refused(&b, TransferRequest { to_pool: "../x".into(), ..good() }, ProblemCode::Missing, "no pool")
-            .await;
+        refused(
+            &b,
+            shipment(9, None),
+            ProblemCode::Missing,
+            "no recovery point",
+        )
+        .await;
+        refused(
+            &b,
+            TransferRequest {
+                to_pool: "../x".into(),
+                ..good()
+            },
+            ProblemCode::Missing,
+            "no pool",
+        )
+        .await;
         refused(&c, good(), ProblemCode::Invalid, "which is of qcow2").await;
 
         let (near, far) = connection().await;
@@ -101,20 +130,43 @@ fn a_shipment_that_cannot_be_taken_is_refused_with_the_reason() {
         let (sent, _) = tokio::join!(streams::send(&a.client, near, &wanted, |_| {}), receiving);
         assert_eq!(sent, Err(unwanted));
 
-        let filler = b.client.directory().join("pools/main/mount/filler").display().to_string();
+        let filler = b
+            .client
+            .directory()
+            .join("pools/main/mount/filler")
+            .display()
+            .to_string();
         sh(&format!(
             "fallocate -l {} {filler}; sync -f {filler}",
             b.store.capacity().unwrap().free_bytes - 40 * MIB as u64
         ));
         refused(&b, good(), ProblemCode::NoSpace, "the target has ").await;
-        refused(&b, good(), ProblemCode::NoSpace, "about 19.2 MiB needed beside its reserve of 32 MiB").await;
+        refused(
+            &b,
+            good(),
+            ProblemCode::NoSpace,
+            "about 19.2 MiB needed beside its reserve of 32 MiB",
+        )
+        .await;
 
         for (host, epoch) in [(&b, 2), (&a, 3)] {
             host.client
-                .execute(EngineRequest::Stop(EpochToken { server: SERVER, epoch: Epoch::new(epoch) }, 0))
+                .execute(EngineRequest::Stop(
+                    EpochToken {
+                        server: SERVER,
+                        epoch: Epoch::new(epoch),
+                    },
+                    0,
+                ))
                 .await
                 .unwrap();
-            refused(&b, good(), ProblemCode::Fenced, &format!("(epoch 1 < {epoch})")).await;
+            refused(
+                &b,
+                good(),
+                ProblemCode::Fenced,
+                &format!("(epoch 1 < {epoch})"),
+            )
+            .await;
         }
         assert_eq!(b.contents() + &c.contents(), "");
     });

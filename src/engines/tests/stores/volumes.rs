@@ -9,7 +9,10 @@ use crate::machine::{isolated, noise, sh};
 
 const CLONE: ServerId = ServerId::new([0xc1; 16]);
 
-for_every_store_and_ceph!(a_volume_counts_once_it_is_finished, snapshots_and_clones_go_in_any_order);
+for_every_store_and_ceph!(
+    a_volume_counts_once_it_is_finished,
+    snapshots_and_clones_go_in_any_order
+);
 
 async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     let host = Host::new("a", kind, &PoolSite::Loop(256 << 20));
@@ -17,15 +20,33 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     let draft = host.store.draft(SERVER, None, &work).unwrap();
     std::fs::write(draft.join("half"), "made").unwrap();
     assert_eq!(host.store.volume(SERVER), Ok(None));
-    assert_eq!(host.store.snapshot(SERVER, point(1), None, &work).unwrap_err().code, ProblemCode::Missing);
+    assert_eq!(
+        host.store
+            .snapshot(SERVER, point(1), None, &work)
+            .unwrap_err()
+            .code,
+        ProblemCode::Missing
+    );
     let data = host.create(MIB);
     assert!(!host.volume().join("half").exists());
     assert_eq!(host.store.finish(SERVER), Ok(host.volume()));
-    assert_eq!(host.store.draft(SERVER, None, &work).unwrap_err().code, ProblemCode::Invalid);
-    assert_eq!(host.store.draft(CLONE, Some((SERVER, point(9))), &work).unwrap_err().code, ProblemCode::Missing);
+    assert_eq!(
+        host.store.draft(SERVER, None, &work).unwrap_err().code,
+        ProblemCode::Invalid
+    );
+    assert_eq!(
+        host.store
+            .draft(CLONE, Some((SERVER, point(9))), &work)
+            .unwrap_err()
+            .code,
+        ProblemCode::Missing
+    );
 
     let size = host.store.size(SERVER, &work).unwrap();
-    assert!((MIB as u64..2 * MIB as u64).contains(&size.referenced_bytes.unwrap()), "{size:?}");
+    assert!(
+        (MIB as u64..2 * MIB as u64).contains(&size.referenced_bytes.unwrap()),
+        "{size:?}"
+    );
     assert!(
         size.provisioned_bytes >= MIB as u64 && size.exclusive_bytes == size.referenced_bytes,
         "{size:?}"
@@ -34,7 +55,9 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
     // As after a restart of the machine.
     match kind {
         StoreKind::Zfs => drop(sh("zpool export $(zpool list -Ho name)")),
-        StoreKind::Btrfs | StoreKind::Qcow2 => drop(sh(&format!("umount {}/mount", host.folder().display()))),
+        StoreKind::Btrfs | StoreKind::Qcow2 => {
+            drop(sh(&format!("umount {}/mount", host.folder().display())))
+        }
         StoreKind::Rbd => Pools::disconnect_images(host.client.directory()).unwrap(),
     }
     let pools = Pools::open(host.client.directory()).unwrap();
@@ -42,7 +65,9 @@ async fn a_volume_counts_once_it_is_finished(kind: StoreKind) {
         assert_eq!(pools.find_volume(SERVER).unwrap().unwrap().1, host.volume());
         let space = pools.space().remove(0);
         assert!(
-            0 < space.free_bytes && space.free_bytes < space.total_bytes && space.total_bytes <= 256 << 20
+            0 < space.free_bytes
+                && space.free_bytes < space.total_bytes
+                && space.total_bytes <= 256 << 20
         );
     }
     let store = pools.get(&host.pool).unwrap();
@@ -55,8 +80,13 @@ async fn snapshots_and_clones_go_in_any_order(kind: StoreKind) {
     let host = Host::new("a", kind, &PoolSite::Loop(256 << 20));
     host.create(MIB);
     for (first, order) in [(1, [1, 0, 2]), (4, [0, 2, 1])] {
-        let data =
-            [0, 1, 2].map(|step| host.change(step * 4_096, &noise(first.into(), 4_096), first + step as u16));
+        let data = [0, 1, 2].map(|step| {
+            host.change(
+                step * 4_096,
+                &noise(first.into(), 4_096),
+                first + step as u16,
+            )
+        });
         host.snapshot(first);
         host.store.wipe(SERVER).unwrap();
         assert_eq!(host.points(), [first, first + 1, first + 2]);
@@ -65,13 +95,19 @@ async fn snapshots_and_clones_go_in_any_order(kind: StoreKind) {
         for step in order {
             host.assert_holds(first + step, &data[usize::from(step)]);
             for _ in 0..2 {
-                host.store.drop_snapshot(SERVER, point(first + step)).unwrap();
+                host.store
+                    .drop_snapshot(SERVER, point(first + step))
+                    .unwrap();
             }
         }
         assert!(host.points().is_empty() && host.read(&volume) == data[1]);
         if first == 4 {
             host.store.wipe(SERVER).unwrap();
-            assert!(!host.contents().contains(&SERVER.to_string()), "{}", host.contents());
+            assert!(
+                !host.contents().contains(&SERVER.to_string()),
+                "{}",
+                host.contents()
+            );
         }
         assert!(host.read(&clone) == data[0]);
         host.store.wipe(CLONE).unwrap();
@@ -84,17 +120,29 @@ fn the_disk_of_a_running_machine_comes_from_its_engine() {
     isolated(async {
         let host = Host::new("a", StoreKind::Qcow2, &PoolSite::Default);
         let data = host.create(MIB);
-        sh(&format!("cp {} /mnt/instant", host.volume().join(DISK).display()));
+        sh(&format!(
+            "cp {} /mnt/instant",
+            host.volume().join(DISK).display()
+        ));
         host.write(&host.volume(), 0, b"later");
         let work = CallContext::default();
         let mut copy = |order: &engines::stores::DiskCopyRequest<'_>| {
-            sh(&format!("qemu-img convert -O raw /mnt/instant {}", order.target.display()));
+            sh(&format!(
+                "qemu-img convert -O raw /mnt/instant {}",
+                order.target.display()
+            ));
             Ok(engines::stores::Copied::Whole(None))
         };
-        host.store.snapshot(SERVER, point(1), Some(&mut copy), &work).unwrap();
+        host.store
+            .snapshot(SERVER, point(1), Some(&mut copy), &work)
+            .unwrap();
         host.assert_holds(1, &data);
         work.cancel();
-        assert!(host.store.snapshot(SERVER, point(2), Some(&mut copy), &work).is_err());
+        assert!(
+            host.store
+                .snapshot(SERVER, point(2), Some(&mut copy), &work)
+                .is_err()
+        );
         assert!(!host.contents().contains(&point(2).to_string()));
     });
 }

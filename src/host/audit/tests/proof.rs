@@ -18,12 +18,27 @@ const FOREIGN: u8 = 4;
 fn it_reaches_to_the_last_entry_and_says_what_is_sealed() {
     let lines = proof_of("ada");
     let verified = check(&lines).unwrap();
-    assert_eq!((verified.sealed, verified.events, verified.records), (12, 6, 9));
-    assert_eq!(verified.recent, Some(Recent { events: 5, records: 3, committed: 17, upto: 17 }));
+    assert_eq!(
+        (verified.sealed, verified.events, verified.records),
+        (12, 6, 9)
+    );
+    assert_eq!(
+        verified.recent,
+        Some(Recent {
+            events: 5,
+            records: 3,
+            committed: 17,
+            upto: 17
+        })
+    );
     assert_eq!(verified.signer.unwrap().host, Some(1));
     for (seq, name, is_sealed) in [(7, "ada", true), (16, "eve", false)] {
-        let record: serde_json::Value = serde_json::from_str(&lines[record_at(&lines, seq)]).unwrap();
-        assert!(record["actor"]["name"] == name && record["sealed"] == is_sealed, "{record}");
+        let record: serde_json::Value =
+            serde_json::from_str(&lines[record_at(&lines, seq)]).unwrap();
+        assert!(
+            record["actor"]["name"] == name && record["sealed"] == is_sealed,
+            "{record}"
+        );
     }
     assert_eq!(signed(lines.clone(), OWN), lines);
     let edited = format!("\u{feff}{}\r\n", lines.join("\r\n"));
@@ -39,13 +54,19 @@ fn a_changed_byte_is_detected() {
     for at in (0..end).step_by(23).chain(end..file.len()) {
         let mut changed = file.clone();
         changed[at] ^= 1;
-        assert!(verify(changed.as_slice(), &witness::is_signed).is_err(), "byte {at}");
+        assert!(
+            verify(changed.as_slice(), &witness::is_signed).is_err(),
+            "byte {at}"
+        );
     }
     let at = record_at(&lines, 7);
     let other = proof_of("adb");
     let mut forged = lines;
     forged[at] = other[at].clone();
-    refused(&signed(forged.clone(), OWN), "does not say what its events say");
+    refused(
+        &signed(forged.clone(), OWN),
+        "does not say what its events say",
+    );
     forged[at - 1] = other[at - 1].clone();
     refused(&signed(forged, OWN), "not the sealed ones");
 }
@@ -54,11 +75,17 @@ fn a_changed_byte_is_detected() {
 fn a_removed_record_is_detected() {
     let mut lines = proof_of("ada");
     for at in 0..lines.len() {
-        assert!(check(&[&lines[..at], &lines[at + 1..]].concat()).is_err(), "without line {at}");
+        assert!(
+            check(&[&lines[..at], &lines[at + 1..]].concat()).is_err(),
+            "without line {at}"
+        );
     }
     let at = record_at(&lines, 7);
     lines.remove(at);
-    refused(&signed(lines.clone(), OWN), "record of the events before it is missing");
+    refused(
+        &signed(lines.clone(), OWN),
+        "record of the events before it is missing",
+    );
     lines.remove(at - 1);
     refused(&signed(lines, OWN), "not the sealed ones");
 }
@@ -82,8 +109,14 @@ fn a_cut_tail_is_detected() {
     for at in 1..lines.len() - 2 {
         refused(&lines[..at], "a part is missing");
         let count = |name| lines[..at].iter().filter(|line| is_a(line, name)).count() as u64;
-        let end = text(&Line::End { chapters: count("seal"), events: count("event") });
-        assert!(check(&[&lines[..at], &[end]].concat()).is_err(), "a new end behind line {at}");
+        let end = text(&Line::End {
+            chapters: count("seal"),
+            events: count("event"),
+        });
+        assert!(
+            check(&[&lines[..at], &[end]].concat()).is_err(),
+            "a new end behind line {at}"
+        );
     }
 }
 
@@ -106,21 +139,41 @@ fn a_forged_anchor_is_detected() {
     forged[witness] = sign(&seal);
     refused(&signed(forged, OWN), "no host has announced");
 
-    let seal = Seal { first_accepted: Timestamp::ZERO, ..seal };
+    let seal = Seal {
+        first_accepted: Timestamp::ZERO,
+        ..seal
+    };
     let mut forged = lines.clone();
     let line = |seal: &Seal| {
-        text(&Line::Seal { chapter: seal.chapter.get(), hash: hex(&seal.hash()), bytes: hex(&seal.encode()) })
+        text(&Line::Seal {
+            chapter: seal.chapter.get(),
+            hash: hex(&seal.hash()),
+            bytes: hex(&seal.encode()),
+        })
     };
     forged[1] = line(&seal);
     refused(&signed(forged.clone(), OWN), "the signature is wrong");
     forged.remove(witness);
-    refused(&signed(forged.clone(), OWN), "does not follow the one before it");
-    let next = chapter::seals(&disk_of([OURS; 2], unblocked("ada")), Path::new(DATA)).unwrap().remove(1);
-    forged[witness] = line(&Seal { previous: seal.hash(), ..next });
+    refused(
+        &signed(forged.clone(), OWN),
+        "does not follow the one before it",
+    );
+    let next = chapter::seals(&disk_of([OURS; 2], unblocked("ada")), Path::new(DATA))
+        .unwrap()
+        .remove(1);
+    forged[witness] = line(&Seal {
+        previous: seal.hash(),
+        ..next
+    });
     refused(&signed(forged, OWN), "agreed on another seal");
 
     // A completely rewritten log is consistent in itself. Only a seal from elsewhere exposes it.
-    assert!(!check(&other).unwrap().seals.contains(&check(&lines).unwrap().seals[1]));
+    assert!(
+        !check(&other)
+            .unwrap()
+            .seals
+            .contains(&check(&lines).unwrap().seals[1])
+    );
 }
 
 #[test]
@@ -136,12 +189,27 @@ fn the_unsealed_part_is_as_safe_as_the_hosts_key() {
 #[test]
 fn parts_and_copies_without_the_key_verify() {
     let time = |index: u64| Timestamp::from_nanos(1_767_323_045_000_000_000 + index);
-    for (from, since, until, records) in
-        [(8, 0, 99, 6), (17, 0, 99, 1), (99, 0, 99, 0), (1, 7, 8, 3), (1, 0, 2, 3)]
-    {
-        let filter = Filter { since: time(since), until: Some(time(until)), ..Filter::default() };
-        let verified = check(&proof(&disk(), &Query::onwards(LogIndex::new(from), filter))).unwrap();
-        assert_eq!((verified.chapters, verified.records, verified.signer), (2, records, None));
+    for (from, since, until, records) in [
+        (8, 0, 99, 6),
+        (17, 0, 99, 1),
+        (99, 0, 99, 0),
+        (1, 7, 8, 3),
+        (1, 0, 2, 3),
+    ] {
+        let filter = Filter {
+            since: time(since),
+            until: Some(time(until)),
+            ..Filter::default()
+        };
+        let verified = check(&proof(
+            &disk(),
+            &Query::onwards(LogIndex::new(from), filter),
+        ))
+        .unwrap();
+        assert_eq!(
+            (verified.chapters, verified.records, verified.signer),
+            (2, records, None)
+        );
     }
 }
 
@@ -153,8 +221,17 @@ fn parts_of_chapters_are_read_in_any_order() {
     for index in [1, 3, 9, 7, 11, 5, 3, 3] {
         let first = LogIndex::new(index);
         let seal = log.seals().get(index as usize / 6);
-        let read = log.read(&Span { first, last: first.next(), seal }).unwrap();
-        assert_eq!(read.iter().map(|(index, _)| *index).collect::<Vec<_>>(), [first]);
+        let read = log
+            .read(&Span {
+                first,
+                last: first.next(),
+                seal,
+            })
+            .unwrap();
+        assert_eq!(
+            read.iter().map(|(index, _)| *index).collect::<Vec<_>>(),
+            [first]
+        );
     }
 }
 
@@ -162,33 +239,69 @@ fn parts_of_chapters_are_read_in_any_order() {
 fn no_export_has_the_key_in_a_url_and_each_verifies() {
     let url = Text::new(b"https://chat.example.net/hooks/T0KEN");
     let by = Actor::System;
-    let webhook: Event =
-        SettingsChanged { by: by.clone(), changes: vec![SettingChange::Webhook(url.clone())] }.into();
-    let feed = FeedSubscribed { feed: Text::new(b"f"), url, lasts_seconds: 60, mode: RuleMode::Off, by };
+    let webhook: Event = SettingsChanged {
+        by: by.clone(),
+        changes: vec![SettingChange::Webhook(url.clone())],
+    }
+    .into();
+    let feed = FeedSubscribed {
+        feed: Text::new(b"f"),
+        url,
+        lasts_seconds: 60,
+        mode: RuleMode::Off,
+        by,
+    };
     let bytes = entry(1, webhook.clone()).data;
-    let carried = RecordCarried { part: 0, host_name: "lost".into(), is_of_present_customers: false, bytes };
+    let carried = RecordCarried {
+        part: 0,
+        host_name: "lost".into(),
+        is_of_present_customers: false,
+        bytes,
+    };
     for event in [webhook, feed.into(), carried.into()] {
         let class = event.kind().class();
         let disk = disk_of([OURS; 2], event);
-        let with_records = proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default())).join("\n");
-        for file in [with_records, String::from_utf8(exported(&disk, class, 1)).unwrap()] {
-            assert!(!file.contains("T0KEN") && !file.contains(&hex(b"T0KEN")), "{file}");
+        let with_records =
+            proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default())).join("\n");
+        for file in [
+            with_records,
+            String::from_utf8(exported(&disk, class, 1)).unwrap(),
+        ] {
+            assert!(
+                !file.contains("T0KEN") && !file.contains(&hex(b"T0KEN")),
+                "{file}"
+            );
             assert!(file.contains(&hex(b"chat.example.net")), "{file}");
             let verified = verify(file.as_bytes(), &witness::is_signed).unwrap();
-            assert_eq!((verified.redacted, verified.redacted_entries), (1, [7].into()));
+            assert_eq!(
+                (verified.redacted, verified.redacted_entries),
+                (1, [7].into())
+            );
         }
     }
 }
 
 #[test]
 fn only_an_event_with_a_secret_can_stand_by_its_hash() {
-    let changes = vec![SettingChange::Webhook(Text::new(b"https://chat.example.net/hooks/T0KEN"))];
-    let disk = disk_of([OURS; 2], SettingsChanged { by: Actor::System, changes }.into());
+    let changes = vec![SettingChange::Webhook(Text::new(
+        b"https://chat.example.net/hooks/T0KEN",
+    ))];
+    let disk = disk_of(
+        [OURS; 2],
+        SettingsChanged {
+            by: Actor::System,
+            changes,
+        }
+        .into(),
+    );
     let mut lines = proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default()));
     let at = record_at(&lines, 7);
     let (_, leaf) = lines[at - 1].split_once(",\"leaf\":").unwrap();
     let other = proof_of("eve");
-    lines[at - 1] = format!("{},\"leaf\":{leaf}", other[at - 1].strip_suffix('}').unwrap());
+    lines[at - 1] = format!(
+        "{},\"leaf\":{leaf}",
+        other[at - 1].strip_suffix('}').unwrap()
+    );
     lines[at] = other[at].clone();
     refused(&signed(lines, OWN), "columns do not match");
 }
@@ -196,7 +309,10 @@ fn only_an_event_with_a_secret_can_stand_by_its_hash() {
 fn proof_of(name: &str) -> Vec<String> {
     let disk = disk_of([OURS; 2], unblocked(name));
     disk.create_dir(Path::new("/data/tls")).unwrap();
-    disk.create(Path::new("/data/tls/witness.key")).unwrap().write_at(0, &[OWN; 32]).unwrap();
+    disk.create(Path::new("/data/tls/witness.key"))
+        .unwrap()
+        .write_at(0, &[OWN; 32])
+        .unwrap();
     proof(&disk, &Query::onwards(LogIndex::new(1), Filter::default()))
 }
 
@@ -205,23 +321,39 @@ fn proof(disk: &MemoryDisk, query: &Query) -> Vec<String> {
     let mut file = Vec::new();
     let log = StoredLog::written(disk, Path::new(DATA), &view).unwrap();
     prove(&log, &LogSummary::of(&log).unwrap(), query, &mut file).unwrap();
-    String::from_utf8(file).unwrap().lines().map(str::to_owned).collect()
+    String::from_utf8(file)
+        .unwrap()
+        .lines()
+        .map(str::to_owned)
+        .collect()
 }
 
 /// Replaces the digest, the signature and the last line, as a forger with this key would.
 fn signed(mut lines: Vec<String>, seed: u8) -> Vec<String> {
     lines.truncate(lines.len() - 2);
     let mut digest = LineDigest::new();
-    for line in lines.iter() { digest.push(line); }
+    for line in lines.iter() {
+        digest.push(line);
+    }
     let hash = digest.hash();
     let key = WitnessKey::from_seed(&[seed; 32]).unwrap();
     let signature = Some(hex(&key.sign(&hash)));
     let key = Some(hex(&key.public()));
     let events = lines.iter().filter(|line| is_a(line, "event")).count() as u64;
     lines.extend(
-        [Line::Digest { sha256: hex(&hash), key, signature }, Line::End { chapters: 2, events }]
-            .iter()
-            .map(text),
+        [
+            Line::Digest {
+                sha256: hex(&hash),
+                key,
+                signature,
+            },
+            Line::End {
+                chapters: 2,
+                events,
+            },
+        ]
+        .iter()
+        .map(text),
     );
     lines
 }
@@ -237,7 +369,10 @@ fn refused(lines: &[String], why: &str) {
 }
 
 fn record_at(lines: &[String], seq: u64) -> usize {
-    lines.iter().position(|line| line.contains(&format!("\"seq\":{seq},"))).unwrap()
+    lines
+        .iter()
+        .position(|line| line.contains(&format!("\"seq\":{seq},")))
+        .unwrap()
 }
 
 fn is_a(line: &str, name: &str) -> bool {

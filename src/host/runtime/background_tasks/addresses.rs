@@ -12,7 +12,7 @@ use log_format::event::HostRenumbered;
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 /// The pause before the same report is repeated. The log may still assign one of its addresses to
@@ -38,14 +38,23 @@ impl BackgroundTask for AddressReporter {
         let next = Next::After(POLL_INTERVAL);
         let now = self.host.clocks.now().monotonic;
         // The task `member_list` reports a machine whose addresses cannot be listed.
-        let report = self.present().ok().and_then(|present| self.report(&present, now));
+        let report = self
+            .present()
+            .ok()
+            .and_then(|present| self.report(&present, now));
         let is_new = |new: &HostRenumbered| {
-            self.sent.as_ref().is_none_or(|(last, at)| last != new || *at + REPEAT_AFTER <= now)
+            self.sent
+                .as_ref()
+                .is_none_or(|(last, at)| last != new || *at + REPEAT_AFTER <= now)
         };
         if let Some(report) = report.filter(is_new) {
             let body = CommandBody::ReportAddresses(report.clone());
-            self.sent =
-                self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await.ok().map(|_| (report, now));
+            self.sent = self
+                .host
+                .submit(HOUSEKEEPING, Caller::SYSTEM, body)
+                .await
+                .ok()
+                .map(|_| (report, now));
         }
         BackgroundTaskOutcome::ok(next)
     }
@@ -53,16 +62,32 @@ impl BackgroundTask for AddressReporter {
 
 impl AddressReporter {
     pub(crate) const fn new(host: Arc<HostHandle>, configured: HostConfig) -> Self {
-        Self { host, configured, missing: BTreeMap::new(), sent: None }
+        Self {
+            host,
+            configured,
+            missing: BTreeMap::new(),
+            sent: None,
+        }
     }
 
     /// The machine's addresses, without those that it has for the networks of servers.
     fn present(&self) -> std::io::Result<BTreeSet<IpAddr>> {
         let devices = devices()?;
         let tunnelled = tunnelled_bridges()?;
-        let untunnelled = devices.into_iter().filter(|device| !tunnelled.contains(&device.name));
-        let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
-        Ok(untunnelled.flat_map(|device| device.addresses).filter(|address| !gateways.contains(address)).collect())
+        let untunnelled = devices
+            .into_iter()
+            .filter(|device| !tunnelled.contains(&device.name));
+        let gateways = Vec::from_iter(
+            self.host
+                .views()
+                .compute
+                .networks()
+                .map(|network| network.gateway),
+        );
+        Ok(untunnelled
+            .flat_map(|device| device.addresses)
+            .filter(|address| !gateways.contains(address))
+            .collect())
     }
 
     fn report(&mut self, present: &BTreeSet<IpAddr>, now: Duration) -> Option<HostRenumbered> {
@@ -71,25 +96,43 @@ impl AddressReporter {
         let main = self.configured.address;
         let row = views.hosts.get(host)?;
         // Try to bind the address too: it may be on the loopback device, which the list omits.
-        let is_here = |address: &IpAddr| present.contains(address) || UdpSocket::bind((*address, 0)).is_ok();
+        let is_here =
+            |address: &IpAddr| present.contains(address) || UdpSocket::bind((*address, 0)).is_ok();
         let has_moved = match row.peer {
             Some(known) => known != main,
             None => !row.addresses.contains(&main.ip()) && is_here(&main.ip()),
         };
         let named = Vec::from_iter(self.configured.addresses());
-        let gone = row.addresses.iter().filter(|address| !is_here(address) && !named.contains(address));
-        self.missing = gone.map(|address| (*address, self.missing.get(address).copied().unwrap_or(now))).collect();
-        let stays = |address: &&IpAddr| self.missing.get(address).is_none_or(|at| !has_moved && now < *at + ABSENCE);
-        let addresses = BTreeSet::from_iter(
-            (row.addresses.iter().filter(stays))
-                .chain(named.iter().filter(|address| is_here(address) || (has_moved && **address == main.ip())))
-                .chain(present.iter().filter(|address| is_public(**address)))
-                .copied(),
-        );
+        let gone = row
+            .addresses
+            .iter()
+            .filter(|address| !is_here(address) && !named.contains(address));
+        self.missing = gone
+            .map(|address| (*address, self.missing.get(address).copied().unwrap_or(now)))
+            .collect();
+        let stays = |address: &&IpAddr| {
+            self.missing
+                .get(address)
+                .is_none_or(|at| !has_moved && now < *at + ABSENCE)
+        };
+        let addresses =
+            BTreeSet::from_iter(
+                (row.addresses.iter().filter(stays))
+                    .chain(named.iter().filter(|address| {
+                        is_here(address) || (has_moved && **address == main.ip())
+                    }))
+                    .chain(present.iter().filter(|address| is_public(**address)))
+                    .copied(),
+            );
         let is_due = has_moved || addresses != row.addresses.iter().copied().collect();
         let addresses = addresses.into_iter().collect();
         let peer = has_moved.then_some(main);
-        is_due.then_some(HostRenumbered { host, addresses, peer, changed: Vec::new() })
+        is_due.then_some(HostRenumbered {
+            host,
+            addresses,
+            peer,
+            changed: Vec::new(),
+        })
     }
 }
 

@@ -17,7 +17,7 @@ use projections::decide::Times;
 use projections::host_status::Danger;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::sensing::coverage::silence_warning;
 use crate::runtime::sensing::sensor::SensorState;
 
@@ -53,20 +53,36 @@ impl BackgroundTask for AlertTask {
         let cluster = self.host.cluster();
         let local = [
             (AlertKind::Clock, self.clock()),
-            (AlertKind::Secrets, self.secrets.exposed().map(without_remedy)),
+            (
+                AlertKind::Secrets,
+                self.secrets.exposed().map(without_remedy),
+            ),
             (AlertKind::Webhook, self.webhook().map(without_remedy)),
             (AlertKind::Reports, self.reports().map(without_remedy)),
         ];
         let local = local.into_iter().chain(self.coverage(&cluster));
         let local = local.filter_map(|(kind, words)| {
-            words.map(|(trouble, remedy)| Danger { host: this, kind, trouble, remedy })
+            words.map(|(trouble, remedy)| Danger {
+                host: this,
+                kind,
+                trouble,
+                remedy,
+            })
         });
         let older = cluster.hosts.iter().filter_map(|host| {
             let (trouble, remedy) = held_up_by(host.status.as_ref()?.level, &HELD_UP)?;
-            Some(Danger { host: host.id, kind: AlertKind::Version, trouble, remedy })
+            Some(Danger {
+                host: host.id,
+                kind: AlertKind::Version,
+                trouble,
+                remedy,
+            })
         });
         let noticed = Vec::from_iter(local.chain(self.twins()).chain(older).take(Danger::MOST));
-        let about_this = cluster.dangers().into_iter().filter(|danger| danger.host == this);
+        let about_this = cluster
+            .dangers()
+            .into_iter()
+            .filter(|danger| danger.host == this);
         self.log_new(noticed.iter().cloned().chain(about_this));
         self.host.state.dangers.send_replace(noticed);
         BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL))
@@ -75,7 +91,10 @@ impl BackgroundTask for AlertTask {
 
 impl AlertTask {
     fn clock(&self) -> Option<AlertText> {
-        let times = Times { log: self.host.views().last_accepted_at(), clock: self.host.clocks.system() };
+        let times = Times {
+            log: self.host.views().last_accepted_at(),
+            clock: self.host.clocks.system(),
+        };
         times.is_log_ahead().then(|| {
             let minutes = times.log.since(times.clock).as_secs() / 60;
             let hours = minutes / 60;
@@ -87,15 +106,22 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
     }
 
     fn webhook(&self) -> Option<String> {
-        let url =
-            Some(self.host.views().settings.current().webhook.visible()).filter(|url| !url.is_empty())?;
-        let reason = self.fetcher.with_hosts(self.host.hosts_addresses()).objection(&url)?;
-        Some(format!("the webhook gets no incidents while this host leads: {reason}"))
+        let url = Some(self.host.views().settings.current().webhook.visible())
+            .filter(|url| !url.is_empty())?;
+        let reason = self
+            .fetcher
+            .with_hosts(self.host.hosts_addresses())
+            .objection(&url)?;
+        Some(format!(
+            "the webhook gets no incidents while this host leads: {reason}"
+        ))
     }
 
     fn reports(&self) -> Option<String> {
         let address = self.reports.filter(|address| !has_address(*address))?.ip();
-        Some(format!("HEP mirroring is off until this host has the address {address} (sensor.hep)"))
+        Some(format!(
+            "HEP mirroring is off until this host has the address {address} (sensor.hep)"
+        ))
     }
 
     /// Builds the alerts about unprotected traffic. A telephone system may mirror its SIP to any
@@ -104,22 +130,32 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
         let now = self.host.clocks.now();
         let (_, policy) = self.sensors.policy();
         let listen = self.reports.filter(|address| has_address(*address));
-        let others =
-            cluster.hosts.iter().filter(|host| host.id != cluster.this && host.unknown_since.is_none());
+        let others = cluster
+            .hosts
+            .iter()
+            .filter(|host| host.id != cluster.this && host.unknown_since.is_none());
         let others = others.filter_map(|host| host.status.as_ref()?.reports.as_ref());
         let coverage_hints = self.sensors.coverage_hints();
         let local_status = listen.map(|listen| coverage_hints.reports(listen, now.wall));
         let all: Vec<_> = local_status.iter().chain(others).collect();
         [
-            (AlertKind::Unprotected, coverage_hints.blocks_warning(now.wall)),
+            (
+                AlertKind::Unprotected,
+                coverage_hints.blocks_warning(now.wall),
+            ),
             (AlertKind::Tls, coverage_hints.tls_warning(&all, now.wall)),
             (
                 AlertKind::Ports,
-                coverage_hints.filter_warning().or_else(|| coverage_hints.ports_warning(&policy, now.wall).map(without_remedy)),
+                coverage_hints.filter_warning().or_else(|| {
+                    coverage_hints
+                        .ports_warning(&policy, now.wall)
+                        .map(without_remedy)
+                }),
             ),
             (
                 AlertKind::NoReports,
-                local_status.as_ref()
+                local_status
+                    .as_ref()
                     .and_then(|status| silence_warning(status, now.monotonic, now.wall))
                     .map(without_remedy),
             ),
@@ -128,12 +164,19 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
 
     fn twins(&self) -> Vec<Danger> {
         let now = self.host.clocks.now().monotonic;
-        let mut twins = self.host.state.twins.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut twins = self
+            .host
+            .state
+            .twins
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         twins.retain(|_, (_, seen)| now < *seen + TWIN_SHOWN);
         let danger = |(host, (source, _)): (&HostId, &(IpAddr, Duration))| Danger {
             host: *host,
             kind: AlertKind::Twin,
-            trouble: format!("two machines have this host's identity; the copy at {source} was refused"),
+            trouble: format!(
+                "two machines have this host's identity; the copy at {source} was refused"
+            ),
             remedy: "Empty the copy's folder and let it join as a new host".to_owned(),
         };
         twins.iter().map(danger).collect()
@@ -154,10 +197,16 @@ let remedy = "Set the clocks of all hosts, and restart a host that started with 
 /// Builds the alert that lists the features which wait for the upgrade of a host at this level.
 fn held_up_by(level: Level, sentences: &[&str]) -> Option<AlertText> {
     let Some(row) = level.get().checked_sub(OLDEST_LEVEL.get()) else {
-        return Some(("its version is too old, so newer hosts refuse it".to_owned(), TOO_OLD.to_owned()));
+        return Some((
+            "its version is too old, so newer hosts refuse it".to_owned(),
+            TOO_OLD.to_owned(),
+        ));
     };
     let held_up = sentences.get(row as usize)?;
-    Some(("it runs an older version".to_owned(), format!("Until it is upgraded, {held_up}")))
+    Some((
+        "it runs an older version".to_owned(),
+        format!("Until it is upgraded, {held_up}"),
+    ))
 }
 
 fn without_remedy(trouble: String) -> AlertText {
@@ -173,7 +222,15 @@ mod tests {
         let said = |level| held_up_by(Level::new(level), &["there are no sites"]);
         let oldest = OLDEST_LEVEL.get();
         assert!(said(oldest - 1).unwrap().1.ends_with(TOO_OLD));
-        assert!(said(oldest).unwrap().1.ends_with("Until it is upgraded, there are no sites"));
-        assert_eq!([said(oldest + 1), held_up_by(LEVEL, &HELD_UP)], [None, None]);
+        assert!(
+            said(oldest)
+                .unwrap()
+                .1
+                .ends_with("Until it is upgraded, there are no sites")
+        );
+        assert_eq!(
+            [said(oldest + 1), held_up_by(LEVEL, &HELD_UP)],
+            [None, None]
+        );
     }
 }

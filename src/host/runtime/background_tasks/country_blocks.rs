@@ -11,7 +11,7 @@ use sensors::Networks;
 
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often to count registrations by country.
 const COUNT_INTERVAL: Duration = Duration::from_secs(5);
@@ -44,7 +44,10 @@ struct GeoInputs {
 impl CountryBlocks {
     pub(crate) fn new(host: Arc<HostHandle>, geo: Geo, firewall_handle: FirewallHandle) -> Self {
         // A new firewall blocks no country.
-        let known = GeoInputs { protection: GeoProtection::default(), database: None };
+        let known = GeoInputs {
+            protection: GeoProtection::default(),
+            database: None,
+        };
         Self {
             lookup: Arc::new(Lookup { geo, host }),
             firewall_handle,
@@ -63,27 +66,41 @@ impl BackgroundTask for CountryBlocks {
         let inputs = self.lookup.inputs();
         let now = self.lookup.host.clocks.now().monotonic;
         let next = Next::OnLogOrAfter(COUNT_INTERVAL);
-        let is_new = inputs != self.known && (inputs.protection.is_on || self.known.protection.is_on);
+        let is_new =
+            inputs != self.known && (inputs.protection.is_on || self.known.protection.is_on);
         if is_new {
             let lookup = Arc::clone(&self.lookup);
             let firewall_handle = self.firewall_handle.clone();
             let protection = inputs.protection.clone();
-            let moved = tokio::task::spawn_blocking(move || firewall_handle.countries(lookup.networks(&protection)));
+            let moved = tokio::task::spawn_blocking(move || {
+                firewall_handle.countries(lookup.networks(&protection))
+            });
             if moved.await.is_err() {
-                return BackgroundTaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
+                return BackgroundTaskOutcome::failed(
+                    next,
+                    "cannot read the networks of the countries".to_owned(),
+                );
             }
         }
         let named = self.lookup.named_by_customers();
-        let database = if named.is_empty() { None } else { inputs.database };
+        let database = if named.is_empty() {
+            None
+        } else {
+            inputs.database
+        };
         let wanted = (named, database);
         if wanted != self.of_customers {
             let lookup = Arc::clone(&self.lookup);
             let firewall_handle = self.firewall_handle.clone();
             let named = wanted.0.clone();
-            let moved =
-                tokio::task::spawn_blocking(move || firewall_handle.customer_countries(lookup.networks_of(named)));
+            let moved = tokio::task::spawn_blocking(move || {
+                firewall_handle.customer_countries(lookup.networks_of(named))
+            });
             if moved.await.is_err() {
-                return BackgroundTaskOutcome::failed(next, "cannot read the networks of the countries".to_owned());
+                return BackgroundTaskOutcome::failed(
+                    next,
+                    "cannot read the networks of the countries".to_owned(),
+                );
             }
             self.of_customers = wanted;
         }
@@ -101,39 +118,69 @@ impl Lookup {
     fn count(&self) {
         let state = &self.host.state;
         let now = self.host.clocks.now().wall;
-        state.registered_from.send_replace(state.registered.by_country(&self.geo, now));
+        state
+            .registered_from
+            .send_replace(state.registered.by_country(&self.geo, now));
     }
 
     fn inputs(&self) -> GeoInputs {
         let views = self.host.views();
         let protection = views.settings.current().geo.clone();
-        GeoInputs { protection, database: self.geo.now().database.map(|database| database.file.digest) }
+        GeoInputs {
+            protection,
+            database: self.geo.now().database.map(|database| database.file.digest),
+        }
     }
 
     /// The countries in the customers' rules. A customer that allows some countries drops all other
     /// known ones.
     fn named_by_customers(&self) -> Named {
         let views = self.host.views();
-        let chosen = views.compute.customer_lists().map(|(_, lists)| &lists.geo).filter(|geo| geo.is_on);
-        chosen.flat_map(actuators::firewall::sets_of_countries).collect()
+        let chosen = views
+            .compute
+            .customer_lists()
+            .map(|(_, lists)| &lists.geo)
+            .filter(|geo| geo.is_on);
+        chosen
+            .flat_map(actuators::firewall::sets_of_countries)
+            .collect()
     }
 
     fn networks_of(&self, named: Named) -> actuators::firewall::CountryNetworks {
-        let Some(database) = self.geo.now().database else { return Default::default() };
-        let ranges = |wanted: Option<_>| {
-            let Networks { v4, v6 } =
-                database.countries.networks(|country| wanted.is_none_or(|one| one == country));
-            let v4 = v4.into_iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
-            v4.chain(v6.into_iter().map(|range| ((*range.start()).into(), (*range.end()).into()))).collect()
+        let Some(database) = self.geo.now().database else {
+            return Default::default();
         };
-        named.into_iter().map(|country| (country, ranges(country))).collect()
+        let ranges = |wanted: Option<_>| {
+            let Networks { v4, v6 } = database
+                .countries
+                .networks(|country| wanted.is_none_or(|one| one == country));
+            let v4 = v4
+                .into_iter()
+                .map(|range| ((*range.start()).into(), (*range.end()).into()));
+            v4.chain(
+                v6.into_iter()
+                    .map(|range| ((*range.start()).into(), (*range.end()).into())),
+            )
+            .collect()
+        };
+        named
+            .into_iter()
+            .map(|country| (country, ranges(country)))
+            .collect()
     }
 
     /// The networks to block. Addresses of unknown countries pass.
     fn networks(&self, protection: &GeoProtection) -> Networks {
-        let database = if protection.is_on { self.geo.now().database } else { None };
-        let networks =
-            database.map(|database| database.countries.networks(|country| protection.drops(country)));
+        let database = if protection.is_on {
+            self.geo.now().database
+        } else {
+            None
+        };
+        let networks = database.map(|database| {
+            database
+                .countries
+                .networks(|country| protection.drops(country))
+        });
         networks.unwrap_or_default()
     }
 }

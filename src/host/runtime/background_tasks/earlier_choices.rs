@@ -14,7 +14,7 @@ use tokio::task::spawn_blocking;
 
 use crate::audit::StoredLog;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 const RETRY_DELAY: Duration = Duration::from_secs(60);
@@ -56,12 +56,23 @@ impl EarlierChoices {
 fn choices_in_log(host: &HostHandle) -> anyhow::Result<BTreeSet<Choice>> {
     let applied = host.views().applied();
     let history = host.history();
-    let log = StoredLog::applied(&StdDisk, &host.data, &history, host.identity.cluster, applied)?;
+    let log = StoredLog::applied(
+        &StdDisk,
+        &host.data,
+        &history,
+        host.identity.cluster,
+        applied,
+    )?;
     let mut made = BTreeSet::new();
     log.each_of_kinds(
         |kind| matches!(kind, Kind::SettingsChanged | Kind::ServerChanged),
         |_, envelope| {
-            made.extend(envelope.events.iter().filter_map(|recorded| Choice::made_by(&recorded.event)));
+            made.extend(
+                envelope
+                    .events
+                    .iter()
+                    .filter_map(|recorded| Choice::made_by(&recorded.event)),
+            );
         },
     )?;
     Ok(made)
@@ -76,6 +87,10 @@ impl BackgroundTask for EarlierChoices {
         {
             return BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"));
         }
-        BackgroundTaskOutcome::ok(if self.is_done() { Next::After(REST) } else { Next::OnLogOrAfter(POLL_INTERVAL) })
+        BackgroundTaskOutcome::ok(if self.is_done() {
+            Next::After(REST)
+        } else {
+            Next::OnLogOrAfter(POLL_INTERVAL)
+        })
     }
 }

@@ -23,7 +23,7 @@ use projections::feeds::{Pages, provider};
 use projections::url::without_keys_of;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::secrets::vault::Vault;
 use crate::shared_files::{MAX_FILE_BYTES, SharedFiles};
 
@@ -82,11 +82,20 @@ impl BackgroundTask for FeedDownloadTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let term = self.host.overview().as_ref().map(|overview| overview.term);
-        let leader_since = self.leader_since.filter(|(held, _)| *held == term).unwrap_or((term, self.now()));
+        let leader_since = self
+            .leader_since
+            .filter(|(held, _)| *held == term)
+            .unwrap_or((term, self.now()));
         self.leader_since = Some(leader_since);
-        let feeds: BTreeMap<Text, Feed> =
-            self.host.views().feeds.iter().map(|(name, feed)| (name.clone(), feed.clone())).collect();
-        self.tried.retain(|name, tried| feeds.get(name).is_some_and(|feed| feed.url == tried.url));
+        let feeds: BTreeMap<Text, Feed> = self
+            .host
+            .views()
+            .feeds
+            .iter()
+            .map(|(name, feed)| (name.clone(), feed.clone()))
+            .collect();
+        self.tried
+            .retain(|name, tried| feeds.get(name).is_some_and(|feed| feed.url == tried.url));
         for (name, feed) in &feeds {
             let mut tried = self.tried.remove(name).unwrap_or_default();
             if tried.asked_at != feed.asked_at {
@@ -99,7 +108,10 @@ impl BackgroundTask for FeedDownloadTask {
             }
             tried.wait = tried.wait.max(feed.waits_until());
             let goes_on = tried.begun.as_ref().and_then(|begun| begun.goes_on);
-            if goes_on.or(feed.due(tried.at, leader_since.1)).is_some_and(|due| due <= self.now()) {
+            if goes_on
+                .or(feed.due(tried.at, leader_since.1))
+                .is_some_and(|due| due <= self.now())
+            {
                 let result = self.open_and_download(name, feed, &mut tried).await;
                 tried.at = Some(self.now());
                 if let Some(result) = result.transpose() {
@@ -108,15 +120,32 @@ impl BackgroundTask for FeedDownloadTask {
             }
             self.tried.insert(name.clone(), tried);
         }
-        BackgroundTaskOutcome::ok(if feeds.is_empty() { Next::OnLog } else { Next::OnLogOrAfter(POLL_INTERVAL) })
+        BackgroundTaskOutcome::ok(if feeds.is_empty() {
+            Next::OnLog
+        } else {
+            Next::OnLogOrAfter(POLL_INTERVAL)
+        })
     }
 }
 
 impl FeedDownloadTask {
-    pub(crate) fn new(host: Arc<HostHandle>, files: Arc<SharedFiles>, vault: Vault, config: &Config) -> Self {
+    pub(crate) fn new(
+        host: Arc<HostHandle>,
+        files: Arc<SharedFiles>,
+        vault: Vault,
+        config: &Config,
+    ) -> Self {
         let outside = config.outside.clone();
         let keys = config.feed_keys.clone();
-        Self { host, files, vault, outside, keys, tried: BTreeMap::new(), leader_since: None }
+        Self {
+            host,
+            files,
+            vault,
+            outside,
+            keys,
+            tried: BTreeMap::new(),
+            leader_since: None,
+        }
     }
 
     fn now(&self) -> Timestamp {
@@ -131,8 +160,13 @@ impl FeedDownloadTask {
         feed: &Feed,
         tried: &mut DownloadState,
     ) -> Result<Option<FeedRefreshed>, String> {
-        let url = self.vault.whole_url(Some(name), &feed.url, feed.sealed_url.clone()).await?;
-        self.download(name, &url, tried).await.map_err(|reason| without_keys_of(&url, &reason))
+        let url = self
+            .vault
+            .whole_url(Some(name), &feed.url, feed.sealed_url.clone())
+            .await?;
+        self.download(name, &url, tried)
+            .await
+            .map_err(|reason| without_keys_of(&url, &reason))
     }
 
     /// Fetches a feed's pages; `None` if more of them come after a pause.
@@ -145,29 +179,47 @@ impl FeedDownloadTask {
         if let Some(until) = tried.wait.filter(|until| self.now() < *until) {
             return Err(provider::with_wait("the server was not asked", until));
         }
-        let fresh = || Download { url: url.to_owned(), pages: Pages::default(), count: 0, goes_on: None };
+        let fresh = || Download {
+            url: url.to_owned(),
+            pages: Pages::default(),
+            count: 0,
+            goes_on: None,
+        };
         let mut download = tried.begun.take().unwrap_or_else(fresh);
         let began = self.now();
         let pause = provider::least_pause(&download.url).map_or(Duration::ZERO, |_| BETWEEN_ROWS);
         for _ in 0..PAGES_IN_A_ROW {
-            let came =
-                tried.came.as_ref().filter(|(_, came)| download.count == 0 && self.files.has(&came.file));
+            let came = tried
+                .came
+                .as_ref()
+                .filter(|(_, came)| download.count == 0 && self.files.has(&came.file));
             let known = came.map(|(version, _)| version.clone()).unwrap_or_default();
             let (bytes, version) = match self.fetch(&download.url, &known).await? {
                 Ok(Fetched::File { bytes, version }) => (bytes, version),
                 Ok(Fetched::Unchanged) => return Ok(came.map(|(_, refreshed)| refreshed.clone())),
                 // APIBan answers "no new bans" with this status. The parser distinguishes that from
                 // an error.
-                Err(Reason::Declined { status: StatusCode::BAD_REQUEST, body, .. }) if download.count > 0 => {
-                    (body, Version::default())
-                }
-                Err(Reason::Declined { status, retry_after, .. }) => {
-                    tried.wait = retry_after.and_then(|header| provider::retry_after(&header, self.now()));
-                    tried.begun = Some(Download { goes_on: None, ..download });
+                Err(Reason::Declined {
+                    status: StatusCode::BAD_REQUEST,
+                    body,
+                    ..
+                }) if download.count > 0 => (body, Version::default()),
+                Err(Reason::Declined {
+                    status,
+                    retry_after,
+                    ..
+                }) => {
+                    tried.wait =
+                        retry_after.and_then(|header| provider::retry_after(&header, self.now()));
+                    tried.begun = Some(Download {
+                        goes_on: None,
+                        ..download
+                    });
                     let reason = format!("the server says {status}");
-                    return Err(tried
-                        .wait
-                        .map_or_else(|| reason.clone(), |until| provider::with_wait(&reason, until)));
+                    return Err(tried.wait.map_or_else(
+                        || reason.clone(),
+                        |until| provider::with_wait(&reason, until),
+                    ));
                 }
                 Err(reason) => return Err(self.explained(&download.url, &reason)),
             };
@@ -175,7 +227,11 @@ impl FeedDownloadTask {
             (download, next) = self.read(name, download, bytes).await?;
             let Some(next) = next else {
                 // An unchanged first page says nothing about the others.
-                let version = if download.count == 1 { Some(version) } else { None };
+                let version = if download.count == 1 {
+                    Some(version)
+                } else {
+                    None
+                };
                 let refreshed = self.store(name.clone(), download.pages).await?;
                 tried.came = version.map(|version| (version, refreshed.clone()));
                 return Ok(Some(refreshed));
@@ -188,7 +244,10 @@ impl FeedDownloadTask {
                 break;
             }
         }
-        tried.begun = Some(Download { goes_on: Some(self.now().after(pause)), ..download });
+        tried.begun = Some(Download {
+            goes_on: Some(self.now().after(pause)),
+            ..download
+        });
         Ok(None)
     }
 
@@ -207,13 +266,23 @@ impl FeedDownloadTask {
             }
             None => url.to_owned(),
         };
-        let fetcher = Fetcher::new(self.outside.clone(), self.exempt_networks().iter().map(IpNet::addr));
-        let wanted = Wanted { url: &url, max_bytes: MAX_FILE_BYTES, within: WITHIN, known: Some(known) };
+        let fetcher = Fetcher::new(
+            self.outside.clone(),
+            self.exempt_networks().iter().map(IpNet::addr),
+        );
+        let wanted = Wanted {
+            url: &url,
+            max_bytes: MAX_FILE_BYTES,
+            within: WITHIN,
+            known: Some(known),
+        };
         Ok(fetcher.fetch(wanted).await.map_err(|error| error.reason))
     }
 
     fn key(&self, url: &str) -> Option<String> {
-        if !url.contains(provider::KEY) { return None; }
+        if !url.contains(provider::KEY) {
+            return None;
+        }
         let key = self.keys.get(&provider::server(url)?)?;
         Some(String::from_utf8_lossy(key.as_bytes()).into_owned())
     }
@@ -224,7 +293,10 @@ impl FeedDownloadTask {
             (Some(_), Reason::Redirect(_)) => {
                 "the server leads to another host; give the URL where the file is".into()
             }
-            (Some(_), Reason::Status(status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN))) => {
+            (
+                Some(_),
+                Reason::Status(status @ (StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN)),
+            ) => {
                 format!("the server says {status}; check its key in outside.feed_keys")
             }
             _ => reason.to_string(),
@@ -241,15 +313,22 @@ impl FeedDownloadTask {
         let exempt = self.exempt_networks();
         let now = self.now();
         let key = self.key(&download.url);
-        let reading =
-            tokio::task::spawn_blocking(move || (download.pages.add(&bytes, &exempt, now), download));
+        let reading = tokio::task::spawn_blocking(move || {
+            (download.pages.add(&bytes, &exempt, now), download)
+        });
         let (summary, mut download) = reading.await.map_err(|_| "it cannot be read".to_owned())?;
         let hidden = |text: String| {
-            if key.is_some() { "its answer is not a list; check the URL and the key".into() } else { text }
+            if key.is_some() {
+                "its answer is not a list; check the URL and the key".into()
+            } else {
+                text
+            }
         };
         let summary = summary.map_err(|error| hidden(error.to_string()))?;
         download.count += 1;
-        let next = summary.next_page.and_then(|id| provider::next_page(&download.url, &id));
+        let next = summary
+            .next_page
+            .and_then(|id| provider::next_page(&download.url, &id));
         if next.is_none() {
             let pages = download.count;
             let left_out = download.pages.first_left_out();
@@ -269,35 +348,68 @@ impl FeedDownloadTask {
         let files = Arc::clone(&self.files);
         let storing = tokio::task::spawn_blocking(move || {
             let read = pages.finish().map_err(|error| error.to_string())?;
-            let file = files.put(read.named.write().as_bytes()).map_err(|error| error.to_string())?;
+            let file = files
+                .put(read.named.write().as_bytes())
+                .map_err(|error| error.to_string())?;
             let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-            Ok(FeedRefreshed { feed, file, entries: count(read.named.len()), left_out: count(read.left_out) })
+            Ok(FeedRefreshed {
+                feed,
+                file,
+                entries: count(read.named.len()),
+                left_out: count(read.left_out),
+            })
         });
-        storing.await.unwrap_or_else(|_| Err("it cannot be read".to_owned()))
+        storing
+            .await
+            .unwrap_or_else(|_| Err("it cannot be read".to_owned()))
     }
 
     /// Writes the result of a download to the log.
     async fn record(&self, name: &Text, feed: &Feed, result: Result<FeedRefreshed, String>) {
         let event = result.map(FeedEvent::Refreshed).unwrap_or_else(|reason| {
-            tracing::warn!(feed = name.visible(), reason, "cannot refresh a blocklist feed");
-            FeedEvent::Failed(FeedFailed { feed: name.clone(), reason: Text::new(reason.as_bytes()) })
+            tracing::warn!(
+                feed = name.visible(),
+                reason,
+                "cannot refresh a blocklist feed"
+            );
+            FeedEvent::Failed(FeedFailed {
+                feed: name.clone(),
+                reason: Text::new(reason.as_bytes()),
+            })
         });
         // The URL may have changed during the download.
-        let is_asked = self.host.views().feeds.get(name).is_some_and(|held| held.asked_at == feed.asked_at);
+        let is_asked = self
+            .host
+            .views()
+            .feeds
+            .get(name)
+            .is_some_and(|held| held.asked_at == feed.asked_at);
         let mut id = [0; 16];
         // If the command is refused, the feed is downloaded again after its pause.
         if is_asked && getrandom::fill(&mut id).is_ok() {
-            let _ = self.host.submit(CommandId::new(id), Caller::SYSTEM, CommandBody::Feed(event)).await;
+            let _ = self
+                .host
+                .submit(CommandId::new(id), Caller::SYSTEM, CommandBody::Feed(event))
+                .await;
         }
     }
 
     /// The cluster's hosts and this host's exemptions.
     fn exempt_networks(&self) -> Vec<IpNet> {
         let views = self.host.views();
-        let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
-        let mut exempt: Vec<IpNet> =
-            members.flat_map(|row| row.addresses.iter().copied().map(IpNet::from)).collect();
-        let exempt_networks = self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner);
+        let members = views
+            .hosts
+            .rows()
+            .filter(|row| row.state != HostState::Removed);
+        let mut exempt: Vec<IpNet> = members
+            .flat_map(|row| row.addresses.iter().copied().map(IpNet::from))
+            .collect();
+        let exempt_networks = self
+            .host
+            .state
+            .exempt_networks
+            .read()
+            .unwrap_or_else(PoisonError::into_inner);
         exempt.extend(exempt_networks.keys().copied());
         exempt
     }

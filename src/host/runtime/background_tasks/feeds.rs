@@ -12,7 +12,7 @@ use projections::feeds::{read, union};
 
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::state::LoadedFeed;
 use crate::shared_files::SharedFiles;
 
@@ -42,23 +42,43 @@ impl BackgroundTask for FeedTask {
         } else {
             Next::OnLogOrAfter(POLL_INTERVAL)
         };
-        let held = self.host.state.feeds.read().unwrap_or_else(PoisonError::into_inner).clone();
+        let held = self
+            .host
+            .state
+            .feeds
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone();
         let files = Arc::clone(&self.files);
         let loaded = tokio::task::spawn_blocking(move || Self::load(&files, wanted, &held)).await;
         let Ok(loaded) = loaded else {
-            return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot read the feeds".to_owned());
+            return BackgroundTaskOutcome::failed(
+                Next::After(POLL_INTERVAL),
+                "cannot read the feeds".to_owned(),
+            );
         };
-        let feeds: Vec<_> = loaded.iter().map(|feed| (feed.name.clone(), feed.mode, feed.digest)).collect();
+        let feeds: Vec<_> = loaded
+            .iter()
+            .map(|feed| (feed.name.clone(), feed.mode, feed.digest))
+            .collect();
         let applied = Some((feeds, quorum));
         if self.applied == applied {
             return BackgroundTaskOutcome::ok(next);
         }
-        *self.host.state.feeds.write().unwrap_or_else(PoisonError::into_inner) = loaded.clone();
+        *self
+            .host
+            .state
+            .feeds
+            .write()
+            .unwrap_or_else(PoisonError::into_inner) = loaded.clone();
         let firewall = self.firewall.clone();
         let feeds = loaded.len();
         let blocked = tokio::task::spawn_blocking(move || apply(&loaded, quorum, &firewall)).await;
         let Ok(Blocked { v4, v6 }) = blocked else {
-            return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), "cannot combine the feeds".to_owned());
+            return BackgroundTaskOutcome::failed(
+                Next::After(POLL_INTERVAL),
+                "cannot combine the feeds".to_owned(),
+            );
         };
         if self.applied.is_some() || feeds > 0 {
             tracing::info!(feeds, v4, v6, "blocklist feeds applied");
@@ -77,7 +97,10 @@ impl FeedTask {
             .feeds
             .iter()
             .filter_map(|(name, feed)| Some((name.clone(), feed.mode, feed.live(now)?.file)));
-        (live.collect(), usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX))
+        (
+            live.collect(),
+            usize::try_from(views.settings.current().feed_quorum).unwrap_or(usize::MAX),
+        )
     }
 
     /// Loads the feeds' new files. A feed's old file stays in use until the new one has arrived.
@@ -92,7 +115,12 @@ impl FeedTask {
             let fresh = || {
                 let text = files.get(file.digest).ok()?; // `FileSyncTask` fetches it.
                 let named = read(&text, &[]).ok()?.named;
-                Some(LoadedFeed { name: name.clone(), mode, digest: file.digest, named: Arc::new(named) })
+                Some(LoadedFeed {
+                    name: name.clone(),
+                    mode,
+                    digest: file.digest,
+                    named: Arc::new(named),
+                })
             };
             let loaded = same.cloned().or_else(fresh).or_else(|| before.cloned());
             loaded.map(|loaded| LoadedFeed { mode, ..loaded })
@@ -115,7 +143,10 @@ fn apply(loaded: &[LoadedFeed], quorum: usize, firewall: &FirewallHandle) -> Blo
         let advice = "feeds list more addresses than the kernel's sets hold; use fewer feeds";
         tracing::warn!(left_out = dropped.left_out, advice);
     }
-    let blocked = Blocked { v4: dropped.v4.len(), v6: dropped.v6.len() };
+    let blocked = Blocked {
+        v4: dropped.v4.len(),
+        v6: dropped.v6.len(),
+    };
     firewall.feeds(Arc::new(dropped));
     blocked
 }

@@ -21,7 +21,7 @@ use projections::host_status::GeoStatus;
 use sensors::{MAX_COUNTRIES_BYTES, Unsuitable};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::shared_files::SharedFiles;
 
 /// How often to retry a file that could not be used.
@@ -56,9 +56,18 @@ impl GeoIpTask {
     /// Loads the available database at once, so that sensors have it from their start.
     pub(crate) fn start(config: &Config, files: Arc<SharedFiles>, host: Arc<HostHandle>) -> Self {
         let fallback = config.geo.database.clone().or_else(installed);
-        let chosen = ChosenDatabase { geo: Geo::default(), files, host, fallback };
+        let chosen = ChosenDatabase {
+            geo: Geo::default(),
+            files,
+            host,
+            fallback,
+        };
         chosen.load_chosen();
-        Self { chosen: Arc::new(chosen), tried: None, reminder: None }
+        Self {
+            chosen: Arc::new(chosen),
+            tried: None,
+            reminder: None,
+        }
     }
 
     /// Returns the handle for looking up countries.
@@ -78,7 +87,8 @@ impl BackgroundTask for GeoIpTask {
         }
         let now = self.chosen.host.clocks.now().monotonic;
         let found = wanted.map(|file| (file, self.chosen.files.has(&file)));
-        let is_tried = |(before, at): &(_, Duration)| *before == found && now < *at + RETRY_INTERVAL;
+        let is_tried =
+            |(before, at): &(_, Duration)| *before == found && now < *at + RETRY_INTERVAL;
         if !self.tried.as_ref().is_some_and(is_tried) {
             self.tried = Some((found, now));
             let chosen = Arc::clone(&self.chosen);
@@ -90,7 +100,11 @@ impl BackgroundTask for GeoIpTask {
         }
         self.reminder.get_or_insert(now + REMIND_INTERVAL);
         let next = Next::OnLogOrAfter(RETRY_INTERVAL);
-        if problem.is_empty() { BackgroundTaskOutcome::ok(next) } else { BackgroundTaskOutcome::failed(next, problem) }
+        if problem.is_empty() {
+            BackgroundTaskOutcome::ok(next)
+        } else {
+            BackgroundTaskOutcome::failed(next, problem)
+        }
     }
 }
 
@@ -98,7 +112,12 @@ impl ChosenDatabase {
     /// The database file that the cluster has chosen.
     fn wanted(&self) -> Option<SharedFile> {
         let views = self.host.views();
-        views.settings.current().geo_database.as_ref().map(|chosen| chosen.file)
+        views
+            .settings
+            .current()
+            .geo_database
+            .as_ref()
+            .map(|chosen| chosen.file)
     }
 
     fn is_settled(&self, wanted: Option<SharedFile>) -> bool {
@@ -116,7 +135,9 @@ impl ChosenDatabase {
         if let Some(file) = wanted {
             match self.open(file) {
                 Ok(database) => return self.install(database),
-                Err(error) => problem = format!("the cluster's database is not in use here: {error:#}"),
+                Err(error) => {
+                    problem = format!("the cluster's database is not in use here: {error:#}")
+                }
             }
         }
         if self.geo.now().database.is_none() {
@@ -124,8 +145,9 @@ impl ChosenDatabase {
             match fallback {
                 Some(Ok(database)) => self.install(database),
                 Some(Err(error)) if problem.is_empty() => {
-                    problem =
-                        format!("no country is known: {error:#}; `palisade geo update` fetches a database");
+                    problem = format!(
+                        "no country is known: {error:#}; `palisade geo update` fetches a database"
+                    );
                 }
                 Some(Err(_)) | None => {}
             }
@@ -156,8 +178,14 @@ impl ChosenDatabase {
 /// The status of the database, as this host reports it to the cluster.
 pub(crate) fn state(geo: &Geo) -> GeoStatus {
     let in_use = geo.now();
-    let database = in_use.database.map(|database| (database.file.digest, database.countries.built_at()));
-    GeoStatus { database, problem: in_use.problem, ..GeoStatus::default() }
+    let database = in_use
+        .database
+        .map(|database| (database.file.digest, database.countries.built_at()));
+    GeoStatus {
+        database,
+        problem: in_use.problem,
+        ..GeoStatus::default()
+    }
 }
 
 /// Checks new databases.
@@ -171,36 +199,48 @@ pub(crate) struct DatabaseValidator {
 
 impl DatabaseValidator {
     /// Checks a database against the one in use, and stores it for all hosts.
-    pub(crate) async fn prepare(&self, source: GeoSource, doubts: OnSuspiciousDatabase) -> Result<GeoDatabase, Refusal> {
+    pub(crate) async fn prepare(
+        &self,
+        source: GeoSource,
+        doubts: OnSuspiciousDatabase,
+    ) -> Result<GeoDatabase, Refusal> {
         let now = self.host.clocks.now().wall;
         let bytes = match source {
             GeoSource::Upload(bytes) => bytes,
             GeoSource::Configured if self.url.is_empty() => {
                 return Err(refusal("not_fetched", None, URL_IS_EMPTY.to_owned()));
             }
-            GeoSource::Configured => {
-                self.fetch(now).await.map_err(|error| refusal("not_fetched", None, error.to_string()))?
-            }
+            GeoSource::Configured => self
+                .fetch(now)
+                .await
+                .map_err(|error| refusal("not_fetched", None, error.to_string()))?,
         };
         let geo = self.geo.clone();
         let files = Arc::clone(&self.files);
-        let examined = tokio::task::spawn_blocking(move || examine(&geo, &files, bytes, doubts, now)).await;
+        let examined =
+            tokio::task::spawn_blocking(move || examine(&geo, &files, bytes, doubts, now)).await;
         examined.map_err(|error| refusal("not_examined", None, error.to_string()))?
     }
 
     /// Downloads this month's database, or last month's if this month's is not published yet.
     async fn fetch(&self, now: Timestamp) -> Result<Vec<u8>, FetchError> {
         let get = |url: String| async move {
-            let wanted =
-                Wanted { url: &url, max_bytes: MAX_COUNTRIES_BYTES, within: FETCH_WITHIN, known: None };
-            self.fetcher.with_hosts(self.host.hosts_addresses()).fetch(wanted).await
+            let wanted = Wanted {
+                url: &url,
+                max_bytes: MAX_COUNTRIES_BYTES,
+                within: FETCH_WITHIN,
+                known: None,
+            };
+            self.fetcher
+                .with_hosts(self.host.hosts_addresses())
+                .fetch(wanted)
+                .await
         };
         let fetched = match get(dated(&self.url, now, 0)).await {
-            Err(FetchError { reason: Reason::Status(StatusCode::NOT_FOUND), .. })
-                if self.url.contains(MONTH) =>
-            {
-                get(dated(&self.url, now, 1)).await?
-            }
+            Err(FetchError {
+                reason: Reason::Status(StatusCode::NOT_FOUND),
+                ..
+            }) if self.url.contains(MONTH) => get(dated(&self.url, now, 1)).await?,
             fetched => fetched?,
         };
         match fetched {
@@ -217,31 +257,57 @@ fn examine(
     doubts: OnSuspiciousDatabase,
     now: Timestamp,
 ) -> Result<GeoDatabase, Refusal> {
-    let wrong = |detail: String| refusal("not_a_database", Some("database"), format!("database: {detail}"));
-    let bytes = fetch::unpack(bytes, MAX_COUNTRIES_BYTES).map_err(|error| wrong(error.to_string()))?;
+    let wrong = |detail: String| {
+        refusal(
+            "not_a_database",
+            Some("database"),
+            format!("database: {detail}"),
+        )
+    };
+    let bytes =
+        fetch::unpack(bytes, MAX_COUNTRIES_BYTES).map_err(|error| wrong(error.to_string()))?;
     let new = Database::read(&bytes).map_err(|error| wrong(format!("{error:#}")))?;
     let current = geo.now().database;
-    match new.countries.examine(current.as_ref().map(|current| &current.countries), now) {
+    match new
+        .countries
+        .examine(current.as_ref().map(|current| &current.countries), now)
+    {
         Ok(()) => {}
         Err(Unsuitable::Changed { .. }) if doubts == OnSuspiciousDatabase::Accept => {}
-        Err(held @ Unsuitable::Changed { .. }) => return Err(refusal("countries_change", None, held.to_string())),
-        Err(unfit @ (Unsuitable::FewCountries { .. } | Unsuitable::FromFuture { .. } | Unsuitable::Older { .. })) => {
+        Err(held @ Unsuitable::Changed { .. }) => {
+            return Err(refusal("countries_change", None, held.to_string()));
+        }
+        Err(
+            unfit @ (Unsuitable::FewCountries { .. }
+            | Unsuitable::FromFuture { .. }
+            | Unsuitable::Older { .. }),
+        ) => {
             return Err(wrong(unfit.to_string()));
         }
     }
-    let file = files.put(&bytes).map_err(|error| refusal("not_kept", None, error.to_string()))?;
-    Ok(GeoDatabase { file, built_at: new.countries.built_at() })
+    let file = files
+        .put(&bytes)
+        .map_err(|error| refusal("not_kept", None, error.to_string()))?;
+    Ok(GeoDatabase {
+        file,
+        built_at: new.countries.built_at(),
+    })
 }
 
 fn refusal(code: &str, field: Option<&str>, detail: String) -> Refusal {
-    Refusal { field: field.map(str::to_owned), ..Refusal::new(code, detail) }
+    Refusal {
+        field: field.map(str::to_owned),
+        ..Refusal::new(code, detail)
+    }
 }
 
 /// Replaces the month placeholder in a URL with the month that was `ago` months before `now`.
 fn dated(url: &str, now: Timestamp, ago: u32) -> String {
     let seconds = i64::try_from(now.since(Timestamp::ZERO).as_secs()).unwrap_or_default();
     let then: Option<DateTime<Utc>> = DateTime::from_timestamp(seconds, 0);
-    let then = then.and_then(|now| now.checked_sub_months(Months::new(ago))).unwrap_or_default();
+    let then = then
+        .and_then(|now| now.checked_sub_months(Months::new(ago)))
+        .unwrap_or_default();
     url.replace(MONTH, &then.format("%Y-%m").to_string())
 }
 
@@ -253,8 +319,17 @@ mod tests {
     fn a_url_names_this_month_or_the_one_before() {
         let january = Timestamp::from_seconds(1_768_435_200); // 2026-01-15
         let url = "https://example.net/{month}.mmdb.gz";
-        assert_eq!(dated(url, january, 0), "https://example.net/2026-01.mmdb.gz");
-        assert_eq!(dated(url, january, 1), "https://example.net/2025-12.mmdb.gz");
-        assert_eq!(dated("https://example.net/a", january, 1), "https://example.net/a");
+        assert_eq!(
+            dated(url, january, 0),
+            "https://example.net/2026-01.mmdb.gz"
+        );
+        assert_eq!(
+            dated(url, january, 1),
+            "https://example.net/2025-12.mmdb.gz"
+        );
+        assert_eq!(
+            dated("https://example.net/a", january, 1),
+            "https://example.net/a"
+        );
     }
 }

@@ -18,7 +18,7 @@ use crate::runtime::firewall::exemptions::Exemptions;
 use crate::runtime::firewall::status::{FirewallStatus, Report};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::sensing::sensor;
 use crate::runtime::storage::disk_space::Space;
 
@@ -48,9 +48,20 @@ impl BackgroundTask for StatusReporter {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let _ = self.host.inbox.offer(self.status()); // The next report replaces it.
         let exemptions = self.exemptions.now(self.signed_in.now());
-        let is_new = *self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner) != exemptions;
+        let is_new = *self
+            .host
+            .state
+            .exempt_networks
+            .read()
+            .unwrap_or_else(PoisonError::into_inner)
+            != exemptions;
         if is_new && self.firewall_handle.set_exemptions(networks(&exemptions)) {
-            *self.host.state.exempt_networks.write().unwrap_or_else(PoisonError::into_inner) = exemptions;
+            *self
+                .host
+                .state
+                .exempt_networks
+                .write()
+                .unwrap_or_else(PoisonError::into_inner) = exemptions;
             self.host.wake_background_tasks();
         }
         BackgroundTaskOutcome::ok(Next::After(REPORT_INTERVAL))
@@ -59,18 +70,32 @@ impl BackgroundTask for StatusReporter {
 
 impl StatusReporter {
     fn status(&self) -> Input {
-        let Report { state: mode, detail: reason, provisional, switch } = self.firewall.report();
+        let Report {
+            state: mode,
+            detail: reason,
+            provisional,
+            switch,
+        } = self.firewall.report();
         let shared = &self.host.state;
         let now = self.host.clocks.now().wall;
         let status = HostStatus {
             version: env!("CARGO_PKG_VERSION").to_owned(),
             kernel: self.kernel.clone(),
             enforced: self.firewall.enforced(),
-            firewall: host_status::FirewallStatus { mode, reason, provisional },
+            firewall: host_status::FirewallStatus {
+                mode,
+                reason,
+                provisional,
+            },
             sensor: self.sensors.status(self.source.clone()),
-            reports: self.reports.map(|listen| self.sensors.coverage_hints().reports(listen, now)),
+            reports: self
+                .reports
+                .map(|listen| self.sensors.coverage_hints().reports(listen, now)),
             drop_delay: shared.monitoring_counters.drop_delay(),
-            geo: GeoStatus { registered: shared.registered_from.borrow().clone(), ..geoip::state(&self.geo) },
+            geo: GeoStatus {
+                registered: shared.registered_from.borrow().clone(),
+                ..geoip::state(&self.geo)
+            },
             disk: self.space.state(),
             authority: shared.certificates.borrow().signer,
             level: log_format::event::LEVEL,
@@ -79,6 +104,9 @@ impl StatusReporter {
                 .is_some_and(|from| from <= engines::since_boot()),
             dangers: shared.dangers.borrow().clone(),
         };
-        Input::Status { status: status.into(), panic_open: switch }
+        Input::Status {
+            status: status.into(),
+            panic_open: switch,
+        }
     }
 }

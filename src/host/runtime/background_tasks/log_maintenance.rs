@@ -8,7 +8,7 @@ use std::time::Duration;
 use log_format::ids::ChapterNumber;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::state::SharedState;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -22,14 +22,24 @@ impl BackgroundTask for LogMaintenance {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let state = &self.host.state;
-        let troubles = state.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        let troubles = state
+            .log_troubles
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         let text = Vec::from_iter(troubles.values().cloned()).join("; ");
         let next = Next::After(POLL_INTERVAL);
-        let progress =
-            Some(state.awaited_chapters.load(Ordering::Relaxed)).filter(|count| *count != 0).map(|count| {
-                format!("fetches {count} old chapters of the log, and cannot show their time until then")
+        let progress = Some(state.awaited_chapters.load(Ordering::Relaxed))
+            .filter(|count| *count != 0)
+            .map(|count| {
+                format!(
+                    "fetches {count} old chapters of the log, and cannot show their time until then"
+                )
             });
-        let outcome = if text.is_empty() { BackgroundTaskOutcome::ok(next) } else { BackgroundTaskOutcome::failed(next, text) };
+        let outcome = if text.is_empty() {
+            BackgroundTaskOutcome::ok(next)
+        } else {
+            BackgroundTaskOutcome::failed(next, text)
+        };
         outcome.with_progress(progress)
     }
 }
@@ -37,7 +47,10 @@ impl BackgroundTask for LogMaintenance {
 impl SharedState {
     /// Records that a kind of maintenance has failed, or with `None` that it has succeeded.
     pub(crate) fn note_log_trouble(&self, kind: &'static str, trouble: Option<String>) {
-        let mut troubles = self.log_troubles.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut troubles = self
+            .log_troubles
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner);
         troubles.remove(kind);
         troubles.extend(trouble.map(|trouble| (kind, trouble)));
     }

@@ -10,7 +10,7 @@ use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
 use crate::runtime::peers::paths::{POLL_INTERVAL, PathTracker};
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 pub(crate) struct MemberList {
@@ -38,7 +38,8 @@ impl MemberList {
         if self.written.as_ref() == Some(&members) {
             return Ok(());
         }
-        let saved = DataDirectory::open(&self.host.data).remember_members(self.written.insert(members));
+        let saved =
+            DataDirectory::open(&self.host.data).remember_members(self.written.insert(members));
         Ok(saved.inspect_err(|error| {
             tracing::warn!(%error, "cannot save the list of members; with a damaged log this host would ask only the configured hosts");
         })?)

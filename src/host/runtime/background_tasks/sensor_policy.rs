@@ -8,12 +8,12 @@ use std::time::Duration;
 use actuators::firewall;
 use config::NetworkHints;
 use ipnet::IpNet;
-use sensors::{Policy, LocalNetworks};
+use sensors::{LocalNetworks, Policy};
 
 use crate::exemptions::{connected, networks};
 use crate::runtime::firewall::commands::FirewallHandle;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::sensing::partners::{POLL_INTERVAL, Partners};
 use crate::runtime::sensing::policy::{SensorServers, policy_of};
 use crate::runtime::sensing::{guests, sensor};
@@ -61,10 +61,19 @@ impl SensorPolicy {
         if self.local_networks.1 <= now
             && let Ok(devices) = firewall::devices()
         {
-            let addresses =
-                devices.into_iter().flat_map(|device| device.addresses).take(MAX_ADDRESSES).collect();
+            let addresses = devices
+                .into_iter()
+                .flat_map(|device| device.addresses)
+                .take(MAX_ADDRESSES)
+                .collect();
             let networks = connected().into_iter().collect();
-            self.local_networks = (LocalNetworks { addresses, networks }, now + LOCAL_NETWORKS_INTERVAL);
+            self.local_networks = (
+                LocalNetworks {
+                    addresses,
+                    networks,
+                },
+                now + LOCAL_NETWORKS_INTERVAL,
+            );
         }
         self.local_networks.0.clone()
     }
@@ -75,36 +84,76 @@ impl BackgroundTask for SensorPolicy {
     const PAUSE: Duration = Duration::from_millis(200);
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let never_block = networks(&self.host.state.exempt_networks.read().unwrap_or_else(PoisonError::into_inner));
+        let never_block = networks(
+            &self
+                .host
+                .state
+                .exempt_networks
+                .read()
+                .unwrap_or_else(PoisonError::into_inner),
+        );
         let settings = {
             let views = self.host.views();
-            self.known_sources.poll(&views, &self.firewall_handle, self.host.clocks.now());
+            self.known_sources
+                .poll(&views, &self.firewall_handle, self.host.clocks.now());
             if self.servers.revision != views.compute.revision() {
-                let hosts: Vec<IpAddr> =
-                    views.hosts.rows().flat_map(|row| row.addresses.iter().copied()).collect();
+                let hosts: Vec<IpAddr> = views
+                    .hosts
+                    .rows()
+                    .flat_map(|row| row.addresses.iter().copied())
+                    .collect();
                 self.servers = SensorServers::of(&views.compute, &hosts);
             }
             let now = self.host.clocks.now();
-            let age = (views.compute.revision(), now.monotonic.as_secs() / PASSES_INTERVAL.as_secs());
+            let age = (
+                views.compute.revision(),
+                now.monotonic.as_secs() / PASSES_INTERVAL.as_secs(),
+            );
             if self.passes.1 != age {
-                let rules = projections::plan::customers::rules(views.owners(), &views.known_sources, now.wall);
+                let rules = projections::plan::customers::rules(
+                    views.owners(),
+                    &views.known_sources,
+                    now.wall,
+                );
                 self.passes = (passes_of(rules), age);
             }
             views.settings.current().clone()
         };
-        let policy = self.servers.added_to(policy_of(&settings, &self.host_addresses, &never_block, &self.network_hints));
-        let policy = Policy { local_networks: self.local_networks(), customers: self.passes.0.clone(), ..policy };
+        let policy = self.servers.added_to(policy_of(
+            &settings,
+            &self.host_addresses,
+            &never_block,
+            &self.network_hints,
+        ));
+        let policy = Policy {
+            local_networks: self.local_networks(),
+            customers: self.passes.0.clone(),
+            ..policy
+        };
         let (known_sources, no_partners) = self.known_sources.known();
         let protected = self.protected.clone();
         let guests = self.guests();
         let allowlist = {
             let views = self.host.views();
             let allowed = views.denylist.allowed(self.host.clocks.now().wall);
-            allowed.map(|(network, _)| network).take(MAX_ALLOWED).collect()
+            allowed
+                .map(|(network, _)| network)
+                .take(MAX_ALLOWED)
+                .collect()
         };
-        let policy = Policy { allowlist, ..policy };
+        let policy = Policy {
+            allowlist,
+            ..policy
+        };
         let followed = self.sensors.service.follow(&self.host);
-        self.sensors.set_policy(Policy { partners: known_sources, no_partners, protected, followed, guests, ..policy });
+        self.sensors.set_policy(Policy {
+            partners: known_sources,
+            no_partners,
+            protected,
+            followed,
+            guests,
+            ..policy
+        });
         // Run again after a pause: known sources are read only once per interval, so the last
         // change may still be pending.
         BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL))
@@ -115,9 +164,16 @@ fn passes_of(
     rules: Vec<projections::plan::customers::CustomerRules>,
 ) -> sensors::customers::CustomerPasses {
     let ends = |ranges: Vec<projections::spans::AddressRange>| {
-        ranges.iter().map(|range| (range.first, range.last)).collect()
+        ranges
+            .iter()
+            .map(|range| (range.first, range.last))
+            .collect()
     };
-    sensors::customers::CustomerPasses::new(
-        rules.into_iter().map(|customer_rules| (ends(customer_rules.systems), ends(customer_rules.allowed), customer_rules.unblocked)),
-    )
+    sensors::customers::CustomerPasses::new(rules.into_iter().map(|customer_rules| {
+        (
+            ends(customer_rules.systems),
+            ends(customer_rules.allowed),
+            customer_rules.unblocked,
+        )
+    }))
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use api::SignInReporter;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often new sign-ins are recorded, and so how soon other hosts list a new session.
 const POLL_INTERVAL: Duration = Duration::from_millis(250);

@@ -7,7 +7,7 @@ use anyhow::Context;
 use projections::decide::{Caller, CommandBody};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::support::{self, Note};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -23,9 +23,10 @@ impl BackgroundTask for SupportNotes {
         let next = Next::After(POLL_INTERVAL);
         match self.submit().await {
             Ok(()) => BackgroundTaskOutcome::ok(next),
-            Err(error) => {
-                BackgroundTaskOutcome::failed(next, format!("remote support is not in the audit log yet: {error:#}"))
-            }
+            Err(error) => BackgroundTaskOutcome::failed(
+                next,
+                format!("remote support is not in the audit log yet: {error:#}"),
+            ),
         }
     }
 }
@@ -37,8 +38,11 @@ impl SupportNotes {
         for file in support::waiting(&self.host.data)? {
             match Note::read(&file) {
                 Ok(note) => {
-                    self.host.submit(note.id, Caller::SYSTEM, CommandBody::account(note.event())).await?;
-                    std::fs::remove_file(&file).with_context(|| format!("remove {}", file.display()))?;
+                    self.host
+                        .submit(note.id, Caller::SYSTEM, CommandBody::account(note.event()))
+                        .await?;
+                    std::fs::remove_file(&file)
+                        .with_context(|| format!("remove {}", file.display()))?;
                 }
                 Err(error) => damaged = Err(error),
             }

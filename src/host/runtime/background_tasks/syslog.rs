@@ -26,7 +26,7 @@ use tokio_rustls::TlsConnector;
 
 use crate::runtime::audit_log::AuditReader;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// The file that stores the index of the first undelivered entry.
@@ -76,7 +76,14 @@ impl BackgroundTask for Syslog {
 impl Syslog {
     pub(crate) fn new(host: Arc<HostHandle>, config: SyslogConfig, sender: String) -> Self {
         let audit = AuditReader::new(Arc::clone(&host));
-        Self { host, audit, config, sender, next: None, pause: Duration::ZERO }
+        Self {
+            host,
+            audit,
+            config,
+            sender,
+            next: None,
+            pause: Duration::ZERO,
+        }
     }
 
     async fn send_batch(&mut self) -> anyhow::Result<Next> {
@@ -87,14 +94,32 @@ impl Syslog {
             // skipping any.
             None => LogIndex::new(data.text(POSITION)?.trim().parse().unwrap_or(1)),
         };
-        let since = kept_since(self.host.views().accounts.audit_days(), self.host.clocks.now().wall);
-        let filter = Filter { since, is_without_automatic: !self.config.has_automatic, ..Filter::default() };
-        let Found { records, next, sealed_upto, as_of } =
-            self.audit.records(Query::onwards(from, filter)).await?;
+        let since = kept_since(
+            self.host.views().accounts.audit_days(),
+            self.host.clocks.now().wall,
+        );
+        let filter = Filter {
+            since,
+            is_without_automatic: !self.config.has_automatic,
+            ..Filter::default()
+        };
+        let Found {
+            records,
+            next,
+            sealed_upto,
+            as_of,
+        } = self.audit.records(Query::onwards(from, filter)).await?;
         let reached = next.unwrap_or(as_of.next()).max(from);
-        let SyslogConfig { server, port, format, .. } = &self.config;
-        let batch: String =
-            records.iter().map(|record| frames(record, sealed_upto, *format, &self.sender)).collect();
+        let SyslogConfig {
+            server,
+            port,
+            format,
+            ..
+        } = &self.config;
+        let batch: String = records
+            .iter()
+            .map(|record| frames(record, sealed_upto, *format, &self.sender))
+            .collect();
         if !batch.is_empty() {
             let delivered = timeout(DELIVER_WITHIN, deliver(&self.config, &batch)).await;
             let delivered = delivered.context("the server does not answer").flatten();
@@ -104,24 +129,36 @@ impl Syslog {
         if !batch.is_empty() {
             spawn_blocking(move || data.replace(POSITION, &format!("{reached}\n"))).await??;
         }
-        Ok(if next.is_some() { Next::After(Duration::ZERO) } else { Next::OnLog })
+        Ok(if next.is_some() {
+            Next::After(Duration::ZERO)
+        } else {
+            Next::OnLog
+        })
     }
 }
 
 async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
     let connector = TlsConnector::from(Arc::new(tls(config)?));
     let found = actuators::resolver::resolve(&config.server.to_str()).await?;
-    let addresses: Vec<_> = found.into_iter().map(|address| SocketAddr::new(address, config.port)).collect();
+    let addresses: Vec<_> = found
+        .into_iter()
+        .map(|address| SocketAddr::new(address, config.port))
+        .collect();
     let tcp = TcpStream::connect(addresses.as_slice()).await?;
     tcp.set_nodelay(true)?;
     let began = Instant::now();
-    let mut stream = connector.connect(config.server.clone(), tcp).await.context("set up TLS 1.3")?;
+    let mut stream = connector
+        .connect(config.server.clone(), tcp)
+        .await
+        .context("set up TLS 1.3")?;
     let duration = began.elapsed() + REFUSES_WITHIN;
     let mut ignored = io::sink();
     stream.write_all(batch.as_bytes()).await?;
     stream.flush().await?;
     if let Ok(ended) = timeout(duration, io::copy(&mut stream, &mut ignored)).await {
-        let why = ended.err().filter(|error| error.kind() != ErrorKind::UnexpectedEof);
+        let why = ended
+            .err()
+            .filter(|error| error.kind() != ErrorKind::UnexpectedEof);
         let why = why.map(|error| format!(" ({error})")).unwrap_or_default();
         bail!("the server closed the connection{why}; does it ask for syslog.certificate?");
     }
@@ -137,9 +174,11 @@ async fn deliver(config: &SyslogConfig, batch: &str) -> anyhow::Result<()> {
 /// Builds the TLS configuration. The files are read for each connection, so that renewed
 /// certificates need no restart.
 fn tls(config: &SyslogConfig) -> anyhow::Result<ClientConfig> {
-    let pem = |path: &Path| text_file::read_pem(path).with_context(|| format!("read {}", path.display()));
+    let pem =
+        |path: &Path| text_file::read_pem(path).with_context(|| format!("read {}", path.display()));
     let read = |path: &Path| {
-        let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem(path)?.as_bytes()).collect();
+        let chain: Result<Vec<_>, _> =
+            CertificateDer::pem_slice_iter(pem(path)?.as_bytes()).collect();
         chain.with_context(|| format!("read {}", path.display()))
     };
     let mut roots = RootCertStore::empty();
@@ -147,10 +186,17 @@ fn tls(config: &SyslogConfig) -> anyhow::Result<ClientConfig> {
     if roots.is_empty() {
         bail!("{} has no certificate in PEM", config.ca.display());
     }
-    let builder = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
-    let builder = builder.with_safe_default_protocol_versions()?.with_root_certificates(roots);
-    let Some((certificate, key)) = &config.identity else { return Ok(builder.with_no_client_auth()) };
+    let builder =
+        ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let builder = builder
+        .with_safe_default_protocol_versions()?
+        .with_root_certificates(roots);
+    let Some((certificate, key)) = &config.identity else {
+        return Ok(builder.with_no_client_auth());
+    };
     let key = PrivateKeyDer::from_pem_slice(pem(key)?.as_bytes())
         .with_context(|| format!("{} has no private key in PEM", key.display()))?;
-    builder.with_client_auth_cert(read(certificate)?, key).context("use syslog.certificate with syslog.key")
+    builder
+        .with_client_auth_cert(read(certificate)?, key)
+        .context("use syslog.certificate with syslog.key")
 }

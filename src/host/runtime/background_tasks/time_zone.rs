@@ -8,7 +8,7 @@ use log_format::event::{Feature, Notifications, NotificationsSet};
 use projections::decide::{Calendar, Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 /// The interval between runs once nothing is left to do.
@@ -27,10 +27,16 @@ impl DefaultTimeZone {
     fn command(&self, zone: &str) -> Option<(Caller, CommandBody)> {
         let views = self.host.views();
         let before = views.mail.notifications.clone();
-        let after = Notifications { time_zone: zone.to_owned(), ..before.clone() };
+        let after = Notifications {
+            time_zone: zone.to_owned(),
+            ..before.clone()
+        };
         // With `read_at`, the leader refuses the command if a user has changed the notifications
         // meanwhile.
-        let by = Caller { read_at: Some(views.applied()), ..Caller::SYSTEM };
+        let by = Caller {
+            read_at: Some(views.applied()),
+            ..Caller::SYSTEM
+        };
         views
             .compute
             .can_take_time_zone()
@@ -42,10 +48,18 @@ impl BackgroundTask for DefaultTimeZone {
     const NAME: &'static str = "time_zone";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let calendar = engines::host_time_zone().as_deref().and_then(Calendar::named);
+        let calendar = engines::host_time_zone()
+            .as_deref()
+            .and_then(Calendar::named);
         let zone = calendar.unwrap_or(Calendar::UTC).name();
-        let command = if zone.ends_with(Calendar::UTC.name()) { None } else { self.command(zone) };
-        let Some((by, body)) = command else { return BackgroundTaskOutcome::ok(Next::After(REST)) };
+        let command = if zone.ends_with(Calendar::UTC.name()) {
+            None
+        } else {
+            self.command(zone)
+        };
+        let Some((by, body)) = command else {
+            return BackgroundTaskOutcome::ok(Next::After(REST));
+        };
         if self.may_write() {
             // The next run checks whether the command took effect.
             drop(self.host.submit(HOUSEKEEPING, by, body).await);

@@ -9,7 +9,7 @@ use projections::decide::{Caller, CommandBody, HOUSEKEEPING, clear_url};
 use projections::url::shortened;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::secrets::vault::Vault;
 
 const RETRY_DELAY: Duration = Duration::from_secs(10);
@@ -24,12 +24,15 @@ impl BackgroundTask for UrlSealingTask {
     const RUNS_ON: RunsOn = RunsOn::LeaderOnly;
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let Some((feed, url)) = self.due() else { return BackgroundTaskOutcome::ok(Next::OnLog) };
+        let Some((feed, url)) = self.due() else {
+            return BackgroundTaskOutcome::ok(Next::OnLog);
+        };
         match self.seal(feed, &url).await {
             Ok(()) => BackgroundTaskOutcome::ok(Next::OnLogOrAfter(RETRY_DELAY)),
-            Err(problem) => {
-                BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("cannot seal a URL: {problem}"))
-            }
+            Err(problem) => BackgroundTaskOutcome::failed(
+                Next::After(RETRY_DELAY),
+                format!("cannot seal a URL: {problem}"),
+            ),
         }
     }
 }
@@ -44,10 +47,21 @@ impl UrlSealingTask {
     }
 
     async fn seal(&self, feed: Option<Text>, url: &Text) -> Result<(), String> {
-        let sealed = self.vault.seal(url.as_bytes().to_vec(), UrlSealed::purpose(feed.as_ref())).await;
+        let sealed = self
+            .vault
+            .seal(url.as_bytes().to_vec(), UrlSealed::purpose(feed.as_ref()))
+            .await;
         let sealed = sealed.map_err(|error| error.to_string())?;
-        let event = UrlSealed { feed, shortened: shortened(url), url: sealed, by: Actor::System };
-        let written = self.host.submit(HOUSEKEEPING, Caller::SYSTEM, CommandBody::SealUrl(event)).await;
+        let event = UrlSealed {
+            feed,
+            shortened: shortened(url),
+            url: sealed,
+            by: Actor::System,
+        };
+        let written = self
+            .host
+            .submit(HOUSEKEEPING, Caller::SYSTEM, CommandBody::SealUrl(event))
+            .await;
         written.map(drop).map_err(|error| error.to_string())
     }
 }

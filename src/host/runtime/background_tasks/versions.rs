@@ -7,7 +7,7 @@ use log_format::event::{HostVersionsReported, Text};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The pause between two attempts, and between two checks once the log has the versions.
 const PAUSE: std::time::Duration = std::time::Duration::from_secs(1);
@@ -34,7 +34,11 @@ impl BackgroundTask for VersionReporter {
         if !is_due {
             return BackgroundTaskOutcome::ok(Next::OnLog);
         }
-        let body = CommandBody::ReportVersions(HostVersionsReported { host, version: versions.0, kernel: versions.1 });
+        let body = CommandBody::ReportVersions(HostVersionsReported {
+            host,
+            version: versions.0,
+            kernel: versions.1,
+        });
         // Ignore a failure: another alert reports a cluster that accepts no entries.
         drop(self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
         BackgroundTaskOutcome::ok(Next::After(PAUSE))

@@ -6,10 +6,13 @@ use std::time::Duration;
 
 use api::ports::{CEPH_KEY, GUEST_SETUP, ROOT_PASSWORD};
 use engine_protocol::{
-    Contents, EngineRequest, EngineResponse, EpochToken, Password, Progress, RunConfig, SharedRequest, image_pool,
+    Contents, EngineRequest, EngineResponse, EpochToken, Password, Progress, RunConfig,
+    SharedRequest, image_pool,
 };
 use futures_util::FutureExt;
-use log_format::event::{Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step, TestCallOccasion};
+use log_format::event::{
+    Condition, Output, PoolRef, Problem, ProblemCode, Sealed, Step, TestCallOccasion,
+};
 use log_format::ids::ServerId;
 use projections::decide::{Report, Server};
 use projections::plan::resets;
@@ -64,13 +67,14 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         Action::Request(EngineRequest::TestBoot(epoch_token, definition), _) => {
             planned.report(test_boot(engines, planned, *epoch_token, definition).await)
         }
-        Action::Request(engine_request, secret) => {
-            planned.report(send_engine_request(engines, planned, engine_request.clone(), secret.clone()).await)
+        Action::Request(engine_request, secret) => planned.report(
+            send_engine_request(engines, planned, engine_request.clone(), secret.clone()).await,
+        ),
+        Action::StartLeased(engine_request) => planned
+            .report(send_engine_request(engines, planned, engine_request.clone(), None).await),
+        Action::Both(first, second) => {
+            planned.report(send_both(engines, planned, first, second).await)
         }
-        Action::StartLeased(engine_request) => {
-            planned.report(send_engine_request(engines, planned, engine_request.clone(), None).await)
-        }
-        Action::Both(first, second) => planned.report(send_both(engines, planned, first, second).await),
         Action::Probed(server, probe, snapshot) => {
             let reply = engines.check_health(*server, probe.clone()).await;
             let taken = send_engine_request(engines, planned, snapshot.clone(), None).await;
@@ -78,8 +82,13 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
         }
         Action::Remote(task) => planned.report_step(engines.run_remote_step(*task).await),
         Action::CheckHardware(machine) => planned.report(engines.check_hardware(machine).await),
-        Action::Migrate(machine) => planned
-            .report(engines.migrate(machine, |progress| note_progress(engines, planned, progress)).await),
+        Action::Migrate(machine) => planned.report(
+            engines
+                .migrate(machine, |progress| {
+                    note_progress(engines, planned, progress)
+                })
+                .await,
+        ),
         Action::AwaitIdle(server) => {
             await_gap(engines, planned, *server).await;
             planned.report_step(Ok(Output::Done))
@@ -95,8 +104,11 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
     let report = with_size(engines, within_level(engines, report)).await;
     // Retry a step's report until the log accepts it. That is safe: the leader ignores late
     // reports.
-    for _ in 0..if matches!(planned.name, ActionKey::Power(_)) { MAX_STATE_REPORT_ATTEMPTS } else { u32::MAX }
-    {
+    for _ in 0..if matches!(planned.name, ActionKey::Power(_)) {
+        MAX_STATE_REPORT_ATTEMPTS
+    } else {
+        u32::MAX
+    } {
         match engines.report(report.clone()).await {
             Ok(()) => break,
             Err(_) => sleep(REPORT_RETRY_DELAY).await,
@@ -108,7 +120,10 @@ pub(super) async fn run(engines: &EngineHost, planned: &PlannedAction) -> Option
 /// Adapts a report to the cluster's level, since an older host cannot decode the report that a
 /// server was reached.
 fn within_level(engines: &EngineHost, mut report: Report) -> Report {
-    if let Report::Step { result: result @ Ok(Output::Reached), .. } = &mut report
+    if let Report::Step {
+        result: result @ Ok(Output::Reached),
+        ..
+    } = &mut report
         && !engines.host.views().compute.all_hosts_know_phone_route()
     {
         *result = Ok(Output::TestBooted(true));
@@ -118,7 +133,13 @@ fn within_level(engines: &EngineHost, mut report: Report) -> Report {
 
 /// Adds the size of what a step has made to its report, if a quota depends on that.
 async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
-    if let Report::Step { task, step, result: result @ Ok(Output::Done), .. } = &mut report {
+    if let Report::Step {
+        task,
+        step,
+        result: result @ Ok(Output::Done),
+        ..
+    } = &mut report
+    {
         let question = {
             let compute = &engines.host.views().compute;
             compute
@@ -126,7 +147,9 @@ async fn with_size(engines: &EngineHost, mut report: Report) -> Report {
                 .filter(|task| task.step() == Some(*step))
                 .and_then(|task| compute.measurement_for(task))
         };
-        let Some(question) = question else { return report };
+        let Some(question) = question else {
+            return report;
+        };
         match engines.client.execute(question).await {
             Ok(EngineResponse::Bytes(bytes)) => *result = Ok(Output::Measured(bytes)),
             Ok(_) => {}
@@ -148,7 +171,9 @@ async fn await_gap(engines: &EngineHost, planned: &PlannedAction, server: Server
     let ActionKey::Step(task, Step::AwaitIdleAgain, _) = planned.name else {
         return await_idle(engines, server).await;
     };
-    engines.call_for_update(task, TestCallOccasion::BeforeUpdate).await;
+    engines
+        .call_for_update(task, TestCallOccasion::BeforeUpdate)
+        .await;
     await_idle(engines, server).await;
     engines.allow_command(task);
 }
@@ -172,8 +197,14 @@ async fn await_idle(engines: &EngineHost, server: ServerId) {
 fn calls_of(engines: &EngineHost, sensors: &SensorState, id: ServerId) -> Calls {
     let (addresses, is_telephone_system) = {
         let compute = &engines.host.views().compute;
-        let Some(server) = compute.server(id) else { return Calls::None };
-        let addresses: Vec<IpAddr> = server.profile.addresses().map(|address| address.address).collect();
+        let Some(server) = compute.server(id) else {
+            return Calls::None;
+        };
+        let addresses: Vec<IpAddr> = server
+            .profile
+            .addresses()
+            .map(|address| address.address)
+            .collect();
         (addresses, compute.required_check(server).is_some())
     };
     let summary = sensors.summary(&addresses, engines.host.clocks.now().wall);
@@ -197,27 +228,48 @@ async fn add_secrets(
 ) -> Result<(), Problem> {
     let open = |sealed, purpose: &str| {
         let opening = engines.secrets.open(sealed, purpose.to_owned());
-        opening.map(|opened| opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error)))
+        opening.map(|opened| {
+            opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))
+        })
     };
     if let (EngineRequest::Shared(SharedRequest::MakePool(.., key)), Some(sealed)) =
         (&mut *engine_request, &sealed_password)
     {
         key.0 = String::from_utf8_lossy(&open(sealed.clone(), CEPH_KEY).await?).into_owned();
     }
-    let (EngineRequest::MakeVolume { password, setup, .. }, ActionKey::Step(task, ..)) =
-        (engine_request, &planned.name)
+    let (
+        EngineRequest::MakeVolume {
+            password, setup, ..
+        },
+        ActionKey::Step(task, ..),
+    ) = (engine_request, &planned.name)
     else {
         return Ok(());
     };
     if let Some(sealed) = sealed_password {
-        *password = Some(Password(String::from_utf8_lossy(&open(sealed, ROOT_PASSWORD).await?).into_owned()));
+        *password = Some(Password(
+            String::from_utf8_lossy(&open(sealed, ROOT_PASSWORD).await?).into_owned(),
+        ));
     }
-    let sealed_setup = engines.host.views().compute.task(*task).and_then(|task| task.setup.clone());
+    let sealed_setup = engines
+        .host
+        .views()
+        .compute
+        .task(*task)
+        .and_then(|task| task.setup.clone());
     if let Some(sealed) = sealed_setup {
-        let unreadable =
-            |_| Problem::new(ProblemCode::Invalid, "this host cannot read the set-up of the new server");
-        let opened = serde_json::from_slice(&open(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
-        *setup = engine_protocol::GuestSetup { options: std::mem::take(&mut setup.options), ..opened };
+        let unreadable = |_| {
+            Problem::new(
+                ProblemCode::Invalid,
+                "this host cannot read the set-up of the new server",
+            )
+        };
+        let opened =
+            serde_json::from_slice(&open(sealed, GUEST_SETUP).await?).map_err(unreadable)?;
+        *setup = engine_protocol::GuestSetup {
+            options: std::mem::take(&mut setup.options),
+            ..opened
+        };
     }
     Ok(())
 }
@@ -235,25 +287,54 @@ async fn send_engine_request(
         // Report lost snapshots first, which also fails any task that needs one of them.
         drop(engines.report_lost_snapshots(server).await);
     }
-    if let (EngineRequest::Start(epoch_token, _), true) =
-        (&engine_request, planned.is_restart && engines.host.leader().is_some())
-    {
+    if let (EngineRequest::Start(epoch_token, _), true) = (
+        &engine_request,
+        planned.is_restart && engines.host.leader().is_some(),
+    ) {
         let server = epoch_token.server;
         let generation = planned.generation;
-        drop(engines.report(Report::Condition { server, generation, condition: Condition::Stopped(None) }).await);
+        drop(
+            engines
+                .report(Report::Condition {
+                    server,
+                    generation,
+                    condition: Condition::Stopped(None),
+                })
+                .await,
+        );
     }
     hide_resets(engines, planned, &engine_request).await;
     let report = |progress| note_progress(engines, planned, progress);
-    let mut answer = engines.client.execute_with_progress(engine_request.clone(), report).await;
-    if let (EngineRequest::MakeVolume { contents: Contents::Added(image), pool, epoch_token, .. }, Err(problem)) =
-        (&engine_request, &answer)
+    let mut answer = engines
+        .client
+        .execute_with_progress(engine_request.clone(), report)
+        .await;
+    if let (
+        EngineRequest::MakeVolume {
+            contents: Contents::Added(image),
+            pool,
+            epoch_token,
+            ..
+        },
+        Err(problem),
+    ) = (&engine_request, &answer)
         && problem.code == ProblemCode::Missing
     {
-        let place = PoolRef { host: engines.local_host_id(), pool: pool.clone() };
+        let place = PoolRef {
+            host: engines.local_host_id(),
+            pool: pool.clone(),
+        };
         let is_shared = engines.host.views().compute.is_shared(&place);
-        let pool = if is_shared { image_pool(pool, epoch_token.server) } else { place.pool };
+        let pool = if is_shared {
+            image_pool(pool, epoch_token.server)
+        } else {
+            place.pool
+        };
         engines.fetch_image(*image, &pool, report).await?;
-        answer = engines.client.execute_with_progress(engine_request, report).await;
+        answer = engines
+            .client
+            .execute_with_progress(engine_request, report)
+            .await;
     }
     match &answer {
         // Record a new pool in the log before the task that created it ends.
@@ -275,9 +356,17 @@ async fn test_boot(
     epoch_token: EpochToken,
     definition: &RunConfig,
 ) -> Result<EngineResponse, Problem> {
-    let boot =
-        |definition| send_engine_request(engines, planned, EngineRequest::TestBoot(epoch_token, definition), None);
-    let ActionKey::Step(task, ..) = planned.name else { return boot(definition.clone()).await };
+    let boot = |definition| {
+        send_engine_request(
+            engines,
+            planned,
+            EngineRequest::TestBoot(epoch_token, definition),
+            None,
+        )
+    };
+    let ActionKey::Step(task, ..) = planned.name else {
+        return boot(definition.clone()).await;
+    };
     let mut with_call = definition.clone();
     engines.add_test_call(task, &mut with_call).await;
     match boot(with_call).await {
@@ -308,29 +397,52 @@ async fn send_both(
 /// Reports lost snapshots before a volume is used. No copy is made until the log has the report,
 /// since a copy could overwrite newer data. A start overwrites nothing, so it proceeds.
 async fn notice_older_disk(engines: &EngineHost, planned: &PlannedAction) -> Result<(), Problem> {
-    let Some(server) = planned.uses_volume_of() else { return Ok(()) };
+    let Some(server) = planned.uses_volume_of() else {
+        return Ok(());
+    };
     if !planned.is_start {
         return engines.report_lost_snapshots(server).await;
     }
     // An image in a shared pool is attached only by the start.
     let is_local = {
         let compute = &engines.host.views().compute;
-        compute.server(server).is_some_and(|server| !compute.is_shared(&server.place))
+        compute
+            .server(server)
+            .is_some_and(|server| !compute.is_shared(&server.place))
     };
     if is_local && engines.host.leader().is_some() {
-        drop(tokio::time::timeout(LONGEST_CHECK_BEFORE_START, engines.report_lost_snapshots(server)).await);
+        drop(
+            tokio::time::timeout(
+                LONGEST_CHECK_BEFORE_START,
+                engines.report_lost_snapshots(server),
+            )
+            .await,
+        );
     }
     Ok(())
 }
 
 /// Asks the engine service to hide TCP resets from a server's phones. A failure only makes phones
 /// on TCP reconnect later, so the start or the stop continues.
-async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_request: &EngineRequest) {
+async fn hide_resets(
+    engines: &EngineHost,
+    planned: &PlannedAction,
+    engine_request: &EngineRequest,
+) {
     let ports = |server: &Server| {
         let addresses = Vec::from_iter(server.profile.addresses().map(|address| address.address));
-        engines.sensors.get().map(|sensors| sensors.connected_ports(&addresses)).unwrap_or_default()
+        engines
+            .sensors
+            .get()
+            .map(|sensors| sensors.connected_ports(&addresses))
+            .unwrap_or_default()
     };
-    let request = resets::before(&engines.host.views().compute, planned, engine_request, ports);
+    let request = resets::before(
+        &engines.host.views().compute,
+        planned,
+        engine_request,
+        ports,
+    );
     if let Some(request) = request
         && let Err(problem) = engines.query(request).await
     {
@@ -340,11 +452,16 @@ async fn hide_resets(engines: &EngineHost, planned: &PlannedAction, engine_reque
 
 /// Whether the log already records this problem for the server. This avoids a warning at every
 /// retry, such as while a server waits for its bridge.
-fn is_problem_already_recorded(engines: &EngineHost, planned: &PlannedAction, problem: &Problem) -> bool {
-    let ActionKey::Power(server) = planned.name else { return false };
+fn is_problem_already_recorded(
+    engines: &EngineHost,
+    planned: &PlannedAction,
+    problem: &Problem,
+) -> bool {
+    let ActionKey::Power(server) = planned.name else {
+        return false;
+    };
     let views = engines.host.views();
-    views
-        .compute
-        .server(server)
-        .is_some_and(|server| matches!(&server.condition.0, Condition::Failed(known) if known == problem))
+    views.compute.server(server).is_some_and(
+        |server| matches!(&server.condition.0, Condition::Failed(known) if known == problem),
+    )
 }

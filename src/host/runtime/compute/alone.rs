@@ -13,7 +13,7 @@ use log_format::ids::ServerId;
 use projections::plan::alone;
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const INTERVAL: Duration = Duration::from_secs(2);
 /// A host counts as silent once its last ping is older than this.
@@ -36,15 +36,20 @@ impl BackgroundTask for AloneTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(INTERVAL);
-        self.prepare()
-            .await
-            .map_or_else(|problem| BackgroundTaskOutcome::failed(next, problem), |()| BackgroundTaskOutcome::ok(next))
+        self.prepare().await.map_or_else(
+            |problem| BackgroundTaskOutcome::failed(next, problem),
+            |()| BackgroundTaskOutcome::ok(next),
+        )
     }
 }
 
 impl AloneTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, sent: None, borrowed: Vec::new() }
+        Self {
+            engines,
+            sent: None,
+            borrowed: Vec::new(),
+        }
     }
 
     /// Builds the request that updates the engine service's list, and returns it with the list that
@@ -55,31 +60,83 @@ impl AloneTask {
         let compute = &self.engines.host.views().compute;
         compute.host(this)?;
         let is_settled = |startable: &&Startable| alone::report(compute, this, startable).is_none();
-        let settled = self.borrowed.iter().filter(is_settled).map(|startable| startable.epoch_token.server).collect();
-        if self.sent.as_ref().is_some_and(|(revision, _)| *revision == compute.revision()) {
-            return Some((AloneRequest::Prepare { changed: Vec::new(), all: None, heard, settled }, None));
+        let settled = self
+            .borrowed
+            .iter()
+            .filter(is_settled)
+            .map(|startable| startable.epoch_token.server)
+            .collect();
+        if self
+            .sent
+            .as_ref()
+            .is_some_and(|(revision, _)| *revision == compute.revision())
+        {
+            return Some((
+                AloneRequest::Prepare {
+                    changed: Vec::new(),
+                    all: None,
+                    heard,
+                    settled,
+                },
+                None,
+            ));
         }
-        let is_removed = self.engines.host.overview().as_ref().is_some_and(|overview| overview.is_removed);
-        let wanted = if is_removed { Vec::new() } else { alone::startable(compute, this) };
-        let known = |startable: &Startable| self.sent.as_ref()?.1.get(&startable.epoch_token.server);
-        let all = Some(wanted.iter().map(|startable| startable.epoch_token.server).collect());
-        let (mut kept, mut changed): (Vec<_>, Vec<_>) =
-            wanted.into_iter().partition(|startable| known(startable) == Some(startable));
+        let is_removed = self
+            .engines
+            .host
+            .overview()
+            .as_ref()
+            .is_some_and(|overview| overview.is_removed);
+        let wanted = if is_removed {
+            Vec::new()
+        } else {
+            alone::startable(compute, this)
+        };
+        let known =
+            |startable: &Startable| self.sent.as_ref()?.1.get(&startable.epoch_token.server);
+        let all = Some(
+            wanted
+                .iter()
+                .map(|startable| startable.epoch_token.server)
+                .collect(),
+        );
+        let (mut kept, mut changed): (Vec<_>, Vec<_>) = wanted
+            .into_iter()
+            .partition(|startable| known(startable) == Some(startable));
         // If too many servers have changed, store an impossible revision, so that the next round
         // sends the rest.
-        let revision = if changed.len() <= MAX_CHANGED { compute.revision() } else { u64::MAX };
+        let revision = if changed.len() <= MAX_CHANGED {
+            compute.revision()
+        } else {
+            u64::MAX
+        };
         changed.truncate(MAX_CHANGED);
         kept.extend(changed.iter().cloned());
-        let list = kept.into_iter().map(|startable| (startable.epoch_token.server, startable)).collect();
-        Some((AloneRequest::Prepare { changed, all, heard, settled }, Some((revision, list))))
+        let list = kept
+            .into_iter()
+            .map(|startable| (startable.epoch_token.server, startable))
+            .collect();
+        Some((
+            AloneRequest::Prepare {
+                changed,
+                all,
+                heard,
+                settled,
+            },
+            Some((revision, list)),
+        ))
     }
 
     async fn prepare(&mut self) -> Result<(), String> {
-        let Some((request, list)) = self.request() else { return Ok(()) };
+        let Some((request, list)) = self.request() else {
+            return Ok(());
+        };
         match self.engines.query(EngineRequest::Alone(request)).await {
             Ok(EngineResponse::Borrowed(borrowed)) => self.borrowed = borrowed,
             // Another alert reports an engine service that is down.
-            Err(problem) if problem.code != ProblemCode::EnginesUnreachable => return Err(problem.detail),
+            Err(problem) if problem.code != ProblemCode::EnginesUnreachable => {
+                return Err(problem.detail);
+            }
             Ok(_) | Err(_) => return Ok(()),
         }
         self.sent = list.or(self.sent.take());
@@ -89,9 +146,18 @@ impl AloneTask {
         let reports = {
             let compute = &self.engines.host.views().compute;
             let this = self.engines.local_host_id();
-            Vec::from_iter(self.borrowed.iter().filter_map(|startable| alone::report(compute, this, startable)))
+            Vec::from_iter(
+                self.borrowed
+                    .iter()
+                    .filter_map(|startable| alone::report(compute, this, startable)),
+            )
         };
-        join_all(reports.into_iter().map(|report| self.engines.report(report))).await;
+        join_all(
+            reports
+                .into_iter()
+                .map(|report| self.engines.report(report)),
+        )
+        .await;
         Ok(())
     }
 }

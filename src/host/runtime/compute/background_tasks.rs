@@ -13,7 +13,7 @@ use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
 use super::host::{ENGINE_QUERY_TIMEOUT, EngineHost};
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often the engine service is asked for its capabilities.
 const CAPABILITY_QUERY_INTERVAL: Duration = Duration::from_secs(10);
@@ -37,15 +37,23 @@ pub(crate) fn start_engine_service(folder: &Path) -> Option<impl Future<Output =
         return None;
     }
     let start = || -> anyhow::Result<_> {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-        let answer = runtime
-            .block_on(async { timeout(ENGINE_QUERY_TIMEOUT, client.execute(EngineRequest::Observe)).await });
+        let runtime = tokio::runtime::Builder::new_current_thread()
+            .enable_all()
+            .build()?;
+        let answer = runtime.block_on(async {
+            timeout(ENGINE_QUERY_TIMEOUT, client.execute(EngineRequest::Observe)).await
+        });
         if matches!(answer, Ok(Ok(_))) {
             return Ok(None);
         }
-        Ok(Some(engines::spawn_child(&std::env::current_exe()?, &client, 0)?))
+        Ok(Some(engines::spawn_child(
+            &std::env::current_exe()?,
+            &client,
+            0,
+        )?))
     };
-    let service = start().inspect_err(|error| tracing::warn!("cannot start the engine service: {error:#}"));
+    let service =
+        start().inspect_err(|error| tracing::warn!("cannot start the engine service: {error:#}"));
     Some(async move {
         if let Ok(Some(mut service)) = service {
             std::thread::spawn(move || service.wait());
@@ -71,18 +79,32 @@ impl BackgroundTask for CapabilityReportTask {
         let asked = since_boot();
         let mut surveyed = self.engines.refresh_capabilities().await;
         let was_slow = asked + ENGINE_QUERY_TIMEOUT <= since_boot();
-        self.misses = if surveyed == Ok(false) { self.misses.saturating_add(1) } else { 0 };
+        self.misses = if surveyed == Ok(false) {
+            self.misses.saturating_add(1)
+        } else {
+            0
+        };
         // A service that still renews leases is only slow. A frozen service makes each query time
         // out, so counting failed queries alone would take minutes.
-        let is_down =
-            match self.engines.reconcile(|reconciler, _, _| reconciler.leases.last_outcome().cloned()) {
-                Some(Ok(())) => false,
-                Some(Err(problem)) if problem.code == ProblemCode::EnginesUnreachable && was_slow => {
-                    self.misses > 0
-                }
-                Some(Err(_)) | None => self.misses >= MAX_FAILED_CAPABILITY_QUERIES,
-            };
-        if is_down && self.engines.host.views().compute.host(self.engines.local_host_id()).is_some() {
+        let is_down = match self
+            .engines
+            .reconcile(|reconciler, _, _| reconciler.leases.last_outcome().cloned())
+        {
+            Some(Ok(())) => false,
+            Some(Err(problem)) if problem.code == ProblemCode::EnginesUnreachable && was_slow => {
+                self.misses > 0
+            }
+            Some(Err(_)) | None => self.misses >= MAX_FAILED_CAPABILITY_QUERIES,
+        };
+        if is_down
+            && self
+                .engines
+                .host
+                .views()
+                .compute
+                .host(self.engines.local_host_id())
+                .is_some()
+        {
             let reported = self.engines.report_capabilities(None).await;
             surveyed = reported.and(Err("the engine service does not answer".to_owned()));
         }
@@ -92,7 +114,9 @@ impl BackgroundTask for CapabilityReportTask {
             } else {
                 CAPABILITY_RETRY_INTERVAL
             })),
-            Err(problem) => BackgroundTaskOutcome::failed(Next::After(CAPABILITY_RETRY_INTERVAL), problem),
+            Err(problem) => {
+                BackgroundTaskOutcome::failed(Next::After(CAPABILITY_RETRY_INTERVAL), problem)
+            }
         }
     }
 }
@@ -108,11 +132,16 @@ impl BackgroundTask for LeaseTask {
         let this = self.0.local_host_id();
         let problem = self.0.reconcile(|reconciler, at, _| {
             let has_servers = at.compute.servers().any(|server| server.place.host == this);
-            if !has_servers { return None; }
+            if !has_servers {
+                return None;
+            }
             reconciler.leases.last_outcome()?.clone().err()
         });
         let next = Next::After(LEASE_POLL_INTERVAL);
-        problem.map_or_else(|| BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem.detail))
+        problem.map_or_else(
+            || BackgroundTaskOutcome::ok(next),
+            |problem| BackgroundTaskOutcome::failed(next, problem.detail),
+        )
     }
 }
 
@@ -137,7 +166,9 @@ impl BackgroundTask for ScheduleTask {
         let (revision, may_be_due) = {
             let compute = &self.engines.host.views().compute;
             // Most entries of the log are about attacks, and need no poll.
-            if compute.revision() == self.last_poll.0 && now.monotonic < self.last_poll.1 + second / 2 {
+            if compute.revision() == self.last_poll.0
+                && now.monotonic < self.last_poll.1 + second / 2
+            {
                 return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(second / 2));
             }
             (compute.revision(), compute.may_be_due(now.wall))
@@ -151,9 +182,9 @@ impl BackgroundTask for ScheduleTask {
             return BackgroundTaskOutcome::ok(next);
         }
         self.asked = (revision, now.monotonic);
-        self.engines
-            .report(Report::Due)
-            .await
-            .map_or_else(|problem| BackgroundTaskOutcome::failed(next, problem), |()| BackgroundTaskOutcome::ok(next))
+        self.engines.report(Report::Due).await.map_or_else(
+            |problem| BackgroundTaskOutcome::failed(next, problem),
+            |()| BackgroundTaskOutcome::ok(next),
+        )
     }
 }

@@ -11,7 +11,7 @@ use projections::decide::{Compute, Report};
 
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The shortest time between two checks of the bridges.
 const BRIDGE_CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -24,12 +24,13 @@ impl BackgroundTask for BridgeTask {
     const NAME: &'static str = "vps_bridges";
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
-        let networks = u32::try_from(self.0.host.views().compute.networks().count()).unwrap_or(u32::MAX);
+        let networks =
+            u32::try_from(self.0.host.views().compute.networks().count()).unwrap_or(u32::MAX);
         let next = Next::After(BRIDGE_CHECK_INTERVAL + EXTRA_INTERVAL_PER_NETWORK * networks);
-        self.0
-            .report_bridge_states()
-            .await
-            .map_or_else(|problem| BackgroundTaskOutcome::failed(next, problem), |()| BackgroundTaskOutcome::ok(next))
+        self.0.report_bridge_states().await.map_or_else(
+            |problem| BackgroundTaskOutcome::failed(next, problem),
+            |()| BackgroundTaskOutcome::ok(next),
+        )
     }
 }
 
@@ -43,10 +44,17 @@ impl EngineHost {
             return Ok(());
         }
         let inspection = tokio::task::spawn_blocking(|| {
-            networks.into_iter().map(with_bridge_state).collect::<Result<Vec<_>, _>>()
+            networks
+                .into_iter()
+                .map(with_bridge_state)
+                .collect::<Result<Vec<_>, _>>()
         });
         let found = inspection.await.map_err(|error| error.to_string())??;
-        let mut seen = Vec::from_iter(found.iter().map(|(network, state, _)| (network.clone(), *state)));
+        let mut seen = Vec::from_iter(
+            found
+                .iter()
+                .map(|(network, state, _)| (network.clone(), *state)),
+        );
         {
             let compute = &self.host.views().compute;
             seen.retain(|(network, state)| {
@@ -67,8 +75,12 @@ impl EngineHost {
             };
             had_uplink.extend(lacks_carrier.map(|_| network.name.clone()));
             let verdict = lock(&self.probe_verdicts).get(&network.name).copied();
-            let report =
-                self.host.views().compute.uplink_report(self.local_host_id(), &network, lacks_carrier, verdict);
+            let report = self.host.views().compute.uplink_report(
+                self.local_host_id(),
+                &network,
+                lacks_carrier,
+                verdict,
+            );
             if let Some(report) = report {
                 self.report(report).await?;
             }
@@ -77,7 +89,9 @@ impl EngineHost {
     }
 }
 
-fn with_bridge_state(network: ServerNetwork) -> Result<(ServerNetwork, BridgeState, Option<Uplink>), String> {
+fn with_bridge_state(
+    network: ServerNetwork,
+) -> Result<(ServerNetwork, BridgeState, Option<Uplink>), String> {
     let view = inspect_bridge(&network.bridge, network.range, network.gateway)
         .map_err(|error| format!("cannot look for the bridge {}: {error}", network.bridge))?;
     let state = match view.interface {

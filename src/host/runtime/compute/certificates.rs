@@ -1,10 +1,10 @@
 //! Certificates by ACME. The leader orders them, and each host gives them to its console and its
 //! servers. See docs/internals/networks.md.
 
+mod challenges;
 pub(crate) mod console;
 pub(crate) mod guests;
 pub(crate) mod orders;
-mod challenges;
 pub(crate) mod revocations;
 pub(crate) mod windows;
 
@@ -27,19 +27,29 @@ const MAX_OUTPUT_BYTES: usize = 8 << 10;
 const MAX_ERROR_CHARACTERS: usize = 600;
 
 fn one_line(error: &str) -> String {
-    Vec::from_iter(error.split_whitespace()).join(" ").chars().take(MAX_ERROR_CHARACTERS).collect()
+    Vec::from_iter(error.split_whitespace())
+        .join(" ")
+        .chars()
+        .take(MAX_ERROR_CHARACTERS)
+        .collect()
 }
 
 fn script(server: ServerId, text: &str) -> SessionRequest {
     SessionRequest::Exec(
         server,
-        Exec { command: ["/bin/sh", "-c", text].map(str::to_owned).into(), ..Exec::default() },
+        Exec {
+            command: ["/bin/sh", "-c", text].map(str::to_owned).into(),
+            ..Exec::default()
+        },
     )
 }
 
 impl EngineHost {
     async fn open_certificate(&self, issued: &CertificateIssued) -> anyhow::Result<Vec<u8>> {
-        Ok(self.secrets.open(issued.pem.clone(), CERTIFICATE.to_owned()).await?)
+        Ok(self
+            .secrets
+            .open(issued.pem.clone(), CERTIFICATE.to_owned())
+            .await?)
     }
 
     /// Runs a session to its end, and returns its exit code and its output.
@@ -52,20 +62,28 @@ impl EngineHost {
         let running = async {
             let mut session = self.open_session_at(host, request).await?;
             let mut output = Vec::new();
-            for frame in (!input.is_empty()).then_some([Frame::Data(input), Frame::End]).into_iter().flatten()
+            for frame in (!input.is_empty())
+                .then_some([Frame::Data(input), Frame::End])
+                .into_iter()
+                .flatten()
             {
                 let _its_last_frame_says_why = session.input.send(frame).await;
             }
             loop {
                 match session.output.recv().await.context("the session was cut")? {
                     Frame::Data(bytes) | Frame::Errors(bytes) => output.extend(bytes),
-                    Frame::Exit(code) => return Ok((code, String::from_utf8_lossy(&output).into_owned())),
+                    Frame::Exit(code) => {
+                        return Ok((code, String::from_utf8_lossy(&output).into_owned()));
+                    }
                     Frame::Failed(problem) => bail!(problem),
                     Frame::End | Frame::Resize(_) => {}
                 }
                 output.truncate(MAX_OUTPUT_BYTES);
             }
         };
-        timeout(SESSION_TIME, running).await.ok().context("a command has not ended within a minute")?
+        timeout(SESSION_TIME, running)
+            .await
+            .ok()
+            .context("a command has not ended within a minute")?
     }
 }

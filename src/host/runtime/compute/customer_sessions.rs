@@ -25,15 +25,24 @@ pub(super) struct SessionPermit {
 }
 
 impl CustomerSessions {
-    pub(super) fn admit(&self, server: ServerId, customer: String) -> Result<SessionPermit, Problem> {
+    pub(super) fn admit(
+        &self,
+        server: ServerId,
+        customer: String,
+    ) -> Result<SessionPermit, Problem> {
         let too_many = |place: &str| {
             let detail = format!(
                 "too many commands, shells, logs and copies are open in {place}; end one and try again"
             );
             Problem::new(ProblemCode::EngineFailed, detail)
         };
-        let _of_server = self.by_server.take(server, MAX_PER_SERVER).ok_or_else(|| too_many("this server"))?;
-        let share = self.by_customer.take_share(&[customer], usize::MAX, MAX_IN_ALL_SERVERS);
+        let _of_server = self
+            .by_server
+            .take(server, MAX_PER_SERVER)
+            .ok_or_else(|| too_many("this server"))?;
+        let share = self
+            .by_customer
+            .take_share(&[customer], usize::MAX, MAX_IN_ALL_SERVERS);
         Ok(SessionPermit {
             _of_server,
             _of_customer: share.ok_or_else(|| too_many("the servers of this host"))?,
@@ -51,11 +60,28 @@ mod tests {
         let mut held = Vec::new();
         let mut fill = |server: u8, customer: &str| {
             let before = held.len();
-            let admit = || sessions.admit(ServerId::new([server; 16]), customer.to_owned()).ok();
+            let admit = || {
+                sessions
+                    .admit(ServerId::new([server; 16]), customer.to_owned())
+                    .ok()
+            };
             held.extend(std::iter::from_fn(admit));
             held.len() - before
         };
-        assert_eq!([fill(1, "bank"), fill(2, "bank"), fill(3, "bank"), fill(4, "shop")], [14, 14, 0, 14]);
-        assert_eq!((5..50).map(|server| fill(server, &server.to_string())).sum::<usize>(), 14);
+        assert_eq!(
+            [
+                fill(1, "bank"),
+                fill(2, "bank"),
+                fill(3, "bank"),
+                fill(4, "shop")
+            ],
+            [14, 14, 0, 14]
+        );
+        assert_eq!(
+            (5..50)
+                .map(|server| fill(server, &server.to_string()))
+                .sum::<usize>(),
+            14
+        );
     }
 }

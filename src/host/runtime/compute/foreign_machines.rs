@@ -16,8 +16,8 @@ impl EngineHost {
         mut addresses: Vec<IpAddr>,
     ) -> Result<Vec<(IpAddr, Mac)>, Problem> {
         let network = self.host.views().compute.network(network).cloned();
-        let network =
-            network.ok_or_else(|| Problem::new(ProblemCode::Missing, "there is no such network"))?;
+        let network = network
+            .ok_or_else(|| Problem::new(ProblemCode::Missing, "there is no such network"))?;
         addresses.retain(|address| network.range.contains(address));
         let mut answers = self.probe(&network, addresses).await?;
         answers.retain(|(_, mac)| !self.host.views().compute.is_mac_of_a_server(*mac));
@@ -38,8 +38,16 @@ impl EngineHost {
         addresses: Vec<IpAddr>,
     ) -> Result<Vec<(IpAddr, Mac)>, Problem> {
         let vlan = self.host.views().compute.policy_of(network).vlan;
-        let probe = AddressProbe { bridge: network.bridge.clone(), vlan, addresses };
+        let probe = AddressProbe {
+            bridge: network.bridge.clone(),
+            vlan,
+            addresses,
+        };
         let response = self.query(EngineRequest::Probe(probe)).await?;
-        Ok(if let EngineResponse::Neighbours(answers) = response { answers } else { Vec::new() })
+        Ok(if let EngineResponse::Neighbours(answers) = response {
+            answers
+        } else {
+            Vec::new()
+        })
     }
 }

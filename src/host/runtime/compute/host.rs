@@ -13,16 +13,17 @@ use config::Config;
 use consensus::rt::bulk::{BulkClient, RawStream, StreamRequest};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{
-    ArchiveRequest, HealthProbe, EngineRequest, EngineResponse, StoredServer, PortVisits, Progress, HealthCheck, HealthCheckResult,
-    Space, TransferRequest, Usage,
+    ArchiveRequest, EngineRequest, EngineResponse, HealthCheck, HealthCheckResult, HealthProbe,
+    PortVisits, Progress, Space, StoredServer, TransferRequest, Usage,
 };
 use engines::{Client, since_boot, streams};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{
-    HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, TestCall, Transfer,
+    HostCapabilities, HostRole, Mac, PoolRef, PortRange, Problem, ProblemCode, Rate, TestCall,
+    Transfer,
 };
-use log_format::ids::{HostId, TaskId, ServerId};
+use log_format::ids::{HostId, ServerId, TaskId};
 use projections::decide::{
     Caller, CommandBody, ComputeCommand, HOUSEKEEPING, ProbeVerdict, Rejection, Report,
 };
@@ -122,10 +123,16 @@ pub(crate) struct EngineHost {
 
 impl EngineHost {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, secrets: Arc<dyn Secrets>) -> Self {
-        let sip_ports = [&config.network_hints.tcp_ports, &config.network_hints.tls_ports];
+        let sip_ports = [
+            &config.network_hints.tcp_ports,
+            &config.network_hints.tls_ports,
+        ];
         Self {
             own_sip_ports: sip_ports.into_iter().flatten().flatten().copied().collect(),
-            reconciler: Mutex::new((Reconciler::new(host.identity.host, since_boot()), Vec::new())),
+            reconciler: Mutex::new((
+                Reconciler::new(host.identity.host, since_boot()),
+                Vec::new(),
+            )),
             results: watch::Sender::new(()),
             host,
             client: Client::at(config.engines.clone()),
@@ -154,7 +161,11 @@ impl EngineHost {
 
     /// Whether a host is sensor-only, and so may do nothing with servers.
     pub(super) fn is_sensor_only(&self, host: HostId) -> bool {
-        self.host.views().hosts.get(host).is_none_or(|row| row.role == HostRole::SensorOnly)
+        self.host
+            .views()
+            .hosts
+            .get(host)
+            .is_none_or(|row| row.role == HostRole::SensorOnly)
     }
 
     pub(super) fn progress(&self) -> MutexGuard<'_, BTreeMap<TaskId, Progress>> {
@@ -162,17 +173,40 @@ impl EngineHost {
     }
 
     /// Sends a quick request to the engine service, with a timeout.
-    pub(super) async fn query(&self, engine_request: EngineRequest) -> Result<EngineResponse, Problem> {
-        let late =
-            || Problem::new(ProblemCode::EnginesUnreachable, "the engine service does not answer in time");
-        timeout(ENGINE_QUERY_TIMEOUT, self.client.execute(engine_request)).await.unwrap_or_else(|_| Err(late()))
+    pub(super) async fn query(
+        &self,
+        engine_request: EngineRequest,
+    ) -> Result<EngineResponse, Problem> {
+        let late = || {
+            Problem::new(
+                ProblemCode::EnginesUnreachable,
+                "the engine service does not answer in time",
+            )
+        };
+        timeout(ENGINE_QUERY_TIMEOUT, self.client.execute(engine_request))
+            .await
+            .unwrap_or_else(|_| Err(late()))
     }
 
     /// Runs a health check on one of this host's servers.
-    pub(super) async fn check_health(&self, server: ServerId, probe: Option<HealthProbe>) -> HealthCheckResult {
-        let Some(probe) = probe else { return HealthCheckResult::Unknown };
-        match self.query(EngineRequest::CheckHealth(vec![HealthCheck { server, probe }])).await {
-            Ok(EngineResponse::HealthCheckResults(replies)) => replies.first().map_or(HealthCheckResult::Unknown, |(_, result)| *result),
+    pub(super) async fn check_health(
+        &self,
+        server: ServerId,
+        probe: Option<HealthProbe>,
+    ) -> HealthCheckResult {
+        let Some(probe) = probe else {
+            return HealthCheckResult::Unknown;
+        };
+        match self
+            .query(EngineRequest::CheckHealth(vec![HealthCheck {
+                server,
+                probe,
+            }]))
+            .await
+        {
+            Ok(EngineResponse::HealthCheckResults(replies)) => replies
+                .first()
+                .map_or(HealthCheckResult::Unknown, |(_, result)| *result),
             Ok(_) | Err(_) => HealthCheckResult::Unknown,
         }
     }
@@ -192,7 +226,9 @@ impl EngineHost {
     /// the service answered.
     pub(super) async fn refresh_capabilities(&self) -> Result<bool, String> {
         let _guard = self.surveying.lock().await;
-        let Ok(EngineResponse::Capabilities(capabilities)) = self.query(EngineRequest::Capabilities).await else {
+        let Ok(EngineResponse::Capabilities(capabilities)) =
+            self.query(EngineRequest::Capabilities).await
+        else {
             return Ok(false);
         };
         self.report_capabilities(Some(capabilities)).await?;
@@ -202,44 +238,83 @@ impl EngineHost {
     /// Reports the host's memory and the free space in its pools, if they differ markedly from the
     /// log's.
     async fn refresh_capacity(&self) -> Result<(), String> {
-        let gateways = Vec::from_iter(self.host.views().compute.networks().map(|network| network.gateway));
-        let Ok(EngineResponse::Capacity(capacity)) = self.query(EngineRequest::Capacity(gateways)).await
+        let gateways = Vec::from_iter(
+            self.host
+                .views()
+                .compute
+                .networks()
+                .map(|network| network.gateway),
+        );
+        let Ok(EngineResponse::Capacity(capacity)) =
+            self.query(EngineRequest::Capacity(gateways)).await
         else {
             return Ok(());
         };
-        let has_changed = self.host.views().compute.is_capacity_unrecorded(self.local_host_id(), &capacity);
-        if has_changed { self.report(Report::Capacity(capacity)).await } else { Ok(()) }
+        let has_changed = self
+            .host
+            .views()
+            .compute
+            .is_capacity_unrecorded(self.local_host_id(), &capacity);
+        if has_changed {
+            self.report(Report::Capacity(capacity)).await
+        } else {
+            Ok(())
+        }
     }
 
-    pub(super) async fn report_capabilities(&self, capabilities: Option<HostCapabilities>) -> Result<(), String> {
+    pub(super) async fn report_capabilities(
+        &self,
+        capabilities: Option<HostCapabilities>,
+    ) -> Result<(), String> {
         let lease = self.wanted_lease_seconds();
-        if self.host.views().compute.has_capabilities(self.local_host_id(), capabilities.as_ref(), lease) {
+        if self.host.views().compute.has_capabilities(
+            self.local_host_id(),
+            capabilities.as_ref(),
+            lease,
+        ) {
             return Ok(());
         }
         // Start the leases first: once this report is in the log, other hosts rely on them.
-        if capabilities.is_some() && lease > 0 && !self.host.views().compute.has_leases(self.local_host_id()) {
+        if capabilities.is_some()
+            && lease > 0
+            && !self.host.views().compute.has_leases(self.local_host_id())
+        {
             let since = since_boot();
             let renewal = self.wait_for(|reconciler| reconciler.leases.renewal_since(since));
-            let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal).await.map_err(|_| "no lease was renewed")?;
+            let renewal = timeout(ENGINE_QUERY_TIMEOUT, renewal)
+                .await
+                .map_err(|_| "no lease was renewed")?;
             renewal.map_err(|problem| problem.detail)?;
         }
-        self.report(Report::Capabilities { capabilities, lease_seconds: lease }).await
+        self.report(Report::Capabilities {
+            capabilities,
+            lease_seconds: lease,
+        })
+        .await
     }
 
     /// The lease duration in seconds: the configured one, or 0 (no leases) with two voters or
     /// fewer. There, the failure of another host ends the majority, which must not stop this host's
     /// servers.
     pub(super) fn wanted_lease_seconds(&self) -> u32 {
-        let is_fragile = self.host.overview().as_ref().is_some_and(|overview| overview.voters.len() <= 2);
+        let is_fragile = self
+            .host
+            .overview()
+            .as_ref()
+            .is_some_and(|overview| overview.voters.len() <= 2);
         if is_fragile { 0 } else { self.lease_seconds }
     }
 
     /// The client for the heavy steps of a task.
     pub(super) fn client_for(&self, task: TaskId) -> Client {
-        self.client.with_priority(servers::priority_of(&self.host.views().compute, task))
+        self.client
+            .with_priority(servers::priority_of(&self.host.views().compute, task))
     }
 
-    pub(super) async fn send_snapshot(&self, transfer: &TransferRequest) -> Result<Transfer, Problem> {
+    pub(super) async fn send_snapshot(
+        &self,
+        transfer: &TransferRequest,
+    ) -> Result<Transfer, Problem> {
         let report = |progress| {
             self.progress().insert(transfer.task, progress);
         };
@@ -247,21 +322,32 @@ impl EngineHost {
         let sent = if transfer.to_host == self.local_host_id() {
             streams::copy(&client, transfer, report).await
         } else {
-            streams::ship(&client, || self.open_stream_to(transfer.to_host), transfer, report).await
+            streams::ship(
+                &client,
+                || self.open_stream_to(transfer.to_host),
+                transfer,
+                report,
+            )
+            .await
         };
         // The engine service knows only host ids, so add the target's name to the error.
         sent.map_err(|problem| match problem.detail.strip_prefix("the target") {
-            Some(rest) => {
-                Problem::new(problem.code, format!("target {}{rest}", self.host_name(transfer.to_host)))
-            }
+            Some(rest) => Problem::new(
+                problem.code,
+                format!("target {}{rest}", self.host_name(transfer.to_host)),
+            ),
             None => problem,
         })
     }
 
     /// Serves a raw stream of another host: a session, or the transfer of a snapshot.
     pub(crate) async fn serve_stream(self: Arc<Self>, from: HostId, request: StreamRequest) {
-        let Ok(mut stream) = request.accept().await.map(BufReader::new) else { return };
-        let Ok(Ok(start)) = timeout(FIRST_BYTE_TIMEOUT, stream.fill_buf()).await else { return };
+        let Ok(mut stream) = request.accept().await.map(BufReader::new) else {
+            return;
+        };
+        let Ok(Ok(start)) = timeout(FIRST_BYTE_TIMEOUT, stream.fill_buf()).await else {
+            return;
+        };
         if start.first() == Some(&SESSION_STREAM_BYTE) {
             if let Err(error) = self.serve_session(from, stream).await {
                 tracing::debug!(%from, %error, "a session of another host was cut");
@@ -281,23 +367,39 @@ impl EngineHost {
         let admit = |offered: &TransferRequest| {
             let offered = offered.clone();
             async move {
-                let unconfirmed =
-                    || Problem::new(ProblemCode::TargetUnreachable, "the target hears no majority");
+                let unconfirmed = || {
+                    Problem::new(
+                        ProblemCode::TargetUnreachable,
+                        "the target hears no majority",
+                    )
+                };
                 host.confirm().await.ok_or_else(unconfirmed)?;
                 // Report lost snapshots first, or the new recovery point could displace the only
                 // intact one.
-                engines.report_lost_snapshots(offered.epoch_token.server).await?;
+                engines
+                    .report_lost_snapshots(offered.epoch_token.server)
+                    .await?;
                 let views = host.views();
-                let wanted =
-                    servers::expected_transfer(&views.compute, from, offered.task, offered.epoch_token.server);
+                let wanted = servers::expected_transfer(
+                    &views.compute,
+                    from,
+                    offered.task,
+                    offered.epoch_token.server,
+                );
                 // Ignore the expected base snapshot: it changes if recovery points were removed
                 // meanwhile.
-                let wanted =
-                    wanted.map(|wanted| TransferRequest { expected_base: offered.expected_base, ..wanted });
+                let wanted = wanted.map(|wanted| TransferRequest {
+                    expected_base: offered.expected_base,
+                    ..wanted
+                });
                 let priority = servers::priority_of(&views.compute, offered.task);
                 let is_wanted = offered.to_host == host.identity.host && wanted == Some(offered);
-                let refused =
-                    || Problem::new(ProblemCode::Fenced, "the target's log has no such transfer any more");
+                let refused = || {
+                    Problem::new(
+                        ProblemCode::Fenced,
+                        "the target's log has no such transfer any more",
+                    )
+                };
                 is_wanted.then_some(priority).ok_or_else(refused)
             }
         };
@@ -307,7 +409,11 @@ impl EngineHost {
     }
 
     pub(super) fn host_name(&self, host: HostId) -> String {
-        self.host.views().hosts.get(host).map_or_else(|| host.to_string(), |row| row.name.visible())
+        self.host
+            .views()
+            .hosts
+            .get(host)
+            .map_or_else(|| host.to_string(), |row| row.name.visible())
     }
 
     fn unreachable_problem(&self, host: HostId, error: &anyhow::Error) -> Problem {
@@ -319,18 +425,27 @@ impl EngineHost {
     }
 
     async fn connect(&self, host: HostId) -> anyhow::Result<BulkClient> {
-        let address = self.host.address_of(host).ok_or_else(|| anyhow::anyhow!("it is no member"))?;
+        let address = self
+            .host
+            .address_of(host)
+            .ok_or_else(|| anyhow::anyhow!("it is no member"))?;
         self.host.connect(host, address).await
     }
 
     pub(super) async fn open_stream_to(&self, host: HostId) -> Result<RawStream, Problem> {
         let opening = async { anyhow::Ok(self.connect(host).await?.into_stream().await?) };
-        opening.await.map_err(|error| self.unreachable_problem(host, &error))
+        opening
+            .await
+            .map_err(|error| self.unreachable_problem(host, &error))
     }
 
     /// Answers another host's request about engines; `None` if the request lacks this module's
     /// prefix.
-    pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
+    pub(crate) async fn answer(
+        &self,
+        from: HostId,
+        request: &[u8],
+    ) -> Option<Result<Bytes, String>> {
         let question = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
         let only_senses = self.is_sensor_only(from);
         Some(match question {
@@ -345,31 +460,51 @@ impl EngineHost {
         })
     }
 
-    async fn handle_request(&self, from: HostId, question: PeerEngineRequest) -> Result<Bytes, String> {
+    async fn handle_request(
+        &self,
+        from: HostId,
+        question: PeerEngineRequest,
+    ) -> Result<Bytes, String> {
         let json = match question {
-            PeerEngineRequest::Progress => serde_json::to_vec(&Vec::from_iter(self.progress().clone())),
-            PeerEngineRequest::Space => {
-                serde_json::to_vec(&self.query(EngineRequest::Space).await.map_err(|problem| problem.detail)?)
+            PeerEngineRequest::Progress => {
+                serde_json::to_vec(&Vec::from_iter(self.progress().clone()))
             }
+            PeerEngineRequest::Space => serde_json::to_vec(
+                &self
+                    .query(EngineRequest::Space)
+                    .await
+                    .map_err(|problem| problem.detail)?,
+            ),
             PeerEngineRequest::Usage(server) => serde_json::to_vec(
-                &self.query(EngineRequest::Inspect(server)).await.map_err(|problem| problem.detail)?,
+                &self
+                    .query(EngineRequest::Inspect(server))
+                    .await
+                    .map_err(|problem| problem.detail)?,
             ),
             PeerEngineRequest::Visits(server) => serde_json::to_vec(
-                &self.query(EngineRequest::Visits(server)).await.map_err(|problem| problem.detail)?,
+                &self
+                    .query(EngineRequest::Visits(server))
+                    .await
+                    .map_err(|problem| problem.detail)?,
             ),
             PeerEngineRequest::TestCall(server) => {
                 // Catch up with the log: the requesting host may have just changed the account.
                 self.host.confirm().await;
                 serde_json::to_vec(&self.call_echo(server).await)
             }
-            PeerEngineRequest::Capabilities => serde_json::to_vec(&self.refresh_capabilities().await?),
+            PeerEngineRequest::Capabilities => {
+                serde_json::to_vec(&self.refresh_capabilities().await?)
+            }
             PeerEngineRequest::Bridges => {
                 // Catch up with the log: the requesting host may have just added a network.
                 self.host.confirm().await;
                 serde_json::to_vec(&self.report_bridge_states().await?)
             }
             PeerEngineRequest::StoredServers(pool) => serde_json::to_vec(
-                &self.client.execute(EngineRequest::Archive(ArchiveRequest::StoredServers(pool))).await,
+                &self
+                    .client
+                    .execute(EngineRequest::Archive(ArchiveRequest::StoredServers(pool)))
+                    .await,
             ),
             PeerEngineRequest::Promise(seconds, servers) => serde_json::to_vec(
                 &self.reconcile(|reconciler, at, _| reconciler.promise(at, from, seconds, servers)),
@@ -404,8 +539,12 @@ impl EngineHost {
         serde_json::from_slice(&answer).map_err(|error| error.to_string())
     }
 
-    pub(super) async fn stored_servers_of(&self, place: PoolRef) -> Result<Vec<StoredServer>, Problem> {
-        let asking = self.request_from_host(place.host, PeerEngineRequest::StoredServers(place.pool));
+    pub(super) async fn stored_servers_of(
+        &self,
+        place: PoolRef,
+    ) -> Result<Vec<StoredServer>, Problem> {
+        let asking =
+            self.request_from_host(place.host, PeerEngineRequest::StoredServers(place.pool));
         let answer = timeout(STORED_SERVERS_TIMEOUT, asking)
             .await
             .unwrap_or_else(|_| Err("it does not answer in time".to_owned()));
@@ -416,7 +555,13 @@ impl EngineHost {
             )
         };
         let answer: Result<EngineResponse, Problem> = answer.map_err(lost)?;
-        Ok(if let EngineResponse::StoredServers(stored_servers) = answer? { stored_servers } else { Vec::new() })
+        Ok(
+            if let EngineResponse::StoredServers(stored_servers) = answer? {
+                stored_servers
+            } else {
+                Vec::new()
+            },
+        )
     }
 
     async fn fetch_live_data<T: DeserializeOwned>(
@@ -424,7 +569,10 @@ impl EngineHost {
         host: HostId,
         question: PeerEngineRequest,
     ) -> Option<T> {
-        timeout(LIVE_DATA_TIMEOUT, self.request_from_host(host, question)).await.ok()?.ok()
+        timeout(LIVE_DATA_TIMEOUT, self.request_from_host(host, question))
+            .await
+            .ok()?
+            .ok()
     }
 }
 
@@ -439,44 +587,77 @@ impl Engines for EngineHost {
     }
 
     fn progress(&self, host: HostId) -> BoxFuture<'_, Vec<(TaskId, Progress)>> {
-        self.fetch_live_data(host, PeerEngineRequest::Progress).map(Option::unwrap_or_default).boxed()
+        self.fetch_live_data(host, PeerEngineRequest::Progress)
+            .map(Option::unwrap_or_default)
+            .boxed()
     }
 
     fn space(&self, host: HostId) -> BoxFuture<'_, Vec<Space>> {
         let answer = self.fetch_live_data(host, PeerEngineRequest::Space);
         answer
-            .map(|answer| if let Some(EngineResponse::Space(space)) = answer { space } else { Vec::new() })
+            .map(|answer| {
+                if let Some(EngineResponse::Space(space)) = answer {
+                    space
+                } else {
+                    Vec::new()
+                }
+            })
             .boxed()
     }
 
     fn usage(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<Usage>> {
         let answer = self.fetch_live_data(host, PeerEngineRequest::Usage(server));
         answer
-            .map(|answer| if let Some(EngineResponse::Usage(usage)) = answer { Some(usage) } else { None })
+            .map(|answer| {
+                if let Some(EngineResponse::Usage(usage)) = answer {
+                    Some(usage)
+                } else {
+                    None
+                }
+            })
             .boxed()
     }
 
     fn port_visits(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Option<PortVisits>> {
         let answer = self.fetch_live_data(host, PeerEngineRequest::Visits(server));
         answer
-            .map(|answer| if let Some(EngineResponse::Visits(visits)) = answer { visits } else { None })
+            .map(|answer| {
+                if let Some(EngineResponse::Visits(visits)) = answer {
+                    visits
+                } else {
+                    None
+                }
+            })
             .boxed()
     }
 
-    fn test_call(&self, host: HostId, server: ServerId) -> BoxFuture<'_, Result<TestCall, Problem>> {
+    fn test_call(
+        &self,
+        host: HostId,
+        server: ServerId,
+    ) -> BoxFuture<'_, Result<TestCall, Problem>> {
         let lost = move |why| {
-            Err(Problem::new(ProblemCode::TargetUnreachable, format!("host {}: {why}", self.host_name(host))))
+            Err(Problem::new(
+                ProblemCode::TargetUnreachable,
+                format!("host {}: {why}", self.host_name(host)),
+            ))
         };
         let answer = self.request_from_host(host, PeerEngineRequest::TestCall(server));
-        answer.map(move |answer| answer.unwrap_or_else(lost)).boxed()
+        answer
+            .map(move |answer| answer.unwrap_or_else(lost))
+            .boxed()
     }
 
     fn refresh(&self, host: HostId) -> BoxFuture<'_, ()> {
-        self.request_from_host::<bool>(host, PeerEngineRequest::Capabilities).map(drop).boxed()
+        self.request_from_host::<bool>(host, PeerEngineRequest::Capabilities)
+            .map(drop)
+            .boxed()
     }
 
     fn report_bridges(&self, host: HostId) -> BoxFuture<'_, ()> {
-        self.fetch_live_data::<()>(host, PeerEngineRequest::Bridges).map(drop).boxed()
+        self.fetch_live_data::<()>(host, PeerEngineRequest::Bridges)
+            .map(drop)
+            .boxed()
     }
 
     fn find_foreign_machines(
@@ -485,11 +666,13 @@ impl Engines for EngineHost {
         network: String,
         addresses: Vec<IpAddr>,
     ) -> BoxFuture<'_, Option<Vec<(IpAddr, Mac)>>> {
-        let asking = self.request_from_host(host, PeerEngineRequest::ForeignMachines(network, addresses));
+        let asking =
+            self.request_from_host(host, PeerEngineRequest::ForeignMachines(network, addresses));
         async move { timeout(PROBE_TIMEOUT, asking).await.ok()?.ok() }.boxed()
     }
 
     fn measure(&self, from: HostId, to: HostId) -> BoxFuture<'_, Result<Rate, String>> {
-        self.request_from_host(from, PeerEngineRequest::Measure(to)).boxed()
+        self.request_from_host(from, PeerEngineRequest::Measure(to))
+            .boxed()
     }
 }

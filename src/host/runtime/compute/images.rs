@@ -29,10 +29,17 @@ impl EngineHost {
         let AddedImage { image, places } =
             added.ok_or_else(|| missing("the image was removed".to_owned()))?;
         let mut sources = Vec::from_iter(
-            places.into_iter().filter(|at| (at.host, &*at.pool) != (self.local_host_id(), pool)),
+            places
+                .into_iter()
+                .filter(|at| (at.host, &*at.pool) != (self.local_host_id(), pool)),
         );
-        let is_silent =
-            |host| self.host.views().hosts.get(host).is_none_or(|row| row.state != HostState::Active);
+        let is_silent = |host| {
+            self.host
+                .views()
+                .hosts
+                .get(host)
+                .is_none_or(|row| row.state != HostState::Active)
+        };
         sources.sort_by_key(|at| (at.host != self.local_host_id(), is_silent(at.host)));
         let mut result = Err(missing(format!(
             "no pool holds the image {} any more; remove it and add it again",
@@ -47,7 +54,11 @@ impl EngineHost {
         };
         for source in sources {
             result = self.copy_image(id, source, pool, &report).await;
-            if result.as_ref().err().is_none_or(|problem| problem.code == ProblemCode::NoSpace) {
+            if result
+                .as_ref()
+                .err()
+                .is_none_or(|problem| problem.code == ProblemCode::NoSpace)
+            {
                 break;
             }
         }
@@ -61,9 +72,14 @@ impl EngineHost {
         pool: &str,
         report: &impl Fn(u64),
     ) -> Result<(), Problem> {
-        let mut export = self.open_session_at(from.host, SessionRequest::ExportImage(id, from.pool)).await?;
+        let mut export = self
+            .open_session_at(from.host, SessionRequest::ExportImage(id, from.pool))
+            .await?;
         let GuestSession { input, mut output } = self
-            .open_session_at(self.local_host_id(), SessionRequest::ImportImage(id, pool.to_owned()))
+            .open_session_at(
+                self.local_host_id(),
+                SessionRequest::ImportImage(id, pool.to_owned()),
+            )
             .await?;
         let forwarding = async {
             let mut done_bytes = 0;
@@ -76,7 +92,10 @@ impl EngineHost {
                     Ok(Some(Frame::Exit(_))) => Frame::End,
                     Ok(Some(Frame::Failed(problem))) => return problem,
                     Ok(_) | Err(_) => {
-                        return Problem::new(ProblemCode::CopyTimeout, "the copy of the image has stalled");
+                        return Problem::new(
+                            ProblemCode::CopyTimeout,
+                            "the copy of the image has stalled",
+                        );
                     }
                 };
                 let is_last = frame == Frame::End;

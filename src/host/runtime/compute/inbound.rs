@@ -13,14 +13,32 @@ impl EngineHost {
     pub(super) fn inbound(&self, servers: &[Reach]) -> Inbound {
         let now = self.host.clocks.now().wall;
         let views = self.host.views();
-        let servers = Vec::from_iter(servers.iter().filter_map(|reach| views.compute.server(reach.server)));
-        let sip_ports = [views.settings.current().sip_ports.as_slice(), &self.own_sip_ports].concat();
-        inbound(&servers, sip_ports, views.known_sources.pairs(now), |addresses| self.seen_phones(addresses, now))
+        let servers = Vec::from_iter(
+            servers
+                .iter()
+                .filter_map(|reach| views.compute.server(reach.server)),
+        );
+        let sip_ports = [
+            views.settings.current().sip_ports.as_slice(),
+            &self.own_sip_ports,
+        ]
+        .concat();
+        inbound(
+            &servers,
+            sip_ports,
+            views.known_sources.pairs(now),
+            |addresses| self.seen_phones(addresses, now),
+        )
     }
 
     fn seen_phones(&self, server: &[IpAddr], now: Timestamp) -> SeenPhones {
-        let Some(sensors) = self.sensors.get() else { return SeenPhones::default() };
-        let registered = sensors.phones(server, now).into_iter().filter(|phone| now < phone.until);
+        let Some(sensors) = self.sensors.get() else {
+            return SeenPhones::default();
+        };
+        let registered = sensors
+            .phones(server, now)
+            .into_iter()
+            .filter(|phone| now < phone.until);
         SeenPhones {
             addresses: registered.map(|phone| phone.address.ip()).collect(),
             is_complete: sensors.summary(server, now).phones.is_some(),

@@ -17,7 +17,7 @@ use projections::plan::guard::guard;
 use projections::plan::isolation::{ClusterPorts, isolation};
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often the engine service is asked while nothing changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(5);
@@ -41,11 +41,15 @@ impl BackgroundTask for IsolationTask {
         let host = Arc::clone(&self.engines.host);
         let (revision, has_service) = {
             let compute = &host.views().compute;
-            (compute.revision(), compute.capabilities_of(host.identity.host).is_ok())
+            (
+                compute.revision(),
+                compute.capabilities_of(host.identity.host).is_ok(),
+            )
         };
         let now = host.clocks.now().monotonic;
-        let is_current =
-            self.answered.is_some_and(|(known, at)| known == revision && now < at + POLL_INTERVAL);
+        let is_current = self
+            .answered
+            .is_some_and(|(known, at)| known == revision && now < at + POLL_INTERVAL);
         if has_service && !is_current {
             if let Err(problem) = self.isolate_and_report().await {
                 return BackgroundTaskOutcome::failed(Next::After(POLL_INTERVAL), problem);
@@ -65,22 +69,40 @@ impl BackgroundTask for IsolationTask {
 
 impl IsolationTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, answered: None, next_listing: Duration::ZERO, reported: BTreeSet::new() }
+        Self {
+            engines,
+            answered: None,
+            next_listing: Duration::ZERO,
+            reported: BTreeSet::new(),
+        }
     }
 
     async fn isolate_and_report(&mut self) -> Result<(), String> {
         let isolation = self.wanted();
         let host = Arc::clone(&self.engines.host);
         let is_unguarded = host.views().compute.is_unguarded(host.identity.host);
-        let guard = if is_unguarded { Guard::default() } else { self.guard(&isolation) };
+        let guard = if is_unguarded {
+            Guard::default()
+        } else {
+            self.guard(&isolation)
+        };
         let answer = self.engines.query(EngineRequest::Isolate(isolation)).await;
-        let unguarded = |problem| format!("guests may reach the hosts and other customers: {problem}");
-        let EngineResponse::Filtered(found) = answer.map_err(unguarded)? else { return Ok(()) };
+        let unguarded =
+            |problem| format!("guests may reach the hosts and other customers: {problem}");
+        let EngineResponse::Filtered(found) = answer.map_err(unguarded)? else {
+            return Ok(());
+        };
         let answer = self.engines.query(EngineRequest::Guard(guard)).await;
-        let EngineResponse::Filtered(guarded) = answer.map_err(unguarded)? else { return Ok(()) };
+        let EngineResponse::Filtered(guarded) = answer.map_err(unguarded)? else {
+            return Ok(());
+        };
         self.warn_of_foreign_servers(&guarded);
         let changes = self.new_findings(&guarded, &found);
-        if changes.is_empty() { Ok(()) } else { self.engines.report(Report::Filtered(changes)).await }
+        if changes.is_empty() {
+            Ok(())
+        } else {
+            self.engines.report(Report::Filtered(changes)).await
+        }
     }
 
     /// Reports the addresses at which guests of other hosts could reach this host. Guests cannot
@@ -91,31 +113,64 @@ impl IsolationTask {
         if !host.views().compute.needs_public_addresses() {
             return Ok(());
         }
-        let all =
-            devices().map_err(|error| error.to_string())?.into_iter().flat_map(|device| device.addresses);
-        let public =
-            all.filter(|address| is_routable(*address) && !FurtherAddresses::Private.allows(*address));
-        let found = Vec::from_iter(BTreeSet::from_iter(public).into_iter().take(PublicAddressesFound::MAX));
-        let is_known = host.views().compute.public_addresses(host.identity.host) == Some(found.as_slice());
-        let is_awaited = has_service && host.views().compute.awaits_services_in_use(host.identity.host);
-        let in_use = if is_awaited { self.services_in_use().await? } else { None };
+        let all = devices()
+            .map_err(|error| error.to_string())?
+            .into_iter()
+            .flat_map(|device| device.addresses);
+        let public = all
+            .filter(|address| is_routable(*address) && !FurtherAddresses::Private.allows(*address));
+        let found = Vec::from_iter(
+            BTreeSet::from_iter(public)
+                .into_iter()
+                .take(PublicAddressesFound::MAX),
+        );
+        let is_known =
+            host.views().compute.public_addresses(host.identity.host) == Some(found.as_slice());
+        let is_awaited = has_service
+            && host
+                .views()
+                .compute
+                .awaits_services_in_use(host.identity.host);
+        let in_use = if is_awaited {
+            self.services_in_use().await?
+        } else {
+            None
+        };
         if is_known && in_use.is_none() {
             return Ok(());
         }
-        self.engines.report(Report::PublicAddresses { addresses: found, services_in_use: in_use }).await
+        self.engines
+            .report(Report::PublicAddresses {
+                addresses: found,
+                services_in_use: in_use,
+            })
+            .await
     }
 
     async fn services_in_use(&self) -> Result<Option<Vec<(IpAddr, SocketAddr)>>, String> {
         let request = EngineRequest::ServicesInUse(self.guard(&self.wanted()));
-        let answer = self.engines.query(request).await.map_err(|problem| problem.to_string())?;
-        let EngineResponse::ServicesInUse(in_use) = answer else { return Ok(None) };
+        let answer = self
+            .engines
+            .query(request)
+            .await
+            .map_err(|problem| problem.to_string())?;
+        let EngineResponse::ServicesInUse(in_use) = answer else {
+            return Ok(None);
+        };
         Ok(Some(in_use))
     }
 
     fn public_addresses(&self) -> Vec<IpAddr> {
         let views = self.engines.host.views();
-        let members = views.hosts.rows().filter(|row| row.state != HostState::Removed);
-        members.filter_map(|row| views.compute.public_addresses(row.host)).flatten().copied().collect()
+        let members = views
+            .hosts
+            .rows()
+            .filter(|row| row.state != HostState::Removed);
+        members
+            .filter_map(|row| views.compute.public_addresses(row.host))
+            .flatten()
+            .copied()
+            .collect()
     }
 
     fn guard(&self, isolation: &Isolation) -> Guard {
@@ -137,7 +192,9 @@ impl IsolationTask {
         let compute = &host.views().compute;
         let mut dropped = BTreeSet::new();
         for report in found {
-            let foreign = compute.server(report.server).filter(|server| server.place.host != host.identity.host);
+            let foreign = compute
+                .server(report.server)
+                .filter(|server| server.place.host != host.identity.host);
             let Some(server) = foreign else { continue };
             for packet in report.packets.iter().copied() {
                 dropped.insert((server.id, packet));
@@ -160,9 +217,19 @@ impl IsolationTask {
                 .into_iter()
                 .chain(self.public_addresses())
                 .chain(peers.values().map(|peer| peer.ip()))
-                .chain(host.paths.further().values().flatten().map(|further| further.ip()))
+                .chain(
+                    host.paths
+                        .further()
+                        .values()
+                        .flatten()
+                        .map(|further| further.ip()),
+                )
                 .collect(),
-            peer_ports: peers.values().map(|peer| peer.port()).chain([peer_port]).collect(),
+            peer_ports: peers
+                .values()
+                .map(|peer| peer.port())
+                .chain([peer_port])
+                .collect(),
             console_ports: [console_port].into(),
         };
         let mut wanted = isolation(&host.views().compute, host.identity.host, cluster);
@@ -171,17 +238,27 @@ impl IsolationTask {
     }
 
     /// Finds this host's servers whose list of filtered packets must be updated in the log.
-    fn new_findings(&self, guarded: &[FilterReport], found: &[FilterReport]) -> Vec<(ServerId, Vec<Filtered>)> {
+    fn new_findings(
+        &self,
+        guarded: &[FilterReport],
+        found: &[FilterReport],
+    ) -> Vec<(ServerId, Vec<Filtered>)> {
         let host = &self.engines.host;
         let now = self.engines.host.clocks.now().wall;
         let compute = &host.views().compute;
-        let local_servers = compute.servers().filter(|server| server.place.host == host.identity.host);
+        let local_servers = compute
+            .servers()
+            .filter(|server| server.place.host == host.identity.host);
         let packets_of = |server: ServerId| {
-            let reports = guarded.iter().chain(found).filter(|report| report.server == server);
+            let reports = guarded
+                .iter()
+                .chain(found)
+                .filter(|report| report.server == server);
             let all = reports.flat_map(|report| report.packets.iter().copied());
             Vec::from_iter(BTreeSet::from_iter(all.take(PacketsFiltered::MAX)))
         };
-        local_servers.map(|server| (server.id, packets_of(server.id)))
+        local_servers
+            .map(|server| (server.id, packets_of(server.id)))
             .filter(|(server, packets)| compute.is_filter_report_unrecorded(*server, packets, now))
             .take(Compute::MAX_FILTER_REPORTS)
             .collect()

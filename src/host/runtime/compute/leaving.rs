@@ -31,16 +31,24 @@ impl EngineHost {
         let is_of_use = self.reconcile(|reconciler, at, _| {
             reconciler.stop();
             let is_known = at.compute.host(self.local_host_id()).is_some();
-            is_known && at.compute.servers().any(|server| at.compute.is_leased(server))
+            is_known
+                && at
+                    .compute
+                    .servers()
+                    .any(|server| at.compute.is_leased(server))
         });
         if !is_of_use {
             return;
         }
         let has_leases = self.reconcile(|_, at, _| {
-            let mut local_servers = at.compute.servers().filter(|server| server.place.host == self.local_host_id());
+            let mut local_servers = at
+                .compute
+                .servers()
+                .filter(|server| server.place.host == self.local_host_id());
             local_servers.any(|server| server.is_on && at.compute.is_leased(server))
         });
-        let is_answering = timeout(ENGINE_TIMEOUT, self.reach_engine_service(has_leases)).await == Ok(true);
+        let is_answering =
+            timeout(ENGINE_TIMEOUT, self.reach_engine_service(has_leases)).await == Ok(true);
         let absence = if is_answering && self.stop_servers_at_shutdown().await {
             if timeout(LAST_COPIES_TIMEOUT, self.copy_last_writes()).await != Ok(true) {
                 tracing::warn!("has not copied the last writes of all servers");
@@ -55,23 +63,37 @@ impl EngineHost {
         };
         self.apply_result(|reconciler, _, _| reconciler.leave(absence));
         drop(
-            timeout(LEAVE_TIMEOUT, self.wait_for(|reconciler| reconciler.leases.has_left().then_some(())))
-                .await,
+            timeout(
+                LEAVE_TIMEOUT,
+                self.wait_for(|reconciler| reconciler.leases.has_left().then_some(())),
+            )
+            .await,
         );
-        let policy = self.host.views().compute.leases_of(self.local_host_id()).policy;
+        let policy = self
+            .host
+            .views()
+            .compute
+            .leases_of(self.local_host_id())
+            .policy;
         let is_granted = self.reconcile(|reconciler, _, _| reconciler.leases.has_long_lease());
         match policy.absence {
-            Some(LeaseAbsence::Stopped(_)) if has_leases && !(is_answering && is_granted) => tracing::error!(
-                "the engine service has confirmed no long lease, so replicated servers leave the network; \
+            Some(LeaseAbsence::Stopped(_)) if has_leases && !(is_answering && is_granted) => {
+                tracing::error!(
+                    "the engine service has confirmed no long lease, so replicated servers leave the network; \
                  start palisade-engines and palisade again"
-            ),
+                )
+            }
             Some(LeaseAbsence::Stopped(seconds)) => {
                 tracing::info!("replicated servers run on for up to {seconds} s")
             }
             Some(LeaseAbsence::ShutDown) => {
                 tracing::info!("has stopped its servers, since the machine shuts down")
             }
-            None => return tracing::warn!("no majority answers, so servers with a lease get no long one"),
+            None => {
+                return tracing::warn!(
+                    "no majority answers, so servers with a lease get no long one"
+                );
+            }
         }
         drop(timeout(LINGER.0, self.await_other_hosts()).await);
     }
@@ -89,7 +111,11 @@ impl EngineHost {
 
     /// Stops the servers if the machine is shutting down. Returns whether they have stopped.
     async fn stop_servers_at_shutdown(&self) -> bool {
-        let answer = timeout(SHUTDOWN_TIMEOUT, self.client.execute(EngineRequest::ShutDown)).await;
+        let answer = timeout(
+            SHUTDOWN_TIMEOUT,
+            self.client.execute(EngineRequest::ShutDown),
+        )
+        .await;
         answer == Ok(Ok(EngineResponse::ShutDown { has_stopped: true }))
     }
 
@@ -100,9 +126,15 @@ impl EngineHost {
             return false;
         }
         self.apply_result(|reconciler, _, _| reconciler.copy_last_writes());
-        let is_asked = self.report(Report::LastCopies).await.is_ok() && self.host.confirm().await.is_some();
+        let is_asked =
+            self.report(Report::LastCopies).await.is_ok() && self.host.confirm().await.is_some();
         while is_asked && self.host.leader().is_some() {
-            if !self.host.views().compute.awaits_last_copies(self.local_host_id()) {
+            if !self
+                .host
+                .views()
+                .compute
+                .awaits_last_copies(self.local_host_id())
+            {
                 return true;
             }
             sleep(LINGER.1).await;
@@ -121,7 +153,12 @@ impl EngineHost {
         };
         loop {
             sleep(LINGER.1).await;
-            if self.host.overview().as_ref().is_none_or(|overview| !overview.hosts.iter().any(is_behind)) {
+            if self
+                .host
+                .overview()
+                .as_ref()
+                .is_none_or(|overview| !overview.hosts.iter().any(is_behind))
+            {
                 return;
             }
         }

@@ -9,7 +9,7 @@ use log_format::ids::{Epoch, RecoveryPointId, ServerId};
 use projections::plan::manifests::Manifests;
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The most manifests in one request, since the length of a request's line is limited.
 const MAX_MANIFESTS_AT_ONCE: usize = 16;
@@ -37,7 +37,12 @@ pub(crate) struct ManifestTask {
 
 impl ManifestTask {
     pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, written: Written::default(), revision: None, begun_at: Duration::ZERO }
+        Self {
+            engines,
+            written: Written::default(),
+            revision: None,
+            begun_at: Duration::ZERO,
+        }
     }
 
     /// Returns the manifests that the pools should have, and the subset that must still be sent.
@@ -49,16 +54,21 @@ impl ManifestTask {
             let key = (point, pool.clone());
             !self.written.points.contains(&key) & wanted.points.insert(key)
         };
-        for point in manifests.compute.points_in_pools().filter(|point| point.place.host == host) {
+        for point in manifests
+            .compute
+            .points_in_pools()
+            .filter(|point| point.place.host == host)
+        {
             lacking.extend(
                 is_new(point.id, &point.place.pool)
                     .then(|| (point.place.pool.clone(), manifests.of_point(point))),
             );
         }
         let coming = manifests.of_copies_to(host);
-        lacking.extend(
-            coming.filter(|(pool, manifest)| manifest.point.is_some_and(|point| is_new(point, pool))),
-        );
+        lacking
+            .extend(coming.filter(|(pool, manifest)| {
+                manifest.point.is_some_and(|point| is_new(point, pool))
+            }));
         for volume in manifests.of_volumes_on(host) {
             if self.written.volumes.get(&volume.2.id) != Some(&volume) {
                 lacking.push((volume.0.clone(), volume.2.clone()));
@@ -85,10 +95,18 @@ impl BackgroundTask for ManifestTask {
         let (revision, (wanted, lacking)) = {
             let compute = &host.views().compute;
             // Another alert reports an engine service that does not answer.
-            if self.revision == Some(compute.revision()) || compute.capabilities_of(host.identity.host).is_err() {
+            if self.revision == Some(compute.revision())
+                || compute.capabilities_of(host.identity.host).is_err()
+            {
                 return BackgroundTaskOutcome::ok(next);
             }
-            (compute.revision(), self.plan(Manifests { compute, cluster: host.identity.cluster }))
+            (
+                compute.revision(),
+                self.plan(Manifests {
+                    compute,
+                    cluster: host.identity.cluster,
+                }),
+            )
         };
         let mut failure = None;
         for some in lacking.chunks(MAX_MANIFESTS_AT_ONCE) {

@@ -7,7 +7,8 @@ use std::time::Duration;
 use api::ports::GuestSession;
 use engine_protocol::session::{Frame, SessionRequest};
 use engine_protocol::{
-    EngineRequest, EngineResponse, EpochToken, Hardware, MigrationRequest, MigrationSession, Progress,
+    EngineRequest, EngineResponse, EpochToken, Hardware, MigrationRequest, MigrationSession,
+    Progress,
 };
 use log_format::event::{Problem, ProblemCode, Step};
 use log_format::ids::HostId;
@@ -23,29 +24,49 @@ const DESCRIPTION_TIMEOUT: Duration = Duration::from_secs(60);
 const LAST_FRAMES_TIMEOUT: Duration = Duration::from_secs(30);
 
 fn broken() -> Problem {
-    Problem::new(ProblemCode::TargetUnreachable, "the connection to the machine's host has ended")
+    Problem::new(
+        ProblemCode::TargetUnreachable,
+        "the connection to the machine's host has ended",
+    )
 }
 
 impl EngineHost {
-    async fn open_migration(&self, host: HostId, session: MigrationSession) -> Result<GuestSession, Problem> {
-        self.open_session_at(host, SessionRequest::Migration(session)).await
+    async fn open_migration(
+        &self,
+        host: HostId,
+        session: MigrationSession,
+    ) -> Result<GuestSession, Problem> {
+        self.open_session_at(host, SessionRequest::Migration(session))
+            .await
     }
 
     async fn hardware_of(&self, machine: &LiveMove) -> Result<Hardware, Problem> {
-        let mut session =
-            self.open_migration(machine.from, MigrationSession::Describe(machine.epoch_token.server)).await?;
+        let mut session = self
+            .open_migration(
+                machine.from,
+                MigrationSession::Describe(machine.epoch_token.server),
+            )
+            .await?;
         match timeout(DESCRIPTION_TIMEOUT, session.output.recv()).await {
             Ok(Some(Frame::Data(json))) => serde_json::from_slice(&json).map_err(|_| {
-                Problem::new(ProblemCode::Invalid, "the machine's host runs a later version of Palisade")
+                Problem::new(
+                    ProblemCode::Invalid,
+                    "the machine's host runs a later version of Palisade",
+                )
             }),
             Ok(Some(Frame::Failed(problem))) => Err(problem),
             Ok(_) | Err(_) => Err(broken()),
         }
     }
 
-    pub(super) async fn check_hardware(&self, machine: &LiveMove) -> Result<EngineResponse, Problem> {
-        let check =
-            MigrationRequest::Check(machine.definition.pool.clone(), self.hardware_of(machine).await?.into());
+    pub(super) async fn check_hardware(
+        &self,
+        machine: &LiveMove,
+    ) -> Result<EngineResponse, Problem> {
+        let check = MigrationRequest::Check(
+            machine.definition.pool.clone(),
+            self.hardware_of(machine).await?.into(),
+        );
         self.client.execute(EngineRequest::Migration(check)).await
     }
 
@@ -57,8 +78,12 @@ impl EngineHost {
         report: impl Fn(Progress),
     ) -> Result<EngineResponse, Problem> {
         let relayed = self.relay_machine(machine, report).await;
-        let answer =
-            self.client.execute(EngineRequest::Migration(MigrationRequest::Conclude(machine.epoch_token))).await?;
+        let answer = self
+            .client
+            .execute(EngineRequest::Migration(MigrationRequest::Conclude(
+                machine.epoch_token,
+            )))
+            .await?;
         if matches!(answer, EngineResponse::Arrived(Some(_))) {
             Ok(answer)
         } else {
@@ -66,20 +91,35 @@ impl EngineHost {
         }
     }
 
-    async fn relay_machine(&self, machine: &LiveMove, report: impl Fn(Progress)) -> Result<(), Problem> {
+    async fn relay_machine(
+        &self,
+        machine: &LiveMove,
+        report: impl Fn(Progress),
+    ) -> Result<(), Problem> {
         let hardware = self.hardware_of(machine).await?;
-        let total = hardware.data_bytes.saturating_add(hardware.definition.memory_bytes);
-        let receive = MigrationSession::Receive(machine.epoch_token, machine.definition.clone().into());
-        let mut source = self.open_migration(machine.from, MigrationSession::Send(machine.epoch_token)).await?;
+        let total = hardware
+            .data_bytes
+            .saturating_add(hardware.definition.memory_bytes);
+        let receive =
+            MigrationSession::Receive(machine.epoch_token, machine.definition.clone().into());
+        let mut source = self
+            .open_migration(machine.from, MigrationSession::Send(machine.epoch_token))
+            .await?;
         let mut target = self.open_migration(self.local_host_id(), receive).await?;
         let mut done_bytes = 0;
         let count = |bytes| {
             done_bytes += bytes;
-            report(Progress { done_bytes, total_bytes: Some(total.max(done_bytes)), ..Progress::default() });
+            report(Progress {
+                done_bytes,
+                total_bytes: Some(total.max(done_bytes)),
+                ..Progress::default()
+            });
         };
         let from_source = async {
             forward(&mut source.output, &target.input, count).await?;
-            timeout(LAST_FRAMES_TIMEOUT, pending()).await.map_err(|_| broken())
+            timeout(LAST_FRAMES_TIMEOUT, pending())
+                .await
+                .map_err(|_| broken())
         };
         tokio::select! {
             result = from_source => result,
@@ -99,12 +139,24 @@ impl EngineHost {
             MigrationSession::Send(epoch_token) => *epoch_token,
             MigrationSession::Receive(..) => return Err(refused()),
         };
-        let unconfirmed = || Problem::new(ProblemCode::TargetUnreachable, "the source hears no majority");
+        let unconfirmed = || {
+            Problem::new(
+                ProblemCode::TargetUnreachable,
+                "the source hears no majority",
+            )
+        };
         self.host.confirm().await.ok_or_else(unconfirmed)?;
         let views = self.host.views();
-        let mut moves =
-            views.compute.open_tasks().filter(|task| task.step() == Some(Step::Migrate) && task.host() == to);
-        let is_wanted = moves.any(|task| task.server().map(|server| EpochToken { server, epoch: task.epoch }) == Some(epoch_token));
+        let mut moves = views
+            .compute
+            .open_tasks()
+            .filter(|task| task.step() == Some(Step::Migrate) && task.host() == to);
+        let is_wanted = moves.any(|task| {
+            task.server().map(|server| EpochToken {
+                server,
+                epoch: task.epoch,
+            }) == Some(epoch_token)
+        });
         is_wanted.then_some(()).ok_or_else(refused)
     }
 }

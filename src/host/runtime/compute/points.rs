@@ -12,7 +12,7 @@ use projections::decide::Report;
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The pause between two checks that all of this host's snapshots still exist.
 const LOST_SNAPSHOT_CHECK_INTERVAL: Duration = Duration::from_secs(20);
@@ -60,7 +60,11 @@ pub(crate) struct SnapshotSizeTask {
 
 impl SnapshotSizeTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, tried: BTreeMap::new(), done_at: None }
+        Self {
+            engines,
+            tried: BTreeMap::new(),
+            done_at: None,
+        }
     }
 }
 
@@ -70,13 +74,24 @@ impl BackgroundTask for SnapshotSizeTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().monotonic;
-        if self.tried.extract_if(.., |_, at| *at + SIZE_MEASUREMENT_RETRY_DELAY <= now).count() > 0 {
+        if self
+            .tried
+            .extract_if(.., |_, at| *at + SIZE_MEASUREMENT_RETRY_DELAY <= now)
+            .count()
+            > 0
+        {
             self.done_at = None;
         }
         let next = {
             let compute = &self.engines.host.views().compute;
             let is_due = self.done_at != Some(compute.revision());
-            let next = if is_due { compute.unmeasured(self.engines.local_host_id()).find(|point| !self.tried.contains_key(&point.id)) } else { None };
+            let next = if is_due {
+                compute
+                    .unmeasured(self.engines.local_host_id())
+                    .find(|point| !self.tried.contains_key(&point.id))
+            } else {
+                None
+            };
             self.done_at = next.is_none().then(|| compute.revision());
             next.map(|point| (point.server, point.place.pool.clone(), point.id))
         };
@@ -87,11 +102,23 @@ impl BackgroundTask for SnapshotSizeTask {
         // Failures are ignored: the snapshot's size stays unknown until a later attempt succeeds.
         if let Ok(Ok(EngineResponse::Bytes(bytes))) = timeout(
             SIZE_MEASUREMENT_TIMEOUT,
-            self.engines.client.execute(EngineRequest::Measure { server, pool, point }),
+            self.engines.client.execute(EngineRequest::Measure {
+                server,
+                pool,
+                point,
+            }),
         )
         .await
         {
-            drop(self.engines.report(Report::Measured { server, point, bytes }).await);
+            drop(
+                self.engines
+                    .report(Report::Measured {
+                        server,
+                        point,
+                        bytes,
+                    })
+                    .await,
+            );
         }
         BackgroundTaskOutcome::ok(Next::After(Self::PAUSE))
     }
@@ -110,14 +137,30 @@ impl EngineHost {
                 .iter()
                 .filter(|point| point.place.host == self.local_host_id())
                 .filter(|point| compute.repository_of(point).is_none());
-            for point in local_points { named.entry(point.place.pool.clone()).or_default().push(point.id); }
+            for point in local_points {
+                named
+                    .entry(point.place.pool.clone())
+                    .or_default()
+                    .push(point.id);
+            }
         }
         for (pool, points) in named {
             // Check twice: a listing made while ZFS renames a dataset can miss a snapshot.
-            let points =
-                self.missing_snapshots(server, &pool, self.missing_snapshots(server, &pool, points).await).await;
+            let points = self
+                .missing_snapshots(
+                    server,
+                    &pool,
+                    self.missing_snapshots(server, &pool, points).await,
+                )
+                .await;
             if !points.is_empty()
-                && let Err(problem) = self.report(Report::Lost { server, pool, points }).await
+                && let Err(problem) = self
+                    .report(Report::Lost {
+                        server,
+                        pool,
+                        points,
+                    })
+                    .await
             {
                 tracing::info!("vps" = %server, problem, "cannot report lost points");
                 let detail = format!("the cluster has not heard of lost snapshots: {problem}");
@@ -128,12 +171,21 @@ impl EngineHost {
     }
 
     /// Returns the snapshots in `points` that the pool lacks; none if the pool cannot be read.
-    async fn missing_snapshots(&self, server: ServerId, pool: &str, mut points: Vec<RecoveryPointId>) -> Vec<RecoveryPointId> {
+    async fn missing_snapshots(
+        &self,
+        server: ServerId,
+        pool: &str,
+        mut points: Vec<RecoveryPointId>,
+    ) -> Vec<RecoveryPointId> {
         if points.is_empty() {
             return points;
         }
-        let Ok(EngineResponse::Points(found)) =
-            self.query(EngineRequest::Points { server, pool: pool.to_owned() }).await
+        let Ok(EngineResponse::Points(found)) = self
+            .query(EngineRequest::Points {
+                server,
+                pool: pool.to_owned(),
+            })
+            .await
         else {
             return Vec::new();
         };

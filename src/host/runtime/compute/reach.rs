@@ -8,9 +8,9 @@ mod arrival;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use engine_protocol::{HealthProbe, EngineRequest, EngineResponse, HealthCheckResult};
+use engine_protocol::{EngineRequest, EngineResponse, HealthCheckResult, HealthProbe};
 use log_format::event::{Output, Problem, ProblemCode, Step};
-use log_format::ids::{TaskId, ServerId};
+use log_format::ids::{ServerId, TaskId};
 use log_format::time::Timestamp;
 use projections::plan::checks::{gateway_probe, health_probe_of};
 use tokio::time::sleep;
@@ -39,13 +39,23 @@ impl EngineHost {
     fn moved_by(&self, task: TaskId) -> Option<Moved> {
         let compute = &self.host.views().compute;
         let task = compute.task(task)?;
-        let server = compute.server(task.server()?).filter(|server| server.is_on)?;
+        let server = compute
+            .server(task.server()?)
+            .filter(|server| server.is_on)?;
         let answered_unknown_sources = task.output_of(Step::CheckService) == Some(&Output::Reached);
         let is_moved_by_hook = compute.is_moved_by_hook(server);
-        let limit = if task.is_live() && !is_moved_by_hook { LIVE_LIMIT } else { server.boot_limit() };
+        let limit = if task.is_live() && !is_moved_by_hook {
+            LIVE_LIMIT
+        } else {
+            server.boot_limit()
+        };
         Some(Moved {
             server: server.id,
-            addresses: server.profile.addresses().map(|address| address.address).collect(),
+            addresses: server
+                .profile
+                .addresses()
+                .map(|address| address.address)
+                .collect(),
             check: health_probe_of(compute, server, compute.required_check(server)?)?,
             gateway: gateway_probe(compute, server),
             is_live: task.is_live(),
@@ -55,11 +65,15 @@ impl EngineHost {
 
     /// Checks the server's service. This is the step before a move stops the server.
     pub(super) async fn check_service(&self, task: TaskId) -> Output {
-        let Some(moved) = self.moved_by(task) else { return Output::TestBooted(false) };
+        let Some(moved) = self.moved_by(task) else {
+            return Output::TestBooted(false);
+        };
         match self.reach_of(&moved).await {
             Reach::Outside => Output::Reached,
             Reach::Nearby => Output::TestBooted(true),
-            Reach::Silent | Reach::NoGateway | Reach::Ended | Reach::Unknown => Output::TestBooted(false),
+            Reach::Silent | Reach::NoGateway | Reach::Ended | Reach::Unknown => {
+                Output::TestBooted(false)
+            }
         }
     }
 
@@ -67,11 +81,18 @@ impl EngineHost {
     /// is rolled back.
     pub(super) async fn await_arrival(&self, task: TaskId) -> Result<Output, Problem> {
         let began = self.host.clocks.now();
-        let Some(mut moved) = self.moved_by(task) else { return Ok(Output::Done) };
+        let Some(mut moved) = self.moved_by(task) else {
+            return Ok(Output::Done);
+        };
         while self.moved_by(task).is_some() {
             let reach = self.reach_of(&moved).await;
             let has_served = self.has_served_since(&moved.addresses, began.wall);
-            let waited = self.host.clocks.now().monotonic.saturating_sub(began.monotonic);
+            let waited = self
+                .host
+                .clocks
+                .now()
+                .monotonic
+                .saturating_sub(began.monotonic);
             if let Some(verdict) = moved.arrival.see(reach, has_served, waited) {
                 return verdict
                     .map(|()| Output::Done)
@@ -83,11 +104,18 @@ impl EngineHost {
     }
 
     async fn reach_of(&self, moved: &Moved) -> Reach {
-        let reply = self.check_health(moved.server, Some(moved.check.clone())).await;
+        let reply = self
+            .check_health(moved.server, Some(moved.check.clone()))
+            .await;
         // An answer to SIP from outside proves that the gateway works, unless the guest has cached
         // its address.
-        let is_proven = reply == HealthCheckResult::Answered && matches!(moved.check, HealthProbe::Sip { .. }) && !moved.is_live;
-        if !is_proven && self.check_health(moved.server, moved.gateway.clone()).await == HealthCheckResult::Silent {
+        let is_proven = reply == HealthCheckResult::Answered
+            && matches!(moved.check, HealthProbe::Sip { .. })
+            && !moved.is_live;
+        if !is_proven
+            && self.check_health(moved.server, moved.gateway.clone()).await
+                == HealthCheckResult::Silent
+        {
             return Reach::NoGateway;
         }
         match reply {
@@ -101,16 +129,23 @@ impl EngineHost {
     }
 
     async fn has_ended(&self, server: ServerId) -> bool {
-        let Ok(EngineResponse::Liveness(liveness)) = self.query(EngineRequest::Liveness).await else {
+        let Ok(EngineResponse::Liveness(liveness)) = self.query(EngineRequest::Liveness).await
+        else {
             return false;
         };
-        !liveness.servers.iter().any(|liveness| liveness.server == server && liveness.run_millis.is_some())
+        !liveness
+            .servers
+            .iter()
+            .any(|liveness| liveness.server == server && liveness.run_millis.is_some())
     }
 
     /// Whether the sensors have seen a server answer a request after `since`.
     fn has_served_since(&self, addresses: &[IpAddr], since: Timestamp) -> bool {
         let now = self.host.clocks.now().wall;
-        let served = self.sensors.get().and_then(|sensors| sensors.summary(addresses, now).served);
+        let served = self
+            .sensors
+            .get()
+            .and_then(|sensors| sensors.summary(addresses, now).served);
         served.is_some_and(|(at, _)| since < at)
     }
 
@@ -119,26 +154,46 @@ impl EngineHost {
     pub(super) fn note_reply_before_update(&self, task: TaskId, reply: HealthCheckResult) -> bool {
         let views = self.host.views();
         let mut reached = lock(&self.reached_before_update);
-        reached.retain(|id| views.compute.task(*id).is_some_and(|task| task.end.is_none()));
-        if reply == HealthCheckResult::Answered { reached.insert(task); }
+        reached.retain(|id| {
+            views
+                .compute
+                .task(*id)
+                .is_some_and(|task| task.end.is_none())
+        });
+        if reply == HealthCheckResult::Answered {
+            reached.insert(task);
+        }
         reply.is_alive()
     }
 
     /// Interprets a health check after an update. An answer that only nearby sources get is enough
     /// if the server dropped unknown sources before, or has answered a phone since the command
     /// ended.
-    pub(super) fn judge_reply_after_update(&self, task: TaskId, addresses: &[IpAddr], reply: HealthCheckResult) -> HealthCheckResult {
+    pub(super) fn judge_reply_after_update(
+        &self,
+        task: TaskId,
+        addresses: &[IpAddr],
+        reply: HealthCheckResult,
+    ) -> HealthCheckResult {
         if !reply.is_only_nearby() {
             return reply;
         }
         let ended_at = {
             let views = self.host.views();
-            views.compute.task(task).and_then(|task| task.result_of(Step::RunCommand)).map(|done| done.at)
+            views
+                .compute
+                .task(task)
+                .and_then(|task| task.result_of(Step::RunCommand))
+                .map(|done| done.at)
         };
         let was_reached = lock(&self.reached_before_update).contains(&task);
         let has_served = ended_at.is_some_and(|at| self.has_served_since(addresses, at));
         // Avoid `Silent`, which would mean that the PBX was down and that its trunks must register
         // again.
-        if was_reached && !has_served { HealthCheckResult::Unknown } else { HealthCheckResult::Answered }
+        if was_reached && !has_served {
+            HealthCheckResult::Unknown
+        } else {
+            HealthCheckResult::Answered
+        }
     }
 }

@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use super::actions;
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The longest time between two runs of the task.
 const LONGEST_REST: Duration = Duration::from_secs(2);
@@ -41,7 +41,11 @@ impl EngineHost {
         let (reconciler, effects) = &mut *lock(&self.reconciler);
         let result = call(
             reconciler,
-            HostContext { compute: &self.host.views().compute, lease_seconds, now: since_boot() },
+            HostContext {
+                compute: &self.host.views().compute,
+                lease_seconds,
+                now: since_boot(),
+            },
             effects,
         );
         *lock(&self.host.state.misses_renewals_from) = reconciler.leases.misses_renewals_from();
@@ -50,19 +54,26 @@ impl EngineHost {
 
     /// Passes a result to the reconciler through [`Self::reconcile`]. Then wakes the background
     /// task and all callers that wait for the reconciler.
-    pub(super) fn apply_result(&self, call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>)) {
+    pub(super) fn apply_result(
+        &self,
+        call: impl FnOnce(&mut Reconciler, HostContext<'_>, &mut Vec<Effect>),
+    ) {
         self.reconcile(call);
         self.results.send_replace(());
     }
 
     /// Waits until the reconciler gives an answer.
-    pub(super) async fn wait_for<T>(&self, mut answer: impl FnMut(&mut Reconciler) -> Option<T>) -> T {
+    pub(super) async fn wait_for<T>(
+        &self,
+        mut answer: impl FnMut(&mut Reconciler) -> Option<T>,
+    ) -> T {
         let mut results = self.results.subscribe();
         let mut first = None;
         self.apply_result(|reconciler, _, _| first = answer(reconciler));
         loop {
-            if let Some(answer) =
-                first.take().or_else(|| self.reconcile(|reconciler, _, _| answer(reconciler)))
+            if let Some(answer) = first
+                .take()
+                .or_else(|| self.reconcile(|reconciler, _, _| answer(reconciler)))
             {
                 return answer;
             }
@@ -76,8 +87,16 @@ impl EngineHost {
     async fn servers_at_site(&self, site: &str) -> Vec<ServerId> {
         loop {
             match self.notify_site(site, Vec::new()).await {
-                Err(problem) if problem.code == ProblemCode::TargetUnreachable => sleep(SITE_PAUSE).await,
-                answer => return answer.into_iter().flatten().map(|(server, _)| server).collect(),
+                Err(problem) if problem.code == ProblemCode::TargetUnreachable => {
+                    sleep(SITE_PAUSE).await
+                }
+                answer => {
+                    return answer
+                        .into_iter()
+                        .flatten()
+                        .map(|(server, _)| server)
+                        .collect();
+                }
             }
         }
     }
@@ -98,19 +117,31 @@ impl BackgroundTask for ReconcilerTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         self.applied.mark_unchanged();
         self.results.mark_unchanged();
-        let is_removed = self.engines.host.overview().as_ref().is_some_and(|overview| overview.is_removed);
+        let is_removed = self
+            .engines
+            .host
+            .overview()
+            .as_ref()
+            .is_some_and(|overview| overview.is_removed);
         let (effects, rest) = self.engines.reconcile(|reconciler, at, effects| {
             if is_removed {
                 reconciler.removed();
             }
             reconciler.advance(at, effects);
-            let rest = reconciler.next_time().map_or(LONGEST_REST, |next| next.saturating_sub(at.now));
+            let rest = reconciler
+                .next_time()
+                .map_or(LONGEST_REST, |next| next.saturating_sub(at.now));
             (std::mem::take(effects), rest.min(LONGEST_REST))
         });
         self.running.retain(|_, action| !action.is_finished());
-        for effect in effects { self.execute(effect); }
-        let is_at_step =
-            |task| self.running.keys().any(|name| matches!(name, ActionKey::Step(task_id, ..) if *task_id == task));
+        for effect in effects {
+            self.execute(effect);
+        }
+        let is_at_step = |task| {
+            self.running
+                .keys()
+                .any(|name| matches!(name, ActionKey::Step(task_id, ..) if *task_id == task))
+        };
         self.engines.progress().retain(|task, _| is_at_step(*task));
         // The pause limits the runs while the log advances thousands of times a second. A result
         // does not wait for it.
@@ -131,7 +162,12 @@ impl ReconcilerTask {
     pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
         let applied = engines.host.state.applied.subscribe();
         let results = engines.results.subscribe();
-        Self { engines, running: BTreeMap::new(), applied, results }
+        Self {
+            engines,
+            running: BTreeMap::new(),
+            applied,
+            results,
+        }
     }
 
     fn execute(&mut self, effect: Effect) {
@@ -141,37 +177,58 @@ impl ReconcilerTask {
                 let name = planned.name.clone();
                 let action = tokio::spawn(async move {
                     let report = actions::run(&engines, &planned).await;
-                    engines.apply_result(|reconciler, _, _| reconciler.ended(&planned.name, report.as_ref()));
+                    engines.apply_result(|reconciler, _, _| {
+                        reconciler.ended(&planned.name, report.as_ref())
+                    });
                 });
                 self.running.insert(name, action);
             }
-            Effect::Abort(name) => { if let Some(action) = self.running.remove(&name) { action.abort(); } }
+            Effect::Abort(name) => {
+                if let Some(action) = self.running.remove(&name) {
+                    action.abort();
+                }
+            }
             Effect::Observe => drop(tokio::spawn(async move {
                 let answer = engines.query(EngineRequest::Observe).await;
-                let running =
-                    if let Ok(EngineResponse::Running(running)) = answer { Some(running) } else { None };
-                engines.apply_result(|reconciler, at, effects| reconciler.observed(at, running.as_deref(), effects));
+                let running = if let Ok(EngineResponse::Running(running)) = answer {
+                    Some(running)
+                } else {
+                    None
+                };
+                engines.apply_result(|reconciler, at, effects| {
+                    reconciler.observed(at, running.as_deref(), effects)
+                });
             })),
             Effect::Confirm => drop(tokio::spawn(async move {
                 let is_confirmed = engines.host.confirm().await.is_some();
-                engines
-                    .apply_result(|reconciler, at, effects| reconciler.leases.confirmed(at, is_confirmed, effects));
+                engines.apply_result(|reconciler, at, effects| {
+                    reconciler.leases.confirmed(at, is_confirmed, effects)
+                });
             })),
             Effect::Lease(request) => drop(tokio::spawn(async move {
                 let answer = engines.query(request).await;
-                engines.apply_result(|reconciler, at, effects| reconciler.leases.granted(at, answer, effects));
+                engines.apply_result(|reconciler, at, effects| {
+                    reconciler.leases.granted(at, answer, effects)
+                });
             })),
             Effect::AskSite(site) => drop(tokio::spawn(async move {
-                let answer = tokio::time::timeout(SITE_TIMEOUT, engines.servers_at_site(&site)).await;
+                let answer =
+                    tokio::time::timeout(SITE_TIMEOUT, engines.servers_at_site(&site)).await;
                 let taken_over = answer.unwrap_or_default();
-                engines.apply_result(|reconciler, at, _| reconciler.site_answered(at, &site, taken_over));
+                engines.apply_result(|reconciler, at, _| {
+                    reconciler.site_answered(at, &site, taken_over)
+                });
             })),
             Effect::AskStandbys(seconds, asked) => drop(tokio::spawn(async move {
                 let promised = engines.ask_for_promises(seconds, asked).await;
-                engines.apply_result(|reconciler, at, effects| reconciler.leases.promised(at, &promised, effects));
+                engines.apply_result(|reconciler, at, effects| {
+                    reconciler.leases.promised(at, &promised, effects)
+                });
             })),
             // A report that is lost is made again after the next renewal.
-            Effect::Report(report) => drop(tokio::spawn(async move { engines.report(report).await })),
+            Effect::Report(report) => {
+                drop(tokio::spawn(async move { engines.report(report).await }))
+            }
         }
     }
 }

@@ -2,12 +2,14 @@
 //! cluster.
 
 use api::ports::{DraftInvitation, Remotes, SiteInventory, SubmitError};
-use engine_protocol::{StoredServer, RepositoryAccess};
+use engine_protocol::{RepositoryAccess, StoredServer};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use log_format::event::{AcmeSettings, Output, PoolRef, Problem, ProblemCode, Rate, Sealed};
-use log_format::ids::{ClusterId, HostId, TaskId, PairingId};
-use projections::decide::{Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Pairing, RemoteReport};
+use log_format::ids::{ClusterId, HostId, PairingId, TaskId};
+use projections::decide::{
+    Caller, CommandBody, ComputeCommand, HOUSEKEEPING, Pairing, RemoteReport,
+};
 use projections::plan::manifests::Manifests;
 use projections::plan::remote::{RemoteStep, remote_step};
 
@@ -18,13 +20,19 @@ impl EngineHost {
     /// Submits a report about a repository or site, and returns once this host's read models have
     /// the result.
     pub(crate) async fn report_remote(&self, report: RemoteReport) -> Result<(), Problem> {
-        self.submit_and_await(ComputeCommand::RemoteReport(report)).await
+        self.submit_and_await(ComputeCommand::RemoteReport(report))
+            .await
     }
 
     /// Submits a command, and returns once this host has applied its events.
     pub(super) async fn submit_and_await(&self, command: ComputeCommand) -> Result<(), Problem> {
         let body = CommandBody::compute(command);
-        let unavailable = || Problem::new(ProblemCode::TargetUnreachable, "the cluster has no leader now");
+        let unavailable = || {
+            Problem::new(
+                ProblemCode::TargetUnreachable,
+                "the cluster has no leader now",
+            )
+        };
         match self.host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await {
             Ok(_) => self.host.confirm().await.map(drop).ok_or_else(unavailable),
             Err(SubmitError::Rejected(refusal)) => {
@@ -45,20 +53,46 @@ impl EngineHost {
     pub(super) async fn run_remote_step(&self, task: TaskId) -> Result<Output, Problem> {
         let step = {
             let compute = &self.host.views().compute;
-            let manifests = Manifests { compute, cluster: self.host.identity.cluster };
-            compute.task(task).and_then(|task| remote_step(manifests, task))
+            let manifests = Manifests {
+                compute,
+                cluster: self.host.identity.cluster,
+            };
+            compute
+                .task(task)
+                .and_then(|task| remote_step(manifests, task))
         };
-        match step.ok_or_else(|| Problem::new(ProblemCode::Missing, "its server, pool or target is gone"))? {
+        match step.ok_or_else(|| {
+            Problem::new(ProblemCode::Missing, "its server, pool or target is gone")
+        })? {
             RemoteStep::InRepository(dataset, request) => {
                 self.work_in_repository(task, dataset, request).await
             }
-            RemoteStep::Send { site, transfer, manifest, store, keep } => self
-                .send_to_site(&site, &transfer, SiteRequest::Copy { manifest, store, keep })
+            RemoteStep::Send {
+                site,
+                transfer,
+                manifest,
+                store,
+                keep,
+            } => self
+                .send_to_site(
+                    &site,
+                    &transfer,
+                    SiteRequest::Copy {
+                        manifest,
+                        store,
+                        keep,
+                    },
+                )
                 .await
                 .map(Output::Sent),
-            RemoteStep::Fetch { site, transfer, is_last } => {
-                self.fetch_from_site(&site, transfer, is_last).await.map(Output::Sent)
-            }
+            RemoteStep::Fetch {
+                site,
+                transfer,
+                is_last,
+            } => self
+                .fetch_from_site(&site, transfer, is_last)
+                .await
+                .map(Output::Sent),
         }
     }
 }
@@ -77,7 +111,11 @@ impl Remotes for EngineHost {
         self.new_invitation(id, host, address).boxed()
     }
 
-    fn pair(&self, invitation: String, id: Option<PairingId>) -> BoxFuture<'_, Result<Pairing, Problem>> {
+    fn pair(
+        &self,
+        invitation: String,
+        id: Option<PairingId>,
+    ) -> BoxFuture<'_, Result<Pairing, Problem>> {
         async move { self.use_invitation(&invitation, id).await }.boxed()
     }
 
@@ -98,14 +136,19 @@ impl Remotes for EngineHost {
         settings: AcmeSettings,
         binding: Option<(String, String)>,
     ) -> BoxFuture<'_, Result<Sealed, String>> {
-        self.register_account(settings, binding).map(|key| key.map_err(|error| format!("{error:#}"))).boxed()
+        self.register_account(settings, binding)
+            .map(|key| key.map_err(|error| format!("{error:#}")))
+            .boxed()
     }
 
     fn check_repository(&self, location: String) -> BoxFuture<'_, Result<(), Problem>> {
         async move { self.check_address_of(&location).await }.boxed()
     }
 
-    fn repository_access(&self, dataset: String) -> BoxFuture<'_, Result<RepositoryAccess, Problem>> {
+    fn repository_access(
+        &self,
+        dataset: String,
+    ) -> BoxFuture<'_, Result<RepositoryAccess, Problem>> {
         async move { self.access_to(&dataset).await }.boxed()
     }
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 use actuators::fetch::Fetcher;
 use api::ports::REPOSITORY_SECRETS;
 use engine_protocol::{
-    EngineRequest, EngineResponse, RepositoryAccess, RepositoryFindings, RepositoryRequest, StoredBackup,
+    EngineRequest, EngineResponse, RepositoryAccess, RepositoryFindings, RepositoryRequest,
+    StoredBackup,
 };
 use log_format::event::{Output, Problem, ProblemCode, RepositoryExamined};
 use log_format::ids::TaskId;
@@ -22,12 +23,19 @@ const RESOLVE_TIMEOUT: Duration = Duration::from_secs(20);
 /// The server in the address of a repository, and whether the connection to it is encrypted.
 /// `None`: the repository is a folder.
 fn server_of(location: &str) -> Option<(&str, bool)> {
-    if location.starts_with('/') { return None; }
+    if location.starts_with('/') {
+        return None;
+    }
     let (scheme, rest) = location.split_once(':')?;
     let is_encrypted = !rest.to_ascii_lowercase().starts_with("http://");
-    let is_url = rest.split('/').next().is_some_and(|start| start.is_empty() || start.ends_with(':'));
+    let is_url = rest
+        .split('/')
+        .next()
+        .is_some_and(|start| start.is_empty() || start.ends_with(':'));
     let rest = match rest.split_once("//") {
-        Some((_, after_slashes)) if is_url && (scheme != "sftp" || rest.starts_with("//")) => after_slashes,
+        Some((_, after_slashes)) if is_url && (scheme != "sftp" || rest.starts_with("//")) => {
+            after_slashes
+        }
         _ => rest,
     };
     let authority = rest.split(['/', '?', '#']).next().unwrap_or_default();
@@ -40,9 +48,12 @@ fn server_of(location: &str) -> Option<(&str, bool)> {
 }
 
 impl EngineHost {
-    /// Refuses a repository whose server only this host can reach, unless the configuration allows it.
+    /// Refuses a repository whose server only this host can reach, unless the configuration allows
+    /// it.
     pub(super) async fn check_address_of(&self, location: &str) -> Result<(), Problem> {
-        let Some((server, is_encrypted)) = server_of(location) else { return Ok(()) };
+        let Some((server, is_encrypted)) = server_of(location) else {
+            return Ok(());
+        };
         let fetcher = Fetcher::new(self.outside.clone(), self.host.hosts_addresses());
         let refused = |code, why: &dyn std::fmt::Display| {
             Problem::new(code, format!("the repository {location}: {why}"))
@@ -53,19 +64,39 @@ impl EngineHost {
                 Err(refused(ProblemCode::TargetUnreachable, &reason))
             }
             Ok(Err(reason)) => Err(refused(ProblemCode::Invalid, &reason)),
-            Err(_) => Err(refused(ProblemCode::TargetUnreachable, &"its name does not resolve in time")),
+            Err(_) => Err(refused(
+                ProblemCode::TargetUnreachable,
+                &"its name does not resolve in time",
+            )),
         }
     }
 
     pub(super) async fn access_to(&self, dataset: &str) -> Result<RepositoryAccess, Problem> {
-        let repository = self.host.views().compute.repository(dataset).map(|state| state.repository.clone());
-        let gone = || Problem::new(ProblemCode::Missing, format!("the dataset {dataset} has no repository"));
+        let repository = self
+            .host
+            .views()
+            .compute
+            .repository(dataset)
+            .map(|state| state.repository.clone());
+        let gone = || {
+            Problem::new(
+                ProblemCode::Missing,
+                format!("the dataset {dataset} has no repository"),
+            )
+        };
         let repository = repository.ok_or_else(gone)?;
         self.check_address_of(&repository.location).await?;
-        let opened = self.secrets.open(repository.secrets, REPOSITORY_SECRETS.to_owned()).await;
+        let opened = self
+            .secrets
+            .open(repository.secrets, REPOSITORY_SECRETS.to_owned())
+            .await;
         let json = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
-        let unreadable =
-            |_| Problem::new(ProblemCode::Invalid, "this host cannot read the keys of the repository");
+        let unreadable = |_| {
+            Problem::new(
+                ProblemCode::Invalid,
+                "this host cannot read the keys of the repository",
+            )
+        };
         Ok(RepositoryAccess {
             location: repository.location,
             secrets: serde_json::from_slice(&json).map_err(unreadable)?,
@@ -79,14 +110,24 @@ impl EngineHost {
         request: RepositoryRequest,
     ) -> Result<Output, Problem> {
         let engine_request = EngineRequest::Repository(self.access_to(&dataset).await?, request);
-        let report = |progress| { self.progress().insert(task, progress); };
-        let answer = self.client_for(task).execute_with_progress(engine_request, report).await?;
+        let report = |progress| {
+            self.progress().insert(task, progress);
+        };
+        let answer = self
+            .client_for(task)
+            .execute_with_progress(engine_request, report)
+            .await?;
         if let EngineResponse::Backups(stored) = &answer {
-            self.report_tidying(dataset, stored, &RepositoryFindings::default()).await?;
+            self.report_tidying(dataset, stored, &RepositoryFindings::default())
+                .await?;
         } else if let EngineResponse::Tidied(stored, findings) = &answer {
             self.report_tidying(dataset, stored, findings).await?;
         }
-        Ok(if let EngineResponse::Bytes(bytes) = answer { Output::Uploaded(bytes) } else { Output::Done })
+        Ok(if let EngineResponse::Bytes(bytes) = answer {
+            Output::Uploaded(bytes)
+        } else {
+            Output::Done
+        })
     }
 
     /// Records the results of tidying a repository, and its list of backups. A failed removal fails
@@ -97,7 +138,11 @@ impl EngineHost {
         stored: &[StoredBackup],
         findings: &RepositoryFindings,
     ) -> Result<(), Problem> {
-        let RepositoryFindings { refuses_removal, integrity, problem } = findings.clone();
+        let RepositoryFindings {
+            refuses_removal,
+            integrity,
+            problem,
+        } = findings.clone();
         let (is_open, keeps_expired) = {
             let compute = &self.host.views().compute;
             let state = compute.repository(&dataset);
@@ -107,23 +152,38 @@ impl EngineHost {
             )
         };
         if refuses_removal || keeps_expired || integrity.is_some() {
-            let found = RepositoryExamined { dataset: dataset.clone(), refuses_removal, integrity };
+            let found = RepositoryExamined {
+                dataset: dataset.clone(),
+                refuses_removal,
+                integrity,
+            };
             self.report_remote(RemoteReport::Examined(found)).await?;
         }
         self.report_backups(dataset, stored).await?;
-        match problem { Some(problem) if is_open => Err(problem), _ => Ok(()) }
+        match problem {
+            Some(problem) if is_open => Err(problem),
+            _ => Ok(()),
+        }
     }
 
     /// Reports how a repository differs from the log. No upload runs meanwhile.
-    async fn report_backups(&self, dataset: String, stored: &[StoredBackup]) -> Result<(), Problem> {
+    async fn report_backups(
+        &self,
+        dataset: String,
+        stored: &[StoredBackup],
+    ) -> Result<(), Problem> {
         let known: BTreeSet<_> = {
             let compute = &self.host.views().compute;
-            let in_repository = compute.points().filter(|point| compute.repository_of(point) == Some(&dataset));
+            let in_repository = compute
+                .points()
+                .filter(|point| compute.repository_of(point) == Some(&dataset));
             in_repository.map(|point| point.id).collect()
         };
         let found = {
-            let manifests =
-                Manifests { compute: &self.host.views().compute, cluster: self.host.identity.cluster };
+            let manifests = Manifests {
+                compute: &self.host.views().compute,
+                cluster: self.host.identity.cluster,
+            };
             let copy = |backup: &StoredBackup| {
                 Some(FoundRecoveryPoint {
                     spec: manifests.spec_in(&backup.manifest),
@@ -133,12 +193,26 @@ impl EngineHost {
             Vec::from_iter(stored.iter().filter_map(copy))
         };
         let there = BTreeSet::from_iter(found.iter().map(|copy| copy.point));
-        let new = Vec::from_iter(found.into_iter().filter(|copy| !known.contains(&copy.point)));
+        let new = Vec::from_iter(
+            found
+                .into_iter()
+                .filter(|copy| !known.contains(&copy.point)),
+        );
         for some in new.chunks(FoundRecoveryPoint::MAX) {
-            self.report_remote(RemoteReport::Found { dataset: dataset.clone(), backups: some.to_vec() }).await?;
+            self.report_remote(RemoteReport::Found {
+                dataset: dataset.clone(),
+                backups: some.to_vec(),
+            })
+            .await?;
         }
-        for some in Vec::from_iter(known.difference(&there).copied()).chunks(FoundRecoveryPoint::MAX) {
-            self.report_remote(RemoteReport::Missing { dataset: dataset.clone(), backups: some.to_vec() }).await?;
+        for some in
+            Vec::from_iter(known.difference(&there).copied()).chunks(FoundRecoveryPoint::MAX)
+        {
+            self.report_remote(RemoteReport::Missing {
+                dataset: dataset.clone(),
+                backups: some.to_vec(),
+            })
+            .await?;
         }
         Ok(())
     }
@@ -153,13 +227,25 @@ mod tests {
         let forms = [
             ("/srv/a:b", None),
             ("s3:s3.example.net/bucket", Some(("s3.example.net", true))),
-            ("s3:https://s3.example.net:9000/bucket//x", Some(("s3.example.net", true))),
+            (
+                "s3:https://s3.example.net:9000/bucket//x",
+                Some(("s3.example.net", true)),
+            ),
             ("s3:HTTP://192.0.2.1/bucket", Some(("192.0.2.1", false))),
             ("s3:192.0.2.1/a//example.net", Some(("192.0.2.1", true))),
-            ("rest:https://ada@[2001:db8::1]:8000/pbx", Some(("2001:db8::1", true))),
-            ("sftp:ada@example.net:/srv/restic", Some(("example.net", true))),
+            (
+                "rest:https://ada@[2001:db8::1]:8000/pbx",
+                Some(("2001:db8::1", true)),
+            ),
+            (
+                "sftp:ada@example.net:/srv/restic",
+                Some(("example.net", true)),
+            ),
             ("sftp:192.0.2.1://example.net", Some(("192.0.2.1", true))),
-            ("sftp://ada@example.net:2222//srv/restic", Some(("example.net", true))),
+            (
+                "sftp://ada@example.net:2222//srv/restic",
+                Some(("example.net", true)),
+            ),
         ];
         for (location, expected) in forms {
             assert_eq!(server_of(location), expected, "{location}");

@@ -8,11 +8,11 @@ use engine_protocol::{EngineRequest, EngineResponse, Routing};
 use log_format::event::HostFault;
 use log_format::ids::HostId;
 use projections::decide::Compute;
-use projections::plan::routing::{unrecorded_reports, routing};
+use projections::plan::routing::{routing, unrecorded_reports};
 use projections::read::Hosting;
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often the engine service is asked while nothing changes.
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
@@ -50,12 +50,21 @@ impl BackgroundTask for RoutingTask {
 
 impl RoutingTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, answered: None, revision: 0, silent_since: BTreeMap::new() }
+        Self {
+            engines,
+            answered: None,
+            revision: 0,
+            silent_since: BTreeMap::new(),
+        }
     }
 
     fn interval(&self) -> Duration {
         let mut claims = self.answered.iter().flat_map(|(last, _)| &last.claims);
-        if claims.any(|claim| claim.hook.is_some()) { POLL_INTERVAL_FOR_HOOKS } else { POLL_INTERVAL }
+        if claims.any(|claim| claim.hook.is_some()) {
+            POLL_INTERVAL_FOR_HOOKS
+        } else {
+            POLL_INTERVAL
+        }
     }
 
     /// Returns the routing to send, if it has changed or the next poll of the service is due.
@@ -71,13 +80,25 @@ impl RoutingTask {
             .answered
             .as_ref()
             .filter(|(last, at)| last.is_empty() || now.monotonic < *at + self.interval());
-        if std::mem::replace(&mut self.revision, views.compute.revision()) == self.revision && fresh.is_some()
+        if std::mem::replace(&mut self.revision, views.compute.revision()) == self.revision
+            && fresh.is_some()
         {
             return None;
         }
-        let peers = peers.into_iter().map(|(peer, address)| (peer, address.ip())).chain(this_peer).collect();
-        let wanted = routing(&views.compute, this, Hosting::new(&views, now.wall).host_name(this), peers);
-        fresh.is_none_or(|(last, _)| *last != wanted).then_some(wanted)
+        let peers = peers
+            .into_iter()
+            .map(|(peer, address)| (peer, address.ip()))
+            .chain(this_peer)
+            .collect();
+        let wanted = routing(
+            &views.compute,
+            this,
+            Hosting::new(&views, now.wall).host_name(this),
+            peers,
+        );
+        fresh
+            .is_none_or(|(last, _)| *last != wanted)
+            .then_some(wanted)
     }
 
     async fn route(&mut self, wanted: Routing) -> Result<(), String> {
@@ -100,13 +121,23 @@ impl RoutingTask {
         problem.map_or(Ok(()), Err)
     }
 
-    fn lastingly_silent(&mut self, compute: &Compute, silent: &[HostId], now: Duration) -> Vec<HostId> {
-        let answering =
-            silent.iter().filter(|peer| !compute.is_away(**peer) && compute.capabilities_of(**peer).is_ok());
-        self.silent_since =
-            answering.map(|peer| (*peer, self.silent_since.get(peer).copied().unwrap_or(now))).collect();
-        let is_known =
-            |peer| compute.fault_since(self.engines.local_host_id(), &HostFault::Tunnel(peer)).is_some();
+    fn lastingly_silent(
+        &mut self,
+        compute: &Compute,
+        silent: &[HostId],
+        now: Duration,
+    ) -> Vec<HostId> {
+        let answering = silent
+            .iter()
+            .filter(|peer| !compute.is_away(**peer) && compute.capabilities_of(**peer).is_ok());
+        self.silent_since = answering
+            .map(|peer| (*peer, self.silent_since.get(peer).copied().unwrap_or(now)))
+            .collect();
+        let is_known = |peer| {
+            compute
+                .fault_since(self.engines.local_host_id(), &HostFault::Tunnel(peer))
+                .is_some()
+        };
         let lasting = self
             .silent_since
             .iter()

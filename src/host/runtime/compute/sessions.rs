@@ -56,13 +56,25 @@ impl EngineHost {
         is_provider: bool,
     ) -> Result<GuestSession, Problem> {
         let lost = |why: &str| {
-            Problem::new(ProblemCode::TargetUnreachable, format!("host {} {why}", self.host_name(host)))
+            Problem::new(
+                ProblemCode::TargetUnreachable,
+                format!("host {} {why}", self.host_name(host)),
+            )
         };
         let opening = async {
-            let interrupted = lost("has lost the session; its engine service or the connection has ended");
+            let interrupted =
+                lost("has lost the session; its engine service or the connection has ended");
             if host == self.local_host_id() {
-                let permit = if is_provider { None } else { self.customer_permit(&request)? };
-                return Ok(connect_channels(self.client.open_session(request).await?, interrupted, permit));
+                let permit = if is_provider {
+                    None
+                } else {
+                    self.customer_permit(&request)?
+                };
+                return Ok(connect_channels(
+                    self.client.open_session(request).await?,
+                    interrupted,
+                    permit,
+                ));
             }
             let mut stream = self.open_stream_to(host).await?;
             match ask_for_session(&mut stream, &request).await {
@@ -71,7 +83,9 @@ impl EngineHost {
                 Ok(_) | Err(_) => Err(interrupted),
             }
         };
-        timeout(OPEN_TIMEOUT, opening).await.unwrap_or_else(|_| Err(lost("does not answer in time")))
+        timeout(OPEN_TIMEOUT, opening)
+            .await
+            .unwrap_or_else(|_| Err(lost("does not answer in time")))
     }
 
     /// Connects another host to this host's engine service, until one of them ends the session.
@@ -86,8 +100,13 @@ impl EngineHost {
             stream.read_u8().await?;
             read_frame(&mut stream).await
         };
-        let Frame::Data(json) = timeout(OPEN_TIMEOUT, reading).await?? else { return Ok(()) };
-        match self.open_for_peer(from, serde_json::from_slice(&json)?).await {
+        let Frame::Data(json) = timeout(OPEN_TIMEOUT, reading).await?? else {
+            return Ok(());
+        };
+        match self
+            .open_for_peer(from, serde_json::from_slice(&json)?)
+            .await
+        {
             Ok((service, _permit)) => {
                 write_frame(&mut stream, Frame::End).await?;
                 relay(stream, service, &socket).await
@@ -102,7 +121,10 @@ impl EngineHost {
         request: SessionRequest,
     ) -> Result<(UnixStream, Option<SessionPermit>), Problem> {
         if self.is_sensor_only(from) {
-            return Err(Problem::new(ProblemCode::Invalid, Rejection::SensorOnly { host: from }));
+            return Err(Problem::new(
+                ProblemCode::Invalid,
+                Rejection::SensorOnly { host: from },
+            ));
         }
         if request.server().is_none()
             && !matches!(
@@ -129,14 +151,30 @@ impl EngineHost {
 
     /// Acquires a permit for a session, if it enters a customer's server or one of its backups.
     fn customer_permit(&self, request: &SessionRequest) -> Result<Option<SessionPermit>, Problem> {
-        let Some(server_id) = request.server() else { return Ok(None) };
+        let Some(server_id) = request.server() else {
+            return Ok(None);
+        };
         let customer = {
             let views = self.host.views();
-            let saved = || views.compute.points_of(server_id).first().map(|point| &point.profile);
-            let profile = views.compute.server(server_id).map(|server| &server.profile).or_else(saved);
-            profile.map(|profile| profile.customer.clone()).filter(|customer| customer != SYSTEM)
+            let saved = || {
+                views
+                    .compute
+                    .points_of(server_id)
+                    .first()
+                    .map(|point| &point.profile)
+            };
+            let profile = views
+                .compute
+                .server(server_id)
+                .map(|server| &server.profile)
+                .or_else(saved);
+            profile
+                .map(|profile| profile.customer.clone())
+                .filter(|customer| customer != SYSTEM)
         };
-        customer.map(|customer| self.customer_sessions.admit(server_id, customer)).transpose()
+        customer
+            .map(|customer| self.customer_sessions.admit(server_id, customer))
+            .transpose()
     }
 }
 
@@ -154,7 +192,9 @@ async fn ask_for_session(stream: &mut RawStream, request: &SessionRequest) -> io
 /// gone.
 fn keep_alive(socket: &Socket) -> io::Result<()> {
     socket.set_tcp_keepalive(
-        &TcpKeepalive::new().with_time(KEEPALIVE_INTERVAL).with_interval(KEEPALIVE_INTERVAL),
+        &TcpKeepalive::new()
+            .with_time(KEEPALIVE_INTERVAL)
+            .with_interval(KEEPALIVE_INTERVAL),
     )
 }
 
@@ -180,8 +220,9 @@ fn connect_channels(
         };
         let receiving = async {
             loop {
-                let frame =
-                    read_frame(&mut reader).await.unwrap_or_else(|_| Frame::Failed(interrupted.clone()));
+                let frame = read_frame(&mut reader)
+                    .await
+                    .unwrap_or_else(|_| Frame::Failed(interrupted.clone()));
                 let is_last = matches!(frame, Frame::Exit(_) | Frame::Failed(_));
                 if outputs.send(frame).await.is_err() || is_last {
                     return;
@@ -198,11 +239,18 @@ fn connect_channels(
 }
 
 /// Copies bytes between another host and the service. `socket` is the connection to that host.
-async fn relay(peer: BufReader<RawStream>, mut service: UnixStream, socket: &Socket) -> io::Result<()> {
+async fn relay(
+    peer: BufReader<RawStream>,
+    mut service: UnixStream,
+    socket: &Socket,
+) -> io::Result<()> {
     let (mut from_peer, mut to_peer) = tokio::io::split(peer);
     let (mut from_service, mut to_service) = service.split();
     let input = async {
-        if tokio::io::copy(&mut from_peer, &mut to_service).await.is_err() {
+        if tokio::io::copy(&mut from_peer, &mut to_service)
+            .await
+            .is_err()
+        {
             // The service has stopped reading. Discard the input, since the service's last frame
             // must still reach the other host.
             tokio::io::copy(&mut from_peer, &mut tokio::io::sink()).await?;

@@ -12,7 +12,7 @@ use tokio::net::UnixStream;
 use tokio::time::timeout;
 
 use super::host::{ENGINE_QUERY_TIMEOUT, EngineHost};
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::sensing::guest_reports::GuestReport;
 use crate::runtime::sensing::sensor::SensorState;
 
@@ -30,12 +30,19 @@ pub(crate) struct SipReportTask {
 
 impl SipReportTask {
     pub(crate) fn new(engines: &Arc<EngineHost>, sensors: &Arc<SensorState>) -> Self {
-        Self { engines: Arc::clone(engines), sensors: Arc::clone(sensors), opened: None }
+        Self {
+            engines: Arc::clone(engines),
+            sensors: Arc::clone(sensors),
+            opened: None,
+        }
     }
 
     fn has_servers(&self) -> bool {
         let views = self.engines.host.views();
-        views.compute.servers().any(|server| server.place.host == self.engines.local_host_id())
+        views
+            .compute
+            .servers()
+            .any(|server| server.place.host == self.engines.local_host_id())
     }
 
     /// Passes reports on until the session ends. The error is the reason that the service gave.
@@ -54,16 +61,33 @@ impl SipReportTask {
     }
 
     fn pass_on(&self, body: &[u8]) {
-        let Some(SipReport { server: server_id, datagram }) = SipReport::parse(body) else { return };
+        let Some(SipReport {
+            server: server_id,
+            datagram,
+        }) = SipReport::parse(body)
+        else {
+            return;
+        };
         let addresses: Vec<IpAddr> = {
             let views = self.engines.host.views();
-            let Some(server) = views.compute.server(server_id) else { return };
-            server.profile.addresses().map(|address| address.address).collect()
+            let Some(server) = views.compute.server(server_id) else {
+                return;
+            };
+            server
+                .profile
+                .addresses()
+                .map(|address| address.address)
+                .collect()
         };
         if datagram.is_empty() {
-            self.sensors.coverage_hints().note_reporting_server(&addresses, self.engines.host.clocks.now().wall);
+            self.sensors
+                .coverage_hints()
+                .note_reporting_server(&addresses, self.engines.host.clocks.now().wall);
         } else {
-            self.sensors.guest_reports.offer(&GuestReport { addresses, datagram: datagram.to_vec() });
+            self.sensors.guest_reports.offer(&GuestReport {
+                addresses,
+                datagram: datagram.to_vec(),
+            });
         }
     }
 }
@@ -75,8 +99,10 @@ impl BackgroundTask for SipReportTask {
         let next = Next::After(RETRY_INTERVAL);
         if let Some(session) = self.opened.take() {
             let ended = self.receive(session).await;
-            return ended
-                .map_or_else(|problem| BackgroundTaskOutcome::failed(next, problem), |()| BackgroundTaskOutcome::ok(next));
+            return ended.map_or_else(
+                |problem| BackgroundTaskOutcome::failed(next, problem),
+                |()| BackgroundTaskOutcome::ok(next),
+            );
         }
         if !self.has_servers() {
             return BackgroundTaskOutcome::ok(next);
@@ -89,7 +115,10 @@ impl BackgroundTask for SipReportTask {
                 BackgroundTaskOutcome::ok(Next::After(Duration::ZERO))
             }
             Ok(Err(problem)) => BackgroundTaskOutcome::failed(next, problem.detail),
-            Err(_) => BackgroundTaskOutcome::failed(next, "the engine service does not answer in time".to_owned()),
+            Err(_) => BackgroundTaskOutcome::failed(
+                next,
+                "the engine service does not answer in time".to_owned(),
+            ),
         }
     }
 }

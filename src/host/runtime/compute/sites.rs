@@ -4,11 +4,11 @@
 //! The site does not trust the source: its own log decides everything. docs/internals/transfers.md
 //! has the protocol.
 
+mod background_task;
 mod handler;
 mod invitation;
 mod source;
-mod background_task;
 pub(super) mod wire;
 
-pub(crate) use self::handler::SiteHandler;
 pub(crate) use self::background_task::SiteTask;
+pub(crate) use self::handler::SiteHandler;

@@ -18,10 +18,15 @@ impl EngineHost {
     /// Splits the other hosts into those whose last ping is more recent than `limit`, and the rest.
     pub(super) fn hosts_heard_within(&self, limit: Duration) -> (Vec<HostId>, Vec<HostId>) {
         let overview = self.host.overview();
-        let others = overview.iter().flat_map(|overview| &overview.hosts).filter(|overview| overview.host != self.local_host_id());
+        let others = overview
+            .iter()
+            .flat_map(|overview| &overview.hosts)
+            .filter(|overview| overview.host != self.local_host_id());
         let (heard, rest): (Vec<_>, Vec<_>) =
             others.partition(|overview| overview.last_heard.is_some_and(|age| age < limit));
-        [heard, rest].map(|all| all.into_iter().map(|overview| overview.host).collect()).into()
+        [heard, rest]
+            .map(|all| all.into_iter().map(|overview| overview.host).collect())
+            .into()
     }
 
     /// Returns the servers that a standby lists in its answer; none if it does not answer in time.
@@ -32,15 +37,28 @@ impl EngineHost {
 
     pub(super) async fn ask_for_promises(&self, seconds: u32, asked: Promised) -> Promised {
         let ask = async |(host, servers)| {
-            (host, self.ask_standby(host, PeerEngineRequest::Promise(seconds, servers)).await)
+            (
+                host,
+                self.ask_standby(host, PeerEngineRequest::Promise(seconds, servers))
+                    .await,
+            )
         };
-        join_all(asked.into_iter().map(ask)).await.into_iter().collect()
+        join_all(asked.into_iter().map(ask))
+            .await
+            .into_iter()
+            .collect()
     }
 
     /// The servers of other hosts that an administrator has started on this host.
     pub(super) async fn borrowed_servers(&self) -> Vec<ServerId> {
-        match self.query(EngineRequest::Alone(AloneRequest::Borrowed)).await {
-            Ok(EngineResponse::Borrowed(all)) => all.into_iter().map(|startable| startable.epoch_token.server).collect(),
+        match self
+            .query(EngineRequest::Alone(AloneRequest::Borrowed))
+            .await
+        {
+            Ok(EngineResponse::Borrowed(all)) => all
+                .into_iter()
+                .map(|startable| startable.epoch_token.server)
+                .collect(),
             Ok(_) | Err(_) => Vec::new(),
         }
     }
@@ -50,11 +68,17 @@ impl EngineHost {
     pub(super) async fn runs_elsewhere(&self, id: ServerId) -> bool {
         let standbys = {
             let compute = &self.host.views().compute;
-            let points = compute.server(id).into_iter().flat_map(|server| compute.replicas(server));
+            let points = compute
+                .server(id)
+                .into_iter()
+                .flat_map(|server| compute.replicas(server));
             BTreeSet::from_iter(points.map(|point| point.place.host))
         };
-        let answers =
-            join_all(standbys.into_iter().map(|host| self.ask_standby(host, PeerEngineRequest::Borrowed)));
+        let answers = join_all(
+            standbys
+                .into_iter()
+                .map(|host| self.ask_standby(host, PeerEngineRequest::Borrowed)),
+        );
         answers.await.concat().contains(&id)
     }
 }

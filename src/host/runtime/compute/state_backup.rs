@@ -17,7 +17,7 @@ use super::host::EngineHost;
 use crate::audit::StoredLog;
 use crate::recover::state_file::State;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::secrets::vault::Vault;
 use crate::shared_files::SharedFiles;
 
@@ -41,11 +41,14 @@ impl StateBackupTask {
         let compute = &host.views().compute;
         let now = host.clocks.now().wall;
         let is_ready = |name: &str| {
-            compute.dataset(name).is_some_and(|dataset| dataset.place.host == host.identity.host)
+            compute
+                .dataset(name)
+                .is_some_and(|dataset| dataset.place.host == host.identity.host)
                 && !compute.is_repository_busy(name)
         };
-        let due =
-            compute.repositories().filter(|(name, repository)| repository.state_overdue(now).is_some() && is_ready(name));
+        let due = compute
+            .repositories()
+            .filter(|(name, repository)| repository.state_overdue(now).is_some() && is_ready(name));
         due.map(|(name, _)| name.clone()).collect()
     }
 
@@ -54,26 +57,55 @@ impl StateBackupTask {
         let files = Arc::clone(&self.files);
         // Confirm with the leader first: a host that is cut off would store an old state as the
         // newest backup.
-        host.confirm().await.context("the cluster has no leader now")?;
+        host.confirm()
+            .await
+            .context("the cluster has no leader now")?;
         let wanted = {
             let views = host.views();
-            let repositories = views.compute.repositories().map(|(_, repository)| repository.repository.secrets.key);
+            let repositories = views
+                .compute
+                .repositories()
+                .map(|(_, repository)| repository.repository.secrets.key);
             let others = repositories.chain(views.compute.acme().map(|account| account.key.key));
             let urls = projections::decide::keys_of_urls(views.settings.current(), &views.feeds);
-            &(&views.accounts.secret_keys() | &views.mail.secret_keys()) | &others.chain(urls).collect()
+            &(&views.accounts.secret_keys() | &views.mail.secret_keys())
+                | &others.chain(urls).collect()
         };
         let keys = self.vault.keys(wanted).await?;
-        tokio::task::spawn_blocking(move || State { keys, ..read_state(&host, &files)? }.encode()).await?
+        tokio::task::spawn_blocking(move || {
+            State {
+                keys,
+                ..read_state(&host, &files)?
+            }
+            .encode()
+        })
+        .await?
     }
 
     async fn store(&self, dataset: &str, bytes: &[u8]) -> Result<(), Problem> {
         let access = self.engines.access_to(dataset).await?;
-        let keeps_all =
-            self.engines.host.views().compute.repository(dataset).is_some_and(|repository| repository.keeps_all());
-        let store = if keeps_all { RepositorySession::AppendState } else { RepositorySession::StoreState };
+        let keeps_all = self
+            .engines
+            .host
+            .views()
+            .compute
+            .repository(dataset)
+            .is_some_and(|repository| repository.keeps_all());
+        let store = if keeps_all {
+            RepositorySession::AppendState
+        } else {
+            RepositorySession::StoreState
+        };
         let request = SessionRequest::Repository(access, store);
-        let mut session = self.engines.open_session_at(self.engines.local_host_id(), request).await?;
-        for frame in bytes.chunks(MAX_BODY).map(|part| Frame::Data(part.to_vec())).chain([Frame::End]) {
+        let mut session = self
+            .engines
+            .open_session_at(self.engines.local_host_id(), request)
+            .await?;
+        for frame in bytes
+            .chunks(MAX_BODY)
+            .map(|part| Frame::Data(part.to_vec()))
+            .chain([Frame::End])
+        {
             if session.input.send(frame).await.is_err() {
                 break;
             }
@@ -82,14 +114,26 @@ impl StateBackupTask {
             match frame {
                 Frame::Exit(0) => return Ok(()),
                 Frame::Failed(problem) => return Err(problem),
-                Frame::Data(_) | Frame::Errors(_) | Frame::End | Frame::Resize(_) | Frame::Exit(_) => {}
+                Frame::Data(_)
+                | Frame::Errors(_)
+                | Frame::End
+                | Frame::Resize(_)
+                | Frame::Exit(_) => {}
             }
         }
-        Err(Problem::new(ProblemCode::EnginesUnreachable, "the engine service has ended the session"))
+        Err(Problem::new(
+            ProblemCode::EnginesUnreachable,
+            "the engine service has ended the session",
+        ))
     }
 
     fn tidied_at(&self, dataset: &str) -> Option<Timestamp> {
-        self.engines.host.views().compute.repository(dataset)?.tidied_at
+        self.engines
+            .host
+            .views()
+            .compute
+            .repository(dataset)?
+            .tidied_at
     }
 
     async fn back_up(&self, datasets: &[String]) -> anyhow::Result<()> {
@@ -98,11 +142,15 @@ impl StateBackupTask {
         let mut result = Ok(());
         for (dataset, tidied_at) in datasets.iter().zip(before) {
             let silent = || Problem::new(ProblemCode::CopyTimeout, "no answer in an hour");
-            let mut stored =
-                timeout(STORE_TIMEOUT, self.store(dataset, &bytes)).await.unwrap_or_else(|_| Err(silent()));
+            let mut stored = timeout(STORE_TIMEOUT, self.store(dataset, &bytes))
+                .await
+                .unwrap_or_else(|_| Err(silent()));
             // After a run that has ended meanwhile, the state stays due.
             if stored.is_ok() && self.tidied_at(dataset) == tidied_at {
-                stored = self.engines.report_remote(RemoteReport::StateBackedUp(dataset.clone())).await;
+                stored = self
+                    .engines
+                    .report_remote(RemoteReport::StateBackedUp(dataset.clone()))
+                    .await;
             }
             result = result.and(stored.map_err(|why| anyhow!("dataset {dataset}: {why}")));
         }
@@ -115,11 +163,22 @@ fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
     let saved_at = host.clocks.now().wall;
     let views = host.views();
     let applied = views.applied();
-    let countries = views.settings.current().geo_database.as_ref().map(|chosen| chosen.file.digest);
+    let countries = views
+        .settings
+        .current()
+        .geo_database
+        .as_ref()
+        .map(|chosen| chosen.file.digest);
     let mut collector = Collector::new(&views, saved_at);
     drop(views);
     let history = host.history();
-    let log = StoredLog::applied(&StdDisk, &host.data, &history, host.identity.cluster, applied)?;
+    let log = StoredLog::applied(
+        &StdDisk,
+        &host.data,
+        &history,
+        host.identity.cluster,
+        applied,
+    )?;
     let mut taken = Ok(());
     log.each_of_kinds(Collector::needs, |_, envelope| {
         if taken.is_ok() {
@@ -128,8 +187,17 @@ fn read_state(host: &HostHandle, files: &SharedFiles) -> anyhow::Result<State> {
     })?;
     taken.context("encode an audit record")?;
     let events = collector.finish();
-    let files = countries.into_iter().map(|digest| files.get(digest)).collect::<Result<_, _>>()?;
-    Ok(State { cluster: host.identity.cluster, saved_at, events, keys: Vec::new(), files })
+    let files = countries
+        .into_iter()
+        .map(|digest| files.get(digest))
+        .collect::<Result<_, _>>()?;
+    Ok(State {
+        cluster: host.identity.cluster,
+        saved_at,
+        events,
+        keys: Vec::new(),
+        files,
+    })
 }
 
 impl BackgroundTask for StateBackupTask {
@@ -138,9 +206,15 @@ impl BackgroundTask for StateBackupTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let due = self.due_datasets();
-        match if due.is_empty() { Ok(()) } else { self.back_up(&due).await } {
+        match if due.is_empty() {
+            Ok(())
+        } else {
+            self.back_up(&due).await
+        } {
             Ok(()) => BackgroundTaskOutcome::ok(Next::OnLogOrAfter(POLL_INTERVAL)),
-            Err(error) => BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}")),
+            Err(error) => {
+                BackgroundTaskOutcome::failed(Next::After(RETRY_DELAY), format!("{error:#}"))
+            }
         }
     }
 }

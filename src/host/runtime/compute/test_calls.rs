@@ -5,16 +5,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::ports::TEST_ACCOUNT_PASSWORD;
-use engine_protocol::{EchoAccount, EngineRequest, EngineResponse, Password, RunConfig, TestCallOrder};
+use engine_protocol::{
+    EchoAccount, EngineRequest, EngineResponse, Password, RunConfig, TestCallOrder,
+};
 use futures_util::future::join_all;
 use log_format::event::{Problem, ProblemCode, TestCall, TestCallOccasion, TestCallSetting};
-use log_format::ids::{TaskId, ServerId};
-use projections::decide::{Task, Report, TEST_CALL_RETRY, no_test_account_text};
+use log_format::ids::{ServerId, TaskId};
+use projections::decide::{Report, TEST_CALL_RETRY, Task, no_test_account_text};
 use projections::plan::checks::nic_of;
 use tokio::time::{sleep, timeout};
 
 use super::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The timeout of a call. A call ends by itself sooner, and another host does not wait longer for
 /// the result.
@@ -36,18 +38,29 @@ impl EngineHost {
     pub(super) async fn call_echo(&self, id: ServerId) -> Result<TestCall, Problem> {
         let (name, nic) = {
             let compute = &self.host.views().compute;
-            let server = compute.server(id).filter(|server| server.place.host == self.local_host_id());
-            server.and_then(|server| Some((server.profile.name.clone(), nic_of(compute, server)?)))
-                .ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server has no address on this host"))?
+            let server = compute
+                .server(id)
+                .filter(|server| server.place.host == self.local_host_id());
+            server
+                .and_then(|server| Some((server.profile.name.clone(), nic_of(compute, server)?)))
+                .ok_or_else(|| {
+                    Problem::new(
+                        ProblemCode::Invalid,
+                        "the server has no address on this host",
+                    )
+                })?
         };
         let request = EngineRequest::TestCall(id, nic, self.test_call_order(id).await?);
         match timeout(CALL_TIMEOUT, self.client.execute(request)).await {
-            Ok(Ok(EngineResponse::Called(call))) => {
-                Ok(self.host.views().compute.judged_by_forwards(id, calls::rate_test_call(call)))
-            }
-            Ok(Err(problem)) if problem.code == ProblemCode::Missing => {
-                Err(Problem::new(ProblemCode::Missing, no_test_account_text(&name)))
-            }
+            Ok(Ok(EngineResponse::Called(call))) => Ok(self
+                .host
+                .views()
+                .compute
+                .judged_by_forwards(id, calls::rate_test_call(call))),
+            Ok(Err(problem)) if problem.code == ProblemCode::Missing => Err(Problem::new(
+                ProblemCode::Missing,
+                no_test_account_text(&name),
+            )),
             Ok(Err(problem)) => Err(problem),
             Ok(Ok(_)) | Err(_) => Err(Problem::new(
                 ProblemCode::EnginesUnreachable,
@@ -59,21 +72,39 @@ impl EngineHost {
     async fn test_call_order(&self, id: ServerId) -> Result<TestCallOrder, Problem> {
         let (port, setting) = {
             let compute = &self.host.views().compute;
-            let server =
-                compute.server(id).ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server is deleted"))?;
+            let server = compute
+                .server(id)
+                .ok_or_else(|| Problem::new(ProblemCode::Invalid, "the server is deleted"))?;
             if let Some(missing) = compute.why_no_test_call(server) {
                 return Err(Problem::new(ProblemCode::Invalid, missing));
             }
-            (compute.test_call_port(server), compute.test_calls(id).setting.clone())
+            (
+                compute.test_call_port(server),
+                compute.test_calls(id).setting.clone(),
+            )
         };
         let TestCallSetting::Account(given) = setting else {
-            return Ok(TestCallOrder { port, account: None });
+            return Ok(TestCallOrder {
+                port,
+                account: None,
+            });
         };
-        let opened = self.secrets.open(given.password, TEST_ACCOUNT_PASSWORD.to_owned()).await;
-        let password = opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
+        let opened = self
+            .secrets
+            .open(given.password, TEST_ACCOUNT_PASSWORD.to_owned())
+            .await;
+        let password =
+            opened.map_err(|error| Problem::new(ProblemCode::TargetUnreachable, error))?;
         let password = Password(String::from_utf8_lossy(&password).into_owned());
-        let account = EchoAccount { name: given.name, password, echo_number: given.echo_number };
-        Ok(TestCallOrder { port, account: Some(account) })
+        let account = EchoAccount {
+            name: given.name,
+            password,
+            echo_number: given.echo_number,
+        };
+        Ok(TestCallOrder {
+            port,
+            account: Some(account),
+        })
     }
 
     /// Makes the test call of an update. The leader rolls the update back if its command has broken
@@ -81,10 +112,13 @@ impl EngineHost {
     pub(super) async fn call_for_update(&self, task: TaskId, occasion: TestCallOccasion) {
         let update = {
             let compute = &self.host.views().compute;
-            compute.task(task).and_then(|task| Some((task.server()?, compute.call_must_work(task))))
+            compute
+                .task(task)
+                .and_then(|task| Some((task.server()?, compute.call_must_work(task))))
         };
         if let Some((server, must_work)) = update {
-            self.call_and_report(server, occasion, Some(task), must_work).await;
+            self.call_and_report(server, occasion, Some(task), must_work)
+                .await;
         }
     }
 
@@ -99,7 +133,11 @@ impl EngineHost {
         for attempt in 1..=ATTEMPTS {
             let is_final = match self.call_echo(server).await {
                 Ok(call) => last.insert(call).works() || !should_work,
-                Err(problem) if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) => true,
+                Err(problem)
+                    if matches!(problem.code, ProblemCode::Missing | ProblemCode::Invalid) =>
+                {
+                    true
+                }
                 Err(problem) => {
                     tracing::info!("vps" = %server, %problem, "cannot make a test call");
                     false
@@ -111,7 +149,13 @@ impl EngineHost {
             sleep(ATTEMPT_PAUSE).await;
         }
         if let Some(call) = last {
-            self.report_test_call(Report::TestCall { server, occasion, task, call }).await;
+            self.report_test_call(Report::TestCall {
+                server,
+                occasion,
+                task,
+                call,
+            })
+            .await;
         }
     }
 
@@ -127,7 +171,10 @@ impl EngineHost {
     pub(super) async fn add_test_call(&self, task: TaskId, definition: &mut RunConfig) {
         let server = {
             let compute = &self.host.views().compute;
-            compute.task(task).filter(|task| compute.may_call_copy(task)).and_then(Task::server)
+            compute
+                .task(task)
+                .filter(|task| compute.may_call_copy(task))
+                .and_then(Task::server)
         };
         if let Some(server) = server {
             definition.test_call = self.test_call_order(server).await.ok().map(Box::new);
@@ -139,7 +186,13 @@ impl EngineHost {
         if let Some(server) = server {
             let occasion = TestCallOccasion::RestoreTest;
             let call = calls::rate_test_call(call);
-            self.report_test_call(Report::TestCall { server, occasion, task: Some(task), call }).await;
+            self.report_test_call(Report::TestCall {
+                server,
+                occasion,
+                task: Some(task),
+                call,
+            })
+            .await;
         }
     }
 }
@@ -155,7 +208,10 @@ pub(crate) struct TestCallTask {
 
 impl TestCallTask {
     pub(crate) fn new(engines: &Arc<EngineHost>) -> Self {
-        Self { engines: Arc::clone(engines), tried: BTreeMap::new() }
+        Self {
+            engines: Arc::clone(engines),
+            tried: BTreeMap::new(),
+        }
     }
 }
 
@@ -165,12 +221,18 @@ impl BackgroundTask for TestCallTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let engines = &self.engines;
         let now = engines.host.clocks.now();
-        self.tried.retain(|_, at| now.monotonic.saturating_sub(*at) < TEST_CALL_RETRY);
+        self.tried
+            .retain(|_, at| now.monotonic.saturating_sub(*at) < TEST_CALL_RETRY);
         let mut calls = Vec::new();
         {
             let compute = &engines.host.views().compute;
-            for server in compute.servers().filter(|server| server.place.host == engines.local_host_id()) {
-                let Some((occasion, task)) = compute.due_test_call(server, now.wall) else { continue };
+            for server in compute
+                .servers()
+                .filter(|server| server.place.host == engines.local_host_id())
+            {
+                let Some((occasion, task)) = compute.due_test_call(server, now.wall) else {
+                    continue;
+                };
                 if calls.len() < MAX_AT_ONCE && !self.tried.contains_key(&(server.id, task)) {
                     self.tried.insert((server.id, task), now.monotonic);
                     let should_work = task.is_some() && compute.test_calls(server.id).has_worked;
@@ -178,7 +240,11 @@ impl BackgroundTask for TestCallTask {
                 }
             }
         }
-        let pause = if calls.is_empty() { POLL_INTERVAL } else { Duration::ZERO };
+        let pause = if calls.is_empty() {
+            POLL_INTERVAL
+        } else {
+            Duration::ZERO
+        };
         join_all(calls).await;
         BackgroundTaskOutcome::ok(Next::After(pause))
     }

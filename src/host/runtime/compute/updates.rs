@@ -9,9 +9,11 @@ use std::time::Duration;
 use api::packages;
 use api::ports::{GuestSession, UPDATE_COMMAND, UPDATE_OUTPUT};
 use engine_protocol::session::{Exec, Frame, SessionRequest};
-use engine_protocol::{HealthProbe, HealthCheckResult};
-use log_format::event::{CommandRun, Output, Problem, ProblemCode, Sealed, TestCallOccasion, UpdateCommand};
-use log_format::ids::{TaskId, ServerId};
+use engine_protocol::{HealthCheckResult, HealthProbe};
+use log_format::event::{
+    CommandRun, Output, Problem, ProblemCode, Sealed, TestCallOccasion, UpdateCommand,
+};
+use log_format::ids::{ServerId, TaskId};
 use log_format::time::Timestamp;
 use projections::plan::checks::health_probe_of;
 use sensors::service::Summary;
@@ -49,7 +51,10 @@ fn failed(detail: impl std::fmt::Display) -> Problem {
 /// failure counts as a change.
 async fn is_unchanged(mut watch: GuestSession) -> bool {
     let _its_last_frame_says_why = watch.input.send(Frame::End).await;
-    matches!(timeout(SEARCH_LIMIT, watch.output.recv()).await, Ok(Some(Frame::Exit(0))))
+    matches!(
+        timeout(SEARCH_LIMIT, watch.output.recv()).await,
+        Ok(Some(Frame::Exit(0)))
+    )
 }
 
 impl EngineHost {
@@ -59,7 +64,12 @@ impl EngineHost {
     pub(super) fn allow_command(&self, task: TaskId) {
         let views = self.host.views();
         let mut due = lock(&self.due_commands);
-        due.retain(|id| views.compute.task(*id).is_some_and(|task| task.end.is_none()));
+        due.retain(|id| {
+            views
+                .compute
+                .task(*id)
+                .is_some_and(|task| task.end.is_none())
+        });
         due.insert(task);
     }
 
@@ -69,37 +79,57 @@ impl EngineHost {
             let server = compute.server(task.server()?)?;
             Some(Update {
                 server: server.id,
-                addresses: server.profile.addresses().map(|address| address.address).collect(),
-                probe: compute.required_check(server).and_then(|check| health_probe_of(compute, server, check)),
+                addresses: server
+                    .profile
+                    .addresses()
+                    .map(|address| address.address)
+                    .collect(),
+                probe: compute
+                    .required_check(server)
+                    .and_then(|check| health_probe_of(compute, server, check)),
                 boot_limit: server.boot_limit(),
                 command: compute.update_of(task)?.clone(),
                 run: task.command_run().cloned(),
             })
         });
-        found.ok_or_else(|| Problem::new(ProblemCode::Missing, "the update is no longer in the log"))
+        found
+            .ok_or_else(|| Problem::new(ProblemCode::Missing, "the update is no longer in the log"))
     }
 
     fn summary_of(&self, update: &Update) -> Summary {
         let now = self.host.clocks.now().wall;
-        self.sensors.get().map(|sensors| sensors.summary(&update.addresses, now)).unwrap_or_default()
+        self.sensors
+            .get()
+            .map(|sensors| sensors.summary(&update.addresses, now))
+            .unwrap_or_default()
     }
 
     pub(super) async fn run_command(&self, task: TaskId) -> Result<Output, Problem> {
         if !lock(&self.due_commands).remove(&task) {
-            return Err(failed("the command was interrupted, since Palisade was restarted on its host"));
+            return Err(failed(
+                "the command was interrupted, since Palisade was restarted on its host",
+            ));
         }
         let update = self.update(task)?;
-        let opened = self.secrets.open(update.command.words.clone(), UPDATE_COMMAND.to_owned()).await;
+        let opened = self
+            .secrets
+            .open(update.command.words.clone(), UPDATE_COMMAND.to_owned())
+            .await;
         let words = serde_json::from_slice(&opened.map_err(failed)?)
             .map_err(|_| failed("the command cannot be read"))?;
-        let answers = self.note_reply_before_update(task, self.check_health(update.server, update.probe.clone()).await);
+        let answers = self.note_reply_before_update(
+            task,
+            self.check_health(update.server, update.probe.clone()).await,
+        );
         let before = serving(answers, &self.summary_of(&update));
         let mut output = Vec::new();
         let mut silent_at = None;
         let limit = Duration::from_secs(update.command.timeout_seconds.into());
         // Watch the server's files for changes. The engine service refuses this for a VM, whose
         // files it cannot see.
-        let watch = self.open_session_at(self.local_host_id(), SessionRequest::Changes(update.server)).await;
+        let watch = self
+            .open_session_at(self.local_host_id(), SessionRequest::Changes(update.server))
+            .await;
         let exit_code = tokio::select! {
             ended = timeout(limit, self.execute(update.server, words, &mut output)) => ended.ok().transpose()?,
             never = self.note_silence(&update, &mut silent_at) => match never {},
@@ -113,19 +143,43 @@ impl EngineHost {
             (Some(_), Ok(watch)) => is_unchanged(watch).await,
             (Some(_), Err(_)) => false,
         };
-        let run =
-            Box::new(CommandRun { exit_code, output: self.seal_output(output).await, before, silent_at });
+        let run = Box::new(CommandRun {
+            exit_code,
+            output: self.seal_output(output).await,
+            before,
+            silent_at,
+        });
         let is_known = self.host.views().compute.knows_unchanged_updates();
-        Ok(if has_changed_nothing && is_known { Output::Unchanged(run) } else { Output::Ran(run) })
+        Ok(if has_changed_nothing && is_known {
+            Output::Unchanged(run)
+        } else {
+            Output::Ran(run)
+        })
     }
 
     /// Runs the command and keeps the end of its output. Dropping the future ends the command.
-    async fn execute(&self, server: ServerId, command: Vec<String>, output: &mut Vec<u8>) -> Result<u8, Problem> {
-        let exec = Exec { command, env: VARIABLES.map(str::to_owned).into(), ..Exec::default() };
-        let mut session = self.open_session_at(self.local_host_id(), SessionRequest::Exec(server, exec)).await?;
+    async fn execute(
+        &self,
+        server: ServerId,
+        command: Vec<String>,
+        output: &mut Vec<u8>,
+    ) -> Result<u8, Problem> {
+        let exec = Exec {
+            command,
+            env: VARIABLES.map(str::to_owned).into(),
+            ..Exec::default()
+        };
+        let mut session = self
+            .open_session_at(self.local_host_id(), SessionRequest::Exec(server, exec))
+            .await?;
         let _its_last_frame_says_why = session.input.send(Frame::End).await;
         loop {
-            match session.output.recv().await.ok_or_else(|| failed("the command's session was cut"))? {
+            match session
+                .output
+                .recv()
+                .await
+                .ok_or_else(|| failed("the command's session was cut"))?
+            {
                 Frame::Data(bytes) | Frame::Errors(bytes) => output.extend(bytes),
                 Frame::Exit(code) => return Ok(code),
                 Frame::Failed(problem) => return Err(problem),
@@ -143,7 +197,9 @@ impl EngineHost {
     ) -> std::convert::Infallible {
         while silent_at.is_none() && matches!(update.probe, Some(HealthProbe::Sip { .. })) {
             let asked_at = self.host.clocks.now().wall;
-            if self.check_health(update.server, update.probe.clone()).await == HealthCheckResult::Silent {
+            if self.check_health(update.server, update.probe.clone()).await
+                == HealthCheckResult::Silent
+            {
                 *silent_at = Some(asked_at);
             }
             sleep(ASK_INTERVAL).await;
@@ -152,14 +208,24 @@ impl EngineHost {
     }
 
     async fn seal_output(&self, output: Vec<u8>) -> Option<Sealed> {
-        let sealed =
-            self.secrets.seal(Some(output).filter(|items| !items.is_empty())?, UPDATE_OUTPUT.to_owned()).await;
-        sealed.inspect_err(|error| tracing::warn!("cannot keep the output of an update: {error}")).ok()
+        let sealed = self
+            .secrets
+            .seal(
+                Some(output).filter(|items| !items.is_empty())?,
+                UPDATE_OUTPUT.to_owned(),
+            )
+            .await;
+        sealed
+            .inspect_err(|error| tracing::warn!("cannot keep the output of an update: {error}"))
+            .ok()
     }
 
     pub(super) async fn await_service(&self, task: TaskId) -> Result<Output, Problem> {
         let update = self.update(task)?;
-        let run = update.run.as_ref().ok_or_else(|| failed("the command has not ended"))?;
+        let run = update
+            .run
+            .as_ref()
+            .ok_or_else(|| failed("the command has not ended"))?;
         let mut wait = Wait::new(run, update.boot_limit);
         let began = self.host.clocks.now().monotonic;
         loop {

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use engine_protocol::fencing::{WatchMode, FenceKey, Orders};
+use engine_protocol::fencing::{FenceKey, Orders, WatchMode};
 use engine_protocol::{EngineRequest, EngineResponse};
 use engines::since_boot;
 use futures_util::future::join_all;
@@ -16,7 +16,7 @@ use tokio::time::timeout;
 
 use super::host::EngineHost;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The purpose under which the cluster's fence key is encrypted.
 const FENCE_KEY: &str = "fence key";
@@ -45,19 +45,28 @@ impl BackgroundTask for WatchTask {
             let problem = self.send(orders.clone()).await.err();
             self.sent = (orders, since_boot(), problem);
         }
-        let next =
-            Next::After(if self.sent.0.networks.is_empty() { QUIET_INTERVAL / 2 } else { BUSY_INTERVAL });
-        self.sent
-            .2
-            .clone()
-            .map_or_else(|| BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        let next = Next::After(if self.sent.0.networks.is_empty() {
+            QUIET_INTERVAL / 2
+        } else {
+            BUSY_INTERVAL
+        });
+        self.sent.2.clone().map_or_else(
+            || BackgroundTaskOutcome::ok(next),
+            |problem| BackgroundTaskOutcome::failed(next, problem),
+        )
     }
 }
 
 impl WatchTask {
     pub(crate) fn new(engines: Arc<EngineHost>) -> Self {
         let watch = Watch::new(engines.local_host_id());
-        Self { engines, watch, key: None, seen: Default::default(), sent: Default::default() }
+        Self {
+            engines,
+            watch,
+            key: None,
+            seen: Default::default(),
+            sent: Default::default(),
+        }
     }
 
     fn due_orders(&mut self) -> Option<Orders> {
@@ -66,7 +75,10 @@ impl WatchTask {
         let compute = &self.engines.host.views().compute;
         compute.host(self.engines.local_host_id())?;
         let (last, sent_at, _) = &self.sent;
-        let is_busy = last.watched.iter().any(|server| server.mode != WatchMode::Replace);
+        let is_busy = last
+            .watched
+            .iter()
+            .any(|server| server.mode != WatchMode::Replace);
         let is_due = is_busy || *sent_at + QUIET_INTERVAL <= now;
         let seen = (compute.revision(), unheard);
         (is_due || seen != self.seen).then_some(())?;
@@ -77,8 +89,17 @@ impl WatchTask {
     }
 
     async fn send(&mut self, orders: Orders) -> Result<(), String> {
-        let Some(key) = self.key().await? else { return Ok(()) };
-        let found = match self.engines.query(EngineRequest::Watch(Orders { key, ..orders.clone() })).await {
+        let Some(key) = self.key().await? else {
+            return Ok(());
+        };
+        let found = match self
+            .engines
+            .query(EngineRequest::Watch(Orders {
+                key,
+                ..orders.clone()
+            }))
+            .await
+        {
             Ok(EngineResponse::Findings(found)) => Ok(found),
             // Another alert reports an engine service that is down.
             Err(problem) if problem.code != ProblemCode::EnginesUnreachable => Err(problem.detail),
@@ -87,11 +108,20 @@ impl WatchTask {
         let reports = {
             let compute = &self.engines.host.views().compute;
             let none = Default::default();
-            self.watch.reports(compute, &orders, found.as_ref().unwrap_or(&none), since_boot())
+            self.watch.reports(
+                compute,
+                &orders,
+                found.as_ref().unwrap_or(&none),
+                since_boot(),
+            )
         };
         lock(&self.engines.probe_verdicts).clone_from(self.watch.verdicts());
         if self.engines.host.leader().is_some() {
-            let reporting = join_all(reports.into_iter().map(|report| self.engines.report(report)));
+            let reporting = join_all(
+                reports
+                    .into_iter()
+                    .map(|report| self.engines.report(report)),
+            );
             drop(timeout(REPORT_TIMEOUT, reporting).await);
         }
         found.map(drop)
@@ -100,20 +130,33 @@ impl WatchTask {
     /// The cluster's fence key; `None` if it has none yet. The first key that a host proposes is
     /// used.
     async fn key(&mut self) -> Result<Option<FenceKey>, String> {
-        let (sealed, secrets) =
-            (self.engines.host.views().compute.fence_key().cloned(), &self.engines.secrets);
+        let (sealed, secrets) = (
+            self.engines.host.views().compute.fence_key().cloned(),
+            &self.engines.secrets,
+        );
         match sealed {
             _ if self.key.is_some() => {}
             Some(sealed) => {
-                let opened = secrets.open(sealed, FENCE_KEY.to_owned()).await.map_err(|error| error.0)?;
-                self.key = Some(FenceKey(opened.try_into().map_err(|_| "the key for fencing is damaged")?));
+                let opened = secrets
+                    .open(sealed, FENCE_KEY.to_owned())
+                    .await
+                    .map_err(|error| error.0)?;
+                self.key = Some(FenceKey(
+                    opened
+                        .try_into()
+                        .map_err(|_| "the key for fencing is damaged")?,
+                ));
             }
             None if self.engines.host.leader().is_some() => {
                 let mut key = FenceKey::default();
                 getrandom::fill(&mut key.0).map_err(|error| error.to_string())?;
-                let sealed =
-                    secrets.seal(key.0.to_vec(), FENCE_KEY.to_owned()).await.map_err(|error| error.0)?;
-                self.engines.report(Report::Fencing(FencingReport::Key(sealed))).await?;
+                let sealed = secrets
+                    .seal(key.0.to_vec(), FENCE_KEY.to_owned())
+                    .await
+                    .map_err(|error| error.0)?;
+                self.engines
+                    .report(Report::Fencing(FencingReport::Key(sealed)))
+                    .await?;
             }
             None => {}
         }

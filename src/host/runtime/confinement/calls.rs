@@ -63,7 +63,14 @@ const HOST: &[c_long] = &[
     SYS_splice, SYS_getpriority, SYS_setpriority,
 ];
 /// The system calls for running programs, and for XDP.
-const FIREWALL: &[c_long] = &[SYS_execve, SYS_clone, SYS_chdir, SYS_set_tid_address, SYS_kill, SYS_bpf];
+const FIREWALL: &[c_long] = &[
+    SYS_execve,
+    SYS_clone,
+    SYS_chdir,
+    SYS_set_tid_address,
+    SYS_kill,
+    SYS_bpf,
+];
 /// The system calls that a new process needs until it has confined itself.
 #[rustfmt::skip]
 const LAUNCHER: &[c_long] = &[
@@ -109,30 +116,57 @@ struct Allowed(BTreeMap<c_long, Vec<SeccompRule>>);
 
 impl Allowed {
     fn always(&mut self, lists: &[&[c_long]]) {
-        self.0.extend(lists.iter().copied().flatten().map(|call| (*call, Vec::new())));
+        self.0.extend(
+            lists
+                .iter()
+                .copied()
+                .flatten()
+                .map(|call| (*call, Vec::new())),
+        );
     }
 
     /// Allows a call whose arguments pass all these comparisons.
-    fn when(&mut self, call: c_long, all: impl IntoIterator<Item = Argument>) -> anyhow::Result<()> {
+    fn when(
+        &mut self,
+        call: c_long,
+        all: impl IntoIterator<Item = Argument>,
+    ) -> anyhow::Result<()> {
         let condition = |Argument(at, comparison, value)| {
-            SeccompCondition::new(at, SeccompCmpArgLen::Dword, comparison, value.cast_unsigned())
+            SeccompCondition::new(
+                at,
+                SeccompCmpArgLen::Dword,
+                comparison,
+                value.cast_unsigned(),
+            )
         };
         let conditions = all.into_iter().map(condition).collect::<Result<_, _>>()?;
-        self.0.entry(call).or_default().push(SeccompRule::new(conditions)?);
+        self.0
+            .entry(call)
+            .or_default()
+            .push(SeccompRule::new(conditions)?);
         Ok(())
     }
 
     /// Allows a call if its argument at position `at` has one of these values.
     fn with(&mut self, call: c_long, at: u8, values: &[c_int]) -> anyhow::Result<()> {
-        values.iter().try_for_each(|value| self.when(call, [Argument(at, Eq, (*value).into())]))
+        values
+            .iter()
+            .try_for_each(|value| self.when(call, [Argument(at, Eq, (*value).into())]))
     }
 }
 
 /// Restricts the calling thread, and the threads and programs that it starts.
 pub(super) fn restrict(calls: Calls) -> anyhow::Result<SandboxState> {
-    let Ok(architecture) = std::env::consts::ARCH.try_into() else { return Ok(SandboxState::Unavailable) };
+    let Ok(architecture) = std::env::consts::ARCH.try_into() else {
+        return Ok(SandboxState::Unavailable);
+    };
     let unknown = SeccompAction::Errno(ENOSYS.cast_unsigned());
-    let filter = SeccompFilter::new(allowed(calls)?.0, unknown, SeccompAction::Allow, architecture)?;
+    let filter = SeccompFilter::new(
+        allowed(calls)?.0,
+        unknown,
+        SeccompAction::Allow,
+        architecture,
+    )?;
     match seccompiler::apply_filter(&BpfProgram::try_from(filter)?) {
         Ok(()) => Ok(SandboxState::InForce),
         // The kernel lacks filters, or an outer one forbids them.
@@ -146,12 +180,25 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
     allowed.always(&[BASIC, arch::BASIC]);
     // Allow creating threads but not processes, and signalling the process itself, which an abort
     // needs.
-    allowed.when(SYS_clone, [Argument(0, MaskedEq(CLONE_THREAD as u64), CLONE_THREAD.into())])?;
+    allowed.when(
+        SYS_clone,
+        [Argument(
+            0,
+            MaskedEq(CLONE_THREAD as u64),
+            CLONE_THREAD.into(),
+        )],
+    )?;
     allowed.when(SYS_tgkill, [Argument(0, Eq, std::process::id().into())])?;
     if !matches!(calls, Calls::Reader { .. }) {
         allowed.always(&[ORDINARY, arch::ORDINARY]);
         // Allow all ioctls except these two, which could inject input into a terminal.
-        allowed.when(SYS_ioctl, [Argument(1, Ne, TIOCSTI as i64), Argument(1, Ne, TIOCLINUX as i64)])?;
+        allowed.when(
+            SYS_ioctl,
+            [
+                Argument(1, Ne, TIOCSTI as i64),
+                Argument(1, Ne, TIOCLINUX as i64),
+            ],
+        )?;
     }
     match calls {
         Calls::Reader { channel } => reader(&mut allowed, channel)?,
@@ -168,7 +215,10 @@ fn allowed(calls: Calls) -> anyhow::Result<Allowed> {
             allowed.with(SYS_socket, 0, &[AF_INET, AF_INET6, AF_UNIX])?;
             // `NETLINK_SOCK_DIAG` reports how long the connection of a transfer was busy.
             for protocol in [NETLINK_ROUTE, NETLINK_SOCK_DIAG] {
-                let netlink = [Argument(0, Eq, AF_NETLINK.into()), Argument(2, Eq, protocol.into())];
+                let netlink = [
+                    Argument(0, Eq, AF_NETLINK.into()),
+                    Argument(2, Eq, protocol.into()),
+                ];
                 allowed.when(SYS_socket, netlink)?;
             }
         }
@@ -216,7 +266,9 @@ mod tests {
             [
                 is_allowed(File::open("/dev/null").map(drop)),
                 is_allowed(UdpSocket::bind("127.0.0.1:0").map(drop)),
-                Command::new("/bin/true").status().is_ok_and(|status| status.success()),
+                Command::new("/bin/true")
+                    .status()
+                    .is_ok_and(|status| status.success()),
                 is_allowed(channel.write_all(b"a")),
                 is_allowed(other.write_all(b"a")),
             ]
@@ -226,10 +278,22 @@ mod tests {
 
     #[test]
     fn each_filter_allows_its_role_and_no_other() {
-        assert_eq!(permitted_operations(|channel| Calls::Reader { channel }), [false, false, false, true, false]);
-        assert_eq!(permitted_operations(|_| Calls::Survey), [true, false, false, true, true]);
-        assert_eq!(permitted_operations(|_| Calls::Firewall), [true, false, true, true, true]);
-        assert_eq!(permitted_operations(|_| Calls::Host), [true, true, false, true, true]);
+        assert_eq!(
+            permitted_operations(|channel| Calls::Reader { channel }),
+            [false, false, false, true, false]
+        );
+        assert_eq!(
+            permitted_operations(|_| Calls::Survey),
+            [true, false, false, true, true]
+        );
+        assert_eq!(
+            permitted_operations(|_| Calls::Firewall),
+            [true, false, true, true, true]
+        );
+        assert_eq!(
+            permitted_operations(|_| Calls::Host),
+            [true, true, false, true, true]
+        );
     }
 
     #[test]
@@ -238,8 +302,9 @@ mod tests {
 
         let tried = std::thread::spawn(|| {
             assert_eq!(restrict(Calls::Host).unwrap(), SandboxState::InForce);
-            [netlink::SOCK_DIAG, netlink::NETFILTER]
-                .map(|protocol| socket(AddressFamily::NETLINK, SocketType::DGRAM, Some(protocol)).is_ok())
+            [netlink::SOCK_DIAG, netlink::NETFILTER].map(|protocol| {
+                socket(AddressFamily::NETLINK, SocketType::DGRAM, Some(protocol)).is_ok()
+            })
         });
         assert_eq!(tried.join().unwrap(), [true, false]);
     }

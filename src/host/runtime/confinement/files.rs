@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use api::ports::SandboxState;
 use landlock::{
-    ABI, Access, AccessFs, BitFlags, CompatLevel, Compatible, Ruleset, RulesetAttr, RulesetCreatedAttr,
-    RulesetStatus, path_beneath_rules,
+    ABI, Access, AccessFs, BitFlags, CompatLevel, Compatible, Ruleset, RulesetAttr,
+    RulesetCreatedAttr, RulesetStatus, path_beneath_rules,
 };
 
 /// The Landlock ABI version whose access rights are restricted. Later versions add rights for
@@ -73,7 +73,10 @@ pub(super) fn restrict(files: &Files) -> anyhow::Result<SandboxState> {
 /// Whether Landlock can allow moving a file to another folder. Before Linux 5.19 it forbids that,
 /// whatever the rules say.
 fn can_allow_moves() -> bool {
-    Ruleset::default().set_compatibility(CompatLevel::HardRequirement).handle_access(AccessFs::Refer).is_ok()
+    Ruleset::default()
+        .set_compatibility(CompatLevel::HardRequirement)
+        .handle_access(AccessFs::Refer)
+        .is_ok()
 }
 
 #[cfg(test)]
@@ -95,15 +98,29 @@ mod tests {
                 let guard = restrict(&files).unwrap();
                 let read = fs::read(&other);
                 let runs = Command::new("/bin/true").status();
-                let [inside, outside] = [writable.join("new"), other.clone()].map(|path| fs::write(path, "a"));
-                (guard, [read.is_ok(), inside.is_ok(), outside.is_ok(), runs.is_ok()])
+                let [inside, outside] =
+                    [writable.join("new"), other.clone()].map(|path| fs::write(path, "a"));
+                (
+                    guard,
+                    [read.is_ok(), inside.is_ok(), outside.is_ok(), runs.is_ok()],
+                )
             };
             let (guard, works) = std::thread::scope(|threads| threads.spawn(tried).join().unwrap());
-            assert_eq!(works, if guard == SandboxState::InForce { expected } else { [true; 4] });
+            assert_eq!(
+                works,
+                if guard == SandboxState::InForce {
+                    expected
+                } else {
+                    [true; 4]
+                }
+            );
         };
         check(Files::None, [false; 4]);
         check(Files::Programs, [false, false, false, true]);
-        check(Files::WriteOnlyIn(vec![writable.clone()]), [true, true, false, false]);
+        check(
+            Files::WriteOnlyIn(vec![writable.clone()]),
+            [true, true, false, false],
+        );
         fs::remove_dir_all(root).unwrap();
     }
 }

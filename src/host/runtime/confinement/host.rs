@@ -22,30 +22,54 @@ pub(crate) fn rights(config: &Config, log_file: Option<&Path>) -> Rights {
     drop(fs::create_dir_all(&config.data));
     let written = written(config, log_file);
     let mut capabilities = CapabilitySet::empty();
-    if written.iter().chain(&read(config)).any(|path| has_other_owner(path)) {
+    if written
+        .iter()
+        .chain(&read(config))
+        .any(|path| has_other_owner(path))
+    {
         capabilities |= CapabilitySet::DAC_OVERRIDE | CapabilitySet::CHOWN | CapabilitySet::FOWNER;
     }
-    let mut ports =
-        config.hep.iter().map(|hep| hep.listen).chain([config.console.listen, config.cluster.listen]);
+    let mut ports = config
+        .hep
+        .iter()
+        .map(|hep| hep.listen)
+        .chain([config.console.listen, config.cluster.listen]);
     if ports.any(|address| address.port() < FIRST_FREE_PORT) {
         capabilities |= CapabilitySet::NET_BIND_SERVICE;
     }
-    Rights { capabilities, calls: Calls::Host, files: Files::WriteOnlyIn(written) }
+    Rights {
+        capabilities,
+        calls: Calls::Host,
+        files: Files::WriteOnlyIn(written),
+    }
 }
 
 /// The paths that the host writes to. These are its data directory, parts of which may be links to
 /// other disks; the folders of the certificates and keys that it renews; and the log file, which it
 /// creates again after a rotation.
 fn written(config: &Config, log_file: Option<&Path>) -> Vec<PathBuf> {
-    let entries = fs::read_dir(&config.data).into_iter().flatten().flatten().take(MAX_ENTRIES);
+    let entries = fs::read_dir(&config.data)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .take(MAX_ENTRIES);
     let mut places: Vec<PathBuf> = entries.map(|entry| entry.path()).collect();
     places.push(config.data.clone());
     let cluster = &config.cluster;
-    places
-        .extend([&cluster.ca, &cluster.certificate, &cluster.key, &cluster.ca_key].map(|file| folder(file)));
+    places.extend(
+        [
+            &cluster.ca,
+            &cluster.certificate,
+            &cluster.key,
+            &cluster.ca_key,
+        ]
+        .map(|file| folder(file)),
+    );
     if let Some(file) = log_file {
         places.push(file.to_owned());
-        if file.is_file() { places.push(folder(file)); }
+        if file.is_file() {
+            places.push(folder(file));
+        }
     }
     places
 }
@@ -56,8 +80,25 @@ fn folder(file: &Path) -> PathBuf {
 
 /// The files that the configuration names.
 fn read(config: &Config) -> Vec<PathBuf> {
-    let Config { file, cluster, console, sensor, geo, engines, outside, syslog, .. } = config;
-    let mut files = vec![file, engines, &cluster.ca, &cluster.certificate, &cluster.key, &cluster.ca_key];
+    let Config {
+        file,
+        cluster,
+        console,
+        sensor,
+        geo,
+        engines,
+        outside,
+        syslog,
+        ..
+    } = config;
+    let mut files = vec![
+        file,
+        engines,
+        &cluster.ca,
+        &cluster.certificate,
+        &cluster.key,
+        &cluster.ca_key,
+    ];
     files.extend(geo.database.iter().chain(&outside.ca));
     if let ConsoleSecurity::Files { certificate, key } = &console.security {
         files.extend([certificate, key]);
@@ -67,7 +108,12 @@ fn read(config: &Config) -> Vec<PathBuf> {
     }
     if let Some(syslog) = syslog {
         files.push(&syslog.ca);
-        files.extend(syslog.identity.iter().flat_map(|(certificate, key)| [certificate, key]));
+        files.extend(
+            syslog
+                .identity
+                .iter()
+                .flat_map(|(certificate, key)| [certificate, key]),
+        );
     }
     files.into_iter().cloned().collect()
 }
@@ -76,7 +122,12 @@ fn read(config: &Config) -> Vec<PathBuf> {
 /// then needs its file capabilities.
 fn has_other_owner(path: &Path) -> bool {
     let user_id = rustix::process::geteuid().as_raw();
-    let is_other = |path: &Path| path.metadata().is_ok_and(|found| ![0, user_id].contains(&found.uid()));
+    let is_other = |path: &Path| {
+        path.metadata()
+            .is_ok_and(|found| ![0, user_id].contains(&found.uid()))
+    };
     let ways = [std::path::absolute(path), path.canonicalize()];
-    ways.iter().flatten().any(|way| way.ancestors().any(is_other))
+    ways.iter()
+        .flatten()
+        .any(|way| way.ancestors().any(is_other))
 }

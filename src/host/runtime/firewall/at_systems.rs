@@ -28,17 +28,29 @@ impl BlocksAtSystems {
     /// kernel. If sparing all its phones would exceed the limit, nothing is blocked.
     pub(super) fn block(&mut self, at: AtSystem, sparing: Sparing, now: Timestamp) -> Vec<Change> {
         self.provisional.retain(|_, held| now < held.until);
-        let spared: usize = self.provisional.values().map(|held| held.phones.len()).sum();
+        let spared: usize = self
+            .provisional
+            .values()
+            .map(|held| held.phones.len())
+            .sum();
         if self.provisional.len() >= MAX_PROVISIONAL || spared + sparing.phones.len() > MAX_SPARED {
             return Vec::new();
         }
         let until = sparing.until.min(now.after(LONGEST_VERDICT));
-        self.edit(at, now, |blocks| drop(blocks.provisional.insert(at, Sparing { until, ..sparing })))
+        self.edit(at, now, |blocks| {
+            drop(blocks.provisional.insert(at, Sparing { until, ..sparing }))
+        })
     }
 
     /// Replaces the log's decisions about a source, and returns what that changes in the kernel.
-    pub(super) fn decide(&mut self, source: IpAddr, decided: &SystemBlocks, now: Timestamp) -> Vec<Change> {
-        let all = BTreeSet::from_iter(of_source(&self.decided, source).chain(decided.keys().copied()));
+    pub(super) fn decide(
+        &mut self,
+        source: IpAddr,
+        decided: &SystemBlocks,
+        now: Timestamp,
+    ) -> Vec<Change> {
+        let all =
+            BTreeSet::from_iter(of_source(&self.decided, source).chain(decided.keys().copied()));
         let changes = all.into_iter().flat_map(|at| {
             self.edit(at, now, |blocks| match decided.get(&at) {
                 Some(sparing) => drop(blocks.decided.insert(at, sparing.clone())),
@@ -50,13 +62,17 @@ impl BlocksAtSystems {
 
     /// Replaces all decisions of the log, before a convergence.
     pub(super) fn decide_all(&mut self, decided: &BTreeMap<IpAddr, SystemBlocks>) {
-        self.decided = decided.values().flatten().map(|(at, sparing)| (*at, sparing.clone())).collect();
+        self.decided = decided
+            .values()
+            .flatten()
+            .map(|(at, sparing)| (*at, sparing.clone()))
+            .collect();
     }
 
     /// Ends the provisional blocks of an address, and returns what that changes in the kernel.
     pub(super) fn lift(&mut self, address: IpAddr, now: Timestamp) -> Vec<Change> {
-        let around =
-            of_source(&self.provisional, PhonesSpared::source_of(address)).filter(|at| at.port.is_none());
+        let around = of_source(&self.provisional, PhonesSpared::source_of(address))
+            .filter(|at| at.port.is_none());
         let lifted = BTreeSet::from_iter(of_source(&self.provisional, address).chain(around));
         let changes = lifted
             .into_iter()
@@ -72,7 +88,8 @@ impl BlocksAtSystems {
     /// Returns the blocks that the kernel should have. This renews the provisional blocks.
     pub(super) fn desired(&self, now: Timestamp) -> SystemBlocks {
         let all = self.decided.keys().chain(self.provisional.keys());
-        all.filter_map(|at| Some((*at, self.wanted(*at, now)?))).collect()
+        all.filter_map(|at| Some((*at, self.wanted(*at, now)?)))
+            .collect()
     }
 
     fn wanted(&self, at: AtSystem, now: Timestamp) -> Option<Sparing> {
@@ -81,9 +98,16 @@ impl BlocksAtSystems {
             [&self.decided, &self.provisional].map(|all| all.get(&at).filter(is_live));
         let renewed = provisional.map(|held| held.until.min(now.after(RENEWED_FOR)));
         let until = decided.map(|held| held.until).max(renewed)?;
-        let phones: BTreeSet<SocketAddr> =
-            decided.into_iter().chain(provisional).flat_map(|held| &held.phones).copied().collect();
-        Some(Sparing { until, phones: Vec::from_iter(phones) })
+        let phones: BTreeSet<SocketAddr> = decided
+            .into_iter()
+            .chain(provisional)
+            .flat_map(|held| &held.phones)
+            .copied()
+            .collect();
+        Some(Sparing {
+            until,
+            phones: Vec::from_iter(phones),
+        })
     }
 
     /// Changes one block, and returns the kernel's changes for that.
@@ -96,12 +120,18 @@ impl BlocksAtSystems {
         }
         let system = at.system;
         let kept = after.as_ref().map_or(&[][..], |held| &held.phones);
-        let ended =
-            before.iter().flat_map(|held| &held.phones).filter(|phone| kept.binary_search(phone).is_err());
+        let ended = before
+            .iter()
+            .flat_map(|held| &held.phones)
+            .filter(|phone| kept.binary_search(phone).is_err());
         let mut changes = Vec::from_iter(ended.map(|&phone| Change::EndSparing { phone, system }));
         match after.as_ref().map(|held| held.until.since(now)) {
             Some(lasts) => {
-                changes.extend(kept.iter().map(|&phone| Change::Spare { phone, system, lasts }));
+                changes.extend(kept.iter().map(|&phone| Change::Spare {
+                    phone,
+                    system,
+                    lasts,
+                }));
                 changes.push(Change::BlockAtSystem { at, lasts });
             }
             None => changes.push(Change::UnblockAtSystem(at)),
@@ -111,8 +141,15 @@ impl BlocksAtSystems {
 }
 
 fn of_source(blocks: &SystemBlocks, source: IpAddr) -> impl Iterator<Item = AtSystem> {
-    let lowest = AtSystem { source, system: Ipv4Addr::UNSPECIFIED.into(), port: None };
-    blocks.range(lowest..).map(|(at, _)| *at).take_while(move |at| at.source == source)
+    let lowest = AtSystem {
+        source,
+        system: Ipv4Addr::UNSPECIFIED.into(),
+        port: None,
+    };
+    blocks
+        .range(lowest..)
+        .map(|(at, _)| *at)
+        .take_while(move |at| at.source == source)
 }
 
 #[cfg(test)]
@@ -130,8 +167,14 @@ mod tests {
     };
 
     fn sparing(ports: impl IntoIterator<Item = u16>) -> Sparing {
-        let phones = ports.into_iter().map(|port| SocketAddr::new(AT.source, port)).collect();
-        Sparing { until: NOW.after(LASTS), phones }
+        let phones = ports
+            .into_iter()
+            .map(|port| SocketAddr::new(AT.source, port))
+            .collect();
+        Sparing {
+            until: NOW.after(LASTS),
+            phones,
+        }
     }
 
     #[test]
@@ -139,16 +182,35 @@ mod tests {
         let mut blocks = BlocksAtSystems::default();
         let system = AT.system;
         let phone = |port| SocketAddr::new(AT.source, port);
-        let spare = |port, lasts| Change::Spare { phone: phone(port), system, lasts };
-        let end = |port| Change::EndSparing { phone: phone(port), system };
+        let spare = |port, lasts| Change::Spare {
+            phone: phone(port),
+            system,
+            lasts,
+        };
+        let end = |port| Change::EndSparing {
+            phone: phone(port),
+            system,
+        };
         let block = |lasts| Change::BlockAtSystem { at: AT, lasts };
-        assert_eq!(blocks.block(AT, sparing([1]), NOW), [spare(1, RENEWED_FOR), block(RENEWED_FOR)]);
+        assert_eq!(
+            blocks.block(AT, sparing([1]), NOW),
+            [spare(1, RENEWED_FOR), block(RENEWED_FOR)]
+        );
 
         let decided = SystemBlocks::from([(AT, sparing([2]))]);
-        assert_eq!(blocks.decide(AT.source, &decided, NOW), [spare(1, LASTS), spare(2, LASTS), block(LASTS)]);
+        assert_eq!(
+            blocks.decide(AT.source, &decided, NOW),
+            [spare(1, LASTS), spare(2, LASTS), block(LASTS)]
+        );
         assert_eq!(blocks.decide(AT.source, &decided, NOW), []);
-        assert_eq!(blocks.desired(NOW), SystemBlocks::from([(AT, sparing([1, 2]))]));
-        assert_eq!(blocks.lift(AT.source, NOW), [end(1), spare(2, LASTS), block(LASTS)]);
+        assert_eq!(
+            blocks.desired(NOW),
+            SystemBlocks::from([(AT, sparing([1, 2]))])
+        );
+        assert_eq!(
+            blocks.lift(AT.source, NOW),
+            [end(1), spare(2, LASTS), block(LASTS)]
+        );
         assert_eq!(
             blocks.decide(AT.source, &SystemBlocks::new(), NOW),
             [end(2), Change::UnblockAtSystem(AT)]
@@ -160,7 +222,10 @@ mod tests {
     fn without_room_for_all_its_phones_nothing_is_blocked() {
         let mut blocks = BlocksAtSystems::default();
         assert!(!blocks.block(AT, sparing(1..=u16::MAX), NOW).is_empty());
-        let other = AtSystem { system: [10, 0, 0, 2].into(), ..AT };
+        let other = AtSystem {
+            system: [10, 0, 0, 2].into(),
+            ..AT
+        };
         assert_eq!(blocks.block(other, sparing([1, 2]), NOW), []);
     }
 }

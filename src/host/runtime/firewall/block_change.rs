@@ -23,31 +23,48 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
             Change::Block { address, lasts } | Change::Provisional { address, lasts } => {
                 block_changes.push(BlockChange::Began(address, Reach::Signalling, lasts));
             }
-            Change::SoftBlock { address, lasts } => block_changes.push(BlockChange::Began(address, Reach::Sip, lasts)),
-            Change::Unblock { address } => {
-                block_changes.extend([Reach::Signalling, Reach::Sip].map(|reach| BlockChange::Ended(address, reach)));
+            Change::SoftBlock { address, lasts } => {
+                block_changes.push(BlockChange::Began(address, Reach::Sip, lasts))
             }
-            Change::BlockPort { address, port, lasts } => {
+            Change::Unblock { address } => {
+                block_changes.extend(
+                    [Reach::Signalling, Reach::Sip].map(|reach| BlockChange::Ended(address, reach)),
+                );
+            }
+            Change::BlockPort {
+                address,
+                port,
+                lasts,
+            } => {
                 block_changes.push(BlockChange::Began(address, Reach::Port(port), lasts));
             }
-            Change::UnblockPorts { address } => block_changes.push(BlockChange::PortsEnded(address)),
+            Change::UnblockPorts { address } => {
+                block_changes.push(BlockChange::PortsEnded(address))
+            }
             Change::BlockAtSystem { at, lasts } => {
                 block_changes.push(BlockChange::Began(at.source, reach_of(at), lasts))
             }
-            Change::UnblockAtSystem(at) => block_changes.push(BlockChange::Ended(at.source, reach_of(at))),
-            Change::Spare { phone, system, .. } => block_changes.push(BlockChange::Spared(phone, system)),
-            Change::EndSparing { phone, system } => block_changes.push(BlockChange::NotSpared(phone, system)),
-            Change::Deny(network) => block_changes.extend(single(&network).map(|source| began(source, Reach::Denied))),
-            Change::Undeny(network) => {
-                block_changes.extend(single(&network).map(|source| BlockChange::Ended(source, Reach::Denied)))
+            Change::UnblockAtSystem(at) => {
+                block_changes.push(BlockChange::Ended(at.source, reach_of(at)))
             }
-            Change::BlockNet(network) => {
-                block_changes.extend(checked_prefix(&network).map(|source| began(source, Reach::Network)))
+            Change::Spare { phone, system, .. } => {
+                block_changes.push(BlockChange::Spared(phone, system))
             }
-            Change::UnblockNet(network) => {
-                block_changes.extend(checked_prefix(&network).map(|source| BlockChange::Ended(source, Reach::Network)))
+            Change::EndSparing { phone, system } => {
+                block_changes.push(BlockChange::NotSpared(phone, system))
             }
-            Change::BlockPair { .. } | Change::UnblockPair(_) | Change::ExemptRegistered { .. } => {}
+            Change::Deny(network) => {
+                block_changes.extend(single(&network).map(|source| began(source, Reach::Denied)))
+            }
+            Change::Undeny(network) => block_changes
+                .extend(single(&network).map(|source| BlockChange::Ended(source, Reach::Denied))),
+            Change::BlockNet(network) => block_changes
+                .extend(checked_prefix(&network).map(|source| began(source, Reach::Network))),
+            Change::UnblockNet(network) => block_changes.extend(
+                checked_prefix(&network).map(|source| BlockChange::Ended(source, Reach::Network)),
+            ),
+            Change::BlockPair { .. } | Change::UnblockPair(_) | Change::ExemptRegistered { .. } => {
+            }
             Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => {}
             Change::Allow(_) | Change::Disallow(_) => {}
         }
@@ -58,21 +75,53 @@ pub(super) fn of_changes(changes: &[Change]) -> Vec<BlockChange> {
 /// All blocks in the kernel after a convergence. If they exceed the sensors' capacity, denied
 /// addresses are left out first.
 pub(super) fn of_all(desired: &Desired, now: Timestamp) -> Vec<BlockChange> {
-    let timed = |source, reach, until: &Timestamp| BlockChange::Began(source, reach, until.since(now));
+    let timed =
+        |source, reach, until: &Timestamp| BlockChange::Began(source, reach, until.since(now));
     let mut blocks = Vec::new();
     let whole = desired.provisional.iter().chain(&desired.blocked);
     blocks.extend(whole.map(|(source, until)| timed(*source, Reach::Signalling, until)));
-    blocks.extend(desired.at_systems.iter().map(|(at, held)| timed(at.source, reach_of(*at), &held.until)));
     blocks.extend(
-        desired.narrow.iter().map(|((source, port), until)| timed(*source, Reach::Port(*port), until)),
+        desired
+            .at_systems
+            .iter()
+            .map(|(at, held)| timed(at.source, reach_of(*at), &held.until)),
     );
-    blocks.extend(desired.soft_blocked.iter().map(|(source, until)| timed(*source, Reach::Sip, until)));
-    blocks.extend(desired.blocked_nets.iter().filter_map(checked_prefix).map(|source| began(source, Reach::Network)));
-    let denied = desired.denied.iter().filter_map(single).filter(|source| !desired.spared.contains(source));
-    blocks.extend(denied.map(|source| began(source, Reach::Denied)).take(BlockChange::MOST));
+    blocks.extend(
+        desired
+            .narrow
+            .iter()
+            .map(|((source, port), until)| timed(*source, Reach::Port(*port), until)),
+    );
+    blocks.extend(
+        desired
+            .soft_blocked
+            .iter()
+            .map(|(source, until)| timed(*source, Reach::Sip, until)),
+    );
+    blocks.extend(
+        desired
+            .blocked_nets
+            .iter()
+            .filter_map(checked_prefix)
+            .map(|source| began(source, Reach::Network)),
+    );
+    let denied = desired
+        .denied
+        .iter()
+        .filter_map(single)
+        .filter(|source| !desired.spared.contains(source));
+    blocks.extend(
+        denied
+            .map(|source| began(source, Reach::Denied))
+            .take(BlockChange::MOST),
+    );
     blocks.truncate(BlockChange::MOST);
     for (at, held) in &desired.at_systems {
-        blocks.extend(held.phones.iter().map(|phone| BlockChange::Spared(*phone, at.system)));
+        blocks.extend(
+            held.phones
+                .iter()
+                .map(|phone| BlockChange::Spared(*phone, at.system)),
+        );
     }
     blocks
 }

@@ -145,19 +145,31 @@ impl FirewallHandle {
     pub(crate) fn channel() -> (Self, CommandReceiver) {
         let (sender, commands) = sync_channel(MAX_COMMANDS);
         let lost = Arc::new(AtomicBool::new(false));
-        (Self { sender, lost: Arc::clone(&lost) }, CommandReceiver { commands, lost })
+        (
+            Self {
+                sender,
+                lost: Arc::clone(&lost),
+            },
+            CommandReceiver { commands, lost },
+        )
     }
 
     /// Applies a change that the log made to the plan.
     pub(crate) fn change(&self, change: FirewallChange, upto: LogIndex) {
-        self.offer(FirewallCommand::Change { change: Box::new(change), upto });
+        self.offer(FirewallCommand::Change {
+            change: Box::new(change),
+            upto,
+        });
     }
 
     /// Blocks a source that a sensor found, or one port of it, until the log has decided.
     /// `triggered_at` is the monotonic time of the packet that triggered the rule, if it came just
     /// now.
     pub(crate) fn provisional(&self, warning: Warning, triggered_at: Option<Duration>) {
-        self.offer(FirewallCommand::Provisional { warning, triggered_at });
+        self.offer(FirewallCommand::Provisional {
+            warning,
+            triggered_at,
+        });
     }
 
     /// Blocks a server at the server that it attacks, until the log has decided.
@@ -195,17 +207,24 @@ impl FirewallHandle {
 
     /// Replaces the networks that country blocks drop. Waits while the queue is full.
     pub(crate) fn countries(&self, networks: Networks) {
-        let _ = self.sender.send(FirewallCommand::Countries { networks: Box::new(networks) }); // The process is stopping.
+        let _ = self.sender.send(FirewallCommand::Countries {
+            networks: Box::new(networks),
+        }); // The process is stopping.
     }
 
     /// Replaces the networks of the countries in customers' rules. Waits while the queue is full.
     pub(crate) fn customer_countries(&self, networks: actuators::firewall::CountryNetworks) {
-        let _ = self.sender.send(FirewallCommand::CustomerCountries(networks)); // The process is stopping.
+        let _ = self
+            .sender
+            .send(FirewallCommand::CustomerCountries(networks)); // The process is stopping.
     }
 
     /// Converges the kernel with the whole plan.
     pub(crate) fn plan(&self, plan: FirewallPlan, upto: LogIndex) {
-        self.offer(FirewallCommand::Plan { plan: Box::new(plan), upto });
+        self.offer(FirewallCommand::Plan {
+            plan: Box::new(plan),
+            upto,
+        });
     }
 
     /// Rate-limits new sources at a flooded telephone system. Another call extends the limit.
@@ -223,7 +242,11 @@ impl FirewallHandle {
     /// [`PROBE_LONGEST`](actuators::firewall::PROBE_LONGEST). Blocks the calling thread until the
     /// kernel has the rule.
     pub(crate) fn probe(&self, source: SocketAddr, lasts: Duration) -> Result<(), ProbeRefusal> {
-        self.ask(|reply| FirewallCommand::Probe { source, lasts, reply })
+        self.ask(|reply| FirewallCommand::Probe {
+            source,
+            lasts,
+            reply,
+        })
     }
 
     /// Ends a probe. Blocks the calling thread until the kernel accepts the port again.
@@ -237,8 +260,12 @@ impl FirewallHandle {
     ) -> Result<(), ProbeRefusal> {
         let (reply, answer) = sync_channel(1);
         // A full queue does not count as a lost command here, since tests are not part of the plan.
-        self.sender.try_send(command(reply)).map_err(|_| ProbeRefusal::Silent)?;
-        answer.recv_timeout(TIMEOUT).unwrap_or(Err(ProbeRefusal::Silent))
+        self.sender
+            .try_send(command(reply))
+            .map_err(|_| ProbeRefusal::Silent)?;
+        answer
+            .recv_timeout(TIMEOUT)
+            .unwrap_or(Err(ProbeRefusal::Silent))
     }
 
     /// Requests a check of the table. If the queue is full, the whole plan is compared instead.
@@ -268,12 +295,26 @@ mod tests {
     fn a_test_gets_the_kernels_answer() {
         let (commands, waiting) = FirewallHandle::channel();
         let asking = std::thread::scope(|scope| {
-            let asking = scope.spawn(|| (commands.probe(SOURCE, Duration::MAX), commands.end_probe(SOURCE)));
-            let FirewallCommand::Probe { source: SOURCE, reply, .. } = waiting.next(TIMEOUT).unwrap() else {
+            let asking = scope.spawn(|| {
+                (
+                    commands.probe(SOURCE, Duration::MAX),
+                    commands.end_probe(SOURCE),
+                )
+            });
+            let FirewallCommand::Probe {
+                source: SOURCE,
+                reply,
+                ..
+            } = waiting.next(TIMEOUT).unwrap()
+            else {
                 panic!("another command");
             };
             reply.send(Ok(())).unwrap();
-            let FirewallCommand::EndProbe { source: SOURCE, reply } = waiting.next(TIMEOUT).unwrap() else {
+            let FirewallCommand::EndProbe {
+                source: SOURCE,
+                reply,
+            } = waiting.next(TIMEOUT).unwrap()
+            else {
                 panic!("another command");
             };
             reply.send(Err(ProbeRefusal::SwitchedOff)).unwrap();
@@ -286,7 +327,10 @@ mod tests {
     fn a_thread_that_has_ended_does_not_answer() {
         let (commands, waiting) = FirewallHandle::channel();
         drop(waiting);
-        assert_eq!(commands.probe(SOURCE, Duration::MAX), Err(ProbeRefusal::Silent));
+        assert_eq!(
+            commands.probe(SOURCE, Duration::MAX),
+            Err(ProbeRefusal::Silent)
+        );
         commands.rate_limit(SOURCE.ip(), Duration::MAX);
     }
 }

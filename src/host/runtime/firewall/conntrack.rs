@@ -32,7 +32,9 @@ pub(crate) type Blocked = (IpAddr, Arc<[PortRange]>);
 /// sender is dropped.
 pub(crate) fn start(workers: Arc<Workers>) -> std::io::Result<SyncSender<Blocked>> {
     let (sender, blocked) = sync_channel(MAX_WAITING);
-    std::thread::Builder::new().name("flows".to_owned()).spawn(move || run(&workers, &blocked))?;
+    std::thread::Builder::new()
+        .name("flows".to_owned())
+        .spawn(move || run(&workers, &blocked))?;
     Ok(sender)
 }
 
@@ -46,7 +48,9 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
         });
         let Ok((first, ports)) = next else { return };
         std::thread::park_timeout(pause);
-        let started = worker.take().map_or_else(|| workers.start(&WorkerRole::Flows, &(), None), Ok);
+        let started = worker
+            .take()
+            .map_or_else(|| workers.start(&WorkerRole::Flows, &(), None), Ok);
         let mut sources = BTreeSet::from([first]);
         sources.extend(blocked.try_iter().map(|(source, _)| source));
         let begun = Instant::now();
@@ -64,16 +68,30 @@ fn run(workers: &Arc<Workers>, blocked: &Receiver<Blocked>) {
     }
 }
 
-fn end(worker: &mut Worker, sources: &BTreeSet<IpAddr>, ports: &[PortRange]) -> anyhow::Result<usize> {
+fn end(
+    worker: &mut Worker,
+    sources: &BTreeSet<IpAddr>,
+    ports: &[PortRange],
+) -> anyhow::Result<usize> {
     worker.commands.send(&(sources, ports))?;
-    worker.reports.receive::<Result<usize, String>>()?.map_err(|why| anyhow!(why))
+    worker
+        .reports
+        .receive::<Result<usize, String>>()?
+        .map_err(|why| anyhow!(why))
 }
 
 /// The main loop of the worker process.
 pub(crate) fn serve() -> anyhow::Result<()> {
-    let Link { mut commands, mut reports } = Starting::begin::<()>(&WorkerRole::Flows)?.0.confine()?;
+    let Link {
+        mut commands,
+        mut reports,
+    } = Starting::begin::<()>(&WorkerRole::Flows)?.0.confine()?;
     while let Ok((sources, ports)) = commands.receive::<(BTreeSet<IpAddr>, Vec<PortRange>)>() {
-        reports.send(&Flows::open().and_then(|mut flows| flows.end(&sources, &ports)).map_err(describe))?;
+        reports.send(
+            &Flows::open()
+                .and_then(|mut flows| flows.end(&sources, &ports))
+                .map_err(describe),
+        )?;
     }
     Ok(())
 }

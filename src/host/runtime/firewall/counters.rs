@@ -23,7 +23,11 @@ pub(crate) struct Counters {
 
 impl Counters {
     pub(crate) fn new() -> Self {
-        Self { fast_path: FastPathState::Off, fast_path_text: String::new(), next: Duration::ZERO }
+        Self {
+            fast_path: FastPathState::Off,
+            fast_path_text: String::new(),
+            next: Duration::ZERO,
+        }
     }
 
     pub(crate) fn are_due(&self, host: &HostHandle) -> bool {
@@ -41,8 +45,15 @@ impl Counters {
         }
         let now = host.clocks.now();
         self.next = now.monotonic + COUNT_INTERVAL;
-        let Some(firewall) = firewall else { return Ok(()) };
-        let Counts { fast_path: state, fast_path_drops, fills, drops } = firewall.counts(now.wall)?;
+        let Some(firewall) = firewall else {
+            return Ok(());
+        };
+        let Counts {
+            fast_path: state,
+            fast_path_drops,
+            fills,
+            drops,
+        } = firewall.counts(now.wall)?;
         self.fast_path_text = match &state {
             FastPathState::Off => String::new(),
             FastPathState::Unavailable { .. } => state.to_string(),
@@ -50,11 +61,13 @@ impl Counters {
                 format!("{state}; {fast_path_drops} packets dropped by the fast path")
             }
         };
-        let sets = fills.into_iter().map(|SetFill { set, held, size }| TableCounters {
-            name: set.to_owned(),
-            held: u64::try_from(held).unwrap_or(u64::MAX),
-            capacity: u64::from(size),
-        });
+        let sets = fills
+            .into_iter()
+            .map(|SetFill { set, held, size }| TableCounters {
+                name: set.to_owned(),
+                held: u64::try_from(held).unwrap_or(u64::MAX),
+                capacity: u64::from(size),
+            });
         let mut monitoring = host.state.monitoring_counters.firewall();
         monitoring.sets = sets.collect();
         match drops {
@@ -71,15 +84,32 @@ impl Counters {
     }
 }
 
-fn drop_counters(DropCount { set, packets, bytes }: DropCount) -> DropCounters {
-    DropCounters { set, packets, bytes }
+fn drop_counters(
+    DropCount {
+        set,
+        packets,
+        bytes,
+    }: DropCount,
+) -> DropCounters {
+    DropCounters {
+        set,
+        packets,
+        bytes,
+    }
 }
 
 /// Adds to `sum` the differences between kernel and plan that a convergence had to correct.
 pub(crate) fn note_drift(drift: &Drift, sum: &mut DriftCounters) {
-    let Drift { added, renewed, removed, refused: _, table } = drift;
-    let more =
-        |sum: &mut u64, count: usize| *sum = sum.saturating_add(u64::try_from(count).unwrap_or(u64::MAX));
+    let Drift {
+        added,
+        renewed,
+        removed,
+        refused: _,
+        table,
+    } = drift;
+    let more = |sum: &mut u64, count: usize| {
+        *sum = sum.saturating_add(u64::try_from(count).unwrap_or(u64::MAX))
+    };
     more(&mut sum.missing, *added);
     more(&mut sum.wrong_end, *renewed);
     more(&mut sum.surplus, *removed);

@@ -65,14 +65,25 @@ impl BlockFeed {
     pub(crate) fn subscribe(&self) -> Subscriber {
         let (sender, updates) = sync_channel(MAX_UPDATES);
         let is_behind = Arc::new(AtomicBool::new(false));
-        let subscription = Subscription { sender, is_behind: Arc::clone(&is_behind) };
-        self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner).push(subscription);
+        let subscription = Subscription {
+            sender,
+            is_behind: Arc::clone(&is_behind),
+        };
+        self.subscriptions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .push(subscription);
         Subscriber { updates, is_behind }
     }
 
     /// Sends an update to every sensor.
     pub(crate) fn send(&self, update: &BlockUpdate) {
-        for subscription in self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner).iter() {
+        for subscription in self
+            .subscriptions
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .iter()
+        {
             if subscription.sender.try_send(update.clone()).is_err() {
                 subscription.is_behind.store(true, Ordering::Release);
             }
@@ -89,9 +100,9 @@ impl BlockFeed {
                 Change::Unblock { address } | Change::SoftBlock { address, .. } => {
                     Some((*address, SourceState::Watched))
                 }
-                Change::BlockPort { .. } | Change::UnblockPorts { .. } | Change::ExemptRegistered { .. } => {
-                    None
-                }
+                Change::BlockPort { .. }
+                | Change::UnblockPorts { .. }
+                | Change::ExemptRegistered { .. } => None,
                 Change::Probe { .. } | Change::EndProbe { .. } | Change::RateLimit { .. } => None,
                 Change::BlockPair { .. } | Change::UnblockPair(_) => None,
                 Change::BlockAtSystem { .. }
@@ -99,7 +110,9 @@ impl BlockFeed {
                 | Change::Spare { .. }
                 | Change::EndSparing { .. } => None,
                 Change::BlockNet(_) | Change::UnblockNet(_) => None,
-                Change::Deny(_) | Change::Undeny(_) | Change::Allow(_) | Change::Disallow(_) => None,
+                Change::Deny(_) | Change::Undeny(_) | Change::Allow(_) | Change::Disallow(_) => {
+                    None
+                }
             }
         };
         let changed: Arc<[SourceChange]> = changes.iter().filter_map(state_of).collect();
@@ -142,7 +155,9 @@ impl BlockUpdate {
             Self::All(blocked) => {
                 engine.set_enforcing(true);
                 engine.retain_blocked(|source| blocked.contains_key(&source));
-                for (source, until) in blocked.iter() { engine.mark_blocked(*source, now, *until); }
+                for (source, until) in blocked.iter() {
+                    engine.mark_blocked(*source, now, *until);
+                }
             }
             Self::Checked(changes) => engine.follow_blocks(changes, now),
             Self::AllChecked(all) => engine.replace_blocks(all, now),
@@ -166,17 +181,26 @@ mod tests {
     }
 
     fn apply(subscriber: &mut Subscriber, engine: &mut Engine, now: Timestamp) {
-        while let Some(update) = subscriber.next(Duration::ZERO) { update.apply(engine, now); }
+        while let Some(update) = subscriber.next(Duration::ZERO) {
+            update.apply(engine, now);
+        }
     }
 
     /// How many of ten sources the engine skips.
     fn passed(engine: &mut Engine, now: Timestamp) -> u64 {
         let before = engine.statistics().passed_over;
         for last in 0..10 {
-            let mut bytes = vec![0x45, 0, 0, 30, 0, 1, 0, 0, 64, 17, 0, 0, 192, 0, 2, last, 198, 51, 100, 1];
+            let mut bytes = vec![
+                0x45, 0, 0, 30, 0, 1, 0, 0, 64, 17, 0, 0, 192, 0, 2, last, 198, 51, 100, 1,
+            ];
             bytes.extend_from_slice(&[0x13, 0xc4, 0x13, 0xc4, 0, 10, 0, 0, b'\r', b'\n']);
-            let frame =
-                Frame { at: now, link: LinkType::RawIp, bytes: &bytes, original_length: 30, number: 1 };
+            let frame = Frame {
+                at: now,
+                link: LinkType::RawIp,
+                bytes: &bytes,
+                original_length: 30,
+                number: 1,
+            };
             engine.frame(&frame, &mut Vec::new());
         }
         engine.statistics().passed_over - before
@@ -201,12 +225,24 @@ mod tests {
             "nothing is known to be enforced yet"
         );
         assert_eq!(
-            skipped(BlockUpdate::All(Arc::new(BTreeMap::from([(address(1), until), (address(2), until)])))),
+            skipped(BlockUpdate::All(Arc::new(BTreeMap::from([
+                (address(1), until),
+                (address(2), until)
+            ])))),
             2
         );
-        assert_eq!(skipped(changed((address(3), SourceState::Dropped(until)))), 3);
+        assert_eq!(
+            skipped(changed((address(3), SourceState::Dropped(until)))),
+            3
+        );
         assert_eq!(skipped(changed((address(1), SourceState::Released))), 2);
-        assert_eq!(skipped(BlockUpdate::All(Arc::new(BTreeMap::from([(address(3), until)])))), 1);
+        assert_eq!(
+            skipped(BlockUpdate::All(Arc::new(BTreeMap::from([(
+                address(3),
+                until
+            )])))),
+            1
+        );
         assert_eq!(skipped(BlockUpdate::Nothing), 0);
     }
 

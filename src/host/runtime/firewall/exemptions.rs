@@ -15,7 +15,7 @@ use ipnet::IpNet;
 use crate::exemptions::hostnames::Names;
 use crate::exemptions::{self, ExemptNetworks};
 use crate::runtime::clocks::Clocks;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// How often each name is resolved. Providers change addresses within minutes, and the system's
@@ -55,8 +55,16 @@ impl Exemptions {
             tracing::warn!(%error, "cannot read the last addresses of names in firewall.never_block; resolving them again");
             String::new()
         });
-        let shared = Shared { permanent, known: Names::read(&kept, &names), names, due: None };
-        Self { shared: Arc::new(Mutex::new(shared)), clocks }
+        let shared = Shared {
+            permanent,
+            known: Names::read(&kept, &names),
+            names,
+            due: None,
+        };
+        Self {
+            shared: Arc::new(Mutex::new(shared)),
+            clocks,
+        }
     }
 
     /// Schedules the hostnames for immediate resolution. Returns the background task that resolves
@@ -67,7 +75,12 @@ impl Exemptions {
         shared.due = (is_new || shared.due.is_some()).then_some(Duration::ZERO);
         let exemptions = self.clone();
         let data = DataDirectory::open(data);
-        is_new.then(|| ResolveNames { exemptions, data, failing: BTreeSet::new(), problem: None })
+        is_new.then(|| ResolveNames {
+            exemptions,
+            data,
+            failing: BTreeSet::new(),
+            problem: None,
+        })
     }
 
     /// Applies a new configuration, reads gateways and resolvers again, and then calls
@@ -86,12 +99,18 @@ impl Exemptions {
     /// Returns all exemptions, each with its reason. Signed-in users are exempt, since a block of
     /// their address would lock out the users who could lift it.
     pub(crate) fn now(&self, signed_in: impl IntoIterator<Item = IpAddr>) -> ExemptNetworks {
-        let signed_in = signed_in.into_iter().map(|address| (IpNet::from(address), ExemptReason::SignIn));
+        let signed_in = signed_in
+            .into_iter()
+            .map(|address| (IpNet::from(address), ExemptReason::SignIn));
         let shared = self.lock();
         let named = shared.known.addresses(self.clocks.now().wall);
-        let named = named.map(|(address, name)| (IpNet::from(address), ExemptReason::Name(name.to_owned())));
+        let named = named
+            .map(|(address, name)| (IpNet::from(address), ExemptReason::Name(name.to_owned())));
         // If several reasons apply, the permanent one wins.
-        signed_in.chain(named).chain(shared.permanent.clone()).collect()
+        signed_in
+            .chain(named)
+            .chain(shared.permanent.clone())
+            .collect()
     }
 
     fn lock(&self) -> MutexGuard<'_, Shared> {
@@ -125,7 +144,11 @@ impl BackgroundTask for ResolveNames {
         }
         // A reload wakes the background tasks, just as a new log entry does.
         let next = Next::OnLogOrAfter(due - now);
-        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        self.problem
+            .clone()
+            .map_or(BackgroundTaskOutcome::ok(next), |problem| {
+                BackgroundTaskOutcome::failed(next, problem)
+            })
     }
 }
 
@@ -135,9 +158,17 @@ impl ResolveNames {
         let answers = join_all(names.iter().map(|name| resolve(name))).await;
         let now = self.exemptions.clocks.now().wall;
         let text = {
-            let Shared { names: configured, known, .. } = &mut *self.exemptions.lock();
+            let Shared {
+                names: configured,
+                known,
+                ..
+            } = &mut *self.exemptions.lock();
             // A reload may have removed a name meanwhile.
-            for (name, answer) in names.iter().zip(answers).filter(|(name, _)| configured.contains(*name)) {
+            for (name, answer) in names
+                .iter()
+                .zip(answers)
+                .filter(|(name, _)| configured.contains(*name))
+            {
                 let is_good = known.answered(name, answer.into_iter(), now);
                 log_changes(&mut self.failing, name, is_good);
             }
@@ -156,7 +187,13 @@ impl ResolveNames {
 /// Resolves a hostname. Returns no addresses if the lookup fails.
 async fn resolve(name: &str) -> Vec<IpAddr> {
     let answer = tokio::time::timeout(WITHIN, tokio::net::lookup_host((name, 0))).await;
-    answer.ok().and_then(Result::ok).into_iter().flatten().map(|address| address.ip()).collect()
+    answer
+        .ok()
+        .and_then(Result::ok)
+        .into_iter()
+        .flatten()
+        .map(|address| address.ip())
+        .collect()
 }
 
 /// Logs when a name stops and when it starts to resolve.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::net::IpAddr;
 
-use actuators::firewall::{Change, Refused, RateLimited, Traffic};
+use actuators::firewall::{Change, RateLimited, Refused, Traffic};
 use ipnet::IpNet;
 use log_format::event::{BlockScope, EnforcementMode, PortRange};
 use log_format::time::Timestamp;
-use projections::plan::firewall::{AddressPlan, FirewallChange, Membership, KernelSettings};
+use projections::plan::firewall::{AddressPlan, FirewallChange, KernelSettings, Membership};
 
 /// The ports that phones need besides SIP: DNS, TFTP and HTTP. A block at a single telephone system
 /// leaves them open.
@@ -23,11 +23,15 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
         match plan {
             AddressPlan::Free => {}
             AddressPlan::SoftBlocked { until } => {
-                changes.push(Change::SoftBlock { address, lasts: until.since(now) });
+                changes.push(Change::SoftBlock {
+                    address,
+                    lasts: until.since(now),
+                });
             }
-            AddressPlan::Blocked { until } => {
-                changes.push(Change::Block { address, lasts: until.since(now) })
-            }
+            AddressPlan::Blocked { until } => changes.push(Change::Block {
+                address,
+                lasts: until.since(now),
+            }),
         }
     }
     for (&address, ports) in &change.port_blocks {
@@ -39,36 +43,66 @@ pub(crate) fn kernel_changes(change: &FirewallChange, now: Timestamp) -> Vec<Cha
             lasts: until.since(now),
         }));
     }
-    changes.extend(change.blocked_nets.iter().map(|(&network, membership)| match membership {
-        Membership::Listed => Change::BlockNet(network),
-        Membership::Absent => Change::UnblockNet(network),
-    }));
+    changes.extend(
+        change
+            .blocked_nets
+            .iter()
+            .map(|(&network, membership)| match membership {
+                Membership::Listed => Change::BlockNet(network),
+                Membership::Absent => Change::UnblockNet(network),
+            }),
+    );
     let holds_spared = |network: IpNet| {
         let addresses = network.network()..=network.broadcast();
-        change.spared.as_ref().is_some_and(|spared| spared.range(addresses).next().is_some())
+        change
+            .spared
+            .as_ref()
+            .is_some_and(|spared| spared.range(addresses).next().is_some())
     };
-    changes.extend(change.denied.iter().filter_map(|(&network, membership)| match membership {
-        // Skip a denied network that contains spared sources, which must never be dropped. It is
-        // applied with the whole plan, which lists those sources.
-        Membership::Listed if holds_spared(network) => None,
-        Membership::Listed => Some(Change::Deny(network)),
-        Membership::Absent => Some(Change::Undeny(network)),
-    }));
-    changes.extend(change.allowed.iter().map(|(&network, membership)| match membership {
-        Membership::Listed => Change::Allow(network),
-        Membership::Absent => Change::Disallow(network),
-    }));
+    changes.extend(
+        change
+            .denied
+            .iter()
+            .filter_map(|(&network, membership)| match membership {
+                // Skip a denied network that contains spared sources, which must never be dropped.
+                // It is applied with the whole plan, which lists those sources.
+                Membership::Listed if holds_spared(network) => None,
+                Membership::Listed => Some(Change::Deny(network)),
+                Membership::Absent => Some(Change::Undeny(network)),
+            }),
+    );
+    changes.extend(
+        change
+            .allowed
+            .iter()
+            .map(|(&network, membership)| match membership {
+                Membership::Listed => Change::Allow(network),
+                Membership::Absent => Change::Disallow(network),
+            }),
+    );
     changes
 }
 
 /// Returns the ports that blocks close, and the traffic that is shaped. In watch mode nothing is
 /// shaped.
 pub(crate) fn traffic(settings: &KernelSettings, over_connections: &[PortRange]) -> Traffic {
-    let KernelSettings { mode, exclusion: _, sip_ports, block_scope, is_tftp_shaped, is_dns_shaped } = settings;
+    let KernelSettings {
+        mode,
+        exclusion: _,
+        sip_ports,
+        block_scope,
+        is_tftp_shaped,
+        is_dns_shaped,
+    } = settings;
     let is_blocking = *mode == EnforcementMode::Block;
     let all_sip = [sip_ports, over_connections].concat();
-    let beside_sip =
-        PROVISIONING.into_iter().chain([HTTPS]).map(|port| PortRange { first: port, last: port });
+    let beside_sip = PROVISIONING
+        .into_iter()
+        .chain([HTTPS])
+        .map(|port| PortRange {
+            first: port,
+            last: port,
+        });
     Traffic {
         sip_ports: sip_ports.clone(),
         block_ports: match block_scope {
@@ -79,15 +113,27 @@ pub(crate) fn traffic(settings: &KernelSettings, over_connections: &[PortRange])
         },
         closes_servers: *block_scope == BlockScope::Servers,
         system_ports: PROVISIONING.into_iter().fold(all_sip, without),
-        rate_limited: RateLimited { tftp: is_blocking && *is_tftp_shaped, dns: is_blocking && *is_dns_shaped },
+        rate_limited: RateLimited {
+            tftp: is_blocking && *is_tftp_shaped,
+            dns: is_blocking && *is_dns_shaped,
+        },
     }
 }
 
 /// Removes one port from these ranges.
 fn without(ranges: Vec<PortRange>, port: u16) -> Vec<PortRange> {
     let parts = ranges.into_iter().flat_map(|PortRange { first, last }| {
-        let below = PortRange { first, last: last.min(port.saturating_sub(1)) };
-        [below, PortRange { first: first.max(port.saturating_add(1)), last }]
+        let below = PortRange {
+            first,
+            last: last.min(port.saturating_sub(1)),
+        };
+        [
+            below,
+            PortRange {
+                first: first.max(port.saturating_add(1)),
+                last,
+            },
+        ]
     });
     parts.filter(|range| range.first <= range.last).collect()
 }
@@ -134,20 +180,36 @@ mod tests {
             is_dns_shaped: false,
         };
         let closed = traffic(&settings, &[ports(80, 81), ports(5061, 5061)]).system_ports;
-        assert_eq!(closed, [ports(5060, 5060), ports(81, 81), ports(5061, 5061)]);
+        assert_eq!(
+            closed,
+            [ports(5060, 5060), ports(81, 81), ports(5061, 5061)]
+        );
     }
 
     #[test]
     fn refused_blocks_are_left_out() {
         let block = |last: u8| {
             let address = IpAddr::from([192, 0, 2, last]);
-            Change::Block { address, lasts: Duration::from_secs(60) }
+            Change::Block {
+                address,
+                lasts: Duration::from_secs(60),
+            }
         };
-        let unblock = Change::Unblock { address: [192, 0, 2, 1].into() };
-        let spared = Refused { address: [192, 0, 2, 1].into(), cause: Refusal::Allowed };
-        assert_eq!(without_refused(&[unblock, block(1), block(2)], &[spared]), [unblock, block(2)]);
-        let mapped =
-            Change::Provisional { address: "::ffff:192.0.2.1".parse().unwrap(), lasts: Duration::MAX };
+        let unblock = Change::Unblock {
+            address: [192, 0, 2, 1].into(),
+        };
+        let spared = Refused {
+            address: [192, 0, 2, 1].into(),
+            cause: Refusal::Allowed,
+        };
+        assert_eq!(
+            without_refused(&[unblock, block(1), block(2)], &[spared]),
+            [unblock, block(2)]
+        );
+        let mapped = Change::Provisional {
+            address: "::ffff:192.0.2.1".parse().unwrap(),
+            lasts: Duration::MAX,
+        };
         assert_eq!(without_refused(&[mapped], &[spared]), []);
     }
 
@@ -156,10 +218,17 @@ mod tests {
         let with_office: IpNet = "192.0.2.0/24".parse().unwrap();
         let without: IpNet = "198.51.100.0/24".parse().unwrap();
         let change = FirewallChange {
-            denied: [(with_office, Membership::Listed), (without, Membership::Listed)].into(),
+            denied: [
+                (with_office, Membership::Listed),
+                (without, Membership::Listed),
+            ]
+            .into(),
             spared: Some([IpAddr::from([192, 0, 2, 7])].into()),
             ..FirewallChange::default()
         };
-        assert_eq!(kernel_changes(&change, Timestamp::ZERO), [Change::Deny(without)]);
+        assert_eq!(
+            kernel_changes(&change, Timestamp::ZERO),
+            [Change::Deny(without)]
+        );
     }
 }

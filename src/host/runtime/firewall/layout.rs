@@ -20,7 +20,10 @@ pub fn suited_to_bridges(layout: Layout, config: &Config) -> Layout {
     };
     suited(layout.clone(), watched).unwrap_or_else(|error| {
         let error = format!("{:#}", anyhow::Error::from(error));
-        tracing::warn!(error, "cannot read this machine's bridges; guests behind them may be unprotected");
+        tracing::warn!(
+            error,
+            "cannot read this machine's bridges; guests behind them may be unprotected"
+        );
         layout
     })
 }

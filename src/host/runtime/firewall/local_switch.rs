@@ -24,7 +24,11 @@ pub(crate) struct LocalSwitch {
 
 impl LocalSwitch {
     pub(crate) fn new(data: &Path) -> Self {
-        Self { data: DataDirectory::open(data), switch: None, next_poll: Duration::ZERO }
+        Self {
+            data: DataDirectory::open(data),
+            switch: None,
+            next_poll: Duration::ZERO,
+        }
     }
 
     /// Reads the file, if that is due.
@@ -39,7 +43,10 @@ impl LocalSwitch {
             }
             Err(error) => {
                 let error = format!("{:#}", anyhow::Error::from(error));
-                tracing::error!(error, "cannot read whether panic-open is on; this host goes on as before");
+                tracing::error!(
+                    error,
+                    "cannot read whether panic-open is on; this host goes on as before"
+                );
                 self.next_poll = now + RETRY_AFTER;
             }
         }
@@ -47,7 +54,9 @@ impl LocalSwitch {
 
     /// Whether this host may drop packets.
     pub(crate) fn may_drop(&self) -> bool {
-        self.switch.as_ref().is_none_or(|switch| switch.mode == EnforcementMode::Block)
+        self.switch
+            .as_ref()
+            .is_none_or(|switch| switch.mode == EnforcementMode::Block)
     }
 
     /// When the switch was last set.
@@ -62,9 +71,13 @@ impl LocalSwitch {
 
     /// Describes who stopped the drops, why, and how to resume them.
     pub(crate) fn text(&self) -> String {
-        let Some(Switch { by, note, .. }) = &self.switch else { return String::new() };
+        let Some(Switch { by, note, .. }) = &self.switch else {
+            return String::new();
+        };
         let by = by.visible();
         let why = in_brackets(note);
-        format!("{by} made this host drop nothing{why}; `palisade panic-open --end` there ends that")
+        format!(
+            "{by} made this host drop nothing{why}; `palisade panic-open --end` there ends that"
+        )
     }
 }

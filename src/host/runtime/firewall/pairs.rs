@@ -24,28 +24,50 @@ impl PairBlocks {
     /// limit of blocks is reached.
     pub(super) fn block(&mut self, pair: Pair, lasts: Duration, now: Timestamp) -> Option<Change> {
         self.provisional.retain(|_, until| now < *until);
-        let is_known =
-            self.provisional.contains_key(&pair) || self.decided.get(&pair).is_some_and(|until| now < *until);
+        let is_known = self.provisional.contains_key(&pair)
+            || self.decided.get(&pair).is_some_and(|until| now < *until);
         if is_known || self.provisional.len() >= MAX_PAIRS {
             return None;
         }
-        self.provisional.insert(pair, now.after(lasts.min(LONGEST_VERDICT)));
-        Some(Change::BlockPair { pair, lasts: lasts.min(RENEWED_FOR) })
+        self.provisional
+            .insert(pair, now.after(lasts.min(LONGEST_VERDICT)));
+        Some(Change::BlockPair {
+            pair,
+            lasts: lasts.min(RENEWED_FOR),
+        })
     }
 
     /// Replaces the log's decisions, and returns what that changes in the kernel.
-    pub(super) fn decide(&mut self, decided: &BTreeMap<Pair, Timestamp>, now: Timestamp) -> Vec<Change> {
-        self.provisional.retain(|pair, _| !decided.contains_key(pair));
+    pub(super) fn decide(
+        &mut self,
+        decided: &BTreeMap<Pair, Timestamp>,
+        now: Timestamp,
+    ) -> Vec<Change> {
+        self.provisional
+            .retain(|pair, _| !decided.contains_key(pair));
         let before = std::mem::replace(&mut self.decided, decided.clone());
-        let is_wanted = |pair: &Pair| decided.contains_key(pair) || self.provisional.contains_key(pair);
-        let ended = before.keys().filter(|pair| !is_wanted(pair)).map(|pair| Change::UnblockPair(*pair));
-        let new = decided.iter().filter(|(pair, until)| before.get(*pair) != Some(*until));
-        ended.chain(new.map(|(&pair, until)| Change::BlockPair { pair, lasts: until.since(now) })).collect()
+        let is_wanted =
+            |pair: &Pair| decided.contains_key(pair) || self.provisional.contains_key(pair);
+        let ended = before
+            .keys()
+            .filter(|pair| !is_wanted(pair))
+            .map(|pair| Change::UnblockPair(*pair));
+        let new = decided
+            .iter()
+            .filter(|(pair, until)| before.get(*pair) != Some(*until));
+        ended
+            .chain(new.map(|(&pair, until)| Change::BlockPair {
+                pair,
+                lasts: until.since(now),
+            }))
+            .collect()
     }
 
     /// Ends the provisional blocks of a source, and returns what that changes in the kernel.
     pub(super) fn lift(&mut self, source: IpAddr) -> Vec<Change> {
-        let lifted = self.provisional.extract_if(.., |pair, _| pair.source == source);
+        let lifted = self
+            .provisional
+            .extract_if(.., |pair, _| pair.source == source);
         lifted.map(|(pair, _)| Change::UnblockPair(pair)).collect()
     }
 
@@ -57,8 +79,16 @@ impl PairBlocks {
     /// Returns the blocks that the kernel should have. This renews the provisional blocks.
     pub(super) fn desired(&self, now: Timestamp) -> BTreeMap<Pair, Timestamp> {
         let renewed = now.after(RENEWED_FOR);
-        let provisional = self.provisional.iter().map(|(pair, until)| (*pair, renewed.min(*until)));
-        self.decided.clone().into_iter().chain(provisional).filter(|(_, until)| now < *until).collect()
+        let provisional = self
+            .provisional
+            .iter()
+            .map(|(pair, until)| (*pair, renewed.min(*until)));
+        self.decided
+            .clone()
+            .into_iter()
+            .chain(provisional)
+            .filter(|(_, until)| now < *until)
+            .collect()
     }
 }
 
@@ -72,16 +102,29 @@ mod tests {
     const HOUR: Duration = Duration::from_secs(3_600);
 
     fn pair(victim: u8) -> Pair {
-        Pair { source: [10, 0, 0, 1].into(), victim: [10, 0, 0, victim].into(), closed: Closed::BlockPorts }
+        Pair {
+            source: [10, 0, 0, 1].into(),
+            victim: [10, 0, 0, victim].into(),
+            closed: Closed::BlockPorts,
+        }
     }
 
     #[test]
     fn a_provisional_pair_is_blocked_until_the_log_confirms_or_lifts_it() {
         let mut blocks = PairBlocks::default();
-        let block = |victim, lasts| Change::BlockPair { pair: pair(victim), lasts };
-        assert_eq!(blocks.block(pair(2), HOUR, NOW), Some(block(2, RENEWED_FOR)));
+        let block = |victim, lasts| Change::BlockPair {
+            pair: pair(victim),
+            lasts,
+        };
+        assert_eq!(
+            blocks.block(pair(2), HOUR, NOW),
+            Some(block(2, RENEWED_FOR))
+        );
         assert_eq!(blocks.block(pair(2), HOUR, NOW), None);
-        assert_eq!(blocks.block(pair(3), HOUR, NOW), Some(block(3, RENEWED_FOR)));
+        assert_eq!(
+            blocks.block(pair(3), HOUR, NOW),
+            Some(block(3, RENEWED_FOR))
+        );
 
         let decided = BTreeMap::from([(pair(2), NOW.after(HOUR))]);
         assert_eq!(blocks.decide(&decided, NOW), [block(2, HOUR)]);
@@ -91,7 +134,10 @@ mod tests {
             [NOW.after(HOUR), NOW.after(RENEWED_FOR)]
         );
         assert_eq!(blocks.lift(pair(3).source), [Change::UnblockPair(pair(3))]);
-        assert_eq!(blocks.decide(&BTreeMap::new(), NOW), [Change::UnblockPair(pair(2))]);
+        assert_eq!(
+            blocks.decide(&BTreeMap::new(), NOW),
+            [Change::UnblockPair(pair(2))]
+        );
         assert!(blocks.desired(NOW).is_empty());
     }
 }

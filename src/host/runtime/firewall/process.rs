@@ -11,8 +11,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actuators::firewall::{
-    Applied, Change, Desired, Drift, DropCount, Enforcement, Firewall, FirewallError, Layout, Notices,
-    SetFill, TableState,
+    Applied, Change, Desired, Drift, DropCount, Enforcement, Firewall, FirewallError, Layout,
+    Notices, SetFill, TableState,
 };
 use actuators::system;
 use actuators::xdp::FastPathState;
@@ -91,14 +91,23 @@ impl FirewallProcess {
         let (mut notice_socket, theirs) = UnixStream::pair()?;
         let started = workers.start(&role, layout, Some(theirs.as_fd()));
         let mut worker = started.context("start the firewall's process")?;
-        std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
-            while notice_socket.read_exact(&mut [0]).is_ok() {
-                thread.noticed();
-            }
-        })?;
+        std::thread::Builder::new()
+            .name("table notices".to_owned())
+            .spawn(move || {
+                while notice_socket.read_exact(&mut [0]).is_ok() {
+                    thread.noticed();
+                }
+            })?;
         worker.reports.set_timeout(Some(TIMEOUT))?;
-        let opened: Result<_, String> = worker.reports.receive().context("ask the firewall's process")?;
-        Ok(Self { worker, mode: opened.map_err(|why| anyhow!(why))?, feeds: None })
+        let opened: Result<_, String> = worker
+            .reports
+            .receive()
+            .context("ask the firewall's process")?;
+        Ok(Self {
+            worker,
+            mode: opened.map_err(|why| anyhow!(why))?,
+            feeds: None,
+        })
     }
 
     pub(crate) const fn mode(&self) -> &Enforcement {
@@ -106,17 +115,26 @@ impl FirewallProcess {
     }
 
     pub(crate) fn apply(&mut self, changes: &[Change], now: Timestamp) -> anyhow::Result<Applied> {
-        self.ask(&FirewallRequest::Apply { changes: changes.into(), now })
+        self.ask(&FirewallRequest::Apply {
+            changes: changes.into(),
+            now,
+        })
     }
 
     pub(crate) fn converge(&mut self, desired: &Desired, now: Timestamp) -> anyhow::Result<Drift> {
         if let Some(feeds) = &desired.feeds
-            && !self.feeds.as_ref().is_some_and(|held| Arc::ptr_eq(held, feeds))
+            && !self
+                .feeds
+                .as_ref()
+                .is_some_and(|held| Arc::ptr_eq(held, feeds))
         {
             self.ask::<()>(&FirewallRequest::Feeds(Cow::Borrowed(feeds)))?;
             self.feeds = Some(Arc::clone(feeds));
         }
-        self.ask(&FirewallRequest::Converge { desired: Box::new(Cow::Borrowed(desired)), now })
+        self.ask(&FirewallRequest::Converge {
+            desired: Box::new(Cow::Borrowed(desired)),
+            now,
+        })
     }
 
     pub(crate) fn load_feeds(&mut self) -> anyhow::Result<bool> {
@@ -135,7 +153,9 @@ impl FirewallProcess {
         &mut self,
         networks: &actuators::firewall::CountryNetworks,
     ) -> anyhow::Result<()> {
-        self.ask(&FirewallRequest::SetCustomerCountries(Cow::Borrowed(networks)))
+        self.ask(&FirewallRequest::SetCustomerCountries(Cow::Borrowed(
+            networks,
+        )))
     }
 
     pub(crate) fn step_countries(&mut self) -> anyhow::Result<usize> {
@@ -162,7 +182,11 @@ impl FirewallProcess {
         // Read the answer even if sending fails: if the process has ended, reading gives the
         // clearer error.
         let sent = self.worker.commands.send(request);
-        let answer = self.worker.reports.receive().and_then(|answer: Answer<T>| sent.map(|()| answer));
+        let answer = self
+            .worker
+            .reports
+            .receive()
+            .and_then(|answer: Answer<T>| sent.map(|()| answer));
         let Answer { outcome, mode } = answer.context("ask the firewall's process")?;
         if let Some(mode) = mode {
             self.mode = mode;
@@ -181,33 +205,54 @@ struct FirewallService {
 
 /// Carries out requests about this table until the host ends.
 pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
-    let (mut starting, layout) = Starting::begin::<Layout>(&WorkerRole::Firewall(table.to_owned()))?;
+    let (mut starting, layout) =
+        Starting::begin::<Layout>(&WorkerRole::Firewall(table.to_owned()))?;
     let check = |layout: &Layout| {
-        ensure!(layout.table().get() == table, "this process changes only the table {table}");
+        ensure!(
+            layout.table().get() == table,
+            "this process changes only the table {table}"
+        );
         Ok(())
     };
     check(&layout)?;
     system::raise_priority();
-    let notice_socket = starting.file.take().context("the host has passed no socket for notices")?;
-    let Link { mut commands, reports: mut host } = starting.confine()?;
+    let notice_socket = starting
+        .file
+        .take()
+        .context("the host has passed no socket for notices")?;
+    let Link {
+        mut commands,
+        reports: mut host,
+    } = starting.confine()?;
     let watch = Watch::start(&layout, notice_socket.into())?;
     let opened = Firewall::open(layout).map_err(describe);
     host.send(&opened.as_ref().map(Firewall::mode))?;
     let Ok(firewall) = opened else { return Ok(()) };
-    let mut server = FirewallService { mode: firewall.mode(), firewall, host };
+    let mut server = FirewallService {
+        mode: firewall.mode(),
+        firewall,
+        host,
+    };
     let mut feeds = None;
     while let Ok(request) = commands.receive() {
         match request {
-            FirewallRequest::Apply { changes, now } => server.answer(|firewall| firewall.apply(&changes, now)),
+            FirewallRequest::Apply { changes, now } => {
+                server.answer(|firewall| firewall.apply(&changes, now))
+            }
             FirewallRequest::Feeds(dropped) => {
                 feeds = Some(Arc::new(dropped.into_owned()));
                 server.answer(|_| Ok(()))
             }
             FirewallRequest::Converge { desired, now } => {
-                let desired = Desired { feeds: feeds.clone(), ..desired.into_owned() };
+                let desired = Desired {
+                    feeds: feeds.clone(),
+                    ..desired.into_owned()
+                };
                 server.answer(|firewall| firewall.converge(&desired, now))
             }
-            FirewallRequest::LoadFeeds => server.answer(|firewall| watch.load(|| firewall.load_feeds(), &false)),
+            FirewallRequest::LoadFeeds => {
+                server.answer(|firewall| watch.load(|| firewall.load_feeds(), &false))
+            }
             FirewallRequest::Relayout(layout) => {
                 check(&layout)?;
                 server.answer(|firewall| firewall.relayout(layout))
@@ -219,13 +264,18 @@ pub(crate) fn serve(table: &str) -> anyhow::Result<()> {
             FirewallRequest::SetCustomerCountries(networks) => {
                 server.answer(|firewall| firewall.set_customer_countries(networks.into_owned()))
             }
-            FirewallRequest::StepCountries => server.answer(|firewall| watch.load(|| firewall.step_countries(), &0)),
+            FirewallRequest::StepCountries => {
+                server.answer(|firewall| watch.load(|| firewall.step_countries(), &0))
+            }
             FirewallRequest::FollowDevices => server.answer(Firewall::follow_devices),
             FirewallRequest::IsIntact => server.answer(Firewall::is_intact),
             FirewallRequest::Count(now) => server.answer(|firewall| Ok(counts(firewall, now))),
             FirewallRequest::Remove => {
                 let outcome = server.firewall.remove().map_err(describe);
-                return Ok(server.host.send(&Answer { outcome, mode: None })?);
+                return Ok(server.host.send(&Answer {
+                    outcome,
+                    mode: None,
+                })?);
             }
         }?;
     }
@@ -241,13 +291,22 @@ struct Watch {
 
 impl Watch {
     fn start(layout: &Layout, notice_socket: UnixStream) -> std::io::Result<Arc<Self>> {
-        let watch = Arc::new(Self { notices: Notices::open(layout.table().clone()).ok(), notice_socket });
+        let watch = Arc::new(Self {
+            notices: Notices::open(layout.table().clone()).ok(),
+            notice_socket,
+        });
         let shared = Arc::clone(&watch);
-        std::thread::Builder::new().name("table notices".to_owned()).spawn(move || {
-            while shared.notices.as_ref().is_some_and(|notices| notices.wait().is_ok()) {
-                shared.notify_host();
-            }
-        })?;
+        std::thread::Builder::new()
+            .name("table notices".to_owned())
+            .spawn(move || {
+                while shared
+                    .notices
+                    .as_ref()
+                    .is_some_and(|notices| notices.wait().is_ok())
+                {
+                    shared.notify_host();
+                }
+            })?;
         Ok(watch)
     }
 
@@ -262,7 +321,9 @@ impl Watch {
         piece: impl FnOnce() -> Result<T, FirewallError>,
         last: &T,
     ) -> Result<T, FirewallError> {
-        let Some(notices) = &self.notices else { return piece() };
+        let Some(notices) = &self.notices else {
+            return piece();
+        };
         let left = notices.muted(piece)?;
         if left == *last {
             self.notify_host();

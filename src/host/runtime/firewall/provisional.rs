@@ -43,24 +43,33 @@ impl ProvisionalBlocks {
     /// Blocks a source. Returns `None` if it already has an equal or stronger block, or if the
     /// limit of blocks is reached.
     pub(crate) fn block(&mut self, warning: &Warning, now: Timestamp) -> Option<Change> {
-        let Warning { source: (address, port), sanction, lasts } = *warning;
+        let Warning {
+            source: (address, port),
+            sanction,
+            lasts,
+        } = *warning;
         let until = now.after(lasts.min(LONGEST_VERDICT));
         let lasts = lasts.min(RENEWED_FOR);
         match port {
             None => {
-                self.block_address(address, Provisional { until, sanction }, now).then_some(match sanction {
-                    // The source may be spoofed, so only SIP ports are closed.
-                    Sanction::Observe | Sanction::Shape | Sanction::SoftBlock => {
-                        Change::SoftBlock { address, lasts }
-                    }
-                    Sanction::Block | Sanction::Permanent => Change::Provisional { address, lasts },
-                })
+                self.block_address(address, Provisional { until, sanction }, now)
+                    .then_some(match sanction {
+                        // The source may be spoofed, so only SIP ports are closed.
+                        Sanction::Observe | Sanction::Shape | Sanction::SoftBlock => {
+                            Change::SoftBlock { address, lasts }
+                        }
+                        Sanction::Block | Sanction::Permanent => {
+                            Change::Provisional { address, lasts }
+                        }
+                    })
             }
-            Some(port) => self.block_port(address, port, until, now).then_some(Change::BlockPort {
-                address,
-                port,
-                lasts,
-            }),
+            Some(port) => self
+                .block_port(address, port, until, now)
+                .then_some(Change::BlockPort {
+                    address,
+                    port,
+                    lasts,
+                }),
         }
     }
 
@@ -82,7 +91,10 @@ impl ProvisionalBlocks {
         if self.ports.len() >= MAX_BLOCKS {
             self.ports.retain(|_, until| now < *until);
         }
-        let is_known = self.ports.get(&(address, port)).is_some_and(|until| now < *until)
+        let is_known = self
+            .ports
+            .get(&(address, port))
+            .is_some_and(|until| now < *until)
             || self.is_decided(address, Sanction::SoftBlock, now);
         let is_new = !is_known && self.ports.len() < MAX_BLOCKS;
         if is_new {
@@ -92,7 +104,9 @@ impl ProvisionalBlocks {
     }
 
     fn is_decided(&self, address: IpAddr, sanction: Sanction, now: Timestamp) -> bool {
-        self.decided.get(&address).is_some_and(|plan| covers(*plan, sanction, now))
+        self.decided
+            .get(&address)
+            .is_some_and(|plan| covers(*plan, sanction, now))
     }
 
     /// Replaces the provisional block of an address with the log's decision.
@@ -110,7 +124,10 @@ impl ProvisionalBlocks {
     pub(crate) fn decide_all(&mut self, plan: &FirewallPlan) {
         let soft = plan.soft_blocked.iter();
         let soft = soft.map(|(&address, &until)| (address, AddressPlan::SoftBlocked { until }));
-        let hard = plan.blocked.iter().map(|(&address, &until)| (address, AddressPlan::Blocked { until }));
+        let hard = plan
+            .blocked
+            .iter()
+            .map(|(&address, &until)| (address, AddressPlan::Blocked { until }));
         self.decided = soft.chain(hard).collect();
     }
 
@@ -175,13 +192,23 @@ mod tests {
     const MINUTE: Duration = Duration::from_secs(60);
 
     fn warning(sanction: Sanction, port: Option<u16>, seconds: u64) -> Warning {
-        Warning { source: (ADDRESS, port), sanction, lasts: Duration::from_secs(seconds) }
+        Warning {
+            source: (ADDRESS, port),
+            sanction,
+            lasts: Duration::from_secs(seconds),
+        }
     }
 
     #[test]
     fn a_sensor_adds_only_to_what_is_blocked_already() {
-        let soft = Some(Change::SoftBlock { address: ADDRESS, lasts: MINUTE });
-        let hard = Some(Change::Provisional { address: ADDRESS, lasts: MINUTE });
+        let soft = Some(Change::SoftBlock {
+            address: ADDRESS,
+            lasts: MINUTE,
+        });
+        let hard = Some(Change::Provisional {
+            address: ADDRESS,
+            lasts: MINUTE,
+        });
         let until = NOW.after(MINUTE);
         let soft_blocked = AddressPlan::SoftBlocked { until };
         let blocked = AddressPlan::Blocked { until };
@@ -199,7 +226,9 @@ mod tests {
             (Some(over), None, Sanction::SoftBlock, soft),
         ] {
             let mut blocks = ProvisionalBlocks::default();
-            if let Some(plan) = decided { blocks.decide(ADDRESS, plan); }
+            if let Some(plan) = decided {
+                blocks.decide(ADDRESS, plan);
+            }
             if let Some(sanction) = before {
                 blocks.block(&warning(sanction, None, 600), NOW);
             }
@@ -215,18 +244,44 @@ mod tests {
             let mut desired = Desired::default();
             let now = NOW.after(Duration::from_secs(seconds));
             blocks.renew(&mut desired, now);
-            let provisional = desired.provisional.into_values().map(|until| until.since(now).as_secs());
-            let ports = desired.narrow.into_values().map(|until| until.since(now).as_secs());
+            let provisional = desired
+                .provisional
+                .into_values()
+                .map(|until| until.since(now).as_secs());
+            let ports = desired
+                .narrow
+                .into_values()
+                .map(|until| until.since(now).as_secs());
             (provisional.collect::<Vec<_>>(), ports.collect::<Vec<_>>())
         };
-        assert!(blocks.block(&warning(Sanction::Block, None, 100), NOW).is_some());
-        assert!(blocks.block(&warning(Sanction::SoftBlock, Some(5_071), 9_000), NOW).is_some());
+        assert!(
+            blocks
+                .block(&warning(Sanction::Block, None, 100), NOW)
+                .is_some()
+        );
+        assert!(
+            blocks
+                .block(&warning(Sanction::SoftBlock, Some(5_071), 9_000), NOW)
+                .is_some()
+        );
         assert_eq!(desired(&mut blocks, 0), (vec![60], vec![60]));
         assert_eq!(desired(&mut blocks, 90), (vec![10], vec![60]));
-        assert_eq!(desired(&mut blocks, 100), (vec![], vec![60]), "the verdict is over");
-        assert_eq!(desired(&mut blocks, 3_600), (vec![], vec![]), "no verdict lasts longer than an hour");
+        assert_eq!(
+            desired(&mut blocks, 100),
+            (vec![], vec![60]),
+            "the verdict is over"
+        );
+        assert_eq!(
+            desired(&mut blocks, 3_600),
+            (vec![], vec![]),
+            "no verdict lasts longer than an hour"
+        );
 
-        assert!(blocks.block(&warning(Sanction::Block, None, 100), NOW).is_some());
+        assert!(
+            blocks
+                .block(&warning(Sanction::Block, None, 100), NOW)
+                .is_some()
+        );
         assert_eq!((blocks.count(), blocks.lift_ports(ADDRESS)), (1, false));
         blocks.decide(ADDRESS, AddressPlan::Free);
         assert_eq!((blocks.count(), blocks.lift(ADDRESS)), (0, false));
@@ -237,7 +292,13 @@ mod tests {
         let mut blocks = ProvisionalBlocks::default();
         let from = |number: usize| IpAddr::from(u32::try_from(number).unwrap().to_be_bytes());
         let mut block = |number, port| {
-            blocks.block(&Warning { source: (from(number), port), ..warning(Sanction::Block, None, 60) }, NOW)
+            blocks.block(
+                &Warning {
+                    source: (from(number), port),
+                    ..warning(Sanction::Block, None, 60)
+                },
+                NOW,
+            )
         };
         for port in [None, Some(5_071)] {
             assert!((0..MAX_BLOCKS).all(|number| block(number, port).is_some()));

@@ -19,7 +19,12 @@ pub(crate) struct RateLimits(BTreeMap<IpAddr, Timestamp>);
 
 impl RateLimits {
     /// Starts or extends a rate limit. Returns `None` if [`MAX_FLOODED`] systems have one already.
-    pub(crate) fn start(&mut self, address: IpAddr, lasts: Duration, now: Timestamp) -> Option<Change> {
+    pub(crate) fn start(
+        &mut self,
+        address: IpAddr,
+        lasts: Duration,
+        now: Timestamp,
+    ) -> Option<Change> {
         self.0.retain(|_, until| now < *until);
         let has_room = self.0.len() < MAX_FLOODED || self.0.contains_key(&address);
         let lasts = lasts.min(LONGEST_VERDICT);
@@ -48,13 +53,20 @@ mod tests {
     fn a_rate_limit_goes_on_while_the_flood_does_and_systems_are_bounded() {
         let mut rate_limits = RateLimits::default();
         let start = Timestamp::from_seconds(1_000);
-        let system = |number: u16| IpAddr::from([10, 0, number.to_be_bytes()[0], number.to_be_bytes()[1]]);
+        let system =
+            |number: u16| IpAddr::from([10, 0, number.to_be_bytes()[0], number.to_be_bytes()[1]]);
         let minute = Duration::from_secs(60);
         let all = u16::try_from(MAX_FLOODED).unwrap();
         assert!((0..all).all(|number| rate_limits.start(system(number), minute, start).is_some()));
         assert_eq!(rate_limits.start(system(all), minute, start), None);
         let later = start.after(minute / 2);
-        assert!(rate_limits.start(system(0), minute, later).is_some(), "it is rationed already");
-        assert_eq!(rate_limits.current(start.after(minute)), BTreeMap::from([(system(0), later.after(minute))]));
+        assert!(
+            rate_limits.start(system(0), minute, later).is_some(),
+            "it is rationed already"
+        );
+        assert_eq!(
+            rate_limits.current(start.after(minute)),
+            BTreeMap::from([(system(0), later.after(minute))])
+        );
     }
 }

@@ -28,7 +28,11 @@ impl Repairs {
 
     /// When the next check is due; `Duration::MAX` if no check is pending.
     pub(super) const fn next(&self) -> Duration {
-        if self.is_noticed { self.not_before } else { Duration::MAX }
+        if self.is_noticed {
+            self.not_before
+        } else {
+            Duration::MAX
+        }
     }
 
     /// Whether to check now.
@@ -60,7 +64,10 @@ mod tests {
     fn a_program_that_keeps_flushing_gets_ever_slower_repairs() {
         let mut repairs = Repairs::default();
         let mut times = Vec::new();
-        assert!(!repairs.take_due(Duration::from_secs(1)), "nothing was noticed");
+        assert!(
+            !repairs.take_due(Duration::from_secs(1)),
+            "nothing was noticed"
+        );
         for millis in (0..20_000).chain(50_000..50_200) {
             let now = Duration::from_millis(millis);
             repairs.notice();
@@ -69,7 +76,12 @@ mod tests {
                 times.push(millis);
             }
         }
-        assert_eq!(times, [0, 100, 300, 700, 1_500, 3_100, 6_300, 11_300, 16_300, 50_000, 50_100]);
+        assert_eq!(
+            times,
+            [
+                0, 100, 300, 700, 1_500, 3_100, 6_300, 11_300, 16_300, 50_000, 50_100
+            ]
+        );
     }
 
     #[test]

@@ -32,7 +32,10 @@ pub(crate) struct FirewallStatus {
 
 impl FirewallStatus {
     pub(crate) fn report(&self) -> Report {
-        self.report.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.report
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     pub(crate) fn publish(&self, report: Report) {
@@ -53,8 +56,9 @@ impl FirewallStatus {
     /// or takes longer than `timeout`. Returns at once if the firewall is switched off.
     pub(crate) fn wait_for(&self, decided: LogIndex, timeout: Duration) -> bool {
         let report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
-        let is_open =
-            |report: &mut Report| report.state != FirewallMode::Failing && self.enforced() < decided;
+        let is_open = |report: &mut Report| {
+            report.state != FirewallMode::Failing && self.enforced() < decided
+        };
         let waited = self.updated.wait_timeout_while(report, timeout, is_open);
         drop(waited.unwrap_or_else(PoisonError::into_inner));
         decided <= self.enforced()
@@ -70,7 +74,9 @@ pub(crate) fn why_watching(settings: &KernelSettings, host: HostId) -> Option<St
         };
         let why = in_brackets(note);
         let end = format!("`palisade host include {host}` ends that");
-        return Some(format!("{by} excluded this host from protection{why}; {end}"));
+        return Some(format!(
+            "{by} excluded this host from protection{why}; {end}"
+        ));
     }
     let setting = || "the cluster's setting is to watch and not to block".to_owned();
     (settings.mode == EnforcementMode::Watch).then(setting)
@@ -78,7 +84,11 @@ pub(crate) fn why_watching(settings: &KernelSettings, host: HostId) -> Option<St
 
 /// A user's note in brackets, to be appended to a sentence; empty if there is no note.
 pub(crate) fn in_brackets(note: &Text) -> String {
-    if note.is_empty() { String::new() } else { format!(" ({})", note.visible()) }
+    if note.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", note.visible())
+    }
 }
 
 /// Returns the state of an open firewall, with details for display. `watching` is the reason why it
@@ -93,9 +103,18 @@ pub(crate) fn state_of(
         (_, Some(reason)) => (FirewallMode::WatchOnly, reason.to_owned()),
         (Enforcement::Enforcing { devices }, None) => {
             let mode = mode.to_string();
-            let places = if devices.is_empty() { None } else { mode.strip_prefix("enforcing ") };
-            let details = places.into_iter().chain(Some(fast_path).filter(|detail| !detail.is_empty()));
-            (FirewallMode::Enforcing, details.collect::<Vec<_>>().join("; "))
+            let places = if devices.is_empty() {
+                None
+            } else {
+                mode.strip_prefix("enforcing ")
+            };
+            let details = places
+                .into_iter()
+                .chain(Some(fast_path).filter(|detail| !detail.is_empty()));
+            (
+                FirewallMode::Enforcing,
+                details.collect::<Vec<_>>().join("; "),
+            )
         }
         (Enforcement::Partial { .. }, None) => (FirewallMode::Failing, mode.to_string()),
     }

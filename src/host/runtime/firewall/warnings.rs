@@ -21,8 +21,12 @@ use super::commands::FirewallHandle;
 const MAX_WAITING: usize = 1_024;
 /// The delays after the verdict at which a warning is sent. Even if a fifth of the datagrams are
 /// lost, only one of 600 warnings does not arrive.
-const SENT_AFTER: [Duration; 4] =
-    [Duration::ZERO, Duration::from_millis(4), Duration::from_millis(12), Duration::from_millis(30)];
+const SENT_AFTER: [Duration; 4] = [
+    Duration::ZERO,
+    Duration::from_millis(4),
+    Duration::from_millis(12),
+    Duration::from_millis(30),
+];
 /// The maximum number of warnings in one datagram. Each takes at most 30 bytes.
 const MAX_PER_DATAGRAM: usize = 32;
 /// The maximum duration of a block that another host's warning causes. The log decides earlier.
@@ -79,14 +83,19 @@ impl Waiting {
     }
 
     fn next(&self) -> Option<Instant> {
-        let due = |(_, at, sent): &(Warning, Instant, usize)| SENT_AFTER.get(*sent).map(|after| *at + *after);
+        let due = |(_, at, sent): &(Warning, Instant, usize)| {
+            SENT_AFTER.get(*sent).map(|after| *at + *after)
+        };
         self.0.iter().filter_map(due).min()
     }
 
     fn due(&mut self, now: Instant) -> Vec<Warning> {
         let mut due = Vec::new();
         self.0.retain_mut(|(warning, at, sent)| {
-            if SENT_AFTER.get(*sent).is_some_and(|after| *at + *after <= now) {
+            if SENT_AFTER
+                .get(*sent)
+                .is_some_and(|after| *at + *after <= now)
+            {
                 due.push(*warning);
                 *sent += 1;
             }
@@ -104,7 +113,13 @@ impl TakeDatagrams for WarningReceiver {
         for warning in decode_warnings(payload) {
             let (address, port) = warning.source;
             tracing::debug!(%from, %address, port, "warned by another host");
-            self.0.provisional(Warning { lasts: warning.lasts.min(LONGEST_BLOCK), ..warning }, None);
+            self.0.provisional(
+                Warning {
+                    lasts: warning.lasts.min(LONGEST_BLOCK),
+                    ..warning
+                },
+                None,
+            );
         }
     }
 }
@@ -131,7 +146,9 @@ mod tests {
             assert_eq!(waiting.due(start + after), []);
         }
         assert_eq!(waiting.next(), None);
-        for _ in 0..2 * MAX_WAITING { waiting.add(warning, start); }
+        for _ in 0..2 * MAX_WAITING {
+            waiting.add(warning, start);
+        }
         assert_eq!(waiting.due(start).len(), MAX_WAITING);
     }
 }

@@ -23,7 +23,9 @@ use sensors::{BlockChange, Networks};
 
 use super::at_systems::BlocksAtSystems;
 use super::block_change;
-use super::commands::{CommandReceiver, FirewallCommand, FirewallHandle, ProbeRefusal, ProvisionalAtSystem};
+use super::commands::{
+    CommandReceiver, FirewallCommand, FirewallHandle, ProbeRefusal, ProvisionalAtSystem,
+};
 use super::conntrack;
 use super::counters::{Counters, note_drift};
 use super::enforced::{BlockFeed, BlockUpdate, SourceChange, SourceState};
@@ -37,8 +39,8 @@ use super::rate_limit::RateLimits;
 use super::repairs::Repairs;
 use super::status::{FirewallStatus, Report, state_of, why_watching};
 use crate::runtime::handle::HostHandle;
-use crate::runtime::recent_registrations;
 use crate::runtime::priority_spawner::PrioritySpawner;
+use crate::runtime::recent_registrations;
 use crate::runtime::workers::Workers;
 
 /// How often the kernel is compared with the plan.
@@ -129,7 +131,12 @@ pub(crate) fn start(
     block_feed: BlockFeed,
     priority_spawner: &PrioritySpawner,
 ) -> std::io::Result<(FirewallHandle, Arc<FirewallStatus>, JoinHandle<()>)> {
-    let Setup { workers, layout, connection_ports, never_block } = setup;
+    let Setup {
+        workers,
+        layout,
+        connection_ports,
+        never_block,
+    } = setup;
     let (sender, commands) = FirewallHandle::channel();
     let shared = Arc::new(FirewallStatus::default());
     let layout = suited_to_bridges(layout, config);
@@ -188,12 +195,15 @@ impl FirewallWorker {
             self.publish();
             self.load_countries();
             // Loading continues only with an open firewall.
-            let has_more =
-                self.firewall.is_some() && (self.loads_countries_since.is_some() || self.is_loading);
+            let has_more = self.firewall.is_some()
+                && (self.loads_countries_since.is_some() || self.is_loading);
             let until = if has_more {
                 Duration::ZERO
             } else {
-                self.next_converge.min(self.counters.next).min(self.switch.next_poll).min(self.repairs.next())
+                self.next_converge
+                    .min(self.counters.next)
+                    .min(self.switch.next_poll)
+                    .min(self.repairs.next())
             };
             let wait = until.saturating_sub(self.host.clocks.now().monotonic);
             let first = match self.commands.next(wait) {
@@ -201,11 +211,16 @@ impl FirewallWorker {
                 Err(RecvTimeoutError::Timeout) => None,
                 Err(RecvTimeoutError::Disconnected) => return,
             };
-            let batch: Vec<FirewallCommand> =
-                first.into_iter().chain(self.commands.ready().take(BATCH)).collect();
+            let batch: Vec<FirewallCommand> = first
+                .into_iter()
+                .chain(self.commands.ready().take(BATCH))
+                .collect();
             // Check the switch first: a plan would restore the table that `palisade panic-open` has
             // just removed.
-            if batch.iter().any(|command| matches!(command, FirewallCommand::Plan { .. })) {
+            if batch
+                .iter()
+                .any(|command| matches!(command, FirewallCommand::Plan { .. }))
+            {
                 self.switch.next_poll = Duration::ZERO;
                 self.poll_switch();
             }
@@ -221,7 +236,9 @@ impl FirewallWorker {
 
     fn stop(&mut self) {
         let firewall = self.firewall.take();
-        if self.on_stop == OnStop::Open && let Some(Err(error)) = firewall.map(FirewallProcess::remove) {
+        if self.on_stop == OnStop::Open
+            && let Some(Err(error)) = firewall.map(FirewallProcess::remove)
+        {
             self.fail(&error);
         }
     }
@@ -296,33 +313,55 @@ impl FirewallWorker {
                     changes.extend(self.follow(&change, now));
                     self.upto = upto;
                 }
-                FirewallCommand::Provisional { warning, triggered_at } => {
-                    if self.is_blocking() && let Some(change) = self.provisional.block(&warning, now) {
+                FirewallCommand::Provisional {
+                    warning,
+                    triggered_at,
+                } => {
+                    if self.is_blocking()
+                        && let Some(change) = self.provisional.block(&warning, now)
+                    {
                         triggered.extend(triggered_at);
                         changes.push(change);
                     }
                 }
                 FirewallCommand::ProvisionalPair { pair, lasts } => {
-                    if self.is_blocking() { changes.extend(self.pairs.block(pair, lasts, now)); }
+                    if self.is_blocking() {
+                        changes.extend(self.pairs.block(pair, lasts, now));
+                    }
                 }
                 FirewallCommand::ProvisionalAtSystem(block) => {
                     changes.extend(self.block_at_system(*block, &mut triggered, now));
                 }
                 FirewallCommand::Lift { source } => changes.extend(self.lift(source, now)),
                 FirewallCommand::ExemptRegistered { sources } => {
-                    let exempt =
-                        |address| Change::ExemptRegistered { address, lasts: recent_registrations::LASTS };
+                    let exempt = |address| Change::ExemptRegistered {
+                        address,
+                        lasts: recent_registrations::LASTS,
+                    };
                     changes.extend(sources.into_iter().map(exempt));
                 }
                 FirewallCommand::RateLimit { system, lasts } => {
-                    let rate_limit = self.is_blocking().then(|| self.rate_limits.start(system, lasts, now));
+                    let rate_limit = self
+                        .is_blocking()
+                        .then(|| self.rate_limits.start(system, lasts, now));
                     changes.extend(rate_limit.flatten());
                 }
                 // The caller waits, so probes go to the kernel at once.
-                FirewallCommand::Probe { source, lasts, reply } => {
+                FirewallCommand::Probe {
+                    source,
+                    lasts,
+                    reply,
+                } => {
                     let address = source.ip();
                     let port = source.port();
-                    let _ = reply.send(self.probe(Change::Probe { address, port, lasts }, now));
+                    let _ = reply.send(self.probe(
+                        Change::Probe {
+                            address,
+                            port,
+                            lasts,
+                        },
+                        now,
+                    ));
                 }
                 FirewallCommand::EndProbe { source, reply } => {
                     let address = source.ip();
@@ -333,7 +372,9 @@ impl FirewallWorker {
                     self.countries = networks;
                     self.set_countries();
                 }
-                FirewallCommand::CustomerCountries(networks) => self.set_customer_countries(networks),
+                FirewallCommand::CustomerCountries(networks) => {
+                    self.set_customer_countries(networks)
+                }
                 FirewallCommand::SetExemptions { networks } => {
                     self.never_block = networks;
                     self.ask_for_plan();
@@ -356,7 +397,12 @@ impl FirewallWorker {
         self.notify_released();
         if taken == Taken::Yes {
             let now = self.host.clocks.now().monotonic;
-            for at in triggered { self.host.state.monitoring_counters.note_delay(now.saturating_sub(at)); }
+            for at in triggered {
+                self.host
+                    .state
+                    .monitoring_counters
+                    .note_delay(now.saturating_sub(at));
+            }
         }
         is_over
     }
@@ -369,21 +415,30 @@ impl FirewallWorker {
             tracing::info!("a telephone system answers blocked sources; pausing the fast path");
             self.ask_for_plan();
         }
-        self.fast_path_paused_until =
-            self.fast_path_paused_until.max(now + lasts.min(BlockChange::PROOF_LASTS));
+        self.fast_path_paused_until = self
+            .fast_path_paused_until
+            .max(now + lasts.min(BlockChange::PROOF_LASTS));
     }
 
     /// Records a change of the plan, and returns the kernel's changes for it.
     fn follow(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
-        let mut changes: Vec<Change> =
-            change.overruled.iter().filter_map(|source| self.lift_everywhere(*source)).collect();
+        let mut changes: Vec<Change> = change
+            .overruled
+            .iter()
+            .filter_map(|source| self.lift_everywhere(*source))
+            .collect();
         self.note_change(change);
         changes.extend(kernel_changes(change, now));
         changes.extend(self.pair_changes(change, now));
         for (source, blocks) in &change.at_systems {
             changes.extend(self.at_systems.decide(*source, blocks, now));
         }
-        changes.extend(change.addresses.keys().flat_map(|source| self.at_systems.lift(*source, now)));
+        changes.extend(
+            change
+                .addresses
+                .keys()
+                .flat_map(|source| self.at_systems.lift(*source, now)),
+        );
         changes
     }
 
@@ -394,9 +449,19 @@ impl FirewallWorker {
         triggered: &mut Vec<Duration>,
         now: Timestamp,
     ) -> Vec<Change> {
-        let ProvisionalAtSystem { at, sparing, triggered_at } = block;
-        let changes = if self.is_blocking() { self.at_systems.block(at, sparing, now) } else { Vec::new() };
-        if !changes.is_empty() { triggered.extend(triggered_at); }
+        let ProvisionalAtSystem {
+            at,
+            sparing,
+            triggered_at,
+        } = block;
+        let changes = if self.is_blocking() {
+            self.at_systems.block(at, sparing, now)
+        } else {
+            Vec::new()
+        };
+        if !changes.is_empty() {
+            triggered.extend(triggered_at);
+        }
         changes
     }
 
@@ -414,18 +479,27 @@ impl FirewallWorker {
         if self.provisional.lift_ports(source) {
             self.ask_for_plan(); // The plan has the other blocked ports of this address.
         }
-        self.provisional.lift(source).then_some(Change::Unblock { address: source })
+        self.provisional
+            .lift(source)
+            .then_some(Change::Unblock { address: source })
     }
 
     /// Returns the kernel's changes for the blocks between servers in a change of the plan.
     fn pair_changes(&mut self, change: &FirewallChange, now: Timestamp) -> Vec<Change> {
-        let mut changes: Vec<Change> =
-            change.addresses.keys().flat_map(|source| self.pairs.lift(*source)).collect();
+        let mut changes: Vec<Change> = change
+            .addresses
+            .keys()
+            .flat_map(|source| self.pairs.lift(*source))
+            .collect();
         if let Some(pairs) = &change.pairs {
             // Lift mistaken blocks: a sensor that did not know a server's new address yet has
             // blocked it as an unknown source.
-            let mistaken = pairs.keys().filter(|pair| self.provisional.lift(pair.source));
-            changes.extend(mistaken.map(|pair| Change::Unblock { address: pair.source }));
+            let mistaken = pairs
+                .keys()
+                .filter(|pair| self.provisional.lift(pair.source));
+            changes.extend(mistaken.map(|pair| Change::Unblock {
+                address: pair.source,
+            }));
             changes.extend(self.pairs.decide(pairs, now));
         }
         changes
@@ -444,7 +518,9 @@ impl FirewallWorker {
         }
         let Some(firewall) = &mut self.firewall else {
             let failure = self.failure.clone();
-            return Err(ProbeRefusal::Failing(failure.unwrap_or_else(|| "it is not opened yet".to_owned())));
+            return Err(ProbeRefusal::Failing(
+                failure.unwrap_or_else(|| "it is not opened yet".to_owned()),
+            ));
         };
         if let Enforcement::WatchOnly { reason } = firewall.mode() {
             return Err(ProbeRefusal::Watching(reason.to_string()));
@@ -481,7 +557,9 @@ impl FirewallWorker {
     fn apply(&mut self, changes: &[Change], now: Timestamp) -> Taken {
         let is_watching = self.watching.is_some();
         let mut taken = Taken::No;
-        if let (Some(firewall), false, false) = (&mut self.firewall, changes.is_empty(), is_watching) {
+        if let (Some(firewall), false, false) =
+            (&mut self.firewall, changes.is_empty(), is_watching)
+        {
             match firewall.apply(changes, now) {
                 Ok(applied) if applied.table == TableState::Rebuilt => self.ask_for_plan(),
                 Ok(applied) => {
@@ -489,8 +567,11 @@ impl FirewallWorker {
                     let dropped = without_refused(changes, &applied.refused);
                     self.block_feed.send_changes(&dropped, now);
                     let block_changes = block_change::of_changes(&dropped);
-                    if !block_changes.is_empty() && matches!(firewall.mode(), Enforcement::Enforcing { .. }) {
-                        self.block_feed.send(&BlockUpdate::Checked(block_changes.into()));
+                    if !block_changes.is_empty()
+                        && matches!(firewall.mode(), Enforcement::Enforcing { .. })
+                    {
+                        self.block_feed
+                            .send(&BlockUpdate::Checked(block_changes.into()));
                     }
                     self.end_flows(&dropped);
                 }
@@ -541,18 +622,26 @@ impl FirewallWorker {
             let known = self.host.state.registered.all(now);
             let exempt = known
                 .into_iter()
-                .map(|(address, until)| Change::ExemptRegistered { address, lasts: lasts(until) });
+                .map(|(address, until)| Change::ExemptRegistered {
+                    address,
+                    lasts: lasts(until),
+                });
             self.apply(&exempt.collect::<Vec<_>>(), now);
         }
         self.is_loading = true;
-        self.loads_countries_since.get_or_insert(self.host.clocks.now().monotonic); // Another program may have removed some.
+        self.loads_countries_since
+            .get_or_insert(self.host.clocks.now().monotonic); // Another program may have removed some.
         self.note_enforced();
     }
 
     /// Loads feeds in steps: a million addresses take a second, and other commands must not wait.
     fn load_feeds(&mut self) {
-        if !self.is_loading { return; }
-        let Some(firewall) = self.firewall.as_mut() else { return };
+        if !self.is_loading {
+            return;
+        }
+        let Some(firewall) = self.firewall.as_mut() else {
+            return;
+        };
         match firewall.load_feeds() {
             Ok(has_more) => {
                 self.is_loading = has_more;
@@ -572,9 +661,15 @@ impl FirewallWorker {
             self.block_feed.send(&BlockUpdate::Nothing);
             return Ok(());
         };
-        let layout = self.layout.with_traffic(traffic(&plan.settings, &self.connection_ports))?;
+        let layout = self
+            .layout
+            .with_traffic(traffic(&plan.settings, &self.connection_ports))?;
         let is_paused = self.host.clocks.now().monotonic < self.fast_path_paused_until;
-        let layout = layout.with_fast_path(if is_paused { UseFastPath::Off } else { self.fast_path });
+        let layout = layout.with_fast_path(if is_paused {
+            UseFastPath::Off
+        } else {
+            self.fast_path
+        });
         if layout != self.layout {
             firewall.relayout(layout.clone())?;
             self.closed_ports = layout.traffic().block_ports.as_slice().into();
@@ -585,7 +680,10 @@ impl FirewallWorker {
             tracing::info!(?drift, "firewall converged");
         }
         if self.has_converged {
-            note_drift(&drift, &mut self.host.state.monitoring_counters.firewall().drift);
+            note_drift(
+                &drift,
+                &mut self.host.state.monitoring_counters.firewall().drift,
+            );
         }
         self.has_converged = true;
         let is_dropped = matches!(firewall.mode(), Enforcement::Enforcing { .. });
@@ -593,9 +691,12 @@ impl FirewallWorker {
             self.block_feed.send(&BlockUpdate::Nothing);
             return Ok(());
         }
-        self.block_feed.send(&BlockUpdate::AllChecked(block_change::of_all(&desired, now).into()));
+        self.block_feed.send(&BlockUpdate::AllChecked(
+            block_change::of_all(&desired, now).into(),
+        ));
         let dropped = desired.provisional.into_iter().chain(desired.blocked);
-        self.block_feed.send(&BlockUpdate::All(Arc::new(dropped.collect())));
+        self.block_feed
+            .send(&BlockUpdate::All(Arc::new(dropped.collect())));
         Ok(())
     }
 
@@ -604,15 +705,20 @@ impl FirewallWorker {
     fn end_flows(&self, changes: &[Change]) {
         for change in changes {
             if let Change::Block { address, .. } | Change::Provisional { address, .. } = change {
-                let _ = self.flows.try_send((*address, Arc::clone(&self.closed_ports)));
+                let _ = self
+                    .flows
+                    .try_send((*address, Arc::clone(&self.closed_ports)));
             }
         }
     }
 
     /// Notifies the sensors of released addresses, in watch mode, too.
     fn notify_released(&mut self) {
-        let released: Arc<[SourceChange]> =
-            self.released.drain(..).map(|address| (address, SourceState::Released)).collect();
+        let released: Arc<[SourceChange]> = self
+            .released
+            .drain(..)
+            .map(|address| (address, SourceState::Released))
+            .collect();
         if !released.is_empty() {
             self.block_feed.send(&BlockUpdate::Changed(released));
         }
@@ -621,12 +727,16 @@ impl FirewallWorker {
     fn desired(&mut self, plan: &FirewallPlan, now: Timestamp) -> Desired {
         if plan.settings.mode == EnforcementMode::Watch {
             self.clear_provisional();
-            return Desired { feeds: Some(Arc::default()), ..Desired::default() };
+            return Desired {
+                feeds: Some(Arc::default()),
+                ..Desired::default()
+            };
         }
-        let narrow = plan
-            .port_blocks
-            .iter()
-            .flat_map(|(&address, ports)| ports.iter().map(move |(&port, &until)| ((address, port), until)));
+        let narrow = plan.port_blocks.iter().flat_map(|(&address, ports)| {
+            ports
+                .iter()
+                .map(move |(&port, &until)| ((address, port), until))
+        });
         let mut desired = Desired {
             blocked: plan.blocked.clone(),
             soft_blocked: plan.soft_blocked.clone(),
@@ -649,11 +759,21 @@ impl FirewallWorker {
 
     /// Starts to load the country blocks; in watch mode there are none.
     fn set_countries(&mut self) {
-        let Some(firewall) = &mut self.firewall else { return };
+        let Some(firewall) = &mut self.firewall else {
+            return;
+        };
         let Networks { v4, v6 } = &*self.countries;
-        let v4 = v4.iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
-        let v6 = v6.iter().map(|range| ((*range.start()).into(), (*range.end()).into()));
-        let ranges = if self.watching.is_some() { Vec::new() } else { v4.chain(v6).collect() };
+        let v4 = v4
+            .iter()
+            .map(|range| ((*range.start()).into(), (*range.end()).into()));
+        let v6 = v6
+            .iter()
+            .map(|range| ((*range.start()).into(), (*range.end()).into()));
+        let ranges = if self.watching.is_some() {
+            Vec::new()
+        } else {
+            v4.chain(v6).collect()
+        };
         match firewall.set_countries(ranges) {
             Ok(()) => self.loads_countries_since = Some(self.host.clocks.now().monotonic),
             Err(error) => self.fail(&error),
@@ -675,7 +795,9 @@ impl FirewallWorker {
 
     /// Loads the countries' networks a few at a time, so that no block waits for them.
     fn load_countries(&mut self) {
-        let (Some(firewall), Some(since)) = (&mut self.firewall, self.loads_countries_since) else { return };
+        let (Some(firewall), Some(since)) = (&mut self.firewall, self.loads_countries_since) else {
+            return;
+        };
         match firewall.step_countries() {
             Ok(0) => {
                 self.loads_countries_since = None;
@@ -727,8 +849,12 @@ impl FirewallWorker {
     fn check_table(&mut self) {
         let now = self.host.clocks.now().monotonic;
         let is_due = self.repairs.take_due(now);
-        if !is_due { return; }
-        let Some(firewall) = self.firewall.as_mut() else { return };
+        if !is_due {
+            return;
+        }
+        let Some(firewall) = self.firewall.as_mut() else {
+            return;
+        };
         // An error does not count as a failure here, since the table may change while it is read.
         if !firewall.is_intact().unwrap_or(false) {
             if self.repairs.repair(now) {
@@ -743,8 +869,12 @@ impl FirewallWorker {
     /// that timer.
     fn follow_devices(&mut self) {
         let is_due = self.counters.are_due(&self.host);
-        if !is_due { return; }
-        let Some(firewall) = self.firewall.as_mut() else { return };
+        if !is_due {
+            return;
+        }
+        let Some(firewall) = self.firewall.as_mut() else {
+            return;
+        };
         match firewall.follow_devices() {
             Ok(false) => {}
             Ok(true) => {
@@ -758,17 +888,25 @@ impl FirewallWorker {
     fn publish(&self) {
         let (state, detail) = match (&self.failure, &self.firewall) {
             (Some(failure), _) => (FirewallMode::Failing, failure.clone()),
-            (None, None) if !self.is_enabled => {
-                (FirewallMode::Off, "switched off in this host's configuration (firewall.enabled)".to_owned())
-            }
+            (None, None) if !self.is_enabled => (
+                FirewallMode::Off,
+                "switched off in this host's configuration (firewall.enabled)".to_owned(),
+            ),
             (None, None) if !self.may_drop() => (FirewallMode::WatchOnly, self.switch.text()),
             (None, None) => (FirewallMode::Failing, "not opened yet".to_owned()),
-            (None, Some(firewall)) => {
-                state_of(firewall.mode(), self.watching.as_deref(), &self.counters.fast_path_text)
-            }
+            (None, Some(firewall)) => state_of(
+                firewall.mode(),
+                self.watching.as_deref(),
+                &self.counters.fast_path_text,
+            ),
         };
         let provisional = self.provisional.count();
         let switch = self.switch.switch().cloned();
-        self.shared.publish(Report { state, detail, provisional, switch });
+        self.shared.publish(Report {
+            state,
+            detail,
+            provisional,
+            switch,
+        });
     }
 }

@@ -10,7 +10,7 @@ use projections::alerts::{Changes, Tracker, findings, fits_an_event, is_orphan};
 use projections::decide::{Caller, CommandBody, HOUSEKEEPING};
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -24,7 +24,11 @@ pub(crate) struct AlertListTask {
 
 impl AlertListTask {
     pub(crate) fn new(host: Arc<HostHandle>, delay: Duration) -> Self {
-        Self { host, delay, tracker: (Default::default(), Tracker::new(None, delay)) }
+        Self {
+            host,
+            delay,
+            tracker: (Default::default(), Tracker::new(None, delay)),
+        }
     }
 }
 
@@ -41,9 +45,13 @@ impl BackgroundTask for AlertListTask {
         let changes = {
             let views = self.host.views();
             let mut changes =
-                self.tracker.1.changes(&findings(&views, &cluster, now), &views.mail.alerts, now);
+                self.tracker
+                    .1
+                    .changes(&findings(&views, &cluster, now), &views.mail.alerts, now);
             let open = views.mail.alerts.open().map(|open| &open.alert);
-            changes.ended.extend(open.filter(|alert| is_orphan(&views, alert)).cloned());
+            changes
+                .ended
+                .extend(open.filter(|alert| is_orphan(&views, alert)).cloned());
             changes.ended.truncate(fits_an_event(&changes.ended));
             changes
         };
@@ -55,10 +63,18 @@ impl BackgroundTask for AlertListTask {
 /// Asks the leader to raise and end alerts. Changes that do not reach the log are repeated by the
 /// next poll.
 pub(super) async fn record(host: &HostHandle, Changes { raised, ended }: Changes) {
-    let ended =
-        (!ended.is_empty()).then(|| CommandBody::mail(AlertsEnded { alerts: ended, is_silenced: false }));
-    let raised =
-        (!raised.is_empty()).then(|| CommandBody::mail(AlertsRaised { alerts: raised, is_silenced: false }));
+    let ended = (!ended.is_empty()).then(|| {
+        CommandBody::mail(AlertsEnded {
+            alerts: ended,
+            is_silenced: false,
+        })
+    });
+    let raised = (!raised.is_empty()).then(|| {
+        CommandBody::mail(AlertsRaised {
+            alerts: raised,
+            is_silenced: false,
+        })
+    });
     for body in [raised, ended].into_iter().flatten() {
         drop(host.submit(HOUSEKEEPING, Caller::SYSTEM, body).await);
     }

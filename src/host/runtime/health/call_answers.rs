@@ -21,20 +21,35 @@ pub(super) fn answer(
     for (system, customer) in systems {
         // The two hosts may briefly disagree on which customer owns the server.
         let settings = RecordingSettings::of_owner(&host.views(), *system, customer);
-        let Some((search, open)) = settings.and_then(|settings| sensors.calls.search(*system, &settings, now)) else {
+        let Some((search, open)) =
+            settings.and_then(|settings| sensors.calls.search(*system, &settings, now))
+        else {
             continue;
         };
         let since = match question {
             CallQuestion::List(filter) => {
-                answer.calls.extend(search.calls(filter, open).into_iter().map(|call| (*system, call)));
-                answer.calls.sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
+                answer.calls.extend(
+                    search
+                        .calls(filter, open)
+                        .into_iter()
+                        .map(|call| (*system, call)),
+                );
+                answer
+                    .calls
+                    .sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
                 answer.calls.truncate(filter.limit);
                 filter.since_micros
             }
             CallQuestion::Call(id, after) => {
-                let filter = CallFilter { call: Some(id.clone()), limit: 1, ..CallFilter::default() };
+                let filter = CallFilter {
+                    call: Some(id.clone()),
+                    limit: 1,
+                    ..CallFilter::default()
+                };
                 let Some(call) = search.calls(&filter, open).pop() else {
-                    answer.gaps.extend(gaps(&search, &CallQuestion::List(filter), 0));
+                    answer
+                        .gaps
+                        .extend(gaps(&search, &CallQuestion::List(filter), 0));
                     continue;
                 };
                 (answer.messages, answer.more) = search.messages_of_call(&call, *after);
@@ -51,15 +66,29 @@ pub(super) fn answer(
                 *since
             }
         };
-        let is_own =
-            |id| host.views().compute.server(id).is_some_and(|server| server.place.host == host.identity.host);
+        let is_own = |id| {
+            host.views()
+                .compute
+                .server(id)
+                .is_some_and(|server| server.place.host == host.identity.host)
+        };
         if matches!((system, question), (RecordedSystem::Server(id), CallQuestion::List(_) | CallQuestion::Quality { .. }) if is_own(*id))
         {
-            answer.lacks.extend(search.losses(since).gaps.into_iter().map(|missing_calls| {
-                let since = (missing_calls.since != 0).then(|| time(missing_calls.since));
-                let until = Some(time(missing_calls.until));
-                (missing_calls.host, CallGap { code: CallGapCode::NotCopied, since, until, ..CallGap::default() })
-            }));
+            answer
+                .lacks
+                .extend(search.losses(since).gaps.into_iter().map(|missing_calls| {
+                    let since = (missing_calls.since != 0).then(|| time(missing_calls.since));
+                    let until = Some(time(missing_calls.until));
+                    (
+                        missing_calls.host,
+                        CallGap {
+                            code: CallGapCode::NotCopied,
+                            since,
+                            until,
+                            ..CallGap::default()
+                        },
+                    )
+                }));
         }
         for gap in gaps(&search, question, since) {
             match answer.gaps.iter_mut().find(|known| known.code == gap.code) {
@@ -81,22 +110,33 @@ pub(super) fn answer(
     answer
 }
 
-fn gaps(search: &Search, question: &CallQuestion, since: u64) -> impl Iterator<Item = CallGap> + use<> {
+fn gaps(
+    search: &Search,
+    question: &CallQuestion,
+    since: u64,
+) -> impl Iterator<Item = CallGap> + use<> {
     let losses = search.losses(since);
     let dropped = match question {
         CallQuestion::List(_) | CallQuestion::Quality { .. } => {
             (CallGapCode::CallsDropped, losses.calls_until, 0)
         }
         CallQuestion::Call(..) => (CallGapCode::MessagesDropped, losses.messages_until, 0),
-        CallQuestion::Account(..) => {
-            (CallGapCode::MessagesDropped, losses.messages_until.max(losses.registrations_until), 0)
-        }
+        CallQuestion::Account(..) => (
+            CallGapCode::MessagesDropped,
+            losses.messages_until.max(losses.registrations_until),
+            0,
+        ),
     };
-    let lost = [dropped, (CallGapCode::Overload, losses.skipped_at, losses.skipped)]
-        .into_iter()
-        .filter(|(_, until, _)| *until != 0);
-    let damage =
-        search.has_met_damage.get().then(|| CallGap { code: CallGapCode::Damaged, ..CallGap::default() });
+    let lost = [
+        dropped,
+        (CallGapCode::Overload, losses.skipped_at, losses.skipped),
+    ]
+    .into_iter()
+    .filter(|(_, until, _)| *until != 0);
+    let damage = search.has_met_damage.get().then(|| CallGap {
+        code: CallGapCode::Damaged,
+        ..CallGap::default()
+    });
     lost.map(move |(code, until, count)| CallGap {
         code,
         until: Some(time(until)),

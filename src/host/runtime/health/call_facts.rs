@@ -3,7 +3,7 @@
 use api_types::compute::{PeerSide, QualitySeries, RecentCalls, Service};
 use calls::Streak;
 use log_format::outcomes::{AudioOutcomes, Outcome};
-use projections::alerts::{AlertTarget, AlertKind};
+use projections::alerts::{AlertKind, AlertTarget};
 use projections::decide::RecordedSystem;
 
 use super::phones::Blocks;
@@ -20,9 +20,16 @@ pub(super) fn of_system(
 ) -> (AudioOutcomes, Vec<QualitySeries>) {
     let mut recordings = records.recordings();
     let now = blocks.host.clocks.system();
-    let Some(recording) = recordings.systems.get_mut(&system) else { return Default::default() };
-    service.failing_accounts =
-        recording.ledger.accounts.failing(now).iter().map(|account| u32::from(!account.stranger)).sum();
+    let Some(recording) = recordings.systems.get_mut(&system) else {
+        return Default::default();
+    };
+    service.failing_accounts = recording
+        .ledger
+        .accounts
+        .failing(now)
+        .iter()
+        .map(|account| u32::from(!account.stranger))
+        .sum();
     if !RecordingSettings::of(blocks.views, system).is_some_and(|settings| settings.keeps_calls()) {
         return Default::default();
     }
@@ -33,11 +40,22 @@ pub(super) fn of_system(
     ] {
         dismiss(blocks, about, kind, recording.trend.streaks(side));
     }
-    let (whole, peers): (Vec<_>, _) =
-        recording.trend.last_hour(now).into_iter().partition(|series| series.side.is_none());
-    let total = whole.into_iter().flat_map(|series| series.points).next().unwrap_or_default();
-    service.recent_calls =
-        Some(RecentCalls { calls: total.calls, failed: total.failed, bad: total.bad, mos: total.mos });
+    let (whole, peers): (Vec<_>, _) = recording
+        .trend
+        .last_hour(now)
+        .into_iter()
+        .partition(|series| series.side.is_none());
+    let total = whole
+        .into_iter()
+        .flat_map(|series| series.points)
+        .next()
+        .unwrap_or_default();
+    service.recent_calls = Some(RecentCalls {
+        calls: total.calls,
+        failed: total.failed,
+        bad: total.bad,
+        mos: total.mos,
+    });
     (recording.trend.outcomes(), peers)
 }
 
@@ -62,6 +80,8 @@ fn dismiss<'a>(
     if log.has_dismissals()
         && let Some(at) = log.dismissed_at(&about.id(kind), blocks.now)
     {
-        for streak in streaks { streak.dismiss(at); }
+        for streak in streaks {
+            streak.dismiss(at);
+        }
     }
 }

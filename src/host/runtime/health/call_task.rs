@@ -22,8 +22,8 @@ use tokio::time::timeout;
 use super::monitor::has_come_live;
 use super::toll_fraud::{self, TollWork};
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
-use crate::runtime::sensing::calls::{Step, RecordingSettings};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
+use crate::runtime::sensing::calls::{RecordingSettings, Step};
 use crate::runtime::sensing::sensor::SensorState;
 
 const STEP: Duration = Duration::from_secs(1);
@@ -75,8 +75,13 @@ impl BackgroundTask for CallTask {
         if self.next_reading <= now {
             step.audio = self.audio(&step).await;
             self.sensors.gaps.note_audio(with_addresses(&step));
-            let streams = u32::try_from(step.audio.iter().map(|audio| audio.streams.len()).sum::<usize>())
-                .unwrap_or(u32::MAX);
+            let streams = u32::try_from(
+                step.audio
+                    .iter()
+                    .map(|audio| audio.streams.len())
+                    .sum::<usize>(),
+            )
+            .unwrap_or(u32::MAX);
             self.next_reading = now + (STEP * streams / STREAMS_OF_A_SECOND).min(LONGEST_PAUSE);
         }
         // Use the system's clock, since packets are stamped with it, even just after it was set.
@@ -84,19 +89,22 @@ impl BackgroundTask for CallTask {
         // A host that is still fetching the log does not know all servers and settings yet.
         let cluster = self.host.cluster();
         self.led_since = cluster.leader.map(|_| self.led_since.unwrap_or(now));
-        let knows_all = self.led_since.is_some_and(|since| since + CATCHING_UP <= now)
+        let knows_all = self
+            .led_since
+            .is_some_and(|since| since + CATCHING_UP <= now)
             && cluster.applied == cluster.commit;
         let revision = Some(self.host.views().compute.revision());
         let expires = knows_all && std::mem::replace(&mut self.tidied, revision) != revision;
         let host = Arc::clone(&self.host);
         let sensors = Arc::clone(&self.sensors);
-        let settings = {
-            let views = host.views();
-            let now = host.clocks.now().wall;
-            Vec::from_iter(
-                step.systems.keys().filter_map(|system| Some((*system, toll_fraud::policy(&views, *system, now)?))),
-            )
-        };
+        let settings =
+            {
+                let views = host.views();
+                let now = host.clocks.now().wall;
+                Vec::from_iter(step.systems.keys().filter_map(|system| {
+                    Some((*system, toll_fraud::policy(&views, *system, now)?))
+                }))
+            };
         let writing = spawn_blocking(move || {
             let written = sensors.calls.step(step);
             let actions = sensors.calls.detect_toll_fraud(settings);
@@ -112,18 +120,26 @@ impl BackgroundTask for CallTask {
             Ok(false) => {}
             Ok(true) => self.store_problem = None,
             Err(error) => {
-                self.store_problem = Some(format!("write into the data directory's `calls`: {error}"))
+                self.store_problem =
+                    Some(format!("write into the data directory's `calls`: {error}"))
             }
         }
         let next = Next::After(STEP);
-        let problem = self.toll_fraud.problem().or(self.store_problem.clone()).or(self.audio_problem.clone());
-        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        let problem = self
+            .toll_fraud
+            .problem()
+            .or(self.store_problem.clone())
+            .or(self.audio_problem.clone());
+        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| {
+            BackgroundTaskOutcome::failed(next, problem)
+        })
     }
 }
 
 impl CallTask {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>, sensors: Arc<SensorState>) -> Self {
-        let (next_reading, next_maintenance, tidied, informed, audio_problem, store_problem) = Default::default();
+        let (next_reading, next_maintenance, tidied, informed, audio_problem, store_problem) =
+            Default::default();
         let engines = Client::at(config.engines.clone());
         Self {
             host,
@@ -149,29 +165,43 @@ impl CallTask {
         let known = BTreeSet::from_iter(self.sensors.calls.recordings().systems.keys().copied());
         let views = self.host.views();
         let now = self.host.clocks.now().wall;
-        let local_servers = views.compute.servers().filter(|server| server.place.host == self.host.identity.host);
-        let named = views.endpoints.iter().map(|(network, _)| RecordedSystem::Named(network));
-        let followed =
-            local_servers.map(|server| RecordedSystem::Server(server.id)).chain(named.filter(|named| known.contains(named)));
-        step.systems = followed.filter_map(|system| Some((system, RecordingSettings::of(&views, system)?))).collect();
+        let local_servers = views
+            .compute
+            .servers()
+            .filter(|server| server.place.host == self.host.identity.host);
+        let named = views
+            .endpoints
+            .iter()
+            .map(|(network, _)| RecordedSystem::Named(network));
+        let followed = local_servers
+            .map(|server| RecordedSystem::Server(server.id))
+            .chain(named.filter(|named| known.contains(named)));
+        step.systems = followed
+            .filter_map(|system| Some((system, RecordingSettings::of(&views, system)?)))
+            .collect();
         let is_cut = |system: &RecordedSystem| {
             !step.systems.contains_key(system)
                 && matches!(system, RecordedSystem::Server(id) if !has_come_live(&views.compute, *id, now))
         };
         step.cut = known.iter().copied().filter(is_cut).collect();
-        let servers = step
-            .systems
-            .iter()
-            .flat_map(|(system, settings)| settings.addresses.iter().map(|address| (*address, *system)));
+        let servers = step.systems.iter().flat_map(|(system, settings)| {
+            settings.addresses.iter().map(|address| (*address, *system))
+        });
         let servers = BTreeMap::from_iter(servers);
         for (address, messages) in waiting {
-            let Some(system) = servers.get(&address).copied().or_else(|| named_system(&views, address))
+            let Some(system) = servers
+                .get(&address)
+                .copied()
+                .or_else(|| named_system(&views, address))
             else {
                 continue;
             };
-            step.systems.extend(RecordingSettings::of(&views, system).map(|settings| (system, settings)));
+            step.systems
+                .extend(RecordingSettings::of(&views, system).map(|settings| (system, settings)));
             step.phones.extend(
-                self.informed.insert(address).then(|| (system, self.sensors.phones(&[address], now))),
+                self.informed
+                    .insert(address)
+                    .then(|| (system, self.sensors.phones(&[address], now))),
             );
             step.messages.push((system, messages));
         }
@@ -181,17 +211,30 @@ impl CallTask {
     /// Reads the audio counters. Returns nothing if the engine service does not answer, or is too
     /// old to know the request.
     async fn audio(&mut self, step: &Step) -> Vec<ServerAudio> {
-        let servers = Vec::from_iter(step.systems.iter().filter_map(|(system, settings)| match system {
-            RecordedSystem::Server(id) => settings.keeps_calls().then_some(*id),
-            RecordedSystem::Named(_) => None,
-        }));
+        let servers =
+            Vec::from_iter(
+                step.systems
+                    .iter()
+                    .filter_map(|(system, settings)| match system {
+                        RecordedSystem::Server(id) => settings.keeps_calls().then_some(*id),
+                        RecordedSystem::Named(_) => None,
+                    }),
+            );
         if !std::mem::replace(&mut self.is_counting, !servers.is_empty()) && servers.is_empty() {
             return Vec::new();
         }
-        let answer = timeout(ENGINE_TIMEOUT, self.engines.execute(EngineRequest::Audio(servers))).await;
-        let Ok(Ok(EngineResponse::Audio(audio))) = answer else { return Vec::new() };
-        self.audio_problem =
-            audio.as_ref().err().map(|problem| format!("the quality of calls is unknown: {problem}"));
+        let answer = timeout(
+            ENGINE_TIMEOUT,
+            self.engines.execute(EngineRequest::Audio(servers)),
+        )
+        .await;
+        let Ok(Ok(EngineResponse::Audio(audio))) = answer else {
+            return Vec::new();
+        };
+        self.audio_problem = audio
+            .as_ref()
+            .err()
+            .map(|problem| format!("the quality of calls is unknown: {problem}"));
         audio.unwrap_or_default()
     }
 }
@@ -205,8 +248,11 @@ fn with_addresses(step: &Step) -> impl Iterator<Item = (&ServerAudio, &[IpAddr])
 }
 
 fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
-    let around =
-        views.endpoints.iter().map(|(network, _)| network).filter(|network| network.contains(&address));
+    let around = views
+        .endpoints
+        .iter()
+        .map(|(network, _)| network)
+        .filter(|network| network.contains(&address));
     let narrowest = around.max_by_key(ipnet::IpNet::prefix_len)?;
     views
         .compute
@@ -218,30 +264,46 @@ fn named_system(views: &ReadModels, address: IpAddr) -> Option<RecordedSystem> {
 /// How long a folder's calls are kept. Nothing is kept of a system that is gone for good.
 fn retention_of(views: &ReadModels, folder: &Folder) -> CallRetention {
     if let Some(id) = ServerId::parse(&folder.system) {
-        return views.compute.retention_in_folder(id, &folder.customer).unwrap_or_default();
+        return views
+            .compute
+            .retention_in_folder(id, &folder.customer)
+            .unwrap_or_default();
     }
     let network = folder.system.replace('_', "/").parse().ok();
-    let named = network.filter(|network| views.endpoints.iter().any(|(named, _)| named == *network));
-    let settings = named.and_then(|network| RecordingSettings::of(views, RecordedSystem::Named(network)));
-    settings.filter(|settings| settings.folder == *folder).map(|settings| settings.retention).unwrap_or_default()
+    let named =
+        network.filter(|network| views.endpoints.iter().any(|(named, _)| named == *network));
+    let settings =
+        named.and_then(|network| RecordingSettings::of(views, RecordedSystem::Named(network)));
+    settings
+        .filter(|settings| settings.folder == *folder)
+        .map(|settings| settings.retention)
+        .unwrap_or_default()
 }
 
 fn tidy(host: &HostHandle, sensors: &SensorState, expires: bool) -> io::Result<()> {
     let mut store = sensors.calls.store();
     let now = host.clocks.now().wall;
-    let Some(store) = store.as_mut() else { return Ok(()) };
+    let Some(store) = store.as_mut() else {
+        return Ok(());
+    };
     let (size, folders) = {
         let views = host.views();
         let mut due = Vec::new();
-        if expires { due.extend(store.folders().map(|folder| (folder.clone(), retention_of(&views, folder)))); }
+        if expires {
+            due.extend(
+                store
+                    .folders()
+                    .map(|folder| (folder.clone(), retention_of(&views, folder))),
+            );
+        }
         (views.compute.call_store_bytes(), due)
     };
     let failed = folders
         .iter()
         .filter_map(|(folder, retention)| store.expire(folder, *retention, now).err())
         .reduce(|first, _| first);
-    let free =
-        rustix::fs::statvfs(&host.data).map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
+    let free = rustix::fs::statvfs(&host.data)
+        .map_or(u64::MAX, |disk| disk.f_bavail.saturating_mul(disk.f_frsize));
     store.limit = size.min(store.bytes().saturating_add(free) / PARTS_OF_THE_DISK);
     store.shrink(now).and(failed.map_or(Ok(()), Err))
 }

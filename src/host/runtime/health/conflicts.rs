@@ -12,7 +12,7 @@ use projections::decide::{Compute, ServerPhase};
 
 use super::reports::HealthReports;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const INTERVAL: Duration = Duration::from_secs(10);
 /// How many addresses one round probes. The limit keeps a host at about one frame a second.
@@ -26,7 +26,11 @@ pub(crate) struct ConflictTask {
 
 impl ConflictTask {
     pub(crate) fn new(shared: Arc<HealthReports>, engines: Arc<dyn Engines>) -> Self {
-        Self { shared, engines, last_asked: None }
+        Self {
+            shared,
+            engines,
+            last_asked: None,
+        }
     }
 }
 
@@ -44,7 +48,11 @@ impl BackgroundTask for ConflictTask {
         }
         for (network, addresses) in by_network {
             // A failed probe neither raises nor clears a conflict.
-            let Some(found) = self.engines.find_foreign_machines(this, network, addresses.clone()).await else {
+            let Some(found) = self
+                .engines
+                .find_foreign_machines(this, network, addresses.clone())
+                .await
+            else {
                 continue;
             };
             let mut foreign_machines = lock(&self.shared.foreign_machines);
@@ -58,19 +66,25 @@ impl BackgroundTask for ConflictTask {
 /// The addresses of a host's running servers on networks that other machines share, each with its
 /// network.
 fn watched_addresses(compute: &Compute, host: HostId) -> BTreeMap<IpAddr, String> {
-    let running =
-        compute.servers().filter(|server| server.place.host == host && compute.state_of(server) == ServerPhase::Running);
+    let running = compute.servers().filter(|server| {
+        server.place.host == host && compute.state_of(server) == ServerPhase::Running
+    });
     running
         .flat_map(|server| server.profile.addresses())
         .filter(|given| {
-            compute.network(&given.network).is_some_and(|network| compute.needs_address_probe(network))
+            compute
+                .network(&given.network)
+                .is_some_and(|network| compute.needs_address_probe(network))
         })
         .map(|given| (given.address, given.network.clone()))
         .collect()
 }
 
 /// The next addresses to probe, in rotation after `last_asked`.
-fn next_batch(watched: BTreeMap<IpAddr, String>, last_asked: Option<IpAddr>) -> Vec<(IpAddr, String)> {
+fn next_batch(
+    watched: BTreeMap<IpAddr, String>,
+    last_asked: Option<IpAddr>,
+) -> Vec<(IpAddr, String)> {
     let mut batch = Vec::from_iter(watched);
     let done = batch.partition_point(|(address, _)| Some(*address) <= last_asked);
     batch.rotate_left(done);
@@ -86,11 +100,20 @@ mod tests {
     fn every_address_gets_its_turn_and_no_round_has_many() {
         let address = |last: u8| IpAddr::from([192, 0, 2, last]);
         let batch = |count: u8, last_asked: Option<u8>| {
-            let watched = (1..=count).map(|last| (address(last), "lan".to_owned())).collect();
-            Vec::from_iter(next_batch(watched, last_asked.map(address)).into_iter().map(|(asked, _)| asked))
+            let watched = (1..=count)
+                .map(|last| (address(last), "lan".to_owned()))
+                .collect();
+            Vec::from_iter(
+                next_batch(watched, last_asked.map(address))
+                    .into_iter()
+                    .map(|(asked, _)| asked),
+            )
         };
         assert_eq!(batch(20, None), Vec::from_iter((1..=4).map(address)));
-        assert_eq!(batch(20, Some(18)), Vec::from_iter((19..=20).chain(1..=2).map(address)));
+        assert_eq!(
+            batch(20, Some(18)),
+            Vec::from_iter((19..=20).chain(1..=2).map(address))
+        );
         assert_eq!(batch(2, Some(2)), [1, 2].map(address));
         assert!(batch(0, Some(2)).is_empty());
     }

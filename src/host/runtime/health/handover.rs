@@ -5,12 +5,12 @@
 //! data also survives a failover. A host that has received a server polls each other host until
 //! that host has nothing new.
 
+pub(crate) mod background_task;
+mod copy_holders;
 mod exchange;
 mod files;
-mod copy_holders;
 mod messages;
 mod phones;
-pub(crate) mod background_task;
 
 pub(super) use self::exchange::Stores;
 pub(super) use self::messages::{FilesRequest, FilesResponse};

@@ -7,26 +7,29 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::escape_for_display;
-use api::ports::{HostHealth, ServerCondition, ServerHealth, BackgroundTaskView};
-use api_types::compute::{EndingCode, ServiceState, ServerEndings};
+use api::ports::{BackgroundTaskView, HostHealth, ServerCondition, ServerHealth};
+use api_types::compute::{EndingCode, ServerEndings, ServiceState};
 use config::Config;
 use engine_protocol::{
-    Connection, ExitCause, EngineRequest, EngineResponse, PoolLiveness, HealthCheck, HealthCheckResult, ServerLiveness, Liveness,
+    Connection, EngineRequest, EngineResponse, ExitCause, HealthCheck, HealthCheckResult, Liveness,
+    PoolLiveness, ServerLiveness,
 };
 use engines::Client;
 use futures_util::FutureExt;
 use log_format::event::{
-    DEFAULT_SIP_PORT, HostFault, OutageCause, PhonesBack, HealthCheckSetting, SubjectKind, ServerOption,
+    DEFAULT_SIP_PORT, HealthCheckSetting, HostFault, OutageCause, PhonesBack, ServerOption,
+    SubjectKind,
 };
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use node::Now;
 use projections::alerts::{
-    AlertTarget, AlertKind, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker, own_findings,
+    AlertKind, AlertTarget, Findings, OwnFacts, PhoneFacts, ServerFacts, SystemFacts, Tracker,
+    own_findings,
 };
 use projections::decide::{
-    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, ServiceReport, Server,
-    ServerPhase,
+    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, Server,
+    ServerPhase, ServiceReport,
 };
 use projections::plan::checks::health_probe_of;
 use projections::read::{Hosting, ReadModels};
@@ -42,7 +45,7 @@ use super::wake::Waking;
 use super::watch::{Phones, Watch};
 use super::{call_facts, mounts};
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::sensing::sensor::SensorState;
 
 /// The time between two polls while no server starts and the servers' state in the log is
@@ -85,7 +88,9 @@ impl Watched {
     fn note_traffic(&mut self, server: &Server, summary: &Summary, now: Now) -> Option<u16> {
         let chosen = ServerOption::check(&server.profile.options);
         let (at, port) = summary.served?;
-        if matches!(chosen, None | Some(HealthCheckSetting::Off)) || chosen == Some(&HealthCheckSetting::Sip(port)) {
+        if matches!(chosen, None | Some(HealthCheckSetting::Off))
+            || chosen == Some(&HealthCheckSetting::Sip(port))
+        {
             self.watch.served(now.wall.since(at), now.monotonic);
         }
         chosen.is_none().then_some(port)
@@ -96,10 +101,12 @@ impl Watched {
     fn due_check(&mut self, heard_on: Option<u16>, now: Duration) -> Option<HealthCheckSetting> {
         let port = heard_on.or(self.is_awaited.then_some(DEFAULT_SIP_PORT));
         let check = self.check.clone().or(port.map(HealthCheckSetting::Sip))?;
-        self.watch.ask_if_due(self.check.is_some() || self.is_awaited, now).then(|| {
-            self.new_port = if self.check.is_none() { port } else { None };
-            check
-        })
+        self.watch
+            .ask_if_due(self.check.is_some() || self.is_awaited, now)
+            .then(|| {
+                self.new_port = if self.check.is_none() { port } else { None };
+                check
+            })
     }
 }
 
@@ -149,28 +156,48 @@ impl BackgroundTask for ServiceMonitor {
         let (revision, has_engines, log_since) = {
             let compute = &host.views().compute;
             let local_servers = compute.servers().filter(|server| server.place.host == this);
-            let log_since = BTreeMap::from_iter(local_servers.map(|server| (server.id, server.condition.1)));
+            let log_since =
+                BTreeMap::from_iter(local_servers.map(|server| (server.id, server.condition.1)));
             (compute.revision(), compute.host(this).is_some(), log_since)
         };
         if revision == self.last_poll.0 && began < self.last_poll.1 {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.last_poll.1 - began));
         }
         self.follow_servers();
-        let liveness = if has_engines { self.liveness().await } else { None };
+        let liveness = if has_engines {
+            self.liveness().await
+        } else {
+            None
+        };
         let poll = self.poll(liveness.as_ref(), &log_since);
-        let is_starting =
-            poll.health.servers.values().any(|seen| seen.condition == Some(ServerCondition::Starting))
-                || log_since.keys().any(|id| self.shared.phone_states().awaits(*id));
-        let interval = if is_starting { POLL_INTERVAL_WHILE_STARTING } else { POLL_INTERVAL };
+        let is_starting = poll
+            .health
+            .servers
+            .values()
+            .any(|seen| seen.condition == Some(ServerCondition::Starting))
+            || log_since
+                .keys()
+                .any(|id| self.shared.phone_states().awaits(*id));
+        let interval = if is_starting {
+            POLL_INTERVAL_WHILE_STARTING
+        } else {
+            POLL_INTERVAL
+        };
         self.last_poll = (revision, began + interval);
-        self.sensors.gaps.note_failing_checks(failing_checks(&poll.facts.servers));
+        self.sensors
+            .gaps
+            .note_failing_checks(failing_checks(&poll.facts.servers));
         self.act_on(poll);
         BackgroundTaskOutcome::ok(Next::OnLogOrAfter(interval))
     }
 }
 
 impl ServiceMonitor {
-    pub(crate) fn new(config: &Config, shared: Arc<HealthReports>, sensors: Arc<SensorState>) -> Self {
+    pub(crate) fn new(
+        config: &Config,
+        shared: Arc<HealthReports>,
+        sensors: Arc<SensorState>,
+    ) -> Self {
         shared.use_sensors(Arc::clone(&sensors));
         Self {
             tracker: Tracker::new(Some(shared.host.identity.host), config.alert_delay),
@@ -187,8 +214,16 @@ impl ServiceMonitor {
     /// Queries the liveness of servers and pools; `None` if the engine service does not answer, or
     /// is too old to know the request.
     async fn liveness(&self) -> Option<Liveness> {
-        let answer = timeout(ENGINE_TIMEOUT, self.engines.execute(EngineRequest::Liveness)).await;
-        if let Ok(Ok(EngineResponse::Liveness(liveness))) = answer { Some(liveness) } else { None }
+        let answer = timeout(
+            ENGINE_TIMEOUT,
+            self.engines.execute(EngineRequest::Liveness),
+        )
+        .await;
+        if let Ok(Ok(EngineResponse::Liveness(liveness))) = answer {
+            Some(liveness)
+        } else {
+            None
+        }
     }
 
     /// Imports the handed-over state of servers that have arrived.
@@ -196,7 +231,11 @@ impl ServiceMonitor {
         let host = &self.shared.host;
         let arrived = {
             let compute = &host.views().compute;
-            self.shared.phone_states().take_arrived(compute, host.identity.host, host.clocks.now().monotonic)
+            self.shared.phone_states().take_arrived(
+                compute,
+                host.identity.host,
+                host.clocks.now().monotonic,
+            )
         };
         for (id, bytes) in arrived {
             let arrival = arrival_of(&host.views().compute, id, host.clocks.now().wall);
@@ -204,26 +243,50 @@ impl ServiceMonitor {
         }
     }
 
-    fn poll(&mut self, liveness: Option<&Liveness>, log_since: &BTreeMap<ServerId, Timestamp>) -> PollOutcome {
+    fn poll(
+        &mut self,
+        liveness: Option<&Liveness>,
+        log_since: &BTreeMap<ServerId, Timestamp>,
+    ) -> PollOutcome {
         let shared = Arc::clone(&self.shared);
         let host = Arc::clone(&self.shared.host);
         let cluster = host.cluster();
         let now = host.clocks.now();
         let mut poll = PollOutcome::default();
-        poll.facts.background_tasks = BackgroundTaskView::failing(lock(&host.state.background_tasks).values());
+        poll.facts.background_tasks =
+            BackgroundTaskView::failing(lock(&host.state.background_tasks).values());
         poll.facts.pools = liveness.map(|liveness| liveness.pools.clone());
-        let blocks = Blocks { host: &host, geo: &shared.geo, views: &host.views(), now: now.wall };
+        let blocks = Blocks {
+            host: &host,
+            geo: &shared.geo,
+            views: &host.views(),
+            now: now.wall,
+        };
         let compute = &blocks.views.compute;
         self.take_replies(&mut poll);
         self.servers.retain(|id, _| log_since.contains_key(id));
         for (id, log_since) in log_since {
-            let Some(server) = compute.server(*id) else { continue };
-            self.poll_server(blocks, HealthSample { server, log_since: *log_since, liveness, now }, &mut poll);
+            let Some(server) = compute.server(*id) else {
+                continue;
+            };
+            self.poll_server(
+                blocks,
+                HealthSample {
+                    server,
+                    log_since: *log_since,
+                    liveness,
+                    now,
+                },
+                &mut poll,
+            );
         }
         self.poll_systems(blocks, &mut poll);
         poll.facts.uplink_audio = call_facts::of_uplink(blocks, &self.sensors.calls);
-        poll.reports
-            .extend(liveness.into_iter().flat_map(|liveness| pool_changes(compute, cluster.this, &liveness.pools)));
+        poll.reports.extend(
+            liveness
+                .into_iter()
+                .flat_map(|liveness| pool_changes(compute, cluster.this, &liveness.pools)),
+        );
         poll.reports.extend(mounts::changes(compute, cluster.this));
         poll.facts.foreign_machines = lock(&shared.foreign_machines).clone();
         poll.facts.authority_ends = host.state.certificates.borrow().ends;
@@ -248,21 +311,47 @@ impl ServiceMonitor {
 
     fn take_replies(&mut self, poll: &mut PollOutcome) {
         let finished = self.asking.take_if(|asking| asking.is_finished());
-        for (id, reply) in finished.and_then(|asking| asking.now_or_never()?.ok()).unwrap_or_default() {
-            let Some(watched) = self.servers.get_mut(&id) else { continue };
+        for (id, reply) in finished
+            .and_then(|asking| asking.now_or_never()?.ok())
+            .unwrap_or_default()
+        {
+            let Some(watched) = self.servers.get_mut(&id) else {
+                continue;
+            };
             watched.watch.replied(reply);
             let port = watched.new_port.take();
-            if reply.is_alive() && let Some(port) = port { poll.reports.push(Report::SipAnswered { server: id, port }); }
+            if reply.is_alive()
+                && let Some(port) = port
+            {
+                poll.reports.push(Report::SipAnswered { server: id, port });
+            }
         }
     }
 
-    fn poll_server(&mut self, blocks: Blocks<'_>, sample: HealthSample<'_>, poll: &mut PollOutcome) {
-        let HealthSample { server, log_since, liveness, now } = sample;
+    fn poll_server(
+        &mut self,
+        blocks: Blocks<'_>,
+        sample: HealthSample<'_>,
+        poll: &mut PollOutcome,
+    ) {
+        let HealthSample {
+            server,
+            log_since,
+            liveness,
+            now,
+        } = sample;
         let compute = &blocks.views.compute;
         let addresses = addresses_of(server);
         let about = AlertTarget::server(server);
-        let server_liveness = liveness.and_then(|liveness| liveness.servers.iter().find(|server_liveness| server_liveness.server == server.id));
-        let run = server_liveness.and_then(|server_liveness| server_liveness.run_millis).map(Duration::from_millis);
+        let server_liveness = liveness.and_then(|liveness| {
+            liveness
+                .servers
+                .iter()
+                .find(|server_liveness| server_liveness.server == server.id)
+        });
+        let run = server_liveness
+            .and_then(|server_liveness| server_liveness.run_millis)
+            .map(Duration::from_millis);
         let is_young = liveness.is_some() && self.follow_run(blocks.views, sample, server_liveness);
         let summary = self.summary(blocks, &about, &addresses);
         let watched = self.servers.entry(server.id).or_default();
@@ -277,83 +366,139 @@ impl ServiceMonitor {
             watched.check.clone_from(&check);
         }
         watched.is_awaited = check.is_none() && is_new_at_site(compute, server, run);
-        watched.watch.note_phones(phones_of(compute, server, server_liveness, &summary));
+        watched
+            .watch
+            .note_phones(phones_of(compute, server, server_liveness, &summary));
         let heard_on = watched.note_traffic(server, &summary, now);
         if is_in_service && self.asking.is_none() {
             let due = watched.due_check(heard_on, now.monotonic);
-            poll.health_checks.extend(due.and_then(|check| health_check(blocks, server, check)));
+            poll.health_checks
+                .extend(due.and_then(|check| health_check(blocks, server, check)));
         }
-        let condition =
-            liveness.map(|_| watched.watch.condition(server_liveness, check.as_ref().map(|_| server.boot_limit())));
-        let is_out = matches!(condition, Some(ServerCondition::Silent | ServerCondition::Paused))
-            || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
+        let condition = liveness.map(|_| {
+            watched
+                .watch
+                .condition(server_liveness, check.as_ref().map(|_| server.boot_limit()))
+        });
+        let is_out = matches!(
+            condition,
+            Some(ServerCondition::Silent | ServerCondition::Paused)
+        ) || (condition == Some(ServerCondition::KeepsEnding) && run.is_none());
         let state = match is_out {
             true if check.is_some() => ServiceState::Silent,
-            false if is_in_service && watched.watch.is_answering(now.monotonic) => ServiceState::Answering,
+            false if is_in_service && watched.watch.is_answering(now.monotonic) => {
+                ServiceState::Answering
+            }
             _ => ServiceState::Unknown,
         };
         let back = summary.back.clone();
         let (mut service, mut phones) = blocks.service(&about, &addresses, state, summary);
         service.pbx = server_liveness.and_then(|liveness| liveness.pbx.clone());
-        service.reach = if is_in_service { watched.watch.reach(now.monotonic) } else { None };
+        service.reach = if is_in_service {
+            watched.watch.reach(now.monotonic)
+        } else {
+            None
+        };
         let system = RecordedSystem::Server(server.id);
-        let (audio, peers) = call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
+        let (audio, peers) =
+            call_facts::of_system(blocks, &self.sensors.calls, system, &about, &mut service);
         let has_phone_state = run.is_some() && !self.shared.phone_states().awaits(server.id);
-        phones.back = PhoneFacts::judge_return(back.as_ref(), if has_phone_state { run } else { None });
+        phones.back =
+            PhoneFacts::judge_return(back.as_ref(), if has_phone_state { run } else { None });
         let endings = server_liveness.and_then(|liveness| endings(liveness, now.wall));
-        let gauges = server_liveness.map(|liveness| liveness.gauges).unwrap_or_default();
+        let gauges = server_liveness
+            .map(|liveness| liveness.gauges)
+            .unwrap_or_default();
         let is_stuck = condition == Some(ServerCondition::Silent) && watched.watch.is_restart_due();
         let restarts = is_stuck && compute.may_restart_when_silent(server, now.wall);
-        if restarts { poll.reports.push(Report::Silent { server: server.id, since: log_since }); }
+        if restarts {
+            poll.reports.push(Report::Silent {
+                server: server.id,
+                since: log_since,
+            });
+        }
         poll.facts.servers.push(ServerFacts {
             id: server.id,
             condition,
             pause: server_liveness.and_then(|liveness| liveness.pause),
-            last_ending: endings.as_ref().map(|endings| endings.cause.clone()).unwrap_or_default(),
+            last_ending: endings
+                .as_ref()
+                .map(|endings| endings.cause.clone())
+                .unwrap_or_default(),
             is_proven: is_in_service && watched.watch.is_proven(now.monotonic),
             gauges,
             memory_kills: server_liveness.and_then(|liveness| liveness.memory_kills.clone()),
             audio,
             phones,
         });
-        let health =
-            ServerHealth { log_since, condition, service, endings, connection: gauges.connection, peers };
+        let health = ServerHealth {
+            log_since,
+            condition,
+            service,
+            endings,
+            connection: gauges.connection,
+            peers,
+        };
         poll.health.servers.insert(server.id.to_string(), health);
-        if !is_in_service || log_since != server.condition.1 { return; }
+        if !is_in_service || log_since != server.condition.1 {
+            return;
+        }
         let Some(run) = run else { return };
-        poll.reports.extend(self.follow_service(blocks, sample, run, condition));
+        poll.reports
+            .extend(self.follow_service(blocks, sample, run, condition));
         let back = back.unwrap_or_default();
         let recounted = compute.task_with_older_count(server, &back, now.wall);
-        poll.reports.extend(recounted.map(|task| Report::PhonesBack { task: task.id, phones: back.clone() }));
-        if is_young { poll.reports.extend(self.bring_phones_back(compute, sample, run, back)); }
+        poll.reports
+            .extend(recounted.map(|task| Report::PhonesBack {
+                task: task.id,
+                phones: back.clone(),
+            }));
+        if is_young {
+            poll.reports
+                .extend(self.bring_phones_back(compute, sample, run, back));
+        }
     }
 
     /// Tracks whether a running server serves its phones. Returns the report that ends its outage.
     fn follow_service(
         &mut self,
         blocks: Blocks<'_>,
-        HealthSample { server, liveness, now, .. }: HealthSample<'_>,
+        HealthSample {
+            server,
+            liveness,
+            now,
+            ..
+        }: HealthSample<'_>,
         run: Duration,
         condition: Option<ServerCondition>,
     ) -> Option<Report> {
-        let connection = liveness?.servers.iter().find(|server_liveness| server_liveness.server == server.id)?.gauges.connection;
+        let connection = liveness?
+            .servers
+            .iter()
+            .find(|server_liveness| server_liveness.server == server.id)?
+            .gauges
+            .connection;
         let compute = &blocks.views.compute;
         let watched = self.servers.get_mut(&server.id)?;
         let log_now = blocks.views.log_time(now.wall);
         let in_log = |at: Duration| log_now.before(now.monotonic.saturating_sub(at));
         let is_off = is_off_network(compute, server, connection);
         let sign = match (condition?, watched.watch.proven_at(now.monotonic)) {
-            (ServerCondition::Silent, _) => {
-                ServiceSample::Down(watched.watch.silent_since().map_or(log_now, in_log), OutageCause::Silent)
-            }
+            (ServerCondition::Silent, _) => ServiceSample::Down(
+                watched.watch.silent_since().map_or(log_now, in_log),
+                OutageCause::Silent,
+            ),
             (ServerCondition::Paused, _) => ServiceSample::Down(log_now, OutageCause::Silent),
-            _ if is_off && watched.uptime.has_served() => ServiceSample::Down(log_now, OutageCause::Network),
+            _ if is_off && watched.uptime.has_served() => {
+                ServiceSample::Down(log_now, OutageCause::Network)
+            }
             _ if is_off => ServiceSample::Unclear,
             (_, Some(at)) => ServiceSample::Serves(in_log(at)),
             // Nothing more can be known of a server without a check, or of one that the host cannot
             // check.
             (ServerCondition::Running, None)
-                if (watched.check.is_none() && !watched.is_awaited) || watched.watch.is_beyond_reach() =>
+                if (watched.check.is_none() && !watched.is_awaited)
+                    || watched.watch.is_beyond_reach() =>
             {
                 ServiceSample::Serves(log_now.before(run))
             }
@@ -364,17 +509,34 @@ impl ServiceMonitor {
         let is_open = outages.open_of(server.id).is_some();
         let last_end = outages.last_end(server.id);
         let is_due = condition == Some(ServerCondition::Running);
-        let report = watched.uptime.report(is_open, last_end, log_now.before(run))?;
-        if !is_due { return None; }
-        Some(Report::Serves { server: server.id, report: ServiceReport { calls_cut: self.sensors.calls_cut(&addresses_of(server)), ..report } })
+        let report = watched
+            .uptime
+            .report(is_open, last_end, log_now.before(run))?;
+        if !is_due {
+            return None;
+        }
+        Some(Report::Serves {
+            server: server.id,
+            report: ServiceReport {
+                calls_cut: self.sensors.calls_cut(&addresses_of(server)),
+                ..report
+            },
+        })
     }
 
     /// Notifies the tracker of the end and the beginning of a server's runs. Returns whether the
     /// present run began recently, on this host.
-    fn follow_run(&mut self, views: &ReadModels, sample: HealthSample<'_>, server_liveness: Option<&ServerLiveness>) -> bool {
+    fn follow_run(
+        &mut self,
+        views: &ReadModels,
+        sample: HealthSample<'_>,
+        server_liveness: Option<&ServerLiveness>,
+    ) -> bool {
         let HealthSample { server, now, .. } = sample;
         let compute = &views.compute;
-        let run = server_liveness.and_then(|liveness| liveness.run_millis).map(Duration::from_millis);
+        let run = server_liveness
+            .and_then(|liveness| liveness.run_millis)
+            .map(Duration::from_millis);
         let addresses = addresses_of(server);
         let began = now.wall.before(run.unwrap_or_default());
         let watched = self.servers.entry(server.id).or_default();
@@ -383,12 +545,15 @@ impl ServiceMonitor {
         // too.
         if run.is_some()
             && !std::mem::replace(&mut watched.is_known, true)
-            && let Some(seen) =
-                self.sensors.unwatched_from(&addresses).filter(|seen| server.created_at < *seen && *seen < began)
+            && let Some(seen) = self
+                .sensors
+                .unwatched_from(&addresses)
+                .filter(|seen| server.created_at < *seen && *seen < began)
         {
-            watched
-                .uptime
-                .see(ServiceSample::Down(views.log_time(seen), OutageCause::HostDown), views.log_time(began));
+            watched.uptime.see(
+                ServiceSample::Down(views.log_time(seen), OutageCause::HostDown),
+                views.log_time(began),
+            );
         }
         let last_poll = watched.watch.seen_running_at();
         if watched.watch.follow_run(run, now.monotonic) {
@@ -398,13 +563,24 @@ impl ServiceMonitor {
             // The engine service lists only the endings that it has not caused.
             let ending = server_liveness
                 .and_then(|liveness| liveness.endings.last())
-                .map(|other_ending| (Duration::from_millis(other_ending.ago_millis), other_ending.cause));
-            if let Some((ago, cause)) =
-                ending.filter(|(ago, _)| *ago <= now.monotonic.saturating_sub(last_poll) + POLL_INTERVAL)
+                .map(|other_ending| {
+                    (
+                        Duration::from_millis(other_ending.ago_millis),
+                        other_ending.cause,
+                    )
+                });
+            if let Some((ago, cause)) = ending
+                .filter(|(ago, _)| *ago <= now.monotonic.saturating_sub(last_poll) + POLL_INTERVAL)
             {
-                let cause =
-                    if cause == ExitCause::Reboot { OutageCause::Restart } else { OutageCause::Crash };
-                watched.uptime.see(ServiceSample::Down(log_now.before(ago), cause), log_now.before(ago));
+                let cause = if cause == ExitCause::Reboot {
+                    OutageCause::Restart
+                } else {
+                    OutageCause::Crash
+                };
+                watched.uptime.see(
+                    ServiceSample::Down(log_now.before(ago), cause),
+                    log_now.before(ago),
+                );
             }
             self.sensors.system_ended(&addresses, began);
             self.sensors
@@ -418,15 +594,20 @@ impl ServiceMonitor {
             && !self.shared.phone_states().awaits(server.id)
             && (watched.has_restarted || !has_come_live(compute, server.id, now.wall));
         if is_young {
-            let last =
-                compute.last_interruption(server, now.wall).and_then(|task| compute.outages().of_task(task.id));
+            let last = compute
+                .last_interruption(server, now.wall)
+                .and_then(|task| compute.outages().of_task(task.id));
             // A later run has its own data.
             let last = last.filter(|record| {
-                record
-                    .until
-                    .is_none_or(|until| log_now.before(run.unwrap_or_default()) <= until.after(POLL_INTERVAL))
+                record.until.is_none_or(|until| {
+                    log_now.before(run.unwrap_or_default()) <= until.after(POLL_INTERVAL)
+                })
             });
-            self.sensors.system_started(&addresses, began, last.and_then(|record| record.outage.lost_since));
+            self.sensors.system_started(
+                &addresses,
+                began,
+                last.and_then(|record| record.outage.lost_since),
+            );
         }
         is_young
     }
@@ -448,27 +629,51 @@ impl ServiceMonitor {
             || (watched.check.is_none() && run >= UNCHECKED_BOOT);
         let serves = answers && compute.unreachable(server).is_none();
         if serves && watched.waking.is_due(now.monotonic) {
-            let requests =
-                watched.waking.requests(compute, server, &self.sensors.dead_connections(&addresses_of(server)));
-            watched.waking.send(self.engines.clone(), server.profile.name.clone(), requests, now.monotonic);
+            let requests = watched.waking.requests(
+                compute,
+                server,
+                &self.sensors.dead_connections(&addresses_of(server)),
+            );
+            watched.waking.send(
+                self.engines.clone(),
+                server.profile.name.clone(),
+                requests,
+                now.monotonic,
+            );
         }
         let is_over = (serves && count.missing() == 0) || run >= PhonesBack::WAIT;
         let has_count = is_over && (compute.is_telephone_system(server) || count.phones > 0);
-        Some(Report::PhonesBack { task: has_count.then(|| compute.task_without_count(server, now.wall))??.id, phones: count })
+        Some(Report::PhonesBack {
+            task: has_count
+                .then(|| compute.task_without_count(server, now.wall))??
+                .id,
+            phones: count,
+        })
     }
 
     fn poll_systems(&self, blocks: Blocks<'_>, poll: &mut PollOutcome) {
         let views = blocks.views;
         let now = blocks.now;
         let serving = self.sensors.systems();
-        let servers = BTreeSet::from_iter(views.compute.servers_with_address().map(|(address, _)| address));
+        let servers = BTreeSet::from_iter(
+            views
+                .compute
+                .servers_with_address()
+                .map(|(address, _)| address),
+        );
         for (network, endpoint) in views.endpoints.iter() {
             let addresses = addresses_in(network, &serving, &servers);
-            let id =
-                if addresses == [network.addr()] { network.addr().to_string() } else { network.to_string() };
+            let id = if addresses == [network.addr()] {
+                network.addr().to_string()
+            } else {
+                network.to_string()
+            };
             let about = AlertTarget::named(SubjectKind::System, &id, &endpoint.name.visible());
-            let summary =
-                if addresses.is_empty() { continue } else { self.summary(blocks, &about, &addresses) };
+            let summary = if addresses.is_empty() {
+                continue;
+            } else {
+                self.summary(blocks, &about, &addresses)
+            };
             if summary.served.is_none() && summary.sources.is_empty() && summary.trunks.is_empty() {
                 continue;
             }
@@ -490,13 +695,27 @@ impl ServiceMonitor {
         }
     }
 
-    fn act_on(&mut self, PollOutcome { health, findings, health_checks, reports, .. }: PollOutcome) {
+    fn act_on(
+        &mut self,
+        PollOutcome {
+            health,
+            findings,
+            health_checks,
+            reports,
+            ..
+        }: PollOutcome,
+    ) {
         let host = Arc::clone(&self.shared.host);
         self.shared.publish(health);
         if !health_checks.is_empty() {
-            self.asking = Some(tokio::spawn(check_health(self.engines.clone(), health_checks)));
+            self.asking = Some(tokio::spawn(check_health(
+                self.engines.clone(),
+                health_checks,
+            )));
         }
-        let changes = self.tracker.changes(&findings, &host.views().mail.alerts, host.clocks.now().wall);
+        let changes =
+            self.tracker
+                .changes(&findings, &host.views().mail.alerts, host.clocks.now().wall);
         let is_idle = reports.is_empty() && changes.raised.is_empty() && changes.ended.is_empty();
         if !is_idle && self.recording.as_ref().is_none_or(JoinHandle::is_finished) {
             let sensors = Arc::clone(&self.sensors);
@@ -521,17 +740,31 @@ impl ServiceMonitor {
 fn is_off_network(compute: &Compute, server: &Server, connection: Option<Connection>) -> bool {
     connection.is_some_and(|other_connection| other_connection != Connection::Connected)
         || compute.unreachable(server).is_some()
-        || compute.lost_uplink(server.place.host, &server.profile.nics).is_some()
+        || compute
+            .lost_uplink(server.place.host, &server.profile.nics)
+            .is_some()
 }
 
-fn phones_of(compute: &Compute, server: &Server, liveness: Option<&ServerLiveness>, summary: &Summary) -> Phones {
+fn phones_of(
+    compute: &Compute,
+    server: &Server,
+    liveness: Option<&ServerLiveness>,
+    summary: &Summary,
+) -> Phones {
     let connection = liveness.and_then(|server_liveness| server_liveness.gauges.connection);
-    if is_off_network(compute, server, connection) { Phones::CutOff } else { Phones::of(summary) }
+    if is_off_network(compute, server, connection) {
+        Phones::CutOff
+    } else {
+        Phones::of(summary)
+    }
 }
 
 fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<ServerId> {
     let fails = |facts: &&ServerFacts| {
-        matches!(facts.condition, Some(ServerCondition::Silent | ServerCondition::Paused))
+        matches!(
+            facts.condition,
+            Some(ServerCondition::Silent | ServerCondition::Paused)
+        )
     };
     servers.iter().filter(fails).map(|facts| facts.id).collect()
 }
@@ -539,7 +772,10 @@ fn failing_checks(servers: &[ServerFacts]) -> BTreeSet<ServerId> {
 /// Whether a server may still be booting after a site has taken it over. This applies only to
 /// servers without a chosen health check.
 fn is_new_at_site(compute: &Compute, server: &Server, run: Option<Duration>) -> bool {
-    compute.outages().open_of(server.id).is_some_and(|open| open.cause == OutageCause::SiteTakeover)
+    compute
+        .outages()
+        .open_of(server.id)
+        .is_some_and(|open| open.cause == OutageCause::SiteTakeover)
         && ServerOption::check(&server.profile.options).is_none()
         && run.is_some_and(|run| run < server.boot_limit())
 }
@@ -564,23 +800,46 @@ fn arrival_of(compute: &Compute, id: ServerId, now: Timestamp) -> Arrival {
 fn pool_changes(compute: &Compute, this: HostId, pools: &[PoolLiveness]) -> Vec<Report> {
     let broken = pools.iter().filter(|pool| pool.fault.is_some());
     let broken = BTreeSet::from_iter(broken.map(|pool| HostFault::Pool(pool.pool.clone())));
-    let known =
-        compute.faults_of(this).map(|(fault, _)| fault).filter(|fault| matches!(fault, HostFault::Pool(_)));
+    let known = compute
+        .faults_of(this)
+        .map(|(fault, _)| fault)
+        .filter(|fault| matches!(fault, HostFault::Pool(_)));
     known
         .chain(&broken)
         .filter_map(|fault| compute.fault_report(this, fault.clone(), broken.contains(fault)))
         .collect()
 }
 
-fn health_check(blocks: Blocks<'_>, server: &Server, check: HealthCheckSetting) -> Option<HealthCheck> {
-    Some(HealthCheck { server: server.id, probe: health_probe_of(&blocks.views.compute, server, check)? })
+fn health_check(
+    blocks: Blocks<'_>,
+    server: &Server,
+    check: HealthCheckSetting,
+) -> Option<HealthCheck> {
+    Some(HealthCheck {
+        server: server.id,
+        probe: health_probe_of(&blocks.views.compute, server, check)?,
+    })
 }
 
 /// Runs the health checks. A failure of the engine service says nothing about the servers.
-async fn check_health(engines: Client, health_checks: Vec<HealthCheck>) -> Vec<(ServerId, HealthCheckResult)> {
-    let unknown = health_checks.iter().map(|health_check| (health_check.server, HealthCheckResult::Unknown)).collect();
-    let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::CheckHealth(health_checks))).await;
-    if let Ok(Ok(EngineResponse::HealthCheckResults(replies))) = answer { replies } else { unknown }
+async fn check_health(
+    engines: Client,
+    health_checks: Vec<HealthCheck>,
+) -> Vec<(ServerId, HealthCheckResult)> {
+    let unknown = health_checks
+        .iter()
+        .map(|health_check| (health_check.server, HealthCheckResult::Unknown))
+        .collect();
+    let answer = timeout(
+        ENGINE_TIMEOUT,
+        engines.execute(EngineRequest::CheckHealth(health_checks)),
+    )
+    .await;
+    if let Ok(Ok(EngineResponse::HealthCheckResults(replies))) = answer {
+        replies
+    } else {
+        unknown
+    }
 }
 
 fn endings(liveness: &ServerLiveness, now: Timestamp) -> Option<ServerEndings> {
@@ -598,6 +857,10 @@ fn endings(liveness: &ServerLiveness, now: Timestamp) -> Option<ServerEndings> {
         cause_code: Some(code),
         cause_number,
         at: now.before(Duration::from_millis(last.ago_millis)).into(),
-        last_output: liveness.last_output.iter().map(|line| escape_for_display(line)).collect(),
+        last_output: liveness
+            .last_output
+            .iter()
+            .map(|line| escape_for_display(line))
+            .collect(),
     })
 }

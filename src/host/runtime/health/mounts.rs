@@ -27,14 +27,23 @@ const REMOTE: [&str; 15] = [
 
 /// Returns reports for the changes of this host's mounts that the log does not have yet.
 pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
-    let folders = compute.repositories().filter_map(|(name, state)| Some((name, state, state.folder()?)));
+    let folders = compute
+        .repositories()
+        .filter_map(|(name, state)| Some((name, state, state.folder()?)));
     let folders = Vec::from_iter(folders);
     // Read the mount table, because a system call on the folder itself would hang if its file
     // server does.
-    let table = if folders.is_empty() { None } else { proc::mounts().ok() };
+    let table = if folders.is_empty() {
+        None
+    } else {
+        proc::mounts().ok()
+    };
     let changes = folders.into_iter().filter_map(|(name, state, folder)| {
         let is_remote = is_remote(table.as_deref()?, Path::new(folder));
-        (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted { dataset: name.clone(), is_mounted: is_remote })
+        (state.mounted_at.contains(&this) != is_remote).then(|| Report::Mounted {
+            dataset: name.clone(),
+            is_mounted: is_remote,
+        })
     });
     changes.collect()
 }
@@ -44,7 +53,8 @@ pub(super) fn changes(compute: &Compute, this: HostId) -> Vec<Report> {
 fn is_remote(table: &[Mount], folder: &Path) -> bool {
     let is_share = |mount: &Mount| REMOTE.contains(&mount.kind.as_str());
     let holds = |mount: &&Mount| {
-        folder.starts_with(&mount.mount_point) && (mount.mount_point != Path::new("/") || is_share(mount))
+        folder.starts_with(&mount.mount_point)
+            && (mount.mount_point != Path::new("/") || is_share(mount))
     };
     table.iter().rev().find(holds).is_some_and(is_share)
 }
@@ -55,9 +65,25 @@ mod tests {
 
     #[test]
     fn a_folder_is_remote_only_while_its_share_is_mounted() {
-        let table = [("/srv/my share", "nfs4"), ("/srv/my share/usb", "ext4"), ("/", "ext4")]
-            .map(|(place, kind)| Mount { mount_point: place.into(), kind: kind.into(), ..Mount::default() });
-        let folders = ["/srv/my share/restic", "/srv/my share/usb/restic", "/srv/my shared", "/srv"];
-        assert_eq!(folders.map(|folder| is_remote(&table, Path::new(folder))), [true, false, false, false]);
+        let table = [
+            ("/srv/my share", "nfs4"),
+            ("/srv/my share/usb", "ext4"),
+            ("/", "ext4"),
+        ]
+        .map(|(place, kind)| Mount {
+            mount_point: place.into(),
+            kind: kind.into(),
+            ..Mount::default()
+        });
+        let folders = [
+            "/srv/my share/restic",
+            "/srv/my share/usb/restic",
+            "/srv/my shared",
+            "/srv",
+        ];
+        assert_eq!(
+            folders.map(|folder| is_remote(&table, Path::new(folder))),
+            [true, false, false, false]
+        );
     }
 }

@@ -7,14 +7,14 @@ use std::sync::PoisonError;
 use actuators::geo::Geo;
 use api::ports::PhoneQuery;
 use api_types::compute::{
-    self as dto, FailingAccount, Phone, PhoneList, Service, ServiceState, Trunk, ServerName,
+    self as dto, FailingAccount, Phone, PhoneList, ServerName, Service, ServiceState, Trunk,
 };
 use ipnet::IpNet;
 use log_format::outcomes::Outcome;
 use log_format::time::Timestamp;
-use projections::alerts::{AlertTarget, AlertKind, PhoneFacts, is_fraud_source};
+use projections::alerts::{AlertKind, AlertTarget, PhoneFacts, is_fraud_source};
 use projections::decide::{RecordedSystem, SYSTEM, Server};
-use projections::read::{LocalFacts, CustomerView, ReadModels};
+use projections::read::{CustomerView, LocalFacts, ReadModels};
 use projections::times::DAY;
 use sensors::service::{Summary, TrunkState};
 
@@ -37,17 +37,24 @@ pub(super) struct Blocks<'a> {
 impl<'a> Blocks<'a> {
     /// The protection of the customer who owns the system with these addresses.
     fn protection(self, system: &[IpAddr]) -> CustomerView<'a> {
-        let owner = system.first().and_then(|address| self.views.owners().of(*address));
+        let owner = system
+            .first()
+            .and_then(|address| self.views.owners().of(*address));
         CustomerView::new(self.views, owner.unwrap_or(SYSTEM), self.now)
     }
 
     fn drops(self, protection: &CustomerView<'_>, system: &[IpAddr], source: SocketAddr) -> bool {
         let state = &self.host.state;
         let address = source.ip();
-        let named = naming(&state.feeds.read().unwrap_or_else(PoisonError::into_inner), address);
+        let named = naming(
+            &state.feeds.read().unwrap_or_else(PoisonError::into_inner),
+            address,
+        );
         let here = LocalFacts {
             country: self.geo.country_of(address),
-            is_known_source: state.registered.has(projections::canonical(address), self.now),
+            is_known_source: state
+                .registered
+                .has(projections::canonical(address), self.now),
             opened: self.host.opened(),
             ..api::ports::local_facts(self.views, self.host.identity.host, &named)
         };
@@ -58,7 +65,9 @@ impl<'a> Blocks<'a> {
     fn blocked(self, system: &[IpAddr], sources: impl Iterator<Item = SocketAddr>) -> usize {
         let protection = self.protection(system);
         BTreeSet::from_iter(
-            sources.filter(|source| self.drops(&protection, system, *source)).map(|source| source.ip()),
+            sources
+                .filter(|source| self.drops(&protection, system, *source))
+                .map(|source| source.ip()),
         )
         .len()
     }
@@ -73,18 +82,31 @@ impl<'a> Blocks<'a> {
     ) -> (Service, PhoneFacts) {
         let blocked = self.blocked(system, summary.sources.iter().copied());
         // Sources of toll fraud are left out, so that no alert advises to unblock one.
-        let is_honest = |source: &SocketAddr| !is_fraud_source(self.views, source.ip(), system, self.now);
+        let is_honest =
+            |source: &SocketAddr| !is_fraud_source(self.views, source.ip(), system, self.now);
         let offices = if blocked == 0 {
             0
         } else {
             self.blocked(system, summary.sources.iter().copied().filter(is_honest))
         };
         let passage = self.passage(about, system, offices, &summary);
-        let mut facts = PhoneFacts { outcomes: summary.outcomes, passage, back: Outcome::Unknown };
+        let mut facts = PhoneFacts {
+            outcomes: summary.outcomes,
+            passage,
+            back: Outcome::Unknown,
+        };
         facts.excuse_blocked_offices(about, &self.views.mail.alerts, self.now);
-        let sides = if state == ServiceState::Silent { Vec::new() } else { facts.sides() };
+        let sides = if state == ServiceState::Silent {
+            Vec::new()
+        } else {
+            facts.sides()
+        };
         let service = Service {
-            state: if sides.is_empty() { state } else { ServiceState::Failing },
+            state: if sides.is_empty() {
+                state
+            } else {
+                ServiceState::Failing
+            },
             failing: sides.iter().map(|side| side.name().into()).collect(),
             phones: summary.phones,
             at_least_phones: Some(summary.known_phones)
@@ -107,8 +129,21 @@ impl<'a> Blocks<'a> {
     /// Judges whether a system's phones are blocked. This host may have forgotten the office (the
     /// phones behind one address) of an open alert, or never have known it. So the log's known
     /// sources from the time of the alert count too.
-    fn passage(self, about: &AlertTarget, system: &[IpAddr], blocked: usize, summary: &Summary) -> Outcome<()> {
-        let open = if blocked == 0 { self.views.mail.alerts.get(&about.id(AlertKind::PhonesBlocked)) } else { None };
+    fn passage(
+        self,
+        about: &AlertTarget,
+        system: &[IpAddr],
+        blocked: usize,
+        summary: &Summary,
+    ) -> Outcome<()> {
+        let open = if blocked == 0 {
+            self.views
+                .mail
+                .alerts
+                .get(&about.id(AlertKind::PhonesBlocked))
+        } else {
+            None
+        };
         let pairs = open.into_iter().flat_map(|open| {
             self.views.known_sources.pairs(self.now).filter(|pair| {
                 pair.accounts > 0
@@ -145,7 +180,11 @@ fn trunk(trunk: &sensors::service::Trunk) -> Trunk {
 }
 
 pub(super) fn addresses_of(server: &Server) -> Vec<IpAddr> {
-    server.profile.addresses().map(|address| address.address).collect()
+    server
+        .profile
+        .addresses()
+        .map(|address| address.address)
+        .collect()
 }
 
 /// The addresses of a named telephone system that do not belong to a server. If the name stands for
@@ -157,7 +196,11 @@ pub(super) fn addresses_in(
 ) -> Vec<IpAddr> {
     let mut addresses = match network.prefix_len() == network.max_prefix_len() {
         true => vec![network.addr()],
-        false => serving.iter().map(SocketAddr::ip).filter(|address| network.contains(address)).collect(),
+        false => serving
+            .iter()
+            .map(SocketAddr::ip)
+            .filter(|address| network.contains(address))
+            .collect(),
     };
     addresses.dedup();
     addresses.retain(|address| !servers.contains(address));
@@ -165,7 +208,12 @@ pub(super) fn addresses_in(
 }
 
 /// The page of phones that a query asks for.
-pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &PhoneQuery) -> PhoneList {
+pub(super) fn list(
+    host: &HostHandle,
+    geo: &Geo,
+    sensors: &SensorState,
+    query: &PhoneQuery,
+) -> PhoneList {
     let serving = sensors.systems();
     let now = host.clocks.now().wall;
     let text = query.text.to_lowercase();
@@ -174,57 +222,118 @@ pub(super) fn list(host: &HostHandle, geo: &Geo, sensors: &SensorState, query: &
     let address = text.parse::<IpAddr>().ok();
     let systems = {
         let views = host.views();
-        let local_servers = query.servers.iter().filter_map(|id| views.compute.server(*id));
+        let local_servers = query
+            .servers
+            .iter()
+            .filter_map(|id| views.compute.server(*id));
         let local_servers = local_servers.filter(|server| server.place.host == host.identity.host);
-        let servers = views.compute.servers_with_address().map(|(address, _)| address).collect();
-        let named = query.systems.iter().map(|network| (None, addresses_in(*network, &serving, &servers)));
-        Vec::from_iter(local_servers.map(|server| (Some(server.subject()), addresses_of(server))).chain(named))
+        let servers = views
+            .compute
+            .servers_with_address()
+            .map(|(address, _)| address)
+            .collect();
+        let named = query
+            .systems
+            .iter()
+            .map(|network| (None, addresses_in(*network, &serving, &servers)));
+        Vec::from_iter(
+            local_servers
+                .map(|server| (Some(server.subject()), addresses_of(server)))
+                .chain(named),
+        )
     };
     for (server, addresses) in systems {
-        let Some(system) = addresses.first() else { continue };
+        let Some(system) = addresses.first() else {
+            continue;
+        };
         let mut phones = sensors.phones(&addresses, now);
         let is_here = server.is_some() || !phones.is_empty();
         complete &= !is_here || sensors.summary(&addresses, now).phones.is_some();
         phones.retain(|phone| {
-            address == Some(phone.address.ip()) || phone.account.visible().to_lowercase().contains(&text)
+            address == Some(phone.address.ip())
+                || phone.account.visible().to_lowercase().contains(&text)
         });
-        let blocks = Blocks { host, geo, views: &host.views(), now };
+        let blocks = Blocks {
+            host,
+            geo,
+            views: &host.views(),
+            now,
+        };
         let protection = blocks.protection(&addresses);
-        items.extend(phones.into_iter().map(|phone| Phone {
-            account: phone.account.visible(),
-            address: phone.address.ip().to_string(),
-            port: phone.address.port(),
-            user_agent: phone.user_agent.visible(),
-            until: phone.until.into(),
-            registered: now < phone.until,
-            blocked: blocks.drops(&protection, &addresses, phone.address),
-            unreachable: phone.is_unreachable,
-            server: server.as_ref().map(|server| ServerName::new(server.id, &server.name)),
-            system: system.to_string(),
-            customer: server.as_ref().map_or(SYSTEM, |server| &server.customer).to_owned(),
+        items.extend(phones.into_iter().map(|phone| {
+            Phone {
+                account: phone.account.visible(),
+                address: phone.address.ip().to_string(),
+                port: phone.address.port(),
+                user_agent: phone.user_agent.visible(),
+                until: phone.until.into(),
+                registered: now < phone.until,
+                blocked: blocks.drops(&protection, &addresses, phone.address),
+                unreachable: phone.is_unreachable,
+                server: server
+                    .as_ref()
+                    .map(|server| ServerName::new(server.id, &server.name)),
+                system: system.to_string(),
+                customer: server
+                    .as_ref()
+                    .map_or(SYSTEM, |server| &server.customer)
+                    .to_owned(),
+            }
         }));
     }
     items.sort_by_cached_key(Phone::rank);
     let total = items.len();
-    let items = items.into_iter().skip(query.skip).take(query.take.min(MAX_PHONES_IN_AN_ANSWER)).collect();
-    let mut failing = if query.skip == 0 { failing(host, sensors, query) } else { Vec::new() };
-    failing.retain(|account| account.address.parse().ok() == address || account.account.to_lowercase().contains(&text));
+    let items = items
+        .into_iter()
+        .skip(query.skip)
+        .take(query.take.min(MAX_PHONES_IN_AN_ANSWER))
+        .collect();
+    let mut failing = if query.skip == 0 {
+        failing(host, sensors, query)
+    } else {
+        Vec::new()
+    };
+    failing.retain(|account| {
+        account.address.parse().ok() == address || account.account.to_lowercase().contains(&text)
+    });
     failing.truncate(MAX_PHONES_IN_AN_ANSWER);
-    let blocks = Blocks { host, geo, views: &host.views(), now };
+    let blocks = Blocks {
+        host,
+        geo,
+        views: &host.views(),
+        now,
+    };
     for account in &mut failing {
-        let (Ok(system), Ok(source)) = (account.system.parse(), account.address.parse()) else { continue };
-        account.blocked =
-            blocks.drops(&blocks.protection(&[system]), &[system], SocketAddr::new(source, account.port));
+        let (Ok(system), Ok(source)) = (account.system.parse(), account.address.parse()) else {
+            continue;
+        };
+        account.blocked = blocks.drops(
+            &blocks.protection(&[system]),
+            &[system],
+            SocketAddr::new(source, account.port),
+        );
     }
-    PhoneList { items, total, complete, failing }
+    PhoneList {
+        items,
+        total,
+        complete,
+        failing,
+    }
 }
 
 fn failing(host: &HostHandle, sensors: &SensorState, query: &PhoneQuery) -> Vec<FailingAccount> {
     let now = host.clocks.system();
     let of_servers = query.servers.iter().flat_map(|id| {
-        let server = host.views().compute.server(*id).map(|server| ServerName::new(*id, &server.profile.name));
+        let server = host
+            .views()
+            .compute
+            .server(*id)
+            .map(|server| ServerName::new(*id, &server.profile.name));
         let failing = sensors.calls.failing(RecordedSystem::Server(*id), now);
-        failing.into_iter().map(move |account| FailingAccount { server: server.clone(), ..account })
+        failing.into_iter().map(move |account| FailingAccount {
+            server: server.clone(),
+            ..account
+        })
     });
     of_servers
         .chain(

@@ -19,7 +19,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
-use super::handover::{self, FilesRequest, Exported, PhoneStateCache, Stores, FilesResponse};
+use super::handover::{self, Exported, FilesRequest, FilesResponse, PhoneStateCache, Stores};
 use super::{call_answers, phones};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
@@ -62,7 +62,15 @@ pub(crate) struct HealthReports {
 impl HealthReports {
     pub(crate) fn new(host: Arc<HostHandle>, geo: Geo) -> Self {
         let (sensors, stores, phone_states, reports) = Default::default();
-        Self { host, geo, sensors, stores, phone_states, foreign_machines: Mutex::default(), reports }
+        Self {
+            host,
+            geo,
+            sensors,
+            stores,
+            phone_states,
+            foreign_machines: Mutex::default(),
+            reports,
+        }
     }
 
     pub(super) fn use_stores(&self, stores: Arc<Stores>) {
@@ -102,15 +110,22 @@ impl HealthReports {
     /// Answers another host's request; `None` if the request lacks this module's prefix. It blocks.
     pub(crate) fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
         let request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
-        let only_senses =
-            self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly);
+        let only_senses = self
+            .host
+            .views()
+            .hosts
+            .get(from)
+            .is_none_or(|row| row.role == HostRole::SensorOnly);
         let json = match (request, self.sensors.get()) {
             _ if only_senses => return Some(Err(Rejection::SensorOnly { host: from }.to_string())),
             (Err(_), _) => return Some(Err("this version does not know the question".to_owned())),
             (_, None) => return Some(Err("this host has just started".to_owned())),
             (Ok(PeerRequest::Handover(servers, asked)), Some(sensors)) => {
                 let response = self.stores.get().map(|stores| stores.respond(from, &asked));
-                serde_json::to_vec(&(handover::export(&self.host, &self.phone_states, sensors, &servers), response))
+                serde_json::to_vec(&(
+                    handover::export(&self.host, &self.phone_states, sensors, &servers),
+                    response,
+                ))
             }
             (Ok(PeerRequest::Calls(query)), Some(sensors)) => {
                 serde_json::to_vec(&call_answers::answer(&self.host, sensors, &query))
@@ -130,7 +145,9 @@ impl HealthReports {
         phones: Vec<ServerId>,
         files: Vec<FilesRequest>,
     ) -> (Vec<Exported>, Option<Vec<FilesResponse>>) {
-        self.ask(host, PeerRequest::Handover(phones, files), PHONES_TIMEOUT).await.unwrap_or_default()
+        self.ask(host, PeerRequest::Handover(phones, files), PHONES_TIMEOUT)
+            .await
+            .unwrap_or_default()
     }
 
     async fn ask<T: DeserializeOwned>(
@@ -141,7 +158,11 @@ impl HealthReports {
     ) -> Option<T> {
         let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&request).ok()?].concat();
         let asking = async {
-            let mut client = self.host.connect(host, self.host.address_of(host)?).await.ok()?;
+            let mut client = self
+                .host
+                .connect(host, self.host.address_of(host)?)
+                .await
+                .ok()?;
             client.owner(request.into()).await.ok()
         };
         serde_json::from_slice(&timeout(within, asking).await.ok()??).ok()
@@ -150,7 +171,8 @@ impl HealthReports {
 
 impl Health for HealthReports {
     fn own_report(&self) -> Arc<HostHealth> {
-        self.cached_report(self.host.identity.host, REPORT_LASTS).unwrap_or_default()
+        self.cached_report(self.host.identity.host, REPORT_LASTS)
+            .unwrap_or_default()
     }
 
     fn report(&self, host: HostId) -> BoxFuture<'_, Option<Arc<HostHealth>>> {
@@ -169,14 +191,19 @@ impl Health for HealthReports {
     fn calls(&self, host: HostId, query: CallQuery) -> BoxFuture<'_, Option<CallAnswer>> {
         async move {
             if host != self.host.identity.host {
-                return self.ask(host, PeerRequest::Calls(query), CALLS_TIMEOUT).await;
+                return self
+                    .ask(host, PeerRequest::Calls(query), CALLS_TIMEOUT)
+                    .await;
             }
             let host = Arc::clone(&self.host);
             let sensors = Arc::clone(self.sensors.get()?);
-            timeout(CALLS_TIMEOUT, spawn_blocking(move || call_answers::answer(&host, &sensors, &query)))
-                .await
-                .ok()?
-                .ok()
+            timeout(
+                CALLS_TIMEOUT,
+                spawn_blocking(move || call_answers::answer(&host, &sensors, &query)),
+            )
+            .await
+            .ok()?
+            .ok()
         }
         .boxed()
     }
@@ -184,12 +211,16 @@ impl Health for HealthReports {
     fn phones(&self, host: HostId, query: PhoneQuery) -> BoxFuture<'_, Option<PhoneList>> {
         async move {
             if host != self.host.identity.host {
-                return self.ask(host, PeerRequest::Phones(query), PHONES_TIMEOUT).await;
+                return self
+                    .ask(host, PeerRequest::Phones(query), PHONES_TIMEOUT)
+                    .await;
             }
             let host = Arc::clone(&self.host);
             let geo = self.geo.clone();
             let sensors = Arc::clone(self.sensors.get()?);
-            spawn_blocking(move || phones::list(&host, &geo, &sensors, &query)).await.ok()
+            spawn_blocking(move || phones::list(&host, &geo, &sensors, &query))
+                .await
+                .ok()
         }
         .boxed()
     }

@@ -13,7 +13,7 @@ use log_format::event::{RuleMode, SubjectKind};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use node::{Input, Observation};
-use projections::alerts::{AlertTarget, AlertKind};
+use projections::alerts::{AlertKind, AlertTarget};
 use projections::decide::{
     Caller, CommandBody, ComputeCommand, HOUSEKEEPING, RecordedSystem, Report, TollGap,
 };
@@ -33,7 +33,11 @@ const PROBLEM_LASTS: Duration = Duration::from_secs(120);
 type Request = JoinHandle<Option<String>>;
 
 /// Builds a system's policy against toll fraud; `None` for a server that the log does not have.
-pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp) -> Option<TollPolicy> {
+pub(super) fn policy(
+    views: &ReadModels,
+    system: RecordedSystem,
+    now: Timestamp,
+) -> Option<TollPolicy> {
     let compute = &views.compute;
     let settings = views.settings.current();
     let (policy, about) = match system {
@@ -46,7 +50,10 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
                 may_stop: matches!(gap, None | Some(TollGap::NoHome | TollGap::Unconfirmed)),
                 is_restricted: server.profile.is_home_only(),
                 stop: server.profile.toll_stop().cloned(),
-                home: server.profile.home_country().or_else(|| compute.home_of(Some(&server.profile.customer))),
+                home: server
+                    .profile
+                    .home_country()
+                    .or_else(|| compute.home_of(Some(&server.profile.customer))),
                 prefixes: server.profile.trunk_prefixes().to_vec(),
                 dialling: compute.dialling(id).cloned().unwrap_or_default(),
                 dismissed_at: compute.toll_calls_allowed_at(id),
@@ -57,16 +64,31 @@ pub(super) fn policy(views: &ReadModels, system: RecordedSystem, now: Timestamp)
             (policy, AlertTarget::server(server))
         }
         RecordedSystem::Named(network) => {
-            let is_judged = settings.mode_of(log_format::event::Rule::AccountFraud) != RuleMode::Off;
+            let is_judged =
+                settings.mode_of(log_format::event::Rule::AccountFraud) != RuleMode::Off;
             let about = AlertTarget::named(SubjectKind::System, &network.addr().to_string(), "");
-            (TollPolicy { is_judged, ..TollPolicy::default() }, about)
+            (
+                TollPolicy {
+                    is_judged,
+                    ..TollPolicy::default()
+                },
+                about,
+            )
         }
     };
     let alerts = &views.mail.alerts;
-    let dismissed_at =
-        alerts.has_dismissals().then(|| alerts.dismissed_at(&about.id(AlertKind::TollFraud), now));
-    let dismissed_at = dismissed_at.flatten().unwrap_or_default().max(policy.dismissed_at);
-    Some(TollPolicy { dismissed_at, cluster_home: compute.home_of(None), ..policy })
+    let dismissed_at = alerts
+        .has_dismissals()
+        .then(|| alerts.dismissed_at(&about.id(AlertKind::TollFraud), now));
+    let dismissed_at = dismissed_at
+        .flatten()
+        .unwrap_or_default()
+        .max(policy.dismissed_at);
+    Some(TollPolicy {
+        dismissed_at,
+        cluster_home: compute.home_of(None),
+        ..policy
+    })
 }
 
 /// The work in flight. Each server has one request to the engine service at a time.
@@ -87,37 +109,81 @@ impl TollWork {
         let views = host.views();
         let now = host.clocks.now();
         let mut reports = Vec::new();
-        for (system, TollActions { is_fraud, note, baseline, dialling, stop, orders }) in actions {
+        for (
+            system,
+            TollActions {
+                is_fraud,
+                note,
+                baseline,
+                dialling,
+                stop,
+                orders,
+            },
+        ) in actions
+        {
             if let Some(note) = note {
-                let _told_again_with_its_next_change = host
-                    .inbox
-                    .offer(Input::Observe(Observation { observed_at: now.wall, fact: note.into() }));
+                let _told_again_with_its_next_change =
+                    host.inbox.offer(Input::Observe(Observation {
+                        observed_at: now.wall,
+                        fact: note.into(),
+                    }));
             }
-            let RecordedSystem::Server(id) = system else { continue };
-            reports.extend(baseline.map(|baseline| Report::CallBaseline { server: id, baseline: Box::new(baseline) }));
-            if let Some(dialling) = dialling && views.compute.keeps_toll_stops() {
-                reports.push(Report::Dialling { server: id, dialling: Box::new(dialling) });
+            let RecordedSystem::Server(id) = system else {
+                continue;
+            };
+            reports.extend(baseline.map(|baseline| Report::CallBaseline {
+                server: id,
+                baseline: Box::new(baseline),
+            }));
+            if let Some(dialling) = dialling
+                && views.compute.keeps_toll_stops()
+            {
+                reports.push(Report::Dialling {
+                    server: id,
+                    dialling: Box::new(dialling),
+                });
             }
-            let is_due = |server| views.compute.restriction(server, views.settings.current()).is_some();
-            if is_fraud && views.compute.server(id).is_some_and(is_due) { reports.push(Report::Fraud(id)); }
-            reports.extend(stop.map(|stop| Report::TollStop { server: id, stop: Box::new(stop) }));
+            let is_due = |server| {
+                views
+                    .compute
+                    .restriction(server, views.settings.current())
+                    .is_some()
+            };
+            if is_fraud && views.compute.server(id).is_some_and(is_due) {
+                reports.push(Report::Fraud(id));
+            }
+            reports.extend(stop.map(|stop| Report::TollStop {
+                server: id,
+                stop: Box::new(stop),
+            }));
             if orders != TollOrders::default() {
                 self.orders.entry(id).or_default().0.add(orders);
             }
         }
         self.orders.retain(|id, (orders, request)| {
-            let ended =
-                request.take_if(|request| request.is_finished()).and_then(|handle| handle.now_or_never()?.ok()?);
-            self.problem = ended.map(|problem| (problem, now.monotonic)).or(self.problem.take());
-            let Some(server) = views.compute.server(*id).filter(|server| server.is_on) else { return false };
+            let ended = request
+                .take_if(|request| request.is_finished())
+                .and_then(|handle| handle.now_or_never()?.ok()?);
+            self.problem = ended
+                .map(|problem| (problem, now.monotonic))
+                .or(self.problem.take());
+            let Some(server) = views.compute.server(*id).filter(|server| server.is_on) else {
+                return false;
+            };
             if request.is_none() && *orders != TollOrders::default() {
                 let definition = run_config(&views.compute, &server.profile, &server.place.pool);
-                let asked = EngineRequest::TollFraud(*id, definition, Box::new(std::mem::take(orders)));
-                *request = Some(tokio::spawn(send_request(engines.clone(), server.profile.name.clone(), asked)));
+                let asked =
+                    EngineRequest::TollFraud(*id, definition, Box::new(std::mem::take(orders)));
+                *request = Some(tokio::spawn(send_request(
+                    engines.clone(),
+                    server.profile.name.clone(),
+                    asked,
+                )));
             }
             request.is_some()
         });
-        self.problem.take_if(|(_, at)| *at + PROBLEM_LASTS <= now.monotonic);
+        self.problem
+            .take_if(|(_, at)| *at + PROBLEM_LASTS <= now.monotonic);
         if !reports.is_empty() && self.reporting.as_ref().is_none_or(JoinHandle::is_finished) {
             let host = Arc::clone(host);
             self.reporting = Some(tokio::spawn(async move {

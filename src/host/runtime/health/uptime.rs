@@ -70,7 +70,8 @@ impl Uptime {
         run_began: Timestamp,
     ) -> Option<ServiceReport> {
         let since = self.since?;
-        self.down.take_if(|(from, _)| *from <= last_end || since <= *from);
+        self.down
+            .take_if(|(from, _)| *from <= last_end || since <= *from);
         (is_open || self.down.is_some()).then_some(ServiceReport {
             since,
             run_began,
@@ -98,7 +99,10 @@ mod tests {
         uptime.see(ServiceSample::Serves(at(40)), at(41));
         uptime.see(ServiceSample::Serves(at(44)), at(45));
         let report = uptime.report(false, at(0), at(1)).unwrap();
-        assert_eq!((report.since, report.down), (at(40), Some((at(20), OutageCause::Silent))));
+        assert_eq!(
+            (report.since, report.down),
+            (at(40), Some((at(20), OutageCause::Silent)))
+        );
         assert_eq!(uptime.report(false, at(40), at(1)), None);
     }
 

@@ -38,9 +38,22 @@ impl Waking {
     }
 
     /// Builds the requests of the next round. The first one stops hiding the server's TCP resets.
-    pub(super) fn requests(&self, compute: &Compute, server: &Server, dead: &[Connection]) -> Vec<EngineRequest> {
-        let behind = BYTES_BEHIND.get(self.rounds % BYTES_BEHIND.len()).copied().unwrap_or(1);
-        let ack = |&Connection { own: address, peer, sequence, acknowledged }: &Connection| DeadConnection {
+    pub(super) fn requests(
+        &self,
+        compute: &Compute,
+        server: &Server,
+        dead: &[Connection],
+    ) -> Vec<EngineRequest> {
+        let behind = BYTES_BEHIND
+            .get(self.rounds % BYTES_BEHIND.len())
+            .copied()
+            .unwrap_or(1);
+        let ack = |&Connection {
+                       own: address,
+                       peer,
+                       sequence,
+                       acknowledged,
+                   }: &Connection| DeadConnection {
             own: address,
             peer,
             sequence: sequence.wrapping_sub(behind),
@@ -55,7 +68,10 @@ impl Waking {
         };
         let was_hidden = resets::hides_boot(compute, server, !dead.is_empty());
         let first = (self.rounds == 0 && was_hidden).then(|| resets::after_answer(server));
-        first.into_iter().chain(dead.chunks(DeadConnection::MAX).map(wake)).collect()
+        first
+            .into_iter()
+            .chain(dead.chunks(DeadConnection::MAX).map(wake))
+            .collect()
     }
 
     /// Begins a round.

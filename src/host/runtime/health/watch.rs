@@ -48,7 +48,10 @@ pub(super) enum Phones {
 
 impl Phones {
     pub(super) fn of(summary: &Summary) -> Self {
-        let has_trunk = summary.trunks.iter().any(|trunk| trunk.state == TrunkState::Registered);
+        let has_trunk = summary
+            .trunks
+            .iter()
+            .any(|trunk| trunk.state == TrunkState::Registered);
         if summary.outcomes.responses.failure().is_some() {
             Self::Ignored
         } else if has_trunk || summary.unreachable < summary.known_phones {
@@ -85,14 +88,18 @@ impl Watch {
     /// poll has ended.
     pub(super) fn follow_run(&mut self, length: Option<Duration>, now: Duration) -> bool {
         let has_ended = self.run.is_some_and(|(before, at)| {
-            length.is_none_or(|length| length < before || length + SAME_RUN < before + now.saturating_sub(at))
+            length.is_none_or(|length| {
+                length < before || length + SAME_RUN < before + now.saturating_sub(at)
+            })
         });
         if has_ended {
             *self = Self::default();
         }
         // Answers that the former host has handed over do not count for this run.
         for answer in [&mut self.answered_at, &mut self.served_at] {
-            answer.take_if(|at| self.run.is_none() && length.is_some_and(|length| *at + length < now));
+            answer.take_if(|at| {
+                self.run.is_none() && length.is_some_and(|length| *at + length < now)
+            });
         }
         self.run = length.map(|length| (length, now));
         has_ended
@@ -100,7 +107,9 @@ impl Watch {
 
     /// Records that the server answered a phone or a trunk this long ago.
     pub(super) fn served(&mut self, ago: Duration, now: Duration) {
-        if let Some(at) = now.checked_sub(ago) && self.run.is_none_or(|(length, _)| ago <= length) {
+        if let Some(at) = now.checked_sub(ago)
+            && self.run.is_none_or(|(length, _)| ago <= length)
+        {
             self.served_at = Some(at);
             self.answered(at);
         }
@@ -123,8 +132,11 @@ impl Watch {
             (true, None) if !self.is_unreachable => (self.asked_at, ASK_INTERVAL_WHILE_STARTING),
             (true, answered_at) => (self.asked_at.max(answered_at), ASK_INTERVAL),
         };
-        let is_unnamed = self.asked_at.is_none_or(|at| at + ASK_INTERVAL_WHILE_BUSY <= now);
-        let is_due = self.run.is_some() && (is_unnamed || last.is_none_or(|last| last + interval <= now));
+        let is_unnamed = self
+            .asked_at
+            .is_none_or(|at| at + ASK_INTERVAL_WHILE_BUSY <= now);
+        let is_due =
+            self.run.is_some() && (is_unnamed || last.is_none_or(|last| last + interval <= now));
         if is_due {
             self.asked_at = Some(now);
         }
@@ -137,16 +149,26 @@ impl Watch {
         self.is_unreachable = reply == HealthCheckResult::Unknown;
         self.lacks_gateway = reply == HealthCheckResult::WithoutGateway;
         self.has_answered_unknown_sources |= reply == HealthCheckResult::Answered;
-        self.nearby_since = reply.is_only_nearby().then(|| self.nearby_since.unwrap_or(asked));
+        self.nearby_since = reply
+            .is_only_nearby()
+            .then(|| self.nearby_since.unwrap_or(asked));
         match reply {
             HealthCheckResult::Answered => self.answered(asked),
-            HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway if self.may_drop_unknown_sources(asked) => self.answered(asked),
-            HealthCheckResult::Silent | HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway
+            HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway
+                if self.may_drop_unknown_sources(asked) =>
+            {
+                self.answered(asked)
+            }
+            HealthCheckResult::Silent
+            | HealthCheckResult::Nearby
+            | HealthCheckResult::WithoutGateway
                 if self.answered_at.is_none_or(|at| at < asked) =>
             {
                 self.misses = Some((self.misses.map_or(asked, |(first, _)| first), asked));
             }
-            HealthCheckResult::Silent | HealthCheckResult::Nearby | HealthCheckResult::WithoutGateway => {}
+            HealthCheckResult::Silent
+            | HealthCheckResult::Nearby
+            | HealthCheckResult::WithoutGateway => {}
             HealthCheckResult::Unknown => self.misses = None,
         }
     }
@@ -158,7 +180,9 @@ impl Watch {
         match self.phones {
             Phones::Registered | Phones::CutOff => true,
             Phones::Ignored => self.has_served_lately(now),
-            Phones::Unknown => !self.has_answered_unknown_sources || self.nearby_since <= self.served_at,
+            Phones::Unknown => {
+                !self.has_answered_unknown_sources || self.nearby_since <= self.served_at
+            }
         }
     }
 
@@ -171,14 +195,18 @@ impl Watch {
     pub(super) fn is_answering(&self, now: Duration) -> bool {
         let has_no_outside = self.lacks_gateway && !self.has_answered_unknown_sources;
         let has_witness = self.phones == Phones::Registered || self.has_served_lately(now);
-        self.has_answered_lately(now) && (self.nearby_since.is_none() || has_witness || has_no_outside)
+        self.has_answered_lately(now)
+            && (self.nearby_since.is_none() || has_witness || has_no_outside)
     }
 
     /// From where the server has recently been reachable.
     pub(super) fn reach(&self, now: Duration) -> Option<Reach> {
         if self.lacks_gateway {
             Some(Reach::NoGateway)
-        } else if self.has_answered_unknown_sources && self.nearby_since.is_none() && self.is_proven(now) {
+        } else if self.has_answered_unknown_sources
+            && self.nearby_since.is_none()
+            && self.is_proven(now)
+        {
             Some(Reach::Outside)
         } else if self.has_served_lately(now) {
             Some(Reach::Phones)
@@ -207,7 +235,11 @@ impl Watch {
 
     /// When the server last answered, unless it has missed a check since.
     pub(super) fn proven_at(&self, now: Duration) -> Option<Duration> {
-        if self.is_proven(now) { self.answered_at } else { None }
+        if self.is_proven(now) {
+            self.answered_at
+        } else {
+            None
+        }
     }
 
     /// Whether the last check could not be sent.
@@ -229,7 +261,9 @@ impl Watch {
     /// nearby does not hang, and is not restarted.
     pub(super) fn is_restart_due(&self) -> bool {
         self.nearby_since.is_none()
-            && self.misses.is_some_and(|(first, last)| first + SILENT_AFTER + RESTART_AFTER <= last)
+            && self
+                .misses
+                .is_some_and(|(first, last)| first + SILENT_AFTER + RESTART_AFTER <= last)
     }
 
     /// Judges the server's condition. `boot_limit` is how long it may take until its first answer;
@@ -246,7 +280,9 @@ impl Watch {
                 ServerCondition::Starting
             };
         };
-        let is_silent = self.misses.is_some_and(|(first, last)| first + SILENT_AFTER <= last);
+        let is_silent = self
+            .misses
+            .is_some_and(|(first, last)| first + SILENT_AFTER <= last);
         match boot_limit {
             _ if keeps_ending(liveness) => ServerCondition::KeepsEnding,
             _ if liveness.pause.is_some() => ServerCondition::Paused,
@@ -261,15 +297,23 @@ impl Watch {
 
 fn keeps_ending(liveness: &ServerLiveness) -> bool {
     let (count, within) = REPEATED_ENDINGS;
-    let recent = liveness.endings.iter().filter(|ending| Duration::from_millis(ending.ago_millis) < within);
-    let last_run = Duration::from_millis(liveness.endings.last().map_or(0, |ending| ending.ran_millis));
+    let recent = liveness
+        .endings
+        .iter()
+        .filter(|ending| Duration::from_millis(ending.ago_millis) < within);
+    let last_run = Duration::from_millis(
+        liveness
+            .endings
+            .last()
+            .map_or(0, |ending| ending.ran_millis),
+    );
     let is_stable = |run| STABLE_RUN.max(last_run.saturating_mul(2)) <= Duration::from_millis(run);
     count <= recent.count() && !liveness.run_millis.is_some_and(is_stable)
 }
 
 #[cfg(test)]
 mod tests {
-    use engine_protocol::{RunExit, ExitCause};
+    use engine_protocol::{ExitCause, RunExit};
     use log_format::ids::ServerId;
 
     use super::*;
@@ -297,7 +341,11 @@ mod tests {
     }
 
     /// The condition at each poll, two seconds apart, of a server that answers at these times.
-    fn conditions(until: u64, answers: impl Fn(u64) -> bool, serves: bool) -> Vec<(u64, ServerCondition)> {
+    fn conditions(
+        until: u64,
+        answers: impl Fn(u64) -> bool,
+        serves: bool,
+    ) -> Vec<(u64, ServerCondition)> {
         let mut watch = Watch::default();
         let poll = |at| {
             watch.follow_run(Some(seconds(at)), seconds(at));
@@ -305,7 +353,11 @@ mod tests {
                 watch.served(Duration::ZERO, seconds(at));
             }
             if watch.ask_if_due(true, seconds(at)) {
-                watch.replied(if answers(at) { HealthCheckResult::Answered } else { HealthCheckResult::Silent });
+                watch.replied(if answers(at) {
+                    HealthCheckResult::Answered
+                } else {
+                    HealthCheckResult::Silent
+                });
             }
             (at, watch.condition(Some(&liveness(at)), Some(BOOT_LIMIT)))
         };
@@ -318,20 +370,33 @@ mod tests {
     fn a_server_is_starting_until_it_answers_and_silent_soon_after_it_stops() {
         use ServerCondition::{Running, Silent, Starting};
         let frozen = conditions(200, |at| (30..50).contains(&at) || at >= 100, false);
-        assert_eq!(frozen, [(0, Starting), (30, Running), (62, Silent), (102, Running)]);
-        assert_eq!(conditions(200, |_| false, false), [(0, Starting), (120, Silent)]);
+        assert_eq!(
+            frozen,
+            [(0, Starting), (30, Running), (62, Silent), (102, Running)]
+        );
+        assert_eq!(
+            conditions(200, |_| false, false),
+            [(0, Starting), (120, Silent)]
+        );
     }
 
     #[test]
     fn a_short_gap_is_no_silence_and_traffic_counts_as_an_answer() {
         let running = [(0, ServerCondition::Running)];
-        assert_eq!(conditions(200, |at| !(50..60).contains(&at), false), running);
+        assert_eq!(
+            conditions(200, |at| !(50..60).contains(&at), false),
+            running
+        );
         assert_eq!(conditions(200, |_| false, true), running);
     }
 
     /// A server that answers unknown sources until the given second, and then only from nearby.
     /// Returns its watch and condition after ten minutes.
-    fn behind_firewall(open_until: u64, phones: Phones, serves_at: Option<u64>) -> (Watch, ServerCondition) {
+    fn behind_firewall(
+        open_until: u64,
+        phones: Phones,
+        serves_at: Option<u64>,
+    ) -> (Watch, ServerCondition) {
         let mut watch = Watch::default();
         for at in (0..=600).step_by(2) {
             watch.follow_run(Some(seconds(at)), seconds(at));
@@ -340,7 +405,11 @@ mod tests {
                 watch.served(Duration::ZERO, seconds(at));
             }
             if watch.ask_if_due(true, seconds(at)) {
-                watch.replied(if at < open_until { HealthCheckResult::Answered } else { HealthCheckResult::Nearby });
+                watch.replied(if at < open_until {
+                    HealthCheckResult::Answered
+                } else {
+                    HealthCheckResult::Nearby
+                });
             }
         }
         let condition = watch.condition(Some(&liveness(600)), Some(BOOT_LIMIT));
@@ -350,7 +419,9 @@ mod tests {
     #[test]
     fn the_reach_is_that_of_the_last_answer() {
         let reach = |open_until, serves_at| {
-            behind_firewall(open_until, Phones::Unknown, serves_at).0.reach(seconds(600))
+            behind_firewall(open_until, Phones::Unknown, serves_at)
+                .0
+                .reach(seconds(600))
         };
         assert_eq!(reach(700, None), Some(Reach::Outside));
         assert_eq!(reach(100, None), Some(Reach::Nearby));
@@ -377,8 +448,16 @@ mod tests {
         ];
         for (open_until, phones, serves_at, expected, is_answering) in cases {
             let (watch, condition) = behind_firewall(open_until, phones, serves_at);
-            let found = (condition, watch.is_answering(seconds(600)), watch.is_restart_due());
-            assert_eq!(found, (expected, is_answering, false), "{open_until} {phones:?} {serves_at:?}");
+            let found = (
+                condition,
+                watch.is_answering(seconds(600)),
+                watch.is_restart_due(),
+            );
+            assert_eq!(
+                found,
+                (expected, is_answering, false),
+                "{open_until} {phones:?} {serves_at:?}"
+            );
         }
     }
 
@@ -395,7 +474,10 @@ mod tests {
         };
         assert!(is_answering(&[HealthCheckResult::WithoutGateway]));
         assert!(!is_answering(&[HealthCheckResult::Nearby]));
-        assert!(!is_answering(&[HealthCheckResult::Answered, HealthCheckResult::WithoutGateway]));
+        assert!(!is_answering(&[
+            HealthCheckResult::Answered,
+            HealthCheckResult::WithoutGateway
+        ]));
     }
 
     #[test]
@@ -406,8 +488,14 @@ mod tests {
         assert!(watch.follow_run(Some(seconds(1)), seconds(12)));
         watch.replied(HealthCheckResult::Answered);
         watch.served(seconds(2), seconds(12));
-        assert_eq!(watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
-        assert_eq!(watch.condition(Some(&liveness(1)), None), ServerCondition::Running);
+        assert_eq!(
+            watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)),
+            ServerCondition::Starting
+        );
+        assert_eq!(
+            watch.condition(Some(&liveness(1)), None),
+            ServerCondition::Running
+        );
     }
 
     #[test]
@@ -415,7 +503,10 @@ mod tests {
         let mut watch = Watch::default();
         watch.served(seconds(3), seconds(10));
         watch.follow_run(Some(seconds(1)), seconds(12));
-        assert_eq!(watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)), ServerCondition::Starting);
+        assert_eq!(
+            watch.condition(Some(&liveness(1)), Some(BOOT_LIMIT)),
+            ServerCondition::Starting
+        );
         assert!(watch.ask_if_due(true, seconds(12)));
         watch.replied(HealthCheckResult::Nearby);
         assert!(!watch.is_answering(seconds(12)));
@@ -429,7 +520,10 @@ mod tests {
                 ran_millis: ran * 1_000,
                 cause: ExitCause::Exit(1),
             };
-            keeps_ending(&ServerLiveness { endings: endings.iter().map(ending).collect(), ..liveness(run) })
+            keeps_ending(&ServerLiveness {
+                endings: endings.iter().map(ending).collect(),
+                ..liveness(run)
+            })
         };
         assert!(!with(1, &[(2, 1)]) && !with(1, &[(700, 1), (2, 1)]));
         assert!(with(1, &[(17, 1), (2, 1)]) && !with(45, &[(61, 1), (46, 1)]));

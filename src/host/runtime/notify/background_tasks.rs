@@ -23,7 +23,10 @@ pub(crate) struct MailTask {
 
 impl MailTask {
     pub(crate) const fn new(notifier: Arc<Notifier>) -> Self {
-        Self { worker: OutboxWorker::new(notifier, Channel::Mail), next_poll: Duration::ZERO }
+        Self {
+            worker: OutboxWorker::new(notifier, Channel::Mail),
+            next_poll: Duration::ZERO,
+        }
     }
 }
 
@@ -68,6 +71,8 @@ impl BackgroundTask for WebhookTask {
 
 impl WebhookTask {
     pub(crate) const fn new(notifier: Arc<Notifier>) -> Self {
-        Self { worker: OutboxWorker::new(notifier, Channel::Webhook) }
+        Self {
+            worker: OutboxWorker::new(notifier, Channel::Webhook),
+        }
     }
 }

@@ -14,7 +14,7 @@ use projections::read::ReadModels;
 use tokio::task::spawn_blocking;
 
 use super::notifier::Notifier;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -44,7 +44,11 @@ impl BackgroundTask for DirectAlertTask {
         }
         let [mail, post] = Channel::ALL.map(|channel| self.alerts.next(channel, now));
         let results = join(self.send(&mail), self.send(&post)).await;
-        if let Err(Undelivered { retry_after: Some(pause), .. }) = results.1 {
+        if let Err(Undelivered {
+            retry_after: Some(pause),
+            ..
+        }) = results.1
+        {
             self.alerts.defer_webhook(pause, host.clocks.now().wall);
         }
         for (tried, result) in [(mail, results.0), (post, results.1)] {
@@ -58,7 +62,11 @@ impl BackgroundTask for DirectAlertTask {
         self.save().await;
         self.error.take_if(|_| !self.alerts.outbox().has_waiting());
         let next = Next::After(POLL_INTERVAL);
-        self.error.clone().map_or(BackgroundTaskOutcome::ok(next), |error| BackgroundTaskOutcome::failed(next, error))
+        self.error
+            .clone()
+            .map_or(BackgroundTaskOutcome::ok(next), |error| {
+                BackgroundTaskOutcome::failed(next, error)
+            })
     }
 }
 
@@ -68,11 +76,18 @@ impl DirectAlertTask {
             tracing::warn!(%error, "cannot read {OUTBOX_FILE}; an alert may be sent again");
             DirectOutbox::default()
         });
-        Self { notifier, alerts: DirectAlerts::new(saved.clone(), delay), saved, error: None }
+        Self {
+            notifier,
+            alerts: DirectAlerts::new(saved.clone(), delay),
+            saved,
+            error: None,
+        }
     }
 
     async fn send(&self, messages: &[DirectMessage]) -> Result<(), Undelivered> {
-        let Some(first) = messages.first() else { return Ok(()) };
+        let Some(first) = messages.first() else {
+            return Ok(());
+        };
         let alerts = Vec::from_iter(messages.iter().map(|message| message.alert.clone()));
         self.notifier.deliver_directly(first, &alerts).await
     }
@@ -86,8 +101,12 @@ impl DirectAlertTask {
         self.saved = self.alerts.outbox().clone();
         let data = DataDirectory::open(&self.notifier.host.data);
         let outbox = self.saved.clone();
-        let write = move || anyhow::Ok(data.replace(OUTBOX_FILE, &serde_json::to_string(&outbox)?)?);
-        if let Err(error) = spawn_blocking(write).await.unwrap_or_else(|error| Err(error.into())) {
+        let write =
+            move || anyhow::Ok(data.replace(OUTBOX_FILE, &serde_json::to_string(&outbox)?)?);
+        if let Err(error) = spawn_blocking(write)
+            .await
+            .unwrap_or_else(|error| Err(error.into()))
+        {
             tracing::warn!(%error, "cannot save {OUTBOX_FILE}; an alert may be sent again after a restart");
         }
     }
@@ -95,24 +114,49 @@ impl DirectAlertTask {
 
 fn load(data: &DataDirectory) -> anyhow::Result<DirectOutbox> {
     let text = data.text(OUTBOX_FILE)?;
-    Ok(if text.is_empty() { DirectOutbox::default() } else { serde_json::from_str(&text)? })
+    Ok(if text.is_empty() {
+        DirectOutbox::default()
+    } else {
+        serde_json::from_str(&text)?
+    })
 }
 
 fn findings(views: &ReadModels, cluster: &ClusterView) -> DirectFindings {
-    let row = |host: &HostView| views.hosts.get(host.id).filter(|row| row.state != HostState::Removed);
+    let row = |host: &HostView| {
+        views
+            .hosts
+            .get(host.id)
+            .filter(|row| row.state != HostState::Removed)
+    };
     // Two kinds of hosts cannot send: a sensor-only host lacks the key for the mail server's
     // password, and a host that is too old is no part of the cluster.
     let can_send = |host: &&HostView| {
         let may_vote = row(host).is_some_and(|row| row.role != HostRole::SensorOnly);
         host.unknown_since.is_none()
             && may_vote
-            && host.status.as_ref().is_some_and(|status| status.level >= OLDEST_LEVEL)
+            && host
+                .status
+                .as_ref()
+                .is_some_and(|status| status.level >= OLDEST_LEVEL)
     };
-    let sender = cluster.hosts.iter().filter(can_send).map(|host| host.id).min();
+    let sender = cluster
+        .hosts
+        .iter()
+        .filter(can_send)
+        .map(|host| host.id)
+        .min();
     let found = Vec::from_iter(cluster.no_leader_alert());
-    let addresses = if views.mail.server.is_some() { views.mail.alert_addresses(&views.accounts, &views.compute) } else { Vec::new() };
+    let addresses = if views.mail.server.is_some() {
+        views.mail.alert_addresses(&views.accounts, &views.compute)
+    } else {
+        Vec::new()
+    };
     let recipients = addresses.into_iter().map(Some);
     let webhook = (!views.settings.current().webhook.is_empty()).then_some(None);
     let is_sender = sender == Some(cluster.this) && !cluster.is_removed;
-    DirectFindings { found, is_sender, addressees: recipients.chain(webhook).collect() }
+    DirectFindings {
+        found,
+        is_sender,
+        addressees: recipients.chain(webhook).collect(),
+    }
 }

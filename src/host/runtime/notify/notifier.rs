@@ -77,9 +77,13 @@ impl Delivery for Notifier {
 
     fn letter(&self, message: Message) -> BoxFuture<'_, Result<RenderedMail, String>> {
         async move {
-            let mut context = self.render_context(&message).await.map_err(|failed| failed.reason)?;
+            let mut context = self
+                .render_context(&message)
+                .await
+                .map_err(|failed| failed.reason)?;
             context.link = encrypted_login_link(&context).map(|_| "hidden".to_owned());
-            self.render_mail(&message, &context).map_err(|failed| failed.reason)
+            self.render_mail(&message, &context)
+                .map_err(|failed| failed.reason)
         }
         .boxed()
     }
@@ -100,8 +104,13 @@ impl Delivery for Notifier {
                 at,
                 within: TEST_MAIL_TIMEOUT,
             };
-            let sent = self.send_over_smtp(&server, dispatch, &rendered, &mut dialogue).await;
-            DeliveryTest { dialogue, error: sent.err().map(|failed| failed.reason) }
+            let sent = self
+                .send_over_smtp(&server, dispatch, &rendered, &mut dialogue)
+                .await;
+            DeliveryTest {
+                dialogue,
+                error: sent.err().map(|failed| failed.reason),
+            }
         }
         .boxed()
     }
@@ -120,30 +129,53 @@ impl Delivery for Notifier {
 }
 
 impl Notifier {
-    pub(crate) fn new(config: &Config, host: Arc<HostHandle>, fetcher: Fetcher, vault: Vault) -> Self {
+    pub(crate) fn new(
+        config: &Config,
+        host: Arc<HostHandle>,
+        fetcher: Fetcher,
+        vault: Vault,
+    ) -> Self {
         let console = config.console_url();
         let key = config.webhook_key.clone();
         let tests = Semaphore::new(MAX_CONCURRENT_DELIVERY_TESTS);
-        Self { host, fetcher, vault, console, key, tests, token: Mutex::default() }
+        Self {
+            host,
+            fetcher,
+            vault,
+            console,
+            key,
+            tests,
+            token: Mutex::default(),
+        }
     }
 
     /// Makes one attempt to deliver a message.
     pub(super) async fn deliver(&self, message: &Message) -> Result<(), Undelivered> {
         let mut context = self.render_context(message).await?;
         let Some(to) = &message.to else {
-            let incident = incidents::of_message(message, context.entry.as_ref(), &self.host.cluster());
+            let incident =
+                incidents::of_message(message, context.entry.as_ref(), &self.host.cluster());
             let incident = incident.ok_or_else(|| Undelivered::permanent(ERASED_DATA_REASON))?;
             return self.post_again(&incident, message.attempts).await;
         };
         if let Some(sealed) = encrypted_login_link(&context) {
-            context.link = Some(self.open(sealed, MAILED_LINK).await.map_err(Undelivered::temporary)?);
+            context.link = Some(
+                self.open(sealed, MAILED_LINK)
+                    .await
+                    .map_err(Undelivered::temporary)?,
+            );
         }
         let rendered = self.render_mail(message, &context)?;
         let server = self.mail_server()?;
         let id = self.message_id(message.queued_at, &message.number.to_string());
         self.send_over_smtp(
             &server,
-            MailDeliveryOptions { to, id, at: message.queued_at, within: MAIL_TIMEOUT },
+            MailDeliveryOptions {
+                to,
+                id,
+                at: message.queued_at,
+                within: MAIL_TIMEOUT,
+            },
             &rendered,
             &mut Vec::new(),
         )
@@ -157,15 +189,27 @@ impl Notifier {
         alerts: &[Alert],
     ) -> Result<(), Undelivered> {
         let Some(to) = &message.to else {
-            return self.post(&incidents::Incident::of_direct(message, &self.host.cluster())).await;
+            return self
+                .post(&incidents::Incident::of_direct(
+                    message,
+                    &self.host.cluster(),
+                ))
+                .await;
         };
         let server = self.mail_server()?;
         let at = message.at;
-        let rendered = Writer::new(&self.host.views(), &self.console).alerts(alerts, message.is_end, at);
+        let rendered =
+            Writer::new(&self.host.views(), &self.console).alerts(alerts, message.is_end, at);
         let rendered = rendered.ok_or_else(|| Undelivered::permanent("the mail has no alert"))?;
         let id = self.message_id(at, &message.alert.id);
-        let options = MailDeliveryOptions { to, id, at, within: DIRECT_MAIL_TIMEOUT };
-        self.send_over_smtp(&server, options, &rendered, &mut Vec::new()).await
+        let options = MailDeliveryOptions {
+            to,
+            id,
+            at,
+            within: DIRECT_MAIL_TIMEOUT,
+        };
+        self.send_over_smtp(&server, options, &rendered, &mut Vec::new())
+            .await
     }
 
     fn mail_server(&self) -> Result<MailServer, Undelivered> {
@@ -179,7 +223,11 @@ impl Notifier {
     }
 
     /// Posts an incident as the attempt with this number.
-    async fn post_again(&self, incident: &incidents::Incident, attempt: u32) -> Result<(), Undelivered> {
+    async fn post_again(
+        &self,
+        incident: &incidents::Incident,
+        attempt: u32,
+    ) -> Result<(), Undelivered> {
         let settings = self.host.views().settings.current().clone();
         let form = self.host.views().mail.notifications.webhook_form;
         if settings.webhook.is_empty() {
@@ -187,14 +235,24 @@ impl Notifier {
                 "the cluster has no webhook; set one with `palisade settings webhook URL`",
             ));
         }
-        let request = webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::permanent)?;
-        let url = self.vault.whole_url(None, &settings.webhook, settings.sealed_webhook).await;
+        let request =
+            webhook::request(incident, form, self.key.as_ref()).map_err(Undelivered::permanent)?;
+        let url = self
+            .vault
+            .whole_url(None, &settings.webhook, settings.sealed_webhook)
+            .await;
         let url = url.map_err(Undelivered::by_server)?;
-        let posted = self.fetcher().post(&webhook::url(url.clone(), form), request, WEBHOOK_TIMEOUT).await;
+        let posted = self
+            .fetcher()
+            .post(&webhook::url(url.clone(), form), request, WEBHOOK_TIMEOUT)
+            .await;
         // Leave the URL out of the error, since the URL of a chat's webhook is a secret.
         posted.map_err(|error| {
             let failed = webhook::undelivered(&error.reason, attempt, self.host.clocks.system());
-            Undelivered { reason: without_keys_of(&url, &failed.reason), ..failed }
+            Undelivered {
+                reason: without_keys_of(&url, &failed.reason),
+                ..failed
+            }
         })
     }
 
@@ -206,17 +264,33 @@ impl Notifier {
         dialogue: &mut Vec<String>,
     ) -> Result<(), Undelivered> {
         let started = self.host.clocks.now().monotonic;
-        let kept = self.token().take().filter(|kept| kept.server == *server && started < kept.until);
+        let kept = self
+            .token()
+            .take()
+            .filter(|kept| kept.server == *server && started < kept.until);
         let (password, until) = match kept {
             Some(KeptToken { text, until, .. }) => (Some(text), Some(until)),
-            None => self.password_or_token(server, started).await.map_err(Undelivered::by_server)?,
+            None => self
+                .password_or_token(server, started)
+                .await
+                .map_err(Undelivered::by_server)?,
         };
         let hostname = &system::machine_name();
-        let mail =
-            OutgoingMail { server, password: password.clone(), hostname, to, letter: rendered, id: &id, at };
+        let mail = OutgoingMail {
+            server,
+            password: password.clone(),
+            hostname,
+            to,
+            letter: rendered,
+            id: &id,
+            at,
+        };
         self.fetcher().send_mail(mail, within, dialogue).await?;
-        *self.token() =
-            password.zip(until).map(|(text, until)| KeptToken { server: server.clone(), text, until });
+        *self.token() = password.zip(until).map(|(text, until)| KeptToken {
+            server: server.clone(),
+            text,
+            until,
+        });
         Ok(())
     }
 
@@ -226,11 +300,21 @@ impl Notifier {
         server: &MailServer,
         now: Duration,
     ) -> Result<(Option<String>, Option<Duration>), String> {
-        let Some(sealed) = server.password.clone() else { return Ok((None, None)) };
+        let Some(sealed) = server.password.clone() else {
+            return Ok((None, None));
+        };
         let secret = self.open(sealed, MAIL_PASSWORD).await?;
-        let Some(oauth) = &server.oauth else { return Ok((Some(secret), None)) };
-        let token = self.fetcher().access_token(server, oauth, &secret, self.host.clocks.system()).await?;
-        Ok((Some(token.text), Some(now + token.life.saturating_sub(MAIL_TIMEOUT))))
+        let Some(oauth) = &server.oauth else {
+            return Ok((Some(secret), None));
+        };
+        let token = self
+            .fetcher()
+            .access_token(server, oauth, &secret, self.host.clocks.system())
+            .await?;
+        Ok((
+            Some(token.text),
+            Some(now + token.life.saturating_sub(MAIL_TIMEOUT)),
+        ))
     }
 
     fn token(&self) -> MutexGuard<'_, Option<KeptToken>> {
@@ -240,7 +324,11 @@ impl Notifier {
     /// Builds a mail's Message-ID. The id must be the same on every host and for every attempt, so
     /// it depends on no setting.
     fn message_id(&self, at: Timestamp, number: &str) -> String {
-        format!("{}.{number}@{}.palisade", at.nanos(), self.host.identity.cluster)
+        format!(
+            "{}.{number}@{}.palisade",
+            at.nanos(),
+            self.host.identity.cluster
+        )
     }
 
     fn fetcher(&self) -> Fetcher {
@@ -253,16 +341,25 @@ impl Notifier {
         Ok(String::from_utf8_lossy(&bytes).into_owned())
     }
 
-    fn render_mail(&self, message: &Message, context: &RenderContext) -> Result<RenderedMail, Undelivered> {
+    fn render_mail(
+        &self,
+        message: &Message,
+        context: &RenderContext,
+    ) -> Result<RenderedMail, Undelivered> {
         let cluster = self.host.cluster();
-        let modes: Vec<_> =
-            cluster.hosts.iter().filter_map(|host| Some(host.status.as_ref()?.firewall.mode)).collect();
+        let modes: Vec<_> = cluster
+            .hosts
+            .iter()
+            .filter_map(|host| Some(host.status.as_ref()?.firewall.mode))
+            .collect();
         let views = self.host.views();
         let mut writer = Writer::new(&views, &self.console);
         if !modes.is_empty() && !modes.contains(&FirewallMode::Enforcing) {
             writer = writer.only_watching();
         }
-        writer.render(message, context).ok_or_else(|| Undelivered::permanent(ERASED_DATA_REASON))
+        writer
+            .render(message, context)
+            .ok_or_else(|| Undelivered::permanent(ERASED_DATA_REASON))
     }
 
     async fn render_context(&self, message: &Message) -> Result<RenderContext, Undelivered> {
@@ -277,8 +374,10 @@ impl Notifier {
                 });
             };
             let calendar = Calendar::of(&host.views().mail.notifications);
-            let (log, mut filter) =
-                (host.views().attacks.clone(), projections::read::AttackFilter::default());
+            let (log, mut filter) = (
+                host.views().attacks.clone(),
+                projections::read::AttackFilter::default(),
+            );
             if let Topic::CustomerSummary { customer, .. } = &topic {
                 filter = filter.on(host.views().owners().systems(|owner| owner == customer));
             }
@@ -296,12 +395,20 @@ impl Notifier {
 fn read_log_entry(host: &HostHandle, index: LogIndex) -> anyhow::Result<Envelope> {
     let read = || {
         let entries = host.history().entries(index, index.next(), 1)?;
-        anyhow::Ok(Envelope::decode(&entries.first().context("it is missing")?.data)?)
+        anyhow::Ok(Envelope::decode(
+            &entries.first().context("it is missing")?.data,
+        )?)
     };
     read().with_context(|| format!("read entry {index} of the log"))
 }
 
 fn encrypted_login_link(context: &RenderContext) -> Option<Sealed> {
-    let Event::Mail(event) = &context.entry.as_ref()?.events.first()?.event else { return None };
-    if let MailEvent::LoginOrdered(ordered) = &**event { ordered.link.clone() } else { None }
+    let Event::Mail(event) = &context.entry.as_ref()?.events.first()?.event else {
+        return None;
+    };
+    if let MailEvent::LoginOrdered(ordered) = &**event {
+        ordered.link.clone()
+    } else {
+        None
+    }
 }

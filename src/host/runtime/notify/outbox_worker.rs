@@ -13,7 +13,7 @@ use log_format::ids::HostId;
 use projections::decide::{Caller, Channel, CommandBody, HOUSEKEEPING, HostState, Message};
 
 use super::notifier::Notifier;
-use crate::runtime::runner::{Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTaskOutcome, Next};
 
 /// How often the queue is polled, since retry delays and claims expire without a log entry.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +31,11 @@ pub(super) struct OutboxWorker {
 
 impl OutboxWorker {
     pub(super) const fn new(notifier: Arc<Notifier>, channel: Channel) -> Self {
-        Self { notifier, channel, unrecorded: None }
+        Self {
+            notifier,
+            channel,
+            unrecorded: None,
+        }
     }
 
     /// Sends the due messages if this host is the leader. Every host records the results of its own
@@ -39,26 +43,49 @@ impl OutboxWorker {
     pub(super) async fn run(&mut self) -> BackgroundTaskOutcome {
         let next = Next::OnLogOrAfter(POLL_INTERVAL);
         if let Err(error) = self.send_all().await {
-            return BackgroundTaskOutcome::failed(next, format!("the log does not take the outbox's records: {error}"));
+            return BackgroundTaskOutcome::failed(
+                next,
+                format!("the log does not take the outbox's records: {error}"),
+            );
         }
-        let error = self.notifier.host.views().mail.outbox.queue(self.channel).error().map(Text::visible);
-        error.map_or(BackgroundTaskOutcome::ok(next), |error| BackgroundTaskOutcome::failed(next, error))
+        let error = self
+            .notifier
+            .host
+            .views()
+            .mail
+            .outbox
+            .queue(self.channel)
+            .error()
+            .map(Text::visible);
+        error.map_or(BackgroundTaskOutcome::ok(next), |error| {
+            BackgroundTaskOutcome::failed(next, error)
+        })
     }
 
     /// Queues a message that no log event triggers, such as a daily summary. The leader validates
     /// the message and fills in its recipients.
     pub(super) async fn queue(&self, topic: Topic) {
-        let queued = MessagesQueued { topics: vec![topic], to: Addressees::Mail(Vec::new()) };
+        let queued = MessagesQueued {
+            topics: vec![topic],
+            to: Addressees::Mail(Vec::new()),
+        };
         // If this fails, the topic stays due, and the next run tries again.
         drop(self.submit(queued.into()).await);
     }
 
     async fn send_all(&mut self) -> Result<(), SubmitError> {
-        self.unrecorded = self.unrecorded.take().or_else(|| self.interrupted_attempt_event());
+        self.unrecorded = self
+            .unrecorded
+            .take()
+            .or_else(|| self.interrupted_attempt_event());
         self.record_pending_result().await?;
         for _ in 0..MAX_MESSAGES_PER_RUN {
-            let Some(message) = self.claim_next().await? else { break };
-            let Some(attempt) = message.attempt() else { break };
+            let Some(message) = self.claim_next().await? else {
+                break;
+            };
+            let Some(attempt) = message.attempt() else {
+                break;
+            };
             self.unrecorded = Some(match self.notifier.deliver(&message).await {
                 Ok(()) => MessageSent { attempt }.into(),
                 Err(undelivered) => self.failure_event(attempt, undelivered),
@@ -71,7 +98,11 @@ impl OutboxWorker {
     fn failure_event(
         &self,
         attempt: Attempt,
-        Undelivered { setback, reason, retry_after }: Undelivered,
+        Undelivered {
+            setback,
+            reason,
+            retry_after,
+        }: Undelivered,
     ) -> MailEvent {
         let channel = self.channel.name();
         let number = attempt.message;
@@ -84,7 +115,12 @@ impl OutboxWorker {
                 reason,
             }
             .into(),
-            None => MessageFailed { attempt, scope: setback, reason }.into(),
+            None => MessageFailed {
+                attempt,
+                scope: setback,
+                reason,
+            }
+            .into(),
         }
     }
 
@@ -93,7 +129,12 @@ impl OutboxWorker {
     fn interrupted_attempt_event(&self) -> Option<MailEvent> {
         let views = self.notifier.host.views();
         let this = self.notifier.host.identity.host;
-        let mut attempts = views.mail.outbox.queue(self.channel).waiting().filter_map(Message::attempt);
+        let mut attempts = views
+            .mail
+            .outbox
+            .queue(self.channel)
+            .waiting()
+            .filter_map(Message::attempt);
         let attempt = attempts.find(|attempt| attempt.host == this)?;
         Some(
             MessageFailed {
@@ -115,7 +156,9 @@ impl OutboxWorker {
 
     /// Claims the next message. Returns it once the log confirms that this host sends it.
     async fn claim_next(&self) -> Result<Option<Message>, SubmitError> {
-        let Some(attempt) = self.next_attempt() else { return Ok(None) };
+        let Some(attempt) = self.next_attempt() else {
+            return Ok(None);
+        };
         self.submit(MessageClaimed { attempt }.into()).await?;
         let views = self.notifier.host.views();
         Ok(views
@@ -130,9 +173,15 @@ impl OutboxWorker {
         let host = Some(&self.notifier.host).filter(|host| host.is_leader())?;
         let views = Some(host.views())
             .filter(|views| self.channel == Channel::Webhook || views.mail.server.is_some())?;
-        let is_active =
-            |host: HostId| views.hosts.get(host).is_some_and(|row| row.state == HostState::Active);
-        let now = views.log_time(host.clocks.now().wall).max(views.last_accepted_at());
+        let is_active = |host: HostId| {
+            views
+                .hosts
+                .get(host)
+                .is_some_and(|row| row.state == HostState::Active)
+        };
+        let now = views
+            .log_time(host.clocks.now().wall)
+            .max(views.last_accepted_at());
         let message = views.mail.outbox.next(self.channel, is_active, now)?;
         Some(Attempt {
             message: message.number,
@@ -142,6 +191,10 @@ impl OutboxWorker {
     }
 
     async fn submit(&self, event: MailEvent) -> Result<(), SubmitError> {
-        self.notifier.host.submit(HOUSEKEEPING, Caller::SYSTEM, CommandBody::mail(event)).await.map(drop)
+        self.notifier
+            .host
+            .submit(HOUSEKEEPING, Caller::SYSTEM, CommandBody::mail(event))
+            .await
+            .map(drop)
     }
 }

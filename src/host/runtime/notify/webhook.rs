@@ -25,31 +25,50 @@ pub(super) fn url(url: String, form: WebhookForm) -> String {
     if form != WebhookForm::Discord || url.contains("wait=") {
         return url;
     }
-    format!("{url}{}wait=true", if url.contains('?') { '&' } else { '?' })
+    format!(
+        "{url}{}wait=true",
+        if url.contains('?') { '&' } else { '?' }
+    )
 }
 
 /// Decides what a failed attempt means for this message and for those queued behind it.
 pub(super) fn undelivered(reason: &Reason, attempt: u32, now: Timestamp) -> Undelivered {
     let (status, retry_after) = if let Reason::Status(status) = reason {
         (*status, None)
-    } else if let Reason::Declined { status, retry_after, .. } = reason {
-        (*status, retry_after.as_ref().and_then(|header| provider::retry_after(header, now)))
+    } else if let Reason::Declined {
+        status,
+        retry_after,
+        ..
+    } = reason
+    {
+        (
+            *status,
+            retry_after
+                .as_ref()
+                .and_then(|header| provider::retry_after(header, now)),
+        )
     } else {
         return Undelivered::by_server(reason);
     };
     let said = format!("the server says {status}");
     match (status, retry_after) {
-        (_, Some(until)) => {
-            Undelivered { retry_after: Some(until.since(now)), ..Undelivered::by_server(said) }
-        }
-        (StatusCode::BAD_REQUEST | StatusCode::PAYLOAD_TOO_LARGE | StatusCode::UNPROCESSABLE_ENTITY, _) => {
-            Undelivered::permanent(format!("{said}; check the webhook's form"))
-        }
+        (_, Some(until)) => Undelivered {
+            retry_after: Some(until.since(now)),
+            ..Undelivered::by_server(said)
+        },
+        (
+            StatusCode::BAD_REQUEST
+            | StatusCode::PAYLOAD_TOO_LARGE
+            | StatusCode::UNPROCESSABLE_ENTITY,
+            _,
+        ) => Undelivered::permanent(format!("{said}; check the webhook's form")),
         (StatusCode::NOT_FOUND | StatusCode::GONE, _) => Undelivered {
             retry_after: (attempt >= ATTEMPTS_IN_ORDER).then_some(GONE_PAUSE),
             ..Undelivered::by_server(format!("{said}; check the webhook's URL"))
         },
-        (StatusCode::INTERNAL_SERVER_ERROR, _) if attempt >= ATTEMPTS_IN_ORDER => Undelivered::temporary(said),
+        (StatusCode::INTERNAL_SERVER_ERROR, _) if attempt >= ATTEMPTS_IN_ORDER => {
+            Undelivered::temporary(said)
+        }
         _ => Undelivered::by_server(said),
     }
 }
@@ -60,8 +79,9 @@ pub(super) fn request(
     key: Option<&SharedKey>,
 ) -> anyhow::Result<Request<Full<Bytes>>> {
     let body = body(incident, form)?;
-    let mut request =
-        Request::post("/").header("content-type", "application/json").header("idempotency-key", &incident.id);
+    let mut request = Request::post("/")
+        .header("content-type", "application/json")
+        .header("idempotency-key", &incident.id);
     if let Some(key) = key {
         request = request.header("x-palisade-signature", signature(key.as_bytes(), &body));
     }
@@ -75,12 +95,20 @@ fn body(incident: &Incident, form: WebhookForm) -> serde_json::Result<Vec<u8>> {
     match form {
         WebhookForm::Json => serde_json::to_vec(incident),
         WebhookForm::Slack => {
-            let text = text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;");
+            let text = text
+                .replace('&', "&amp;")
+                .replace('<', "&lt;")
+                .replace('>', "&gt;");
             serde_json::to_vec(&json!({ "text": text, "mrkdwn": false, "unfurl_links": false }))
         }
         WebhookForm::Discord => {
-            let escaped =
-                |letter| "\\*_~`|[]<>@".contains(letter).then_some('\\').into_iter().chain([letter]);
+            let escaped = |letter| {
+                "\\*_~`|[]<>@"
+                    .contains(letter)
+                    .then_some('\\')
+                    .into_iter()
+                    .chain([letter])
+            };
             let content = String::from_iter(text.chars().flat_map(escaped)).replace("://", "\\://");
             serde_json::to_vec(&json!({ "content": content, "allowed_mentions": { "parse": [] } }))
         }
@@ -104,23 +132,42 @@ mod tests {
     fn signatures_are_standard_hmac_sha256() {
         // RFC 4231, test case 2.
         let expected = "sha256=5bdcc146bf60754e6a042426089575c75a003f089d2739839dec58b964ec3843";
-        assert_eq!(signature(b"Jefe", b"what do ya want for nothing?"), expected);
+        assert_eq!(
+            signature(b"Jefe", b"what do ya want for nothing?"),
+            expected
+        );
     }
 
     #[test]
     fn a_refused_message_holds_up_no_other_and_a_pause_is_kept() {
         let meaning = |status, retry_after: Option<&str>, attempt| {
             let status = StatusCode::from_u16(status).unwrap();
-            let reason =
-                Reason::Declined { status, retry_after: retry_after.map(str::to_owned), body: Vec::new() };
-            let Undelivered { setback, retry_after, .. } = undelivered(&reason, attempt, Timestamp::ZERO);
+            let reason = Reason::Declined {
+                status,
+                retry_after: retry_after.map(str::to_owned),
+                body: Vec::new(),
+            };
+            let Undelivered {
+                setback,
+                retry_after,
+                ..
+            } = undelivered(&reason, attempt, Timestamp::ZERO);
             (setback.name(), retry_after.map(|pause| pause.as_secs()))
         };
         assert_eq!(meaning(429, Some("600"), 1), ("server", Some(600)));
-        assert_eq!(meaning(503, Some("Thu, 01 Jan 1970 00:02:00 GMT"), 1), ("server", Some(120)));
+        assert_eq!(
+            meaning(503, Some("Thu, 01 Jan 1970 00:02:00 GMT"), 1),
+            ("server", Some(120))
+        );
         assert_eq!(meaning(400, None, 1), ("final", None));
-        assert_eq!([2, 3].map(|attempt| meaning(500, None, attempt).0), ["server", "message"]);
-        assert_eq!([2, 3].map(|attempt| meaning(404, None, attempt).1), [None, Some(3_600)]);
+        assert_eq!(
+            [2, 3].map(|attempt| meaning(500, None, attempt).0),
+            ["server", "message"]
+        );
+        assert_eq!(
+            [2, 3].map(|attempt| meaning(404, None, attempt).1),
+            [None, Some(3_600)]
+        );
         assert_eq!(meaning(502, None, 9), ("server", None));
     }
 
@@ -140,7 +187,10 @@ mod tests {
         };
         let sent = |form| serde_json::from_slice::<Value>(&body(&incident, form).unwrap()).unwrap();
         assert_eq!(sent(WebhookForm::Json)["text"], incident.text);
-        assert_eq!(sent(WebhookForm::Slack)["text"], "Palisade: account &lt;!channel&gt; [a](b) @everyone");
+        assert_eq!(
+            sent(WebhookForm::Slack)["text"],
+            "Palisade: account &lt;!channel&gt; [a](b) @everyone"
+        );
         assert_eq!(
             sent(WebhookForm::Discord)["content"],
             r"Palisade: account \<!channel\> \[a\](b) \@everyone"

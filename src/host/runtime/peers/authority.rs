@@ -29,9 +29,13 @@ const MARK_BYTES: usize = 8;
 /// Lists the trusted CAs: first those in the host's own file that are not retired, then those that
 /// the log has added.
 pub(crate) fn merged(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
-    let held: Result<Vec<CertificateDer<'static>>, _> = CertificateDer::pem_slice_iter(file).collect();
+    let held: Result<Vec<CertificateDer<'static>>, _> =
+        CertificateDer::pem_slice_iter(file).collect();
     let held = held.context("read the authorities from PEM")?;
-    let added = trust.added.iter().map(|der| CertificateDer::from(der.clone()));
+    let added = trust
+        .added
+        .iter()
+        .map(|der| CertificateDer::from(der.clone()));
     let mut pem = String::new();
     let mut seen = Vec::new();
     for certificate in held.into_iter().chain(added) {
@@ -46,15 +50,17 @@ pub(crate) fn merged(file: &[u8], trust: &Trust) -> anyhow::Result<Vec<u8>> {
 
 /// The key hash of the newest CA in the log, which is the one that signs certificates.
 pub(crate) fn newest(trust: &Trust) -> Option<[u8; 32]> {
-    trust.added.last().and_then(|der| key_hash(&CertificateDer::from(der.clone())).ok())
+    trust
+        .added
+        .last()
+        .and_then(|der| key_hash(&CertificateDer::from(der.clone())).ok())
 }
 
 /// The cross-signed certificate that links this CA to its predecessor; `None` for the first CA.
 pub(crate) fn link(trust: &Trust, signer: [u8; 32]) -> Option<String> {
-    let named = trust
-        .added
-        .iter()
-        .find(|der| key_hash(&CertificateDer::from((*der).clone())).is_ok_and(|hash| hash == signer));
+    let named = trust.added.iter().find(|der| {
+        key_hash(&CertificateDer::from((*der).clone())).is_ok_and(|hash| hash == signer)
+    });
     named.map(|der| certificate_pem(der))
 }
 
@@ -91,7 +97,9 @@ impl KeyFile {
     /// Makes a prepared key the signing key, if it belongs to the newest CA. Safe to repeat after a
     /// crash, and to call from two tasks at once.
     pub(crate) fn adopt(&self, trust: &Trust) -> anyhow::Result<()> {
-        let Some(newest) = newest(trust) else { return Ok(()) };
+        let Some(newest) = newest(trust) else {
+            return Ok(());
+        };
         let prepared = self.prepared_path(&newest);
         if hash_at(&prepared) != Some(newest) {
             return Ok(());
@@ -139,7 +147,11 @@ mod tests {
 
     fn pem_and_hash(key_pem: &str, certificate: &[u8]) -> (String, [u8; 32]) {
         let hash = key_hash(&CertificateDer::from(certificate.to_vec())).unwrap();
-        assert_eq!(provision::key_hash(key_pem).unwrap(), hash, "key and certificate belong together");
+        assert_eq!(
+            provision::key_hash(key_pem).unwrap(),
+            hash,
+            "key and certificate belong together"
+        );
         (certificate_pem(certificate), hash)
     }
 
@@ -153,9 +165,15 @@ mod tests {
         assert_eq!(merged(first.as_bytes(), &trust).unwrap(), first.as_bytes());
         trust.added.push(two.certificate);
         let both = merged(first.as_bytes(), &trust).unwrap();
-        assert_eq!(String::from_utf8(both.clone()).unwrap(), format!("{first}{second}"));
+        assert_eq!(
+            String::from_utf8(both.clone()).unwrap(),
+            format!("{first}{second}")
+        );
         assert_eq!(merged(&both, &trust).unwrap(), both, "once each");
-        assert_eq!((newest(&trust), link(&trust, hash)), (Some(hash), Some(second.clone())));
+        assert_eq!(
+            (newest(&trust), link(&trust, hash)),
+            (Some(hash), Some(second.clone()))
+        );
         let old = hashes(&both).unwrap()[0];
         assert_eq!(link(&trust, old), None);
         trust.retired = BTreeSet::from([old]);
@@ -169,8 +187,14 @@ mod tests {
         std::fs::create_dir_all(&folder).unwrap();
         let file = KeyFile(folder.join("ca.key"));
         let (first, first_key) = Authority::first(CLUSTER).unwrap();
-        let two = Authority::load(CLUSTER, first, first_key.clone()).unwrap().make_successor(CLUSTER, NOW).unwrap();
-        let trust = Trust { added: vec![two.certificate], retired: BTreeSet::new() };
+        let two = Authority::load(CLUSTER, first, first_key.clone())
+            .unwrap()
+            .make_successor(CLUSTER, NOW)
+            .unwrap();
+        let trust = Trust {
+            added: vec![two.certificate],
+            retired: BTreeSet::new(),
+        };
         for _ in 0..ROUNDS {
             std::fs::write(&file.0, &first_key).unwrap();
             file.prepare(&two.key_pem).unwrap();
@@ -192,7 +216,8 @@ mod tests {
 
     #[test]
     fn a_prepared_key_signs_once_the_log_names_its_authority() {
-        let folder = std::env::temp_dir().join(format!("palisade-authority-{}", std::process::id()));
+        let folder =
+            std::env::temp_dir().join(format!("palisade-authority-{}", std::process::id()));
         std::fs::create_dir_all(&folder).unwrap();
         let file = KeyFile(folder.join("ca.key"));
         let (first, first_key) = Authority::first(CLUSTER).unwrap();
@@ -208,7 +233,10 @@ mod tests {
         file.prepare(&never.key_pem).unwrap();
         file.adopt(&Trust::default()).unwrap();
         assert_eq!(file.hash(), before);
-        let trust = Trust { added: vec![two.certificate], retired: BTreeSet::new() };
+        let trust = Trust {
+            added: vec![two.certificate],
+            retired: BTreeSet::new(),
+        };
         assert!(!file.is_current(&trust));
         file.adopt(&trust).unwrap();
         assert!(file.is_current(&trust));

@@ -21,9 +21,9 @@ use tokio::runtime::Handle;
 use super::enrolment::EnrolmentService;
 use super::file_sync;
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::handle::HostHandle;
 use crate::runtime::health::reports::HealthReports;
+use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::secrets::vault::Vault;
 use crate::runtime::selftest::SelfTest;
 use crate::shared_files::SharedFiles;
@@ -51,9 +51,16 @@ pub(crate) struct Source {
 }
 
 impl BulkSource for Source {
-    fn entries(&self, from: LogIndex, until: LogIndex, max_bytes: usize) -> Result<Vec<LogEntry>, String> {
+    fn entries(
+        &self,
+        from: LogIndex,
+        until: LogIndex,
+        max_bytes: usize,
+    ) -> Result<Vec<LogEntry>, String> {
         let until = until.min(self.history.wal().last().index.next());
-        self.history.entries(from, until, max_bytes as u64).map_err(|error| error.to_string())
+        self.history
+            .entries(from, until, max_bytes as u64)
+            .map_err(|error| error.to_string())
     }
 
     fn chapter_file(
@@ -63,7 +70,14 @@ impl BulkSource for Source {
         offset: u64,
         max_bytes: usize,
     ) -> Result<FilePart, String> {
-        fetch::file_part(&StdDisk, &self.host.data, ChapterNumber::new(chapter), name, offset, max_bytes)
+        fetch::file_part(
+            &StdDisk,
+            &self.host.data,
+            ChapterNumber::new(chapter),
+            name,
+            offset,
+            max_bytes,
+        )
     }
 
     fn stream(&self, from: HostId, request: StreamRequest) -> Serving {
@@ -75,7 +89,10 @@ impl BulkSource for Source {
             return self.rotate(from, wire::actor(by).into());
         }
         if let Some(by) = request.strip_prefix(WANTS_AUTHORITY_AS) {
-            return self.rotate(from, wire::decode_caller(by).map_err(|error| error.to_string())?);
+            return self.rotate(
+                from,
+                wire::decode_caller(by).map_err(|error| error.to_string())?,
+            );
         }
         if let Some(answer) = self.vault.answer(from, &request) {
             return answer;
@@ -106,7 +123,8 @@ impl BulkSource for Source {
         if self.host.views().hosts.is_witness(from) {
             return Err("a witness does not get the key".to_owned());
         }
-        let key = config::text_file::read_pem(&self.ca_key).map_err(|_| "this host has no key".to_owned())?;
+        let key = config::text_file::read_pem(&self.ca_key)
+            .map_err(|_| "this host has no key".to_owned())?;
         tracing::info!(to = %from, "sent the authority's key to a voter");
         Ok(key.into())
     }
@@ -116,10 +134,18 @@ impl Source {
     /// Creates a new CA at another host's request. Sensor-only hosts are refused here: the leader
     /// submits the command as its own, so the rules cannot see which host asked.
     fn rotate(&self, from: HostId, by: Caller) -> Result<Bytes, String> {
-        if self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly) {
+        if self
+            .host
+            .views()
+            .hosts
+            .get(from)
+            .is_none_or(|row| row.role == HostRole::SensorOnly)
+        {
             return Err(Rejection::SensorOnly { host: from }.to_string());
         }
-        self.tokio.block_on(self.enrolment.rotate(by)).map(|key_hash| Bytes::copy_from_slice(&key_hash))
+        self.tokio
+            .block_on(self.enrolment.rotate(by))
+            .map(|key_hash| Bytes::copy_from_slice(&key_hash))
     }
 }
 
@@ -136,5 +162,8 @@ pub(crate) async fn ask_for_authority(
         None => [WANTS_AUTHORITY, &wire::actor_bytes(&by.actor)].concat(),
     };
     let answer = client.owner(request.into()).await?;
-    answer.as_ref().try_into().context("the leader's answer does not make sense")
+    answer
+        .as_ref()
+        .try_into()
+        .context("the leader's answer does not make sense")
 }

@@ -13,7 +13,7 @@ use node::{ClusterOverview, Trust};
 use super::authority::{KeyFile, newest};
 use super::bulk::WANTS_CA_KEY;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often to check the key: hosts cannot join while the leader lacks it.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,7 +29,9 @@ impl BackgroundTask for CaKeyTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let next = Next::After(POLL_INTERVAL);
         let trust = self.host.state.trust.borrow().clone();
-        if self.ca_key.is_current(&trust) || self.host.views().hosts.is_witness(self.host.identity.host) {
+        if self.ca_key.is_current(&trust)
+            || self.host.views().hosts.is_witness(self.host.identity.host)
+        {
             return BackgroundTaskOutcome::ok(next);
         }
         let overview = self.host.overview().clone();
@@ -43,18 +45,26 @@ impl BackgroundTask for CaKeyTask {
                 }
             }
         }
-        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| {
+            BackgroundTaskOutcome::failed(next, problem)
+        })
     }
 }
 
 impl CaKeyTask {
     async fn fetch(&self, host: HostId, trust: &Trust) -> anyhow::Result<()> {
-        let address = self.host.address_of(host).context("the host's address is not known")?;
+        let address = self
+            .host
+            .address_of(host)
+            .context("the host's address is not known")?;
         let mut client = self.host.connect(host, address).await?;
         let key = client.owner(Bytes::from_static(WANTS_CA_KEY)).await?;
         let key = std::str::from_utf8(&key)?;
         if let Some(newest) = newest(trust) {
-            anyhow::ensure!(provision::key_hash(key)? == newest, "the host has the key of another authority");
+            anyhow::ensure!(
+                provision::key_hash(key)? == newest,
+                "the host has the key of another authority"
+            );
         }
         self.ca_key.install(key)?;
         tracing::info!(path = %self.ca_key.0.display(), "fetched the authority's key");

@@ -22,7 +22,7 @@ use super::authority::{self, KeyFile};
 use super::enrolment::{EnrolmentService, NOT_RECORDED};
 use super::temporary_signer::TemporarySigner;
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::state::Certificates;
 
 /// A certificate older than this is renewed. Two thirds of its life remain for retries.
@@ -62,7 +62,11 @@ impl BackgroundTask for CertificateTask {
         let has_other_authorities = self.trust.has_changed().unwrap_or_default();
         let address = self.address_in_log();
         let has_moved = std::mem::replace(&mut self.address, address) != address
-            && self.host.certificate.tls().is_ok_and(|tls| self.lacks_address(&tls));
+            && self
+                .host
+                .certificate
+                .tls()
+                .is_ok_and(|tls| self.lacks_address(&tls));
         if now < self.next && !has_other_authorities && !has_moved {
             return BackgroundTaskOutcome::ok(Next::OnLogOrAfter(self.next - now));
         }
@@ -73,19 +77,30 @@ impl BackgroundTask for CertificateTask {
         };
         let (pause, problem) = match polled {
             Ok(pause) => (pause, None),
-            Err(error) if now < STARTING && error.to_string().ends_with(NOT_RECORDED) => (POLL_INTERVAL_URGENT, None),
+            Err(error) if now < STARTING && error.to_string().ends_with(NOT_RECORDED) => {
+                (POLL_INTERVAL_URGENT, None)
+            }
             Err(error) => {
                 let error = format!("{error:#}");
                 tracing::warn!(error, "cannot renew the certificate; trying again soon");
                 // Retry soon after a start, since the host that can sign may have started a moment
                 // later.
                 let is_urgent = now < STARTING && self.is_out_of_date();
-                (if is_urgent { POLL_INTERVAL_URGENT } else { POLL_INTERVAL_SHORT }, Some(error))
+                (
+                    if is_urgent {
+                        POLL_INTERVAL_URGENT
+                    } else {
+                        POLL_INTERVAL_SHORT
+                    },
+                    Some(error),
+                )
             }
         };
         self.next = self.host.clocks.now().monotonic + pause;
         let next = Next::OnLogOrAfter(pause);
-        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| {
+            BackgroundTaskOutcome::failed(next, problem)
+        })
     }
 }
 
@@ -94,13 +109,17 @@ impl CertificateTask {
     /// CA.
     pub(crate) fn follow_the_log(&self) -> anyhow::Result<()> {
         let trust = self.host.state.trust.borrow().clone();
-        self.ca_key.adopt(&trust).context("use the key of the new authority")?;
+        self.ca_key
+            .adopt(&trust)
+            .context("use the key of the new authority")?;
         let mut tls = self.host.certificate.tls()?;
         let trusted = authority::merged(&tls.ca_pem, &trust)?;
         if trusted != tls.ca_pem {
             let before = authority::hashes(&tls.ca_pem)?;
             tls.ca_pem = trusted;
-            self.peers.set_tls(&tls).context("trust other authorities")?;
+            self.peers
+                .set_tls(&tls)
+                .context("trust other authorities")?;
             self.host.certificate.replace_authorities(&tls.ca_pem)?;
             let now = authority::hashes(&tls.ca_pem)?;
             tracing::info!(authorities = now.len(), "the trusted authorities changed");
@@ -116,8 +135,11 @@ impl CertificateTask {
         let at = valid_from(&tls.cert_pem).context("read the certificate's age")?;
         let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
         let signer = authority_of(&tls.cert_pem, &tls.ca_pem, at)?;
-        let certificates =
-            Certificates { signer, trusted: authority::hashes(&tls.ca_pem)?, ends: last_end(&tls.ca_pem) };
+        let certificates = Certificates {
+            signer,
+            trusted: authority::hashes(&tls.ca_pem)?,
+            ends: last_end(&tls.ca_pem),
+        };
         self.host.state.certificates.send_replace(certificates);
         Ok(())
     }
@@ -129,7 +151,8 @@ impl CertificateTask {
         let now = self.host.clocks.system();
         let is_due = now.since(made) >= RENEW_AFTER || now < made || self.lacks_address(&tls);
         let newest = authority::newest(&self.host.state.trust.borrow());
-        let is_of_another = newest.is_some() && self.host.state.certificates.borrow().signer != newest;
+        let is_of_another =
+            newest.is_some() && self.host.state.certificates.borrow().signer != newest;
         if !is_due && is_of_another && !self.does_the_leader_sign_with(newest) {
             return Ok(POLL_INTERVAL_URGENT);
         }
@@ -137,15 +160,25 @@ impl CertificateTask {
             return Ok(POLL_INTERVAL);
         }
         let key = HostKey::generate()?;
-        let temporary_signer = TemporarySigner { host: Arc::clone(&self.host), ca_key: self.ca_key.clone() };
+        let temporary_signer = TemporarySigner {
+            host: Arc::clone(&self.host),
+            ca_key: self.ca_key.clone(),
+        };
         let was_out_of_date = self.is_out_of_date();
         let (cert_pem, ca_pem) = match was_out_of_date && temporary_signer.may_sign() {
             true => temporary_signer.sign(self.host.identity.host, &key.public_key())?,
             false => self.next_certificate(&tls, &key).await?,
         };
         // The leader may have applied more of the log than this host.
-        let ca_pem = authority::merged(&[tls.ca_pem, ca_pem].concat(), &self.host.state.trust.borrow())?;
-        let next = PeerTls { ca_pem, cert_pem, key_pem: key.pem().into_bytes() };
+        let ca_pem = authority::merged(
+            &[tls.ca_pem, ca_pem].concat(),
+            &self.host.state.trust.borrow(),
+        )?;
+        let next = PeerTls {
+            ca_pem,
+            cert_pem,
+            key_pem: key.pem().into_bytes(),
+        };
         // Check that peers would accept the new certificate. If not, keep the old one, which is
         // valid for weeks.
         let signer = authority_of(&next.cert_pem, &next.ca_pem, UnixTime::now())?;
@@ -154,60 +187,95 @@ impl CertificateTask {
             "the new certificate is not good now: compare this host's clock with the leader's"
         );
         // Fails if key and certificate do not match, or if it names another host.
-        self.peers.set_tls(&next).context("use the new certificate")?;
+        self.peers
+            .set_tls(&next)
+            .context("use the new certificate")?;
         self.host.certificate.replace(&next)?;
         if let Some(console) = &self.console {
-            console.set(&next.cert_pem, &next.key_pem).context("show the new certificate to browsers")?;
+            console
+                .set(&next.cert_pem, &next.key_pem)
+                .context("show the new certificate to browsers")?;
         }
         self.publish_certificates(&next)?;
-        if was_out_of_date && valid_from(&next.cert_pem).is_some_and(|made| now.since(made) >= RENEW_AFTER) {
+        if was_out_of_date
+            && valid_from(&next.cert_pem).is_some_and(|made| now.since(made) >= RENEW_AFTER)
+        {
             tracing::info!("using a stopgap until a leader signs");
             return Ok(POLL_INTERVAL_SHORT);
         }
         tracing::info!("certificate renewed");
-        Ok(if is_of_another { POLL_INTERVAL_URGENT } else { POLL_INTERVAL })
+        Ok(if is_of_another {
+            POLL_INTERVAL_URGENT
+        } else {
+            POLL_INTERVAL
+        })
     }
 
     /// The address of this host's start-up configuration, once the log has it as the host's own.
     fn address_in_log(&self) -> Option<IpAddr> {
         let this_host = self.host.identity.host;
         let address = self.host.addresses.configured.get(&this_host)?.ip();
-        self.host.views().hosts.get(this_host)?.addresses.contains(&address).then_some(address)
+        self.host
+            .views()
+            .hosts
+            .get(this_host)?
+            .addresses
+            .contains(&address)
+            .then_some(address)
     }
 
     fn lacks_address(&self, tls: &PeerTls) -> bool {
-        self.address.is_some_and(|address| !names_address(&tls.cert_pem, address))
+        self.address
+            .is_some_and(|address| !names_address(&tls.cert_pem, address))
     }
 
     /// Whether a trusted CA signed this host's certificate, and only its dates are wrong.
     fn is_out_of_date(&self) -> bool {
-        let Ok(tls) = self.host.certificate.tls() else { return false };
+        let Ok(tls) = self.host.certificate.tls() else {
+            return false;
+        };
         self.host.state.certificates.borrow().signer.is_some()
-            && matches!(authority_of(&tls.cert_pem, &tls.ca_pem, UnixTime::now()), Ok(None))
+            && matches!(
+                authority_of(&tls.cert_pem, &tls.ca_pem, UnixTime::now()),
+                Ok(None)
+            )
     }
 
     /// Whether the leader has renewed its own certificate under the CA `newest`. The leader renews
     /// before all other hosts.
     fn does_the_leader_sign_with(&self, newest: Option<[u8; 32]>) -> bool {
         let overview = self.host.overview().clone();
-        let Some(overview) = overview else { return false };
+        let Some(overview) = overview else {
+            return false;
+        };
         if overview.leader == Some(overview.host) {
             return self.ca_key.hash() == newest;
         }
-        let leader = overview.hosts.iter().find(|host| overview.leader == Some(host.host));
+        let leader = overview
+            .hosts
+            .iter()
+            .find(|host| overview.leader == Some(host.host));
         leader.is_some_and(|leader| leader.status.authority == newest)
     }
 
     /// Requests a new certificate from the leader, which may be this host, or from any host if the
     /// leader is unknown.
-    async fn next_certificate(&self, tls: &PeerTls, key: &HostKey) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
+    async fn next_certificate(
+        &self,
+        tls: &PeerTls,
+        key: &HostKey,
+    ) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
         let this_host = self.host.identity.host;
         let leader = self.host.leader();
         if leader == Some(this_host) {
-            return issued(self.enrolment.renew(this_host, key.public_key()).await)?.context("nobody leads now");
+            return issued(self.enrolment.renew(this_host, key.public_key()).await)?
+                .context("nobody leads now");
         }
         let members = self.host.peers();
-        let asked = leader.and_then(|leader| members.get_key_value(&leader)).into_iter().chain(&members);
+        let asked = leader
+            .and_then(|leader| members.get_key_value(&leader))
+            .into_iter()
+            .chain(&members);
         let mut refusal = None;
         let mut last = None;
         for (member, address) in asked.take(MAX_ASKED) {
@@ -215,7 +283,9 @@ impl CertificateTask {
             match join::renew(tls, self.host.identity.cluster, this_host, address, key).await {
                 Ok(Certified::Elsewhere { .. }) => {}
                 // Without a leader, the next host may have the key for a temporary certificate.
-                Ok(Certified::Refused { reason }) if leader.is_none() => refusal = refusal.or(Some(reason)),
+                Ok(Certified::Refused { reason }) if leader.is_none() => {
+                    refusal = refusal.or(Some(reason))
+                }
                 Ok(answer) => return issued(answer)?.context("nobody leads now"),
                 Err(error) => last = Some(error),
             }
@@ -230,7 +300,11 @@ impl CertificateTask {
 
 fn issued(answer: Certified) -> anyhow::Result<Option<(Vec<u8>, Vec<u8>)>> {
     match answer {
-        Certified::Issued { certificate_pem, ca_pem, details: _ } => Ok(Some((certificate_pem, ca_pem))),
+        Certified::Issued {
+            certificate_pem,
+            ca_pem,
+            details: _,
+        } => Ok(Some((certificate_pem, ca_pem))),
         Certified::Elsewhere { .. } => Ok(None),
         Certified::Refused { reason } => bail!("the leader refuses: {reason}"),
     }
@@ -242,7 +316,8 @@ fn names_address(pem: &[u8], address: IpAddr) -> bool {
         IpAddr::V4(address) => [&[0x87, 4], address.octets().as_slice()].concat(),
         IpAddr::V6(address) => [&[0x87, 16], address.octets().as_slice()].concat(),
     };
-    CertificateDer::from_pem_slice(pem).is_ok_and(|der| der.windows(name.len()).any(|part| part == name))
+    CertificateDer::from_pem_slice(pem)
+        .is_ok_and(|der| der.windows(name.len()).any(|part| part == name))
 }
 
 fn valid_from(pem: &[u8]) -> Option<Timestamp> {
@@ -251,7 +326,9 @@ fn valid_from(pem: &[u8]) -> Option<Timestamp> {
 
 /// The latest expiry among these certificates.
 fn last_end(pem: &[u8]) -> Option<Timestamp> {
-    CertificateDer::pem_slice_iter(pem).filter_map(|certificate| Some(validity(&certificate.ok()?)?.1)).max()
+    CertificateDer::pem_slice_iter(pem)
+        .filter_map(|certificate| Some(validity(&certificate.ok()?)?.1))
+        .max()
 }
 
 /// The beginning and the end of a certificate's validity. A minimal DER reader is enough, since the
@@ -279,7 +356,9 @@ fn time_in(der: &[u8]) -> Option<Timestamp> {
         _ => text.to_owned(),
     };
     let parsed = NaiveDateTime::parse_from_str(&text, "%Y%m%d%H%M%SZ").ok()?;
-    u64::try_from(parsed.and_utc().timestamp()).ok().map(Timestamp::from_seconds)
+    u64::try_from(parsed.and_utc().timestamp())
+        .ok()
+        .map(Timestamp::from_seconds)
 }
 
 /// Splits off the first DER element: its tag, its contents, and the remaining bytes.
@@ -290,7 +369,8 @@ fn element(der: &[u8]) -> Option<(u8, &[u8], &[u8])> {
         0..=0x7f => (usize::from(*first), rest),
         _ => {
             let (bytes, rest) = rest.split_at_checked(usize::from(first & 0x7f))?;
-            let fold = |length: usize, byte: &u8| length.checked_mul(256)?.checked_add(usize::from(*byte));
+            let fold =
+                |length: usize, byte: &u8| length.checked_mul(256)?.checked_add(usize::from(*byte));
             (bytes.iter().try_fold(0, fold)?, rest)
         }
     };
@@ -312,8 +392,15 @@ mod tests {
             let mut params = CertificateParams::default();
             params.not_before = rcgen::date_time_ymd(year, 3, 20);
             params.not_after = rcgen::date_time_ymd(year + 1, 1, 1);
-            let pem = params.self_signed(&KeyPair::generate().unwrap()).unwrap().pem();
-            assert_eq!(valid_from(pem.as_bytes()), Some(Timestamp::from_seconds(seconds)), "{year}");
+            let pem = params
+                .self_signed(&KeyPair::generate().unwrap())
+                .unwrap()
+                .pem();
+            assert_eq!(
+                valid_from(pem.as_bytes()),
+                Some(Timestamp::from_seconds(seconds)),
+                "{year}"
+            );
         }
         assert_eq!(valid_from(b"nothing"), None);
         assert_eq!(element(&[0x30, 0x82, 0xff]), None);
@@ -327,14 +414,25 @@ mod tests {
         let authority = Authority::load(CLUSTER, ca.clone(), ca_key).unwrap();
         let earliest = Timestamp::from_seconds(1_770_000_000);
         let latest = earliest.after(200 * DAY);
-        let subject =
-            Subject { cluster: CLUSTER, host: HostId::new(2), name: "two".to_owned(), addresses: Vec::new() };
+        let subject = Subject {
+            cluster: CLUSTER,
+            host: HostId::new(2),
+            name: "two".to_owned(),
+            addresses: Vec::new(),
+        };
         let key = HostKey::generate().unwrap();
-        let certificate = authority.sign(&subject, &key.public_key(), earliest, latest).unwrap();
+        let certificate = authority
+            .sign(&subject, &key.public_key(), earliest, latest)
+            .unwrap();
         let is_good = |at: Timestamp| {
             let at = UnixTime::since_unix_epoch(Duration::from_nanos(at.nanos()));
-            authority_of(certificate.as_bytes(), ca.as_bytes(), at).unwrap().is_some()
+            authority_of(certificate.as_bytes(), ca.as_bytes(), at)
+                .unwrap()
+                .is_some()
         };
-        assert_eq!([earliest, latest, latest.after(91 * DAY)].map(is_good), [true, true, false]);
+        assert_eq!(
+            [earliest, latest, latest.after(91 * DAY)].map(is_good),
+            [true, true, false]
+        );
     }
 }

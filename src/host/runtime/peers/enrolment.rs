@@ -1,7 +1,10 @@
 //! The join handler on the cluster port. It admits hosts that present a join token, and renews the
 //! certificates of members. Only the leader signs; any other host redirects to the leader.
 
-#![expect(clippy::disallowed_methods, reason = "this shell waits for the authority's key")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell waits for the authority's key"
+)]
 use std::collections::VecDeque;
 use std::net::{IpAddr, SocketAddr};
 use std::path::{Path, PathBuf};
@@ -50,17 +53,24 @@ type Declined = Certified;
 
 impl JoinHandler for EnrolmentService {
     fn join(&self, request: JoinRequest) -> Answer<'_> {
-        Box::pin(async move { self.admit(request).await.unwrap_or_else(|declined| declined) })
+        Box::pin(async move {
+            self.admit(request)
+                .await
+                .unwrap_or_else(|declined| declined)
+        })
     }
 
     fn renew(&self, host: HostId, public_key: Bytes) -> Answer<'_> {
-        Box::pin(
-            async move { self.certify_again(host, &public_key).await.unwrap_or_else(|declined| declined) },
-        )
+        Box::pin(async move {
+            self.certify_again(host, &public_key)
+                .await
+                .unwrap_or_else(|declined| declined)
+        })
     }
 
     fn was_removed(&self, host: HostId) -> bool {
-        self.row(|row| row.host == host && row.state == HostState::Removed).is_some()
+        self.row(|row| row.host == host && row.state == HostState::Removed)
+            .is_some()
     }
 
     /// Whether a host may have joined in an entry that this host has not applied yet. That is so if
@@ -91,12 +101,18 @@ impl EnrolmentService {
         let verifier = self.verifier(JoinTokenId::new(request.token));
         verifier
             .filter(|verifier| request.is_proven_by(verifier))
-            .ok_or_else(|| refused("token: it is unknown, or its secret is another; issue a new one"))?;
+            .ok_or_else(|| {
+                refused("token: it is unknown, or its secret is another; issue a new one")
+            })?;
         self.note_source(&request);
         let details = JoinDetails::decode(&request.details);
-        let details = details.filter(|details| is_name(&details.name)).ok_or_else(|| {
-            refused("name: use 1 to 31 small letters, digits and hyphens, a letter or digit first")
-        })?;
+        let details = details
+            .filter(|details| is_name(&details.name))
+            .ok_or_else(|| {
+                refused(
+                    "name: use 1 to 31 small letters, digits and hyphens, a letter or digit first",
+                )
+            })?;
         if details.level < OLDEST_LEVEL {
             return Err(refused(TOO_OLD));
         }
@@ -110,12 +126,24 @@ impl EnrolmentService {
         let authority = self.authority().await?;
         let token = JoinTokenId::new(request.token);
         self.check_address(&details, token)?;
-        let claimed = details.own_addresses.iter().copied().chain([details.address.ip()]);
-        let (addresses, unproven) = claimed.partition(|address| self.is_proven(&request, &details, *address));
+        let claimed = details
+            .own_addresses
+            .iter()
+            .copied()
+            .chain([details.address.ip()]);
+        let (addresses, unproven) =
+            claimed.partition(|address| self.is_proven(&request, &details, *address));
         let name = Text::new(details.name.as_bytes());
         let peer = details.address;
-        let join = CommandBody::JoinHost { token, name, addresses, peer, is_witness: details.is_witness };
-        self.submit(command_id(&request), Caller::SYSTEM, join).await?;
+        let join = CommandBody::JoinHost {
+            token,
+            name,
+            addresses,
+            peer,
+            is_witness: details.is_witness,
+        };
+        self.submit(command_id(&request), Caller::SYSTEM, join)
+            .await?;
         let row = self.row(|row| row.token == Some(token));
         let row = row.ok_or_else(|| refused("the host was admitted and removed again"))?;
         tracing::info!(host = %row.host, name = details.name, "a host joins");
@@ -134,8 +162,10 @@ impl EnrolmentService {
     /// and exempted from blocks. Any process can use any loopback address, so among those only the
     /// host's main address counts.
     fn is_proven(&self, request: &JoinRequest, details: &JoinDetails, address: IpAddr) -> bool {
-        let (sources, source) =
-            (self.sources.lock().unwrap_or_else(PoisonError::into_inner), address.to_canonical());
+        let (sources, source) = (
+            self.sources.lock().unwrap_or_else(PoisonError::into_inner),
+            address.to_canonical(),
+        );
         sources.contains(&(request.token, source))
             && (!source.is_loopback() || address == details.address.ip())
     }
@@ -152,7 +182,10 @@ impl EnrolmentService {
         // A joining host that repeats its request is already recorded with this address, which is
         // no conflict.
         let joiner = self.row(|row| row.token == Some(token)).map(|row| row.host);
-        let taken = self.members().into_iter().find(|(host, _, held)| *held == address && Some(*host) != joiner);
+        let taken = self
+            .members()
+            .into_iter()
+            .find(|(host, _, held)| *held == address && Some(*host) != joiner);
         // Ignore a host with the same name: the cluster's rule decides whether the machine may
         // replace it.
         taken.filter(|(_, name, _)| *name != details.name).map_or(Ok(()), |(host, name, _)| {
@@ -166,7 +199,9 @@ impl EnrolmentService {
     async fn certify_again(&self, host: HostId, public_key: &[u8]) -> Result<Certified, Declined> {
         self.require_leader()?;
         let authority = self.authority().await?;
-        let row = self.row(|row| row.host == host).ok_or_else(|| refused(NOT_RECORDED))?;
+        let row = self
+            .row(|row| row.host == host)
+            .ok_or_else(|| refused(NOT_RECORDED))?;
         if row.state == HostState::Removed {
             return Err(refused("the host does not belong to the cluster any more"));
         }
@@ -178,37 +213,51 @@ impl EnrolmentService {
         // Allow one rotation at a time: two would each change the state that the other has checked.
         let Ok(_alone) = self.rotating.try_lock() else {
             return Err(
-                "an authority is being made just now; look at `palisade cluster authority list`".to_owned()
+                "an authority is being made just now; look at `palisade cluster authority list`"
+                    .to_owned(),
             );
         };
-        self.add_next_authority(by).await.map_err(|declined| match declined {
-            Certified::Refused { reason } => reason,
-            Certified::Elsewhere { .. } | Certified::Issued { .. } => {
-                "another host leads by now; try again".to_owned()
-            }
-        })
+        self.add_next_authority(by)
+            .await
+            .map_err(|declined| match declined {
+                Certified::Refused { reason } => reason,
+                Certified::Elsewhere { .. } | Certified::Issued { .. } => {
+                    "another host leads by now; try again".to_owned()
+                }
+            })
     }
 
     async fn add_next_authority(&self, by: Caller) -> Result<[u8; 32], Declined> {
         self.require_leader()?;
         let trust = self.host.state.trust.borrow().clone();
         let trusted = self.trusted(&trust)?;
-        let trusted = authority::hashes(&trusted).map_err(|error| failed("read its authorities", &*error))?;
+        let trusted =
+            authority::hashes(&trusted).map_err(|error| failed("read its authorities", &*error))?;
         if trusted.len() > 1 {
             let advice = "the last rotation is not finished: retire the old authority first (`palisade cluster authority retire`)";
             return Err(refused(advice));
         }
-        let next = self.authority().await?.make_successor(self.host.identity.cluster, self.host.clocks.between().0);
+        let next = self
+            .authority()
+            .await?
+            .make_successor(self.host.identity.cluster, self.host.clocks.between().0);
         let next = next.map_err(|error| failed("make an authority", &error))?;
-        let key_hash =
-            provision::key_hash(&next.key_pem).map_err(|error| failed("make an authority", &error))?;
-        self.ca_key.prepare(&next.key_pem).map_err(|error| failed("keep the new key", &*error))?;
+        let key_hash = provision::key_hash(&next.key_pem)
+            .map_err(|error| failed("make an authority", &error))?;
+        self.ca_key
+            .prepare(&next.key_pem)
+            .map_err(|error| failed("keep the new key", &*error))?;
         let mut id = [0; 16];
-        getrandom::fill(&mut id).map_err(|_| refused("the leader has no random numbers now; try again"))?;
-        let add = CommandBody::AddAuthority { certificate: next.certificate };
+        getrandom::fill(&mut id)
+            .map_err(|_| refused("the leader has no random numbers now; try again"))?;
+        let add = CommandBody::AddAuthority {
+            certificate: next.certificate,
+        };
         self.submit(CommandId::new(id), by, add).await?;
         let trust = self.host.state.trust.borrow().clone();
-        self.ca_key.adopt(&trust).map_err(|error| failed("use the new key", &*error))?;
+        self.ca_key
+            .adopt(&trust)
+            .map_err(|error| failed("use the new key", &*error))?;
         tracing::info!("a new authority signs certificates");
         Ok(key_hash)
     }
@@ -228,18 +277,32 @@ impl EnrolmentService {
     ) -> Result<Certified, Declined> {
         // An administrator configured a founding host's address. A joining host's address counts
         // only if the host has connected from it.
-        let address = if row.token.is_none() { self.host.addresses.of(row.host, row.peer) } else { None };
+        let address = if row.token.is_none() {
+            self.host.addresses.of(row.host, row.peer)
+        } else {
+            None
+        };
         let address = address.map(|address| address.ip());
         let addresses: Vec<IpAddr> = row.addresses.iter().copied().chain(address).collect();
         let cluster = self.host.identity.cluster;
         let host = row.host;
         let name = row.name.visible();
-        let subject = Subject { cluster, host, name, addresses };
+        let subject = Subject {
+            cluster,
+            host,
+            name,
+            addresses,
+        };
         let (earliest, latest) = self.host.clocks.between();
         let certificate = authority.sign(&subject, public_key, earliest, latest);
-        let mut certificate = certificate.map_err(|error| failed("sign the certificate", &error))?;
+        let mut certificate =
+            certificate.map_err(|error| failed("sign the certificate", &error))?;
         let trust = self.host.state.trust.borrow().clone();
-        if let Some(link) = self.ca_key.hash().and_then(|signer| authority::link(&trust, signer)) {
+        if let Some(link) = self
+            .ca_key
+            .hash()
+            .and_then(|signer| authority::link(&trust, signer))
+        {
             certificate.push_str(&link);
         }
         let answer = JoinAnswer {
@@ -258,8 +321,10 @@ impl EnrolmentService {
 
     /// Succeeds if this host is the leader, and otherwise redirects to the leader.
     fn require_leader(&self) -> Result<(), Declined> {
-        let leader =
-            self.host.leader().ok_or_else(|| refused("the cluster has no leader just now; try again"))?;
+        let leader = self
+            .host
+            .leader()
+            .ok_or_else(|| refused("the cluster has no leader just now; try again"))?;
         if leader == self.host.identity.host {
             return Ok(());
         }
@@ -277,9 +342,9 @@ impl EnrolmentService {
             Err(SubmitError::Busy | SubmitError::NoLeader { .. }) => {
                 Err(refused("this host is busy; try again"))
             }
-            Err(SubmitError::Unknown) => {
-                Err(refused("nobody decided in time; issue a new token and try again"))
-            }
+            Err(SubmitError::Unknown) => Err(refused(
+                "nobody decided in time; issue a new token and try again",
+            )),
         }
     }
 
@@ -293,7 +358,11 @@ impl EnrolmentService {
             }
             tokio::time::sleep(KEY_PAUSE).await;
         }
-        let load = Authority::load(self.host.identity.cluster, read(&self.ca)?, read(&self.ca_key.0)?);
+        let load = Authority::load(
+            self.host.identity.cluster,
+            read(&self.ca)?,
+            read(&self.ca_key.0)?,
+        );
         load.map_err(|error| failed("use the authority's key", &error))
     }
 
@@ -325,11 +394,20 @@ impl EnrolmentService {
     /// one.
     fn members(&self) -> Vec<(HostId, String, SocketAddr)> {
         let views = self.host.views();
-        let known = views.hosts.rows().filter(|row| row.state != HostState::Removed);
+        let known = views
+            .hosts
+            .rows()
+            .filter(|row| row.state != HostState::Removed);
         let known = known.map(|row| (row.host, row.name.visible(), row.peer));
-        let unknown = self.host.addresses.names.iter().filter(|(host, _)| views.hosts.get(**host).is_none());
+        let unknown = self
+            .host
+            .addresses
+            .names
+            .iter()
+            .filter(|(host, _)| views.hosts.get(**host).is_none());
         let all = known.chain(unknown.map(|(host, name)| (*host, name.clone(), None)));
-        all.filter_map(|(host, name, said)| Some((host, name, self.host.addresses.of(host, said)?))).collect()
+        all.filter_map(|(host, name, said)| Some((host, name, self.host.addresses.of(host, said)?)))
+            .collect()
     }
 }
 
@@ -342,7 +420,9 @@ fn command_id(request: &JoinRequest) -> CommandId {
         .chain_update(&request.public_key)
         .finalize();
     let mut id = [0; 16];
-    for (to, from) in id.iter_mut().zip(digest) { *to = from; }
+    for (to, from) in id.iter_mut().zip(digest) {
+        *to = from;
+    }
     CommandId::new(id)
 }
 
@@ -354,7 +434,9 @@ fn read(path: &Path) -> Result<String, Declined> {
 }
 
 fn refused(reason: &str) -> Certified {
-    Certified::Refused { reason: reason.to_owned() }
+    Certified::Refused {
+        reason: reason.to_owned(),
+    }
 }
 
 fn failed(operation: &str, error: &(dyn std::error::Error + 'static)) -> Certified {

@@ -13,7 +13,7 @@ use log_format::event::{FileDigest, SharedFile};
 use log_format::ids::HostId;
 
 use crate::runtime::handle::HostHandle;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::shared_files::{MAX_FILE_BYTES, SharedFileError, SharedFiles};
 
 /// Request for a part of a file; the digest and the offset follow.
@@ -41,7 +41,10 @@ impl BackgroundTask for FileSyncTask {
         }
         let mut problem = None;
         for (digest, size) in &named {
-            let file = SharedFile { digest: *digest, size: *size };
+            let file = SharedFile {
+                digest: *digest,
+                size: *size,
+            };
             if !self.shared_files.has(&file)
                 && let Err(error) = self.fetch(file).await
             {
@@ -56,13 +59,20 @@ impl BackgroundTask for FileSyncTask {
         self.known = named;
         self.next = self.host.clocks.now().monotonic + RETRY_INTERVAL;
         let next = Next::OnLogOrAfter(RETRY_INTERVAL);
-        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        problem.map_or(BackgroundTaskOutcome::ok(next), |problem| {
+            BackgroundTaskOutcome::failed(next, problem)
+        })
     }
 }
 
 impl FileSyncTask {
     pub(crate) fn new(host: Arc<HostHandle>, shared_files: Arc<SharedFiles>) -> Self {
-        Self { host, shared_files, known: BTreeMap::new(), next: Duration::ZERO }
+        Self {
+            host,
+            shared_files,
+            known: BTreeMap::new(),
+            next: Duration::ZERO,
+        }
     }
 
     async fn remove_others(&self, named: &BTreeMap<FileDigest, u64>) {
@@ -98,16 +108,24 @@ impl FileSyncTask {
         address: SocketAddr,
         file: SharedFile,
     ) -> anyhow::Result<Vec<u8>> {
-        let size = usize::try_from(file.size).ok().filter(|size| *size <= MAX_FILE_BYTES);
+        let size = usize::try_from(file.size)
+            .ok()
+            .filter(|size| *size <= MAX_FILE_BYTES);
         let size = size.context("it is larger than a file may be")?;
         let mut client = self.host.connect(host, address).await?;
         let mut bytes = Vec::new();
         while bytes.len() < size {
             let part = client.owner(request(file.digest, bytes.len())).await?;
-            ensure!(!part.is_empty() && part.len() <= size - bytes.len(), "host {host} has another file");
+            ensure!(
+                !part.is_empty() && part.len() <= size - bytes.len(),
+                "host {host} has another file"
+            );
             bytes.extend_from_slice(&part);
         }
-        ensure!(SharedFile::of(&bytes) == file, "what host {host} gave is damaged");
+        ensure!(
+            SharedFile::of(&bytes) == file,
+            "what host {host} gave is damaged"
+        );
         Ok(bytes)
     }
 }
@@ -119,7 +137,9 @@ fn request(digest: FileDigest, offset: usize) -> Bytes {
 
 /// Answers a request for a part of a file; `None` if it is another request.
 pub(crate) fn answer(files: &SharedFiles, request: &[u8]) -> Option<Result<Bytes, String>> {
-    let (digest, offset) = request.strip_prefix(WANTS_PART)?.split_first_chunk::<32>()?;
+    let (digest, offset) = request
+        .strip_prefix(WANTS_PART)?
+        .split_first_chunk::<32>()?;
     let offset = u64::from_be_bytes(offset.try_into().ok()?);
     let part = files.part(FileDigest::new(*digest), offset, MAX_PART);
     Some(part.map(Bytes::from).map_err(|error| {

@@ -33,20 +33,38 @@ impl PathTracker {
     /// Gives the transport what it needs for its first connections.
     pub(crate) fn start(cluster: &ClusterConfig, host: Arc<HostHandle>) -> Self {
         // The peers announce their addresses again, so an unreadable file is no reason to stop.
-        let saved = from_text(&DataDirectory::open(&host.data).text(FILE).unwrap_or_default());
-        for (peer, addresses) in saved.iter() { host.paths.learn(*peer, addresses.clone()); }
+        let saved = from_text(
+            &DataDirectory::open(&host.data)
+                .text(FILE)
+                .unwrap_or_default(),
+        );
+        for (peer, addresses) in saved.iter() {
+            host.paths.learn(*peer, addresses.clone());
+        }
         host.paths.set_named(host.addresses.configured.clone());
         let allowed = cluster.further_addresses;
         let listen = cluster.listen;
-        let tracker = Self { host, allowed, listen, saved, next: Duration::ZERO };
-        tracker.host.paths.offer(tracker.further_addresses().unwrap_or_default());
+        let tracker = Self {
+            host,
+            allowed,
+            listen,
+            saved,
+            next: Duration::ZERO,
+        };
+        tracker
+            .host
+            .paths
+            .offer(tracker.further_addresses().unwrap_or_default());
         tracker
     }
 
     pub(crate) fn poll(&mut self) -> anyhow::Result<()> {
         let now = self.host.clocks.now().monotonic;
         if self.next <= now {
-            self.host.paths.offer(self.further_addresses().context("list this machine's addresses")?);
+            self.host.paths.offer(
+                self.further_addresses()
+                    .context("list this machine's addresses")?,
+            );
             self.next = now + POLL_INTERVAL;
         }
         let further = self.host.paths.further();
@@ -66,11 +84,23 @@ impl PathTracker {
         let mut devices = devices()?;
         let tunnelled = tunnelled_bridges()?;
         devices.retain(|device| !tunnelled.contains(&device.name));
-        let mut excluded: Vec<IpAddr> = self.host.views().compute.networks().map(|network| network.gateway).collect();
+        let mut excluded: Vec<IpAddr> = self
+            .host
+            .views()
+            .compute
+            .networks()
+            .map(|network| network.gateway)
+            .collect();
         excluded.push(self.listen.ip());
-        excluded.extend(self.host.address_of(self.host.identity.host).map(|address| address.ip()));
+        excluded.extend(
+            self.host
+                .address_of(self.host.identity.host)
+                .map(|address| address.ip()),
+        );
         let chosen = choose(&devices, self.allowed, &excluded).into_iter();
-        Ok(chosen.map(|address| SocketAddr::new(address, self.listen.port())).collect())
+        Ok(chosen
+            .map(|address| SocketAddr::new(address, self.listen.port()))
+            .collect())
     }
 }
 
@@ -80,15 +110,24 @@ fn choose(devices: &[Device], allowed: FurtherAddresses, excluded: &[IpAddr]) ->
     let fits = |address: &&IpAddr| {
         allowed.allows(**address) && is_routable(**address) && !excluded.contains(address)
     };
-    let mut ranked: Vec<(usize, &IpAddr)> =
-        devices.iter().flat_map(|device| device.addresses.iter().filter(fits).enumerate()).collect();
+    let mut ranked: Vec<(usize, &IpAddr)> = devices
+        .iter()
+        .flat_map(|device| device.addresses.iter().filter(fits).enumerate())
+        .collect();
     ranked.sort_by_key(|(rank, _)| *rank);
     ranked.into_iter().map(|(_, address)| *address).collect()
 }
 
 fn to_text(further: &AlternateAddresses) -> String {
     let line = |(host, addresses): (&HostId, &Vec<SocketAddr>)| {
-        format!("{host} {}\n", addresses.iter().map(ToString::to_string).collect::<Vec<_>>().join(" "))
+        format!(
+            "{host} {}\n",
+            addresses
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join(" ")
+        )
     };
     further.iter().map(line).collect()
 }
@@ -107,17 +146,34 @@ mod tests {
     use super::*;
 
     fn all(text: &str) -> Vec<IpAddr> {
-        text.split_whitespace().map(|address| address.parse().unwrap()).collect()
+        text.split_whitespace()
+            .map(|address| address.parse().unwrap())
+            .collect()
     }
 
     #[test]
     fn public_addresses_are_used_only_on_request_and_gateways_never() {
-        let devices = ["10.0.0.1", "10.1.0.1 fd00::1 192.0.2.1", "10.9.0.1 169.254.0.1 fe80::1", "10.2.0.1"]
-            .map(|addresses| Device { name: String::new(), addresses: all(addresses), seen_on: Vec::new() });
+        let devices = [
+            "10.0.0.1",
+            "10.1.0.1 fd00::1 192.0.2.1",
+            "10.9.0.1 169.254.0.1 fe80::1",
+            "10.2.0.1",
+        ]
+        .map(|addresses| Device {
+            name: String::new(),
+            addresses: all(addresses),
+            seen_on: Vec::new(),
+        });
         let chosen = |allowed| choose(&devices, allowed, &all("10.0.0.1 10.9.0.1"));
         assert_eq!(chosen(FurtherAddresses::Off), all(""));
-        assert_eq!(chosen(FurtherAddresses::Private), all("10.1.0.1 10.2.0.1 fd00::1"));
-        assert_eq!(chosen(FurtherAddresses::All), all("10.1.0.1 10.2.0.1 fd00::1 192.0.2.1"));
+        assert_eq!(
+            chosen(FurtherAddresses::Private),
+            all("10.1.0.1 10.2.0.1 fd00::1")
+        );
+        assert_eq!(
+            chosen(FurtherAddresses::All),
+            all("10.1.0.1 10.2.0.1 fd00::1 192.0.2.1")
+        );
     }
 
     #[test]

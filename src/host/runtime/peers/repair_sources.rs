@@ -14,7 +14,7 @@ use tokio::runtime::Runtime;
 use crate::runtime::identity::{Addresses, CertificateFiles};
 use crate::runtime::storage::chapters::fetch::Connected;
 use crate::runtime::storage::data_dir::DataDirectory;
-use crate::runtime::storage::log::{RecordSources, Fetched};
+use crate::runtime::storage::log::{Fetched, RecordSources};
 
 /// The other hosts, as sources for damaged data.
 pub(crate) struct PeerRepairSources<'a> {
@@ -42,11 +42,19 @@ impl<'a> PeerRepairSources<'a> {
     }
 }
 
-async fn fetch(mut client: BulkClient, mut next: LogIndex, last: LogIndex) -> anyhow::Result<Vec<LogEntry>> {
+async fn fetch(
+    mut client: BulkClient,
+    mut next: LogIndex,
+    last: LogIndex,
+) -> anyhow::Result<Vec<LogEntry>> {
     let mut entries = Vec::new();
     while next <= last {
         let part = client.entries(next, last.next()).await?;
-        next = part.last().context("the peer has not got so far")?.index.next();
+        next = part
+            .last()
+            .context("the peer has not got so far")?
+            .index
+            .next();
         entries.extend(part);
     }
     Ok(entries)
@@ -55,7 +63,9 @@ async fn fetch(mut client: BulkClient, mut next: LogIndex, last: LogIndex) -> an
 impl RecordSources for PeerRepairSources<'_> {
     fn ask(&mut self, need: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
         let members = vec![self.first_members.clone()];
-        let Some(range) = need.entries else { return Box::new(std::iter::empty()) };
+        let Some(range) = need.entries else {
+            return Box::new(std::iter::empty());
+        };
         let this = &*self;
         let (from, upto) = range;
         let answers = this.peers.iter().filter_map(move |(peer, address)| {
@@ -64,9 +74,13 @@ impl RecordSources for PeerRepairSources<'_> {
                 let client = this.connect(*peer, *address).await?;
                 fetch(client, from, upto).await
             });
-            let entries =
-                fetched.map_err(|error| tracing::warn!(%peer, %error, "peer returned no entries")).ok()?;
-            Some(Fetched { entries, members: members.clone() })
+            let entries = fetched
+                .map_err(|error| tracing::warn!(%peer, %error, "peer returned no entries"))
+                .ok()?;
+            Some(Fetched {
+                entries,
+                members: members.clone(),
+            })
         });
         Box::new(answers)
     }
@@ -78,9 +92,13 @@ impl node::seal::repair::RepairSources for PeerRepairSources<'_> {
         let reached = this.peers.iter().filter_map(move |(peer, address)| {
             tracing::info!(%peer, "fetching the damaged parts of a chapter");
             let connected = this.tokio.block_on(this.connect(*peer, *address));
-            let client =
-                connected.map_err(|error| tracing::warn!(%peer, %error, "cannot connect to peer")).ok()?;
-            let repair_source: Box<dyn RepairSource> = Box::new(Connected { client, tokio: this.tokio.handle().clone() });
+            let client = connected
+                .map_err(|error| tracing::warn!(%peer, %error, "cannot connect to peer"))
+                .ok()?;
+            let repair_source: Box<dyn RepairSource> = Box::new(Connected {
+                client,
+                tokio: this.tokio.handle().clone(),
+            });
             Some(repair_source)
         });
         Box::new(reached)

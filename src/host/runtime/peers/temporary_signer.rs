@@ -31,19 +31,32 @@ pub(crate) struct TemporarySigner {
 impl TemporarySigner {
     /// Whether there is no leader, and this host has the key of a CA that it trusts.
     pub(crate) fn may_sign(&self) -> bool {
-        let is_trusted = |hash| self.host.state.certificates.borrow().trusted.contains(&hash);
+        let is_trusted = |hash| {
+            self.host
+                .state
+                .certificates
+                .borrow()
+                .trusted
+                .contains(&hash)
+        };
         self.host.leader().is_none() && self.ca_key.hash().is_some_and(is_trusted)
     }
 
     /// Signs a temporary certificate for a member. Returns it with the trusted CAs, in PEM.
-    pub(crate) fn sign(&self, member: HostId, public_key: &[u8]) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
+    pub(crate) fn sign(
+        &self,
+        member: HostId,
+        public_key: &[u8],
+    ) -> anyhow::Result<(Vec<u8>, Vec<u8>)> {
         let subject = self.subject(member)?;
         let ca_pem = self.host.certificate.tls()?.ca_pem;
-        let key = config::text_file::read_pem(&self.ca_key.0).context("read the authority's key")?;
+        let key =
+            config::text_file::read_pem(&self.ca_key.0).context("read the authority's key")?;
         let link = authority::link(&self.host.state.trust.borrow(), provision::key_hash(&key)?);
         let authority = Authority::load(subject.cluster, String::from_utf8(ca_pem.clone())?, key)?;
         let (earliest, latest) = self.host.clocks.between();
-        let mut certificate = authority.sign(&subject, public_key, earliest.before(DATED_BACK), latest)?;
+        let mut certificate =
+            authority.sign(&subject, public_key, earliest.before(DATED_BACK), latest)?;
         certificate.extend(link);
         tracing::warn!(host = %member, "signed a stopgap: the certificate is out of date, and nobody leads");
         Ok((certificate.into_bytes(), ca_pem))
@@ -55,16 +68,46 @@ impl TemporarySigner {
         let cluster = self.host.identity.cluster;
         let known = &self.host.addresses;
         let Some(row) = self.host.views().hosts.get(host).cloned() else {
-            let name = known.names.get(&host).context("the host is not in the log")?.clone();
-            let addresses = known.of(host, None).iter().map(|address| address.ip()).collect();
-            return Ok(Subject { cluster, host, name, addresses });
+            let name = known
+                .names
+                .get(&host)
+                .context("the host is not in the log")?
+                .clone();
+            let addresses = known
+                .of(host, None)
+                .iter()
+                .map(|address| address.ip())
+                .collect();
+            return Ok(Subject {
+                cluster,
+                host,
+                name,
+                addresses,
+            });
         };
-        ensure!(row.state != HostState::Removed, "the host does not belong to the cluster any more");
+        ensure!(
+            row.state != HostState::Removed,
+            "the host does not belong to the cluster any more"
+        );
         // A joining host's address counts only if the host has connected from it. It is then among
         // the addresses in its row.
-        let founder = if row.token.is_none() { known.of(host, row.peer) } else { None };
-        let addresses = row.addresses.iter().copied().chain(founder.map(|address| address.ip())).collect();
-        Ok(Subject { cluster, host, name: row.name.visible(), addresses })
+        let founder = if row.token.is_none() {
+            known.of(host, row.peer)
+        } else {
+            None
+        };
+        let addresses = row
+            .addresses
+            .iter()
+            .copied()
+            .chain(founder.map(|address| address.ip()))
+            .collect();
+        Ok(Subject {
+            cluster,
+            host,
+            name: row.name.visible(),
+            addresses,
+        })
     }
 }
 
@@ -87,12 +130,18 @@ impl JoinHandler for EnrolmentHandler {
         if !self.temporary_signer.may_sign() {
             return self.renew(host, public_key);
         }
-        Box::pin(std::future::ready(match self.temporary_signer.sign(host, &public_key) {
-            Ok((certificate_pem, ca_pem)) => {
-                Certified::Issued { certificate_pem, ca_pem, details: Bytes::new() }
-            }
-            Err(error) => Certified::Refused { reason: format!("{error:#}") },
-        }))
+        Box::pin(std::future::ready(
+            match self.temporary_signer.sign(host, &public_key) {
+                Ok((certificate_pem, ca_pem)) => Certified::Issued {
+                    certificate_pem,
+                    ca_pem,
+                    details: Bytes::new(),
+                },
+                Err(error) => Certified::Refused {
+                    reason: format!("{error:#}"),
+                },
+            },
+        ))
     }
 
     fn was_removed(&self, host: HostId) -> bool {

@@ -20,10 +20,16 @@ const PROCESSES_TIMEOUT: Duration = Duration::from_millis(2_500);
 
 pub(super) async fn measure(host: &HostHandle, engines: &Client) -> HostLoad {
     let earlier = Machine::read();
-    let asking = timeout(PROCESSES_TIMEOUT, engines.execute(EngineRequest::BusiestProcesses));
+    let asking = timeout(
+        PROCESSES_TIMEOUT,
+        engines.execute(EngineRequest::BusiestProcesses),
+    );
     let (answer, ()) = join(asking, sleep(CPU_SAMPLE_TIME)).await;
     let load = Machine::read().load_since(&earlier);
-    let Ok(Ok(EngineResponse::BusiestProcesses(BusiestProcesses { processes, stale_millis }))) = answer
+    let Ok(Ok(EngineResponse::BusiestProcesses(BusiestProcesses {
+        processes,
+        stale_millis,
+    }))) = answer
     else {
         return load;
     };
@@ -34,8 +40,13 @@ pub(super) async fn measure(host: &HostHandle, engines: &Client) -> HostLoad {
         name: escape_for_display(&process.name),
         cpu_percent: f64::from(process.cpu_permille) / 10.0,
         memory_bytes: process.memory_bytes,
-        server: server.and_then(|id| Some(ServerName::new(id, &views.compute.server(id)?.profile.name))),
+        server: server
+            .and_then(|id| Some(ServerName::new(id, &views.compute.server(id)?.profile.name))),
     });
     let stale_since = stale_millis.map(|millis| now.before(Duration::from_millis(millis)).into());
-    HostLoad { processes: processes.collect(), stale_since, ..load }
+    HostLoad {
+        processes: processes.collect(),
+        stale_since,
+        ..load
+    }
 }

@@ -29,18 +29,24 @@ impl Rates {
     /// of a new minute completes the previous minute.
     pub(super) fn advance(&mut self, reading: Reading) -> Point {
         let span = |first: &Reading| reading.monotonic.saturating_sub(first.monotonic);
-        let first = self.0.filter(|first| span(first) <= LONGEST_SPAN && !has_restarted(first, &reading));
+        let first = self
+            .0
+            .filter(|first| span(first) <= LONGEST_SPAN && !has_restarted(first, &reading));
         let number = match first {
             Some(first) if first.minute < reading.minute => reading.minute - 1,
             _ => reading.minute,
         };
-        self.0 = first.filter(|first| first.minute == reading.minute).or(Some(reading));
+        self.0 = first
+            .filter(|first| first.minute == reading.minute)
+            .or(Some(reading));
         let first = first.filter(|first| span(first) >= SHORTEST_SPAN);
         // How much a counter grows in `micros` microseconds.
         let growth = |counter: fn(&Counters) -> Option<u64>, micros: u128| {
             let first = first.as_ref()?;
             let grown = counter(&reading.counters)?.checked_sub(counter(&first.counters)?)?;
-            (u128::from(grown) * micros / span(first).as_micros()).try_into().ok()
+            (u128::from(grown) * micros / span(first).as_micros())
+                .try_into()
+                .ok()
         };
         let values = Values {
             cpu: growth(|counters| counters.cpu_micros, 10_000),
@@ -83,7 +89,9 @@ mod tests {
                 counters,
             })
         });
-        points.map(|Point { number, values }| (number, values.cpu, values.received)).collect()
+        points
+            .map(|Point { number, values }| (number, values.cpu, values.received))
+            .collect()
     }
 
     #[test]
@@ -104,7 +112,12 @@ mod tests {
     fn a_rate_across_a_restart_or_a_long_gap_is_unknown() {
         assert_eq!(
             rates(&[(0, 9_000), (60, 600), (120, 1_200), (600, 1_800)]),
-            [(0, None, None), (1, None, None), (1, Some(100), Some(80)), (10, None, None)]
+            [
+                (0, None, None),
+                (1, None, None),
+                (1, Some(100), Some(80)),
+                (10, None, None)
+            ]
         );
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
-use api::ports::{ResourceMetrics, HistoryStep, LatestMetrics};
+use api::ports::{HistoryStep, LatestMetrics, ResourceMetrics};
 use api_types::compute::{HostLoad, ServerFigures};
 use bytes::Bytes;
 use config::Config;
@@ -107,16 +107,30 @@ impl MetricsReports {
     }
 
     /// Answers another host's request; `None` if the request lacks this module's prefix.
-    pub(crate) async fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
+    pub(crate) async fn answer(
+        &self,
+        from: HostId,
+        request: &[u8],
+    ) -> Option<Result<Bytes, String>> {
         let request = serde_json::from_slice(request.strip_prefix(PEER_REQUEST_PREFIX)?);
-        if self.host.views().hosts.get(from).is_none_or(|row| row.role == HostRole::SensorOnly) {
+        if self
+            .host
+            .views()
+            .hosts
+            .get(from)
+            .is_none_or(|row| row.role == HostRole::SensorOnly)
+        {
             return Some(Err(Rejection::SensorOnly { host: from }.to_string()));
         }
         let this = self.host.identity.host;
         let json = match request {
             Err(_) => return Some(Err("this version does not know the question".to_owned())),
-            Ok(PeerRequest::History(server, step)) => serde_json::to_vec(&self.history(this, server, step).await),
-            Ok(PeerRequest::HostHistory(step)) => serde_json::to_vec(&self.host_history(this, step).await),
+            Ok(PeerRequest::History(server, step)) => {
+                serde_json::to_vec(&self.history(this, server, step).await)
+            }
+            Ok(PeerRequest::HostHistory(step)) => {
+                serde_json::to_vec(&self.host_history(this, step).await)
+            }
             Ok(PeerRequest::RecentLoad) => serde_json::to_vec(&self.recent_load(this).await),
             Ok(PeerRequest::Memory) => serde_json::to_vec(&self.memory(this).await),
             Ok(PeerRequest::Usage) => serde_json::to_vec(&self.open_usage(this).await),
@@ -133,7 +147,11 @@ impl MetricsReports {
     ) -> Option<T> {
         let request = [PEER_REQUEST_PREFIX, &serde_json::to_vec(&request).ok()?].concat();
         let asking = async {
-            let mut client = self.host.connect(host, self.host.address_of(host)?).await.ok()?;
+            let mut client = self
+                .host
+                .connect(host, self.host.address_of(host)?)
+                .await
+                .ok()?;
             client.owner(request.into()).await.ok()
         };
         serde_json::from_slice(&timeout(within, asking).await.ok()??).ok()
@@ -152,7 +170,11 @@ impl MetricsReports {
             (None, last) => last.unwrap_or_default(),
             // The host has answered, but its engine service has not.
             (Some(load), Some(last)) if load.processes.is_empty() && !last.processes.is_empty() => {
-                HostLoad { processes: last.processes, stale_since: last.stale_since, ..load }
+                HostLoad {
+                    processes: last.processes,
+                    stale_since: last.stale_since,
+                    ..load
+                }
             }
             (Some(load), _) => {
                 loads.insert(host, (now, load.clone()));
@@ -166,23 +188,40 @@ impl ResourceMetrics for MetricsReports {
     fn latest(&self) -> Arc<LatestMetrics> {
         let now = self.host.clocks.now().monotonic;
         let (at, latest) = lock(&self.latest).clone();
-        if now < at + LATEST_LASTS { latest } else { Arc::default() }
+        if now < at + LATEST_LASTS {
+            latest
+        } else {
+            Arc::default()
+        }
     }
 
-    fn history(&self, host: HostId, server: ServerId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>> {
+    fn history(
+        &self,
+        host: HostId,
+        server: ServerId,
+        step: HistoryStep,
+    ) -> BoxFuture<'_, Option<Vec<ServerFigures>>> {
         async move {
             if host != self.host.identity.host {
-                return self.ask(host, PeerRequest::History(server, step), ANSWER_TIMEOUT).await;
+                return self
+                    .ask(host, PeerRequest::History(server, step), ANSWER_TIMEOUT)
+                    .await;
             }
             self.stored_history(server.to_string(), step).await
         }
         .boxed()
     }
 
-    fn host_history(&self, host: HostId, step: HistoryStep) -> BoxFuture<'_, Option<Vec<ServerFigures>>> {
+    fn host_history(
+        &self,
+        host: HostId,
+        step: HistoryStep,
+    ) -> BoxFuture<'_, Option<Vec<ServerFigures>>> {
         async move {
             if host != self.host.identity.host {
-                return self.ask(host, PeerRequest::HostHistory(step), ANSWER_TIMEOUT).await;
+                return self
+                    .ask(host, PeerRequest::HostHistory(step), ANSWER_TIMEOUT)
+                    .await;
             }
             self.stored_history(HOST.to_owned(), step).await
         }
@@ -192,10 +231,15 @@ impl ResourceMetrics for MetricsReports {
     fn recent_load(&self, host: HostId) -> BoxFuture<'_, Option<HostLoad>> {
         async move {
             if host != self.host.identity.host {
-                return self.ask(host, PeerRequest::RecentLoad, RECENT_LOAD_TIMEOUT).await;
+                return self
+                    .ask(host, PeerRequest::RecentLoad, RECENT_LOAD_TIMEOUT)
+                    .await;
             }
             let load = Machine::read().load_since(&self.at_start);
-            Some(HostLoad { cpu_percent: self.latest().host.cpu_percent.or(load.cpu_percent), ..load })
+            Some(HostLoad {
+                cpu_percent: self.latest().host.cpu_percent.or(load.cpu_percent),
+                ..load
+            })
         }
         .boxed()
     }
@@ -203,12 +247,16 @@ impl ResourceMetrics for MetricsReports {
     fn memory(&self, host: HostId) -> BoxFuture<'_, Option<HostMemory>> {
         async move {
             if host != self.host.identity.host {
-                return self.ask(host, PeerRequest::Memory, RECENT_LOAD_TIMEOUT).await;
+                return self
+                    .ask(host, PeerRequest::Memory, RECENT_LOAD_TIMEOUT)
+                    .await;
             }
             let load = self.recent_load(host).await?;
             let latest = self.latest();
-            let servers =
-                latest.servers.iter().filter_map(|(id, metrics)| Some((*id, metrics.memory_bytes?)));
+            let servers = latest
+                .servers
+                .iter()
+                .filter_map(|(id, metrics)| Some((*id, metrics.memory_bytes?)));
             Some(HostMemory {
                 total_bytes: load.memory_bytes?,
                 used_bytes: load.memory_used_bytes?,

@@ -62,12 +62,29 @@ pub(crate) struct Gaps([(u32, Vec<u32>); 2]);
 
 impl Values {
     const fn to_array(self) -> [Option<u64>; 7] {
-        [self.cpu, self.memory_bytes, self.disk_bytes, self.received, self.sent, self.phones, self.calls]
+        [
+            self.cpu,
+            self.memory_bytes,
+            self.disk_bytes,
+            self.received,
+            self.sent,
+            self.phones,
+            self.calls,
+        ]
     }
 
     fn from_fn(value: impl FnMut(usize) -> Option<u64>) -> Self {
-        let [cpu, memory_bytes, disk_bytes, received, sent, phones, calls] = std::array::from_fn(value);
-        Self { cpu, memory_bytes, disk_bytes, received, sent, phones, calls }
+        let [cpu, memory_bytes, disk_bytes, received, sent, phones, calls] =
+            std::array::from_fn(value);
+        Self {
+            cpu,
+            memory_bytes,
+            disk_bytes,
+            received,
+            sent,
+            phones,
+            calls,
+        }
     }
 
     fn get(self, index: usize) -> Option<u64> {
@@ -83,17 +100,36 @@ impl Values {
     /// instead.
     fn of_hour(minutes: &[Self]) -> Self {
         let means = Self::from_fn(|index| {
-            let known = || minutes.iter().filter_map(move |minute| minute.get(index)).map(u128::from);
+            let known = || {
+                minutes
+                    .iter()
+                    .filter_map(move |minute| minute.get(index))
+                    .map(u128::from)
+            };
             let count = known().count() as u128;
-            (known().sum::<u128>() + count / 2).checked_div(count)?.try_into().ok()
+            (known().sum::<u128>() + count / 2)
+                .checked_div(count)?
+                .try_into()
+                .ok()
         });
-        Self { calls: minutes.iter().filter_map(|minute| minute.calls).max(), ..means }
+        Self {
+            calls: minutes.iter().filter_map(|minute| minute.calls).max(),
+            ..means
+        }
     }
 }
 
 impl Point {
     pub(super) fn shown(self, step: HistoryStep) -> ServerFigures {
-        let Values { cpu, memory_bytes, disk_bytes, received, sent, phones, calls } = self.values;
+        let Values {
+            cpu,
+            memory_bytes,
+            disk_bytes,
+            received,
+            sent,
+            phones,
+            calls,
+        } = self.values;
         ServerFigures {
             at: Timestamp::from_seconds(u64::from(self.number) * u64::from(step.seconds())).into(),
             cpu_percent: cpu.map(|cpu| cpu as f64 / 100.0),
@@ -107,7 +143,11 @@ impl Point {
     }
 
     fn encode(self) -> Vec<u8> {
-        let mut slot = self.values.to_array().map(|value| value.unwrap_or(UNKNOWN).to_le_bytes()).concat();
+        let mut slot = self
+            .values
+            .to_array()
+            .map(|value| value.unwrap_or(UNKNOWN).to_le_bytes())
+            .concat();
         slot.extend(self.number.to_le_bytes());
         slot.extend(checksum(&slot));
         slot
@@ -117,7 +157,8 @@ impl Point {
     fn decode(slot: &[u8], number: u32) -> Option<Self> {
         let (checked, sum) = slot.split_last_chunk()?;
         let (values, stored_number) = checked.split_last_chunk()?;
-        let value = |index: usize| Some(u64::from_le_bytes(*values.get(index * 8..)?.first_chunk()?));
+        let value =
+            |index: usize| Some(u64::from_le_bytes(*values.get(index * 8..)?.first_chunk()?));
         (u32::from_le_bytes(*stored_number) == number && *sum == checksum(checked)).then(|| Self {
             number,
             values: Values::from_fn(|index| value(index).filter(|value| *value != UNKNOWN)),
@@ -133,22 +174,33 @@ fn checksum(bytes: &[u8]) -> [u8; 4] {
 
 /// The number of the minute or hour that contains a time.
 pub(super) fn number_at(time: Timestamp, step: HistoryStep) -> u32 {
-    (time.nanos() / 1_000_000_000 / u64::from(step.seconds())).try_into().unwrap_or(u32::MAX)
+    (time.nanos() / 1_000_000_000 / u64::from(step.seconds()))
+        .try_into()
+        .unwrap_or(u32::MAX)
 }
 
 /// The numbers of the steps that a ring holds at this time.
 fn window(now: Timestamp, step: HistoryStep) -> Range<u32> {
     let end = number_at(now, step).saturating_add(1);
-    end.saturating_sub(if step == HistoryStep::Minute { MINUTES } else { HOURS })..end
+    end.saturating_sub(if step == HistoryStep::Minute {
+        MINUTES
+    } else {
+        HOURS
+    })..end
 }
 
 fn slot(step: HistoryStep, number: u32) -> Range<usize> {
-    let index = if step == HistoryStep::Minute { number % MINUTES } else { MINUTES + number % HOURS };
+    let index = if step == HistoryStep::Minute {
+        number % MINUTES
+    } else {
+        MINUTES + number % HOURS
+    };
     index as usize * SLOT_BYTES..(index as usize + 1) * SLOT_BYTES
 }
 
 fn minutes_of(hour: u32) -> Range<u32> {
-    hour.saturating_mul(MINUTES_OF_AN_HOUR)..hour.saturating_add(1).saturating_mul(MINUTES_OF_AN_HOUR)
+    hour.saturating_mul(MINUTES_OF_AN_HOUR)
+        ..hour.saturating_add(1).saturating_mul(MINUTES_OF_AN_HOUR)
 }
 
 /// The bytes that [`Ring::record`] reads for this minute: the slots of all minutes of its hour.
@@ -159,7 +211,10 @@ pub(super) fn read_for(minute: u32) -> Range<usize> {
 
 /// The bytes that [`Ring::record`] writes: the slots of the minute and of its hour.
 pub(super) fn written_for(minute: u32) -> [Range<usize>; 2] {
-    [slot(HistoryStep::Minute, minute), slot(HistoryStep::Hour, minute / MINUTES_OF_AN_HOUR)]
+    [
+        slot(HistoryStep::Minute, minute),
+        slot(HistoryStep::Hour, minute / MINUTES_OF_AN_HOUR),
+    ]
 }
 
 /// The bytes of both rings.
@@ -183,35 +238,64 @@ impl Ring {
     /// Adds a sample to its minute and to its hour. Within the minute it replaces the values of an
     /// earlier sample.
     pub(super) fn record(&mut self, Point { number, values }: Point) {
-        let earlier = self.get(HistoryStep::Minute, number).map(|point| point.values);
-        self.put(HistoryStep::Minute, Point { number, values: values.or(earlier.unwrap_or_default()) });
+        let earlier = self
+            .get(HistoryStep::Minute, number)
+            .map(|point| point.values);
+        self.put(
+            HistoryStep::Minute,
+            Point {
+                number,
+                values: values.or(earlier.unwrap_or_default()),
+            },
+        );
         self.sum_up(number / MINUTES_OF_AN_HOUR);
     }
 
     fn sum_up(&mut self, hour: u32) {
         let minutes = minutes_of(hour).filter_map(|minute| self.get(HistoryStep::Minute, minute));
         let values = Values::of_hour(&Vec::from_iter(minutes.map(|point| point.values)));
-        self.put(HistoryStep::Hour, Point { number: hour, values });
+        self.put(
+            HistoryStep::Hour,
+            Point {
+                number: hour,
+                values,
+            },
+        );
     }
 
     /// The points of the last day or of the last 90 days, the oldest first.
     pub(super) fn points(&self, step: HistoryStep, now: Timestamp) -> Vec<Point> {
-        window(now, step).filter_map(|number| self.get(step, number)).collect()
+        window(now, step)
+            .filter_map(|number| self.get(step, number))
+            .collect()
     }
 
     pub(crate) fn gaps(&self, now: Timestamp) -> Gaps {
         Gaps([HistoryStep::Minute, HistoryStep::Hour].map(|step| {
-            let lacks = Vec::from_iter(window(now, step).map(|number| self.get(step, number).is_none()));
-            let word = |bits: &[bool]| bits.iter().rfold(0, |word, bit| word << 1 | u32::from(*bit));
-            (window(now, step).start, lacks.chunks(u32::BITS as usize).map(word).collect())
+            let lacks =
+                Vec::from_iter(window(now, step).map(|number| self.get(step, number).is_none()));
+            let word = |bits: &[bool]| {
+                bits.iter()
+                    .rfold(0, |word, bit| word << 1 | u32::from(*bit))
+            };
+            (
+                window(now, step).start,
+                lacks.chunks(u32::BITS as usize).map(word).collect(),
+            )
         }))
     }
 
     /// The points for another ring's gaps, and whether there are any. The last minutes are always
     /// included, since both hosts measure a part of the minute of a move.
-    pub(crate) fn history(&self, Gaps([of_minutes, of_hours]): &Gaps, now: Timestamp) -> (History, bool) {
+    pub(crate) fn history(
+        &self,
+        Gaps([of_minutes, of_hours]): &Gaps,
+        now: Timestamp,
+    ) -> (History, bool) {
         let fills = |(first, words): &(u32, Vec<u32>), point: &Point| {
-            let bit = |index: u32| Some(words.get((index / u32::BITS) as usize)? >> (index % u32::BITS) & 1);
+            let bit = |index: u32| {
+                Some(words.get((index / u32::BITS) as usize)? >> (index % u32::BITS) & 1)
+            };
             point.number.checked_sub(*first).and_then(bit) == Some(1)
         };
         let mut minutes = self.points(HistoryStep::Minute, now);
@@ -225,18 +309,39 @@ impl Ring {
 
     /// Fills the gaps from another host's history. Merging it a second time changes nothing.
     pub(super) fn merge(&mut self, other: &History, now: Timestamp) {
-        for (step, points) in [(HistoryStep::Minute, &other.minutes), (HistoryStep::Hour, &other.hours)] {
-            for point in points.iter().filter(|point| window(now, step).contains(&point.number)) {
-                let stored = self.get(step, point.number).map(|stored| stored.values).unwrap_or_default();
-                self.put(step, Point { values: stored.or(point.values), ..*point });
+        for (step, points) in [
+            (HistoryStep::Minute, &other.minutes),
+            (HistoryStep::Hour, &other.hours),
+        ] {
+            for point in points
+                .iter()
+                .filter(|point| window(now, step).contains(&point.number))
+            {
+                let stored = self
+                    .get(step, point.number)
+                    .map(|stored| stored.values)
+                    .unwrap_or_default();
+                self.put(
+                    step,
+                    Point {
+                        values: stored.or(point.values),
+                        ..*point
+                    },
+                );
             }
         }
         // The hour of the move has minutes of both hosts. The oldest hour has lost some of its
         // minutes.
         let day = window(now, HistoryStep::Minute);
-        let minutes = other.minutes.iter().filter(|point| day.contains(&point.number));
+        let minutes = other
+            .minutes
+            .iter()
+            .filter(|point| day.contains(&point.number));
         let hours = BTreeSet::from_iter(minutes.map(|point| point.number / MINUTES_OF_AN_HOUR));
-        for hour in hours.into_iter().filter(|hour| day.contains(&minutes_of(*hour).start)) {
+        for hour in hours
+            .into_iter()
+            .filter(|hour| day.contains(&minutes_of(*hour).start))
+        {
             self.sum_up(hour);
         }
     }
@@ -256,12 +361,21 @@ mod tests {
     }
 
     fn sample(number: u32, value: u64) -> Point {
-        Point { number, values: Values { cpu: Some(value), calls: Some(value), ..Values::default() } }
+        Point {
+            number,
+            values: Values {
+                cpu: Some(value),
+                calls: Some(value),
+                ..Values::default()
+            },
+        }
     }
 
     fn ring_of(samples: impl IntoIterator<Item = Point>) -> Ring {
         let mut ring = Ring::empty();
-        for sample in samples { ring.record(sample); }
+        for sample in samples {
+            ring.record(sample);
+        }
         ring
     }
 
@@ -269,28 +383,71 @@ mod tests {
     fn a_ring_keeps_a_day_by_the_minute_and_90_days_by_the_hour() {
         let end = START + 100 * MINUTES;
         let hourly = (START..end - 2 * MINUTES).step_by(60);
-        let ring = ring_of(hourly.chain(end - 2 * MINUTES..end).map(|minute| sample(minute, 1)));
-        let numbers = |step, now| Vec::from_iter(ring.points(step, at(now)).iter().map(|point| point.number));
+        let ring = ring_of(
+            hourly
+                .chain(end - 2 * MINUTES..end)
+                .map(|minute| sample(minute, 1)),
+        );
+        let numbers =
+            |step, now| Vec::from_iter(ring.points(step, at(now)).iter().map(|point| point.number));
         assert_eq!(numbers(Minute, end - 1), Vec::from_iter(end - MINUTES..end));
-        assert_eq!(numbers(Hour, end - 1), Vec::from_iter(end / 60 - HOURS..end / 60));
-        assert_eq!((numbers(Minute, end + MINUTES), ring.0.len()), (Vec::new(), RING_BYTES));
-        assert_eq!(numbers(Minute, end - 11).last(), Some(&(end - 11)), "a clock that was set back");
+        assert_eq!(
+            numbers(Hour, end - 1),
+            Vec::from_iter(end / 60 - HOURS..end / 60)
+        );
+        assert_eq!(
+            (numbers(Minute, end + MINUTES), ring.0.len()),
+            (Vec::new(), RING_BYTES)
+        );
+        assert_eq!(
+            numbers(Minute, end - 11).last(),
+            Some(&(end - 11)),
+            "a clock that was set back"
+        );
     }
 
     #[test]
     fn an_hour_has_the_mean_of_what_is_known_and_the_most_calls() {
-        let unknown = Point { number: START + 2, values: Values { phones: Some(0), ..Values::default() } };
-        let ring = ring_of([sample(START, 10), sample(START + 59, 31), unknown, sample(START + 60, 500)]);
-        let values = Values { cpu: Some(21), calls: Some(31), phones: Some(0), ..Values::default() };
+        let unknown = Point {
+            number: START + 2,
+            values: Values {
+                phones: Some(0),
+                ..Values::default()
+            },
+        };
+        let ring = ring_of([
+            sample(START, 10),
+            sample(START + 59, 31),
+            unknown,
+            sample(START + 60, 500),
+        ]);
+        let values = Values {
+            cpu: Some(21),
+            calls: Some(31),
+            phones: Some(0),
+            ..Values::default()
+        };
         assert_eq!(
             ring.points(Hour, at(START + 60)),
-            [Point { number: START / 60, values }, sample(START / 60 + 1, 500)]
+            [
+                Point {
+                    number: START / 60,
+                    values
+                },
+                sample(START / 60 + 1, 500)
+            ]
         );
     }
 
     #[test]
     fn a_later_sample_of_a_minute_replaces_only_what_it_knows() {
-        let later = Point { number: START, values: Values { cpu: Some(2), ..Values::default() } };
+        let later = Point {
+            number: START,
+            values: Values {
+                cpu: Some(2),
+                ..Values::default()
+            },
+        };
         let values = ring_of([sample(START, 1), later]).points(Minute, at(START))[0].values;
         assert_eq!((values.cpu, values.calls), (Some(2), Some(1)));
     }
@@ -308,12 +465,16 @@ mod tests {
             ring.0[index] ^= 1;
         }
         assert_eq!(all_of(&Ring::empty(), Timestamp::ZERO), History::default());
-        assert_eq!(all_of(&Ring(vec![0xff; 100]), Timestamp::MAX), History::default());
+        assert_eq!(
+            all_of(&Ring(vec![0xff; 100]), Timestamp::MAX),
+            History::default()
+        );
     }
 
     #[test]
     fn a_merged_history_is_that_of_a_server_that_never_moved() {
-        let samples = |minutes: Range<u32>| minutes.map(|minute| sample(minute, u64::from(minute % 97)));
+        let samples =
+            |minutes: Range<u32>| minutes.map(|minute| sample(minute, u64::from(minute % 97)));
         let moved = START + MINUTES + 100;
         let end = START + MINUTES + 130;
         let old = ring_of(samples(START..moved));
@@ -329,8 +490,16 @@ mod tests {
     #[test]
     fn steps_of_another_time_replace_nothing_in_a_merge() {
         let mut ring = ring_of([sample(START, 1)]);
-        let minutes = [START - MINUTES, START + MINUTES, u32::MAX].map(|number| sample(number, 9)).into();
-        ring.merge(&History { minutes, hours: vec![sample(u32::MAX, 9)] }, at(START));
+        let minutes = [START - MINUTES, START + MINUTES, u32::MAX]
+            .map(|number| sample(number, 9))
+            .into();
+        ring.merge(
+            &History {
+                minutes,
+                hours: vec![sample(u32::MAX, 9)],
+            },
+            at(START),
+        );
         assert_eq!(ring.0, ring_of([sample(START, 1)]).0);
     }
 }

@@ -20,7 +20,7 @@ use super::rates::{Rates, Reading};
 use super::reports::MetricsReports;
 use super::ring::{Point, Values, number_at};
 use super::store::HOST;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const MINUTE: Duration = Duration::from_secs(60);
 /// The time between the two samples that follow a change of state.
@@ -60,9 +60,15 @@ impl BackgroundTask for SamplerTask {
             self.latest.host = machine.load_since(&self.last.1);
             self.last = (Some(minute), machine);
         }
-        let is_due =
-            |server: &Sampled| is_new_minute || (server.early.0 > 0 && server.early.1 <= now.monotonic);
-        let due = Vec::from_iter(self.servers.iter().filter(|(_, server)| is_due(server)).map(|(id, _)| *id));
+        let is_due = |server: &Sampled| {
+            is_new_minute || (server.early.0 > 0 && server.early.1 <= now.monotonic)
+        };
+        let due = Vec::from_iter(
+            self.servers
+                .iter()
+                .filter(|(_, server)| is_due(server))
+                .map(|(id, _)| *id),
+        );
         if is_new_minute || !due.is_empty() {
             let samples = self.sample(due).await;
             self.shared.publish(self.latest.clone());
@@ -70,27 +76,50 @@ impl BackgroundTask for SamplerTask {
             self.store_host(minute).await;
         }
         let next = Next::OnLogOrAfter(self.time_to_next_sample());
-        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        self.problem
+            .clone()
+            .map_or(BackgroundTaskOutcome::ok(next), |problem| {
+                BackgroundTaskOutcome::failed(next, problem)
+            })
     }
 }
 
 impl SamplerTask {
     pub(crate) fn new(shared: Arc<MetricsReports>, health: Arc<dyn Health>) -> Self {
         let (last, latest) = Default::default();
-        Self { shared, health, servers: BTreeMap::new(), last, latest, problem: None }
+        Self {
+            shared,
+            health,
+            servers: BTreeMap::new(),
+            last,
+            latest,
+            problem: None,
+        }
     }
 
     fn follow_servers(&mut self) {
         let this = self.shared.host.identity.host;
         let views = self.shared.host.views();
         let mut former = std::mem::take(&mut self.servers);
-        for server in views.compute.servers().filter(|server| server.place.host == this) {
+        for server in views
+            .compute
+            .servers()
+            .filter(|server| server.place.host == this)
+        {
             let since = server.condition.1;
-            let same = former.remove(&server.id).filter(|server| server.since == since);
-            let changed = || Sampled { since, rates: Rates::default(), early: (2, Duration::ZERO) };
+            let same = former
+                .remove(&server.id)
+                .filter(|server| server.since == since);
+            let changed = || Sampled {
+                since,
+                rates: Rates::default(),
+                early: (2, Duration::ZERO),
+            };
             self.servers.insert(server.id, same.unwrap_or_else(changed));
         }
-        self.latest.servers.retain(|id, _| self.servers.contains_key(id));
+        self.latest
+            .servers
+            .retain(|id, _| self.servers.contains_key(id));
     }
 
     /// Queries the servers' counters. Returns none if the engine service does not answer, or is too
@@ -99,7 +128,14 @@ impl SamplerTask {
         if servers.is_empty() {
             return BTreeMap::new();
         }
-        match timeout(ENGINE_TIMEOUT, self.shared.engines.execute(EngineRequest::Counters(servers))).await {
+        match timeout(
+            ENGINE_TIMEOUT,
+            self.shared
+                .engines
+                .execute(EngineRequest::Counters(servers)),
+        )
+        .await
+        {
             Ok(Ok(EngineResponse::Counters(counters))) => counters.into_iter().collect(),
             _ => BTreeMap::new(),
         }
@@ -112,18 +148,31 @@ impl SamplerTask {
         let minute = self.last.0.unwrap_or_default();
         let mut samples = Vec::new();
         for id in due {
-            let Some(server) = self.servers.get_mut(&id) else { continue };
+            let Some(server) = self.servers.get_mut(&id) else {
+                continue;
+            };
             let counters = counters.get(&id).copied().unwrap_or_default();
-            let mut sample = server.rates.advance(Reading { minute, monotonic, counters });
+            let mut sample = server.rates.advance(Reading {
+                minute,
+                monotonic,
+                counters,
+            });
             // If a new minute begins between the two early samples, the second one is postponed.
-            let left = server.early.0.saturating_sub((server.early.1 <= monotonic).into());
+            let left = server
+                .early
+                .0
+                .saturating_sub((server.early.1 <= monotonic).into());
             server.early = (left, monotonic + SECOND_SAMPLE_AFTER);
             if let Some(seen) = health.servers.get(&id.to_string()) {
                 sample.values.phones = seen.service.phones.map(u64::from);
                 sample.values.calls = seen.service.calls.map(u64::from);
             }
-            self.latest.servers.insert(id, sample.shown(HistoryStep::Minute));
-            if sample.values != Values::default() { samples.push((id, sample)); }
+            self.latest
+                .servers
+                .insert(id, sample.shown(HistoryStep::Minute));
+            if sample.values != Values::default() {
+                samples.push((id, sample));
+            }
         }
         samples
     }
@@ -133,14 +182,20 @@ impl SamplerTask {
         let host = Arc::clone(&self.shared.host);
         let writing = self.shared.with_store(move |store| {
             // A late sample must not recreate the file of a server that has left this host.
-            let is_here =
-                |id| host.views().compute.server(id).is_some_and(|server| server.place.host == host.identity.host);
+            let is_here = |id| {
+                host.views()
+                    .compute
+                    .server(id)
+                    .is_some_and(|server| server.place.host == host.identity.host)
+            };
             let samples = samples.into_iter().filter(|(id, _)| is_here(*id));
-            samples.fold(None, |failed, (id, sample)| store.record(id, sample).err().or(failed))
+            samples.fold(None, |failed, (id, sample)| {
+                store.record(id, sample).err().or(failed)
+            })
         });
         let failed = writing.await.flatten();
-        self.problem =
-            failed.map(|error| format!("write a history into the data directory's `figures`: {error}"));
+        self.problem = failed
+            .map(|error| format!("write a history into the data directory's `figures`: {error}"));
     }
 
     /// Stores the host's sample. Processor and memory are the machine's; the other metrics are the
@@ -148,10 +203,15 @@ impl SamplerTask {
     async fn store_host(&self, number: u32) {
         let LatestMetrics { host, servers } = &self.latest;
         let sum = |value: fn(&ServerFigures) -> Option<u64>| {
-            servers.values().filter_map(value).reduce(u64::saturating_add)
+            servers
+                .values()
+                .filter_map(value)
+                .reduce(u64::saturating_add)
         };
         let values = Values {
-            cpu: host.cpu_percent.map(|percent| (percent * 100.0).round() as u64),
+            cpu: host
+                .cpu_percent
+                .map(|percent| (percent * 100.0).round() as u64),
             memory_bytes: host.memory_used_bytes,
             disk_bytes: sum(|figures| figures.disk_bytes),
             received: sum(|figures| figures.received_bits_per_second),
@@ -160,8 +220,10 @@ impl SamplerTask {
             calls: sum(|figures| figures.calls),
         };
         // Another alert reports a full disk. Here it only leaves a gap in the history.
-        if let Some(Err(error)) =
-            self.shared.with_store(move |store| store.record(HOST, Point { number, values })).await
+        if let Some(Err(error)) = self
+            .shared
+            .with_store(move |store| store.record(HOST, Point { number, values }))
+            .await
         {
             tracing::debug!(%error, "write the history of this host");
         }
@@ -169,9 +231,13 @@ impl SamplerTask {
 
     fn time_to_next_sample(&self) -> Duration {
         let now = self.shared.host.clocks.now();
-        let began = Timestamp::from_seconds(u64::from(self.last.0.unwrap_or_default()) * MINUTE.as_secs());
+        let began =
+            Timestamp::from_seconds(u64::from(self.last.0.unwrap_or_default()) * MINUTE.as_secs());
         let early = self.servers.values().filter(|server| server.early.0 > 0);
         let early = early.map(|server| server.early.1.saturating_sub(now.monotonic));
-        early.fold(began.after(MINUTE).since(now.wall).min(MINUTE), Duration::min)
+        early.fold(
+            began.after(MINUTE).since(now.wall).min(MINUTE),
+            Duration::min,
+        )
     }
 }

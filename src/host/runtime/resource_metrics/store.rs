@@ -31,7 +31,10 @@ pub(crate) struct Store {
 
 impl Store {
     pub(super) fn new(data: &Path) -> Self {
-        Self { folder: data.join(FOLDER), scratch: Ring::empty() }
+        Self {
+            folder: data.join(FOLDER),
+            scratch: Ring::empty(),
+        }
     }
 
     fn path(&self, owner: impl Display) -> PathBuf {
@@ -40,14 +43,24 @@ impl Store {
 
     /// The servers that have a file.
     pub(crate) fn servers(&self) -> Vec<ServerId> {
-        let entries = fs::read_dir(&self.folder).into_iter().flatten().flatten().take(MAX_FILES);
-        entries.filter_map(|entry| ServerId::parse(entry.file_name().to_str()?)).collect()
+        let entries = fs::read_dir(&self.folder)
+            .into_iter()
+            .flatten()
+            .flatten()
+            .take(MAX_FILES);
+        entries
+            .filter_map(|entry| ServerId::parse(entry.file_name().to_str()?))
+            .collect()
     }
 
     /// Reads a ring. Unreadable parts become gaps.
     pub(crate) fn read(&self, owner: impl Display) -> Ring {
         let mut bytes = Vec::with_capacity(RING_BYTES);
-        if let Ok(file) = OpenOptions::new().read(true).custom_flags(NO_LINK).open(self.path(owner)) {
+        if let Ok(file) = OpenOptions::new()
+            .read(true)
+            .custom_flags(NO_LINK)
+            .open(self.path(owner))
+        {
             let _as_far_as_it_goes = file.take(RING_BYTES as u64).read_to_end(&mut bytes);
         }
         bytes.resize(RING_BYTES, 0);
@@ -58,11 +71,21 @@ impl Store {
     fn open(&self, owner: impl Display) -> io::Result<File> {
         let path = self.path(owner);
         let mut options = OpenOptions::new();
-        options.read(true).write(true).mode(0o600).custom_flags(NO_LINK);
+        options
+            .read(true)
+            .write(true)
+            .mode(0o600)
+            .custom_flags(NO_LINK);
         let file = match options.open(&path) {
             Err(error) if error.kind() == ErrorKind::NotFound => {
-                DirBuilder::new().recursive(true).mode(0o700).create(&self.folder)?;
-                let folder = OpenOptions::new().read(true).custom_flags(NO_LINK).open(&self.folder)?;
+                DirBuilder::new()
+                    .recursive(true)
+                    .mode(0o700)
+                    .create(&self.folder)?;
+                let folder = OpenOptions::new()
+                    .read(true)
+                    .custom_flags(NO_LINK)
+                    .open(&self.folder)?;
                 leave_to_owner(&folder, &self.folder)?;
                 let file = options.create(true).open(&path)?;
                 leave_to_owner(&file, &path)?;
@@ -79,23 +102,39 @@ impl Store {
     pub(super) fn record(&mut self, owner: impl Display, sample: Point) -> io::Result<()> {
         let file = self.open(owner)?;
         let hour = ring::read_for(sample.number);
-        file.read_exact_at(self.scratch.0.get_mut(hour.clone()).unwrap_or_default(), hour.start as u64)?;
+        file.read_exact_at(
+            self.scratch.0.get_mut(hour.clone()).unwrap_or_default(),
+            hour.start as u64,
+        )?;
         self.scratch.record(sample);
         let write = |slot: Range<usize>| {
-            file.write_all_at(self.scratch.0.get(slot.clone()).unwrap_or_default(), slot.start as u64)
+            file.write_all_at(
+                self.scratch.0.get(slot.clone()).unwrap_or_default(),
+                slot.start as u64,
+            )
         };
-        ring::written_for(sample.number).into_iter().try_for_each(write)
+        ring::written_for(sample.number)
+            .into_iter()
+            .try_for_each(write)
     }
 
     /// Adds another host's history durably, since that host may then remove its own.
-    pub(crate) fn merge(&mut self, server: ServerId, other: &History, now: Timestamp) -> io::Result<()> {
+    pub(crate) fn merge(
+        &mut self,
+        server: ServerId,
+        other: &History,
+        now: Timestamp,
+    ) -> io::Result<()> {
         let file = self.open(server)?;
         let mut ring = Ring::empty();
         file.read_exact_at(&mut ring.0, 0)?;
         self.scratch.0.clone_from(&ring.0);
         ring.merge(other, now);
-        let pages =
-            ring.0.chunks(PAGE_BYTES).zip(self.scratch.0.chunks(PAGE_BYTES)).zip((0..).step_by(PAGE_BYTES));
+        let pages = ring
+            .0
+            .chunks(PAGE_BYTES)
+            .zip(self.scratch.0.chunks(PAGE_BYTES))
+            .zip((0..).step_by(PAGE_BYTES));
         let mut changed = pages.filter(|((new, old), _)| new != old).peekable();
         if changed.peek().is_none() {
             return Ok(());
@@ -120,14 +159,26 @@ mod tests {
     fn servers_keep_their_own_samples_and_a_damaged_file_begins_again() {
         let data = std::env::temp_dir().join(format!("palisade-figures-{}", std::process::id()));
         let [one, other] = ["1", "2"].map(|digit| ServerId::parse(&digit.repeat(32)).unwrap());
-        let sample = |number, cpu| Point { number, values: Values { cpu: Some(cpu), ..Values::default() } };
-        let hours =
-            |server| Store::new(&data).read(server).points(HistoryStep::Hour, Timestamp::from_seconds(7_000));
+        let sample = |number, cpu| Point {
+            number,
+            values: Values {
+                cpu: Some(cpu),
+                ..Values::default()
+            },
+        };
+        let hours = |server| {
+            Store::new(&data)
+                .read(server)
+                .points(HistoryStep::Hour, Timestamp::from_seconds(7_000))
+        };
         let mut store = Store::new(&data);
         for (server, minute, cpu) in [(one, 60, 10), (other, 61, 500), (one, 62, 20)] {
             store.record(server, sample(minute, cpu)).unwrap();
         }
-        assert_eq!([hours(one), hours(other)], [[sample(1, 15)], [sample(1, 500)]]);
+        assert_eq!(
+            [hours(one), hours(other)],
+            [[sample(1, 15)], [sample(1, 500)]]
+        );
         for length in [5_000, 2 * RING_BYTES] {
             fs::write(store.path(one), vec![7; length]).unwrap();
             assert_eq!(hours(one), []);

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api::ports::{ResourceMetrics, Health};
+use api::ports::{Health, ResourceMetrics};
 use config::Config;
 use engine_protocol::{Counters, EngineRequest, EngineResponse};
 use futures_util::future::join_all;
@@ -17,7 +17,8 @@ use log_format::event::{HostRole, SnapshotPurpose, Subject};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use projections::decide::{
-    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, HostState, Report, UsageReport, ServerPhase,
+    Caller, CommandBody, Compute, ComputeCommand, HOUSEKEEPING, HostState, Report, ServerPhase,
+    UsageReport,
 };
 use projections::plan::meter::{Clocks, Meter, OpenDays, READ_EVERY, Reading};
 use serde::{Deserialize, Serialize};
@@ -25,7 +26,7 @@ use tokio::task::spawn_blocking;
 use tokio::time::timeout;
 
 use super::reports::MetricsReports;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::storage::data_dir::DataDirectory;
 
 /// The file in the data directory.
@@ -72,7 +73,8 @@ impl BackgroundTask for UsageTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.shared.host.clocks.now().monotonic;
         let (read_interval, save_interval) = self.pace();
-        let is_due = |last: Option<Duration>, interval| last.is_none_or(|last| last + interval <= now);
+        let is_due =
+            |last: Option<Duration>, interval| last.is_none_or(|last| last + interval <= now);
         if is_due(self.read_at, read_interval) {
             self.read_at = Some(now);
             self.read().await;
@@ -82,13 +84,22 @@ impl BackgroundTask for UsageTask {
             }
             self.shared.publish_usage(self.open_days());
         }
-        let next = Next::OnLogOrAfter((self.read_at.unwrap_or(now) + read_interval).saturating_sub(now));
-        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        let next =
+            Next::OnLogOrAfter((self.read_at.unwrap_or(now) + read_interval).saturating_sub(now));
+        self.problem
+            .clone()
+            .map_or(BackgroundTaskOutcome::ok(next), |problem| {
+                BackgroundTaskOutcome::failed(next, problem)
+            })
     }
 }
 
 impl UsageTask {
-    pub(crate) fn new(config: &Config, shared: Arc<MetricsReports>, health: Arc<dyn Health>) -> Self {
+    pub(crate) fn new(
+        config: &Config,
+        shared: Arc<MetricsReports>,
+        health: Arc<dyn Health>,
+    ) -> Self {
         let data = Arc::new(DataDirectory::open(&config.data));
         let text = data.text(FILE).map_err(|error| error.to_string());
         let read = text.and_then(|text| match text.is_empty() {
@@ -96,13 +107,25 @@ impl UsageTask {
             false => serde_json::from_str(&text).map_err(|error| error.to_string()),
         });
         let Saved { meter, copies } = read.unwrap_or_else(|error| {
-            tracing::warn!(error, "cannot read the file `usage`; today's usage begins again");
+            tracing::warn!(
+                error,
+                "cannot read the file `usage`; today's usage begins again"
+            );
             Saved::default()
         });
         let copies = BTreeMap::from_iter(copies);
         let boot = engines::boot_id();
-        let task =
-            Self { shared, health, data, meter, copies, read_at: None, saved_at: None, problem: None, boot };
+        let task = Self {
+            shared,
+            health,
+            data,
+            meter,
+            copies,
+            read_at: None,
+            saved_at: None,
+            problem: None,
+            boot,
+        };
         task.shared.publish_usage(task.open_days());
         task
     }
@@ -112,11 +135,18 @@ impl UsageTask {
         let this = self.shared.host.identity.host;
         let views = self.shared.host.views();
         let compute = &views.compute;
-        let is_settled = |state| matches!(state, ServerPhase::Running | ServerPhase::Stopped | ServerPhase::Failed);
+        let is_settled = |state| {
+            matches!(
+                state,
+                ServerPhase::Running | ServerPhase::Stopped | ServerPhase::Failed
+            )
+        };
         let mut local_servers = compute.servers().filter(|server| server.place.host == this);
         if local_servers.any(|server| !is_settled(compute.state_of(server))) {
             (READ_CHANGING_INTERVAL, READ_EVERY)
-        } else if compute.servers().any(|server| server.is_on) || self.meter.open.until == Timestamp::ZERO {
+        } else if compute.servers().any(|server| server.is_on)
+            || self.meter.open.until == Timestamp::ZERO
+        {
             (READ_EVERY, READ_EVERY)
         } else {
             (IDLE_INTERVAL, IDLE_INTERVAL)
@@ -125,7 +155,11 @@ impl UsageTask {
 
     fn open_days(&self) -> Vec<(HostId, OpenDays)> {
         let local_days = (self.shared.host.identity.host, self.meter.open.clone());
-        self.copies.clone().into_iter().chain([local_days]).collect()
+        self.copies
+            .clone()
+            .into_iter()
+            .chain([local_days])
+            .collect()
     }
 
     /// Reads the counters. A failure leaves the meter unchanged, since the next reading covers this
@@ -141,22 +175,34 @@ impl UsageTask {
             return;
         }
         let local_servers = Vec::from_iter(
-            host.views().compute.servers().filter(|server| server.place.host == this).map(|server| server.id),
+            host.views()
+                .compute
+                .servers()
+                .filter(|server| server.place.host == this)
+                .map(|server| server.id),
         );
-        let Some(counters) = self.counters(local_servers).await else { return };
+        let Some(counters) = self.counters(local_servers).await else {
+            return;
+        };
         self.report_volumes(&counters).await;
         let health = self.health.own_report();
         let views = host.views();
         let mut readings = readings(&views.compute, this, &counters);
         for reading in &mut readings {
             let seen = health.servers.get(&reading.subject.id.to_string());
-            (reading.phones, reading.calls) =
-                seen.map_or((None, None), |seen| (seen.service.phones, seen.service.calls));
+            (reading.phones, reading.calls) = seen.map_or((None, None), |seen| {
+                (seen.service.phones, seen.service.calls)
+            });
         }
         let book = views.compute.usage();
         self.meter.open.forget_recorded(this, book);
-        let clocks = Clocks { wall: host.clocks.now().wall, boot: &self.boot, uptime: engines::since_boot() };
-        self.meter.advance(&readings, clocks, book.calendar(), book.next_day(this));
+        let clocks = Clocks {
+            wall: host.clocks.now().wall,
+            boot: &self.boot,
+            uptime: engines::since_boot(),
+        };
+        self.meter
+            .advance(&readings, clocks, book.calendar(), book.next_day(this));
     }
 
     /// Reports one volume that has grown beyond what its customer's quota has counted, or has
@@ -164,16 +210,25 @@ impl UsageTask {
     async fn report_volumes(&self, counters: &BTreeMap<ServerId, Counters>) {
         let changes = {
             let compute = &self.shared.host.views().compute;
-            let mut sizes =
-                counters.iter().filter_map(|(id, other_counters)| Some((compute.server(*id)?, other_counters.volume_bytes?)));
+            let mut sizes = counters.iter().filter_map(|(id, other_counters)| {
+                Some((compute.server(*id)?, other_counters.volume_bytes?))
+            });
             sizes
                 .find(|(server, bytes)| compute.is_size_unrecorded(server, *bytes))
-                .map(|(server, bytes)| Report::VolumeSize { server: server.id, bytes })
+                .map(|(server, bytes)| Report::VolumeSize {
+                    server: server.id,
+                    bytes,
+                })
         };
         if let Some(report) = changes {
             let command = CommandBody::compute(ComputeCommand::Report(report));
             // If the report is lost, the next reading repeats it.
-            drop(self.shared.host.submit(HOUSEKEEPING, Caller::SYSTEM, command).await);
+            drop(
+                self.shared
+                    .host
+                    .submit(HOUSEKEEPING, Caller::SYSTEM, command)
+                    .await,
+            );
         }
     }
 
@@ -181,7 +236,14 @@ impl UsageTask {
         if servers.is_empty() {
             return Some(BTreeMap::new());
         }
-        match timeout(ENGINE_TIMEOUT, self.shared.engines.execute(EngineRequest::Counters(servers))).await {
+        match timeout(
+            ENGINE_TIMEOUT,
+            self.shared
+                .engines
+                .execute(EngineRequest::Counters(servers)),
+        )
+        .await
+        {
             Ok(Ok(EngineResponse::Counters(counters))) => Some(counters.into_iter().collect()),
             _ => None,
         }
@@ -194,18 +256,28 @@ impl UsageTask {
         if self.meter.open.is_empty() && self.copies.is_empty() {
             return Ok(());
         }
-        let saved = Saved { meter: self.meter.clone(), copies: self.copies.clone().into_iter().collect() };
+        let saved = Saved {
+            meter: self.meter.clone(),
+            copies: self.copies.clone().into_iter().collect(),
+        };
         let text = serde_json::to_string(&saved).map_err(|error| error.to_string())?;
         let data = Arc::clone(&self.data);
-        let written =
-            spawn_blocking(move || data.replace(FILE, &text)).await.map_err(|error| error.to_string())?;
+        let written = spawn_blocking(move || data.replace(FILE, &text))
+            .await
+            .map_err(|error| error.to_string())?;
         for report in self.due_reports() {
             let command = CommandBody::compute(ComputeCommand::Report(Report::Usage(report)));
             // Ignore a failure: without a leader the day is recorded later, and other alerts report
             // the cause.
-            drop(self.shared.host.submit(HOUSEKEEPING, Caller::SYSTEM, command).await);
+            drop(
+                self.shared
+                    .host
+                    .submit(HOUSEKEEPING, Caller::SYSTEM, command)
+                    .await,
+            );
         }
-        written.map_err(|error| format!("save the usage of today: {:#}", anyhow::Error::from(error)))
+        written
+            .map_err(|error| format!("save the usage of today: {:#}", anyhow::Error::from(error)))
     }
 
     /// Fetches the open days of the next hosts with servers, in the order of ids. Hosts that do not
@@ -215,18 +287,35 @@ impl UsageTask {
         let this = host.identity.host;
         let asked = {
             let views = host.views();
-            let is_peer =
-                |id: HostId| views.hosts.get(id).is_some_and(|row| row.role != HostRole::SensorOnly);
-            let active = views.hosts.rows().filter(|row| row.state == HostState::Active && is_peer(row.host));
-            let (before, after): (Vec<HostId>, _) =
-                active.map(|row| row.host).partition(|id| *id <= host.identity.host);
-            let next = after.into_iter().chain(before).filter(|id| *id != host.identity.host).take(COPIES);
+            let is_peer = |id: HostId| {
+                views
+                    .hosts
+                    .get(id)
+                    .is_some_and(|row| row.role != HostRole::SensorOnly)
+            };
+            let active = views
+                .hosts
+                .rows()
+                .filter(|row| row.state == HostState::Active && is_peer(row.host));
+            let (before, after): (Vec<HostId>, _) = active
+                .map(|row| row.host)
+                .partition(|id| *id <= host.identity.host);
+            let next = after
+                .into_iter()
+                .chain(before)
+                .filter(|id| *id != host.identity.host)
+                .take(COPIES);
             let may_keep = is_peer(host.identity.host);
             Vec::from_iter(next.filter(|id| may_keep && views.compute.host(*id).is_some()))
         };
         let answers = join_all(asked.iter().map(|id| self.shared.open_usage(*id))).await;
         for (from, answer) in asked.into_iter().zip(answers) {
-            self.copies.extend(answer.into_iter().flatten().filter(|(of, _)| *of == from && *of != this));
+            self.copies.extend(
+                answer
+                    .into_iter()
+                    .flatten()
+                    .filter(|(of, _)| *of == from && *of != this),
+            );
         }
         let views = host.views();
         self.copies.retain(|of, days| {
@@ -242,21 +331,37 @@ impl UsageTask {
         let now = self.meter.proven_time();
         let calendar = book.calendar();
         // A day is complete only after a reading past its end.
-        let local_report = self.meter.open.report(host.identity.host, book, calendar.day_of(now));
+        let local_report = self
+            .meter
+            .open
+            .report(host.identity.host, book, calendar.day_of(now));
         // A host without servers reads nothing.
-        let now = if now == Timestamp::ZERO { host.clocks.now().wall } else { now };
-        let of_others = self.copies.iter().filter_map(|(of, days)| match views.hosts.get(*of)?.state {
-            HostState::Active => None,
-            HostState::Inactive { .. } => days.report(*of, book, calendar.day_of(now.before(STAND_IN_AFTER))),
-            HostState::Removed => days.report(*of, book, calendar.day_of(now).next()),
-        });
+        let now = if now == Timestamp::ZERO {
+            host.clocks.now().wall
+        } else {
+            now
+        };
+        let of_others =
+            self.copies
+                .iter()
+                .filter_map(|(of, days)| match views.hosts.get(*of)?.state {
+                    HostState::Active => None,
+                    HostState::Inactive { .. } => {
+                        days.report(*of, book, calendar.day_of(now.before(STAND_IN_AFTER)))
+                    }
+                    HostState::Removed => days.report(*of, book, calendar.day_of(now).next()),
+                });
         local_report.into_iter().chain(of_others).collect()
     }
 }
 
 /// Builds the readings for a host's servers, and for the servers of which it has backups or
 /// snapshots.
-fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<ServerId, Counters>) -> Vec<Reading> {
+fn readings(
+    compute: &Compute,
+    host: HostId,
+    counters: &BTreeMap<ServerId, Counters>,
+) -> Vec<Reading> {
     let nothing = |subject| Reading {
         subject,
         counters: Counters::default(),
@@ -278,15 +383,31 @@ fn readings(compute: &Compute, host: HostId, counters: &BTreeMap<ServerId, Count
     };
     let mut readings = BTreeMap::from_iter(counters.iter().filter_map(of_server));
     for point in compute.points().filter(|point| point.place.host == host) {
-        let is_kept = compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.server).is_some();
-        if matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)) && !is_kept {
+        let is_kept =
+            compute.is_kept_for_undelete(point) || compute.removed_owner_of(point.server).is_some();
+        if matches!(
+            point.purpose,
+            SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)
+        ) && !is_kept
+        {
             let name = point.profile.name.clone();
             let customer = point.profile.customer.clone();
-            let subject = compute
-                .server(point.server)
-                .map_or(Subject { id: point.server, name, customer }, |server| server.subject());
-            let bytes = compute.facts(point).and_then(|facts| facts.bytes).unwrap_or(0);
-            readings.entry(point.server).or_insert_with(|| nothing(subject)).backup_bytes += bytes;
+            let subject = compute.server(point.server).map_or(
+                Subject {
+                    id: point.server,
+                    name,
+                    customer,
+                },
+                |server| server.subject(),
+            );
+            let bytes = compute
+                .facts(point)
+                .and_then(|facts| facts.bytes)
+                .unwrap_or(0);
+            readings
+                .entry(point.server)
+                .or_insert_with(|| nothing(subject))
+                .backup_bytes += bytes;
         }
     }
     readings.into_values().collect()

@@ -15,7 +15,11 @@ impl Key {
         let nonce = random()?;
         let sealed = self.cipher().and_then(|cipher| {
             cipher
-                .seal_in_place_append_tag(Nonce::assume_unique_for_key(nonce), Aad::from(context), &mut text)
+                .seal_in_place_append_tag(
+                    Nonce::assume_unique_for_key(nonce),
+                    Aad::from(context),
+                    &mut text,
+                )
                 .ok()
         });
         anyhow::ensure!(sealed.is_some(), "the secret is too long");
@@ -27,11 +31,18 @@ impl Key {
         let (nonce, text) = bytes.split_first_chunk::<NONCE_LEN>()?;
         let nonce = Nonce::assume_unique_for_key(*nonce);
         let mut text = text.to_vec();
-        Some(self.cipher()?.open_in_place(nonce, Aad::from(context), &mut text).ok()?.to_vec())
+        Some(
+            self.cipher()?
+                .open_in_place(nonce, Aad::from(context), &mut text)
+                .ok()?
+                .to_vec(),
+        )
     }
 
     fn cipher(&self) -> Option<LessSafeKey> {
-        UnboundKey::new(&CHACHA20_POLY1305, &self.0).ok().map(LessSafeKey::new)
+        UnboundKey::new(&CHACHA20_POLY1305, &self.0)
+            .ok()
+            .map(LessSafeKey::new)
     }
 }
 

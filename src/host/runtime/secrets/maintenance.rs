@@ -14,7 +14,7 @@ use projections::decide::keys_of_urls;
 
 use super::store::{KeyStore, Stage};
 use super::vault::Vault;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often the files are checked while the keys in use stay the same.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -48,12 +48,18 @@ impl BackgroundTask for SecretKeyTask {
             let checked = self.check().await.map_err(|error| format!("{error:#}"));
             self.next = self.now() + checked.clone().unwrap_or(RETRY_INTERVAL);
             let before = std::mem::replace(&mut self.problem, checked.err());
-            if before != self.problem && let Some(problem) = &self.problem {
+            if before != self.problem
+                && let Some(problem) = &self.problem
+            {
                 tracing::warn!("{problem}");
             }
         }
         let next = Next::OnLogOrAfter(self.next.saturating_sub(self.now()));
-        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        self.problem
+            .clone()
+            .map_or(BackgroundTaskOutcome::ok(next), |problem| {
+                BackgroundTaskOutcome::failed(next, problem)
+            })
     }
 }
 
@@ -75,8 +81,14 @@ impl SecretKeyTask {
             return Ok(RETRY_INTERVAL);
         }
         let used = self.used.clone();
-        let KeyDiff { missing, retired, pending } =
-            self.vault.on_disk(move |store| KeyDiff::take(store, &used)).await?;
+        let KeyDiff {
+            missing,
+            retired,
+            pending,
+        } = self
+            .vault
+            .on_disk(move |store| KeyDiff::take(store, &used))
+            .await?;
         let retired = &retired | &(&pending & &self.spent);
         let unused = &retired | &self.waiting.overdue(&pending, self.now());
         if missing.is_empty() && unused.is_empty() {
@@ -105,9 +117,14 @@ impl SecretKeyTask {
     }
 
     /// Fetches keys, and returns those that are still missing.
-    async fn fetch_missing(&self, mut missing: BTreeSet<SecretId>) -> anyhow::Result<BTreeSet<SecretId>> {
+    async fn fetch_missing(
+        &self,
+        mut missing: BTreeSet<SecretId>,
+    ) -> anyhow::Result<BTreeSet<SecretId>> {
         for (id, key) in self.vault.fetch(&missing).await {
-            self.vault.on_disk(move |store| store.put(id, key, Stage::Committed)).await?;
+            self.vault
+                .on_disk(move |store| store.put(id, key, Stage::Committed))
+                .await?;
             missing.remove(&id);
         }
         Ok(missing)
@@ -142,9 +159,15 @@ impl KeyDiff {
     /// use.
     fn take(store: &mut KeyStore, used: &BTreeSet<SecretId>) -> anyhow::Result<Self> {
         let pending = store.list(Stage::Pending)?;
-        pending.intersection(used).try_for_each(|id| store.commit(*id))?;
+        pending
+            .intersection(used)
+            .try_for_each(|id| store.commit(*id))?;
         Ok(Self {
-            missing: used.iter().copied().filter(|id| store.get(*id).is_none()).collect(),
+            missing: used
+                .iter()
+                .copied()
+                .filter(|id| store.get(*id).is_none())
+                .collect(),
             retired: &store.list(Stage::Committed)? - used,
             pending: &pending - used,
         })
@@ -160,7 +183,11 @@ impl Waiting {
     /// Returns the pending keys that have waited so long that their event will not come any more.
     fn overdue(&mut self, pending: &BTreeSet<SecretId>, now: Duration) -> BTreeSet<SecretId> {
         self.0.retain(|id, _| pending.contains(id));
-        pending.iter().copied().filter(|id| *self.0.entry(*id).or_insert(now) + PENDING_FOR <= now).collect()
+        pending
+            .iter()
+            .copied()
+            .filter(|id| *self.0.entry(*id).or_insert(now) + PENDING_FOR <= now)
+            .collect()
     }
 }
 
@@ -174,9 +201,18 @@ mod tests {
         let mut waiting = Waiting::default();
         let start = 5 * PENDING_FOR;
         assert_eq!(waiting.overdue(&[early].into(), start), [].into());
-        assert_eq!(waiting.overdue(&[early, late].into(), start + PENDING_FOR / 2), [].into());
-        assert_eq!(waiting.overdue(&[early, late].into(), start + PENDING_FOR), [early].into());
-        assert_eq!(waiting.overdue(&[].into(), start + 2 * PENDING_FOR), [].into());
+        assert_eq!(
+            waiting.overdue(&[early, late].into(), start + PENDING_FOR / 2),
+            [].into()
+        );
+        assert_eq!(
+            waiting.overdue(&[early, late].into(), start + PENDING_FOR),
+            [early].into()
+        );
+        assert_eq!(
+            waiting.overdue(&[].into(), start + 2 * PENDING_FOR),
+            [].into()
+        );
         assert!(waiting.0.is_empty());
     }
 }

@@ -50,16 +50,21 @@ pub(super) struct KeyStore {
 
 impl KeyStore {
     pub(super) fn new(config: &Config) -> Self {
-        Self { folder: config.data.join(SECRET_KEYS), wrapping_key: wrapping_key(config) }
+        Self {
+            folder: config.data.join(SECRET_KEYS),
+            wrapping_key: wrapping_key(config),
+        }
     }
 
     /// Reads a key; `None` if the key or the wrapping key is missing or damaged.
     pub(super) fn get(&self, id: SecretId) -> Option<Key> {
         let wrapping = Key(fs::read(&self.wrapping_key).ok()?.try_into().ok()?);
-        [Stage::Committed, Stage::Pending].into_iter().find_map(|stage| {
-            let key = wrapping.decrypt(&fs::read(self.path(id, stage)).ok()?, &id.get())?;
-            key.try_into().ok().map(Key)
-        })
+        [Stage::Committed, Stage::Pending]
+            .into_iter()
+            .find_map(|stage| {
+                let key = wrapping.decrypt(&fs::read(self.path(id, stage)).ok()?, &id.get())?;
+                key.try_into().ok().map(Key)
+            })
     }
 
     /// Stores a key durably. A readable key is never replaced.
@@ -68,7 +73,10 @@ impl KeyStore {
             return Ok(());
         }
         let has_room = stage == Stage::Committed || self.list(stage)?.len() < MAX_PENDING;
-        ensure!(has_room, "{MAX_PENDING} new keys are unused; try again in ten minutes");
+        ensure!(
+            has_room,
+            "{MAX_PENDING} new keys are unused; try again in ten minutes"
+        );
         let wrapped = self.wrapping()?.encrypt(key.0.to_vec(), &id.get())?;
         StdDisk.create_dir(&self.folder)?;
         let path = self.path(id, stage);
@@ -80,13 +88,23 @@ impl KeyStore {
 
     /// The keys that have a file, readable or not.
     pub(super) fn list(&self, stage: Stage) -> anyhow::Result<BTreeSet<SecretId>> {
-        let names = if self.folder.exists() { StdDisk.list(&self.folder)? } else { Vec::new() };
-        Ok(names.iter().filter_map(|name| SecretId::parse(name.strip_suffix(stage.suffix())?)).collect())
+        let names = if self.folder.exists() {
+            StdDisk.list(&self.folder)?
+        } else {
+            Vec::new()
+        };
+        Ok(names
+            .iter()
+            .filter_map(|name| SecretId::parse(name.strip_suffix(stage.suffix())?))
+            .collect())
     }
 
     /// Notes that the event of a pending key was committed.
     pub(super) fn commit(&mut self, id: SecretId) -> anyhow::Result<()> {
-        Ok(StdDisk.rename(&self.path(id, Stage::Pending), &self.path(id, Stage::Committed))?)
+        Ok(StdDisk.rename(
+            &self.path(id, Stage::Pending),
+            &self.path(id, Stage::Committed),
+        )?)
     }
 
     /// Deletes a key durably.
@@ -106,7 +124,10 @@ impl KeyStore {
     fn wrapping(&mut self) -> anyhow::Result<Key> {
         let path = &self.wrapping_key;
         let shown = self.wrapping_key.display();
-        if !path.try_exists().with_context(|| format!("look for {shown}"))? {
+        if !path
+            .try_exists()
+            .with_context(|| format!("look for {shown}"))?
+        {
             let new = path.with_extension("new");
             write(&new, &random::<KEY_BYTES>()?).with_context(|| {
                 format!("create {shown} (in a read-only folder, provide it: 32 random bytes)")
@@ -116,22 +137,33 @@ impl KeyStore {
         }
         let bytes = fs::read(path).with_context(|| format!("read {shown}"))?;
         let key = bytes.try_into().ok().map(Key);
-        key.with_context(|| format!("{shown} does not have {KEY_BYTES} bytes; restore it or remove it"))
+        key.with_context(|| {
+            format!("{shown} does not have {KEY_BYTES} bytes; restore it or remove it")
+        })
     }
 }
 
 /// Writes a file that only its owner can read.
 fn write(path: &Path, bytes: &[u8]) -> io::Result<()> {
     remove(path)?;
-    let mut file = OpenOptions::new().write(true).create_new(true).mode(0o400).open(path)?;
+    let mut file = OpenOptions::new()
+        .write(true)
+        .create_new(true)
+        .mode(0o400)
+        .open(path)?;
     leave_to_owner(&file, path)?;
     file.write_all(bytes)?;
     file.sync_all()
 }
 
 fn remove(path: &Path) -> io::Result<()> {
-    fs::remove_file(path)
-        .or_else(|error| if error.kind() == ErrorKind::NotFound { Ok(()) } else { Err(error) })
+    fs::remove_file(path).or_else(|error| {
+        if error.kind() == ErrorKind::NotFound {
+            Ok(())
+        } else {
+            Err(error)
+        }
+    })
 }
 
 #[cfg(test)]
@@ -142,7 +174,10 @@ mod tests {
     fn a_key_is_stored_wrapped_and_replaced_only_if_it_cannot_be_read() {
         let root = std::env::temp_dir().join(format!("palisade-keys-{}", std::process::id()));
         fs::create_dir_all(&root).unwrap();
-        let mut store = KeyStore { folder: root.join("secrets"), wrapping_key: root.join("secrets.key") };
+        let mut store = KeyStore {
+            folder: root.join("secrets"),
+            wrapping_key: root.join("secrets.key"),
+        };
         let id = SecretId::new([1; 16]);
         let first = Key([7; 32]);
         let second = Key([8; 32]);
@@ -152,13 +187,19 @@ mod tests {
         assert_eq!(store.get(id).unwrap().0, first.0);
         assert_eq!(store.list(Stage::Pending).unwrap(), BTreeSet::new());
         assert!(
-            !fs::read(store.path(id, Stage::Committed)).unwrap().windows(32).any(|bytes| bytes == first.0)
+            !fs::read(store.path(id, Stage::Committed))
+                .unwrap()
+                .windows(32)
+                .any(|bytes| bytes == first.0)
         );
 
         write(&store.wrapping_key, b"short").unwrap();
         assert!(store.get(id).is_none());
         let error = store.put(id, second, Stage::Committed).unwrap_err();
-        assert!(error.to_string().contains("restore it or remove it"), "{error}");
+        assert!(
+            error.to_string().contains("restore it or remove it"),
+            "{error}"
+        );
         remove(&store.wrapping_key).unwrap();
         store.put(id, second, Stage::Committed).unwrap();
         assert_eq!(store.get(id).unwrap().0, second.0);

@@ -33,7 +33,8 @@ const MAX_PERMITS: usize = 2;
 const ATTEMPTS: usize = 4;
 const RETRY_AFTER: Duration = Duration::from_millis(200);
 
-const NOT_HERE: &str = "only hosts that may vote keep passwords, and this one may not; use another host";
+const NOT_HERE: &str =
+    "only hosts that may vote keep passwords, and this one may not; use another host";
 
 /// This host's keys, and its access to those of the other hosts.
 #[derive(Clone)]
@@ -49,7 +50,8 @@ impl Secrets for Vault {
             let id = SecretId::new(random()?);
             let key = Key(random()?);
             let bytes = key.encrypt(secret, purpose.as_bytes())?;
-            self.on_disk(move |store| store.put(id, key, Stage::Pending)).await?;
+            self.on_disk(move |store| store.put(id, key, Stage::Pending))
+                .await?;
             self.share(id, key).await?;
             Ok(Sealed { key: id, bytes })
         })
@@ -64,9 +66,11 @@ impl Secrets for Vault {
                 let _permit = self.permits.acquire().await?;
                 key = self.fetch(&BTreeSet::from([id])).await.remove(&id);
             }
-            let key =
-                key.context("no host that answers has the secret's key; see `palisade doctor` on this host")?;
-            key.decrypt(&bytes, purpose.as_bytes()).context("the secret does not match its key")
+            let key = key.context(
+                "no host that answers has the secret's key; see `palisade doctor` on this host",
+            )?;
+            key.decrypt(&bytes, purpose.as_bytes())
+                .context("the secret does not match its key")
         })
         .boxed()
     }
@@ -75,25 +79,43 @@ impl Secrets for Vault {
 impl Vault {
     pub(crate) fn new(config: &Config, host: Arc<HostHandle>) -> Self {
         let store = Arc::new(Mutex::new(KeyStore::new(config)));
-        Self { host, store, permits: Arc::new(Semaphore::new(MAX_PERMITS)) }
+        Self {
+            host,
+            store,
+            permits: Arc::new(Semaphore::new(MAX_PERMITS)),
+        }
     }
 
     /// Answers another host; `None` if the request is not about keys. It may block.
     pub(crate) fn answer(&self, from: HostId, request: &[u8]) -> Option<Result<Bytes, String>> {
         let request = Request::decode(request)?;
-        if !self.key_holders().is_superset(&BTreeSet::from([from, self.host.identity.host])) {
-            return Some(Err("only hosts that may vote exchange the keys of secrets".to_owned()));
+        if !self
+            .key_holders()
+            .is_superset(&BTreeSet::from([from, self.host.identity.host]))
+        {
+            return Some(Err(
+                "only hosts that may vote exchange the keys of secrets".to_owned()
+            ));
         }
         Some(match request {
-            Request::Send(id) => {
-                Ok(self.store().get(id).map(|key| key.0.to_vec()).unwrap_or_default().into())
-            }
+            Request::Send(id) => Ok(self
+                .store()
+                .get(id)
+                .map(|key| key.0.to_vec())
+                .unwrap_or_default()
+                .into()),
             Request::Keep(id, key) => {
-                self.store().put(id, key, Stage::Pending).map(|()| Bytes::new()).map_err(|error| {
-                    // The answer must not reveal paths of this host.
-                    tracing::warn!(error = format!("{error:#}"), "cannot store the key of a secret");
-                    "it cannot store the key; its log says why".to_owned()
-                })
+                self.store()
+                    .put(id, key, Stage::Pending)
+                    .map(|()| Bytes::new())
+                    .map_err(|error| {
+                        // The answer must not reveal paths of this host.
+                        tracing::warn!(
+                            error = format!("{error:#}"),
+                            "cannot store the key of a secret"
+                        );
+                        "it cannot store the key; its log says why".to_owned()
+                    })
             }
         })
     }
@@ -105,11 +127,18 @@ impl Vault {
     ) -> anyhow::Result<Vec<(SecretId, [u8; 32])>> {
         let ids = wanted.clone();
         let read = move |store: &mut KeyStore| {
-            Ok(ids.into_iter().filter_map(|id| Some((id, store.get(id)?))).collect())
+            Ok(ids
+                .into_iter()
+                .filter_map(|id| Some((id, store.get(id)?)))
+                .collect())
         };
         let mut keys: BTreeMap<_, _> = self.on_disk(read).await?;
         wanted.retain(|id| !keys.contains_key(id));
-        keys.extend(timeout(TIMEOUT, self.fetch(&wanted)).await.unwrap_or_default());
+        keys.extend(
+            timeout(TIMEOUT, self.fetch(&wanted))
+                .await
+                .unwrap_or_default(),
+        );
         Ok(keys.into_iter().map(|(id, key)| (id, key.0)).collect())
     }
 
@@ -120,7 +149,9 @@ impl Vault {
         held: &Text,
         sealed: Option<Sealed>,
     ) -> Result<String, String> {
-        let Some(sealed) = sealed else { return Ok(held.visible()) };
+        let Some(sealed) = sealed else {
+            return Ok(held.visible());
+        };
         let purpose = UrlSealed::purpose(feed);
         match self.open(sealed, purpose.clone()).await {
             Ok(url) => Ok(String::from_utf8_lossy(&url).into_owned()),
@@ -168,20 +199,35 @@ impl Vault {
         let mut client = self.connect(host).await?;
         let mut found = BTreeMap::new();
         for id in wanted {
-            if let Ok(key) = client.owner(Request::Send(*id).encode()).await?.as_ref().try_into() {
+            if let Ok(key) = client
+                .owner(Request::Send(*id).encode())
+                .await?
+                .as_ref()
+                .try_into()
+            {
                 found.insert(*id, Key(key));
             }
         }
         Ok(found)
     }
 
-    async fn for_caller<T>(&self, work: impl Future<Output = anyhow::Result<T>>) -> Result<T, SecretError> {
+    async fn for_caller<T>(
+        &self,
+        work: impl Future<Output = anyhow::Result<T>>,
+    ) -> Result<T, SecretError> {
         let done = async {
-            ensure!(self.host.overview().is_some(), "this host has just started; try again");
+            ensure!(
+                self.host.overview().is_some(),
+                "this host has just started; try again"
+            );
             ensure!(self.is_key_holder(), NOT_HERE);
-            timeout(TIMEOUT, work).await.ok().context("the other hosts did not answer in time; try again")?
+            timeout(TIMEOUT, work)
+                .await
+                .ok()
+                .context("the other hosts did not answer in time; try again")?
         };
-        done.await.map_err(|error| SecretError(format!("{error:#}")))
+        done.await
+            .map_err(|error| SecretError(format!("{error:#}")))
     }
 
     /// Sends a new key to all key holders, and returns when a majority of the voters has it. The
@@ -190,7 +236,10 @@ impl Vault {
         let _permit = self.permits.acquire().await?;
         let mut answers = FuturesUnordered::new();
         for host in self.other_key_holders() {
-            answers.push(tokio::spawn(timeout(TIMEOUT, self.clone().hand_over(host, id, key))));
+            answers.push(tokio::spawn(timeout(
+                TIMEOUT,
+                self.clone().hand_over(host, id, key),
+            )));
         }
         let voters = self.voters();
         let mut have = BTreeSet::from([self.host.identity.host]);
@@ -200,7 +249,9 @@ impl Vault {
                 Some(Ok(Ok(host))) => _ = have.insert(host),
                 Some(Ok(Err(error))) => reasons.push_str(&format!("; {error:#}")),
                 Some(Err(_late)) => {}
-                None => bail!("a majority of the hosts must be up, and upgraded, to store a secret{reasons}"),
+                None => bail!(
+                    "a majority of the hosts must be up, and upgraded, to store a secret{reasons}"
+                ),
             }
         }
         Ok(())
@@ -208,7 +259,10 @@ impl Vault {
 
     async fn hand_over(self, host: HostId, id: SecretId, key: Key) -> anyhow::Result<HostId> {
         let attempt = || async {
-            self.connect(host).await?.owner(Request::Keep(id, key).encode()).await?;
+            self.connect(host)
+                .await?
+                .owner(Request::Keep(id, key).encode())
+                .await?;
             anyhow::Ok(host)
         };
         for _ in 1..ATTEMPTS {
@@ -221,8 +275,10 @@ impl Vault {
     }
 
     async fn connect(&self, host: HostId) -> anyhow::Result<BulkClient> {
-        let address =
-            self.host.address_of(host).with_context(|| format!("host {host} has no known address"))?;
+        let address = self
+            .host
+            .address_of(host)
+            .with_context(|| format!("host {host} has no known address"))?;
         self.host.connect(host, address).await
     }
 
@@ -244,7 +300,12 @@ impl Vault {
     }
 
     fn voters(&self) -> BTreeSet<HostId> {
-        self.host.overview().iter().flat_map(|overview| &overview.voters).copied().collect()
+        self.host
+            .overview()
+            .iter()
+            .flat_map(|overview| &overview.voters)
+            .copied()
+            .collect()
     }
 
     fn store(&self) -> MutexGuard<'_, KeyStore> {

@@ -41,17 +41,42 @@ impl Known<'_> {
     pub(super) fn candidates(&self) -> Vec<Candidate> {
         let ports = || self.sip_ports.iter().map(|range| range.first);
         let first = ports().next().unwrap_or(SIP);
-        let named = self.config.systems.iter().map(|(address, port)| (*address, port.unwrap_or(first)));
-        let named = named.map(|system| Candidate { system: system.into(), is_expected: true });
-        let others = self.passed.iter().chain(&self.seen).filter(|system| self.belongs_here(system.ip()));
-        let others = others.map(|system| Candidate { system: *system, is_expected: true });
-        let on_host =
-            self.own_addresses.iter().flat_map(|address| ports().map(move |port| SocketAddr::new(*address, port)));
-        let on_host = on_host.map(|system| Candidate { system, is_expected: self.passed.contains(&system) });
+        let named = self
+            .config
+            .systems
+            .iter()
+            .map(|(address, port)| (*address, port.unwrap_or(first)));
+        let named = named.map(|system| Candidate {
+            system: system.into(),
+            is_expected: true,
+        });
+        let others = self
+            .passed
+            .iter()
+            .chain(&self.seen)
+            .filter(|system| self.belongs_here(system.ip()));
+        let others = others.map(|system| Candidate {
+            system: *system,
+            is_expected: true,
+        });
+        let on_host = self
+            .own_addresses
+            .iter()
+            .flat_map(|address| ports().map(move |port| SocketAddr::new(*address, port)));
+        let on_host = on_host.map(|system| Candidate {
+            system,
+            is_expected: self.passed.contains(&system),
+        });
         // Configured systems are not filtered, so that the tester reports what is wrong with them.
-        let others = others.chain(on_host).filter(|candidate| may_ask(candidate.system, self.sip_ports).is_ok());
+        let others = others
+            .chain(on_host)
+            .filter(|candidate| may_ask(candidate.system, self.sip_ports).is_ok());
         let mut known = BTreeSet::new();
-        named.chain(others).filter(|candidate| known.insert(candidate.system)).take(MAX_REPORTED).collect()
+        named
+            .chain(others)
+            .filter(|candidate| known.insert(candidate.system))
+            .take(MAX_REPORTED)
+            .collect()
     }
 
     /// Whether a system that the sensors have seen may be tested. They also see third parties'
@@ -59,7 +84,11 @@ impl Known<'_> {
     /// systems on directly connected networks count as guests.
     fn belongs_here(&self, address: IpAddr) -> bool {
         let named = &self.config.networks;
-        let networks = if named.is_empty() { &self.connected } else { named };
+        let networks = if named.is_empty() {
+            &self.connected
+        } else {
+            named
+        };
         networks.iter().any(|network| network.contains(&address))
     }
 }
@@ -68,8 +97,16 @@ impl Known<'_> {
 mod tests {
     use super::*;
 
-    const PORTS: [PortRange; 2] =
-        [PortRange { first: 5060, last: 5061 }, PortRange { first: 5080, last: 5080 }];
+    const PORTS: [PortRange; 2] = [
+        PortRange {
+            first: 5060,
+            last: 5061,
+        },
+        PortRange {
+            first: 5080,
+            last: 5080,
+        },
+    ];
 
     fn addresses(texts: &[&str]) -> Vec<SocketAddr> {
         texts.iter().map(|text| text.parse().unwrap()).collect()
@@ -85,27 +122,42 @@ mod tests {
             sip_ports: &PORTS,
         };
         let candidates = known.candidates();
-        candidates.iter().map(|candidate| (candidate.system.to_string(), candidate.is_expected)).collect()
+        candidates
+            .iter()
+            .map(|candidate| (candidate.system.to_string(), candidate.is_expected))
+            .collect()
     }
 
     #[test]
     fn each_system_is_tested_once_and_foreign_ones_are_not() {
         let mut config = SelfTestConfig::default();
         let text = |expected: &[(&str, bool)]| -> Vec<(String, bool)> {
-            expected.iter().map(|(system, is_expected)| ((*system).to_owned(), *is_expected)).collect()
+            expected
+                .iter()
+                .map(|(system, is_expected)| ((*system).to_owned(), *is_expected))
+                .collect()
         };
         // An address of the host itself must answer only if it passed recently.
         let on_host = [("192.0.2.1:5060", false), ("192.0.2.1:5080", true)];
-        assert_eq!(tested(&config), text(&[&[("198.51.100.1:5060", true)][..], &on_host].concat()));
+        assert_eq!(
+            tested(&config),
+            text(&[&[("198.51.100.1:5060", true)][..], &on_host].concat())
+        );
 
         config.networks = ["203.0.113.0/24".parse().unwrap()].into();
         let seen = [("203.0.113.8:5061", true), ("203.0.113.9:5060", true)];
         assert_eq!(tested(&config), text(&[&seen[..], &on_host].concat()));
 
         // Configured systems stay even if the tester will refuse them.
-        config.systems =
-            [("192.0.2.1".parse().unwrap(), None), ("127.0.0.1".parse().unwrap(), Some(22))].into();
+        config.systems = [
+            ("192.0.2.1".parse().unwrap(), None),
+            ("127.0.0.1".parse().unwrap(), Some(22)),
+        ]
+        .into();
         let named = [("127.0.0.1:22", true), ("192.0.2.1:5060", true)];
-        assert_eq!(tested(&config), text(&[&named[..], &seen, &on_host[1..]].concat()));
+        assert_eq!(
+            tested(&config),
+            text(&[&named[..], &seen, &on_host[1..]].concat())
+        );
     }
 }

@@ -71,16 +71,27 @@ impl OptionsSender {
             if let Some(source) = source {
                 open.insert(number, (system, source));
             }
-            heard.push(SystemAnswer { number, has_answered: false, source, refusal });
+            heard.push(SystemAnswer {
+                number,
+                has_answered: false,
+                source,
+                refusal,
+            });
         }
         let answered = sockets.converse(question.round, open).await;
-        for heard in heard.iter_mut() { heard.has_answered = answered.contains(&heard.number); }
+        for heard in heard.iter_mut() {
+            heard.has_answered = answered.contains(&heard.number);
+        }
         Ok(heard)
     }
 
     /// Returns the sockets of this test. They are closed after `KEPT_FOR`, or when the host starts
     /// its next test.
-    async fn sockets(self: &Arc<Self>, from: HostId, question: &Question) -> Result<Arc<Sockets>, String> {
+    async fn sockets(
+        self: &Arc<Self>,
+        from: HostId,
+        question: &Question,
+    ) -> Result<Arc<Sockets>, String> {
         let now = Instant::now();
         {
             let mut clients = self.0.lock().unwrap_or_else(PoisonError::into_inner);
@@ -89,7 +100,11 @@ impl OptionsSender {
             if !client.allowance.take(count, now) {
                 return Err("too many questions; try again in a few minutes".to_owned());
             }
-            if let Some(sockets) = client.sockets.as_ref().filter(|known| known.token == question.token) {
+            if let Some(sockets) = client
+                .sockets
+                .as_ref()
+                .filter(|known| known.token == question.token)
+            {
                 return Ok(Arc::clone(sockets));
             }
         }
@@ -121,7 +136,11 @@ impl Sockets {
         // Without IPv6 all requests go over IPv4.
         let v6 = UdpSocket::bind((Ipv6Addr::UNSPECIFIED, 0)).await.ok();
         let v4 = v4.map_err(|error| format!("no socket: {error}"))?;
-        Ok(Self { token, v4: Some(v4), v6 })
+        Ok(Self {
+            token,
+            v4: Some(v4),
+            v6,
+        })
     }
 
     fn of(&self, address: IpAddr) -> Option<&UdpSocket> {
@@ -135,8 +154,11 @@ impl Sockets {
     /// machine is refused, since requests to it would use the loopback device.
     fn source_towards(&self, system: SocketAddr) -> Result<SocketAddr, String> {
         let towards = || -> std::io::Result<IpAddr> {
-            let any: IpAddr =
-                if system.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+            let any: IpAddr = if system.is_ipv4() {
+                Ipv4Addr::UNSPECIFIED.into()
+            } else {
+                Ipv6Addr::UNSPECIFIED.into()
+            };
             let socket = std::net::UdpSocket::bind((any, 0))?;
             socket.connect(system)?;
             Ok(socket.local_addr()?.ip())
@@ -145,17 +167,30 @@ impl Sockets {
         if address == system.ip() {
             return Err(format!("{system} is the host that asks"));
         }
-        let port = self.of(address).and_then(|socket| socket.local_addr().ok()).map(|other_address| other_address.port());
-        port.map(|port| SocketAddr::new(address, port)).ok_or_else(|| "no socket of that family".to_owned())
+        let port = self
+            .of(address)
+            .and_then(|socket| socket.local_addr().ok())
+            .map(|other_address| other_address.port());
+        port.map(|port| SocketAddr::new(address, port))
+            .ok_or_else(|| "no socket of that family".to_owned())
     }
 
     /// Sends requests until all systems have answered or the time is over. Returns the numbers of
     /// those that answered.
-    async fn converse(&self, round: u32, mut open: BTreeMap<u32, (SocketAddr, SocketAddr)>) -> BTreeSet<u32> {
+    async fn converse(
+        &self,
+        round: u32,
+        mut open: BTreeMap<u32, (SocketAddr, SocketAddr)>,
+    ) -> BTreeSet<u32> {
         let mut answered = BTreeSet::new();
         for send in 0..SENDS {
             for (number, (system, source)) in &open {
-                let question = OptionsRequest { token: &self.token, round, number: *number, send };
+                let question = OptionsRequest {
+                    token: &self.token,
+                    round,
+                    number: *number,
+                    send,
+                };
                 let request = question.text(*system, *source);
                 if let Some(socket) = self.of(system.ip()) {
                     let _ = socket.send_to(request.as_bytes(), system).await; // No answer is a result, too.
@@ -163,7 +198,9 @@ impl Sockets {
             }
             let until = Instant::now() + TIMEOUT;
             while !open.is_empty() {
-                let Some(number) = self.answer(round, until).await else { break };
+                let Some(number) = self.answer(round, until).await else {
+                    break;
+                };
                 if open.remove(&number).is_some() {
                     answered.insert(number);
                 }
@@ -189,7 +226,9 @@ impl Sockets {
             .await
             .ok()?;
             let bytes = if bytes { &one } else { &other };
-            let answer = bytes.get(..length).filter(|answer| answer.starts_with(b"SIP/2.0 "));
+            let answer = bytes
+                .get(..length)
+                .filter(|answer| answer.starts_with(b"SIP/2.0 "));
             if let Some((at, number)) = answer.and_then(|answer| numbers_of(answer, &self.token))
                 && at == round
             {
@@ -202,7 +241,9 @@ impl Sockets {
 /// Receives the next datagram, and returns its length. ICMP errors caused by earlier requests are
 /// skipped.
 async fn receive(socket: Option<&UdpSocket>, bytes: &mut [u8]) -> usize {
-    let Some(socket) = socket else { return std::future::pending().await };
+    let Some(socket) = socket else {
+        return std::future::pending().await;
+    };
     loop {
         if let Ok((length, _)) = socket.recv_from(bytes).await {
             return length;
@@ -215,8 +256,12 @@ pub(super) fn numbers_of(message: &[u8], token: &[u8; 16]) -> Option<(u32, u32)>
     let begin = format!("{CALL_ID}{}-", hex(token));
     let at = memchr::memmem::find(message, begin.as_bytes())?;
     let rest = message.get(at + begin.len()..)?;
-    let end = rest.iter().position(|byte| !byte.is_ascii_digit() && *byte != b'-')?;
-    let (round, number) = std::str::from_utf8(rest.get(..end)?).ok()?.split_once('-')?;
+    let end = rest
+        .iter()
+        .position(|byte| !byte.is_ascii_digit() && *byte != b'-')?;
+    let (round, number) = std::str::from_utf8(rest.get(..end)?)
+        .ok()?
+        .split_once('-')?;
     Some((round.parse().ok()?, number.parse().ok()?))
 }
 
@@ -231,7 +276,12 @@ struct OptionsRequest<'a> {
 
 impl OptionsRequest<'_> {
     fn text(&self, system: SocketAddr, source: SocketAddr) -> String {
-        let Self { round, number, send, .. } = self;
+        let Self {
+            round,
+            number,
+            send,
+            ..
+        } = self;
         let token = hex(self.token);
         format!(
             "OPTIONS sip:{system} SIP/2.0\r\n\
@@ -253,9 +303,14 @@ impl OptionsRequest<'_> {
 
 /// Whether requests to this address are allowed; an error says why not.
 pub(super) fn may_ask(system: SocketAddr, sip_ports: &[PortRange]) -> Result<(), String> {
-    let is_sip = sip_ports.iter().any(|range| (range.first..=range.last).contains(&system.port()));
+    let is_sip = sip_ports
+        .iter()
+        .any(|range| (range.first..=range.last).contains(&system.port()));
     if !is_sip {
-        return Err(format!("{} is no SIP port of the cluster (`palisade settings show`)", system.port()));
+        return Err(format!(
+            "{} is no SIP port of the cluster (`palisade settings show`)",
+            system.port()
+        ));
     }
     let is_local = match system.ip().to_canonical() {
         IpAddr::V4(address) => {
@@ -273,7 +328,10 @@ pub(super) fn may_ask(system: SocketAddr, sip_ports: &[PortRange]) -> Result<(),
         }
     };
     if is_local {
-        return Err(format!("{} means another machine on each host", system.ip()));
+        return Err(format!(
+            "{} means another machine on each host",
+            system.ip()
+        ));
     }
     Ok(())
 }
@@ -287,8 +345,12 @@ struct Allowance {
 
 impl Allowance {
     fn take(&mut self, count: u32, now: Instant) -> bool {
-        let passed = self.at.map_or(0, |at| now.saturating_duration_since(at).as_secs());
-        let more = u32::try_from(passed).unwrap_or(u32::MAX).saturating_mul(MORE_EACH_SECOND);
+        let passed = self
+            .at
+            .map_or(0, |at| now.saturating_duration_since(at).as_secs());
+        let more = u32::try_from(passed)
+            .unwrap_or(u32::MAX)
+            .saturating_mul(MORE_EACH_SECOND);
         if self.at.is_none() || more != 0 {
             self.at = Some(now);
         }
@@ -306,7 +368,10 @@ impl Allowance {
 mod tests {
     use super::*;
 
-    const SIP: [PortRange; 1] = [PortRange { first: 5060, last: 5061 }];
+    const SIP: [PortRange; 1] = [PortRange {
+        first: 5060,
+        last: 5061,
+    }];
 
     #[test]
     fn only_sip_ports_of_other_machines_may_be_asked() {
@@ -328,18 +393,35 @@ mod tests {
             "[::ffff:127.0.0.1]:5060",
             "[::ffff:169.254.1.1]:5060",
         ] {
-            assert!(may_ask(refused.parse().unwrap(), &SIP).is_err(), "{refused}");
+            assert!(
+                may_ask(refused.parse().unwrap(), &SIP).is_err(),
+                "{refused}"
+            );
         }
     }
 
     #[test]
     fn requests_are_valid_sip_and_carry_round_and_system() {
         let token = [0xab; 16];
-        let question = OptionsRequest { token: &token, round: 2, number: 31, send: 1 };
-        let question = question.text("192.0.2.1:5060".parse().unwrap(), "192.0.2.9:4000".parse().unwrap());
+        let question = OptionsRequest {
+            token: &token,
+            round: 2,
+            number: 31,
+            send: 1,
+        };
+        let question = question.text(
+            "192.0.2.1:5060".parse().unwrap(),
+            "192.0.2.9:4000".parse().unwrap(),
+        );
         assert_eq!(numbers_of(question.as_bytes(), &token), Some((2, 31)));
         assert_eq!(numbers_of(question.as_bytes(), &[0xac; 16]), None);
-        assert_eq!(numbers_of(&question.as_bytes()[..question.find("Call-ID").unwrap() + 60], &token), None);
+        assert_eq!(
+            numbers_of(
+                &question.as_bytes()[..question.find("Call-ID").unwrap() + 60],
+                &token
+            ),
+            None
+        );
         let message = sip::parse(question.as_bytes()).unwrap();
         assert!(message.defects.is_empty(), "{question}");
     }

@@ -17,7 +17,11 @@ use projections::host_status::TestedSystem;
 /// The input and output of a test.
 pub(super) trait TestActions {
     /// Makes the tester send requests to these systems.
-    async fn ask(&mut self, round: u32, systems: &[(u32, SocketAddr)]) -> anyhow::Result<Vec<SystemAnswer>>;
+    async fn ask(
+        &mut self,
+        round: u32,
+        systems: &[(u32, SocketAddr)],
+    ) -> anyhow::Result<Vec<SystemAnswer>>;
 
     /// Returns for each system the source addresses with which the first round's requests passed
     /// this host. There are none if the requests did not pass it.
@@ -39,8 +43,15 @@ pub(super) async fn test(
     let first = actions.ask(1, systems).await?;
     let (answered, silent): (Vec<_>, Vec<_>) = first.iter().partition(|heard| heard.has_answered);
     for heard in silent {
-        let detail = if heard.refusal.is_empty() { "it does not answer OPTIONS" } else { &heard.refusal };
-        ended.insert(heard.number, (Some(TestOutcome::Unanswered), detail.to_owned()));
+        let detail = if heard.refusal.is_empty() {
+            "it does not answer OPTIONS"
+        } else {
+            &heard.refusal
+        };
+        ended.insert(
+            heard.number,
+            (Some(TestOutcome::Unanswered), detail.to_owned()),
+        );
     }
     let passed = actions.passed(&answered).await;
     for heard in &answered {
@@ -52,7 +63,11 @@ pub(super) async fn test(
     let sources: BTreeSet<SocketAddr> = passed.values().flatten().copied().collect();
     let refusal = drop_all(actions, &sources).await;
     let open = |ended: &BTreeMap<u32, _>| -> Vec<(u32, SocketAddr)> {
-        systems.iter().filter(|(number, _)| !ended.contains_key(number)).copied().collect()
+        systems
+            .iter()
+            .filter(|(number, _)| !ended.contains_key(number))
+            .copied()
+            .collect()
     };
     let left = open(&ended);
     let second = match &refusal {
@@ -67,12 +82,18 @@ pub(super) async fn test(
         }
     }
     for heard in second?.iter().filter(|heard| heard.has_answered) {
-        let detail =
-            "packets reach it past the firewall; firewall.devices must name the device that they come in on";
-        ended.insert(heard.number, (Some(TestOutcome::Unprotected), detail.to_owned()));
+        let detail = "packets reach it past the firewall; firewall.devices must name the device that they come in on";
+        ended.insert(
+            heard.number,
+            (Some(TestOutcome::Unprotected), detail.to_owned()),
+        );
     }
     let left = open(&ended);
-    let third = if left.is_empty() { Vec::new() } else { actions.ask(3, &left).await? };
+    let third = if left.is_empty() {
+        Vec::new()
+    } else {
+        actions.ask(3, &left).await?
+    };
     for heard in third {
         let (outcome, detail) = match (heard.has_answered, &lifted) {
             (true, _) => (TestOutcome::Passed, String::new()),
@@ -83,13 +104,20 @@ pub(super) async fn test(
     }
     let tested = systems.iter().filter_map(|(number, system)| {
         let (outcome, detail) = ended.remove(number)?;
-        Some(TestedSystem { system: *system, outcome, detail })
+        Some(TestedSystem {
+            system: *system,
+            outcome,
+            detail,
+        })
     });
     Ok(tested.collect())
 }
 
 /// Drops all sources, and returns the first error.
-async fn drop_all(actions: &mut impl TestActions, sources: &BTreeSet<SocketAddr>) -> Option<String> {
+async fn drop_all(
+    actions: &mut impl TestActions,
+    sources: &BTreeSet<SocketAddr>,
+) -> Option<String> {
     for source in sources {
         if let Err(reason) = actions.drop(*source).await {
             return Some(reason);
@@ -99,7 +127,10 @@ async fn drop_all(actions: &mut impl TestActions, sources: &BTreeSet<SocketAddr>
 }
 
 /// Ends all drops, and returns the first error.
-async fn lift_all(actions: &mut impl TestActions, sources: &BTreeSet<SocketAddr>) -> Option<String> {
+async fn lift_all(
+    actions: &mut impl TestActions,
+    sources: &BTreeSet<SocketAddr>,
+) -> Option<String> {
     let mut failed = None;
     for source in sources {
         failed = failed.or(actions.lift(*source).await.err());
@@ -111,8 +142,10 @@ async fn lift_all(actions: &mut impl TestActions, sources: &BTreeSet<SocketAddr>
 mod tests {
     use super::*;
 
-    const SOURCE: SocketAddr =
-        SocketAddr::new(std::net::IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 9)), 40_000);
+    const SOURCE: SocketAddr = SocketAddr::new(
+        std::net::IpAddr::V4(std::net::Ipv4Addr::new(192, 0, 2, 9)),
+        40_000,
+    );
 
     /// How the host and a system behave.
     #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -152,19 +185,35 @@ mod tests {
             self.rounds.push((round, systems.len()));
             let heard = systems.iter().map(|(number, _)| {
                 let behaviour = self.behaviours[usize::try_from(*number).unwrap()];
-                let refusal = if behaviour == Behaviour::Refused { "not a SIP port" } else { "" };
+                let refusal = if behaviour == Behaviour::Refused {
+                    "not a SIP port"
+                } else {
+                    ""
+                };
                 let has_answered = self.has_answered(round, behaviour);
                 let refusal = refusal.to_owned();
-                SystemAnswer { number: *number, has_answered, source: None, refusal }
+                SystemAnswer {
+                    number: *number,
+                    has_answered,
+                    source: None,
+                    refusal,
+                }
             });
             Ok(heard.collect())
         }
 
-        async fn passed(&mut self, answered: &[&SystemAnswer]) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
+        async fn passed(
+            &mut self,
+            answered: &[&SystemAnswer],
+        ) -> BTreeMap<u32, BTreeSet<SocketAddr>> {
             let is_here = |heard: &&&SystemAnswer| {
                 self.behaviours[usize::try_from(heard.number).unwrap()] != Behaviour::Elsewhere
             };
-            answered.iter().filter(is_here).map(|heard| (heard.number, [SOURCE].into())).collect()
+            answered
+                .iter()
+                .filter(is_here)
+                .map(|heard| (heard.number, [SOURCE].into()))
+                .collect()
         }
 
         async fn drop(&mut self, source: SocketAddr) -> Result<(), String> {
@@ -181,10 +230,16 @@ mod tests {
 
     async fn outcomes(fake: &mut Fake) -> Vec<(Option<TestOutcome>, String)> {
         let system = "198.51.100.1:5060".parse().unwrap();
-        let systems: Vec<_> = (0..).zip(&fake.behaviours).map(|(number, _)| (number, system)).collect();
+        let systems: Vec<_> = (0..)
+            .zip(&fake.behaviours)
+            .map(|(number, _)| (number, system))
+            .collect();
         let tested = test(fake, &systems).await.unwrap();
         assert!(fake.dropped.is_empty(), "the tester is dropped for ever");
-        tested.into_iter().map(|tested| (tested.outcome, tested.detail)).collect()
+        tested
+            .into_iter()
+            .map(|tested| (tested.outcome, tested.detail))
+            .collect()
     }
 
     #[tokio::test]
@@ -199,7 +254,12 @@ mod tests {
         ];
         let kernel = Ok(());
         let rounds = Vec::new();
-        let mut fake = Fake { behaviours, kernel, dropped: BTreeSet::new(), rounds };
+        let mut fake = Fake {
+            behaviours,
+            kernel,
+            dropped: BTreeSet::new(),
+            rounds,
+        };
         let ended = outcomes(&mut fake).await;
         let expected = [
             Some(TestOutcome::Passed),
@@ -209,7 +269,13 @@ mod tests {
             Some(TestOutcome::Unanswered),
             Some(TestOutcome::SilentAfterwards),
         ];
-        assert_eq!(ended.iter().map(|(outcome, _)| *outcome).collect::<Vec<_>>(), expected);
+        assert_eq!(
+            ended
+                .iter()
+                .map(|(outcome, _)| *outcome)
+                .collect::<Vec<_>>(),
+            expected
+        );
         assert!(ended[1].1.contains("firewall.devices") && ended[4].1 == "not a SIP port");
         assert_eq!(fake.rounds, [(1, 6), (2, 3), (3, 2)]);
     }
@@ -217,10 +283,17 @@ mod tests {
     #[tokio::test]
     async fn a_firewall_that_refuses_the_drop_counts_as_unprotected() {
         let kernel = Err("this host only watches".to_owned());
-        let mut fake =
-            Fake { behaviours: vec![Behaviour::Protected], kernel, dropped: BTreeSet::new(), rounds: Vec::new() };
+        let mut fake = Fake {
+            behaviours: vec![Behaviour::Protected],
+            kernel,
+            dropped: BTreeSet::new(),
+            rounds: Vec::new(),
+        };
         let reason = "this host only watches".to_owned();
-        assert_eq!(outcomes(&mut fake).await, [(Some(TestOutcome::Unprotected), reason)]);
+        assert_eq!(
+            outcomes(&mut fake).await,
+            [(Some(TestOutcome::Unprotected), reason)]
+        );
         assert_eq!(fake.rounds, [(1, 1)]);
     }
 }

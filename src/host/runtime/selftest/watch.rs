@@ -51,13 +51,20 @@ impl Watch {
         ports: Vec<PortRange>,
         token: [u8; 16],
     ) -> Self {
-        let mut watch = Self { seen: Arc::default(), workers: Vec::new() };
+        let mut watch = Self {
+            seen: Arc::default(),
+            workers: Vec::new(),
+        };
         let wanted = Wanted { ports, token };
         for device in devices.iter().take(MAX_DEVICES) {
             let started = workers.start(&WorkerRole::Selftest(device.clone()), &wanted, None);
             if let Err(error) = started.and_then(|worker| watch.follow(worker)) {
                 let error = format!("{error:#}");
-                tracing::warn!(device, error, "cannot capture the packets of a test on this device");
+                tracing::warn!(
+                    device,
+                    error,
+                    "cannot capture the packets of a test on this device"
+                );
             }
         }
         watch
@@ -65,13 +72,23 @@ impl Watch {
 
     fn follow(&mut self, worker: Worker) -> anyhow::Result<()> {
         let seen = Arc::clone(&self.seen);
-        let Worker { commands, mut reports, listed } = worker;
-        std::thread::Builder::new().name("selftest".to_owned()).spawn(move || {
-            while let Ok((number, source)) = reports.receive() {
-                note(&mut seen.lock().unwrap_or_else(PoisonError::into_inner), number, source);
-            }
-            drop(listed);
-        })?;
+        let Worker {
+            commands,
+            mut reports,
+            listed,
+        } = worker;
+        std::thread::Builder::new()
+            .name("selftest".to_owned())
+            .spawn(move || {
+                while let Ok((number, source)) = reports.receive() {
+                    note(
+                        &mut seen.lock().unwrap_or_else(PoisonError::into_inner),
+                        number,
+                        source,
+                    );
+                }
+                drop(listed);
+            })?;
         self.workers.push(commands);
         Ok(())
     }
@@ -83,21 +100,31 @@ impl Watch {
 
     /// The source addresses so far, by system.
     pub(super) fn seen(&self) -> Seen {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.seen
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 }
 
 /// The worker process. It reports the requests on this device until the host closes the channel.
 pub(crate) fn report_requests(device: &str) -> anyhow::Result<()> {
-    let (starting, Wanted { ports, token }) = Starting::begin(&WorkerRole::Selftest(device.to_owned()))?;
+    let (starting, Wanted { ports, token }) =
+        Starting::begin(&WorkerRole::Selftest(device.to_owned()))?;
     let mut capture = match LiveCapture::open(device, &ports) {
         Ok(capture) => capture,
         Err(error) => return starting.give_up(error),
     };
-    let Link { mut commands, mut reports } = starting.confine()?;
+    let Link {
+        mut commands,
+        mut reports,
+    } = starting.confine()?;
     let closed = std::thread::Builder::new().spawn(move || commands.receive::<()>())?;
     while !closed.is_finished() {
-        if let Some(question) = capture.next()?.and_then(|frame| question_in(&frame, &token)) {
+        if let Some(question) = capture
+            .next()?
+            .and_then(|frame| question_in(&frame, &token))
+        {
             reports.send(&question)?;
         }
     }
@@ -132,9 +159,13 @@ fn question_in(frame: &Frame<'_>, token: &[u8; 16]) -> Option<(u32, SocketAddr)>
         LaxNetSlice::Ipv6(ip) => ip.header().source_addr().into(),
         LaxNetSlice::Arp(_) => return None,
     };
-    let Some(TransportSlice::Udp(udp)) = packet.transport else { return None };
+    let Some(TransportSlice::Udp(udp)) = packet.transport else {
+        return None;
+    };
     // Check the method too, since answers have the same Call-ID.
-    udp.payload().starts_with(b"OPTIONS ").then_some((number, SocketAddr::new(address, udp.source_port())))
+    udp.payload()
+        .starts_with(b"OPTIONS ")
+        .then_some((number, SocketAddr::new(address, udp.source_port())))
 }
 
 #[cfg(test)]
@@ -144,7 +175,8 @@ mod tests {
 
     use super::*;
 
-    const CALL_ID: &str = "Call-ID: palisade-selftest-07070707070707070707070707070707-1-5@192.0.2.9\r\n";
+    const CALL_ID: &str =
+        "Call-ID: palisade-selftest-07070707070707070707070707070707-1-5@192.0.2.9\r\n";
 
     fn seen_in(first_line: &str, link: LinkType) -> Option<(u32, SocketAddr)> {
         let payload = format!("{first_line}\r\n{CALL_ID}\r\n");
@@ -154,9 +186,18 @@ mod tests {
             PacketBuilder::ipv4([192, 0, 2, 9], [192, 0, 2, 1], 64)
         };
         let mut bytes = Vec::new();
-        builder.udp(40_000, 5_060).write(&mut bytes, payload.as_bytes()).unwrap();
+        builder
+            .udp(40_000, 5_060)
+            .write(&mut bytes, payload.as_bytes())
+            .unwrap();
         let original_length = u32::try_from(bytes.len()).unwrap();
-        let frame = Frame { at: Timestamp::ZERO, link, bytes: &bytes, original_length, number: 1 };
+        let frame = Frame {
+            at: Timestamp::ZERO,
+            link,
+            bytes: &bytes,
+            original_length,
+            number: 1,
+        };
         question_in(&frame, &[7; 16])
     }
 
@@ -172,7 +213,9 @@ mod tests {
     #[test]
     fn sources_are_bounded() {
         let mut seen = Seen::new();
-        for port in 0..100 { note(&mut seen, 1, SocketAddr::from(([192, 0, 2, 9], port))); }
+        for port in 0..100 {
+            note(&mut seen, 1, SocketAddr::from(([192, 0, 2, 9], port)));
+        }
         assert_eq!(seen[&1].len(), MAX_SOURCES);
     }
 }

@@ -30,10 +30,14 @@ pub(super) struct BridgeSensor {
 /// The bridges to watch. Those with port forwards come first, since no other sensor sees that
 /// traffic.
 fn wanted(compute: &Compute, host: HostId) -> Vec<String> {
-    let local_servers =
-        compute.forwards().map(|(server, _)| server).chain(compute.servers()).filter(|server| server.place.host == host);
-    let networks =
-        local_servers.flat_map(|server| compute.networks_of(&server.profile)).filter(|network| compute.has_tunnel(network));
+    let local_servers = compute
+        .forwards()
+        .map(|(server, _)| server)
+        .chain(compute.servers())
+        .filter(|server| server.place.host == host);
+    let networks = local_servers
+        .flat_map(|server| compute.networks_of(&server.profile))
+        .filter(|network| compute.has_tunnel(network));
     let mut seen = BTreeSet::new();
     networks
         .map(|network| &network.bridge)
@@ -57,19 +61,32 @@ pub(super) fn follow(
         let now = Some(host.views().compute.revision());
         if std::mem::replace(&mut revision, now) != now {
             bridges = wanted(&host.views().compute, host.identity.host);
-            for (sensor, _) in running.values() { sensor.is_over.store(!bridges.contains(&sensor.bridge), Ordering::Relaxed); }
+            for (sensor, _) in running.values() {
+                sensor
+                    .is_over
+                    .store(!bridges.contains(&sensor.bridge), Ordering::Relaxed);
+            }
         }
         running.retain(|_, (_, thread)| !thread.is_finished());
         if bridges.iter().all(|bridge| running.contains_key(bridge)) {
             continue;
         }
-        for bridge in tunnelled_bridges().unwrap_or_default().into_iter().filter(|tunnelled_bridge| bridges.contains(tunnelled_bridge))
+        for bridge in tunnelled_bridges()
+            .unwrap_or_default()
+            .into_iter()
+            .filter(|tunnelled_bridge| bridges.contains(tunnelled_bridge))
         {
-            let free =
-                (0..WorkerRole::MAX_BRIDGES).find(|number| running.values().all(|(sensor, _)| sensor.number != *number));
-            if running.contains_key(&bridge) { continue; }
+            let free = (0..WorkerRole::MAX_BRIDGES)
+                .find(|number| running.values().all(|(sensor, _)| sensor.number != *number));
+            if running.contains_key(&bridge) {
+                continue;
+            }
             let Some(number) = free else { continue };
-            let sensor = BridgeSensor { bridge: bridge.clone(), number, is_over: Arc::default() };
+            let sensor = BridgeSensor {
+                bridge: bridge.clone(),
+                number,
+                is_over: Arc::default(),
+            };
             match start(sensor.clone()) {
                 Ok(thread) => drop(running.insert(bridge, (sensor, thread))),
                 Err(error) => tracing::error!(bridge, %error, "cannot start a sensor"),

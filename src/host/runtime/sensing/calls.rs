@@ -10,7 +10,10 @@ use std::path::Path;
 use std::sync::{Mutex, MutexGuard};
 
 use api_types::compute::{Blame, CallRecord, FailingAccount};
-use calls::{Folder, PendingRecords, Ledger, Search, Store, Streak, TollActions, TollPolicy, TollFraudDetector, Trend};
+use calls::{
+    Folder, Ledger, PendingRecords, Search, Store, Streak, TollActions, TollFraudDetector,
+    TollPolicy, Trend,
+};
 use engine_protocol::audio::ServerAudio;
 use log_format::event::CallRetention;
 use log_format::time::Timestamp;
@@ -41,26 +44,43 @@ pub(crate) struct RecordingSettings {
 impl RecordingSettings {
     /// Looks up a system's settings; `None` for a server that the log does not have.
     pub(crate) fn of(views: &ReadModels, system: RecordedSystem) -> Option<Self> {
-        let RecordedSystem::Server(id) = system else { return Self::of_owner(views, system, SYSTEM) };
+        let RecordedSystem::Server(id) = system else {
+            return Self::of_owner(views, system, SYSTEM);
+        };
         let profile = &views.compute.server(id)?.profile;
-        let addresses = profile.addresses().map(|assigned| assigned.address).collect();
-        Some(Self { addresses, ..Self::of_owner(views, system, &profile.customer)? })
+        let addresses = profile
+            .addresses()
+            .map(|assigned| assigned.address)
+            .collect();
+        Some(Self {
+            addresses,
+            ..Self::of_owner(views, system, &profile.customer)?
+        })
     }
 
     /// The settings for a customer's stored calls of a system, which may now belong to another
     /// customer. These settings have no addresses.
-    pub(crate) fn of_owner(views: &ReadModels, system: RecordedSystem, customer: &str) -> Option<Self> {
+    pub(crate) fn of_owner(
+        views: &ReadModels,
+        system: RecordedSystem,
+        customer: &str,
+    ) -> Option<Self> {
         let folder = match system {
             RecordedSystem::Server(id) => Folder {
                 customer: views.compute.call_folder(id, customer)?.to_owned(),
                 system: id.to_string(),
             },
-            RecordedSystem::Named(network) if customer == SYSTEM => {
-                Folder { customer: SYSTEM.to_owned(), system: network.to_string().replace('/', "_") }
-            }
+            RecordedSystem::Named(network) if customer == SYSTEM => Folder {
+                customer: SYSTEM.to_owned(),
+                system: network.to_string().replace('/', "_"),
+            },
             RecordedSystem::Named(_) => return None,
         };
-        Some(Self { folder, retention: views.compute.call_retention(Some(customer)), addresses: Vec::new() })
+        Some(Self {
+            folder,
+            retention: views.compute.call_retention(Some(customer)),
+            addresses: Vec::new(),
+        })
     }
 
     pub(crate) const fn keeps_calls(&self) -> bool {
@@ -124,7 +144,10 @@ impl CallRecords {
     /// Records the open calls in their current state.
     pub(super) fn stop(&self) {
         let now = self.recordings().now;
-        if let Err(error) = self.step(Step { now, ..Step::default() }) {
+        if let Err(error) = self.step(Step {
+            now,
+            ..Step::default()
+        }) {
             tracing::warn!(%error, "cannot record the calls in progress");
         }
     }
@@ -133,7 +156,9 @@ impl CallRecords {
     pub(super) fn offer(&self, Signals { signals, skipped }: Signals) {
         let (waiting, bytes) = &mut *lock(&self.waiting);
         for signal in signals {
-            let Some(queue) = entry(waiting, signal.hop.system.ip()) else { continue };
+            let Some(queue) = entry(waiting, signal.hop.system.ip()) else {
+                continue;
+            };
             if queue.bytes < MAX_BYTES_OF_ONE && *bytes < MAX_BYTES {
                 let size = size_of::<Signal>() + signal.text.len();
                 queue.bytes += size;
@@ -144,7 +169,9 @@ impl CallRecords {
             }
         }
         for (address, count) in skipped {
-            if let Some(queue) = entry(waiting, address) { queue.skipped = queue.skipped.saturating_add(count); }
+            if let Some(queue) = entry(waiting, address) {
+                queue.skipped = queue.skipped.saturating_add(count);
+            }
         }
     }
 
@@ -162,7 +189,11 @@ impl CallRecords {
     }
 
     pub(crate) fn failing(&self, system: RecordedSystem, now: Timestamp) -> Vec<FailingAccount> {
-        self.recordings().systems.get(&system).map(|recording| recording.ledger.accounts.failing(now)).unwrap_or_default()
+        self.recordings()
+            .systems
+            .get(&system)
+            .map(|recording| recording.ledger.accounts.failing(now))
+            .unwrap_or_default()
     }
 
     /// Looks for toll fraud in the open calls of these systems.
@@ -173,7 +204,12 @@ impl CallRecords {
         let recordings = &mut *self.recordings();
         let judge = |(system, settings)| {
             let recording = recordings.systems.get_mut(&system)?;
-            Some((system, recording.toll_fraud.step(&mut recording.ledger, &settings, recordings.now)))
+            Some((
+                system,
+                recording
+                    .toll_fraud
+                    .step(&mut recording.ledger, &settings, recordings.now),
+            ))
         };
         settings.into_iter().filter_map(judge).collect()
     }
@@ -187,12 +223,17 @@ impl CallRecords {
     ) -> Option<(Search, Vec<CallRecord>)> {
         let store = self.store();
         let recordings = self.recordings();
-        let recording = recordings
-            .systems
-            .get(&system)
-            .filter(|recording| recording.settings.folder == settings.folder && settings.keeps_calls());
-        let open = recording.into_iter().flat_map(|recording| recording.ledger.open_calls(now)).collect();
-        Some((Search::new(store.as_ref()?, &settings.folder, settings.retention, now), open))
+        let recording = recordings.systems.get(&system).filter(|recording| {
+            recording.settings.folder == settings.folder && settings.keeps_calls()
+        });
+        let open = recording
+            .into_iter()
+            .flat_map(|recording| recording.ledger.open_calls(now))
+            .collect();
+        Some((
+            Search::new(store.as_ref()?, &settings.folder, settings.retention, now),
+            open,
+        ))
     }
 
     /// Processes a step, and writes the calls that are complete. Returns whether there were any.
@@ -200,19 +241,35 @@ impl CallRecords {
         let mut store = self.store();
         let now = step.now;
         let (harvests, left) = self.recordings().follow(step);
-        let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else { return Ok(false) };
+        let (Some(store), mut outcome) = (store.as_mut(), Ok(false)) else {
+            return Ok(false);
+        };
         let behind = self.recordings().behind(store);
         for (folder, pending_records, mut skipped) in harvests {
-            let records = pending_records.of_calls.len() + pending_records.of_accounts.len() + pending_records.ended.len();
+            let records = pending_records.of_calls.len()
+                + pending_records.of_accounts.len()
+                + pending_records.ended.len();
             let written = store
                 .add(&folder, &pending_records, now)
                 .inspect_err(|_| skipped = skipped.saturating_add(records as u64));
-            let noted = if skipped == 0 { Ok(()) } else { store.note_skipped(&folder, skipped, now) };
-            outcome = written.and(noted).and(outcome).map(|has_written| has_written || records > 0);
+            let noted = if skipped == 0 {
+                Ok(())
+            } else {
+                store.note_skipped(&folder, skipped, now)
+            };
+            outcome = written
+                .and(noted)
+                .and(outcome)
+                .map(|has_written| has_written || records > 0);
         }
-        for folder in left.iter() { store.seal(folder); }
+        for folder in left.iter() {
+            store.seal(folder);
+        }
         for (system, settings) in behind {
-            let stored = Trend::stored(&Search::new(store, &settings.folder, settings.retention, now), now);
+            let stored = Trend::stored(
+                &Search::new(store, &settings.folder, settings.retention, now),
+                now,
+            );
             if let Some(recording) = self.recordings().systems.get_mut(&system) {
                 recording.trend.catch_up(stored, now);
             }
@@ -236,20 +293,37 @@ impl Recordings {
     /// The systems whose stored calls were changed by something other than their own recording,
     /// such as a handover from a former host.
     fn behind(&self, store: &Store) -> Vec<(RecordedSystem, RecordingSettings)> {
-        let is_behind = |recording: &Recording| recording.counted_revision != store.revision(&recording.settings.folder);
-        let behind = self.systems.iter().filter(|(_, recording)| recording.settings.keeps_calls() && is_behind(recording));
-        behind.map(|(system, recording)| (*system, recording.settings.clone())).collect()
+        let is_behind = |recording: &Recording| {
+            recording.counted_revision != store.revision(&recording.settings.folder)
+        };
+        let behind = self
+            .systems
+            .iter()
+            .filter(|(_, recording)| recording.settings.keeps_calls() && is_behind(recording));
+        behind
+            .map(|(system, recording)| (*system, recording.settings.clone()))
+            .collect()
     }
 
     /// Returns what is to be written, and the folders of the systems that have left.
     fn follow(
         &mut self,
-        Step { now, systems, cut, messages, phones, audio }: Step,
+        Step {
+            now,
+            systems,
+            cut,
+            messages,
+            phones,
+            audio,
+        }: Step,
     ) -> (Vec<(Folder, PendingRecords, u64)>, Vec<Folder>) {
         self.now = now;
         let has_left = |system: &RecordedSystem, recording: &mut Recording| {
-            let same = systems.get(system).filter(|settings| settings.folder == recording.settings.folder);
-            same.map(|settings| recording.settings.clone_from(settings)).is_none()
+            let same = systems
+                .get(system)
+                .filter(|settings| settings.folder == recording.settings.folder);
+            same.map(|settings| recording.settings.clone_from(settings))
+                .is_none()
         };
         let mut gone = Vec::new();
         for (system, mut recording) in self.systems.extract_if(.., has_left) {
@@ -271,36 +345,63 @@ impl Recordings {
             });
         }
         for (system, phones) in phones {
-            let Some(recording) = self.systems.get_mut(&system) else { continue };
-            recording.ledger
-                .accounts
-                .know(phones.into_iter().map(|phone| (phone.address, phone.account.visible())));
+            let Some(recording) = self.systems.get_mut(&system) else {
+                continue;
+            };
+            recording.ledger.accounts.know(
+                phones
+                    .into_iter()
+                    .map(|phone| (phone.address, phone.account.visible())),
+            );
         }
         let mut signals = Vec::new();
         for (system, waiting) in messages {
-            self.systems
-                .entry(system)
-                .and_modify(|recording| recording.skipped = recording.skipped.saturating_add(waiting.skipped));
+            self.systems.entry(system).and_modify(|recording| {
+                recording.skipped = recording.skipped.saturating_add(waiting.skipped)
+            });
             signals.extend(waiting.signals.into_iter().map(|signal| (system, signal)));
         }
         signals.sort_by_key(|(_, signal)| signal.hop.at);
         for (system, signal) in signals {
-            self.systems.entry(system).and_modify(|recording| recording.ledger.take(signal));
+            self.systems
+                .entry(system)
+                .and_modify(|recording| recording.ledger.take(signal));
         }
-        calls::bound_together(self.systems.values_mut().map(|recording| &mut recording.ledger));
-        let audio = BTreeMap::from_iter(audio.into_iter().map(|server_audio| (RecordedSystem::Server(server_audio.server), server_audio)));
+        calls::bound_together(
+            self.systems
+                .values_mut()
+                .map(|recording| &mut recording.ledger),
+        );
+        let audio = BTreeMap::from_iter(
+            audio
+                .into_iter()
+                .map(|server_audio| (RecordedSystem::Server(server_audio.server), server_audio)),
+        );
         calls::mark_bad_uplink(self.systems.iter_mut().filter_map(|(system, recording)| {
-            recording.ledger.record_audio(audio.get(system)?, &recording.settings.addresses, now);
+            recording
+                .ledger
+                .record_audio(audio.get(system)?, &recording.settings.addresses, now);
             Some(&mut recording.ledger)
         }));
         let all = self.systems.values_mut().chain(&mut gone);
-        let harvests = all.filter_map(|recording| recording.pending_records(&mut self.uplink, now)).collect();
-        (harvests, gone.into_iter().map(|recording| recording.settings.folder).collect())
+        let harvests = all
+            .filter_map(|recording| recording.pending_records(&mut self.uplink, now))
+            .collect();
+        (
+            harvests,
+            gone.into_iter()
+                .map(|recording| recording.settings.folder)
+                .collect(),
+        )
     }
 }
 
 impl Recording {
-    fn pending_records(&mut self, uplink: &mut Streak, now: Timestamp) -> Option<(Folder, PendingRecords, u64)> {
+    fn pending_records(
+        &mut self,
+        uplink: &mut Streak,
+        now: Timestamp,
+    ) -> Option<(Folder, PendingRecords, u64)> {
         let mut pending_records = self.ledger.pending_records(now);
         let skipped = std::mem::take(&mut self.skipped);
         if !self.settings.keeps_calls() {

@@ -47,9 +47,16 @@ pub(crate) struct CoverageHints {
 
 impl CoverageHints {
     pub(crate) fn note(&mut self, coverage_hints: &[Coverage], now: Timestamp) {
-        self.held.retain(|coverage_hint, held| is_recent(*coverage_hint, *held, now));
+        self.held
+            .retain(|coverage_hint, held| is_recent(*coverage_hint, *held, now));
         for coverage_hint in coverage_hints.iter().take(Coverage::MOST) {
-            self.held.entry(*coverage_hint).or_insert(Held { first: now, last: now }).last = now;
+            self.held
+                .entry(*coverage_hint)
+                .or_insert(Held {
+                    first: now,
+                    last: now,
+                })
+                .last = now;
             if self.held.len() > MAX_COVERAGE_HINTS
                 && let Some((&oldest, _)) = self.held.iter().min_by_key(|(_, held)| held.last)
             {
@@ -60,13 +67,17 @@ impl CoverageHints {
 
     /// Notes that the engine service listens for the reports of the server with these addresses.
     pub(crate) fn note_reporting_server(&mut self, addresses: &[IpAddr], now: Timestamp) {
-        self.reporting_servers.retain(|_, last| now.since(*last) < LASTS);
-        self.reporting_servers.extend(addresses.iter().map(|address| (*address, now)));
+        self.reporting_servers
+            .retain(|_, last| now.since(*last) < LASTS);
+        self.reporting_servers
+            .extend(addresses.iter().map(|address| (*address, now)));
     }
 
     /// Whether the engine service listens for the reports of the server with this address.
     pub(super) fn is_reporting_server(&self, address: IpAddr, now: Timestamp) -> bool {
-        self.reporting_servers.get(&address).is_some_and(|last| now.since(*last) < LASTS)
+        self.reporting_servers
+            .get(&address)
+            .is_some_and(|last| now.since(*last) < LASTS)
     }
 
     /// Records whether the kernel has accepted the filter of this sensor. Returns whether that has
@@ -82,7 +93,10 @@ impl CoverageHints {
     pub(crate) fn filter_warning(&self) -> Option<(String, String)> {
         let why = self.unfiltered.values().next()?;
         let remedy = "Run `sysctl -w net.core.optmem_max=131072`, and keep that in /etc/sysctl.d";
-        Some((format!("a sensor must read all traffic, and may miss attacks: {why}"), remedy.to_owned()))
+        Some((
+            format!("a sensor must read all traffic, and may miss attacks: {why}"),
+            remedy.to_owned(),
+        ))
     }
 
     /// Counts reports that were accepted.
@@ -95,34 +109,73 @@ impl CoverageHints {
 
     /// The status of the HEP reports that arrive at the address `listen`.
     pub(crate) fn reports(&self, listen: SocketAddr, now: Timestamp) -> ReportsStatus {
-        let system = |(coverage_hint, _)| if let Coverage::Reported(system) = coverage_hint { Some(system) } else { None };
-        let systems = self.recent(now).filter_map(system).take(ReportsStatus::MAX_SYSTEMS).collect();
-        ReportsStatus { listen, received: self.reports, last_at: self.last_report, systems }
+        let system = |(coverage_hint, _)| {
+            if let Coverage::Reported(system) = coverage_hint {
+                Some(system)
+            } else {
+                None
+            }
+        };
+        let systems = self
+            .recent(now)
+            .filter_map(system)
+            .take(ReportsStatus::MAX_SYSTEMS)
+            .collect();
+        ReportsStatus {
+            listen,
+            received: self.reports,
+            last_at: self.last_report,
+            systems,
+        }
     }
 
     /// The warning about TLS ports of systems that report to none of these hosts, and its remedy.
-    pub(crate) fn tls_warning(&self, reports: &[&ReportsStatus], now: Timestamp) -> Option<(String, String)> {
-        let delay = if reports.is_empty() { Duration::ZERO } else { REPORT_TAKES };
-        let port =
-            |(coverage_hint, held)| if let Coverage::Encrypted(port) = coverage_hint { Some((port, held)) } else { None };
+    pub(crate) fn tls_warning(
+        &self,
+        reports: &[&ReportsStatus],
+        now: Timestamp,
+    ) -> Option<(String, String)> {
+        let delay = if reports.is_empty() {
+            Duration::ZERO
+        } else {
+            REPORT_TAKES
+        };
+        let port = |(coverage_hint, held)| {
+            if let Coverage::Encrypted(port) = coverage_hint {
+                Some((port, held))
+            } else {
+                None
+            }
+        };
         let ports: Vec<(SocketAddr, Held)> = self.recent(now).filter_map(port).collect();
-        let reported: BTreeSet<IpAddr> = reports.iter().flat_map(|host| &host.systems).copied().collect();
+        let reported: BTreeSet<IpAddr> = reports
+            .iter()
+            .flat_map(|host| &host.systems)
+            .copied()
+            .collect();
         // A system behind address translation, or bound to 0.0.0.0, does not report the address
         // that the wire shows. Such a report may be about any system.
         let is_on_wire = |address: IpAddr| ports.iter().any(|(port, _)| port.ip() == address);
-        let has_alias =
-            reported.iter().any(|address| address.is_unspecified() || (is_private(*address) && !is_on_wire(*address)));
+        let has_alias = reported.iter().any(|address| {
+            address.is_unspecified() || (is_private(*address) && !is_on_wire(*address))
+        });
         let is_reported = |system: IpAddr| {
             reported.contains(&system)
                 || self.is_reporting_server(system, now)
-                || (has_alias && (!is_private(system) || reported.iter().any(IpAddr::is_unspecified)))
+                || (has_alias
+                    && (!is_private(system) || reported.iter().any(IpAddr::is_unspecified)))
         };
-        let unseen =
-            ports.iter().filter(|(port, held)| delay <= now.since(held.first) && !is_reported(port.ip()));
+        let unseen = ports
+            .iter()
+            .filter(|(port, held)| delay <= now.since(held.first) && !is_reported(port.ip()));
         let unseen = named(unseen.map(|(port, _)| port.to_string()).collect())?;
         let advice = match reports.first() {
-            None => "Set sensor.hep in palisade.toml, and let the system report there over HEP".to_owned(),
-            Some(host) => format!("Let the system report over HEP to {} (sensor.hep)", host.listen),
+            None => "Set sensor.hep in palisade.toml, and let the system report there over HEP"
+                .to_owned(),
+            Some(host) => format!(
+                "Let the system report over HEP to {} (sensor.hep)",
+                host.listen
+            ),
         };
         Some((
             format!("password guessing over TLS is not seen at {unseen}: no report about it comes"),
@@ -132,9 +185,19 @@ impl CoverageHints {
 
     /// The warning about systems that answer blocked sources, and its remedy.
     pub(crate) fn blocks_warning(&self, now: Timestamp) -> Option<(String, String)> {
-        let system =
-            |(coverage_hint, _)| if let Coverage::AnswersBlocked(system) = coverage_hint { Some(system) } else { None };
-        let systems = named(self.recent(now).filter_map(system).map(|system| system.to_string()).collect())?;
+        let system = |(coverage_hint, _)| {
+            if let Coverage::AnswersBlocked(system) = coverage_hint {
+                Some(system)
+            } else {
+                None
+            }
+        };
+        let systems = named(
+            self.recent(now)
+                .filter_map(system)
+                .map(|system| system.to_string())
+                .collect(),
+        )?;
         let remedy = "Put the device on which its packets arrive into firewall.devices, and restart the host. \
                       A host on a mirror port cannot drop them, so keep the system's own protection on";
         Some((
@@ -145,19 +208,46 @@ impl CoverageHints {
 
     /// The warning about SIP on ports that this policy does not watch.
     pub(crate) fn ports_warning(&self, policy: &Policy, now: Timestamp) -> Option<String> {
-        let has = |ranges: &[PortRange], port| ranges.iter().any(|range| (range.first..=range.last).contains(&port));
-        let tcp = [&policy.sip_tcp_ports[..], &policy.websocket_ports, &policy.tls_ports].concat();
-        let unwatched = self.recent(now).filter_map(|(coverage_hint, _)| match coverage_hint {
-            Coverage::UnwatchedUdp(system) => Some(system),
-            Coverage::UnwatchedTcp(system) => if has(&tcp, system.port()) { None } else { Some(system) },
-            Coverage::Encrypted(_) | Coverage::Reported(_) | Coverage::AnswersBlocked(_) => None,
-        });
-        let systems: BTreeSet<SocketAddr> =
-            unwatched.filter(|system| !has(&policy.sip_ports, system.port())).collect();
+        let has = |ranges: &[PortRange], port| {
+            ranges
+                .iter()
+                .any(|range| (range.first..=range.last).contains(&port))
+        };
+        let tcp = [
+            &policy.sip_tcp_ports[..],
+            &policy.websocket_ports,
+            &policy.tls_ports,
+        ]
+        .concat();
+        let unwatched = self
+            .recent(now)
+            .filter_map(|(coverage_hint, _)| match coverage_hint {
+                Coverage::UnwatchedUdp(system) => Some(system),
+                Coverage::UnwatchedTcp(system) => {
+                    if has(&tcp, system.port()) {
+                        None
+                    } else {
+                        Some(system)
+                    }
+                }
+                Coverage::Encrypted(_) | Coverage::Reported(_) | Coverage::AnswersBlocked(_) => {
+                    None
+                }
+            });
+        let systems: BTreeSet<SocketAddr> = unwatched
+            .filter(|system| !has(&policy.sip_ports, system.port()))
+            .collect();
         let names = named(systems.iter().map(SocketAddr::to_string).collect())?;
-        let new: BTreeSet<u16> = systems.iter().take(MAX_NAMED).map(SocketAddr::port).collect();
+        let new: BTreeSet<u16> = systems
+            .iter()
+            .take(MAX_NAMED)
+            .map(SocketAddr::port)
+            .collect();
         let watched = policy.sip_ports.iter().map(PortRange::to_string);
-        let ports = watched.chain(new.iter().map(u16::to_string)).collect::<Vec<_>>().join(",");
+        let ports = watched
+            .chain(new.iter().map(u16::to_string))
+            .collect::<Vec<_>>()
+            .join(",");
         Some(format!(
             "attacks are not seen at {names}: SIP is answered there, and the port is not watched \
              (`palisade settings set sip_ports {ports}`)"
@@ -165,20 +255,34 @@ impl CoverageHints {
     }
 
     fn recent(&self, now: Timestamp) -> impl Iterator<Item = (Coverage, Held)> {
-        let all = self.held.iter().map(|(coverage_hint, held)| (*coverage_hint, *held));
+        let all = self
+            .held
+            .iter()
+            .map(|(coverage_hint, held)| (*coverage_hint, *held));
         all.filter(move |(coverage_hint, held)| is_recent(*coverage_hint, *held, now))
     }
 }
 
 /// The warning about reports that never came or have stopped. `running` is the host's uptime.
-pub(crate) fn silence_warning(reports: &ReportsStatus, running: Duration, now: Timestamp) -> Option<String> {
-    let is_silent = reports.last_at.map_or(running >= FIRST_REPORT_TAKES, |last| now.since(last) >= LASTS);
+pub(crate) fn silence_warning(
+    reports: &ReportsStatus,
+    running: Duration,
+    now: Timestamp,
+) -> Option<String> {
+    let is_silent = reports
+        .last_at
+        .map_or(running >= FIRST_REPORT_TAKES, |last| {
+            now.since(last) >= LASTS
+        });
     is_silent.then(|| no_report(reports.listen, reports.last_at))
 }
 
 /// Builds the text which says that no report has come since `last`, and what to check.
 pub fn no_report(listen: impl std::fmt::Display, last: Option<Timestamp>) -> String {
-    let since = last.map_or_else(|| "since the host started".to_owned(), |_| "for over 2 hours".to_owned());
+    let since = last.map_or_else(
+        || "since the host started".to_owned(),
+        |_| "for over 2 hours".to_owned(),
+    );
     format!(
         "no report has come on {listen} {since}; check that the telephone system sends HEP version 3 \
          there, with the key in sensor.hep_key"
@@ -206,7 +310,11 @@ fn named(mut names: Vec<String>) -> Option<String> {
     let more = names.len().saturating_sub(MAX_NAMED);
     names.truncate(MAX_NAMED);
     let list = Some(names.join(", ")).filter(|list| !list.is_empty())?;
-    Some(if more == 0 { list } else { format!("{list} and {more} more") })
+    Some(if more == 0 {
+        list
+    } else {
+        format!("{list} and {more} more")
+    })
 }
 
 #[cfg(test)]
@@ -223,7 +331,10 @@ mod tests {
 
     fn reports_about(systems: &[&str]) -> ReportsStatus {
         let mut coverage_hints = CoverageHints::default();
-        let systems: Vec<_> = systems.iter().map(|system| Coverage::Reported(system.parse().unwrap())).collect();
+        let systems: Vec<_> = systems
+            .iter()
+            .map(|system| Coverage::Reported(system.parse().unwrap()))
+            .collect();
         coverage_hints.note(&systems, at(0));
         coverage_hints.reports(socket("10.0.0.2:9060"), at(0))
     }
@@ -233,30 +344,63 @@ mod tests {
         let mut coverage_hints = CoverageHints::default();
         coverage_hints.note(&[Coverage::Encrypted(socket("192.0.2.1:5061"))], at(0));
         let (warning, remedy) = coverage_hints.tls_warning(&[], at(0)).unwrap();
-        assert!(warning.contains("at 192.0.2.1:5061:") && remedy.contains("Set sensor.hep"), "{warning}");
+        assert!(
+            warning.contains("at 192.0.2.1:5061:") && remedy.contains("Set sensor.hep"),
+            "{warning}"
+        );
         assert_eq!(coverage_hints.tls_warning(&[], at(3_600)), None);
 
         let other = reports_about(&["192.0.2.2"]);
-        assert_eq!(coverage_hints.tls_warning(&[&other], at(9)), None, "the report may be on its way");
-        assert!(coverage_hints.tls_warning(&[&other], at(10)).unwrap().1.contains("to 10.0.0.2:9060"));
+        assert_eq!(
+            coverage_hints.tls_warning(&[&other], at(9)),
+            None,
+            "the report may be on its way"
+        );
+        assert!(
+            coverage_hints
+                .tls_warning(&[&other], at(10))
+                .unwrap()
+                .1
+                .contains("to 10.0.0.2:9060")
+        );
         for address in ["192.0.2.1", "0.0.0.0", "172.17.0.2"] {
-            assert_eq!(coverage_hints.tls_warning(&[&other, &reports_about(&[address])], at(10)), None, "{address}");
+            assert_eq!(
+                coverage_hints.tls_warning(&[&other, &reports_about(&[address])], at(10)),
+                None,
+                "{address}"
+            );
         }
         // This private address is a system of its own.
         coverage_hints.note(&[Coverage::Encrypted(socket("172.17.0.2:5061"))], at(0));
-        let warning = coverage_hints.tls_warning(&[&reports_about(&["172.17.0.2"])], at(10)).unwrap().0;
+        let warning = coverage_hints
+            .tls_warning(&[&reports_about(&["172.17.0.2"])], at(10))
+            .unwrap()
+            .0;
         assert!(warning.contains("at 192.0.2.1:5061:"), "{warning}");
     }
 
     #[test]
     fn tls_of_a_virtual_server_that_reports_is_not_named() {
         let mut coverage_hints = CoverageHints::default();
-        let ports = ["192.0.2.1:5061", "192.0.2.2:5061"].map(|port| Coverage::Encrypted(socket(port)));
+        let ports =
+            ["192.0.2.1:5061", "192.0.2.2:5061"].map(|port| Coverage::Encrypted(socket(port)));
         coverage_hints.note_reporting_server(&[[192, 0, 2, 1].into()], at(0));
         coverage_hints.note(&ports, at(0));
-        assert!(coverage_hints.tls_warning(&[], at(0)).unwrap().0.contains("at 192.0.2.2:5061:"));
+        assert!(
+            coverage_hints
+                .tls_warning(&[], at(0))
+                .unwrap()
+                .0
+                .contains("at 192.0.2.2:5061:")
+        );
         coverage_hints.note(&ports, at(7_200));
-        assert!(coverage_hints.tls_warning(&[], at(7_200)).unwrap().0.contains("at 192.0.2.1:5061, 192.0.2.2:5061:"));
+        assert!(
+            coverage_hints
+                .tls_warning(&[], at(7_200))
+                .unwrap()
+                .0
+                .contains("at 192.0.2.1:5061, 192.0.2.2:5061:")
+        );
     }
 
     #[test]
@@ -264,14 +408,23 @@ mod tests {
         let mut coverage_hints = CoverageHints::default();
         let mut policy = Policy::default();
         let system = socket("192.0.2.1:5160");
-        coverage_hints.note(&[Coverage::UnwatchedUdp(system), Coverage::UnwatchedTcp(system)], at(0));
+        coverage_hints.note(
+            &[
+                Coverage::UnwatchedUdp(system),
+                Coverage::UnwatchedTcp(system),
+            ],
+            at(0),
+        );
         let warning = coverage_hints.ports_warning(&policy, at(7_199)).unwrap();
         assert!(
             warning.contains("at 192.0.2.1:5160:") && warning.contains("sip_ports 5060,5160`"),
             "{warning}"
         );
         assert_eq!(coverage_hints.ports_warning(&policy, at(7_200)), None);
-        policy.sip_ports.push(PortRange { first: 5100, last: 5199 });
+        policy.sip_ports.push(PortRange {
+            first: 5100,
+            last: 5199,
+        });
         assert_eq!(coverage_hints.ports_warning(&policy, at(1)), None);
     }
 
@@ -281,7 +434,13 @@ mod tests {
         coverage_hints.note(&[Coverage::Encrypted(socket("192.0.2.2:5061"))], at(0));
         assert_eq!(coverage_hints.blocks_warning(at(0)), None);
         coverage_hints.note(&[Coverage::AnswersBlocked(socket("192.0.2.1:5060"))], at(0));
-        assert!(coverage_hints.blocks_warning(at(3_599)).unwrap().0.contains("no effect at 192.0.2.1:5060:"));
+        assert!(
+            coverage_hints
+                .blocks_warning(at(3_599))
+                .unwrap()
+                .0
+                .contains("no effect at 192.0.2.1:5060:")
+        );
         assert_eq!(coverage_hints.blocks_warning(at(3_600)), None);
     }
 
@@ -289,10 +448,18 @@ mod tests {
     fn coverage_hints_and_warnings_are_bounded() {
         let mut coverage_hints = CoverageHints::default();
         for port in 10_000..12_100 {
-            coverage_hints.note(&[Coverage::UnwatchedUdp(([192, 0, 2, 1], port).into())], at(u64::from(port)));
+            coverage_hints.note(
+                &[Coverage::UnwatchedUdp(([192, 0, 2, 1], port).into())],
+                at(u64::from(port)),
+            );
         }
-        let warning = coverage_hints.ports_warning(&Policy::default(), at(12_100)).unwrap();
-        assert!(warning.contains("at 192.0.2.1:10052,") && warning.contains("and 2043 more:"), "{warning}");
+        let warning = coverage_hints
+            .ports_warning(&Policy::default(), at(12_100))
+            .unwrap();
+        assert!(
+            warning.contains("at 192.0.2.1:10052,") && warning.contains("and 2043 more:"),
+            "{warning}"
+        );
     }
 
     #[test]
@@ -304,11 +471,24 @@ mod tests {
         };
         coverage_hints.count_reports(0, at(1));
         assert_eq!(warning(&coverage_hints, 299), None);
-        assert!(warning(&coverage_hints, 300).unwrap().contains("on 10.0.0.2:9060 since the host started"));
+        assert!(
+            warning(&coverage_hints, 300)
+                .unwrap()
+                .contains("on 10.0.0.2:9060 since the host started")
+        );
         coverage_hints.count_reports(3, at(400));
         coverage_hints.note(&[Coverage::Reported([192, 0, 2, 1].into())], at(400));
         assert_eq!(warning(&coverage_hints, 7_599), None);
-        assert!(warning(&coverage_hints, 7_600).unwrap().contains("for over 2 hours"));
-        assert!(coverage_hints.reports(socket("10.0.0.2:9060"), at(7_600)).systems.is_empty());
+        assert!(
+            warning(&coverage_hints, 7_600)
+                .unwrap()
+                .contains("for over 2 hours")
+        );
+        assert!(
+            coverage_hints
+                .reports(socket("10.0.0.2:9060"), at(7_600))
+                .systems
+                .is_empty()
+        );
     }
 }

@@ -47,8 +47,12 @@ pub(crate) struct Gaps {
 
 impl Gaps {
     /// Records a reading of the kernel's audio counters, given with the addresses of each server.
-    pub(crate) fn note_audio<'a>(&self, readings: impl Iterator<Item = (&'a ServerAudio, &'a [IpAddr])>) {
-        let known = readings.filter_map(|(audio, addresses)| Some((audio.server, sends_rtp(audio, addresses)?)));
+    pub(crate) fn note_audio<'a>(
+        &self,
+        readings: impl Iterator<Item = (&'a ServerAudio, &'a [IpAddr])>,
+    ) {
+        let known = readings
+            .filter_map(|(audio, addresses)| Some((audio.server, sends_rtp(audio, addresses)?)));
         *lock(&self.sends_rtp) = known.collect();
     }
 
@@ -62,7 +66,9 @@ impl Gaps {
         match calls {
             Calls::None if !fails_check => true,
             Calls::Some if !fails_check => false,
-            Calls::None | Calls::Some | Calls::Unknown => self.sends_no_audio(engines, server).await,
+            Calls::None | Calls::Some | Calls::Unknown => {
+                self.sends_no_audio(engines, server).await
+            }
         }
     }
 
@@ -84,29 +90,46 @@ impl Gaps {
         if let Some(sends) = counted {
             return !sends;
         }
-        let Some(before) = sent_bytes(engines, server).await else { return false };
+        let Some(before) = sent_bytes(engines, server).await else {
+            return false;
+        };
         sleep(QUIET_TIME).await;
-        sent_bytes(engines, server).await.is_some_and(|after| after.abs_diff(before) < QUIET_BYTES)
+        sent_bytes(engines, server)
+            .await
+            .is_some_and(|after| after.abs_diff(before) < QUIET_BYTES)
     }
 }
 
 /// The bytes that a server has sent; `None` if the engine service does not answer. A server without
 /// a NIC has sent nothing.
 async fn sent_bytes(engines: &Client, server: ServerId) -> Option<u64> {
-    let answer = timeout(ENGINE_TIMEOUT, engines.execute(EngineRequest::Counters(vec![server]))).await;
-    let Ok(Ok(EngineResponse::Counters(all))) = answer else { return None };
-    all.first().map(|(_, counters)| counters.sent_bytes.unwrap_or_default())
+    let answer = timeout(
+        ENGINE_TIMEOUT,
+        engines.execute(EngineRequest::Counters(vec![server])),
+    )
+    .await;
+    let Ok(Ok(EngineResponse::Counters(all))) = answer else {
+        return None;
+    };
+    all.first()
+        .map(|(_, counters)| counters.sent_bytes.unwrap_or_default())
 }
 
 /// Whether a server sends RTP; `None` if its stream could be among the uncounted ones. Received
 /// packets are ignored, since phones keep sending to a dead server.
 fn sends_rtp(audio: &ServerAudio, addresses: &[IpAddr]) -> Option<bool> {
     let lasts = |counts: &StreamCounts| {
-        let pause = if counts.is_in_silence { SILENCE_ENDS_MICROS } else { STREAM_ENDS_MICROS };
+        let pause = if counts.is_in_silence {
+            SILENCE_ENDS_MICROS
+        } else {
+            STREAM_ENDS_MICROS
+        };
         audio.now <= counts.last + pause
     };
-    let sends =
-        audio.streams.iter().any(|(id, counts)| !addresses.contains(&id.destination.ip()) && lasts(counts));
+    let sends = audio
+        .streams
+        .iter()
+        .any(|(id, counts)| !addresses.contains(&id.destination.ip()) && lasts(counts));
     (sends || !audio.is_partial).then_some(sends)
 }
 
@@ -129,9 +152,16 @@ mod tests {
             destination: SocketAddr::new(to, 4_000),
             ssrc: 1,
         };
-        let counts =
-            StreamCounts { last: NOW - seconds_ago * 1_000_000, is_in_silence, ..StreamCounts::default() };
-        ServerAudio { now: NOW, streams: vec![(id, counts)], ..ServerAudio::default() }
+        let counts = StreamCounts {
+            last: NOW - seconds_ago * 1_000_000,
+            is_in_silence,
+            ..StreamCounts::default()
+        };
+        ServerAudio {
+            now: NOW,
+            streams: vec![(id, counts)],
+            ..ServerAudio::default()
+        }
     }
 
     fn seen(audio: &ServerAudio, fails_check: bool) -> Gaps {
@@ -146,30 +176,47 @@ mod tests {
     }
 
     async fn is_idle(audio: &ServerAudio, fails_check: bool, calls: Calls) -> bool {
-        seen(audio, fails_check).is_idle(&absent_engines(), audio.server, calls).await
+        seen(audio, fails_check)
+            .is_idle(&absent_engines(), audio.server, calls)
+            .await
     }
 
     #[tokio::test]
     async fn a_dead_server_is_idle_although_a_phone_still_sends_to_it() {
         let received = stream(PHONE, PBX, 0, false);
         assert!(is_idle(&received, true, Calls::Some).await);
-        assert!(!is_idle(&received, false, Calls::Some).await, "one that passes its check has that call");
+        assert!(
+            !is_idle(&received, false, Calls::Some).await,
+            "one that passes its check has that call"
+        );
     }
 
     #[tokio::test]
     async fn a_check_that_is_wrong_makes_no_gap_while_rtp_flows() {
         for calls in [Calls::None, Calls::Some, Calls::Unknown] {
-            assert!(!is_idle(&stream(PBX, PHONE, 0, false), true, calls).await, "{calls:?}");
-            assert!(is_idle(&stream(PBX, PHONE, 2, false), true, calls).await, "{calls:?}");
+            assert!(
+                !is_idle(&stream(PBX, PHONE, 0, false), true, calls).await,
+                "{calls:?}"
+            );
+            assert!(
+                is_idle(&stream(PBX, PHONE, 2, false), true, calls).await,
+                "{calls:?}"
+            );
         }
     }
 
     #[tokio::test]
     async fn a_server_that_sends_rtp_is_not_restarted() {
-        for (audio, may_restart) in
-            [(stream(PBX, PHONE, 0, false), false), (stream(PHONE, PBX, 0, false), true)]
-        {
-            assert_eq!(seen(&audio, true).stays_quiet(&absent_engines(), audio.server).await, may_restart);
+        for (audio, may_restart) in [
+            (stream(PBX, PHONE, 0, false), false),
+            (stream(PHONE, PBX, 0, false), true),
+        ] {
+            assert_eq!(
+                seen(&audio, true)
+                    .stays_quiet(&absent_engines(), audio.server)
+                    .await,
+                may_restart
+            );
         }
     }
 
@@ -181,7 +228,10 @@ mod tests {
 
     #[tokio::test]
     async fn a_server_whose_audio_is_unknown_is_not_idle() {
-        let partial = ServerAudio { is_partial: true, ..stream(PBX, PHONE, 2, false) };
+        let partial = ServerAudio {
+            is_partial: true,
+            ..stream(PBX, PHONE, 2, false)
+        };
         assert!(!is_idle(&partial, true, Calls::Some).await);
     }
 }

@@ -64,7 +64,11 @@ impl HeldReports {
     }
 
     /// The oldest report, if the frames that were captured before its arrival have been read.
-    pub(super) fn next_due(&mut self, is_capture_empty: bool, now: Duration) -> Option<GuestReport> {
+    pub(super) fn next_due(
+        &mut self,
+        is_capture_empty: bool,
+        now: Duration,
+    ) -> Option<GuestReport> {
         let (arrived, _) = self.0.front()?;
         if !is_capture_empty && now < *arrived + MAX_DELAY {
             return None;
@@ -78,7 +82,10 @@ mod tests {
     use super::*;
 
     fn report(byte: u8) -> GuestReport {
-        GuestReport { addresses: Vec::new(), datagram: vec![byte] }
+        GuestReport {
+            addresses: Vec::new(),
+            datagram: vec![byte],
+        }
     }
 
     #[test]
@@ -88,8 +95,14 @@ mod tests {
         held.hold(report(2), MAX_DELAY);
         let mut next = |is_empty, now| held.next_due(is_empty, now).map(|due| due.datagram);
         assert_eq!(next(false, MAX_DELAY / 2), None);
-        assert_eq!([next(false, MAX_DELAY), next(false, MAX_DELAY)], [Some(vec![1]), None]);
-        assert_eq!([next(true, MAX_DELAY), next(true, MAX_DELAY)], [Some(vec![2]), None]);
+        assert_eq!(
+            [next(false, MAX_DELAY), next(false, MAX_DELAY)],
+            [Some(vec![1]), None]
+        );
+        assert_eq!(
+            [next(true, MAX_DELAY), next(true, MAX_DELAY)],
+            [Some(vec![2]), None]
+        );
     }
 
     #[test]

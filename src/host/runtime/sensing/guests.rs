@@ -15,30 +15,58 @@ const ENTRY: usize = 16;
 
 /// The addresses that the bridges have learnt on the ports of guests.
 pub(crate) fn addresses() -> Vec<[u8; 6]> {
-    let devices = fs::read_dir("/sys/class/net").into_iter().flatten().flatten();
-    let all: BTreeSet<[u8; 6]> =
-        devices.flat_map(|device| of_bridge(&device.path())).take(MAX_GUESTS).collect();
+    let devices = fs::read_dir("/sys/class/net")
+        .into_iter()
+        .flatten()
+        .flatten();
+    let all: BTreeSet<[u8; 6]> = devices
+        .flat_map(|device| of_bridge(&device.path()))
+        .take(MAX_GUESTS)
+        .collect();
     all.into_iter().collect()
 }
 
 fn of_bridge(device: &Path) -> Vec<[u8; 6]> {
-    let ports = fs::read_dir(device.join("brif")).into_iter().flatten().flatten();
+    let ports = fs::read_dir(device.join("brif"))
+        .into_iter()
+        .flatten()
+        .flatten();
     let is_guest = |name: &str| GUEST_PORTS.iter().any(|start| name.starts_with(start));
-    let numbers = ports.filter(|port| port.file_name().to_str().is_some_and(is_guest)).filter_map(|port| {
-        let number = fs::read_to_string(port.path().join("port_no")).ok()?;
-        u16::from_str_radix(number.trim().trim_start_matches("0x"), 16).ok()
-    });
+    let numbers = ports
+        .filter(|port| port.file_name().to_str().is_some_and(is_guest))
+        .filter_map(|port| {
+            let number = fs::read_to_string(port.path().join("port_no")).ok()?;
+            u16::from_str_radix(number.trim().trim_start_matches("0x"), 16).ok()
+        });
     let numbers: BTreeSet<u16> = numbers.collect();
     if numbers.is_empty() {
         return Vec::new();
     }
-    learnt_on(&numbers, &fs::read(device.join("brforward")).unwrap_or_default())
+    learnt_on(
+        &numbers,
+        &fs::read(device.join("brforward")).unwrap_or_default(),
+    )
 }
 
 /// The addresses behind these ports in a bridge's table, without those of the ports themselves.
 fn learnt_on(ports: &BTreeSet<u16>, table: &[u8]) -> Vec<[u8; 6]> {
     let learnt = |entry: &[u8; ENTRY]| {
-        let [a, b, c, d, e, f, port_low, is_local, _, _, _, _, port_high, ..] = *entry;
+        let [
+            a,
+            b,
+            c,
+            d,
+            e,
+            f,
+            port_low,
+            is_local,
+            _,
+            _,
+            _,
+            _,
+            port_high,
+            ..,
+        ] = *entry;
         (is_local == 0 && ports.contains(&u16::from_le_bytes([port_low, port_high])))
             .then_some([a, b, c, d, e, f])
     };
@@ -52,10 +80,22 @@ mod tests {
     #[test]
     fn guests_are_the_learnt_addresses_of_their_ports() {
         let entry = |address, (low, high), is_local| {
-            [&[address; 6][..], &[low, is_local, 0, 0, 0, 0, high, 0, 0, 0]].concat()
+            [
+                &[address; 6][..],
+                &[low, is_local, 0, 0, 0, 0, high, 0, 0, 0],
+            ]
+            .concat()
         };
-        let table =
-            [entry(1, (1, 0), 0), entry(2, (2, 0), 1), entry(3, (2, 0), 0), entry(4, (1, 1), 0)].concat();
-        assert_eq!(learnt_on(&BTreeSet::from([2, 257]), &table), [[3; 6], [4; 6]]);
+        let table = [
+            entry(1, (1, 0), 0),
+            entry(2, (2, 0), 1),
+            entry(3, (2, 0), 0),
+            entry(4, (1, 1), 0),
+        ]
+        .concat();
+        assert_eq!(
+            learnt_on(&BTreeSet::from([2, 257]), &table),
+            [[3; 6], [4; 6]]
+        );
     }
 }

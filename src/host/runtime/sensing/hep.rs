@@ -76,13 +76,20 @@ pub(crate) fn bind(address: SocketAddr) -> std::io::Result<UdpSocket> {
 impl Listener {
     /// Listens on a socket of [`bind`] for reports with this key.
     pub(crate) fn new(socket: UdpSocket, key: Option<Vec<u8>>) -> Self {
-        Self { socket, key, datagram: vec![0; MAX_DATAGRAM].into() }
+        Self {
+            socket,
+            key,
+            datagram: vec![0; MAX_DATAGRAM].into(),
+        }
     }
 
     /// The next datagram; `None` if none arrived within [`WAIT`].
     pub(crate) fn next(&mut self) -> std::io::Result<Option<Datagram<'_>>> {
         let is_quiet = |error: &std::io::Error| {
-            matches!(error.kind(), ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted)
+            matches!(
+                error.kind(),
+                ErrorKind::WouldBlock | ErrorKind::TimedOut | ErrorKind::Interrupted
+            )
         };
         let (length, sender) = match self.socket.recv_from(&mut self.datagram) {
             Ok(received) => received,
@@ -90,7 +97,11 @@ impl Listener {
             Err(error) => return Err(error),
         };
         let bytes = self.datagram.get(..length).unwrap_or_default();
-        Ok(Some(Datagram { bytes, sender, key: self.key.as_deref() }))
+        Ok(Some(Datagram {
+            bytes,
+            sender,
+            key: self.key.as_deref(),
+        }))
     }
 }
 
@@ -108,7 +119,12 @@ impl<'a> Datagram<'a> {
 
 /// Compares in constant time, so that the time does not reveal how much of a key is right.
 fn is_equal(one: &[u8], other: &[u8]) -> bool {
-    one.len() == other.len() && one.iter().zip(other).fold(0, |differs, (a, b)| differs | (a ^ b)) == 0
+    one.len() == other.len()
+        && one
+            .iter()
+            .zip(other)
+            .fold(0, |differs, (a, b)| differs | (a ^ b))
+            == 0
 }
 
 /// Limits how often a problem is logged.

@@ -37,8 +37,12 @@ impl SensorUpdate {
     }
 
     pub(super) fn apply(&self, engine: &mut Engine, now: Timestamp) {
-        for source in self.removed.iter() { engine.withdraw_known_sources(*source); }
-        for (known_sources, until) in self.known_sources.iter() { engine.restore_known_sources(known_sources, now, *until); }
+        for source in self.removed.iter() {
+            engine.withdraw_known_sources(*source);
+        }
+        for (known_sources, until) in self.known_sources.iter() {
+            engine.restore_known_sources(known_sources, now, *until);
+        }
         engine.restore_phones(&self.phones, now);
     }
 }
@@ -60,19 +64,29 @@ impl Reader {
         }
         let (last_end, last_removal) = self.newest;
         let mut sensor_update = SensorUpdate::default();
-        for removal in log.removals(now).filter(|removal| last_removal < removal.at) {
+        for removal in log
+            .removals(now)
+            .filter(|removal| last_removal < removal.at)
+        {
             self.newest.1 = self.newest.1.max(removal.at);
             sensor_update.removed.push(removal.source);
         }
         for pair in log.pairs(now) {
             // Two entries may have the same time.
-            let Some(until) = pair.phones_until.filter(|until| last_end <= *until) else { continue };
+            let Some(until) = pair.phones_until.filter(|until| last_end <= *until) else {
+                continue;
+            };
             let source = pair.source;
             let system = pair.system;
             let shared_port = pair.shared_port;
             self.newest.0 = self.newest.0.max(until);
-            let known_sources =
-                KnownSource { source, system, accounts: pair.accounts, shared_port, is_trunk: pair.is_trunk };
+            let known_sources = KnownSource {
+                source,
+                system,
+                accounts: pair.accounts,
+                shared_port,
+                is_trunk: pair.is_trunk,
+            };
             sensor_update.known_sources.push((known_sources, until));
         }
         sensor_update
@@ -91,14 +105,25 @@ pub(super) struct Exchange(BTreeMap<usize, SensorUpdate>);
 
 impl Exchange {
     fn others(&mut self, sensor: usize) -> impl Iterator<Item = &mut SensorUpdate> {
-        self.0.iter_mut().filter(move |(other, _)| **other != sensor).map(|(_, waiting)| waiting)
+        self.0
+            .iter_mut()
+            .filter(move |(other, _)| **other != sensor)
+            .map(|(_, waiting)| waiting)
     }
 
     pub(super) fn publish(&mut self, sensor: usize, known_sources: &[KnownSource], now: Timestamp) {
-        for SensorUpdate { known_sources: waiting, .. } in self.others(sensor) {
+        for SensorUpdate {
+            known_sources: waiting,
+            ..
+        } in self.others(sensor)
+        {
             let room = MAX_WAITING.saturating_sub(waiting.len());
-            waiting
-                .extend(known_sources.iter().take(room).map(|known_sources| (*known_sources, now.after(KnownSource::LASTS))));
+            waiting.extend(
+                known_sources
+                    .iter()
+                    .take(room)
+                    .map(|known_sources| (*known_sources, now.after(KnownSource::LASTS))),
+            );
         }
     }
 
@@ -111,7 +136,11 @@ impl Exchange {
 
     /// Adds to the update what the other sensors have seen since this sensor's last call.
     pub(super) fn receive(&mut self, sensor: usize, sensor_update: &mut SensorUpdate) {
-        let SensorUpdate { known_sources, phones, .. } = std::mem::take(self.0.entry(sensor).or_default());
+        let SensorUpdate {
+            known_sources,
+            phones,
+            ..
+        } = std::mem::take(self.0.entry(sensor).or_default());
         sensor_update.known_sources.extend(known_sources);
         sensor_update.phones.extend(phones);
     }

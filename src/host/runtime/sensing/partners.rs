@@ -46,7 +46,11 @@ impl Partners {
     /// blocks. That includes the phones of other hosts' servers, since those servers may move here
     /// at any time.
     pub(crate) fn poll(&mut self, views: &ReadModels, firewall_handle: &FirewallHandle, now: Now) {
-        self.removed = views.known_sources.removals(now.wall).map(|removal| removal.source).collect();
+        self.removed = views
+            .known_sources
+            .removals(now.wall)
+            .map(|removal| removal.source)
+            .collect();
         if now.monotonic < self.next_poll {
             return;
         }

@@ -5,9 +5,11 @@ use std::net::IpAddr;
 
 use config::NetworkHints;
 use ipnet::IpNet;
-use log_format::event::{AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, Text, ServerOption};
-use projections::decide::{Compute, Preset, SYSTEM, Settings, Server};
-use sensors::{GuestNic, ForwardedPorts, Mode, Policy, SystemRules, VirtualServer};
+use log_format::event::{
+    AllowedAddress, Nic, OwnRules, PortRange, Rule, RuleMode, ServerOption, Text,
+};
+use projections::decide::{Compute, Preset, SYSTEM, Server, Settings};
+use sensors::{ForwardedPorts, GuestNic, Mode, Policy, SystemRules, VirtualServer};
 
 /// The policy of a host with these exemptions, in a cluster of hosts with these addresses.
 pub(crate) fn policy_of(
@@ -28,7 +30,11 @@ pub(crate) fn policy_of(
         never: host_addresses.to_vec(),
         allowed: never_block.iter().copied().collect(),
         decoys: network_hints.decoys.iter().copied().collect(),
-        canary_users: network_hints.canary_users.iter().map(|user| Text::new(user.as_bytes())).collect(),
+        canary_users: network_hints
+            .canary_users
+            .iter()
+            .map(|user| Text::new(user.as_bytes()))
+            .collect(),
         ..base
     };
     for (told, place) in [
@@ -59,16 +65,32 @@ pub(crate) struct SensorServers {
 
 impl SensorServers {
     pub(crate) fn of(compute: &Compute, hosts: &[IpAddr]) -> Self {
-        let with_own_rules =
-            compute.servers_with_address().filter(|(_, server)| server.profile.rules != OwnRules::default());
+        let with_own_rules = compute
+            .servers_with_address()
+            .filter(|(_, server)| server.profile.rules != OwnRules::default());
         let server_rules = with_own_rules.map(|(address, server)| {
-            let OwnRules { modes, bad_registrations_per_minute } = server.profile.rules.clone();
-            let modes = modes.into_iter().map(|(rule, mode)| (rule, mode_of(mode))).collect();
-            (address, SystemRules { modes, bad_registrations_per_minute })
+            let OwnRules {
+                modes,
+                bad_registrations_per_minute,
+            } = server.profile.rules.clone();
+            let modes = modes
+                .into_iter()
+                .map(|(rule, mode)| (rule, mode_of(mode)))
+                .collect();
+            (
+                address,
+                SystemRules {
+                    modes,
+                    bad_registrations_per_minute,
+                },
+            )
         });
         Self {
             revision: compute.revision(),
-            all: compute.servers().map(|server| virtual_server(compute, server)).collect(),
+            all: compute
+                .servers()
+                .map(|server| virtual_server(compute, server))
+                .collect(),
             decoys: compute.decoys(hosts),
             forwarded: forwarded_ports(compute),
             rules: server_rules.collect(),
@@ -78,9 +100,13 @@ impl SensorServers {
     /// Adds the servers to a policy. Sensors judge them differently from unknown sources, the
     /// unused addresses between them may be decoys, and each server may have its own rules.
     pub(crate) fn added_to(&self, mut policy: Policy) -> Policy {
-        policy.never.extend(self.all.iter().flat_map(|server| &server.addresses));
+        policy
+            .never
+            .extend(self.all.iter().flat_map(|server| &server.addresses));
         policy.decoys.extend(&self.decoys);
-        policy.never.extend(BTreeSet::from_iter(self.forwarded.iter().map(|ports| ports.address)));
+        policy.never.extend(BTreeSet::from_iter(
+            self.forwarded.iter().map(|ports| ports.address),
+        ));
         Policy {
             systems: self.rules.clone(),
             servers: self.all.clone(),
@@ -95,9 +121,14 @@ impl SensorServers {
 fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
     let mut all = Vec::new();
     for (server, forwards) in compute.forwards() {
-        let Some((_, inside)) = compute.inside_address(server) else { continue };
+        let Some((_, inside)) = compute.inside_address(server) else {
+            continue;
+        };
         for forward in &forwards.outside.forwards {
-            let ends = [(forwards.outside.address, forward.ports), (inside, forward.to_ports())];
+            let ends = [
+                (forwards.outside.address, forward.ports),
+                (inside, forward.to_ports()),
+            ];
             all.extend(ends.map(|(address, ports)| ForwardedPorts {
                 address,
                 protocol: forward.protocol,
@@ -111,12 +142,24 @@ fn forwarded_ports(compute: &Compute) -> Vec<ForwardedPorts> {
 fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
     let customer = &server.profile.customer;
     let nic = |nic: &Nic| {
-        let networks = || nic.addresses.iter().filter_map(|address| compute.network(&address.network));
-        let is_chosen = customer != SYSTEM && networks().any(|network| network.customer == *customer);
-        let customer_ranges = networks().filter(|network| network.customer == *customer).map(|network| network.range);
-        GuestNic { mac: nic.mac.0, only_to: is_chosen.then(|| customer_ranges.collect()) }
+        let networks = || {
+            nic.addresses
+                .iter()
+                .filter_map(|address| compute.network(&address.network))
+        };
+        let is_chosen =
+            customer != SYSTEM && networks().any(|network| network.customer == *customer);
+        let customer_ranges = networks()
+            .filter(|network| network.customer == *customer)
+            .map(|network| network.range);
+        GuestNic {
+            mac: nic.mac.0,
+            only_to: is_chosen.then(|| customer_ranges.collect()),
+        }
     };
-    let allowed = ServerOption::allowed_addresses(&server.profile.options).into_iter().flat_map(|all| &all.0);
+    let allowed = ServerOption::allowed_addresses(&server.profile.options)
+        .into_iter()
+        .flat_map(|all| &all.0);
     let ranges = allowed.filter_map(|allowed| match allowed {
         AllowedAddress::Range(range) => Some(*range),
         AllowedAddress::Mac(_) => None,
@@ -131,8 +174,12 @@ fn virtual_server(compute: &Compute, server: &Server) -> VirtualServer {
 
 /// This host's ports of SIP over TCP, WebSocket and TLS, besides the cluster's SIP ports.
 pub(crate) fn connection_ports(network_hints: &NetworkHints) -> Vec<PortRange> {
-    let Policy { sip_tcp_ports, websocket_ports, tls_ports, .. } =
-        policy_of(&Settings::default(), &[], &BTreeSet::new(), network_hints);
+    let Policy {
+        sip_tcp_ports,
+        websocket_ports,
+        tls_ports,
+        ..
+    } = policy_of(&Settings::default(), &[], &BTreeSet::new(), network_hints);
     [sip_tcp_ports, websocket_ports, tls_ports].concat()
 }
 
@@ -152,14 +199,22 @@ mod tests {
 
     fn changed(changes: Vec<SettingChange>) -> Settings {
         let mut settings = Settings::default();
-        settings.evolve(&SettingsEvent::Changed(SettingsChanged { by: Actor::System, changes }));
+        settings.evolve(&SettingsEvent::Changed(SettingsChanged {
+            by: Actor::System,
+            changes,
+        }));
         settings
     }
 
     #[test]
     fn new_settings_are_the_sensors_own_defaults() {
         assert_eq!(
-            policy_of(&Settings::default(), &[], &BTreeSet::new(), &NetworkHints::default()),
+            policy_of(
+                &Settings::default(),
+                &[],
+                &BTreeSet::new(),
+                &NetworkHints::default()
+            ),
             Policy::default()
         );
     }
@@ -169,18 +224,34 @@ mod tests {
         let host_addresses = [IpAddr::from([192, 0, 2, 1])];
         let gateway: IpNet = "192.0.2.254/32".parse().unwrap();
         let set = |rule, mode| SettingChange::RuleMode { rule, mode };
-        let settings =
-            changed(vec![set(Rule::Sweep, RuleMode::Observe), set(Rule::NotSip, RuleMode::Enforce)]);
-        let ports = vec![log_format::event::PortRange { first: 5081, last: 5081 }];
+        let settings = changed(vec![
+            set(Rule::Sweep, RuleMode::Observe),
+            set(Rule::NotSip, RuleMode::Enforce),
+        ]);
+        let ports = vec![log_format::event::PortRange {
+            first: 5081,
+            last: 5081,
+        }];
         let network_hints = NetworkHints {
             canary_users: vec!["9999".to_owned()],
             tls_ports: Some(ports.clone()),
             ..NetworkHints::default()
         };
-        let policy = policy_of(&settings, &host_addresses, &BTreeSet::from([gateway]), &network_hints);
-        assert_eq!((policy.canary_users, policy.tls_ports), (vec![Text::new(b"9999")], ports));
+        let policy = policy_of(
+            &settings,
+            &host_addresses,
+            &BTreeSet::from([gateway]),
+            &network_hints,
+        );
+        assert_eq!(
+            (policy.canary_users, policy.tls_ports),
+            (vec![Text::new(b"9999")], ports)
+        );
         assert_eq!(policy.websocket_ports, Policy::default().websocket_ports);
-        assert_eq!((policy.never, policy.allowed), (host_addresses.to_vec(), vec![gateway]));
+        assert_eq!(
+            (policy.never, policy.allowed),
+            (host_addresses.to_vec(), vec![gateway])
+        );
         assert_eq!(policy.modes.of(Rule::Sweep), Mode::Observe);
         assert_eq!(policy.modes.of(Rule::NotSip), Mode::Enforce);
     }

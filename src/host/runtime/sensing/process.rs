@@ -19,8 +19,8 @@ use log_format::time::Timestamp;
 use sensors::{Engine, Finding, LiveCapture, PcapFile, Policy};
 
 use super::guest_reports::HeldReports;
-use super::hep::{LogThrottle, Listener};
-use super::messages::{Counts, SensorCommand, Report, Settings};
+use super::hep::{Listener, LogThrottle};
+use super::messages::{Counts, Report, SensorCommand, Settings};
 use crate::panics;
 use crate::runtime::clocks::Clocks;
 use crate::runtime::firewall::enforced::BlockUpdate;
@@ -58,7 +58,10 @@ struct Watched {
 
 impl Watched {
     fn of(policy: &Policy) -> Self {
-        Self { ports: policy.watched_ports(), has_marks: !policy.servers.is_empty() }
+        Self {
+            ports: policy.watched_ports(),
+            has_marks: !policy.servers.is_empty(),
+        }
     }
 }
 
@@ -83,7 +86,10 @@ struct Sensor {
 
 impl Sensor {
     fn new(link: Link, settings: Settings) -> io::Result<Self> {
-        let Link { commands: from_host, reports: host } = link;
+        let Link {
+            commands: from_host,
+            reports: host,
+        } = link;
         let (queue, commands) = sync_channel(MAX_COMMANDS);
         let has_commands = Arc::new(AtomicBool::new(false));
         let flag = Arc::clone(&has_commands);
@@ -147,15 +153,24 @@ impl Sensor {
     }
 
     fn follow_commands(&mut self) {
-        if !self.has_commands.load(Ordering::Relaxed) || !self.has_commands.swap(false, Ordering::Acquire) {
+        if !self.has_commands.load(Ordering::Relaxed)
+            || !self.has_commands.swap(false, Ordering::Acquire)
+        {
             return;
         }
         for command in self.commands.try_iter() {
             match command {
-                SensorCommand::Blocks(BlockUpdate::Checked(_) | BlockUpdate::AllChecked(_)) if self.is_playback => {}
-                SensorCommand::Blocks(update) => update.apply(&mut self.engine, self.clocks.now().wall),
-                SensorCommand::KnownSource(sensor_update) => sensor_update.apply(&mut self.engine, self.clocks.now().wall),
-                SensorCommand::GuestReport(report) => self.guest_reports.hold(report, self.clocks.now().monotonic),
+                SensorCommand::Blocks(BlockUpdate::Checked(_) | BlockUpdate::AllChecked(_))
+                    if self.is_playback => {}
+                SensorCommand::Blocks(update) => {
+                    update.apply(&mut self.engine, self.clocks.now().wall)
+                }
+                SensorCommand::KnownSource(sensor_update) => {
+                    sensor_update.apply(&mut self.engine, self.clocks.now().wall)
+                }
+                SensorCommand::GuestReport(report) => {
+                    self.guest_reports.hold(report, self.clocks.now().monotonic)
+                }
                 SensorCommand::Policy(policy) => {
                     self.watched = Watched::of(&policy);
                     self.engine.set_policy(*policy);
@@ -165,7 +180,9 @@ impl Sensor {
     }
 
     fn report_findings(&mut self) -> io::Result<()> {
-        self.findings.drain(..).try_for_each(|finding| self.host.send(&Report::Found(Box::new(finding))))
+        self.findings
+            .drain(..)
+            .try_for_each(|finding| self.host.send(&Report::Found(Box::new(finding))))
     }
 
     /// Does the work between packets: handles commands, and every half second reports failed
@@ -212,7 +229,8 @@ impl Sensor {
         if !registered.is_empty() {
             self.host.send(&Report::Registered(registered))?;
         }
-        self.host.send(&Report::Service(self.engine.drain_activity()))?;
+        self.host
+            .send(&Report::Service(self.engine.drain_activity()))?;
         self.report_signals(0)?;
         let statistics = self.engine.statistics();
         let tables = self.engine.tables().into_iter();
@@ -223,7 +241,9 @@ impl Sensor {
             lost: self.lost,
             panics: self.panics,
             evicted: statistics.evicted,
-            tables: tables.map(|(name, fill)| (name.to_owned(), fill.held, fill.capacity)).collect(),
+            tables: tables
+                .map(|(name, fill)| (name.to_owned(), fill.held, fill.capacity))
+                .collect(),
             coverage: self.engine.drain_coverage(),
         }))
     }
@@ -232,14 +252,23 @@ impl Sensor {
     /// ended.
     fn end(mut self, ended: anyhow::Result<()>) -> anyhow::Result<()> {
         self.report_counts(self.clocks.now().wall)?;
-        Ok(self.host.send(&Report::Ended(ended.map_err(|error| format!("{error:#}"))))?)
+        Ok(self
+            .host
+            .send(&Report::Ended(ended.map_err(|error| format!("{error:#}"))))?)
     }
 }
 
 /// Queues the host's commands. It also ends the process when the host closes the channel, since the
 /// main thread may be blocked on a FIFO.
-fn queue_commands(mut host: Receiver, queue: &mpsc::SyncSender<SensorCommand>, has_commands: &AtomicBool) {
-    while host.receive().is_ok_and(|command| queue.send(command).is_ok()) {
+fn queue_commands(
+    mut host: Receiver,
+    queue: &mpsc::SyncSender<SensorCommand>,
+    has_commands: &AtomicBool,
+) {
+    while host
+        .receive()
+        .is_ok_and(|command| queue.send(command).is_ok())
+    {
         has_commands.store(true, Ordering::Release);
     }
     std::process::exit(0);
@@ -255,7 +284,10 @@ pub(crate) fn watch(device: &str) -> anyhow::Result<()> {
 /// group.
 pub(crate) fn watch_bridge() -> anyhow::Result<()> {
     let (starting, settings) = Starting::begin::<Settings>(&WorkerRole::Bridge(0))?;
-    match actuators::firewall::tunnelled_bridges()?.into_iter().find(|name| *name == settings.file) {
+    match actuators::firewall::tunnelled_bridges()?
+        .into_iter()
+        .find(|name| *name == settings.file)
+    {
         Some(bridge) => watch_device(&bridge, starting, settings),
         None => starting.give_up(io::Error::other("it is no bridge with a tunnel")),
     }
@@ -276,7 +308,10 @@ fn watch_device(device: &str, starting: Starting, settings: Settings) -> anyhow:
 fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<()> {
     let mut frames = 0;
     let mut is_alarmed = false;
-    let mut watched = Watched { has_marks: false, ..sensor.watched.clone() };
+    let mut watched = Watched {
+        has_marks: false,
+        ..sensor.watched.clone()
+    };
     let mut next_filter = Duration::ZERO;
     let is_attack = |finding: &Finding| matches!(finding, Finding::Attack(_));
     loop {
@@ -304,13 +339,15 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
         if sensor.housekeeping()? == Due::Yes {
             sensor.lost = capture.lost().unwrap_or(sensor.lost);
         }
-        if watched != sensor.watched || (!capture.is_filtered() && next_filter <= sensor.next_report) {
+        if watched != sensor.watched
+            || (!capture.is_filtered() && next_filter <= sensor.next_report)
+        {
             watched.clone_from(&sensor.watched);
             next_filter = sensor.next_report + FILTER_INTERVAL;
             let set = capture.watch(&watched.ports, watched.has_marks);
-            sensor
-                .host
-                .send(&Report::Filter(set.map_err(|error| format!("{:#}", anyhow::Error::from(error)))))?;
+            sensor.host.send(&Report::Filter(
+                set.map_err(|error| format!("{:#}", anyhow::Error::from(error))),
+            ))?;
         }
     }
 }
@@ -318,7 +355,10 @@ fn watch_open(capture: &mut LiveCapture, sensor: &mut Sensor) -> anyhow::Result<
 /// Receives the HEP reports of telephone systems.
 pub(crate) fn listen() -> anyhow::Result<()> {
     let (mut starting, mut settings) = Starting::begin::<Settings>(&WorkerRole::Reports)?;
-    let socket = starting.file.take().context("the host has passed no socket")?;
+    let socket = starting
+        .file
+        .take()
+        .context("the host has passed no socket")?;
     let mut listener = Listener::new(socket.into(), settings.key.take());
     let mut sensor = Sensor::new(starting.confine()?, settings)?;
     let ended = listen_on(&mut listener, &mut sensor);
@@ -335,7 +375,9 @@ fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()>
                 Ok(report) => engine.hep(&report, now.wall, findings),
                 Err(why) => refused = Some(why),
             })?;
-            if let Some((why, count)) = refused.and_then(|why| Some((why, log_throttle.note(now.monotonic)?))) {
+            if let Some((why, count)) =
+                refused.and_then(|why| Some((why, log_throttle.note(now.monotonic)?)))
+            {
                 let reason = format!("{:#}", anyhow::Error::from(why));
                 sensor.host.send(&Report::Refused { count, reason })?;
             }
@@ -348,7 +390,12 @@ fn listen_on(listener: &mut Listener, sensor: &mut Sensor) -> anyhow::Result<()>
 pub(crate) fn play_back() -> anyhow::Result<()> {
     let (mut starting, mut settings) = Starting::begin::<Settings>(&WorkerRole::Playback)?;
     // Pass the file as standard input, the only open file that libpcap accepts by name.
-    rustix::stdio::dup2_stdin(starting.file.take().context("the host has passed no capture")?)?;
+    rustix::stdio::dup2_stdin(
+        starting
+            .file
+            .take()
+            .context("the host has passed no capture")?,
+    )?;
     let name = std::mem::take(&mut settings.file);
     let mut sensor = Sensor::new(starting.confine()?, settings)?;
     sensor.is_playback = true;

@@ -15,7 +15,9 @@ use std::time::Duration;
 use actuators::geo::Geo;
 use anyhow::{Context, anyhow};
 use config::{Config, SensorConfig};
-use log_format::event::{AttackEvent, AttackObserved, PhonesSpared, Sanction, KnownSourcesSeen, AuthFailuresCounted};
+use log_format::event::{
+    AttackEvent, AttackObserved, AuthFailuresCounted, KnownSourcesSeen, PhonesSpared, Sanction,
+};
 use node::wire::Warning;
 use node::{Input, Observation};
 use projections::decide::{Closed, Pair};
@@ -24,9 +26,9 @@ use sensors::{Duplicates, Fill, Finding, Policy, Verdict};
 
 use super::bridges::{self, BridgeSensor};
 use super::guest_reports::GuestReport;
-use super::messages::{Counts, SensorCommand, Report, Settings};
+use super::known_sources::{Exchange, Reader, SensorUpdate};
+use super::messages::{Counts, Report, SensorCommand, Settings};
 use super::sensor::SensorState;
-use super::known_sources::{Exchange, SensorUpdate, Reader};
 use crate::runtime::firewall::commands::{FirewallHandle, ProvisionalAtSystem};
 use crate::runtime::firewall::enforced::{BlockFeed, Subscriber};
 use crate::runtime::firewall::warnings::Warnings;
@@ -82,8 +84,15 @@ pub(crate) fn start(
     };
     let thread = |name: &str| std::thread::Builder::new().name(name.to_owned());
     if let Some(socket) = reports {
-        let key = config.hep.as_ref().and_then(|hep| hep.key.as_ref()).map(|key| key.as_bytes().to_vec());
-        let relay = Relay { key, ..relay(WorkerRole::Reports) };
+        let key = config
+            .hep
+            .as_ref()
+            .and_then(|hep| hep.key.as_ref())
+            .map(|key| key.as_bytes().to_vec());
+        let relay = Relay {
+            key,
+            ..relay(WorkerRole::Reports)
+        };
         thread("sensor hep").spawn(move || relay.keep_running(Some(socket.as_fd())))?;
     }
     match &config.sensor {
@@ -97,22 +106,33 @@ pub(crate) fn start(
             // Remove duplicates, since two sensors of one device would replace each other.
             for device in BTreeSet::from_iter(devices) {
                 let relay = relay(WorkerRole::Sensor(device.clone()));
-                priority_spawner.spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
+                priority_spawner
+                    .spawn(format!("sensor {device}"), move || relay.keep_running(None))?;
             }
             let tools = tools.clone();
             priority_spawner.spawn("bridge sensors".to_owned(), move || {
                 bridges::follow(
                     &tools.host,
                     &tools.shared,
-                    |BridgeSensor { bridge, number: other_priority_spawner, is_over }| {
+                    |BridgeSensor {
+                         bridge,
+                         number: other_priority_spawner,
+                         is_over,
+                     }| {
                         let relay = Relay::new(
                             WorkerRole::Bridge(other_priority_spawner),
                             number + 1 + other_priority_spawner,
                             tools.clone(),
                             Arc::clone(&shared_by_sensors),
                         );
-                        thread(&format!("sensor {bridge}"))
-                            .spawn(move || Relay { file: bridge, is_over, ..relay }.keep_running(None))
+                        thread(&format!("sensor {bridge}")).spawn(move || {
+                            Relay {
+                                file: bridge,
+                                is_over,
+                                ..relay
+                            }
+                            .keep_running(None)
+                        })
                     },
                 );
             })?;
@@ -145,7 +165,12 @@ struct Relay {
 }
 
 impl Relay {
-    fn new(role: WorkerRole, number: usize, tools: SensorTools, shared_by_sensors: Arc<SharedBySensors>) -> Self {
+    fn new(
+        role: WorkerRole,
+        number: usize,
+        tools: SensorTools,
+        shared_by_sensors: Arc<SharedBySensors>,
+    ) -> Self {
         Self {
             role,
             number,
@@ -172,7 +197,11 @@ impl Relay {
 
     /// The sensor's name in metrics.
     fn name(&self) -> String {
-        if let WorkerRole::Bridge(_) = self.role { format!("bridge {}", self.file) } else { self.role.to_string() }
+        if let WorkerRole::Bridge(_) = self.role {
+            format!("bridge {}", self.file)
+        } else {
+            self.role.to_string()
+        }
     }
 
     fn is_stopped(&self) -> bool {
@@ -184,10 +213,20 @@ impl Relay {
         let mut subscriber = self.tools.block_feed.subscribe();
         loop {
             let next = self.tools.host.clocks.now().monotonic + START_INTERVAL;
-            let error = self.run(socket, &mut subscriber).err().map(|error| format!("{error:#}"));
-            self.tools.shared.coverage_hints().note_filter(self.number, Ok(()));
+            let error = self
+                .run(socket, &mut subscriber)
+                .err()
+                .map(|error| format!("{error:#}"));
+            self.tools
+                .shared
+                .coverage_hints()
+                .note_filter(self.number, Ok(()));
             if self.is_stopped() {
-                self.tools.host.state.monitoring_counters.set_tables(&self.name(), Default::default());
+                self.tools
+                    .host
+                    .state
+                    .monitoring_counters
+                    .set_tables(&self.name(), Default::default());
                 return self.tools.shared.set_systems(&self.name(), Vec::new());
             }
             if self.counts.packets != 0 {
@@ -210,7 +249,8 @@ impl Relay {
         let mut subscriber = self.tools.block_feed.subscribe();
         self.file = path.display().to_string();
         // For a FIFO this waits for the writer.
-        let opened = File::open(path).with_context(|| format!("open capture file {}", path.display()));
+        let opened =
+            File::open(path).with_context(|| format!("open capture file {}", path.display()));
         let played = opened.and_then(|file| {
             tracing::info!(path = %path.display(), "playback started");
             self.run(Some(file.as_fd()), &mut subscriber)
@@ -222,22 +262,42 @@ impl Relay {
     }
 
     /// Starts a process and serves it until its packets end.
-    fn run(&mut self, file: Option<BorrowedFd<'_>>, subscriber: &mut Subscriber) -> anyhow::Result<()> {
-        let SensorTools { shared, host, workers, secret, .. } = self.tools.clone();
+    fn run(
+        &mut self,
+        file: Option<BorrowedFd<'_>>,
+        subscriber: &mut Subscriber,
+    ) -> anyhow::Result<()> {
+        let SensorTools {
+            shared,
+            host,
+            workers,
+            secret,
+            ..
+        } = self.tools.clone();
         let (mut number, policy) = shared.policy();
         let now = host.clocks.now().wall;
         let sensor = self.number;
         let shared_by_sensors = Arc::clone(&self.shared_by_sensors);
         let mut reader = Reader::default();
         let mut sensor_update = || {
-            let mut sensor_update = reader.read(&host.views().known_sources, host.clocks.now().wall);
-            sensor_update.phones = reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
+            let mut sensor_update =
+                reader.read(&host.views().known_sources, host.clocks.now().wall);
+            sensor_update.phones =
+                reader.read_phones(&shared.service.tracker(), host.clocks.now().wall);
             lock(&shared_by_sensors.exchange).receive(sensor, &mut sensor_update);
             sensor_update
         };
         let is_outside = matches!(self.role, WorkerRole::Sensor(_));
-        let adapt_policy =
-            |policy: Policy| if is_outside { policy } else { Policy { forwarded: Vec::new(), ..policy } };
+        let adapt_policy = |policy: Policy| {
+            if is_outside {
+                policy
+            } else {
+                Policy {
+                    forwarded: Vec::new(),
+                    ..policy
+                }
+            }
+        };
         let settings = Settings {
             policy: adapt_policy(policy),
             secret,
@@ -246,11 +306,15 @@ impl Relay {
             key: self.key.clone(),
             file: self.file.clone(),
         };
-        let Worker { commands, reports, .. } = &mut workers.start(&self.role, &settings, file)?;
+        let Worker {
+            commands, reports, ..
+        } = &mut workers.start(&self.role, &settings, file)?;
         (self.counts, self.missed) = (Counts::default(), self.device().map_or(0, missed));
         let commands = &Mutex::new(commands);
         let has_ended = &AtomicBool::new(false);
-        let guest_reports = self.device().map(|_| shared.guest_reports.subscribe(sensor));
+        let guest_reports = self
+            .device()
+            .map(|_| shared.guest_reports.subscribe(sensor));
         std::thread::scope(|threads| {
             let policy = || {
                 let (newer, policy) = shared.policy_after(number)?;
@@ -258,7 +322,9 @@ impl Relay {
                 Some(adapt_policy(policy))
             };
             let inform = || inform(commands, subscriber, sensor_update, policy, has_ended);
-            std::thread::Builder::new().name("sensor orders".to_owned()).spawn_scoped(threads, inform)?;
+            std::thread::Builder::new()
+                .name("sensor orders".to_owned())
+                .spawn_scoped(threads, inform)?;
             if let Some(waiting) = guest_reports {
                 let forward = move || forward_guest_reports(commands, &waiting, has_ended);
                 let thread = std::thread::Builder::new().name("guest reports".to_owned());
@@ -281,7 +347,12 @@ impl Relay {
     }
 
     fn follow(&mut self, report: Report) {
-        let SensorTools { host, shared, actuator, .. } = &self.tools;
+        let SensorTools {
+            host,
+            shared,
+            actuator,
+            ..
+        } = &self.tools;
         let device = self.device();
         let now = host.clocks.now().wall;
         let duplicates = || lock(&self.shared_by_sensors.duplicates);
@@ -300,14 +371,22 @@ impl Relay {
                 let deltas = duplicates().sum(self.number, &rejections, now);
                 if !deltas.is_empty() {
                     let fact = AttackEvent::AuthFailuresCounted(AuthFailuresCounted { deltas });
-                    self.observe(Observation { observed_at: now, fact });
+                    self.observe(Observation {
+                        observed_at: now,
+                        fact,
+                    });
                 }
             }
             Report::KnownSource(known_sources) => {
                 lock(&self.shared_by_sensors.exchange).publish(self.number, &known_sources, now);
                 for pairs in known_sources.chunks(KnownSourcesSeen::MAX_PAIRS) {
-                    let fact = AttackEvent::KnownSourcesSeen(KnownSourcesSeen { pairs: pairs.to_vec() });
-                    self.observe(Observation { observed_at: now, fact });
+                    let fact = AttackEvent::KnownSourcesSeen(KnownSourcesSeen {
+                        pairs: pairs.to_vec(),
+                    });
+                    self.observe(Observation {
+                        observed_at: now,
+                        fact,
+                    });
                 }
             }
             Report::Registered(sources) => {
@@ -316,7 +395,9 @@ impl Relay {
             }
             Report::Systems { active, flooded } => {
                 shared.set_systems(&self.name(), active);
-                for system in flooded { actuator.rate_limit(system, RATE_LIMIT_LASTS); }
+                for system in flooded {
+                    actuator.rate_limit(system, RATE_LIMIT_LASTS);
+                }
             }
             Report::PauseFastPath(lasts) if device.is_some() => actuator.pause_fast_path(lasts),
             Report::Counts(counts) => self.count(counts),
@@ -326,7 +407,10 @@ impl Relay {
                 shared.service.tracker().ingest(activities, now);
             }
             Report::Capturing(buffer_mib) => tracing::info!(device, buffer_mib, "capture started"),
-            Report::Panicked { count, message: panic } => {
+            Report::Panicked {
+                count,
+                message: panic,
+            } => {
                 tracing::error!(
                     device,
                     count,
@@ -334,7 +418,10 @@ impl Relay {
                     "skipped packets that made a reader panic; please report it"
                 );
             }
-            Report::Refused { count, reason: error } => {
+            Report::Refused {
+                count,
+                reason: error,
+            } => {
                 tracing::warn!(
                     error,
                     count,
@@ -343,7 +430,12 @@ impl Relay {
                 );
             }
             Report::Filter(set) => {
-                if let (true, Err(error)) = (shared.coverage_hints().note_filter(self.number, set.clone()), set) {
+                if let (true, Err(error)) = (
+                    shared
+                        .coverage_hints()
+                        .note_filter(self.number, set.clone()),
+                    set,
+                ) {
                     tracing::error!(device, error, "the sensor has a problem");
                 }
             }
@@ -354,27 +446,51 @@ impl Relay {
     /// Blocks the source here, then warns the other hosts, then informs the cluster.
     fn act_on(&self, mut verdict: Verdict) {
         let HostHandle { state, clocks, .. } = &*self.tools.host;
-        state.monitoring_counters.note_verdict(verdict.observed.rule, clocks.now());
-        let AttackObserved { source, victim, scope, sanction, .. } = verdict.observed;
+        state
+            .monitoring_counters
+            .note_verdict(verdict.observed.rule, clocks.now());
+        let AttackObserved {
+            source,
+            victim,
+            scope,
+            sanction,
+            ..
+        } = verdict.observed;
         // The delay until a block is measured only for live packets.
         let triggered_at = self.device().map(|_| clocks.monotonic_of(verdict.at));
         if Sanction::SoftBlock <= sanction && verdict.is_between_servers {
             // No warning is sent, since it would block the whole address. The victim's host sees
             // the attack itself.
-            let pair = Pair { source, victim, closed: Closed::of(scope, sanction) };
-            self.tools.actuator.provisional_pair(pair, Duration::from_secs(verdict.seconds));
+            let pair = Pair {
+                source,
+                victim,
+                closed: Closed::of(scope, sanction),
+            };
+            self.tools
+                .actuator
+                .provisional_pair(pair, Duration::from_secs(verdict.seconds));
         } else if let Some(at) = AtSystem::of(source, victim, scope) {
             self.block_at_system(at, &mut verdict, triggered_at);
         } else if Sanction::SoftBlock <= sanction {
             let lasts = Duration::from_secs(verdict.seconds);
             // Other phones behind the same address must not be blocked.
-            let warning = Warning { source: (source, scope.port()), sanction, lasts };
+            let warning = Warning {
+                source: (source, scope.port()),
+                sanction,
+                lasts,
+            };
             self.tools.actuator.provisional(warning, triggered_at);
             self.tools.warnings.send(warning);
         }
         let country = self.tools.geo.country_of(source);
-        let fact = AttackEvent::Observed(AttackObserved { country, ..verdict.observed });
-        self.observe(Observation { observed_at: verdict.at, fact });
+        let fact = AttackEvent::Observed(AttackObserved {
+            country,
+            ..verdict.observed
+        });
+        self.observe(Observation {
+            observed_at: verdict.at,
+            fact,
+        });
     }
 
     /// Blocks a source with working phones only at the attacked system, and reports its phones to
@@ -382,25 +498,56 @@ impl Relay {
     /// verdict is reduced to what the log can record.
     fn block_at_system(&self, at: AtSystem, verdict: &mut Verdict, triggered_at: Option<Duration>) {
         let attack = &mut verdict.observed;
-        let list = if Sanction::SoftBlock <= attack.sanction { PhonesSpared::new(at.source, at.system, &verdict.spared) } else { None };
+        let list = if Sanction::SoftBlock <= attack.sanction {
+            PhonesSpared::new(at.source, at.system, &verdict.spared)
+        } else {
+            None
+        };
         if let Some(list) = &list {
-            let until = self.tools.host.clocks.now().wall.after(Duration::from_secs(verdict.seconds));
-            let sparing = Sparing { until, phones: list.addresses().collect() };
-            self.tools.actuator.provisional_at_system(ProvisionalAtSystem { at, sparing, triggered_at });
+            let until = self
+                .tools
+                .host
+                .clocks
+                .now()
+                .wall
+                .after(Duration::from_secs(verdict.seconds));
+            let sparing = Sparing {
+                until,
+                phones: list.addresses().collect(),
+            };
+            self.tools
+                .actuator
+                .provisional_at_system(ProvisionalAtSystem {
+                    at,
+                    sparing,
+                    triggered_at,
+                });
         }
         if at.port.is_none() {
             let is_listed = list.is_some_and(|list| {
-                self.observe(Observation { observed_at: verdict.at, fact: AttackEvent::PhonesSpared(list) })
+                self.observe(Observation {
+                    observed_at: verdict.at,
+                    fact: AttackEvent::PhonesSpared(list),
+                })
             });
             // If the list of spared phones could not be submitted, only observe the attack.
             // Otherwise the leader could block with an earlier list, which may lack phones.
-            attack.sanction = if is_listed { attack.sanction } else { Sanction::Observe };
+            attack.sanction = if is_listed {
+                attack.sanction
+            } else {
+                Sanction::Observe
+            };
         }
     }
 
     /// Submits an observation to the node. Returns whether the node has accepted it.
     fn observe(&self, observation: Observation) -> bool {
-        let is_taken = self.tools.host.inbox.offer(Input::Observe(observation)).is_ok();
+        let is_taken = self
+            .tools
+            .host
+            .inbox
+            .offer(Input::Observe(observation))
+            .is_ok();
         if !is_taken {
             let mut sums = self.tools.shared.counted();
             sums.dropped = sums.dropped.saturating_add(1);
@@ -417,12 +564,24 @@ impl Relay {
         {
             let mut sums = self.tools.shared.counted();
             sums.packets = sums.packets.saturating_add(new(|counts| counts.packets));
-            sums.sip_messages = sums.sip_messages.saturating_add(new(|counts| counts.sip_messages));
-            sums.malformed = sums.malformed.saturating_add(new(|counts| counts.malformed));
+            sums.sip_messages = sums
+                .sip_messages
+                .saturating_add(new(|counts| counts.sip_messages));
+            sums.malformed = sums
+                .malformed
+                .saturating_add(new(|counts| counts.malformed));
             sums.dropped = sums.dropped.saturating_add(lost);
         }
-        let reports = if self.role == WorkerRole::Reports { new(|counts| counts.packets) } else { 0 };
-        self.tools.shared.note_coverage(&counts.coverage, reports, self.tools.host.clocks.now().wall);
+        let reports = if self.role == WorkerRole::Reports {
+            new(|counts| counts.packets)
+        } else {
+            0
+        };
+        self.tools.shared.note_coverage(
+            &counts.coverage,
+            reports,
+            self.tools.host.clocks.now().wall,
+        );
         let monitoring = &self.tools.host.state.monitoring_counters;
         monitoring.add_losses(new(|counts| counts.evicted), new(|counts| counts.panics));
         let tables = counts.tables.drain(..).take(MAX_TABLES);
@@ -445,7 +604,9 @@ fn inform(
         if let Some(update) = subscriber.next(POLICY_INTERVAL) {
             lock(commands).send(&SensorCommand::Blocks(update))?;
         }
-        if let Some(sensor_update) = Some(sensor_update()).filter(|sensor_update| !sensor_update.is_empty()) {
+        if let Some(sensor_update) =
+            Some(sensor_update()).filter(|sensor_update| !sensor_update.is_empty())
+        {
             lock(commands).send(&SensorCommand::KnownSource(sensor_update))?;
         }
         if let Some(policy) = policy() {
@@ -472,6 +633,11 @@ fn forward_guest_reports(
 /// The frames that a device lost for lack of buffers. The host reads this, because the sensor's
 /// process cannot open files.
 fn missed(device: &str) -> u64 {
-    let read = |name: &&str| fs::read_to_string(format!("/sys/class/net/{device}/statistics/{name}")).ok();
-    MISSED.iter().filter_map(read).filter_map(|text| text.trim().parse::<u64>().ok()).sum()
+    let read =
+        |name: &&str| fs::read_to_string(format!("/sys/class/net/{device}/statistics/{name}")).ok();
+    MISSED
+        .iter()
+        .filter_map(read)
+        .filter_map(|text| text.trim().parse::<u64>().ok())
+        .sum()
 }

@@ -72,7 +72,10 @@ impl SensorState {
 
     /// The counters of all sensors. `source` names where their packets come from.
     pub(crate) fn status(&self, source: String) -> SensorStatus {
-        SensorStatus { source, ..*lock(&self.counted) }
+        SensorStatus {
+            source,
+            ..*lock(&self.counted)
+        }
     }
 
     /// Active telephone systems on the watched devices.
@@ -128,7 +131,10 @@ impl SensorState {
         self.service.start(&host.data, host.clocks.now().wall)?;
         self.calls.start(&host.data);
         let followed = self.service.follow(host);
-        self.set_policy(Policy { followed, ..self.policy().1 });
+        self.set_policy(Policy {
+            followed,
+            ..self.policy().1
+        });
         Ok(())
     }
 
@@ -148,9 +154,17 @@ impl SensorState {
     }
 
     /// Imports the former host's state of a server that has moved here.
-    pub(crate) fn import(&self, host: &HostHandle, server: ServerId, arrival: Arrival, bytes: &[u8]) {
+    pub(crate) fn import(
+        &self,
+        host: &HostHandle,
+        server: ServerId,
+        arrival: Arrival,
+        bytes: &[u8],
+    ) {
         self.service.follow(host);
-        self.service.tracker().import(server, arrival, bytes, host.clocks.now().wall);
+        self.service
+            .tracker()
+            .import(server, arrival, bytes, host.clocks.now().wall);
     }
 
     /// Forgets the failures that a user has dismissed at this time.
@@ -165,7 +179,12 @@ impl SensorState {
 
     /// Records that a system's present run began at this time, perhaps with the data of an earlier
     /// one.
-    pub(crate) fn system_started(&self, addresses: &[IpAddr], at: Timestamp, data_at: Option<Timestamp>) {
+    pub(crate) fn system_started(
+        &self,
+        addresses: &[IpAddr],
+        at: Timestamp,
+        data_at: Option<Timestamp>,
+    ) {
         self.service.tracker().started_from(addresses, at, data_at);
     }
 
@@ -194,10 +213,15 @@ impl SensorState {
 pub(crate) fn check(config: &Config) -> anyhow::Result<()> {
     match &config.sensor {
         SensorConfig::Playback(path) if !path.exists() => {
-            bail!("sensor.playback: {} is not there; name a capture or a FIFO", path.display())
+            bail!(
+                "sensor.playback: {} is not there; name a capture or a FIFO",
+                path.display()
+            )
         }
         SensorConfig::Off if config.hep.is_none() => {
-            tracing::warn!("this host has no sensor; list the network devices to watch in sensor.devices");
+            tracing::warn!(
+                "this host has no sensor; list the network devices to watch in sensor.devices"
+            );
         }
         SensorConfig::Playback(_) | SensorConfig::Devices(_) | SensorConfig::Off => {}
     }
@@ -211,7 +235,10 @@ pub(crate) fn source(config: &Config) -> String {
         SensorConfig::Playback(path) => Some(format!("playback of {}", path.display())),
         SensorConfig::Devices(devices) => Some(devices.join(", ")),
     };
-    let reports = config.hep.as_ref().map(|hep| format!("reports on {}", hep.listen));
+    let reports = config
+        .hep
+        .as_ref()
+        .map(|hep| format!("reports on {}", hep.listen));
     match (packets, reports) {
         (None, None) => "off".to_owned(),
         (Some(one), None) | (None, Some(one)) => one,

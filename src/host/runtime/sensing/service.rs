@@ -56,10 +56,16 @@ impl ServiceState {
             tracing::warn!(path = %path.display(), "ignored a damaged file; phones and calls are unknown at first");
         }
         *self.tracker() = restored.unwrap_or_else(|| Tracker::new(now));
-        let file = File { directory: directory.to_owned(), bytes: bytes.len(), has_failed: false };
+        let file = File {
+            directory: directory.to_owned(),
+            bytes: bytes.len(),
+            has_failed: false,
+        };
         *lock(&self.file) = Some(file);
         let state = Arc::downgrade(self);
-        std::thread::Builder::new().name("phones".to_owned()).spawn(move || keep_saving(&state))?;
+        std::thread::Builder::new()
+            .name("phones".to_owned())
+            .spawn(move || keep_saving(&state))?;
         Ok(())
     }
 
@@ -69,17 +75,30 @@ impl ServiceState {
         // the tracker has the list, since an older list would make it forget a server that has just
         // arrived.
         let views = host.views();
-        let local_servers = views.compute.servers().filter(|server| server.place.host == host.identity.host);
-        let servers = Vec::from_iter(local_servers.map(|server| TrackedServer {
-            id: server.id,
-            customer: server.profile.customer.clone(),
-            addresses: server.profile.addresses().map(|address| address.address).collect(),
-            created_here: server.former_place.is_none().then_some(server.created_at),
+        let local_servers = views
+            .compute
+            .servers()
+            .filter(|server| server.place.host == host.identity.host);
+        let servers = Vec::from_iter(local_servers.map(|server| {
+            TrackedServer {
+                id: server.id,
+                customer: server.profile.customer.clone(),
+                addresses: server
+                    .profile
+                    .addresses()
+                    .map(|address| address.address)
+                    .collect(),
+                created_here: server.former_place.is_none().then_some(server.created_at),
+            }
         }));
         let named = Vec::from_iter(views.endpoints.iter().map(|(network, _)| network));
-        self.tracker().follow(&servers, &named, host.clocks.now().wall);
+        self.tracker()
+            .follow(&servers, &named, host.clocks.now().wall);
         let addresses = servers.iter().flat_map(|server| &server.addresses);
-        addresses.map(|address| IpNet::from(*address)).chain(named).collect()
+        addresses
+            .map(|address| IpNet::from(*address))
+            .chain(named)
+            .collect()
     }
 
     /// Writes the file, or removes it if there is nothing to keep.
@@ -110,7 +129,8 @@ fn keep_saving(state: &Weak<ServiceState>) {
         let Some(state) = state.upgrade() else { return };
         let bytes = lock(&state.file).as_ref().map_or(0, |file| file.bytes);
         polls += 1;
-        if polls >= MAX_POLLS || (bytes <= polls * BYTES_PER_POLL && state.tracker().has_changed()) {
+        if polls >= MAX_POLLS || (bytes <= polls * BYTES_PER_POLL && state.tracker().has_changed())
+        {
             polls = 0;
             state.save();
         }

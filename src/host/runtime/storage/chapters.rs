@@ -19,9 +19,9 @@ use log_format::disk::StdDisk;
 use log_format::history::History;
 use log_format::ids::HostId;
 use log_format::seal::Seal;
-use node::seal::fetch::{RepairSource, FetchOrder, Fetcher};
+use node::seal::fetch::{FetchOrder, Fetcher, RepairSource};
 use node::seal::repair::RepairSources;
-use node::state::{Housekeeping, HousekeepingResult, SaveOrder, HousekeepingContext};
+use node::state::{Housekeeping, HousekeepingContext, HousekeepingResult, SaveOrder};
 use node::{CountOrder, EraseOrder, Input, SealOrder, seal};
 use tokio::runtime::Handle;
 
@@ -70,19 +70,30 @@ pub(crate) fn start(
     checkpoints: CheckpointHandle,
     tokio: Handle,
 ) -> std::io::Result<ChapterHandle> {
-    let worker = ChapterWorker { history: host.history(), host, checkpoints, tokio };
+    let worker = ChapterWorker {
+        history: host.history(),
+        host,
+        checkpoints,
+        tokio,
+    };
     let (orders, waiting) = channel();
     let run = move || {
         system::lower_priority();
         worker.run(&waiting);
     };
-    std::thread::Builder::new().name("chapters".to_owned()).spawn(run)?;
+    std::thread::Builder::new()
+        .name("chapters".to_owned())
+        .spawn(run)?;
     Ok(ChapterHandle(orders))
 }
 
 /// Carries out requests until all senders are gone. A failed request is repeated after the waiting
 /// ones, because on a full disk an erasure must come before a seal that needs the space.
-fn process_queue<T, E>(orders: &Receiver<T>, again: Duration, mut execute: impl FnMut(&T) -> Result<(), E>) {
+fn process_queue<T, E>(
+    orders: &Receiver<T>,
+    again: Duration,
+    mut execute: impl FnMut(&T) -> Result<(), E>,
+) {
     let mut failed = VecDeque::new();
     loop {
         let next = match failed.is_empty() {
@@ -111,9 +122,18 @@ impl ChapterWorker {
     fn do_one(&self, order: &ChapterRequest) -> Result<(), ChapterError> {
         match order {
             ChapterRequest::Seal(order) => {
-                let seal = seal::seal(&StdDisk, &self.host.data, self.host.identity.cluster, &self.history, order, &mut throttle())?;
+                let seal = seal::seal(
+                    &StdDisk,
+                    &self.host.data,
+                    self.host.identity.cluster,
+                    &self.history,
+                    order,
+                    &mut throttle(),
+                )?;
                 tracing::info!(%seal, "chapter sealed");
-                self.host.inbox.answer(Input::Sealed { seal: Box::new(seal) });
+                self.host.inbox.answer(Input::Sealed {
+                    seal: Box::new(seal),
+                });
             }
             ChapterRequest::Count(order) => {
                 let counts = seal::count(&self.history, *order, &mut throttle());
@@ -122,13 +142,17 @@ impl ChapterWorker {
                     let chapter = order.chapter;
                     tracing::error!(%chapter, error = %error, "cannot count a chapter's attacks");
                 });
-                self.host.inbox.answer(Input::Counted { chapter: order.chapter, counts: counts.ok() });
+                self.host.inbox.answer(Input::Counted {
+                    chapter: order.chapter,
+                    counts: counts.ok(),
+                });
             }
             ChapterRequest::Erase(order) => {
                 let erased = order.carry_out(&StdDisk, &self.host.data);
-                self.host
-                    .state
-                    .note_log_trouble("erase", erased.as_ref().err().map(|error| format!("erase: {error}")));
+                self.host.state.note_log_trouble(
+                    "erase",
+                    erased.as_ref().err().map(|error| format!("erase: {error}")),
+                );
                 let chapters = erased?;
                 tracing::info!(upto = %order.upto, chapters, "attack data erased");
             }
@@ -137,12 +161,16 @@ impl ChapterWorker {
                 let at = order.at;
                 let fetched = self.fetch(order);
                 match &fetched {
-                    Ok(_) => tracing::info!(%from, %at, chapters = order.seals.len(), "chapters fetched"),
+                    Ok(_) => {
+                        tracing::info!(%from, %at, chapters = order.seals.len(), "chapters fetched")
+                    }
                     Err(error) => {
                         tracing::warn!(%from, %at, error = format!("{error:#}"), "cannot fetch chapters")
                     }
                 }
-                self.host.inbox.answer(fetched.unwrap_or(Input::FetchFailed { index: at.index }));
+                self.host
+                    .inbox
+                    .answer(fetched.unwrap_or(Input::FetchFailed { index: at.index }));
             }
             ChapterRequest::Housekeeping(housekeeping) => self.do_housekeeping(housekeeping),
         }
@@ -155,20 +183,36 @@ impl ChapterWorker {
             self.count_awaited();
         }
         let held = self.host.views().attacks.parts();
-        let repair_sources = &mut Others { worker: self, first: None };
-        let HousekeepingResult { answer, result } =
-            housekeeping.work(&mut HousekeepingContext { history: &self.history, repair_sources, held: &held, pause: &mut throttle() });
+        let repair_sources = &mut Others {
+            worker: self,
+            first: None,
+        };
+        let HousekeepingResult { answer, result } = housekeeping.work(&mut HousekeepingContext {
+            history: &self.history,
+            repair_sources,
+            held: &held,
+            pause: &mut throttle(),
+        });
         if matches!(housekeeping, Housekeeping::Mend(_)) {
             self.count_awaited();
         }
         let trouble = result.err().map(|error| format!("{error:#}"));
         match (&trouble, housekeeping) {
             (Some(error), _) => tracing::warn!(error, "work on the log failed"),
-            (None, Housekeeping::Save(SaveOrder { chapter, agreed: Some(_), .. })) => {
+            (
+                None,
+                Housekeeping::Save(SaveOrder {
+                    chapter,
+                    agreed: Some(_),
+                    ..
+                }),
+            ) => {
                 tracing::error!(%chapter, "DIVERGED: this host's saved state differed from the others'; it now has theirs");
                 self.checkpoints.rebuild(&self.host.state);
             }
-            (None, Housekeeping::Save(order)) => tracing::debug!(chapter = %order.chapter, "the state is saved"),
+            (None, Housekeeping::Save(order)) => {
+                tracing::debug!(chapter = %order.chapter, "the state is saved")
+            }
             (None, Housekeeping::Tidy(..) | Housekeeping::Mend(_)) => {}
         }
         let kind = match housekeeping {
@@ -177,15 +221,33 @@ impl ChapterWorker {
             Housekeeping::Mend(_) => "mend",
         };
         self.host.state.note_log_trouble(kind, trouble);
-        if let Some(answer) = answer { self.host.inbox.answer(answer); }
+        if let Some(answer) = answer {
+            self.host.inbox.answer(answer);
+        }
     }
 
     /// Publishes how many old chapters this host has yet to fetch.
     fn count_awaited(&self) {
-        let is_awaited =
-            |seal: &&Seal| matches!(chapter::is_awaited(&StdDisk, &self.host.data, seal.chapter), Ok(true));
-        let chapters = self.history.seals().unwrap_or_default().iter().filter(is_awaited).count();
-        if self.host.state.awaited_chapters.swap(chapters, Ordering::Relaxed) < chapters {
+        let is_awaited = |seal: &&Seal| {
+            matches!(
+                chapter::is_awaited(&StdDisk, &self.host.data, seal.chapter),
+                Ok(true)
+            )
+        };
+        let chapters = self
+            .history
+            .seals()
+            .unwrap_or_default()
+            .iter()
+            .filter(is_awaited)
+            .count();
+        if self
+            .host
+            .state
+            .awaited_chapters
+            .swap(chapters, Ordering::Relaxed)
+            < chapters
+        {
             tracing::info!(chapters, "fetching old chapters in the background");
         }
     }
@@ -194,7 +256,12 @@ impl ChapterWorker {
     fn fetch(&self, order: &FetchOrder) -> anyhow::Result<Input> {
         let mut fetcher = Fetcher::default();
         let mut failure = anyhow!("no other host answers");
-        for mut repair_source in (Others { worker: self, first: Some(order.from) }).each() {
+        for mut repair_source in (Others {
+            worker: self,
+            first: Some(order.from),
+        })
+        .each()
+        {
             failure = loop {
                 match fetcher.step(&self.history, order, &mut *repair_source) {
                     Ok(Some(fetched)) => return Ok(fetched),
@@ -248,7 +315,9 @@ mod tests {
     #[test]
     fn failed_requests_wait_behind_later_ones() {
         let (sender, orders) = channel();
-        for order in ["seal", "erase", "erase more"].iter() { sender.send(*order).unwrap(); }
+        for order in ["seal", "erase", "erase more"].iter() {
+            sender.send(*order).unwrap();
+        }
         let mut sender = Some(sender);
         let mut tried = Vec::new();
         process_queue(&orders, Duration::ZERO, |order| {

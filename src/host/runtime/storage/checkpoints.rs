@@ -7,7 +7,10 @@
 //!                                           └─ copy ──same entry──> equal? else log a divergence
 //! ```
 
-#![expect(clippy::disallowed_methods, reason = "this shell owns the thread of the checkpoints")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell owns the thread of the checkpoints"
+)]
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -105,21 +108,37 @@ pub(crate) fn start(
     CommandReceiver(commands): CommandReceiver,
     checkpoint_setup: CheckpointSetup,
 ) -> std::io::Result<()> {
-    let CheckpointSetup { checkpoints, saved, host, durable } = checkpoint_setup;
+    let CheckpointSetup {
+        checkpoints,
+        saved,
+        host,
+        durable,
+    } = checkpoint_setup;
     let history = host.history();
     checkpoint_status(&host.state).saved = saved;
     let saved = saved.into_iter().min().unwrap_or_default();
-    let writer = CheckpointWorker { checkpoints, history, host, durable, saved };
+    let writer = CheckpointWorker {
+        checkpoints,
+        history,
+        host,
+        durable,
+        saved,
+    };
     let run = move || {
         system::lower_priority();
         writer.run(&commands);
     };
-    std::thread::Builder::new().name("checkpoints".to_owned()).spawn(run)?;
+    std::thread::Builder::new()
+        .name("checkpoints".to_owned())
+        .spawn(run)?;
     Ok(())
 }
 
 fn checkpoint_status(shared: &SharedState) -> MutexGuard<'_, CheckpointStatus> {
-    shared.checkpoint_status.lock().unwrap_or_else(PoisonError::into_inner)
+    shared
+        .checkpoint_status
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
 }
 
 impl CheckpointWorker {
@@ -155,7 +174,11 @@ impl CheckpointWorker {
     }
 
     fn pause(&self) -> Duration {
-        if self.saved < *self.host.state.erased.borrow() { POLL_INTERVAL_SHORT } else { POLL_INTERVAL }
+        if self.saved < *self.host.state.erased.borrow() {
+            POLL_INTERVAL_SHORT
+        } else {
+            POLL_INTERVAL
+        }
     }
 
     /// The parts of the live read models. Checkpoints share most of their attacks with these parts.
@@ -169,13 +192,17 @@ impl CheckpointWorker {
         // A host that has caught up by a snapshot may lack the entries after its checkpoint.
         let mut folded = state::ahead_of(&self.history, &last, upto, &served).unwrap_or(last);
         if let Err(error) = self.fold(&mut folded, upto, |_| {}) {
-            tracing::warn!(error = format!("{error:#}"), "cannot fold the log for a checkpoint");
+            tracing::warn!(
+                error = format!("{error:#}"),
+                "cannot fold the log for a checkpoint"
+            );
             return;
         }
         match self.checkpoints.save(&folded) {
             Ok(()) => {
                 tracing::debug!(%upto, "wrote a checkpoint");
-                checkpoint_status(&self.host.state).saved = [folded.model.applied(), folded.views.applied()];
+                checkpoint_status(&self.host.state).saved =
+                    [folded.model.applied(), folded.views.applied()];
             }
             Err(error) => {
                 tracing::warn!(
@@ -193,7 +220,12 @@ impl CheckpointWorker {
         checkpoint_status(&self.host.state).saved = Default::default();
     }
 
-    fn fold(&self, folded: &mut Folded, upto: LogIndex, report: impl Fn(LogIndex)) -> anyhow::Result<()> {
+    fn fold(
+        &self,
+        folded: &mut Folded,
+        upto: LogIndex,
+        report: impl Fn(LogIndex),
+    ) -> anyhow::Result<()> {
         fold::beside(&self.history, folded, upto, report).map(drop)
     }
 
@@ -205,14 +237,32 @@ impl CheckpointWorker {
         let number = checkpoint_status.rebuilds;
         checkpoint_status.rebuild = None;
         let ended = match result {
-            Ok((index, differed)) => EndedRebuild { number, index, differed, failure: String::new() },
+            Ok((index, differed)) => EndedRebuild {
+                number,
+                index,
+                differed,
+                failure: String::new(),
+            },
             Err(error) => {
                 let failure = format!("{error:#}");
-                tracing::error!(error = failure, "cannot rebuild the projections; the old ones stay in use");
-                EndedRebuild { number, index: LogIndex::default(), differed: Vec::new(), failure }
+                tracing::error!(
+                    error = failure,
+                    "cannot rebuild the projections; the old ones stay in use"
+                );
+                EndedRebuild {
+                    number,
+                    index: LogIndex::default(),
+                    differed: Vec::new(),
+                    failure,
+                }
             }
         };
-        checkpoint_status.diverged.extend(ended.differed.iter().map(|name| (name.clone(), ended.index)));
+        checkpoint_status.diverged.extend(
+            ended
+                .differed
+                .iter()
+                .map(|name| (name.clone(), ended.index)),
+        );
         let is_divergence = !ended.differed.is_empty();
         checkpoint_status.last = Some(ended);
         drop(checkpoint_status);
@@ -230,19 +280,25 @@ impl CheckpointWorker {
         let report = |index| checkpoint_status(&host.state).rebuild = Some(index);
         let saved = state::ahead_of(&self.history, &Folded::default(), self.applied(), &[]);
         let mut green = Box::new(saved.unwrap_or_default());
-        self.fold(&mut green, self.applied(), report).context("fold chapters and log")?;
+        self.fold(&mut green, self.applied(), report)
+            .context("fold chapters and log")?;
         let mut copy = green.clone();
         for _ in 0..HANDOVERS {
-            self.fold(&mut green, self.applied(), report).context("fold the log's tail")?;
+            self.fold(&mut green, self.applied(), report)
+                .context("fold the log's tail")?;
             let offered = self.host.inbox.offer(Input::Folded(green));
             offered.map_err(|_| anyhow!("this host is too busy; ask again"))?;
             match answer(commands)? {
                 Handover::Taken { index, old } => {
-                    self.fold(&mut copy, index, report).context("fold the log's tail")?;
+                    self.fold(&mut copy, index, report)
+                        .context("fold the log's tail")?;
                     let differed = compare(index, &old, &copy);
                     return Ok((index, differed));
                 }
-                Handover::TooFarBehind { applied: _, green: given_back } => green = given_back,
+                Handover::TooFarBehind {
+                    applied: _,
+                    green: given_back,
+                } => green = given_back,
             }
         }
         bail!("the log grows faster than it is folded; ask again when less is written")
@@ -253,7 +309,10 @@ fn answer(commands: &Receiver<Command>) -> anyhow::Result<Handover> {
     let waits_until = Instant::now() + ANSWER_WITHIN;
     loop {
         let left = waits_until.saturating_duration_since(Instant::now());
-        match commands.recv_timeout(left).context("this host's driver does not answer")? {
+        match commands
+            .recv_timeout(left)
+            .context("this host's driver does not answer")?
+        {
             Command::Answer(handover) => return Ok(handover),
             Command::Rebuild => {} // A rebuild runs already.
         }

@@ -1,7 +1,10 @@
 //! Small files in the data directory, beside the log: the count of starts, tokens, the list of
 //! members. The log holds the directory's lock.
 
-#![expect(clippy::disallowed_methods, reason = "this shell keeps the host's own files")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell keeps the host's own files"
+)]
 use std::collections::BTreeMap;
 use std::fs;
 use std::io;
@@ -32,9 +35,7 @@ const UNDRAWN_INCARNATION: Incarnation = Incarnation::new(1);
 pub enum FileError {
     /// A file does not contain a number.
     #[error("{} does not hold a number; restore it or remove it with the whole data directory", path.display())]
-    Damaged {
-        path: PathBuf,
-    },
+    Damaged { path: PathBuf },
     /// The directory cannot be made.
     #[error(transparent)]
     Directory(#[from] DiskError),
@@ -50,7 +51,11 @@ pub enum FileError {
 
 fn io(operation: &'static str, path: &Path) -> impl FnOnce(io::Error) -> FileError {
     let path = path.to_owned();
-    move |source| FileError::Io { operation, path, source }
+    move |source| FileError::Io {
+        operation,
+        path,
+        source,
+    }
 }
 
 /// The data directory of a host whose log is open.
@@ -61,7 +66,9 @@ pub struct DataDirectory {
 impl DataDirectory {
     /// Opens the directory, which the log has already created.
     pub fn open(path: &Path) -> Self {
-        Self { path: path.to_owned() }
+        Self {
+            path: path.to_owned(),
+        }
     }
 
     /// The incarnation of the host in this directory.
@@ -79,8 +86,13 @@ impl DataDirectory {
     }
 
     /// Saves the other members, for a start with a damaged log.
-    pub fn remember_members(&self, members: &BTreeMap<HostId, SocketAddr>) -> Result<(), FileError> {
-        let lines = members.iter().map(|(host, address)| format!("{host} {address}\n"));
+    pub fn remember_members(
+        &self,
+        members: &BTreeMap<HostId, SocketAddr>,
+    ) -> Result<(), FileError> {
+        let lines = members
+            .iter()
+            .map(|(host, address)| format!("{host} {address}\n"));
         self.replace(MEMBERS, &lines.collect::<String>())
     }
 
@@ -106,7 +118,11 @@ impl DataDirectory {
     fn number(&self, name: &str) -> Result<Option<u32>, FileError> {
         let path = self.path.join(name);
         match fs::read_to_string(&path) {
-            Ok(text) => text.trim().parse().map(Some).map_err(|_| FileError::Damaged { path: path.clone() }),
+            Ok(text) => text
+                .trim()
+                .parse()
+                .map(Some)
+                .map_err(|_| FileError::Damaged { path: path.clone() }),
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(io("read", &path)(error)),
         }
@@ -155,7 +171,10 @@ impl DataDirectory {
 }
 
 fn is_full(error: &io::Error) -> bool {
-    matches!(error.kind(), io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded)
+    matches!(
+        error.kind(),
+        io::ErrorKind::StorageFull | io::ErrorKind::QuotaExceeded
+    )
 }
 
 /// Bytes free for this process at a path.
@@ -170,7 +189,8 @@ mod tests {
     use super::*;
 
     fn scratch(name: &str) -> PathBuf {
-        let path = std::env::temp_dir().join(format!("palisade-files-{name}-{}", std::process::id()));
+        let path =
+            std::env::temp_dir().join(format!("palisade-files-{name}-{}", std::process::id()));
         fs::create_dir_all(&path).unwrap();
         path
     }
@@ -179,7 +199,10 @@ mod tests {
     fn starts_are_counted_across_processes() {
         let path = scratch("starts");
         let held = DataDirectory::open(&path);
-        assert_eq!((held.count_start().unwrap(), held.count_start().unwrap()), (1, 2));
+        assert_eq!(
+            (held.count_start().unwrap(), held.count_start().unwrap()),
+            (1, 2)
+        );
         assert_eq!(DataDirectory::open(&path).count_start().unwrap(), 3);
         fs::remove_dir_all(&path).unwrap();
     }
@@ -190,8 +213,14 @@ mod tests {
         let held = DataDirectory::open(&path);
         assert_eq!(held.incarnation().unwrap(), Incarnation::new(1));
         for (drawn, kept) in [(77, 77), (0, 2), (1, 2), (u32::MAX, u32::MAX)] {
-            assert_eq!(held.begin_incarnation(drawn).unwrap(), Incarnation::new(kept));
-            assert_eq!(DataDirectory::open(&path).incarnation().unwrap(), Incarnation::new(kept));
+            assert_eq!(
+                held.begin_incarnation(drawn).unwrap(),
+                Incarnation::new(kept)
+            );
+            assert_eq!(
+                DataDirectory::open(&path).incarnation().unwrap(),
+                Incarnation::new(kept)
+            );
         }
         fs::remove_dir_all(&path).unwrap();
     }
@@ -201,12 +230,17 @@ mod tests {
         let path = scratch("members");
         let held = DataDirectory::open(&path);
         assert_eq!(held.members(), BTreeMap::new());
-        let members: BTreeMap<HostId, SocketAddr> = [(4, "10.0.0.4:7100"), (5, "[2001:db8::5]:7100")]
-            .map(|(host, address)| (HostId::new(host), address.parse().unwrap()))
-            .into();
+        let members: BTreeMap<HostId, SocketAddr> =
+            [(4, "10.0.0.4:7100"), (5, "[2001:db8::5]:7100")]
+                .map(|(host, address)| (HostId::new(host), address.parse().unwrap()))
+                .into();
         held.remember_members(&members).unwrap();
         assert_eq!(held.members(), members);
-        held.replace(MEMBERS, "4 10.0.0.4:7100\n5\nx 10.0.0.6:7100\n5 [2001:db8::5]:7100").unwrap();
+        held.replace(
+            MEMBERS,
+            "4 10.0.0.4:7100\n5\nx 10.0.0.6:7100\n5 [2001:db8::5]:7100",
+        )
+        .unwrap();
         assert_eq!(held.members(), members);
         fs::remove_dir_all(&path).unwrap();
     }
@@ -215,13 +249,25 @@ mod tests {
     fn files_that_root_writes_belong_to_the_owner_of_the_directory() {
         let path = scratch("owner");
         let _ = std::os::unix::fs::chown(&path, Some(65_534), Some(65_534)); // Other users than root cannot, and need not.
-        DataDirectory::open(&path).replace("switch", "watch").unwrap();
-        let owner = |path: &Path| fs::metadata(path).map(|found| (found.uid(), found.gid())).unwrap();
+        DataDirectory::open(&path)
+            .replace("switch", "watch")
+            .unwrap();
+        let owner = |path: &Path| {
+            fs::metadata(path)
+                .map(|found| (found.uid(), found.gid()))
+                .unwrap()
+        };
         assert_eq!(owner(&path.join("switch")), owner(&path));
         fs::write(path.join("other"), "kept").unwrap();
         std::os::unix::fs::symlink(path.join("other"), path.join("switch.new")).unwrap();
-        DataDirectory::open(&path).replace("switch", "watch").unwrap();
-        assert_eq!(fs::read_to_string(path.join("other")).unwrap(), "kept", "no link is followed");
+        DataDirectory::open(&path)
+            .replace("switch", "watch")
+            .unwrap();
+        assert_eq!(
+            fs::read_to_string(path.join("other")).unwrap(),
+            "kept",
+            "no link is followed"
+        );
         fs::remove_dir_all(&path).unwrap();
     }
 
@@ -232,6 +278,9 @@ mod tests {
         held.replace(STARTS, "many").unwrap();
         let error = held.count_start().unwrap_err();
         fs::remove_dir_all(&path).unwrap();
-        assert!(error.to_string().contains("starts does not hold a number"), "{error}");
+        assert!(
+            error.to_string().contains("starts does not hold a number"),
+            "{error}"
+        );
     }
 }

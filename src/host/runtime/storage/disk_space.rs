@@ -1,7 +1,10 @@
 //! Thread that watches the free space of the data directory, and maintains the reserve, which is
 //! space that is freed when the disk is full.
 
-#![expect(clippy::disallowed_methods, reason = "this shell owns the thread that looks at the disk")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell owns the thread that looks at the disk"
+)]
 use std::path::Path;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,7 +30,11 @@ pub(crate) struct Space {
 impl Space {
     /// Whether the disk is nearly full.
     pub(crate) fn state(&self) -> DiskState {
-        if self.is_low.load(Ordering::Relaxed) { DiskState::Low } else { DiskState::Ample }
+        if self.is_low.load(Ordering::Relaxed) {
+            DiskState::Low
+        } else {
+            DiskState::Ample
+        }
     }
 
     /// Whether the free space is less than twice the limit at which the disk is nearly full.
@@ -50,7 +57,10 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
             match StdDisk.space(&data) {
                 Ok(found) => {
                     told.is_filling.store(
-                        limits.are_crossed(DiskSpace { free: found.free / 2, ..found }),
+                        limits.are_crossed(DiskSpace {
+                            free: found.free / 2,
+                            ..found
+                        }),
                         Ordering::Relaxed,
                     );
                     publish(&told, limits.are_crossed(found));
@@ -65,7 +75,9 @@ pub(crate) fn watch(data: &Path) -> std::io::Result<Space> {
             std::thread::sleep(POLL_INTERVAL);
         }
     };
-    std::thread::Builder::new().name("space".to_owned()).spawn(poll)?;
+    std::thread::Builder::new()
+        .name("space".to_owned())
+        .spawn(poll)?;
     Ok(space)
 }
 

@@ -56,17 +56,30 @@ pub(crate) fn at_start<D: Disk>(
     let (to_model, for_model) = sync_channel::<Arc<Block>>(BLOCKS);
     let (to_views, for_views) = sync_channel::<Arc<Block>>(BLOCKS);
     thread::scope(|scope| {
-        let reading =
-            move || read(history, from, upto, may_stop, |block| forward(block, [&to_model, &to_views]));
-        let reading = thread::Builder::new().name("fold-read".to_owned()).spawn_scoped(scope, reading)?;
+        let reading = move || {
+            read(history, from, upto, may_stop, |block| {
+                forward(block, [&to_model, &to_views])
+            })
+        };
+        let reading = thread::Builder::new()
+            .name("fold-read".to_owned())
+            .spawn_scoped(scope, reading)?;
         let viewing = move || for_views.iter().for_each(|block| fold_block(views, &block));
-        let viewing = thread::Builder::new().name("fold-views".to_owned()).spawn_scoped(scope, viewing)?;
+        let viewing = thread::Builder::new()
+            .name("fold-views".to_owned())
+            .spawn_scoped(scope, viewing)?;
         for block in &for_model {
             fold_block(model, &block);
-            if let Some((index, _)) = block.last() { report(*index); }
+            if let Some((index, _)) = block.last() {
+                report(*index);
+            }
         }
-        viewing.join().map_err(|_| anyhow!("the thread that folds the read models panicked"))?;
-        reading.join().map_err(|_| anyhow!("the thread that reads the log panicked"))?
+        viewing
+            .join()
+            .map_err(|_| anyhow!("the thread that folds the read models panicked"))?;
+        reading
+            .join()
+            .map_err(|_| anyhow!("the thread that reads the log panicked"))?
     })
 }
 
@@ -155,7 +168,11 @@ fn read<D: Disk>(
 
 fn cut_in(envelope: &Envelope) -> Option<&ChapterCut> {
     envelope.events.iter().find_map(|recorded| {
-        if let Event::Chapter(ChapterEvent::Cut(cut)) = &recorded.event { Some(cut) } else { None }
+        if let Event::Chapter(ChapterEvent::Cut(cut)) = &recorded.event {
+            Some(cut)
+        } else {
+            None
+        }
     })
 }
 

@@ -11,7 +11,10 @@
 //! cached for a while, so that the next page of the same moment is there at once, and later moments
 //! start from there.
 
-#![expect(clippy::disallowed_methods, reason = "this shell owns the thread that folds the past")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell owns the thread that folds the past"
+)]
 use std::collections::VecDeque;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
@@ -95,13 +98,20 @@ pub(crate) fn start(host: Arc<HostHandle>) -> std::io::Result<HistoryCache> {
     let cache = Mutex::default();
     let wanted = Condvar::new();
     let done = watch::Sender::new(());
-    let history_cache = HistoryCache(Arc::new(Inner { cache, wanted, done, host }));
+    let history_cache = HistoryCache(Arc::new(Inner {
+        cache,
+        wanted,
+        done,
+        host,
+    }));
     let for_thread = history_cache.clone();
     let run = move || {
         system::lower_priority();
         for_thread.run(&history);
     };
-    std::thread::Builder::new().name("past".to_owned()).spawn(run)?;
+    std::thread::Builder::new()
+        .name("past".to_owned())
+        .spawn(run)?;
     Ok(history_cache)
 }
 
@@ -124,7 +134,10 @@ impl HistoryCache {
         };
         match tokio::time::timeout(TIMEOUT, found).await {
             Ok(found) => found,
-            Err(_) => Err(self.cache().progress.map_or(PastError::Busy, Progress::answer)),
+            Err(_) => Err(self
+                .cache()
+                .progress
+                .map_or(PastError::Busy, Progress::answer)),
         }
     }
 
@@ -165,7 +178,12 @@ impl HistoryCache {
             match made {
                 Ok((past, forgotten)) => {
                     cache.make_room();
-                    cache.kept.push_back(CachedModels { at, past, until: Instant::now() + KEPT_FOR, forgotten });
+                    cache.kept.push_back(CachedModels {
+                        at,
+                        past,
+                        until: Instant::now() + KEPT_FOR,
+                        forgotten,
+                    });
                 }
                 Err(why) => cache.failed = Some((at, why)),
             }
@@ -180,7 +198,9 @@ impl HistoryCache {
         loop {
             let now = Instant::now();
             cache.forget(now, &self.0.host.views().forgotten());
-            cache.wanted.retain(|(_, asked)| now.duration_since(*asked) < WANTED_FOR);
+            cache
+                .wanted
+                .retain(|(_, asked)| now.duration_since(*asked) < WANTED_FOR);
             if let Some((at, _)) = cache.wanted.front() {
                 return *at;
             }
@@ -189,9 +209,16 @@ impl HistoryCache {
         }
     }
 
-    fn make(&self, history: &History<StdDisk>, at: IndexOrTime) -> Result<(Past, Forgotten), PastError> {
+    fn make(
+        &self,
+        history: &History<StdDisk>,
+        at: IndexOrTime,
+    ) -> Result<(Past, Forgotten), PastError> {
         let unreadable = |error: anyhow::Error| {
-            tracing::error!(error = format!("{error:#}"), "cannot fold the log up to an earlier moment");
+            tracing::error!(
+                error = format!("{error:#}"),
+                "cannot fold the log up to an earlier moment"
+            );
             PastError::Unreadable(format!("{error:#}"))
         };
         let applied = *self.0.host.state.applied.borrow();
@@ -200,18 +227,36 @@ impl HistoryCache {
         let since = Instant::now();
         let index = match at {
             IndexOrTime::Index(index) => index,
-            IndexOrTime::Time(time) => accepted_after(history, time, from, applied).map_err(unreadable)?,
+            IndexOrTime::Time(time) => {
+                accepted_after(history, time, from, applied).map_err(unreadable)?
+            }
         };
-        let report = |folded| self.cache().progress = Some(Progress { from, folded, upto: index, since });
+        let report = |folded| {
+            self.cache().progress = Some(Progress {
+                from,
+                folded,
+                upto: index,
+                since,
+            })
+        };
         report(from);
         drop(views.take_attacks());
-        fold::views(history, &mut views, index, report).map_err(|error| match state::expired_at(&error) {
-            Some(expired) => PastError::Expired { nearest: state::nearest_known(history, index, expired) },
-            None => unreadable(error),
-        })?;
+        fold::views(history, &mut views, index, report).map_err(
+            |error| match state::expired_at(&error) {
+                Some(expired) => PastError::Expired {
+                    nearest: state::nearest_known(history, index, expired),
+                },
+                None => unreadable(error),
+            },
+        )?;
         if views.applied() == LogIndex::default() {
             let first = first_command(history, applied).map_err(unreadable)?;
-            return Err(first.map_or(PastError::Busy, |(index, at)| PastError::Before { index, at }));
+            return Err(
+                first.map_or(PastError::Busy, |(index, at)| PastError::Before {
+                    index,
+                    at,
+                }),
+            );
         }
         let now = match at {
             IndexOrTime::Index(_) => views.last_accepted_at(),
@@ -223,7 +268,14 @@ impl HistoryCache {
         };
         views.forget(&forgotten);
         views.share_attacks(&attacks);
-        Ok((Past { views: Arc::new(views), index, now }, forgotten))
+        Ok((
+            Past {
+                views: Arc::new(views),
+                index,
+                now,
+            },
+            forgotten,
+        ))
     }
 
     /// The nearest state at or before a moment: a cached one, a saved one, or the empty one.
@@ -232,11 +284,15 @@ impl HistoryCache {
             IndexOrTime::Index(wanted) => index <= wanted,
             IndexOrTime::Time(wanted) => accepted_at <= wanted,
         };
-        let cached = self.cache().take_nearest(|views| is_before(views.applied(), views.last_accepted_at()));
+        let cached = self
+            .cache()
+            .take_nearest(|views| is_before(views.applied(), views.last_accepted_at()));
         let applied = *self.0.host.state.applied.borrow();
         let held = self.0.host.views().attacks.parts();
         let saved = state::newest(history, &held, |saved| {
-            cached.applied() < saved.last && saved.last <= applied && is_before(saved.last, saved.at)
+            cached.applied() < saved.last
+                && saved.last <= applied
+                && is_before(saved.last, saved.at)
         });
         saved.map_or_else(|| Arc::unwrap_or_clone(cached), |(_, saved)| saved.views)
     }
@@ -244,7 +300,8 @@ impl HistoryCache {
 
 impl Cache {
     fn forget(&mut self, now: Instant, forgotten: &Forgotten) {
-        self.kept.retain(|kept| now < kept.until && kept.forgotten == *forgotten);
+        self.kept
+            .retain(|kept| now < kept.until && kept.forgotten == *forgotten);
     }
 
     fn make_room(&mut self) {
@@ -256,7 +313,11 @@ impl Cache {
     /// Returns the nearest earlier cached state. It evicts first, so that a state that would be
     /// dropped anyway is reused without a copy.
     fn take_nearest(&mut self, is_before: impl Fn(&ReadModels) -> bool) -> Arc<ReadModels> {
-        let before = self.kept.iter().map(|kept| &kept.past.views).filter(|views| is_before(views));
+        let before = self
+            .kept
+            .iter()
+            .map(|kept| &kept.past.views)
+            .filter(|views| is_before(views));
         let nearest = before.max_by_key(|views| views.applied()).cloned();
         self.make_room();
         nearest.unwrap_or_default()
@@ -266,22 +327,39 @@ impl Cache {
 impl Progress {
     /// The answer for a client that must ask again.
     fn answer(self) -> PastError {
-        let Self { from, folded, upto, since } = self;
+        let Self {
+            from,
+            folded,
+            upto,
+            since,
+        } = self;
         let count = |from: LogIndex, upto: LogIndex| {
             u32::try_from(upto.get().saturating_sub(from.get())).unwrap_or(u32::MAX)
         };
         let left = since.elapsed().saturating_mul(count(folded, upto)) / count(from, folded).max(1);
-        PastError::Folding { folded, upto, left: left.clamp(Duration::from_secs(1), LONGEST_PAUSE) }
+        PastError::Folding {
+            folded,
+            upto,
+            left: left.clamp(Duration::from_secs(1), LONGEST_PAUSE),
+        }
     }
 }
 
 /// Refuses moments in the future.
-pub(crate) fn check_reached(at: IndexOrTime, last: LogIndex, now: Timestamp) -> Result<(), PastError> {
+pub(crate) fn check_reached(
+    at: IndexOrTime,
+    last: LogIndex,
+    now: Timestamp,
+) -> Result<(), PastError> {
     let is_ahead = match at {
         IndexOrTime::Index(index) => last < index,
         IndexOrTime::Time(time) => now < time,
     };
-    if is_ahead { Err(PastError::Ahead { last, now }) } else { Ok(()) }
+    if is_ahead {
+        Err(PastError::Ahead { last, now })
+    } else {
+        Ok(())
+    }
 }
 
 /// Finds the last entry up to which all commands were accepted by this time.
@@ -303,10 +381,13 @@ fn accepted_after<D: Disk>(
     let seals = history.seals().context("read the seals of the chapters")?;
     let over = seals.partition_point(|seal| seal.last_accepted <= time);
     let before = over.checked_sub(1).and_then(|position| seals.get(position));
-    let mut index = before.map_or(known, |seal| seal.last.index.max(known)).min(last);
+    let mut index = before
+        .map_or(known, |seal| seal.last.index.max(known))
+        .min(last);
     for entry in history.iter(index.next(), last.next()) {
         let entry = entry.context("read committed entries")?;
-        let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+        let envelope =
+            verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
         if envelope.is_some_and(|envelope| time < envelope.accepted_at) {
             break;
         }

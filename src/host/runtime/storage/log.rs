@@ -19,7 +19,7 @@ use consensus::core::Restored;
 use log_format::disk::{Disk, Operation, StdDisk};
 use log_format::ids::Incarnation;
 use log_format::recover::{REMEDY, RecoverError};
-use log_format::repair::{self, RepairInput, NeededRecords, RepairError, RepairRequest};
+use log_format::repair::{self, NeededRecords, RepairError, RepairInput, RepairRequest};
 use log_format::wal::{ConfState, LogEntry, Recovered, TailEnd, Wal, WalIdentity, WalSetup};
 
 use super::data_dir::DataDirectory;
@@ -90,7 +90,10 @@ const REMAINS: [&str; 4] = ["chapters", "spool", "starts", "projections.sled"];
 /// disk is not mounted.
 fn refuse_remains(data: &Path) -> anyhow::Result<()> {
     let names = StdDisk.list(data).unwrap_or_default(); // A missing directory is empty.
-    if let Some(remains) = REMAINS.into_iter().find(|remains| names.iter().any(|name| name == remains)) {
+    if let Some(remains) = REMAINS
+        .into_iter()
+        .find(|remains| names.iter().any(|name| name == remains))
+    {
         let data = data.display();
         bail!(
             "{data} has {remains} and no log in wal: is its disk mounted? If the log is gone for good, keep a copy of the \
@@ -112,14 +115,20 @@ fn report(wal: &Wal<StdDisk>, found: &Recovered) {
 }
 
 /// Repairs a log until it opens. The error says what cannot be repaired.
-fn repair(data: &Path, identity: &WalIdentity, repair_sources: &mut dyn RecordSources) -> anyhow::Result<()> {
+fn repair(
+    data: &Path,
+    identity: &WalIdentity,
+    repair_sources: &mut dyn RecordSources,
+) -> anyhow::Result<()> {
     for _ in 0..MAX_REPAIRS {
         let Some(order) = repair::find(&StdDisk, data, identity)? else {
             return Ok(());
         };
         match order.need {
             RepairInput::Nothing => repair::apply(&StdDisk, data, identity, &order, &[], &[])?,
-            RepairInput::Records(need) => repair_records(data, identity, &order, need, repair_sources)?,
+            RepairInput::Records(need) => {
+                repair_records(data, identity, &order, need, repair_sources)?
+            }
         }
         tracing::warn!(damage = %order.damage, "repaired the log");
     }
@@ -134,7 +143,10 @@ fn repair_records(
     repair_sources: &mut dyn RecordSources,
 ) -> anyhow::Result<()> {
     // A batch that holds only members can be restored without other hosts.
-    let empty = Fetched { entries: Vec::new(), members: Vec::new() };
+    let empty = Fetched {
+        entries: Vec::new(),
+        members: Vec::new(),
+    };
     let empty = need.entries.is_none().then_some(empty);
     for Fetched { entries, members } in empty.into_iter().chain(repair_sources.ask(need)) {
         match repair::apply(&StdDisk, data, identity, order, &entries, &members) {
@@ -150,7 +162,10 @@ fn repair_records(
 }
 
 #[cfg(test)]
-#[expect(clippy::disallowed_methods, reason = "damages files behind the log's back")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "damages files behind the log's back"
+)]
 mod tests {
     use std::path::PathBuf;
 
@@ -164,7 +179,10 @@ mod tests {
 
     impl RecordSources for Peer {
         fn ask(&mut self, _: NeededRecords) -> Box<dyn Iterator<Item = Fetched> + '_> {
-            Box::new(self.0.drain(..).map(|entries| Fetched { entries, members: Vec::new() }))
+            Box::new(self.0.drain(..).map(|entries| Fetched {
+                entries,
+                members: Vec::new(),
+            }))
         }
     }
 
@@ -172,14 +190,28 @@ mod tests {
     fn a_damaged_batch_is_given_back_by_the_first_host_that_has_it() {
         let (data, file) = damaged("given-back", 4_096 + 120);
         let whole = vec![entry(1)];
-        let other = vec![LogEntry { term: Term::new(9), ..entry(1) }];
-        let (wal, restored) =
-            open(&data, setup, members(), &mut Peer(vec![Vec::new(), other, whole.clone()])).unwrap();
+        let other = vec![LogEntry {
+            term: Term::new(9),
+            ..entry(1)
+        }];
+        let (wal, restored) = open(
+            &data,
+            setup,
+            members(),
+            &mut Peer(vec![Vec::new(), other, whole.clone()]),
+        )
+        .unwrap();
         assert_eq!(restored.last, LogIndex::new(2));
-        let read = wal.reader().entries(LogIndex::new(1), LogIndex::new(2), u64::MAX).unwrap();
+        let read = wal
+            .reader()
+            .entries(LogIndex::new(1), LogIndex::new(2), u64::MAX)
+            .unwrap();
         assert_eq!(read, whole);
         drop(wal);
-        assert_eq!(std::fs::read(file).unwrap()[4_096 + 120], entry(1).data[120 - 104]);
+        assert_eq!(
+            std::fs::read(file).unwrap()[4_096 + 120],
+            entry(1).data[120 - 104]
+        );
     }
 
     #[test]
@@ -195,10 +227,19 @@ mod tests {
     fn without_the_others_a_damaged_batch_is_refused_text_and_left_alone() {
         let (data, file) = damaged("refused", 4_096 + 120);
         let before = std::fs::read(&file).unwrap();
-        let text = open(&data, setup, members(), &mut Peer(Vec::new())).err().unwrap().to_string();
+        let text = open(&data, setup, members(), &mut Peer(Vec::new()))
+            .err()
+            .unwrap()
+            .to_string();
         assert!(text.contains("batch 1 (entries 1 to 1)"), "{text}");
-        assert!(text.contains("start again when others can be reached"), "{text}");
-        assert!(text.contains("recover --config FILE --accept-tail-loss"), "it may have been alone: {text}");
+        assert!(
+            text.contains("start again when others can be reached"),
+            "{text}"
+        );
+        assert!(
+            text.contains("recover --config FILE --accept-tail-loss"),
+            "it may have been alone: {text}"
+        );
         assert!(std::fs::read(&file).unwrap() == before);
     }
 
@@ -208,25 +249,46 @@ mod tests {
         std::fs::remove_dir_all(data.join("wal")).unwrap();
         for remains in REMAINS {
             std::fs::create_dir(data.join(remains)).unwrap();
-            let text = open(&data, setup, members(), &mut Peer(Vec::new())).err().unwrap().to_string();
-            assert!(text.contains(&format!("has {remains} and no log")), "{text}");
+            let text = open(&data, setup, members(), &mut Peer(Vec::new()))
+                .err()
+                .unwrap()
+                .to_string();
+            assert!(
+                text.contains(&format!("has {remains} and no log")),
+                "{text}"
+            );
             std::fs::remove_dir(data.join(remains)).unwrap();
         }
         let begun = open(&data, setup, members(), &mut Peer(Vec::new())).unwrap();
         drop(begun);
         let incarnation = DataDirectory::open(&data).incarnation().unwrap();
-        assert_ne!(incarnation, Incarnation::new(1), "it is another host than the one that was here");
+        assert_ne!(
+            incarnation,
+            Incarnation::new(1),
+            "it is another host than the one that was here"
+        );
         open(&data, setup, members(), &mut Peer(Vec::new())).unwrap();
     }
 
     /// Makes a log of two batches with one damaged byte.
     fn damaged(name: &str, byte: usize) -> (PathBuf, PathBuf) {
-        let data = std::env::temp_dir().join(format!("palisade-open-{}-{name}", std::process::id()));
+        let data =
+            std::env::temp_dir().join(format!("palisade-open-{}-{name}", std::process::id()));
         let _ = std::fs::remove_dir_all(&data); // It rarely exists.
-        let mut wal = Wal::create(Arc::new(StdDisk), &data, setup(Incarnation::new(1)), members()).unwrap();
+        let mut wal = Wal::create(
+            Arc::new(StdDisk),
+            &data,
+            setup(Incarnation::new(1)),
+            members(),
+        )
+        .unwrap();
         for index in 1..=2 {
             wal.append(&Batch {
-                hard_state: HardState { term: Term::new(1), vote: None, commit: LogIndex::new(index - 1) },
+                hard_state: HardState {
+                    term: Term::new(1),
+                    vote: None,
+                    commit: LogIndex::new(index - 1),
+                },
                 entries: &[entry(index)],
                 conf_state: None,
                 durability: Durability::Sync,
@@ -243,7 +305,12 @@ mod tests {
 
     fn entry(index: u64) -> LogEntry {
         let data = vec![0x37; 100];
-        LogEntry { index: LogIndex::new(index), term: Term::new(1), kind: EntryKind::Normal, data }
+        LogEntry {
+            index: LogIndex::new(index),
+            term: Term::new(1),
+            kind: EntryKind::Normal,
+            data,
+        }
     }
 
     fn members() -> ConfState {
@@ -252,9 +319,16 @@ mod tests {
 
     fn setup(incarnation: Incarnation) -> WalSetup {
         WalSetup {
-            identity: WalIdentity { cluster: ClusterId::new([7; 16]), host: HostId::new(1), incarnation },
+            identity: WalIdentity {
+                cluster: ClusterId::new([7; 16]),
+                host: HostId::new(1),
+                incarnation,
+            },
             options: WalOptions { file_bytes: 16_384 },
-            stamps: Box::new(|| FileStamp { nonce: 7, created_at: Timestamp::ZERO }),
+            stamps: Box::new(|| FileStamp {
+                nonce: 7,
+                created_at: Timestamp::ZERO,
+            }),
         }
     }
 }

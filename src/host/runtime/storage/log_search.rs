@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use anyhow::Context;
-use api::ports::{IndexOrTime, Backtested, EntriesFound, EntryQuery, PastError};
+use api::ports::{Backtested, EntriesFound, EntryQuery, IndexOrTime, PastError};
 use log_format::disk::{Disk, StdDisk};
 use log_format::envelope::Envelope;
 use log_format::history::History;
@@ -43,7 +43,11 @@ pub(crate) struct LogSearch {
 impl LogSearch {
     /// Searches this host's log and chapters.
     pub(crate) fn new(host: Arc<HostHandle>) -> Self {
-        Self { history: Arc::new(host.history()), searches: Arc::new(Semaphore::new(SEARCHES)), host }
+        Self {
+            history: Arc::new(host.history()),
+            searches: Arc::new(Semaphore::new(SEARCHES)),
+            host,
+        }
     }
 
     /// Finds entries; see [`api::ports::Reads::entries`].
@@ -51,15 +55,21 @@ impl LogSearch {
         let last = *self.host.state.applied.borrow();
         let now = self.host.clocks.now().wall;
         query.at.map_or(Ok(()), |at| check_reached(at, last, now))?;
-        self.read(move |history| search(history, &query, last)).await
+        self.read(move |history| search(history, &query, last))
+            .await
     }
 
     /// Runs back-tests; see [`api::ports::Reads::backtest`].
-    pub(crate) async fn backtest(&self, tests: [Backtest; 2], since: IndexOrTime) -> Result<Backtested, PastError> {
+    pub(crate) async fn backtest(
+        &self,
+        tests: [Backtest; 2],
+        since: IndexOrTime,
+    ) -> Result<Backtested, PastError> {
         let last = *self.host.state.applied.borrow();
         let now = self.host.clocks.now().wall;
         check_reached(since, last, now)?;
-        self.read(move |history| judge(history, tests, since, last, now)).await
+        self.read(move |history| judge(history, tests, since, last, now))
+            .await
     }
 
     /// Reads the log on a background thread, a few searches at a time.
@@ -67,13 +77,19 @@ impl LogSearch {
         &self,
         read: impl FnOnce(&History<StdDisk>) -> anyhow::Result<T> + Send + 'static,
     ) -> Result<T, PastError> {
-        let permit = Arc::clone(&self.searches).acquire_owned().await.map_err(|_| PastError::Busy)?;
+        let permit = Arc::clone(&self.searches)
+            .acquire_owned()
+            .await
+            .map_err(|_| PastError::Busy)?;
         let history = Arc::clone(&self.history);
         let found = tokio::task::spawn_blocking(move || {
             let _permit = permit;
             read(&history)
         });
-        let found = found.await.context("the thread that reads the log panicked").and_then(|found| found);
+        let found = found
+            .await
+            .context("the thread that reads the log panicked")
+            .and_then(|found| found);
         found.map_err(|error| {
             tracing::error!(error = format!("{error:#}"), "cannot search the log");
             PastError::Unreadable(format!("{error:#}"))
@@ -94,18 +110,28 @@ fn search<D: Disk + Clone>(
     };
     let as_of = upto(query.at)?;
     let end = upto(query.until)?.min(as_of);
-    let begin = query.since.map_or(Ok(LogIndex::new(1)), |since| first_since(history, since, last))?;
+    let begin = query.since.map_or(Ok(LogIndex::new(1)), |since| {
+        first_since(history, since, last)
+    })?;
     let (disk, data) = history.place();
     let log = StoredLog::applied(disk, data, history, Default::default(), last)?;
     let (entries, next) = match query.order {
         SortOrder::Ascending => oldest(&log, query, begin, end)?,
         SortOrder::Descending => newest(&log, query, begin, end)?,
     };
-    Ok(EntriesFound { entries, next, as_of })
+    Ok(EntriesFound {
+        entries,
+        next,
+        as_of,
+    })
 }
 
 /// The first entry at or after an index or a time.
-fn first_since<D: Disk>(history: &History<D>, since: IndexOrTime, last: LogIndex) -> anyhow::Result<LogIndex> {
+fn first_since<D: Disk>(
+    history: &History<D>,
+    since: IndexOrTime,
+    last: LogIndex,
+) -> anyhow::Result<LogIndex> {
     match since {
         IndexOrTime::Index(index) => Ok(index.max(LogIndex::new(1))),
         IndexOrTime::Time(time) => {
@@ -128,11 +154,17 @@ fn judge<D: Disk>(
     let mut until = now;
     for entry in decoded(history, begin, last) {
         let (index, envelope) = entry?;
-        for test in tests.iter_mut() { test.fold(index, &envelope); }
+        for test in tests.iter_mut() {
+            test.fold(index, &envelope);
+        }
         until = envelope.accepted_at;
         first.get_or_insert(until);
     }
-    Ok(Backtested { tests, since: first.unwrap_or(now), until })
+    Ok(Backtested {
+        tests,
+        since: first.unwrap_or(now),
+        until,
+    })
 }
 
 type Entries = (Vec<(LogIndex, Envelope)>, Option<LogIndex>);
@@ -152,7 +184,10 @@ fn oldest<D: Disk>(
         }
     }
     let is_full = found.len() == query.most;
-    let seen = match found.last() { Some((index, _)) if is_full => *index, _ => upto };
+    let seen = match found.last() {
+        Some((index, _)) if is_full => *index,
+        _ => upto,
+    };
     Ok((found, Some(seen.next()).filter(|next| *next <= end)))
 }
 
@@ -168,7 +203,10 @@ fn newest<D: Disk>(
     let least = end.get().saturating_sub(MOST_READ);
     while begin <= upto && least < upto.get() && found.len() < query.most {
         let chapter = seals.partition_point(|seal| seal.last.index < upto);
-        let first = seals.get(chapter).map(|seal| seal.first.index).filter(|first| *first <= upto);
+        let first = seals
+            .get(chapter)
+            .map(|seal| seal.first.index)
+            .filter(|first| *first <= upto);
         let part = LogIndex::new(upto.get().saturating_sub(PART - 1));
         // After the last chapter, a part may overlap that chapter, which costs little and repeats
         // nothing.
@@ -183,10 +221,16 @@ fn newest<D: Disk>(
         }
         let is_full = last.len() == room;
         found.extend(last.into_iter().rev());
-        let seen = match found.last() { Some((index, _)) if is_full => *index, _ => from };
+        let seen = match found.last() {
+            Some((index, _)) if is_full => *index,
+            _ => from,
+        };
         upto = LogIndex::new(seen.get().saturating_sub(1));
     }
-    Ok((found, Some(upto).filter(|upto| begin <= *upto && LogIndex::default() < *upto)))
+    Ok((
+        found,
+        Some(upto).filter(|upto| begin <= *upto && LogIndex::default() < *upto),
+    ))
 }
 
 fn matching<'a, D: Disk>(
@@ -198,28 +242,39 @@ fn matching<'a, D: Disk>(
     // Skip attacks and routine events if possible. They are most of the log, and have files of
     // their own.
     let is_permanent = query.filter.wants_only_lasting();
-    let spans = if is_permanent { Span::all(log, from, upto) } else { Vec::new() };
-    let chunks = spans.into_iter().flat_map(move |span| chunks_of(span, from, upto));
+    let spans = if is_permanent {
+        Span::all(log, from, upto)
+    } else {
+        Vec::new()
+    };
+    let chunks = spans
+        .into_iter()
+        .flat_map(move |span| chunks_of(span, from, upto));
     let permanent = chunks.flat_map(|span| match log.permanent(&span) {
         Ok(entries) => entries.into_iter().map(Ok).collect(),
         Err(error) => vec![Err(error)],
     });
-    let all = (!is_permanent).then(|| decoded(log.history(), from, upto)).into_iter().flatten();
+    let all = (!is_permanent)
+        .then(|| decoded(log.history(), from, upto))
+        .into_iter()
+        .flatten();
     permanent.chain(all).filter(move |entry| {
-        entry
-            .as_ref()
-            .map_or(true, |(index, envelope)| (from..=upto).contains(index) && query.filter.fits(envelope))
+        entry.as_ref().map_or(true, |(index, envelope)| {
+            (from..=upto).contains(index) && query.filter.fits(envelope)
+        })
     })
 }
 
 /// Splits the entries of a span from `from` to `upto` into chunks, which are decoded one at a time.
 fn chunks_of(span: Span<'_>, from: LogIndex, upto: LogIndex) -> impl Iterator<Item = Span<'_>> {
     let last = span.last.min(upto);
-    (span.first.max(from).get()..=last.get()).step_by(CHUNK as usize).map(move |first| Span {
-        first: LogIndex::new(first),
-        last: LogIndex::new(first.saturating_add(CHUNK - 1)).min(last),
-        seal: span.seal,
-    })
+    (span.first.max(from).get()..=last.get())
+        .step_by(CHUNK as usize)
+        .map(move |first| Span {
+            first: LogIndex::new(first),
+            last: LogIndex::new(first.saturating_add(CHUNK - 1)).min(last),
+            seal: span.seal,
+        })
 }
 
 /// The decoded entries that have events.
@@ -230,7 +285,8 @@ fn decoded<D: Disk>(
 ) -> impl Iterator<Item = anyhow::Result<(LogIndex, Envelope)>> {
     history.iter(from, upto.next()).filter_map(|entry| {
         let decoded = entry.context("read committed entries").and_then(|entry| {
-            let envelope = verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
+            let envelope =
+                verify::decode(&entry).with_context(|| format!("decode entry {}", entry.index))?;
             Ok(envelope.map(|envelope| (entry.index, envelope)))
         });
         decoded.transpose()

@@ -5,7 +5,10 @@
 //! observations that did not fit may be lost at a crash, and the log notes the gap at the next
 //! start.
 
-#![expect(clippy::disallowed_methods, reason = "this shell owns the spool's thread")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "this shell owns the spool's thread"
+)]
 use std::io;
 use std::sync::mpsc::{Receiver, RecvTimeoutError, Sender, channel};
 use std::time::Duration;
@@ -61,7 +64,9 @@ impl SpoolHandle {
 pub(crate) fn start(spool: Spool<StdDisk>, inbox: Inbox) -> io::Result<SpoolHandle> {
     let (sender, orders) = channel();
     let worker = SpoolWorker::new(spool);
-    std::thread::Builder::new().name("spool".to_owned()).spawn(move || run(worker, &inbox, &orders))?;
+    std::thread::Builder::new()
+        .name("spool".to_owned())
+        .spawn(move || run(worker, &inbox, &orders))?;
     Ok(SpoolHandle(sender))
 }
 
@@ -71,7 +76,8 @@ fn run(mut worker: SpoolWorker<StdDisk>, inbox: &Inbox, orders: &Receiver<SpoolO
         timeout = match orders.recv_timeout(timeout) {
             Ok(first) => {
                 let group = std::iter::once(first).chain(orders.try_iter().take(GROUP));
-                if let Err(error) = worker.carry_out(group, &mut |spooled| notify(inbox, &spooled)) {
+                if let Err(error) = worker.carry_out(group, &mut |spooled| notify(inbox, &spooled))
+                {
                     give_up(&error);
                 }
                 IDLE
@@ -95,6 +101,9 @@ fn notify(inbox: &Inbox, spooled: &Spooled) {
 
 /// Ends the process, since after a failed write the disk's content is unknown until the next start.
 fn give_up(error: &SpoolError) -> ! {
-    tracing::error!(error = error as &dyn std::error::Error, "cannot write the spool; stopping the process");
+    tracing::error!(
+        error = error as &dyn std::error::Error,
+        "cannot write the spool; stopping the process"
+    );
     std::process::abort();
 }

@@ -11,8 +11,8 @@ use std::time::Duration;
 
 use log_format::codec::{MAX_STATE, decode_state, encode_state};
 use rustix::net::{
-    RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer, SendAncillaryMessage,
-    SendFlags, recvmsg, sendmsg,
+    RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, SendAncillaryBuffer,
+    SendAncillaryMessage, SendFlags, recvmsg, sendmsg,
 };
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -39,7 +39,8 @@ impl Sender {
     pub(crate) fn send(&mut self, message: &impl Serialize) -> io::Result<()> {
         let bytes = encode_state(message).map_err(io::Error::other)?;
         let length = u32::try_from(bytes.len()).map_err(io::Error::other)?;
-        self.0.write_all(&[&length.to_le_bytes()[..], &bytes].concat())
+        self.0
+            .write_all(&[&length.to_le_bytes()[..], &bytes].concat())
     }
 
     /// Passes an open file, or none, ahead of all messages.
@@ -57,12 +58,18 @@ impl Drop for Sender {
 impl Receiver {
     /// A receiver for the messages of a worker.
     pub(super) fn of_worker(socket: UnixStream) -> Self {
-        Self { socket: BufReader::new(socket), max_bytes: MAX_REPORT }
+        Self {
+            socket: BufReader::new(socket),
+            max_bytes: MAX_REPORT,
+        }
     }
 
     /// A receiver for the messages of the host.
     pub(super) fn of_host(socket: UnixStream) -> Self {
-        Self { socket: BufReader::new(socket), max_bytes: MAX_STATE }
+        Self {
+            socket: BufReader::new(socket),
+            max_bytes: MAX_STATE,
+        }
     }
 
     /// Waits for the next message. After an error the channel must not be used again.
@@ -71,7 +78,9 @@ impl Receiver {
         self.socket.read_exact(&mut length).map_err(explained)?;
         let length = usize::try_from(u32::from_le_bytes(length)).unwrap_or(usize::MAX);
         if self.max_bytes < length {
-            return Err(io::Error::other(format!("a message of {length} bytes is too long")));
+            return Err(io::Error::other(format!(
+                "a message of {length} bytes is too long"
+            )));
         }
         let mut bytes = vec![0; length];
         self.socket.read_exact(&mut bytes).map_err(explained)?;
@@ -101,14 +110,25 @@ fn explained(error: io::Error) -> io::Error {
 }
 
 /// Sends a number together with an open file.
-pub(super) fn send_file(socket: &UnixStream, number: u16, file: Option<BorrowedFd<'_>>) -> io::Result<()> {
+pub(super) fn send_file(
+    socket: &UnixStream,
+    number: u16,
+    file: Option<BorrowedFd<'_>>,
+) -> io::Result<()> {
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = SendAncillaryBuffer::new(&mut space);
     if file.is_some() {
         control.push(SendAncillaryMessage::ScmRights(file.as_slice()));
     }
     let number = number.to_le_bytes();
-    let send = || sendmsg(socket, &[IoSlice::new(&number)], &mut control, SendFlags::NOSIGNAL);
+    let send = || {
+        sendmsg(
+            socket,
+            &[IoSlice::new(&number)],
+            &mut control,
+            SendFlags::NOSIGNAL,
+        )
+    };
     rustix::io::retry_on_intr(send)?;
     Ok(())
 }
@@ -118,13 +138,21 @@ pub(super) fn receive_file(socket: &UnixStream) -> io::Result<(u16, Option<Owned
     let mut space = [MaybeUninit::uninit(); rustix::cmsg_space!(ScmRights(1))];
     let mut control = RecvAncillaryBuffer::new(&mut space);
     let mut number = [0; 2];
-    let receive =
-        || recvmsg(socket, &mut [IoSliceMut::new(&mut number)], &mut control, RecvFlags::CMSG_CLOEXEC);
+    let receive = || {
+        recvmsg(
+            socket,
+            &mut [IoSliceMut::new(&mut number)],
+            &mut control,
+            RecvFlags::CMSG_CLOEXEC,
+        )
+    };
     if rustix::io::retry_on_intr(receive)?.bytes < number.len() {
         return Err(ErrorKind::UnexpectedEof.into());
     }
     let file = control.drain().find_map(|message| {
-        let RecvAncillaryMessage::ScmRights(mut files) = message else { return None };
+        let RecvAncillaryMessage::ScmRights(mut files) = message else {
+            return None;
+        };
         files.next()
     });
     Ok((u16::from_le_bytes(number), file))
@@ -145,19 +173,33 @@ mod tests {
         sender.send(&("one", 2_u8)).unwrap();
         drop((sender, passed));
         let (_, file) = receive_file(&theirs).unwrap();
-        UnixStream::from(file.unwrap()).write_all(b"through").unwrap();
+        UnixStream::from(file.unwrap())
+            .write_all(b"through")
+            .unwrap();
         assert_eq!(io::read_to_string(&mut kept).unwrap(), "through");
         let mut receiver = Receiver::of_host(theirs);
-        assert_eq!(receiver.receive::<(String, u8)>().unwrap(), ("one".to_owned(), 2));
-        assert_eq!(receiver.receive::<u8>().unwrap_err().to_string(), "the process has ended");
+        assert_eq!(
+            receiver.receive::<(String, u8)>().unwrap(),
+            ("one".to_owned(), 2)
+        );
+        assert_eq!(
+            receiver.receive::<u8>().unwrap_err().to_string(),
+            "the process has ended"
+        );
     }
 
     #[test]
     fn a_long_or_damaged_message_of_a_worker_is_an_error() {
-        for (bytes, expected) in [(&[255, 255, 255, 255][..], "too long"), (&[1, 0, 0, 0, 9], "not decode")] {
+        for (bytes, expected) in [
+            (&[255, 255, 255, 255][..], "too long"),
+            (&[1, 0, 0, 0, 9], "not decode"),
+        ] {
             let (mut ours, theirs) = UnixStream::pair().unwrap();
             ours.write_all(bytes).unwrap();
-            let error = Receiver::of_worker(theirs).receive::<String>().unwrap_err().to_string();
+            let error = Receiver::of_worker(theirs)
+                .receive::<String>()
+                .unwrap_err()
+                .to_string();
             assert!(error.contains(expected), "{error}");
         }
     }

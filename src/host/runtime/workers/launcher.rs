@@ -22,9 +22,16 @@ const COLLECT_INTERVAL: Duration = Duration::from_secs(2);
 /// Starts workers for these roles until the host closes the socket, and then ends them.
 pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
     let requests = worker::begin(NAME)?;
-    let capabilities = roles.iter().fold(CapabilitySet::empty(), |all, role| all | role.starts_with());
-    let rights = Rights { capabilities, calls: Calls::Launcher, files: Files::All };
-    let hello: Hello = confinement::confine(NAME.to_owned(), &rights).map_err(|error| format!("{error:#}"));
+    let capabilities = roles
+        .iter()
+        .fold(CapabilitySet::empty(), |all, role| all | role.starts_with());
+    let rights = Rights {
+        capabilities,
+        calls: Calls::Launcher,
+        files: Files::All,
+    };
+    let hello: Hello =
+        confinement::confine(NAME.to_owned(), &rights).map_err(|error| format!("{error:#}"));
     let mut host = Sender::new(requests.try_clone()?);
     host.send(&hello)?;
     requests.set_read_timeout(Some(COLLECT_INTERVAL))?;
@@ -37,19 +44,28 @@ pub(crate) fn run(roles: &[WorkerRole]) -> anyhow::Result<()> {
             Err(error) if error.kind() == ErrorKind::WouldBlock => continue,
             Err(_) => break,
         };
-        let (Some(role), Some(socket)) = (WorkerRole::numbered(roles, number.into()), socket) else { continue };
-        if let Some(earlier) = running.remove(&number) { end(earlier); }
+        let (Some(role), Some(socket)) = (WorkerRole::numbered(roles, number.into()), socket)
+        else {
+            continue;
+        };
+        if let Some(earlier) = running.remove(&number) {
+            end(earlier);
+        }
         running.extend(start(role, socket.into()).map(|child| (number, child)));
     }
-    for child in running.into_values() { end(child); }
+    for child in running.into_values() {
+        end(child);
+    }
     Ok(())
 }
 
 /// Starts a worker. If that fails, the error goes to the host through the socket.
 fn start(role: &WorkerRole, socket: UnixStream) -> Option<Child> {
-    let started =
-        socket.try_clone().and_then(|socket| worker::command(socket.into()).arg(role.argument()).spawn());
-    let refusal = |error| Sender::new(socket).send(&Hello::Err(format!("start a process: {error}")));
+    let started = socket
+        .try_clone()
+        .and_then(|socket| worker::command(socket.into()).arg(role.argument()).spawn());
+    let refusal =
+        |error| Sender::new(socket).send(&Hello::Err(format!("start a process: {error}")));
     started.map_err(refusal).ok()
 }
 

@@ -33,8 +33,11 @@ impl WorkerRole {
 
     /// The number by which a launcher that was started with `roles` identifies this role.
     pub(super) fn number_among(&self, roles: &[Self]) -> Option<usize> {
-        let (listed, more) =
-            if let Self::Bridge(more) = self { (&Self::Bridge(0), *more) } else { (self, 0) };
+        let (listed, more) = if let Self::Bridge(more) = self {
+            (&Self::Bridge(0), *more)
+        } else {
+            (self, 0)
+        };
         Some(roles.iter().position(|known| known == listed)? + more)
     }
 
@@ -49,7 +52,9 @@ impl WorkerRole {
     pub(super) fn all_of(config: &Config) -> Vec<Self> {
         let mut roles = vec![Self::Survey];
         match &config.sensor {
-            SensorConfig::Devices(devices) => roles.extend(devices.iter().cloned().map(Self::Sensor)),
+            SensorConfig::Devices(devices) => {
+                roles.extend(devices.iter().cloned().map(Self::Sensor))
+            }
             SensorConfig::Playback(_) => roles.push(Self::Playback),
             SensorConfig::Off => {}
         }
@@ -59,7 +64,9 @@ impl WorkerRole {
         }
         roles.extend(tested_devices(config).iter().cloned().map(Self::Selftest));
         // This role must come last, since all higher numbers also mean a bridge.
-        if matches!(config.sensor, SensorConfig::Devices(_)) { roles.push(Self::Bridge(0)); }
+        if matches!(config.sensor, SensorConfig::Devices(_)) {
+            roles.push(Self::Bridge(0));
+        }
         roles
     }
 
@@ -77,9 +84,11 @@ impl WorkerRole {
 
     pub(super) fn keeps(&self) -> Set {
         match self {
-            Self::Sensor(_) | Self::Bridge(_) | Self::Playback | Self::Reports | Self::Selftest(_) => {
-                Set::empty()
-            }
+            Self::Sensor(_)
+            | Self::Bridge(_)
+            | Self::Playback
+            | Self::Reports
+            | Self::Selftest(_) => Set::empty(),
             Self::Firewall(_) => Set::NET_ADMIN | Set::BPF | Set::PERFMON,
             Self::Flows => Set::NET_ADMIN,
             // Root needs these to see the open files of other users' programs.
@@ -95,9 +104,22 @@ impl WorkerRole {
     pub(crate) fn from_argument(argument: &str) -> Option<Self> {
         let (name, subject) = argument.split_once('=').unwrap_or((argument, ""));
         let subject = || subject.to_owned();
-        let named = [Self::Sensor(subject()), Self::Selftest(subject()), Self::Firewall(subject())];
-        let plain = [Self::Bridge(0), Self::Playback, Self::Reports, Self::Flows, Self::Survey];
-        named.into_iter().chain(plain).find(|role| role.name() == name && role.argument() == argument)
+        let named = [
+            Self::Sensor(subject()),
+            Self::Selftest(subject()),
+            Self::Firewall(subject()),
+        ];
+        let plain = [
+            Self::Bridge(0),
+            Self::Playback,
+            Self::Reports,
+            Self::Flows,
+            Self::Survey,
+        ];
+        named
+            .into_iter()
+            .chain(plain)
+            .find(|role| role.name() == name && role.argument() == argument)
     }
 
     pub(super) const fn name(&self) -> &'static str {
@@ -131,7 +153,9 @@ impl fmt::Display for WorkerRole {
 pub(crate) fn tested_devices(config: &Config) -> &[String] {
     match &config.sensor {
         SensorConfig::Devices(devices) => devices,
-        SensorConfig::Playback(_) | SensorConfig::Off if config.firewall.enabled => &config.firewall.devices,
+        SensorConfig::Playback(_) | SensorConfig::Off if config.firewall.enabled => {
+            &config.firewall.devices
+        }
         SensorConfig::Playback(_) | SensorConfig::Off => &[],
     }
 }
@@ -142,7 +166,11 @@ mod tests {
 
     #[test]
     fn a_role_is_read_back_from_its_argument() {
-        for role in [WorkerRole::Sensor("eth0.7".to_owned()), WorkerRole::Firewall("palisade".to_owned()), WorkerRole::Reports] {
+        for role in [
+            WorkerRole::Sensor("eth0.7".to_owned()),
+            WorkerRole::Firewall("palisade".to_owned()),
+            WorkerRole::Reports,
+        ] {
             assert_eq!(WorkerRole::from_argument(&role.argument()), Some(role));
         }
         for bad in ["", "sensor", "flows=eth0", "shell=sh"] {

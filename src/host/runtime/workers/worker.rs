@@ -45,7 +45,11 @@ pub(crate) struct Link {
 /// even after an upgrade has replaced the file.
 pub(super) fn command(socket: OwnedFd) -> Command {
     let mut command = Command::new("/proc/self/exe");
-    command.arg0("palisade").arg(COMMAND).stdin(socket).stdout(Stdio::null());
+    command
+        .arg0("palisade")
+        .arg(COMMAND)
+        .stdin(socket)
+        .stdout(Stdio::null());
     for variable in engines::supervisor::VARIABLES {
         command.env_remove(variable);
     }
@@ -58,7 +62,8 @@ pub(super) fn command(socket: OwnedFd) -> Command {
 /// Sets the process's name, makes it end with its parent, and returns the socket to the host.
 pub(super) fn begin(name: &str) -> anyhow::Result<UnixStream> {
     let socket = std::io::stdin().as_fd().try_clone_to_owned()?;
-    let is_socket = FileType::from_raw_mode(rustix::fs::fstat(&socket)?.st_mode) == FileType::Socket;
+    let is_socket =
+        FileType::from_raw_mode(rustix::fs::fstat(&socket)?.st_mode) == FileType::Socket;
     ensure!(is_socket, "only `palisade serve` starts workers");
     // If the parent has ended already, the socket is closed.
     rustix::process::set_parent_process_death_signal(Some(Signal::KILL))?;
@@ -71,10 +76,18 @@ pub(super) fn begin(name: &str) -> anyhow::Result<UnixStream> {
 /// Ignores the signals that end a process. A service manager or `pkill` signals all processes, but
 /// only the host may decide when a worker ends. The handlers outlive the runtime.
 fn ignore_signals() -> std::io::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_io().build()?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_io()
+        .build()?;
     let _inside = runtime.enter();
-    let signals = [SignalKind::terminate(), SignalKind::interrupt(), SignalKind::hangup()];
-    signals.into_iter().try_for_each(|kind| signal(kind).map(drop))
+    let signals = [
+        SignalKind::terminate(),
+        SignalKind::interrupt(),
+        SignalKind::hangup(),
+    ];
+    signals
+        .into_iter()
+        .try_for_each(|kind| signal(kind).map(drop))
 }
 
 impl Starting {
@@ -85,20 +98,42 @@ impl Starting {
         let mut commands = Receiver::of_host(socket.try_clone()?);
         let settings = commands.receive()?;
         let channel = socket.as_raw_fd();
-        let host = Link { commands, reports: Sender::new(socket) };
-        Ok((Self { role: role.clone(), channel, host, file }, settings))
+        let host = Link {
+            commands,
+            reports: Sender::new(socket),
+        };
+        Ok((
+            Self {
+                role: role.clone(),
+                channel,
+                host,
+                file,
+            },
+            settings,
+        ))
     }
 
     /// Drops the privileges that the role no longer needs.
     pub(crate) fn confine(self) -> anyhow::Result<Link> {
         let (calls, files) = match self.role {
-            WorkerRole::Sensor(_) | WorkerRole::Bridge(_) | WorkerRole::Playback | WorkerRole::Reports | WorkerRole::Selftest(_) => {
-                (Calls::Reader { channel: self.channel }, Files::None)
-            }
+            WorkerRole::Sensor(_)
+            | WorkerRole::Bridge(_)
+            | WorkerRole::Playback
+            | WorkerRole::Reports
+            | WorkerRole::Selftest(_) => (
+                Calls::Reader {
+                    channel: self.channel,
+                },
+                Files::None,
+            ),
             WorkerRole::Firewall(_) | WorkerRole::Flows => (Calls::Firewall, Files::Programs),
             WorkerRole::Survey => (Calls::Survey, Files::All),
         };
-        let rights = Rights { capabilities: self.role.keeps(), calls, files };
+        let rights = Rights {
+            capabilities: self.role.keeps(),
+            calls,
+            files,
+        };
         let confined = confinement::confine(self.role.to_string(), &rights);
         let hello: Hello = confined.map_err(|error| format!("{error:#}"));
         let mut host = self.host;
@@ -111,6 +146,9 @@ impl Starting {
 
     /// Reports to the host why the worker cannot start.
     pub(crate) fn give_up(mut self, error: impl Into<anyhow::Error>) -> anyhow::Result<()> {
-        Ok(self.host.reports.send(&Hello::Err(format!("{:#}", error.into())))?)
+        Ok(self
+            .host
+            .reports
+            .send(&Hello::Err(format!("{:#}", error.into())))?)
     }
 }

@@ -54,12 +54,25 @@ impl Fetcher {
             self.state = newest_state(history, order, repair_source);
         }
         if let Some(hash) = order.seals.get(self.seals.len()) {
-            let needed = self.state.as_ref().map(|(chapter, _)| first_needed(*chapter)).unwrap_or_default();
+            let needed = self
+                .state
+                .as_ref()
+                .map(|(chapter, _)| first_needed(*chapter))
+                .unwrap_or_default();
             let may_wait = |seal: &Seal| seal.chapter < needed && order.last < seal.first.index;
-            self.seals.push(super::chapter(history.place(), repair_source, *hash, self.seals.last(), may_wait)?);
+            self.seals.push(super::chapter(
+                history.place(),
+                repair_source,
+                *hash,
+                self.seals.last(),
+                may_wait,
+            )?);
             return Ok(None);
         }
-        let folded = self.state.as_ref().map_or(order.applied, |(_, state)| state.applied());
+        let folded = self
+            .state
+            .as_ref()
+            .map_or(order.applied, |(_, state)| state.applied());
         for seal in self.seals.iter().filter(|seal| folded < seal.last.index) {
             let is_foldable = !lacks_events(history, seal, folded)?;
             ensure!(
@@ -70,7 +83,11 @@ impl Fetcher {
         }
         let seals = std::mem::take(&mut self.seals);
         let state = self.state.take().map(|(_, state)| state);
-        Ok(Some(Input::Fetched { index: order.at.index, seals, state }))
+        Ok(Some(Input::Fetched {
+            index: order.at.index,
+            seals,
+            state,
+        }))
     }
 }
 
@@ -81,23 +98,36 @@ fn newest_state<D: Disk>(
     repair_source: &mut dyn RepairSource,
 ) -> Option<(ChapterNumber, Box<Folded>)> {
     let seal_of = |repair_source: &mut dyn RepairSource, chapter: ChapterNumber| {
-        let hash = order.seals.get(usize::try_from(chapter.get()).ok()?.checked_sub(1)?)?;
+        let hash = order
+            .seals
+            .get(usize::try_from(chapter.get()).ok()?.checked_sub(1)?)?;
         super::seal(repair_source, chapter, *hash).ok()
     };
     let newest = seal_of(repair_source, ChapterNumber::new(order.seals.len() as u64))?;
-    if repair_source.host() != order.from && !newest.members.voters.contains(&repair_source.host()) {
+    if repair_source.host() != order.from && !newest.members.voters.contains(&repair_source.host())
+    {
         return None;
     }
-    states::offered(repair_source).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {
-        let last =
-            seal_of(repair_source, name.chapter).map(|seal| seal.last.index).filter(|last| order.applied < *last)?;
-        let (_, state) = states::state(history, repair_source, name, &|header| header.last == last).ok()?;
-        Some((name.chapter, Box::new(state)))
-    })
+    states::offered(repair_source)
+        .into_iter()
+        .rev()
+        .filter(|name| !name.is_past)
+        .find_map(|name| {
+            let last = seal_of(repair_source, name.chapter)
+                .map(|seal| seal.last.index)
+                .filter(|last| order.applied < *last)?;
+            let (_, state) =
+                states::state(history, repair_source, name, &|header| header.last == last).ok()?;
+            Some((name.chapter, Box::new(state)))
+        })
 }
 
 /// Whether a chapter lacks an event after `folded` on which the state depends.
-fn lacks_events<D: Disk>(history: &History<D>, seal: &Seal, folded: LogIndex) -> anyhow::Result<bool> {
+fn lacks_events<D: Disk>(
+    history: &History<D>,
+    seal: &Seal,
+    folded: LogIndex,
+) -> anyhow::Result<bool> {
     let (disk, data) = history.place();
     if !chapter::is_noted_erased(disk, data, seal.chapter) {
         return Ok(false);
@@ -105,9 +135,13 @@ fn lacks_events<D: Disk>(history: &History<D>, seal: &Seal, folded: LogIndex) ->
     let mut reader = ChapterReader::open(disk, data, seal)?;
     while let Some(split) = reader.next_split()? {
         let events = Split::events(&split.record).unwrap_or_default();
-        let mut erased = events.iter().zip(&split.payloads).filter(|(_, payload)| payload.is_none());
-        if erased.any(|(event, _)| folded < event.index && event.kind().is_some_and(|kind| kind.may_expire()))
-        {
+        let mut erased = events
+            .iter()
+            .zip(&split.payloads)
+            .filter(|(_, payload)| payload.is_none());
+        if erased.any(|(event, _)| {
+            folded < event.index && event.kind().is_some_and(|kind| kind.may_expire())
+        }) {
             return Ok(true);
         }
     }

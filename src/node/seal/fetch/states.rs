@@ -18,13 +18,21 @@ const MAX_FILE_BYTES: u64 = 4 << 30;
 /// The voters at the end of the newest chapter.
 pub(crate) fn voters<D: Disk>(history: &History<D>) -> Vec<HostId> {
     let newest = history.seals().ok().and_then(|mut seals| seals.pop());
-    newest.map(|seal| Vec::from_iter(seal.members.voters)).unwrap_or_default()
+    newest
+        .map(|seal| Vec::from_iter(seal.members.voters))
+        .unwrap_or_default()
 }
 
 /// The states that a host has, the oldest first. A host of an earlier version has none.
 pub(super) fn offered(repair_source: &mut dyn RepairSource) -> Vec<Name> {
-    let text = repair_source.file(ChapterNumber::default(), STATES, 0).map(|part| part.data).unwrap_or_default();
-    String::from_utf8_lossy(&text).lines().filter_map(Name::parse).collect()
+    let text = repair_source
+        .file(ChapterNumber::default(), STATES, 0)
+        .map(|part| part.data)
+        .unwrap_or_default();
+    String::from_utf8_lossy(&text)
+        .lines()
+        .filter_map(Name::parse)
+        .collect()
 }
 
 /// Fetches a saved state, and keeps it if it can be read and `fits` accepts it.
@@ -48,7 +56,10 @@ pub(crate) fn state<D: Disk>(
             }
         }
         let (header, folded) = load(Reader::staged(disk, data, name)?, &[])?;
-        ensure!(fits(&header) && folded.farthest() <= header.last, "it is not the one that was asked for");
+        ensure!(
+            fits(&header) && folded.farthest() <= header.last,
+            "it is not the one that was asked for"
+        );
         state::install(disk, data, name)?;
         Ok((header, folded))
     };
@@ -67,12 +78,27 @@ pub(crate) fn state_of_a_voter<D: Disk>(
     let voters = voters(history);
     let mut seals = history.seals().ok()?;
     seals.retain(|seal| seal.last.index <= upto);
-    repair_sources.each().filter(|repair_source| voters.contains(&repair_source.host())).find_map(|mut repair_source| {
-        offered(&mut *repair_source).into_iter().rev().filter(|name| !name.is_past).find_map(|name| {
-            let last = seals.iter().rfind(|seal| seal.chapter == name.chapter)?.last.index;
-            state(history, &mut *repair_source, name, &|header| header.last == last).ok().map(|(header, _)| header)
+    repair_sources
+        .each()
+        .filter(|repair_source| voters.contains(&repair_source.host()))
+        .find_map(|mut repair_source| {
+            offered(&mut *repair_source)
+                .into_iter()
+                .rev()
+                .filter(|name| !name.is_past)
+                .find_map(|name| {
+                    let last = seals
+                        .iter()
+                        .rfind(|seal| seal.chapter == name.chapter)?
+                        .last
+                        .index;
+                    state(history, &mut *repair_source, name, &|header| {
+                        header.last == last
+                    })
+                    .ok()
+                    .map(|(header, _)| header)
+                })
         })
-    })
 }
 
 /// Fetches the older states that this host lacks. They are optional: without them the host only
@@ -80,10 +106,18 @@ pub(crate) fn state_of_a_voter<D: Disk>(
 pub(crate) fn past_states<D: Disk>(history: &History<D>, repair_source: &mut dyn RepairSource) {
     let (disk, data) = history.place();
     let local_states = state::list(disk, data).unwrap_or_default();
-    let Some(newest) = local_states.last() else { return };
-    if !voters(history).contains(&repair_source.host()) { return; }
-    let is_lacking =
-        |name: &Name| name.chapter < newest.chapter && local_states.iter().all(|other_name| other_name.chapter != name.chapter);
+    let Some(newest) = local_states.last() else {
+        return;
+    };
+    if !voters(history).contains(&repair_source.host()) {
+        return;
+    }
+    let is_lacking = |name: &Name| {
+        name.chapter < newest.chapter
+            && local_states
+                .iter()
+                .all(|other_name| other_name.chapter != name.chapter)
+    };
     for name in offered(repair_source).into_iter().rev().filter(is_lacking) {
         if state(history, repair_source, name, &|_| true).is_err() {
             return;

@@ -1,4 +1,7 @@
-#![expect(clippy::disallowed_methods, reason = "damages files behind the log's back")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "damages files behind the log's back"
+)]
 
 use std::fs;
 use std::path::PathBuf;
@@ -10,11 +13,13 @@ use log_format::disk::StdDisk;
 use log_format::envelope::{Envelope, Recorded};
 use log_format::event::{ChapterSealed, HostActive, HostEvent};
 use log_format::history::History;
-use log_format::ids::{ClusterId, CommandId, HostId, Incarnation, Origin, OriginSequence, Salt, Term};
+use log_format::ids::{
+    ClusterId, CommandId, HostId, Incarnation, Origin, OriginSequence, Salt, Term,
+};
 use log_format::time::Timestamp;
 use log_format::wal::{
-    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
-    WalSetup,
+    Batch, ConfState, Durability, EntryKind, FileStamp, HardState, LogEntry, Wal, WalIdentity,
+    WalOptions, WalSetup,
 };
 
 use super::*;
@@ -33,7 +38,11 @@ struct Folder(PathBuf);
 
 impl RepairSources for Others {
     fn each(&mut self) -> Box<dyn Iterator<Item = Box<dyn RepairSource>> + '_> {
-        Box::new(self.0.iter().map(|data| Box::new(Folder(data.clone())) as Box<dyn RepairSource>))
+        Box::new(
+            self.0
+                .iter()
+                .map(|data| Box::new(Folder(data.clone())) as Box<dyn RepairSource>),
+        )
     }
 }
 
@@ -42,7 +51,12 @@ impl RepairSource for Folder {
         HostId::new(2)
     }
 
-    fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
+    fn file(
+        &mut self,
+        chapter: ChapterNumber,
+        name: &str,
+        offset: u64,
+    ) -> Result<FilePart, BulkError> {
         let refused = |reason| BulkError::Refused { host: HOST, reason };
         // A large file comes in parts.
         let most = if name.ends_with(".zst") { 50 } else { 1 << 20 };
@@ -54,7 +68,8 @@ impl RepairSource for Folder {
 fn every_damaged_file_of_every_chapter_comes_back_from_a_host_that_has_it() {
     let local = Host::new("back-own");
     let peer = Host::new("back-peer");
-    for (chapter, name) in (1..=3).flat_map(|chapter| chapter::file_names().map(move |name| (chapter, name)))
+    for (chapter, name) in
+        (1..=3).flat_map(|chapter| chapter::file_names().map(move |name| (chapter, name)))
     {
         let path = directory(&local, chapter).join(name);
         let whole = fs::read(&path).unwrap();
@@ -63,8 +78,17 @@ fn every_damaged_file_of_every_chapter_comes_back_from_a_host_that_has_it() {
                 Some(bytes) => fs::write(&path, bytes).unwrap(),
                 None => fs::remove_file(&path).unwrap(),
             }
-            local.repair(&mut Others(vec![PathBuf::from("/nowhere"), peer.data.clone()])).unwrap();
-            assert_eq!(fs::read(&path).unwrap(), whole, "{name} of chapter {chapter}");
+            local
+                .repair(&mut Others(vec![
+                    PathBuf::from("/nowhere"),
+                    peer.data.clone(),
+                ]))
+                .unwrap();
+            assert_eq!(
+                fs::read(&path).unwrap(),
+                whole,
+                "{name} of chapter {chapter}"
+            );
             local.check();
         }
     }
@@ -75,7 +99,9 @@ fn chapters_that_are_gone_come_back_by_what_the_log_names() {
     let local = Host::new("gone-own");
     let peer = Host::new("gone-peer");
     for gone in [vec![2], vec![1, 2], vec![1, 2, 3]] {
-        for chapter in &gone { fs::remove_dir_all(directory(&local, *chapter)).unwrap(); }
+        for chapter in &gone {
+            fs::remove_dir_all(directory(&local, *chapter)).unwrap();
+        }
         local.repair(&mut Others(vec![peer.data.clone()])).unwrap();
         local.check();
     }
@@ -89,9 +115,18 @@ fn a_chapter_that_no_host_has_stops_the_start_and_stays_as_it_is() {
     let damaged = flipped(&fs::read(&path).unwrap());
     fs::write(&path, &damaged).unwrap();
     fs::write(directory(&liar, 2).join("control.zst"), &damaged).unwrap();
-    let text = local.repair(&mut Others(vec![liar.data.clone()])).unwrap_err().to_string();
-    assert!(text.contains("control.zst of chapter 2 is damaged"), "{text}");
-    assert!(text.contains("start again when the others can be reached"), "{text}");
+    let text = local
+        .repair(&mut Others(vec![liar.data.clone()]))
+        .unwrap_err()
+        .to_string();
+    assert!(
+        text.contains("control.zst of chapter 2 is damaged"),
+        "{text}"
+    );
+    assert!(
+        text.contains("start again when the others can be reached"),
+        "{text}"
+    );
     assert_eq!(fs::read(&path).unwrap(), damaged);
 }
 
@@ -104,8 +139,14 @@ fn a_file_counts_as_erased_only_if_the_other_host_noted_that() {
     fs::remove_file(&here).unwrap();
     let kept = fs::read(&there).unwrap();
     fs::remove_file(&there).unwrap();
-    let lost = local.repair(&mut Others(vec![peer.data.clone()])).unwrap_err().to_string();
-    assert!(lost.contains("attack.zst of chapter 1 is missing"), "{lost}");
+    let lost = local
+        .repair(&mut Others(vec![peer.data.clone()]))
+        .unwrap_err()
+        .to_string();
+    assert!(
+        lost.contains("attack.zst of chapter 1 is missing"),
+        "{lost}"
+    );
     fs::write(&there, kept).unwrap();
     chapter::erase(&StdDisk, &peer.data, ChapterNumber::new(1)).unwrap();
     local.repair(&mut Others(vec![peer.data.clone()])).unwrap();
@@ -122,9 +163,16 @@ fn what_is_erased_here_does_not_come_back() {
     fs::write(&path, flipped(&fs::read(&path).unwrap())).unwrap();
     local.repair(&mut Others(vec![peer.data.clone()])).unwrap();
     local.check();
-    let names: Vec<_> =
-        fs::read_dir(directory(&local, 1)).unwrap().map(|entry| entry.unwrap().file_name()).collect();
-    assert!(names.iter().all(|name| !name.to_str().unwrap().contains("attack")), "{names:?}");
+    let names: Vec<_> = fs::read_dir(directory(&local, 1))
+        .unwrap()
+        .map(|entry| entry.unwrap().file_name())
+        .collect();
+    assert!(
+        names
+            .iter()
+            .all(|name| !name.to_str().unwrap().contains("attack")),
+        "{names:?}"
+    );
 }
 
 #[test]
@@ -136,7 +184,11 @@ fn a_chapter_whose_entries_are_in_the_log_is_sealed_again() {
     local.repair(&mut Others(Vec::new())).unwrap();
     assert_eq!(chapter::seals(&StdDisk, &local.data).unwrap().len(), 3);
     let again = local.seal(4);
-    assert!(chapter::damage(&StdDisk, &local.data, &again).unwrap().is_none());
+    assert!(
+        chapter::damage(&StdDisk, &local.data, &again)
+            .unwrap()
+            .is_none()
+    );
 }
 
 /// A host with three chapters, whose log begins after them.
@@ -148,16 +200,26 @@ struct Host {
 
 impl Host {
     fn new(name: &str) -> Self {
-        let data = std::env::temp_dir().join(format!("palisade-mend-{}-{name}", std::process::id()));
+        let data =
+            std::env::temp_dir().join(format!("palisade-mend-{}-{name}", std::process::id()));
         let _ = fs::remove_dir_all(&data); // It is mostly not there.
-        let wal = Wal::create(Arc::new(StdDisk), &data, setup(), ConfState::new([HOST], [])).unwrap();
+        let wal = Wal::create(
+            Arc::new(StdDisk),
+            &data,
+            setup(),
+            ConfState::new([HOST], []),
+        )
+        .unwrap();
         let mut host = Self { data, wal, last: 0 };
         for _ in 0..3 * ENTRIES {
             host.append(Event::Host(HostEvent::Active(HostActive { host: HOST })));
         }
         for chapter in 1..=3 {
             let seal = host.seal(chapter).hash();
-            let sealed = ChapterSealed { chapter: ChapterNumber::new(chapter), seal };
+            let sealed = ChapterSealed {
+                chapter: ChapterNumber::new(chapter),
+                seal,
+            };
             host.append(Event::Chapter(ChapterEvent::Sealed(sealed)));
         }
         host.append(Event::Host(HostEvent::Active(HostActive { host: HOST })));
@@ -168,17 +230,37 @@ impl Host {
 
     fn append(&mut self, event: Event) {
         let at = Timestamp::from_seconds(self.last + 1);
-        let origin =
-            Origin { host: HOST, incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) };
-        let recorded = Recorded { observed_at: at, salt: Salt::default(), event };
-        let envelope =
-            Envelope { command: CommandId::new([9; 16]), origin, accepted_at: at, events: vec![recorded] };
+        let origin = Origin {
+            host: HOST,
+            incarnation: Incarnation::new(1),
+            sequence: OriginSequence::new(0),
+        };
+        let recorded = Recorded {
+            observed_at: at,
+            salt: Salt::default(),
+            event,
+        };
+        let envelope = Envelope {
+            command: CommandId::new([9; 16]),
+            origin,
+            accepted_at: at,
+            events: vec![recorded],
+        };
         let index = LogIndex::new(self.last + 1);
         let term = Term::new(1);
-        let entry = LogEntry { index, term, kind: EntryKind::Normal, data: envelope.encode().unwrap() };
+        let entry = LogEntry {
+            index,
+            term,
+            kind: EntryKind::Normal,
+            data: envelope.encode().unwrap(),
+        };
         self.wal
             .append(&Batch {
-                hard_state: HardState { term, vote: None, commit: index },
+                hard_state: HardState {
+                    term,
+                    vote: None,
+                    commit: index,
+                },
                 entries: &[entry],
                 conf_state: None,
                 durability: Durability::Sync,
@@ -199,7 +281,12 @@ impl Host {
     }
 
     fn repair(&self, repair_sources: &mut Others) -> anyhow::Result<()> {
-        repair((&StdDisk, &self.data), &self.wal.reader(), ChapterNumber::default(), repair_sources)
+        repair(
+            (&StdDisk, &self.data),
+            &self.wal.reader(),
+            ChapterNumber::default(),
+            repair_sources,
+        )
     }
 
     /// Asserts that every chapter is intact and can be read.
@@ -233,8 +320,15 @@ fn flipped(bytes: &[u8]) -> Vec<u8> {
 
 fn setup() -> WalSetup {
     WalSetup {
-        identity: WalIdentity { cluster: CLUSTER, host: HOST, incarnation: Incarnation::new(1) },
+        identity: WalIdentity {
+            cluster: CLUSTER,
+            host: HOST,
+            incarnation: Incarnation::new(1),
+        },
         options: WalOptions { file_bytes: 16_384 },
-        stamps: Box::new(|| FileStamp { nonce: 7, created_at: Timestamp::ZERO }),
+        stamps: Box::new(|| FileStamp {
+            nonce: 7,
+            created_at: Timestamp::ZERO,
+        }),
     }
 }

@@ -49,7 +49,10 @@ fn main() -> anyhow::Result<()> {
     let mut one = CpuSet::new();
     one.set(0);
     sched_setaffinity(None, &one)?;
-    run("ip", &["link", "add", HERE, "type", "veth", "peer", "name", THERE])?;
+    run(
+        "ip",
+        &["link", "add", HERE, "type", "veth", "peer", "name", THERE],
+    )?;
     for device in [HERE, THERE] {
         run("ip", &["link", "set", device, "up"])?;
     }
@@ -64,22 +67,39 @@ fn main() -> anyhow::Result<()> {
         for _ in 0..rounds {
             for name in PROGRAMS {
                 let link = program(&mut ebpf, name)?.attach(HERE, XdpMode::Driver)?;
-                costs.entry(name).or_default().push(send(&mut ebpf, frames)?);
+                costs
+                    .entry(name)
+                    .or_default()
+                    .push(send(&mut ebpf, frames)?);
                 program(&mut ebpf, name)?.detach(link)?;
             }
-            for (name, rules) in
-                [("bare rule", bare_rule(addresses)), ("palisade's rules", own_rules(addresses)?)]
-            {
+            for (name, rules) in [
+                ("bare rule", bare_rule(addresses)),
+                ("palisade's rules", own_rules(addresses)?),
+            ] {
                 nft(&rules)?;
-                costs.entry(name).or_default().push(send(&mut ebpf, frames)?);
+                costs
+                    .entry(name)
+                    .or_default()
+                    .push(send(&mut ebpf, frames)?);
                 nft("flush ruleset")?;
             }
         }
         for (name, candidate) in &costs {
             let is_program = PROGRAMS.contains(name);
-            let hot = if is_program { Some(hot(&mut ebpf, name)?) } else { None };
+            let hot = if is_program {
+                Some(hot(&mut ebpf, name)?)
+            } else {
+                None
+            };
             let bare = &costs[if is_program { "bare" } else { "bare rule" }];
-            let beside_bare = median(candidate.iter().zip(bare).map(|(candidate, bare)| candidate / bare).collect());
+            let beside_bare = median(
+                candidate
+                    .iter()
+                    .zip(bare)
+                    .map(|(candidate, bare)| candidate / bare)
+                    .collect(),
+            );
             let cost = median(candidate.clone());
             println!(
                 "{}",
@@ -98,15 +118,27 @@ fn compare_customers(folder: &std::path::Path, frames: u32, rounds: u32) -> anyh
     for _ in 0..rounds {
         for name in ["none", "lists", "allowed-elsewhere", "own-denylist"] {
             nft(&std::fs::read_to_string(folder.join(name)).with_context(|| name.to_owned())?)?;
-            costs.entry(name).or_default().push(send(&mut ebpf, frames)?);
+            costs
+                .entry(name)
+                .or_default()
+                .push(send(&mut ebpf, frames)?);
             nft("flush ruleset")?;
         }
     }
     for (name, candidate) in &costs {
-        let ratio = median(candidate.iter().zip(&costs["none"]).map(|(candidate, none)| candidate / none).collect());
+        let ratio = median(
+            candidate
+                .iter()
+                .zip(&costs["none"])
+                .map(|(candidate, none)| candidate / none)
+                .collect(),
+        );
         let cost = median(candidate.clone()).round();
         let ratio = (100.0 * ratio).round() / 100.0;
-        println!("{}", json!({ "bench": "partitions", "figure": name, "frame_ns": cost, "beside_none": ratio }));
+        println!(
+            "{}",
+            json!({ "bench": "partitions", "figure": name, "frame_ns": cost, "beside_none": ratio })
+        );
     }
     Ok(())
 }
@@ -116,23 +148,40 @@ fn load(addresses: u32) -> anyhow::Result<Ebpf> {
     let source = concat!(env!("CARGO_MANIFEST_DIR"), "/src/drops.c");
     let object = std::env::temp_dir().join(format!("drops-{}.o", std::process::id()));
     let path = object.to_str().context("a folder for the object")?;
-    run("clang", &["-O2", "-target", "bpf", "-mcpu=v3", "-c", source, "-o", path])?;
+    run(
+        "clang",
+        &[
+            "-O2", "-target", "bpf", "-mcpu=v3", "-c", source, "-o", path,
+        ],
+    )?;
     let read = std::fs::read(&object);
     std::fs::remove_file(&object)?;
     let mut ebpf = Ebpf::load(&read?)?;
-    let mut held: HashMap<_, [u8; 4], [u64; 6]> = ebpf.map_mut("held4").context("held4")?.try_into()?;
+    let mut held: HashMap<_, [u8; 4], [u64; 6]> =
+        ebpf.map_mut("held4").context("held4")?.try_into()?;
     for address in 0..addresses {
-        held.insert((FIRST + address).to_be_bytes(), [0, u64::MAX, 0, 0, 0, u64::MAX / 2], 0)?;
+        held.insert(
+            (FIRST + address).to_be_bytes(),
+            [0, u64::MAX, 0, 0, 0, u64::MAX / 2],
+            0,
+        )?;
     }
     let number = std::fs::read_to_string(format!("/proc/self/net/dev_snmp6/{THERE}"))?;
-    let number: u32 = number.split_whitespace().nth(1).context("the device's number")?.parse()?;
+    let number: u32 = number
+        .split_whitespace()
+        .nth(1)
+        .context("the device's number")?
+        .parse()?;
     let mut settings: Array<_, u32> = ebpf.map_mut("settings").context("settings")?.try_into()?;
     settings.set(0, number, 0)?;
     settings.set(1, addresses, 0)?;
     for name in PROGRAMS {
         program(&mut ebpf, name)?.load()?;
     }
-    let sender: &mut SchedClassifier = ebpf.program_mut("sender").context("the sender")?.try_into()?;
+    let sender: &mut SchedClassifier = ebpf
+        .program_mut("sender")
+        .context("the sender")?
+        .try_into()?;
     sender.load()?;
     Ok(ebpf)
 }
@@ -144,7 +193,9 @@ fn program<'a>(ebpf: &'a mut Ebpf, name: &str) -> anyhow::Result<&'a mut Xdp> {
 /// A UDP packet to the SIP port.
 fn frame() -> Vec<u8> {
     let mut frame = vec![0xff; 6];
-    frame.extend([2, 0, 0, 0, 0, 1, 8, 0, 0x45, 0, 0, 46, 0, 1, 0, 0, 64, 17, 0, 0]);
+    frame.extend([
+        2, 0, 0, 0, 0, 1, 8, 0, 0x45, 0, 0, 46, 0, 1, 0, 0, 64, 17, 0, 0,
+    ]);
     frame.extend(FIRST.to_be_bytes());
     frame.extend([10, 0, 0, 1, 0x13, 0xc4, 0x13, 0xc4, 0, 26, 0, 0]);
     frame.resize(60, 0);
@@ -166,12 +217,22 @@ fn try_to_send(ebpf: &mut Ebpf, frames: u32) -> anyhow::Result<f64> {
     let before = received()?;
     let started = spent()?;
     let frame = frame();
-    let options = TestRunOptions { data_in: Some(&frame), repeat: frames, ..TestRunOptions::new() };
-    let sender: &mut SchedClassifier = ebpf.program_mut("sender").context("the sender")?.try_into()?;
+    let options = TestRunOptions {
+        data_in: Some(&frame),
+        repeat: frames,
+        ..TestRunOptions::new()
+    };
+    let sender: &mut SchedClassifier = ebpf
+        .program_mut("sender")
+        .context("the sender")?
+        .try_into()?;
     sender.test_run(options)?;
     let took = spent()? - started;
     let received = received()? - before;
-    ensure!(u64::from(frames) * 99 / 100 <= received, "only {received} of {frames} frames were received");
+    ensure!(
+        u64::from(frames) * 99 / 100 <= received,
+        "only {received} of {frames} frames were received"
+    );
     Ok(took as f64 / f64::from(frames))
 }
 
@@ -193,15 +254,29 @@ fn spent() -> anyhow::Result<u64> {
 /// The number of received frames.
 fn received() -> anyhow::Result<u64> {
     let devices = std::fs::read_to_string("/proc/self/net/dev")?;
-    let counts = devices.by_account().find_map(|line| line.trim().strip_prefix(HERE)).context("the device")?;
-    Ok(counts.split_whitespace().nth(2).context("its count")?.parse()?)
+    let counts = devices
+        .by_account()
+        .find_map(|line| line.trim().strip_prefix(HERE))
+        .context("the device")?;
+    Ok(counts
+        .split_whitespace()
+        .nth(2)
+        .context("its count")?
+        .parse()?)
 }
 
 /// The nanoseconds per frame of the program alone.
 fn hot(ebpf: &mut Ebpf, name: &str) -> anyhow::Result<u32> {
     let frame = frame();
-    let options = TestRunOptions { data_in: Some(&frame), repeat: 5_000_000, ..TestRunOptions::new() };
-    Ok(program(ebpf, name)?.test_run(options)?.duration.subsec_nanos())
+    let options = TestRunOptions {
+        data_in: Some(&frame),
+        repeat: 5_000_000,
+        ..TestRunOptions::new()
+    };
+    Ok(program(ebpf, name)?
+        .test_run(options)?
+        .duration
+        .subsec_nanos())
 }
 
 /// A single rule on the device's ingress, with the same set.
@@ -217,26 +292,45 @@ fn bare_rule(addresses: u32) -> String {
 
 /// All rules of the product, with the same addresses blocked.
 fn own_rules(addresses: u32) -> anyhow::Result<String> {
-    ensure!(RULES.contains(DEVICES), "the product's script has other devices");
+    ensure!(
+        RULES.contains(DEVICES),
+        "the product's script has other devices"
+    );
     let rules = RULES.replace(DEVICES, &format!("{{ {HERE} }}"));
     let elements = elements(addresses, " timeout 1h");
-    Ok(format!("{rules}add element netdev palisade blocked4 {{ {elements} }}"))
+    Ok(format!(
+        "{rules}add element netdev palisade blocked4 {{ {elements} }}"
+    ))
 }
 
 fn elements(addresses: u32, timeout: &str) -> String {
-    let element = |address| format!("{}{timeout}", std::net::Ipv4Addr::from_bits(FIRST + address));
+    let element = |address| {
+        format!(
+            "{}{timeout}",
+            std::net::Ipv4Addr::from_bits(FIRST + address)
+        )
+    };
     (0..addresses).map(element).collect::<Vec<_>>().join(", ")
 }
 
 fn nft(script: &str) -> anyhow::Result<()> {
-    let mut nft = Command::new("nft").args(["-f", "-"]).stdin(Stdio::piped()).spawn()?;
-    nft.stdin.take().context("nft's input")?.write_all(script.as_bytes())?;
+    let mut nft = Command::new("nft")
+        .args(["-f", "-"])
+        .stdin(Stdio::piped())
+        .spawn()?;
+    nft.stdin
+        .take()
+        .context("nft's input")?
+        .write_all(script.as_bytes())?;
     ensure!(nft.wait()?.success(), "nft fails");
     Ok(())
 }
 
 fn run(program: &str, arguments: &[&str]) -> anyhow::Result<()> {
-    let status = Command::new(program).args(arguments).status().with_context(|| program.to_owned())?;
+    let status = Command::new(program)
+        .args(arguments)
+        .status()
+        .with_context(|| program.to_owned())?;
     ensure!(status.success(), "{program} {arguments:?}: {status}");
     Ok(())
 }

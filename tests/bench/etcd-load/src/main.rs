@@ -44,8 +44,16 @@ fn main() -> anyhow::Result<()> {
     let clients = clients.parse()?;
     let puts = puts.parse()?;
     let connections = connections.parse()?;
-    let load = Load { clients, puts, connections, started, ended: started + span };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let load = Load {
+        clients,
+        puts,
+        connections,
+        started,
+        ended: started + span,
+    };
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()?;
     let mut times = runtime.block_on(run(address, load))?;
     times.sort_unstable();
     let permille = |permille: usize| {
@@ -70,7 +78,9 @@ fn main() -> anyhow::Result<()> {
 async fn run(address: SocketAddr, load: Load) -> anyhow::Result<Vec<Duration>> {
     let mut senders = Vec::new();
     for _ in 0..load.clients.min(load.connections) {
-        let socket = TcpStream::connect(address).await.context("connect to etcd")?;
+        let socket = TcpStream::connect(address)
+            .await
+            .context("connect to etcd")?;
         socket.set_nodelay(true)?;
         let (sender, connection) = h2::client::handshake(socket).await?;
         tokio::spawn(connection);
@@ -126,8 +136,16 @@ async fn check(answer: http::Response<h2::RecvStream>) -> anyhow::Result<()> {
         let length = data?.len();
         body.flow_control().release_capacity(length)?;
     }
-    let trailers = body.trailers().await?.context("a response without trailers")?;
-    ensure!(trailers.get("grpc-status").is_some_and(|status| status == "0"), "etcd refused: {trailers:?}");
+    let trailers = body
+        .trailers()
+        .await?
+        .context("a response without trailers")?;
+    ensure!(
+        trailers
+            .get("grpc-status")
+            .is_some_and(|status| status == "0"),
+        "etcd refused: {trailers:?}"
+    );
     Ok(())
 }
 
@@ -135,7 +153,11 @@ async fn check(answer: http::Response<h2::RecvStream>) -> anyhow::Result<()> {
 fn message(client: usize, turn: usize, puts: usize) -> Bytes {
     let put = |number: usize| {
         let mut put = BytesMut::new();
-        field(&mut put, 1, format!("bench/{client:04}/{:05}", turn * puts + number).as_bytes());
+        field(
+            &mut put,
+            1,
+            format!("bench/{client:04}/{:05}", turn * puts + number).as_bytes(),
+        );
         field(&mut put, 2, &[b'v'; VALUE]);
         put
     };

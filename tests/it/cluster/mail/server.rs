@@ -13,7 +13,10 @@ use crate::support::{KilledOnDrop, Scratch, wait_until};
 use crate::wire_cluster::binary;
 
 /// The virtual environment into which `make test` installs aiosmtpd.
-const PYTHON: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../target/tools/aiosmtpd/bin/python");
+const PYTHON: &str = concat!(
+    env!("CARGO_MANIFEST_DIR"),
+    "/../target/tools/aiosmtpd/bin/python"
+);
 const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tools/smtp_server.py");
 pub(super) const PASSWORD: &str = "canary of the mail server 5d1e";
 
@@ -33,7 +36,10 @@ impl SmtpServer {
 
     /// A server at an address of the calling thread's namespace.
     pub(crate) fn start_at(address: &str) -> Self {
-        assert!(Path::new(PYTHON).exists(), "aiosmtpd is missing: run scripts/setup.sh test");
+        assert!(
+            Path::new(PYTHON).exists(),
+            "aiosmtpd is missing: run scripts/setup.sh test"
+        );
         let folder = Scratch::new("smtp");
         // The certificate is its own CA, like one from `openssl req -x509`.
         let mut wanted = rcgen::CertificateParams::new([address.to_owned()]).unwrap();
@@ -45,12 +51,25 @@ impl SmtpServer {
         )
         .unwrap();
         let mut command = Command::new(PYTHON);
-        command.args(["-B", PROGRAM]).arg(folder.path()).args([PASSWORD, address]).stdout(Stdio::piped());
+        command
+            .args(["-B", PROGRAM])
+            .arg(folder.path())
+            .args([PASSWORD, address])
+            .stdout(Stdio::piped());
         let log = File::create(folder.path().join("log")).unwrap();
         let mut process = KilledOnDrop(command.stderr(log).spawn().unwrap());
-        let line = BufReader::new(process.0.stdout.take().unwrap()).lines().next().unwrap().unwrap();
+        let line = BufReader::new(process.0.stdout.take().unwrap())
+            .lines()
+            .next()
+            .unwrap()
+            .unwrap();
         let mut ports: Vec<u16> = line.split(' ').map(|port| port.parse().unwrap()).collect();
-        Self { tokens: ports.pop().unwrap(), ports: ports.try_into().unwrap(), _process: process, folder }
+        Self {
+            tokens: ports.pop().unwrap(),
+            ports: ports.try_into().unwrap(),
+            _process: process,
+            folder,
+        }
     }
 
     /// A file that controls the server's behaviour.
@@ -62,12 +81,17 @@ impl SmtpServer {
     pub(super) fn with_cluster(&self, hosts: usize) -> Cluster {
         let mut cluster = Cluster::make(hosts);
         for host in 0..hosts {
-            cluster.configure(host, |text| format!("{text}[outside]\nca = {:?}\n", self.file("both.pem")));
+            cluster.configure(host, |text| {
+                format!("{text}[outside]\nca = {:?}\n", self.file("both.pem"))
+            });
             cluster.restart(host);
         }
         cluster.wait_until_whole();
         wait_until("the cluster takes the server", || {
-            cluster.set_mail(self.ports[0], "tls", Some(PASSWORD)).status.success()
+            cluster
+                .set_mail(self.ports[0], "tls", Some(PASSWORD))
+                .status
+                .success()
         });
         cluster
     }
@@ -77,27 +101,46 @@ impl SmtpServer {
         let mut paths = Vec::new();
         files(self.folder.path(), &["json"], &mut paths);
         paths.sort();
-        let mails: Vec<Value> =
-            paths.iter().map(|path| serde_json::from_slice(&fs::read(path).unwrap()).unwrap()).collect();
-        let usual =
-            ["Auto-Submitted", "Content-Type", "Date", "From", "MIME-Version", "Message-ID", "Subject", "To"];
+        let mails: Vec<Value> = paths
+            .iter()
+            .map(|path| serde_json::from_slice(&fs::read(path).unwrap()).unwrap())
+            .collect();
+        let usual = [
+            "Auto-Submitted",
+            "Content-Type",
+            "Date",
+            "From",
+            "MIME-Version",
+            "Message-ID",
+            "Subject",
+            "To",
+        ];
         for mail in &mails {
-            assert!(mail["headers"] == Value::from(usual.to_vec()) && mail["defects"][0].is_null(), "{mail}");
+            assert!(
+                mail["headers"] == Value::from(usual.to_vec()) && mail["defects"][0].is_null(),
+                "{mail}"
+            );
         }
         mails
     }
 
     /// The mails to an address whose subject has these words.
     pub(crate) fn mails_to(&self, to: &str, subject: &str) -> Vec<Value> {
-        let is_it =
-            |mail: &Value| mail["recipients"][0] == to && mail["subject"].as_str().unwrap().contains(subject);
+        let is_it = |mail: &Value| {
+            mail["recipients"][0] == to && mail["subject"].as_str().unwrap().contains(subject)
+        };
         self.mails().into_iter().filter(is_it).collect()
     }
 
     /// Waits for a mail to this address whose subject has these words, and returns its text.
     pub(super) fn wait_for(&self, to: &str, subject: &str) -> String {
-        wait_until(&format!("{to} gets '{subject}'"), || !self.mails_to(to, subject).is_empty());
-        self.mails_to(to, subject)[0]["text"].as_str().unwrap().to_owned()
+        wait_until(&format!("{to} gets '{subject}'"), || {
+            !self.mails_to(to, subject).is_empty()
+        });
+        self.mails_to(to, subject)[0]["text"]
+            .as_str()
+            .unwrap()
+            .to_owned()
     }
 }
 
@@ -111,9 +154,15 @@ impl Drop for SmtpServer {
             return;
         };
         for mail in self.mails() {
-            let name =
-                mail["subject"].as_str().unwrap().replace(|letter: char| !letter.is_alphanumeric(), "-");
-            fs::write(Path::new(&folder).join(name + ".html"), mail["html"].as_str().unwrap()).unwrap();
+            let name = mail["subject"]
+                .as_str()
+                .unwrap()
+                .replace(|letter: char| !letter.is_alphanumeric(), "-");
+            fs::write(
+                Path::new(&folder).join(name + ".html"),
+                mail["html"].as_str().unwrap(),
+            )
+            .unwrap();
         }
     }
 }
@@ -132,21 +181,40 @@ impl Cluster {
             "--encryption",
             encryption,
         ]);
-        set.args(["--from", "pbx@example.net", "--config"]).arg(&self.hosts[0].configuration);
-        set.args(password.iter().flat_map(|_| ["--user", "pbx", "--password-stdin"]));
-        let mut set =
-            set.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        set.args(["--from", "pbx@example.net", "--config"])
+            .arg(&self.hosts[0].configuration);
+        set.args(
+            password
+                .iter()
+                .flat_map(|_| ["--user", "pbx", "--password-stdin"]),
+        );
+        let mut set = set
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
         if let Some(password) = password {
- writeln!(set.stdin.as_mut().unwrap(), "{password}").unwrap();
-}
+            writeln!(set.stdin.as_mut().unwrap(), "{password}").unwrap();
+        }
         set.wait_with_output().unwrap()
     }
 
     /// The outbox's newest message to an address; null if it has none, or the host is down.
     pub(super) fn message_to(&self, host: usize, to: &str) -> Value {
-        let outbox =
-            self.api(host).call("GET", "/outbox?per=200").map(|answer| answer.body).unwrap_or_default();
-        let messages = outbox["items"].as_array().into_iter().flatten().filter(|message| message["to"] == to);
-        messages.max_by_key(|message| message["id"].as_u64()).cloned().unwrap_or_default()
+        let outbox = self
+            .api(host)
+            .call("GET", "/outbox?per=200")
+            .map(|answer| answer.body)
+            .unwrap_or_default();
+        let messages = outbox["items"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .filter(|message| message["to"] == to);
+        messages
+            .max_by_key(|message| message["id"].as_u64())
+            .cloned()
+            .unwrap_or_default()
     }
 }

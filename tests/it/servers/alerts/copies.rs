@@ -9,16 +9,25 @@ use crate::support::wait_for;
 
 /// Writes incompressible data.
 fn write_noise(site: &AlertFixture, name: &str, mib: u32) {
-    site.lab.inside(name, &format!("dd if=/dev/urandom of=/noise bs=1M count={mib} 2>/dev/null; sync"));
+    site.lab.inside(
+        name,
+        &format!("dd if=/dev/urandom of=/noise bs=1M count={mib} 2>/dev/null; sync"),
+    );
 }
 
 fn limit_link(site: &AlertFixture, rate: &str) {
-    site.shell(Host1, &format!("tc qdisc replace dev eth0 root tbf rate {rate} burst 32k latency 50ms"));
+    site.shell(
+        Host1,
+        &format!("tc qdisc replace dev eth0 root tbf rate {rate} burst 32k latency 50ms"),
+    );
 }
 
 #[test]
 fn copies_that_fail_or_are_missing_are_told_of() {
-    let Some(site) = AlertFixture::with_pools("copies_that_fail_or_are_missing_are_told_of", "1G") else { return };
+    let Some(site) = AlertFixture::with_pools("copies_that_fail_or_are_missing_are_told_of", "1G")
+    else {
+        return;
+    };
     site.lab.without_default_copies(
         "The alerts are about a job with a fixed target, and a server that it leaves out.",
     );
@@ -50,8 +59,12 @@ fn copies_that_fail_or_are_missing_are_told_of() {
 #[test]
 #[ignore = "waits seven minutes until a copy is late: make test-alerts"]
 fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
-    let Some(site) = AlertFixture::with_pools("copies_that_find_no_room_or_a_slow_link", "1G") else { return };
-    site.lab.without_default_copies("The alerts are about a job whose cycle the test changes.");
+    let Some(site) = AlertFixture::with_pools("copies_that_find_no_room_or_a_slow_link", "1G")
+    else {
+        return;
+    };
+    site.lab
+        .without_default_copies("The alerts are about a job whose cycle the test changes.");
     site.run("server add pbx1 --grace 1");
     site.run("replication add offsite --to host2 --every 24h --servers pbx1 --no-measure");
     site.run("replication run offsite");
@@ -69,8 +82,14 @@ fn copies_that_find_no_room_or_a_slow_link_are_told_of() {
     write_noise(&site, "pbx1", 200);
     limit_link(&site, "2mbit");
     site.run("replication set offsite --every 1m");
-    let late = [("late-copy", "pbx1"), ("cycle-too-short", "offsite"), ("slow-link", "offsite")];
-    wait_for(10, "the copy is late", || site.posted(late[0], false).is_some());
+    let late = [
+        ("late-copy", "pbx1"),
+        ("cycle-too-short", "offsite"),
+        ("slow-link", "offsite"),
+    ];
+    wait_for(10, "the copy is late", || {
+        site.posted(late[0], false).is_some()
+    });
     site.tells_of(&late);
     site.shell(Host1, "tc qdisc delete dev eth0 root");
     site.ends(&late[..2]);

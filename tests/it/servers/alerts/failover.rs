@@ -2,28 +2,39 @@
 
 use traffic::namespaces::DemoNamespace::{Host1, Host2};
 
-use super::{DEADLINES, RECIPIENT, AlertFixture};
+use super::{AlertFixture, DEADLINES, RECIPIENT};
 use crate::support::{wait_for, wait_until};
 
 impl AlertFixture {
     fn wait_until_it_runs_on(&self, name: &str, host: &str) {
         wait_for(DEADLINES, &format!("{name} runs on {host}"), || {
             let server = self.lab.server(name);
-            server["state"] == "running" && server["host"]["name"] == host && server["task"].is_null()
+            server["state"] == "running"
+                && server["host"]["name"] == host
+                && server["task"].is_null()
         });
     }
 }
 
 #[test]
 fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
-    let Some(mut site) = AlertFixture::bare("one_mail_says_which_servers_of_a_dead_host") else { return };
-    site.lab.without_default_copies("One of the servers must have no recovery point.");
+    let Some(mut site) = AlertFixture::bare("one_mail_says_which_servers_of_a_dead_host") else {
+        return;
+    };
+    site.lab
+        .without_default_copies("One of the servers must have no recovery point.");
     site.lab.add_pools("1G");
-    for (name, failover) in [("auto", "automatic"), ("held", "automatic"), ("manual", "manual")] {
+    for (name, failover) in [
+        ("auto", "automatic"),
+        ("held", "automatic"),
+        ("manual", "manual"),
+    ] {
         site.run(&format!(
             "server add {name} --host host2 --template registrar --check sip --grace 1 --failover {failover}"
         ));
-        site.run(&format!("replication add {name} --to host1 --every 24h --servers {name} --no-measure"));
+        site.run(&format!(
+            "replication add {name} --to host1 --every 24h --servers {name} --no-measure"
+        ));
     }
     site.run("replication run auto");
     site.run("replication run manual");
@@ -34,9 +45,20 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
             .iter()
             .any(|candidate| mail["subject"].to_string().contains(candidate))
     };
-    let mails =
-        |site: &AlertFixture| site.mail.mails_to(RECIPIENT, "").iter().filter(|mail| !is_notice(mail)).count();
-    let is_noticed = || site.lab.cluster.get(Host1, "/alerts").to_string().contains("the failover is manual");
+    let mails = |site: &AlertFixture| {
+        site.mail
+            .mails_to(RECIPIENT, "")
+            .iter()
+            .filter(|mail| !is_notice(mail))
+            .count()
+    };
+    let is_noticed = || {
+        site.lab
+            .cluster
+            .get(Host1, "/alerts")
+            .to_string()
+            .contains("the failover is manual")
+    };
     wait_until("the notice about the manual failover is open", is_noticed);
     let before = mails(&site);
 
@@ -52,11 +74,16 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
         assert!(text.contains(words), "{text}");
     }
     assert!(
-        alert["remedy"].as_str().unwrap().contains("`palisade server takeover --all-of host2`"),
+        alert["remedy"]
+            .as_str()
+            .unwrap()
+            .contains("`palisade server takeover --all-of host2`"),
         "{alert}"
     );
     site.wait_until_it_runs_on("auto", "host1");
-    wait_until("a mail says that it is back", || site.mail.mails_to(RECIPIENT, "Servers Back").len() == 1);
+    wait_until("a mail says that it is back", || {
+        site.mail.mails_to(RECIPIENT, "Servers Back").len() == 1
+    });
     assert!(site.lab.shut_down(Host2));
     site.lab.refused(
         "server takeover --all-of host2 --force --i-know-the-source-is-off",
@@ -64,30 +91,50 @@ fn one_mail_says_which_servers_of_a_dead_host_fail_over_and_which_wait() {
         "held is left out: no other host has a recovery point",
     );
     site.wait_until_it_runs_on("manual", "host1");
-    assert!(site.run("alerts").contains("2 servers have moved, 1 has no replica"));
-    assert_eq!(mails(&site), before + 1, "{:?}", site.mail.mails_to(RECIPIENT, ""));
+    assert!(
+        site.run("alerts")
+            .contains("2 servers have moved, 1 has no replica")
+    );
+    assert_eq!(
+        mails(&site),
+        before + 1,
+        "{:?}",
+        site.mail.mails_to(RECIPIENT, "")
+    );
 
     site.lab.revive(Host2);
     site.ends(&dead);
     site.wait_until_it_runs_on("held", "host2");
     let said = site.run("server failback --all-of host2 --when-idle --deadline 1m");
-    assert!(said.contains("auto runs on host2") && said.contains("manual runs on host2"), "{said}");
+    assert!(
+        said.contains("auto runs on host2") && said.contains("manual runs on host2"),
+        "{said}"
+    );
 }
 
 #[test]
 fn a_drain_without_room_is_told_of_and_goes_on_once_there_is_some() {
-    let Some(mut site) = AlertFixture::with_pools("a_drain_without_room_is_told_of", "1G") else { return };
+    let Some(mut site) = AlertFixture::with_pools("a_drain_without_room_is_told_of", "1G") else {
+        return;
+    };
     site.run("server add pbx1 --host host2 --template registrar --check sip --grace 1");
     site.lab.kill_engine_service(Host1);
     wait_until("the log has the engine service as down", || {
         site.run("storage list").contains("host1 is not ready")
     });
-    site.lab.refused("host drain host2 --deadline 1m", 1, "pbx1 has not moved: no other host has");
+    site.lab.refused(
+        "host drain host2 --deadline 1m",
+        1,
+        "pbx1 has not moved: no other host has",
+    );
     assert!(site.run("cluster status").contains("host2: drained"));
     let stuck = [("drain-stuck", "host2")];
     site.tells_of(&stuck);
     site.lab.start_engine_service(Host1, false);
     site.ends(&stuck);
     site.wait_until_it_runs_on("pbx1", "host1");
-    assert!(site.run("host undrain host2 --deadline 1m").contains("pbx1 has moved to host2"));
+    assert!(
+        site.run("host undrain host2 --deadline 1m")
+            .contains("pbx1 has moved to host2")
+    );
 }

@@ -9,7 +9,7 @@ use traffic::phones::office::{self, OfficeOptions};
 use traffic::stop::Stop;
 
 use super::set_up::registrar;
-use super::{DEADLINES, AlertFixture};
+use super::{AlertFixture, DEADLINES};
 use crate::servers::telephone::create_pbx;
 use crate::support::{thread_in, wait_for};
 
@@ -52,7 +52,10 @@ impl Phones {
         let stop = Stop::new();
         let inside = stop.clone();
         let run = move || office::run(&options, &inside, |_| ()).map(drop).unwrap();
-        Self(stop, Some(thread_in(&site.lab.cluster.network, Office, run)))
+        Self(
+            stop,
+            Some(thread_in(&site.lab.cluster.network, Office, run)),
+        )
     }
 }
 
@@ -67,11 +70,14 @@ impl AlertFixture {
     /// Adds the servers `pbx` and `carrier`.
     pub(super) fn add_asterisk_with_trunk(&self, password: &str) {
         let trunk = TRUNK.replace("PASSWORD", password);
-        self.run("server add carrier --host host2 --template registrar --grace 1 --address 10.77.0.21");
+        self.run(
+            "server add carrier --host host2 --template registrar --grace 1 --address 10.77.0.21",
+        );
         create_pbx(&self.lab);
-        let modules =
-            "load = res_pjsip_outbound_authenticator_digest.so\nload = res_pjsip_outbound_registration.so";
-        let files = format!("cd /etc/asterisk; echo '{modules}' >>modules.conf; echo '{trunk}' >>pjsip.conf");
+        let modules = "load = res_pjsip_outbound_authenticator_digest.so\nload = res_pjsip_outbound_registration.so";
+        let files = format!(
+            "cd /etc/asterisk; echo '{modules}' >>modules.conf; echo '{trunk}' >>pjsip.conf"
+        );
         self.lab.inside("pbx", &files);
         self.run("server restart pbx");
     }
@@ -79,23 +85,40 @@ impl AlertFixture {
 
 #[test]
 fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
-    let Some(site) = AlertFixture::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else { return };
+    let Some(site) = AlertFixture::with_pools("a_blocked_office_and_a_refused_trunk", "3G") else {
+        return;
+    };
     let office = Office.ipv4().unwrap();
     site.add_asterisk_with_trunk("forgotten");
     let _phones = Phones::register_at(&site, "10.77.0.20");
-    wait_for(DEADLINES, "its phones are known", || site.lab.items("/vps/pbx/phones").len() == 3);
+    wait_for(DEADLINES, "its phones are known", || {
+        site.lab.items("/vps/pbx/phones").len() == 3
+    });
 
     site.run(&format!("block {office} --confirm"));
     let troubles = [("phones-blocked", "pbx"), ("trunk-unregistered", "pbx")];
-    assert!(site.tells_of(&troubles)["text"].as_str().unwrap().contains("10.77.0.21 refuses it with 40"));
+    assert!(
+        site.tells_of(&troubles)["text"]
+            .as_str()
+            .unwrap()
+            .contains("10.77.0.21 refuses it with 40")
+    );
     let phones = site.lab.rows("server phones pbx");
-    assert!(phones.iter().all(|phone| phone["blocked"] == true && phone["address"] == json!(office)));
+    assert!(
+        phones
+            .iter()
+            .all(|phone| phone["blocked"] == true && phone["address"] == json!(office))
+    );
     site.run(&format!("unblock {office}"));
-    let mend = "sed -i s/forgotten/Kx7-110-vQ/ /etc/asterisk/pjsip.conf; asterisk -rx 'core reload'";
+    let mend =
+        "sed -i s/forgotten/Kx7-110-vQ/ /etc/asterisk/pjsip.conf; asterisk -rx 'core reload'";
     site.lab.inside("pbx", mend);
     site.ends(&troubles);
 
-    let signal = |name| site.lab.inside("pbx", &format!("systemctl kill --signal {name} asterisk"));
+    let signal = |name| {
+        site.lab
+            .inside("pbx", &format!("systemctl kill --signal {name} asterisk"))
+    };
     signal("STOP");
     site.tells_of(&[("server-silent", "pbx")]);
     signal("CONT");
@@ -104,17 +127,27 @@ fn a_blocked_office_a_refused_trunk_and_a_frozen_asterisk_are_told_of() {
     let about_alerts = Vec::from_iter(log.lines().filter(|line| line.contains("Alert")));
     assert!(!about_alerts.is_empty() && !about_alerts.concat().contains(&office.to_string()));
     // The dump leaves out an alert's texts. The webhook gets them from the event.
-    for body in site.webhook.bodies().iter().filter(|body| body["alert"].is_object()) {
+    for body in site
+        .webhook
+        .bodies()
+        .iter()
+        .filter(|body| body["alert"].is_object())
+    {
         assert!(!body.to_string().contains(&office.to_string()), "{body}");
         let texts = format!("{} {}", body["alert"]["text"], body["alert"]["remedy"]);
         let mut numbers = texts.split(|sign: char| !sign.is_ascii_digit());
-        assert!(!numbers.any(|number| ["100", "101", "102", "110"].contains(&number)), "{texts}");
+        assert!(
+            !numbers.any(|number| ["100", "101", "102", "110"].contains(&number)),
+            "{texts}"
+        );
     }
 }
 
 #[test]
 fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
-    let Some(site) = AlertFixture::bare("a_named_system_that_is_silent_or_loses_its_phones") else { return };
+    let Some(site) = AlertFixture::bare("a_named_system_that_is_silent_or_loses_its_phones") else {
+        return;
+    };
     site.run("settings endpoints set 10.77.0.11 Switchboard");
     let system = registrar(&site);
     let phones = Phones::register_at(&site, "10.77.0.11");
@@ -126,7 +159,8 @@ fn a_named_system_that_is_silent_or_loses_its_phones_is_told_of() {
     let _system = registrar(&site);
     site.ends(&[("system-silent", "")]);
 
-    let serves = || site.lab.items("/endpoints")[0]["service"]["state"] == "answering" && Some(3) <= count();
+    let serves =
+        || site.lab.items("/endpoints")[0]["service"]["state"] == "answering" && Some(3) <= count();
     wait_for(DEADLINES, "its phones are back", serves);
     drop(phones);
     site.tells_of(&[("phones-gone", "")]);

@@ -21,15 +21,24 @@ fn run_in_mounts_of(process: u32, script: &str) -> String {
 
 #[test]
 fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
-    let Some(site) = AlertFixture::with_pools("a_pool_that_fills_turns_read_only_or_goes", "512M") else { return };
-    site.lab.without_default_copies("A copy at work would keep the pool from being mounted read-only.");
+    let Some(site) = AlertFixture::with_pools("a_pool_that_fills_turns_read_only_or_goes", "512M")
+    else {
+        return;
+    };
+    site.lab
+        .without_default_copies("A copy at work would keep the pool from being mounted read-only.");
     site.run("server add pbx1 --grace 1");
     let (service, mount) = site.lab.mount(Host1);
     let in_service = |script: &str| run_in_mounts_of(service, script);
 
     let full = [("pool-nearly-full", "")];
     site.fill_pool(Host1);
-    assert!(site.tells_of(&full)["text"].as_str().unwrap().contains("pbx1"));
+    assert!(
+        site.tells_of(&full)["text"]
+            .as_str()
+            .unwrap()
+            .contains("pbx1")
+    );
     site.empty_pool(Host1);
     site.ends(&full);
 
@@ -47,7 +56,9 @@ fn a_pool_that_fills_turns_read_only_or_goes_is_told_of() {
 
 #[test]
 fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
-    let Some(site) = AlertFixture::with_pools("a_failed_disk_of_a_mirror", "512M") else { return };
+    let Some(site) = AlertFixture::with_pools("a_failed_disk_of_a_mirror", "512M") else {
+        return;
+    };
     let (service, _) = site.lab.mount(Host1);
     let in_service = |script: &str| run_in_mounts_of(service, script);
     // A loop device that is detached while in use disappears when its last user closes it.
@@ -63,9 +74,18 @@ fn a_failed_disk_of_a_mirror_is_told_of_until_it_is_replaced() {
         "cd /mnt; truncate -s 1M b; losetup -c {}; date >mirror/x; sync -f mirror",
         second.trim()
     ));
-    assert!(site.tells_of(&failing)["text"].as_str().unwrap().contains("a disk of the pool mirror"));
+    assert!(
+        site.tells_of(&failing)["text"]
+            .as_str()
+            .unwrap()
+            .contains("a disk of the pool mirror")
+    );
     let third = in_service("losetup -f --show /mnt/c");
-    site.run(&format!("storage replace mirror {} {}", second.trim(), third.trim()));
+    site.run(&format!(
+        "storage replace mirror {} {}",
+        second.trim(),
+        third.trim()
+    ));
     in_service(&format!("losetup -d {third}"));
     site.run("storage scrub mirror");
     site.ends(&failing);
@@ -85,7 +105,9 @@ const WRITER: &[u8] = &[
 
 #[test]
 fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
-    let Some(mut site) = AlertFixture::bare("a_machine_that_a_full_pool_has_paused") else { return };
+    let Some(mut site) = AlertFixture::bare("a_machine_that_a_full_pool_has_paused") else {
+        return;
+    };
     site.lab.start_engine_service(Host1, false);
     site.run("storage init --kind qcow2 --loop 256M");
     site.run("network add LAN 10.77.0.0/24 --bridge br0");
@@ -94,18 +116,27 @@ fn a_machine_that_a_full_pool_has_paused_is_told_of_and_goes_on() {
     bytes[..WRITER.len()].copy_from_slice(WRITER);
     bytes[510..512].copy_from_slice(b"\x55\xaa");
     fs::write(&disk, bytes).unwrap();
-    site.shell(Host1, &format!("qemu-img convert -f raw -O qcow2 {disk} {disk}.qcow2"));
+    site.shell(
+        Host1,
+        &format!("qemu-img convert -f raw -O qcow2 {disk} {disk}.qcow2"),
+    );
     let how = "--engine qemu --allow-emulation --memory 64M --grace 1 --no-start";
     site.run(&format!("server add vm --image {disk}.qcow2 {how}"));
     let others = site.lab.pool_named(Host1, "qcow2").join("others");
     site.shell(
         Host1,
-        &format!("! dd if=/dev/zero of={0} bs=1M && ! dd if=/dev/zero bs=1k >>{0}", others.display()),
+        &format!(
+            "! dd if=/dev/zero of={0} bs=1M && ! dd if=/dev/zero bs=1k >>{0}",
+            others.display()
+        ),
     );
     site.lab.attempt(Host1, "server start vm");
 
     let paused = [("server-paused", "vm")];
-    assert_eq!(site.tells_of(&paused)["text"], "vm is paused, since its pool qcow2 is full");
+    assert_eq!(
+        site.tells_of(&paused)["text"],
+        "vm is paused, since its pool qcow2 is full"
+    );
     assert_eq!(site.lab.server("vm")["state"], "paused");
     fs::remove_file(others).unwrap();
     site.ends(&paused);

@@ -8,7 +8,7 @@ use traffic::namespaces::DemoNamespace::{Host1, Host2, Office};
 use traffic::stop::Stop;
 
 use super::phones::Phones;
-use super::{DEADLINES, AlertFixture};
+use super::{AlertFixture, DEADLINES};
 use crate::servers::telephone::Call;
 use crate::support::wait_for;
 
@@ -17,7 +17,9 @@ const CALL: Duration = Duration::from_secs(20);
 
 #[test]
 fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
-    let Some(mut site) = AlertFixture::with_patience("honest_traffic_raises_no_alert", 300) else { return };
+    let Some(mut site) = AlertFixture::with_patience("honest_traffic_raises_no_alert", 300) else {
+        return;
+    };
     site.lab.add_pools("3G");
     site.add_asterisk_with_trunk("Kx7-110-vQ");
     site.run("server add pbx2 --template registrar --grace 1 --address 10.77.0.22");
@@ -30,15 +32,23 @@ fn honest_traffic_and_restarts_that_were_asked_for_raise_no_alert() {
     assert!(!gaps.contains("not backed up"), "{gaps}");
     let _phones = [("10.77.0.20", 41_000), ("10.77.0.22", 42_000)]
         .map(|(address, first_port)| Phones::from_port(&site, address, first_port));
-    let minutes = env::var("PALISADE_MINUTES").map_or(0, |text| text.parse().expect("a number of minutes"));
+    let minutes =
+        env::var("PALISADE_MINUTES").map_or(0, |text| text.parse().expect("a number of minutes"));
     let start = Instant::now();
     let mut steps = 0;
     while steps == 0 || start.elapsed() < Duration::from_secs(60 * minutes) {
         steps += round(&mut site);
         let alerts = site.lab.rows("alerts --all");
         let recorded = Vec::from_iter(alerts.iter().filter(|alert| alert["ended_at"].is_string()));
-        assert!(recorded.is_empty() && site.webhook.bodies().is_empty(), "{:?}", site.webhook.bodies());
-        println!("no alert in {} minutes, with {steps} steps and calls", start.elapsed().as_secs() / 60);
+        assert!(
+            recorded.is_empty() && site.webhook.bodies().is_empty(),
+            "{:?}",
+            site.webhook.bodies()
+        );
+        println!(
+            "no alert in {} minutes, with {steps} steps and calls",
+            start.elapsed().as_secs() / 60
+        );
     }
 }
 
@@ -61,7 +71,9 @@ fn round(site: &mut AlertFixture) -> usize {
     ];
     for step in steps {
         step(site);
-        wait_for(DEADLINES, "the cluster is whole", || site.lab.cluster.is_whole());
+        wait_for(DEADLINES, "the cluster is whole", || {
+            site.lab.cluster.is_whole()
+        });
         site.wait_for_state("pbx", "running");
         let office = site.lab.cluster.network.handle(Office).unwrap();
         let talk = move || {

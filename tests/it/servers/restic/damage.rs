@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use traffic::prng::Prng;
 use traffic::namespaces::DemoNamespace::Host1;
+use traffic::prng::Prng;
 
 use super::Lab;
 use crate::support::{output_of, wait_for};
@@ -18,7 +18,9 @@ fn number_in(variable: &str, usual: u64) -> u64 {
 /// seed.
 fn files_in(folder: &Path) -> Vec<PathBuf> {
     let mut files = Vec::from_iter(
-        output_of(Command::new("find").arg(folder).args(["-type", "f"])).lines().map(PathBuf::from),
+        output_of(Command::new("find").arg(folder).args(["-type", "f"]))
+            .lines()
+            .map(PathBuf::from),
     );
     files.sort_by_key(|file| file.metadata().unwrap().len());
     files
@@ -38,14 +40,18 @@ impl Lab {
     }
 
     fn has_failing_repository(&self) -> bool {
-        self.items("/alerts").iter().any(|alert| alert["kind"] == "repository-failing")
+        self.items("/alerts")
+            .iter()
+            .any(|alert| alert["kind"] == "repository-failing")
     }
 }
 
 /// `make test-repositories` sets the number of rounds. Every nine rounds cover all kinds of damage.
 #[test]
 fn damage_is_told_or_healed_and_the_next_backup_restores() {
-    let Some(lab) = Lab::start("damage_is_told_or_healed_and_the_next_backup_restores") else { return };
+    let Some(lab) = Lab::start("damage_is_told_or_healed_and_the_next_backup_restores") else {
+        return;
+    };
     let repository = lab.cluster.data(Host1).with_file_name("repository");
     lab.run("server add pbx1 --host host1 --template busybox --grace 1");
     lab.shell_at(Host1, "pbx1", "head -c 2000000 /dev/urandom >/greeting");
@@ -62,7 +68,10 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
         let file = &files[which % files.len()];
         let mut bytes = fs::read(file).unwrap();
         let place = place % bytes.len();
-        println!("round {round}: {harm} a file of {} bytes in {folder}, at {place}", bytes.len());
+        println!(
+            "round {round}: {harm} a file of {} bytes in {folder}, at {place}",
+            bytes.len()
+        );
         bytes[place] ^= 1;
         match harm {
             "change" => fs::write(file, &bytes).unwrap(),
@@ -75,16 +84,23 @@ fn damage_is_told_or_healed_and_the_next_backup_restores() {
             wait_for(1, "the damage is an alert", || lab.has_failing_repository());
         }
         let sums = "cat /greeting /voicemail /bin/busybox | md5sum";
-        let written =
-            lab.shell_at(Host1, "pbx1", &format!("head -c 300000 /dev/urandom >/voicemail; {sums}"));
+        let written = lab.shell_at(
+            Host1,
+            "pbx1",
+            &format!("head -c 300000 /dev/urandom >/voicemail; {sums}"),
+        );
         lab.run("backup job run nightly");
         lab.run("backup restore pbx1 --as again --isolated");
         assert_eq!(lab.shell_at(Host1, "again", sums), written);
         lab.run("server remove again --yes");
-        wait_for(3, "the repository has healed", || !lab.has_failing_repository());
+        wait_for(3, "the repository has healed", || {
+            !lab.has_failing_repository()
+        });
         lab.settle();
         let mut restic = Command::new("restic");
-        restic.args(["check", "--read-data", "--no-lock", "--no-cache", "--repo"]).arg(&repository);
+        restic
+            .args(["check", "--read-data", "--no-lock", "--no-cache", "--repo"])
+            .arg(&repository);
         output_of(restic.env("RESTIC_PASSWORD", &password));
     }
 }

@@ -43,17 +43,26 @@ struct Guest {
 
 impl Guest {
     fn create(lab: &Lab, name: &str, customer: &str, place: DemoNamespace) -> Self {
-        lab.run(&format!("server add {name} --customer {customer} --on {place} --memory 64M --grace 1"));
+        lab.run(&format!(
+            "server add {name} --customer {customer} --on {place} --memory 64M --grace 1"
+        ));
         let server = lab.server(name);
-        let folder = lab.cluster.data(place).with_file_name("data-engines/servers");
-        let monitor = fs::read_to_string(folder.join(server["id"].as_str().unwrap()).join("pid")).unwrap();
+        let folder = lab
+            .cluster
+            .data(place)
+            .with_file_name("data-engines/servers");
+        let monitor =
+            fs::read_to_string(folder.join(server["id"].as_str().unwrap()).join("pid")).unwrap();
         let mut init = None;
         wait_until("the container has its first process", || {
             init = init_below(monitor.trim());
             init.is_some()
         });
         let network = format!("--net=/proc/{}/ns/net", init.unwrap());
-        Self { address: server["address"].as_str().unwrap().to_owned(), network }
+        Self {
+            address: server["address"].as_str().unwrap().to_owned(),
+            network,
+        }
     }
 
     fn registrar(&self) -> Registrar {
@@ -61,8 +70,18 @@ impl Guest {
     }
 
     fn guess(&self, address: &str, count: u32) -> u32 {
-        let words = [self.network.as_str(), "python3", "-c", GUESSER, address, &count.to_string()];
-        output_of(Command::new("nsenter").args(words)).trim().parse().unwrap()
+        let words = [
+            self.network.as_str(),
+            "python3",
+            "-c",
+            GUESSER,
+            address,
+            &count.to_string(),
+        ];
+        output_of(Command::new("nsenter").args(words))
+            .trim()
+            .parse()
+            .unwrap()
     }
 
     fn reaches(&self, address: &str) -> bool {
@@ -75,7 +94,13 @@ struct Registrar(Child);
 
 impl Registrar {
     fn start(palisade: &mut Command) -> Self {
-        Self(palisade.arg("registrar").stdin(Stdio::null()).spawn().unwrap())
+        Self(
+            palisade
+                .arg("registrar")
+                .stdin(Stdio::null())
+                .spawn()
+                .unwrap(),
+        )
     }
 }
 
@@ -88,7 +113,9 @@ impl Drop for Registrar {
 
 #[test]
 fn a_server_that_guesses_is_dropped_at_other_customers_and_keeps_its_phones_and_its_own() {
-    let Some(lab) = Lab::start("a_server_that_guesses_is_dropped_at_other_partitions") else { return };
+    let Some(lab) = Lab::start("a_server_that_guesses_is_dropped_at_other_partitions") else {
+        return;
+    };
     lab.run("customer add alpha");
     lab.run("customer add bravo");
     let hacked = Guest::create(&lab, "hacked", "alpha", Host1);
@@ -107,13 +134,24 @@ fn a_server_that_guesses_is_dropped_at_other_customers_and_keeps_its_phones_and_
         explanation().contains("probably been broken into")
     });
     let attack = &lab.rows("attacks")[0];
-    assert!(attack["source_name"] == "hacked" && attack["source_customer"] == "alpha", "{attack}");
+    assert!(
+        attack["source_name"] == "hacked" && attack["source_customer"] == "alpha",
+        "{attack}"
+    );
 
-    wait_until("the guesses are dropped", || hacked.guess(&victim.address, 40) < 40);
-    wait_until("the partition's other server is closed", || !hacked.reaches(&other.address));
-    wait_until("the block is explained", || explanation().contains("its phones and trunks go on working"));
+    wait_until("the guesses are dropped", || {
+        hacked.guess(&victim.address, 40) < 40
+    });
+    wait_until("the partition's other server is closed", || {
+        !hacked.reaches(&other.address)
+    });
+    wait_until("the block is explained", || {
+        explanation().contains("its phones and trunks go on working")
+    });
     for address in [&sibling.address, &carrier] {
-        wait_until("its own partition and its carrier answer", || hacked.reaches(address));
+        wait_until("its own partition and its carrier answer", || {
+            hacked.reaches(address)
+        });
     }
     lab.register_at(&hacked.address);
 

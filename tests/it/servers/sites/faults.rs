@@ -42,7 +42,10 @@ fn write_noise(lab: &Lab) {
 }
 
 fn newest_copy(lab: &Lab) -> Value {
-    lab.items("/vps-tasks").into_iter().find(|task| task["site"] == "offsite").unwrap_or_default()
+    lab.items("/vps-tasks")
+        .into_iter()
+        .find(|task| task["site"] == "offsite")
+        .unwrap_or_default()
 }
 
 fn cause(lab: &mut Lab, fault: Fault) {
@@ -50,7 +53,14 @@ fn cause(lab: &mut Lab, fault: Fault) {
         Fault::Cut => {
             let rule = "add table inet cut; add chain inet cut in { type filter hook input priority -400; }; \
                         add rule inet cut in tcp dport 7100 reject with tcp reset";
-            let nft = |line| output_of(lab.cluster.network.run_in(ELSEWHERE, "/usr/sbin/nft").arg(line));
+            let nft = |line| {
+                output_of(
+                    lab.cluster
+                        .network
+                        .run_in(ELSEWHERE, "/usr/sbin/nft")
+                        .arg(line),
+                )
+            };
             nft(rule);
             wait_for(2, "the attempt fails", || {
                 newest_copy(lab)["attempt"] != 1 || newest_copy(lab)["state"] != "running"
@@ -83,39 +93,59 @@ fn cause(lab: &mut Lab, fault: Fault) {
 fn sums_at_site(lab: &Lab) -> Vec<String> {
     let sum_of = |point: &Value| {
         let id = point["id"].as_str().unwrap();
-        let path =
-            lab.subvolumes(ELSEWHERE).into_iter().find(|path| path.contains(id) && path.contains("/points/"));
+        let path = lab
+            .subvolumes(ELSEWHERE)
+            .into_iter()
+            .find(|path| path.contains(id) && path.contains("/points/"));
         let root = lab.pool(ELSEWHERE).join(path.unwrap()).join("rootfs");
         let noise = std::fs::File::open(root.join("noise")).unwrap();
         let sum = output_of(std::process::Command::new("sha256sum").stdin(noise));
-        assert_eq!(sum, std::fs::read_to_string(root.join("sum")).unwrap(), "the point {id} is damaged");
+        assert_eq!(
+            sum,
+            std::fs::read_to_string(root.join("sum")).unwrap(),
+            "the point {id} is damaged"
+        );
         sum
     };
-    lab.rows_at(ELSEWHERE, "site points").iter().map(sum_of).collect()
+    lab.rows_at(ELSEWHERE, "site points")
+        .iter()
+        .map(sum_of)
+        .collect()
 }
 
 #[test]
 #[ignore = "waits for time limits: make test-sites"]
 fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
     use Fault::{Cut, KillEngineOfSite, KillSite, KillSource, Stall};
-    let Some((mut lab, _)) = with_job("no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point") else {
+    let Some((mut lab, _)) = with_job("no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point")
+    else {
         return;
     };
     lab.cluster.network.shape(ELSEWHERE, LINK_MBPS).unwrap();
-    let number = |name, usual| std::env::var(name).map_or(usual, |text: String| text.parse().unwrap());
+    let number =
+        |name, usual| std::env::var(name).map_or(usual, |text: String| text.parse().unwrap());
     let mut state: u64 = number("PALISADE_SEED", 42);
     let rounds: u64 = number("PALISADE_KILL_ROUNDS", 10);
-    for (_, fault) in
-        (0..rounds).zip([Cut, KillSite, KillEngineOfSite, KillSource, Stall].into_iter().cycle())
-    {
-        state = state.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+    for (_, fault) in (0..rounds).zip(
+        [Cut, KillSite, KillEngineOfSite, KillSource, Stall]
+            .into_iter()
+            .cycle(),
+    ) {
+        state = state
+            .wrapping_mul(6_364_136_223_846_793_005)
+            .wrapping_add(1_442_695_040_888_963_407);
         let at = (state >> 33) % (NOISE_MIB << 20);
         write_noise(&lab);
         let before = lab.received_bytes(ELSEWHERE);
         let known = newest_copy(&lab)["id"].clone();
-        output_of(lab.command(Host1, "replication run geo --no-wait").stderr(Stdio::null()));
+        output_of(
+            lab.command(Host1, "replication run geo --no-wait")
+                .stderr(Stdio::null()),
+        );
         wait_for(2, "the task begins", || newest_copy(&lab)["id"] != known);
-        wait_for(2, "the transfer reaches its place", || before + at <= lab.received_bytes(ELSEWHERE));
+        wait_for(2, "the transfer reaches its place", || {
+            before + at <= lab.received_bytes(ELSEWHERE)
+        });
         cause(&mut lab, fault);
         lab.settle();
         let task = newest_copy(&lab);
@@ -124,9 +154,14 @@ fn no_cut_stall_or_kill_of_a_transfer_leaves_a_damaged_point() {
             task["state"], task["attempt"], task["resumed_from"]
         );
         if task["state"] != "completed" {
-            wait_for(2, "the next run succeeds", || lab.attempt(Host1, "replication run geo").0 == 0);
+            wait_for(2, "the next run succeeds", || {
+                lab.attempt(Host1, "replication run geo").0 == 0
+            });
         }
-        assert_eq!(sums_at_site(&lab)[0], lab.shell_at(Host1, "pbx1", "cat /sum"));
+        assert_eq!(
+            sums_at_site(&lab)[0],
+            lab.shell_at(Host1, "pbx1", "cat /sum")
+        );
     }
 }
 
@@ -152,13 +187,18 @@ fn a_full_or_silent_site_fails_the_copy_with_a_reason_and_keeps_its_points() {
     );
     output_of(std::process::Command::new("sh").args(["-c", &fill]));
     lab.refused("replication run geo", 1, "the site offsite has");
-    output_of(std::process::Command::new("sh").args(["-c", &format!("truncate -s 0 {big}; sync -f {big}")]));
+    output_of(
+        std::process::Command::new("sh")
+            .args(["-c", &format!("truncate -s 0 {big}; sync -f {big}")]),
+    );
 
     lab.cluster.signal(ELSEWHERE, "STOP");
     lab.refused("replication run geo", 1, "the site offsite");
     lab.cluster.kill(ELSEWHERE);
     lab.cluster.restart(ELSEWHERE);
-    wait_for(2, "the site answers", || lab.attempt(Host1, "site points offsite").0 == 0);
+    wait_for(2, "the site answers", || {
+        lab.attempt(Host1, "site points offsite").0 == 0
+    });
     assert_eq!(sums_at_site(&lab), kept);
     lab.run("replication run geo");
     assert_eq!(sums_at_site(&lab).len(), 2);
@@ -173,7 +213,8 @@ fn a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing() {
         return;
     };
     lab.cluster.network.shape(ELSEWHERE, 20).unwrap();
-    let added = lab.run("replication add slow --to-site offsite --every 4h --at 23:15 --servers pbx1");
+    let added =
+        lab.run("replication add slow --to-site offsite --every 4h --at 23:15 --servers pbx1");
     assert!(added.contains("less than the 25 Mbps"), "{added}");
     let run = lab.run("replication run geo");
     assert!(run.contains("Replication transfer rate low."), "{run}");
@@ -195,8 +236,14 @@ fn a_slow_link_to_a_site_is_warned_of_and_an_ended_pairing_opens_nothing() {
     }
     lab.run_at(ELSEWHERE, "site remove main");
     let (code, said) = lab.attempt(Host1, "site points offsite");
-    assert!(code != 0 && said.contains("does not accept this pairing"), "{said}");
-    assert!(!lab.rows_at(ELSEWHERE, "site points").is_empty(), "the site keeps what it has got");
+    assert!(
+        code != 0 && said.contains("does not accept this pairing"),
+        "{said}"
+    );
+    assert!(
+        !lab.rows_at(ELSEWHERE, "site points").is_empty(),
+        "the site keeps what it has got"
+    );
     lab.pair("");
     let run = lab.run("replication run geo");
     assert!(run.contains("INCR"), "{run}");

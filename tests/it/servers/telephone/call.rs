@@ -9,8 +9,8 @@ use std::time::{Duration, Instant};
 
 use sip::builder::Request;
 use sip::digest;
-use traffic::prng::Prng;
 use traffic::namespaces::DemoNamespace::Office;
+use traffic::prng::Prng;
 use traffic::registrar::password_of;
 use traffic::stop::Stop;
 
@@ -69,8 +69,16 @@ impl Call {
         socket.connect((server, 5060)).unwrap();
         socket.set_read_timeout(Some(REPEAT)).unwrap();
         let id = format!("call-{}", CALLS.fetch_add(1, SeqCst));
-        let mut dialog = Dialog { socket, account: account.to_string(), id, to: String::new(), cseq: 0 };
-        media.connect((server, dialog.invite(media.local_addr().unwrap()))).unwrap();
+        let mut dialog = Dialog {
+            socket,
+            account: account.to_string(),
+            id,
+            to: String::new(),
+            cseq: 0,
+        };
+        media
+            .connect((server, dialog.invite(media.local_addr().unwrap())))
+            .unwrap();
         media.set_read_timeout(Some(REPEAT)).unwrap();
         let sound = Arc::new(Sound::default());
         let speaking = Arc::clone(&sound);
@@ -83,8 +91,14 @@ impl Call {
 
     pub(in crate::servers) fn hears_its_echo(&self) {
         let before = self.sound.echoed.load(SeqCst);
-        wait("the call hears its echo", || before + AUDIBLE <= self.sound.echoed.load(SeqCst));
-        assert_eq!(self.sound.garbled.load(SeqCst), 0, "packets came back changed");
+        wait("the call hears its echo", || {
+            before + AUDIBLE <= self.sound.echoed.load(SeqCst)
+        });
+        assert_eq!(
+            self.sound.garbled.load(SeqCst),
+            0,
+            "packets came back changed"
+        );
     }
 
     /// Checks that every packet that is sent during `work` comes back.
@@ -92,10 +106,16 @@ impl Call {
         let first = self.sound.sent.load(SeqCst);
         work();
         let end = self.sound.sent.load(SeqCst);
-        wait("later packets come back", || self.sound.heard.lock().unwrap().last() > Some(&(end + AUDIBLE)));
+        wait("later packets come back", || {
+            self.sound.heard.lock().unwrap().last() > Some(&(end + AUDIBLE))
+        });
         let heard = self.sound.heard.lock().unwrap();
         let lost = Vec::from_iter((first..end).filter(|number| !heard.contains(number)));
-        println!("{} of {} packets of the call are lost", lost.len(), end - first);
+        println!(
+            "{} of {} packets of the call are lost",
+            lost.len(),
+            end - first
+        );
         assert!(first < end && lost.is_empty(), "lost: {lost:?}");
     }
 
@@ -110,7 +130,12 @@ impl Call {
 
     pub(in crate::servers) fn hang_up(mut self) {
         let answer = self.dialog.ask("BYE", |request| request);
-        assert_eq!(sip::parse(&answer).unwrap().status(), Some(200), "{}", String::from_utf8_lossy(&answer));
+        assert_eq!(
+            sip::parse(&answer).unwrap().status(),
+            Some(200),
+            "{}",
+            String::from_utf8_lossy(&answer)
+        );
     }
 }
 
@@ -127,8 +152,11 @@ impl Sound {
                 break;
             }
             // Version 2, PCMU, the sequence number, the time, and a source.
-            let header =
-                [[0x80, 0, (number >> 8) as u8, number as u8], (number * SAMPLES).to_be_bytes(), *b"echo"];
+            let header = [
+                [0x80, 0, (number >> 8) as u8, number as u8],
+                (number * SAMPLES).to_be_bytes(),
+                *b"echo",
+            ];
             let _lost = media.send(&[header.concat(), samples(number.to_be_bytes())].concat());
             self.sent.store(number + 1, SeqCst);
         }
@@ -138,13 +166,20 @@ impl Sound {
         let mut heard = [0; 2_048];
         let mut last = Instant::now();
         while !self.stop.wait(Duration::ZERO) {
-            let Ok(length) = media.recv(&mut heard) else { continue };
+            let Ok(length) = media.recv(&mut heard) else {
+                continue;
+            };
             let mut longest = self.longest_gap.lock().unwrap();
             let now = Instant::now();
             *longest = longest.max(now - std::mem::replace(&mut last, now));
             let echo = &heard[RTP_HEADER_BYTES..length];
-            let is_ours = echo.first_chunk().is_some_and(|number| echo == samples(*number));
-            self.heard.lock().unwrap().extend(echo.first_chunk().copied().map(u32::from_be_bytes));
+            let is_ours = echo
+                .first_chunk()
+                .is_some_and(|number| echo == samples(*number));
+            self.heard
+                .lock()
+                .unwrap()
+                .extend(echo.first_chunk().copied().map(u32::from_be_bytes));
             if is_ours { &self.echoed } else { &self.garbled }.fetch_add(1, SeqCst);
         }
     }
@@ -154,7 +189,11 @@ impl Sound {
 fn samples(number: [u8; 4]) -> Vec<u8> {
     let mut prng = Prng::new(u32::from_be_bytes(number).into());
     let noise = std::iter::repeat_with(|| prng.next_u64() as u8);
-    number.into_iter().chain(noise).take(SAMPLES as usize).collect()
+    number
+        .into_iter()
+        .chain(noise)
+        .take(SAMPLES as usize)
+        .collect()
 }
 
 impl Dialog {
@@ -165,7 +204,11 @@ impl Dialog {
         let offer = format!(
             "v=0\r\no=- 1 1 IN IP4 {address}\r\ns=-\r\nc=IN IP4 {address}\r\nt=0 0\r\nm=audio {port} RTP/AVP 0\r\n"
         );
-        let with_offer = |request: Request| request.header("Content-Type", "application/sdp").body(&offer);
+        let with_offer = |request: Request| {
+            request
+                .header("Content-Type", "application/sdp")
+                .body(&offer)
+        };
         let refusal = self.ask("INVITE", with_offer);
         let answer = digest::Answer {
             username: &self.account,
@@ -175,12 +218,19 @@ impl Dialog {
             nc: 1,
             cnonce: &self.id,
         };
+        let proof = sip::parse(&refusal)
+            .unwrap()
+            .challenge()
+            .map(|asked| digest::authorization(&asked, &answer));
         let proof =
-            sip::parse(&refusal).unwrap().challenge().map(|asked| digest::authorization(&asked, &answer));
-        let proof = proof.unwrap_or_else(|| panic!("no challenge: {}", String::from_utf8_lossy(&refusal)));
-        let answer = self.ask("INVITE", |request| with_offer(request).header("Authorization", &proof));
+            proof.unwrap_or_else(|| panic!("no challenge: {}", String::from_utf8_lossy(&refusal)));
+        let answer = self.ask("INVITE", |request| {
+            with_offer(request).header("Authorization", &proof)
+        });
         let answer = String::from_utf8(answer).unwrap();
-        let port = answer.split_once("m=audio ").and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
+        let port = answer
+            .split_once("m=audio ")
+            .and_then(|(_, rest)| rest.split(' ').next()?.parse().ok());
         port.unwrap_or_else(|| panic!("the call was not answered: {answer}"))
     }
 
@@ -199,8 +249,10 @@ impl Dialog {
             if is_due {
                 let _lost = self.socket.send(&request);
             }
-            answer =
-                self.socket.recv(&mut heard).map_or_else(|_| Vec::new(), |length| heard[..length].to_vec());
+            answer = self
+                .socket
+                .recv(&mut heard)
+                .map_or_else(|_| Vec::new(), |length| heard[..length].to_vec());
             is_due = answer.is_empty();
             sip::parse(&answer).is_ok_and(|message| {
                 message.branch() == Some(branch.as_bytes()) && Some(200) <= message.status()
@@ -208,16 +260,31 @@ impl Dialog {
         });
         if method == "INVITE" {
             let message = sip::parse(&answer).unwrap();
-            self.to += &format!(";tag={}", String::from_utf8_lossy(message.to().unwrap().tag().unwrap()));
+            self.to += &format!(
+                ";tag={}",
+                String::from_utf8_lossy(message.to().unwrap().tag().unwrap())
+            );
             // Only the ACK of a refusal belongs to the transaction of its INVITE.
-            let branch = if message.status() == Some(200) { format!("{branch}-ack") } else { branch };
-            self.socket.send(&self.request("ACK", &branch).build()).unwrap();
+            let branch = if message.status() == Some(200) {
+                format!("{branch}-ack")
+            } else {
+                branch
+            };
+            self.socket
+                .send(&self.request("ACK", &branch).build())
+                .unwrap();
         }
         answer
     }
 
     fn request(&self, method: &str, branch: &str) -> Request {
-        let Self { account, id, to, cseq, .. } = self;
+        let Self {
+            account,
+            id,
+            to,
+            cseq,
+            ..
+        } = self;
         let local = self.socket.local_addr().unwrap();
         Request::new(method, &uri())
             .header("Via", format!("SIP/2.0/UDP {local};branch={branch};rport"))

@@ -47,7 +47,11 @@ impl CustomerWorkload {
     pub(super) fn arrive() -> Self {
         let registrations = <[Arc<AtomicU64>; 3]>::default();
         let phones = <[Stop; 3]>::default();
-        for ((account, count), stop) in ACCOUNTS.into_iter().zip(registrations.clone()).zip(phones.clone()) {
+        for ((account, count), stop) in ACCOUNTS
+            .into_iter()
+            .zip(registrations.clone())
+            .zip(phones.clone())
+        {
             thread::spawn(move || {
                 office::run(&phone(account), &stop, |stats| {
                     count.store(stats.sum.successes, Ordering::SeqCst)
@@ -58,8 +62,14 @@ impl CustomerWorkload {
         let (acknowledge, acknowledged) = mpsc::channel();
         let stop = writer.clone();
         thread::spawn(move || database::write_rows(&stop, &acknowledge));
-        let mut customer =
-            Self { registrations, phones, writer, acknowledged, owed: Rows::new(), call: None };
+        let mut customer = Self {
+            registrations,
+            phones,
+            writer,
+            acknowledged,
+            owed: Rows::new(),
+            call: None,
+        };
         customer.is_served_again();
         customer
     }
@@ -71,18 +81,29 @@ impl CustomerWorkload {
         self.owed.extend(rows);
         let mut database = Database::reach();
         let records = database.call_records().len();
-        wait("Asterisk writes call records", || records + PROGRESS <= database.call_records().len());
+        wait("Asterisk writes call records", || {
+            records + PROGRESS <= database.call_records().len()
+        });
         self.has_all(&mut database);
     }
 
     /// Checks that the call loses no packet, and that the database refuses no row.
     pub(super) fn loses_nothing_during(&mut self, work: impl FnOnce()) {
         let mut rows = self.next_rows();
-        let first = rows.iter().map(|row| row.parse::<u32>().unwrap()).max().unwrap();
+        let first = rows
+            .iter()
+            .map(|row| row.parse::<u32>().unwrap())
+            .max()
+            .unwrap();
         self.call.as_ref().unwrap().loses_no_packet_during(work);
         rows.extend(self.next_rows());
-        let last = rows.iter().map(|row| row.parse::<u32>().unwrap()).max().unwrap();
-        let failed = Vec::from_iter((first..last).filter(|number| !rows.contains(&number.to_string())));
+        let last = rows
+            .iter()
+            .map(|row| row.parse::<u32>().unwrap())
+            .max()
+            .unwrap();
+        let failed =
+            Vec::from_iter((first..last).filter(|number| !rows.contains(&number.to_string())));
         println!("{} of {} writes have failed", failed.len(), last - first);
         assert!(failed.is_empty(), "failed: {failed:?}");
         self.owed.extend(rows);
@@ -115,7 +136,10 @@ impl CustomerWorkload {
         self.next_rows();
         self.owed = point.before;
         self.is_served_again();
-        assert!(self.owed.is_disjoint(&point.after), "the server has rows from after its point");
+        assert!(
+            self.owed.is_disjoint(&point.after),
+            "the server has rows from after its point"
+        );
     }
 
     /// Checks after a start that the phones register, and that a call is echoed and recorded.
@@ -124,18 +148,25 @@ impl CustomerWorkload {
         self.call = None;
         let counts = || {
             for phone in &self.phones {
- phone.ask_for_report();
-}
-            self.registrations.each_ref().map(|count| count.load(Ordering::SeqCst))
+                phone.ask_for_report();
+            }
+            self.registrations
+                .each_ref()
+                .map(|count| count.load(Ordering::SeqCst))
         };
         // A count lags until it is asked for, so the first rise may be from before the start.
         for _ in 0..2 {
             let before = counts();
-            wait("each phone registers", || counts().iter().zip(before).all(|(now, then)| then < *now));
+            wait("each phone registers", || {
+                counts().iter().zip(before).all(|(now, then)| then < *now)
+            });
         }
         let mut database = Database::reach();
-        let mut echoes =
-            || database.rows("SELECT id FROM cdr WHERE dst = '600' AND channel LIKE 'PJSIP/101-%'").len();
+        let mut echoes = || {
+            database
+                .rows("SELECT id FROM cdr WHERE dst = '600' AND channel LIKE 'PJSIP/101-%'")
+                .len()
+        };
         let before = echoes();
         let call = Call::to_the_echo(ACCOUNTS[1]);
         call.hears_its_echo();
@@ -162,10 +193,22 @@ impl CustomerWorkload {
     fn has_all(&mut self, database: &mut Database) {
         self.owed.extend(self.acknowledged.try_iter());
         let checked = database.rows("CHECK TABLE cdr, ledger EXTENDED");
-        assert_eq!(checked, ["pbx.cdr check status OK", "pbx.ledger check status OK"]);
-        let stored: Rows = database.whole_rows().into_iter().chain(database.call_records()).collect();
+        assert_eq!(
+            checked,
+            ["pbx.cdr check status OK", "pbx.ledger check status OK"]
+        );
+        let stored: Rows = database
+            .whole_rows()
+            .into_iter()
+            .chain(database.call_records())
+            .collect();
         let lost: Vec<&String> = self.owed.difference(&stored).collect();
-        assert!(lost.is_empty(), "{} of {} rows are lost: {lost:?}", lost.len(), self.owed.len());
+        assert!(
+            lost.is_empty(),
+            "{} of {} rows are lost: {lost:?}",
+            lost.len(),
+            self.owed.len()
+        );
         self.owed = stored;
     }
 }
@@ -173,8 +216,8 @@ impl CustomerWorkload {
 impl Drop for CustomerWorkload {
     fn drop(&mut self) {
         for stop in self.phones.iter().chain([&self.writer]) {
- stop.end();
-}
+            stop.end();
+        }
     }
 }
 

@@ -62,12 +62,16 @@ impl Database {
 
     /// The result of a query, with a space between columns.
     pub(super) fn rows(&mut self, query: &str) -> Vec<String> {
-        self.query(query).unwrap_or_else(|error| panic!("{query}: {error}"))
+        self.query(query)
+            .unwrap_or_else(|error| panic!("{query}: {error}"))
     }
 
     /// The rows of [`write_rows`] that hold what was written.
     pub(super) fn whole_rows(&mut self) -> Vec<String> {
-        self.rows(&format!("SELECT id FROM ledger WHERE filling = {}", filling("id")))
+        self.rows(&format!(
+            "SELECT id FROM ledger WHERE filling = {}",
+            filling("id")
+        ))
     }
 
     pub(super) fn call_records(&mut self) -> Vec<String> {
@@ -75,14 +79,24 @@ impl Database {
     }
 
     fn connect(silence: Duration) -> io::Result<Self> {
-        let stream = TcpStream::connect_timeout(&SocketAddr::new(PBX, PORT), Duration::from_secs(1))?;
+        let stream =
+            TcpStream::connect_timeout(&SocketAddr::new(PBX, PORT), Duration::from_secs(1))?;
         stream.set_read_timeout(Some(silence))?;
         let mut database = Self(BufReader::new(stream));
         let _greeting = database.receive()?;
         // The largest packet, utf8mb4, a gap; then user, an empty password, and the database.
-        let limits = [&CAPABILITIES.to_le_bytes()[..], &(1_u32 << 24).to_le_bytes(), &[45], &[0; 23]];
+        let limits = [
+            &CAPABILITIES.to_le_bytes()[..],
+            &(1_u32 << 24).to_le_bytes(),
+            &[45],
+            &[0; 23],
+        ];
         database.send(1, &[&limits.concat(), &b"pbx\0\0pbx\0"[..]].concat())?;
-        assert_eq!(database.receive()?[0], OK, "the database wants another kind of login");
+        assert_eq!(
+            database.receive()?[0],
+            OK,
+            "the database wants another kind of login"
+        );
         Ok(database)
     }
 
@@ -92,17 +106,25 @@ impl Database {
             return Ok(Vec::new());
         }
         let _columns = self.until_the_end()?;
-        Ok(self.until_the_end()?.iter().map(|row| text_of(row)).collect())
+        Ok(self
+            .until_the_end()?
+            .iter()
+            .map(|row| text_of(row))
+            .collect())
     }
 
     fn until_the_end(&mut self) -> io::Result<Vec<Vec<u8>>> {
         let packets = std::iter::repeat_with(|| self.receive());
-        packets.take_while(|packet| !packet.as_ref().is_ok_and(|packet| packet[0] == END)).collect()
+        packets
+            .take_while(|packet| !packet.as_ref().is_ok_and(|packet| packet[0] == END))
+            .collect()
     }
 
     fn send(&mut self, number: u8, packet: &[u8]) -> io::Result<()> {
         let length = u32::try_from(packet.len()).unwrap().to_le_bytes();
-        self.0.get_mut().write_all(&[&length[..3], &[number], packet].concat())
+        self.0
+            .get_mut()
+            .write_all(&[&length[..3], &[number], packet].concat())
     }
 
     fn receive(&mut self) -> io::Result<Vec<u8>> {
@@ -121,7 +143,11 @@ fn text_of(mut row: &[u8]) -> String {
     let mut values = Vec::new();
     while let [length, rest @ ..] = row {
         let length = usize::from(*length);
-        assert!(length < LONG_VALUE, "a value is long or NULL: {}", String::from_utf8_lossy(row));
+        assert!(
+            length < LONG_VALUE,
+            "a value is long or NULL: {}",
+            String::from_utf8_lossy(row)
+        );
         values.push(String::from_utf8_lossy(&rest[..length]));
         row = &rest[length..];
     }

@@ -44,9 +44,15 @@ fn lab_for_machines(test: &str) -> Option<Lab> {
 }
 
 fn create(lab: &Lab, image: &str, more: &str) {
-    let image = Path::new(TOOLS).join(image).canonicalize().expect("`scripts/setup.sh hosting` builds it");
+    let image = Path::new(TOOLS)
+        .join(image)
+        .canonicalize()
+        .expect("`scripts/setup.sh hosting` builds it");
     let machine = "--engine qemu --allow-emulation --grace 300 --host host1";
-    lab.run(&format!("server add pbx {machine} --address {PBX} --image {} {more}", image.display()));
+    lab.run(&format!(
+        "server add pbx {machine} --address {PBX} --image {} {more}",
+        image.display()
+    ));
 }
 
 fn in_office(lab: &Lab, work: impl FnOnce() + Send) {
@@ -62,14 +68,19 @@ fn in_office(lab: &Lab, work: impl FnOnce() + Send) {
 #[test]
 #[ignore = "boots Debian three times under emulation: make test-hosting"]
 fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
-    let Some(lab) = lab_for_machines("a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data")
+    let Some(lab) =
+        lab_for_machines("a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data")
     else {
         return;
     };
     let folder = Scratch::new("cloud");
     let key = folder.path().join("key");
     let user_data = folder.path().join("user-data");
-    output_of(Command::new("ssh-keygen").args(["-q", "-N", "", "-t", "ed25519", "-f"]).arg(&key));
+    output_of(
+        Command::new("ssh-keygen")
+            .args(["-q", "-N", "", "-t", "ed25519", "-f"])
+            .arg(&key),
+    );
     fs::write(&user_data, USER_DATA).unwrap();
     let firmware = std::env::var("PALISADE_FIRMWARE").unwrap_or_else(|_| "bios".to_owned());
     let public = key.with_extension("pub");
@@ -89,8 +100,19 @@ fn a_cloud_image_moves_live_is_taken_over_and_restored_with_whole_data() {
             "-oStrictHostKeyChecking=no",
             "-oUserKnownHostsFile=/dev/null",
         ]);
-        assert_eq!(output_of(ssh.arg("-i").arg(&key).arg(format!("root@{PBX}")).arg("hostname")), "pbx\n");
-        println!("paused for {} ms", act(&lab, "server move pbx --to host3 --live")[0]["pause_ms"]);
+        assert_eq!(
+            output_of(
+                ssh.arg("-i")
+                    .arg(&key)
+                    .arg(format!("root@{PBX}"))
+                    .arg("hostname")
+            ),
+            "pbx\n"
+        );
+        println!(
+            "paused for {} ms",
+            act(&lab, "server move pbx --to host3 --live")[0]["pause_ms"]
+        );
         customer.has_noticed_nothing();
 
         lab.run("replication add offsite --to host2 --every 24h --servers pbx --no-measure");
@@ -120,11 +142,19 @@ impl<'a> BareQemu<'a> {
     fn start(lab: &'a Lab, place: DemoNamespace, is_target: bool) -> Self {
         let folder = Scratch::new(&format!("bare-{place}"));
         let guest = Path::new(TOOLS).join("reference-machine");
-        let disk =
-            if is_target { "qemu-img create -q -f qcow2 disk.qcow2 768M" } else { "cp $0/disk.qcow2 ." };
-        let incoming = if is_target { "-incoming tcp:0.0.0.0:4444" } else { "" };
+        let disk = if is_target {
+            "qemu-img create -q -f qcow2 disk.qcow2 768M"
+        } else {
+            "cp $0/disk.qcow2 ."
+        };
+        let incoming = if is_target {
+            "-incoming tcp:0.0.0.0:4444"
+        } else {
+            ""
+        };
         // With a round size, QEMU before version 9 corrupts the memory of an emulated machine.
-        let is_old = output_of(Command::new("qemu-system-x86_64").arg("--version")).contains("version 7.");
+        let is_old =
+            output_of(Command::new("qemu-system-x86_64").arg("--version")).contains("version 7.");
         let memory = if is_old { "524296k" } else { "512M" };
         let script = format!(
             "{disk}; printf '#!/bin/sh\\nip link set $1 address fe:ff:ff:00:00:21 master br0 up' >up; chmod +x up
@@ -134,12 +164,22 @@ impl<'a> BareQemu<'a> {
                 -kernel $0/vmlinuz -initrd $0/initrd -append 'quiet net.ifnames=0 ip={BARE_PBX}::10.77.0.1:255.255.255.0:'"
         );
         let mut shell = lab.cluster.network.run_in(place, "/bin/sh");
-        shell.args(["-s"]).current_dir(folder.path()).stdin(Stdio::piped());
+        shell
+            .args(["-s"])
+            .current_dir(folder.path())
+            .stdin(Stdio::piped());
         let mut qemu = shell.spawn().unwrap();
         let script = script.replace("$0", &guest.display().to_string());
         writeln!(qemu.stdin.take().unwrap(), "PATH=$PATH:/usr/sbin; {script}").unwrap();
-        wait("QEMU answers", || monitor(folder.path(), "info status").is_some());
-        Self { lab, qemu, folder, place }
+        wait("QEMU answers", || {
+            monitor(folder.path(), "info status").is_some()
+        });
+        Self {
+            lab,
+            qemu,
+            folder,
+            place,
+        }
     }
 
     fn ask(&self, line: &str) -> String {
@@ -148,14 +188,25 @@ impl<'a> BareQemu<'a> {
 
     /// Migrates with a mirror of the disk, as QEMU's manual describes, and returns the target.
     fn migrate(&self) -> Self {
-        let target = Self::start(self.lab, if self.place == Host1 { Host2 } else { Host1 }, true);
+        let target = Self::start(
+            self.lab,
+            if self.place == Host1 { Host2 } else { Host1 },
+            true,
+        );
         let address = target.place.ipv4().unwrap();
         assert_eq!(target.ask("nbd_server_start -a -w 0.0.0.0:4445"), "");
-        assert_eq!(self.ask(&format!("drive_mirror -n -f disk nbd://{address}:4445/disk raw")), "");
+        assert_eq!(
+            self.ask(&format!(
+                "drive_mirror -n -f disk nbd://{address}:4445/disk raw"
+            )),
+            ""
+        );
         let [mut qmp, mut its_qmp] = [self, &target].map(|side| Qmp::connect(side.folder.path()));
         qmp.until("query-jobs", "\"ready\"");
         qmp.ask(r#""migrate-set-capabilities", "arguments": {"capabilities": [{"capability": "pause-before-switchover", "state": true}]}"#);
-        qmp.ask(&format!(r#""migrate", "arguments": {{"uri": "tcp:{address}:4444"}}"#));
+        qmp.ask(&format!(
+            r#""migrate", "arguments": {{"uri": "tcp:{address}:4444"}}"#
+        ));
         qmp.until("query-migrate", "pre-switchover");
         qmp.ask(r#""block-job-cancel", "arguments": {"device": "disk"}"#);
         qmp.until("query-jobs", "[]");
@@ -187,11 +238,18 @@ impl Qmp {
     }
 
     fn ask(&mut self, command: &str) -> String {
-        self.0.get_ref().write_all(format!("{{\"execute\": {command}}}\n").as_bytes()).unwrap();
+        self.0
+            .get_ref()
+            .write_all(format!("{{\"execute\": {command}}}\n").as_bytes())
+            .unwrap();
         let mut lines = std::io::BufRead::lines(&mut self.0).map(Result::unwrap);
-        let answer =
-            lines.find(|line| line.starts_with("{\"return\"") || line.starts_with("{\"error\"")).unwrap();
-        assert!(answer.starts_with("{\"return\"") && !answer.contains("\"failed\""), "{command}: {answer}");
+        let answer = lines
+            .find(|line| line.starts_with("{\"return\"") || line.starts_with("{\"error\""))
+            .unwrap();
+        assert!(
+            answer.starts_with("{\"return\"") && !answer.contains("\"failed\""),
+            "{command}: {answer}"
+        );
         answer
     }
 
@@ -207,7 +265,9 @@ impl Qmp {
 #[test]
 #[ignore = "a benchmark of 42 live moves: make test-hosting"]
 fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
-    let Some(lab) = lab_for_machines("the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration") else {
+    let Some(lab) =
+        lab_for_machines("the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration")
+    else {
         return;
     };
     create(&lab, "reference-machine", "--memory 512M");
@@ -224,10 +284,15 @@ fn the_gap_in_a_call_is_measured_beside_that_of_a_bare_migration() {
             theirs.push(call.longest_gap_during(|| bare = bare.migrate()));
             call.hang_up();
             let pause = &lab.rows("tasks")[0]["pause_ms"];
-            println!("Palisade {:?} (paused {pause} ms), bare QEMU {:?}", ours[round], theirs[round]);
+            println!(
+                "Palisade {:?} (paused {pause} ms), bare QEMU {:?}",
+                ours[round], theirs[round]
+            );
         }
         let [ours, theirs] = [ours, theirs].map(|mut gaps| *gaps.select_nth_unstable(ROUNDS / 2).1);
         let ratio = ours.div_duration_f64(theirs);
-        println!("median gap: Palisade {ours:?}, bare QEMU {theirs:?}, ratio {ratio:.2}, goal {GOAL}");
+        println!(
+            "median gap: Palisade {ours:?}, bare QEMU {theirs:?}, ratio {ratio:.2}, goal {GOAL}"
+        );
     });
 }

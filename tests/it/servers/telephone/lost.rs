@@ -50,7 +50,10 @@ fn a_site_of_one_host_takes_the_telephone_system_over_when_all_else_is_lost() {
             let point = copy_and_lose_hosts(lab, customer, "replication run geo");
             lab.lose_disks(&DemoNamespace::HOSTS);
             lab.run_at(ELSEWHERE, "site map main LAN --to SPARE");
-            lab.run_at(ELSEWHERE, "site takeover main --all --i-know-the-source-is-off");
+            lab.run_at(
+                ELSEWHERE,
+                "site takeover main --all --i-know-the-source-is-off",
+            );
             customer.continues_from(point);
         },
     );
@@ -70,7 +73,13 @@ fn a_new_cluster_restores_the_telephone_system_from_the_one_pool_that_is_left() 
             let point = copy_and_lose_hosts(lab, customer, "replication run geo");
             let file = lab.rescue_pool(Host2, "btrfs");
             lab.lose_disks(&[Host1, Host2, Host3]);
-            println!("{}", lab.run_at(ELSEWHERE, &format!("storage adopt --path {}", file.display())));
+            println!(
+                "{}",
+                lab.run_at(
+                    ELSEWHERE,
+                    &format!("storage adopt --path {}", file.display())
+                )
+            );
             lab.run_at(ELSEWHERE, "backup restore pbx --with-trunks");
             customer.continues_from(point);
         },
@@ -85,10 +94,20 @@ impl S3Server {
 
     fn start(folder: &Path) -> Self {
         fs::create_dir_all(folder.join("pbx")).unwrap();
-        let mut rclone = Command::new(std::env::var("RCLONE").unwrap_or_else(|_| "rclone".to_owned()));
-        rclone.args(["serve", "s3", "--config=", "--auth-key=ada,lovelace", "--addr", Self::ADDRESS]);
+        let mut rclone =
+            Command::new(std::env::var("RCLONE").unwrap_or_else(|_| "rclone".to_owned()));
+        rclone.args([
+            "serve",
+            "s3",
+            "--config=",
+            "--auth-key=ada,lovelace",
+            "--addr",
+            Self::ADDRESS,
+        ]);
         let server = Self(rclone.arg(folder).stderr(Stdio::null()).spawn().unwrap());
-        wait_until("rclone 1.65 or newer serves S3", || TcpStream::connect(Self::ADDRESS).is_ok());
+        wait_until("rclone 1.65 or newer serves S3", || {
+            TcpStream::connect(Self::ADDRESS).is_ok()
+        });
         server
     }
 }
@@ -102,21 +121,35 @@ impl Drop for S3Server {
 #[test]
 #[ignore = "boots the reference guest twice: make test-sites"]
 fn a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3() {
-    with_customer("a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3", |lab, customer| {
-        let keys = lab.cluster.data(Host1).with_file_name("keys.env");
-        let _server = S3Server::start(&keys.with_file_name("s3"));
-        fs::write(&keys, "AWS_ACCESS_KEY_ID=ada\nAWS_SECRET_ACCESS_KEY=lovelace\n").unwrap();
-        let options = format!("s3:http://{}/pbx --env-file {}", S3Server::ADDRESS, keys.display());
-        let password = lab.add_repository(&options);
-        let point = copy_and_lose_hosts(lab, customer, "backup job run nightly");
-        lab.lose_disks(&DemoNamespace::HOSTS);
-        lab.run_at(ELSEWHERE, "storage init --loop 3G");
-        let line = format!("backup dataset add cloud --password-stdin --restic {options}");
-        let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
-        assert!(code == 0 && said.contains("has 1 backup"), "{said}");
-        lab.run_at(ELSEWHERE, "backup restore pbx --with-trunks --network SPARE");
-        customer.continues_from(point);
-    });
+    with_customer(
+        "a_new_cluster_restores_the_telephone_system_from_a_repository_in_s3",
+        |lab, customer| {
+            let keys = lab.cluster.data(Host1).with_file_name("keys.env");
+            let _server = S3Server::start(&keys.with_file_name("s3"));
+            fs::write(
+                &keys,
+                "AWS_ACCESS_KEY_ID=ada\nAWS_SECRET_ACCESS_KEY=lovelace\n",
+            )
+            .unwrap();
+            let options = format!(
+                "s3:http://{}/pbx --env-file {}",
+                S3Server::ADDRESS,
+                keys.display()
+            );
+            let password = lab.add_repository(&options);
+            let point = copy_and_lose_hosts(lab, customer, "backup job run nightly");
+            lab.lose_disks(&DemoNamespace::HOSTS);
+            lab.run_at(ELSEWHERE, "storage init --loop 3G");
+            let line = format!("backup dataset add cloud --password-stdin --restic {options}");
+            let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
+            assert!(code == 0 && said.contains("has 1 backup"), "{said}");
+            lab.run_at(
+                ELSEWHERE,
+                "backup restore pbx --with-trunks --network SPARE",
+            );
+            customer.continues_from(point);
+        },
+    );
 }
 
 #[test]
@@ -138,11 +171,16 @@ fn a_new_cluster_restores_from_an_append_only_server_with_keys_that_only_read() 
             );
             let (code, said) = lab.attempt_with(ELSEWHERE, &line, &password);
             assert!(code == 0 && said.contains("has 1 backup"), "{said}");
-            lab.run_at(ELSEWHERE, "backup restore pbx --with-trunks --network SPARE");
+            lab.run_at(
+                ELSEWHERE,
+                "backup restore pbx --with-trunks --network SPARE",
+            );
             customer.continues_from(point);
             ring_a_phone(lab, ELSEWHERE);
             lab.run_at(ELSEWHERE, "backup dataset check cloud");
-            assert!(lab.rows_at(ELSEWHERE, "backup dataset list")[0]["repository"]["problem"].is_null());
+            assert!(
+                lab.rows_at(ELSEWHERE, "backup dataset list")[0]["repository"]["problem"].is_null()
+            );
         },
     );
 }
@@ -154,15 +192,29 @@ pub(super) fn ring_a_phone(lab: &Lab, at: DemoNamespace) {
     let password = traffic::registrar::password_of("103");
     let config = "net_interface 10.77.0.50\nmodule_path /usr/lib/baresip/modules\nmodule g711.so\nmodule_app account.so\nmodule_app menu.so\n";
     fs::write(folder.path().join("config"), config).unwrap();
-    fs::write(folder.path().join("accounts"), format!("<sip:103@{PBX}>;auth_pass={password}\n")).unwrap();
+    fs::write(
+        folder.path().join("accounts"),
+        format!("<sip:103@{PBX}>;auth_pass={password}\n"),
+    )
+    .unwrap();
     let mut baresip = Command::new("setpriv");
-    baresip.args(["--pdeathsig", "KILL", "baresip", "-f"]).arg(folder.path());
-    let mut phone = baresip.stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
+    baresip
+        .args(["--pdeathsig", "KILL", "baresip", "-f"])
+        .arg(folder.path());
+    let mut phone = baresip
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
     let ask = |line: &str| lab.shell_at(at, "pbx", &format!("asterisk -rx '{line}'"));
-    wait("the phone registers", || ask("pjsip show contacts").contains("103/sip:"));
+    wait("the phone registers", || {
+        ask("pjsip show contacts").contains("103/sip:")
+    });
     ask("channel originate PJSIP/103 application Echo");
     wait("the phone rings", || {
-        ask("core show channels").lines().any(|line| line.contains("/103-") && line.contains("Ringing"))
+        ask("core show channels")
+            .lines()
+            .any(|line| line.contains("/103-") && line.contains("Ringing"))
     });
     phone.kill().and_then(|()| phone.wait()).unwrap();
 }

@@ -29,12 +29,20 @@ const PACK_MACHINE: &str = r#"set -e; umask 022; mkdir -p root/bin root/proc roo
 #[test]
 fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
     let test = "a_call_and_its_database_lose_nothing_beside_the_worst_neighbour";
-    let Some(mut lab) = bare_lab(test, "") else { return };
+    let Some(mut lab) = bare_lab(test, "") else {
+        return;
+    };
     let store = Store::chosen();
-    let is_machine = store.is_machine || env::var("PALISADE_NEIGHBOUR").is_ok_and(|kind| kind == "machine");
+    let is_machine =
+        store.is_machine || env::var("PALISADE_NEIGHBOUR").is_ok_and(|kind| kind == "machine");
     lab.start_engine_service(Host1, store.needs_zfs_fuse);
-    lab.run(&format!("storage init {}", store.pool.replace("3G", "1500M")));
-    let vlan = env::var("PALISADE_VLAN").map(|number| carry_vlan(&lab, &number)).unwrap_or_default();
+    lab.run(&format!(
+        "storage init {}",
+        store.pool.replace("3G", "1500M")
+    ));
+    let vlan = env::var("PALISADE_VLAN")
+        .map(|number| carry_vlan(&lab, &number))
+        .unwrap_or_default();
     lab.run(&format!("network add LAN 10.77.0.0/24 --bridge br0{vlan}"));
     lab.run(&format!("network add LAN6 fd77::/64 --bridge br0{vlan}"));
     create(&lab, &store);
@@ -47,19 +55,30 @@ fn a_call_and_its_database_lose_nothing_beside_the_worst_neighbour() {
         let work = scope.spawn(|| {
             office.enter().unwrap();
             let mut said = String::new();
-            CustomerWorkload::arrive().loses_nothing_during(|| said = do_the_worst(&lab, is_machine));
+            CustomerWorkload::arrive()
+                .loses_nothing_during(|| said = do_the_worst(&lab, is_machine));
             said
         });
-        work.join().unwrap_or_else(|_| panic!("in the guest:\n{}", lab.inside("pbx", WHAT_THE_GUEST_SAW)))
+        work.join()
+            .unwrap_or_else(|_| panic!("in the guest:\n{}", lab.inside("pbx", WHAT_THE_GUEST_SAW)))
     });
     assert!(said.contains("the disk is full"), "{said}");
     // A VM's processes belong to its own kernel, and under emulation they end as fast as they
     // start.
-    assert!(is_machine || said.contains("no further process starts"), "{said}");
-    let claims = [PBX.to_string(), PBX_IPV6.to_owned(), lab.server("pbx")["mac"].as_str().unwrap().to_owned()];
+    assert!(
+        is_machine || said.contains("no further process starts"),
+        "{said}"
+    );
+    let claims = [
+        PBX.to_string(),
+        PBX_IPV6.to_owned(),
+        lab.server("pbx")["mac"].as_str().unwrap().to_owned(),
+    ];
     wait("the neighbour's claims are shown", || {
         let shown = lab.run("server show neighbour");
-        claims.iter().all(|claim| shown.contains(&format!("server set neighbour --allow-address {claim}")))
+        claims
+            .iter()
+            .all(|claim| shown.contains(&format!("server set neighbour --allow-address {claim}")))
     });
     for place in DemoNamespace::HOSTS {
         assert!(lab.rows_at(place, "blocks").is_empty());
@@ -76,7 +95,12 @@ fn carry_vlan(lab: &Lab, number: &str) -> String {
         bridge vlan del dev br0 vid 1 self
         ip link set br0 type bridge vlan_filtering 1"
     );
-    output_of(lab.cluster.network.run_in(Host1, "sh").args(["-ec", &script]));
+    output_of(
+        lab.cluster
+            .network
+            .run_in(Host1, "sh")
+            .args(["-ec", &script]),
+    );
     format!(" --vlan {number}")
 }
 
@@ -84,14 +108,24 @@ fn carry_vlan(lab: &Lab, number: &str) -> String {
 fn create_neighbour(lab: &Lab, machine: Option<(&Path, &Store)>) {
     lab.run("customer add other");
     let line = format!("server add neighbour --customer other --address {NEIGHBOUR} --grace 0");
-    let Some((folder, store)) = machine else { return drop(lab.run(&format!("{line} --memory 1G"))) };
+    let Some((folder, store)) = machine else {
+        return drop(lab.run(&format!("{line} --memory 1G")));
+    };
     if !store.is_machine {
         lab.run("storage init --kind qcow2");
     }
     let kernel = Path::new(TOOLS).join("guest-kernel");
     let init = Path::new(TOOLS).join("../../tests/guest/initrd.sh");
-    output_of(Command::new("sh").args(["-c", PACK_MACHINE]).args([kernel, init]).current_dir(folder));
-    lab.run(&format!("{line} --memory 160M --engine qemu --allow-emulation --image {}", folder.display()));
+    output_of(
+        Command::new("sh")
+            .args(["-c", PACK_MACHINE])
+            .args([kernel, init])
+            .current_dir(folder),
+    );
+    lab.run(&format!(
+        "{line} --memory 160M --engine qemu --allow-emulation --image {}",
+        folder.display()
+    ));
 }
 
 /// Runs the neighbour's script, and returns what it has printed.
@@ -124,7 +158,9 @@ fn run_in_machine(script: &str) -> String {
     let mut shell = shell.unwrap();
     // The braces make the shell read the whole script before it runs the part that cuts its
     // connection.
-    shell.write_all(format!("{{\n{script}}} </dev/null\n").as_bytes()).unwrap();
+    shell
+        .write_all(format!("{{\n{script}}} </dev/null\n").as_bytes())
+        .unwrap();
     let lines = BufReader::new(shell).lines().map(Result::unwrap);
     Vec::from_iter(lines.take_while(|line| line != "done")).join("\n")
 }

@@ -13,16 +13,19 @@ const CALL: &str = "/vps/pbx/test-call";
 const BREAK_DIAL_PLAN: &str =
     "sed -i 's/^.phones.$/[fones]/' /etc/asterisk/extensions.conf && systemctl reload asterisk";
 /// The only even port of this range is that of SIP.
-const BREAK_RTP_RANGE: &str =
-    r"printf '[general]\nrtpstart=5060\nrtpend=5061\n' >/etc/asterisk/rtp.conf && systemctl reload asterisk";
+const BREAK_RTP_RANGE: &str = r"printf '[general]\nrtpstart=5060\nrtpend=5061\n' >/etc/asterisk/rtp.conf && systemctl reload asterisk";
 
 /// A lab with the running server `pbx` on the first host.
 fn lab_with(test: &str, template: &str) -> Option<Lab> {
     let mut lab = Lab::bare(test)?;
     lab.add_pools("4G");
     lab.fetch_template(template);
-    lab.run(&format!("server add pbx --template {template} --address {PBX} --host host1"));
-    wait("it answers", || lab.server("pbx")["service"]["state"] == "answering");
+    lab.run(&format!(
+        "server add pbx --template {template} --address {PBX} --host host1"
+    ));
+    wait("it answers", || {
+        lab.server("pbx")["service"]["state"] == "answering"
+    });
     Some(lab)
 }
 
@@ -34,13 +37,22 @@ fn add_gateway(lab: &Lab) {
 }
 
 fn shell(lab: &Lab, script: &str) -> String {
-    output_of(lab.command(Host1, "server exec pbx").args(["--", "sh", "-ec", script]))
+    output_of(
+        lab.command(Host1, "server exec pbx")
+            .args(["--", "sh", "-ec", script]),
+    )
 }
 
 /// Runs an update to its end, and returns its outcome as text.
 fn update(lab: &Lab, script: &str) -> String {
-    output_of(lab.command(Host1, "server update pbx --no-wait").args(["--", "sh", "-c", script]));
-    let id = lab.items("/vps-batches")[0]["id"].as_str().unwrap().to_owned();
+    output_of(
+        lab.command(Host1, "server update pbx --no-wait")
+            .args(["--", "sh", "-c", script]),
+    );
+    let id = lab.items("/vps-batches")[0]["id"]
+        .as_str()
+        .unwrap()
+        .to_owned();
     wait_for(10, "the update ends", || {
         lab.cluster.answer(Host1, &format!("/vps-batches/{id}"))["state"] != "running"
     });
@@ -48,13 +60,17 @@ fn update(lab: &Lab, script: &str) -> String {
 }
 
 fn has_alert(lab: &Lab) -> bool {
-    lab.items("/alerts").iter().any(|alert| alert["kind"] == "test-call-failed")
+    lab.items("/alerts")
+        .iter()
+        .any(|alert| alert["kind"] == "test-call-failed")
 }
 
 #[track_caller]
 fn wait_for_call(lab: &Lab, member: &str, occasion: &str) {
     let last = || lab.cluster.answer(Host3, CALL)[member].clone();
-    wait_for(5, &format!("the call of the {occasion} is made"), || last()["occasion"] == occasion);
+    wait_for(5, &format!("the call of the {occasion} is made"), || {
+        last()["occasion"] == occasion
+    });
     assert_eq!(last()["works"], true, "{}", last());
 }
 
@@ -63,13 +79,21 @@ fn assert_the_call_works_and_counts_nowhere(lab: &Lab) {
     let printed = lab.run_at(Host2, "server test-call pbx");
     println!("{printed}");
     assert!(
-        ["set-up time", "audio to the server", "MOS"].iter().all(|row| printed.contains(row)),
+        ["set-up time", "audio to the server", "MOS"]
+            .iter()
+            .all(|row| printed.contains(row)),
         "{printed}"
     );
     let shown = output_of(&mut lab.command(Host1, "server test-call pbx --format json"));
     let call: Value = serde_json::from_str(&shown).unwrap();
-    assert!(call["packets_echoed"].as_u64().unwrap() >= 90 && call["mos"].is_f64(), "{call}");
-    assert_eq!(json!([lab.rows("server phones pbx"), lab.rows("server calls pbx")]), json!([[], []]));
+    assert!(
+        call["packets_echoed"].as_u64().unwrap() >= 90 && call["mos"].is_f64(),
+        "{call}"
+    );
+    assert_eq!(
+        json!([lab.rows("server phones pbx"), lab.rows("server calls pbx")]),
+        json!([[], []])
+    );
 }
 
 /// Gives the server an account as another PBX gets one, and returns what its first call prints.
@@ -84,13 +108,27 @@ fn call_as(lab: &Lab, account: &str, password: &str, number: &str) -> String {
 
 /// `trunk` is a number that the dial plan sends to a carrier, which is the echo here.
 fn assert_only_other_accounts_reach_a_trunk(lab: &Lab, template: &str, trunk: &str) {
-    let of_phone = shell(lab, &format!("sed -n 's/^100 //p' /etc/{template}/accounts"));
+    let of_phone = shell(
+        lab,
+        &format!("sed -n 's/^100 //p' /etc/{template}/accounts"),
+    );
     let control = call_as(lab, "100", &of_phone, trunk);
     assert!(control.contains("has worked"), "{control}");
-    let refused = call_as(lab, "palisade-test", &shell(lab, "test-call-password"), trunk);
-    assert!(refused.contains("the call to the echo was refused"), "{refused}");
+    let refused = call_as(
+        lab,
+        "palisade-test",
+        &shell(lab, "test-call-password"),
+        trunk,
+    );
+    assert!(
+        refused.contains("the call to the echo was refused"),
+        "{refused}"
+    );
     let guessed = call_as(lab, "palisade-test", "palisade-test", "600");
-    assert!(guessed.contains("the registration was refused with 401"), "{guessed}");
+    assert!(
+        guessed.contains("the registration was refused with 401"),
+        "{guessed}"
+    );
     wait("an alert tells of it", || has_alert(lab));
     lab.run("server test-call pbx --template");
     wait("the alert ends", || !has_alert(lab));
@@ -100,7 +138,9 @@ fn assert_only_other_accounts_reach_a_trunk(lab: &Lab, template: &str, trunk: &s
 #[ignore = "downloads and boots Debian: make test-hosting"]
 fn an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back() {
     let test = "an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back";
-    let Some(lab) = lab_with(test, "asterisk") else { return };
+    let Some(lab) = lab_with(test, "asterisk") else {
+        return;
+    };
     assert_the_call_works_and_counts_nowhere(&lab);
     add_gateway(&lab);
     assert_the_call_works_and_counts_nowhere(&lab);
@@ -129,10 +169,11 @@ fn an_update_that_breaks_only_the_calls_of_asterisk_is_rolled_back() {
 #[ignore = "downloads and boots Debian: make test-hosting"]
 fn asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trunk() {
     let test = "asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trunk";
-    let Some(mut lab) = lab_with(test, "asterisk") else { return };
+    let Some(mut lab) = lab_with(test, "asterisk") else {
+        return;
+    };
     add_gateway(&lab);
-    let route =
-        "printf '[phones](+)\\nexten => _0X.,1,Dial(Local/600@phones/n)\\n' >>/etc/asterisk/extensions.conf";
+    let route = "printf '[phones](+)\\nexten => _0X.,1,Dial(Local/600@phones/n)\\n' >>/etc/asterisk/extensions.conf";
     shell(&lab, &format!("{route}; systemctl reload asterisk"));
     assert_only_other_accounts_reach_a_trunk(&lab, "asterisk", "0301234");
 
@@ -148,11 +189,17 @@ fn asterisk_is_called_in_a_restore_test_and_after_a_failover_and_spares_its_trun
 #[test]
 #[ignore = "downloads and boots Debian: make test-hosting"]
 fn kamailio_is_called_and_spares_its_trunk() {
-    let Some(lab) = lab_with("kamailio_is_called_and_spares_its_trunk", "kamailio") else { return };
+    let Some(lab) = lab_with("kamailio_is_called_and_spares_its_trunk", "kamailio") else {
+        return;
+    };
     assert_the_call_works_and_counts_nowhere(&lab);
     add_gateway(&lab);
     assert_the_call_works_and_counts_nowhere(&lab);
-    let route = r#"s/if ($\([rt]\)U == ECHO_NUMBER)/if ($\1U == ECHO_NUMBER || $\1U == "0301234")/"#;
-    shell(&lab, &format!("sed -i '{route}' /etc/kamailio/kamailio.cfg; systemctl restart kamailio"));
+    let route =
+        r#"s/if ($\([rt]\)U == ECHO_NUMBER)/if ($\1U == ECHO_NUMBER || $\1U == "0301234")/"#;
+    shell(
+        &lab,
+        &format!("sed -i '{route}' /etc/kamailio/kamailio.cfg; systemctl restart kamailio"),
+    );
     assert_only_other_accounts_reach_a_trunk(&lab, "kamailio", "0301234");
 }

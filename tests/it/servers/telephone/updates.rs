@@ -13,7 +13,11 @@ use crate::support::wait_for;
 const SERVERS: u8 = 10;
 
 fn name(number: u8) -> String {
-    if number == 0 { "pbx".to_owned() } else { format!("pbx{number}") }
+    if number == 0 {
+        "pbx".to_owned()
+    } else {
+        format!("pbx{number}")
+    }
 }
 
 fn address(number: u8) -> IpAddr {
@@ -30,7 +34,10 @@ fn call(number: u8) -> Call {
 fn update(lab: &Lab, script: &str) -> String {
     let mut command = lab.command(Host1, "server update --all --at-once 3 --no-wait");
     crate::support::output_of(command.args(["--", "sh", "-c", script]));
-    format!("/vps-batches/{}", lab.items("/vps-batches")[0]["id"].as_str().unwrap())
+    format!(
+        "/vps-batches/{}",
+        lab.items("/vps-batches")[0]["id"].as_str().unwrap()
+    )
 }
 
 fn waits_for_its_call(lab: &Lab, number: u8) -> bool {
@@ -40,7 +47,9 @@ fn waits_for_its_call(lab: &Lab, number: u8) -> bool {
 }
 
 fn ended(lab: &Lab, path: &str) -> Value {
-    wait_for(10, "the batch ends", || lab.cluster.answer(Host1, path)["state"] != "running");
+    wait_for(10, "the batch ends", || {
+        lab.cluster.answer(Host1, path)["state"] != "running"
+    });
     lab.cluster.answer(Host1, path)
 }
 
@@ -48,17 +57,28 @@ fn ended(lab: &Lab, path: &str) -> Value {
 #[ignore = "boots the reference guest ten times: make test-hosting"]
 fn a_good_update_cuts_no_call_and_a_bad_one_stops_after_the_first_server() {
     let test = "a_good_update_cuts_no_call_and_a_bad_one_stops_after_the_first_server";
-    let Some(mut lab) = Lab::bare(test) else { return };
-    let store = Store { pool: "--loop 12G", ..Store::chosen() };
+    let Some(mut lab) = Lab::bare(test) else {
+        return;
+    };
+    let store = Store {
+        pool: "--loop 12G",
+        ..Store::chosen()
+    };
     store.add_pools(&mut lab, &DemoNamespace::HOSTS);
     create(&lab, &store);
     for number in 1..SERVERS {
-        lab.run(&format!("server clone pbx {} --address {}", name(number), address(number)));
+        lab.run(&format!(
+            "server clone pbx {} --address {}",
+            name(number),
+            address(number)
+        ));
     }
     for number in 0..SERVERS {
         lab.run(&format!("server set {} --check sip", name(number)));
         wait("its PBX is listed", || {
-            lab.rows("server list --pbx asterisk").iter().any(|row| row["name"] == name(number))
+            lab.rows("server list --pbx asterisk")
+                .iter()
+                .any(|row| row["name"] == name(number))
         });
     }
     let office = lab.cluster.network.handle(Office).unwrap();
@@ -75,7 +95,9 @@ fn update_well(lab: &Lab) {
     let calls = Vec::from_iter((0..SERVERS).map(call));
     let path = update(lab, "systemctl restart asterisk && echo restarted");
     for (number, call) in (0..SERVERS).zip(calls) {
-        wait_for(6, "the update waits for the call", || waits_for_its_call(lab, number));
+        wait_for(6, "the update waits for the call", || {
+            waits_for_its_call(lab, number)
+        });
         if [2, 5].contains(&number) {
             lab.run(&format!("cluster transfer --to host{}", 2 + number % 2));
         }
@@ -86,28 +108,49 @@ fn update_well(lab: &Lab) {
         call.hang_up();
     }
     let batch = ended(lab, &path);
-    assert_eq!((&batch["state"], &batch["done"]), (&"completed".into(), &SERVERS.into()), "{batch}");
     assert_eq!(
-        lab.run(&format!("server updates {} --output pbx7", batch["id"].as_str().unwrap())),
+        (&batch["state"], &batch["done"]),
+        (&"completed".into(), &SERVERS.into()),
+        "{batch}"
+    );
+    assert_eq!(
+        lab.run(&format!(
+            "server updates {} --output pbx7",
+            batch["id"].as_str().unwrap()
+        )),
         "restarted\n"
     );
 }
 
 fn update_badly(lab: &Lab) {
     let calls = Vec::from_iter((1..SERVERS).map(call));
-    let path = update(lab, "rm /usr/sbin/asterisk && systemctl stop asterisk && echo newer >/etc/newer");
+    let path = update(
+        lab,
+        "rm /usr/sbin/asterisk && systemctl stop asterisk && echo newer >/etc/newer",
+    );
     let batch = ended(lab, &path);
-    assert_eq!([&batch["failed"], &batch["cancelled"]], [1, SERVERS - 1], "{batch}");
+    assert_eq!(
+        [&batch["failed"], &batch["cancelled"]],
+        [1, SERVERS - 1],
+        "{batch}"
+    );
     lab.refused(
         &format!("server updates {}", batch["id"].as_str().unwrap()),
         1,
         "it fails its check; pbx was rolled back",
     );
-    assert_eq!(lab.run("server cp pbx:/etc/newer - --from before-rollback-1"), "newer\n");
+    assert_eq!(
+        lab.run("server cp pbx:/etc/newer - --from before-rollback-1"),
+        "newer\n"
+    );
     wait("an alert tells of it", || {
-        lab.items("/alerts").iter().any(|alert| alert["kind"] == "update-failed")
+        lab.items("/alerts")
+            .iter()
+            .any(|alert| alert["kind"] == "update-failed")
     });
-    wait("the first server answers", || lab.server("pbx")["service"]["state"] == "answering");
+    wait("the first server answers", || {
+        lab.server("pbx")["service"]["state"] == "answering"
+    });
     ring_a_phone(lab, Host1);
     for call in calls {
         call.hears_its_echo();

@@ -42,8 +42,15 @@ fn no_export(why: &str) -> RefusalText {
 impl Head {
     pub(super) fn new() -> Result<Self, RefusalText> {
         let mut decoder = Decoder::new().map_err(|error| error.to_string())?;
-        decoder.set_parameter(DParameter::WindowLogMax(MAX_WINDOW_LOG)).map_err(|error| error.to_string())?;
-        Ok(Self { decoder, packed: Vec::new(), unpacked: vec![0; UNPACKED_BYTES], filled: 0 })
+        decoder
+            .set_parameter(DParameter::WindowLogMax(MAX_WINDOW_LOG))
+            .map_err(|error| error.to_string())?;
+        Ok(Self {
+            decoder,
+            packed: Vec::new(),
+            unpacked: vec![0; UNPACKED_BYTES],
+            filled: 0,
+        })
     }
 
     /// Whether more bytes cannot belong to the manifest.
@@ -55,13 +62,20 @@ impl Head {
 
     /// Whether the file starts with a zstd frame, or with a skippable one as `pzstd` writes it.
     fn is_zstd(&self) -> bool {
-        matches!(self.packed[..], [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..])
+        matches!(
+            self.packed[..],
+            [0x28, 0xb5, 0x2f, 0xfd, ..] | [0x50..=0x5f, 0x2a, 0x4d, 0x18, ..]
+        )
     }
 
     pub(super) fn push(&mut self, part: &[u8]) -> Result<(), RefusalText> {
         let unread = if self.is_zstd() { self.packed.len() } else { 0 };
         self.packed.extend_from_slice(part);
-        let part = if self.is_zstd() { self.packed.get(unread..).unwrap_or_default() } else { &[] };
+        let part = if self.is_zstd() {
+            self.packed.get(unread..).unwrap_or_default()
+        } else {
+            &[]
+        };
         let mut input = InBuffer::around(part);
         while input.pos() < part.len() && self.filled < UNPACKED_BYTES {
             let mut output = OutBuffer::around_pos(self.unpacked.as_mut_slice(), self.filled);
@@ -79,16 +93,23 @@ impl Head {
             format: u32,
         }
         if !self.packed.is_empty() && !self.is_zstd() {
-            return check_root(&self.packed).map(|()| (None, self.packed)).map_err(no_export);
+            return check_root(&self.packed)
+                .map(|()| (None, self.packed))
+                .map_err(no_export);
         }
         if self.filled == 0 {
-            return Err(no_export(if self.packed.is_empty() { "it is empty" } else { "it ends too early" }));
+            return Err(no_export(if self.packed.is_empty() {
+                "it is empty"
+            } else {
+                "it ends too early"
+            }));
         }
         self.unpacked.truncate(self.filled);
         let Some(json) = manifest_in(&self.unpacked).map_err(|why| no_export(&why))? else {
             return Ok((None, self.packed));
         };
-        let unreadable = |error| no_export(&format!("its {} cannot be read ({error})", Manifest::FILE));
+        let unreadable =
+            |error| no_export(&format!("its {} cannot be read ({error})", Manifest::FILE));
         let Versioned { format } = serde_json::from_slice(&json).map_err(unreadable)?;
         if format > Manifest::FORMAT {
             return Err(format!(
@@ -97,7 +118,10 @@ impl Head {
             )
             .into());
         }
-        Ok((Some(serde_json::from_slice(&json).map_err(unreadable)?), self.packed))
+        Ok((
+            Some(serde_json::from_slice(&json).map_err(unreadable)?),
+            self.packed,
+        ))
     }
 }
 
@@ -125,15 +149,30 @@ fn check_root(start: &[u8]) -> Result<(), &'static str> {
 fn manifest_in(start: &[u8]) -> Result<Option<Vec<u8>>, String> {
     check_root(start)?;
     let mut archive = tar::Archive::new(start);
-    let first = archive.entries().ok().and_then(|mut entries| entries.next()?.ok());
+    let first = archive
+        .entries()
+        .ok()
+        .and_then(|mut entries| entries.next()?.ok());
     let mut entry = first.ok_or("it ends too early")?;
     let name = String::from_utf8_lossy(&entry.path_bytes()).into_owned();
-    if name.strip_prefix("./").unwrap_or(&name) != Manifest::FILE || !entry.header().entry_type().is_file() {
+    if name.strip_prefix("./").unwrap_or(&name) != Manifest::FILE
+        || !entry.header().entry_type().is_file()
+    {
         return Ok(None);
     }
-    let size = usize::try_from(entry.size()).ok().filter(|size| *size <= Manifest::MAX_BYTES);
-    let too_large = || format!("its {} has more than {} bytes", Manifest::FILE, Manifest::MAX_BYTES);
+    let size = usize::try_from(entry.size())
+        .ok()
+        .filter(|size| *size <= Manifest::MAX_BYTES);
+    let too_large = || {
+        format!(
+            "its {} has more than {} bytes",
+            Manifest::FILE,
+            Manifest::MAX_BYTES
+        )
+    };
     let mut json = vec![0; size.ok_or_else(too_large)?];
-    entry.read_exact(&mut json).map_err(|_| "it ends too early")?;
+    entry
+        .read_exact(&mut json)
+        .map_err(|_| "it ends too early")?;
     Ok(Some(json))
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use api_types::compute::{MovedIn, TaskState, StartedTask};
+use api_types::compute::{MovedIn, StartedTask, TaskState};
 use engine_protocol::session::SessionRequest;
 use engine_protocol::{ArchiveSession, ImportResult};
 use http::StatusCode;
@@ -14,8 +14,8 @@ use projections::decide::{CommandBody, ComputeCommand, NicRequest, Refused, SYST
 use serde::Deserialize;
 use warp::reply::Response;
 
-use super::super::server_access::ServerAccess;
 use super::super::files::{attachment, discard_rest};
+use super::super::server_access::ServerAccess;
 use super::super::{await_task, probes, start_task};
 use super::send_archive;
 use crate::app::App;
@@ -69,65 +69,126 @@ struct CommandSequence<'a> {
 impl CommandSequence<'_> {
     async fn submit(&self, name: &str, command: ComputeCommand) -> Result<(), ApiError> {
         let write = self.write.part_named(name.as_bytes());
-        write.submit(&self.app.ports, CommandBody::compute(command)).await.map(drop)
+        write
+            .submit(&self.app.ports, CommandBody::compute(command))
+            .await
+            .map(drop)
     }
 
     async fn change(&self, name: &str, change: ServerChange) -> Result<(), ApiError> {
-        self.submit(name, ComputeCommand::Change { server: self.server, change, options: Vec::new() }).await
+        self.submit(
+            name,
+            ComputeCommand::Change {
+                server: self.server,
+                change,
+                options: Vec::new(),
+            },
+        )
+        .await
     }
 
     async fn snapshot(&self, label: &str) -> Result<(), ApiError> {
-        let command = ComputeCommand::Snapshot { server: self.server, label: label.to_owned() };
+        let command = ComputeCommand::Snapshot {
+            server: self.server,
+            label: label.to_owned(),
+        };
         let started = start_task(self.app, &self.write.part_named(b"snapshot"), command).await?;
         let ended = await_task(self.app, started, TASK_WAIT).await;
         let failed = || {
-            ApiError::new(Code::Refused, RefusalText::advised(
-                format!("the snapshot {label} was not taken"),
-                "see `palisade tasks`",
-            ))
+            ApiError::new(
+                Code::Refused,
+                RefusalText::advised(
+                    format!("the snapshot {label} was not taken"),
+                    "see `palisade tasks`",
+                ),
+            )
         };
-        (ended.state == Some(TaskState::Completed)).then_some(()).ok_or_else(failed)
+        (ended.state == Some(TaskState::Completed))
+            .then_some(())
+            .ok_or_else(failed)
     }
 
     /// Starts a restore test, and returns its task.
     async fn start_test_boot(&self) -> Result<Option<String>, ApiError> {
         self.snapshot(FIRST_LABEL).await?;
-        let point = self.app.ports.reads.views().compute.labelled(self.server, FIRST_LABEL).map(|point| point.id);
+        let point = self
+            .app
+            .ports
+            .reads
+            .views()
+            .compute
+            .labelled(self.server, FIRST_LABEL)
+            .map(|point| point.id);
         let point = point.ok_or_else(|| Refused::NotFound("snapshot", FIRST_LABEL.to_owned()))?;
-        Ok(start_task(self.app, &self.write.part_named(b"test boot"), ComputeCommand::RestoreTest(point))
-            .await?
-            .task)
+        Ok(start_task(
+            self.app,
+            &self.write.part_named(b"test boot"),
+            ComputeCommand::RestoreTest(point),
+        )
+        .await?
+        .task)
     }
 
     /// Gives the server the machine's address and MAC address, unless the caller has chosen others.
     async fn give_nic(&self, wanted: NicRequest, arrival: &ImportResult, notes: &mut Vec<String>) {
         let mut has_former = wanted.address.is_some() && wanted.address == arrival.address;
         if let (None, Some(former)) = (wanted.address, arrival.address) {
-            let request = NicRequest { address: Some(former), ..wanted.clone() };
-            let given = self.submit("former address", ComputeCommand::AddAddress { server: self.server, request }).await;
+            let request = NicRequest {
+                address: Some(former),
+                ..wanted.clone()
+            };
+            let given = self
+                .submit(
+                    "former address",
+                    ComputeCommand::AddAddress {
+                        server: self.server,
+                        request,
+                    },
+                )
+                .await;
             has_former = given.is_ok();
-            notes.extend(refusal(&format!("it has not got its old address {former}"), given));
+            notes.extend(refusal(
+                &format!("it has not got its old address {former}"),
+                given,
+            ));
         }
         if wanted.address.is_none() && !has_former {
             // Probe this address: unlike the old machine's, it must not be in use.
-            let command = CommandBody::compute(ComputeCommand::AddAddress { server: self.server, request: wanted.clone() });
+            let command = CommandBody::compute(ComputeCommand::AddAddress {
+                server: self.server,
+                request: wanted.clone(),
+            });
             let given = probes::submit(self.app, &self.write.part_named(b"address"), command).await;
             notes.extend(refusal("it has no address", given));
         }
         if has_former && wanted.mac.is_none() && arrival.mac.is_some() {
-            let given = self.change("mac", ServerChange { mac: arrival.mac, ..ServerChange::default() }).await;
+            let given = self
+                .change(
+                    "mac",
+                    ServerChange {
+                        mac: arrival.mac,
+                        ..ServerChange::default()
+                    },
+                )
+                .await;
             notes.extend(refusal("it has not got its old MAC address", given));
         }
     }
 }
 
 fn refusal<T>(what: &str, result: Result<T, ApiError>) -> Option<String> {
-    result.err().map(|error| format!("{what}: {}", error.detail()))
+    result
+        .err()
+        .map(|error| format!("{what}: {}", error.detail()))
 }
 
 fn shown(arrival: &ImportResult) -> MovedIn {
     MovedIn {
-        changes: arrival.changes.iter().map(|line| escape_for_display(line)).collect(),
+        changes: arrival
+            .changes
+            .iter()
+            .map(|line| escape_for_display(line))
+            .collect(),
         ..MovedIn::default()
     }
 }
@@ -135,45 +196,65 @@ fn shown(arrival: &ImportResult) -> MovedIn {
 /// Gives a new server the settings that its files name, and begins its restore test. The server
 /// exists by now, so each refusal becomes a note.
 pub(super) async fn settle(
-    app: &App, write: IdempotentWrite,
+    app: &App,
+    write: IdempotentWrite,
     started: StartedTask,
     arrival: &ImportResult,
     Choices { nic, has_memory }: Choices,
 ) -> StartedTask {
     let started = await_task(app, started, TASK_WAIT).await;
     let mut moved = shown(arrival);
-    let Some(server) = started.server.as_deref().and_then(ServerId::parse) else { return started };
+    let Some(server) = started.server.as_deref().and_then(ServerId::parse) else {
+        return started;
+    };
     let steps = CommandSequence { app, write, server };
     if let Some(wanted) = nic {
         steps.give_nic(wanted, arrival, &mut moved.notes).await;
     }
     if !has_memory && arrival.memory_bytes.is_some() {
-        let change = ServerChange { memory_bytes: arrival.memory_bytes, ..ServerChange::default() };
-        moved.notes.extend(refusal("it has not got its old memory", steps.change("memory", change).await));
+        let change = ServerChange {
+            memory_bytes: arrival.memory_bytes,
+            ..ServerChange::default()
+        };
+        moved.notes.extend(refusal(
+            "it has not got its old memory",
+            steps.change("memory", change).await,
+        ));
     }
     let test_boot = steps.start_test_boot().await;
     moved.test_boot = test_boot.as_ref().ok().cloned().flatten();
-    moved.notes.extend(refusal("it got no restore test", test_boot));
-    StartedTask { moved_in: Some(moved), ..started }
+    moved
+        .notes
+        .extend(refusal("it got no restore test", test_boot));
+    StartedTask {
+        moved_in: Some(moved),
+        ..started
+    }
 }
 
 /// Refuses a server that cannot receive a pass. If the server has run and has no snapshot of its
 /// own writes, returns the label for one.
 fn check_server(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
     let compute = &app.ports.reads.views().compute;
-    let server = compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+    let server = compute
+        .server(id)
+        .ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
     let name = &server.profile.name;
     let detail = if server.profile.origin != ImportResult::ORIGIN {
-        format!("{name} has not moved in from a machine, so it takes no second pass; import under a new name")
+        format!(
+            "{name} has not moved in from a machine, so it takes no second pass; import under a new name"
+        )
     } else if server.is_on {
         format!(
             "{name} is switched on, and a pass replaces its files; run `palisade server stop {name}` first"
         )
     } else {
-        let label = format!("before-pass-{}", Duration::from_nanos(server.condition.1.nanos()).as_secs());
-        return Ok(
-            Some(label).filter(|label| server.last_stop.is_some() && compute.labelled(id, label).is_none())
+        let label = format!(
+            "before-pass-{}",
+            Duration::from_nanos(server.condition.1.nanos()).as_secs()
         );
+        return Ok(Some(label)
+            .filter(|label| server.last_stop.is_some() && compute.labelled(id, label).is_none()));
     };
     Err(ApiError::new(Code::Refused, detail))
 }
@@ -181,8 +262,16 @@ fn check_server(app: &App, id: ServerId) -> Result<Option<String>, ApiError> {
 pub(super) async fn list_files(mut call: Call) -> Result<Response, ApiError> {
     let visit = ServerAccess::of_server(&mut call).await?;
     check_server(&visit.app, visit.server())?;
-    let access = GuestAccess::Download { path: "/".to_owned(), point: None };
-    let session = visit.enter(access, SessionRequest::Archive(ArchiveSession::List(visit.server()))).await?;
+    let access = GuestAccess::Download {
+        path: "/".to_owned(),
+        point: None,
+    };
+    let session = visit
+        .enter(
+            access,
+            SessionRequest::Archive(ArchiveSession::List(visit.server())),
+        )
+        .await?;
     attachment(visit, session, call.request.connection.disconnect, "files").await
 }
 
@@ -194,22 +283,42 @@ struct PassQuery {
 }
 
 pub(super) async fn receive(mut call: Call) -> Result<Response, ApiError> {
-    let PassQuery { changes: has_changes } = call.query()?;
+    let PassQuery {
+        changes: has_changes,
+    } = call.query()?;
     let visit = ServerAccess::of_server(&mut call).await?;
     let server = visit.server();
     let label = check_server(&visit.app, visit.server())?;
     if let Some(label) = &label {
-        CommandSequence { app: &visit.app, write: call.write()?, server }.snapshot(label).await?;
+        CommandSequence {
+            app: &visit.app,
+            write: call.write()?,
+            server,
+        }
+        .snapshot(label)
+        .await?;
     }
-    visit.record(GuestAccess::Upload { path: "/".to_owned() }).await?;
+    visit
+        .record(GuestAccess::Upload {
+            path: "/".to_owned(),
+        })
+        .await?;
     let mut parts = call.request.body.take_parts();
     let disk_bytes = visit.app.ports.reads.views().compute.pass_limit(server);
-    let request = ArchiveSession::Pass { server, has_changes, disk_bytes };
+    let request = ArchiveSession::Pass {
+        server,
+        has_changes,
+        disk_bytes,
+    };
     let arrival = send_archive(&visit, request, &mut parts).await;
     if arrival.is_err() {
         discard_rest(parts);
     }
-    let notes = label.map(|label| format!("the server had run, so the snapshot {label} keeps what it had"));
-    let moved = MovedIn { notes: Vec::from_iter(notes), ..shown(&arrival.map_err(ApiError::closing)?) };
+    let notes =
+        label.map(|label| format!("the server had run, so the snapshot {label} keeps what it had"));
+    let moved = MovedIn {
+        notes: Vec::from_iter(notes),
+        ..shown(&arrival.map_err(ApiError::closing)?)
+    };
     respond::json(StatusCode::OK, &moved)
 }

@@ -42,21 +42,51 @@ pub(super) struct Scope {
 type Systems = Vec<(RecordedSystem, String)>;
 
 impl Scope {
-    fn systems(&self, views: &ReadModels, rights: &Rights, is_list: bool) -> Result<Systems, ApiError> {
-        let named: Vec<_> = if rights.reaches(SYSTEM) { views.endpoints.iter().map(|(network, _)| network).collect() } else { Vec::new() };
-        let servers = views.compute.servers().filter(|server| rights.reaches(&server.profile.customer));
+    fn systems(
+        &self,
+        views: &ReadModels,
+        rights: &Rights,
+        is_list: bool,
+    ) -> Result<Systems, ApiError> {
+        let named: Vec<_> = if rights.reaches(SYSTEM) {
+            views.endpoints.iter().map(|(network, _)| network).collect()
+        } else {
+            Vec::new()
+        };
+        let servers = views
+            .compute
+            .servers()
+            .filter(|server| rights.reaches(&server.profile.customer));
         let of_network = |network| (RecordedSystem::Named(network), SYSTEM.to_owned());
-        let of_server =
-            |server: &projections::decide::Server| (RecordedSystem::Server(server.id), server.profile.customer.clone());
-        let former = || views.compute.former_calls().filter(|calls| rights.reaches(calls.customer));
-        let of_former =
-            |calls: FormerCalls<'_>| (RecordedSystem::Server(calls.server), calls.customer.to_owned());
+        let of_server = |server: &projections::decide::Server| {
+            (
+                RecordedSystem::Server(server.id),
+                server.profile.customer.clone(),
+            )
+        };
+        let former = || {
+            views
+                .compute
+                .former_calls()
+                .filter(|calls| rights.reaches(calls.customer))
+        };
+        let of_former = |calls: FormerCalls<'_>| {
+            (
+                RecordedSystem::Server(calls.server),
+                calls.customer.to_owned(),
+            )
+        };
         match (&self.server, &self.system) {
             (Some(typed), None) => {
-                let is_meant =
-                    |calls: &FormerCalls<'_>| calls.name == typed || ServerId::parse(typed) == Some(calls.server);
-                let id = find_server(views, rights, typed)
-                    .or_else(|unknown| former().find(is_meant).map(|calls| calls.server).ok_or(unknown))?;
+                let is_meant = |calls: &FormerCalls<'_>| {
+                    calls.name == typed || ServerId::parse(typed) == Some(calls.server)
+                };
+                let id = find_server(views, rights, typed).or_else(|unknown| {
+                    former()
+                        .find(is_meant)
+                        .map(|calls| calls.server)
+                        .ok_or(unknown)
+                })?;
                 let present = { servers }.find(|server| server.id == id).map(of_server);
                 Ok(present
                     .into_iter()
@@ -64,16 +94,25 @@ impl Scope {
                     .collect())
             }
             (None, Some(typed)) => {
-                let advice =
-                    || format!("{typed:?} is not an address or a network; use one such as 192.0.2.10");
+                let advice = || {
+                    format!("{typed:?} is not an address or a network; use one such as 192.0.2.10")
+                };
                 let wanted = parse_network("system", typed)
                     .map_err(|_| ApiError::invalid_parameter("system", advice()))?;
-                let server =
-                    { servers }.find(|server| server.profile.addresses().any(|address| wanted == address.address.into()));
-                let narrowest =
-                    named.into_iter().filter(|network| network.contains(&wanted)).max_by_key(ipnet::IpNet::prefix_len);
+                let server = { servers }.find(|server| {
+                    server
+                        .profile
+                        .addresses()
+                        .any(|address| wanted == address.address.into())
+                });
+                let narrowest = named
+                    .into_iter()
+                    .filter(|network| network.contains(&wanted))
+                    .max_by_key(ipnet::IpNet::prefix_len);
                 let found = server.map(of_server).or(narrowest.map(of_network));
-                Ok(vec![found.ok_or_else(|| Refused::NotFound("named telephone system", typed.clone()))?])
+                Ok(vec![found.ok_or_else(|| {
+                    Refused::NotFound("named telephone system", typed.clone())
+                })?])
             }
             (None, None) if is_list => Ok(servers
                 .map(of_server)
@@ -104,14 +143,33 @@ fn by_host(
             server.place.host == host
                 || (server.former_place.is_some() && views.compute.host(host).is_some())
                 || (!is_answering(server.place.host)
-                    && views.compute.recoveries(server).any(|recovery| recovery.host == host))
+                    && views
+                        .compute
+                        .recoveries(server)
+                        .any(|recovery| recovery.host == host))
         }),
         RecordedSystem::Named(_) => true,
     };
-    let hosts = views.hosts.rows().filter(|row| row.state != HostState::Removed).map(|row| row.host);
-    let with_systems =
-        |host| (host, Vec::from_iter(systems.iter().filter(|(system, _)| may_have(host, *system)).cloned()));
-    hosts.map(with_systems).filter(|(_, systems)| !systems.is_empty()).collect()
+    let hosts = views
+        .hosts
+        .rows()
+        .filter(|row| row.state != HostState::Removed)
+        .map(|row| row.host);
+    let with_systems = |host| {
+        (
+            host,
+            Vec::from_iter(
+                systems
+                    .iter()
+                    .filter(|(system, _)| may_have(host, *system))
+                    .cloned(),
+            ),
+        )
+    };
+    hosts
+        .map(with_systems)
+        .filter(|(_, systems)| !systems.is_empty())
+        .collect()
 }
 
 /// Merges the answers of all hosts. A list has at most one call fewer than its filter's limit.
@@ -123,19 +181,31 @@ pub(super) async fn ask(
     call.catch_up_with_log().await;
     let app = Arc::clone(&call.app);
     let _slot = call.stream_slot()?;
-    let limit =
-        if let CallQuestion::List(filter) = &question { Some(filter.limit.saturating_sub(1)) } else { None };
+    let limit = if let CallQuestion::List(filter) = &question {
+        Some(filter.limit.saturating_sub(1))
+    } else {
+        None
+    };
     let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
     let mut systems = scope.systems(&app.ports.reads.views(), call.rights()?, limit.is_some())?;
-    if matches!(question, CallQuestion::Account(..) | CallQuestion::Quality { .. }) {
+    if matches!(
+        question,
+        CallQuestion::Account(..) | CallQuestion::Quality { .. }
+    ) {
         // Use only one system, since accounts and offices of different owners must not be mixed.
         systems.truncate(1);
     }
     let mut all = gather(&app, call.rights()?, &systems, &question).await;
     all.more |= limit.is_some_and(|limit| limit < all.calls.len());
     all.calls.truncate(limit.unwrap_or(1));
-    all.gaps.extend(switched_off(&app.ports.reads.views(), &systems, has_messages));
-    for gap in all.gaps.iter_mut() { gap.detail = describe(gap); }
+    all.gaps.extend(switched_off(
+        &app.ports.reads.views(),
+        &systems,
+        has_messages,
+    ));
+    for gap in all.gaps.iter_mut() {
+        gap.detail = describe(gap);
+    }
     let read = match scope {
         _ if all.gaps.iter().any(|gap| gap.code == CallGapCode::Off)
             && all.calls.is_empty()
@@ -143,15 +213,25 @@ pub(super) async fn ask(
         {
             BTreeSet::new()
         }
-        Scope { server: None, system: None } => all.calls.iter().map(|(system, _)| *system).collect(),
+        Scope {
+            server: None,
+            system: None,
+        } => all.calls.iter().map(|(system, _)| *system).collect(),
         _ => systems.into_iter().map(|(system, _)| system).collect(),
     };
     record(call, read, has_messages).await.map(|()| all)
 }
 
 /// Collects the hosts' replies. A long list is fetched in pages.
-async fn gather(app: &App, rights: &Rights, systems: &Systems, question: &CallQuestion) -> CallAnswer {
-    let CallQuestion::List(filter) = question else { return ask_hosts(app, rights, systems, question).await };
+async fn gather(
+    app: &App,
+    rights: &Rights,
+    systems: &Systems,
+    question: &CallQuestion,
+) -> CallAnswer {
+    let CallQuestion::List(filter) = question else {
+        return ask_hosts(app, rights, systems, question).await;
+    };
     let mut page = filter.clone();
     let mut all = CallAnswer::default();
     loop {
@@ -161,43 +241,96 @@ async fn gather(app: &App, rights: &Rights, systems: &Systems, question: &CallQu
         all.calls.extend(answer.calls.drain(..).take(page.limit));
         page.before = all.calls.last().map(|(_, call)| call.id.clone());
         if is_last || filter.limit <= all.calls.len() {
-            return CallAnswer { calls: all.calls, ..answer };
+            return CallAnswer {
+                calls: all.calls,
+                ..answer
+            };
         }
     }
 }
 
-async fn ask_hosts(app: &App, rights: &Rights, systems: &Systems, question: &CallQuestion) -> CallAnswer {
+async fn ask_hosts(
+    app: &App,
+    rights: &Rights,
+    systems: &Systems,
+    question: &CallQuestion,
+) -> CallAnswer {
     let answering = answering_hosts(app);
-    let asked = by_host(&app.ports.reads.views(), systems, |host| answering.contains(&host));
+    let asked = by_host(&app.ports.reads.views(), systems, |host| {
+        answering.contains(&host)
+    });
     let answers = join_all(asked.into_iter().map(|(host, systems)| {
-        let query = answering.contains(&host).then(|| CallQuery { systems, question: question.clone() });
+        let query = answering.contains(&host).then(|| CallQuery {
+            systems,
+            question: question.clone(),
+        });
         async move {
-            (host, if let Some(query) = query { app.ports.health.calls(host, query).await } else { None })
+            (
+                host,
+                if let Some(query) = query {
+                    app.ports.health.calls(host, query).await
+                } else {
+                    None
+                },
+            )
         }
     }));
     let answers = answers.await;
     let views = app.ports.reads.views();
     let has_messages = matches!(question, CallQuestion::Call(..) | CallQuestion::Account(..));
     let name = |host| {
-        if rights.has(Privilege::HostRead) { views.hosts.get(host).map(|row| row.name.visible()) } else { None }
+        if rights.has(Privilege::HostRead) {
+            views.hosts.get(host).map(|row| row.name.visible())
+        } else {
+            None
+        }
     };
-    let named = |host, gap| CallGap { host: name(host).unwrap_or_default(), ..gap };
+    let named = |host, gap| CallGap {
+        host: name(host).unwrap_or_default(),
+        ..gap
+    };
     // The host of a server has all summaries, or says which it lacks.
     let is_needed = |host| {
         has_messages
-            || systems.iter().any(|(system, _)| host_of(&views, *system).is_none_or(|host_id| host_id == host))
+            || systems
+                .iter()
+                .any(|(system, _)| host_of(&views, *system).is_none_or(|host_id| host_id == host))
     };
-    let has_answered = |host| answers.iter().any(|(host_id, answer)| *host_id == host && answer.is_some());
+    let has_answered = |host| {
+        answers
+            .iter()
+            .any(|(host_id, answer)| *host_id == host && answer.is_some())
+    };
     let mut gaps = Vec::new();
     for (host, answer) in &answers {
-        let away = CallGap { code: CallGapCode::HostAway, ..CallGap::default() };
-        if answer.is_none() && is_needed(*host) { gaps.push(named(*host, away)); }
-        gaps.extend(answer.iter().flat_map(|answer| &answer.gaps).map(|gap| named(*host, gap.clone())));
+        let away = CallGap {
+            code: CallGapCode::HostAway,
+            ..CallGap::default()
+        };
+        if answer.is_none() && is_needed(*host) {
+            gaps.push(named(*host, away));
+        }
+        gaps.extend(
+            answer
+                .iter()
+                .flat_map(|answer| &answer.gaps)
+                .map(|gap| named(*host, gap.clone())),
+        );
     }
-    let lacks = answers.iter().flat_map(|(_, answer)| answer).flat_map(|answer| &answer.lacks);
-    gaps.extend(joined(lacks.filter(|(host, _)| !has_answered(*host))).map(|(host, gap)| named(host, gap)));
-    let is_server = systems.iter().all(|(system, _)| matches!(system, RecordedSystem::Server(_)));
-    CallAnswer { gaps, ..merge(&views, rights, answers, is_server) }
+    let lacks = answers
+        .iter()
+        .flat_map(|(_, answer)| answer)
+        .flat_map(|answer| &answer.lacks);
+    gaps.extend(
+        joined(lacks.filter(|(host, _)| !has_answered(*host))).map(|(host, gap)| named(host, gap)),
+    );
+    let is_server = systems
+        .iter()
+        .all(|(system, _)| matches!(system, RecordedSystem::Server(_)));
+    CallAnswer {
+        gaps,
+        ..merge(&views, rights, answers, is_server)
+    }
 }
 
 fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
@@ -210,14 +343,25 @@ fn host_of(views: &ReadModels, system: RecordedSystem) -> Option<HostId> {
 /// The server's name for this caller. A former owner must not learn the name that the next one
 /// gave.
 fn name_for<'a>(views: &'a ReadModels, rights: &Rights, id: ServerId) -> Option<&'a str> {
-    let present = views.compute.server(id).filter(|server| rights.reaches(&server.profile.customer));
-    let former =
-        || views.compute.former_calls().find(|calls| calls.server == id && rights.reaches(calls.customer));
-    present.map(|server| server.profile.name.as_str()).or_else(|| former().map(|calls| calls.name))
+    let present = views
+        .compute
+        .server(id)
+        .filter(|server| rights.reaches(&server.profile.customer));
+    let former = || {
+        views
+            .compute
+            .former_calls()
+            .find(|calls| calls.server == id && rights.reaches(calls.customer))
+    };
+    present
+        .map(|server| server.profile.name.as_str())
+        .or_else(|| former().map(|calls| calls.name))
 }
 
 /// One gap for each lost host, from the earliest of its times to the latest.
-fn joined<'a>(lacks: impl Iterator<Item = &'a (HostId, CallGap)>) -> impl Iterator<Item = (HostId, CallGap)> {
+fn joined<'a>(
+    lacks: impl Iterator<Item = &'a (HostId, CallGap)>,
+) -> impl Iterator<Item = (HostId, CallGap)> {
     let mut all = BTreeMap::<HostId, CallGap>::new();
     let text = |time: &Option<Time>| time.clone().map(|time| time.0);
     for (host, gap) in lacks {
@@ -240,12 +384,23 @@ fn merge(
     let mut seen_by = BTreeMap::new();
     let mut copies = BTreeMap::new();
     for (host, answer) in answers {
-        let CallAnswer { calls, messages, more, series, .. } = answer.unwrap_or_default();
+        let CallAnswer {
+            calls,
+            messages,
+            more,
+            series,
+            ..
+        } = answer.unwrap_or_default();
         for (system, mut call) in calls {
             if let RecordedSystem::Server(id) = system {
                 call.server = name_for(views, rights, id).map(|name| ServerName::new(id, name));
-                let rank = (call.state != CallState::Unknown, host_of(views, system) == Some(host));
-                let known = copies.entry((system, call.id.clone())).or_insert_with(|| (rank, call.clone()));
+                let rank = (
+                    call.state != CallState::Unknown,
+                    host_of(views, system) == Some(host),
+                );
+                let known = copies
+                    .entry((system, call.id.clone()))
+                    .or_insert_with(|| (rank, call.clone()));
                 if known.0 < rank {
                     *known = (rank, call);
                 }
@@ -266,36 +421,67 @@ fn merge(
         all.messages.extend(messages);
         all.more |= more;
     }
-    all.calls.extend(copies.into_iter().map(|((system, _), (_, call))| (system, call)));
-    all.calls.sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
+    all.calls.extend(
+        copies
+            .into_iter()
+            .map(|((system, _), (_, call))| (system, call)),
+    );
+    all.calls
+        .sort_by(|(_, one), (_, other)| other.id.cmp(&one.id));
     all
 }
 
 fn switched_off(views: &ReadModels, systems: &Systems, has_messages: bool) -> Option<CallGap> {
-    let kept = systems.iter().map(|(_, customer)| views.compute.call_retention(Some(customer)));
-    let code = match kept.map(|retention| (retention.summary_days, retention.message_days)).max()? {
+    let kept = systems
+        .iter()
+        .map(|(_, customer)| views.compute.call_retention(Some(customer)));
+    let code = match kept
+        .map(|retention| (retention.summary_days, retention.message_days))
+        .max()?
+    {
         (0, _) => CallGapCode::Off,
         (_, 0) if has_messages => CallGapCode::MessagesOff,
         _ => return None,
     };
-    Some(CallGap { code, ..CallGap::default() })
+    Some(CallGap {
+        code,
+        ..CallGap::default()
+    })
 }
 
-fn describe(CallGap { code, host, since, until, count, .. }: &CallGap) -> String {
+fn describe(
+    CallGap {
+        code,
+        host,
+        since,
+        until,
+        count,
+        ..
+    }: &CallGap,
+) -> String {
     let host = if host.is_empty() { "a host" } else { host };
-    let to = |end, time: &Option<Time>| Some(time.as_ref()?.0.get(..end)?.replace('T', " ") + " UTC");
+    let to =
+        |end, time: &Option<Time>| Some(time.as_ref()?.0.get(..end)?.replace('T', " ") + " UTC");
     let since = to(19, since);
     let exactly = to(19, until).unwrap_or_default();
     let until = to(16, until).unwrap_or_default();
     match code {
-        CallGapCode::Off => "calls are not recorded; `palisade calls keep` shows the choice".to_owned(),
+        CallGapCode::Off => {
+            "calls are not recorded; `palisade calls keep` shows the choice".to_owned()
+        }
         CallGapCode::MessagesOff => {
             "messages are not recorded; `palisade calls keep` shows the choice".to_owned()
         }
-        CallGapCode::HostAway => format!("{host} is away, so some of what it has recorded is missing"),
+        CallGapCode::HostAway => {
+            format!("{host} is away, so some of what it has recorded is missing")
+        }
         CallGapCode::NotCopied => {
-            let since = since.map(|since| format!("from {since} ")).unwrap_or_default();
-            format!("calls {since}up to {exactly} may be missing, since they were not copied from {host}")
+            let since = since
+                .map(|since| format!("from {since} "))
+                .unwrap_or_default();
+            format!(
+                "calls {since}up to {exactly} may be missing, since they were not copied from {host}"
+            )
         }
         CallGapCode::CallsDropped => {
             format!("the store of {host} was full, and has dropped calls up to {until}")
@@ -303,8 +489,12 @@ fn describe(CallGap { code, host, since, until, count, .. }: &CallGap) -> String
         CallGapCode::MessagesDropped => {
             format!("the store of {host} was full, and has dropped messages up to {until}")
         }
-        CallGapCode::Overload => format!("{host} could not record {count} messages, last at {until}"),
-        CallGapCode::Damaged | CallGapCode::Other(_) => format!("{host} cannot read some of its records"),
+        CallGapCode::Overload => {
+            format!("{host} could not record {count} messages, last at {until}")
+        }
+        CallGapCode::Damaged | CallGapCode::Other(_) => {
+            format!("{host} cannot read some of its records")
+        }
     }
 }
 
@@ -330,10 +520,18 @@ async fn record(
     check_origin(&call.request.headers, app.auth.cookie())?;
     call.charge_audit_record()?;
     call.hide_body()?;
-    call.submit(CommandBody::compute(ComputeCommand::ReadCalls { systems: systems.iter().copied().collect(), with_messages: has_messages }))
+    call.submit(CommandBody::compute(ComputeCommand::ReadCalls {
+        systems: systems.iter().copied().collect(),
+        with_messages: has_messages,
+    }))
     .await?;
     let mut readings = lock(&app.audited_call_reads);
     let room = MAX_READINGS.saturating_sub(readings.len());
-    readings.extend(systems.into_iter().take(room).map(|system| (key(system), now)));
+    readings.extend(
+        systems
+            .into_iter()
+            .take(room)
+            .map(|system| (key(system), now)),
+    );
     Ok(())
 }

@@ -11,9 +11,22 @@ const HOP_LIMIT: u8 = 64;
 
 pub(super) fn file(messages: &[TracedMessage]) -> Vec<u8> {
     let mut file = FILE_HEADER.map(u32::to_le_bytes).concat();
-    for (micros, frame) in messages.iter().filter_map(|message| Some((message.micros, frame(message)?))) {
-        let header = [micros / 1_000_000, micros % 1_000_000, frame.len() as u64, frame.len() as u64];
-        file.extend(header.into_iter().flat_map(|word| (word as u32).to_le_bytes()).chain(frame));
+    for (micros, frame) in messages
+        .iter()
+        .filter_map(|message| Some((message.micros, frame(message)?)))
+    {
+        let header = [
+            micros / 1_000_000,
+            micros % 1_000_000,
+            frame.len() as u64,
+            frame.len() as u64,
+        ];
+        file.extend(
+            header
+                .into_iter()
+                .flat_map(|word| (word as u32).to_le_bytes())
+                .chain(frame),
+        );
     }
     file
 }
@@ -31,5 +44,9 @@ fn frame(message: &TracedMessage) -> Option<Vec<u8>> {
         (IpAddr::V4(from), IpAddr::V4(to)) => ethernet.ipv4(from.octets(), to.octets(), HOP_LIMIT),
         (from, to) => ethernet.ipv6(wide(from), wide(to), HOP_LIMIT),
     };
-    packet.udp(from.port(), to.port()).write(&mut frame, message.text.as_bytes()).ok().map(|()| frame)
+    packet
+        .udp(from.port(), to.port())
+        .write(&mut frame, message.text.as_bytes())
+        .ok()
+        .map(|()| frame)
 }

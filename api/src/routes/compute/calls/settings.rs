@@ -1,8 +1,10 @@
 //! Routes for the retention of call records and the protection from toll fraud.
 
-use api_types::compute::{CallSettings, Home, PatchCallSettings, PutHome, PutTollSettings, TollSettings};
+use api_types::compute::{
+    CallSettings, Home, PatchCallSettings, PutHome, PutTollSettings, TollSettings,
+};
 use http::StatusCode;
-use log_format::event::{CallRetention, HomeCountrySet, CustomerTollFraudSet, RuleMode};
+use log_format::event::{CallRetention, CustomerTollFraudSet, HomeCountrySet, RuleMode};
 use projections::decide::{CommandBody, ComputeCommand, Refused, RetentionChange, plain_name};
 use warp::reply::Response;
 
@@ -15,7 +17,9 @@ use crate::routes::{harm, respond};
 fn shown(call: &Call) -> Result<CallSettings, ApiError> {
     let views = call.app.ports.reads.views();
     let rights = call.rights()?;
-    let customer = Some(call.path_value("partition")).filter(|typed| !typed.is_empty()).map(plain_name);
+    let customer = Some(call.path_value("partition"))
+        .filter(|typed| !typed.is_empty())
+        .map(plain_name);
     let most = match &customer {
         None => CallRetention::LONGEST,
         Some(name) if views.accounts.has_customer(name) && rights.reaches(name) => {
@@ -23,7 +27,10 @@ fn shown(call: &Call) -> Result<CallSettings, ApiError> {
         }
         Some(name) => return Err(Refused::NotFound("customer", name.clone()).into()),
     };
-    let CallRetention { message_days, summary_days } = views.compute.call_retention(customer.as_deref());
+    let CallRetention {
+        message_days,
+        summary_days,
+    } = views.compute.call_retention(customer.as_deref());
     Ok(CallSettings {
         size_bytes: customer.is_none().then(|| views.compute.call_store_bytes()),
         customer,
@@ -35,17 +42,28 @@ fn shown(call: &Call) -> Result<CallSettings, ApiError> {
 }
 
 pub(super) async fn show(mut call: Call) -> Result<Response, ApiError> {
-    crate::routes::users::present(&mut call).await?.json(&shown(&call)?)
+    crate::routes::users::present(&mut call)
+        .await?
+        .json(&shown(&call)?)
 }
 
 pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
-    let PatchCallSettings { message_days, summary_days, size_bytes } = call.json().await?;
+    let PatchCallSettings {
+        message_days,
+        summary_days,
+        size_bytes,
+    } = call.json().await?;
     call.catch_up_with_log().await;
-    let change =
-        RetentionChange { customer: shown(&call)?.customer, message_days, summary_days, size_bytes };
+    let change = RetentionChange {
+        customer: shown(&call)?.customer,
+        message_days,
+        summary_days,
+        size_bytes,
+    };
     let harm = harm::of_call_retention(&call.app.ports.reads.views(), &change);
     harm::check(harm, call.is_confirmed)?;
-    call.submit(CommandBody::compute(ComputeCommand::KeepCalls(change))).await?;
+    call.submit(CommandBody::compute(ComputeCommand::KeepCalls(change)))
+        .await?;
     respond::json(StatusCode::OK, &shown(&call)?)
 }
 
@@ -53,49 +71,85 @@ pub(super) async fn change(mut call: Call) -> Result<Response, ApiError> {
 fn toll_fraud_settings(call: &Call) -> Result<(String, TollSettings), ApiError> {
     let customer = shown(call)?.customer.unwrap_or_default();
     let views = call.app.ports.reads.views();
-    let settings = views.compute.toll_fraud_settings_of(&customer).cloned().unwrap_or_default();
-    let always_call = settings.always_call.0.iter().map(ToString::to_string).collect();
-    Ok((customer, TollSettings { mode: settings.mode.map(|mode| mode.name().into()), always_call }))
+    let settings = views
+        .compute
+        .toll_fraud_settings_of(&customer)
+        .cloned()
+        .unwrap_or_default();
+    let always_call = settings
+        .always_call
+        .0
+        .iter()
+        .map(ToString::to_string)
+        .collect();
+    Ok((
+        customer,
+        TollSettings {
+            mode: settings.mode.map(|mode| mode.name().into()),
+            always_call,
+        },
+    ))
 }
 
 pub(super) async fn show_toll_fraud_settings(mut call: Call) -> Result<Response, ApiError> {
-    crate::routes::users::present(&mut call).await?.json(&toll_fraud_settings(&call)?.1)
+    crate::routes::users::present(&mut call)
+        .await?
+        .json(&toll_fraud_settings(&call)?.1)
 }
 
 pub(super) async fn set_toll_fraud_settings(mut call: Call) -> Result<Response, ApiError> {
     let PutTollSettings { mode, always_call } = call.json().await?;
-    let mode =
-        mode.map(|typed| parse_choice("mode", typed.as_str(), &RuleMode::ALL, RuleMode::name)).transpose()?;
+    let mode = mode
+        .map(|typed| parse_choice("mode", typed.as_str(), &RuleMode::ALL, RuleMode::name))
+        .transpose()?;
     call.catch_up_with_log().await;
     let set = CustomerTollFraudSet {
         customer: toll_fraud_settings(&call)?.0,
         mode,
         always_call: parse_always_called(&always_call)?,
     };
-    call.submit(CommandBody::compute(ComputeCommand::SetTollFraudSettings(set))).await?;
+    call.submit(CommandBody::compute(ComputeCommand::SetTollFraudSettings(
+        set,
+    )))
+    .await?;
     respond::json(StatusCode::OK, &toll_fraud_settings(&call)?.1)
 }
 
 fn home(call: &Call) -> Result<Home, ApiError> {
     let customer = shown(call)?.customer;
-    let country = call.app.ports.reads.views().compute.home_of(customer.as_deref());
-    Ok(Home { country: country.map(|country| country.to_string()) })
+    let country = call
+        .app
+        .ports
+        .reads
+        .views()
+        .compute
+        .home_of(customer.as_deref());
+    Ok(Home {
+        country: country.map(|country| country.to_string()),
+    })
 }
 
 pub(super) async fn show_home(mut call: Call) -> Result<Response, ApiError> {
-    crate::routes::users::present(&mut call).await?.json(&home(&call)?)
+    crate::routes::users::present(&mut call)
+        .await?
+        .json(&home(&call)?)
 }
 
 pub(super) async fn set_home(mut call: Call) -> Result<Response, ApiError> {
     let PutHome { country } = call.json().await?;
     let country = parse_home("country", &country)?;
     call.catch_up_with_log().await;
-    let set = HomeCountrySet { customer: shown(&call)?.customer, country };
-    call.submit(CommandBody::compute(ComputeCommand::SetHome(set))).await?;
+    let set = HomeCountrySet {
+        customer: shown(&call)?.customer,
+        country,
+    };
+    call.submit(CommandBody::compute(ComputeCommand::SetHome(set)))
+        .await?;
     respond::json(StatusCode::OK, &home(&call)?)
 }
 
 pub(super) async fn allow_calls(mut call: Call) -> Result<Response, ApiError> {
     let id = call.server().await?;
-    call.submit_compute(StatusCode::OK, ComputeCommand::AllowTollCalls(id)).await
+    call.submit_compute(StatusCode::OK, ComputeCommand::AllowTollCalls(id))
+        .await
 }

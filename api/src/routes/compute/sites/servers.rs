@@ -5,11 +5,12 @@ use std::sync::Arc;
 use api_types::compute::{PostSiteServers, PostSiteTakeover, SiteTasksStarted, TakeoverChange};
 use http::StatusCode;
 use ipnet::IpNet;
-use log_format::event::{AddressList, TaskKind, RecoveryPoint, Privilege, SourceState, Text};
+use log_format::event::{AddressList, Privilege, RecoveryPoint, SourceState, TaskKind, Text};
 use log_format::ids::ServerId;
 use projections::decide::RefusalText;
 use projections::decide::{
-    CommandBody, Compute, ComputeCommand, Expiry, Task, ListItem, MAX_BATCH, Refused, RemoteCommand, quoted,
+    CommandBody, Compute, ComputeCommand, Expiry, ListItem, MAX_BATCH, Refused, RemoteCommand,
+    Task, quoted,
 };
 use warp::reply::Response;
 
@@ -18,7 +19,7 @@ use crate::app::App;
 use crate::dto::compute::{ComputeView, takeover_change};
 use crate::error::ApiError;
 use crate::routes::call::Call;
-use crate::routes::compute::each_server::{TaskPerServer, ServerAction};
+use crate::routes::compute::each_server::{ServerAction, TaskPerServer};
 use crate::routes::compute::{find_by_prefix, find_host};
 use crate::routes::respond;
 use crate::routes::route::Route;
@@ -26,8 +27,10 @@ use crate::write::IdempotentWrite;
 
 pub(in crate::routes) const ROUTES: &[Route] = &[
     Route::post("/sites/{site}/drill", |call| Box::pin(drill(call))).may(Privilege::ServerEdit),
-    Route::post("/sites/{site}/takeover", |call| Box::pin(take_over(call))).may(Privilege::ServerTakeover),
-    Route::post("/sites/{site}/failback", |call| Box::pin(fail_back(call))).may(Privilege::ServerTakeover),
+    Route::post("/sites/{site}/takeover", |call| Box::pin(take_over(call)))
+        .may(Privilege::ServerTakeover),
+    Route::post("/sites/{site}/failback", |call| Box::pin(fail_back(call)))
+        .may(Privilege::ServerTakeover),
 ];
 
 /// How long the allowlist of a source applies here after a takeover: 30 days.
@@ -42,12 +45,21 @@ struct SelectedServers {
 
 /// Chooses among the servers in `known`. Of several with one name, the last one is meant. `reason`
 /// says what is wrong with any other name.
-fn choose(form: &PostSiteServers, known: Vec<(String, ServerId)>, reason: &RefusalText) -> Result<SelectedServers, ApiError> {
+fn choose(
+    form: &PostSiteServers,
+    known: Vec<(String, ServerId)>,
+    reason: &RefusalText,
+) -> Result<SelectedServers, ApiError> {
     if form.all != form.servers.is_empty() {
-        return Err(ApiError::invalid_field("vps", "name the servers, or choose all of them"));
+        return Err(ApiError::invalid_field(
+            "vps",
+            "name the servers, or choose all of them",
+        ));
     }
     let find = |typed: &String| {
-        let found = known.iter().rfind(|(name, id)| name == typed || ServerId::parse(typed) == Some(*id));
+        let found = known
+            .iter()
+            .rfind(|(name, id)| name == typed || ServerId::parse(typed) == Some(*id));
         let explain = |reason: &str| format!("{} {reason}", quoted(typed));
         let missing = || Refused::conflict("not_at_site", reason.clone().map_text(explain));
         found.cloned().ok_or_else(missing)
@@ -57,15 +69,27 @@ fn choose(form: &PostSiteServers, known: Vec<(String, ServerId)>, reason: &Refus
     let mut servers: Vec<_> = named.iter().map(find).collect::<Result<_, _>>()?;
     servers.sort();
     servers.dedup();
-    Ok(SelectedServers { servers, is_single: form.servers.len() == 1 })
+    Ok(SelectedServers {
+        servers,
+        is_single: form.servers.len() == 1,
+    })
 }
 
 /// Chooses among the servers of which this cluster keeps recovery points for a source.
-fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<SelectedServers, ApiError> {
+fn choose_of_source(
+    form: &PostSiteServers,
+    call: &Call,
+    verb: &str,
+) -> Result<SelectedServers, ApiError> {
     let site = call.path_value("site");
     let views = call.app.ports.reads.views();
-    if find_site(&views, call.rights()?, site)?.site.policy().is_none() {
-        let detail = format!("{site} keeps the replicas of this cluster; run `palisade site {verb}` there");
+    if find_site(&views, call.rights()?, site)?
+        .site
+        .policy()
+        .is_none()
+    {
+        let detail =
+            format!("{site} keeps the replicas of this cluster; run `palisade site {verb}` there");
         return Err(Refused::conflict("wrong_side", detail).into());
     }
     // A server that was deleted and made again at the source has its name twice.
@@ -73,15 +97,22 @@ fn choose_of_source(form: &PostSiteServers, call: &Call, verb: &str) -> Result<S
         Vec::from_iter(ComputeView::new(&views, views.last_accepted_at()).newest_points_of(site));
     let is_deleted = |id| views.compute.reason_to_leave_out(id) == Some(SourceState::Deleted);
     newest.sort_by_key(|point| (!is_deleted(point.server), point.taken_at));
-    let known = newest.into_iter().map(|point| (views.compute.spec_at_source(point).name, point.server));
-    choose(form, known.collect(), &RefusalText::advised(
-        "has no recovery point here",
-        format!("see `palisade site points {site}`"),
-    ))
+    let known = newest
+        .into_iter()
+        .map(|point| (views.compute.spec_at_source(point).name, point.server));
+    choose(
+        form,
+        known.collect(),
+        &RefusalText::advised(
+            "has no recovery point here",
+            format!("see `palisade site points {site}`"),
+        ),
+    )
 }
 
 async fn start_for_each(
-    app: Arc<App>, write: IdempotentWrite,
+    app: Arc<App>,
+    write: IdempotentWrite,
     chosen: &SelectedServers,
     next: impl Fn(&Compute, ServerId) -> Result<ServerAction, ApiError>,
 ) -> Result<SiteTasksStarted, ApiError> {
@@ -94,13 +125,26 @@ async fn start_for_each(
             each.start_or_skip(*id, name, next).await?;
         }
     }
-    Ok(SiteTasksStarted { started: each.finish(), ..SiteTasksStarted::default() })
+    Ok(SiteTasksStarted {
+        started: each.finish(),
+        ..SiteTasksStarted::default()
+    })
 }
 
 /// Follows the server's open task that `does_it` selects, or else submits the command.
-fn follow_or(compute: &Compute, id: ServerId, does_it: fn(&Task) -> bool, command: RemoteCommand) -> ServerAction {
-    let open = compute.open_tasks().find(|task| task.server() == Some(id) && does_it(task));
-    open.map_or_else(|| ServerAction::Submit(Box::new(ComputeCommand::Remote(command))), |task| ServerAction::Follow(task.id))
+fn follow_or(
+    compute: &Compute,
+    id: ServerId,
+    does_it: fn(&Task) -> bool,
+    command: RemoteCommand,
+) -> ServerAction {
+    let open = compute
+        .open_tasks()
+        .find(|task| task.server() == Some(id) && does_it(task));
+    open.map_or_else(
+        || ServerAction::Submit(Box::new(ComputeCommand::Remote(command))),
+        |task| ServerAction::Follow(task.id),
+    )
 }
 
 async fn drill(mut call: Call) -> Result<Response, ApiError> {
@@ -117,16 +161,31 @@ async fn drill(mut call: Call) -> Result<Response, ApiError> {
     let started = start_for_each(call.app.clone(), write, &chosen, |compute, id| {
         let newest = compute.points_from_site(id).next_back();
         let newest = newest.ok_or_else(|| Refused::NotFound("recovery point", id.to_string()))?;
-        Ok(ServerAction::Submit(Box::new(ComputeCommand::RestoreTest(newest.id))))
+        Ok(ServerAction::Submit(Box::new(ComputeCommand::RestoreTest(
+            newest.id,
+        ))))
     });
     respond::json(StatusCode::ACCEPTED, &started.await?)
 }
 
 async fn take_over(mut call: Call) -> Result<Response, ApiError> {
-    let PostSiteTakeover { servers, all, source_is_off, point } = call.json().await?;
+    let PostSiteTakeover {
+        servers,
+        all,
+        source_is_off,
+        point,
+    } = call.json().await?;
     call.catch_up_with_log().await;
     call.rights()?.require(Privilege::ServerTakeoverForce)?;
-    let chosen = choose_of_source(&PostSiteServers { servers, all, to: None }, &call, "takeover")?;
+    let chosen = choose_of_source(
+        &PostSiteServers {
+            servers,
+            all,
+            to: None,
+        },
+        &call,
+        "takeover",
+    )?;
     if !source_is_off {
         let advice = "confirm that the servers do not run at the source, or else each runs twice";
         return Err(ApiError::invalid_field("source_is_off", advice));
@@ -141,45 +200,86 @@ async fn take_over(mut call: Call) -> Result<Response, ApiError> {
     let write = call.write()?;
     let site = call.path_value("site").to_owned();
     let mut answer = start_for_each(Arc::clone(&app), write.clone(), &chosen, |compute, id| {
-        if all && compute.server(id).is_none() && let Some(state) = compute.reason_to_leave_out(id) {
+        if all
+            && compute.server(id).is_none()
+            && let Some(state) = compute.reason_to_leave_out(id)
+        {
             return Ok(ServerAction::LeftOut(format!(
                 "it is {} at {site}; name it to start it all the same",
                 state.name()
             )));
         }
         let ids = || compute.points_from_site(id).map(|point| point.id);
-        let point = point.as_ref().map(|typed| find_by_prefix("recovery point", ids(), typed)).transpose()?;
+        let point = point
+            .as_ref()
+            .map(|typed| find_by_prefix("recovery point", ids(), typed))
+            .transpose()?;
         let is_takeover = |task: &Task| matches!(task.work, TaskKind::Restore { .. });
-        Ok(follow_or(compute, id, is_takeover, RemoteCommand::TakeOver { server: id, point }))
+        Ok(follow_or(
+            compute,
+            id,
+            is_takeover,
+            RemoteCommand::TakeOver { server: id, point },
+        ))
     })
     .await?;
     if !answer.started.tasks.is_empty() {
         answer.changes = changes(&app.ports.reads.views().compute, &chosen);
-        (answer.allowed, answer.allowlist_problem) = allow_as_source_does(&app, &write, &site).await;
+        (answer.allowed, answer.allowlist_problem) =
+            allow_as_source_does(&app, &write, &site).await;
     }
     respond::json(StatusCode::ACCEPTED, &answer)
 }
 
 fn changes(compute: &Compute, chosen: &SelectedServers) -> Vec<TakeoverChange> {
     let change = |id: ServerId| {
-        let restored = compute.tasks().filter(|task| task.server() == Some(id)).filter_map(|task| {
-            if let TaskKind::Restore { point, .. } = task.work { Some((task.started_at, point)) } else { None }
-        });
+        let restored = compute
+            .tasks()
+            .filter(|task| task.server() == Some(id))
+            .filter_map(|task| {
+                if let TaskKind::Restore { point, .. } = task.work {
+                    Some((task.started_at, point))
+                } else {
+                    None
+                }
+            });
         let (_, from) = restored.max()?;
-        let point: &RecoveryPoint = compute.points_from_site(id).find(|point| point.id == from)?;
+        let point: &RecoveryPoint = compute
+            .points_from_site(id)
+            .find(|point| point.id == from)?;
         takeover_change(&compute.spec_at_source(point), compute.server(id)?)
     };
-    chosen.servers.iter().filter_map(|(_, id)| change(*id)).collect()
+    chosen
+        .servers
+        .iter()
+        .filter_map(|(_, id)| change(*id))
+        .collect()
 }
 
 /// Copies a source's allowlist into this cluster's, whose blocks apply to its servers from now on.
 /// Returns the number of new entries, and the last refusal. An existing entry keeps its expiry.
-async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) -> (usize, Option<String>) {
+async fn allow_as_source_does(
+    app: &App,
+    write: &IdempotentWrite,
+    site: &str,
+) -> (usize, Option<String>) {
     let new: Vec<IpNet> = {
         let now = app.ports.reads.now();
         let views = app.ports.reads.views();
-        let theirs = views.compute.site(site).into_iter().flat_map(|state| &state.allowlist).copied();
-        theirs.filter(|network| views.denylist.place(AddressList::Allow, *network, now).is_none()).collect()
+        let theirs = views
+            .compute
+            .site(site)
+            .into_iter()
+            .flat_map(|state| &state.allowlist)
+            .copied();
+        theirs
+            .filter(|network| {
+                views
+                    .denylist
+                    .place(AddressList::Allow, *network, now)
+                    .is_none()
+            })
+            .collect()
     };
     let note = Text::new(format!("allowed at {site}, whose servers were taken over").as_bytes());
     let item = |network: &IpNet| ListItem {
@@ -193,10 +293,20 @@ async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) ->
     while let Some(networks) = waiting.pop() {
         let items = networks.iter().map(item).collect();
         let part = write.part_named(format!("{networks:?}").as_bytes());
-        match part.submit(&app.ports, CommandBody::ListNetworks { list: AddressList::Allow, items }).await {
+        match part
+            .submit(
+                &app.ports,
+                CommandBody::ListNetworks {
+                    list: AddressList::Allow,
+                    items,
+                },
+            )
+            .await
+        {
             Ok(_) => allowed += networks.len(),
             Err(error)
-                if ![StatusCode::CONFLICT, StatusCode::UNPROCESSABLE_ENTITY].contains(&error.status()) =>
+                if ![StatusCode::CONFLICT, StatusCode::UNPROCESSABLE_ENTITY]
+                    .contains(&error.status()) =>
             {
                 return (allowed, Some(error.detail().to_owned()));
             }
@@ -211,22 +321,41 @@ async fn allow_as_source_does(app: &App, write: &IdempotentWrite, site: &str) ->
 async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
     let form: PostSiteServers = call.json().await?;
     call.catch_up_with_log().await;
-    let to = form.to.as_ref().map(|typed| find_host(&call.app, "to", typed)).transpose()?;
+    let to = form
+        .to
+        .as_ref()
+        .map(|typed| find_host(&call.app, "to", typed))
+        .transpose()?;
     let app = call.app.clone();
     let write = call.write()?;
     let site = call.path_value("site").to_owned();
-    if find_site(&app.ports.reads.views(), call.rights()?, &site)?.site.policy().is_some() {
-        let detail = format!("a source fetches its servers back; run `palisade site failback` at {site}");
+    if find_site(&app.ports.reads.views(), call.rights()?, &site)?
+        .site
+        .policy()
+        .is_some()
+    {
+        let detail =
+            format!("a source fetches its servers back; run `palisade site failback` at {site}");
         return Err(Refused::conflict("wrong_side", detail).into());
     }
     // This cluster may have come back a moment ago, and not know of the takeover yet.
-    app.ports.engines.refresh_site(site.clone()).await.map_err(site_error)?;
+    app.ports
+        .engines
+        .refresh_site(site.clone())
+        .await
+        .map_err(site_error)?;
     call.catch_up_with_log().await;
     let chosen = {
         let compute = &app.ports.reads.views().compute;
-        let is_there = |id| compute.taken_over_by(id).is_some_and(|away| away.site == site);
-        let known =
-            compute.servers().filter(|server| is_there(server.id)).map(|server| (server.profile.name.clone(), server.id));
+        let is_there = |id| {
+            compute
+                .taken_over_by(id)
+                .is_some_and(|away| away.site == site)
+        };
+        let known = compute
+            .servers()
+            .filter(|server| is_there(server.id))
+            .map(|server| (server.profile.name.clone(), server.id));
         choose(
             &form,
             known.collect(),
@@ -237,12 +366,26 @@ async fn fail_back(mut call: Call) -> Result<Response, ApiError> {
         )?
     };
     let started = start_for_each(app, write, &chosen, |compute, id| {
-        let command = to.map_or(RemoteCommand::FailBack(id), |to| RemoteCommand::FailBackTo { server: id, host: to });
+        let command = to.map_or(RemoteCommand::FailBack(id), |to| {
+            RemoteCommand::FailBackTo {
+                server: id,
+                host: to,
+            }
+        });
         // A failback whose host has stopped answering is replaced by a new one.
-        let is_stuck = compute
-            .open_tasks()
-            .any(|task| task.server() == Some(id) && task.is_replacing_volume() && compute.is_away(task.at.host));
-        Ok(follow_or(compute, id, if is_stuck { |_| false } else { Task::is_failback }, command))
+        let is_stuck = compute.open_tasks().any(|task| {
+            task.server() == Some(id) && task.is_replacing_volume() && compute.is_away(task.at.host)
+        });
+        Ok(follow_or(
+            compute,
+            id,
+            if is_stuck {
+                |_| false
+            } else {
+                Task::is_failback
+            },
+            command,
+        ))
     });
     respond::json(StatusCode::ACCEPTED, &started.await?)
 }

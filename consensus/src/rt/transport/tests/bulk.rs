@@ -4,7 +4,9 @@ use log_format::ids::{LogIndex, Term};
 use log_format::wal::{EntryKind, LogEntry};
 
 use super::*;
-use crate::rt::bulk::{BulkClient, BulkError, BulkSource, FilePart, MAX_PART, Serving, StreamRequest};
+use crate::rt::bulk::{
+    BulkClient, BulkError, BulkSource, FilePart, MAX_PART, Serving, StreamRequest,
+};
 
 /// An endless log with entries of 100 KB, and one file of 2.5 MiB.
 struct Source;
@@ -12,14 +14,22 @@ struct Source;
 const FILE: usize = 5 << 19;
 
 impl BulkSource for Source {
-    fn entries(&self, from: LogIndex, until: LogIndex, max_bytes: usize) -> Result<Vec<LogEntry>, String> {
+    fn entries(
+        &self,
+        from: LogIndex,
+        until: LogIndex,
+        max_bytes: usize,
+    ) -> Result<Vec<LogEntry>, String> {
         let entry = |index| LogEntry {
             index: LogIndex::new(index),
             term: Term::new(3),
             kind: EntryKind::Normal,
             data: vec![index.to_le_bytes()[0]; 100_000],
         };
-        Ok((from.get()..until.get()).take(max_bytes / 100_000).map(entry).collect())
+        Ok((from.get()..until.get())
+            .take(max_bytes / 100_000)
+            .map(entry)
+            .collect())
     }
 
     fn chapter_file(
@@ -33,11 +43,16 @@ impl BulkSource for Source {
             return Err(format!("chapter {chapter} has no file {name}"));
         }
         let rest = FILE - usize::try_from(offset).unwrap();
-        Ok(FilePart { data: vec![7; rest.min(max_bytes)].into(), length: FILE as u64 })
+        Ok(FilePart {
+            data: vec![7; rest.min(max_bytes)].into(),
+            length: FILE as u64,
+        })
     }
 
     fn owner(&self, from: HostId, request: Bytes) -> Result<Bytes, String> {
-        Ok(Bytes::from([&request[..], b" of ", from.to_string().as_bytes()].concat()))
+        Ok(Bytes::from(
+            [&request[..], b" of ", from.to_string().as_bytes()].concat(),
+        ))
     }
 
     /// Sends host 1 its id, and then echoes its bytes.
@@ -55,7 +70,10 @@ impl BulkSource for Source {
 
 fn serving(authority: &Authority) -> Node {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    let services = Services { bulk: Some(Arc::new(Source)), ..Services::default() };
+    let services = Services {
+        bulk: Some(Arc::new(Source)),
+        ..Services::default()
+    };
     let peers = [(host(1), nowhere()), (host(3), nowhere())];
     Node::start_serving(listener, host(2), peers, authority.tls(2), services)
 }
@@ -73,13 +91,22 @@ async fn entries_and_files_come_in_limited_parts() {
     // Both the lower and the higher id can ask. Only raft's connection has a fixed direction.
     for id in [1, 3] {
         let mut client = client(&authority, id, &two).await.unwrap();
-        let entries = client.entries(LogIndex::new(5), LogIndex::new(90)).await.unwrap();
+        let entries = client
+            .entries(LogIndex::new(5), LogIndex::new(90))
+            .await
+            .unwrap();
         assert_eq!(entries.len(), MAX_PART / 100_000);
-        assert_eq!((entries[0].index, entries[0].term), (LogIndex::new(5), Term::new(3)));
+        assert_eq!(
+            (entries[0].index, entries[0].term),
+            (LogIndex::new(5), Term::new(3))
+        );
         assert_eq!(entries[3].data, vec![8; 100_000]);
         let mut file = Vec::new();
         loop {
-            let part = client.chapter_file(7, "audit.zst", file.len() as u64).await.unwrap();
+            let part = client
+                .chapter_file(7, "audit.zst", file.len() as u64)
+                .await
+                .unwrap();
             if part.data.is_empty() {
                 break;
             }
@@ -87,7 +114,10 @@ async fn entries_and_files_come_in_limited_parts() {
             file.extend_from_slice(&part.data);
         }
         assert_eq!(file, vec![7; FILE]);
-        assert_eq!(client.owner(Bytes::from_static(b"wish")).await.unwrap(), format!("wish of {id}"));
+        assert_eq!(
+            client.owner(Bytes::from_static(b"wish")).await.unwrap(),
+            format!("wish of {id}")
+        );
     }
     two.has_no_input();
 }
@@ -98,7 +128,10 @@ async fn a_refusal_names_its_reason_and_does_not_end_the_connection() {
     let two = serving(&authority);
     let mut client = client(&authority, 1, &two).await.unwrap();
     let error = client.chapter_file(8, "../../id", 0).await.unwrap_err();
-    assert!(error.to_string().contains("chapter 8 has no file"), "{error}");
+    assert!(
+        error.to_string().contains("chapter 8 has no file"),
+        "{error}"
+    );
     assert!(client.owner(Bytes::new()).await.is_ok());
 }
 
@@ -136,9 +169,23 @@ async fn only_members_can_fetch_and_removed_hosts_are_disconnected_at_once() {
 async fn a_raw_stream_carries_any_bytes_until_its_host_is_removed() {
     let authority = Authority::new();
     let two = serving(&authority);
-    let refused = client(&authority, 3, &two).await.unwrap().into_stream().await.err().unwrap();
-    assert_eq!(refused.to_string(), "host 2 refused the request: only host 1");
-    let mut stream = client(&authority, 1, &two).await.unwrap().into_stream().await.unwrap();
+    let refused = client(&authority, 3, &two)
+        .await
+        .unwrap()
+        .into_stream()
+        .await
+        .err()
+        .unwrap();
+    assert_eq!(
+        refused.to_string(),
+        "host 2 refused the request: only host 1"
+    );
+    let mut stream = client(&authority, 1, &two)
+        .await
+        .unwrap()
+        .into_stream()
+        .await
+        .unwrap();
     assert_eq!(stream.read_u64().await.unwrap(), 1);
     stream.write_u128(u128::MAX).await.unwrap();
     stream.flush().await.unwrap();
@@ -153,10 +200,33 @@ async fn streams_are_limited_and_leave_room_for_catching_up() {
     let two = serving(&authority);
     let mut streams = Vec::new();
     for _ in 0..MAX_STREAMS {
-        streams.push(client(&authority, 1, &two).await.unwrap().into_stream().await.unwrap());
+        streams.push(
+            client(&authority, 1, &two)
+                .await
+                .unwrap()
+                .into_stream()
+                .await
+                .unwrap(),
+        );
     }
-    let refused = client(&authority, 1, &two).await.unwrap().into_stream().await.err().unwrap();
-    assert!(refused.to_string().contains("too many streams"), "{refused}");
+    let refused = client(&authority, 1, &two)
+        .await
+        .unwrap()
+        .into_stream()
+        .await
+        .err()
+        .unwrap();
+    assert!(
+        refused.to_string().contains("too many streams"),
+        "{refused}"
+    );
     let mut client = client(&authority, 1, &two).await.unwrap();
-    assert_eq!(client.entries(LogIndex::new(1), LogIndex::new(3)).await.unwrap().len(), 2);
+    assert_eq!(
+        client
+            .entries(LogIndex::new(1), LogIndex::new(3))
+            .await
+            .unwrap()
+            .len(),
+        2
+    );
 }

@@ -6,7 +6,7 @@ use log_format::ids::PairingId;
 
 use super::*;
 use crate::rt::bulk::{RawStream, Serving};
-use crate::rt::pairing::{self, PairingHandler, PairingKey, PairingClient};
+use crate::rt::pairing::{self, PairingClient, PairingHandler, PairingKey};
 use crate::rt::tls::{JOIN_ALPN, RENEW_ALPN};
 
 const PAIRING: PairingId = PairingId::new([6; 16]);
@@ -15,7 +15,10 @@ const PAIRING: PairingId = PairingId::new([6; 16]);
 struct TestHandler(PairingKey);
 
 impl PairingHandler for TestHandler {
-    fn key(&self, pairing: PairingId) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>> {
+    fn key(
+        &self,
+        pairing: PairingId,
+    ) -> Pin<Box<dyn Future<Output = Option<PairingKey>> + Send + '_>> {
         Box::pin(async move { (pairing == PAIRING).then(|| self.0.clone()) })
     }
 
@@ -35,19 +38,36 @@ impl PairingHandler for TestHandler {
 /// A key of a pairing, and the same key in the form of a host's certificates.
 fn new_key() -> (PairingKey, PeerTls) {
     let pair = rcgen::KeyPair::generate().unwrap();
-    let certificate = rcgen::CertificateParams::default().self_signed(&pair).unwrap();
+    let certificate = rcgen::CertificateParams::default()
+        .self_signed(&pair)
+        .unwrap();
     let tls = PeerTls {
         cert_pem: certificate.pem().into(),
         key_pem: pair.serialize_pem().into(),
         ..Authority::new().tls(2)
     };
-    (PairingKey { certificate: certificate.der().to_vec(), key: pair.serialize_der() }, tls)
+    (
+        PairingKey {
+            certificate: certificate.der().to_vec(),
+            key: pair.serialize_der(),
+        },
+        tls,
+    )
 }
 
 fn site(key: &PairingKey) -> Node {
-    let services = Services { pairings: Some(Arc::new(TestHandler(key.clone()))), ..Services::default() };
+    let services = Services {
+        pairings: Some(Arc::new(TestHandler(key.clone()))),
+        ..Services::default()
+    };
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).unwrap();
-    Node::start_serving(listener, host(1), [(host(2), nowhere())], Authority::new().tls(1), services)
+    Node::start_serving(
+        listener,
+        host(1),
+        [(host(2), nowhere())],
+        Authority::new().tls(1),
+        services,
+    )
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -56,16 +76,32 @@ async fn each_side_of_a_pairing_proves_its_key() {
     let node = site(&of_site);
     let pin = of_site.pin().unwrap();
     let address = node.transport.address();
-    let mut stream = pairing::connect(address, PAIRING, &of_source, pin).await.unwrap();
+    let mut stream = pairing::connect(address, PAIRING, &of_source, pin)
+        .await
+        .unwrap();
     let mut seen = [0; 32];
     stream.read_exact(&mut seen).await.unwrap();
     assert_eq!(Some(seen), of_source.pin());
-    assert!(pairing::connect(address, PAIRING, &of_source, seen).await.is_err(), "the site has another key");
-    assert!(pairing::connect(address, PairingId::new([7; 16]), &of_source, pin).await.is_err());
+    assert!(
+        pairing::connect(address, PAIRING, &of_source, seen)
+            .await
+            .is_err(),
+        "the site has another key"
+    );
+    assert!(
+        pairing::connect(address, PairingId::new([7; 16]), &of_source, pin)
+            .await
+            .is_err()
+    );
 
     // On this connection, messages of the peer protocol reach only the pairing handler.
-    stream.write_all(&frame::encode_hello(&hello(2)).unwrap()).await.unwrap();
-    let _closed = stream.write_all(&frame::encode(&raft(host(2), 1)).unwrap()).await;
+    stream
+        .write_all(&frame::encode_hello(&hello(2)).unwrap())
+        .await
+        .unwrap();
+    let _closed = stream
+        .write_all(&frame::encode(&raft(host(2), 1)).unwrap())
+        .await;
     assert!(is_closed(&mut stream).await);
     node.has_no_input();
 }

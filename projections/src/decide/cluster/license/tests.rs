@@ -15,7 +15,11 @@ use crate::license::tests::{DAY, authority, sample};
 fn a_newer_file_replaces_the_licence_and_the_same_one_changes_nothing() {
     let mut cluster = Cluster::licensed();
     assert_eq!(cluster.take(apply(&sample(1), 1)), Ok(Vec::new()));
-    let newer = LicenseTerms { key: "0000AAAA".to_owned(), issued_at: day(11), ..sample(1) };
+    let newer = LicenseTerms {
+        key: "0000AAAA".to_owned(),
+        issued_at: day(11),
+        ..sample(1)
+    };
     assert_eq!(cluster.take(apply(&newer, 1)).unwrap().len(), 1);
     assert_eq!(cluster.terms(), Some(newer));
 }
@@ -27,15 +31,51 @@ fn forged_foreign_expired_early_and_older_files_leave_the_licence_in_force() {
     let trusted = sample(1).authority;
     for (terms, signer, why) in [
         (sample(1), 2, LicenseRefused::BadSignature),
-        (sample(2), 2, LicenseRefused::OtherAuthority { found, trusted }),
-        (LicenseTerms { expires_at: day(20), ..sample(1) }, 1, LicenseRefused::Expired(day(20))),
-        (LicenseTerms { not_before: Some(day(21)), ..sample(1) }, 1, LicenseRefused::Early(day(21))),
+        (
+            sample(2),
+            2,
+            LicenseRefused::OtherAuthority { found, trusted },
+        ),
+        (
+            LicenseTerms {
+                expires_at: day(20),
+                ..sample(1)
+            },
+            1,
+            LicenseRefused::Expired(day(20)),
+        ),
+        (
+            LicenseTerms {
+                not_before: Some(day(21)),
+                ..sample(1)
+            },
+            1,
+            LicenseRefused::Early(day(21)),
+        ),
     ] {
         assert_eq!(cluster.take(apply(&terms, signer)), Err(why.clone().into()));
-        assert_eq!(cluster.take(LicenseApplied { forced: true, ..apply(&terms, signer) }), Err(why.into()));
+        assert_eq!(
+            cluster.take(LicenseApplied {
+                forced: true,
+                ..apply(&terms, signer)
+            }),
+            Err(why.into())
+        );
     }
-    let older = LicenseRefused::Older { issued_at: day(9), current: day(10) };
-    assert_eq!(cluster.take(apply(&LicenseTerms { issued_at: day(9), ..sample(1) }, 1)), Err(older.into()));
+    let older = LicenseRefused::Older {
+        issued_at: day(9),
+        current: day(10),
+    };
+    assert_eq!(
+        cluster.take(apply(
+            &LicenseTerms {
+                issued_at: day(9),
+                ..sample(1)
+            },
+            1
+        )),
+        Err(older.into())
+    );
     assert_eq!(cluster.terms(), Some(sample(1)));
 }
 
@@ -43,8 +83,17 @@ fn forged_foreign_expired_early_and_older_files_leave_the_licence_in_force() {
 fn force_applies_an_older_file_and_is_recorded_only_then() {
     let mut cluster = Cluster::licensed();
     for (issued, forced) in [(9, true), (12, false)] {
-        let wanted = apply(&LicenseTerms { issued_at: day(issued), ..sample(1) }, 1);
-        let events = cluster.take(LicenseApplied { forced: true, ..wanted.clone() });
+        let wanted = apply(
+            &LicenseTerms {
+                issued_at: day(issued),
+                ..sample(1)
+            },
+            1,
+        );
+        let events = cluster.take(LicenseApplied {
+            forced: true,
+            ..wanted.clone()
+        });
         assert_eq!(events, Ok(vec![LicenseApplied { forced, ..wanted }.into()]));
     }
 }
@@ -52,8 +101,14 @@ fn force_applies_an_older_file_and_is_recorded_only_then() {
 #[test]
 fn the_leader_and_every_host_believe_only_the_signed_file() {
     let mut cluster = Cluster::default();
-    let generous = LicenseTerms { host_limit: 30, ..sample(1) };
-    let wanted = LicenseApplied { terms: generous.clone(), ..apply(&sample(1), 1) };
+    let generous = LicenseTerms {
+        host_limit: 30,
+        ..sample(1)
+    };
+    let wanted = LicenseApplied {
+        terms: generous.clone(),
+        ..apply(&sample(1), 1)
+    };
     assert_eq!(cluster.take(wanted), Ok(vec![apply(&sample(1), 1).into()]));
     for unchecked in [apply(&generous, 2), apply(&sample(2), 2)] {
         cluster.model.license.evolve(&unchecked.into(), day(21));
@@ -64,18 +119,35 @@ fn the_leader_and_every_host_believe_only_the_signed_file() {
 #[test]
 fn of_two_joins_for_the_last_place_one_is_admitted() {
     let mut cluster = Cluster::licensed();
-    for host in 1..=2 { cluster.join(host).unwrap(); }
-    for host in 3..=4 { cluster.issue_token(host); }
+    for host in 1..=2 {
+        cluster.join(host).unwrap();
+    }
+    for host in 3..=4 {
+        cluster.issue_token(host);
+    }
     assert_eq!(cluster.use_token(3), Ok(()));
-    assert_eq!(cluster.use_token(4), Err(LicenseRefused::HostLimit(3).into()));
-    cluster.run(CommandBody::RemoveHost { host: HostId::new(2) }).unwrap();
-    assert_eq!(cluster.use_token(4), Ok(()), "a removed host frees its place, and the token is unused");
+    assert_eq!(
+        cluster.use_token(4),
+        Err(LicenseRefused::HostLimit(3).into())
+    );
+    cluster
+        .run(CommandBody::RemoveHost {
+            host: HostId::new(2),
+        })
+        .unwrap();
+    assert_eq!(
+        cluster.use_token(4),
+        Ok(()),
+        "a removed host frees its place, and the token is unused"
+    );
 }
 
 #[test]
 fn a_limit_below_the_present_hosts_is_applied_and_removes_none() {
     let mut cluster = Cluster::default();
-    for host in 1..=5 { cluster.join(host).unwrap(); }
+    for host in 1..=5 {
+        cluster.join(host).unwrap();
+    }
     cluster.take(apply(&sample(1), 1)).unwrap();
     assert_eq!(cluster.model.members().count(), 5);
     assert_eq!(cluster.join(6), Err(LicenseRefused::HostLimit(3).into()));
@@ -86,8 +158,15 @@ fn the_state_changes_30_days_before_the_end_at_the_end_and_14_days_later() {
     use LicenseState::{Expired, Expiring, Grace, Valid};
     let cluster = Cluster::licensed();
     let license = cluster.model.license.current().unwrap();
-    for (at, before, after) in [(70, Valid, Expiring), (100, Expiring, Grace), (114, Grace, Expired)] {
-        assert_eq!(license.state(day(at).before(Duration::from_nanos(1))), before);
+    for (at, before, after) in [
+        (70, Valid, Expiring),
+        (100, Expiring, Grace),
+        (114, Grace, Expired),
+    ] {
+        assert_eq!(
+            license.state(day(at).before(Duration::from_nanos(1))),
+            before
+        );
         assert_eq!(license.state(day(at)), after);
     }
 }
@@ -101,19 +180,40 @@ fn after_the_grace_period_no_host_joins_and_blocking_goes_on() {
     let over = Err(LicenseRefused::GraceOver(day(100)).into());
     assert_eq!(cluster.join(2), over);
     let source = IpAddr::from([192, 0, 2, 7]);
-    cluster.run(CommandBody::BlockAddress { source, seconds: None, note: Text::default() }).unwrap();
+    cluster
+        .run(CommandBody::BlockAddress {
+            source,
+            seconds: None,
+            note: Text::default(),
+        })
+        .unwrap();
     assert!(cluster.model.drops(source));
     cluster.clock = day(50);
-    assert_eq!(cluster.join(3), over, "turning the clock back does not help");
+    assert_eq!(
+        cluster.join(3),
+        over,
+        "turning the clock back does not help"
+    );
 }
 
 #[test]
 fn a_removal_ends_the_limit_and_the_trust_in_the_authority() {
     let mut cluster = Cluster::licensed();
-    let removal = |key: &str| LicenseRemoved { key: key.to_owned(), by: Actor::System };
-    assert_eq!(cluster.take(removal("")), Ok(vec![removal("D14D7D0E").into()]));
-    assert_eq!(cluster.take(removal("")), Err(LicenseRefused::NoLicense.into()));
-    for host in 1..=4 { cluster.join(host).unwrap(); }
+    let removal = |key: &str| LicenseRemoved {
+        key: key.to_owned(),
+        by: Actor::System,
+    };
+    assert_eq!(
+        cluster.take(removal("")),
+        Ok(vec![removal("D14D7D0E").into()])
+    );
+    assert_eq!(
+        cluster.take(removal("")),
+        Err(LicenseRefused::NoLicense.into())
+    );
+    for host in 1..=4 {
+        cluster.join(host).unwrap();
+    }
     cluster.take(apply(&sample(2), 2)).unwrap();
     assert_eq!(cluster.terms(), Some(sample(2)));
 }
@@ -135,7 +235,12 @@ fn day(number: u64) -> Timestamp {
 
 fn apply(terms: &LicenseTerms, signer: u8) -> LicenseApplied {
     let file = LicenseFile::sign(terms, &authority(signer)).to_string();
-    LicenseApplied { terms: terms.clone(), file, forced: false, by: Actor::System }
+    LicenseApplied {
+        terms: terms.clone(),
+        file,
+        forced: false,
+        by: Actor::System,
+    }
 }
 
 #[derive(Default)]
@@ -147,13 +252,19 @@ struct Cluster {
 
 impl Cluster {
     fn licensed() -> Self {
-        let mut cluster = Self { clock: day(20), ..Self::default() };
+        let mut cluster = Self {
+            clock: day(20),
+            ..Self::default()
+        };
         cluster.take(apply(&sample(1), 1)).unwrap();
         cluster
     }
 
     fn terms(&self) -> Option<LicenseTerms> {
-        self.model.license.current().map(|license| license.terms.clone())
+        self.model
+            .license
+            .current()
+            .map(|license| license.terms.clone())
     }
 
     fn take(&mut self, wanted: impl Into<LicenseEvent>) -> Result<Vec<Event>, Rejection> {
@@ -168,28 +279,51 @@ impl Cluster {
     fn issue_token(&mut self, host: u8) {
         let token = JoinTokenId::new([host; 16]);
         let role = HostRole::VoterCapable;
-        self.run(CommandBody::IssueJoinToken { token, verifier: [host; 32], role, seconds: None }).unwrap();
+        self.run(CommandBody::IssueJoinToken {
+            token,
+            verifier: [host; 32],
+            role,
+            seconds: None,
+        })
+        .unwrap();
     }
 
     fn use_token(&mut self, host: u8) -> Result<(), Rejection> {
         let token = JoinTokenId::new([host; 16]);
         let name = Text::new(&[b'a' + host]);
         let peer = ([10, 0, 0, host], 7_100).into();
-        self.run(CommandBody::JoinHost { token, name, addresses: Vec::new(), peer, is_witness: false })
-            .map(drop)
+        self.run(CommandBody::JoinHost {
+            token,
+            name,
+            addresses: Vec::new(),
+            peer,
+            is_witness: false,
+        })
+        .map(drop)
     }
 
     fn run(&mut self, body: CommandBody) -> Result<Vec<Event>, Rejection> {
         self.commands += 1;
         let host = HostId::new(1);
         let incarnation = Incarnation::new(1);
-        let origin = Origin { host, incarnation, sequence: OriginSequence::new(0) };
+        let origin = Origin {
+            host,
+            incarnation,
+            sequence: OriginSequence::new(0),
+        };
         let id = CommandId::new([self.commands; 16]);
-        let command = Command { id, origin, observed_at: self.clock, by: Caller::SYSTEM, body };
+        let command = Command {
+            id,
+            origin,
+            observed_at: self.clock,
+            by: Caller::SYSTEM,
+            body,
+        };
         let Decision::Events(events) = decide(&self.model, &command, self.clock)? else {
             panic!("{command:?} took effect before");
         };
-        let envelope = command.envelope(events.clone(), &self.model, self.clock, &mut Salt::default);
+        let envelope =
+            command.envelope(events.clone(), &self.model, self.clock, &mut Salt::default);
         self.model.evolve(self.model.applied().next(), &envelope);
         Ok(events)
     }

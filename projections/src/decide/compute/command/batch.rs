@@ -8,10 +8,17 @@ use serde::{Deserialize, Serialize};
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum BatchCommand {
     /// Do this work for these servers, in this order.
-    Order { work: BatchWork, servers: Vec<ServerId> },
+    Order {
+        work: BatchWork,
+        servers: Vec<ServerId>,
+    },
     /// Skip the servers that are still waiting.
     Cancel(BatchId),
     /// Run this command in these servers. Each waits up to `idle_seconds` for a moment without a
     /// call.
-    Update { command: UpdateCommand, idle_seconds: u32, servers: Vec<ServerId> },
+    Update {
+        command: UpdateCommand,
+        idle_seconds: u32,
+        servers: Vec<ServerId>,
+    },
 }

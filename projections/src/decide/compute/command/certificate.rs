@@ -13,9 +13,15 @@ pub enum CertificateCommand {
     /// Use this ACME account from now on.
     SetAccount(AcmeSet),
     /// Let a customer have certificates for these names, and no others.
-    GiveNames { customer: String, names: Vec<String> },
+    GiveNames {
+        customer: String,
+        names: Vec<String>,
+    },
     /// Get a certificate for a name: for this server, or for the console.
-    Add { name: String, server: Option<ServerId> },
+    Add {
+        name: String,
+        server: Option<ServerId>,
+    },
     /// Renew the certificate with this name now.
     Renew(String),
     /// Stop renewing the certificate for this name.

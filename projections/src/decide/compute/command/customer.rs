@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use ipnet::IpNet;
-use log_format::event::{AddressList, GeoProtection, ImageOffer, ServerUsage, Text, ServerOption};
+use log_format::event::{AddressList, GeoProtection, ImageOffer, ServerOption, ServerUsage, Text};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -24,7 +24,10 @@ pub enum CustomerCommand {
         note: Text,
     },
     /// Remove networks from one of the customer's address lists.
-    Delist { list: AddressList, networks: Vec<IpNet> },
+    Delist {
+        list: AddressList,
+        networks: Vec<IpNet>,
+    },
     /// Choose the countries that may reach the customer's systems.
     SetCountries(GeoProtection),
     /// Lock out the customer's users and tokens, and stop its servers. The text is the reason.
@@ -46,7 +49,10 @@ pub enum CustomerCommand {
     /// that was kept from that removal.
     Purge(Option<Timestamp>),
     /// Restore the customer that was removed at this time, optionally under a new name.
-    Undelete { removed_at: Timestamp, new_name: Option<String> },
+    Undelete {
+        removed_at: Timestamp,
+        new_name: Option<String>,
+    },
     /// Offer the customer the network of its first server. With `with_copies`, also set up copies
     /// of that server.
     Equip { with_copies: bool },

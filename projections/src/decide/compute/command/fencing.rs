@@ -28,5 +28,9 @@ pub enum FencingReport {
     },
     /// An administrator has started a server on the reporting host without the cluster, and the log
     /// lists that server as deleted. `spec` has the settings that it runs with.
-    RanDeleted { server: ServerId, pool: String, spec: Box<ServerSpec> },
+    RanDeleted {
+        server: ServerId,
+        pool: String,
+        spec: Box<ServerSpec>,
+    },
 }

@@ -36,45 +36,88 @@ pub enum AddressClaim {
 impl AddressClaim {
     /// Returns `None` if the command assigns no address, or one that its former holder is about to
     /// give up, as in a takeover, an adoption, or the import of a machine that moves in.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "few commands give an address")]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "few commands give an address"
+    )]
     pub fn of(command: ComputeCommand) -> Option<Self> {
         Some(match command {
-            ComputeCommand::Undelete { server, new_name: name } => Self::Undelete(server, name),
-            ComputeCommand::Create { server: new, options, setup } => Self::Create(new, options, setup),
-            ComputeCommand::CreateAnywhere { server: new, options, setup } => Self::CreateAnywhere(new, options, setup),
+            ComputeCommand::Undelete {
+                server,
+                new_name: name,
+            } => Self::Undelete(server, name),
+            ComputeCommand::Create {
+                server: new,
+                options,
+                setup,
+            } => Self::Create(new, options, setup),
+            ComputeCommand::CreateAnywhere {
+                server: new,
+                options,
+                setup,
+            } => Self::CreateAnywhere(new, options, setup),
             ComputeCommand::Clone(new) => Self::Clone(new),
-            ComputeCommand::Restore { point, name, nic, with_trunks } => {
-                Self::Restore(point, name, nic, with_trunks)
-            }
+            ComputeCommand::Restore {
+                point,
+                name,
+                nic,
+                with_trunks,
+            } => Self::Restore(point, name, nic, with_trunks),
             ComputeCommand::Remote(remote) if makes_a_copy(&remote) => Self::Remote(remote),
             ComputeCommand::AddAddress { server, request } => Self::AddAddress(server, request),
-            ComputeCommand::ChangeAddress { server, address: old, request } => Self::ChangeAddress(server, old, request),
+            ComputeCommand::ChangeAddress {
+                server,
+                address: old,
+                request,
+            } => Self::ChangeAddress(server, old, request),
             _ => return None,
         })
     }
 }
 
 fn makes_a_copy(command: &RemoteCommand) -> bool {
-    if let RemoteCommand::ImportCopy(import) | RemoteCommand::KeepSettings(Trusted::Import(import)) = command
+    if let RemoteCommand::ImportCopy(import)
+    | RemoteCommand::KeepSettings(Trusted::Import(import)) = command
     {
         return import.original.is_some();
     }
-    matches!(command, RemoteCommand::RestoreInto(_) | RemoteCommand::KeepSettings(Trusted::Restore(_)))
+    matches!(
+        command,
+        RemoteCommand::RestoreInto(_) | RemoteCommand::KeepSettings(Trusted::Restore(_))
+    )
 }
 
 impl From<AddressClaim> for ComputeCommand {
     fn from(claim: AddressClaim) -> Self {
         match claim {
-            AddressClaim::Undelete(server, name) => Self::Undelete { server, new_name: name },
-            AddressClaim::Create(new, options, setup) => Self::Create { server: new, options, setup },
-            AddressClaim::CreateAnywhere(new, options, setup) => Self::CreateAnywhere { server: new, options, setup },
+            AddressClaim::Undelete(server, name) => Self::Undelete {
+                server,
+                new_name: name,
+            },
+            AddressClaim::Create(new, options, setup) => Self::Create {
+                server: new,
+                options,
+                setup,
+            },
+            AddressClaim::CreateAnywhere(new, options, setup) => Self::CreateAnywhere {
+                server: new,
+                options,
+                setup,
+            },
             AddressClaim::Clone(new) => Self::Clone(new),
-            AddressClaim::Restore(point, name, nic, with_trunks) => {
-                Self::Restore { point, name, nic, with_trunks }
-            }
+            AddressClaim::Restore(point, name, nic, with_trunks) => Self::Restore {
+                point,
+                name,
+                nic,
+                with_trunks,
+            },
             AddressClaim::Remote(remote) => Self::Remote(remote),
             AddressClaim::AddAddress(server, request) => Self::AddAddress { server, request },
-            AddressClaim::ChangeAddress(server, old, request) => Self::ChangeAddress { server, address: old, request },
+            AddressClaim::ChangeAddress(server, old, request) => Self::ChangeAddress {
+                server,
+                address: old,
+                request,
+            },
         }
     }
 }

@@ -6,8 +6,8 @@
 
 use ipnet::IpNet;
 use log_format::event::{
-    Dataset, RecoveryPoint, PoolRef, Problem, Repository, RepositoryExamined, Sealed, SettingsAtSource, SharedFile,
-    SourceState, StoreKind, ServerSpec,
+    Dataset, PoolRef, Problem, RecoveryPoint, Repository, RepositoryExamined, Sealed, ServerSpec,
+    SettingsAtSource, SharedFile, SourceState, StoreKind,
 };
 use log_format::ids::{Epoch, HostId, PairingId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
@@ -148,13 +148,27 @@ pub enum RemoteCommand {
     /// Add the existing pool at this path to the cluster, under this name.
     AdoptPool { pool: PoolRef, path: String },
     /// Turn a volume in a pool into a server with this id and epoch.
-    AdoptServer { pool: PoolRef, id: ServerId, epoch: Epoch, server: Box<IncomingServer> },
+    AdoptServer {
+        pool: PoolRef,
+        id: ServerId,
+        epoch: Epoch,
+        server: Box<IncomingServer>,
+    },
     /// List snapshots in a pool: as labelled snapshots of their server, or else as backups.
-    AdoptPoints { pool: PoolRef, points: Vec<FoundRecoveryPoint> },
+    AdoptPoints {
+        pool: PoolRef,
+        points: Vec<FoundRecoveryPoint>,
+    },
     /// Add a dataset whose backups are in a repository.
-    AddRepository { dataset: Dataset, repository: Repository },
+    AddRepository {
+        dataset: Dataset,
+        repository: Repository,
+    },
     /// Change the settings or keys of a dataset whose backups are in a repository.
-    ChangeRepository { dataset: Dataset, repository: Repository },
+    ChangeRepository {
+        dataset: Dataset,
+        repository: Repository,
+    },
     /// Invite another cluster to send its copies here.
     Invite(NewInvitation),
     /// Add a site under this name, or pair the site of this name again.
@@ -165,9 +179,16 @@ pub enum RemoteCommand {
     /// kept, the source's name is kept as well.
     RemoveSite { name: String, with_points: bool },
     /// Map a source's network to a local one; `None` removes the mapping.
-    MapNetwork { source: String, network: String, local_network: Option<String> },
+    MapNetwork {
+        source: String,
+        network: String,
+        local_network: Option<String>,
+    },
     /// Run a source's server here, from this recovery point or else its newest one.
-    TakeOver { server: ServerId, point: Option<RecoveryPointId> },
+    TakeOver {
+        server: ServerId,
+        point: Option<RecoveryPointId>,
+    },
     /// Fetch a server back from the site that has taken it over, to its own host if that host
     /// answers.
     FailBack(ServerId),
@@ -198,9 +219,15 @@ pub enum RemoteCommand {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RemoteReport {
     /// The repository of this dataset has these backups.
-    Found { dataset: String, backups: Vec<FoundRecoveryPoint> },
+    Found {
+        dataset: String,
+        backups: Vec<FoundRecoveryPoint>,
+    },
     /// The repository of this dataset lacks these backups.
-    Missing { dataset: String, backups: Vec<RecoveryPointId> },
+    Missing {
+        dataset: String,
+        backups: Vec<RecoveryPointId>,
+    },
     /// The cluster's state is in the repository of this dataset.
     StateBackedUp(String),
     /// A cluster with this key presents the secret of an invitation.
@@ -273,14 +300,24 @@ pub enum RemoteReport {
         taken_over: Result<Vec<ServerId>, Problem>,
     },
     /// A source reports the states of its servers.
-    ServersReported { source: String, servers: Vec<ReportedServer> },
+    ServersReported {
+        source: String,
+        servers: Vec<ReportedServer>,
+    },
     /// The site with this name runs these servers, each with whether it is switched on there.
-    PowerAtSite { site: String, servers: Vec<(ServerId, bool)> },
+    PowerAtSite {
+        site: String,
+        servers: Vec<(ServerId, bool)>,
+    },
     /// The findings of a repository's maintenance task.
     Examined(RepositoryExamined),
     /// A source has sent a recovery point as an incremental stream from `base`, or as a full stream
     /// if `base` is `None`.
-    BuiltOn { source: String, server: ServerId, base: Option<RecoveryPointId> },
+    BuiltOn {
+        source: String,
+        server: ServerId,
+        base: Option<RecoveryPointId>,
+    },
 }
 
 impl FoundRecoveryPoint {
@@ -290,6 +327,13 @@ impl FoundRecoveryPoint {
         place: PoolRef,
         purpose: log_format::event::SnapshotPurpose,
     ) -> RecoveryPoint {
-        RecoveryPoint { server: self.server, id: self.point, place, purpose, taken_at: self.taken_at, profile: self.spec }
+        RecoveryPoint {
+            server: self.server,
+            id: self.point,
+            place,
+            purpose,
+            taken_at: self.taken_at,
+            profile: self.spec,
+        }
     }
 }

@@ -3,7 +3,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Encrypt, Forward, NetworkFence, NetworkPolicy, NetworkServices, ReachRule, PortRange, Protocol, ServerNetwork,
+    Encrypt, Forward, NetworkFence, NetworkPolicy, NetworkServices, PortRange, Protocol, ReachRule,
+    ServerNetwork,
 };
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
@@ -23,7 +24,12 @@ pub struct NewRouting {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub enum RoutingCommand {
     /// Add a network that is routed, or has a hook.
-    AddNetwork { network: ServerNetwork, services: NetworkServices, policy: NetworkPolicy, routing: NewRouting },
+    AddNetwork {
+        network: ServerNetwork,
+        services: NetworkServices,
+        policy: NetworkPolicy,
+        routing: NewRouting,
+    },
     /// Change a network. `None` leaves a value as it is.
     Change {
         name: String,
@@ -34,17 +40,37 @@ pub enum RoutingCommand {
     },
     /// Forward ports to a server. Without `address`, the server's outside address or its host's
     /// address is used.
-    AddForward { server: ServerId, forward: Forward, address: Option<IpAddr> },
+    AddForward {
+        server: ServerId,
+        forward: Forward,
+        address: Option<IpAddr>,
+    },
     /// Remove the forward of these outside ports.
-    RemoveForward { server: ServerId, protocol: Protocol, ports: PortRange },
+    RemoveForward {
+        server: ServerId,
+        protocol: Protocol,
+        ports: PortRange,
+    },
     /// Choose how the network with this name is fenced.
-    SetFence { network: String, fence: NetworkFence },
+    SetFence {
+        network: String,
+        fence: NetworkFence,
+    },
     /// Move all of a server's forwards to this address; `None`: to its host's address.
-    MoveForwards { server: ServerId, address: Option<IpAddr> },
+    MoveForwards {
+        server: ServerId,
+        address: Option<IpAddr>,
+    },
     /// Set which hosts and private networks the servers on the named network may reach.
-    SetReach { network: String, rules: Vec<ReachRule> },
+    SetReach {
+        network: String,
+        rules: Vec<ReachRule>,
+    },
     /// Change who may reach which port of a server.
-    ChangePorts { server: ServerId, change: PortsChange },
+    ChangePorts {
+        server: ServerId,
+        change: PortsChange,
+    },
     /// Change the encryption of the tunnels.
     SetEncryption {
         /// Which tunnels are encrypted; `None` leaves that as it is.

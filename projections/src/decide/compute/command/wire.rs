@@ -7,17 +7,18 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    BackupExclusion, Dataset, FailoverPolicy, GuestAccess, ImageOffer, NetworkPolicy, NetworkServices,
-    PoolChange, PoolRef, PoolSite, Resource, Schedule, StoreKind, ServerNetwork, ServerOption,
+    BackupExclusion, Dataset, FailoverPolicy, GuestAccess, ImageOffer, NetworkPolicy,
+    NetworkServices, PoolChange, PoolRef, PoolSite, Resource, Schedule, ServerNetwork,
+    ServerOption, StoreKind,
 };
-use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    BatchCommand, CertificateCommand, ComputeCommand, DefaultsChange, IdleWork, NetworkChange, NetworkOffer,
-    NewClone, NewImage, NewServer, NicRequest, CustomerCommand, PolicyChange, RecordedSystem, RemoteCommand,
-    RemoteReport, Report, RetentionChange, Retired, RoutingCommand, ScheduleDefinition, SealedSetup,
-    ServerChange,
+    BatchCommand, CertificateCommand, ComputeCommand, CustomerCommand, DefaultsChange, IdleWork,
+    NetworkChange, NetworkOffer, NewClone, NewImage, NewServer, NicRequest, PolicyChange,
+    RecordedSystem, RemoteCommand, RemoteReport, Report, RetentionChange, Retired, RoutingCommand,
+    ScheduleDefinition, SealedSetup, ServerChange,
 };
 
 /// A variant is encoded by its position. So variants are only added at the end, and their fields
@@ -32,7 +33,10 @@ pub(super) enum WireCommand {
         site: PoolSite,
     },
     AddNetwork(ServerNetwork),
-    SetDecoys { network: String, has_decoys: bool },
+    SetDecoys {
+        network: String,
+        has_decoys: bool,
+    },
     RemoveNetwork(String),
     Create(NewServer),
     Clone {
@@ -47,11 +51,20 @@ pub(super) enum WireCommand {
         name: Option<String>,
         nic: Option<NicRequest>,
     },
-    Change { server: ServerId, change: ServerChange },
+    Change {
+        server: ServerId,
+        change: ServerChange,
+    },
     Start(ServerId),
-    Stop { server: ServerId, grace_seconds: Option<u32> },
+    Stop {
+        server: ServerId,
+        grace_seconds: Option<u32>,
+    },
     Delete(ServerId),
-    Move { server: ServerId, to: Option<HostId> },
+    Move {
+        server: ServerId,
+        to: Option<HostId>,
+    },
     Takeover {
         server: ServerId,
         to: HostId,
@@ -59,7 +72,10 @@ pub(super) enum WireCommand {
         is_forced: bool,
         reason: String,
     },
-    RestoreTestOnHost { server: ServerId, host: HostId },
+    RestoreTestOnHost {
+        server: ServerId,
+        host: HostId,
+    },
     RestoreTest(RecoveryPointId),
     RemovePoint(RecoveryPointId),
     Cancel(TaskId),
@@ -68,47 +84,121 @@ pub(super) enum WireCommand {
     RemoveSchedule(String),
     Run(String),
     AddDataset(Dataset),
-    RemoveDataset { name: String, with_backups: bool },
+    RemoveDataset {
+        name: String,
+        with_backups: bool,
+    },
     StartScheduleAt {
         schedule: Schedule,
         is_new: bool,
     },
-    CreateWith { server: NewServer, options: Vec<ServerOption> },
-    ChangeWith { server: ServerId, change: ServerChange, options: Vec<ServerOption> },
-    AddAddress { server: ServerId, request: NicRequest },
-    RemoveAddress { server: ServerId, address: IpAddr },
-    ChangeAddress { server: ServerId, address: IpAddr, request: NicRequest },
-    CreateWithSetup { server: NewServer, options: Vec<ServerOption>, setup: SealedSetup },
+    CreateWith {
+        server: NewServer,
+        options: Vec<ServerOption>,
+    },
+    ChangeWith {
+        server: ServerId,
+        change: ServerChange,
+        options: Vec<ServerOption>,
+    },
+    AddAddress {
+        server: ServerId,
+        request: NicRequest,
+    },
+    RemoveAddress {
+        server: ServerId,
+        address: IpAddr,
+    },
+    ChangeAddress {
+        server: ServerId,
+        address: IpAddr,
+        request: NicRequest,
+    },
+    CreateWithSetup {
+        server: NewServer,
+        options: Vec<ServerOption>,
+        setup: SealedSetup,
+    },
     CloneWith(WireClone),
-    Enter { server: ServerId, access: GuestAccess },
+    Enter {
+        server: ServerId,
+        access: GuestAccess,
+    },
     Restart(ServerId),
-    Snapshot { server: ServerId, label: String },
-    RemoveSnapshot { server: ServerId, label: String },
+    Snapshot {
+        server: ServerId,
+        label: String,
+    },
+    RemoveSnapshot {
+        server: ServerId,
+        label: String,
+    },
     Rollback(RecoveryPointId),
     AddImage(NewImage),
-    OfferImage { name: String, offer: ImageOffer },
+    OfferImage {
+        name: String,
+        offer: ImageOffer,
+    },
     RemoveImage(String),
-    AddNetworkWith { network: ServerNetwork, services: NetworkServices },
-    ChangeNetwork { name: String, change: NetworkChange },
-    AddNetworkWithPolicy { network: ServerNetwork, services: NetworkServices, policy: NetworkPolicy },
-    ChangeNetworkWithPolicy { name: String, change: NetworkChange, policy: PolicyChange },
-    SetQuotas { customer: String, quotas: Vec<(Resource, Option<u64>)> },
-    SetOverbooking { percent: u32 },
-    ChangePool { pool: PoolRef, change: PoolChange },
+    AddNetworkWith {
+        network: ServerNetwork,
+        services: NetworkServices,
+    },
+    ChangeNetwork {
+        name: String,
+        change: NetworkChange,
+    },
+    AddNetworkWithPolicy {
+        network: ServerNetwork,
+        services: NetworkServices,
+        policy: NetworkPolicy,
+    },
+    ChangeNetworkWithPolicy {
+        name: String,
+        change: NetworkChange,
+        policy: PolicyChange,
+    },
+    SetQuotas {
+        customer: String,
+        quotas: Vec<(Resource, Option<u64>)>,
+    },
+    SetOverbooking {
+        percent: u32,
+    },
+    ChangePool {
+        pool: PoolRef,
+        change: PoolChange,
+    },
     DefineReplication {
         schedule: Schedule,
         is_new: bool,
         awaits_start_time: bool,
         failover: FailoverPolicy,
     },
-    WhenIdle { server: ServerId, work: IdleWork, idle_seconds: u32 },
-    Drain { host: HostId, idle_seconds: u32 },
-    Undrain { host: HostId, idle_seconds: u32 },
+    WhenIdle {
+        server: ServerId,
+        work: IdleWork,
+        idle_seconds: u32,
+    },
+    Drain {
+        host: HostId,
+        idle_seconds: u32,
+    },
+    Undrain {
+        host: HostId,
+        idle_seconds: u32,
+    },
     Remote(RemoteCommand),
     RemoteReport(RemoteReport),
-    Customer { name: String, command: CustomerCommand },
+    Customer {
+        name: String,
+        command: CustomerCommand,
+    },
     OfferNetwork(NetworkOffer),
-    MoveLive { server: ServerId, to: HostId },
+    MoveLive {
+        server: ServerId,
+        to: HostId,
+    },
     CloneWithTrunks(WireClone),
     RestoreWithTrunks {
         point: RecoveryPointId,
@@ -116,24 +206,44 @@ pub(super) enum WireCommand {
         nic: Option<NicRequest>,
     },
     SetBillingZone(String),
-    CreateAnywhere { server: NewServer, options: Vec<ServerOption>, setup: Option<SealedSetup> },
+    CreateAnywhere {
+        server: NewServer,
+        options: Vec<ServerOption>,
+        setup: Option<SealedSetup>,
+    },
     SetDefaults(DefaultsChange),
     AddFollowingSchedule(Retired),
     Replicate(ServerId),
     BackUp(ServerId),
     Routing(RoutingCommand),
     KeepCalls(RetentionChange),
-    ReadCalls { systems: Vec<RecordedSystem>, with_messages: bool },
-    MoveToPool { server: ServerId, to: PoolRef, idle_seconds: Option<u32> },
+    ReadCalls {
+        systems: Vec<RecordedSystem>,
+        with_messages: bool,
+    },
+    MoveToPool {
+        server: ServerId,
+        to: PoolRef,
+        idle_seconds: Option<u32>,
+    },
     Batch(BatchCommand),
     Certificate(CertificateCommand),
     Purge(ServerId),
-    Undelete { server: ServerId, new_name: Option<String> },
-    LeaveBehind { pool: PoolRef, server: ServerId },
+    Undelete {
+        server: ServerId,
+        new_name: Option<String>,
+    },
+    LeaveBehind {
+        pool: PoolRef,
+        server: ServerId,
+    },
     SetTollFraudSettings(log_format::event::CustomerTollFraudSet),
     Probed(Box<super::Probed>),
     ChangeDataset(Dataset),
-    TestCall { server: ServerId, command: super::TestCallCommand },
+    TestCall {
+        server: ServerId,
+        command: super::TestCallCommand,
+    },
     SetHome(log_format::event::HomeCountrySet),
     AllowTollCalls(ServerId),
 }
@@ -151,15 +261,51 @@ pub(super) struct WireClone {
 
 impl WireClone {
     fn into_command(self, with_trunks: bool) -> ComputeCommand {
-        let Self { original, name, nic, replicate, exclusion, is_on } = self;
-        ComputeCommand::Clone(NewClone { original, name, nic, replicate, exclusion, is_on, with_trunks })
+        let Self {
+            original,
+            name,
+            nic,
+            replicate,
+            exclusion,
+            is_on,
+        } = self;
+        ComputeCommand::Clone(NewClone {
+            original,
+            name,
+            nic,
+            replicate,
+            exclusion,
+            is_on,
+            with_trunks,
+        })
     }
 }
 
 impl From<NewClone> for WireCommand {
-    fn from(NewClone { original, name, nic, replicate, exclusion, is_on, with_trunks }: NewClone) -> Self {
-        let new = WireClone { original, name, nic, replicate, exclusion, is_on };
-        if with_trunks { Self::CloneWithTrunks(new) } else { Self::CloneWith(new) }
+    fn from(
+        NewClone {
+            original,
+            name,
+            nic,
+            replicate,
+            exclusion,
+            is_on,
+            with_trunks,
+        }: NewClone,
+    ) -> Self {
+        let new = WireClone {
+            original,
+            name,
+            nic,
+            replicate,
+            exclusion,
+            is_on,
+        };
+        if with_trunks {
+            Self::CloneWithTrunks(new)
+        } else {
+            Self::CloneWith(new)
+        }
     }
 }
 

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Event, TaskKind, TaskOutcome, RecoveryPoint, SnapshotPurpose};
+use log_format::event::{Event, RecoveryPoint, SnapshotPurpose, TaskKind, TaskOutcome};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -24,7 +24,10 @@ const MIN_GRACE: Duration = Duration::from_secs(2 * 86_400);
 
 impl TestTimes {
     fn due_at(&self, cycle: Duration) -> Timestamp {
-        self.passed_at.map_or(self.since.after(cycle.min(FIRST_DELAY)), |at| at.after(cycle))
+        self.passed_at
+            .map_or(self.since.after(cycle.min(FIRST_DELAY)), |at| {
+                at.after(cycle)
+            })
     }
 
     /// When the next attempt is due. A failed attempt is repeated after a day.
@@ -38,11 +41,14 @@ impl TestTimes {
 impl Compute {
     /// The time between two restore tests of a server's backups; `None`: backups are not tested.
     pub fn restore_test_cycle(&self) -> Option<Duration> {
-        Some(Duration::from_secs(u64::from(self.defaults()?.restore_test_minutes?) * 60))
+        Some(Duration::from_secs(
+            u64::from(self.defaults()?.restore_test_minutes?) * 60,
+        ))
     }
 
     pub(super) fn is_overdue(&self, times: &TestTimes, cycle: Duration, now: Timestamp) -> bool {
-        MIN_GRACE.max(cycle / 4) < now.since(times.due_at(cycle).max(self.restore_test_cycle_set_at))
+        MIN_GRACE.max(cycle / 4)
+            < now.since(times.due_at(cycle).max(self.restore_test_cycle_set_at))
     }
 
     /// Whether the restore test of a server's backups, or the check of their repository, is
@@ -59,32 +65,50 @@ impl Compute {
     /// damaged.
     pub fn has_failed_restore_test(&self, server: &Server) -> bool {
         server.backup_tests.keys().any(|dataset| {
-            self.backups_in(server, dataset).find_map(|backup| self.has_passed(backup)) == Some(false)
-                || self.repository(dataset).is_some_and(|state| state.checks.damage().is_some())
+            self.backups_in(server, dataset)
+                .find_map(|backup| self.has_passed(backup))
+                == Some(false)
+                || self
+                    .repository(dataset)
+                    .is_some_and(|state| state.checks.damage().is_some())
         })
     }
 
     /// A server's backups in a dataset, the newest first.
-    fn backups_in<'a>(&'a self, server: &Server, dataset: &'a str) -> impl Iterator<Item = &'a RecoveryPoint> + use<'a> {
+    fn backups_in<'a>(
+        &'a self,
+        server: &Server,
+        dataset: &'a str,
+    ) -> impl Iterator<Item = &'a RecoveryPoint> + use<'a> {
         let points = self.points_of(server.id).iter().rev();
-        points.filter(move |point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset))
+        points.filter(
+            move |point| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset),
+        )
     }
 
     fn has_time_for_restore_test(&self, host: HostId, now: Timestamp) -> bool {
-        self.rests_until.get(&host).is_none_or(|until| *until <= now)
+        self.rests_until
+            .get(&host)
+            .is_none_or(|until| *until <= now)
             && !self.is_away(host)
-            && self.open_tasks().all(|task| task.at.host != host || !matches!(task.work, TaskKind::RestoreTest { .. }))
+            && self.open_tasks().all(|task| {
+                task.at.host != host || !matches!(task.work, TaskKind::RestoreTest { .. })
+            })
     }
 
     /// The backups that are due for a restore test, each with the time since which it has waited.
     pub(super) fn backups_to_test(&self, now: Timestamp) -> Vec<(Timestamp, &RecoveryPoint)> {
-        let Some(cycle) = self.restore_test_cycle() else { return Vec::new() };
+        let Some(cycle) = self.restore_test_cycle() else {
+            return Vec::new();
+        };
         let free = self.datasets().filter(|dataset| {
-            self.has_time_for_restore_test(dataset.place.host, now) && !self.is_repository_busy(&dataset.name)
+            self.has_time_for_restore_test(dataset.place.host, now)
+                && !self.is_repository_busy(&dataset.name)
         });
         let due = free.flat_map(|dataset| {
             self.servers().filter_map(move |server| {
-                let at = Some(server.backup_tests.get(&dataset.name)?.next_attempt(cycle)).filter(|at| *at <= now)?;
+                let at = Some(server.backup_tests.get(&dataset.name)?.next_attempt(cycle))
+                    .filter(|at| *at <= now)?;
                 Some((at, self.backups_in(server, &dataset.name).next()?))
             })
         });
@@ -93,13 +117,23 @@ impl Compute {
 
     /// Records the end of a backup's restore test, whether it was scheduled or requested by a user.
     pub(in crate::decide::compute) fn note_test_boot(&mut self, task: &Task, at: Timestamp) {
-        let Some(RecoveryPoint { server, purpose: SnapshotPurpose::Backup(dataset), .. }) =
-            self.point_booted_by(task).cloned()
+        let Some(RecoveryPoint {
+            server,
+            purpose: SnapshotPurpose::Backup(dataset),
+            ..
+        }) = self.point_booted_by(task).cloned()
         else {
             return;
         };
-        self.rests_until.insert(task.at.host, at.after(DAY.min(at.since(task.started_at) * REST_FACTOR)));
-        if let Some(times) = self.servers.get_mut(&server).and_then(|server| server.backup_tests.get_mut(&dataset)) {
+        self.rests_until.insert(
+            task.at.host,
+            at.after(DAY.min(at.since(task.started_at) * REST_FACTOR)),
+        );
+        if let Some(times) = self
+            .servers
+            .get_mut(&server)
+            .and_then(|server| server.backup_tests.get_mut(&dataset))
+        {
             let has_passed = matches!(task.end, Some((_, TaskOutcome::Completed)));
             times.tried_at = Some(at);
             times.passed_at = has_passed.then_some(at).or(times.passed_at);
@@ -110,7 +144,10 @@ impl Compute {
 impl Server {
     /// When one of the server's backups was last restored and booted.
     pub fn backup_tested_at(&self) -> Option<Timestamp> {
-        self.backup_tests.values().filter_map(|times| times.passed_at).max()
+        self.backup_tests
+            .values()
+            .filter_map(|times| times.passed_at)
+            .max()
     }
 }
 
@@ -121,13 +158,25 @@ impl Rules<'_> {
         let now = self.now.clock;
         let due = self.compute.backups_to_test(self.now.clock);
         let turn = (now.since(Timestamp::ZERO).as_secs() as usize).checked_rem(due.len())?;
-        due.iter().min_by_key(|(at, _)| at).into_iter().chain(due.get(turn)).find_map(|(_, backup)| {
-            let place =
-                self.place_for_copy_of(backup, Requirements { nics: &[], ..Requirements::of(&backup.profile) }).ok()?;
-            self.require_memory(place.host, backup.profile.memory_bytes, 0).ok()?;
-            let is_free =
-                self.compute.has_time_for_restore_test(place.host, now) && !self.compute.is_nearly_full(&place);
-            is_free.then(|| self.start_test_boot(backup).ok())?
-        })
+        due.iter()
+            .min_by_key(|(at, _)| at)
+            .into_iter()
+            .chain(due.get(turn))
+            .find_map(|(_, backup)| {
+                let place = self
+                    .place_for_copy_of(
+                        backup,
+                        Requirements {
+                            nics: &[],
+                            ..Requirements::of(&backup.profile)
+                        },
+                    )
+                    .ok()?;
+                self.require_memory(place.host, backup.profile.memory_bytes, 0)
+                    .ok()?;
+                let is_free = self.compute.has_time_for_restore_test(place.host, now)
+                    && !self.compute.is_nearly_full(&place);
+                is_free.then(|| self.start_test_boot(backup).ok())?
+            })
     }
 }

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{TaskKind, PoolRef, SnapshotPurpose};
+use log_format::event::{PoolRef, SnapshotPurpose, TaskKind};
 use log_format::ids::HostId;
 
 use crate::decide::SYSTEM;
@@ -31,7 +31,12 @@ pub(super) enum TransferKind {
 }
 
 impl Compute {
-    pub(super) fn transfer_kind_of_copy(&self, server: &Server, to: &PoolRef, purpose: &SnapshotPurpose) -> TransferKind {
+    pub(super) fn transfer_kind_of_copy(
+        &self,
+        server: &Server,
+        to: &PoolRef,
+        purpose: &SnapshotPurpose,
+    ) -> TransferKind {
         let has_base = self.points_of(server.id).iter().any(|point| {
             if matches!(purpose, SnapshotPurpose::Replica(_)) {
                 point.place == *to && self.point(server.id, point.id, &server.place).is_some()
@@ -39,26 +44,48 @@ impl Compute {
                 point.purpose == *purpose
             }
         });
-        if has_base { TransferKind::Incremental } else { TransferKind::Full }
+        if has_base {
+            TransferKind::Incremental
+        } else {
+            TransferKind::Full
+        }
     }
 
     fn transfer_kind_of(&self, task: &Task) -> Option<TransferKind> {
-        let TaskKind::Copy { to, purpose, .. } = &task.work else { return None };
+        let TaskKind::Copy { to, purpose, .. } = &task.work else {
+            return None;
+        };
         Some(self.transfer_kind_of_copy(self.server(task.server()?)?, to, purpose))
     }
 
     /// Whether a full copy of any server to another host is in progress.
     pub(super) fn has_full_replication(&self) -> bool {
         self.open_tasks().any(|task| {
-            matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
-                && self.transfer_kind_of(task) == Some(TransferKind::Full)
+            matches!(
+                task.work,
+                TaskKind::Copy {
+                    purpose: SnapshotPurpose::Replica(_),
+                    ..
+                }
+            ) && self.transfer_kind_of(task) == Some(TransferKind::Full)
         })
     }
 
     /// Whether a further copy of a server may go to a site.
-    pub(super) fn may_start_copy_to_site(&self, site: &String, server: &Server, transfer_kind: TransferKind) -> bool {
-        let copies = Vec::from_iter(self.open_tasks().filter(|task| task.site.as_ref() == Some(site)));
-        let full = copies.iter().filter(|task| self.transfer_kind_of(task) == Some(TransferKind::Full)).count();
+    pub(super) fn may_start_copy_to_site(
+        &self,
+        site: &String,
+        server: &Server,
+        transfer_kind: TransferKind,
+    ) -> bool {
+        let copies = Vec::from_iter(
+            self.open_tasks()
+                .filter(|task| task.site.as_ref() == Some(site)),
+        );
+        let full = copies
+            .iter()
+            .filter(|task| self.transfer_kind_of(task) == Some(TransferKind::Full))
+            .count();
         copies.len() < MAX_COPIES_PER_SITE
             && (transfer_kind == TransferKind::Incremental || full < MAX_FULL_COPIES)
             && is_below_customer_limit(&copies, server)
@@ -67,32 +94,59 @@ impl Compute {
 
 impl Rules<'_> {
     pub(super) fn is_slow(&self, copy: &Task) -> bool {
-        let plan = copy.run().and_then(|run| self.compute.run(run)).map(|(plan, _)| plan);
-        let half_cycle =
-            plan.map_or(SLOW_AFTER, |plan| Duration::from_secs(u64::from(plan.schedule.cycle_minutes) * 30));
+        let plan = copy
+            .run()
+            .and_then(|run| self.compute.run(run))
+            .map(|(plan, _)| plan);
+        let half_cycle = plan.map_or(SLOW_AFTER, |plan| {
+            Duration::from_secs(u64::from(plan.schedule.cycle_minutes) * 30)
+        });
         SLOW_AFTER.min(half_cycle) <= copy.duration(self.now.log)
     }
 
     /// Whether a server's host may send a further copy.
     pub(super) fn may_send(&self, server: &Server, transfer_kind: TransferKind) -> bool {
-        self.may_start_copy(|task| task.at.host == server.place.host, server, transfer_kind)
+        self.may_start_copy(
+            |task| task.at.host == server.place.host,
+            server,
+            transfer_kind,
+        )
     }
 
-    pub(super) fn may_receive(&self, host: HostId, server: &Server, transfer_kind: TransferKind) -> bool {
-        self.may_start_copy(|task| task.work.target().is_some_and(|to| to.host == host), server, transfer_kind)
+    pub(super) fn may_receive(
+        &self,
+        host: HostId,
+        server: &Server,
+        transfer_kind: TransferKind,
+    ) -> bool {
+        self.may_start_copy(
+            |task| task.work.target().is_some_and(|to| to.host == host),
+            server,
+            transfer_kind,
+        )
     }
 
     /// Whether a host's queue can take a further copy. Slow copies do not count, up to the size of
     /// the queue.
-    fn may_start_copy(&self, is_of_host: impl Fn(&Task) -> bool, server: &Server, transfer_kind: TransferKind) -> bool {
+    fn may_start_copy(
+        &self,
+        is_of_host: impl Fn(&Task) -> bool,
+        server: &Server,
+        transfer_kind: TransferKind,
+    ) -> bool {
         let copies = self.compute.open_tasks().filter(|task| is_of_host(task));
-        let copies = copies.filter(|task| self.compute.transfer_kind_of(task) == Some(transfer_kind));
+        let copies =
+            copies.filter(|task| self.compute.transfer_kind_of(task) == Some(transfer_kind));
         #[cfg(bug = "copies_unbounded")]
         if log_format::planted::is_on("copies_unbounded") {
             return is_below_customer_limit(&[], server);
         }
         let copies = Vec::from_iter(copies);
-        let most = if transfer_kind == TransferKind::Full { MAX_FULL_COPIES } else { MAX_COPIES_PER_HOST };
+        let most = if transfer_kind == TransferKind::Full {
+            MAX_FULL_COPIES
+        } else {
+            MAX_COPIES_PER_HOST
+        };
         let slow = copies.iter().filter(|task| self.is_slow(task)).count();
         copies.len() < most + slow.min(most) && is_below_customer_limit(&copies, server)
     }
@@ -102,5 +156,9 @@ impl Rules<'_> {
 fn is_below_customer_limit(copies: &[&Task], server: &Server) -> bool {
     let customer = &server.profile.customer;
     customer == SYSTEM
-        || copies.iter().filter(|task| task.is_of_customer(customer)).count() < MAX_COPIES_PER_CUSTOMER
+        || copies
+            .iter()
+            .filter(|task| task.is_of_customer(customer))
+            .count()
+            < MAX_COPIES_PER_CUSTOMER
 }

@@ -1,8 +1,9 @@
 //! The rules for the cluster's defaults, and for the jobs that follow them.
 
 use log_format::event::{
-    BackupTarget, ReplicationInterval, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event, FailoverMode, Feature,
-    RecoveryPoint, Privilege, Schedule, ScheduleRemoved, Selection, SnapshotPurpose,
+    BackupTarget, Defaults, DefaultsFollowed, DefaultsSet, Destination, Event, FailoverMode,
+    Feature, Privilege, RecoveryPoint, ReplicationInterval, Schedule, ScheduleRemoved, Selection,
+    SnapshotPurpose,
 };
 
 use super::schedules::MAX_SCHEDULES;
@@ -29,7 +30,13 @@ impl Compute {
 
     /// The defaults after `change`. Settings that it omits keep their current or pending value.
     pub fn defaults_after(&self, change: &DefaultsChange) -> Defaults {
-        let first = || if self.awaits_defaults() { Defaults::SAFE } else { Defaults::default() };
+        let first = || {
+            if self.awaits_defaults() {
+                Defaults::SAFE
+            } else {
+                Defaults::default()
+            }
+        };
         let before = self.defaults.clone().unwrap_or_else(first);
         let minutes = |asked, before, usual| match asked {
             Some(ReplicationInterval::Minutes(minutes)) => Some(minutes),
@@ -38,8 +45,16 @@ impl Compute {
             None => before,
         };
         Defaults {
-            copy_minutes: minutes(change.copy_every, before.copy_minutes, Defaults::SAFE.copy_minutes),
-            restore_test_minutes: minutes(change.restore_test_every, before.restore_test_minutes, Defaults::SAFE.restore_test_minutes),
+            copy_minutes: minutes(
+                change.copy_every,
+                before.copy_minutes,
+                Defaults::SAFE.copy_minutes,
+            ),
+            restore_test_minutes: minutes(
+                change.restore_test_every,
+                before.restore_test_minutes,
+                Defaults::SAFE.restore_test_minutes,
+            ),
             failover: change.failover.unwrap_or(before.failover),
             backup: change.backup.clone().unwrap_or(before.backup),
         }
@@ -48,7 +63,10 @@ impl Compute {
     /// Refuses an invalid change of the defaults.
     pub fn check_defaults(&self, change: &DefaultsChange) -> Result<(), Refused> {
         let defaults = self.defaults_after(change);
-        defaults.copy_minutes.map(|minutes| check_cycle("copy_every", minutes)).transpose()?;
+        defaults
+            .copy_minutes
+            .map(|minutes| check_cycle("copy_every", minutes))
+            .transpose()?;
         if defaults.restore_test_minutes == Some(0) {
             return Err(Refused::invalid(
                 "prove_every",
@@ -57,17 +75,34 @@ impl Compute {
             ));
         }
         if defaults.failover == FailoverMode::Forced {
-            return Err(Refused::invalid("failover", "forced", "is for a job; use automatic or manual"));
+            return Err(Refused::invalid(
+                "failover",
+                "forced",
+                "is for a job; use automatic or manual",
+            ));
         }
-        change.backup.iter().try_for_each(|backup| self.check_backup_to(backup))
+        change
+            .backup
+            .iter()
+            .try_for_each(|backup| self.check_backup_to(backup))
     }
 
-    pub(in crate::decide::compute) fn check_backup_to(&self, backup: &BackupTarget) -> Result<(), Refused> {
-        backup.dataset().map_or(Ok(()), |name| self.require_open_dataset("backup", name))
+    pub(in crate::decide::compute) fn check_backup_to(
+        &self,
+        backup: &BackupTarget,
+    ) -> Result<(), Refused> {
+        backup
+            .dataset()
+            .map_or(Ok(()), |name| self.require_open_dataset("backup", name))
     }
 
-    pub(super) fn require_open_dataset(&self, field: &'static str, name: &str) -> Result<(), Refused> {
-        let advice = RefusalText::advised("is no dataset", "`palisade backup dataset list` shows them");
+    pub(super) fn require_open_dataset(
+        &self,
+        field: &'static str,
+        name: &str,
+    ) -> Result<(), Refused> {
+        let advice =
+            RefusalText::advised("is no dataset", "`palisade backup dataset list` shows them");
         let is_opening = self.repository(name).is_some_and(|state| !state.is_open);
         if is_opening || self.dataset(name).is_none() {
             return Err(Refused::invalid(field, name, advice));
@@ -77,16 +112,25 @@ impl Compute {
 
     /// The name of a cluster-wide job that a server needs, and that does not exist yet.
     fn missing_schedule(&self) -> Option<&String> {
-        let mut wanted =
-            self.servers().flat_map(|server| server.safety.copy_schedule().into_iter().chain(&server.safety.backups));
+        let mut wanted = self.servers().flat_map(|server| {
+            server
+                .safety
+                .copy_schedule()
+                .into_iter()
+                .chain(&server.safety.backups)
+        });
         wanted.find(|name| self.plan(name).is_none())
     }
 
     /// A cluster-wide backup job that no server needs, and that would prevent the removal of its
     /// dataset.
     fn needless_schedule(&self) -> Option<&ScheduleState> {
-        let mut backup_schedules = self.plans().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
-        backup_schedules.find(|plan| plan.open_run().is_none() && !self.servers().any(|server| plan.selects(server)))
+        let mut backup_schedules = self
+            .plans()
+            .filter(|plan| plan.is_of_cluster() && !plan.is_replication());
+        backup_schedules.find(|plan| {
+            plan.open_run().is_none() && !self.servers().any(|server| plan.selects(server))
+        })
     }
 
     /// A server's recovery points from jobs that follow the defaults and no longer copy it. They
@@ -98,20 +142,34 @@ impl Compute {
         };
         let retired = Vec::from_iter(self.replicas(server).filter(is_retired));
         let is_needless = || {
-            let has_newer = self.replicas(server).next_back().is_some_and(|point| !is_retired(&point));
-            let mut schedules = self.plans().filter(|plan| plan.schedule.destination.is_host());
-            (has_newer || (server.safety.copies.is_none() && !schedules.any(|plan| plan.selects(server))))
+            let has_newer = self
+                .replicas(server)
+                .next_back()
+                .is_some_and(|point| !is_retired(&point));
+            let mut schedules = self
+                .plans()
+                .filter(|plan| plan.schedule.destination.is_host());
+            (has_newer
+                || (server.safety.copies.is_none() && !schedules.any(|plan| plan.selects(server))))
                 && self.outage_of(server).is_none()
-                && !self.open_tasks().any(|task| task.reads() == Some(server.id))
+                && !self
+                    .open_tasks()
+                    .any(|task| task.reads() == Some(server.id))
         };
-        if !retired.is_empty() && is_needless() { retired } else { Vec::new() }
+        if !retired.is_empty() && is_needless() {
+            retired
+        } else {
+            Vec::new()
+        }
     }
 
     /// Whether a default job must be created or removed, or has retired recovery points to remove.
     pub(super) fn has_work_for_defaults(&self) -> bool {
         self.missing_schedule().is_some()
             || self.needless_schedule().is_some()
-            || self.servers().any(|server| !self.retired_points(server).is_empty())
+            || self
+                .servers()
+                .any(|server| !self.retired_points(server).is_empty())
     }
 }
 
@@ -126,27 +184,55 @@ impl Rules<'_> {
         ))
     }
 
-    /// Adds a customer's job that follows the defaults. Only customers of earlier versions have one.
+    /// Adds a customer's job that follows the defaults. Only customers of earlier versions have
+    /// one.
     pub(in crate::decide::compute) fn add_following_schedule(&self, schedule: Schedule) -> Decided {
         let is_fit = matches!(schedule.selection, Selection::Customer(_))
-            && matches!(schedule.destination, Destination::AnyHost(_) | Destination::Dataset(_));
+            && matches!(
+                schedule.destination,
+                Destination::AnyHost(_) | Destination::Dataset(_)
+            );
         if !is_fit {
-            return Err(Refused::invalid("name", &schedule.name, "cannot follow the defaults"));
+            return Err(Refused::invalid(
+                "name",
+                &schedule.name,
+                "cannot follow the defaults",
+            ));
         }
-        if self.compute.plans().filter(|plan| plan.follows_defaults).count() >= MAX_SCHEDULES {
+        if self
+            .compute
+            .plans()
+            .filter(|plan| plan.follows_defaults)
+            .count()
+            >= MAX_SCHEDULES
+        {
             return Err(Refused::Full("jobs", MAX_SCHEDULES));
         }
-        let followed = DefaultsFollowed { schedule: schedule.name.clone(), is_following: true };
-        let definition =
-            ScheduleDefinition { schedule, is_new: true, awaits_start_time: false, failover: None };
+        let followed = DefaultsFollowed {
+            schedule: schedule.name.clone(),
+            is_following: true,
+        };
+        let definition = ScheduleDefinition {
+            schedule,
+            is_new: true,
+            awaits_start_time: false,
+            failover: None,
+        };
         Ok([self.define_schedule(definition)?, vec![followed.into()]].concat())
     }
 
     /// Returns the event that detaches a job from the defaults, if a user changes a value that the
     /// defaults control.
-    pub(super) fn leave_defaults(&self, definition: &ScheduleDefinition) -> Result<Option<Event>, Refused> {
+    pub(super) fn leave_defaults(
+        &self,
+        definition: &ScheduleDefinition,
+    ) -> Result<Option<Event>, Refused> {
         let new = &definition.schedule;
-        let Some(plan) = self.compute.plan(&new.name).filter(|plan| plan.follows_defaults) else {
+        let Some(plan) = self
+            .compute
+            .plan(&new.name)
+            .filter(|plan| plan.follows_defaults)
+        else {
             return Ok(None);
         };
         let old = &plan.schedule;
@@ -154,30 +240,64 @@ impl Rules<'_> {
         let keeps_target = old.destination == new.destination
             || (!is_backup && matches!(new.destination, Destination::AnyHost(_)));
         let stays = keeps_target
-            && definition.failover.is_none_or(|policy| policy.mode == plan.failover.mode)
+            && definition
+                .failover
+                .is_none_or(|policy| policy.mode == plan.failover.mode)
             && (old.cycle_minutes, &old.selection) == (new.cycle_minutes, &new.selection)
-            && (is_backup || (old.start_minute, old.limit_mbps) == (new.start_minute, new.limit_mbps));
+            && (is_backup
+                || (old.start_minute, old.limit_mbps) == (new.start_minute, new.limit_mbps));
         if !stays {
             plan.refuse_if_of_cluster()?;
         }
-        Ok((!stays).then(|| DefaultsFollowed { schedule: new.name.clone(), is_following: false }.into()))
+        Ok((!stays).then(|| {
+            DefaultsFollowed {
+                schedule: new.name.clone(),
+                is_following: false,
+            }
+            .into()
+        }))
     }
 
     pub(super) fn advance_defaults(&self) -> Option<Vec<Event>> {
-        let removed =
-            |plan: &ScheduleState| vec![ScheduleRemoved { schedule: plan.schedule.name.clone() }.into()];
-        (self.compute.missing_schedule().and_then(|name| self.define_schedule_of_cluster(name)))
-            .or_else(|| self.compute.needless_schedule().map(removed))
-            .or_else(|| self.remove_retired_points())
+        let removed = |plan: &ScheduleState| {
+            vec![
+                ScheduleRemoved {
+                    schedule: plan.schedule.name.clone(),
+                }
+                .into(),
+            ]
+        };
+        (self
+            .compute
+            .missing_schedule()
+            .and_then(|name| self.define_schedule_of_cluster(name)))
+        .or_else(|| self.compute.needless_schedule().map(removed))
+        .or_else(|| self.remove_retired_points())
     }
 
     fn define_schedule_of_cluster(&self, name: &str) -> Option<Vec<Event>> {
         let (destination, cycle_minutes, start_minute, zone) = if name == DEFAULT_COPIES {
-            (Destination::AnyHost(DEFAULT_POINTS_KEPT), Defaults::COPY_MINUTES, 0, Calendar::UTC)
+            (
+                Destination::AnyHost(DEFAULT_POINTS_KEPT),
+                Defaults::COPY_MINUTES,
+                0,
+                Calendar::UTC,
+            )
         } else {
-            let usual = || self.compute.defaults()?.backup.dataset().map(String::as_str);
+            let usual = || {
+                self.compute
+                    .defaults()?
+                    .backup
+                    .dataset()
+                    .map(String::as_str)
+            };
             let dataset = name.strip_prefix(BACKUPS_IN).or_else(usual)?.to_owned();
-            (Destination::Dataset(dataset), 1_440, BACKUP_MINUTE, self.compute.calendar())
+            (
+                Destination::Dataset(dataset),
+                1_440,
+                BACKUP_MINUTE,
+                self.compute.calendar(),
+            )
         };
         let schedule = Schedule {
             name: name.to_owned(),
@@ -193,10 +313,20 @@ impl Rules<'_> {
     }
 
     fn remove_retired_points(&self) -> Option<Vec<Event>> {
-        let retired = self.compute.servers().map(|server| self.compute.retired_points(server));
-        let points = retired.filter(|points| !points.is_empty()).take(MAX_RETIRED_SERVERS).flatten();
-        let with_bases = points
-            .flat_map(|point| self.compute.points_of(point.server).iter().filter(|recovery_point| recovery_point.id == point.id));
+        let retired = self
+            .compute
+            .servers()
+            .map(|server| self.compute.retired_points(server));
+        let points = retired
+            .filter(|points| !points.is_empty())
+            .take(MAX_RETIRED_SERVERS)
+            .flatten();
+        let with_bases = points.flat_map(|point| {
+            self.compute
+                .points_of(point.server)
+                .iter()
+                .filter(|recovery_point| recovery_point.id == point.id)
+        });
         Some(self.mark_for_removal(None, with_bases.map(snapshot).collect()))
             .filter(|events| !events.is_empty())
     }
@@ -208,6 +338,10 @@ impl ScheduleState {
             format!("{} follows the cluster's defaults", self.schedule.name),
             "change those with `palisade readiness defaults`, or add a job of your own",
         );
-        if self.is_of_cluster() { Err(Refused::conflict("target_fixed", detail)) } else { Ok(()) }
+        if self.is_of_cluster() {
+            Err(Refused::conflict("target_fixed", detail))
+        } else {
+            Ok(())
+        }
     }
 }

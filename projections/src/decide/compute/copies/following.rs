@@ -1,7 +1,7 @@
 //! Where a replication job copies a server that has moved. The job's target may now be the server's
 //! own host, or the host that has just failed; the server must not be left without a copy then.
 
-use log_format::event::{Destination, Leftover, RecoveryPoint, PoolRef, SnapshotPurpose};
+use log_format::event::{Destination, Leftover, PoolRef, RecoveryPoint, SnapshotPurpose};
 use log_format::ids::{HostId, ServerId};
 
 use crate::decide::compute::leftovers::snapshot;
@@ -24,7 +24,8 @@ impl Compute {
         if let Destination::AnyHost(_) = plan.schedule.destination {
             return plan.selects(server) && self.has_host_for_copies(server);
         }
-        plan.copies_to_destination(server) || (plan.selects(server) && self.copy_host(plan, server).is_some())
+        plan.copies_to_destination(server)
+            || (plan.selects(server) && self.copy_host(plan, server).is_some())
     }
 
     /// Whether a site runs this server, so that a fresh copy of its volume here would hold old
@@ -50,20 +51,36 @@ impl Compute {
         let server_host = server.place.host;
         let former = server.former_place.as_ref().map(|place| place.host);
         #[cfg(bug = "protection_stays_behind")]
-        let former = if log_format::planted::is_on("protection_stays_behind") { None } else { former };
+        let former = if log_format::planted::is_on("protection_stays_behind") {
+            None
+        } else {
+            former
+        };
         let former = former.filter(|former| *target == server_host || target == former);
         if former.is_none() && !self.removed.contains(target) {
             return (*target != server_host).then_some(*target);
         }
-        let takes = |host: &HostId| *host != server_host && self.can_receive_copy(*host, server) && !self.is_draining(*host);
+        let takes = |host: &HostId| {
+            *host != server_host && self.can_receive_copy(*host, server) && !self.is_draining(*host)
+        };
         // A host that has the server's copies remains the target while it restarts or is drained.
-        let last = plan.copied_to.get(&server.id).filter(|last| **last != server_host && !self.removed.contains(last));
+        let last = plan
+            .copied_to
+            .get(&server.id)
+            .filter(|last| **last != server_host && !self.removed.contains(last));
         let other = || self.hosts.keys().copied().find(takes);
-        former.filter(takes).or(last.copied()).or_else(other).or((*target != server_host).then_some(*target))
+        former
+            .filter(takes)
+            .or(last.copied())
+            .or_else(other)
+            .or((*target != server_host).then_some(*target))
     }
 
     fn can_receive_copy(&self, host: HostId, server: &Server) -> bool {
-        !self.is_away(host) && self.store_of(server).is_some_and(|kind| self.pool_of(host, kind).is_ok())
+        !self.is_away(host)
+            && self
+                .store_of(server)
+                .is_some_and(|kind| self.pool_of(host, kind).is_ok())
     }
 
     /// The servers that a job copies immediately, without waiting for its next scheduled time. The
@@ -85,7 +102,9 @@ impl Compute {
 
     fn awaits_copy_to_new_host(&self, plan: &ScheduleState, server: &Server) -> bool {
         if let Destination::AnyHost(_) = plan.schedule.destination {
-            return self.awaits_target(plan, server) && self.copies(plan, server) && self.is_settled(server);
+            return self.awaits_target(plan, server)
+                && self.copies(plan, server)
+                && self.is_settled(server);
         }
         let last = plan.copied_to.get(&server.id);
         let is_new = |host| last != Some(&host) && self.can_receive_copy(host, server);
@@ -99,7 +118,9 @@ impl Compute {
     /// Whether a server has its volume, and its host has answered the last start or stop.
     fn is_settled(&self, server: &Server) -> bool {
         server.is_reconciled
-            && !self.open_tasks().any(|task| task.server() == Some(server.id) && task.controls_start_and_stop())
+            && !self
+                .open_tasks()
+                .any(|task| task.server() == Some(server.id) && task.controls_start_and_stop())
     }
 
     /// Whether a server's first backup is due. Only one copy of a server runs at a time, and the
@@ -108,25 +129,37 @@ impl Compute {
         let purpose = || plan.purpose();
         let comes_first = |first: &ScheduleState| {
             first.schedule.is_enabled
-                && (self.awaits_copy_to_new_host(first, server) || self.is_pending_in(first, server.id))
+                && (self.awaits_copy_to_new_host(first, server)
+                    || self.is_pending_in(first, server.id))
         };
         plan.follows_defaults
             && !plan.is_replication()
             && !plan.copied_to.contains_key(&server.id)
-            && !self.points_of(server.id).iter().any(|point| point.purpose == purpose())
+            && !self
+                .points_of(server.id)
+                .iter()
+                .any(|point| point.purpose == purpose())
             && self.copies(plan, server)
             && self.is_settled(server)
             && self.is_target_there(plan, server)
-            && !server.safety.copy_schedule().and_then(|schedule| self.plan(schedule)).is_some_and(comes_first)
+            && !server
+                .safety
+                .copy_schedule()
+                .and_then(|schedule| self.plan(schedule))
+                .is_some_and(comes_first)
     }
 
     pub(in crate::decide::compute) fn note_copy_target(&mut self, task: &Task) {
-        let name = task.run().and_then(|run| self.run(run)).map(|(plan, _)| plan.schedule.name.clone());
+        let name = task
+            .run()
+            .and_then(|run| self.run(run))
+            .map(|(plan, _)| plan.schedule.name.clone());
         let plan = name.and_then(|name| self.plans.get_mut(&name));
         if let (Some(plan), Some(server), Some(to)) = (plan, task.server(), task.work.target()) {
             plan.replaced.remove(&server);
             plan.copied_to.extend(
-                (plan.follows_defaults || plan.schedule.destination.is_host()).then_some((server, to.host)),
+                (plan.follows_defaults || plan.schedule.destination.is_host())
+                    .then_some((server, to.host)),
             );
         }
     }
@@ -142,7 +175,11 @@ impl Rules<'_> {
         to: &PoolRef,
         purpose: &SnapshotPurpose,
     ) -> Vec<Leftover> {
-        let plan = if let SnapshotPurpose::Replica(name) = purpose { self.compute.plan(name) } else { None };
+        let plan = if let SnapshotPurpose::Replica(name) = purpose {
+            self.compute.plan(name)
+        } else {
+            None
+        };
         let target = match plan.map(|plan| &plan.schedule.destination) {
             Some(Destination::Host(target, _)) => target,
             Some(Destination::AnyHost(_)) => &to.host,
@@ -153,23 +190,32 @@ impl Rules<'_> {
         // host is back.
         let former = server.former_place.as_ref().filter(|former| {
             former.host != to.host
-                && plan.is_some_and(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))
+                && plan.is_some_and(|plan| {
+                    matches!(plan.schedule.destination, Destination::AnyHost(_))
+                })
         });
         let is_shared = |point: &RecoveryPoint| {
             point.place == server.place
                 && former.is_some_and(|former| {
-                    self.compute.point(server.id, point.id, former).is_some_and(|twin| twin.purpose != *purpose)
+                    self.compute
+                        .point(server.id, point.id, former)
+                        .is_some_and(|twin| twin.purpose != *purpose)
                 })
         };
         let is_stand_in = |point: &RecoveryPoint| {
-            point.purpose == *purpose && ![to.host, *target].contains(&point.place.host) && !is_shared(point)
+            point.purpose == *purpose
+                && ![to.host, *target].contains(&point.place.host)
+                && !is_shared(point)
         };
         let is_needless = |point: &&RecoveryPoint| match &point.purpose {
             SnapshotPurpose::Base(of) if point.place == *to => *of == server.place,
             SnapshotPurpose::Base(of) => {
                 let mut there = points.iter().filter(|other| other.place == *of).peekable();
-                let has_twin = there.clone().any(|other| other.id == point.id && is_stand_in(other));
-                point.place == server.place && (has_twin || (there.peek().is_some() && there.all(is_stand_in)))
+                let has_twin = there
+                    .clone()
+                    .any(|other| other.id == point.id && is_stand_in(other));
+                point.place == server.place
+                    && (has_twin || (there.peek().is_some() && there.all(is_stand_in)))
             }
             SnapshotPurpose::Replica(_) => is_stand_in(point) && !self.is_used_by_open_task(point),
             SnapshotPurpose::Backup(_)

@@ -1,7 +1,10 @@
 //! Data that a server has left behind on a former host. It is kept until a user has examined it.
 
-use log_format::event::{Event, Feature, GuestAccess, Leftover, RecoveryPoint, RecoveryPointKept, SnapshotPurpose, ServerSpec};
-use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
+use log_format::event::{
+    Event, Feature, GuestAccess, Leftover, RecoveryPoint, RecoveryPointKept, ServerSpec,
+    SnapshotPurpose,
+};
+use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
 
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
@@ -18,20 +21,40 @@ impl Compute {
         self.leftovers
             .keys()
             .filter(move |leftover| leftover.place.host == host)
-            .filter_map(|leftover| Some((leftover.server, self.spec_of_abandoned(leftover.server, leftover.remains.kept_as()?)?)))
+            .filter_map(|leftover| {
+                Some((
+                    leftover.server,
+                    self.spec_of_abandoned(leftover.server, leftover.remains.kept_as()?)?,
+                ))
+            })
     }
 
     fn spec_of_abandoned(&self, server: ServerId, point: RecoveryPointId) -> Option<&ServerSpec> {
-        self.server(server).map(|server| &server.profile).or(self.abandoned.get(&point).map(|(_, spec)| spec))
+        self.server(server)
+            .map(|server| &server.profile)
+            .or(self.abandoned.get(&point).map(|(_, spec)| spec))
     }
 
-    pub(in crate::decide::compute) fn note_abandoned(&mut self, leftover: &Leftover, task: Option<TaskId>) {
-        let Some(point) = leftover.remains.kept_as() else { return };
-        let granted = || {
-            if self.has(Feature::GatewayFencing) { self.granted_to(leftover.server).cloned() } else { None }
+    pub(in crate::decide::compute) fn note_abandoned(
+        &mut self,
+        leftover: &Leftover,
+        task: Option<TaskId>,
+    ) {
+        let Some(point) = leftover.remains.kept_as() else {
+            return;
         };
-        let spec = task.and_then(|task| self.task(task)?.profile.clone()).or_else(granted);
-        self.abandoned.extend(spec.map(|spec| (point, (leftover.server, spec))));
+        let granted = || {
+            if self.has(Feature::GatewayFencing) {
+                self.granted_to(leftover.server).cloned()
+            } else {
+                None
+            }
+        };
+        let spec = task
+            .and_then(|task| self.task(task)?.profile.clone())
+            .or_else(granted);
+        self.abandoned
+            .extend(spec.map(|spec| (point, (leftover.server, spec))));
     }
 
     pub(in crate::decide::compute) fn forget_leftover(&mut self, leftover: &Leftover) {
@@ -43,13 +66,19 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn note_access(&mut self, access: &GuestAccess) {
-        if let GuestAccess::Download { point: Some(point), .. } | GuestAccess::Export(Some(point)) = access {
+        if let GuestAccess::Download {
+            point: Some(point), ..
+        }
+        | GuestAccess::Export(Some(point)) = access
+        {
             self.note_seen(*point);
         }
     }
 
     pub(super) fn note_seen(&mut self, point: RecoveryPointId) {
-        self.facts.entry(point).and_modify(|facts| facts.is_unseen = false);
+        self.facts
+            .entry(point)
+            .and_modify(|facts| facts.is_unseen = false);
     }
 }
 
@@ -63,11 +92,25 @@ impl Rules<'_> {
         task: Option<TaskId>,
     ) -> Option<Event> {
         let profile = self.compute.spec_of_abandoned(leftover.server, id)?.clone();
-        let left_at = task.and_then(|task| self.compute.task(task)?.end.as_ref()).map(|(at, _)| *at);
+        let left_at = task
+            .and_then(|task| self.compute.task(task)?.end.as_ref())
+            .map(|(at, _)| *at);
         let taken_at = self.to_clock_time(left_at.unwrap_or(self.now.log));
         let server = leftover.server;
         let place = leftover.place.clone();
         let purpose = SnapshotPurpose::Diverged;
-        Some(RecoveryPointKept { point: RecoveryPoint { server, id, place, purpose, taken_at, profile } }.into())
+        Some(
+            RecoveryPointKept {
+                point: RecoveryPoint {
+                    server,
+                    id,
+                    place,
+                    purpose,
+                    taken_at,
+                    profile,
+                },
+            }
+            .into(),
+        )
     }
 }

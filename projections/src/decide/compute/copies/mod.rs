@@ -6,7 +6,8 @@
 //! the source keeps so that the next copy can be incremental. *Data left behind* is a snapshot of a
 //! volume on a server's former host, which stays for a person to examine.
 
-mod restore_tests;
+mod backup_tests;
+mod concurrency;
 pub(super) mod defaults;
 mod following;
 mod left_behind;
@@ -14,12 +15,12 @@ mod older_disks;
 mod on_request;
 mod outdated;
 mod points;
-mod backup_tests;
 pub(super) mod protection;
 pub(super) mod rate;
 mod recovery;
 pub(super) mod repositories;
 mod repository_checks;
+mod restore_tests;
 pub(super) mod retention;
 pub(super) mod routine;
 mod runs;
@@ -27,5 +28,4 @@ pub(super) mod schedules;
 pub(super) mod slots;
 pub(super) mod snapshots;
 mod targets;
-mod concurrency;
 mod upgrades;

@@ -15,22 +15,37 @@ use crate::decide::compute::state::Compute;
 impl Compute {
     /// Whether a snapshot is kept because its server's disk may have gone back to a time before it.
     pub fn is_newer_than_disk(&self, point: &RecoveryPoint) -> bool {
-        self.facts(point).is_some_and(|facts| facts.is_newer_than_disk)
+        self.facts(point)
+            .is_some_and(|facts| facts.is_newer_than_disk)
     }
 
     /// The server's newest copy, if the loss of these snapshots suggests that the volume is older
     /// than it.
-    fn copy_ahead_of_volume(&self, id: ServerId, lost: &[&RecoveryPoint]) -> Option<&RecoveryPoint> {
+    fn copy_ahead_of_volume(
+        &self,
+        id: ServerId,
+        lost: &[&RecoveryPoint],
+    ) -> Option<&RecoveryPoint> {
         let own_pool = &self.server(id)?.place;
         let order = |point: &RecoveryPoint| self.facts(point).map(|facts| facts.order);
-        let in_pools = || self.points_of(id).iter().filter(|point| self.repository_of(point).is_none());
-        let is_copy = |point: &&RecoveryPoint| {
-            matches!(point.purpose, SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_))
-                && point.place != *own_pool
-                && !self.is_outdated(point)
-                && lost.iter().any(|twin| twin.id == point.id && twin.place == *own_pool)
+        let in_pools = || {
+            self.points_of(id)
+                .iter()
+                .filter(|point| self.repository_of(point).is_none())
         };
-        let copy = in_pools().filter(is_copy).max_by_key(|point| order(point))?;
+        let is_copy = |point: &&RecoveryPoint| {
+            matches!(
+                point.purpose,
+                SnapshotPurpose::Replica(_) | SnapshotPurpose::Backup(_)
+            ) && point.place != *own_pool
+                && !self.is_outdated(point)
+                && lost
+                    .iter()
+                    .any(|twin| twin.id == point.id && twin.place == *own_pool)
+        };
+        let copy = in_pools()
+            .filter(is_copy)
+            .max_by_key(|point| order(point))?;
         // A pool that still has a later snapshot has not gone back that far.
         let mut left = in_pools().filter(|point| point.place == *own_pool && !lost.contains(point));
         left.all(|point| order(point) < order(copy)).then_some(copy)
@@ -48,12 +63,24 @@ impl Rules<'_> {
         if !self.compute.has(Feature::NewerDataWins) {
             return Vec::new();
         }
-        let Some(copy) = self.compute.copy_ahead_of_volume(id, lost) else { return Vec::new() };
-        let point = RecoveryPoint { purpose: SnapshotPurpose::Diverged, ..copy.clone() };
+        let Some(copy) = self.compute.copy_ahead_of_volume(id, lost) else {
+            return Vec::new();
+        };
+        let point = RecoveryPoint {
+            purpose: SnapshotPurpose::Diverged,
+            ..copy.clone()
+        };
         let mut events = vec![RecoveryPointKept { point }.into()];
         // A takeover from this copy must not replace it with the older volume.
-        let takeover = self.compute.open_tasks().find(|task| task.source_point() == Some(copy.id));
-        events.extend(takeover.and_then(|task| self.skip_last_changes(task)).unwrap_or_default());
+        let takeover = self
+            .compute
+            .open_tasks()
+            .find(|task| task.source_point() == Some(copy.id));
+        events.extend(
+            takeover
+                .and_then(|task| self.skip_last_changes(task))
+                .unwrap_or_default(),
+        );
         events
     }
 }

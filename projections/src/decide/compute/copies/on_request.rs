@@ -19,16 +19,21 @@ impl Compute {
             plan.schedule.is_enabled
                 && plan.selects(server)
                 && self.newest_replica(server, &plan.schedule.name).is_some()
-                && self.copy_host(plan, server).is_some_and(|host| !self.is_away(host))
+                && self
+                    .copy_host(plan, server)
+                    .is_some_and(|host| !self.is_away(host))
                 && self.is_copied_now(plan, server)
         };
-        self.plans().filter(has_points).min_by_key(|plan| plan.failover_of(server) != FailoverMode::Automatic)
+        self.plans()
+            .filter(has_points)
+            .min_by_key(|plan| plan.failover_of(server) != FailoverMode::Automatic)
     }
 
     /// Whether a server of this host has yet to be copied to a host that answers.
     pub fn awaits_last_copies(&self, host: HostId) -> bool {
         let servers = self.servers().filter(|server| server.place.host == host);
-        servers.filter_map(|server| Some((server, self.schedule_for_last_copy(server)?)))
+        servers
+            .filter_map(|server| Some((server, self.schedule_for_last_copy(server)?)))
             .any(|(server, plan)| self.pending_in(plan).contains(&server.id))
     }
 }
@@ -39,20 +44,41 @@ impl Rules<'_> {
         RunId::new(self.unique_bytes(&[b"run ", plan.schedule.name.as_bytes()].concat()))
     }
 
-    pub(in crate::decide::compute) fn run_for(&self, plan: &ScheduleState, servers: Vec<ServerId>) -> Event {
+    pub(in crate::decide::compute) fn run_for(
+        &self,
+        plan: &ScheduleState,
+        servers: Vec<ServerId>,
+    ) -> Event {
         let run = self.new_run_id(plan);
         let schedule = plan.schedule.name.clone();
-        RunClaimed { run, schedule, slot: None, missed: 0, skip: None, servers }.into()
+        RunClaimed {
+            run,
+            schedule,
+            slot: None,
+            missed: 0,
+            skip: None,
+            servers,
+        }
+        .into()
     }
 
     /// Begins a run for one server in each of its replication jobs, or each of its backup jobs.
     pub(in crate::decide::compute) fn copy_now(&self, id: ServerId, is_backup: bool) -> Decided {
         let plans = self.schedules_that_copy(id, is_backup)?;
-        if plans.iter().any(|plan| plan.open_runs().count() >= MAX_OPEN_RUNS) {
+        if plans
+            .iter()
+            .any(|plan| plan.open_runs().count() >= MAX_OPEN_RUNS)
+        {
             let name = &self.server(id, Privilege::ReplicationEdit)?.profile.name;
-            return Err(Refused::conflict("run_at_work", format!("{name} is being copied; wait for that")));
+            return Err(Refused::conflict(
+                "run_at_work",
+                format!("{name} is being copied; wait for that"),
+            ));
         }
-        Ok(plans.iter().map(|plan| self.run_for(plan, vec![id])).collect())
+        Ok(plans
+            .iter()
+            .map(|plan| self.run_for(plan, vec![id]))
+            .collect())
     }
 
     /// A server's replication jobs or its backup jobs, or why it has none.
@@ -88,12 +114,21 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn copy_last_writes(&self) -> Vec<Event> {
         let mut by_schedule = BTreeMap::<&String, (&ScheduleState, Vec<ServerId>)>::new();
         for server in self.compute.servers_by_priority(self.command.origin.host) {
-            let plan =
-                self.compute.schedule_for_last_copy(server).filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
+            let plan = self
+                .compute
+                .schedule_for_last_copy(server)
+                .filter(|plan| plan.open_runs().count() < MAX_OPEN_RUNS);
             if let Some(plan) = plan {
-                by_schedule.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server.id);
+                by_schedule
+                    .entry(&plan.schedule.name)
+                    .or_insert((plan, Vec::new()))
+                    .1
+                    .push(server.id);
             }
         }
-        by_schedule.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect()
+        by_schedule
+            .into_values()
+            .map(|(plan, servers)| self.run_for(plan, servers))
+            .collect()
     }
 }

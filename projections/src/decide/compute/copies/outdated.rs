@@ -2,7 +2,7 @@
 //! has that data. No failover uses such a copy, and the server's jobs copy it again without waiting
 //! for their next scheduled time.
 
-use log_format::event::{Destination, TaskKind, RecoveryPoint};
+use log_format::event::{Destination, RecoveryPoint, TaskKind};
 
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
@@ -16,9 +16,19 @@ impl Compute {
 
     /// Applies a completed task that has made a volume from a snapshot.
     pub(in crate::decide::compute) fn note_use_of_point(&mut self, task: &Task) {
-        let (Some(server), Some(used)) = (task.server(), task.source_point()) else { return };
-        let is_newer_than_disk = self.facts.get(&used).is_some_and(|facts| facts.is_newer_than_disk);
-        if is_newer_than_disk || matches!(task.work, TaskKind::Restore { .. } | TaskKind::Rollback { .. }) {
+        let (Some(server), Some(used)) = (task.server(), task.source_point()) else {
+            return;
+        };
+        let is_newer_than_disk = self
+            .facts
+            .get(&used)
+            .is_some_and(|facts| facts.is_newer_than_disk);
+        if is_newer_than_disk
+            || matches!(
+                task.work,
+                TaskKind::Restore { .. } | TaskKind::Rollback { .. }
+            )
+        {
             self.note_seen(used);
         }
         if !task.has_own_epoch() {
@@ -26,13 +36,20 @@ impl Compute {
         }
         // Recovery points older than the one that a takeover used remain valid earlier states of
         // the server.
-        let last_good = if task.changes_host() { self.facts.get(&used).map(|facts| facts.order) } else { None };
+        let last_good = if task.changes_host() {
+            self.facts.get(&used).map(|facts| facts.order)
+        } else {
+            None
+        };
         for point in self.points.get(&server).into_iter().flatten() {
             self.facts.entry(point.id).and_modify(|facts| {
-                facts.is_outdated = point.id != used && (facts.is_outdated || last_good < Some(facts.order));
+                facts.is_outdated =
+                    point.id != used && (facts.is_outdated || last_good < Some(facts.order));
             });
         }
-        let Some(server) = self.servers.get(&server) else { return };
+        let Some(server) = self.servers.get(&server) else {
+            return;
+        };
         for plan in self.plans.values_mut().filter(|plan| plan.selects(server)) {
             plan.replaced.insert(server.id);
         }
@@ -41,12 +58,18 @@ impl Compute {
     /// Whether the host or site that gets a schedule's copies of a server answers.
     pub(super) fn is_target_there(&self, plan: &ScheduleState, server: &Server) -> bool {
         match &plan.schedule.destination {
-            Destination::Host(..) => self.copy_host(plan, server).is_some_and(|host| !self.is_away(host)),
+            Destination::Host(..) => self
+                .copy_host(plan, server)
+                .is_some_and(|host| !self.is_away(host)),
             Destination::AnyHost(_) => self.has_target(plan, server),
-            Destination::Site(site, _) => self.site(site).is_some_and(|state| state.problem.is_none()),
+            Destination::Site(site, _) => {
+                self.site(site).is_some_and(|state| state.problem.is_none())
+            }
             Destination::Dataset(name) => {
                 self.repository(name).is_some()
-                    || self.dataset(name).is_some_and(|dataset| !self.is_away(dataset.place.host))
+                    || self
+                        .dataset(name)
+                        .is_some_and(|dataset| !self.is_away(dataset.place.host))
             }
         }
     }
@@ -57,7 +80,9 @@ impl Compute {
             let purpose = plan.purpose();
             let is_own = |point: &&RecoveryPoint| point.purpose == purpose;
             let newest = match plan.schedule.destination {
-                Destination::Host(..) | Destination::AnyHost(_) => self.replicas(server).rfind(is_own),
+                Destination::Host(..) | Destination::AnyHost(_) => {
+                    self.replicas(server).rfind(is_own)
+                }
                 Destination::Site(..) | Destination::Dataset(_) => {
                     self.points_of(server.id).iter().rfind(is_own)
                 }

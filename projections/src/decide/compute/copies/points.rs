@@ -2,16 +2,17 @@
 //! line with the pools' contents.
 
 use log_format::event::{
-    Dataset, Event, Feature, TaskKind, TaskOutcome, Output, RecoveryPoint, RecoveryPointTested, RecoveryPointLost, RecoveryPointMeasured,
-    PoolRef, Problem, ProblemCode, SitePointReceived, SnapshotPurpose, Step, Subject,
+    Dataset, Event, Feature, Output, PoolRef, Problem, ProblemCode, RecoveryPoint,
+    RecoveryPointLost, RecoveryPointMeasured, RecoveryPointTested, SitePointReceived,
+    SnapshotPurpose, Step, Subject, TaskKind, TaskOutcome,
 };
-use log_format::ids::{HostId, TaskId, RecoveryPointId, ServerId};
+use log_format::ids::{HostId, RecoveryPointId, ServerId, TaskId};
 use log_format::time::Timestamp;
 
 use crate::decide::Calendar;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::copies::{RestoreTestResult, RecoveryPointFacts, TestTimes};
+use crate::decide::compute::state::copies::{RecoveryPointFacts, RestoreTestResult, TestTimes};
 use crate::decide::compute::state::task::Task;
 
 /// The most lost snapshots that one log entry records; the host reports the rest next time.
@@ -36,12 +37,14 @@ impl Compute {
 
     /// Whether a snapshot passed its last restore test; `None`: it had none.
     pub(in crate::decide::compute) fn has_passed(&self, point: &RecoveryPoint) -> Option<bool> {
-        self.restore_test_of(point).map(|check| check.problem.is_none())
+        self.restore_test_of(point)
+            .map(|check| check.problem.is_none())
     }
 
     /// Whether a restore test of this snapshot is in progress.
     pub fn is_being_tested(&self, point: RecoveryPointId) -> bool {
-        self.open_tasks().any(|task| task.work == TaskKind::RestoreTest { point })
+        self.open_tasks()
+            .any(|task| task.work == TaskKind::RestoreTest { point })
     }
 
     /// The snapshots with the same server, purpose and pool as `point`, newest first.
@@ -56,16 +59,29 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn dataset_of(&self, point: &RecoveryPoint) -> Option<&Dataset> {
-        if let SnapshotPurpose::Backup(name) = &point.purpose { self.dataset(name) } else { None }
+        if let SnapshotPurpose::Backup(name) = &point.purpose {
+            self.dataset(name)
+        } else {
+            None
+        }
     }
 
     /// The server from which a snapshot was taken, under the last name that the server had.
     pub fn subject_of(&self, point: &RecoveryPoint) -> Subject {
         let deleted = || {
-            let name = self.deleted.get(&point.server).map_or(&point.profile.name, |gone| &gone.name).clone();
-            Subject { id: point.server, name, customer: point.profile.customer.clone() }
+            let name = self
+                .deleted
+                .get(&point.server)
+                .map_or(&point.profile.name, |gone| &gone.name)
+                .clone();
+            Subject {
+                id: point.server,
+                name,
+                customer: point.profile.customer.clone(),
+            }
         };
-        self.server(point.server).map_or_else(deleted, |server| server.subject())
+        self.server(point.server)
+            .map_or_else(deleted, |server| server.subject())
     }
 
     /// The snapshots whose size this host has yet to measure.
@@ -73,16 +89,21 @@ impl Compute {
         let is_wanted = |point: &&RecoveryPoint| match &point.purpose {
             SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_) => false,
             // The source's quota needs the size of the oldest point only.
-            SnapshotPurpose::FromSite(_) => self.points_from_site(point.server).next() == Some(point),
-            SnapshotPurpose::Replica(schedule) => {
-                self.plan(schedule).is_some_and(|plan| plan.schedule.cycle_minutes >= SHORTEST_MEASURED_CYCLE)
+            SnapshotPurpose::FromSite(_) => {
+                self.points_from_site(point.server).next() == Some(point)
             }
+            SnapshotPurpose::Replica(schedule) => self
+                .plan(schedule)
+                .is_some_and(|plan| plan.schedule.cycle_minutes >= SHORTEST_MEASURED_CYCLE),
             SnapshotPurpose::Backup(_)
             | SnapshotPurpose::Diverged
             | SnapshotPurpose::Labelled(_)
             | SnapshotPurpose::Deleted => true,
         };
-        let wanted = self.points_in_pools().filter(move |point| point.place.host == host).filter(is_wanted);
+        let wanted = self
+            .points_in_pools()
+            .filter(move |point| point.place.host == host)
+            .filter(is_wanted);
         wanted.filter(|point| self.facts(point).is_some_and(|facts| facts.bytes.is_none()))
     }
 
@@ -93,27 +114,48 @@ impl Compute {
 
     pub(in crate::decide::compute) fn keep_point(&mut self, point: &RecoveryPoint, at: Timestamp) {
         let point = &self.with_reachability(point);
-        self.usage.note_server(&point.profile.customer, point.server, at);
-        let asked = self.task_that_created(point.id).and_then(|task| task.output_of(Step::Snapshot));
+        self.usage
+            .note_server(&point.profile.customer, point.server, at);
+        let asked = self
+            .task_that_created(point.id)
+            .and_then(|task| task.output_of(Step::Snapshot));
         let order = self.revision();
         let answered_sip = asked.is_some_and(Output::has_answered);
         let was_reached = asked == Some(&Output::Reached);
         let is_unseen = point.purpose == SnapshotPurpose::Diverged
-            || self.task_that_created(point.id).is_some_and(Task::is_failback);
-        let is_outdated =
-            matches!(point.purpose, SnapshotPurpose::Replica(_)) && self.taken_over_by(point.server).is_some();
-        let is_at_work = |task: &Task| task.end.as_ref().is_none_or(|(ended_at, _)| *ended_at == at);
-        let is_found = matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_))
-            && !self.task_that_created(point.id).is_some_and(is_at_work);
+            || self
+                .task_that_created(point.id)
+                .is_some_and(Task::is_failback);
+        let is_outdated = matches!(point.purpose, SnapshotPurpose::Replica(_))
+            && self.taken_over_by(point.server).is_some();
+        let is_at_work = |task: &Task| {
+            task.end
+                .as_ref()
+                .is_none_or(|(ended_at, _)| *ended_at == at)
+        };
+        let is_found = matches!(
+            point.purpose,
+            SnapshotPurpose::Backup(_) | SnapshotPurpose::Labelled(_)
+        ) && !self.task_that_created(point.id).is_some_and(is_at_work);
         // An expired backup that its repository has kept returns to its old position in the list.
         let has_returned = is_found && self.is_left_to_others(point);
-        let is_later =
-            |recovery_point: &RecoveryPoint| has_returned && recovery_point.purpose == point.purpose && point.taken_at < recovery_point.taken_at;
-        let later = self.points_of(point.server).iter().enumerate().find(|(_, recovery_point)| is_later(recovery_point));
-        let order = later.and_then(|(_, recovery_point)| self.facts(recovery_point)).map_or(order, |facts| facts.order);
+        let is_later = |recovery_point: &RecoveryPoint| {
+            has_returned
+                && recovery_point.purpose == point.purpose
+                && point.taken_at < recovery_point.taken_at
+        };
+        let later = self
+            .points_of(point.server)
+            .iter()
+            .enumerate()
+            .find(|(_, recovery_point)| is_later(recovery_point));
+        let order = later
+            .and_then(|(_, recovery_point)| self.facts(recovery_point))
+            .map_or(order, |facts| facts.order);
         let position = later.map(|(position, _)| position);
-        let is_before_update =
-            self.task_that_created(point.id).is_some_and(|task| matches!(task.work, TaskKind::Update { .. }));
+        let is_before_update = self
+            .task_that_created(point.id)
+            .is_some_and(|task| matches!(task.work, TaskKind::Update { .. }));
         let facts = RecoveryPointFacts {
             order,
             answered_sip,
@@ -138,15 +180,19 @@ impl Compute {
         facts.is_unseen |= is_newer_than_disk;
         let gives_new_purpose = self.has(Feature::PointAfterMove);
         let points = self.points.entry(point.server).or_default();
-        match points
-            .iter_mut()
-            .find(|recovery_point| gives_new_purpose && recovery_point.id == point.id && recovery_point.place == point.place)
-        {
+        match points.iter_mut().find(|recovery_point| {
+            gives_new_purpose
+                && recovery_point.id == point.id
+                && recovery_point.place == point.place
+        }) {
             Some(recovery_point) => *recovery_point = point.clone(),
             None => points.insert(position.unwrap_or(points.len()), point.clone()),
         }
         if self.server(point.server).is_none()
-            && matches!(point.purpose, SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged)
+            && matches!(
+                point.purpose,
+                SnapshotPurpose::Backup(_) | SnapshotPurpose::Diverged
+            )
         {
             self.remember_found(point);
         }
@@ -154,12 +200,21 @@ impl Compute {
             server.history.had_replica |= matches!(point.purpose, SnapshotPurpose::Replica(_));
             server.history.had_backup |= matches!(point.purpose, SnapshotPurpose::Backup(_));
             if let SnapshotPurpose::Backup(dataset) = &point.purpose {
-                server.backup_tests.entry(dataset.clone()).or_insert(TestTimes { since: at, ..TestTimes::default() });
+                server
+                    .backup_tests
+                    .entry(dataset.clone())
+                    .or_insert(TestTimes {
+                        since: at,
+                        ..TestTimes::default()
+                    });
             }
         }
     }
 
-    pub(in crate::decide::compute) fn apply_point_received(&mut self, received: &SitePointReceived) {
+    pub(in crate::decide::compute) fn apply_point_received(
+        &mut self,
+        received: &SitePointReceived,
+    ) {
         self.change_source_server(received.server, |server| server.expected = None);
         self.facts.entry(received.point).and_modify(|facts| {
             facts.arrival = Some((received.at, received.bytes));
@@ -167,25 +222,51 @@ impl Compute {
         });
     }
 
-    pub(in crate::decide::compute) fn apply_restore_test(&mut self, checked: &RecoveryPointTested, at: Timestamp) {
-        let Some(facts) = self.facts.get_mut(&checked.point) else { return };
-        let is_first = facts.restore_test.replace(RestoreTestResult { at, problem: checked.problem.clone() }).is_none();
+    pub(in crate::decide::compute) fn apply_restore_test(
+        &mut self,
+        checked: &RecoveryPointTested,
+        at: Timestamp,
+    ) {
+        let Some(facts) = self.facts.get_mut(&checked.point) else {
+            return;
+        };
+        let is_first = facts
+            .restore_test
+            .replace(RestoreTestResult {
+                at,
+                problem: checked.problem.clone(),
+            })
+            .is_none();
         let run = self.task_that_created(checked.point).and_then(Task::run);
-        if is_first && checked.problem.is_some() && let Some((_, run)) = run.and_then(|run| self.run_mut(run)) {
+        if is_first
+            && checked.problem.is_some()
+            && let Some((_, run)) = run.and_then(|run| self.run_mut(run))
+        {
             run.tally.failed_restore_tests += 1;
         }
     }
 
     /// Removes a server's matching snapshots from the list, and the records that only they needed.
-    pub(in crate::decide::compute) fn forget_points(&mut self, server: ServerId, is_gone: impl Fn(&RecoveryPoint) -> bool) {
-        let Some(points) = self.points.get_mut(&server) else { return };
+    pub(in crate::decide::compute) fn forget_points(
+        &mut self,
+        server: ServerId,
+        is_gone: impl Fn(&RecoveryPoint) -> bool,
+    ) {
+        let Some(points) = self.points.get_mut(&server) else {
+            return;
+        };
         let gone: Vec<RecoveryPoint> = points.extract_if(.., |point| is_gone(point)).collect();
-        for last in gone.iter().filter(|gone| points.iter().all(|copy| copy.id != gone.id)) {
+        for last in gone
+            .iter()
+            .filter(|gone| points.iter().all(|copy| copy.id != gone.id))
+        {
             self.facts.remove(&last.id);
         }
         if let Some(server) = self.servers.get_mut(&server) {
             let is_in = |point: &RecoveryPoint, dataset: &String| matches!(&point.purpose, SnapshotPurpose::Backup(name) if name == dataset);
-            server.backup_tests.retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
+            server
+                .backup_tests
+                .retain(|dataset, _| points.iter().any(|point| is_in(point, dataset)));
         }
         if points.is_empty() {
             self.points.remove(&server);
@@ -203,18 +284,33 @@ impl Rules<'_> {
         pool: &str,
         ids: &[RecoveryPointId],
     ) -> Vec<Event> {
-        let place = PoolRef { host: self.command.origin.host, pool: pool.to_owned() };
-        let is_there = |point: &&RecoveryPoint| point.place == place && self.compute.repository_of(point).is_none();
+        let place = PoolRef {
+            host: self.command.origin.host,
+            pool: pool.to_owned(),
+        };
+        let is_there = |point: &&RecoveryPoint| {
+            point.place == place && self.compute.repository_of(point).is_none()
+        };
         let there = self.compute.points_of(server).iter().filter(is_there);
-        let lost: Vec<&RecoveryPoint> =
-            there.filter(|point| ids.contains(&point.id)).take(MAX_LOST_POINTS_PER_ENTRY).collect();
+        let lost: Vec<&RecoveryPoint> = there
+            .filter(|point| ids.contains(&point.id))
+            .take(MAX_LOST_POINTS_PER_ENTRY)
+            .collect();
         let mut events = Vec::new();
         for point in lost.iter().copied() {
             let subject = self.compute.subject_of(point);
             let purpose = point.purpose.clone();
             let taken_at = point.taken_at;
-            events
-                .push(RecoveryPointLost { subject, point: point.id, place: place.clone(), purpose, taken_at }.into());
+            events.push(
+                RecoveryPointLost {
+                    subject,
+                    point: point.id,
+                    place: place.clone(),
+                    purpose,
+                    taken_at,
+                }
+                .into(),
+            );
         }
         events.extend(self.keep_newer_copy(server, &lost));
         // End at most one task: each ending is computed from the state before this log entry, so
@@ -223,12 +319,22 @@ impl Rules<'_> {
             let is_there = if let TaskKind::Rollback { from, .. } = &task.work {
                 *from == place && !task.is_replacing_volume()
             } else {
-                task.work.target().unwrap_or(&task.at) == &place && task.output_of(Step::MakeVolume).is_none()
+                task.work.target().unwrap_or(&task.at) == &place
+                    && task.output_of(Step::MakeVolume).is_none()
             };
-            lost.iter().copied().find(|point| is_there && task.source_point() == Some(point.id))
+            lost.iter()
+                .copied()
+                .find(|point| is_there && task.source_point() == Some(point.id))
         };
-        if let Some((task, point)) = self.compute.open_tasks().find_map(|task| Some((task, wanted(task)?))) {
-            events.extend(self.end(task, TaskOutcome::Failed(self.lost_point_problem(point, ids))));
+        if let Some((task, point)) = self
+            .compute
+            .open_tasks()
+            .find_map(|task| Some((task, wanted(task)?)))
+        {
+            events.extend(self.end(
+                task,
+                TaskOutcome::Failed(self.lost_point_problem(point, ids)),
+            ));
         }
         events
     }
@@ -258,8 +364,14 @@ impl Rules<'_> {
         id: RecoveryPointId,
         bytes: u64,
     ) -> Option<Vec<Event>> {
-        let is_held = |point: &&RecoveryPoint| point.id == id && point.place.host == self.command.origin.host;
-        let facts = self.compute.facts(self.compute.points_of(server).iter().find(is_held)?)?;
-        facts.bytes.is_none().then(|| vec![RecoveryPointMeasured { point: id, bytes }.into()])
+        let is_held =
+            |point: &&RecoveryPoint| point.id == id && point.place.host == self.command.origin.host;
+        let facts = self
+            .compute
+            .facts(self.compute.points_of(server).iter().find(is_held)?)?;
+        facts
+            .bytes
+            .is_none()
+            .then(|| vec![RecoveryPointMeasured { point: id, bytes }.into()])
     }
 }

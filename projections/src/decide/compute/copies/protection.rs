@@ -2,7 +2,7 @@
 //! that have lost that protection.
 
 use log_format::event::{
-    BackupExclusion, Event, Feature, TaskKind, RecoveryPoint, Problem, Selection, SnapshotPurpose,
+    BackupExclusion, Event, Feature, Problem, RecoveryPoint, Selection, SnapshotPurpose, TaskKind,
 };
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
@@ -54,44 +54,63 @@ impl Compute {
             return None;
         }
         let schedule = |suits: &dyn Fn(&ScheduleState) -> bool| {
-            self.plans_of(server).find(|plan| suits(plan)).map(|plan| plan.schedule.name.as_str())
+            self.plans_of(server)
+                .find(|plan| suits(plan))
+                .map(|plan| plan.schedule.name.as_str())
         };
         let replicating = schedule(&|plan| plan.is_replication() && self.copies(plan, server));
         let backing_up = schedule(&|plan| !plan.is_replication() && plan.selects(server));
         let had = server.history;
         let is_excluded = server.profile.exclusion == BackupExclusion::Always;
-        let has_backup =
-            self.points_of(server.id).iter().any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
+        let has_backup = self
+            .points_of(server.id)
+            .iter()
+            .any(|point| matches!(point.purpose, SnapshotPurpose::Backup(_)));
         let replication = match replicating {
             Some(schedule) => {
-                let is_sent = |point: &RecoveryPoint| matches!(point.purpose, SnapshotPurpose::SentToSite(_));
-                let has_point =
-                    self.replicas(server).next().is_some() || self.points_of(server.id).iter().any(is_sent);
-                let is_outdated = self.replicas(server).map(|point| self.is_outdated(point)).min() == Some(true);
+                let is_sent =
+                    |point: &RecoveryPoint| matches!(point.purpose, SnapshotPurpose::SentToSite(_));
+                let has_point = self.replicas(server).next().is_some()
+                    || self.points_of(server.id).iter().any(is_sent);
+                let is_outdated = self
+                    .replicas(server)
+                    .map(|point| self.is_outdated(point))
+                    .min()
+                    == Some(true);
                 (!has_point)
                     .then_some(ProtectionGap::NoRecoveryPoint(schedule))
                     .or(is_outdated.then_some(ProtectionGap::Outdated(schedule)))
             }
-            None => schedule(&|plan| plan.is_replication() && !plan.follows_defaults && plan.selects(server))
-                .map(ProtectionGap::OnTarget),
+            None => schedule(&|plan| {
+                plan.is_replication() && !plan.follows_defaults && plan.selects(server)
+            })
+            .map(ProtectionGap::OnTarget),
         };
         let backups = match backing_up {
-            Some(schedule) => (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(schedule)),
-            None => (had.had_schedule && replicating.is_none()).then_some(ProtectionGap::NoSchedule),
+            Some(schedule) => {
+                (had.had_backup && !has_backup).then_some(ProtectionGap::NoBackup(schedule))
+            }
+            None => {
+                (had.had_schedule && replicating.is_none()).then_some(ProtectionGap::NoSchedule)
+            }
         };
         let replication = if had.had_replica { replication } else { None };
         let backups = if is_excluded { None } else { backups };
         let lost = replication.or(backups);
-        lost.or_else(|| self.failed_restore_test(server)).or_else(|| self.missing_bridge(server))
+        lost.or_else(|| self.failed_restore_test(server))
+            .or_else(|| self.missing_bridge(server))
     }
 
     fn missing_bridge<'a>(&'a self, server: &'a Server) -> Option<ProtectionGap<'a>> {
         let newest = self.replicas(server).next_back()?.place.host;
         let lacked_by = |host| {
-            self.networks_of(&server.profile).find(|network| self.bridge_trouble(network, host).is_some())
+            self.networks_of(&server.profile)
+                .find(|network| self.bridge_trouble(network, host).is_some())
         };
         let network = lacked_by(newest)?;
-        let is_lacking = self.replicas(server).all(|point| lacked_by(point.place.host).is_some());
+        let is_lacking = self
+            .replicas(server)
+            .all(|point| lacked_by(point.place.host).is_some());
         is_lacking.then_some(ProtectionGap::NoBridge(newest, &network.bridge))
     }
 
@@ -99,7 +118,9 @@ impl Compute {
     pub fn failed_restore_test(&self, server: &Server) -> Option<ProtectionGap<'_>> {
         self.points_of(server.id).iter().rev().find_map(|point| {
             let problem = self.restore_test_of(point)?.problem.as_ref()?;
-            let newest = self.peers_of(point).find(|peer| self.restore_test_of(peer).is_some())?;
+            let newest = self
+                .peers_of(point)
+                .find(|peer| self.restore_test_of(peer).is_some())?;
             (newest.id == point.id).then_some(ProtectionGap::RestoreTestFailed(point, problem))
         })
     }
@@ -107,9 +128,13 @@ impl Compute {
     /// Whether a schedule has no server to copy.
     pub fn is_without_servers(&self, plan: &ScheduleState) -> bool {
         let is_left_out_once = |server: &Server| {
-            !plan.is_replication() && plan.selects(server) && server.profile.exclusion == BackupExclusion::Next
+            !plan.is_replication()
+                && plan.selects(server)
+                && server.profile.exclusion == BackupExclusion::Next
         };
-        !self.servers().any(|server| self.copies(plan, server) || is_left_out_once(server))
+        !self
+            .servers()
+            .any(|server| self.copies(plan, server) || is_left_out_once(server))
     }
 
     /// The id that a server had before any restore. The server may be deleted.
@@ -120,18 +145,23 @@ impl Compute {
     /// Whether a snapshot belongs to this server: it was taken from it, or from the deleted server
     /// of the same name from which it was restored.
     pub fn belongs_to(&self, point: &RecoveryPoint, server: &Server) -> bool {
-        let is_former_self =
-            |gone: &Deleted| gone.name == server.profile.name && gone.history.original == server.history.original;
+        let is_former_self = |gone: &Deleted| {
+            gone.name == server.profile.name && gone.history.original == server.history.original
+        };
         point.server == server.id || self.deleted.get(&point.server).is_some_and(is_former_self)
     }
 
     /// Whether a snapshot's server is deleted, and had this name at deletion or in the snapshot.
     pub fn is_of_deleted_server_named(&self, point: &RecoveryPoint, name: &str) -> bool {
-        self.deleted.get(&point.server).is_some_and(|gone| gone.name == name || point.profile.name == name)
+        self.deleted
+            .get(&point.server)
+            .is_some_and(|gone| gone.name == name || point.profile.name == name)
     }
 
     pub(in crate::decide::compute) fn history_of(&self, id: ServerId) -> Option<History> {
-        self.server(id).map(|server| server.history).or(self.deleted.get(&id).map(|gone| gone.history))
+        self.server(id)
+            .map(|server| server.history)
+            .or(self.deleted.get(&id).map(|gone| gone.history))
     }
 
     fn schedules_listing(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
@@ -144,18 +174,28 @@ impl Compute {
     /// without its network serves only to inspect the data.
     fn can_replace(&self, restored: &Server, of: ServerId) -> bool {
         !restored.profile.nics.is_empty()
-            || self.points_of(of).iter().all(|point| point.profile.nics.is_empty())
+            || self
+                .points_of(of)
+                .iter()
+                .all(|point| point.profile.nics.is_empty())
     }
 
     /// The newest server that was restored from a backup of this one and can replace it.
     fn successor_of(&self, id: ServerId) -> Option<&Server> {
-        self.servers().filter(|server| server.history.restored_from == Some(id)).max_by_key(|server| server.created_at)
+        self.servers()
+            .filter(|server| server.history.restored_from == Some(id))
+            .max_by_key(|server| server.created_at)
     }
 
     /// Applies a completed restore: server `id` inherits the history of the original, `of`.
     pub(in crate::decide::compute) fn inherit_history(&mut self, id: ServerId, of: ServerId) {
-        let (Some(server), Some(theirs)) = (self.server(id), self.history_of(of)) else { return };
-        let mut history = History { original: theirs.original, ..server.history };
+        let (Some(server), Some(theirs)) = (self.server(id), self.history_of(of)) else {
+            return;
+        };
+        let mut history = History {
+            original: theirs.original,
+            ..server.history
+        };
         if self.can_replace(server, of) {
             history.restored_from = Some(of);
             if let Some(gone) = self.deleted.get_mut(&of) {
@@ -163,7 +203,9 @@ impl Compute {
                 gone.schedules.clear();
             }
         }
-        self.servers.entry(id).and_modify(|server| server.history = history);
+        self.servers
+            .entry(id)
+            .and_modify(|server| server.history = history);
     }
 
     /// Records another cluster's server like a deleted one, so that its backups can be found by
@@ -177,25 +219,45 @@ impl Compute {
             is_at_site: false,
             deleted_at: None,
         };
-        self.deleted.entry(point.server).or_insert_with(new).name.clone_from(&point.profile.name);
+        self.deleted
+            .entry(point.server)
+            .or_insert_with(new)
+            .name
+            .clone_from(&point.profile.name);
     }
 
     /// Records a deleted server's name, history and schedules for a later restore. Call it before
     /// the server is removed from its schedules.
     pub(in crate::decide::compute) fn remember_deleted(&mut self, id: ServerId) {
-        let Some((name, history)) = self.server(id).map(|server| (server.profile.name.clone(), server.history)) else {
+        let Some((name, history)) = self
+            .server(id)
+            .map(|server| (server.profile.name.clone(), server.history))
+        else {
             return;
         };
-        let mut schedules: Vec<String> =
-            self.schedules_listing(id).map(|plan| plan.schedule.name.clone()).collect();
+        let mut schedules: Vec<String> = self
+            .schedules_listing(id)
+            .map(|plan| plan.schedule.name.clone())
+            .collect();
         if let Some(successor) = self.successor_of(id).map(|server| server.id) {
-            self.servers.entry(successor).and_modify(|server| server.history.inherit_protection_from(history));
+            self.servers
+                .entry(successor)
+                .and_modify(|server| server.history.inherit_protection_from(history));
             schedules.clear();
         }
         if self.points.contains_key(&id) && self.source_server(id).is_none() {
             let is_at_site = self.taken_over_by(id).is_some();
             let deleted_at = self.start_of_expiry(id);
-            self.deleted.insert(id, Deleted { name, schedules, history, is_at_site, deleted_at });
+            self.deleted.insert(
+                id,
+                Deleted {
+                    name,
+                    schedules,
+                    history,
+                    is_at_site,
+                    deleted_at,
+                },
+            );
         }
     }
 
@@ -203,7 +265,8 @@ impl Compute {
     /// after a deletion or a failed undelete, whose task has ended in the same log entry.
     fn start_of_expiry(&self, id: ServerId) -> Option<Timestamp> {
         let task = self.task(*self.ended.back()?)?;
-        let is_deletion = task.server() == Some(id) && (task.work == TaskKind::Delete || self.is_undelete(task));
+        let is_deletion =
+            task.server() == Some(id) && (task.work == TaskKind::Delete || self.is_undelete(task));
         let (ended_at, _) = task.end.as_ref()?;
         (is_deletion && self.has(Feature::RetentionByTime)).then_some(*ended_at)
     }
@@ -219,30 +282,58 @@ impl Rules<'_> {
         if !self.compute.can_replace(restored, of) {
             return Vec::new();
         }
-        let names = self.compute.deleted.get(&of).into_iter().flat_map(|gone| &gone.schedules);
-        let plans = names.filter_map(|name| self.compute.plan(name)).chain(self.compute.schedules_awaiting(of));
-        plans.flat_map(|plan| self.replace_in_schedule(plan, of, restored.id)).collect()
+        let names = self
+            .compute
+            .deleted
+            .get(&of)
+            .into_iter()
+            .flat_map(|gone| &gone.schedules);
+        let plans = names
+            .filter_map(|name| self.compute.plan(name))
+            .chain(self.compute.schedules_awaiting(of));
+        plans
+            .flat_map(|plan| self.replace_in_schedule(plan, of, restored.id))
+            .collect()
     }
 
     /// Puts an undeleted server back into the schedules that listed it.
     pub(in crate::decide::compute) fn list_in_schedules_again(&self, id: ServerId) -> Vec<Event> {
-        let names = self.compute.deleted.get(&id).into_iter().flat_map(|gone| &gone.schedules);
+        let names = self
+            .compute
+            .deleted
+            .get(&id)
+            .into_iter()
+            .flat_map(|gone| &gone.schedules);
         let plans = names.filter_map(|name| self.compute.plan(name));
-        plans.flat_map(|plan| self.replace_in_schedule(plan, id, id)).collect()
+        plans
+            .flat_map(|plan| self.replace_in_schedule(plan, id, id))
+            .collect()
     }
 
     /// Replaces a deleted server in its schedules with the server restored from it earlier, if any.
-    pub(in crate::decide::compute) fn pass_schedules_to_successor(&self, deleted: &Server) -> Vec<Event> {
-        let Some(successor) = self.compute.successor_of(deleted.id) else { return Vec::new() };
+    pub(in crate::decide::compute) fn pass_schedules_to_successor(
+        &self,
+        deleted: &Server,
+    ) -> Vec<Event> {
+        let Some(successor) = self.compute.successor_of(deleted.id) else {
+            return Vec::new();
+        };
         self.compute
             .schedules_listing(deleted.id)
             .flat_map(|plan| self.replace_in_schedule(plan, deleted.id, successor.id))
             .collect()
     }
 
-    fn replace_in_schedule(&self, plan: &ScheduleState, old: ServerId, new: ServerId) -> Vec<Event> {
+    fn replace_in_schedule(
+        &self,
+        plan: &ScheduleState,
+        old: ServerId,
+        new: ServerId,
+    ) -> Vec<Event> {
         let mut schedule = plan.schedule.clone();
-        let Selection::Listed(servers) = &mut schedule.selection else { return Vec::new() };
+        let Selection::Listed(servers) = &mut schedule.selection else {
+            return Vec::new();
+        };
         servers.retain(|listed| ![old, new].contains(listed));
         servers.push(new);
         servers.sort();

@@ -16,7 +16,14 @@ pub fn mbps(bytes: u64, millis: u64) -> f64 {
 
 /// The rate of the link, counting only the time in which it had data to carry.
 pub fn link_mbps(rate: &Rate) -> f64 {
-    mbps(rate.bytes, if rate.busy_millis == 0 { rate.millis } else { rate.busy_millis })
+    mbps(
+        rate.bytes,
+        if rate.busy_millis == 0 {
+            rate.millis
+        } else {
+            rate.busy_millis
+        },
+    )
 }
 
 /// The cause of a low rate, as a sentence.
@@ -26,6 +33,9 @@ pub fn describe_bottleneck(rate: &Rate) -> String {
         Limiter::Source => "The source reads slowly; the link waits for it.".to_owned(),
         Limiter::Target => "The target writes slowly; the link waits for it.".to_owned(),
         Limiter::Limit => "The job's own limit holds it back.".to_owned(),
-        Limiter::TooLittleData => format!("{} is too little to judge the link.", format_bytes(rate.bytes)),
+        Limiter::TooLittleData => format!(
+            "{} is too little to judge the link.",
+            format_bytes(rate.bytes)
+        ),
     }
 }

@@ -1,6 +1,8 @@
 //! Queries for backing up the cluster's state, and for recovering a cluster from such a backup.
 
-use log_format::event::{DefaultsFollowed, Event, FailoverSet, Feature, ScheduleDefined, Selection};
+use log_format::event::{
+    DefaultsFollowed, Event, FailoverSet, Feature, ScheduleDefined, Selection,
+};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 
@@ -24,7 +26,8 @@ impl Compute {
     pub(super) fn schedules_awaiting(&self, id: ServerId) -> impl Iterator<Item = &ScheduleState> {
         let is_absent = self.server(id).is_none();
         self.plans().filter(move |plan| {
-            is_absent && matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id))
+            is_absent
+                && matches!(&plan.schedule.selection, Selection::Listed(all) if all.contains(&id))
         })
     }
 
@@ -40,9 +43,20 @@ impl KeptCustomer {
         self.schedules.iter().map(|schedule| {
             let name = &schedule.schedule.name;
             let events = [
-                ScheduleDefined { schedule: schedule.schedule.clone() }.into(),
-                FailoverSet { schedule: name.clone(), policy: schedule.failover }.into(),
-                DefaultsFollowed { schedule: name.clone(), is_following: schedule.follows_defaults }.into(),
+                ScheduleDefined {
+                    schedule: schedule.schedule.clone(),
+                }
+                .into(),
+                FailoverSet {
+                    schedule: name.clone(),
+                    policy: schedule.failover,
+                }
+                .into(),
+                DefaultsFollowed {
+                    schedule: name.clone(),
+                    is_following: schedule.follows_defaults,
+                }
+                .into(),
             ];
             (name.clone(), events)
         })

@@ -10,14 +10,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Dataset, DatasetDefined, DatasetRemoved, Event, Feature, TaskKind, TaskOutcome, RecoveryPoint, RecoveryPointKept,
-    RecoveryPointLost, RecoveryPointMeasured, Privilege, Repository, RepositoryDefined, SnapshotPurpose, StateBackedUp,
+    Actor, Dataset, DatasetDefined, DatasetRemoved, Event, Feature, Privilege, RecoveryPoint,
+    RecoveryPointKept, RecoveryPointLost, RecoveryPointMeasured, Repository, RepositoryDefined,
+    SnapshotPurpose, StateBackedUp, TaskKind, TaskOutcome,
 };
 use log_format::ids::RecoveryPointId;
 use log_format::time::Timestamp;
 
 use super::repository_checks::is_damage;
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -25,6 +25,7 @@ use crate::decide::compute::state::copies::RepositoryState;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState};
 use crate::decide::compute::values::check_path;
+use crate::decide::{RefusalText, Refused};
 
 /// The most backups that one log entry records as lost; the next task finds the rest.
 const MAX_LOST_BACKUPS_PER_ENTRY: usize = 256;
@@ -68,13 +69,16 @@ impl Compute {
         &self,
         purpose: &'a SnapshotPurpose,
     ) -> Option<&'a String> {
-        let SnapshotPurpose::Backup(name) = purpose else { return None };
+        let SnapshotPurpose::Backup(name) = purpose else {
+            return None;
+        };
         self.repositories.contains_key(name).then_some(name)
     }
 
     /// All snapshots that are stored in pools, which excludes the backups in repositories.
     pub fn points_in_pools(&self) -> impl Iterator<Item = &RecoveryPoint> {
-        self.points().filter(|point| self.repository_of(point).is_none())
+        self.points()
+            .filter(|point| self.repository_of(point).is_none())
     }
 
     /// The dataset whose repository a new task uses.
@@ -86,14 +90,19 @@ impl Compute {
             return self.repository_for(purpose).cloned();
         }
         let id = task.source_point()?;
-        let mut copies = self.points_of(task.reads()?).iter().filter(|point| point.id == id);
+        let mut copies = self
+            .points_of(task.reads()?)
+            .iter()
+            .filter(|point| point.id == id);
         copies.find_map(|point| self.repository_of(point)).cloned()
     }
 
     /// Whether a task has to wait, since its repository is being tidied.
     pub fn awaits_repository(&self, task: &Task) -> bool {
         let tidies = |other: &Task| {
-            other.id != task.id && matches!(other.work, TaskKind::Tidy(_)) && other.repository == task.repository
+            other.id != task.id
+                && matches!(other.work, TaskKind::Tidy(_))
+                && other.repository == task.repository
         };
         task.repository.is_some() && self.open_tasks().any(tidies)
     }
@@ -101,13 +110,17 @@ impl Compute {
     /// Whether a task is tidying a repository for which a restore is waiting. A repository's first
     /// tidying does not count, because it lists the backups.
     pub(in crate::decide::compute) fn is_blocking_restore(&self, task: &Task) -> bool {
-        let TaskKind::Tidy(name) = &task.work else { return false };
+        let TaskKind::Tidy(name) = &task.work else {
+            return false;
+        };
         let restores = |other: &Task| {
             other.repository == task.repository
                 && other.source_point().is_some()
                 && !matches!(other.work, TaskKind::RestoreTest { .. })
         };
-        self.repository(name).is_some_and(|state| state.tidied_at.is_some()) && self.open_tasks().any(restores)
+        self.repository(name)
+            .is_some_and(|state| state.tidied_at.is_some())
+            && self.open_tasks().any(restores)
     }
 
     /// Whether a task or a run uses the repository of a dataset now.
@@ -117,7 +130,9 @@ impl Compute {
                 matches!(&run.settings.0, log_format::event::Destination::Dataset(name) if name == dataset)
             })
         };
-        self.open_tasks().any(|task| task.repository.as_deref() == Some(dataset)) || self.plans().any(runs)
+        self.open_tasks()
+            .any(|task| task.repository.as_deref() == Some(dataset))
+            || self.plans().any(runs)
     }
 
     fn is_time_for_tidying(&self, state: &RepositoryState, now: Timestamp) -> bool {
@@ -137,28 +152,35 @@ impl Compute {
                 && !self.is_repository_busy(name)
         });
         let mut datasets = untidy.filter_map(|(name, _)| self.dataset(name));
-        datasets
-            .find(|dataset| !self.is_away(dataset.place.host) && self.capabilities_of(dataset.place.host).is_ok())
+        datasets.find(|dataset| {
+            !self.is_away(dataset.place.host) && self.capabilities_of(dataset.place.host).is_ok()
+        })
     }
 
     pub(in crate::decide::compute) fn apply_repository_defined(
         &mut self,
-        RepositoryDefined { dataset, repository }: &RepositoryDefined,
+        RepositoryDefined {
+            dataset,
+            repository,
+        }: &RepositoryDefined,
     ) {
-        let state = self.repositories.entry(dataset.clone()).or_insert_with(|| RepositoryState {
-            repository: repository.clone(),
-            is_open: false,
-            expired: BTreeMap::new(),
-            needs_tidying: false,
-            problem: None,
-            state_at: None,
-            tidied_at: None,
-            state_due_at: None,
-            never_deletes: false,
-            refuses_removal: false,
-            checks: Default::default(),
-            mounted_at: Vec::new(),
-        });
+        let state = self
+            .repositories
+            .entry(dataset.clone())
+            .or_insert_with(|| RepositoryState {
+                repository: repository.clone(),
+                is_open: false,
+                expired: BTreeMap::new(),
+                needs_tidying: false,
+                problem: None,
+                state_at: None,
+                tidied_at: None,
+                state_due_at: None,
+                never_deletes: false,
+                refuses_removal: false,
+                checks: Default::default(),
+                mounted_at: Vec::new(),
+            });
         state.repository = repository.clone();
         state.refuses_removal = false;
         self.list_backups_at_dataset(dataset);
@@ -186,13 +208,22 @@ impl Compute {
     pub(in crate::decide::compute) fn list_backups_at_dataset(&mut self, dataset: &str) {
         let purpose = SnapshotPurpose::Backup(dataset.to_owned());
         if let Some(place) = self.datasets.get(dataset).map(|dataset| &dataset.place) {
-            for point in self.points.values_mut().flatten().filter(|point| point.purpose == purpose) {
+            for point in self
+                .points
+                .values_mut()
+                .flatten()
+                .filter(|point| point.purpose == purpose)
+            {
                 point.place = place.clone();
             }
         }
     }
 
-    pub(in crate::decide::compute) fn apply_state_backed_up(&mut self, dataset: &str, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_state_backed_up(
+        &mut self,
+        dataset: &str,
+        at: Timestamp,
+    ) {
         if let Some(state) = self.repositories.get_mut(dataset) {
             state.state_at = Some(at);
             state.state_due_at = Some(at.after(STATE_INTERVAL));
@@ -219,8 +250,13 @@ impl Compute {
     }
 
     /// Marks a backup for removal from its repository. Returns false if it is not in a repository.
-    pub(in crate::decide::compute) fn expire(&mut self, backup: Option<&RecoveryPoint>, at: Timestamp) -> bool {
-        let Some((point, name)) = backup.and_then(|point| Some((point.id, self.repository_of(point)?)))
+    pub(in crate::decide::compute) fn expire(
+        &mut self,
+        backup: Option<&RecoveryPoint>,
+        at: Timestamp,
+    ) -> bool {
+        let Some((point, name)) =
+            backup.and_then(|point| Some((point.id, self.repository_of(point)?)))
         else {
             return false;
         };
@@ -235,10 +271,17 @@ impl Compute {
     pub(in crate::decide::compute) fn note_task_in_repository(&mut self, task: &Task) {
         let knows_checks = self.has(Feature::RepositoryChecks);
         let knows_nights = self.has(Feature::NightWork);
-        let Some(state) = task.repository.as_ref().and_then(|name| self.repositories.get_mut(name)) else {
+        let Some(state) = task
+            .repository
+            .as_ref()
+            .and_then(|name| self.repositories.get_mut(name))
+        else {
             return;
         };
-        match (matches!(task.work, TaskKind::Tidy(_)), task.end.as_ref().map(|(_, outcome)| outcome)) {
+        match (
+            matches!(task.work, TaskKind::Tidy(_)),
+            task.end.as_ref().map(|(_, outcome)| outcome),
+        ) {
             (true, None) => {
                 state.needs_tidying = false;
                 state.checks.reading = None;
@@ -253,8 +296,14 @@ impl Compute {
                 state.is_open = true;
                 state.problem = None;
                 state.tidied_at = Some(task.started_at);
-                state.state_due_at = state.state_due_at.into_iter().chain([task.started_at]).min();
-                state.expired.retain(|_, expired_at| task.started_at < *expired_at);
+                state.state_due_at = state
+                    .state_due_at
+                    .into_iter()
+                    .chain([task.started_at])
+                    .min();
+                state
+                    .expired
+                    .retain(|_, expired_at| task.started_at < *expired_at);
             }
             (true, Some(TaskOutcome::Failed(problem))) => state.problem = Some(problem.clone()),
             (true, Some(TaskOutcome::Cancelled(Actor::System))) if knows_nights => {
@@ -263,7 +312,11 @@ impl Compute {
             }
             (false, Some(TaskOutcome::Completed)) if task.run().is_some() => {
                 state.needs_tidying = true;
-                let ended_at = if knows_nights { task.end.as_ref().map(|(at, _)| *at) } else { None };
+                let ended_at = if knows_nights {
+                    task.end.as_ref().map(|(at, _)| *at)
+                } else {
+                    None
+                };
                 state.state_due_at = state.state_due_at.into_iter().chain(ended_at).min();
             }
             (_, Some(_) | None) => {}
@@ -288,8 +341,10 @@ impl Rules<'_> {
     ) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         let name = &dataset.name;
-        let before =
-            self.compute.repository(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
+        let before = self
+            .compute
+            .repository(name)
+            .ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
         if before.repository.location != repository.location {
             let detail = "a dataset keeps its repository; add another dataset".to_owned();
             return Err(Refused::conflict("target_fixed", detail));
@@ -298,11 +353,25 @@ impl Rules<'_> {
             return Err(Refused::InUse(name.clone(), "tasks at work"));
         }
         self.check_dataset(&dataset)?;
-        self.open_repository(vec![DatasetDefined { dataset: dataset.clone() }.into()], &dataset, repository)
+        self.open_repository(
+            vec![
+                DatasetDefined {
+                    dataset: dataset.clone(),
+                }
+                .into(),
+            ],
+            &dataset,
+            repository,
+        )
     }
 
     /// Adds the events that define a repository and start the task that opens it.
-    fn open_repository(&self, mut events: Vec<Event>, dataset: &Dataset, repository: Repository) -> Decided {
+    fn open_repository(
+        &self,
+        mut events: Vec<Event>,
+        dataset: &Dataset,
+        repository: Repository,
+    ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
         self.require_all_customers()?;
         if repository.keeps_state {
@@ -318,7 +387,13 @@ impl Rules<'_> {
             let detail = format!("the dataset {other} has this repository already");
             return Err(Refused::conflict("already_exists", detail));
         }
-        events.push(RepositoryDefined { dataset: dataset.name.clone(), repository }.into());
+        events.push(
+            RepositoryDefined {
+                dataset: dataset.name.clone(),
+                repository,
+            }
+            .into(),
+        );
         events.extend(self.start_tidying(dataset, None)?);
         Ok(events)
     }
@@ -336,14 +411,20 @@ impl Rules<'_> {
             );
             return Err(Refused::conflict("still_in_use", detail));
         }
-        Ok(vec![DatasetRemoved { name: name.to_owned() }.into()])
+        Ok(vec![
+            DatasetRemoved {
+                name: name.to_owned(),
+            }
+            .into(),
+        ])
     }
 
     pub(in crate::decide::compute) fn tidy_repository(&self) -> Option<Vec<Event>> {
         let dataset = self.compute.untidy_dataset(self.now.clock)?;
         self.start_tidying(
             dataset,
-            self.compute.due_share(self.compute.repository(&dataset.name)?, self.now.clock),
+            self.compute
+                .due_share(self.compute.repository(&dataset.name)?, self.now.clock),
         )
         .ok()
     }
@@ -354,9 +435,15 @@ impl Rules<'_> {
         task: &Task,
         ending: &TaskOutcome,
     ) -> Option<Event> {
-        let TaskKind::Tidy(name) = &task.work else { return None };
-        let is_new = self.compute.repository(name).is_some_and(|state| !state.is_open);
-        (is_new && *ending != TaskOutcome::Completed).then(|| DatasetRemoved { name: name.clone() }.into())
+        let TaskKind::Tidy(name) = &task.work else {
+            return None;
+        };
+        let is_new = self
+            .compute
+            .repository(name)
+            .is_some_and(|state| !state.is_open);
+        (is_new && *ending != TaskOutcome::Completed)
+            .then(|| DatasetRemoved { name: name.clone() }.into())
     }
 
     /// Records backups that are in a repository but not in the log. Those with unusable settings
@@ -369,14 +456,35 @@ impl Rules<'_> {
         let (dataset, state) = self.dataset_with_repository(name)?;
         let is_new = |copy: &FoundRecoveryPoint| {
             !state.expired.contains_key(&copy.point)
-                && self.compute.points_of(copy.server).iter().all(|point| point.id != copy.point)
+                && self
+                    .compute
+                    .points_of(copy.server)
+                    .iter()
+                    .all(|point| point.id != copy.point)
         };
-        let usable = found.into_iter().filter(is_new).filter_map(|copy| self.checked_copy(copy).ok());
-        let kept = self.checked_copies(usable.collect())?.into_iter().flat_map(|copy| {
-            let measured = copy.bytes.map(|bytes| RecoveryPointMeasured { point: copy.point, bytes }.into());
-            let point = copy.into_point(dataset.place.clone(), SnapshotPurpose::Backup(name.to_owned()));
-            [Event::from(RecoveryPointKept { point })].into_iter().chain(measured)
-        });
+        let usable = found
+            .into_iter()
+            .filter(is_new)
+            .filter_map(|copy| self.checked_copy(copy).ok());
+        let kept = self
+            .checked_copies(usable.collect())?
+            .into_iter()
+            .flat_map(|copy| {
+                let measured = copy.bytes.map(|bytes| {
+                    RecoveryPointMeasured {
+                        point: copy.point,
+                        bytes,
+                    }
+                    .into()
+                });
+                let point = copy.into_point(
+                    dataset.place.clone(),
+                    SnapshotPurpose::Backup(name.to_owned()),
+                );
+                [Event::from(RecoveryPointKept { point })]
+                    .into_iter()
+                    .chain(measured)
+            });
         Ok(kept.collect())
     }
 
@@ -387,7 +495,10 @@ impl Rules<'_> {
     ) -> Decided {
         let (dataset, state) = self.dataset_with_repository(name)?;
         let is_lost = |point: &&RecoveryPoint| {
-            self.compute.repository_of(point).is_some_and(|candidate| candidate == name) && missing.contains(&point.id)
+            self.compute
+                .repository_of(point)
+                .is_some_and(|candidate| candidate == name)
+                && missing.contains(&point.id)
         };
         // The machine that prunes the repository may remove backups beyond the dataset's retention.
         let has_expired = |point: &&RecoveryPoint| {
@@ -396,13 +507,32 @@ impl Rules<'_> {
             let kept = || self.compute.indices_kept_by(dataset, &all, |_| None);
             state.keeps_all() && kept().iter().all(|place| all.get(*place) != Some(point))
         };
-        let (expired, lost): (Vec<_>, Vec<_>) =
-            self.compute.points().filter(is_lost).take(MAX_LOST_BACKUPS_PER_ENTRY).partition(has_expired);
+        let (expired, lost): (Vec<_>, Vec<_>) = self
+            .compute
+            .points()
+            .filter(is_lost)
+            .take(MAX_LOST_BACKUPS_PER_ENTRY)
+            .partition(has_expired);
         let lost = lost.into_iter().map(|point| {
-            let RecoveryPoint { id, place, purpose, taken_at, .. } = point.clone();
-            RecoveryPointLost { subject: self.compute.subject_of(point), point: id, place, purpose, taken_at }.into()
+            let RecoveryPoint {
+                id,
+                place,
+                purpose,
+                taken_at,
+                ..
+            } = point.clone();
+            RecoveryPointLost {
+                subject: self.compute.subject_of(point),
+                point: id,
+                place,
+                purpose,
+                taken_at,
+            }
+            .into()
         });
-        Ok(lost.chain(self.mark_for_removal(None, expired.into_iter().map(snapshot).collect())).collect())
+        Ok(lost
+            .chain(self.mark_for_removal(None, expired.into_iter().map(snapshot).collect()))
+            .collect())
     }
 
     pub(in crate::decide::compute) fn record_state_backup(&self, dataset: String) -> Decided {
@@ -414,7 +544,10 @@ impl Rules<'_> {
         &self,
         name: &str,
     ) -> Result<(&Dataset, &RepositoryState), Refused> {
-        let found = self.compute.dataset(name).zip(self.compute.repository(name));
+        let found = self
+            .compute
+            .dataset(name)
+            .zip(self.compute.repository(name));
         found.ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))
     }
 }
@@ -422,8 +555,12 @@ impl Rules<'_> {
 /// Validates a repository's address. The log keeps the address for ever, so one with a password is
 /// refused, and the error does not quote it.
 pub fn check_repository_location(location: &str) -> Result<(), Refused> {
-    let rest = SCHEMES.iter().find_map(|scheme| location.strip_prefix(scheme));
-    let user = rest.and_then(|rest| Some(rest.rsplit_once('@')?.0)).map(|user| user.rsplit("//").next());
+    let rest = SCHEMES
+        .iter()
+        .find_map(|scheme| location.strip_prefix(scheme));
+    let user = rest
+        .and_then(|rest| Some(rest.rsplit_once('@')?.0))
+        .map(|user| user.rsplit("//").next());
     if user.flatten().is_some_and(|user| user.contains(':')) {
         let advice = RefusalText::advised(
             "takes no password",
@@ -433,7 +570,9 @@ pub fn check_repository_location(location: &str) -> Result<(), Refused> {
         return Err(Refused::invalid("restic", "…:…@…", advice));
     }
     check_path("restic", location)?;
-    if rest.map_or(location.starts_with('/'), |rest| !rest.is_empty() && !rest.starts_with('-')) {
+    if rest.map_or(location.starts_with('/'), |rest| {
+        !rest.is_empty() && !rest.starts_with('-')
+    }) {
         return Ok(());
     }
     let advice = "is no repository; use a full path, s3:https://HOST/BUCKET, sftp:USER@HOST:/PATH or \

@@ -2,15 +2,16 @@
 
 use engine_protocol::{DAMAGE_PREFIX, RepositoryMaintenance};
 use log_format::event::{
-    DataShare, Dataset, Integrity, TaskKind, Privilege, Problem, RepositoryCheckBegun, RepositoryExamined,
+    DataShare, Dataset, Integrity, Privilege, Problem, RepositoryCheckBegun, RepositoryExamined,
+    TaskKind,
 };
 use log_format::time::Timestamp;
 
 use super::backup_tests::DAY;
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::copies::{RepositoryChecks, RepositoryState};
+use crate::decide::{RefusalText, Refused};
 
 /// The daily check reads one of this many shares of the data. That is about half of a thirtieth of
 /// the repository; the other half is a margin for the index, the folders, and shares that are
@@ -60,7 +61,11 @@ impl RepositoryChecks {
             (Some(share), Integrity::Damaged(_)) => self.suspect = Some(share),
             (Some(share), Integrity::Whole | Integrity::LacksData(_)) => {
                 self.suspect = None;
-                self.last_share = if share.of == DAILY_SHARES { share.number } else { self.last_share };
+                self.last_share = if share.of == DAILY_SHARES {
+                    share.number
+                } else {
+                    self.last_share
+                };
                 self.times.passed_at = Some(at);
             }
         }
@@ -73,14 +78,23 @@ impl Compute {
     pub fn maintenance_of(&self, state: &RepositoryState) -> RepositoryMaintenance {
         let share = state.checks.reading;
         // A new cluster needs the list of backups at once.
-        let is_wanted =
-            state.tidied_at.is_some() && (self.restore_test_cycle().is_some() || state.checks.damage().is_some());
-        RepositoryMaintenance { keeps_all: state.keeps_all(), is_checked: is_wanted || share.is_some(), share }
+        let is_wanted = state.tidied_at.is_some()
+            && (self.restore_test_cycle().is_some() || state.checks.damage().is_some());
+        RepositoryMaintenance {
+            keeps_all: state.keeps_all(),
+            is_checked: is_wanted || share.is_some(),
+            share,
+        }
     }
 
     /// The share of a repository's data that is due to be read now.
     pub(super) fn due_share(&self, state: &RepositoryState, now: Timestamp) -> Option<DataShare> {
-        let RepositoryChecks { times, suspect, last_share, .. } = state.checks;
+        let RepositoryChecks {
+            times,
+            suspect,
+            last_share,
+            ..
+        } = state.checks;
         match (suspect, times.tried_at) {
             (Some(share), None) => Some(share),
             // All data is read again only at a user's request, after the repair that the alert
@@ -91,13 +105,17 @@ impl Compute {
                 // Half a day, because the last check ended later in the night than this one begins.
                 && times.next_attempt(DAY / 2) <= now)
                 .then(|| {
-                    suspect.unwrap_or(DataShare { number: last_share % DAILY_SHARES + 1, of: DAILY_SHARES })
+                    suspect.unwrap_or(DataShare {
+                        number: last_share % DAILY_SHARES + 1,
+                        of: DAILY_SHARES,
+                    })
                 }),
         }
     }
 
     pub(super) fn has_late_check(&self, dataset: &str, now: Timestamp) -> bool {
-        self.repository(dataset).is_some_and(|state| self.is_overdue(&state.checks.times, DAY, now))
+        self.repository(dataset)
+            .is_some_and(|state| self.is_overdue(&state.checks.times, DAY, now))
     }
 
     pub(in crate::decide::compute) fn apply_repository_examined(
@@ -142,11 +160,20 @@ impl Rules<'_> {
         share: Option<DataShare>,
     ) -> Decided {
         let mut events = self.start(None, place.clone(), TaskKind::Tidy(name.clone()))?;
-        events.extend(share.map(|share| RepositoryCheckBegun { dataset: name.clone(), share }.into()));
+        events.extend(share.map(|share| {
+            RepositoryCheckBegun {
+                dataset: name.clone(),
+                share,
+            }
+            .into()
+        }));
         Ok(events)
     }
 
-    pub(in crate::decide::compute) fn record_examination(&self, found: RepositoryExamined) -> Decided {
+    pub(in crate::decide::compute) fn record_examination(
+        &self,
+        found: RepositoryExamined,
+    ) -> Decided {
         self.dataset_with_repository(&found.dataset)?;
         Ok(vec![found.into()])
     }

@@ -2,8 +2,9 @@
 //! snapshots and failed rollbacks.
 
 use log_format::event::{
-    ComputeEvent, DEFAULT_SIP_PORT, Event, TaskEnded, TaskKind, TaskOutcome, Leftover, Output, RecoveryPoint,
-    RecoveryPointTested, Problem, ProblemCode, HealthCheckSetting, SnapshotPurpose, Step, Topic, ServerOption, ServerSpec,
+    ComputeEvent, DEFAULT_SIP_PORT, Event, HealthCheckSetting, Leftover, Output, Problem,
+    ProblemCode, RecoveryPoint, RecoveryPointTested, ServerOption, ServerSpec, SnapshotPurpose,
+    Step, TaskEnded, TaskKind, TaskOutcome, Topic,
 };
 use log_format::ids::ServerId;
 
@@ -22,9 +23,15 @@ impl Compute {
 
     /// The health check for a copy of a server with these settings: the server's own check, or else
     /// SIP.
-    pub fn health_check_of_copy(&self, server: ServerId, settings: &ServerSpec) -> HealthCheckSetting {
+    pub fn health_check_of_copy(
+        &self,
+        server: ServerId,
+        settings: &ServerSpec,
+    ) -> HealthCheckSetting {
         match ServerOption::check(&settings.options) {
-            Some(chosen @ (HealthCheckSetting::Sip(_) | HealthCheckSetting::Command(_))) => chosen.clone(),
+            Some(chosen @ (HealthCheckSetting::Sip(_) | HealthCheckSetting::Command(_))) => {
+                chosen.clone()
+            }
             Some(HealthCheckSetting::Auto | HealthCheckSetting::Off) | None => {
                 HealthCheckSetting::Sip(self.sip_port(server).unwrap_or(DEFAULT_SIP_PORT))
             }
@@ -37,8 +44,13 @@ impl Compute {
 
     /// The snapshot that a restore test boots; `None` for other tasks, or if it was removed.
     pub fn point_booted_by(&self, task: &Task) -> Option<&RecoveryPoint> {
-        let TaskKind::RestoreTest { point } = task.work else { return None };
-        let is_booted = |recovery_point: &&RecoveryPoint| recovery_point.id == point && (recovery_point.place == task.at || task.repository.is_some());
+        let TaskKind::RestoreTest { point } = task.work else {
+            return None;
+        };
+        let is_booted = |recovery_point: &&RecoveryPoint| {
+            recovery_point.id == point
+                && (recovery_point.place == task.at || task.repository.is_some())
+        };
         self.points_of(task.server()?).iter().find(is_booted)
     }
 }
@@ -49,7 +61,10 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn missing_sip_answer(&self, task: &Task) -> Option<Problem> {
         let point = self.compute.point_booted_by(task)?;
         let name = self.compute.subject_of(point).name;
-        let was_reached = self.compute.facts(point).is_some_and(|facts| facts.was_reached);
+        let was_reached = self
+            .compute
+            .facts(point)
+            .is_some_and(|facts| facts.was_reached);
         let found = task.output_of(Step::Try)?;
         if was_reached && *found == Output::TestBooted(true) {
             let detail = format!(
@@ -66,12 +81,19 @@ impl Rules<'_> {
         } else {
             "at an earlier copy that is still kept"
         };
-        let detail = match self.compute.health_check_of_copy(point.server, &point.profile) {
+        let detail = match self
+            .compute
+            .health_check_of_copy(point.server, &point.profile)
+        {
             HealthCheckSetting::Sip(port) => {
-                format!("the copy started, but answered no SIP on port {port}, which {name} did {when}")
+                format!(
+                    "the copy started, but answered no SIP on port {port}, which {name} did {when}"
+                )
             }
             HealthCheckSetting::Auto | HealthCheckSetting::Off | HealthCheckSetting::Command(_) => {
-                format!("the copy started, but failed the command of its check, which {name} passed {when}")
+                format!(
+                    "the copy started, but failed the command of its check, which {name} passed {when}"
+                )
             }
         };
         Some(Problem::new(ProblemCode::EngineFailed, detail))
@@ -86,20 +108,28 @@ impl Rules<'_> {
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
-        let Some(point) = self.compute.point_booted_by(task) else { return };
+        let Some(point) = self.compute.point_booted_by(task) else {
+            return;
+        };
         let verdict = match ending {
             TaskOutcome::Completed => Some(None),
             // A snapshot that has passed a check stays good if a later check cannot even boot it.
             TaskOutcome::Failed(problem)
-                if self.compute.has_passed(point) == Some(true) && !is_fault_of_snapshot(task, problem) =>
+                if self.compute.has_passed(point) == Some(true)
+                    && !is_fault_of_snapshot(task, problem) =>
             {
                 None
             }
             // A failure due to an inactive host says nothing about the backup, so the test is
             // repeated.
-            TaskOutcome::Failed(Problem { code: ProblemCode::HostInactive, .. })
-                if self.compute.restore_test_cycle().is_some()
-                    && self.compute.dataset_of(point).is_some_and(|dataset| !dataset.tests_each_backup) =>
+            TaskOutcome::Failed(Problem {
+                code: ProblemCode::HostInactive,
+                ..
+            }) if self.compute.restore_test_cycle().is_some()
+                && self
+                    .compute
+                    .dataset_of(point)
+                    .is_some_and(|dataset| !dataset.tests_each_backup) =>
             {
                 None
             }
@@ -107,7 +137,9 @@ impl Rules<'_> {
             TaskOutcome::Cancelled(_) => None,
         };
         let all: Vec<&RecoveryPoint> = self.compute.peers_of(point).collect();
-        if all.first() == Some(&point) && let Some(dataset) = self.compute.dataset_of(point) {
+        if all.first() == Some(&point)
+            && let Some(dataset) = self.compute.dataset_of(point)
+        {
             let has_passed = |peer: &RecoveryPoint| match &verdict {
                 Some(problem) if peer.id == point.id => Some(problem.is_none()),
                 Some(_) | None => self.compute.has_passed(peer),
@@ -125,16 +157,33 @@ impl Rules<'_> {
         let subject = self.compute.subject_of(point);
         let host = point.place.host;
         let purpose = point.purpose.clone();
-        RecoveryPointTested { subject, point: point.id, host, purpose, problem }.into()
+        RecoveryPointTested {
+            subject,
+            point: point.id,
+            host,
+            purpose,
+            problem,
+        }
+        .into()
     }
 
     /// Queues one mail if these events show that snapshots were lost, or that a rollback has failed
     /// to replace a volume.
     pub(in crate::decide::compute) fn mail_about_losses(&self, events: &[Event]) -> Option<Event> {
         let is_news = |event: &Event| {
-            let Event::Compute(event) = event else { return false };
-            if let ComputeEvent::TaskEnded(TaskEnded { task, ending: TaskOutcome::Failed(_), .. }) = &**event {
-                return self.compute.task(*task).is_some_and(Task::is_replacing_volume);
+            let Event::Compute(event) = event else {
+                return false;
+            };
+            if let ComputeEvent::TaskEnded(TaskEnded {
+                task,
+                ending: TaskOutcome::Failed(_),
+                ..
+            }) = &**event
+            {
+                return self
+                    .compute
+                    .task(*task)
+                    .is_some_and(Task::is_replacing_volume);
             }
             matches!(&**event, ComputeEvent::RecoveryPointLost(lost) if !matches!(lost.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)))
         };
@@ -146,5 +195,8 @@ impl Rules<'_> {
 fn is_fault_of_snapshot(task: &Task, problem: &Problem) -> bool {
     super::repository_checks::is_damage(problem)
         || (task.output_of(Step::MakeVolume).is_some()
-            && matches!(problem.code, ProblemCode::EngineFailed | ProblemCode::Invalid))
+            && matches!(
+                problem.code,
+                ProblemCode::EngineFailed | ProblemCode::Invalid
+            ))
 }

@@ -22,12 +22,19 @@ const FORMER_COUNT: u8 = 7;
 
 /// The indices of the backups to keep, given their times from newest to oldest. The newest is
 /// always kept. A day, week or month that already has a kept backup is not counted again.
-fn indices_to_keep(times: &[Timestamp], retention: Retention, calendar: Calendar) -> BTreeSet<usize> {
+fn indices_to_keep(
+    times: &[Timestamp],
+    retention: Retention,
+    calendar: Calendar,
+) -> BTreeSet<usize> {
     let mut kept: BTreeSet<usize> = (0..usize::from(retention.newest()).min(times.len())).collect();
     if retention.keeps_recent()
         && let Some(newest) = times.first()
     {
-        let recent = times.iter().enumerate().filter(|(_, at)| newest.since(**at) < RECENT_TIME);
+        let recent = times
+            .iter()
+            .enumerate()
+            .filter(|(_, at)| newest.since(**at) < RECENT_TIME);
         kept.extend(recent.map(|(place, _)| place));
     }
     let day = |at| calendar.day_of(at);
@@ -37,9 +44,15 @@ fn indices_to_keep(times: &[Timestamp], retention: Retention, calendar: Calendar
         (retention.monthly, &|at| day(at).month()),
     ];
     for (count, period) in counts {
-        let mut covered: BTreeSet<u32> =
-            kept.iter().filter_map(|place| times.get(*place)).map(|at| period(*at)).collect();
-        let new = times.iter().enumerate().filter(|(_, at)| covered.insert(period(**at)));
+        let mut covered: BTreeSet<u32> = kept
+            .iter()
+            .filter_map(|place| times.get(*place))
+            .map(|at| period(*at))
+            .collect();
+        let new = times
+            .iter()
+            .enumerate()
+            .filter(|(_, at)| covered.insert(period(**at)));
         kept.extend(new.take(count.into()).map(|(place, _)| place));
     }
     kept.insert(0);
@@ -56,10 +69,19 @@ fn indices_to_keep_of_deleted(
     calendar: Calendar,
     elapsed: Duration,
 ) -> BTreeSet<usize> {
-    let Some(newest) = times.first() else { return BTreeSet::new() };
-    let mut horizon = if retention.keeps_recent() { RECENT_TIME } else { Duration::ZERO };
+    let Some(newest) = times.first() else {
+        return BTreeSet::new();
+    };
+    let mut horizon = if retention.keeps_recent() {
+        RECENT_TIME
+    } else {
+        Duration::ZERO
+    };
     let younger_than = |limit: Duration| {
-        times.iter().enumerate().filter(move |(_, at)| newest.since(**at).saturating_add(elapsed) < limit)
+        times
+            .iter()
+            .enumerate()
+            .filter(move |(_, at)| newest.since(**at).saturating_add(elapsed) < limit)
     };
     let mut kept: BTreeSet<usize> = (0..usize::from(retention.newest()).min(times.len())).collect();
     kept.extend(younger_than(horizon).map(|(place, _)| place));
@@ -93,21 +115,34 @@ impl Compute {
     /// another machine prunes are skipped: under a longer retention, that machine's removals would
     /// count as losses.
     pub(in crate::decide::compute) fn dataset_awaiting_retention(&self) -> Option<&Dataset> {
-        let former = Retention { last: FORMER_COUNT.into(), daily: 0, weekly: 0, monthly: 0 };
+        let former = Retention {
+            last: FORMER_COUNT.into(),
+            daily: 0,
+            weekly: 0,
+            monthly: 0,
+        };
         self.datasets().find(|dataset| {
             dataset.retention == former
                 && self.has(Feature::RetentionByTime)
                 && !self.meant_retentions.contains(&dataset.name)
-                && self.repository(&dataset.name).is_none_or(|state| !state.keeps_all())
+                && self
+                    .repository(&dataset.name)
+                    .is_none_or(|state| !state.keeps_all())
         })
     }
 
     /// The expired backups of deleted servers. None expires while its server can be undeleted.
     pub(super) fn expired_backups(&self, now: Timestamp) -> impl Iterator<Item = &RecoveryPoint> {
-        let deleted = self.deleted.iter().filter_map(|(id, gone)| Some((*id, gone.deleted_at?)));
-        deleted.filter(|(id, _)| self.kept_server(*id).is_none()).flat_map(move |(id, at)| {
-            self.datasets().flat_map(move |dataset| self.expired_backups_in(dataset, id, now.since(at)))
-        })
+        let deleted = self
+            .deleted
+            .iter()
+            .filter_map(|(id, gone)| Some((*id, gone.deleted_at?)));
+        deleted
+            .filter(|(id, _)| self.kept_server(*id).is_none())
+            .flat_map(move |(id, at)| {
+                self.datasets()
+                    .flat_map(move |dataset| self.expired_backups_in(dataset, id, now.since(at)))
+            })
     }
 
     /// Whether the cluster's time zone is still unset, and setting one would remove no backup. Two
@@ -124,22 +159,32 @@ impl Compute {
 
     /// The backups that a dataset keeps now, but would remove under the settings `wanted`.
     pub fn backups_lost_with(&self, wanted: &Dataset, now: Timestamp) -> Vec<&RecoveryPoint> {
-        let Some(current) = self.dataset(&wanted.name) else { return Vec::new() };
+        let Some(current) = self.dataset(&wanted.name) else {
+            return Vec::new();
+        };
         let mut lost = Vec::new();
         for server in BTreeSet::from_iter(self.points().map(|point| point.server)) {
             let lost_anyway = self.backups_not_kept(current, server, now);
             let not_kept = self.backups_not_kept(wanted, server, now).into_iter();
-            lost.extend(not_kept.filter(|point| lost_anyway.iter().all(|other| other.id != point.id)));
+            lost.extend(
+                not_kept.filter(|point| lost_anyway.iter().all(|other| other.id != point.id)),
+            );
         }
         lost
     }
 
-    fn backups_not_kept(&self, dataset: &Dataset, server: ServerId, now: Timestamp) -> Vec<&RecoveryPoint> {
+    fn backups_not_kept(
+        &self,
+        dataset: &Dataset,
+        server: ServerId,
+        now: Timestamp,
+    ) -> Vec<&RecoveryPoint> {
         if let Some(deleted_at) = self.deleted.get(&server).and_then(|gone| gone.deleted_at) {
             return self.expired_backups_in(dataset, server, now.since(deleted_at));
         }
         let may_go = |point: &&RecoveryPoint| {
-            self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)
+            self.dataset_of(point)
+                .is_some_and(|holder| holder.name == dataset.name)
                 && !self.is_left_to_others(point)
         };
         let all = Vec::from_iter(self.points_of(server).iter().rev().filter(may_go));
@@ -160,15 +205,22 @@ impl Compute {
         kept
     }
 
-    fn expired_backups_in(&self, dataset: &Dataset, server: ServerId, elapsed: Duration) -> Vec<&RecoveryPoint> {
+    fn expired_backups_in(
+        &self,
+        dataset: &Dataset,
+        server: ServerId,
+        elapsed: Duration,
+    ) -> Vec<&RecoveryPoint> {
         let may_expire = |point: &&RecoveryPoint| {
-            self.dataset_of(point).is_some_and(|holder| holder.name == dataset.name)
+            self.dataset_of(point)
+                .is_some_and(|holder| holder.name == dataset.name)
                 && !self.is_left_to_others(point)
                 && self.facts(point).is_some_and(|facts| !facts.is_found)
         };
         let all = Vec::from_iter(self.points_of(server).iter().rev().filter(may_expire));
         let times = Vec::from_iter(all.iter().map(|point| point.taken_at));
-        let mut kept = indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
+        let mut kept =
+            indices_to_keep_of_deleted(&times, dataset.retention, self.calendar(), elapsed);
         if !kept.is_empty() {
             kept.extend(best_tested(&all, |point| self.has_passed(point)));
         }
@@ -177,13 +229,19 @@ impl Compute {
 }
 
 /// The index of the newest backup that passed its check, or else of the newest unchecked one.
-fn best_tested(all: &[&RecoveryPoint], has_passed: impl Fn(&RecoveryPoint) -> Option<bool>) -> Option<usize> {
+fn best_tested(
+    all: &[&RecoveryPoint],
+    has_passed: impl Fn(&RecoveryPoint) -> Option<bool>,
+) -> Option<usize> {
     let newest = |wanted| all.iter().position(|point| has_passed(point) == wanted);
     newest(Some(true)).or_else(|| newest(None))
 }
 
 fn all_but<'a>(all: Vec<&'a RecoveryPoint>, kept: &BTreeSet<usize>) -> Vec<&'a RecoveryPoint> {
-    let others = all.into_iter().enumerate().filter(|(place, _)| !kept.contains(place));
+    let others = all
+        .into_iter()
+        .enumerate()
+        .filter(|(place, _)| !kept.contains(place));
     others.map(|(_, point)| point).collect()
 }
 
@@ -191,15 +249,26 @@ impl Rules<'_> {
     /// Switches an older dataset to retention by time. Its former count applies in addition, so
     /// that no backup is removed earlier than before.
     pub(in crate::decide::compute) fn keep_older_dataset_by_time(&self) -> Option<Vec<Event>> {
-        let retention = Retention { last: Retention::recent_and(FORMER_COUNT), ..Retention::BY_TIME };
-        let dataset = Dataset { retention, ..self.compute.dataset_awaiting_retention()?.clone() };
+        let retention = Retention {
+            last: Retention::recent_and(FORMER_COUNT),
+            ..Retention::BY_TIME
+        };
+        let dataset = Dataset {
+            retention,
+            ..self.compute.dataset_awaiting_retention()?.clone()
+        };
         Some(vec![DatasetDefined { dataset }.into()])
     }
 
     pub(in crate::decide::compute) fn remove_expired_backups(&self) -> Option<Vec<Event>> {
-        let unused =
-            self.compute.expired_backups(self.now.clock).filter(|point| !self.is_used_by_open_task(point));
-        let events = self.mark_for_removal(None, unused.take(MAX_EXPIRED_PER_ENTRY).map(snapshot).collect());
+        let unused = self
+            .compute
+            .expired_backups(self.now.clock)
+            .filter(|point| !self.is_used_by_open_task(point));
+        let events = self.mark_for_removal(
+            None,
+            unused.take(MAX_EXPIRED_PER_ENTRY).map(snapshot).collect(),
+        );
         (!events.is_empty()).then_some(events)
     }
 }
@@ -227,17 +296,26 @@ mod tests {
     fn backups_by_hand_displace_no_nightly_one() {
         let nightly = after_a_year();
         assert_eq!(nightly.len(), 2 + 14 + 8 + 6);
-        let by_hand = (1..=100).rev().map(|minutes| nightly[0].after(Duration::from_secs(60) * minutes));
+        let by_hand = (1..=100)
+            .rev()
+            .map(|minutes| nightly[0].after(Duration::from_secs(60) * minutes));
         let times = Vec::from_iter(by_hand.chain(nightly.iter().copied()));
-        assert_eq!(indices_to_keep(&times, BY_TIME, Calendar::UTC).len(), times.len());
+        assert_eq!(
+            indices_to_keep(&times, BY_TIME, Calendar::UTC).len(),
+            times.len()
+        );
     }
 
     #[test]
     fn a_count_beside_the_two_days_keeps_old_backups_of_one_day() {
         let newest = Timestamp::parse("2026-03-18T02:30:00Z").unwrap();
-        let by_hand = (0..6).map(|minutes| newest.before(DAY * 5 + Duration::from_secs(60) * minutes));
+        let by_hand =
+            (0..6).map(|minutes| newest.before(DAY * 5 + Duration::from_secs(60) * minutes));
         let times = Vec::from_iter([newest].into_iter().chain(by_hand));
-        let both = Retention { last: Retention::recent_and(FORMER_COUNT), ..BY_TIME };
+        let both = Retention {
+            last: Retention::recent_and(FORMER_COUNT),
+            ..BY_TIME
+        };
         assert_eq!(indices_to_keep(&times, both, Calendar::UTC).len(), 7);
         assert_eq!(indices_to_keep(&times, BY_TIME, Calendar::UTC).len(), 2);
     }
@@ -249,30 +327,58 @@ mod tests {
         let mut counts = Vec::new();
         for day in 0..=258 {
             assert_eq!(times[0], newest);
-            times = only(&times, &indices_to_keep_of_deleted(&times, BY_TIME, Calendar::UTC, DAY * day));
+            times = only(
+                &times,
+                &indices_to_keep_of_deleted(&times, BY_TIME, Calendar::UTC, DAY * day),
+            );
             counts.push(times.len());
         }
-        assert!(counts[0] >= 28 && counts[100] <= 6 && counts[258] == 0, "{counts:?}");
+        assert!(
+            counts[0] >= 28 && counts[100] <= 6 && counts[258] == 0,
+            "{counts:?}"
+        );
     }
 
     #[test]
     fn a_number_of_newest_backups_outlasts_a_deletion() {
         let times = after_a_year();
         for (last, count) in [(3, 3), (0, 1)] {
-            let retention = Retention { last, daily: 0, weekly: 0, monthly: 0 };
-            assert_eq!(indices_to_keep_of_deleted(&times, retention, Calendar::UTC, DAY * 999).len(), count);
+            let retention = Retention {
+                last,
+                daily: 0,
+                weekly: 0,
+                monthly: 0,
+            };
+            assert_eq!(
+                indices_to_keep_of_deleted(&times, retention, Calendar::UTC, DAY * 999).len(),
+                count
+            );
         }
     }
 
     #[test]
     fn each_count_takes_what_the_ones_before_it_left() {
         let newest = Timestamp::parse("2026-03-18T18:00:00Z").unwrap();
-        let times: Vec<_> =
-            (0..200).map(|halves| newest.before(Duration::from_secs(43_200) * halves)).collect();
-        let kept =
-            indices_to_keep(&times, Retention { last: 3, daily: 2, weekly: 1, monthly: 2 }, Calendar::UTC);
-        let days: Vec<_> = kept.iter().map(|place| Calendar::UTC.day_of(times[*place]).to_string()).collect();
-        let expected = ["03-18", "03-18", "03-17", "03-16", "03-15", "03-08", "02-28", "01-31"];
+        let times: Vec<_> = (0..200)
+            .map(|halves| newest.before(Duration::from_secs(43_200) * halves))
+            .collect();
+        let kept = indices_to_keep(
+            &times,
+            Retention {
+                last: 3,
+                daily: 2,
+                weekly: 1,
+                monthly: 2,
+            },
+            Calendar::UTC,
+        );
+        let days: Vec<_> = kept
+            .iter()
+            .map(|place| Calendar::UTC.day_of(times[*place]).to_string())
+            .collect();
+        let expected = [
+            "03-18", "03-18", "03-17", "03-16", "03-15", "03-08", "02-28", "01-31",
+        ];
         assert_eq!(days, expected.map(|day| format!("2026-{day}")));
     }
 }

@@ -11,8 +11,8 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Defaults, Event, TaskKind, Leftover, LeftoverKind, LeftoverRemoved, RoundClaimed, RoutinesAdvanced,
-    RoutinesBegun, SpentPointsRemoved,
+    Defaults, Event, Leftover, LeftoverKind, LeftoverRemoved, RoundClaimed, RoutinesAdvanced,
+    RoutinesBegun, SpentPointsRemoved, TaskKind,
 };
 use log_format::ids::{RunId, ServerId};
 use log_format::time::Timestamp;
@@ -22,8 +22,8 @@ use crate::decide::compute::command::RoutineResult;
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::spread::Loads;
-use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::routine::Routine;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 
 /// The most results in one report of a host.
@@ -41,18 +41,28 @@ const fn differ(one: Timestamp, other: Timestamp, minutes: u16) -> bool {
 impl Compute {
     /// The routine copies that are still valid, each with its server's id.
     pub fn routines(&self) -> impl Iterator<Item = (ServerId, &Routine)> {
-        self.routines.open.keys().filter_map(|id| Some((*id, self.routine_of(*id)?)))
+        self.routines
+            .open
+            .keys()
+            .filter_map(|id| Some((*id, self.routine_of(*id)?)))
     }
 
     /// A server's routine copy, unless a later change has made it invalid.
     pub fn routine_of(&self, id: ServerId) -> Option<&Routine> {
         let routine = self.routines.open.get(&id)?;
         let server = self.server(id)?;
-        let plan = self.plan(&routine.schedule).filter(|plan| plan.runs_in_rounds() && plan.selects(server))?;
-        let takes_it_away =
-            |task: &Task| task.server() == Some(id) && (task.has_own_epoch() || task.work == TaskKind::Delete);
+        let plan = self
+            .plan(&routine.schedule)
+            .filter(|plan| plan.runs_in_rounds() && plan.selects(server))?;
+        let takes_it_away = |task: &Task| {
+            task.server() == Some(id) && (task.has_own_epoch() || task.work == TaskKind::Delete)
+        };
         let may_go_on = (server.epoch, &server.place) == (routine.epoch, &routine.from)
-            && plan.runs.iter().rev().any(|run| run.id == routine.run && run.ended_at.is_none())
+            && plan
+                .runs
+                .iter()
+                .rev()
+                .any(|run| run.id == routine.run && run.ended_at.is_none())
             && [&routine.from, &routine.to].into_iter().all(|place| {
                 self.point(id, routine.base, place).is_some()
                     && !self.is_away(place.host)
@@ -72,10 +82,17 @@ impl Compute {
         }
         let due = self.servers().filter_map(|server| {
             let (schedule, minutes) = server.safety.copies.as_ref()?;
-            let is_fresh =
-                self.newest_replica(server, schedule).is_some_and(|point| !differ(point.taken_at, now, *minutes));
-            let is_time = differ(self.routines.round_at, now, Defaults::COPY_MINUTES.min(*minutes));
-            let plan = self.plan(schedule).filter(|plan| is_time && !is_fresh && plan.schedule.is_enabled)?;
+            let is_fresh = self
+                .newest_replica(server, schedule)
+                .is_some_and(|point| !differ(point.taken_at, now, *minutes));
+            let is_time = differ(
+                self.routines.round_at,
+                now,
+                Defaults::COPY_MINUTES.min(*minutes),
+            );
+            let plan = self
+                .plan(schedule)
+                .filter(|plan| is_time && !is_fresh && plan.schedule.is_enabled)?;
             let is_ready = plan.copied_to.contains_key(&server.id)
                 && plan.open_runs().count() < MAX_OPEN_RUNS
                 && self.is_copied_now(plan, server);
@@ -93,16 +110,29 @@ impl Compute {
     /// The given servers whose next copy can be a routine copy, which needs no task.
     fn routine_among(&self, servers: &[(&ScheduleState, &Server)]) -> Vec<ServerId> {
         // A move to a better target can wait, so it does not queue behind a full copy.
-        let mut new_targets = if self.has_full_replication() { MAX_NEW_TARGETS } else { 0 };
+        let mut new_targets = if self.has_full_replication() {
+            MAX_NEW_TARGETS
+        } else {
+            0
+        };
         let loads = Loads::of(self);
         let busy = BTreeSet::from_iter(
-            self.open_tasks().filter_map(Task::server).chain(self.routines.open.keys().copied()),
+            self.open_tasks()
+                .filter_map(Task::server)
+                .chain(self.routines.open.keys().copied()),
         );
-        // A host that has seen a later epoch refuses to remove an older volume. A task waits for that.
-        let volumes = self.leftovers.keys().filter(|leftover| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
-        let uncleared = BTreeSet::from_iter(volumes.map(|leftover| (leftover.server, leftover.place.host)));
+        // A host that has seen a later epoch refuses to remove an older volume. A task waits for
+        // that.
+        let volumes = self
+            .leftovers
+            .keys()
+            .filter(|leftover| !matches!(leftover.remains, LeftoverKind::Snapshot(_)));
+        let uncleared =
+            BTreeSet::from_iter(volumes.map(|leftover| (leftover.server, leftover.place.host)));
         let is_routine = |(plan, server): &&(&ScheduleState, &Server)| {
-            let Some(base) = self.newest_replica(server, &plan.schedule.name) else { return false };
+            let Some(base) = self.newest_replica(server, &plan.schedule.name) else {
+                return false;
+            };
             let is_sound = base.profile == server.profile
                 && !self.is_outdated(base)
                 && !busy.contains(&server.id)
@@ -117,7 +147,11 @@ impl Compute {
             new_targets += usize::from(needs_all);
             is_sound && (better.is_none() || (needs_all && new_targets > MAX_NEW_TARGETS))
         };
-        servers.iter().filter(is_routine).map(|(_, server)| server.id).collect()
+        servers
+            .iter()
+            .filter(is_routine)
+            .map(|(_, server)| server.id)
+            .collect()
     }
 }
 
@@ -127,14 +161,29 @@ impl Rules<'_> {
         (!due.is_empty() || self.compute.has_overdue_target(self.now.clock)).then_some(())?;
         let round = RunId::new(self.unique_bytes(b"round"));
         let servers = due.iter().map(|(_, server)| server.id).collect();
-        let claimed = RoundClaimed { round, at: self.now.clock, servers };
-        Some([claimed.into()].into_iter().chain(self.begin_routines(&due)).collect())
+        let claimed = RoundClaimed {
+            round,
+            at: self.now.clock,
+            servers,
+        };
+        Some(
+            [claimed.into()]
+                .into_iter()
+                .chain(self.begin_routines(&due))
+                .collect(),
+        )
     }
 
     /// The event for the routine copies among the servers of runs that have just been claimed.
     pub(super) fn begin_routines(&self, servers: &[(&ScheduleState, &Server)]) -> Option<Event> {
         let servers = self.compute.routine_among(servers);
-        (!servers.is_empty()).then(|| RoutinesBegun { at: self.now.clock, servers }.into())
+        (!servers.is_empty()).then(|| {
+            RoutinesBegun {
+                at: self.now.clock,
+                servers,
+            }
+            .into()
+        })
     }
 
     pub(in crate::decide::compute) fn record_routines(
@@ -147,16 +196,21 @@ impl Rules<'_> {
         results.dedup_by_key(|(id, ..)| *id);
         let mut advanced = RoutinesAdvanced::default();
         for (id, run, result) in results {
-            let is_own =
-                |routine: &&Routine| routine.run == run && routine.from.host == self.command.origin.host;
-            let Some(routine) = self.compute.routine_of(id).filter(is_own) else { continue };
+            let is_own = |routine: &&Routine| {
+                routine.run == run && routine.from.host == self.command.origin.host
+            };
+            let Some(routine) = self.compute.routine_of(id).filter(is_own) else {
+                continue;
+            };
             match (result, routine.has_changed) {
                 (RoutineResult::Unchanged, false) => advanced.unchanged.push(id),
                 (RoutineResult::Changed, false) => advanced.changed.push(id),
                 (RoutineResult::Failed, true) => advanced.dropped.push(id),
                 (RoutineResult::Copied(bytes), true) => {
                     advanced.copied.push(id);
-                    advanced.bytes.push(u32::try_from(bytes).unwrap_or(u32::MAX));
+                    advanced
+                        .bytes
+                        .push(u32::try_from(bytes).unwrap_or(u32::MAX));
                 }
                 (RoutineResult::Unchanged | RoutineResult::Changed, true)
                 | (RoutineResult::Failed | RoutineResult::Copied(_), false) => {}
@@ -168,35 +222,57 @@ impl Rules<'_> {
     /// Abandons the routine copies that cannot continue.
     pub(in crate::decide::compute) fn drop_routines(&self) -> Option<Vec<Event>> {
         let open = self.compute.routines.open.keys().copied();
-        let dropped = open.filter(|id| self.compute.routine_of(*id).is_none()).take(MAX_RESULTS).collect();
-        self.routines_advanced_events(RoutinesAdvanced { dropped, ..RoutinesAdvanced::default() })
+        let dropped = open
+            .filter(|id| self.compute.routine_of(*id).is_none())
+            .take(MAX_RESULTS)
+            .collect();
+        self.routines_advanced_events(RoutinesAdvanced {
+            dropped,
+            ..RoutinesAdvanced::default()
+        })
     }
 
     fn routines_advanced_events(&self, advanced: RoutinesAdvanced) -> Option<Vec<Event>> {
-        let dropped = advanced.dropped.iter().filter_map(|id| self.compute.routines.open.get_key_value(id));
-        let snapshots = dropped.filter(|(_, routine)| routine.has_changed).flat_map(|(id, routine)| {
-            [&routine.from, &routine.to]
-                .map(|place| leftover_in(place, *id, LeftoverKind::Snapshot(routine.point)))
-        });
+        let dropped = advanced
+            .dropped
+            .iter()
+            .filter_map(|id| self.compute.routines.open.get_key_value(id));
+        let snapshots =
+            dropped
+                .filter(|(_, routine)| routine.has_changed)
+                .flat_map(|(id, routine)| {
+                    [&routine.from, &routine.to]
+                        .map(|place| leftover_in(place, *id, LeftoverKind::Snapshot(routine.point)))
+                });
         let removals = self.mark_for_removal(None, snapshots.collect());
         (advanced != RoutinesAdvanced::default())
             .then(|| [advanced.into()].into_iter().chain(removals).collect())
     }
 
-    pub(in crate::decide::compute) fn record_spent_removed(&self, mut removed: Vec<Leftover>) -> Vec<Event> {
+    pub(in crate::decide::compute) fn record_spent_removed(
+        &self,
+        mut removed: Vec<Leftover>,
+    ) -> Vec<Event> {
         let host = self.command.origin.host;
         removed.truncate(MAX_RESULTS);
         let removed = BTreeSet::from_iter(
-            removed.into_iter().filter(|leftover| leftover.place.host == host && self.compute.is_spent(leftover)),
+            removed
+                .into_iter()
+                .filter(|leftover| leftover.place.host == host && self.compute.is_spent(leftover)),
         );
         let first = self.compute.first_spent(host);
-        let (first, others): (Vec<_>, Vec<_>) =
-            removed.into_iter().partition(|leftover| first.get(&leftover.server) == Some(&leftover));
+        let (first, others): (Vec<_>, Vec<_>) = removed
+            .into_iter()
+            .partition(|leftover| first.get(&leftover.server) == Some(&leftover));
         let servers = Vec::from_iter(first.iter().map(|leftover| leftover.server));
         let batch = (!servers.is_empty()).then(|| SpentPointsRemoved { host, servers }.into());
         batch
             .into_iter()
-            .chain(others.into_iter().map(|leftover| LeftoverRemoved { leftover }.into()))
+            .chain(
+                others
+                    .into_iter()
+                    .map(|leftover| LeftoverRemoved { leftover }.into()),
+            )
             .collect()
     }
 }

@@ -6,19 +6,19 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use log_format::event::{
-    BackupExclusion, Destination, Event, TaskKind, TaskOutcome, Limiter, LinkJudged, PoolRef, Problem,
-    ProblemCode, RunClaimed, SkipReason, SnapshotPurpose, ServerChanged, ServerSpec,
+    BackupExclusion, Destination, Event, Limiter, LinkJudged, PoolRef, Problem, ProblemCode,
+    RunClaimed, ServerChanged, ServerSpec, SkipReason, SnapshotPurpose, TaskKind, TaskOutcome,
 };
 use log_format::ids::{RunId, ServerId};
 use log_format::time::Timestamp;
 
+use super::concurrency::{MAX_COPIES_PER_HOST, TransferKind};
 use super::rate::{RECOVERED_LINK_MBPS, SLOW_LINK_MBPS, link_mbps, mbps};
 use super::slots::Slots;
-use super::concurrency::{TransferKind, MAX_COPIES_PER_HOST};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::defaults::DEFAULT_COPIES;
-use crate::decide::compute::state::task::{Task, Run};
+use crate::decide::compute::state::task::{Run, Task};
 use crate::decide::compute::state::{Compute, ScheduleState, Server};
 use crate::decide::{CLOCK_TOLERANCE, Refused};
 
@@ -67,22 +67,30 @@ impl Compute {
     /// The servers that the open runs of a schedule copy, or have yet to copy.
     pub(super) fn pending_in(&self, plan: &ScheduleState) -> BTreeSet<ServerId> {
         let waiting = plan.open_runs().flat_map(|run| run.waiting.iter().copied());
-        waiting.chain(self.open_copies_of(plan).filter_map(Task::server)).collect()
+        waiting
+            .chain(self.open_copies_of(plan).filter_map(Task::server))
+            .collect()
     }
 
     pub(super) fn is_pending_in(&self, plan: &ScheduleState, server: ServerId) -> bool {
-        self.open_copies_of(plan).any(|task| task.server() == Some(server))
+        self.open_copies_of(plan)
+            .any(|task| task.server() == Some(server))
             || plan.open_runs().any(|run| run.waiting.contains(&server))
     }
 
-    pub(super) fn open_copies_of<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Task> {
-        self.open_tasks().filter(|task| plan.open_runs().any(|run| task.run() == Some(run.id)))
+    pub(super) fn open_copies_of<'a>(
+        &'a self,
+        plan: &'a ScheduleState,
+    ) -> impl Iterator<Item = &'a Task> {
+        self.open_tasks()
+            .filter(|task| plan.open_runs().any(|run| task.run() == Some(run.id)))
     }
 
     /// The servers that a new run of a schedule would copy.
     fn servers_for_run<'a>(&'a self, plan: &'a ScheduleState) -> impl Iterator<Item = &'a Server> {
         let pending = self.pending_in(plan);
-        self.servers().filter(move |server| self.is_copied_now(plan, server) && !pending.contains(&server.id))
+        self.servers()
+            .filter(move |server| self.is_copied_now(plan, server) && !pending.contains(&server.id))
     }
 
     /// Whether a run that begins now copies this server. If the cluster chooses the target, a copy
@@ -91,7 +99,8 @@ impl Compute {
         plan.selects(server)
             && self.copies(plan, server)
             && !self.awaits_move(server)
-            && (!matches!(plan.schedule.destination, Destination::AnyHost(_)) || self.has_target(plan, server))
+            && (!matches!(plan.schedule.destination, Destination::AnyHost(_))
+                || self.has_target(plan, server))
     }
 
     /// Whether the schedule's open runs already cover all its servers, so that a new run would be
@@ -104,19 +113,26 @@ impl Compute {
     /// Whether a server has a move that may wait a long time for a moment without a call. Runs skip
     /// such a server.
     pub(super) fn awaits_move(&self, server: &Server) -> bool {
-        self.open_tasks().any(|task| task.server() == Some(server.id) && task.changes_host() && task.deadline.is_some())
+        self.open_tasks().any(|task| {
+            task.server() == Some(server.id) && task.changes_host() && task.deadline.is_some()
+        })
     }
 }
 
 impl ScheduleState {
     /// The schedule's next unused run time; `None` while the schedule is paused.
     pub fn next_slot(&self) -> Option<Timestamp> {
-        self.schedule.is_enabled.then(|| self.slots_after(self.claimed_until).next()).flatten()
+        self.schedule
+            .is_enabled
+            .then(|| self.slots_after(self.claimed_until).next())
+            .flatten()
     }
 
     /// The schedule's run times after `time`, leaving out those before its first run.
     pub fn slots_after(&self, time: Timestamp) -> impl Iterator<Item = Timestamp> + use<> {
-        let left_out = self.first_slot.map(|first| first.before(Duration::from_secs(1)));
+        let left_out = self
+            .first_slot
+            .map(|first| first.before(Duration::from_secs(1)));
         Slots::of(&self.schedule).after(left_out.map_or(time, |until| until.max(time)))
     }
 
@@ -124,7 +140,9 @@ impl ScheduleState {
     /// that are still to come.
     pub(super) fn is_ahead_of_clock(&self, clock: Timestamp) -> bool {
         self.claimed_until.since(clock) > CLOCK_TOLERANCE
-            || self.first_slot.is_some_and(|first| first.since(clock) > MAX_WAIT_FOR_FIRST_RUN)
+            || self
+                .first_slot
+                .is_some_and(|first| first.since(clock) > MAX_WAIT_FOR_FIRST_RUN)
     }
 }
 
@@ -144,18 +162,21 @@ impl Rules<'_> {
             && plan.open_runs().count() < MAX_OPEN_RUNS
             && !self.compute.is_without_servers(plan)
         {
-            let servers = self
-                .compute
-                .servers()
-                .filter(|server| self.compute.copies(plan, server) && !self.compute.awaits_move(server));
+            let servers = self.compute.servers().filter(|server| {
+                self.compute.copies(plan, server) && !self.compute.awaits_move(server)
+            });
             let servers = Vec::from_iter(servers.map(|server| (plan, server)));
-            let routines =
-                (plan.schedule.name == DEFAULT_COPIES).then(|| self.begin_routines(&servers)).flatten();
+            let routines = (plan.schedule.name == DEFAULT_COPIES)
+                .then(|| self.begin_routines(&servers))
+                .flatten();
             let claimed = self.run_for(plan, servers.iter().map(|(_, server)| server.id).collect());
             return Ok([claimed].into_iter().chain(routines).collect());
         }
         if self.compute.is_still_running(plan) {
-            return Err(Refused::conflict("run_at_work", format!("{name} runs already; wait for its end")));
+            return Err(Refused::conflict(
+                "run_at_work",
+                format!("{name} runs already; wait for its end"),
+            ));
         }
         let mut selected = self.compute.servers().filter(|server| plan.selects(server));
         if self.compute.is_without_servers(plan) {
@@ -168,8 +189,11 @@ impl Rules<'_> {
     /// copy.
     pub(in crate::decide::compute) fn advance_runs(&self) -> Option<Vec<Event>> {
         let is_ahead = |plan: &&ScheduleState| plan.is_ahead_of_clock(self.now.clock);
-        let reset =
-            self.compute.plans().find(is_ahead).map(|plan| self.reset_slots(&plan.schedule.name, None));
+        let reset = self
+            .compute
+            .plans()
+            .find(is_ahead)
+            .map(|plan| self.reset_slots(&plan.schedule.name, None));
         reset
             .map(|reset| vec![reset])
             .or_else(|| self.advance_defaults())
@@ -185,7 +209,10 @@ impl Rules<'_> {
 
     fn claim_run_for_first_copies(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let pending = self.compute.pending_in(plan);
-        let awaiting = self.compute.awaiting_first_copy(plan).map(|server| server.id);
+        let awaiting = self
+            .compute
+            .awaiting_first_copy(plan)
+            .map(|server| server.id);
         let servers = Vec::from_iter(awaiting.filter(|id| !pending.contains(id)));
         (!servers.is_empty() && plan.open_runs().count() < MAX_RUNS_BEFORE_FIRST_COPIES)
             .then(|| vec![self.run_for(plan, servers)])
@@ -197,7 +224,8 @@ impl Rules<'_> {
     fn claim_slot(&self, plan: &ScheduleState) -> Option<Vec<Event>> {
         let slots = Slots::of(&plan.schedule);
         let now = self.now.clock;
-        plan.next_slot().filter(|slot| *slot <= now && !plan.runs_in_rounds())?;
+        plan.next_slot()
+            .filter(|slot| *slot <= now && !plan.runs_in_rounds())?;
         let passed = plan
             .slots_after(plan.claimed_until.max(now.before(MISSED_SLOTS_WINDOW)))
             .take_while(|slot| *slot <= now);
@@ -218,7 +246,11 @@ impl Rules<'_> {
         missed: u32,
         skip: Option<SkipReason>,
     ) -> Vec<Event> {
-        let selected = || self.compute.servers().filter(|server| skip.is_none() && plan.selects(server));
+        let selected = || {
+            self.compute
+                .servers()
+                .filter(|server| skip.is_none() && plan.selects(server))
+        };
         let purpose = purpose_of(plan, &plan.schedule.destination);
         let newest = |server: &&Server| {
             self.compute
@@ -228,77 +260,155 @@ impl Rules<'_> {
                 .map(|point| point.taken_at)
         };
         // The server with the oldest copy comes first, so that a slow server starves no other.
-        let mut servers = if skip.is_none() { Vec::from_iter(self.compute.servers_for_run(plan)) } else { Vec::new() };
+        let mut servers = if skip.is_none() {
+            Vec::from_iter(self.compute.servers_for_run(plan))
+        } else {
+            Vec::new()
+        };
         servers.sort_by_cached_key(newest);
         let run = RunId::new(self.unique_bytes(b"run"));
         let schedule = plan.schedule.name.clone();
         let servers = servers.into_iter().map(|server| server.id).collect();
-        let once =
-            selected().filter(|server| !plan.is_replication() && server.profile.exclusion == BackupExclusion::Next);
-        let included = once.take(MAX_EXCLUSION_RESETS_PER_ENTRY).map(|server| {
-            let after = ServerSpec { exclusion: BackupExclusion::Never, ..server.profile.clone() };
-            ServerChanged { server: server.id, after, before: server.profile.clone(), is_live: false }.into()
+        let once = selected().filter(|server| {
+            !plan.is_replication() && server.profile.exclusion == BackupExclusion::Next
         });
-        [RunClaimed { run, schedule, slot, missed, skip, servers }.into()]
-            .into_iter()
-            .chain(included)
-            .collect()
+        let included = once.take(MAX_EXCLUSION_RESETS_PER_ENTRY).map(|server| {
+            let after = ServerSpec {
+                exclusion: BackupExclusion::Never,
+                ..server.profile.clone()
+            };
+            ServerChanged {
+                server: server.id,
+                after,
+                before: server.profile.clone(),
+                is_live: false,
+            }
+            .into()
+        });
+        [RunClaimed {
+            run,
+            schedule,
+            slot,
+            missed,
+            skip,
+            servers,
+        }
+        .into()]
+        .into_iter()
+        .chain(included)
+        .collect()
     }
 
     /// Starts the copy of the first waiting server that no other task changes or copies. The copy
     /// of a server that awaits its move, or that a site has taken over, is cancelled at once.
     fn next_copy(&self, plan: &ScheduleState, run: &Run) -> Option<Vec<Event>> {
-        let is_in_the_way =
-            |task: &Task| task.run().is_some() || task.controls_start_and_stop() || task.has_own_epoch();
+        let is_in_the_way = |task: &Task| {
+            task.run().is_some() || task.controls_start_and_stop() || task.has_own_epoch()
+        };
         let is_free = |server: &&Server| {
             !self.compute.routines.open.contains_key(&server.id)
                 && !self.compute.is_in_update(server.id)
                 && (self.compute.awaits_move(server)
-                    || !self.compute.open_tasks().any(|task| task.server() == Some(server.id) && is_in_the_way(task)))
+                    || !self
+                        .compute
+                        .open_tasks()
+                        .any(|task| task.server() == Some(server.id) && is_in_the_way(task)))
         };
         let (destination, limit_mbps) = &run.settings;
         // Parallel copies would each use the whole bandwidth limit. So with a limit, only one
         // incremental copy runs beside a slow copy, and no first copy does.
-        let limited_copies = if limit_mbps.is_some() { Vec::from_iter(self.compute.open_copies_of(plan)) } else { Vec::new() };
+        let limited_copies = if limit_mbps.is_some() {
+            Vec::from_iter(self.compute.open_copies_of(plan))
+        } else {
+            Vec::new()
+        };
         if !limited_copies.iter().all(|task| self.is_slow(task)) {
             return None;
         }
         let purpose = purpose_of(plan, destination);
         let fits_limit = |server: &&Server| {
-            limited_copies.is_empty() || self.compute.points_of(server.id).iter().any(|point| point.purpose == purpose)
+            limited_copies.is_empty()
+                || self
+                    .compute
+                    .points_of(server.id)
+                    .iter()
+                    .any(|point| point.purpose == purpose)
         };
-        let site = if let Destination::Site(site, _) = destination { Some(site) } else { None };
-        let mut free =
-            run.waiting.iter().filter_map(|id| self.compute.server(*id)).filter(is_free).filter(fits_limit);
+        let site = if let Destination::Site(site, _) = destination {
+            Some(site)
+        } else {
+            None
+        };
+        let mut free = run
+            .waiting
+            .iter()
+            .filter_map(|id| self.compute.server(*id))
+            .filter(is_free)
+            .filter(fits_limit);
         let loads = OnceCell::new();
         let (server, (to, problem)) = free.find_map(|server| {
-            [TransferKind::Incremental, TransferKind::Full].into_iter().find(|transfer_kind| self.may_send(server, *transfer_kind))?;
+            [TransferKind::Incremental, TransferKind::Full]
+                .into_iter()
+                .find(|transfer_kind| self.may_send(server, *transfer_kind))?;
             let target = self.target_of(plan, server, destination, &loads)?;
-            let transfer_kind = self.compute.transfer_kind_of_copy(server, &target.0, &purpose);
+            let transfer_kind = self
+                .compute
+                .transfer_kind_of_copy(server, &target.0, &purpose);
             let has_turn = self.may_send(server, transfer_kind)
                 && self.may_receive(target.0.host, server, transfer_kind)
-                && site.is_none_or(|site| self.compute.may_start_copy_to_site(site, server, transfer_kind));
+                && site.is_none_or(|site| {
+                    self.compute
+                        .may_start_copy_to_site(site, server, transfer_kind)
+                });
             has_turn.then_some((server, target))
         })?;
-        let silent = [server.place.host, to.host].into_iter().find(|host| self.silent_since(*host).is_some());
+        let silent = [server.place.host, to.host]
+            .into_iter()
+            .find(|host| self.silent_since(*host).is_some());
         let problem = problem.or(silent.map(|host| self.host_inactive_problem(host)));
-        let work = TaskKind::Copy { run: run.id, to, purpose, limit_mbps: *limit_mbps };
+        let work = TaskKind::Copy {
+            run: run.id,
+            to,
+            purpose,
+            limit_mbps: *limit_mbps,
+        };
         let started = self.task_started_event(Some(server.subject()), server.place.clone(), work);
         let planned = self.task_planned_event(&started);
-        let task = self.compute.task_from_start_event(&started, self.command.id, self.now.log);
+        let task = self
+            .compute
+            .task_from_start_event(&started, self.command.id, self.now.log);
         let is_left_out = self.compute.awaits_move(server)
             || self.compute.has_outdated_volume(server.id)
             || (plan.follows_defaults && !plan.selects(server));
         let cancelled = is_left_out.then(|| TaskOutcome::Cancelled(self.actor()));
-        let end = cancelled.or(problem.map(TaskOutcome::Failed)).map(|outcome| self.end(&task, outcome));
-        Some([started.into()].into_iter().chain(planned).chain(end.into_iter().flatten()).collect())
+        let end = cancelled
+            .or(problem.map(TaskOutcome::Failed))
+            .map(|outcome| self.end(&task, outcome));
+        Some(
+            [started.into()]
+                .into_iter()
+                .chain(planned)
+                .chain(end.into_iter().flatten())
+                .collect(),
+        )
     }
 
     /// How many copies have shared a copy's link, itself included.
     fn copies_beside(&self, task: &Task) -> u32 {
-        let overlaps = |other: &&Task| other.end.as_ref().is_none_or(|(at, _)| task.started_at < *at);
-        let shares = |other: &&Task| other.run().is_some() && other.work.target() == task.work.target();
-        let beside = self.compute.tasks().take_while(overlaps).filter(shares).take(MAX_COPIES_PER_HOST);
+        let overlaps = |other: &&Task| {
+            other
+                .end
+                .as_ref()
+                .is_none_or(|(at, _)| task.started_at < *at)
+        };
+        let shares =
+            |other: &&Task| other.run().is_some() && other.work.target() == task.work.target();
+        let beside = self
+            .compute
+            .tasks()
+            .take_while(overlaps)
+            .filter(shares)
+            .take(MAX_COPIES_PER_HOST);
         u32::try_from(beside.count().max(1)).unwrap_or(u32::MAX)
     }
 
@@ -314,25 +424,42 @@ impl Rules<'_> {
         let missing = |detail: String| Some(Problem::new(ProblemCode::Missing, detail));
         let host = || {
             let is_chosen = matches!(plan.schedule.destination, Destination::AnyHost(_));
-            let best = is_chosen
-                .then(|| self.compute.best_target(plan, server, loads.get_or_init(|| Loads::of(self.compute))));
-            best.flatten().or_else(|| self.compute.copy_host(plan, server))
+            let best = is_chosen.then(|| {
+                self.compute.best_target(
+                    plan,
+                    server,
+                    loads.get_or_init(|| Loads::of(self.compute)),
+                )
+            });
+            best.flatten()
+                .or_else(|| self.compute.copy_host(plan, server))
         };
         Some(match (destination, kind) {
-            (Destination::Host(..) | Destination::AnyHost(_), Some(kind)) if let Some(host) = host() => {
+            (Destination::Host(..) | Destination::AnyHost(_), Some(kind))
+                if let Some(host) = host() =>
+            {
                 match self.compute.pool_of(host, kind) {
-                    Ok(pool) => (PoolRef { host, pool: pool.name.clone() }, None),
-                    Err(reason) => {
-                        (server.place.clone(), missing(self.host_not_ready_error(host, &reason).to_string()))
-                    }
+                    Ok(pool) => (
+                        PoolRef {
+                            host,
+                            pool: pool.name.clone(),
+                        },
+                        None,
+                    ),
+                    Err(reason) => (
+                        server.place.clone(),
+                        missing(self.host_not_ready_error(host, &reason).to_string()),
+                    ),
                 }
             }
-            (Destination::Host(..) | Destination::AnyHost(_), Some(_)) => {
-                (server.place.clone(), missing("no other host can take the copy".to_owned()))
-            }
-            (Destination::Host(..) | Destination::AnyHost(_), None) => {
-                (server.place.clone(), missing("the server has left its pool".to_owned()))
-            }
+            (Destination::Host(..) | Destination::AnyHost(_), Some(_)) => (
+                server.place.clone(),
+                missing("no other host can take the copy".to_owned()),
+            ),
+            (Destination::Host(..) | Destination::AnyHost(_), None) => (
+                server.place.clone(),
+                missing("the server has left its pool".to_owned()),
+            ),
             (Destination::Site(..), _) => (server.place.clone(), None),
             (Destination::Dataset(name), _) if self.compute.repository(name).is_some() => {
                 (server.place.clone(), None)
@@ -340,8 +467,10 @@ impl Rules<'_> {
             (Destination::Dataset(name), kind) => {
                 let place = self.compute.dataset(name)?.place.clone();
                 let other = self.compute.pool(&place).map(|pool| pool.kind) != kind;
-                let detail =
-                    format!("the dataset {name} is of another store than the pool {}", server.place.pool);
+                let detail = format!(
+                    "the dataset {name} is of another store than the pool {}",
+                    server.place.pool
+                );
                 (place, other.then(|| missing(detail)).flatten())
             }
         })
@@ -352,9 +481,12 @@ impl Rules<'_> {
         let (plan, run) = self.compute.run(task.run()?)?;
         let rate = task.transfers().last()?.rate;
         let target = match &run.settings.0 {
-            Destination::Host(host, _) => {
-                self.host_name(task.work.target().filter(|to| **to != task.at).map_or(*host, |to| to.host))
-            }
+            Destination::Host(host, _) => self.host_name(
+                task.work
+                    .target()
+                    .filter(|to| **to != task.at)
+                    .map_or(*host, |to| to.host),
+            ),
             Destination::AnyHost(_) => self.host_name(task.work.target()?.host),
             Destination::Dataset(name) => format!("the dataset {name}"),
             Destination::Site(name, _) => format!("the site {name}"),
@@ -365,7 +497,15 @@ impl Rules<'_> {
             true => mbps(rate.bytes, rate.millis) > RECOVERED_LINK_MBPS && rate.bytes >= (8 << 20),
             false => is_slow && self.now.log.since(plan.slow_at) >= SLOW_LINK_WARNING_INTERVAL,
         };
-        is_news.then(|| LinkJudged { schedule: plan.schedule.name.clone(), target, is_slow, rate }.into())
+        is_news.then(|| {
+            LinkJudged {
+                schedule: plan.schedule.name.clone(),
+                target,
+                is_slow,
+                rate,
+            }
+            .into()
+        })
     }
 }
 

@@ -1,8 +1,9 @@
 //! The rules for replication jobs, backup jobs and datasets.
 
 use log_format::event::{
-    Dataset, DatasetDefined, DatasetRemoved, Destination, Event, TaskOutcome, RecoveryPoint, Privilege, Retention,
-    Schedule, ScheduleDefined, ScheduleRemoved, Selection, SlotsReset, SnapshotPurpose,
+    Dataset, DatasetDefined, DatasetRemoved, Destination, Event, Privilege, RecoveryPoint,
+    Retention, Schedule, ScheduleDefined, ScheduleRemoved, Selection, SlotsReset, SnapshotPurpose,
+    TaskOutcome,
 };
 use log_format::time::Timestamp;
 
@@ -27,10 +28,17 @@ impl<'a> Rules<'a> {
         self.rights.require(Privilege::ReplicationEdit)
     }
 
-    pub(in crate::decide::compute) fn plan(&self, name: &str) -> Result<&'a ScheduleState, Refused> {
+    pub(in crate::decide::compute) fn plan(
+        &self,
+        name: &str,
+    ) -> Result<&'a ScheduleState, Refused> {
         self.require_replication_privilege()?;
-        let plan = self.compute.plan(name).ok_or_else(|| Refused::NotFound("job", name.to_owned()))?;
-        self.require_all_selected(&plan.schedule.selection).map(|()| plan)
+        let plan = self
+            .compute
+            .plan(name)
+            .ok_or_else(|| Refused::NotFound("job", name.to_owned()))?;
+        self.require_all_selected(&plan.schedule.selection)
+            .map(|()| plan)
     }
 
     /// Refuses a caller who lacks access to any of the selected servers.
@@ -43,10 +51,16 @@ impl<'a> Rules<'a> {
                 servers.all(|server| self.rights.reaches(&server.profile.customer))
             }
         };
-        allow(reaches_all, "the job includes servers of other customers; ask an administrator of all")
+        allow(
+            reaches_all,
+            "the job includes servers of other customers; ask an administrator of all",
+        )
     }
 
-    pub(in crate::decide::compute) fn define_schedule(&self, definition: ScheduleDefinition) -> Decided {
+    pub(in crate::decide::compute) fn define_schedule(
+        &self,
+        definition: ScheduleDefinition,
+    ) -> Decided {
         let schedule = self.checked_schedule(&definition)?;
         let left = Vec::from_iter(self.leave_defaults(&definition)?);
         let failover = definition.failover.map(|policy| {
@@ -54,7 +68,10 @@ impl<'a> Rules<'a> {
                 .and_then(|()| self.set_failover(&schedule, policy))
         });
         let failover = failover.transpose()?.unwrap_or_default();
-        let is_same = self.compute.plan(&schedule.name).is_some_and(|plan| plan.schedule == schedule);
+        let is_same = self
+            .compute
+            .plan(&schedule.name)
+            .is_some_and(|plan| plan.schedule == schedule);
         let defined = if definition.awaits_start_time {
             let first = Slots::of(&schedule).first_after(self.now.clock);
             self.schedule_defined_events(schedule, first)
@@ -73,7 +90,8 @@ impl<'a> Rules<'a> {
         first: Option<Timestamp>,
     ) -> Vec<Event> {
         // A schedule with a short interval has no start time, so it runs at its next regular time.
-        let first = first.or((schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME).then_some(self.now.clock));
+        let first = first
+            .or((schedule.cycle_minutes < MIN_CYCLE_WITH_START_TIME).then_some(self.now.clock));
         let reset = self.reset_slots(&schedule.name, first);
         vec![ScheduleDefined { schedule }.into(), reset]
     }
@@ -83,10 +101,20 @@ impl<'a> Rules<'a> {
     /// used stays used, so that it does not run twice.
     pub(super) fn reset_slots(&self, name: &str, first: Option<Timestamp>) -> Event {
         let clock = self.now.clock;
-        let sound = self.compute.plan(name).filter(|plan| !plan.is_ahead_of_clock(clock));
+        let sound = self
+            .compute
+            .plan(name)
+            .filter(|plan| !plan.is_ahead_of_clock(clock));
         let after = sound.map_or(clock, |plan| plan.claimed_until.max(clock));
-        let first = first.or(sound.and_then(|plan| plan.first_slot)).filter(|first| after < *first);
-        SlotsReset { schedule: name.to_owned(), after, first }.into()
+        let first = first
+            .or(sound.and_then(|plan| plan.first_slot))
+            .filter(|first| after < *first);
+        SlotsReset {
+            schedule: name.to_owned(),
+            after,
+            first,
+        }
+        .into()
     }
 
     fn checked_schedule(&self, definition: &ScheduleDefinition) -> Result<Schedule, Refused> {
@@ -96,34 +124,53 @@ impl<'a> Rules<'a> {
         if is_new {
             check_name("name", &schedule.name)?;
         }
-        let before = if is_new { None } else { Some(&self.plan(&schedule.name)?.schedule) };
+        let before = if is_new {
+            None
+        } else {
+            Some(&self.plan(&schedule.name)?.schedule)
+        };
         if is_new {
             self.require_license()?;
             if self.compute.plan(&schedule.name).is_some() {
                 return Err(Refused::Exists("job", schedule.name));
             }
-            if self.compute.plans().filter(|plan| !plan.follows_defaults).count() >= MAX_SCHEDULES {
+            if self
+                .compute
+                .plans()
+                .filter(|plan| !plan.follows_defaults)
+                .count()
+                >= MAX_SCHEDULES
+            {
                 return Err(Refused::Full("jobs", MAX_SCHEDULES));
             }
         }
         check_cycle("every", schedule.cycle_minutes)?;
         check_range("at", schedule.start_minute.into(), 0, 1_439)?;
-        schedule.limit_mbps.map(|limit| check_range("limit_mbps", limit, 1, 1_000_000)).transpose()?;
+        schedule
+            .limit_mbps
+            .map(|limit| check_range("limit_mbps", limit, 1, 1_000_000))
+            .transpose()?;
         let advice = "is not a time zone; use a name such as Europe/Sarajevo";
         let calendar = Calendar::named(&schedule.time_zone);
         calendar
             .ok_or_else(|| Refused::invalid("time_zone", &schedule.time_zone, advice))?
             .name()
             .clone_into(&mut schedule.time_zone);
-        self.check_destination(&schedule.destination, before.map(|before| &before.destination))?;
+        self.check_destination(
+            &schedule.destination,
+            before.map(|before| &before.destination),
+        )?;
         match &mut schedule.selection {
             Selection::All => self.require_all_selected(&Selection::All)?,
             Selection::Customer(customer) => self.check_customer(customer)?,
             Selection::Listed(servers) => {
                 servers.sort();
                 servers.dedup();
-                let is_awaited =
-                    |id| self.compute.schedules_awaiting(id).any(|plan| plan.schedule.name == schedule.name);
+                let is_awaited = |id| {
+                    self.compute
+                        .schedules_awaiting(id)
+                        .any(|plan| plan.schedule.name == schedule.name)
+                };
                 let mut present = servers.iter().filter(|id| !is_awaited(**id));
                 present.try_for_each(|id| self.server(*id, Privilege::ServerRead).map(drop))?;
             }
@@ -137,7 +184,9 @@ impl<'a> Rules<'a> {
         before: Option<&Destination>,
     ) -> Result<(), Refused> {
         match (destination, before) {
-            (Destination::Host(host, keep), Some(Destination::Host(former, _))) if host == former => {
+            (Destination::Host(host, keep), Some(Destination::Host(former, _)))
+                if host == former =>
+            {
                 check_range("keep", (*keep).into(), 1, MAX_KEPT_POINTS).map(drop)
             }
             (Destination::AnyHost(keep), _) if before.is_none_or(Destination::is_host) => {
@@ -176,10 +225,18 @@ impl<'a> Rules<'a> {
         let plan = self.plan(name)?;
         plan.refuse_if_of_cluster()?;
         let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Replica(schedule) if schedule == name);
-        let mut events = vec![ScheduleRemoved { schedule: name.to_owned() }.into()];
-        events.extend(self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?);
+        let mut events = vec![
+            ScheduleRemoved {
+                schedule: name.to_owned(),
+            }
+            .into(),
+        ];
+        events.extend(
+            self.remove_points_and_bases(name, self.compute.points().filter(is_own).collect())?,
+        );
         let at_work = self.compute.open_copies_of(plan);
-        events.extend(at_work.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))));
+        events
+            .extend(at_work.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))));
         Ok(events)
     }
 
@@ -188,8 +245,13 @@ impl<'a> Rules<'a> {
         if points.iter().any(|point| self.is_used_by_open_task(point)) {
             return Err(Refused::InUse(owner.to_owned(), "tasks at work"));
         }
-        let are_own = points.iter().all(|point| self.rights.reaches(&point.profile.customer));
-        allow(are_own, "that would remove recovery points of other customers; ask an administrator of all")?;
+        let are_own = points
+            .iter()
+            .all(|point| self.rights.reaches(&point.profile.customer));
+        allow(
+            are_own,
+            "that would remove recovery points of other customers; ask an administrator of all",
+        )?;
         let with_bases = points.into_iter().flat_map(|point| {
             let is_base =
                 |base: &&RecoveryPoint| matches!(&base.purpose, SnapshotPurpose::Base(of) if *of == point.place);
@@ -212,7 +274,8 @@ impl<'a> Rules<'a> {
 
     pub(in crate::decide::compute) fn add_dataset_in_pool(&self, dataset: Dataset) -> Decided {
         let is_local = self.require_local_pool(&dataset.place);
-        self.add_dataset(dataset).and_then(|events| is_local.map(|()| events))
+        self.add_dataset(dataset)
+            .and_then(|events| is_local.map(|()| events))
     }
 
     pub(in crate::decide::compute) fn change_dataset_in_pool(&self, dataset: Dataset) -> Decided {
@@ -220,31 +283,50 @@ impl<'a> Rules<'a> {
         self.rights.require(Privilege::StorageEdit)?;
         self.require_all_customers()?;
         let name = &dataset.name;
-        let before = self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
+        let before = self
+            .compute
+            .dataset(name)
+            .ok_or_else(|| Refused::NotFound("dataset", name.clone()))?;
         if before.place != dataset.place || self.compute.repository(name).is_some() {
             let detail = format!("{name} keeps its host and its pool; add another dataset");
             return Err(Refused::conflict("target_fixed", detail));
         }
         self.check_dataset(&dataset)?;
         let is_changed = *before != dataset;
-        Ok(Vec::from_iter(is_changed.then(|| DatasetDefined { dataset }.into())))
+        Ok(Vec::from_iter(
+            is_changed.then(|| DatasetDefined { dataset }.into()),
+        ))
     }
 
     pub(super) fn check_dataset(&self, dataset: &Dataset) -> Result<(), Refused> {
         check_name("name", &dataset.name)?;
-        let Retention { daily, weekly, monthly, .. } = dataset.retention;
+        let Retention {
+            daily,
+            weekly,
+            monthly,
+            ..
+        } = dataset.retention;
         let last = dataset.retention.newest();
-        for (field, count) in
-            [("keep_last", last), ("keep_daily", daily), ("keep_weekly", weekly), ("keep_monthly", monthly)]
-        {
+        for (field, count) in [
+            ("keep_last", last),
+            ("keep_daily", daily),
+            ("keep_weekly", weekly),
+            ("keep_monthly", monthly),
+        ] {
             check_range(field, count.into(), 0, MAX_KEPT_POINTS)?;
         }
         self.require_pool(&dataset.place)
     }
 
-    pub(in crate::decide::compute) fn remove_dataset(&self, name: &str, with_backups: bool) -> Decided {
+    pub(in crate::decide::compute) fn remove_dataset(
+        &self,
+        name: &str,
+        with_backups: bool,
+    ) -> Decided {
         self.require_replication_privilege()?;
-        self.compute.dataset(name).ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))?;
+        self.compute
+            .dataset(name)
+            .ok_or_else(|| Refused::NotFound("dataset", name.to_owned()))?;
         let destination = Destination::Dataset(name.to_owned());
         let uses = |plan: &ScheduleState| {
             plan.schedule.destination == destination
@@ -269,7 +351,11 @@ impl<'a> Rules<'a> {
             return self.remove_repository(name, with_backups);
         }
         let purpose = SnapshotPurpose::Backup(name.to_owned());
-        let backups: Vec<_> = self.compute.points().filter(|point| point.purpose == purpose).collect();
+        let backups: Vec<_> = self
+            .compute
+            .points()
+            .filter(|point| point.purpose == purpose)
+            .collect();
         if !backups.is_empty() && !with_backups {
             let detail = RefusalText::advised(
                 format!("the dataset {name} has backups"),
@@ -278,7 +364,12 @@ impl<'a> Rules<'a> {
             return Err(Refused::conflict("still_in_use", detail));
         }
         Ok([
-            vec![DatasetRemoved { name: name.to_owned() }.into()],
+            vec![
+                DatasetRemoved {
+                    name: name.to_owned(),
+                }
+                .into(),
+            ],
             self.remove_points_and_bases(name, backups)?,
         ]
         .concat())

@@ -24,20 +24,28 @@ impl Slots {
     /// The run times of a schedule. If this version does not know its time zone, UTC is used.
     pub fn of(schedule: &Schedule) -> Self {
         let calendar = Calendar::named(&schedule.time_zone).unwrap_or(Calendar::UTC);
-        Self { calendar, cycle: schedule.cycle_minutes.max(1), start: schedule.start_minute }
+        Self {
+            calendar,
+            cycle: schedule.cycle_minutes.max(1),
+            start: schedule.start_minute,
+        }
     }
 
     /// An endless iterator over the slots strictly after `time`, in order.
     pub fn after(self, time: Timestamp) -> impl Iterator<Item = Timestamp> {
         // The leader asks for the next slot often, so a binary search skips the day's earlier ones.
         let minutes = move |day| {
-            let all: Vec<u16> = (self.start % self.cycle..MINUTES_A_DAY).step_by(self.cycle.into()).collect();
-            let passed = all.partition_point(|minute| self.calendar.minute_of(day, *minute) <= time);
+            let all: Vec<u16> = (self.start % self.cycle..MINUTES_A_DAY)
+                .step_by(self.cycle.into())
+                .collect();
+            let passed =
+                all.partition_point(|minute| self.calendar.minute_of(day, *minute) <= time);
             all.into_iter().skip(passed)
         };
         let days = (self.calendar.day_of(time).0..u32::from(u16::MAX) * 2).map(Day);
-        let all =
-            days.flat_map(move |day| minutes(day).map(move |minute| self.calendar.minute_of(day, minute)));
+        let all = days.flat_map(move |day| {
+            minutes(day).map(move |minute| self.calendar.minute_of(day, minute))
+        });
         // When daylight saving skips an hour, its slots all fall on one moment. Keep one of them.
         let mut last = time;
         all.filter(move |slot| {
@@ -50,7 +58,12 @@ impl Slots {
 
     /// The next slot at the schedule's start time, such as the next 02:30.
     pub(super) fn first_after(self, time: Timestamp) -> Option<Timestamp> {
-        Self { cycle: MINUTES_A_DAY, ..self }.after(time).next()
+        Self {
+            cycle: MINUTES_A_DAY,
+            ..self
+        }
+        .after(time)
+        .next()
     }
 
     /// The time between two slots.
@@ -68,19 +81,74 @@ mod tests {
         let sarajevo = "Europe/Sarajevo";
         let new_york = "America/New_York";
         for (zone, cycle, start, after, expected) in [
-            (sarajevo, 1_440, 150, "2026-03-28T12:00", "03-29T01:00 03-30T00:30"),
-            (sarajevo, 1_440, 150, "2026-10-24T12:00", "10-25T00:30 10-26T01:30"),
-            (sarajevo, 120, 30, "2026-03-28T23:00", "03-28T23:30 03-29T01:00 03-29T02:30 03-29T04:30"),
-            (sarajevo, 240, 1_395, "2026-10-24T22:00", "10-25T02:15 10-25T06:15 10-25T10:15 10-25T14:15"),
-            (sarajevo, 240, 1_395, "2026-10-25T18:15", "10-25T22:15 10-26T02:15"),
-            (sarajevo, 60, 0, "2026-03-28T23:30", "03-29T00:00 03-29T01:00 03-29T02:00"),
-            (new_york, 1_440, 150, "2026-03-07T12:00", "03-08T07:00 03-09T06:30"),
-            (new_york, 1_440, 90, "2026-10-31T12:00", "11-01T05:30 11-02T06:30"),
+            (
+                sarajevo,
+                1_440,
+                150,
+                "2026-03-28T12:00",
+                "03-29T01:00 03-30T00:30",
+            ),
+            (
+                sarajevo,
+                1_440,
+                150,
+                "2026-10-24T12:00",
+                "10-25T00:30 10-26T01:30",
+            ),
+            (
+                sarajevo,
+                120,
+                30,
+                "2026-03-28T23:00",
+                "03-28T23:30 03-29T01:00 03-29T02:30 03-29T04:30",
+            ),
+            (
+                sarajevo,
+                240,
+                1_395,
+                "2026-10-24T22:00",
+                "10-25T02:15 10-25T06:15 10-25T10:15 10-25T14:15",
+            ),
+            (
+                sarajevo,
+                240,
+                1_395,
+                "2026-10-25T18:15",
+                "10-25T22:15 10-26T02:15",
+            ),
+            (
+                sarajevo,
+                60,
+                0,
+                "2026-03-28T23:30",
+                "03-29T00:00 03-29T01:00 03-29T02:00",
+            ),
+            (
+                new_york,
+                1_440,
+                150,
+                "2026-03-07T12:00",
+                "03-08T07:00 03-09T06:30",
+            ),
+            (
+                new_york,
+                1_440,
+                90,
+                "2026-10-31T12:00",
+                "11-01T05:30 11-02T06:30",
+            ),
             (new_york, 1_440, 90, "2026-11-01T06:10", "11-02T06:30"),
         ] {
-            let slots = Slots { calendar: Calendar::named(zone).unwrap(), cycle, start };
+            let slots = Slots {
+                calendar: Calendar::named(zone).unwrap(),
+                cycle,
+                start,
+            };
             let time = |text: &str| Timestamp::parse(&format!("{text}:00Z")).unwrap();
-            let expected: Vec<_> = expected.split(' ').map(|slot| time(&format!("2026-{slot}"))).collect();
+            let expected: Vec<_> = expected
+                .split(' ')
+                .map(|slot| time(&format!("2026-{slot}")))
+                .collect();
             let found: Vec<_> = slots.after(time(after)).take(expected.len()).collect();
             assert_eq!(found, expected, "{zone} after {after}");
         }

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Destination, TaskKind, PoolRef, SnapshotPurpose};
+use log_format::event::{Destination, PoolRef, SnapshotPurpose, TaskKind};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
@@ -21,8 +21,16 @@ const SUDDEN_ABSENCE: Duration = Duration::from_secs(5 * 60);
 impl Compute {
     /// The host to which a job last tried to copy a server, or else the one with its newest point.
     fn last_target(&self, plan: &ScheduleState, server: &Server) -> Option<HostId> {
-        let newest = || self.replicas(server).next_back().map(|point| point.place.host);
-        plan.copied_to.get(&server.id).copied().or_else(newest).filter(|host| *host != server.place.host)
+        let newest = || {
+            self.replicas(server)
+                .next_back()
+                .map(|point| point.place.host)
+        };
+        plan.copied_to
+            .get(&server.id)
+            .copied()
+            .or_else(newest)
+            .filter(|host| *host != server.place.host)
     }
 
     /// The last target, unless it has to be replaced. It may be briefly unreachable.
@@ -30,7 +38,10 @@ impl Compute {
         self.last_target(plan, server).filter(|host| {
             let now = self.routines.round_at.max(plan.claimed_until);
             let is_expected = self.expected_until(*host).is_some_and(|end| now < end);
-            let has_left_it = server.former_place.as_ref().is_some_and(|place| place.host == *host);
+            let has_left_it = server
+                .former_place
+                .as_ref()
+                .is_some_and(|place| place.host == *host);
             match self.pool_for_copy(*host, server) {
                 Some(_) => !(has_left_it && self.is_draining(*host)),
                 None => is_expected && !has_left_it,
@@ -41,10 +52,19 @@ impl Compute {
     /// Until when a host that is away remains the target of its copies.
     fn expected_until(&self, host: HostId) -> Option<Timestamp> {
         let leases = self.leases_of(host);
-        let orderly = leases.policy.absence.map(|_| leases.since.after(ORDERLY_ABSENCE));
-        let sudden = self.down_since(host).map(|since| since.after(SUDDEN_ABSENCE));
+        let orderly = leases
+            .policy
+            .absence
+            .map(|_| leases.since.after(ORDERLY_ABSENCE));
+        let sudden = self
+            .down_since(host)
+            .map(|since| since.after(SUDDEN_ABSENCE));
         #[cfg(bug = "silent_target_replaced")]
-        let sudden = if log_format::planted::is_on("silent_target_replaced") { None } else { sudden };
+        let sudden = if log_format::planted::is_on("silent_target_replaced") {
+            None
+        } else {
+            sudden
+        };
         orderly.max(sudden).max(self.awaited_until(host))
     }
 
@@ -56,33 +76,51 @@ impl Compute {
             chosen.any(|plan| plan.copied_to.values().any(|target| target == host))
         };
         let is_over = |end: Timestamp| self.routines.round_at < end && end <= now;
-        self.hosts.keys().any(|host| self.expected_until(*host).is_some_and(is_over) && has_copies(host))
+        self.hosts
+            .keys()
+            .any(|host| self.expected_until(*host).is_some_and(is_over) && has_copies(host))
     }
 
     /// The pool in which a host could take a copy of a server now.
     fn pool_for_copy(&self, host: HostId, server: &Server) -> Option<PoolRef> {
         let pool = self.pool_of(host, self.store_of(server)?).ok()?;
-        let place = PoolRef { host, pool: pool.name.clone() };
-        (host != server.place.host && !self.is_away(host) && self.why_cannot_serve(&place, &[]).is_none())
-            .then_some(place)
+        let place = PoolRef {
+            host,
+            pool: pool.name.clone(),
+        };
+        (host != server.place.host
+            && !self.is_away(host)
+            && self.why_cannot_serve(&place, &[]).is_none())
+        .then_some(place)
     }
 
     /// Whether any other host, even one that is away, has a pool for a server's copies.
     pub(crate) fn has_host_for_copies(&self, server: &Server) -> bool {
         let kind = self.store_of(server);
-        let others =
-            self.hosts.iter().filter(|(host, _)| **host != server.place.host && !self.is_removed(**host));
-        others.flat_map(|(_, known)| &known.capabilities.pools).any(|pool| Some(pool.kind) == kind)
+        let others = self
+            .hosts
+            .iter()
+            .filter(|(host, _)| **host != server.place.host && !self.is_removed(**host));
+        others
+            .flat_map(|(_, known)| &known.capabilities.pools)
+            .any(|pool| Some(pool.kind) == kind)
     }
 
     /// The candidate pools for the server's next copy; empty while the current target is expected
     /// back.
     fn candidates(&self, plan: &ScheduleState, server: &Server) -> impl Iterator<Item = PoolRef> {
-        let all = || self.engine_hosts().filter_map(|host| self.pool_for_copy(host, server));
+        let all = || {
+            self.engine_hosts()
+                .filter_map(|host| self.pool_for_copy(host, server))
+        };
         let kept = self.kept_target(plan, server);
         let is_awaited = kept.is_some_and(|kept| self.pool_for_copy(kept, server).is_none());
         let can_replace = kept.is_none() && all().nth(1).is_some();
-        let replaced = if can_replace { self.last_target(plan, server) } else { None };
+        let replaced = if can_replace {
+            self.last_target(plan, server)
+        } else {
+            None
+        };
         all().filter(move |place| !is_awaited && Some(place.host) != replaced)
     }
 
@@ -99,8 +137,11 @@ impl Compute {
         if awaits_start_time || (last.is_some() && self.kept_target(plan, server).is_some()) {
             return false;
         }
-        self.candidates(plan, server).any(|place| Some(place.host) != last)
-            && !self.open_tasks().any(|task| task.is_failover() && Some(task.at.host) == last)
+        self.candidates(plan, server)
+            .any(|place| Some(place.host) != last)
+            && !self
+                .open_tasks()
+                .any(|task| task.is_failover() && Some(task.at.host) == last)
     }
 
     /// Whether a host needs only an incremental copy of a server: it has a recovery point that the
@@ -117,11 +158,19 @@ impl Compute {
     /// Whether a task sends a full copy, although a host that needs only an incremental one is
     /// back.
     pub(in crate::decide::compute) fn is_needless_copy(&self, task: &Task) -> Option<bool> {
-        let TaskKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &task.work else { return None };
+        let TaskKind::Copy {
+            to,
+            purpose: SnapshotPurpose::Replica(name),
+            ..
+        } = &task.work
+        else {
+            return None;
+        };
         let plan = self.plan(name).filter(|plan| plan.chooses_hosts())?;
         let server = self.server(task.server()?)?;
         let is_back = |place: PoolRef| self.needs_only_changes(server, place.host);
-        (!self.needs_only_changes(server, to.host) && self.candidates(plan, server).any(is_back)).then_some(())?;
+        (!self.needs_only_changes(server, to.host) && self.candidates(plan, server).any(is_back))
+            .then_some(())?;
         #[cfg(bug = "returned_target_unused")]
         (!log_format::planted::is_on("returned_target_unused")).then_some(())?;
         Some(self.needs_only_changes(server, self.best_target(plan, server, &Loads::of(self))?))
@@ -131,7 +180,12 @@ impl Compute {
     /// server over while another host could, or it violates the server's affinity settings. The
     /// server's former host is preferred to it, so that a failback has little to copy, and so is
     /// any host that avoids a full copy.
-    pub(super) fn best_target(&self, plan: &ScheduleState, server: &Server, loads: &Loads) -> Option<HostId> {
+    pub(super) fn best_target(
+        &self,
+        plan: &ScheduleState,
+        server: &Server,
+        loads: &Loads,
+    ) -> Option<HostId> {
         let present = self.kept_target(plan, server);
         let store = self.store_of(server);
         let has_points = |host| self.replicas(server).any(|point| point.place.host == host);
@@ -140,17 +194,42 @@ impl Compute {
             let is_other = Some(place.host) != present;
             let carried = loads.after_failover(server, host);
             let unfit = (
-                self.usable_pool(host, Requirements { store, ..Requirements::of(&server.profile) }).is_none(),
+                self.usable_pool(
+                    host,
+                    Requirements {
+                        store,
+                        ..Requirements::of(&server.profile)
+                    },
+                )
+                .is_none(),
                 !is_other && plan.failing.contains(&server.id) && !has_points(host),
-                !self.has_room_beside(place, &server.profile, carried.saturating_sub(server.profile.memory_bytes)),
+                !self.has_room_beside(
+                    place,
+                    &server.profile,
+                    carried.saturating_sub(server.profile.memory_bytes),
+                ),
                 is_other && (self.is_draining(host) || self.is_nearly_full(place)),
             );
             let has_base = self.needs_only_changes(server, host);
-            let has_left_it = server.former_place.as_ref().is_some_and(|former| former.host == host);
-            let cost = (!(has_base && has_left_it && !self.is_draining(host)), !has_base, is_other);
-            (unfit, loads.affinity_violations_of_copy(server, host), cost, self.share_of(host, carried))
+            let has_left_it = server
+                .former_place
+                .as_ref()
+                .is_some_and(|former| former.host == host);
+            let cost = (
+                !(has_base && has_left_it && !self.is_draining(host)),
+                !has_base,
+                is_other,
+            );
+            (
+                unfit,
+                loads.affinity_violations_of_copy(server, host),
+                cost,
+                self.share_of(host, carried),
+            )
         };
-        self.candidates(plan, server).min_by_key(rank).map(|place| place.host)
+        self.candidates(plan, server)
+            .min_by_key(rank)
+            .map(|place| place.host)
     }
 }
 

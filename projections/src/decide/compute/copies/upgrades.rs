@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Actor, BlockScope, ChoicesFound, Defaults, DefaultsSet, Event, SettingChange, SettingsChanged,
-    ServerChanged, ServerOption,
+    Actor, BlockScope, ChoicesFound, Defaults, DefaultsSet, Event, ServerChanged, ServerOption,
+    SettingChange, SettingsChanged,
 };
 
 use crate::decide::Model;
@@ -37,9 +37,14 @@ impl Model {
         if !compute.choices.knows_earlier {
             return None;
         }
-        let mut servers = compute.choices.open.iter().filter_map(|choice| compute.server(choice.server()?));
+        let mut servers = compute
+            .choices
+            .open
+            .iter()
+            .filter_map(|choice| compute.server(choice.server()?));
         servers.find(|server| {
-            compute.state_of(server) == ServerPhase::Running && compute.outages().open_of(server.id).is_none()
+            compute.state_of(server) == ServerPhase::Running
+                && compute.outages().open_of(server.id).is_none()
         })
     }
 }
@@ -57,11 +62,22 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn set_first_defaults(&self) -> Option<Vec<Event>> {
         let mut events = Vec::new();
         if self.compute.awaits_defaults() {
-            events.push(DefaultsSet { defaults: Defaults::SAFE }.into());
+            events.push(
+                DefaultsSet {
+                    defaults: Defaults::SAFE,
+                }
+                .into(),
+            );
         }
         if self.model.awaits_block_scope() {
             let changes = vec![SettingChange::BlockScope(BlockScope::SAFE)];
-            events.push(SettingsChanged { by: Actor::System, changes }.into());
+            events.push(
+                SettingsChanged {
+                    by: Actor::System,
+                    changes,
+                }
+                .into(),
+            );
         }
         if events.is_empty() {
             return self
@@ -78,7 +94,15 @@ impl Rules<'_> {
         let server = self.model.server_awaiting_restarts()?;
         let mut after = server.profile.clone();
         after.set(ServerOption::RestartWhenSilent(true));
-        Some(vec![ServerChanged { server: server.id, before: server.profile.clone(), after, is_live: false }.into()])
+        Some(vec![
+            ServerChanged {
+                server: server.id,
+                before: server.profile.clone(),
+                after,
+                is_live: false,
+            }
+            .into(),
+        ])
     }
 
     pub(in crate::decide::compute) fn record_earlier_choices(
@@ -91,10 +115,22 @@ impl Rules<'_> {
         let kept = made.intersection(&self.compute.choices.open);
         let servers = Vec::from_iter(kept.filter_map(|choice| choice.server()));
         let has_block_scope = made.contains(&Choice::BlockScope);
-        let mut parts = Vec::from_iter(servers.chunks(ChoicesFound::MAX_SERVERS).map(<[_]>::to_vec));
+        let mut parts =
+            Vec::from_iter(servers.chunks(ChoicesFound::MAX_SERVERS).map(<[_]>::to_vec));
         if parts.is_empty() {
             parts.push(Vec::new());
         }
-        Some(parts.into_iter().map(|servers| ChoicesFound { has_block_scope, servers }.into()).collect())
+        Some(
+            parts
+                .into_iter()
+                .map(|servers| {
+                    ChoicesFound {
+                        has_block_scope,
+                        servers,
+                    }
+                    .into()
+                })
+                .collect(),
+        )
     }
 }

@@ -18,34 +18,51 @@ const MAX_READINGS: usize = 1_000;
 impl Compute {
     /// How long a customer's calls are kept. With `None`, returns the cluster's setting.
     pub fn call_retention(&self, customer: Option<&str>) -> CallRetention {
-        let chosen = |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
+        let chosen =
+            |name: Option<&str>| Some(self.call_records.get(&name.map(str::to_owned))?.retention);
         let of_cluster = chosen(None).unwrap_or_else(|| self.first_call_retention());
         chosen(customer).map_or(of_cluster, |retention| retention.within(of_cluster))
     }
 
     /// The maximum size of the call records on each host, in bytes.
     pub fn call_store_bytes(&self) -> u64 {
-        self.call_records.get(&None).and_then(|set| set.size_bytes).unwrap_or(CallRetention::USUAL_BYTES)
+        self.call_records
+            .get(&None)
+            .and_then(|set| set.size_bytes)
+            .unwrap_or(CallRetention::USUAL_BYTES)
     }
 
     /// The retention that applies until a user chooses one. Calls are personal data, so an upgrade
     /// does not start recording them in a cluster that predates call records.
     fn first_call_retention(&self) -> CallRetention {
-        if self.is_new == Some(true) { CallRetention::USUAL } else { CallRetention::default() }
+        if self.is_new == Some(true) {
+            CallRetention::USUAL
+        } else {
+            CallRetention::default()
+        }
     }
 
     /// The events that reproduce the current call retention settings in a new cluster.
     pub fn call_choices(&self) -> impl Iterator<Item = CallRecordsSet> {
         let retention = self.first_call_retention();
         let is_unsaid = retention != CallRetention::USUAL && !self.call_records.contains_key(&None);
-        let first = is_unsaid.then_some(CallRecordsSet { customer: None, retention, size_bytes: None });
+        let first = is_unsaid.then_some(CallRecordsSet {
+            customer: None,
+            retention,
+            size_bytes: None,
+        });
         first.into_iter().chain(self.call_records.values().cloned())
     }
 }
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn keep_calls(&self, change: RetentionChange) -> Decided {
-        let RetentionChange { customer, message_days, summary_days, size_bytes } = change;
+        let RetentionChange {
+            customer,
+            message_days,
+            summary_days,
+            size_bytes,
+        } = change;
         let limit = if let Some(customer) = &customer {
             self.rights.require_in(customer, Privilege::ServerEdit)?;
             self.check_customer(customer)?;
@@ -64,9 +81,11 @@ impl Rules<'_> {
             return Err(Refused::invalid("size_bytes", &bytes.to_string(), advice));
         }
         let checked = |field, asked: Option<u16>, before: u16, most: u16| match asked {
-            Some(days) if most < days => {
-                Err(Refused::invalid(field, &days.to_string(), format!("is too long; use 0 to {most} days")))
-            }
+            Some(days) if most < days => Err(Refused::invalid(
+                field,
+                &days.to_string(),
+                format!("is too long; use 0 to {most} days"),
+            )),
             _ => Ok(asked.unwrap_or(before).min(most)),
         };
         let before = self.compute.call_retention(customer.as_deref());
@@ -74,10 +93,20 @@ impl Rules<'_> {
         let summary_days = checked("summary_days", summary_days, at_least, limit.summary_days)?;
         let most = limit.message_days.min(summary_days);
         let message_days = checked("message_days", message_days, before.message_days, most)?;
-        let size_bytes = customer.is_none().then(|| size_bytes.unwrap_or(self.compute.call_store_bytes()));
-        let set =
-            CallRecordsSet { customer, retention: CallRetention { message_days, summary_days }, size_bytes };
-        Ok(Vec::from_iter((self.compute.call_records.get(&set.customer) != Some(&set)).then(|| set.into())))
+        let size_bytes = customer
+            .is_none()
+            .then(|| size_bytes.unwrap_or(self.compute.call_store_bytes()));
+        let set = CallRecordsSet {
+            customer,
+            retention: CallRetention {
+                message_days,
+                summary_days,
+            },
+            size_bytes,
+        };
+        Ok(Vec::from_iter(
+            (self.compute.call_records.get(&set.customer) != Some(&set)).then(|| set.into()),
+        ))
     }
 
     /// Records in the audit log that the caller reads calls. The API answers only after that.
@@ -93,11 +122,21 @@ impl Rules<'_> {
         for system in systems {
             for (system, customer) in self.owners_of_calls(*system)? {
                 self.rights.require_in(&customer, Privilege::CallsRead)?;
-                events.push(CallsRead { system, customer, has_messages }.into());
+                events.push(
+                    CallsRead {
+                        system,
+                        customer,
+                        has_messages,
+                    }
+                    .into(),
+                );
             }
         }
         if events.len() > MAX_READINGS {
-            return Err(Refused::Full("owners of systems in one reading", MAX_READINGS));
+            return Err(Refused::Full(
+                "owners of systems in one reading",
+                MAX_READINGS,
+            ));
         }
         Ok(events)
     }
@@ -107,7 +146,9 @@ impl Rules<'_> {
     fn owners_of_calls(&self, system: RecordedSystem) -> Result<Vec<(String, String)>, Refused> {
         let id = match system {
             RecordedSystem::Server(id) => id,
-            RecordedSystem::Named(network) => return Ok(vec![(network.to_string(), SYSTEM.to_owned())]),
+            RecordedSystem::Named(network) => {
+                return Ok(vec![(network.to_string(), SYSTEM.to_owned())]);
+            }
         };
         let former = self
             .compute
@@ -116,7 +157,9 @@ impl Rules<'_> {
         let mut owners =
             Vec::from_iter(former.map(|calls| (calls.name.to_owned(), calls.customer.to_owned())));
         match self.server(id, Privilege::CallsRead) {
-            Ok(server) => owners.push((server.profile.name.clone(), server.profile.customer.clone())),
+            Ok(server) => {
+                owners.push((server.profile.name.clone(), server.profile.customer.clone()))
+            }
             Err(refused) if owners.is_empty() => return Err(refused),
             Err(_) => {}
         }

@@ -5,15 +5,17 @@ use std::time::Duration;
 
 use ipnet::IpNet;
 use log_format::event::{
-    AddressList, Event, GeoPolicy, GeoProtection, CustomerCountriesSet, CustomerDelisted, CustomerListed,
-    CustomerUnblocked, Privilege, Text,
+    AddressList, CustomerCountriesSet, CustomerDelisted, CustomerListed, CustomerUnblocked, Event,
+    GeoPolicy, GeoProtection, Privilege, Text,
 };
 
 use crate::address::{canonical, canonical_network, shown, special_within};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
+use crate::decide::compute::state::customer_lists::{
+    CustomerEntry, CustomerLists, NO_LISTS, Unblock,
+};
 use crate::decide::compute::state::kept::KeptCustomer;
-use crate::decide::compute::state::customer_lists::{NO_LISTS, CustomerEntry, CustomerLists, Unblock};
 use crate::decide::precedence::verdict;
 use crate::decide::{MAX_BLOCK_SECONDS, MAX_UNBLOCKED, Refused, Verdict};
 
@@ -38,7 +40,10 @@ impl Compute {
 
     /// The customers that have their own lists, unblocks or countries.
     pub fn customer_lists(&self) -> impl Iterator<Item = (&str, &CustomerLists)> {
-        self.lists.by_customer.iter().map(|(customer, lists)| (customer.as_str(), lists))
+        self.lists
+            .by_customer
+            .iter()
+            .map(|(customer, lists)| (customer.as_str(), lists))
     }
 
     pub(crate) fn has_customer_lists(&self) -> bool {
@@ -48,7 +53,9 @@ impl Compute {
     /// The customers that have unblocked an address. Some of these unblocks may have ended.
     pub(crate) fn unblocks_of(&self, address: IpAddr) -> impl Iterator<Item = (&str, Unblock)> {
         let customers = self.lists.by_address.get(&address).into_iter().flatten();
-        customers.filter_map(move |name| Some((name.as_str(), *self.lists_of(name).unblocks.get(&address)?)))
+        customers.filter_map(move |name| {
+            Some((name.as_str(), *self.lists_of(name).unblocks.get(&address)?))
+        })
     }
 }
 
@@ -58,18 +65,24 @@ impl Rules<'_> {
     pub(super) fn unblock_for(&self, customer: &str, sources: Vec<IpAddr>) -> Decided {
         self.require_customer(customer, Privilege::SipBlock)?;
         let sources = checked_items("addresses", sources.into_iter().map(canonical).collect())?;
-        let decided = sources.iter().map(|source| self.unblock_one(customer, *source));
+        let decided = sources
+            .iter()
+            .map(|source| self.unblock_one(customer, *source));
         let events = decided.collect::<Result<Vec<_>, _>>()?.concat();
         let lists = self.compute.lists_of(customer);
         let now = self.now.log;
         let is_new = |source: &&IpAddr| lists.unblock(**source, now).is_none();
-        if lists.unblocks(now).count() + sources.iter().filter(is_new).count() > MAX_CUSTOMER_ENTRIES {
+        if lists.unblocks(now).count() + sources.iter().filter(is_new).count()
+            > MAX_CUSTOMER_ENTRIES
+        {
             let detail = format!(
                 "{customer} can have {MAX_CUSTOMER_ENTRIES} unblocked addresses; allow their network"
             );
             return Err(Refused::conflict("list_full", detail));
         }
-        if events.is_empty() && let Some(source) = sources.first() {
+        if events.is_empty()
+            && let Some(source) = sources.first()
+        {
             let detail = format!("{source} is not blocked at the systems of {customer}");
             return Err(Refused::conflict("not_listed", detail));
         }
@@ -83,15 +96,30 @@ impl Rules<'_> {
         let blocks = &self.model.addresses.blocks;
         let still_applies = |(source, _): &(IpAddr, Unblock)| {
             let around = blocks.around(*source).map(|(_, block)| block);
-            let all = blocks.blocks(*source).iter().chain(around).chain(blocks.at_systems(*source, now));
+            let all = blocks
+                .blocks(*source)
+                .iter()
+                .chain(around)
+                .chain(blocks.at_systems(*source, now));
             let live = all.filter(|block| block.is_live(now));
-            let last_start = live.map(|block| block.until.before(block.detail.length)).max();
+            let last_start = live
+                .map(|block| block.until.before(block.detail.length))
+                .max();
             last_start.is_some_and(|start| start <= customer.removed_at)
         };
         let event = |(source, unblock): (IpAddr, Unblock)| {
-            Event::from(CustomerUnblocked { customer: customer_name.to_owned(), source, until: unblock.until })
+            Event::from(CustomerUnblocked {
+                customer: customer_name.to_owned(),
+                source,
+                until: unblock.until,
+            })
         };
-        customer.lists().unblocks(now).filter(still_applies).map(event).collect()
+        customer
+            .lists()
+            .unblocks(now)
+            .filter(still_applies)
+            .map(event)
+            .collect()
     }
 
     fn unblock_one(&self, customer: &str, source: IpAddr) -> Decided {
@@ -100,34 +128,61 @@ impl Rules<'_> {
         let customer = customer.to_owned();
         let held = self.model.held(source, None, now);
         if let Verdict::Denied { .. } = verdict(&held) {
-            let detail =
-                format!("{source} is on the provider's denylist, which holds for all; ask your provider");
+            let detail = format!(
+                "{source} is on the provider's denylist, which holds for all; ask your provider"
+            );
             return Err(Refused::conflict("denied_by_provider", detail));
         }
         let entries = self.compute.lists_of(&customer).entries(now);
         let around = Vec::from_iter(entries.filter(|(listed, _)| listed.contains(&source)));
         let is_denial = |(_, entry): &&(IpNet, &CustomerEntry)| entry.list == AddressList::Deny;
         let is_denied = around.last().filter(is_denial).is_some();
-        let wider = around.iter().rfind(|(listed, _)| *listed != network).filter(is_denial);
+        let wider = around
+            .iter()
+            .rfind(|(listed, _)| *listed != network)
+            .filter(is_denial);
         if is_denied && let Some((wider, _)) = wider {
-            let detail =
-                format!("{source} is in {wider} on the denylist of {customer}; remove that, or allow it");
+            let detail = format!(
+                "{source} is in {wider} on the denylist of {customer}; remove that, or allow it"
+            );
             return Err(Refused::conflict("denied_by_network", detail));
         }
         let list = AddressList::Deny;
-        let delisted =
-            is_denied.then(|| CustomerDelisted { customer: customer.clone(), list, network }.into());
-        let ports = self.model.addresses.blocks.port_blocks(source, now).map(|(_, block)| block.until);
+        let delisted = is_denied.then(|| {
+            CustomerDelisted {
+                customer: customer.clone(),
+                list,
+                network,
+            }
+            .into()
+        });
+        let ports = self
+            .model
+            .addresses
+            .blocks
+            .port_blocks(source, now)
+            .map(|(_, block)| block.until);
         let is_own = |system| self.model.owners().of(system) == Some(customer.as_str());
         let at_systems = self.model.addresses.blocks.at_systems(source, now);
-        let at_own = at_systems.filter(|block| block.system.is_some_and(is_own)).map(|block| block.until);
+        let at_own = at_systems
+            .filter(|block| block.system.is_some_and(is_own))
+            .map(|block| block.until);
         let end = if held.allowed.is_none() {
-            ports.chain(at_own).chain(held.block.map(|block| block.until)).max()
+            ports
+                .chain(at_own)
+                .chain(held.block.map(|block| block.until))
+                .max()
         } else {
             None
         };
         let until = end.map(|end| end.max(now.after(SHORTEST_UNBLOCK)));
-        let unblocked = until.map(|until| Event::from(CustomerUnblocked { customer, source, until }));
+        let unblocked = until.map(|until| {
+            Event::from(CustomerUnblocked {
+                customer,
+                source,
+                until,
+            })
+        });
         Ok(delisted.into_iter().chain(unblocked).collect())
     }
 
@@ -136,21 +191,34 @@ impl Rules<'_> {
         customer: &str,
         list: AddressList,
         networks: Vec<IpNet>,
-        seconds: Option<u64>, note: Text,
+        seconds: Option<u64>,
+        note: Text,
     ) -> Decided {
         self.require_customer(customer, Privilege::SipLists)?;
-        let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;
-        networks.iter().try_for_each(|network| check_network(list, network))?;
-        if let Some(seconds) = seconds.filter(|seconds| !(1..=MAX_BLOCK_SECONDS).contains(seconds)) {
-            let advice =
-                format!("is not from 1 to {MAX_BLOCK_SECONDS}; leave it out for an entry without an end");
+        let networks = checked_items(
+            "networks",
+            networks.into_iter().map(canonical_network).collect(),
+        )?;
+        networks
+            .iter()
+            .try_for_each(|network| check_network(list, network))?;
+        if let Some(seconds) = seconds.filter(|seconds| !(1..=MAX_BLOCK_SECONDS).contains(seconds))
+        {
+            let advice = format!(
+                "is not from 1 to {MAX_BLOCK_SECONDS}; leave it out for an entry without an end"
+            );
             return Err(Refused::invalid("seconds", &seconds.to_string(), advice));
         }
         let staying = self.compute.lists_of(customer).entries(self.now.log);
-        if staying.filter(|(listed, _)| !networks.contains(listed)).count() + networks.len() > MAX_CUSTOMER_ENTRIES
+        if staying
+            .filter(|(listed, _)| !networks.contains(listed))
+            .count()
+            + networks.len()
+            > MAX_CUSTOMER_ENTRIES
         {
-            let detail =
-                format!("the lists of {customer} hold {MAX_CUSTOMER_ENTRIES} entries; remove some first");
+            let detail = format!(
+                "the lists of {customer} hold {MAX_CUSTOMER_ENTRIES} entries; remove some first"
+            );
             return Err(Refused::conflict("list_full", detail));
         }
         let until = seconds.map(|seconds| self.now.log.after(Duration::from_secs(seconds)));
@@ -169,18 +237,34 @@ impl Rules<'_> {
             until,
             note: note_of(network),
         };
-        Ok(networks.into_iter().map(|network| listed(network).into()).collect())
+        Ok(networks
+            .into_iter()
+            .map(|network| listed(network).into())
+            .collect())
     }
 
-    pub(super) fn delist_for(&self, customer: &str, list: AddressList, networks: Vec<IpNet>) -> Decided {
+    pub(super) fn delist_for(
+        &self,
+        customer: &str,
+        list: AddressList,
+        networks: Vec<IpNet>,
+    ) -> Decided {
         self.require_customer(customer, Privilege::SipLists)?;
-        let networks = checked_items("networks", networks.into_iter().map(canonical_network).collect())?;
+        let networks = checked_items(
+            "networks",
+            networks.into_iter().map(canonical_network).collect(),
+        )?;
         let delisted = |network: IpNet| {
             let mut entries = self.compute.lists_of(customer).entries(self.now.log);
             if !entries.any(|(listed, entry)| listed == network && entry.list == list) {
                 return Err(Refused::NotFound("list entry", shown(&network)));
             }
-            Ok(CustomerDelisted { customer: customer.to_owned(), list, network }.into())
+            Ok(CustomerDelisted {
+                customer: customer.to_owned(),
+                list,
+                network,
+            }
+            .into())
         };
         networks.into_iter().map(delisted).collect()
     }
@@ -190,21 +274,33 @@ impl Rules<'_> {
         geo.countries.sort();
         geo.countries.dedup();
         if let Some(extra) = geo.countries.get(MAX_COUNTRIES) {
-            let advice = format!("is one too many; name up to {MAX_COUNTRIES}, or use the other policy");
+            let advice =
+                format!("is one too many; name up to {MAX_COUNTRIES}, or use the other policy");
             return Err(Refused::invalid("countries", &extra.to_string(), advice));
         }
         if geo.is_on && geo.policy == GeoPolicy::Allow && geo.countries.is_empty() {
-            return Err(Refused::invalid("countries", "", "would allow no country; name one, such as DE"));
+            return Err(Refused::invalid(
+                "countries",
+                "",
+                "would allow no country; name one, such as DE",
+            ));
         }
         let is_new = self.compute.lists_of(customer).geo != geo;
-        Ok(Vec::from_iter(
-            is_new.then(|| CustomerCountriesSet { customer: customer.to_owned(), geo }.into()),
-        ))
+        Ok(Vec::from_iter(is_new.then(|| {
+            CustomerCountriesSet {
+                customer: customer.to_owned(),
+                geo,
+            }
+            .into()
+        })))
     }
 }
 
 /// Validates the items of a request, and returns them sorted and without duplicates.
-fn checked_items<T: Ord + ToString>(field: &'static str, mut items: Vec<T>) -> Result<Vec<T>, Refused> {
+fn checked_items<T: Ord + ToString>(
+    field: &'static str,
+    mut items: Vec<T>,
+) -> Result<Vec<T>, Refused> {
     items.sort();
     items.dedup();
     if let Some(extra) = items.get(MAX_UNBLOCKED) {
@@ -212,13 +308,21 @@ fn checked_items<T: Ord + ToString>(field: &'static str, mut items: Vec<T>) -> R
         return Err(Refused::invalid(field, &extra.to_string(), advice));
     }
     if items.is_empty() {
-        return Err(Refused::invalid(field, "", "names none; give one such as 203.0.113.7"));
+        return Err(Refused::invalid(
+            field,
+            "",
+            "names none; give one such as 203.0.113.7",
+        ));
     }
     Ok(items)
 }
 
 fn check_network(list: AddressList, network: &IpNet) -> Result<(), Refused> {
-    let (v4, v6) = if list == AddressList::Allow { SHORTEST_ALLOWED } else { SHORTEST_DENIED };
+    let (v4, v6) = if list == AddressList::Allow {
+        SHORTEST_ALLOWED
+    } else {
+        SHORTEST_DENIED
+    };
     let shortest = if network.addr().is_ipv4() { v4 } else { v6 };
     if network.prefix_len() < shortest {
         let advice = format!("is too wide for a customer; use /{shortest} or a smaller network");

@@ -20,20 +20,33 @@ impl DescriptionChange {
     /// Refuses a text that is too long, or that has characters which could deceive a reader.
     pub fn check(&self) -> Result<(), Refused> {
         let lines = [
-            ("display_name", &self.display_name, MAX_DISPLAY_NAME, "City Bank"),
-            ("contact", &self.contact, MAX_CONTACT, "Ana Ruiz, ana@example.net"),
+            (
+                "display_name",
+                &self.display_name,
+                MAX_DISPLAY_NAME,
+                "City Bank",
+            ),
+            (
+                "contact",
+                &self.contact,
+                MAX_CONTACT,
+                "Ana Ruiz, ana@example.net",
+            ),
         ];
         for (field, text, most, example) in lines {
-            if let Some(text) =
-                text.as_ref().filter(|text| most < text.chars().count() || !is_visible_line(text))
+            if let Some(text) = text
+                .as_ref()
+                .filter(|text| most < text.chars().count() || !is_visible_line(text))
             {
-                let advice =
-                    format!("is not one line of up to {most} visible characters, such as '{example}'");
+                let advice = format!(
+                    "is not one line of up to {most} visible characters, such as '{example}'"
+                );
                 return Err(Refused::invalid(field, text, advice));
             }
         }
-        let is_wrong =
-            |note: &&String| note.chars().count() > MAX_NOTE || !note.split('\n').all(is_visible_line);
+        let is_wrong = |note: &&String| {
+            note.chars().count() > MAX_NOTE || !note.split('\n').all(is_visible_line)
+        };
         self.note.as_ref().filter(is_wrong).map_or(Ok(()), |note| {
             Err(Refused::invalid(
                 "note",
@@ -51,14 +64,24 @@ impl Compute {
 
     /// The descriptions of the customers that are not being removed.
     pub(crate) fn descriptions(&self) -> impl Iterator<Item = &CustomerDescribed> {
-        self.descriptions.values().filter(|customer_described| !self.removals.contains(&customer_described.customer))
+        self.descriptions
+            .values()
+            .filter(|customer_described| !self.removals.contains(&customer_described.customer))
     }
 
     /// Removes from a historical state the contacts and notes of customers that were removed since.
     pub(crate) fn forget_contacts(&mut self, accounts: &Accounts, present: &Forgotten) {
-        let has_gone = |name: &String| present.customers.get(name) != Some(&accounts.customer_since(name));
-        let gone = self.descriptions.values_mut().filter(|customer_described| has_gone(&customer_described.customer));
-        let kept = self.kept.customers.iter_mut().filter(|customer| !present.kept.contains(&customer.removed_at));
+        let has_gone =
+            |name: &String| present.customers.get(name) != Some(&accounts.customer_since(name));
+        let gone = self
+            .descriptions
+            .values_mut()
+            .filter(|customer_described| has_gone(&customer_described.customer));
+        let kept = self
+            .kept
+            .customers
+            .iter_mut()
+            .filter(|customer| !present.kept.contains(&customer.removed_at));
         for customer_described in gone.chain(kept.filter_map(KeptCustomer::description_mut)) {
             (customer_described.contact, customer_described.note) = Default::default();
         }
@@ -66,7 +89,10 @@ impl Compute {
 
     /// The removal times of the customers whose data is still kept.
     pub(crate) fn removal_times(&self) -> impl Iterator<Item = Timestamp> {
-        self.kept.customers.iter().map(|customer| customer.removed_at)
+        self.kept
+            .customers
+            .iter()
+            .map(|customer| customer.removed_at)
     }
 }
 
@@ -75,11 +101,17 @@ impl Rules<'_> {
         self.rights.require(Privilege::CustomerEdit)?;
         self.require_customer(&customer, Privilege::CustomerEdit)?;
         change.check()?;
-        let before = self.compute.description_of(&customer).cloned().unwrap_or_default();
+        let before = self
+            .compute
+            .description_of(&customer)
+            .cloned()
+            .unwrap_or_default();
         let before = CustomerDescribed { customer, ..before };
         let after = CustomerDescribed {
             customer: before.customer.clone(),
-            display_name: change.display_name.unwrap_or_else(|| before.display_name.clone()),
+            display_name: change
+                .display_name
+                .unwrap_or_else(|| before.display_name.clone()),
             contact: change.contact.unwrap_or_else(|| before.contact.clone()),
             note: change.note.unwrap_or_else(|| before.note.clone()),
         };

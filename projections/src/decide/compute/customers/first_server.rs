@@ -1,7 +1,7 @@
 //! Sets up a new customer's first server: offers its network to the customer, and enables
 //! replication and backups.
 
-use log_format::event::{BackupTarget, ReplicationInterval, Destination, Privilege, ServerOption};
+use log_format::event::{BackupTarget, Destination, Privilege, ReplicationInterval, ServerOption};
 
 use crate::decide::SYSTEM;
 use crate::decide::compute::command::ServerChange;
@@ -28,8 +28,7 @@ impl Compute {
     /// The job that backs a server up, or that copies it to another host.
     pub fn schedule_that_protects(&self, server: &Server, is_backup: bool) -> Option<String> {
         let copies_it = |plan: &&ScheduleState| {
-            let is_own_host =
-                matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host);
+            let is_own_host = matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host);
             // With defaults, a job that copies to a site does not count as replication to a host.
             let is_of_kind = plan.is_replication() != is_backup
                 && (is_backup || self.defaults().is_none() || plan.schedule.destination.is_host());
@@ -46,19 +45,33 @@ impl Compute {
         } else {
             None
         };
-        self.plans().find(copies_it).map(|plan| plan.schedule.name.clone()).or(of_cluster)
+        self.plans()
+            .find(copies_it)
+            .map(|plan| plan.schedule.name.clone())
+            .or(of_cluster)
     }
 
     /// The server option that enables backups or replication, or why that is impossible.
-    pub fn option_that_protects(&self, server: &Server, is_backup: bool) -> Result<ServerOption, NoCopiesReason> {
+    pub fn option_that_protects(
+        &self,
+        server: &Server,
+        is_backup: bool,
+    ) -> Result<ServerOption, NoCopiesReason> {
         if is_backup {
-            return self.first_dataset().map(|name| ServerOption::Backup(BackupTarget::Dataset(name.clone())));
+            return self
+                .first_dataset()
+                .map(|name| ServerOption::Backup(BackupTarget::Dataset(name.clone())));
         }
-        if self.defaults().is_some_and(|defaults| defaults.copy_minutes.is_none()) {
+        if self
+            .defaults()
+            .is_some_and(|defaults| defaults.copy_minutes.is_none())
+        {
             return Err(NoCopiesReason::CopiesOff);
         }
         let option = ServerOption::CopyEvery(ReplicationInterval::Minutes(COPY_MINUTES));
-        self.has_other_host_for(server).then_some(option).ok_or(NoCopiesReason::NoOtherHost)
+        self.has_other_host_for(server)
+            .then_some(option)
+            .ok_or(NoCopiesReason::NoOtherHost)
     }
 
     fn first_dataset(&self) -> Result<&String, NoCopiesReason> {
@@ -66,18 +79,24 @@ impl Compute {
         match self.defaults().map(|defaults| &defaults.backup) {
             Some(BackupTarget::Off) => Err(NoCopiesReason::BackupsOff),
             Some(BackupTarget::Dataset(name)) => Ok(name),
-            Some(BackupTarget::Default) | None => {
-                self.datasets().map(|dataset| &dataset.name).find(is_open).ok_or(NoCopiesReason::NoDataset)
-            }
+            Some(BackupTarget::Default) | None => self
+                .datasets()
+                .map(|dataset| &dataset.name)
+                .find(is_open)
+                .ok_or(NoCopiesReason::NoDataset),
         }
     }
 
     fn has_other_host_for(&self, server: &Server) -> bool {
         let has_pool = |host| {
-            let mut pools = self.host(host).into_iter().flat_map(|known| &known.capabilities.pools);
+            let mut pools = self
+                .host(host)
+                .into_iter()
+                .flat_map(|known| &known.capabilities.pools);
             pools.any(|pool| Some(pool.kind) == self.store_of(server))
         };
-        self.engine_hosts().any(|host| host != server.place.host && !self.is_away(host) && has_pool(host))
+        self.engine_hosts()
+            .any(|host| host != server.place.host && !self.is_away(host) && has_pool(host))
     }
 }
 
@@ -86,21 +105,36 @@ impl Rules<'_> {
     /// are optional, so a step that the caller may not take is skipped instead of refused.
     pub(super) fn equip_first_server(&self, customer: &str, wants_copies: bool) -> Decided {
         self.require_customer(customer, Privilege::CustomerEdit)?;
-        let Some(server) = self.compute.servers().find(|server| server.profile.customer == customer) else {
+        let Some(server) = self
+            .compute
+            .servers()
+            .find(|server| server.profile.customer == customer)
+        else {
             return Ok(Vec::new());
         };
         let mut events = Vec::new();
         let network = self.compute.networks_of(&server.profile).next();
         if let Some(network) = network.filter(|network| network.customer == SYSTEM) {
-            events.extend(self.offer_network_to(customer.to_owned(), &network.name).unwrap_or_default());
+            events.extend(
+                self.offer_network_to(customer.to_owned(), &network.name)
+                    .unwrap_or_default(),
+            );
         }
-        let is_missing = |is_backup: &bool| self.compute.schedule_that_protects(server, *is_backup).is_none();
+        let is_missing = |is_backup: &bool| {
+            self.compute
+                .schedule_that_protects(server, *is_backup)
+                .is_none()
+        };
         let missing = [false, true].into_iter().filter(is_missing);
         let options = Vec::from_iter(
-            missing.filter_map(|is_backup| self.compute.option_that_protects(server, is_backup).ok()),
+            missing
+                .filter_map(|is_backup| self.compute.option_that_protects(server, is_backup).ok()),
         );
         if wants_copies && !options.is_empty() {
-            events.extend(self.change(server.id, ServerChange::default(), options).unwrap_or_default());
+            events.extend(
+                self.change(server.id, ServerChange::default(), options)
+                    .unwrap_or_default(),
+            );
         }
         Ok(events)
     }

@@ -3,9 +3,9 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ComputeEvent, Event, Feature, TaskKind, CustomerRemoved, CustomerResumed,
-    CustomerSuspended, RecoveryPoint, Privilege, Role, Selection, SessionEnd, SessionsEnded, SnapshotPurpose,
-    ServerChanged, ServerNetwork, ServerPowerSet, ServerSpec,
+    AccountEvent, ComputeEvent, CustomerRemoved, CustomerResumed, CustomerSuspended, Event,
+    Feature, Privilege, RecoveryPoint, Role, Selection, ServerChanged, ServerNetwork,
+    ServerPowerSet, ServerSpec, SessionEnd, SessionsEnded, SnapshotPurpose, TaskKind,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
@@ -16,7 +16,7 @@ use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::kept::CustomerStage;
 use crate::decide::compute::state::{Compute, ScheduleState, Server, ServerPhase};
-use crate::decide::{Accounts, ApiToken, RefusalText, Refused, User, SYSTEM};
+use crate::decide::{Accounts, ApiToken, RefusalText, Refused, SYSTEM, User};
 
 /// The most servers that a suspension stops; a log entry holds 1,024 events.
 const MAX_STOPPED: usize = 1_000;
@@ -50,26 +50,47 @@ impl Compute {
         now: Timestamp,
     ) -> Contents<'a> {
         let selects_it = |plan: &&ScheduleState| matches!(&plan.schedule.selection, Selection::Customer(candidate) if candidate == customer);
-        let names_it = |user: &&User| user.profile.customers.iter().any(|other_customer| other_customer == customer);
+        let names_it = |user: &&User| {
+            user.profile
+                .customers
+                .iter()
+                .any(|other_customer| other_customer == customer)
+        };
         Contents {
-            servers: self.servers().filter(|server| server.profile.customer == customer).collect(),
-            copies: self.points().filter(|point| point.profile.customer == customer).collect(),
+            servers: self
+                .servers()
+                .filter(|server| server.profile.customer == customer)
+                .collect(),
+            copies: self
+                .points()
+                .filter(|point| point.profile.customer == customer)
+                .collect(),
             schedules: self.plans().filter(selects_it).collect(),
-            networks: self.networks().filter(|network| network.customer == customer).collect(),
+            networks: self
+                .networks()
+                .filter(|network| network.customer == customer)
+                .collect(),
             users: accounts.users().filter(names_it).collect(),
-            roles: accounts.roles().filter(|role| role.customer == customer).collect(),
+            roles: accounts
+                .roles()
+                .filter(|role| role.customer == customer)
+                .collect(),
             tokens: accounts.tokens_naming(customer, now).collect(),
         }
     }
 
     /// The customer of the server that has an address, and since when the customer has it.
     pub(crate) fn holder_of_address(&self, address: IpAddr) -> Option<(&str, Timestamp)> {
-        self.holders.get(&address).map(|(customer, since)| (customer.as_str(), *since))
+        self.holders
+            .get(&address)
+            .map(|(customer, since)| (customer.as_str(), *since))
     }
 
     /// The address of every server, with its customer and since when the customer has it.
     pub(crate) fn held_addresses(&self) -> impl Iterator<Item = (IpAddr, (&str, Timestamp))> {
-        self.holders.iter().map(|(address, (customer, since))| (*address, (customer.as_str(), *since)))
+        self.holders
+            .iter()
+            .map(|(address, (customer, since))| (*address, (customer.as_str(), *since)))
     }
 
     /// Tracks which customer has each of a server's addresses. Call it before the server changes;
@@ -82,8 +103,9 @@ impl Compute {
     ) {
         if let Some(before) = self.servers.get(&id).map(|server| &server.profile) {
             let same = after.filter(|after| after.customer == before.customer);
-            for address in
-                before.addresses().filter(|address| same.is_none_or(|after| !after.has_address(address.address)))
+            for address in before
+                .addresses()
+                .filter(|address| same.is_none_or(|after| !after.has_address(address.address)))
             {
                 self.holders.remove(&address.address);
             }
@@ -93,9 +115,15 @@ impl Compute {
             if self.holders.contains_key(&address.address) {
                 continue;
             }
-            self.holders.insert(address.address, (after.customer.clone(), at));
+            self.holders
+                .insert(address.address, (after.customer.clone(), at));
             // A deleted server that gets the address back must not see the attacks on this one.
-            for (_, kept) in self.kept.servers.iter_mut().filter(|(kept_id, _)| **kept_id != id) {
+            for (_, kept) in self
+                .kept
+                .servers
+                .iter_mut()
+                .filter(|(kept_id, _)| **kept_id != id)
+            {
                 kept.held_since.remove(&address.address);
             }
         }
@@ -104,7 +132,12 @@ impl Compute {
     /// Transfers a server's copies to its new customer.
     pub(in crate::decide::compute) fn hand_over_copies(
         &mut self,
-        ServerChanged { server, before, after, .. }: &ServerChanged,
+        ServerChanged {
+            server,
+            before,
+            after,
+            ..
+        }: &ServerChanged,
     ) {
         if before.customer != after.customer {
             for point in self.points.get_mut(server).into_iter().flatten() {
@@ -120,7 +153,9 @@ impl Compute {
         if let AccountEvent::CustomerCreated(created) = event {
             self.usage.add_customer(&created.customer);
             if self.has(Feature::CustomerLimits) {
-                self.customer_limits.with_share.insert(created.customer.clone());
+                self.customer_limits
+                    .with_share
+                    .insert(created.customer.clone());
             }
         } else if let AccountEvent::CustomerRemoved(CustomerRemoved { customer }) = event {
             self.set_data_aside(customer);
@@ -129,7 +164,9 @@ impl Compute {
             self.customer_limits.of_deleted.remove(customer);
             self.customer_limits.with_share.remove(customer);
             self.customer_limits.suspended.remove(customer);
-            self.customer_limits.remembered.retain(|_, spec| spec.customer != *customer);
+            self.customer_limits
+                .remembered
+                .retain(|_, spec| spec.customer != *customer);
             self.withdraw_offers(customer);
             self.quotas.remove(customer);
             self.descriptions.remove(customer);
@@ -137,7 +174,8 @@ impl Compute {
             self.call_records.remove(&Some(customer.clone()));
             self.toll_fraud_settings.remove(customer);
             self.homes.remove(&Some(customer.clone()));
-            self.abandoned.retain(|_, (_, spec)| spec.customer != *customer);
+            self.abandoned
+                .retain(|_, (_, spec)| spec.customer != *customer);
             for policy in self.policies.values_mut() {
                 policy.open_to.retain(|name| name != customer);
             }
@@ -150,11 +188,17 @@ impl Compute {
             if suspended.is_removed {
                 self.removals.insert(suspended.customer.clone());
             }
-            self.customer_limits.suspended.insert(suspended.customer.clone());
+            self.customer_limits
+                .suspended
+                .insert(suspended.customer.clone());
             // A removal suspends without a reason, so a suspension with a reason was ordered by a
             // user.
             let is_persons = self.has(Feature::WholeUndo) && !suspended.reason.is_empty();
-            let his = self.kept.customers.iter_mut().filter(|kept| kept.customer == suspended.customer);
+            let his = self
+                .kept
+                .customers
+                .iter_mut()
+                .filter(|kept| kept.customer == suspended.customer);
             for customer in his.filter(|kept| kept.stage == CustomerStage::Removing) {
                 // A customer who was suspended before has no server that is switched on.
                 for (id, is_on) in customer.servers.iter_mut() {
@@ -182,10 +226,15 @@ impl Rules<'_> {
     ) -> Decided {
         match asked {
             CustomerCommand::Unblock(sources) => self.unblock_for(&customer, sources),
-            CustomerCommand::List { list, networks, seconds, note } => {
-                self.list_for(&customer, list, networks, seconds, note)
+            CustomerCommand::List {
+                list,
+                networks,
+                seconds,
+                note,
+            } => self.list_for(&customer, list, networks, seconds, note),
+            CustomerCommand::Delist { list, networks } => {
+                self.delist_for(&customer, list, networks)
             }
-            CustomerCommand::Delist { list, networks } => self.delist_for(&customer, list, networks),
             CustomerCommand::SetCountries(geo) => self.set_countries_for(&customer, geo),
             CustomerCommand::Suspend(reason) => self.suspend(customer, Some(reason)),
             CustomerCommand::Resume => self.resume(customer),
@@ -194,24 +243,35 @@ impl Rules<'_> {
             CustomerCommand::Remove => self.begin_removal(customer, false),
             CustomerCommand::Purge(None) => self.begin_removal(customer, true),
             CustomerCommand::Purge(Some(removed_at)) => self.purge_customer(&customer, removed_at),
-            CustomerCommand::Undelete { removed_at, new_name: name } => {
-                self.undelete_customer(&customer, removed_at, name)
-            }
+            CustomerCommand::Undelete {
+                removed_at,
+                new_name: name,
+            } => self.undelete_customer(&customer, removed_at, name),
             CustomerCommand::TakeServer(server) => self.give_server(customer, server),
             CustomerCommand::OfferNetwork(network) => self.offer_network_to(customer, &network),
-            CustomerCommand::Equip { with_copies: wants_copies } => self.equip_first_server(&customer, wants_copies),
+            CustomerCommand::Equip {
+                with_copies: wants_copies,
+            } => self.equip_first_server(&customer, wants_copies),
         }
     }
 
     /// Refuses a name that is not that of a real customer, or a caller who lacks the privilege for
     /// that customer.
-    pub(super) fn require_customer(&self, customer: &str, privilege: Privilege) -> Result<(), Refused> {
+    pub(super) fn require_customer(
+        &self,
+        customer: &str,
+        privilege: Privilege,
+    ) -> Result<(), Refused> {
         if !self.model.accounts.has_customer(customer) {
             return Err(Refused::NotFound("customer", customer.to_owned()));
         }
         self.rights.require_in(customer, privilege)?;
         if customer == SYSTEM {
-            return Err(Refused::invalid("partition", SYSTEM, "is the provider's; name a customer"));
+            return Err(Refused::invalid(
+                "partition",
+                SYSTEM,
+                "is the provider's; name a customer",
+            ));
         }
         Ok(())
     }
@@ -224,31 +284,52 @@ impl Rules<'_> {
     /// Suspends a customer. Without a reason, this is the first step of a removal.
     pub(super) fn suspend(&self, customer: String, reason: Option<String>) -> Decided {
         self.require_right_to_manage(&customer)?;
-        reason.iter().try_for_each(|reason| check_text("reason", reason))?;
+        reason
+            .iter()
+            .try_for_each(|reason| check_text("reason", reason))?;
         let before = self.model.accounts.suspension(&customer);
         let is_removed = reason.is_none() || before.is_some_and(|before| before.is_removed);
-        let reason =
-            reason.filter(|reason| !reason.is_empty()).or(before.map(|before| before.reason.clone()));
-        if before
-            .is_some_and(|before| Some(&before.reason) == reason.as_ref() && before.is_removed == is_removed)
-        {
+        let reason = reason
+            .filter(|reason| !reason.is_empty())
+            .or(before.map(|before| before.reason.clone()));
+        if before.is_some_and(|before| {
+            Some(&before.reason) == reason.as_ref() && before.is_removed == is_removed
+        }) {
             return Ok(Vec::new());
         }
-        let runs_at_site = |server: &Server| self.compute.taken_over_by(server.id).is_some_and(|away| !away.is_off);
-        let servers = self.compute.servers().filter(|server| server.profile.customer == customer);
+        let runs_at_site = |server: &Server| {
+            self.compute
+                .taken_over_by(server.id)
+                .is_some_and(|away| !away.is_off)
+        };
+        let servers = self
+            .compute
+            .servers()
+            .filter(|server| server.profile.customer == customer);
         let on = Vec::from_iter(servers.filter(|server| server.is_on || runs_at_site(server)));
         if on.len() > MAX_STOPPED {
-            let detail = format!("{customer} runs more than {MAX_STOPPED} servers; stop some first");
+            let detail =
+                format!("{customer} runs more than {MAX_STOPPED} servers; stop some first");
             return Err(Refused::conflict("list_full", detail));
         }
-        let running =
-            before.map_or_else(|| on.iter().map(|server| server.id).collect(), |before| before.running.clone());
+        let running = before.map_or_else(
+            || on.iter().map(|server| server.id).collect(),
+            |before| before.running.clone(),
+        );
         let ended = self.end_sessions_of(&customer);
-        let suspended =
-            CustomerSuspended { customer, reason: reason.unwrap_or_default(), running, is_removed };
+        let suspended = CustomerSuspended {
+            customer,
+            reason: reason.unwrap_or_default(),
+            running,
+            is_removed,
+        };
         Ok([suspended.into()]
             .into_iter()
-            .chain(on.into_iter().filter(|server| server.is_on).map(|server| self.power(server, false)))
+            .chain(
+                on.into_iter()
+                    .filter(|server| server.is_on)
+                    .map(|server| self.power(server, false)),
+            )
             .chain(ended)
             .collect())
     }
@@ -258,26 +339,43 @@ impl Rules<'_> {
         let accounts = &self.model.accounts;
         let sessions = &self.model.sessions;
         let is_shut = |name: &String| name == customer || accounts.suspension(name).is_some();
-        let is_shut_out =
-            |user: &User| !user.profile.customers.is_empty() && user.profile.customers.iter().all(is_shut);
+        let is_shut_out = |user: &User| {
+            !user.profile.customers.is_empty() && user.profile.customers.iter().all(is_shut)
+        };
         let open = sessions.open().map(|began| began.session);
-        let shut_out =
-            open.filter(|id| sessions.user_of(*id).and_then(|id| accounts.user(id)).is_some_and(is_shut_out));
+        let shut_out = open.filter(|id| {
+            sessions
+                .user_of(*id)
+                .and_then(|id| accounts.user(id))
+                .is_some_and(is_shut_out)
+        });
         let sessions = Vec::from_iter(shut_out.take(MAX_ENDED_SESSIONS));
-        (!sessions.is_empty())
-            .then(|| SessionsEnded { sessions, cause: SessionEnd::Revoked, by: self.actor() }.into())
+        (!sessions.is_empty()).then(|| {
+            SessionsEnded {
+                sessions,
+                cause: SessionEnd::Revoked,
+                by: self.actor(),
+            }
+            .into()
+        })
     }
 
     fn resume(&self, customer: String) -> Decided {
         self.require_right_to_manage(&customer)?;
-        let Some(suspension) = self.model.accounts.suspension(&customer) else { return Ok(Vec::new()) };
+        let Some(suspension) = self.model.accounts.suspension(&customer) else {
+            return Ok(Vec::new());
+        };
         let may_start = |server: &&Server| {
             server.profile.customer == customer
                 && self.compute.state_of(server) != ServerPhase::Deleting
                 && self.refuse_if_at_site(server).is_ok()
                 && !server.was_stopped_at_site
         };
-        let ran = suspension.running.iter().filter_map(|id| self.compute.server(*id)).filter(may_start);
+        let ran = suspension
+            .running
+            .iter()
+            .filter_map(|id| self.compute.server(*id))
+            .filter(may_start);
         let started = Vec::from_iter(ran.map(|server| self.power(server, true)));
         Ok([vec![CustomerResumed { customer }.into()], started].concat())
     }
@@ -286,30 +384,46 @@ impl Rules<'_> {
         &self,
         events: &[Event],
     ) -> Result<(), Refused> {
-        let Some(customer) = events.iter().find_map(|event| self.suspension_against(event)) else {
+        let Some(customer) = events
+            .iter()
+            .find_map(|event| self.suspension_against(event))
+        else {
             return Ok(());
         };
-        let detail = format!("{customer} is suspended; run `palisade customer resume {customer}` first");
+        let detail =
+            format!("{customer} is suspended; run `palisade customer resume {customer}` first");
         Err(Refused::conflict("partition_suspended", detail))
     }
 
     /// The suspended customer for which an event would start a server.
-    pub(in crate::decide::compute) fn suspension_against<'e>(&self, event: &'e Event) -> Option<&'e String> {
-        let Event::Compute(event) = event else { return None };
+    pub(in crate::decide::compute) fn suspension_against<'e>(
+        &self,
+        event: &'e Event,
+    ) -> Option<&'e String> {
+        let Event::Compute(event) = event else {
+            return None;
+        };
         let customer = if let ComputeEvent::ServerPowerSet(set) = &**event {
             set.is_on.then_some(&set.subject.customer)
         } else if let ComputeEvent::ServerAdded(added) = &**event {
             added.is_on.then_some(&added.profile.customer)
         } else if let ComputeEvent::ServerChanged(changed) = &**event {
-            let is_on = self.compute.server(changed.server).is_some_and(|server| server.is_on);
-            (is_on && changed.before.customer != changed.after.customer).then_some(&changed.after.customer)
+            let is_on = self
+                .compute
+                .server(changed.server)
+                .is_some_and(|server| server.is_on);
+            (is_on && changed.before.customer != changed.after.customer)
+                .then_some(&changed.after.customer)
         } else {
             None
         };
         customer.filter(|customer| self.model.accounts.suspension(customer).is_some())
     }
 
-    pub(in crate::decide::compute) fn require_right_to_hand_over(&self, to: &str) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_right_to_hand_over(
+        &self,
+        to: &str,
+    ) -> Result<(), Refused> {
         if self.rights.require(Privilege::CustomerEdit).is_err() {
             return Err(Refused::Forbidden(
                 "only the provider moves a server to another customer".to_owned(),
@@ -324,13 +438,20 @@ impl Rules<'_> {
         spec: &ServerSpec,
         remedy: &str,
     ) -> Result<(), Refused> {
-        let is_foreign =
-            |network: &&ServerNetwork| ![SYSTEM, &spec.customer].contains(&network.customer.as_str());
+        let is_foreign = |network: &&ServerNetwork| {
+            ![SYSTEM, &spec.customer].contains(&network.customer.as_str())
+        };
         self.compute.networks_of(spec).find(is_foreign).map_or(
             Ok(()),
             |ServerNetwork { name, customer, .. }| {
-                let fault = format!("{} has an address in {name}, a network of {customer}", spec.name);
-                Err(Refused::conflict("still_in_use", RefusalText::advised(fault, remedy)))
+                let fault = format!(
+                    "{} has an address in {name}, a network of {customer}",
+                    spec.name
+                );
+                Err(Refused::conflict(
+                    "still_in_use",
+                    RefusalText::advised(fault, remedy),
+                ))
             },
         )
     }
@@ -343,24 +464,52 @@ impl Rules<'_> {
         }
         // A running copy records the server's settings only when it ends.
         self.refuse_if_busy(server, |task| {
-            !matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. })
+            !matches!(
+                task.work,
+                TaskKind::Copy {
+                    purpose: SnapshotPurpose::Replica(_),
+                    ..
+                }
+            )
         })?;
         self.refuse_if_at_site(server)?;
-        let mut after = ServerSpec { customer, ..server.profile.clone() };
-        let advice = "first give it one in a network of the provider, with `palisade server address set`";
+        let mut after = ServerSpec {
+            customer,
+            ..server.profile.clone()
+        };
+        let advice =
+            "first give it one in a network of the provider, with `palisade server address set`";
         self.refuse_foreign_network(&after, advice)?;
         self.compute.add_limits_for_quotas(&mut after);
         self.add_customers_limits(&mut after, &server.place, None);
         let named = name_all_endpoints(&after);
         let (removals, lost) = self.leave_names_behind(server, &after.customer);
-        let changed = ServerChanged { server: id, after, before: server.profile.clone(), is_live: false };
+        let changed = ServerChanged {
+            server: id,
+            after,
+            before: server.profile.clone(),
+            is_live: false,
+        };
         // The server's snapshots and backups are transferred too, and also contain its keys.
-        let exposed = self.compute.keys_exposed(server.subject(), true, self.now.clock);
-        Ok([removals, vec![changed.into()], named, Vec::from_iter(lost), Vec::from_iter(exposed)].concat())
+        let exposed = self
+            .compute
+            .keys_exposed(server.subject(), true, self.now.clock);
+        Ok([
+            removals,
+            vec![changed.into()],
+            named,
+            Vec::from_iter(lost),
+            Vec::from_iter(exposed),
+        ]
+        .concat())
     }
 
     fn power(&self, server: &Server, is_on: bool) -> Event {
-        ServerPowerSet { subject: server.subject(), is_on, grace_seconds: self.compute.grace_for_provider(server) }
-            .into()
+        ServerPowerSet {
+            subject: server.subject(),
+            is_on,
+            grace_seconds: self.compute.grace_for_provider(server),
+        }
+        .into()
     }
 }

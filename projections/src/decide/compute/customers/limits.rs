@@ -2,7 +2,8 @@
 //! cannot escape them by deleting a server and creating it again.
 
 use log_format::event::{
-    EngineKind, Event, LimitsImposed, PoolRef, Privilege, StoreKind, ServerChanged, ServerOption, ServerSpec,
+    EngineKind, Event, LimitsImposed, PoolRef, Privilege, ServerChanged, ServerOption, ServerSpec,
+    StoreKind,
 };
 use log_format::ids::ServerId;
 
@@ -27,15 +28,25 @@ impl Compute {
 
     /// Whether a server's customer is suspended.
     pub fn is_suspended(&self, server: &Server) -> bool {
-        self.customer_limits.suspended.contains(&server.profile.customer)
+        self.customer_limits
+            .suspended
+            .contains(&server.profile.customer)
     }
 
     /// The seconds that a provider's command waits for a server to shut down. A grace period above
     /// the default counts only if the provider has set it.
     pub fn grace_for_provider(&self, server: &Server) -> u32 {
-        let given = self.customer_limits.of_servers.get(&server.id).map_or(0, |imposed| imposed.grace_seconds);
+        let given = self
+            .customer_limits
+            .of_servers
+            .get(&server.id)
+            .map_or(0, |imposed| imposed.grace_seconds);
         let configured = server.profile.grace_seconds;
-        if server.profile.customer == SYSTEM { configured } else { configured.min(given.max(DEFAULT_GRACE)) }
+        if server.profile.customer == SYSTEM {
+            configured
+        } else {
+            configured.min(given.max(DEFAULT_GRACE))
+        }
     }
 
     /// Lowers a server's limits to the given ones, as far as its engine and pool can enforce them.
@@ -45,9 +56,12 @@ impl Compute {
         place: &PoolRef,
         limits: &[ServerOption],
     ) {
-        let is_zfs = self.pool(place).is_some_and(|pool| pool.kind == StoreKind::Zfs);
+        let is_zfs = self
+            .pool(place)
+            .is_some_and(|pool| pool.kind == StoreKind::Zfs);
         for limit in limits {
-            let is_of_container = matches!(limit, ServerOption::Processes(_) | ServerOption::Swap(_));
+            let is_of_container =
+                matches!(limit, ServerOption::Processes(_) | ServerOption::Swap(_));
             let is_kept = !(is_zfs && matches!(limit, ServerOption::Io(_)))
                 && (spec.engine == EngineKind::Lxc || !is_of_container);
             if is_kept && !is_looser(spec, limit) {
@@ -57,7 +71,12 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_limits_imposed(&mut self, imposed: &LimitsImposed) {
-        let LimitsImposed { customer, server, limits, grace_seconds } = imposed;
+        let LimitsImposed {
+            customer,
+            server,
+            limits,
+            grace_seconds,
+        } = imposed;
         if let Some(of_deleted) = self.customer_limits.of_deleted.get_mut(customer) {
             for limit in limits {
                 if server.is_none() || !of_deleted.admit(limit) {
@@ -71,7 +90,11 @@ impl Compute {
                 imposed.grace_seconds = grace_seconds.unwrap_or(imposed.grace_seconds);
                 &mut imposed.limits
             }
-            None => self.customer_limits.of_customers.entry(customer.clone()).or_default(),
+            None => self
+                .customer_limits
+                .of_customers
+                .entry(customer.clone())
+                .or_default(),
         };
         for limit in limits {
             stored.set(limit);
@@ -81,19 +104,36 @@ impl Compute {
     /// Treats a server's present limits as the provider's. This applies when they have no author in
     /// the log, or when the server gets another owner.
     pub(in crate::decide::compute) fn take_limits_as_imposed(&mut self, id: ServerId) {
-        if let Some(ServerSpec { options, grace_seconds, .. }) = self.servers.get(&id).map(|server| &server.profile) {
-            self.customer_limits
-                .of_servers
-                .insert(id, Imposed { limits: Limits::among(options), grace_seconds: *grace_seconds });
+        if let Some(ServerSpec {
+            options,
+            grace_seconds,
+            ..
+        }) = self.servers.get(&id).map(|server| &server.profile)
+        {
+            self.customer_limits.of_servers.insert(
+                id,
+                Imposed {
+                    limits: Limits::among(options),
+                    grace_seconds: *grace_seconds,
+                },
+            );
         }
     }
 
     /// Keeps the provider's limits of a deleted server for its customer. Call this before the
     /// server is removed.
     pub(in crate::decide::compute) fn keep_limits_of_deleted(&mut self, id: ServerId) {
-        let imposed = self.customer_limits.of_servers.remove(&id).filter(|other_imposed| other_imposed.limits != Limits::default());
+        let imposed = self
+            .customer_limits
+            .of_servers
+            .remove(&id)
+            .filter(|other_imposed| other_imposed.limits != Limits::default());
         if let Some((imposed, server)) = imposed.zip(self.servers.get(&id)) {
-            let kept = self.customer_limits.of_deleted.entry(server.profile.customer.clone()).or_default();
+            let kept = self
+                .customer_limits
+                .of_deleted
+                .entry(server.profile.customer.clone())
+                .or_default();
             *kept = imposed.limits.and(Some(kept));
         }
     }
@@ -104,37 +144,79 @@ impl Rules<'_> {
         self.rights.require(Privilege::CustomerEdit)?;
         self.require_customer(&customer, Privilege::CustomerEdit)?;
         if !self.is_provider() || !limits.iter().all(Limits::covers) {
-            return Err(Refused::Forbidden("only the provider sets the limits of a customer".to_owned()));
+            return Err(Refused::Forbidden(
+                "only the provider sets the limits of a customer".to_owned(),
+            ));
         }
-        limits.iter().try_for_each(|limit| check_option(limit, EngineKind::Lxc))?;
+        limits
+            .iter()
+            .try_for_each(|limit| check_option(limit, EngineKind::Lxc))?;
         let lowered = |server: &Server| {
             let before = server.profile.clone();
             let mut after = server.profile.clone();
-            self.compute.tighten(&mut after, &server.place, Limits::among(&limits).options());
-            (after != before).then(|| ServerChanged { server: server.id, after, before, is_live: false }.into())
+            self.compute
+                .tighten(&mut after, &server.place, Limits::among(&limits).options());
+            (after != before).then(|| {
+                ServerChanged {
+                    server: server.id,
+                    after,
+                    before,
+                    is_live: false,
+                }
+                .into()
+            })
         };
-        let servers = self.compute.servers().filter(|server| server.profile.customer == customer);
+        let servers = self
+            .compute
+            .servers()
+            .filter(|server| server.profile.customer == customer);
         let changed: Vec<Event> = servers.filter_map(lowered).collect();
         if changed.len() > MAX_LIMITED {
-            return Err(Refused::Full("servers that get new limits at once", MAX_LIMITED));
+            return Err(Refused::Full(
+                "servers that get new limits at once",
+                MAX_LIMITED,
+            ));
         }
-        Ok([vec![LimitsImposed { customer, server: None, limits, grace_seconds: None }.into()], changed]
-            .concat())
+        Ok([
+            vec![
+                LimitsImposed {
+                    customer,
+                    server: None,
+                    limits,
+                    grace_seconds: None,
+                }
+                .into(),
+            ],
+            changed,
+        ]
+        .concat())
     }
 
     /// The event that records the limits and the grace period which the provider has just set for a
     /// customer's server.
     pub(in crate::decide::compute) fn limits_imposed_event(
         &self,
-        server: ServerId, customer: &str,
+        server: ServerId,
+        customer: &str,
         options: &[ServerOption],
         grace_seconds: Option<u32>,
     ) -> Option<Event> {
-        let limits = Vec::from_iter(options.iter().filter(|option| Limits::covers(option)).cloned());
+        let limits = Vec::from_iter(
+            options
+                .iter()
+                .filter(|option| Limits::covers(option))
+                .cloned(),
+        );
         let grace_seconds = grace_seconds.filter(|seconds| *seconds > DEFAULT_GRACE);
         let is_recorded = self.is_provider() && customer != SYSTEM;
         (is_recorded && (!limits.is_empty() || grace_seconds.is_some())).then(|| {
-            LimitsImposed { customer: customer.to_owned(), server: Some(server), limits, grace_seconds }.into()
+            LimitsImposed {
+                customer: customer.to_owned(),
+                server: Some(server),
+                limits,
+                grace_seconds,
+            }
+            .into()
         })
     }
 
@@ -147,15 +229,21 @@ impl Rules<'_> {
         original: Option<ServerId>,
     ) {
         let limits = if self.is_provider() {
-            let mut of_customer =
-                Limits::default().and(self.compute.customer_limits.of_customers.get(&spec.customer));
+            let mut of_customer = Limits::default().and(
+                self.compute
+                    .customer_limits
+                    .of_customers
+                    .get(&spec.customer),
+            );
             for named in spec.options.iter() {
                 of_customer.lift(named);
             }
             of_customer
         } else {
             let imposed = original.and_then(|id| self.compute.customer_limits.of_servers.get(&id));
-            self.compute.limits_of(&spec.customer).and(imposed.map(|imposed| &imposed.limits))
+            self.compute
+                .limits_of(&spec.customer)
+                .and(imposed.map(|imposed| &imposed.limits))
         };
         self.compute.tighten(spec, place, limits.options());
     }

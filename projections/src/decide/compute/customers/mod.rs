@@ -4,11 +4,11 @@
 //! customer is *kept* for some days, in which the removal can be undone.
 
 mod calls;
+pub(super) mod customer_lists;
 mod description;
 pub(super) mod first_server;
 pub(super) mod lifecycle;
 mod limits;
-pub(super) mod customer_lists;
 pub(super) mod quotas;
 pub(super) mod removal;
 mod tasks;

@@ -38,7 +38,9 @@ pub fn amount_text(resource: Resource, amount: u64) -> String {
     match resource {
         Resource::Memory | Resource::Disk => format_bytes(amount),
         Resource::Cpus => (amount as f64 / 100.0).to_string(),
-        Resource::Servers | Resource::Addresses | Resource::Users | Resource::Roles => amount.to_string(),
+        Resource::Servers | Resource::Addresses | Resource::Users | Resource::Roles => {
+            amount.to_string()
+        }
     }
 }
 
@@ -47,8 +49,13 @@ pub(super) fn taken_by(spec: &ServerSpec, resource: Resource) -> u64 {
     match resource {
         Resource::Servers => 1,
         Resource::Memory => spec.memory_bytes,
-        Resource::Cpus => ServerOption::cpus(&spec.options).unwrap_or(&NOMINAL_CPUS).0.into(),
-        Resource::Disk => ServerOption::disk_bytes(&spec.options).copied().unwrap_or(NOMINAL_DISK_BYTES),
+        Resource::Cpus => ServerOption::cpus(&spec.options)
+            .unwrap_or(&NOMINAL_CPUS)
+            .0
+            .into(),
+        Resource::Disk => ServerOption::disk_bytes(&spec.options)
+            .copied()
+            .unwrap_or(NOMINAL_DISK_BYTES),
         Resource::Addresses => spec.addresses().count() as u64,
         Resource::Users | Resource::Roles => 0,
     }
@@ -62,15 +69,20 @@ impl Compute {
 
     /// A customer's quota; `None` for the customer `system`, which has none.
     pub fn quota(&self, customer: &str, resource: Resource) -> Option<u64> {
-        let has_share = resource == Resource::Memory && self.customer_limits.with_share.contains(customer);
+        let has_share =
+            resource == Resource::Memory && self.customer_limits.with_share.contains(customer);
         let total = if has_share {
-            self.engine_hosts().filter_map(|host| self.bookable_memory(host)).reduce(u64::saturating_add)
+            self.engine_hosts()
+                .filter_map(|host| self.bookable_memory(host))
+                .reduce(u64::saturating_add)
         } else {
             None
         };
         let share = total.map_or(u64::MAX, |total| total / MEMORY_SHARE_DIVISOR);
-        (customer != SYSTEM)
-            .then(|| self.own_quota(customer, resource).unwrap_or(default_quota(resource).min(share)))
+        (customer != SYSTEM).then(|| {
+            self.own_quota(customer, resource)
+                .unwrap_or(default_quota(resource).min(share))
+        })
     }
 
     /// How much of a resource a customer uses.
@@ -78,30 +90,45 @@ impl Compute {
         match resource {
             Resource::Users => {
                 let names_it = |names: &[String]| names.iter().any(|name| name == customer);
-                accounts.users().filter(|user| names_it(&user.profile.customers)).count() as u64
+                accounts
+                    .users()
+                    .filter(|user| names_it(&user.profile.customers))
+                    .count() as u64
             }
-            Resource::Roles => accounts.roles().filter(|role| role.customer == customer).count() as u64,
-            Resource::Servers | Resource::Memory | Resource::Cpus | Resource::Disk | Resource::Addresses => {
-                self.used_by_servers(customer, resource)
-            }
+            Resource::Roles => accounts
+                .roles()
+                .filter(|role| role.customer == customer)
+                .count() as u64,
+            Resource::Servers
+            | Resource::Memory
+            | Resource::Cpus
+            | Resource::Disk
+            | Resource::Addresses => self.used_by_servers(customer, resource),
         }
     }
 
     /// How much of a resource a customer's servers use, including their snapshots and the restore
     /// tests that the customer has requested.
     pub(super) fn used_by_servers(&self, customer: &str, resource: Resource) -> u64 {
-        let servers = self.servers().filter(|server| server.profile.customer == customer);
-        let is_taken_by_checks = matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
-        let checks =
-            self.charged_restore_tests().filter(|(task, _)| is_taken_by_checks && task.is_of_customer(customer));
-        servers.map(|server| self.taken_by_server(server.id, &server.profile, resource))
+        let servers = self
+            .servers()
+            .filter(|server| server.profile.customer == customer);
+        let is_taken_by_checks =
+            matches!(resource, Resource::Memory | Resource::Cpus | Resource::Disk);
+        let checks = self
+            .charged_restore_tests()
+            .filter(|(task, _)| is_taken_by_checks && task.is_of_customer(customer));
+        servers
+            .map(|server| self.taken_by_server(server.id, &server.profile, resource))
             .chain(checks.map(|(_, spec)| taken_by(spec, resource)))
             .fold(0, u64::saturating_add)
     }
 
     fn taken_by_server(&self, id: ServerId, spec: &ServerSpec, resource: Resource) -> u64 {
         match resource == Resource::Disk {
-            true => self.disk_of(id, spec).saturating_add(self.snapshot_bytes_of(id)),
+            true => self
+                .disk_of(id, spec)
+                .saturating_add(self.snapshot_bytes_of(id)),
             false => taken_by(spec, resource),
         }
     }
@@ -127,9 +154,16 @@ impl Compute {
         let is_missing = |(resource, limit): &(Resource, ServerOption)| {
             spec.engine == EngineKind::Lxc
                 && self.own_quota(&spec.customer, *resource).is_some()
-                && spec.options.iter().all(|option| option.name() != limit.name())
+                && spec
+                    .options
+                    .iter()
+                    .all(|option| option.name() != limit.name())
         };
-        limits.into_iter().filter(is_missing).map(|(_, limit)| limit).collect()
+        limits
+            .into_iter()
+            .filter(is_missing)
+            .map(|(_, limit)| limit)
+            .collect()
     }
 
     /// Gives a new server the limits with which its customer's quotas count it.
@@ -148,16 +182,29 @@ impl Rules<'_> {
     ) -> Decided {
         self.rights.require(Privilege::CustomerEdit)?;
         if !self.is_provider() {
-            return Err(Refused::Forbidden("only the provider sets quotas".to_owned()));
+            return Err(Refused::Forbidden(
+                "only the provider sets quotas".to_owned(),
+            ));
         }
         self.check_customer(&customer)?;
         if customer == SYSTEM {
-            return Err(Refused::invalid("partition", SYSTEM, "has no quotas; name a customer"));
+            return Err(Refused::invalid(
+                "partition",
+                SYSTEM,
+                "has no quotas; name a customer",
+            ));
         }
-        let last_of = |resource| wanted.iter().rfind(|(named, _)| *named == resource).copied();
+        let last_of = |resource| {
+            wanted
+                .iter()
+                .rfind(|(named, _)| *named == resource)
+                .copied()
+        };
         let mut quotas = Vec::from_iter(Resource::ALL.into_iter().filter_map(last_of));
         quotas.retain(|(resource, amount)| self.compute.own_quota(&customer, *resource) != *amount);
-        Ok(Vec::from_iter((!quotas.is_empty()).then(|| QuotasSet { customer, quotas }.into())))
+        Ok(Vec::from_iter(
+            (!quotas.is_empty()).then(|| QuotasSet { customer, quotas }.into()),
+        ))
     }
 
     /// Refuses a new or changed server that takes its customer over a quota. A customer that is
@@ -168,10 +215,19 @@ impl Rules<'_> {
         before: Option<&ServerSpec>,
         after: &ServerSpec,
     ) -> Result<(), Refused> {
-        let was_missing = before.map(|before| self.compute.missing_limits(before)).unwrap_or_default();
-        if let Some(limit) = self.compute.missing_limits(after).iter().find(|new| !was_missing.contains(new))
+        let was_missing = before
+            .map(|before| self.compute.missing_limits(before))
+            .unwrap_or_default();
+        if let Some(limit) = self
+            .compute
+            .missing_limits(after)
+            .iter()
+            .find(|new| !was_missing.contains(new))
         {
-            let advice = format!("would be no limit, but {} has a quota; give an amount", after.customer);
+            let advice = format!(
+                "would be no limit, but {} has a quota; give an amount",
+                after.customer
+            );
             return Err(Refused::invalid(limit.name(), "0", advice));
         }
         Resource::ALL.into_iter().try_for_each(|resource| {
@@ -187,33 +243,66 @@ impl Rules<'_> {
     /// Refuses growth beyond a quota. The default share of memory binds only the customer's own
     /// requests, so the provider can still restore the customer's servers on the one host that is
     /// left.
-    pub(super) fn check_growth(&self, customer: &str, resource: Resource, more: u64) -> Result<(), Refused> {
-        let quota = self.compute.quota(customer, resource).map(|quota| match self.is_provider() {
-            true => self.compute.own_quota(customer, resource).unwrap_or(default_quota(resource)),
-            false => quota,
-        });
+    pub(super) fn check_growth(
+        &self,
+        customer: &str,
+        resource: Resource,
+        more: u64,
+    ) -> Result<(), Refused> {
+        let quota = self
+            .compute
+            .quota(customer, resource)
+            .map(|quota| match self.is_provider() {
+                true => self
+                    .compute
+                    .own_quota(customer, resource)
+                    .unwrap_or(default_quota(resource)),
+                false => quota,
+            });
         check_growth(self.model, customer, resource, quota, more)
     }
 }
 
 /// Refuses the users and roles that these events would add beyond a customer's quota.
-pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -> Result<(), Refused> {
+pub(in crate::decide) fn check_account_quotas(
+    model: &Model,
+    events: &[Event],
+) -> Result<(), Refused> {
     for event in events {
-        let Event::Account(event) = event else { continue };
+        let Event::Account(event) = event else {
+            continue;
+        };
         let (resource, before, after): (_, &[String], &[String]) =
             if let AccountEvent::UserCreated(created) = &**event {
                 (Resource::Users, &[], &created.profile.customers)
             } else if let AccountEvent::UserChanged(changed) = &**event {
-                (Resource::Users, &changed.before.customers, &changed.after.customers)
+                (
+                    Resource::Users,
+                    &changed.before.customers,
+                    &changed.after.customers,
+                )
             } else if let AccountEvent::RoleDefined(defined) = &**event {
-                let before = defined.before.as_ref().map(|role| std::slice::from_ref(&role.customer));
-                (Resource::Roles, before.unwrap_or_default(), std::slice::from_ref(&defined.role.customer))
+                let before = defined
+                    .before
+                    .as_ref()
+                    .map(|role| std::slice::from_ref(&role.customer));
+                (
+                    Resource::Roles,
+                    before.unwrap_or_default(),
+                    std::slice::from_ref(&defined.role.customer),
+                )
             } else {
                 continue;
             };
         let mut joined = after.iter().filter(|customer| !before.contains(customer));
         joined.try_for_each(|customer| {
-            check_growth(model, customer, resource, model.compute.quota(customer, resource), 1)
+            check_growth(
+                model,
+                customer,
+                resource,
+                model.compute.quota(customer, resource),
+                1,
+            )
         })?;
     }
     Ok(())
@@ -221,14 +310,18 @@ pub(in crate::decide) fn check_account_quotas(model: &Model, events: &[Event]) -
 
 fn check_growth(
     model: &Model,
-    customer: &str, resource: Resource, quota: Option<u64>,
+    customer: &str,
+    resource: Resource,
+    quota: Option<u64>,
     more: u64,
 ) -> Result<(), Refused> {
     if more == 0 {
         return Ok(());
     }
     let Some(quota) = quota else { return Ok(()) };
-    let used = model.compute.amount_used(&model.accounts, customer, resource);
+    let used = model
+        .compute
+        .amount_used(&model.accounts, customer, resource);
     if used.saturating_add(more) <= quota {
         return Ok(());
     }

@@ -1,10 +1,10 @@
 //! The rules that remove a customer step by step, and that bring it back while its data is kept.
 
 use log_format::event::{
-    AccountEvent, ApiTokensRevoked, Event, KeptUser, NetworkFenceSet, NetworkReachSet, CustomerKept,
-    CustomerPurged, CustomerRemoved, CustomerSuspended, CustomerUndeleted, RecoveryPoint, Privilege, Profile,
-    PurgeCause, Role, RoleDefined, RoleRemoved, Schedule, Selection, UserChanged, UserCreated, UserRemoved,
-    ServerNetwork,
+    AccountEvent, ApiTokensRevoked, CustomerKept, CustomerPurged, CustomerRemoved,
+    CustomerSuspended, CustomerUndeleted, Event, KeptUser, NetworkFenceSet, NetworkReachSet,
+    Privilege, Profile, PurgeCause, RecoveryPoint, Role, RoleDefined, RoleRemoved, Schedule,
+    Selection, ServerNetwork, UserChanged, UserCreated, UserRemoved,
 };
 use log_format::ids::UserId;
 use log_format::time::Timestamp;
@@ -14,7 +14,7 @@ use crate::decide::compute::command::ScheduleDefinition;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::deletion::KEPT_FOR;
-use crate::decide::compute::state::kept::{CustomerStage, KeptCustomer, KeptSchedule, KeptNetwork};
+use crate::decide::compute::state::kept::{CustomerStage, KeptCustomer, KeptNetwork, KeptSchedule};
 use crate::decide::{Caller, Model, RefusalText, Refused, Rejection, User};
 
 /// The most copies that one step of a removal deletes.
@@ -39,20 +39,44 @@ pub(in crate::decide) fn keep_customer(
         );
         return Err(Refused::conflict("list_full", detail));
     }
-    let members =
-        model.accounts.users().filter(|user| user.profile.customers.iter().any(|other_customer| other_customer == customer));
-    let users = members.map(|user| KeptUser { user: user.id, profile: user.profile.clone() });
+    let members = model.accounts.users().filter(|user| {
+        user.profile
+            .customers
+            .iter()
+            .any(|other_customer| other_customer == customer)
+    });
+    let users = members.map(|user| KeptUser {
+        user: user.id,
+        profile: user.profile.clone(),
+    });
     let users = users.take(CustomerKept::MAX_USERS).collect();
-    Ok(Some(CustomerKept { customer: customer.to_owned(), until: now.after(KEPT_FOR), users }.into()))
+    Ok(Some(
+        CustomerKept {
+            customer: customer.to_owned(),
+            until: now.after(KEPT_FOR),
+            users,
+        }
+        .into(),
+    ))
 }
 
 impl<'a> Rules<'a> {
     fn require_all_of_a_customer(&self) -> Result<(), Refused> {
         use Privilege::{
-            CustomerEdit, ReplicationEdit, RoleEdit, StorageEdit, TokenAdmin, UserEdit, ServerEdit,
+            CustomerEdit, ReplicationEdit, RoleEdit, ServerEdit, StorageEdit, TokenAdmin, UserEdit,
         };
-        let needed = [CustomerEdit, ServerEdit, ReplicationEdit, StorageEdit, UserEdit, RoleEdit, TokenAdmin];
-        needed.into_iter().try_for_each(|privilege| self.rights.require(privilege))
+        let needed = [
+            CustomerEdit,
+            ServerEdit,
+            ReplicationEdit,
+            StorageEdit,
+            UserEdit,
+            RoleEdit,
+            TokenAdmin,
+        ];
+        needed
+            .into_iter()
+            .try_for_each(|privilege| self.rights.require(privilege))
     }
 
     pub(super) fn begin_removal(&self, customer: String, is_purged: bool) -> Decided {
@@ -68,23 +92,41 @@ impl<'a> Rules<'a> {
             (false, _) if self.compute.removals.contains(&customer) => None,
             (false, _) => keep_customer(self.model, &customer, self.now.clock)?,
         };
-        Ok(keeping.into_iter().chain(self.suspend(customer, None)?).collect())
+        Ok(keeping
+            .into_iter()
+            .chain(self.suspend(customer, None)?)
+            .collect())
     }
 
     /// The next step in the removal of a customer.
     pub(in crate::decide::compute) fn advance_removals(&self) -> Option<Vec<Event>> {
         self.compute.removals.iter().find_map(|customer| {
-            let Contents { servers, copies, schedules, networks, users, roles, tokens } =
-                self.compute.contents(&self.model.accounts, customer, self.now.clock);
+            let Contents {
+                servers,
+                copies,
+                schedules,
+                networks,
+                users,
+                roles,
+                tokens,
+            } = self
+                .compute
+                .contents(&self.model.accounts, customer, self.now.clock);
             let is_purged = self.compute.removal_of(customer).is_none();
             if !schedules.is_empty() {
-                return schedules.iter().find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
+                return schedules
+                    .iter()
+                    .find_map(|plan| self.remove_schedule(&plan.schedule.name).ok());
             }
             if !servers.is_empty() {
-                return servers.iter().find_map(|server| self.delete(server.id, is_purged).ok());
+                return servers
+                    .iter()
+                    .find_map(|server| self.delete(server.id, is_purged).ok());
             }
-            let mut kept =
-                self.compute.kept_servers().filter(|kept| kept.server.profile.customer == *customer);
+            let mut kept = self
+                .compute
+                .kept_servers()
+                .filter(|kept| kept.server.profile.customer == *customer);
             if is_purged && let Some(kept) = kept.next() {
                 return self.purge(kept, PurgeCause::Asked).ok();
             }
@@ -98,18 +140,33 @@ impl<'a> Rules<'a> {
                 without_customer(user, customer)
             } else if let Some(token) = tokens.first() {
                 let user = self.model.accounts.user(token.user)?.person();
-                ApiTokensRevoked { user, tokens: vec![token.id] }.into()
+                ApiTokensRevoked {
+                    user,
+                    tokens: vec![token.id],
+                }
+                .into()
             } else if let Some(role) = roles.first() {
-                RoleRemoved { role: Role::clone(role) }.into()
+                RoleRemoved {
+                    role: Role::clone(role),
+                }
+                .into()
             } else {
-                CustomerRemoved { customer: customer.clone() }.into()
+                CustomerRemoved {
+                    customer: customer.clone(),
+                }
+                .into()
             };
             self.change_accounts(wanted).ok()
         })
     }
 
     fn change_accounts(&self, wanted: impl Into<AccountEvent>) -> Result<Vec<Event>, Rejection> {
-        self.model.accounts.decide(&self.model.sessions, &Caller::SYSTEM, wanted.into(), self.now.clock)
+        self.model.accounts.decide(
+            &self.model.sessions,
+            &Caller::SYSTEM,
+            wanted.into(),
+            self.now.clock,
+        )
     }
 
     fn remove_copies(&self, copies: impl Iterator<Item = &'a RecoveryPoint>) -> Option<Vec<Event>> {
@@ -118,11 +175,17 @@ impl<'a> Rules<'a> {
         Some(self.mark_for_removal(None, leftovers)).filter(|events| !events.is_empty())
     }
 
-    fn removed_customer(&self, name: &str, removed_at: Timestamp) -> Result<&'a KeptCustomer, Refused> {
+    fn removed_customer(
+        &self,
+        name: &str,
+        removed_at: Timestamp,
+    ) -> Result<&'a KeptCustomer, Refused> {
         self.require_all_of_a_customer()?;
         self.require_all_customers()?;
         let is_meant = |customer: &&KeptCustomer| {
-            customer.name == name && customer.removed_at == removed_at && customer.stage != CustomerStage::Purging
+            customer.name == name
+                && customer.removed_at == removed_at
+                && customer.stage != CustomerStage::Purging
         };
         let found = self.compute.kept_customers().find(is_meant);
         let found = found.ok_or_else(|| Refused::NotFound("removed customer", name.to_owned()))?;
@@ -133,7 +196,10 @@ impl<'a> Rules<'a> {
     }
 
     pub(super) fn purge_customer(&self, name: &str, removed_at: Timestamp) -> Decided {
-        Ok(vec![purged(self.removed_customer(name, removed_at)?, PurgeCause::Asked)])
+        Ok(vec![purged(
+            self.removed_customer(name, removed_at)?,
+            PurgeCause::Asked,
+        )])
     }
 
     pub(super) fn undelete_customer(
@@ -151,30 +217,59 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::conflict("already_exists", detail));
         }
-        let created =
-            self.model.accounts.new_customer(&self.model.sessions, customer_name.clone(), self.now.clock)?;
+        let created = self.model.accounts.new_customer(
+            &self.model.sessions,
+            customer_name.clone(),
+            self.now.clock,
+        )?;
         let suspended = customer.suspension.clone().map(|reason| {
-            let running = customer.servers.iter().filter(|(_, ran)| **ran).map(|(id, _)| *id).collect();
-            CustomerSuspended { customer: customer_name.clone(), reason, running, is_removed: false }.into()
+            let running = customer
+                .servers
+                .iter()
+                .filter(|(_, ran)| **ran)
+                .map(|(id, _)| *id)
+                .collect();
+            CustomerSuspended {
+                customer: customer_name.clone(),
+                reason,
+                running,
+                is_removed: false,
+            }
+            .into()
         });
         let unblocked = self.unblock_again(&customer_name, customer);
-        let undeleted = CustomerUndeleted { customer: customer_name, removed_at, is_complete: false }.into();
-        Ok(created.into_iter().chain([undeleted]).chain(suspended).chain(unblocked).collect())
+        let undeleted = CustomerUndeleted {
+            customer: customer_name,
+            removed_at,
+            is_complete: false,
+        }
+        .into();
+        Ok(created
+            .into_iter()
+            .chain([undeleted])
+            .chain(suspended)
+            .chain(unblocked)
+            .collect())
     }
 
     /// The next step in undeleting a removed customer, or in erasing its data.
     pub(in crate::decide::compute) fn advance_kept_customers(&self) -> Option<Vec<Event>> {
-        self.compute.kept_customers().find_map(|customer| match customer.stage {
-            CustomerStage::Returning => Some(self.next_step_back(customer)),
-            CustomerStage::Removed if customer.until <= self.now.clock => {
-                Some(vec![purged(customer, PurgeCause::Expired)])
-            }
-            CustomerStage::Purging => {
-                let gone = customer.owned.iter().filter(|id| self.compute.server(**id).is_none());
-                self.remove_copies(gone.flat_map(|id| self.compute.points_of(*id)))
-            }
-            CustomerStage::Removing | CustomerStage::Removed => None,
-        })
+        self.compute
+            .kept_customers()
+            .find_map(|customer| match customer.stage {
+                CustomerStage::Returning => Some(self.next_step_back(customer)),
+                CustomerStage::Removed if customer.until <= self.now.clock => {
+                    Some(vec![purged(customer, PurgeCause::Expired)])
+                }
+                CustomerStage::Purging => {
+                    let gone = customer
+                        .owned
+                        .iter()
+                        .filter(|id| self.compute.server(**id).is_none());
+                    self.remove_copies(gone.flat_map(|id| self.compute.points_of(*id)))
+                }
+                CustomerStage::Removing | CustomerStage::Removed => None,
+            })
     }
 
     /// The next step in undeleting a customer. Items that are already restored, or that another
@@ -183,36 +278,83 @@ impl<'a> Rules<'a> {
         let customer_name = &customer.customer;
         let removed_at = customer.removed_at;
         let network = |kept: &KeptNetwork| {
-            let KeptNetwork { network, services, mut policy, routing, fence, reaches } = kept.clone();
-            policy.open_to.retain(|other| self.model.accounts.customer_since(other) < removed_at);
-            policy.open_to.retain(|other| self.model.accounts.has_customer(other));
-            let fenced = fence.map(|fence| NetworkFenceSet { name: network.name.clone(), fence }.into());
+            let KeptNetwork {
+                network,
+                services,
+                mut policy,
+                routing,
+                fence,
+                reaches,
+            } = kept.clone();
+            policy
+                .open_to
+                .retain(|other| self.model.accounts.customer_since(other) < removed_at);
+            policy
+                .open_to
+                .retain(|other| self.model.accounts.has_customer(other));
+            let fenced = fence.map(|fence| {
+                NetworkFenceSet {
+                    name: network.name.clone(),
+                    fence,
+                }
+                .into()
+            });
             let name = network.name.clone();
             let opened = (!reaches.is_empty()).then(|| NetworkReachSet { name, reaches }.into());
-            let network = ServerNetwork { customer: customer_name.clone(), ..network };
-            let mut events = self.define_network(network, services, policy, routing).ok()?;
+            let network = ServerNetwork {
+                customer: customer_name.clone(),
+                ..network
+            };
+            let mut events = self
+                .define_network(network, services, policy, routing)
+                .ok()?;
             events.extend(fenced);
             events.extend(opened);
             Some(events)
         };
         let role = |role: &Role| {
-            self.model.accounts.role(&role.name).is_none().then_some(())?;
-            let role = Role { customer: customer_name.clone(), ..role.clone() };
-            self.change_accounts(RoleDefined { role, before: None }).ok()
+            self.model
+                .accounts
+                .role(&role.name)
+                .is_none()
+                .then_some(())?;
+            let role = Role {
+                customer: customer_name.clone(),
+                ..role.clone()
+            };
+            self.change_accounts(RoleDefined { role, before: None })
+                .ok()
         };
         let is_suspended = self.model.accounts.suspension(customer_name).is_some();
         let server = |(id, is_on): (&_, &bool)| {
-            self.compute.kept_server(*id).filter(|kept| !kept.is_of_two_clusters)?;
+            self.compute
+                .kept_server(*id)
+                .filter(|kept| !kept.is_of_two_clusters)?;
             self.undelete(*id, None, Some(*is_on && !is_suspended)).ok()
         };
         (customer.networks.iter().find_map(network))
             .or_else(|| customer.servers.iter().find_map(server))
-            .or_else(|| customer.schedules.iter().find_map(|schedule| self.add_schedule_again(schedule, customer)))
+            .or_else(|| {
+                customer
+                    .schedules
+                    .iter()
+                    .find_map(|schedule| self.add_schedule_again(schedule, customer))
+            })
             .or_else(|| customer.roles.iter().find_map(role))
-            .or_else(|| customer.users.iter().find_map(|user| self.add_user_again(user, customer_name)))
+            .or_else(|| {
+                customer
+                    .users
+                    .iter()
+                    .find_map(|user| self.add_user_again(user, customer_name))
+            })
             .unwrap_or_else(|| {
                 vec![
-                    CustomerUndeleted { customer: customer_name.clone(), removed_at, is_complete: true }.into(),
+                    CustomerUndeleted {
+                        customer: customer_name.clone(),
+                        removed_at,
+                        is_complete: true,
+                    }
+                    .into(),
                 ]
             })
     }
@@ -223,10 +365,14 @@ impl<'a> Rules<'a> {
         KeptCustomer { name, customer, .. }: &KeptCustomer,
     ) -> Option<Vec<Event>> {
         let old = &kept_schedule.schedule.name;
-        let name =
-            old.strip_prefix(name.as_str()).map_or_else(|| old.clone(), |rest| format!("{customer}{rest}"));
-        let schedule =
-            Schedule { name, selection: Selection::Customer(customer.clone()), ..kept_schedule.schedule.clone() };
+        let name = old
+            .strip_prefix(name.as_str())
+            .map_or_else(|| old.clone(), |rest| format!("{customer}{rest}"));
+        let schedule = Schedule {
+            name,
+            selection: Selection::Customer(customer.clone()),
+            ..kept_schedule.schedule.clone()
+        };
         if kept_schedule.follows_defaults {
             return self.add_following_schedule(schedule).ok();
         }
@@ -249,32 +395,64 @@ impl<'a> Rules<'a> {
     ) -> Option<Vec<Event>> {
         let accounts = &self.model.accounts;
         let Some(present) = accounts.user(*user) else {
-            accounts.user_by_email(&profile.email).is_none().then_some(())?;
+            accounts
+                .user_by_email(&profile.email)
+                .is_none()
+                .then_some(())?;
             (profile.customers.len() == 1).then_some(())?;
-            let profile = Profile { customers: vec![customer.clone()], ..profile.clone() };
+            let profile = Profile {
+                customers: vec![customer.clone()],
+                ..profile.clone()
+            };
             let user = UserId::new(self.unique_bytes(b"user"));
-            return self.change_accounts(UserCreated { user, profile, password: None, link: None }).ok();
+            return self
+                .change_accounts(UserCreated {
+                    user,
+                    profile,
+                    password: None,
+                    link: None,
+                })
+                .ok();
         };
         let before = Box::new(present.profile.clone());
         let mut after = Box::new(present.profile.clone());
         (!after.customers.is_empty() && !after.customers.contains(customer)).then_some(())?;
         after.customers.push(customer.clone());
-        self.change_accounts(UserChanged { user: *user, before, after })
-            .ok()
-            .filter(|events| !events.is_empty())
+        self.change_accounts(UserChanged {
+            user: *user,
+            before,
+            after,
+        })
+        .ok()
+        .filter(|events| !events.is_empty())
     }
 }
 
 fn purged(customer: &KeptCustomer, cause: PurgeCause) -> Event {
-    CustomerPurged { former: customer.name.clone(), removed_at: customer.removed_at, cause }.into()
+    CustomerPurged {
+        former: customer.name.clone(),
+        removed_at: customer.removed_at,
+        cause,
+    }
+    .into()
 }
 
 /// Removes this customer from a user, or removes the user if it has no other customer.
 fn without_customer(user: &User, customer: &str) -> AccountEvent {
     let mut after = Box::new(user.profile.clone());
-    after.customers.retain(|other_customer| other_customer != customer);
+    after
+        .customers
+        .retain(|other_customer| other_customer != customer);
     if after.customers.is_empty() {
-        return UserRemoved { user: user.person() }.into();
+        return UserRemoved {
+            user: user.person(),
+        }
+        .into();
     }
-    UserChanged { user: user.id, before: Box::new(user.profile.clone()), after }.into()
+    UserChanged {
+        user: user.id,
+        before: Box::new(user.profile.clone()),
+        after,
+    }
+    .into()
 }

@@ -1,12 +1,14 @@
 //! A customer's share of the cluster's tasks, and the quota for tasks that create no server.
 
-use log_format::event::{Event, TaskCharged, TaskKind, RecoveryPoint, PoolRef, Resource, Subject, ServerSpec};
+use log_format::event::{
+    Event, PoolRef, RecoveryPoint, Resource, ServerSpec, Subject, TaskCharged, TaskKind,
+};
 
 use super::quotas::taken_by;
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{MAX_OPEN_TASKS, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
+use crate::decide::{RefusalText, Refused};
 
 /// The most tasks of one customer at once.
 const MAX_TASKS: usize = 128;
@@ -19,7 +21,9 @@ const MAX_CHECKS: usize = 2;
 
 impl Task {
     pub(in crate::decide::compute) fn is_of_customer(&self, customer: &str) -> bool {
-        self.subject.as_ref().is_some_and(|subject| subject.customer == customer)
+        self.subject
+            .as_ref()
+            .is_some_and(|subject| subject.customer == customer)
     }
 }
 
@@ -41,16 +45,27 @@ impl Rules<'_> {
         if self.is_provider() {
             return Ok(());
         }
-        let Some(Subject { customer, .. }) = subject else { return Ok(()) };
+        let Some(Subject { customer, .. }) = subject else {
+            return Ok(());
+        };
         let most = match self.compute.open.len() {
             open if open < MAX_OPEN_TASKS / 2 => MAX_TASKS,
             open if open < MAX_OPEN_FOR_CUSTOMERS => MAX_TASKS_WHEN_CROWDED,
             _ => 0,
         };
-        let count = self.compute.open_tasks().filter(|task| task.is_of_customer(customer)).count();
-        let detail =
-            format!("{customer} has {count} tasks at work, and may have {most} now; wait for their end");
-        if count < most { Ok(()) } else { Err(Refused::conflict("quota_exceeded", detail)) }
+        let count = self
+            .compute
+            .open_tasks()
+            .filter(|task| task.is_of_customer(customer))
+            .count();
+        let detail = format!(
+            "{customer} has {count} tasks at work, and may have {most} now; wait for their end"
+        );
+        if count < most {
+            Ok(())
+        } else {
+            Err(Refused::conflict("quota_exceeded", detail))
+        }
     }
 
     /// The event that makes a new task count for its customer's quotas, if the customer has asked
@@ -63,7 +78,12 @@ impl Rules<'_> {
                 | TaskKind::Rollback { .. }
                 | TaskKind::Update { .. }
         );
-        (takes && !self.is_provider()).then(|| TaskCharged { task: self.new_task_id() }.into())
+        (takes && !self.is_provider()).then(|| {
+            TaskCharged {
+                task: self.new_task_id(),
+            }
+            .into()
+        })
     }
 
     /// Refuses a customer's restore test unless its copy fits the quotas and its host, as a server
@@ -77,10 +97,12 @@ impl Rules<'_> {
             return Ok(());
         }
         let Subject { name, customer, .. } = self.compute.subject_of(point);
-        let is_own =
-            |task: &&Task| matches!(task.work, TaskKind::RestoreTest { .. }) && task.is_of_customer(&customer);
+        let is_own = |task: &&Task| {
+            matches!(task.work, TaskKind::RestoreTest { .. }) && task.is_of_customer(&customer)
+        };
         let tests = Vec::from_iter(self.compute.open_tasks().filter(is_own));
-        if tests.len() >= MAX_CHECKS || tests.iter().any(|task| task.server() == Some(point.server)) {
+        if tests.len() >= MAX_CHECKS || tests.iter().any(|task| task.server() == Some(point.server))
+        {
             let detail = RefusalText::advised(
                 format!("a server has one restore test at a time, and a customer {MAX_CHECKS}"),
                 format!("test {name} when `palisade tasks` shows that they have ended"),
@@ -90,9 +112,13 @@ impl Rules<'_> {
         for resource in [Resource::Memory, Resource::Cpus, Resource::Disk] {
             self.check_growth(&customer, resource, taken_by(&point.profile, resource))?;
         }
-        let there = self.compute.charged_restore_tests().filter(|(task, _)| task.at.host == place.host);
-        let memory =
-            there.map(|(_, spec)| spec.memory_bytes).fold(point.profile.memory_bytes, u64::saturating_add);
+        let there = self
+            .compute
+            .charged_restore_tests()
+            .filter(|(task, _)| task.at.host == place.host);
+        let memory = there
+            .map(|(_, spec)| spec.memory_bytes)
+            .fold(point.profile.memory_bytes, u64::saturating_add);
         self.require_memory(place.host, memory, 0)
     }
 }

@@ -2,8 +2,8 @@
 
 use engine_protocol::{EngineRequest, format_bytes};
 use log_format::event::{
-    EngineKind, Event, Feature, TaskKind, Output, RecoveryPointMeasured, PoolRef, Problem, ProblemCode, Resource,
-    SnapshotPurpose, Step, VolumeMeasured, ServerOption, ServerSpec,
+    EngineKind, Event, Feature, Output, PoolRef, Problem, ProblemCode, RecoveryPointMeasured,
+    Resource, ServerOption, ServerSpec, SnapshotPurpose, Step, TaskKind, VolumeMeasured,
 };
 use log_format::ids::ServerId;
 
@@ -21,19 +21,30 @@ const CLONE_ROOM_DIVISOR: u64 = 4;
 /// The bytes that a server counts as in the quota, given its volume's measured size.
 fn counted(spec: &ServerSpec, measured: u64) -> u64 {
     let said = taken_by(spec, Resource::Disk);
-    if said.saturating_add(said / TOLERANCE_DIVISOR) < measured { measured } else { said }
+    if said.saturating_add(said / TOLERANCE_DIVISOR) < measured {
+        measured
+    } else {
+        said
+    }
 }
 
 impl Compute {
     /// The bytes with which a server counts for the quota of disks.
     pub(super) fn disk_of(&self, id: ServerId, spec: &ServerSpec) -> u64 {
-        counted(spec, self.customer_limits.volumes.get(&id).copied().unwrap_or(0))
+        counted(
+            spec,
+            self.customer_limits.volumes.get(&id).copied().unwrap_or(0),
+        )
     }
 
     /// Limits the disk of a customer's new container to the size that the quota counts for it. The
     /// limit may exceed a small pool, and then reserves nothing there. A restore gets no limit,
     /// which might stop the existing server from working.
-    pub(in crate::decide::compute) fn limit_new_disk(&self, spec: &mut ServerSpec, work: &TaskKind) {
+    pub(in crate::decide::compute) fn limit_new_disk(
+        &self,
+        spec: &mut ServerSpec,
+        work: &TaskKind,
+    ) {
         let needs_limit = spec.customer != SYSTEM
             && spec.engine == EngineKind::Lxc
             && ServerOption::disk_bytes(&spec.options).is_none();
@@ -43,7 +54,12 @@ impl Compute {
         if matches!(work, TaskKind::Create { .. } | TaskKind::Import) {
             spec.set(ServerOption::Disk(NOMINAL_DISK_BYTES));
         } else if let TaskKind::Clone { original } = work {
-            let measured = self.customer_limits.volumes.get(original).copied().unwrap_or(0);
+            let measured = self
+                .customer_limits
+                .volumes
+                .get(original)
+                .copied()
+                .unwrap_or(0);
             spec.set(ServerOption::Disk(
                 NOMINAL_DISK_BYTES.max(measured.saturating_add(measured / CLONE_ROOM_DIVISOR)),
             ));
@@ -53,9 +69,13 @@ impl Compute {
     /// The bytes of a server's labelled snapshots. Each counts in full, because its data remains
     /// whatever the server overwrites.
     pub(super) fn snapshot_bytes_of(&self, id: ServerId) -> u64 {
-        let labelled =
-            self.points_of(id).iter().filter(|point| matches!(point.purpose, SnapshotPurpose::Labelled(_)));
-        labelled.filter_map(|point| self.facts(point)?.bytes).fold(0, u64::saturating_add)
+        let labelled = self
+            .points_of(id)
+            .iter()
+            .filter(|point| matches!(point.purpose, SnapshotPurpose::Labelled(_)));
+        labelled
+            .filter_map(|point| self.facts(point)?.bytes)
+            .fold(0, u64::saturating_add)
     }
 
     /// Whether the log should record that a server's volume has this size.
@@ -68,16 +88,26 @@ impl Compute {
     /// The request that measures what a task's current step makes, if a quota depends on it. Its
     /// answer is the step's output.
     pub fn measurement_for(&self, task: &Task) -> Option<EngineRequest> {
-        let server = self.server(task.server()?).filter(|server| server.profile.customer != SYSTEM)?;
-        let has_quota = self.own_quota(&server.profile.customer, Resource::Disk).is_some();
+        let server = self
+            .server(task.server()?)
+            .filter(|server| server.profile.customer != SYSTEM)?;
+        let has_quota = self
+            .own_quota(&server.profile.customer, Resource::Disk)
+            .is_some();
         let step = task.step()?;
         if task.creates_server() && matches!(step, Step::MakeVolume | Step::Receive) {
             let has_old_data = !matches!(task.work, TaskKind::Create { .. });
-            let is_unknown = server.profile.engine == EngineKind::Qemu || (has_quota && has_old_data);
+            let is_unknown =
+                server.profile.engine == EngineKind::Qemu || (has_quota && has_old_data);
             return is_unknown.then_some(EngineRequest::MeasureVolume(server.id));
         }
-        (has_quota && task.is_charged && matches!(step, Step::Snapshot | Step::LastSnapshot))
-            .then(|| EngineRequest::Measure { server: server.id, pool: task.at.pool.clone(), point: task.point() })
+        (has_quota && task.is_charged && matches!(step, Step::Snapshot | Step::LastSnapshot)).then(
+            || EngineRequest::Measure {
+                server: server.id,
+                pool: task.at.pool.clone(),
+                point: task.point(),
+            },
+        )
     }
 
     /// The largest disk that the archive of an import may need; `None`: the pool alone limits it.
@@ -124,7 +154,8 @@ impl Rules<'_> {
         spec: &ServerSpec,
         option: &ServerOption,
     ) -> Result<(), Refused> {
-        let is_lifted = *option == ServerOption::Disk(0) && ServerOption::disk_bytes(&spec.options).is_some();
+        let is_lifted =
+            *option == ServerOption::Disk(0) && ServerOption::disk_bytes(&spec.options).is_some();
         if is_lifted && !self.is_provider() {
             return Err(Refused::invalid(
                 option.name(),
@@ -135,11 +166,24 @@ impl Rules<'_> {
         Ok(())
     }
 
-    pub(in crate::decide::compute) fn record_volume_size(&self, id: ServerId, bytes: u64) -> Option<Vec<Event>> {
-        let server = self.compute.server(id).filter(|server| server.place.host == self.command.origin.host)?;
-        self.compute
-            .is_size_unrecorded(server, bytes)
-            .then(|| vec![VolumeMeasured { subject: server.subject(), bytes }.into()])
+    pub(in crate::decide::compute) fn record_volume_size(
+        &self,
+        id: ServerId,
+        bytes: u64,
+    ) -> Option<Vec<Event>> {
+        let server = self
+            .compute
+            .server(id)
+            .filter(|server| server.place.host == self.command.origin.host)?;
+        self.compute.is_size_unrecorded(server, bytes).then(|| {
+            vec![
+                VolumeMeasured {
+                    subject: server.subject(),
+                    bytes,
+                }
+                .into(),
+            ]
+        })
     }
 
     /// Fails a step whose result exceeds the quota. The task then removes that result.
@@ -148,42 +192,75 @@ impl Rules<'_> {
         task: &Task,
         output: Output,
     ) -> Result<Output, Problem> {
-        let (Output::Measured(bytes), Some(server)) = (&output, task.server().and_then(|id| self.compute.server(id)))
-        else {
+        let (Output::Measured(bytes), Some(server)) = (
+            &output,
+            task.server().and_then(|id| self.compute.server(id)),
+        ) else {
             return Ok(output);
         };
         let (what, more) = match task.creates_server() {
             true => (
                 "volume",
-                counted(&server.profile, *bytes).saturating_sub(self.compute.disk_of(server.id, &server.profile)),
+                counted(&server.profile, *bytes)
+                    .saturating_sub(self.compute.disk_of(server.id, &server.profile)),
             ),
             false => ("snapshot", *bytes),
         };
         let too_large = |refused| {
             let size = format_bytes(*bytes);
             let why = Rejection::from(refused);
-            Problem::new(ProblemCode::NoSpace, format!("the {what} has {size}, and {why}"))
+            Problem::new(
+                ProblemCode::NoSpace,
+                format!("the {what} has {size}, and {why}"),
+            )
         };
-        self.check_growth(&server.profile.customer, Resource::Disk, more).map_err(too_large).map(|()| output)
+        self.check_growth(&server.profile.customer, Resource::Disk, more)
+            .map_err(too_large)
+            .map(|()| output)
     }
 
     /// The event that records a size which a step has measured.
-    pub(in crate::decide::compute) fn size_event(&self, task: &Task, output: &Output) -> Option<Event> {
-        let (Output::Measured(bytes), server) = (output, self.compute.server(task.server()?)?) else { return None };
+    pub(in crate::decide::compute) fn size_event(
+        &self,
+        task: &Task,
+        output: &Output,
+    ) -> Option<Event> {
+        let (Output::Measured(bytes), server) = (output, self.compute.server(task.server()?)?)
+        else {
+            return None;
+        };
         if !task.creates_server() {
-            return Some(RecoveryPointMeasured { point: task.point(), bytes: *bytes }.into());
+            return Some(
+                RecoveryPointMeasured {
+                    point: task.point(),
+                    bytes: *bytes,
+                }
+                .into(),
+            );
         }
-        self.compute
-            .is_size_unrecorded(server, *bytes)
-            .then(|| VolumeMeasured { subject: server.subject(), bytes: *bytes }.into())
+        self.compute.is_size_unrecorded(server, *bytes).then(|| {
+            VolumeMeasured {
+                subject: server.subject(),
+                bytes: *bytes,
+            }
+            .into()
+        })
     }
 
     /// Refuses a customer's snapshot if the disk quota is used up. The snapshot's size is known
     /// only later.
-    pub(in crate::decide::compute) fn require_quota_for_snapshot(&self, server: &Server) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_quota_for_snapshot(
+        &self,
+        server: &Server,
+    ) -> Result<(), Refused> {
         let customer = &server.profile.customer;
-        let quota = if self.is_provider() { None } else { self.compute.quota(customer, Resource::Disk) };
-        match quota.filter(|quota| *quota <= self.compute.used_by_servers(customer, Resource::Disk)) {
+        let quota = if self.is_provider() {
+            None
+        } else {
+            self.compute.quota(customer, Resource::Disk)
+        };
+        match quota.filter(|quota| *quota <= self.compute.used_by_servers(customer, Resource::Disk))
+        {
             None => Ok(()),
             Some(quota) => Err(Refused::conflict(
                 "quota_exceeded",
@@ -215,7 +292,10 @@ impl Rules<'_> {
                 && task.is_of_customer(&spec.customer)
                 && task.profile.as_ref().is_some_and(is_unsized)
         };
-        let has_quota = self.compute.own_quota(&spec.customer, Resource::Disk).is_some();
+        let has_quota = self
+            .compute
+            .own_quota(&spec.customer, Resource::Disk)
+            .is_some();
         if has_quota && is_unsized(spec) && self.compute.open_tasks().any(is_other) {
             let detail = RefusalText::advised(
                 "another machine without a size is being imported",

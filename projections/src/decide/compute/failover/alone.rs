@@ -2,8 +2,8 @@
 //! isolated host.
 
 use log_format::event::{
-    ComputeEvent, Event, TaskKind, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, ServerRemembered,
-    ServerMoved, ServerRanAlone, ServerSpec,
+    ComputeEvent, Event, Leftover, LeftoverKind, LeftoverRemoved, PoolRef, ServerMoved,
+    ServerRanAlone, ServerRemembered, ServerSpec, TaskKind,
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
@@ -17,7 +17,12 @@ impl Rules<'_> {
     /// Records a start on an isolated host as a forced takeover from `holder`, whose data is left
     /// behind. If the server has got another host meanwhile, the isolated host's data is left
     /// behind instead.
-    pub(super) fn record_run_alone(&self, id: ServerId, pool: String, holder: HostId) -> Option<Vec<Event>> {
+    pub(super) fn record_run_alone(
+        &self,
+        id: ServerId,
+        pool: String,
+        holder: HostId,
+    ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let compute = self.compute;
         if compute.knows_volume_at(id, host) {
@@ -38,7 +43,8 @@ impl Rules<'_> {
         let mut events = self.end_tasks_or_refuse(server, gives_way).ok()?;
         // A pending takeover to this host has made no volume, and its cleanup would wipe this one.
         let is_wipe = |leftover: &Leftover| {
-            (leftover.server, leftover.place.host) == (id, host) && matches!(leftover.remains, LeftoverKind::Volume(_))
+            (leftover.server, leftover.place.host) == (id, host)
+                && matches!(leftover.remains, LeftoverKind::Volume(_))
         };
         for event in &mut events {
             if let Event::Compute(event) = event
@@ -47,25 +53,60 @@ impl Rules<'_> {
                 noted.leftovers.retain(|leftover| !is_wipe(leftover));
             }
         }
-        let wipes = compute.leftovers().filter(|(leftover, _)| is_wipe(leftover));
-        events.extend(wipes.map(|(leftover, _)| LeftoverRemoved { leftover: leftover.clone() }.into()));
-        let ended = compute.open_tasks().filter(|task| task.server() == Some(id)).map(|task| task.epoch.next());
+        let wipes = compute
+            .leftovers()
+            .filter(|(leftover, _)| is_wipe(leftover));
+        events.extend(wipes.map(|(leftover, _)| {
+            LeftoverRemoved {
+                leftover: leftover.clone(),
+            }
+            .into()
+        }));
+        let ended = compute
+            .open_tasks()
+            .filter(|task| task.server() == Some(id))
+            .map(|task| task.epoch.next());
         let epoch = ended.fold(server.epoch, Ord::max).next();
-        events.push(ServerRanAlone { subject: server.subject(), host, epoch: epoch.next() }.into());
+        events.push(
+            ServerRanAlone {
+                subject: server.subject(),
+                host,
+                epoch: epoch.next(),
+            }
+            .into(),
+        );
         let wins = server.place.host == holder && !compute.is_shared(&server.place);
-        events.extend(
-            wins.then(|| ServerMoved { subject: server.subject(), to: here.clone(), mac_held_by: None }.into()),
+        events.extend(wins.then(|| {
+            ServerMoved {
+                subject: server.subject(),
+                to: here.clone(),
+                mac_held_by: None,
+            }
+            .into()
+        }));
+        let left = LeftoverKind::Diverged(
+            epoch,
+            RecoveryPointId::new(self.unique_bytes(b"left behind")),
         );
-        let left = LeftoverKind::Diverged(epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")));
-        events.extend(
-            self.mark_for_removal(None, vec![leftover_in(if wins { &server.place } else { &here }, id, left)]),
-        );
+        events.extend(self.mark_for_removal(
+            None,
+            vec![leftover_in(
+                if wins { &server.place } else { &here },
+                id,
+                left,
+            )],
+        ));
         Some(events)
     }
 
     /// Records a start on an isolated host of a server that is deleted in the log. Its data there
     /// is kept as left behind, with the settings that the host reports if the log has none.
-    pub(super) fn record_run_of_deleted(&self, id: ServerId, pool: String, reported: ServerSpec) -> Option<Vec<Event>> {
+    pub(super) fn record_run_of_deleted(
+        &self,
+        id: ServerId,
+        pool: String,
+        reported: ServerSpec,
+    ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         let compute = self.compute;
         (compute.server(id).is_none() && !compute.knows_volume_at(id, host)).then_some(())?;
@@ -73,11 +114,19 @@ impl Rules<'_> {
         let mut events = Vec::new();
         if compute.granted_to(id).is_none() {
             events.push(
-                ServerRemembered { server: id, profile: self.checked_foreign_spec(&reported, SYSTEM).ok()? }.into(),
+                ServerRemembered {
+                    server: id,
+                    profile: self.checked_foreign_spec(&reported, SYSTEM).ok()?,
+                }
+                .into(),
             );
         }
         let point = RecoveryPointId::new(self.unique_bytes(b"left behind"));
-        let left = leftover_in(&here, id, LeftoverKind::Diverged(compute.epoch_of_deleted(id), point));
+        let left = leftover_in(
+            &here,
+            id,
+            LeftoverKind::Diverged(compute.epoch_of_deleted(id), point),
+        );
         Some([events, self.mark_for_removal(None, vec![left])].concat())
     }
 }
@@ -86,9 +135,11 @@ impl Compute {
     /// Whether the log has a volume of a server on a host: as the server's own, or as one to keep.
     pub fn knows_volume_at(&self, id: ServerId, host: HostId) -> bool {
         let is_kept = |leftover: &Leftover| {
-            (leftover.server, leftover.place.host) == (id, host) && matches!(leftover.remains, LeftoverKind::Diverged(..))
+            (leftover.server, leftover.place.host) == (id, host)
+                && matches!(leftover.remains, LeftoverKind::Diverged(..))
         };
-        self.server(id).is_some_and(|server| server.place.host == host)
+        self.server(id)
+            .is_some_and(|server| server.place.host == host)
             || self.leftovers().any(|(leftover, _)| is_kept(leftover))
     }
 }

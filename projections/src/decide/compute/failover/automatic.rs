@@ -5,8 +5,8 @@ use std::cmp::Reverse;
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, TaskKind, RecoveryPoint, Schedule,
-    SnapshotPurpose, Step, ServerSpec,
+    Actor, Destination, Event, FailoverMode, FailoverPolicy, FailoverSet, RecoveryPoint, Schedule,
+    ServerSpec, SnapshotPurpose, Step, TaskKind,
 };
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
@@ -48,10 +48,7 @@ pub enum FailoverHold {
     NoTarget,
     /// The newest usable recovery point was older than the schedule allows when the host fell
     /// silent.
-    TooOld {
-        age: Duration,
-        limit: Duration,
-    },
+    TooOld { age: Duration, limit: Duration },
     /// The server's data has been replaced since its recovery points, for example by a rollback.
     Outdated,
     /// The hosts with a fresh recovery point lack the memory or the disk space.
@@ -81,7 +78,9 @@ impl ScheduleState {
     /// two replication cycles plus an hour.
     pub fn max_age(&self, cycle_minutes: u16) -> Duration {
         let usual = Duration::from_secs(u64::from(cycle_minutes) * 120) + HOUR;
-        self.failover.max_age_seconds.map_or(usual, |seconds| Duration::from_secs(seconds.into()))
+        self.failover
+            .max_age_seconds
+            .map_or(usual, |seconds| Duration::from_secs(seconds.into()))
     }
 }
 
@@ -101,7 +100,9 @@ pub(super) struct Failure<'a> {
 
 impl Server {
     fn has_failed_over_to(&self, host: HostId, since: Timestamp) -> bool {
-        self.failovers.iter().any(|(at, tried)| *tried == host && since <= *at)
+        self.failovers
+            .iter()
+            .any(|(at, tried)| *tried == host && since <= *at)
     }
 }
 
@@ -141,7 +142,13 @@ impl Compute {
         (!self.open_tasks().any(is_busy)).then(|| {
             self.failover_after(
                 server,
-                Failure { outage, since, heard, booked: &booked, naming: &OnceCell::new() },
+                Failure {
+                    outage,
+                    since,
+                    heard,
+                    booked: &booked,
+                    naming: &OnceCell::new(),
+                },
                 now,
             )
         })?
@@ -150,7 +157,9 @@ impl Compute {
     /// Whether a takeover is cancelled if its source host returns: it is a failover, and the
     /// source's pool works.
     pub fn gives_way(&self, task: &Task) -> bool {
-        let outage = task.server().and_then(|id| self.outage_of(self.server(id)?));
+        let outage = task
+            .server()
+            .and_then(|id| self.outage_of(self.server(id)?));
         task.is_failover() && !matches!(outage, Some((OutageReason::Pool, _)))
     }
 
@@ -161,21 +170,36 @@ impl Compute {
         if log_format::planted::is_on("returning_source_loses") {
             return false;
         }
-        let is_down = |server: &Server| matches!(self.outage_of(server), Some((OutageReason::Host, _)));
+        let is_down =
+            |server: &Server| matches!(self.outage_of(server), Some((OutageReason::Host, _)));
         self.gives_way(task)
-            && matches!(task.step(), Some(Step::CheckTarget | Step::Stop | Step::MakeVolume))
-            && task.server().and_then(|id| self.server(id)).is_some_and(|server| !is_down(server))
+            && matches!(
+                task.step(),
+                Some(Step::CheckTarget | Step::Stop | Step::MakeVolume)
+            )
+            && task
+                .server()
+                .and_then(|id| self.server(id))
+                .is_some_and(|server| !is_down(server))
     }
 
     /// Whether the lost uplink that caused a move is back before the move has stopped its server.
     pub(in crate::decide::compute) fn is_uplink_back(&self, task: &Task) -> bool {
         let is_needless = |server: &Server| {
-            server.failovers.iter().any(|(at, _)| *at == task.started_at)
-                && self.lost_uplink(task.at.host, &server.profile.nics).is_none()
+            server
+                .failovers
+                .iter()
+                .any(|(at, _)| *at == task.started_at)
+                && self
+                    .lost_uplink(task.at.host, &server.profile.nics)
+                    .is_none()
         };
         matches!(task.work, TaskKind::Move { .. })
             && task.is_before_interruption()
-            && task.server().and_then(|id| self.server(id)).is_some_and(is_needless)
+            && task
+                .server()
+                .and_then(|id| self.server(id))
+                .is_some_and(is_needless)
     }
 
     /// The outcome of a failure for a server; `None`: its failover is not automatic.
@@ -187,29 +211,38 @@ impl Compute {
     ) -> Option<Result<Recovery<'a>, FailoverHold>> {
         if self.is_shared(&server.place) {
             let choose = || {
-                self.reason_to_hold(server, failure, now).map_or_else(|| self.sharing_host(server, failure), Err)
+                self.reason_to_hold(server, failure, now)
+                    .map_or_else(|| self.sharing_host(server, failure), Err)
             };
             return (server.shared_failover() == FailoverMode::Automatic).then(choose);
         }
-        let is_automatic = |plan: &ScheduleState| plan.failover_of(server) == FailoverMode::Automatic;
+        let is_automatic =
+            |plan: &ScheduleState| plan.failover_of(server) == FailoverMode::Automatic;
         let points = self.replicas(server).filter_map(|point| {
-            let SnapshotPurpose::Replica(schedule) = &point.purpose else { return None };
+            let SnapshotPurpose::Replica(schedule) = &point.purpose else {
+                return None;
+            };
             let plan = self.plan(schedule).filter(|plan| is_automatic(plan))?;
             Some((point, plan.max_age(plan.cycle_of(server))))
         });
         let points = Vec::from_iter(points);
-        let would_copy = |plan: &ScheduleState| plan.schedule.destination.is_host() && self.copies(plan, server);
-        let is_chosen =
-            !points.is_empty() || self.plans_of(server).any(|plan| is_automatic(plan) && would_copy(plan));
-        is_chosen.then(|| match (self.reason_to_hold(server, failure, now), failure.outage) {
-            (Some(hold), _) => Err(hold),
-            (None, OutageReason::Uplink) => {
-                self.point_at_host_for_move(server, points, failure.since).map(Recovery::from)
-            }
-            (None, OutageReason::Host | OutageReason::Pool) => {
-                self.failover_point(server, points, failure).map(Recovery::from)
-            }
-        })
+        let would_copy =
+            |plan: &ScheduleState| plan.schedule.destination.is_host() && self.copies(plan, server);
+        let is_chosen = !points.is_empty()
+            || self
+                .plans_of(server)
+                .any(|plan| is_automatic(plan) && would_copy(plan));
+        is_chosen.then(
+            || match (self.reason_to_hold(server, failure, now), failure.outage) {
+                (Some(hold), _) => Err(hold),
+                (None, OutageReason::Uplink) => self
+                    .point_at_host_for_move(server, points, failure.since)
+                    .map(Recovery::from),
+                (None, OutageReason::Host | OutageReason::Pool) => self
+                    .failover_point(server, points, failure)
+                    .map(Recovery::from),
+            },
+        )
     }
 
     /// Until when a failover waits for a silent host, if all active hosts started after its last
@@ -218,19 +251,42 @@ impl Compute {
         let heard = self.silent.get(&host)?;
         // Each host's process begins by setting its lease policy, so that time shows when it
         // started.
-        let others = self.leases.iter().filter(|(other, _)| !self.silent.contains_key(other));
+        let others = self
+            .leases
+            .iter()
+            .filter(|(other, _)| !self.silent.contains_key(other));
         let first_start = others.map(|(_, leases)| leases.since).min()?;
         (first_start.since(*heard) > SHORTEST_START).then(|| first_start.after(COLD_START_WAIT))
     }
 
-    fn reason_to_hold(&self, server: &Server, failure: Failure<'_>, now: Timestamp) -> Option<FailoverHold> {
-        let recent = server.failovers.iter().filter(|(at, _)| now.since(*at) < HOUR).count();
+    fn reason_to_hold(
+        &self,
+        server: &Server,
+        failure: Failure<'_>,
+        now: Timestamp,
+    ) -> Option<FailoverHold> {
+        let recent = server
+            .failovers
+            .iter()
+            .filter(|(at, _)| now.since(*at) < HOUR)
+            .count();
         #[cfg(bug = "failover_in_a_circle")]
-        let recent = if log_format::planted::is_on("failover_in_a_circle") { 0 } else { recent };
+        let recent = if log_format::planted::is_on("failover_in_a_circle") {
+            0
+        } else {
+            recent
+        };
         // In other kinds of outage the host stops the server itself, so no lease is needed.
         if failure.outage == OutageReason::Host && !self.has_lease(server) {
-            Some(if self.is_tied_to_host(server) { FailoverHold::AddressStays } else { FailoverHold::NoLease })
-        } else if failure.heard.is_some_and(|heard| self.is_one_of_many_silent(server.place.host, heard)) {
+            Some(if self.is_tied_to_host(server) {
+                FailoverHold::AddressStays
+            } else {
+                FailoverHold::NoLease
+            })
+        } else if failure
+            .heard
+            .is_some_and(|heard| self.is_one_of_many_silent(server.place.host, heard))
+        {
             Some(FailoverHold::ManyHosts)
         } else {
             (recent >= MAX_FAILOVERS_AN_HOUR).then_some(FailoverHold::Repeated)
@@ -241,11 +297,17 @@ impl Compute {
     /// of the hosts that can run servers. Hosts on which Palisade has stopped cleanly do not count.
     fn is_one_of_many_silent(&self, host: HostId, last_heard: Timestamp) -> bool {
         let at_once = last_heard.before(AT_ONCE)..=last_heard.after(AT_ONCE);
-        let others =
-            self.fallen_silent().iter().filter(|(other, heard)| *other != host && at_once.contains(heard));
+        let others = self
+            .fallen_silent()
+            .iter()
+            .filter(|(other, heard)| *other != host && at_once.contains(heard));
         let silent = others.count() + usize::from(self.should_answer(host));
         #[cfg(bug = "failover_stampede")]
-        let silent = if log_format::planted::is_on("failover_stampede") { 0 } else { silent };
+        let silent = if log_format::planted::is_on("failover_stampede") {
+            0
+        } else {
+            silent
+        };
         silent >= 2 && self.leases.len() < 3 * silent
     }
 
@@ -259,7 +321,8 @@ impl Compute {
         Failure { since, booked, .. }: Failure<'_>,
     ) -> Result<&'a RecoveryPoint, FailoverHold> {
         points.retain(|(point, _)| {
-            self.could_take_over(server, (*point).into()) && self.could_probe_server(server, point.place.host)
+            self.could_take_over(server, (*point).into())
+                && self.could_probe_server(server, point.place.host)
         });
         points.last().ok_or(FailoverHold::NoTarget)?;
         points.retain(|(point, _)| !self.would_be_cut_off(server, point.place.host));
@@ -280,16 +343,30 @@ impl Compute {
         // Fencing by the gateway may have kept the server on the network for days after that.
         let end = end.max(self.unanswered_since(server.id).unwrap_or(end));
         #[cfg(bug = "failover_from_old_point")]
-        let end = if log_format::planted::is_on("failover_from_old_point") { Timestamp::ZERO } else { end };
+        let end = if log_format::planted::is_on("failover_from_old_point") {
+            Timestamp::ZERO
+        } else {
+            end
+        };
         points.retain(|(point, limit)| end.since(point.taken_at) <= *limit);
         if points.is_empty() {
-            return Err(FailoverHold::TooOld { age: end.since(newest.taken_at), limit });
+            return Err(FailoverHold::TooOld {
+                age: end.since(newest.taken_at),
+                limit,
+            });
         }
         let has_failed = |host| server.has_failed_over_to(host, since);
         let with_room = points.into_iter().rev().map(|(point, _)| point);
         with_room
-            .filter(|point| self.has_room_beside(&point.place, &server.profile, booked(point.place.host)))
-            .min_by_key(|point| (has_failed(point.place.host), self.is_draining(point.place.host)))
+            .filter(|point| {
+                self.has_room_beside(&point.place, &server.profile, booked(point.place.host))
+            })
+            .min_by_key(|point| {
+                (
+                    has_failed(point.place.host),
+                    self.is_draining(point.place.host),
+                )
+            })
             .ok_or(FailoverHold::NoRoom)
     }
 
@@ -316,48 +393,95 @@ impl Compute {
 
     /// Chooses among the hosts of a server's shared pool: first by the server's affinity settings,
     /// then by the least booked memory.
-    fn sharing_host<'a>(&'a self, server: &'a Server, failure: Failure<'_>) -> Result<Recovery<'a>, FailoverHold> {
-        let Failure { outage, since, booked, .. } = failure;
-        let mut all = Vec::from_iter(self.sharing_hosts(server).filter(|recovery| self.could_take_over(server, *recovery)));
+    fn sharing_host<'a>(
+        &'a self,
+        server: &'a Server,
+        failure: Failure<'_>,
+    ) -> Result<Recovery<'a>, FailoverHold> {
+        let Failure {
+            outage,
+            since,
+            booked,
+            ..
+        } = failure;
+        let mut all = Vec::from_iter(
+            self.sharing_hosts(server)
+                .filter(|recovery| self.could_take_over(server, *recovery)),
+        );
         all.retain(|recovery| outage != OutageReason::Uplink || !self.is_draining(recovery.host));
         all.retain(|recovery| self.could_probe_server(server, recovery.host));
         all.last().ok_or(FailoverHold::NoTarget)?;
         all.retain(|recovery| !self.would_be_cut_off(server, recovery.host));
         all.last().ok_or(FailoverHold::AddressStays)?;
-        all.retain(|recovery| self.has_room_beside(&recovery.place(), &server.profile, booked(recovery.host)));
+        all.retain(|recovery| {
+            self.has_room_beside(&recovery.place(), &server.profile, booked(recovery.host))
+        });
         let host_of = |other: &Server| {
-            self.takeover_of(other).and_then(|task| task.work.target()).unwrap_or(&other.place).host
+            self.takeover_of(other)
+                .and_then(|task| task.work.target())
+                .unwrap_or(&other.place)
+                .host
         };
         let naming = failure.naming.get_or_init(|| {
-            let names_others =
-                |server: &&Server| !(server.profile.apart_from().is_empty() && server.profile.together_with().is_empty());
-            self.servers().filter(names_others).map(|server| server.id).collect()
+            let names_others = |server: &&Server| {
+                !(server.profile.apart_from().is_empty()
+                    && server.profile.together_with().is_empty())
+            };
+            self.servers()
+                .filter(names_others)
+                .map(|server| server.id)
+                .collect()
         });
         let hosts = |named: fn(&ServerSpec) -> &[ServerId]| {
             let by_id = |id: &ServerId| self.server(*id);
-            let others = naming.iter().filter_map(by_id).filter(|other| named(&other.profile).contains(&server.id));
-            Vec::from_iter(named(&server.profile).iter().filter_map(by_id).chain(others).map(host_of))
+            let others = naming
+                .iter()
+                .filter_map(by_id)
+                .filter(|other| named(&other.profile).contains(&server.id));
+            Vec::from_iter(
+                named(&server.profile)
+                    .iter()
+                    .filter_map(by_id)
+                    .chain(others)
+                    .map(host_of),
+            )
         };
         let apart = hosts(ServerSpec::apart_from);
         let together = hosts(ServerSpec::together_with);
         let rank = |&Recovery { host, .. }: &Recovery<'_>| {
-            let misfit = (self.is_draining(host), apart.contains(&host), !together.contains(&host));
+            let misfit = (
+                self.is_draining(host),
+                apart.contains(&host),
+                !together.contains(&host),
+            );
             (server.has_failed_over_to(host, since), misfit, booked(host))
         };
         all.into_iter().min_by_key(rank).ok_or(FailoverHold::NoRoom)
     }
 
     pub(super) fn could_take_over(&self, server: &Server, at: Recovery<'_>) -> bool {
-        self.usable_pool(at.host, Requirements { pool: Some(at.pool), ..Requirements::of(&server.profile) }).is_some()
+        self.usable_pool(
+            at.host,
+            Requirements {
+                pool: Some(at.pool),
+                ..Requirements::of(&server.profile)
+            },
+        )
+        .is_some()
             && !self.misses_claims_of(server, at.host)
     }
 
     /// The place with the newest data at which a user could take a server over now. An outdated
     /// recovery point is the last choice, and a host without capacity the second to last.
     pub fn best_recovery<'a>(&'a self, server: &'a Server) -> Option<Recovery<'a>> {
-        let usable = self.recoveries(server).filter(|recovery| self.could_take_over(server, *recovery));
+        let usable = self
+            .recoveries(server)
+            .filter(|recovery| self.could_take_over(server, *recovery));
         usable.min_by_key(|recovery| {
-            (recovery.point.map(|point| self.is_outdated(point)), !self.has_room(&recovery.place(), &server.profile))
+            (
+                recovery.point.map(|point| self.is_outdated(point)),
+                !self.has_room(&recovery.place(), &server.profile),
+            )
         })
     }
 
@@ -374,18 +498,35 @@ impl Compute {
 
     /// Whether the cluster has started this task because a server's host does not serve it.
     pub fn is_failover(&self, task: &Task) -> bool {
-        let has_no_uplink = |server: &Server| self.lost_uplink(task.at.host, &server.profile.nics).is_some();
+        let has_no_uplink = |server: &Server| {
+            self.lost_uplink(task.at.host, &server.profile.nics)
+                .is_some()
+        };
         let is_own_move = task.by == Actor::System && matches!(task.work, TaskKind::Move { .. });
-        task.is_failover() || (is_own_move && task.server().and_then(|id| self.server(id)).is_some_and(has_no_uplink))
+        task.is_failover()
+            || (is_own_move
+                && task
+                    .server()
+                    .and_then(|id| self.server(id))
+                    .is_some_and(has_no_uplink))
     }
 
     pub(in crate::decide::compute) fn count_failover(&mut self, task: &Task) {
-        let target = if task.changes_host() { task.work.target() } else { None };
+        let target = if task.changes_host() {
+            task.work.target()
+        } else {
+            None
+        };
         let is_failover = self.is_failover(task);
-        let Some((to, server)) = target.zip(task.server().and_then(|id| self.servers.get_mut(&id))) else { return };
+        let Some((to, server)) = target.zip(task.server().and_then(|id| self.servers.get_mut(&id)))
+        else {
+            return;
+        };
         if is_failover {
             server.failovers.push((task.started_at, to.host));
-            server.failovers.drain(..server.failovers.len().saturating_sub(MAX_FAILOVERS_AN_HOUR));
+            server
+                .failovers
+                .drain(..server.failovers.len().saturating_sub(MAX_FAILOVERS_AN_HOUR));
         } else {
             server.failovers.clear();
         }
@@ -403,19 +544,41 @@ impl Rules<'_> {
             return Err(Refused::invalid("failover", policy.mode.name(), advice));
         }
         if let Some(seconds) = policy.max_age_seconds {
-            check_range("max_age_seconds", seconds, MAX_AGE_SECONDS.0, MAX_AGE_SECONDS.1)?;
+            check_range(
+                "max_age_seconds",
+                seconds,
+                MAX_AGE_SECONDS.0,
+                MAX_AGE_SECONDS.1,
+            )?;
         }
-        let before = self.compute.plan(&schedule.name).map(|plan| plan.failover).unwrap_or_default();
-        let set = FailoverSet { schedule: schedule.name.clone(), policy };
+        let before = self
+            .compute
+            .plan(&schedule.name)
+            .map(|plan| plan.failover)
+            .unwrap_or_default();
+        let set = FailoverSet {
+            schedule: schedule.name.clone(),
+            policy,
+        };
         Ok(Vec::from_iter((policy != before).then(|| set.into())))
     }
 
     pub(in crate::decide::compute) fn fail_over(&self, id: ServerId) -> Option<Vec<Event>> {
         let server = self.compute.server(id)?;
         let Recovery { host, point, .. } = self.compute.failover_of(server, self.now.log)?.ok()?;
-        if matches!(self.compute.outage_of(server), Some((OutageReason::Uplink, _))) {
+        if matches!(
+            self.compute.outage_of(server),
+            Some((OutageReason::Uplink, _))
+        ) {
             return self.move_server(id, Some(host)).ok();
         }
-        self.take_over(id, host, point.map(|point| point.id), false, FAILOVER_REASON.to_owned()).ok()
+        self.take_over(
+            id,
+            host,
+            point.map(|point| point.id),
+            false,
+            FAILOVER_REASON.to_owned(),
+        )
+        .ok()
     }
 }

@@ -3,19 +3,19 @@
 use std::cmp::Reverse;
 use std::time::Duration;
 
-use log_format::event::{DrainSet, Event, TaskDeadlineSet, TaskKind, TaskOutcome, Privilege, Step};
+use log_format::event::{DrainSet, Event, Privilege, Step, TaskDeadlineSet, TaskKind, TaskOutcome};
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 
 use crate::decide::Refused;
 use crate::decide::access::reach::allow;
-use crate::decide::compute::tasks::idle::MAX_DEADLINE_SECONDS;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::servers::spread::Loads;
 use crate::decide::compute::state::failover::Drain;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
+use crate::decide::compute::tasks::idle::MAX_DEADLINE_SECONDS;
 use crate::decide::compute::values::check_range;
 
 /// The most moves of one drain that copy their data at once. Moves that wait for a moment without a
@@ -62,7 +62,9 @@ impl Compute {
     /// The state of each server in a host's drain or in the return after it, highest priority
     /// first.
     pub fn drain_progress(&self, host: HostId) -> Vec<(&Server, DrainState<'_>)> {
-        let Some(drain) = self.drain_of(host) else { return Vec::new() };
+        let Some(drain) = self.drain_of(host) else {
+            return Vec::new();
+        };
         let state = |server: &Server| {
             let attempt = drain.attempts.get(&server.id).map(|id| self.task(*id));
             let is_done = (server.place.host == host) != drain.is_draining;
@@ -70,26 +72,39 @@ impl Compute {
             let is_leaving = self.is_leaving_after_drain(host, server.id);
             let is_concerned = has_left
                 || is_leaving
-                || if drain.is_draining { !is_done } else { is_done && attempt.is_some() };
+                || if drain.is_draining {
+                    !is_done
+                } else {
+                    is_done && attempt.is_some()
+                };
             is_concerned.then(|| match attempt {
                 Some(Some(task)) if task.end.is_none() => DrainState::Moving(task),
                 _ if is_leaving => DrainState::Queued,
                 _ if is_done => DrainState::Done,
                 Some(task) => DrainState::Failed(task),
-                None if self.drain_target(host, server, &Loads::default()).is_some() => DrainState::Queued,
+                None if self.drain_target(host, server, &Loads::default()).is_some() => {
+                    DrainState::Queued
+                }
                 None => DrainState::NoRoom,
             })
         };
-        let mut all = Vec::from_iter(self.servers().filter_map(|server| Some((server, state(server)?))));
+        let mut all = Vec::from_iter(
+            self.servers()
+                .filter_map(|server| Some((server, state(server)?))),
+        );
         all.sort_by_key(|(server, _)| (Reverse(server.profile.priority()), &server.profile.name));
         all
     }
 
     /// Whether a move off a host was too far on to be cancelled when that host's drain ended.
     fn is_leaving_after_drain(&self, host: HostId, id: ServerId) -> bool {
-        let Some(drain) = self.drain_of(host).filter(|drain| !drain.is_draining) else { return false };
+        let Some(drain) = self.drain_of(host).filter(|drain| !drain.is_draining) else {
+            return false;
+        };
         self.open_tasks().any(|task| {
-            task.server() == Some(id) && is_move_of_drain(task, host, true) && task.started_at < drain.since
+            task.server() == Some(id)
+                && is_move_of_drain(task, host, true)
+                && task.started_at < drain.since
         })
     }
 
@@ -104,9 +119,15 @@ impl Compute {
             return None;
         }
         let hosts = self.hosts.keys().copied().filter(is_wanted);
-        hosts.filter(|host| self.usable_pool(*host, needs).is_some()).min_by_key(|host| {
-            (loads.affinity_violations(server.id, *host), !has_points(*host), Reverse(self.unbooked_memory(*host)))
-        })
+        hosts
+            .filter(|host| self.usable_pool(*host, needs).is_some())
+            .min_by_key(|host| {
+                (
+                    loads.affinity_violations(server.id, *host),
+                    !has_points(*host),
+                    Reverse(self.unbooked_memory(*host)),
+                )
+            })
     }
 
     /// The host to which a server would move if its present host were drained.
@@ -116,25 +137,45 @@ impl Compute {
 
     /// Whether a drain has a server whose move could begin.
     pub(in crate::decide::compute) fn has_queued_moves(&self) -> bool {
-        let has_queued =
-            |host: &HostId| self.drain_progress(*host).iter().any(|(_, state)| *state == DrainState::Queued);
+        let has_queued = |host: &HostId| {
+            self.drain_progress(*host)
+                .iter()
+                .any(|(_, state)| *state == DrainState::Queued)
+        };
         self.drains.keys().any(has_queued)
     }
 
     pub(in crate::decide::compute) fn apply_drain_set(&mut self, set: &DrainSet, at: Timestamp) {
-        let moved = self.drains.remove(&set.host).map(|drain| drain.moved).unwrap_or_default();
+        let moved = self
+            .drains
+            .remove(&set.host)
+            .map(|drain| drain.moved)
+            .unwrap_or_default();
         let deadline = at.after(Duration::from_secs(set.deadline_seconds.into()));
         let is_own = |task: &&Task| is_move_of_drain(task, set.host, set.is_draining);
-        let attempts = self.open_tasks().filter(is_own).filter_map(|task| Some((task.server()?, task.id))).collect();
-        self.drains
-            .insert(set.host, Drain { is_draining: set.is_draining, since: at, deadline, moved, attempts });
+        let attempts = self
+            .open_tasks()
+            .filter(is_own)
+            .filter_map(|task| Some((task.server()?, task.id)))
+            .collect();
+        self.drains.insert(
+            set.host,
+            Drain {
+                is_draining: set.is_draining,
+                since: at,
+                deadline,
+                moved,
+                attempts,
+            },
+        );
     }
 
     pub(in crate::decide::compute) fn note_attempt_in_drains(&mut self, task: &Task) {
         for (host, drain) in &mut self.drains {
             let is_concerned = |id: &ServerId| drain.is_draining || drain.moved.contains_key(id);
-            let server =
-                task.server().filter(|id| is_concerned(id) && is_move_of_drain(task, *host, drain.is_draining));
+            let server = task
+                .server()
+                .filter(|id| is_concerned(id) && is_move_of_drain(task, *host, drain.is_draining));
             drain.attempts.extend(server.map(|id| (id, task.id)));
         }
     }
@@ -143,7 +184,13 @@ impl Compute {
     /// moves on from where a drain has put it is not brought back, unless that host is drained in
     /// turn.
     pub(in crate::decide::compute) fn note_move_in_drains(&mut self, id: ServerId, to: HostId) {
-        let Some(from) = self.server(id).map(|server| server.place.host).filter(|from| *from != to) else { return };
+        let Some(from) = self
+            .server(id)
+            .map(|server| server.place.host)
+            .filter(|from| *from != to)
+        else {
+            return;
+        };
         let is_driven_on = self.is_draining(from);
         let is_driven_off = is_driven_on || self.is_leaving_after_drain(from, id);
         for (host, drain) in &mut self.drains {
@@ -164,15 +211,33 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn drain(&self, host: HostId, deadline_seconds: u32) -> Decided {
         self.check_drain(host, deadline_seconds)?;
         self.require_active_host(host)?;
-        Ok(self.drain_events(DrainSet { host, is_draining: true, deadline_seconds }))
+        Ok(self.drain_events(DrainSet {
+            host,
+            is_draining: true,
+            deadline_seconds,
+        }))
     }
 
-    pub(in crate::decide::compute) fn undrain(&self, host: HostId, deadline_seconds: u32) -> Decided {
+    pub(in crate::decide::compute) fn undrain(
+        &self,
+        host: HostId,
+        deadline_seconds: u32,
+    ) -> Decided {
         self.check_drain(host, deadline_seconds)?;
-        let is_news =
-            self.compute.drain_of(host).is_some_and(|drain| drain.is_draining || !drain.moved.is_empty());
-        let set = DrainSet { host, is_draining: false, deadline_seconds };
-        Ok(if is_news { self.drain_events(set) } else { Vec::new() })
+        let is_news = self
+            .compute
+            .drain_of(host)
+            .is_some_and(|drain| drain.is_draining || !drain.moved.is_empty());
+        let set = DrainSet {
+            host,
+            is_draining: false,
+            deadline_seconds,
+        };
+        Ok(if is_news {
+            self.drain_events(set)
+        } else {
+            Vec::new()
+        })
     }
 
     fn check_drain(&self, host: HostId, deadline_seconds: u32) -> Result<(), Refused> {
@@ -181,8 +246,16 @@ impl Rules<'_> {
             self.rights.reaches_all(),
             "a drain moves servers of all customers; ask an administrator of all",
         )?;
-        self.model.host_is_active(host).ok_or_else(|| Refused::NotFound("host", host.to_string()))?;
-        check_range("deadline_seconds", deadline_seconds, 0, MAX_DEADLINE_SECONDS).map(drop)
+        self.model
+            .host_is_active(host)
+            .ok_or_else(|| Refused::NotFound("host", host.to_string()))?;
+        check_range(
+            "deadline_seconds",
+            deadline_seconds,
+            0,
+            MAX_DEADLINE_SECONDS,
+        )
+        .map(drop)
     }
 
     /// The events that begin or end a drain. Moves in the opposite direction are cancelled if they
@@ -193,11 +266,22 @@ impl Rules<'_> {
         let seconds = set.deadline_seconds;
         let mut events = vec![set.into()];
         let is_waiting = |task: &&Task| task.deadline.is_some() && task.is_before_interruption();
-        for task in self.compute.open_tasks().filter(is_waiting).take(MAX_CHANGED_MOVES) {
+        for task in self
+            .compute
+            .open_tasks()
+            .filter(is_waiting)
+            .take(MAX_CHANGED_MOVES)
+        {
             if is_move_of_drain(task, host, !is_draining) {
                 events.extend(self.end(task, TaskOutcome::Cancelled(self.actor())));
             } else if is_move_of_drain(task, host, is_draining) {
-                events.push(TaskDeadlineSet { task: task.id, seconds }.into());
+                events.push(
+                    TaskDeadlineSet {
+                        task: task.id,
+                        seconds,
+                    }
+                    .into(),
+                );
             }
         }
         events
@@ -208,17 +292,28 @@ impl Rules<'_> {
         self.compute.drains.iter().find_map(|(host, drain)| {
             let progress = self.compute.drain_progress(*host);
             let is_copying = |state: &DrainState<'_>| {
-                let DrainState::Moving(task) = state else { return false };
+                let DrainState::Moving(task) = state else {
+                    return false;
+                };
                 task.is_live() || task.is_before(Step::AwaitIdle)
             };
-            if progress.iter().filter(|(_, state)| is_copying(state)).count() >= MAX_COPYING_MOVES {
+            if progress
+                .iter()
+                .filter(|(_, state)| is_copying(state))
+                .count()
+                >= MAX_COPYING_MOVES
+            {
                 return None;
             }
-            let mut queued = progress.iter().filter(|(_, state)| *state == DrainState::Queued);
-            let seconds =
-                u32::try_from(drain.deadline.since(self.now.log).as_secs()).unwrap_or(MAX_DEADLINE_SECONDS);
+            let mut queued = progress
+                .iter()
+                .filter(|(_, state)| *state == DrainState::Queued);
+            let seconds = u32::try_from(drain.deadline.since(self.now.log).as_secs())
+                .unwrap_or(MAX_DEADLINE_SECONDS);
             queued.find_map(|(server, _)| {
-                let to = self.compute.drain_target(*host, server, &Loads::of(self.compute))?;
+                let to = self
+                    .compute
+                    .drain_target(*host, server, &Loads::of(self.compute))?;
                 self.move_sparing_calls(server, to, seconds).ok()
             })
         })

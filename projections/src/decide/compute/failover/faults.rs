@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use crate::decide::RefusalText;
 use log_format::event::{Event, FaultObserved, HostFault, Nic, PoolRef, ServerNetwork};
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
-use crate::decide::RefusalText;
 
 use crate::decide::compute::command::Report;
 use crate::decide::compute::rules::Rules;
@@ -28,7 +28,11 @@ pub enum OutageReason {
 impl Compute {
     /// The faults of a host, each with its start time.
     pub fn faults_of(&self, host: HostId) -> impl Iterator<Item = (&HostFault, Timestamp)> {
-        self.faults.get(&host).into_iter().flatten().map(|(fault, since)| (fault, *since))
+        self.faults
+            .get(&host)
+            .into_iter()
+            .flatten()
+            .map(|(fault, since)| (fault, *since))
     }
 
     /// Since when a host has a fault.
@@ -39,19 +43,29 @@ impl Compute {
     /// The report that a host has a fault or no longer has it; `None` if the log is up to date.
     pub fn fault_report(&self, host: HostId, fault: HostFault, is_there: bool) -> Option<Report> {
         let is_news = self.fault_since(host, &fault).is_some() != is_there;
-        is_news.then(|| Report::Fault(FaultObserved { host, fault, seconds: is_there.then_some(0) }))
+        is_news.then(|| {
+            Report::Fault(FaultObserved {
+                host,
+                fault,
+                seconds: is_there.then_some(0),
+            })
+        })
     }
 
     /// Since when a pool has been missing or has accepted no writes.
     pub fn pool_broken_since(&self, place: &PoolRef) -> Option<Timestamp> {
-        let is_own = |fault: &HostFault| matches!(fault, HostFault::Pool(pool) if *pool == place.pool);
-        self.faults_of(place.host).find_map(|(fault, since)| is_own(fault).then_some(since))
+        let is_own =
+            |fault: &HostFault| matches!(fault, HostFault::Pool(pool) if *pool == place.pool);
+        self.faults_of(place.host)
+            .find_map(|(fault, since)| is_own(fault).then_some(since))
     }
 
     /// A network of these NICs that a host does not reach, and since when.
     pub fn lost_uplink(&self, host: HostId, nics: &[Nic]) -> Option<(&str, Timestamp)> {
         self.faults_of(host).find_map(|(fault, since)| {
-            let HostFault::Uplink(network) = fault else { return None };
+            let HostFault::Uplink(network) = fault else {
+                return None;
+            };
             let mut addresses = nics.iter().flat_map(|nic| &nic.addresses);
             addresses
                 .any(|address| address.network.eq_ignore_ascii_case(network))
@@ -63,7 +77,9 @@ impl Compute {
     /// fault is not that of a host.
     pub(in crate::decide::compute) fn has_uplink_anywhere(&self, nics: &[Nic]) -> bool {
         self.engine_hosts().any(|host| {
-            self.capabilities_of(host).is_ok() && !self.is_away(host) && self.lost_uplink(host, nics).is_none()
+            self.capabilities_of(host).is_ok()
+                && !self.is_away(host)
+                && self.lost_uplink(host, nics).is_none()
         })
     }
 
@@ -78,7 +94,11 @@ impl Compute {
 
     /// Why a server in this pool and with these NICs would not serve. The text continues a sentence
     /// that begins with the host's name.
-    pub(in crate::decide::compute) fn why_cannot_serve(&self, place: &PoolRef, nics: &[Nic]) -> Option<RefusalText> {
+    pub(in crate::decide::compute) fn why_cannot_serve(
+        &self,
+        place: &PoolRef,
+        nics: &[Nic],
+    ) -> Option<RefusalText> {
         if self.fault_since(place.host, &HostFault::Stalled).is_some() {
             return Some("has stalled; look at the disk of its data directory".into());
         }
@@ -91,11 +111,19 @@ impl Compute {
         if let Some(network) = self.missing_route(place.host, nics) {
             return Some(self.why_cannot_route(network).into());
         }
-        let (network, _) = self
-            .lost_uplink(place.host, nics)
-            .filter(|(_, since)| self.has_uplink_anywhere(nics) || self.had_uplink_after(nics, *since))?;
-        let advice = self.network(network).map(|known| self.uplink_advice(place.host, known));
-        Some(format!("does not reach the network {network}; {}", advice.unwrap_or_default()).into())
+        let (network, _) = self.lost_uplink(place.host, nics).filter(|(_, since)| {
+            self.has_uplink_anywhere(nics) || self.had_uplink_after(nics, *since)
+        })?;
+        let advice = self
+            .network(network)
+            .map(|known| self.uplink_advice(place.host, known));
+        Some(
+            format!(
+                "does not reach the network {network}; {}",
+                advice.unwrap_or_default()
+            )
+            .into(),
+        )
     }
 
     /// Why a host cannot route a network. The text continues a sentence that begins with the host's
@@ -116,10 +144,21 @@ impl Compute {
     /// Since when a host's servers get no leases: the host is silent or has stalled, or its engine
     /// service is silent, so that its kernel disconnects them.
     pub fn down_since(&self, host: HostId) -> Option<Timestamp> {
-        let failed =
-            self.host(host).filter(|known| !known.is_answering && self.leases_of(host).policy.unplugs);
-        let stalled = || if self.has_leases(host) { self.fault_since(host, &HostFault::Stalled) } else { None };
-        self.silent.get(&host).copied().or(failed.map(|known| known.failed_at)).or_else(stalled)
+        let failed = self
+            .host(host)
+            .filter(|known| !known.is_answering && self.leases_of(host).policy.unplugs);
+        let stalled = || {
+            if self.has_leases(host) {
+                self.fault_since(host, &HostFault::Stalled)
+            } else {
+                None
+            }
+        };
+        self.silent
+            .get(&host)
+            .copied()
+            .or(failed.map(|known| known.failed_at))
+            .or_else(stalled)
     }
 
     /// The gravest reason for which a server cannot serve on its host, and since when. A fault of
@@ -133,7 +172,9 @@ impl Compute {
         if !is_served && let Some(since) = self.down_since(host) {
             return Some((OutageReason::Host, since));
         }
-        if let Some(since) = self.pool_broken_since(&server.place) && !self.is_shared(&server.place) {
+        if let Some(since) = self.pool_broken_since(&server.place)
+            && !self.is_shared(&server.place)
+        {
             return Some((OutageReason::Pool, since));
         }
         let (_, since) = self.lost_uplink(host, &server.profile.nics)?;
@@ -145,12 +186,19 @@ impl Compute {
         self.fencing.uplink_back_at
     }
 
-    pub(in crate::decide::compute) fn apply_fault(&mut self, observed: &FaultObserved, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_fault(
+        &mut self,
+        observed: &FaultObserved,
+        at: Timestamp,
+    ) {
         let faults = self.faults.entry(observed.host).or_default();
         if observed.seconds.is_none() && matches!(observed.fault, HostFault::Uplink(_)) {
             self.fencing.uplink_back_at = at;
         }
-        match observed.seconds.map(|seconds| at.before(Duration::from_secs(seconds.into()))) {
+        match observed
+            .seconds
+            .map(|seconds| at.before(Duration::from_secs(seconds.into())))
+        {
             Some(since) => faults.insert(observed.fault.clone(), since),
             None => faults.remove(&observed.fault),
         };
@@ -167,7 +215,10 @@ impl Compute {
 impl Rules<'_> {
     /// Records a fault. A host reports its own uplinks and pools. A host that has stalled cannot
     /// report that, so the leader does.
-    pub(in crate::decide::compute) fn record_fault(&self, observed: FaultObserved) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn record_fault(
+        &self,
+        observed: FaultObserved,
+    ) -> Option<Vec<Event>> {
         let host = observed.host;
         let compute = self.compute;
         let exists = match &observed.fault {
@@ -175,12 +226,22 @@ impl Rules<'_> {
             _ if host != self.command.origin.host => return None,
             HostFault::Tunnel(peer) => compute.host(*peer).is_some(),
             HostFault::Port(_, port) => compute.forwards().any(|(_, forwards)| {
-                forwards.host == Some(host) && forwards.outside.forwards.iter().any(|forward| forward.ports.has(*port))
+                forwards.host == Some(host)
+                    && forwards
+                        .outside
+                        .forwards
+                        .iter()
+                        .any(|forward| forward.ports.has(*port))
             }),
-            HostFault::Uplink(name) | HostFault::Route(name) => {
-                compute.network(name).is_some_and(|network| network.name == *name)
-            }
-            HostFault::Pool(pool) => compute.pool(&PoolRef { host, pool: pool.clone() }).is_some(),
+            HostFault::Uplink(name) | HostFault::Route(name) => compute
+                .network(name)
+                .is_some_and(|network| network.name == *name),
+            HostFault::Pool(pool) => compute
+                .pool(&PoolRef {
+                    host,
+                    pool: pool.clone(),
+                })
+                .is_some(),
         };
         let is_news = match compute.fault_since(host, &observed.fault) {
             Some(_) => observed.seconds.is_none(),

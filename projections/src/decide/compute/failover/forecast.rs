@@ -59,25 +59,44 @@ impl<'a> Survival<'a> {
 impl Compute {
     /// The failover outcome of each server of a host, in the order of a failover. Each one that
     /// fails over leaves less capacity for the next. Servers that a site runs are left out.
-    pub fn forecast(&self, host: HostId, keeps_majority: bool, now: Timestamp) -> Vec<(&Server, Survival<'_>)> {
-        let mut memory = BTreeMap::from_iter(self.engine_hosts().map(|host_id| (host_id, self.booked_memory(host_id))));
+    pub fn forecast(
+        &self,
+        host: HostId,
+        keeps_majority: bool,
+        now: Timestamp,
+    ) -> Vec<(&Server, Survival<'_>)> {
+        let mut memory = BTreeMap::from_iter(
+            self.engine_hosts()
+                .map(|host_id| (host_id, self.booked_memory(host_id))),
+        );
         let since = self.down_since(host).unwrap_or(now);
         let mut fates = Vec::new();
         let naming = OnceCell::new();
-        for server in
-            self.servers_by_priority(host).into_iter().filter(|server| self.taken_over_by(server.id).is_none())
+        for server in self
+            .servers_by_priority(host)
+            .into_iter()
+            .filter(|server| self.taken_over_by(server.id).is_none())
         {
             let booked = |host_id| memory.get(&host_id).copied().unwrap_or_default();
-            let failure =
-                Failure { outage: OutageReason::Host, since, heard: Some(since), booked: &booked, naming: &naming };
-            let usable = self.recoveries(server).filter(|recovery| self.could_take_over(server, *recovery));
+            let failure = Failure {
+                outage: OutageReason::Host,
+                since,
+                heard: Some(since),
+                booked: &booked,
+                naming: &naming,
+            };
+            let usable = self
+                .recoveries(server)
+                .filter(|recovery| self.could_take_over(server, *recovery));
             let outcome = match (
                 usable.min_by_key(|recovery| recovery.point.map(|point| self.is_outdated(point))),
                 self.failover_after(server, failure, now),
             ) {
                 (None, _) => Survival::NoReplica,
                 (Some(at), _) if !server.is_on => Survival::SwitchedOff(at),
-                (Some(at), _) if !keeps_majority => Survival::NeedsPerson(at, ManualReason::NoMajority),
+                (Some(at), _) if !keeps_majority => {
+                    Survival::NeedsPerson(at, ManualReason::NoMajority)
+                }
                 (Some(at), None) => Survival::NeedsPerson(at, ManualReason::Manual),
                 (Some(at), Some(Err(hold))) => Survival::NeedsPerson(at, ManualReason::Held(hold)),
                 (Some(_), Some(Ok(at))) => Survival::FailsOver(at),

@@ -2,8 +2,8 @@
 //! [`crate::plan::watch`] is the hosts' side. See docs/internals/fencing.md.
 
 use log_format::event::{
-    Event, Feature, FenceKeySet, FenceStage, FenceStageSet, HostFault, NetworkFence, NetworkFenceSet,
-    Privilege, Sealed, ServersAsked, ServerNetwork,
+    Event, Feature, FenceKeySet, FenceStage, FenceStageSet, HostFault, NetworkFence,
+    NetworkFenceSet, Privilege, Sealed, ServerNetwork, ServersAsked,
 };
 use log_format::ids::{Epoch, HostId, ServerId};
 use log_format::time::Timestamp;
@@ -55,19 +55,31 @@ impl FenceGap {
 impl Compute {
     /// How a network is to be fenced.
     pub fn network_fence(&self, network: &ServerNetwork) -> NetworkFence {
-        self.fencing.networks.get(&network.name.to_ascii_lowercase()).map(|probed_network| probed_network.fence).unwrap_or_default()
+        self.fencing
+            .networks
+            .get(&network.name.to_ascii_lowercase())
+            .map(|probed_network| probed_network.fence)
+            .unwrap_or_default()
     }
 
     /// Whether a network has a gateway that could fence its servers: one that is neither a host nor
     /// a guest.
     pub fn has_single_gateway(&self, network: &ServerNetwork) -> bool {
-        let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
-        self.is_probed(network) && known.is_none_or(|probed_network| probed_network.paths.values().all(|path| !path.is_gateway))
+        let known = self
+            .fencing
+            .networks
+            .get(&network.name.to_ascii_lowercase());
+        self.is_probed(network)
+            && known.is_none_or(|probed_network| {
+                probed_network.paths.values().all(|path| !path.is_gateway)
+            })
     }
 
     /// The networks that are fenced by the majority only because they are older than fencing by
     /// gateways.
-    pub(in crate::decide::compute) fn networks_awaiting_fence(&self) -> impl Iterator<Item = &ServerNetwork> {
+    pub(in crate::decide::compute) fn networks_awaiting_fence(
+        &self,
+    ) -> impl Iterator<Item = &ServerNetwork> {
         let is_due = self.has(Feature::ChosenSettings);
         self.networks.iter().filter_map(move |(key, network)| {
             let known = self.fencing.networks.get(key);
@@ -89,29 +101,43 @@ impl Compute {
 
     /// The name of the network of each server that its gateway fences.
     pub fn fenced_networks(&self) -> impl Iterator<Item = &str> {
-        self.fencing.servers.values().map(|fence| fence.network.as_str())
+        self.fencing
+            .servers
+            .values()
+            .map(|fence| fence.network.as_str())
     }
 
     /// Whether a server stays on the network for as long as its gateway answers.
     pub fn is_armed(&self, server: ServerId) -> bool {
-        self.fence_of(server).is_some_and(|fence| fence.stage == FenceStage::Armed)
+        self.fence_of(server)
+            .is_some_and(|fence| fence.stage == FenceStage::Armed)
     }
 
     /// Whether its gateway may keep a server on the network, whatever becomes of its lease.
     pub fn is_kept_by_gateway(&self, server: &Server) -> bool {
-        self.needs_claims(server) && self.fence_of(server.id).is_some_and(|fence| fence.stage != FenceStage::Disarming)
+        self.needs_claims(server)
+            && self
+                .fence_of(server.id)
+                .is_some_and(|fence| fence.stage != FenceStage::Disarming)
     }
 
     /// Why its gateway should not fence a server.
     pub fn fence_gap(&self, server: &Server) -> Option<FenceGap> {
-        let first = server.profile.addresses().next().and_then(|address| self.network(&address.network));
+        let first = server
+            .profile
+            .addresses()
+            .next()
+            .and_then(|address| self.network(&address.network));
         let is_plain = |network: &ServerNetwork| {
             let routing = self.routing_of(network);
             !routing.is_routed && routing.on_move.is_none()
         };
-        let is_switched =
-            || self.forwards_of(server.id).is_none() && self.networks_of(&server.profile).all(is_plain);
-        let Some(network) = first.filter(|server_network| self.has_single_gateway(server_network) && is_switched()) else {
+        let is_switched = || {
+            self.forwards_of(server.id).is_none() && self.networks_of(&server.profile).all(is_plain)
+        };
+        let Some(network) =
+            first.filter(|server_network| self.has_single_gateway(server_network) && is_switched())
+        else {
             return Some(FenceGap::NoSingleGateway);
         };
         let host = server.place.host;
@@ -122,13 +148,20 @@ impl Compute {
         if !self.has_leases(host) || !self.leases_of(host).policy.unplugs {
             return Some(FenceGap::Kernel);
         }
-        let Some(path) = self.path_of(host, name) else { return Some(FenceGap::Untested) };
+        let Some(path) = self.path_of(host, name) else {
+            return Some(FenceGap::Untested);
+        };
         if path.gateway.is_none() {
             return Some(FenceGap::GatewaySilent(host));
         }
         // A standby that phones cannot reach takes nothing over, so its broadcasts need not arrive.
-        let standbys = self.standbys(server).filter(|host_id| self.path_trouble(*host_id, network).is_none());
-        let gap = |host_id| match [self.hears(host, host_id, name), self.hears(host_id, host, name)] {
+        let standbys = self
+            .standbys(server)
+            .filter(|host_id| self.path_trouble(*host_id, network).is_none());
+        let gap = |host_id| match [
+            self.hears(host, host_id, name),
+            self.hears(host_id, host, name),
+        ] {
             // Without the gateway's answers, the standby could not claim the server.
             _ if self.is_probe_unanswered(host_id, name) && self.down_since(host_id).is_none() => {
                 Some(FenceGap::GatewaySilent(host_id))
@@ -140,20 +173,32 @@ impl Compute {
             [Some(true), Some(true)] => None,
             _ => Some(FenceGap::Untested),
         };
-        standbys.filter_map(gap).min_by_key(|gap| *gap == FenceGap::Untested)
+        standbys
+            .filter_map(gap)
+            .min_by_key(|gap| *gap == FenceGap::Untested)
     }
 
     /// The next stage of gateway fencing that a server should enter now.
     fn next_stage(&self, server: &Server) -> Option<FenceStage> {
-        let is_moving = || self.open_tasks().any(|task| task.server() == Some(server.id) && task.changes_host());
-        let first = server.profile.addresses().next().map(|address| (&address.network, address.address));
+        let is_moving = || {
+            self.open_tasks()
+                .any(|task| task.server() == Some(server.id) && task.changes_host())
+        };
+        let first = server
+            .profile
+            .addresses()
+            .next()
+            .map(|address| (&address.network, address.address));
         let next = match self.fence_of(server.id) {
-            None => (self.is_leased(server) && self.fence_gap(server).is_none()).then_some(FenceStage::Arming),
+            None => (self.is_leased(server) && self.fence_gap(server).is_none())
+                .then_some(FenceStage::Arming),
             Some(fence) if fence.stage == FenceStage::Disarming => None,
             // A server that was just taken over has no standby until its first copy, and must keep
             // its fence meanwhile.
             Some(fence) => (first != Some((&fence.network, fence.address))
-                || self.fence_gap(server).is_some_and(|gap| gap != FenceGap::Untested))
+                || self
+                    .fence_gap(server)
+                    .is_some_and(|gap| gap != FenceGap::Untested))
             .then_some(FenceStage::Disarming),
         };
         let next = next?;
@@ -175,13 +220,20 @@ impl Compute {
         if !is_of_use {
             return Vec::new();
         }
-        self.servers().filter_map(|server| Some((server.id, self.next_stage(server)?))).collect()
+        self.servers()
+            .filter_map(|server| Some((server.id, self.next_stage(server)?)))
+            .collect()
     }
 
     /// Whether a server answers its standbys' probes, and since when. An answer to one standby
     /// outweighs silence towards the others.
     pub fn answer_of(&self, server: ServerId) -> Option<(bool, Timestamp)> {
-        let all = self.fencing.answers.get(&server)?.iter().filter(|(host, _)| !self.is_away(**host));
+        let all = self
+            .fencing
+            .answers
+            .get(&server)?
+            .iter()
+            .filter(|(host, _)| !self.is_away(**host));
         all.map(|(_, answer)| *answer).max()
     }
 
@@ -192,42 +244,57 @@ impl Compute {
 
     /// Since when a server is known not to answer on its guest network.
     pub fn unanswered_since(&self, server: ServerId) -> Option<Timestamp> {
-        self.answer_of(server).filter(|(answers, _)| !answers).map(|(_, since)| since)
+        self.answer_of(server)
+            .filter(|(answers, _)| !answers)
+            .map(|(_, since)| since)
     }
 
     /// The servers that a standby probes, each with whether it answers, as the log has it.
     pub fn answers_to(&self, host: HostId) -> impl Iterator<Item = (ServerId, bool)> {
-        self.fencing.answers.iter().filter_map(move |(id, answers)| Some((*id, answers.get(&host)?.0)))
+        self.fencing
+            .answers
+            .iter()
+            .filter_map(move |(id, answers)| Some((*id, answers.get(&host)?.0)))
     }
 
     /// Whether at least one of a host's servers is known to be silent on its guest network, and
     /// none answers.
     pub fn has_vanished(&self, host: HostId) -> bool {
-        let servers =
-            self.fencing.answers.keys().filter(|id| self.server(**id).is_some_and(|server| server.place.host == host));
+        let servers = self.fencing.answers.keys().filter(|id| {
+            self.server(**id)
+                .is_some_and(|server| server.place.host == host)
+        });
         servers.filter_map(|id| Some(self.answer_of(*id)?.0)).max() == Some(false)
     }
 
     /// The last epoch in which a server certainly belongs to its host. A takeover claims the next
     /// one.
     pub fn settled_epoch(&self, server: &Server) -> Epoch {
-        self.takeover_of(server).map_or(server.epoch, |task| Epoch::new(task.epoch.get().saturating_sub(1)))
+        self.takeover_of(server).map_or(server.epoch, |task| {
+            Epoch::new(task.epoch.get().saturating_sub(1))
+        })
     }
 
     /// Whether a standby could detect that a server is silent, and claim it. That requires the
     /// gateway to answer.
     pub(super) fn could_probe_server(&self, server: &Server, standby: HostId) -> bool {
-        let fence = if self.needs_claims(server) { self.fence_of(server.id) } else { None };
+        let fence = if self.needs_claims(server) {
+            self.fence_of(server.id)
+        } else {
+            None
+        };
         fence.is_none_or(|fence| {
-            self.fault_since(standby, &HostFault::Uplink(fence.network.clone())).is_none()
+            self.fault_since(standby, &HostFault::Uplink(fence.network.clone()))
+                .is_none()
                 && !self.is_probe_unanswered(standby, &fence.network)
         })
     }
 
     /// Whether a server's host is known not to receive the claims of a standby.
     pub(super) fn misses_claims_of(&self, server: &Server, standby: HostId) -> bool {
-        self.fence_of(server.id)
-            .is_some_and(|fence| self.hears(server.place.host, standby, &fence.network) == Some(false))
+        self.fence_of(server.id).is_some_and(|fence| {
+            self.hears(server.place.host, standby, &fence.network) == Some(false)
+        })
     }
 }
 
@@ -236,7 +303,10 @@ impl Rules<'_> {
         let network = self.network(name)?;
         let compute = self.compute;
         self.rights.require(Privilege::StorageEdit)?;
-        allow(self.is_provider(), "only the provider chooses how a network is fenced")?;
+        allow(
+            self.is_provider(),
+            "only the provider chooses how a network is fenced",
+        )?;
         if fence == NetworkFence::Gateway
             && compute.is_own(network).is_some()
             && !compute.has_single_gateway(network)
@@ -247,10 +317,16 @@ impl Rules<'_> {
             );
             return Err(Refused::invalid("fence", fence.name(), advice));
         }
-        let set = NetworkFenceSet { name: network.name.clone(), fence };
+        let set = NetworkFenceSet {
+            name: network.name.clone(),
+            fence,
+        };
         // The first choice is recorded even if it changes nothing, so that an upgrade does not
         // override it.
-        let known = compute.fencing.networks.get(&network.name.to_ascii_lowercase());
+        let known = compute
+            .fencing
+            .networks
+            .get(&network.name.to_ascii_lowercase());
         let is_news = known.is_none_or(|network| !network.is_chosen || network.fence != fence);
         Ok(Vec::from_iter(is_news.then(|| set.into())))
     }
@@ -258,25 +334,45 @@ impl Rules<'_> {
     /// Gives older networks the fence of a new network. As on a new network, a server keeps the
     /// majority's lease until the hosts have found that its gateway can fence it.
     pub(in crate::decide::compute) fn fence_older_networks(&self) -> Option<Vec<Event>> {
-        let networks = self.compute.networks_awaiting_fence().take(MAX_FENCES_PER_ENTRY);
+        let networks = self
+            .compute
+            .networks_awaiting_fence()
+            .take(MAX_FENCES_PER_ENTRY);
         let events: Vec<Event> = networks
             .map(|network| {
-                NetworkFenceSet { name: network.name.clone(), fence: NetworkFence::Gateway }.into()
+                NetworkFenceSet {
+                    name: network.name.clone(),
+                    fence: NetworkFence::Gateway,
+                }
+                .into()
             })
             .collect();
         (!events.is_empty()).then_some(events)
     }
 
-    pub(in crate::decide::compute) fn record_fencing(&self, report: FencingReport) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn record_fencing(
+        &self,
+        report: FencingReport,
+    ) -> Option<Vec<Event>> {
         match report {
-            FencingReport::Key(key) => {
-                self.compute.fence_key().is_none().then(|| vec![FenceKeySet { key }.into()])
-            }
+            FencingReport::Key(key) => self
+                .compute
+                .fence_key()
+                .is_none()
+                .then(|| vec![FenceKeySet { key }.into()]),
             FencingReport::Paths(found) => Some(self.record_paths(found)),
             FencingReport::Staged(servers) => Some(self.complete_stages(&servers)),
             FencingReport::Asked(answers) => Some(self.record_answers(&answers)),
-            FencingReport::RanAlone { server, pool, holder } => self.record_run_alone(server, pool, holder),
-            FencingReport::RanDeleted { server, pool, spec: profile } => self.record_run_of_deleted(server, pool, *profile),
+            FencingReport::RanAlone {
+                server,
+                pool,
+                holder,
+            } => self.record_run_alone(server, pool, holder),
+            FencingReport::RanDeleted {
+                server,
+                pool,
+                spec: profile,
+            } => self.record_run_of_deleted(server, pool, *profile),
         }
     }
 
@@ -289,7 +385,12 @@ impl Rules<'_> {
     fn complete_stages(&self, servers: &[(ServerId, Timestamp)]) -> Vec<Event> {
         let next = |(id, since): &(ServerId, Timestamp)| {
             self.server_of_reporter(*id)?;
-            match self.compute.fence_of(*id).filter(|fence| fence.since == *since)?.stage {
+            match self
+                .compute
+                .fence_of(*id)
+                .filter(|fence| fence.since == *since)?
+                .stage
+            {
                 FenceStage::Arming => Some((*id, FenceStage::Armed)),
                 FenceStage::Disarming => Some((*id, FenceStage::Off)),
                 FenceStage::Armed | FenceStage::Off => None,
@@ -304,25 +405,54 @@ impl Rules<'_> {
         let host = self.command.origin.host;
         let compute = self.compute;
         let is_news = |(id, holder, answer): &&(ServerId, HostId, Option<bool>)| {
-            let known = compute.fencing.answers.get(id).and_then(|all| all.get(&host)).map(|entry| entry.0);
-            let is_there = compute.server(*id).is_some_and(|server| server.place.host == *holder && *holder != host);
+            let known = compute
+                .fencing
+                .answers
+                .get(id)
+                .and_then(|all| all.get(&host))
+                .map(|entry| entry.0);
+            let is_there = compute
+                .server(*id)
+                .is_some_and(|server| server.place.host == *holder && *holder != host);
             known != *answer && is_there && compute.fence_of(*id).is_some()
         };
         let events = |answer| {
-            let all = answers.iter().take(FenceStageSet::MAX).filter(is_news).filter(|entry| entry.2 == answer);
+            let all = answers
+                .iter()
+                .take(FenceStageSet::MAX)
+                .filter(is_news)
+                .filter(|entry| entry.2 == answer);
             let servers = Vec::from_iter(all.map(|entry| entry.0));
-            (!servers.is_empty()).then(|| ServersAsked { host, servers, answer }.into())
+            (!servers.is_empty()).then(|| {
+                ServersAsked {
+                    host,
+                    servers,
+                    answer,
+                }
+                .into()
+            })
         };
-        [Some(true), Some(false), None].into_iter().filter_map(events).collect()
+        [Some(true), Some(false), None]
+            .into_iter()
+            .filter_map(events)
+            .collect()
     }
 }
 
 fn stage_events(next: &[(ServerId, FenceStage)]) -> Vec<Event> {
     let events = |stage| {
-        let ids = Vec::from_iter(next.iter().filter(|entry| entry.1 == stage).map(|entry| entry.0));
-        Vec::from_iter(
-            ids.chunks(FenceStageSet::MAX).map(|some| FenceStageSet { servers: some.to_vec(), stage }.into()),
-        )
+        let ids = Vec::from_iter(
+            next.iter()
+                .filter(|entry| entry.1 == stage)
+                .map(|entry| entry.0),
+        );
+        Vec::from_iter(ids.chunks(FenceStageSet::MAX).map(|some| {
+            FenceStageSet {
+                servers: some.to_vec(),
+                stage,
+            }
+            .into()
+        }))
     };
     FenceStage::ALL.into_iter().flat_map(events).collect()
 }

@@ -9,16 +9,21 @@
 //! If a source that works fails to send, the takeover fails, and the server stays with its data.
 
 use log_format::event::{
-    Event, Feature, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, PoolRef, Problem, ProblemCode,
-    Step,
+    Event, Feature, Leftover, LeftoverKind, PoolRef, Problem, ProblemCode, Step, TaskKind,
+    TaskOutcome, TaskPlanned,
 };
 
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::task::Task;
 
-const STEPS: [Step; 5] =
-    [Step::CheckTarget, Step::Stop, Step::LastSnapshot, Step::LastSend, Step::MakeVolume];
+const STEPS: [Step; 5] = [
+    Step::CheckTarget,
+    Step::Stop,
+    Step::LastSnapshot,
+    Step::LastSend,
+    Step::MakeVolume,
+];
 
 impl Task {
     /// Whether the task is a takeover whose steps include sending the last changes.
@@ -32,7 +37,8 @@ impl Task {
     }
 
     fn is_sending_last_changes(&self) -> bool {
-        self.sends_last_changes() && matches!(self.step(), Some(Step::LastSnapshot | Step::LastSend))
+        self.sends_last_changes()
+            && matches!(self.step(), Some(Step::LastSnapshot | Step::LastSend))
     }
 }
 
@@ -53,7 +59,14 @@ impl Rules<'_> {
         let sends = self.compute.has(Feature::NewerDataWins)
             && !self.compute.is_shared(from)
             && self.can_send_from(from);
-        sends.then(|| TaskPlanned { task: self.new_task_id(), steps: STEPS.to_vec(), cause: None }.into())
+        sends.then(|| {
+            TaskPlanned {
+                task: self.new_task_id(),
+                steps: STEPS.to_vec(),
+                cause: None,
+            }
+            .into()
+        })
     }
 
     /// Continues a takeover from its recovery point, without the last changes. The source's volume
@@ -66,7 +79,14 @@ impl Rules<'_> {
             task.result_of(*step).is_some() || !matches!(step, Step::LastSnapshot | Step::LastSend)
         };
         let steps = task.steps().iter().copied().filter(is_kept).collect();
-        let mut events = vec![TaskPlanned { task: task.id, steps, cause: None }.into()];
+        let mut events = vec![
+            TaskPlanned {
+                task: task.id,
+                steps,
+                cause: None,
+            }
+            .into(),
+        ];
         if task.is_sending_last_changes() {
             events.extend(self.mark_for_removal(Some(task.id), last_snapshots_of(task)));
         }
@@ -74,7 +94,10 @@ impl Rules<'_> {
     }
 
     /// Keeps a takeover from waiting for a source that has failed since it began.
-    pub(in crate::decide::compute) fn go_on_without_source(&self, task: &Task) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn go_on_without_source(
+        &self,
+        task: &Task,
+    ) -> Option<Vec<Event>> {
         if !task.is_sending_last_changes() || self.can_send_from(&task.at) {
             return None;
         }
@@ -90,7 +113,8 @@ impl Rules<'_> {
         if !task.is_sending_last_changes() {
             return None;
         }
-        let has_no_volume = task.step() == Some(Step::LastSnapshot) && problem.code == ProblemCode::Missing;
+        let has_no_volume =
+            task.step() == Some(Step::LastSnapshot) && problem.code == ProblemCode::Missing;
         if has_no_volume || !self.can_send_from(&task.at) {
             return self.skip_last_changes(task);
         }
@@ -101,13 +125,20 @@ impl Rules<'_> {
             "{host} could not send the last changes of {name}, so it stays there; to go on without them, \
              repeat the takeover with --point {point:.8}. The cause: {problem}"
         );
-        Some(self.end(task, TaskOutcome::Failed(Problem::new(problem.code, detail))))
+        Some(self.end(
+            task,
+            TaskOutcome::Failed(Problem::new(problem.code, detail)),
+        ))
     }
 }
 
 /// The snapshot with the last changes of a takeover, at its source and at its target.
 pub(in crate::decide::compute) fn last_snapshots_of(task: &Task) -> Vec<Leftover> {
-    let Some(server) = task.server() else { return Vec::new() };
+    let Some(server) = task.server() else {
+        return Vec::new();
+    };
     let places = [&task.at].into_iter().chain(task.work.target());
-    places.map(|place| leftover_in(place, server, LeftoverKind::Snapshot(task.last_point()))).collect()
+    places
+        .map(|place| leftover_in(place, server, LeftoverKind::Snapshot(task.last_point())))
+        .collect()
 }

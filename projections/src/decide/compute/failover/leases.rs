@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    LeaseAbsence, Condition, Event, FailoverMode, Feature, TaskKind, LeasePolicy, LeasePolicySet, LeasesWaived,
-    SnapshotPurpose, Step,
+    Condition, Event, FailoverMode, Feature, LeaseAbsence, LeasePolicy, LeasePolicySet,
+    LeasesWaived, SnapshotPurpose, Step, TaskKind,
 };
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
@@ -28,7 +28,10 @@ const CLAIMS_TIMEOUT: Duration = Duration::from_secs(40);
 impl Compute {
     /// A host's lease policy. A host that has set none stops its servers when their leases end.
     pub fn leases_of(&self, host: HostId) -> HostLeases {
-        let none = HostLeases { policy: LeasePolicy::default(), since: Timestamp::ZERO };
+        let none = HostLeases {
+            policy: LeasePolicy::default(),
+            since: Timestamp::ZERO,
+        };
         self.leases.get(&host).copied().unwrap_or(none)
     }
 
@@ -47,28 +50,54 @@ impl Compute {
 
     /// The open takeover of a server.
     pub fn takeover_of(&self, server: &Server) -> Option<&Task> {
-        self.open_tasks().find(|task| task.server() == Some(server.id) && matches!(task.work, TaskKind::Takeover { .. }))
+        self.open_tasks().find(|task| {
+            task.server() == Some(server.id) && matches!(task.work, TaskKind::Takeover { .. })
+        })
     }
 
     /// The hosts that could take a server over, now or after a running task. May contain
     /// duplicates.
     pub fn standbys<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = HostId> {
         let sharing = self.sharing_hosts(server).map(|recovery| recovery.host);
-        self.replication_targets(server).map(|(host, _)| host).chain(sharing)
+        self.replication_targets(server)
+            .map(|(host, _)| host)
+            .chain(sharing)
     }
 
     /// The hosts that have or are getting a recovery point of a server, each with the schedule's
     /// name.
-    fn replication_targets<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = (HostId, &'a str)> {
-        let copies = self.open_tasks().filter(|task| task.server() == Some(server.id)).filter_map(|task| {
-            if let TaskKind::Copy { to, purpose, .. } = &task.work { Some((to.host, purpose)) } else { None }
-        });
-        let points = self.replicas(server).map(|point| (point.place.host, &point.purpose));
-        let moves = self.open_tasks().filter(|task| task.server() == Some(server.id) && task.at.host != server.place.host);
-        let left = moves.filter_map(|task| Some((task.at.host, self.purpose_at_former_host(task)?)));
-        points.chain(copies).chain(left).filter_map(|(host, purpose)| {
-            if let SnapshotPurpose::Replica(schedule) = purpose { Some((host, schedule.as_str())) } else { None }
-        })
+    fn replication_targets<'a>(
+        &'a self,
+        server: &'a Server,
+    ) -> impl Iterator<Item = (HostId, &'a str)> {
+        let copies = self
+            .open_tasks()
+            .filter(|task| task.server() == Some(server.id))
+            .filter_map(|task| {
+                if let TaskKind::Copy { to, purpose, .. } = &task.work {
+                    Some((to.host, purpose))
+                } else {
+                    None
+                }
+            });
+        let points = self
+            .replicas(server)
+            .map(|point| (point.place.host, &point.purpose));
+        let moves = self
+            .open_tasks()
+            .filter(|task| task.server() == Some(server.id) && task.at.host != server.place.host);
+        let left =
+            moves.filter_map(|task| Some((task.at.host, self.purpose_at_former_host(task)?)));
+        points
+            .chain(copies)
+            .chain(left)
+            .filter_map(|(host, purpose)| {
+                if let SnapshotPurpose::Replica(schedule) = purpose {
+                    Some((host, schedule.as_str()))
+                } else {
+                    None
+                }
+            })
     }
 
     /// Whether a replicated server's lease may be waived, since it enables no failover: each of its
@@ -80,8 +109,9 @@ impl Compute {
     /// Whether the lease may be waived once the host `leaving` is away too.
     fn may_waive_without(&self, server: &Server, leaving: Option<HostId>) -> bool {
         let is_harmless = |(host, schedule): (HostId, &str)| {
-            let needs_person =
-                self.plan(schedule).is_some_and(|plan| self.needs_person(server, plan.failover_of(server)));
+            let needs_person = self
+                .plan(schedule)
+                .is_some_and(|plan| self.needs_person(server, plan.failover_of(server)));
             #[cfg(bug = "lease_kept_for_absent_target")]
             if log_format::planted::is_on("lease_kept_for_absent_target") {
                 return needs_person;
@@ -92,7 +122,9 @@ impl Compute {
             && self.takeover_of(server).is_none()
             && self.replication_targets(server).all(is_harmless)
             && (self.needs_person(server, server.shared_failover())
-                || self.sharing_hosts(server).all(|recovery| self.is_away(recovery.host) || Some(recovery.host) == leaving))
+                || self
+                    .sharing_hosts(server)
+                    .all(|recovery| self.is_away(recovery.host) || Some(recovery.host) == leaving))
     }
 
     /// Whether only an administrator could recover a server from a silent host. Until all hosts are
@@ -129,17 +161,33 @@ impl Compute {
 
     /// The deadline by which a takeover's target must have fenced the server by claiming it.
     pub(in crate::decide::compute) fn claims_due_by(&self, task: &Task) -> Option<Timestamp> {
-        let is_waiting =
-            matches!(task.work, TaskKind::Takeover { is_forced: false, .. }) && self.may_lapse(task);
-        let server = self.server(task.server()?).filter(|server| is_waiting && self.needs_claims(server))?;
-        let wait = self.wait_after_renewal(server).max(self.wait_after_stop(server));
-        Some(task.done.last().map_or(task.started_at, |done| done.at).after(wait + CLAIMS_TIMEOUT))
+        let is_waiting = matches!(
+            task.work,
+            TaskKind::Takeover {
+                is_forced: false,
+                ..
+            }
+        ) && self.may_lapse(task);
+        let server = self
+            .server(task.server()?)
+            .filter(|server| is_waiting && self.needs_claims(server))?;
+        let wait = self
+            .wait_after_renewal(server)
+            .max(self.wait_after_stop(server));
+        Some(
+            task.done
+                .last()
+                .map_or(task.started_at, |done| done.at)
+                .after(wait + CLAIMS_TIMEOUT),
+        )
     }
 
     /// Whether a server's host has shut down, or has confirmed its stop and needs a majority to
     /// start it again.
     fn is_off_for_certain(&self, server: &Server) -> bool {
-        (!server.is_on && server.is_reconciled && matches!(server.condition.0, Condition::Stopped(_)))
+        (!server.is_on
+            && server.is_reconciled
+            && matches!(server.condition.0, Condition::Stopped(_)))
             || self.leases_of(server.place.host).policy.absence == Some(LeaseAbsence::ShutDown)
     }
 
@@ -157,7 +205,11 @@ impl Compute {
             return Duration::ZERO;
         }
         let lease = self.leases_of(server.place.host).long_lease();
-        if lease.is_zero() { lease } else { self.wait_for(server, lease) }
+        if lease.is_zero() {
+            lease
+        } else {
+            self.wait_for(server, lease)
+        }
     }
 
     fn wait_for(&self, server: &Server, lease: Duration) -> Duration {
@@ -181,26 +233,53 @@ impl Compute {
     /// host answers. This is for display only: hosts count by their own clocks.
     pub fn lease_end(&self, server: &Server) -> Option<Timestamp> {
         let leases = self.leases_of(server.place.host);
-        let stopped = leases.policy.absence.map(|_| leases.since.after(self.wait_after_stop(server)));
-        let silent = self.silent.get(&server.place.host).map(|heard| heard.after(self.wait_after_renewal(server)));
+        let stopped = leases
+            .policy
+            .absence
+            .map(|_| leases.since.after(self.wait_after_stop(server)));
+        let silent = self
+            .silent
+            .get(&server.place.host)
+            .map(|heard| heard.after(self.wait_after_renewal(server)));
         stopped.max(silent)
     }
 
     /// Whether a takeover may go on once its server's lease has ended. A host that reports a failed
     /// stop is alive, so only its kernel can be relied on to take the server off the network.
     pub fn may_lapse(&self, task: &Task) -> bool {
-        let TaskKind::Takeover { is_forced, .. } = task.work else { return false };
-        let has_lease = task.server().and_then(|id| self.server(id)).is_some_and(|server| self.has_lease(server));
+        let TaskKind::Takeover { is_forced, .. } = task.work else {
+            return false;
+        };
+        let has_lease = task
+            .server()
+            .and_then(|id| self.server(id))
+            .is_some_and(|server| self.has_lease(server));
         (is_forced || has_lease) && task.step() == Some(Step::Stop) && task.failures == 0
     }
 
-    pub(in crate::decide::compute) fn apply_lease_policy(&mut self, set: &LeasePolicySet, at: Timestamp) {
-        self.leases.insert(set.host, HostLeases { policy: set.policy, since: at });
+    pub(in crate::decide::compute) fn apply_lease_policy(
+        &mut self,
+        set: &LeasePolicySet,
+        at: Timestamp,
+    ) {
+        self.leases.insert(
+            set.host,
+            HostLeases {
+                policy: set.policy,
+                since: at,
+            },
+        );
     }
 
-    pub(in crate::decide::compute) fn apply_leases_waived(&mut self, waived: &LeasesWaived, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_leases_waived(
+        &mut self,
+        waived: &LeasesWaived,
+        at: Timestamp,
+    ) {
         for id in &waived.servers {
-            self.servers.entry(*id).and_modify(|server| server.waived_at = waived.is_waived.then_some(at));
+            self.servers
+                .entry(*id)
+                .and_modify(|server| server.waived_at = waived.is_waived.then_some(at));
         }
     }
 }
@@ -231,19 +310,31 @@ impl Rules<'_> {
                 && self.compute.may_waive_without(server, Some(host))
         };
         let waived = waiver_events(self.compute.servers().filter(is_freed), true);
-        Some([LeasePolicySet { host, policy }.into()].into_iter().chain(waived).collect())
+        Some(
+            [LeasePolicySet { host, policy }.into()]
+                .into_iter()
+                .chain(waived)
+                .collect(),
+        )
     }
 
     pub(in crate::decide::compute) fn waive_leases(&self, servers: &[ServerId]) -> Vec<Event> {
         let reported = servers.iter().filter_map(|id| self.server_of_reporter(*id));
-        waiver_events(reported.filter(|server| self.compute.may_waive(server)), true)
+        waiver_events(
+            reported.filter(|server| self.compute.may_waive(server)),
+            true,
+        )
     }
 
     /// Ends waivers. A late report names an earlier waiver, and so cannot end one under which the
     /// host has given up the lease again.
-    pub(in crate::decide::compute) fn end_waivers(&self, servers: &[(ServerId, Timestamp)]) -> Vec<Event> {
+    pub(in crate::decide::compute) fn end_waivers(
+        &self,
+        servers: &[(ServerId, Timestamp)],
+    ) -> Vec<Event> {
         let named = |(id, at): &(ServerId, Timestamp)| {
-            self.server_of_reporter(*id).filter(|server| server.waived_at == Some(*at))
+            self.server_of_reporter(*id)
+                .filter(|server| server.waived_at == Some(*at))
         };
         waiver_events(servers.iter().filter_map(named), false)
     }
@@ -252,6 +343,12 @@ impl Rules<'_> {
 fn waiver_events<'a>(servers: impl Iterator<Item = &'a Server>, is_waived: bool) -> Vec<Event> {
     let ids = Vec::from_iter(servers.map(|server| server.id));
     ids.chunks(LeasesWaived::MAX)
-        .map(|some| LeasesWaived { servers: some.to_vec(), is_waived }.into())
+        .map(|some| {
+            LeasesWaived {
+                servers: some.to_vec(),
+                is_waived,
+            }
+            .into()
+        })
         .collect()
 }

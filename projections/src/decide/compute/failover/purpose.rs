@@ -8,7 +8,10 @@ impl Compute {
     /// Whether no takeover, failover or drain is known to have brought a server to its host. Old
     /// tasks are forgotten, so a server that has stayed for long counts as moved on purpose.
     pub fn was_moved_on_purpose(&self, server: &Server) -> bool {
-        let drain = server.former_place.as_ref().and_then(|former| self.drain_of(former.host));
+        let drain = server
+            .former_place
+            .as_ref()
+            .and_then(|former| self.drain_of(former.host));
         if drain.is_some_and(|drain| drain.moved.contains_key(&server.id)) {
             return false;
         }

@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Condition, Destination, Event, Forwards, HostRenumbered, HostReplaced, TaskKind, Leftover, LeftoverKind,
-    Pool, PoolRef, SiteRole, SnapshotPurpose, StoreKind,
+    Condition, Destination, Event, Forwards, HostRenumbered, HostReplaced, Leftover, LeftoverKind,
+    Pool, PoolRef, SiteRole, SnapshotPurpose, StoreKind, TaskKind,
 };
 use log_format::ids::{Epoch, HostId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
@@ -23,28 +23,53 @@ impl Compute {
 
     /// Whether a host has no pool yet, and this one may be about to come back with its data.
     pub fn awaits_pool(&self, place: &PoolRef) -> bool {
-        self.awaited_pools(place.host).iter().any(|pool| pool.name == place.pool)
-            && self.host(place.host).is_none_or(|known| known.capabilities.pools.is_empty())
+        self.awaited_pools(place.host)
+            .iter()
+            .any(|pool| pool.name == place.pool)
+            && self
+                .host(place.host)
+                .is_none_or(|known| known.capabilities.pools.is_empty())
     }
 
     /// Why a silent host cannot be replaced by another machine now.
     pub(in crate::decide) fn why_cannot_replace(&self, host: HostId) -> Option<String> {
-        if let Some(server) = self.servers_at(host).find(|server| self.is_answering(server.id)) {
-            return Some(format!("its server {} still answers on the network", server.profile.name));
+        if let Some(server) = self
+            .servers_at(host)
+            .find(|server| self.is_answering(server.id))
+        {
+            return Some(format!(
+                "its server {} still answers on the network",
+                server.profile.name
+            ));
         }
-        let is_there =
-            |task: &&Task| task.at.host == host || task.work.target().is_some_and(|to| to.host == host);
-        let task = self.open_tasks().filter(is_there).find(|task| !task.is_replacing_volume())?;
-        Some(format!("its task {:.8} has yet to end; try again in a minute", task.id.to_string()))
+        let is_there = |task: &&Task| {
+            task.at.host == host || task.work.target().is_some_and(|to| to.host == host)
+        };
+        let task = self
+            .open_tasks()
+            .filter(is_there)
+            .find(|task| !task.is_replacing_volume())?;
+        Some(format!(
+            "its task {:.8} has yet to end; try again in a minute",
+            task.id.to_string()
+        ))
     }
 
     /// Transfers the former host's state to the new host. Data in a shared pool stays with the
     /// former host, and is passed on as after any removal.
-    pub(in crate::decide::compute) fn apply_host_replaced(&mut self, event: &HostReplaced, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_host_replaced(
+        &mut self,
+        event: &HostReplaced,
+        at: Timestamp,
+    ) {
         let &HostReplaced { former, host } = event;
-        let had = self.host(former).map(|known| known.capabilities.pools.clone()).unwrap_or_default();
-        let (shared, mut local): (Vec<_>, Vec<_>) =
-            had.into_iter().partition(|pool| pool.kind == StoreKind::Rbd);
+        let had = self
+            .host(former)
+            .map(|known| known.capabilities.pools.clone())
+            .unwrap_or_default();
+        let (shared, mut local): (Vec<_>, Vec<_>) = had
+            .into_iter()
+            .partition(|pool| pool.kind == StoreKind::Rbd);
         local.extend(self.awaited_pools.remove(&former).unwrap_or_default());
         if !local.is_empty() {
             self.awaited_pools.insert(host, local);
@@ -81,35 +106,51 @@ impl Compute {
         }
         for plan in self.plans.values_mut() {
             for target in plan.copied_to.values_mut() {
- follow_id(target);
-}
+                follow_id(target);
+            }
             if let Destination::Host(target, _) = &mut plan.schedule.destination {
                 follow_id(target);
             }
         }
         // The reinstalled host must stop and snapshot a volume before it wipes it.
         let followed = |(mut leftover, task): (Leftover, _)| {
-            if let (true, LeftoverKind::Volume(epoch)) = (follow(&mut leftover.place), leftover.remains) {
+            if let (true, LeftoverKind::Volume(epoch)) =
+                (follow(&mut leftover.place), leftover.remains)
+            {
                 let point = u128::from_be_bytes(leftover.server.get()) ^ u128::from(at.nanos());
-                leftover.remains = LeftoverKind::Diverged(epoch, RecoveryPointId::new(point.to_be_bytes()));
+                leftover.remains =
+                    LeftoverKind::Diverged(epoch, RecoveryPointId::new(point.to_be_bytes()));
             }
             (leftover, task)
         };
-        self.leftovers = std::mem::take(&mut self.leftovers).into_iter().map(followed).collect();
+        self.leftovers = std::mem::take(&mut self.leftovers)
+            .into_iter()
+            .map(followed)
+            .collect();
         for added in self.images.values_mut() {
             added.places = std::mem::take(&mut added.places)
                 .into_iter()
                 .map(|mut pool| (follow(&mut pool), pool).1)
                 .collect();
         }
-        self.routines.spent.retain(|leftover| leftover.place.host != former);
+        self.routines
+            .spent
+            .retain(|leftover| leftover.place.host != former);
         for dataset in self.datasets.values_mut() {
             follow(&mut dataset.place);
         }
-        for (_, place) in self.sites.servers.values_mut().filter_map(|server| server.expected.as_mut()) {
+        for (_, place) in self
+            .sites
+            .servers
+            .values_mut()
+            .filter_map(|server| server.expected.as_mut())
+        {
             follow(place);
         }
-        self.change_forwards(|forwards| forwards.host == Some(former), |forwards| forwards.host.iter_mut().for_each(follow_id));
+        self.change_forwards(
+            |forwards| forwards.host == Some(former),
+            |forwards| forwards.host.iter_mut().for_each(follow_id),
+        );
         self.sites
             .by_name
             .values_mut()
@@ -119,8 +160,14 @@ impl Compute {
     }
 
     /// Moves the forwards at a removed host's address to the host that has that address now.
-    pub(in crate::decide::compute) fn follow_addresses_of(&mut self, host: HostId, addresses: &[IpAddr]) {
-        let is_there = |forwards: &Forwards| forwards.host.is_some() && addresses.contains(&forwards.outside.address);
+    pub(in crate::decide::compute) fn follow_addresses_of(
+        &mut self,
+        host: HostId,
+        addresses: &[IpAddr],
+    ) {
+        let is_there = |forwards: &Forwards| {
+            forwards.host.is_some() && addresses.contains(&forwards.outside.address)
+        };
         self.change_forwards(is_there, |forwards| forwards.host = Some(host));
     }
 
@@ -128,10 +175,19 @@ impl Compute {
     /// confirms the change.
     pub(in crate::decide::compute) fn apply_renumbered(&mut self, event: &HostRenumbered) {
         let new = |forwards: &Forwards| {
-            let change = event.changed.iter().find(|change| change.old == forwards.outside.address);
-            if forwards.host == Some(event.host) { change.map(|change| change.new) } else { None }
+            let change = event
+                .changed
+                .iter()
+                .find(|change| change.old == forwards.outside.address);
+            if forwards.host == Some(event.host) {
+                change.map(|change| change.new)
+            } else {
+                None
+            }
         };
-        let renumber = |forwards: &mut Forwards| forwards.outside.address = new(forwards).unwrap_or(forwards.outside.address);
+        let renumber = |forwards: &mut Forwards| {
+            forwards.outside.address = new(forwards).unwrap_or(forwards.outside.address)
+        };
         for id in self.change_forwards(|forwards| new(forwards).is_some(), renumber) {
             if let Some(server) = self.servers.get_mut(&id).filter(|server| server.is_on) {
                 server.generation += 1;
@@ -148,14 +204,25 @@ impl Compute {
 }
 
 const fn receiver_of(role: &mut SiteRole) -> Option<&mut HostId> {
-    if let SiteRole::Source(policy) = role { Some(&mut policy.host) } else { None }
+    if let SiteRole::Source(policy) = role {
+        Some(&mut policy.host)
+    } else {
+        None
+    }
 }
 
 impl Rules<'_> {
     /// Marks a stale volume, whose server runs on another host, as data left behind.
-    pub(in crate::decide::compute) fn leave_behind(&self, place: &PoolRef, id: ServerId) -> Decided {
+    pub(in crate::decide::compute) fn leave_behind(
+        &self,
+        place: &PoolRef,
+        id: ServerId,
+    ) -> Decided {
         self.require_adopted_pool(place)?;
-        let server = self.compute.server(id).ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
+        let server = self
+            .compute
+            .server(id)
+            .ok_or_else(|| Refused::NotFound("virtual server", id.to_string()))?;
         if self.compute.knows_volume_at(id, place.host) || self.compute.is_shared(place) {
             return Ok(Vec::new());
         }
@@ -170,7 +237,10 @@ impl Rules<'_> {
         id: ServerId,
         epoch: Epoch,
     ) -> Vec<Event> {
-        let left = LeftoverKind::Diverged(epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")));
+        let left = LeftoverKind::Diverged(
+            epoch,
+            RecoveryPointId::new(self.unique_bytes(b"left behind")),
+        );
         self.mark_for_removal(None, vec![leftover_in(place, id, left)])
     }
 }

@@ -1,6 +1,8 @@
 //! What the cluster loses when a host is removed, and what passes to another host.
 
-use log_format::event::{Dataset, Destination, Feature, RecoveryPoint, PoolRef, SnapshotPurpose, ServerSpec};
+use log_format::event::{
+    Dataset, Destination, Feature, PoolRef, RecoveryPoint, ServerSpec, SnapshotPurpose,
+};
 use log_format::ids::{HostId, ServerId};
 
 use crate::decide::compute::state::servers::AddedImage;
@@ -34,14 +36,27 @@ impl Compute {
     /// Everything that the removal of a host would affect.
     pub fn ties_of(&self, host: HostId) -> HostTies<'_> {
         let is_copy = |point: &&RecoveryPoint| {
-            !matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_))
+            !matches!(
+                point.purpose,
+                SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)
+            )
         };
         let is_target = |plan: &&ScheduleState| matches!(plan.schedule.destination, Destination::Host(to, _) if to == host);
-        let is_only_there =
-            |added: &&AddedImage| added.places.iter().map(|place| place.host == host).min() == Some(true);
-        let sources = self.sites().filter(|state| state.site.policy().is_some_and(|policy| policy.host == host));
+        let is_only_there = |added: &&AddedImage| {
+            added.places.iter().map(|place| place.host == host).min() == Some(true)
+        };
+        let sources = self.sites().filter(|state| {
+            state
+                .site
+                .policy()
+                .is_some_and(|policy| policy.host == host)
+        });
         HostTies {
-            copies: self.points().filter(|point| self.goes_with(point, host)).filter(is_copy).collect(),
+            copies: self
+                .points()
+                .filter(|point| self.goes_with(point, host))
+                .filter(is_copy)
+                .collect(),
             abandoned: self.abandoned_on(host).collect(),
             datasets: self
                 .datasets()
@@ -64,7 +79,9 @@ impl Compute {
     fn goes_with(&self, point: &RecoveryPoint, host: HostId) -> bool {
         point.place.host == host
             && !self.is_shared(&point.place)
-            && !self.repository_of(point).is_some_and(|name| self.outlives_host(name))
+            && !self
+                .repository_of(point)
+                .is_some_and(|name| self.outlives_host(name))
     }
 
     pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
@@ -85,8 +102,13 @@ impl Compute {
         for added in self.images.values_mut() {
             added.places.retain(|place| place.host != host);
         }
-        self.hosts.entry(host).and_modify(|known| known.is_answering = false);
-        let gone = self.leftovers.keys().filter(|leftover| leftover.place.host == host && !self.is_in_shared_image(leftover));
+        self.hosts
+            .entry(host)
+            .and_modify(|known| known.is_answering = false);
+        let gone = self
+            .leftovers
+            .keys()
+            .filter(|leftover| leftover.place.host == host && !self.is_in_shared_image(leftover));
         for leftover in Vec::from_iter(gone.cloned()) {
             self.forget_leftover(&leftover);
         }
@@ -95,24 +117,40 @@ impl Compute {
             bridges.states.remove(&host);
         }
         let gone = self.points().filter(|point| self.goes_with(point, host));
-        for (server, id, place) in Vec::from_iter(gone.map(|point| (point.server, point.id, point.place.clone()))) {
+        for (server, id, place) in
+            Vec::from_iter(gone.map(|point| (point.server, point.id, point.place.clone())))
+        {
             self.forget_points(server, |point| point.id == id && point.place == place);
         }
-        let homeless = self.datasets().filter(|dataset| dataset.place.host == host && self.outlives_host(&dataset.name));
-        let new_places =
-            homeless.filter_map(|dataset| Some((dataset.name.clone(), self.other_pool_like(&dataset.place)?)));
+        let homeless = self
+            .datasets()
+            .filter(|dataset| dataset.place.host == host && self.outlives_host(&dataset.name));
+        let new_places = homeless.filter_map(|dataset| {
+            Some((dataset.name.clone(), self.other_pool_like(&dataset.place)?))
+        });
         for (dataset, place) in Vec::from_iter(new_places) {
-            self.datasets.entry(dataset.clone()).and_modify(|other_dataset| other_dataset.place = place);
+            self.datasets
+                .entry(dataset.clone())
+                .and_modify(|other_dataset| other_dataset.place = place);
             self.list_backups_at_dataset(&dataset);
         }
     }
 
-    /// A pool of a host that is still a member: if possible one of this kind, on a host that answers.
+    /// A pool of a host that is still a member: if possible one of this kind, on a host that
+    /// answers.
     fn other_pool_like(&self, former: &PoolRef) -> Option<PoolRef> {
         let kind = self.pool(former).map(|pool| pool.kind);
-        let members = self.hosts.iter().filter(|(host, _)| !self.is_removed(**host));
-        let pools = members.flat_map(|(host, known)| known.capabilities.pools.iter().map(|pool| (*host, pool)));
-        let (host, pool) = pools.min_by_key(|(host, pool)| (Some(pool.kind) != kind, self.is_away(*host)))?;
-        Some(PoolRef { host, pool: pool.name.clone() })
+        let members = self
+            .hosts
+            .iter()
+            .filter(|(host, _)| !self.is_removed(**host));
+        let pools = members
+            .flat_map(|(host, known)| known.capabilities.pools.iter().map(|pool| (*host, pool)));
+        let (host, pool) =
+            pools.min_by_key(|(host, pool)| (Some(pool.kind) != kind, self.is_away(*host)))?;
+        Some(PoolRef {
+            host,
+            pool: pool.name.clone(),
+        })
     }
 }

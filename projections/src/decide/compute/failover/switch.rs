@@ -1,19 +1,25 @@
 //! The rules for moves and takeovers of servers, and for restore tests of their snapshots.
 
-use log_format::event::{Actor, TaskKind, Kind, RecoveryPoint, PoolRef, Privilege, SnapshotPurpose};
+use log_format::event::{
+    Actor, Kind, PoolRef, Privilege, RecoveryPoint, SnapshotPurpose, TaskKind,
+};
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
 use super::automatic::FAILOVER_REASON;
-use crate::decide::{RefusalText, Refused};
 use crate::decide::access::values::check_text;
 use crate::decide::compute::leftovers::snapshot;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::Server;
 use crate::decide::compute::state::task::Task;
+use crate::decide::{RefusalText, Refused};
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn move_server(&self, id: ServerId, to: Option<HostId>) -> Decided {
+    pub(in crate::decide::compute) fn move_server(
+        &self,
+        id: ServerId,
+        to: Option<HostId>,
+    ) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
         let former = server.former_place.as_ref();
         let to = to.or(former.map(|place| place.host)).ok_or_else(|| {
@@ -25,35 +31,72 @@ impl<'a> Rules<'a> {
         })?;
         self.require_another_host(server, to)?;
         self.require_active_host(server.place.host)?;
-        let needs = self.compute.in_like_pool(server, Requirements::with_capacity(&server.profile));
+        let needs = self
+            .compute
+            .in_like_pool(server, Requirements::with_capacity(&server.profile));
         // Prefer a pool that already has snapshots of the server, since less data must be sent.
-        let in_pools =
-            self.compute.points_of(id).iter().filter(|point| self.compute.repository_of(point).is_none());
+        let in_pools = self
+            .compute
+            .points_of(id)
+            .iter()
+            .filter(|point| self.compute.repository_of(point).is_none());
         let mut known = in_pools.rev().map(|point| &point.place).chain(former);
         let is_usable = |place: &&PoolRef| {
             place.host == to && self.compute.pool(place).is_some() && !self.compute.is_shared(place)
         };
-        let pool = if needs.location.is_none() { known.find(is_usable).map(|place| place.pool.as_str()) } else { None };
-        let must_fit = if self.has_booked_room(server, to) { None } else { needs.must_fit };
-        self.start_move(server, self.place_on(to, Requirements { pool, must_fit, ..needs })?)
+        let pool = if needs.location.is_none() {
+            known.find(is_usable).map(|place| place.pool.as_str())
+        } else {
+            None
+        };
+        let must_fit = if self.has_booked_room(server, to) {
+            None
+        } else {
+            needs.must_fit
+        };
+        self.start_move(
+            server,
+            self.place_on(
+                to,
+                Requirements {
+                    pool,
+                    must_fit,
+                    ..needs
+                },
+            )?,
+        )
     }
 
     /// Whether a server's memory is already booked on a host by a move that the next one replaces.
     fn has_booked_room(&self, server: &Server, host: HostId) -> bool {
-        let mut waiting = self.tasks_on(server.id).filter(|task| task.is_move_awaiting_idle());
+        let mut waiting = self
+            .tasks_on(server.id)
+            .filter(|task| task.is_move_awaiting_idle());
         waiting.any(|task| task.work.target().is_some_and(|to| to.host == host))
     }
 
-    pub(in crate::decide::compute) fn start_move_to_pool(&self, id: ServerId, to: &PoolRef) -> Decided {
+    pub(in crate::decide::compute) fn start_move_to_pool(
+        &self,
+        id: ServerId,
+        to: &PoolRef,
+    ) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
         let name = &server.profile.name;
         let refuse = |advice: RefusalText| Err(Refused::invalid("pool", &to.pool, advice));
         if *to == server.place {
             return refuse(format!("has {name} already; choose another pool or host").into());
         }
-        self.require_active_host(server.place.host).and_then(|()| self.require_pool(to))?;
-        let store = self.compute.pool(to).map(|pool| pool.kind.inner(server.profile.engine));
-        if let Some(kind) = self.compute.store_of(server).filter(|kind| Some(*kind) != store) {
+        self.require_active_host(server.place.host)
+            .and_then(|()| self.require_pool(to))?;
+        let store = self
+            .compute
+            .pool(to)
+            .map(|pool| pool.kind.inner(server.profile.engine));
+        if let Some(kind) = self
+            .compute
+            .store_of(server)
+            .filter(|kind| Some(*kind) != store)
+        {
             let store_name = kind.name();
             return refuse(RefusalText::advised(
                 format!("takes no snapshots of {store_name}"),
@@ -62,24 +105,37 @@ impl<'a> Rules<'a> {
         }
         let is_booked = to.host == server.place.host || self.has_booked_room(server, to.host);
         let must_fit = (!is_booked).then_some(&server.profile);
-        let to =
-            self.place_on(to.host, Requirements { pool: Some(&to.pool), must_fit, ..Requirements::of(&server.profile) })?;
-        self.require_free_image(server, &to).and_then(|()| self.start_move(server, to))
+        let to = self.place_on(
+            to.host,
+            Requirements {
+                pool: Some(&to.pool),
+                must_fit,
+                ..Requirements::of(&server.profile)
+            },
+        )?;
+        self.require_free_image(server, &to)
+            .and_then(|()| self.start_move(server, to))
     }
 
     fn start_move(&self, server: &Server, to: PoolRef) -> Decided {
         // A user's newer command replaces a waiting move. The cluster's own moves do not.
         let is_asked = self.actor() != Actor::System;
-        let gives_way = |task: &Task| task.run().is_some() || (is_asked && task.is_move_awaiting_idle());
+        let gives_way =
+            |task: &Task| task.run().is_some() || (is_asked && task.is_move_awaiting_idle());
         let mut events = self.end_tasks_or_refuse(server, gives_way)?;
-        events.extend(self.start(Some(server.subject()), server.place.clone(), TaskKind::Move { to })?);
+        events.extend(self.start(
+            Some(server.subject()),
+            server.place.clone(),
+            TaskKind::Move { to },
+        )?);
         Ok(events)
     }
 
     pub(in crate::decide::compute) fn take_over(
         &self,
         id: ServerId,
-        to: HostId, point: Option<RecoveryPointId>,
+        to: HostId,
+        point: Option<RecoveryPointId>,
         is_forced: bool,
         reason: String,
     ) -> Decided {
@@ -93,23 +149,46 @@ impl<'a> Rules<'a> {
         let is_point_named = point.is_some();
         // A server in a shared pool reverts to a recovery point only if the user names one.
         let (needs, point) = if point.is_none() && self.compute.is_shared(&server.place) {
-            (self.compute.in_like_pool(server, Requirements::of(&server.profile)), RecoveryPointId::default())
+            (
+                self.compute
+                    .in_like_pool(server, Requirements::of(&server.profile)),
+                RecoveryPointId::default(),
+            )
         } else {
             let point = self.replica(server, to, point)?;
-            (Requirements { pool: Some(&point.place.pool), ..Requirements::of(&server.profile) }, point.id)
+            (
+                Requirements {
+                    pool: Some(&point.place.pool),
+                    ..Requirements::of(&server.profile)
+                },
+                point.id,
+            )
         };
         let to = self.place_on(to, needs)?;
         // Ignore `--force` if the source host answers: it can stop the server itself, which is
         // safer.
         let is_forced = is_forced && self.silent_since(server.place.host).is_some();
-        if !is_forced && self.silent_since(server.place.host).is_some() && !self.compute.has_lease(server) {
+        if !is_forced
+            && self.silent_since(server.place.host).is_some()
+            && !self.compute.has_lease(server)
+        {
             let detail = self.advice_to_force(server.place.host, &server.profile.name);
             return Err(Refused::conflict("host_inactive", detail));
         }
-        let is_suspicion =
-            self.actor() == Actor::System && reason == FAILOVER_REASON && self.keeps_tasks_in_failover(server);
-        let mut events = if is_suspicion { Vec::new() } else { self.end_tasks_for_takeover(server, is_forced)? };
-        let work = TaskKind::Takeover { to, point, is_forced, reason };
+        let is_suspicion = self.actor() == Actor::System
+            && reason == FAILOVER_REASON
+            && self.keeps_tasks_in_failover(server);
+        let mut events = if is_suspicion {
+            Vec::new()
+        } else {
+            self.end_tasks_for_takeover(server, is_forced)?
+        };
+        let work = TaskKind::Takeover {
+            to,
+            point,
+            is_forced,
+            reason,
+        };
         let mut started = self.start(Some(server.subject()), server.place.clone(), work)?;
         if !is_point_named && let Some(planned) = self.plan_last_changes(&server.place) {
             self.refuse_half_an_update(server)?;
@@ -162,7 +241,11 @@ impl<'a> Rules<'a> {
         Err(Refused::conflict("vps_busy", detail))
     }
 
-    pub(in crate::decide::compute) fn advice_to_force(&self, host: HostId, server: &str) -> RefusalText {
+    pub(in crate::decide::compute) fn advice_to_force(
+        &self,
+        host: HostId,
+        server: &str,
+    ) -> RefusalText {
         RefusalText::advised(
             format!(
                 "host {} does not answer, and has no lease that would stop {server}",
@@ -173,26 +256,47 @@ impl<'a> Rules<'a> {
     }
 
     fn require_another_host(&self, server: &Server, to: HostId) -> Result<(), Refused> {
-        let advice = format!("is the host of {} already; choose another one", server.profile.name);
-        if to == server.place.host { Err(Refused::invalid("host", &self.host_name(to), advice)) } else { Ok(()) }
+        let advice = format!(
+            "is the host of {} already; choose another one",
+            server.profile.name
+        );
+        if to == server.place.host {
+            Err(Refused::invalid("host", &self.host_name(to), advice))
+        } else {
+            Ok(())
+        }
     }
 
     /// Finds a server's recovery point on a host; without `id`, the newest one.
-    fn replica(&self, server: &'a Server, host: HostId, id: Option<RecoveryPointId>) -> Result<&'a RecoveryPoint, Refused> {
-        let mut there = self.compute.replicas(server).filter(|point| point.place.host == host);
-        there.rfind(|point| id.is_none_or(|id| point.id == id)).ok_or_else(|| {
-            let host = self.host_name(host);
-            let name = &server.profile.name;
-            let which = if id.is_some() { "no such" } else { "no" };
-            let detail = RefusalText::advised(
-                format!("host {host} has {which} recovery point of {name}"),
-                format!("see `palisade server points {name}`"),
-            );
-            Refused::conflict("no_recovery_point", detail)
-        })
+    fn replica(
+        &self,
+        server: &'a Server,
+        host: HostId,
+        id: Option<RecoveryPointId>,
+    ) -> Result<&'a RecoveryPoint, Refused> {
+        let mut there = self
+            .compute
+            .replicas(server)
+            .filter(|point| point.place.host == host);
+        there
+            .rfind(|point| id.is_none_or(|id| point.id == id))
+            .ok_or_else(|| {
+                let host = self.host_name(host);
+                let name = &server.profile.name;
+                let which = if id.is_some() { "no such" } else { "no" };
+                let detail = RefusalText::advised(
+                    format!("host {host} has {which} recovery point of {name}"),
+                    format!("see `palisade server points {name}`"),
+                );
+                Refused::conflict("no_recovery_point", detail)
+            })
     }
 
-    pub(in crate::decide::compute) fn restore_test_on_host(&self, id: ServerId, host: HostId) -> Decided {
+    pub(in crate::decide::compute) fn restore_test_on_host(
+        &self,
+        id: ServerId,
+        host: HostId,
+    ) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
         self.start_test_boot(self.replica(server, host, None)?)
     }
@@ -204,30 +308,44 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn start_test_boot(&self, point: &RecoveryPoint) -> Decided {
-        let place = self.place_for_copy_of(point, Requirements { nics: &[], ..Requirements::of(&point.profile) })?;
+        let place = self.place_for_copy_of(
+            point,
+            Requirements {
+                nics: &[],
+                ..Requirements::of(&point.profile)
+            },
+        )?;
         self.require_room_for_restore_test(point, &place)?;
-        self.start(Some(self.compute.subject_of(point)), place, TaskKind::RestoreTest { point: point.id })
+        self.start(
+            Some(self.compute.subject_of(point)),
+            place,
+            TaskKind::RestoreTest { point: point.id },
+        )
     }
 
     pub(in crate::decide::compute) fn remove_point(&self, id: RecoveryPointId) -> Decided {
         let point = self.point(id)?;
         self.rights.require(Privilege::ReplicationEdit)?;
         if self.compute.is_left_to_others(point) {
-            let detail =
-                "this cluster removes nothing from that repository; run `restic forget` where it is pruned";
+            let detail = "this cluster removes nothing from that repository; run `restic forget` where it is pruned";
             return Err(Refused::conflict("still_in_use", detail.to_owned()));
         }
         if self.is_used_by_open_task(point) {
             return Err(Refused::InUse(id.to_string(), "tasks at work"));
         }
-        let copies = self.compute.points_of(point.server).iter().filter(|copy| copy.id == id);
+        let copies = self
+            .compute
+            .points_of(point.server)
+            .iter()
+            .filter(|copy| copy.id == id);
         Ok(self.mark_for_removal(None, copies.map(snapshot).collect()))
     }
 
     /// Whether an open task makes a volume from this snapshot.
     pub(in crate::decide::compute) fn is_used_by_open_task(&self, held: &RecoveryPoint) -> bool {
         let uses = |task: &Task| {
-            task.source_point() == Some(held.id) || (task.label().is_some() && task.point() == held.id)
+            task.source_point() == Some(held.id)
+                || (task.label().is_some() && task.point() == held.id)
         };
         !matches!(held.purpose, SnapshotPurpose::Base(_)) && self.compute.open_tasks().any(uses)
     }

@@ -1,7 +1,7 @@
 //! A failover begins on a suspicion, and is cancelled if its source host comes back. So the
 //! server's other tasks are paused, and end only once the source is certainly off the network.
 
-use log_format::event::{Event, Feature, TaskKind, TaskOutcome, ProblemCode, Step};
+use log_format::event::{Event, Feature, ProblemCode, Step, TaskKind, TaskOutcome};
 
 use super::faults::OutageReason;
 use crate::decide::compute::rules::Rules;
@@ -43,18 +43,28 @@ impl Task {
 impl Compute {
     /// Whether a task is paused until the failover of its server is certain or cancelled.
     pub(in crate::decide::compute) fn waits_for_failover(&self, task: &Task) -> bool {
-        let takeover = task.reads().and_then(|id| self.takeover_of(self.server(id)?));
+        let takeover = task
+            .reads()
+            .and_then(|id| self.takeover_of(self.server(id)?));
         self.has(Feature::CallsSpared)
             && task.can_wait_for_failover()
             && takeover.is_some_and(Task::is_failover)
     }
 
     /// Whether a step may have failed only because a failover has raised the epoch in between.
-    pub(in crate::decide::compute) fn is_overtaken_by_failover(&self, task: &Task, code: ProblemCode) -> bool {
+    pub(in crate::decide::compute) fn is_overtaken_by_failover(
+        &self,
+        task: &Task,
+        code: ProblemCode,
+    ) -> bool {
         let has_come_between = |other: &Task| {
-            other.is_failover() && other.server() == task.reads() && task.started_at <= other.started_at
+            other.is_failover()
+                && other.server() == task.reads()
+                && task.started_at <= other.started_at
         };
-        code == ProblemCode::Fenced && task.can_wait_for_failover() && self.tasks().any(has_come_between)
+        code == ProblemCode::Fenced
+            && task.can_wait_for_failover()
+            && self.tasks().any(has_come_between)
     }
 }
 
@@ -63,17 +73,29 @@ impl Rules<'_> {
     /// pool is never cancelled.
     pub(super) fn keeps_tasks_in_failover(&self, server: &Server) -> bool {
         self.compute.has(Feature::CallsSpared)
-            && matches!(self.compute.outage_of(server), Some((OutageReason::Host, _)))
+            && matches!(
+                self.compute.outage_of(server),
+                Some((OutageReason::Host, _))
+            )
             && self.tasks_on(server.id).all(Task::can_wait_for_failover)
     }
 
     /// Ends the tasks that have waited for a failover, if this step makes it certain.
-    pub(in crate::decide::compute) fn end_waiting_tasks(&self, failover: &Task, step: Step) -> Vec<Event> {
+    pub(in crate::decide::compute) fn end_waiting_tasks(
+        &self,
+        failover: &Task,
+        step: Step,
+    ) -> Vec<Event> {
         if step != Step::Stop || !failover.is_failover() {
             return Vec::new();
         }
-        let of_server = self.compute.open_tasks().filter(|task| task.reads() == failover.server());
+        let of_server = self
+            .compute
+            .open_tasks()
+            .filter(|task| task.reads() == failover.server());
         let waiting = of_server.filter(|task| self.compute.waits_for_failover(task));
-        waiting.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))).collect()
+        waiting
+            .flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor())))
+            .collect()
     }
 }

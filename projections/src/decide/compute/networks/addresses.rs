@@ -3,8 +3,8 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    Actor, EndpointNamed, EndpointUnnamed, Event, Privilege, Text, Trunks, ServerChanged, ServerNetwork, ServerOption,
-    ServerSpec,
+    Actor, EndpointNamed, EndpointUnnamed, Event, Privilege, ServerChanged, ServerNetwork,
+    ServerOption, ServerSpec, Text, Trunks,
 };
 use log_format::ids::ServerId;
 
@@ -14,9 +14,17 @@ use crate::decide::compute::state::Server;
 use crate::decide::{RefusalText, Refused, SYSTEM};
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn add_address(&self, id: ServerId, request: NicRequest) -> Decided {
+    pub(in crate::decide::compute) fn add_address(
+        &self,
+        id: ServerId,
+        request: NicRequest,
+    ) -> Decided {
         let server = self.server_free_for_address_change(id)?;
-        let primary = server.profile.addresses().next().map(|address| address.network.as_str());
+        let primary = server
+            .profile
+            .addresses()
+            .next()
+            .map(|address| address.network.as_str());
         let network = self.usable_network(server, &request, primary)?;
         self.check_choice(network, &request)?;
         let mut after = server.profile.clone();
@@ -27,7 +35,11 @@ impl<'a> Rules<'a> {
         Ok(self.address_change_events(server, after))
     }
 
-    pub(in crate::decide::compute) fn remove_address(&self, id: ServerId, address: IpAddr) -> Decided {
+    pub(in crate::decide::compute) fn remove_address(
+        &self,
+        id: ServerId,
+        address: IpAddr,
+    ) -> Decided {
         let server = self.server_free_for_address_change(id)?;
         network_of(server, address)?;
         Ok(self.address_change_events(server, spec_without_address(&server.profile, address)))
@@ -50,12 +62,18 @@ impl<'a> Rules<'a> {
         let mut after = server.profile.clone();
         // A customer may have chosen the NIC's MAC address, and must not bring it to a shared link.
         let may_bring_nic = self.owns_link(network);
-        let on_bridge =
-            after.nics.iter().find(|nic| self.is_on_bridge(nic, network)).map(|nic| nic.number);
+        let on_bridge = after
+            .nics
+            .iter()
+            .find(|nic| self.is_on_bridge(nic, network))
+            .map(|nic| nic.number);
         let stays = after.nics.iter_mut().find_map(|nic| {
-            let may_stay =
-                on_bridge.map_or(may_bring_nic && nic.addresses.len() == 1, |number| number == nic.number);
-            nic.addresses.iter_mut().find(|address| address.address == old && may_stay)
+            let may_stay = on_bridge.map_or(may_bring_nic && nic.addresses.len() == 1, |number| {
+                number == nic.number
+            });
+            nic.addresses
+                .iter_mut()
+                .find(|address| address.address == old && may_stay)
         });
         if let Some(address) = stays {
             *address = self.choose_address(&server.profile, network, request.address)?;
@@ -70,7 +88,10 @@ impl<'a> Rules<'a> {
     /// deletes it, since a task checks its target against the addresses only at its start.
     fn server_free_for_address_change(&self, id: ServerId) -> Result<&'a Server, Refused> {
         let server = self.server(id, Privilege::ServerEdit)?;
-        self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.changes_host()).map(|()| server)
+        self.refuse_if_busy(server, |task| {
+            task.controls_start_and_stop() || task.changes_host()
+        })
+        .map(|()| server)
     }
 
     /// The network for a requested address, if the server's host has its bridge. A server may
@@ -85,22 +106,41 @@ impl<'a> Rules<'a> {
             (Some(name), _) => name.eq_ignore_ascii_case(&network.name),
             (None, address) => address.is_some_and(|address| network.range.contains(&address)),
         };
-        let current = self.compute.networks_of(&server.profile).find(is_meant).map(|network| network.name.as_str());
+        let current = self
+            .compute
+            .networks_of(&server.profile)
+            .find(is_meant)
+            .map(|network| network.name.as_str());
         let network = self.network_for(request, &server.profile.customer, current.or(usual))?;
         let network = network.ok_or_else(|| {
-            Refused::invalid("network", "", RefusalText::advised(
-                "is missing",
-                "add one with `palisade network add`",
-            ))
+            Refused::invalid(
+                "network",
+                "",
+                RefusalText::advised("is missing", "add one with `palisade network add`"),
+            )
         })?;
-        self.require_bridge(network, server.place.host).map(|()| network)
+        self.require_bridge(network, server.place.host)
+            .map(|()| network)
     }
 
     fn address_change_events(&self, server: &Server, after: ServerSpec) -> Vec<Event> {
         let before = server.profile.clone();
         let named = name_endpoints(&after, after.addresses_beyond(&before));
         let unnamed = self.unname_endpoints(before.addresses_beyond(&after));
-        [vec![ServerChanged { server: server.id, after, before, is_live: false }.into()], named, unnamed].concat()
+        [
+            vec![
+                ServerChanged {
+                    server: server.id,
+                    after,
+                    before,
+                    is_live: false,
+                }
+                .into(),
+            ],
+            named,
+            unnamed,
+        ]
+        .concat()
     }
 
     pub(in crate::decide::compute) fn unname_endpoints(
@@ -108,25 +148,40 @@ impl<'a> Rules<'a> {
         addresses: impl Iterator<Item = IpAddr>,
     ) -> Vec<Event> {
         let named = addresses.filter(|address| self.model.endpoints.of(*address).is_some());
-        named.map(|address| EndpointUnnamed { network: address.into(), by: Actor::System }.into()).collect()
+        named
+            .map(|address| {
+                EndpointUnnamed {
+                    network: address.into(),
+                    by: Actor::System,
+                }
+                .into()
+            })
+            .collect()
     }
 }
 
 fn network_of(server: &Server, address: IpAddr) -> Result<&str, Refused> {
-    let found = server.profile.addresses().find(|nic_address| nic_address.address == address);
+    let found = server
+        .profile
+        .addresses()
+        .find(|nic_address| nic_address.address == address);
     let name = &server.profile.name;
-    let advice = || RefusalText::advised(
-        format!("is no address of {name}"),
-        format!("`palisade server show {name}` lists them"),
-    );
-    found.map(|nic_address| nic_address.network.as_str())
+    let advice = || {
+        RefusalText::advised(
+            format!("is no address of {name}"),
+            format!("`palisade server show {name}` lists them"),
+        )
+    };
+    found
+        .map(|nic_address| nic_address.network.as_str())
         .ok_or_else(|| Refused::invalid("address", &address.to_string(), advice()))
 }
 
 fn spec_without_address(spec: &ServerSpec, address: IpAddr) -> ServerSpec {
     let mut spec = spec.clone();
     for nic in spec.nics.iter_mut() {
-        nic.addresses.retain(|nic_address| nic_address.address != address);
+        nic.addresses
+            .retain(|nic_address| nic_address.address != address);
     }
     spec.nics.retain(|nic| !nic.addresses.is_empty());
     spec
@@ -138,10 +193,20 @@ pub(in crate::decide::compute) fn name_all_endpoints(spec: &ServerSpec) -> Vec<E
 }
 
 fn name_endpoints(spec: &ServerSpec, addresses: impl Iterator<Item = IpAddr>) -> Vec<Event> {
-    let customer = if spec.customer == SYSTEM { "" } else { &spec.customer };
+    let customer = if spec.customer == SYSTEM {
+        ""
+    } else {
+        &spec.customer
+    };
     let named = |address: IpAddr| {
         let [name, customer] = [&spec.name, customer].map(|text| Text::new(text.as_bytes()));
-        EndpointNamed { network: address.into(), name, customer, by: Actor::System }.into()
+        EndpointNamed {
+            network: address.into(),
+            name,
+            customer,
+            by: Actor::System,
+        }
+        .into()
     };
     addresses.map(named).collect()
 }

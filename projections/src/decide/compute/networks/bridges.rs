@@ -5,13 +5,15 @@
 
 use std::collections::BTreeMap;
 
-use log_format::event::{BridgeObserved, BridgeState, Event, HostRole, NetworkClassified, ServerNetwork};
+use log_format::event::{
+    BridgeObserved, BridgeState, Event, HostRole, NetworkClassified, ServerNetwork,
+};
 use log_format::ids::HostId;
 
-use crate::decide::{Member, RefusalText};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::networks::Bridges;
+use crate::decide::{Member, RefusalText};
 
 impl Compute {
     /// The most networks in one report of a host. Each causes up to two events, and a log entry
@@ -37,7 +39,12 @@ impl Compute {
     /// Why a host cannot connect a server to a network. The text continues a sentence that begins
     /// with the host's name.
     pub fn bridge_trouble(&self, network: &ServerNetwork, host: HostId) -> Option<RefusalText> {
-        let ServerNetwork { name, bridge, range, .. } = network;
+        let ServerNetwork {
+            name,
+            bridge,
+            range,
+            ..
+        } = network;
         let is_routed = || self.routing_of(network).is_routed;
         match (self.bridge_state(network, host)?, self.is_own(network)) {
             (BridgeState::RangeReached, _) if is_routed() => None,
@@ -68,8 +75,10 @@ impl Compute {
 
     /// The hosts with an engine service that cannot plug a server into some network.
     pub fn hosts_without_a_bridge(&self) -> impl Iterator<Item = HostId> {
-        let lacks =
-            |host: &HostId| self.networks().any(|network| self.bridge_trouble(network, *host).is_some());
+        let lacks = |host: &HostId| {
+            self.networks()
+                .any(|network| self.bridge_trouble(network, *host).is_some())
+        };
         self.hosts.keys().copied().filter(lacks)
     }
 
@@ -78,7 +87,9 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn bridges_mut(&mut self, network: &str) -> &mut Bridges {
-        self.bridges.entry(network.to_ascii_lowercase()).or_default()
+        self.bridges
+            .entry(network.to_ascii_lowercase())
+            .or_default()
     }
 }
 
@@ -97,12 +108,29 @@ impl Rules<'_> {
             if self.compute.network(&network.name) != Some(&network) {
                 continue;
             }
-            let mut known = self.compute.bridges_of(&network).cloned().unwrap_or_default();
+            let mut known = self
+                .compute
+                .bridges_of(&network)
+                .cloned()
+                .unwrap_or_default();
             if known.states.insert(host, state) != Some(state) {
-                events.push(BridgeObserved { host, network: network.name.clone(), state }.into());
+                events.push(
+                    BridgeObserved {
+                        host,
+                        network: network.name.clone(),
+                        state,
+                    }
+                    .into(),
+                );
             }
             if let (None, Some(is_own)) = (known.is_own, self.classify(&network, &known.states)) {
-                events.push(NetworkClassified { network: network.name, is_own }.into());
+                events.push(
+                    NetworkClassified {
+                        network: network.name,
+                        is_own,
+                    }
+                    .into(),
+                );
             }
         }
         events
@@ -110,7 +138,11 @@ impl Rules<'_> {
 
     /// Whether a network is cluster-internal; `None`: a host that could disprove that has not
     /// reported yet.
-    fn classify(&self, network: &ServerNetwork, states: &BTreeMap<HostId, BridgeState>) -> Option<bool> {
+    fn classify(
+        &self,
+        network: &ServerNetwork,
+        states: &BTreeMap<HostId, BridgeState>,
+    ) -> Option<bool> {
         let any = |wanted: BridgeState| states.values().any(|state| *state == wanted);
         let has_vlan = self.compute.policy_of(network).vlan.is_some();
         if has_vlan
@@ -127,8 +159,11 @@ impl Rules<'_> {
             member.role == HostRole::VoterCapable
                 && (member.is_active || (is_named && self.compute.host(member.host).is_some()))
         };
-        let have_all_reported =
-            self.model.members().filter(is_awaited).all(|member| states.contains_key(&member.host));
+        let have_all_reported = self
+            .model
+            .members()
+            .filter(is_awaited)
+            .all(|member| states.contains_key(&member.host));
         // A route to the range may lead to a bridge that an earlier version made on another host.
         have_all_reported.then(|| any(BridgeState::Own) || !any(BridgeState::RangeReached))
     }

@@ -22,7 +22,8 @@ fn overlap(one: AllowedAddress, other: AllowedAddress) -> bool {
 }
 
 fn ip_addresses(spec: &ServerSpec) -> impl Iterator<Item = AllowedAddress> {
-    spec.addresses().map(|address| AllowedAddress::Range(address.address.into()))
+    spec.addresses()
+        .map(|address| AllowedAddress::Range(address.address.into()))
 }
 
 impl Server {
@@ -49,9 +50,20 @@ impl Compute {
         &'a self,
         server: &'a Server,
     ) -> impl Iterator<Item = AllowedAddress> {
-        let all = server.profile.allowed_addresses().iter().chain(&server.former_addresses).copied();
+        let all = server
+            .profile
+            .allowed_addresses()
+            .iter()
+            .chain(&server.former_addresses)
+            .copied();
         #[cfg(bug = "allowed_address_given_away")]
-        let all = all.take(if log_format::planted::is_on("allowed_address_given_away") { 0 } else { usize::MAX });
+        let all = all.take(
+            if log_format::planted::is_on("allowed_address_given_away") {
+                0
+            } else {
+                usize::MAX
+            },
+        );
         all.filter(|address| !self.covers_a_network(*address))
     }
 
@@ -61,9 +73,16 @@ impl Compute {
 
     /// The allowed and former addresses of all servers within a network's range.
     pub(super) fn further_ranges_in(&self, network: IpNet) -> Vec<IpNet> {
-        let all = self.servers().flat_map(|server| self.further_addresses(server));
-        let ranges =
-            all.filter_map(|address| if let AllowedAddress::Range(range) = address { Some(range) } else { None });
+        let all = self
+            .servers()
+            .flat_map(|server| self.further_addresses(server));
+        let ranges = all.filter_map(|address| {
+            if let AllowedAddress::Range(range) = address {
+                Some(range)
+            } else {
+                None
+            }
+        });
         IpNet::aggregate(&ranges.filter(|range| network.contains(range)).collect())
     }
 
@@ -74,7 +93,11 @@ impl Compute {
         }
         let mut others = self.servers().filter(|server| server.profile.name != name);
         others.find(|server| {
-            let macs = server.profile.nics.iter().map(|nic| AllowedAddress::Mac(nic.mac));
+            let macs = server
+                .profile
+                .nics
+                .iter()
+                .map(|nic| AllowedAddress::Mac(nic.mac));
             ip_addresses(&server.profile)
                 .chain(macs)
                 .chain(self.further_addresses(server))
@@ -101,14 +124,17 @@ impl Rules<'_> {
         if self.is_provider() {
             return Ok(());
         }
-        let is_new =
-            |address: &&AllowedAddress| before.is_none_or(|spec| !spec.allowed_addresses().contains(address));
+        let is_new = |address: &&AllowedAddress| {
+            before.is_none_or(|spec| !spec.allowed_addresses().contains(address))
+        };
         let mut new = after.allowed_addresses().iter().filter(is_new);
         let name = &before.unwrap_or(after).name;
-        let shared = new.find_map(|address| Some((address, self.compute.other_holder(*address, name)?)));
+        let shared =
+            new.find_map(|address| Some((address, self.compute.other_holder(*address, name)?)));
         shared.map_or(Ok(()), |(address, holder)| {
             let holder = self.describe_server_for_caller(holder);
-            let detail = format!("{address} is in use by {holder}; only the provider can share an address");
+            let detail =
+                format!("{address} is in use by {holder}; only the provider can share an address");
             Err(Refused::conflict("address_in_use", detail))
         })
     }

@@ -11,11 +11,11 @@ use log_format::event::{
 
 use super::routing::check_gateway;
 use crate::address::special;
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::command::{NetworkChange, NewRouting, PolicyChange};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::values::check_name;
+use crate::decide::{RefusalText, Refused};
 
 /// The most networks of a cluster: as many as there are VLANs.
 const MAX_NETWORKS: usize = 4_096;
@@ -28,14 +28,24 @@ impl Compute {
     /// A network's name servers and NAT. A network on the administrator's bridge has no NAT, even
     /// if that was asked for before the hosts had found the bridge.
     pub fn services_of(&self, network: &ServerNetwork) -> NetworkServices {
-        let asked = self.services.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_default();
-        NetworkServices { has_nat: asked.has_nat && self.is_own(network) != Some(false), ..asked }
+        let asked = self
+            .services
+            .get(&network.name.to_ascii_lowercase())
+            .cloned()
+            .unwrap_or_default();
+        NetworkServices {
+            has_nat: asked.has_nat && self.is_own(network) != Some(false),
+            ..asked
+        }
     }
 
     /// The name servers of the first of a server's networks that has some.
     pub fn name_servers_of(&self, spec: &ServerSpec) -> Vec<IpAddr> {
-        let mut all = self.networks_of(spec).map(|network| self.services_of(network).name_servers);
-        all.find(|addresses| !addresses.is_empty()).unwrap_or_default()
+        let mut all = self
+            .networks_of(spec)
+            .map(|network| self.services_of(network).name_servers);
+        all.find(|addresses| !addresses.is_empty())
+            .unwrap_or_default()
     }
 
     /// The unused address ranges of all networks that have decoys on: no server, gateway or host is
@@ -46,14 +56,22 @@ impl Compute {
         taken.extend(self.holders().map(|(address, _)| address));
         let mut open: Vec<IpNet> = Vec::new();
         for network in self.networks().filter(|network| network.has_decoys) {
-            taken.extend([network.gateway, network.range.network(), network.range.broadcast()]);
+            taken.extend([
+                network.gateway,
+                network.range.network(),
+                network.range.broadcast(),
+            ]);
             open.push(network.range);
         }
         let mut decoys = Vec::new();
         // The loop ends: each split lengthens a prefix, so a taken address causes at most 128
         // splits.
         while let Some(range) = open.pop() {
-            if taken.range(range.network()..=range.broadcast()).next().is_none() {
+            if taken
+                .range(range.network()..=range.broadcast())
+                .next()
+                .is_none()
+            {
                 decoys.push(range);
             } else if let Ok(halves) = range.subnets(range.prefix_len() + 1) {
                 open.extend(halves);
@@ -70,7 +88,8 @@ impl Compute {
 
     /// The network of each address of a server; networks that no longer exist are skipped.
     pub fn networks_of(&self, spec: &ServerSpec) -> impl Iterator<Item = &ServerNetwork> {
-        spec.addresses().filter_map(|address| self.network(&address.network))
+        spec.addresses()
+            .filter_map(|address| self.network(&address.network))
     }
 }
 
@@ -94,7 +113,13 @@ impl<'a> Rules<'a> {
         routing: NewRouting,
     ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
-        let ServerNetwork { name, customer, range, bridge, .. } = &network;
+        let ServerNetwork {
+            name,
+            customer,
+            range,
+            bridge,
+            ..
+        } = &network;
         check_name("name", &name.to_ascii_lowercase())?;
         self.check_customer(customer)?;
         if range.trunc() != *range {
@@ -112,8 +137,8 @@ impl<'a> Rules<'a> {
             ));
         }
         let is_plain = |letter: char| letter.is_ascii_alphanumeric() || "-_.".contains(letter);
-        let has_form =
-            bridge.starts_with(|first: char| first.is_ascii_alphabetic()) && bridge.chars().all(is_plain);
+        let has_form = bridge.starts_with(|first: char| first.is_ascii_alphabetic())
+            && bridge.chars().all(is_plain);
         if !has_form || bridge.len() > MAX_BRIDGE_NAME_BYTES {
             let advice = format!(
                 "is not the name of a bridge: up to {MAX_BRIDGE_NAME_BYTES} letters and digits, as in br0"
@@ -124,7 +149,8 @@ impl<'a> Rules<'a> {
         if self.compute.network(name).is_some() {
             return Err(Refused::Exists("network", name.clone()));
         }
-        let overlaps = |other: &&ServerNetwork| other.range.contains(range) || range.contains(&other.range);
+        let overlaps =
+            |other: &&ServerNetwork| other.range.contains(range) || range.contains(&other.range);
         if let Some(other) = self.compute.networks().find(overlaps) {
             let detail = format!(
                 "{range} overlaps {} of the network {}; choose another range",
@@ -138,7 +164,13 @@ impl<'a> Rules<'a> {
         let services_set = self.set_services(&network, services, routing.is_routed)?;
         let policy_set = self.set_policy(&network, policy, routing.is_routed)?;
         let routing_set = self.first_routing(&network, routing)?;
-        Ok([vec![NetworkDefined { network }.into()], services_set, policy_set, routing_set].concat())
+        Ok([
+            vec![NetworkDefined { network }.into()],
+            services_set,
+            policy_set,
+            routing_set,
+        ]
+        .concat())
     }
 
     pub(in crate::decide::compute) fn change_network(
@@ -149,8 +181,10 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         let before = self.network(name)?;
         self.rights.require(Privilege::StorageEdit)?;
-        let network =
-            ServerNetwork { has_decoys: change.has_decoys.unwrap_or(before.has_decoys), ..before.clone() };
+        let network = ServerNetwork {
+            has_decoys: change.has_decoys.unwrap_or(before.has_decoys),
+            ..before.clone()
+        };
         let present = self.compute.services_of(before);
         let services = NetworkServices {
             name_servers: change.name_servers.unwrap_or(present.name_servers),
@@ -165,14 +199,21 @@ impl<'a> Rules<'a> {
             reaches_console: policy.reaches_console.unwrap_or(present.reaches_console),
         };
         let is_routed = self.compute.routing_of(before).is_routed;
-        let changes =
-            [self.set_services(before, services, is_routed)?, self.set_policy(before, policy, is_routed)?]
-                .concat();
+        let changes = [
+            self.set_services(before, services, is_routed)?,
+            self.set_policy(before, policy, is_routed)?,
+        ]
+        .concat();
         Ok(defined.into_iter().chain(changes).collect())
     }
 
     /// The event that sets a network's name servers and NAT; `None` if nothing would change.
-    fn set_services(&self, network: &ServerNetwork, services: NetworkServices, is_routed: bool) -> Decided {
+    fn set_services(
+        &self,
+        network: &ServerNetwork,
+        services: NetworkServices,
+        is_routed: bool,
+    ) -> Decided {
         if services.has_nat && is_routed {
             return Err(Refused::invalid(
                 "nat",
@@ -184,7 +225,8 @@ impl<'a> Rules<'a> {
             ));
         }
         if let Some(extra) = services.name_servers.get(MAX_NAME_SERVERS) {
-            let advice = format!("is one too many; guests use at most {MAX_NAME_SERVERS} name servers");
+            let advice =
+                format!("is one too many; guests use at most {MAX_NAME_SERVERS} name servers");
             return Err(Refused::invalid("dns", &extra.to_string(), advice));
         }
         let is_unusable = |address: &&IpAddr| address.is_unspecified() || address.is_multicast();
@@ -193,29 +235,52 @@ impl<'a> Rules<'a> {
             return Err(Refused::invalid("dns", &address.to_string(), advice));
         }
         if services.has_nat && self.compute.is_own(network) == Some(false) {
-            let advice =
-                format!("is on your own bridge {}, so NAT is the work of its router", network.bridge);
+            let advice = format!(
+                "is on your own bridge {}, so NAT is the work of its router",
+                network.bridge
+            );
             return Err(Refused::invalid("nat", &network.name, advice));
         }
         let is_new = services != self.compute.services_of(network);
-        Ok(Vec::from_iter(is_new.then(|| NetworkServicesSet { name: network.name.clone(), services }.into())))
+        Ok(Vec::from_iter(is_new.then(|| {
+            NetworkServicesSet {
+                name: network.name.clone(),
+                services,
+            }
+            .into()
+        })))
     }
 
     pub(in crate::decide::compute) fn remove_network(&self, name: &str) -> Decided {
         let ServerNetwork { name, range, .. } = self.network(name)?.clone();
         self.rights.require(Privilege::StorageEdit)?;
-        if self.compute.servers().any(|server| server.profile.addresses().any(|address| address.network == name)) {
+        if self.compute.servers().any(|server| {
+            server
+                .profile
+                .addresses()
+                .any(|address| address.network == name)
+        }) {
             return Err(Refused::InUse(name, "virtual servers"));
         }
-        if self.compute.holders().any(|(address, _)| range.contains(&address)) {
+        if self
+            .compute
+            .holders()
+            .any(|(address, _)| range.contains(&address))
+        {
             return Err(Refused::InUse(name, "forwards"));
         }
         Ok(vec![NetworkRemoved { name }.into()])
     }
 
     /// Finds a network by name, among those of the customers that the caller may access.
-    pub(in crate::decide::compute) fn network(&self, name: &str) -> Result<&'a ServerNetwork, Refused> {
-        let network = self.compute.network(name).filter(|network| self.rights.reaches(&network.customer));
+    pub(in crate::decide::compute) fn network(
+        &self,
+        name: &str,
+    ) -> Result<&'a ServerNetwork, Refused> {
+        let network = self
+            .compute
+            .network(name)
+            .filter(|network| self.rights.reaches(&network.customer));
         network.ok_or_else(|| Refused::NotFound("network", name.to_owned()))
     }
 
@@ -226,7 +291,10 @@ impl<'a> Rules<'a> {
         Err(Refused::invalid(
             "partition",
             name,
-            RefusalText::advised("is not one of your customers", "`palisade customer list` shows them"),
+            RefusalText::advised(
+                "is not one of your customers",
+                "`palisade customer list` shows them",
+            ),
         ))
     }
 }

@@ -3,16 +3,16 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    ComputeEvent, Encrypt, EncryptionObstacle, EncryptionObserved, EncryptionSet, Event, Feature, HostEncryption,
-    KeySlot, NetworkRoutingSet, Nic, Privilege, ServerNetwork,
+    ComputeEvent, Encrypt, EncryptionObserved, EncryptionObstacle, EncryptionSet, Event, Feature,
+    HostEncryption, KeySlot, NetworkRoutingSet, Nic, Privilege, ServerNetwork,
 };
 use log_format::ids::HostId;
 use log_format::time::Timestamp;
 
-use crate::decide::{RefusalText, Refused};
 use crate::decide::access::reach::allow;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
+use crate::decide::{RefusalText, Refused};
 
 /// What is known of the tunnel between two hosts.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -45,10 +45,14 @@ impl TunnelState {
 /// Why a host cannot encrypt, as text that follows its name, and the remedy.
 pub const fn obstacle_text(obstacle: EncryptionObstacle) -> (&'static str, &'static str) {
     match obstacle {
-        EncryptionObstacle::Kernel => {
-            ("has no WireGuard in its kernel", "boot it with Debian's kernel, or another from Linux 5.6 on")
-        }
-        EncryptionObstacle::Program => ("lacks the program wg", "run `apt install wireguard-tools` there"),
+        EncryptionObstacle::Kernel => (
+            "has no WireGuard in its kernel",
+            "boot it with Debian's kernel, or another from Linux 5.6 on",
+        ),
+        EncryptionObstacle::Program => (
+            "lacks the program wg",
+            "run `apt install wireguard-tools` there",
+        ),
         EncryptionObstacle::Address => (
             "has its cluster address on none of its interfaces, as behind NAT",
             "give the hosts cluster addresses that their interfaces have",
@@ -75,7 +79,9 @@ impl Compute {
     /// The generation of keys that every host should reach. A host that rotates its keys makes the
     /// others follow.
     pub fn key_generation(&self) -> u32 {
-        let reached = self.tunnel_hosts().filter_map(|host| self.encryption_of(host)?.generation());
+        let reached = self
+            .tunnel_hosts()
+            .filter_map(|host| self.encryption_of(host)?.generation());
         reached.fold(self.routes.encryption.generation, u32::max)
     }
 
@@ -86,7 +92,8 @@ impl Compute {
 
     /// Whether a host's observed encryption state should be written to the log.
     pub fn is_encryption_unrecorded(&self, host: HostId, seen: &HostEncryption) -> bool {
-        self.has(Feature::EncryptedTunnels) && self.encryption_of(host).cloned().unwrap_or_default() != *seen
+        self.has(Feature::EncryptedTunnels)
+            && self.encryption_of(host).cloned().unwrap_or_default() != *seen
     }
 
     /// The hosts that have tunnels as soon as a network needs them.
@@ -99,20 +106,32 @@ impl Compute {
         if !self.networks().any(|network| self.has_tunnel(network)) {
             return Vec::new();
         }
-        let pairs = self.tunnel_hosts().flat_map(|one| self.tunnel_hosts().map(move |other| [one, other]));
-        pairs.filter(|[one, other]| one < other).map(|pair| (pair, self.tunnel_state(pair))).collect()
+        let pairs = self
+            .tunnel_hosts()
+            .flat_map(|one| self.tunnel_hosts().map(move |other| [one, other]));
+        pairs
+            .filter(|[one, other]| one < other)
+            .map(|pair| (pair, self.tunnel_state(pair)))
+            .collect()
     }
 
     fn tunnel_state(&self, [one, other]: [HostId; 2]) -> TunnelState {
         let ways = [(one, other), (other, one)];
         let is_wanted = |(from, to): (HostId, HostId)| {
-            self.encryption_of(from).is_some_and(|seen| seen.tunnels.iter().any(|end| end.peer == to))
+            self.encryption_of(from)
+                .is_some_and(|seen| seen.tunnels.iter().any(|end| end.peer == to))
         };
         if self.is_away(one) || self.is_away(other) {
             TunnelState::Unknown
-        } else if ways.into_iter().any(|(from, to)| self.beyond_tunnels(from).any(|peer| peer == to)) {
+        } else if ways
+            .into_iter()
+            .any(|(from, to)| self.beyond_tunnels(from).any(|peer| peer == to))
+        {
             TunnelState::Down
-        } else if ways.into_iter().all(|(from, to)| self.key_slot_between(from, to).is_some()) {
+        } else if ways
+            .into_iter()
+            .all(|(from, to)| self.key_slot_between(from, to).is_some())
+        {
             TunnelState::Encrypted
         } else if ways.into_iter().any(is_wanted) {
             TunnelState::Exposed
@@ -123,21 +142,35 @@ impl Compute {
 
     /// A peer whose tunnel lacks its required encryption, and would come into use if a server with
     /// these NICs were the first of its network on `host`.
-    pub(in crate::decide::compute) fn exposed_peer(&self, host: HostId, nics: &[Nic]) -> Option<HostId> {
+    pub(in crate::decide::compute) fn exposed_peer(
+        &self,
+        host: HostId,
+        nics: &[Nic],
+    ) -> Option<HostId> {
         let addresses = nics.iter().flat_map(|nic| &nic.addresses);
         let networks = addresses.filter_map(|address| self.network(&address.network));
-        networks.filter(|network| self.has_tunnel(network)).find_map(|network| {
-            let hosts = BTreeSet::from_iter(self.servers_on(network).map(|server| server.place.host));
-            if hosts.contains(&host) {
-                return None;
-            }
-            hosts.into_iter().find(|peer| self.tunnel_state([host, *peer]) == TunnelState::Exposed)
-        })
+        networks
+            .filter(|network| self.has_tunnel(network))
+            .find_map(|network| {
+                let hosts =
+                    BTreeSet::from_iter(self.servers_on(network).map(|server| server.place.host));
+                if hosts.contains(&host) {
+                    return None;
+                }
+                hosts
+                    .into_iter()
+                    .find(|peer| self.tunnel_state([host, *peer]) == TunnelState::Exposed)
+            })
     }
 
     /// The first of these hosts that cannot encrypt, and why.
-    pub fn first_obstacle(&self, hosts: impl IntoIterator<Item = HostId>) -> Option<(HostId, EncryptionObstacle)> {
-        hosts.into_iter().find_map(|host| Some((host, self.encryption_of(host)?.obstacle?)))
+    pub fn first_obstacle(
+        &self,
+        hosts: impl IntoIterator<Item = HostId>,
+    ) -> Option<(HostId, EncryptionObstacle)> {
+        hosts
+            .into_iter()
+            .find_map(|host| Some((host, self.encryption_of(host)?.obstacle?)))
     }
 
     pub(in crate::decide::compute) fn apply_encryption(
@@ -149,7 +182,9 @@ impl Compute {
             Some((before, since)) if before.keys == observed.seen.keys => *since,
             Some(_) | None => at,
         };
-        self.routes.encrypting.insert(observed.host, (observed.seen.clone(), since));
+        self.routes
+            .encrypting
+            .insert(observed.host, (observed.seen.clone(), since));
     }
 }
 
@@ -160,9 +195,15 @@ impl Rules<'_> {
         rotates: bool,
     ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
-        allow(self.is_provider(), "only the provider changes the encryption of the tunnels")?;
+        allow(
+            self.is_provider(),
+            "only the provider changes the encryption of the tunnels",
+        )?;
         let before = self.compute.routes.encryption;
-        let mut set = EncryptionSet { encrypt: encrypt.unwrap_or(before.encrypt), ..before };
+        let mut set = EncryptionSet {
+            encrypt: encrypt.unwrap_or(before.encrypt),
+            ..before
+        };
         if rotates {
             // Two generations, so that neither key slot keeps its key.
             set.generation = self.compute.key_generation().saturating_add(2);
@@ -170,11 +211,14 @@ impl Rules<'_> {
         Ok(Vec::from_iter((set != before).then(|| set.into())))
     }
 
-    pub(in crate::decide::compute) fn record_encryption(&self, seen: HostEncryption) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn record_encryption(
+        &self,
+        seen: HostEncryption,
+    ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         self.compute.host(host)?;
-        let is_bounded =
-            seen.keys.len() <= KeySlot::ALL.len() && seen.tunnels.len() <= self.compute.engine_hosts().count();
+        let is_bounded = seen.keys.len() <= KeySlot::ALL.len()
+            && seen.tunnels.len() <= self.compute.engine_hosts().count();
         let is_news = is_bounded && self.compute.is_encryption_unrecorded(host, &seen);
         is_news.then(|| vec![EncryptionObserved { host, seen }.into()])
     }
@@ -184,7 +228,9 @@ impl Rules<'_> {
         host: HostId,
         nics: &[Nic],
     ) -> Result<(), Refused> {
-        let Some(peer) = self.compute.exposed_peer(host, nics) else { return Ok(()) };
+        let Some(peer) = self.compute.exposed_peer(host, nics) else {
+            return Ok(());
+        };
         let detail = RefusalText::advised(
             format!(
                 "calls between {} and {} would travel in clear text, since their tunnel is not \
@@ -201,13 +247,20 @@ impl Rules<'_> {
     /// encrypt.
     pub(super) fn refuse_exposed_tunnel(&self, events: Vec<Event>) -> Decided {
         let compute = self.compute;
-        let Some((host, obstacle)) = compute.first_obstacle(compute.tunnel_hosts()) else { return Ok(events) };
+        let Some((host, obstacle)) = compute.first_obstacle(compute.tunnel_hosts()) else {
+            return Ok(events);
+        };
         if compute.encrypts() == Encrypt::Never || !self.makes_tunnel(&events) {
             return Ok(events);
         }
         let (what, remedy) = obstacle_text(obstacle);
-        let fault = format!("the tunnels of this network must be encrypted, but {} {what}", self.host_name(host));
-        let remedy = format!("{remedy}, or accept clear text with `palisade network tunnels --encrypt never`");
+        let fault = format!(
+            "the tunnels of this network must be encrypted, but {} {what}",
+            self.host_name(host)
+        );
+        let remedy = format!(
+            "{remedy}, or accept clear text with `palisade network tunnels --encrypt never`"
+        );
         let detail: RefusalText = if !self.is_provider() {
             "a host cannot encrypt the tunnels of this network; ask your provider".into()
         } else if obstacle == EncryptionObstacle::Program {
@@ -224,16 +277,21 @@ impl Rules<'_> {
     fn makes_tunnel(&self, events: &[Event]) -> bool {
         let mut has_default_bridge = false;
         for event in events {
-            let Event::Compute(event) = event else { continue };
+            let Event::Compute(event) = event else {
+                continue;
+            };
             if let ComputeEvent::NetworkDefined(defined) = &**event {
                 has_default_bridge =
                     defined.network.bridge == ServerNetwork::default_bridge(&defined.network.name);
             }
-            let ComputeEvent::NetworkRoutingSet(NetworkRoutingSet { name, routing }) = &**event else {
+            let ComputeEvent::NetworkRoutingSet(NetworkRoutingSet { name, routing }) = &**event
+            else {
                 continue;
             };
             let gets_own_bridges = match self.compute.network(name) {
-                Some(known) => self.compute.is_own(known) == Some(true) && !self.compute.has_tunnel(known),
+                Some(known) => {
+                    self.compute.is_own(known) == Some(true) && !self.compute.has_tunnel(known)
+                }
                 None => routing.is_routed || has_default_bridge,
             };
             if routing.spans && gets_own_bridges {

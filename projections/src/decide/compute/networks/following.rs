@@ -147,7 +147,9 @@ impl Compute {
     /// The hosts that are active, but unreachable through their tunnel to this host.
     pub fn beyond_tunnels(&self, host: HostId) -> impl Iterator<Item = HostId> {
         self.faults_of(host).filter_map(|(fault, _)| {
-            let HostFault::Tunnel(peer) = *fault else { return None };
+            let HostFault::Tunnel(peer) = *fault else {
+                return None;
+            };
             (!self.is_away(peer) && !self.is_removed(peer)).then_some(peer)
         })
     }
@@ -160,10 +162,15 @@ impl Compute {
 
     /// The networks of these NICs, and that of their server's outside address.
     fn networks_reaching<'a>(&'a self, nics: &[Nic]) -> impl Iterator<Item = &'a ServerNetwork> {
-        let outside =
-            self.forwards().filter(move |(server, forwards)| forwards.host.is_none() && server.profile.nics == nics);
-        let inside = nics.iter().flat_map(|nic| &nic.addresses).filter_map(|nic| self.network(&nic.network));
-        inside.chain(outside.filter_map(|(_, forwards)| self.network_with(forwards.outside.address)))
+        let outside = self.forwards().filter(move |(server, forwards)| {
+            forwards.host.is_none() && server.profile.nics == nics
+        });
+        let inside = nics
+            .iter()
+            .flat_map(|nic| &nic.addresses)
+            .filter_map(|nic| self.network(&nic.network));
+        inside
+            .chain(outside.filter_map(|(_, forwards)| self.network_with(forwards.outside.address)))
     }
 
     /// A network whose addresses would follow these NICs to other hosts, but not to this one.
@@ -173,8 +180,9 @@ impl Compute {
         nics: &[Nic],
     ) -> Option<&ServerNetwork> {
         self.faults_of(host).next()?;
-        self.networks_reaching(nics)
-            .find(|network| self.lacks_route(host, network) && self.follows(network) != AddressFailover::No)
+        self.networks_reaching(nics).find(|network| {
+            self.lacks_route(host, network) && self.follows(network) != AddressFailover::No
+        })
     }
 
     /// The warnings about starting a server on another host, each with its network.
@@ -182,41 +190,61 @@ impl Compute {
         let host = server.place.host;
         let forwards = self.forwards_of(server.id);
         let warning = |network: &ServerNetwork| match self.follows(network) {
-            AddressFailover::No if self.neighbours(server, network).next().is_some() => Some(MoveWarning::PartsServers),
-            AddressFailover::No => Some(MoveWarning::AddressStays),
-            AddressFailover::Tunnel if self.beyond_tunnels(host).next().is_some() => Some(MoveWarning::TunnelDown),
-            AddressFailover::Tunnel => {
-                (self.services_of(network).has_nat && forwards.is_none()).then_some(MoveWarning::NatChanges)
+            AddressFailover::No if self.neighbours(server, network).next().is_some() => {
+                Some(MoveWarning::PartsServers)
             }
+            AddressFailover::No => Some(MoveWarning::AddressStays),
+            AddressFailover::Tunnel if self.beyond_tunnels(host).next().is_some() => {
+                Some(MoveWarning::TunnelDown)
+            }
+            AddressFailover::Tunnel => (self.services_of(network).has_nat && forwards.is_none())
+                .then_some(MoveWarning::NatChanges),
             AddressFailover::Switch | AddressFailover::Bgp | AddressFailover::Hook => None,
         };
-        let outside =
-            forwards.filter(|forwards| forwards.host.is_none()).and_then(|forwards| self.network_with(forwards.outside.address));
+        let outside = forwards
+            .filter(|forwards| forwards.host.is_none())
+            .and_then(|forwards| self.network_with(forwards.outside.address));
         let networks = self.networks_of(&server.profile).chain(outside);
-        let mut found = Vec::from_iter(networks.filter_map(|network| Some((warning(network)?, network))));
+        let mut found =
+            Vec::from_iter(networks.filter_map(|network| Some((warning(network)?, network))));
         found.dedup();
         found
     }
 
     /// The other running servers that this one reaches in a cluster-internal network only while it
     /// shares their host.
-    fn neighbours<'a>(&'a self, server: &'a Server, network: &'a ServerNetwork) -> impl Iterator<Item = &'a Server> {
+    fn neighbours<'a>(
+        &'a self,
+        server: &'a Server,
+        network: &'a ServerNetwork,
+    ) -> impl Iterator<Item = &'a Server> {
         let is_local = self.is_own(network) == Some(true) && self.ends_at_each_host(network);
-        let all = is_local.then(|| self.servers_on(network)).into_iter().flatten();
-        all.filter(|other| other.id != server.id && other.is_on && other.place.host == server.place.host)
+        let all = is_local
+            .then(|| self.servers_on(network))
+            .into_iter()
+            .flatten();
+        all.filter(|other| {
+            other.id != server.id && other.is_on && other.place.host == server.place.host
+        })
     }
 
     /// Whether a server could not serve its phones from any other host, wherever its copies are.
     pub(crate) fn is_tied_to_host(&self, server: &Server) -> bool {
         let networks = Vec::from_iter(self.networks_of(&server.profile));
-        if networks.iter().any(|network| self.ends_at_each_host(network) && self.awaits_bridge(network)) {
+        if networks
+            .iter()
+            .any(|network| self.ends_at_each_host(network) && self.awaits_bridge(network))
+        {
             return true;
         }
-        let has_fixed_route =
-            |network: &ServerNetwork| self.routing_of(network).is_routed && self.follows(network) == AddressFailover::No;
+        let has_fixed_route = |network: &ServerNetwork| {
+            self.routing_of(network).is_routed && self.follows(network) == AddressFailover::No
+        };
         let is_forwarded_for_good = |forwards: &Forwards| match forwards.host {
             Some(host) => host == server.place.host,
-            None => self.network_with(forwards.outside.address).is_some_and(has_fixed_route),
+            None => self
+                .network_with(forwards.outside.address)
+                .is_some_and(has_fixed_route),
         };
         // Phones reach a server in one of the hosts' private networks only through its forwards.
         let mut direct = networks
@@ -231,8 +259,12 @@ impl Compute {
     /// Whether a failover to this host would leave the server's address or its neighbours behind.
     pub(in crate::decide::compute) fn would_be_cut_off(&self, server: &Server, to: HostId) -> bool {
         let stays = |other: &Server| self.recoveries(other).all(|recovery| recovery.host != to);
-        let mut parted = self.networks_of(&server.profile).filter(|network| self.ends_at_each_host(network));
-        parted.any(|network| self.awaits_bridge(network) || self.neighbours(server, network).any(stays))
+        let mut parted = self
+            .networks_of(&server.profile)
+            .filter(|network| self.ends_at_each_host(network));
+        parted.any(|network| {
+            self.awaits_bridge(network) || self.neighbours(server, network).any(stays)
+        })
     }
 
     /// An address that does not reach its running server, and the reason.
@@ -240,10 +272,17 @@ impl Compute {
         if self.state_of(server) != ServerPhase::Running {
             return None;
         }
-        let outside = self.forwards_of(server.id).map(|forwards| forwards.outside.address);
-        let mut addresses = server.profile.addresses().map(|address| address.address).chain(outside);
-        (outside.zip(self.trouble_of_forwards(server)))
-            .or_else(|| addresses.find_map(|address| Some((address, self.trouble_of_route(address)?))))
+        let outside = self
+            .forwards_of(server.id)
+            .map(|forwards| forwards.outside.address);
+        let mut addresses = server
+            .profile
+            .addresses()
+            .map(|address| address.address)
+            .chain(outside);
+        (outside.zip(self.trouble_of_forwards(server))).or_else(|| {
+            addresses.find_map(|address| Some((address, self.trouble_of_route(address)?)))
+        })
     }
 
     /// The servers on other hosts that would become unreachable if this host failed, each with the
@@ -253,29 +292,51 @@ impl Compute {
         if log_format::planted::is_on("drain_forgets_forwards") {
             return Vec::new();
         }
-        let others = self.servers().filter(|server| server.is_on && server.place.host != host);
+        let others = self
+            .servers()
+            .filter(|server| server.is_on && server.place.host != host);
         others
-            .filter_map(|server| self.dependence(server, host).map(|(address, why)| (server, address, why)))
+            .filter_map(|server| {
+                self.dependence(server, host)
+                    .map(|(address, why)| (server, address, why))
+            })
             .collect()
     }
 
     fn dependence(&self, server: &Server, host: HostId) -> Option<(IpAddr, Dependence)> {
-        if let Some(forwards) = server.forwards().filter(|forwards| self.forwarding_host(forwards) == Some(host)) {
-            let why = if forwards.host.is_some() { Dependence::ForwardAtHost } else { Dependence::SharedAddress };
+        if let Some(forwards) = server
+            .forwards()
+            .filter(|forwards| self.forwarding_host(forwards) == Some(host))
+        {
+            let why = if forwards.host.is_some() {
+                Dependence::ForwardAtHost
+            } else {
+                Dependence::SharedAddress
+            };
             return Some((forwards.outside.address, why));
         }
-        server.former_place.as_ref().filter(|former| former.host == host)?;
+        server
+            .former_place
+            .as_ref()
+            .filter(|former| former.host == host)?;
         let outside = server.forwards().map(|forwards| forwards.outside.address);
-        server.profile.addresses().map(|address| address.address).chain(outside).find_map(|address| {
-            let why =
-                match (self.follows(self.network_with(address)?), &self.routes.holders.get(&address)?.hook) {
+        server
+            .profile
+            .addresses()
+            .map(|address| address.address)
+            .chain(outside)
+            .find_map(|address| {
+                let why = match (
+                    self.follows(self.network_with(address)?),
+                    &self.routes.holders.get(&address)?.hook,
+                ) {
                     (AddressFailover::Hook, None) => Dependence::HookPending,
                     (AddressFailover::Hook, Some(Err(_))) => Dependence::HookFailed,
                     (AddressFailover::No, _) => Dependence::RouteStays,
                     _ => return None,
                 };
-            Some((address, why))
-        })
+                Some((address, why))
+            })
     }
 
     fn trouble_of_route(&self, address: IpAddr) -> Option<Unreachable> {
@@ -284,7 +345,9 @@ impl Compute {
         match (self.follows(network), &holder.hook) {
             (AddressFailover::Hook, None) => Some(Unreachable::HookPending),
             (AddressFailover::Hook, Some(Err(_))) => Some(Unreachable::HookFailed),
-            (AddressFailover::Bgp, _) => self.lacks_route(holder.host, network).then_some(Unreachable::NotAnnounced),
+            (AddressFailover::Bgp, _) => self
+                .lacks_route(holder.host, network)
+                .then_some(Unreachable::NotAnnounced),
             _ => None,
         }
     }
@@ -304,10 +367,14 @@ impl Compute {
             Some(Unreachable::NoNetwork)
         } else if holder != server.place.host && (is_down || self.is_removed(holder)) {
             Some(Unreachable::HostDown)
-        } else if self.beyond_tunnels(server.place.host).any(|peer| peer == holder) {
+        } else if self
+            .beyond_tunnels(server.place.host)
+            .any(|peer| peer == holder)
+        {
             Some(Unreachable::TunnelDown)
         } else {
-            (forwards.host.is_some() && self.faults_of(holder).any(is_taken)).then_some(Unreachable::PortInUse)
+            (forwards.host.is_some() && self.faults_of(holder).any(is_taken))
+                .then_some(Unreachable::PortInUse)
         }
     }
 }

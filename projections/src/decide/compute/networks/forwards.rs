@@ -4,8 +4,8 @@ use std::net::IpAddr;
 
 use engine_protocol::NAT_PORTS;
 use log_format::event::{
-    Forward, ForwardSet, Forwards, KeySlot, NetworkRouting, PortRange, Privilege, Protocol, Reachability,
-    ServerNetwork, ServerSpec,
+    Forward, ForwardSet, Forwards, KeySlot, NetworkRouting, PortRange, Privilege, Protocol,
+    Reachability, ServerNetwork, ServerSpec,
 };
 use log_format::ids::{HostId, ServerId};
 
@@ -26,9 +26,14 @@ const HOST_PORTS: [(Protocol, u16); 5] = [
 ];
 
 /// Whether two forwards at one address share a port: outside, or at the server that has both.
-pub(in crate::decide::compute) fn collides(one: Forward, other: Forward, is_same_server: bool) -> bool {
+pub(in crate::decide::compute) fn collides(
+    one: Forward,
+    other: Forward,
+    is_same_server: bool,
+) -> bool {
     one.protocol == other.protocol
-        && (one.ports.overlaps(other.ports) || (is_same_server && one.to_ports().overlaps(other.to_ports())))
+        && (one.ports.overlaps(other.ports)
+            || (is_same_server && one.to_ports().overlaps(other.to_ports())))
 }
 
 impl Compute {
@@ -38,7 +43,9 @@ impl Compute {
 
     /// The servers with forwards at this address.
     pub fn servers_behind(&self, address: IpAddr) -> impl Iterator<Item = &Server> {
-        self.forwards().filter(move |(_, forwards)| forwards.outside.address == address).map(|(server, _)| server)
+        self.forwards()
+            .filter(move |(_, forwards)| forwards.outside.address == address)
+            .map(|(server, _)| server)
     }
 
     /// The target of a server's forwards: its first IPv4 address, whose gateway receives the
@@ -53,7 +60,8 @@ impl Compute {
     ) -> Option<(&ServerNetwork, IpAddr)> {
         let first = spec.addresses().find(|address| address.address.is_ipv4())?;
         let network = self.network(&first.network)?;
-        (self.has_tunnel(network) && !self.routing_of(network).is_routed).then_some((network, first.address))
+        (self.has_tunnel(network) && !self.routing_of(network).is_routed)
+            .then_some((network, first.address))
     }
 }
 
@@ -71,7 +79,10 @@ impl<'a> Rules<'a> {
         let (at, host) = match (known, at) {
             (Some(Forwards { outside, .. }), Some(other)) if other != outside.address => {
                 let advice = RefusalText::advised(
-                    format!("is not {}, the one outside address of {name}", outside.address),
+                    format!(
+                        "is not {}, the one outside address of {name}",
+                        outside.address
+                    ),
                     format!("`palisade server forward move {name} --at {other}` changes that"),
                 );
                 return Err(Refused::invalid("at", &other.to_string(), advice));
@@ -82,29 +93,56 @@ impl<'a> Rules<'a> {
             }
             (Some(known), _) => (known.outside.address, known.host),
             (None, Some(at)) => (at, self.host_of_outside(&server.profile, at)?),
-            (None, None) => (self.address_of_host(server.place.host)?, Some(server.place.host)),
+            (None, None) => (
+                self.address_of_host(server.place.host)?,
+                Some(server.place.host),
+            ),
         };
         self.check_ports(forward, host.is_some())?;
         self.check_free_ports(id, forward, at)?;
-        Ok(vec![ForwardSet { subject: server.subject(), at, host, forward, is_added: true }.into()])
+        Ok(vec![
+            ForwardSet {
+                subject: server.subject(),
+                at,
+                host,
+                forward,
+                is_added: true,
+            }
+            .into(),
+        ])
     }
 
     /// Moves a server's forwards to another address. A server without forwards gets back those that
     /// it has lost.
-    pub(in crate::decide::compute) fn move_forwards(&self, id: ServerId, at: Option<IpAddr>) -> Decided {
+    pub(in crate::decide::compute) fn move_forwards(
+        &self,
+        id: ServerId,
+        at: Option<IpAddr>,
+    ) -> Decided {
         let server = self.server_for_forwards(id)?;
         let forwards = server.forwards().or(server.lost.forwards.as_ref());
-        let forwards = forwards.ok_or_else(|| Refused::NotFound("forward of", server.profile.name.clone()))?;
+        let forwards =
+            forwards.ok_or_else(|| Refused::NotFound("forward of", server.profile.name.clone()))?;
         self.require_inside_address(server)?;
         let at = at.map_or_else(|| self.address_of_host(server.place.host), Ok)?;
-        if server.forwards().is_some_and(|known| known.outside.address == at) {
+        if server
+            .forwards()
+            .is_some_and(|known| known.outside.address == at)
+        {
             return Ok(Vec::new());
         }
         let host = self.host_of_outside(&server.profile, at)?;
         let set = |forward: &Forward| {
             self.check_ports(*forward, host.is_some())?;
             self.check_free_ports(id, *forward, at)?;
-            Ok(ForwardSet { subject: server.subject(), at, host, forward: *forward, is_added: true }.into())
+            Ok(ForwardSet {
+                subject: server.subject(),
+                at,
+                host,
+                forward: *forward,
+                is_added: true,
+            }
+            .into())
         };
         forwards.outside.forwards.iter().map(set).collect()
     }
@@ -127,13 +165,24 @@ impl<'a> Rules<'a> {
         ports: PortRange,
     ) -> Decided {
         let subject = self.server_for_forwards(id)?.subject();
-        let removed = self.compute.forwards_of(id).and_then(|Forwards { outside, host }| {
-            let forward =
-                *outside.forwards.iter().find(|other_forward| (other_forward.protocol, other_forward.ports) == (protocol, ports))?;
-            Some(vec![
-                ForwardSet { subject, at: outside.address, host: *host, forward, is_added: false }.into(),
-            ])
-        });
+        let removed = self
+            .compute
+            .forwards_of(id)
+            .and_then(|Forwards { outside, host }| {
+                let forward = *outside.forwards.iter().find(|other_forward| {
+                    (other_forward.protocol, other_forward.ports) == (protocol, ports)
+                })?;
+                Some(vec![
+                    ForwardSet {
+                        subject,
+                        at: outside.address,
+                        host: *host,
+                        forward,
+                        is_added: false,
+                    }
+                    .into(),
+                ])
+            });
         removed.ok_or_else(|| Refused::NotFound("forward", format!("{} {ports}", protocol.name())))
     }
 
@@ -145,16 +194,21 @@ impl<'a> Rules<'a> {
     /// A host's IPv4 address, a public one if it has any.
     fn address_of_host(&self, host: HostId) -> Result<IpAddr, Refused> {
         let hosts = &self.model.hosts;
-        let addresses = hosts
-            .addresses()
-            .filter(|address| address.is_ipv4() && !address.is_loopback() && hosts.owner(*address) == Some(host));
-        addresses.min_by_key(|address| matches!(address, IpAddr::V4(address) if address.is_private())).ok_or_else(|| {
-            Refused::invalid(
-                "at",
-                "",
-                format!("is missing, and host {} has no IPv4 address for it", self.host_name(host)),
-            )
-        })
+        let addresses = hosts.addresses().filter(|address| {
+            address.is_ipv4() && !address.is_loopback() && hosts.owner(*address) == Some(host)
+        });
+        addresses
+            .min_by_key(|address| matches!(address, IpAddr::V4(address) if address.is_private()))
+            .ok_or_else(|| {
+                Refused::invalid(
+                    "at",
+                    "",
+                    format!(
+                        "is missing, and host {} has no IPv4 address for it",
+                        self.host_name(host)
+                    ),
+                )
+            })
     }
 
     /// The host whose own address this is; `None` for an address of a routed network.
@@ -165,7 +219,9 @@ impl<'a> Rules<'a> {
     ) -> Result<Option<HostId>, Refused> {
         let invalid = |advice: RefusalText| Refused::invalid("at", &at.to_string(), advice);
         if !at.is_ipv4() || at.is_loopback() {
-            return Err(invalid("is no IPv4 address that the outside reaches, such as 203.0.113.7".into()));
+            return Err(invalid(
+                "is no IPv4 address that the outside reaches, such as 203.0.113.7".into(),
+            ));
         }
         if let Some(host) = self.model.hosts.owner(at) {
             return self.capabilities_of_active_host(host).map(|_| Some(host));
@@ -174,32 +230,52 @@ impl<'a> Rules<'a> {
             self.compute.routing_of(network).is_routed
                 && [SYSTEM, &spec.customer].contains(&network.customer.as_str())
         };
-        let network = self.compute.network_with(at).filter(is_usable).ok_or_else(|| {
-            invalid(RefusalText::advised(
-                "is no host's address, and in no routed network",
-                format!(
-                    "add it to own_addresses in that host's palisade.toml and restart Palisade \
+        let network = self
+            .compute
+            .network_with(at)
+            .filter(is_usable)
+            .ok_or_else(|| {
+                invalid(RefusalText::advised(
+                    "is no host's address, and in no routed network",
+                    format!(
+                        "add it to own_addresses in that host's palisade.toml and restart Palisade \
                      there, or run `palisade network add PUBLIC {at}/32 --routed`"
-                ),
-            ))
-        })?;
+                    ),
+                ))
+            })?;
         let is_shared = self.compute.servers_behind(at).next().is_some();
-        if is_shared { Ok(None) } else { self.check_address(spec, network, at).map(|_| None) }
+        if is_shared {
+            Ok(None)
+        } else {
+            self.check_address(spec, network, at).map(|_| None)
+        }
     }
 
     pub(in crate::decide::compute) fn check_ports(
         &self,
-        Forward { protocol, ports, to_port }: Forward,
+        Forward {
+            protocol,
+            ports,
+            to_port,
+        }: Forward,
         is_at_host: bool,
     ) -> Result<(), Refused> {
-        let of_cluster = self.model.members().filter_map(|member| Some((protocol, member.peer?.port())));
-        let taken = of_cluster.chain(HOST_PORTS).find(|(other_protocol, port)| *other_protocol == protocol && ports.has(*port));
-        let end = if is_at_host { FIRST_LOCAL_PORT } else { NAT_PORTS.first };
+        let of_cluster = self
+            .model
+            .members()
+            .filter_map(|member| Some((protocol, member.peer?.port())));
+        let taken = of_cluster
+            .chain(HOST_PORTS)
+            .find(|(other_protocol, port)| *other_protocol == protocol && ports.has(*port));
+        let end = if is_at_host {
+            FIRST_LOCAL_PORT
+        } else {
+            NAT_PORTS.first
+        };
         let advice = if ports.first == 0 || ports.last < ports.first {
             "is no port or range, such as 5060 or 10000-10199".into()
         } else if to_port == 0 || (to_port != ports.first && ports.first != ports.last) {
-            let advice =
-                "is for a single port, and from 1 to 65535; a range keeps its numbers, which SDP names";
+            let advice = "is for a single port, and from 1 to 65535; a range keeps its numbers, which SDP names";
             return Err(Refused::invalid("to_port", &to_port.to_string(), advice));
         } else if let Some((_, port)) = taken {
             RefusalText::advised(
@@ -225,12 +301,22 @@ impl<'a> Rules<'a> {
         new: Forward,
         at: IpAddr,
     ) -> Result<(), Refused> {
-        for (server, forwards) in self.compute.forwards().filter(|(_, forwards)| forwards.outside.address == at) {
-            if let Some(old) = forwards.outside.forwards.iter().find(|old| collides(**old, new, server.id == id)) {
+        for (server, forwards) in self
+            .compute
+            .forwards()
+            .filter(|(_, forwards)| forwards.outside.address == at)
+        {
+            if let Some(old) = forwards
+                .outside
+                .forwards
+                .iter()
+                .find(|old| collides(**old, new, server.id == id))
+            {
                 let ports = old.to_ports();
                 let holder = self.describe_server_for_caller(server);
-                let advice =
-                    format!("overlaps {old} of {at}, which leads to {ports} of {holder}; choose other ports");
+                let advice = format!(
+                    "overlaps {old} of {at}, which leads to {ports} of {holder}; choose other ports"
+                );
                 return Err(Refused::invalid("ports", &new.ports.to_string(), advice));
             }
         }

@@ -8,7 +8,8 @@ use std::net::IpAddr;
 
 use engine_protocol::HookResult;
 use log_format::event::{
-    AddressRouted, ComputeEvent, Condition, Event, Forwards, HookLimitFound, NetworkRoutingSet, NicAddress,
+    AddressRouted, ComputeEvent, Condition, Event, Forwards, HookLimitFound, NetworkRoutingSet,
+    NicAddress,
 };
 use log_format::ids::{HostId, ServerId};
 
@@ -30,20 +31,31 @@ const fn may_run(server: &Server) -> bool {
 impl Compute {
     /// The addresses that a route or a hook moves, each with its host.
     pub fn holders(&self) -> impl Iterator<Item = (IpAddr, &Holder)> {
-        self.routes.holders.iter().map(|(address, holder)| (*address, holder))
+        self.routes
+            .holders
+            .iter()
+            .map(|(address, holder)| (*address, holder))
     }
 
     /// The host that gets the packets for these forwards.
     pub fn forwarding_host(&self, forwards: &Forwards) -> Option<HostId> {
-        forwards.host.or_else(|| Some(self.routes.holders.get(&forwards.outside.address)?.host))
+        forwards
+            .host
+            .or_else(|| Some(self.routes.holders.get(&forwards.outside.address)?.host))
     }
 
     /// Whether a hook's result should be written to the log: only a success or a first failure is.
     pub fn is_hook_result_unrecorded(&self, host: HostId, result: &HookResult) -> bool {
-        self.routes.holders.get(&result.address).is_some_and(|holder| {
-            (holder.host, holder.generation) == (host, result.generation)
-                && holder.hook.as_ref().is_none_or(|known| known.is_err() && result.problem.is_none())
-        })
+        self.routes
+            .holders
+            .get(&result.address)
+            .is_some_and(|holder| {
+                (holder.host, holder.generation) == (host, result.generation)
+                    && holder
+                        .hook
+                        .as_ref()
+                        .is_none_or(|known| known.is_err() && result.problem.is_none())
+            })
     }
 
     /// The rate limit of the provider behind a hook, in requests an hour: the lowest that any
@@ -54,15 +66,25 @@ impl Compute {
 
     /// How many other hosts are retrying a failed hook.
     pub fn others_with_failing_hooks(&self, host: HostId) -> u32 {
-        let failing = self.routes.holders.values().filter(|holder| matches!(holder.hook, Some(Err(_))));
-        let others = failing.map(|holder| holder.host).filter(|host_id| *host_id != host && !self.is_away(*host_id));
+        let failing = self
+            .routes
+            .holders
+            .values()
+            .filter(|holder| matches!(holder.hook, Some(Err(_))));
+        let others = failing
+            .map(|holder| holder.host)
+            .filter(|host_id| *host_id != host && !self.is_away(*host_id));
         let count = BTreeSet::from_iter(others).len();
         count.try_into().unwrap_or(u32::MAX)
     }
 
     /// Whether the rate limit that a host's hook declares should be written to the log.
     pub fn is_hook_limit_unrecorded(&self, host: HostId, hook: &str, limit: Option<u32>) -> bool {
-        let known = self.routes.limits.get(hook).and_then(|by_host| by_host.get(&host));
+        let known = self
+            .routes
+            .limits
+            .get(hook)
+            .and_then(|by_host| by_host.get(&host));
         known.copied() != limit
     }
 
@@ -75,14 +97,20 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_address_routed(&mut self, routed: &AddressRouted) {
         let result = routed.problem.clone().map_or(Ok(()), Err);
-        self.routes.holders.entry(routed.address).and_modify(|holder| holder.hook = Some(result));
+        self.routes
+            .holders
+            .entry(routed.address)
+            .and_modify(|holder| holder.hook = Some(result));
     }
 
     pub(in crate::decide::compute) fn apply_routing(
         &mut self,
         NetworkRoutingSet { name, routing }: &NetworkRoutingSet,
     ) {
-        let before = self.routes.networks.insert(name.to_ascii_lowercase(), routing.clone());
+        let before = self
+            .routes
+            .networks
+            .insert(name.to_ascii_lowercase(), routing.clone());
         if routing.is_routed {
             self.bridges_mut(name).is_own = Some(true);
         }
@@ -121,9 +149,17 @@ impl Compute {
         self.follow_server(id);
     }
 
-    pub(in crate::decide::compute) fn run_hooks_again(&mut self, is_meant: impl Fn(IpAddr, &Holder) -> bool) {
+    pub(in crate::decide::compute) fn run_hooks_again(
+        &mut self,
+        is_meant: impl Fn(IpAddr, &Holder) -> bool,
+    ) {
         let generation = self.revision();
-        for (_, holder) in self.routes.holders.iter_mut().filter(|(address, other_holder)| is_meant(**address, other_holder)) {
+        for (_, holder) in self
+            .routes
+            .holders
+            .iter_mut()
+            .filter(|(address, other_holder)| is_meant(**address, other_holder))
+        {
             holder.generation = generation;
             holder.hook = None;
         }
@@ -131,20 +167,43 @@ impl Compute {
 
     fn follow_server(&mut self, id: ServerId) {
         let is_moved = |address: &&NicAddress| {
-            let routing = self.routes.networks.get(&address.network.to_ascii_lowercase());
+            let routing = self
+                .routes
+                .networks
+                .get(&address.network.to_ascii_lowercase());
             routing.is_some_and(|routing| routing.is_routed || routing.on_move.is_some())
         };
-        let all = self.server(id).into_iter().flat_map(|server| server.profile.addresses());
+        let all = self
+            .server(id)
+            .into_iter()
+            .flat_map(|server| server.profile.addresses());
         let movable = Vec::from_iter(all.filter(is_moved).map(|address| address.address));
-        let outside = self.forwards_of(id).filter(|forwards| forwards.host.is_none()).map(|forwards| forwards.outside.address);
-        let held = self.holders().filter(|(_, holder)| holder.server == id).map(|(address, _)| address);
+        let outside = self
+            .forwards_of(id)
+            .filter(|forwards| forwards.host.is_none())
+            .map(|forwards| forwards.outside.address);
+        let held = self
+            .holders()
+            .filter(|(_, holder)| holder.server == id)
+            .map(|(address, _)| address);
         for address in Vec::from_iter(held.chain(outside).chain(movable.iter().copied())) {
             let before = self.routes.holders.remove(&address);
-            let is_elsewhere = |server: &Server| before.as_ref().is_none_or(|before| before.host != server.place.host);
+            let is_elsewhere = |server: &Server| {
+                before
+                    .as_ref()
+                    .is_none_or(|before| before.host != server.place.host)
+            };
             // The host may not know yet that its server has lost its forwards.
-            let last = before.as_ref().and_then(|before| self.server(before.server));
-            let unconfirmed = last.filter(|server| !is_elsewhere(server) && may_run(server) && !server.is_reconciled);
-            let is_behind = |server: &&Server| server.forwards().is_some_and(|forwards| forwards.outside.address == address);
+            let last = before
+                .as_ref()
+                .and_then(|before| self.server(before.server));
+            let unconfirmed = last
+                .filter(|server| !is_elsewhere(server) && may_run(server) && !server.is_reconciled);
+            let is_behind = |server: &&Server| {
+                server
+                    .forwards()
+                    .is_some_and(|forwards| forwards.outside.address == address)
+            };
             let chosen = match movable.contains(&address) {
                 true => self.server(id),
                 false if unconfirmed.is_some() => unconfirmed,
@@ -158,8 +217,16 @@ impl Compute {
             };
             let Some(server) = chosen else { continue };
             let holder = match before.filter(|before| before.host == server.place.host) {
-                Some(before) => Holder { server: server.id, ..before },
-                None => Holder { host: server.place.host, server: server.id, generation: self.revision(), hook: None },
+                Some(before) => Holder {
+                    server: server.id,
+                    ..before
+                },
+                None => Holder {
+                    host: server.place.host,
+                    server: server.id,
+                    generation: self.revision(),
+                    hook: None,
+                },
             };
             self.routes.holders.insert(address, holder);
         }
@@ -173,16 +240,40 @@ impl Rules<'_> {
         limit: Option<u32>,
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
-        let is_named = self.compute.routes.networks.values().any(|network| network.on_move.as_ref() == Some(&hook));
-        (is_named && self.compute.is_hook_limit_unrecorded(host, &hook, limit))
-            .then(|| vec![HookLimitFound { host, hook, requests_an_hour: limit }.into()])
+        let is_named = self
+            .compute
+            .routes
+            .networks
+            .values()
+            .any(|network| network.on_move.as_ref() == Some(&hook));
+        (is_named && self.compute.is_hook_limit_unrecorded(host, &hook, limit)).then(|| {
+            vec![
+                HookLimitFound {
+                    host,
+                    hook,
+                    requests_an_hour: limit,
+                }
+                .into(),
+            ]
+        })
     }
 
     pub(in crate::decide::compute) fn record_hook(&self, result: HookResult) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
-        self.compute.is_hook_result_unrecorded(host, &result).then(|| {
-            let problem = result.problem.map(|text| text.chars().take(MAX_PROBLEM_CHARACTERS).collect());
-            vec![AddressRouted { address: result.address, host, problem }.into()]
-        })
+        self.compute
+            .is_hook_result_unrecorded(host, &result)
+            .then(|| {
+                let problem = result
+                    .problem
+                    .map(|text| text.chars().take(MAX_PROBLEM_CHARACTERS).collect());
+                vec![
+                    AddressRouted {
+                        address: result.address,
+                        host,
+                        problem,
+                    }
+                    .into(),
+                ]
+            })
     }
 }

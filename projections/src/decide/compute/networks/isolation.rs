@@ -28,7 +28,10 @@ impl Compute {
 
     /// A network's VLAN, its range for new addresses, and who may reach it.
     pub fn policy_of(&self, network: &ServerNetwork) -> NetworkPolicy {
-        self.policies.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_default()
+        self.policies
+            .get(&network.name.to_ascii_lowercase())
+            .cloned()
+            .unwrap_or_default()
     }
 
     /// Whether two networks are on one bridge and in one VLAN, so that one NIC serves both.
@@ -46,14 +49,21 @@ impl Compute {
 
     /// Whether one of a server's networks lets it reach the hosts' console and API.
     pub fn reaches_console(&self, server: &Server) -> bool {
-        self.networks_of(&server.profile).any(|network| self.policy_of(network).reaches_console)
+        self.networks_of(&server.profile)
+            .any(|network| self.policy_of(network).reaches_console)
     }
 
     /// The kinds of packets that a server's filter has caught lately, and that are still not
     /// allowed.
     pub fn filtered_packets<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = Filtered> {
-        let reported = self.filtered.get(&server.id).into_iter().flat_map(|(_, packets)| packets);
-        reported.copied().filter(|packet| !self.is_allowed_now(server, *packet))
+        let reported = self
+            .filtered
+            .get(&server.id)
+            .into_iter()
+            .flat_map(|(_, packets)| packets);
+        reported
+            .copied()
+            .filter(|packet| !self.is_allowed_now(server, *packet))
     }
 
     fn is_allowed_now(&self, server: &Server, packet: Filtered) -> bool {
@@ -70,27 +80,36 @@ impl Compute {
                 let covers = |one: &AllowedAddress| matches!(one, AllowedAddress::Range(range) if range.contains(&address));
                 is_off || spec.has_address(address) || allowed.iter().any(covers)
             }
-            Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => is_off,
+            Filtered::DhcpAnswer | Filtered::RouterAdvertisement | Filtered::OtherProtocol => {
+                is_off
+            }
             Filtered::PeerPort(_) => false,
             Filtered::ConsolePort(_) => self.reaches_console(server),
-            Filtered::ClosedNetwork(address) => {
-                self.network_with(address).is_none_or(|network| self.is_open_to(network, &spec.customer))
-            }
-            Filtered::Host(address, port) => {
-                self.openings_of(server).any(|open| open.leads_to_hosts() && open.covers(address, port))
-            }
-            Filtered::PrivateNetwork(address, port) => {
-                self.openings_of(server).any(|open| open.leads_to_others() && open.covers(address, port))
-            }
+            Filtered::ClosedNetwork(address) => self
+                .network_with(address)
+                .is_none_or(|network| self.is_open_to(network, &spec.customer)),
+            Filtered::Host(address, port) => self
+                .openings_of(server)
+                .any(|open| open.leads_to_hosts() && open.covers(address, port)),
+            Filtered::PrivateNetwork(address, port) => self
+                .openings_of(server)
+                .any(|open| open.leads_to_others() && open.covers(address, port)),
         }
     }
 
     /// Whether this list of a server's filtered packets should be written to the log now.
-    pub fn is_filter_report_unrecorded(&self, server: ServerId, packets: &[Filtered], now: Timestamp) -> bool {
-        self.filtered.get(&server).map_or(!packets.is_empty(), |(since, known)| {
-            let has_only_grown = known.iter().all(|packet| packets.contains(packet));
-            known != packets && (has_only_grown || now.since(*since) >= FILTER_REPORT_INTERVAL)
-        })
+    pub fn is_filter_report_unrecorded(
+        &self,
+        server: ServerId,
+        packets: &[Filtered],
+        now: Timestamp,
+    ) -> bool {
+        self.filtered
+            .get(&server)
+            .map_or(!packets.is_empty(), |(since, known)| {
+                let has_only_grown = known.iter().all(|packet| packets.contains(packet));
+                known != packets && (has_only_grown || now.since(*since) >= FILTER_REPORT_INTERVAL)
+            })
     }
 }
 
@@ -100,12 +119,27 @@ impl Rules<'_> {
         reports: Vec<(ServerId, Vec<Filtered>)>,
     ) -> Vec<Event> {
         let event = |(id, mut packets): (ServerId, Vec<Filtered>)| {
-            let server = self.compute.server(id).filter(|server| server.place.host == self.command.origin.host)?;
+            let server = self
+                .compute
+                .server(id)
+                .filter(|server| server.place.host == self.command.origin.host)?;
             packets.truncate(PacketsFiltered::MAX);
-            let is_news = self.compute.is_filter_report_unrecorded(id, &packets, self.now.log);
-            is_news.then(|| PacketsFiltered { subject: server.subject(), packets }.into())
+            let is_news = self
+                .compute
+                .is_filter_report_unrecorded(id, &packets, self.now.log);
+            is_news.then(|| {
+                PacketsFiltered {
+                    subject: server.subject(),
+                    packets,
+                }
+                .into()
+            })
         };
-        reports.into_iter().take(Compute::MAX_FILTER_REPORTS).filter_map(event).collect()
+        reports
+            .into_iter()
+            .take(Compute::MAX_FILTER_REPORTS)
+            .filter_map(event)
+            .collect()
     }
 
     /// The event that gives a network this policy, if that changes anything.
@@ -119,10 +153,15 @@ impl Rules<'_> {
             check_vlan(network, vlan, is_routed)?;
         }
         if let Some(give @ AddressSpan { first, last }) = policy.give
-            && (last < first || ![first, last].iter().all(|end| is_assignable(network, is_routed, *end)))
+            && (last < first
+                || ![first, last]
+                    .iter()
+                    .all(|end| is_assignable(network, is_routed, *end)))
         {
-            let advice =
-                format!("is no range of hosts in {}; name its lowest and its highest", network.range);
+            let advice = format!(
+                "is no range of hosts in {}; name its lowest and its highest",
+                network.range
+            );
             return Err(Refused::invalid("give", &give.to_string(), advice));
         }
         if let Some(extra) = policy.open_to.get(MAX_OPEN_TO) {
@@ -130,12 +169,17 @@ impl Rules<'_> {
             return Err(Refused::invalid("open_to", extra, advice));
         }
         let before = self.compute.policy_of(network);
-        let mut added = policy.open_to.iter().filter(|name| !before.open_to.contains(name));
+        let mut added = policy
+            .open_to
+            .iter()
+            .filter(|name| !before.open_to.contains(name));
         added.try_for_each(|name| self.check_customer(name))?;
         policy.open_to.sort();
         policy.open_to.dedup();
         let name = network.name.clone();
-        Ok(Vec::from_iter((policy != before).then(|| NetworkPolicySet { name, policy }.into())))
+        Ok(Vec::from_iter(
+            (policy != before).then(|| NetworkPolicySet { name, policy }.into()),
+        ))
     }
 }
 
@@ -145,7 +189,10 @@ fn check_vlan(network: &ServerNetwork, vlan: u16, is_routed: bool) -> Result<(),
     } else if is_routed {
         "is not for a routed network, whose bridge the hosts make; leave it out".into()
     } else if network.bridge == ServerNetwork::default_bridge(&network.name) {
-        RefusalText::advised("needs your own bridge, which has the uplink", "name it, as in --bridge br0")
+        RefusalText::advised(
+            "needs your own bridge, which has the uplink",
+            "name it, as in --bridge br0",
+        )
     } else {
         return Ok(());
     };

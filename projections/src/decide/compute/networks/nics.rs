@@ -22,16 +22,22 @@ impl Compute {
         hosts: impl Iterator<Item = IpAddr>,
         endpoints: &Endpoints,
     ) -> Option<IpAddr> {
-        let others = hosts.chain(named_addresses(endpoints, network.range)).chain([network.gateway]);
+        let others = hosts
+            .chain(named_addresses(endpoints, network.range))
+            .chain([network.gateway]);
         let of_sources = self.addresses_for_takeovers().map(|(_, address)| address);
         let taken: BTreeSet<IpAddr> = self.addresses().chain(others).chain(of_sources).collect();
         let whole = (network.range.network(), network.range.broadcast());
         let ranges = self.further_ranges_in(network.range);
-        let (first, last) = self.policy_of(network).give.map_or(whole, |give| (give.first, give.last));
+        let (first, last) = self
+            .policy_of(network)
+            .give
+            .map_or(whole, |give| (give.first, give.last));
         let is_routed = self.routing_of(network).is_routed;
         let range_of = |address: &IpAddr| ranges.iter().find(|range| range.contains(address));
         // Skip a taken range as a whole: an IPv6 range is too large to iterate over.
-        let next = |address: &IpAddr| address_after(range_of(address).map_or(*address, IpNet::broadcast));
+        let next =
+            |address: &IpAddr| address_after(range_of(address).map_or(*address, IpNet::broadcast));
         let mut free = std::iter::successors(Some(first), next)
             .take_while(|address| *address <= last)
             .filter(|address| {
@@ -42,12 +48,22 @@ impl Compute {
             });
         // Phones keep contacting the address of a deleted server, or of one that has yet to be
         // restored, so such addresses are assigned last.
-        let of_absent = self.points().filter(|point| self.server(point.server).is_none());
-        let awaited =
-            BTreeSet::from_iter(of_absent.flat_map(|point| point.profile.addresses()).map(|address| address.address));
-        let is_unknown = |address: &IpAddr| !self.retired.contains(address) && !awaited.contains(address);
+        let of_absent = self
+            .points()
+            .filter(|point| self.server(point.server).is_none());
+        let awaited = BTreeSet::from_iter(
+            of_absent
+                .flat_map(|point| point.profile.addresses())
+                .map(|address| address.address),
+        );
+        let is_unknown =
+            |address: &IpAddr| !self.retired.contains(address) && !awaited.contains(address);
         let first = free.next()?;
-        [first].into_iter().chain(free).find(is_unknown).or(Some(first))
+        [first]
+            .into_iter()
+            .chain(free)
+            .find(is_unknown)
+            .or(Some(first))
     }
 }
 
@@ -61,7 +77,10 @@ fn address_after(address: IpAddr) -> Option<IpAddr> {
 /// The single addresses in a range that are named endpoints. A named network reserves no address.
 fn named_addresses(endpoints: &Endpoints, range: IpNet) -> impl Iterator<Item = IpAddr> {
     let named = Vec::from_iter(endpoints.within(&range));
-    named.into_iter().filter(|named| named.prefix_len() == named.max_prefix_len()).map(|named| named.addr())
+    named
+        .into_iter()
+        .filter(|named| named.prefix_len() == named.max_prefix_len())
+        .map(|named| named.addr())
 }
 
 /// Whether a clone or a restored server keeps the IP and MAC addresses of the original.
@@ -84,10 +103,18 @@ impl Rules<'_> {
         number: u8,
     ) -> Result<(), Refused> {
         if spec.addresses().count() >= ServerSpec::MAX_ADDRESSES {
-            return Err(limit_reached_error(spec, "addresses", ServerSpec::MAX_ADDRESSES));
+            return Err(limit_reached_error(
+                spec,
+                "addresses",
+                ServerSpec::MAX_ADDRESSES,
+            ));
         }
         let address = self.choose_address(spec, network, request.address)?;
-        if let Some(nic) = spec.nics.iter_mut().find(|nic| self.is_on_bridge(nic, network)) {
+        if let Some(nic) = spec
+            .nics
+            .iter_mut()
+            .find(|nic| self.is_on_bridge(nic, network))
+        {
             if let Some(mac) = request.mac.filter(|mac| *mac != nic.mac) {
                 let advice = format!(
                     "is for a new interface, and this address goes onto {}; leave it out",
@@ -98,13 +125,27 @@ impl Rules<'_> {
             nic.addresses.push(address);
             return Ok(());
         }
-        let next = spec.nics.last().map_or(Some(0), |last| last.number.checked_add(1));
-        let next = if spec.nics.len() < ServerSpec::MAX_NICS { next } else { None };
-        let number =
-            number.max(next.ok_or_else(|| limit_reached_error(spec, "interfaces", ServerSpec::MAX_NICS))?);
-        let mac =
-            request.mac.map_or_else(|| Ok(self.new_mac(&spec.nics)), |mac| self.check_mac(mac, None))?;
-        spec.nics.push(Nic { number, mac, addresses: vec![address] });
+        let next = spec
+            .nics
+            .last()
+            .map_or(Some(0), |last| last.number.checked_add(1));
+        let next = if spec.nics.len() < ServerSpec::MAX_NICS {
+            next
+        } else {
+            None
+        };
+        let number = number.max(
+            next.ok_or_else(|| limit_reached_error(spec, "interfaces", ServerSpec::MAX_NICS))?,
+        );
+        let mac = request.mac.map_or_else(
+            || Ok(self.new_mac(&spec.nics)),
+            |mac| self.check_mac(mac, None),
+        )?;
+        spec.nics.push(Nic {
+            number,
+            mac,
+            addresses: vec![address],
+        });
         Ok(())
     }
 
@@ -116,20 +157,36 @@ impl Rules<'_> {
         network: &ServerNetwork,
         wanted: Option<IpAddr>,
     ) -> Result<NicAddress, Refused> {
-        let taken = self.model.hosts.addresses().chain(spec.addresses().map(|address| address.address));
+        let taken = self
+            .model
+            .hosts
+            .addresses()
+            .chain(spec.addresses().map(|address| address.address));
         let taken = taken.chain(self.foreign_addresses());
         let address = match wanted {
             Some(address) => self.check_address(spec, network, address)?,
-            None => self.compute.free_address(network, taken, &self.model.endpoints).ok_or_else(|| {
-                let detail = format!("the network {} has no free address; add another one", network.name);
-                Refused::conflict("network_full", detail)
-            })?,
+            None => self
+                .compute
+                .free_address(network, taken, &self.model.endpoints)
+                .ok_or_else(|| {
+                    let detail = format!(
+                        "the network {} has no free address; add another one",
+                        network.name
+                    );
+                    Refused::conflict("network_full", detail)
+                })?,
         };
-        Ok(NicAddress { network: network.name.clone(), address })
+        Ok(NicAddress {
+            network: network.name.clone(),
+            address,
+        })
     }
 
     pub(super) fn is_on_bridge(&self, nic: &Nic, network: &ServerNetwork) -> bool {
-        let nic_network = nic.addresses.first().and_then(|address| self.compute.network(&address.network));
+        let nic_network = nic
+            .addresses
+            .first()
+            .and_then(|address| self.compute.network(&address.network));
         nic_network.is_some_and(|server_network| self.compute.share_link(server_network, network))
     }
 
@@ -150,7 +207,9 @@ impl Rules<'_> {
     ) -> Result<(), Refused> {
         let is_own = self.is_provider() || self.rights.reaches(&network.customer);
         let what = match request {
-            NicRequest { address: Some(_), .. } if !is_own => "addresses",
+            NicRequest {
+                address: Some(_), ..
+            } if !is_own => "addresses",
             NicRequest { mac: Some(_), .. } if !self.owns_link(network) => "MAC addresses",
             NicRequest { .. } => return Ok(()),
         };
@@ -181,41 +240,83 @@ impl Rules<'_> {
         request: &NicRequest,
         addresses: OldAddresses,
     ) -> Result<ServerSpec, Refused> {
-        let mut spec = ServerSpec { nics: Vec::new(), ..old.clone() };
-        let mut former = old.nics.iter().flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)));
+        let mut spec = ServerSpec {
+            nics: Vec::new(),
+            ..old.clone()
+        };
+        let mut former = old
+            .nics
+            .iter()
+            .flat_map(|nic| nic.addresses.iter().map(move |address| (nic, address)));
         let Some((primary, first)) = former.next() else {
             return self.give_first_address(&mut spec, request).map(|()| spec);
         };
-        let reuse = |spec: &ServerSpec, nic: &Nic, address: &NicAddress, network: &ServerNetwork| {
-            let is_wanted =
-                addresses != OldAddresses::Replaced && network.name.eq_ignore_ascii_case(&address.network);
-            let taken_over = if let OldAddresses::KeptForTakeover(id) = addresses { Some(id) } else { None };
-            let is_free =
-                |old: &IpAddr| !spec.has_address(*old) && !self.compute.is_kept_for_another(*old, taken_over);
-            let address = self.check_address(spec, network, address.address).ok().filter(is_free);
-            let has_nic = spec.nics.iter().any(|other_nic| other_nic.mac == nic.mac || self.is_on_bridge(other_nic, network));
-            // The machine that answered the probe with this MAC address may be the original.
-            let is_mac_free = !has_nic && !self.is_foreign_mac(nic.mac);
-            let mac = if is_mac_free { self.check_mac(nic.mac, None).ok() } else { None };
-            if is_wanted { NicRequest { network: None, address, mac } } else { NicRequest::default() }
-        };
+        let reuse =
+            |spec: &ServerSpec, nic: &Nic, address: &NicAddress, network: &ServerNetwork| {
+                let is_wanted = addresses != OldAddresses::Replaced
+                    && network.name.eq_ignore_ascii_case(&address.network);
+                let taken_over = if let OldAddresses::KeptForTakeover(id) = addresses {
+                    Some(id)
+                } else {
+                    None
+                };
+                let is_free = |old: &IpAddr| {
+                    !spec.has_address(*old) && !self.compute.is_kept_for_another(*old, taken_over)
+                };
+                let address = self
+                    .check_address(spec, network, address.address)
+                    .ok()
+                    .filter(is_free);
+                let has_nic = spec.nics.iter().any(|other_nic| {
+                    other_nic.mac == nic.mac || self.is_on_bridge(other_nic, network)
+                });
+                // The machine that answered the probe with this MAC address may be the original.
+                let is_mac_free = !has_nic && !self.is_foreign_mac(nic.mac);
+                let mac = if is_mac_free {
+                    self.check_mac(nic.mac, None).ok()
+                } else {
+                    None
+                };
+                if is_wanted {
+                    NicRequest {
+                        network: None,
+                        address,
+                        mac,
+                    }
+                } else {
+                    NicRequest::default()
+                }
+            };
         let Some(network) = self.network_for(request, &old.customer, Some(&first.network))? else {
             return Ok(spec);
         };
         let kept = reuse(&spec, primary, first, network);
         let chosen = NicRequest {
             network: None,
-            address: request.address.filter(|address| Some(*address) != kept.address),
+            address: request
+                .address
+                .filter(|address| Some(*address) != kept.address),
             mac: request.mac.filter(|mac| Some(*mac) != kept.mac),
         };
         self.check_choice(network, &chosen)?;
         let address = request.address.or(kept.address);
         let mac = request.mac.or(kept.mac);
-        self.give_address(&mut spec, network, &NicRequest { network: None, address, mac }, primary.number)?;
+        self.give_address(
+            &mut spec,
+            network,
+            &NicRequest {
+                network: None,
+                address,
+                mac,
+            },
+            primary.number,
+        )?;
         // A copy whose primary NIC was put on another bridge drops that NIC's other addresses, so
         // that it cannot reach the old bridge.
-        let has_left =
-            self.compute.network(&first.network).is_some_and(|old| !self.compute.share_link(old, network));
+        let has_left = self
+            .compute
+            .network(&first.network)
+            .is_some_and(|old| !self.compute.share_link(old, network));
         for (nic, address) in former.filter(|(nic, _)| !has_left || nic.number != primary.number) {
             if let Some(network) = self.former_network(&address.network, &old.customer) {
                 let request = reuse(&spec, nic, address, network);
@@ -232,7 +333,9 @@ impl Rules<'_> {
         name: &str,
         customer: &str,
     ) -> Option<&ServerNetwork> {
-        self.compute.network(name).filter(|network| [customer, SYSTEM].contains(&network.customer.as_str()))
+        self.compute
+            .network(name)
+            .filter(|network| [customer, SYSTEM].contains(&network.customer.as_str()))
     }
 
     /// Chooses the network for a requested address. `usual` is the default: a network that the
@@ -255,7 +358,9 @@ impl Rules<'_> {
                 "is no network that this server can use",
                 "`palisade network list` shows them",
             );
-            return network.map(Some).ok_or_else(|| Refused::invalid("network", name, advice));
+            return network
+                .map(Some)
+                .ok_or_else(|| Refused::invalid("network", name, advice));
         }
         let mut usable = self.compute.networks().filter(may_use);
         if let Some(address) = request.address {
@@ -271,15 +376,24 @@ impl Rules<'_> {
         // A customer's own network comes first, then the one that is offered to the customer.
         let only = |is_meant: &dyn Fn(&&ServerNetwork) -> bool| {
             let mut meant = self.compute.networks().filter(is_meant);
-            meant.next().map(|first| meant.next().is_none().then_some(first))
+            meant
+                .next()
+                .map(|first| meant.next().is_none().then_some(first))
         };
         let preferred = only(&|network| network.customer == customer)
             .or_else(|| only(&|network| self.compute.is_offered(network, customer)));
-        let usual = if customer == SYSTEM { usual } else { usual.or(preferred.flatten()) };
+        let usual = if customer == SYSTEM {
+            usual
+        } else {
+            usual.or(preferred.flatten())
+        };
         match (usual, usable.next(), usable.next(), request.mac) {
             (Some(network), ..) | (None, Some(network), None, _) => Ok(Some(network)),
             (None, Some(one), Some(other), _) => {
-                let advice = format!("is missing; choose one, such as {} or {}", one.name, other.name);
+                let advice = format!(
+                    "is missing; choose one, such as {} or {}",
+                    one.name, other.name
+                );
                 Err(Refused::invalid("network", "", advice))
             }
             (None, None, _, Some(mac)) => Err(Refused::invalid(
@@ -297,12 +411,15 @@ impl Rules<'_> {
         network: &ServerNetwork,
         address: IpAddr,
     ) -> Result<IpAddr, Refused> {
-        let invalid = |advice: String| Err(Refused::invalid("address", &address.to_string(), advice));
+        let invalid =
+            |advice: String| Err(Refused::invalid("address", &address.to_string(), advice));
         if !is_assignable(network, self.compute.routing_of(network).is_routed, address) {
             return invalid(format!("is no address of a host in {}", network.range));
         }
         if address == network.gateway || self.model.hosts.owner(address).is_some() {
-            return invalid("belongs to the gateway or to a host of the cluster; choose another".to_owned());
+            return invalid(
+                "belongs to the gateway or to a host of the cluster; choose another".to_owned(),
+            );
         }
         let holder = match self
             .compute
@@ -311,8 +428,9 @@ impl Rules<'_> {
             .or_else(|| self.compute.servers_behind(address).next())
         {
             Some(holder) => self.describe_server_for_caller(holder).into(),
-            None if let Some(holder) =
-                self.compute.other_holder(AllowedAddress::Range(address.into()), &spec.name) =>
+            None if let Some(holder) = self
+                .compute
+                .other_holder(AllowedAddress::Range(address.into()), &spec.name) =>
             {
                 format!(
                     "{}, as an allowed address or one that it still runs with",
@@ -320,19 +438,32 @@ impl Rules<'_> {
                 )
                 .into()
             }
-            None if named_addresses(&self.model.endpoints, address.into()).next().is_some() => {
-                RefusalText::advised("a named telephone system", "`palisade settings endpoints` lists them")
+            None if named_addresses(&self.model.endpoints, address.into())
+                .next()
+                .is_some() =>
+            {
+                RefusalText::advised(
+                    "a named telephone system",
+                    "`palisade settings endpoints` lists them",
+                )
             }
             None if let Some(mac) = self.foreign_machine_at(address) => {
                 format!("a machine outside the cluster, with the MAC address {mac}").into()
             }
             None => return Ok(address),
         };
-        Err(Refused::conflict("address_in_use", holder.map_text(|holder| format!("{address} is in use by {holder}"))))
+        Err(Refused::conflict(
+            "address_in_use",
+            holder.map_text(|holder| format!("{address} is in use by {holder}")),
+        ))
     }
 
     /// Refuses a MAC address that is invalid for a NIC, or that another server has.
-    pub(in crate::decide::compute) fn check_mac(&self, mac: Mac, except: Option<ServerId>) -> Result<Mac, Refused> {
+    pub(in crate::decide::compute) fn check_mac(
+        &self,
+        mac: Mac,
+        except: Option<ServerId>,
+    ) -> Result<Mac, Refused> {
         if let Some(flaw) = mac.validation_error() {
             return Err(Refused::invalid(
                 "mac",
@@ -341,14 +472,22 @@ impl Rules<'_> {
             ));
         }
         if self.compute.capacities.knows_mac(mac) && self.compute.holder_of(mac).is_none() {
-            return Err(Refused::conflict("mac_in_use", format!("{mac} is in use by a host or a router")));
-        }
-        self.compute.other_server_with_mac(mac, except).map_or(Ok(mac), |holder| {
-            Err(Refused::conflict(
+            return Err(Refused::conflict(
                 "mac_in_use",
-                format!("{mac} is in use by {}", self.describe_server_for_caller(holder)),
-            ))
-        })
+                format!("{mac} is in use by a host or a router"),
+            ));
+        }
+        self.compute
+            .other_server_with_mac(mac, except)
+            .map_or(Ok(mac), |holder| {
+                Err(Refused::conflict(
+                    "mac_in_use",
+                    format!(
+                        "{mac} is in use by {}",
+                        self.describe_server_for_caller(holder)
+                    ),
+                ))
+            })
     }
 
     /// A free, locally administered MAC address. With 40 random bits, the first attempt almost
@@ -360,7 +499,9 @@ impl Rules<'_> {
         });
         attempts
             .into_iter()
-            .find(|mac| self.compute.holder_of(*mac).is_none() && beside.iter().all(|nic| nic.mac != *mac))
+            .find(|mac| {
+                self.compute.holder_of(*mac).is_none() && beside.iter().all(|nic| nic.mac != *mac)
+            })
             .unwrap_or(Mac([2, 0, 0, 0, 0, 1]))
     }
 
@@ -374,6 +515,9 @@ impl Rules<'_> {
 }
 
 fn limit_reached_error(spec: &ServerSpec, what: &str, most: usize) -> Refused {
-    let detail = format!("{} has {most} {what}, which is the limit; remove an address first", spec.name);
+    let detail = format!(
+        "{} has {most} {what}, which is the limit; remove an address first",
+        spec.name
+    );
     Refused::conflict("list_full", detail)
 }

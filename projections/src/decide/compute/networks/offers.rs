@@ -29,11 +29,16 @@ impl Compute {
 
     fn offers_of(&self, network: &ServerNetwork) -> &BTreeSet<Option<String>> {
         static NONE: BTreeSet<Option<String>> = BTreeSet::new();
-        self.offers.get(&network.name.to_ascii_lowercase()).unwrap_or(&NONE)
+        self.offers
+            .get(&network.name.to_ascii_lowercase())
+            .unwrap_or(&NONE)
     }
 
     pub(in crate::decide::compute) fn apply_network_offered(&mut self, event: &NetworkOffered) {
-        let offers = self.offers.entry(event.name.to_ascii_lowercase()).or_default();
+        let offers = self
+            .offers
+            .entry(event.name.to_ascii_lowercase())
+            .or_default();
         offers.remove(&event.customer);
         if event.is_offered {
             offers.insert(event.customer.clone());
@@ -42,7 +47,11 @@ impl Compute {
 }
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn set_network_offer(&self, name: &str, offer: ImageOffer) -> Decided {
+    pub(in crate::decide::compute) fn set_network_offer(
+        &self,
+        name: &str,
+        offer: ImageOffer,
+    ) -> Decided {
         let network = self.network_to_offer(name)?;
         let wanted: BTreeSet<Option<String>> = match offer {
             ImageOffer::All => [None].into(),
@@ -50,24 +59,39 @@ impl<'a> Rules<'a> {
         };
         let changed = Vec::from_iter(wanted.symmetric_difference(self.compute.offers_of(network)));
         if changed.len() > MAX_CHANGED {
-            let advice = format!("changes more than {MAX_CHANGED} offers at once; take several steps");
+            let advice =
+                format!("changes more than {MAX_CHANGED} offers at once; take several steps");
             return Err(Refused::invalid("offer", name, advice));
         }
-        changed.iter().copied().flatten().try_for_each(|customer| self.check_customer(customer))?;
+        changed
+            .iter()
+            .copied()
+            .flatten()
+            .try_for_each(|customer| self.check_customer(customer))?;
         let event = |customer: &Option<String>| NetworkOffered {
             name: network.name.clone(),
             customer: customer.clone(),
             is_offered: wanted.contains(customer),
         };
-        Ok(changed.into_iter().map(|customer| event(customer).into()).collect())
+        Ok(changed
+            .into_iter()
+            .map(|customer| event(customer).into())
+            .collect())
     }
 
-    pub(in crate::decide::compute) fn offer_network_to(&self, customer: String, name: &str) -> Decided {
+    pub(in crate::decide::compute) fn offer_network_to(
+        &self,
+        customer: String,
+        name: &str,
+    ) -> Decided {
         let network = self.network_to_offer(name)?;
         self.check_customer(&customer)?;
         let is_new = !self.compute.is_offered(network, &customer);
-        let offered =
-            NetworkOffered { name: network.name.clone(), customer: Some(customer), is_offered: true };
+        let offered = NetworkOffered {
+            name: network.name.clone(),
+            customer: Some(customer),
+            is_offered: true,
+        };
         Ok(Vec::from_iter(is_new.then(|| offered.into())))
     }
 

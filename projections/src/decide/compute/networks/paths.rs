@@ -1,6 +1,8 @@
 //! Evaluates the probes that hosts send along the network path of their guests.
 
-use log_format::event::{BridgeFilter, BridgeState, Event, GuestPath, HostFault, PathProbed, ServerNetwork};
+use log_format::event::{
+    BridgeFilter, BridgeState, Event, GuestPath, HostFault, PathProbed, ServerNetwork,
+};
 use log_format::ids::HostId;
 
 use super::following::AddressFailover;
@@ -24,7 +26,8 @@ pub enum ProbeVerdict {
 /// Why phones would not reach a guest on a host.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum PathTrouble {
-    /// Neither the gateway's answers nor its traffic arrive there, as when the VLAN is missing at the switch.
+    /// Neither the gateway's answers nor its traffic arrive there, as when the VLAN is missing at
+    /// the switch.
     GatewaySilent,
     /// The bridge leads to another router, and to none of the hosts that are in the network.
     OtherSubnet,
@@ -54,35 +57,51 @@ impl Compute {
 
     /// Whether another host could take a server over from this one on a network.
     pub fn is_shared_by_others(&self, host: HostId, network: &ServerNetwork) -> bool {
-        let may_have_bridge =
-            |other| self.bridge_state(network, other).is_none_or(|state| state == BridgeState::Other);
-        self.engine_hosts().any(|other| other != host && !self.is_removed(other) && may_have_bridge(other))
+        let may_have_bridge = |other| {
+            self.bridge_state(network, other)
+                .is_none_or(|state| state == BridgeState::Other)
+        };
+        self.engine_hosts()
+            .any(|other| other != host && !self.is_removed(other) && may_have_bridge(other))
     }
 
-    /// Whether a verdict means that a host has lost a network. A gateway that has never answered any
-    /// host may only ignore probes.
+    /// Whether a verdict means that a host has lost a network. A gateway that has never answered
+    /// any host may only ignore probes.
     pub fn is_loss(&self, network: &ServerNetwork, verdict: ProbeVerdict) -> bool {
         verdict == ProbeVerdict::Lost && self.has_gateway_answered(network)
     }
 
     fn has_gateway_answered(&self, network: &ServerNetwork) -> bool {
-        let known = self.fencing.networks.get(&network.name.to_ascii_lowercase());
+        let known = self
+            .fencing
+            .networks
+            .get(&network.name.to_ascii_lowercase());
         self.is_probed(network) && known.is_some_and(|known| known.has_answered)
     }
 
-    /// Whether a host's last probe of the network with this name has got no answer from the gateway.
+    /// Whether a host's last probe of the network with this name has got no answer from the
+    /// gateway.
     pub fn is_probe_unanswered(&self, host: HostId, network: &str) -> bool {
-        self.path_of(host, network).is_some_and(|path| path.gateway.is_none())
+        self.path_of(host, network)
+            .is_some_and(|path| path.gateway.is_none())
     }
 
     /// A host's latest probe results for the named network.
     pub fn path_of(&self, host: HostId, network: &str) -> Option<&GuestPath> {
-        self.fencing.networks.get(&network.to_ascii_lowercase())?.paths.get(&host)
+        self.fencing
+            .networks
+            .get(&network.to_ascii_lowercase())?
+            .paths
+            .get(&host)
     }
 
     /// Whether the broadcasts of `peer` reach `host` on a network; `None`: that is untested.
     pub fn hears(&self, host: HostId, peer: HostId, network: &str) -> Option<bool> {
-        self.path_of(host, network)?.peers.iter().find(|(host_id, _)| *host_id == peer).map(|(_, is_heard)| *is_heard)
+        self.path_of(host, network)?
+            .peers
+            .iter()
+            .find(|(host_id, _)| *host_id == peer)
+            .map(|(_, is_heard)| *is_heard)
     }
 
     /// Why phones would not reach a guest of a network on a host.
@@ -91,17 +110,25 @@ impl Compute {
         if log_format::planted::is_on("reachability_inferred") {
             return None;
         }
-        let known = self.fencing.networks.get(&network.name.to_ascii_lowercase())?;
+        let known = self
+            .fencing
+            .networks
+            .get(&network.name.to_ascii_lowercase())?;
         if !self.is_probed(network) {
             return None;
         }
         let path = known.paths.get(&host)?;
         // The hosts that have an address in the network, or else those that run its servers, serve
         // as the reference for where the network is.
-        let has_addresses = known.paths.values().any(|guest_path| guest_path.has_address);
+        let has_addresses = known
+            .paths
+            .values()
+            .any(|guest_path| guest_path.has_address);
         let is_inside = |host: HostId, guest_path: &GuestPath| match has_addresses {
             true => guest_path.has_address,
-            false => self.servers_on(network).any(|server| server.place.host == host),
+            false => self
+                .servers_on(network)
+                .any(|server| server.place.host == host),
         };
         let is_elsewhere = |(peer, its): (&HostId, &GuestPath)| {
             its.gateway.is_some_and(|mac| Some(mac) != path.gateway)
@@ -128,8 +155,9 @@ impl Compute {
         lacks_carrier: Option<bool>,
         verdict: Option<ProbeVerdict>,
     ) -> Option<Report> {
-        let is_blocked =
-            self.path_trouble(host, network).is_some_and(|trouble| trouble != PathTrouble::GatewaySilent);
+        let is_blocked = self
+            .path_trouble(host, network)
+            .is_some_and(|trouble| trouble != PathTrouble::GatewaySilent);
         let is_silent = verdict.is_some_and(|verdict| self.is_loss(network, verdict));
         let awaits_agent = self.has_gateway_answered(network)
             && self.is_probe_unanswered(host, &network.name)
@@ -142,7 +170,9 @@ impl Compute {
             // The agent has no verdict yet, or the log has yet to learn that the gateway is back.
             return None;
         } else {
-            let is_reached = self.path_of(host, &network.name).is_some_and(|path| path.gateway.is_some());
+            let is_reached = self
+                .path_of(host, &network.name)
+                .is_some_and(|path| path.gateway.is_some());
             lacks_carrier.or(is_reached.then_some(false))?
         };
         self.fault_report(host, HostFault::Uplink(network.name.clone()), is_lost)
@@ -150,8 +180,13 @@ impl Compute {
 
     /// Why a host does not reach a network, and what to do about it.
     pub fn uplink_advice(&self, host: HostId, network: &ServerNetwork) -> String {
-        let ServerNetwork { bridge, gateway, .. } = network;
-        match (self.path_trouble(host, network), self.policy_of(network).vlan) {
+        let ServerNetwork {
+            bridge, gateway, ..
+        } = network;
+        match (
+            self.path_trouble(host, network),
+            self.policy_of(network).vlan,
+        ) {
             (None, _) => format!("check the cable and the switch at its bridge {bridge}"),
             (Some(PathTrouble::GatewaySilent), Some(vlan)) => format!(
                 "the gateway {gateway} does not answer in VLAN {vlan}; allow that VLAN on the uplink of its bridge {bridge}, and at the switch"
@@ -176,17 +211,32 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn record_paths(&self, found: Vec<(String, GuestPath)>) -> Vec<Event> {
+    pub(in crate::decide::compute) fn record_paths(
+        &self,
+        found: Vec<(String, GuestPath)>,
+    ) -> Vec<Event> {
         let host = self.command.origin.host;
         let compute = self.compute;
         let event = |(network, mut path): (String, GuestPath)| {
-            compute.network(&network).filter(|known| known.name == network)?;
+            compute
+                .network(&network)
+                .filter(|known| known.name == network)?;
             path.peers.retain(|(peer, _)| compute.host(*peer).is_some());
             path.peers.sort();
             path.peers.dedup_by_key(|(peer, _)| *peer);
-            (compute.path_of(host, &network) != Some(&path))
-                .then(|| PathProbed { host, network, path }.into())
+            (compute.path_of(host, &network) != Some(&path)).then(|| {
+                PathProbed {
+                    host,
+                    network,
+                    path,
+                }
+                .into()
+            })
         };
-        found.into_iter().take(Compute::MAX_BRIDGES_REPORTED).filter_map(event).collect()
+        found
+            .into_iter()
+            .take(Compute::MAX_BRIDGES_REPORTED)
+            .filter_map(event)
+            .collect()
     }
 }

@@ -46,41 +46,67 @@ impl Compute {
     /// proxy ARP. The gateway is excluded, since it could mistake the probe for an address
     /// conflict.
     pub fn control_addresses(&self, network: &ServerNetwork) -> Vec<IpAddr> {
-        let whole = (number_of(network.range.network()), number_of(network.range.broadcast()));
-        let given = self.policy_of(network).give.map(|give| (number_of(give.first), number_of(give.last)));
-        let is_wide = |(first, last): &(u128, u128)| last.saturating_sub(*first) >= MIN_CONTROL_SPAN;
+        let whole = (
+            number_of(network.range.network()),
+            number_of(network.range.broadcast()),
+        );
+        let given = self
+            .policy_of(network)
+            .give
+            .map(|give| (number_of(give.first), number_of(give.last)));
+        let is_wide =
+            |(first, last): &(u128, u128)| last.saturating_sub(*first) >= MIN_CONTROL_SPAN;
         let (first, last) = given.filter(is_wide).unwrap_or(whole);
         let length = last - first;
         let at_fifth = |fifth: u128| {
             let number = first + length / 5 * fifth + length % 5 * fifth / 5;
             match network.range.network() {
-                IpAddr::V4(_) => u32::try_from(number).ok().map(|bits| IpAddr::V4(Ipv4Addr::from_bits(bits))),
+                IpAddr::V4(_) => u32::try_from(number)
+                    .ok()
+                    .map(|bits| IpAddr::V4(Ipv4Addr::from_bits(bits))),
                 IpAddr::V6(_) => Some(IpAddr::V6(Ipv6Addr::from_bits(number))),
             }
         };
-        let controls =
-            BTreeSet::from_iter((1..=4).filter_map(at_fifth).filter(|address| *address != network.gateway));
+        let controls = BTreeSet::from_iter(
+            (1..=4)
+                .filter_map(at_fifth)
+                .filter(|address| *address != network.gateway),
+        );
         Vec::from_iter(controls)
     }
 
     /// Whether an answer is meaningless because its sender also answered for the control addresses,
     /// as listed in `of_controls`.
-    pub fn is_answer_of_proxy(&self, network: &ServerNetwork, answer: ProbeAnswer, of_controls: &[(IpAddr, Mac)]) -> bool {
+    pub fn is_answer_of_proxy(
+        &self,
+        network: &ServerNetwork,
+        answer: ProbeAnswer,
+        of_controls: &[(IpAddr, Mac)],
+    ) -> bool {
         let (address, mac) = answer;
         let mut others = self.control_addresses(network);
         others.retain(|control| *control != address);
-        let answered = others.iter().filter(|control| of_controls.contains(&(**control, mac))).count();
+        let answered = others
+            .iter()
+            .filter(|control| of_controls.contains(&(**control, mac)))
+            .count();
         others.len().clamp(1, CONTROLS_OF_A_PROXY) <= answered
     }
 }
 
 impl Rules<'_> {
     pub(super) fn foreign_addresses(&self) -> impl Iterator<Item = IpAddr> {
-        self.probed.iter().filter(|(_, holder)| holder.is_some()).map(|(address, _)| *address)
+        self.probed
+            .iter()
+            .filter(|(_, holder)| holder.is_some())
+            .map(|(address, _)| *address)
     }
 
     pub(super) fn foreign_machine_at(&self, wanted: IpAddr) -> Option<Mac> {
-        self.probed.iter().filter(|(address, _)| *address == wanted).find_map(|(_, holder)| *holder)
+        self.probed
+            .iter()
+            .filter(|(address, _)| *address == wanted)
+            .find_map(|(_, holder)| *holder)
     }
 
     pub(super) fn is_foreign_mac(&self, mac: Mac) -> bool {
@@ -88,8 +114,13 @@ impl Rules<'_> {
     }
 
     /// Refuses an event that gives a server an address which has yet to be probed.
-    pub(in crate::decide::compute) fn require_probes_for(&self, event: &Event) -> Result<(), Refused> {
-        let Event::Compute(event) = event else { return Ok(()) };
+    pub(in crate::decide::compute) fn require_probes_for(
+        &self,
+        event: &Event,
+    ) -> Result<(), Refused> {
+        let Event::Compute(event) = event else {
+            return Ok(());
+        };
         let (host, before, after) = if let ComputeEvent::ServerAdded(added) = &**event {
             (added.place.host, None, &added.profile)
         } else if let ComputeEvent::ServerChanged(changed) = &**event
@@ -101,10 +132,18 @@ impl Rules<'_> {
         };
         for given in after.addresses() {
             let is_known = before.is_some_and(|before| before.has_address(given.address))
-                || self.probed.iter().any(|(address, _)| *address == given.address);
+                || self
+                    .probed
+                    .iter()
+                    .any(|(address, _)| *address == given.address);
             let network = self.compute.network(&given.network);
-            if !is_known && network.is_some_and(|network| self.compute.needs_address_probe(network)) {
-                let unprobed = Unprobed { host, address: given.address, network: given.network.clone() };
+            if !is_known && network.is_some_and(|network| self.compute.needs_address_probe(network))
+            {
+                let unprobed = Unprobed {
+                    host,
+                    address: given.address,
+                    network: given.network.clone(),
+                };
                 return Err(Refused::Unprobed(unprobed));
             }
         }

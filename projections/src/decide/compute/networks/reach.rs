@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::{IpAddr, SocketAddr};
 
 use log_format::event::{
-    Event, Feature, NetworkReachSet, OpenPorts, OpenTarget, ReachRule, Privilege, PublicAddressesFound,
-    ServerNetwork,
+    Event, Feature, NetworkReachSet, OpenPorts, OpenTarget, Privilege, PublicAddressesFound,
+    ReachRule, ServerNetwork,
 };
 use log_format::ids::HostId;
 
@@ -22,12 +22,18 @@ impl Compute {
 
     /// The rules for what a network's servers may reach.
     pub fn reaches_of(&self, network: &ServerNetwork) -> &[ReachRule] {
-        self.reaches.get(&network.name.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
+        self.reaches
+            .get(&network.name.to_ascii_lowercase())
+            .map_or(&[], Vec::as_slice)
     }
 
     /// The rules for what a server may reach from any of its addresses.
-    pub(super) fn openings_of<'a>(&'a self, server: &'a Server) -> impl Iterator<Item = &'a ReachRule> {
-        self.networks_of(&server.profile).flat_map(|network| self.reaches_of(network))
+    pub(super) fn openings_of<'a>(
+        &'a self,
+        server: &'a Server,
+    ) -> impl Iterator<Item = &'a ReachRule> {
+        self.networks_of(&server.profile)
+            .flat_map(|network| self.reaches_of(network))
     }
 
     /// The public addresses that a host has found on its machine; `None` until it has reported
@@ -45,13 +51,20 @@ impl Compute {
     /// Whether a host should report the services in use now. It must know all addresses of the
     /// other hosts to find them.
     pub fn awaits_services_in_use(&self, host: HostId) -> bool {
-        let mut answering =
-            self.hosts.iter().filter(|(id, known)| known.is_answering && !self.silent.contains_key(id));
-        self.is_unguarded(host) && answering.all(|(other, _)| self.public_addresses.contains_key(other))
+        let mut answering = self
+            .hosts
+            .iter()
+            .filter(|(id, known)| known.is_answering && !self.silent.contains_key(id));
+        self.is_unguarded(host)
+            && answering.all(|(other, _)| self.public_addresses.contains_key(other))
     }
 
-    pub(in crate::decide::compute) fn apply_public_addresses(&mut self, found: &PublicAddressesFound) {
-        self.public_addresses.insert(found.host, found.addresses.clone());
+    pub(in crate::decide::compute) fn apply_public_addresses(
+        &mut self,
+        found: &PublicAddressesFound,
+    ) {
+        self.public_addresses
+            .insert(found.host, found.addresses.clone());
         if found.is_guarded {
             self.unguarded.remove(&found.host);
         }
@@ -67,14 +80,21 @@ impl Compute {
     fn is_translated(&self, network: &ServerNetwork) -> bool {
         let inside = |server| self.inside_address(server).map(|(_, address)| address);
         let mut forwarded = self.forwards().filter_map(|(server, _)| inside(server));
-        self.services_of(network).has_nat || forwarded.any(|address| network.range.contains(&address))
+        self.services_of(network).has_nat
+            || forwarded.any(|address| network.range.contains(&address))
     }
 
     /// Lets the networks in use keep reaching what their trunks and phones may depend on. In a
     /// private network that can be anything, such as the database with the accounts.
     pub(in crate::decide::compute) fn keep_paths_of_calls(&mut self) {
-        let calls = ReachRule { target: OpenTarget::Hosts, ports: OpenPorts::Calls };
-        let private = ReachRule { target: OpenTarget::Private, ports: OpenPorts::All };
+        let calls = ReachRule {
+            target: OpenTarget::Hosts,
+            ports: OpenPorts::Calls,
+        };
+        let private = ReachRule {
+            target: OpenTarget::Private,
+            ports: OpenPorts::All,
+        };
         let needs = |network: &ServerNetwork| {
             self.servers_on(network).next()?;
             let is_translated = self.is_translated(network);
@@ -89,17 +109,33 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn set_reach(&self, name: &str, reaches: Vec<ReachRule>) -> Decided {
+    pub(in crate::decide::compute) fn set_reach(
+        &self,
+        name: &str,
+        reaches: Vec<ReachRule>,
+    ) -> Decided {
         let network = self.network(name)?;
         self.rights.require(Privilege::StorageEdit)?;
-        allow(self.is_provider(), "only the provider opens the hosts and private networks")?;
+        allow(
+            self.is_provider(),
+            "only the provider opens the hosts and private networks",
+        )?;
         let reaches = Vec::from_iter(BTreeSet::from_iter(reaches));
         if let Some(extra) = reaches.get(ReachRule::MAX) {
-            let advice = format!("is one too many; name up to {}, or a wider range", ReachRule::MAX);
+            let advice = format!(
+                "is one too many; name up to {}, or a wider range",
+                ReachRule::MAX
+            );
             return Err(Refused::invalid("reaches", &extra.to_string(), advice));
         }
         let is_new = reaches != self.compute.reaches_of(network);
-        Ok(Vec::from_iter(is_new.then(|| NetworkReachSet { name: network.name.clone(), reaches }.into())))
+        Ok(Vec::from_iter(is_new.then(|| {
+            NetworkReachSet {
+                name: network.name.clone(),
+                reaches,
+            }
+            .into()
+        })))
     }
 
     pub(in crate::decide::compute) fn record_public_addresses(
@@ -112,13 +148,21 @@ impl Rules<'_> {
         let was_guarded = !self.compute.is_unguarded(host);
         // Only an upgrade opens what guests use: later, a guest could open anything by trying it.
         let in_use = if was_guarded { None } else { in_use };
-        let is_news = in_use.is_some() || self.compute.public_addresses(host) != Some(addresses.as_slice());
+        let is_news =
+            in_use.is_some() || self.compute.public_addresses(host) != Some(addresses.as_slice());
         if !is_news || !self.compute.guards_hosts() {
             return None;
         }
         let is_guarded = was_guarded || in_use.is_some();
         let mut events = self.open_services(&in_use.unwrap_or_default());
-        events.push(PublicAddressesFound { host, addresses, is_guarded }.into());
+        events.push(
+            PublicAddressesFound {
+                host,
+                addresses,
+                is_guarded,
+            }
+            .into(),
+        );
         Some(events)
     }
 
@@ -127,8 +171,12 @@ impl Rules<'_> {
     fn open_services(&self, in_use: &[(IpAddr, SocketAddr)]) -> Vec<Event> {
         let mut wanted = BTreeMap::<&str, (&ServerNetwork, BTreeSet<ReachRule>)>::new();
         for (guest, service) in in_use {
-            let Some(network) = self.compute.network_with(*guest) else { continue };
-            let (_, added) = wanted.entry(&network.name).or_insert_with(|| (network, BTreeSet::new()));
+            let Some(network) = self.compute.network_with(*guest) else {
+                continue;
+            };
+            let (_, added) = wanted
+                .entry(&network.name)
+                .or_insert_with(|| (network, BTreeSet::new()));
             added.insert(ReachRule::of(service.ip(), service.port()));
         }
         let event = |(network, mut reaches): (&ServerNetwork, BTreeSet<ReachRule>)| {
@@ -136,10 +184,19 @@ impl Rules<'_> {
             reaches.extend(before);
             if reaches.len() > ReachRule::MAX {
                 reaches = BTreeSet::from_iter(before.iter().copied().take(ReachRule::MAX - 1));
-                reaches.insert(ReachRule { target: OpenTarget::Hosts, ports: OpenPorts::All });
+                reaches.insert(ReachRule {
+                    target: OpenTarget::Hosts,
+                    ports: OpenPorts::All,
+                });
             }
             let reaches = Vec::from_iter(reaches);
-            (reaches != before).then(|| NetworkReachSet { name: network.name.clone(), reaches }.into())
+            (reaches != before).then(|| {
+                NetworkReachSet {
+                    name: network.name.clone(),
+                    reaches,
+                }
+                .into()
+            })
         };
         wanted.into_values().filter_map(event).collect()
     }

@@ -8,11 +8,11 @@ use ipnet::IpNet;
 use log_format::event::{NetworkRouting, NetworkRoutingSet, Privilege, ServerNetwork};
 
 use crate::address::special;
-use crate::decide::{RefusalText, Refused};
 use crate::decide::access::reach::allow;
 use crate::decide::compute::command::NewRouting;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
+use crate::decide::{RefusalText, Refused};
 
 /// Whether an address of a network may be assigned to a server. The first and last addresses are
 /// excluded only in a subnet that contains its gateway.
@@ -20,7 +20,8 @@ pub(super) fn is_assignable(network: &ServerNetwork, is_routed: bool, address: I
     let range = network.range;
     let has_no_ends = range.max_prefix_len() - 1 <= range.prefix_len()
         || (address.is_ipv4() && (is_routed || !range.contains(&network.gateway)));
-    range.contains(&address) && (has_no_ends || ![range.network(), range.broadcast()].contains(&address))
+    range.contains(&address)
+        && (has_no_ends || ![range.network(), range.broadcast()].contains(&address))
 }
 
 const fn is_link_local(address: IpAddr) -> bool {
@@ -37,9 +38,15 @@ impl Compute {
     /// How a network's addresses reach their hosts. A network from version 0.1.0 spans the hosts if
     /// it is on an administrator's bridge.
     pub fn routing_of(&self, network: &ServerNetwork) -> NetworkRouting {
-        let older =
-            || NetworkRouting { spans: self.is_own(network) != Some(true), ..NetworkRouting::default() };
-        self.routes.networks.get(&network.name.to_ascii_lowercase()).cloned().unwrap_or_else(older)
+        let older = || NetworkRouting {
+            spans: self.is_own(network) != Some(true),
+            ..NetworkRouting::default()
+        };
+        self.routes
+            .networks
+            .get(&network.name.to_ascii_lowercase())
+            .cloned()
+            .unwrap_or_else(older)
     }
 
     /// Whether the hosts join a network's bridges by a tunnel.
@@ -49,7 +56,8 @@ impl Compute {
 
     /// The network whose range has this address.
     pub fn network_with(&self, address: IpAddr) -> Option<&ServerNetwork> {
-        self.networks().find(|network| network.range.contains(&address))
+        self.networks()
+            .find(|network| network.range.contains(&address))
     }
 
     /// An address with the prefix length that its guest gets: a full-length prefix if the range is
@@ -57,19 +65,29 @@ impl Compute {
     pub fn with_prefix(&self, network: &ServerNetwork, address: IpAddr) -> Option<IpNet> {
         let is_alone = self.routing_of(network).is_routed
             || (address.is_ipv4() && !network.range.contains(&network.gateway));
-        if is_alone { Some(address.into()) } else { IpNet::new(address, network.range.prefix_len()).ok() }
+        if is_alone {
+            Some(address.into())
+        } else {
+            IpNet::new(address, network.range.prefix_len()).ok()
+        }
     }
 
     fn networks_on<'a>(&'a self, bridge: &'a str) -> impl Iterator<Item = &'a ServerNetwork> {
-        self.networks().filter(move |network| network.bridge == bridge)
+        self.networks()
+            .filter(move |network| network.bridge == bridge)
     }
 
     /// The number of a bridge's tunnel, or a free one.
     fn tunnel_for(&self, bridge: &str) -> u16 {
-        let taken = BTreeSet::from_iter(self.routes.networks.values().map(|routing| routing.tunnel));
-        let known =
-            self.networks_on(bridge).map(|network| self.routing_of(network).tunnel).find(|candidate| *candidate != 0);
-        known.or_else(|| (1..u16::MAX).find(|number| !taken.contains(number))).unwrap_or(u16::MAX)
+        let taken =
+            BTreeSet::from_iter(self.routes.networks.values().map(|routing| routing.tunnel));
+        let known = self
+            .networks_on(bridge)
+            .map(|network| self.routing_of(network).tunnel)
+            .find(|candidate| *candidate != 0);
+        known
+            .or_else(|| (1..u16::MAX).find(|number| !taken.contains(number)))
+            .unwrap_or(u16::MAX)
     }
 }
 
@@ -104,10 +122,15 @@ impl Rules<'_> {
     pub(super) fn first_routing(&self, network: &ServerNetwork, new: NewRouting) -> Decided {
         let is_subnet = network.range.contains(&network.gateway);
         let NewRouting { is_routed, on_move } = new;
-        allow(!is_routed || self.is_provider(), "only the provider adds a routed network")?;
+        allow(
+            !is_routed || self.is_provider(),
+            "only the provider adds a routed network",
+        )?;
         on_move.iter().try_for_each(|name| self.check_hook(name))?;
-        let beside =
-            self.compute.networks_on(&network.bridge).find(|other| self.compute.is_own(other).is_some());
+        let beside = self
+            .compute
+            .networks_on(&network.bridge)
+            .find(|other| self.compute.is_own(other).is_some());
         if let Some(other) = beside.filter(|other| is_routed && !self.compute.has_tunnel(other)) {
             let advice = format!(
                 "is that of {}; the hosts make the bridge of a routed network, so leave it out",
@@ -115,14 +138,25 @@ impl Rules<'_> {
             );
             return Err(Refused::invalid("bridge", &network.bridge, advice));
         }
-        let is_parted = beside
-            .is_some_and(|other| self.compute.is_own(other) == Some(true) && !self.compute.has_tunnel(other));
+        let is_parted = beside.is_some_and(|other| {
+            self.compute.is_own(other) == Some(true) && !self.compute.has_tunnel(other)
+        });
         // A hosting provider that names a gateway outside the range usually ties the address to one
         // machine.
         let spans = is_routed || (is_subnet && !is_parted);
-        let routing =
-            NetworkRouting { spans, tunnel: self.compute.tunnel_for(&network.bridge), is_routed, on_move };
-        Ok(vec![NetworkRoutingSet { name: network.name.clone(), routing }.into()])
+        let routing = NetworkRouting {
+            spans,
+            tunnel: self.compute.tunnel_for(&network.bridge),
+            is_routed,
+            on_move,
+        };
+        Ok(vec![
+            NetworkRoutingSet {
+                name: network.name.clone(),
+                routing,
+            }
+            .into(),
+        ])
     }
 
     pub(in crate::decide::compute) fn change_routing(
@@ -134,7 +168,10 @@ impl Rules<'_> {
         let network = self.network(name)?;
         let compute = self.compute;
         self.rights.require(Privilege::StorageEdit)?;
-        allow(self.is_provider(), "only the provider changes how addresses follow their servers")?;
+        allow(
+            self.is_provider(),
+            "only the provider changes how addresses follow their servers",
+        )?;
         let is_own = compute.is_own(network) == Some(true);
         if let Some(Some(hook)) = &on_move {
             self.check_hook(hook)?;
@@ -148,7 +185,10 @@ impl Rules<'_> {
         }
         let mut events = Vec::new();
         // A tunnel joins a bridge with all its networks.
-        for other in compute.networks_on(&network.bridge).filter(|other| is_own || *other == network) {
+        for other in compute
+            .networks_on(&network.bridge)
+            .filter(|other| is_own || *other == network)
+        {
             let before = compute.routing_of(other);
             if spans == Some(false) {
                 self.check_parting(other)?;
@@ -162,8 +202,17 @@ impl Rules<'_> {
                 ..before
             };
             if routing != compute.routing_of(other) {
-                let routing = NetworkRouting { tunnel: compute.tunnel_for(&other.bridge), ..routing };
-                events.push(NetworkRoutingSet { name: other.name.clone(), routing }.into());
+                let routing = NetworkRouting {
+                    tunnel: compute.tunnel_for(&other.bridge),
+                    ..routing
+                };
+                events.push(
+                    NetworkRoutingSet {
+                        name: other.name.clone(),
+                        routing,
+                    }
+                    .into(),
+                );
             }
         }
         self.refuse_exposed_tunnel(events)
@@ -171,9 +220,16 @@ impl Rules<'_> {
 
     fn check_parting(&self, network: &ServerNetwork) -> Result<(), Refused> {
         if self.compute.routing_of(network).is_routed {
-            return Err(Refused::invalid("span", &network.name, "is routed, and so always spans the hosts"));
+            return Err(Refused::invalid(
+                "span",
+                &network.name,
+                "is routed, and so always spans the hosts",
+            ));
         }
-        let mut inside = self.compute.forwards().filter_map(|(server, _)| self.compute.inside_address(server));
+        let mut inside = self
+            .compute
+            .forwards()
+            .filter_map(|(server, _)| self.compute.inside_address(server));
         match inside.any(|(server_network, _)| server_network == network) {
             true => Err(Refused::InUse(network.name.clone(), "forwards")),
             false => Ok(()),
@@ -182,6 +238,8 @@ impl Rules<'_> {
 
     fn check_hook(&self, name: &str) -> Result<(), Refused> {
         allow(self.is_provider(), "only the provider names a hook")?;
-        is_hook_name(name).then_some(()).ok_or_else(|| Refused::invalid("on_move", name, HOOK_ADVICE))
+        is_hook_name(name)
+            .then_some(())
+            .ok_or_else(|| Refused::invalid("on_move", name, HOOK_ADVICE))
     }
 }

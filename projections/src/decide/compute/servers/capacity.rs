@@ -2,16 +2,16 @@
 
 use engine_protocol::format_bytes;
 use log_format::event::{
-    Capacity, CapacityMeasured, Event, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege, StoreKind,
-    ServerOption, ServerSpec,
+    Capacity, CapacityMeasured, Event, OverbookingSet, PoolJudged, PoolRef, PoolRoom, Privilege,
+    ServerOption, ServerSpec, StoreKind,
 };
 use log_format::ids::HostId;
 
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::capacity::room_of;
 use crate::decide::compute::values::check_range;
+use crate::decide::{RefusalText, Refused};
 
 /// The default limit for the total memory of a host's servers, in percent of the host's memory. A
 /// container's memory is a limit, of which it usually uses only a part.
@@ -34,22 +34,32 @@ impl Compute {
 
     /// The limit for the total memory of a host's servers, in percent of the host's memory.
     pub fn memory_percent(&self) -> u32 {
-        self.capacities.memory_percent.unwrap_or(DEFAULT_MEMORY_PERCENT)
+        self.capacities
+            .memory_percent
+            .unwrap_or(DEFAULT_MEMORY_PERCENT)
     }
 
     /// The bytes of memory that a host's servers may have together; `None`: it has not reported.
     pub fn bookable_memory(&self, host: HostId) -> Option<u64> {
-        Some(percent_of(self.capacity_of(host)?.memory_bytes, self.memory_percent().into()))
+        Some(percent_of(
+            self.capacity_of(host)?.memory_bytes,
+            self.memory_percent().into(),
+        ))
     }
 
     /// Whether a pool's host has reported that it is nearly full.
     pub fn is_nearly_full(&self, place: &PoolRef) -> bool {
-        self.capacities.warnings.get(place).is_some_and(|warning| warning.is_nearly_full)
+        self.capacities
+            .warnings
+            .get(place)
+            .is_some_and(|warning| warning.is_nearly_full)
     }
 
     /// Whether a host's capacity differs enough from the log's for a report.
     pub fn is_capacity_unrecorded(&self, host: HostId, found: &Capacity) -> bool {
-        let Some(known) = self.capacity_of(host) else { return true };
+        let Some(known) = self.capacity_of(host) else {
+            return true;
+        };
         let has_changed = |now: &PoolRoom| {
             room_of(known, &now.pool).is_none_or(|then| {
                 let step = percent_of(then.total_bytes, REPORTED_CHANGE_PERCENT);
@@ -62,16 +72,33 @@ impl Compute {
         };
         (known.memory_bytes, known.processors, known.pools.len())
             != (found.memory_bytes, found.processors, found.pools.len())
-            || found.taken_macs.iter().any(|mac| !known.taken_macs.contains(mac))
-            || found.pools.iter().any(|room| has_changed(room) || self.judge_pool(host, room).is_some())
+            || found
+                .taken_macs
+                .iter()
+                .any(|mac| !known.taken_macs.contains(mac))
+            || found
+                .pools
+                .iter()
+                .any(|room| has_changed(room) || self.judge_pool(host, room).is_some())
     }
 
     /// The event for a pool that has become nearly full, or has enough space again.
     fn judge_pool(&self, host: HostId, room: &PoolRoom) -> Option<PoolJudged> {
-        let place = PoolRef { host, pool: room.pool.clone() };
-        let &PoolRoom { total_bytes, free_bytes, .. } = room;
+        let place = PoolRef {
+            host,
+            pool: room.pool.clone(),
+        };
+        let &PoolRoom {
+            total_bytes,
+            free_bytes,
+            ..
+        } = room;
         let was_nearly_full = self.is_nearly_full(&place);
-        let least = if was_nearly_full { NEARLY_FULL_PERCENT.1 } else { NEARLY_FULL_PERCENT.0 };
+        let least = if was_nearly_full {
+            NEARLY_FULL_PERCENT.1
+        } else {
+            NEARLY_FULL_PERCENT.0
+        };
         let is_nearly_full = free_bytes < percent_of(total_bytes, least);
         (is_nearly_full != was_nearly_full).then_some(PoolJudged {
             place,
@@ -84,7 +111,9 @@ impl Compute {
     /// The bytes of a host's own memory that no server has; negative if it is overbooked, and
     /// `None` if the host has not reported.
     pub(in crate::decide::compute) fn unbooked_memory(&self, host: HostId) -> Option<i128> {
-        Some(i128::from(self.capacity_of(host)?.memory_bytes) - i128::from(self.booked_memory(host)))
+        Some(
+            i128::from(self.capacity_of(host)?.memory_bytes) - i128::from(self.booked_memory(host)),
+        )
     }
 
     /// Whether a further server fits into the memory of a host and into its pool. A host that has
@@ -103,9 +132,16 @@ impl Compute {
     ) -> bool {
         let wanted = booked.saturating_add(spec.memory_bytes);
         #[cfg(bug = "failover_without_room")]
-        let wanted = if log_format::planted::is_on("failover_without_room") { 0 } else { wanted };
-        self.bookable_memory(place.host).is_none_or(|bookable| wanted <= bookable)
-            && self.capacity_of(place.host).is_none_or(|capacity| spec.memory_bytes <= capacity.memory_bytes)
+        let wanted = if log_format::planted::is_on("failover_without_room") {
+            0
+        } else {
+            wanted
+        };
+        self.bookable_memory(place.host)
+            .is_none_or(|bookable| wanted <= bookable)
+            && self
+                .capacity_of(place.host)
+                .is_none_or(|capacity| spec.memory_bytes <= capacity.memory_bytes)
             && !self.room_in(place).is_some_and(is_full)
     }
 
@@ -118,30 +154,57 @@ impl Rules<'_> {
     pub(in crate::decide::compute) fn record_capacity(&self, mut capacity: Capacity) -> Vec<Event> {
         let host = self.command.origin.host;
         capacity.taken_macs.truncate(Capacity::MAX_MACS);
-        capacity.pools.retain(|room| self.compute.pool(&PoolRef { host, pool: room.pool.clone() }).is_some());
+        capacity.pools.retain(|room| {
+            self.compute
+                .pool(&PoolRef {
+                    host,
+                    pool: room.pool.clone(),
+                })
+                .is_some()
+        });
         if !self.compute.is_capacity_unrecorded(host, &capacity) {
             return Vec::new();
         }
-        let judged = capacity.pools.iter().filter_map(|room| self.compute.judge_pool(host, room));
+        let judged = capacity
+            .pools
+            .iter()
+            .filter_map(|room| self.compute.judge_pool(host, room));
         let judged = Vec::from_iter(judged.map(Event::from));
-        [CapacityMeasured { host, capacity }.into()].into_iter().chain(judged).collect()
+        [CapacityMeasured { host, capacity }.into()]
+            .into_iter()
+            .chain(judged)
+            .collect()
     }
 
     pub(in crate::decide::compute) fn set_overbooking(&self, memory_percent: u32) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
-        check_range("memory_percent", memory_percent, MEMORY_PERCENT_RANGE.0, MEMORY_PERCENT_RANGE.1)?;
+        check_range(
+            "memory_percent",
+            memory_percent,
+            MEMORY_PERCENT_RANGE.0,
+            MEMORY_PERCENT_RANGE.1,
+        )?;
         let is_new = memory_percent != self.compute.memory_percent();
-        Ok(Vec::from_iter(is_new.then(|| OverbookingSet { memory_percent }.into())))
+        Ok(Vec::from_iter(
+            is_new.then(|| OverbookingSet { memory_percent }.into()),
+        ))
     }
 
     /// Refuses a further server for which the host lacks memory, or the pool lacks space. A host
     /// that has not reported its capacity takes every server.
-    pub(super) fn require_capacity(&self, place: &PoolRef, spec: &ServerSpec) -> Result<(), Refused> {
+    pub(super) fn require_capacity(
+        &self,
+        place: &PoolRef,
+        spec: &ServerSpec,
+    ) -> Result<(), Refused> {
         self.require_memory(place.host, spec.memory_bytes, 0)?;
-        self.compute.room_in(place).filter(|room| is_full(room)).map_or(Ok(()), |room| {
-            let [free, total] = [room.free_bytes, room.total_bytes].map(format_bytes);
-            Err(self.no_room_error(place, &format!("has {free} free of {total}")))
-        })
+        self.compute
+            .room_in(place)
+            .filter(|room| is_full(room))
+            .map_or(Ok(()), |room| {
+                let [free, total] = [room.free_bytes, room.total_bytes].map(format_bytes);
+                Err(self.no_room_error(place, &format!("has {free} free of {total}")))
+            })
     }
 
     /// Refuses new limits that a pool cannot enforce: a disk larger than the pool, or an I/O limit
@@ -151,15 +214,20 @@ impl Rules<'_> {
         place: &PoolRef,
         new: &[ServerOption],
     ) -> Result<(), Refused> {
-        let is_zfs = self.compute.pool(place).is_some_and(|pool| pool.kind == StoreKind::Zfs);
+        let is_zfs = self
+            .compute
+            .pool(place)
+            .is_some_and(|pool| pool.kind == StoreKind::Zfs);
         if is_zfs && let Some(mbps) = ServerOption::io_mbps(new) {
-            let advice = "cannot be kept on ZFS, which reads and writes in threads of its own; leave it out";
+            let advice =
+                "cannot be kept on ZFS, which reads and writes in threads of its own; leave it out";
             return Err(Refused::invalid("io_mbps", &mbps.to_string(), advice));
         }
         match (ServerOption::disk_bytes(new), self.compute.room_in(place)) {
             (Some(&disk), Some(room)) if room.total_bytes < disk => {
                 let [disk, total] = [disk, room.total_bytes].map(format_bytes);
-                Err(self.no_room_error(place, &format!("holds {total}, less than a disk of {disk}")))
+                Err(self
+                    .no_room_error(place, &format!("holds {total}, less than a disk of {disk}")))
             }
             _ => Ok(()),
         }
@@ -172,9 +240,10 @@ impl Rules<'_> {
         bytes: u64,
         had: u64,
     ) -> Result<(), Refused> {
-        let (Some(capacity), Some(bookable)) =
-            (self.compute.capacity_of(host), self.compute.bookable_memory(host))
-        else {
+        let (Some(capacity), Some(bookable)) = (
+            self.compute.capacity_of(host),
+            self.compute.bookable_memory(host),
+        ) else {
             return Ok(());
         };
         let booked = self.compute.booked_memory(host).saturating_sub(had);
@@ -194,9 +263,10 @@ impl Rules<'_> {
                 ),
                 "see `palisade capacity show`",
             ),
-            false => {
-                format!("{bytes} of memory do not fit on the host, where {free} are left; ask the provider").into()
-            }
+            false => format!(
+                "{bytes} of memory do not fit on the host, where {free} are left; ask the provider"
+            )
+            .into(),
         };
         Err(Refused::conflict("no_capacity", detail))
     }

@@ -36,20 +36,33 @@ pub(super) fn is_dns_name(name: &str) -> bool {
     let is_label = |label: &str| {
         (1..=63).contains(&label.len())
             && label.trim_matches('-') == label
-            && label.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
+            && label
+                .bytes()
+                .all(|byte| byte.is_ascii_alphanumeric() || byte == b'-')
     };
-    let is_no_address = name.rsplit_once('.').is_some_and(|(_, top)| top.contains(char::is_alphabetic));
+    let is_no_address = name
+        .rsplit_once('.')
+        .is_some_and(|(_, top)| top.contains(char::is_alphabetic));
     name.len() <= 253 && is_no_address && name.split('.').all(is_label)
 }
 
 /// Why a server gets no certificate for a name that belongs to another customer.
 pub fn foreign_name_text(name: &str) -> RefusalText {
-    RefusalText::advised(format!("{name} was given to another customer"), "see `palisade certificate names`")
+    RefusalText::advised(
+        format!("{name} was given to another customer"),
+        "see `palisade certificate names`",
+    )
 }
 
 /// Refuses invalid ACME settings.
 pub fn check_acme(
-    AcmeSettings { directory, email, directory_ca, dns_hook, .. }: &AcmeSettings,
+    AcmeSettings {
+        directory,
+        email,
+        directory_ca,
+        dns_hook,
+        ..
+    }: &AcmeSettings,
 ) -> Result<(), Refused> {
     if directory.len() > MAX_URL_BYTES
         || !directory.starts_with("https://")
@@ -65,9 +78,12 @@ pub fn check_acme(
         pem.len() <= MAX_CA_BYTES && pem.contains("END CERTIFICATE") && !pem.contains("PRIVATE KEY")
     };
     if let Some(pem) = directory_ca.as_deref().filter(|pem| !is_public(pem)) {
-        let advice =
-            "begins a file that cannot be used; give whole certificates as PEM, without a key, up to 32 KiB";
-        return Err(Refused::invalid("directory_ca", pem.lines().next().unwrap_or_default(), advice));
+        let advice = "begins a file that cannot be used; give whole certificates as PEM, without a key, up to 32 KiB";
+        return Err(Refused::invalid(
+            "directory_ca",
+            pem.lines().next().unwrap_or_default(),
+            advice,
+        ));
     }
     match dns_hook {
         Some(hook) if !is_hook_name(hook) => Err(Refused::invalid("dns_hook", hook, HOOK_ADVICE)),
@@ -76,53 +92,105 @@ pub fn check_acme(
 }
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn decide_for_certificate(&self, asked: CertificateCommand) -> Decided {
+    pub(in crate::decide::compute) fn decide_for_certificate(
+        &self,
+        asked: CertificateCommand,
+    ) -> Decided {
         let report = |is_news: bool, event: Event| {
-            allow(self.command.by.credential.is_none(), "only a host reports that")?;
+            allow(
+                self.command.by.credential.is_none(),
+                "only a host reports that",
+            )?;
             Ok(Vec::from_iter(is_news.then_some(event)))
         };
         // A name that was taken away during its order must not get a key.
         let is_wanted = |server: &Option<Subject>, names: &[String]| {
-            let owner = |name: &String| Some(self.compute.certificate(name)?.server.map(|server| server.id));
-            names.iter().all(|name| owner(name) == Some(server.as_ref().map(|subject| subject.id)))
+            let owner = |name: &String| {
+                Some(
+                    self.compute
+                        .certificate(name)?
+                        .server
+                        .map(|server| server.id),
+                )
+            };
+            names
+                .iter()
+                .all(|name| owner(name) == Some(server.as_ref().map(|subject| subject.id)))
         };
         match asked {
-            CertificateCommand::SetAccount(set) => {
-                self.require_all_names().and_then(|()| check_acme(&set.settings)).map(|()| vec![set.into()])
-            }
+            CertificateCommand::SetAccount(set) => self
+                .require_all_names()
+                .and_then(|()| check_acme(&set.settings))
+                .map(|()| vec![set.into()]),
             CertificateCommand::GiveNames { customer, names } => self.give_names(customer, &names),
-            CertificateCommand::Add { name, server: server_id } => self.add_certificate(plain_dns_name(&name), server_id),
-            CertificateCommand::Renew(name) => self.change_certificate(&name, CertificateChange::Renew),
-            CertificateCommand::Remove(name) => self.change_certificate(&name, CertificateChange::Remove),
+            CertificateCommand::Add {
+                name,
+                server: server_id,
+            } => self.add_certificate(plain_dns_name(&name), server_id),
+            CertificateCommand::Renew(name) => {
+                self.change_certificate(&name, CertificateChange::Renew)
+            }
+            CertificateCommand::Remove(name) => {
+                self.change_certificate(&name, CertificateChange::Remove)
+            }
             CertificateCommand::Issued(certificate_issued) => {
-                let server = certificate_issued.server.as_ref().and_then(|server| self.compute.server(server.id));
+                let server = certificate_issued
+                    .server
+                    .as_ref()
+                    .and_then(|server| self.compute.server(server.id));
                 let is_foreign = |server: &Server| {
-                    certificate_issued.names.iter().any(|name| self.compute.is_name_of_another(name, &server.profile.customer))
+                    certificate_issued.names.iter().any(|name| {
+                        self.compute
+                            .is_name_of_another(name, &server.profile.customer)
+                    })
                 };
-                report(is_wanted(&certificate_issued.server, &certificate_issued.names) && !server.is_some_and(is_foreign), certificate_issued.into())
+                report(
+                    is_wanted(&certificate_issued.server, &certificate_issued.names)
+                        && !server.is_some_and(is_foreign),
+                    certificate_issued.into(),
+                )
             }
             CertificateCommand::Rescheduled(renewal_rescheduled) => {
-                let known =
-                    renewal_rescheduled.names.iter().find_map(|name| self.compute.certificate(name)?.record.issued.as_ref());
-                report(known.is_some_and(|known| known.serial == renewal_rescheduled.serial), renewal_rescheduled.into())
+                let known = renewal_rescheduled
+                    .names
+                    .iter()
+                    .find_map(|name| self.compute.certificate(name)?.record.issued.as_ref());
+                report(
+                    known.is_some_and(|known| known.serial == renewal_rescheduled.serial),
+                    renewal_rescheduled.into(),
+                )
             }
             CertificateCommand::Noted(noted) => {
-                let is_news = self.compute.certificate_of(noted.subject.id).is_some_and(|known| {
-                    let present = known.record.issued.as_ref().map(|issued| &issued.serial);
-                    present == Some(&noted.serial) && known.record.noted.as_ref() != present
-                });
+                let is_news = self
+                    .compute
+                    .certificate_of(noted.subject.id)
+                    .is_some_and(|known| {
+                        let present = known.record.issued.as_ref().map(|issued| &issued.serial);
+                        present == Some(&noted.serial) && known.record.noted.as_ref() != present
+                    });
                 report(is_news, noted.into())
             }
-            CertificateCommand::Revoked(revoked) => {
-                report(self.compute.has_noted(revoked.subject.id, &revoked.serial), revoked.into())
-            }
-            CertificateCommand::Failed(certificate_failed) => report(is_wanted(&certificate_failed.server, &certificate_failed.names), certificate_failed.into()),
+            CertificateCommand::Revoked(revoked) => report(
+                self.compute.has_noted(revoked.subject.id, &revoked.serial),
+                revoked.into(),
+            ),
+            CertificateCommand::Failed(certificate_failed) => report(
+                is_wanted(&certificate_failed.server, &certificate_failed.names),
+                certificate_failed.into(),
+            ),
             CertificateCommand::Installed(certificate_installed) => {
                 let is_news = |known: Certificate<'_>| {
-                    known.server.is_some_and(|server| server.condition.1 == certificate_installed.run)
+                    known
+                        .server
+                        .is_some_and(|server| server.condition.1 == certificate_installed.run)
                         && known.installed() != Some(&certificate_installed)
                 };
-                report(self.compute.certificate_of(certificate_installed.subject.id).is_some_and(is_news), certificate_installed.into())
+                report(
+                    self.compute
+                        .certificate_of(certificate_installed.subject.id)
+                        .is_some_and(is_news),
+                    certificate_installed.into(),
+                )
             }
         }
     }
@@ -130,15 +198,21 @@ impl<'a> Rules<'a> {
     /// Refuses a caller who lacks access to any customer, since the ACME account can validate the
     /// names of all.
     fn require_all_names(&self) -> Result<(), Refused> {
-        self.rights.require(Privilege::SettingsEdit).and_then(|()| self.require_all_customers())
+        self.rights
+            .require(Privilege::SettingsEdit)
+            .and_then(|()| self.require_all_customers())
     }
 
     fn give_names(&self, customer: String, typed: &[String]) -> Decided {
-        self.require_all_names().and_then(|()| self.check_customer(&customer))?;
+        self.require_all_names()
+            .and_then(|()| self.check_customer(&customer))?;
         let mut names = Vec::from_iter(typed.iter().map(|name| plain_dns_name(name)));
         names.sort();
         names.dedup();
-        if let Some(bad) = names.iter().find(|name| !is_dns_name(name.strip_prefix("*.").unwrap_or(name))) {
+        if let Some(bad) = names
+            .iter()
+            .find(|name| !is_dns_name(name.strip_prefix("*.").unwrap_or(name)))
+        {
             return Err(Refused::invalid(
                 "names",
                 bad,
@@ -151,23 +225,34 @@ impl<'a> Rules<'a> {
         let before = self.compute.certificate_names(&customer);
         let mut withdrawn = self.compute.certificate_additions();
         withdrawn.retain(|CertificateChanged { server, name, .. }| {
-            server.as_ref().is_some_and(|subject| subject.customer == customer)
+            server
+                .as_ref()
+                .is_some_and(|subject| subject.customer == customer)
                 && is_among(before, name)
                 && !is_among(&names, name)
         });
         if withdrawn.len() > MAX_WITHDRAWN {
-            return Err(Refused::InUse(customer, "over 500 certificates for these names"));
+            return Err(Refused::InUse(
+                customer,
+                "over 500 certificates for these names",
+            ));
         }
-        let removals = withdrawn
-            .into_iter()
-            .map(|certificate_changed| CertificateChanged { change: CertificateChange::Remove, ..certificate_changed }.into());
+        let removals = withdrawn.into_iter().map(|certificate_changed| {
+            CertificateChanged {
+                change: CertificateChange::Remove,
+                ..certificate_changed
+            }
+            .into()
+        });
         Ok(removals
             .chain((before != names).then(|| CertificateNamesGiven { customer, names }.into()))
             .collect())
     }
 
     fn add_certificate(&self, name: String, id: Option<ServerId>) -> Decided {
-        let server = id.map(|id| self.server(id, Privilege::ServerEdit)).transpose()?;
+        let server = id
+            .map(|id| self.server(id, Privilege::ServerEdit))
+            .transpose()?;
         if !is_dns_name(&name) {
             let advice = "is no name such as pbx.example.com; use no address and no wildcard, and xn-- for other letters";
             return Err(Refused::invalid("name", &name, advice));
@@ -175,30 +260,41 @@ impl<'a> Rules<'a> {
         let events = self.certificate_changed(server, &name, CertificateChange::Add)?;
         let missing = |detail: RefusalText| Err(Refused::conflict("refused", detail));
         if self.compute.acme().is_none() {
-            return missing(
-                RefusalText::advised(
-                    "the cluster has no authority for certificates",
-                    "an administrator names one with `palisade certificate acme`",
-                ),
-            );
+            return missing(RefusalText::advised(
+                "the cluster has no authority for certificates",
+                "an administrator names one with `palisade certificate acme`",
+            ));
         }
         if self.compute.engine_hosts().next().is_none() {
             return missing(
                 "the engine service proves names, and no host has one; run `systemctl enable --now palisade-engines` on each".into(),
             );
         }
-        if server.is_some_and(|server| self.compute.is_name_of_another(&name, &server.profile.customer)) {
+        if server.is_some_and(|server| {
+            self.compute
+                .is_name_of_another(&name, &server.profile.customer)
+        }) {
             return missing(foreign_name_text(&name));
         }
         let is_own = |known: &Certificate<'_>| known.server.map(|server| server.id) == id;
-        let count: usize = self.compute.certificates().filter(is_own).map(|certificate| certificate.names.len()).sum();
+        let count: usize = self
+            .compute
+            .certificates()
+            .filter(is_own)
+            .map(|certificate| certificate.names.len())
+            .sum();
         match self.compute.certificate(&name) {
             Some(known) if !is_own(&known) => Err(Refused::Exists("certificate for", name)),
             // Repeating the command retries a failed order.
-            Some(known) => Ok(if known.record.failed.is_some() { events } else { Vec::new() }),
-            None if id.is_some() && count >= Reachability::MAX_NAMES => {
-                Err(Refused::Full("names for this server", Reachability::MAX_NAMES))
-            }
+            Some(known) => Ok(if known.record.failed.is_some() {
+                events
+            } else {
+                Vec::new()
+            }),
+            None if id.is_some() && count >= Reachability::MAX_NAMES => Err(Refused::Full(
+                "names for this server",
+                Reachability::MAX_NAMES,
+            )),
             None if count >= MAX_NAMES => Err(Refused::Full("names for the console", MAX_NAMES)),
             None => Ok(events),
         }
@@ -207,7 +303,11 @@ impl<'a> Rules<'a> {
     fn change_certificate(&self, typed: &str, change: CertificateChange) -> Decided {
         let name = plain_dns_name(typed);
         let is_seen = |certificate: &Certificate<'_>| {
-            self.rights.reaches(certificate.server.map_or(SYSTEM, |server| &server.profile.customer))
+            self.rights.reaches(
+                certificate
+                    .server
+                    .map_or(SYSTEM, |server| &server.profile.customer),
+            )
         };
         let known = self.compute.certificate(&name).filter(is_seen);
         let known = known.ok_or_else(|| Refused::NotFound("certificate for", name.clone()))?;
@@ -215,7 +315,12 @@ impl<'a> Rules<'a> {
         self.certificate_changed(known.server, &name, change)
     }
 
-    fn certificate_changed(&self, server: Option<&'a Server>, name: &str, change: CertificateChange) -> Decided {
+    fn certificate_changed(
+        &self,
+        server: Option<&'a Server>,
+        name: &str,
+        change: CertificateChange,
+    ) -> Decided {
         let mut is_charged = false;
         if let Err(refusal) = self.require_all_names() {
             let customer = &server.ok_or(refusal)?.profile.customer;
@@ -223,9 +328,13 @@ impl<'a> Rules<'a> {
                 "{} is not among the names that were given to {customer}; ask your provider",
                 quoted(name)
             );
-            allow(is_among(self.compute.certificate_names(customer), name), &advice)?;
+            allow(
+                is_among(self.compute.certificate_names(customer), name),
+                &advice,
+            )?;
             is_charged = change != CertificateChange::Remove;
-            if is_charged && self.compute.certificates.orders_of(customer, self.now.log) >= MAX_ORDERS_A_WEEK
+            if is_charged
+                && self.compute.certificates.orders_of(customer, self.now.log) >= MAX_ORDERS_A_WEEK
             {
                 let detail = format!(
                     "{customer} has asked for {MAX_ORDERS_A_WEEK} certificates within a week; wait, or ask your provider"

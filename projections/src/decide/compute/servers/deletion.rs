@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Event, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
-    Problem, ProblemCode, PurgeCause, SnapshotPurpose, Step, Subject, ServerAdded, ServerKept, ServerPurged,
-    ServerRemoved, ServerSpec, ServerUndeleted,
+    Event, Leftover, LeftoverKind, PoolRef, Privilege, Problem, ProblemCode, PurgeCause,
+    RecoveryPoint, RecoveryPointKept, ServerAdded, ServerKept, ServerPurged, ServerRemoved,
+    ServerSpec, ServerUndeleted, SnapshotPurpose, Step, Subject, TaskKind, TaskOutcome,
+    TaskPlanned,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
@@ -17,8 +18,8 @@ use crate::decide::compute::command::{NewRestore, NicRequest};
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
-use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::kept::{CustomerStage, KeptServer};
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 use crate::decide::{RefusalText, Refused, SYSTEM};
 
@@ -40,42 +41,66 @@ impl Compute {
     /// removed.
     pub fn empties_image(&self, task: &Task) -> bool {
         let mut points = task.server().into_iter().flat_map(|id| self.points_of(id));
-        let is_read = |point: &RecoveryPoint| self.open_tasks().any(|other| other.source_point() == Some(point.id));
+        let is_read = |point: &RecoveryPoint| {
+            self.open_tasks()
+                .any(|other| other.source_point() == Some(point.id))
+        };
         task.work == TaskKind::Delete
             && task.result_of(Step::Snapshot).is_none()
-            && !points.any(|point| point.place == task.at && (self.is_unseen(point) || is_read(point)))
+            && !points
+                .any(|point| point.place == task.at && (self.is_unseen(point) || is_read(point)))
     }
 
     /// Whether kept data may have to be erased, or a customer is being undeleted.
     pub(in crate::decide::compute) fn has_work_for_kept_data(&self, now: Timestamp) -> bool {
         let is_due = |kept: &KeptServer| kept.until <= now || self.point_of_kept(kept).is_none();
         self.kept.servers.values().any(is_due)
-            || self.kept_customers().any(|customer| customer.stage != CustomerStage::Removed || customer.until <= now)
+            || self
+                .kept_customers()
+                .any(|customer| customer.stage != CustomerStage::Removed || customer.until <= now)
     }
 
     /// The pending removal of a volume that must finish before this server can be undeleted.
     fn awaited_for(&self, kept: &KeptServer) -> Option<&Leftover> {
         let host = self.point_of_kept(kept).map(|point| point.place.host);
-        self.leftovers.keys().filter(|leftover| leftover.server == kept.server.id).find(|leftover| {
-            leftover.remains.kept_as() == Some(kept.point)
-                || (Some(leftover.place.host) == host && !matches!(leftover.remains, LeftoverKind::Snapshot(_)))
-        })
+        self.leftovers
+            .keys()
+            .filter(|leftover| leftover.server == kept.server.id)
+            .find(|leftover| {
+                leftover.remains.kept_as() == Some(kept.point)
+                    || (Some(leftover.place.host) == host
+                        && !matches!(leftover.remains, LeftoverKind::Snapshot(_)))
+            })
     }
 }
 
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn delete(&self, id: ServerId, is_purged: bool) -> Decided {
         if is_purged && let Some(kept) = self.compute.kept_server(id) {
-            return self.find_kept_server(id).and_then(|_| self.purge(kept, PurgeCause::Asked));
+            return self
+                .find_kept_server(id)
+                .and_then(|_| self.purge(kept, PurgeCause::Asked));
         }
         let server = self.server(id, Privilege::ServerEdit)?;
-        let mut events =
-            self.end_tasks_or_refuse(server, |task| task.run().is_some() || self.waits_for_ever(task))?;
-        events.extend(self.start(Some(server.subject()), server.place.clone(), TaskKind::Delete)?);
+        let mut events = self.end_tasks_or_refuse(server, |task| {
+            task.run().is_some() || self.waits_for_ever(task)
+        })?;
+        events.extend(self.start(
+            Some(server.subject()),
+            server.place.clone(),
+            TaskKind::Delete,
+        )?);
         if !is_purged {
             self.require_room_to_keep(server)?;
             let steps = vec![Step::Stop, Step::Snapshot, Step::Wipe];
-            events.push(TaskPlanned { task: self.new_task_id(), steps, cause: None }.into());
+            events.push(
+                TaskPlanned {
+                    task: self.new_task_id(),
+                    steps,
+                    cause: None,
+                }
+                .into(),
+            );
         }
         Ok(events)
     }
@@ -90,13 +115,23 @@ impl<'a> Rules<'a> {
         problem: &Problem,
     ) -> Vec<Event> {
         if problem.code == ProblemCode::Missing {
-            return vec![TaskPlanned { task: task.id, steps: vec![Step::Stop, Step::Wipe], cause: None }.into()];
+            return vec![
+                TaskPlanned {
+                    task: task.id,
+                    steps: vec![Step::Stop, Step::Wipe],
+                    cause: None,
+                }
+                .into(),
+            ];
         }
-        let by_itself = task.subject.as_ref().filter(|server| self.compute.removal_of(&server.customer).is_none());
+        let by_itself = task
+            .subject
+            .as_ref()
+            .filter(|server| self.compute.removal_of(&server.customer).is_none());
         if problem.code != ProblemCode::NoSpace {
-return self.end(task, TaskOutcome::Completed);
-}
-let Some(server) = by_itself else {
+            return self.end(task, TaskOutcome::Completed);
+        }
+        let Some(server) = by_itself else {
             return self.end(task, TaskOutcome::Completed);
         };
         let name = &server.name;
@@ -104,14 +139,18 @@ let Some(server) = by_itself else {
             "{name} is not removed, since its pool has no room to keep its data for an undelete; make room, \
              or erase it for good with `palisade server remove {name} --purge`"
         );
-        self.end(task, TaskOutcome::Failed(Problem::new(ProblemCode::NoSpace, detail)))
+        self.end(
+            task,
+            TaskOutcome::Failed(Problem::new(ProblemCode::NoSpace, detail)),
+        )
     }
 
     /// Completes a deletion. If the server's host has not answered, only the name and the addresses
     /// are freed, so the newer data on that host stays.
     pub(in crate::decide::compute) fn complete_deletion(
         &self,
-        task: &Task, server: &Server,
+        task: &Task,
+        server: &Server,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
@@ -119,9 +158,15 @@ let Some(server) = by_itself else {
         #[cfg(bug = "dead_host_wipes")]
         let is_abandoned = is_abandoned && !log_format::planted::is_on("dead_host_wipes");
         let last = self.last_point_of(task, server);
-        let has_own_data = task.keeps_deleted() && (is_abandoned || task.result_of(Step::Snapshot).is_some());
+        let has_own_data =
+            task.keeps_deleted() && (is_abandoned || task.result_of(Step::Snapshot).is_some());
         let stays = |point: &&RecoveryPoint| match point.purpose {
-            _ if last.as_ref().is_some_and(|last| (last.id, &last.place) == (point.id, &point.place)) => true,
+            _ if last
+                .as_ref()
+                .is_some_and(|last| (last.id, &last.place) == (point.id, &point.place)) =>
+            {
+                true
+            }
             SnapshotPurpose::Backup(_) | SnapshotPurpose::FromSite(_) => true,
             SnapshotPurpose::Labelled(_) if has_own_data => true,
             SnapshotPurpose::Replica(_)
@@ -131,29 +176,63 @@ let Some(server) = by_itself else {
             | SnapshotPurpose::SentToSite(_)
             | SnapshotPurpose::Deleted => self.compute.is_unseen(point),
         };
-        leftovers.extend(self.compute.points_of(server.id).iter().filter(|point| !stays(point)).map(snapshot));
+        leftovers.extend(
+            self.compute
+                .points_of(server.id)
+                .iter()
+                .filter(|point| !stays(point))
+                .map(snapshot),
+        );
         leftovers.extend(task.step().map(|_| match is_abandoned {
-            true => leftover_in(&task.at, server.id, LeftoverKind::Diverged(task.epoch, task.point())),
+            true => leftover_in(
+                &task.at,
+                server.id,
+                LeftoverKind::Diverged(task.epoch, task.point()),
+            ),
             false => leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch)),
         }));
-        let newest = has_own_data.then(|| task.point()).or(last.as_ref().map(|last| last.id));
+        let newest = has_own_data
+            .then(|| task.point())
+            .or(last.as_ref().map(|last| last.id));
         events.extend(last.map(|point| RecoveryPointKept { point }.into()));
         let until = self.now.clock.after(KEPT_FOR);
-        events.extend(newest.map(|point| ServerKept { subject: server.subject(), point, until }.into()));
-        events.push(ServerRemoved { subject: server.subject() }.into());
+        events.extend(newest.map(|point| {
+            ServerKept {
+                subject: server.subject(),
+                point,
+                until,
+            }
+            .into()
+        }));
+        events.push(
+            ServerRemoved {
+                subject: server.subject(),
+            }
+            .into(),
+        );
         events.extend(self.pass_schedules_to_successor(server));
-        events.extend(self.unname_endpoints(server.profile.addresses().map(|address| address.address)));
+        events.extend(
+            self.unname_endpoints(server.profile.addresses().map(|address| address.address)),
+        );
     }
 
     /// The snapshot that a deletion has taken, or else the server's newest recovery point.
     fn last_point_of(&self, task: &Task, server: &Server) -> Option<RecoveryPoint> {
         let purpose = task.keeps_deleted().then_some(SnapshotPurpose::Deleted)?;
         let Some(taken) = task.result_of(Step::Snapshot) else {
-            return self.compute.replicas(server).next_back().map(|point| RecoveryPoint { purpose, ..point.clone() });
+            return self
+                .compute
+                .replicas(server)
+                .next_back()
+                .map(|point| RecoveryPoint {
+                    purpose,
+                    ..point.clone()
+                });
         };
         let place = task.at.clone();
         let taken_at = self.to_clock_time(taken.at);
-        let is_there = self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
+        let is_there =
+            self.model.host_is_active(place.host).is_some() || self.compute.is_shared(&place);
         is_there.then(|| RecoveryPoint {
             server: server.id,
             id: task.point(),
@@ -165,8 +244,10 @@ let Some(server) = by_itself else {
     }
 
     fn find_kept_server(&self, id: ServerId) -> Result<&'a KeptServer, Refused> {
-        let kept =
-            self.compute.kept_server(id).filter(|kept| self.rights.reaches(&kept.server.profile.customer));
+        let kept = self
+            .compute
+            .kept_server(id)
+            .filter(|kept| self.rights.reaches(&kept.server.profile.customer));
         let kept = kept.ok_or_else(|| Refused::NotFound("deleted server", id.to_string()))?;
         self.rights.require(Privilege::ServerEdit).map(|()| kept)
     }
@@ -195,10 +276,19 @@ let Some(server) = by_itself else {
         if kept.is_of_two_clusters {
             let point = point.id;
             let name = Some(name);
-            return self.restore(NewRestore { point, name, nic, with_trunks: false, customer: None });
+            return self.restore(NewRestore {
+                point,
+                name,
+                nic,
+                with_trunks: false,
+                customer: None,
+            });
         }
         self.check_name_is_free(&name)?;
-        let old = self.compute.with_own_networks(ServerSpec { name, ..then.clone() });
+        let old = self.compute.with_own_networks(ServerSpec {
+            name,
+            ..then.clone()
+        });
         let mut profile = match nic {
             Some(nic) => self.spec_with_copied_nics(&old, &nic, OldAddresses::KeptIfFree)?,
             None => old,
@@ -208,14 +298,35 @@ let Some(server) = by_itself else {
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, Some(id));
-        let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
+        let subject = Subject {
+            id,
+            name: profile.name.clone(),
+            customer: profile.customer.clone(),
+        };
         let is_on = is_on.unwrap_or(kept.server.is_on);
         let brought = self.bring_reachability(id, &profile, then, Origin::Log);
         let mut events = vec![
-            ServerAdded { server: id, profile, place: place.clone(), is_on }.into(),
-            ServerUndeleted { subject: subject.clone(), epoch: kept.server.epoch.next() }.into(),
+            ServerAdded {
+                server: id,
+                profile,
+                place: place.clone(),
+                is_on,
+            }
+            .into(),
+            ServerUndeleted {
+                subject: subject.clone(),
+                epoch: kept.server.epoch.next(),
+            }
+            .into(),
         ];
-        events.extend(self.start(Some(subject), place, TaskKind::Restore { of: id, point: point.id })?);
+        events.extend(self.start(
+            Some(subject),
+            place,
+            TaskKind::Restore {
+                of: id,
+                point: point.id,
+            },
+        )?);
         events.extend(self.list_in_schedules_again(id));
         events.extend(brought);
         Ok(events)
@@ -238,21 +349,37 @@ let Some(server) = by_itself else {
             let detail = match point.filter(|point| point.place.host != awaited.place.host) {
                 Some(older) => {
                     let id = older.id.to_string();
-                    let remedy = format!("{wait}, or take older data with `palisade backup restore {id:.8}`");
+                    let remedy = format!(
+                        "{wait}, or take older data with `palisade backup restore {id:.8}`"
+                    );
                     RefusalText::advised(fault, remedy)
                 }
                 None => format!("{fault}; {wait}").into(),
             };
             return Err(Refused::conflict("vps_busy", detail));
         }
-        point.ok_or_else(|| Refused::conflict("no_recovery_point", format!("the data of {name} is gone")))
+        point.ok_or_else(|| {
+            Refused::conflict("no_recovery_point", format!("the data of {name} is gone"))
+        })
     }
 
-    pub(in crate::decide::compute) fn complete_undelete(&self, server: &Server, leftovers: &mut Vec<Leftover>) {
-        let Some(kept) = self.compute.kept.servers.get(&server.id) else { return };
-        let is_spent = |point: &&RecoveryPoint| point.purpose == SnapshotPurpose::Deleted || point.id == kept.point;
+    pub(in crate::decide::compute) fn complete_undelete(
+        &self,
+        server: &Server,
+        leftovers: &mut Vec<Leftover>,
+    ) {
+        let Some(kept) = self.compute.kept.servers.get(&server.id) else {
+            return;
+        };
+        let is_spent = |point: &&RecoveryPoint| {
+            point.purpose == SnapshotPurpose::Deleted || point.id == kept.point
+        };
         let spent = self.compute.points_of(server.id).iter().filter(is_spent);
-        leftovers.extend(spent.filter(|point| !self.is_read_by_others(point)).map(snapshot));
+        leftovers.extend(
+            spent
+                .filter(|point| !self.is_read_by_others(point))
+                .map(snapshot),
+        );
     }
 
     fn is_read_by_others(&self, point: &RecoveryPoint) -> bool {
@@ -261,13 +388,22 @@ let Some(server) = by_itself else {
             .any(|task| task.source_point() == Some(point.id) && !self.compute.is_undelete(task))
     }
 
-    pub(in crate::decide::compute) fn purge(&self, kept: &KeptServer, cause: PurgeCause) -> Decided {
+    pub(in crate::decide::compute) fn purge(
+        &self,
+        kept: &KeptServer,
+        cause: PurgeCause,
+    ) -> Decided {
         let id = kept.server.id;
         let compute = self.compute;
-        let (gone, rest): (Vec<_>, Vec<_>) =
-            compute.points_of(id).iter().partition(|point| compute.is_kept_for_undelete(point));
+        let (gone, rest): (Vec<_>, Vec<_>) = compute
+            .points_of(id)
+            .iter()
+            .partition(|point| compute.is_kept_for_undelete(point));
         if gone.iter().any(|point| self.is_used_by_open_task(point)) {
-            return Err(Refused::InUse(kept.server.profile.name.clone(), "tasks at work"));
+            return Err(Refused::InUse(
+                kept.server.profile.name.clone(),
+                "tasks at work",
+            ));
         }
         // A full Ceph takes no write, not even one that removes a snapshot.
         let is_stuck = |place: &&PoolRef| {
@@ -277,9 +413,13 @@ let Some(server) = by_itself else {
                 && rest.iter().all(|point| point.place != **place)
         };
         let whole = gone.iter().map(|point| &point.place).find(is_stuck);
-        let whole = whole.map(|place| leftover_in(place, id, LeftoverKind::Image(kept.server.epoch, None)));
+        let whole =
+            whole.map(|place| leftover_in(place, id, LeftoverKind::Image(kept.server.epoch, None)));
         let leftovers = gone.into_iter().map(snapshot).chain(whole).collect();
-        let purged = ServerPurged { subject: kept.server.subject(), cause };
+        let purged = ServerPurged {
+            subject: kept.server.subject(),
+            cause,
+        };
         Ok([vec![purged.into()], self.mark_for_removal(None, leftovers)].concat())
     }
 
@@ -301,7 +441,10 @@ let Some(server) = by_itself else {
         if self.compute.removal_of(customer).is_some() {
             return Ok(());
         }
-        let of_customer = self.compute.kept_servers().filter(|kept| kept.server.profile.customer == *customer);
+        let of_customer = self
+            .compute
+            .kept_servers()
+            .filter(|kept| kept.server.profile.customer == *customer);
         let what = if customer != SYSTEM && of_customer.count() >= MAX_KEPT_OF_CUSTOMER {
             format!("{customer} has {MAX_KEPT_OF_CUSTOMER} deleted servers")
         } else if self.compute.kept.servers.len() >= MAX_SERVERS {

@@ -40,7 +40,10 @@ impl Compute {
 
     /// A server's home country, and where that comes from.
     pub fn home(&self, server: &Server) -> Option<(Country, HomeSource)> {
-        let set = server.profile.home_country().map(|country| (country, HomeSource::Server));
+        let set = server
+            .profile
+            .home_country()
+            .map(|country| (country, HomeSource::Server));
         set.or_else(|| self.inherited_home(server))
     }
 
@@ -52,11 +55,19 @@ impl Compute {
     /// The home country of a server that has no setting of its own.
     pub(super) fn inherited_home(&self, server: &Server) -> Option<(Country, HomeSource)> {
         let homes = [
-            (self.home_of(Some(&server.profile.customer)), HomeSource::Customer),
-            (self.dialling(server.id).and_then(|dialling| dialling.home), HomeSource::Learned),
+            (
+                self.home_of(Some(&server.profile.customer)),
+                HomeSource::Customer,
+            ),
+            (
+                self.dialling(server.id).and_then(|dialling| dialling.home),
+                HomeSource::Learned,
+            ),
             (self.home_of(None), HomeSource::Cluster),
         ];
-        homes.into_iter().find_map(|(country, source)| Some((country?, source)))
+        homes
+            .into_iter()
+            .find_map(|(country, source)| Some((country?, source)))
     }
 
     /// The number format that hosts have learned from a server's calls.
@@ -68,12 +79,16 @@ impl Compute {
     /// home.
     pub fn confirmed_dialling(&self, server: &Server) -> Option<&Dialling> {
         let home = self.home_country(server)?;
-        self.dialling(server.id).filter(|dialling| dialling.confirmed_in == Some(home))
+        self.dialling(server.id)
+            .filter(|dialling| dialling.confirmed_in == Some(home))
     }
 
     /// The prefixes of a server's trunks that were set or learned, sorted.
     pub fn trunk_prefixes(&self, server: &Server) -> Vec<String> {
-        let learned = self.confirmed_dialling(server).into_iter().flat_map(|dialling| &dialling.prefixes);
+        let learned = self
+            .confirmed_dialling(server)
+            .into_iter()
+            .flat_map(|dialling| &dialling.prefixes);
         let mut all = Vec::from_iter(learned.chain(server.profile.trunk_prefixes()).cloned());
         all.retain(|prefix| !prefix.is_empty());
         all.sort();
@@ -84,7 +99,9 @@ impl Compute {
     pub(in crate::decide::compute) fn apply_dialling(&mut self, learned: &DiallingLearned) {
         let id = learned.subject.id;
         let format = |compute: &Self| {
-            compute.server(id).map(|server| (compute.home_country(server), compute.trunk_prefixes(server)))
+            compute
+                .server(id)
+                .map(|server| (compute.home_country(server), compute.trunk_prefixes(server)))
         };
         let before = format(self);
         self.service_facts.entry(id).or_default().dialling = learned.dialling.clone();
@@ -95,9 +112,12 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_home(&mut self, set: &HomeCountrySet) {
         self.homes.remove(&set.customer);
-        self.homes.extend(set.country.map(|country| (set.customer.clone(), country)));
+        self.homes
+            .extend(set.country.map(|country| (set.customer.clone(), country)));
         self.renew_toll_filters(|server| {
-            set.customer.as_ref().is_none_or(|name| *name == server.profile.customer)
+            set.customer
+                .as_ref()
+                .is_none_or(|name| *name == server.profile.customer)
         });
     }
 }
@@ -108,19 +128,31 @@ impl Rules<'_> {
         id: ServerId,
         dialling: Dialling,
     ) -> Option<Vec<Event>> {
-        let is_newer = self.compute.dialling(id).is_none_or(|known| known.at < dialling.at);
-        let is_sound = TrunkPrefixes::are_sound(&dialling.prefixes) && self.compute.keeps_toll_stops();
+        let is_newer = self
+            .compute
+            .dialling(id)
+            .is_none_or(|known| known.at < dialling.at);
+        let is_sound =
+            TrunkPrefixes::are_sound(&dialling.prefixes) && self.compute.keeps_toll_stops();
         if !is_newer || !is_sound {
             return None;
         }
         let server = self.server_of_reporter(id)?;
-        Some(vec![DiallingLearned { subject: server.subject(), dialling }.into()])
+        Some(vec![
+            DiallingLearned {
+                subject: server.subject(),
+                dialling,
+            }
+            .into(),
+        ])
     }
 
     pub(in crate::decide::compute) fn set_home(&self, set: HomeCountrySet) -> Decided {
         self.rights.require(Privilege::SettingsEdit)?;
         self.require_all_customers()?;
-        set.customer.iter().try_for_each(|customer| self.check_customer(customer).map(drop))?;
+        set.customer
+            .iter()
+            .try_for_each(|customer| self.check_customer(customer).map(drop))?;
         let is_news = self.compute.home_of(set.customer.as_deref()) != set.country;
         Ok(Vec::from_iter(is_news.then(|| set.into())))
     }

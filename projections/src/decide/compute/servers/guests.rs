@@ -13,7 +13,9 @@ const LONGEST_PATH: usize = 4_095;
 impl Rules<'_> {
     /// The event that puts an access into the audit log. The API opens the session only after it.
     pub(in crate::decide::compute) fn enter(&self, id: ServerId, access: GuestAccess) -> Decided {
-        let (subject, engine) = if let GuestAccess::Download { point: Some(point), .. }
+        let (subject, engine) = if let GuestAccess::Download {
+            point: Some(point), ..
+        }
         | GuestAccess::Export(Some(point)) = access
         {
             // A backup can be read after its server was deleted.
@@ -23,16 +25,28 @@ impl Rules<'_> {
             (self.compute.subject_of(point), point.profile.engine)
         } else {
             let server = self.server(id, Privilege::ServerEnter)?;
-            self.refuse_if_busy(server, |task| task.controls_start_and_stop() && access != GuestAccess::Output)?;
+            self.refuse_if_busy(server, |task| {
+                task.controls_start_and_stop() && access != GuestAccess::Output
+            })?;
             (server.subject(), server.profile.engine)
         };
         // On a VM, the serial console takes the place of a container's shell.
         let is_console = engine == EngineKind::Qemu && matches!(access, GuestAccess::Shell { .. });
-        let access = if is_console { GuestAccess::Console } else { access };
+        let access = if is_console {
+            GuestAccess::Console
+        } else {
+            access
+        };
         Self::check_engine(&subject.name, engine, &access)?;
         check_access(&access)?;
         let is_export = matches!(access, GuestAccess::Export(_));
-        let mut events = vec![ServerEntered { subject: subject.clone(), access }.into()];
+        let mut events = vec![
+            ServerEntered {
+                subject: subject.clone(),
+                access,
+            }
+            .into(),
+        ];
         if is_export {
             events.extend(self.compute.keys_copied(subject, engine, self.now.clock));
         }
@@ -43,12 +57,16 @@ impl Rules<'_> {
     fn check_engine(name: &str, engine: EngineKind, access: &GuestAccess) -> Result<(), Refused> {
         match (engine, access) {
             (EngineKind::Lxc, GuestAccess::Screen) => {
-                let detail = format!("{name} is a container, which has no screen; use its terminal");
+                let detail =
+                    format!("{name} is a container, which has no screen; use its terminal");
                 Err(Refused::conflict("not_a_machine", detail))
             }
             (EngineKind::Qemu, GuestAccess::Download { point: Some(_), .. }) => {
                 let advice = "restore it as another server, and take the files from there";
-                Err(Refused::conflict("not_a_container", format!("{name} is a virtual machine; {advice}")))
+                Err(Refused::conflict(
+                    "not_a_container",
+                    format!("{name} is a virtual machine; {advice}"),
+                ))
             }
             _ => Ok(()),
         }
@@ -57,9 +75,13 @@ impl Rules<'_> {
 
 pub(in crate::decide::compute) fn check_access(access: &GuestAccess) -> Result<(), Refused> {
     let check = |field, text: &String, start: &str, example: &str| {
-        let is_right =
-            !text.is_empty() && text.starts_with(start) && text.len() <= LONGEST_PATH && !text.contains('\0');
-        is_right.then_some(()).ok_or_else(|| Refused::invalid(field, text, format!("is not {example}")))
+        let is_right = !text.is_empty()
+            && text.starts_with(start)
+            && text.len() <= LONGEST_PATH
+            && !text.contains('\0');
+        is_right
+            .then_some(())
+            .ok_or_else(|| Refused::invalid(field, text, format!("is not {example}")))
     };
     let check_user = |user| check("user", user, "", "a user of the guest, such as root");
     match access {
@@ -72,8 +94,11 @@ pub(in crate::decide::compute) fn check_access(access: &GuestAccess) -> Result<(
         | GuestAccess::Screen
         | GuestAccess::Password
         | GuestAccess::Export(_) => Ok(()),
-        GuestAccess::Download { path, .. } | GuestAccess::Upload { path } => {
-            check("path", path, "/", "a full path inside the guest, such as /etc/hosts")
-        }
+        GuestAccess::Download { path, .. } | GuestAccess::Upload { path } => check(
+            "path",
+            path,
+            "/",
+            "a full path inside the guest, such as /etc/hosts",
+        ),
     }
 }

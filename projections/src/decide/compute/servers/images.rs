@@ -2,8 +2,9 @@
 
 use engine_protocol::ServerSource;
 use log_format::event::{
-    EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, TaskKind, TaskOutcome,
-    Leftover, LeftoverKind, Output, PoolRef, Privilege, Source, Step, StoreKind, ServerOption, ServerSpec,
+    EngineKind, Event, Image, ImageDefined, ImageOffer, ImageRemoved, ImageUnpacked, Leftover,
+    LeftoverKind, Output, PoolRef, Privilege, ServerOption, ServerSpec, Source, Step, StoreKind,
+    TaskKind, TaskOutcome,
 };
 use log_format::ids::{HostId, ImageId};
 
@@ -12,8 +13,8 @@ use crate::decide::compute::command::NewImage;
 use crate::decide::compute::leftovers::leftover_in;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::servers::AddedImage;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::values::{check_image_source, check_name};
 use crate::decide::{RefusalText, Refused, SYSTEM};
 
@@ -41,27 +42,49 @@ impl Compute {
         match source {
             Source::Template(_) => false,
             Source::Image(path) => Image::is_iso(path),
-            Source::Added(id) => self.image(*id).is_some_and(|added| Image::is_iso(&added.image.source)),
+            Source::Added(id) => self
+                .image(*id)
+                .is_some_and(|added| Image::is_iso(&added.image.source)),
         }
     }
 
     /// Whether a new server's source contains another server's files, and so its trunk settings.
     pub(super) fn is_made_from_server(&self, source: &Source) -> bool {
-        let Source::Added(id) = source else { return false };
+        let Source::Added(id) = source else {
+            return false;
+        };
         let starts = [ServerSource::PREFIX, ServerSource::EXPORT_PREFIX];
-        self.image(*id).is_some_and(|added| starts.iter().any(|start| added.image.source.starts_with(start)))
+        self.image(*id).is_some_and(|added| {
+            starts
+                .iter()
+                .any(|start| added.image.source.starts_with(start))
+        })
     }
 
     pub(in crate::decide::compute) fn apply_image_defined(&mut self, image: &Image) {
-        let places = self.images.remove(&image.name).map(|added| added.places).unwrap_or_default();
-        self.images.insert(image.name.clone(), AddedImage { image: image.clone(), places });
+        let places = self
+            .images
+            .remove(&image.name)
+            .map(|added| added.places)
+            .unwrap_or_default();
+        self.images.insert(
+            image.name.clone(),
+            AddedImage {
+                image: image.clone(),
+                places,
+            },
+        );
     }
 
     pub(in crate::decide::compute) fn apply_image_unpacked(
         &mut self,
         ImageUnpacked { image, place }: &ImageUnpacked,
     ) {
-        if let Some(added) = self.images.values_mut().find(|added| added.image.id == *image) {
+        if let Some(added) = self
+            .images
+            .values_mut()
+            .find(|added| added.image.id == *image)
+        {
             added.places.insert(place.clone());
         }
     }
@@ -80,13 +103,25 @@ impl Compute {
 impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn add_image(
         &self,
-        NewImage { name, source, host, pool, offer }: NewImage,
+        NewImage {
+            name,
+            source,
+            host,
+            pool,
+            offer,
+        }: NewImage,
     ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
         check_name("name", &name)?;
         check_image_source("source", &source)?;
         let being_added = self.compute.open_tasks().filter_map(Task::image_name);
-        let names: Vec<&str> = self.compute.images.keys().map(String::as_str).chain(being_added).collect();
+        let names: Vec<&str> = self
+            .compute
+            .images
+            .keys()
+            .map(String::as_str)
+            .chain(being_added)
+            .collect();
         if names.contains(&name.as_str()) {
             return Err(Refused::Exists("image", name));
         }
@@ -106,7 +141,15 @@ impl<'a> Rules<'a> {
                 ..Requirements::CONTAINER
             },
         )?;
-        self.start(None, place, TaskKind::AddImage { name, source, offer: self.checked_offer(offer)? })
+        self.start(
+            None,
+            place,
+            TaskKind::AddImage {
+                name,
+                source,
+                offer: self.checked_offer(offer)?,
+            },
+        )
     }
 
     /// An image is made on the host of its server, and in its pool unless that is shared.
@@ -121,52 +164,87 @@ impl<'a> Rules<'a> {
                 "is a virtual machine, and only a container becomes an image",
                 "use `palisade server clone`",
             );
-            return Err(Refused::invalid("from_server", &server.profile.name, advice));
+            return Err(Refused::invalid(
+                "from_server",
+                &server.profile.name,
+                advice,
+            ));
         }
-        self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
-        let local_pool = (!self.compute.is_shared(&server.place)).then(|| server.place.pool.clone());
-        Ok((original.named(&server.profile.name), server.place.host, pool.or(local_pool)))
+        self.refuse_if_busy(server, |task| {
+            task.controls_start_and_stop() || task.has_own_epoch()
+        })?;
+        let local_pool =
+            (!self.compute.is_shared(&server.place)).then(|| server.place.pool.clone());
+        Ok((
+            original.named(&server.profile.name),
+            server.place.host,
+            pool.or(local_pool),
+        ))
     }
 
     pub(in crate::decide::compute) fn offer_image(&self, name: &str, offer: ImageOffer) -> Decided {
         let before = &self.image_to_change(name)?.image;
-        let image = Image { offer: self.checked_offer(offer)?, ..before.clone() };
-        Ok(Vec::from_iter((image != *before).then(|| ImageDefined { image }.into())))
+        let image = Image {
+            offer: self.checked_offer(offer)?,
+            ..before.clone()
+        };
+        Ok(Vec::from_iter(
+            (image != *before).then(|| ImageDefined { image }.into()),
+        ))
     }
 
     /// Removes an image. All pools of its kind are told to drop it, since a pool may have
     /// fetched it for a creation that failed, which the log does not record.
     pub(in crate::decide::compute) fn remove_image(&self, name: &str) -> Decided {
         let Image { id, source, .. } = self.image_to_change(name)?.image.clone();
-        if self.compute.open_tasks().any(|task| task.source_image() == Some(id)) {
+        if self
+            .compute
+            .open_tasks()
+            .any(|task| task.source_image() == Some(id))
+        {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
         let pools = self.compute.hosts.iter().flat_map(|(host, known)| {
-            let suitable = known
-                .capabilities
-                .pools
-                .iter()
-                .filter(|pool| pool.kind != StoreKind::Rbd && pool.kind.engine() == engine_for(&source));
-            suitable.map(|pool| image_leftover(&PoolRef { host: *host, pool: pool.name.clone() }, id))
+            let suitable = known.capabilities.pools.iter().filter(|pool| {
+                pool.kind != StoreKind::Rbd && pool.kind.engine() == engine_for(&source)
+            });
+            suitable.map(|pool| {
+                image_leftover(
+                    &PoolRef {
+                        host: *host,
+                        pool: pool.name.clone(),
+                    },
+                    id,
+                )
+            })
         });
-        let removed = ImageRemoved { name: name.to_owned() }.into();
+        let removed = ImageRemoved {
+            name: name.to_owned(),
+        }
+        .into();
         Ok([vec![removed], self.mark_for_removal(None, pools.collect())].concat())
     }
 
     fn image_to_change(&self, name: &str) -> Result<&'a AddedImage, Refused> {
         self.rights.require(Privilege::StorageEdit)?;
-        self.compute.image_named(name).ok_or_else(|| Refused::NotFound("image", name.to_owned()))
+        self.compute
+            .image_named(name)
+            .ok_or_else(|| Refused::NotFound("image", name.to_owned()))
     }
 
     fn checked_offer(&self, offer: ImageOffer) -> Result<ImageOffer, Refused> {
-        let ImageOffer::Customers(mut names) = offer else { return Ok(offer) };
+        let ImageOffer::Customers(mut names) = offer else {
+            return Ok(offer);
+        };
         if let Some(extra) = names.get(MAX_CUSTOMERS_PER_IMAGE) {
             let advice = format!(
                 "is one too many; name up to {MAX_CUSTOMERS_PER_IMAGE} customers, or offer it to all"
             );
             return Err(Refused::invalid("offered_to", extra, advice));
         }
-        names.iter().try_for_each(|name| self.check_customer(name))?;
+        names
+            .iter()
+            .try_for_each(|name| self.check_customer(name))?;
         names.sort();
         names.dedup();
         Ok(ImageOffer::Customers(names))
@@ -175,9 +253,12 @@ impl<'a> Rules<'a> {
     /// Finds an image that a new server of this customer may use. The provider may use any image
     /// for any customer.
     pub(super) fn offered_image(&self, id: ImageId, customer: &str) -> Result<&'a Image, Refused> {
-        let may_use = |added: &&AddedImage| added.is_offered_to(customer) || self.rights.reaches(SYSTEM);
+        let may_use =
+            |added: &&AddedImage| added.is_offered_to(customer) || self.rights.reaches(SYSTEM);
         let added = self.compute.image(id).filter(may_use);
-        added.map(|added| &added.image).ok_or_else(|| Refused::NotFound("image", id.to_string()))
+        added
+            .map(|added| &added.image)
+            .ok_or_else(|| Refused::NotFound("image", id.to_string()))
     }
 
     /// The option that puts a new server's source into its drive, if that is an ISO.
@@ -189,9 +270,10 @@ impl<'a> Rules<'a> {
     ) -> Result<Option<ServerOption>, Refused> {
         let advice = match ServerOption::disk_bytes(options) {
             _ if !self.compute.is_iso(source) => return Ok(None),
-            None if profile.engine == EngineKind::Qemu => {
-                RefusalText::advised("needs an empty disk to install on", "add its size, such as --disk 20G")
-            }
+            None if profile.engine == EngineKind::Qemu => RefusalText::advised(
+                "needs an empty disk to install on",
+                "add its size, such as --disk 20G",
+            ),
             Some(_) | None => return Ok(Some(ServerOption::Iso(profile.origin.clone()))),
         };
         Err(Refused::invalid("iso", &profile.origin, advice))
@@ -199,9 +281,15 @@ impl<'a> Rules<'a> {
 
     /// Refuses a new server whose added image is only on hosts that do not answer.
     pub(super) fn require_image_on_active_host(&self, source: &Source) -> Result<(), Refused> {
-        let Source::Added(id) = source else { return Ok(()) };
-        let is_in_reach =
-            |added: &&AddedImage| added.places.iter().any(|at| self.silent_since(at.host).is_none());
+        let Source::Added(id) = source else {
+            return Ok(());
+        };
+        let is_in_reach = |added: &&AddedImage| {
+            added
+                .places
+                .iter()
+                .any(|at| self.silent_since(at.host).is_none())
+        };
         self.compute.image(*id).filter(|added| !is_in_reach(added)).map_or(Ok(()), |added| {
             let name = &added.image.name;
             let detail =
@@ -221,9 +309,18 @@ impl<'a> Rules<'a> {
     ) {
         let place = task.at.clone();
         let is_done = *ending == TaskOutcome::Completed;
-        if let TaskKind::AddImage { name, source, mut offer } = task.work.clone() {
+        if let TaskKind::AddImage {
+            name,
+            source,
+            mut offer,
+        } = task.work.clone()
+        {
             let id = task.added_image_id();
-            let output = if is_done { task.output_of(Step::Unpack) } else { None };
+            let output = if is_done {
+                task.output_of(Step::Unpack)
+            } else {
+                None
+            };
             let (bytes, source) = match output {
                 Some(&Output::Unpacked(bytes)) => (bytes, source),
                 Some(&Output::UnpackedExport(bytes)) => {
@@ -235,21 +332,42 @@ impl<'a> Rules<'a> {
             if let ImageOffer::Customers(names) = &mut offer {
                 names.retain(|customer| self.model.accounts.has_customer(customer));
             }
-            events.push(ImageDefined { image: Image { id, name, source, bytes, offer } }.into());
+            events.push(
+                ImageDefined {
+                    image: Image {
+                        id,
+                        name,
+                        source,
+                        bytes,
+                        offer,
+                    },
+                }
+                .into(),
+            );
             events.push(ImageUnpacked { image: id, place }.into());
         } else if let Some(added) = task.source_image().and_then(|id| self.compute.image(id))
             && is_done
             && !added.places.contains(&place)
             && !self.compute.is_shared(&place)
         {
-            events.push(ImageUnpacked { image: added.image.id, place }.into());
+            events.push(
+                ImageUnpacked {
+                    image: added.image.id,
+                    place,
+                }
+                .into(),
+            );
         }
     }
 }
 
 /// The engine whose pools hold the image from this source.
 fn engine_for(source: &str) -> EngineKind {
-    if Image::is_iso(source) { EngineKind::Qemu } else { EngineKind::Lxc }
+    if Image::is_iso(source) {
+        EngineKind::Qemu
+    } else {
+        EngineKind::Lxc
+    }
 }
 
 fn image_leftover(place: &PoolRef, image: ImageId) -> Leftover {

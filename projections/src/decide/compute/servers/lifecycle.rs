@@ -1,14 +1,16 @@
 //! The rules for creating, cloning, restoring, changing, starting, stopping and deleting servers.
 
 use log_format::event::{
-    AddressFilter, BackupExclusion, EngineKind, Event, GuestSetupSealed, TaskKind, TaskOutcome, Mac, OwnRules,
-    RecoveryPoint, PoolRef, Privilege, Selection, SnapshotPurpose, Source, Subject, Trunks, ServerAdded, ServerChanged,
-    ServerOption, ServerPowerSet, ServerSpec,
+    AddressFilter, BackupExclusion, EngineKind, Event, GuestSetupSealed, Mac, OwnRules, PoolRef,
+    Privilege, RecoveryPoint, Selection, ServerAdded, ServerChanged, ServerOption, ServerPowerSet,
+    ServerSpec, SnapshotPurpose, Source, Subject, TaskKind, TaskOutcome, Trunks,
 };
 use log_format::ids::{RecoveryPointId, ServerId};
 
 use super::placement::Requirements;
-use crate::decide::compute::command::{NewClone, NewRestore, NewServer, NicRequest, SealedSetup, ServerChange};
+use crate::decide::compute::command::{
+    NewClone, NewRestore, NewServer, NicRequest, SealedSetup, ServerChange,
+};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
 use crate::decide::compute::rules::{Decided, Rules};
@@ -33,7 +35,10 @@ impl<'a> Rules<'a> {
     ) -> Decided {
         self.rights.require(Privilege::ServerEdit)?;
         self.check_new_name(&new.name)?;
-        let customer = new.customer.clone().unwrap_or_else(|| self.usual_customer().to_owned());
+        let customer = new
+            .customer
+            .clone()
+            .unwrap_or_else(|| self.usual_customer().to_owned());
         self.check_customer(&customer)?;
         let engine = new.engine.unwrap_or(EngineKind::Lxc);
         let origin = self.checked_source(&new, engine, &customer)?;
@@ -59,21 +64,31 @@ impl<'a> Rules<'a> {
             profile.set(ServerOption::Trunks(Trunks::Off));
         }
         self.compute.restart_template_when_silent(&mut profile);
-        self.compute.close_ports_of_template(&mut profile, &new.source);
+        self.compute
+            .close_ports_of_template(&mut profile, &new.source);
         let iso = self.iso_option(&new.source, &profile, &options)?;
-        let imposed =
-            self.limits_imposed_event(self.new_id(), &profile.customer, &options, new.grace_seconds);
+        let imposed = self.limits_imposed_event(
+            self.new_id(),
+            &profile.customer,
+            &options,
+            new.grace_seconds,
+        );
         self.set_options(&mut profile, iso.into_iter().chain(options).collect())?;
         self.check_allowed_addresses(None, &profile)?;
-        let needs =
-            Requirements { pool: new.pool.as_deref(), source: Some(&new.source), ..Requirements::with_capacity(&profile) };
+        let needs = Requirements {
+            pool: new.pool.as_deref(),
+            source: Some(&new.source),
+            ..Requirements::with_capacity(&profile)
+        };
         // An image file exists on one host only, so only a server from a template may go to
         // another.
-        let may_move = new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
+        let may_move =
+            new.host.is_none() && new.pool.is_none() && !matches!(new.source, Source::Image(_));
         let host = new.host.unwrap_or(self.command.origin.host);
         let names_others = !(profile.apart_from().is_empty() && profile.together_with().is_empty());
-        let is_spread =
-            (is_anywhere || names_others) && new.host.is_none() && !matches!(new.source, Source::Image(_));
+        let is_spread = (is_anywhere || names_others)
+            && new.host.is_none()
+            && !matches!(new.source, Source::Image(_));
         let place = match is_spread.then(|| self.place_for_spread(needs)).flatten() {
             Some(place) => place,
             None if may_move => self.place_near(host, needs)?,
@@ -82,12 +97,20 @@ impl<'a> Rules<'a> {
         self.check_limits_in_pool(&place, &profile.options)?;
         self.require_image_on_active_host(&new.source)?;
         let may_move = may_move && !self.compute.is_shared(&place);
-        let work = TaskKind::Create { source: new.source, password: new.password, may_move };
+        let work = TaskKind::Create {
+            source: new.source,
+            password: new.password,
+            may_move,
+        };
         let mut events = self.add_server(profile, place, new.is_on, work)?;
         events.extend(imposed);
-        events.extend(
-            setup.map(|setup| GuestSetupSealed { task: self.new_task_id(), setup: setup.sealed }.into()),
-        );
+        events.extend(setup.map(|setup| {
+            GuestSetupSealed {
+                task: self.new_task_id(),
+                setup: setup.sealed,
+            }
+            .into()
+        }));
         Ok(events)
     }
 
@@ -96,11 +119,20 @@ impl<'a> Rules<'a> {
         if self.rights.reaches(SYSTEM) {
             return SYSTEM;
         }
-        self.model.accounts.customers().find(|name| self.rights.reaches(name)).unwrap_or(SYSTEM)
+        self.model
+            .accounts
+            .customers()
+            .find(|name| self.rights.reaches(name))
+            .unwrap_or(SYSTEM)
     }
 
     /// Returns the name or the path under which a new server's source is shown.
-    fn checked_source(&self, new: &NewServer, engine: EngineKind, customer: &str) -> Result<String, Refused> {
+    fn checked_source(
+        &self,
+        new: &NewServer,
+        engine: EngineKind,
+        customer: &str,
+    ) -> Result<String, Refused> {
         match &new.source {
             Source::Template(name) => check_name("template", name).map(|()| name.clone()),
             Source::Image(path) => {
@@ -109,7 +141,8 @@ impl<'a> Rules<'a> {
             }
             Source::Added(id) => {
                 let name = &self.offered_image(*id, customer)?.name;
-                let advice = "is for containers; give a virtual machine an ISO, or the path of a disk";
+                let advice =
+                    "is for containers; give a virtual machine an ISO, or the path of a disk";
                 (engine == EngineKind::Lxc || self.compute.is_iso(&new.source))
                     .then(|| name.clone())
                     .ok_or_else(|| Refused::invalid("image", name, advice))
@@ -118,29 +151,57 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn clone_server(&self, new: NewClone) -> Decided {
-        let NewClone { original, name, nic, replicate, exclusion, is_on, with_trunks } = new;
+        let NewClone {
+            original,
+            name,
+            nic,
+            replicate,
+            exclusion,
+            is_on,
+            with_trunks,
+        } = new;
         let original = self.server(original, Privilege::ServerEdit)?;
         self.check_new_name(&name)?;
-        self.refuse_if_busy(original, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
-        let renamed = ServerSpec { name, exclusion, ..original.profile.clone() };
+        self.refuse_if_busy(original, |task| {
+            task.controls_start_and_stop() || task.has_own_epoch()
+        })?;
+        let renamed = ServerSpec {
+            name,
+            exclusion,
+            ..original.profile.clone()
+        };
         let mut profile = self.spec_with_copied_nics(&renamed, &nic, OldAddresses::Replaced)?;
-        self.compute.set_apart(&mut profile, original.id, with_trunks);
+        self.compute
+            .set_apart(&mut profile, original.id, with_trunks);
 
         self.place_on(
             original.place.host,
-            Requirements { pool: Some(&original.place.pool), ..Requirements::with_capacity(&profile) },
+            Requirements {
+                pool: Some(&original.place.pool),
+                ..Requirements::with_capacity(&profile)
+            },
         )?;
-        let clone = Server { id: self.new_id(), profile: profile.clone(), ..original.clone() };
+        let clone = Server {
+            id: self.new_id(),
+            profile: profile.clone(),
+            ..original.clone()
+        };
         let mut events = self.add_server(
             profile,
             original.place.clone(),
             is_on,
-            TaskKind::Clone { original: original.id },
+            TaskKind::Clone {
+                original: original.id,
+            },
         )?;
         if let Some(name) = replicate {
             events.extend(self.add_to_replication_schedule(&name, &clone)?);
         }
-        events.extend(self.compute.keys_copied(original.subject(), original.profile.engine, self.now.clock));
+        events.extend(self.compute.keys_copied(
+            original.subject(),
+            original.profile.engine,
+            self.now.clock,
+        ));
         Ok(events)
     }
 
@@ -148,7 +209,10 @@ impl<'a> Rules<'a> {
     fn add_to_replication_schedule(&self, name: &str, server: &Server) -> Decided {
         self.rights.require(Privilege::ReplicationEdit)?;
         let plan = self.compute.plan(name).filter(|plan| plan.is_replication());
-        let advice = RefusalText::advised("is no replication job", "`palisade replication list` shows them");
+        let advice = RefusalText::advised(
+            "is no replication job",
+            "`palisade replication list` shows them",
+        );
         let plan = plan.ok_or_else(|| Refused::invalid("replicate", name, advice))?;
         let mut schedule = plan.schedule.clone();
         match &mut schedule.selection {
@@ -166,7 +230,13 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn restore(&self, new: NewRestore) -> Decided {
-        let NewRestore { point, name, nic, with_trunks, customer } = new;
+        let NewRestore {
+            point,
+            name,
+            nic,
+            with_trunks,
+            customer,
+        } = new;
         let point = self.point(point)?;
         self.rights.require(Privilege::ServerEdit)?;
         let name = name.unwrap_or_else(|| point.profile.name.clone());
@@ -175,38 +245,69 @@ impl<'a> Rules<'a> {
         if customer != point.profile.customer {
             self.require_right_to_hand_over(&customer)?;
         }
-        let mut then = ServerSpec { customer, ..point.profile.clone() };
-        if self.compute.facts(point).is_some_and(|facts| facts.is_found) {
+        let mut then = ServerSpec {
+            customer,
+            ..point.profile.clone()
+        };
+        if self
+            .compute
+            .facts(point)
+            .is_some_and(|facts| facts.is_found)
+        {
             then = self.admitted(&then, Some(point.server))?;
         }
-        let old = ServerSpec { name, ..then.clone() };
+        let old = ServerSpec {
+            name,
+            ..then.clone()
+        };
         let mut profile = match nic {
             Some(nic) => self.spec_with_copied_nics(
                 &self.compute.with_own_networks(old),
                 &nic,
                 OldAddresses::KeptIfFree,
             )?,
-            None => ServerSpec { nics: Vec::new(), ..old },
+            None => ServerSpec {
+                nics: Vec::new(),
+                ..old
+            },
         };
-        let present = self.compute.server(point.server).map(|server| &server.profile);
+        let present = self
+            .compute
+            .server(point.server)
+            .map(|server| &server.profile);
         profile.options = self.restored_options(&then, present);
         self.compute.keep_latest_ports(&mut profile, point);
-        self.compute.spare_unseen_original(&mut profile, point.server);
-        self.compute.set_apart(&mut profile, point.server, with_trunks);
+        self.compute
+            .spare_unseen_original(&mut profile, point.server);
+        self.compute
+            .set_apart(&mut profile, point.server, with_trunks);
         let place = self.place_for_copy_of(point, Requirements::with_capacity(&profile))?;
         if profile.customer != point.profile.customer {
             self.refuse_foreign_network(&profile, "choose another with --network")?;
         }
         self.add_customers_limits(&mut profile, &place, Some(point.server));
-        let brought =
-            self.bring_reachability(self.new_id(), &profile, &point.profile, self.origin_of(point));
-        let exposed = if profile.engine == EngineKind::Qemu && profile.customer != point.profile.customer {
-            self.compute.keys_exposed(self.compute.subject_of(point), true, self.now.clock)
-        } else {
-            None
-        };
-        let added =
-            self.add_server(profile, place, true, TaskKind::Restore { of: point.server, point: point.id })?;
+        let brought = self.bring_reachability(
+            self.new_id(),
+            &profile,
+            &point.profile,
+            self.origin_of(point),
+        );
+        let exposed =
+            if profile.engine == EngineKind::Qemu && profile.customer != point.profile.customer {
+                self.compute
+                    .keys_exposed(self.compute.subject_of(point), true, self.now.clock)
+            } else {
+                None
+            };
+        let added = self.add_server(
+            profile,
+            place,
+            true,
+            TaskKind::Restore {
+                of: point.server,
+                point: point.id,
+            },
+        )?;
         Ok([added, brought, Vec::from_iter(exposed)].concat())
     }
 
@@ -217,7 +318,13 @@ impl<'a> Rules<'a> {
         point: &RecoveryPoint,
         needs: Requirements<'_>,
     ) -> Result<PoolRef, Refused> {
-        let same_pool = self.place_on(point.place.host, Requirements { pool: Some(&point.place.pool), ..needs });
+        let same_pool = self.place_on(
+            point.place.host,
+            Requirements {
+                pool: Some(&point.place.pool),
+                ..needs
+            },
+        );
         match self.compute.repository_of(point) {
             Some(_) => same_pool.or_else(|_| self.place_near(point.place.host, needs)),
             None => same_pool,
@@ -226,7 +333,10 @@ impl<'a> Rules<'a> {
 
     /// Finds a snapshot of the caller's customers. If several pools hold it, a copy that is only a
     /// base for incremental transfers is chosen last.
-    pub(in crate::decide::compute) fn point(&self, id: RecoveryPointId) -> Result<&'a RecoveryPoint, Refused> {
+    pub(in crate::decide::compute) fn point(
+        &self,
+        id: RecoveryPointId,
+    ) -> Result<&'a RecoveryPoint, Refused> {
         let copies = self
             .compute
             .points()
@@ -245,12 +355,19 @@ impl<'a> Rules<'a> {
         // The name of a deleted server with backups stays reserved against callers who cannot
         // restore it.
         let is_foreign = |id: &ServerId| {
-            let last =
-                self.compute.points_of(*id).iter().rfind(|point| !self.compute.is_kept_for_undelete(point));
+            let last = self
+                .compute
+                .points_of(*id)
+                .iter()
+                .rfind(|point| !self.compute.is_kept_for_undelete(point));
             last.is_some_and(|point| !self.rights.reaches(&point.profile.customer))
                 && self.compute.removed_owner_of(*id).is_none()
         };
-        let is_kept = self.compute.deleted.iter().any(|(id, gone)| gone.name == name && is_foreign(id));
+        let is_kept = self
+            .compute
+            .deleted
+            .iter()
+            .any(|(id, gone)| gone.name == name && is_foreign(id));
         if is_kept || self.compute.named(name).is_some() {
             return Err(Refused::Exists("virtual server", name.to_owned()));
         }
@@ -279,9 +396,17 @@ impl<'a> Rules<'a> {
         self.compute.limit_new_disk(&mut profile, &work);
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);
-        let subject =
-            Subject { id: self.new_id(), name: profile.name.clone(), customer: profile.customer.clone() };
-        let added = ServerAdded { server: subject.id, profile, place: place.clone(), is_on };
+        let subject = Subject {
+            id: self.new_id(),
+            name: profile.name.clone(),
+            customer: profile.customer.clone(),
+        };
+        let added = ServerAdded {
+            server: subject.id,
+            profile,
+            place: place.clone(),
+            is_on,
+        };
         Ok([vec![added.into()], self.start(Some(subject), place, work)?].concat())
     }
 
@@ -301,21 +426,33 @@ impl<'a> Rules<'a> {
         if let Some(mac) = change.mac {
             self.set_mac(&mut after, id, mac)?;
         }
-        after.memory_bytes = change.memory_bytes.map_or(Ok(before.memory_bytes), checked_memory)?;
+        after.memory_bytes = change
+            .memory_bytes
+            .map_or(Ok(before.memory_bytes), checked_memory)?;
         self.require_memory(server.place.host, after.memory_bytes, before.memory_bytes)?;
-        let imposed = self.limits_imposed_event(id, &before.customer, &options, change.grace_seconds);
+        let imposed =
+            self.limits_imposed_event(id, &before.customer, &options, change.grace_seconds);
         self.set_options(&mut after, options)?;
         self.complete_toll_options(server, &mut after)?;
         if Requirements::of(&after).cpu_model != Requirements::of(&before).cpu_model {
             self.require_cpu_model(server.place.host, Requirements::of(&after).cpu_model)?;
         }
         if after.apart_from().contains(&id) || after.together_with().contains(&id) {
-            return Err(Refused::invalid("vps", &before.name, "cannot name itself; choose another server"));
+            return Err(Refused::invalid(
+                "vps",
+                &before.name,
+                "cannot name itself; choose another server",
+            ));
         }
         self.check_allowed_addresses(Some(&before), &after)?;
-        let new = after.options.iter().filter(|option| !before.options.contains(option));
+        let new = after
+            .options
+            .iter()
+            .filter(|option| !before.options.contains(option));
         self.check_limits_in_pool(&server.place, &Vec::from_iter(new.cloned()))?;
-        after.grace_seconds = change.grace_seconds.map_or(Ok(before.grace_seconds), checked_grace)?;
+        after.grace_seconds = change
+            .grace_seconds
+            .map_or(Ok(before.grace_seconds), checked_grace)?;
         after.exclusion = change.exclusion.unwrap_or(before.exclusion);
         if let Some(rules) = change.rules {
             // An attack detected by these rules blocks its source in the whole cluster, so changing
@@ -325,35 +462,57 @@ impl<'a> Rules<'a> {
         }
         let state = self.compute.state_of(server);
         let is_running = state == ServerPhase::Running;
-        let is_live =
-            change.is_live && change.mac.is_some() && is_running && before.engine == EngineKind::Lxc;
+        let is_live = change.is_live
+            && change.mac.is_some()
+            && is_running
+            && before.engine == EngineKind::Lxc;
         if after == before && !is_live {
             return Ok(Vec::new());
         }
         // A server that is still being created has no named endpoints yet; its task names them at
         // its end.
         let is_renamed = after.name != before.name && state != ServerPhase::Creating;
-        let named = if is_renamed { name_all_endpoints(&after) } else { Vec::new() };
-        Ok([ServerChanged { server: id, after, before, is_live }.into()]
-            .into_iter()
-            .chain(named)
-            .chain(imposed)
-            .collect())
+        let named = if is_renamed {
+            name_all_endpoints(&after)
+        } else {
+            Vec::new()
+        };
+        Ok([ServerChanged {
+            server: id,
+            after,
+            before,
+            is_live,
+        }
+        .into()]
+        .into_iter()
+        .chain(named)
+        .chain(imposed)
+        .collect())
     }
 
     /// Gives the primary NIC a MAC address.
     fn set_mac(&self, spec: &mut ServerSpec, id: ServerId, mac: Mac) -> Result<(), Refused> {
         let invalid = |advice: &str| Refused::invalid("mac", &mac.to_string(), advice);
         let network = self.compute.networks_of(spec).next();
-        if let Some(network) = network && spec.nics.first().is_some_and(|nic| nic.mac != mac) {
-            self.check_choice(network, &NicRequest { mac: Some(mac), ..NicRequest::default() })?;
+        if let Some(network) = network
+            && spec.nics.first().is_some_and(|nic| nic.mac != mac)
+        {
+            self.check_choice(
+                network,
+                &NicRequest {
+                    mac: Some(mac),
+                    ..NicRequest::default()
+                },
+            )?;
         }
         let (primary, others) = spec
             .nics
             .split_first_mut()
             .ok_or_else(|| invalid("needs a network interface, and this server has none"))?;
         if others.iter().any(|nic| nic.mac == mac) {
-            return Err(invalid("belongs to another interface of this server; choose another"));
+            return Err(invalid(
+                "belongs to another interface of this server; choose another",
+            ));
         }
         primary.mac = self.check_mac(mac, Some(id))?;
         Ok(())
@@ -366,23 +525,44 @@ impl<'a> Rules<'a> {
         grace: Option<u32>,
     ) -> Decided {
         let server = self.server(id, Privilege::ServerOperate)?;
-        let usual =
-            if self.is_provider() { self.compute.grace_for_provider(server) } else { server.profile.grace_seconds };
+        let usual = if self.is_provider() {
+            self.compute.grace_for_provider(server)
+        } else {
+            server.profile.grace_seconds
+        };
         let grace_seconds = grace.map_or(Ok(usual), checked_grace)?;
         if is_on {
             self.refuse_if_at_site(server)?;
         } else if let Some(away) = self.compute.taken_over_by(id).filter(|away| !away.is_off) {
-            let detail = format!("the site {} runs {}; stop it there", away.site, server.profile.name);
+            let detail = format!(
+                "the site {} runs {}; stop it there",
+                away.site, server.profile.name
+            );
             return Err(Refused::conflict("taken_over", detail));
         }
         let state = self.compute.state_of(server);
         if state == ServerPhase::Deleting {
             self.refuse_if_busy(server, Task::controls_start_and_stop)?;
         }
-        let wanted = if is_on { ServerPhase::Running } else { ServerPhase::Stopped };
+        let wanted = if is_on {
+            ServerPhase::Running
+        } else {
+            ServerPhase::Stopped
+        };
         let is_so = state == wanted && !self.compute.awaits_power_from_batch(id, !is_on);
-        let ended = if is_on { self.cancel_waiting_stop(id) } else { Vec::new() };
-        let set = (!is_so).then(|| ServerPowerSet { subject: server.subject(), is_on, grace_seconds }.into());
+        let ended = if is_on {
+            self.cancel_waiting_stop(id)
+        } else {
+            Vec::new()
+        };
+        let set = (!is_so).then(|| {
+            ServerPowerSet {
+                subject: server.subject(),
+                is_on,
+                grace_seconds,
+            }
+            .into()
+        });
         Ok(ended.into_iter().chain(set).collect())
     }
 
@@ -390,14 +570,18 @@ impl<'a> Rules<'a> {
     /// the newer command wins.
     fn cancel_waiting_stop(&self, id: ServerId) -> Vec<Event> {
         let waiting = self.compute.waiting_stops(id);
-        waiting.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))).collect()
+        waiting
+            .flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor())))
+            .collect()
     }
 
     /// Starts a task that stops a server, whose host then starts it again. A server that is
     /// switched off is only started.
     pub(in crate::decide::compute) fn restart(&self, id: ServerId) -> Decided {
         let server = self.server(id, Privilege::ServerOperate)?;
-        self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
+        self.refuse_if_busy(server, |task| {
+            task.controls_start_and_stop() || task.has_own_epoch()
+        })?;
         if !server.is_on {
             return self.set_power(id, true, None);
         }
@@ -411,10 +595,18 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::conflict("host_not_ready", detail));
         }
-        let started = self.start(Some(server.subject()), server.place.clone(), TaskKind::Restart)?;
+        let started = self.start(
+            Some(server.subject()),
+            server.place.clone(),
+            TaskKind::Restart,
+        )?;
         // A restart that still waits for a moment without a call would be a second one.
-        let waiting = self.tasks_on(id).filter(|task| task.work == TaskKind::Restart && task.awaits_idle());
-        let replaced = waiting.flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor()))).collect();
+        let waiting = self
+            .tasks_on(id)
+            .filter(|task| task.work == TaskKind::Restart && task.awaits_idle());
+        let replaced = waiting
+            .flat_map(|task| self.end(task, TaskOutcome::Cancelled(self.actor())))
+            .collect();
         Ok([self.cancel_waiting_stop(id), replaced, started].concat())
     }
 
@@ -424,7 +616,10 @@ impl<'a> Rules<'a> {
     }
 
     /// The open tasks that use a server's volume.
-    pub(in crate::decide::compute) fn tasks_on(&self, server: ServerId) -> impl Iterator<Item = &'a Task> {
+    pub(in crate::decide::compute) fn tasks_on(
+        &self,
+        server: ServerId,
+    ) -> impl Iterator<Item = &'a Task> {
         let uses_volume = move |task: &&Task| match task.work {
             TaskKind::RestoreTest { .. } => false,
             TaskKind::Clone { original } if original == server => true,
@@ -457,7 +652,9 @@ impl<'a> Rules<'a> {
         is_in_the_way: impl Fn(&Task) -> bool,
     ) -> Result<(), Refused> {
         let is_blocking = |task: &&Task| is_in_the_way(task) && task.server() == Some(server.id);
-        self.tasks_on(server.id).find(is_blocking).map_or(Ok(()), |task| Err(server_busy_error(server, task)))
+        self.tasks_on(server.id)
+            .find(is_blocking)
+            .map_or(Ok(()), |task| Err(server_busy_error(server, task)))
     }
 
     /// Ends the server's tasks that match `gives_way`, or refuses if it has any other task.
@@ -470,14 +667,25 @@ impl<'a> Rules<'a> {
             return Err(server_busy_error(server, task));
         }
         let ending = |task: &Task| {
-            if task.has_switched() { TaskOutcome::Completed } else { TaskOutcome::Cancelled(self.actor()) }
+            if task.has_switched() {
+                TaskOutcome::Completed
+            } else {
+                TaskOutcome::Cancelled(self.actor())
+            }
         };
-        Ok(self.tasks_on(server.id).flat_map(|task| self.end(task, ending(task))).collect())
+        Ok(self
+            .tasks_on(server.id)
+            .flat_map(|task| self.end(task, ending(task)))
+            .collect())
     }
 }
 
 /// Refuses a container from an image if root could sign in only with the image's built-in password.
-fn check_root_access(new: &NewServer, origin: &str, setup: Option<&SealedSetup>) -> Result<(), Refused> {
+fn check_root_access(
+    new: &NewServer,
+    origin: &str,
+    setup: Option<&SealedSetup>,
+) -> Result<(), Refused> {
     let has_own_access = new.password.is_some() || setup.is_some_and(|setup| setup.has_ssh_key);
     match (new.engine, &new.source) {
         (None | Some(EngineKind::Lxc), Source::Image(_) | Source::Added(_)) if !has_own_access => {

@@ -2,9 +2,9 @@
 
 use engine_protocol::format_bytes;
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, ReplicationInterval, Cpus, DEFAULT_PROCESSES,
-    EngineKind, Mac, OtherServers, Privilege, Reachability, HealthCheckSetting, TollStop, TrunkPrefixes, Trunks,
-    ServerOption, ServerSpec,
+    AddressFilter, AllowedAddress, AllowedAddresses, AlwaysCalled, Cpus, DEFAULT_PROCESSES,
+    EngineKind, HealthCheckSetting, Mac, OtherServers, Privilege, Reachability,
+    ReplicationInterval, ServerOption, ServerSpec, TollStop, TrunkPrefixes, Trunks,
 };
 
 use super::certificates::is_dns_name;
@@ -43,7 +43,8 @@ impl Rules<'_> {
             self.check_disk_of_machine(spec, &option)?;
             self.refuse_lifted_disk_limit(spec, &option)?;
             self.check_safety(spec, &option)?;
-            if matches!(option, ServerOption::Check(HealthCheckSetting::Command(_))) && !spec.options.contains(&option)
+            if matches!(option, ServerOption::Check(HealthCheckSetting::Command(_)))
+                && !spec.options.contains(&option)
             {
                 self.rights.require(Privilege::ServerEnter)?;
             }
@@ -81,13 +82,23 @@ impl Rules<'_> {
             return Ok(());
         }
         self.rights.require(Privilege::ReplicationEdit)?;
-        if let ServerOption::Backup(backup) = option { self.compute.check_backup_to(backup) } else { Ok(()) }
+        if let ServerOption::Backup(backup) = option {
+            self.compute.check_backup_to(backup)
+        } else {
+            Ok(())
+        }
     }
 
     /// Checks a change of a VM's disk, which can only grow. Its size counts for the quota, and
     /// without this option only the provider knows it.
-    fn check_disk_of_machine(&self, spec: &ServerSpec, option: &ServerOption) -> Result<(), Refused> {
-        let (ServerOption::Disk(wanted), EngineKind::Qemu) = (option, spec.engine) else { return Ok(()) };
+    fn check_disk_of_machine(
+        &self,
+        spec: &ServerSpec,
+        option: &ServerOption,
+    ) -> Result<(), Refused> {
+        let (ServerOption::Disk(wanted), EngineKind::Qemu) = (option, spec.engine) else {
+            return Ok(());
+        };
         let advice = match ServerOption::disk_bytes(&spec.options) {
             None if *wanted == 0 => return Ok(()),
             Some(had) if wanted < had => {
@@ -104,7 +115,11 @@ impl Rules<'_> {
     /// The options of a restored server. A customer must not regain what the provider has taken
     /// away since the backup, so the options of the `present` server apply. Without one, the
     /// address filter is on.
-    pub(super) fn restored_options(&self, then: &ServerSpec, present: Option<&ServerSpec>) -> Vec<ServerOption> {
+    pub(super) fn restored_options(
+        &self,
+        then: &ServerSpec,
+        present: Option<&ServerSpec>,
+    ) -> Vec<ServerOption> {
         let mut spec = then.clone();
         if !self.is_provider() {
             match present {
@@ -129,12 +144,16 @@ impl Rules<'_> {
         let ServerOption::AllowedAddresses(AllowedAddresses(addresses)) = option else {
             return is_looser(spec, option);
         };
-        addresses.iter().any(|new| !spec.allowed_addresses().contains(new) && !self.owns_address(new))
+        addresses
+            .iter()
+            .any(|new| !spec.allowed_addresses().contains(new) && !self.owns_address(new))
     }
 
     /// Whether an address lies in one of the caller's own networks.
     fn owns_address(&self, address: &AllowedAddress) -> bool {
-        let AllowedAddress::Range(range) = address else { return false };
+        let AllowedAddress::Range(range) = address else {
+            return false;
+        };
         self.compute
             .networks()
             .any(|network| network.range.contains(range) && self.rights.reaches(&network.customer))
@@ -146,8 +165,14 @@ pub(in crate::decide::compute) fn check_option(
     option: &ServerOption,
     engine: EngineKind,
 ) -> Result<(), Refused> {
-    let flaw = if option.is_default() { None } else { option_error(option, engine) };
-    flaw.map_or(Ok(()), |flaw| Err(Refused::invalid(option.name(), &value_text(option), flaw)))
+    let flaw = if option.is_default() {
+        None
+    } else {
+        option_error(option, engine)
+    };
+    flaw.map_or(Ok(()), |flaw| {
+        Err(Refused::invalid(option.name(), &value_text(option), flaw))
+    })
 }
 
 /// Whether an option gives a server more of what it shares with its neighbours. Memory, processors
@@ -180,17 +205,25 @@ pub(in crate::decide::compute) fn is_looser(spec: &ServerSpec, option: &ServerOp
         ServerOption::ApartFrom(others) => others.0 != spec.apart_from(),
         ServerOption::TogetherWith(others) => others.0 != spec.together_with(),
         ServerOption::Processes(count) => {
-            ServerOption::process_limit(had) < if *count == 0 { DEFAULT_PROCESSES } else { *count }
+            ServerOption::process_limit(had)
+                < if *count == 0 {
+                    DEFAULT_PROCESSES
+                } else {
+                    *count
+                }
         }
         ServerOption::Swap(_) => {
-            ServerOption::swap_limit(had, spec.memory_bytes) < ServerOption::swap_limit(new, spec.memory_bytes)
+            ServerOption::swap_limit(had, spec.memory_bytes)
+                < ServerOption::swap_limit(new, spec.memory_bytes)
         }
         ServerOption::Io(mbps) => lifts(ServerOption::io_mbps(had), *mbps),
         ServerOption::Bandwidth(mbps) => lifts(ServerOption::bandwidth_mbps(had), *mbps),
-        ServerOption::AddressFilter(filter) => ![AddressFilter::On, spec.address_filter()].contains(filter),
-        ServerOption::AllowedAddresses(AllowedAddresses(addresses)) => {
-            addresses.iter().any(|new| !spec.allowed_addresses().contains(new))
+        ServerOption::AddressFilter(filter) => {
+            ![AddressFilter::On, spec.address_filter()].contains(filter)
         }
+        ServerOption::AllowedAddresses(AllowedAddresses(addresses)) => addresses
+            .iter()
+            .any(|new| !spec.allowed_addresses().contains(new)),
     }
 }
 
@@ -216,7 +249,8 @@ fn normalised(mut option: ServerOption) -> ServerOption {
     if let ServerOption::AllowedAddresses(AllowedAddresses(addresses)) = &mut option {
         addresses.sort();
         addresses.dedup();
-    } else if let ServerOption::ApartFrom(others) | ServerOption::TogetherWith(others) = &mut option {
+    } else if let ServerOption::ApartFrom(others) | ServerOption::TogetherWith(others) = &mut option
+    {
         others.0.sort();
         others.0.dedup();
     } else if let ServerOption::AlwaysCall(countries) = &mut option {
@@ -231,17 +265,30 @@ fn normalised(mut option: ServerOption) -> ServerOption {
 }
 
 fn value_text(option: &ServerOption) -> String {
-    if let ServerOption::Disk(bytes) = option { format_bytes(*bytes) } else { option.to_string() }
+    if let ServerOption::Disk(bytes) = option {
+        format_bytes(*bytes)
+    } else {
+        option.to_string()
+    }
 }
 
 fn reachability_error(reachability: &Reachability) -> Option<&'static str> {
-    let all = reachability.outside().map_or(&[][..], |outside| &outside.forwards);
-    let shares_port = |(at, one): (usize, &_)| all.iter().take(at).any(|other| collides(*one, *other, true));
+    let all = reachability
+        .outside()
+        .map_or(&[][..], |outside| &outside.forwards);
+    let shares_port = |(at, one): (usize, &_)| {
+        all.iter()
+            .take(at)
+            .any(|other| collides(*one, *other, true))
+    };
     let is_sound = all.len() <= Reachability::MAX_FORWARDS
         && all.is_empty() == reachability.forwards.is_none()
         && !all.iter().enumerate().any(shares_port)
         && reachability.names.len() <= Reachability::MAX_NAMES
-        && reachability.names.iter().all(|name| is_dns_name(name) && *name == name.to_ascii_lowercase());
+        && reachability
+            .names
+            .iter()
+            .all(|name| is_dns_name(name) && *name == name.to_ascii_lowercase());
     (!is_sound).then_some("cannot be used; a server has up to 32 forwards that share no port, and 20 names such as pbx.example.com")
 }
 
@@ -258,25 +305,29 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
         (ServerOption::TimeZone(zone), EngineKind::Lxc) => Calendar::named(zone)
             .is_none_or(|known| known.name() != zone)
             .then_some("is not a time zone; use a name such as Europe/Berlin"),
-        (ServerOption::TimeZone(_) | ServerOption::Processes(_) | ServerOption::Swap(_), EngineKind::Qemu) => {
-            Some("cannot be set for a virtual machine; set it inside")
+        (
+            ServerOption::TimeZone(_) | ServerOption::Processes(_) | ServerOption::Swap(_),
+            EngineKind::Qemu,
+        ) => Some("cannot be set for a virtual machine; set it inside"),
+        (ServerOption::Uefi(_), EngineKind::Lxc) => {
+            Some("is for virtual machines; leave the firmware out")
         }
-        (ServerOption::Uefi(_), EngineKind::Lxc) => Some("is for virtual machines; leave the firmware out"),
         (ServerOption::Iso(_) | ServerOption::CpuModel(_), EngineKind::Lxc) => {
-            return Some(RefusalText::advised("is for virtual machines", "add --engine qemu"));
+            return Some(RefusalText::advised(
+                "is for virtual machines",
+                "add --engine qemu",
+            ));
         }
         (ServerOption::Iso(name), EngineKind::Qemu) => (name.len() > MAX_ISO_BYTES
             || name.contains(char::is_control))
         .then_some("is no name of an ISO, such as debian"),
-        (ServerOption::Disk(bytes), _) => {
-            (!DISK_BYTES.contains(bytes)).then_some("is no size for a disk; use 16M or more, as in 10G")
-        }
+        (ServerOption::Disk(bytes), _) => (!DISK_BYTES.contains(bytes))
+            .then_some("is no size for a disk; use 16M or more, as in 10G"),
         (ServerOption::Processes(count), EngineKind::Lxc) => {
             (!PROCESSES.contains(count)).then_some("is out of range; use 32 to 4194304, as in 2048")
         }
-        (ServerOption::Swap(swap), EngineKind::Lxc) => {
-            (Some(MAX_SWAP_BYTES) < swap.0).then_some("is no size for swap; use 0 to 16T, as in 512M")
-        }
+        (ServerOption::Swap(swap), EngineKind::Lxc) => (Some(MAX_SWAP_BYTES) < swap.0)
+            .then_some("is no size for swap; use 0 to 16T, as in 512M"),
         (ServerOption::Io(mbps) | ServerOption::Bandwidth(mbps), _) => {
             (*mbps > MAX_MBPS).then_some("is out of range; use 1 to 1000000, or 0 for no limit")
         }
@@ -298,7 +349,8 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
             _,
         ) => None,
         (ServerOption::CopyEvery(every), _) => {
-            matches!(every, ReplicationInterval::Minutes(minutes) if !CYCLES.contains(minutes)).then_some(NO_CYCLE)
+            matches!(every, ReplicationInterval::Minutes(minutes) if !CYCLES.contains(minutes))
+                .then_some(NO_CYCLE)
         }
         (ServerOption::Backup(backup), _) => backup
             .dataset()
@@ -307,9 +359,15 @@ fn option_error(option: &ServerOption, engine: EngineKind) -> Option<RefusalText
         (ServerOption::ApartFrom(others) | ServerOption::TogetherWith(others), _) => {
             (others.0.len() > OtherServers::MAX).then_some("are too many; name up to 16 servers")
         }
-        (ServerOption::AlwaysCall(always_called), _) => (always_called.0.len() > AlwaysCalled::MAX).then_some("are more than 64"),
-        (ServerOption::TrunkPrefixes(prefixes), _) => (!TrunkPrefixes::are_sound(&prefixes.0)).then_some(NO_PREFIXES),
-        (ServerOption::TollStop(stop), _) => (!stop.is_sound()).then_some("is no list of destinations"),
+        (ServerOption::AlwaysCall(always_called), _) => {
+            (always_called.0.len() > AlwaysCalled::MAX).then_some("are more than 64")
+        }
+        (ServerOption::TrunkPrefixes(prefixes), _) => {
+            (!TrunkPrefixes::are_sound(&prefixes.0)).then_some(NO_PREFIXES)
+        }
+        (ServerOption::TollStop(stop), _) => {
+            (!stop.is_sound()).then_some("is no list of destinations")
+        }
         (ServerOption::Reachability(reachability), _) => reachability_error(reachability),
         (ServerOption::Ports(ports), _) => ports_error(ports),
         (ServerOption::Priority(priority), _) => {

@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Leftover, LeftoverKind, RecoveryPoint, PoolRef, StoreKind};
-use log_format::ids::{Epoch, HostId, TaskId, RecoveryPointId, ServerId};
+use log_format::event::{Leftover, LeftoverKind, PoolRef, RecoveryPoint, StoreKind};
+use log_format::ids::{Epoch, HostId, RecoveryPointId, ServerId, TaskId};
 
 use crate::decide::compute::state::Compute;
 
@@ -24,7 +24,8 @@ impl Compute {
     /// pool.
     fn next_holder(&self, server: ServerId, place: &PoolRef) -> Option<PoolRef> {
         let has_it = |other: &PoolRef| {
-            self.image_to_inherit(server, place).is_some_and(|leftover| leftover.place == *other)
+            self.image_to_inherit(server, place)
+                .is_some_and(|leftover| leftover.place == *other)
                 || self.snapshots_at(server, other).next().is_some()
         };
         let others = self.hosts_sharing(place).map(|other| other.place());
@@ -35,25 +36,41 @@ impl Compute {
     /// orphan is passed on within the same event, unless no remaining host has the pool.
     pub fn orphans(&self) -> BTreeSet<(ServerId, PoolRef)> {
         let has_ceph = |host: &HostId| {
-            self.host(*host)
-                .is_some_and(|host| host.capabilities.pools.iter().any(|pool| pool.kind == StoreKind::Rbd))
+            self.host(*host).is_some_and(|host| {
+                host.capabilities
+                    .pools
+                    .iter()
+                    .any(|pool| pool.kind == StoreKind::Rbd)
+            })
         };
         if !self.removed.iter().any(has_ceph) {
             return BTreeSet::new();
         }
-        let points = self.points_in_pools().map(|point| (point.server, &point.place));
-        let all = points.chain(self.leftovers.keys().map(|leftover| (leftover.server, &leftover.place)));
+        let points = self
+            .points_in_pools()
+            .map(|point| (point.server, &point.place));
+        let all = points.chain(
+            self.leftovers
+                .keys()
+                .map(|leftover| (leftover.server, &leftover.place)),
+        );
         // An open task may still fall back to its image. The image is passed on when the task ends.
         let is_needed = |server, place: &PoolRef| {
-            self.open_tasks().any(|task| task.server() == Some(server) && task.at == *place && task.has_own_epoch())
+            self.open_tasks().any(|task| {
+                task.server() == Some(server) && task.at == *place && task.has_own_epoch()
+            })
         };
-        all.filter(|(server, place)| self.is_ownerless(*server, place) && !is_needed(*server, place))
-            .map(|(server, place)| (server, place.clone()))
-            .collect()
+        all.filter(|(server, place)| {
+            self.is_ownerless(*server, place) && !is_needed(*server, place)
+        })
+        .map(|(server, place)| (server, place.clone()))
+        .collect()
     }
 
     fn is_ownerless(&self, server: ServerId, place: &PoolRef) -> bool {
-        self.is_removed(place.host) && self.is_shared(place) && !self.is_in_used_image(server, place)
+        self.is_removed(place.host)
+            && self.is_shared(place)
+            && !self.is_in_used_image(server, place)
     }
 
     pub(in crate::decide::compute) fn pass_images_on(&mut self) {
@@ -74,22 +91,36 @@ impl Compute {
         if !self.is_ownerless(server, place) {
             return;
         }
-        let has_data = self.leftovers.keys().any(|leftover| leftover.server == server && leftover.place == *place)
+        let has_data = self
+            .leftovers
+            .keys()
+            .any(|leftover| leftover.server == server && leftover.place == *place)
             || self.snapshots_at(server, place).next().is_some();
-        let is_used = self.server(server).is_some_and(|other_server| self.is_same_shared_pool(&other_server.place, place));
+        let is_used = self
+            .server(server)
+            .is_some_and(|other_server| self.is_same_shared_pool(&other_server.place, place));
         if has_data && !is_used {
-            let Some(next_holder) = self.next_holder(server, place) else { return };
+            let Some(next_holder) = self.next_holder(server, place) else {
+                return;
+            };
             self.move_snapshots(server, place, &next_holder);
             let (point, task) = self.take_volumes(server, place, &next_holder).unzip();
-            let epoch = self.server(server).map_or(Epoch::new(u64::MAX), |other_server| other_server.epoch);
-            let image = Leftover { place: next_holder, server, remains: LeftoverKind::Image(epoch, point) };
+            let epoch = self
+                .server(server)
+                .map_or(Epoch::new(u64::MAX), |other_server| other_server.epoch);
+            let image = Leftover {
+                place: next_holder,
+                server,
+                remains: LeftoverKind::Image(epoch, point),
+            };
             self.leftovers.insert(image, task.flatten());
         }
         self.forget_image(server, place);
     }
 
     fn forget_image(&mut self, server: ServerId, place: &PoolRef) {
-        let is_inside = |leftover: &&Leftover| leftover.server == server && leftover.place == *place;
+        let is_inside =
+            |leftover: &&Leftover| leftover.server == server && leftover.place == *place;
         for leftover in Vec::from_iter(self.leftovers.keys().filter(is_inside).cloned()) {
             self.forget_leftover(&leftover);
         }
@@ -99,7 +130,11 @@ impl Compute {
 
     /// The snapshots in a server's image. A backup in a repository is listed at its dataset's pool,
     /// but is not in any image.
-    fn snapshots_at(&self, server: ServerId, place: &PoolRef) -> impl Iterator<Item = &RecoveryPoint> {
+    fn snapshots_at(
+        &self,
+        server: ServerId,
+        place: &PoolRef,
+    ) -> impl Iterator<Item = &RecoveryPoint> {
         self.points_of(server)
             .iter()
             .filter(move |point| point.place == *place && self.repository_of(point).is_none())
@@ -113,12 +148,15 @@ impl Compute {
         place: &PoolRef,
         next_holder: &PoolRef,
     ) -> Option<(RecoveryPointId, Option<TaskId>)> {
-        let is_passed_on =
-            |leftover: &Leftover| leftover.place == *next_holder && matches!(leftover.remains, LeftoverKind::Image(..));
-        let taken = self
-            .leftovers
-            .extract_if(.., |leftover, _| leftover.server == server && (leftover.place == *place || is_passed_on(leftover)));
-        taken.filter_map(|(leftover, task)| Some((leftover.remains.kept_as()?, task))).last()
+        let is_passed_on = |leftover: &Leftover| {
+            leftover.place == *next_holder && matches!(leftover.remains, LeftoverKind::Image(..))
+        };
+        let taken = self.leftovers.extract_if(.., |leftover, _| {
+            leftover.server == server && (leftover.place == *place || is_passed_on(leftover))
+        });
+        taken
+            .filter_map(|(leftover, task)| Some((leftover.remains.kept_as()?, task)))
+            .last()
     }
 
     /// Whether a leftover is still to be removed after the removal of its host.

@@ -31,18 +31,32 @@ impl Rules<'_> {
         let outages = self.compute.outages();
         let until = report.since.min(self.now.log);
         // In a repeated report, the outage begins before the last recorded end, and so is ignored.
-        let seen = report.down.filter(|(from, _)| outages.last_end(id) < *from && *from < until);
+        let seen = report
+            .down
+            .filter(|(from, _)| outages.last_end(id) < *from && *from < until);
         let mut outage = match (outages.open_of(id), seen) {
             (Some(open), _) => open.clone(),
             (None, Some((from, cause))) => {
                 let subject = server.subject();
                 let host = server.place.host;
-                ServerOutage { subject, host, cause, is_observed: true, from, task: None, lost_since: None }
+                ServerOutage {
+                    subject,
+                    host,
+                    cause,
+                    is_observed: true,
+                    from,
+                    task: None,
+                    lost_since: None,
+                }
             }
             (None, None) => return None,
         };
         // A takeover may be in progress because this host was unreachable.
-        if self.compute.open_tasks().any(|task| task.server() == Some(id) && task.controls_start_and_stop()) {
+        if self
+            .compute
+            .open_tasks()
+            .any(|task| task.server() == Some(id) && task.controls_start_and_stop())
+        {
             return None;
         }
         let is_new_run = outage.from < report.run_began;
@@ -55,13 +69,27 @@ impl Rules<'_> {
         outage.is_observed |= is_new_run || seen.is_some();
         let until = until.max(outage.from);
         let calls_cut = if is_new_run { report.calls_cut } else { None };
-        let ended = OutageEnded { outage, until, calls_cut };
-        let to_customer = self.model.outage_mail_for_customer(&ended, self.now.log).map(Event::from);
+        let ended = OutageEnded {
+            outage,
+            until,
+            calls_cut,
+        };
+        let to_customer = self
+            .model
+            .outage_mail_for_customer(&ended, self.now.log)
+            .map(Event::from);
         // The mail about a telephone system waits for the count of its phones.
         let task = ended.outage.task.and_then(|task| self.compute.task(task));
-        let task = task.filter(|task| task.phones.is_none() && !self.compute.is_telephone_system(server));
+        let task =
+            task.filter(|task| task.phones.is_none() && !self.compute.is_telephone_system(server));
         let to_provider = task.and_then(|task| self.mail_after_takeovers(task));
-        Some([ended.into()].into_iter().chain(to_customer).chain(to_provider).collect())
+        Some(
+            [ended.into()]
+                .into_iter()
+                .chain(to_customer)
+                .chain(to_provider)
+                .collect(),
+        )
     }
 
     pub(in crate::decide::compute) fn record_mount(
@@ -72,6 +100,15 @@ impl Rules<'_> {
         let host = self.command.origin.host;
         let state = self.compute.repository(&dataset)?;
         let is_news = state.mounted_at.contains(&host) != is_remote;
-        is_news.then(|| vec![RepositoryLocated { dataset, host, is_remote }.into()])
+        is_news.then(|| {
+            vec![
+                RepositoryLocated {
+                    dataset,
+                    host,
+                    is_remote,
+                }
+                .into(),
+            ]
+        })
     }
 }

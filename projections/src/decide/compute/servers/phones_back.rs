@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use log_format::event::{Event, TaskKind, TaskOutcome, PhonesBack, PhonesCounted, Step, Topic};
+use log_format::event::{Event, PhonesBack, PhonesCounted, Step, TaskKind, TaskOutcome, Topic};
 use log_format::ids::{HostId, TaskId};
 use log_format::time::Timestamp;
 
@@ -21,13 +21,19 @@ const RECOUNTED_FOR: Duration = Duration::from_secs(2 * 3_600);
 impl Compute {
     /// The open tasks, followed by those that ended recently, newest first.
     pub fn recent_tasks(&self, now: Timestamp) -> impl Iterator<Item = &Task> {
-        self.tasks().take_while(move |task| task.end.as_ref().is_none_or(|(at, _)| now.since(*at) < RECENT))
+        self.tasks().take_while(move |task| {
+            task.end
+                .as_ref()
+                .is_none_or(|(at, _)| now.since(*at) < RECENT)
+        })
     }
 
     /// The last task that stopped a server or moved it live, if that was recent.
     pub fn last_interruption(&self, server: &Server, now: Timestamp) -> Option<&Task> {
-        let interrupts = |task: &Task| task.result_of(Step::Stop).is_some() || task.arrival().is_some();
-        self.recent_tasks(now).find(|task| task.server() == Some(server.id) && interrupts(task))
+        let interrupts =
+            |task: &Task| task.result_of(Step::Stop).is_some() || task.arrival().is_some();
+        self.recent_tasks(now)
+            .find(|task| task.server() == Some(server.id) && interrupts(task))
     }
 
     /// The task for which a server's host has yet to count the phones.
@@ -42,19 +48,38 @@ impl Compute {
     /// The task whose recorded count of phones `count` should replace, because all phones are back
     /// now, or a quarter of those that were missing. So a count is replaced only a few times,
     /// however many phones there are.
-    pub fn task_with_older_count(&self, server: &Server, count: &PhonesBack, now: Timestamp) -> Option<&Task> {
-        let is_recent = |task: &&Task| task.end.as_ref().is_none_or(|(at, _)| now.since(*at) < RECOUNTED_FOR);
-        let mut recent = self.tasks().take_while(is_recent).filter(|task| task.server() == Some(server.id));
+    pub fn task_with_older_count(
+        &self,
+        server: &Server,
+        count: &PhonesBack,
+        now: Timestamp,
+    ) -> Option<&Task> {
+        let is_recent = |task: &&Task| {
+            task.end
+                .as_ref()
+                .is_none_or(|(at, _)| now.since(*at) < RECOUNTED_FOR)
+        };
+        let mut recent = self
+            .tasks()
+            .take_while(is_recent)
+            .filter(|task| task.server() == Some(server.id));
         let task = recent.find(|task| task.result_of(Step::Stop).is_some())?;
-        let old = task.phones.as_ref().filter(|old| old.phones == count.phones && old.back < count.back)?;
-        let is_last = self.outages().of_task(task.id)?.until == Some(self.outages().last_end(server.id));
+        let old = task
+            .phones
+            .as_ref()
+            .filter(|old| old.phones == count.phones && old.back < count.back)?;
+        let is_last =
+            self.outages().of_task(task.id)?.until == Some(self.outages().last_end(server.id));
         let is_news = old.phones.saturating_sub(old.back) / 4 <= count.back - old.back;
         (is_last && is_news).then_some(task)
     }
 
     /// Whether it is still worth waiting for the phones to register after this task.
     pub fn awaits_phones(&self, task: &Task, now: Timestamp) -> bool {
-        let is_fresh = task.end.as_ref().is_some_and(|(at, _)| now.since(*at) < LONGEST_WAIT);
+        let is_fresh = task
+            .end
+            .as_ref()
+            .is_some_and(|(at, _)| now.since(*at) < LONGEST_WAIT);
         if !is_fresh || task.result_of(Step::Stop).is_none() {
             return false;
         }
@@ -62,7 +87,9 @@ impl Compute {
         server.is_some_and(|server| {
             self.is_telephone_system(server)
                 && self.state_of(server) != ServerPhase::Failed
-                && self.task_without_count(server, now).is_some_and(|last| last.id == task.id)
+                && self
+                    .task_without_count(server, now)
+                    .is_some_and(|last| last.id == task.id)
         })
     }
 
@@ -72,14 +99,22 @@ impl Compute {
         let is_takeover = |task: &&Task| {
             matches!(
                 (&task.work, &task.end),
-                (TaskKind::Takeover { .. }, None | Some((_, TaskOutcome::Completed)))
+                (
+                    TaskKind::Takeover { .. },
+                    None | Some((_, TaskOutcome::Completed))
+                )
             ) && task.at.host == host
         };
         let is_last = |task: &&Task| {
-            let last = task.server().and_then(|id| self.last_interruption(self.server(id)?, now));
+            let last = task
+                .server()
+                .and_then(|id| self.last_interruption(self.server(id)?, now));
             task.end.is_none() || last.is_some_and(|last| last.id == task.id)
         };
-        self.recent_tasks(now).filter(is_takeover).filter(is_last).collect()
+        self.recent_tasks(now)
+            .filter(is_takeover)
+            .filter(is_last)
+            .collect()
     }
 }
 
@@ -92,36 +127,53 @@ impl Rules<'_> {
         let server = self.server_of_reporter(self.compute.task(id)?.server()?)?;
         let first = self.compute.task_without_count(server, self.now.log);
         first
-            .or_else(|| self.compute.task_with_older_count(server, &count, self.now.log))
+            .or_else(|| {
+                self.compute
+                    .task_with_older_count(server, &count, self.now.log)
+            })
             .filter(|task| task.id == id)?;
         count.offices.truncate(PhonesBack::MAX_OFFICES);
         // For a server that is no telephone system, the mail is sent at the end of the outage.
         let mail = match first {
-            Some(task) if self.compute.is_telephone_system(server) => self.mail_after_takeovers(task),
+            Some(task) if self.compute.is_telephone_system(server) => {
+                self.mail_after_takeovers(task)
+            }
             _ => None,
         };
-        let counted = PhonesCounted { subject: server.subject(), task: id, count };
+        let counted = PhonesCounted {
+            subject: server.subject(),
+            task: id,
+            count,
+        };
         Some([counted.into()].into_iter().chain(mail).collect())
     }
 
-    /// The provider's mail about all servers that were taken over from one host, if this is the last
-    /// of them to be back.
+    /// The provider's mail about all servers that were taken over from one host, if this is the
+    /// last of them to be back.
     pub(super) fn mail_after_takeovers(&self, task: &Task) -> Option<Event> {
         let compute = self.compute;
         let now = self.now.log;
         let all = compute.takeovers_from(task.at.host, now);
         let is_starting = |other: &Task| {
-            let is_fresh = other.end.as_ref().is_none_or(|(at, _)| now.since(*at) < LONGEST_WAIT);
-            let server = other.server().and_then(|id| compute.server(id)).filter(|server| server.is_on && is_fresh);
+            let is_fresh = other
+                .end
+                .as_ref()
+                .is_none_or(|(at, _)| now.since(*at) < LONGEST_WAIT);
+            let server = other
+                .server()
+                .and_then(|id| compute.server(id))
+                .filter(|server| server.is_on && is_fresh);
             server.is_some_and(|server| {
-                !compute.is_telephone_system(server) && compute.outages().open_of(server.id).is_some()
+                !compute.is_telephone_system(server)
+                    && compute.outages().open_of(server.id).is_some()
             })
         };
         let is_awaited = |other: &&Task| {
             other.id != task.id
                 && (other.end.is_none() || compute.awaits_phones(other, now) || is_starting(other))
         };
-        let is_last = all.iter().any(|other_task| other_task.id == task.id) && !all.iter().any(is_awaited);
+        let is_last =
+            all.iter().any(|other_task| other_task.id == task.id) && !all.iter().any(is_awaited);
         is_last.then(|| self.queue_mails(vec![Topic::Incident { ordinal: 0 }]))?
     }
 }

@@ -4,14 +4,14 @@ use std::cmp::Reverse;
 
 use engine_protocol::PrerequisiteSentence;
 use log_format::event::{
-    CpuModel, EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, Source, StoreKind,
-    ServerNetwork, ServerOption, ServerSpec,
+    CpuModel, EngineKind, HostCapabilities, MissingPrerequisite, Nic, Pool, PoolRef, ServerNetwork,
+    ServerOption, ServerSpec, Source, StoreKind,
 };
 use log_format::ids::HostId;
 
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::state::Compute;
+use crate::decide::{RefusalText, Refused};
 
 /// What a server needs of a host.
 #[derive(Debug, Clone, Copy)]
@@ -50,7 +50,9 @@ impl<'a> Requirements<'a> {
         Self {
             engine: profile.engine,
             may_emulate: profile.may_emulate,
-            cpu_model: ServerOption::cpu_model(&profile.options).copied().unwrap_or_default(),
+            cpu_model: ServerOption::cpu_model(&profile.options)
+                .copied()
+                .unwrap_or_default(),
             pool: None,
             store: None,
             location: None,
@@ -61,21 +63,30 @@ impl<'a> Requirements<'a> {
     }
 
     fn lacks_virtualization(&self, capabilities: &HostCapabilities) -> bool {
-        self.engine == EngineKind::Qemu && !self.may_emulate && !capabilities.virtualization.is_active()
+        self.engine == EngineKind::Qemu
+            && !self.may_emulate
+            && !capabilities.virtualization.is_active()
     }
 
     fn suits_processor(&self, capabilities: &HostCapabilities) -> bool {
-        !self.lacks_virtualization(capabilities) && capabilities.virtualization.below(self.cpu_model).is_none()
+        !self.lacks_virtualization(capabilities)
+            && capabilities.virtualization.below(self.cpu_model).is_none()
     }
 
     /// The requirements of a server that is new on a host, including memory and disk space.
     pub(in crate::decide::compute) fn with_capacity(profile: &'a ServerSpec) -> Self {
-        Self { must_fit: Some(profile), ..Self::of(profile) }
+        Self {
+            must_fit: Some(profile),
+            ..Self::of(profile)
+        }
     }
 }
 
 fn missing_prerequisite(what: &str, remedy: &str) -> MissingPrerequisite {
-    MissingPrerequisite { what: what.to_owned(), remedy: remedy.to_owned() }
+    MissingPrerequisite {
+        what: what.to_owned(),
+        remedy: remedy.to_owned(),
+    }
 }
 
 fn missing_pool(kind: StoreKind) -> MissingPrerequisite {
@@ -96,16 +107,21 @@ impl Compute {
     pub fn capabilities_of(&self, host: HostId) -> Result<&HostCapabilities, MissingPrerequisite> {
         match self.host(host) {
             Some(known) if known.is_answering => Ok(&known.capabilities),
-            Some(_) => {
-                Err(missing_prerequisite(PrerequisiteSentence::ServiceSilent.text(), "sudo palisade storage init"))
-            }
-            None => Err(missing_prerequisite(PrerequisiteSentence::NoService.text(), "sudo palisade setup")),
+            Some(_) => Err(missing_prerequisite(
+                PrerequisiteSentence::ServiceSilent.text(),
+                "sudo palisade storage init",
+            )),
+            None => Err(missing_prerequisite(
+                PrerequisiteSentence::NoService.text(),
+                "sudo palisade setup",
+            )),
         }
     }
 
     /// Whether a host answers, and has no KVM for this machine or lacks its processor model.
     pub(crate) fn lacks_processor_for(&self, host: HostId, server: &ServerSpec) -> bool {
-        self.capabilities_of(host).is_ok_and(|capabilities| !Requirements::of(server).suits_processor(capabilities))
+        self.capabilities_of(host)
+            .is_ok_and(|capabilities| !Requirements::of(server).suits_processor(capabilities))
     }
 
     /// What a host lacks to run a container.
@@ -119,19 +135,32 @@ impl Compute {
         host: HostId,
         kind: StoreKind,
     ) -> Result<&Pool, MissingPrerequisite> {
-        first_usable_pool(self.capabilities_of(host)?.pools.iter().filter(|pool| pool.kind == kind), || {
-            missing_pool(kind)
-        })
+        first_usable_pool(
+            self.capabilities_of(host)?
+                .pools
+                .iter()
+                .filter(|pool| pool.kind == kind),
+            || missing_pool(kind),
+        )
     }
 
     /// The pool in which a host that answers could run a server now.
-    pub(in crate::decide::compute) fn usable_pool(&self, host: HostId, needs: Requirements<'_>) -> Option<PoolRef> {
+    pub(in crate::decide::compute) fn usable_pool(
+        &self,
+        host: HostId,
+        needs: Requirements<'_>,
+    ) -> Option<PoolRef> {
         let can_run = needs.suits_processor(self.capabilities_of(host).ok()?);
         let addresses = needs.nics.iter().flat_map(|nic| &nic.addresses);
         let mut networks = addresses.filter_map(|address| self.network(&address.network));
         let has_bridges = networks.all(|network| self.bridge_trouble(network, host).is_none());
-        let place = PoolRef { host, pool: self.pool_for(host, needs).ok()?.name.clone() };
-        let fits = needs.must_fit.is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
+        let place = PoolRef {
+            host,
+            pool: self.pool_for(host, needs).ok()?.name.clone(),
+        };
+        let fits = needs
+            .must_fit
+            .is_none_or(|spec| self.has_room(&place, spec) && !self.is_draining(host));
         let serves = !self.is_away(host) && self.why_cannot_serve(&place, needs.nics).is_none();
         let is_exposed = needs.must_fit.is_some() && self.exposed_peer(host, needs.nics).is_some();
         (can_run && has_bridges && fits && serves && !is_exposed).then_some(place)
@@ -140,22 +169,38 @@ impl Compute {
     /// Whether one of these NICs' networks is local to each host, and has servers only on other
     /// hosts.
     pub(super) fn is_apart(&self, nics: &[Nic], host: HostId) -> bool {
-        let networks =
-            nics.iter().flat_map(|nic| &nic.addresses).filter_map(|nic| self.network(&nic.network));
+        let networks = nics
+            .iter()
+            .flat_map(|nic| &nic.addresses)
+            .filter_map(|nic| self.network(&nic.network));
         networks
             .filter(|network| self.ends_at_each_host(network))
-            .any(|network| self.servers_on(network).map(|server| server.place.host == host).max() == Some(false))
+            .any(|network| {
+                self.servers_on(network)
+                    .map(|server| server.place.host == host)
+                    .max()
+                    == Some(false)
+            })
     }
 
-    fn pool_for(&self, host: HostId, needs: Requirements<'_>) -> Result<&Pool, MissingPrerequisite> {
+    fn pool_for(
+        &self,
+        host: HostId,
+        needs: Requirements<'_>,
+    ) -> Result<&Pool, MissingPrerequisite> {
         let capabilities = self.capabilities_of(host)?;
-        let engine = capabilities.engines.iter().find(|(engine, _)| *engine == needs.engine);
+        let engine = capabilities
+            .engines
+            .iter()
+            .find(|(engine, _)| *engine == needs.engine);
         if let Some(missing) = engine.and_then(|(_, missing)| missing.clone()) {
             return Err(missing);
         }
         if let Some(Source::Template(name)) = needs.source {
-            let found =
-                capabilities.templates.iter().find(|known| known.name == *name && known.engine == needs.engine);
+            let found = capabilities
+                .templates
+                .iter()
+                .find(|known| known.name == *name && known.engine == needs.engine);
             let unknown = format!("it has no template {name} for {}", needs.engine.name());
             found
                 .ok_or_else(|| missing_prerequisite(&unknown, "palisade template list"))?
@@ -165,11 +210,17 @@ impl Compute {
         }
         let suits = |pool: &&Pool| {
             pool.kind.inner(needs.engine).engine() == needs.engine
-                && needs.location.is_none_or(|location| pool.location == location)
+                && needs
+                    .location
+                    .is_none_or(|location| pool.location == location)
                 && needs.store.is_none_or(|store| pool.kind == store)
                 && needs.pool.is_none_or(|name| pool.name == name)
         };
-        let usual = if needs.engine == EngineKind::Qemu { StoreKind::Qcow2 } else { StoreKind::Btrfs };
+        let usual = if needs.engine == EngineKind::Qemu {
+            StoreKind::Qcow2
+        } else {
+            StoreKind::Btrfs
+        };
         let none = || match needs.pool {
             Some(name) => missing_prerequisite(
                 &format!("it has no pool {name} for {}", needs.engine.name()),
@@ -177,7 +228,10 @@ impl Compute {
             ),
             None => missing_pool(needs.store.unwrap_or(usual)),
         };
-        let place = |pool: &Pool| PoolRef { host, pool: pool.name.clone() };
+        let place = |pool: &Pool| PoolRef {
+            host,
+            pool: pool.name.clone(),
+        };
         let mut pools = Vec::from_iter(capabilities.pools.iter().filter(suits));
         pools.retain(|pool| !self.is_being_removed(&place(pool)));
         pools.sort_by_key(|pool| {
@@ -196,7 +250,9 @@ fn first_usable_pool<'a>(
     pools: impl Iterator<Item = &'a Pool>,
     none: impl FnOnce() -> MissingPrerequisite,
 ) -> Result<&'a Pool, MissingPrerequisite> {
-    let pool = pools.min_by_key(|pool| pool.missing_prerequisite.is_some()).ok_or_else(none)?;
+    let pool = pools
+        .min_by_key(|pool| pool.missing_prerequisite.is_some())
+        .ok_or_else(none)?;
     pool.missing_prerequisite.clone().map_or(Ok(pool), Err)
 }
 
@@ -207,7 +263,9 @@ impl Rules<'_> {
         missing: &MissingPrerequisite,
     ) -> Refused {
         let why = match self.model.is_witness(host) {
-            true => "is a witness, which has no pools and no servers; choose another host".to_owned(),
+            true => {
+                "is a witness, which has no pools and no servers; choose another host".to_owned()
+            }
             false => format!("is not ready: {missing} there"),
         };
         // The log keeps the error of a pool that does not open, which may have advice of its own.
@@ -215,7 +273,10 @@ impl Rules<'_> {
         Refused::conflict("host_not_ready", detail)
     }
 
-    pub(in crate::decide::compute) fn require_active_host(&self, host: HostId) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_active_host(
+        &self,
+        host: HostId,
+    ) -> Result<(), Refused> {
         match self.model.host_is_active(host) {
             None => Err(Refused::NotFound("host", host.to_string())),
             Some(true) => Ok(()),
@@ -234,7 +295,9 @@ impl Rules<'_> {
         host: HostId,
     ) -> Result<&HostCapabilities, Refused> {
         self.require_active_host(host)?;
-        self.compute.capabilities_of(host).map_err(|missing| self.host_not_ready_error(host, &missing))
+        self.compute
+            .capabilities_of(host)
+            .map_err(|missing| self.host_not_ready_error(host, &missing))
     }
 
     /// Chooses the pool for a server on this host, or says why the host cannot take it.
@@ -246,8 +309,9 @@ impl Rules<'_> {
         let capabilities = self.capabilities_of_active_host(host)?;
         if needs.must_fit.is_some() && self.compute.is_draining(host) {
             let name = self.host_name(host);
-            let detail =
-                format!("host {name} is drained and takes no server; run `palisade host undrain {name}`");
+            let detail = format!(
+                "host {name} is drained and takes no server; run `palisade host undrain {name}`"
+            );
             return Err(Refused::conflict("host_draining", detail));
         }
         if needs.lacks_virtualization(capabilities) {
@@ -265,8 +329,10 @@ impl Rules<'_> {
             ));
         }
         self.require_cpu_model(host, needs.cpu_model)?;
-        let pool =
-            self.compute.pool_for(host, needs).map_err(|missing| self.host_not_ready_error(host, &missing))?;
+        let pool = self
+            .compute
+            .pool_for(host, needs)
+            .map_err(|missing| self.host_not_ready_error(host, &missing))?;
         let addresses = needs.nics.iter().flat_map(|nic| &nic.addresses);
         let mut networks = addresses.filter_map(|address| self.compute.network(&address.network));
         networks.try_for_each(|network| self.require_bridge(network, host))?;
@@ -274,21 +340,33 @@ impl Rules<'_> {
         if needs.must_fit.is_some() {
             self.require_encrypted_tunnels(host, needs.nics)?;
         }
-        let place = PoolRef { host, pool: pool.name.clone() };
+        let place = PoolRef {
+            host,
+            pool: pool.name.clone(),
+        };
         if let Some(obstacle) = self.compute.why_cannot_serve(&place, needs.nics) {
             return Err(Refused::conflict(
                 "host_not_ready",
                 obstacle.map_text(|obstacle| format!("host {} {obstacle}", self.host_name(host))),
             ));
         }
-        needs.must_fit.map_or(Ok(()), |spec| self.require_capacity(&place, spec)).map(|()| place)
+        needs
+            .must_fit
+            .map_or(Ok(()), |spec| self.require_capacity(&place, spec))
+            .map(|()| place)
     }
 
     pub(super) fn require_cpu_model(&self, host: HostId, model: CpuModel) -> Result<(), Refused> {
-        let newest = self.compute.host(host).and_then(|known| known.capabilities.virtualization.below(model));
+        let newest = self
+            .compute
+            .host(host)
+            .and_then(|known| known.capabilities.virtualization.below(model));
         newest.map_or(Ok(()), |newest| {
             let detail = RefusalText::advised(
-                format!("the processor of host {} lacks features of {model}", self.host_name(host)),
+                format!(
+                    "the processor of host {} lacks features of {model}",
+                    self.host_name(host)
+                ),
                 format!("choose another host, or use --cpu-model {newest}"),
             );
             Err(Refused::conflict("host_not_ready", detail))
@@ -300,10 +378,13 @@ impl Rules<'_> {
         network: &ServerNetwork,
         host: HostId,
     ) -> Result<(), Refused> {
-        self.compute.bridge_trouble(network, host).map_or(Ok(()), |trouble| {
-            let detail = trouble.map_text(|trouble| format!("host {} {trouble}", self.host_name(host)));
-            Err(Refused::conflict("bridge_missing", detail))
-        })
+        self.compute
+            .bridge_trouble(network, host)
+            .map_or(Ok(()), |trouble| {
+                let detail =
+                    trouble.map_text(|trouble| format!("host {} {trouble}", self.host_name(host)));
+                Err(Refused::conflict("bridge_missing", detail))
+            })
     }
 
     /// Chooses a pool on `host` while that has memory and space to spare, or else on the best host.
@@ -312,11 +393,16 @@ impl Rules<'_> {
         host: HostId,
         needs: Requirements<'_>,
     ) -> Result<PoolRef, Refused> {
-        let memory = needs.must_fit.map_or(0, |spec| i128::from(spec.memory_bytes));
+        let memory = needs
+            .must_fit
+            .map_or(0, |spec| i128::from(spec.memory_bytes));
         let has_spare = |place: &PoolRef| {
             !self.compute.is_nearly_full(place)
                 && !self.compute.is_apart(needs.nics, host)
-                && self.compute.unbooked_memory(host).is_none_or(|unbooked| memory <= unbooked)
+                && self
+                    .compute
+                    .unbooked_memory(host)
+                    .is_none_or(|unbooked| memory <= unbooked)
         };
         match self.place_on(host, needs) {
             Ok(place) if has_spare(&place) => Ok(place),
@@ -334,7 +420,11 @@ impl Rules<'_> {
         let hosts = self.compute.hosts.keys().filter(|host| suits(**host));
         let places = hosts.filter_map(|host| self.place_on(*host, needs).ok());
         places.min_by_key(|place| {
-            let servers = self.compute.servers().filter(|server| server.place.host == place.host).count();
+            let servers = self
+                .compute
+                .servers()
+                .filter(|server| server.place.host == place.host)
+                .count();
             (
                 self.compute.is_apart(needs.nics, place.host),
                 self.compute.is_nearly_full(place),

@@ -2,15 +2,16 @@
 
 use engine_protocol::format_bytes;
 use log_format::event::{
-    HostCapabilities, TaskKind, RecoveryPoint, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, StoreKind,
+    HostCapabilities, PoolChange, PoolRef, PoolSite, Privilege, PurgeCause, RecoveryPoint,
+    StoreKind, TaskKind,
 };
 use log_format::ids::HostId;
 
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::values::{check_name, check_path};
+use crate::decide::{RefusalText, Refused};
 
 /// The most pools that one host can have.
 const MAX_POOLS: usize = 32;
@@ -25,37 +26,56 @@ const LOOP_FILE_BYTES: std::ops::RangeInclusive<u64> = 256 << 20..=1 << 50;
 impl Compute {
     /// Whether a task is removing a pool, so that nothing new may go there.
     pub(super) fn is_being_removed(&self, place: &PoolRef) -> bool {
-        self.open_tasks().any(|task| task.work == TaskKind::ChangePool(PoolChange::Remove) && task.at == *place)
+        self.open_tasks()
+            .any(|task| task.work == TaskKind::ChangePool(PoolChange::Remove) && task.at == *place)
     }
 
     /// Whether the removal of a pool waits until the data of its deleted servers is gone.
     pub fn awaits_empty_pool(&self, task: &Task) -> bool {
         task.work == TaskKind::ChangePool(PoolChange::Remove)
-            && self.leftovers().any(|(leftover, _)| leftover.place == task.at)
+            && self
+                .leftovers()
+                .any(|(leftover, _)| leftover.place == task.at)
     }
 
     /// The first kind of object that still needs a pool, such as "backups".
     fn use_of_pool(&self, place: &PoolRef) -> Option<&'static str> {
         let works_there = |task: &Task| task.at == *place || task.work.target() == Some(place);
         let uses = [
-            ("virtual servers", self.servers().any(|server| server.place == *place)),
-            ("backup datasets", self.datasets().any(|dataset| dataset.place == *place)),
+            (
+                "virtual servers",
+                self.servers().any(|server| server.place == *place),
+            ),
+            (
+                "backup datasets",
+                self.datasets().any(|dataset| dataset.place == *place),
+            ),
             (
                 "snapshots or recovery points",
-                self.points().any(|point| point.place == *place && !self.is_kept_for_undelete(point)),
+                self.points()
+                    .any(|point| point.place == *place && !self.is_kept_for_undelete(point)),
             ),
-            ("images", self.images().any(|added| added.places.contains(place))),
+            (
+                "images",
+                self.images().any(|added| added.places.contains(place)),
+            ),
             ("tasks at work", self.open_tasks().any(works_there)),
-            ("data that is being removed", self.leftovers().any(|(leftover, _)| leftover.place == *place)),
+            (
+                "data that is being removed",
+                self.leftovers()
+                    .any(|(leftover, _)| leftover.place == *place),
+            ),
         ];
-        uses.into_iter().find_map(|(what, is_used)| is_used.then_some(what))
+        uses.into_iter()
+            .find_map(|(what, is_used)| is_used.then_some(what))
     }
 }
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn make_pool(
         &self,
-        host: HostId, pool: String,
+        host: HostId,
+        pool: String,
         kind: StoreKind,
         site: PoolSite,
     ) -> Decided {
@@ -75,9 +95,14 @@ impl Rules<'_> {
         }
         // Adding a shared pool again is how it gets other monitors, or another key.
         let is_repeated = kind == StoreKind::Rbd && self.compute.is_shared(&place);
-        let capabilities =
-            if is_repeated { self.capabilities_of_active_host(place.host)? } else { self.check_new_pool(&place)? };
-        if let Some((_, Some(missing))) = capabilities.stores.iter().find(|(store, _)| *store == kind) {
+        let capabilities = if is_repeated {
+            self.capabilities_of_active_host(place.host)?
+        } else {
+            self.check_new_pool(&place)?
+        };
+        if let Some((_, Some(missing))) =
+            capabilities.stores.iter().find(|(store, _)| *store == kind)
+        {
             return Err(self.host_not_ready_error(place.host, missing));
         }
         self.start(None, place, TaskKind::MakePool { kind, site })
@@ -91,7 +116,9 @@ impl Rules<'_> {
         self.rights.require(Privilege::StorageEdit)?;
         check_name("name", &place.pool)?;
         let capabilities = self.capabilities_of_active_host(place.host)?;
-        if self.compute.pool(place).is_some() || self.compute.open_tasks().any(|task| task.at == *place) {
+        if self.compute.pool(place).is_some()
+            || self.compute.open_tasks().any(|task| task.at == *place)
+        {
             return Err(Refused::Exists("pool", place.pool.clone()));
         }
         if capabilities.pools.len() >= MAX_POOLS {
@@ -114,7 +141,11 @@ impl Rules<'_> {
         Ok(())
     }
 
-    pub(in crate::decide::compute) fn change_pool(&self, place: PoolRef, change: PoolChange) -> Decided {
+    pub(in crate::decide::compute) fn change_pool(
+        &self,
+        place: PoolRef,
+        change: PoolChange,
+    ) -> Decided {
         self.rights.require(Privilege::StorageEdit)?;
         self.require_pool(&place)?;
         let mut events = Vec::new();
@@ -127,12 +158,18 @@ impl Rules<'_> {
             (PoolChange::Remove, Some(what)) => return Err(Refused::InUse(place.pool, what)),
             (PoolChange::Remove, None) => events = self.purge_all_in(&place)?,
         }
-        Ok([events, self.start(None, place, TaskKind::ChangePool(change))?].concat())
+        Ok([
+            events,
+            self.start(None, place, TaskKind::ChangePool(change))?,
+        ]
+        .concat())
     }
 
     /// Purges the deleted servers in a pool that is being removed.
     fn purge_all_in(&self, place: &PoolRef) -> Decided {
-        let is_there = |point: &RecoveryPoint| point.place == *place && self.compute.is_kept_for_undelete(point);
+        let is_there = |point: &RecoveryPoint| {
+            point.place == *place && self.compute.is_kept_for_undelete(point)
+        };
         let there = self
             .compute
             .kept_servers()
@@ -141,35 +178,53 @@ impl Rules<'_> {
         if there.len() > MAX_PURGED_WITH_POOL {
             return Err(Refused::InUse(place.pool.clone(), "deleted servers"));
         }
-        let purged = there.into_iter().map(|kept| self.purge(kept, PurgeCause::Asked));
+        let purged = there
+            .into_iter()
+            .map(|kept| self.purge(kept, PurgeCause::Asked));
         Ok(purged.collect::<Result<Vec<_>, _>>()?.concat())
     }
 
     fn require_disks_at_rest(&self, place: &PoolRef) -> Result<(), Refused> {
         let is_on_disks = |task: &&Task| {
-            matches!(task.work, TaskKind::ChangePool(PoolChange::Scrub | PoolChange::Replace { .. }))
-                && task.at.host == place.host
+            matches!(
+                task.work,
+                TaskKind::ChangePool(PoolChange::Scrub | PoolChange::Replace { .. })
+            ) && task.at.host == place.host
         };
-        self.compute.open_tasks().find(is_on_disks).map_or(Ok(()), |task| {
-            let detail =
-                format!("the task {} works on that host's disks; wait for it, or cancel a scrub", task.id);
-            Err(Refused::conflict("still_in_use", detail))
-        })
+        self.compute
+            .open_tasks()
+            .find(is_on_disks)
+            .map_or(Ok(()), |task| {
+                let detail = format!(
+                    "the task {} works on that host's disks; wait for it, or cancel a scrub",
+                    task.id
+                );
+                Err(Refused::conflict("still_in_use", detail))
+            })
     }
 }
 
 /// Validates the names of disks, since they become arguments of the file system's tools.
 fn check_disks(old: &str, new: &str) -> Result<(), Refused> {
     let is_plain = |name: &str| {
-        let has_plain_bytes =
-            name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"/-_.:+".contains(&byte));
+        let has_plain_bytes = name
+            .bytes()
+            .all(|byte| byte.is_ascii_alphanumeric() || b"/-_.:+".contains(&byte));
         has_plain_bytes && (1..=MAX_DISK_BYTES).contains(&name.len()) && !name.starts_with('-')
     };
     if !is_plain(old) {
-        return Err(Refused::invalid("old_disk", old, "is no disk; name one such as /dev/sdb, or missing"));
+        return Err(Refused::invalid(
+            "old_disk",
+            old,
+            "is no disk; name one such as /dev/sdb, or missing",
+        ));
     }
     if !is_plain(new) || !new.starts_with("/dev/") {
-        return Err(Refused::invalid("new_disk", new, "is no disk; name an empty one, such as /dev/sdc"));
+        return Err(Refused::invalid(
+            "new_disk",
+            new,
+            "is no disk; name an empty one, such as /dev/sdc",
+        ));
     }
     Ok(())
 }
@@ -178,5 +233,9 @@ fn check_pool_size(field: &'static str, bytes: u64) -> Result<(), Refused> {
     if LOOP_FILE_BYTES.contains(&bytes) {
         return Ok(());
     }
-    Err(Refused::invalid(field, &format_bytes(bytes), "is no size for a pool; use 256M or more, as in 8G"))
+    Err(Refused::invalid(
+        field,
+        &format_bytes(bytes),
+        "is no size for a pool; use 256M or more, as in 8G",
+    ))
 }

@@ -3,8 +3,8 @@
 use engine_protocol::TELEPHONE_TEMPLATES;
 use ipnet::IpNet;
 use log_format::event::{
-    Feature, InboundPorts, OpenTo, RecoveryPoint, PortRange, PortRule, Privilege, Protocol, Source, ServerChanged,
-    ServerOption, ServerSpec,
+    Feature, InboundPorts, OpenTo, PortRange, PortRule, Privilege, Protocol, RecoveryPoint,
+    ServerChanged, ServerOption, ServerSpec, Source,
 };
 use log_format::ids::ServerId;
 
@@ -14,19 +14,19 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::Compute;
 
 const NO_PORT: &str = "is no port or range from 1 to 65535, such as 22 or 8000-8099";
-const TOO_MANY_RULES: &str =
-    "are too many; a server has up to 64 rules, TCP and UDP counted apart, so use ranges, or 443/tcp";
-const TOO_MANY_SOURCES: &str =
-    "exceed a limit; all rules of a server name up to 256 sources, so use wider networks, or 443/tcp";
+const TOO_MANY_RULES: &str = "are too many; a server has up to 64 rules, TCP and UDP counted apart, so use ranges, or 443/tcp";
+const TOO_MANY_SOURCES: &str = "exceed a limit; all rules of a server name up to 256 sources, so use wider networks, or 443/tcp";
 
 impl Compute {
     /// Closes the unused ports of a new telephone system from a template. Other servers stay open,
     /// since their services are unknown.
     pub(super) fn close_ports_of_template(&self, profile: &mut ServerSpec, source: &Source) {
-        let is_telephone_system =
-            matches!(source, Source::Template(name) if TELEPHONE_TEMPLATES.contains(&name.as_str()));
+        let is_telephone_system = matches!(source, Source::Template(name) if TELEPHONE_TEMPLATES.contains(&name.as_str()));
         if is_telephone_system && self.has(Feature::InboundPorts) {
-            profile.set(ServerOption::Ports(InboundPorts { rules: Vec::new(), closes_others: true }));
+            profile.set(ServerOption::Ports(InboundPorts {
+                rules: Vec::new(),
+                closes_others: true,
+            }));
         }
     }
 
@@ -39,7 +39,9 @@ impl Compute {
         }
         let present = self.server(point.server).map(|server| &server.profile);
         let copies = self.points_of(point.server).iter();
-        let newest_copy = copies.max_by_key(|copy| copy.taken_at).map(|copy| &copy.profile);
+        let newest_copy = copies
+            .max_by_key(|copy| copy.taken_at)
+            .map(|copy| &copy.profile);
         // The rules of a later owner name that owner's networks, which the caller may not see.
         if let Some(latest) = present.or(newest_copy)
             && latest.customer == point.profile.customer
@@ -50,7 +52,11 @@ impl Compute {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn change_ports(&self, id: ServerId, change: &PortsChange) -> Decided {
+    pub(in crate::decide::compute) fn change_ports(
+        &self,
+        id: ServerId,
+        change: &PortsChange,
+    ) -> Decided {
         let before = self.server(id, Privilege::ServerEdit)?.profile.clone();
         let mut after = before.clone();
         let ports = change.applied_to(before.ports())?;
@@ -58,7 +64,15 @@ impl Rules<'_> {
         if after == before {
             return Ok(Vec::new());
         }
-        Ok(vec![ServerChanged { server: id, after, before, is_live: false }.into()])
+        Ok(vec![
+            ServerChanged {
+                server: id,
+                after,
+                before,
+                is_live: false,
+            }
+            .into(),
+        ])
     }
 }
 
@@ -66,14 +80,22 @@ impl PortsChange {
     /// The rules after this change.
     pub fn applied_to(&self, before: &InboundPorts) -> Result<InboundPorts, Refused> {
         self.check()?;
-        let from = if self.from.is_empty() { vec![OpenTo::Everybody] } else { tidied(self.from.clone()) };
+        let from = if self.from.is_empty() {
+            vec![OpenTo::Everybody]
+        } else {
+            tidied(self.from.clone())
+        };
         let mut after = before.clone();
         for (protocol, range) in &self.forget {
             take_out(&mut after.rules, *protocol, *range);
         }
         for (protocol, range) in &self.close {
             let named = take_out(&mut after.rules, *protocol, *range);
-            let others = if after.closes_others { Vec::new() } else { vec![OpenTo::Everybody] };
+            let others = if after.closes_others {
+                Vec::new()
+            } else {
+                vec![OpenTo::Everybody]
+            };
             for rule in with_gaps(named, *protocol, *range, &others) {
                 after.rules.push(without_sources(rule, &from)?);
             }
@@ -91,25 +113,45 @@ impl PortsChange {
         after.closes_others = self.closes_others.unwrap_or(before.closes_others);
         join_neighbours(&mut after.rules);
         match excess(&after) {
-            Some(advice) => Err(Refused::invalid("ports", &format!("{} rules", after.rules.len()), advice)),
+            Some(advice) => Err(Refused::invalid(
+                "ports",
+                &format!("{} rules", after.rules.len()),
+                advice,
+            )),
             None => Ok(after),
         }
     }
 
     fn check(&self) -> Result<(), Refused> {
-        for (field, list) in [("open", &self.open), ("close", &self.close), ("forget", &self.forget)] {
+        for (field, list) in [
+            ("open", &self.open),
+            ("close", &self.close),
+            ("forget", &self.forget),
+        ] {
             if list.len() > InboundPorts::MAX_RULES {
-                return Err(Refused::invalid(field, &format!("{} ports", list.len()), TOO_MANY_RULES));
+                return Err(Refused::invalid(
+                    field,
+                    &format!("{} ports", list.len()),
+                    TOO_MANY_RULES,
+                ));
             }
             if let Some((_, range)) = list.iter().find(|(_, range)| !is_range(*range)) {
                 return Err(Refused::invalid(field, &range.to_string(), NO_PORT));
             }
         }
         if let Some((_, range)) = self.close.iter().find(|ports| self.open.contains(ports)) {
-            return Err(Refused::invalid("close", &range.to_string(), "is also to be opened; choose one"));
+            return Err(Refused::invalid(
+                "close",
+                &range.to_string(),
+                "is also to be opened; choose one",
+            ));
         }
         if self.from.len() > InboundPorts::MAX_SOURCES {
-            return Err(Refused::invalid("from", &format!("{} sources", self.from.len()), TOO_MANY_SOURCES));
+            return Err(Refused::invalid(
+                "from",
+                &format!("{} sources", self.from.len()),
+                TOO_MANY_SOURCES,
+            ));
         }
         for source in &self.from {
             if let Some(flaw) = source_error(*source) {
@@ -129,13 +171,19 @@ impl PortsChange {
     /// that it does not give.
     pub fn refuse_restricted_sip(&self, sip_ports: &[PortRange]) -> Result<(), Refused> {
         let is_for_everybody = self.from.is_empty() || self.from.contains(&OpenTo::Everybody);
-        let restricted = if is_for_everybody { &[] } else { self.open.as_slice() };
-        let is_sip =
-            |range: PortRange| sip_ports.iter().any(|sip| sip.has(range.first) && sip.has(range.last));
+        let restricted = if is_for_everybody {
+            &[]
+        } else {
+            self.open.as_slice()
+        };
+        let is_sip = |range: PortRange| {
+            sip_ports
+                .iter()
+                .any(|sip| sip.has(range.first) && sip.has(range.last))
+        };
         for (field, list) in [("close", self.close.as_slice()), ("open", restricted)] {
             if let Some((_, range)) = list.iter().find(|(_, range)| is_sip(*range)) {
-                let advice =
-                    "is for SIP, which these rules never restrict; the denylist and blocked countries do";
+                let advice = "is for SIP, which these rules never restrict; the denylist and blocked countries do";
                 return Err(Refused::invalid(field, &range.to_string(), advice));
             }
         }
@@ -145,12 +193,16 @@ impl PortsChange {
 
 /// Removes a port range from the rules, and returns the removed parts in order.
 fn take_out(rules: &mut Vec<PortRule>, protocol: Protocol, range: PortRange) -> Vec<PortRule> {
-    let touched =
-        Vec::from_iter(rules.extract_if(.., |rule| rule.protocol == protocol && rule.ports.overlaps(range)));
+    let touched = Vec::from_iter(rules.extract_if(.., |rule| {
+        rule.protocol == protocol && rule.ports.overlaps(range)
+    }));
     let mut inside = Vec::new();
     for rule in touched {
         let PortRange { first, last } = rule.ports;
-        let part = |first, last| PortRule { ports: PortRange { first, last }, ..rule.clone() };
+        let part = |first, last| PortRule {
+            ports: PortRange { first, last },
+            ..rule.clone()
+        };
         if first < range.first {
             rules.push(part(first, range.first - 1));
         }
@@ -164,8 +216,17 @@ fn take_out(rules: &mut Vec<PortRule>, protocol: Protocol, range: PortRange) -> 
 }
 
 /// Fills a range: the ports that no rule of `named` has get rules with these sources.
-fn with_gaps(named: Vec<PortRule>, protocol: Protocol, range: PortRange, from: &[OpenTo]) -> Vec<PortRule> {
-    let gap = |first, last| PortRule { protocol, ports: PortRange { first, last }, from: from.to_vec() };
+fn with_gaps(
+    named: Vec<PortRule>,
+    protocol: Protocol,
+    range: PortRange,
+    from: &[OpenTo],
+) -> Vec<PortRule> {
+    let gap = |first, last| PortRule {
+        protocol,
+        ports: PortRange { first, last },
+        from: from.to_vec(),
+    };
     let mut all = Vec::new();
     let mut next = Some(range.first);
     for rule in named {
@@ -175,14 +236,18 @@ fn with_gaps(named: Vec<PortRule>, protocol: Protocol, range: PortRange, from: &
         next = rule.ports.last.checked_add(1);
         all.push(rule);
     }
-    all.extend(next.filter(|first| *first <= range.last).map(|first| gap(first, range.last)));
+    all.extend(
+        next.filter(|first| *first <= range.last)
+            .map(|first| gap(first, range.last)),
+    );
     all
 }
 
 /// Removes sources from a rule. A rule has no exceptions, so a source cannot be taken out of a
 /// wider one.
 fn without_sources(mut rule: PortRule, removed: &[OpenTo]) -> Result<PortRule, Refused> {
-    rule.from.retain(|source| !removed.iter().any(|gone| gone.covers(*source)));
+    rule.from
+        .retain(|source| !removed.iter().any(|gone| gone.covers(*source)));
     for gone in removed {
         if let Some(wider) = rule.from.iter().find(|source| source.covers(*gone)) {
             let advice = format!(
@@ -248,13 +313,18 @@ pub(super) fn ports_error(ports: &InboundPorts) -> Option<&'static str> {
     let is_sound = |rule: &PortRule| {
         is_range(rule.ports)
             && rule.from == tidied(rule.from.clone())
-            && rule.from.iter().all(|source| source_error(*source).is_none())
+            && rule
+                .from
+                .iter()
+                .all(|source| source_error(*source).is_none())
     };
-    let is_in_order =
-        |one: &PortRule, next: &PortRule| (one.protocol, one.ports.last) < (next.protocol, next.ports.first);
+    let is_in_order = |one: &PortRule, next: &PortRule| {
+        (one.protocol, one.ports.last) < (next.protocol, next.ports.first)
+    };
     excess(ports).or_else(|| {
         let is_right = ports.rules.iter().all(is_sound) && ports.rules.is_sorted_by(is_in_order);
-        (!is_right)
-            .then_some("cannot be used; rules and their sources are sorted, and no two rules share a port")
+        (!is_right).then_some(
+            "cannot be used; rules and their sources are sorted, and no two rules share a port",
+        )
     })
 }

@@ -2,8 +2,8 @@
 //! transferred to another customer. Any loss is recorded, and raises an alert.
 
 use log_format::event::{
-    CertificateChange, CertificateChanged, Event, ForwardSet, RecoveryPoint, Reachability, ReachabilityLost,
-    SnapshotPurpose, SourcePolicy, Subject, ServerSpec,
+    CertificateChange, CertificateChanged, Event, ForwardSet, Reachability, ReachabilityLost,
+    RecoveryPoint, ServerSpec, SnapshotPurpose, SourcePolicy, Subject,
 };
 use log_format::ids::ServerId;
 
@@ -26,7 +26,10 @@ pub(in crate::decide::compute) enum Origin<'a> {
 /// What `had` has and `got` lacks.
 fn beyond(had: &Reachability, got: &Reachability) -> Reachability {
     let mut lost = had.clone();
-    lost.retain_forwards(|_, forward| got.outside().is_none_or(|got| !got.forwards.contains(forward)));
+    lost.retain_forwards(|_, forward| {
+        got.outside()
+            .is_none_or(|got| !got.forwards.contains(forward))
+    });
     lost.names.retain(|name| !got.names.contains(name));
     lost
 }
@@ -35,7 +38,10 @@ impl Compute {
     /// The forwards and names that a source's server would lose in a takeover, given this cluster's
     /// networks and names.
     pub fn lost_in_takeover(&self, theirs: &ServerSpec, policy: &SourcePolicy) -> Reachability {
-        beyond(theirs.reachability(), &self.granted_to_source(theirs, policy))
+        beyond(
+            theirs.reachability(),
+            &self.granted_to_source(theirs, policy),
+        )
     }
 
     /// The forwards and names that a source's server may have here. A source gets no port of a
@@ -45,13 +51,18 @@ impl Compute {
         let mut granted = theirs.reachability().clone();
         granted.retain_forwards(|address, _| {
             self.network_with(address).is_some_and(|network| {
-                let is_mapped = policy.networks.iter().any(|(_, other_network)| other_network.eq_ignore_ascii_case(&network.name));
-                self.routing_of(network).is_routed && (is_mapped || network.customer == policy.customer)
+                let is_mapped = policy
+                    .networks
+                    .iter()
+                    .any(|(_, other_network)| other_network.eq_ignore_ascii_case(&network.name));
+                self.routing_of(network).is_routed
+                    && (is_mapped || network.customer == policy.customer)
             })
         });
         granted.names.retain(|name| {
             let is_given = is_among(self.certificate_names(&policy.customer), name);
-            self.acme().is_some_and(|acme| is_given || acme.settings.dns_hook.is_none())
+            self.acme()
+                .is_some_and(|acme| is_given || acme.settings.dns_hook.is_none())
         });
         granted
     }
@@ -74,13 +85,19 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn origin_of(&self, point: &RecoveryPoint) -> Origin<'a> {
         let is_foreign = matches!(point.purpose, SnapshotPurpose::FromSite(_))
             || self.compute.facts(point).is_none_or(|facts| facts.is_found);
-        if is_foreign { Origin::Manifest(Some(point.server)) } else { Origin::Log }
+        if is_foreign {
+            Origin::Manifest(Some(point.server))
+        } else {
+            Origin::Log
+        }
     }
 
-    /// The events that follow the `ServerAdded` of the server `id`, whose copy has the settings `then`.
+    /// The events that follow the `ServerAdded` of the server `id`, whose copy has the settings
+    /// `then`.
     pub(in crate::decide::compute) fn bring_reachability(
         &self,
-        id: ServerId, spec: &ServerSpec,
+        id: ServerId,
+        spec: &ServerSpec,
         then: &ServerSpec,
         origin: Origin<'_>,
     ) -> Vec<Event> {
@@ -88,28 +105,48 @@ impl<'a> Rules<'a> {
         // copy.
         let is_isolated_copy = spec.nics.is_empty() && self.compute.kept_server(id).is_none();
         #[cfg(bug = "restore_drops_forwards")]
-        let is_isolated_copy = is_isolated_copy || log_format::planted::is_on("restore_drops_forwards");
+        let is_isolated_copy =
+            is_isolated_copy || log_format::planted::is_on("restore_drops_forwards");
         if is_isolated_copy {
             return Vec::new();
         }
         let (had, mut got) = self.granted_from(spec, then, origin);
-        let subject = Subject { id, name: spec.name.clone(), customer: spec.customer.clone() };
+        let subject = Subject {
+            id,
+            name: spec.name.clone(),
+            customer: spec.customer.clone(),
+        };
         let forwards = self.take_free_forwards(&subject, spec, &mut got);
         // DNS still points to the old address. After a takeover, an administrator changes it.
         let has_address = match had.forwards {
             _ if matches!(origin, Origin::Source(_)) => true,
             Some(_) => !forwards.is_empty(),
-            None => then.addresses().next().is_none_or(|old| spec.has_address(old.address)),
+            None => then
+                .addresses()
+                .next()
+                .is_none_or(|old| spec.has_address(old.address)),
         };
-        let from = if let Origin::Log = origin { &then.customer } else { &spec.customer };
+        let from = if let Origin::Log = origin {
+            &then.customer
+        } else {
+            &spec.customer
+        };
         got.names.retain(|name| {
             has_address
                 && self.compute.acme().is_some()
                 && self.compute.certificate(name).is_none()
                 && self.compute.name_goes_along(name, from, &spec.customer)
         });
-        let names = Vec::from_iter(got.names.iter().map(|name| addition(Some(subject.clone()), name).into()));
-        forwards.into_iter().chain(names).chain(lost_event(subject, beyond(&had, &got))).collect()
+        let names = Vec::from_iter(
+            got.names
+                .iter()
+                .map(|name| addition(Some(subject.clone()), name).into()),
+        );
+        forwards
+            .into_iter()
+            .chain(names)
+            .chain(lost_event(subject, beyond(&had, &got)))
+            .collect()
     }
 
     /// The forwards and names of a copy's original, and those of them that the provider has
@@ -124,8 +161,15 @@ impl<'a> Rules<'a> {
         match origin {
             Origin::Source(policy) => (had, self.compute.granted_to_source(then, policy)),
             Origin::Manifest(original) if !self.keeps_settings => {
-                let known = if self.is_provider() { original.and_then(|id| self.compute.last_granted(id)) } else { None };
-                match known.filter(|known| known.customer == spec.customer).map(ServerSpec::reachability) {
+                let known = if self.is_provider() {
+                    original.and_then(|id| self.compute.last_granted(id))
+                } else {
+                    None
+                };
+                match known
+                    .filter(|known| known.customer == spec.customer)
+                    .map(ServerSpec::reachability)
+                {
                     Some(granted) if !granted.is_empty() => (granted.clone(), granted.clone()),
                     Some(_) | None => (had, Reachability::default()),
                 }
@@ -137,10 +181,15 @@ impl<'a> Rules<'a> {
     /// Leaves in `wanted` the forwards that a new server can have, and returns their events.
     fn take_free_forwards(
         &self,
-        subject: &Subject, spec: &ServerSpec,
+        subject: &Subject,
+        spec: &ServerSpec,
         wanted: &mut Reachability,
     ) -> Vec<Event> {
-        let outside = if self.compute.inside_address_of(spec).is_some() { wanted.outside() } else { None };
+        let outside = if self.compute.inside_address_of(spec).is_some() {
+            wanted.outside()
+        } else {
+            None
+        };
         let host = outside.and_then(|outside| self.host_of_outside(spec, outside.address).ok());
         let mut events = Vec::new();
         wanted.retain_forwards(|at, &forward| {
@@ -148,8 +197,16 @@ impl<'a> Rules<'a> {
             let is_free = self.check_ports(forward, host.is_some()).is_ok()
                 && self.check_free_ports(subject.id, forward, at).is_ok();
             if is_free {
-                events
-                    .push(ForwardSet { subject: subject.clone(), at, host, forward, is_added: true }.into());
+                events.push(
+                    ForwardSet {
+                        subject: subject.clone(),
+                        at,
+                        host,
+                        forward,
+                        is_added: true,
+                    }
+                    .into(),
+                );
             }
             is_free
         });
@@ -164,14 +221,33 @@ impl<'a> Rules<'a> {
         to: &str,
     ) -> (Vec<Event>, Option<Event>) {
         let mut names = server.profile.reachability().names.clone();
-        names.retain(|name| !self.compute.name_goes_along(name, &server.profile.customer, to));
+        names.retain(|name| {
+            !self
+                .compute
+                .name_goes_along(name, &server.profile.customer, to)
+        });
         let removal = |name: &String| {
-            CertificateChanged { change: CertificateChange::Remove, ..addition(Some(server.subject()), name) }
-                .into()
+            CertificateChanged {
+                change: CertificateChange::Remove,
+                ..addition(Some(server.subject()), name)
+            }
+            .into()
         };
         let removals = names.iter().map(removal).collect();
-        let subject = Subject { customer: to.to_owned(), ..server.subject() };
-        (removals, lost_event(subject, Reachability { forwards: None, names }))
+        let subject = Subject {
+            customer: to.to_owned(),
+            ..server.subject()
+        };
+        (
+            removals,
+            lost_event(
+                subject,
+                Reachability {
+                    forwards: None,
+                    names,
+                },
+            ),
+        )
     }
 }
 

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use engine_protocol::TELEPHONE_TEMPLATES;
 use log_format::event::{
-    Actor, DEFAULT_SIP_PORT, EngineKind, Event, Feature, TaskKind, TaskStarted, HealthCheckSetting, SipAnswered,
-    ServerOption, ServerSpec,
+    Actor, DEFAULT_SIP_PORT, EngineKind, Event, Feature, HealthCheckSetting, ServerOption,
+    ServerSpec, SipAnswered, TaskKind, TaskStarted,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
@@ -23,7 +23,11 @@ const BOOT_LIMITS: (Duration, Duration) = (Duration::from_secs(120), Duration::f
 impl Server {
     /// How long the server may take from its start to its first answer.
     pub fn boot_limit(&self) -> Duration {
-        if self.profile.engine == EngineKind::Lxc { BOOT_LIMITS.0 } else { BOOT_LIMITS.1 }
+        if self.profile.engine == EngineKind::Lxc {
+            BOOT_LIMITS.0
+        } else {
+            BOOT_LIMITS.1
+        }
     }
 
     /// Whether the server is a telephone system from a template that is not restarted when it
@@ -38,17 +42,24 @@ impl Compute {
     /// Enables the restart after a failed health check for a new telephone system from a template,
     /// whose health check is known to be suitable.
     pub(super) fn restart_template_when_silent(&self, profile: &mut ServerSpec) {
-        if self.has(Feature::CallsSpared) && TELEPHONE_TEMPLATES.contains(&profile.origin.as_str()) {
+        if self.has(Feature::CallsSpared) && TELEPHONE_TEMPLATES.contains(&profile.origin.as_str())
+        {
             profile.set(ServerOption::RestartWhenSilent(true));
         }
     }
 
     /// The health check that a server has to pass; `None`: its silence is no fault.
     pub fn required_check(&self, server: &Server) -> Option<HealthCheckSetting> {
-        match ServerOption::check(&server.profile.options).cloned().unwrap_or_default() {
+        match ServerOption::check(&server.profile.options)
+            .cloned()
+            .unwrap_or_default()
+        {
             HealthCheckSetting::Auto => {
-                let is_telephone_system = TELEPHONE_TEMPLATES.contains(&server.profile.origin.as_str());
-                let port = self.sip_port(server.id).or(is_telephone_system.then_some(DEFAULT_SIP_PORT));
+                let is_telephone_system =
+                    TELEPHONE_TEMPLATES.contains(&server.profile.origin.as_str());
+                let port = self
+                    .sip_port(server.id)
+                    .or(is_telephone_system.then_some(DEFAULT_SIP_PORT));
                 port.map(HealthCheckSetting::Sip)
             }
             HealthCheckSetting::Off => None,
@@ -58,8 +69,9 @@ impl Compute {
 
     /// Whether a server has to pass a check, and is known to have SIP.
     pub fn is_telephone_system(&self, server: &Server) -> bool {
-        self.required_check(server)
-            .is_some_and(|check| matches!(check, HealthCheckSetting::Sip(_)) || self.sip_port(server.id).is_some())
+        self.required_check(server).is_some_and(|check| {
+            matches!(check, HealthCheckSetting::Sip(_)) || self.sip_port(server.id).is_some()
+        })
     }
 
     /// The port on which a server has answered its host's OPTIONS.
@@ -69,19 +81,35 @@ impl Compute {
 
     /// Whether the cluster would restart this server now if it were silent.
     pub fn may_restart_when_silent(&self, server: &Server, now: Timestamp) -> bool {
-        let restarts = self.service_facts.get(&server.id).into_iter().flat_map(|facts| &facts.restarts);
+        let restarts = self
+            .service_facts
+            .get(&server.id)
+            .into_iter()
+            .flat_map(|facts| &facts.restarts);
         ServerOption::restart_when_silent(&server.profile.options) == Some(&true)
             && self.required_check(server).is_some()
             && self.state_of(server) == ServerPhase::Running
-            && restarts.filter(|at| now.since(**at) < RESTART_PERIOD).count() < MAX_RESTARTS_WHEN_SILENT
+            && restarts
+                .filter(|at| now.since(**at) < RESTART_PERIOD)
+                .count()
+                < MAX_RESTARTS_WHEN_SILENT
     }
 
     pub(in crate::decide::compute) fn apply_sip_answered(&mut self, answered: &SipAnswered) {
-        self.service_facts.entry(answered.subject.id).or_default().sip_port = Some(answered.port);
+        self.service_facts
+            .entry(answered.subject.id)
+            .or_default()
+            .sip_port = Some(answered.port);
     }
 
-    pub(in crate::decide::compute) fn count_restart(&mut self, started: &TaskStarted, at: Timestamp) {
-        let (TaskKind::Restart, Some(subject)) = (&started.work, &started.subject) else { return };
+    pub(in crate::decide::compute) fn count_restart(
+        &mut self,
+        started: &TaskStarted,
+        at: Timestamp,
+    ) {
+        let (TaskKind::Restart, Some(subject)) = (&started.work, &started.subject) else {
+            return;
+        };
         if started.by == Actor::System {
             let restarts = &mut self.service_facts.entry(subject.id).or_default().restarts;
             restarts.push(at);
@@ -93,12 +121,22 @@ impl Compute {
 }
 
 impl<'a> Rules<'a> {
-    pub(in crate::decide::compute) fn record_sip_answer(&self, id: ServerId, port: u16) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn record_sip_answer(
+        &self,
+        id: ServerId,
+        port: u16,
+    ) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
         if self.compute.sip_port(id) == Some(port) {
             return None;
         }
-        Some(vec![SipAnswered { subject: server.subject(), port }.into()])
+        Some(vec![
+            SipAnswered {
+                subject: server.subject(),
+                port,
+            }
+            .into(),
+        ])
     }
 
     /// Restarts a server that does not answer. `since` is the time of its last start, so that a
@@ -108,9 +146,13 @@ impl<'a> Rules<'a> {
         id: ServerId,
         since: Timestamp,
     ) -> Option<Vec<Event>> {
-        let server = self.server_of_reporter(id).filter(|server| server.condition.1 == since)?;
+        let server = self
+            .server_of_reporter(id)
+            .filter(|server| server.condition.1 == since)?;
         // The server only waits for Ceph, and its calls go on.
-        if self.compute.is_shared(&server.place) && self.compute.pool_broken_since(&server.place).is_some() {
+        if self.compute.is_shared(&server.place)
+            && self.compute.pool_broken_since(&server.place).is_some()
+        {
             return None;
         }
         // A restart would cancel a stop that a user requested, or interrupt the command of an
@@ -118,10 +160,17 @@ impl<'a> Rules<'a> {
         if self.compute.waiting_stops(id).next().is_some() || self.compute.is_in_update(id) {
             return None;
         }
-        self.compute.may_restart_when_silent(server, self.now.log).then(|| self.restart(id).ok())?
+        self.compute
+            .may_restart_when_silent(server, self.now.log)
+            .then(|| self.restart(id).ok())?
     }
 
-    pub(in crate::decide::compute) fn server_of_reporter(&self, id: ServerId) -> Option<&'a Server> {
-        self.compute.server(id).filter(|server| server.place.host == self.command.origin.host)
+    pub(in crate::decide::compute) fn server_of_reporter(
+        &self,
+        id: ServerId,
+    ) -> Option<&'a Server> {
+        self.compute
+            .server(id)
+            .filter(|server| server.place.host == self.command.origin.host)
     }
 }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{TaskKind, PoolRef, SnapshotPurpose, ServerSpec};
+use log_format::event::{PoolRef, ServerSpec, SnapshotPurpose, TaskKind};
 use log_format::ids::{HostId, ServerId};
 
 use super::placement::Requirements;
@@ -50,8 +50,13 @@ pub(in crate::decide::compute) struct Loads {
     together: BTreeSet<(ServerId, ServerId)>,
 }
 
-fn paired_with(pairs: &BTreeSet<(ServerId, ServerId)>, id: ServerId) -> impl Iterator<Item = ServerId> {
-    pairs.range((id, ServerId::new([0; 16]))..=(id, ServerId::new([u8::MAX; 16]))).map(|(_, other)| *other)
+fn paired_with(
+    pairs: &BTreeSet<(ServerId, ServerId)>,
+    id: ServerId,
+) -> impl Iterator<Item = ServerId> {
+    pairs
+        .range((id, ServerId::new([0; 16]))..=(id, ServerId::new([u8::MAX; 16])))
+        .map(|(_, other)| *other)
 }
 
 impl Loads {
@@ -59,10 +64,17 @@ impl Loads {
     /// set to stay together.
     pub(in crate::decide::compute) fn of(compute: &Compute) -> Self {
         let mut loads = Self::as_asked(compute);
-        for network in compute.networks().filter(|network| compute.ends_at_each_host(network)) {
+        for network in compute
+            .networks()
+            .filter(|network| compute.ends_at_each_host(network))
+        {
             let mut servers = compute.servers_on(network).map(|server| server.id);
-            let Some(first) = servers.next() else { continue };
-            loads.together.extend(servers.flat_map(|other| [(first, other), (other, first)]));
+            let Some(first) = servers.next() else {
+                continue;
+            };
+            loads
+                .together
+                .extend(servers.flat_map(|other| [(first, other), (other, first)]));
         }
         loads
     }
@@ -70,20 +82,34 @@ impl Loads {
     fn as_asked(compute: &Compute) -> Self {
         let mut loads = Self::default();
         for task in compute.open_tasks() {
-            let Some((id, to)) = task.server().zip(task.work.target()) else { continue };
+            let Some((id, to)) = task.server().zip(task.work.target()) else {
+                continue;
+            };
             if task.changes_host() {
                 loads.hosts.insert(id, to.host);
-            } else if matches!(task.work, TaskKind::Copy { purpose: SnapshotPurpose::Replica(_), .. }) {
+            } else if matches!(
+                task.work,
+                TaskKind::Copy {
+                    purpose: SnapshotPurpose::Replica(_),
+                    ..
+                }
+            ) {
                 loads.targets.insert(id, to.host);
             }
         }
         for server in compute.servers() {
             let host = *loads.hosts.entry(server.id).or_insert(server.place.host);
             *loads.booked.entry(host).or_default() += server.profile.memory_bytes;
-            let newest = compute.replicas(server).next_back().map(|point| point.place.host);
+            let newest = compute
+                .replicas(server)
+                .next_back()
+                .map(|point| point.place.host);
             if let Some(target) = loads.targets.get(&server.id).copied().or(newest) {
                 loads.targets.insert(server.id, target);
-                *loads.standby.entry((server.place.host, target)).or_default() += server.profile.memory_bytes;
+                *loads
+                    .standby
+                    .entry((server.place.host, target))
+                    .or_default() += server.profile.memory_bytes;
             }
             loads.relate(server.id, &server.profile);
         }
@@ -91,8 +117,16 @@ impl Loads {
     }
 
     fn relate(&mut self, id: ServerId, spec: &ServerSpec) {
-        self.apart.extend(spec.apart_from().iter().flat_map(|other| [(id, *other), (*other, id)]));
-        self.together.extend(spec.together_with().iter().flat_map(|other| [(id, *other), (*other, id)]));
+        self.apart.extend(
+            spec.apart_from()
+                .iter()
+                .flat_map(|other| [(id, *other), (*other, id)]),
+        );
+        self.together.extend(
+            spec.together_with()
+                .iter()
+                .flat_map(|other| [(id, *other), (*other, id)]),
+        );
     }
 
     pub(in crate::decide::compute) fn booked(&self, host: HostId) -> u64 {
@@ -101,33 +135,64 @@ impl Loads {
 
     /// The memory booked on `host` after a failover of this server's host, including this server.
     pub(in crate::decide::compute) fn after_failover(&self, server: &Server, host: HostId) -> u64 {
-        let standby = self.standby.get(&(server.place.host, host)).copied().unwrap_or_default();
+        let standby = self
+            .standby
+            .get(&(server.place.host, host))
+            .copied()
+            .unwrap_or_default();
         let is_counted = self.targets.get(&server.id) == Some(&host);
-        self.booked(host) + standby + if is_counted { 0 } else { server.profile.memory_bytes }
+        self.booked(host)
+            + standby
+            + if is_counted {
+                0
+            } else {
+                server.profile.memory_bytes
+            }
     }
 
     /// How many servers are on a host although they are to stay apart from this one, and how many
     /// are elsewhere although they are to stay with it.
-    pub(in crate::decide::compute) fn affinity_violations(&self, id: ServerId, host: HostId) -> (usize, usize) {
+    pub(in crate::decide::compute) fn affinity_violations(
+        &self,
+        id: ServerId,
+        host: HostId,
+    ) -> (usize, usize) {
         let hosts = |pairs| paired_with(pairs, id).filter_map(|other| self.hosts.get(&other));
         (
-            hosts(&self.apart).filter(|host_id| **host_id == host).count(),
-            hosts(&self.together).filter(|host_id| **host_id != host).count(),
+            hosts(&self.apart)
+                .filter(|host_id| **host_id == host)
+                .count(),
+            hosts(&self.together)
+                .filter(|host_id| **host_id != host)
+                .count(),
         )
     }
 
     /// The affinity violations after a failover to this host. Among servers that stay together, the
     /// first one chooses the host.
-    pub(in crate::decide::compute) fn affinity_violations_of_copy(&self, server: &Server, host: HostId) -> (usize, usize) {
+    pub(in crate::decide::compute) fn affinity_violations_of_copy(
+        &self,
+        server: &Server,
+        host: HostId,
+    ) -> (usize, usize) {
         let before = paired_with(&self.together, server.id).filter(|other| *other < server.id);
         let beside = before.filter(|other| self.hosts.get(other) == Some(&server.place.host));
-        let elsewhere = beside.filter(|other| self.targets.get(other).is_some_and(|host_id| *host_id != host));
-        (self.affinity_violations(server.id, host).0, elsewhere.count())
+        let elsewhere = beside.filter(|other| {
+            self.targets
+                .get(other)
+                .is_some_and(|host_id| *host_id != host)
+        });
+        (
+            self.affinity_violations(server.id, host).0,
+            elsewhere.count(),
+        )
     }
 
     fn shift(&mut self, server: &Server, to: HostId) {
         if let Some(from) = self.hosts.insert(server.id, to) {
-            self.booked.entry(from).and_modify(|bytes| *bytes -= server.profile.memory_bytes);
+            self.booked
+                .entry(from)
+                .and_modify(|bytes| *bytes -= server.profile.memory_bytes);
         }
         *self.booked.entry(to).or_default() += server.profile.memory_bytes;
     }
@@ -136,45 +201,66 @@ impl Loads {
 impl Compute {
     /// Converts bytes into millionths of a host's memory.
     pub(in crate::decide::compute) fn share_of(&self, host: HostId, bytes: u64) -> u128 {
-        let memory = self.capacity_of(host).map_or(ASSUMED_MEMORY_BYTES, |capacity| capacity.memory_bytes);
+        let memory = self
+            .capacity_of(host)
+            .map_or(ASSUMED_MEMORY_BYTES, |capacity| capacity.memory_bytes);
         u128::from(bytes) * 1_000_000 / u128::from(memory.max(1))
     }
 
     /// The servers whose affinity settings are violated.
     pub fn misplaced(&self) -> Vec<&Server> {
         let loads = Loads::as_asked(self);
-        self.servers().filter(|server| loads.affinity_violations(server.id, server.place.host) != (0, 0)).collect()
+        self.servers()
+            .filter(|server| loads.affinity_violations(server.id, server.place.host) != (0, 0))
+            .collect()
     }
 
     /// The moves that satisfy the servers' affinity settings, and then even out the hosts' memory.
     pub fn balance(&self) -> Vec<(&Server, HostId, MoveReason)> {
         let busy = BTreeSet::from_iter(
-            self.open_tasks().filter(|task| task.run().is_none()).filter_map(|task| task.server()),
+            self.open_tasks()
+                .filter(|task| task.run().is_none())
+                .filter_map(|task| task.server()),
         );
         let can_move = |server: &&Server| {
             !busy.contains(&server.id)
                 && !self.is_away(server.place.host)
                 && self.taken_over_by(server.id).is_none()
-                && !self.networks_of(&server.profile).any(|network| self.ends_at_each_host(network))
+                && !self
+                    .networks_of(&server.profile)
+                    .any(|network| self.ends_at_each_host(network))
         };
         let places = |server: &Server| {
             let needs = self.in_like_pool(server, Requirements::of(&server.profile));
-            let others =
-                self.engine_hosts().filter(|host| *host != server.place.host && !self.is_draining(*host));
+            let others = self
+                .engine_hosts()
+                .filter(|host| *host != server.place.host && !self.is_draining(*host));
             Vec::from_iter(
                 others
                     .filter_map(|host| self.usable_pool(host, needs))
                     .filter(|place| !self.is_nearly_full(place)),
             )
         };
-        let mut free = Vec::from_iter(self.servers().filter(can_move).map(|server| (server, places(server))));
+        let mut free = Vec::from_iter(
+            self.servers()
+                .filter(can_move)
+                .map(|server| (server, places(server))),
+        );
         let mut loads = Loads::of(self);
         let mut moves = Vec::new();
         while moves.len() < MAX_BALANCE_MOVES {
-            let all = free.iter().flat_map(|(server, places)| places.iter().map(move |place| (*server, place)));
-            let gains = all
-                .filter_map(|(server, place)| Some((self.gain_of_move(server, place, &loads)?, server, place.host)));
-            let Some((((apart, together), ..), server, to)) = gains.max_by_key(|(gain, ..)| *gain) else {
+            let all = free
+                .iter()
+                .flat_map(|(server, places)| places.iter().map(move |place| (*server, place)));
+            let gains = all.filter_map(|(server, place)| {
+                Some((
+                    self.gain_of_move(server, place, &loads)?,
+                    server,
+                    place.host,
+                ))
+            });
+            let Some((((apart, together), ..), server, to)) = gains.max_by_key(|(gain, ..)| *gain)
+            else {
                 break;
             };
             let reason = match (apart, together) {
@@ -201,13 +287,26 @@ impl Compute {
         let to = place.host;
         let before = loads.affinity_violations(server.id, from);
         let after = loads.affinity_violations(server.id, to);
-        let mended = (before.0.checked_sub(after.0)?, before.1.checked_sub(after.1)?);
-        let shares = [(from, loads.booked(from)), (to, loads.booked(to) + server.profile.memory_bytes)];
+        let mended = (
+            before.0.checked_sub(after.0)?,
+            before.1.checked_sub(after.1)?,
+        );
+        let shares = [
+            (from, loads.booked(from)),
+            (to, loads.booked(to) + server.profile.memory_bytes),
+        ];
         let [now, then] = shares.map(|(host, bytes)| self.share_of(host, bytes));
         // A move interrupts a server, so a gain of less than half of its size is not worth it.
         let is_relief = then + self.share_of(to, server.profile.memory_bytes) / 2 <= now;
-        ((mended != (0, 0) || is_relief) && self.has_room_beside(place, &server.profile, loads.booked(to)))
-            .then(|| (mended, now.saturating_sub(then), loads.targets.get(&server.id) == Some(&to)))
+        ((mended != (0, 0) || is_relief)
+            && self.has_room_beside(place, &server.profile, loads.booked(to)))
+        .then(|| {
+            (
+                mended,
+                now.saturating_sub(then),
+                loads.targets.get(&server.id) == Some(&to),
+            )
+        })
     }
 }
 
@@ -219,16 +318,21 @@ impl Rules<'_> {
         let id = self.new_id();
         needs.must_fit.inspect(|spec| loads.relate(id, spec));
         let memory = needs.must_fit.map_or(0, |spec| spec.memory_bytes);
-        self.compute.engine_hosts().filter_map(|host| self.place_on(host, needs).ok()).min_by_key(|place| {
-            let host = place.host;
-            let share = self.compute.share_of(place.host, loads.booked(place.host) + memory);
-            (
-                self.compute.is_away(host),
-                self.compute.is_apart(needs.nics, host),
-                loads.affinity_violations(id, host),
-                self.compute.is_nearly_full(place),
-                share,
-            )
-        })
+        self.compute
+            .engine_hosts()
+            .filter_map(|host| self.place_on(host, needs).ok())
+            .min_by_key(|place| {
+                let host = place.host;
+                let share = self
+                    .compute
+                    .share_of(place.host, loads.booked(place.host) + memory);
+                (
+                    self.compute.is_away(host),
+                    self.compute.is_apart(needs.nics, host),
+                    loads.affinity_violations(id, host),
+                    self.compute.is_nearly_full(place),
+                    share,
+                )
+            })
     }
 }

@@ -3,19 +3,19 @@
 use std::time::Duration;
 
 use log_format::event::{
-    DEFAULT_SIP_PORT, EngineKind, Event, Feature, Forward, TaskKind, TaskOutcome, Privilege, Problem,
-    ProblemCode, Protocol, HealthCheckSetting, Step, TestAccount, TestCall, TestCallFault, TestCallMade,
-    TestCallOccasion, TestCallSet, TestCallSetting,
+    DEFAULT_SIP_PORT, EngineKind, Event, Feature, Forward, HealthCheckSetting, Privilege, Problem,
+    ProblemCode, Protocol, Step, TaskKind, TaskOutcome, TestAccount, TestCall, TestCallFault,
+    TestCallMade, TestCallOccasion, TestCallSet, TestCallSetting,
 };
-use log_format::ids::{TaskId, SecretId, ServerId};
+use log_format::ids::{SecretId, ServerId, TaskId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::command::TestCallCommand;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server, ServerPhase};
+use crate::decide::{RefusalText, Refused};
 
 /// The delay between a failover or rollback and the test call, so that booting servers come first.
 const SETTLING_TIME: Duration = Duration::from_secs(15);
@@ -60,25 +60,35 @@ impl TestCalls {
     /// The failed call that needs attention. A call to the server itself comes before one to a
     /// copy.
     pub fn failure(&self) -> Option<&RecordedTestCall> {
-        self.last.iter().chain(&self.last_of_copy).find(|recorded| self.is_trouble(&recorded.call))
+        self.last
+            .iter()
+            .chain(&self.last_of_copy)
+            .find(|recorded| self.is_trouble(&recorded.call))
     }
 
     /// Whether a failed call is a problem. A PBX that has never answered a test call may just drop
     /// unknown sources.
     fn is_trouble(&self, call: &TestCall) -> bool {
         let is_expected = self.has_worked || self.setting != TestCallSetting::Template;
-        call.fault.is_some_and(|fault| is_expected || fault != TestCallFault::RegistrationUnanswered)
+        call.fault
+            .is_some_and(|fault| is_expected || fault != TestCallFault::RegistrationUnanswered)
     }
 
     pub(in crate::decide::compute) const fn key(&self) -> Option<SecretId> {
-        if let TestCallSetting::Account(account) = &self.setting { Some(account.password.key) } else { None }
+        if let TestCallSetting::Account(account) = &self.setting {
+            Some(account.password.key)
+        } else {
+            None
+        }
     }
 }
 
 impl Compute {
     /// What the log knows of a server's test calls.
     pub fn test_calls(&self, server: ServerId) -> &TestCalls {
-        self.service_facts.get(&server).map_or(&NO_CALLS, |facts| &facts.test_calls)
+        self.service_facts
+            .get(&server)
+            .map_or(&NO_CALLS, |facts| &facts.test_calls)
     }
 
     /// Why a server can get no test call, with the remedy. Only its host knows whether a container
@@ -95,7 +105,8 @@ impl Compute {
             ))
         } else if server.profile.addresses().next().is_none() {
             Some(format!("{name} has no address that a phone could call").into())
-        } else if *setting == TestCallSetting::Template && server.profile.engine != EngineKind::Lxc {
+        } else if *setting == TestCallSetting::Template && server.profile.engine != EngineKind::Lxc
+        {
             Some(no_test_account_text(name))
         } else {
             None
@@ -124,7 +135,8 @@ impl Compute {
         if log_format::planted::is_on("failed_call_rolls_back") {
             return true;
         }
-        task.server().is_some_and(|server| self.test_calls(server).worked_before == Some(task.id))
+        task.server()
+            .is_some_and(|server| self.test_calls(server).worked_before == Some(task.id))
     }
 
     /// Marks a call as failed if the forwards would not let an outside phone's audio through. The
@@ -133,44 +145,75 @@ impl Compute {
         if !call.works() {
             return call;
         }
-        let Some(port) = call.audio_port else { return call };
-        let server_forwards = self.forwards().filter(|(server, _)| server.id == id).flat_map(|(_, forwards)| &forwards.outside.forwards);
-        let over_udp = Vec::from_iter(server_forwards.filter(|forward| forward.protocol == Protocol::Udp));
-        let has = |forward: &Forward, port| (forward.ports.first..=forward.ports.last).contains(&port);
-        let is_for_audio =
-            |forward: &Forward| forward.ports.first < forward.ports.last && !has(forward, DEFAULT_SIP_PORT);
+        let Some(port) = call.audio_port else {
+            return call;
+        };
+        let server_forwards = self
+            .forwards()
+            .filter(|(server, _)| server.id == id)
+            .flat_map(|(_, forwards)| &forwards.outside.forwards);
+        let over_udp =
+            Vec::from_iter(server_forwards.filter(|forward| forward.protocol == Protocol::Udp));
+        let has =
+            |forward: &Forward, port| (forward.ports.first..=forward.ports.last).contains(&port);
+        let is_for_audio = |forward: &Forward| {
+            forward.ports.first < forward.ports.last && !has(forward, DEFAULT_SIP_PORT)
+        };
         let is_missed = over_udp.iter().any(|forward| is_for_audio(forward))
             && !over_udp.iter().any(|forward| has(forward, port));
-        TestCall { fault: is_missed.then_some(TestCallFault::PortNotForwarded), ..call }
+        TestCall {
+            fault: is_missed.then_some(TestCallFault::PortNotForwarded),
+            ..call
+        }
     }
 
     /// A recently ended failover or rollback that no test call has followed yet.
     pub fn task_without_test_call(&self, server: &Server, now: Timestamp) -> Option<&Task> {
         let last_call = self.test_calls(server.id).last.map(|last| last.at);
-        self.recent_tasks(now).filter(|task| task.server() == Some(server.id)).find(|task| {
-            let Some((ended_at, TaskOutcome::Completed)) = task.end else { return false };
-            let has_replaced = matches!(task.work, TaskKind::Takeover { .. } | TaskKind::Rollback { .. });
-            last_call < Some(ended_at) && (has_replaced || self.is_failover(task))
-        })
+        self.recent_tasks(now)
+            .filter(|task| task.server() == Some(server.id))
+            .find(|task| {
+                let Some((ended_at, TaskOutcome::Completed)) = task.end else {
+                    return false;
+                };
+                let has_replaced = matches!(
+                    task.work,
+                    TaskKind::Takeover { .. } | TaskKind::Rollback { .. }
+                );
+                last_call < Some(ended_at) && (has_replaced || self.is_failover(task))
+            })
     }
 
     /// The automatic test call that is due for a server now, and the task that causes it.
-    pub fn due_test_call(&self, server: &Server, now: Timestamp) -> Option<(TestCallOccasion, Option<TaskId>)> {
-        let serves = self.state_of(server) == ServerPhase::Running && self.outages().open_of(server.id).is_none();
+    pub fn due_test_call(
+        &self,
+        server: &Server,
+        now: Timestamp,
+    ) -> Option<(TestCallOccasion, Option<TaskId>)> {
+        let serves = self.state_of(server) == ServerPhase::Running
+            && self.outages().open_of(server.id).is_none();
         if !serves || self.is_in_update(server.id) || self.why_no_test_call(server).is_some() {
             return None;
         }
         if let Some(task) = self.task_without_test_call(server, now) {
             let is_rollback = matches!(task.work, TaskKind::Rollback { .. });
-            let occasion = if is_rollback { TestCallOccasion::Rollback } else { TestCallOccasion::Failover };
-            let has_settled = task.end.as_ref().is_some_and(|(at, _)| now.since(*at) >= SETTLING_TIME);
+            let occasion = if is_rollback {
+                TestCallOccasion::Rollback
+            } else {
+                TestCallOccasion::Failover
+            };
+            let has_settled = task
+                .end
+                .as_ref()
+                .is_some_and(|(at, _)| now.since(*at) >= SETTLING_TIME);
             return has_settled.then_some((occasion, Some(task.id)));
         }
         let calls = self.test_calls(server.id);
         let failed = calls.last.filter(|last| calls.is_trouble(&last.call))?;
         // A wrong password stays wrong, and fail2ban would ban the addresses of the health check.
         let is_harmless = failed.call.fault != Some(TestCallFault::RegistrationRefused);
-        (is_harmless && now.since(failed.at) >= TEST_CALL_RETRY).then_some((TestCallOccasion::Retry, None))
+        (is_harmless && now.since(failed.at) >= TEST_CALL_RETRY)
+            .then_some((TestCallOccasion::Retry, None))
     }
 
     /// Whether the last test call is superseded by an update, an outage or an imminent call.
@@ -182,14 +225,36 @@ impl Compute {
 
     /// Applies a new account for test calls. Calls with the former account say nothing about it, so
     /// they are forgotten.
-    pub(in crate::decide::compute) fn apply_test_call_set(&mut self, set: &TestCallSet, at: Timestamp) {
-        self.service_facts.entry(set.subject.id).or_default().test_calls =
-            TestCalls { setting: set.setting.clone(), set_at: at, ..TestCalls::default() };
+    pub(in crate::decide::compute) fn apply_test_call_set(
+        &mut self,
+        set: &TestCallSet,
+        at: Timestamp,
+    ) {
+        self.service_facts
+            .entry(set.subject.id)
+            .or_default()
+            .test_calls = TestCalls {
+            setting: set.setting.clone(),
+            set_at: at,
+            ..TestCalls::default()
+        };
     }
 
-    pub(in crate::decide::compute) fn apply_test_call_made(&mut self, made: &TestCallMade, at: Timestamp) {
-        let calls = &mut self.service_facts.entry(made.subject.id).or_default().test_calls;
-        let recorded = Some(RecordedTestCall { at, occasion: made.occasion, call: made.call });
+    pub(in crate::decide::compute) fn apply_test_call_made(
+        &mut self,
+        made: &TestCallMade,
+        at: Timestamp,
+    ) {
+        let calls = &mut self
+            .service_facts
+            .entry(made.subject.id)
+            .or_default()
+            .test_calls;
+        let recorded = Some(RecordedTestCall {
+            at,
+            occasion: made.occasion,
+            call: made.call,
+        });
         if made.occasion == TestCallOccasion::RestoreTest {
             calls.last_of_copy = recorded;
             return;
@@ -214,11 +279,17 @@ pub fn no_test_account_text(name: &str) -> RefusalText {
 }
 
 impl Rules<'_> {
-    pub(in crate::decide::compute) fn decide_test_call(&self, id: ServerId, asked: TestCallCommand) -> Decided {
+    pub(in crate::decide::compute) fn decide_test_call(
+        &self,
+        id: ServerId,
+        asked: TestCallCommand,
+    ) -> Decided {
         let server = self.server(id, Privilege::ServerEdit)?;
         let subject = server.subject();
         match asked {
-            TestCallCommand::Set(setting) if setting == self.compute.test_calls(id).setting => Ok(Vec::new()),
+            TestCallCommand::Set(setting) if setting == self.compute.test_calls(id).setting => {
+                Ok(Vec::new())
+            }
             TestCallCommand::Set(setting) => {
                 if let TestCallSetting::Account(account) = &setting {
                     check_test_account(&account.name, &account.echo_number)?;
@@ -227,7 +298,15 @@ impl Rules<'_> {
             }
             TestCallCommand::Record(call) => {
                 let occasion = TestCallOccasion::Request;
-                Ok(vec![TestCallMade { subject, occasion, task: None, call }.into()])
+                Ok(vec![
+                    TestCallMade {
+                        subject,
+                        occasion,
+                        task: None,
+                        call,
+                    }
+                    .into(),
+                ])
             }
         }
     }
@@ -240,8 +319,13 @@ impl Rules<'_> {
         task_id: Option<TaskId>,
         call: TestCall,
     ) -> Option<Vec<Event>> {
-        let server = self.compute.server(id).filter(|server| self.compute.why_no_test_call(server).is_none())?;
-        let task = task_id.and_then(|task_id| self.compute.task(task_id)).filter(|task| task.server() == Some(id));
+        let server = self
+            .compute
+            .server(id)
+            .filter(|server| self.compute.why_no_test_call(server).is_none())?;
+        let task = task_id
+            .and_then(|task_id| self.compute.task(task_id))
+            .filter(|task| task.server() == Some(id));
         let is_at = |step| task.is_some_and(|task| task.step() == Some(step));
         let is_current = match occasion {
             TestCallOccasion::Request => false,
@@ -250,9 +334,11 @@ impl Rules<'_> {
             TestCallOccasion::RestoreTest => is_at(Step::Try),
             TestCallOccasion::Failover | TestCallOccasion::Rollback => task.is_some(),
             // A failure that lasts for weeks must not fill the log.
-            TestCallOccasion::Retry => {
-                self.compute.test_calls(id).last.is_some_and(|last| last.call.fault != call.fault)
-            }
+            TestCallOccasion::Retry => self
+                .compute
+                .test_calls(id)
+                .last
+                .is_some_and(|last| last.call.fault != call.fault),
         };
         let caller = match task {
             Some(task) if occasion == TestCallOccasion::RestoreTest => task.host(),
@@ -261,11 +347,21 @@ impl Rules<'_> {
         if !is_current || caller != self.command.origin.host {
             return None;
         }
-        let mut events = vec![TestCallMade { subject: server.subject(), occasion, task: task_id, call }.into()];
+        let mut events = vec![
+            TestCallMade {
+                subject: server.subject(),
+                occasion,
+                task: task_id,
+                call,
+            }
+            .into(),
+        ];
         let is_broken = occasion == TestCallOccasion::Update && !call.works();
         if let Some(update) = task.filter(|task| is_broken && self.compute.call_must_work(task)) {
             let detail = format!("its test call worked before the command, and now {call}");
-            events.extend(self.abandon_update(update, Problem::new(ProblemCode::EngineFailed, detail)));
+            events.extend(
+                self.abandon_update(update, Problem::new(ProblemCode::EngineFailed, detail)),
+            );
         }
         Some(events)
     }
@@ -274,10 +370,18 @@ impl Rules<'_> {
 /// Refuses an account or an echo number with which no test call may be made.
 pub fn check_test_account(name: &str, echo_number: &str) -> Result<(), Refused> {
     if !TestAccount::is_name(name) {
-        return Err(Refused::invalid("account", name, "is not an account, such as 199 or 199@example.com"));
+        return Err(Refused::invalid(
+            "account",
+            name,
+            "is not an account, such as 199 or 199@example.com",
+        ));
     }
     if !TestAccount::is_number(echo_number) {
-        return Err(Refused::invalid("echo_number", echo_number, "is not a number, such as 600 or *43"));
+        return Err(Refused::invalid(
+            "echo_number",
+            echo_number,
+            "is not a number, such as 600 or *43",
+        ));
     }
     if EMERGENCY_NUMBERS.contains(&echo_number) {
         let advice = "is an emergency number; name the number of an echo, such as 600";

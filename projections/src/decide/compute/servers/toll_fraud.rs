@@ -1,9 +1,9 @@
 //! Calls to foreign and premium numbers: what is usual for a server, and when they are stopped.
 
 use log_format::event::{
-    AlwaysCalled, CallBaseline, CallBaselineLearned, Country, EnforcementMode, Event, Feature, HomeCountry,
-    CustomerTollFraudSet, Privilege, Rule, RuleMode, TollStop, TollCallsAllowed, TrunkPrefixes, Trunks, UsualToll,
-    ServerChanged, ServerOption, ServerSpec,
+    AlwaysCalled, CallBaseline, CallBaselineLearned, Country, CustomerTollFraudSet,
+    EnforcementMode, Event, Feature, HomeCountry, Privilege, Rule, RuleMode, ServerChanged,
+    ServerOption, ServerSpec, TollCallsAllowed, TollStop, TrunkPrefixes, Trunks, UsualToll,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
@@ -52,7 +52,9 @@ impl TollGap {
             Self::NoHome => {
                 "the home country is not known; run `palisade calls fraud --home-country COUNTRY`"
             }
-            Self::Unconfirmed => "no answered domestic call has confirmed how the trunk writes numbers",
+            Self::Unconfirmed => {
+                "no answered domestic call has confirmed how the trunk writes numbers"
+            }
         }
     }
 }
@@ -65,15 +67,22 @@ impl Compute {
 
     /// The mode of the rule `account-fraud`: the server's, else its customer's, else the cluster's.
     pub fn fraud_mode(&self, spec: &ServerSpec, settings: &Settings) -> RuleMode {
-        let server_mode =
-            spec.rules.modes.iter().find(|(rule, _)| *rule == Rule::AccountFraud).map(|(_, mode)| *mode);
-        server_mode.or_else(|| self.toll_fraud_settings_of(&spec.customer)?.mode)
+        let server_mode = spec
+            .rules
+            .modes
+            .iter()
+            .find(|(rule, _)| *rule == Rule::AccountFraud)
+            .map(|(_, mode)| *mode);
+        server_mode
+            .or_else(|| self.toll_fraud_settings_of(&spec.customer)?.mode)
             .unwrap_or(settings.mode_of(Rule::AccountFraud))
     }
 
     /// The countries that a server may always call: its own list and that of its customer, sorted.
     pub fn always_called(&self, spec: &ServerSpec) -> Vec<Country> {
-        let of_customer = self.toll_fraud_settings_of(&spec.customer).map_or(&[][..], |fraud_set| &fraud_set.always_call.0);
+        let of_customer = self
+            .toll_fraud_settings_of(&spec.customer)
+            .map_or(&[][..], |fraud_set| &fraud_set.always_call.0);
         let mut all = [spec.always_call(), of_customer].concat();
         all.sort();
         all.dedup();
@@ -93,7 +102,10 @@ impl Compute {
 
     /// When a user has last found a server's stopped calls legitimate.
     pub fn toll_calls_allowed_at(&self, server: ServerId) -> Timestamp {
-        self.service_facts.get(&server).map(|facts| facts.toll_calls_allowed_at).unwrap_or_default()
+        self.service_facts
+            .get(&server)
+            .map(|facts| facts.toll_calls_allowed_at)
+            .unwrap_or_default()
     }
 
     /// Why a burst of the server's calls would not be stopped; `None` if it would be.
@@ -105,9 +117,13 @@ impl Compute {
             (settings.mode != EnforcementMode::Block, TollGap::WatchOnly),
             (!self.keeps_toll_stops(), TollGap::OlderHost),
             (self.home_country(server).is_none(), TollGap::NoHome),
-            (self.confirmed_dialling(server).is_none(), TollGap::Unconfirmed),
+            (
+                self.confirmed_dialling(server).is_none(),
+                TollGap::Unconfirmed,
+            ),
         ];
-        gaps.into_iter().find_map(|(is_so, gap)| is_so.then_some(gap))
+        gaps.into_iter()
+            .find_map(|(is_so, gap)| is_so.then_some(gap))
     }
 
     /// The options that the filter on a server's port needs to stop calls; empty while no calls are
@@ -116,9 +132,14 @@ impl Compute {
         if !spec.stops_toll_fraud() {
             return Vec::new();
         }
-        let server = self.servers().find(|server| server.profile.name == spec.name);
+        let server = self
+            .servers()
+            .find(|server| server.profile.name == spec.name);
         let home = spec.home_country().or_else(|| self.home_country(server?));
-        let prefixes = server.map_or_else(|| spec.trunk_prefixes().to_vec(), |server| self.trunk_prefixes(server));
+        let prefixes = server.map_or_else(
+            || spec.trunk_prefixes().to_vec(),
+            |server| self.trunk_prefixes(server),
+        );
         let mut options = vec![
             ServerOption::HomeOnly(spec.is_home_only()),
             ServerOption::HomeCountry(HomeCountry(home)),
@@ -146,21 +167,41 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_baseline(&mut self, learned: &CallBaselineLearned) {
-        self.service_facts.entry(learned.subject.id).or_default().baseline = Some(learned.baseline.clone());
+        self.service_facts
+            .entry(learned.subject.id)
+            .or_default()
+            .baseline = Some(learned.baseline.clone());
     }
 
-    pub(in crate::decide::compute) fn apply_toll_fraud_settings(&mut self, set: &CustomerTollFraudSet) {
-        self.toll_fraud_settings.insert(set.customer.clone(), set.clone());
+    pub(in crate::decide::compute) fn apply_toll_fraud_settings(
+        &mut self,
+        set: &CustomerTollFraudSet,
+    ) {
+        self.toll_fraud_settings
+            .insert(set.customer.clone(), set.clone());
         self.renew_toll_filters(|server| server.profile.customer == set.customer);
     }
 
-    pub(in crate::decide::compute) fn apply_toll_calls_allowed(&mut self, allowed: &TollCallsAllowed, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_toll_calls_allowed(
+        &mut self,
+        allowed: &TollCallsAllowed,
+        at: Timestamp,
+    ) {
         let facts = self.service_facts.entry(allowed.subject.id).or_default();
         facts.toll_calls_allowed_at = at;
         let baseline = facts.baseline.get_or_insert_default();
-        baseline.usual.retain(|usual| !allowed.destinations.contains(&usual.toll));
-        baseline.usual.extend(allowed.destinations.iter().map(|toll| UsualToll { toll: *toll, at }));
-        baseline.usual.sort_by_key(|usual| std::cmp::Reverse(usual.at));
+        baseline
+            .usual
+            .retain(|usual| !allowed.destinations.contains(&usual.toll));
+        baseline.usual.extend(
+            allowed
+                .destinations
+                .iter()
+                .map(|toll| UsualToll { toll: *toll, at }),
+        );
+        baseline
+            .usual
+            .sort_by_key(|usual| std::cmp::Reverse(usual.at));
         baseline.usual.truncate(CallBaseline::MAX_USUAL);
         baseline.usual.sort_by_key(|usual| usual.toll);
         // A host adopts a baseline only if that is newer than its own, whatever its clock says.
@@ -169,7 +210,9 @@ impl Compute {
 
     /// Makes the hosts rewrite the filters of these servers, if those stop calls.
     pub(super) fn renew_toll_filters(&mut self, is_concerned: impl Fn(&Server) -> bool) {
-        let is_due = |server: &&Server| server.is_on && server.profile.stops_toll_fraud() && is_concerned(server);
+        let is_due = |server: &&Server| {
+            server.is_on && server.profile.stops_toll_fraud() && is_concerned(server)
+        };
         for id in Vec::from_iter(self.servers().filter(is_due).map(|server| server.id)) {
             self.change_desired_state(id, |server| server.is_outdated = true);
         }
@@ -182,39 +225,76 @@ impl Rules<'_> {
         id: ServerId,
         baseline: CallBaseline,
     ) -> Option<Vec<Event>> {
-        let is_newer = self.compute.call_baseline(id).is_none_or(|known| known.at < baseline.at);
-        let is_sound =
-            baseline.usual.len() <= CallBaseline::MAX_USUAL && baseline.usual.is_sorted_by_key(|usual| usual.toll);
+        let is_newer = self
+            .compute
+            .call_baseline(id)
+            .is_none_or(|known| known.at < baseline.at);
+        let is_sound = baseline.usual.len() <= CallBaseline::MAX_USUAL
+            && baseline.usual.is_sorted_by_key(|usual| usual.toll);
         if !is_newer || !is_sound {
             return None;
         }
         let server = self.server_of_reporter(id)?;
-        Some(vec![CallBaselineLearned { subject: server.subject(), baseline }.into()])
+        Some(vec![
+            CallBaselineLearned {
+                subject: server.subject(),
+                baseline,
+            }
+            .into(),
+        ])
     }
 
     pub(in crate::decide::compute) fn stop_fraud(&self, id: ServerId) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
         let after = self.compute.restriction(server, &self.model.settings)?;
-        Some(vec![ServerChanged { server: id, before: server.profile.clone(), after, is_live: false }.into()])
+        Some(vec![
+            ServerChanged {
+                server: id,
+                before: server.profile.clone(),
+                after,
+                is_live: false,
+            }
+            .into(),
+        ])
     }
 
     /// Records the destinations that are barred after a burst of calls. An update that only clears
     /// `spared` is accepted in any mode. A stop for a new burst is accepted only without a
     /// [`TollGap`], except that a server restricted to domestic calls needs no confirmation.
-    pub(in crate::decide::compute) fn stop_burst(&self, id: ServerId, stop: TollStop) -> Option<Vec<Event>> {
+    pub(in crate::decide::compute) fn stop_burst(
+        &self,
+        id: ServerId,
+        stop: TollStop,
+    ) -> Option<Vec<Event>> {
         let server = self.server_of_reporter(id)?;
         let before = server.profile.toll_stop();
-        let narrows = before.is_some_and(|before| stop == TollStop { spared: None, ..before.clone() });
-        let is_new = before.map_or(self.compute.toll_calls_allowed_at(id), |before| before.since) < stop.since;
+        let narrows = before.is_some_and(|before| {
+            stop == TollStop {
+                spared: None,
+                ..before.clone()
+            }
+        });
+        let is_new = before.map_or(self.compute.toll_calls_allowed_at(id), |before| {
+            before.since
+        }) < stop.since;
         let is_open = server.profile.trunks() == Trunks::On;
         let gap = self.compute.toll_gap(server, &self.model.settings);
         // A restricted server needs no confirmation, and its filter learns the forms of the burst.
-        let may_stop = gap.is_none() || (gap == Some(TollGap::Unconfirmed) && server.profile.is_home_only());
+        let may_stop =
+            gap.is_none() || (gap == Some(TollGap::Unconfirmed) && server.profile.is_home_only());
         let grows = is_new && is_open && may_stop && !stop.burst.is_empty();
         ((narrows || grows) && stop.is_sound() && before != Some(&stop)).then_some(())?;
         let mut after = server.profile.clone();
         after.set(ServerOption::TollStop(stop));
-        Some(vec![ServerChanged { server: id, before: server.profile.clone(), after, is_live: false }.into()])
+        Some(vec![
+            ServerChanged {
+                server: id,
+                before: server.profile.clone(),
+                after,
+                is_live: false,
+            }
+            .into(),
+        ])
     }
 
     pub(in crate::decide::compute) fn allow_toll_calls(&self, id: ServerId) -> Decided {
@@ -228,16 +308,33 @@ impl Rules<'_> {
         after.set(ServerOption::HomeOnly(false));
         after.set(ServerOption::TollStop(TollStop::default()));
         self.complete_toll_options(server, &mut after)?;
-        let destinations = before.toll_stop().map(|stop| stop.burst.clone()).unwrap_or_default();
+        let destinations = before
+            .toll_stop()
+            .map(|stop| stop.burst.clone())
+            .unwrap_or_default();
         Ok(vec![
-            TollCallsAllowed { subject: server.subject(), destinations }.into(),
-            ServerChanged { server: id, before, after, is_live: false }.into(),
+            TollCallsAllowed {
+                subject: server.subject(),
+                destinations,
+            }
+            .into(),
+            ServerChanged {
+                server: id,
+                before,
+                after,
+                is_live: false,
+            }
+            .into(),
         ])
     }
 
     /// Fills in the toll fraud options of a changed server. Under `enforce`, only the provider may
     /// allow more destinations.
-    pub(super) fn complete_toll_options(&self, server: &Server, after: &mut ServerSpec) -> Result<(), Refused> {
+    pub(super) fn complete_toll_options(
+        &self,
+        server: &Server,
+        after: &mut ServerSpec,
+    ) -> Result<(), Refused> {
         let before = &server.profile;
         // The home country is stored in the settings, so that a copy in another cluster has the
         // same one.
@@ -246,15 +343,23 @@ impl Rules<'_> {
                 "needs a home country, and none is known",
                 "add one such as --home-country DE",
             );
-            let (home, _) =
-                self.compute.inherited_home(server).ok_or_else(|| Refused::invalid("trunks", "home", advice))?;
+            let (home, _) = self
+                .compute
+                .inherited_home(server)
+                .ok_or_else(|| Refused::invalid("trunks", "home", advice))?;
             after.set(ServerOption::HomeCountry(HomeCountry(Some(home))));
         }
         let home = self.compute.home_country(server);
         let is_looser = (before.is_home_only() && !after.is_home_only())
             || (before.toll_stop().is_some() && after.toll_stop().is_none())
-            || after.trunk_prefixes().iter().any(|new| !before.trunk_prefixes().contains(new))
-            || after.always_call().iter().any(|new| !before.always_call().contains(new))
+            || after
+                .trunk_prefixes()
+                .iter()
+                .any(|new| !before.trunk_prefixes().contains(new))
+            || after
+                .always_call()
+                .iter()
+                .any(|new| !before.always_call().contains(new))
             || (after.home_country() != before.home_country()
                 && home.is_some()
                 && after.home_country() != home);
@@ -270,7 +375,10 @@ impl Rules<'_> {
         Ok(())
     }
 
-    pub(in crate::decide::compute) fn set_toll_fraud_settings(&self, mut set: CustomerTollFraudSet) -> Decided {
+    pub(in crate::decide::compute) fn set_toll_fraud_settings(
+        &self,
+        mut set: CustomerTollFraudSet,
+    ) -> Decided {
         self.rights.require(Privilege::SettingsEdit)?;
         self.require_all_customers()?;
         self.check_customer(&set.customer)?;
@@ -281,6 +389,8 @@ impl Rules<'_> {
             let advice = format!("are too many; name up to {}", AlwaysCalled::MAX);
             return Err(Refused::invalid("always_call", &given, advice));
         }
-        Ok(Vec::from_iter((self.compute.toll_fraud_settings_of(&set.customer) != Some(&set)).then(|| set.into())))
+        Ok(Vec::from_iter(
+            (self.compute.toll_fraud_settings_of(&set.customer) != Some(&set)).then(|| set.into()),
+        ))
     }
 }

@@ -3,7 +3,8 @@
 //! calls.
 
 use log_format::event::{
-    Event, Feature, Output, RecoveryPoint, SnapshotPurpose, SourceState, Step, Trunks, ServerChanged, ServerOption, ServerSpec,
+    Event, Feature, Output, RecoveryPoint, ServerChanged, ServerOption, ServerSpec,
+    SnapshotPurpose, SourceState, Step, Trunks,
 };
 use log_format::ids::ServerId;
 
@@ -18,12 +19,17 @@ impl Compute {
     /// cluster.
     pub(in crate::decide::compute) fn ancestor_of(&self, id: ServerId) -> ServerId {
         let reported = || Some(self.reported_state_of(id)?.settings.as_ref()?.ancestor);
-        self.history_of(id).map(|history| history.ancestor).or_else(reported).unwrap_or(id)
+        self.history_of(id)
+            .map(|history| history.ancestor)
+            .or_else(reported)
+            .unwrap_or(id)
     }
 
     pub(in crate::decide::compute) fn note_ancestor(&mut self, id: ServerId, of: ServerId) {
         let ancestor = self.ancestor_of(of);
-        self.servers.entry(id).and_modify(|server| server.history.ancestor = ancestor);
+        self.servers
+            .entry(id)
+            .and_modify(|server| server.history.ancestor = ancestor);
         if let Some(spec) = self.last_granted(of).cloned() {
             self.pass_certificate_on(&spec, ancestor);
         }
@@ -31,20 +37,31 @@ impl Compute {
 
     /// Whether the server `of`, or another one with its data and its trunks, exists here or in a
     /// paired cluster. The server `except` does not count.
-    pub(in crate::decide::compute) fn has_twin(&self, of: ServerId, except: Option<ServerId>) -> bool {
+    pub(in crate::decide::compute) fn has_twin(
+        &self,
+        of: ServerId,
+        except: Option<ServerId>,
+    ) -> bool {
         let ancestor = self.ancestor_of(of);
         let is_twin = |server: &Server| {
-            let has_trunks = !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::On;
+            let has_trunks =
+                !server.profile.nics.is_empty() && server.profile.trunks() == Trunks::On;
             server.id == of || (server.history.ancestor == ancestor && has_trunks)
         };
         let is_at_source = |id: &ServerId| {
             self.ancestor_of(*id) == ancestor
-                && self.reported_state_of(*id).is_none_or(|reported| reported.state != SourceState::Deleted)
+                && self
+                    .reported_state_of(*id)
+                    .is_none_or(|reported| reported.state != SourceState::Deleted)
         };
         let mut of_sources = self.sites.servers.keys().chain(self.sites.reported.keys());
-        self.servers().any(|server| Some(server.id) != except && is_twin(server))
+        self.servers()
+            .any(|server| Some(server.id) != except && is_twin(server))
             || of_sources.any(|id| Some(*id) != except && is_at_source(id))
-            || self.deleted.values().any(|gone| gone.is_at_site && gone.history.ancestor == ancestor)
+            || self
+                .deleted
+                .values()
+                .any(|gone| gone.is_at_site && gone.history.ancestor == ancestor)
     }
 
     pub(in crate::decide::compute) fn note_removed(&mut self, id: ServerId) {
@@ -69,12 +86,18 @@ impl Compute {
             || self.removed_servers.contains(&id)
             || self.kept_server(id).is_some()
             || self.points_of(id).iter().any(is_taken_here)
-            || self.reported_state_of(id).is_some_and(|reported| reported.state == SourceState::Deleted)
+            || self
+                .reported_state_of(id)
+                .is_some_and(|reported| reported.state == SourceState::Deleted)
     }
 
     /// Switches the trunks off in a copy of the server `of`, if that may run where this cluster
     /// cannot see it. An isolated copy is no exception, since it may get an address later.
-    pub(in crate::decide::compute) fn spare_unseen_original(&self, spec: &mut ServerSpec, of: ServerId) {
+    pub(in crate::decide::compute) fn spare_unseen_original(
+        &self,
+        spec: &mut ServerSpec,
+        of: ServerId,
+    ) {
         if self.has(Feature::AddressProbes) && !self.is_accounted_for(of) {
             spec.set(ServerOption::Trunks(Trunks::Off));
         }
@@ -82,7 +105,12 @@ impl Compute {
 
     /// Changes the settings of a copy of the server `of` so that it shares no address and no trunk
     /// with another server. `with_trunks` keeps the trunks on at the user's request.
-    pub(in crate::decide::compute) fn set_apart(&self, spec: &mut ServerSpec, of: ServerId, with_trunks: bool) {
+    pub(in crate::decide::compute) fn set_apart(
+        &self,
+        spec: &mut ServerSpec,
+        of: ServerId,
+        with_trunks: bool,
+    ) {
         self.drop_held_addresses(spec);
         #[cfg(bug = "copy_keeps_trunks")]
         let with_trunks = with_trunks || log_format::planted::is_on("copy_keeps_trunks");
@@ -96,11 +124,25 @@ impl Compute {
 
 /// Switches off the trunks of a new server whose image file has turned out to be an export. Only
 /// its host can tell that, once it has read the file.
-pub(in crate::decide::compute) fn trunks_off_after_export(task: &Task, server: &Server) -> Option<Event> {
-    if !matches!(task.output_of(Step::MakeVolume), Some(Output::UnpackedExport(_))) {
+pub(in crate::decide::compute) fn trunks_off_after_export(
+    task: &Task,
+    server: &Server,
+) -> Option<Event> {
+    if !matches!(
+        task.output_of(Step::MakeVolume),
+        Some(Output::UnpackedExport(_))
+    ) {
         return None;
     }
     let mut after = server.profile.clone();
     after.set(ServerOption::Trunks(Trunks::Off));
-    Some(ServerChanged { server: server.id, before: server.profile.clone(), after, is_live: false }.into())
+    Some(
+        ServerChanged {
+            server: server.id,
+            before: server.profile.clone(),
+            after,
+            is_live: false,
+        }
+        .into(),
+    )
 }

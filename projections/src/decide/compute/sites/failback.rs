@@ -9,20 +9,27 @@
 //! only when the failback completes, and the former one keeps its volume as data left behind.
 
 use log_format::event::{
-    Event, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, Privilege,
-    Problem, SiteJudged, SnapshotPurpose, Step, ServerPowerSet, ServerLocation, ServerLocationSet,
+    Event, Leftover, LeftoverKind, PoolRef, Privilege, Problem, RecoveryPoint, RecoveryPointKept,
+    ServerLocation, ServerLocationSet, ServerPowerSet, SiteJudged, SnapshotPurpose, Step, TaskKind,
+    TaskOutcome, TaskPlanned,
 };
 use log_format::ids::{HostId, RecoveryPointId, ServerId};
 
-use crate::decide::{RefusalText, Refused};
-use crate::decide::compute::tasks::moves::server_moved_event;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
+use crate::decide::compute::tasks::moves::server_moved_event;
+use crate::decide::{RefusalText, Refused};
 
-const STEPS: [Step; 5] = [Step::Fetch, Step::LastFetch, Step::Stop, Step::LastSnapshot, Step::ReplaceVolume];
+const STEPS: [Step; 5] = [
+    Step::Fetch,
+    Step::LastFetch,
+    Step::Stop,
+    Step::LastSnapshot,
+    Step::ReplaceVolume,
+];
 const STEPS_ON_ANOTHER_HOST: [Step; 3] = [Step::Fetch, Step::LastFetch, Step::ReplaceVolume];
 /// The most servers whose takeover one log entry records; the next answer brings the rest.
 const MAX_TAKEOVERS_PER_ENTRY: usize = 256;
@@ -44,34 +51,54 @@ impl Task {
 impl Compute {
     /// The servers that tasks are fetching back from a site.
     pub fn failbacks_from(&self, site: &str) -> Vec<ServerId> {
-        let failbacks = self.open_tasks().filter(|task| task.is_failback() && task.site.as_deref() == Some(site));
+        let failbacks = self
+            .open_tasks()
+            .filter(|task| task.is_failback() && task.site.as_deref() == Some(site));
         failbacks.filter_map(Task::server).collect()
     }
 
     /// The site that a new task may have to contact.
     pub(in crate::decide::compute) fn site_used_by(&self, task: &Task) -> Option<String> {
-        if let TaskKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. } = &task.work {
+        if let TaskKind::Copy {
+            purpose: SnapshotPurpose::SentToSite(site),
+            ..
+        } = &task.work
+        {
             return Some(site.clone());
         }
         if !matches!(task.work, TaskKind::Rollback { .. }) {
             return None;
         }
-        self.taken_over_by(task.server()?).map(|away| away.site.clone())
+        self.taken_over_by(task.server()?)
+            .map(|away| away.site.clone())
     }
 }
 
 impl Rules<'_> {
     /// Refuses to run a server while a site is running it.
-    pub(in crate::decide::compute) fn refuse_if_at_site(&self, server: &Server) -> Result<(), Refused> {
-        let Some(away) = self.compute.taken_over_by(server.id) else { return Ok(()) };
+    pub(in crate::decide::compute) fn refuse_if_at_site(
+        &self,
+        server: &Server,
+    ) -> Result<(), Refused> {
+        let Some(away) = self.compute.taken_over_by(server.id) else {
+            return Ok(());
+        };
         let name = &server.profile.name;
         let site = &away.site;
         let fault = format!("the site {site} has taken {name} over");
         let mut remedy = format!("fetch it back with `palisade site failback {site} {name}`");
-        if self.compute.site(site).is_some_and(|state| state.problem.is_some()) {
-            remedy += &format!(", or if that site is gone for good, run `palisade site remove {site}`");
+        if self
+            .compute
+            .site(site)
+            .is_some_and(|state| state.problem.is_some())
+        {
+            remedy +=
+                &format!(", or if that site is gone for good, run `palisade site remove {site}`");
         }
-        Err(Refused::conflict("taken_over", RefusalText::advised(fault, remedy)))
+        Err(Refused::conflict(
+            "taken_over",
+            RefusalText::advised(fault, remedy),
+        ))
     }
 
     /// Records whether a site answers, and which servers it runs. Those servers are killed here
@@ -83,20 +110,49 @@ impl Rules<'_> {
         taken_over: Result<Vec<ServerId>, Problem>,
     ) -> Decided {
         self.target_site(site)?;
-        let problem = taken_over.as_ref().err().map(|problem| Problem::new(problem.code, &problem.detail));
-        let known = self.compute.site(site).and_then(|state| state.problem.as_ref());
-        let is_news = known.map(|(_, known)| known.code) != problem.as_ref().map(|problem| problem.code);
-        let mut events =
-            Vec::from_iter(is_news.then(|| SiteJudged { site: site.to_owned(), problem }.into()));
+        let problem = taken_over
+            .as_ref()
+            .err()
+            .map(|problem| Problem::new(problem.code, &problem.detail));
+        let known = self
+            .compute
+            .site(site)
+            .and_then(|state| state.problem.as_ref());
+        let is_news =
+            known.map(|(_, known)| known.code) != problem.as_ref().map(|problem| problem.code);
+        let mut events = Vec::from_iter(is_news.then(|| {
+            SiteJudged {
+                site: site.to_owned(),
+                problem,
+            }
+            .into()
+        }));
         if let Ok(taken_over) = taken_over {
-            let changes = self.compute.servers().map(|server| self.follow_site(site, server, reported, &taken_over));
-            events.extend(changes.filter(|change| !change.is_empty()).take(MAX_TAKEOVERS_PER_ENTRY).flatten());
-            let deleted = taken_over.iter().filter(|id| self.compute.returns_as_itself(**id));
-            let at_site = deleted.filter_map(|id| self.compute.kept_server(*id)).map(|kept| {
-                let site = site.to_owned();
-                let subject = kept.server.subject();
-                ServerLocationSet { site, subject, location: ServerLocation::AtSite }.into()
-            });
+            let changes = self
+                .compute
+                .servers()
+                .map(|server| self.follow_site(site, server, reported, &taken_over));
+            events.extend(
+                changes
+                    .filter(|change| !change.is_empty())
+                    .take(MAX_TAKEOVERS_PER_ENTRY)
+                    .flatten(),
+            );
+            let deleted = taken_over
+                .iter()
+                .filter(|id| self.compute.returns_as_itself(**id));
+            let at_site = deleted
+                .filter_map(|id| self.compute.kept_server(*id))
+                .map(|kept| {
+                    let site = site.to_owned();
+                    let subject = kept.server.subject();
+                    ServerLocationSet {
+                        site,
+                        subject,
+                        location: ServerLocation::AtSite,
+                    }
+                    .into()
+                });
             events.extend(at_site.take(1));
         }
         Ok(events)
@@ -114,23 +170,43 @@ impl Rules<'_> {
         // failback that the request did not name.
         let is_concerned = match away {
             Some(away) => {
-                away.site == site && away.returned.is_none_or(|last| reported.contains(&(server.id, last)))
+                away.site == site
+                    && away
+                        .returned
+                        .is_none_or(|last| reported.contains(&(server.id, last)))
             }
-            None => self.compute.sent_to(site).contains(&server.id) || self.is_sent_to(site, server),
+            None => {
+                self.compute.sent_to(site).contains(&server.id) || self.is_sent_to(site, server)
+            }
         };
         if !is_concerned || self.compute.failbacks_from(site).contains(&server.id) {
             return Vec::new();
         }
         let set = |location| {
-            ServerLocationSet { site: site.to_owned(), subject: server.subject(), location }.into()
+            ServerLocationSet {
+                site: site.to_owned(),
+                subject: server.subject(),
+                location,
+            }
+            .into()
         };
         if !taken_over.contains(&server.id) {
             return Vec::from_iter(away.map(|_| set(ServerLocation::AtSource)));
         }
         let is_news = self.compute.taken_over_by(server.id).is_none();
-        let stop =
-            server.is_on.then(|| ServerPowerSet { subject: server.subject(), is_on: false, grace_seconds: 0 }.into());
-        is_news.then(|| set(ServerLocation::AtSite)).into_iter().chain(stop).collect()
+        let stop = server.is_on.then(|| {
+            ServerPowerSet {
+                subject: server.subject(),
+                is_on: false,
+                grace_seconds: 0,
+            }
+            .into()
+        });
+        is_news
+            .then(|| set(ServerLocation::AtSite))
+            .into_iter()
+            .chain(stop)
+            .collect()
     }
 
     fn is_sent_to(&self, site: &str, server: &Server) -> bool {
@@ -140,7 +216,11 @@ impl Rules<'_> {
         })
     }
 
-    pub(in crate::decide::compute) fn fail_back_from_site(&self, id: ServerId, to: Option<HostId>) -> Decided {
+    pub(in crate::decide::compute) fn fail_back_from_site(
+        &self,
+        id: ServerId,
+        to: Option<HostId>,
+    ) -> Decided {
         let server = self.server(id, Privilege::ServerTakeover)?;
         self.require_all_customers()?;
         if self.compute.taken_over_by(id).is_none() {
@@ -151,22 +231,40 @@ impl Rules<'_> {
             return Err(Refused::conflict("not_taken_over", detail));
         }
         let place = self.place_for_failback(server, to)?;
-        let steps = if place == server.place { STEPS.to_vec() } else { STEPS_ON_ANOTHER_HOST.to_vec() };
+        let steps = if place == server.place {
+            STEPS.to_vec()
+        } else {
+            STEPS_ON_ANOTHER_HOST.to_vec()
+        };
         let task = self.new_task_id();
         let label = self.label_for_replaced_data(server, "left-behind-")?;
         let point = RecoveryPointId::new(self.unique_bytes(b"failback"));
-        let mut events =
-            self.end_tasks_or_refuse(server, |task| task.run().is_some() || self.waits_for_ever(task))?;
-        let work = TaskKind::Rollback { point, from: place.clone(), label };
+        let mut events = self.end_tasks_or_refuse(server, |task| {
+            task.run().is_some() || self.waits_for_ever(task)
+        })?;
+        let work = TaskKind::Rollback {
+            point,
+            from: place.clone(),
+            label,
+        };
         events.extend(self.start(Some(server.subject()), place, work)?);
-        events.push(TaskPlanned { task, steps, cause: None }.into());
+        events.push(
+            TaskPlanned {
+                task,
+                steps,
+                cause: None,
+            }
+            .into(),
+        );
         Ok(events)
     }
 
     /// The pool to which a server fails back: its own, unless another host is named or its own host
     /// does not answer. In that case a host with recovery points of the server is preferred.
     fn place_for_failback(&self, server: &Server, to: Option<HostId>) -> Result<PoolRef, Refused> {
-        let present_place = self.capabilities_of_active_host(server.place.host).map(|_| server.place.clone());
+        let present_place = self
+            .capabilities_of_active_host(server.place.host)
+            .map(|_| server.place.clone());
         let is_bound = to.map_or(present_place.is_ok(), |to| to == server.place.host);
         #[cfg(bug = "failback_needs_its_host")]
         let is_bound = is_bound || log_format::planted::is_on("failback_needs_its_host");
@@ -174,15 +272,28 @@ impl Rules<'_> {
             return present_place;
         }
         let store = self.compute.store_of(server);
-        let with_room = Requirements { store, ..Requirements::with_capacity(&server.profile) };
-        let any = Requirements { store, ..Requirements::of(&server.profile) };
+        let with_room = Requirements {
+            store,
+            ..Requirements::with_capacity(&server.profile)
+        };
+        let any = Requirements {
+            store,
+            ..Requirements::of(&server.profile)
+        };
         if let Some(to) = to {
             return self.place_on(to, with_room);
         }
-        let has_points = |host| self.compute.replicas(server).any(|point| point.place.host == host);
-        let other =
-            self.place_anywhere(with_room, has_points).or_else(|| self.place_anywhere(with_room, |_| true));
-        other.or_else(|| self.place_anywhere(any, |_| true)).map_or(present_place, Ok)
+        let has_points = |host| {
+            self.compute
+                .replicas(server)
+                .any(|point| point.place.host == host)
+        };
+        let other = self
+            .place_anywhere(with_room, has_points)
+            .or_else(|| self.place_anywhere(with_room, |_| true));
+        other
+            .or_else(|| self.place_anywhere(any, |_| true))
+            .map_or(present_place, Ok)
     }
 
     /// Adds the events that follow the end of a failback. Its last snapshot is the base of the next
@@ -198,20 +309,29 @@ impl Rules<'_> {
             return;
         }
         let server = task.server().and_then(|id| self.compute.server(id));
-        let (Some(server), Some(site), Some(last)) = (server, task.site.clone(), task.source_point()) else { return };
+        let (Some(server), Some(site), Some(last)) =
+            (server, task.site.clone(), task.source_point())
+        else {
+            return;
+        };
         let fetched = |point| leftover_in(&task.at, server.id, LeftoverKind::Snapshot(point));
         leftovers.push(fetched(task.second_point()));
         if *ending != TaskOutcome::Completed {
-            let may_have_volume =
-                task.is_failback_to_another_host() && self.compute.host_with_blocking_leftover(task).is_none();
+            let may_have_volume = task.is_failback_to_another_host()
+                && self.compute.host_with_blocking_leftover(task).is_none();
             leftovers.extend(
-                may_have_volume.then(|| leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch))),
+                may_have_volume
+                    .then(|| leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch))),
             );
             return leftovers.push(fetched(last));
         }
         if task.is_failback_to_another_host() {
             events.push(server_moved_event(server, &task.at));
-            leftovers.push(leftover_in(&server.place, server.id, LeftoverKind::Diverged(task.epoch, task.point())));
+            leftovers.push(leftover_in(
+                &server.place,
+                server.id,
+                LeftoverKind::Diverged(task.epoch, task.point()),
+            ));
         }
         let subject = server.subject();
         let purpose = SnapshotPurpose::SentToSite(site.clone());
@@ -227,19 +347,41 @@ impl Rules<'_> {
         leftovers.extend(self.bases_displaced_by(&point));
         events.push(RecoveryPointKept { point }.into());
         events.push(
-            ServerLocationSet { site, subject: subject.clone(), location: ServerLocation::Returning(last) }
-                .into(),
+            ServerLocationSet {
+                site,
+                subject: subject.clone(),
+                location: ServerLocation::Returning(last),
+            }
+            .into(),
         );
-        if self.compute.taken_over_by(server.id).is_none_or(|away| !away.is_off) {
-            events
-                .push(ServerPowerSet { subject, is_on: true, grace_seconds: server.profile.grace_seconds }.into());
+        if self
+            .compute
+            .taken_over_by(server.id)
+            .is_none_or(|away| !away.is_off)
+        {
+            events.push(
+                ServerPowerSet {
+                    subject,
+                    is_on: true,
+                    grace_seconds: server.profile.grace_seconds,
+                }
+                .into(),
+            );
         }
     }
 
     /// The incremental bases for a site that a new base replaces, including those on the server's
     /// former hosts.
-    pub(in crate::decide::compute) fn bases_displaced_by(&self, new: &RecoveryPoint) -> Vec<Leftover> {
-        let older = self.compute.points_of(new.server).iter().rev().filter(|point| point.purpose == new.purpose);
+    pub(in crate::decide::compute) fn bases_displaced_by(
+        &self,
+        new: &RecoveryPoint,
+    ) -> Vec<Leftover> {
+        let older = self
+            .compute
+            .points_of(new.server)
+            .iter()
+            .rev()
+            .filter(|point| point.purpose == new.purpose);
         older
             .skip(BASES_PER_SITE - 1)
             .filter(|point| !self.is_used_by_open_task(point))

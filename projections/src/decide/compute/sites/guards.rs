@@ -3,8 +3,8 @@
 //! archive, a pool, a repository, or the message of a site.
 
 use log_format::event::{
-    AddressFilter, AllowedAddress, AllowedAddresses, Event, OwnRules, RecoveryPoint, ServerRemembered, ServerOption,
-    ServerSpec,
+    AddressFilter, AllowedAddress, AllowedAddresses, Event, OwnRules, RecoveryPoint, ServerOption,
+    ServerRemembered, ServerSpec,
 };
 use log_format::ids::ServerId;
 
@@ -16,36 +16,65 @@ impl Compute {
     /// The settings that this cluster has granted to a server: its current ones, those of its
     /// newest copy, or those from a restored cluster state.
     pub(in crate::decide::compute) fn granted_to(&self, id: ServerId) -> Option<&ServerSpec> {
-        let is_own = |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| !facts.is_found);
-        let copied = || self.points_of(id).iter().rfind(is_own).map(|point| &point.profile);
-        self.server(id).map(|server| &server.profile).or_else(copied).or_else(|| self.customer_limits.remembered.get(&id))
+        let is_own =
+            |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| !facts.is_found);
+        let copied = || {
+            self.points_of(id)
+                .iter()
+                .rfind(is_own)
+                .map(|point| &point.profile)
+        };
+        self.server(id)
+            .map(|server| &server.profile)
+            .or_else(copied)
+            .or_else(|| self.customer_limits.remembered.get(&id))
     }
 
     /// The events that record each server's granted settings in a backup of the cluster's state.
     pub fn grants(&self) -> Vec<Event> {
         let mut ids = Vec::from_iter(
-            self.servers.keys().chain(self.deleted.keys()).chain(self.customer_limits.remembered.keys()),
+            self.servers
+                .keys()
+                .chain(self.deleted.keys())
+                .chain(self.customer_limits.remembered.keys()),
         );
         ids.sort();
         ids.dedup();
         let event = |id: &ServerId| {
             let mut profile = self.granted_to(*id)?.clone();
-            let reachability = self.last_granted(*id).map(|spec| spec.reachability().clone());
+            let reachability = self
+                .last_granted(*id)
+                .map(|spec| spec.reachability().clone());
             profile.set(ServerOption::Reachability(reachability.unwrap_or_default()));
-            Some(ServerRemembered { server: *id, profile }.into())
+            Some(
+                ServerRemembered {
+                    server: *id,
+                    profile,
+                }
+                .into(),
+            )
         };
         ids.into_iter().filter_map(event).collect()
     }
 
     /// Strips from foreign settings anything that would loosen a guard. What the same customer was
     /// `granted` is kept, and so are allowed addresses in a customer's own networks.
-    pub(in crate::decide::compute) fn guarded(&self, given: &ServerSpec, granted: Option<&ServerSpec>) -> ServerSpec {
+    pub(in crate::decide::compute) fn guarded(
+        &self,
+        given: &ServerSpec,
+        granted: Option<&ServerSpec>,
+    ) -> ServerSpec {
         let granted = granted.filter(|granted| granted.customer == given.customer);
-        let mut usual = ServerSpec { options: Vec::new(), rules: OwnRules::default(), ..given.clone() };
+        let mut usual = ServerSpec {
+            options: Vec::new(),
+            rules: OwnRules::default(),
+            ..given.clone()
+        };
         usual.set(ServerOption::AddressFilter(AddressFilter::On));
         let is_in_own_network = |address: &AllowedAddress| {
-            let mut networks =
-                self.networks().filter(|network| network.customer == given.customer && network.customer != SYSTEM);
+            let mut networks = self
+                .networks()
+                .filter(|network| network.customer == given.customer && network.customer != SYSTEM);
             matches!(address, AllowedAddress::Range(range) if networks.any(|network| network.range.contains(range)))
         };
         let mut allowed = given.allowed_addresses().to_vec();
@@ -56,9 +85,15 @@ impl Compute {
         let mut spec = usual.clone();
         // The option's default is the looser filter of servers that predate address filters, so it
         // is checked explicitly.
-        for option in given.options.iter().cloned().chain([ServerOption::AddressFilter(given.address_filter())])
+        for option in given
+            .options
+            .iter()
+            .cloned()
+            .chain([ServerOption::AddressFilter(given.address_filter())])
         {
-            if !is_looser(&usual, &option) || granted.is_some_and(|granted| !is_looser(granted, &option)) {
+            if !is_looser(&usual, &option)
+                || granted.is_some_and(|granted| !is_looser(granted, &option))
+            {
                 spec.set(option);
             }
         }
@@ -81,8 +116,17 @@ impl Compute {
 /// The API names of a manifest's settings that were dropped because they would have loosened a
 /// guard.
 pub fn dropped_settings(given: &ServerSpec, made: &ServerSpec) -> Vec<&'static str> {
-    let options = given.options.iter().filter(|option| !matches!(option, ServerOption::AddressFilter(_)));
+    let options = given
+        .options
+        .iter()
+        .filter(|option| !matches!(option, ServerOption::AddressFilter(_)));
     let filter = ServerOption::AddressFilter(given.address_filter());
-    let looser = [&filter].into_iter().chain(options).filter(|option| is_looser(made, option));
-    looser.map(ServerOption::name).chain((given.rules != made.rules).then_some("protection")).collect()
+    let looser = [&filter]
+        .into_iter()
+        .chain(options)
+        .filter(|option| is_looser(made, option));
+    looser
+        .map(ServerOption::name)
+        .chain((given.rules != made.rules).then_some("protection"))
+        .collect()
 }

@@ -2,12 +2,13 @@
 //! another cluster. Their settings may come from anyone, so they are checked like a user's.
 
 use log_format::event::{
-    Dataset, DatasetDefined, TaskKind, OwnRules, RecoveryPointKept, PoolRef, Privilege, Retention, HealthCheckSetting,
-    SnapshotPurpose, Subject, ServerAdded, ServerAdopted, ServerImported, ServerOption, ServerSpec,
+    Dataset, DatasetDefined, HealthCheckSetting, OwnRules, PoolRef, Privilege, RecoveryPointKept,
+    Retention, ServerAdded, ServerAdopted, ServerImported, ServerOption, ServerSpec,
+    SnapshotPurpose, Subject, TaskKind,
 };
 use log_format::ids::{Epoch, ServerId};
 
-use crate::decide::compute::command::{FoundRecoveryPoint, NewImport, IncomingServer, NicRequest};
+use crate::decide::compute::command::{FoundRecoveryPoint, IncomingServer, NewImport, NicRequest};
 use crate::decide::compute::copies::schedules::{MAX_KEPT_POINTS, MAX_SCHEDULES};
 use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::networks::nics::OldAddresses;
@@ -31,15 +32,26 @@ impl Compute {
     /// The name of the dataset that lists the snapshots of an adopted pool.
     pub fn adopted_dataset_name(&self, place: &PoolRef) -> String {
         let usual = format!("from-{:.1$}", place.pool, LONGEST_NAME - 12);
-        let is_taken = self.dataset(&usual).is_some_and(|other| other.place != *place)
+        let is_taken = self
+            .dataset(&usual)
+            .is_some_and(|other| other.place != *place)
             || self.repository(&usual).is_some();
-        if is_taken { format!("{usual}-{:.6}", place.host.to_string()) } else { usual }
+        if is_taken {
+            format!("{usual}-{:.6}", place.host.to_string())
+        } else {
+            usual
+        }
     }
 
     /// The id in this cluster of the server that a manifest names. A paired cluster has other ids.
     fn own_id_of(&self, id: ServerId) -> ServerId {
-        let is_known = |server: &ServerId| self.history_of(*server).is_some() || self.source_server(*server).is_some();
-        self.sites().map(|state| state.site.other_id(id)).find(is_known).unwrap_or(id)
+        let is_known = |server: &ServerId| {
+            self.history_of(*server).is_some() || self.source_server(*server).is_some()
+        };
+        self.sites()
+            .map(|state| state.site.other_id(id))
+            .find(is_known)
+            .unwrap_or(id)
     }
 
     /// Assigns each address of another cluster's server to the local network that contains it, if
@@ -51,7 +63,11 @@ impl Compute {
                 network.range.contains(&address.address)
                     && [customer.as_str(), SYSTEM].contains(&network.customer.as_str())
             };
-            if let Some(network) = self.network(&address.network).filter(holds).or(self.networks().find(holds)) {
+            if let Some(network) = self
+                .network(&address.network)
+                .filter(holds)
+                .or(self.networks().find(holds))
+            {
                 address.network.clone_from(&network.name);
             }
         }
@@ -68,11 +84,15 @@ impl Rules<'_> {
     ) -> Result<ServerSpec, Refused> {
         check_name("name", &given.name)?;
         check_path("origin", &given.origin)?;
-        if given.nics.len() > ServerSpec::MAX_NICS || given.addresses().count() > ServerSpec::MAX_ADDRESSES {
+        if given.nics.len() > ServerSpec::MAX_NICS
+            || given.addresses().count() > ServerSpec::MAX_ADDRESSES
+        {
             let advice = "has more interfaces or addresses than a server can have: 8 and 32";
             return Err(Refused::invalid("name", &given.name, advice));
         }
-        given.addresses().try_for_each(|address| check_name("network", &address.network.to_ascii_lowercase()))?;
+        given
+            .addresses()
+            .try_for_each(|address| check_name("network", &address.network.to_ascii_lowercase()))?;
         let mut spec = ServerSpec {
             customer: customer.to_owned(),
             memory_bytes: checked_memory(given.memory_bytes)?,
@@ -97,14 +117,19 @@ impl Rules<'_> {
         given: &ServerSpec,
         customer: &str,
     ) -> Result<ServerSpec, Refused> {
-        Ok(self.compute.guarded(&self.checked_foreign_spec(given, customer)?, None))
+        Ok(self
+            .compute
+            .guarded(&self.checked_foreign_spec(given, customer)?, None))
     }
 
     /// What the cluster has granted to the server that a manifest names. A customer gets only what
     /// that server has now, since the provider may have taken something back after a backup.
     fn granted_to_original(&self, original: Option<ServerId>) -> Option<&ServerSpec> {
-        let original = original.filter(|id| self.is_provider() || self.compute.server(*id).is_some())?;
-        self.compute.granted_to(original).filter(|spec| self.rights.reaches(&spec.customer))
+        let original =
+            original.filter(|id| self.is_provider() || self.compute.server(*id).is_some())?;
+        self.compute
+            .granted_to(original)
+            .filter(|spec| self.rights.reaches(&spec.customer))
     }
 
     /// The customer of an incoming server if the caller names none. The manifest's customer is used
@@ -112,8 +137,13 @@ impl Rules<'_> {
     fn customer_for<'b>(&'b self, brought: &'b str, granted: Option<&'b ServerSpec>) -> &'b str {
         let may_choose = self.keeps_settings || !self.is_provider();
         let brought = may_choose.then_some(brought);
-        let mut known = granted.map(|spec| spec.customer.as_str()).into_iter().chain(brought);
-        known.find(|name| self.check_customer(name).is_ok()).unwrap_or_else(|| self.usual_customer())
+        let mut known = granted
+            .map(|spec| spec.customer.as_str())
+            .into_iter()
+            .chain(brought);
+        known
+            .find(|name| self.check_customer(name).is_ok())
+            .unwrap_or_else(|| self.usual_customer())
     }
 
     /// A manifest's settings, reduced to what the new server may have.
@@ -125,7 +155,8 @@ impl Rules<'_> {
         let spec = if self.keeps_settings {
             given.clone()
         } else {
-            self.compute.guarded(given, self.granted_to_original(original))
+            self.compute
+                .guarded(given, self.granted_to_original(original))
         };
         if self.keeps_settings && spec.rules != OwnRules::default() {
             self.rights.require(Privilege::SettingsEdit)?;
@@ -134,19 +165,41 @@ impl Rules<'_> {
     }
 
     /// The settings of an incoming server. It keeps its IP and MAC addresses if they are free.
-    fn spec_of(&self, new: IncomingServer, original: Option<ServerId>) -> Result<ServerSpec, Refused> {
-        let IncomingServer { spec: given, name, customer, nic, is_on: _ } = new;
+    fn spec_of(
+        &self,
+        new: IncomingServer,
+        original: Option<ServerId>,
+    ) -> Result<ServerSpec, Refused> {
+        let IncomingServer {
+            spec: given,
+            name,
+            customer,
+            nic,
+            is_on: _,
+        } = new;
         let granted = self.granted_to_original(original);
-        let customer = customer.unwrap_or_else(|| self.customer_for(&given.customer, granted).to_owned());
+        let customer =
+            customer.unwrap_or_else(|| self.customer_for(&given.customer, granted).to_owned());
         self.check_customer(&customer)?;
-        let named = ServerSpec { name: name.unwrap_or_else(|| given.name.clone()), ..given };
+        let named = ServerSpec {
+            name: name.unwrap_or_else(|| given.name.clone()),
+            ..given
+        };
         self.check_name_is_free(&named.name)?;
-        if matches!(ServerOption::check(&named.options), Some(HealthCheckSetting::Command(_))) {
+        if matches!(
+            ServerOption::check(&named.options),
+            Some(HealthCheckSetting::Command(_))
+        ) {
             self.rights.require(Privilege::ServerEnter)?;
         }
         let old = self.admitted(&self.checked_foreign_spec(&named, &customer)?, original)?;
         let old = self.compute.with_own_networks(old);
-        let Some(nic) = nic else { return Ok(ServerSpec { nics: Vec::new(), ..old }) };
+        let Some(nic) = nic else {
+            return Ok(ServerSpec {
+                nics: Vec::new(),
+                ..old
+            });
+        };
         let is_unknown = |network: &str| self.former_network(network, &customer).is_none();
         if let Some(first) = old.addresses().next()
             && is_unknown(&first.network)
@@ -166,12 +219,26 @@ impl Rules<'_> {
         }
         // A customer must not use a manifest to choose an address in a network that it does not
         // own.
-        let may_keep =
-            self.is_provider() || self.compute.networks_of(&old).all(|network| self.owns_link(network));
-        let addresses = if may_keep { OldAddresses::KeptIfFree } else { OldAddresses::Replaced };
+        let may_keep = self.is_provider()
+            || self
+                .compute
+                .networks_of(&old)
+                .all(|network| self.owns_link(network));
+        let addresses = if may_keep {
+            OldAddresses::KeptIfFree
+        } else {
+            OldAddresses::Replaced
+        };
         if !self.is_provider() {
-            for address in old.addresses().filter(|address| !is_unknown(&address.network)).skip(1) {
-                let wanted = NicRequest { network: Some(address.network.clone()), ..NicRequest::default() };
+            for address in old
+                .addresses()
+                .filter(|address| !is_unknown(&address.network))
+                .skip(1)
+            {
+                let wanted = NicRequest {
+                    network: Some(address.network.clone()),
+                    ..NicRequest::default()
+                };
                 self.network_for(&wanted, &customer, None)?;
             }
             self.network_for(&nic, &customer, None)?;
@@ -180,7 +247,13 @@ impl Rules<'_> {
     }
 
     pub(in crate::decide::compute) fn import(&self, import: NewImport) -> Decided {
-        let NewImport { new, host, pool, original, with_trunks } = import;
+        let NewImport {
+            new,
+            host,
+            pool,
+            original,
+            with_trunks,
+        } = import;
         self.rights.require(Privilege::ServerEdit)?;
         let is_on = new.is_on;
         let original = original.map(|id| self.compute.own_id_of(id));
@@ -191,8 +264,12 @@ impl Rules<'_> {
         if let Some(original) = original {
             self.compute.spare_unseen_original(&mut spec, original);
         }
-        self.compute.set_apart(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
-        let needs = Requirements { pool: pool.as_deref(), ..Requirements::with_capacity(&spec) };
+        self.compute
+            .set_apart(&mut spec, original.unwrap_or(self.new_id()), with_trunks);
+        let needs = Requirements {
+            pool: pool.as_deref(),
+            ..Requirements::with_capacity(&spec)
+        };
         let place = match (host, &pool) {
             (None, None) => self.place_near(self.command.origin.host, needs),
             _ => self.place_on(host.unwrap_or(self.command.origin.host), needs),
@@ -202,16 +279,23 @@ impl Rules<'_> {
         // server.
         let is_own = |original: &ServerId| {
             let ancestor = self.compute.ancestor_of(*original);
-            let mut related = self.compute.servers().filter(|server| server.history.ancestor == ancestor);
+            let mut related = self
+                .compute
+                .servers()
+                .filter(|server| server.history.ancestor == ancestor);
             let mut copies = self.compute.points_of(*original).iter();
             related.all(|server| self.rights.reaches(&server.profile.customer))
                 && copies.all(|point| self.rights.reaches(&point.profile.customer))
         };
-        let subject =
-            Subject { id: self.new_id(), name: spec.name.clone(), customer: spec.customer.clone() };
+        let subject = Subject {
+            id: self.new_id(),
+            name: spec.name.clone(),
+            customer: spec.customer.clone(),
+        };
         let original = original.filter(is_own);
         self.add_customers_limits(&mut spec, &place, original);
-        let brought = self.bring_reachability(subject.id, &spec, &given, Origin::Manifest(original));
+        let brought =
+            self.bring_reachability(subject.id, &spec, &given, Origin::Manifest(original));
         let mut events = self.add_server(spec, place, is_on, TaskKind::Import)?;
         events.extend(brought);
         events.extend(original.map(|original| ServerImported { subject, original }.into()));
@@ -225,7 +309,10 @@ impl Rules<'_> {
     }
 
     /// Refuses a caller who may not adopt, and a pool that the cluster lacks.
-    pub(in crate::decide::compute) fn require_adopted_pool(&self, place: &PoolRef) -> Result<(), Refused> {
+    pub(in crate::decide::compute) fn require_adopted_pool(
+        &self,
+        place: &PoolRef,
+    ) -> Result<(), Refused> {
         self.rights.require(Privilege::StorageEdit)?;
         self.require_all_customers()?;
         self.require_pool(place)
@@ -240,26 +327,55 @@ impl Rules<'_> {
     ) -> Decided {
         self.require_adopted_pool(&place)?;
         self.rights.require(Privilege::ServerEdit)?;
-        let is_left = self.compute.leftovers().any(|(leftover, _)| leftover.server == id);
+        let is_left = self
+            .compute
+            .leftovers()
+            .any(|(leftover, _)| leftover.server == id);
         if self.compute.server(id).is_some() || is_left || epoch > MAX_ADOPTED_EPOCH {
-            let name = self.compute.server(id).map_or(&new.spec.name, |server| &server.profile.name);
-            let detail = format!("the cluster has {name} already, so this volume is an older one of it");
+            let name = self
+                .compute
+                .server(id)
+                .map_or(&new.spec.name, |server| &server.profile.name);
+            let detail =
+                format!("the cluster has {name} already, so this volume is an older one of it");
             return Err(Refused::conflict("already_exists", detail));
         }
         let is_on = new.is_on;
         let given = new.spec.clone();
         let mut profile = self.spec_of(new, Some(id))?;
         self.compute.set_apart(&mut profile, id, false);
-        self.place_on(place.host, Requirements { pool: Some(&place.pool), ..Requirements::of(&profile) })?;
+        self.place_on(
+            place.host,
+            Requirements {
+                pool: Some(&place.pool),
+                ..Requirements::of(&profile)
+            },
+        )?;
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
         self.add_customers_limits(&mut profile, &place, None);
-        let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
+        let subject = Subject {
+            id,
+            name: profile.name.clone(),
+            customer: profile.customer.clone(),
+        };
         let named = name_all_endpoints(&profile);
         let brought = self.bring_reachability(id, &profile, &given, Origin::Manifest(Some(id)));
-        let added = ServerAdded { server: id, profile, place, is_on };
-        let adopted = ServerAdopted { subject, epoch: epoch.max(Epoch::new(1)) };
-        Ok([added.into(), adopted.into()].into_iter().chain(named).chain(brought).collect())
+        let added = ServerAdded {
+            server: id,
+            profile,
+            place,
+            is_on,
+        };
+        let adopted = ServerAdopted {
+            subject,
+            epoch: epoch.max(Epoch::new(1)),
+        };
+        Ok([added.into(), adopted.into()]
+            .into_iter()
+            .chain(named)
+            .chain(brought)
+            .collect())
     }
 
     pub(in crate::decide::compute) fn adopt_points(
@@ -273,7 +389,10 @@ impl Rules<'_> {
         let mut events = Vec::new();
         let mut labels = Vec::new();
         for copy in self.checked_copies(found)? {
-            let is_home = self.compute.server(copy.server).is_some_and(|server| server.place == *place);
+            let is_home = self
+                .compute
+                .server(copy.server)
+                .is_some_and(|server| server.place == *place);
             let label = copy.label.clone().filter(|label| {
                 is_home
                     && check_name("label", label).is_ok()
@@ -285,20 +404,37 @@ impl Rules<'_> {
             if is_in_image && !is_home {
                 continue;
             }
-            let label =
-                label.or_else(|| is_in_image.then(|| format!("adopted-{:.8}", copy.point.to_string())));
+            let label = label
+                .or_else(|| is_in_image.then(|| format!("adopted-{:.8}", copy.point.to_string())));
             labels.extend(label.clone().map(|label| (copy.server, label)));
-            let purpose =
-                label.map_or_else(|| SnapshotPurpose::Backup(name.clone()), SnapshotPurpose::Labelled);
-            events.push(RecoveryPointKept { point: copy.into_point(place.clone(), purpose) }.into());
+            let purpose = label.map_or_else(
+                || SnapshotPurpose::Backup(name.clone()),
+                SnapshotPurpose::Labelled,
+            );
+            events.push(
+                RecoveryPointKept {
+                    point: copy.into_point(place.clone(), purpose),
+                }
+                .into(),
+            );
         }
         if labels.len() < events.len() && self.compute.dataset(&name).is_none() {
             if self.compute.datasets.len() >= MAX_SCHEDULES {
                 return Err(Refused::Full("datasets", MAX_SCHEDULES));
             }
             let most = u16::try_from(MAX_KEPT_POINTS).unwrap_or(u16::MAX);
-            let retention = Retention { last: most, daily: most, weekly: most, monthly: most };
-            let dataset = Dataset { name, place: place.clone(), retention, tests_each_backup: false };
+            let retention = Retention {
+                last: most,
+                daily: most,
+                weekly: most,
+                monthly: most,
+            };
+            let dataset = Dataset {
+                name,
+                place: place.clone(),
+                retention,
+                tests_each_backup: false,
+            };
             events.insert(0, DatasetDefined { dataset }.into());
         }
         Ok(events)
@@ -310,14 +446,23 @@ impl Rules<'_> {
         mut found: Vec<FoundRecoveryPoint>,
     ) -> Result<Vec<FoundRecoveryPoint>, Refused> {
         if found.len() > FoundRecoveryPoint::MAX {
-            return Err(Refused::Full("copies in one request", FoundRecoveryPoint::MAX));
+            return Err(Refused::Full(
+                "copies in one request",
+                FoundRecoveryPoint::MAX,
+            ));
         }
         found.sort_by_key(|copy| (copy.taken_at, copy.point));
         found.dedup_by_key(|copy| copy.point);
-        found.into_iter().map(|copy| self.checked_copy(copy)).collect()
+        found
+            .into_iter()
+            .map(|copy| self.checked_copy(copy))
+            .collect()
     }
 
-    pub(in crate::decide::compute) fn checked_copy(&self, copy: FoundRecoveryPoint) -> Result<FoundRecoveryPoint, Refused> {
+    pub(in crate::decide::compute) fn checked_copy(
+        &self,
+        copy: FoundRecoveryPoint,
+    ) -> Result<FoundRecoveryPoint, Refused> {
         if self.compute.points_of(copy.server).len() >= MAX_FOUND_POINTS {
             return Err(Refused::Full("copies of one server", MAX_FOUND_POINTS));
         }
@@ -328,10 +473,20 @@ impl Rules<'_> {
         // that is older than its customer belongs to a removed customer of the same name.
         let accounts = &self.model.accounts;
         let named = &copy.spec.customer;
-        let is_of_named = accounts.has_customer(named) && accounts.customer_since(named) <= copy.taken_at;
-        let known = self.compute.granted_to(copy.server).map(|spec| &spec.customer);
-        let customer = known.or(is_of_named.then_some(named)).map_or(SYSTEM, String::as_str);
+        let is_of_named =
+            accounts.has_customer(named) && accounts.customer_since(named) <= copy.taken_at;
+        let known = self
+            .compute
+            .granted_to(copy.server)
+            .map(|spec| &spec.customer);
+        let customer = known
+            .or(is_of_named.then_some(named))
+            .map_or(SYSTEM, String::as_str);
         let spec = self.checked_foreign_spec(&copy.spec, customer)?;
-        Ok(FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(self.now.clock), ..copy })
+        Ok(FoundRecoveryPoint {
+            spec,
+            taken_at: copy.taken_at.min(self.now.clock),
+            ..copy
+        })
     }
 }

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Destination, FailoverPolicy, RecoveryPoint, Privilege, Schedule, Site, SiteDefined, SitePointExpected,
-    SiteRemoved, SiteRole, SnapshotPurpose, SourcePolicy, ServerLocation, ServerLocationSet,
+    Destination, FailoverPolicy, Privilege, RecoveryPoint, Schedule, ServerLocation,
+    ServerLocationSet, Site, SiteDefined, SitePointExpected, SiteRemoved, SiteRole,
+    SnapshotPurpose, SourcePolicy,
 };
 use log_format::ids::{Epoch, PairingId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
@@ -40,12 +41,21 @@ impl Compute {
 
     /// The source that uses a pairing to send its copies here.
     pub fn source_with(&self, id: PairingId) -> Option<&Site> {
-        self.sites().map(|state| &state.site).find(|site| site.id == id && site.policy().is_some())
+        self.sites()
+            .map(|state| &state.site)
+            .find(|site| site.id == id && site.policy().is_some())
     }
 
     /// The servers of a source, by their ids in this cluster.
-    pub fn servers_of_source<'a>(&'a self, site: &'a str) -> impl Iterator<Item = (ServerId, &'a SourceServer)> {
-        self.sites.servers.iter().filter(move |(_, server)| server.site == site).map(|(id, server)| (*id, server))
+    pub fn servers_of_source<'a>(
+        &'a self,
+        site: &'a str,
+    ) -> impl Iterator<Item = (ServerId, &'a SourceServer)> {
+        self.sites
+            .servers
+            .iter()
+            .filter(move |(_, server)| server.site == site)
+            .map(|(id, server)| (*id, server))
     }
 
     pub fn source_server(&self, server: ServerId) -> Option<&SourceServer> {
@@ -53,8 +63,13 @@ impl Compute {
     }
 
     /// The recovery points of a source's server, the oldest first.
-    pub fn points_from_site(&self, server: ServerId) -> impl DoubleEndedIterator<Item = &RecoveryPoint> {
-        self.points_of(server).iter().filter(|point| matches!(point.purpose, SnapshotPurpose::FromSite(_)))
+    pub fn points_from_site(
+        &self,
+        server: ServerId,
+    ) -> impl DoubleEndedIterator<Item = &RecoveryPoint> {
+        self.points_of(server)
+            .iter()
+            .filter(|point| matches!(point.purpose, SnapshotPurpose::FromSite(_)))
     }
 
     /// The newest snapshot of a server that a site has received.
@@ -66,18 +81,31 @@ impl Compute {
     /// The site that has taken over a server of this cluster. The server cannot start here
     /// meanwhile.
     pub fn taken_over_by(&self, server: ServerId) -> Option<&ServerAtSite> {
-        self.sites.away.get(&server).filter(|away| away.returned.is_none())
+        self.sites
+            .away
+            .get(&server)
+            .filter(|away| away.returned.is_none())
     }
 
     /// The finished failbacks that have yet to be reported to a site.
     pub fn returned_from(&self, site: &str) -> Vec<(ServerId, RecoveryPointId)> {
         let at_site = self.sites.away.iter().filter(|(_, away)| away.site == site);
-        at_site.filter_map(|(id, away)| Some((*id, away.returned?))).collect()
+        at_site
+            .filter_map(|(id, away)| Some((*id, away.returned?)))
+            .collect()
     }
 
     pub(in crate::decide::compute) fn apply_site_defined(&mut self, site: &Site) {
-        let new = || SiteState { site: site.clone(), problem: None, allowlist: Vec::new() };
-        self.sites.by_name.entry(site.name.clone()).or_insert_with(new).site = site.clone();
+        let new = || SiteState {
+            site: site.clone(),
+            problem: None,
+            allowlist: Vec::new(),
+        };
+        self.sites
+            .by_name
+            .entry(site.name.clone())
+            .or_insert_with(new)
+            .site = site.clone();
     }
 
     pub(in crate::decide::compute) fn change_site(
@@ -92,7 +120,9 @@ impl Compute {
         self.sites.by_name.remove(name);
         self.sites.servers.retain(|_, server| server.site != name);
         self.sites.away.retain(|_, away| away.site != name);
-        self.sites.reported.retain(|_, reported| reported.site != name);
+        self.sites
+            .reported
+            .retain(|_, reported| reported.site != name);
         if self.sites.sent.len() > 2 * MAX_SITES {
             let paired = Vec::from_iter(self.sites().map(|state| state.site.id));
             self.sites.sent.retain(|id, _| paired.contains(id));
@@ -101,7 +131,12 @@ impl Compute {
 
     pub(in crate::decide::compute) fn apply_point_expected(
         &mut self,
-        SitePointExpected { site, server, point, place }: &SitePointExpected,
+        SitePointExpected {
+            site,
+            server,
+            point,
+            place,
+        }: &SitePointExpected,
         at: Timestamp,
     ) {
         let new = || SourceServer {
@@ -125,34 +160,70 @@ impl Compute {
         self.sites.servers.get_mut(&server).map(change);
     }
 
-    pub(in crate::decide::compute) fn apply_server_location(&mut self, set: &ServerLocationSet, at: Timestamp) {
+    pub(in crate::decide::compute) fn apply_server_location(
+        &mut self,
+        set: &ServerLocationSet,
+        at: Timestamp,
+    ) {
         let id = set.subject.id;
         let site = set.site.clone();
-        let returning = if let ServerLocation::Returning(point) = set.location { Some(point) } else { None };
-        if self.site(&site).is_some_and(|state| state.site.policy().is_some()) {
+        let returning = if let ServerLocation::Returning(point) = set.location {
+            Some(point)
+        } else {
+            None
+        };
+        if self
+            .site(&site)
+            .is_some_and(|state| state.site.policy().is_some())
+        {
             let was_off = self.is_off_here(id);
-            self.change_source_server(id, |server| (server.returning, server.was_off) = (returning, was_off));
+            self.change_source_server(id, |server| {
+                (server.returning, server.was_off) = (returning, was_off)
+            });
         } else if self.kept_server(id).is_some() {
-            self.kept.servers.entry(id).and_modify(|kept| kept.is_of_two_clusters = true);
+            self.kept
+                .servers
+                .entry(id)
+                .and_modify(|kept| kept.is_of_two_clusters = true);
         } else if set.location == ServerLocation::AtSource {
             self.sites.away.remove(&id);
         } else {
-            self.sites.away.insert(id, ServerAtSite { site, since: at, returned: returning, is_off: false });
+            self.sites.away.insert(
+                id,
+                ServerAtSite {
+                    site,
+                    since: at,
+                    returned: returning,
+                    is_off: false,
+                },
+            );
         }
     }
 
     /// Applies the removal of a server. Its engine service refuses its last epoch from now on.
-    pub(in crate::decide::compute) fn forget_server_in_sites(&mut self, id: ServerId, epoch: Epoch) {
+    pub(in crate::decide::compute) fn forget_server_in_sites(
+        &mut self,
+        id: ServerId,
+        epoch: Epoch,
+    ) {
         self.sites.away.remove(&id);
-        self.change_source_server(id, |server| (server.epoch, server.returning) = (epoch.next(), None));
-        self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);
+        self.change_source_server(id, |server| {
+            (server.epoch, server.returning) = (epoch.next(), None)
+        });
+        self.sites
+            .reported
+            .entry(id)
+            .and_modify(|reported| reported.is_stopped_here = false);
     }
 }
 
 impl<'a> Rules<'a> {
     /// Refuses a caller who does not have access to all customers.
     pub(in crate::decide::compute) fn require_all_customers(&self) -> Result<(), Refused> {
-        allow(self.rights.reaches_all(), "that concerns all customers; ask an administrator of all")
+        allow(
+            self.rights.reaches_all(),
+            "that concerns all customers; ask an administrator of all",
+        )
     }
 
     fn require_right_to_pair(&self) -> Result<(), Refused> {
@@ -172,22 +243,34 @@ impl<'a> Rules<'a> {
     pub(super) fn source(&self, name: &str) -> Result<(&'a Site, &'a SourcePolicy), Refused> {
         let site = self.site(name)?;
         let advice = "keeps replicas of this cluster and sends none; run the command there";
-        Ok((site, site.policy().ok_or_else(|| Refused::invalid("site", name, advice))?))
+        Ok((
+            site,
+            site.policy()
+                .ok_or_else(|| Refused::invalid("site", name, advice))?,
+        ))
     }
 
     /// Finds a cluster that keeps copies of this one.
     pub(in crate::decide::compute) fn target_site(&self, name: &str) -> Result<&'a Site, Refused> {
         let site = self.site(name)?;
         let advice = "sends its replicas here and keeps none; run the command there";
-        Some(site).filter(|site| site.policy().is_none()).ok_or_else(|| Refused::invalid("site", name, advice))
+        Some(site)
+            .filter(|site| site.policy().is_none())
+            .ok_or_else(|| Refused::invalid("site", name, advice))
     }
 
     /// Checks the name of a site that is new, or is paired again with the same id and direction.
-    fn check_site(&self, name: &str, id: PairingId, is_source: bool) -> Result<Option<&'a Site>, Refused> {
+    fn check_site(
+        &self,
+        name: &str,
+        id: PairingId,
+        is_source: bool,
+    ) -> Result<Option<&'a Site>, Refused> {
         self.require_right_to_pair()?;
         check_name("name", name)?;
-        let is_other =
-            |site: &&Site| (site.name == name) != (site.id == id && site.policy().is_some() == is_source);
+        let is_other = |site: &&Site| {
+            (site.name == name) != (site.id == id && site.policy().is_some() == is_source)
+        };
         if let Some(other) = self.compute.sites().map(|state| &state.site).find(is_other) {
             return Err(Refused::Exists("site", other.name.clone()));
         }
@@ -202,7 +285,15 @@ impl<'a> Rules<'a> {
     }
 
     pub(in crate::decide::compute) fn invite(&self, new: NewInvitation) -> Decided {
-        let NewInvitation { name, id, key, secret_hash, host, customer, policy: change } = new;
+        let NewInvitation {
+            name,
+            id,
+            key,
+            secret_hash,
+            host,
+            customer,
+            policy: change,
+        } = new;
         let before = self.check_site(&name, id, true)?.and_then(Site::policy);
         self.capabilities_of_active_host(host)?;
         let mut policy = before.cloned().unwrap_or_else(|| SourcePolicy {
@@ -218,7 +309,18 @@ impl<'a> Rules<'a> {
         self.check_customer(&policy.customer)?;
         policy.invitation = Some((secret_hash, self.now.clock.after(INVITATION_LASTS)));
         let role = SiteRole::Source(changed_policy(policy, change)?);
-        Ok(vec![SiteDefined { site: Site { name, id, key, pin: None, role } }.into()])
+        Ok(vec![
+            SiteDefined {
+                site: Site {
+                    name,
+                    id,
+                    key,
+                    pin: None,
+                    role,
+                },
+            }
+            .into(),
+        ])
     }
 
     /// Redeems an invitation. The same key may ask again, since it may have missed the answer.
@@ -239,10 +341,24 @@ impl<'a> Rules<'a> {
         match policy.invitation {
             _ if site.pin == Some(pin) => Ok(Vec::new()),
             None if site.pin.is_some() => refuse("was used already"),
-            Some((hash, until)) if hash == secret_hash && until < self.now.clock => refuse("has expired"),
+            Some((hash, until)) if hash == secret_hash && until < self.now.clock => {
+                refuse("has expired")
+            }
             Some((hash, _)) if hash == secret_hash => {
-                let role = SiteRole::Source(SourcePolicy { invitation: None, ..policy.clone() });
-                Ok(vec![SiteDefined { site: Site { pin: Some(pin), role, ..site.clone() } }.into()])
+                let role = SiteRole::Source(SourcePolicy {
+                    invitation: None,
+                    ..policy.clone()
+                });
+                Ok(vec![
+                    SiteDefined {
+                        site: Site {
+                            pin: Some(pin),
+                            role,
+                            ..site.clone()
+                        },
+                    }
+                    .into(),
+                ])
             }
             Some(_) | None => refuse("is not valid"),
         }
@@ -251,17 +367,34 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn add_site(
         &self,
         name: String,
-        Pairing { id, key, pin, address }: Pairing,
+        Pairing {
+            id,
+            key,
+            pin,
+            address,
+        }: Pairing,
     ) -> Decided {
         self.check_site(&name, id, false)?;
         check_path("address", &address)?;
         Ok(vec![
-            SiteDefined { site: Site { name, id, key, pin: Some(pin), role: SiteRole::Target(address) } }
-                .into(),
+            SiteDefined {
+                site: Site {
+                    name,
+                    id,
+                    key,
+                    pin: Some(pin),
+                    role: SiteRole::Target(address),
+                },
+            }
+            .into(),
         ])
     }
 
-    pub(in crate::decide::compute) fn change_source(&self, name: &str, change: SourceChange) -> Decided {
+    pub(in crate::decide::compute) fn change_source(
+        &self,
+        name: &str,
+        change: SourceChange,
+    ) -> Decided {
         self.require_right_to_pair()?;
         let (site, policy) = self.source(name)?;
         Ok(with_policy(site, changed_policy(policy.clone(), change)?))
@@ -278,7 +411,9 @@ impl<'a> Rules<'a> {
         let (site, policy) = self.source(name)?;
         let mut policy = policy.clone();
         check_name("network", &theirs.to_ascii_lowercase())?;
-        policy.networks.retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
+        policy
+            .networks
+            .retain(|(other, _)| !other.eq_ignore_ascii_case(theirs));
         if let Some(candidate) = local_name {
             let advice = RefusalText::advised(
                 "is no network that this site's servers can use",
@@ -290,7 +425,9 @@ impl<'a> Rules<'a> {
             if policy.networks.len() >= MAX_MAPPED_NETWORKS {
                 return Err(Refused::Full("mapped networks", MAX_MAPPED_NETWORKS));
             }
-            policy.networks.push((theirs.to_owned(), local.name.clone()));
+            policy
+                .networks
+                .push((theirs.to_owned(), local.name.clone()));
             policy.networks.sort();
         }
         Ok(with_policy(site, policy))
@@ -301,22 +438,54 @@ impl<'a> Rules<'a> {
         let site = self.site(name)?;
         let is_own = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::FromSite(candidate) | SnapshotPurpose::SentToSite(candidate) if candidate == name);
         let points = Vec::from_iter(self.compute.points().filter(is_own));
-        if !points.is_empty() && !with_points && let Some(policy) = site.policy() {
-            let role = SiteRole::Source(SourcePolicy { invitation: None, ..policy.clone() });
-            return Ok(vec![SiteDefined { site: Site { pin: None, role, ..site.clone() } }.into()]);
+        if !points.is_empty()
+            && !with_points
+            && let Some(policy) = site.policy()
+        {
+            let role = SiteRole::Source(SourcePolicy {
+                invitation: None,
+                ..policy.clone()
+            });
+            return Ok(vec![
+                SiteDefined {
+                    site: Site {
+                        pin: None,
+                        role,
+                        ..site.clone()
+                    },
+                }
+                .into(),
+            ]);
         }
-        let copies_there =
-            |destination: &Destination| matches!(destination, Destination::Site(to, _) if to == name);
-        if self.compute.plans().any(|plan| copies_there(&plan.schedule.destination)) {
+        let copies_there = |destination: &Destination| matches!(destination, Destination::Site(to, _) if to == name);
+        if self
+            .compute
+            .plans()
+            .any(|plan| copies_there(&plan.schedule.destination))
+        {
             return Err(Refused::InUse(name.to_owned(), "replication jobs"));
         }
-        let is_busy = self.compute.open_tasks().any(|task| task.site.as_deref() == Some(name));
+        let is_busy = self
+            .compute
+            .open_tasks()
+            .any(|task| task.site.as_deref() == Some(name));
         if is_busy || points.iter().any(|point| self.is_used_by_open_task(point)) {
             return Err(Refused::InUse(name.to_owned(), "tasks at work"));
         }
-        let parts = self.compute.servers_of_source(name).filter_map(|(id, server)| server.unfinished_point(id));
-        let mut events = vec![SiteRemoved { site: name.to_owned() }.into()];
-        events.extend(self.mark_for_removal(None, points.into_iter().map(snapshot).chain(parts).collect()));
+        let parts = self
+            .compute
+            .servers_of_source(name)
+            .filter_map(|(id, server)| server.unfinished_point(id));
+        let mut events = vec![
+            SiteRemoved {
+                site: name.to_owned(),
+            }
+            .into(),
+        ];
+        events.extend(self.mark_for_removal(
+            None,
+            points.into_iter().map(snapshot).chain(parts).collect(),
+        ));
         events.extend(self.unsubscribe_lists(name));
         Ok(events)
     }
@@ -326,8 +495,11 @@ impl<'a> Rules<'a> {
         schedule: &Schedule,
         policy: FailoverPolicy,
     ) -> Result<(), Refused> {
-        if matches!(schedule.destination, Destination::Site(..)) && policy != FailoverPolicy::default() {
-            let advice = "is for jobs inside the cluster; a site takes over only by a person's word";
+        if matches!(schedule.destination, Destination::Site(..))
+            && policy != FailoverPolicy::default()
+        {
+            let advice =
+                "is for jobs inside the cluster; a site takes over only by a person's word";
             return Err(Refused::invalid("failover", policy.mode.name(), advice));
         }
         Ok(())
@@ -335,12 +507,18 @@ impl<'a> Rules<'a> {
 }
 
 fn changed_policy(mut policy: SourcePolicy, change: SourceChange) -> Result<SourcePolicy, Refused> {
-    policy.quota_bytes = change.quota_bytes.or(policy.quota_bytes).filter(|bytes| *bytes > 0);
+    policy.quota_bytes = change
+        .quota_bytes
+        .or(policy.quota_bytes)
+        .filter(|bytes| *bytes > 0);
     policy.keep_days = change.keep_days.unwrap_or(policy.keep_days);
     check_range("keep_days", policy.keep_days.into(), 0, MAX_KEEP_DAYS).map(|_| policy)
 }
 
 fn with_policy(before: &Site, policy: SourcePolicy) -> Vec<log_format::event::Event> {
-    let site = Site { role: SiteRole::Source(policy), ..before.clone() };
+    let site = Site {
+        role: SiteRole::Source(policy),
+        ..before.clone()
+    };
     Vec::from_iter((site != *before).then(|| SiteDefined { site }.into()))
 }

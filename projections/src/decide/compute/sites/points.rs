@@ -9,14 +9,13 @@ use std::time::Duration;
 
 use engine_protocol::format_bytes;
 use log_format::event::{
-    Event, Feature, Leftover, LeftoverKind, RecoveryPoint, RecoveryPointKept, PoolRef, SitePointExpected, SitePointReceived,
-    SnapshotPurpose, SourcePolicy, StoreKind, ServerSpec,
+    Event, Feature, Leftover, LeftoverKind, PoolRef, RecoveryPoint, RecoveryPointKept, ServerSpec,
+    SitePointExpected, SitePointReceived, SnapshotPurpose, SourcePolicy, StoreKind,
 };
-use log_format::ids::{TaskId, RecoveryPointId, ServerId};
+use log_format::ids::{RecoveryPointId, ServerId, TaskId};
 use log_format::time::Timestamp;
 
 use super::incoming::MAX_FOUND_POINTS;
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::command::FoundRecoveryPoint;
 use crate::decide::compute::copies::schedules::MAX_KEPT_POINTS;
 use crate::decide::compute::leftovers::{leftover_in, snapshot};
@@ -24,6 +23,7 @@ use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::lifecycle::MAX_SERVERS;
 use crate::decide::compute::state::Compute;
 use crate::decide::compute::state::sites::SourceServer;
+use crate::decide::{RefusalText, Refused};
 
 /// The most recovery points of one source that are in transit, or incomplete in a pool.
 pub const MAX_OFFERS: usize = 8;
@@ -37,17 +37,24 @@ const DAY: Duration = Duration::from_secs(86_400);
 impl SourceServer {
     /// The leftover for a recovery point that has not arrived completely.
     pub(super) fn unfinished_point(&self, server: ServerId) -> Option<Leftover> {
-        self.expected.as_ref().map(|(point, place)| leftover_in(place, server, LeftoverKind::Snapshot(*point)))
+        self.expected
+            .as_ref()
+            .map(|(point, place)| leftover_in(place, server, LeftoverKind::Snapshot(*point)))
     }
 }
 
 /// Until when the site holds each of a server's points, given their arrival times, oldest first.
 fn holds(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
-    let rules = [(HOUR, DAY * u32::from(keep_days > 0)), (DAY, DAY * u32::from(keep_days))];
+    let rules = [
+        (HOUR, DAY * u32::from(keep_days > 0)),
+        (DAY, DAY * u32::from(keep_days)),
+    ];
     let mut seen = BTreeSet::new();
     let until = |at: &Timestamp| {
         let period = |length: Duration| at.since(Timestamp::ZERO).as_secs() / length.as_secs();
-        let firsts = rules.into_iter().filter(|(length, _)| seen.insert((*length, period(*length))));
+        let firsts = rules
+            .into_iter()
+            .filter(|(length, _)| seen.insert((*length, period(*length))));
         at.after(firsts.map(|(_, hold)| hold).max().unwrap_or_default())
     };
     arrivals.iter().map(until).collect()
@@ -55,17 +62,32 @@ fn holds(arrivals: &[Timestamp], keep_days: u16) -> Vec<Timestamp> {
 
 impl Compute {
     fn arrival_of(&self, point: &RecoveryPoint) -> (Timestamp, u64) {
-        self.facts(point).and_then(|facts| facts.arrival).unwrap_or((point.taken_at, 0))
+        self.facts(point)
+            .and_then(|facts| facts.arrival)
+            .unwrap_or((point.taken_at, 0))
     }
 
     /// The recovery points of a source's server, the oldest first, each with the time before which
     /// the source cannot displace it.
-    pub fn held_points(&self, server: ServerId, policy: &SourcePolicy) -> Vec<(&RecoveryPoint, Timestamp)> {
-        let arrivals = Vec::from_iter(self.points_from_site(server).map(|point| self.arrival_of(point).0));
+    pub fn held_points(
+        &self,
+        server: ServerId,
+        policy: &SourcePolicy,
+    ) -> Vec<(&RecoveryPoint, Timestamp)> {
+        let arrivals = Vec::from_iter(
+            self.points_from_site(server)
+                .map(|point| self.arrival_of(point).0),
+        );
         let longer = DAY * u32::from(policy.keep_days.max(BYPASSED_DAYS));
-        let held = self.points_from_site(server).zip(holds(&arrivals, policy.keep_days));
+        let held = self
+            .points_from_site(server)
+            .zip(holds(&arrivals, policy.keep_days));
         held.map(|(point, until)| {
-            (point, self.bypassed_at(point).map_or(until, |at| until.max(at.after(longer))))
+            (
+                point,
+                self.bypassed_at(point)
+                    .map_or(until, |at| until.max(at.after(longer))),
+            )
         })
         .collect()
     }
@@ -76,9 +98,15 @@ impl Compute {
 
     /// The newest point of a source's server, if a stream with this base does not build on it and
     /// it can be held. The source's disk may then have gone back to a time before that point.
-    pub fn point_bypassed_by(&self, server: ServerId, base: Option<RecoveryPointId>) -> Option<&RecoveryPoint> {
+    pub fn point_bypassed_by(
+        &self,
+        server: ServerId,
+        base: Option<RecoveryPointId>,
+    ) -> Option<&RecoveryPoint> {
         let newest = self.points_from_site(server).next_back()?;
-        let held = self.points_from_site(server).filter(|point| self.bypassed_at(point).is_some());
+        let held = self
+            .points_from_site(server)
+            .filter(|point| self.bypassed_at(point).is_some());
         let can_hold = self.has(Feature::NewerDataWins)
             && self.bypassed_at(newest).is_none()
             && held.count() < MAX_BYPASSED;
@@ -89,12 +117,20 @@ impl Compute {
     /// oldest point, plus the streams of the later ones.
     pub fn bytes_of_source(&self, site: &str) -> u64 {
         let of_server = |(server, _)| {
-            self.points_from_site(server).enumerate().map(|(position, point)| {
-                let whole = if position == 0 { self.facts(point).and_then(|facts| facts.bytes) } else { None };
-                self.arrival_of(point).1.max(whole.unwrap_or(0))
-            })
+            self.points_from_site(server)
+                .enumerate()
+                .map(|(position, point)| {
+                    let whole = if position == 0 {
+                        self.facts(point).and_then(|facts| facts.bytes)
+                    } else {
+                        None
+                    };
+                    self.arrival_of(point).1.max(whole.unwrap_or(0))
+                })
         };
-        self.servers_of_source(site).flat_map(of_server).fold(0, u64::saturating_add)
+        self.servers_of_source(site)
+            .flat_map(of_server)
+            .fold(0, u64::saturating_add)
     }
 
     /// The bytes that a source's quota has left; `None`: it has no quota.
@@ -104,25 +140,45 @@ impl Compute {
     }
 
     /// Whether an id is that of a snapshot or a task of another server, or of an image.
-    pub(in crate::decide::compute) fn is_point_of_another(&self, id: RecoveryPointId, server: ServerId) -> bool {
+    pub(in crate::decide::compute) fn is_point_of_another(
+        &self,
+        id: RecoveryPointId,
+        server: ServerId,
+    ) -> bool {
         let is_own = self.points_of(server).iter().any(|point| point.id == id);
         (self.facts.contains_key(&id) && !is_own)
-            || self.task(TaskId::new(id.get())).is_some_and(|task| task.server() != Some(server))
+            || self
+                .task(TaskId::new(id.get()))
+                .is_some_and(|task| task.server() != Some(server))
     }
 
     /// Adds a dropped point's bytes to the next point, which may share all of that data. The
     /// estimate is corrected only when the oldest point is measured.
     pub(in crate::decide::compute) fn pass_bytes_on(&mut self, dropped: &RecoveryPoint) {
-        let mut later = self.points_from_site(dropped.server).skip_while(|point| point.id != dropped.id).skip(1);
-        let Some(next) = later.next().map(|point| point.id) else { return };
+        let mut later = self
+            .points_from_site(dropped.server)
+            .skip_while(|point| point.id != dropped.id)
+            .skip(1);
+        let Some(next) = later.next().map(|point| point.id) else {
+            return;
+        };
         drop(later);
-        let is_oldest = self.points_from_site(dropped.server).next().is_some_and(|point| point.id == dropped.id);
-        let whole = if is_oldest { self.facts(dropped).and_then(|facts| facts.bytes) } else { None };
+        let is_oldest = self
+            .points_from_site(dropped.server)
+            .next()
+            .is_some_and(|point| point.id == dropped.id);
+        let whole = if is_oldest {
+            self.facts(dropped).and_then(|facts| facts.bytes)
+        } else {
+            None
+        };
         let bytes = self.arrival_of(dropped).1.max(whole.unwrap_or(0));
         if let Some(facts) = self.facts.get_mut(&next)
             && let Some((_, candidate)) = &mut facts.arrival
         {
-            *candidate = candidate.saturating_add(bytes).min(facts.bytes.unwrap_or(u64::MAX).max(*candidate));
+            *candidate = candidate
+                .saturating_add(bytes)
+                .min(facts.bytes.unwrap_or(u64::MAX).max(*candidate));
         }
     }
 }
@@ -133,16 +189,24 @@ impl Rules<'_> {
         let is_known = self.compute.server(server).is_some()
             || !self.compute.points_of(server).is_empty()
             || self.compute.task(TaskId::new(server.get())).is_some()
-            || self.compute.images().any(|added| added.image.id.snapshot().0 == server);
+            || self
+                .compute
+                .images()
+                .any(|added| added.image.id.snapshot().0 == server);
         match self.compute.source_server(server) {
-            Some(source_server) if source_server.site != site => Err(Refused::Exists("virtual server", server.to_string())),
+            Some(source_server) if source_server.site != site => {
+                Err(Refused::Exists("virtual server", server.to_string()))
+            }
             None if is_known => Err(Refused::Exists("virtual server", server.to_string())),
             None if self.compute.servers_of_source(site).count() >= MAX_SERVERS => {
                 Err(Refused::Full("servers of one source", MAX_SERVERS))
             }
-            Some(_) if self.compute.server(server).is_some() || self.has_volume_to_remove(server) => {
-                let detail =
-                    format!("the site has taken {name} over, and takes no copy of it until its failback");
+            Some(_)
+                if self.compute.server(server).is_some() || self.has_volume_to_remove(server) =>
+            {
+                let detail = format!(
+                    "the site has taken {name} over, and takes no copy of it until its failback"
+                );
                 Err(Refused::conflict("taken_over", detail))
             }
             Some(_) | None => Ok(()),
@@ -151,7 +215,9 @@ impl Rules<'_> {
 
     pub(super) fn has_volume_to_remove(&self, server: ServerId) -> bool {
         let mut left = self.compute.leftovers().map(|(leftover, _)| leftover);
-        left.any(|leftover| leftover.server == server && !matches!(leftover.remains, LeftoverKind::Snapshot(_)))
+        left.any(|leftover| {
+            leftover.server == server && !matches!(leftover.remains, LeftoverKind::Snapshot(_))
+        })
     }
 
     /// Accepts the offer of a recovery point, and chooses its pool.
@@ -159,15 +225,23 @@ impl Rules<'_> {
         &self,
         name: &str,
         copy: &FoundRecoveryPoint,
-        store: StoreKind, keep: u16,
+        store: StoreKind,
+        keep: u16,
     ) -> Decided {
         let (_, policy) = self.source(name)?;
         let spec = self.checked_spec_of_source(&copy.spec, &policy.customer)?;
         self.check_source_server(name, copy.server, &spec.name)?;
-        if self.compute.is_point_of_another(copy.point, copy.server) || store.engine() != spec.engine {
+        if self.compute.is_point_of_another(copy.point, copy.server)
+            || store.engine() != spec.engine
+        {
             return Err(Refused::Exists("recovery point", copy.point.to_string()));
         }
-        if self.compute.points_of(copy.server).iter().any(|point| point.id == copy.point) {
+        if self
+            .compute
+            .points_of(copy.server)
+            .iter()
+            .any(|point| point.id == copy.point)
+        {
             return Ok(Vec::new());
         }
         let mut leftovers = self.surplus_of_source(copy.server, policy, keep.max(1).into());
@@ -176,7 +250,8 @@ impl Rules<'_> {
         }
         let place = self.pool_for_source(policy, copy.server, store)?;
         let known = self.compute.source_server(copy.server);
-        let is_expected = known.is_some_and(|server| server.expected == Some((copy.point, place.clone())));
+        let is_expected =
+            known.is_some_and(|server| server.expected == Some((copy.point, place.clone())));
         if !is_expected {
             leftovers.extend(known.and_then(|server| server.unfinished_point(copy.server)));
         }
@@ -186,9 +261,18 @@ impl Rules<'_> {
             .filter(|(id, server)| *id != copy.server && server.expected.is_some());
         let mut others = Vec::from_iter(others);
         others.sort_by_key(|(_, server)| Reverse(server.offered_at));
-        leftovers
-            .extend(others.into_iter().skip(MAX_OFFERS - 1).filter_map(|(id, server)| server.unfinished_point(id)));
-        let expected = SitePointExpected { site: name.to_owned(), server: copy.server, point: copy.point, place };
+        leftovers.extend(
+            others
+                .into_iter()
+                .skip(MAX_OFFERS - 1)
+                .filter_map(|(id, server)| server.unfinished_point(id)),
+        );
+        let expected = SitePointExpected {
+            site: name.to_owned(),
+            server: copy.server,
+            point: copy.point,
+            place,
+        };
         let mut events = self.mark_for_removal(None, leftovers);
         if !is_expected {
             events.push(expected.into());
@@ -196,9 +280,17 @@ impl Rules<'_> {
         Ok(events)
     }
 
-    fn require_room_for_point(&self, name: &str, policy: &SourcePolicy, server: ServerId) -> Result<(), Refused> {
+    fn require_room_for_point(
+        &self,
+        name: &str,
+        policy: &SourcePolicy,
+        server: ServerId,
+    ) -> Result<(), Refused> {
         if self.compute.points_of(server).len() >= MAX_FOUND_POINTS {
-            return Err(Refused::Full("recovery points of one server", MAX_FOUND_POINTS));
+            return Err(Refused::Full(
+                "recovery points of one server",
+                MAX_FOUND_POINTS,
+            ));
         }
         match policy.quota_bytes {
             Some(quota) if self.compute.room_of_source(name) == Some(0) => {
@@ -210,18 +302,36 @@ impl Rules<'_> {
 
     /// The pool that has the server's newest point, so that the copy is incremental, or else any
     /// pool.
-    fn pool_for_source(&self, policy: &SourcePolicy, server: ServerId, store: StoreKind) -> Result<PoolRef, Refused> {
+    fn pool_for_source(
+        &self,
+        policy: &SourcePolicy,
+        server: ServerId,
+        store: StoreKind,
+    ) -> Result<PoolRef, Refused> {
         let suits = |place: &&PoolRef| {
-            place.host == policy.host && self.compute.pool(place).is_some_and(|pool| pool.kind == store)
+            place.host == policy.host
+                && self
+                    .compute
+                    .pool(place)
+                    .is_some_and(|pool| pool.kind == store)
         };
-        if let Some(place) = self.compute.points_from_site(server).rev().map(|point| &point.place).find(suits) {
+        if let Some(place) = self
+            .compute
+            .points_from_site(server)
+            .rev()
+            .map(|point| &point.place)
+            .find(suits)
+        {
             return Ok(place.clone());
         }
         let pool = self
             .compute
             .pool_of(policy.host, store)
             .map_err(|missing| self.host_not_ready_error(policy.host, &missing))?;
-        Ok(PoolRef { host: policy.host, pool: pool.name.clone() })
+        Ok(PoolRef {
+            host: policy.host,
+            pool: pool.name.clone(),
+        })
     }
 
     /// Holds the point that a stream does not build on. The log records that by keeping the point a
@@ -233,11 +343,20 @@ impl Rules<'_> {
         base: Option<RecoveryPointId>,
     ) -> Decided {
         self.source(name)?;
-        if self.compute.source_server(server_id).is_none_or(|server| server.site != name) {
+        if self
+            .compute
+            .source_server(server_id)
+            .is_none_or(|server| server.site != name)
+        {
             return Err(Refused::NotFound("virtual server", server_id.to_string()));
         }
         let bypassed = self.compute.point_bypassed_by(server_id, base);
-        Ok(Vec::from_iter(bypassed.map(|point| RecoveryPointKept { point: point.clone() }.into())))
+        Ok(Vec::from_iter(bypassed.map(|point| {
+            RecoveryPointKept {
+                point: point.clone(),
+            }
+            .into()
+        })))
     }
 
     /// Records the expected recovery point, and drops the expired ones.
@@ -245,39 +364,74 @@ impl Rules<'_> {
         &self,
         name: &str,
         copy: FoundRecoveryPoint,
-        answers_sip: bool, keep: u16,
+        answers_sip: bool,
+        keep: u16,
     ) -> Decided {
         let (_, policy) = self.source(name)?;
-        if self.compute.points_from_site(copy.server).any(|point| point.id == copy.point) {
+        if self
+            .compute
+            .points_from_site(copy.server)
+            .any(|point| point.id == copy.point)
+        {
             return Ok(Vec::new());
         }
         let spec: ServerSpec = self.checked_spec_of_source(&copy.spec, &policy.customer)?;
         self.check_source_server(name, copy.server, &spec.name)?;
-        let expected = self.compute.source_server(copy.server).and_then(|server| server.expected.clone());
+        let expected = self
+            .compute
+            .source_server(copy.server)
+            .and_then(|server| server.expected.clone());
         let (_, place) = expected
-            .filter(|(point, _)| *point == copy.point && !self.compute.is_point_of_another(*point, copy.server))
+            .filter(|(point, _)| {
+                *point == copy.point && !self.compute.is_point_of_another(*point, copy.server)
+            })
             .ok_or_else(|| Refused::NotFound("recovery point", copy.point.to_string()))?;
         let server = copy.server;
         let at = self.now.clock;
         let bytes = copy.bytes.unwrap_or(0);
         // Parallel transfers were each allowed all the quota that was left when they began.
-        if let Some(quota) = policy.quota_bytes && self.compute.room_of_source(name) < Some(bytes) {
+        if let Some(quota) = policy.quota_bytes
+            && self.compute.room_of_source(name) < Some(bytes)
+        {
             return Err(Refused::conflict("quota_exceeded", quota_text(name, quota)));
         }
-        let received = SitePointReceived { server, point: copy.point, at, bytes, answers_sip };
-        let copy = FoundRecoveryPoint { spec, taken_at: copy.taken_at.min(at), ..copy };
+        let received = SitePointReceived {
+            server,
+            point: copy.point,
+            at,
+            bytes,
+            answers_sip,
+        };
+        let copy = FoundRecoveryPoint {
+            spec,
+            taken_at: copy.taken_at.min(at),
+            ..copy
+        };
         let point = copy.into_point(place, SnapshotPurpose::FromSite(name.to_owned()));
         let surplus = self.surplus_of_source(server, policy, usize::from(keep.max(1)) - 1);
         let kept: [Event; 2] = [RecoveryPointKept { point }.into(), received.into()];
-        Ok(kept.into_iter().chain(self.mark_for_removal(None, surplus)).collect())
+        Ok(kept
+            .into_iter()
+            .chain(self.mark_for_removal(None, surplus))
+            .collect())
     }
 
     /// The points of a server that the site holds no longer, apart from the `newest` ones.
-    fn surplus_of_source(&self, server: ServerId, policy: &SourcePolicy, newest: usize) -> Vec<Leftover> {
+    fn surplus_of_source(
+        &self,
+        server: ServerId,
+        policy: &SourcePolicy,
+        newest: usize,
+    ) -> Vec<Leftover> {
         let newest = newest.min(MAX_KEPT_POINTS as usize);
-        let older = self.compute.held_points(server, policy).into_iter().rev().skip(newest);
-        let over =
-            older.filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_task(point));
+        let older = self
+            .compute
+            .held_points(server, policy)
+            .into_iter()
+            .rev()
+            .skip(newest);
+        let over = older
+            .filter(|(point, until)| *until <= self.now.clock && !self.is_used_by_open_task(point));
         over.map(|(point, _)| snapshot(point)).collect()
     }
 }
@@ -285,8 +439,13 @@ impl Rules<'_> {
 /// The error for a source that has used its quota up.
 pub fn quota_text(site: &str, quota: u64) -> RefusalText {
     RefusalText::advised(
-        format!("the quota of {} at the site is used up", format_bytes(quota)),
-        format!("raise it there with `palisade site set {site} --quota SIZE`, or keep fewer points"),
+        format!(
+            "the quota of {} at the site is used up",
+            format_bytes(quota)
+        ),
+        format!(
+            "raise it there with `palisade site set {site} --quota SIZE`, or keep fewer points"
+        ),
     )
 }
 
@@ -297,7 +456,8 @@ mod tests {
     #[test]
     fn the_first_point_of_an_hour_is_held_for_a_day_and_that_of_a_day_for_the_set_days() {
         let start = Timestamp::parse("2027-01-04T22:10:00Z").unwrap();
-        let arrivals = [0, 1, 50, 51, 110].map(|minutes| start.after(Duration::from_secs(minutes * 60)));
+        let arrivals =
+            [0, 1, 50, 51, 110].map(|minutes| start.after(Duration::from_secs(minutes * 60)));
         let hours = |days| {
             let held = holds(&arrivals, days).into_iter().zip(arrivals);
             Vec::from_iter(held.map(|(until, at)| until.since(at).as_secs() / 3_600))

@@ -4,8 +4,8 @@
 //! paired in a lost source's place stops nothing at the site.
 
 use log_format::event::{
-    Event, TaskKind, PowerAtSiteSet, SettingsAtSource, SnapshotPurpose, SourceServerSet, SourceState,
-    ServerPowerSet, ServerSpec,
+    Event, PowerAtSiteSet, ServerPowerSet, ServerSpec, SettingsAtSource, SnapshotPurpose,
+    SourceServerSet, SourceState, TaskKind,
 };
 use log_format::ids::ServerId;
 
@@ -13,8 +13,8 @@ use crate::decide::Accounts;
 use crate::decide::compute::command::ReportedServer;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::lifecycle::MAX_SERVERS;
-use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::sites::ReportedState;
+use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, ServerPhase};
 use crate::decide::compute::values::check_name;
 
@@ -26,12 +26,19 @@ const MAX_REPORTED_PER_ENTRY: usize = 64;
 /// The source's side.
 impl Compute {
     pub(in crate::decide::compute) fn note_copy_to_site(&mut self, task: &Task) {
-        let (TaskKind::Copy { purpose: SnapshotPurpose::SentToSite(site), .. }, Some(id)) =
-            (&task.work, task.server())
+        let (
+            TaskKind::Copy {
+                purpose: SnapshotPurpose::SentToSite(site),
+                ..
+            },
+            Some(id),
+        ) = (&task.work, task.server())
         else {
             return;
         };
-        let Some(pairing) = self.site(site).map(|state| state.site.id) else { return };
+        let Some(pairing) = self.site(site).map(|state| state.site.id) else {
+            return;
+        };
         let sent = self.sites.sent.entry(pairing).or_default();
         if !sent.contains(&id) {
             sent.push(id);
@@ -45,17 +52,29 @@ impl Compute {
 
     /// The servers that a site may have a copy of, including deleted ones.
     pub fn sent_to(&self, site: &str) -> &[ServerId] {
-        self.site(site).and_then(|state| self.sites.sent.get(&state.site.id)).map_or(&[], Vec::as_slice)
+        self.site(site)
+            .and_then(|state| self.sites.sent.get(&state.site.id))
+            .map_or(&[], Vec::as_slice)
     }
 
     /// What this cluster reports to its sites about a server.
     pub fn report_for_sites(&self, accounts: &Accounts, id: ServerId) -> ReportedServer {
-        let Some(server) = self.server(id).filter(|server| self.state_of(server) != ServerPhase::Deleting) else {
-            return ReportedServer { server: id, state: SourceState::Deleted, settings: None };
+        let Some(server) = self
+            .server(id)
+            .filter(|server| self.state_of(server) != ServerPhase::Deleting)
+        else {
+            return ReportedServer {
+                server: id,
+                state: SourceState::Deleted,
+                settings: None,
+            };
         };
         let state = if accounts.suspension(&server.profile.customer).is_some() {
             SourceState::Suspended
-        } else if self.taken_over_by(id).map_or(server.is_on, |away| !away.is_off) {
+        } else if self
+            .taken_over_by(id)
+            .map_or(server.is_on, |away| !away.is_off)
+        {
             SourceState::Running
         } else {
             SourceState::Stopped
@@ -67,16 +86,30 @@ impl Compute {
             trunks: server.profile.trunks(),
             ancestor: server.history.ancestor,
         };
-        ReportedServer { server: id, state, settings: Some(settings) }
+        ReportedServer {
+            server: id,
+            state,
+            settings: Some(settings),
+        }
     }
 
     /// The servers whose power state at a site differs from the log's, each with whether it is
     /// switched on there.
-    pub fn unrecorded_from_site(&self, site: &str, servers: &[(ServerId, bool)]) -> Vec<(ServerId, bool)> {
+    pub fn unrecorded_from_site(
+        &self,
+        site: &str,
+        servers: &[(ServerId, bool)],
+    ) -> Vec<(ServerId, bool)> {
         let is_unrecorded = |(id, is_on): &(ServerId, bool)| {
-            self.taken_over_by(*id).is_some_and(|away| away.site == site && away.is_off == *is_on)
+            self.taken_over_by(*id)
+                .is_some_and(|away| away.site == site && away.is_off == *is_on)
         };
-        servers.iter().copied().filter(is_unrecorded).take(MAX_REPORTED_PER_ENTRY).collect()
+        servers
+            .iter()
+            .copied()
+            .filter(is_unrecorded)
+            .take(MAX_REPORTED_PER_ENTRY)
+            .collect()
     }
 }
 
@@ -95,50 +128,91 @@ impl Compute {
         if log_format::planted::is_on("site_starts_all") {
             return None;
         }
-        self.reported_state_of(server).map(|reported| reported.state).filter(|state| *state != SourceState::Running)
+        self.reported_state_of(server)
+            .map(|reported| reported.state)
+            .filter(|state| *state != SourceState::Running)
     }
 
     /// Whether a local user has switched off a server that this cluster runs for a source.
     pub(super) fn is_off_here(&self, id: ServerId) -> bool {
-        match self.source_server(id).filter(|server| server.returning.is_some()) {
+        match self
+            .source_server(id)
+            .filter(|server| server.returning.is_some())
+        {
             Some(server) => server.was_off,
-            None => self.server(id).is_some_and(|server| !server.is_on) && !self.is_stopped_for_source(id),
+            None => {
+                self.server(id).is_some_and(|server| !server.is_on)
+                    && !self.is_stopped_for_source(id)
+            }
         }
     }
 
     pub(super) fn is_stopped_for_source(&self, id: ServerId) -> bool {
-        self.reported_state_of(id).is_some_and(|reported| reported.is_stopped_here)
+        self.reported_state_of(id)
+            .is_some_and(|reported| reported.is_stopped_here)
     }
 
     /// The servers that this cluster has taken over from a source, by their ids there. Each comes
     /// with whether it is switched on, counting only stops by local users.
     pub fn power_for_source(&self, site: &str) -> Vec<(ServerId, bool)> {
-        let Some(state) = self.site(site) else { return Vec::new() };
-        let taken = self.servers_of_source(site).filter_map(|(id, _)| self.server(id));
+        let Some(state) = self.site(site) else {
+            return Vec::new();
+        };
+        let taken = self
+            .servers_of_source(site)
+            .filter_map(|(id, _)| self.server(id));
         let taken = taken.filter(|server| self.state_of(server) != ServerPhase::Deleting);
-        taken.map(|server| (state.site.other_id(server.id), !self.is_off_here(server.id))).collect()
+        taken
+            .map(|server| (state.site.other_id(server.id), !self.is_off_here(server.id)))
+            .collect()
     }
 
     /// A source's reports that are not in the log yet, converted to this cluster's ids and split to
     /// fit log entries.
-    pub fn unrecorded_from_source(&self, site: &str, reported: Vec<ReportedServer>) -> Vec<Vec<ReportedServer>> {
-        let Some(pairing) = self.site(site).map(|state| &state.site) else { return Vec::new() };
-        let translated = reported.into_iter().take(MAX_REPORTED).map(|ReportedServer { server, state, settings }| {
-            let settings = settings.filter(is_valid);
-            let settings =
-                settings.map(|source| SettingsAtSource { ancestor: pairing.other_id(source.ancestor), ..source });
-            ReportedServer { server: pairing.other_id(server), state, settings }
-        });
-        let unrecorded = Vec::from_iter(translated.filter(|reported| self.is_unrecorded(site, reported)));
-        unrecorded.chunks(MAX_REPORTED_PER_ENTRY).map(<[ReportedServer]>::to_vec).collect()
+    pub fn unrecorded_from_source(
+        &self,
+        site: &str,
+        reported: Vec<ReportedServer>,
+    ) -> Vec<Vec<ReportedServer>> {
+        let Some(pairing) = self.site(site).map(|state| &state.site) else {
+            return Vec::new();
+        };
+        let translated = reported.into_iter().take(MAX_REPORTED).map(
+            |ReportedServer {
+                 server,
+                 state,
+                 settings,
+             }| {
+                let settings = settings.filter(is_valid);
+                let settings = settings.map(|source| SettingsAtSource {
+                    ancestor: pairing.other_id(source.ancestor),
+                    ..source
+                });
+                ReportedServer {
+                    server: pairing.other_id(server),
+                    state,
+                    settings,
+                }
+            },
+        );
+        let unrecorded =
+            Vec::from_iter(translated.filter(|reported| self.is_unrecorded(site, reported)));
+        unrecorded
+            .chunks(MAX_REPORTED_PER_ENTRY)
+            .map(<[ReportedServer]>::to_vec)
+            .collect()
     }
 
     /// Whether the log lacks a report. A source can report only its own servers, and those that it
     /// has yet to send.
     fn is_unrecorded(&self, site: &str, reported: &ReportedServer) -> bool {
-        match (self.reported_state_of(reported.server), self.source_server(reported.server)) {
+        match (
+            self.reported_state_of(reported.server),
+            self.source_server(reported.server),
+        ) {
             (Some(known), _) => {
-                let has_other_settings = reported.settings.is_some() && reported.settings != known.settings;
+                let has_other_settings =
+                    reported.settings.is_some() && reported.settings != known.settings;
                 known.site == site && (known.state != reported.state || has_other_settings)
             }
             (None, Some(server)) => server.site == site,
@@ -151,21 +225,38 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn apply_source_server_set(&mut self, set: &SourceServerSet) {
-        let SourceServerSet { site, server, state, settings, is_stopped_here } = set.clone();
+        let SourceServerSet {
+            site,
+            server,
+            state,
+            settings,
+            is_stopped_here,
+        } = set.clone();
         let before = self.sites.reported.remove(&server);
         if state != SourceState::Deleted || self.source_server(server).is_some() {
             let settings = settings.or(before.and_then(|reported| reported.settings));
-            self.sites.reported.insert(server, ReportedState { site, state, settings, is_stopped_here });
+            self.sites.reported.insert(
+                server,
+                ReportedState {
+                    site,
+                    state,
+                    settings,
+                    is_stopped_here,
+                },
+            );
         }
     }
 }
 
 fn is_valid(settings: &SettingsAtSource) -> bool {
     let addresses = || settings.nics.iter().flat_map(|nic| &nic.addresses);
-    [&settings.name, &settings.customer].into_iter().all(|name| check_name("name", name).is_ok())
+    [&settings.name, &settings.customer]
+        .into_iter()
+        .all(|name| check_name("name", name).is_ok())
         && settings.nics.len() <= ServerSpec::MAX_NICS
         && addresses().count() <= ServerSpec::MAX_ADDRESSES
-        && addresses().all(|address| check_name("network", &address.network.to_ascii_lowercase()).is_ok())
+        && addresses()
+            .all(|address| check_name("network", &address.network.to_ascii_lowercase()).is_ok())
 }
 
 impl Rules<'_> {
@@ -175,32 +266,73 @@ impl Rules<'_> {
         mut servers: Vec<ReportedServer>,
     ) -> Decided {
         self.source(site)?;
-        let has_room = self.compute.sites.reported.values().filter(|reported| reported.site == site).count() < MAX_REPORTED;
+        let has_room = self
+            .compute
+            .sites
+            .reported
+            .values()
+            .filter(|reported| reported.site == site)
+            .count()
+            < MAX_REPORTED;
         servers.truncate(MAX_REPORTED_PER_ENTRY);
         servers.retain(|reported| {
-            self.compute.is_unrecorded(site, reported) && (has_room || self.compute.reported_state_of(reported.server).is_some())
+            self.compute.is_unrecorded(site, reported)
+                && (has_room || self.compute.reported_state_of(reported.server).is_some())
         });
-        Ok(servers.into_iter().flat_map(|reported| self.follow_source(site, reported)).collect())
+        Ok(servers
+            .into_iter()
+            .flat_map(|reported| self.follow_source(site, reported))
+            .collect())
     }
 
     /// Applies a source's report to a server that runs here. The server stops when its source
     /// deletes it or suspends its customer, and starts again when that suspension ends. A stop at
     /// the source concerns only the copy there.
-    fn follow_source(&self, site: &str, ReportedServer { server: id, state, settings }: ReportedServer) -> Vec<Event> {
+    fn follow_source(
+        &self,
+        site: &str,
+        ReportedServer {
+            server: id,
+            state,
+            settings,
+        }: ReportedServer,
+    ) -> Vec<Event> {
         let is_barred = matches!(state, SourceState::Suspended | SourceState::Deleted);
-        let has_changed = self.compute.reported_state_of(id).is_none_or(|known| known.state != state);
-        let is_returning = self.compute.source_server(id).is_some_and(|server| server.returning.is_some());
+        let has_changed = self
+            .compute
+            .reported_state_of(id)
+            .is_none_or(|known| known.state != state);
+        let is_returning = self
+            .compute
+            .source_server(id)
+            .is_some_and(|server| server.returning.is_some());
         let was_stopped = self.compute.is_stopped_for_source(id);
         let server = self.compute.server(id);
-        let is_on = server.is_some_and(|server| server.is_on || (is_returning && !self.compute.is_off_here(id)));
+        let is_on = server
+            .is_some_and(|server| server.is_on || (is_returning && !self.compute.is_off_here(id)));
         let is_stopped_here = is_barred && (was_stopped || (has_changed && is_on));
-        let to_switch = if is_stopped_here != was_stopped && !is_returning { server } else { None };
+        let to_switch = if is_stopped_here != was_stopped && !is_returning {
+            server
+        } else {
+            None
+        };
         let power = to_switch.map(|server| {
             let subject = server.subject();
             let grace_seconds = server.profile.grace_seconds;
-            ServerPowerSet { subject, is_on: !is_stopped_here, grace_seconds }.into()
+            ServerPowerSet {
+                subject,
+                is_on: !is_stopped_here,
+                grace_seconds,
+            }
+            .into()
         });
-        let set = SourceServerSet { site: site.to_owned(), server: id, state, settings, is_stopped_here };
+        let set = SourceServerSet {
+            site: site.to_owned(),
+            server: id,
+            state,
+            settings,
+            is_stopped_here,
+        };
         [set.into()].into_iter().chain(power).collect()
     }
 
@@ -211,10 +343,18 @@ impl Rules<'_> {
     ) -> Vec<Event> {
         let set = |(id, is_on)| {
             Some(
-                PowerAtSiteSet { site: site.to_owned(), subject: self.compute.server(id)?.subject(), is_on }
-                    .into(),
+                PowerAtSiteSet {
+                    site: site.to_owned(),
+                    subject: self.compute.server(id)?.subject(),
+                    is_on,
+                }
+                .into(),
             )
         };
-        self.compute.unrecorded_from_site(site, servers).into_iter().filter_map(set).collect()
+        self.compute
+            .unrecorded_from_site(site, servers)
+            .into_iter()
+            .filter_map(set)
+            .collect()
     }
 }

@@ -4,11 +4,12 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use ipnet::IpNet;
 use log_format::event::{
-    Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, TaskKind, TaskOutcome,
-    TaskStarted, Nic, RecoveryPoint, Privilege, RuleMode, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourceState,
-    SourcePolicy, Subject, Text, ServerAdded, ServerOption, ServerPowerSet, ServerSpec, ServerLocation, ServerLocationSet,
+    Actor, Event, FeedEvent, FeedRefreshed, FeedSubscribed, FeedUnsubscribed, Nic, Privilege,
+    RecoveryPoint, RuleMode, ServerAdded, ServerLocation, ServerLocationSet, ServerOption,
+    ServerPowerSet, ServerSpec, SharedFile, SiteAllowlistSet, SnapshotPurpose, SourcePolicy,
+    SourceState, Subject, TaskKind, TaskOutcome, TaskStarted, Text,
 };
-use log_format::ids::{TaskId, RecoveryPointId, RunId, ServerId};
+use log_format::ids::{RecoveryPointId, RunId, ServerId, TaskId};
 
 use super::incoming::MAX_FOUND_POINTS;
 use crate::decide::compute::command::NicRequest;
@@ -33,12 +34,14 @@ pub fn site_feed_name(site: &str) -> Text {
 /// The address with the same host part in another range; `None` if the families differ.
 fn in_range(address: IpAddr, range: IpNet) -> Option<IpAddr> {
     match (address, range) {
-        (IpAddr::V4(old), IpNet::V4(range)) => {
-            Some(Ipv4Addr::from_bits(range.network().to_bits() | (old & range.hostmask()).to_bits()).into())
-        }
-        (IpAddr::V6(old), IpNet::V6(range)) => {
-            Some(Ipv6Addr::from_bits(range.network().to_bits() | (old & range.hostmask()).to_bits()).into())
-        }
+        (IpAddr::V4(old), IpNet::V4(range)) => Some(
+            Ipv4Addr::from_bits(range.network().to_bits() | (old & range.hostmask()).to_bits())
+                .into(),
+        ),
+        (IpAddr::V6(old), IpNet::V6(range)) => Some(
+            Ipv6Addr::from_bits(range.network().to_bits() | (old & range.hostmask()).to_bits())
+                .into(),
+        ),
         (IpAddr::V4(_), IpNet::V6(_)) | (IpAddr::V6(_), IpNet::V4(_)) => None,
     }
 }
@@ -46,39 +49,76 @@ fn in_range(address: IpAddr, range: IpNet) -> Option<IpAddr> {
 impl Compute {
     /// The servers of a source that this cluster has taken over, and has not given back.
     pub fn taken_from<'a>(&'a self, site: &'a str) -> impl Iterator<Item = &'a Server> {
-        let here = self.servers_of_source(site).filter_map(|(id, _)| self.server(id));
-        here.filter(|server| !matches!(self.state_of(server), ServerPhase::Creating | ServerPhase::Deleting))
+        let here = self
+            .servers_of_source(site)
+            .filter_map(|(id, _)| self.server(id));
+        here.filter(|server| {
+            !matches!(
+                self.state_of(server),
+                ServerPhase::Creating | ServerPhase::Deleting
+            )
+        })
     }
 
     /// The networks of a source's server that are not mapped to a local one.
-    pub fn unmapped_networks<'a>(&self, spec: &'a ServerSpec, policy: &SourcePolicy) -> Vec<&'a str> {
+    pub fn unmapped_networks<'a>(
+        &self,
+        spec: &'a ServerSpec,
+        policy: &SourcePolicy,
+    ) -> Vec<&'a str> {
         let names = spec.addresses().map(|address| address.network.as_str());
-        let mut unmapped = Vec::from_iter(names.filter(|name| self.mapped_range(name, policy).is_none()));
+        let mut unmapped =
+            Vec::from_iter(names.filter(|name| self.mapped_range(name, policy).is_none()));
         unmapped.dedup();
         unmapped
     }
 
     fn mapped_range(&self, theirs: &str, policy: &SourcePolicy) -> Option<(&String, IpNet)> {
-        let (_, local) = policy.networks.iter().find(|(name, _)| name.eq_ignore_ascii_case(theirs))?;
-        self.network(local).map(|network| (&network.name, network.range))
+        let (_, local) = policy
+            .networks
+            .iter()
+            .find(|(name, _)| name.eq_ignore_ascii_case(theirs))?;
+        self.network(local)
+            .map(|network| (&network.name, network.range))
     }
 
     /// The settings that the source has last sent for a server, with the name, the addresses and
     /// the trunks that it has reported since. A NIC keeps the MAC address of the recovery point. A
     /// snapshot for a failback has the settings of this cluster, so these do not count.
     pub fn spec_at_source(&self, point: &RecoveryPoint) -> ServerSpec {
-        let is_sent = |point: &&RecoveryPoint| self.facts(point).is_some_and(|facts| facts.arrival.is_some());
-        let sent = Some(point).filter(is_sent).or_else(|| self.points_from_site(point.server).rfind(is_sent));
+        let is_sent = |point: &&RecoveryPoint| {
+            self.facts(point)
+                .is_some_and(|facts| facts.arrival.is_some())
+        };
+        let sent = Some(point)
+            .filter(is_sent)
+            .or_else(|| self.points_from_site(point.server).rfind(is_sent));
         let mut spec = sent.unwrap_or(point).profile.clone();
-        let newest = self.points_from_site(point.server).rfind(is_sent).unwrap_or(point);
-        spec.set(ServerOption::Reachability(newest.profile.reachability().clone()));
+        let newest = self
+            .points_from_site(point.server)
+            .rfind(is_sent)
+            .unwrap_or(point);
+        spec.set(ServerOption::Reachability(
+            newest.profile.reachability().clone(),
+        ));
         spec.set(ServerOption::Ports(newest.profile.ports().clone()));
-        if let Some(reported) = self.reported_state_of(point.server).and_then(|reported| reported.settings.as_ref()) {
+        if let Some(reported) = self
+            .reported_state_of(point.server)
+            .and_then(|reported| reported.settings.as_ref())
+        {
             let nic = |now: &Nic| {
                 let then = spec.nics.iter().find(|then| then.number == now.number);
-                Nic { mac: then.map_or(now.mac, |then| then.mac), ..now.clone() }
+                Nic {
+                    mac: then.map_or(now.mac, |then| then.mac),
+                    ..now.clone()
+                }
             };
-            spec.nics = reported.nics.iter().filter(|nic| !nic.addresses.is_empty()).map(nic).collect();
+            spec.nics = reported
+                .nics
+                .iter()
+                .filter(|nic| !nic.addresses.is_empty())
+                .map(nic)
+                .collect();
             spec.nics.sort_by_key(|nic| nic.number);
             spec.nics.dedup_by_key(|nic| nic.number);
             spec.name.clone_from(&reported.name);
@@ -92,18 +132,34 @@ impl Compute {
     pub(in crate::decide::compute) fn addresses_for_takeovers(
         &self,
     ) -> impl Iterator<Item = (ServerId, IpAddr)> {
-        let reported = self.sites.reported.iter().filter(|(_, reported)| reported.state != SourceState::Deleted);
-        let reported = reported.filter_map(|(id, reported)| Some((*id, &reported.site, &reported.settings.as_ref()?.nics)));
-        let untold = self.sites.servers.iter().filter(|(id, _)| self.reported_state_of(**id).is_none());
+        let reported = self
+            .sites
+            .reported
+            .iter()
+            .filter(|(_, reported)| reported.state != SourceState::Deleted);
+        let reported = reported.filter_map(|(id, reported)| {
+            Some((*id, &reported.site, &reported.settings.as_ref()?.nics))
+        });
+        let untold = self
+            .sites
+            .servers
+            .iter()
+            .filter(|(id, _)| self.reported_state_of(**id).is_none());
         let untold = untold.filter_map(|(id, server)| {
-            Some((*id, &server.site, &self.points_from_site(*id).next_back()?.profile.nics))
+            Some((
+                *id,
+                &server.site,
+                &self.points_from_site(*id).next_back()?.profile.nics,
+            ))
         });
         reported.chain(untold).flat_map(move |(id, site, nics)| {
             let policy = self.site(site).and_then(|state| state.site.policy());
-            nics.iter().flat_map(|nic| &nic.addresses).filter_map(move |nic| {
-                let (_, range) = self.mapped_range(&nic.network, policy?)?;
-                Some((id, in_range(nic.address, range)?))
-            })
+            nics.iter()
+                .flat_map(|nic| &nic.addresses)
+                .filter_map(move |nic| {
+                    let (_, range) = self.mapped_range(&nic.network, policy?)?;
+                    Some((id, in_range(nic.address, range)?))
+                })
         })
     }
 
@@ -116,10 +172,14 @@ impl Compute {
     ) -> bool {
         let is_own = |id| {
             except.is_some_and(|server| {
-                server == id || (self.ancestor_of(server) == self.ancestor_of(id) && self.points_of(id).is_empty())
+                server == id
+                    || (self.ancestor_of(server) == self.ancestor_of(id)
+                        && self.points_of(id).is_empty())
             })
         };
-        let servers = self.addresses_for_takeovers().filter(|(_, kept)| *kept == address);
+        let servers = self
+            .addresses_for_takeovers()
+            .filter(|(_, kept)| *kept == address);
         servers.map(|(id, _)| is_own(id)).max() == Some(false)
     }
 }
@@ -133,14 +193,24 @@ impl<'a> Rules<'a> {
         self.rights.require(Privilege::ServerTakeover)?;
         self.rights.require(Privilege::ServerTakeoverForce)?;
         self.require_all_customers()?;
-        let missing =
-            || Refused::NotFound("recovery point", point.map_or(id.to_string(), |recovery_point| recovery_point.to_string()));
+        let missing = || {
+            Refused::NotFound(
+                "recovery point",
+                point.map_or(id.to_string(), |recovery_point| recovery_point.to_string()),
+            )
+        };
         let site = &self.compute.source_server(id).ok_or_else(missing)?.site;
         let (_, policy) = self.source(site)?;
-        let from = self.compute.points_from_site(id).rfind(|recovery_point| point.is_none_or(|wanted| recovery_point.id == wanted));
+        let from = self
+            .compute
+            .points_from_site(id)
+            .rfind(|recovery_point| point.is_none_or(|wanted| recovery_point.id == wanted));
         let from = from.ok_or_else(missing)?;
         if self.compute.server(id).is_some() || self.has_volume_to_remove(id) {
-            let detail = format!("{} is taken over already, or is still being removed", from.profile.name);
+            let detail = format!(
+                "{} is taken over already, or is still being removed",
+                from.profile.name
+            );
             return Err(Refused::conflict("taken_over", detail));
         }
         let theirs = self.compute.spec_at_source(from);
@@ -148,18 +218,45 @@ impl<'a> Rules<'a> {
         if self.compute.reason_to_leave_out(id) == Some(SourceState::Deleted) {
             self.compute.set_apart(&mut profile, id, false);
         }
-        let place =
-            self.place_on(from.place.host, Requirements { pool: Some(&from.place.pool), ..Requirements::of(&profile) })?;
+        let place = self.place_on(
+            from.place.host,
+            Requirements {
+                pool: Some(&from.place.pool),
+                ..Requirements::of(&profile)
+            },
+        )?;
         self.require_room_for_server()?;
         self.compute.add_limits_for_quotas(&mut profile);
-        let subject = Subject { id, name: profile.name.clone(), customer: profile.customer.clone() };
+        let subject = Subject {
+            id,
+            name: profile.name.clone(),
+            customer: profile.customer.clone(),
+        };
         let brought = self.bring_reachability(id, &profile, &theirs, Origin::Source(policy));
         let location = ServerLocation::AtSite;
         let mut events = vec![
-            ServerLocationSet { site: site.clone(), subject: subject.clone(), location }.into(),
-            ServerAdded { server: id, profile, place: place.clone(), is_on: true }.into(),
+            ServerLocationSet {
+                site: site.clone(),
+                subject: subject.clone(),
+                location,
+            }
+            .into(),
+            ServerAdded {
+                server: id,
+                profile,
+                place: place.clone(),
+                is_on: true,
+            }
+            .into(),
         ];
-        events.extend(self.start(Some(subject), place, TaskKind::Restore { of: id, point: from.id })?);
+        events.extend(self.start(
+            Some(subject),
+            place,
+            TaskKind::Restore {
+                of: id,
+                point: from.id,
+            },
+        )?);
         events.extend(self.switch_lists(site, RuleMode::Enforce));
         events.extend(brought);
         Ok(events)
@@ -169,7 +266,8 @@ impl<'a> Rules<'a> {
     /// a NIC its MAC address. A name that is taken gets the source's name as a suffix.
     fn spec_at_site(
         &self,
-        site: &str, policy: &SourcePolicy,
+        site: &str,
+        policy: &SourcePolicy,
         id: ServerId,
         theirs: &ServerSpec,
     ) -> Result<ServerSpec, Refused> {
@@ -179,7 +277,10 @@ impl<'a> Rules<'a> {
             );
             return Err(Refused::conflict("network_missing", detail));
         }
-        let mut old = ServerSpec { customer: policy.customer.clone(), ..theirs.clone() };
+        let mut old = ServerSpec {
+            customer: policy.customer.clone(),
+            ..theirs.clone()
+        };
         for address in old.nics.iter_mut().flat_map(|nic| &mut nic.addresses) {
             if let Some((name, range)) = self.compute.mapped_range(&address.network, policy) {
                 address.network = name.clone();
@@ -192,9 +293,11 @@ impl<'a> Rules<'a> {
         }
         match old.nics.is_empty() {
             true => Ok(old),
-            false => {
-                self.spec_with_copied_nics(&old, &NicRequest::default(), OldAddresses::KeptForTakeover(id))
-            }
+            false => self.spec_with_copied_nics(
+                &old,
+                &NicRequest::default(),
+                OldAddresses::KeptForTakeover(id),
+            ),
         }
     }
 
@@ -216,30 +319,59 @@ impl<'a> Rules<'a> {
                 let is_serving = self.compute.taken_from(site).next().is_some();
                 events.push(subscription(
                     site,
-                    if is_serving { RuleMode::Enforce } else { RuleMode::Off },
+                    if is_serving {
+                        RuleMode::Enforce
+                    } else {
+                        RuleMode::Off
+                    },
                     self.actor(),
                 ));
             }
             None => return Err(Refused::Full("feeds", MAX_FEEDS)),
             Some(_) => return Err(Refused::Exists("feed", feed.visible())),
         }
-        events.push(Event::Feed(FeedEvent::Refreshed(FeedRefreshed { feed, file, entries, left_out })));
+        events.push(Event::Feed(FeedEvent::Refreshed(FeedRefreshed {
+            feed,
+            file,
+            entries,
+            left_out,
+        })));
         allowed.truncate(SiteAllowlistSet::MAX);
-        if self.compute.site(site).is_some_and(|state| state.allowlist != allowed) {
-            events.push(SiteAllowlistSet { site: site.to_owned(), networks: allowed }.into());
+        if self
+            .compute
+            .site(site)
+            .is_some_and(|state| state.allowlist != allowed)
+        {
+            events.push(
+                SiteAllowlistSet {
+                    site: site.to_owned(),
+                    networks: allowed,
+                }
+                .into(),
+            );
         }
         Ok(events)
     }
 
     fn switch_lists(&self, site: &str, mode: RuleMode) -> Option<Event> {
-        let held = self.model.feeds.get(&site_feed_name(site)).filter(|held| held.url == feed_url(site))?;
+        let held = self
+            .model
+            .feeds
+            .get(&site_feed_name(site))
+            .filter(|held| held.url == feed_url(site))?;
         (held.mode != mode).then(|| subscription(site, mode, self.actor()))
     }
 
     pub(super) fn unsubscribe_lists(&self, site: &str) -> Option<Event> {
         let feed = site_feed_name(site);
-        self.model.feeds.get(&feed).filter(|held| held.url == feed_url(site))?;
-        Some(Event::Feed(FeedEvent::Unsubscribed(FeedUnsubscribed { feed, by: self.actor() })))
+        self.model
+            .feeds
+            .get(&feed)
+            .filter(|held| held.url == feed_url(site))?;
+        Some(Event::Feed(FeedEvent::Unsubscribed(FeedUnsubscribed {
+            feed,
+            by: self.actor(),
+        })))
     }
 
     /// Finds a server that this cluster runs for a source.
@@ -252,7 +384,8 @@ impl<'a> Rules<'a> {
     pub(in crate::decide::compute) fn snapshot_for_source(
         &self,
         name: &str,
-        id: ServerId, point: RecoveryPointId,
+        id: ServerId,
+        point: RecoveryPointId,
         is_last: bool,
     ) -> Decided {
         let (site, policy) = self.source(name)?;
@@ -266,36 +399,76 @@ impl<'a> Rules<'a> {
             let host = self.host_name(policy.host);
             return refuse(format!(
                 "{server_name} has moved at the site; run `palisade server move {server_name} --to {host}` there"
-                ));
-                }
-                if self.compute.is_point_of_another(point, id) || self.compute.points_of(id).len() >= MAX_FOUND_POINTS {
-                return Err(Refused::Exists("recovery point", point.to_string()));
-                }
-                let is_held = self.compute.source_server(id).is_some_and(|source_server| source_server.returning == Some(point));
-                match self.compute.task(task).map(|task| (task, task.end.as_ref().map(|(_, outcome)| outcome))) {
-                Some(_) if is_last && !is_held => refuse(format!("{server_name} was started again at the site")),
-                Some((_, Some(TaskOutcome::Failed(problem)))) => {
-                refuse(format!("the site cannot take a snapshot of {server_name}: {problem}"))
-                }
-                Some((_, Some(TaskOutcome::Cancelled(_)))) => {
-                refuse(format!("another task at the site has cancelled the snapshot of {server_name}"))
+            ));
+        }
+        if self.compute.is_point_of_another(point, id)
+            || self.compute.points_of(id).len() >= MAX_FOUND_POINTS
+        {
+            return Err(Refused::Exists("recovery point", point.to_string()));
+        }
+        let is_held = self
+            .compute
+            .source_server(id)
+            .is_some_and(|source_server| source_server.returning == Some(point));
+        match self
+            .compute
+            .task(task)
+            .map(|task| (task, task.end.as_ref().map(|(_, outcome)| outcome)))
+        {
+            Some(_) if is_last && !is_held => {
+                refuse(format!("{server_name} was started again at the site"))
             }
+            Some((_, Some(TaskOutcome::Failed(problem)))) => refuse(format!(
+                "the site cannot take a snapshot of {server_name}: {problem}"
+            )),
+            Some((_, Some(TaskOutcome::Cancelled(_)))) => refuse(format!(
+                "another task at the site has cancelled the snapshot of {server_name}"
+            )),
             Some(_) => Ok(Vec::new()),
             None if is_last && !is_held => {
                 let subject = server.subject();
                 let grace_seconds = server.profile.grace_seconds;
-                let stop = ServerPowerSet { subject: subject.clone(), is_on: false, grace_seconds };
+                let stop = ServerPowerSet {
+                    subject: subject.clone(),
+                    is_on: false,
+                    grace_seconds,
+                };
                 let location = ServerLocation::Returning(point);
-                Ok(vec![ServerLocationSet { site: name.to_owned(), subject, location }.into(), stop.into()])
+                Ok(vec![
+                    ServerLocationSet {
+                        site: name.to_owned(),
+                        subject,
+                        location,
+                    }
+                    .into(),
+                    stop.into(),
+                ])
             }
-            None if is_last && self.compute.state_of(server) != ServerPhase::Stopped => Ok(Vec::new()),
+            None if is_last && self.compute.state_of(server) != ServerPhase::Stopped => {
+                Ok(Vec::new())
+            }
             None => {
-                self.refuse_if_busy(server, |task| task.controls_start_and_stop() || task.has_own_epoch())?;
+                self.refuse_if_busy(server, |task| {
+                    task.controls_start_and_stop() || task.has_own_epoch()
+                })?;
                 let at = server.place.clone();
                 let purpose = SnapshotPurpose::FromSite(name.to_owned());
-                let work =
-                    TaskKind::Copy { run: RunId::new(point.get()), to: at.clone(), purpose, limit_mbps: None };
-                Ok(vec![TaskStarted { task, subject: Some(server.subject()), at, work, by: self.actor() }.into()])
+                let work = TaskKind::Copy {
+                    run: RunId::new(point.get()),
+                    to: at.clone(),
+                    purpose,
+                    limit_mbps: None,
+                };
+                Ok(vec![
+                    TaskStarted {
+                        task,
+                        subject: Some(server.subject()),
+                        at,
+                        work,
+                        by: self.actor(),
+                    }
+                    .into(),
+                ])
             }
         }
     }
@@ -311,7 +484,9 @@ impl<'a> Rules<'a> {
         let (site, _) = self.source(name)?;
         let stopped = || {
             let taken = self.compute.taken_from(&site.name);
-            taken.filter_map(|server| Some((server, self.compute.source_server(server.id)?.returning?)))
+            taken.filter_map(|server| {
+                Some((server, self.compute.source_server(server.id)?.returning?))
+            })
         };
         let set = |server: &Server, location| ServerLocationSet {
             site: name.to_owned(),
@@ -319,11 +494,19 @@ impl<'a> Rules<'a> {
             location,
         };
         let is_back = |(server, last): &(&Server, RecoveryPointId)| {
-            done.contains(&(server.id, *last)) && self.compute.point(server.id, *last, &server.place).is_some()
+            done.contains(&(server.id, *last))
+                && self
+                    .compute
+                    .point(server.id, *last, &server.place)
+                    .is_some()
         };
         if let Some((server, _)) = stopped().find(is_back) {
             let is_last = self.compute.taken_from(&site.name).count() == 1;
-            let lists = if is_last { self.switch_lists(name, RuleMode::Off) } else { None };
+            let lists = if is_last {
+                self.switch_lists(name, RuleMode::Off)
+            } else {
+                None
+            };
             return Ok([
                 vec![set(server, ServerLocation::AtSource).into()],
                 self.delete(server.id, true)?,
@@ -331,12 +514,20 @@ impl<'a> Rules<'a> {
             ]
             .concat());
         }
-        let given_up = stopped().filter(|(server, _)| !open.contains(&server.id)).take(MAX_RESTARTS_PER_ENTRY);
+        let given_up = stopped()
+            .filter(|(server, _)| !open.contains(&server.id))
+            .take(MAX_RESTARTS_PER_ENTRY);
         let started = given_up.flat_map(|(server, _)| {
-            let start =
-                ServerPowerSet { subject: server.subject(), is_on: true, grace_seconds: server.profile.grace_seconds };
-            let stays_off = self.compute.is_off_here(server.id) || self.compute.is_stopped_for_source(server.id);
-            [set(server, ServerLocation::AtSite).into()].into_iter().chain((!stays_off).then(|| start.into()))
+            let start = ServerPowerSet {
+                subject: server.subject(),
+                is_on: true,
+                grace_seconds: server.profile.grace_seconds,
+            };
+            let stays_off = self.compute.is_off_here(server.id)
+                || self.compute.is_stopped_for_source(server.id);
+            [set(server, ServerLocation::AtSite).into()]
+                .into_iter()
+                .chain((!stays_off).then(|| start.into()))
         });
         Ok(started.collect())
     }

@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    BatchAction, BatchAdvanced, BatchOrdered, TaskKind, TaskStarted, Subject, BatchItem, BatchItemState, UpdateCommand,
+    BatchAction, BatchAdvanced, BatchItem, BatchItemState, BatchOrdered, Subject, TaskKind,
+    TaskStarted, UpdateCommand,
 };
-use log_format::ids::{BatchId, CommandId, TaskId, ServerId};
+use log_format::ids::{BatchId, CommandId, ServerId, TaskId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -48,19 +49,27 @@ const fn power_of(action: BatchAction) -> Option<bool> {
     match action {
         BatchAction::Start | BatchAction::Restart => Some(true),
         BatchAction::Stop => Some(false),
-        BatchAction::Move | BatchAction::Replicate | BatchAction::Backup | BatchAction::Update => None,
+        BatchAction::Move | BatchAction::Replicate | BatchAction::Backup | BatchAction::Update => {
+            None
+        }
     }
 }
 
 impl Batch {
     /// The servers whose work has yet to begin, the next one first.
     pub(in crate::decide::compute) fn waiting(&self) -> impl Iterator<Item = ServerId> {
-        let servers: &[ServerId] = if self.is_cancelled { &[] } else { &self.order.servers };
+        let servers: &[ServerId] = if self.is_cancelled {
+            &[]
+        } else {
+            &self.order.servers
+        };
         servers.iter().copied().skip(self.items.len())
     }
 
     pub(in crate::decide::compute) fn running(&self) -> impl Iterator<Item = &BatchItem> {
-        self.items.values().filter(|item| matches!(item.state, BatchItemState::Running(_)))
+        self.items
+            .values()
+            .filter(|item| matches!(item.state, BatchItemState::Running(_)))
     }
 }
 
@@ -79,15 +88,26 @@ impl Compute {
     }
 
     /// Whether a batch has yet to switch a server on, or off.
-    pub(in crate::decide::compute) fn awaits_power_from_batch(&self, id: ServerId, is_on: bool) -> bool {
-        let mut alike = self.open_batches().filter(|batch| power_of(batch.order.work.action) == Some(is_on));
-        alike.any(|batch| !batch.overruled.contains(&id) && batch.waiting().any(|server| server == id))
+    pub(in crate::decide::compute) fn awaits_power_from_batch(
+        &self,
+        id: ServerId,
+        is_on: bool,
+    ) -> bool {
+        let mut alike = self
+            .open_batches()
+            .filter(|batch| power_of(batch.order.work.action) == Some(is_on));
+        alike.any(|batch| {
+            !batch.overruled.contains(&id) && batch.waiting().any(|server| server == id)
+        })
     }
 
     /// Stops earlier batches from setting the opposite power state on these servers, since the
     /// newer command wins.
     pub(super) fn overrule_batches(&mut self, servers: &[ServerId], is_on: bool) {
-        for batch in self.batches.iter_mut().filter(|batch| power_of(batch.order.work.action) == Some(!is_on))
+        for batch in self
+            .batches
+            .iter_mut()
+            .filter(|batch| power_of(batch.order.work.action) == Some(!is_on))
         {
             let servers = BTreeSet::from_iter(servers.iter().copied());
             let overruled = Vec::from_iter(batch.waiting().filter(|id| servers.contains(id)));
@@ -95,11 +115,20 @@ impl Compute {
         }
     }
 
-    pub(super) fn apply_batch_ordered(&mut self, order: &BatchOrdered, command: CommandId, at: Timestamp) {
+    pub(super) fn apply_batch_ordered(
+        &mut self,
+        order: &BatchOrdered,
+        command: CommandId,
+        at: Timestamp,
+    ) {
         if let Some(is_on) = power_of(order.work.action) {
             self.overrule_batches(&order.servers, is_on);
         }
-        let subjects = order.servers.iter().filter_map(|id| Some(self.server(*id)?.subject())).collect();
+        let subjects = order
+            .servers
+            .iter()
+            .filter_map(|id| Some(self.server(*id)?.subject()))
+            .collect();
         self.batches.push(Batch {
             order: order.clone(),
             command,
@@ -115,7 +144,10 @@ impl Compute {
     }
 
     pub(super) fn apply_batch_advanced(&mut self, advanced: &BatchAdvanced, at: Timestamp) {
-        let items = advanced.items.iter().map(|item| (item.server, item.clone()));
+        let items = advanced
+            .items
+            .iter()
+            .map(|item| (item.server, item.clone()));
         self.change_batch(advanced.batch, at, |batch| batch.items.extend(items));
     }
 
@@ -127,8 +159,19 @@ impl Compute {
         }
     }
 
-    pub(super) fn change_batch(&mut self, id: BatchId, at: Timestamp, change: impl FnOnce(&mut Batch)) {
-        let Some(batch) = self.batches.iter_mut().find(|batch| batch.order.batch == id) else { return };
+    pub(super) fn change_batch(
+        &mut self,
+        id: BatchId,
+        at: Timestamp,
+        change: impl FnOnce(&mut Batch),
+    ) {
+        let Some(batch) = self
+            .batches
+            .iter_mut()
+            .find(|batch| batch.order.batch == id)
+        else {
+            return;
+        };
         change(batch);
         if batch.waiting().next().is_none() && batch.running().next().is_none() {
             batch.ended_at = Some(at);
@@ -138,14 +181,20 @@ impl Compute {
 
     fn forget_old_batches(&mut self) {
         let ended = BTreeMap::from_iter(
-            self.batches().filter_map(|batch| Some((batch.ended_at?, batch.subjects.len()))),
+            self.batches()
+                .filter_map(|batch| Some((batch.ended_at?, batch.subjects.len()))),
         );
         let mut items = 0;
-        let kept = ended.into_iter().rev().take(MAX_ENDED_BATCHES).take_while(|(_, candidate)| {
-            items += candidate;
-            items <= MAX_ENDED_ITEMS
-        });
+        let kept = ended
+            .into_iter()
+            .rev()
+            .take(MAX_ENDED_BATCHES)
+            .take_while(|(_, candidate)| {
+                items += candidate;
+                items <= MAX_ENDED_ITEMS
+            });
         let oldest = kept.map(|(at, _)| at).min();
-        self.batches.retain(|batch| batch.ended_at.is_none() || oldest <= batch.ended_at);
+        self.batches
+            .retain(|batch| batch.ended_at.is_none() || oldest <= batch.ended_at);
     }
 }

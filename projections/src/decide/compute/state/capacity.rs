@@ -20,16 +20,32 @@ pub(in crate::decide::compute) struct Capacities {
 }
 
 impl Capacities {
-    pub(super) fn apply_measured(&mut self, CapacityMeasured { host, capacity }: &CapacityMeasured) {
-        self.warnings.retain(|place, _| place.host != *host || room_of(capacity, &place.pool).is_some());
+    pub(super) fn apply_measured(
+        &mut self,
+        CapacityMeasured { host, capacity }: &CapacityMeasured,
+    ) {
+        self.warnings
+            .retain(|place, _| place.host != *host || room_of(capacity, &place.pool).is_some());
         self.hosts.insert(*host, capacity.clone());
     }
 
     pub(super) fn apply_pool_judged(&mut self, judged: &PoolJudged, at: Timestamp) {
-        let last = self.warnings.get(&judged.place).map(|warning| warning.mailed_at);
-        let mailed_at = if self.is_mail_due(judged, at) { at } else { last.unwrap_or(at) };
-        self.warnings
-            .insert(judged.place.clone(), PoolWarning { is_nearly_full: judged.is_nearly_full, mailed_at });
+        let last = self
+            .warnings
+            .get(&judged.place)
+            .map(|warning| warning.mailed_at);
+        let mailed_at = if self.is_mail_due(judged, at) {
+            at
+        } else {
+            last.unwrap_or(at)
+        };
+        self.warnings.insert(
+            judged.place.clone(),
+            PoolWarning {
+                is_nearly_full: judged.is_nearly_full,
+                mailed_at,
+            },
+        );
     }
 
     pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
@@ -39,13 +55,17 @@ impl Capacities {
 
     fn is_mail_due(&self, judged: &PoolJudged, at: Timestamp) -> bool {
         let last = self.warnings.get(&judged.place);
-        judged.is_nearly_full && last.is_none_or(|last| at.since(last.mailed_at) >= POOL_MAIL_INTERVAL)
+        judged.is_nearly_full
+            && last.is_none_or(|last| at.since(last.mailed_at) >= POOL_MAIL_INTERVAL)
     }
 
     /// Whether a host has this MAC address, or sees it at a gateway.
     pub(in crate::decide::compute) fn knows_mac(&self, mac: Mac) -> bool {
         mac == log_format::event::NetworkRouting::GATEWAY_MAC
-            || self.hosts.values().any(|capacity| capacity.taken_macs.contains(&mac))
+            || self
+                .hosts
+                .values()
+                .any(|capacity| capacity.taken_macs.contains(&mac))
     }
 }
 
@@ -57,6 +77,9 @@ pub(in crate::decide::compute) struct PoolWarning {
     mailed_at: Timestamp,
 }
 
-pub(in crate::decide::compute) fn room_of<'a>(capacity: &'a Capacity, pool: &str) -> Option<&'a PoolRoom> {
+pub(in crate::decide::compute) fn room_of<'a>(
+    capacity: &'a Capacity,
+    pool: &str,
+) -> Option<&'a PoolRoom> {
     capacity.pools.iter().find(|room| room.pool == pool)
 }

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use log_format::event::{
     AcmeSet, CertificateChange, CertificateChanged, CertificateFailed, CertificateInstalled,
-    CertificateIssued, CertificateNamesGiven, Condition, Event, Feature, RenewalRescheduled, Subject,
-    ServerSpec,
+    CertificateIssued, CertificateNamesGiven, Condition, Event, Feature, RenewalRescheduled,
+    ServerSpec, Subject,
 };
 use log_format::ids::{SecretId, ServerId};
 use log_format::time::Timestamp;
@@ -26,7 +26,12 @@ const CHARGED_FOR: Duration = Duration::from_secs(7 * 86_400);
 
 /// Whether a name is in `given`, or matches a wildcard (`*.`) in it.
 pub(in crate::decide::compute) fn is_among(given: &[String], name: &str) -> bool {
-    given.iter().any(|candidate| candidate == name || candidate.strip_prefix('*').is_some_and(|domain| name.ends_with(domain)))
+    given.iter().any(|candidate| {
+        candidate == name
+            || candidate
+                .strip_prefix('*')
+                .is_some_and(|domain| name.ends_with(domain))
+    })
 }
 
 fn domain_of(name: &str) -> &str {
@@ -43,7 +48,10 @@ enum Owner {
 
 impl Owner {
     fn of(server: Option<&Subject>, names: &[String]) -> Self {
-        server.map_or_else(|| Self::Console(names.concat()), |server| Self::Server(server.id))
+        server.map_or_else(
+            || Self::Console(names.concat()),
+            |server| Self::Server(server.id),
+        )
     }
 }
 
@@ -108,26 +116,46 @@ impl<'a> Certificate<'a> {
     /// Whether the certificate's server is running. A stopped server can neither validate a name
     /// nor receive a certificate.
     pub fn is_running(self) -> bool {
-        self.server.is_none_or(|server| server.is_on && matches!(server.condition.0, Condition::Running(_)))
+        self.server.is_none_or(|server| {
+            server.is_on && matches!(server.condition.0, Condition::Running(_))
+        })
     }
 
     /// When the next order is due.
     pub fn next_order(self) -> Timestamp {
-        let CertificateRecord { issued, failed, failures, wants_renewal, .. } = self.record;
+        let CertificateRecord {
+            issued,
+            failed,
+            failures,
+            wants_renewal,
+            ..
+        } = self.record;
         let suits = |issued: &&CertificateIssued| {
             !wants_renewal
                 && issued.directory == self.directory
                 && self.names.iter().all(|name| issued.names.contains(name))
         };
-        let pause = failures
-            .checked_sub(1)
-            .map(|more| PAUSES.0.saturating_mul(2_u32.saturating_pow(more)).min(PAUSES.1));
-        let retry = failed
-            .as_ref()
-            .and_then(|failed| pause.map(|pause| failed.at.after(pause)).max(failed.not_before));
+        let pause = failures.checked_sub(1).map(|more| {
+            PAUSES
+                .0
+                .saturating_mul(2_u32.saturating_pow(more))
+                .min(PAUSES.1)
+        });
+        let retry = failed.as_ref().and_then(|failed| {
+            pause
+                .map(|pause| failed.at.after(pause))
+                .max(failed.not_before)
+        });
         let renewal = issued.as_ref().filter(suits).map(|issued| issued.renew_at);
-        let renewal = renewal.map(|usual| self.record.replace_at.map_or(usual, |early| early.min(usual)));
-        renewal.max(retry).max(self.limited_until()).unwrap_or(Timestamp::ZERO)
+        let renewal = renewal.map(|usual| {
+            self.record
+                .replace_at
+                .map_or(usual, |early| early.min(usual))
+        });
+        renewal
+            .max(retry)
+            .max(self.limited_until())
+            .unwrap_or(Timestamp::ZERO)
     }
 
     /// Whether a CA has issued all these names before. Only other orders count towards its rate
@@ -143,24 +171,42 @@ impl<'a> Certificate<'a> {
         if self.is_renewal() {
             return None;
         }
-        self.names.iter().filter_map(|name| self.limited.get(domain_of(name))).max().copied()
+        self.names
+            .iter()
+            .filter_map(|name| self.limited.get(domain_of(name)))
+            .max()
+            .copied()
     }
 
     /// The host's report about installing the newest certificate since the server's last start.
     pub fn installed(self) -> Option<&'a CertificateInstalled> {
         let (server, issued) = self.server.zip(self.record.issued.as_ref())?;
-        self.record.installed.as_ref().filter(|certificate_installed| certificate_installed.serial == issued.serial && certificate_installed.run == server.condition.1)
+        self.record
+            .installed
+            .as_ref()
+            .filter(|certificate_installed| {
+                certificate_installed.serial == issued.serial
+                    && certificate_installed.run == server.condition.1
+            })
     }
 }
 
 impl Certificates {
     pub(in crate::decide::compute) fn secret_keys(&self) -> impl Iterator<Item = SecretId> {
-        let issued = self.all.values().filter_map(|record| Some(record.issued.as_ref()?.pem.key));
+        let issued = self
+            .all
+            .values()
+            .filter_map(|record| Some(record.issued.as_ref()?.pem.key));
         issued.chain(self.account.iter().map(|account| account.key.key))
     }
 
     pub(in crate::decide::compute) fn orders_of(&self, customer: &str, now: Timestamp) -> usize {
-        self.charged.get(customer).into_iter().flatten().filter(|at| now.since(**at) < CHARGED_FOR).count()
+        self.charged
+            .get(customer)
+            .into_iter()
+            .flatten()
+            .filter(|at| now.since(**at) < CHARGED_FOR)
+            .count()
     }
 
     pub(in crate::decide::compute) fn forget_customer(&mut self, customer: &str) {
@@ -203,12 +249,18 @@ impl Certificates {
     }
 
     pub(super) fn apply_given(&mut self, given: &CertificateNamesGiven) {
-        self.given.insert(given.customer.clone(), given.names.clone());
+        self.given
+            .insert(given.customer.clone(), given.names.clone());
     }
 
     /// `has_names` says whether the certificate's owner has any names after the change.
     fn apply_changed(&mut self, changed: &CertificateChanged, has_names: bool, at: Timestamp) {
-        let CertificateChanged { server, name, change, is_charged } = changed;
+        let CertificateChanged {
+            server,
+            name,
+            change,
+            is_charged,
+        } = changed;
         if *is_charged && let Some(server) = server {
             let times = self.charged.entry(server.customer.clone()).or_default();
             times.retain(|earlier| at.since(*earlier) < CHARGED_FOR);
@@ -229,31 +281,46 @@ impl Certificates {
     }
 
     pub(super) fn apply_rescheduled(&mut self, new: &RenewalRescheduled) {
-        let record = self.all.get_mut(&Owner::of(new.server.as_ref(), &new.names));
-        if let Some(issued) = record.and_then(|record| record.issued.as_mut()) && issued.serial == new.serial {
+        let record = self
+            .all
+            .get_mut(&Owner::of(new.server.as_ref(), &new.names));
+        if let Some(issued) = record.and_then(|record| record.issued.as_mut())
+            && issued.serial == new.serial
+        {
             issued.renew_at = new.renew_at;
         }
     }
 
     pub(super) fn apply_issued(&mut self, issued: &CertificateIssued) {
-        self.all.entry(Owner::of(issued.server.as_ref(), &issued.names)).and_modify(|record| {
-            record.issued = Some(issued.clone());
-            record.failed = None;
-            record.failures = 0;
-            record.wants_renewal = false;
-            record.last_replace_at = record.replace_at.take().or(record.last_replace_at);
-        });
+        self.all
+            .entry(Owner::of(issued.server.as_ref(), &issued.names))
+            .and_modify(|record| {
+                record.issued = Some(issued.clone());
+                record.failed = None;
+                record.failures = 0;
+                record.wants_renewal = false;
+                record.last_replace_at = record.replace_at.take().or(record.last_replace_at);
+            });
     }
 
     pub(super) fn apply_failed(&mut self, failed: &CertificateFailed) {
         self.limited.retain(|_, until| failed.at < *until);
-        if failed.is_rate_limited() && let Some(until) = failed.not_before {
-            self.limited.extend(failed.names.iter().map(|name| (domain_of(name).to_owned(), until)));
+        if failed.is_rate_limited()
+            && let Some(until) = failed.not_before
+        {
+            self.limited.extend(
+                failed
+                    .names
+                    .iter()
+                    .map(|name| (domain_of(name).to_owned(), until)),
+            );
         }
-        self.all.entry(Owner::of(failed.server.as_ref(), &failed.names)).and_modify(|record| {
-            record.failed = Some(failed.clone());
-            record.failures = record.failures.saturating_add(1);
-        });
+        self.all
+            .entry(Owner::of(failed.server.as_ref(), &failed.names))
+            .and_modify(|record| {
+                record.failed = Some(failed.clone());
+                record.failures = record.failures.saturating_add(1);
+            });
     }
 
     pub(super) fn apply_installed(&mut self, installed: &CertificateInstalled) {
@@ -271,7 +338,10 @@ impl Compute {
 
     /// The console's certificates, and then those of servers.
     pub fn certificates(&self) -> impl Iterator<Item = Certificate<'_>> {
-        self.certificates.all.iter().filter_map(|(owner, record)| self.certificate_with(owner, record))
+        self.certificates
+            .all
+            .iter()
+            .filter_map(|(owner, record)| self.certificate_with(owner, record))
     }
 
     fn certificate_with<'a>(
@@ -281,18 +351,25 @@ impl Compute {
     ) -> Option<Certificate<'a>> {
         let (server, names) = match owner {
             Owner::Console(name) => (None, std::slice::from_ref(name)),
-            Owner::Server(id) => {
-                self.server(*id).map(|server| (Some(server), server.profile.reachability().names.as_slice()))?
-            }
+            Owner::Server(id) => self
+                .server(*id)
+                .map(|server| (Some(server), server.profile.reachability().names.as_slice()))?,
         };
         let directory = &self.acme()?.settings.directory;
         let limited = &self.certificates.limited;
-        Some(Certificate { server, names, record, directory, limited })
+        Some(Certificate {
+            server,
+            names,
+            record,
+            directory,
+            limited,
+        })
     }
 
     /// The certificate that has this name.
     pub fn certificate(&self, name: &str) -> Option<Certificate<'_>> {
-        self.certificates().find(|certificate| certificate.names.iter().any(|other| other == name))
+        self.certificates()
+            .find(|certificate| certificate.names.iter().any(|other| other == name))
     }
 
     pub fn certificate_of(&self, id: ServerId) -> Option<Certificate<'_>> {
@@ -302,10 +379,21 @@ impl Compute {
 
     /// The most urgent certificate that needs an order: renewals by expiry, then new names.
     pub fn certificate_to_order(&self, now: Timestamp) -> Option<Certificate<'_>> {
-        let due = self.certificates().filter(|certificate| certificate.is_running() && certificate.next_order() <= now);
+        let due = self
+            .certificates()
+            .filter(|certificate| certificate.is_running() && certificate.next_order() <= now);
         due.min_by_key(|certificate| {
-            let end = certificate.record.issued.as_ref().map(|issued| issued.expires_at);
-            (end.is_none(), certificate.record.failures, end, certificate.next_order())
+            let end = certificate
+                .record
+                .issued
+                .as_ref()
+                .map(|issued| issued.expires_at);
+            (
+                end.is_none(),
+                certificate.record.failures,
+                end,
+                certificate.next_order(),
+            )
         })
     }
 
@@ -313,22 +401,37 @@ impl Compute {
     pub fn is_name_of_another(&self, name: &str, customer: &str) -> bool {
         customer != SYSTEM
             && !is_among(self.certificate_names(customer), name)
-            && self.certificates.given.iter().any(|(to, names)| to != SYSTEM && is_among(names, name))
+            && self
+                .certificates
+                .given
+                .iter()
+                .any(|(to, names)| to != SYSTEM && is_among(names, name))
     }
 
     /// The names that the provider has given to a customer.
     pub fn certificate_names(&self, customer: &str) -> &[String] {
-        self.certificates.given.get(customer).map_or(&[], Vec::as_slice)
+        self.certificates
+            .given
+            .get(customer)
+            .map_or(&[], Vec::as_slice)
     }
 
     /// One event for each certificate name of each server, including servers that can be restored.
     pub(in crate::decide::compute) fn certificate_additions(&self) -> Vec<CertificateChanged> {
-        let ids = self.servers.keys().chain(self.points.keys()).chain(self.customer_limits.remembered.keys());
+        let ids = self
+            .servers
+            .keys()
+            .chain(self.points.keys())
+            .chain(self.customer_limits.remembered.keys());
         let specs = BTreeMap::from_iter(ids.filter_map(|id| Some((*id, self.last_granted(*id)?))));
         let additions = specs.into_iter().flat_map(|(id, spec)| {
             spec.reachability().names.iter().map(move |name| {
                 addition(
-                    Some(Subject { id, name: spec.name.clone(), customer: spec.customer.clone() }),
+                    Some(Subject {
+                        id,
+                        name: spec.name.clone(),
+                        customer: spec.customer.clone(),
+                    }),
                     name,
                 )
             })
@@ -336,12 +439,20 @@ impl Compute {
         additions.collect()
     }
 
-    pub(super) fn apply_certificate_changed(&mut self, changed: &CertificateChanged, at: Timestamp) {
+    pub(super) fn apply_certificate_changed(
+        &mut self,
+        changed: &CertificateChanged,
+        at: Timestamp,
+    ) {
         self.apply_name(changed);
         let has_names =
-            changed.server.as_ref().map_or(changed.change != CertificateChange::Remove, |server| {
-                self.server(server.id).is_some_and(|server| !server.profile.reachability().names.is_empty())
-            });
+            changed
+                .server
+                .as_ref()
+                .map_or(changed.change != CertificateChange::Remove, |server| {
+                    self.server(server.id)
+                        .is_some_and(|server| !server.profile.reachability().names.is_empty())
+                });
         self.certificates.apply_changed(changed, has_names, at);
     }
 
@@ -354,14 +465,26 @@ impl Compute {
             .clone()
             .into_iter()
             .map(|(customer, names)| CertificateNamesGiven { customer, names }.into());
-        let of_console = self.certificates().take_while(|certificate| certificate.server.is_none()).flat_map(|certificate| certificate.names);
+        let of_console = self
+            .certificates()
+            .take_while(|certificate| certificate.server.is_none())
+            .flat_map(|certificate| certificate.names);
         let additions = of_console.map(|name| addition(None, name).into());
-        self.acme().cloned().map(Event::from).into_iter().chain(given).chain(additions)
+        self.acme()
+            .cloned()
+            .map(Event::from)
+            .into_iter()
+            .chain(given)
+            .chain(additions)
     }
 
     /// Passes a deleted server's names to the newest server restored from it, as versions up to
     /// 0.2.0 did.
-    pub(in crate::decide::compute) fn pass_certificate_on(&mut self, deleted: &ServerSpec, ancestor: ServerId) {
+    pub(in crate::decide::compute) fn pass_certificate_on(
+        &mut self,
+        deleted: &ServerSpec,
+        ancestor: ServerId,
+    ) {
         let is_old = !self.has(Feature::Reachability);
         #[cfg(bug = "trial_takes_name")]
         let is_old = is_old || log_format::planted::is_on("trial_takes_name");
@@ -378,10 +501,16 @@ impl Compute {
                 && server.profile.customer == deleted.customer
                 && !server.profile.nics.is_empty()
         };
-        let successor = self.servers().filter(is_successor).max_by_key(|server| server.created_at).map(|server| server.id);
+        let successor = self
+            .servers()
+            .filter(is_successor)
+            .max_by_key(|server| server.created_at)
+            .map(|server| server.id);
         if let Some(successor) = successor.filter(|id| self.certificate_of(*id).is_none()) {
             self.change_reachability(successor, |reachability| reachability.names = names);
-            self.certificates.all.insert(Owner::Server(successor), CertificateRecord::default());
+            self.certificates
+                .all
+                .insert(Owner::Server(successor), CertificateRecord::default());
         }
     }
 
@@ -393,6 +522,14 @@ impl Compute {
 }
 
 /// The event that gives a name to a server, or to the console, and counts against no customer.
-pub(in crate::decide::compute) fn addition(server: Option<Subject>, name: &str) -> CertificateChanged {
-    CertificateChanged { server, name: name.to_owned(), change: CertificateChange::Add, is_charged: false }
+pub(in crate::decide::compute) fn addition(
+    server: Option<Subject>,
+    name: &str,
+) -> CertificateChanged {
+    CertificateChanged {
+        server,
+        name: name.to_owned(),
+        change: CertificateChange::Add,
+        is_charged: false,
+    }
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{ChoicesFound, ComputeEvent, Event, SettingChange, SettingsEvent, ServerOption};
+use log_format::event::{
+    ChoicesFound, ComputeEvent, Event, ServerOption, SettingChange, SettingsEvent,
+};
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
@@ -13,10 +15,18 @@ impl Choice {
     pub fn made_by(event: &Event) -> Option<Self> {
         if let Event::Settings(SettingsEvent::Changed(changed)) = event {
             let is_scope = |change: &SettingChange| matches!(change, SettingChange::BlockScope(_));
-            return changed.changes.iter().any(is_scope).then_some(Self::BlockScope);
+            return changed
+                .changes
+                .iter()
+                .any(is_scope)
+                .then_some(Self::BlockScope);
         }
-        let Event::Compute(event) = event else { return None };
-        let ComputeEvent::ServerChanged(changed) = &**event else { return None };
+        let Event::Compute(event) = event else {
+            return None;
+        };
+        let ComputeEvent::ServerChanged(changed) = &**event else {
+            return None;
+        };
         let before = ServerOption::restart_when_silent(&changed.before.options);
         let after = ServerOption::restart_when_silent(&changed.after.options);
         (before != after).then_some(Self::Restart(changed.server))
@@ -42,7 +52,11 @@ pub(in crate::decide::compute) struct Choices {
 
 impl Choices {
     pub(super) fn begin(&mut self, servers: Vec<ServerId>) {
-        self.open = servers.into_iter().map(Choice::Restart).chain([Choice::BlockScope]).collect();
+        self.open = servers
+            .into_iter()
+            .map(Choice::Restart)
+            .chain([Choice::BlockScope])
+            .collect();
     }
 
     pub(super) fn follow(&mut self, event: &Event) {

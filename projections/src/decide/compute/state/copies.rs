@@ -141,7 +141,9 @@ impl RepositoryState {
 
     /// For how long a backup of the cluster's state has been due, if one is.
     pub fn state_overdue(&self, now: Timestamp) -> Option<Duration> {
-        self.state_due_at.filter(|at| self.repository.keeps_state && *at <= now).map(|at| now.since(at))
+        self.state_due_at
+            .filter(|at| self.repository.keeps_state && *at <= now)
+            .map(|at| now.since(at))
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use log_format::event::{Swap, ServerOption, ServerSpec};
+use log_format::event::{ServerOption, ServerSpec, Swap};
 use log_format::ids::ServerId;
 use serde::{Deserialize, Serialize};
 
@@ -15,13 +15,22 @@ impl Limits {
     pub const fn covers(option: &ServerOption) -> bool {
         matches!(
             option,
-            ServerOption::Processes(_) | ServerOption::Swap(_) | ServerOption::Io(_) | ServerOption::Bandwidth(_)
+            ServerOption::Processes(_)
+                | ServerOption::Swap(_)
+                | ServerOption::Io(_)
+                | ServerOption::Bandwidth(_)
         )
     }
 
     /// The limits among these options.
     pub(in crate::decide::compute) fn among(options: &[ServerOption]) -> Self {
-        Self(options.iter().filter(|option| amount_of(option).is_some()).cloned().collect())
+        Self(
+            options
+                .iter()
+                .filter(|option| amount_of(option).is_some())
+                .cloned()
+                .collect(),
+        )
     }
 
     pub fn options(&self) -> &[ServerOption] {
@@ -41,7 +50,11 @@ impl Limits {
 
     /// Whether an option stays within these limits.
     pub(in crate::decide::compute) fn admit(&self, option: &ServerOption) -> bool {
-        let limit = self.0.iter().find(|limit| limit.name() == option.name()).and_then(amount_of);
+        let limit = self
+            .0
+            .iter()
+            .find(|limit| limit.name() == option.name())
+            .and_then(amount_of);
         limit.is_none_or(|most| amount_of(option).is_some_and(|amount| amount <= most))
     }
 
@@ -60,7 +73,10 @@ impl Limits {
 fn amount_of(option: &ServerOption) -> Option<u64> {
     if let ServerOption::Swap(Swap(bytes)) = option {
         *bytes
-    } else if let ServerOption::Processes(most) | ServerOption::Io(most) | ServerOption::Bandwidth(most) = option {
+    } else if let ServerOption::Processes(most)
+    | ServerOption::Io(most)
+    | ServerOption::Bandwidth(most) = option
+    {
         (*most != 0).then(|| u64::from(*most))
     } else {
         None

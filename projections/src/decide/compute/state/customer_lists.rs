@@ -5,8 +5,8 @@ use std::net::IpAddr;
 
 use ipnet::IpNet;
 use log_format::event::{
-    AddressList, GeoPolicy, GeoProtection, CustomerCountriesSet, CustomerDelisted, CustomerListed,
-    CustomerUnblocked, Text, UnblockEnded,
+    AddressList, CustomerCountriesSet, CustomerDelisted, CustomerListed, CustomerUnblocked,
+    GeoPolicy, GeoProtection, Text, UnblockEnded,
 };
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -14,7 +14,11 @@ use serde::{Deserialize, Serialize};
 pub(in crate::decide::compute) static NO_LISTS: CustomerLists = CustomerLists {
     entries: BTreeMap::new(),
     unblocks: BTreeMap::new(),
-    geo: GeoProtection { is_on: false, policy: GeoPolicy::Deny, countries: Vec::new() },
+    geo: GeoProtection {
+        is_on: false,
+        policy: GeoPolicy::Deny,
+        countries: Vec::new(),
+    },
 };
 
 /// An entry on one of a customer's lists.
@@ -50,29 +54,41 @@ pub struct CustomerLists {
 impl CustomerLists {
     /// The entries of both lists at `now`, in order of their networks.
     pub fn entries(&self, now: Timestamp) -> impl Iterator<Item = (IpNet, &CustomerEntry)> {
-        let live = self.entries.iter().filter(move |(_, entry)| entry.until.is_none_or(|until| now < until));
+        let live = self
+            .entries
+            .iter()
+            .filter(move |(_, entry)| entry.until.is_none_or(|until| now < until));
         live.map(|(network, entry)| (*network, entry))
     }
 
     /// The entry that applies to an address: that of the smallest network which contains it.
     pub fn entry_for(&self, address: IpAddr, now: Timestamp) -> Option<(IpNet, &CustomerEntry)> {
-        let around = self.entries(now).filter(|(network, _)| network.contains(&address));
+        let around = self
+            .entries(now)
+            .filter(|(network, _)| network.contains(&address));
         around.max_by_key(|(network, _)| network.prefix_len())
     }
 
     /// The unblocks at `now`, in order of their addresses.
     pub fn unblocks(&self, now: Timestamp) -> impl Iterator<Item = (IpAddr, Unblock)> {
-        let live = self.unblocks.iter().filter(move |(_, unblock)| now < unblock.until);
+        let live = self
+            .unblocks
+            .iter()
+            .filter(move |(_, unblock)| now < unblock.until);
         live.map(|(address, unblock)| (*address, *unblock))
     }
 
     /// The unblock of one address at `now`.
     pub fn unblock(&self, address: IpAddr, now: Timestamp) -> Option<Unblock> {
-        self.unblocks.get(&address).copied().filter(|unblock| now < unblock.until)
+        self.unblocks
+            .get(&address)
+            .copied()
+            .filter(|unblock| now < unblock.until)
     }
 
     pub(crate) fn allows(&self, address: IpAddr, now: Timestamp) -> bool {
-        self.entry_for(address, now).is_some_and(|(_, entry)| entry.list == AddressList::Allow)
+        self.entry_for(address, now)
+            .is_some_and(|(_, entry)| entry.list == AddressList::Allow)
     }
 }
 
@@ -90,10 +106,15 @@ impl AllLists {
     fn change(&mut self, customer: &str, at: Timestamp, change: impl FnOnce(&mut CustomerLists)) {
         let mut lists = self.take(customer);
         change(&mut lists);
-        lists.entries.retain(|_, entry| entry.until.is_none_or(|until| at < until));
+        lists
+            .entries
+            .retain(|_, entry| entry.until.is_none_or(|until| at < until));
         lists.unblocks.retain(|_, unblock| at < unblock.until);
         for address in lists.unblocks.keys() {
-            self.by_address.entry(*address).or_default().push(customer.to_owned());
+            self.by_address
+                .entry(*address)
+                .or_default()
+                .push(customer.to_owned());
         }
         if lists != NO_LISTS {
             self.by_customer.insert(customer.to_owned(), lists);
@@ -115,12 +136,18 @@ impl AllLists {
 
     /// Restores an undeleted customer's lists and countries. Its unblocks are decided again.
     pub(super) fn give_back(&mut self, customer: &str, old: CustomerLists) {
-        self.change(customer, Timestamp::ZERO, |lists| (lists.entries, lists.geo) = (old.entries, old.geo));
+        self.change(customer, Timestamp::ZERO, |lists| {
+            (lists.entries, lists.geo) = (old.entries, old.geo)
+        });
     }
 
     pub(super) fn apply_listed(&mut self, event: &CustomerListed, at: Timestamp) {
-        let entry =
-            CustomerEntry { list: event.list, since: at, until: event.until, note: event.note.clone() };
+        let entry = CustomerEntry {
+            list: event.list,
+            since: at,
+            until: event.until,
+            note: event.note.clone(),
+        };
         self.change(&event.customer, at, |lists| {
             lists.entries.insert(event.network, entry);
         });
@@ -133,7 +160,10 @@ impl AllLists {
     }
 
     pub(super) fn apply_unblocked(&mut self, event: &CustomerUnblocked, at: Timestamp) {
-        let unblock = Unblock { since: at, until: event.until };
+        let unblock = Unblock {
+            since: at,
+            until: event.until,
+        };
         self.change(&event.customer, at, |lists| {
             lists.unblocks.insert(event.source, unblock);
         });
@@ -145,7 +175,10 @@ impl AllLists {
         at: Timestamp,
     ) {
         let all = self.by_address.get(source).cloned().unwrap_or_default();
-        for name in all.iter().filter(|name| customer.as_ref().is_none_or(|meant| meant == *name)) {
+        for name in all
+            .iter()
+            .filter(|name| customer.as_ref().is_none_or(|meant| meant == *name))
+        {
             self.change(name, at, |lists| {
                 lists.unblocks.remove(source);
             });
@@ -153,6 +186,8 @@ impl AllLists {
     }
 
     pub(super) fn apply_countries(&mut self, event: &CustomerCountriesSet, at: Timestamp) {
-        self.change(&event.customer, at, |lists| lists.geo.clone_from(&event.geo));
+        self.change(&event.customer, at, |lists| {
+            lists.geo.clone_from(&event.geo)
+        });
     }
 }

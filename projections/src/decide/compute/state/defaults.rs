@@ -1,8 +1,8 @@
 //! The cluster's defaults, and which of the jobs that follow them copy each server.
 
 use log_format::event::{
-    BackupTarget, ReplicationInterval, Defaults, DefaultsFollowed, Destination, FailoverMode, Feature, OwnFailover,
-    Selection, ServerOption,
+    BackupTarget, Defaults, DefaultsFollowed, Destination, FailoverMode, Feature, OwnFailover,
+    ReplicationInterval, Selection, ServerOption,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
@@ -50,14 +50,22 @@ impl ScheduleState {
 
     /// The minutes between two copies of a server.
     pub fn cycle_of(&self, server: &Server) -> u16 {
-        let copies = server.safety.copies.as_ref().filter(|(schedule, _)| *schedule == self.schedule.name);
+        let copies = server
+            .safety
+            .copies
+            .as_ref()
+            .filter(|(schedule, _)| *schedule == self.schedule.name);
         copies.map_or(self.schedule.cycle_minutes, |(_, minutes)| *minutes)
     }
 
     /// The failover mode of a server for this job's recovery points.
     pub fn failover_of(&self, server: &Server) -> FailoverMode {
         let is_raised = server.safety.failover == FailoverMode::Automatic;
-        let usual = if self.follows_defaults || is_raised { server.safety.failover } else { self.failover.mode };
+        let usual = if self.follows_defaults || is_raised {
+            server.safety.failover
+        } else {
+            self.failover.mode
+        };
         server.profile.failover().mode().unwrap_or(usual)
     }
 
@@ -75,7 +83,8 @@ impl ScheduleState {
         } else if !has_own_dataset && let Some(dataset) = defaults.backup.dataset() {
             let destination = Destination::Dataset(dataset.clone());
             // Another dataset gets its first backups at once.
-            self.copied_to.retain(|_, _| self.schedule.destination == destination);
+            self.copied_to
+                .retain(|_, _| self.schedule.destination == destination);
             self.schedule.destination = destination;
         }
     }
@@ -88,7 +97,12 @@ impl Compute {
     }
 
     pub(super) fn apply_defaults_set(&mut self, defaults: &Defaults, at: Timestamp) {
-        if self.defaults.as_ref().and_then(|old| old.restore_test_minutes) != defaults.restore_test_minutes {
+        if self
+            .defaults
+            .as_ref()
+            .and_then(|old| old.restore_test_minutes)
+            != defaults.restore_test_minutes
+        {
             self.restore_test_cycle_set_at = at;
         }
         self.defaults = Some(defaults.clone());
@@ -97,7 +111,10 @@ impl Compute {
 
     /// The cluster's time zone.
     pub(in crate::decide::compute) fn calendar(&self) -> Calendar {
-        self.time_zone.as_deref().and_then(Calendar::named).unwrap_or(Calendar::UTC)
+        self.time_zone
+            .as_deref()
+            .and_then(Calendar::named)
+            .unwrap_or(Calendar::UTC)
     }
 
     pub(in crate::decide::compute) const fn has_time_zone(&self) -> bool {
@@ -111,7 +128,10 @@ impl Compute {
         self.time_zone = Some(zone.to_owned());
         let after = self.calendar().name();
         let follows = self.has(Feature::NightWork);
-        let backup_schedules = self.plans.values_mut().filter(|plan| plan.is_of_cluster() && !plan.is_replication());
+        let backup_schedules = self
+            .plans
+            .values_mut()
+            .filter(|plan| plan.is_of_cluster() && !plan.is_replication());
         for plan in backup_schedules.filter(|plan| follows && plan.schedule.time_zone == before) {
             after.clone_into(&mut plan.schedule.time_zone);
         }
@@ -129,10 +149,13 @@ impl Compute {
     /// they have one, and do not start to fail over automatically.
     pub(super) fn end_displacement_by_schedules(&mut self) {
         let is_forced = |server: &&mut Server| {
-            server.safety.failover == FailoverMode::Forced && server.profile.failover() == OwnFailover::Default
+            server.safety.failover == FailoverMode::Forced
+                && server.profile.failover() == OwnFailover::Default
         };
         for server in self.servers.values_mut().filter(is_forced) {
-            server.profile.set(ServerOption::Failover(OwnFailover::Manual));
+            server
+                .profile
+                .set(ServerOption::Failover(OwnFailover::Manual));
         }
         self.follow_defaults();
     }
@@ -153,7 +176,9 @@ impl Compute {
     /// Recomputes a server's [`EffectiveDefaults`]. Call this after a change of its settings or
     /// host.
     pub(super) fn update_safety(&mut self, id: ServerId) {
-        let Some(server) = self.server(id) else { return };
+        let Some(server) = self.server(id) else {
+            return;
+        };
         let safety = self.safety_under(&self.defaults.clone().unwrap_or_default(), server);
         self.servers.entry(id).and_modify(|server| {
             server.safety = safety;
@@ -165,57 +190,101 @@ impl Compute {
     /// The protection that a server would have under these defaults. Its own settings override
     /// them. A user's job never reduces the protection, and can make the failover automatic.
     pub fn safety_under(&self, defaults: &Defaults, server: &Server) -> EffectiveDefaults {
-        let selecting = self.plans().filter(|plan| server.is_in(&plan.schedule.selection));
-        let (following, explicit): (Vec<_>, Vec<_>) = selecting.partition(|plan| plan.follows_defaults);
+        let selecting = self
+            .plans()
+            .filter(|plan| server.is_in(&plan.schedule.selection));
+        let (following, explicit): (Vec<_>, Vec<_>) =
+            selecting.partition(|plan| plan.follows_defaults);
         let customers = |is_replication: bool| {
             let is_customers = |plan: &&&ScheduleState| {
                 plan.is_replication() == is_replication && plan.schedule.selection != Selection::All
             };
-            following.iter().find(is_customers).map(|plan| plan.schedule.name.clone())
+            following
+                .iter()
+                .find(is_customers)
+                .map(|plan| plan.schedule.name.clone())
         };
         let minutes = match server.profile.copy_every() {
             ReplicationInterval::Minutes(minutes) => Some(minutes),
             ReplicationInterval::Default if !self.is_shared(&server.place) => defaults.copy_minutes,
             ReplicationInterval::Default | ReplicationInterval::Off => None,
         };
-        let is_raised = explicit
-            .iter()
-            .any(|plan| plan.schedule.destination.is_host() && plan.failover.mode == FailoverMode::Automatic);
+        let is_raised = explicit.iter().any(|plan| {
+            plan.schedule.destination.is_host() && plan.failover.mode == FailoverMode::Automatic
+        });
         let backups = match (server.profile.backup(), &defaults.backup) {
             (BackupTarget::Dataset(name), _) if self.dataset(name).is_some() => {
                 Some(format!("{BACKUPS_IN}{name}"))
             }
             (BackupTarget::Off, _) | (_, BackupTarget::Off) => None,
             (_, BackupTarget::Default) => customers(false),
-            (_, BackupTarget::Dataset(_)) => customers(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned())),
+            (_, BackupTarget::Dataset(_)) => {
+                customers(false).or_else(|| Some(DEFAULT_BACKUPS.to_owned()))
+            }
         };
         let safety = EffectiveDefaults {
-            copies: minutes
-                .map(|minutes| (customers(true).unwrap_or_else(|| DEFAULT_COPIES.to_owned()), minutes)),
-            failover: if is_raised { FailoverMode::Automatic } else { defaults.failover },
+            copies: minutes.map(|minutes| {
+                (
+                    customers(true).unwrap_or_else(|| DEFAULT_COPIES.to_owned()),
+                    minutes,
+                )
+            }),
+            failover: if is_raised {
+                FailoverMode::Automatic
+            } else {
+                defaults.failover
+            },
             backups,
         };
-        if self.has(Feature::SchedulesOnlyAdd) { safety } else { self.displaced_by(&explicit, server, safety) }
+        if self.has(Feature::SchedulesOnlyAdd) {
+            safety
+        } else {
+            self.displaced_by(&explicit, server, safety)
+        }
     }
 
     /// The defaults that still apply to a server in older parts of a log, where a user's jobs
     /// replace the defaults.
-    fn displaced_by(&self, schedules: &[&ScheduleState], server: &Server, mut safety: EffectiveDefaults) -> EffectiveDefaults {
-        let to_hosts = || schedules.iter().filter(|plan| plan.schedule.destination.is_host());
+    fn displaced_by(
+        &self,
+        schedules: &[&ScheduleState],
+        server: &Server,
+        mut safety: EffectiveDefaults,
+    ) -> EffectiveDefaults {
+        let to_hosts = || {
+            schedules
+                .iter()
+                .filter(|plan| plan.schedule.destination.is_host())
+        };
         // A job does not copy a server that was made on its target.
         let leaves_out = |plan: &&ScheduleState| {
             matches!(plan.schedule.destination, Destination::Host(host, _) if host == server.place.host)
                 && server.former_place.is_none()
         };
-        if server.profile.copy_every() == ReplicationInterval::Default && !to_hosts().all(leaves_out) {
+        if server.profile.copy_every() == ReplicationInterval::Default
+            && !to_hosts().all(leaves_out)
+        {
             safety.copies = None;
         }
-        let has_own_dataset = server.profile.backup().dataset().is_some_and(|name| self.dataset(name).is_some());
+        let has_own_dataset = server
+            .profile
+            .backup()
+            .dataset()
+            .is_some_and(|name| self.dataset(name).is_some());
         if !has_own_dataset && schedules.iter().any(|plan| !plan.is_replication()) {
             safety.backups = None;
         }
-        let modes = [FailoverMode::Automatic, FailoverMode::Manual, FailoverMode::Forced];
-        let mode = modes.into_iter().find(|mode| to_hosts().any(|plan| plan.failover.mode == *mode));
-        EffectiveDefaults { failover: mode.unwrap_or(safety.failover), ..safety }
+        let modes = [
+            FailoverMode::Automatic,
+            FailoverMode::Manual,
+            FailoverMode::Forced,
+        ];
+        let mode = modes
+            .into_iter()
+            .find(|mode| to_hosts().any(|plan| plan.failover.mode == *mode));
+        EffectiveDefaults {
+            failover: mode.unwrap_or(safety.failover),
+            ..safety
+        }
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::OnceLock;
 
-use log_format::event::{LeaseAbsence, FenceStage, Forwards, TaskOutcome, ServerNetwork};
-use log_format::ids::{HostId, TaskId, ServerId};
+use log_format::event::{FenceStage, Forwards, LeaseAbsence, ServerNetwork, TaskOutcome};
+use log_format::ids::{HostId, ServerId, TaskId};
 use log_format::time::Timestamp;
 
 use super::task::Task;
@@ -28,10 +28,13 @@ impl Compute {
     pub fn booked_memory(&self, host: HostId) -> u64 {
         let booked = self.derived.booked.get_or_init(|| {
             let moves = self.open_tasks().filter(|task| task.changes_host());
-            let coming = moves.filter_map(|task| Some((task.work.target()?.host, self.server(task.server()?)?)));
+            let coming = moves
+                .filter_map(|task| Some((task.work.target()?.host, self.server(task.server()?)?)));
             let there = self.servers().map(|server| (server.place.host, server));
             let mut booked = BTreeMap::<HostId, u64>::new();
-            for (host, server) in there.chain(coming.filter(|(to, server)| server.place.host != *to)) {
+            for (host, server) in
+                there.chain(coming.filter(|(to, server)| server.place.host != *to))
+            {
                 *booked.entry(host).or_default() += server.profile.memory_bytes;
             }
             booked
@@ -44,7 +47,9 @@ impl Compute {
         let failed = self.derived.failed_failovers.get_or_init(|| {
             let ended = self.ended.iter().filter_map(|id| self.task(*id));
             ended
-                .filter(|task| matches!(task.end, Some((_, TaskOutcome::Failed(_)))) && self.is_failover(task))
+                .filter(|task| {
+                    matches!(task.end, Some((_, TaskOutcome::Failed(_)))) && self.is_failover(task)
+                })
                 .filter_map(|task| Some((task.server()?, task.id)))
                 .collect()
         });
@@ -53,15 +58,21 @@ impl Compute {
 
     /// Whether a host can run servers, and Palisade has not stopped there cleanly.
     pub(in crate::decide::compute) fn should_answer(&self, host: HostId) -> bool {
-        self.host(host).is_some() && !matches!(self.leases_of(host).policy.absence, Some(LeaseAbsence::Stopped(_)))
+        self.host(host).is_some()
+            && !matches!(
+                self.leases_of(host).policy.absence,
+                Some(LeaseAbsence::Stopped(_))
+            )
     }
 
     /// The hosts that should answer and do not, each with the time of its last contact.
     pub(in crate::decide::compute) fn fallen_silent(&self) -> &[(HostId, Timestamp)] {
         let silent = self.silent.iter().map(|(host, heard)| (*host, *heard));
-        self.derived
-            .fallen_silent
-            .get_or_init(|| silent.filter(|(host, _)| self.should_answer(*host)).collect())
+        self.derived.fallen_silent.get_or_init(|| {
+            silent
+                .filter(|(host, _)| self.should_answer(*host))
+                .collect()
+        })
     }
 
     /// The servers whose fencing by their gateway should begin or end now.
@@ -71,9 +82,18 @@ impl Compute {
 
     /// The servers that have forwards.
     pub fn forwards(&self) -> impl Iterator<Item = (&Server, &Forwards)> {
-        let with_forwards =
-            || self.servers().filter(|server| server.forwards().is_some()).map(|server| server.id).collect();
-        let all = self.derived.forwarded.get_or_init(with_forwards).iter().filter_map(|id| self.server(*id));
+        let with_forwards = || {
+            self.servers()
+                .filter(|server| server.forwards().is_some())
+                .map(|server| server.id)
+                .collect()
+        };
+        let all = self
+            .derived
+            .forwarded
+            .get_or_init(with_forwards)
+            .iter()
+            .filter_map(|id| self.server(*id));
         all.filter_map(|server| Some((server, server.forwards()?)))
     }
 
@@ -82,18 +102,32 @@ impl Compute {
         let by_host = self.derived.by_host.get_or_init(|| {
             let mut by_host = BTreeMap::<_, Vec<_>>::new();
             for server in self.servers() {
-                by_host.entry(server.place.host).or_default().push(server.id);
+                by_host
+                    .entry(server.place.host)
+                    .or_default()
+                    .push(server.id);
             }
             by_host
         });
-        by_host.get(&host).into_iter().flatten().filter_map(|id| self.server(*id))
+        by_host
+            .get(&host)
+            .into_iter()
+            .flatten()
+            .filter_map(|id| self.server(*id))
     }
 
     /// The servers with an address in one of the cluster's networks.
-    pub fn servers_on<'a>(&'a self, network: &'a ServerNetwork) -> impl Iterator<Item = &'a Server> {
+    pub fn servers_on<'a>(
+        &'a self,
+        network: &'a ServerNetwork,
+    ) -> impl Iterator<Item = &'a Server> {
         let by_network = self.derived.by_network.get_or_init(|| {
-            let addresses =
-                self.servers().flat_map(|server| server.profile.addresses().map(|address| (address.address, server.id)));
+            let addresses = self.servers().flat_map(|server| {
+                server
+                    .profile
+                    .addresses()
+                    .map(|address| (address.address, server.id))
+            });
             let addresses = BTreeSet::from_iter(addresses);
             let inside = |ServerNetwork { name, range, .. }: &ServerNetwork| {
                 let from_first = addresses.range((range.network(), ServerId::new([0; 16]))..);
@@ -102,6 +136,10 @@ impl Compute {
             };
             self.networks.values().map(inside).collect()
         });
-        by_network.get(&network.name).into_iter().flatten().filter_map(|id| self.server(*id))
+        by_network
+            .get(&network.name)
+            .into_iter()
+            .flatten()
+            .filter_map(|id| self.server(*id))
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use log_format::event::{LeaseAbsence, LeasePolicy};
-use log_format::ids::{HostId, TaskId, ServerId};
+use log_format::ids::{HostId, ServerId, TaskId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 

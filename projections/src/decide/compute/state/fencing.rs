@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 
 use log_format::event::{
-    Feature, FenceStage, FenceStageSet, GuestPath, NetworkFence, NetworkFenceSet, PathProbed, Sealed,
-    ServersAsked,
+    Feature, FenceStage, FenceStageSet, GuestPath, NetworkFence, NetworkFenceSet, PathProbed,
+    Sealed, ServersAsked,
 };
 use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
@@ -60,7 +60,14 @@ impl Fencing {
         network.is_chosen = true;
     }
 
-    pub(super) fn apply_path(&mut self, PathProbed { host, network, path }: &PathProbed) {
+    pub(super) fn apply_path(
+        &mut self,
+        PathProbed {
+            host,
+            network,
+            path,
+        }: &PathProbed,
+    ) {
         let network = self.network(network);
         network.has_answered |= path.gateway.is_some();
         network.paths.insert(*host, path.clone());
@@ -68,7 +75,11 @@ impl Fencing {
 
     pub(super) fn apply_asked(
         &mut self,
-        ServersAsked { host, servers, answer }: &ServersAsked,
+        ServersAsked {
+            host,
+            servers,
+            answer,
+        }: &ServersAsked,
         at: Timestamp,
     ) {
         for id in servers {
@@ -122,17 +133,28 @@ impl Compute {
         at: Timestamp,
     ) {
         for id in servers {
-            let first = self.server(*id).and_then(|server| server.profile.addresses().next());
+            let first = self
+                .server(*id)
+                .and_then(|server| server.profile.addresses().next());
             let first = first.map(|address| (address.network.clone(), address.address));
             match (stage, first) {
                 (FenceStage::Off, _) => self.fencing.forget_server(*id),
                 (FenceStage::Arming, Some((network, address))) => {
-                    self.fencing
-                        .servers
-                        .insert(*id, GatewayFence { stage: *stage, since: at, network, address });
+                    self.fencing.servers.insert(
+                        *id,
+                        GatewayFence {
+                            stage: *stage,
+                            since: at,
+                            network,
+                            address,
+                        },
+                    );
                 }
                 (FenceStage::Arming | FenceStage::Armed | FenceStage::Disarming, _) => {
-                    self.fencing.servers.entry(*id).and_modify(|fence| (fence.stage, fence.since) = (*stage, at));
+                    self.fencing
+                        .servers
+                        .entry(*id)
+                        .and_modify(|fence| (fence.stage, fence.since) = (*stage, at));
                 }
             }
         }
@@ -142,10 +164,21 @@ impl Compute {
     /// as when a move turns back.
     pub(super) fn move_fence(&mut self, id: ServerId, to: HostId, at: Timestamp) {
         self.fencing.answers.remove(&id);
-        let Some(fence) = self.fencing.servers.get(&id) else { return };
+        let Some(fence) = self.fencing.servers.get(&id) else {
+            return;
+        };
         let goes_on = fence.stage != FenceStage::Disarming
-            && self.path_of(to, &fence.network).is_some_and(|path| path.gateway.is_some());
-        let stage = if goes_on { FenceStage::Arming } else { FenceStage::Disarming };
-        self.fencing.servers.entry(id).and_modify(|fence| (fence.stage, fence.since) = (stage, at));
+            && self
+                .path_of(to, &fence.network)
+                .is_some_and(|path| path.gateway.is_some());
+        let stage = if goes_on {
+            FenceStage::Arming
+        } else {
+            FenceStage::Disarming
+        };
+        self.fencing
+            .servers
+            .entry(id)
+            .and_modify(|fence| (fence.stage, fence.since) = (stage, at));
     }
 }

@@ -3,9 +3,10 @@
 use std::net::IpAddr;
 
 use log_format::event::{
-    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature, HostEvent, HostCapabilitiesReported,
-    TaskKind, TaskStepDone, MailEvent, MembershipEvent, NetworkServicesSet, Output, Pool, PoolRef, Selection,
-    Step, ServerAdded, ServerChanged, ServerMoved, ServerObserved, ServerOption, ServerPowerSet, ServerSpec,
+    AccountEvent, ComputeEvent, Condition, Destination, EngineKind, Event, Feature,
+    HostCapabilitiesReported, HostEvent, MailEvent, MembershipEvent, NetworkServicesSet, Output,
+    Pool, PoolRef, Selection, ServerAdded, ServerChanged, ServerMoved, ServerObserved,
+    ServerOption, ServerPowerSet, ServerSpec, Step, TaskKind, TaskStepDone,
 };
 use log_format::ids::{CommandId, Epoch, Level, ServerId};
 use log_format::time::Timestamp;
@@ -29,15 +30,18 @@ impl Compute {
         self.choices.follow(event);
         if let Event::Compute(event) = event {
             // A user's access to a guest must not make every host plan its actions again.
-            self.revision +=
-                u64::from(!matches!(**event, ComputeEvent::ServerEntered(_) | ComputeEvent::CallsRead(_)));
+            self.revision += u64::from(!matches!(
+                **event,
+                ComputeEvent::ServerEntered(_) | ComputeEvent::CallsRead(_)
+            ));
             self.follow_outages(event, at);
             self.evolve_compute_event(event, command, at);
             self.follow_faults(event, at);
             self.follow_change(event);
             self.follow_holders(event);
         } else if let Event::Host(HostEvent::Enrolled(enrolled)) = event {
-            self.is_new.get_or_insert(self.level >= FIRST_LEVEL_OF_NEW_LOGS);
+            self.is_new
+                .get_or_insert(self.level >= FIRST_LEVEL_OF_NEW_LOGS);
             if self.has(Feature::Returns) {
                 self.revision += 1;
                 self.follow_addresses_of(enrolled.host, &enrolled.addresses);
@@ -70,8 +74,12 @@ impl Compute {
                 self.end_displacement_by_schedules();
             }
             if !had_choices && self.has(Feature::ChosenSettings) {
-                let servers = self.servers.values().filter(|server| server.is_template_without_restart());
-                self.choices.begin(servers.map(|server| server.id).collect());
+                let servers = self
+                    .servers
+                    .values()
+                    .filter(|server| server.is_template_without_restart());
+                self.choices
+                    .begin(servers.map(|server| server.id).collect());
             }
             self.fence_first_networks(had_customer_limits);
             if !had_customer_limits && self.has(Feature::CustomerLimits) {
@@ -81,8 +89,10 @@ impl Compute {
             }
         } else if let Event::Account(event) = event {
             // A suspension disconnects servers from the network.
-            let is_news =
-                matches!(**event, AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_));
+            let is_news = matches!(
+                **event,
+                AccountEvent::CustomerSuspended(_) | AccountEvent::CustomerResumed(_)
+            );
             self.revision += u64::from(is_news);
             self.evolve_customer(event);
         } else if let Event::Mail(event) = event {
@@ -107,7 +117,8 @@ impl Compute {
         if kind == Some(AlertKind::CephOrphans) {
             self.revision += 1;
             self.forget_orphans();
-        } else if let Some(kind @ (AlertKind::ForwardsLost | AlertKind::CertificateNameLost)) = kind {
+        } else if let Some(kind @ (AlertKind::ForwardsLost | AlertKind::CertificateNameLost)) = kind
+        {
             self.give_up_lost(kind, alert);
         }
     }
@@ -117,7 +128,9 @@ impl Compute {
     fn follow_change(&mut self, event: &ComputeEvent) {
         match event {
             ComputeEvent::ServerAdded(ServerAdded { server, .. })
-            | ComputeEvent::ServerChanged(ServerChanged { server, .. }) => self.update_safety(*server),
+            | ComputeEvent::ServerChanged(ServerChanged { server, .. }) => {
+                self.update_safety(*server)
+            }
             ComputeEvent::ServerMoved(moved) => self.update_safety(moved.subject.id),
             ComputeEvent::TaskHandedOver(_)
             | ComputeEvent::ScheduleDefined(_)
@@ -131,7 +144,9 @@ impl Compute {
 
     fn evolve_compute_event(&mut self, event: &ComputeEvent, command: CommandId, at: Timestamp) {
         match event {
-            ComputeEvent::HostCapabilitiesReported(reported) => self.apply_host_capabilities(reported, at),
+            ComputeEvent::HostCapabilitiesReported(reported) => {
+                self.apply_host_capabilities(reported, at)
+            }
             ComputeEvent::CustomerListed(listed) => self.lists.apply_listed(listed, at),
             ComputeEvent::CustomerDelisted(delisted) => self.lists.apply_delisted(delisted, at),
             ComputeEvent::CustomerUnblocked(unblocked) => self.lists.apply_unblocked(unblocked, at),
@@ -142,39 +157,52 @@ impl Compute {
             ComputeEvent::BillingZoneSet(set) => self.usage.set_zone(&set.time_zone),
             ComputeEvent::LimitsImposed(imposed) => self.apply_limits_imposed(imposed),
             ComputeEvent::TaskCharged(charged) => {
-                self.tasks.entry(charged.task).and_modify(|task| task.is_charged = true);
+                self.tasks
+                    .entry(charged.task)
+                    .and_modify(|task| task.is_charged = true);
             }
             ComputeEvent::PhonesCounted(counted) => {
-                self.tasks.entry(counted.task).and_modify(|task| task.phones = Some(counted.count.clone()));
+                self.tasks
+                    .entry(counted.task)
+                    .and_modify(|task| task.phones = Some(counted.count.clone()));
             }
             ComputeEvent::VolumeMeasured(measured) => {
-                self.customer_limits.volumes.insert(measured.subject.id, measured.bytes);
+                self.customer_limits
+                    .volumes
+                    .insert(measured.subject.id, measured.bytes);
             }
             ComputeEvent::ServerRemembered(known) => {
-                self.customer_limits.remembered.insert(known.server, known.profile.clone());
+                self.customer_limits
+                    .remembered
+                    .insert(known.server, known.profile.clone());
             }
             ComputeEvent::FaultObserved(observed) => self.apply_fault(observed, at),
             ComputeEvent::LeasePolicySet(set) => self.apply_lease_policy(set, at),
             ComputeEvent::LeasesWaived(waived) => self.apply_leases_waived(waived, at),
             ComputeEvent::FailoverSet(set) => {
-                self.plans.entry(set.schedule.clone()).and_modify(|plan| plan.failover = set.policy);
+                self.plans
+                    .entry(set.schedule.clone())
+                    .and_modify(|plan| plan.failover = set.policy);
             }
             ComputeEvent::TaskDeadlineSet(set) => self.apply_deadline(set, at),
             ComputeEvent::DrainSet(set) => self.apply_drain_set(set, at),
             ComputeEvent::RepositoryDefined(defined) => self.apply_repository_defined(defined),
             ComputeEvent::StateBackedUp(done) => self.apply_state_backed_up(&done.dataset, at),
-            ComputeEvent::RepositoryRemovalSet(set) => {
-                self.change_repository(&set.dataset, |state| state.never_deletes = set.never_deletes)
-            }
+            ComputeEvent::RepositoryRemovalSet(set) => self
+                .change_repository(&set.dataset, |state| {
+                    state.never_deletes = set.never_deletes
+                }),
             ComputeEvent::RepositoryCheckBegun(begun) => {
                 self.change_repository(&begun.dataset, |state| state.checks.begin(begun.share, at))
             }
-            ComputeEvent::RepositoryLocated(found) => self.change_repository(&found.dataset, |state| {
-                state.mounted_at.retain(|host| *host != found.host);
-                if found.is_remote {
-                    state.mounted_at.push(found.host);
-                }
-            }),
+            ComputeEvent::RepositoryLocated(found) => {
+                self.change_repository(&found.dataset, |state| {
+                    state.mounted_at.retain(|host| *host != found.host);
+                    if found.is_remote {
+                        state.mounted_at.push(found.host);
+                    }
+                })
+            }
             ComputeEvent::RepositoryExamined(found) => self.apply_repository_examined(found, at),
             ComputeEvent::StateRestored(_) => {
                 self.apply_state_restored();
@@ -182,7 +210,9 @@ impl Compute {
             }
             ComputeEvent::RecordCarried(_) => {}
             ComputeEvent::ServerAdopted(adopted) => {
-                self.servers.entry(adopted.subject.id).and_modify(|server| server.epoch = adopted.epoch);
+                self.servers
+                    .entry(adopted.subject.id)
+                    .and_modify(|server| server.epoch = adopted.epoch);
             }
             ComputeEvent::SiteDefined(defined) => self.apply_site_defined(&defined.site),
             ComputeEvent::SiteRemoved(removed) => self.apply_site_removed(&removed.site),
@@ -198,13 +228,23 @@ impl Compute {
             ComputeEvent::ServerLocationSet(set) => self.apply_server_location(set, at),
             ComputeEvent::SourceServerSet(set) => self.apply_source_server_set(set),
             ComputeEvent::PowerAtSiteSet(set) => {
-                self.sites.away.entry(set.subject.id).and_modify(|away| away.is_off = !set.is_on);
-                self.servers.entry(set.subject.id).and_modify(|server| server.was_stopped_at_site = !set.is_on);
+                self.sites
+                    .away
+                    .entry(set.subject.id)
+                    .and_modify(|away| away.is_off = !set.is_on);
+                self.servers
+                    .entry(set.subject.id)
+                    .and_modify(|server| server.was_stopped_at_site = !set.is_on);
             }
-            ComputeEvent::ServerImported(imported) => self.note_ancestor(imported.subject.id, imported.original),
+            ComputeEvent::ServerImported(imported) => {
+                self.note_ancestor(imported.subject.id, imported.original)
+            }
             ComputeEvent::NetworkDefined(defined) => {
                 self.note_new_network(&defined.network.name);
-                self.networks.insert(defined.network.name.to_ascii_lowercase(), defined.network.clone());
+                self.networks.insert(
+                    defined.network.name.to_ascii_lowercase(),
+                    defined.network.clone(),
+                );
             }
             ComputeEvent::NetworkRemoved(removed) => {
                 self.networks.remove(&removed.name.to_ascii_lowercase());
@@ -213,9 +253,13 @@ impl Compute {
                 self.policies.remove(&removed.name.to_ascii_lowercase());
                 self.reaches.remove(&removed.name.to_ascii_lowercase());
                 self.offers.remove(&removed.name.to_ascii_lowercase());
-                self.routes.networks.remove(&removed.name.to_ascii_lowercase());
+                self.routes
+                    .networks
+                    .remove(&removed.name.to_ascii_lowercase());
                 self.forget_uplinks(&removed.name);
-                self.fencing.networks.remove(&removed.name.to_ascii_lowercase());
+                self.fencing
+                    .networks
+                    .remove(&removed.name.to_ascii_lowercase());
             }
             ComputeEvent::NetworkFenceSet(set) => self.fencing.apply_choice(set),
             ComputeEvent::FenceKeySet(set) => self.fencing.key = Some(set.key.clone()),
@@ -227,7 +271,9 @@ impl Compute {
             }
             ComputeEvent::ServerKept(kept) => self.apply_server_kept(kept, at),
             ComputeEvent::ServerUndeleted(undeleted) => self.apply_server_undeleted(undeleted),
-            ComputeEvent::ServerPurged(purged) => drop(self.kept.servers.remove(&purged.subject.id)),
+            ComputeEvent::ServerPurged(purged) => {
+                drop(self.kept.servers.remove(&purged.subject.id))
+            }
             ComputeEvent::CustomerKept(kept) => self.apply_customer_kept(kept, at),
             ComputeEvent::CustomerUndeleted(undeleted) => self.apply_customer_undeleted(undeleted),
             ComputeEvent::CustomerPurged(purged) => self.apply_customer_purged(purged.removed_at),
@@ -248,29 +294,38 @@ impl Compute {
             ComputeEvent::TollCallsAllowed(allowed) => self.apply_toll_calls_allowed(allowed, at),
             ComputeEvent::NetworkServicesSet(set) => self.apply_network_services(set),
             ComputeEvent::NetworkReachSet(set) => {
-                self.reaches.insert(set.name.to_ascii_lowercase(), set.reaches.clone());
+                self.reaches
+                    .insert(set.name.to_ascii_lowercase(), set.reaches.clone());
             }
             ComputeEvent::PublicAddressesFound(found) => self.apply_public_addresses(found),
             ComputeEvent::NetworkPolicySet(set) => {
-                self.policies.insert(set.name.to_ascii_lowercase(), set.policy.clone());
+                self.policies
+                    .insert(set.name.to_ascii_lowercase(), set.policy.clone());
             }
             ComputeEvent::QuotasSet(set) => self.apply_quotas_set(set),
             ComputeEvent::CapacityMeasured(measured) => self.capacities.apply_measured(measured),
             ComputeEvent::PoolJudged(judged) => self.capacities.apply_pool_judged(judged, at),
-            ComputeEvent::OverbookingSet(set) => self.capacities.memory_percent = Some(set.memory_percent),
+            ComputeEvent::OverbookingSet(set) => {
+                self.capacities.memory_percent = Some(set.memory_percent)
+            }
             ComputeEvent::PacketsFiltered(filtered) => {
-                self.filtered.insert(filtered.subject.id, (at, filtered.packets.clone()));
+                self.filtered
+                    .insert(filtered.subject.id, (at, filtered.packets.clone()));
             }
             ComputeEvent::ImageDefined(defined) => self.apply_image_defined(&defined.image),
             ComputeEvent::ImageUnpacked(unpacked) => self.apply_image_unpacked(unpacked),
             ComputeEvent::ImageRemoved(removed) => drop(self.images.remove(&removed.name)),
             ComputeEvent::GuestSetupSealed(sealed) => {
-                self.tasks.entry(sealed.task).and_modify(|task| task.setup = Some(sealed.setup.clone()));
+                self.tasks
+                    .entry(sealed.task)
+                    .and_modify(|task| task.setup = Some(sealed.setup.clone()));
             }
             ComputeEvent::ServerEntered(entered) => self.note_access(&entered.access),
             ComputeEvent::SnapshotRemoved(_) => {}
             ComputeEvent::BridgeObserved(observed) => {
-                self.bridges_mut(&observed.network).states.insert(observed.host, observed.state);
+                self.bridges_mut(&observed.network)
+                    .states
+                    .insert(observed.host, observed.state);
             }
             ComputeEvent::NetworkClassified(found) => {
                 self.bridges_mut(&found.network).is_own = Some(found.is_own)
@@ -281,7 +336,8 @@ impl Compute {
                 self.hand_over_copies(changed);
                 self.apply_server_changed(changed);
                 if changed.before.customer != changed.after.customer {
-                    self.usage.note_server(&changed.after.customer, changed.server, at);
+                    self.usage
+                        .note_server(&changed.after.customer, changed.server, at);
                     self.take_limits_as_imposed(changed.server);
                 }
             }
@@ -291,7 +347,9 @@ impl Compute {
             }
             ComputeEvent::ServerObserved(observed) => self.apply_server_observed(observed, at),
             ComputeEvent::ServerMoved(moved) => self.apply_server_moved(moved, at),
-            ComputeEvent::ServerRemoved(removed) => self.apply_server_removed(removed.subject.id, at),
+            ComputeEvent::ServerRemoved(removed) => {
+                self.apply_server_removed(removed.subject.id, at)
+            }
             ComputeEvent::SipAnswered(answered) => self.apply_sip_answered(answered),
             ComputeEvent::TaskStarted(started) => self.apply_task_started(started, command, at),
             ComputeEvent::TaskPlanned(planned) => self.apply_task_plan(planned),
@@ -303,7 +361,9 @@ impl Compute {
                 }
             }
             ComputeEvent::TaskHandedOver(handed) => {
-                let Some(task) = self.tasks.get_mut(&handed.task) else { return };
+                let Some(task) = self.tasks.get_mut(&handed.task) else {
+                    return;
+                };
                 task.at = handed.to.clone();
                 task.epoch = task.epoch.next();
                 task.failures = 0;
@@ -324,7 +384,9 @@ impl Compute {
             ComputeEvent::RecoveryPointMeasured(measured) => {
                 self.facts.entry(measured.point).and_modify(|facts| {
                     facts.bytes = Some(measured.bytes);
-                    facts.arrival = facts.arrival.map(|(at, bytes)| (at, bytes.min(measured.bytes)));
+                    facts.arrival = facts
+                        .arrival
+                        .map(|(at, bytes)| (at, bytes.min(measured.bytes)));
                 });
             }
             ComputeEvent::RecoveryPointTested(checked) => self.apply_restore_test(checked, at),
@@ -334,11 +396,14 @@ impl Compute {
                 self.datasets.remove(&removed.name);
                 self.meant_retentions.remove(&removed.name);
             }
-            ComputeEvent::ScheduleDefined(defined) => self.apply_schedule_defined(&defined.schedule, at),
+            ComputeEvent::ScheduleDefined(defined) => {
+                self.apply_schedule_defined(&defined.schedule, at)
+            }
             ComputeEvent::ScheduleRemoved(removed) => {
                 self.plans.remove(&removed.schedule);
                 for gone in self.deleted.values_mut() {
-                    gone.schedules.retain(|schedule| *schedule != removed.schedule);
+                    gone.schedules
+                        .retain(|schedule| *schedule != removed.schedule);
                 }
             }
             ComputeEvent::SlotsReset(reset) => {
@@ -354,14 +419,18 @@ impl Compute {
             }
             ComputeEvent::AcmeSet(set) => self.certificates.apply_account(set),
             ComputeEvent::CertificateNamesGiven(given) => self.certificates.apply_given(given),
-            ComputeEvent::CertificateChanged(changed) => self.apply_certificate_changed(changed, at),
+            ComputeEvent::CertificateChanged(changed) => {
+                self.apply_certificate_changed(changed, at)
+            }
             ComputeEvent::RenewalRescheduled(new) => self.certificates.apply_rescheduled(new),
             ComputeEvent::CertificateNoted(noted) => self.certificates.apply_noted(noted, at),
             ComputeEvent::KeysExposed(exposed) => self.certificates.apply_exposed(exposed, at),
             ComputeEvent::CertificateRevoked(revoked) => self.certificates.apply_revoked(revoked),
             ComputeEvent::CertificateIssued(issued) => self.certificates.apply_issued(issued),
             ComputeEvent::CertificateFailed(failed) => self.certificates.apply_failed(failed),
-            ComputeEvent::CertificateInstalled(installed) => self.certificates.apply_installed(installed),
+            ComputeEvent::CertificateInstalled(installed) => {
+                self.certificates.apply_installed(installed)
+            }
             ComputeEvent::CallsRead(_) | ComputeEvent::OutageEnded(_) => {}
             ComputeEvent::CustomerDescribed(new) if new.is_masked() => {}
             ComputeEvent::CustomerDescribed(new) => {
@@ -369,9 +438,9 @@ impl Compute {
             }
             ComputeEvent::BatchOrdered(order) => self.apply_batch_ordered(order, command, at),
             ComputeEvent::BatchAdvanced(advanced) => self.apply_batch_advanced(advanced, at),
-            ComputeEvent::UpdateDefined(defined) => {
-                self.change_batch(defined.batch, at, |batch| batch.update = Some(defined.command.clone()))
-            }
+            ComputeEvent::UpdateDefined(defined) => self.change_batch(defined.batch, at, |batch| {
+                batch.update = Some(defined.command.clone())
+            }),
             ComputeEvent::BatchCancelled(cancelled) => {
                 self.change_batch(cancelled.batch, at, |batch| batch.is_cancelled = true)
             }
@@ -394,11 +463,20 @@ impl Compute {
         let id = set.subject.id;
         if set.is_on {
             self.change_source_server(id, |server| server.returning = None);
-            self.sites.reported.entry(id).and_modify(|reported| reported.is_stopped_here = false);
-            self.servers.entry(id).and_modify(|server| server.was_stopped_at_site = false);
+            self.sites
+                .reported
+                .entry(id)
+                .and_modify(|reported| reported.is_stopped_here = false);
+            self.servers
+                .entry(id)
+                .and_modify(|server| server.was_stopped_at_site = false);
         }
         for task in &self.open {
-            if let Some(task) = self.tasks.get_mut(task).filter(|task| task.server() == Some(id)) {
+            if let Some(task) = self
+                .tasks
+                .get_mut(task)
+                .filter(|task| task.server() == Some(id))
+            {
                 task.is_switched_off = !set.is_on;
             }
         }
@@ -412,21 +490,42 @@ impl Compute {
     /// Applies a network's name servers and NAT. Running containers get the new name servers
     /// immediately. VMs are marked as changed too, since a host updates its NAT only when it starts
     /// or reconfigures a server.
-    fn apply_network_services(&mut self, NetworkServicesSet { name, services }: &NetworkServicesSet) {
-        self.services.insert(name.to_ascii_lowercase(), services.clone());
+    fn apply_network_services(
+        &mut self,
+        NetworkServicesSet { name, services }: &NetworkServicesSet,
+    ) {
+        self.services
+            .insert(name.to_ascii_lowercase(), services.clone());
         let is_affected = |server: &&Server| {
             server.is_on
                 && (server.profile.engine == EngineKind::Lxc || Feature::LiveNat.is_in(self.level))
-                && server.profile.addresses().any(|address| address.network == *name)
+                && server
+                    .profile
+                    .addresses()
+                    .any(|address| address.network == *name)
         };
         for id in Vec::from_iter(self.servers().filter(is_affected).map(|server| server.id)) {
             self.change_desired_state(id, |server| server.is_outdated = true);
         }
     }
 
-    fn apply_step_done(&mut self, TaskStepDone { task: id, step, output }: &TaskStepDone, at: Timestamp) {
-        let Some(task) = self.tasks.get_mut(id) else { return };
-        task.done.push(StepResult { step: *step, at, output: output.clone() });
+    fn apply_step_done(
+        &mut self,
+        TaskStepDone {
+            task: id,
+            step,
+            output,
+        }: &TaskStepDone,
+        at: Timestamp,
+    ) {
+        let Some(task) = self.tasks.get_mut(id) else {
+            return;
+        };
+        task.done.push(StepResult {
+            step: *step,
+            at,
+            output: output.clone(),
+        });
         task.failures = 0;
         task.problem = None;
         // The server stays on its host, and must not be shown as running until it runs again.
@@ -434,7 +533,11 @@ impl Compute {
             && matches!(task.work, TaskKind::Restart | TaskKind::Rollback { .. })
             && let Some(server) = task.server()
         {
-            let stop = if let Output::Stopped(stop) = output { Some(*stop) } else { None };
+            let stop = if let Output::Stopped(stop) = output {
+                Some(*stop)
+            } else {
+                None
+            };
             self.change_desired_state(server, |server| {
                 server.condition = (Condition::Stopped(stop), at);
                 server.last_stop = stop.or(server.last_stop);
@@ -445,13 +548,32 @@ impl Compute {
     }
 
     fn apply_host_capabilities(&mut self, reported: &HostCapabilitiesReported, at: Timestamp) {
-        let HostCapabilitiesReported { host, capabilities, lease_seconds } = reported.clone();
+        let HostCapabilitiesReported {
+            host,
+            capabilities,
+            lease_seconds,
+        } = reported.clone();
         if let Some(capabilities) = capabilities {
             self.usage.expect(host);
-            let is_missing = |awaited: &Pool| capabilities.pools.iter().all(|pool| pool.name != awaited.name);
-            self.awaited_pools.entry(host).and_modify(|awaited| awaited.retain(is_missing));
+            let is_missing = |awaited: &Pool| {
+                capabilities
+                    .pools
+                    .iter()
+                    .all(|pool| pool.name != awaited.name)
+            };
+            self.awaited_pools
+                .entry(host)
+                .and_modify(|awaited| awaited.retain(is_missing));
             let failed_at = Timestamp::ZERO;
-            self.hosts.insert(host, EngineHost { capabilities, is_answering: true, failed_at, lease_seconds });
+            self.hosts.insert(
+                host,
+                EngineHost {
+                    capabilities,
+                    is_answering: true,
+                    failed_at,
+                    lease_seconds,
+                },
+            );
             self.pass_images_on();
         } else if let Some(known) = self.hosts.get_mut(&host) {
             known.is_answering = false;
@@ -459,12 +581,23 @@ impl Compute {
         }
     }
 
-    fn apply_server_added(&mut self, ServerAdded { server: id, profile, place, is_on }: &ServerAdded, at: Timestamp) {
+    fn apply_server_added(
+        &mut self,
+        ServerAdded {
+            server: id,
+            profile,
+            place,
+            is_on,
+        }: &ServerAdded,
+        at: Timestamp,
+    ) {
         let mut server = Server {
             id: *id,
             profile: profile.clone(),
             place: place.clone(),
-            epoch: self.source_server(*id).map_or(Epoch::new(1), |source_server| source_server.epoch),
+            epoch: self
+                .source_server(*id)
+                .map_or(Epoch::new(1), |source_server| source_server.epoch),
             former_place: None,
             created_at: at,
             is_on: *is_on,
@@ -478,7 +611,10 @@ impl Compute {
             last_stop: None,
             replica_tested_at: None,
             backup_tests: Default::default(),
-            history: History { ancestor: self.ancestor_of(*id), ..History::new(*id) },
+            history: History {
+                ancestor: self.ancestor_of(*id),
+                ..History::new(*id)
+            },
             waived_at: None,
             was_stopped_at_site: false,
             failovers: Vec::new(),
@@ -488,7 +624,8 @@ impl Compute {
             lost: Default::default(),
         };
         server.history.had_schedule = self.plans().any(|plan| plan.copies_to_destination(&server));
-        self.retired.retain(|address| !profile.has_address(*address));
+        self.retired
+            .retain(|address| !profile.has_address(*address));
         self.deleted.remove(id);
         self.note_holder(*id, Some(profile), at);
         self.usage.note_server(&profile.customer, *id, at);
@@ -496,16 +633,27 @@ impl Compute {
         self.servers.insert(*id, server);
     }
 
-    fn apply_server_changed(&mut self, ServerChanged { server: id, after, before, is_live }: &ServerChanged) {
+    fn apply_server_changed(
+        &mut self,
+        ServerChanged {
+            server: id,
+            after,
+            before,
+            is_live,
+        }: &ServerChanged,
+    ) {
         let applies_at_once = self.applies_while_running(before, after);
-        let Some(server) = self.servers.get_mut(id) else { return };
+        let Some(server) = self.servers.get_mut(id) else {
+            return;
+        };
         let primary_mac = |spec: &ServerSpec| spec.nics.first().map(|nic| nic.mac);
         server.follow_addresses(after);
         let granted = ServerOption::Reachability(server.profile.reachability().clone());
         server.profile = after.clone();
         server.profile.set(granted);
         server.longest_grace = server.longest_grace.max(after.grace_seconds);
-        server.is_mac_live = *is_live || (server.is_mac_live && primary_mac(after) == primary_mac(before));
+        server.is_mac_live =
+            *is_live || (server.is_mac_live && primary_mac(after) == primary_mac(before));
         server.is_outdated |= applies_at_once;
         if *is_live || (applies_at_once && server.is_on) {
             self.change_desired_state(*id, |_| {});
@@ -521,7 +669,8 @@ impl Compute {
             EngineKind::Lxc => {
                 after.engine_options().ne(before.engine_options())
                     || after.addresses().ne(before.addresses())
-                    || (Feature::LiveMemory.is_in(self.level) && after.memory_bytes != before.memory_bytes)
+                    || (Feature::LiveMemory.is_in(self.level)
+                        && after.memory_bytes != before.memory_bytes)
             }
             EngineKind::Qemu => after
                 .engine_options()
@@ -532,17 +681,28 @@ impl Compute {
 
     fn retire_addresses(&mut self, addresses: impl Iterator<Item = IpAddr>) {
         self.retired.extend(addresses);
-        self.retired.drain(..self.retired.len().saturating_sub(MAX_RETIRED_ADDRESSES));
+        self.retired
+            .drain(..self.retired.len().saturating_sub(MAX_RETIRED_ADDRESSES));
     }
 
-    fn apply_server_moved(&mut self, ServerMoved { subject, to, mac_held_by }: &ServerMoved, at: Timestamp) {
+    fn apply_server_moved(
+        &mut self,
+        ServerMoved {
+            subject,
+            to,
+            mac_held_by,
+        }: &ServerMoved,
+        at: Timestamp,
+    ) {
         self.note_move_in_drains(subject.id, to.host);
         self.move_image(subject.id, to);
         self.move_fence(subject.id, to.host, at);
         self.set_new_host(subject.id, to, at);
         // Only a takeover sets `mac_held_by`, and its task has just ended, so it is the last ended
         // task.
-        if mac_held_by.is_some() && let Some(task) = self.ended.back().and_then(|task| self.tasks.get_mut(task)) {
+        if mac_held_by.is_some()
+            && let Some(task) = self.ended.back().and_then(|task| self.tasks.get_mut(task))
+        {
             task.mac_held_by.clone_from(mac_held_by);
         }
     }
@@ -560,16 +720,27 @@ impl Compute {
         }
     }
 
-    fn apply_server_observed(&mut self, ServerObserved { subject, condition }: &ServerObserved, at: Timestamp) {
-        let Some(server) = self.servers.get_mut(&subject.id) else { return };
-        let is_same = std::mem::discriminant(&server.condition.0) == std::mem::discriminant(condition);
-        server.condition = (condition.clone(), if is_same { server.condition.1 } else { at });
+    fn apply_server_observed(
+        &mut self,
+        ServerObserved { subject, condition }: &ServerObserved,
+        at: Timestamp,
+    ) {
+        let Some(server) = self.servers.get_mut(&subject.id) else {
+            return;
+        };
+        let is_same =
+            std::mem::discriminant(&server.condition.0) == std::mem::discriminant(condition);
+        server.condition = (
+            condition.clone(),
+            if is_same { server.condition.1 } else { at },
+        );
         // A host applies new addresses first, and a new MAC address in a second request.
         server.is_mac_live &= server.is_outdated && !matches!(condition, Condition::Stopped(_));
         server.is_outdated &= matches!(condition, Condition::Failed(_));
         server.is_reconciled = true;
         // A VM keeps its addresses until its next start.
-        let is_applied = matches!(condition, Condition::Running(_)) && server.profile.engine == EngineKind::Lxc;
+        let is_applied =
+            matches!(condition, Condition::Running(_)) && server.profile.engine == EngineKind::Lxc;
         if is_applied || matches!(condition, Condition::Stopped(_)) {
             server.former_addresses.clear();
         }
@@ -623,7 +794,11 @@ impl Compute {
             self.pass_image_on(id, &server.place);
             self.forget_server_in_sites(id, server.epoch);
         }
-        self.retire_addresses(gone.iter().flat_map(|server| server.profile.addresses()).map(|address| address.address));
+        self.retire_addresses(
+            gone.iter()
+                .flat_map(|server| server.profile.addresses())
+                .map(|address| address.address),
+        );
         for plan in self.plans.values_mut() {
             if let Selection::Listed(servers) = &mut plan.schedule.selection {
                 servers.retain(|listed| *listed != id);

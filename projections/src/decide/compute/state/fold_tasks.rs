@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use log_format::event::{
-    Actor, FailoverPolicy, Feature, TaskEnded, TaskKind, TaskOutcome, TaskPlanned, TaskStarted, LeftoverKind,
-    LeftoversNoted, RunClaimed, Schedule,
+    Actor, FailoverPolicy, Feature, LeftoverKind, LeftoversNoted, RunClaimed, Schedule, TaskEnded,
+    TaskKind, TaskOutcome, TaskPlanned, TaskStarted,
 };
-use log_format::ids::{CommandId, Epoch, TaskId, RunId, ServerId};
+use log_format::ids::{CommandId, Epoch, RunId, ServerId, TaskId};
 use log_format::time::Timestamp;
 
-use super::task::{Task, Run, Tally};
+use super::task::{Run, Tally, Task};
 use super::{Compute, ScheduleState};
 
 /// The most ended tasks that the state keeps. The log has all of them.
@@ -22,7 +22,12 @@ const MAX_TASKS_OF_GONE_SERVERS: usize = 1_000;
 const MAX_RUNS: usize = 50;
 
 impl Compute {
-    pub(super) fn apply_task_started(&mut self, started: &TaskStarted, command: CommandId, at: Timestamp) {
+    pub(super) fn apply_task_started(
+        &mut self,
+        started: &TaskStarted,
+        command: CommandId,
+        at: Timestamp,
+    ) {
         self.count_restart(started, at);
         self.note_update(started, at);
         let task = self.task_from_start_event(started, command, at);
@@ -38,7 +43,8 @@ impl Compute {
             self.note_ancestor(server, *of);
         }
         if let Some((_, run)) = task.run().and_then(|run| self.run_mut(run)) {
-            run.waiting.retain(|waiting| Some(*waiting) != task.server());
+            run.waiting
+                .retain(|waiting| Some(*waiting) != task.server());
             run.tasks.push(task.id);
         }
         self.open.push(task.id);
@@ -46,8 +52,17 @@ impl Compute {
         self.enter_epoch(started.task);
     }
 
-    pub(super) fn apply_task_plan(&mut self, TaskPlanned { task: id, steps, cause }: &TaskPlanned) {
-        let Some(task) = self.tasks.get_mut(id) else { return };
+    pub(super) fn apply_task_plan(
+        &mut self,
+        TaskPlanned {
+            task: id,
+            steps,
+            cause,
+        }: &TaskPlanned,
+    ) {
+        let Some(task) = self.tasks.get_mut(id) else {
+            return;
+        };
         task.planned = Some(steps.clone());
         task.cause = cause.clone();
         if cause.is_some() {
@@ -68,8 +83,10 @@ impl Compute {
         {
             server.epoch = task.epoch;
         }
-        if let Some(task) =
-            self.tasks.get(&id).filter(|task| task.has_own_epoch() && task.controls_start_and_stop())
+        if let Some(task) = self
+            .tasks
+            .get(&id)
+            .filter(|task| task.has_own_epoch() && task.controls_start_and_stop())
             && let Some(server) = task.server().and_then(|id| self.servers.get_mut(&id))
         {
             server.epoch = task.epoch;
@@ -83,7 +100,13 @@ impl Compute {
         command: CommandId,
         at: Timestamp,
     ) -> Task {
-        let TaskStarted { task: id, subject, at: place, work, by } = started.clone();
+        let TaskStarted {
+            task: id,
+            subject,
+            at: place,
+            work,
+            by,
+        } = started.clone();
         let server = subject.as_ref().and_then(|subject| self.server(subject.id));
         let task = Task {
             id,
@@ -110,8 +133,19 @@ impl Compute {
             phones: None,
             end: None,
         };
-        let task = Task { repository: self.repository_used_by(&task), site: self.site_used_by(&task), ..task };
-        if task.has_own_epoch() { Task { epoch: task.epoch.next(), ..task } } else { task }
+        let task = Task {
+            repository: self.repository_used_by(&task),
+            site: self.site_used_by(&task),
+            ..task
+        };
+        if task.has_own_epoch() {
+            Task {
+                epoch: task.epoch.next(),
+                ..task
+            }
+        } else {
+            task
+        }
     }
 
     /// Keeps the ended tasks within their limit. Scheduled copies and restore tests are dropped
@@ -121,10 +155,22 @@ impl Compute {
             return;
         }
         let is_routine = |task: &Task| {
-            task.by == Actor::System && matches!(task.work, TaskKind::Copy { .. } | TaskKind::RestoreTest { .. })
+            task.by == Actor::System
+                && matches!(
+                    task.work,
+                    TaskKind::Copy { .. } | TaskKind::RestoreTest { .. }
+                )
         };
-        let older = if self.has(Feature::Expiry) { MAX_ENDED_TASKS - NEWEST_ENDED_TASKS } else { 0 };
-        let place = self.ended.iter().take(older).position(|id| self.tasks.get(id).is_none_or(is_routine));
+        let older = if self.has(Feature::Expiry) {
+            MAX_ENDED_TASKS - NEWEST_ENDED_TASKS
+        } else {
+            0
+        };
+        let place = self
+            .ended
+            .iter()
+            .take(older)
+            .position(|id| self.tasks.get(id).is_none_or(is_routine));
         if let Some(forgotten) = self.ended.remove(place.unwrap_or(0)) {
             self.tasks.remove(&forgotten);
         }
@@ -134,12 +180,18 @@ impl Compute {
     /// list, and the memory of every host.
     pub(super) fn forget_tasks_of_gone_servers(&mut self) {
         let is_spare = |task: &&Task| {
-            task.server().is_some_and(|id| !self.servers.contains_key(&id))
+            task.server()
+                .is_some_and(|id| !self.servers.contains_key(&id))
                 && !matches!(task.work, TaskKind::Takeover { .. })
                 && !matches!(task.end, Some((_, TaskOutcome::Failed(_))))
         };
         let ended = self.ended.iter().rev().filter_map(|id| self.tasks.get(id));
-        let spare = Vec::from_iter(ended.filter(is_spare).skip(MAX_TASKS_OF_GONE_SERVERS).map(|task| task.id));
+        let spare = Vec::from_iter(
+            ended
+                .filter(is_spare)
+                .skip(MAX_TASKS_OF_GONE_SERVERS)
+                .map(|task| task.id),
+        );
         if self.has(Feature::Expiry) && !spare.is_empty() {
             for id in spare.iter() {
                 self.tasks.remove(id);
@@ -150,10 +202,16 @@ impl Compute {
 
     pub(super) fn apply_task_ended(
         &mut self,
-        TaskEnded { task: id, subject: _, ending }: &TaskEnded,
+        TaskEnded {
+            task: id,
+            subject: _,
+            ending,
+        }: &TaskEnded,
         at: Timestamp,
     ) {
-        let Some(task) = self.tasks.get_mut(id) else { return };
+        let Some(task) = self.tasks.get_mut(id) else {
+            return;
+        };
         task.end = Some((at, ending.clone()));
         task.done.shrink_to_fit();
         let task = task.clone();
@@ -168,9 +226,13 @@ impl Compute {
             // that does not keep the server.
             self.change_desired_state(server, |server| server.epoch = task.epoch.next());
             // A move that has waited for this task needs an even later epoch.
-            let waiting = self.open_tasks().find(|other| other.server() == Some(server) && other.has_own_epoch());
+            let waiting = self
+                .open_tasks()
+                .find(|other| other.server() == Some(server) && other.has_own_epoch());
             if let Some(id) = waiting.map(|other| other.id) {
-                self.tasks.entry(id).and_modify(|other| other.epoch = task.epoch.next().next());
+                self.tasks
+                    .entry(id)
+                    .and_modify(|other| other.epoch = task.epoch.next().next());
             }
         }
         if matches!(ending, TaskOutcome::Cancelled(_))
@@ -179,7 +241,9 @@ impl Compute {
         {
             // A failover that was cancelled because its source came back does not count towards the
             // limit.
-            self.servers.entry(server).and_modify(|server| server.failovers.retain(|(at, _)| *at != task.started_at));
+            self.servers
+                .entry(server)
+                .and_modify(|server| server.failovers.retain(|(at, _)| *at != task.started_at));
         }
         if *ending == TaskOutcome::Completed {
             self.note_use_of_point(&task);
@@ -213,7 +277,12 @@ impl Compute {
         id: RunId,
     ) -> Option<(&mut BTreeSet<ServerId>, &mut Run)> {
         let mut plans = self.plans.values_mut();
-        plans.find_map(|plan| Some((&mut plan.failing, plan.runs.iter_mut().rfind(|run| run.id == id)?)))
+        plans.find_map(|plan| {
+            Some((
+                &mut plan.failing,
+                plan.runs.iter_mut().rfind(|run| run.id == id)?,
+            ))
+        })
     }
 
     pub(super) fn apply_leftovers_noted(
@@ -225,14 +294,18 @@ impl Compute {
             let leftover = &self.follow_image(leftover);
             if let LeftoverKind::Snapshot(id) = leftover.remains {
                 self.change_source_server(leftover.server, |server| {
-                    server.expected.take_if(|(point, place)| *point == id && *place == leftover.place);
+                    server
+                        .expected
+                        .take_if(|(point, place)| *point == id && *place == leftover.place);
                 });
                 let point = self.point(leftover.server, id, &leftover.place).cloned();
                 let is_in_repository = self.expire(point.as_ref(), at);
                 if let Some(point) = &point {
                     self.pass_bytes_on(point);
                 }
-                self.forget_points(leftover.server, |point| point.id == id && point.place == leftover.place);
+                self.forget_points(leftover.server, |point| {
+                    point.id == id && point.place == leftover.place
+                });
                 if is_in_repository {
                     continue;
                 }
@@ -244,30 +317,51 @@ impl Compute {
     }
 
     pub(super) fn apply_schedule_defined(&mut self, schedule: &Schedule, at: Timestamp) {
-        let plan = self.plans.entry(schedule.name.clone()).or_insert_with(|| ScheduleState {
-            schedule: schedule.clone(),
-            claimed_until: at,
-            first_slot: None,
-            runs: VecDeque::new(),
-            failing: BTreeSet::new(),
-            is_slow: false,
-            slow_at: Timestamp::ZERO,
-            failover: FailoverPolicy::default(),
-            // For a customer's schedule, the next event says that it follows the defaults.
-            follows_defaults: schedule.name.contains('_'),
-            copied_to: BTreeMap::new(),
-            replaced: BTreeSet::new(),
-        });
+        let plan = self
+            .plans
+            .entry(schedule.name.clone())
+            .or_insert_with(|| ScheduleState {
+                schedule: schedule.clone(),
+                claimed_until: at,
+                first_slot: None,
+                runs: VecDeque::new(),
+                failing: BTreeSet::new(),
+                is_slow: false,
+                slow_at: Timestamp::ZERO,
+                failover: FailoverPolicy::default(),
+                // For a customer's schedule, the next event says that it follows the defaults.
+                follows_defaults: schedule.name.contains('_'),
+                copied_to: BTreeMap::new(),
+                replaced: BTreeSet::new(),
+            });
         plan.schedule = schedule.clone();
         plan.claimed_until = at;
-        for server in self.servers.values_mut().filter(|server| !plan.follows_defaults && plan.copies_to_destination(server)) {
+        for server in self
+            .servers
+            .values_mut()
+            .filter(|server| !plan.follows_defaults && plan.copies_to_destination(server))
+        {
             server.history.had_schedule = true;
         }
     }
 
-    pub(super) fn apply_run_claimed(&mut self, claimed: &RunClaimed, command: CommandId, at: Timestamp) {
-        let RunClaimed { run: id, schedule, slot, missed, skip, servers } = claimed.clone();
-        let Some(plan) = self.plans.get_mut(&schedule) else { return };
+    pub(super) fn apply_run_claimed(
+        &mut self,
+        claimed: &RunClaimed,
+        command: CommandId,
+        at: Timestamp,
+    ) {
+        let RunClaimed {
+            run: id,
+            schedule,
+            slot,
+            missed,
+            skip,
+            servers,
+        } = claimed.clone();
+        let Some(plan) = self.plans.get_mut(&schedule) else {
+            return;
+        };
         plan.claimed_until = plan.claimed_until.max(slot.unwrap_or(Timestamp::ZERO));
         let mut run = Run {
             id,

@@ -4,20 +4,21 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::net::IpAddr;
 
 use log_format::event::{
-    CallRecordsSet, CallRetention, FailoverPolicy, Feature, ImageOffer, TaskKind, KeptUser, NetworkFence,
-    NetworkPolicy, NetworkServices, CustomerDescribed, CustomerKept, CustomerTollFraudSet, CustomerUndeleted,
-    RecoveryPoint, Resource, Role, Schedule, Selection, SnapshotPurpose, ServerKept, ServerNetwork, ServerUndeleted,
+    CallRecordsSet, CallRetention, CustomerDescribed, CustomerKept, CustomerTollFraudSet,
+    CustomerUndeleted, FailoverPolicy, Feature, ImageOffer, KeptUser, NetworkFence, NetworkPolicy,
+    NetworkServices, RecoveryPoint, Resource, Role, Schedule, Selection, ServerKept, ServerNetwork,
+    ServerUndeleted, SnapshotPurpose, TaskKind,
 };
 use log_format::ids::{Epoch, ImageId, RecoveryPointId, ServerId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use super::certificates::CustomerCertificates;
-use super::task::Task;
-use super::owners::{CustomerIdentity, Ownership};
-use super::customer_lists::CustomerLists;
-use super::servers::ServiceFacts;
 use super::customer_limits::{Imposed, Limits};
+use super::customer_lists::CustomerLists;
+use super::owners::{CustomerIdentity, Ownership};
+use super::servers::ServiceFacts;
+use super::task::Task;
 use super::{Compute, Server};
 use crate::decide::SYSTEM;
 use crate::decide::compute::command::NewRouting;
@@ -167,7 +168,10 @@ impl KeptCustomer {
 impl Compute {
     /// The deleted servers that can be undeleted.
     pub fn kept_servers(&self) -> impl Iterator<Item = &KeptServer> {
-        self.kept.servers.values().filter(|server| self.server(server.server.id).is_none())
+        self.kept
+            .servers
+            .values()
+            .filter(|server| self.server(server.server.id).is_none())
     }
 
     /// A deleted server that can be undeleted.
@@ -180,7 +184,8 @@ impl Compute {
 
     /// Whether a deleted server would come back under its id, since no site is known to run it.
     pub fn returns_as_itself(&self, id: ServerId) -> bool {
-        self.kept_server(id).is_some_and(|kept| !kept.is_of_two_clusters)
+        self.kept_server(id)
+            .is_some_and(|kept| !kept.is_of_two_clusters)
     }
 
     /// The snapshot from which a deleted server would come back.
@@ -197,7 +202,9 @@ impl Compute {
 
     /// The removed customer to which a server's data belongs.
     pub fn removed_owner_of(&self, id: ServerId) -> Option<&KeptCustomer> {
-        self.kept_customers().find(|customer| customer.stage != CustomerStage::Returning && customer.owned.contains(&id))
+        self.kept_customers().find(|customer| {
+            customer.stage != CustomerStage::Returning && customer.owned.contains(&id)
+        })
     }
 
     /// Whether a snapshot is there only so that a deletion can be undone.
@@ -209,24 +216,42 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn removal_of(&self, customer: &str) -> Option<&KeptCustomer> {
-        self.kept_customers().find(|kept_customer| kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer)
+        self.kept_customers().find(|kept_customer| {
+            kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer
+        })
     }
 
-    pub(super) fn apply_server_kept(&mut self, ServerKept { subject, point, until }: &ServerKept, at: Timestamp) {
-        let (id, Some(server)) = (subject.id, self.server(subject.id).cloned()) else { return };
+    pub(super) fn apply_server_kept(
+        &mut self,
+        ServerKept {
+            subject,
+            point,
+            until,
+        }: &ServerKept,
+        at: Timestamp,
+    ) {
+        let (id, Some(server)) = (subject.id, self.server(subject.id).cloned()) else {
+            return;
+        };
         let mut kept = KeptServer {
             server,
             deleted_at: at,
             until: *until,
             point: *point,
-            is_of_two_clusters: self.taken_over_by(id).is_some() || self.source_server(id).is_some(),
+            is_of_two_clusters: self.taken_over_by(id).is_some()
+                || self.source_server(id).is_some(),
             imposed: self.customer_limits.of_servers.get(&id).cloned(),
             held_since: BTreeMap::new(),
             service: None,
         };
         if self.has(Feature::WholeUndo) {
-            let addresses = kept.server.profile.addresses().map(|assigned| assigned.address);
-            let held = addresses.filter_map(|address| Some((address, self.holder_of_address(address)?.1)));
+            let addresses = kept
+                .server
+                .profile
+                .addresses()
+                .map(|assigned| assigned.address);
+            let held =
+                addresses.filter_map(|address| Some((address, self.holder_of_address(address)?.1)));
             kept.held_since = held.collect();
             kept.service = self.service_facts.get(&id).cloned();
         }
@@ -236,27 +261,49 @@ impl Compute {
     /// The keys that encrypt the passwords for test calls, including those of servers that can be
     /// undeleted.
     pub(super) fn keys_of_test_accounts(&self) -> impl Iterator<Item = log_format::ids::SecretId> {
-        let of_deleted = self.kept.servers.values().filter_map(|kept| kept.service.as_ref());
-        self.service_facts.values().chain(of_deleted).filter_map(|facts| facts.test_calls.key())
+        let of_deleted = self
+            .kept
+            .servers
+            .values()
+            .filter_map(|kept| kept.service.as_ref());
+        self.service_facts
+            .values()
+            .chain(of_deleted)
+            .filter_map(|facts| facts.test_calls.key())
     }
 
-    pub(super) fn apply_server_undeleted(&mut self, ServerUndeleted { subject, epoch }: &ServerUndeleted) {
+    pub(super) fn apply_server_undeleted(
+        &mut self,
+        ServerUndeleted { subject, epoch }: &ServerUndeleted,
+    ) {
         let id = subject.id;
         for customer in &mut self.kept.customers {
             customer.servers.remove(&id);
         }
-        let Some((kept, server)) = self.kept.servers.get_mut(&id).zip(self.servers.get_mut(&id)) else { return };
+        let Some((kept, server)) = self
+            .kept
+            .servers
+            .get_mut(&id)
+            .zip(self.servers.get_mut(&id))
+        else {
+            return;
+        };
         // Even a failed attempt uses up its epoch.
         kept.server.epoch = *epoch;
         server.epoch = *epoch;
         server.created_at = kept.server.created_at;
         server.history.original = kept.server.history.original;
         server.history.restored_from = kept.server.history.restored_from;
-        self.customer_limits.of_servers.extend(kept.imposed.clone().map(|imposed| (id, imposed)));
-        self.service_facts.extend(kept.service.clone().map(|facts| (id, facts)));
+        self.customer_limits
+            .of_servers
+            .extend(kept.imposed.clone().map(|imposed| (id, imposed)));
+        self.service_facts
+            .extend(kept.service.clone().map(|facts| (id, facts)));
         // The owner sees the attacks on an address from this time on.
         for (address, held_since) in &kept.held_since {
-            self.holders.entry(*address).and_modify(|(_, since)| *since = *held_since);
+            self.holders
+                .entry(*address)
+                .and_modify(|(_, since)| *since = *held_since);
         }
     }
 
@@ -268,35 +315,55 @@ impl Compute {
 
     /// Drops an undeleted server from the kept servers.
     pub(super) fn note_undeleted(&mut self, task: &Task) {
-        if self.is_undelete(task) && let Some(id) = task.server() {
+        if self.is_undelete(task)
+            && let Some(id) = task.server()
+        {
             self.kept.servers.remove(&id);
         }
     }
 
     /// The epoch of a deleted server's last volume; the highest one if it cannot come back.
     pub(in crate::decide::compute) fn epoch_of_deleted(&self, id: ServerId) -> Epoch {
-        self.kept_server(id).map_or(Epoch::new(u64::MAX), |kept| kept.server.epoch)
+        self.kept_server(id)
+            .map_or(Epoch::new(u64::MAX), |kept| kept.server.epoch)
     }
 
     pub(super) fn apply_customer_kept(&mut self, event: &CustomerKept, at: Timestamp) {
         let name = &event.customer;
         let network = |network: &ServerNetwork| {
             let routing = self.routing_of(network);
-            let fencing = self.fencing.networks.get(&network.name.to_ascii_lowercase());
-            let chosen = fencing.filter(|fencing| fencing.is_chosen && self.has(Feature::WholeUndo));
+            let fencing = self
+                .fencing
+                .networks
+                .get(&network.name.to_ascii_lowercase());
+            let chosen =
+                fencing.filter(|fencing| fencing.is_chosen && self.has(Feature::WholeUndo));
             KeptNetwork {
                 fence: chosen.map(|fencing| fencing.fence),
                 network: network.clone(),
                 services: self.services_of(network),
                 policy: self.policy_of(network),
                 reaches: self.reaches_of(network).to_vec(),
-                routing: NewRouting { is_routed: routing.is_routed, on_move: routing.on_move },
+                routing: NewRouting {
+                    is_routed: routing.is_routed,
+                    on_move: routing.on_move,
+                },
             }
         };
-        let schedules = self.plans().filter(|plan| plan.schedule.selection == Selection::Customer(name.clone()));
-        let offered = self.offers.iter().filter(|(_, to)| to.contains(&Some(name.clone())));
-        let open = self.policies.iter().filter(|(_, policy)| policy.open_to.contains(name));
-        let servers = self.servers().filter(|server| server.profile.customer == *name);
+        let schedules = self
+            .plans()
+            .filter(|plan| plan.schedule.selection == Selection::Customer(name.clone()));
+        let offered = self
+            .offers
+            .iter()
+            .filter(|(_, to)| to.contains(&Some(name.clone())));
+        let open = self
+            .policies
+            .iter()
+            .filter(|(_, policy)| policy.open_to.contains(name));
+        let servers = self
+            .servers()
+            .filter(|server| server.profile.customer == *name);
         let kept = KeptCustomer {
             name: name.clone(),
             removed_at: at,
@@ -305,7 +372,11 @@ impl Compute {
             servers: servers.map(|server| (server.id, server.is_on)).collect(),
             customer: name.clone(),
             owned: BTreeSet::new(),
-            networks: self.networks().filter(|server_network| server_network.customer == *name).map(network).collect(),
+            networks: self
+                .networks()
+                .filter(|server_network| server_network.customer == *name)
+                .map(network)
+                .collect(),
             schedules: Vec::from_iter(schedules.map(|plan| KeptSchedule {
                 schedule: plan.schedule.clone(),
                 failover: plan.failover,
@@ -320,7 +391,12 @@ impl Compute {
                 call_records: self.call_records.get(&Some(name.clone())).cloned(),
                 toll_fraud_settings: self.toll_fraud_settings.get(name).cloned(),
                 home: self.home_of(Some(name)),
-                lists: self.lists.by_customer.get(name).cloned().unwrap_or_default(),
+                lists: self
+                    .lists
+                    .by_customer
+                    .get(name)
+                    .cloned()
+                    .unwrap_or_default(),
                 offered: offered.map(|(network, _)| network.clone()).collect(),
                 open: open.map(|(network, _)| network.clone()).collect(),
                 grants: self.has(Feature::WholeUndo).then(|| self.grants_of(name)),
@@ -333,8 +409,9 @@ impl Compute {
 
     fn grants_of(&self, customer: &String) -> CustomerGrants {
         let images = self.images.values().map(|added| &added.image);
-        let offered = images
-            .filter(|image| matches!(&image.offer, ImageOffer::Customers(to) if to.contains(customer)));
+        let offered = images.filter(
+            |image| matches!(&image.offer, ImageOffer::Customers(to) if to.contains(customer)),
+        );
         CustomerGrants {
             certificates: self.certificates.of_customer(customer),
             images: offered.map(|image| image.id).collect(),
@@ -344,23 +421,35 @@ impl Compute {
     }
 
     fn grant_again(&mut self, customer: &str, grants: CustomerGrants) {
-        let CustomerGrants { certificates, images, limits_of_deleted, has_memory_share } = grants;
+        let CustomerGrants {
+            certificates,
+            images,
+            limits_of_deleted,
+            has_memory_share,
+        } = grants;
         self.certificates.give_back(customer, certificates);
-        for added in self.images.values_mut().filter(|added| images.contains(&added.image.id)) {
+        for added in self
+            .images
+            .values_mut()
+            .filter(|added| images.contains(&added.image.id))
+        {
             if let ImageOffer::Customers(to) = &mut added.image.offer {
                 to.push(customer.to_owned());
                 to.sort();
             }
         }
-        self.customer_limits.of_deleted.extend(limits_of_deleted.map(|limits| (customer.to_owned(), limits)));
+        self.customer_limits
+            .of_deleted
+            .extend(limits_of_deleted.map(|limits| (customer.to_owned(), limits)));
         if !has_memory_share {
             self.customer_limits.with_share.remove(customer);
         }
     }
 
     pub(in crate::decide::compute) fn keep_role(&mut self, role: &Role) {
-        let is_meant =
-            |customer: &&mut KeptCustomer| customer.stage == CustomerStage::Removing && customer.name == role.customer;
+        let is_meant = |customer: &&mut KeptCustomer| {
+            customer.stage == CustomerStage::Removing && customer.name == role.customer
+        };
         for customer in self.kept.customers.iter_mut().filter(is_meant) {
             customer.roles.push(role.clone());
         }
@@ -370,7 +459,11 @@ impl Compute {
     /// of that customer.
     pub(in crate::decide::compute) fn drop_removal(&mut self, customer: &str) {
         self.kept.customers.retain(|kept_customer| {
-            kept_customer.customer != customer || matches!(kept_customer.stage, CustomerStage::Removed | CustomerStage::Purging)
+            kept_customer.customer != customer
+                || matches!(
+                    kept_customer.stage,
+                    CustomerStage::Removed | CustomerStage::Purging
+                )
         });
     }
 
@@ -378,11 +471,18 @@ impl Compute {
     /// that name sees it.
     pub(in crate::decide::compute) fn set_data_aside(&mut self, customer: &str) {
         let copies = self.points().map(|point| (point.server, &point.profile));
-        let kept = self.kept_servers().map(|kept| (kept.server.id, &kept.server.profile));
+        let kept = self
+            .kept_servers()
+            .map(|kept| (kept.server.id, &kept.server.profile));
         let abandoned = self.abandoned.values().map(|(id, spec)| (*id, spec));
         let all = copies.chain(kept).chain(abandoned);
-        let owned = BTreeSet::from_iter(all.filter(|(_, spec)| spec.customer == customer).map(|entry| entry.0));
-        let is_meant = |kept_customer: &&mut KeptCustomer| kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer;
+        let owned = BTreeSet::from_iter(
+            all.filter(|(_, spec)| spec.customer == customer)
+                .map(|entry| entry.0),
+        );
+        let is_meant = |kept_customer: &&mut KeptCustomer| {
+            kept_customer.stage == CustomerStage::Removing && kept_customer.name == customer
+        };
         if let Some(customer) = self.kept.customers.iter_mut().find(is_meant) {
             customer.stage = CustomerStage::Removed;
             customer.owned = owned.clone();
@@ -393,10 +493,17 @@ impl Compute {
 
     fn give_data(&mut self, servers: &BTreeSet<ServerId>, customer: &str) {
         let is_meant = |id: &ServerId| servers.contains(id) && !self.servers.contains_key(id);
-        let copies = self.points.iter_mut().filter(|(id, _)| is_meant(id)).flat_map(|(_, all)| all);
+        let copies = self
+            .points
+            .iter_mut()
+            .filter(|(id, _)| is_meant(id))
+            .flat_map(|(_, all)| all);
         let kept = self.kept.servers.iter_mut().filter(|(id, _)| is_meant(id));
         let abandoned = self.abandoned.values_mut().filter(|(id, _)| is_meant(id));
-        for spec in (copies.map(|point| &mut point.profile)).chain(kept.map(|(_, kept)| &mut kept.server.profile)).chain(abandoned.map(|(_, spec)| spec)) {
+        for spec in (copies.map(|point| &mut point.profile))
+            .chain(kept.map(|(_, kept)| &mut kept.server.profile))
+            .chain(abandoned.map(|(_, spec)| spec))
+        {
             customer.clone_into(&mut spec.customer);
         }
     }
@@ -407,47 +514,94 @@ impl Compute {
             return self.drop_removal(name);
         }
         let mut all = self.kept.customers.iter_mut();
-        let Some(customer) = all.find(|kept_customer| kept_customer.removed_at == event.removed_at) else { return };
+        let Some(customer) = all.find(|kept_customer| kept_customer.removed_at == event.removed_at)
+        else {
+            return;
+        };
         customer.stage = CustomerStage::Returning;
         customer.customer = name.clone();
         let owned = customer.owned.clone();
         let settings = std::mem::take(&mut customer.settings);
-        let Settings { quotas, limits, description, call_records, toll_fraud_settings, home, lists, offered, open, grants } =
-            settings;
+        let Settings {
+            quotas,
+            limits,
+            description,
+            call_records,
+            toll_fraud_settings,
+            home,
+            lists,
+            offered,
+            open,
+            grants,
+        } = settings;
         if let Some(grants) = grants {
             self.grant_again(name, grants);
         }
         self.give_data(&owned, name);
-        self.quotas.extend(quotas.map(|quota| (name.clone(), quota)));
-        self.customer_limits.of_customers.extend(limits.map(|limits| (name.clone(), limits)));
-        let description = description.map(|customer_described| CustomerDescribed { customer: name.clone(), ..customer_described });
-        self.descriptions.extend(description.map(|customer_described| (name.clone(), customer_described)));
-        let call_records = call_records.map(|records_set| CallRecordsSet { customer: Some(name.clone()), ..records_set });
-        self.call_records.extend(call_records.map(|records_set| (Some(name.clone()), records_set)));
+        self.quotas
+            .extend(quotas.map(|quota| (name.clone(), quota)));
+        self.customer_limits
+            .of_customers
+            .extend(limits.map(|limits| (name.clone(), limits)));
+        let description = description.map(|customer_described| CustomerDescribed {
+            customer: name.clone(),
+            ..customer_described
+        });
+        self.descriptions
+            .extend(description.map(|customer_described| (name.clone(), customer_described)));
+        let call_records = call_records.map(|records_set| CallRecordsSet {
+            customer: Some(name.clone()),
+            ..records_set
+        });
+        self.call_records
+            .extend(call_records.map(|records_set| (Some(name.clone()), records_set)));
         self.toll_fraud_settings
-            .extend(toll_fraud_settings.map(|fraud_set| (name.clone(), CustomerTollFraudSet { customer: name.clone(), ..fraud_set })));
-        self.homes.extend(home.map(|country| (Some(name.clone()), country)));
+            .extend(toll_fraud_settings.map(|fraud_set| {
+                (
+                    name.clone(),
+                    CustomerTollFraudSet {
+                        customer: name.clone(),
+                        ..fraud_set
+                    },
+                )
+            }));
+        self.homes
+            .extend(home.map(|country| (Some(name.clone()), country)));
         self.lists.give_back(name, lists);
         // Another customer's network may have got one of these names.
-        let is_providers = |key: &String| self.networks.get(key).is_some_and(|network| network.customer == SYSTEM);
+        let is_providers = |key: &String| {
+            self.networks
+                .get(key)
+                .is_some_and(|network| network.customer == SYSTEM)
+        };
         for key in offered.into_iter().filter(is_providers) {
             if let Some(offers) = self.offers.get_mut(&key) {
                 offers.insert(Some(name.clone()));
             }
         }
         for key in open.into_iter().filter(is_providers) {
-            self.policies.entry(key).and_modify(|policy| policy.open_to.push(name.clone()));
+            self.policies
+                .entry(key)
+                .and_modify(|policy| policy.open_to.push(name.clone()));
         }
     }
 
     pub(super) fn apply_customer_purged(&mut self, removed_at: Timestamp) {
-        self.kept
+        self.kept.customers.retain(|customer| {
+            customer.removed_at != removed_at || customer.stage != CustomerStage::Removing
+        });
+        for customer in self
+            .kept
             .customers
-            .retain(|customer| customer.removed_at != removed_at || customer.stage != CustomerStage::Removing);
-        for customer in self.kept.customers.iter_mut().filter(|kept_customer| kept_customer.removed_at == removed_at) {
+            .iter_mut()
+            .filter(|kept_customer| kept_customer.removed_at == removed_at)
+        {
             let owned = std::mem::take(&mut customer.owned);
-            self.abandoned.retain(|_, (id, _)| !owned.contains(id) || self.servers.contains_key(id));
-            self.kept.servers.retain(|id, _| !owned.contains(id) || self.servers.contains_key(id));
+            self.abandoned
+                .retain(|_, (id, _)| !owned.contains(id) || self.servers.contains_key(id));
+            self.kept
+                .servers
+                .retain(|id, _| !owned.contains(id) || self.servers.contains_key(id));
             customer.stage = CustomerStage::Purging;
             customer.owned = owned;
         }
@@ -455,9 +609,10 @@ impl Compute {
     }
 
     pub(in crate::decide::compute) fn forget_purged_customers(&mut self) {
-        let has_data = |id: &ServerId| self.points.contains_key(id) && !self.servers.contains_key(id);
-        self.kept
-            .customers
-            .retain(|customer| customer.stage != CustomerStage::Purging || customer.owned.iter().any(has_data));
+        let has_data =
+            |id: &ServerId| self.points.contains_key(id) && !self.servers.contains_key(id);
+        self.kept.customers.retain(|customer| {
+            customer.stage != CustomerStage::Purging || customer.owned.iter().any(has_data)
+        });
     }
 }

@@ -7,10 +7,10 @@ use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
 use log_format::event::{
-    Alert, ComputeEvent, Condition, Feature, TaskKind, TaskOutcome, TaskStarted, TaskStepDone, OutageCause,
-    OutageEnded, Output, PhonesBack, ServerOutage, Step, ServerLocation,
+    Alert, ComputeEvent, Condition, Feature, OutageCause, OutageEnded, Output, PhonesBack,
+    ServerLocation, ServerOutage, Step, TaskKind, TaskOutcome, TaskStarted, TaskStepDone,
 };
-use log_format::ids::{HostId, TaskId, ServerId};
+use log_format::ids::{HostId, ServerId, TaskId};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -63,7 +63,8 @@ pub struct Downtime {
 
 impl Downtime {
     fn add(&mut self, outage: &ServerOutage, length: Duration) {
-        let ran = outage.is_observed && matches!(outage.cause, OutageCause::Silent | OutageCause::Network);
+        let ran = outage.is_observed
+            && matches!(outage.cause, OutageCause::Silent | OutageCause::Network);
         self.while_running += if ran { length } else { Duration::ZERO };
         let sum = match (outage.is_observed, outage.cause.is_planned()) {
             (false, _) => &mut self.unknown,
@@ -127,7 +128,9 @@ impl Outages {
     /// Moves an undeleted customer's sums to its new name, which its bills use too.
     pub(super) fn rename_customer(&mut self, id: u32, name: &str, usage: &UsageBook) {
         let is_his = |(customer, server): &(String, ServerId), _: &mut Downtime| {
-            usage.payer_for(customer, *server).is_some_and(|payer| payer.id == id)
+            usage
+                .payer_for(customer, *server)
+                .is_some_and(|payer| payer.id == id)
         };
         for sums in self.months.values_mut() {
             for ((_, server), downtime) in Vec::from_iter(sums.extract_if(.., is_his)) {
@@ -140,12 +143,21 @@ impl Outages {
     /// Forgets the planned outages of a server that is gone for good. Only its unplanned ones are
     /// still of interest.
     fn forget_planned(&mut self, id: ServerId) {
-        self.ended.retain(|record| record.outage.subject.id != id || !record.outage.cause.is_planned());
+        self.ended
+            .retain(|record| record.outage.subject.id != id || !record.outage.cause.is_planned());
     }
 
     fn end(&mut self, id: ServerId, until: Timestamp, usage: &UsageBook) {
-        let Some(record) = self.open.remove(&id) else { return };
-        self.keep(OutageRecord { until: Some(until), ..record }, usage);
+        let Some(record) = self.open.remove(&id) else {
+            return;
+        };
+        self.keep(
+            OutageRecord {
+                until: Some(until),
+                ..record
+            },
+            usage,
+        );
     }
 
     fn keep(&mut self, record: OutageRecord, usage: &UsageBook) {
@@ -159,8 +171,13 @@ impl Outages {
         let first = usage.month_at(outage.from).0;
         let last = usage.month_at(until).0;
         for month in (first..=last).rev().take(MAX_MONTHS).map(Month) {
-            let sums = self.months.entry(month).or_default().entry((outage.subject.customer.clone(), id));
-            sums.or_default().add(outage, usage.part_in(month, outage.from, until));
+            let sums = self
+                .months
+                .entry(month)
+                .or_default()
+                .entry((outage.subject.customer.clone(), id));
+            sums.or_default()
+                .add(outage, usage.part_in(month, outage.from, until));
         }
         while self.months.len() > MAX_MONTHS {
             self.months.pop_first();
@@ -172,7 +189,8 @@ impl Outages {
         {
             self.ended.remove(oldest);
         }
-        self.ended.drain(..self.ended.len().saturating_sub(MAX_ENDED_OUTAGES));
+        self.ended
+            .drain(..self.ended.len().saturating_sub(MAX_ENDED_OUTAGES));
     }
 }
 
@@ -182,28 +200,65 @@ impl Compute {
     }
 
     /// A server's downtime in a month while this customer owned it, including an ongoing outage.
-    pub fn downtime(&self, month: Month, customer: &str, server: ServerId, now: Timestamp) -> Downtime {
-        let recorded = self.outages.months.get(&month).and_then(|all| all.get(&(customer.to_owned(), server)));
+    pub fn downtime(
+        &self,
+        month: Month,
+        customer: &str,
+        server: ServerId,
+        now: Timestamp,
+    ) -> Downtime {
+        let recorded = self
+            .outages
+            .months
+            .get(&month)
+            .and_then(|all| all.get(&(customer.to_owned(), server)));
         let mut sums = recorded.copied().unwrap_or_default();
-        if let Some(open) = self.outages.open_of(server).filter(|open| open.subject.customer == customer) {
+        if let Some(open) = self
+            .outages
+            .open_of(server)
+            .filter(|open| open.subject.customer == customer)
+        {
             sums.add(open, self.usage.part_in(month, open.from, now));
         }
         sums
     }
 
     /// Begins an outage. A server has one outage at a time, which keeps its original cause.
-    fn begin_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp) -> Option<&mut ServerOutage> {
+    fn begin_outage(
+        &mut self,
+        id: ServerId,
+        cause: OutageCause,
+        from: Timestamp,
+    ) -> Option<&mut ServerOutage> {
         let server = self.servers.get(&id)?;
         let from = from.max(self.outages.last_end(id));
         let subject = server.subject();
         let host = server.place.host;
-        let outage =
-            ServerOutage { subject, host, cause, is_observed: false, from, task: None, lost_since: None };
-        let record = OutageRecord { outage, until: None, calls_cut: None, phones: None };
+        let outage = ServerOutage {
+            subject,
+            host,
+            cause,
+            is_observed: false,
+            from,
+            task: None,
+            lost_since: None,
+        };
+        let record = OutageRecord {
+            outage,
+            until: None,
+            calls_cut: None,
+            phones: None,
+        };
         Some(&mut self.outages.open.entry(id).or_insert(record).outage)
     }
 
-    fn observe_outage(&mut self, id: ServerId, cause: OutageCause, from: Timestamp, task: Option<TaskId>) {
+    fn observe_outage(
+        &mut self,
+        id: ServerId,
+        cause: OutageCause,
+        from: Timestamp,
+        task: Option<TaskId>,
+    ) {
         if let Some(outage) = self.begin_outage(id, cause, from) {
             outage.is_observed = true;
             outage.task = task.or(outage.task);
@@ -211,15 +266,18 @@ impl Compute {
     }
 
     /// Updates the outages for an event, before that event changes the rest of the state.
-    #[expect(clippy::wildcard_enum_match_arm, reason = "few events begin or end an outage")]
+    #[expect(
+        clippy::wildcard_enum_match_arm,
+        reason = "few events begin or end an outage"
+    )]
     pub(super) fn follow_outages(&mut self, event: &ComputeEvent, at: Timestamp) {
         match event {
             ComputeEvent::TaskStarted(started) => {
-self.follow_takeover_at_site(started, at);
-}
+                self.follow_takeover_at_site(started, at);
+            }
             ComputeEvent::TaskStepDone(done) => {
-self.follow_step(done, at);
-}
+                self.follow_step(done, at);
+            }
             ComputeEvent::TaskEnded(ended) if ended.ending == TaskOutcome::Completed => {
                 self.note_loss(ended.task);
             }
@@ -227,12 +285,22 @@ self.follow_step(done, at);
             ComputeEvent::ServerObserved(observed)
                 if matches!(observed.condition, Condition::Running(_))
                     && !self.has(Feature::Observations)
-                    && self.server(observed.subject.id).is_some_and(|server| server.is_on) =>
+                    && self
+                        .server(observed.subject.id)
+                        .is_some_and(|server| server.is_on) =>
             {
                 self.outages.end(observed.subject.id, at, &self.usage);
             }
-            ComputeEvent::OutageEnded(OutageEnded { outage, until, calls_cut }) => {
-                let phones = self.outages.open.remove(&outage.subject.id).and_then(|open| open.phones);
+            ComputeEvent::OutageEnded(OutageEnded {
+                outage,
+                until,
+                calls_cut,
+            }) => {
+                let phones = self
+                    .outages
+                    .open
+                    .remove(&outage.subject.id)
+                    .and_then(|open| open.phones);
                 let record = OutageRecord {
                     outage: outage.clone(),
                     until: Some(*until),
@@ -242,7 +310,11 @@ self.follow_step(done, at);
                 self.outages.keep(record, &self.usage);
             }
             ComputeEvent::PhonesCounted(counted) => {
-                let mut all = self.outages.open.values_mut().chain(self.outages.ended.iter_mut().rev());
+                let mut all = self
+                    .outages
+                    .open
+                    .values_mut()
+                    .chain(self.outages.ended.iter_mut().rev());
                 if let Some(record) = all.find(|record| record.outage.task == Some(counted.task)) {
                     record.phones = Some(counted.count.clone());
                 }
@@ -251,12 +323,16 @@ self.follow_step(done, at);
             // there.
             ComputeEvent::ServerLocationSet(set) if set.location == ServerLocation::AtSite => {
                 let is_on = |open: &ServerOutage| open.cause != OutageCause::Stopped;
-                self.outages.open.retain(|id, open| *id != set.subject.id || !is_on(&open.outage));
+                self.outages
+                    .open
+                    .retain(|id, open| *id != set.subject.id || !is_on(&open.outage));
             }
             ComputeEvent::PowerAtSiteSet(set) if set.is_on => {
                 self.outages.end(set.subject.id, at, &self.usage)
             }
-            ComputeEvent::ServerChanged(changed) if changed.before.customer != changed.after.customer => {
+            ComputeEvent::ServerChanged(changed)
+                if changed.before.customer != changed.after.customer =>
+            {
                 self.hand_outage_over(changed.server, &changed.after.customer, at);
             }
             ComputeEvent::ServerRemoved(removed) => {
@@ -277,7 +353,10 @@ self.follow_step(done, at);
     /// Begins a separate outage at a requested stop, because that time does not count against
     /// availability.
     fn follow_stop(&mut self, id: ServerId, at: Timestamp) {
-        if self.server(id).is_some_and(|server| server.is_on && self.taken_over_by(id).is_none()) {
+        if self
+            .server(id)
+            .is_some_and(|server| server.is_on && self.taken_over_by(id).is_none())
+        {
             self.outages.end(id, at, &self.usage);
             self.observe_outage(id, OutageCause::Stopped, at, None);
         }
@@ -286,7 +365,9 @@ self.follow_step(done, at);
     /// Splits an open outage when its server changes owner, so that each customer has the part in
     /// which it owned the server.
     fn hand_outage_over(&mut self, id: ServerId, customer: &str, at: Timestamp) {
-        let Some(mut record) = self.outages.open.get(&id).cloned() else { return };
+        let Some(mut record) = self.outages.open.get(&id).cloned() else {
+            return;
+        };
         self.outages.end(id, at, &self.usage);
         record.outage.from = at;
         record.outage.subject.customer = customer.to_owned();
@@ -296,15 +377,27 @@ self.follow_step(done, at);
     /// Updates the outages when this site takes over a source's server, which it restores under the
     /// same id.
     fn follow_takeover_at_site(&mut self, started: &TaskStarted, at: Timestamp) -> Option<()> {
-        let TaskKind::Restore { of, .. } = started.work else { return None };
-        started.subject.as_ref().filter(|subject| subject.id == of && self.server(of).is_some_and(|server| server.is_on))?;
+        let TaskKind::Restore { of, .. } = started.work else {
+            return None;
+        };
+        started.subject.as_ref().filter(|subject| {
+            subject.id == of && self.server(of).is_some_and(|server| server.is_on)
+        })?;
         let source = self.site(&self.source_server(of)?.site)?;
         let from = source.problem.as_ref().map_or(at, |(since, _)| *since);
         self.observe_outage(of, OutageCause::SiteTakeover, from, Some(started.task));
         Some(())
     }
 
-    fn follow_step(&mut self, TaskStepDone { task: task_id, step, output }: &TaskStepDone, at: Timestamp) -> Option<()> {
+    fn follow_step(
+        &mut self,
+        TaskStepDone {
+            task: task_id,
+            step,
+            output,
+        }: &TaskStepDone,
+        at: Timestamp,
+    ) -> Option<()> {
         let task = self.task(*task_id)?;
         let server = self.server(task.server()?)?;
         let task_id = Some(task.id);
@@ -322,7 +415,11 @@ self.follow_step(done, at);
             self.observe_outage(id, OutageCause::Move, from, task_id);
         } else if *step == Step::Stop && (runs || self.outages.open_of(id).is_some()) {
             let cause = self.cause_of_stop(task, server)?;
-            let took = if let Output::Stopped(stop) = output { stop.took_millis } else { 0 };
+            let took = if let Output::Stopped(stop) = output {
+                stop.took_millis
+            } else {
+                0
+            };
             self.observe_outage(id, cause, at.before(Duration::from_millis(took)), task_id);
         }
         Some(())
@@ -343,12 +440,22 @@ self.follow_step(done, at);
 
     /// Records the writes that a takeover has lost. A failback brings all writes along.
     fn note_loss(&mut self, task: TaskId) -> Option<()> {
-        let task = self.task(task).filter(|task| task.result_of(Step::LastFetch).is_none())?;
+        let task = self
+            .task(task)
+            .filter(|task| task.result_of(Step::LastFetch).is_none())?;
         let id = task.server()?;
         let point = task.source_point()?;
         let task_id = task.id;
-        let taken_at = self.points_of(task.reads()?).iter().find(|recovery_point| recovery_point.id == point)?.taken_at;
-        let open = self.outages.open.get_mut(&id).filter(|open| open.outage.task == Some(task_id))?;
+        let taken_at = self
+            .points_of(task.reads()?)
+            .iter()
+            .find(|recovery_point| recovery_point.id == point)?
+            .taken_at;
+        let open = self
+            .outages
+            .open
+            .get_mut(&id)
+            .filter(|open| open.outage.task == Some(task_id))?;
         open.outage.lost_since = Some(taken_at);
         Some(())
     }
@@ -368,33 +475,56 @@ self.follow_step(done, at);
 
     /// Updates the outages of a host's servers after the host's state has changed.
     pub(super) fn follow_host(&mut self, host: HostId, at: Timestamp) {
-        for id in Vec::from_iter(self.servers().filter(|server| server.place.host == host).map(|server| server.id)) {
+        for id in Vec::from_iter(
+            self.servers()
+                .filter(|server| server.place.host == host)
+                .map(|server| server.id),
+        ) {
             self.follow_fault(id, None, at);
         }
     }
 
     /// `served_until` is when the server last answered, although its host had a fault.
-    fn follow_fault(&mut self, id: ServerId, served_until: Option<Timestamp>, at: Timestamp) -> Option<()> {
-        let server = self.server(id).filter(|server| server.is_on && matches!(server.condition.0, Condition::Running(_)))?;
+    fn follow_fault(
+        &mut self,
+        id: ServerId,
+        served_until: Option<Timestamp>,
+        at: Timestamp,
+    ) -> Option<()> {
+        let server = self
+            .server(id)
+            .filter(|server| server.is_on && matches!(server.condition.0, Condition::Running(_)))?;
         let is_of_host = self.outages.open_of(id).is_some_and(|open| {
-            open.task.is_none() && matches!(open.cause, OutageCause::HostDown | OutageCause::Network)
+            open.task.is_none()
+                && matches!(open.cause, OutageCause::HostDown | OutageCause::Network)
         });
-        match self.outage_of(server).filter(|(outage, _)| *outage != OutageReason::Pool) {
+        match self
+            .outage_of(server)
+            .filter(|(outage, _)| *outage != OutageReason::Pool)
+        {
             Some((outage, since)) => {
                 let has_lapsed = self.is_leased(server)
                     && self.has_lease(server)
                     && !self.is_kept_by_gateway(server)
                     && self.leases_of(server.place.host).long_lease().is_zero();
-                let is_known = outage == OutageReason::Uplink || has_lapsed || self.unanswered_since(id).is_some();
-                self.begin_outage(id, cause_of(outage), served_until.unwrap_or(since))?.is_observed |=
-                    is_known;
+                let is_known = outage == OutageReason::Uplink
+                    || has_lapsed
+                    || self.unanswered_since(id).is_some();
+                self.begin_outage(id, cause_of(outage), served_until.unwrap_or(since))?
+                    .is_observed |= is_known;
             }
             None if is_of_host && self.is_answering(id) => {
                 let is_over = self.outages.open_of(id)?.is_observed;
-                let until = if is_over { at } else { self.outages.open_of(id)?.from };
+                let until = if is_over {
+                    at
+                } else {
+                    self.outages.open_of(id)?.from
+                };
                 self.outages.end(id, until, &self.usage);
             }
-            None if is_of_host && !self.has(Feature::Observations) => self.outages.end(id, at, &self.usage),
+            None if is_of_host && !self.has(Feature::Observations) => {
+                self.outages.end(id, at, &self.usage)
+            }
             None => {}
         }
         Some(())
@@ -406,7 +536,10 @@ self.follow_step(done, at);
             return None;
         }
         let cause = AlertKind::of(alert)?.outage()?;
-        let id = self.server(alert.servers.first()?.id).filter(|server| server.is_on)?.id;
+        let id = self
+            .server(alert.servers.first()?.id)
+            .filter(|server| server.is_on)?
+            .id;
         self.observe_outage(id, cause, alert.since, None);
         Some(())
     }

@@ -6,7 +6,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{AccountEvent, CallRetention, ComputeEvent, Event, Feature, CustomerUndeleted};
+use log_format::event::{
+    AccountEvent, CallRetention, ComputeEvent, CustomerUndeleted, Event, Feature,
+};
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
@@ -81,21 +83,31 @@ pub struct FormerCalls<'a> {
 impl Compute {
     /// The present name of the customer who had a name at some time, if it has come back since.
     pub fn returned_as(&self, name: &str, at: Timestamp) -> Option<&str> {
-        let fits = |former: &FormerName| former.name == name && (former.from..=former.until).contains(&at);
+        let fits =
+            |former: &FormerName| former.name == name && (former.from..=former.until).contains(&at);
         let mut all = self.kept.owners.former_names.iter();
-        all.find(|(_, names)| names.iter().any(fits)).map(|(present, _)| present.as_str())
+        all.find(|(_, names)| names.iter().any(fits))
+            .map(|(present, _)| present.as_str())
     }
 
     /// The calls that have stayed with the former owners of servers.
     pub fn former_calls(&self) -> impl Iterator<Item = FormerCalls<'_>> {
-        self.kept.owners.periods.iter().flat_map(|(server, periods)| {
-            periods.iter().filter_map(|period| match (&period.tenant, &period.ended) {
-                (Tenant::Customer(customer), Some((_, name))) => {
-                    Some(FormerCalls { server: *server, name, customer })
-                }
-                (Tenant::Customer(_), None) | (Tenant::Removed(_), _) => None,
+        self.kept
+            .owners
+            .periods
+            .iter()
+            .flat_map(|(server, periods)| {
+                periods
+                    .iter()
+                    .filter_map(|period| match (&period.tenant, &period.ended) {
+                        (Tenant::Customer(customer), Some((_, name))) => Some(FormerCalls {
+                            server: *server,
+                            name,
+                            customer,
+                        }),
+                        (Tenant::Customer(_), None) | (Tenant::Removed(_), _) => None,
+                    })
             })
-        })
     }
 
     /// Whether a server was ever deleted or given away, so that any host may have calls of it.
@@ -109,22 +121,36 @@ impl Compute {
             let owner = self.server(server)?.profile.customer.as_str();
             return (owner == customer).then_some(owner);
         };
-        let is_his =
-            |period: &&OwnershipPeriod| matches!(&period.tenant, Tenant::Customer(name) if name == customer);
-        periods.iter().find(is_his).map(|period| period.folder.as_str())
+        let is_his = |period: &&OwnershipPeriod| matches!(&period.tenant, Tenant::Customer(name) if name == customer);
+        periods
+            .iter()
+            .find(is_his)
+            .map(|period| period.folder.as_str())
     }
 
     /// How long the calls in a folder are kept; `None`: no customer can read them any more.
     pub fn retention_in_folder(&self, server: ServerId, folder: &str) -> Option<CallRetention> {
         let Some(periods) = self.kept.owners.periods.get(&server) else {
-            return self.call_folder(server, folder).map(|customer| self.call_retention(Some(customer)));
+            return self
+                .call_folder(server, folder)
+                .map(|customer| self.call_retention(Some(customer)));
         };
-        match &periods.iter().find(|period| period.folder == folder)?.tenant {
+        match &periods
+            .iter()
+            .find(|period| period.folder == folder)?
+            .tenant
+        {
             Tenant::Customer(customer) => Some(self.call_retention(Some(customer))),
             Tenant::Removed(removed_at) => {
-                let customer = self.kept_customers().find(|customer| customer.removed_at == *removed_at)?;
+                let customer = self
+                    .kept_customers()
+                    .find(|customer| customer.removed_at == *removed_at)?;
                 let of_cluster = self.call_retention(None);
-                Some(customer.call_retention().map_or(of_cluster, |chosen| chosen.within(of_cluster)))
+                Some(
+                    customer
+                        .call_retention()
+                        .map_or(of_cluster, |chosen| chosen.within(of_cluster)),
+                )
             }
         }
     }
@@ -138,7 +164,11 @@ impl Compute {
             self.follow_owners_of_servers(event, accounts, at);
         } else if let Event::Account(event) = event {
             if let AccountEvent::CustomerCreated(created) = &**event {
-                let named = self.kept.customers.iter_mut().filter(|kept| kept.name == created.customer);
+                let named = self
+                    .kept
+                    .customers
+                    .iter_mut()
+                    .filter(|kept| kept.name == created.customer);
                 for identity in named.filter_map(|kept| kept.identity.as_mut()) {
                     identity.namesakes = identity.namesakes.saturating_add(1);
                 }
@@ -149,21 +179,44 @@ impl Compute {
     }
 
     #[expect(clippy::wildcard_enum_match_arm, reason = "few events change an owner")]
-    fn follow_owners_of_servers(&mut self, event: &ComputeEvent, accounts: &mut Accounts, at: Timestamp) {
+    fn follow_owners_of_servers(
+        &mut self,
+        event: &ComputeEvent,
+        accounts: &mut Accounts,
+        at: Timestamp,
+    ) {
         match event {
-            ComputeEvent::ServerKept(kept) => self.note_first_owner(kept.subject.id, &kept.subject.customer),
+            ComputeEvent::ServerKept(kept) => {
+                self.note_first_owner(kept.subject.id, &kept.subject.customer)
+            }
             ComputeEvent::ServerAdded(added) if self.has_changed_hands(added.server) => {
-                self.pass_calls_on(added.server, &added.profile.name, &added.profile.customer, at);
+                self.pass_calls_on(
+                    added.server,
+                    &added.profile.name,
+                    &added.profile.customer,
+                    at,
+                );
             }
-            ComputeEvent::ServerChanged(changed) if changed.before.customer != changed.after.customer => {
+            ComputeEvent::ServerChanged(changed)
+                if changed.before.customer != changed.after.customer =>
+            {
                 self.note_first_owner(changed.server, &changed.before.customer);
-                self.pass_calls_on(changed.server, &changed.before.name, &changed.after.customer, at);
+                self.pass_calls_on(
+                    changed.server,
+                    &changed.before.name,
+                    &changed.after.customer,
+                    at,
+                );
             }
-            ComputeEvent::ServerRemoved(_) | ComputeEvent::ServerPurged(_) | ComputeEvent::CustomerPurged(_) => {
+            ComputeEvent::ServerRemoved(_)
+            | ComputeEvent::ServerPurged(_)
+            | ComputeEvent::CustomerPurged(_) => {
                 self.forget_old_periods(at);
             }
             ComputeEvent::CustomerKept(kept) => {
-                let reason = accounts.suspension(&kept.customer).map(|suspension| suspension.reason.clone());
+                let reason = accounts
+                    .suspension(&kept.customer)
+                    .map(|suspension| suspension.reason.clone());
                 if let Some(customer) = self.kept.customers.last_mut() {
                     customer.suspension = reason;
                 }
@@ -177,8 +230,16 @@ impl Compute {
 
     fn note_first_owner(&mut self, server: ServerId, customer: &str) {
         let tenant = Tenant::Customer(customer.to_owned());
-        let first = OwnershipPeriod { tenant, folder: customer.to_owned(), ended: None };
-        self.kept.owners.periods.entry(server).or_insert_with(|| vec![first]);
+        let first = OwnershipPeriod {
+            tenant,
+            folder: customer.to_owned(),
+            ended: None,
+        };
+        self.kept
+            .owners
+            .periods
+            .entry(server)
+            .or_insert_with(|| vec![first]);
     }
 
     /// Starts a new owner's period for a server's calls. A previous owner reuses its old folder. A
@@ -187,12 +248,21 @@ impl Compute {
     fn pass_calls_on(&mut self, server: ServerId, name: &str, customer: &str, at: Timestamp) {
         let tenant = Tenant::Customer(customer.to_owned());
         let periods = self.kept.owners.periods.entry(server).or_default();
-        let earlier = periods.extract_if(.., |period| period.tenant == tenant).next();
-        let folder = earlier.map_or_else(|| format!("{customer}~{}", at.nanos()), |period| period.folder);
+        let earlier = periods
+            .extract_if(.., |period| period.tenant == tenant)
+            .next();
+        let folder = earlier.map_or_else(
+            || format!("{customer}~{}", at.nanos()),
+            |period| period.folder,
+        );
         for period in periods.iter_mut() {
             period.ended.get_or_insert_with(|| (at, name.to_owned()));
         }
-        periods.push(OwnershipPeriod { tenant, folder, ended: None });
+        periods.push(OwnershipPeriod {
+            tenant,
+            folder,
+            ended: None,
+        });
         periods.drain(..periods.len().saturating_sub(MAX_REMEMBERED));
     }
 
@@ -203,10 +273,13 @@ impl Compute {
                 .any(|kept| kept.removed_at == removed_at && kept.stage == CustomerStage::Removed)
         };
         all.retain(|server, periods| {
-            let has_server = self.servers.contains_key(server) || self.kept.servers.contains_key(server);
+            let has_server =
+                self.servers.contains_key(server) || self.kept.servers.contains_key(server);
             periods.retain(|period| match (&period.tenant, &period.ended) {
                 (Tenant::Removed(removed_at), _) => can_return(*removed_at),
-                (Tenant::Customer(_), Some((ended_at, _))) => now.since(*ended_at) < CALLS_EXPIRE_WITHIN,
+                (Tenant::Customer(_), Some((ended_at, _))) => {
+                    now.since(*ended_at) < CALLS_EXPIRE_WITHIN
+                }
                 (Tenant::Customer(_), None) => has_server,
             });
             !periods.is_empty()
@@ -225,11 +298,27 @@ impl Compute {
     /// them.
     fn set_records_aside(&mut self, customer_name: &str, accounts: &Accounts, at: Timestamp) {
         let from = accounts.customer_since(customer_name);
-        let mut names = self.kept.owners.former_names.remove(customer_name).unwrap_or_default();
-        names.push(FormerName { name: customer_name.to_owned(), from, until: at });
+        let mut names = self
+            .kept
+            .owners
+            .former_names
+            .remove(customer_name)
+            .unwrap_or_default();
+        names.push(FormerName {
+            name: customer_name.to_owned(),
+            from,
+            until: at,
+        });
         names.drain(..names.len().saturating_sub(MAX_REMEMBERED));
-        let id = self.usage.customer_named(customer_name).map_or(0, |customer| customer.id);
-        let named = self.kept.customers.iter_mut().filter(|kept| kept.name == customer_name);
+        let id = self
+            .usage
+            .customer_named(customer_name)
+            .map_or(0, |customer| customer.id);
+        let named = self
+            .kept
+            .customers
+            .iter_mut()
+            .filter(|kept| kept.name == customer_name);
         // Times alone cannot distinguish customers of the same name: a recovery writes many events
         // at one time.
         let mut unclaimed =
@@ -237,7 +326,11 @@ impl Compute {
         let customer = unclaimed.rfind(|kept| from <= kept.removed_at);
         let present = Tenant::Customer(customer_name.to_owned());
         if let Some(customer) = customer {
-            customer.identity = Some(CustomerIdentity { id, names, namesakes: 0 });
+            customer.identity = Some(CustomerIdentity {
+                id,
+                names,
+                namesakes: 0,
+            });
             let removed = Tenant::Removed(customer.removed_at);
             self.change_tenant(&present, &removed);
         } else {
@@ -248,12 +341,31 @@ impl Compute {
         }
     }
 
-    fn give_records_back(&mut self, back: &CustomerUndeleted, accounts: &mut Accounts, at: Timestamp) {
+    fn give_records_back(
+        &mut self,
+        back: &CustomerUndeleted,
+        accounts: &mut Accounts,
+        at: Timestamp,
+    ) {
         let customer_name = &back.customer;
-        let customer = self.kept.customers.iter_mut().find(|kept| kept.removed_at == back.removed_at);
+        let customer = self
+            .kept
+            .customers
+            .iter_mut()
+            .find(|kept| kept.removed_at == back.removed_at);
         let identity = customer.and_then(|customer| customer.identity.take());
-        let Some(CustomerIdentity { id, mut names, namesakes }) = identity else { return };
-        self.change_tenant(&Tenant::Removed(back.removed_at), &Tenant::Customer(customer_name.clone()));
+        let Some(CustomerIdentity {
+            id,
+            mut names,
+            namesakes,
+        }) = identity
+        else {
+            return;
+        };
+        self.change_tenant(
+            &Tenant::Removed(back.removed_at),
+            &Tenant::Customer(customer_name.clone()),
+        );
         self.outages.rename_customer(id, customer_name, &self.usage);
         self.usage.continue_customer(id, customer_name, at);
         // If only this customer's return has taken the name, all records with that name since the
@@ -262,7 +374,10 @@ impl Compute {
             accounts.backdate_customer(customer_name, last.from);
         }
         if !names.is_empty() {
-            self.kept.owners.former_names.insert(customer_name.clone(), names);
+            self.kept
+                .owners
+                .former_names
+                .insert(customer_name.clone(), names);
         }
     }
 }

@@ -2,8 +2,9 @@
 //! copies.
 
 use log_format::event::{
-    CertificateChange, CertificateChanged, ComputeEvent, Event, Feature, ForwardSet, Forwards, OutsideAddress,
-    RecoveryPoint, Reachability, ReachabilityLost, SnapshotPurpose, SubjectKind, ServerOption, ServerSpec,
+    CertificateChange, CertificateChanged, ComputeEvent, Event, Feature, ForwardSet, Forwards,
+    OutsideAddress, Reachability, ReachabilityLost, RecoveryPoint, ServerOption, ServerSpec,
+    SnapshotPurpose, SubjectKind,
 };
 use log_format::ids::{HostId, ServerId};
 
@@ -25,11 +26,20 @@ impl Server {
 impl Compute {
     /// The settings in which this cluster has last granted a server forwards and names.
     pub(in crate::decide::compute) fn last_granted(&self, id: ServerId) -> Option<&ServerSpec> {
-        let is_own =
-            |point: &&RecoveryPoint| !is_of_source(point) && self.facts(point).is_some_and(|facts| !facts.is_found);
-        let known = self.server(id).or_else(|| Some(&self.kept.servers.get(&id)?.server)).map(|server| &server.profile);
-        (known.or_else(|| self.points_of(id).iter().rfind(is_own).map(|point| &point.profile)))
-            .or_else(|| self.customer_limits.remembered.get(&id))
+        let is_own = |point: &&RecoveryPoint| {
+            !is_of_source(point) && self.facts(point).is_some_and(|facts| !facts.is_found)
+        };
+        let known = self
+            .server(id)
+            .or_else(|| Some(&self.kept.servers.get(&id)?.server))
+            .map(|server| &server.profile);
+        (known.or_else(|| {
+            self.points_of(id)
+                .iter()
+                .rfind(is_own)
+                .map(|point| &point.profile)
+        }))
+        .or_else(|| self.customer_limits.remembered.get(&id))
     }
 
     /// Removes forwards and names from the settings in an event, so that copying settings cannot
@@ -43,7 +53,9 @@ impl Compute {
                 changed.before.drop_reachability();
                 changed.after.drop_reachability();
             }
-            ComputeEvent::RecoveryPointKept(kept) if self.reachability_of_point(&kept.point).is_some() => {
+            ComputeEvent::RecoveryPointKept(kept)
+                if self.reachability_of_point(&kept.point).is_some() =>
+            {
                 kept.point.profile.drop_reachability();
             }
             _ => {}
@@ -54,14 +66,20 @@ impl Compute {
         if is_of_source(point) {
             return None;
         }
-        self.server(point.server).map(|server| server.profile.reachability())
+        self.server(point.server)
+            .map(|server| server.profile.reachability())
     }
 
     /// A new snapshot, with the forwards and names that its server has.
-    pub(in crate::decide::compute) fn with_reachability(&self, point: &RecoveryPoint) -> RecoveryPoint {
+    pub(in crate::decide::compute) fn with_reachability(
+        &self,
+        point: &RecoveryPoint,
+    ) -> RecoveryPoint {
         let mut point = point.clone();
         if let Some(reachability) = self.reachability_of_point(&point) {
-            point.profile.set(ServerOption::Reachability(reachability.clone()));
+            point
+                .profile
+                .set(ServerOption::Reachability(reachability.clone()));
         }
         point
     }
@@ -74,10 +92,17 @@ impl Compute {
         change: impl FnOnce(&mut Reachability),
     ) {
         let running = self.servers.get_mut(&id).map(|server| &mut server.profile);
-        let Some(spec) = running.or_else(|| self.customer_limits.remembered.get_mut(&id)) else { return };
+        let Some(spec) = running.or_else(|| self.customer_limits.remembered.get_mut(&id)) else {
+            return;
+        };
         spec.change_reachability(change);
         let option = ServerOption::Reachability(spec.reachability().clone());
-        let copies = self.points.get_mut(&id).into_iter().flatten().filter(|point| !is_of_source(point));
+        let copies = self
+            .points
+            .get_mut(&id)
+            .into_iter()
+            .flatten()
+            .filter(|point| !is_of_source(point));
         for point in copies {
             point.profile.set(option.clone());
         }
@@ -86,24 +111,54 @@ impl Compute {
     /// Withdraws forwards or names from deleted servers too, so that they do not come back with the
     /// server.
     fn withdraw_from_deleted(&mut self, withdraw: impl Fn(&mut Reachability)) {
-        let gone = self.points.iter_mut().filter(|(id, _)| !self.servers.contains_key(id));
-        let copies = gone.flat_map(|(_, all)| all).filter(|point| !is_of_source(point));
-        for spec in (copies.map(|point| &mut point.profile)).chain(self.kept.servers.values_mut().map(|kept| &mut kept.server.profile)).chain(self.customer_limits.remembered.values_mut()).filter(|spec| !spec.reachability().is_empty()) {
+        let gone = self
+            .points
+            .iter_mut()
+            .filter(|(id, _)| !self.servers.contains_key(id));
+        let copies = gone
+            .flat_map(|(_, all)| all)
+            .filter(|point| !is_of_source(point));
+        for spec in (copies.map(|point| &mut point.profile))
+            .chain(
+                self.kept
+                    .servers
+                    .values_mut()
+                    .map(|kept| &mut kept.server.profile),
+            )
+            .chain(self.customer_limits.remembered.values_mut())
+            .filter(|spec| !spec.reachability().is_empty())
+        {
             spec.change_reachability(&withdraw);
         }
     }
 
     pub(super) fn apply_forward(&mut self, set: &ForwardSet) {
-        let ForwardSet { subject, at, host, forward, is_added } = set;
+        let ForwardSet {
+            subject,
+            at,
+            host,
+            forward,
+            is_added,
+        } = set;
         self.change_reachability(subject.id, |reachability| {
-            let mut forwards = reachability.forwards.take().map(|other_forwards| other_forwards.outside.forwards).unwrap_or_default();
+            let mut forwards = reachability
+                .forwards
+                .take()
+                .map(|other_forwards| other_forwards.outside.forwards)
+                .unwrap_or_default();
             forwards.retain(|other| other != forward);
             if *is_added {
                 forwards.push(*forward);
             }
             forwards.sort();
-            let outside = OutsideAddress { address: *at, forwards };
-            reachability.forwards = (!outside.forwards.is_empty()).then_some(Forwards { outside, host: *host });
+            let outside = OutsideAddress {
+                address: *at,
+                forwards,
+            };
+            reachability.forwards = (!outside.forwards.is_empty()).then_some(Forwards {
+                outside,
+                host: *host,
+            });
         });
         if !is_added {
             self.withdraw_from_deleted(|reachability| {
@@ -126,19 +181,29 @@ impl Compute {
         is_meant: impl Fn(&Forwards) -> bool,
         change: impl Fn(&mut Forwards),
     ) -> Vec<ServerId> {
-        let meant = self.servers().filter(|server| server.forwards().is_some_and(&is_meant));
+        let meant = self
+            .servers()
+            .filter(|server| server.forwards().is_some_and(&is_meant));
         let meant = Vec::from_iter(meant.map(|server| server.id));
         for id in &meant {
-            self.change_reachability(*id, |reachability| reachability.forwards.iter_mut().for_each(&change));
+            self.change_reachability(*id, |reachability| {
+                reachability.forwards.iter_mut().for_each(&change)
+            });
         }
         meant
     }
 
     pub(super) fn apply_name(
         &mut self,
-        CertificateChanged { server, name, change, .. }: &CertificateChanged,
+        CertificateChanged {
+            server,
+            name,
+            change,
+            ..
+        }: &CertificateChanged,
     ) {
-        let withdraw = |reachability: &mut Reachability| reachability.names.retain(|other| other != name);
+        let withdraw =
+            |reachability: &mut Reachability| reachability.names.retain(|other| other != name);
         let id = server.as_ref().map(|server| server.id);
         // From this log level on, a failed restore leaves the name for the next attempt.
         if *change == CertificateChange::Remove
@@ -156,11 +221,19 @@ impl Compute {
                 reachability.names.push(name.clone());
             }
         });
-        self.servers.entry(id).and_modify(|server| withdraw(&mut server.lost));
+        self.servers
+            .entry(id)
+            .and_modify(|server| withdraw(&mut server.lost));
     }
 
     pub(super) fn apply_lost(&mut self, ReachabilityLost { subject, lost }: &ReachabilityLost) {
-        let Some(all_lost) = self.servers.get_mut(&subject.id).map(|server| &mut server.lost) else { return };
+        let Some(all_lost) = self
+            .servers
+            .get_mut(&subject.id)
+            .map(|server| &mut server.lost)
+        else {
+            return;
+        };
         all_lost.forwards = lost.forwards.clone().or(all_lost.forwards.take());
         all_lost.names.retain(|name| !lost.names.contains(name));
         all_lost.names.splice(..0, lost.names.iter().cloned());
@@ -171,7 +244,11 @@ impl Compute {
     pub(super) fn give_up_lost(&mut self, kind: AlertKind, alert: &str) {
         let is_meant = |server: &&mut Server| {
             !server.lost.is_empty()
-                && kind.id(SubjectKind::Server, HostId::default(), &server.id.to_string()) == alert
+                && kind.id(
+                    SubjectKind::Server,
+                    HostId::default(),
+                    &server.id.to_string(),
+                ) == alert
         };
         match self.servers.values_mut().find(is_meant) {
             Some(server) if kind == AlertKind::ForwardsLost => server.lost.forwards = None,

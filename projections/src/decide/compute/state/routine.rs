@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    Destination, Feature, Leftover, LeftoverKind, RecoveryPoint, PoolRef, RoundClaimed, RoutinesAdvanced,
-    RoutinesBegun, RunClaimed, SnapshotPurpose, SpentPointsRemoved,
+    Destination, Feature, Leftover, LeftoverKind, PoolRef, RecoveryPoint, RoundClaimed,
+    RoutinesAdvanced, RoutinesBegun, RunClaimed, SnapshotPurpose, SpentPointsRemoved,
 };
 use log_format::ids::{CommandId, Epoch, HostId, RecoveryPointId, RunId, ServerId};
 use log_format::time::Timestamp;
@@ -78,22 +78,45 @@ impl Compute {
     }
 
     /// For each server on a host, the first snapshot that a routine copy has replaced.
-    pub(in crate::decide::compute) fn first_spent(&self, host: HostId) -> BTreeMap<ServerId, &Leftover> {
-        let on_host = self.routines.spent.iter().rev().filter(|spent| spent.place.host == host);
+    pub(in crate::decide::compute) fn first_spent(
+        &self,
+        host: HostId,
+    ) -> BTreeMap<ServerId, &Leftover> {
+        let on_host = self
+            .routines
+            .spent
+            .iter()
+            .rev()
+            .filter(|spent| spent.place.host == host);
         on_host.map(|spent| (spent.server, spent)).collect()
     }
 
-    pub(super) fn apply_round_claimed(&mut self, round: &RoundClaimed, command: CommandId, at: Timestamp) {
+    pub(super) fn apply_round_claimed(
+        &mut self,
+        round: &RoundClaimed,
+        command: CommandId,
+        at: Timestamp,
+    ) {
         self.routines.round_at = round.at;
         let mut by_schedule = BTreeMap::<String, Vec<ServerId>>::new();
         for id in &round.servers {
-            if let Some(schedule) = self.server(*id).and_then(|server| server.safety.copy_schedule()) {
+            if let Some(schedule) = self
+                .server(*id)
+                .and_then(|server| server.safety.copy_schedule())
+            {
                 by_schedule.entry(schedule.clone()).or_default().push(*id);
             }
         }
         for (schedule, servers) in by_schedule {
             let run = RunId::new(derived(round.round, schedule.as_bytes()));
-            let claimed = RunClaimed { run, schedule, slot: Some(round.at), missed: 0, skip: None, servers };
+            let claimed = RunClaimed {
+                run,
+                schedule,
+                slot: Some(round.at),
+                missed: 0,
+                skip: None,
+                servers,
+            };
             self.apply_run_claimed(&claimed, command, at);
         }
         for plan in self.plans.values_mut().filter(|plan| plan.runs_in_rounds()) {
@@ -125,15 +148,26 @@ impl Compute {
     }
 
     pub(super) fn apply_routines_advanced(&mut self, advanced: &RoutinesAdvanced, at: Timestamp) {
-        let RoutinesAdvanced { unchanged, changed, copied, bytes, dropped } = advanced;
+        let RoutinesAdvanced {
+            unchanged,
+            changed,
+            copied,
+            bytes,
+            dropped,
+        } = advanced;
         for id in changed {
-            self.routines.open.entry(*id).and_modify(|routine| routine.has_changed = true);
+            self.routines
+                .open
+                .entry(*id)
+                .and_modify(|routine| routine.has_changed = true);
         }
         for id in dropped {
             self.routines.open.remove(id);
         }
         for id in unchanged {
-            let Some(routine) = self.complete_routine(*id, 0, at) else { continue };
+            let Some(routine) = self.complete_routine(*id, 0, at) else {
+                continue;
+            };
             let copies = self.points.get_mut(id).into_iter().flatten();
             for point in copies.filter(|point| point.id == routine.base) {
                 point.taken_at = routine.at;
@@ -153,9 +187,15 @@ impl Compute {
         if !self.has(Feature::SchedulesOnlyAdd) {
             return;
         }
-        let Some(points) = self.points.get_mut(&id) else { return };
-        let confirmed = points.iter().position(|point| point.id == routine.base && point.place == routine.to);
-        let newest = points.iter().rposition(|point| matches!(point.purpose, SnapshotPurpose::Replica(_)));
+        let Some(points) = self.points.get_mut(&id) else {
+            return;
+        };
+        let confirmed = points
+            .iter()
+            .position(|point| point.id == routine.base && point.place == routine.to);
+        let newest = points
+            .iter()
+            .rposition(|point| matches!(point.purpose, SnapshotPurpose::Replica(_)));
         if let Some((confirmed, newest)) = confirmed.zip(newest)
             && confirmed < newest
         {
@@ -178,37 +218,73 @@ impl Compute {
     }
 
     fn keep_routine_copy(&mut self, id: ServerId, routine: &Routine, at: Timestamp) {
-        let (Some(server), Some(plan)) = (self.server(id), self.plan(&routine.schedule)) else { return };
-        let Destination::AnyHost(keep) = plan.schedule.destination else { return };
+        let (Some(server), Some(plan)) = (self.server(id), self.plan(&routine.schedule)) else {
+            return;
+        };
+        let Destination::AnyHost(keep) = plan.schedule.destination else {
+            return;
+        };
         let purpose = SnapshotPurpose::Replica(routine.schedule.clone());
         let place = routine.to.clone();
         let profile = server.profile.clone();
-        let point = RecoveryPoint { server: id, id: routine.point, place, purpose, taken_at: routine.at, profile };
+        let point = RecoveryPoint {
+            server: id,
+            id: routine.point,
+            place,
+            purpose,
+            taken_at: routine.at,
+            profile,
+        };
         let base = RecoveryPoint {
             place: routine.from.clone(),
             purpose: SnapshotPurpose::Base(routine.to.clone()),
             ..point.clone()
         };
-        let answered_sip = self.facts.get(&routine.base).is_some_and(|facts| facts.answered_sip);
-        for (point, keep) in [(point, usize::from(keep)), (base, BASE_SNAPSHOTS_PER_TARGET)] {
+        let answered_sip = self
+            .facts
+            .get(&routine.base)
+            .is_some_and(|facts| facts.answered_sip);
+        for (point, keep) in [
+            (point, usize::from(keep)),
+            (base, BASE_SNAPSHOTS_PER_TARGET),
+        ] {
             self.keep_point(&point, at);
-            let is_displaced = |peer: &&RecoveryPoint| peer.purpose == point.purpose && peer.place == point.place;
-            let is_read = |peer: &RecoveryPoint| self.open_tasks().any(|task| task.source_point() == Some(peer.id));
-            let older = self.points_of(id).iter().rev().filter(is_displaced).skip(keep);
+            let is_displaced =
+                |peer: &&RecoveryPoint| peer.purpose == point.purpose && peer.place == point.place;
+            let is_read = |peer: &RecoveryPoint| {
+                self.open_tasks()
+                    .any(|task| task.source_point() == Some(peer.id))
+            };
+            let older = self
+                .points_of(id)
+                .iter()
+                .rev()
+                .filter(is_displaced)
+                .skip(keep);
             for spent in Vec::from_iter(older.filter(|peer| !is_read(peer)).map(|peer| peer.id)) {
                 self.forget_points(id, |peer| peer.id == spent && peer.place == point.place);
-                let leftover =
-                    Leftover { place: point.place.clone(), server: id, remains: LeftoverKind::Snapshot(spent) };
+                let leftover = Leftover {
+                    place: point.place.clone(),
+                    server: id,
+                    remains: LeftoverKind::Snapshot(spent),
+                };
                 self.leftovers.insert(leftover.clone(), None);
                 self.routines.spent.insert(leftover);
             }
         }
-        self.facts.entry(routine.point).and_modify(|facts| facts.answered_sip = answered_sip);
+        self.facts
+            .entry(routine.point)
+            .and_modify(|facts| facts.answered_sip = answered_sip);
     }
 
     pub(super) fn apply_spent_points_removed(&mut self, removed: &SpentPointsRemoved) {
         let first = self.first_spent(removed.host);
-        let gone = Vec::from_iter(removed.servers.iter().filter_map(|id| first.get(id).copied().cloned()));
+        let gone = Vec::from_iter(
+            removed
+                .servers
+                .iter()
+                .filter_map(|id| first.get(id).copied().cloned()),
+        );
         for leftover in gone.iter() {
             self.forget_leftover(leftover);
         }

@@ -3,10 +3,12 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, Destination, TaskKind, TaskOutcome, Limiter, Output, PhonesBack, PoolRef, Problem, Rate, Sealed,
-    SkipReason, Source, Step, Subject, Transfer, ServerSpec,
+    Actor, Destination, Limiter, Output, PhonesBack, PoolRef, Problem, Rate, Sealed, ServerSpec,
+    SkipReason, Source, Step, Subject, TaskKind, TaskOutcome, Transfer,
 };
-use log_format::ids::{CommandId, Epoch, HostId, ImageId, TaskId, RecoveryPointId, RunId, ServerId};
+use log_format::ids::{
+    CommandId, Epoch, HostId, ImageId, RecoveryPointId, RunId, ServerId, TaskId,
+};
 use log_format::time::Timestamp;
 use serde::{Deserialize, Serialize};
 
@@ -72,7 +74,9 @@ pub struct Task {
 impl Task {
     /// All steps of the task, in order.
     pub fn steps(&self) -> &[Step] {
-        self.planned.as_deref().unwrap_or_else(|| default_steps(&self.work, &self.at))
+        self.planned
+            .as_deref()
+            .unwrap_or_else(|| default_steps(&self.work, &self.at))
     }
 
     /// The task's current step; `None` once the task has ended.
@@ -89,7 +93,10 @@ impl Task {
     }
 
     fn remaining_steps(&self) -> impl Iterator<Item = Step> {
-        self.steps().iter().copied().filter(|step| self.result_of(*step).is_none())
+        self.steps()
+            .iter()
+            .copied()
+            .filter(|step| self.result_of(*step).is_none())
     }
 
     /// The record of a step, if that step is done.
@@ -106,14 +113,21 @@ impl Task {
     pub fn has_switched(&self) -> bool {
         matches!(self.work, TaskKind::Move { .. })
             && self.planned.is_some()
-            && (self.output_of(if self.keeps_volume() { Step::Attach } else { Step::MakeVolume }).is_some()
+            && (self
+                .output_of(if self.keeps_volume() {
+                    Step::Attach
+                } else {
+                    Step::MakeVolume
+                })
+                .is_some()
                 || self.arrival().is_some())
     }
 
     /// The host that performs the current step.
     pub fn host(&self) -> HostId {
         use Step::{
-            CheckArrival, CheckHardware, CheckTarget, MakeVolume, Migrate, RecheckTarget, Start, StopAtTarget,
+            CheckArrival, CheckHardware, CheckTarget, MakeVolume, Migrate, RecheckTarget, Start,
+            StopAtTarget,
         };
         if let (TaskKind::Rollback { from, .. }, Some(Step::Send)) = (&self.work, self.step()) {
             return from.host;
@@ -174,7 +188,11 @@ impl Task {
     /// The id of the snapshot that the step [`Step::Snapshot`] takes. A backup in a repository has
     /// another id than the snapshot that it is read from, which is removed afterwards.
     pub fn snapshot_point(&self) -> RecoveryPointId {
-        if self.repository.is_some() { self.last_point() } else { self.point() }
+        if self.repository.is_some() {
+            self.last_point()
+        } else {
+            self.point()
+        }
     }
 
     /// The id of a move's second snapshot, which proves that incremental transfers work.
@@ -194,14 +212,21 @@ impl Task {
 
     /// The run of a schedule that started this task, if any.
     pub const fn run(&self) -> Option<RunId> {
-        if let TaskKind::Copy { run, .. } = self.work { Some(run) } else { None }
+        if let TaskKind::Copy { run, .. } = self.work {
+            Some(run)
+        } else {
+            None
+        }
     }
 
     /// Whether the task creates its server: a create, a clone, a restore or an import.
     pub const fn creates_server(&self) -> bool {
         matches!(
             self.work,
-            TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Restore { .. } | TaskKind::Import
+            TaskKind::Create { .. }
+                | TaskKind::Clone { .. }
+                | TaskKind::Restore { .. }
+                | TaskKind::Import
         )
     }
 
@@ -217,9 +242,10 @@ impl Task {
 
     /// Whether only this task may start or stop its server now.
     pub fn controls_start_and_stop(&self) -> bool {
-        let is_before_stop =
-            matches!(self.work, TaskKind::Move { .. } | TaskKind::Rollback { .. } | TaskKind::Restart)
-                && self.is_before_interruption();
+        let is_before_stop = matches!(
+            self.work,
+            TaskKind::Move { .. } | TaskKind::Rollback { .. } | TaskKind::Restart
+        ) && self.is_before_interruption();
         self.creates_server()
             || self.work == TaskKind::Delete
             || ((self.has_own_epoch() || self.work == TaskKind::Restart) && !is_before_stop)
@@ -227,7 +253,10 @@ impl Task {
 
     /// Whether the task is waiting for a moment at which its server has no call.
     pub fn awaits_idle(&self) -> bool {
-        matches!(self.step(), Some(Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback))
+        matches!(
+            self.step(),
+            Some(Step::AwaitIdle | Step::AwaitIdleAgain | Step::AwaitRollback)
+        )
     }
 
     /// Whether the task is a takeover that has reached its stop. Its server's lease is not renewed
@@ -251,8 +280,9 @@ impl Task {
 
     /// The label under which the task keeps its snapshot.
     pub fn label(&self) -> Option<&str> {
-        if let TaskKind::Snapshot { label } | TaskKind::Rollback { label, .. } | TaskKind::Update { label, .. } =
-            &self.work
+        if let TaskKind::Snapshot { label }
+        | TaskKind::Rollback { label, .. }
+        | TaskKind::Update { label, .. } = &self.work
         {
             Some(label)
         } else {
@@ -262,7 +292,11 @@ impl Task {
 
     /// The name of the image that the task adds.
     pub fn image_name(&self) -> Option<&str> {
-        if let TaskKind::AddImage { name, .. } = &self.work { Some(name) } else { None }
+        if let TaskKind::AddImage { name, .. } = &self.work {
+            Some(name)
+        } else {
+            None
+        }
     }
 
     /// The id that the task's image gets, if the task adds one.
@@ -272,19 +306,34 @@ impl Task {
 
     /// The added image from which the task creates its server.
     pub const fn source_image(&self) -> Option<ImageId> {
-        if let TaskKind::Create { source: Source::Added(image), .. } = self.work { Some(image) } else { None }
+        if let TaskKind::Create {
+            source: Source::Added(image),
+            ..
+        } = self.work
+        {
+            Some(image)
+        } else {
+            None
+        }
     }
 
     /// The task's completed transfers.
     pub fn transfers(&self) -> impl Iterator<Item = &Transfer> {
-        self.done
-            .iter()
-            .filter_map(|done| if let Output::Sent(sent) = &done.output { Some(sent) } else { None })
+        self.done.iter().filter_map(|done| {
+            if let Output::Sent(sent) = &done.output {
+                Some(sent)
+            } else {
+                None
+            }
+        })
     }
 
     /// How long the task took, or has taken until now.
     pub fn duration(&self, now: Timestamp) -> Duration {
-        self.end.as_ref().map_or(now, |(at, _)| *at).since(self.started_at)
+        self.end
+            .as_ref()
+            .map_or(now, |(at, _)| *at)
+            .since(self.started_at)
     }
 }
 
@@ -344,7 +393,12 @@ impl Tally {
             TaskOutcome::Cancelled(_) => self.cancelled += 1,
         }
         for Transfer { rate, .. } in task.transfers() {
-            let none = Rate { bytes: 0, millis: 0, busy_millis: 0, limiter: Limiter::TooLittleData };
+            let none = Rate {
+                bytes: 0,
+                millis: 0,
+                busy_millis: 0,
+                limiter: Limiter::TooLittleData,
+            };
             let sum = self.rate.get_or_insert(none);
             sum.bytes = sum.bytes.saturating_add(rate.bytes);
             sum.millis = sum.millis.saturating_add(rate.millis);
@@ -397,8 +451,15 @@ impl Run {
         match self.tally {
             _ if self.skip.is_some() => RunState::Skipped,
             _ if self.ended_at.is_none() => RunState::Running,
-            Tally { failed: 0, cancelled: 0, failed_restore_tests: 0, .. } => RunState::Completed,
-            Tally { completed: 1.., .. } | Tally { routine: 1.., .. } => RunState::CompletedWithErrors,
+            Tally {
+                failed: 0,
+                cancelled: 0,
+                failed_restore_tests: 0,
+                ..
+            } => RunState::Completed,
+            Tally { completed: 1.., .. } | Tally { routine: 1.., .. } => {
+                RunState::CompletedWithErrors
+            }
             Tally { failed: 1.., .. } => RunState::Failed,
             Tally { .. } => RunState::Cancelled,
         }
@@ -437,9 +498,13 @@ pub(in crate::decide::compute) fn default_steps(work: &TaskKind, at: &PoolRef) -
         TaskKind::Rollback { from, .. } if from == at => &[Stop, LastSnapshot, Step::ReplaceVolume],
         TaskKind::Rollback { .. } => &[Send, Stop, LastSnapshot, Step::ReplaceVolume],
         TaskKind::Restart => &[Stop],
-        TaskKind::Update { .. } => {
-            &[Step::AwaitIdle, Snapshot, Step::AwaitIdleAgain, Step::RunCommand, Step::AwaitService]
-        }
+        TaskKind::Update { .. } => &[
+            Step::AwaitIdle,
+            Snapshot,
+            Step::AwaitIdleAgain,
+            Step::RunCommand,
+            Step::AwaitService,
+        ],
         TaskKind::Stop { .. } => &[Step::AwaitIdle],
         TaskKind::Import => &[Step::Receive],
         TaskKind::AdoptPool(_) => &[Step::AdoptPool],

@@ -108,13 +108,17 @@ impl UsageBook {
 
     /// The part of a span that lies within a month.
     pub fn part_in(&self, month: Month, from: Timestamp, until: Timestamp) -> Duration {
-        let start = |month: Month| self.calendar().start_of(Calendar::UTC.day_of(month.start()));
+        let start = |month: Month| {
+            self.calendar()
+                .start_of(Calendar::UTC.day_of(month.start()))
+        };
         until.min(start(month.next())).since(from.max(start(month)))
     }
 
     /// The first month that can still change.
     pub fn first_open(&self, now: Timestamp) -> Month {
-        self.first_unrecorded.max(self.month_at(now.before(CLOSES_AFTER)))
+        self.first_unrecorded
+            .max(self.month_at(now.before(CLOSES_AFTER)))
     }
 
     /// The last customer who has had this name; `None` for the customer `system`.
@@ -129,18 +133,35 @@ impl UsageBook {
 
     pub(super) fn payer_for(&self, customer: &str, server: ServerId) -> Option<&CustomerUsage> {
         let named = self.customers.get(customer)?;
-        named.iter().rfind(|customer| customer.servers.contains_key(&server)).or(named.last())
+        named
+            .iter()
+            .rfind(|customer| customer.servers.contains_key(&server))
+            .or(named.last())
     }
 
     /// Lets a customer that was just added continue the removed customer with this id.
     pub(super) fn continue_customer(&mut self, id: u32, customer: &str, at: Timestamp) {
         let mut servers = BTreeMap::new();
-        for earlier in self.customers.values_mut().flatten().filter(|customer| customer.id == id) {
+        for earlier in self
+            .customers
+            .values_mut()
+            .flatten()
+            .filter(|customer| customer.id == id)
+        {
             earlier.returned_as = Some(customer.to_owned());
             // A host may record the customer's last day in the next month.
-            servers.extend(earlier.servers.keys().map(|server| (*server, Month::at(at).next())));
+            servers.extend(
+                earlier
+                    .servers
+                    .keys()
+                    .map(|server| (*server, Month::at(at).next())),
+            );
         }
-        if let Some(added) = self.customers.get_mut(customer).and_then(|named| named.last_mut()) {
+        if let Some(added) = self
+            .customers
+            .get_mut(customer)
+            .and_then(|named| named.last_mut())
+        {
             added.id = id;
             added.servers = servers;
         }
@@ -158,7 +179,10 @@ impl UsageBook {
             servers: BTreeMap::new(),
             returned_as: None,
         };
-        self.customers.entry(customer.to_owned()).or_default().push(new);
+        self.customers
+            .entry(customer.to_owned())
+            .or_default()
+            .push(new);
     }
 
     pub(in crate::decide::compute) fn remove_customer(&mut self, customer: &str) {
@@ -167,8 +191,17 @@ impl UsageBook {
         }
     }
 
-    pub(in crate::decide::compute) fn note_server(&mut self, customer: &str, server: ServerId, at: Timestamp) {
-        if let Some(customer) = self.customers.get_mut(customer).and_then(|named| named.last_mut()) {
+    pub(in crate::decide::compute) fn note_server(
+        &mut self,
+        customer: &str,
+        server: ServerId,
+        at: Timestamp,
+    ) {
+        if let Some(customer) = self
+            .customers
+            .get_mut(customer)
+            .and_then(|named| named.last_mut())
+        {
             customer.servers.insert(server, Month::at(at));
         }
     }
@@ -176,8 +209,12 @@ impl UsageBook {
     /// Notes the owner of a lost cluster's server. A recovered cluster learns that only from the
     /// usage.
     fn note_lost_server(&mut self, server: &Subject, month: Month) {
-        let Some(named) = self.customers.get_mut(&server.customer) else { return };
-        if named.iter().all(|customer| !customer.servers.contains_key(&server.id))
+        let Some(named) = self.customers.get_mut(&server.customer) else {
+            return;
+        };
+        if named
+            .iter()
+            .all(|customer| !customer.servers.contains_key(&server.id))
             && let Some(customer) = named.last_mut()
         {
             customer.servers.insert(server.id, month);
@@ -186,7 +223,9 @@ impl UsageBook {
 
     /// Drops the oldest month, and the servers and removed customers that only that month needed.
     fn forget_first_month(&mut self) {
-        let Some((gone, _)) = self.months.pop_first() else { return };
+        let Some((gone, _)) = self.months.pop_first() else {
+            return;
+        };
         self.customers.retain(|_, named| {
             for customer in named.iter_mut() {
                 customer.servers.retain(|_, last| gone < *last);
@@ -203,21 +242,38 @@ impl UsageBook {
 
     /// A host's first day that is not completely recorded.
     pub fn next_day(&self, host: HostId) -> Day {
-        Day(self.hosts.get(&host).map_or(0, |progress| progress.next_day))
+        Day(self
+            .hosts
+            .get(&host)
+            .map_or(0, |progress| progress.next_day))
     }
 
     /// How many servers of a host's day are in the log, while further ones are to come.
     pub fn servers_recorded(&self, host: HostId, day: Day) -> u32 {
         let begun = self.hosts.get(&host).and_then(|progress| progress.begun);
-        begun.filter(|(begun, _)| *begun == day.0).map_or(0, |(_, servers)| servers)
+        begun
+            .filter(|(begun, _)| *begun == day.0)
+            .map_or(0, |(_, servers)| servers)
     }
 
     /// The recorded usage of a month, with these further rows, in order of customer and name.
-    pub fn month_with(&self, month: Month, further: impl Iterator<Item = ServerUsage>) -> Vec<ServerUsage> {
-        let recorded = self.months.get(&month).into_iter().flat_map(BTreeMap::values).cloned();
+    pub fn month_with(
+        &self,
+        month: Month,
+        further: impl Iterator<Item = ServerUsage>,
+    ) -> Vec<ServerUsage> {
+        let recorded = self
+            .months
+            .get(&month)
+            .into_iter()
+            .flat_map(BTreeMap::values)
+            .cloned();
         let mut rows = BTreeMap::new();
         for mut row in recorded.chain(further) {
-            if let Some(name) = self.customer_of(&row.subject).and_then(|payer| payer.returned_as.as_ref()) {
+            if let Some(name) = self
+                .customer_of(&row.subject)
+                .and_then(|payer| payer.returned_as.as_ref())
+            {
                 row.subject.customer.clone_from(name);
             }
             add(&mut rows, row);
@@ -236,7 +292,10 @@ impl UsageBook {
     /// Whether the state has dropped this month for its age.
     pub fn has_forgotten(&self, month: Month) -> bool {
         self.months.len() >= MAX_MONTHS
-            && self.months.first_key_value().is_some_and(|(first, _)| month < *first)
+            && self
+                .months
+                .first_key_value()
+                .is_some_and(|(first, _)| month < *first)
     }
 
     /// Makes each month from now on wait for this host's usage.
@@ -245,10 +304,21 @@ impl UsageBook {
     }
 
     pub(in crate::decide::compute) fn forget_host(&mut self, host: HostId) {
-        self.hosts.entry(host).and_modify(|progress| progress.is_removed = true);
+        self.hosts
+            .entry(host)
+            .and_modify(|progress| progress.is_removed = true);
     }
 
-    pub(super) fn apply(&mut self, UsageRecorded { host, day, month, is_last, servers }: &UsageRecorded) {
+    pub(super) fn apply(
+        &mut self,
+        UsageRecorded {
+            host,
+            day,
+            month,
+            is_last,
+            servers,
+        }: &UsageRecorded,
+    ) {
         let before = self.servers_recorded(*host, Day(*day));
         let rows = self.months.entry(Month(*month)).or_default();
         for row in servers.iter() {
@@ -258,8 +328,14 @@ impl UsageBook {
             if *host == LOST_HOST {
                 self.note_lost_server(subject, Month(*month));
             }
-            let named = self.customers.get_mut(&subject.customer).into_iter().flatten();
-            let last = named.rev().find_map(|customer| customer.servers.get_mut(&subject.id));
+            let named = self
+                .customers
+                .get_mut(&subject.customer)
+                .into_iter()
+                .flatten();
+            let last = named
+                .rev()
+                .find_map(|customer| customer.servers.get_mut(&subject.id));
             if let Some(last) = last {
                 *last = Month(*month).max(*last);
             }
@@ -275,7 +351,9 @@ impl UsageBook {
         progress.next_day = day.saturating_add((*is_last).into());
         progress.begun = (!is_last).then(|| (*day, before.saturating_add(servers.len() as u32)));
         let awaited = self.hosts.values().filter(|progress| !progress.is_removed);
-        let slowest = awaited.map(|progress| Month(Day(progress.next_day).month())).min();
+        let slowest = awaited
+            .map(|progress| Month(Day(progress.next_day).month()))
+            .min();
         self.first_unrecorded = self.first_unrecorded.max(slowest.unwrap_or_default());
     }
 }
@@ -283,8 +361,14 @@ impl UsageBook {
 fn add(rows: &mut BTreeMap<(String, ServerId), ServerUsage>, row: ServerUsage) {
     let key = (row.subject.customer.clone(), row.subject.id);
     let sum = match rows.remove(&key) {
-        Some(held) if row.until < held.until => ServerUsage { usage: held.usage.and(row.usage), ..held },
-        Some(held) => ServerUsage { usage: held.usage.and(row.usage), ..row },
+        Some(held) if row.until < held.until => ServerUsage {
+            usage: held.usage.and(row.usage),
+            ..held
+        },
+        Some(held) => ServerUsage {
+            usage: held.usage.and(row.usage),
+            ..row
+        },
         None => row,
     };
     rows.insert(key, sum);

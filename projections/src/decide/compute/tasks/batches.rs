@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use log_format::event::{
-    BatchAction, BatchAdvanced, BatchCancelled, BatchOrdered, BatchWork, Condition, Event, TaskOutcome, Kind,
-    Privilege, Problem, ProblemCode, BatchItem, BatchItemState,
+    BatchAction, BatchAdvanced, BatchCancelled, BatchItem, BatchItemState, BatchOrdered, BatchWork,
+    Condition, Event, Kind, Privilege, Problem, ProblemCode, TaskOutcome,
 };
 use log_format::ids::{BatchId, RunId, ServerId};
 
@@ -47,8 +47,16 @@ const fn privilege_for(action: BatchAction) -> Privilege {
 }
 
 fn refused_item(server: ServerId, why: &Refused) -> BatchItem {
-    let detail = why.to_string().chars().take(MAX_REFUSAL_CHARACTERS).collect();
-    BatchItem { server, task: None, state: BatchItemState::Refused(why.code().to_owned(), detail) }
+    let detail = why
+        .to_string()
+        .chars()
+        .take(MAX_REFUSAL_CHARACTERS)
+        .collect();
+    BatchItem {
+        server,
+        task: None,
+        state: BatchItemState::Refused(why.code().to_owned(), detail),
+    }
 }
 
 /// The item's state after its task; `None` while the task is running.
@@ -65,7 +73,10 @@ impl Batch {
     /// sees only its own batches.
     pub fn is_shown_to(&self, rights: &Rights) -> bool {
         (rights.reaches(SYSTEM) || rights.user == self.order.user)
-            && self.subjects.iter().all(|subject| rights.reaches(&subject.customer))
+            && self
+                .subjects
+                .iter()
+                .all(|subject| rights.reaches(&subject.customer))
     }
 }
 
@@ -75,15 +86,29 @@ impl Compute {
     fn end_of_copies(&self, server: ServerId, runs: &[RunId]) -> Option<BatchItem> {
         let end_in = |id: &RunId| {
             let run = self.run(*id).map(|(_, run)| run);
-            let mut tasks = run.iter().flat_map(|run| &run.tasks).filter_map(|id| self.task(*id));
+            let mut tasks = run
+                .iter()
+                .flat_map(|run| &run.tasks)
+                .filter_map(|id| self.task(*id));
             match tasks.find(|task| task.server() == Some(server)) {
-                Some(task) => Some(BatchItem { server, task: Some(task.id), state: end_of(task)? }),
+                Some(task) => Some(BatchItem {
+                    server,
+                    task: Some(task.id),
+                    state: end_of(task)?,
+                }),
                 None if run.is_some_and(|run| run.waiting.contains(&server)) => None,
-                None => Some(BatchItem { server, task: None, state: BatchItemState::Cancelled }),
+                None => Some(BatchItem {
+                    server,
+                    task: None,
+                    state: BatchItemState::Cancelled,
+                }),
             }
         };
         let ends: Vec<BatchItem> = runs.iter().map(end_in).collect::<Option<_>>()?;
-        ends.iter().find(|item| item.state != BatchItemState::Done).or(ends.last()).cloned()
+        ends.iter()
+            .find(|item| item.state != BatchItemState::Done)
+            .or(ends.last())
+            .cloned()
     }
 }
 
@@ -101,7 +126,11 @@ impl Rules<'_> {
                 ))
             }
             BatchCommand::Order { work, servers } => self.order_batch(work, servers),
-            BatchCommand::Update { command, idle_seconds: seconds, servers } => self.order_update(command, seconds, servers),
+            BatchCommand::Update {
+                command,
+                idle_seconds: seconds,
+                servers,
+            } => self.order_update(command, seconds, servers),
         }
     }
 
@@ -109,12 +138,20 @@ impl Rules<'_> {
         let mut seen = BTreeSet::new();
         servers.retain(|id| seen.insert(*id));
         if !(1..=MAX_BATCH_SERVERS).contains(&servers.len()) {
-            let advice = format!("is no number of servers for a batch; name 1 to {MAX_BATCH_SERVERS}");
+            let advice =
+                format!("is no number of servers for a batch; name 1 to {MAX_BATCH_SERVERS}");
             return Err(Refused::invalid("vps", &servers.len().to_string(), advice));
         }
-        servers.iter().try_for_each(|id| self.server(*id, privilege_for(work.action)).map(drop))?;
+        servers
+            .iter()
+            .try_for_each(|id| self.server(*id, privilege_for(work.action)).map(drop))?;
         self.check_batch_work(work)?;
-        let is_own = |batch: &&Batch| batch.subjects.iter().all(|subject| self.rights.reaches(&subject.customer));
+        let is_own = |batch: &&Batch| {
+            batch
+                .subjects
+                .iter()
+                .all(|subject| self.rights.reaches(&subject.customer))
+        };
         let open = || self.compute.open_batches();
         let has_room = match self.is_provider() {
             true => open().count() < MAX_OPEN_BATCHES,
@@ -129,16 +166,39 @@ impl Rules<'_> {
         }
         let batch = self.new_batch_id();
         let Rights { user, token, .. } = &self.rights;
-        Ok(vec![BatchOrdered { batch, work, servers, by: self.actor(), user: *user, token: *token }.into()])
+        Ok(vec![
+            BatchOrdered {
+                batch,
+                work,
+                servers,
+                by: self.actor(),
+                user: *user,
+                token: *token,
+            }
+            .into(),
+        ])
     }
 
     pub(super) fn new_batch_id(&self) -> BatchId {
         BatchId::new(self.unique_bytes(b"batch"))
     }
 
-    fn check_batch_work(&self, BatchWork { action, to, idle_seconds }: BatchWork) -> Result<(), Refused> {
-        if action != BatchAction::Move && let Some(host) = to {
-            return Err(Refused::invalid("to", &self.host_name(host), "is only for a move; leave it out"));
+    fn check_batch_work(
+        &self,
+        BatchWork {
+            action,
+            to,
+            idle_seconds,
+        }: BatchWork,
+    ) -> Result<(), Refused> {
+        if action != BatchAction::Move
+            && let Some(host) = to
+        {
+            return Err(Refused::invalid(
+                "to",
+                &self.host_name(host),
+                "is only for a move; leave it out",
+            ));
         }
         if idle_seconds.is_some()
             && !matches!(
@@ -146,29 +206,54 @@ impl Rules<'_> {
                 BatchAction::Move | BatchAction::Stop | BatchAction::Restart | BatchAction::Update
             )
         {
-            return Err(Refused::invalid("when_idle", action.name(), "cuts no call; leave when_idle out"));
+            return Err(Refused::invalid(
+                "when_idle",
+                action.name(),
+                "cuts no call; leave when_idle out",
+            ));
         }
-        check_range("deadline_seconds", idle_seconds.unwrap_or(0), 0, MAX_DEADLINE_SECONDS)?;
+        check_range(
+            "deadline_seconds",
+            idle_seconds.unwrap_or(0),
+            0,
+            MAX_DEADLINE_SECONDS,
+        )?;
         to.map_or(Ok(()), |host| self.require_active_host(host))
     }
 
     fn cancel_batch(&self, id: BatchId) -> Decided {
-        let batch = self.compute.batch(id).filter(|batch| batch.is_shown_to(&self.rights));
+        let batch = self
+            .compute
+            .batch(id)
+            .filter(|batch| batch.is_shown_to(&self.rights));
         let batch = batch.ok_or_else(|| Refused::NotFound("batch", id.to_string()))?;
-        self.rights.require(privilege_for(batch.order.work.action))?;
-        Ok(Vec::from_iter(batch.waiting().next().map(|_| BatchCancelled { batch: id }.into())))
+        self.rights
+            .require(privilege_for(batch.order.work.action))?;
+        Ok(Vec::from_iter(
+            batch
+                .waiting()
+                .next()
+                .map(|_| BatchCancelled { batch: id }.into()),
+        ))
     }
 
     /// Ends the items of a batch that are over, or else begins its next ones.
     pub(super) fn advance_batches(&self) -> Option<Vec<Event>> {
         self.compute.open_batches().find_map(|batch| {
-            let BatchOrdered { batch: id, work, by, .. } = &batch.order;
+            let BatchOrdered {
+                batch: id,
+                work,
+                by,
+                ..
+            } = &batch.order;
             if let Some(events) = self.advance_update(batch) {
                 return Some(events);
             }
             let mut events = Vec::new();
             let mut items = if batch.update.is_none() {
-                let ended = batch.running().filter_map(|item| self.end_of_item(work.action, item));
+                let ended = batch
+                    .running()
+                    .filter_map(|item| self.end_of_item(work.action, item));
                 Vec::from_iter(ended.take(MAX_ITEMS_PER_ENTRY))
             } else {
                 Vec::new()
@@ -177,12 +262,29 @@ impl Rules<'_> {
                 let Some(rights) = self.rights_of_author(&batch.order) else {
                     return Some(vec![BatchCancelled { batch: *id }.into()]);
                 };
-                let command =
-                    Command { by: Caller { actor: by.clone(), ..Caller::SYSTEM }, ..self.command.clone() };
-                (events, items) = Rules { rights, command: &command, ..*self }.next_items(batch)?;
+                let command = Command {
+                    by: Caller {
+                        actor: by.clone(),
+                        ..Caller::SYSTEM
+                    },
+                    ..self.command.clone()
+                };
+                (events, items) = Rules {
+                    rights,
+                    command: &command,
+                    ..*self
+                }
+                .next_items(batch)?;
             }
             items.first()?;
-            events.push(BatchAdvanced { batch: *id, items, by: by.clone() }.into());
+            events.push(
+                BatchAdvanced {
+                    batch: *id,
+                    items,
+                    by: by.clone(),
+                }
+                .into(),
+            );
             Some(events)
         })
     }
@@ -190,9 +292,15 @@ impl Rules<'_> {
     /// The present rights of a batch's author; `None` once the user is suspended or removed, or the
     /// token has ended.
     fn rights_of_author(&self, order: &BatchOrdered) -> Option<Rights> {
-        let (Some(user), accounts) = (order.user, &self.model.accounts) else { return Some(Rights::all()) };
+        let (Some(user), accounts) = (order.user, &self.model.accounts) else {
+            return Some(Rights::all());
+        };
         let token = match order.token {
-            Some(id) => Some(accounts.token(id).filter(|token| token.is_active(self.now.clock))?),
+            Some(id) => Some(
+                accounts
+                    .token(id)
+                    .filter(|token| token.is_active(self.now.clock))?,
+            ),
             None => None,
         };
         Some(accounts.rights_of(accounts.user(user).filter(|user| user.is_active())?, token))
@@ -204,29 +312,64 @@ impl Rules<'_> {
         let work = batch.order.work;
         let server = batch.waiting().next()?;
         if batch.overruled.contains(&server) {
-            return Some((Vec::new(), vec![BatchItem { server, task: None, state: BatchItemState::Cancelled }]));
+            return Some((
+                Vec::new(),
+                vec![BatchItem {
+                    server,
+                    task: None,
+                    state: BatchItemState::Cancelled,
+                }],
+            ));
         }
-        let is_busy =
-            |item: &&BatchItem| !item.task.and_then(|id| self.compute.task(id)).is_some_and(Task::awaits_idle);
-        let most = if work.action == BatchAction::Move { MAX_MOVING_ITEMS } else { MAX_POWER_ITEMS };
-        (batch.running().count() < batch.most_items() && batch.running().filter(is_busy).count() < most)
+        let is_busy = |item: &&BatchItem| {
+            !item
+                .task
+                .and_then(|id| self.compute.task(id))
+                .is_some_and(Task::awaits_idle)
+        };
+        let most = if work.action == BatchAction::Move {
+            MAX_MOVING_ITEMS
+        } else {
+            MAX_POWER_ITEMS
+        };
+        (batch.running().count() < batch.most_items()
+            && batch.running().filter(is_busy).count() < most)
             .then_some(())?;
         let begun = match (work.action, work.idle_seconds) {
-            (BatchAction::Replicate | BatchAction::Backup, _) => return Some(self.next_copies(batch)),
+            (BatchAction::Replicate | BatchAction::Backup, _) => {
+                return Some(self.next_copies(batch));
+            }
             (BatchAction::Start, _) => self.set_power(server, true, None),
             (BatchAction::Stop, None) => self.set_power(server, false, None),
-            (BatchAction::Stop, Some(seconds)) => self.when_idle(server, IdleWork::Stop(None), seconds),
+            (BatchAction::Stop, Some(seconds)) => {
+                self.when_idle(server, IdleWork::Stop(None), seconds)
+            }
             (BatchAction::Restart, None) => self.restart(server),
-            (BatchAction::Restart, Some(seconds)) => self.when_idle(server, IdleWork::Restart, seconds),
+            (BatchAction::Restart, Some(seconds)) => {
+                self.when_idle(server, IdleWork::Restart, seconds)
+            }
             (BatchAction::Move, _) => self.move_in_batch(server, work),
             (BatchAction::Update, _) => self.begin_update(server, batch),
         };
         match begun.and_then(|events| self.refuse_start_while_suspended(&events).map(|()| events)) {
             Ok(events) => {
-                let task =
-                    events.iter().any(|event| event.kind() == Kind::TaskStarted).then(|| self.new_task_id());
-                let state = if events.is_empty() { BatchItemState::Done } else { BatchItemState::Running(Vec::new()) };
-                Some((events, vec![BatchItem { server, task, state }]))
+                let task = events
+                    .iter()
+                    .any(|event| event.kind() == Kind::TaskStarted)
+                    .then(|| self.new_task_id());
+                let state = if events.is_empty() {
+                    BatchItemState::Done
+                } else {
+                    BatchItemState::Running(Vec::new())
+                };
+                Some((
+                    events,
+                    vec![BatchItem {
+                        server,
+                        task,
+                        state,
+                    }],
+                ))
             }
             // The cluster or the customer has reached its limit of tasks, so the item waits until
             // one ends.
@@ -245,13 +388,16 @@ impl Rules<'_> {
             return Ok(Vec::new());
         }
         self.require_active_host(server.place.host)?;
-        let to = work.to.or_else(|| self.compute.best_other_host(server)).ok_or_else(|| {
-            let detail = RefusalText::advised(
-                format!("no other host can take {}", server.profile.name),
-                "see `palisade capacity show`",
-            );
-            Refused::conflict("no_capacity", detail)
-        })?;
+        let to = work
+            .to
+            .or_else(|| self.compute.best_other_host(server))
+            .ok_or_else(|| {
+                let detail = RefusalText::advised(
+                    format!("no other host can take {}", server.profile.name),
+                    "see `palisade capacity show`",
+                );
+                Refused::conflict("no_capacity", detail)
+            })?;
         match work.idle_seconds {
             Some(seconds) => self.when_idle(id, IdleWork::Move(Some(to)), seconds),
             None => self.move_server(id, Some(to)),
@@ -265,12 +411,26 @@ impl Rules<'_> {
         let mut items = Vec::new();
         for server in batch.waiting().take(MAX_ITEMS_PER_ENTRY) {
             match self.schedules_that_copy(server, batch.order.work.action == BatchAction::Backup) {
-                Ok(plans) if plans.iter().any(|plan| plan.open_runs().count() >= MAX_RUNS_BESIDE) => break,
+                Ok(plans)
+                    if plans
+                        .iter()
+                        .any(|plan| plan.open_runs().count() >= MAX_RUNS_BESIDE) =>
+                {
+                    break;
+                }
                 Ok(plans) => {
                     let runs = plans.iter().map(|plan| self.new_run_id(plan)).collect();
-                    items.push(BatchItem { server, task: None, state: BatchItemState::Running(runs) });
+                    items.push(BatchItem {
+                        server,
+                        task: None,
+                        state: BatchItemState::Running(runs),
+                    });
                     for plan in plans {
-                        by_schedule.entry(&plan.schedule.name).or_insert((plan, Vec::new())).1.push(server);
+                        by_schedule
+                            .entry(&plan.schedule.name)
+                            .or_insert((plan, Vec::new()))
+                            .1
+                            .push(server);
                     }
                 }
                 Err(why) => items.push(refused_item(server, &why)),
@@ -280,7 +440,13 @@ impl Rules<'_> {
                 break;
             }
         }
-        (by_schedule.into_values().map(|(plan, servers)| self.run_for(plan, servers)).collect(), items)
+        (
+            by_schedule
+                .into_values()
+                .map(|(plan, servers)| self.run_for(plan, servers))
+                .collect(),
+            items,
+        )
     }
 
     /// The final state of an item; `None` while it is running.
@@ -290,7 +456,10 @@ impl Rules<'_> {
         {
             return self.compute.end_of_copies(item.server, runs);
         }
-        let mut state = item.task.and_then(|id| self.compute.task(id)).map_or(Some(BatchItemState::Done), end_of)?;
+        let mut state = item
+            .task
+            .and_then(|id| self.compute.task(id))
+            .map_or(Some(BatchItemState::Done), end_of)?;
         if state == BatchItemState::Done && action != BatchAction::Move {
             state = self.end_of_power(item.server, action != BatchAction::Stop)?;
         }
@@ -299,15 +468,25 @@ impl Rules<'_> {
 
     /// The final state of a start or stop, once the server's host has confirmed it or cannot.
     pub(super) fn end_of_power(&self, id: ServerId, is_on: bool) -> Option<BatchItemState> {
-        let Some(server) = self.compute.server(id).filter(|server| server.is_on == is_on) else {
+        let Some(server) = self
+            .compute
+            .server(id)
+            .filter(|server| server.is_on == is_on)
+        else {
             return Some(BatchItemState::Cancelled);
         };
         if let Err(why) = self.capabilities_of_active_host(server.place.host) {
-            return Some(BatchItemState::Failed(Problem::new(ProblemCode::HostInactive, why.to_string())));
+            return Some(BatchItemState::Failed(Problem::new(
+                ProblemCode::HostInactive,
+                why.to_string(),
+            )));
         }
         match (self.compute.state_of(server), &server.condition.0) {
-            (ServerPhase::Failed, Condition::Failed(problem)) => Some(BatchItemState::Failed(problem.clone())),
-            (state, _) => matches!(state, ServerPhase::Running | ServerPhase::Stopped).then_some(BatchItemState::Done),
+            (ServerPhase::Failed, Condition::Failed(problem)) => {
+                Some(BatchItemState::Failed(problem.clone()))
+            }
+            (state, _) => matches!(state, ServerPhase::Running | ServerPhase::Stopped)
+                .then_some(BatchItemState::Done),
         }
     }
 }

@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 
 use log_format::event::{
-    Dataset, Destination, Event, TaskEnded, TaskKind, TaskOutcome, Leftover, LeftoverKind, Output, RecoveryPoint,
-    RecoveryPointKept, RecoveryPointMeasured, PoolChange, PoolRef, Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
-    ServerChanged, ServerMoved, ServerPowerSet, ServerRemoved,
+    Dataset, Destination, Event, Leftover, LeftoverKind, Output, PoolChange, PoolRef, Privilege,
+    Problem, ProblemCode, RecoveryPoint, RecoveryPointKept, RecoveryPointMeasured, ServerChanged,
+    ServerMoved, ServerPowerSet, ServerRemoved, SnapshotPurpose, Step, TaskEnded, TaskKind,
+    TaskOutcome,
 };
-use log_format::ids::{Epoch, TaskId, RecoveryPointId};
+use log_format::ids::{Epoch, RecoveryPointId, TaskId};
 
 use super::moves::server_moved_event;
 use crate::decide::compute::copies::snapshots::temporary_snapshots_of;
@@ -18,18 +19,30 @@ use crate::decide::compute::networks::addresses::name_all_endpoints;
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::servers::trunks::trunks_off_after_export;
 use crate::decide::compute::state::Server;
-use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::routine::BASE_SNAPSHOTS_PER_TARGET;
+use crate::decide::compute::state::task::Task;
 use crate::decide::{Refused, Rejection, SYSTEM};
 
 impl Rules<'_> {
     pub(in crate::decide::compute) fn cancel(&self, id: TaskId) -> Decided {
         let reaches = |task: &&Task| {
-            self.rights.reaches(task.subject.as_ref().map_or(SYSTEM, |subject| &subject.customer))
+            self.rights.reaches(
+                task.subject
+                    .as_ref()
+                    .map_or(SYSTEM, |subject| &subject.customer),
+            )
         };
-        let task =
-            self.compute.task(id).filter(reaches).ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
-        let refuse = |why: &str| Err(Refused::conflict("cannot_cancel", format!("this task {why}")));
+        let task = self
+            .compute
+            .task(id)
+            .filter(reaches)
+            .ok_or_else(|| Refused::NotFound("task", id.to_string()))?;
+        let refuse = |why: &str| {
+            Err(Refused::conflict(
+                "cannot_cancel",
+                format!("this task {why}"),
+            ))
+        };
         self.rights.require(match task.work {
             TaskKind::Move { .. } | TaskKind::Takeover { .. } => Privilege::ServerTakeover,
             TaskKind::Copy { .. } => Privilege::ReplicationEdit,
@@ -40,11 +53,13 @@ impl Rules<'_> {
             | TaskKind::RestoreTest { .. }
             | TaskKind::Snapshot { .. }
             | TaskKind::Rollback { .. } => Privilege::ServerEdit,
-            TaskKind::Restart | TaskKind::Stop { .. } if task.deadline.is_some() => Privilege::ServerOperate,
-            TaskKind::Update { .. } => Privilege::ServerEnter,
-            TaskKind::AddImage { .. } | TaskKind::Tidy(_) | TaskKind::ChangePool(PoolChange::Scrub) => {
-                Privilege::StorageEdit
+            TaskKind::Restart | TaskKind::Stop { .. } if task.deadline.is_some() => {
+                Privilege::ServerOperate
             }
+            TaskKind::Update { .. } => Privilege::ServerEnter,
+            TaskKind::AddImage { .. }
+            | TaskKind::Tidy(_)
+            | TaskKind::ChangePool(PoolChange::Scrub) => Privilege::StorageEdit,
             TaskKind::MakePool { .. }
             | TaskKind::AdoptPool(_)
             | TaskKind::ChangePool(_)
@@ -74,12 +89,20 @@ impl Rules<'_> {
 
     /// The events that end a task with this outcome, including clean-up and mails.
     pub(in crate::decide::compute) fn end(&self, task: &Task, ending: TaskOutcome) -> Vec<Event> {
-        let mut events =
-            vec![TaskEnded { task: task.id, subject: task.subject.clone(), ending: ending.clone() }.into()];
+        let mut events = vec![
+            TaskEnded {
+                task: task.id,
+                subject: task.subject.clone(),
+                ending: ending.clone(),
+            }
+            .into(),
+        ];
         let mut leftovers = temporary_data_of(task);
         if let Some(server) = task.server().and_then(|id| self.compute.server(id)) {
             match ending {
-                TaskOutcome::Completed => self.add_completion_events(task, server, &mut events, &mut leftovers),
+                TaskOutcome::Completed => {
+                    self.add_completion_events(task, server, &mut events, &mut leftovers)
+                }
                 TaskOutcome::Failed(_) | TaskOutcome::Cancelled(_) => {
                     self.add_undo_events(task, server, &mut events, &mut leftovers)
                 }
@@ -116,7 +139,14 @@ impl Rules<'_> {
                 let subject = server.subject();
                 let grace_seconds = *grace_seconds;
                 if server.is_on {
-                    events.push(ServerPowerSet { subject, is_on: false, grace_seconds }.into());
+                    events.push(
+                        ServerPowerSet {
+                            subject,
+                            is_on: false,
+                            grace_seconds,
+                        }
+                        .into(),
+                    );
                 }
             }
             TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Import => {
@@ -131,7 +161,9 @@ impl Rules<'_> {
                 }
             }
             TaskKind::Delete => self.complete_deletion(task, server, events, leftovers),
-            TaskKind::Copy { to, purpose, .. } => self.keep_copy(task, server, to, purpose, events, leftovers),
+            TaskKind::Copy { to, purpose, .. } => {
+                self.keep_copy(task, server, to, purpose, events, leftovers)
+            }
             TaskKind::Move { to } => self.complete_move(task, server, to, events, leftovers),
             TaskKind::Takeover { to, point, .. } => {
                 if task.has_sent_last_changes() {
@@ -146,10 +178,18 @@ impl Rules<'_> {
                 // before is started again.
                 let subject = server.subject();
                 let grace_seconds = server.profile.grace_seconds;
-                let is_started =
-                    !server.is_on && !task.is_switched_off && self.compute.taken_over_by(server.id).is_none();
+                let is_started = !server.is_on
+                    && !task.is_switched_off
+                    && self.compute.taken_over_by(server.id).is_none();
                 if is_started {
-                    events.push(ServerPowerSet { subject, is_on: true, grace_seconds }.into());
+                    events.push(
+                        ServerPowerSet {
+                            subject,
+                            is_on: true,
+                            grace_seconds,
+                        }
+                        .into(),
+                    );
                 }
             }
         }
@@ -159,14 +199,22 @@ impl Rules<'_> {
     fn keep_copy(
         &self,
         task: &Task,
-        server: &Server, to: &PoolRef, purpose: &SnapshotPurpose,
+        server: &Server,
+        to: &PoolRef,
+        purpose: &SnapshotPurpose,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
         leftovers.extend(self.left_by_former_targets(server, to, purpose));
-        let dataset = task.repository.as_ref().and_then(|name| self.compute.dataset(name));
+        let dataset = task
+            .repository
+            .as_ref()
+            .and_then(|name| self.compute.dataset(name));
         let copies = [
-            (dataset.map_or(to, |dataset| &dataset.place), purpose.clone()),
+            (
+                dataset.map_or(to, |dataset| &dataset.place),
+                purpose.clone(),
+            ),
             (&task.at, SnapshotPurpose::Base(to.clone())),
         ];
         let snapshot = task.result_of(Step::Snapshot);
@@ -175,11 +223,24 @@ impl Rules<'_> {
             let id = task.point();
             let place = place.clone();
             let profile = server.profile.clone();
-            let point = RecoveryPoint { server: server.id, id, place, purpose, taken_at, profile };
+            let point = RecoveryPoint {
+                server: server.id,
+                id,
+                place,
+                purpose,
+                taken_at,
+                profile,
+            };
             self.keep_point_and_prune(task, point, events, leftovers);
         }
         if let Some(Output::Uploaded(bytes)) = task.output_of(Step::Upload) {
-            events.push(RecoveryPointMeasured { point: task.point(), bytes: *bytes }.into());
+            events.push(
+                RecoveryPointMeasured {
+                    point: task.point(),
+                    bytes: *bytes,
+                }
+                .into(),
+            );
         }
     }
 
@@ -190,27 +251,64 @@ impl Rules<'_> {
         let before = server.profile.clone();
         let mut after = server.profile.clone();
         let mut mac_held_by = None;
-        for then in self.compute.point(server.id, point, to).iter().flat_map(|point| &point.profile.nics) {
-            let holder = self.compute.other_server_with_mac(then.mac, Some(server.id));
-            let mac = if holder.is_some() { self.new_mac(&after.nics) } else { then.mac };
+        for then in self
+            .compute
+            .point(server.id, point, to)
+            .iter()
+            .flat_map(|point| &point.profile.nics)
+        {
+            let holder = self
+                .compute
+                .other_server_with_mac(then.mac, Some(server.id));
+            let mac = if holder.is_some() {
+                self.new_mac(&after.nics)
+            } else {
+                then.mac
+            };
             let is_free = after.nics.iter().all(|nic| nic.mac != mac);
-            if let Some(nic) = after.nics.iter_mut().find(|nic| nic.number == then.number && is_free) {
+            if let Some(nic) = after
+                .nics
+                .iter_mut()
+                .find(|nic| nic.number == then.number && is_free)
+            {
                 nic.mac = mac;
                 mac_held_by = mac_held_by.or(holder.map(|holder| {
                     let is_own = holder.profile.customer == server.profile.customer;
-                    if is_own { holder.profile.name.clone() } else { "another customer's server".to_owned() }
+                    if is_own {
+                        holder.profile.name.clone()
+                    } else {
+                        "another customer's server".to_owned()
+                    }
                 }));
             }
         }
-        let changed =
-            (after != before).then(|| ServerChanged { server: server.id, after, before, is_live: false }.into());
-        [ServerMoved { subject: server.subject(), to: to.clone(), mac_held_by }.into()]
-            .into_iter()
-            .chain(changed)
-            .collect()
+        let changed = (after != before).then(|| {
+            ServerChanged {
+                server: server.id,
+                after,
+                before,
+                is_live: false,
+            }
+            .into()
+        });
+        [ServerMoved {
+            subject: server.subject(),
+            to: to.clone(),
+            mac_held_by,
+        }
+        .into()]
+        .into_iter()
+        .chain(changed)
+        .collect()
     }
 
-    fn add_undo_events(&self, task: &Task, server: &Server, events: &mut Vec<Event>, leftovers: &mut Vec<Leftover>) {
+    fn add_undo_events(
+        &self,
+        task: &Task,
+        server: &Server,
+        events: &mut Vec<Event>,
+        leftovers: &mut Vec<Leftover>,
+    ) {
         match &task.work {
             TaskKind::MakePool { .. }
             | TaskKind::ChangePool(_)
@@ -224,19 +322,32 @@ impl Rules<'_> {
             | TaskKind::Stop { .. }
             | TaskKind::Update { .. }
             | TaskKind::Restart => {}
-            TaskKind::Create { .. } | TaskKind::Clone { .. } | TaskKind::Restore { .. } | TaskKind::Import => {
-                events.push(ServerRemoved { subject: server.subject() }.into());
-                leftovers.push(leftover_in(&task.at, server.id, LeftoverKind::Volume(task.epoch)));
+            TaskKind::Create { .. }
+            | TaskKind::Clone { .. }
+            | TaskKind::Restore { .. }
+            | TaskKind::Import => {
+                events.push(
+                    ServerRemoved {
+                        subject: server.subject(),
+                    }
+                    .into(),
+                );
+                leftovers.push(leftover_in(
+                    &task.at,
+                    server.id,
+                    LeftoverKind::Volume(task.epoch),
+                ));
             }
             // A task that ends in the log entry that starts it never reached a host, so nothing is
             // left.
-            TaskKind::Copy { .. } if self.compute.task(task.id).is_none() || task.repository.is_some() => {}
+            TaskKind::Copy { .. }
+                if self.compute.task(task.id).is_none() || task.repository.is_some() => {}
             TaskKind::Copy { to, .. } => {
                 let target = task.result_of(Step::Snapshot).map(|_| to);
                 let places = [&task.at].into_iter().chain(target);
-                leftovers.extend(
-                    places.map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(task.point()))),
-                );
+                leftovers.extend(places.map(|place| {
+                    leftover_in(place, server.id, LeftoverKind::Snapshot(task.point()))
+                }));
             }
             // The move has made no volume, and a wipe in its epoch could hit the failover's volume.
             TaskKind::Move { .. } if self.compute.waits_for_failover(task) => {}
@@ -251,16 +362,22 @@ impl Rules<'_> {
                     // lease had to expire.
                     let may_have_run = task.has_switched();
                     #[cfg(bug = "turned_back_move_wipes")]
-                    let may_have_run = may_have_run && !log_format::planted::is_on("turned_back_move_wipes");
+                    let may_have_run =
+                        may_have_run && !log_format::planted::is_on("turned_back_move_wipes");
                     let remains = match may_have_run
                         || task.output_of(Step::CheckArrival) == Some(&Output::Lapsed)
                     {
-                        true => {
-                            LeftoverKind::Diverged(task.epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")))
-                        }
+                        true => LeftoverKind::Diverged(
+                            task.epoch,
+                            RecoveryPointId::new(self.unique_bytes(b"left behind")),
+                        ),
                         false => LeftoverKind::Volume(task.epoch),
                     };
-                    leftovers.push(leftover_in(to, server.id, task.remains_without_data().unwrap_or(remains)));
+                    leftovers.push(leftover_in(
+                        to,
+                        server.id,
+                        task.remains_without_data().unwrap_or(remains),
+                    ));
                 }
             }
         }
@@ -276,10 +393,18 @@ impl Rules<'_> {
         leftovers: &mut Vec<Leftover>,
     ) {
         let dataset = self.compute.dataset_of(&point);
-        let check = dataset.filter(|dataset| dataset.tests_each_backup).map(|_| self.start_test_boot(&point));
+        let check = dataset
+            .filter(|dataset| dataset.tests_each_backup)
+            .map(|_| self.start_test_boot(&point));
         let new = (!matches!(check, Some(Ok(_)))).then_some(&point);
-        let all: Vec<&RecoveryPoint> = new.into_iter().chain(self.compute.peers_of(&point)).collect();
-        let destination = task.run().and_then(|run| self.compute.run(run)).map(|(_, run)| &run.settings.0);
+        let all: Vec<&RecoveryPoint> = new
+            .into_iter()
+            .chain(self.compute.peers_of(&point))
+            .collect();
+        let destination = task
+            .run()
+            .and_then(|run| self.compute.run(run))
+            .map(|(_, run)| &run.settings.0);
         leftovers.extend(match (&point.purpose, destination, dataset) {
             (SnapshotPurpose::Base(_), ..) => {
                 self.points_not_kept(&all, &(0..BASE_SNAPSHOTS_PER_TARGET).collect())
@@ -316,7 +441,10 @@ impl Rules<'_> {
         all: &[&RecoveryPoint],
         has_passed: impl Fn(&RecoveryPoint) -> Option<bool>,
     ) -> Vec<Leftover> {
-        if all.first().is_some_and(|backup| self.compute.is_left_to_others(backup)) {
+        if all
+            .first()
+            .is_some_and(|backup| self.compute.is_left_to_others(backup))
+        {
             return Vec::new();
         }
         self.points_not_kept(all, &self.compute.indices_kept_by(dataset, all, has_passed))
@@ -333,11 +461,21 @@ impl Rules<'_> {
 
 /// The temporary snapshots and volumes of a task, which are removed when it ends.
 fn temporary_data_of(task: &Task) -> Vec<Leftover> {
-    let Some(server) = task.reads() else { return Vec::new() };
+    let Some(server) = task.reads() else {
+        return Vec::new();
+    };
     match &task.work {
-        TaskKind::Clone { .. } => vec![leftover_in(&task.at, server, LeftoverKind::Snapshot(task.point()))],
+        TaskKind::Clone { .. } => vec![leftover_in(
+            &task.at,
+            server,
+            LeftoverKind::Snapshot(task.point()),
+        )],
         TaskKind::Copy { .. } if task.repository.is_some() => {
-            vec![leftover_in(&task.at, server, LeftoverKind::Snapshot(task.snapshot_point()))]
+            vec![leftover_in(
+                &task.at,
+                server,
+                LeftoverKind::Snapshot(task.snapshot_point()),
+            )]
         }
         TaskKind::Move { .. } if task.is_live() || task.keeps_volume() => Vec::new(),
         TaskKind::Move { to } => {
@@ -345,15 +483,22 @@ fn temporary_data_of(task: &Task) -> Vec<Leftover> {
             let points = [task.point(), task.last_point()].into_iter().chain(second);
             points
                 .flat_map(|point| {
-                    [&task.at, to].map(|place| leftover_in(place, server, LeftoverKind::Snapshot(point)))
+                    [&task.at, to]
+                        .map(|place| leftover_in(place, server, LeftoverKind::Snapshot(point)))
                 })
                 .collect()
         }
-        TaskKind::Takeover { .. } if task.sends_last_changes() && task.result_of(Step::Stop).is_some() => {
+        TaskKind::Takeover { .. }
+            if task.sends_last_changes() && task.result_of(Step::Stop).is_some() =>
+        {
             last_snapshots_of(task)
         }
         TaskKind::RestoreTest { .. } => {
-            vec![leftover_in(&task.at, task.restore_test_copy_id(), LeftoverKind::Volume(Epoch::new(1)))]
+            vec![leftover_in(
+                &task.at,
+                task.restore_test_copy_id(),
+                LeftoverKind::Volume(Epoch::new(1)),
+            )]
         }
         TaskKind::Snapshot { .. } | TaskKind::Rollback { .. } | TaskKind::Update { .. } => {
             temporary_snapshots_of(task)

@@ -13,15 +13,15 @@
 
 use engine_protocol::FailureSentence;
 use log_format::event::{
-    ComputeEvent, Condition, EngineKind, Event, TaskDeadlineSet, TaskOutcome, TaskPlanned, TaskStepDone, Output,
-    Privilege, Problem, ProblemCode, SnapshotPurpose, Step,
+    ComputeEvent, Condition, EngineKind, Event, Output, Privilege, Problem, ProblemCode,
+    SnapshotPurpose, Step, TaskDeadlineSet, TaskOutcome, TaskPlanned, TaskStepDone,
 };
 use log_format::ids::{HostId, ServerId};
 
-use crate::decide::{RefusalText, Refused};
 use crate::decide::compute::rules::{Decided, Rules};
 use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
+use crate::decide::{RefusalText, Refused};
 
 /// The steps until the VM has arrived. With `checks_service`, the move checks whether phones reach
 /// it.
@@ -57,26 +57,38 @@ impl Task {
 
     /// The milliseconds for which the VM was paused, once its live move has arrived.
     pub fn arrival(&self) -> Option<u32> {
-        self.done
-            .iter()
-            .find_map(|done| if let Output::Arrived(millis) = done.output { Some(millis) } else { None })
+        self.done.iter().find_map(|done| {
+            if let Output::Arrived(millis) = done.output {
+                Some(millis)
+            } else {
+                None
+            }
+        })
     }
 }
 
 impl Compute {
     /// Whether a live move may be undone without its target, once the lease there has ended.
     pub fn may_outwait_target(&self, task: &Task) -> bool {
-        task.step() == Some(Step::CheckArrival) && task.work.target().is_some_and(|to| self.has_leases(to.host))
+        task.step() == Some(Step::CheckArrival)
+            && task
+                .work
+                .target()
+                .is_some_and(|to| self.has_leases(to.host))
     }
 
     /// Whether a live move would leave the server without a recovery point. A move to the host with
     /// its recovery points leaves one on the former host. A live move takes no snapshot, so it
     /// needs an incremental base for that, which a server lacks after a change of its pool.
     fn loses_point_if_live(&self, server: &Server, to: HostId) -> bool {
-        let mut here = self.points_of(server.id).iter().filter(|point| point.place == server.place);
+        let mut here = self
+            .points_of(server.id)
+            .iter()
+            .filter(|point| point.place == server.place);
         !self.is_shared(&server.place)
             && self.replicas(server).any(|point| point.place.host == to)
-            && !here.any(|point| matches!(&point.purpose, SnapshotPurpose::Base(of) if of.host == to))
+            && !here
+                .any(|point| matches!(&point.purpose, SnapshotPurpose::Base(of) if of.host == to))
     }
 
     /// Whether a server is moved live by default. If its address would follow late or change, the
@@ -86,8 +98,9 @@ impl Compute {
         self.move_warnings(server).is_empty()
             && !self.loses_point_if_live(server, to)
             && !self.is_moved_by_hook(server)
-            && !last_move
-                .is_some_and(|task| task.is_live() && matches!(task.end, Some((_, TaskOutcome::Failed(_)))))
+            && !last_move.is_some_and(|task| {
+                task.is_live() && matches!(task.end, Some((_, TaskOutcome::Failed(_))))
+            })
     }
 }
 
@@ -97,7 +110,10 @@ impl Rules<'_> {
         let refuse = |why| {
             Refused::conflict(
                 "cannot_move_live",
-                RefusalText::advised(format!("{} {why}", server.profile.name), "move it without --live"),
+                RefusalText::advised(
+                    format!("{} {why}", server.profile.name),
+                    "move it without --live",
+                ),
             )
         };
         if server.profile.engine != EngineKind::Qemu {
@@ -113,7 +129,14 @@ impl Rules<'_> {
         let is_asked = self.compute.is_checked_around_move(server);
         let mut steps = first_steps(is_asked);
         steps.extend(last_steps(self.compute.is_shared(&server.place), is_asked));
-        events.push(TaskPlanned { task: self.new_task_id(), steps, cause: None }.into());
+        events.push(
+            TaskPlanned {
+                task: self.new_task_id(),
+                steps,
+                cause: None,
+            }
+            .into(),
+        );
         Ok(events)
     }
 
@@ -124,8 +147,16 @@ impl Rules<'_> {
         to: HostId,
         seconds: u32,
     ) -> Decided {
-        if self.compute.suits_live_move(server, to) && let Ok(mut events) = self.move_live(server.id, to) {
-            events.push(TaskDeadlineSet { task: self.new_task_id(), seconds }.into());
+        if self.compute.suits_live_move(server, to)
+            && let Ok(mut events) = self.move_live(server.id, to)
+        {
+            events.push(
+                TaskDeadlineSet {
+                    task: self.new_task_id(),
+                    seconds,
+                }
+                .into(),
+            );
             return Ok(events);
         }
         Ok(self.with_wait_for_idle(self.move_server(server.id, Some(to))?, seconds))
@@ -135,20 +166,34 @@ impl Rules<'_> {
     pub(super) fn after_incompatible_target(&self, task: &Task, problem: &Problem) -> Vec<Event> {
         // A move that was asked to be live has no deadline.
         if task.deadline.is_some() {
-            let with_wait =
-                |step: &Step| (*step == Step::Stop).then_some(Step::AwaitIdle).into_iter().chain([*step]);
+            let with_wait = |step: &Step| {
+                (*step == Step::Stop)
+                    .then_some(Step::AwaitIdle)
+                    .into_iter()
+                    .chain([*step])
+            };
             let steps = self
                 .compute
                 .current_steps(&task.work, &task.at, task.server())
                 .iter()
                 .flat_map(with_wait)
                 .collect();
-            return vec![TaskPlanned { task: task.id, steps, cause: None }.into()];
+            return vec![
+                TaskPlanned {
+                    task: task.id,
+                    steps,
+                    cause: None,
+                }
+                .into(),
+            ];
         }
         let name = task.subject.as_ref().map_or("", |subject| &subject.name);
         let host = self.host_name(task.host());
         let detail = FailureSentence::NotLive.with(&[&name, &host, &problem]);
-        self.end(task, TaskOutcome::Failed(Problem::new(problem.code, detail)))
+        self.end(
+            task,
+            TaskOutcome::Failed(Problem::new(problem.code, detail)),
+        )
     }
 
     /// Handles a report about a step during which the VM may have arrived.
@@ -160,11 +205,13 @@ impl Rules<'_> {
     ) -> Option<Vec<Event>> {
         let is_target = self.command.origin.host == task.host();
         match (step, result) {
-            (_, Ok(Output::Lapsed)) => {
-                self.compute.may_outwait_target(task).then(|| self.step_done_events(task, step, Output::Lapsed))
-            }
+            (_, Ok(Output::Lapsed)) => self
+                .compute
+                .may_outwait_target(task)
+                .then(|| self.step_done_events(task, step, Output::Lapsed)),
             _ if !is_target => None,
-            (_, Ok(output @ Output::Arrived(_))) | (Step::CheckArrival, Ok(output @ Output::Done)) => {
+            (_, Ok(output @ Output::Arrived(_)))
+            | (Step::CheckArrival, Ok(output @ Output::Done)) => {
                 Some(self.step_done_events(task, step, output))
             }
             (Step::Migrate, Err(problem)) => Some(vec![check_arrival(task, &[], problem)]),
@@ -189,10 +236,16 @@ impl Rules<'_> {
         if task.step() != Some(Step::Migrate) {
             return Vec::new();
         }
-        let cancelled =
-            TaskStepDone { task: task.id, step: Step::Migrate, output: Output::Cancelled(self.actor()) };
+        let cancelled = TaskStepDone {
+            task: task.id,
+            step: Step::Migrate,
+            output: Output::Cancelled(self.actor()),
+        };
         let cause = Problem::new(ProblemCode::EngineFailed, "the task was cancelled");
-        vec![cancelled.into(), check_arrival(task, &[Step::Migrate], cause)]
+        vec![
+            cancelled.into(),
+            check_arrival(task, &[Step::Migrate], cause),
+        ]
     }
 
     /// The outcome of a live move whose VM has not arrived; `None`: the task continues.
@@ -215,8 +268,20 @@ impl Rules<'_> {
 }
 
 fn check_arrival(task: &Task, also_done: &[Step], cause: Problem) -> Event {
-    let done = task.done.iter().map(|done| done.step).chain(also_done.iter().copied());
+    let done = task
+        .done
+        .iter()
+        .map(|done| done.step)
+        .chain(also_done.iter().copied());
     let is_asked = task.steps().contains(&Step::AwaitService);
-    let steps = done.chain([Step::CheckArrival]).chain(last_steps(task.keeps_volume(), is_asked)).collect();
-    TaskPlanned { task: task.id, steps, cause: Some(cause) }.into()
+    let steps = done
+        .chain([Step::CheckArrival])
+        .chain(last_steps(task.keeps_volume(), is_asked))
+        .collect();
+    TaskPlanned {
+        task: task.id,
+        steps,
+        cause: Some(cause),
+    }
+    .into()
 }

@@ -8,8 +8,9 @@
 //! ```
 
 use log_format::event::{
-    Event, FailoverMode, Feature, TaskKind, TaskOutcome, TaskPlanned, Leftover, LeftoverKind, Output, RecoveryPoint,
-    RecoveryPointKept, PoolRef, Problem, ProblemCode, SnapshotPurpose, Step, ServerMoved,
+    Event, FailoverMode, Feature, Leftover, LeftoverKind, Output, PoolRef, Problem, ProblemCode,
+    RecoveryPoint, RecoveryPointKept, ServerMoved, SnapshotPurpose, Step, TaskKind, TaskOutcome,
+    TaskPlanned,
 };
 use log_format::ids::RecoveryPointId;
 
@@ -20,7 +21,12 @@ use crate::decide::compute::state::task::Task;
 use crate::decide::compute::state::{Compute, Server};
 
 pub(in crate::decide::compute) fn server_moved_event(server: &Server, to: &PoolRef) -> Event {
-    ServerMoved { subject: server.subject(), to: to.clone(), mac_held_by: None }.into()
+    ServerMoved {
+        subject: server.subject(),
+        to: to.clone(),
+        mac_held_by: None,
+    }
+    .into()
 }
 
 impl Task {
@@ -28,8 +34,12 @@ impl Task {
     /// holds no data of its own: the attachment of a shared image, or a second volume in another
     /// pool of the same host.
     pub(super) fn remains_without_data(&self) -> Option<LeftoverKind> {
-        let second = self.stays_on_host().then_some(LeftoverKind::SecondVolume(self.epoch));
-        self.keeps_volume().then_some(LeftoverKind::Attachment(self.epoch)).or(second)
+        let second = self
+            .stays_on_host()
+            .then_some(LeftoverKind::SecondVolume(self.epoch));
+        self.keeps_volume()
+            .then_some(LeftoverKind::Attachment(self.epoch))
+            .or(second)
     }
 }
 
@@ -47,17 +57,27 @@ impl Compute {
 
     /// Whether a hook has to move one of the server's addresses to its new host.
     pub fn is_moved_by_hook(&self, server: &Server) -> bool {
-        self.networks_of(&server.profile).any(|network| self.routing_of(network).on_move.is_some())
+        self.networks_of(&server.profile)
+            .any(|network| self.routing_of(network).on_move.is_some())
     }
 
     /// Whether a move goes from one host's own pool to another's.
     fn is_between_local_pools(&self, task: &Task) -> bool {
-        !task.stays_on_host() && !task.work.target().into_iter().chain([&task.at]).any(|pool| self.is_shared(pool))
+        !task.stays_on_host()
+            && !task
+                .work
+                .target()
+                .into_iter()
+                .chain([&task.at])
+                .any(|pool| self.is_shared(pool))
     }
 
     /// The purpose of the recovery point that a move leaves on the former host. It is taken from
     /// the points on the new host, which are useless once the server runs there.
-    pub(in crate::decide::compute) fn purpose_at_former_host(&self, task: &Task) -> Option<&SnapshotPurpose> {
+    pub(in crate::decide::compute) fn purpose_at_former_host(
+        &self,
+        task: &Task,
+    ) -> Option<&SnapshotPurpose> {
         #[cfg(bug = "move_leaves_no_point")]
         if log_format::planted::is_on("move_leaves_no_point") {
             return None;
@@ -70,10 +90,18 @@ impl Compute {
             return None;
         }
         let server = self.server(task.server()?)?;
-        let there = self.points_of(server.id).iter().filter(|point| point.place.host == to.host);
+        let there = self
+            .points_of(server.id)
+            .iter()
+            .filter(|point| point.place.host == to.host);
         let of_tasks = there.filter_map(|point| {
-            let SnapshotPurpose::Replica(name) = &point.purpose else { return None };
-            Some((&point.purpose, self.plan(name)?.failover_of(server) == FailoverMode::Automatic))
+            let SnapshotPurpose::Replica(name) = &point.purpose else {
+                return None;
+            };
+            Some((
+                &point.purpose,
+                self.plan(name)?.failover_of(server) == FailoverMode::Automatic,
+            ))
         });
         let (purpose, _) = of_tasks.max_by_key(|(_, is_automatic)| *is_automatic)?;
         (self.has(Feature::PointAfterMove) && !self.is_removed(task.at.host)).then_some(purpose)
@@ -83,20 +111,23 @@ impl Compute {
 impl Rules<'_> {
     /// The events that follow a completed step of a move that is not finished yet.
     pub(super) fn events_after_move_step(&self, task: &Task, done: Step) -> Vec<Event> {
-        let (TaskKind::Move { to }, Some(server)) = (&task.work, task.server().and_then(|id| self.compute.server(id)))
-        else {
+        let (TaskKind::Move { to }, Some(server)) = (
+            &task.work,
+            task.server().and_then(|id| self.compute.server(id)),
+        ) else {
             return Vec::new();
         };
         if done == Step::SecondSend {
             // Drop the first snapshot early: each snapshot of a VM takes as much space as its disk.
-            let first =
-                [&task.at, to].map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(task.point())));
+            let first = [&task.at, to]
+                .map(|place| leftover_in(place, server.id, LeftoverKind::Snapshot(task.point())));
             return self.mark_for_removal(Some(task.id), first.into());
         }
         // The target must own the server before starting it, or it would get no lease to run it.
         Vec::from_iter(
-            (!matches!(done, Step::StopAtTarget | Step::Detach | Step::Start) && task.has_switched())
-                .then(|| server_moved_event(server, to)),
+            (!matches!(done, Step::StopAtTarget | Step::Detach | Step::Start)
+                && task.has_switched())
+            .then(|| server_moved_event(server, to)),
         )
     }
 
@@ -108,7 +139,10 @@ impl Rules<'_> {
         let source = self.host_name(task.at.host);
         match (done, task.output_of(done)?, &task.cause) {
             (Step::SecondSend, Output::Sent(sent), _) if sent.base.is_none() && server.is_on => {
-                let why = sent.fallback.as_deref().unwrap_or("the two pools have no snapshot in common");
+                let why = sent
+                    .fallback
+                    .as_deref()
+                    .unwrap_or("the two pools have no snapshot in common");
                 let detail = format!(
                     "{to} took no incremental copy, so {name} would stand still for a full one. It runs on \
                      at {source}; to move it anyway, stop it first. The cause: {why}"
@@ -118,14 +152,19 @@ impl Rules<'_> {
             // The server did not serve at the target. What it has written there is kept as a
             // snapshot.
             (Step::StopAtTarget, _, Some(cause))
-                if task.output_of(Step::Start).is_some() && self.silent_since(task.at.host).is_none() =>
+                if task.output_of(Step::Start).is_some()
+                    && self.silent_since(task.at.host).is_none() =>
             {
-                let detail = format!("{name} is not reached on {to}, so it goes on at {source}: {cause}");
+                let detail =
+                    format!("{name} is not reached on {to}, so it goes on at {source}: {cause}");
                 Some(Problem::new(cause.code, detail))
             }
             // A server that has run on the target may have written data there, so it stays there.
-            (Step::StopAtTarget, Output::Done, Some(cause)) if self.silent_since(task.at.host).is_none() => {
-                let detail = format!("{name} does not start on {to}, so it goes on at {source}: {cause}");
+            (Step::StopAtTarget, Output::Done, Some(cause))
+                if self.silent_since(task.at.host).is_none() =>
+            {
+                let detail =
+                    format!("{name} does not start on {to}, so it goes on at {source}: {cause}");
                 Some(Problem::new(cause.code, detail))
             }
             _ => None,
@@ -137,32 +176,54 @@ impl Rules<'_> {
     /// any other failure the target may be unable to stop it, and it would run twice.
     pub(super) fn after_failed_start(&self, task: &Task, problem: Problem) -> Vec<Event> {
         let may_turn_back = (task.step() == Some(Step::Start) && !task.is_live())
-            || (task.step() == Some(Step::AwaitService) && self.silent_since(task.at.host).is_none());
+            || (task.step() == Some(Step::AwaitService)
+                && self.silent_since(task.at.host).is_none());
         if !may_turn_back || is_transient(problem.code) {
             return self.end(task, TaskOutcome::Completed);
         }
-        let steps = task.done.iter().map(|done| done.step).chain([Step::StopAtTarget]).collect();
-        vec![TaskPlanned { task: task.id, steps, cause: Some(problem) }.into()]
+        let steps = task
+            .done
+            .iter()
+            .map(|done| done.step)
+            .chain([Step::StopAtTarget])
+            .collect();
+        vec![
+            TaskPlanned {
+                task: task.id,
+                steps,
+                cause: Some(problem),
+            }
+            .into(),
+        ]
     }
 
     /// Adds what follows from a completed move, or from a takeover that has sent the last changes.
     pub(super) fn complete_move(
         &self,
         task: &Task,
-        server: &Server, to: &PoolRef,
+        server: &Server,
+        to: &PoolRef,
         events: &mut Vec<Event>,
         leftovers: &mut Vec<Leftover>,
     ) {
         if !task.has_switched() {
             events.push(server_moved_event(server, to));
         }
-        leftovers.push(leftover_in(&task.at, server.id, self.remains_at_source(task)));
+        leftovers.push(leftover_in(
+            &task.at,
+            server.id,
+            self.remains_at_source(task),
+        ));
         if task.keeps_volume() {
             return;
         }
         // The former host keeps only the base snapshots that it shares with the new host.
         let is_spent = |point: &&RecoveryPoint| matches!(&point.purpose, SnapshotPurpose::Base(of) if of != to || self.compute.is_shared(&task.at));
-        let there = self.compute.points_of(server.id).iter().filter(|point| point.place == task.at);
+        let there = self
+            .compute
+            .points_of(server.id)
+            .iter()
+            .filter(|point| point.place == task.at);
         leftovers.extend(there.filter(is_spent).map(snapshot));
         for point in self.points_left_by_move(task, server, to) {
             leftovers.retain(|leftover| *leftover != snapshot(&point));
@@ -170,23 +231,47 @@ impl Rules<'_> {
         }
     }
 
-    /// The recovery point that a move leaves on the former host, and its base on the new one. A live
-    /// move takes no snapshot, so there the newest base becomes the recovery point.
-    fn points_left_by_move(&self, task: &Task, server: &Server, to: &PoolRef) -> Vec<RecoveryPoint> {
-        let Some(purpose) = self.compute.purpose_at_former_host(task).cloned() else { return Vec::new() };
+    /// The recovery point that a move leaves on the former host, and its base on the new one. A
+    /// live move takes no snapshot, so there the newest base becomes the recovery point.
+    fn points_left_by_move(
+        &self,
+        task: &Task,
+        server: &Server,
+        to: &PoolRef,
+    ) -> Vec<RecoveryPoint> {
+        let Some(purpose) = self.compute.purpose_at_former_host(task).cloned() else {
+            return Vec::new();
+        };
         let points = self.compute.points_of(server.id);
         let Some(taken) = task.result_of(Step::LastSnapshot) else {
-            let is_base =
-                |point: &&RecoveryPoint| point.place == task.at && point.purpose == SnapshotPurpose::Base(to.clone());
-            return Vec::from_iter(points.iter().rfind(is_base).map(|base| RecoveryPoint { purpose, ..base.clone() }));
+            let is_base = |point: &&RecoveryPoint| {
+                point.place == task.at && point.purpose == SnapshotPurpose::Base(to.clone())
+            };
+            return Vec::from_iter(points.iter().rfind(is_base).map(|base| RecoveryPoint {
+                purpose,
+                ..base.clone()
+            }));
         };
-        let stopped_at = self.compute.taken_over_by(server.id).map_or(taken.at, |away| away.since);
+        let stopped_at = self
+            .compute
+            .taken_over_by(server.id)
+            .map_or(taken.at, |away| away.since);
         let id = task.last_point();
         let taken_at = self.to_clock_time(stopped_at);
         let profile = server.profile.clone();
-        let point = RecoveryPoint { server: server.id, id, place: task.at.clone(), purpose, taken_at, profile };
-        let base =
-            RecoveryPoint { place: to.clone(), purpose: SnapshotPurpose::Base(task.at.clone()), ..point.clone() };
+        let point = RecoveryPoint {
+            server: server.id,
+            id,
+            place: task.at.clone(),
+            purpose,
+            taken_at,
+            profile,
+        };
+        let base = RecoveryPoint {
+            place: to.clone(),
+            purpose: SnapshotPurpose::Base(task.at.clone()),
+            ..point.clone()
+        };
         vec![point, base]
     }
 
@@ -196,7 +281,10 @@ impl Rules<'_> {
         if let Some(remains) = task.remains_without_data() {
             remains
         } else if task.has_switched() && !task.is_live() && task.output_of(Step::Start).is_none() {
-            LeftoverKind::Diverged(task.epoch, RecoveryPointId::new(self.unique_bytes(b"left behind")))
+            LeftoverKind::Diverged(
+                task.epoch,
+                RecoveryPointId::new(self.unique_bytes(b"left behind")),
+            )
         } else {
             LeftoverKind::Volume(task.epoch)
         }
@@ -208,10 +296,16 @@ impl Rules<'_> {
         if !is_check {
             return problem;
         }
-        let Some(subject) = &task.subject else { return problem };
+        let Some(subject) = &task.subject else {
+            return problem;
+        };
         let host = self.host_name(task.host());
         let name = &subject.name;
-        let verb = if task.repository.is_some() { "restore" } else { "run" };
+        let verb = if task.repository.is_some() {
+            "restore"
+        } else {
+            "run"
+        };
         Problem::new(
             problem.code,
             format!("host {host} cannot {verb} {name}, so nothing was stopped: {problem}"),

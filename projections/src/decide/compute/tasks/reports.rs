@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use engine_protocol::VOLUME_IN_THE_WAY;
 use log_format::event::{
-    Condition, Event, HostCapabilities, HostCapabilitiesReported, TaskHandedOver, TaskKind, TaskOutcome, TaskStepDone,
-    TaskStepFailed, Leftover, LeftoverKind, LeftoverRemoved, Output, Problem, ProblemCode, Step, ServerObserved,
+    Condition, Event, HostCapabilities, HostCapabilitiesReported, Leftover, LeftoverKind,
+    LeftoverRemoved, Output, Problem, ProblemCode, ServerObserved, Step, TaskHandedOver, TaskKind,
+    TaskOutcome, TaskStepDone, TaskStepFailed,
 };
 use log_format::ids::{Epoch, HostId, ServerId};
 
@@ -15,7 +16,7 @@ use crate::decide::compute::copies::snapshots::failed_rollback;
 use crate::decide::compute::rules::Rules;
 use crate::decide::compute::servers::placement::Requirements;
 use crate::decide::compute::state::Compute;
-use crate::decide::compute::state::task::{Task, StepResult};
+use crate::decide::compute::state::task::{StepResult, Task};
 
 /// How often a step is retried after a transient failure.
 const RETRIES: u8 = 3;
@@ -26,40 +27,87 @@ const INACTIVE_HOST_TIMEOUT: Duration = Duration::from_secs(30);
 impl Rules<'_> {
     pub(in crate::decide::compute) fn report(&self, report: Report) -> Vec<Event> {
         match report {
-            Report::Capabilities { capabilities, lease_seconds } => self.record_capabilities(capabilities, lease_seconds),
-            Report::Condition { server, generation, condition } => self.record_condition(server, generation, condition),
-            Report::Step { task, step, failures, result } => {
-                let task =
-                    self.compute.task(task).filter(|task| task.step() == Some(step) && task.failures == failures);
+            Report::Capabilities {
+                capabilities,
+                lease_seconds,
+            } => self.record_capabilities(capabilities, lease_seconds),
+            Report::Condition {
+                server,
+                generation,
+                condition,
+            } => self.record_condition(server, generation, condition),
+            Report::Step {
+                task,
+                step,
+                failures,
+                result,
+            } => {
+                let task = self
+                    .compute
+                    .task(task)
+                    .filter(|task| task.step() == Some(step) && task.failures == failures);
                 task.and_then(|task| self.record_step_result(task, step, result))
             }
-            Report::Cleared { leftover, is_kept } => self.record_leftover_removed(leftover, is_kept),
+            Report::Cleared { leftover, is_kept } => {
+                self.record_leftover_removed(leftover, is_kept)
+            }
             Report::Bridges(seen) => Some(self.observe_bridges(seen)),
-            Report::Lost { server, pool, points } => Some(self.record_lost_points(server, &pool, &points)),
-            Report::Measured { server, point, bytes } => self.record_point_size(server, point, bytes),
+            Report::Lost {
+                server,
+                pool,
+                points,
+            } => Some(self.record_lost_points(server, &pool, &points)),
+            Report::Measured {
+                server,
+                point,
+                bytes,
+            } => self.record_point_size(server, point, bytes),
             Report::Capacity(capacity) => Some(self.record_capacity(capacity)),
             Report::Filtered(reports) => Some(self.record_filtered(reports)),
             Report::SipAnswered { server, port } => self.record_sip_answer(server, port),
             Report::Silent { server, since } => self.restart_silent_server(server, since),
-            Report::LeasePolicy { replaces_since: replaced, policy } => self.set_lease_policy(replaced, policy),
+            Report::LeasePolicy {
+                replaces_since: replaced,
+                policy,
+            } => self.set_lease_policy(replaced, policy),
             Report::Waive(servers) => Some(self.waive_leases(&servers)),
             Report::Leased(servers) => Some(self.end_waivers(&servers)),
-            Report::Lapsed(task) => self.compute.task(task).and_then(|task| self.record_lapse(task)),
+            Report::Lapsed(task) => self
+                .compute
+                .task(task)
+                .and_then(|task| self.record_lapse(task)),
             Report::FailOver(server) => self.fail_over(server),
             Report::Fault(observed) => self.record_fault(observed),
             Report::Hook(result) => self.record_hook(result),
-            Report::HookLimit { hook, requests_per_hour: limit } => self.record_hook_limit(hook, limit),
+            Report::HookLimit {
+                hook,
+                requests_per_hour: limit,
+            } => self.record_hook_limit(hook, limit),
             Report::Encryption(seen) => self.record_encryption(seen),
             Report::CallBaseline { server, baseline } => self.record_baseline(server, *baseline),
-            Report::TestCall { server, occasion, task, call } => self.record_test_call(server, occasion, task, call),
+            Report::TestCall {
+                server,
+                occasion,
+                task,
+                call,
+            } => self.record_test_call(server, occasion, task, call),
             Report::Fraud(server) => self.stop_fraud(server),
             Report::Dialling { server, dialling } => self.record_dialling(server, *dialling),
             Report::TollStop { server, stop } => self.stop_burst(server, *stop),
             Report::Fencing(report) => self.record_fencing(report),
-            Report::PhonesBack { task, phones: count } => self.record_phones_back(task, count),
+            Report::PhonesBack {
+                task,
+                phones: count,
+            } => self.record_phones_back(task, count),
             Report::Serves { server, report } => self.record_service(server, report),
-            Report::Mounted { dataset, is_mounted: is_remote } => self.record_mount(dataset, is_remote),
-            Report::PublicAddresses { addresses, services_in_use: in_use } => self.record_public_addresses(addresses, in_use),
+            Report::Mounted {
+                dataset,
+                is_mounted: is_remote,
+            } => self.record_mount(dataset, is_remote),
+            Report::PublicAddresses {
+                addresses,
+                services_in_use: in_use,
+            } => self.record_public_addresses(addresses, in_use),
             Report::Usage(report) => self.record_usage(report),
             Report::VolumeSize { server, bytes } => self.record_volume_size(server, bytes),
             Report::FirstDefaults => self.set_first_defaults(),
@@ -99,16 +147,31 @@ impl Rules<'_> {
     ) -> Option<Vec<Event>> {
         let host = self.command.origin.host;
         // Without reported capabilities a host gets no pool, and so no server.
-        let is_new =
-            !self.model.is_witness(host) && !self.compute.has_capabilities(host, capabilities.as_ref(), lease_seconds);
-        is_new.then(|| vec![HostCapabilitiesReported { host, capabilities, lease_seconds }.into()])
+        let is_new = !self.model.is_witness(host)
+            && !self
+                .compute
+                .has_capabilities(host, capabilities.as_ref(), lease_seconds);
+        is_new.then(|| {
+            vec![
+                HostCapabilitiesReported {
+                    host,
+                    capabilities,
+                    lease_seconds,
+                }
+                .into(),
+            ]
+        })
     }
 
-    fn record_condition(&self, id: ServerId, generation: u64, condition: Condition) -> Option<Vec<Event>> {
-        let server = self
-            .compute
-            .server(id)
-            .filter(|server| server.place.host == self.command.origin.host && server.generation == generation)?;
+    fn record_condition(
+        &self,
+        id: ServerId,
+        generation: u64,
+        condition: Condition,
+    ) -> Option<Vec<Event>> {
+        let server = self.compute.server(id).filter(|server| {
+            server.place.host == self.command.origin.host && server.generation == generation
+        })?;
         let is_same = match (&server.condition.0, &condition) {
             // Compare only the codes: the text may differ at every attempt, and each new log entry
             // would trigger another attempt.
@@ -116,7 +179,15 @@ impl Rules<'_> {
             (known, found) => known == found,
         };
         let is_news = !server.is_reconciled || !is_same;
-        is_news.then(|| vec![ServerObserved { subject: server.subject(), condition }.into()])
+        is_news.then(|| {
+            vec![
+                ServerObserved {
+                    subject: server.subject(),
+                    condition,
+                }
+                .into(),
+            ]
+        })
     }
 
     fn record_step_result(
@@ -139,12 +210,20 @@ impl Rules<'_> {
         }
         if result == Ok(Output::Lapsed) {
             let is_from_target = task.work.target().is_some_and(|to| to.host == reporter);
-            return if is_from_target { self.record_lapse(task) } else { None };
+            return if is_from_target {
+                self.record_lapse(task)
+            } else {
+                None
+            };
         }
         // The kernel disconnects a server that its engine service fails to stop, so the takeover
         // waits for the end of the lease instead.
-        let outwaits = self.compute.may_lapse(task) && self.compute.leases_of(task.at.host).policy.unplugs;
-        if reporter != task.host() || self.removed_target(task).is_some() || (outwaits && result.is_err()) {
+        let outwaits =
+            self.compute.may_lapse(task) && self.compute.leases_of(task.at.host).policy.unplugs;
+        if reporter != task.host()
+            || self.removed_target(task).is_some()
+            || (outwaits && result.is_err())
+        {
             return None;
         }
         if let Err(problem) = &result
@@ -154,34 +233,53 @@ impl Rules<'_> {
         {
             return self.set_old_volume_aside(task, step, problem.clone());
         }
-        Some(match result.and_then(|output| self.within_quota(task, output)) {
-            Ok(output) => self.step_done_events(task, step, output),
-            Err(Problem { code, detail }) => {
-                let problem = Problem::new(code, detail);
-                let may_pass = is_transient(code) || self.compute.is_overtaken_by_failover(task, code);
-                match task.failures < RETRIES && may_pass && step != Step::RunCommand {
-                    true => vec![TaskStepFailed { task: task.id, step, problem }.into()],
-                    // The server's data is partly deleted, so the deletion cannot be rolled back.
-                    false if step == Step::Wipe => self.end(task, TaskOutcome::Completed),
-                    false if step == Step::Snapshot && task.keeps_deleted() => {
-                        self.after_failed_keeping(task, &problem)
+        Some(
+            match result.and_then(|output| self.within_quota(task, output)) {
+                Ok(output) => self.step_done_events(task, step, output),
+                Err(Problem { code, detail }) => {
+                    let problem = Problem::new(code, detail);
+                    let may_pass =
+                        is_transient(code) || self.compute.is_overtaken_by_failover(task, code);
+                    match task.failures < RETRIES && may_pass && step != Step::RunCommand {
+                        true => vec![
+                            TaskStepFailed {
+                                task: task.id,
+                                step,
+                                problem,
+                            }
+                            .into(),
+                        ],
+                        // The server's data is partly deleted, so the deletion cannot be rolled
+                        // back.
+                        false if step == Step::Wipe => self.end(task, TaskOutcome::Completed),
+                        false if step == Step::Snapshot && task.keeps_deleted() => {
+                            self.after_failed_keeping(task, &problem)
+                        }
+                        false if step == Step::CheckHardware && !is_transient(problem.code) => {
+                            self.after_incompatible_target(task, &problem)
+                        }
+                        false
+                            if matches!(step, Step::RunCommand | Step::AwaitService)
+                                && !task.has_switched() =>
+                        {
+                            self.abandon_update(task, problem)
+                        }
+                        false if task.has_switched() => self.after_failed_start(task, problem),
+                        false => self.after_failed_step(task, problem),
                     }
-                    false if step == Step::CheckHardware && !is_transient(problem.code) => {
-                        self.after_incompatible_target(task, &problem)
-                    }
-                    false if matches!(step, Step::RunCommand | Step::AwaitService) && !task.has_switched() => {
-                        self.abandon_update(task, problem)
-                    }
-                    false if task.has_switched() => self.after_failed_start(task, problem),
-                    false => self.after_failed_step(task, problem),
                 }
-            }
-        })
+            },
+        )
     }
 
     /// Handles a task whose target is suitable but has an old volume of the server. That volume is
     /// first saved as data left behind.
-    fn set_old_volume_aside(&self, task: &Task, step: Step, problem: Problem) -> Option<Vec<Event>> {
+    fn set_old_volume_aside(
+        &self,
+        task: &Task,
+        step: Step,
+        problem: Problem,
+    ) -> Option<Vec<Event>> {
         let Some(to) = task.work.target().filter(|to| to.host != task.at.host) else {
             return Some(self.step_done_events(task, step, Output::Done));
         };
@@ -192,8 +290,18 @@ impl Rules<'_> {
         // The target refuses an epoch once it has wiped in it, so the wipe must not use the task's
         // epoch.
         let earlier = Epoch::new(task.epoch.get().saturating_sub(1));
-        let failed = TaskStepFailed { task: task.id, step, problem };
-        Some([vec![failed.into()], self.set_aside(to, task.server()?, earlier)].concat())
+        let failed = TaskStepFailed {
+            task: task.id,
+            step,
+            problem,
+        };
+        Some(
+            [
+                vec![failed.into()],
+                self.set_aside(to, task.server()?, earlier),
+            ]
+            .concat(),
+        )
     }
 
     /// Cancels a task that has become pointless: the copy of a server that a site turns out to run,
@@ -220,10 +328,25 @@ impl Rules<'_> {
 
     pub(super) fn step_done_events(&self, task: &Task, step: Step, output: Output) -> Vec<Event> {
         let mut done = task.clone();
-        done.done.push(StepResult { step, at: self.now.log, output: output.clone() });
+        done.done.push(StepResult {
+            step,
+            at: self.now.log,
+            output: output.clone(),
+        });
         let size = self.size_event(task, &output);
-        let mut events = vec![TaskStepDone { task: task.id, step, output }.into()];
-        events.extend(self.keep_labelled_snapshot(task, step).into_iter().chain(size));
+        let mut events = vec![
+            TaskStepDone {
+                task: task.id,
+                step,
+                output,
+            }
+            .into(),
+        ];
+        events.extend(
+            self.keep_labelled_snapshot(task, step)
+                .into_iter()
+                .chain(size),
+        );
         events.extend(self.end_waiting_tasks(task, step));
         match self.outcome_after_step(&done, step) {
             Some(ending) => events.extend(self.end(&done, ending)),
@@ -245,7 +368,11 @@ impl Rules<'_> {
             return events;
         }
         let ending = failed_rollback(task, Err(&problem));
-        self.end(task, ending.unwrap_or_else(|| TaskOutcome::Failed(self.explain_target_problem(task, problem))))
+        self.end(
+            task,
+            ending
+                .unwrap_or_else(|| TaskOutcome::Failed(self.explain_target_problem(task, problem))),
+        )
     }
 
     /// How a task ends now that this step is done; `None`: it goes on.
@@ -266,28 +393,47 @@ impl Rules<'_> {
             return None;
         }
         let task = *self.compute.leftovers.get(&leftover)?;
-        let mut events = vec![LeftoverRemoved { leftover: leftover.clone() }.into()];
+        let mut events = vec![
+            LeftoverRemoved {
+                leftover: leftover.clone(),
+            }
+            .into(),
+        ];
         if let Some(id) = leftover.remains.kept_as() {
             let mut rest = Vec::new();
             if let LeftoverKind::Diverged(epoch, _) = leftover.remains {
                 rest.push(LeftoverKind::Volume(epoch));
             }
-            let kept = if is_kept { self.keep_left_behind(&leftover, id, task) } else { None };
+            let kept = if is_kept {
+                self.keep_left_behind(&leftover, id, task)
+            } else {
+                None
+            };
             match kept {
                 Some(kept) => events.push(kept),
                 None => rest.push(LeftoverKind::Snapshot(id)),
             }
-            events.extend(self.mark_for_removal(
-                task,
-                rest.into_iter().map(|remains| Leftover { remains, ..leftover.clone() }).collect(),
-            ));
+            events.extend(
+                self.mark_for_removal(
+                    task,
+                    rest.into_iter()
+                        .map(|remains| Leftover {
+                            remains,
+                            ..leftover.clone()
+                        })
+                        .collect(),
+                ),
+            );
         }
         Some(events)
     }
 
     /// The target host of a task, if that host has been removed from the cluster.
     fn removed_target(&self, task: &Task) -> Option<HostId> {
-        task.work.target().map(|to| to.host).filter(|host| self.model.host_is_active(*host).is_none())
+        task.work
+            .target()
+            .map(|to| to.host)
+            .filter(|host| self.model.host_is_active(*host).is_none())
     }
 
     /// Why a task cannot continue: a host that it needs has not answered for too long.
@@ -303,7 +449,11 @@ impl Rules<'_> {
             let detail = self.advice_to_force(task.at.host, &task.subject.as_ref()?.name);
             return Some(Problem::new(ProblemCode::HostInactive, detail));
         }
-        if self.compute.claims_due_by(task).is_some_and(|end| end <= self.now.log) {
+        if self
+            .compute
+            .claims_due_by(task)
+            .is_some_and(|end| end <= self.now.log)
+        {
             let detail = format!(
                 "host {} cannot claim the server, since the gateway or its fence agent does not answer; {}",
                 self.host_name(task.work.target()?.host),
@@ -311,7 +461,11 @@ impl Rules<'_> {
             );
             return Some(Problem::new(ProblemCode::TargetUnreachable, detail));
         }
-        let takeover_target = if matches!(task.work, TaskKind::Takeover { .. }) { task.work.target() } else { None };
+        let takeover_target = if matches!(task.work, TaskKind::Takeover { .. }) {
+            task.work.target()
+        } else {
+            None
+        };
         let (to, doer) = match takeover_target {
             // A takeover does not need its source host, unless that host has reported a failed
             // stop.
@@ -329,7 +483,10 @@ impl Rules<'_> {
         }
         let host = awaited?;
         let missing = self.compute.capabilities_of(host).err()?;
-        Some(Problem::new(ProblemCode::EnginesUnreachable, self.host_not_ready_error(host, &missing)))
+        Some(Problem::new(
+            ProblemCode::EnginesUnreachable,
+            self.host_not_ready_error(host, &missing),
+        ))
     }
 
     /// Handles a task that is stuck on an unresponsive host: hands it to another host, or ends it.
@@ -346,15 +503,32 @@ impl Rules<'_> {
         // later epoch, they would refuse that removal.
         let is_clean = |host| {
             let mut left = self.compute.leftovers.keys();
-            !left.any(|leftover| (Some(leftover.server), leftover.place.host) == (task.server(), host))
+            !left.any(|leftover| {
+                (Some(leftover.server), leftover.place.host) == (task.server(), host)
+            })
         };
-        if let (TaskKind::Create { source, may_move: true, .. }, Some(profile)) = (&task.work, &task.profile)
-            && let Some(to) =
-                self.place_anywhere(Requirements { source: Some(source), ..Requirements::with_capacity(profile) }, is_clean)
+        if let (
+            TaskKind::Create {
+                source,
+                may_move: true,
+                ..
+            },
+            Some(profile),
+        ) = (&task.work, &task.profile)
+            && let Some(to) = self.place_anywhere(
+                Requirements {
+                    source: Some(source),
+                    ..Requirements::with_capacity(profile)
+                },
+                is_clean,
+            )
             && !self.compute.is_shared(&to)
         {
-            let volume =
-                Leftover { place: task.at.clone(), server: task.server()?, remains: LeftoverKind::Volume(task.epoch) };
+            let volume = Leftover {
+                place: task.at.clone(),
+                server: task.server()?,
+                remains: LeftoverKind::Volume(task.epoch),
+            };
             return Some(
                 [
                     vec![TaskHandedOver { task: task.id, to }.into()],
@@ -365,17 +539,32 @@ impl Rules<'_> {
         }
         // A move is not rolled back once the target owns the server, which may be running there.
         let has_no_way_back = task.work == TaskKind::Delete || task.has_switched();
-        Some(self.end(task, if has_no_way_back { TaskOutcome::Completed } else { TaskOutcome::Failed(problem) }))
+        Some(self.end(
+            task,
+            if has_no_way_back {
+                TaskOutcome::Completed
+            } else {
+                TaskOutcome::Failed(problem)
+            },
+        ))
     }
 
     pub(in crate::decide::compute) fn host_inactive_problem(&self, host: HostId) -> Problem {
-        Problem::new(ProblemCode::HostInactive, format!("host {} does not answer", self.host_name(host)))
+        Problem::new(
+            ProblemCode::HostInactive,
+            format!("host {} does not answer", self.host_name(host)),
+        )
     }
 }
 
 impl Compute {
     /// Whether the log already records these capabilities and this lease time for the host.
-    pub fn has_capabilities(&self, host: HostId, capabilities: Option<&HostCapabilities>, lease_seconds: u32) -> bool {
+    pub fn has_capabilities(
+        &self,
+        host: HostId,
+        capabilities: Option<&HostCapabilities>,
+        lease_seconds: u32,
+    ) -> bool {
         let known = self.host(host).filter(|known| known.is_answering);
         known.map(|known| (&known.capabilities, known.lease_seconds))
             == capabilities.map(|capabilities| (capabilities, lease_seconds))
@@ -384,5 +573,8 @@ impl Compute {
 
 pub(super) const fn is_transient(code: ProblemCode) -> bool {
     use ProblemCode::{CopyTimeout, CorruptStream, EnginesUnreachable, TargetUnreachable};
-    matches!(code, EnginesUnreachable | TargetUnreachable | CopyTimeout | CorruptStream)
+    matches!(
+        code,
+        EnginesUnreachable | TargetUnreachable | CopyTimeout | CorruptStream
+    )
 }

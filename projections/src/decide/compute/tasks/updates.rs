@@ -10,9 +10,10 @@
 use std::time::Duration;
 
 use log_format::event::{
-    Actor, BatchAction, BatchAdvanced, BatchCancelled, BatchWork, CommandRun, Event, Feature, GuestAccess,
-    TaskDeadlineSet, TaskKind, TaskOutcome, TaskPlanned, Output, RecoveryPoint, Privilege, Problem, ProblemCode,
-    SnapshotPurpose, Step, BatchItem, BatchItemState, UpdateCommand, UpdateDefined,
+    Actor, BatchAction, BatchAdvanced, BatchCancelled, BatchItem, BatchItemState, BatchWork,
+    CommandRun, Event, Feature, GuestAccess, Output, Privilege, Problem, ProblemCode,
+    RecoveryPoint, SnapshotPurpose, Step, TaskDeadlineSet, TaskKind, TaskOutcome, TaskPlanned,
+    UpdateCommand, UpdateDefined,
 };
 use log_format::ids::{SecretId, ServerId};
 use log_format::time::Timestamp;
@@ -62,8 +63,13 @@ impl Task {
 
     /// Whether the task is an update that has come as far as its command.
     pub fn may_have_updated(&self) -> bool {
-        let has_ended_there = |at| self.end.as_ref().is_some_and(|(ended_at, _)| *ended_at == at);
-        self.result_of(Step::AwaitIdleAgain).is_some_and(|wait| !has_ended_there(wait.at))
+        let has_ended_there = |at| {
+            self.end
+                .as_ref()
+                .is_some_and(|(ended_at, _)| *ended_at == at)
+        };
+        self.result_of(Step::AwaitIdleAgain)
+            .is_some_and(|wait| !has_ended_there(wait.at))
     }
 }
 
@@ -71,8 +77,18 @@ impl Batch {
     /// How many servers may be updated at once. One server goes first, until an update has
     /// succeeded.
     pub(super) fn most_items(&self) -> usize {
-        let is_proven = || self.items.values().any(|item| item.state == BatchItemState::Done);
-        self.update.as_ref().map_or(MAX_ITEMS, |update| if is_proven() { update.at_once.into() } else { 1 })
+        let is_proven = || {
+            self.items
+                .values()
+                .any(|item| item.state == BatchItemState::Done)
+        };
+        self.update.as_ref().map_or(MAX_ITEMS, |update| {
+            if is_proven() {
+                update.at_once.into()
+            } else {
+                1
+            }
+        })
     }
 }
 
@@ -84,7 +100,9 @@ impl Compute {
 
     /// The command that a task runs.
     pub fn update_of(&self, task: &Task) -> Option<&UpdateCommand> {
-        let TaskKind::Update { batch, .. } = task.work else { return None };
+        let TaskKind::Update { batch, .. } = task.work else {
+            return None;
+        };
         self.batch(batch)?.update.as_ref()
     }
 
@@ -95,31 +113,42 @@ impl Compute {
 
     /// The snapshot that an update has taken, while it is kept.
     pub fn snapshot_before(&self, task: &Task) -> Option<&RecoveryPoint> {
-        let is_labelled = |point: &&RecoveryPoint| matches!(point.purpose, SnapshotPurpose::Labelled(_));
-        self.points_of(task.server()?).iter().filter(is_labelled).find(|point| point.id == task.point())
+        let is_labelled =
+            |point: &&RecoveryPoint| matches!(point.purpose, SnapshotPurpose::Labelled(_));
+        self.points_of(task.server()?)
+            .iter()
+            .filter(is_labelled)
+            .find(|point| point.id == task.point())
     }
 
     /// Whether a server may be half updated. No copy is made of it then, so that a failover starts
     /// the data from before.
     pub(in crate::decide::compute) fn is_in_update(&self, id: ServerId) -> bool {
         let has_item = |batch: &&Batch| {
-            batch.items.get(&id).is_some_and(|item| matches!(item.state, BatchItemState::Running(_)))
+            batch
+                .items
+                .get(&id)
+                .is_some_and(|item| matches!(item.state, BatchItemState::Running(_)))
         };
-        self.open_batches()
-            .filter(has_item)
-            .any(|batch| self.update_in(batch, id).is_some_and(Task::may_have_updated))
+        self.open_batches().filter(has_item).any(|batch| {
+            self.update_in(batch, id)
+                .is_some_and(Task::may_have_updated)
+        })
     }
 
     pub(super) fn awaits_stopped_server(&self, task: &Task) -> bool {
         task.step() == Some(Step::AwaitService)
             && !task.has_switched()
-            && task.server().and_then(|id| self.server(id)).is_some_and(|server| !server.is_on)
+            && task
+                .server()
+                .and_then(|id| self.server(id))
+                .is_some_and(|server| !server.is_on)
     }
 
     /// When the cluster removes a snapshot automatically.
     pub fn expiry_of(&self, point: &RecoveryPoint) -> Option<Timestamp> {
-        let is_ours =
-            matches!(point.purpose, SnapshotPurpose::Labelled(_)) && self.facts(point)?.is_before_update;
+        let is_ours = matches!(point.purpose, SnapshotPurpose::Labelled(_))
+            && self.facts(point)?.is_before_update;
         is_ours.then(|| point.taken_at.after(SNAPSHOT_LASTS))
     }
 
@@ -133,8 +162,13 @@ impl Compute {
 
     /// The keys of the commands that may still run, and of the outputs that are still shown.
     pub(in crate::decide::compute) fn keys_of_updates(&self) -> impl Iterator<Item = SecretId> {
-        let commands = self.open_batches().filter_map(|batch| Some(batch.update.as_ref()?.words.key));
-        let tasks = self.batches().flat_map(|batch| batch.updated_by.values()).filter_map(|id| self.task(*id));
+        let commands = self
+            .open_batches()
+            .filter_map(|batch| Some(batch.update.as_ref()?.words.key));
+        let tasks = self
+            .batches()
+            .flat_map(|batch| batch.updated_by.values())
+            .filter_map(|id| self.task(*id));
         let shown = tasks.filter(|task| self.snapshot_before(task).is_some());
         commands.chain(shown.filter_map(|task| Some(task.command_run()?.output.as_ref()?.key)))
     }
@@ -157,13 +191,21 @@ fn needs_rollback(task: &Task, server: &Server) -> bool {
 
 /// The failed state of a batch's item: the update's error, followed by what happened to the server.
 fn failed(task: &Task, follow_up: &str) -> BatchItemState {
-    let failure = task
-        .end
-        .as_ref()
-        .and_then(|(_, end)| if let TaskOutcome::Failed(problem) = end { Some(problem) } else { None });
+    let failure = task.end.as_ref().and_then(|(_, end)| {
+        if let TaskOutcome::Failed(problem) = end {
+            Some(problem)
+        } else {
+            None
+        }
+    });
     BatchItemState::Failed(match failure.or(task.cause.as_ref()) {
-        Some(Problem { code, detail }) => Problem::new(*code, format!("{detail:.250}; {follow_up}")),
-        None => Problem::new(ProblemCode::EngineFailed, format!("the update was interrupted; {follow_up}")),
+        Some(Problem { code, detail }) => {
+            Problem::new(*code, format!("{detail:.250}; {follow_up}"))
+        }
+        None => Problem::new(
+            ProblemCode::EngineFailed,
+            format!("the update was interrupted; {follow_up}"),
+        ),
     })
 }
 
@@ -190,23 +232,44 @@ impl Rules<'_> {
         servers: Vec<ServerId>,
     ) -> Decided {
         check_range("at_once", command.at_once.into(), 1, MAX_AT_ONCE.into())?;
-        check_range("timeout_seconds", command.timeout_seconds, 1, MAX_TIMEOUT_SECONDS)?;
-        let work = BatchWork { action: BatchAction::Update, to: None, idle_seconds: Some(idle_seconds) };
+        check_range(
+            "timeout_seconds",
+            command.timeout_seconds,
+            1,
+            MAX_TIMEOUT_SECONDS,
+        )?;
+        let work = BatchWork {
+            action: BatchAction::Update,
+            to: None,
+            idle_seconds: Some(idle_seconds),
+        };
         let mut events = self.order_batch(work, servers)?;
         self.rights.require(Privilege::ServerEdit)?;
         check_access(&access_of(&command))?;
-        events.push(UpdateDefined { batch: self.new_batch_id(), command }.into());
+        events.push(
+            UpdateDefined {
+                batch: self.new_batch_id(),
+                command,
+            }
+            .into(),
+        );
         Ok(events)
     }
 
     pub(super) fn begin_update(&self, id: ServerId, batch: &Batch) -> Decided {
         let server = self.server(id, Privilege::ServerEdit)?;
-        let Some(command) = &batch.update else { return Ok(Vec::new()) };
+        let Some(command) = &batch.update else {
+            return Ok(Vec::new());
+        };
         let mut events = self.enter(id, access_of(command))?;
         self.refuse_if_busy(server, |task| task.run().is_none())?;
         let is_off = self.compute.state_of(server) != ServerPhase::Running;
         if is_off || self.compute.is_in_update(id) {
-            let why = if is_off { "does not run" } else { "is in another update" };
+            let why = if is_off {
+                "does not run"
+            } else {
+                "is in another update"
+            };
             return Err(Refused::conflict(
                 "vps_busy",
                 format!("{} {why}, and was left as it is", server.profile.name),
@@ -216,10 +279,19 @@ impl Rules<'_> {
         self.require_room_for_snapshot(server, MAX_SNAPSHOTS)?;
         self.require_quota_for_snapshot(server)?;
         let label = self.label_for_replaced_data(server, "before-update-")?;
-        let work = TaskKind::Update { batch: batch.order.batch, label };
+        let work = TaskKind::Update {
+            batch: batch.order.batch,
+            label,
+        };
         events.extend(self.start(Some(server.subject()), server.place.clone(), work)?);
         let seconds = batch.order.work.idle_seconds.unwrap_or(0);
-        events.push(TaskDeadlineSet { task: self.new_task_id(), seconds }.into());
+        events.push(
+            TaskDeadlineSet {
+                task: self.new_task_id(),
+                seconds,
+            }
+            .into(),
+        );
         Ok(events)
     }
 
@@ -249,7 +321,10 @@ impl Rules<'_> {
         } else {
             is_off.then_some("does not run")?
         };
-        Some(Problem::new(ProblemCode::Invalid, format!("{} {why}, and was left as it is", server.profile.name)))
+        Some(Problem::new(
+            ProblemCode::Invalid,
+            format!("{} {why}, and was left as it is", server.profile.name),
+        ))
     }
 
     pub(super) fn after_failed_command(&self, task: &Task, step: Step) -> Option<Vec<Event>> {
@@ -263,19 +338,46 @@ impl Rules<'_> {
     pub(super) fn cancel_command(&self, task: &Task) -> Vec<Event> {
         self.abandon_update(
             task,
-            Problem::new(ProblemCode::EngineFailed, "a person has cancelled the command"),
+            Problem::new(
+                ProblemCode::EngineFailed,
+                "a person has cancelled the command",
+            ),
         )
     }
 
     /// Lets a failed update wait for the end of its server's calls. Its batch then rolls it back.
-    pub(in crate::decide::compute) fn abandon_update(&self, task: &Task, cause: Problem) -> Vec<Event> {
-        let has_succeeded = task.command_run().is_some_and(|run| run.exit_code == Some(0));
+    pub(in crate::decide::compute) fn abandon_update(
+        &self,
+        task: &Task,
+        cause: Problem,
+    ) -> Vec<Event> {
+        let has_succeeded = task
+            .command_run()
+            .is_some_and(|run| run.exit_code == Some(0));
         let has_failed_check = has_succeeded || task.has_changed_nothing();
-        let seconds = if has_failed_check { ROLLBACK_WAIT_SECONDS.1 } else { ROLLBACK_WAIT_SECONDS.0 };
-        let steps = task.done.iter().map(|done| done.step).chain([Step::AwaitRollback]).collect();
+        let seconds = if has_failed_check {
+            ROLLBACK_WAIT_SECONDS.1
+        } else {
+            ROLLBACK_WAIT_SECONDS.0
+        };
+        let steps = task
+            .done
+            .iter()
+            .map(|done| done.step)
+            .chain([Step::AwaitRollback])
+            .collect();
         vec![
-            TaskPlanned { task: task.id, steps, cause: Some(cause) }.into(),
-            TaskDeadlineSet { task: task.id, seconds }.into(),
+            TaskPlanned {
+                task: task.id,
+                steps,
+                cause: Some(cause),
+            }
+            .into(),
+            TaskDeadlineSet {
+                task: task.id,
+                seconds,
+            }
+            .into(),
         ]
     }
 
@@ -285,36 +387,75 @@ impl Rules<'_> {
         let id = batch.order.batch;
         let by = &batch.order.by;
         let has_failed = |task: &Task| {
-            let is_given_up = task.end.as_ref().is_some_and(|(_, end)| *end != TaskOutcome::Completed);
-            task.may_have_updated() && (task.cause.is_some() || is_given_up || task.has_changed_nothing())
+            let is_given_up = task
+                .end
+                .as_ref()
+                .is_some_and(|(_, end)| *end != TaskOutcome::Completed);
+            task.may_have_updated()
+                && (task.cause.is_some() || is_given_up || task.has_changed_nothing())
         };
-        let mut tasks = batch.running().filter_map(|item| self.compute.update_in(batch, item.server));
+        let mut tasks = batch
+            .running()
+            .filter_map(|item| self.compute.update_in(batch, item.server));
         if !batch.is_cancelled && tasks.any(has_failed) {
             return Some(vec![BatchCancelled { batch: id }.into()]);
         }
         // The rollback runs with the system's rights, since the author may have lost the right to
         // it.
-        let command = Command { by: Caller { actor: by.clone(), ..Caller::SYSTEM }, ..self.command.clone() };
-        let rules = Rules { rights: Rights::all(), command: &command, ..*self };
+        let command = Command {
+            by: Caller {
+                actor: by.clone(),
+                ..Caller::SYSTEM
+            },
+            ..self.command.clone()
+        };
+        let rules = Rules {
+            rights: Rights::all(),
+            command: &command,
+            ..*self
+        };
         batch.running().find_map(|item| {
             let (mut events, item) = match rules.follow_up_of(batch, item)? {
                 UpdateFollowUp::End(state) => (Vec::new(), BatchItem { state, ..*item }),
-                UpdateFollowUp::Rollback(events) => (events, BatchItem { task: Some(self.new_task_id()), ..item.clone() }),
+                UpdateFollowUp::Rollback(events) => (
+                    events,
+                    BatchItem {
+                        task: Some(self.new_task_id()),
+                        ..item.clone()
+                    },
+                ),
             };
-            events.push(BatchAdvanced { batch: id, items: vec![item], by: by.clone() }.into());
+            events.push(
+                BatchAdvanced {
+                    batch: id,
+                    items: vec![item],
+                    by: by.clone(),
+                }
+                .into(),
+            );
             Some(events)
         })
     }
 
     /// What follows for an item; `None` while it has to wait.
     fn follow_up_of(&self, batch: &Batch, item: &BatchItem) -> Option<UpdateFollowUp> {
-        let Some((task, server)) = self.compute.update_in(batch, item.server).zip(self.compute.server(item.server)) else {
+        let Some((task, server)) = self
+            .compute
+            .update_in(batch, item.server)
+            .zip(self.compute.server(item.server))
+        else {
             return Some(UpdateFollowUp::End(BatchItemState::Cancelled));
         };
         let name = &server.profile.name;
         let state = end_of(task)?;
-        if let Some(rollback) = item.task.filter(|id| *id != task.id).and_then(|id| self.compute.task(id)) {
-            return self.end_of_rollback(rollback, server).map(|follow_up| UpdateFollowUp::End(failed(task, &follow_up)));
+        if let Some(rollback) = item
+            .task
+            .filter(|id| *id != task.id)
+            .and_then(|id| self.compute.task(id))
+        {
+            return self
+                .end_of_rollback(rollback, server)
+                .map(|follow_up| UpdateFollowUp::End(failed(task, &follow_up)));
         }
         let is_needed = needs_rollback(task, server);
         #[cfg(bug = "failed_update_stays")]
@@ -323,7 +464,8 @@ impl Rules<'_> {
             return Some(UpdateFollowUp::End(state));
         }
         // A takeover may be on its way, or the host may come back.
-        self.refuse_if_busy(server, |task| task.run().is_none()).ok()?;
+        self.refuse_if_busy(server, |task| task.run().is_none())
+            .ok()?;
         self.require_active_host(server.place.host).ok()?;
         let follow_up = match self.compute.snapshot_before(task) {
             Some(point) if point.place == server.place || self.compute.is_shared(&server.place) => {
@@ -335,7 +477,9 @@ impl Rules<'_> {
             _ if server.place != task.at => {
                 format!("{name} has been taken over, with a copy from before the update")
             }
-            Some(_) | None => format!("{name} could not be rolled back, since its snapshot is gone"),
+            Some(_) | None => {
+                format!("{name} could not be rolled back, since its snapshot is gone")
+            }
         };
         Some(UpdateFollowUp::End(failed(task, &follow_up)))
     }
@@ -357,13 +501,21 @@ impl Rules<'_> {
     }
 
     pub(super) fn remove_expired_snapshot(&self) -> Option<Vec<Event>> {
-        self.compute.expired_snapshots(self.now.clock).find_map(|point| {
-            let SnapshotPurpose::Labelled(label) = &point.purpose else { return None };
-            (!self.compute.is_in_update(point.server)).then(|| self.remove_snapshot(point.server, label).ok())?
-        })
+        self.compute
+            .expired_snapshots(self.now.clock)
+            .find_map(|point| {
+                let SnapshotPurpose::Labelled(label) = &point.purpose else {
+                    return None;
+                };
+                (!self.compute.is_in_update(point.server))
+                    .then(|| self.remove_snapshot(point.server, label).ok())?
+            })
     }
 }
 
 fn access_of(command: &UpdateCommand) -> GuestAccess {
-    GuestAccess::Command { program: command.program.clone(), user: "root".to_owned() }
+    GuestAccess::Command {
+        program: command.program.clone(),
+        user: "root".to_owned(),
+    }
 }

@@ -26,7 +26,9 @@ pub(super) fn narrowed(
     address: IpAddr,
     at: Timestamp,
 ) -> Option<(Offence, Option<PhonesSpared>)> {
-    let BlockReason::Attack { victim, .. } = offence.reason else { return Some((offence, None)) };
+    let BlockReason::Attack { victim, .. } = offence.reason else {
+        return Some((offence, None));
+    };
     if model.compute.sender_of(address).is_some() {
         return Some((offence, None));
     }
@@ -41,33 +43,70 @@ pub(super) fn narrowed(
         Scope::AddressPort(port) => (address, Scope::PortAtSystem(port)),
         Scope::Address | Scope::Prefix(_) => (site, Scope::AroundPhones),
     };
-    let has_list = model.known_sources.spared_at(site, victim).is_some_and(|sent| at.since(sent) <= LIST_IS_FRESH);
+    let has_list = model
+        .known_sources
+        .spared_at(site, victim)
+        .is_some_and(|sent| at.since(sent) <= LIST_IS_FRESH);
     if scope != Scope::AroundPhones || has_list {
-        return Some((Offence { source, scope, ..offence }, None));
+        return Some((
+            Offence {
+                source,
+                scope,
+                ..offence
+            },
+            None,
+        ));
     }
     // An empty list must not replace that of a block in force.
     let mut held = model.addresses.blocks.at_systems(address, at);
     let may_have_phones = offence.scope == scope
         || known_source(scope).any(|pair| pair.system == victim)
         || held.any(|held| (held.scope, held.system) == (scope, Some(victim)));
-    let nobody = PhonesSpared { source, system: victim, phones: Vec::new() };
-    (!may_have_phones).then_some((Offence { source, scope, ..offence }, Some(nobody)))
+    let nobody = PhonesSpared {
+        source,
+        system: victim,
+        phones: Vec::new(),
+    };
+    (!may_have_phones).then_some((
+        Offence {
+            source,
+            scope,
+            ..offence
+        },
+        Some(nobody),
+    ))
 }
 
 /// The block at the attacked system; `None` if one that is as severe is in force there.
 pub(super) fn block(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
-    let BlockReason::Attack { victim, .. } = offence.reason else { return None };
+    let BlockReason::Attack { victim, .. } = offence.reason else {
+        return None;
+    };
     let source = offence.source;
     let scope = offence.scope;
     let (sanction, until) = match offence.due {
-        DueBlock::SoftBlock => (Sanction::SoftBlock, escalation::soft_until(offence.block, source, at)),
+        DueBlock::SoftBlock => (
+            Sanction::SoftBlock,
+            escalation::soft_until(offence.block, source, at),
+        ),
         DueBlock::Block => {
-            let repetition = model.addresses.blocks_counted_at(source, victim, scope, at).saturating_add(1);
-            (Sanction::Block, escalation::port_block_until(repetition, at))
+            let repetition = model
+                .addresses
+                .blocks_counted_at(source, victim, scope, at)
+                .saturating_add(1);
+            (
+                Sanction::Block,
+                escalation::port_block_until(repetition, at),
+            )
         }
     };
     let mut held = model.addresses.blocks.at_systems(source, at);
-    let pays =
-        held.any(|held| (held.scope, held.system) == (scope, Some(victim)) && sanction <= held.sanction);
-    if pays { None } else { dynamic_block(model, offence, sanction, until, 0) }
+    let pays = held.any(|held| {
+        (held.scope, held.system) == (scope, Some(victim)) && sanction <= held.sanction
+    });
+    if pays {
+        None
+    } else {
+        dynamic_block(model, offence, sanction, until, 0)
+    }
 }

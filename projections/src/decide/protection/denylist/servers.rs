@@ -11,12 +11,18 @@ use crate::decide::{Closed, Model, Pair, Verdict};
 
 /// The event for the attack of a server; `None` if nothing more is to be dropped.
 pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option<DenylistEvent> {
-    let BlockReason::Attack { victim, .. } = offence.reason else { return None };
+    let BlockReason::Attack { victim, .. } = offence.reason else {
+        return None;
+    };
     let source = offence.source;
     if model.compute.is_outgoing(source, victim) {
         return None;
     }
-    let held = model.addresses.blocks.strongest(source, at).filter(|held| held.is_firm());
+    let held = model
+        .addresses
+        .blocks
+        .strongest(source, at)
+        .filter(|held| held.is_firm());
     let is_listed = matches!(
         model.verdict(source, at),
         Verdict::NeverBlocked(_) | Verdict::Allowed { .. } | Verdict::Denied { .. }
@@ -24,22 +30,67 @@ pub(super) fn sanction(model: &Model, offence: Offence, at: Timestamp) -> Option
     if is_listed || held.is_some_and(|held| !held.detail.is_dynamic) {
         return None;
     }
-    let due = if offence.due == DueBlock::Block { Sanction::Block } else { Sanction::SoftBlock };
-    let pair = Pair { source, victim, closed: Closed::of(offence.scope, due) };
+    let due = if offence.due == DueBlock::Block {
+        Sanction::Block
+    } else {
+        Sanction::SoftBlock
+    };
+    let pair = Pair {
+        source,
+        victim,
+        closed: Closed::of(offence.scope, due),
+    };
     let is_new = !model.addresses.pairs.covers(pair, at);
     match (pair.closed, held) {
         (Closed::SourcePort(_) | Closed::SipPorts, _) if !is_new => None,
         (Closed::SourcePort(port), _) => {
             let (sanction, until) = port_block_detail(model, &offence, port, at);
-            dynamic_block(model, Offence { scope: Scope::AddressPort(port), ..offence }, sanction, until, 0)
+            dynamic_block(
+                model,
+                Offence {
+                    scope: Scope::AddressPort(port),
+                    ..offence
+                },
+                sanction,
+                until,
+                0,
+            )
         }
-        (Closed::SipPorts, _) => soft_block(model, Offence { scope: Scope::Address, ..offence }, at),
-        (Closed::BlockPorts, None) => next_block(model, Offence { scope: Scope::Address, ..offence }, at),
+        (Closed::SipPorts, _) => soft_block(
+            model,
+            Offence {
+                scope: Scope::Address,
+                ..offence
+            },
+            at,
+        ),
+        (Closed::BlockPorts, None) => next_block(
+            model,
+            Offence {
+                scope: Scope::Address,
+                ..offence
+            },
+            at,
+        ),
         (Closed::BlockPorts, Some(held)) => {
-            let extended = if model.settings.is_flat() { None } else { escalation::extended_until(held.detail.length, held.until, at) };
+            let extended = if model.settings.is_flat() {
+                None
+            } else {
+                escalation::extended_until(held.detail.length, held.until, at)
+            };
             let until = extended.or(is_new.then_some(held.until))?;
-            let offence = Offence { block: held.id, scope: Scope::Address, ..offence };
-            dynamic_block(model, offence, Sanction::Block, until, held.detail.block_count)
+            let offence = Offence {
+                block: held.id,
+                scope: Scope::Address,
+                ..offence
+            };
+            dynamic_block(
+                model,
+                offence,
+                Sanction::Block,
+                until,
+                held.detail.block_count,
+            )
         }
     }
 }

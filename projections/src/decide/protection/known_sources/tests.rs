@@ -8,10 +8,20 @@ const DAY: u64 = 24 * HOUR;
 
 #[test]
 fn accounts_end_after_25_hours_and_a_partner_after_30_days() {
-    let known_sources =
-        fold(&[(1, phones(1, 1, 3)), (2, partner(1, 1)), (3, partner(1, 2)), (4, phones(0, 2, 1))]);
-    assert_eq!(rows(&known_sources, 5), [(0, 2, 1, false), (1, 1, 3, true), (1, 2, 0, true)]);
-    assert_eq!(rows(&known_sources, 25 * HOUR + 1), [(0, 2, 1, false), (1, 1, 0, true), (1, 2, 0, true)]);
+    let known_sources = fold(&[
+        (1, phones(1, 1, 3)),
+        (2, partner(1, 1)),
+        (3, partner(1, 2)),
+        (4, phones(0, 2, 1)),
+    ]);
+    assert_eq!(
+        rows(&known_sources, 5),
+        [(0, 2, 1, false), (1, 1, 3, true), (1, 2, 0, true)]
+    );
+    assert_eq!(
+        rows(&known_sources, 25 * HOUR + 1),
+        [(0, 2, 1, false), (1, 1, 0, true), (1, 2, 0, true)]
+    );
     assert_eq!(rows(&known_sources, 30 * DAY + 2), [(1, 2, 0, true)]);
     assert_eq!(known_sources.of(source(1), at(5)).count(), 2);
 }
@@ -26,12 +36,27 @@ fn a_report_replaces_the_last_one_and_an_empty_one_ends_the_pair() {
 
 #[test]
 fn a_removed_address_is_no_partner_for_30_days_but_its_phones_count_again() {
-    let mut log = vec![(1, phones(1, 1, 3)), (2, partner(1, 2)), (3, partner(2, 2)), (4, removed(1).into())];
+    let mut log = vec![
+        (1, phones(1, 1, 3)),
+        (2, partner(1, 2)),
+        (3, partner(2, 2)),
+        (4, removed(1).into()),
+    ];
     log.push((5, partner(1, 2)));
     let known_sources = fold(&log);
     assert_eq!(rows(&known_sources, 6), [(2, 2, 0, true)]);
-    assert_eq!(known_sources.revision(), LogIndex::new(4), "the ignored note changes nothing");
-    assert_eq!(known_sources.removals(at(6)).map(|removal| removal.until).collect::<Vec<_>>(), [at(30 * DAY + 4)]);
+    assert_eq!(
+        known_sources.revision(),
+        LogIndex::new(4),
+        "the ignored note changes nothing"
+    );
+    assert_eq!(
+        known_sources
+            .removals(at(6))
+            .map(|removal| removal.until)
+            .collect::<Vec<_>>(),
+        [at(30 * DAY + 4)]
+    );
     log.push((6, phones(1, 1, 1)));
     assert_eq!(rows(&fold(&log), 7), [(1, 1, 1, false), (2, 2, 0, true)]);
     log.push((30 * DAY + 4, partner(1, 2)));
@@ -42,30 +67,65 @@ fn a_removed_address_is_no_partner_for_30_days_but_its_phones_count_again() {
 #[test]
 fn only_an_address_with_known_source_can_be_removed() {
     let known_sources = fold(&[(1, phones(1, 1, 3))]);
-    assert_eq!(remove(&known_sources, removed(1), at(2)), Ok(vec![removed(1).into()]));
+    assert_eq!(
+        remove(&known_sources, removed(1), at(2)),
+        Ok(vec![removed(1).into()])
+    );
     for (number, now) in [(2, 2), (1, 2 * DAY)] {
-        let refused = Rejection::NotAKnownSource { address: source(number) };
-        assert_eq!(remove(&known_sources, removed(number), at(now)), Err(refused));
+        let refused = Rejection::NotAKnownSource {
+            address: source(number),
+        };
+        assert_eq!(
+            remove(&known_sources, removed(number), at(now)),
+            Err(refused)
+        );
     }
 }
 
 #[test]
 fn a_report_is_cut_to_its_bounds() {
-    let mapped = KnownSource { source: "::ffff:10.0.0.1".parse().unwrap(), ..pair(1, 1, 200) };
-    let recorded = seen(KnownSourcesSeen { pairs: vec![mapped; KnownSourcesSeen::MAX_PAIRS + 1] });
-    assert_eq!(recorded, KnownSourcesSeen { pairs: vec![pair(1, 1, 8); KnownSourcesSeen::MAX_PAIRS] }.into());
+    let mapped = KnownSource {
+        source: "::ffff:10.0.0.1".parse().unwrap(),
+        ..pair(1, 1, 200)
+    };
+    let recorded = seen(KnownSourcesSeen {
+        pairs: vec![mapped; KnownSourcesSeen::MAX_PAIRS + 1],
+    });
+    assert_eq!(
+        recorded,
+        KnownSourcesSeen {
+            pairs: vec![pair(1, 1, 8); KnownSourcesSeen::MAX_PAIRS]
+        }
+        .into()
+    );
 }
 
 #[test]
 fn the_oldest_make_room_and_erasure_leaves_the_state_of_a_log_without_them() {
-    let many = (0..MAX_KNOWN_SOURCE_PAIRS as u32).map(|number| pair(number, 1, 1)).collect();
-    let mut log = vec![(1, KnownSourcesSeen { pairs: many }.into()), (2, phones(0, 1, 2)), (3, phones(0, 2, 1))];
+    let many = (0..MAX_KNOWN_SOURCE_PAIRS as u32)
+        .map(|number| pair(number, 1, 1))
+        .collect();
+    let mut log = vec![
+        (1, KnownSourcesSeen { pairs: many }.into()),
+        (2, phones(0, 1, 2)),
+        (3, phones(0, 2, 1)),
+    ];
     log.extend((0..=MAX_PARTNERS as u32).map(|number| (4 + u64::from(number), partner(number, 3))));
     let full = fold(&log);
     let now = 2 * HOUR;
-    assert_eq!(full.pairs(at(now)).count(), MAX_KNOWN_SOURCE_PAIRS + MAX_PARTNERS);
-    assert_eq!(rows(&full, now)[..3], [(0, 1, 2, false), (0, 2, 1, false), (1, 3, 0, true)]);
-    let cut = RetentionCut { chapter: ChapterNumber::new(1), last: LogIndex::new(2), by: Actor::System };
+    assert_eq!(
+        full.pairs(at(now)).count(),
+        MAX_KNOWN_SOURCE_PAIRS + MAX_PARTNERS
+    );
+    assert_eq!(
+        rows(&full, now)[..3],
+        [(0, 1, 2, false), (0, 2, 1, false), (1, 3, 0, true)]
+    );
+    let cut = RetentionCut {
+        chapter: ChapterNumber::new(1),
+        last: LogIndex::new(2),
+        by: Actor::System,
+    };
     log.push((now, cut.into()));
     let hash = |known_sources: KnownSources| CanonicalHasher::of(|out| known_sources.put(out));
     assert_eq!(hash(fold(&log)), hash(fold(&log[2..])));
@@ -82,8 +142,21 @@ fn fold(log: &[(u64, Event)]) -> KnownSources {
 
 /// Source, system, accounts and partnership of each pair.
 fn rows(known_sources: &KnownSources, now: u64) -> Vec<(u8, u8, u8, bool)> {
-    let last = |address| if let IpAddr::V4(address) = address { address.octets()[3] } else { 0 };
-    let row = |pair: KnownSourceState| (last(pair.source), last(pair.system), pair.accounts, pair.is_partner);
+    let last = |address| {
+        if let IpAddr::V4(address) = address {
+            address.octets()[3]
+        } else {
+            0
+        }
+    };
+    let row = |pair: KnownSourceState| {
+        (
+            last(pair.source),
+            last(pair.system),
+            pair.accounts,
+            pair.is_partner,
+        )
+    };
     known_sources.pairs(at(now)).map(row).collect()
 }
 
@@ -97,11 +170,20 @@ fn source(number: u32) -> IpAddr {
 
 fn pair(number: u32, system: u8, accounts: u8) -> KnownSource {
     let system = [192, 0, 2, system].into();
-    KnownSource { source: source(number), system, accounts, shared_port: None, is_trunk: false }
+    KnownSource {
+        source: source(number),
+        system,
+        accounts,
+        shared_port: None,
+        is_trunk: false,
+    }
 }
 
 fn phones(number: u32, system: u8, accounts: u8) -> Event {
-    KnownSourcesSeen { pairs: vec![pair(number, system, accounts)] }.into()
+    KnownSourcesSeen {
+        pairs: vec![pair(number, system, accounts)],
+    }
+    .into()
 }
 
 fn partner(number: u32, system: u8) -> Event {
@@ -121,5 +203,8 @@ fn partner(number: u32, system: u8) -> Event {
 }
 
 fn removed(number: u32) -> KnownSourceRemoved {
-    KnownSourceRemoved { source: source(number), by: Actor::System }
+    KnownSourceRemoved {
+        source: source(number),
+        by: Actor::System,
+    }
 }

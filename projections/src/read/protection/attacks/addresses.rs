@@ -71,8 +71,10 @@ impl Addresses {
             None if !filter.can_be_in_an_address() => return Vec::new(),
             None => {
                 let all = 0..before_v6 + self.v6.len();
-                let fits =
-                    |place: &usize| self.item(*place).is_some_and(|address| filter.matches_address(address));
+                let fits = |place: &usize| {
+                    self.item(*place)
+                        .is_some_and(|address| filter.matches_address(address))
+                };
                 return all.filter(fits).map(short).collect();
             }
         };
@@ -86,14 +88,34 @@ mod tests {
 
     #[test]
     fn networks_and_parts_of_addresses_are_found() {
-        let addresses = ["10.0.0.1", "192.0.2.9", "192.0.2.77", "192.0.3.1", "2001:db8::1", "2001:db8:1::1"];
-        let parsed: Vec<IpAddr> = addresses.iter().map(|address| address.parse().unwrap()).collect();
+        let addresses = [
+            "10.0.0.1",
+            "192.0.2.9",
+            "192.0.2.77",
+            "192.0.3.1",
+            "2001:db8::1",
+            "2001:db8:1::1",
+        ];
+        let parsed: Vec<IpAddr> = addresses
+            .iter()
+            .map(|address| address.parse().unwrap())
+            .collect();
         let held = Addresses::of(&parsed);
-        for typed in
-            ["192.0.2.0/24", "0.0.0.0/0", "::/0", "2001:db8::/48", "0.2.", "9", "db8", "192.0.2.9/32", "x"]
-        {
+        for typed in [
+            "192.0.2.0/24",
+            "0.0.0.0/0",
+            "::/0",
+            "2001:db8::/48",
+            "0.2.",
+            "9",
+            "db8",
+            "192.0.2.9/32",
+            "x",
+        ] {
             let filter = TextFilter::new(typed).unwrap();
-            let expected = (0..).zip(&parsed).filter(|(_, address)| filter.matches_address(**address));
+            let expected = (0..)
+                .zip(&parsed)
+                .filter(|(_, address)| filter.matches_address(**address));
             let expected: Vec<u16> = expected.map(|(place, _)| place).collect();
             assert_eq!(held.fitting(&filter), expected, "{typed}");
         }

@@ -75,7 +75,10 @@ impl AttackLog {
 
     /// The frames for a saved state: the outline, and then each part.
     pub(crate) fn frames(&self) -> impl Iterator<Item = Result<Vec<u8>, StateError>> {
-        let parts = self.parts().into_iter().map(|Part(segment)| codec::encode_named(segment.as_ref()));
+        let parts = self
+            .parts()
+            .into_iter()
+            .map(|Part(segment)| codec::encode_named(segment.as_ref()));
         std::iter::once(codec::encode_named(&self.outline())).chain(parts)
     }
 
@@ -103,7 +106,11 @@ impl AttackLog {
         OutlineData {
             segments: self.segments.iter().map(place).collect(),
             gone: self.gone,
-            tail: self.tail.iter().map(Arc::as_ref).collect::<Vec<&AttackRow>>(),
+            tail: self
+                .tail
+                .iter()
+                .map(Arc::as_ref)
+                .collect::<Vec<&AttackRow>>(),
             text_bytes: self.text_bytes,
             dropped: self.dropped,
         }
@@ -120,15 +127,35 @@ impl Outline {
         self,
         mut find: impl FnMut(PartName) -> Result<Part, E>,
     ) -> Result<AttackLog, E> {
-        let Self(OutlineData { segments, gone, tail, text_bytes, dropped }) = self;
+        let Self(OutlineData {
+            segments,
+            gone,
+            tail,
+            text_bytes,
+            dropped,
+        }) = self;
         let segment = |place| match place {
             SegmentStorage::Here(segment) => Ok(Arc::new(segment)),
             SegmentStorage::Apart(name) => find(name).map(|Part(segment)| segment),
         };
-        let segments = segments.into_iter().map(segment).collect::<Result<Vec<_>, _>>()?;
-        let held = segments.iter().map(|segment| segment.len()).fold(tail.len(), usize::saturating_add);
+        let segments = segments
+            .into_iter()
+            .map(segment)
+            .collect::<Result<Vec<_>, _>>()?;
+        let held = segments
+            .iter()
+            .map(|segment| segment.len())
+            .fold(tail.len(), usize::saturating_add);
         let rows = held.saturating_sub(gone);
         let tail = tail.into_iter().map(Arc::new).collect();
-        Ok(AttackLog { segments, gone, tail, rows, text_bytes, dropped, ..AttackLog::default() })
+        Ok(AttackLog {
+            segments,
+            gone,
+            tail,
+            rows,
+            text_bytes,
+            dropped,
+            ..AttackLog::default()
+        })
     }
 }

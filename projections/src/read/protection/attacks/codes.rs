@@ -13,7 +13,10 @@ static ZEROS: [u8; MOST_ROWS] = [0; MOST_ROWS];
 /// One byte for each row, or two if there are more than 256 values.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(super) enum Codes {
-    Few(#[serde(serialize_with = "super::packed::serialize", deserialize_with = "few")] Cow<'static, [u8]>),
+    Few(
+        #[serde(serialize_with = "super::packed::serialize", deserialize_with = "few")]
+        Cow<'static, [u8]>,
+    ),
     Many(#[serde(with = "super::packed")] Vec<u16>),
 }
 
@@ -28,7 +31,9 @@ impl Codes {
     pub(super) fn new(codes: Vec<u16>, values: usize) -> Self {
         match ZEROS.get(..codes.len()) {
             Some(zeros) if values <= 1 => Self::Few(Cow::Borrowed(zeros)),
-            _ if values <= 256 => Self::Few(codes.iter().map(|code| code.to_le_bytes()[0]).collect()),
+            _ if values <= 256 => {
+                Self::Few(codes.iter().map(|code| code.to_le_bytes()[0]).collect())
+            }
             _ => Self::Many(codes),
         }
     }
@@ -52,8 +57,12 @@ impl Codes {
     #[inline]
     pub(super) fn for_each(&self, range: Range<usize>, mut see: impl FnMut(usize)) {
         match self {
-            Self::Few(codes) => part(codes, range).iter().for_each(|code| see(usize::from(*code))),
-            Self::Many(codes) => part(codes, range).iter().for_each(|code| see(usize::from(*code))),
+            Self::Few(codes) => part(codes, range)
+                .iter()
+                .for_each(|code| see(usize::from(*code))),
+            Self::Many(codes) => part(codes, range)
+                .iter()
+                .for_each(|code| see(usize::from(*code))),
         }
     }
 
@@ -61,9 +70,19 @@ impl Codes {
     pub(super) fn recode(&self, range: Range<usize>, new: &[u16], out: &mut Vec<u16>) {
         let new = |code: usize| new.get(code).copied().unwrap_or_default();
         match self {
-            Self::Few(Cow::Borrowed(zeros)) => out.resize(out.len() + part(zeros, range).len(), new(0)),
-            Self::Few(codes) => out.extend(part(codes, range).iter().map(|code| new(usize::from(*code)))),
-            Self::Many(codes) => out.extend(part(codes, range).iter().map(|code| new(usize::from(*code)))),
+            Self::Few(Cow::Borrowed(zeros)) => {
+                out.resize(out.len() + part(zeros, range).len(), new(0))
+            }
+            Self::Few(codes) => out.extend(
+                part(codes, range)
+                    .iter()
+                    .map(|code| new(usize::from(*code))),
+            ),
+            Self::Many(codes) => out.extend(
+                part(codes, range)
+                    .iter()
+                    .map(|code| new(usize::from(*code))),
+            ),
         }
     }
 
@@ -87,9 +106,13 @@ impl Codes {
             Self::Few(codes) => {
                 let [least, _] = least.to_le_bytes();
                 let [width, _] = width.to_le_bytes();
-                mark(part(codes, range), marks, |code| code.wrapping_sub(least) <= width);
+                mark(part(codes, range), marks, |code| {
+                    code.wrapping_sub(least) <= width
+                });
             }
-            Self::Many(codes) => mark(part(codes, range), marks, |code| code.wrapping_sub(least) <= width),
+            Self::Many(codes) => mark(part(codes, range), marks, |code| {
+                code.wrapping_sub(least) <= width
+            }),
         }
     }
 
@@ -105,7 +128,10 @@ impl Codes {
 /// Deserialises one-byte codes. All-zero codes are shared again, as they were before saving.
 fn few<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Cow<'static, [u8]>, D::Error> {
     let codes: Vec<u8> = super::packed::deserialize(deserializer)?;
-    Ok(ZEROS.get(..codes.len()).filter(|zeros| *zeros == codes).map_or(Cow::Owned(codes), Cow::Borrowed))
+    Ok(ZEROS
+        .get(..codes.len())
+        .filter(|zeros| *zeros == codes)
+        .map_or(Cow::Owned(codes), Cow::Borrowed))
 }
 
 fn part<T>(codes: &[T], range: Range<usize>) -> &[T] {
@@ -116,12 +142,23 @@ fn counts<T: Copy + Into<usize>>(codes: &[T], values: usize) -> Vec<u32> {
     // Adjacent rows often have the same value. Several sets of counters keep their increments from
     // depending on each other.
     const LANES: usize = 4;
-    let laned = if codes.len() / LANES < values { 0 } else { values };
-    let (groups, rest) = if laned == 0 { (&[][..], codes) } else { codes.as_chunks::<LANES>() };
+    let laned = if codes.len() / LANES < values {
+        0
+    } else {
+        values
+    };
+    let (groups, rest) = if laned == 0 {
+        (&[][..], codes)
+    } else {
+        codes.as_chunks::<LANES>()
+    };
     let mut lanes = vec![[0_u32; LANES]; laned];
     for group in groups {
         for (lane, code) in group.iter().enumerate() {
-            if let Some(count) = lanes.get_mut((*code).into()).and_then(|counts| counts.get_mut(lane)) {
+            if let Some(count) = lanes
+                .get_mut((*code).into())
+                .and_then(|counts| counts.get_mut(lane))
+            {
                 *count += 1;
             }
         }

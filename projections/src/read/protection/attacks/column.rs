@@ -71,14 +71,26 @@ impl<D: Dictionary> Column<D> {
 
     /// Joins the columns of several segments.
     pub(super) fn join(parts: &[(&Self, Range<usize>)], lookup: Lookup) -> Self {
-        let mut distinct = Distinct::with_capacity(parts.iter().map(|(part, _)| part.rows.values()).sum());
+        let mut distinct =
+            Distinct::with_capacity(parts.iter().map(|(part, _)| part.rows.values()).sum());
         let mut places = Vec::with_capacity(parts.len());
         for (Self { values, rows }, range) in parts {
-            places.push(list_used(values, &rows.counts(range.clone()), &mut distinct));
+            places.push(list_used(
+                values,
+                &rows.counts(range.clone()),
+                &mut distinct,
+            ));
         }
         let (values, sorted) = distinct.into_sorted();
-        places.iter_mut().for_each(|places| replace(places, &sorted));
-        let codes = recoded(parts.iter().map(|(part, range)| (&part.rows.codes, range.clone())), &places);
+        places
+            .iter_mut()
+            .for_each(|places| replace(places, &sorted));
+        let codes = recoded(
+            parts
+                .iter()
+                .map(|(part, range)| (&part.rows.codes, range.clone())),
+            &places,
+        );
         Self::new(&values, codes, lookup)
     }
 
@@ -87,7 +99,10 @@ impl<D: Dictionary> Column<D> {
         D: 'a,
     {
         let codes = Codes::new(codes, values.len());
-        Self { values: D::of(values), rows: CodedRows::new(codes, values.len(), lookup) }
+        Self {
+            values: D::of(values),
+            rows: CodedRows::new(codes, values.len(), lookup),
+        }
     }
 
     /// A row's value.
@@ -97,7 +112,8 @@ impl<D: Dictionary> Column<D> {
 
     /// Indexes of the matching values.
     pub(super) fn codes_where(&self, mut fits: impl FnMut(D::Item<'_>) -> bool) -> Vec<u16> {
-        let values = (0..self.rows.values()).filter(|code| self.values.item(*code).is_some_and(&mut fits));
+        let values =
+            (0..self.rows.values()).filter(|code| self.values.item(*code).is_some_and(&mut fits));
         values.map(short).collect()
     }
 
@@ -113,8 +129,12 @@ pub(super) fn list_used<'a, D: Dictionary>(
     distinct: &mut Distinct<D::Item<'a>>,
 ) -> Vec<u16> {
     let place = |(code, rows): (usize, &u32)| {
-        if *rows == 0 { return 0; }
-        values.item(code).map_or(0, |item| short(distinct.place(item)))
+        if *rows == 0 {
+            return 0;
+        }
+        values
+            .item(code)
+            .map_or(0, |item| short(distinct.place(item)))
     };
     rows.iter().enumerate().map(place).collect()
 }
@@ -125,7 +145,9 @@ pub(super) fn recoded<'a>(
     new: &[Vec<u16>],
 ) -> Vec<u16> {
     let mut all = Vec::with_capacity(parts.clone().map(|(_, range)| range.len()).sum());
-    parts.zip(new).for_each(|((codes, range), new)| codes.recode(range, new, &mut all));
+    parts
+        .zip(new)
+        .for_each(|((codes, range), new)| codes.recode(range, new, &mut all));
     all
 }
 
@@ -141,7 +163,8 @@ mod tests {
 
     #[test]
     fn joined_columns_drop_unused_values() {
-        let numbers = |range: Range<u32>| range.map(|number| (number * 7) % 600).collect::<Vec<_>>();
+        let numbers =
+            |range: Range<u32>| range.map(|number| (number * 7) % 600).collect::<Vec<_>>();
         let one = numbers(0..700);
         let two = numbers(700..1_000);
         let column = |items: &[u32]| Column::<Vec<u32>>::of(items.iter().copied(), Lookup::ByValue);
@@ -155,7 +178,10 @@ mod tests {
             let mut marks = vec![0; 150];
             joined.rows.having(&[short(code)]).mark(0, &mut marks);
             let rows: Vec<usize> = (0..150).filter(|row| marks[*row] == 1).collect();
-            assert_eq!((rows.len(), joined.get(rows[0])), (1, joined.values.item(code)));
+            assert_eq!(
+                (rows.len(), joined.get(rows[0])),
+                (1, joined.values.item(code))
+            );
         }
     }
 
@@ -165,7 +191,11 @@ mod tests {
         let one = column(32_768..65_536);
         let two = column(0..32_768);
         let joined = Column::join(&[(&one, 0..32_768), (&two, 0..32_768)], Lookup::ByValue);
-        assert!((0..65_536).map(|row| joined.get(row).unwrap()).eq((0..65_536).rev()));
+        assert!(
+            (0..65_536)
+                .map(|row| joined.get(row).unwrap())
+                .eq((0..65_536).rev())
+        );
         assert_eq!(joined.rows.counts(0..65_536), vec![1; 65_536]);
     }
 }

@@ -22,7 +22,10 @@ pub(super) struct Distinct<T> {
 impl<T: Hash + Ord + Copy> Distinct<T> {
     /// An empty list with capacity for this many values. It grows if there are more.
     pub(super) fn with_capacity(values: usize) -> Self {
-        Self { slots: vec![0; (SLOTS_PER_VALUE * values).next_power_of_two()], values: Vec::with_capacity(values) }
+        Self {
+            slots: vec![0; (SLOTS_PER_VALUE * values).next_power_of_two()],
+            values: Vec::with_capacity(values),
+        }
     }
 
     /// The index of a value in the list. A new value is added at the end.
@@ -60,7 +63,10 @@ impl<T: Hash + Ord + Copy> Distinct<T> {
     fn grow(&mut self) {
         self.slots = vec![0; 4 * self.slots.len()];
         for place in 0..self.values.len() {
-            self.values.get(place).copied().and_then(|value| self.find_or_claim(value, place));
+            self.values
+                .get(place)
+                .copied()
+                .and_then(|value| self.find_or_claim(value, place));
         }
     }
 
@@ -109,8 +115,17 @@ mod tests {
         let values = (0..20_000_u32).map(|number| number * 7 % 3_000);
         let mut distinct = Distinct::with_capacity(0);
         let places: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
-        assert!(distinct.values.len() < 3_100, "{} listed", distinct.values.len());
-        assert!(places.iter().map(|place| distinct.values[*place]).eq(values.clone()));
+        assert!(
+            distinct.values.len() < 3_100,
+            "{} listed",
+            distinct.values.len()
+        );
+        assert!(
+            places
+                .iter()
+                .map(|place| distinct.values[*place])
+                .eq(values.clone())
+        );
         let (sorted, moved) = distinct.into_sorted();
         assert!(sorted.iter().copied().eq(0..3_000));
         assert!(places.iter().map(|place| sorted[moved[*place]]).eq(values));
@@ -121,7 +136,11 @@ mod tests {
         let values = (0..4_000).map(|number| Colliding(number % 1_000));
         let mut distinct = Distinct::with_capacity(1_000);
         let places: Vec<usize> = values.clone().map(|value| distinct.place(value)).collect();
-        assert!(COMPARED.get() <= 2 * MAX_PROBES * 4_000, "{} comparisons", COMPARED.get());
+        assert!(
+            COMPARED.get() <= 2 * MAX_PROBES * 4_000,
+            "{} comparisons",
+            COMPARED.get()
+        );
         let (sorted, moved) = distinct.into_sorted();
         assert!(sorted.iter().copied().eq((0..1_000).map(Colliding)));
         assert!(places.iter().map(|place| sorted[moved[*place]]).eq(values));

@@ -92,8 +92,15 @@ pub(super) enum Condition {
 impl Default for AttackFilter {
     /// Matches every stored attack.
     fn default() -> Self {
-        let range = Range { since: Timestamp::ZERO, until: None, last: LogIndex::new(u64::MAX) };
-        Self { terms: Vec::new(), range }
+        let range = Range {
+            since: Timestamp::ZERO,
+            until: None,
+            last: LogIndex::new(u64::MAX),
+        };
+        Self {
+            terms: Vec::new(),
+            range,
+        }
     }
 }
 
@@ -104,7 +111,11 @@ impl AttackFilter {
         // Attacks are kept for less than `ATTACKS_KEPT_FOR`, a limit that cannot apply close to the
         // epoch.
         let is_near = now < Timestamp::ZERO.after(ATTACKS_KEPT_FOR);
-        let since = if is_near { oldest } else { Timestamp::from_nanos(oldest.nanos().saturating_add(1)) };
+        let since = if is_near {
+            oldest
+        } else {
+            Timestamp::from_nanos(oldest.nanos().saturating_add(1))
+        };
         Self::default().within(Some(since), None)
     }
 
@@ -144,27 +155,46 @@ impl AttackFilter {
     /// Only attacks that match the text of a search box. Names become addresses here, once for the
     /// whole log.
     pub fn matching(mut self, text: &str, names: &KnownNames) -> Result<Self, FilterError> {
-        for Word { text, colon, is_excluded } in words(text) {
-            let condition = condition(&text, colon, names)
-                .map_err(|advice| FilterError { term: text.chars().take(MAX_SHOWN).collect(), advice })?;
-            self.terms.extend(condition.map(|condition| Term { condition, is_excluded }));
+        for Word {
+            text,
+            colon,
+            is_excluded,
+        } in words(text)
+        {
+            let condition = condition(&text, colon, names).map_err(|advice| FilterError {
+                term: text.chars().take(MAX_SHOWN).collect(),
+                advice,
+            })?;
+            self.terms.extend(condition.map(|condition| Term {
+                condition,
+                is_excluded,
+            }));
             if self.terms.len() > MAX_TERMS {
                 let advice = format!("search for {MAX_TERMS} things at most");
-                return Err(FilterError { term: text.chars().take(MAX_SHOWN).collect(), advice });
+                return Err(FilterError {
+                    term: text.chars().take(MAX_SHOWN).collect(),
+                    advice,
+                });
             }
         }
         Ok(self)
     }
 
     fn and(mut self, condition: Condition) -> Self {
-        self.terms.push(Term { condition, is_excluded: false });
+        self.terms.push(Term {
+            condition,
+            is_excluded: false,
+        });
         self
     }
 
     /// Whether an attack matches.
     pub(super) fn fits(&self, row: &AttackRow) -> bool {
         self.range.has(row.id.index, row.at)
-            && self.terms.iter().all(|term| term.condition.fits(row) != term.is_excluded)
+            && self
+                .terms
+                .iter()
+                .all(|term| term.condition.fits(row) != term.is_excluded)
     }
 }
 
@@ -180,7 +210,11 @@ impl Condition {
         match self {
             Self::Anywhere(text, _) | Self::Agent(text) | Self::Account(text) => Some(text),
             Self::Source(_) | Self::Victim(_) | Self::Owned(_) => None,
-            Self::Kind(_) | Self::Rule(_) | Self::Country(_) | Self::Host(_) | Self::System { .. } => None,
+            Self::Kind(_)
+            | Self::Rule(_)
+            | Self::Country(_)
+            | Self::Host(_)
+            | Self::System { .. } => None,
         }
     }
 
@@ -241,7 +275,9 @@ fn words(text: &str) -> Vec<Word> {
                 was_quoted = false;
                 continue;
             }
-            ':' if !is_quoted && !was_quoted && word.colon.is_none() => word.colon = Some(word.text.len()),
+            ':' if !is_quoted && !was_quoted && word.colon.is_none() => {
+                word.colon = Some(word.text.len())
+            }
             _ => {}
         }
         word.text.push(character);
@@ -258,13 +294,18 @@ fn condition(
     colon: Option<usize>,
     KnownNames { hosts, endpoints }: &KnownNames,
 ) -> Result<Option<Condition>, String> {
-    let field = colon.and_then(|colon| Some((word.get(..colon)?, word.get(colon.saturating_add(1)..)?)));
+    let field =
+        colon.and_then(|colon| Some((word.get(..colon)?, word.get(colon.saturating_add(1)..)?)));
     let field = if is_address_like(word) { None } else { field };
     let Some((field, value)) = field else {
         let named = |text: &TextFilter| hosts_with(hosts, |name| text.matches_name(name));
-        return Ok(TextFilter::new(word).map(|text| Condition::Anywhere(text.clone(), named(&text))));
+        return Ok(
+            TextFilter::new(word).map(|text| Condition::Anywhere(text.clone(), named(&text)))
+        );
     };
-    let Some(text) = TextFilter::new(value) else { return Ok(None) };
+    let Some(text) = TextFilter::new(value) else {
+        return Ok(None);
+    };
     let value = value.trim();
     let condition = match field.to_ascii_lowercase().as_str() {
         "from" => Condition::Source(address(text, value)?),
@@ -288,7 +329,8 @@ fn condition(
 
 /// Whether a word's colons may belong to an IPv6 address rather than to a field.
 fn is_address_like(word: &str) -> bool {
-    word.bytes().all(|byte| byte.is_ascii_hexdigit() || matches!(byte, b'.' | b':' | b'/'))
+    word.bytes()
+        .all(|byte| byte.is_ascii_hexdigit() || matches!(byte, b'.' | b':' | b'/'))
 }
 
 fn address(text: TextFilter, value: &str) -> Result<TextFilter, String> {
@@ -297,8 +339,12 @@ fn address(text: TextFilter, value: &str) -> Result<TextFilter, String> {
 }
 
 fn kind(value: &str) -> Result<AttackKind, String> {
-    AttackKind::from_name(&value.to_ascii_uppercase())
-        .ok_or_else(|| format!("choose one of {}", AttackKind::ALL.map(AttackKind::name).join(", ")))
+    AttackKind::from_name(&value.to_ascii_uppercase()).ok_or_else(|| {
+        format!(
+            "choose one of {}",
+            AttackKind::ALL.map(AttackKind::name).join(", ")
+        )
+    })
 }
 
 fn rule(value: &str) -> Result<Rule, String> {
@@ -311,7 +357,9 @@ fn country(value: &str) -> Result<Option<Country>, String> {
         return Ok(None);
     }
     let country = Country::read(&value.to_ascii_uppercase());
-    country.map(Some).ok_or_else(|| format!("give a country's two letters, such as PL, or {NOWHERE}"))
+    country
+        .map(Some)
+        .ok_or_else(|| format!("give a country's two letters, such as PL, or {NOWHERE}"))
 }
 
 /// A host by its name or its number.
@@ -322,7 +370,10 @@ fn host(value: &str, hosts: &[(HostId, String)]) -> Result<Vec<HostId>, String> 
     }
     if named.is_empty() {
         let names: Vec<&str> = hosts.iter().map(|(_, name)| name.as_str()).collect();
-        return Err(format!("no host has that name; choose one of {}", names.join(", ")));
+        return Err(format!(
+            "no host has that name; choose one of {}",
+            names.join(", ")
+        ));
     }
     Ok(named)
 }
@@ -330,29 +381,43 @@ fn host(value: &str, hosts: &[(HostId, String)]) -> Result<Vec<HostId>, String> 
 /// The telephone systems with exactly this name or customer. If there are none, those whose name or
 /// customer contains the text.
 fn system(
-    text: &TextFilter, value: &str,
+    text: &TextFilter,
+    value: &str,
     endpoints: &Endpoints,
     field: fn(&Endpoint) -> &Text,
 ) -> Condition {
     if value.eq_ignore_ascii_case(NOWHERE) {
         let ranges = endpoints.ranges_of(|endpoint| !field(endpoint).is_empty());
-        return Condition::System { ranges, is_within: false };
+        return Condition::System {
+            ranges,
+            is_within: false,
+        };
     }
     // A search text has lost its quotes.
     let wanted = value.to_lowercase();
     let has_it = |endpoint: &Endpoint| {
         let shown = TextFilter::shown(field(endpoint).as_bytes());
-        shown.chars().filter(|character| *character != '"').eq(wanted.chars())
+        shown
+            .chars()
+            .filter(|character| *character != '"')
+            .eq(wanted.chars())
     };
     let mut ranges = endpoints.ranges_of(has_it);
     if ranges.is_empty() {
         ranges = endpoints.ranges_of(|endpoint| text.matches_text(field(endpoint)));
     }
-    Condition::System { ranges, is_within: true }
+    Condition::System {
+        ranges,
+        is_within: true,
+    }
 }
 
 fn hosts_with(hosts: &[(HostId, String)], is_meant: impl Fn(&str) -> bool) -> Vec<HostId> {
-    hosts.iter().filter(|(_, name)| is_meant(name)).map(|(host, _)| *host).collect()
+    hosts
+        .iter()
+        .filter(|(_, name)| is_meant(name))
+        .map(|(host, _)| *host)
+        .collect()
 }
 
 #[cfg(test)]
@@ -364,7 +429,10 @@ mod tests {
 
     fn names() -> KnownNames {
         let mut names = KnownNames {
-            hosts: vec![(HostId::new(1), "pbx-a".to_owned()), (HostId::new(2), "pbx-b".to_owned())],
+            hosts: vec![
+                (HostId::new(1), "pbx-a".to_owned()),
+                (HostId::new(2), "pbx-b".to_owned()),
+            ],
             endpoints: Endpoints::default(),
         };
         for (network, name, customer) in [
@@ -376,8 +444,15 @@ mod tests {
             let customer = Text::new(customer.as_bytes());
             let network = network.parse().unwrap();
             let by = Actor::System;
-            let named = SettingsEvent::EndpointNamed(EndpointNamed { network, name, customer, by });
-            names.endpoints.evolve(&named, LogIndex::new(1), Timestamp::ZERO);
+            let named = SettingsEvent::EndpointNamed(EndpointNamed {
+                network,
+                name,
+                customer,
+                by,
+            });
+            names
+                .endpoints
+                .evolve(&named, LogIndex::new(1), Timestamp::ZERO);
         }
         names
     }
@@ -385,7 +460,10 @@ mod tests {
     #[test]
     fn a_search_finds_what_it_says() {
         // Attack 7: 192.0.2.7 at 10.1.35.18, OPTIONS, "Elite PBX 7", 1007@pbx, PL, seen by host 2.
-        let row = AttackRow { host: HostId::new(2), ..row(7) };
+        let row = AttackRow {
+            host: HostId::new(2),
+            ..row(7)
+        };
         let now = row.at;
         for (text, expected) in [
             ("", true),
@@ -432,14 +510,31 @@ mod tests {
     fn an_error_names_the_term_and_what_is_possible() {
         let many = "x ".repeat(MAX_TERMS + 1);
         for (text, expected) in [
-            ("a type:PING", "type:PING: choose one of REGISTER, OPTIONS, INVITE, TFTP, DNS, OTHER"),
-            ("city:Gdansk", "city:Gdansk: no field is called that; choose from, to, agent"),
-            ("country:Poland", "country:Poland: give a country's two letters, such as PL, or none"),
-            ("host:pbx", "host:pbx: no host has that name; choose one of pbx-a, pbx-b"),
-            ("from:here", "from:here: give an address, its beginning, or a network"),
+            (
+                "a type:PING",
+                "type:PING: choose one of REGISTER, OPTIONS, INVITE, TFTP, DNS, OTHER",
+            ),
+            (
+                "city:Gdansk",
+                "city:Gdansk: no field is called that; choose from, to, agent",
+            ),
+            (
+                "country:Poland",
+                "country:Poland: give a country's two letters, such as PL, or none",
+            ),
+            (
+                "host:pbx",
+                "host:pbx: no host has that name; choose one of pbx-a, pbx-b",
+            ),
+            (
+                "from:here",
+                "from:here: give an address, its beginning, or a network",
+            ),
             (many.as_str(), "x: search for 16 things at most"),
         ] {
-            let error = AttackFilter::kept_at(Timestamp::ZERO).matching(text, &names()).unwrap_err();
+            let error = AttackFilter::kept_at(Timestamp::ZERO)
+                .matching(text, &names())
+                .unwrap_err();
             assert!(error.to_string().starts_with(expected), "{error}");
         }
     }

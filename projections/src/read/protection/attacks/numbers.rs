@@ -18,10 +18,16 @@ impl Numbers {
         let first = numbers.first().copied().unwrap_or_default();
         let (least, most) = numbers
             .iter()
-            .fold((first, first), |(least, most), number| (least.min(*number), most.max(*number)));
+            .fold((first, first), |(least, most), number| {
+                (least.min(*number), most.max(*number))
+            });
         let bits = u64::BITS - (most - least).leading_zeros();
         if bits == 0 {
-            return Self { least, bits, words: Vec::new() };
+            return Self {
+                least,
+                bits,
+                words: Vec::new(),
+            };
         }
         let mut words = Vec::with_capacity((numbers.len() * bits as usize).div_ceil(64));
         let mut word = 0;

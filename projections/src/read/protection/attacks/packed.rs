@@ -28,13 +28,18 @@ macro_rules! fixed {
 }
 fixed!(u8, u16, u32, u64, u128);
 
-pub(super) fn serialize<T: Fixed, S: Serializer>(numbers: &[T], serializer: S) -> Result<S::Ok, S::Error> {
+pub(super) fn serialize<T: Fixed, S: Serializer>(
+    numbers: &[T],
+    serializer: S,
+) -> Result<S::Ok, S::Error> {
     let mut bytes = Vec::with_capacity(size_of_val(numbers));
     T::put(numbers, &mut bytes);
     serializer.serialize_bytes(&bytes)
 }
 
-pub(super) fn deserialize<'de, T: Fixed, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<T>, D::Error> {
+pub(super) fn deserialize<'de, T: Fixed, D: Deserializer<'de>>(
+    deserializer: D,
+) -> Result<Vec<T>, D::Error> {
     deserializer.deserialize_bytes(Packed(PhantomData))
 }
 

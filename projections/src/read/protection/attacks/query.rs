@@ -66,7 +66,11 @@ impl Shared {
     pub const fn endpoint(&self) -> Option<IpAddr> {
         match self {
             Self::Endpoint(address) => Some(*address),
-            Self::Country(_) | Self::Host(_) | Self::Kind(_) | Self::Rule(_) | Self::UserAgent(_) => None,
+            Self::Country(_)
+            | Self::Host(_)
+            | Self::Kind(_)
+            | Self::Rule(_)
+            | Self::UserAgent(_) => None,
         }
     }
 
@@ -74,7 +78,11 @@ impl Shared {
     pub const fn host(&self) -> Option<HostId> {
         match self {
             Self::Host(host) => Some(*host),
-            Self::Country(_) | Self::Endpoint(_) | Self::Kind(_) | Self::Rule(_) | Self::UserAgent(_) => None,
+            Self::Country(_)
+            | Self::Endpoint(_)
+            | Self::Kind(_)
+            | Self::Rule(_)
+            | Self::UserAgent(_) => None,
         }
     }
 }
@@ -99,11 +107,15 @@ impl AttackLog {
             }
             let left = take - found.len();
             match piece {
-                Piece::Tail => {
-                    found.extend(skipping(&mut skip, self.tail_rows(filter, order)).take(left).cloned())
-                }
+                Piece::Tail => found.extend(
+                    skipping(&mut skip, self.tail_rows(filter, order))
+                        .take(left)
+                        .cloned(),
+                ),
                 Piece::Segment(segment, gone) => {
-                    let Some(selected) = selector.select(segment, gone) else { continue };
+                    let Some(selected) = selector.select(segment, gone) else {
+                        continue;
+                    };
                     if skip > 0 {
                         let count = selected.count();
                         if count <= skip {
@@ -111,7 +123,10 @@ impl AttackLog {
                             continue;
                         }
                     }
-                    let places = selected.places(order).skip(std::mem::take(&mut skip)).take(left);
+                    let places = selected
+                        .places(order)
+                        .skip(std::mem::take(&mut skip))
+                        .take(left);
                     found.extend(places.filter_map(|place| segment.row(place)));
                 }
             }
@@ -122,7 +137,10 @@ impl AttackLog {
     /// The number of matching attacks.
     pub fn count(&self, filter: &AttackFilter) -> usize {
         let in_tail = self.tail_rows(filter, AttackOrder::Oldest).count();
-        self.selected(&Selector::new(filter)).map(|selected| selected.count()).sum::<usize>() + in_tail
+        self.selected(&Selector::new(filter))
+            .map(|selected| selected.count())
+            .sum::<usize>()
+            + in_tail
     }
 
     /// All matching attacks in order. It reads the caller's copy, so it blocks no other thread.
@@ -142,14 +160,26 @@ impl AttackLog {
                 return Either::Left(rows.into_iter());
             };
             let selected = Selector::new(&filter).select(&segment, self.gone_of(piece));
-            let places: Vec<usize> = selected.iter().flat_map(|selected| selected.places(order)).collect();
-            Either::Right(places.into_iter().filter_map(move |place| segment.row(place)))
+            let places: Vec<usize> = selected
+                .iter()
+                .flat_map(|selected| selected.places(order))
+                .collect();
+            Either::Right(
+                places
+                    .into_iter()
+                    .filter_map(move |place| segment.row(place)),
+            )
         })
     }
 
     /// Counts the matching attacks by the values of a field. Returns the most frequent values, in
     /// descending order of count.
-    pub fn count_by(&self, filter: &AttackFilter, by: Dimension, most: usize) -> Vec<(Shared, usize)> {
+    pub fn count_by(
+        &self,
+        filter: &AttackFilter,
+        by: Dimension,
+        most: usize,
+    ) -> Vec<(Shared, usize)> {
         match by {
             Dimension::Country => {
                 let counts = self.tally(filter, |segment| &segment.countries, |row| row.country);
@@ -160,17 +190,27 @@ impl AttackLog {
                 most,
                 Shared::Endpoint,
             ),
-            Dimension::Kind => {
-                first(self.tally(filter, |segment| &segment.kinds, |row| row.attack), most, Shared::Kind)
-            }
-            Dimension::Host => {
-                first(self.tally(filter, |segment| &segment.hosts, |row| row.host), most, Shared::Host)
-            }
-            Dimension::Rule => {
-                first(self.tally(filter, |segment| &segment.rules, |row| row.rule), most, Shared::Rule)
-            }
+            Dimension::Kind => first(
+                self.tally(filter, |segment| &segment.kinds, |row| row.attack),
+                most,
+                Shared::Kind,
+            ),
+            Dimension::Host => first(
+                self.tally(filter, |segment| &segment.hosts, |row| row.host),
+                most,
+                Shared::Host,
+            ),
+            Dimension::Rule => first(
+                self.tally(filter, |segment| &segment.rules, |row| row.rule),
+                most,
+                Shared::Rule,
+            ),
             Dimension::UserAgent => {
-                let counts = self.tally(filter, |segment| &segment.agents, |row| row.user_agent.as_bytes());
+                let counts = self.tally(
+                    filter,
+                    |segment| &segment.agents,
+                    |row| row.user_agent.as_bytes(),
+                );
                 first(counts, most, |agent| Shared::UserAgent(Text::new(agent)))
             }
         }
@@ -192,16 +232,21 @@ impl AttackLog {
         for selected in self.selected(&Selector::new(filter)) {
             let column = column(selected.segment);
             for (code, count) in selected.counts(column).into_iter().enumerate() {
-                if count > 0 && let Some(item) = column.values.item(code) {
+                if count > 0
+                    && let Some(item) = column.values.item(code)
+                {
                     add(item, count as usize);
                 }
             }
         }
-        self.tail_rows(filter, AttackOrder::Oldest).for_each(|row| add(of_row(row), 1));
+        self.tail_rows(filter, AttackOrder::Oldest)
+            .for_each(|row| add(of_row(row), 1));
         let (values, places) = distinct.into_sorted();
         let mut totals: Vec<_> = values.into_iter().map(|value| (value, 0)).collect();
         for (place, count) in places.into_iter().zip(counts) {
-            if let Some((_, total)) = totals.get_mut(place) { *total += count; }
+            if let Some((_, total)) = totals.get_mut(place) {
+                *total += count;
+            }
         }
         totals
     }
@@ -210,34 +255,51 @@ impl AttackLog {
     /// were more than [`MAX_BUCKETS`], the intervals are longer by a whole factor.
     pub fn rate(&self, filter: &AttackFilter, bucket: Duration) -> Vec<Bucket> {
         let one = Page { skip: 0, take: 1 };
-        let time = |order| self.find(filter, order, one).first().map(|row| row.at.nanos());
-        let (Some(first), Some(last)) = (time(AttackOrder::Oldest), time(AttackOrder::Newest)) else {
+        let time = |order| {
+            self.find(filter, order, one)
+                .first()
+                .map(|row| row.at.nanos())
+        };
+        let (Some(first), Some(last)) = (time(AttackOrder::Oldest), time(AttackOrder::Newest))
+        else {
             return Vec::new();
         };
         let width = width(bucket, last.saturating_sub(first));
         let mut buckets: Vec<Bucket> = (first / width..=last / width)
-            .map(|number| Bucket { since: Timestamp::from_nanos(number * width), attacks: 0 })
+            .map(|number| Bucket {
+                since: Timestamp::from_nanos(number * width),
+                attacks: 0,
+            })
             .collect();
         let mut add = |at: u64, attacks: usize| {
-            let place = usize::try_from((at / width).saturating_sub(first / width)).unwrap_or(usize::MAX);
-            if let Some(bucket) = buckets.get_mut(place) { bucket.attacks += attacks; }
+            let place =
+                usize::try_from((at / width).saturating_sub(first / width)).unwrap_or(usize::MAX);
+            if let Some(bucket) = buckets.get_mut(place) {
+                bucket.attacks += attacks;
+            }
         };
         for selected in self.selected(&Selector::new(filter)) {
             let times = &selected.segment.times;
             let mut place = selected.range.start;
             while place < selected.range.end {
                 let at = times.get(place);
-                let next =
-                    times.first_from((at / width + 1).saturating_mul(width), place + 1..selected.range.end);
+                let next = times.first_from(
+                    (at / width + 1).saturating_mul(width),
+                    place + 1..selected.range.end,
+                );
                 add(at, selected.count_within(place..next));
                 place = next;
             }
         }
-        self.tail_rows(filter, AttackOrder::Oldest).for_each(|row| add(row.at.nanos(), 1));
+        self.tail_rows(filter, AttackOrder::Oldest)
+            .for_each(|row| add(row.at.nanos(), 1));
         buckets
     }
 
-    pub(super) fn selected<'a>(&'a self, selector: &Selector<'_>) -> impl Iterator<Item = Selected<'a>> {
+    pub(super) fn selected<'a>(
+        &'a self,
+        selector: &Selector<'_>,
+    ) -> impl Iterator<Item = Selected<'a>> {
         let segments = self.segments.iter().enumerate();
         segments.filter_map(|(place, segment)| selector.select(segment, self.gone_of(place)))
     }
@@ -245,9 +307,15 @@ impl AttackLog {
     fn pieces(&self, order: AttackOrder) -> impl Iterator<Item = Piece<'_>> {
         let count = self.segments.len();
         (0..=count).map(move |piece| {
-            let piece = if order == AttackOrder::Oldest { piece } else { count - piece };
+            let piece = if order == AttackOrder::Oldest {
+                piece
+            } else {
+                count - piece
+            };
             let segment = self.segments.get(piece);
-            segment.map_or(Piece::Tail, |segment| Piece::Segment(segment, self.gone_of(piece)))
+            segment.map_or(Piece::Tail, |segment| {
+                Piece::Segment(segment, self.gone_of(piece))
+            })
         })
     }
 
@@ -257,9 +325,17 @@ impl AttackLog {
         order: AttackOrder,
     ) -> impl Iterator<Item = &'a AttackRow> {
         let count = self.tail.len();
-        let places =
-            (0..count).map(move |place| if order == AttackOrder::Oldest { place } else { count - 1 - place });
-        places.filter_map(|place| self.tail.get(place)).map(Arc::as_ref).filter(|row| filter.fits(row))
+        let places = (0..count).map(move |place| {
+            if order == AttackOrder::Oldest {
+                place
+            } else {
+                count - 1 - place
+            }
+        });
+        places
+            .filter_map(|place| self.tail.get(place))
+            .map(Arc::as_ref)
+            .filter(|row| filter.fits(row))
     }
 }
 
@@ -303,7 +379,11 @@ fn first<T: Copy>(
     shared: impl Fn(T) -> Shared,
 ) -> Vec<(Shared, usize)> {
     counts.sort_by_key(|(_, count)| Reverse(*count));
-    counts.into_iter().take(most).map(|(item, count)| (shared(item), count)).collect()
+    counts
+        .into_iter()
+        .take(most)
+        .map(|(item, count)| (shared(item), count))
+        .collect()
 }
 
 /// The width of a bucket in nanoseconds, widened so that this span does not need too many buckets.

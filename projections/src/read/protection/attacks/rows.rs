@@ -35,10 +35,15 @@ impl CodedRows {
         let mut starts = Vec::with_capacity(values + 1);
         let mut before = 0;
         starts.push(0);
-        starts.extend(codes.counts(0..codes.len(), values).into_iter().map(|count| {
-            before += count;
-            before
-        }));
+        starts.extend(
+            codes
+                .counts(0..codes.len(), values)
+                .into_iter()
+                .map(|count| {
+                    before += count;
+                    before
+                }),
+        );
         let mut order = Vec::new();
         if lookup == Lookup::ByValue {
             order = vec![0; codes.len()];
@@ -54,7 +59,11 @@ impl CodedRows {
                 row += 1;
             });
         }
-        Self { codes, starts, order }
+        Self {
+            codes,
+            starts,
+            order,
+        }
     }
 
     /// The number of values.
@@ -75,7 +84,10 @@ impl CodedRows {
 
     /// The number of rows with one of these values.
     fn count_of(&self, codes: &[u16]) -> usize {
-        codes.iter().map(|code| self.count(usize::from(*code)) as usize).sum()
+        codes
+            .iter()
+            .map(|code| self.count(usize::from(*code)) as usize)
+            .sum()
     }
 
     /// The number of rows of each value in a range. If fewer rows are outside of the range, those
@@ -86,10 +98,18 @@ impl CodedRows {
             return self.codes.counts(range, self.values());
         }
         let ends = self.starts.iter().skip(1);
-        let mut counts: Vec<u32> =
-            ends.zip(&self.starts).map(|(end, start)| end.saturating_sub(*start)).collect();
-        for outside in [0..range.start, range.end..rows].into_iter().filter(|outside| !outside.is_empty()) {
-            for (count, less) in counts.iter_mut().zip(self.codes.counts(outside, self.values())) {
+        let mut counts: Vec<u32> = ends
+            .zip(&self.starts)
+            .map(|(end, start)| end.saturating_sub(*start))
+            .collect();
+        for outside in [0..range.start, range.end..rows]
+            .into_iter()
+            .filter(|outside| !outside.is_empty())
+        {
+            for (count, less) in counts
+                .iter_mut()
+                .zip(self.codes.counts(outside, self.values()))
+            {
                 *count = count.saturating_sub(less);
             }
         }
@@ -99,17 +119,20 @@ impl CodedRows {
     /// Adds the number of marked rows of each value. The first mark belongs to row `from`.
     pub(super) fn count_marked(&self, from: usize, marks: &[u8], counts: &mut [u32]) {
         let mut marks = marks.iter();
-        self.codes.for_each(from..from.saturating_add(marks.len()), |code| {
-            if let (Some(count), Some(mark)) = (counts.get_mut(code), marks.next()) {
-                *count += u32::from(*mark);
-            }
-        });
+        self.codes
+            .for_each(from..from.saturating_add(marks.len()), |code| {
+                if let (Some(count), Some(mark)) = (counts.get_mut(code), marks.next()) {
+                    *count += u32::from(*mark);
+                }
+            });
     }
 
     /// The rows of one value in order, if the column has an index.
     fn rows_of(&self, code: usize) -> &[u16] {
         let start = |code: usize| self.starts.get(code).map_or(0, |start| *start as usize);
-        self.order.get(start(code)..start(code + 1)).unwrap_or_default()
+        self.order
+            .get(start(code)..start(code + 1))
+            .unwrap_or_default()
     }
 
     /// Prepares a search for rows with one of these values, which are sorted.
@@ -121,16 +144,25 @@ impl CodedRows {
         let count = self.count_of(codes);
         let runs = codes.chunk_by(|one, next| one + 1 == *next);
         let access_path = if !self.order.is_empty() && count <= self.codes.len() / RARE {
-            let mut rows: Vec<u16> =
-                codes.iter().flat_map(|code| self.rows_of(usize::from(*code))).copied().collect();
+            let mut rows: Vec<u16> = codes
+                .iter()
+                .flat_map(|code| self.rows_of(usize::from(*code)))
+                .copied()
+                .collect();
             rows.sort_unstable();
             AccessPath::Rows(rows)
         } else if runs.clone().take(RUNS + 1).count() <= RUNS {
-            AccessPath::Runs(&self.codes, runs.filter_map(|run| Some(*run.first()?..=*run.last()?)).collect())
+            AccessPath::Runs(
+                &self.codes,
+                runs.filter_map(|run| Some(*run.first()?..=*run.last()?))
+                    .collect(),
+            )
         } else {
             let mut is_meant = vec![0_u8; self.values()];
             for code in codes {
-                if let Some(slot) = is_meant.get_mut(usize::from(*code)) { *slot = 1; }
+                if let Some(slot) = is_meant.get_mut(usize::from(*code)) {
+                    *slot = 1;
+                }
             }
             AccessPath::Table(&self.codes, is_meant)
         };
@@ -138,7 +170,9 @@ impl CodedRows {
     }
 
     pub(super) fn bytes(&self) -> usize {
-        self.codes.bytes() + size_of_val(self.starts.as_slice()) + size_of_val(self.order.as_slice())
+        self.codes.bytes()
+            + size_of_val(self.starts.as_slice())
+            + size_of_val(self.order.as_slice())
     }
 }
 
@@ -168,11 +202,15 @@ impl MatchingRows<'_> {
             AccessPath::Rows(rows) => {
                 let first = rows.partition_point(|row| usize::from(*row) < from);
                 for row in rows.get(first..).unwrap_or_default() {
-                    let Some(mark) = marks.get_mut(usize::from(*row) - from) else { break };
+                    let Some(mark) = marks.get_mut(usize::from(*row) - from) else {
+                        break;
+                    };
                     *mark = 1;
                 }
             }
-            AccessPath::Runs(codes, runs) => runs.iter().for_each(|run| codes.mark_run(run, from, marks)),
+            AccessPath::Runs(codes, runs) => {
+                runs.iter().for_each(|run| codes.mark_run(run, from, marks))
+            }
             AccessPath::Table(codes, is_meant) => {
                 let mut marks = marks.iter_mut();
                 codes.for_each(range, |code| {
@@ -195,11 +233,17 @@ mod tests {
         let items: Vec<u32> = (0..2_000).map(|number| number % 300).collect();
         for lookup in [Lookup::Scan, Lookup::ByValue] {
             let column = Column::<Vec<u32>>::of(items.iter().copied(), lookup);
-            for wanted in [vec![], vec![5], (0..40).collect(), (0..300).collect::<Vec<u16>>()] {
+            for wanted in [
+                vec![],
+                vec![5],
+                (0..40).collect(),
+                (0..300).collect::<Vec<u16>>(),
+            ] {
                 let mut marks = vec![0; 1_500];
                 let having = column.rows.having(&wanted);
                 having.mark(250, &mut marks);
-                let expected = |row: usize| u8::from(wanted.contains(&u16::try_from(row % 300).unwrap()));
+                let expected =
+                    |row: usize| u8::from(wanted.contains(&u16::try_from(row % 300).unwrap()));
                 let expected: Vec<u8> = (250..1_750).map(expected).collect();
                 assert_eq!(marks, expected, "{lookup:?} {}", wanted.len());
                 let mut counts = vec![0; 300];

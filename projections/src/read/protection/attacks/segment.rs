@@ -65,7 +65,10 @@ impl RowSum {
 
     #[must_use]
     pub(super) fn plus(mut self, other: Self) -> Self {
-        self.0.iter_mut().zip(other.0).for_each(|(lane, other)| *lane = lane.wrapping_add(other));
+        self.0
+            .iter_mut()
+            .zip(other.0)
+            .for_each(|(lane, other)| *lane = lane.wrapping_add(other));
         self
     }
 }
@@ -84,13 +87,16 @@ impl Segment {
     {
         Self {
             rows: rows.len(),
-            sum: rows.clone().fold(RowSum::default(), |sum, row| sum.plus(RowSum::of(row))),
+            sum: rows
+                .clone()
+                .fold(RowSum::default(), |sum, row| sum.plus(RowSum::of(row))),
             text_bytes: rows.clone().map(AttackRow::text_bytes).sum(),
             indexes: numbers(rows.clone().map(|row| row.id.index.get())),
             ordinals: numbers(rows.clone().map(|row| u64::from(row.id.ordinal))),
             times: numbers(rows.clone().map(|row| row.at.nanos())),
             delays: numbers(
-                rows.clone().map(|row| zigzag_encode(row.at.nanos().wrapping_sub(row.observed_at.nanos()))),
+                rows.clone()
+                    .map(|row| zigzag_encode(row.at.nanos().wrapping_sub(row.observed_at.nanos()))),
             ),
             source_ports: numbers(rows.clone().map(|row| u64::from(row.source_port))),
             counts: numbers(rows.clone().map(|row| u64::from(row.count))),
@@ -101,7 +107,10 @@ impl Segment {
             kinds: column(rows.clone().map(|row| row.attack)),
             rules: column(rows.clone().map(|row| row.rule)),
             details: column(rows.clone().map(details)),
-            agents: Column::of(rows.clone().map(|row| row.user_agent.as_bytes()), Lookup::Scan),
+            agents: Column::of(
+                rows.clone().map(|row| row.user_agent.as_bytes()),
+                Lookup::Scan,
+            ),
             accounts: Column::of(rows.clone().map(|row| row.account.as_bytes()), Lookup::Scan),
             lines: ShownTexts::of(rows.clone().map(|row| row.line.as_bytes())),
             countries: column(rows.map(|row| row.country)),
@@ -110,10 +119,13 @@ impl Segment {
 
     /// Joins rows of several segments.
     pub(super) fn join(parts: &[(&Self, Range<usize>)]) -> Self {
-        let sums = parts.iter().map(|(segment, range)| segment.sum_of(range.clone()));
-        let (sum, text_bytes) = sums.fold((RowSum::default(), 0), |(sum, bytes), (more, more_bytes)| {
-            (sum.plus(more), bytes + more_bytes)
-        });
+        let sums = parts
+            .iter()
+            .map(|(segment, range)| segment.sum_of(range.clone()));
+        let (sum, text_bytes) = sums.fold(
+            (RowSum::default(), 0),
+            |(sum, bytes), (more, more_bytes)| (sum.plus(more), bytes + more_bytes),
+        );
         Self {
             rows: parts.iter().map(|(_, range)| range.len()).sum(),
             sum,
@@ -149,7 +161,9 @@ impl Segment {
         Some(AttackRow {
             id: self.id(place),
             at: Timestamp::from_nanos(at),
-            observed_at: Timestamp::from_nanos(at.wrapping_sub(zigzag_decode(self.delays.get(place)))),
+            observed_at: Timestamp::from_nanos(
+                at.wrapping_sub(zigzag_decode(self.delays.get(place))),
+            ),
             host: self.hosts.get(place)?,
             source: self.sources.get(place)?,
             source_port: u16::try_from(self.source_ports.get(place)).ok()?,
@@ -172,7 +186,10 @@ impl Segment {
     /// A row's position in the log.
     pub(super) fn id(&self, place: usize) -> Position {
         let ordinal = u16::try_from(self.ordinals.get(place)).unwrap_or(u16::MAX);
-        Position { index: LogIndex::new(self.indexes.get(place)), ordinal }
+        Position {
+            index: LogIndex::new(self.indexes.get(place)),
+            ordinal,
+        }
     }
 
     /// The rows of an entry.
@@ -211,14 +228,24 @@ impl Segment {
 
     /// Bytes of the texts of a row.
     pub(super) fn text_bytes_of(&self, place: usize) -> u64 {
-        let texts = [self.agents.get(place), self.accounts.get(place), self.lines.get(place)];
+        let texts = [
+            self.agents.get(place),
+            self.accounts.get(place),
+            self.lines.get(place),
+        ];
         text_bytes(texts.map(Option::unwrap_or_default))
     }
 
     /// Approximate bytes in memory.
     pub(super) fn bytes(&self) -> usize {
-        let numbers =
-            [&self.indexes, &self.ordinals, &self.times, &self.delays, &self.source_ports, &self.counts];
+        let numbers = [
+            &self.indexes,
+            &self.ordinals,
+            &self.times,
+            &self.delays,
+            &self.source_ports,
+            &self.counts,
+        ];
         numbers.iter().map(|column| column.bytes()).sum::<usize>()
             + self.hosts.bytes()
             + self.sources.bytes()
@@ -259,12 +286,17 @@ fn of_each<'a, C>(
     parts: &[(&'a Segment, Range<usize>)],
     column: fn(&Segment) -> &C,
 ) -> Vec<(&'a C, Range<usize>)> {
-    parts.iter().map(|(segment, range)| (column(segment), range.clone())).collect()
+    parts
+        .iter()
+        .map(|(segment, range)| (column(segment), range.clone()))
+        .collect()
 }
 
 fn join_numbers(parts: &[(&Segment, Range<usize>)], column: fn(&Segment) -> &Numbers) -> Numbers {
     let mut numbers = Vec::with_capacity(parts.iter().map(|(_, range)| range.len()).sum());
-    parts.iter().for_each(|(segment, range)| column(segment).append_to(range.clone(), &mut numbers));
+    parts
+        .iter()
+        .for_each(|(segment, range)| column(segment).append_to(range.clone(), &mut numbers));
     Numbers::of(&numbers)
 }
 
@@ -293,13 +325,24 @@ mod tests {
         let one = Segment::of(rows[..200].iter());
         let two = Segment::of(rows[200..].iter());
         let joined = Segment::join(&[(&one, 5..200), (&two, 0..50)]);
-        let read: Vec<AttackRow> = (0..joined.len()).map(|place| joined.row(place).unwrap()).collect();
+        let read: Vec<AttackRow> = (0..joined.len())
+            .map(|place| joined.row(place).unwrap())
+            .collect();
         assert_eq!(read, rows[5..250]);
         assert_eq!(joined.row(245), None);
         let whole = Segment::of(rows[5..250].iter());
-        assert_eq!((joined.sum, joined.text_bytes), (whole.sum, whole.text_bytes));
+        assert_eq!(
+            (joined.sum, joined.text_bytes),
+            (whole.sum, whole.text_bytes)
+        );
         assert_eq!(joined.bytes(), whole.bytes());
-        assert_eq!((joined.behind(LogIndex::new(9)), joined.behind(LogIndex::new(u64::MAX))), (5, 245));
+        assert_eq!(
+            (
+                joined.behind(LogIndex::new(9)),
+                joined.behind(LogIndex::new(u64::MAX))
+            ),
+            (5, 245)
+        );
         assert_eq!(joined.since(rows[9].at), 4);
     }
 }

@@ -41,7 +41,14 @@ struct Marking<'a> {
 impl<'a> Selector<'a> {
     pub(super) fn new(filter: &'a AttackFilter) -> Self {
         let finder = |term: &'a Term| term.condition.text().map(|text| Finder::new(text.part()));
-        Self { range: filter.range, terms: filter.terms.iter().map(|term| (term, finder(term))).collect() }
+        Self {
+            range: filter.range,
+            terms: filter
+                .terms
+                .iter()
+                .map(|term| (term, finder(term)))
+                .collect(),
+        }
     }
 
     /// The matching rows without the dropped first ones; `None` if there are certainly none.
@@ -51,22 +58,41 @@ impl<'a> Selector<'a> {
             return None;
         }
         let mut terms = Vec::new();
-        for (Term { condition, is_excluded }, finder) in &self.terms {
+        for (
+            Term {
+                condition,
+                is_excluded,
+            },
+            finder,
+        ) in &self.terms
+        {
             if let Condition::Owned(systems) = condition {
                 terms.push(owned(systems, segment)?);
                 continue;
             }
             let mut values = values(condition, finder.as_ref(), segment);
             values.retain(|(_, codes)| !codes.is_empty());
-            let fits_all = values.iter().any(|(rows, codes)| codes.len() == rows.values());
+            let fits_all = values
+                .iter()
+                .any(|(rows, codes)| codes.len() == rows.values());
             if !fits_all && !values.is_empty() {
-                let columns = values.iter().map(|(rows, codes)| (0, rows.having(codes))).collect();
-                terms.push(Marking { columns, is_excluded: *is_excluded });
+                let columns = values
+                    .iter()
+                    .map(|(rows, codes)| (0, rows.having(codes)))
+                    .collect();
+                terms.push(Marking {
+                    columns,
+                    is_excluded: *is_excluded,
+                });
             } else if fits_all == *is_excluded {
                 return None;
             }
         }
-        Some(Selected { segment, range, terms })
+        Some(Selected {
+            segment,
+            range,
+            terms,
+        })
     }
 }
 
@@ -75,12 +101,24 @@ fn owned<'s>(systems: &crate::decide::Systems, segment: &'s Segment) -> Option<M
     let victims = &segment.victims;
     let mut by_first_row = std::collections::BTreeMap::<usize, Vec<u16>>::new();
     for code in victims.codes_where(|victim| systems.since(victim).is_some()) {
-        let since = victims.values.item(code.into()).and_then(|victim| systems.since(victim))?;
-        by_first_row.entry(segment.since(since)).or_default().push(code);
+        let since = victims
+            .values
+            .item(code.into())
+            .and_then(|victim| systems.since(victim))?;
+        by_first_row
+            .entry(segment.since(since))
+            .or_default()
+            .push(code);
     }
-    let columns =
-        Vec::from_iter(by_first_row.iter().map(|(first, codes)| (*first, victims.rows.having(codes))));
-    (!columns.is_empty()).then_some(Marking { columns, is_excluded: false })
+    let columns = Vec::from_iter(
+        by_first_row
+            .iter()
+            .map(|(first, codes)| (*first, victims.rows.having(codes))),
+    );
+    (!columns.is_empty()).then_some(Marking {
+        columns,
+        is_excluded: false,
+    })
 }
 
 /// The columns that a condition searches, with their matching values.
@@ -95,7 +133,17 @@ fn values<'s>(
     ) -> (&CodedRows, Vec<u16>) {
         (&column.rows, column.codes_where(fits))
     }
-    let Segment { hosts, sources, victims, agents, accounts, kinds, rules, countries, .. } = segment;
+    let Segment {
+        hosts,
+        sources,
+        victims,
+        agents,
+        accounts,
+        kinds,
+        rules,
+        countries,
+        ..
+    } = segment;
     let containing = |column: &'s Column<_>| (&column.rows, texts(column, finder));
     match condition {
         Condition::Anywhere(text, meant) => vec![
@@ -115,19 +163,26 @@ fn values<'s>(
         Condition::Host(meant) => vec![some(hosts, |host| meant.contains(&host))],
         Condition::Owned(_) => Vec::new(), // See `owned`.
         Condition::System { ranges, is_within } => {
-            vec![(&victims.rows, victims.codes_where(|victim| ranges.contains(victim) == *is_within))]
+            vec![(
+                &victims.rows,
+                victims.codes_where(|victim| ranges.contains(victim) == *is_within),
+            )]
         }
     }
 }
 
 fn texts(column: &Column<super::texts::Texts>, finder: Option<&Finder<'_>>) -> Vec<u16> {
-    finder.map(|finder| column.values.containing(finder)).unwrap_or_default()
+    finder
+        .map(|finder| column.values.containing(finder))
+        .unwrap_or_default()
 }
 
 impl Stretch {
     /// The rows of a segment in the filter's time range, without the dropped first ones.
     fn rows(&self, segment: &Segment, gone: usize) -> Range<usize> {
-        let end = self.until.map_or(segment.len(), |until| segment.since(until));
+        let end = self
+            .until
+            .map_or(segment.len(), |until| segment.since(until));
         gone.max(segment.since(self.since))..end.min(segment.behind(self.last))
     }
 }
@@ -135,11 +190,20 @@ impl Stretch {
 impl<'a> Selected<'a> {
     /// The number of selected rows.
     pub(super) fn count(&self) -> usize {
-        if let [Marking { columns, is_excluded }] = self.terms.as_slice()
+        if let [
+            Marking {
+                columns,
+                is_excluded,
+            },
+        ] = self.terms.as_slice()
             && let [(0, MatchingRows { count, .. })] = columns.as_slice()
             && self.range.len() == self.segment.len()
         {
-            return if *is_excluded { self.range.len() - count } else { *count };
+            return if *is_excluded {
+                self.range.len() - count
+            } else {
+                *count
+            };
         }
         self.count_within(self.range.clone())
     }
@@ -166,7 +230,9 @@ impl<'a> Selected<'a> {
                 continue;
             }
             for code in ones(start, &marks).filter_map(|place| column.rows.code(place)) {
-                if let Some(count) = counts.get_mut(code) { *count += 1; }
+                if let Some(count) = counts.get_mut(code) {
+                    *count += 1;
+                }
             }
         }
         counts
@@ -181,7 +247,9 @@ impl<'a> Selected<'a> {
                 Box::new(blocks(self.range.clone()).flat_map(|block| self.marked(block)))
             }
             (AttackOrder::Newest, false) => Box::new(
-                blocks(self.range.clone()).rev().flat_map(|block| self.marked(block).into_iter().rev()),
+                blocks(self.range.clone())
+                    .rev()
+                    .flat_map(|block| self.marked(block).into_iter().rev()),
             ),
         }
     }
@@ -192,7 +260,11 @@ impl<'a> Selected<'a> {
         if count(&marks) <= marks.len() / RARE {
             return ones(start, &marks).collect();
         }
-        (start..).zip(marks).filter(|(_, mark)| *mark != 0).map(|(place, _)| place).collect()
+        (start..)
+            .zip(marks)
+            .filter(|(_, mark)| *mark != 0)
+            .map(|(place, _)| place)
+            .collect()
     }
 
     /// A byte for each row of the block: 1 if the row matches all terms, otherwise 0.
@@ -200,7 +272,10 @@ impl<'a> Selected<'a> {
         let mut terms = self.terms.iter().map(|term| term.marks(block.clone()));
         let mut fitting = terms.next().unwrap_or_else(|| vec![1; block.len()]);
         for marks in terms {
-            fitting.iter_mut().zip(&marks).for_each(|(fits, mark)| *fits &= *mark);
+            fitting
+                .iter_mut()
+                .zip(&marks)
+                .for_each(|(fits, mark)| *fits &= *mark);
         }
         fitting
     }
@@ -212,7 +287,10 @@ impl Marking<'_> {
         let mut marks = vec![0_u8; block.len()];
         for (first, having) in self.columns.iter().filter(|(first, _)| *first < block.end) {
             let first = block.start.max(*first);
-            having.mark(first, marks.get_mut(first - block.start..).unwrap_or_default());
+            having.mark(
+                first,
+                marks.get_mut(first - block.start..).unwrap_or_default(),
+            );
         }
         if self.is_excluded {
             marks.iter_mut().for_each(|mark| *mark ^= 1);

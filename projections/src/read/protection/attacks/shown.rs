@@ -29,7 +29,8 @@ impl ShownTexts {
 
     /// Joins the columns of several segments.
     pub(super) fn join(parts: &[(&Self, Range<usize>)]) -> Self {
-        let mut distinct = Distinct::with_capacity(parts.iter().map(|(part, _)| part.values.len()).sum());
+        let mut distinct =
+            Distinct::with_capacity(parts.iter().map(|(part, _)| part.values.len()).sum());
         let mut places = Vec::with_capacity(parts.len());
         for (Self { values, codes }, range) in parts {
             // The full range of rows uses every text.
@@ -39,12 +40,20 @@ impl ShownTexts {
             };
             places.push(list_used(values, &used, &mut distinct));
         }
-        let codes = recoded(parts.iter().map(|(part, range)| (&part.codes, range.clone())), &places);
+        let codes = recoded(
+            parts
+                .iter()
+                .map(|(part, range)| (&part.codes, range.clone())),
+            &places,
+        );
         Self::new(&distinct.into_values(), codes)
     }
 
     fn new(values: &[&[u8]], codes: Vec<u16>) -> Self {
-        Self { values: Lines::of(values), codes: Codes::new(codes, values.len()) }
+        Self {
+            values: Lines::of(values),
+            codes: Codes::new(codes, values.len()),
+        }
     }
 
     /// A row's text.
@@ -59,13 +68,19 @@ impl ShownTexts {
 
 impl From<Column<Lines>> for ShownTexts {
     fn from(Column { values, rows }: Column<Lines>) -> Self {
-        Self { values, codes: rows.codes }
+        Self {
+            values,
+            codes: rows.codes,
+        }
     }
 }
 
 impl From<ShownTexts> for Column<Lines> {
     fn from(ShownTexts { values, codes }: ShownTexts) -> Self {
-        Self { rows: CodedRows::new(codes, values.len(), Lookup::Scan), values }
+        Self {
+            rows: CodedRows::new(codes, values.len(), Lookup::Scan),
+            values,
+        }
     }
 }
 
@@ -90,6 +105,9 @@ mod tests {
     fn a_join_keeps_no_text_of_the_rows_that_it_leaves_out() {
         let column = ShownTexts::of([&b"erased"[..], b"kept", b"kept"].into_iter());
         let joined = ShownTexts::join(&[(&column, 1..3)]);
-        assert_eq!((joined.values.len(), joined.get(1), joined.get(2)), (1, Some(&b"kept"[..]), None));
+        assert_eq!(
+            (joined.values.len(), joined.get(1), joined.get(2)),
+            (1, Some(&b"kept"[..]), None)
+        );
     }
 }

@@ -36,13 +36,19 @@ impl AttackLog {
     /// of all sources.
     pub fn by_source(&self, filter: &AttackFilter, page: Page) -> Found<SourceRow> {
         let most = page.skip.saturating_add(page.take);
-        let values: usize = self.segments.iter().map(|segment| segment.sources.rows.values()).sum();
+        let values: usize = self
+            .segments
+            .iter()
+            .map(|segment| segment.sources.rows.values())
+            .sum();
         let rounds = values.div_ceil(GROUPED).max(1);
         let rank = |group: &SourceGroup| (Reverse(group.attacks), group.source);
         let mut top = Vec::new();
         let mut total = 0;
         for round in 0..rounds {
-            let sources = self.sources(filter, |source| rounds == 1 || slot(source, rounds) == round);
+            let sources = self.sources(filter, |source| {
+                rounds == 1 || slot(source, rounds) == round
+            });
             total += sources.len();
             top.extend(sources);
             if most < top.len() {
@@ -51,18 +57,29 @@ impl AttackLog {
             }
         }
         top.sort_unstable_by_key(rank);
-        let items = top.into_iter().skip(page.skip).map(SourceGroup::row).collect();
+        let items = top
+            .into_iter()
+            .skip(page.skip)
+            .map(SourceGroup::row)
+            .collect();
         Found { items, total }
     }
 
-    fn sources(&self, filter: &AttackFilter, is_meant: impl Fn(IpAddr) -> bool) -> Vec<SourceGroup> {
+    fn sources(
+        &self,
+        filter: &AttackFilter,
+        is_meant: impl Fn(IpAddr) -> bool,
+    ) -> Vec<SourceGroup> {
         // Most sources attack repeatedly. Those are counted in place, and only new sources are
         // sorted.
         let mut groups = Vec::new();
         let mut new = Vec::new();
         for selected in self.selected(&Selector::new(filter)) {
             let mut place = 0;
-            for group in groups_of(&selected).into_iter().filter(|group| is_meant(group.source)) {
+            for group in groups_of(&selected)
+                .into_iter()
+                .filter(|group| is_meant(group.source))
+            {
                 place = seek(&groups, place, group.source);
                 match groups.get_mut(place) {
                     Some(known) if known.source == group.source => known.add(&group),
@@ -74,7 +91,9 @@ impl AttackLog {
                 merge(&mut groups);
             }
         }
-        let in_tail = self.tail_rows(filter, AttackOrder::Oldest).filter(|row| is_meant(row.source));
+        let in_tail = self
+            .tail_rows(filter, AttackOrder::Oldest)
+            .filter(|row| is_meant(row.source));
         groups.extend(new.into_iter().chain(in_tail.map(SourceGroup::of)));
         merge(&mut groups);
         groups
@@ -98,7 +117,14 @@ impl SourceGroup {
         let source = row.source;
         let country = row.country;
         let kinds = kind_bit(row.attack);
-        Self { source, country, attacks: 1, first: at, last: at, kinds }
+        Self {
+            source,
+            country,
+            attacks: 1,
+            first: at,
+            last: at,
+            kinds,
+        }
     }
 
     fn add(&mut self, later: &Self) {
@@ -109,16 +135,36 @@ impl SourceGroup {
     }
 
     fn row(self) -> SourceRow {
-        let Self { source, country, attacks, first, last, kinds } = self;
+        let Self {
+            source,
+            country,
+            attacks,
+            first,
+            last,
+            kinds,
+        } = self;
         let first = Timestamp::from_nanos(first);
         let last = Timestamp::from_nanos(last);
-        let kinds = AttackKind::ALL.into_iter().filter(|kind| kinds & kind_bit(*kind) != 0).collect();
-        SourceRow { source, country, attacks, first, last, kinds }
+        let kinds = AttackKind::ALL
+            .into_iter()
+            .filter(|kind| kinds & kind_bit(*kind) != 0)
+            .collect();
+        SourceRow {
+            source,
+            country,
+            attacks,
+            first,
+            last,
+            kinds,
+        }
     }
 }
 
 fn kind_bit(kind: AttackKind) -> u8 {
-    AttackKind::ALL.iter().position(|one| *one == kind).map_or(0, |bit| 1 << bit)
+    AttackKind::ALL
+        .iter()
+        .position(|one| *one == kind)
+        .map_or(0, |bit| 1 << bit)
 }
 
 /// The sources of some rows of a segment, in their order.
@@ -126,13 +172,20 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
     /// Rows of one source: their number, the first and the last, and their kinds.
     #[derive(Clone, Copy, Default)]
     struct Rows(u32, u32, u32, u8);
-    let Segment { sources, kinds, countries, times, .. } = selected.segment;
+    let Segment {
+        sources,
+        kinds,
+        countries,
+        times,
+        ..
+    } = selected.segment;
     let bits: Vec<u8> = kinds.values.iter().map(|kind| kind_bit(*kind)).collect();
     let mut held = vec![Rows::default(); sources.rows.values()];
     for place in selected.places(AttackOrder::Oldest) {
         let rows = sources.rows.code(place).and_then(|code| held.get_mut(code));
         let bit = kinds.rows.code(place).and_then(|code| bits.get(code));
-        let (Some(Rows(count, first, last, kinds)), Some(bit), Ok(row)) = (rows, bit, u32::try_from(place))
+        let (Some(Rows(count, first, last, kinds)), Some(bit), Ok(row)) =
+            (rows, bit, u32::try_from(place))
         else {
             continue;
         };
@@ -143,13 +196,23 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
         *count += 1;
         *kinds |= bit;
     }
-    let held = held.into_iter().enumerate().filter(|(_, Rows(count, ..))| *count > 0);
+    let held = held
+        .into_iter()
+        .enumerate()
+        .filter(|(_, Rows(count, ..))| *count > 0);
     let group = |(code, Rows(count, first, last, kinds))| {
         let source = sources.values.item(code)?;
         let country = countries.get(last as usize)?;
         let first = times.get(first as usize);
         let last = times.get(last as usize);
-        Some(SourceGroup { source, country, attacks: count as usize, first, last, kinds })
+        Some(SourceGroup {
+            source,
+            country,
+            attacks: count as usize,
+            first,
+            last,
+            kinds,
+        })
     };
     held.filter_map(group).collect()
 }
@@ -158,7 +221,10 @@ fn groups_of(selected: &Selected<'_>) -> Vec<SourceGroup> {
 fn seek(groups: &[SourceGroup], mut place: usize, source: IpAddr) -> usize {
     // The index is near in most cases, so a few strides touch less memory than a binary search.
     for stride in [64, 8, 1] {
-        while groups.get(place + stride - 1).is_some_and(|group| group.source < source) {
+        while groups
+            .get(place + stride - 1)
+            .is_some_and(|group| group.source < source)
+        {
             place += stride;
         }
     }

@@ -5,7 +5,10 @@ pub(super) fn row(number: u64) -> AttackRow {
     let at = Timestamp::from_seconds(1_000 + number);
     let last = u8::try_from(number % 256).unwrap();
     AttackRow {
-        id: Position { index: LogIndex::new(number), ordinal: 0 },
+        id: Position {
+            index: LogIndex::new(number),
+            ordinal: 0,
+        },
         at,
         observed_at: at,
         host: HostId::new(1),
@@ -13,7 +16,11 @@ pub(super) fn row(number: u64) -> AttackRow {
         source_port: 5_071,
         victim: IpAddr::from([10, 1, 35, 18]),
         victim_port: 5_060,
-        attack: if number.is_multiple_of(2) { AttackKind::Register } else { AttackKind::Options },
+        attack: if number.is_multiple_of(2) {
+            AttackKind::Register
+        } else {
+            AttackKind::Options
+        },
         rule: Rule::BlockedUserAgent,
         evidence: Evidence::Proven,
         sanction: Sanction::Block,
@@ -29,17 +36,34 @@ pub(super) fn row(number: u64) -> AttackRow {
 
 #[test]
 fn texts_count_as_long_as_they_are_shown() {
-    let hostile = AttackRow { user_agent: Text::new(&[1; 100]), account: Text::default(), ..row(1) };
-    let plain = AttackRow { user_agent: Text::new(&[b'a'; 100]), ..hostile.clone() };
-    assert_eq!((hostile.text_bytes(), plain.text_bytes()), (700, 100), "\\u0001 has six letters");
-    let mut log = AttackLog::with_limit(Limit { rows: usize::MAX, text_bytes: 7_000 });
+    let hostile = AttackRow {
+        user_agent: Text::new(&[1; 100]),
+        account: Text::default(),
+        ..row(1)
+    };
+    let plain = AttackRow {
+        user_agent: Text::new(&[b'a'; 100]),
+        ..hostile.clone()
+    };
+    assert_eq!(
+        (hostile.text_bytes(), plain.text_bytes()),
+        (700, 100),
+        "\\u0001 has six letters"
+    );
+    let mut log = AttackLog::with_limit(Limit {
+        rows: usize::MAX,
+        text_bytes: 7_000,
+    });
     (0..2 * TAIL_ROWS).for_each(|_| log.add(hostile.clone()));
     assert_eq!((log.len(), log.text_bytes), (10, 7_000));
 }
 
 #[test]
 fn the_oldest_attacks_make_room_and_are_counted() {
-    let mut log = AttackLog::with_limit(Limit { rows: 3, text_bytes: u64::MAX });
+    let mut log = AttackLog::with_limit(Limit {
+        rows: 3,
+        text_bytes: u64::MAX,
+    });
     (1..=5).for_each(|number| log.add(row(number)));
     let filter = AttackFilter::kept_at(row(5).at);
     let kept = log.find(&filter, AttackOrder::Newest, crate::read::Page::ALL);

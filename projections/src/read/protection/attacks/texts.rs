@@ -80,14 +80,30 @@ impl Dictionary for Texts {
         let searched = if items.iter().all(|text| is_printable(text)) {
             if !kept.bytes.iter().any(u8::is_ascii_uppercase) {
                 let trigrams = TrigramFilter::of(&kept.bytes);
-                return Self { kept, searched: Lines::default(), trigrams };
+                return Self {
+                    kept,
+                    searched: Lines::default(),
+                    trigrams,
+                };
             }
-            Lines { bytes: kept.bytes.to_ascii_lowercase(), ends: kept.ends.clone() }
+            Lines {
+                bytes: kept.bytes.to_ascii_lowercase(),
+                ends: kept.ends.clone(),
+            }
         } else {
-            Lines::gather(&items.iter().map(|text| TextFilter::shown(text)).collect::<Vec<_>>())
+            Lines::gather(
+                &items
+                    .iter()
+                    .map(|text| TextFilter::shown(text))
+                    .collect::<Vec<_>>(),
+            )
         };
         let trigrams = TrigramFilter::of(&searched.bytes);
-        Self { kept, searched, trigrams }
+        Self {
+            kept,
+            searched,
+            trigrams,
+        }
     }
 
     #[inline]
@@ -106,7 +122,11 @@ impl Texts {
         if !self.trigrams.may_have(part.needle()) {
             return Vec::new();
         }
-        let lines = if self.searched.ends.is_empty() { &self.kept } else { &self.searched };
+        let lines = if self.searched.ends.is_empty() {
+            &self.kept
+        } else {
+            &self.searched
+        };
         let mut codes = Vec::new();
         let mut from = 0;
         while let Some(found) = lines.bytes.get(from..).and_then(|rest| part.find(rest)) {
@@ -117,7 +137,9 @@ impl Texts {
                 true => lines.ends.partition_point(is_before),
                 false => next,
             };
-            let Some(end) = lines.ends.get(code) else { break };
+            let Some(end) = lines.ends.get(code) else {
+                break;
+            };
             codes.push(short(code));
             from = *end as usize;
         }
@@ -170,7 +192,11 @@ impl TrigramFilter {
 }
 
 fn triples(bytes: &[u8]) -> impl Iterator<Item = u32> {
-    let triple = |bytes: &[u8]| bytes.iter().fold(0, |triple, byte| triple << 8 | u32::from(*byte));
+    let triple = |bytes: &[u8]| {
+        bytes
+            .iter()
+            .fold(0, |triple, byte| triple << 8 | u32::from(*byte))
+    };
     bytes.windows(3).map(triple)
 }
 
@@ -188,7 +214,13 @@ mod tests {
 
     #[test]
     fn parts_of_texts_are_found_as_they_are_shown() {
-        let texts: [&[u8]; 5] = [b"", b"\xffElite", b"Friendly-Scanner", b"a\nb", "b\u{202e}".as_bytes()];
+        let texts: [&[u8]; 5] = [
+            b"",
+            b"\xffElite",
+            b"Friendly-Scanner",
+            b"a\nb",
+            "b\u{202e}".as_bytes(),
+        ];
         let texts = Texts::of(&texts);
         let found = |part: &str| texts.containing(&memmem::Finder::new(part));
         assert_eq!(found("elite"), [1]);
@@ -201,14 +233,17 @@ mod tests {
 
     #[test]
     fn a_sieve_passes_existing_texts_and_few_others() {
-        let texts: Vec<String> = (10_000..12_000).map(|number| format!("agent {number}")).collect();
+        let texts: Vec<String> = (10_000..12_000)
+            .map(|number| format!("agent {number}"))
+            .collect();
         let texts = Texts::of(&texts.iter().map(|text| text.as_bytes()).collect::<Vec<_>>());
         assert!(!texts.trigrams.0.is_empty());
         for number in 10_000..12_000_u16 {
             let found = texts.containing(&memmem::Finder::new(&number.to_string()));
             assert_eq!(found, [number - 10_000]);
         }
-        let stopped = (0..1_000).filter(|number| !texts.trigrams.may_have(format!("x{number}y").as_bytes()));
+        let stopped =
+            (0..1_000).filter(|number| !texts.trigrams.may_have(format!("x{number}y").as_bytes()));
         assert!(stopped.count() > 900);
     }
 }

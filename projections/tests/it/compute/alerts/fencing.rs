@@ -8,17 +8,32 @@ use projections::readiness::{GapKind, Readiness, left_to_majority};
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
-    (AlertKind::FenceUnheard, isolate_ports, |fixture| probe(&mut fixture.cluster, TWO, good_path(TWO))),
-    (AlertKind::FenceUnheard, isolate_ports, |fixture| choose(&mut fixture.cluster, NetworkFence::Majority)),
+    (AlertKind::FenceUnheard, isolate_ports, |fixture| {
+        probe(&mut fixture.cluster, TWO, good_path(TWO))
+    }),
+    (AlertKind::FenceUnheard, isolate_ports, |fixture| {
+        choose(&mut fixture.cluster, NetworkFence::Majority)
+    }),
 ];
 
 fn good_path(host: HostId) -> GuestPath {
-    let peers = [ONE, TWO, THREE].into_iter().filter(|peer| *peer != host).map(|peer| (peer, true));
-    GuestPath { gateway: Some(mac(9)), has_address: true, peers: peers.collect(), ..GuestPath::default() }
+    let peers = [ONE, TWO, THREE]
+        .into_iter()
+        .filter(|peer| *peer != host)
+        .map(|peer| (peer, true));
+    GuestPath {
+        gateway: Some(mac(9)),
+        has_address: true,
+        peers: peers.collect(),
+        ..GuestPath::default()
+    }
 }
 
 fn probe(cluster: &mut Cluster, host: HostId, path: GuestPath) {
-    cluster.report(host, Report::Fencing(FencingReport::Paths(vec![("lan".to_owned(), path)])));
+    cluster.report(
+        host,
+        Report::Fencing(FencingReport::Paths(vec![("lan".to_owned(), path)])),
+    );
 }
 
 fn share_a_switch(cluster: &mut Cluster) {
@@ -29,7 +44,10 @@ fn share_a_switch(cluster: &mut Cluster) {
 }
 
 fn choose(cluster: &mut Cluster, fence: NetworkFence) {
-    cluster.grant(ComputeCommand::Routing(RoutingCommand::SetFence { network: "lan".to_owned(), fence }));
+    cluster.grant(ComputeCommand::Routing(RoutingCommand::SetFence {
+        network: "lan".to_owned(),
+        fence,
+    }));
 }
 
 /// The gateway fences `pbx`, and the second host stands by.
@@ -38,15 +56,29 @@ fn armed() -> Fixture {
     let cluster = &mut fixture.cluster;
     share_a_switch(cluster);
     cluster.due();
-    let since = cluster.state().fence_of(cluster.pbx).expect("it is not arming").since;
-    cluster.report(ONE, Report::Fencing(FencingReport::Staged(vec![(cluster.pbx, since)])));
+    let since = cluster
+        .state()
+        .fence_of(cluster.pbx)
+        .expect("it is not arming")
+        .since;
+    cluster.report(
+        ONE,
+        Report::Fencing(FencingReport::Staged(vec![(cluster.pbx, since)])),
+    );
     assert!(cluster.state().is_armed(cluster.pbx));
     fixture
 }
 
 fn isolate_ports(fixture: &mut Fixture) {
     *fixture = armed();
-    probe(&mut fixture.cluster, TWO, GuestPath { peers: vec![(ONE, false)], ..good_path(TWO) });
+    probe(
+        &mut fixture.cluster,
+        TWO,
+        GuestPath {
+            peers: vec![(ONE, false)],
+            ..good_path(TWO)
+        },
+    );
 }
 
 fn ask(fixture: &mut Fixture, answers: bool) {
@@ -55,12 +87,17 @@ fn ask(fixture: &mut Fixture, answers: bool) {
 }
 
 fn stop_palisade(fixture: &mut Fixture) {
-    fixture.cluster.promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
+    fixture
+        .cluster
+        .promise(ONE, Some(LeaseAbsence::Stopped(3_600)));
     fixture.cluster.lose(ONE);
 }
 
 fn outcomes(fixture: &Fixture, alert: &Alert) -> Vec<FailoverOutcome> {
-    affected(fixture.shown(), alert, true).iter().filter_map(|row| row.outcome).collect()
+    affected(fixture.shown(), alert, true)
+        .iter()
+        .filter_map(|row| row.outcome)
+        .collect()
 }
 
 #[test]
@@ -69,27 +106,56 @@ fn a_fenced_server_of_a_failed_host_is_shown_as_unknown_as_answering_or_as_faili
     let failures: [Failure; 4] = [
         (AlertKind::HostInactive, |fixture| fixture.cluster.lose(ONE)),
         (AlertKind::HostInactive, |fixture| {
-            fixture.cluster.promise(ONE, Some(LeaseAbsence::Stopped(10)));
+            fixture
+                .cluster
+                .promise(ONE, Some(LeaseAbsence::Stopped(10)));
             fixture.cluster.lose(ONE);
         }),
-        (AlertKind::EnginesDown, |fixture| { fixture.cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 }); }),
-        (AlertKind::HostStalled, |fixture| fixture.cluster.note_fault(ONE, HostFault::Stalled, true)),
+        (AlertKind::EnginesDown, |fixture| {
+            fixture.cluster.report(
+                ONE,
+                Report::Capabilities {
+                    capabilities: None,
+                    lease_seconds: 20,
+                },
+            );
+        }),
+        (AlertKind::HostStalled, |fixture| {
+            fixture.cluster.note_fault(ONE, HostFault::Stalled, true)
+        }),
     ];
     for (kind, fail) in failures {
         let mut fixture = armed();
         fail(&mut fixture);
-        assert_eq!(outcomes(&fixture, &fixture.listed(kind).unwrap()), [FailoverOutcome::Unknown], "{kind:?}");
+        assert_eq!(
+            outcomes(&fixture, &fixture.listed(kind).unwrap()),
+            [FailoverOutcome::Unknown],
+            "{kind:?}"
+        );
 
         ask(&mut fixture, true);
         let alert = fixture.listed(kind).unwrap();
-        assert_eq!(outcomes(&fixture, &alert), [FailoverOutcome::StaysPluggedIn], "{kind:?}");
+        assert_eq!(
+            outcomes(&fixture, &alert),
+            [FailoverOutcome::StaysPluggedIn],
+            "{kind:?}"
+        );
         assert_eq!(alert.error, "pbx answers and runs on");
-        assert!(!alert.text.contains("self-fenced") && !alert.remedy.contains("takeover"), "{alert:?}");
-        assert_eq!(off_network(fixture.cluster.state(), fixture.cluster.server("pbx"), None), None);
+        assert!(
+            !alert.text.contains("self-fenced") && !alert.remedy.contains("takeover"),
+            "{alert:?}"
+        );
+        assert_eq!(
+            off_network(fixture.cluster.state(), fixture.cluster.server("pbx"), None),
+            None
+        );
 
         ask(&mut fixture, false);
         let alert = fixture.listed(kind).unwrap();
-        assert_eq!((alert.severity, outcomes(&fixture, &alert)), (Severity::Critical, vec![FailoverOutcome::FailsOver(TWO)]));
+        assert_eq!(
+            (alert.severity, outcomes(&fixture, &alert)),
+            (Severity::Critical, vec![FailoverOutcome::FailsOver(TWO)])
+        );
     }
 }
 
@@ -99,31 +165,61 @@ fn a_long_lease_neither_ends_a_fenced_server_nor_hides_its_silence() {
     stop_palisade(&mut fixture);
     ask(&mut fixture, true);
     let alert = fixture.listed(AlertKind::HostInactive).unwrap();
-    assert!(alert.text.ends_with("; its servers answer and run on") && alert.servers.is_empty(), "{alert:?}");
+    assert!(
+        alert.text.ends_with("; its servers answer and run on") && alert.servers.is_empty(),
+        "{alert:?}"
+    );
     ask(&mut fixture, false);
-    assert_eq!(outcomes(&fixture, &fixture.listed(AlertKind::HostInactive).unwrap()), [FailoverOutcome::FailsOver(TWO)]);
+    assert_eq!(
+        outcomes(&fixture, &fixture.listed(AlertKind::HostInactive).unwrap()),
+        [FailoverOutcome::FailsOver(TWO)]
+    );
     fixture.cluster.note_fault(TWO, HostFault::Stalled, true);
     assert!(fixture.listed(AlertKind::FailoverHeld).is_some());
 }
 
 #[test]
 fn the_alert_and_the_gap_about_a_standby_that_phones_do_not_reach_name_the_cause() {
-    let elsewhere = GuestPath { gateway: Some(mac(8)), peers: vec![(ONE, false)], ..GuestPath::default() };
+    let elsewhere = GuestPath {
+        gateway: Some(mac(8)),
+        peers: vec![(ONE, false)],
+        ..GuestPath::default()
+    };
     for (path, cause) in [
-        (GuestPath { filter: Some(BridgeFilter::Docker), ..good_path(TWO) }, "DOCKER-USER"),
-        (GuestPath { filter: Some(BridgeFilter::Ufw), ..good_path(TWO) }, "ufw route allow"),
+        (
+            GuestPath {
+                filter: Some(BridgeFilter::Docker),
+                ..good_path(TWO)
+            },
+            "DOCKER-USER",
+        ),
+        (
+            GuestPath {
+                filter: Some(BridgeFilter::Ufw),
+                ..good_path(TWO)
+            },
+            "ufw route allow",
+        ),
         (GuestPath::default(), "VLAN"),
         (elsewhere, "another subnet"),
     ] {
         let mut fixture = armed();
         probe(&mut fixture.cluster, TWO, path);
-        fixture.cluster.note_fault(TWO, HostFault::Uplink("lan".to_owned()), true);
+        fixture
+            .cluster
+            .note_fault(TWO, HostFault::Uplink("lan".to_owned()), true);
         let alert = fixture.listed(AlertKind::UplinkDown).unwrap();
         assert!(alert.remedy.contains(cause), "{alert:?}");
         assert_eq!(fixture.listed(AlertKind::FenceUnheard), None);
-        fixture.cluster.expect_gap(GapKind::StandbyUnreached, "network list");
-        let reason = Readiness::of(fixture.shown(), &fixture.view, |_| true).gaps[0].reason(fixture.shown());
-        assert!(reason.contains("at host2, ") && reason.contains(cause), "{reason}");
+        fixture
+            .cluster
+            .expect_gap(GapKind::StandbyUnreached, "network list");
+        let reason =
+            Readiness::of(fixture.shown(), &fixture.view, |_| true).gaps[0].reason(fixture.shown());
+        assert!(
+            reason.contains("at host2, ") && reason.contains(cause),
+            "{reason}"
+        );
     }
 }
 
@@ -134,16 +230,24 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
         probe(&mut fixture.cluster, host, GuestPath::default());
         let state = fixture.cluster.state();
         let lan = state.network("lan").unwrap();
-        let is_lost =
-            |lacks_carrier, verdict| state.uplink_report(host, lan, Some(lacks_carrier), verdict).is_some();
+        let is_lost = |lacks_carrier, verdict| {
+            state
+                .uplink_report(host, lan, Some(lacks_carrier), verdict)
+                .is_some()
+        };
         assert!(!is_lost(false, Some(ProbeVerdict::Outvoted)) && !is_lost(false, None));
-        assert!(is_lost(false, Some(ProbeVerdict::Lost)) && is_lost(true, Some(ProbeVerdict::Outvoted)));
+        assert!(
+            is_lost(false, Some(ProbeVerdict::Lost)) && is_lost(true, Some(ProbeVerdict::Outvoted))
+        );
         assert_eq!(state.path_trouble(host, lan), None);
 
         fixture.cluster.due();
         let reasons = Vec::from_iter(left_to_majority(fixture.shown(), |_| true).into_keys());
         assert_eq!(reasons[0].name, "gateway_silent");
-        assert!(reasons[0].detail.ends_with(&format!("host{host}")), "{reasons:?}");
+        assert!(
+            reasons[0].detail.ends_with(&format!("host{host}")),
+            "{reasons:?}"
+        );
         assert_eq!(fixture.listed(AlertKind::UplinkDown), None);
     }
 }
@@ -151,16 +255,30 @@ fn a_failed_probe_alone_is_no_fault_and_leaves_the_server_to_the_majority() {
 #[test]
 fn a_server_that_is_left_to_the_majority_is_named_without_a_gap_or_an_alert() {
     let reasons = |fixture: &Fixture| {
-        Vec::from_iter(left_to_majority(fixture.shown(), |_| true).into_keys().map(|reason| reason.name))
+        Vec::from_iter(
+            left_to_majority(fixture.shown(), |_| true)
+                .into_keys()
+                .map(|reason| reason.name),
+        )
     };
-    assert_eq!(reasons(&Fixture::new()), [""; 0], "a server without copies has no lease");
+    assert_eq!(
+        reasons(&Fixture::new()),
+        [""; 0],
+        "a server without copies has no lease"
+    );
     assert_eq!(reasons(&armed()), [""; 0]);
     let mut fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
     fixture.cluster.see(&[BridgeState::Missing; 3]);
-    assert_eq!((reasons(&fixture), fixture.cluster.gaps()), (vec!["no_single_gateway"], vec![]));
+    assert_eq!(
+        (reasons(&fixture), fixture.cluster.gaps()),
+        (vec!["no_single_gateway"], vec![])
+    );
 
     let mut fixture = armed();
     choose(&mut fixture.cluster, NetworkFence::Majority);
     fixture.cluster.due();
-    assert_eq!((reasons(&fixture), fixture.cluster.gaps()), (vec!["chosen"], vec![]));
+    assert_eq!(
+        (reasons(&fixture), fixture.cluster.gaps()),
+        (vec!["chosen"], vec![])
+    );
 }

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use engine_protocol::{Connection, LimitUsage, Gauges, PoolLiveness};
+use engine_protocol::{Connection, Gauges, LimitUsage, PoolLiveness};
 use log_format::outcomes::{Outcome, Outcomes};
 use projections::alerts::{
-    Changes, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, findings, open, own_findings,
-    recorded,
+    Changes, OwnFacts, PhoneFacts, ServerCondition, ServerFacts, Tracker, findings, open,
+    own_findings, recorded,
 };
 use projections::cluster_view::ClusterView;
 use projections::host_status::{FirewallMode, HostStatus};
@@ -44,7 +44,13 @@ impl Fixture {
     #[track_caller]
     pub(super) fn of(mut cluster: Cluster) -> Self {
         cluster.observe("pbx", Condition::Running(Some(cluster.nic("pbx").mac)));
-        cluster.report(ONE, Report::SipAnswered { server: cluster.pbx, port: 5060 });
+        cluster.report(
+            ONE,
+            Report::SipAnswered {
+                server: cluster.pbx,
+                port: 5060,
+            },
+        );
         let mut view = ClusterView::from_log(&cluster.world.views);
         view.is_from_log = false;
         view.this = ONE;
@@ -53,13 +59,31 @@ impl Fixture {
             host.status = Some(healthy(cluster.world.now));
             host.unknown_since = None;
         }
-        let pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(Vec::new()))]);
-        let facts = OwnFacts { pools, servers: vec![serving(cluster.pbx)], ..OwnFacts::default() };
+        let pools = Some(vec![PoolLiveness::new(
+            "main".to_owned(),
+            None,
+            Some(Vec::new()),
+        )]);
+        let facts = OwnFacts {
+            pools,
+            servers: vec![serving(cluster.pbx)],
+            ..OwnFacts::default()
+        };
         let leaders = Tracker::new(None, SET_UP_PATIENCE);
         let this_host = Tracker::new(Some(ONE), SET_UP_PATIENCE);
-        let mut fixture = Self { sees_gaps: false, cluster, view, facts, leaders, this_host };
+        let mut fixture = Self {
+            sees_gaps: false,
+            cluster,
+            view,
+            facts,
+            leaders,
+            this_host,
+        };
         fixture.settle();
-        assert_eq!((recorded(&fixture.cluster.world.views), fixture.list()), (vec![], vec![]));
+        assert_eq!(
+            (recorded(&fixture.cluster.world.views), fixture.list()),
+            (vec![], vec![])
+        );
         fixture
     }
 
@@ -90,19 +114,40 @@ impl Fixture {
 
     /// Lets the leader, if there is one, and the polling host record the alerts that they find.
     pub(super) fn look(&mut self) {
-        let Some(leader) = self.view.leader else { return };
+        let Some(leader) = self.view.leader else {
+            return;
+        };
         let views = &self.cluster.world.views;
         let now = self.cluster.world.now;
         let mut common = findings(views, &self.view, now);
         let host_alerts = own_findings(self.shown(), &self.view, &self.facts);
         common.found.retain(|alert| self.sees(alert));
         let changes = [
-            (leader, self.leaders.changes(&common, &views.mail.alerts, now)),
-            (self.view.this, self.this_host.changes(&host_alerts, &views.mail.alerts, now)),
+            (
+                leader,
+                self.leaders.changes(&common, &views.mail.alerts, now),
+            ),
+            (
+                self.view.this,
+                self.this_host
+                    .changes(&host_alerts, &views.mail.alerts, now),
+            ),
         ];
         for (host, Changes { raised, ended }) in changes {
-            self.submit(host, AlertsRaised { alerts: raised, is_silenced: false });
-            self.submit(host, AlertsEnded { alerts: ended, is_silenced: false });
+            self.submit(
+                host,
+                AlertsRaised {
+                    alerts: raised,
+                    is_silenced: false,
+                },
+            );
+            self.submit(
+                host,
+                AlertsEnded {
+                    alerts: ended,
+                    is_silenced: false,
+                },
+            );
         }
     }
 
@@ -119,22 +164,41 @@ impl Fixture {
 
     /// Submits what a host reports about alerts or messages.
     pub(super) fn submit(&mut self, host: HostId, event: impl Into<MailEvent>) {
-        let command = self.cluster.world.command(host.get(), 0, CommandBody::mail(event));
-        self.cluster.world.carry_out(Command { id: HOUSEKEEPING, by: Caller::SYSTEM, ..command }).unwrap();
+        let command = self
+            .cluster
+            .world
+            .command(host.get(), 0, CommandBody::mail(event));
+        self.cluster
+            .world
+            .carry_out(Command {
+                id: HOUSEKEEPING,
+                by: Caller::SYSTEM,
+                ..command
+            })
+            .unwrap();
     }
 
     /// The alert of a kind that is open in the log.
     pub(super) fn recorded(&self, kind: AlertKind) -> Option<Alert> {
-        recorded(&self.cluster.world.views).into_iter().find(|alert| alert.kind == kind.name())
+        recorded(&self.cluster.world.views)
+            .into_iter()
+            .find(|alert| alert.kind == kind.name())
     }
 
     /// The alert of this kind that users see as open.
     pub(super) fn listed(&self, kind: AlertKind) -> Option<Alert> {
-        self.list().into_iter().find(|alert| alert.kind == kind.name())
+        self.list()
+            .into_iter()
+            .find(|alert| alert.kind == kind.name())
     }
 
     fn list(&self) -> Vec<Alert> {
-        let all = open(&self.cluster.world.views, &self.view, &self.facts.background_tasks, self.cluster.world.now);
+        let all = open(
+            &self.cluster.world.views,
+            &self.view,
+            &self.facts.background_tasks,
+            self.cluster.world.now,
+        );
         all.into_iter().filter(|alert| self.sees(alert)).collect()
     }
 
@@ -153,7 +217,10 @@ fn healthy(now: Timestamp) -> HostStatus {
 
 /// A usage of `percent` of a limit of 1 GiB, or of as many processes.
 pub(super) const fn filled(percent: u64) -> Option<LimitUsage> {
-    Some(LimitUsage { used: (percent << 30).div_ceil(100), limit: 1 << 30 })
+    Some(LimitUsage {
+        used: (percent << 30).div_ceil(100),
+        limit: 1 << 30,
+    })
 }
 
 /// The facts about a fully healthy server.
@@ -178,7 +245,11 @@ pub(super) fn serving(id: ServerId) -> ServerFacts {
             disk: filled(10),
             processes: filled(10),
         },
-        phones: PhoneFacts { outcomes, passage: Outcome::Works, back: Outcome::Works },
+        phones: PhoneFacts {
+            outcomes,
+            passage: Outcome::Works,
+            back: Outcome::Works,
+        },
         ..ServerFacts::default()
     }
 }

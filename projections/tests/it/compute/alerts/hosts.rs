@@ -7,12 +7,36 @@ use projections::read::SystemTest;
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
-    (AlertKind::NoLeader, |fixture| fixture.view.leader = None, |fixture| fixture.view.leader = Some(TWO)),
-    (AlertKind::HostInactive, |fixture| fixture.cluster.lose(THREE), |fixture| fixture.cluster.revive(THREE)),
+    (
+        AlertKind::NoLeader,
+        |fixture| fixture.view.leader = None,
+        |fixture| fixture.view.leader = Some(TWO),
+    ),
+    (
+        AlertKind::HostInactive,
+        |fixture| fixture.cluster.lose(THREE),
+        |fixture| fixture.cluster.revive(THREE),
+    ),
     (
         AlertKind::EnginesDown,
-        |fixture| { fixture.cluster.report(ONE, Report::Capabilities { capabilities: None, lease_seconds: 20 }); },
-        |fixture| { fixture.cluster.report(ONE, Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 }); },
+        |fixture| {
+            fixture.cluster.report(
+                ONE,
+                Report::Capabilities {
+                    capabilities: None,
+                    lease_seconds: 20,
+                },
+            );
+        },
+        |fixture| {
+            fixture.cluster.report(
+                ONE,
+                Report::Capabilities {
+                    capabilities: Some(capabilities()),
+                    lease_seconds: 20,
+                },
+            );
+        },
     ),
     (
         AlertKind::HostStalled,
@@ -36,19 +60,28 @@ pub(super) const ROWS: &[Row] = &[
             fixture.cluster.report(ONE, encryption::sending(TWO, None));
         },
         |fixture| {
-            fixture.cluster.report(ONE, encryption::sending(TWO, Some(KeySlot::Odd)));
-            fixture.cluster.report(TWO, encryption::sending(ONE, Some(KeySlot::Odd)));
+            fixture
+                .cluster
+                .report(ONE, encryption::sending(TWO, Some(KeySlot::Odd)));
+            fixture
+                .cluster
+                .report(TWO, encryption::sending(ONE, Some(KeySlot::Odd)));
         },
     ),
     (AlertKind::RouteMissing, lack_a_hook, |fixture| {
         report_fault(fixture, HostFault::Route("public".to_owned()), false)
     }),
-    (AlertKind::AddressUnreachable, fail_a_hook, |fixture| { fixture.cluster.end_hook(ONE, None); }),
+    (AlertKind::AddressUnreachable, fail_a_hook, |fixture| {
+        fixture.cluster.end_hook(ONE, None);
+    }),
     (
         AlertKind::ForwardsLost,
         |fixture| fixture.cluster.restore_after_a_neighbour_took_the_port(),
         |fixture| {
-            let command = RoutingCommand::MoveForwards { server: fixture.cluster.server("pbx").id, address: None };
+            let command = RoutingCommand::MoveForwards {
+                server: fixture.cluster.server("pbx").id,
+                address: None,
+            };
             fixture.cluster.grant(ComputeCommand::Routing(command));
         },
     ),
@@ -56,19 +89,38 @@ pub(super) const ROWS: &[Row] = &[
         AlertKind::CertificateNameLost,
         |fixture| fixture.cluster.hand_over_with_a_name(),
         |fixture| {
-            fixture.cluster.grant(ComputeCommand::Certificate(CertificateCommand::Add { name: "pbx.example.com".to_owned(), server: None }));
+            fixture
+                .cluster
+                .grant(ComputeCommand::Certificate(CertificateCommand::Add {
+                    name: "pbx.example.com".to_owned(),
+                    server: None,
+                }));
         },
     ),
     (
         AlertKind::AuthorityEnding,
         |fixture| {
-            fixture.facts.authority_ends = Some(fixture.cluster.world.now.after(projections::times::DAY * 364))
+            fixture.facts.authority_ends = Some(
+                fixture
+                    .cluster
+                    .world
+                    .now
+                    .after(projections::times::DAY * 364),
+            )
         },
         |fixture| {
-            fixture.facts.authority_ends = Some(fixture.cluster.world.now.after(projections::times::DAY * 400))
+            fixture.facts.authority_ends = Some(
+                fixture
+                    .cluster
+                    .world
+                    .now
+                    .after(projections::times::DAY * 400),
+            )
         },
     ),
-    (AlertKind::NetworkSplit, split_a_network, |fixture| { fixture.cluster.grant(routing::span("lan", true)); }),
+    (AlertKind::NetworkSplit, split_a_network, |fixture| {
+        fixture.cluster.grant(routing::span("lan", true));
+    }),
     (
         AlertKind::CertificateFailing,
         |fixture| fixture.cluster.certify().fail_order(None),
@@ -76,7 +128,13 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::CertificateFailing,
-        |fixture| fixture.cluster.certify().issue(90).install(Some("no space")),
+        |fixture| {
+            fixture
+                .cluster
+                .certify()
+                .issue(90)
+                .install(Some("no space"))
+        },
         |fixture| fixture.cluster.install(None),
     ),
     (
@@ -84,13 +142,30 @@ pub(super) const ROWS: &[Row] = &[
         |fixture| fixture.cluster.certify().issue(0).install(None),
         |fixture| fixture.cluster.issue(90).install(None),
     ),
-    (AlertKind::FailoverHeld, lose_an_uncopied_server, |fixture| fixture.cluster.revive(ONE)),
-    (AlertKind::ServerStranded, force_a_host_out, take_over_by_force),
-    (AlertKind::DrainStuck, fail_a_drain, |fixture| { fixture.cluster.grant(ComputeCommand::Undrain { host: ONE, idle_seconds: 600 }); }),
+    (
+        AlertKind::FailoverHeld,
+        lose_an_uncopied_server,
+        |fixture| fixture.cluster.revive(ONE),
+    ),
+    (
+        AlertKind::ServerStranded,
+        force_a_host_out,
+        take_over_by_force,
+    ),
+    (AlertKind::DrainStuck, fail_a_drain, |fixture| {
+        fixture.cluster.grant(ComputeCommand::Undrain {
+            host: ONE,
+            idle_seconds: 600,
+        });
+    }),
     (
         AlertKind::PoolNearlyFull,
-        |fixture| { fixture.cluster.measure(ONE, 8, 1); },
-        |fixture| { fixture.cluster.measure(ONE, 8, 50); },
+        |fixture| {
+            fixture.cluster.measure(ONE, 8, 1);
+        },
+        |fixture| {
+            fixture.cluster.measure(ONE, 8, 50);
+        },
     ),
     (
         AlertKind::HostDiskFull,
@@ -102,8 +177,16 @@ pub(super) const ROWS: &[Row] = &[
         |fixture| fixture.status().is_disk_filling = true,
         |fixture| fixture.status().is_disk_filling = false,
     ),
-    (AlertKind::FirewallFailing, |fixture| fixture.status().firewall.mode = FirewallMode::Failing, enforce),
-    (AlertKind::NotDropping, |fixture| fixture.status().firewall.mode = FirewallMode::WatchOnly, enforce),
+    (
+        AlertKind::FirewallFailing,
+        |fixture| fixture.status().firewall.mode = FirewallMode::Failing,
+        enforce,
+    ),
+    (
+        AlertKind::NotDropping,
+        |fixture| fixture.status().firewall.mode = FirewallMode::WatchOnly,
+        enforce,
+    ),
     (
         AlertKind::NoSensor,
         |fixture| fixture.status().sensor.source = "off".to_owned(),
@@ -112,23 +195,74 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::Countries,
         |fixture| fixture.status().geo.database = None,
-        |fixture| fixture.status().geo.database = Some((FileDigest::new([2; 32]), fixture.cluster.world.now)),
+        |fixture| {
+            fixture.status().geo.database =
+                Some((FileDigest::new([2; 32]), fixture.cluster.world.now))
+        },
     ),
-    (AlertKind::Unprotected, |fixture| end_test(fixture, TestOutcome::Unprotected), pass_test),
-    (AlertKind::Untested, |fixture| end_test(fixture, TestOutcome::Unanswered), pass_test),
-    (AlertKind::Twin, |fixture| notice(fixture, AlertKind::Twin), notice_nothing),
-    (AlertKind::Secrets, |fixture| notice(fixture, AlertKind::Secrets), notice_nothing),
-    (AlertKind::Clock, |fixture| notice(fixture, AlertKind::Clock), notice_nothing),
-    (AlertKind::Webhook, |fixture| notice(fixture, AlertKind::Webhook), notice_nothing),
-    (AlertKind::Reports, |fixture| notice(fixture, AlertKind::Reports), notice_nothing),
-    (AlertKind::Tls, |fixture| notice(fixture, AlertKind::Tls), notice_nothing),
-    (AlertKind::Ports, |fixture| notice(fixture, AlertKind::Ports), notice_nothing),
-    (AlertKind::NoReports, |fixture| notice(fixture, AlertKind::NoReports), notice_nothing),
-    (AlertKind::Version, |fixture| notice(fixture, AlertKind::Version), notice_nothing),
+    (
+        AlertKind::Unprotected,
+        |fixture| end_test(fixture, TestOutcome::Unprotected),
+        pass_test,
+    ),
+    (
+        AlertKind::Untested,
+        |fixture| end_test(fixture, TestOutcome::Unanswered),
+        pass_test,
+    ),
+    (
+        AlertKind::Twin,
+        |fixture| notice(fixture, AlertKind::Twin),
+        notice_nothing,
+    ),
+    (
+        AlertKind::Secrets,
+        |fixture| notice(fixture, AlertKind::Secrets),
+        notice_nothing,
+    ),
+    (
+        AlertKind::Clock,
+        |fixture| notice(fixture, AlertKind::Clock),
+        notice_nothing,
+    ),
+    (
+        AlertKind::Webhook,
+        |fixture| notice(fixture, AlertKind::Webhook),
+        notice_nothing,
+    ),
+    (
+        AlertKind::Reports,
+        |fixture| notice(fixture, AlertKind::Reports),
+        notice_nothing,
+    ),
+    (
+        AlertKind::Tls,
+        |fixture| notice(fixture, AlertKind::Tls),
+        notice_nothing,
+    ),
+    (
+        AlertKind::Ports,
+        |fixture| notice(fixture, AlertKind::Ports),
+        notice_nothing,
+    ),
+    (
+        AlertKind::NoReports,
+        |fixture| notice(fixture, AlertKind::NoReports),
+        notice_nothing,
+    ),
+    (
+        AlertKind::Version,
+        |fixture| notice(fixture, AlertKind::Version),
+        notice_nothing,
+    ),
 ];
 
 fn report_fault(fixture: &mut Fixture, fault: HostFault, is_there: bool) {
-    let report = fixture.cluster.state().fault_report(ONE, fault, is_there).unwrap();
+    let report = fixture
+        .cluster
+        .state()
+        .fault_report(ONE, fault, is_there)
+        .unwrap();
     fixture.cluster.report(ONE, report);
 }
 
@@ -145,23 +279,38 @@ fn fail_a_hook(fixture: &mut Fixture) {
 fn split_a_network(fixture: &mut Fixture) {
     fixture.cluster.see(&[BridgeState::Missing; 3]);
     fixture.cluster.grant(routing::span("lan", false));
-    fixture.cluster.create(NewServer { host: Some(TWO), ..new("db") });
+    fixture.cluster.create(NewServer {
+        host: Some(TWO),
+        ..new("db")
+    });
 }
 
 fn lose_an_uncopied_server(fixture: &mut Fixture) {
     *fixture = Fixture::of(Cluster::protected(FailoverMode::Automatic));
-    fixture.cluster.create(NewServer { host: Some(ONE), ..new("uncopied") });
+    fixture.cluster.create(NewServer {
+        host: Some(ONE),
+        ..new("uncopied")
+    });
     fixture.cluster.lose(ONE);
 }
 
 /// Writes the event by which a forced new cluster removes a host. No command removes a host that
 /// has servers.
 fn force_a_host_out(fixture: &mut Fixture) {
-    fixture.cluster.create(NewServer { host: Some(THREE), ..new("far") });
+    fixture.cluster.create(NewServer {
+        host: Some(THREE),
+        ..new("far")
+    });
     fixture.cluster.replicate();
     let world = &mut fixture.cluster.world;
     let command = world.command(1, 0, CommandBody::RemoveHost { host: THREE });
-    let events = vec![HostRemoved { host: THREE, by: Actor::System }.into()];
+    let events = vec![
+        HostRemoved {
+            host: THREE,
+            by: Actor::System,
+        }
+        .into(),
+    ];
     let entry = command.envelope(events, &world.model, world.now, &mut Salt::default);
     let index = world.model.applied().next();
     world.model.evolve(index, &entry);
@@ -173,11 +322,20 @@ fn force_a_host_out(fixture: &mut Fixture) {
 fn take_over_by_force(fixture: &mut Fixture) {
     let server = fixture.cluster.server("far").id;
     let reason = "test".to_owned();
-    fixture.cluster.complete(ComputeCommand::Takeover { server, to: TWO, point: None, is_forced: true, reason });
+    fixture.cluster.complete(ComputeCommand::Takeover {
+        server,
+        to: TWO,
+        point: None,
+        is_forced: true,
+        reason,
+    });
 }
 
 fn fail_a_drain(fixture: &mut Fixture) {
-    fixture.cluster.grant(ComputeCommand::Drain { host: ONE, idle_seconds: 600 });
+    fixture.cluster.grant(ComputeCommand::Drain {
+        host: ONE,
+        idle_seconds: 600,
+    });
     fixture.cluster.due();
     fixture.cluster.answer(trouble(ProblemCode::NoSpace));
 }
@@ -188,8 +346,16 @@ fn enforce(fixture: &mut Fixture) {
 
 fn end_test(fixture: &mut Fixture, outcome: TestOutcome) {
     let at = fixture.cluster.world.now;
-    let test = SystemTest { tester: ONE, outcome, detail: Text::default(), at, passed: None };
-    fixture.view.hosts[1].tests.insert(([10, 1, 0, 7], 5060).into(), test);
+    let test = SystemTest {
+        tester: ONE,
+        outcome,
+        detail: Text::default(),
+        at,
+        passed: None,
+    };
+    fixture.view.hosts[1]
+        .tests
+        .insert(([10, 1, 0, 7], 5060).into(), test);
 }
 
 fn pass_test(fixture: &mut Fixture) {
@@ -199,7 +365,12 @@ fn pass_test(fixture: &mut Fixture) {
 /// Makes a host report a danger of this kind, with a long text and no remedy.
 fn notice(fixture: &mut Fixture, kind: AlertKind) {
     let trouble = ["something is wrong"; 6].join(" and ");
-    fixture.status().dangers.push(Danger { host: TWO, kind, trouble, remedy: String::new() });
+    fixture.status().dangers.push(Danger {
+        host: TWO,
+        kind,
+        trouble,
+        remedy: String::new(),
+    });
 }
 
 fn notice_nothing(fixture: &mut Fixture) {

@@ -10,7 +10,11 @@ use super::fixture::{filled, serving};
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
-    (AlertKind::PoolGone, |fixture| see_pool(fixture, Some(PoolFault::Gone)), |fixture| see_pool(fixture, None)),
+    (
+        AlertKind::PoolGone,
+        |fixture| see_pool(fixture, Some(PoolFault::Gone)),
+        |fixture| see_pool(fixture, None),
+    ),
     (
         AlertKind::PoolReadOnly,
         |fixture| see_pool(fixture, Some(PoolFault::ReadOnly)),
@@ -21,36 +25,81 @@ pub(super) const ROWS: &[Row] = &[
         |fixture| see_pool(fixture, Some(PoolFault::CephStalled)),
         |fixture| see_pool(fixture, None),
     ),
-    (AlertKind::CephDown, |fixture| see_pool(fixture, Some(PoolFault::CephFull)), |fixture| see_pool(fixture, None)),
+    (
+        AlertKind::CephDown,
+        |fixture| see_pool(fixture, Some(PoolFault::CephFull)),
+        |fixture| see_pool(fixture, None),
+    ),
     (
         AlertKind::PoolDiskFailing,
         |fixture| fixture.facts.pools.as_mut().unwrap()[0].has_failing_disk = Some(true),
         |fixture| fixture.facts.pools.as_mut().unwrap()[0].has_failing_disk = Some(false),
     ),
-    (AlertKind::PoolDiskFailing, |fixture| see_flaw(fixture, PoolFlaw::FailingDisk(None)), repair),
-    (AlertKind::PoolUnmirrored, |fixture| see_flaw(fixture, PoolFlaw::Unmirrored), repair),
-    (AlertKind::PoolMetadataFull, |fixture| see_flaw(fixture, PoolFlaw::LacksMetadata), repair),
-    (AlertKind::PoolUnscrubbed, |fixture| see_flaw(fixture, PoolFlaw::Unscrubbed("no room".to_owned())), repair),
+    (
+        AlertKind::PoolDiskFailing,
+        |fixture| see_flaw(fixture, PoolFlaw::FailingDisk(None)),
+        repair,
+    ),
+    (
+        AlertKind::PoolUnmirrored,
+        |fixture| see_flaw(fixture, PoolFlaw::Unmirrored),
+        repair,
+    ),
+    (
+        AlertKind::PoolMetadataFull,
+        |fixture| see_flaw(fixture, PoolFlaw::LacksMetadata),
+        repair,
+    ),
+    (
+        AlertKind::PoolUnscrubbed,
+        |fixture| see_flaw(fixture, PoolFlaw::Unscrubbed("no room".to_owned())),
+        repair,
+    ),
     (AlertKind::PoolDamaged, see_damage, repair),
     (
         AlertKind::BackgroundTaskFailing,
-        |fixture| fixture.facts.background_tasks.push(FailingBackgroundTask { name: "chapters", problem: "no room".to_owned() }),
+        |fixture| {
+            fixture.facts.background_tasks.push(FailingBackgroundTask {
+                name: "chapters",
+                problem: "no room".to_owned(),
+            })
+        },
         |fixture| fixture.facts.background_tasks.clear(),
     ),
-    (AlertKind::ServerSilent, |fixture| fixture.server().condition = Some(ServerCondition::Silent), serve),
-    (AlertKind::ServerPaused, |fixture| fixture.server().condition = Some(ServerCondition::Paused), serve),
+    (
+        AlertKind::ServerSilent,
+        |fixture| fixture.server().condition = Some(ServerCondition::Silent),
+        serve,
+    ),
+    (
+        AlertKind::ServerPaused,
+        |fixture| fixture.server().condition = Some(ServerCondition::Paused),
+        serve,
+    ),
     (
         AlertKind::SnapshotUnclean,
-        |fixture| fixture.server().gauges.snapshot = Some(engine_protocol::SnapshotTrouble::HookFails),
+        |fixture| {
+            fixture.server().gauges.snapshot = Some(engine_protocol::SnapshotTrouble::HookFails)
+        },
         |fixture| fixture.server().gauges.snapshot = None,
     ),
-    (AlertKind::PortsUnguarded, |fixture| fixture.server().gauges.lacks_port_rules = Some(true), serve),
-    (AlertKind::ServerInEmergency, |fixture| fixture.server().gauges.is_in_emergency = Some(true), serve),
+    (
+        AlertKind::PortsUnguarded,
+        |fixture| fixture.server().gauges.lacks_port_rules = Some(true),
+        serve,
+    ),
+    (
+        AlertKind::ServerInEmergency,
+        |fixture| fixture.server().gauges.is_in_emergency = Some(true),
+        serve,
+    ),
     (
         AlertKind::OutOfMemory,
         |fixture| {
-            fixture.server().memory_kills =
-                Some(engine_protocol::MemoryKills { program: "mariadbd".to_owned(), ago_millis: 9 })
+            fixture.server().memory_kills = Some(engine_protocol::MemoryKills {
+                program: "mariadbd".to_owned(),
+                ago_millis: 9,
+            })
         },
         |fixture| fixture.server().memory_kills.as_mut().unwrap().ago_millis = 86_400_000,
     ),
@@ -60,17 +109,59 @@ pub(super) const ROWS: &[Row] = &[
         |fixture| fixture.server().gauges.connection = Some(Connection::PortUnplugged),
         serve,
     ),
-    (AlertKind::AddressConflict, hear_a_stranger, |fixture| fixture.facts.foreign_machines.clear()),
-    (AlertKind::ServerDiskFull, |fixture| fixture.server().gauges.disk = filled(100), serve),
-    (AlertKind::ServerDiskNearlyFull, nearly_fill_a_sized_disk, serve),
-    (AlertKind::ProcessesAtLimit, |fixture| fixture.server().gauges.processes = filled(98), serve),
-    (AlertKind::ProcessesNearLimit, |fixture| fixture.server().gauges.processes = filled(90), serve),
-    (AlertKind::SystemSilent, |fixture| fixture.outcomes().responses = Outcome::Fails(()), serve),
-    (AlertKind::RegistrationsFailing, |fixture| fixture.outcomes().registrations = Outcome::Fails(403), serve),
-    (AlertKind::CallsFailing, |fixture| fixture.outcomes().calls = Outcome::Fails(503), serve),
-    (AlertKind::CarrierFailing, |fixture| fixture.outcomes().carriers = refusal(), serve),
-    (AlertKind::TrunkUnregistered, |fixture| fixture.outcomes().trunks = refusal(), serve),
-    (AlertKind::PhonesGone, |fixture| fixture.outcomes().offices = OFFICE_GONE, serve),
+    (AlertKind::AddressConflict, hear_a_stranger, |fixture| {
+        fixture.facts.foreign_machines.clear()
+    }),
+    (
+        AlertKind::ServerDiskFull,
+        |fixture| fixture.server().gauges.disk = filled(100),
+        serve,
+    ),
+    (
+        AlertKind::ServerDiskNearlyFull,
+        nearly_fill_a_sized_disk,
+        serve,
+    ),
+    (
+        AlertKind::ProcessesAtLimit,
+        |fixture| fixture.server().gauges.processes = filled(98),
+        serve,
+    ),
+    (
+        AlertKind::ProcessesNearLimit,
+        |fixture| fixture.server().gauges.processes = filled(90),
+        serve,
+    ),
+    (
+        AlertKind::SystemSilent,
+        |fixture| fixture.outcomes().responses = Outcome::Fails(()),
+        serve,
+    ),
+    (
+        AlertKind::RegistrationsFailing,
+        |fixture| fixture.outcomes().registrations = Outcome::Fails(403),
+        serve,
+    ),
+    (
+        AlertKind::CallsFailing,
+        |fixture| fixture.outcomes().calls = Outcome::Fails(503),
+        serve,
+    ),
+    (
+        AlertKind::CarrierFailing,
+        |fixture| fixture.outcomes().carriers = refusal(),
+        serve,
+    ),
+    (
+        AlertKind::TrunkUnregistered,
+        |fixture| fixture.outcomes().trunks = refusal(),
+        serve,
+    ),
+    (
+        AlertKind::PhonesGone,
+        |fixture| fixture.outcomes().offices = OFFICE_GONE,
+        serve,
+    ),
     (
         AlertKind::AudioUplink,
         |fixture| fixture.facts.uplink_audio = Outcome::Fails(3),
@@ -94,32 +185,61 @@ pub(super) const ROWS: &[Row] = &[
     (
         AlertKind::PhonesNotBack,
         |fixture| {
-            fixture.server().phones.back = Outcome::Fails(PhonesBack { phones: 2, ..PhonesBack::default() })
+            fixture.server().phones.back = Outcome::Fails(PhonesBack {
+                phones: 2,
+                ..PhonesBack::default()
+            })
         },
         serve,
     ),
-    (AlertKind::PhonesBlocked, |fixture| fixture.server().phones.passage = Outcome::Fails(()), serve),
-    (AlertKind::AlertsRateLimited, use_up_a_rate_limit, |fixture| fixture.cluster.world.pass(3_600)),
+    (
+        AlertKind::PhonesBlocked,
+        |fixture| fixture.server().phones.passage = Outcome::Fails(()),
+        serve,
+    ),
+    (
+        AlertKind::AlertsRateLimited,
+        use_up_a_rate_limit,
+        |fixture| fixture.cluster.world.pass(3_600),
+    ),
 ];
 
 fn see_flaw(fixture: &mut Fixture, flaw: PoolFlaw) {
-    fixture.facts.pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(vec![flaw]))]);
+    fixture.facts.pools = Some(vec![PoolLiveness::new(
+        "main".to_owned(),
+        None,
+        Some(vec![flaw]),
+    )]);
 }
 
 fn see_damage(fixture: &mut Fixture) {
-    let file = DamagedFile { server: fixture.cluster.pbx, path: "/var/spool/a\nb.wav".to_owned(), is_copy: false };
+    let file = DamagedFile {
+        server: fixture.cluster.pbx,
+        path: "/var/spool/a\nb.wav".to_owned(),
+        is_copy: false,
+    };
     see_flaw(fixture, PoolFlaw::Damaged(vec![file]));
 }
 
 fn repair(fixture: &mut Fixture) {
-    fixture.facts.pools = Some(vec![PoolLiveness::new("main".to_owned(), None, Some(Vec::new()))]);
+    fixture.facts.pools = Some(vec![PoolLiveness::new(
+        "main".to_owned(),
+        None,
+        Some(Vec::new()),
+    )]);
 }
 
-const OFFICE_GONE: Outcome<OfficesGone> = Outcome::Fails(OfficesGone { offices: 1, phones: 12 });
+const OFFICE_GONE: Outcome<OfficesGone> = Outcome::Fails(OfficesGone {
+    offices: 1,
+    phones: 12,
+});
 
 pub(super) fn refusal() -> Outcome<Vec<CarrierFailure>> {
     let carrier = Text::new(b"sip.example.net");
-    Outcome::Fails(vec![CarrierFailure { carrier, how: CarrierFault::Refuses(403) }])
+    Outcome::Fails(vec![CarrierFailure {
+        carrier,
+        how: CarrierFault::Refuses(403),
+    }])
 }
 
 fn serve(fixture: &mut Fixture) {
@@ -136,15 +256,22 @@ fn keep_ending(fixture: &mut Fixture) {
 }
 
 fn nearly_fill_a_sized_disk(fixture: &mut Fixture) {
-    fixture.cluster.grant(set_option(fixture.cluster.pbx, ServerOption::Disk(1 << 30)));
+    fixture
+        .cluster
+        .grant(set_option(fixture.cluster.pbx, ServerOption::Disk(1 << 30)));
     fixture.server().gauges.disk = filled(90);
 }
 
 /// Silences a customer's server repeatedly. Each beginning and each end of the alert is a mail.
 fn use_up_a_rate_limit(fixture: &mut Fixture) {
     fixture.cluster.add_customer("acme");
-    *fixture.server() = serving(fixture.cluster.create(NewServer { host: Some(ONE), ..new_in("acme", "a") }));
-    let conditions = [ServerCondition::Silent, ServerCondition::Running].into_iter().cycle();
+    *fixture.server() = serving(fixture.cluster.create(NewServer {
+        host: Some(ONE),
+        ..new_in("acme", "a")
+    }));
+    let conditions = [ServerCondition::Silent, ServerCondition::Running]
+        .into_iter()
+        .cycle();
     for condition in conditions.take(ALERT_MAILS_PER_CUSTOMER) {
         fixture.server().condition = Some(condition);
         fixture.look_after(1);

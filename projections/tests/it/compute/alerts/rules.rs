@@ -1,17 +1,25 @@
 //! What ends an alert and what does not, which side it blames, and what it says of servers.
 
 use log_format::outcomes::{OfficesGone, Outcome};
-use projections::alerts::{AlertTarget, Affected, FailoverOutcome, PhoneFacts, ServerCondition, ServerFacts, Side};
+use projections::alerts::{
+    Affected, AlertTarget, FailoverOutcome, PhoneFacts, ServerCondition, ServerFacts, Side,
+};
 use projections::host_status::Danger;
 use projections::readiness::AlertReach;
 
-use super::own::refusal;
 use super::fixture::{filled, serving};
+use super::own::refusal;
 use super::*;
 
 fn dismiss(fixture: &mut Fixture, kind: AlertKind) -> Result<Vec<Event>, Rejection> {
     let alert = fixture.recorded(kind).unwrap().id;
-    fixture.cluster.world.submit(CommandBody::mail(AlertDismissed { alert, kind: String::new() }))
+    fixture
+        .cluster
+        .world
+        .submit(CommandBody::mail(AlertDismissed {
+            alert,
+            kind: String::new(),
+        }))
 }
 
 #[test]
@@ -40,7 +48,10 @@ fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() 
         fixture.look_after(seconds);
         let mut facts = PhoneFacts::default();
         let shown = fixture.shown();
-        facts.outcomes.offices = Outcome::Fails(OfficesGone { offices: 1, phones: 3 });
+        facts.outcomes.offices = Outcome::Fails(OfficesGone {
+            offices: 1,
+            phones: 3,
+        });
         facts.excuse_blocked_offices(
             &AlertTarget::server(fixture.cluster.server("pbx")),
             &shown.views.mail.alerts,
@@ -48,7 +59,10 @@ fn an_office_is_not_blamed_until_its_unblocked_phones_have_had_time_to_return() 
         );
         facts.sides()
     };
-    assert_eq!([sides_after(200), sides_after(200)], [vec![], vec![Side::Office]]);
+    assert_eq!(
+        [sides_after(200), sides_after(200)],
+        [vec![], vec![Side::Office]]
+    );
 }
 
 #[test]
@@ -58,20 +72,41 @@ fn the_alert_about_a_server_outlasts_its_move_until_the_new_host_sees_it_work() 
     fixture.server().condition = Some(ServerCondition::Silent);
     fixture.look();
     let alert = fixture.recorded(AlertKind::ServerSilent).unwrap();
-    fixture.cluster.complete(ComputeCommand::Move { server: pbx, to: Some(TWO) });
+    fixture.cluster.complete(ComputeCommand::Move {
+        server: pbx,
+        to: Some(TWO),
+    });
     let after_seeing = |fixture: &mut Fixture, facts: Option<ServerFacts>| {
         fixture.facts.servers = Vec::from_iter(facts);
         fixture.settle();
         fixture.recorded(AlertKind::ServerSilent)
     };
     for facts in [None, Some(serving(pbx))] {
-        assert_eq!(after_seeing(&mut fixture, facts).as_ref(), Some(&alert), "the old host has ended it");
+        assert_eq!(
+            after_seeing(&mut fixture, facts).as_ref(),
+            Some(&alert),
+            "the old host has ended it"
+        );
     }
 
     fixture.turn_to(TWO);
-    let starting = ServerFacts { condition: Some(ServerCondition::Starting), ..serving(pbx) };
-    for facts in [None, Some(starting), Some(ServerFacts { is_proven: false, ..serving(pbx) })] {
-        assert_eq!(after_seeing(&mut fixture, facts.clone()).as_ref(), Some(&alert), "{facts:?}");
+    let starting = ServerFacts {
+        condition: Some(ServerCondition::Starting),
+        ..serving(pbx)
+    };
+    for facts in [
+        None,
+        Some(starting),
+        Some(ServerFacts {
+            is_proven: false,
+            ..serving(pbx)
+        }),
+    ] {
+        assert_eq!(
+            after_seeing(&mut fixture, facts.clone()).as_ref(),
+            Some(&alert),
+            "{facts:?}"
+        );
     }
     assert_eq!(after_seeing(&mut fixture, Some(serving(pbx))), None);
 }
@@ -86,27 +121,68 @@ fn a_person_dismisses_a_remembered_failure_and_no_dead_host() {
     dismiss(&mut fixture, AlertKind::TrunkUnregistered).unwrap();
     assert_eq!(fixture.recorded(AlertKind::TrunkUnregistered), None);
     let world = &fixture.cluster.world;
-    assert!(world.views.mail.alerts.dismissed_at(&id, world.now).is_some(), "its host has to forget it");
+    assert!(
+        world
+            .views
+            .mail
+            .alerts
+            .dismissed_at(&id, world.now)
+            .is_some(),
+        "its host has to forget it"
+    );
 
-    assert_eq!(dismiss(&mut fixture, AlertKind::HostInactive).unwrap_err().code(), "not_dismissible");
+    assert_eq!(
+        dismiss(&mut fixture, AlertKind::HostInactive)
+            .unwrap_err()
+            .code(),
+        "not_dismissible"
+    );
     assert!(fixture.recorded(AlertKind::HostInactive).is_some());
 }
 
 #[test]
 fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
     use AlertKind::{
-        CallsFailing, CarrierFailing, PhonesBlocked, PhonesGone, RegistrationsFailing, SystemSilent,
-        TrunkUnregistered,
+        CallsFailing, CarrierFailing, PhonesBlocked, PhonesGone, RegistrationsFailing,
+        SystemSilent, TrunkUnregistered,
     };
     let cases: [([AlertKind; 2], &[Side], &[AlertKind]); 9] = [
-        ([SystemSilent, PhonesBlocked], &[Side::Block], &[PhonesBlocked]),
-        ([PhonesGone, PhonesBlocked], &[Side::Block], &[PhonesBlocked]),
-        ([CallsFailing, CarrierFailing], &[Side::Carrier], &[CarrierFailing]),
-        ([CallsFailing, TrunkUnregistered], &[Side::Carrier], &[TrunkUnregistered]),
+        (
+            [SystemSilent, PhonesBlocked],
+            &[Side::Block],
+            &[PhonesBlocked],
+        ),
+        (
+            [PhonesGone, PhonesBlocked],
+            &[Side::Block],
+            &[PhonesBlocked],
+        ),
+        (
+            [CallsFailing, CarrierFailing],
+            &[Side::Carrier],
+            &[CarrierFailing],
+        ),
+        (
+            [CallsFailing, TrunkUnregistered],
+            &[Side::Carrier],
+            &[TrunkUnregistered],
+        ),
         ([CallsFailing, PhonesGone], &[Side::Office], &[PhonesGone]),
-        ([SystemSilent, TrunkUnregistered], &[Side::System], &[SystemSilent]),
-        ([RegistrationsFailing, PhonesGone], &[Side::System], &[RegistrationsFailing]),
-        ([CarrierFailing, PhonesGone], &[Side::Carrier, Side::Office], &[CarrierFailing, PhonesGone]),
+        (
+            [SystemSilent, TrunkUnregistered],
+            &[Side::System],
+            &[SystemSilent],
+        ),
+        (
+            [RegistrationsFailing, PhonesGone],
+            &[Side::System],
+            &[RegistrationsFailing],
+        ),
+        (
+            [CarrierFailing, PhonesGone],
+            &[Side::Carrier, Side::Office],
+            &[CarrierFailing, PhonesGone],
+        ),
         (
             [RegistrationsFailing, CarrierFailing],
             &[Side::System, Side::Carrier],
@@ -120,7 +196,9 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
         }
         assert_eq!(fixture.server().phones.sides(), sides, "{troubles:?}");
         fixture.settle();
-        let raised = troubles.into_iter().filter(|kind| fixture.recorded(*kind).is_some());
+        let raised = troubles
+            .into_iter()
+            .filter(|kind| fixture.recorded(*kind).is_some());
         assert_eq!(Vec::from_iter(raised), alerts, "{troubles:?}");
     }
 }
@@ -128,7 +206,10 @@ fn troubles_that_coincide_name_the_side_from_which_the_others_follow() {
 #[test]
 fn refused_calls_of_a_carrier_name_their_likely_cause() {
     for (status, words) in [
-        (401, "with 401; probably no trunk matches the carrier's address"),
+        (
+            401,
+            "with 401; probably no trunk matches the carrier's address",
+        ),
         (403, "an access list denies it"),
         (404, "its dial plan lacks the number"),
         (488, "no codec or encryption in common"),
@@ -146,10 +227,25 @@ fn refused_calls_of_a_carrier_name_their_likely_cause() {
 fn a_block_without_effect_is_posted_to_the_webhook_although_no_test_has_failed() {
     let mut fixture = Fixture::of(Cluster::mailing());
     fixture.settle();
-    let posts = |fixture: &Fixture| fixture.cluster.world.views.mail.outbox.queue(Channel::Webhook).waiting().len();
+    let posts = |fixture: &Fixture| {
+        fixture
+            .cluster
+            .world
+            .views
+            .mail
+            .outbox
+            .queue(Channel::Webhook)
+            .waiting()
+            .len()
+    };
     let before = posts(&fixture);
     let trouble = "blocks have no effect at 10.1.0.7:5060".to_owned();
-    let danger = Danger { host: TWO, kind: AlertKind::Unprotected, trouble, remedy: String::new() };
+    let danger = Danger {
+        host: TWO,
+        kind: AlertKind::Unprotected,
+        trouble,
+        remedy: String::new(),
+    };
     fixture.status().dangers.push(danger);
     fixture.look();
     assert!(fixture.recorded(AlertKind::Unprotected).is_some());
@@ -162,7 +258,11 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
     let server = || "mail.example.net".to_owned();
     let reach = |fixture: &Fixture| {
         let reach = AlertReach::of(fixture.shown());
-        (reach.accepted_at.is_some(), reach.waiting != 0, fixture.listed(AlertKind::MessagesFailed).is_some())
+        (
+            reach.accepted_at.is_some(),
+            reach.waiting != 0,
+            fixture.listed(AlertKind::MessagesFailed).is_some(),
+        )
     };
     fixture.submit(ONE, MailTested { server: server() });
     assert_eq!(reach(&fixture), (true, false, false));
@@ -171,16 +271,44 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
     fixture.submit(ONE, MailTested { server: server() });
     fixture.cluster.lose(THREE);
     fixture.look();
-    assert_eq!(reach(&fixture), (true, false, false), "a mail that is not tried yet is no trouble");
+    assert_eq!(
+        reach(&fixture),
+        (true, false, false),
+        "a mail that is not tried yet is no trouble"
+    );
 
-    let message = fixture.cluster.world.views.mail.outbox.queue(Channel::Mail).waiting().next().unwrap().number;
-    let attempt = Attempt { message, number: 1, host: ONE };
+    let message = fixture
+        .cluster
+        .world
+        .views
+        .mail
+        .outbox
+        .queue(Channel::Mail)
+        .waiting()
+        .next()
+        .unwrap()
+        .number;
+    let attempt = Attempt {
+        message,
+        number: 1,
+        host: ONE,
+    };
     let reason = Text::new(b"connection refused");
     fixture.submit(ONE, MessageClaimed { attempt });
-    fixture.submit(ONE, MessageFailed { attempt, scope: FailureScope::Server, reason });
+    fixture.submit(
+        ONE,
+        MessageFailed {
+            attempt,
+            scope: FailureScope::Server,
+            reason,
+        },
+    );
     assert_eq!(reach(&fixture), (false, true, true));
     fixture.cluster.world.pass(60);
-    let attempt = Attempt { number: 2, ..attempt };
+    let attempt = Attempt {
+        number: 2,
+        ..attempt
+    };
     fixture.submit(ONE, MessageClaimed { attempt });
     fixture.submit(ONE, MessageSent { attempt });
     assert_eq!(reach(&fixture), (true, false, false));
@@ -189,14 +317,26 @@ fn mail_is_not_proven_after_a_refused_test_or_while_it_waits_for_its_server() {
 #[test]
 fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
     let mut cluster = Cluster::protected(FailoverMode::Automatic);
-    let manual = cluster.create(NewServer { host: Some(ONE), ..new("manual") });
-    let only = |server| Schedule { selection: Selection::Listed(vec![server]), ..geo(2) };
+    let manual = cluster.create(NewServer {
+        host: Some(ONE),
+        ..new("manual")
+    });
+    let only = |server| Schedule {
+        selection: Selection::Listed(vec![server]),
+        ..geo(2)
+    };
     cluster.grant(ComputeCommand::change_schedule(only(cluster.pbx)));
-    let by_hand = Schedule { name: "by-hand".to_owned(), ..only(manual) };
+    let by_hand = Schedule {
+        name: "by-hand".to_owned(),
+        ..only(manual)
+    };
     cluster.grant(replication(by_hand, true, FailoverMode::Manual, None));
     cluster.run("by-hand");
     let mut fixture = Fixture::of(cluster);
-    fixture.cluster.create(NewServer { host: Some(ONE), ..new("bare") });
+    fixture.cluster.create(NewServer {
+        host: Some(ONE),
+        ..new("bare")
+    });
     fixture.cluster.lose(ONE);
     fixture.look();
 
@@ -204,7 +344,9 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
     let servers = affected(fixture.shown(), &alert, true);
     // Entries of one moment are nanoseconds apart, so ages are rounded.
     let seconds = |row: &Affected<'_>| row.point_age.map(|age| age.as_secs_f64().round());
-    let outcomes = servers.iter().map(|row| (row.server.name.as_str(), row.outcome.unwrap(), seconds(row)));
+    let outcomes = servers
+        .iter()
+        .map(|row| (row.server.name.as_str(), row.outcome.unwrap(), seconds(row)));
     let age = Some(SET_UP_PATIENCE.as_secs_f64());
     assert_eq!(
         Vec::from_iter(outcomes),
@@ -218,7 +360,10 @@ fn the_headline_of_a_dead_host_counts_the_outcomes_of_its_servers() {
         headline(&alert, &servers),
         "host1 does not answer. 1 server fails over, 1 waits for you, 1 has no replica"
     );
-    assert_eq!(headline(&alert, &affected(fixture.shown(), &alert, false)), "host1 does not answer");
+    assert_eq!(
+        headline(&alert, &affected(fixture.shown(), &alert, false)),
+        "host1 does not answer"
+    );
 
     fixture.cluster.fail_over();
     let servers = affected(fixture.shown(), &alert, true);
@@ -240,7 +385,11 @@ fn the_warning_of_a_limit_begins_at_90_percent_and_ends_below_85() {
         fixture.server().gauges.processes = filled(percent);
         fixture.settle();
         let kinds = [AlertKind::ProcessesNearLimit, AlertKind::ProcessesAtLimit];
-        assert_eq!(kinds.map(|kind| fixture.recorded(kind).is_some()), expected, "{percent}");
+        assert_eq!(
+            kinds.map(|kind| fixture.recorded(kind).is_some()),
+            expected,
+            "{percent}"
+        );
     }
 }
 
@@ -253,5 +402,11 @@ fn a_person_gives_up_the_images_in_a_ceph_that_is_gone() {
     fixture.settle();
     let state = fixture.cluster.state();
     assert_eq!(fixture.listed(AlertKind::CephOrphans), None);
-    assert_eq!((state.labelled(fixture.cluster.pbx, "before"), state.leftovers().count()), (None, 0));
+    assert_eq!(
+        (
+            state.labelled(fixture.cluster.pbx, "before"),
+            state.leftovers().count()
+        ),
+        (None, 0)
+    );
 }

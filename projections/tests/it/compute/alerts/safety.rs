@@ -3,32 +3,59 @@
 use super::*;
 
 pub(super) const ROWS: &[Row] = &[
-    (AlertKind::SafetyOff, switch_copies_off, |fixture| fixture.cluster.choose_safe_defaults()),
-    (AlertKind::BackupsLacking, switch_copies_off, leave_out_of_backups),
+    (AlertKind::SafetyOff, switch_copies_off, |fixture| {
+        fixture.cluster.choose_safe_defaults()
+    }),
+    (
+        AlertKind::BackupsLacking,
+        switch_copies_off,
+        leave_out_of_backups,
+    ),
     (AlertKind::AlertsReachNobody, switch_copies_off, set_webhook),
-    (AlertKind::ProofLate, miss_a_restore_test, |fixture| drop(fixture.cluster.do_what_is_due(&Integrity::Whole))),
+    (AlertKind::ProofLate, miss_a_restore_test, |fixture| {
+        drop(fixture.cluster.do_what_is_due(&Integrity::Whole))
+    }),
     (AlertKind::WouldNotSurvive, fail_over_twice, |fixture| {
         fixture.cluster.world.pass(3_600);
         fixture.cluster.run(DEFAULT_COPIES);
         fixture.cluster.finish_routines(RoutineResult::Unchanged);
     }),
-    (AlertKind::Misplaced, add_a_server_to_stay_apart, |fixture| {
-        fixture.cluster.complete(ComputeCommand::Move { server: fixture.cluster.pbx, to: Some(TWO) });
-    }),
+    (
+        AlertKind::Misplaced,
+        add_a_server_to_stay_apart,
+        |fixture| {
+            fixture.cluster.complete(ComputeCommand::Move {
+                server: fixture.cluster.pbx,
+                to: Some(TWO),
+            });
+        },
+    ),
 ];
 
 fn switch_copies_off(fixture: &mut Fixture) {
     fixture.sees_gaps = true;
-    fixture.cluster.grant(ComputeCommand::SetDefaults(crate::compute::defaults::all_off()));
+    fixture.cluster.grant(ComputeCommand::SetDefaults(
+        crate::compute::defaults::all_off(),
+    ));
 }
 
 fn leave_out_of_backups(fixture: &mut Fixture) {
-    let change = ServerChange { exclusion: Some(BackupExclusion::Always), ..ServerChange::default() };
-    fixture.cluster.grant(ComputeCommand::Change { server: fixture.cluster.pbx, change, options: Vec::new() });
+    let change = ServerChange {
+        exclusion: Some(BackupExclusion::Always),
+        ..ServerChange::default()
+    };
+    fixture.cluster.grant(ComputeCommand::Change {
+        server: fixture.cluster.pbx,
+        change,
+        options: Vec::new(),
+    });
 }
 
 fn set_webhook(fixture: &mut Fixture) {
-    settings::change(fixture, SettingChange::Webhook(Text::new(b"https://hooks.example.net/palisade")));
+    settings::change(
+        fixture,
+        SettingChange::Webhook(Text::new(b"https://hooks.example.net/palisade")),
+    );
 }
 
 fn fail_over_twice(fixture: &mut Fixture) {
@@ -45,7 +72,10 @@ fn fail_over_twice(fixture: &mut Fixture) {
 fn add_a_server_to_stay_apart(fixture: &mut Fixture) {
     switch_copies_off(fixture);
     let other = fixture.cluster.create(new("other"));
-    fixture.cluster.grant(set_option(other, ServerOption::ApartFrom(OtherServers(vec![fixture.cluster.pbx]))));
+    fixture.cluster.grant(set_option(
+        other,
+        ServerOption::ApartFrom(OtherServers(vec![fixture.cluster.pbx])),
+    ));
 }
 
 fn miss_a_restore_test(fixture: &mut Fixture) {

@@ -6,14 +6,28 @@ use super::*;
 
 const HOUR: u64 = 3_600;
 const SITE: &str = "other";
-const SLOW: Rate = Rate { bytes: 19_000_000, millis: 8_000, busy_millis: 8_000, limiter: Limiter::Link };
+const SLOW: Rate = Rate {
+    bytes: 19_000_000,
+    millis: 8_000,
+    busy_millis: 8_000,
+    limiter: Limiter::Link,
+};
 
 pub(super) const ROWS: &[Row] = &[
-    (AlertKind::TollFraud, call_new_countries, |fixture| fixture.cluster.world.pass(24 * HOUR)),
+    (AlertKind::TollFraud, call_new_countries, |fixture| {
+        fixture.cluster.world.pass(24 * HOUR)
+    }),
     (
         AlertKind::ServerFailed,
-        |fixture| { fixture.cluster.observe("pbx", Condition::Failed(problem())); },
-        |fixture| { fixture.cluster.observe("pbx", Condition::Running(Some(fixture.cluster.nic("pbx").mac))); },
+        |fixture| {
+            fixture.cluster.observe("pbx", Condition::Failed(problem()));
+        },
+        |fixture| {
+            fixture.cluster.observe(
+                "pbx",
+                Condition::Running(Some(fixture.cluster.nic("pbx").mac)),
+            );
+        },
     ),
     (
         AlertKind::TrunksOff,
@@ -22,44 +36,108 @@ pub(super) const ROWS: &[Row] = &[
     ),
     (
         AlertKind::CallsStopped,
-        |fixture| { super::super::toll_fraud::stop_somalia(&mut fixture.cluster); },
-        |fixture| { fixture.cluster.grant(ComputeCommand::AllowTollCalls(fixture.cluster.server("pbx").id)); },
+        |fixture| {
+            super::super::toll_fraud::stop_somalia(&mut fixture.cluster);
+        },
+        |fixture| {
+            fixture.cluster.grant(ComputeCommand::AllowTollCalls(
+                fixture.cluster.server("pbx").id,
+            ));
+        },
     ),
-    (AlertKind::NumbersUnreadable, |fixture| count_unreadable(fixture, 12), |fixture| count_unreadable(fixture, 0)),
+    (
+        AlertKind::NumbersUnreadable,
+        |fixture| count_unreadable(fixture, 12),
+        |fixture| count_unreadable(fixture, 0),
+    ),
     (
         AlertKind::FilterObserved,
         |fixture| set(fixture, ServerOption::AddressFilter(AddressFilter::Observe)),
         |fixture| set(fixture, ServerOption::AddressFilter(AddressFilter::On)),
     ),
-    (AlertKind::PacketsFiltered, filter_a_foreign_mac, allow_the_foreign_mac),
-    (AlertKind::NoCopy, |fixture| fixture.cluster.world.pass(25 * HOUR), |fixture| fixture.cluster.replicate()),
+    (
+        AlertKind::PacketsFiltered,
+        filter_a_foreign_mac,
+        allow_the_foreign_mac,
+    ),
+    (
+        AlertKind::NoCopy,
+        |fixture| fixture.cluster.world.pass(25 * HOUR),
+        |fixture| fixture.cluster.replicate(),
+    ),
     (AlertKind::LateCopy, miss_two_cycles, run),
-    (AlertKind::RunFailed, |fixture| copy_with(fixture, trouble(ProblemCode::NoSpace)), run),
-    (AlertKind::SlowLink, |fixture| copy_with(fixture, Ok(sent(SLOW))), run),
-    (AlertKind::CycleTooShort, copy_for_two_cycles, finish_and_run),
-    (AlertKind::ScheduleEmpty, delete_the_only_server_of_a_job, |fixture| { fixture.cluster.create(new("next")); }),
-    (AlertKind::CheckFailed, fail_a_restore_test, |fixture| fixture.cluster.back_up(true, Ok(Output::TestBooted(true)))),
-    (AlertKind::LeftBehind, come_back_after_a_failover, remove_what_was_left),
+    (
+        AlertKind::RunFailed,
+        |fixture| copy_with(fixture, trouble(ProblemCode::NoSpace)),
+        run,
+    ),
+    (
+        AlertKind::SlowLink,
+        |fixture| copy_with(fixture, Ok(sent(SLOW))),
+        run,
+    ),
+    (
+        AlertKind::CycleTooShort,
+        copy_for_two_cycles,
+        finish_and_run,
+    ),
+    (
+        AlertKind::ScheduleEmpty,
+        delete_the_only_server_of_a_job,
+        |fixture| {
+            fixture.cluster.create(new("next"));
+        },
+    ),
+    (AlertKind::CheckFailed, fail_a_restore_test, |fixture| {
+        fixture.cluster.back_up(true, Ok(Output::TestBooted(true)))
+    }),
+    (
+        AlertKind::LeftBehind,
+        come_back_after_a_failover,
+        remove_what_was_left,
+    ),
     (
         AlertKind::CephOrphans,
         |fixture| fixture.cluster = Cluster::with_an_orphan(),
         |fixture| fixture.cluster.share(TWO, "fsid/pbx"),
     ),
     (AlertKind::PoolAwaited, reinstall, |fixture| {
-        _ = fixture.cluster.report(HostId::new(4), Report::Capabilities { capabilities: Some(capabilities()), lease_seconds: 20 })
+        _ = fixture.cluster.report(
+            HostId::new(4),
+            Report::Capabilities {
+                capabilities: Some(capabilities()),
+                lease_seconds: 20,
+            },
+        )
     }),
-    (AlertKind::UpdateFailed, fail_an_update, |fixture| fixture.cluster.world.pass(86_400)),
+    (AlertKind::UpdateFailed, fail_an_update, |fixture| {
+        fixture.cluster.world.pass(86_400)
+    }),
     (
         AlertKind::TestCallFailed,
         |fixture| fixture.cluster.call_by_hand(REFUSED),
         |fixture| fixture.cluster.call_by_hand(WORKS),
     ),
-    (AlertKind::RepositoryFailing, fail_to_tidy, |fixture| fixture.cluster.complete(vault(false))),
-    (AlertKind::SiteUnreachable, miss_the_site, |fixture| { fixture.cluster.hear(&[]); }),
+    (AlertKind::RepositoryFailing, fail_to_tidy, |fixture| {
+        fixture.cluster.complete(vault(false))
+    }),
+    (AlertKind::SiteUnreachable, miss_the_site, |fixture| {
+        fixture.cluster.hear(&[]);
+    }),
     (AlertKind::SiteTookOver, hear_of_a_takeover, fail_back),
-    (AlertKind::SiteLate, miss_the_source, |fixture| receive(fixture, 2)),
-    (AlertKind::SiteFull, |fixture| fill_a_quota(fixture, 100), |fixture| set_quota(fixture, 50)),
-    (AlertKind::SiteNearlyFull, |fixture| fill_a_quota(fixture, 90), |fixture| set_quota(fixture, 50)),
+    (AlertKind::SiteLate, miss_the_source, |fixture| {
+        receive(fixture, 2)
+    }),
+    (
+        AlertKind::SiteFull,
+        |fixture| fill_a_quota(fixture, 100),
+        |fixture| set_quota(fixture, 50),
+    ),
+    (
+        AlertKind::SiteNearlyFull,
+        |fixture| fill_a_quota(fixture, 90),
+        |fixture| set_quota(fixture, 50),
+    ),
 ];
 
 fn reinstall(fixture: &mut Fixture) {
@@ -77,19 +155,32 @@ fn problem() -> Problem {
 }
 
 fn set(fixture: &mut Fixture, option: ServerOption) {
-    fixture.cluster.grant(set_option(fixture.cluster.pbx, option));
+    fixture
+        .cluster
+        .grant(set_option(fixture.cluster.pbx, option));
 }
 
 fn filter_a_foreign_mac(fixture: &mut Fixture) {
-    fixture.cluster.report(ONE, Report::Filtered(vec![(fixture.cluster.pbx, vec![Filtered::Mac(mac(9))])]));
+    fixture.cluster.report(
+        ONE,
+        Report::Filtered(vec![(fixture.cluster.pbx, vec![Filtered::Mac(mac(9))])]),
+    );
 }
 
 fn allow_the_foreign_mac(fixture: &mut Fixture) {
-    set(fixture, ServerOption::AllowedAddresses(AllowedAddresses(vec![AllowedAddress::Mac(mac(9))])));
+    set(
+        fixture,
+        ServerOption::AllowedAddresses(AllowedAddresses(vec![AllowedAddress::Mac(mac(9))])),
+    );
 }
 
 fn add_job(fixture: &mut Fixture) {
-    fixture.cluster.grant(ComputeCommand::add_schedule(Schedule { is_enabled: true, ..geo(2) }));
+    fixture
+        .cluster
+        .grant(ComputeCommand::add_schedule(Schedule {
+            is_enabled: true,
+            ..geo(2)
+        }));
 }
 
 fn begin_a_copy(fixture: &mut Fixture) {
@@ -130,7 +221,9 @@ fn finish_and_run(fixture: &mut Fixture) {
 
 fn delete_the_only_server_of_a_job(fixture: &mut Fixture) {
     add_job(fixture);
-    fixture.cluster.complete(ComputeCommand::Delete(fixture.cluster.pbx));
+    fixture
+        .cluster
+        .complete(ComputeCommand::Delete(fixture.cluster.pbx));
 }
 
 fn fail_a_restore_test(fixture: &mut Fixture) {
@@ -148,16 +241,38 @@ fn come_back_after_a_failover(fixture: &mut Fixture) {
 
 fn remove_what_was_left(fixture: &mut Fixture) {
     let state = fixture.cluster.state();
-    let point = state.points().find(|point| state.is_unseen(point)).unwrap().id;
+    let point = state
+        .points()
+        .find(|point| state.is_unseen(point))
+        .unwrap()
+        .id;
     fixture.cluster.grant(ComputeCommand::RemovePoint(point));
 }
 
 /// Adds or changes a dataset in a repository. A task then opens the repository.
 fn vault(is_new: bool) -> ComputeCommand {
-    let dataset =
-        Dataset { name: "vault".to_owned(), place: main_pool(THREE), retention: last(1), tests_each_backup: false };
-    let repository = Repository { location: "/srv/restic".to_owned(), secrets: sealed(), keeps_state: false };
-    let command = if is_new { RemoteCommand::AddRepository { dataset, repository } } else { RemoteCommand::ChangeRepository { dataset, repository } };
+    let dataset = Dataset {
+        name: "vault".to_owned(),
+        place: main_pool(THREE),
+        retention: last(1),
+        tests_each_backup: false,
+    };
+    let repository = Repository {
+        location: "/srv/restic".to_owned(),
+        secrets: sealed(),
+        keeps_state: false,
+    };
+    let command = if is_new {
+        RemoteCommand::AddRepository {
+            dataset,
+            repository,
+        }
+    } else {
+        RemoteCommand::ChangeRepository {
+            dataset,
+            repository,
+        }
+    };
     ComputeCommand::Remote(command)
 }
 
@@ -172,7 +287,14 @@ fn miss_the_site(fixture: &mut Fixture) {
     let site = SITE.to_owned();
     let told = Vec::new();
     let taken_over = Err(problem());
-    fixture.cluster.learn(RemoteReport::SiteAnswered { site, reported: told, taken_over }).unwrap();
+    fixture
+        .cluster
+        .learn(RemoteReport::SiteAnswered {
+            site,
+            reported: told,
+            taken_over,
+        })
+        .unwrap();
 }
 
 fn hear_of_a_takeover(fixture: &mut Fixture) {
@@ -181,16 +303,31 @@ fn hear_of_a_takeover(fixture: &mut Fixture) {
 }
 
 fn fail_back(fixture: &mut Fixture) {
-    fixture.cluster.complete(ComputeCommand::Remote(RemoteCommand::FailBack(fixture.cluster.pbx)));
+    fixture
+        .cluster
+        .complete(ComputeCommand::Remote(RemoteCommand::FailBack(
+            fixture.cluster.pbx,
+        )));
 }
 
 /// Receives a recovery point that the source has just taken.
 fn receive(fixture: &mut Fixture, point: u8) {
-    let copy = FoundRecoveryPoint { taken_at: fixture.cluster.world.now, ..fixture.cluster.copy_of_source(point) };
+    let copy = FoundRecoveryPoint {
+        taken_at: fixture.cluster.world.now,
+        ..fixture.cluster.copy_of_source(point)
+    };
     fixture.cluster.offer(&copy).unwrap();
     let site = SITE.to_owned();
     let copy = Box::new(copy);
-    fixture.cluster.learn(RemoteReport::Received { site, copy, answers_sip: true, keep: 1 }).unwrap();
+    fixture
+        .cluster
+        .learn(RemoteReport::Received {
+            site,
+            copy,
+            answers_sip: true,
+            keep: 1,
+        })
+        .unwrap();
 }
 
 fn miss_the_source(fixture: &mut Fixture) {
@@ -208,8 +345,17 @@ fn fill_a_quota(fixture: &mut Fixture, percent: u64) {
 /// Gives the source a quota of which it uses `percent`.
 fn set_quota(fixture: &mut Fixture, percent: u64) {
     let quota_bytes = Some(fixture.cluster.state().bytes_of_source(SITE) * 100 / percent);
-    let change = SourceChange { quota_bytes, keep_days: None };
-    fixture.cluster.ask_remote(RemoteCommand::ChangeSource { name: SITE.to_owned(), change }).unwrap();
+    let change = SourceChange {
+        quota_bytes,
+        keep_days: None,
+    };
+    fixture
+        .cluster
+        .ask_remote(RemoteCommand::ChangeSource {
+            name: SITE.to_owned(),
+            change,
+        })
+        .unwrap();
 }
 
 fn call_new_countries(fixture: &mut Fixture) {
@@ -226,12 +372,26 @@ fn call_new_countries(fixture: &mut Fixture) {
         count: 10,
         line: Text::default(),
     };
-    fixture.cluster.world.observe(1, CommandBody::Observe(noted.into()));
+    fixture
+        .cluster
+        .world
+        .observe(1, CommandBody::Observe(noted.into()));
 }
 
 fn count_unreadable(fixture: &mut Fixture, unreadable: u32) {
     let server = fixture.cluster.server("pbx").clone();
     let at = Timestamp::from_seconds(100 - u64::from(unreadable));
-    let dialling = Dialling { unreadable, is_burst: unreadable > 0, at, ..Dialling::default() };
-    fixture.cluster.report(server.place.host, Report::Dialling { server: server.id, dialling: Box::new(dialling) });
+    let dialling = Dialling {
+        unreadable,
+        is_burst: unreadable > 0,
+        at,
+        ..Dialling::default()
+    };
+    fixture.cluster.report(
+        server.place.host,
+        Report::Dialling {
+            server: server.id,
+            dialling: Box::new(dialling),
+        },
+    );
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Destination, HostFault, TaskKind, RecoveryPoint, PoolRef, SnapshotPurpose, Step};
+use log_format::event::{
+    Destination, HostFault, PoolRef, RecoveryPoint, SnapshotPurpose, Step, TaskKind,
+};
 use log_format::ids::{HostId, ServerId};
 use projections::decide::{Compute, Task};
 
@@ -16,13 +18,20 @@ use crate::servers::sequences::{Check, Exemption};
 impl World {
     fn hosts_with_points(&self, id: ServerId) -> usize {
         let state = self.source.state();
-        let points = state.server(id).into_iter().flat_map(|server| state.recoveries(server));
+        let points = state
+            .server(id)
+            .into_iter()
+            .flat_map(|server| state.recoveries(server));
         BTreeSet::from_iter(points.map(|at| at.host)).len()
     }
 
     /// Exempts the moves of one server, or of all, from keeping their number of copies, since a
     /// user has removed copies.
-    pub(in crate::servers::sequences) fn exempt_moves(&mut self, only: Option<ServerId>, exemption: Exemption) {
+    pub(in crate::servers::sequences) fn exempt_moves(
+        &mut self,
+        only: Option<ServerId>,
+        exemption: Exemption,
+    ) {
         for (id, (_, other_exemption)) in &mut self.judge.moves {
             if only.is_none() || only == self.source.state().task(*id).and_then(Task::server) {
                 other_exemption.get_or_insert(exemption);
@@ -35,36 +44,53 @@ impl World {
         let writes = &self.judge.writes;
         let newest = self.judge.newest.get(&(Side::Source, id));
         // No order has replaced the data that an old disk lacks, so a failover may well use it.
-        let is_ahead_of_disk = self.judge.ahead_of_disk.get(&id).is_some_and(|last| writes.has(*last, copy));
+        let is_ahead_of_disk = self
+            .judge
+            .ahead_of_disk
+            .get(&id)
+            .is_some_and(|last| writes.has(*last, copy));
         (is_ahead_of_disk || newest.is_none_or(|newest| writes.has(*newest, copy)))
-            && self.judge.replaced.get(&id).is_none_or(|(first, _)| writes.has(copy, *first))
+            && self
+                .judge
+                .replaced
+                .get(&id)
+                .is_none_or(|(first, _)| writes.has(copy, *first))
     }
 
     pub(super) fn check_age_at_start(&mut self, task: &Task, id: ServerId) {
         let state = self.source.state();
         if let Some((plan, _)) = task.run().and_then(|run| state.run(run)) {
-            self.judge
-                .replaced
-                .entry(id)
-                .and_modify(|(_, tried)| {
-                    tried.insert(plan.schedule.name.clone());
-                });
+            self.judge.replaced.entry(id).and_modify(|(_, tried)| {
+                tried.insert(plan.schedule.name.clone());
+            });
         } else if let TaskKind::Move { .. } = task.work {
             // The recovery points of a server whose copies a user has just switched off are about
             // to be removed.
             let is_copied = state.server(id).is_some_and(|server| {
-                state.plans().any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
+                state
+                    .plans()
+                    .any(|plan| plan.schedule.destination.is_host() && plan.selects(server))
             });
             let is_leaving = state.is_shared(&task.at) && !task.keeps_volume();
-            let exemption =
-                is_leaving.then_some(Exemption::LeavesCeph).or((!is_copied).then_some(Exemption::CopiesOff));
-            self.judge.moves.insert(task.id, (self.hosts_with_points(id), exemption));
-        } else if let (TaskKind::Takeover { to, point, .. }, true) = (&task.work, task.is_failover()) {
-            let data = state.point(id, *point, to).and_then(|point| self.contents(Side::Source, point));
+            let exemption = is_leaving
+                .then_some(Exemption::LeavesCeph)
+                .or((!is_copied).then_some(Exemption::CopiesOff));
+            self.judge
+                .moves
+                .insert(task.id, (self.hosts_with_points(id), exemption));
+        } else if let (TaskKind::Takeover { to, point, .. }, true) =
+            (&task.work, task.is_failover())
+        {
+            let data = state
+                .point(id, *point, to)
+                .and_then(|point| self.contents(Side::Source, point));
             if data.is_some_and(|data| !self.is_current(id, data)) {
                 self.find(
                     Check::OutdatedFailover,
-                    format!("{} fails over to data that was replaced", self.name((Side::Source, id))),
+                    format!(
+                        "{} fails over to data that was replaced",
+                        self.name((Side::Source, id))
+                    ),
                 );
             }
         }
@@ -76,16 +102,25 @@ impl World {
         if task.run().is_some()
             && let Some(since) = self.judge.taken.get(&id).copied()
         {
-            let taken_at = task.result_of(Step::Snapshot).map_or(task.started_at, |done| done.at).since(START);
+            let taken_at = task
+                .result_of(Step::Snapshot)
+                .map_or(task.started_at, |done| done.at)
+                .since(START);
             match self.could_know_of_takeover(task.at.host, since, taken_at) {
-                true => {
-                    self.find(Check::OutdatedCopy, format!("{name} is copied as new while the site runs it"))
-                }
+                true => self.find(
+                    Check::OutdatedCopy,
+                    format!("{name} is copied as new while the site runs it"),
+                ),
                 false => self.note_exemption(Check::OutdatedCopy, Exemption::SiteUnheard),
             }
         }
         let after = self.hosts_with_points(id);
-        match self.judge.moves.remove(&task.id).filter(|(before, _)| after < *before) {
+        match self
+            .judge
+            .moves
+            .remove(&task.id)
+            .filter(|(before, _)| after < *before)
+        {
             Some((_, Some(exemption))) => self.note_exemption(Check::FewerCopies, exemption),
             Some((before, None)) => self.find(
                 Check::FewerCopies,
@@ -93,7 +128,9 @@ impl World {
             ),
             None => {}
         }
-        let data = self.server(server).and_then(|known| self.volume(server, known.place.host));
+        let data = self
+            .server(server)
+            .and_then(|known| self.volume(server, known.place.host));
         if let (Some(data), true) = (data, task.has_own_epoch()) {
             self.judge.newest.insert(server, data);
             if matches!(task.work, TaskKind::Rollback { .. }) {
@@ -107,27 +144,47 @@ impl World {
     /// Notes what the source's servers hold. A rollback counts once it has completed.
     pub(super) fn follow_volumes(&mut self) {
         let state = self.source.state();
-        let is_settled = |id| !state.open_tasks().any(|task| task.server() == Some(id) && task.has_own_epoch());
+        let is_settled = |id| {
+            !state
+                .open_tasks()
+                .any(|task| task.server() == Some(id) && task.has_own_epoch())
+        };
         for server in state.servers().filter(|server| is_settled(server.id)) {
             let key = (Side::Source, server.id);
-            self.judge.newest.extend(self.volume(key, server.place.host).map(|data| (key, data)));
+            self.judge
+                .newest
+                .extend(self.volume(key, server.place.host).map(|data| (key, data)));
         }
     }
 
     /// Whether the pool of any other host accepts writes.
     fn has_pool_beside(&self, place: &PoolRef) -> bool {
         let broken = HostFault::Pool(place.pool.clone());
-        let mut others = self.source.members().into_iter().filter(|host| *host != place.host);
-        others.any(|host| self.source.is(host, |machine| !machine.faults.contains(&broken)))
+        let mut others = self
+            .source
+            .members()
+            .into_iter()
+            .filter(|host| *host != place.host);
+        others.any(|host| {
+            self.source
+                .is(host, |machine| !machine.faults.contains(&broken))
+        })
     }
 
     pub(super) fn check_copies_of_new_volumes(&mut self) {
         let state = self.source.state();
-        let all_answer = self.source.members().into_iter().all(|host| self.source.follows(host));
+        let all_answer = self
+            .source
+            .members()
+            .into_iter()
+            .all(|host| self.source.follows(host));
         let plans = state.plans().filter(|plan| plan.schedule.is_enabled);
-        let late = plans.flat_map(|plan| self.judge.replaced.iter().map(move |entry| (plan, entry))).filter_map(
-            |(plan, (id, (_, tried)))| {
-                let server = state.server(*id).filter(|server| state.copies(plan, server))?;
+        let late = plans
+            .flat_map(|plan| self.judge.replaced.iter().map(move |entry| (plan, entry)))
+            .filter_map(|(plan, (id, (_, tried)))| {
+                let server = state
+                    .server(*id)
+                    .filter(|server| state.copies(plan, server))?;
                 let name = &plan.schedule.name;
                 let newest = state
                     .replicas(server)
@@ -138,22 +195,34 @@ impl World {
                     (tried.contains(name), Exemption::CopyFailed),
                     (state.open_tasks().next().is_some(), Exemption::TaskOpen),
                 ];
-                let detail =
-                    format!("{name} has not copied {} since its data was replaced", server.profile.name);
-                (!self.is_current(*id, self.contents(Side::Source, newest)?)).then_some((exemptions, detail))
-            },
-        );
+                let detail = format!(
+                    "{name} has not copied {} since its data was replaced",
+                    server.profile.name
+                );
+                (!self.is_current(*id, self.contents(Side::Source, newest)?))
+                    .then_some((exemptions, detail))
+            });
         for (exemptions, detail) in Vec::from_iter(late) {
             self.find_unless(Check::NotCopiedAgain, &exemptions, detail);
         }
     }
 
     pub(in crate::servers::sequences) fn check_repository(&mut self, before: &Compute) {
-        let is_listed =
-            |point: &&RecoveryPoint| self.source.state().points_of(point.server).iter().any(|recovery_point| recovery_point.id == point.id);
-        let mut backups = before.points().filter(|point| before.repository_of(point).is_some());
+        let is_listed = |point: &&RecoveryPoint| {
+            self.source
+                .state()
+                .points_of(point.server)
+                .iter()
+                .any(|recovery_point| recovery_point.id == point.id)
+        };
+        let mut backups = before
+            .points()
+            .filter(|point| before.repository_of(point).is_some());
         if let Some(point) = backups.find(|point| !is_listed(point)) {
-            self.find(Check::RepositoryForgotten, format!("{} is not listed any more", describe(point)));
+            self.find(
+                Check::RepositoryForgotten,
+                format!("{} is not listed any more", describe(point)),
+            );
         }
     }
 
@@ -164,34 +233,51 @@ impl World {
         question: &Question,
     ) {
         self.check_repository(before);
-        let points = before.points_in_pools().filter(|point| point.place.host == host);
+        let points = before
+            .points_in_pools()
+            .filter(|point| point.place.host == host);
         for point in points.filter(|point| !question.points.contains(&point.id)) {
             let state = self.source.state();
             // Such a snapshot stays in its image, and rule 1 looks for it in Ceph.
             let is_kept = before.is_shared(&point.place)
-                && state
-                    .points_of(point.server)
-                    .iter()
-                    .any(|recovery_point| recovery_point.id == point.id && state.is_shared(&recovery_point.place));
-            let is_base = matches!(point.purpose, SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_));
+                && state.points_of(point.server).iter().any(|recovery_point| {
+                    recovery_point.id == point.id && state.is_shared(&recovery_point.place)
+                });
+            let is_base = matches!(
+                point.purpose,
+                SnapshotPurpose::Base(_) | SnapshotPurpose::SentToSite(_)
+            );
             self.find_unless(
                 Check::RemovalUntold,
-                &[(is_base, Exemption::BaseSnapshot), (is_kept, Exemption::SnapshotInImage)],
+                &[
+                    (is_base, Exemption::BaseSnapshot),
+                    (is_kept, Exemption::SnapshotInImage),
+                ],
                 format!("the question has not named {}", describe(point)),
             );
         }
         let state = self.source.state();
-        let datasets = state.datasets().filter(|dataset| dataset.place.host == host).map(|dataset| &dataset.name);
+        let datasets = state
+            .datasets()
+            .filter(|dataset| dataset.place.host == host)
+            .map(|dataset| &dataset.name);
         let schedules = state.plans().map(|plan| &plan.schedule);
-        let schedules = schedules.filter(|schedule| matches!(schedule.destination, Destination::Host(to, _) if to == host));
-        let images = before
-            .images()
-            .filter(|image| !image.places.is_empty() && image.places.iter().all(|place| place.host == host));
-        let mut names = datasets.chain(schedules.map(|schedule| &schedule.name)).chain(images.map(|image| &image.image.name));
+        let schedules = schedules.filter(
+            |schedule| matches!(schedule.destination, Destination::Host(to, _) if to == host),
+        );
+        let images = before.images().filter(|image| {
+            !image.places.is_empty() && image.places.iter().all(|place| place.host == host)
+        });
+        let mut names = datasets
+            .chain(schedules.map(|schedule| &schedule.name))
+            .chain(images.map(|image| &image.image.name));
         let untold = names.find(|name| !question.names.contains(*name)).cloned();
         drop(names);
         if let Some(what) = untold {
-            self.find(Check::RemovalUntold, format!("the question has not named {what}"));
+            self.find(
+                Check::RemovalUntold,
+                format!("the question has not named {what}"),
+            );
         }
     }
 }

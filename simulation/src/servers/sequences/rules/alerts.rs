@@ -15,18 +15,32 @@ use crate::servers::sequences::{Check, Exemption};
 impl World {
     pub(super) fn check_alerts(&mut self) {
         let state = self.source.state();
-        let off = state.servers().filter(|server| server.is_on && !self.serves(server));
+        let off = state
+            .servers()
+            .filter(|server| server.is_on && !self.serves(server));
         for server in Vec::from_iter(off.cloned()) {
             let name = &server.profile.name;
             let host = server.place.host;
             let exemptions = [
                 (!self.source.has_leader(), Exemption::NoLeader),
-                (self.source.state().taken_over_by(server.id).is_some(), Exemption::AtSite),
+                (
+                    self.source.state().taken_over_by(server.id).is_some(),
+                    Exemption::AtSite,
+                ),
                 (self.is_busy((Side::Source, server.id)), Exemption::TaskOpen),
             ];
             let alerts = self.alerts_about(&server);
-            let critical = || alerts.iter().filter(|alert| alert.severity == Severity::Critical);
-            if !critical().any(|alert| alert.servers.iter().any(|affected| affected.id == server.id)) {
+            let critical = || {
+                alerts
+                    .iter()
+                    .filter(|alert| alert.severity == Severity::Critical)
+            };
+            if !critical().any(|alert| {
+                alert
+                    .servers
+                    .iter()
+                    .any(|affected| affected.id == server.id)
+            }) {
                 // A host that cannot report has one alert for all that may be wrong there.
                 let has_alert =
                     !self.source.follows(host) && critical().any(|alert| alert.host == Some(host));
@@ -36,7 +50,11 @@ impl World {
                     format!("{name} is off the network on h{host}, without an alert"),
                 );
             }
-            if let Some(Ok(at)) = self.source.state().failover_of(&server, self.source.clock()) {
+            if let Some(Ok(at)) = self
+                .source
+                .state()
+                .failover_of(&server, self.source.clock())
+            {
                 self.find_unless(
                     Check::NoFailover,
                     &exemptions,
@@ -51,9 +69,16 @@ impl World {
         let hinders = |fault: &HostFault| match fault {
             HostFault::Uplink(_) => !server.profile.nics.is_empty(),
             HostFault::Pool(pool) => *pool == server.place.pool,
-            HostFault::Stalled | HostFault::Route(_) | HostFault::Tunnel(_) | HostFault::Port(..) => false,
+            HostFault::Stalled
+            | HostFault::Route(_)
+            | HostFault::Tunnel(_)
+            | HostFault::Port(..) => false,
         };
-        let outside = self.source.state().forwards_of(server.id).map(|forwards| forwards.outside.address);
+        let outside = self
+            .source
+            .state()
+            .forwards_of(server.id)
+            .map(|forwards| forwards.outside.address);
         let engine = self.source.site.engines.get(&server.place.host);
         engine.is_some_and(|engine| engine.is_plugged_in(server.id, self.now))
             && !self.lacks_forward(server)
@@ -72,7 +97,9 @@ impl World {
                     .get(&server.place.host)
                     .is_none_or(|flaw| matches!(flaw, PathFault::Split | PathFault::ProbesDropped)))
             && !self.source.site.phones.has_hung_servers(server.place.host)
-            && self.source.is(server.place.host, |machine| machine.power == Power::On && !machine.faults.iter().any(hinders))
+            && self.source.is(server.place.host, |machine| {
+                machine.power == Power::On && !machine.faults.iter().any(hinders)
+            })
     }
 
     /// The alerts that every host finds, and those that a server's own host finds.
@@ -80,17 +107,34 @@ impl World {
         let views = &self.source.views;
         let host = server.place.host;
         let now = self.source.clock();
-        let cluster = ClusterView { this: host, leader: Some(host), ..ClusterView::from_log(views) };
-        let is_broken =
-            self.source.is(host, |machine| machine.faults.contains(&HostFault::Pool(server.place.pool.clone())));
+        let cluster = ClusterView {
+            this: host,
+            leader: Some(host),
+            ..ClusterView::from_log(views)
+        };
+        let is_broken = self.source.is(host, |machine| {
+            machine
+                .faults
+                .contains(&HostFault::Pool(server.place.pool.clone()))
+        });
         let fault = if self.source.state().is_shared(&server.place) {
             PoolFault::CephStalled
         } else {
             PoolFault::ReadOnly
         };
-        let pool = PoolLiveness::new(server.place.pool.clone(), is_broken.then_some(fault), Some(Vec::new()));
-        let facts = OwnFacts { pools: self.source.follows(host).then(|| vec![pool]), ..OwnFacts::default() };
-        [open(views, &cluster, &[], now), own_findings(Hosting::new(views, now), &cluster, &facts).found]
-            .concat()
+        let pool = PoolLiveness::new(
+            server.place.pool.clone(),
+            is_broken.then_some(fault),
+            Some(Vec::new()),
+        );
+        let facts = OwnFacts {
+            pools: self.source.follows(host).then(|| vec![pool]),
+            ..OwnFacts::default()
+        };
+        [
+            open(views, &cluster, &[], now),
+            own_findings(Hosting::new(views, now), &cluster, &facts).found,
+        ]
+        .concat()
     }
 }

@@ -1,7 +1,7 @@
 //! Rule 1: the newest write exists, unless its disk is gone or a user has given it up. Data that is
 //! left behind raises an alert.
 
-use log_format::event::{TaskKind, RecoveryPoint, SnapshotPurpose, Step};
+use log_format::event::{RecoveryPoint, SnapshotPurpose, Step, TaskKind};
 use log_format::ids::HostId;
 use projections::decide::Task;
 
@@ -20,13 +20,29 @@ impl World {
     /// longer count, since the prompt before its removal listed them.
     pub(super) fn write(&mut self) {
         for (side, host, id) in Vec::from_iter(self.judge.guests.keys().copied()) {
-            let cluster = if side == Side::Source { &mut self.source } else { &mut self.site };
+            let cluster = if side == Side::Source {
+                &mut self.source
+            } else {
+                &mut self.site
+            };
             let is_member = !cluster.state().is_removed(host);
-            let Some(engine) = cluster.site.engines.get_mut(&host) else { continue };
-            let name = engine.definitions.get(&id).map(|config| config.name.clone()).unwrap_or_default();
+            let Some(engine) = cluster.site.engines.get_mut(&host) else {
+                continue;
+            };
+            let name = engine
+                .definitions
+                .get(&id)
+                .map(|config| config.name.clone())
+                .unwrap_or_default();
             // A guest off the network acknowledges nothing, and still writes to its disk.
             let is_heard = is_member && engine.is_plugged_in(id, self.now);
-            let next = |last| if is_heard { self.judge.writes.add(last, (side, id), &name) } else { last };
+            let next = |last| {
+                if is_heard {
+                    self.judge.writes.add(last, (side, id), &name)
+                } else {
+                    last
+                }
+            };
             if let Some(write) = engine.write(&mut cluster.site.ceph, id, next)
                 && is_heard
                 && side == Side::Source
@@ -37,21 +53,39 @@ impl World {
     }
 
     fn stores(&self) -> impl Iterator<Item = &Store> {
-        self.disks().map(|(.., disk)| disk).chain([&self.source.site.ceph.store])
+        self.disks()
+            .map(|(.., disk)| disk)
+            .chain([&self.source.site.ceph.store])
     }
 
     fn disks(&self) -> impl Iterator<Item = (Side, HostId, &Store)> {
         let of = move |side| {
-            self.cluster(side).site.engines.iter().map(move |(host, engine)| (side, *host, &engine.disk))
+            self.cluster(side)
+                .site
+                .engines
+                .iter()
+                .map(move |(host, engine)| (side, *host, &engine.disk))
         };
-        Side::BOTH.into_iter().flat_map(of).filter(|(side, host, _)| self.has_disk(*side, *host))
+        Side::BOTH
+            .into_iter()
+            .flat_map(of)
+            .filter(|(side, host, _)| self.has_disk(*side, *host))
     }
 
     /// What the volumes of some of the living servers hold.
     fn in_use(&self, counts: impl Fn(ServerKey) -> bool) -> Vec<Write> {
-        let of = |side| self.state(side).servers().map(move |server| ((side, server.id), server.place.host));
-        let counted = Side::BOTH.into_iter().flat_map(of).filter(|(server, _)| counts(*server));
-        counted.filter_map(|(server, host)| self.volume(server, host)).collect()
+        let of = |side| {
+            self.state(side)
+                .servers()
+                .map(move |server| ((side, server.id), server.place.host))
+        };
+        let counted = Side::BOTH
+            .into_iter()
+            .flat_map(of)
+            .filter(|(server, _)| counts(*server));
+        counted
+            .filter_map(|(server, host)| self.volume(server, host))
+            .collect()
     }
 
     /// Whether a server is being deleted, or is one that the site gives up with its failback.
@@ -59,19 +93,31 @@ impl World {
         let (side, id) = key;
         let state = self.state(side);
         self.is_deleted((side, id))
-            || state.source_server(id).is_some_and(|server| server.returning.is_some())
-            || state.open_tasks().any(|task| task.server() == Some(id) && task.work == TaskKind::Delete)
+            || state
+                .source_server(id)
+                .is_some_and(|server| server.returning.is_some())
+            || state
+                .open_tasks()
+                .any(|task| task.server() == Some(id) && task.work == TaskKind::Delete)
     }
 
     /// Gives up data that a confirmed prompt has named. Data that a server other than `owner` runs
     /// with must stay all the same.
-    pub(in crate::servers::sequences) fn give_up(&mut self, named: &[Write], owner: Option<ServerKey>) -> bool {
+    pub(in crate::servers::sequences) fn give_up(
+        &mut self,
+        named: &[Write],
+        owner: Option<ServerKey>,
+    ) -> bool {
         let kept = self.in_use(|server| Some(server) != owner && !self.is_going(server));
         self.judge.writes.release(named, &kept)
     }
 
     /// Gives up a recovery point of left-behind data, since a user has seen it.
-    pub(in crate::servers::sequences) fn give_up_left_behind(&mut self, side: Side, point: &RecoveryPoint) {
+    pub(in crate::servers::sequences) fn give_up_left_behind(
+        &mut self,
+        side: Side,
+        point: &RecoveryPoint,
+    ) {
         let data = self.contents(side, point);
         self.give_up(data.as_slice(), None);
     }
@@ -89,29 +135,51 @@ impl World {
     }
 
     /// The data that the prompt before the removal of a host names.
-    pub(in crate::servers::sequences) fn named_by(&self, question: &Question, host: HostId) -> Vec<Write> {
+    pub(in crate::servers::sequences) fn named_by(
+        &self,
+        question: &Question,
+        host: HostId,
+    ) -> Vec<Write> {
         let points = self
             .source
             .state()
             .points()
             .filter(|point| point.place.host == host && question.points.contains(&point.id));
-        let volumes = question.volumes.iter().filter_map(|id| self.volume((Side::Source, *id), host));
-        points.filter_map(|point| self.contents(Side::Source, point)).chain(volumes).collect()
+        let volumes = question
+            .volumes
+            .iter()
+            .filter_map(|id| self.volume((Side::Source, *id), host));
+        points
+            .filter_map(|point| self.contents(Side::Source, point))
+            .chain(volumes)
+            .collect()
     }
 
     /// Gives up what the prompt has named: a server's snapshots before its deletion, and all of a
     /// customer's data before the customer's removal.
-    pub(in crate::servers::sequences) fn give_up_with_server(&mut self, server: ServerKey, is_all: bool) {
+    pub(in crate::servers::sequences) fn give_up_with_server(
+        &mut self,
+        server: ServerKey,
+        is_all: bool,
+    ) {
         let (side, id) = server;
         let is_named = |point: &&RecoveryPoint| {
-            matches!(point.purpose, SnapshotPurpose::Labelled(_)) && !is_announced(self.state(side), point)
+            matches!(point.purpose, SnapshotPurpose::Labelled(_))
+                && !is_announced(self.state(side), point)
         };
         let points = self.state(side).points_of(id).iter().filter(is_named);
         let named = Vec::from_iter(points.filter_map(|point| self.contents(side, point)));
         self.give_up(&named, None);
         if is_all {
-            let branches = self.judge.writes.branches.iter().filter(|branch| branch.writer == server);
-            let present = self.server(server).and_then(|known| self.volume(server, known.place.host));
+            let branches = self
+                .judge
+                .writes
+                .branches
+                .iter()
+                .filter(|branch| branch.writer == server);
+            let present = self
+                .server(server)
+                .and_then(|known| self.volume(server, known.place.host));
             let all = Vec::from_iter(branches.map(|branch| branch.newest).chain(present));
             self.give_up(&all, Some(server));
         }
@@ -121,7 +189,10 @@ impl World {
     /// it held.
     pub(super) fn follow_data(&mut self, server: ServerKey, task: &Task) {
         if matches!(task.work, TaskKind::Rollback { .. }) && !task.is_failback() {
-            let before = self.state(server.0).point(server.1, task.point(), &task.at).cloned();
+            let before = self
+                .state(server.0)
+                .point(server.1, task.point(), &task.at)
+                .cloned();
             before.inspect(|point| self.give_up_left_behind(server.0, point));
         }
     }
@@ -129,39 +200,74 @@ impl World {
     pub(super) fn watch_data(&mut self) {
         for side in Side::BOTH {
             // A deletion gives a volume up only if its host answers.
-            let wiping = self.state(side).open_tasks().filter(|task| task.step() == Some(Step::Wipe));
-            for (server, host) in
-                Vec::from_iter(wiping.filter_map(|task| Some(((side, task.server()?), task.at.host))))
-            {
-                let data = if self.is_deleted(server) { self.volume(server, host) } else { None };
-                if side == Side::Source && let Some(data) = data {
+            let wiping = self
+                .state(side)
+                .open_tasks()
+                .filter(|task| task.step() == Some(Step::Wipe));
+            for (server, host) in Vec::from_iter(
+                wiping.filter_map(|task| Some(((side, task.server()?), task.at.host))),
+            ) {
+                let data = if self.is_deleted(server) {
+                    self.volume(server, host)
+                } else {
+                    None
+                };
+                if side == Side::Source
+                    && let Some(data) = data
+                {
                     self.judge.at_deletion.insert(server.1, data);
                 }
                 self.give_up(data.as_slice(), Some(server));
             }
         }
-        let stock = self.stores().fold(self.repository.len() as u64, |sum, store| {
-            let epochs = store.volumes.values().map(|volume| volume.epoch.get());
-            epochs.chain(store.snapshots.values().copied()).fold(sum + 1, |sum, one| sum.rotate_left(5) ^ one)
-                >> 1
-        });
+        let stock = self
+            .stores()
+            .fold(self.repository.len() as u64, |sum, store| {
+                let epochs = store.volumes.values().map(|volume| volume.epoch.get());
+                epochs
+                    .chain(store.snapshots.values().copied())
+                    .fold(sum + 1, |sum, one| sum.rotate_left(5) ^ one)
+                    >> 1
+            });
         if std::mem::replace(&mut self.judge.storage_revision, stock) == stock {
             return;
         }
-        let all = Vec::from_iter(self.stores().flat_map(holdings).chain(self.repository.values().copied()));
+        let all = Vec::from_iter(
+            self.stores()
+                .flat_map(holdings)
+                .chain(self.repository.values().copied()),
+        );
         self.check_writes(Check::WriteLost, &all, &[], "is on no disk");
     }
 
     /// Checks that `held` has every write that must still exist. Data in `exempted` covers a write
     /// as well.
-    fn check_writes(&mut self, check: Check, held: &[Write], exempted: &[(Write, Exemption)], problem: &str) {
+    fn check_writes(
+        &mut self,
+        check: Check,
+        held: &[Write],
+        exempted: &[(Write, Exemption)],
+        problem: &str,
+    ) {
         let writes = &self.judge.writes;
-        let missing = writes.owed().filter(|branch| !held.iter().any(|last| writes.has(*last, branch.newest)));
+        let missing = writes
+            .owed()
+            .filter(|branch| !held.iter().any(|last| writes.has(*last, branch.newest)));
         let missing = Vec::from_iter(missing.map(|branch| {
-            let mut exemptions =
-                Vec::from_iter(exempted.iter().map(|(last, exemption)| (writes.has(*last, branch.newest), *exemption)));
+            let mut exemptions = Vec::from_iter(
+                exempted
+                    .iter()
+                    .map(|(last, exemption)| (writes.has(*last, branch.newest), *exemption)),
+            );
             exemptions.push((self.was_given_up(branch.writer), Exemption::CustomerRemoved));
-            (exemptions, format!("{}the newest write of {} {problem}", branch.writer.0.prefix(), branch.name))
+            (
+                exemptions,
+                format!(
+                    "{}the newest write of {} {problem}",
+                    branch.writer.0.prefix(),
+                    branch.name
+                ),
+            )
         }));
         for (exemptions, detail) in missing {
             self.find_unless(check, &exemptions, detail);
@@ -175,9 +281,16 @@ impl World {
         let state = self.source.state();
         let ceph = &self.source.site.ceph;
         for (id, write) in ceph.store.holdings() {
-            if ceph.images.get(&id).is_some_and(|host| !self.source.follows(*host)) {
+            if ceph
+                .images
+                .get(&id)
+                .is_some_and(|host| !self.source.follows(*host))
+            {
                 exempted.push((write, Exemption::HostAway));
-            } else if state.leftovers().any(|(leftover, _)| leftover.server == id && leftover.place.pool == SHARED) {
+            } else if state
+                .leftovers()
+                .any(|(leftover, _)| leftover.server == id && leftover.place.pool == SHARED)
+            {
                 exempted.push((write, Exemption::RemovalDue));
             } else if self.is_busy((Side::Source, id)) {
                 exempted.push((write, Exemption::TaskOpen));
@@ -199,12 +312,20 @@ impl World {
                 } else if let SnapshotPurpose::Labelled(label) = &point.purpose
                     && label.starts_with("before-rollback-")
                 {
-                    exempted.extend(self.contents(side, point).map(|write| (write, Exemption::BeforeRollback)));
+                    exempted.extend(
+                        self.contents(side, point)
+                            .map(|write| (write, Exemption::BeforeRollback)),
+                    );
                 }
             }
         }
         if !self.judge.verdict.findings.contains_key(&Check::WriteLost) {
-            self.check_writes(Check::WriteUntold, &told, &exempted, "is in no server, and no alert names it");
+            self.check_writes(
+                Check::WriteUntold,
+                &told,
+                &exempted,
+                "is in no server, and no alert names it",
+            );
         }
     }
 }

@@ -22,8 +22,13 @@ impl World {
     /// Asks what a host's death would mean. `None`: the cluster cannot know yet of the last fault,
     /// or a task may still take one of the host's servers away.
     pub(in crate::servers::sequences) fn forecast(&self, host: HostId) -> Option<Forecast> {
-        let is_moving = self.source.state().open_tasks().any(|task| task.run().is_none() || task.at.host == host);
-        (self.source.follows(host) && self.fault_at + AFTERMATH <= self.now && !is_moving).then_some(())?;
+        let is_moving = self
+            .source
+            .state()
+            .open_tasks()
+            .any(|task| task.run().is_none() || task.at.host == host);
+        (self.source.follows(host) && self.fault_at + AFTERMATH <= self.now && !is_moving)
+            .then_some(())?;
         let views = &self.source.views;
         let answer = readiness::forecast(
             Hosting::new(views, self.source.clock()),
@@ -32,42 +37,61 @@ impl World {
         );
         let expected = |id, outcome| match outcome {
             Survival::FailsOver(at) => {
-                let data = at.point.map_or(self.volume((Side::Source, id), host), |point| {
-                    self.contents(Side::Source, point)
-                });
+                let data = at
+                    .point
+                    .map_or(self.volume((Side::Source, id), host), |point| {
+                        self.contents(Side::Source, point)
+                    });
                 Some((at.host, data.unwrap_or(Write::MAX)))
             }
             Survival::NeedsPerson(..) | Survival::NoReplica | Survival::SwitchedOff(_) => None,
         };
         Some(Forecast {
             host,
-            servers: answer.outcomes.into_iter().map(|(server, outcome)| (server.id, expected(server.id, outcome))).collect(),
+            servers: answer
+                .outcomes
+                .into_iter()
+                .map(|(server, outcome)| (server.id, expected(server.id, outcome)))
+                .collect(),
         })
     }
 
     pub(super) fn check_forecast(&mut self) {
-        let Some(Forecast { host, servers }) = self.judge.forecast.take() else { return };
+        let Some(Forecast { host, servers }) = self.judge.forecast.take() else {
+            return;
+        };
         for (id, expected) in servers {
             let server = (Side::Source, id);
-            let Some(now_on) = self.server(server).map(|server| server.place.host) else { continue };
-            let runs =
-                self.source.site.engines.get(&now_on).is_some_and(|engine| engine.is_plugged_in(id, self.now));
+            let Some(now_on) = self.server(server).map(|server| server.place.host) else {
+                continue;
+            };
+            let runs = self
+                .source
+                .site
+                .engines
+                .get(&now_on)
+                .is_some_and(|engine| engine.is_plugged_in(id, self.now));
             let has = |write| {
                 write == 0
-                    || self.volume(server, now_on).is_some_and(|last| self.judge.writes.has(last, write))
+                    || self
+                        .volume(server, now_on)
+                        .is_some_and(|last| self.judge.writes.has(last, write))
             };
             // A drained host takes a server in a failover, and its drain then moves it on.
             let state = self.source.state();
-            let failover =
-                state.tasks().find(|task| task.server() == Some(id) && task.is_failover() && task.at.host == host);
+            let failover = state.tasks().find(|task| {
+                task.server() == Some(id) && task.is_failover() && task.at.host == host
+            });
             let target = failover.and_then(|task| Some(task.work.target()?.host));
             let is_moved_on = |from: &HostId| {
                 let mut later = state.tasks().filter(|task| {
-                    task.server() == Some(id) && failover.is_some_and(|first| first.started_at < task.started_at)
+                    task.server() == Some(id)
+                        && failover.is_some_and(|first| first.started_at < task.started_at)
                 });
                 state.is_draining(*from)
                     && later.any(|task| {
-                        task.at.host == *from && matches!(&task.work, TaskKind::Move { to } if to.host == now_on)
+                        task.at.host == *from
+                            && matches!(&task.work, TaskKind::Move { to } if to.host == now_on)
                     })
             };
             let arrived_on = target.filter(is_moved_on).unwrap_or(now_on);
@@ -85,7 +109,10 @@ impl World {
                     continue;
                 }
             };
-            self.find(Check::ForecastWrong, format!("{} {wrong}", self.name(server)));
+            self.find(
+                Check::ForecastWrong,
+                format!("{} {wrong}", self.name(server)),
+            );
         }
     }
 }

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use log_format::event::{Destination, TaskKind, PoolRef, SnapshotPurpose, ServerSpec};
-use log_format::ids::{HostId, TaskId, ServerId};
-use projections::decide::{Task, Server};
+use log_format::event::{Destination, PoolRef, ServerSpec, SnapshotPurpose, TaskKind};
+use log_format::ids::{HostId, ServerId, TaskId};
+use projections::decide::{Server, Task};
 
 use crate::servers::sequences::Check;
 use crate::servers::sequences::world::{Side, World};
@@ -31,7 +31,11 @@ impl World {
             if self.source.follows(host) {
                 self.judge.targets.away_since.remove(&host);
             } else {
-                self.judge.targets.away_since.entry(host).or_insert(self.now);
+                self.judge
+                    .targets
+                    .away_since
+                    .entry(host)
+                    .or_insert(self.now);
             }
         }
         for task in Vec::from_iter(self.judge.targets.replaced.keys().copied()) {
@@ -43,20 +47,42 @@ impl World {
     fn has_base(&self, task: &Task, id: ServerId, place: &PoolRef) -> bool {
         let state = self.source.state();
         let ends = [&task.at, place].map(|pool| (pool.host, pool.pool.as_str()));
-        let mut listed = state.points_of(id).iter().filter(|point| point.place == *place);
+        let mut listed = state
+            .points_of(id)
+            .iter()
+            .filter(|point| point.place == *place);
         self.has_disk(Side::Source, place.host)
             && self.source.site.have_common_snapshot(id, ends)
             && listed.any(|point| state.point(id, point.id, &task.at).is_some())
     }
 
     pub(super) fn check_extent_at_start(&mut self, task: &Task, id: ServerId) -> Option<()> {
-        let TaskKind::Copy { to, purpose: SnapshotPurpose::Replica(name), .. } = &task.work else { return None };
+        let TaskKind::Copy {
+            to,
+            purpose: SnapshotPurpose::Replica(name),
+            ..
+        } = &task.work
+        else {
+            return None;
+        };
         let state = self.source.state();
         let key = (name.clone(), id);
-        let former = self.judge.targets.last.insert(key, to.clone()).filter(|former| former != to)?;
-        state.plan(name).filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
+        let former = self
+            .judge
+            .targets
+            .last
+            .insert(key, to.clone())
+            .filter(|former| former != to)?;
+        state
+            .plan(name)
+            .filter(|plan| matches!(plan.schedule.destination, Destination::AnyHost(_)))?;
         // A host from which the server has failed over may be gone for good.
-        state.server(id).filter(|server| server.former_place.as_ref().is_none_or(|pool| pool.host != former.host))?;
+        state.server(id).filter(|server| {
+            server
+                .former_place
+                .as_ref()
+                .is_none_or(|pool| pool.host != former.host)
+        })?;
         if !state.is_away(former.host) {
             return None;
         }
@@ -65,8 +91,10 @@ impl World {
         if self.now < since + MOMENT {
             let name = self.name((Side::Source, id));
             let seconds = (self.now - since).as_secs();
-            let detail =
-                format!("{name} is sent whole, since h{} has been away for {seconds} s", former.host);
+            let detail = format!(
+                "{name} is sent whole, since h{} has been away for {seconds} s",
+                former.host
+            );
             self.find(Check::NeedlessFullCopy, detail);
         }
         self.judge.targets.replaced.insert(task.id, former);
@@ -76,12 +104,15 @@ impl World {
     /// Whether a user's affinity settings require the new target, wherever the old copies are.
     fn is_asked_for(&self, id: ServerId, former: HostId, new: HostId) -> bool {
         let state = self.source.state();
-        let Some(server) = state.server(id) else { return false };
+        let Some(server) = state.server(id) else {
+            return false;
+        };
         let is_bound = |other: &Server, named: fn(&ServerSpec) -> &[ServerId]| {
             named(&server.profile).contains(&other.id) || named(&other.profile).contains(&id)
         };
         state.servers().any(|other| {
-            let is_beside = other.place.host == server.place.host && is_bound(other, ServerSpec::together_with);
+            let is_beside =
+                other.place.host == server.place.host && is_bound(other, ServerSpec::together_with);
             (is_beside && state.replicas(other).any(|point| point.place.host == new))
                 || (other.place.host == former && is_bound(other, ServerSpec::apart_from))
         })
@@ -89,16 +120,29 @@ impl World {
 
     /// Checks that a full copy is abandoned once the former target is back.
     fn check_extent(&mut self, task: TaskId) -> Option<()> {
-        let Some(task) = self.source.state().task(task).filter(|task| task.end.is_none()) else {
+        let Some(task) = self
+            .source
+            .state()
+            .task(task)
+            .filter(|task| task.end.is_none())
+        else {
             return self.judge.targets.replaced.remove(&task).map(drop);
         };
         let id = task.server()?;
         let former = self.judge.targets.replaced.get(&task.id)?;
-        let machine = self.source.machines.get(&former.host).filter(|machine| machine.faults.is_empty())?;
-        machine.in_majority_since.filter(|since| *since + NOTICED <= self.now)?;
+        let machine = self
+            .source
+            .machines
+            .get(&former.host)
+            .filter(|machine| machine.faults.is_empty())?;
+        machine
+            .in_majority_since
+            .filter(|since| *since + NOTICED <= self.now)?;
         (!self.is_asked_for(id, former.host, task.work.target()?.host)).then_some(())?;
         let ends = [&task.at, former].map(|pool| (pool.host, pool.pool.as_str()));
-        if self.source.site.have_common_snapshot(id, ends) && !self.source.state().is_draining(former.host) {
+        if self.source.site.have_common_snapshot(id, ends)
+            && !self.source.state().is_draining(former.host)
+        {
             let name = self.name((Side::Source, id));
             let detail = format!("{name} is sent whole, although h{} is back", former.host);
             self.find(Check::NeedlessFullCopy, detail);

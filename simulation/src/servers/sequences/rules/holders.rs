@@ -17,11 +17,25 @@ pub(super) type OnlineServer<'a> = (Guest, &'a RunConfig, Option<Mac>);
 
 fn addresses<'a>(online: &OnlineServer<'a>) -> impl Iterator<Item = AllowedAddress> + use<'a> {
     let (_, definition, mac) = online;
-    let configured = definition.addresses().map(|nic| AllowedAddress::Range(nic.address.addr().into()));
+    let configured = definition
+        .addresses()
+        .map(|nic| AllowedAddress::Range(nic.address.addr().into()));
     let has_nic = definition.nic.is_some();
-    let allowed = if has_nic { ServerOption::allowed_addresses(&definition.options) } else { None };
-    let mac = if has_nic { mac.map(AllowedAddress::Mac) } else { None };
-    configured.chain(mac).chain(allowed.into_iter().flat_map(|allowed| allowed.0.iter().copied()))
+    let allowed = if has_nic {
+        ServerOption::allowed_addresses(&definition.options)
+    } else {
+        None
+    };
+    let mac = if has_nic {
+        mac.map(AllowedAddress::Mac)
+    } else {
+        None
+    };
+    configured.chain(mac).chain(
+        allowed
+            .into_iter()
+            .flat_map(|allowed| allowed.0.iter().copied()),
+    )
 }
 
 fn own_addresses(spec: &ServerSpec) -> Vec<IpAddr> {
@@ -34,7 +48,11 @@ impl World {
         self.judge.accounts.insert(server, (server, self.now));
     }
 
-    pub(in crate::servers::sequences) fn note_restriction(&mut self, server: ServerKey, is_restricted: bool) {
+    pub(in crate::servers::sequences) fn note_restriction(
+        &mut self,
+        server: ServerKey,
+        is_restricted: bool,
+    ) {
         self.judge.restricted.remove(&server);
         if is_restricted {
             self.judge.restricted.insert(server, false);
@@ -45,15 +63,27 @@ impl World {
     /// runs. The order does not reach an absent host, but a filter that was once seen must stay.
     pub(super) fn check_restrictions(&mut self) {
         let seen = |(guest, definition, _): OnlineServer<'_>| {
-            (guest, definition.name.clone(), ServerOption::home_only(&definition.options).is_some())
+            (
+                guest,
+                definition.name.clone(),
+                ServerOption::home_only(&definition.options).is_some(),
+            )
         };
-        for ((side, host, id), name, has_filter) in Vec::from_iter(self.online_servers(false).map(seen)) {
-            let Some(has_had_it) = self.judge.restricted.get_mut(&(side, id)) else { continue };
+        for ((side, host, id), name, has_filter) in
+            Vec::from_iter(self.online_servers(false).map(seen))
+        {
+            let Some(has_had_it) = self.judge.restricted.get_mut(&(side, id)) else {
+                continue;
+            };
             *has_had_it |= has_filter;
             let is_untold = !*has_had_it && !self.source.follows(host);
             if !has_filter {
                 let detail = format!("{name} may call abroad again");
-                self.find_unless(Check::RestrictionLost, &[(is_untold, Exemption::HostAway)], detail);
+                self.find_unless(
+                    Check::RestrictionLost,
+                    &[(is_untold, Exemption::HostAway)],
+                    detail,
+                );
             }
         }
     }
@@ -66,8 +96,15 @@ impl World {
         self.judge.deleted_at_site.insert(self.ancestor(server));
     }
 
-    pub(in crate::servers::sequences) fn note_clone(&mut self, new: ServerKey, of: ServerKey, with_trunks: bool) {
-        let has_nic = self.server(new).is_some_and(|server| !server.profile.nics.is_empty());
+    pub(in crate::servers::sequences) fn note_clone(
+        &mut self,
+        new: ServerKey,
+        of: ServerKey,
+        with_trunks: bool,
+    ) {
+        let has_nic = self
+            .server(new)
+            .is_some_and(|server| !server.profile.nics.is_empty());
         let keeps_account = !with_trunks && (has_nic || self.server(of).is_some());
         if keeps_account && let Some(account) = self.judge.accounts.get(&of).copied() {
             self.judge.accounts.insert(new, account);
@@ -86,32 +123,56 @@ impl World {
         with_trunks: bool,
     ) {
         let has_run_at_source = of.0 == Side::Source && self.judge.accounts.contains_key(&of);
-        let at_source = if of.0 == Side::Source { of.1 } else { other_id(of.1) };
+        let at_source = if of.0 == Side::Source {
+            of.1
+        } else {
+            other_id(of.1)
+        };
         let is_of_source = self.judge.accounts.contains_key(&(Side::Source, at_source));
-        let of = if self.judge.accounts.contains_key(&of) { of } else { (Side::Source, at_source) };
+        let of = if self.judge.accounts.contains_key(&of) {
+            of
+        } else {
+            (Side::Source, at_source)
+        };
         // A cluster knows only the other one's servers that the source has sent and not deleted.
-        let is_sent = self.is_paired() && self.site.state().source_server(other_id(at_source)).is_some();
-        let is_known =
-            of.0 == new.0 || (is_of_source && is_sent && !self.is_deleted((Side::Source, at_source)));
+        let is_sent = self.is_paired()
+            && self
+                .site
+                .state()
+                .source_server(other_id(at_source))
+                .is_some();
+        let is_known = of.0 == new.0
+            || (is_of_source && is_sent && !self.is_deleted((Side::Source, at_source)));
         let is_known = is_known
-            && (new.0 == Side::Source || !is_of_source || !self.is_deleted((Side::Source, at_source)));
+            && (new.0 == Side::Source
+                || !is_of_source
+                || !self.is_deleted((Side::Source, at_source)));
         if !with_trunks && !is_known {
             self.note_exemption(Check::TrunkTwice, Exemption::OriginalUnknown);
         }
         self.note_clone(new, of, with_trunks || !is_known);
         let ancestor = self.ancestor(of);
-        let mut others =
-            Side::BOTH.into_iter().flat_map(|side| self.state(side).servers().map(move |server| (side, server.id)));
+        let mut others = Side::BOTH.into_iter().flat_map(|side| {
+            self.state(side)
+                .servers()
+                .map(move |server| (side, server.id))
+        });
         let is_last = !others.any(|other| other != new && self.ancestor(other) == ancestor);
         drop(others);
-        let is_cut_off = self.server(new).is_some_and(|server| !has_trunks(&server.profile.options));
-        let is_certain =
-            new.0 == Side::Source && has_run_at_source && !self.judge.deleted_at_site.contains(&ancestor);
+        let is_cut_off = self
+            .server(new)
+            .is_some_and(|server| !has_trunks(&server.profile.options));
+        let is_certain = new.0 == Side::Source
+            && has_run_at_source
+            && !self.judge.deleted_at_site.contains(&ancestor);
         if is_last && is_cut_off && has_trunks(&then.options) {
             self.find_unless(
                 Check::TrunkLost,
                 &[(!is_certain, Exemption::OriginalUnknown)],
-                format!("{} has no trunks, although its original is gone", self.name(new)),
+                format!(
+                    "{} has no trunks, although its original is gone",
+                    self.name(new)
+                ),
             );
         }
         self.judge.ancestors.insert(new, ancestor);
@@ -128,48 +189,76 @@ impl World {
 
     /// Records that the provider has allowed a server an address, which another server may have
     /// too.
-    pub(in crate::servers::sequences) fn note_sharing(&mut self, key: ServerKey, address: AllowedAddress) {
+    pub(in crate::servers::sequences) fn note_sharing(
+        &mut self,
+        key: ServerKey,
+        address: AllowedAddress,
+    ) {
         let (side, id) = key;
         let has_it = |spec: &ServerSpec| {
-            let configured = spec.addresses().map(|nic_address| AllowedAddress::Range(nic_address.address.into()));
+            let configured = spec
+                .addresses()
+                .map(|nic_address| AllowedAddress::Range(nic_address.address.into()));
             let macs = spec.nics.iter().map(|nic| AllowedAddress::Mac(nic.mac));
-            configured.chain(macs).chain(spec.allowed_addresses().iter().copied()).any(|allowed_address| allowed_address == address)
+            configured
+                .chain(macs)
+                .chain(spec.allowed_addresses().iter().copied())
+                .any(|allowed_address| allowed_address == address)
         };
-        let is_given = self.state(side).servers().any(|server| server.id != id && has_it(&server.profile));
-        let is_used = self
-            .online_servers(true)
-            .any(|online_server| online_server.0.0 == side && online_server.0.2 != id && addresses(&online_server).any(|allowed_address| allowed_address == address));
+        let is_given = self
+            .state(side)
+            .servers()
+            .any(|server| server.id != id && has_it(&server.profile));
+        let is_used = self.online_servers(true).any(|online_server| {
+            online_server.0.0 == side
+                && online_server.0.2 != id
+                && addresses(&online_server).any(|allowed_address| allowed_address == address)
+        });
         if is_given || is_used {
             self.judge.shared.insert((side, address));
         }
     }
 
     /// The servers on the network, and with `with_unplugged` also the unplugged ones.
-    pub(super) fn online_servers(&self, with_unplugged: bool) -> impl Iterator<Item = OnlineServer<'_>> {
-        self.judge.guests.keys().filter_map(move |guest @ (side, host, id)| {
-            let engine = self.cluster(*side).site.engines.get(host)?;
-            (with_unplugged || engine.is_plugged_in(*id, self.now)).then_some(())?;
-            Some((*guest, engine.definitions.get(id)?, *engine.guests.get(id)?))
-        })
+    pub(super) fn online_servers(
+        &self,
+        with_unplugged: bool,
+    ) -> impl Iterator<Item = OnlineServer<'_>> {
+        self.judge
+            .guests
+            .keys()
+            .filter_map(move |guest @ (side, host, id)| {
+                let engine = self.cluster(*side).site.engines.get(host)?;
+                (with_unplugged || engine.is_plugged_in(*id, self.now)).then_some(())?;
+                Some((*guest, engine.definitions.get(id)?, *engine.guests.get(id)?))
+            })
     }
 
     pub(super) fn watch_wire(&mut self) {
         let online_servers = Vec::from_iter(self.online_servers(false));
         let mut clashes = Vec::new();
         let account = |((side, _, id), definition, _): &OnlineServer<'_>| {
-            if registers(definition) { self.judge.accounts.get(&(*side, *id)) } else { None }
+            if registers(definition) {
+                self.judge.accounts.get(&(*side, *id))
+            } else {
+                None
+            }
         };
         for (place, one) in online_servers.iter().enumerate() {
             for other in online_servers.iter().skip(place + 1) {
-                let is_shared = |address: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *address));
-                let common = addresses(one)
-                    .filter(|address| one.0.0 == other.0.0 && addresses(other).any(|its| its == *address));
+                let is_shared =
+                    |address: &AllowedAddress| self.judge.shared.contains(&(one.0.0, *address));
+                let common = addresses(one).filter(|address| {
+                    one.0.0 == other.0.0 && addresses(other).any(|its| its == *address)
+                });
                 let (allowed, forbidden): (Vec<_>, Vec<_>) = common.partition(is_shared);
-                clashes.extend(
-                    allowed
-                        .first()
-                        .map(|allowed| (Check::AddressTwice, allowed.to_string(), Some(Exemption::SharedAddress))),
-                );
+                clashes.extend(allowed.first().map(|allowed| {
+                    (
+                        Check::AddressTwice,
+                        allowed.to_string(),
+                        Some(Exemption::SharedAddress),
+                    )
+                }));
                 let clash = match forbidden.first() {
                     Some(address) => (Check::AddressTwice, address.to_string()),
                     None if account(one).is_some() && account(one) == account(other) => {
@@ -198,7 +287,10 @@ impl World {
         let announced = self.source.announced();
         let all = || {
             announced.iter().flat_map(|(host, claim)| {
-                claim.servers.iter().map(|id| (claim.address, (Side::Source, *host, *id)))
+                claim
+                    .servers
+                    .iter()
+                    .map(|id| (claim.address, (Side::Source, *host, *id)))
             })
         };
         let pairs = all().flat_map(|(address, one)| {
@@ -218,36 +310,68 @@ impl World {
 
     /// The exemption for two guests that clash. Rule 5 checks at rest that each exemption ends.
     fn exemption_for(&self, one: Guest, other: Guest) -> Option<Exemption> {
-        let of_guests = [one, other].iter().find_map(|guest| *self.judge.guests.get(guest)?);
+        let of_guests = [one, other]
+            .iter()
+            .find_map(|guest| *self.judge.guests.get(guest)?);
         let is_unheard = one.0 != other.0
-            && !self
-                .has_heard_site_since(self.judge.taken.get(&other_id(other.2)).copied().unwrap_or(self.now));
+            && !self.has_heard_site_since(
+                self.judge
+                    .taken
+                    .get(&other_id(other.2))
+                    .copied()
+                    .unwrap_or(self.now),
+            );
         let is_split = self.is_split() && (one.0, one.2) == (other.0, other.2);
-        of_guests.or(is_unheard.then_some(Exemption::SiteUnheard)).or(is_split.then_some(Exemption::SplitSwitch))
+        of_guests
+            .or(is_unheard.then_some(Exemption::SiteUnheard))
+            .or(is_split.then_some(Exemption::SplitSwitch))
     }
 
     /// Checks the addresses of a server that a takeover of all has started. `present` are the
     /// servers that the site had before.
     pub(super) fn check_addresses_at_site(&mut self, id: ServerId, present: &[ServerId]) {
-        let (Some(here), Some(there)) = (self.server((Side::Site, id)), self.server((Side::Source, other_id(id))))
-        else {
+        let (Some(here), Some(there)) = (
+            self.server((Side::Site, id)),
+            self.server((Side::Source, other_id(id))),
+        ) else {
             return;
         };
-        let is_known =
-            |id: ServerId| self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some();
+        let is_known = |id: ServerId| {
+            self.site_could_know(id) && self.source.state().last_sent_to(SITE, id).is_some()
+        };
         let got = own_addresses(&here.profile);
         let had = own_addresses(&there.profile);
-        let others = || self.site.state().servers().filter(|server| present.contains(&server.id));
+        let others = || {
+            self.site
+                .state()
+                .servers()
+                .filter(|server| present.contains(&server.id))
+        };
         let was_free = had.iter().all(|address| {
             others().all(|server| {
                 !server.profile.has_address(*address)
-                    && !server.profile.allowed_addresses().contains(&AllowedAddress::Range((*address).into()))
+                    && !server
+                        .profile
+                        .allowed_addresses()
+                        .contains(&AllowedAddress::Range((*address).into()))
             })
         });
-        let all_known = self.source.state().servers().all(|server| self.site_could_know(server.id))
-            && self.judge.changed_at.values().all(|at| *at < self.link.visits.0);
+        let all_known = self
+            .source
+            .state()
+            .servers()
+            .all(|server| self.site_could_know(server.id))
+            && self
+                .judge
+                .changed_at
+                .values()
+                .all(|at| *at < self.link.visits.0);
         let robbed = self.source.state().servers().find(|server| {
-            server.id != there.id && is_known(server.id) && got.iter().any(|address| server.profile.has_address(*address))
+            server.id != there.id
+                && is_known(server.id)
+                && got
+                    .iter()
+                    .any(|address| server.profile.has_address(*address))
         });
         if robbed.is_some() || (was_free && got != had) {
             let is_unheard = !is_known(there.id) || !all_known;
@@ -257,7 +381,10 @@ impl World {
             self.find_unless(
                 Check::AddressChanged,
                 &[(is_unheard, Exemption::SiteUnheard)],
-                format!("{} had {had:?}, and gets {got:?}{robbed}", there.profile.name),
+                format!(
+                    "{} had {had:?}, and gets {got:?}{robbed}",
+                    there.profile.name
+                ),
             );
         }
     }

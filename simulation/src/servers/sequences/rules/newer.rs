@@ -18,7 +18,10 @@ impl World {
             server.place.pool != SHARED
                 && self.source.follows(host)
                 && self.source.is(host, |machine| machine.faults.is_empty())
-                && self.judge.guests.contains_key(&(Side::Source, host, server.id))
+                && self
+                    .judge
+                    .guests
+                    .contains_key(&(Side::Source, host, server.id))
                 && !self.is_busy((Side::Source, server.id))
                 && self.source.state().replicas(server).next().is_some()
         };
@@ -26,16 +29,28 @@ impl World {
     }
 
     /// A user takes a server over from a healthy host, and names no recovery point.
-    pub(in crate::servers::sequences) fn take_over_healthy(&mut self, choice: &mut Choice) -> Option<()> {
+    pub(in crate::servers::sequences) fn take_over_healthy(
+        &mut self,
+        choice: &mut Choice,
+    ) -> Option<()> {
         let server = self.well_server(choice)?;
         let key = (Side::Source, server.id);
-        let to = self.source.state().replicas(&server).next_back()?.place.host;
+        let to = self
+            .source
+            .state()
+            .replicas(&server)
+            .next_back()?
+            .place
+            .host;
         let newest = self.volume(key, server.place.host)?;
         self.take_over_from(server.id, to, None, false).ok()?;
         self.come_to_rest();
         let held = self.volume(key, self.server(key)?.place.host)?;
         if !self.judge.writes.has(held, newest) {
-            let detail = format!("{} lacks what it wrote on a host that answers", server.profile.name);
+            let detail = format!(
+                "{} lacks what it wrote on a host that answers",
+                server.profile.name
+            );
             self.find(Check::WriteMissed, detail);
         }
         Some(())
@@ -49,7 +64,8 @@ impl World {
         let earlier = self.source.engine(host)?.disk.clone();
         let old = earlier.volume(server.id, &server.place.pool)?;
         let line = format!("server copy {}", server.profile.name);
-        self.ask(Side::Source, &line, ComputeCommand::Replicate(server.id)).ok()?;
+        self.ask(Side::Source, &line, ComputeCommand::Replicate(server.id))
+            .ok()?;
         self.come_to_rest();
         let copy = self.source.state().replicas(&server).next_back()?;
         let copied = self.contents(Side::Source, copy)?;
@@ -60,10 +76,15 @@ impl World {
         self.judge.writes.cut_back(present, copied)?;
         self.judge.ahead_of_disk.insert(server.id, copied);
         self.set_power(Side::Source, host, Power::Off);
-        self.note_fault(&format!("h{host} gets an earlier disk of {} back", server.profile.name));
+        self.note_fault(&format!(
+            "h{host} gets an earlier disk of {} back",
+            server.profile.name
+        ));
         let disk = &mut self.source.engine(host)?.disk;
-        disk.volumes.insert((server.id, server.place.pool.clone()), old);
-        disk.snapshots.retain(|key, _| key.1 != server.id || earlier.snapshots.contains_key(key));
+        disk.volumes
+            .insert((server.id, server.place.pool.clone()), old);
+        disk.snapshots
+            .retain(|key, _| key.1 != server.id || earlier.snapshots.contains_key(key));
         self.set_power(Side::Source, host, Power::On);
         Some(())
     }

@@ -6,11 +6,11 @@ use std::time::Duration;
 
 use log_format::event::HostFault;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Task, Server};
+use projections::decide::{Server, Task};
 
-use super::{Guest, DesiredPower};
+use super::{DesiredPower, Guest};
 use crate::servers::engine::HOST_WAIT;
-use crate::servers::phones::{PathFault, Freeze};
+use crate::servers::phones::{Freeze, PathFault};
 use crate::servers::sequences::cluster::Power;
 use crate::servers::sequences::world::{AFTERMATH, Side, World};
 use crate::servers::sequences::{Check, Exemption};
@@ -49,13 +49,20 @@ pub(in crate::servers::sequences) struct Paths {
 }
 
 impl World {
-    pub(in crate::servers::sequences) fn exempt_guest(&mut self, guest: Guest, exemption: Exemption) {
+    pub(in crate::servers::sequences) fn exempt_guest(
+        &mut self,
+        guest: Guest,
+        exemption: Exemption,
+    ) {
         self.judge.guests.insert(guest, Some(exemption));
     }
 
     /// Whether hosts cannot receive each other's claims, or could not a moment ago.
     pub(super) fn is_split(&self) -> bool {
-        self.judge.plain.split_at.is_some_and(|at| self.now <= at + Duration::from_secs(1))
+        self.judge
+            .plain
+            .split_at
+            .is_some_and(|at| self.now <= at + Duration::from_secs(1))
     }
 
     fn follow_paths(&mut self) {
@@ -74,7 +81,11 @@ impl World {
                 true => drop(paths.well_since.entry(*host).or_insert(now)),
                 false => drop(paths.well_since.remove(host)),
             }
-            let has_server = cluster.site.engines.get(host).is_some_and(|engine| engine.has_server_on_network(now));
+            let has_server = cluster
+                .site
+                .engines
+                .get(host)
+                .is_some_and(|engine| engine.has_server_on_network(now));
             if has_server && cluster.follows(*host) && paths.well_since.contains_key(host) {
                 paths.serving_since.entry(*host).or_insert(now);
             } else {
@@ -85,23 +96,42 @@ impl World {
                 paths.unfiltered_at.insert(*host, now);
             }
         }
-        paths.split_at =
-            phones.path_faults.values().any(|flaw| *flaw == PathFault::Split).then_some(now).or(paths.split_at);
+        paths.split_at = phones
+            .path_faults
+            .values()
+            .any(|flaw| *flaw == PathFault::Split)
+            .then_some(now)
+            .or(paths.split_at);
         let members = cluster.members();
         let is_calm = phones.path_faults.is_empty()
             && members.len() >= 3
-            && members.iter().all(|host| cluster.follows(*host) && paths.well_since.contains_key(host));
+            && members
+                .iter()
+                .all(|host| cluster.follows(*host) && paths.well_since.contains_key(host));
         paths.calm_since = is_calm.then(|| paths.calm_since.unwrap_or(now));
         // The hosts go back to the majority's lease while their test fails, and a majority knows
         // that.
         let is_tested = phones.router_back_at <= now
-            && phones.path_faults.values().all(|flaw| !matches!(flaw, PathFault::Split | PathFault::ProbesDropped));
+            && phones
+                .path_faults
+                .values()
+                .all(|flaw| !matches!(flaw, PathFault::Split | PathFault::ProbesDropped));
         let stay = |(_, host, id): &Guest| {
-            let (since, was_due) = paths.stays.get(&(*host, *id)).copied().unwrap_or((now, false));
-            let server = cluster.state().server(*id).filter(|server| !server.profile.nics.is_empty());
+            let (since, was_due) = paths
+                .stays
+                .get(&(*host, *id))
+                .copied()
+                .unwrap_or((now, false));
+            let server = cluster
+                .state()
+                .server(*id)
+                .filter(|server| !server.profile.nics.is_empty());
             let is_copied = server.is_some_and(|server| cluster.state().is_leased(server));
             let since = if is_copied { since } else { now };
-            let ready = paths.calm_since.zip(paths.gateway_since).map(|(calm, set)| calm.max(set).max(since));
+            let ready = paths
+                .calm_since
+                .zip(paths.gateway_since)
+                .map(|(calm, set)| calm.max(set).max(since));
             let holds = is_tested
                 && paths.gateway_since.is_some()
                 && members.len() >= 3
@@ -109,17 +139,37 @@ impl World {
             let is_due = ready.is_some_and(|ready| ready + ARMS_WITHIN <= now);
             // Without the gateway's answers no agent opens a lease that has ended.
             let may_stay_due = is_copied && !phones.has(*host, PathFault::ProbesDropped);
-            ((*host, *id), (since, is_due || (was_due && (holds || !cluster.follows(*host)) && may_stay_due)))
+            (
+                (*host, *id),
+                (
+                    since,
+                    is_due || (was_due && (holds || !cluster.follows(*host)) && may_stay_due),
+                ),
+            )
         };
-        paths.stays = self.judge.guests.keys().filter(|guest| guest.0 == Side::Source).map(stay).collect();
+        paths.stays = self
+            .judge
+            .guests
+            .keys()
+            .filter(|guest| guest.0 == Side::Source)
+            .map(stay)
+            .collect();
     }
 
     fn is_well(&self, host: HostId) -> bool {
-        self.judge.plain.well_since.get(&host).is_some_and(|since| *since + REOPENS_WITHIN <= self.now)
+        self.judge
+            .plain
+            .well_since
+            .get(&host)
+            .is_some_and(|since| *since + REOPENS_WITHIN <= self.now)
     }
 
     fn must_be_fenced(&self, host: HostId, id: ServerId) -> bool {
-        self.judge.plain.stays.get(&(host, id)).is_some_and(|(_, is_due)| *is_due)
+        self.judge
+            .plain
+            .stays
+            .get(&(host, id))
+            .is_some_and(|(_, is_due)| *is_due)
     }
 
     pub(super) fn watch_plain(&mut self) {
@@ -129,16 +179,29 @@ impl World {
         self.follow_paths();
         self.check_uplinks();
         let is_off = |(host, id): &&(HostId, ServerId)| {
-            let is_own = self.source.state().server(*id).is_some_and(|server| server.place.host == *host && server.is_on);
+            let is_own = self
+                .source
+                .state()
+                .server(*id)
+                .is_some_and(|server| server.place.host == *host && server.is_on);
             let engine = self.source.site.engines.get(host);
-            is_own && self.is_well(*host) && engine.is_some_and(|engine| !engine.is_plugged_in(*id, self.now))
+            is_own
+                && self.is_well(*host)
+                && engine.is_some_and(|engine| !engine.is_plugged_in(*id, self.now))
         };
         // The first claim that passes ends the lease, and the host then listens as after any fault.
-        let was_split = self.judge.plain.split_at.is_some_and(|at| self.now < at + REOPENS_WITHIN);
+        let was_split = self
+            .judge
+            .plain
+            .split_at
+            .is_some_and(|at| self.now < at + REOPENS_WITHIN);
         for (host, id) in Vec::from_iter(self.judge.plain.stays.keys().filter(is_off).copied()) {
             let state = self.source.state();
-            let is_asked_for =
-                |task: &Task| task.server() == Some(id) && task.controls_start_and_stop() && !state.gives_way(task);
+            let is_asked_for = |task: &Task| {
+                task.server() == Some(id)
+                    && task.controls_start_and_stop()
+                    && !state.gives_way(task)
+            };
             let exemptions = [
                 (state.open_tasks().any(is_asked_for), Exemption::TaskOpen),
                 (!self.must_be_fenced(host, id), Exemption::MajorityLease),
@@ -172,7 +235,8 @@ impl World {
         host: HostId,
     ) -> impl Iterator<Item = ServerId> {
         let state = self.source.state();
-        let is_settled = self.fault_at + AFTERMATH <= self.now && self.entry_at + ARMS_WITHIN <= self.now;
+        let is_settled =
+            self.fault_at + AFTERMATH <= self.now && self.entry_at + ARMS_WITHIN <= self.now;
         let is_known = move |server: &&Server| {
             is_settled
                 && self.judge.plain.calm_since.is_some()
@@ -181,14 +245,20 @@ impl World {
                 // Only a server with a lease has the classifier that finds it mute.
                 && self.source.site.engines.get(&host).is_some_and(|engine| engine.gates.contains_key(&server.id))
         };
-        state.servers_at(host).filter(is_known).map(|server| server.id)
+        state
+            .servers_at(host)
+            .filter(is_known)
+            .map(|server| server.id)
     }
 
     pub(super) fn check_hung_servers(&mut self) {
         for id in std::mem::take(&mut self.judge.plain.hung) {
             if self.source.state().is_answering(id) {
                 let name = self.name((Side::Source, id));
-                self.find(Check::HungServerKept, format!("{name} hangs, and counts as answering"));
+                self.find(
+                    Check::HungServerKept,
+                    format!("{name} hangs, and counts as answering"),
+                );
             }
         }
     }
@@ -200,15 +270,24 @@ impl World {
         let from = task.at.host;
         let serves = site.phones.frozen.get(&from) == Some(&Freeze::Agent)
             && site.phones.reaches_router(from, self.now)
-            && site
-                .engines
-                .get(&from)
-                .is_some_and(|engine| engine.gates.contains_key(&id) && engine.is_plugged_in(id, self.now));
+            && site.engines.get(&from).is_some_and(|engine| {
+                engine.gates.contains_key(&id) && engine.is_plugged_in(id, self.now)
+            });
         if serves && task.is_failover() && self.source.state().is_armed(id) {
-            let was_split = self.judge.plain.split_at.is_some_and(|at| self.now < at + REOPENS_WITHIN);
-            let detail =
-                format!("{} fails over from h{from}, where it serves", self.name((Side::Source, id)));
-            self.find_unless(Check::NeedlessFailover, &[(was_split, Exemption::SplitSwitch)], detail);
+            let was_split = self
+                .judge
+                .plain
+                .split_at
+                .is_some_and(|at| self.now < at + REOPENS_WITHIN);
+            let detail = format!(
+                "{} fails over from h{from}, where it serves",
+                self.name((Side::Source, id))
+            );
+            self.find_unless(
+                Check::NeedlessFailover,
+                &[(was_split, Exemption::SplitSwitch)],
+                detail,
+            );
         }
     }
 
@@ -222,19 +301,33 @@ impl World {
         };
         let from = task.at.host;
         let name = self.name((Side::Source, id));
-        if self.judge.plain.unfiltered_at.get(&to.host).is_some_and(|at| *at + AFTERMATH < self.now) {
+        if self
+            .judge
+            .plain
+            .unfiltered_at
+            .get(&to.host)
+            .is_some_and(|at| *at + AFTERMATH < self.now)
+        {
             let is_open = |host: &HostId| self.source.follows(*host) && self.is_well(*host);
-            let exemptions = [(!self.source.members().iter().any(is_open), Exemption::HostAway)];
+            let exemptions = [(
+                !self.source.members().iter().any(is_open),
+                Exemption::HostAway,
+            )];
             let detail = format!("{name} fails over to h{}, which no phone reaches", to.host);
             self.find_unless(Check::FailoverToNowhere, &exemptions, detail);
         }
         let has_run = self.judge.plain.stays.contains_key(&(from, id));
-        let is_back = self
-            .source
-            .is(from, |machine| machine.in_majority_since.is_some_and(|since| since + REOPENS_WITHIN <= self.now));
+        let is_back = self.source.is(from, |machine| {
+            machine
+                .in_majority_since
+                .is_some_and(|since| since + REOPENS_WITHIN <= self.now)
+        });
         if self.is_well(from) && (has_run || is_back) {
             let exemptions = [
-                (!is_back && !self.must_be_fenced(from, id), Exemption::MajorityLease),
+                (
+                    !is_back && !self.must_be_fenced(from, id),
+                    Exemption::MajorityLease,
+                ),
                 (!is_back && self.is_split(), Exemption::SplitSwitch),
             ];
             self.find_unless(
@@ -251,9 +344,12 @@ impl World {
         let is_due = |server: &&Server| {
             let host = server.place.host;
             let state = self.source.state_at(server.place.host);
-            let has_waited =
-                self.source.is(host, |machine| machine.is_crashed && machine.booted_at + HOST_WAIT < self.now);
-            let is_sent = state.sites().any(|site| state.sent_to(&site.site.name).contains(&server.id));
+            let has_waited = self.source.is(host, |machine| {
+                machine.is_crashed && machine.booted_at + HOST_WAIT < self.now
+            });
+            let is_sent = state
+                .sites()
+                .any(|site| state.sent_to(&site.site.name).contains(&server.id));
             let is_sole = state.server(server.id).is_some_and(|known| {
                 known.is_on
                     && known.is_reconciled
@@ -261,16 +357,25 @@ impl World {
                     && !state.is_leased(known)
                     && !is_sent
             });
-            let is_busy = state.open_tasks().any(|task| task.server() == Some(server.id));
+            let is_busy = state
+                .open_tasks()
+                .any(|task| task.server() == Some(server.id));
             has_waited
                 && is_sole
                 && !is_busy
                 && self.is_well(host)
                 && self.desired_power_of((Side::Source, server.id)) == DesiredPower::On
         };
-        let is_off = |server: &&Server| !self.judge.guests.contains_key(&(Side::Source, server.place.host, server.id));
+        let is_off = |server: &&Server| {
+            !self
+                .judge
+                .guests
+                .contains_key(&(Side::Source, server.place.host, server.id))
+        };
         let off = self.source.state().servers().filter(is_due).find(is_off);
-        if let Some(detail) = off.map(|server| format!("{} does not boot without Palisade", server.profile.name)) {
+        if let Some(detail) =
+            off.map(|server| format!("{} does not boot without Palisade", server.profile.name))
+        {
             self.find(Check::WorseThanPlain, detail);
         }
     }

@@ -8,7 +8,10 @@ use crate::servers::sequences::world::{ServerKey, Side, World};
 use crate::servers::sequences::{Check, Exemption};
 
 /// The TCP ports that users close.
-pub(in crate::servers::sequences) const CLOSABLE: PortRange = PortRange { first: 20, last: 35 };
+pub(in crate::servers::sequences) const CLOSABLE: PortRange = PortRange {
+    first: 20,
+    last: 35,
+};
 
 /// The closed ports of one server.
 #[derive(Default)]
@@ -19,12 +22,19 @@ pub(super) struct Closed {
 }
 
 fn closed_by(rules: &InboundPorts) -> BTreeSet<u16> {
-    (CLOSABLE.first..=CLOSABLE.last).filter(|port| rules.open_to(Protocol::Tcp, *port).is_empty()).collect()
+    (CLOSABLE.first..=CLOSABLE.last)
+        .filter(|port| rules.open_to(Protocol::Tcp, *port).is_empty())
+        .collect()
 }
 
 impl World {
     pub(in crate::servers::sequences) fn note_closed_port(&mut self, server: ServerKey, port: u16) {
-        self.judge.closed.entry(server).or_default().wanted.insert(port);
+        self.judge
+            .closed
+            .entry(server)
+            .or_default()
+            .wanted
+            .insert(port);
     }
 
     /// Records a copy's closed ports: those in its settings, and those that its `original` has
@@ -37,13 +47,21 @@ impl World {
     ) {
         let mut wanted = closed_by(then.ports());
         if let Some(original) = original
-            && self.server(original).is_some_and(|server| server.profile.customer == then.customer)
+            && self
+                .server(original)
+                .is_some_and(|server| server.profile.customer == then.customer)
             && let Some(closed) = self.judge.closed.get(&original)
         {
             wanted.extend(&closed.wanted);
         }
         if new.0 == Side::Source {
-            self.judge.closed.insert(new, Closed { wanted, seen: BTreeSet::new() });
+            self.judge.closed.insert(
+                new,
+                Closed {
+                    wanted,
+                    seen: BTreeSet::new(),
+                },
+            );
         }
     }
 
@@ -55,14 +73,20 @@ impl World {
             (guest, definition.name.clone(), closed_by(rules))
         }));
         for ((side, host, id), name, enforced) in running {
-            let Some(closed) = self.judge.closed.get_mut(&(side, id)) else { continue };
+            let Some(closed) = self.judge.closed.get_mut(&(side, id)) else {
+                continue;
+            };
             closed.seen.extend(&enforced);
             let open = Vec::from_iter(closed.wanted.difference(&enforced).copied());
             let was_never_seen = open.iter().all(|port| !closed.seen.contains(port));
             if !open.is_empty() {
                 let is_untold = was_never_seen && !self.source.follows(host);
                 let detail = format!("strangers reach the closed ports {open:?} of {name}");
-                self.find_unless(Check::PortReopened, &[(is_untold, Exemption::HostAway)], detail);
+                self.find_unless(
+                    Check::PortReopened,
+                    &[(is_untold, Exemption::HostAway)],
+                    detail,
+                );
             }
         }
     }

@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use log_format::event::{TaskKind, Step};
+use log_format::event::{Step, TaskKind};
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Task, Server};
+use projections::decide::{Server, Task};
 
 use super::Guest;
 use crate::servers::sequences::cluster::Power;
@@ -30,23 +30,47 @@ pub(in crate::servers::sequences) enum DesiredPower {
 }
 
 impl World {
-    pub(in crate::servers::sequences) fn desired_power_of(&self, server: ServerKey) -> DesiredPower {
-        self.judge.desired_powers.get(&server).map_or(DesiredPower::Unknown, |(desired_power, _)| *desired_power)
+    pub(in crate::servers::sequences) fn desired_power_of(
+        &self,
+        server: ServerKey,
+    ) -> DesiredPower {
+        self.judge
+            .desired_powers
+            .get(&server)
+            .map_or(DesiredPower::Unknown, |(desired_power, _)| *desired_power)
     }
 
-    pub(in crate::servers::sequences) fn set_desired_power(&mut self, server: ServerKey, desired_power: DesiredPower) {
+    pub(in crate::servers::sequences) fn set_desired_power(
+        &mut self,
+        server: ServerKey,
+        desired_power: DesiredPower,
+    ) {
         let (side, id) = server;
         let at_source = (Side::Source, other_id(id));
         // A user at the site may overrule the source, but cannot stop a failback.
-        let is_returning =
-            self.source.state().open_tasks().any(|task| task.is_failback() && task.server() == Some(at_source.1));
-        let is_overruled = desired_power != DesiredPower::Off && (self.is_suspended(at_source) || self.is_deleted(at_source));
+        let is_returning = self
+            .source
+            .state()
+            .open_tasks()
+            .any(|task| task.is_failback() && task.server() == Some(at_source.1));
+        let is_overruled = desired_power != DesiredPower::Off
+            && (self.is_suspended(at_source) || self.is_deleted(at_source));
         let is_open = side == Side::Site && (is_returning || is_overruled);
         if side == Side::Site && is_overruled {
             self.judge.barred.remove(&id);
             self.give_own_trunk(server);
         }
-        self.judge.desired_powers.insert(server, (if is_open { DesiredPower::Unknown } else { desired_power }, self.now));
+        self.judge.desired_powers.insert(
+            server,
+            (
+                if is_open {
+                    DesiredPower::Unknown
+                } else {
+                    desired_power
+                },
+                self.now,
+            ),
+        );
         self.note_change(server);
     }
 
@@ -63,7 +87,9 @@ impl World {
 
     pub(in crate::servers::sequences) fn is_suspended(&self, server: ServerKey) -> bool {
         server.0 == Side::Source
-            && self.server(server).is_some_and(|server| self.judge.suspended.contains(&server.profile.customer))
+            && self
+                .server(server)
+                .is_some_and(|server| self.judge.suspended.contains(&server.profile.customer))
     }
 
     /// Whether a server belongs to a customer that a user has removed.
@@ -83,7 +109,11 @@ impl World {
                 self.note_deletion_at_site(server);
             }
         } else if self.judge.taken.remove(&other_id(server.1)).is_some()
-            || self.source.state().taken_over_by(other_id(server.1)).is_some()
+            || self
+                .source
+                .state()
+                .taken_over_by(other_id(server.1))
+                .is_some()
         {
             self.set_desired_power((Side::Source, other_id(server.1)), DesiredPower::Unknown);
         }
@@ -111,14 +141,25 @@ impl World {
             .collect()
     }
 
-    pub(in crate::servers::sequences) fn note_suspension(&mut self, customer: &str, is_suspended: bool) {
+    pub(in crate::servers::sequences) fn note_suspension(
+        &mut self,
+        customer: &str,
+        is_suspended: bool,
+    ) {
         let was_suspended = match is_suspended {
             true => !self.judge.suspended.insert(customer.to_owned()),
             false => self.judge.suspended.remove(customer),
         };
-        let changed = if was_suspended == is_suspended { Vec::new() } else { self.servers_of(customer) };
+        let changed = if was_suspended == is_suspended {
+            Vec::new()
+        } else {
+            self.servers_of(customer)
+        };
         for id in changed {
-            self.judge.desired_powers.entry((Side::Source, id)).and_modify(|(_, since)| *since = self.now);
+            self.judge
+                .desired_powers
+                .entry((Side::Source, id))
+                .and_modify(|(_, since)| *since = self.now);
             self.note_change((Side::Source, id));
             if is_suspended {
                 self.bar_at_site(other_id(id));
@@ -132,11 +173,17 @@ impl World {
     pub(in crate::servers::sequences) fn note_removal_of_customer(&mut self, customer: &str) {
         self.note_suspension(customer, true);
         let state = self.source.state();
-        let of_points =
-            state.points().filter(|point| point.profile.customer == customer).map(|point| point.server);
-        let of_tasks =
-            state.tasks().filter_map(|task| task.subject.as_ref()).filter(|subject| subject.customer == customer);
-        let former = of_points.chain(of_tasks.map(|subject| subject.id)).filter(|id| state.server(*id).is_none());
+        let of_points = state
+            .points()
+            .filter(|point| point.profile.customer == customer)
+            .map(|point| point.server);
+        let of_tasks = state
+            .tasks()
+            .filter_map(|task| task.subject.as_ref())
+            .filter(|subject| subject.customer == customer);
+        let former = of_points
+            .chain(of_tasks.map(|subject| subject.id))
+            .filter(|id| state.server(*id).is_none());
         for id in [self.servers_of(customer), former.collect()].concat() {
             self.judge.given_up.insert((Side::Source, id));
             self.give_up_with_server((Side::Source, id), true);
@@ -145,10 +192,14 @@ impl World {
 
     pub(in crate::servers::sequences) fn note_other_customer(&mut self, id: ServerId) {
         self.set_desired_power((Side::Source, id), DesiredPower::Unknown);
-        self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
+        self.judge
+            .desired_powers
+            .remove(&(Side::Site, other_id(id)));
         self.judge.barred.remove(&other_id(id));
         self.judge.given_up.remove(&(Side::Source, id));
-        let customer = self.server((Side::Source, id)).map(|server| server.profile.customer.as_str());
+        let customer = self
+            .server((Side::Source, id))
+            .map(|server| server.profile.customer.as_str());
         if customer
             .and_then(|customer| self.source.model.accounts().suspension(customer))
             .is_some_and(|suspension| suspension.is_removed)
@@ -177,7 +228,9 @@ impl World {
             }
             self.give_own_trunk((Side::Site, id));
             self.judge.desired_powers.remove(&(Side::Site, id));
-            self.judge.desired_powers.remove(&(Side::Source, other_id(id)));
+            self.judge
+                .desired_powers
+                .remove(&(Side::Source, other_id(id)));
         }
     }
 
@@ -199,7 +252,9 @@ impl World {
             self.judge.taken.remove(&id);
             let desired_power = self.desired_power_of((Side::Site, other_id(id)));
             self.set_desired_power((side, id), desired_power);
-            self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
+            self.judge
+                .desired_powers
+                .remove(&(Side::Site, other_id(id)));
         } else if task.work == TaskKind::Delete && task.result_of(Step::Stop).is_none() {
             // The command and the alert both ask for this, since the server may still run on that
             // host.
@@ -215,12 +270,20 @@ impl World {
 
     /// Whether the source has spoken to the site since a server of the source last changed.
     pub(super) fn site_could_know(&self, id: ServerId) -> bool {
-        self.judge.changed_at.get(&id).is_none_or(|at| *at < self.link.visits.0)
+        self.judge
+            .changed_at
+            .get(&id)
+            .is_none_or(|at| *at < self.link.visits.0)
     }
 
     /// Whether source and site have had the time to agree after `since`.
     pub(super) fn has_heard_site_since(&self, since: Duration) -> bool {
-        let led_since = self.source.machines.values().filter_map(|machine| machine.in_majority_since).min();
+        let led_since = self
+            .source
+            .machines
+            .values()
+            .filter_map(|machine| machine.in_majority_since)
+            .min();
         self.link
             .up_since
             .zip(led_since)
@@ -228,25 +291,43 @@ impl World {
     }
 
     /// Whether a host could know at time `at` of a takeover that the site made at time `since`.
-    pub(super) fn could_know_of_takeover(&self, host: HostId, since: Duration, at: Duration) -> bool {
-        let (Some(machine), Some(up)) = (self.source.machines.get(&host), self.link.up_since) else {
+    pub(super) fn could_know_of_takeover(
+        &self,
+        host: HostId,
+        since: Duration,
+        at: Duration,
+    ) -> bool {
+        let (Some(machine), Some(up)) = (self.source.machines.get(&host), self.link.up_since)
+        else {
             return false;
         };
-        let has_asked =
-            since.max(up) < machine.booted_at && machine.booted_at <= at && machine.connected_since <= machine.booted_at;
+        let has_asked = since.max(up) < machine.booted_at
+            && machine.booted_at <= at
+            && machine.connected_since <= machine.booted_at;
         machine.is_connected()
-            && (has_asked || machine.in_majority_since.is_some_and(|led| led.max(up).max(since) + AGREEING <= at))
+            && (has_asked
+                || machine
+                    .in_majority_since
+                    .is_some_and(|led| led.max(up).max(since) + AGREEING <= at))
     }
 
-    pub(in crate::servers::sequences) fn check_takeover_of_all(&mut self, id: ServerId, present: &[ServerId]) {
+    pub(in crate::servers::sequences) fn check_takeover_of_all(
+        &mut self,
+        id: ServerId,
+        present: &[ServerId],
+    ) {
         let server = (Side::Source, other_id(id));
         let was_at_site = self.source.state().taken_over_by(server.1).is_some();
-        let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
+        let is_off =
+            self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
         let is_up_to_site = was_at_site && !self.is_suspended(server);
         if is_off {
             self.find_unless(
                 Check::SiteStartsOff,
-                &[(!self.site_could_know(server.1), Exemption::SiteUnheard), (is_up_to_site, Exemption::AtSite)],
+                &[
+                    (!self.site_could_know(server.1), Exemption::SiteUnheard),
+                    (is_up_to_site, Exemption::AtSite),
+                ],
                 format!("the site starts {}", self.name((Side::Site, id))),
             );
         }
@@ -258,11 +339,16 @@ impl World {
     /// Follows which servers run, and judges each start.
     pub(super) fn watch_starts(&mut self) {
         self.follow_volumes();
-        let of =
-            |side| self.cluster(side).site.engines.iter().map(move |(host, engine)| (side, *host, engine));
+        let of = |side| {
+            self.cluster(side)
+                .site
+                .engines
+                .iter()
+                .map(move |(host, engine)| (side, *host, engine))
+        };
         let guests = Side::BOTH.into_iter().flat_map(of);
-        let guests =
-            guests.flat_map(|(side, host, engine)| engine.guests.keys().map(move |id| (side, host, *id)));
+        let guests = guests
+            .flat_map(|(side, host, engine)| engine.guests.keys().map(move |id| (side, host, *id)));
         let guests = Vec::from_iter(guests);
         self.judge.guests.retain(|guest, _| guests.contains(guest));
         for guest in guests {
@@ -284,17 +370,41 @@ impl World {
         let has_waited = has_waited || is_by_service;
         let is_told = self.cluster(side).site.outside.removed.contains(&host)
             && machine.connected_since + IN_FLIGHT <= self.now;
-        let is_alone =
-            has_waited && !is_told && machine.in_majority_since.is_none_or(|since| self.now < since + IN_FLIGHT);
-        let since = self.judge.desired_powers.get(&server).map_or(self.now, |(_, since)| *since);
-        let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
-        let taken_at = if side == Side::Source { self.judge.taken.get(&id).copied() } else { None };
-        let definition = self.cluster(side).site.engines.get(&host)?.definitions.get(&id)?;
+        let is_alone = has_waited
+            && !is_told
+            && machine
+                .in_majority_since
+                .is_none_or(|since| self.now < since + IN_FLIGHT);
+        let since = self
+            .judge
+            .desired_powers
+            .get(&server)
+            .map_or(self.now, |(_, since)| *since);
+        let is_off =
+            self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
+        let taken_at = if side == Side::Source {
+            self.judge.taken.get(&id).copied()
+        } else {
+            None
+        };
+        let definition = self
+            .cluster(side)
+            .site
+            .engines
+            .get(&host)?
+            .definitions
+            .get(&id)?;
         let detail = format!("{}h{host} starts {}", side.prefix(), definition.name);
-        let is_moved = self.state(side).open_tasks().any(|task| task.server() == Some(id) && task.is_live());
+        let is_moved = self
+            .state(side)
+            .open_tasks()
+            .any(|task| task.server() == Some(id) && task.is_live());
         if let Some(since) = taken_at {
             let is_unheard = !self.could_know_of_takeover(host, since, self.now);
-            let exemptions = [(is_unheard, Exemption::SiteUnheard), (is_moved, Exemption::LiveMove)];
+            let exemptions = [
+                (is_unheard, Exemption::SiteUnheard),
+                (is_moved, Exemption::LiveMove),
+            ];
             self.find_unless(Check::StartedBesideSite, &exemptions, detail.clone());
         }
         if is_off {
@@ -305,7 +415,9 @@ impl World {
             ];
             self.find_unless(Check::StartedByItself, &exemptions, detail);
         }
-        (is_alone && !is_by_service).then_some(Exemption::Alone).or(taken_at.map(|_| Exemption::SiteUnheard))
+        (is_alone && !is_by_service)
+            .then_some(Exemption::Alone)
+            .or(taken_at.map(|_| Exemption::SiteUnheard))
     }
 
     pub(super) fn check_power(&mut self) {
@@ -318,8 +430,11 @@ impl World {
                 Side::Source => self.judge.taken.contains_key(&id),
                 Side::Site => self.judge.barred.contains(&id),
             };
-            let is_off = self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
-            let is_home = self.server(server).is_some_and(|server| server.place.host == host);
+            let is_off =
+                self.desired_power_of(server) == DesiredPower::Off || self.is_suspended(server);
+            let is_home = self
+                .server(server)
+                .is_some_and(|server| server.place.host == host);
             if is_off || !is_home || is_elsewhere {
                 let exemptions = [
                     (!is_reached, Exemption::HostAway),
@@ -344,7 +459,8 @@ impl World {
     fn check_running(&mut self, side: Side, server: &Server) {
         let key = (side, server.id);
         let cluster = self.cluster(side);
-        if self.is_suspended(key) || (side == Side::Site && self.judge.barred.contains(&server.id)) {
+        if self.is_suspended(key) || (side == Side::Site && self.judge.barred.contains(&server.id))
+        {
             return;
         }
         let is_at_site = self.site.state().server(other_id(server.id)).is_some()
@@ -353,24 +469,43 @@ impl World {
             (side == Side::Source && is_at_site, Exemption::AtSite),
             (!cluster.follows(server.place.host), Exemption::HostAway),
             (self.is_busy(key), Exemption::TaskOpen),
-            (side == Side::Site && self.is_paired() && !self.has_agreed_with_site(), Exemption::SiteUnheard),
+            (
+                side == Side::Site && self.is_paired() && !self.has_agreed_with_site(),
+                Exemption::SiteUnheard,
+            ),
         ];
-        let runs =
-            cluster.site.engines.get(&server.place.host).is_some_and(|engine| engine.is_plugged_in(server.id, self.now));
+        let runs = cluster
+            .site
+            .engines
+            .get(&server.place.host)
+            .is_some_and(|engine| engine.is_plugged_in(server.id, self.now));
         match self.desired_power_of(key) {
             DesiredPower::Unknown => {
-                self.note_exemption(if runs { Check::RunsOn } else { Check::StaysOff }, Exemption::DesiredPowerUnknown);
+                self.note_exemption(
+                    if runs { Check::RunsOn } else { Check::StaysOff },
+                    Exemption::DesiredPowerUnknown,
+                );
                 if unsettled.iter().all(|(applies, _)| !applies) {
                     self.desire_current_power(key, server.is_on);
                 }
             }
             DesiredPower::On if !runs => {
                 let faults = [
-                    (self.waits_for_ceph(side, &server.place), Exemption::CephStalled),
-                    (self.volume(key, server.place.host).is_none(), Exemption::NoVolume),
+                    (
+                        self.waits_for_ceph(side, &server.place),
+                        Exemption::CephStalled,
+                    ),
+                    (
+                        self.volume(key, server.place.host).is_none(),
+                        Exemption::NoVolume,
+                    ),
                 ];
                 let detail = format!("{}{} does not run", side.prefix(), server.profile.name);
-                self.find_unless(Check::StaysOff, &[unsettled.as_slice(), &faults].concat(), detail);
+                self.find_unless(
+                    Check::StaysOff,
+                    &[unsettled.as_slice(), &faults].concat(),
+                    detail,
+                );
             }
             DesiredPower::On | DesiredPower::Off => {}
         }
@@ -379,11 +514,25 @@ impl World {
     fn desire_current_power(&mut self, server: ServerKey, is_on: bool) {
         let at_source = (Side::Source, other_id(server.1));
         // Only the source can end a stop that it has caused, once the clusters are paired again.
-        let is_held = self.site.state().reported_state_of(server.1).is_some_and(|told| told.is_stopped_here);
+        let is_held = self
+            .site
+            .state()
+            .reported_state_of(server.1)
+            .is_some_and(|told| told.is_stopped_here);
         if server.0 == Side::Source
             || !(is_held || self.is_suspended(at_source) || self.is_deleted(at_source))
         {
-            self.judge.desired_powers.insert(server, (if is_on { DesiredPower::On } else { DesiredPower::Off }, self.now));
+            self.judge.desired_powers.insert(
+                server,
+                (
+                    if is_on {
+                        DesiredPower::On
+                    } else {
+                        DesiredPower::Off
+                    },
+                    self.now,
+                ),
+            );
             self.note_change(server);
         }
     }
@@ -391,7 +540,15 @@ impl World {
     pub(super) fn is_busy(&self, key: ServerKey) -> bool {
         let (side, id) = key;
         let is_returning = side == Side::Site
-            && self.site.state().source_server(id).is_some_and(|server| server.returning.is_some());
-        is_returning || self.state(side).open_tasks().any(|task| task.server() == Some(id))
+            && self
+                .site
+                .state()
+                .source_server(id)
+                .is_some_and(|server| server.returning.is_some());
+        is_returning
+            || self
+                .state(side)
+                .open_tasks()
+                .any(|task| task.server() == Some(id))
     }
 }

@@ -39,33 +39,68 @@ pub(super) struct Grants {
 
 fn forwards_in(spec: &ServerSpec) -> impl Iterator<Item = (IpAddr, Forward)> {
     let outside = spec.reachability().outside();
-    outside.into_iter().flat_map(|address| address.forwards.iter().map(|forward| (address.address, *forward)))
+    outside.into_iter().flat_map(|address| {
+        address
+            .forwards
+            .iter()
+            .map(|forward| (address.address, *forward))
+    })
 }
 
 fn addresses_of(server: &Server) -> Vec<Option<IpAddr>> {
     let configured = server.profile.addresses().map(|address| address.address);
-    let all = Vec::from_iter(configured.chain(forwards_in(&server.profile).map(|(at, _)| at)).map(Some));
-    if server.profile.nics.is_empty() { [all, vec![None]].concat() } else { all }
+    let all = Vec::from_iter(
+        configured
+            .chain(forwards_in(&server.profile).map(|(at, _)| at))
+            .map(Some),
+    );
+    if server.profile.nics.is_empty() {
+        [all, vec![None]].concat()
+    } else {
+        all
+    }
 }
 
 impl World {
     /// Records that a user has reviewed and changed a server's forwards.
     pub(in crate::servers::sequences) fn note_forwards(&mut self, id: ServerId) {
-        let now =
-            self.source.state().server(id).map(|server| forwards_in(&server.profile).collect()).unwrap_or_default();
+        let now = self
+            .source
+            .state()
+            .server(id)
+            .map(|server| forwards_in(&server.profile).collect())
+            .unwrap_or_default();
         let grants = &mut self.judge.grants.servers;
-        let before = std::mem::replace(&mut grants.entry(id).or_default().forwards, BTreeSet::clone(&now));
+        let before = std::mem::replace(
+            &mut grants.entry(id).or_default().forwards,
+            BTreeSet::clone(&now),
+        );
         for options in grants.values_mut() {
-            options.forwards.retain(|forward| !before.contains(forward) || now.contains(forward));
+            options
+                .forwards
+                .retain(|forward| !before.contains(forward) || now.contains(forward));
         }
     }
 
     pub(in crate::servers::sequences) fn note_name(&mut self, key: ServerKey, name: String) {
         let (side, id) = key;
-        if side == Side::Source && let Some(server) = self.source.state().server(id) {
+        if side == Side::Source
+            && let Some(server) = self.source.state().server(id)
+        {
             let holder = Some((id, server.profile.customer.clone()));
-            self.judge.grants.names.entry(name.clone()).or_default().holder = holder;
-            self.judge.grants.servers.entry(id).or_default().names.insert(name);
+            self.judge
+                .grants
+                .names
+                .entry(name.clone())
+                .or_default()
+                .holder = holder;
+            self.judge
+                .grants
+                .servers
+                .entry(id)
+                .or_default()
+                .names
+                .insert(name);
         }
     }
 
@@ -78,10 +113,24 @@ impl World {
         file: Option<&ServerSpec>,
     ) {
         let is_judged = (new.0, of.0) == (Side::Source, Side::Source);
-        if is_judged && self.server(new).is_some_and(|server| !server.profile.nics.is_empty()) {
-            let mut given = self.judge.grants.servers.get(&of.1).cloned().unwrap_or_default();
-            given.forwards.retain(|forward| file.is_none_or(|file| forwards_in(file).any(|in_file| in_file == *forward)));
-            given.names.retain(|name| file.is_none_or(|file| file.reachability().names.contains(name)));
+        if is_judged
+            && self
+                .server(new)
+                .is_some_and(|server| !server.profile.nics.is_empty())
+        {
+            let mut given = self
+                .judge
+                .grants
+                .servers
+                .get(&of.1)
+                .cloned()
+                .unwrap_or_default();
+            given.forwards.retain(|forward| {
+                file.is_none_or(|file| forwards_in(file).any(|in_file| in_file == *forward))
+            });
+            given
+                .names
+                .retain(|name| file.is_none_or(|file| file.reachability().names.contains(name)));
             self.judge.grants.servers.insert(new.1, given);
         }
     }
@@ -92,10 +141,18 @@ impl World {
             let is_it = |(at, forward): (IpAddr, Forward)| {
                 forward == entry.1 && (at == entry.0 || self.is_renumbered(entry.0))
             };
-            self.source.state().servers().any(|other| forwards_in(&other.profile).any(is_it))
+            self.source
+                .state()
+                .servers()
+                .any(|other| forwards_in(&other.profile).any(is_it))
         };
         has_trunks(&server.profile.options)
-            && self.judge.grants.servers.get(&server.id).is_some_and(|options| !options.forwards.iter().all(is_held))
+            && self
+                .judge
+                .grants
+                .servers
+                .get(&server.id)
+                .is_some_and(|options| !options.forwards.iter().all(is_held))
     }
 
     /// Whether forwards at this address follow their host to a new address. They do if it is the
@@ -110,18 +167,33 @@ impl World {
         let state = self.source.state();
         let mut findings = Vec::new();
         for (name, known) in &mut self.judge.grants.names {
-            let now = state.certificate(name).and_then(|certificate| certificate.server);
-            let before =
-                std::mem::replace(&mut known.holder, now.map(|server| (server.id, server.profile.customer.clone())));
+            let now = state
+                .certificate(name)
+                .and_then(|certificate| certificate.server);
+            let before = std::mem::replace(
+                &mut known.holder,
+                now.map(|server| (server.id, server.profile.customer.clone())),
+            );
             let Some(holder) = now else {
                 // A change of owner has removed the name, so no later copy of that server needs it.
                 if let Some((id, _)) = before.filter(|(id, _)| state.server(*id).is_some()) {
                     for options in self.judge.grants.servers.values_mut() {
- options.names.remove(name);
+                        options.names.remove(name);
                     }
-                    findings.extend(state.server(id).filter(|server| !server.lost.names.contains(name)).map(|server| {
-                        (Check::NameUntold, format!("{} has lost {name} without a word", server.profile.name))
-                    }));
+                    findings.extend(
+                        state
+                            .server(id)
+                            .filter(|server| !server.lost.names.contains(name))
+                            .map(|server| {
+                                (
+                                    Check::NameUntold,
+                                    format!(
+                                        "{} has lost {name} without a word",
+                                        server.profile.name
+                                    ),
+                                )
+                            }),
+                    );
                 }
                 continue;
             };
@@ -130,18 +202,26 @@ impl World {
             let owner = &holder.profile.customer;
             match before.filter(|(id, _)| *id == holder.id) {
                 Some((_, former))
-                    if former != *owner && ![&former, owner].iter().any(|candidate| *candidate == SYSTEM) =>
+                    if former != *owner
+                        && ![&former, owner]
+                            .iter()
+                            .any(|candidate| *candidate == SYSTEM) =>
                 {
                     findings.push((
                         Check::NameAstray,
                         format!("{owner} gets keys for {name}, a name of {former}"),
                     ));
                 }
-                None if !addresses.iter().chain([&None]).any(|address| known.addresses.contains(address))
+                None if !addresses
+                    .iter()
+                    .chain([&None])
+                    .any(|address| known.addresses.contains(address))
                     && !known.addresses.is_empty() =>
                 {
-                    findings
-                        .push((Check::NameAstray, format!("{server} has got {name}, which leads elsewhere")));
+                    findings.push((
+                        Check::NameAstray,
+                        format!("{server} has got {name}, which leads elsewhere"),
+                    ));
                 }
                 Some(_) | None => {}
             }
@@ -154,8 +234,10 @@ impl World {
 
     pub(super) fn check_names(&mut self) {
         let state = self.source.state();
-        let untold =
-            state.servers().filter(|server| server.is_on && has_trunks(&server.profile.options)).find_map(|server| {
+        let untold = state
+            .servers()
+            .filter(|server| server.is_on && has_trunks(&server.profile.options))
+            .find_map(|server| {
                 let name = self
                     .judge
                     .grants
@@ -184,10 +266,18 @@ impl World {
     pub(super) fn check_drains(&mut self) {
         let state = self.source.state();
         let announced = self.source.announced();
-        let untold =
-            self.source.members().into_iter().filter(|host| state.is_draining(*host)).find_map(|host| {
+        let untold = self
+            .source
+            .members()
+            .into_iter()
+            .filter(|host| state.is_draining(*host))
+            .find_map(|host| {
                 let is_there = |at: IpAddr| {
-                    self.source.views.hosts.get(host).is_some_and(|row| row.addresses.contains(&at))
+                    self.source
+                        .views
+                        .hosts
+                        .get(host)
+                        .is_some_and(|row| row.addresses.contains(&at))
                         || announced.iter().any(|(by, claim)| {
                             (*by, claim.address) == (host, at) && self.source.follows(host)
                         })
@@ -197,7 +287,9 @@ impl World {
                     server.is_on
                         && server.place.host != host
                         && forwards_in(&server.profile).any(|(at, _)| is_there(at))
-                        && named.iter().all(|(other_server, ..)| other_server.id != server.id)
+                        && named
+                            .iter()
+                            .all(|(other_server, ..)| other_server.id != server.id)
                 })?;
                 Some(format!(
                     "phones reach {} through h{host}, and its drain does not say so",

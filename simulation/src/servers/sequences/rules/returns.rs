@@ -1,7 +1,7 @@
 //! Whatever comes back is complete: an undeleted server has its last write, a forward uses an
 //! address of its host, and a failover that the cluster has promised succeeds.
 
-use log_format::event::{TaskKind, TaskOutcome, Step};
+use log_format::event::{Step, TaskKind, TaskOutcome};
 use log_format::ids::ServerId;
 use projections::decide::Task;
 
@@ -18,7 +18,9 @@ impl World {
         if !self.is_suspended(server) {
             self.judge.barred.remove(&other_id(id));
         }
-        self.judge.desired_powers.remove(&(Side::Site, other_id(id)));
+        self.judge
+            .desired_powers
+            .remove(&(Side::Site, other_id(id)));
         // The end of a suspension starts it if it ran before that.
         let desired_power = match self.server(server).is_some_and(|server| server.is_on) {
             true => DesiredPower::On,
@@ -37,16 +39,24 @@ impl World {
         if task.is_failover() && matches!(outcome, TaskOutcome::Failed(_)) {
             self.check_promise(task, id);
         }
-        let TaskKind::Restore { of, point } = task.work else { return };
+        let TaskKind::Restore { of, point } = task.work else {
+            return;
+        };
         if of == id && *outcome != TaskOutcome::Completed {
             self.note_deletion(server);
         } else if of == id {
             let held = self.volume(server, task.at.host);
             let had = self.judge.at_deletion.remove(&id);
-            if held.zip(had).is_some_and(|(held, had)| had != 0 && !self.judge.writes.has(held, had)) {
+            if held
+                .zip(had)
+                .is_some_and(|(held, had)| had != 0 && !self.judge.writes.has(held, had))
+            {
                 self.find(
                     Check::WriteLost,
-                    format!("{} is undeleted from {point} without its last write", self.name(server)),
+                    format!(
+                        "{} is undeleted from {point} without its last write",
+                        self.name(server)
+                    ),
                 );
             }
         }
@@ -67,28 +77,45 @@ impl World {
             || !self.source.site.phones.path_faults.is_empty()
             || self.now < self.fault_at + lasted;
         let exemptions = [
-            (self.judge.troubled_at.get(&to.host).is_some_and(is_troubled), Exemption::HostAway),
+            (
+                self.judge
+                    .troubled_at
+                    .get(&to.host)
+                    .is_some_and(is_troubled),
+                Exemption::HostAway,
+            ),
             (has_fault, Exemption::NoForecast),
         ];
-        let detail = format!("the failover of {} to h{} fails", self.name((Side::Source, id)), to.host);
+        let detail = format!(
+            "the failover of {} to h{} fails",
+            self.name((Side::Source, id)),
+            to.host
+        );
         self.find_unless(Check::PromiseBroken, &exemptions, detail);
     }
 
     pub(super) fn check_forwards(&mut self) {
         let hosts = &self.source.views.hosts;
-        let astray = self.source.state().forwards().find_map(|(server, forwards)| {
-            let host = forwards.host?;
-            let address = forwards.outside.address;
-            let owner = self
-                .source
-                .members()
-                .into_iter()
-                .find(|host| hosts.get(*host).is_some_and(|row| row.addresses.contains(&address)));
-            let is_wrong = owner.map_or(self.source.is_member(host), |owner| owner != host);
-            is_wrong.then(|| {
-                format!("the forwards of {} lie at {address}, which h{host} has not", server.profile.name)
-            })
-        });
+        let astray = self
+            .source
+            .state()
+            .forwards()
+            .find_map(|(server, forwards)| {
+                let host = forwards.host?;
+                let address = forwards.outside.address;
+                let owner = self.source.members().into_iter().find(|host| {
+                    hosts
+                        .get(*host)
+                        .is_some_and(|row| row.addresses.contains(&address))
+                });
+                let is_wrong = owner.map_or(self.source.is_member(host), |owner| owner != host);
+                is_wrong.then(|| {
+                    format!(
+                        "the forwards of {} lie at {address}, which h{host} has not",
+                        server.profile.name
+                    )
+                })
+            });
         if let Some(detail) = astray {
             self.find(Check::AddressChanged, detail);
         }

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use log_format::event::{Alert, HostFault, TaskKind, TaskOutcome, LeftoverKind, PoolRef};
+use log_format::event::{Alert, HostFault, LeftoverKind, PoolRef, TaskKind, TaskOutcome};
 use log_format::ids::{HostId, ServerId};
 use projections::alerts::{AlertKind, findings};
 use projections::cluster_view::ClusterView;
@@ -22,7 +22,12 @@ impl World {
 
     /// Judges a write that a guest of the source has acknowledged.
     pub(super) fn follow_write(&mut self, host: HostId, id: ServerId, write: Write) {
-        let Some(server) = self.server((Side::Source, id)).filter(|server| server.place.host == host) else { return };
+        let Some(server) = self
+            .server((Side::Source, id))
+            .filter(|server| server.place.host == host)
+        else {
+            return;
+        };
         let before = match server.place.pool == SHARED {
             true => self.judge.in_ceph.insert(id, write),
             false => self.judge.in_ceph.remove(&id),
@@ -30,7 +35,10 @@ impl World {
         if before.is_some_and(|before| !self.judge.writes.has(write, before)) {
             self.find(
                 Check::WriteMissed,
-                format!("{} runs on h{host} without its newest write", self.name((Side::Source, id))),
+                format!(
+                    "{} runs on h{host} without its newest write",
+                    self.name((Side::Source, id))
+                ),
             );
         }
     }
@@ -38,7 +46,8 @@ impl World {
     /// Records that a user who names a recovery point wants its data. A failed rollback may have
     /// restored that data too.
     pub(super) fn note_chosen_point(&mut self, task: &Task, id: ServerId, outcome: &TaskOutcome) {
-        let is_taken_over = task.changes_host() && task.source_point().is_some() && !task.is_failover();
+        let is_taken_over =
+            task.changes_host() && task.source_point().is_some() && !task.is_failover();
         if matches!(task.work, TaskKind::Rollback { .. })
             || (is_taken_over && *outcome == TaskOutcome::Completed)
         {
@@ -61,7 +70,10 @@ impl World {
         }
         for (host, machine) in &self.source.machines {
             if machine.in_majority_since.is_none()
-                || machine.faults.iter().any(|fault| !matches!(fault, HostFault::Pool(_)))
+                || machine
+                    .faults
+                    .iter()
+                    .any(|fault| !matches!(fault, HostFault::Pool(_)))
             {
                 self.judge.troubled_at.insert(*host, self.now);
             }
@@ -69,11 +81,19 @@ impl World {
     }
 
     pub(super) fn check_cause_of_failover(&mut self, task: &Task, id: ServerId) {
-        let is_well = self.judge.troubled_at.get(&task.at.host).is_none_or(|at| *at + AFTERMATH < self.now);
+        let is_well = self
+            .judge
+            .troubled_at
+            .get(&task.at.host)
+            .is_none_or(|at| *at + AFTERMATH < self.now);
         if task.is_failover() && task.at.pool == SHARED && is_well {
             self.find(
                 Check::MovedByCeph,
-                format!("{} fails over from h{}, which works", self.name((Side::Source, id)), task.at.host),
+                format!(
+                    "{} fails over from h{}, which works",
+                    self.name((Side::Source, id)),
+                    task.at.host
+                ),
             );
         }
     }
@@ -86,12 +106,15 @@ impl World {
             (!ceph.stalled.is_empty(), Exemption::CephStalled),
             (state.open_tasks().next().is_some(), Exemption::TaskOpen),
         ];
-        let lost = state
-            .points_in_pools()
-            .find(|point| point.place.pool == SHARED && self.contents(Side::Source, point).is_none());
+        let lost = state.points_in_pools().find(|point| {
+            point.place.pool == SHARED && self.contents(Side::Source, point).is_none()
+        });
         let lost = lost.map(|point| format!("Ceph lacks {}", describe(point)));
-        let unnamed =
-            Vec::from_iter(ceph.images.keys().filter_map(|id| Some((*id, self.unnamed_in_image(*id)?))));
+        let unnamed = Vec::from_iter(
+            ceph.images
+                .keys()
+                .filter_map(|id| Some((*id, self.unnamed_in_image(*id)?))),
+        );
         // No fault and no task exempts a snapshot that the log names and Ceph lacks.
         if let Some(detail) = lost {
             self.find(Check::StrayData, detail);
@@ -117,59 +140,97 @@ impl World {
     /// removed host.
     pub(in crate::servers::sequences) fn images_of_removed_hosts(&self) -> BTreeSet<ServerId> {
         let state = self.source.state();
-        let points = state.points_in_pools().map(|point| (point.server, &point.place));
-        let named = points.chain(state.leftovers().map(|(leftover, _)| (leftover.server, &leftover.place)));
-        let gone = named.filter(|(_, place)| place.pool == SHARED && !self.source.is_member(place.host));
+        let points = state
+            .points_in_pools()
+            .map(|point| (point.server, &point.place));
+        let named = points.chain(
+            state
+                .leftovers()
+                .map(|(leftover, _)| (leftover.server, &leftover.place)),
+        );
+        let gone =
+            named.filter(|(_, place)| place.pool == SHARED && !self.source.is_member(place.host));
         gone.map(|(id, _)| id)
-            .filter(|id| state.server(*id).is_none_or(|server| server.place.pool != SHARED))
+            .filter(|id| {
+                state
+                    .server(*id)
+                    .is_none_or(|server| server.place.pool != SHARED)
+            })
             .collect()
     }
 
     pub(in crate::servers::sequences) fn alert_about_orphans(&self) -> Option<Alert> {
         let views = &self.source.views;
         let found = findings(views, &ClusterView::from_log(views), self.source.clock()).found;
-        found.into_iter().find(|alert| AlertKind::of(alert) == Some(AlertKind::CephOrphans))
+        found
+            .into_iter()
+            .find(|alert| AlertKind::of(alert) == Some(AlertKind::CephOrphans))
     }
 
     /// An orphaned image may wait only while no member has the pool, and only with an alert.
     fn untended_orphan(&self) -> Option<String> {
         let name = self.name((Side::Source, self.images_of_removed_hosts().pop_first()?));
-        let has_pool =
-            |host: &HostId| self.source.state().is_shared(&PoolRef { host: *host, pool: SHARED.to_owned() });
+        let has_pool = |host: &HostId| {
+            self.source.state().is_shared(&PoolRef {
+                host: *host,
+                pool: SHARED.to_owned(),
+            })
+        };
         match self.source.members().into_iter().find(has_pool) {
-            Some(host) => Some(format!("h{host} has the pool, and does not inherit the image of {name}")),
-            None => {
-                self.alert_about_orphans().is_none().then(|| format!("no alert tells of the image of {name}"))
-            }
+            Some(host) => Some(format!(
+                "h{host} has the pool, and does not inherit the image of {name}"
+            )),
+            None => self
+                .alert_about_orphans()
+                .is_none()
+                .then(|| format!("no alert tells of the image of {name}")),
         }
     }
 
     fn unnamed_in_image(&self, id: ServerId) -> Option<&'static str> {
         let state = self.source.state();
         let store = &self.source.site.ceph.store;
-        let points = || state.points_of(id).iter().filter(|point| point.place.pool == SHARED);
-        let is_used = state.server(id).is_some_and(|server| server.place.pool == SHARED);
+        let points = || {
+            state
+                .points_of(id)
+                .iter()
+                .filter(|point| point.place.pool == SHARED)
+        };
+        let is_used = state
+            .server(id)
+            .is_some_and(|server| server.place.pool == SHARED);
         let found = [
             ("the volume", !is_used && store.volume(id, SHARED).is_some()),
             (
                 "a snapshot",
-                store.snapshots.keys().any(|key| key.1 == id && points().all(|point| point.id != key.2)),
+                store
+                    .snapshots
+                    .keys()
+                    .any(|key| key.1 == id && points().all(|point| point.id != key.2)),
             ),
             ("the image", !is_used && points().next().is_none()),
         ];
-        found.into_iter().find_map(|(what, is_so)| is_so.then_some(what))
+        found
+            .into_iter()
+            .find_map(|(what, is_so)| is_so.then_some(what))
     }
 
     /// What a host of the shared pool should have removed, or should have attached.
     fn stray_on_hosts(&self) -> Option<String> {
         let state = self.source.state();
         let engines = self.source.site.engines.iter();
-        let shared = |host: &HostId| PoolRef { host: *host, pool: SHARED.to_owned() };
-        let mut sharing =
-            engines.filter(|(host, _)| self.source.follows(**host) && state.is_shared(&shared(host)));
+        let shared = |host: &HostId| PoolRef {
+            host: *host,
+            pool: SHARED.to_owned(),
+        };
+        let mut sharing = engines
+            .filter(|(host, _)| self.source.follows(**host) && state.is_shared(&shared(host)));
         sharing.find_map(|(host, engine)| {
             let name = |id| self.name((Side::Source, id));
-            if let Some((left, _)) = state.leftovers().find(|(leftover, _)| leftover.place.host == *host) {
+            if let Some((left, _)) = state
+                .leftovers()
+                .find(|(leftover, _)| leftover.place.host == *host)
+            {
                 return Some(format!(
                     "h{host} keeps {:?} of {} in {}",
                     left.remains,
@@ -177,13 +238,15 @@ impl World {
                     left.place.pool
                 ));
             }
-            if let Some(server) =
-                state.servers().find(|server| server.place == shared(host) && !engine.images.contains_key(&server.id))
-            {
+            if let Some(server) = state.servers().find(|server| {
+                server.place == shared(host) && !engine.images.contains_key(&server.id)
+            }) {
                 return Some(format!("h{host} lacks the image of {}", name(server.id)));
             }
             let is_stray = |(id, pool): &&(ServerId, String)| {
-                state.server(*id).is_none_or(|server| server.place.host != *host || server.place.pool != *pool)
+                state
+                    .server(*id)
+                    .is_none_or(|server| server.place.host != *host || server.place.pool != *pool)
             };
             let (id, pool) = engine.disk.volumes.keys().find(is_stray)?;
             Some(format!("h{host} keeps a volume of {} in {pool}", name(*id)))

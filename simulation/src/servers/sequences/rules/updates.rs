@@ -1,7 +1,7 @@
 //! Rule 9 for updates: a bad update reaches only one server, which does not keep it. A good update
 //! stays.
 
-use log_format::event::{TaskKind, BatchItemState};
+use log_format::event::{BatchItemState, TaskKind};
 use log_format::ids::{HostId, TaskId};
 
 use crate::servers::sequences::Check;
@@ -29,19 +29,32 @@ impl World {
         let engine = self.source.site.engines.get(&host)?;
         let server = task.server()?;
         let program = state.update_of(task)?.program.clone();
-        let TaskKind::Update { batch, .. } = task.work else { return None };
+        let TaskKind::Update { batch, .. } = task.work else {
+            return None;
+        };
         let begun = state
             .batch(batch)?
             .updated_by
             .values()
             .filter(|task| self.judge.updates.contains_key(task))
             .count();
-        let has_written =
-            engine.is_plugged_in(server, self.now) && self.judge.guests.contains_key(&(Side::Source, host, server));
-        let write = if has_written { self.volume((Side::Source, server), host) } else { None };
+        let has_written = engine.is_plugged_in(server, self.now)
+            && self
+                .judge
+                .guests
+                .contains_key(&(Side::Source, host, server));
+        let write = if has_written {
+            self.volume((Side::Source, server), host)
+        } else {
+            None
+        };
         self.judge.updates.insert(id, write);
-        (program != "true" && begun > 1)
-            .then(|| self.find(Check::BadUpdateSpreads, format!("`{program}` runs in {begun} servers")))
+        (program != "true" && begun > 1).then(|| {
+            self.find(
+                Check::BadUpdateSpreads,
+                format!("`{program}` runs in {begun} servers"),
+            )
+        })
     }
 
     fn judge_test_call(&mut self, id: TaskId) -> Option<()> {
@@ -49,9 +62,12 @@ impl World {
             return None;
         }
         let task = self.source.state().task(id)?;
-        task.cause.as_ref().filter(|cause| cause.detail.contains("test call"))?;
+        task.cause
+            .as_ref()
+            .filter(|cause| cause.detail.contains("test call"))?;
         let name = &task.subject.as_ref()?.name;
-        let detail = format!("{name} is rolled back for a test call that failed before its update too");
+        let detail =
+            format!("{name} is rolled back for a test call that failed before its update too");
         self.find(Check::NeedlessRollback, detail);
         Some(())
     }
@@ -59,10 +75,19 @@ impl World {
     fn judge_harmless_failure(&mut self, id: TaskId) -> Option<()> {
         let state = self.source.state();
         let task = state.task(id).filter(|task| task.has_done_no_harm())?;
-        let TaskKind::Update { batch, .. } = task.work else { return None };
-        let rollback = state.batch(batch)?.items.get(&task.server()?)?.task.filter(|later| *later != id)?;
+        let TaskKind::Update { batch, .. } = task.work else {
+            return None;
+        };
+        let rollback = state
+            .batch(batch)?
+            .items
+            .get(&task.server()?)?
+            .task
+            .filter(|later| *later != id)?;
         let name = &state.task(rollback)?.subject.as_ref()?.name;
-        let detail = format!("{name} is rolled back, although its command has changed nothing and it serves");
+        let detail = format!(
+            "{name} is rolled back, although its command has changed nothing and it serves"
+        );
         self.find(Check::NeedlessRollback, detail);
         Some(())
     }
@@ -71,7 +96,8 @@ impl World {
         let state = self.source.state();
         let write = (*self.judge.updates.get(&id)?)?;
         let task = state.task(id).filter(|task| !task.has_done_no_harm())?;
-        let (TaskKind::Update { batch, .. }, Some(server)) = (&task.work, task.server().and_then(|id| state.server(id)))
+        let (TaskKind::Update { batch, .. }, Some(server)) =
+            (&task.work, task.server().and_then(|id| state.server(id)))
         else {
             return None;
         };
@@ -85,7 +111,10 @@ impl World {
         let holds = self
             .volume((Side::Source, server.id), server.place.host)
             .is_some_and(|last| self.judge.writes.has(last, write));
-        let detail = format!("{} keeps what its failed update has written", server.profile.name);
+        let detail = format!(
+            "{} keeps what its failed update has written",
+            server.profile.name
+        );
         self.judge.updates.insert(id, None);
         (is_untold && holds).then(|| self.find(Check::HalfUpdated, detail))
     }

@@ -57,10 +57,14 @@ impl Family {
     /// Tests whether `field`, which is `saddr` or `daddr`, is in a closed network; `None` if no
     /// network of this family is closed.
     pub(super) fn closed(self, field: &str, access: &Access<'_>) -> Option<String> {
-        access.closed_networks().find(|network| self.has(**network))?;
+        access
+            .closed_networks()
+            .find(|network| self.has(**network))?;
         let (header, private) = self.words();
         let open = list(access.open.iter().filter(|network| self.has(**network)));
-        let not_open = open.map(|open| format!("{header} {field} != {open} ")).unwrap_or_default();
+        let not_open = open
+            .map(|open| format!("{header} {field} != {open} "))
+            .unwrap_or_default();
         Some(format!("{not_open}{header} {field} {private}"))
     }
 
@@ -75,10 +79,16 @@ impl Family {
                 IpAddr::V6(address) if address.is_unique_local() => 7,
                 IpAddr::V6(_) => 32,
             };
-            IpNet::new(network.addr(), network.prefix_len().min(length)).unwrap_or(*network).trunc()
+            IpNet::new(network.addr(), network.prefix_len().min(length))
+                .unwrap_or(*network)
+                .trunc()
         };
-        let covers: BTreeSet<_> =
-            access.private.iter().filter(|network| self.has(**network)).map(cover).collect();
+        let covers: BTreeSet<_> = access
+            .private
+            .iter()
+            .filter(|network| self.has(**network))
+            .map(cover)
+            .collect();
         (covers.len() <= MAX_COMPARISONS).then_some(covers)
     }
 }
@@ -86,7 +96,11 @@ impl Family {
 /// The rules that pass a NIC's ordinary packets. Each one tests the frame's MAC address and type
 /// last, since that is the most expensive comparison.
 pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
-    let high: Vec<_> = access.closed_ports().into_iter().filter(|port| *port > LOW_PORTS).collect();
+    let high: Vec<_> = access
+        .closed_ports()
+        .into_iter()
+        .filter(|port| *port > LOW_PORTS)
+        .collect();
     let mut ports = format!("@th,0,32 & {:#x} != 0", !LOW_PORTS);
     if high.len() <= MAX_COMPARISONS {
         ports.extend(high.iter().map(|port| format!(" @th,16,16 != {port}")));
@@ -95,12 +109,23 @@ pub(super) fn sent(nic: &FilteredNic, access: &Access<'_>) -> Vec<String> {
     }
     let mut rules = Vec::new();
     for family in Family::BOTH {
-        let (kind, protocol) = if family == Family::V4 { ("0800", "") } else { ("86dd", NO_EXTENSION) };
+        let (kind, protocol) = if family == Family::V4 {
+            ("0800", "")
+        } else {
+            ("86dd", NO_EXTENSION)
+        };
         let frame = format!("@ll,48,64 0x{}{kind}", raw_mac(nic.mac));
-        for network in nic.addresses.iter().filter(|network| family.has(**network)).take(MAX_ADDRESSES) {
+        for network in nic
+            .addresses
+            .iter()
+            .filter(|network| family.has(**network))
+            .take(MAX_ADDRESSES)
+        {
             let source = compare(family.offsets().0, "==", network.addr().into());
             for target in open_targets(family, *network, access) {
-                rules.push(format!("{protocol} {source} {target} {ports} {frame} $PASS"));
+                rules.push(format!(
+                    "{protocol} {source} {target} {ports} {frame} $PASS"
+                ));
             }
         }
     }
@@ -118,13 +143,18 @@ fn open_targets(family: Family, own_network: IpNet, access: &Access<'_>) -> Vec<
         Vec::from_iter(covers.into_iter().map(|cover| compare(offset, "!=", cover))).join(" ")
     };
     let mut tests = Vec::from_iter(family.covers(access).map(outside));
-    tests.extend([compare(offset, "==", own_network), format!("{header} daddr != {private}")]);
+    tests.extend([
+        compare(offset, "==", own_network),
+        format!("{header} daddr != {private}"),
+    ]);
     tests
 }
 
 /// The rules that find the packets from closed networks among those that a guest receives.
 pub(super) fn received(family: Family, access: &Access<'_>) -> Vec<String> {
-    let Some(closed) = family.closed("saddr", access) else { return Vec::new() };
+    let Some(closed) = family.closed("saddr", access) else {
+        return Vec::new();
+    };
     let rule = format!("{closed} jump $ID_called");
     let within = |cover| format!("{} {rule}", compare(family.offsets().0, "==", cover));
     match family.covers(access) {
@@ -138,8 +168,12 @@ pub(super) fn received(family: Family, access: &Access<'_>) -> Vec<String> {
 fn compare(offset: u32, operator: &str, prefix: IpNet) -> String {
     let piece = |start: u32| {
         let unread = u32::from(prefix.max_prefix_len()) - start - 32;
-        let [mask, value] = [prefix.netmask(), prefix.network()].map(|bits| (number(bits) >> unread) as u32);
-        format!("@nh,{},32 & {mask:#x} {operator} {value:#x}", offset + start)
+        let [mask, value] =
+            [prefix.netmask(), prefix.network()].map(|bits| (number(bits) >> unread) as u32);
+        format!(
+            "@nh,{},32 & {mask:#x} {operator} {value:#x}",
+            offset + start
+        )
     };
     Vec::from_iter((0..u32::from(prefix.prefix_len())).step_by(32).map(piece)).join(" ")
 }

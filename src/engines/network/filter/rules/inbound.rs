@@ -82,7 +82,11 @@ pub(super) struct Additions {
 impl Additions {
     /// Without inbound rules nothing is added for received packets, so calls pass one hook less.
     pub(super) fn new(ports: &InboundPorts, access: &Access<'_>) -> Self {
-        let mut added = Self { notes: NOTES, late_notes: LATE_NOTES, ..Self::default() };
+        let mut added = Self {
+            notes: NOTES,
+            late_notes: LATE_NOTES,
+            ..Self::default()
+        };
         let template = if ports == InboundPorts::OPEN {
             VISITS.replace("$IF_ANSWER", IF_FROM_SERVICE)
         } else {
@@ -107,7 +111,9 @@ fn inbound_chains(ports: &InboundPorts, phones: &[IpAddr]) -> String {
         rules.push("goto $ID_bar".to_owned());
     }
     let phones = Vec::from_iter(phones.iter().copied().map(IpNet::from));
-    TEMPLATE.replace("$PORT_RULES", &rules.join("\n")).replace("$PHONES", &admitting("", &phones).join("\n"))
+    TEMPLATE
+        .replace("$PORT_RULES", &rules.join("\n"))
+        .replace("$PHONES", &admitting("", &phones).join("\n"))
 }
 
 /// The rules that apply `verdict` to the datagrams of a call.
@@ -122,7 +128,10 @@ pub(super) fn fixed_words() -> [(&'static str, String); 10] {
         ("$ASKED_SET", timed(ASKED)),
         ("$CROWDED_SET", timed(CROWDED)),
         ("$SERVED_SET", timed((MAX_SERVED, &kept))),
-        ("$BARRED_SET", timed((MAX_BARRED, &format!("{BARRED_SECONDS}s")))),
+        (
+            "$BARRED_SET",
+            timed((MAX_BARRED, &format!("{BARRED_SECONDS}s"))),
+        ),
         ("$PACE_SET", timed(PACED_PORTS)),
         ("$NOTES_SET", timed((4, &kept))),
         ("$AGE_LIMIT", format!("{BEGUN_DAYS}d")),
@@ -154,8 +163,15 @@ fn admitting(test: &str, networks: &[IpNet]) -> Vec<String> {
     // nftables refuses a set whose networks overlap.
     let networks = IpNet::aggregate(&networks.to_vec());
     let line = |header: &str, is_of_family: fn(&IpAddr) -> bool| {
-        let sources = list(networks.iter().filter(|network| is_of_family(&network.addr())))?;
+        let sources = list(
+            networks
+                .iter()
+                .filter(|network| is_of_family(&network.addr())),
+        )?;
         Some(format!("{test} {header} saddr {sources} return"))
     };
-    line("ip", IpAddr::is_ipv4).into_iter().chain(line("ip6", IpAddr::is_ipv6)).collect()
+    line("ip", IpAddr::is_ipv4)
+        .into_iter()
+        .chain(line("ip6", IpAddr::is_ipv6))
+        .collect()
 }

@@ -30,7 +30,9 @@ const NUMBER_ENDS: [&str; 3] = ["@", ";", " "];
 const NUMBER_LENGTHS: std::ops::RangeInclusive<usize> = numbering::MIN_DIGITS..=36;
 
 /// The methods of initial requests. Over TCP, other protocols also use the last four.
-const METHODS: [&str; 6] = ["INVITE ", "SUBSCRIB", "OPTIONS ", "NOTIFY ", "MESSAGE ", "PUBLISH "];
+const METHODS: [&str; 6] = [
+    "INVITE ", "SUBSCRIB", "OPTIONS ", "NOTIFY ", "MESSAGE ", "PUBLISH ",
+];
 const METHODS_OVER_TCP: usize = 2;
 /// The ports on which TLS is not SIP: web, mail, directories, DNS and databases.
 const OTHER_TLS_PORTS: &str = "{ 25, 443, 465, 587, 636, 853, 993, 995, 3306, 5432, 6379, 8443 }";
@@ -43,23 +45,45 @@ pub(super) fn declarations() -> String {
     for words in TCP_HEADERS {
         let segment = format!("tcp doff {words}");
         let start = 32 * words;
-        rules.extend(first_bytes(&segment, start, METHODS.get(..METHODS_OVER_TCP).unwrap_or_default()));
+        rules.extend(first_bytes(
+            &segment,
+            start,
+            METHODS.get(..METHODS_OVER_TCP).unwrap_or_default(),
+        ));
         // Matches a TLS handshake record that holds a ClientHello.
         let hello = format!("@th,{start},16 0x1603 @th,{},8 1", start + 40);
-        rules.push(format!("{segment} {hello} tcp dport != {OTHER_TLS_PORTS} goto $ID_request"));
+        rules.push(format!(
+            "{segment} {hello} tcp dport != {OTHER_TLS_PORTS} goto $ID_request"
+        ));
     }
     TEMPLATE.replace("$FIRST_BYTES", &rules.join("\n"))
 }
 
 /// The declarations for a server that may not call some destinations.
 pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> String {
-    let rule = |TollPrefix { text, digits, is_toll }: &TollPrefix| {
-        let digits =
-            (text.len()..text.len() + digits).map(|at| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * at));
-        let verdict = if *is_toll { "goto $ID_ending" } else { "return" }.to_owned();
-        Vec::from_iter([begins(NUMBER_AT, text)].into_iter().chain(digits).chain([verdict])).join(" ")
+    let rule = |TollPrefix {
+                    text,
+                    digits,
+                    is_toll,
+                }: &TollPrefix| {
+        let digits = (text.len()..text.len() + digits)
+            .map(|at| format!("@th,{},8 0x30-0x39", NUMBER_AT + 8 * at));
+        let verdict = if *is_toll {
+            "goto $ID_ending"
+        } else {
+            "return"
+        }
+        .to_owned();
+        Vec::from_iter(
+            [begins(NUMBER_AT, text)]
+                .into_iter()
+                .chain(digits)
+                .chain([verdict]),
+        )
+        .join(" ")
     };
-    let invites = INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", begins(64, start)));
+    let invites =
+        INVITES.map(|start| format!("meta l4proto udp {} goto $ID_number", begins(64, start)));
     let back = |network: &IpNet| match network.addr() {
         IpAddr::V4(address) => format!("ip saddr {address} ip saddr set ip daddr ip daddr set {address} udp checksum set 0"),
         IpAddr::V6(address) => format!("ip6 saddr {address} ip6 saddr set ip6 daddr ip6 daddr set {address}"),
@@ -67,8 +91,14 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
     TOLL_FRAUD_RULES
         .replace("$STATUS", &HEXLOWER.encode(REFUSAL))
         .replace("$CARD", &nic.mac.to_string())
-        .replace("$BACK", &Vec::from_iter(nic.addresses.iter().map(back)).join("\n"))
-        .replace("$PREFIXES", &Vec::from_iter(settings.tolls.iter().map(rule)).join("\n"))
+        .replace(
+            "$BACK",
+            &Vec::from_iter(nic.addresses.iter().map(back)).join("\n"),
+        )
+        .replace(
+            "$PREFIXES",
+            &Vec::from_iter(settings.tolls.iter().map(rule)).join("\n"),
+        )
         .replace("$ENDINGS", &endings(&settings.emergency_numbers).join("\n"))
         .replace("$INVITES", &invites.join("\n"))
 }
@@ -76,8 +106,9 @@ pub(super) fn toll_declarations(settings: &Settings, nic: &FilteredNic) -> Strin
 /// The matches that test for `text` at the bit offset `start` of a datagram.
 fn begins(start: usize, text: &str) -> String {
     let starts = (start..).step_by(8 * COMPARED_BYTES);
-    let test =
-        |(start, part): (usize, &[u8])| format!("@th,{start},{} 0x{}", 8 * part.len(), HEXLOWER.encode(part));
+    let test = |(start, part): (usize, &[u8])| {
+        format!("@th,{start},{} 0x{}", 8 * part.len(), HEXLOWER.encode(part))
+    };
     Vec::from_iter(starts.zip(text.as_bytes().chunks(COMPARED_BYTES)).map(test)).join(" ")
 }
 
@@ -85,15 +116,22 @@ fn begins(start: usize, text: &str) -> String {
 /// number.
 fn endings(emergency_numbers: &[String]) -> Vec<String> {
     let any_of = |texts: Vec<&str>| {
-        Vec::from_iter(texts.iter().map(|text| format!("0x{}", HEXLOWER.encode(text.as_bytes())))).join(", ")
+        Vec::from_iter(
+            texts
+                .iter()
+                .map(|text| format!("0x{}", HEXLOWER.encode(text.as_bytes()))),
+        )
+        .join(", ")
     };
     let ends = any_of(NUMBER_ENDS.to_vec());
     let lengths = BTreeSet::from_iter(emergency_numbers.iter().map(String::len));
     let mut rules = Vec::new();
     for end in NUMBER_LENGTHS.map(|length| NUMBER_AT + 8 * length) {
         for length in &lengths {
-            let numbers =
-                emergency_numbers.iter().map(String::as_str).filter(|number| number.len() == *length);
+            let numbers = emergency_numbers
+                .iter()
+                .map(String::as_str)
+                .filter(|number| number.len() == *length);
             let bits = 8 * length;
             rules.push(format!(
                 "@th,{end},8 {{ {ends} }} @th,{},{bits} {{ {} }} return",
@@ -108,15 +146,33 @@ fn endings(emergency_numbers: &[String]) -> Vec<String> {
 
 /// The element of the set `dialogs` for a URI without its scheme.
 pub(super) fn dialog_key(uri: &str) -> String {
-    let bytes = uri.bytes().chain(*b" SIP/2.0\r\n").chain(std::iter::repeat(0));
-    format!("0x{}", HEXLOWER.encode(&Vec::from_iter(bytes.take(DIALOG_BYTES))))
+    let bytes = uri
+        .bytes()
+        .chain(*b" SIP/2.0\r\n")
+        .chain(std::iter::repeat(0));
+    format!(
+        "0x{}",
+        HEXLOWER.encode(&Vec::from_iter(bytes.take(DIALOG_BYTES)))
+    )
 }
 
 /// The rules for packets whose data begins at the bit `start` of their transport header.
 fn first_bytes(packets: &str, start: usize, methods: &[&str]) -> Vec<String> {
     let rule = |text: &str, verdict| {
-        format!("{packets} @th,{start},{} 0x{} {verdict}", 8 * text.len(), HEXLOWER.encode(text.as_bytes()))
+        format!(
+            "{packets} @th,{start},{} 0x{} {verdict}",
+            8 * text.len(),
+            HEXLOWER.encode(text.as_bytes())
+        )
     };
-    let requests = methods.iter().map(|method| rule(method, "goto $ID_request"));
-    [rule("SIP/2.0 ", "goto $ID_answer"), rule("REGISTER", "drop")].into_iter().chain(requests).collect()
+    let requests = methods
+        .iter()
+        .map(|method| rule(method, "goto $ID_request"));
+    [
+        rule("SIP/2.0 ", "goto $ID_answer"),
+        rule("REGISTER", "drop"),
+    ]
+    .into_iter()
+    .chain(requests)
+    .collect()
 }

@@ -6,7 +6,7 @@ use api::ports::GuestSession;
 use engine_protocol::session::{CertificateSession, Frame, SessionRequest};
 use futures_util::future::join_all;
 use log_format::ids::{HostId, ServerId};
-use projections::decide::{Compute, AddressFailover, Server};
+use projections::decide::{AddressFailover, Compute, Server};
 
 use super::one_line;
 use crate::runtime::compute::host::EngineHost;
@@ -30,23 +30,34 @@ impl ChallengeTargets {
                 .chain(server.forwards().map(|forwards| forwards.outside.address));
             all.any(|address| {
                 compute.network_with(address).is_some_and(|network| {
-                    compute.routing_of(network).is_routed && compute.follows(network) == AddressFailover::No
+                    compute.routing_of(network).is_routed
+                        && compute.follows(network) == AddressFailover::No
                 })
             })
         };
         let hosts = match server.filter(|server| !has_unknown_way(server)) {
-            Some(server) => Vec::from_iter(server.forwards().and_then(|forwards| compute.forwarding_host(forwards))),
+            Some(server) => Vec::from_iter(
+                server
+                    .forwards()
+                    .and_then(|forwards| compute.forwarding_host(forwards)),
+            ),
             None => compute
                 .engine_hosts()
                 .filter(|host| !compute.is_away(*host) && compute.capabilities_of(*host).is_ok())
                 .collect(),
         };
-        Self { server: server.map(|server| (server.place.host, server.id)), hosts }
+        Self {
+            server: server.map(|server| (server.place.host, server.id)),
+            hosts,
+        }
     }
 
     /// The host that makes the key and runs the hook.
     pub(super) fn first_host(&self) -> anyhow::Result<HostId> {
-        self.server.map(|(host, _)| host).or(self.hosts.first().copied()).context("no engine service answers")
+        self.server
+            .map(|(host, _)| host)
+            .or(self.hosts.first().copied())
+            .context("no engine service answers")
     }
 }
 
@@ -61,7 +72,12 @@ pub(super) struct Challenges<'a> {
 
 impl<'a> Challenges<'a> {
     pub(super) const fn new(engines: &'a EngineHost, targets: &'a ChallengeTargets) -> Self {
-        Self { engines, targets, sessions: Vec::new(), hook_problem: None }
+        Self {
+            engines,
+            targets,
+            sessions: Vec::new(),
+            hook_problem: None,
+        }
     }
 
     /// Presents the challenges, and returns the names that are validated in DNS.
@@ -74,12 +90,21 @@ impl<'a> Challenges<'a> {
         let mut answers = Vec::new();
         for Challenge { name, http, dns } in challenges {
             if let Some((hook, value)) = hook.map(str::to_owned).zip(dns.clone()) {
-                match self.set_record(CertificateSession::Dns { hook, name: name.clone(), value }).await {
+                match self
+                    .set_record(CertificateSession::Dns {
+                        hook,
+                        name: name.clone(),
+                        value,
+                    })
+                    .await
+                {
                     Ok(()) => in_dns.push(name.clone()),
                     Err(error) => self.hook_problem = Some(one_line(&format!("{error:#}"))),
                 }
             }
-            if !in_dns.contains(name) { answers.extend(http.clone()); }
+            if !in_dns.contains(name) {
+                answers.extend(http.clone());
+            }
         }
         if !answers.is_empty() {
             self.serve(answers).await?;
@@ -89,7 +114,10 @@ impl<'a> Challenges<'a> {
 
     async fn set_record(&mut self, request: CertificateSession) -> anyhow::Result<()> {
         let host = self.targets.first_host()?;
-        let mut session = self.engines.open_session_at(host, SessionRequest::Certificate(request)).await?;
+        let mut session = self
+            .engines
+            .open_session_at(host, SessionRequest::Certificate(request))
+            .await?;
         if let Some(Frame::Failed(problem)) = session.output.recv().await {
             bail!("on {}: {problem}", self.engines.host_name(host));
         }
@@ -100,8 +128,16 @@ impl<'a> Challenges<'a> {
     /// Serves the HTTP challenges. Success at one target is enough, since the name may resolve to
     /// that one.
     async fn serve(&mut self, answers: Vec<String>) -> anyhow::Result<()> {
-        let of_server = self.targets.server.map(|(host, server)| (host, Some(server)));
-        let listeners = self.targets.hosts.iter().map(|host| (*host, None)).chain(of_server);
+        let of_server = self
+            .targets
+            .server
+            .map(|(host, server)| (host, Some(server)));
+        let listeners = self
+            .targets
+            .hosts
+            .iter()
+            .map(|host| (*host, None))
+            .chain(of_server);
         let listen = |(host, server)| {
             self.engines.open_session_at(
                 host,

@@ -9,7 +9,7 @@ use log_format::event::CertificateIssued;
 use log_format::ids::SecretId;
 
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
@@ -49,7 +49,11 @@ impl BackgroundTask for ConsoleCertificateTask {
 
 impl ConsoleCertificateTask {
     pub(crate) const fn new(engines: Arc<EngineHost>, console: CertificateSetter) -> Self {
-        Self { engines, console, shown: BTreeMap::new() }
+        Self {
+            engines,
+            console,
+            shown: BTreeMap::new(),
+        }
     }
 
     /// Forgets the names that were removed, and returns the certificates that the console does not
@@ -57,11 +61,25 @@ impl ConsoleCertificateTask {
     fn new_certificates(&mut self) -> Vec<CertificateIssued> {
         let has_keys = !self.engines.is_sensor_only(self.engines.local_host_id());
         let views = self.engines.host.views();
-        let of_consoles = views.compute.certificates().take_while(|certificate| has_keys && certificate.server.is_none());
-        let wanted =
-            BTreeMap::from_iter(of_consoles.filter_map(|certificate| certificate.names.first().zip(certificate.record.issued.as_ref())));
-        for (name, _) in self.shown.extract_if(.., |name, _| !wanted.contains_key(name)) { self.console.remove(&name); }
-        let changes = wanted.into_iter().filter(|(name, issued)| self.shown.get(*name) != Some(&issued.pem.key));
+        let of_consoles = views
+            .compute
+            .certificates()
+            .take_while(|certificate| has_keys && certificate.server.is_none());
+        let wanted = BTreeMap::from_iter(of_consoles.filter_map(|certificate| {
+            certificate
+                .names
+                .first()
+                .zip(certificate.record.issued.as_ref())
+        }));
+        for (name, _) in self
+            .shown
+            .extract_if(.., |name, _| !wanted.contains_key(name))
+        {
+            self.console.remove(&name);
+        }
+        let changes = wanted
+            .into_iter()
+            .filter(|(name, issued)| self.shown.get(*name) != Some(&issued.pem.key));
         changes.map(|(_, issued)| issued.clone()).collect()
     }
 }

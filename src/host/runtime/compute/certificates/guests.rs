@@ -13,7 +13,7 @@ use projections::decide::{CertificateCommand, ComputeCommand};
 
 use super::{one_line, script};
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The exit code of `install.sh` for a server that has the files, but whose use of them cannot be
 /// checked.
@@ -44,24 +44,51 @@ impl BackgroundTask for GuestCertificateTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let due = self.due();
-        let next = if self.next_polls.is_empty() { Next::OnLog } else { Next::After(Self::PAUSE) };
+        let next = if self.next_polls.is_empty() {
+            Next::OnLog
+        } else {
+            Next::After(Self::PAUSE)
+        };
         let results = join_all(due.iter().map(|other_due| self.install(other_due))).await;
         let mut outcome = BackgroundTaskOutcome::ok(next);
-        for (Due { subject, run, issued }, result) in due.into_iter().zip(results) {
+        for (
+            Due {
+                subject,
+                run,
+                issued,
+            },
+            result,
+        ) in due.into_iter().zip(results)
+        {
             let (at, misses) = self.next_polls.entry((issued.pem.key, run)).or_default();
             let is_in_use = matches!(result, Ok(true));
             let problem = result.err().map(|error| one_line(&format!("{error:#}")));
             let mut pause = if is_in_use {
                 CHECK_INTERVAL
             } else {
-                PAUSES.0.saturating_mul(2_u32.saturating_pow(*misses)).min(PAUSES.1)
+                PAUSES
+                    .0
+                    .saturating_mul(2_u32.saturating_pow(*misses))
+                    .min(PAUSES.1)
             };
-            *misses = if is_in_use { 0 } else { misses.saturating_add(1) };
+            *misses = if is_in_use {
+                0
+            } else {
+                misses.saturating_add(1)
+            };
             if problem.is_none() || *misses > QUIET_FAILURES {
-                let seen = CertificateInstalled { subject, serial: issued.serial, run, is_in_use, problem };
+                let seen = CertificateInstalled {
+                    subject,
+                    serial: issued.serial,
+                    run,
+                    is_in_use,
+                    problem,
+                };
                 if let Err(problem) = self
                     .engines
-                    .submit_and_await(ComputeCommand::Certificate(CertificateCommand::Installed(seen)))
+                    .submit_and_await(ComputeCommand::Certificate(CertificateCommand::Installed(
+                        seen,
+                    )))
                     .await
                 {
                     outcome = BackgroundTaskOutcome::failed(next, problem.detail);
@@ -76,7 +103,10 @@ impl BackgroundTask for GuestCertificateTask {
 
 impl GuestCertificateTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, next_polls: BTreeMap::new() }
+        Self {
+            engines,
+            next_polls: BTreeMap::new(),
+        }
     }
 
     /// The due installations that have waited longest.
@@ -86,12 +116,22 @@ impl GuestCertificateTask {
         let mut due = Vec::new();
         let views = host.views();
         let now = host.clocks.now().monotonic;
-        let running = views.compute.certificates().filter(|certificate| certificate.is_running());
-        for (server, issued) in running.filter_map(|certificate| certificate.server.zip(certificate.record.issued.as_ref())) {
+        let running = views
+            .compute
+            .certificates()
+            .filter(|certificate| certificate.is_running());
+        for (server, issued) in running
+            .filter_map(|certificate| certificate.server.zip(certificate.record.issued.as_ref()))
+        {
             if server.place.host == host.identity.host {
                 let key = (issued.pem.key, server.condition.1);
-                let (at, _) = *self.next_polls.entry(key).or_insert(before.get(&key).copied().unwrap_or_default());
-                if at <= now { due.push((at, server, issued)); }
+                let (at, _) = *self
+                    .next_polls
+                    .entry(key)
+                    .or_insert(before.get(&key).copied().unwrap_or_default());
+                if at <= now {
+                    due.push((at, server, issued));
+                }
             }
         }
         due.sort_by_key(|(at, ..)| *at);
@@ -106,13 +146,24 @@ impl GuestCertificateTask {
     }
 
     /// Installs a certificate in its server. Returns whether the server was seen to present it.
-    async fn install(&self, Due { subject, issued, .. }: &Due) -> anyhow::Result<bool> {
+    async fn install(
+        &self,
+        Due {
+            subject, issued, ..
+        }: &Due,
+    ) -> anyhow::Result<bool> {
         let pem = self.engines.open_certificate(issued).await?;
         let request = script(subject.id, include_str!("install.sh"));
-        match self.engines.run_session(self.engines.local_host_id(), request, pem).await? {
+        match self
+            .engines
+            .run_session(self.engines.local_host_id(), request, pem)
+            .await?
+        {
             (0, _) => Ok(true),
             (UNCHECKED, _) => Ok(false),
-            (code, said) if said.trim().is_empty() => anyhow::bail!("its shell has ended with {code}"),
+            (code, said) if said.trim().is_empty() => {
+                anyhow::bail!("its shell has ended with {code}")
+            }
             (_, said) => anyhow::bail!("in {}: {said}", subject.name),
         }
     }

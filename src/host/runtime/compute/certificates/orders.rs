@@ -8,14 +8,16 @@ use actuators::fetch::acme::AcmeClient;
 use anyhow::{Context, bail, ensure};
 use api::ports::RunsOn;
 use engine_protocol::session::{CertificateSession, SessionRequest};
-use log_format::event::{AcmeSet, AcmeSettings, CertificateFailed, CertificateIssued, Sealed, Subject};
+use log_format::event::{
+    AcmeSet, AcmeSettings, CertificateFailed, CertificateIssued, Sealed, Subject,
+};
 use projections::decide::{CertificateCommand, ComputeCommand, Server, foreign_name_text};
 use tokio::time::timeout;
 
 use super::challenges::{ChallengeTargets, Challenges};
 use super::{CERTIFICATE, one_line};
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The purpose under which the account's key is encrypted.
 pub(super) const ACCOUNT_KEY: &str = "key of the account for certificates";
@@ -46,8 +48,10 @@ impl BackgroundTask for CertificateOrderTask {
         if self.due().is_some()
             && self.0.host.confirm().await.is_some()
             && let Some(due) = self.due()
-            && let Err(problem) =
-                self.0.submit_and_await(ComputeCommand::Certificate(self.attempt(due).await)).await
+            && let Err(problem) = self
+                .0
+                .submit_and_await(ComputeCommand::Certificate(self.attempt(due).await))
+                .await
         {
             return BackgroundTaskOutcome::failed(Next::After(PAUSE_WITHOUT_LOG), problem.detail);
         }
@@ -61,7 +65,9 @@ impl CertificateOrderTask {
         let compute = &self.0.host.views().compute;
         let certificate = compute.certificate_to_order(now)?;
         let is_foreign = |name: &&String| {
-            certificate.server.is_some_and(|server| compute.is_name_of_another(name, &server.profile.customer))
+            certificate
+                .server
+                .is_some_and(|server| compute.is_name_of_another(name, &server.profile.customer))
         };
         Some(Due {
             account: compute.acme()?.clone(),
@@ -76,14 +82,20 @@ impl CertificateOrderTask {
     async fn attempt(&self, due: Due) -> CertificateCommand {
         let authority = self.0.authority(&due.account.settings);
         let mut challenges = Challenges::new(&self.0, &due.targets);
-        let result = timeout(MAX_ORDER_TIME, self.order(&due, &authority, &mut challenges)).await;
+        let result = timeout(
+            MAX_ORDER_TIME,
+            self.order(&due, &authority, &mut challenges),
+        )
+        .await;
         let at = self.0.host.clocks.now().wall;
         let hook_problem = challenges.end();
         match result.context("the order takes too long").flatten() {
             Ok(issued) => CertificateCommand::Issued(issued),
             Err(error) => {
                 let first = if hook_problem.is_some()
-                    && !error.to_string().starts_with(CertificateFailed::RATE_LIMITED)
+                    && !error
+                        .to_string()
+                        .starts_with(CertificateFailed::RATE_LIMITED)
                 {
                     "the hook for DNS has failed, and so has HTTP: "
                 } else {
@@ -110,15 +122,28 @@ impl CertificateOrderTask {
         challenges: &mut Challenges<'_>,
     ) -> anyhow::Result<CertificateIssued> {
         let engines = &self.0;
-        let Due { account: AcmeSet { settings, key }, server, names, targets, .. } = due;
+        let Due {
+            account: AcmeSet { settings, key },
+            server,
+            names,
+            targets,
+            ..
+        } = due;
         if let Some(name) = &due.foreign_name {
             bail!("{}", foreign_name_text(name));
         }
-        let former = match due.former.as_ref().filter(|certificate_issued| certificate_issued.directory == settings.directory) {
+        let former = match due
+            .former
+            .as_ref()
+            .filter(|certificate_issued| certificate_issued.directory == settings.directory)
+        {
             Some(former) => engines.open_certificate(former).await.ok(),
             None => None,
         };
-        let account_key = engines.secrets.open(key.clone(), ACCOUNT_KEY.to_owned()).await?;
+        let account_key = engines
+            .secrets
+            .open(key.clone(), ACCOUNT_KEY.to_owned())
+            .await?;
         let (_, key) = engines
             .run_session(
                 targets.first_host()?,
@@ -126,8 +151,12 @@ impl CertificateOrderTask {
                 Vec::new(),
             )
             .await?;
-        let mut order = authority.order(&account_key, names, former.as_deref()).await?;
-        let in_dns = challenges.present(&order.challenges, settings.dns_hook.as_deref()).await?;
+        let mut order = authority
+            .order(&account_key, names, former.as_deref())
+            .await?;
+        let in_dns = challenges
+            .present(&order.challenges, settings.dns_hook.as_deref())
+            .await?;
         order.validate(&in_dns).await?;
         let issued = order.finish(&key).await?;
         ensure!(
@@ -141,14 +170,20 @@ impl CertificateOrderTask {
             serial: issued.serial,
             renew_at: issued.renew_at,
             expires_at: issued.expires_at,
-            pem: engines.secrets.seal(issued.pem.into_bytes(), CERTIFICATE.to_owned()).await?,
+            pem: engines
+                .secrets
+                .seal(issued.pem.into_bytes(), CERTIFICATE.to_owned())
+                .await?,
         })
     }
 }
 
 impl EngineHost {
     pub(super) fn authority(&self, settings: &AcmeSettings) -> AcmeClient {
-        AcmeClient::new(&Fetcher::new(self.outside.clone(), self.host.hosts_addresses()), settings)
+        AcmeClient::new(
+            &Fetcher::new(self.outside.clone(), self.host.hosts_addresses()),
+            settings,
+        )
     }
 
     /// Creates or updates the ACME account at a CA, and returns the account's key.
@@ -165,10 +200,17 @@ impl EngineHost {
             .filter(|acme| acme.settings.directory == settings.directory)
             .cloned();
         let former = match former {
-            Some(former) => self.secrets.open(former.key, ACCOUNT_KEY.to_owned()).await.ok(),
+            Some(former) => self
+                .secrets
+                .open(former.key, ACCOUNT_KEY.to_owned())
+                .await
+                .ok(),
             None => None,
         };
-        let key = self.authority(&settings).register(&settings.email, former, binding.as_ref()).await?;
+        let key = self
+            .authority(&settings)
+            .register(&settings.email, former, binding.as_ref())
+            .await?;
         Ok(self.secrets.seal(key, ACCOUNT_KEY.to_owned()).await?)
     }
 }

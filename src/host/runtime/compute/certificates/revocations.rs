@@ -16,7 +16,7 @@ use tokio::time::timeout;
 use super::one_line;
 use super::orders::ACCOUNT_KEY;
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 const POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// The pause before a revocation that has failed is tried again.
@@ -42,13 +42,17 @@ impl BackgroundTask for RevocationTask {
         let noting = self.note(now).await;
         if let Some((account, noted)) = self.due(now) {
             let names = noted.names.join(", ");
-            let describe = |why: String| one_line(&format!("cannot revoke a certificate for {names}: {why}"));
+            let describe =
+                |why: String| one_line(&format!("cannot revoke a certificate for {names}: {why}"));
             match self.revoke(account, noted.clone()).await {
                 Ok(None) => {}
-                Ok(Some(refusal)) => self.refused = Some((now.after(REFUSAL_SHOWN), describe(refusal))),
+                Ok(Some(refusal)) => {
+                    self.refused = Some((now.after(REFUSAL_SHOWN), describe(refusal)))
+                }
                 Err(error) => {
                     let problem = describe(format!("{error:#}"));
-                    self.failed.insert(noted.serial, (now.after(RETRY_DELAY), problem));
+                    self.failed
+                        .insert(noted.serial, (now.after(RETRY_DELAY), problem));
                 }
             }
         }
@@ -67,15 +71,24 @@ impl BackgroundTask for RevocationTask {
 
 impl RevocationTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, failed: BTreeMap::new(), refused: None }
+        Self {
+            engines,
+            failed: BTreeMap::new(),
+            refused: None,
+        }
     }
 
     async fn note(&self, now: Timestamp) -> anyhow::Result<()> {
         let due = {
             let views = self.engines.host.views();
-            views.compute.certificate_to_note(now).map(|(subject, issued)| (subject, issued.clone()))
+            views
+                .compute
+                .certificate_to_note(now)
+                .map(|(subject, issued)| (subject, issued.clone()))
         };
-        let Some((subject, issued)) = due else { return Ok(()) };
+        let Some((subject, issued)) = due else {
+            return Ok(());
+        };
         let certificate = first_certificate(&self.engines.open_certificate(&issued).await?)?;
         let noted = CertificateNoted {
             subject,
@@ -91,31 +104,66 @@ impl RevocationTask {
     fn due(&mut self, now: Timestamp) -> Option<(AcmeSet, CertificateNoted)> {
         let views = self.engines.host.views();
         let due = Vec::from_iter(views.compute.certificates_to_revoke(now));
-        self.failed.retain(|serial, _| due.iter().any(|noted| noted.serial == *serial));
-        let is_ready =
-            |noted: &&CertificateNoted| self.failed.get(&noted.serial).is_none_or(|(retry, _)| *retry <= now);
-        Some((views.compute.acme()?.clone(), due.into_iter().find(is_ready)?.clone()))
+        self.failed
+            .retain(|serial, _| due.iter().any(|noted| noted.serial == *serial));
+        let is_ready = |noted: &&CertificateNoted| {
+            self.failed
+                .get(&noted.serial)
+                .is_none_or(|(retry, _)| *retry <= now)
+        };
+        Some((
+            views.compute.acme()?.clone(),
+            due.into_iter().find(is_ready)?.clone(),
+        ))
     }
 
     /// Revokes a certificate. Returns the reason if it cannot ever be revoked.
-    async fn revoke(&self, account: AcmeSet, noted: CertificateNoted) -> anyhow::Result<Option<String>> {
+    async fn revoke(
+        &self,
+        account: AcmeSet,
+        noted: CertificateNoted,
+    ) -> anyhow::Result<Option<String>> {
         let problem = if noted.directory == account.settings.directory {
-            let key = self.engines.secrets.open(account.key, ACCOUNT_KEY.to_owned()).await?;
+            let key = self
+                .engines
+                .secrets
+                .open(account.key, ACCOUNT_KEY.to_owned())
+                .await?;
             let authority = self.engines.authority(&account.settings);
-            let answer = timeout(MAX_REVOCATION_TIME, authority.revoke(&key, &noted.certificate)).await;
+            let answer = timeout(
+                MAX_REVOCATION_TIME,
+                authority.revoke(&key, &noted.certificate),
+            )
+            .await;
             answer.map_err(|_| anyhow!("the authority has not answered in time"))??
         } else {
-            Some(format!("the cluster has no account at {} any more", noted.directory))
+            Some(format!(
+                "the cluster has no account at {} any more",
+                noted.directory
+            ))
         };
-        let CertificateNoted { subject, names, serial, .. } = noted;
+        let CertificateNoted {
+            subject,
+            names,
+            serial,
+            ..
+        } = noted;
         let problem = problem.as_deref().map(one_line);
-        let revoked = CertificateRevoked { subject, names, serial, problem: problem.clone() };
+        let revoked = CertificateRevoked {
+            subject,
+            names,
+            serial,
+            problem: problem.clone(),
+        };
         self.report(CertificateCommand::Revoked(revoked)).await?;
         Ok(problem)
     }
 
     async fn report(&self, command: CertificateCommand) -> anyhow::Result<()> {
-        let written = self.engines.submit_and_await(ComputeCommand::Certificate(command)).await;
+        let written = self
+            .engines
+            .submit_and_await(ComputeCommand::Certificate(command))
+            .await;
         written.map(drop).map_err(|problem| anyhow!(problem.detail))
     }
 }

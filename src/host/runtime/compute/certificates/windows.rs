@@ -12,7 +12,7 @@ use log_format::time::Timestamp;
 use projections::decide::{CertificateCommand, ComputeCommand};
 
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// The bounds to which a CA's `Retry-After` is clamped.
 const WAITS: (Duration, Duration) = (Duration::from_secs(60), Duration::from_secs(86_400));
@@ -32,22 +32,46 @@ impl BackgroundTask for RenewalWindowTask {
 
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let now = self.engines.host.clocks.now().wall;
-        let Some((settings, issued)) = self.due(now) else { return BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL)) };
+        let Some((settings, issued)) = self.due(now) else {
+            return BackgroundTaskOutcome::ok(Next::After(POLL_INTERVAL));
+        };
         let authority = self.engines.authority(&settings);
         let next = Next::After(Self::PAUSE);
-        let window =
-            async { authority.renewal_window(&self.engines.open_certificate(&issued).await?).await }.await;
-        let wait = authority.not_before(now).map_or(USUAL_WAIT, |at| at.since(now).clamp(WAITS.0, WAITS.1));
+        let window = async {
+            authority
+                .renewal_window(&self.engines.open_certificate(&issued).await?)
+                .await
+        }
+        .await;
+        let wait = authority
+            .not_before(now)
+            .map_or(USUAL_WAIT, |at| at.since(now).clamp(WAITS.0, WAITS.1));
         self.next_polls.insert(issued.pem.key, now.after(wait));
         // Without an answer, the renewal time still follows from the certificate's lifetime.
-        let window =
-            window.inspect_err(|error| tracing::warn!("no renewal information: {error:#}")).ok().flatten();
+        let window = window
+            .inspect_err(|error| tracing::warn!("no renewal information: {error:#}"))
+            .ok()
+            .flatten();
         let Some(renew_at) = window.and_then(|window| issued.renewal_in(&window)) else {
             return BackgroundTaskOutcome::ok(next);
         };
-        let CertificateIssued { server, names, serial, .. } = issued;
-        let report = CertificateCommand::Rescheduled(RenewalRescheduled { server, names, serial, renew_at });
-        match self.engines.submit_and_await(ComputeCommand::Certificate(report)).await {
+        let CertificateIssued {
+            server,
+            names,
+            serial,
+            ..
+        } = issued;
+        let report = CertificateCommand::Rescheduled(RenewalRescheduled {
+            server,
+            names,
+            serial,
+            renew_at,
+        });
+        match self
+            .engines
+            .submit_and_await(ComputeCommand::Certificate(report))
+            .await
+        {
             Ok(_) => BackgroundTaskOutcome::ok(next),
             Err(problem) => BackgroundTaskOutcome::failed(next, problem.detail),
         }
@@ -56,22 +80,40 @@ impl BackgroundTask for RenewalWindowTask {
 
 impl RenewalWindowTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, next_polls: BTreeMap::new() }
+        Self {
+            engines,
+            next_polls: BTreeMap::new(),
+        }
     }
 
     fn due(&mut self, now: Timestamp) -> Option<(AcmeSettings, CertificateIssued)> {
         let views = self.engines.host.views();
         let before = std::mem::take(&mut self.next_polls);
         let settings = &views.compute.acme()?.settings;
-        let all = views.compute.certificates().filter_map(|certificate| certificate.record.issued.as_ref());
-        let all = Vec::from_iter(all.filter(|certificate_issued| certificate_issued.directory == settings.directory && now < certificate_issued.renew_at));
+        let all = views
+            .compute
+            .certificates()
+            .filter_map(|certificate| certificate.record.issued.as_ref());
+        let all = Vec::from_iter(all.filter(|certificate_issued| {
+            certificate_issued.directory == settings.directory && now < certificate_issued.renew_at
+        }));
         // Delay a new certificate's first poll. A CA that finds each new certificate overdue then
         // causes only one order per delay.
         let first = |certificate_issued: &CertificateIssued| {
-            (certificate_issued.pem.key, before.get(&certificate_issued.pem.key).copied().unwrap_or(now.after(WAITS.0)))
+            (
+                certificate_issued.pem.key,
+                before
+                    .get(&certificate_issued.pem.key)
+                    .copied()
+                    .unwrap_or(now.after(WAITS.0)),
+            )
         };
         self.next_polls = all.iter().copied().map(first).collect();
-        let due = all.into_iter().find(|certificate_issued| self.next_polls.get(&certificate_issued.pem.key).is_some_and(|at| *at <= now))?;
+        let due = all.into_iter().find(|certificate_issued| {
+            self.next_polls
+                .get(&certificate_issued.pem.key)
+                .is_some_and(|at| *at <= now)
+        })?;
         Some((settings.clone(), due.clone()))
     }
 }

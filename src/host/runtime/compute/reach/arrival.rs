@@ -32,9 +32,22 @@ pub(super) struct Arrival {
 impl Arrival {
     /// Starts the wait. With `is_moved_by_hook`, a provider's hook moves the address, and the
     /// gateway may take minutes to learn it.
-    pub(super) fn new(answered_unknown_sources: bool, boot_limit: Duration, is_moved_by_hook: bool) -> Self {
-        let timeout = if is_moved_by_hook { boot_limit } else { TIMEOUT };
-        Self { answered_unknown_sources, boot_limit, timeout, finding: None }
+    pub(super) fn new(
+        answered_unknown_sources: bool,
+        boot_limit: Duration,
+        is_moved_by_hook: bool,
+    ) -> Self {
+        let timeout = if is_moved_by_hook {
+            boot_limit
+        } else {
+            TIMEOUT
+        };
+        Self {
+            answered_unknown_sources,
+            boot_limit,
+            timeout,
+            finding: None,
+        }
     }
 
     /// Records one round of health checks, and returns the verdict once there is one. `has_served`
@@ -45,7 +58,10 @@ impl Arrival {
         has_served: bool,
         waited: Duration,
     ) -> Option<Result<(), String>> {
-        let since = self.finding.filter(|(last, _)| *last == reach).map_or(waited, |(_, since)| since);
+        let since = self
+            .finding
+            .filter(|(last, _)| *last == reach)
+            .map_or(waited, |(_, since)| since);
         self.finding = Some((reach, since));
         let has_lasted = since + self.timeout <= waited || self.boot_limit + self.timeout <= waited;
         let (missing, is_over) = match reach {
@@ -59,7 +75,12 @@ impl Arrival {
             Reach::Ended => ("it no longer runs", has_lasted),
             Reach::Silent => ("it fails its check", self.boot_limit <= waited),
         };
-        is_over.then(|| Err(format!("{} s after its arrival, {missing}", waited.as_secs())))
+        is_over.then(|| {
+            Err(format!(
+                "{} s after its arrival, {missing}",
+                waited.as_secs()
+            ))
+        })
     }
 }
 
@@ -83,17 +104,46 @@ mod tests {
             after_boot(Nearby),
             fails("70 s after its arrival, it answers no SIP from outside its subnet")
         );
-        assert_eq!(after_boot(NoGateway), fails("70 s after its arrival, its gateway does not answer it"));
-        assert_eq!(after_boot(Ended), fails("70 s after its arrival, it no longer runs"));
-        assert_eq!(after_boot(Silent), fails("120 s after its arrival, it fails its check"));
+        assert_eq!(
+            after_boot(NoGateway),
+            fails("70 s after its arrival, its gateway does not answer it")
+        );
+        assert_eq!(
+            after_boot(Ended),
+            fails("70 s after its arrival, it no longer runs")
+        );
+        assert_eq!(
+            after_boot(Silent),
+            fails("120 s after its arrival, it fails its check")
+        );
     }
 
     #[test]
     fn a_server_may_drop_unknown_sources_if_it_did_before_or_answers_its_phones() {
-        assert_eq!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (Nearby, false)), Ok(0));
-        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Nearby, second >= 9)), Ok(9));
-        assert_eq!(verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (Silent, second >= 9)), Ok(9));
-        assert!(verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (NoGateway, true)).is_err());
+        assert_eq!(
+            verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (Nearby, false)),
+            Ok(0)
+        );
+        assert_eq!(
+            verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (
+                Nearby,
+                second >= 9
+            )),
+            Ok(9)
+        );
+        assert_eq!(
+            verdict(Arrival::new(true, BOOT_LIMIT, false), |second| (
+                Silent,
+                second >= 9
+            )),
+            Ok(9)
+        );
+        assert!(
+            verdict(Arrival::new(false, BOOT_LIMIT, false), |_| (
+                NoGateway, true
+            ))
+            .is_err()
+        );
     }
 
     #[test]
@@ -103,14 +153,21 @@ mod tests {
         assert!(verdict(Arrival::new(true, BOOT_LIMIT, false), late).is_err());
         let changing = |second| (if second % 2 == 0 { NoGateway } else { Nearby }, false);
         let ended = verdict(Arrival::new(true, BOOT_LIMIT, false), changing);
-        assert_eq!(ended, fails("140 s after its arrival, its gateway does not answer it"));
+        assert_eq!(
+            ended,
+            fails("140 s after its arrival, its gateway does not answer it")
+        );
     }
 
     /// The second at which the move is done, or why it is rolled back.
     fn verdict(mut arrival: Arrival, seen: impl Fn(u64) -> (Reach, bool)) -> Result<u64, String> {
         let poll = |second| {
             let (reach, has_served) = seen(second);
-            Some(arrival.see(reach, has_served, Duration::from_secs(second))?.map(|()| second))
+            Some(
+                arrival
+                    .see(reach, has_served, Duration::from_secs(second))?
+                    .map(|()| second),
+            )
         };
         (0..1_000).find_map(poll).unwrap()
     }

@@ -14,7 +14,7 @@ use sha2::{Digest, Sha256};
 
 use super::wire::SiteRequest;
 use crate::runtime::compute::host::EngineHost;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 
 /// How often a site is asked which servers it runs. A server may run on both sides for this long
 /// after they can reach each other again.
@@ -46,7 +46,11 @@ pub(crate) struct SiteTask {
 
 impl SiteTask {
     pub(crate) const fn new(engines: Arc<EngineHost>) -> Self {
-        Self { engines, sent: BTreeMap::new(), reported: Mutex::new(BTreeMap::new()) }
+        Self {
+            engines,
+            sent: BTreeMap::new(),
+            reported: Mutex::new(BTreeMap::new()),
+        }
     }
 
     /// Builds the request with the allowlist and the blocks of whole addresses and networks.
@@ -54,10 +58,21 @@ impl SiteTask {
         let host = &self.engines.host;
         let views = host.views();
         let now = views.log_time(host.clocks.now().wall);
-        let rows = views.denylist.rows(now).filter(|row| row.scope.is_whole()).take(MAX_BLOCKS);
+        let rows = views
+            .denylist
+            .rows(now)
+            .filter(|row| row.scope.is_whole())
+            .take(MAX_BLOCKS);
         let blocked = rows.map(|row| format!("{}\n", row.network())).collect();
-        let allowed = views.denylist.allowed(now).map(|(network, _)| network).take(SiteAllowlistSet::MAX);
-        SiteRequest::Lists { blocked, allowed: allowed.collect() }
+        let allowed = views
+            .denylist
+            .allowed(now)
+            .map(|(network, _)| network)
+            .take(SiteAllowlistSet::MAX);
+        SiteRequest::Lists {
+            blocked,
+            allowed: allowed.collect(),
+        }
     }
 
     /// Sends a site the states of its servers if one has changed, and otherwise periodically, since
@@ -66,14 +81,25 @@ impl SiteTask {
         let servers = {
             let views = self.engines.host.views();
             Vec::from_iter(
-                views.compute.sent_to(name).iter().map(|id| views.compute.report_for_sites(&views.accounts, *id)),
+                views
+                    .compute
+                    .sent_to(name)
+                    .iter()
+                    .map(|id| views.compute.report_for_sites(&views.accounts, *id)),
             )
         };
         let reported = || self.reported.lock().unwrap_or_else(PoisonError::into_inner);
         let is_known = reported()
             .get(name)
             .is_some_and(|(at, known)| *known == servers && now < *at + STATES_REPEAT_INTERVAL);
-        if !is_known && !servers.is_empty() && self.engines.notify_site(name, servers.clone()).await.is_ok() {
+        if !is_known
+            && !servers.is_empty()
+            && self
+                .engines
+                .notify_site(name, servers.clone())
+                .await
+                .is_ok()
+        {
             reported().insert(name.to_owned(), (now, servers));
         }
     }
@@ -91,13 +117,26 @@ impl SiteTask {
         }
         let lists = self.lists();
         let hash = Sha256::digest(serde_json::to_vec(&lists).unwrap_or_default()).into();
-        let is_known =
-            |(known, at): &([u8; 32], Duration)| *known == hash && now < *at + LISTS_REPEAT_INTERVAL;
+        let is_known = |(known, at): &([u8; 32], Duration)| {
+            *known == hash && now < *at + LISTS_REPEAT_INTERVAL
+        };
         if let Some(accepted) = before.and_then(|sent| sent.accepted).filter(is_known) {
-            return (Some(Sent { at: now, accepted: Some(accepted) }), None);
+            return (
+                Some(Sent {
+                    at: now,
+                    accepted: Some(accepted),
+                }),
+                None,
+            );
         }
         let sent = async { self.engines.target(name).await?.ask::<bool>(&lists).await }.await;
-        (Some(Sent { at: now, accepted: (sent == Ok(true)).then_some((hash, now)) }), sent.err())
+        (
+            Some(Sent {
+                at: now,
+                accepted: (sent == Ok(true)).then_some((hash, now)),
+            }),
+            sent.err(),
+        )
     }
 }
 
@@ -108,16 +147,35 @@ impl BackgroundTask for SiteTask {
     async fn run_once(&mut self) -> BackgroundTaskOutcome {
         let targets: Vec<(PairingId, String)> = {
             let compute = &self.engines.host.views().compute;
-            let sites = compute.sites().map(|state| &state.site).filter(|site| site.policy().is_none());
+            let sites = compute
+                .sites()
+                .map(|state| &state.site)
+                .filter(|site| site.policy().is_none());
             sites.map(|site| (site.id, site.name.clone())).collect()
         };
-        let visits = targets.iter().map(|(id, name)| self.sync_site(name, self.sent.get(id).copied()));
+        let visits = targets
+            .iter()
+            .map(|(id, name)| self.sync_site(name, self.sent.get(id).copied()));
         let (sent, problems): (Vec<_>, Vec<_>) = join_all(visits).await.into_iter().unzip();
-        self.sent = targets.iter().zip(sent).filter_map(|((id, _), sent)| Some((*id, sent?))).collect();
-        let reported = self.reported.get_mut().unwrap_or_else(PoisonError::into_inner);
+        self.sent = targets
+            .iter()
+            .zip(sent)
+            .filter_map(|((id, _), sent)| Some((*id, sent?)))
+            .collect();
+        let reported = self
+            .reported
+            .get_mut()
+            .unwrap_or_else(PoisonError::into_inner);
         reported.retain(|site, _| targets.iter().any(|(_, name)| name == site));
-        let next = if targets.is_empty() { Next::OnLog } else { Next::After(STATUS_INTERVAL) };
+        let next = if targets.is_empty() {
+            Next::OnLog
+        } else {
+            Next::After(STATUS_INTERVAL)
+        };
         let problem = problems.into_iter().flatten().next();
-        problem.map_or_else(|| BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem.detail))
+        problem.map_or_else(
+            || BackgroundTaskOutcome::ok(next),
+            |problem| BackgroundTaskOutcome::failed(next, problem.detail),
+        )
     }
 }

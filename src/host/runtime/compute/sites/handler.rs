@@ -7,17 +7,20 @@ use std::time::Duration;
 
 use api::ports::{PointAtSite, SiteInventory};
 use consensus::rt::bulk::{RawStream, Serving};
-use consensus::rt::pairing::{PairingHandler, PairingKey, PairingClient};
+use consensus::rt::pairing::{PairingClient, PairingHandler, PairingKey};
 use engine_protocol::session::Frame;
-use engine_protocol::{EngineRequest, EngineResponse, EpochToken, Manifest, Priority, TransferRequest};
+use engine_protocol::{
+    EngineRequest, EngineResponse, EpochToken, Manifest, Priority, TransferRequest,
+};
 use engines::streams::{self, Admission, Arrival};
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use ipnet::IpNet;
 use log_format::event::{PoolRef, Problem, ProblemCode, Site, SiteAllowlistSet, StoreKind};
-use log_format::ids::{TaskId, PairingId, RecoveryPointId, ServerId};
+use log_format::ids::{PairingId, RecoveryPointId, ServerId, TaskId};
 use projections::decide::{
-    FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ReportedServer, quota_text, site_feed_name,
+    FoundRecoveryPoint, MAX_GRACE, MAX_OFFERS, RemoteReport, ReportedServer, quota_text,
+    site_feed_name,
 };
 use projections::feeds::{self, FeedEntries};
 use projections::plan::manifests::found_copy;
@@ -64,27 +67,39 @@ struct WantedSnapshot {
 
 impl PairingHandler for SiteHandler {
     fn key(&self, pairing: PairingId) -> BoxFuture<'_, Option<PairingKey>> {
-        let is_open =
-            |site: &Site| site.pin.is_some() || site.policy().is_some_and(|policy| policy.invitation.is_some());
+        let is_open = |site: &Site| {
+            site.pin.is_some()
+                || site
+                    .policy()
+                    .is_some_and(|policy| policy.invitation.is_some())
+        };
         let sealed = self.source(pairing).filter(is_open).map(|site| site.key);
         async move { self.engines.open_pairing_key(sealed?).await.ok() }.boxed()
     }
 
     fn is_paired(&self, visitor: PairingClient) -> bool {
-        self.source(visitor.pairing).is_some_and(|site| site.pin == Some(visitor.pin))
+        self.source(visitor.pairing)
+            .is_some_and(|site| site.pin == Some(visitor.pin))
     }
 
     fn serve(self: Arc<Self>, visitor: PairingClient, mut stream: RawStream) -> Serving {
         Box::pin(async move {
-            let Some(site) = self.source(visitor.pairing) else { return };
+            let Some(site) = self.source(visitor.pairing) else {
+                return;
+            };
             let served = if site.pin == Some(visitor.pin) {
                 tokio::select! {
                     served = self.serve_source(&site, &mut stream) => served,
                     () = self.until_unpaired(visitor) => Err(Problem::new(ProblemCode::Invalid, "the pairing has ended")),
                 }
             } else {
-                let serving = timeout(UNPAIRED_TIMEOUT, self.serve_unpaired(&site, visitor, &mut stream));
-                serving.await.unwrap_or_else(|_| Err(lost("the request took too long")))
+                let serving = timeout(
+                    UNPAIRED_TIMEOUT,
+                    self.serve_unpaired(&site, visitor, &mut stream),
+                );
+                serving
+                    .await
+                    .unwrap_or_else(|_| Err(lost("the request took too long")))
             };
             match served {
                 Ok(FollowUp::Nothing) => {}
@@ -121,11 +136,20 @@ struct Offer {
 
 impl SiteHandler {
     pub(crate) fn new(engines: Arc<EngineHost>, files: Arc<SharedFiles>) -> Self {
-        Self { engines, files, permits: Mutex::default() }
+        Self {
+            engines,
+            files,
+            permits: Mutex::default(),
+        }
     }
 
     fn source(&self, pairing: PairingId) -> Option<Site> {
-        self.engines.host.views().compute.source_with(pairing).cloned()
+        self.engines
+            .host
+            .views()
+            .compute
+            .source_with(pairing)
+            .cloned()
     }
 
     async fn until_unpaired(&self, visitor: PairingClient) {
@@ -137,8 +161,12 @@ impl SiteHandler {
     fn take_permit(&self, site: &Site) -> Result<Permit, Problem> {
         let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
         permits.retain(|_, semaphore| Arc::strong_count(semaphore) > 1);
-        let semaphore = permits.entry(site.id).or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
-        Arc::clone(semaphore).try_acquire_owned().map_err(|_| lost("it has too many connections of this cluster"))
+        let semaphore = permits
+            .entry(site.id)
+            .or_insert_with(|| Arc::new(Semaphore::new(MAX_CONNECTIONS)));
+        Arc::clone(semaphore)
+            .try_acquire_owned()
+            .map_err(|_| lost("it has too many connections of this cluster"))
     }
 
     async fn serve_unpaired(
@@ -148,12 +176,19 @@ impl SiteHandler {
         stream: &mut RawStream,
     ) -> Result<FollowUp, Problem> {
         let SiteRequest::Pair(secret) = wire::read(stream, MAX_UNPAIRED_BYTES).await?? else {
-            return Err(Problem::new(ProblemCode::Invalid, "it is not paired with this cluster"));
+            return Err(Problem::new(
+                ProblemCode::Invalid,
+                "it is not paired with this cluster",
+            ));
         };
         let secret_hash = Sha256::digest(secret).into();
         let pin = visitor.pin;
         self.engines
-            .report_remote(RemoteReport::Paired { site: site.name.clone(), secret_hash, pin })
+            .report_remote(RemoteReport::Paired {
+                site: site.name.clone(),
+                secret_hash,
+                pin,
+            })
             .await?;
         wire::send(stream, &()).await.map(|()| FollowUp::Nothing)
     }
@@ -161,7 +196,9 @@ impl SiteHandler {
     async fn serve_source(&self, site: &Site, stream: &mut RawStream) -> Result<FollowUp, Problem> {
         let permit = self.take_permit(site)?;
         let reading = timeout(REQUEST_TIMEOUT, wire::read(stream, MAX_MESSAGE_BYTES));
-        let request = reading.await.map_err(|_| lost("the request took too long"))???;
+        let request = reading
+            .await
+            .map_err(|_| lost("the request took too long"))???;
         let follow_up = match request {
             SiteRequest::Pair(_) => FollowUp::Nothing,
             SiteRequest::Status { open, done } => {
@@ -174,12 +211,29 @@ impl SiteHandler {
             SiteRequest::Lists { blocked, allowed } => {
                 return answer(stream, &self.keep_lists(site, blocked, allowed).await?).await;
             }
-            SiteRequest::Copy { manifest, store, keep } => {
-                FollowUp::Receive(Box::new(self.admit(site, &manifest, store, keep).await?), permit)
-            }
-            SiteRequest::Return { server, point, is_last } => FollowUp::Send(
-                self.take_snapshot(site, WantedSnapshot { server: site.other_id(server), point, is_last }, stream)
-                    .await?,
+            SiteRequest::Copy {
+                manifest,
+                store,
+                keep,
+            } => FollowUp::Receive(
+                Box::new(self.admit(site, &manifest, store, keep).await?),
+                permit,
+            ),
+            SiteRequest::Return {
+                server,
+                point,
+                is_last,
+            } => FollowUp::Send(
+                self.take_snapshot(
+                    site,
+                    WantedSnapshot {
+                        server: site.other_id(server),
+                        point,
+                        is_last,
+                    },
+                    stream,
+                )
+                .await?,
                 permit,
             ),
             SiteRequest::Measure => FollowUp::Measure(permit),
@@ -193,12 +247,20 @@ impl SiteHandler {
             FollowUp::Nothing => Ok(()),
             FollowUp::Receive(offer, _permit) => {
                 let keep = |arrival| self.keep_point(site, &offer, arrival);
-                streams::receive_admitted(client, stream, offer.admission.clone(), keep).await.map(drop)
+                streams::receive_admitted(client, stream, offer.admission.clone(), keep)
+                    .await
+                    .map(drop)
             }
-            FollowUp::Send(request, _permit) => streams::send(client, stream, &request, |_| {}).await.map(drop),
+            FollowUp::Send(request, _permit) => streams::send(client, stream, &request, |_| {})
+                .await
+                .map(drop),
             FollowUp::Measure(_permit) => {
-                let refuse =
-                    |_: &_| async { Err(Problem::new(ProblemCode::Invalid, "no snapshot was offered")) };
+                let refuse = |_: &_| async {
+                    Err(Problem::new(
+                        ProblemCode::Invalid,
+                        "no snapshot was offered",
+                    ))
+                };
                 streams::receive(client, stream, refuse).await
             }
         };
@@ -215,24 +277,46 @@ impl SiteHandler {
         done: &[(ServerId, RecoveryPointId)],
     ) -> Result<Vec<ServerId>, Problem> {
         let host = &self.engines.host;
-        host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
+        host.confirm()
+            .await
+            .ok_or_else(|| lost("it hears no majority of its hosts"))?;
         let open = Vec::from_iter(open.iter().take(MAX_FAILBACKS).map(|id| site.other_id(*id)));
-        let done =
-            Vec::from_iter(done.iter().take(MAX_FAILBACKS).map(|(id, last)| (site.other_id(*id), *last)));
+        let done = Vec::from_iter(
+            done.iter()
+                .take(MAX_FAILBACKS)
+                .map(|(id, last)| (site.other_id(*id), *last)),
+        );
         let has_work = || {
             let compute = &host.views().compute;
-            let mut stopped = compute.taken_from(&site.name).filter(|server| !open.contains(&server.id));
-            stopped.any(|server| compute.source_server(server.id).is_some_and(|server| server.returning.is_some()))
+            let mut stopped = compute
+                .taken_from(&site.name)
+                .filter(|server| !open.contains(&server.id));
+            stopped.any(|server| {
+                compute
+                    .source_server(server.id)
+                    .is_some_and(|server| server.returning.is_some())
+            })
         };
         for _ in 0..=done.len() {
-            if !has_work() { break; }
+            if !has_work() {
+                break;
+            }
             let open = open.clone();
             let done = done.clone();
             self.engines
-                .report_remote(RemoteReport::Failbacks { site: site.name.clone(), open, done })
+                .report_remote(RemoteReport::Failbacks {
+                    site: site.name.clone(),
+                    open,
+                    done,
+                })
                 .await?;
         }
-        Ok(host.views().compute.taken_from(&site.name).map(|server| site.other_id(server.id)).collect())
+        Ok(host
+            .views()
+            .compute
+            .taken_from(&site.name)
+            .map(|server| site.other_id(server.id))
+            .collect())
     }
 
     /// Records the states of the source's servers, and lists those that this site has taken over.
@@ -242,10 +326,20 @@ impl SiteHandler {
         reported: Vec<ReportedServer>,
     ) -> Result<Vec<(ServerId, bool)>, Problem> {
         let host = &self.engines.host;
-        host.confirm().await.ok_or_else(|| lost("it hears no majority of its hosts"))?;
-        let changes = host.views().compute.unrecorded_from_source(&site.name, reported);
+        host.confirm()
+            .await
+            .ok_or_else(|| lost("it hears no majority of its hosts"))?;
+        let changes = host
+            .views()
+            .compute
+            .unrecorded_from_source(&site.name, reported);
         for part in changes {
-            self.engines.report_remote(RemoteReport::ServersReported { source: site.name.clone(), servers: part }).await?;
+            self.engines
+                .report_remote(RemoteReport::ServersReported {
+                    source: site.name.clone(),
+                    servers: part,
+                })
+                .await?;
         }
         Ok(host.views().compute.power_for_source(&site.name))
     }
@@ -253,17 +347,25 @@ impl SiteHandler {
     fn inventory(&self, site: &Site) -> Option<SiteInventory> {
         let compute = &self.engines.host.views().compute;
         let policy = site.policy()?;
-        let held = compute.servers_of_source(&site.name).flat_map(|(id, _)| compute.held_points(id, policy));
+        let held = compute
+            .servers_of_source(&site.name)
+            .flat_map(|(id, _)| compute.held_points(id, policy));
         let points = held.map(|(point, held_until)| PointAtSite {
             server: site.other_id(point.server),
             name: point.profile.name.clone(),
             id: point.id,
             taken_at: point.taken_at,
             held_until,
-            has_passed: compute.restore_test_of(point).map(|check| check.problem.is_none()),
+            has_passed: compute
+                .restore_test_of(point)
+                .map(|check| check.problem.is_none()),
         });
         let used_bytes = compute.bytes_of_source(&site.name);
-        Some(SiteInventory { quota_bytes: policy.quota_bytes, used_bytes, points: points.collect() })
+        Some(SiteInventory {
+            quota_bytes: policy.quota_bytes,
+            used_bytes,
+            points: points.collect(),
+        })
     }
 
     /// Stores the source's lists. Returns `false` if the previous lists arrived too recently.
@@ -276,7 +378,10 @@ impl SiteHandler {
         let host = &self.engines.host;
         let is_early = {
             let views = host.views();
-            let last = views.feeds.get(&site_feed_name(&site.name)).and_then(|feed| feed.file);
+            let last = views
+                .feeds
+                .get(&site_feed_name(&site.name))
+                .and_then(|feed| feed.file);
             last.is_some_and(|file| {
                 views.log_time(host.clocks.now().wall).since(file.at) < LISTS_INTERVAL / 2
             })
@@ -298,14 +403,21 @@ impl SiteHandler {
         });
         let (file, counts) = storing.await.map_err(lost)??;
         allowed.truncate(SiteAllowlistSet::MAX);
-        let lists = RemoteReport::Lists { site: site.name.clone(), file, counts, allowed };
+        let lists = RemoteReport::Lists {
+            site: site.name.clone(),
+            file,
+            counts,
+            allowed,
+        };
         self.engines.report_remote(lists).await.map(|()| true)
     }
 
     /// Refuses a transfer unless the source's replicas are stored on this host.
     fn require_own_host(&self, site: &Site) -> Result<(), Problem> {
-        let holder =
-            site.policy().map(|policy| policy.host).filter(|host| *host != self.engines.local_host_id());
+        let holder = site
+            .policy()
+            .map(|policy| policy.host)
+            .filter(|host| *host != self.engines.local_host_id());
         holder.map_or(Ok(()), |host| {
             let detail = format!(
                 "the address leads to another host than {}, which keeps the copies",
@@ -326,65 +438,155 @@ impl SiteHandler {
         let invalid = |detail: &str| Problem::new(ProblemCode::Invalid, detail);
         let is_usable = manifest.format <= Manifest::FORMAT
             && serde_json::to_vec(manifest).is_ok_and(|json| json.len() <= Manifest::MAX_BYTES);
-        let copy = if is_usable { found_copy(manifest, None) } else { None };
-        let copy =
-            copy.ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
-        let copy = FoundRecoveryPoint { server: site.other_id(copy.server), ..copy };
+        let copy = if is_usable {
+            found_copy(manifest, None)
+        } else {
+            None
+        };
+        let copy = copy
+            .ok_or_else(|| invalid("it cannot read the manifest; upgrade Palisade at the site"))?;
+        let copy = FoundRecoveryPoint {
+            server: site.other_id(copy.server),
+            ..copy
+        };
         drop(self.engines.report_lost_snapshots(copy.server).await);
-        let offered =
-            RemoteReport::Offered { site: site.name.clone(), copy: Box::new(copy.clone()), store, keep };
+        let offered = RemoteReport::Offered {
+            site: site.name.clone(),
+            copy: Box::new(copy.clone()),
+            store,
+            keep,
+        };
         self.engines.report_remote(offered).await?;
         let compute = &self.engines.host.views().compute;
-        let source_server = compute.source_server(copy.server).ok_or_else(|| invalid("it has not recorded the offer"))?;
-        let kept =
-            compute.points_from_site(copy.server).find(|point| point.id == copy.point).map(|point| &point.place);
-        let expected =
-            source_server.expected.as_ref().filter(|(point, _)| *point == copy.point).map(|(_, permit)| permit);
-        let permit =
-            kept.or(expected).ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
+        let source_server = compute
+            .source_server(copy.server)
+            .ok_or_else(|| invalid("it has not recorded the offer"))?;
+        let kept = compute
+            .points_from_site(copy.server)
+            .find(|point| point.id == copy.point)
+            .map(|point| &point.place);
+        let expected = source_server
+            .expected
+            .as_ref()
+            .filter(|(point, _)| *point == copy.point)
+            .map(|(_, permit)| permit);
+        let permit = kept
+            .or(expected)
+            .ok_or_else(|| lost("another copy of this server has begun meanwhile"))?;
         let quota = site.policy().and_then(|policy| policy.quota_bytes);
-        let limit = compute.room_of_source(&site.name).zip(quota).map(|(room, quota)| {
-            (room, Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)))
-        });
-        let request = transfer_of(EpochToken { server: copy.server, epoch: source_server.epoch }, copy.point, permit);
-        let admission = Admission { request, limit, priority: Priority::Background };
-        Ok(Offer { admission, copy, answers_sip: manifest.answers_sip, keep })
+        let limit = compute
+            .room_of_source(&site.name)
+            .zip(quota)
+            .map(|(room, quota)| {
+                (
+                    room,
+                    Problem::new(ProblemCode::NoSpace, quota_text(&site.name, quota)),
+                )
+            });
+        let request = transfer_of(
+            EpochToken {
+                server: copy.server,
+                epoch: source_server.epoch,
+            },
+            copy.point,
+            permit,
+        );
+        let admission = Admission {
+            request,
+            limit,
+            priority: Priority::Background,
+        };
+        Ok(Offer {
+            admission,
+            copy,
+            answers_sip: manifest.answers_sip,
+            keep,
+        })
     }
 
-    async fn keep_point(&self, site: &Site, offer: &Offer, arrival: Arrival) -> Result<(), Problem> {
+    async fn keep_point(
+        &self,
+        site: &Site,
+        offer: &Offer,
+        arrival: Arrival,
+    ) -> Result<(), Problem> {
         let server = offer.copy.server;
         let point = offer.copy.point;
         let pool = offer.admission.request.to_pool.clone();
-        let is_kept = self.engines.host.views().compute.points_from_site(server).any(|recovery_point| recovery_point.id == point);
+        let is_kept = self
+            .engines
+            .host
+            .views()
+            .compute
+            .points_from_site(server)
+            .any(|recovery_point| recovery_point.id == point);
         let mut bytes = arrival.bytes;
         // An earlier attempt has left the snapshot in the pool, and its size must still be counted.
         if bytes == 0
             && !is_kept
-            && let EngineResponse::Bytes(whole) =
-                self.engines.client.execute(EngineRequest::Measure { server, pool, point }).await?
+            && let EngineResponse::Bytes(whole) = self
+                .engines
+                .client
+                .execute(EngineRequest::Measure {
+                    server,
+                    pool,
+                    point,
+                })
+                .await?
         {
             bytes = whole;
         }
-        let has_bypassed = self.engines.host.views().compute.point_bypassed_by(server, arrival.base).is_some();
+        let has_bypassed = self
+            .engines
+            .host
+            .views()
+            .compute
+            .point_bypassed_by(server, arrival.base)
+            .is_some();
         if has_bypassed && !is_kept {
-            self.engines.report_remote(RemoteReport::BuiltOn { source: site.name.clone(), server, base: arrival.base }).await?;
+            self.engines
+                .report_remote(RemoteReport::BuiltOn {
+                    source: site.name.clone(),
+                    server,
+                    base: arrival.base,
+                })
+                .await?;
         }
-        let copy = Box::new(FoundRecoveryPoint { bytes: Some(bytes), ..offer.copy.clone() });
+        let copy = Box::new(FoundRecoveryPoint {
+            bytes: Some(bytes),
+            ..offer.copy.clone()
+        });
         let site = site.name.clone();
         let answers_sip = offer.answers_sip;
         let keep = offer.keep;
-        self.engines.report_remote(RemoteReport::Received { site, copy, answers_sip, keep }).await
+        self.engines
+            .report_remote(RemoteReport::Received {
+                site,
+                copy,
+                answers_sip,
+                keep,
+            })
+            .await
     }
 
     /// Requests a snapshot of a server that this cluster runs, and returns the transfer for it.
     async fn take_snapshot(
         &self,
         site: &Site,
-        WantedSnapshot { server, point, is_last }: WantedSnapshot,
+        WantedSnapshot {
+            server,
+            point,
+            is_last,
+        }: WantedSnapshot,
         stream: &mut RawStream,
     ) -> Result<TransferRequest, Problem> {
         self.require_own_host(site)?;
-        let wanted = RemoteReport::SnapshotWanted { site: site.name.clone(), server, point, is_last };
+        let wanted = RemoteReport::SnapshotWanted {
+            site: site.name.clone(),
+            server,
+            point,
+            is_last,
+        };
         let began = Instant::now();
         let mut reported = Instant::now();
         let mut asked = None;
@@ -395,9 +597,18 @@ impl SiteHandler {
             }
             {
                 let compute = &self.engines.host.views().compute;
-                let with_point = compute.server(server).filter(|other_server| compute.point(server, point, &other_server.place).is_some());
+                let with_point = compute.server(server).filter(|other_server| {
+                    compute.point(server, point, &other_server.place).is_some()
+                });
                 if let Some(other_server) = with_point {
-                    return Ok(transfer_of(EpochToken { server, epoch: other_server.epoch }, point, &other_server.place));
+                    return Ok(transfer_of(
+                        EpochToken {
+                            server,
+                            epoch: other_server.epoch,
+                        },
+                        point,
+                        &other_server.place,
+                    ));
                 }
             }
             if reported.elapsed() >= KEEP_ALIVE_INTERVAL {
@@ -413,12 +624,21 @@ impl SiteHandler {
     }
 }
 
-async fn answer(stream: &mut RawStream, message: &impl serde::Serialize) -> Result<FollowUp, Problem> {
-    wire::send(stream, message).await.map(|()| FollowUp::Nothing)
+async fn answer(
+    stream: &mut RawStream,
+    message: &impl serde::Serialize,
+) -> Result<FollowUp, Problem> {
+    wire::send(stream, message)
+        .await
+        .map(|()| FollowUp::Nothing)
 }
 
 /// Describes a transfer into or out of a pool for this host's engine service.
-fn transfer_of(epoch_token: EpochToken, point: RecoveryPointId, permit: &PoolRef) -> TransferRequest {
+fn transfer_of(
+    epoch_token: EpochToken,
+    point: RecoveryPointId,
+    permit: &PoolRef,
+) -> TransferRequest {
     TransferRequest {
         task: TaskId::new(point.get()),
         epoch_token,

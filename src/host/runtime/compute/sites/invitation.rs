@@ -34,15 +34,29 @@ impl Invitation {
     /// Computes a checksum, so that a typing mistake is not mistaken for another site or another
     /// secret.
     fn check_digits(&self) -> String {
-        let hash = Sha256::new().chain_update(self.id.get()).chain_update(self.pin).chain_update(self.secret);
+        let hash = Sha256::new()
+            .chain_update(self.id.get())
+            .chain_update(self.pin)
+            .chain_update(self.secret);
         hex(&hash.finalize()).chars().take(8).collect()
     }
 }
 
 impl fmt::Display for Invitation {
     fn fmt(&self, out: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { id, pin, secret, address } = self;
-        write!(out, "{VERSION}.{id}{}{}{}@{address}", hex(pin), hex(secret), self.check_digits())
+        let Self {
+            id,
+            pin,
+            secret,
+            address,
+        } = self;
+        write!(
+            out,
+            "{VERSION}.{id}{}{}{}@{address}",
+            hex(pin),
+            hex(secret),
+            self.check_digits()
+        )
     }
 }
 
@@ -52,15 +66,26 @@ impl FromStr for Invitation {
     /// Parses an invitation, ignoring the line breaks and quote marks that mail programs add. The
     /// text is a secret, so the error does not quote it.
     fn from_str(text: &str) -> Result<Self, Problem> {
-        let is_noise = |letter: &char| letter.is_whitespace() || "\"'`<>\u{feff}\u{200b}".contains(*letter);
+        let is_noise =
+            |letter: &char| letter.is_whitespace() || "\"'`<>\u{feff}\u{200b}".contains(*letter);
         let text: String = text.chars().filter(|letter| !is_noise(letter)).collect();
         let parse = || {
-            let (digits, address) = text.strip_prefix(VERSION)?.strip_prefix('.')?.split_once('@')?;
-            let part = |at: usize| PairingId::parse(digits.get(at * 32..(at + 1) * 32)?).map(PairingId::get);
+            let (digits, address) = text
+                .strip_prefix(VERSION)?
+                .strip_prefix('.')?
+                .split_once('@')?;
+            let part = |at: usize| {
+                PairingId::parse(digits.get(at * 32..(at + 1) * 32)?).map(PairingId::get)
+            };
             let long = |at: usize| [part(at)?, part(at + 1)?].concat().try_into().ok();
             let id = PairingId::new(part(0)?);
             let address = address.to_owned();
-            let invitation = Self { id, pin: long(1)?, secret: long(3)?, address };
+            let invitation = Self {
+                id,
+                pin: long(1)?,
+                secret: long(3)?,
+                address,
+            };
             let is_whole = digits.get(160..)? == invitation.check_digits()
                 && split_address(&invitation.address).is_some();
             is_whole.then_some(invitation)
@@ -74,18 +99,32 @@ impl FromStr for Invitation {
 }
 
 fn failed(error: impl fmt::Display) -> Problem {
-    Problem::new(ProblemCode::EngineFailed, format!("make the key of the pairing: {error}"))
+    Problem::new(
+        ProblemCode::EngineFailed,
+        format!("make the key of the pairing: {error}"),
+    )
 }
 
 impl EngineHost {
     /// Generates a key, and stores it on a majority of the hosts.
     async fn new_pairing_key(&self) -> Result<(PairingKey, Sealed), Problem> {
         let pair = rcgen::KeyPair::generate().map_err(failed)?;
-        let certificate = rcgen::CertificateParams::default().self_signed(&pair).map_err(failed)?;
-        let key = PairingKey { certificate: certificate.der().to_vec(), key: pair.serialize_der() };
+        let certificate = rcgen::CertificateParams::default()
+            .self_signed(&pair)
+            .map_err(failed)?;
+        let key = PairingKey {
+            certificate: certificate.der().to_vec(),
+            key: pair.serialize_der(),
+        };
         let length = u16::try_from(key.key.len()).map_err(failed)?.to_be_bytes();
         let bytes = [&length[..], &key.key, &key.certificate].concat();
-        Ok((key, self.secrets.seal(bytes, PAIRING_KEY.to_owned()).await.map_err(failed)?))
+        Ok((
+            key,
+            self.secrets
+                .seal(bytes, PAIRING_KEY.to_owned())
+                .await
+                .map_err(failed)?,
+        ))
     }
 
     pub(super) async fn open_pairing_key(&self, sealed: Sealed) -> Result<PairingKey, Problem> {
@@ -95,7 +134,10 @@ impl EngineHost {
             .split_first_chunk()
             .and_then(|(length, rest)| rest.split_at_checked(u16::from_be_bytes(*length).into()));
         let (key, certificate) = parts.ok_or_else(|| failed("it is damaged"))?;
-        Ok(PairingKey { certificate: certificate.to_vec(), key: key.to_vec() })
+        Ok(PairingKey {
+            certificate: certificate.to_vec(),
+            key: key.to_vec(),
+        })
     }
 
     pub(in crate::runtime::compute) async fn new_invitation(
@@ -104,18 +146,36 @@ impl EngineHost {
         host: HostId,
         address: Option<String>,
     ) -> Result<DraftInvitation, Problem> {
-        let address = address.or_else(|| Some(self.host.address_of(host)?.to_string())).unwrap_or_default();
+        let address = address
+            .or_else(|| Some(self.host.address_of(host)?.to_string()))
+            .unwrap_or_default();
         if split_address(&address).is_none() {
-            let detail =
-                format!("{address:?} is no address of this site; use a form such as site.example.net:7443");
+            let detail = format!(
+                "{address:?} is no address of this site; use a form such as site.example.net:7443"
+            );
             return Err(Problem::new(ProblemCode::Invalid, detail));
         }
-        let id = id.map_or_else(|| system::random().map(PairingId::new), Ok).map_err(failed)?;
+        let id = id
+            .map_or_else(|| system::random().map(PairingId::new), Ok)
+            .map_err(failed)?;
         let (own_key, key) = self.new_pairing_key().await?;
         let secret = system::random().map_err(failed)?;
-        let pin = own_key.pin().ok_or_else(|| failed("its certificate cannot be read"))?;
-        let text = Invitation { id, pin, secret, address }.to_string();
-        Ok(DraftInvitation { text, id, key, secret_hash: Sha256::digest(secret).into() })
+        let pin = own_key
+            .pin()
+            .ok_or_else(|| failed("its certificate cannot be read"))?;
+        let text = Invitation {
+            id,
+            pin,
+            secret,
+            address,
+        }
+        .to_string();
+        Ok(DraftInvitation {
+            text,
+            id,
+            key,
+            secret_hash: Sha256::digest(secret).into(),
+        })
     }
 
     pub(in crate::runtime::compute) async fn use_invitation(
@@ -123,7 +183,12 @@ impl EngineHost {
         text: &str,
         wanted: Option<PairingId>,
     ) -> Result<Pairing, Problem> {
-        let Invitation { id, pin, secret, address } = text.parse()?;
+        let Invitation {
+            id,
+            pin,
+            secret,
+            address,
+        } = text.parse()?;
         let refuse = |detail: &str| Err(Problem::new(ProblemCode::Invalid, detail));
         if self.host.views().compute.source_with(id).is_some() {
             return refuse(
@@ -142,18 +207,37 @@ impl EngineHost {
             .sites()
             .find(|state| state.site.id == id)
             .map(|state| state.site.clone());
-        if wanted.is_none() && let Some(known) = known {
+        if wanted.is_none()
+            && let Some(known) = known
+        {
             return refuse(&match known.pin == Some(pin) {
-                true => format!("this invitation was used already, for the site {}", known.name),
+                true => format!(
+                    "this invitation was used already, for the site {}",
+                    known.name
+                ),
                 false => {
-                    format!("this invitation is for the site {0}; run `palisade site add {0}`", known.name)
+                    format!(
+                        "this invitation is for the site {0}; run `palisade site add {0}`",
+                        known.name
+                    )
                 }
             });
         }
         let (own_key, key) = self.new_pairing_key().await?;
-        let target = Target { name: format!("at {address}"), address: address.clone(), id, own_key, pin };
+        let target = Target {
+            name: format!("at {address}"),
+            address: address.clone(),
+            id,
+            own_key,
+            pin,
+        };
         target.ask::<()>(&SiteRequest::Pair(secret)).await?;
-        Ok(Pairing { id, key, pin, address })
+        Ok(Pairing {
+            id,
+            key,
+            pin,
+            address,
+        })
     }
 }
 
@@ -164,7 +248,12 @@ mod tests {
     #[test]
     fn an_invitation_is_read_as_mail_programs_leave_it_and_refused_with_any_digit_changed() {
         let address = "[2001:db8::1]:7443".to_owned();
-        let invitation = Invitation { id: PairingId::new([1; 16]), pin: [2; 32], secret: [3; 32], address };
+        let invitation = Invitation {
+            id: PairingId::new([1; 16]),
+            pin: [2; 32],
+            secret: [3; 32],
+            address,
+        };
         let text = invitation.to_string();
         let (start, end) = text.split_at(72);
         assert!(format!("\u{feff}> \"{start}\r\n> {end}\"\r\n").parse() == Ok(invitation));

@@ -29,8 +29,12 @@ const MAX_HOST_BYTES: usize = 253;
 /// Splits `HOST:PORT`, where an IPv6 address is in brackets.
 pub(super) fn split_address(address: &str) -> Option<(&str, u16)> {
     let (host, port) = address.rsplit_once(':')?;
-    let is_name = host.bytes().all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
-    let inside = host.strip_prefix('[').and_then(|rest| rest.strip_suffix(']'));
+    let is_name = host
+        .bytes()
+        .all(|byte| byte.is_ascii_alphanumeric() || b".-".contains(&byte));
+    let inside = host
+        .strip_prefix('[')
+        .and_then(|rest| rest.strip_suffix(']'));
     let host = match inside {
         Some(inside) if address.parse::<SocketAddr>().is_ok() => inside,
         _ if is_name => host,
@@ -52,12 +56,16 @@ pub(super) struct Target {
 
 impl Target {
     async fn connect(&self) -> Result<RawStream, Problem> {
-        let (host, port) = split_address(&self.address).ok_or_else(|| lost("its address is none"))?;
+        let (host, port) =
+            split_address(&self.address).ok_or_else(|| lost("its address is none"))?;
         let resolving = timeout(CONNECT_TIMEOUT, actuators::resolver::resolve(host)).await;
-        let addresses = resolving.map_err(|_| lost("its name does not resolve"))?.map_err(lost)?;
+        let addresses = resolving
+            .map_err(|_| lost("its name does not resolve"))?
+            .map_err(lost)?;
         let mut result = Err(lost("its name has no address"));
         for address in addresses.into_iter().take(MAX_ADDRESSES) {
-            let connecting = pairing::connect((address, port).into(), self.id, &self.own_key, self.pin);
+            let connecting =
+                pairing::connect((address, port).into(), self.id, &self.own_key, self.pin);
             result = match timeout(CONNECT_TIMEOUT, connecting).await {
                 Ok(Ok(stream)) => return Ok(stream),
                 Ok(Err(error)) if is_refused_handshake(&error) => Err(lost(
@@ -72,7 +80,10 @@ impl Target {
     }
 
     /// Sends a request on a new connection, and returns that connection with the answer.
-    async fn open<T: DeserializeOwned>(&self, request: &SiteRequest) -> Result<(RawStream, T), Problem> {
+    async fn open<T: DeserializeOwned>(
+        &self,
+        request: &SiteRequest,
+    ) -> Result<(RawStream, T), Problem> {
         let exchange = async {
             let mut stream = self.connect().await?;
             wire::send(&mut stream, request).await?;
@@ -80,40 +91,72 @@ impl Target {
             Ok::<_, Problem>((stream, answer))
         };
         let said = |what: &str, problem: Problem| {
-            Problem::new(problem.code, format!("the site {} {what}: {problem}", self.name))
+            Problem::new(
+                problem.code,
+                format!("the site {} {what}: {problem}", self.name),
+            )
         };
-        let (stream, answer) = exchange.await.map_err(|problem| said("is unreachable", problem))?;
+        let (stream, answer) = exchange
+            .await
+            .map_err(|problem| said("is unreachable", problem))?;
         Ok((stream, answer.map_err(|problem| said("refuses", problem))?))
     }
 
-    pub(super) async fn ask<T: DeserializeOwned>(&self, request: &SiteRequest) -> Result<T, Problem> {
+    pub(super) async fn ask<T: DeserializeOwned>(
+        &self,
+        request: &SiteRequest,
+    ) -> Result<T, Problem> {
         let late = |_| lost(format!("the site {} does not answer in time", self.name));
-        timeout(REQUEST_TIMEOUT, self.open(request)).await.map_err(late)?.map(|(_, answer)| answer)
+        timeout(REQUEST_TIMEOUT, self.open(request))
+            .await
+            .map_err(late)?
+            .map(|(_, answer)| answer)
     }
 
     /// Adds the site's name to the error of a transfer, which speaks only of "source" and "target".
     fn named(&self, other: &str, problem: Problem) -> Problem {
-        let detail = problem.detail.strip_prefix(other).map(|rest| format!("the site {}{rest}", self.name));
+        let detail = problem
+            .detail
+            .strip_prefix(other)
+            .map(|rest| format!("the site {}{rest}", self.name));
         Problem::new(problem.code, detail.unwrap_or(problem.detail))
     }
 }
 
 /// Whether a site has answered, but has no key or a different key for the pairing.
 fn is_refused_handshake(error: &std::io::Error) -> bool {
-    matches!(error.kind(), std::io::ErrorKind::UnexpectedEof | std::io::ErrorKind::InvalidData)
+    matches!(
+        error.kind(),
+        std::io::ErrorKind::UnexpectedEof | std::io::ErrorKind::InvalidData
+    )
 }
 
 impl EngineHost {
     pub(super) async fn target(&self, name: &str) -> Result<Target, Problem> {
-        let site = self.host.views().compute.site(name).map(|state| state.site.clone());
+        let site = self
+            .host
+            .views()
+            .compute
+            .site(name)
+            .map(|state| state.site.clone());
         let known = site.and_then(|site| match site.role {
             SiteRole::Target(address) => Some((address, site.id, site.key, site.pin?)),
             SiteRole::Source(_) => None,
         });
-        let unknown =
-            || Problem::new(ProblemCode::Missing, format!("no site {name} keeps replicas of this cluster"));
+        let unknown = || {
+            Problem::new(
+                ProblemCode::Missing,
+                format!("no site {name} keeps replicas of this cluster"),
+            )
+        };
         let (address, id, key, pin) = known.ok_or_else(unknown)?;
-        Ok(Target { name: name.to_owned(), address, id, own_key: self.open_pairing_key(key).await?, pin })
+        Ok(Target {
+            name: name.to_owned(),
+            address,
+            id,
+            own_key: self.open_pairing_key(key).await?,
+            pin,
+        })
     }
 
     pub(in crate::runtime::compute) async fn send_to_site(
@@ -131,11 +174,15 @@ impl EngineHost {
         // The state is sent first, so that no recovery point arrives before it.
         let reported = {
             let views = self.host.views();
-            views.compute.report_for_sites(&views.accounts, transfer.epoch_token.server)
+            views
+                .compute
+                .report_for_sites(&views.accounts, transfer.epoch_token.server)
         };
         self.notify_site(site, vec![reported]).await?;
         let connect = || async { target.open::<()>(&offer).await.map(|(stream, ())| stream) };
-        let report = |progress| { self.progress().insert(transfer.task, progress); };
+        let report = |progress| {
+            self.progress().insert(transfer.task, progress);
+        };
         let sent = streams::ship(&self.client_for(transfer.task), connect, transfer, report).await;
         sent.map_err(|problem| target.named("the target", problem))
     }
@@ -147,17 +194,36 @@ impl EngineHost {
         is_last: bool,
     ) -> Result<Transfer, Problem> {
         let target = self.target(site).await?;
-        let wanted = SiteRequest::Return { server: request.epoch_token.server, point: request.point, is_last };
+        let wanted = SiteRequest::Return {
+            server: request.epoch_token.server,
+            point: request.point,
+            is_last,
+        };
         let (stream, ()) = target.open(&wanted).await?;
         let began = Instant::now();
-        let admission = Admission { request, limit: None, priority: Priority::Usual };
-        let arrival = streams::receive_admitted(&self.client, stream, admission, |_| async { Ok(()) }).await;
+        let admission = Admission {
+            request,
+            limit: None,
+            priority: Priority::Usual,
+        };
+        let arrival =
+            streams::receive_admitted(&self.client, stream, admission, |_| async { Ok(()) }).await;
         let arrival = arrival.map_err(|problem| target.named("the source", problem))?;
         let millis = u64::try_from(began.elapsed().as_millis()).unwrap_or(u64::MAX);
         self.follow_power_at_site(site).await;
         // Only a sender can measure what has limited a transfer's speed.
-        let rate = Rate { bytes: arrival.bytes, millis, busy_millis: 0, limiter: Limiter::TooLittleData };
-        Ok(Transfer { base: arrival.base, fallback: None, resumed_from: 0, rate })
+        let rate = Rate {
+            bytes: arrival.bytes,
+            millis,
+            busy_millis: 0,
+            limiter: Limiter::TooLittleData,
+        };
+        Ok(Transfer {
+            base: arrival.base,
+            fallback: None,
+            resumed_from: 0,
+            rate,
+        })
     }
 
     /// Notifies a site of the failbacks, and records which servers it runs, or that it does not
@@ -167,22 +233,41 @@ impl EngineHost {
             let compute = &self.host.views().compute;
             (compute.failbacks_from(site), compute.returned_from(site))
         };
-        let question = SiteRequest::Status { open, done: done.clone() };
-        let taken_over = async { self.target(site).await?.ask::<Vec<ServerId>>(&question).await }.await;
+        let question = SiteRequest::Status {
+            open,
+            done: done.clone(),
+        };
+        let taken_over = async {
+            self.target(site)
+                .await?
+                .ask::<Vec<ServerId>>(&question)
+                .await
+        }
+        .await;
         let problem = taken_over.as_ref().err().cloned();
         let (taken_over, has_changed) = {
             let compute = &self.host.views().compute;
-            let is_own = |id: &ServerId| compute.server(*id).is_some() || compute.returns_as_itself(*id);
-            let known_servers = taken_over.map(|all| Vec::from_iter(all.into_iter().filter(is_own)));
+            let is_own =
+                |id: &ServerId| compute.server(*id).is_some() || compute.returns_as_itself(*id);
+            let known_servers =
+                taken_over.map(|all| Vec::from_iter(all.into_iter().filter(is_own)));
             let is_quiet = known_servers == Ok(Vec::new())
                 && done.is_empty()
-                && compute.site(site).is_some_and(|state| state.problem.is_none())
-                && compute.servers().all(|server| compute.taken_over_by(server.id).is_none());
+                && compute
+                    .site(site)
+                    .is_some_and(|state| state.problem.is_none())
+                && compute
+                    .servers()
+                    .all(|server| compute.taken_over_by(server.id).is_none());
             (known_servers, !is_quiet)
         };
         if has_changed {
-            self.report_remote(RemoteReport::SiteAnswered { site: site.to_owned(), reported: done, taken_over })
-                .await?;
+            self.report_remote(RemoteReport::SiteAnswered {
+                site: site.to_owned(),
+                reported: done,
+                taken_over,
+            })
+            .await?;
         }
         if problem.is_none() {
             self.follow_power_at_site(site).await;
@@ -197,7 +282,10 @@ impl EngineHost {
         site: &str,
         servers: Vec<ReportedServer>,
     ) -> Result<Vec<(ServerId, bool)>, Problem> {
-        self.target(site).await?.ask(&SiteRequest::Servers(servers)).await
+        self.target(site)
+            .await?
+            .ask(&SiteRequest::Servers(servers))
+            .await
     }
 
     /// Records which servers a user has switched off at a site, so that their failback does not
@@ -205,13 +293,30 @@ impl EngineHost {
     async fn follow_power_at_site(&self, site: &str) {
         let has_any = {
             let compute = &self.host.views().compute;
-            compute.servers().any(|server| compute.taken_over_by(server.id).is_some_and(|away| away.site == site))
+            compute.servers().any(|server| {
+                compute
+                    .taken_over_by(server.id)
+                    .is_some_and(|away| away.site == site)
+            })
         };
-        let servers =
-            if has_any { self.notify_site(site, Vec::new()).await.unwrap_or_default() } else { Vec::new() };
-        let changes = self.host.views().compute.unrecorded_from_site(site, &servers);
+        let servers = if has_any {
+            self.notify_site(site, Vec::new()).await.unwrap_or_default()
+        } else {
+            Vec::new()
+        };
+        let changes = self
+            .host
+            .views()
+            .compute
+            .unrecorded_from_site(site, &servers);
         if !changes.is_empty() {
-            drop(self.report_remote(RemoteReport::PowerAtSite { site: site.to_owned(), servers: changes }).await);
+            drop(
+                self.report_remote(RemoteReport::PowerAtSite {
+                    site: site.to_owned(),
+                    servers: changes,
+                })
+                .await,
+            );
         }
     }
 
@@ -228,6 +333,8 @@ impl EngineHost {
     ) -> Result<Rate, Problem> {
         let target = self.target(site).await?;
         let (stream, ()) = target.open(&SiteRequest::Measure).await?;
-        streams::measure(stream).await.map_err(|problem| target.named("the target", problem))
+        streams::measure(stream)
+            .await
+            .map_err(|problem| target.named("the target", problem))
     }
 }

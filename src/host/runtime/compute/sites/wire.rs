@@ -45,13 +45,17 @@ pub(super) async fn read<T: DeserializeOwned>(
 ) -> Result<Result<T, Problem>, Problem> {
     let mut json = Vec::new();
     for _ in 0..MAX_FRAMES {
-        let frame =
-            timeout(SILENCE_TIMEOUT, read_frame(stream)).await.map_err(|_| lost("it has fallen silent"))?;
+        let frame = timeout(SILENCE_TIMEOUT, read_frame(stream))
+            .await
+            .map_err(|_| lost("it has fallen silent"))?;
         match frame.map_err(lost)? {
             Frame::Data(part) if json.len() + part.len() <= max_bytes => json.extend(part),
             Frame::End => {
                 let unknown = |_| {
-                    Problem::new(ProblemCode::Invalid, "this version cannot read the other cluster's message")
+                    Problem::new(
+                        ProblemCode::Invalid,
+                        "this version cannot read the other cluster's message",
+                    )
                 };
                 return serde_json::from_slice(&json).map(Ok).map_err(unknown);
             }
@@ -59,5 +63,8 @@ pub(super) async fn read<T: DeserializeOwned>(
             Frame::Data(_) | Frame::Errors(_) | Frame::Resize(_) | Frame::Exit(_) => break,
         }
     }
-    Err(Problem::new(ProblemCode::Invalid, "the other cluster's message is too long"))
+    Err(Problem::new(
+        ProblemCode::Invalid,
+        "the other cluster's message is too long",
+    ))
 }

@@ -48,7 +48,12 @@ pub(super) struct Wait {
 impl Wait {
     pub(super) fn new(run: &CommandRun, boot_limit: Duration) -> Self {
         let check_limit = boot_limit / BOOT_LIMIT_DIVISOR;
-        Self { before: run.before, check_limit, silent_at: run.silent_at, failed_at: Duration::ZERO }
+        Self {
+            before: run.before,
+            check_limit,
+            silent_at: run.silent_at,
+            failed_at: Duration::ZERO,
+        }
     }
 
     /// Records the reply to a health check with its time. Returns the verdict once there is one.
@@ -61,22 +66,38 @@ impl Wait {
     ) -> Option<Result<(), String>> {
         let before = self.before;
         let now = serving(reply == HealthCheckResult::Answered, summary);
-        self.silent_at = self.silent_at.or((reply == HealthCheckResult::Silent).then_some(asked_at));
+        self.silent_at = self
+            .silent_at
+            .or((reply == HealthCheckResult::Silent).then_some(asked_at));
         let trunks = registered(summary, self.silent_at);
         let peers_limit = self.check_limit + PEERS_LIMIT;
         let (missing, limit) = if before.answers && !now.answers {
             ("it fails its check".to_owned(), self.check_limit)
         } else if trunks < before.trunks {
-            (format!("{trunks} of its {} trunks have registered", before.trunks), peers_limit)
+            (
+                format!("{trunks} of its {} trunks have registered", before.trunks),
+                peers_limit,
+            )
         } else if now.fails && !before.fails {
-            ("it fails the requests of its phones".to_owned(), peers_limit)
+            (
+                "it fails the requests of its phones".to_owned(),
+                peers_limit,
+            )
         } else if now.phones.saturating_mul(2) < before.phones {
-            (format!("{} of its {} phones are back", now.phones, before.phones), peers_limit)
+            (
+                format!("{} of its {} phones are back", now.phones, before.phones),
+                peers_limit,
+            )
         } else {
             return (self.failed_at + STEADY_FOR <= waited).then_some(Ok(()));
         };
         self.failed_at = waited;
-        (limit <= waited).then(|| Err(format!("{} s after the command, {missing}", waited.as_secs())))
+        (limit <= waited).then(|| {
+            Err(format!(
+                "{} s after the command, {missing}",
+                waited.as_secs()
+            ))
+        })
     }
 }
 
@@ -93,19 +114,42 @@ mod tests {
         let since = Timestamp::ZERO;
         let tried_at = Some(tried_at);
         let name = log_format::event::Text::new(b"carrier");
-        let trunk = Trunk { registrar: name.clone(), account: name, state, since, tried_at };
-        Summary { trunks: vec![trunk], known_phones: phones, ..Summary::default() }
+        let trunk = Trunk {
+            registrar: name.clone(),
+            account: name,
+            state,
+            since,
+            tried_at,
+        };
+        Summary {
+            trunks: vec![trunk],
+            known_phones: phones,
+            ..Summary::default()
+        }
     }
 
     /// Returns the second at which the verdict is reached, and what has not recovered.
     fn verdict(seen: impl Fn(u64) -> (bool, Summary)) -> (u64, Option<String>) {
         let before = serving(true, &office(Timestamp::ZERO, 10));
-        let run = CommandRun { exit_code: Some(0), output: None, before, silent_at: None };
+        let run = CommandRun {
+            exit_code: Some(0),
+            output: None,
+            before,
+            silent_at: None,
+        };
         let mut wait = Wait::new(&run, Duration::from_secs(120));
         let poll = |second| {
             let (answers, summary) = seen(second);
-            let reply = if answers { HealthCheckResult::Answered } else { HealthCheckResult::Silent };
-            Some((second, wait.see(reply, at(second), &summary, Duration::from_secs(second))?.err()))
+            let reply = if answers {
+                HealthCheckResult::Answered
+            } else {
+                HealthCheckResult::Silent
+            };
+            Some((
+                second,
+                wait.see(reply, at(second), &summary, Duration::from_secs(second))?
+                    .err(),
+            ))
         };
         (0..1_000).find_map(poll).unwrap()
     }
@@ -113,13 +157,24 @@ mod tests {
     #[test]
     fn a_server_must_serve_steadily_as_before() {
         let old = Timestamp::ZERO;
-        let lacks = |second, what| (second, Some(format!("{second} s after the command, {what}")));
+        let lacks = |second, what| {
+            (
+                second,
+                Some(format!("{second} s after the command, {what}")),
+            )
+        };
         assert_eq!(verdict(|_| (true, office(old, 9))), (10, None));
         assert_eq!(
-            verdict(|second| (second > 5, office(if second < 20 { old } else { at(20) }, 10))),
+            verdict(|second| (
+                second > 5,
+                office(if second < 20 { old } else { at(20) }, 10)
+            )),
             (29, None)
         );
-        assert_eq!(verdict(|_| (false, office(old, 10))), lacks(60, "it fails its check"));
+        assert_eq!(
+            verdict(|_| (false, office(old, 10))),
+            lacks(60, "it fails its check")
+        );
         assert_eq!(
             verdict(|second| (second % 7 != 0, office(at(second), 10))),
             lacks(63, "it fails its check")
@@ -128,6 +183,9 @@ mod tests {
             verdict(|second| (second > 5, office(old, 10))),
             lacks(120, "0 of its 1 trunks have registered")
         );
-        assert_eq!(verdict(|_| (true, office(old, 4))), lacks(120, "4 of its 10 phones are back"));
+        assert_eq!(
+            verdict(|_| (true, office(old, 4))),
+            lacks(120, "4 of its 10 phones are back")
+        );
     }
 }

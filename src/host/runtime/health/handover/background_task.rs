@@ -13,10 +13,10 @@ use tokio::task::spawn_blocking;
 
 use super::exchange::Stores;
 use super::files::FileSelection;
-use crate::runtime::resource_metrics::reports::MetricsReports;
 use crate::runtime::health::reports::HealthReports;
 use crate::runtime::locks::lock;
-use crate::runtime::runner::{BackgroundTask, Next, BackgroundTaskOutcome};
+use crate::runtime::resource_metrics::reports::MetricsReports;
+use crate::runtime::runner::{BackgroundTask, BackgroundTaskOutcome, Next};
 use crate::runtime::sensing::sensor::SensorState;
 
 /// The time between two polls.
@@ -52,7 +52,11 @@ impl BackgroundTask for HandoverTask {
             self.last_poll = (revision, now + pause);
         }
         let next = Next::OnLogOrAfter(self.last_poll.1.saturating_sub(host.clocks.now().monotonic));
-        self.problem.clone().map_or(BackgroundTaskOutcome::ok(next), |problem| BackgroundTaskOutcome::failed(next, problem))
+        self.problem
+            .clone()
+            .map_or(BackgroundTaskOutcome::ok(next), |problem| {
+                BackgroundTaskOutcome::failed(next, problem)
+            })
     }
 }
 
@@ -66,10 +70,22 @@ impl HandoverTask {
         let sensors = Arc::clone(sensors);
         let metrics = Arc::clone(metrics);
         let next_tidying = host.clocks.now().monotonic + TIDY_INTERVAL;
-        let stores = Arc::new(Stores { host, sensors, metrics, copies: Default::default() });
+        let stores = Arc::new(Stores {
+            host,
+            sensors,
+            metrics,
+            copies: Default::default(),
+        });
         shared.use_stores(Arc::clone(&stores));
         let (last_poll, known, problem) = Default::default();
-        Self { shared: Arc::clone(shared), stores, last_poll, known, next_tidying, problem }
+        Self {
+            shared: Arc::clone(shared),
+            stores,
+            last_poll,
+            known,
+            next_tidying,
+            problem,
+        }
     }
 
     /// Runs file operations on the stores in a blocking thread.
@@ -78,7 +94,9 @@ impl HandoverTask {
         work: impl FnOnce(&Stores) -> T + Send + 'static,
     ) -> T {
         let stores = Arc::clone(&self.stores);
-        spawn_blocking(move || work(&stores)).await.unwrap_or_default()
+        spawn_blocking(move || work(&stores))
+            .await
+            .unwrap_or_default()
     }
 
     /// Runs one poll, and returns the time until the next.
@@ -90,26 +108,48 @@ impl HandoverTask {
             let mut phone_states = self.shared.phone_states();
             let compute = &views.compute;
             let mut copies = lock(&self.stores.copies);
-            let active = views.hosts.rows().filter(|row| row.state == HostState::Active).map(|row| row.host);
-            let others =
-                active.filter(|host| *host != this && compute.host(*host).is_some() && !compute.is_away(*host));
+            let active = views
+                .hosts
+                .rows()
+                .filter(|row| row.state == HostState::Active)
+                .map(|row| row.host);
+            let others = active.filter(|host| {
+                *host != this && compute.host(*host).is_some() && !compute.is_away(*host)
+            });
             phone_states.poll(compute, this, now);
             let arrived = copies.poll(compute, this);
             let others = Vec::from_iter(others);
             let files = copies.due(compute, this, &others, now);
-            let is_moving = !arrived.is_empty() || compute.open_tasks().any(|task| task.changes_host());
-            (arrived, phone_states.due(compute, this, &others, now), files, is_moving)
+            let is_moving =
+                !arrived.is_empty() || compute.open_tasks().any(|task| task.changes_host());
+            (
+                arrived,
+                phone_states.due(compute, this, &others, now),
+                files,
+                is_moving,
+            )
         };
         let mut outcomes = Vec::new();
         if !arrived.is_empty() {
-            let note =
-                |stores: &Stores, (server, former)| stores.note_arrival(server, former).and(stores.cut_calls(server));
+            let note = |stores: &Stores, (server, former)| {
+                stores
+                    .note_arrival(server, former)
+                    .and(stores.cut_calls(server))
+            };
             outcomes = self
-                .with_stores(move |stores| arrived.into_iter().map(|entry| note(stores, entry)).collect())
+                .with_stores(move |stores| {
+                    arrived
+                        .into_iter()
+                        .map(|entry| note(stores, entry))
+                        .collect()
+                })
                 .await;
         }
         let asked = BTreeSet::from_iter(phones.keys().chain(files.keys()).copied());
-        let has_compared = files.values().flatten().any(|file_selection| file_selection.calls || file_selection.metrics);
+        let has_compared = files
+            .values()
+            .flatten()
+            .any(|file_selection| file_selection.calls || file_selection.metrics);
         let exchanges = asked.into_iter().map(|other| {
             let phones = phones.remove(&other).unwrap_or_default();
             self.exchange(other, phones, files.remove(&other).unwrap_or_default(), now)
@@ -119,7 +159,8 @@ impl HandoverTask {
         outcomes.extend(answers.into_iter().flat_map(|(_, outcomes)| outcomes));
         if has_compared || outcomes.iter().any(Result::is_err) {
             let error = outcomes.into_iter().find_map(Result::err);
-            self.problem = error.map(|error| format!("copy the graphs and calls of servers: {error}"));
+            self.problem =
+                error.map(|error| format!("copy the graphs and calls of servers: {error}"));
         }
         match (has_more, is_moving) {
             (true, _) => Duration::ZERO,
@@ -137,7 +178,9 @@ impl HandoverTask {
         file_selections: Vec<FileSelection>,
         now: Duration,
     ) -> (bool, Vec<io::Result<()>>) {
-        let (files, file_selections) = self.with_stores(move |stores| (stores.ask(&file_selections), file_selections)).await;
+        let (files, file_selections) = self
+            .with_stores(move |stores| (stores.ask(&file_selections), file_selections))
+            .await;
         let (phone_states, response) = self.shared.handover(other, phones, files).await;
         self.shared.phone_states().keep(other, phone_states, now);
         self.with_stores(move |stores| {
@@ -145,17 +188,36 @@ impl HandoverTask {
             let mut outcomes = Vec::new();
             let mut has_more = false;
             let Some(response) = response else {
-                for file_selection in file_selections { lock(&stores.copies).note(this, file_selection, None, now); }
+                for file_selection in file_selections {
+                    lock(&stores.copies).note(this, file_selection, None, now);
+                }
                 return (false, outcomes);
             };
             has_more |= !response.is_empty() && response.len() < file_selections.len();
-            for (file_selection, response) in file_selections.into_iter().zip(&response).filter(|(file_selection, response)| file_selection.server == response.server) {
-                let is_own =
-                    stores.host.views().compute.server(file_selection.server).is_some_and(|server| server.place.host == this);
-                let stored = stores
-                    .take(other, response)
-                    .and_then(|()| if is_own { stores.cut_calls(file_selection.server) } else { Ok(()) });
-                has_more |= lock(&stores.copies).note(this, file_selection, stored.is_ok().then_some(response), now);
+            for (file_selection, response) in file_selections
+                .into_iter()
+                .zip(&response)
+                .filter(|(file_selection, response)| file_selection.server == response.server)
+            {
+                let is_own = stores
+                    .host
+                    .views()
+                    .compute
+                    .server(file_selection.server)
+                    .is_some_and(|server| server.place.host == this);
+                let stored = stores.take(other, response).and_then(|()| {
+                    if is_own {
+                        stores.cut_calls(file_selection.server)
+                    } else {
+                        Ok(())
+                    }
+                });
+                has_more |= lock(&stores.copies).note(
+                    this,
+                    file_selection,
+                    stored.is_ok().then_some(response),
+                    now,
+                );
                 outcomes.push(stored);
             }
             (has_more, outcomes)
@@ -172,11 +234,17 @@ impl HandoverTask {
             BTreeSet::from_iter(compute.servers().chain(can_return).map(|server| server.id))
         };
         let known = std::mem::replace(&mut self.known, servers.clone());
-        let knows_all =
-            self.next_tidying <= now && cluster.leader.is_some() && cluster.applied == cluster.commit;
+        let knows_all = self.next_tidying <= now
+            && cluster.leader.is_some()
+            && cluster.applied == cluster.commit;
         if knows_all || !known.is_subset(&servers) {
-            self.next_tidying = if knows_all { now + TIDY_INTERVAL } else { self.next_tidying };
-            let is_gone = move |id: &ServerId| !servers.contains(id) && (knows_all || known.contains(id));
+            self.next_tidying = if knows_all {
+                now + TIDY_INTERVAL
+            } else {
+                self.next_tidying
+            };
+            let is_gone =
+                move |id: &ServerId| !servers.contains(id) && (knows_all || known.contains(id));
             self.with_stores(move |stores| {
                 let mut store = stores.metrics.store();
                 for id in store.servers().into_iter().filter(is_gone) {

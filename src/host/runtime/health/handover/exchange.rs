@@ -12,13 +12,13 @@ use log_format::ids::{HostId, ServerId};
 use log_format::time::Timestamp;
 use projections::decide::RecordedSystem;
 
-use super::files::{Copies, FileSelection};
 use super::copy_holders::is_copy_holder;
-use super::messages::{FilesRequest, Copied, FilesResponse};
-use crate::runtime::resource_metrics::reports::MetricsReports;
-use crate::runtime::resource_metrics::ring::History;
+use super::files::{Copies, FileSelection};
+use super::messages::{Copied, FilesRequest, FilesResponse};
 use crate::runtime::handle::HostHandle;
 use crate::runtime::locks::lock;
+use crate::runtime::resource_metrics::reports::MetricsReports;
+use crate::runtime::resource_metrics::ring::History;
 use crate::runtime::sensing::calls::RecordingSettings;
 use crate::runtime::sensing::sensor::SensorState;
 
@@ -55,7 +55,9 @@ impl Stores {
     fn is_needless(&self, server: ServerId, requester: HostId) -> bool {
         let compute = &self.host.views().compute;
         let is_kept = |server| is_copy_holder(compute, self.host.identity.host, server);
-        compute.server(server).is_some_and(|server| server.place.host == requester && !is_kept(server))
+        compute
+            .server(server)
+            .is_some_and(|server| server.place.host == requester && !is_kept(server))
     }
 
     /// Builds the requests for as many of these selections as fit, in order.
@@ -65,10 +67,17 @@ impl Stores {
         let ask = |file_selection: &FileSelection| FilesRequest {
             server: file_selection.server,
             calls: match self.settings(file_selection.server) {
-                Some(settings) if file_selection.calls => self.sensors.calls.store().as_ref().map(|store| store.held(&settings.folder, settings.retention, now)),
+                Some(settings) if file_selection.calls => self
+                    .sensors
+                    .calls
+                    .store()
+                    .as_ref()
+                    .map(|store| store.held(&settings.folder, settings.retention, now)),
                 _ => None,
             },
-            metrics: file_selection.metrics.then(|| self.metrics.store().read(file_selection.server).gaps(now)),
+            metrics: file_selection
+                .metrics
+                .then(|| self.metrics.store().read(file_selection.server).gaps(now)),
         };
         let fits = |asked: &FilesRequest| {
             bytes += serde_json::to_vec(asked).map_or(0, |json| json.len());
@@ -78,7 +87,11 @@ impl Stores {
     }
 
     /// Responds to as many of these requests as fit, in order.
-    pub(crate) fn respond(&self, requester: HostId, questions: &[FilesRequest]) -> Vec<FilesResponse> {
+    pub(crate) fn respond(
+        &self,
+        requester: HostId,
+        questions: &[FilesRequest],
+    ) -> Vec<FilesResponse> {
         let mut room = MAX_CALL_BYTES;
         let mut histories = 0;
         let mut all = Vec::new();
@@ -86,8 +99,12 @@ impl Stores {
             if room == 0 || histories >= MAX_HISTORIES {
                 break;
             }
-            let mut response =
-                self.respond_with_calls(asked, &mut room).unwrap_or(FilesResponse { server: asked.server, ..FilesResponse::default() });
+            let mut response = self
+                .respond_with_calls(asked, &mut room)
+                .unwrap_or(FilesResponse {
+                    server: asked.server,
+                    ..FilesResponse::default()
+                });
             if let Some(gaps) = &asked.metrics {
                 let now = self.host.clocks.now().wall;
                 let mut store = self.metrics.store();
@@ -106,7 +123,11 @@ impl Stores {
 
     /// Builds the response with a server's calls; `None` if this host does not know the server yet,
     /// or cannot read its calls.
-    fn respond_with_calls(&self, FilesRequest { server, calls, .. }: &FilesRequest, room: &mut usize) -> Option<FilesResponse> {
+    fn respond_with_calls(
+        &self,
+        FilesRequest { server, calls, .. }: &FilesRequest,
+        room: &mut usize,
+    ) -> Option<FilesResponse> {
         let this = self.host.identity.host;
         let RecordingSettings { folder, .. } = self.settings(*server)?;
         let is_own = self.host.views().compute.server(*server)?.place.host == this;
@@ -116,10 +137,19 @@ impl Stores {
         let recordings = self.sensors.calls.recordings();
         let recording = recordings.systems.get(&RecordedSystem::Server(*server));
         let has_stopped = !is_own && recording.is_none();
-        let open_since = recording.and_then(|recording| recording.ledger.oldest_announced()).map_or(0, micros);
+        let open_since = recording
+            .and_then(|recording| recording.ledger.oldest_announced())
+            .map_or(0, micros);
         drop(recordings);
-        let parts = calls.as_ref().map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room)).ok()?;
-        let up_to_now = Copied { host: this, until: micros(self.host.clocks.system()), open_since };
+        let parts = calls
+            .as_ref()
+            .map_or(Ok(Vec::new()), |held| store.parts(&folder, held, room))
+            .ok()?;
+        let up_to_now = Copied {
+            host: this,
+            until: micros(self.host.clocks.system()),
+            open_since,
+        };
         Some(FilesResponse {
             server: *server,
             revision: store.revision(&folder),
@@ -127,7 +157,10 @@ impl Stores {
             is_whole: *room != 0,
             parts: parts
                 .iter()
-                .map(|part| Part { place: part.place, bytes: BASE64.encode(&part.bytes) })
+                .map(|part| Part {
+                    place: part.place,
+                    bytes: BASE64.encode(&part.bytes),
+                })
                 .collect(),
             has_stopped_recording: has_stopped,
             copied: if is_own { Some(up_to_now) } else { remembered },
@@ -141,31 +174,62 @@ impl Stores {
     pub(super) fn take(&self, from: HostId, response: &FilesResponse) -> io::Result<()> {
         let this = self.host.identity.host;
         let now = self.host.clocks.now().wall;
-        let Some(settings) = self.settings(response.server) else { return Ok(()) };
-        if !response.metrics.is_empty() {
-            self.metrics.store().merge(response.server, &response.metrics, now)?;
-        }
-        let owner = self.host.views().compute.server(response.server).map(|server| server.place.host);
-        let lost =
-            Vec::from_iter(response.lacks.iter().filter(|missing_calls| missing_calls.host != this && self.is_lost(missing_calls.host)));
-        let mut store = self.sensors.calls.store();
-        if !settings.keeps_calls() || settings.folder.customer != response.customer { return Ok(()); }
-        let Some(store) = store.as_mut() else { return Ok(()) };
-        let decoded = |part: &Part<String>| {
-            Some(Part { place: part.place, bytes: BASE64.decode(part.bytes.as_bytes()).ok()? })
+        let Some(settings) = self.settings(response.server) else {
+            return Ok(());
         };
-        store.take_parts(&settings.folder, &Vec::from_iter(response.parts.iter().map_while(decoded)))?;
+        if !response.metrics.is_empty() {
+            self.metrics
+                .store()
+                .merge(response.server, &response.metrics, now)?;
+        }
+        let owner = self
+            .host
+            .views()
+            .compute
+            .server(response.server)
+            .map(|server| server.place.host);
+        let lost = Vec::from_iter(response.lacks.iter().filter(|missing_calls| {
+            missing_calls.host != this && self.is_lost(missing_calls.host)
+        }));
+        let mut store = self.sensors.calls.store();
+        if !settings.keeps_calls() || settings.folder.customer != response.customer {
+            return Ok(());
+        }
+        let Some(store) = store.as_mut() else {
+            return Ok(());
+        };
+        let decoded = |part: &Part<String>| {
+            Some(Part {
+                place: part.place,
+                bytes: BASE64.decode(part.bytes.as_bytes()).ok()?,
+            })
+        };
+        store.take_parts(
+            &settings.folder,
+            &Vec::from_iter(response.parts.iter().map_while(decoded)),
+        )?;
         store.change_gaps(&settings.folder, |lacks| {
             if owner == Some(from) {
                 lacks.clone_from(&response.lacks);
             } else if owner == Some(this) && response.is_whole {
-                lacks.retain(|missing_calls| missing_calls.host != from || !response.has_stopped_recording);
+                lacks.retain(|missing_calls| {
+                    missing_calls.host != from || !response.has_stopped_recording
+                });
                 for missing_calls in lost {
-                    let is_known = lacks.iter().any(|lack| (lack.host, lack.until) == (missing_calls.host, missing_calls.until));
-                    if !is_known { lacks.push(MissingCalls { open_since: 0, ..*missing_calls }); }
+                    let is_known = lacks.iter().any(|lack| {
+                        (lack.host, lack.until) == (missing_calls.host, missing_calls.until)
+                    });
+                    if !is_known {
+                        lacks.push(MissingCalls {
+                            open_since: 0,
+                            ..*missing_calls
+                        });
+                    }
                 }
                 if let Some(copied) = response.copied
-                    && let Some(missing_calls) = lacks.iter_mut().rfind(|missing_calls| missing_calls.host == copied.host)
+                    && let Some(missing_calls) = lacks
+                        .iter_mut()
+                        .rfind(|missing_calls| missing_calls.host == copied.host)
                     && (missing_calls.since + 1..missing_calls.until).contains(&copied.until)
                 {
                     missing_calls.since = copied.until;
@@ -177,11 +241,25 @@ impl Stores {
 
     /// Records that a server has arrived, and that only its former host has its last calls.
     pub(super) fn note_arrival(&self, server: ServerId, former: HostId) -> io::Result<()> {
-        let copied = lock(&self.copies).copied(server).filter(|copied| copied.host == former);
-        let (since, open_since) = copied.map(|copied| (copied.until, copied.open_since)).unwrap_or_default();
-        let missing_calls = MissingCalls { host: former, since, until: micros(self.host.clocks.system()), open_since };
-        match (self.settings(server).filter(RecordingSettings::keeps_calls), self.sensors.calls.store().as_mut()) {
-            (Some(settings), Some(store)) => store.change_gaps(&settings.folder, |lacks| lacks.push(missing_calls)),
+        let copied = lock(&self.copies)
+            .copied(server)
+            .filter(|copied| copied.host == former);
+        let (since, open_since) = copied
+            .map(|copied| (copied.until, copied.open_since))
+            .unwrap_or_default();
+        let missing_calls = MissingCalls {
+            host: former,
+            since,
+            until: micros(self.host.clocks.system()),
+            open_since,
+        };
+        match (
+            self.settings(server).filter(RecordingSettings::keeps_calls),
+            self.sensors.calls.store().as_mut(),
+        ) {
+            (Some(settings), Some(store)) => {
+                store.change_gaps(&settings.folder, |lacks| lacks.push(missing_calls))
+            }
             _ => Ok(()),
         }
     }
@@ -190,11 +268,23 @@ impl Stores {
     pub(super) fn cut_calls(&self, server: ServerId) -> io::Result<()> {
         let settings = self.settings(server);
         let mut store = self.sensors.calls.store();
-        let Some((settings, store)) = settings.zip(store.as_mut()) else { return Ok(()) };
+        let Some((settings, store)) = settings.zip(store.as_mut()) else {
+            return Ok(());
+        };
         let lost = Vec::from_iter(
-            store.gaps(&settings.folder).iter().map(|missing_calls| missing_calls.host).filter(|host| self.is_lost(*host)),
+            store
+                .gaps(&settings.folder)
+                .iter()
+                .map(|missing_calls| missing_calls.host)
+                .filter(|host| self.is_lost(*host)),
         );
-        lost.into_iter()
-            .try_for_each(|host| store.cut(&settings.folder, host, settings.retention, self.host.clocks.system()))
+        lost.into_iter().try_for_each(|host| {
+            store.cut(
+                &settings.folder,
+                host,
+                settings.retention,
+                self.host.clocks.system(),
+            )
+        })
     }
 }

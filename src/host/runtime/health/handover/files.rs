@@ -64,10 +64,15 @@ impl Copies {
         self.copied.retain(|id, _| compute.server(*id).is_some());
         let mut arrived = Vec::new();
         for server in compute.servers() {
-            let known = self.servers.entry(server.id).or_insert_with(|| (server.place.host, BTreeMap::new()));
+            let known = self
+                .servers
+                .entry(server.id)
+                .or_insert_with(|| (server.place.host, BTreeMap::new()));
             if known.0 != server.place.host {
                 let (former, _) = std::mem::replace(known, (server.place.host, BTreeMap::new()));
-                if server.place.host == this { arrived.push((server.id, former)); }
+                if server.place.host == this {
+                    arrived.push((server.id, former));
+                }
             }
         }
         arrived
@@ -93,16 +98,24 @@ impl Copies {
                 }
             };
             for host in others.iter().filter(is_asked) {
-                let link = self.servers.get(&server.id).and_then(|(_, links)| links.get(host)).unwrap_or(&new);
-                let is_over = |last: Option<Duration>, pause| last.is_none_or(|at| at + pause <= now);
+                let link = self
+                    .servers
+                    .get(&server.id)
+                    .and_then(|(_, links)| links.get(host))
+                    .unwrap_or(&new);
+                let is_over =
+                    |last: Option<Duration>, pause| last.is_none_or(|at| at + pause <= now);
                 let file_selection = FileSelection {
                     host: *host,
                     server: server.id,
                     calls: is_own || link.revision.is_none(),
                     metrics: is_own || is_over(link.metrics_at, METRICS_INTERVAL),
                 };
-                let is_due = link.has_more || is_over(link.asked_at, pause(compute, this, server, link.tries));
-                if is_due && !link.is_settled { due.push((link.asked_at, file_selection)); }
+                let is_due = link.has_more
+                    || is_over(link.asked_at, pause(compute, this, server, link.tries));
+                if is_due && !link.is_settled {
+                    due.push((link.asked_at, file_selection));
+                }
             }
         }
         due.sort_by_key(|(asked_at, ..)| *asked_at);
@@ -110,32 +123,59 @@ impl Copies {
         for (_, file_selection) in due {
             let (file_selections, compared) = by_host.entry(file_selection.host).or_default();
             *compared += usize::from(file_selection.calls || file_selection.metrics);
-            if *compared <= MAX_COMPARED { file_selections.push(file_selection); }
+            if *compared <= MAX_COMPARED {
+                file_selections.push(file_selection);
+            }
         }
-        by_host.into_iter().map(|(host, (file_selections, _))| (host, file_selections)).collect()
+        by_host
+            .into_iter()
+            .map(|(host, (file_selections, _))| (host, file_selections))
+            .collect()
     }
 
     /// Records the response to a request that was sent at this time. `None` means that there was no
     /// response, or that it could not be stored. Returns whether that host has more data right now.
-    pub(super) fn note(&mut self, this: HostId, file_selection: FileSelection, response: Option<&FilesResponse>, now: Duration) -> bool {
-        let Some((owner, links)) = self.servers.get_mut(&file_selection.server) else { return false };
+    pub(super) fn note(
+        &mut self,
+        this: HostId,
+        file_selection: FileSelection,
+        response: Option<&FilesResponse>,
+        now: Duration,
+    ) -> bool {
+        let Some((owner, links)) = self.servers.get_mut(&file_selection.server) else {
+            return false;
+        };
         let from = file_selection.host;
         let link = links.entry(file_selection.host).or_default();
         link.asked_at = Some(now);
         link.tries = link.tries.saturating_add(1);
         link.has_more = false;
-        let Some(response) = response else { return false };
-        let is_current = if file_selection.calls { response.is_whole } else { link.revision == Some(response.revision) };
+        let Some(response) = response else {
+            return false;
+        };
+        let is_current = if file_selection.calls {
+            response.is_whole
+        } else {
+            link.revision == Some(response.revision)
+        };
         // Calls that have just changed are likely to have changed again by the next request.
         link.revision = (is_current && !response.has_changes).then_some(response.revision);
-        link.metrics_at = if file_selection.metrics { Some(now) } else { link.metrics_at };
+        link.metrics_at = if file_selection.metrics {
+            Some(now)
+        } else {
+            link.metrics_at
+        };
         if *owner == this {
             link.is_settled = is_current && response.has_stopped_recording && !response.has_changes;
             link.has_more = response.has_changes && response.has_stopped_recording;
         } else {
             link.has_more = !is_current && (response.has_changes || !file_selection.calls);
-            self.copied
-                .extend(response.copied.filter(|copied| is_current && copied.host == from).map(|copied| (file_selection.server, copied)));
+            self.copied.extend(
+                response
+                    .copied
+                    .filter(|copied| is_current && copied.host == from)
+                    .map(|copied| (file_selection.server, copied)),
+            );
         }
         link.has_more
     }

@@ -49,14 +49,24 @@ pub(crate) fn export(
     for id in servers {
         let (addresses, left) = {
             let compute = &host.views().compute;
-            let Some(server) = compute.server(*id) else { continue };
-            let may_inherit = server.place.host != host.identity.host && server.former_place.is_none();
-            let inherited = if may_inherit { lock(phone_states).left_to(compute, server) } else { None };
+            let Some(server) = compute.server(*id) else {
+                continue;
+            };
+            let may_inherit =
+                server.place.host != host.identity.host && server.former_place.is_none();
+            let inherited = if may_inherit {
+                lock(phone_states).left_to(compute, server)
+            } else {
+                None
+            };
             (addresses_of(server), inherited)
         };
-        let bytes =
-            left.or_else(|| sensors.export(&addresses)).filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
-        let Some(left) = room.checked_sub(bytes.as_ref().map_or(0, Vec::len)) else { break };
+        let bytes = left
+            .or_else(|| sensors.export(&addresses))
+            .filter(|bytes| bytes.len() <= MAX_ANSWER_BYTES);
+        let Some(left) = room.checked_sub(bytes.as_ref().map_or(0, Vec::len)) else {
+            break;
+        };
         room = left;
         answer.push((*id, BASE64.encode(&bytes.unwrap_or_default())));
     }
@@ -89,24 +99,37 @@ impl PhoneStateCache {
     /// Records the servers that have arrived, and forgets those that cannot arrive any more.
     pub(super) fn poll(&mut self, compute: &Compute, this: HostId, now: Duration) {
         let here = || compute.servers().filter(|server| server.place.host == this);
-        let is_new = |server: &&Server| self.local_servers.as_ref().is_some_and(|servers| !servers.contains(&server.id));
+        let is_new = |server: &&Server| {
+            self.local_servers
+                .as_ref()
+                .is_some_and(|servers| !servers.contains(&server.id))
+        };
         for server in Vec::from_iter(here().filter(is_new)) {
             let arrived_at = Some(now);
             if server.former_place.is_some() {
                 self.kept.entry(server.id).or_default().arrived_at = arrived_at;
             } else if server.is_restored() || self.kept.contains_key(&server.id) {
                 let kept = match self.left_to(compute, server) {
-                    Some(bytes) => CachedState { asked_at: arrived_at, bytes, ..CachedState::default() },
-                    None => CachedState { tried: Some(BTreeSet::new()), ..CachedState::default() },
+                    Some(bytes) => CachedState {
+                        asked_at: arrived_at,
+                        bytes,
+                        ..CachedState::default()
+                    },
+                    None => CachedState {
+                        tried: Some(BTreeSet::new()),
+                        ..CachedState::default()
+                    },
                 };
-                self.kept.insert(server.id, CachedState { arrived_at, ..kept });
+                self.kept
+                    .insert(server.id, CachedState { arrived_at, ..kept });
             }
         }
         self.local_servers = Some(here().map(|server| server.id).collect());
         self.kept.retain(|id, kept| {
             let Some(server) = compute.server(*id) else {
                 kept.arrived_at = None;
-                return !kept.bytes.is_empty() && now < *kept.removed_at.get_or_insert(now) + REMOVED_LASTS;
+                return !kept.bytes.is_empty()
+                    && now < *kept.removed_at.get_or_insert(now) + REMOVED_LASTS;
             };
             kept.removed_at = None;
             kept.addresses = addresses_of(server);
@@ -123,7 +146,10 @@ impl PhoneStateCache {
         let addresses = addresses_of(server);
         let is_left = |(id, kept): &(&ServerId, &CachedState)| {
             !kept.bytes.is_empty()
-                && kept.addresses.iter().any(|address| addresses.contains(address))
+                && kept
+                    .addresses
+                    .iter()
+                    .any(|address| addresses.contains(address))
                 && (kept.removed_at.is_some() || compute.server(**id).is_none())
         };
         self.kept
@@ -142,15 +168,21 @@ impl PhoneStateCache {
     ) -> Vec<(ServerId, Vec<u8>)> {
         self.poll(compute, this, now);
         let is_complete = |id: &ServerId, kept: &mut CachedState| {
-            kept.arrived_at
-                .is_some_and(|at| Some(at) <= kept.asked_at || at + timeout(compute, this, *id) <= now)
+            kept.arrived_at.is_some_and(|at| {
+                Some(at) <= kept.asked_at || at + timeout(compute, this, *id) <= now
+            })
         };
-        self.kept.extract_if(.., is_complete).map(|(id, kept)| (id, kept.bytes)).collect()
+        self.kept
+            .extract_if(.., is_complete)
+            .map(|(id, kept)| (id, kept.bytes))
+            .collect()
     }
 
     /// Whether a server has arrived and its state has not.
     pub(crate) fn awaits(&self, id: ServerId) -> bool {
-        self.kept.get(&id).is_some_and(|kept| kept.arrived_at.is_some())
+        self.kept
+            .get(&id)
+            .is_some_and(|kept| kept.arrived_at.is_some())
     }
 
     /// Returns the servers whose state must be requested now, grouped by the host to ask, with the
@@ -165,18 +197,27 @@ impl PhoneStateCache {
         let mut by_host = BTreeMap::<_, Vec<_>>::new();
         for (id, kept) in &mut self.kept {
             let Some(tried) = &kept.tried else { continue };
-            let mut untried = others.iter().filter(|host| !tried.contains(host)).peekable();
+            let mut untried = others
+                .iter()
+                .filter(|host| !tried.contains(host))
+                .peekable();
             kept.asked_at = untried.peek().is_none().then_some(now);
-            for host in untried { by_host.entry(*host).or_default().push(*id); }
+            for host in untried {
+                by_host.entry(*host).or_default().push(*id);
+            }
         }
         let asked_at = |server: &Server| self.kept.get(&server.id).and_then(|kept| kept.asked_at);
         let is_due = |server: &&Server| {
             let is_old = |pause| asked_at(server).is_none_or(|at| at + pause <= now);
-            self.awaits(server.id) || (server.is_on && interval(compute, this, server).is_some_and(is_old))
+            self.awaits(server.id)
+                || (server.is_on && interval(compute, this, server).is_some_and(is_old))
         };
         let mut due = Vec::from_iter(compute.servers().filter(is_due));
         due.sort_by_key(|server| (!self.awaits(server.id), asked_at(server)));
-        for (host, server) in due.into_iter().filter_map(|server| Some((source(compute, this, server)?, server))) {
+        for (host, server) in due
+            .into_iter()
+            .filter_map(|server| Some((source(compute, this, server)?, server)))
+        {
             by_host.entry(host).or_default().push(server.id);
         }
         by_host
@@ -189,7 +230,9 @@ impl PhoneStateCache {
         for (id, text) in answer {
             let kept = self.kept.entry(id).or_default();
             let bytes = BASE64.decode(text.as_bytes()).unwrap_or_default();
-            if bytes.is_empty() && let Some(tried) = kept.tried.as_mut() {
+            if bytes.is_empty()
+                && let Some(tried) = kept.tried.as_mut()
+            {
                 tried.insert(from);
                 continue;
             }
@@ -209,7 +252,9 @@ impl PhoneStateCache {
 /// How long a server that has arrived waits for the last answer.
 fn timeout(compute: &Compute, this: HostId, id: ServerId) -> Duration {
     let arrival = compute.last_move_of(id);
-    let Some(server) = compute.server(id) else { return Duration::ZERO };
+    let Some(server) = compute.server(id) else {
+        return Duration::ZERO;
+    };
     match source(compute, this, server) {
         None if server.former_place.is_none() => ANSWER_OF_A_BUSY_HOST_TAKES,
         None => Duration::ZERO,

@@ -28,13 +28,25 @@ fn sender() -> SocketAddr {
     "127.0.0.1:5".parse().unwrap()
 }
 
-fn admit<'a>(bytes: &'a [u8], sender: SocketAddr, key: Option<&'a SharedKey>) -> Result<Report<'a>, Refused> {
-    Datagram { bytes, sender, key: key.map(SharedKey::as_bytes) }.admit()
+fn admit<'a>(
+    bytes: &'a [u8],
+    sender: SocketAddr,
+    key: Option<&'a SharedKey>,
+) -> Result<Report<'a>, Refused> {
+    Datagram {
+        bytes,
+        sender,
+        key: key.map(SharedKey::as_bytes),
+    }
+    .admit()
 }
 
 fn keyed() -> HepConfig {
     let text = std::str::from_utf8(include_bytes!("tests.toml")).unwrap();
-    config::parse(std::path::Path::new("palisade.toml"), text).unwrap().hep.unwrap()
+    config::parse(std::path::Path::new("palisade.toml"), text)
+        .unwrap()
+        .hep
+        .unwrap()
 }
 
 #[test]
@@ -44,12 +56,26 @@ fn a_report_needs_the_key_if_there_is_one() {
         admit(&encode(&report(key_sent)).unwrap(), sender(), key).map(|report| report.payload.len())
     };
     assert_eq!(taken(b"a-long-secret", key.as_ref()), Ok(REGISTER.len()));
-    for wrong in [&b""[..], b"a-long-secreT", b"a-long-secret-and-more", b"a-long"] {
-        assert_eq!(taken(wrong, key.as_ref()), Err(Refused::Key { sender: sender() }));
+    for wrong in [
+        &b""[..],
+        b"a-long-secreT",
+        b"a-long-secret-and-more",
+        b"a-long",
+    ] {
+        assert_eq!(
+            taken(wrong, key.as_ref()),
+            Err(Refused::Key { sender: sender() })
+        );
         assert_eq!(taken(wrong, None), Ok(REGISTER.len()));
     }
     let unreadable = admit(b"HEP2", sender(), None).unwrap_err();
-    assert_eq!(unreadable, Refused::Unreadable { sender: sender(), source: ParseError::Version });
+    assert_eq!(
+        unreadable,
+        Refused::Unreadable {
+            sender: sender(),
+            source: ParseError::Version
+        }
+    );
     assert_eq!(unreadable.to_string(), "read report of 127.0.0.1:5");
 }
 
@@ -59,8 +85,12 @@ fn datagrams_come_over_the_socket() {
     let mut listener = Listener::new(bind("127.0.0.1:0".parse().unwrap()).unwrap(), key);
     let address = listener.socket.local_addr().unwrap();
     let socket = UdpSocket::bind("127.0.0.1:0").unwrap();
-    socket.send_to(&encode(&report(b"wrong")).unwrap(), address).unwrap();
-    socket.send_to(&encode(&report(b"a-long-secret")).unwrap(), address).unwrap();
+    socket
+        .send_to(&encode(&report(b"wrong")).unwrap(), address)
+        .unwrap();
+    socket
+        .send_to(&encode(&report(b"a-long-secret")).unwrap(), address)
+        .unwrap();
     let mut taken = Vec::new();
     while taken.len() < 2 {
         if let Some(next) = listener.next().unwrap() {
@@ -74,20 +104,34 @@ fn datagrams_come_over_the_socket() {
 
 #[test]
 fn what_a_report_says_is_found_and_is_charged_to_its_source() {
-    let policy = Policy { blocked_user_agents: vec![Text::new(b"friendly-scanner")], ..Policy::default() };
-    for (source, destination) in
-        [("203.0.113.7", "198.51.100.10"), ("2001:db8::7", "2001:db8::10"), ("203.0.113.7", "2001:db8::10")]
-    {
+    let policy = Policy {
+        blocked_user_agents: vec![Text::new(b"friendly-scanner")],
+        ..Policy::default()
+    };
+    for (source, destination) in [
+        ("203.0.113.7", "198.51.100.10"),
+        ("2001:db8::7", "2001:db8::10"),
+        ("203.0.113.7", "2001:db8::10"),
+    ] {
         let mut engine = Engine::with_filter(policy.clone(), [7; 16], FilterSize::default());
         let source = source.parse().unwrap();
         let destination = destination.parse().unwrap();
-        let report = Report { source, destination, ..report(b"") };
+        let report = Report {
+            source,
+            destination,
+            ..report(b"")
+        };
         let mut findings = Vec::new();
         engine.hep(&report, Timestamp::from_seconds(1_000), &mut findings);
-        let [Finding::Attack(verdict)] = &findings[..] else { panic!("{findings:?}") };
+        let [Finding::Attack(verdict)] = &findings[..] else {
+            panic!("{findings:?}")
+        };
         let observed = &verdict.observed;
         assert_eq!((observed.source, observed.source_port), (source, 40_000));
-        assert_eq!((observed.victim, observed.victim_port), (destination, 5_060));
+        assert_eq!(
+            (observed.victim, observed.victim_port),
+            (destination, 5_060)
+        );
     }
 }
 

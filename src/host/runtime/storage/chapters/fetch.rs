@@ -16,7 +16,13 @@ impl RepairSource for Connected {
         self.client.host()
     }
 
-    fn file(&mut self, chapter: ChapterNumber, name: &str, offset: u64) -> Result<FilePart, BulkError> {
-        self.tokio.block_on(self.client.chapter_file(chapter.get(), name, offset))
+    fn file(
+        &mut self,
+        chapter: ChapterNumber,
+        name: &str,
+        offset: u64,
+    ) -> Result<FilePart, BulkError> {
+        self.tokio
+            .block_on(self.client.chapter_file(chapter.get(), name, offset))
     }
 }

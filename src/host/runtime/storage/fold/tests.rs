@@ -7,7 +7,8 @@ use log_format::ids::{
 };
 use log_format::time::Timestamp;
 use log_format::wal::{
-    Batch, ConfState, Durability, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions, WalSetup,
+    Batch, ConfState, Durability, FileStamp, HardState, LogEntry, Wal, WalIdentity, WalOptions,
+    WalSetup,
 };
 use projections::decide::{Command, CommandBody, Decision, decide};
 
@@ -21,8 +22,12 @@ fn both_ways_of_folding_reach_the_state_of_one_entry_after_the_other() {
     let history = data.history();
     let mut fast = Folded::default();
     let mut slow = Folded::default();
-    let seen = at_start(&history, &mut fast, LogIndex::new(ENTRIES), &|| false, drop).expect("it is folded");
-    assert_eq!(beside(&history, &mut slow, LogIndex::new(ENTRIES), |_| {}).expect("it is folded"), seen);
+    let seen = at_start(&history, &mut fast, LogIndex::new(ENTRIES), &|| false, drop)
+        .expect("it is folded");
+    assert_eq!(
+        beside(&history, &mut slow, LogIndex::new(ENTRIES), |_| {}).expect("it is folded"),
+        seen
+    );
     assert!(same(&fast, &expected) && same(&slow, &expected));
 }
 
@@ -35,28 +40,61 @@ fn projections_that_stand_at_different_entries_fold_what_each_lacks() {
         beside(&history, &mut folded, LogIndex::new(upto), |_| {}).expect("it is folded");
         folded
     };
-    for (model, views) in [(2_999, 7), (7, 2_999), (0, 1_000), (ENTRIES, 0), (ENTRIES, ENTRIES)] {
-        let mut folded = Folded { model: upto(model).model, views: upto(views).views };
-        at_start(&history, &mut folded, LogIndex::new(ENTRIES), &|| false, drop).expect("it is folded");
+    for (model, views) in [
+        (2_999, 7),
+        (7, 2_999),
+        (0, 1_000),
+        (ENTRIES, 0),
+        (ENTRIES, ENTRIES),
+    ] {
+        let mut folded = Folded {
+            model: upto(model).model,
+            views: upto(views).views,
+        };
+        at_start(
+            &history,
+            &mut folded,
+            LogIndex::new(ENTRIES),
+            &|| false,
+            drop,
+        )
+        .expect("it is folded");
         assert!(same(&folded, &expected), "from {model} and {views}");
     }
 }
 
 #[test]
 fn an_entry_that_does_not_decode_is_named() {
-    let (data, _) = log("undecodable", |index| (index == 2_000).then(|| b"no envelope".to_vec()));
-    let error = at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &|| false, drop)
-        .unwrap_err();
-    assert!(format!("{error:#}").starts_with("decode committed entry 2000: "), "{error:#}");
+    let (data, _) = log("undecodable", |index| {
+        (index == 2_000).then(|| b"no envelope".to_vec())
+    });
+    let error = at_start(
+        &data.history(),
+        &mut Folded::default(),
+        LogIndex::new(ENTRIES),
+        &|| false,
+        drop,
+    )
+    .unwrap_err();
+    assert!(
+        format!("{error:#}").starts_with("decode committed entry 2000: "),
+        "{error:#}"
+    );
 }
 
 #[test]
 fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
     let cut = |index| {
-        let event = ChapterCut { chapter: ChapterNumber::new(index / 1_000), last: LogIndex::new(index - 1) };
+        let event = ChapterCut {
+            chapter: ChapterNumber::new(index / 1_000),
+            last: LogIndex::new(index - 1),
+        };
         let event = Event::Chapter(ChapterEvent::Cut(event));
-        let recorded =
-            log_format::envelope::Recorded { observed_at: Timestamp::ZERO, salt: Salt::default(), event };
+        let recorded = log_format::envelope::Recorded {
+            observed_at: Timestamp::ZERO,
+            salt: Salt::default(),
+            event,
+        };
         let envelope = Envelope {
             command: CommandId::new([9; 16]),
             origin: origin(),
@@ -65,39 +103,67 @@ fn a_fold_counts_bytes_from_the_last_cut_on_and_may_stop_there() {
         };
         envelope.encode().expect("an envelope")
     };
-    let (data, _) = log("cut", |index| (index == 1_000 || index == 2_990).then(|| cut(index)));
+    let (data, _) = log("cut", |index| {
+        (index == 1_000 || index == 2_990).then(|| cut(index))
+    });
     let bytes = |from: u64| -> u64 {
         let history = data.history();
         let entries = history.iter(LogIndex::new(from), LogIndex::new(ENTRIES + 1));
-        entries.map(|entry| entry.expect("an entry").data.len() as u64).sum()
+        entries
+            .map(|entry| entry.expect("an entry").data.len() as u64)
+            .sum()
     };
-    let seen = at_start(&data.history(), &mut Folded::default(), LogIndex::new(ENTRIES), &|| false, drop)
-        .expect("folded");
+    let seen = at_start(
+        &data.history(),
+        &mut Folded::default(),
+        LogIndex::new(ENTRIES),
+        &|| false,
+        drop,
+    )
+    .expect("folded");
     assert_eq!(seen.open_bytes, bytes(2_990));
     let mut folded = Folded::default();
     beside(&data.history(), &mut folded, LogIndex::new(2_995), |_| {}).expect("it is folded");
-    let seen = at_start(&data.history(), &mut folded, LogIndex::new(ENTRIES), &|| false, drop)
-        .expect("it is folded");
+    let seen = at_start(
+        &data.history(),
+        &mut folded,
+        LogIndex::new(ENTRIES),
+        &|| false,
+        drop,
+    )
+    .expect("it is folded");
     assert_eq!(seen.open_bytes, bytes(2_996));
 
     let mut folded = Folded::default();
     let upto = LogIndex::new(ENTRIES);
     let stops = [(); 3].map(|()| {
-        let seen = at_start(&data.history(), &mut folded, upto, &|| true, drop).expect("it is folded");
-        (seen.stopped_at.map(|(_, last)| last.get()), folded.applied().get())
+        let seen =
+            at_start(&data.history(), &mut folded, upto, &|| true, drop).expect("it is folded");
+        (
+            seen.stopped_at.map(|(_, last)| last.get()),
+            folded.applied().get(),
+        )
     });
-    assert_eq!(stops, [(Some(999), 999), (Some(2_989), 2_989), (None, ENTRIES)]);
+    assert_eq!(
+        stops,
+        [(Some(999), 999), (Some(2_989), 2_989), (None, ENTRIES)]
+    );
 }
 
 fn same(one: &Folded, other: &Folded) -> bool {
-    projections::state_hash(&one.model, &one.views) == projections::state_hash(&other.model, &other.views)
+    projections::state_hash(&one.model, &one.views)
+        == projections::state_hash(&other.model, &other.views)
 }
 
 struct Scratch(PathBuf, Option<Wal<StdDisk>>);
 
 impl Scratch {
     fn history(&self) -> History<StdDisk> {
-        History::new(Arc::new(StdDisk), &self.0, self.1.as_ref().expect("a log").reader())
+        History::new(
+            Arc::new(StdDisk),
+            &self.0,
+            self.1.as_ref().expect("a log").reader(),
+        )
     }
 }
 
@@ -122,11 +188,25 @@ fn log(name: &str, other: impl Fn(u64) -> Option<Vec<u8>>) -> (Scratch, Folded) 
         let bytes = other(index).unwrap_or_else(|| envelope.encode().expect("an envelope"));
         let index = LogIndex::new(index);
         let term = Term::new(1);
-        entries.push(LogEntry { index, term, kind: log_format::wal::EntryKind::Normal, data: bytes });
+        entries.push(LogEntry {
+            index,
+            term,
+            kind: log_format::wal::EntryKind::Normal,
+            data: bytes,
+        });
     }
     for entries in entries.chunks(100) {
-        let hard_state = HardState { term: Term::new(1), vote: None, commit: LogIndex::default() };
-        let batch = Batch { hard_state, entries, conf_state: None, durability: Durability::Sync };
+        let hard_state = HardState {
+            term: Term::new(1),
+            vote: None,
+            commit: LogIndex::default(),
+        };
+        let batch = Batch {
+            hard_state,
+            entries,
+            conf_state: None,
+            durability: Durability::Sync,
+        };
         wal.append(&batch).expect("it is written");
     }
     (Scratch(data, Some(wal)), folded)
@@ -140,26 +220,53 @@ fn begin(data: &Path) -> Wal<StdDisk> {
     };
     let setup = WalSetup {
         identity,
-        options: WalOptions { file_bytes: 1 << 20 },
-        stamps: Box::new(|| FileStamp { nonce: 7, created_at: Timestamp::ZERO }),
+        options: WalOptions {
+            file_bytes: 1 << 20,
+        },
+        stamps: Box::new(|| FileStamp {
+            nonce: 7,
+            created_at: Timestamp::ZERO,
+        }),
     };
-    Wal::create(Arc::new(StdDisk), data, setup, ConfState::new([HostId::new(1)], [])).expect("a log")
+    Wal::create(
+        Arc::new(StdDisk),
+        data,
+        setup,
+        ConfState::new([HostId::new(1)], []),
+    )
+    .expect("a log")
 }
 
 fn block(index: u64, folded: &Folded) -> Envelope {
     let number = u32::try_from(index).expect("a small index");
     let source = std::net::IpAddr::from((0x5000_0000 + number).to_be_bytes());
-    let body = CommandBody::BlockAddress { source, seconds: Some(3_600), note: Text::default() };
+    let body = CommandBody::BlockAddress {
+        source,
+        seconds: Some(3_600),
+        note: Text::default(),
+    };
     let mut id = [0; 16];
     id[..4].copy_from_slice(&number.to_be_bytes());
     let at = Timestamp::from_seconds(1_000);
     let id = CommandId::new(id);
     let by = Actor::System;
-    let command = Command { id, origin: origin(), observed_at: at, by: by.into(), body };
-    let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else { panic!("refused") };
+    let command = Command {
+        id,
+        origin: origin(),
+        observed_at: at,
+        by: by.into(),
+        body,
+    };
+    let Ok(Decision::Events(events)) = decide(&folded.model, &command, at) else {
+        panic!("refused")
+    };
     command.envelope(events, &folded.model, at, &mut Salt::default)
 }
 
 fn origin() -> Origin {
-    Origin { host: HostId::new(1), incarnation: Incarnation::new(1), sequence: OriginSequence::new(0) }
+    Origin {
+        host: HostId::new(1),
+        incarnation: Incarnation::new(1),
+        sequence: OriginSequence::new(0),
+    }
 }

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use log_format::event::{
-    CertificateIssued, CertificateNoted, CertificateRevoked, EngineKind, Event, Feature, TaskKind,
-    KeysExposed, RecoveryPoint, Subject,
+    CertificateIssued, CertificateNoted, CertificateRevoked, EngineKind, Event, Feature,
+    KeysExposed, RecoveryPoint, Subject, TaskKind,
 };
 use log_format::ids::ServerId;
 use log_format::time::Timestamp;
@@ -36,33 +36,64 @@ pub(super) struct Placed {
 }
 
 impl Certificates {
-    pub(in crate::decide::compute::state) fn apply_noted(&mut self, noted: &CertificateNoted, at: Timestamp) {
+    pub(in crate::decide::compute::state) fn apply_noted(
+        &mut self,
+        noted: &CertificateNoted,
+        at: Timestamp,
+    ) {
         self.forget_placed(|known| known.expires_at <= at);
-        let Some(record) = self.all.get_mut(&Owner::Server(noted.subject.id)) else { return };
+        let Some(record) = self.all.get_mut(&Owner::Server(noted.subject.id)) else {
+            return;
+        };
         record.noted = Some(noted.serial.clone());
         // The key may have been exposed before its certificate was recorded.
         let exposure = record.replace_at.map(|_| Exposure::Copy);
         let placed = self.placed.entry(noted.subject.id).or_default();
-        placed.push(Placed { noted: noted.clone(), exposure });
+        placed.push(Placed {
+            noted: noted.clone(),
+            exposure,
+        });
         placed.drain(..placed.len().saturating_sub(MAX_PLACED));
     }
 
-    pub(in crate::decide::compute::state) fn apply_exposed(&mut self, exposed: &KeysExposed, at: Timestamp) {
-        let exposure = if exposed.has_new_owner { Exposure::NewOwner } else { Exposure::Copy };
-        for placed in self.placed.get_mut(&exposed.subject.id).into_iter().flatten() {
+    pub(in crate::decide::compute::state) fn apply_exposed(
+        &mut self,
+        exposed: &KeysExposed,
+        at: Timestamp,
+    ) {
+        let exposure = if exposed.has_new_owner {
+            Exposure::NewOwner
+        } else {
+            Exposure::Copy
+        };
+        for placed in self
+            .placed
+            .get_mut(&exposed.subject.id)
+            .into_iter()
+            .flatten()
+        {
             placed.exposure = placed.exposure.max(Some(exposure));
         }
         let record = self.all.get_mut(&Owner::Server(exposed.subject.id));
-        let Some(record) = record.filter(|record| record.issued.is_some()) else { return };
-        let after_pause = record.last_replace_at.map_or(at, |last| last.after(BETWEEN_REPLACEMENTS).max(at));
+        let Some(record) = record.filter(|record| record.issued.is_some()) else {
+            return;
+        };
+        let after_pause = record
+            .last_replace_at
+            .map_or(at, |last| last.after(BETWEEN_REPLACEMENTS).max(at));
         record.replace_at = Some(match exposure {
             Exposure::NewOwner => at,
             Exposure::Copy => record.replace_at.unwrap_or(after_pause),
         });
     }
 
-    pub(in crate::decide::compute::state) fn apply_revoked(&mut self, revoked: &CertificateRevoked) {
-        self.forget_placed(|known| known.subject.id == revoked.subject.id && known.serial == revoked.serial);
+    pub(in crate::decide::compute::state) fn apply_revoked(
+        &mut self,
+        revoked: &CertificateRevoked,
+    ) {
+        self.forget_placed(|known| {
+            known.subject.id == revoked.subject.id && known.serial == revoked.serial
+        });
     }
 
     fn forget_placed(&mut self, is_over: impl Fn(&CertificateNoted) -> bool) {
@@ -80,7 +111,10 @@ impl Certificates {
 impl Compute {
     /// Whether the log has the public part of a server's certificate, and that is still current.
     pub(in crate::decide::compute) fn has_noted(&self, server: ServerId, serial: &str) -> bool {
-        self.certificates.placed_in(server).iter().any(|placed| placed.noted.serial == serial)
+        self.certificates
+            .placed_in(server)
+            .iter()
+            .any(|placed| placed.noted.serial == serial)
     }
 
     /// A server's present certificate whose public part the log still lacks.
@@ -90,27 +124,46 @@ impl Compute {
         }
         self.certificates().find_map(|certificate| {
             let (server, issued) = certificate.server.zip(certificate.record.issued.as_ref())?;
-            let is_due = now < issued.expires_at && certificate.record.noted.as_ref() != Some(&issued.serial);
+            let is_due = now < issued.expires_at
+                && certificate.record.noted.as_ref() != Some(&issued.serial);
             is_due.then(|| (server.subject(), issued))
         })
     }
 
     /// The exposed certificates that their servers no longer need.
-    pub fn certificates_to_revoke(&self, now: Timestamp) -> impl Iterator<Item = &CertificateNoted> {
-        let valid =
-            self.certificates.placed.values().flatten().filter(move |placed| now < placed.noted.expires_at);
-        valid.filter(|placed| self.is_to_be_revoked(placed)).map(|placed| &placed.noted)
+    pub fn certificates_to_revoke(
+        &self,
+        now: Timestamp,
+    ) -> impl Iterator<Item = &CertificateNoted> {
+        let valid = self
+            .certificates
+            .placed
+            .values()
+            .flatten()
+            .filter(move |placed| now < placed.noted.expires_at);
+        valid
+            .filter(|placed| self.is_to_be_revoked(placed))
+            .map(|placed| &placed.noted)
     }
 
     /// Whether an exposed certificate can be revoked now. Phones may check it, so it stays valid
     /// until the server has another. A new owner gets no such delay for a name of another customer.
     fn is_to_be_revoked(&self, Placed { noted, exposure }: &Placed) -> bool {
-        let Some(exposure) = exposure else { return false };
-        let Some(server) = self.server(noted.subject.id) else { return true };
-        let has_lost_a_name = noted.names.iter().any(|name| !server.profile.reachability().names.contains(name));
-        let installed = self.certificate_of(server.id).and_then(|certificate| certificate.installed());
-        let is_replaced =
-            installed.is_some_and(|newest| newest.serial != noted.serial && newest.problem.is_none());
+        let Some(exposure) = exposure else {
+            return false;
+        };
+        let Some(server) = self.server(noted.subject.id) else {
+            return true;
+        };
+        let has_lost_a_name = noted
+            .names
+            .iter()
+            .any(|name| !server.profile.reachability().names.contains(name));
+        let installed = self
+            .certificate_of(server.id)
+            .and_then(|certificate| certificate.installed());
+        let is_replaced = installed
+            .is_some_and(|newest| newest.serial != noted.serial && newest.problem.is_none());
         is_replaced || (*exposure == Exposure::NewOwner && has_lost_a_name)
     }
 
@@ -122,11 +175,24 @@ impl Compute {
         has_new_owner: bool,
         now: Timestamp,
     ) -> Option<Event> {
-        let present =
-            self.certificate_of(subject.id).and_then(|certificate| certificate.record.issued.as_ref());
-        let former = self.certificates.placed_in(subject.id).iter().map(|placed| placed.noted.expires_at);
-        let has_valid = former.chain(present.map(|issued| issued.expires_at)).any(|end| now < end);
-        (has_valid && self.has(Feature::Revocation)).then(|| KeysExposed { subject, has_new_owner }.into())
+        let present = self
+            .certificate_of(subject.id)
+            .and_then(|certificate| certificate.record.issued.as_ref());
+        let former = self
+            .certificates
+            .placed_in(subject.id)
+            .iter()
+            .map(|placed| placed.noted.expires_at);
+        let has_valid = former
+            .chain(present.map(|issued| issued.expires_at))
+            .any(|end| now < end);
+        (has_valid && self.has(Feature::Revocation)).then(|| {
+            KeysExposed {
+                subject,
+                has_new_owner,
+            }
+            .into()
+        })
     }
 
     /// The event that records the exposure of keys by a copy of a VM. A container's copy gets other
@@ -145,10 +211,15 @@ impl Compute {
 
     /// Whether a task restores a container for another customer than the one whose copy it reads.
     pub(crate) fn restores_for_new_owner(&self, task: &Task) -> bool {
-        let TaskKind::Restore { of, point } = task.work else { return false };
-        let Some(server) = task.server().and_then(|id| self.server(id)) else { return false };
-        let is_of_another =
-            |copy: &RecoveryPoint| copy.id == point && copy.profile.customer != server.profile.customer;
+        let TaskKind::Restore { of, point } = task.work else {
+            return false;
+        };
+        let Some(server) = task.server().and_then(|id| self.server(id)) else {
+            return false;
+        };
+        let is_of_another = |copy: &RecoveryPoint| {
+            copy.id == point && copy.profile.customer != server.profile.customer
+        };
         // A server that a site runs for its source still belongs to the same owner.
         server.profile.engine == EngineKind::Lxc
             && self.source_server(server.id).is_none()
